@@ -9,6 +9,7 @@
 #   selftests/fuzz/X.c        FUZZ_SECONDS (60) of libFuzzer, from the golden vectors (selftests/fuzz/seeds.py)
 # Lines such as "# timeout: 900" in the first ten of a case's source change how it runs:
 #   timeout: SECONDS (300)   parallel: yes (beside others)   variant: asan (which build's programs, release)
+#   parallel: idle (mostly waits for timers: such cases run one after the other beside the first ones, and are none of the JOBS)
 #   net: host (stay in the machine's network namespace)
 #   tiers: yes (also runs once for each tier in T_TIERS, as NAME@TIER with T_TIER=TIER, see lib/cluster.sh; by default none,
 #      with T_LONG=1 "plain uring passthrough"; the rest is for vm/tiers)
@@ -30,11 +31,11 @@ B=${B:-build} JOBS=${JOBS:-2} FUZZ_SECONDS=${FUZZ_SECONDS:-60}
 root=${T_ROOT:-$B/test-run} pattern=${1-}
 mkdir -p "$root"
 work=$(mktemp -d "$root/.run.XXXXXX")
-declare -A running=()
+declare -A running=() idling=()
 
 stop_all() {
 	local pid
-	for pid in "${!running[@]}"; do kill -KILL -- "-$pid" 2>/dev/null; done # namespaces die with their unshare
+	for pid in "${!running[@]}" "${!idling[@]}"; do kill -KILL -- "-$pid" 2>/dev/null; done # namespaces die with their unshare
 	[ ${#isolate[@]} -gt 0 ] || grep -lzxF "T_RUN=$work" /proc/[0-9]*/environ 2>/dev/null | cut -d/ -f3 | xargs -r kill -KILL
 	rm -rf "$work"
 }
@@ -122,7 +123,7 @@ run_case() { # NAME SOURCE COMMAND...
 		mkdir -p "$T_DIR"
 		"${fixed[@]}" timeout --foreground -s KILL $((limit + 60)) "${space[@]}" setsid bash -c 'inside "$@"; exit' \
 			inside "$limit" "$note" "$@" </dev/null \
-			>"$T_DIR/log" 2>&1 8>&-
+			>"$T_DIR/log" 2>&1 7>&- 8>&-
 		[ -z "$again" ] && [ -s "$T_DIR/again" ] || break
 		echo "     $name once more: $(head -n 1 "$T_DIR/again")"
 	done
@@ -188,14 +189,33 @@ matching=0
 start() { # NAME SOURCE COMMAND...: run_case, alone or beside others
 	[[ $1 =~ $pattern ]] || return 0
 	matching=$((matching + 1))
-	local most=1
-	if [ "$(tag "$2" parallel)" = yes ] || [[ $2 = *.c ]]; then most=$JOBS; fi
-	wait_below "$most"
+	local how
+	how=$(tag "$2" parallel)
+	[[ $2 != *.c ]] || how=yes
+	[ "$JOBS" != 1 ] || how=
+	case $how in idle) ;; yes) wait_below "$JOBS" ;; *) how='' && wait_all ;; esac
 	set -m # a process group of its own, for stop_all
-	(trap - EXIT INT TERM HUP; run_case "$@") &
+	(
+		trap - EXIT INT TERM HUP
+		[ "$how" != idle ] || { exec 7>"$work/idle.lock" && flock 7; }
+		run_case "$@"
+	) &
 	set +m
-	running[$!]=$1
-	[ "$most" != 1 ] || wait_below 1
+	if [ "$how" = idle ]; then idling[$!]=$1; else running[$!]=$1; fi
+	[ "$how" ] || wait_all
+}
+start_script() { # SOURCE
+	local name=${1#selftests/} tier
+	start "${name%.sh}" "$1" "$T_TOP/$1" # one that is not executable fails, and says so
+	[ "$(tag "$1" tiers)" = yes ] || return 0
+	for tier in ${T_TIERS-${T_LONG:+plain uring passthrough}}; do
+		T_TIER=$tier start "${name%.sh}@$tier" "$1" "$T_TOP/$1"
+	done
+}
+wait_all() {
+	local pid
+	for pid in "${!running[@]}" "${!idling[@]}"; do wait "$pid"; done
+	running=() idling=()
 }
 wait_below() {
 	local done_pid
@@ -205,6 +225,12 @@ wait_below() {
 	done
 }
 
+beside=() alone=()
+for f in selftests/*/*.sh; do
+	[[ -e $f && $f != selftests/lib/* ]] || continue
+	if [ ! -x "$f" ] && ! head -c 2 "$f" | grep -q '^#!'; then continue; fi # a helper that others source
+	case $(tag "$f" parallel) in idle) start_script "$f" ;; yes) beside+=("$f") ;; *) alone+=("$f") ;; esac
+done
 mapfile -t sources < <(find selftests/unit -name '*.c' 2>/dev/null | sort)
 for f in "${sources[@]}"; do
 	name=${f#selftests/}
@@ -217,26 +243,13 @@ for f in selftests/fuzz/*.c; do
 	name=$(basename "$f" .c)
 	start "fuzz/$name" "$f" bash -c 'fuzz "$@"' fuzz "$B/fuzz/selftests/fuzz/$name" "$FUZZ_SECONDS"
 done
-beside=() alone=()
-for f in selftests/*/*.sh; do
-	[[ -e $f && $f != selftests/lib/* ]] || continue
-	if [ ! -x "$f" ] && ! head -c 2 "$f" | grep -q '^#!'; then continue; fi # a helper that others source
-	if [ "$(tag "$f" parallel)" = yes ]; then beside+=("$f"); else alone+=("$f"); fi
-done
 # who may take long begins first, so that nobody is left to run alone at the end
 mapfile -t beside < <(for f in "${beside[@]}"; do
 	limit=$(tag "$f" timeout)
 	echo "${limit:-300} $f"
 done | sort -s -k 1,1nr | cut -d' ' -f2-)
-for f in "${beside[@]}" "${alone[@]}"; do
-	name=${f#selftests/}
-	start "${name%.sh}" "$f" "$T_TOP/$f" # one that is not executable fails, and says so
-	[ "$(tag "$f" tiers)" = yes ] || continue
-	for tier in ${T_TIERS-${T_LONG:+plain uring passthrough}}; do
-		T_TIER=$tier start "${name%.sh}@$tier" "$f" "$T_TOP/$f"
-	done
-done
-wait_below 1
+for f in "${beside[@]}" "${alone[@]}"; do start_script "$f"; done
+wait_all
 
 sums=$(cat "$work"/*.sum 2>/dev/null | awk '{p += $1; f += $2; s += $3} END {print p+0, f+0, s+0}')
 read -r passed failed skipped <<<"$sums"
@@ -245,6 +258,10 @@ if [ "$(find "$work" -name '*.sum' | wc -l)" != "$matching" ]; then
 	failed=$((failed + 1))
 fi
 if [ "$failed" != 0 ]; then
+	if [ "$matching" -gt 20 ]; then # of a long output often only the end is kept
+		echo "once more, what failed:"
+		grep -lZ '^FAIL' "$work"/*.out | xargs -0r head -qn 30
+	fi
 	awk '$2 {printf " %s", $4} END {print ""}' "$work"/*.sum 2>/dev/null | sed 's/^/failed:/'
 fi
 [ "$matching" != 0 ] || echo "no case's name matches '$pattern'"

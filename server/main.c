@@ -22,6 +22,7 @@
 #include "server/options.h"
 #include "server/process.h"
 #include "server/watch.h"
+#include "tls/creds.h"
 
 #define RING_ENTRIES	128u	/* at least: it follows the load */
 #define SLOW_START_NS	(2 * CFS_NSEC_PER_SEC)	/* longer ones are told */
@@ -31,6 +32,7 @@
 struct server {
 	struct cfs_process process;
 	struct cfs_config config;
+	struct cfs_creds *creds;	/* NULL: in the clear */
 	struct cfs_loop *loop;
 	struct cfs_clock *clock;
 	struct cfs_net *net, *local_net;
@@ -185,7 +187,7 @@ static int start(struct server *s)
 		.targets = s->targets,
 		.lease_ms = s->config.lease_ms,
 		.checkpoint_bytes = s->config.checkpoint_bytes,
-		.no_compact = s->config.no_compact,
+		.no_compact = s->config.no_compact, .no_balance = s->config.no_balance, .scrub_ms = s->config.scrub_hours * 3600000ull,
 		.started = on_started,
 		.failed = on_failed,
 		.arg = s,
@@ -198,6 +200,8 @@ static int start(struct server *s)
 		members[i] = (struct cfs_raft_member){ .id = s->config.members[i].id, .address = s->config.members[i].addr };
 	p.members = members;
 	p.n_members = s->config.n_members;
+	p.join = (const char *const *)s->config.join;
+	p.n_join = s->config.n_join;
 	p.copies = s->config.copies;
 	rc = cfs_dev_loop_create(RING_ENTRIES, (const char *const *)s->config.targets, CFS_NODE_TARGETS_MAX,
 				 &s->loop);
@@ -216,7 +220,7 @@ static int start(struct server *s)
 	if (rc)
 		return rc;
 	held_ns = cfs_clock_boot_ns(s->clock);
-	rc = cfs_net_tcp_create(s->loop, &s->net);
+	rc = cfs_net_tcp_create(s->loop, s->creds, &s->net);
 	if (!rc)
 		rc = cfs_net_loopback_create(s->loop, &s->local_net);
 	if (rc)
@@ -226,6 +230,7 @@ static int start(struct server *s)
 		return cfs_process_complain(&s->process, "no scheduler: %s", rc == -ENOMEM ? strerror(ENOMEM) : s->why);
 	p.sched = s->sched;
 	p.loop = s->loop;
+	p.creds = s->creds;
 	p.clock = s->clock;
 	p.net = s->net;
 	p.local_net = s->local_net;
@@ -267,7 +272,6 @@ static void reopen_log(struct server *s)
 {
 	int rc;
 
-	want_reopen = 0;
 	if (!s->config.log_file)
 		return;
 	rc = cfs_process_log(&s->process, s->config.log_file);
@@ -277,11 +281,30 @@ static void reopen_log(struct server *s)
 		cfs_info("log file opened anew");
 }
 
+static void reload_creds(struct server *s)
+{
+	char why[CFS_CREDS_WHY_MAX];
+	int rc = s->creds ? cfs_creds_reload(s->creds, why) : 0;
+
+	if (rc < 0)
+		cfs_err("going on with the old credentials: %s", why);
+	else if (rc)
+		cfs_info("credentials read anew from %s", s->config.tls);
+}
+
+static void on_hangup(struct server *s)
+{
+	want_reopen = 0;
+	reopen_log(s);
+	reload_creds(s);
+}
+
 static int serve(struct server *s)
 {
 	int rc;
 
-	cfs_info("claudefsd %s serving on %s, scheduler %s", CFS_VERSION, s->config.listen, cfs_sched_text(s->sched));
+	cfs_info("claudefsd %s serving on %s%s, scheduler %s", CFS_VERSION, s->config.listen, s->creds ? " with TLS" : "",
+		 cfs_sched_text(s->sched));
 	cfs_manager_notify("READY=1");
 	cfs_process_serving(&s->process);
 	while (!want_stop && !s->failed && !s->again) {
@@ -289,7 +312,7 @@ static int serve(struct server *s)
 		if (rc)
 			return cfs_process_complain(&s->process, "io_uring failed: %s", strerror(-rc));
 		if (want_reopen)
-			reopen_log(s);
+			on_hangup(s);
 		cfs_server_metrics_serve(s->metrics, s->node);
 	}
 	if (s->failed)
@@ -323,7 +346,7 @@ static bool wait_for_journal(struct server *s)
 		usleep(RETURN_PAUSE_US);	/* nothing else runs; a signal ends it early */
 		cfs_watchdog_pat(&s->watchdog);
 		if (want_reopen)
-			reopen_log(s);
+			on_hangup(s);
 	}
 	return !want_stop;
 }
@@ -407,6 +430,10 @@ int main(int argc, char **argv)
 	rc = cfs_options_read(p, argc, argv, &s.config, &o);
 	if (rc >= 0)
 		goto out;
+	if (s.config.tls && cfs_creds_open(s.config.tls, CFS_CERT_SERVER, s.why, &s.creds)) {
+		rc = cfs_process_complain(p, "%s", s.why);
+		goto out;
+	}
 	if (o.check) {
 		puts("the configuration is right");
 		rc = 0;
@@ -435,6 +462,7 @@ int main(int argc, char **argv)
 		cfs_info("stopped");
 out:
 	cfs_process_exit(p);
+	cfs_creds_close(s.creds);
 	cfs_config_free(&s.config);
 	return rc;
 }

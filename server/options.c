@@ -20,6 +20,7 @@ static void usage(FILE *f)
 	      "      --advertise H:PORT  what clients are told to connect to (default: made from listen)\n"
 	      "      --target PATH       a formatted file or block device; may be repeated\n"
 	      "      --state-dir DIR     where the working copy of the metadata lives (/var/lib/claudefs)\n"
+	      "      --tls DIR           speak only TLS, with these credentials; SIGHUP reads them anew\n"
 	      "      --log-file FILE     log there instead of stderr; SIGHUP opens it anew\n"
 	      "      --log-level LEVEL   error, warning, info (default) or debug\n"
 	      "      --metrics-port PORT metrics for Prometheus on 127.0.0.1:PORT (default: none)\n"
@@ -46,6 +47,7 @@ static const struct option long_options[] = {
 	{ "pid-file", required_argument, NULL, OPT_KEY + 6 },
 	{ "metrics-port", required_argument, NULL, OPT_KEY + 7 },
 	{ "sched", required_argument, NULL, OPT_KEY + 8 },
+	{ "tls", required_argument, NULL, OPT_KEY + 9 },
 	{ "check-config", no_argument, NULL, OPT_CHECK },
 	{ "daemon", no_argument, NULL, OPT_DAEMON },
 	{ "foreground", no_argument, NULL, OPT_FOREGROUND },
@@ -54,7 +56,7 @@ static const struct option long_options[] = {
 	{ 0 },
 };
 static const char *const option_keys[] = { "listen",   "advertise", "target",  "state_dir",
-					   "log_file", "log_level", "pid_file", "metrics_port", "sched" };
+					   "log_file", "log_level", "pid_file", "metrics_port", "sched", "tls" };
 
 static int usage_error(void)
 {
@@ -125,6 +127,8 @@ static int absolute_paths(struct cfs_config *c)
 {
 	int rc = make_absolute(&c->state_dir);
 
+	if (!rc)
+		rc = make_absolute(&c->tls);
 	if (!rc)
 		rc = make_absolute(&c->pid_file);
 	if (!rc)

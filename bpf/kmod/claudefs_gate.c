@@ -367,6 +367,12 @@ static int wait_synced(struct gate *g)
 	return READ_ONCE(g->sync_err);
 }
 
+/* as iocb_is_dsync(), but for the file that the user has open: a mount with -o sync says so there, and nowhere in the flags */
+static bool is_dsync(const struct kiocb *iocb)
+{
+	return iocb->ki_flags & IOCB_DSYNC || IS_SYNC(file_user_inode(iocb->ki_filp));
+}
+
 static ssize_t gate_write_iter(struct kiocb *iocb, struct iov_iter *from)
 {
 	struct gate *g = gate_of(file_inode(iocb->ki_filp));
@@ -375,6 +381,8 @@ static ssize_t gate_write_iter(struct kiocb *iocb, struct iov_iter *from)
 	ssize_t done = 0, n = 0;
 	struct kiocb k;
 
+	if (nowait && is_dsync(iocb))
+		return -EAGAIN;
 	while (iov_iter_count(from)) {
 		size_t want = iov_iter_count(from), there = min_t(size_t, want, SZ_1M);
 
@@ -401,7 +409,7 @@ static ssize_t gate_write_iter(struct kiocb *iocb, struct iov_iter *from)
 		if ((n <= 0 && n != -EFAULT) || !user_backed_iter(from) || nowait)
 			break;
 	}
-	if (done > 0 && (iocb->ki_flags & IOCB_DSYNC) && !nowait) {
+	if (done > 0 && is_dsync(iocb)) {
 		int err = wait_synced(g);
 
 		if (err)

@@ -3,6 +3,7 @@
 #include "client/core/client.h"
 
 #include "base/hash.h"
+#include "base/log.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -28,10 +29,15 @@ void cfs_client_changed(struct cfs_client *c, uint64_t ino)
 
 uint64_t cfs_client_features(struct cfs_client *c)
 {
-	/* an append whose place the server chooses could not be recognised when the next process is sent it again */
-	bool through = !c->o.no_through && !c->persist;
+	uint64_t unwanted = (c->o.no_through ? CFS_FEAT_THROUGH : 0) | (c->o.no_locklease ? CFS_FEAT_LOCK_LEASE : 0);
 
-	return __atomic_load_n(&c->features, __ATOMIC_RELAXED) & ~(through ? 0 : CFS_FEAT_THROUGH);
+	/*
+	 * an append whose place the server chooses could not be recognised when the next process is sent it again; and locks have to be where
+	 * they outlive this one
+	 */
+	if (c->persist)
+		unwanted |= CFS_FEAT_THROUGH | CFS_FEAT_LOCK_LEASE;
+	return __atomic_load_n(&c->features, __ATOMIC_RELAXED) & ~unwanted;
 }
 
 uint64_t cfs_client_break_gen(struct cfs_client *c)
@@ -159,9 +165,11 @@ int cfs_client_node(struct cfs_client *c, const char *addr)
 	return found;
 }
 
-void cfs_client_next_leader(struct cfs_client *c, uint32_t failed)
+struct cfs_creds *cfs_client_creds(struct cfs_client *c)
 {
-	uint32_t next = (failed + 1) % __atomic_load_n(&c->n_nodes, __ATOMIC_ACQUIRE);	/* the map has told of others */
+	char why[CFS_CREDS_WHY_MAX];
 
-	__atomic_compare_exchange_n(&c->leader, &failed, next, false, __ATOMIC_SEQ_CST, __ATOMIC_SEQ_CST);
+	if (c->o.creds && cfs_creds_reload(c->o.creds, why) < 0)
+		cfs_warn("going on with the old credentials: %s", why);
+	return c->o.creds;
 }

@@ -24,6 +24,7 @@
 #include "client/core/upward.h"
 #include "rpc/codec.h"
 #include "rpc/conn.h"
+#include "tls/creds.h"
 
 #include <linux/fuse.h>
 #include <pthread.h>
@@ -46,6 +47,7 @@ struct cfs_chan;
 struct cfs_fh;
 struct cfs_notify;
 struct cfs_locks;
+struct cfs_locallocks;
 struct cfs_offered;
 struct cfs_orphans;
 struct cfs_persist;
@@ -72,10 +74,13 @@ struct cfs_client_opts {
 	const char *const *servers;	/* host:port */
 	unsigned n_servers;
 	const char *name;		/* of the session, for people */
+	struct cfs_creds *creds;	/* borrowed; NULL: in the clear */
 	bool softerr;
 	uint32_t timeo_ms;
 	bool no_through;
+	bool no_locklease;
 	bool cache_none;
+	bool local_flock, local_posix;	/* locks that the kernel keeps: other mounts do not know of them */
 	bool ro;
 	size_t cache_entries;
 	bool bpf;			/* BPF programs may answer the kernel */
@@ -176,6 +181,7 @@ struct cfs_client {
 	struct cfs_notify *notify;
 	struct cfs_suspend *suspend;
 	struct cfs_locks *locks;
+	struct cfs_locallocks *locallocks;
 	pthread_mutex_t owed_lock;
 	struct cfs_list owed;		/* fuse_lock_ask.c: LOCKs that were given up, and have no outcome yet */
 	struct cfs_orphans *orphans;
@@ -230,6 +236,8 @@ static inline bool cfs_has_data(const struct cfs_client *c)
 /* client.c */
 /* index of the node with this address, added if new; -ENOSPC */
 int cfs_client_node(struct cfs_client *c, const char *addr);
+/* the credentials as they are in their directory now, so that renewed ones need no new mount; NULL: none */
+struct cfs_creds *cfs_client_creds(struct cfs_client *c);
 
 static inline enum cfs_session_state cfs_client_state(struct cfs_client *c)
 {
@@ -304,9 +312,15 @@ bool cfs_pause_ms(struct cfs_thread *t, uint32_t ms);
 int cfs_node_conn(struct cfs_client *c, struct cfs_thread *t, uint32_t node, uint64_t session, uint64_t by_ns,
 		  struct cfs_node_conn **ret_nc);
 void cfs_node_conn_close(struct cfs_node_conn *nc);
+/* that node does not lead: try the next one that may */
 void cfs_client_next_leader(struct cfs_client *c, uint32_t failed);
 /* fetch the cluster map if it is newer than what we have. 0 or as cfs_call() */
 int cfs_client_map_refresh(struct cfs_client *c);
+/*
+ * The same from the server at the other end, which need not lead: the one that does may be so new that we have never heard of it. For who has
+ * nothing else in flight there. 0, CFS_E_*, or as cfs_rpc_call()
+ */
+int cfs_client_map_ask(struct cfs_client *c, struct cfs_rpc_conn *conn);
 void cfs_client_map_free(struct cfs_client *c);
 uint64_t cfs_client_map_epoch(struct cfs_client *c);	/* 0: none yet */
 

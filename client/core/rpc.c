@@ -95,7 +95,7 @@ int cfs_node_conn(struct cfs_client *c, struct cfs_thread *t, uint32_t node, uin
 		left_ms = ms_until(by_ns);
 		if (!left_ms)
 			return -ETIMEDOUT;
-		rc = cfs_rpc_connect(c->nodes[node], (uint32_t)cfs_min(CONNECT_MS, left_ms), &nc->conn);
+		rc = cfs_rpc_connect(c->nodes[node], cfs_client_creds(c), (uint32_t)cfs_min(CONNECT_MS, left_ms), &nc->conn);
 		if (rc)
 			return rc;
 		id = cfs_count(c, reconnects);
@@ -429,7 +429,7 @@ unreachable:
 		*ret = -ESHUTDOWN;
 		return true;
 	}
-	if (rc == -ECONNREFUSED || rc == -EHOSTUNREACH || rc == -ETIMEDOUT)
+	if (rc == -ECONNREFUSED || rc == -EHOSTUNREACH || rc == -ETIMEDOUT || cfs_tls_is_error(rc))
 		cfs_client_next_leader(c, leader);
 	*ret = back_off(a, 0);
 	return *ret != 0;
@@ -542,6 +542,7 @@ static int run_call(struct cfs_client *c, struct cfs_call *call, bool *ret_maybe
 	if (rc >= 0)
 		cfs_client_heard(a.t);
 	finish_slot(&a, rc);
+	call->session_gen = a.session_gen;
 	*ret_maybe_done = a.maybe_done;
 	if (rc == CFS_E_BADSESSION && a.maybe_done && !call->mutating)
 		*ret_maybe_done = false;

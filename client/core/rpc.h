@@ -36,6 +36,7 @@ struct cfs_call {
 	void *rep_payload;
 	uint32_t rep_payload_max, rep_payload_len;
 	uint64_t break_gen;		/* out: the client's break_gen before the request was sent */
+	uint64_t session_gen;		/* out: cfs_client.session_gen of the session that it was made under */
 	uint32_t timeout_ms;		/* 0: as the mount's options say; else give up after this: -ETIMEDOUT */
 	bool settles;			/* when it is given up, the caller calls cfs_call_settle() */
 	struct cfs_parked *parked;	/* out, for that */
@@ -143,5 +144,7 @@ void cfs_client_avoid_target(struct cfs_client *c, uint32_t target);
  * (another client's: ours are made from the map) has that fetched, so no flight may be under way
  */
 unsigned cfs_client_pg_targets(struct cfs_client *c, const struct cfs_oid *oid, uint32_t *targets, unsigned max);
+/* the same to read from: behind them the targets that are leaving the cluster, which may have what the others are still to get */
+unsigned cfs_client_copies(struct cfs_client *c, const struct cfs_oid *oid, uint32_t *targets, unsigned max);
 
 #endif

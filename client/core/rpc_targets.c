@@ -16,6 +16,8 @@
 #define MAP_TARGETS_MAX	4096u
 #define MAP_PGS_MAX	65536u
 #define MAP_REPLICAS_MAX 16u
+#define MAP_MS		10000u
+#define MAP_ASK_MS	2000u
 #define TARGET_PATIENCE_MS 3000u	/* for a target of several: another one may have the same bytes */
 #define AVOID_NS	(30 * CFS_NSEC_PER_SEC)
 
@@ -25,6 +27,7 @@ struct cfs_cmap {
 	struct target {
 		uint32_t id, node;
 		bool up;
+		bool leaving;			/* in no group any more, but it may be the only one to have some copies */
 		uint64_t avoid_until_ns;	/* atomic */
 	} *targets;
 	uint32_t *pgs;			/* n_pgs * replicas target ids */
@@ -68,7 +71,9 @@ static int decode_targets(struct cfs_client *c, struct cfs_cmap *m, struct cfs_c
 		node = t.addr[0] ? cfs_client_node(c, t.addr) : (int)__atomic_load_n(&c->leader, __ATOMIC_ACQUIRE);
 		if (node < 0)
 			return node;
-		m->targets[i] = (struct target){ cfs_le32_to_cpu(t.id), (uint32_t)node, cfs_le32_to_cpu(t.state) == 1, 0 };
+		m->targets[i] = (struct target){ .id = cfs_le32_to_cpu(t.id), .node = (uint32_t)node,
+						 .up = cfs_le32_to_cpu(t.state) & CFS_TARGET_UP,
+						 .leaving = cfs_le32_to_cpu(t.state) & CFS_TARGET_LEAVING };
 		m->n_up += m->targets[i].up;
 	}
 	return 0;
@@ -112,20 +117,11 @@ out:
 	return rc;
 }
 
-int cfs_client_map_refresh(struct cfs_client *c)
+static int map_take(struct cfs_client *c, const void *body, uint32_t len)
 {
-	struct cfs_call call = { .opcode = CFS_OP_MAP, .rep_max = CFS_BODY_MAX, .timeout_ms = 10000 };
-	struct cfs_cmap *fresh = NULL, *old = NULL;
-	void *buf = malloc(CFS_BODY_MAX);
-	int rc = -ENOMEM;
+	struct cfs_cmap *fresh = NULL, *old;
+	int rc = map_decode(c, body, len, &fresh);
 
-	if (!buf)
-		return rc;
-	call.rep = buf;
-	rc = cfs_call(c, &call);
-	if (!rc)
-		rc = map_decode(c, buf, call.rep_len, &fresh);
-	free(buf);
 	if (rc)
 		return rc;
 	pthread_rwlock_wrlock(&c->map_lock);
@@ -138,6 +134,65 @@ int cfs_client_map_refresh(struct cfs_client *c)
 	pthread_rwlock_unlock(&c->map_lock);
 	map_free(old);
 	return 0;
+}
+
+int cfs_client_map_refresh(struct cfs_client *c)
+{
+	struct cfs_call call = { .opcode = CFS_OP_MAP, .rep_max = CFS_BODY_MAX, .timeout_ms = MAP_MS };
+	int rc;
+
+	call.rep = malloc(CFS_BODY_MAX);
+	if (!call.rep)
+		return -ENOMEM;
+	rc = cfs_call(c, &call);
+	if (!rc)
+		rc = map_take(c, call.rep, call.rep_len);
+	free(call.rep);
+	return rc;
+}
+
+int cfs_client_map_ask(struct cfs_client *c, struct cfs_rpc_conn *conn)
+{
+	struct cfs_rpc_reply r = { .body_max = CFS_BODY_MAX };
+	struct cfs_msg_hdr hdr;
+	int rc;
+
+	r.body = malloc(CFS_BODY_MAX);
+	if (!r.body)
+		return -ENOMEM;
+	cfs_hdr_init(&hdr, CFS_OP_MAP);
+	hdr.tag = cfs_cpu_to_le64(UINT64_MAX); /* others count up from 1 */
+	rc = cfs_rpc_call(conn, &hdr, NULL, 0, NULL, 0, &r, -1, cfs_boot_ns() + MAP_ASK_MS * CFS_NSEC_PER_MSEC);
+	if (!rc)
+		rc = (int)cfs_le32_to_cpu(r.hdr.status);
+	if (!rc)
+		rc = map_take(c, r.body, r.body_len);
+	free(r.body);
+	return rc;
+}
+
+/* does it have targets? map_lock is held */
+static bool in_map(const struct cfs_client *c, uint32_t node)
+{
+	for (uint32_t i = 0; c->map && i < c->map->n_targets; i++)
+		if (c->map->targets[i].node == node)
+			return true;
+	return false;
+}
+
+void cfs_client_next_leader(struct cfs_client *c, uint32_t failed)
+{
+	uint32_t n = __atomic_load_n(&c->n_nodes, __ATOMIC_ACQUIRE), next = failed;
+
+	/* not those that have left: who has been mounted for long may know many of them */
+	pthread_rwlock_rdlock(&c->map_lock);
+	for (uint32_t i = 1; i <= n; i++) {
+		next = (failed + i) % n;
+		if (next < c->n_servers || in_map(c, next))
+			break;
+	}
+	pthread_rwlock_unlock(&c->map_lock);
+	__atomic_compare_exchange_n(&c->leader, &failed, next, false, __ATOMIC_SEQ_CST, __ATOMIC_SEQ_CST);
 }
 
 /* the node of a target; -ENODEV. ret_patience_ms: how long to insist, 0: as the mount's options say */
@@ -204,7 +259,7 @@ bool cfs_client_target_good(struct cfs_client *c, uint32_t target)
 	pthread_rwlock_rdlock(&c->map_lock);
 	for (uint32_t i = 0; c->map && i < c->map->n_targets; i++)
 		if (c->map->targets[i].id == target)
-			good = c->map->targets[i].up &&
+			good = c->map->targets[i].up && !c->map->targets[i].leaving &&
 			       __atomic_load_n(&c->map->targets[i].avoid_until_ns, __ATOMIC_RELAXED) <= now_ns;
 	pthread_rwlock_unlock(&c->map_lock);
 	return good;
@@ -255,6 +310,18 @@ unsigned cfs_client_pg_targets(struct cfs_client *c, const struct cfs_oid *oid, 
 
 	if (!n && !cfs_client_map_refresh(c))
 		n = pg_targets(c, pg, targets, max);
+	return n;
+}
+
+unsigned cfs_client_copies(struct cfs_client *c, const struct cfs_oid *oid, uint32_t *targets, unsigned max)
+{
+	unsigned n = cfs_client_pg_targets(c, oid, targets, max);
+
+	pthread_rwlock_rdlock(&c->map_lock);
+	for (uint32_t i = 0; c->map && i < c->map->n_targets && n < max; i++)
+		if (c->map->targets[i].leaving && c->map->targets[i].up)
+			targets[n++] = c->map->targets[i].id;
+	pthread_rwlock_unlock(&c->map_lock);
 	return n;
 }
 

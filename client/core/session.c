@@ -128,8 +128,16 @@ static void drop_conn(struct cfs_session *s)
 
 static void see_epoch(struct cfs_session *s, uint64_t epoch)
 {
-	if (epoch && epoch != __atomic_load_n(&s->c->leader_epoch, __ATOMIC_ACQUIRE))
-		s->reclaim_epoch = epoch;
+	if (epoch) /* if it is the one we know: whom we still wanted to tell does not lead */
+		s->reclaim_epoch = epoch != __atomic_load_n(&s->c->leader_epoch, __ATOMIC_ACQUIRE) ? epoch : 0;
+}
+
+/* who answers does not lead */
+static void go_on(struct cfs_session *s)
+{
+	if (s->conn)
+		cfs_client_map_ask(s->c, s->conn);
+	cfs_client_next_leader(s->c, s->node);
 }
 
 static int connect_callback(struct cfs_session *s)
@@ -139,7 +147,8 @@ static int connect_callback(struct cfs_session *s)
 	struct cfs_hello_rep rep;
 	int rc;
 
-	rc = cfs_rpc_connect(c->nodes[leader], CONNECT_MS, &s->conn);
+	s->node = leader;
+	rc = cfs_rpc_connect(c->nodes[leader], cfs_client_creds(c), CONNECT_MS, &s->conn);
 	if (!rc)
 		rc = cfs_rpc_hello(s->conn, CFS_ROLE_CALLBACK, cfs_client_session(c), c->cluster, &rep, -1,
 				   cfs_boot_ns() + ms_ns(IO_MS));
@@ -153,6 +162,8 @@ static int connect_callback(struct cfs_session *s)
 		return 0;
 	}
 	drop_conn(s);
+	if (cfs_tls_is_error(rc))	/* waiting does not help, somebody has to */
+		cfs_warn("cannot reach %s: %s", c->nodes[leader], cfs_session_why(rc));
 	if (rc == CFS_E_BADSESSION)
 		cfs_session_report_lost(c, cfs_client_session(c));
 	else
@@ -191,6 +202,12 @@ static void refresh_map(struct cfs_client *c, void *arg)
 		cfs_warn("cannot fetch the cluster map: %s", strerror(rc < 0 ? -rc : rc < 512 ? rc : EPROTO));
 }
 
+static void pause_longer(struct cfs_session *s)
+{
+	s->backoff_ms = s->backoff_ms ? cfs_min(2 * s->backoff_ms, 500u) : 20;
+	poll(NULL, 0, (int)s->backoff_ms); /* kicks of waiting threads do not shorten it */
+}
+
 static void pong(struct cfs_session *s, const struct cfs_rpc_reply *r)
 {
 	struct cfs_client *c = s->c;
@@ -211,8 +228,9 @@ static void pong(struct cfs_session *s, const struct cfs_rpc_reply *r)
 	cfs_take_struct(&cur, &rep);
 	if (status || cfs_cursor_end(&cur)) {
 		if (status == CFS_E_NOTLEADER)
-			cfs_client_next_leader(c, __atomic_load_n(&c->leader, __ATOMIC_ACQUIRE));
+			go_on(s);
 		drop_conn(s);
+		pause_longer(s);	/* none may lead for a while */
 		return;
 	}
 	see_epoch(s, cfs_le64_to_cpu(rep.leader_epoch));
@@ -350,12 +368,6 @@ static void nap(struct cfs_session *s, uint32_t ms)
 		return;
 }
 
-static void pause_longer(struct cfs_session *s)
-{
-	s->backoff_ms = s->backoff_ms ? cfs_min(2 * s->backoff_ms, 500u) : 20;
-	poll(NULL, 0, (int)s->backoff_ms); /* kicks of waiting threads do not shorten it */
-}
-
 /* bring what is missing into being; false: not yet */
 static bool ready(struct cfs_session *s)
 {
@@ -390,6 +402,8 @@ static bool ready(struct cfs_session *s)
 		rc = cfs_session_reclaim(s);
 		if (rc == CFS_E_BADSESSION)
 			cfs_session_report_lost(c, cfs_client_session(c));
+		else if (rc == CFS_E_NOTLEADER)	/* it did once. Maybe no thread asks anything, so nobody else goes on to the next */
+			go_on(s);
 		if (rc) {
 			drop_conn(s);
 			pause_longer(s);

@@ -53,13 +53,15 @@ int cfs_session_open_at(struct cfs_client *c, uint32_t node)
 		c->sess->nonce_set = true;
 	}
 	sent_ns = cfs_boot_ns();
-	rc = cfs_rpc_connect(c->nodes[node], CONNECT_MS, &conn);
+	rc = cfs_rpc_connect(c->nodes[node], cfs_client_creds(c), CONNECT_MS, &conn);
 	if (rc)
 		return rc;
 	rc = cfs_rpc_hello(conn, CFS_ROLE_WORKER, 0, memcmp(c->cluster, any, 16) ? c->cluster : NULL, &hello, -1,
 			   cfs_boot_ns() + ms_ns(IO_MS));
 	if (!rc)
 		rc = session_open_request(c, conn, &rep);
+	if (rc == CFS_E_NOTLEADER)
+		cfs_client_map_ask(c, conn);
 	cfs_rpc_close(conn);
 	if (rc)
 		return rc;
@@ -95,7 +97,7 @@ const char *cfs_session_why(int rc)
 	case CFS_E_GRACE:
 		return "it is starting up";
 	default:
-		return strerror(rc < 0 ? -rc : rc < 512 ? rc : EPROTO);
+		return rc < 0 ? cfs_tls_strerror(rc) : strerror(rc < 512 ? rc : EPROTO);
 	}
 }
 
@@ -106,7 +108,7 @@ int cfs_session_open_first(struct cfs_client *c, char *err, size_t errlen)
 
 	do {
 		soft = 0;
-		for (uint32_t i = 0; i < c->n_servers; i++) {
+		for (uint32_t i = 0; i < __atomic_load_n(&c->n_nodes, __ATOMIC_ACQUIRE); i++) {
 			rc = cfs_session_open_at(c, i);
 			if (!rc)
 				return 0;

@@ -395,6 +395,14 @@ void cfs_cachefile_let_go(struct cfs_cachestore *s, struct cfs_cachefile *cf)
 	cfs_cachefile_unpin(s, cf);
 }
 
+int cfs_cachefile_zero(struct cfs_cachefile *cf, uint64_t off, uint64_t len)
+{
+	CFS_ASSERT(cf->kept);
+	if (off >= CFS_CACHE_FAR || len > CFS_CACHE_FAR - off)
+		return -EFBIG;
+	return fallocate(cf->fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, (off_t)off, (off_t)len) ? -errno : 0;
+}
+
 int cfs_cachefile_resize(struct cfs_cachefile *cf, uint64_t size)
 {
 	CFS_ASSERT(cf->kept && size <= CFS_CACHE_FAR);

@@ -68,6 +68,8 @@ void cfs_cachefile_punch(struct cfs_cachestore *s, struct cfs_cachefile *cf, uin
  */
 int cfs_cachefile_keep(struct cfs_cachestore *s, struct cfs_cachefile *cf);
 void cfs_cachefile_let_go(struct cfs_cachestore *s, struct cfs_cachefile *cf);
+/* [off, off+len) of a kept one reads as zeros, and takes no room. 0; -EOPNOTSUPP: its file system knows no holes; or -errno */
+int cfs_cachefile_zero(struct cfs_cachefile *cf, uint64_t off, uint64_t len);
 /* a kept one ends at `size` <= CFS_CACHE_FAR; what it grows by reads as zeros. 0 or -errno */
 int cfs_cachefile_resize(struct cfs_cachefile *cf, uint64_t size);
 

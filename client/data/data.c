@@ -351,17 +351,40 @@ static void del(struct cfs_rangeset *s, uint64_t *counter, uint64_t off, uint64_
 		__atomic_sub_fetch(counter, before - s->bytes, __ATOMIC_RELAXED);
 }
 
+static void valid_changed(struct cfs_data *d, uint64_t held_before)
+{
+	if (cfs_data_held(d) != held_before)
+		__atomic_add_fetch(&d->g->cached_bytes, cfs_data_held(d) - held_before, __ATOMIC_RELAXED);
+}
+
 void cfs_data_valid_add(struct cfs_data *d, uint64_t off, uint64_t end)
 {
+	uint64_t before = cfs_data_held(d);
 	struct cfs_range r;
 
 	CFS_ASSERT(!d->old || !cfs_rangeset_next(&d->old->valid, off, &r) || r.off >= end);
-	add(&d->valid, &d->g->cached_bytes, off, end);
+	cfs_rangeset_add(&d->valid, off, end);
+	cfs_rangeset_del(&d->holes, off, end);
+	valid_changed(d, before);
+}
+
+void cfs_data_hole_add(struct cfs_data *d, uint64_t off, uint64_t end)
+{
+	uint64_t before = cfs_data_held(d);
+
+	cfs_data_old_del(d, off, end);
+	cfs_rangeset_add(&d->valid, off, end);
+	cfs_rangeset_add(&d->holes, off, end);
+	valid_changed(d, before);
 }
 
 void cfs_data_valid_del(struct cfs_data *d, uint64_t off, uint64_t end)
 {
-	del(&d->valid, &d->g->cached_bytes, off, end);
+	uint64_t before = cfs_data_held(d);
+
+	cfs_rangeset_del(&d->valid, off, end);
+	cfs_rangeset_del(&d->holes, off, end);
+	valid_changed(d, before);
 }
 
 void cfs_data_old_add(struct cfs_data *d, uint64_t off, uint64_t end)
@@ -386,6 +409,8 @@ void cfs_data_old_del(struct cfs_data *d, uint64_t off, uint64_t end)
 
 void cfs_data_dirty_add(struct cfs_data *d, uint64_t off, uint64_t end)
 {
+	if (d->holes.n)
+		cfs_data_valid_add(d, off, end);	/* it was valid, but perhaps as a hole */
 	add(&d->dirty, &d->g->dirty_bytes, off, end);
 }
 

@@ -73,7 +73,7 @@ static int prepare(struct cfs_data_ctx *g, struct cfs_data_fetch *f, struct try 
 		if (!f->bounce)
 			return f->rc = -ENOMEM;
 	}
-	t->n_targets = cfs_client_pg_targets(g->c, &f->ext.oid, t->targets, CFS_DATA_REPLICAS_MAX);
+	t->n_targets = cfs_client_copies(g->c, &f->ext.oid, t->targets, CFS_DATA_REPLICAS_MAX);
 	if (!t->n_targets)
 		cfs_warn("object %" PRIx64 ".%" PRIx64 ": the cluster map does not say where it is",
 			 cfs_le64_to_cpu(f->ext.oid.owner), cfs_le64_to_cpu(f->ext.oid.seq));

@@ -146,7 +146,7 @@ static void evict_one(struct cfs_data *d)
 {
 	pthread_mutex_lock(&d->lock);
 	/* inline content that is being written must stay complete */
-	if ((d->valid.bytes > d->dirty.bytes || d->old) && !d->n_io && !d->flushing && !d->recalling && !d->drop_later &&
+	if ((cfs_data_held(d) > d->dirty.bytes || d->old) && !d->n_io && !d->flushing && !d->recalling && !d->drop_later &&
 	    !(d->inline_srv && d->lease == CFS_LEASE_EXCL))
 		cfs_data_drop_clean(d);
 	pthread_mutex_unlock(&d->lock);

@@ -41,8 +41,8 @@ static void note(struct cfs_data *d, const struct cfs_gate_taken *t)
 		return;
 	CFS_ASSERT(d->lease == CFS_LEASE_EXCL);
 	if (t->size > d->size) {
-		/* a gap before what was written is zeros in the cache file, too */
-		cfs_data_valid_add(d, d->size, t->size);
+		/* a gap before what was written is a hole in the cache file, too */
+		cfs_data_hole_add(d, d->size, t->size);
 		d->size = t->size;
 	}
 	for (uint32_t i = 0; i < t->n; i++)

@@ -47,7 +47,7 @@ struct cfs_data_ctx {
 	uint64_t inherited_ms;		/* when it was taken over, if it was */
 	struct cfs_data_shard shards[CFS_DATA_SHARDS];
 	uint64_t n_inodes;		/* atomic */
-	uint64_t cached_bytes;		/* atomic: valid bytes of all inodes */
+	uint64_t cached_bytes;		/* atomic: valid bytes of all inodes, but for their holes */
 	uint64_t dirty_bytes;		/* atomic: dirty, and being written back */
 	int last_error;			/* atomic: of the last write-back, 0 when it worked */
 
@@ -162,6 +162,7 @@ struct cfs_data {
 	bool kill_pending;		/* which is to be committed */
 	bool inline_srv;		/* the server has the content inside the inode */
 	struct cfs_rangeset valid, dirty, served;
+	struct cfs_rangeset holes;	/* of what is valid: in a gate's file, zeros that take no room in it */
 	struct cfs_extcache ext;
 	struct cfs_cachefile cf;
 	struct cfs_data_old *old;	/* NULL: nothing; else not empty */
@@ -195,6 +196,12 @@ void cfs_data_use(struct cfs_data *d);
 /* d->lock held: ranges with the counters that go with them */
 void cfs_data_valid_add(struct cfs_data *d, uint64_t off, uint64_t end);
 void cfs_data_valid_del(struct cfs_data *d, uint64_t off, uint64_t end);
+void cfs_data_hole_add(struct cfs_data *d, uint64_t off, uint64_t end);		/* valid, and see cfs_data.holes */
+/* bytes that the cache has of it */
+static inline uint64_t cfs_data_held(const struct cfs_data *d)
+{
+	return d->valid.bytes - d->holes.bytes;
+}
 void cfs_data_dirty_add(struct cfs_data *d, uint64_t off, uint64_t end);
 void cfs_data_dirty_del(struct cfs_data *d, uint64_t off, uint64_t end);
 void cfs_data_old_add(struct cfs_data *d, uint64_t off, uint64_t end);	/* d->old is there */

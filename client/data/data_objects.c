@@ -7,7 +7,7 @@
  * as its objects have been written. An object belongs to one inode. Long
  * ranges are cut where the file's offset is a multiple of CFS_OBJECT_MAX, so that rewriting replaces whole
  * objects; short scattered ranges of a file are packed together, an extent each. An object that cannot be written to
- * all its targets is written again under another name to another placement group; the rest of it is garbage for scrub.
+ * all its targets is written again under another name to another placement group; the rest of it is garbage, which servers find.
  * A round belongs to one thread; the buffers come from a bounded pool.
  */
 #include "client/data/data_i.h"

@@ -22,8 +22,8 @@
 
 static bool worth(const struct cfs_data *d)
 {
-	return !d->inline_srv && !d->gone && d->valid.bytes >= KEEP_MIN &&
-	       d->valid.bytes / WORTH >= (uint64_t)d->ext.n + d->ext.known.n + d->valid.n;
+	return !d->inline_srv && !d->gone && cfs_data_held(d) >= KEEP_MIN &&
+	       cfs_data_held(d) / WORTH >= (uint64_t)d->ext.n + d->ext.known.n + d->valid.n;
 }
 
 void cfs_data_old_discard(struct cfs_data *d, uint64_t off, uint64_t end)
@@ -53,6 +53,7 @@ void cfs_data_keep_content(struct cfs_data *d)
 		return;
 	}
 	cfs_rangeset_add_set(&valid, &d->valid);
+	cfs_rangeset_del_set(&valid, &d->holes);
 	cfs_data_valid_del(d, 0, UINT64_MAX);
 	for (uint64_t pos = 0; cfs_rangeset_next(&valid, pos, &v); pos = v.end) {
 		v.off = cfs_max(v.off, pos);

@@ -19,6 +19,7 @@
 #define KEEP_MAX	CFS_CRC_BLOCK	/* reads up to this leave their blocks in the cache */
 #define NEAR		512u		/* extents before and behind one that may be in its blocks, too */
 #define COMPLETE_STEP	(1ull << 20)
+#define HOLE_MIN	CFS_CRC_BLOCK	/* smaller ones are filled with zeros */
 #define LOOKS_MAX	1000u		/* how often the extents may change under a read */
 
 struct plan {
@@ -66,6 +67,20 @@ static bool comes_along(const struct cfs_data *d, const struct plan *p, const st
 	return false;
 }
 
+/* where the zeros from pos on end that are neither cached nor stored anywhere, as far as is known; pos: there are none. Lock and lease held */
+static uint64_t zeros_until(const struct cfs_data *d, uint64_t pos, uint64_t end)
+{
+	struct cfs_ext e;
+	uint64_t stop;
+
+	if (pos >= d->srv_size)		/* grown here, never written */
+		return end;
+	end = cfs_min(end, d->srv_size);
+	if (d->inline_srv)
+		return pos >= CFS_INLINE_MAX ? end : pos;
+	return cfs_extcache_at(&d->ext, pos, &stop, &e) == CFS_EXT_HOLE ? cfs_min(end, stop) : pos;
+}
+
 /* lock held, lease held. 0; -EAGAIN: p->end is not known; -errno */
 static int plan_make(struct cfs_data *d, struct plan *p, unsigned char *buf, uint64_t off, uint64_t end)
 {
@@ -95,39 +110,22 @@ static int plan_make(struct cfs_data *d, struct plan *p, unsigned char *buf, uin
 			}
 			stop = cfs_min(stop, r.off);
 		}
-		if (pos >= d->srv_size) {	/* grown here, never written */
-			memset(dst, 0, stop - pos);
-			pos = stop;
+		r.end = zeros_until(d, pos, stop);
+		if (r.end > pos) {
+			memset(dst, 0, r.end - pos);
+			pos = r.end;
 			continue;
 		}
-		stop = cfs_min(stop, d->srv_size);
-		if (d->inline_srv) {
-			rc = -EAGAIN;
-			if (pos >= CFS_INLINE_MAX) {
-				memset(dst, 0, stop - pos);
-				pos = stop;
-				rc = 0;
-			}
-			continue;
-		}
-		switch (cfs_extcache_at(&d->ext, pos, &r.end, &e)) {
-		case CFS_EXT_UNKNOWN:
+		if (d->inline_srv || cfs_extcache_at(&d->ext, pos, &r.end, &e) == CFS_EXT_UNKNOWN) {
 			rc = -EAGAIN;
 			continue;
-		case CFS_EXT_HOLE:
-			stop = cfs_min(stop, r.end);
-			memset(dst, 0, stop - pos);
-			break;
-		case CFS_EXT_DATA:
-			if (comes_along(d, p, &e, pos))
-				goto out;
-			stop = cfs_min(stop, r.end);
-			plan_object(p, &e, pos, stop, dst);
-			break;
 		}
+		if (comes_along(d, p, &e, pos))
+			break;
+		stop = cfs_min(stop, cfs_min(r.end, d->srv_size));
+		plan_object(p, &e, pos, stop, dst);
 		pos = stop;
 	}
-out:
 	p->end = pos;
 	/* what is known can be read first */
 	return rc == -EAGAIN && pos > off ? 0 : rc;
@@ -273,6 +271,24 @@ static int step(struct cfs_data *d, unsigned char *buf, uint64_t *pos, uint64_t 
 	return rc;
 }
 
+/* pos is in no long hole: where the next one begins. As zeros_until() */
+static uint64_t hole_after(const struct cfs_data *d, uint64_t pos, uint64_t end)
+{
+	while (pos < end) {
+		uint64_t hole = zeros_until(d, pos, end), stop;
+		struct cfs_ext e;
+
+		if (hole - pos >= HOLE_MIN)
+			return pos;
+		if (hole == pos && d->inline_srv)
+			return cfs_min(end, CFS_INLINE_MAX);
+		if (hole == pos && cfs_extcache_at(&d->ext, pos, &stop, &e) == CFS_EXT_UNKNOWN)
+			return end;
+		pos = hole == pos ? stop : hole;
+	}
+	return end;
+}
+
 int cfs_data_complete(struct cfs_data *d)
 {
 	unsigned char *buf = NULL;
@@ -282,7 +298,7 @@ int cfs_data_complete(struct cfs_data *d)
 	int rc = 0;
 
 	while (!rc && pos < d->size) {
-		uint64_t at = pos, end = cfs_min(d->size, pos + COMPLETE_STEP);
+		uint64_t at = pos, end = d->size, hole;
 		uint32_t break_seq = d->break_seq, content_seq = d->content_seq;
 		struct cfs_range r;
 
@@ -293,6 +309,18 @@ int cfs_data_complete(struct cfs_data *d)
 			}
 			end = cfs_min(end, r.off);
 		}
+		hole = zeros_until(d, pos, end);
+		if (hole - pos >= HOLE_MIN) {
+			rc = cfs_cachefile_zero(&d->cf, pos, hole - pos);
+			if (!rc) {
+				cfs_data_hole_add(d, pos, hole);
+				pos = hole;
+				continue;
+			}
+			if (rc != -EOPNOTSUPP)
+				break;
+		}
+		end = hole_after(d, pos, cfs_min(end, pos + COMPLETE_STEP));
 		if (!buf)
 			buf = malloc(COMPLETE_STEP);
 		rc = buf ? step(d, buf, &at, end, &gone) : -ENOMEM;

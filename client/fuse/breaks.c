@@ -12,6 +12,7 @@
 #include "client/core/persist.h"
 #include "client/data/data.h"
 #include "client/fuse/inode.h"
+#include "client/fuse/locallocks.h"
 #include "client/fuse/notify.h"
 #include "client/fuse/orphans.h"
 
@@ -114,6 +115,8 @@ void cfs_breaks_drop_all(struct cfs_client *c, bool lost)
 	for (size_t i = 0; i < l.n; i++)
 		cfs_notify_attr(c, l.v[i]);
 	free(l.v);
+	if (lost)
+		cfs_locallocks_lost(c);
 	if (lost && cfs_has_data(c))
 		cfs_data_session_lost(c);
 }
@@ -277,6 +280,8 @@ static void forget_here(struct cfs_client *c, struct item *it)
 
 static void forget_in_kernel(struct cfs_client *c, struct item *it)
 {
+	if (it->flags & CFS_BRK_LOCKS)
+		cfs_locallocks_recall(c, it->ino);
 	if (it->flags & CFS_BRK_DIR)
 		cfs_breaks_drop_dir(c, it->dir);
 	if ((it->flags & CFS_BRK_NAME) && cfs_lease_kernel_keeps(it->kernel_until, cfs_boot_ns()))

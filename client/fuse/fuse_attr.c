@@ -201,6 +201,29 @@ void cfs_fuse_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	find_attr(&op, ino, fi && fi->fh ? cfs_fh_of(op.c, fi) : NULL, reply_attr);
 }
 
+static void reply_entry(fuse_req_t req, const struct stat *st, const struct cfs_attr *attr, double keep)
+{
+	const struct fuse_entry_param e = { .ino = cfs_attr_ino(attr), .generation = cfs_le64_to_cpu(attr->gen), .attr = *st,
+					    .attr_timeout = keep };
+
+	fuse_reply_entry(req, &e);
+}
+
+void cfs_op_lookup_dots(struct cfs_op *op, uint64_t ino, bool up)
+{
+	struct cfs_attr attr;
+	int rc = up ? cfs_op_getattr(op, ino, &attr) : 0;
+
+	if (!rc && up) {
+		ino = cfs_le64_to_cpu(attr.dotdot);
+		rc = ino ? 0 : ESTALE;	/* removed */
+	}
+	if (rc)
+		cfs_op_err(op, rc);
+	else
+		find_attr(op, ino, NULL, reply_entry);
+}
+
 static void reply_statx(fuse_req_t req, const struct stat *st, const struct cfs_attr *attr, double keep)
 {
 	struct statx sx = {

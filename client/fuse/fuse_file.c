@@ -271,6 +271,8 @@ static bool fill_open(struct cfs_client *c, struct cfs_fh *fh, struct fuse_file_
 	fi->direct_io = want == CFS_IO_DIRECT;
 	/* else the kernel would drop the pages that others have open, too; with a backing file it takes no such word */
 	fi->keep_cache = want != CFS_IO_PASSTHROUGH && !c->o.cache_none && !cfs_data_inherited(fh->i->data);
+	/* a close(2) has to tell of two things: locks end with it, and what could not be written is reported */
+	fi->noflush = c->o.local_posix && c->o.local_flock && (fi->flags & O_ACCMODE) == O_RDONLY;
 	offer(c, fh);
 	return true;
 }
@@ -509,22 +511,49 @@ static void unlock_owner(struct cfs_op *op, struct cfs_inode *i, uint64_t owner)
 	cfs_inode_owner_gone(op->c->persist, &taken);
 }
 
+/* somebody has closed it, perhaps as the last one */
+static void locks_closing(struct cfs_fh *fh)
+{
+	struct cfs_inode *i = fh->i;
+
+	pthread_mutex_lock(&i->lock);
+	i->closing += !fh->closing;
+	fh->closing = true;
+	i->closed_ns = cfs_boot_ns();
+	pthread_mutex_unlock(&i->lock);
+}
+
 void cfs_fuse_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
 	struct cfs_op op = cfs_op_begin(req);
 	struct cfs_fh *fh = cfs_op_fh(&op, fi);
+	uint64_t owner;
 
 	(void)ino;
 	if (!fh)
 		return;
 	unlock_owner(&op, fh->i, fi->lock_owner);
+	if (__atomic_load_n(&fh->flocked, __ATOMIC_RELAXED) || cfs_inode_owner_of_fh(fh->i, fh, &owner))
+		locks_closing(fh);
 	cfs_op_err(&op, cfs_op_errno(cfs_data_error(fh->i->data, fh->err_seen)));
 }
 
-static void count_releasing(struct cfs_inode *i, int by)
+static void locks_releasing(struct cfs_fh *fh)
 {
+	pthread_mutex_lock(&fh->i->lock);
+	fh->i->releasing++;
+	pthread_mutex_unlock(&fh->i->lock);
+}
+
+static void locks_released(struct cfs_fh *fh)
+{
+	struct cfs_inode *i = fh->i;
+
 	pthread_mutex_lock(&i->lock);
-	i->releasing += (unsigned)by;
+	i->releasing--;
+	i->closing -= fh->closing;
+	fh->closing = false;
+	__atomic_add_fetch(&i->released, 1, __ATOMIC_RELEASE);
 	pthread_mutex_unlock(&i->lock);
 }
 
@@ -588,15 +617,15 @@ void cfs_fuse_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 
 	if (!fh)
 		return;
-	locks = fi->flock_release || cfs_inode_owner_of_fh(fh->i, fh, &owner);
+	locks = fi->flock_release || cfs_inode_owner_of_fh(fh->i, fh, &owner) || fh->closing;
 	if (locks)
-		count_releasing(fh->i, 1);
+		locks_releasing(fh);
 	if (fi->flock_release)
 		cfs_op_unlock_all(&op, ino, fi->lock_owner, CFS_LOCK_FLOCK);
 	while (cfs_inode_owner_of_fh(fh->i, fh, &owner)) /* OFD locks end with their open file */
 		unlock_owner(&op, fh->i, owner);
 	if (locks)
-		count_releasing(fh->i, -1);
+		locks_released(fh);
 	if (park(fh) || !last_user(fh)) {
 		cfs_op_err(&op, 0);
 		return;

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: MIT
 /*
- * fuse_lock.c - fcntl(2) and flock(2) locks: replicated state of the server under this session. Waiting is locks.c's. A lock
- * is first asked for without waiting, on the worker's own connection: that is the common case.
+ * fuse_lock.c - fcntl(2) and flock(2) locks: replicated state of the server under this session, or, while nobody else locks the file, a
+ * matter of this mount alone (locallocks.h). Waiting at the server is locks.c's. A lock is first asked for without waiting, on the
+ * worker's own connection: that is the common case.
  */
 #include "client/fuse/fuse_ops_i.h"
+#include "client/fuse/locallocks.h"
 #include "client/fuse/locks.h"
 
 #include <fcntl.h>
@@ -11,7 +13,8 @@
 #include <sys/file.h>
 
 #define OFF_MAX INT64_MAX
-#define RELEASE_MS 1000u
+#define RELEASE_NS (1000 * CFS_NSEC_PER_MSEC)	/* longer than that nobody waits for locks of closed files */
+#define CLOSE_NS (200 * CFS_NSEC_PER_MSEC)	/* a RELEASE that has not come by then will not: others have the file open, too */
 
 static struct cfs_lock_req lock_body(uint64_t ino, uint64_t owner, uint8_t space, uint8_t kind)
 {
@@ -32,29 +35,50 @@ static uint8_t kind_of(int type)
 }
 
 /*
- * The kernel does not wait for RELEASE, so a process may be gone while the locks of its open files are still being given up.
- * True: that was the case here, and is over.
+ * A lock is in the way. It may be that of a file whose close(2) has returned, while its RELEASE is being served, or has not even come.
+ * True: one has ended since `released` was read, so that it is worth asking again.
  */
-static bool await_releases(struct cfs_inode *i)
+static bool await_release(struct cfs_inode *i, unsigned released, uint64_t start_ns)
 {
-	unsigned n = 0;
+	bool more, wait;
 
-	for (unsigned ms = 0; ms < RELEASE_MS; ms++) {
+	for (;; poll(NULL, 0, 1)) {
+		uint64_t now = cfs_boot_ns();
+
 		pthread_mutex_lock(&i->lock);
-		n = i->releasing;
+		more = i->released != released;
+		wait = i->releasing || (i->closing && now < i->closed_ns + CLOSE_NS);
 		pthread_mutex_unlock(&i->lock);
-		if (!n)
-			return ms > 0;
-		poll(NULL, 0, 1);
+		if (now > start_ns + RELEASE_NS)
+			return false;
+		if (more || !wait)
+			return more;
 	}
-	return false;
+}
+
+/* who does not want to wait for others does not have to wait for himself: locks of files that were closed before are none */
+static int ask_now(struct cfs_op *op, struct cfs_inode *i, const struct cfs_lock_req *body)
+{
+	uint64_t start_ns = cfs_boot_ns();
+	unsigned released;
+	int rc;
+
+	do {
+		released = __atomic_load_n(&i->released, __ATOMIC_ACQUIRE);
+		rc = cfs_op_lock(op, body);
+	} while (rc == EAGAIN && await_release(i, released, start_ns));
+	return rc;
 }
 
 static void wait_lock(struct cfs_op *op, struct cfs_lock_req *body)
 {
+	struct cfs_lockfile *f;
+
 	body->wait = 1;
+	if (cfs_locallocks_wait(op->c, op->req, body, &f))
+		return;
 	op->t->req = NULL;
-	cfs_locks_wait(op->c, op->req, body);
+	cfs_locks_wait(op->c, op->req, body, f);
 }
 
 /* flocker: the open file whose flock(2) lock it is, else NULL */
@@ -69,9 +93,7 @@ static void take_lock(struct cfs_op *op, struct cfs_inode *i, struct cfs_lock_re
 		wait_lock(op, body);
 		return;
 	}
-	rc = cfs_op_lock(op, body);
-	if (rc == EAGAIN && !sleep && await_releases(i))
-		rc = cfs_op_lock(op, body);
+	rc = sleep ? cfs_op_lock(op, body) : ask_now(op, i, body);
 	/*
 	 * flock(2) changes a lock by giving up the old one first: two that share the file and both want it for themselves get it
 	 * in turn, and who does not want to wait has lost what he had.
@@ -127,11 +149,20 @@ void cfs_fuse_getlk(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, s
 	struct cfs_lock_req body = lock_body(ino, fi->lock_owner, CFS_LOCK_POSIX, kind_of(lock->l_type)), got;
 	struct cfs_op_req r = { .opcode = CFS_OP_GETLK, .fixed = &body, .fixed_len = sizeof(body), .rep = &got,
 				.rep_max = sizeof(got) };
-	uint64_t end;
+	struct cfs_fh *fh = cfs_op_fh(&op, fi);
+	uint64_t end, start_ns = cfs_boot_ns();
+	unsigned released;
 	int rc;
 
+	if (!fh)
+		return;
 	set_range(&body, lock);
-	rc = cfs_op_call_want(&op, &r, sizeof(got));
+	do {
+		released = __atomic_load_n(&fh->i->released, __ATOMIC_ACQUIRE);
+		got = body;
+		if (!cfs_locallocks_test(op.c, &got, &rc))
+			rc = cfs_op_call_want(&op, &r, sizeof(got));
+	} while (!rc && got.kind != CFS_LOCK_UNLOCK && await_release(fh->i, released, start_ns));
 	if (rc) {
 		cfs_op_err(&op, cfs_op_errno_stale(rc));
 		return;

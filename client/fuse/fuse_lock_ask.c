@@ -9,12 +9,14 @@
  */
 #include "client/core/interrupt.h"
 #include "client/fuse/fuse_ops_i.h"
+#include "client/fuse/locallocks.h"
 
 #include "base/log.h"
 
 #include <stdlib.h>
 
 #define LOOK_MS 10u
+#define LEASED_TRIES 10u	/* the server says that we have a lease, and we do not know of it: returned, and asked again */
 
 struct owed {
 	struct cfs_list link;
@@ -44,18 +46,28 @@ static struct owed *find(struct cfs_client *c, const struct cfs_lock_req *body)
 }
 
 static void settled(struct cfs_client *c, void *arg);
+static void settled_lease(struct cfs_client *c, void *arg);
 
 /* as cfs_call(); what is given up is looked after */
-static int ask(struct cfs_client *c, const struct cfs_lock_req *body, bool closing)
+static int ask(struct cfs_client *c, const struct cfs_lock_req *lock, bool closing)
 {
-	struct iovec iov = { (void *)(uintptr_t)body, sizeof(*body) };
+	struct cfs_lock_req req = *lock, *body = &req;
+	struct iovec iov = { &req, sizeof(req) };
 	struct cfs_call call = {
 		.opcode = CFS_OP_LOCK, .mutating = true, .body = &iov, .n_body = 1, .rep = cfs_thread_buf(cfs_thread_self(c)),
 		.rep_max = CFS_BODY_MAX, .settles = true,
 	};
-	int rc = cfs_call_again(c, &call);
+	struct cfs_lockfile *f;
 	struct owed *o;
+	int rc;
 
+	for (unsigned tries = 0; !cfs_locallocks_begin(c, body, &f, &rc); tries++) {
+		rc = cfs_call_again(c, &call);
+		cfs_locallocks_end(c, f, body, &call, rc);
+		if (rc != CFS_E_LEASED || tries >= LEASED_TRIES)
+			break;
+		cfs_locallocks_disown(c, cfs_le64_to_cpu(body->ino));
+	}
 	if (!cfs_call_gave_up(rc))
 		return rc;
 	pthread_mutex_lock(&c->owed_lock);
@@ -69,7 +81,7 @@ static int ask(struct cfs_client *c, const struct cfs_lock_req *body, bool closi
 	o->n++;
 	o->closed |= closing;
 	pthread_mutex_unlock(&c->owed_lock);
-	cfs_call_settle(c, &call, settled, o);
+	cfs_call_settle(c, &call, body->flags & CFS_LF_LEASE ? settled_lease : settled, o);
 	return rc;
 }
 
@@ -100,6 +112,15 @@ static void settled(struct cfs_client *c, void *arg)
 	pthread_mutex_unlock(&c->owed_lock);
 	if (last)
 		free(o);
+}
+
+/* the file's lock lease was asked for, too */
+static void settled_lease(struct cfs_client *c, void *arg)
+{
+	struct owed *o = arg;
+
+	cfs_locallocks_settled(c, cfs_le64_to_cpu(o->unlock.ino));
+	settled(c, o);
 }
 
 /* until nothing is owed for this owner: 0, or as a call that is given up */

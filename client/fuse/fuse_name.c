@@ -69,6 +69,10 @@ void cfs_fuse_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 
 	if (!len)
 		return;
+	if (!strcmp(name, ".") || !strcmp(name, "..")) {
+		cfs_op_lookup_dots(&op, parent, len == 2);
+		return;
+	}
 	pin = cfs_pin_wanted(c, (uint32_t)fuse_req_ctx(req)->pid);
 	if (ttl.until_ns && !pin) {
 		cfs_reply_begin(c);

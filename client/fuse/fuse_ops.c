@@ -279,8 +279,14 @@ static void op_init(void *userdata, struct fuse_conn_info *conn)
 		c->init_flags |= FUSE_OVER_IO_URING;
 #define WANT(flag, needed) want(conn, FUSE_CAP_##flag, #flag, needed)
 	WANT(ASYNC_READ, false);
-	WANT(POSIX_LOCKS, true);
-	WANT(FLOCK_LOCKS, true);
+	if (c->o.local_posix)
+		fuse_unset_feature_flag(conn, FUSE_CAP_POSIX_LOCKS);
+	else
+		WANT(POSIX_LOCKS, true);
+	if (c->o.local_flock)
+		fuse_unset_feature_flag(conn, FUSE_CAP_FLOCK_LOCKS);
+	else
+		WANT(FLOCK_LOCKS, true);
 	WANT(ATOMIC_O_TRUNC, true);
 	WANT(EXPORT_SUPPORT, false);
 	WANT(DONT_MASK, true);

@@ -30,6 +30,7 @@ struct cfs_fh {
 	unsigned users;			/* atomic: the kernel, and cfs_op_file(); the last one closes */
 	uint32_t err_seen;		/* data.h: the last loss of written data that was reported here */
 	bool flocked;			/* atomic: it may hold a flock(2) lock */
+	bool closing;			/* counted in cfs_inode.closing, under its lock */
 	enum cfs_iomode io;		/* CLOSED: the kernel does not have it */
 	struct cfs_dirbuf *dir;		/* of directories */
 	struct cfs_fh *next_parked;	/* cfs_inode.parked */
@@ -112,6 +113,11 @@ struct cfs_ttl cfs_op_ttl(struct cfs_client *c);
 void cfs_op_stat(struct cfs_client *c, struct cfs_attr *attr, struct stat *st);
 /* attributes of ino from the cache or the server: 0 or an errno (stale). ret_ttl NULL: not for the kernel */
 int cfs_op_getattr(struct cfs_op *op, uint64_t ino, struct cfs_attr *ret_attr);
+/*
+ * answers a LOOKUP of "." or, up, of "..": for a file handle (NFS, open_by_handle_at(2)) the kernel asks what inode that is, of any type, when it has
+ * forgotten it, and where a directory lies
+ */
+void cfs_op_lookup_dots(struct cfs_op *op, uint64_t ino, bool up);
 
 /*
  * A write or truncation by somebody without CAP_FSETID drops suid, sgid and capabilities, if there are any: told to the

@@ -5,6 +5,7 @@
 #include "client/core/client.h"
 #include "client/data/data.h"
 #include "client/fuse/fuse_fh.h"
+#include "client/fuse/locallocks.h"
 
 #define DATA_IDLE_MS	3600000u	/* with a lease go the kernel's pages; who is in its way has it recalled */
 #define RETURN_MAX	1024u		/* leases returned at a time, of those that nothing stands under any more, */
@@ -56,6 +57,7 @@ void cfs_give_back(struct cfs_client *c)
 {
 	return_dirs(c);
 	cfs_pins_expire(c);
+	cfs_locallocks_idle(c);
 	if (cfs_has_data(c))
 		return_files(c);
 }

@@ -37,7 +37,10 @@ struct cfs_inode {
 	uint64_t kernel_size, size_gen;	/* the kernel's is not less (notify.h); raised when that gets less */
 	bool attr_set;
 	struct cfs_attr attr;		/* of an open directory: for fstat after it was removed */
-	unsigned releasing;		/* open files with locks that are being released just now */
+	/* the kernel does not wait for RELEASE, so locks of open files may still be here when their close(2) has returned */
+	unsigned closing, releasing;	/* open files with locks: a close was told of, perhaps the last one; RELEASE is being served */
+	unsigned released;		/* atomic: how often one had been */
+	uint64_t closed_ns;		/* the latest of those closes */
 	unsigned n_owners, cap_owners;
 	struct cfs_lock_owner *owners;
 };

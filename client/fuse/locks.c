@@ -11,6 +11,7 @@
 #include "client/core/chan.h"
 #include "client/core/client.h"
 #include "client/core/interrupt.h"
+#include "client/fuse/locallocks.h"
 
 #include <errno.h>
 #include <fuse3/fuse_lowlevel.h>
@@ -24,24 +25,11 @@
 #define SEND_MS		5000u
 #define RETRY_MS	100u
 
-struct waiter {
-	struct cfs_list link;
-	fuse_req_t req;
-	uint64_t unique;		/* its number */
-	uint32_t pid;			/* who waits */
-	struct cfs_chan *chan;
-	struct cfs_lock_req body;
-	struct cfs_slot slot;
-	uint64_t session_gen;
-	uint64_t tag, cancel_tag;	/* of the LOCK, and of what cancels it, on the present connection; 0: to be sent */
-	bool cancel;
-};
-
 struct cfs_locks {
 	struct cfs_client *c;
 	pthread_mutex_t lock;
 	struct cfs_list waiters;
-	unsigned n;
+	unsigned n;			/* atomic: waiters, here and in locallocks.c */
 	bool stop;
 	uint64_t conn_id;		/* where the tags of waiters mean something */
 	int wake_fd;
@@ -64,7 +52,7 @@ static void cancel_waits(struct cfs_locks *l, uint64_t unique, bool (*was_killed
 
 	pthread_mutex_lock(&l->lock);
 	cfs_list_for_each(pos, &l->waiters) {
-		struct waiter *w = cfs_list_entry(pos, struct waiter, link);
+		struct cfs_lock_waiter *w = cfs_list_entry(pos, struct cfs_lock_waiter, link);
 
 		if (__atomic_load_n(&w->cancel, __ATOMIC_RELAXED) || !(was_killed ? was_killed(w->pid) : w->unique == unique))
 			continue;
@@ -79,32 +67,71 @@ static void cancel_waits(struct cfs_locks *l, uint64_t unique, bool (*was_killed
 void cfs_locks_interrupt(struct cfs_locks *l, uint64_t unique)
 {
 	cancel_waits(l, unique, NULL);
+	cfs_locallocks_cancel(l->c, unique, NULL);
 }
 
 void cfs_locks_look(struct cfs_locks *l, bool (*was_killed)(uint32_t pid))
 {
 	cancel_waits(l, 0, was_killed);
+	cfs_locallocks_cancel(l->c, 0, was_killed);
 }
 
-/* off the list; the kernel gets its answer on the descriptor that the request came by */
-static void finish(struct cfs_locks *l, struct waiter *w, int err, bool answered)
+struct cfs_lock_waiter *cfs_lock_waiter_new(struct cfs_client *c, struct fuse_req *req, const struct cfs_lock_req *body)
 {
-	struct cfs_thread *t = cfs_thread_self(l->c);
+	struct cfs_thread *t = cfs_thread_self(c);
+	struct cfs_lock_waiter *w = calloc(1, sizeof(*w));
 
-	pthread_mutex_lock(&l->lock);
-	cfs_list_del(&w->link);
-	l->n--;
-	pthread_mutex_unlock(&l->lock);
-	t->chan = w->chan;
-	fuse_reply_err(w->req, err);
-	t->chan = NULL;
-	/* a session's end makes its slots worthless, so nothing needs resolving */
-	cfs_slots_put(&l->c->slots, &w->slot, answered);
+	if (!w)
+		return NULL;
+	if (__atomic_add_fetch(&c->locks->n, 1, __ATOMIC_RELAXED) > CFS_LOCK_WAITS_MAX) {
+		__atomic_sub_fetch(&c->locks->n, 1, __ATOMIC_RELAXED);
+		free(w);
+		return NULL;
+	}
+	cfs_list_init(&w->link);
+	w->req = req;
+	w->body = *body;
+	w->chan = cfs_chan_get(t->chan);
+	w->unique = t->serves;
+	w->pid = t->pid;
+	w->slot.slot = CFS_SLOT_NONE;
+	w->session_gen = __atomic_load_n(&c->session_gen, __ATOMIC_ACQUIRE);
+	return w;
+}
+
+void cfs_lock_waiter_drop(struct cfs_client *c, struct cfs_lock_waiter *w)
+{
+	__atomic_sub_fetch(&c->locks->n, 1, __ATOMIC_RELAXED);
 	cfs_chan_put(w->chan);
 	free(w);
 }
 
-static int send_lock(struct cfs_locks *l, struct cfs_node_conn *nc, struct waiter *w, bool cancel)
+/* the kernel gets its answer on the descriptor that the request came by */
+void cfs_lock_waiter_end(struct cfs_client *c, struct cfs_lock_waiter *w, int err)
+{
+	struct cfs_thread *t = cfs_thread_self(c);
+	struct cfs_chan *chan = t->chan;
+
+	t->chan = w->chan;
+	fuse_reply_err(w->req, err);
+	t->chan = chan;
+	cfs_lock_waiter_drop(c, w);
+}
+
+/* off the list, and answered */
+static void finish(struct cfs_locks *l, struct cfs_lock_waiter *w, int err, bool answered)
+{
+	pthread_mutex_lock(&l->lock);
+	cfs_list_del(&w->link);
+	pthread_mutex_unlock(&l->lock);
+	/* a session's end makes its slots worthless, so nothing needs resolving */
+	if (w->slot.slot != CFS_SLOT_NONE)
+		cfs_slots_put(&l->c->slots, &w->slot, answered);
+	cfs_locallocks_waited(l->c, w->file);
+	cfs_lock_waiter_end(l->c, w, err);
+}
+
+static int send_lock(struct cfs_locks *l, struct cfs_node_conn *nc, struct cfs_lock_waiter *w, bool cancel)
 {
 	struct cfs_lock_req body = w->body;
 	struct iovec iov = { &body, sizeof(body) };
@@ -127,11 +154,21 @@ static int send_lock(struct cfs_locks *l, struct cfs_node_conn *nc, struct waite
 	return cfs_rpc_send(nc->conn, &hdr, &iov, 1, NULL, 0, cfs_boot_ns() + SEND_MS * CFS_NSEC_PER_MSEC);
 }
 
+/* one that waited here before has none yet. There are more than waiters: if not now, then soon */
+static bool has_slot(struct cfs_locks *l, struct cfs_lock_waiter *w)
+{
+	struct cfs_slot_use use = { .opcode = CFS_OP_LOCK, .lock = &w->body };
+
+	return w->slot.slot != CFS_SLOT_NONE || !cfs_slots_get(&l->c->slots, 0, &use, &w->slot);
+}
+
 /* what there is to do for one waiter before waiting for answers; 0 or an error of the connection */
-static int attend(struct cfs_locks *l, struct cfs_node_conn *nc, struct waiter *w)
+static int attend(struct cfs_locks *l, struct cfs_node_conn *nc, struct cfs_lock_waiter *w)
 {
 	int rc = 0;
 
+	if (!has_slot(l, w))
+		return 0;
 	if (!w->tag)
 		rc = send_lock(l, nc, w, false);
 	if (!rc && !w->cancel_tag && __atomic_load_n(&w->cancel, __ATOMIC_ACQUIRE))
@@ -140,7 +177,7 @@ static int attend(struct cfs_locks *l, struct cfs_node_conn *nc, struct waiter *
 }
 
 /* the LOCK is to be sent again: what cancels it has to come after it */
-static void resend(struct waiter *w)
+static void resend(struct cfs_lock_waiter *w)
 {
 	w->tag = w->cancel_tag = 0;
 }
@@ -151,19 +188,19 @@ static void resend_all(struct cfs_locks *l)
 
 	pthread_mutex_lock(&l->lock);
 	cfs_list_for_each(pos, &l->waiters)
-		resend(cfs_list_entry(pos, struct waiter, link));
+		resend(cfs_list_entry(pos, struct cfs_lock_waiter, link));
 	pthread_mutex_unlock(&l->lock);
 }
 
 /* the waiter at a place; only this thread takes waiters off, new ones come at the end */
-static struct waiter *waiter_at(struct cfs_locks *l, struct waiter *after)
+static struct cfs_lock_waiter *waiter_at(struct cfs_locks *l, struct cfs_lock_waiter *after)
 {
 	struct cfs_list *p;
 
 	pthread_mutex_lock(&l->lock);
 	p = after ? after->link.next : l->waiters.next;
 	pthread_mutex_unlock(&l->lock);
-	return p == &l->waiters ? NULL : cfs_list_entry(p, struct waiter, link);
+	return p == &l->waiters ? NULL : cfs_list_entry(p, struct cfs_lock_waiter, link);
 }
 
 /* locks do not survive their session, and waiters not the mount */
@@ -172,7 +209,7 @@ static void fail_stale(struct cfs_locks *l)
 	struct cfs_client *c = l->c;
 	uint64_t gen = __atomic_load_n(&c->session_gen, __ATOMIC_ACQUIRE);
 	bool lost = cfs_client_state(c) == CFS_SESS_LOST, stop = __atomic_load_n(&l->stop, __ATOMIC_ACQUIRE);
-	struct waiter *w = waiter_at(l, NULL), *next;
+	struct cfs_lock_waiter *w = waiter_at(l, NULL), *next;
 
 	for (; w; w = next) {
 		next = waiter_at(l, w);
@@ -186,7 +223,7 @@ static void take_reply(struct cfs_locks *l, const struct cfs_rpc_reply *r)
 	uint32_t status = cfs_le32_to_cpu(r->hdr.status);
 	bool later = status == CFS_E_GRACE || status == CFS_E_NOTLEADER;
 	uint64_t tag = cfs_le64_to_cpu(r->hdr.tag);
-	struct waiter *w = waiter_at(l, NULL);
+	struct cfs_lock_waiter *w = waiter_at(l, NULL);
 
 	while (w && w->tag != tag && w->cancel_tag != tag)
 		w = waiter_at(l, w);
@@ -199,6 +236,13 @@ static void take_reply(struct cfs_locks *l, const struct cfs_rpc_reply *r)
 			resend(w);
 		else
 			w->cancel_tag = 0;
+		poll(NULL, 0, RETRY_MS);
+		break;
+	case CFS_E_LEASED:	/* we are said to grant them ourselves, and know nothing of it */
+		cfs_slots_put(&l->c->slots, &w->slot, true);
+		w->slot.slot = CFS_SLOT_NONE;
+		resend(w);
+		cfs_locallocks_disown_later(l->c, cfs_le64_to_cpu(w->body.ino));
 		poll(NULL, 0, RETRY_MS);
 		break;
 	case CFS_E_BADSESSION:
@@ -241,7 +285,7 @@ static void serve(struct cfs_locks *l)
 	if (nc->id != l->conn_id)
 		resend_all(l);
 	l->conn_id = nc->id;
-	for (struct waiter *w = waiter_at(l, NULL); w && !rc; w = waiter_at(l, w))
+	for (struct cfs_lock_waiter *w = waiter_at(l, NULL); w && !rc; w = waiter_at(l, w))
 		rc = attend(l, nc, w);
 	if (!rc) {
 		r.body = body;
@@ -264,12 +308,14 @@ static void *locks_main(void *arg)
 	uint64_t v;
 
 	for (;;) {
+		bool stop = __atomic_load_n(&l->stop, __ATOMIC_ACQUIRE);	/* who comes after that is not listed */
+
 		fail_stale(l);
 		if (waiter_at(l, NULL)) {
 			serve(l);
 			continue;
 		}
-		if (__atomic_load_n(&l->stop, __ATOMIC_ACQUIRE))
+		if (stop)
 			break;
 		poll(&(struct pollfd){ .fd = l->wake_fd, .events = POLLIN }, 1, -1);
 		if (read(l->wake_fd, &v, sizeof(v)) < 0 && errno != EAGAIN)
@@ -305,7 +351,9 @@ void cfs_locks_destroy(struct cfs_locks *l)
 {
 	if (!l)
 		return;
+	pthread_mutex_lock(&l->lock);
 	__atomic_store_n(&l->stop, true, __ATOMIC_RELEASE);
+	pthread_mutex_unlock(&l->lock);
 	wake(l);
 	pthread_join(l->thread, NULL);
 	close(l->wake_fd);
@@ -313,46 +361,38 @@ void cfs_locks_destroy(struct cfs_locks *l)
 	free(l);
 }
 
-void cfs_locks_wait(struct cfs_client *c, struct fuse_req *req, const struct cfs_lock_req *body)
+void cfs_locks_add(struct cfs_locks *l, struct cfs_lock_waiter *w)
 {
-	struct cfs_locks *l = c->locks;
-	struct waiter *w = calloc(1, sizeof(*w));
-	struct cfs_slot_use use = { .unique = cfs_thread_unique(cfs_thread_self(c)), .opcode = CFS_OP_LOCK, .lock = body,
-				    .key = cfs_hash64(body, sizeof(*body), CFS_OP_LOCK) };
-	int err = w ? 0 : ENOMEM;
-
-	if (!err) {
-		w->req = req;
-		w->body = *body;
-		w->session_gen = __atomic_load_n(&c->session_gen, __ATOMIC_ACQUIRE);
-		/* one that waited before the daemon died goes on waiting */
-		if (!cfs_slots_claim(&c->slots, &use, &w->slot) && cfs_slots_get(&c->slots, 1000, &use, &w->slot))
-			err = ENOLCK;
-	}
-	if (!err) {
-		pthread_mutex_lock(&l->lock);
-		if (l->n >= CFS_LOCK_WAITS_MAX || l->stop) {
-			err = ENOLCK;
-		} else {
-			/* the lock thread may answer as soon as the waiter is listed: register first */
-			l->n++;
-		}
-		pthread_mutex_unlock(&l->lock);
-		if (err)
-			cfs_slots_put(&c->slots, &w->slot, false);
-	}
-	if (err) {
-		free(w);
-		fuse_reply_err(req, err);
-		return;
-	}
-	w->chan = cfs_chan_get(cfs_thread_self(c)->chan);
-	w->unique = cfs_thread_self(c)->serves;
-	w->pid = cfs_thread_self(c)->pid;
 	pthread_mutex_lock(&l->lock);
 	cfs_list_add_tail(&l->waiters, &w->link);
 	/* what comes from now on finds the waiter */
-	w->cancel = cfs_interrupt_came(c, w->unique);
+	w->cancel |= cfs_interrupt_came(l->c, w->unique);
+	if (l->stop) {	/* the thread may be gone */
+		pthread_mutex_unlock(&l->lock);
+		finish(l, w, EINTR, false);
+		return;
+	}
 	pthread_mutex_unlock(&l->lock);
 	wake(l);
+}
+
+void cfs_locks_wait(struct cfs_client *c, struct fuse_req *req, const struct cfs_lock_req *body, struct cfs_lockfile *f)
+{
+	struct cfs_slot_use use = { .unique = cfs_thread_unique(cfs_thread_self(c)), .opcode = CFS_OP_LOCK, .lock = body,
+				    .key = cfs_hash64(body, sizeof(*body), CFS_OP_LOCK) };
+	struct cfs_lock_waiter *w = cfs_lock_waiter_new(c, req, body);
+
+	if (!w) {
+		cfs_locallocks_waited(c, f);
+		fuse_reply_err(req, ENOLCK);
+		return;
+	}
+	w->file = f;
+	/* one that waited before the daemon died goes on waiting */
+	if (!cfs_slots_claim(&c->slots, &use, &w->slot) && cfs_slots_get(&c->slots, 1000, &use, &w->slot)) {
+		cfs_locallocks_waited(c, f);
+		cfs_lock_waiter_end(c, w, ENOLCK);
+		return;
+	}
+	cfs_locks_add(c->locks, w);
 }

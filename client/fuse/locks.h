@@ -4,18 +4,20 @@
  *
  * One thread sends the LOCK requests of all waiters over one connection and answers the kernel as they are granted. An
  * interrupt sends a cancelling LOCK. Waiters hold a slot of the session each; more than CFS_LOCK_WAITS_MAX
- * get ENOLCK, so that other mutations always find slots.
+ * get ENOLCK, so that other mutations always find slots. Those who wait for locks that this mount grants itself
+ * (locallocks.h) count, too: they may have to go on waiting here.
  */
 #ifndef CFS_CLIENT_LOCKS_H
 #define CFS_CLIENT_LOCKS_H
 
-#include <claudefs/wire.h>
-#include <stdbool.h>
-#include <stdint.h>
+#include "base/list.h"
+#include "client/core/slots.h"
 
 #define CFS_LOCK_WAITS_MAX 192u
 
+struct cfs_chan;
 struct cfs_client;
+struct cfs_lockfile;
 struct cfs_locks;
 struct fuse_req;
 
@@ -23,13 +25,36 @@ int cfs_locks_create(struct cfs_client *c, struct cfs_locks **ret_l);
 /* waiters get EINTR */
 void cfs_locks_destroy(struct cfs_locks *l);
 
+/* who waits: made by the worker that serves the request, and owned by the list that it is in */
+struct cfs_lock_waiter {
+	struct cfs_list link;
+	struct fuse_req *req;
+	uint64_t unique;		/* its number */
+	uint32_t pid;			/* who waits */
+	struct cfs_chan *chan;
+	struct cfs_lock_req body;
+	struct cfs_lockfile *file;	/* locallocks.c's */
+	/* the lock thread's */
+	struct cfs_slot slot;
+	uint64_t session_gen;
+	uint64_t tag, cancel_tag;	/* of the LOCK, and of what cancels it, on the present connection; 0: to be sent */
+	bool cancel;
+};
+/* for the request that this thread serves; NULL: too many wait, or no memory. `body` with wait 1 */
+struct cfs_lock_waiter *cfs_lock_waiter_new(struct cfs_client *c, struct fuse_req *req, const struct cfs_lock_req *body);
+void cfs_lock_waiter_drop(struct cfs_client *c, struct cfs_lock_waiter *w);
+/* the same, after the kernel was told how it ended; from any thread */
+void cfs_lock_waiter_end(struct cfs_client *c, struct cfs_lock_waiter *w, int err);
+/* it waits at the server from now on */
+void cfs_locks_add(struct cfs_locks *l, struct cfs_lock_waiter *w);
+
 /* somebody who waits got a signal: the request with this number, if it is here */
 void cfs_locks_interrupt(struct cfs_locks *l, uint64_t unique);
 
 /* the same for those whose process is one that was killed, as the caller can tell */
 void cfs_locks_look(struct cfs_locks *l, bool (*was_killed)(uint32_t pid));
 
-/* answers `req` in any case, perhaps later; called by the worker that serves it. body->wait is 1 */
-void cfs_locks_wait(struct cfs_client *c, struct fuse_req *req, const struct cfs_lock_req *body);
+/* wait at the server: answers `req` in any case, perhaps later; called by the worker that serves it. body->wait is 1; f: of cfs_locallocks_wait() */
+void cfs_locks_wait(struct cfs_client *c, struct fuse_req *req, const struct cfs_lock_req *body, struct cfs_lockfile *f);
 
 #endif

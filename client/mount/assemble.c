@@ -12,6 +12,7 @@
 #include "client/fuse/breaks.h"
 #include "client/fuse/giveback.h"
 #include "client/fuse/inode.h"
+#include "client/fuse/locallocks.h"
 #include "client/fuse/locks.h"
 #include "client/fuse/notify.h"
 #include "client/fuse/offered.h"
@@ -32,6 +33,7 @@ static void deadline(struct cfs_client *c)
 {
 	cfs_accel_deadline(c);
 	cfs_gates_deadline(c);
+	cfs_locallocks_live(c);
 }
 
 static void leases(struct cfs_client *c, void (*fn)(void *arg, uint64_t ino, unsigned mode, bool open), void *arg)
@@ -99,6 +101,8 @@ int cfs_client_create(const struct cfs_client_opts *o, struct cfs_client **ret_c
 	if (!rc)
 		rc = cfs_orphans_create(c, &c->orphans);
 	if (!rc)
+		rc = cfs_locallocks_create(c, &c->locallocks);
+	if (!rc)
 		rc = cfs_jobs_create(c, &c->jobs);
 	if (rc) {
 		cfs_client_destroy(c);
@@ -125,6 +129,7 @@ int cfs_client_start(struct cfs_client *c, char *err, size_t errlen)
 void cfs_client_stop(struct cfs_client *c)
 {
 	__atomic_store_n(&c->stopping, true, __ATOMIC_SEQ_CST);
+	cfs_locallocks_stop(c);
 	cfs_locks_destroy(c->locks);
 	c->locks = NULL;
 	cfs_suspend_destroy(c->suspend);
@@ -143,6 +148,7 @@ void cfs_client_destroy(struct cfs_client *c)
 	cfs_client_stop(c);
 	cfs_thread_drop(c);
 	CFS_ASSERT(cfs_list_empty(&c->threads));
+	cfs_locallocks_destroy(c->locallocks);
 	cfs_orphans_destroy(c->orphans);
 	cfs_fhtab_destroy(c->fhtab);
 	cfs_inodes_destroy(c->inodes);

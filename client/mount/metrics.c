@@ -29,6 +29,7 @@ struct cfs_metrics {
 static const struct cfs_prom_row rows[] = {
 	GAUGE("state", "session_live", "1 while the mount has a session with its server.", .is = "live"),
 	GAUGE("lease_left_ms", "lease_remaining_seconds", "Until what is cached may be used without asking.", .scale = 0.001),
+	GAUGE("tls.expires", "certificate_expiry_timestamp_seconds", "When its certificate expires."),
 	GAUGE("workers", "workers", "Threads that serve requests."),
 	GAUGE("workers_idle", "workers_idle", "Threads that wait for requests."),
 	COUNTER("requests.*", "rpc_requests_total", "Requests to servers.", .labels = "op"),

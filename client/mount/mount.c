@@ -28,6 +28,7 @@
 #include "client/mount/holder.h"
 #include "client/mount/metrics.h"
 #include "client/mount/observe.h"
+#include "client/mount/subdir.h"
 #include "client/mount/takeover.h"
 #include "client/mount/tiers.h"
 #include "client/mount/watch.h"
@@ -66,6 +67,7 @@
 struct mounted {
 	const struct cfs_mount_opts *o;
 	struct cfs_client *c;
+	struct cfs_creds *creds;	/* NULL: in the clear */
 	struct cfs_persist *persist;	/* c's, or NULL */
 	struct cfs_watch watch;		/* where there is no holder */
 	const char *servers[CFS_MOUNT_SERVERS_MAX];
@@ -109,12 +111,28 @@ static int fail(struct mounted *m, int rc, const char *fmt, ...)
 }
 
 /* ---- the parts ---------------------------------------------------------------------------- */
+static int open_creds(struct mounted *m)
+{
+	const struct cfs_mount_opts *o = m->o;
+	size_t n = strlen(o->mountpoint);
+	char real[PATH_MAX];
+
+	if (!o->tls[0])
+		return 0;
+	/* they are read for each connection, which would wait for itself */
+	if (realpath(o->tls, real) && !strncmp(real, o->mountpoint, n) && (!real[n] || real[n] == '/'))
+		return fail(m, -EINVAL, "option 'tls=%s': the mount would hide this directory", o->tls);
+	return cfs_creds_open(o->tls, CFS_CERT_CLIENT, m->err, &m->creds);
+}
+
 static int make_client(struct mounted *m)
 {
 	const struct cfs_mount_opts *o = m->o;
 	struct cfs_client_opts co = {
 		.servers = m->servers, .n_servers = o->n_servers, .name = m->name, .softerr = o->softerr,
-		.timeo_ms = o->timeo_s * 1000, .cache_none = o->cache_none, .no_through = o->no_through, .ro = o->ro,
+		.timeo_ms = o->timeo_s * 1000, .cache_none = o->cache == CFS_CACHE_NONE, .local_flock = o->local_lock & CFS_LOCAL_FLOCK,
+		.local_posix = o->local_lock & CFS_LOCAL_POSIX,
+		.no_through = o->no_through, .no_locklease = o->no_locklease, .ro = o->ro,
 		.cache_entries = o->cache_entries, .bpf = o->bpf != CFS_TIER_WANT_OFF,
 		.pass_min = o->pass_min, .pass_max = o->pass_max,
 	};
@@ -130,6 +148,10 @@ static int make_client(struct mounted *m)
 		m->servers[i] = o->servers[i];
 	gethostname(host, sizeof(host) - 1);
 	snprintf(m->name, sizeof(m->name), "%s:%.180s", host, o->mountpoint);
+	rc = open_creds(m);
+	if (rc)
+		return rc;
+	co.creds = m->creds;
 	rc = cfs_client_create(&co, &m->c);
 	if (rc)
 		return fail(m, rc, "out of memory");
@@ -508,6 +530,14 @@ static int go_on(struct mounted *m)
 	return rc;
 }
 
+static int show_subdir(struct mounted *m)
+{
+	int rc = cfs_mount_subdir(m->o->mountpoint, m->o->subdir);
+
+	return !rc ? 0 : fail(m, rc, "cannot mount the directory %s: %s", m->o->subdir,
+			      rc == -EPERM ? "only root may do that, others mount the whole file system" : strerror(-rc));
+}
+
 static int set_up(struct mounted *m)
 {
 	sigset_t set;
@@ -535,6 +565,9 @@ static int set_up(struct mounted *m)
 		fill_maps(m->c);
 	if (!rc)
 		rc = cfs_tiers_start(m->c, m->err, sizeof(m->err));
+	/* the kernel answers nobody, us included, until the tiers are there */
+	if (!rc && m->o->subdir[0] && !m->c->takeover)
+		rc = show_subdir(m);
 	if (rc)
 		return rc;
 	raise_read_ahead(m->o->mountpoint);
@@ -721,6 +754,7 @@ static int tear_down(struct mounted *m)
 			pthread_join(watch, NULL);
 		cfs_client_destroy(c);
 	}
+	cfs_creds_close(m->creds);
 	cfs_watch_end(&m->watch);
 	cfs_persist_close(m->persist);
 	if (m->own_cachedir)

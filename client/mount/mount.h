@@ -15,12 +15,18 @@
 
 #define CFS_MOUNT_SERVERS_MAX	16u
 
+enum cfs_mount_cache { CFS_CACHE_STRICT = 0, CFS_CACHE_NONE };	/* NONE: ask the server every time */
+
+enum { CFS_LOCAL_FLOCK = 1, CFS_LOCAL_POSIX = 2 };	/* locks of which other mounts do not know */
+
 struct cfs_mount_opts {
 	char servers[CFS_MOUNT_SERVERS_MAX][256];	/* HOST:PORT */
 	unsigned n_servers;
 	const char *source;		/* the same as it was typed, for mountinfo; the caller's */
+	char subdir[PATH_MAX];		/* of the file system, which is shown instead of its root; empty: the root */
 	char mountpoint[PATH_MAX];
 	char cachedir[PATH_MAX];	/* empty: a directory of our own below /var/cache/claudefs, or $TMPDIR */
+	char tls[PATH_MAX];		/* directory of credentials (tls/creds.h); empty: in the clear */
 	char logfile[PATH_MAX];		/* empty: stderr in the foreground, else below the run directory */
 	uint64_t cache_bytes, dirty_bytes, cache_entries;
 	uint32_t timeo_s;		/* softerr: calls fail with ETIMEDOUT after this */
@@ -30,7 +36,9 @@ struct cfs_mount_opts {
 	bool allow_other;
 	bool softerr;
 	bool no_through;		/* nothrough: leases of contended files are passed on instead */
-	bool cache_none;		/* cache=none: ask the server every time */
+	bool no_locklease;		/* nolocklease: each lock is the server's */
+	enum cfs_mount_cache cache;
+	unsigned local_lock;		/* CFS_LOCAL_ */
 	enum cfs_tier_want uring, passthrough, bpf, persist;
 	uint64_t pass_min, pass_max;	/* bytes of a named file that may be passed through; pass_min 0: all of them, at once */
 	uint32_t persist_deaths;	/* of the daemon within a minute; with more the mount ends */
@@ -49,7 +57,7 @@ void cfs_mount_opts_init(struct cfs_mount_opts *o);
  * Return: 0 or -EINVAL.
  */
 int cfs_mount_parse_options(struct cfs_mount_opts *o, const char *text, bool sloppy, char *err, size_t errlen);
-/** cfs_mount_parse_source() - "HOST[:PORT][,HOST[:PORT]...][:/]"; [v6] in brackets. Keeps `text`. 0 or -EINVAL */
+/** cfs_mount_parse_source() - "HOST[:PORT][,HOST[:PORT]...][:/[DIR]]"; [v6] in brackets. Keeps `text`. 0 or -EINVAL */
 int cfs_mount_parse_source(struct cfs_mount_opts *o, const char *text, char *err, size_t errlen);
 
 /**

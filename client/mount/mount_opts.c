@@ -2,6 +2,7 @@
 /* mount_opts.c - what can be said after -o, the source of a mount, and where its control socket is. Pure text. */
 #include "client/mount/mount.h"
 
+#include "base/addr.h"
 #include "base/hash.h"
 
 #include <ctype.h>
@@ -13,10 +14,20 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#define DEFAULT_PORT	"9510"
 #define ESCAPED_MAX	80u	/* longer mount points are known by a hash */
 
-enum opt_kind { O_FLAG, O_FLAG_OFF, O_TIER_FLAG, O_SIZE, O_COUNT, O_PATH, O_CACHE, O_TIER, O_IGNORE };
+enum opt_kind { O_FLAG, O_FLAG_OFF, O_TIER_FLAG, O_SIZE, O_COUNT, O_PATH, O_CACHE, O_LOCAL_LOCK, O_TIER, O_IGNORE };
+
+static const char *const tier_wants[] = { [CFS_TIER_WANT_AUTO] = "auto", [CFS_TIER_WANT_ON] = "on",
+					  [CFS_TIER_WANT_OFF] = "off", NULL };
+
+/* what options of a kind may say, in the order of their enum */
+static const char *const *const words[] = {
+	[O_CACHE] = (const char *const[]){ [CFS_CACHE_STRICT] = "strict", [CFS_CACHE_NONE] = "none", NULL },
+	[O_LOCAL_LOCK] = (const char *const[]){ "none", [CFS_LOCAL_FLOCK] = "flock", [CFS_LOCAL_POSIX] = "posix",
+						[CFS_LOCAL_FLOCK | CFS_LOCAL_POSIX] = "all", NULL },
+	[O_TIER] = tier_wants, [O_TIER_FLAG] = tier_wants, [O_IGNORE] = NULL,
+};
 
 static const struct opt {
 	const char *name;
@@ -41,15 +52,19 @@ static const struct opt {
 	{ "hard", O_FLAG_OFF, AT(softerr), 0, 0 },
 	{ "debug", O_FLAG, AT(debug), 0, 0 },
 	{ "cachedir", O_PATH, AT(cachedir), 0, 0 },
+	{ "tls", O_PATH, AT(tls), 0, 0 },
 	{ "log", O_PATH, AT(logfile), 0, 0 },
 	{ "cachesize", O_SIZE, AT(cache_bytes), 1 << 20, 1ull << 50 },
 	{ "dirtysize", O_SIZE, AT(dirty_bytes), 1 << 20, 1ull << 50 },
 	{ "cache_entries", O_SIZE, AT(cache_entries), 256, 1ull << 32 },
 	{ "timeo", O_COUNT, AT(timeo_s), 1, 86400 },
 	{ "workers_max", O_COUNT, AT(workers_max), 2, 4096 },
-	{ "cache", O_CACHE, AT(cache_none), 0, 0 },
+	{ "cache", O_CACHE, AT(cache), 0, 0 },
+	{ "local_lock", O_LOCAL_LOCK, AT(local_lock), 0, 0 },
 	{ "nothrough", O_FLAG, AT(no_through), 0, 0 },
 	{ "through", O_FLAG_OFF, AT(no_through), 0, 0 },
+	{ "nolocklease", O_FLAG, AT(no_locklease), 0, 0 },
+	{ "locklease", O_FLAG_OFF, AT(no_locklease), 0, 0 },
 	{ "uring", O_TIER, AT(uring), 0, 0 },
 	{ "passthrough", O_TIER, AT(passthrough), 0, 0 },
 	{ "pass_min", O_SIZE, AT(pass_min), 0, 1ull << 50 },
@@ -117,23 +132,31 @@ static int parse_number(const char *text, bool sizes, uint64_t min, uint64_t max
 	return 0;
 }
 
-static int parse_tier(const char *text, enum cfs_tier_want *ret)
+static int parse_word(const char *text, const char *const *list, unsigned *ret)
 {
-	static const char *const words[] = { [CFS_TIER_WANT_AUTO] = "auto", [CFS_TIER_WANT_ON] = "on",
-					     [CFS_TIER_WANT_OFF] = "off" };
-
-	for (unsigned i = 0; i < sizeof(words) / sizeof(words[0]); i++) {
-		if (!strcmp(text, words[i])) {
-			*ret = (enum cfs_tier_want)i;
+	for (unsigned i = 0; list[i]; i++) {
+		if (!strcmp(text, list[i])) {
+			*ret = i;
 			return 0;
 		}
 	}
 	return -EINVAL;
 }
 
+/* "a, b or c" */
+static const char *say_words(const char *const *list, char *buf, size_t len)
+{
+	size_t n = 0;
+
+	for (unsigned i = 0; list[i] && n < len; i++)
+		n += (size_t)snprintf(buf + n, len - n, "%s%s", !i ? "" : list[i + 1] ? ", " : " or ", list[i]);
+	return buf;
+}
+
 static int set_opt(struct cfs_mount_opts *o, const struct opt *opt, const char *value, char *err, size_t errlen)
 {
 	void *field = (char *)o + opt->at;
+	char said[64];
 	uint64_t v = 0;
 	int rc = 0;
 
@@ -165,14 +188,10 @@ static int set_opt(struct cfs_mount_opts *o, const struct opt *opt, const char *
 			strcpy(field, value);
 		break;
 	case O_CACHE:
-		if (strcmp(value, "strict") && strcmp(value, "none"))
-			rc = -EINVAL;
-		else
-			o->cache_none = !strcmp(value, "none");
-		break;
-	case O_TIER_FLAG:
+	case O_LOCAL_LOCK:
 	case O_TIER:
-		rc = parse_tier(value ? value : "on", field);
+	case O_TIER_FLAG:
+		rc = parse_word(value ? value : "on", words[opt->kind], field);
 		break;
 	case O_IGNORE:
 		break;
@@ -180,15 +199,15 @@ static int set_opt(struct cfs_mount_opts *o, const struct opt *opt, const char *
 	if (rc == -ERANGE)
 		snprintf(err, errlen, "option '%s=%s': must be %llu to %llu", opt->name, value,
 			 (unsigned long long)opt->min, (unsigned long long)opt->max);
+	else if (rc && words[opt->kind])
+		snprintf(err, errlen, "option '%s=%s': must be %s", opt->name, value, say_words(words[opt->kind], said, sizeof(said)));
 	else if (rc)
 		snprintf(err, errlen, "option '%s=%s': %s", opt->name, value,
-			 opt->kind == O_PATH ? "must be an absolute path" :
-			 opt->kind == O_CACHE ? "must be strict or none" :
-			 opt->kind == O_TIER || opt->kind == O_TIER_FLAG ? "must be auto, on or off" : "not a number");
+			 opt->kind == O_PATH ? "must be an absolute path" : "not a number");
 	return rc ? -EINVAL : 0;
 }
 
-static int parse_word(struct cfs_mount_opts *o, char *word, bool sloppy, char *err, size_t errlen)
+static int parse_option(struct cfs_mount_opts *o, char *word, bool sloppy, char *err, size_t errlen)
 {
 	char *value = strchr(word, '=');
 
@@ -211,7 +230,7 @@ int cfs_mount_parse_options(struct cfs_mount_opts *o, const char *text, bool slo
 	int rc = copy ? 0 : -ENOMEM;
 
 	while (!rc && (word = strsep(&at, ",")))
-		rc = parse_word(o, word, sloppy, err, errlen);
+		rc = parse_option(o, word, sloppy, err, errlen);
 	free(copy);
 	return rc;
 }
@@ -220,7 +239,6 @@ int cfs_mount_parse_options(struct cfs_mount_opts *o, const char *text, bool slo
 static int parse_server(struct cfs_mount_opts *o, const char *text, char *err, size_t errlen)
 {
 	const char *port = NULL, *close = strchr(text, ']');
-	size_t room = sizeof(o->servers[0]);
 	bool ok = *text && !strchr(text, '/') && !strchr(text, ' ');
 
 	if (*text == '[') {
@@ -234,8 +252,7 @@ static int parse_server(struct cfs_mount_opts *o, const char *text, char *err, s
 		ok = *port && strspn(port, "0123456789") == strlen(port) && strlen(port) <= 5 && atoi(port) > 0 &&
 		     atoi(port) < 65536;
 	if (!ok || o->n_servers == CFS_MOUNT_SERVERS_MAX ||
-	    (size_t)snprintf(o->servers[o->n_servers], room, "%s%s%s", text, port ? "" : ":", port ? "" : DEFAULT_PORT) >=
-		    room) {
+	    cfs_addr_full(text, o->servers[o->n_servers], sizeof(o->servers[0]))) {
 		snprintf(err, errlen, ok ? "too many servers, or a name that is too long: '%s'" :
 			 "'%s' is not HOST or HOST:PORT", text);
 		return -EINVAL;
@@ -252,11 +269,12 @@ int cfs_mount_parse_source(struct cfs_mount_opts *o, const char *text, char *err
 	o->n_servers = 0;
 	o->source = text;
 	path = copy ? strchr(copy, '/') : NULL;
-	if (path && (path[1] || path == copy || path[-1] != ':')) {
-		snprintf(err, errlen, "'%s': only the root can be mounted: SERVER[,SERVER...]:/", text);
+	if (path && (path == copy || path[-1] != ':' || strlen(path) >= sizeof(o->subdir))) {
+		snprintf(err, errlen, "'%s' is not SERVER[,SERVER...]:/[DIR]", text);
 		rc = -EINVAL;
 	} else if (path) {
 		path[-1] = 0;
+		strcpy(o->subdir, path[strspn(path, "/")] ? path : "");
 	}
 	while (!rc && (word = strsep(&at, ",")))
 		rc = parse_server(o, word, err, errlen);

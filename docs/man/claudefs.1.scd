@@ -11,10 +11,18 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 *claudefs* device bench [--destructive [--force]] [--seconds _N_] [--json] _NAME_++
 *claudefs* mount [-f] [-s] [-o _OPTIONS_] _SERVER_ _DIR_++
 *claudefs* umount [-f | -l] _DIR_++
-*claudefs* status [--all | --json] [_HOST:PORT_ | _MOUNTPOINT_]++
+*claudefs* status [--all | --json] [--tls _DIR_] [_HOST:PORT_ | _MOUNTPOINT_]++
+*claudefs* member ls [--json] [--tls _DIR_] [_HOST:PORT_]++
+*claudefs* member add [--tls _DIR_] _TARGET_@_HOST:PORT_ [_HOST:PORT_]++
+*claudefs* member remove [--tls _DIR_] _TARGET_ [_HOST:PORT_]++
+*claudefs* member copies [--tls _DIR_] _N_ [_HOST:PORT_]++
+*claudefs* cert init [--days _N_] _CA_++
+*claudefs* cert issue [--days _N_] _CA_ server|admin|client _NAME_ _DIR_++
+*claudefs* cert revoke _CA_ _NAME_++
+*claudefs* cert ls [--json] _CA_++
 *claudefs* tier [--json] _MOUNTPOINT_ [_NAME_ on|off]++
 *claudefs* upgrade _MOUNTPOINT_++
-*claudefs* top [--once] [--interval _SECONDS_] [--json] _MOUNTPOINT_|_HOST:PORT_++
+*claudefs* top [--once] [--interval _SECONDS_] [--json] [--tls _DIR_] _MOUNTPOINT_|_HOST:PORT_++
 *claudefs* trace [--count _N_] [--json] _PATH_|_PID_++
 *claudefs* doctor [--json]++
 *claudefs* fsck [--repair] [--json] --config _FILE_
@@ -58,6 +66,17 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 	lines; those that begin with *!* tell what is not as it should be. *--all* prints everything, with sessions, leases and
 	counters, *--json* the same for scripts.
 
+*member* *ls* | *add* _TARGET_@_HOST:PORT_ | *remove* _TARGET_ | *copies* _N_
+	The servers of a cluster, each called by the number of its first target. The last argument is any of them (default 127.0.0.1:9510). *add* makes a
+	server a member that was started with *join* in its configuration. *remove* has others copy what a server holds; it has to run until *ls* does not show it any
+	more, unless it is lost: then the other copies are used. *copies* keeps each object on more servers than before. Each says nothing when it is done or, for *remove*
+	and *copies*, when it is decided; the same command again does no harm.
+
+*cert* *init* | *issue* | *revoke* | *ls*
+	A certificate authority for one cluster, in the directory _CA_. *init* makes it, for 20 years or _N_ days. *issue* writes credentials
+	to _DIR_, valid for 3 years or _N_ days, and replaces those that are there. *revoke* puts all certificates issued to _NAME_ so far into
+	_CA_/ca.crl, which takes effect where it is copied to. *ls* lists all that were issued. See docs/security.md.
+
 *tier* _MOUNTPOINT_
 	Shows by which tiers a mount answers (docs/tiers.md), or switches one, *uring*, *passthrough* or *bpf*, off or on while the
 	mount is in use. Only root and who mounted may do that.
@@ -84,7 +103,13 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 *fsck*
 	Checks a stopped server's data: the metadata by itself, every object's checksums, and one against the
 	other, both ways. Files that have lost data are named. *--repair* mends what can be mended without guessing: wrong
-	counts, objects that nothing refers to. Never run against a running server: the target's lock refuses it.
+	counts, objects that nothing refers to. Of several servers it checks one, and mends nothing, as the others have what it lacks. Never run against a running server: the target's lock refuses it.
+
+# ENVIRONMENT
+
+*CLAUDEFS_TLS*
+	The default of *--tls*: the directory of credentials with which *status*, *top* and *member* talk to servers. Changing
+	the members takes those of an admin or a server.
 
 # EXIT STATUS
 

@@ -35,6 +35,9 @@ about twice the metadata.
 	Where the working copy of the metadata lives. Created, mode 0700, if absent. Default:
 	/var/lib/claudefs.
 
+*--tls* _DIR_
+	Speak only TLS, with the credentials in _DIR_; see *tls* in *claudefsd.conf*(5).
+
 *--log-file* _FILE_
 	Append the log to _FILE_ instead of writing it to standard error. SIGHUP opens it anew.
 
@@ -70,7 +73,8 @@ about twice the metadata.
 # SIGNALS
 
 SIGTERM and SIGINT end the server: it closes its connections, writes its state and exits with 0 within 10
-seconds. Clients wait for it to come back. SIGHUP opens the log file anew. SIGKILL loses nothing that was
+seconds. Clients wait for it to come back. SIGHUP opens the log file anew, reads the credentials again, and ends
+connections that they no longer allow. SIGKILL loses nothing that was
 acknowledged.
 
 # SERVICE MANAGER

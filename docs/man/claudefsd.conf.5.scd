@@ -12,11 +12,16 @@ value that cannot be, and a key given twice are errors that name file and line.
 # [server]
 
 *listen* = _HOST:PORT_
-	Where to listen; [_V6_]:_PORT_ for IPv6. Default: 127.0.0.1:9510, because nothing is authenticated yet: 0.0.0.0:9510 serves everybody who can reach it.
+	Where to listen; [_V6_]:_PORT_ for IPv6. Default: 127.0.0.1:9510. Without *tls*, 0.0.0.0:9510 serves everybody who can reach it.
 
 *advertise* = _HOST:PORT_
 	What clients and other servers are told to connect to, at most 55 bytes. Default: made from *listen*; when that
 	is a wildcard, the first IPv4 address of this machine that is not loopback.
+
+*tls* = _DIRECTORY_
+	A server's credentials, as *claudefs cert issue* writes them: ca.crt, tls.crt, tls.key and, optionally, ca.crl. Every connection is
+	TLS 1.3 then, and mounts, commands and other servers need a certificate of an authority in ca.crt (docs/security.md). SIGHUP reads
+	them again. Default: none; nothing is authenticated or encrypted.
 
 *state_dir* = _DIRECTORY_
 	Where the working copy of the metadata lives. Default: /var/lib/claudefs.
@@ -49,16 +54,31 @@ value that cannot be, and a key given twice are errors that name file and line.
 	Give back the room that files hold which are written over in small pieces, by writing what is left of their objects anew. It costs
 	writes in the background; docs/store.md has figures. Default: on.
 
+*balance* = on | off
+	When one target is fuller than another by a tenth of its size, as after a drive or server was added, move files in the background until all are about as
+	full. Objects that several files share stay. Default: on.
+
+*scrub_hours* = _N_
+	Read every object on the targets once in so many hours, to find what has rotted, from 0 (never) to 8784. What is damaged is named in the log, and
+	made anew from another server's copy, if there is one. Default: 168, a week.
+
 # [cluster]
 
-For several servers that are one cluster, see docs/cluster.md; the same on all of them. Without it a server is a cluster by itself.
+For several servers that are one cluster, see docs/cluster.md. Without it a server begins as a cluster by itself.
+
+All of this is for a server whose first target is still empty. From then on the cluster itself knows who its members are, and how many copies it
+keeps: *claudefs member* changes that while it runs, and what stands here does not count any more. It is still good to keep *join* or *members* in
+the file: should the target be lost, the empty one in its place asks there.
 
 *members* = _TARGET_@_HOST:PORT_ ...
-	Three, five or seven servers, with the number of the first target of each (*claudefs format --target-id*) and the address by which clients and the
-	others reach it (*advertise*). They stay as they are from the first start on.
+	The servers that begin a cluster together, the same on all of them: three, five or seven, with the number of the first target of each (*claudefs format --target-id*)
+	and the address by which clients and the others reach it (*advertise*).
 
 *copies* = _NUMBER_
-	On how many servers each object is kept: at most one less than there are. Counts when the cluster starts for the first time. Default: 2.
+	On how many servers each object is kept: at most one less than there are. Default: 2.
+
+*join* = _HOST:PORT_ ...
+	Instead of the two: some servers of a cluster that there is. This one asks there, and waits until *claudefs member add* makes it a member.
 
 # [target.N]
 
@@ -71,7 +91,7 @@ N is from 0 to 15 and only tells sections apart; a target knows its own number, 
 	block device. When a target's device goes away, or is not there at the start, the target is degraded: what it holds cannot be
 	read, new data goes to the others, until the device is back. Without the first target, which has the journal, nothing is
 	served: a running server waits for it, none starts. A target that is added later, of the same cluster (*claudefs format --cluster*) and with a number of its
-	own, takes new data from the next start on, by its size; what there is stays where it is.
+	own, takes new data from the next start on, by its size; what there is moves to it in the background (*balance*).
 
 *poll* = off | iopoll | sqpoll | both
 	For NVMe namespaces: how the server and the kernel learn of each other's work. With *iopoll* the server's thread looks for

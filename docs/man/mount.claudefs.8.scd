@@ -6,11 +6,11 @@ mount.claudefs - mount a ClaudeFS file system
 
 # SYNOPSIS
 
-*mount* -t claudefs [-o _OPTIONS_] _SERVER_[,_SERVER_...]:/ _DIR_
+*mount* -t claudefs [-o _OPTIONS_] _SERVER_[,_SERVER_...]:/[_SUBDIR_] _DIR_
 
 # DESCRIPTION
 
-The helper that *mount*(8) calls. _SERVER_ is HOST:PORT; the port defaults to 9510. In *fstab*(5):
+The helper that *mount*(8) calls. _SERVER_ is HOST:PORT; the port defaults to 9510. With _SUBDIR_ only that directory is mounted (root only). In *fstab*(5):
 
 ```
 127.0.0.1:9510:/  /mnt/data  claudefs  _netdev,nofail  0  0
@@ -39,6 +39,10 @@ The helper that *mount*(8) calls. _SERVER_ is HOST:PORT; the port defaults to 95
 	Names and attributes remembered, at most (default 1M), and a quarter as many closed files' data. This and *cachesize* bound the
 	client's memory: some 250 bytes for each, and an eighth of *cachesize*, 256 MiB at most, for the contents of small files.
 
+*tls=*_DIR_
+	Speak only TLS, with the credentials in _DIR_, an absolute path (*claudefs cert issue*, docs/security.md). They are read again for
+	each new connection, so renewing them takes no new mount. A server that refuses them counts as one that does not answer.
+
 *hard*, *softerr*
 	What happens when no server answers: *hard* (default) waits until one does, though SIGKILL and other signals end a
 	waiting call after two seconds; *softerr* fails calls with ETIMEDOUT after *timeo*.
@@ -49,6 +53,11 @@ The helper that *mount*(8) calls. _SERVER_ is HOST:PORT; the port defaults to 95
 *cache=strict*, *cache=none*
 	*strict* (default) caches under leases: every client always sees the latest state. *none* asks the server every
 	time.
+
+*local_lock=*_none_|_flock_|_posix_|_all_
+	Locks that the kernel keeps for this mount alone, as of *nfs*(5): other mounts do not see them. For files that no other mount locks,
+	or that nobody writes: locks cost nothing then, and with _posix_ or _all_ a file opened for reading is closed without a request. Default:
+	_none_, all locks are valid everywhere.
 
 *persist*[=_auto_|_on_|_off_]
 	The mount outlives its process: when that is killed or crashes another one goes on with all open files and locks, and *claudefs
@@ -62,6 +71,10 @@ The helper that *mount*(8) calls. _SERVER_ is HOST:PORT; the port defaults to 95
 *through*, *nothrough*
 	Whether writes of a file that several mounts write at the same time go through to the servers one by one (default), or
 	the right to write it is always passed from one mount to the next. Persistent mounts always do the latter.
+
+*locklease*, *nolocklease*
+	Whether this mount grants the locks (fcntl, flock) of a file by itself as long as no other mount asks for one there (default), or asks
+	the servers for each. Persistent mounts always do the latter.
 
 *uring=*, *passthrough=*, *bpf=*
 	*auto* (default), *on* or *off*: how the kernel and the mount work together, see docs/tiers.md. *auto* uses what works on this

@@ -17,6 +17,8 @@
  *  - the CALLBACK connection of a session carries heartbeats and lease returns from the
  *    client, and BREAK and ASK requests from the server, which the client answers.
  *  - ADMIN connections ask for status; PEER connections carry Raft.
+ * Where servers have credentials all of this is inside TLS 1.3, from the first byte on, and a
+ * HELLO or MEMBER that the sender's certificate is not good for is EACCES (docs/security.md).
  *
  * Exactly once. Every mutating request carries (session, slot, seq). A slot has at most one
  * request outstanding; seq grows by one with each new request of the slot, starting from
@@ -78,6 +80,7 @@ enum cfs_status {
 	CFS_E_NOOBJECT   = 519,	/* the target has no such object */
 	CFS_E_MAPEPOCH   = 520,	/* the sender's cluster map is too old */
 	CFS_E_PROTO      = 521,	/* malformed request */
+	CFS_E_LEASED     = 522,	/* LOCK: the session has the lock lease of this file, and decides by itself */
 };
 
 enum cfs_opcode {
@@ -85,6 +88,7 @@ enum cfs_opcode {
 	/* admin */
 	CFS_OP_STATUS = 2,	/* ADMIN; reply body: JSON text */
 	CFS_OP_MAP = 3,		/* reply: struct cfs_map_rep */
+	CFS_OP_MEMBER = 4,	/* ADMIN; reply body: text, also where the status is not 0 */
 	/* sessions */
 	CFS_OP_SESSION_OPEN = 8,	/* logged */
 	CFS_OP_SESSION_CLOSE = 9,	/* logged */
@@ -134,7 +138,8 @@ enum cfs_opcode {
 enum cfs_role { CFS_ROLE_WORKER = 1, CFS_ROLE_CALLBACK = 2, CFS_ROLE_ADMIN = 3, CFS_ROLE_PEER = 4 };
 
 #define CFS_FEAT_THROUGH	1ull	/* CFS_OPEN_THROUGH, CFS_V_CONTENDED, CFS_CI_PATCH, CFS_CR_CONTENDED */
-#define CFS_FEAT_ALL		CFS_FEAT_THROUGH
+#define CFS_FEAT_LOCK_LEASE	2ull	/* CFS_LF_*, CFS_LOCK_RETURN, CFS_E_LEASED, CFS_BRK_LOCKS */
+#define CFS_FEAT_ALL		(CFS_FEAT_THROUGH | CFS_FEAT_LOCK_LEASE)
 
 struct cfs_hello_req {
 	cfs_le32 version_min, version_max;
@@ -151,7 +156,7 @@ struct cfs_hello_rep {
 	cfs_le32 lease_ms;
 	cfs_le64 features;	/* CFS_FEAT_* that may be used */
 	uint8_t  cluster[16];
-	cfs_le64 leader_epoch;	/* changes when leases were lost with a leader: RECLAIM then */
+	cfs_le64 leader_epoch;	/* changes when leases were lost with a leader: RECLAIM then. 0: it does not lead */
 	cfs_le32 body_max, payload_max;
 	cfs_le32 credits;
 	cfs_le32 pad;
@@ -169,22 +174,34 @@ struct cfs_map_rep {		/* followed by targets[], then pg table: replicas le32 tar
 _Static_assert(sizeof(struct cfs_map_rep) == 24, "cfs_map_rep");
 struct cfs_map_target {
 	cfs_le32 id;
-	cfs_le32 state;		/* 0 down, 1 up */
+	cfs_le32 state;		/* CFS_TARGET_* */
 	char addr[56];		/* host:port, NUL-terminated */
 };
+#define CFS_TARGET_UP		1u
+#define CFS_TARGET_LEAVING	2u	/* in no group any more, but the only one to have some copies until others have made them anew */
 _Static_assert(sizeof(struct cfs_map_target) == 64, "cfs_map_target");
 
 /*
  * TARGETS, from each member of a group to each other, every second and without an answer: how its targets are. The leader
- * makes the cluster map of it, and the room that df shows.
+ * makes the cluster map of it, and the room that df shows. A server that is no member, because its disk is new, says so, too, and hears
+ * from those it tells what they know of it.
  */
-struct cfs_targets_msg {	/* followed by n entries */
+struct cfs_targets_msg {	/* followed by n targets, then by n_members */
 	cfs_le64 member;	/* as in Raft's configuration */
 	cfs_le64 term;		/* Raft's, that it is in */
-	cfs_le32 used;		/* 1: its log has commands, of which the first is the map: all members had been there then */
+	cfs_le32 flags;		/* CFS_TARGETS_* */
 	cfs_le32 n;		/* <= CFS_MEMBER_TARGETS_MAX; 0: it is not in the group yet */
+	cfs_le64 list;		/* where in its log the newest list of members stands; 0: it has none */
+	cfs_le64 filled;	/* epoch of its cluster map, if it has all the copies that this wants of it; else 0 */
+	uint8_t  voters;	/* in that list */
+	uint8_t  role, yours;	/* the sender's and the receiver's part in it: 0 none, 1 learner, 2 voter */
+	uint8_t  n_members;	/* <= CFS_MEMBERS_LISTED_MAX; to one that is in no list: who is */
+	uint8_t  pad[4];
+	char addr[56];		/* where the sender answers, NUL-terminated */
 };
-_Static_assert(sizeof(struct cfs_targets_msg) == 24, "cfs_targets_msg");
+_Static_assert(sizeof(struct cfs_targets_msg) == 104, "cfs_targets_msg");
+#define CFS_TARGETS_USED	1u	/* its log has commands, of which the first is the map: all members had been there then */
+#define CFS_TARGETS_WAITS	2u	/* its log is empty, and it waits to be made a member */
 struct cfs_target_info {
 	cfs_le32 id;
 	cfs_le32 state;		/* 0: its device is not there; 1 up */
@@ -192,6 +209,24 @@ struct cfs_target_info {
 };
 _Static_assert(sizeof(struct cfs_target_info) == 24, "cfs_target_info");
 #define CFS_MEMBER_TARGETS_MAX	16u
+struct cfs_member_info {
+	cfs_le64 id;
+	char addr[56];		/* NUL-terminated */
+};
+_Static_assert(sizeof(struct cfs_member_info) == 64, "cfs_member_info");
+#define CFS_MEMBERS_LISTED_MAX	15u
+
+/* MEMBER, to the leader, again until it is so: status EAGAIN: not yet; CFS_E_NOTLEADER: the body is the leader's address, if known; other errno: why not */
+struct cfs_member_req {
+	cfs_le64 member;	/* ADD, REMOVE */
+	cfs_le32 action;	/* CFS_MEMBER_* */
+	cfs_le32 copies;	/* COPIES: of each object */
+	char addr[56];		/* ADD: where it answers, NUL-terminated */
+};
+_Static_assert(sizeof(struct cfs_member_req) == 72, "cfs_member_req");
+#define CFS_MEMBER_ADD		1u
+#define CFS_MEMBER_REMOVE	2u
+#define CFS_MEMBER_COPIES	3u
 
 /* ---- sessions ---------------------------------------------------------------- */
 struct cfs_session_open_req {	/* followed by name (host, mount point; for people) */
@@ -255,6 +290,7 @@ _Static_assert(sizeof(struct cfs_break_item) == 24, "cfs_break_item");
 #define CFS_BRK_DATA	8u	/* flush, then keep no more than to_mode on ino */
 #define CFS_BRK_DIR	16u	/* the lease on dir ends: forget every name and attribute under it */
 #define CFS_BRK_UNLINK	32u	/* ino loses its last link: say in the answer whether it is open */
+#define CFS_BRK_LOCKS	64u	/* tell the locks on ino and return its lock lease, then answer */
 struct cfs_break_rep {		/* followed by n bytes: CFS_BRKR_* per item */
 	cfs_le32 n;
 	cfs_le32 pad;
@@ -563,6 +599,8 @@ enum cfs_lock_kind { CFS_LOCK_READ = 1, CFS_LOCK_WRITE = 2, CFS_LOCK_UNLOCK = 3 
 /*
  * LOCK: with `wait` the reply comes when the lock is granted, or with EINTR when a LOCK
  * request of the same owner with CFS_LOCK_CANCEL arrives (slot none), or EDEADLK.
+ * With CFS_LF_LEASE the reply may have a cfs_lock_rep. With CFS_LF_TELL the body is a list of up to
+ * CFS_LOCK_TELL_MAX: locks that the session has given out under the lock leases it has, and RETURNs of these.
  */
 struct cfs_lock_req {
 	cfs_le64 ino;
@@ -571,10 +609,18 @@ struct cfs_lock_req {
 	cfs_le32 pid;		/* for F_GETLK */
 	uint8_t  space, kind;
 	uint8_t  wait;
-	uint8_t  pad;
+	uint8_t  flags;		/* CFS_LF_* */
 };
 _Static_assert(sizeof(struct cfs_lock_req) == 40, "cfs_lock_req");
 #define CFS_LOCK_CANCEL	0xffu	/* as kind: give up the waiting request of this owner and range */
+#define CFS_LOCK_RETURN	4u	/* as kind, with CFS_LF_TELL: the session's lock lease of ino ends */
+#define CFS_LF_LEASE	1u	/* grant the lock lease of the file with the lock, if nobody has another one there */
+#define CFS_LF_TELL	2u	/* of each item of a list */
+#define CFS_LOCK_TELL_MAX 1024u
+struct cfs_lock_rep {
+	cfs_le32 leased;	/* 1: it was granted, and the session keeps this lock itself */
+	cfs_le32 pad;
+};
 /* GETLK: cfs_lock_req; reply: cfs_lock_req with the conflicting lock, kind UNLOCK if there is none */
 
 struct cfs_release_req {	/* followed by n le64 inode numbers; reply: header */

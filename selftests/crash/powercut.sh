@@ -4,6 +4,7 @@
 # sectors), and each such store passes fsck, starts, mounts, and holds what had been acknowledged by then.
 # T_CUTS=n: how many places (6, T_LONG=1: 40); the kinds of cut alternate. See selftests/progs/recorder.c.
 # timeout: 900
+# parallel: yes
 # tiers: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"

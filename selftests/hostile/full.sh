@@ -2,6 +2,7 @@
 # A full store: ENOSPC comes as an error of write or fsync and nothing hangs; reading and removing work; the space comes
 # back; writing works again; nothing that was synced is damaged.
 # timeout: 500
+# parallel: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 # shellcheck source=selftests/lib/cluster.sh

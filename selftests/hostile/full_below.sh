@@ -3,6 +3,7 @@
 # ENOSPC, what was acknowledged is there, removing works, the server keeps running; kill -9 there, start, fsck clean; with
 # room again writes go on by themselves. On ext4, XFS and btrfs, in a file of their own.
 # timeout: 500
+# parallel: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 # shellcheck source=selftests/lib/cluster.sh

@@ -3,6 +3,7 @@
 # over, and no write ends with ENOSPC, though objects are deleted and segments cleaned in the background. New names and small
 # files can be made at once, too. What really does not fit is refused soon.
 # timeout: 300
+# parallel: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 # shellcheck source=selftests/lib/cluster.sh

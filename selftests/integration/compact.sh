@@ -2,6 +2,7 @@
 # What a file that is written over in small pieces holds is given back by itself, while others read it; not a byte of it changes, nor
 # its times; `compact = off` leaves it as it is.
 # timeout: 400
+# parallel: idle
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 # shellcheck source=selftests/lib/cluster.sh

@@ -12,17 +12,7 @@ conf=$T_DIR/claudefsd.conf
 fsck() { # OPTION...: leaves its status in $rc, what it said in $out
 	out=$("$T_BIN/claudefs" fsck --config "$conf" "$@" 2>"$T_DIR/fsck.err") && rc=0 || rc=$?
 }
-flip() { # TEXT: one bit of the only place in the store where it stands
-	python3 - "$T_DIR/store.img" "$1" <<-'END'
-		import mmap, sys
-		with open(sys.argv[1], "r+b") as f, mmap.mmap(f.fileno(), 0) as m:
-		    text = sys.argv[2].encode()
-		    at = m.find(text)
-		    if at < 0 or m.find(text, at + 1) >= 0:
-		        sys.exit("not in one place")
-		    m[at] ^= 1
-	END
-}
+flip() { cluster_flip "$T_DIR/store.img" "$1"; } # TEXT
 clean() { # WHAT
 	fsck
 	[ "$rc" = 0 ] && ok "$1" || not_ok "$1" "$out"

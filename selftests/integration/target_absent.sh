@@ -3,6 +3,7 @@
 # other one holds ends in an error, room comes back on the first one; with the target back all is there, without a restart by hand. Without
 # the target that has the journal there is no start, nor is another journal begun.
 # timeout: 400
+# parallel: idle
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 # shellcheck source=selftests/lib/cluster.sh

@@ -12,6 +12,7 @@ cluster_real || skip_all "there is no client to kill"
 mkdir ctl
 serve() { # MODE: sets client, beside, connection and reader: the client was killed, a thread of it sleeps, a reader waits
 	: >file
+	rm -f said # of the one before, whose words would be taken for its
 	"$T_PROGS/deadclient" "$T_DIR/file" "$1" >said 2>&1 &
 	client=$!
 	cleanup stop_pid "$client"

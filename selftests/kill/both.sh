@@ -2,6 +2,7 @@
 # kill -9 of the server and of a client at once, under load, three times (T_LONG=1: ten; T_KILLS=n): as after a power cut of the machine they
 # ran on, but for the page cache. All that was acknowledged is there; the surviving mount goes on.
 # timeout: 500
+# parallel: yes
 # tiers: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"

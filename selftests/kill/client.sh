@@ -2,6 +2,7 @@
 # kill -9 of one client under load, three times (T_LONG=1: ten; T_KILLS=n). The other mount goes on: within the lease time it gets at what the
 # dead one held. All that was acknowledged is there, seen from the other mount and from a new one.
 # timeout: 500
+# parallel: yes
 # tiers: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
@@ -34,7 +35,7 @@ for ((round = 1; round <= kills; round++)); do
 	load_check "$round" a
 done
 sleep $((10 + $(slow 5))) # what the dead ones wrote and never committed is looked for every 10 s
-diag "$("$T_BIN/claudefs" status --json "$CLUSTER_ADDR" | grep -o "\"scrubbed_objects\": *[0-9]*")"
+diag "$("$T_BIN/claudefs" status --json "$CLUSTER_ADDR" | grep -o "\"garbage_deleted\": *[0-9]*")"
 load_final
 garbage=$("$T_BIN/claudefs" fsck --json --config "$T_DIR/claudefsd.conf" | grep -o '"unreferenced_objects": *[0-9]*')
 is "${garbage##*[: ]}" 0 "the server has deleted all that dead clients never committed"

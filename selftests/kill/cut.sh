@@ -3,6 +3,7 @@
 # either side of the cut, or was zeroed. Every mount reads what a local file that went through the same has, writes beyond the cut find zeros, and fsck
 # finds nothing.
 # timeout: 600
+# parallel: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 # shellcheck source=selftests/lib/cluster.sh

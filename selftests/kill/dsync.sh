@@ -2,6 +2,7 @@
 # kill -9 of a client just after a synchronous write (O_DSYNC, O_SYNC, a mount with -o sync) returned: its bytes are there, however the kernel
 # handles the file: with pages, or past them, as files opened for appending and mounts without caches have it.
 # timeout: 120
+# parallel: idle
 # tiers: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"

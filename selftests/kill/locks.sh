@@ -2,6 +2,7 @@
 # Locks while the server is silent (SIGSTOP, long enough for connections to be made anew) or starts again: who waits for one gets it, or can be
 # killed; who closes the file gives his up.
 # timeout: 200
+# parallel: idle
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 # shellcheck source=selftests/lib/cluster.sh

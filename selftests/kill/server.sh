@@ -2,6 +2,7 @@
 # kill -9 of the server under load, three times (T_LONG=1: ten; T_KILLS=n). The mounts wait and go on by themselves: no call fails, open files,
 # files without a name and locks survive, and all that was acknowledged is there, also after fsck and a new start.
 # timeout: 400
+# parallel: yes
 # tiers: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"

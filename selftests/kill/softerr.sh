@@ -2,6 +2,7 @@
 # A mount with softerr gives up waiting for a server; what it could not tell the server then it tells later: the space of a file without
 # names that was closed meanwhile comes back. And fsync says that the time is over, not later than that.
 # timeout: 200
+# parallel: idle
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 # shellcheck source=selftests/lib/cluster.sh

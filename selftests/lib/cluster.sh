@@ -11,6 +11,7 @@
 #   cluster_pid server|NAME     prints the process id
 #   cluster_rss server|NAME     prints VmRSS in KiB; 0 with T_FS
 #   cluster_fsck                claudefs fsck of the stopped server's store
+#   cluster_flip IMAGE TEXT     flips a bit of the text in a store
 #   cluster_end                 unmounts and stops all, and prints a result: everybody ended well and no
 #                               assertion failed. Call it before done_testing.
 #
@@ -19,6 +20,7 @@
 # T_TIER=plain|uring|passthrough|bpf|all: every mount answers in this tier and no other (all: in each of them); where the machine
 # has not got it, the case is skipped with the reason. Unset: each mount takes what there is.
 # T_MOUNT_OPTS is appended to the options of every mount. T_START_SECONDS (30): how long a server or mount may take to come up.
+# T_TLS=1: servers, mounts and commands speak TLS, with credentials in $T_DIR/tls.
 # LEASE_MS: how long the server's leases last, if not as usual.
 # Process ids are in $T_DIR/NAME.pid, logs in $T_DIR/{claudefsd,client-NAME}.log.
 
@@ -50,6 +52,13 @@ cluster_need() { # of this machine and checkout
 	[ -w /dev/fuse ] || skip_all "no /dev/fuse"
 	[ -x "$T_BIN/claudefsd" ] || skip_all "no claudefsd in $T_BIN"
 	cluster_tier_need
+	[ -z "${T_TLS-}" ] || [ -d "$T_DIR/tls" ] || cluster_tls || { not_ok "credentials are made"; exit 1; }
+}
+cluster_tls() {
+	local role
+	"$T_BIN/claudefs" cert init "$T_DIR/tls" || return
+	for role in server admin client; do "$T_BIN/claudefs" cert issue "$T_DIR/tls" $role $role "$T_DIR/tls/$role" || return; done
+	export CLAUDEFS_TLS=$T_DIR/tls/admin
 }
 
 # ---- T_TIER ------------------------------------------------------------------------------------------------
@@ -110,7 +119,7 @@ cluster_restart() {
 	local pid start
 	cluster_real || return 0
 	start=$(stat -c %s "$T_DIR/claudefsd.log" 2>/dev/null || echo 0)
-	"$T_BIN/claudefsd" --config "$T_DIR/claudefsd.conf" >>"$T_DIR/claudefsd.log" 2>&1 </dev/null &
+	"$T_BIN/claudefsd" --config "$T_DIR/claudefsd.conf" ${T_TLS:+--tls "$T_DIR/tls/server"} >>"$T_DIR/claudefsd.log" 2>&1 </dev/null &
 	pid=$!
 	echo "$pid" >"$T_DIR/server.pid"
 	if ! wait_for "${T_START_SECONDS:-30}" cluster_up "$pid" "$start" || tap_gone "$pid"; then
@@ -135,7 +144,7 @@ cluster_mount_here() {
 		cluster_mounts+=("$name")
 		return 0
 	fi
-	opts="$(cluster_tier_opts)cachedir=$T_DIR/cache-$name,cachesize=1G${2:+,$2}${T_MOUNT_OPTS:+,$T_MOUNT_OPTS}"
+	opts="$(cluster_tier_opts)cachedir=$T_DIR/cache-$name,cachesize=1G${T_TLS:+,tls=$T_DIR/tls/client}${2:+,$2}${T_MOUNT_OPTS:+,$T_MOUNT_OPTS}"
 	start=$(stat -c %s "$log" 2>/dev/null || echo 0)
 	"$T_BIN/claudefs" mount -f -o "$opts" "$CLUSTER_ADDR" "$dir" >>"$log" 2>&1 </dev/null &
 	pid=$!
@@ -197,7 +206,7 @@ cluster_kill9() { # server|NAME
 	pid=$(cluster_pid "$1") || { cluster_problem "no process of $1 to kill"; return 1; }
 	kill -KILL "$pid" || cluster_problem "$1 (pid $pid) had ended already"
 	cluster_reap "$1" 137
-	if [ "$1" != server ]; then
+	if [[ $1 != server* ]]; then
 		umount -l "$T_DIR/$1"
 		cluster_forget "$1"
 	fi
@@ -208,6 +217,18 @@ cluster_unpin() {
 	[ -d /sys/fs/bpf/claudefs ] || return 0
 	flock /sys/fs/bpf/claudefs sh -c 'for d in /sys/fs/bpf/claudefs/*/; do [ ! -d "$d" ] || flock -n "$d" rm -rf "$d"; done'
 	return 0
+}
+
+cluster_flip() { # IMAGE TEXT: one bit of the only place in a stopped server's store where it stands
+	python3 - "$1" "$2" <<-'END'
+		import mmap, sys
+		with open(sys.argv[1], "r+b") as f, mmap.mmap(f.fileno(), 0) as m:
+		    text = sys.argv[2].encode()
+		    at = m.find(text)
+		    if at < 0 or m.find(text, at + 1) >= 0:
+		        sys.exit("not in one place")
+		    m[at] ^= 1
+	END
 }
 
 cluster_fsck() { "$T_BIN/claudefs" fsck --config "$T_DIR/claudefsd.conf"; }

@@ -3,6 +3,7 @@
 # are refused; a collector that says nothing does not keep others waiting for long; a port that is taken fails the start with one
 # line; the server answers while it is busy, and stops while it is asked; a target that is not there can be seen.
 # timeout: 240
+# parallel: yes
 . "$T_TOP/selftests/lib/tap.sh"
 . "$T_TOP/selftests/lib/cluster.sh"
 

@@ -3,6 +3,7 @@
 # another mount's requests are not counted; the hot file is named; trace prints what a process asks, with all its threads, and what
 # happens to a file, also to its name, with results; when the last one who looks is gone, or is killed, no program stays attached.
 # timeout: 200
+# parallel: yes
 # variant: asan
 . "$T_TOP/selftests/lib/tap.sh"
 . "$T_TOP/selftests/lib/cluster.sh"

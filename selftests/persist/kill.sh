@@ -2,6 +2,7 @@
 # kill -9 of the daemon, again and again, under a load that keeps files open: the mount goes on. Every operation is done once, locks are
 # held and waited for throughout, no byte that write(2) took is lost, another mount sees the same, and nothing is left in the end.
 # timeout: 500
+# parallel: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 # shellcheck source=selftests/lib/cluster.sh

@@ -14,7 +14,7 @@
 #include <sys/prctl.h>
 #include <sys/syscall.h>
 
-#define SECONDS slow(60)
+#define SECONDS slow(60 + rounds / 4)
 static const char *root[2];
 static char dir[2][2100];
 static unsigned rounds = 200;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * devcheck.c - `devcheck io|store|cost|zones NAME [SEED] [iopoll] [sqpoll]`: random work on a real device, named as for
+ * devcheck.c - `devcheck io|store|cost|zones|reopen NAME [SEED] [iopoll] [sqpoll]`: random work on a real device, named as for
  * `claudefs format`. WHAT IT HOLDS IS LOST.
  *
  * io: thousands of requests of all kinds and shapes side by side, scattered buffers, registered memory or not,
@@ -9,6 +9,7 @@
  * Prints what was done; exits 0 when nothing differed. cost: the processor's time of this process, user and kernel, for a
  * journal append and for the read of a 4 KiB object; where the clock counts instructions, those. zones: how fast one zone is
  * filled by writes, one at a time, and by appends, several at a time, and whether those land in the order in which they were sent.
+ * reopen: it can be had again right after a request; with one CPU and preempt=full the ring's worker has not let go of it by then.
  */
 #include <err.h>
 #include <errno.h>
@@ -556,6 +557,29 @@ static int measure_zones(void)
 	return 0;
 }
 
+static void flush_done(struct cfs_dev_req *req)
+{
+	end((int)req->result);
+}
+
+static int check_reopen(uint32_t flags)
+{
+	for (int i = 0; i < 50; i++) {
+		struct cfs_dev_req req = { .op = CFS_DEV_FLUSH, .done = flush_done };
+		int rc = cfs_dev_submit(dev, &req);
+
+		over = false;
+		if (rc)
+			end(rc);
+		finish("flush");
+		cfs_dev_close(dev);
+		rc = cfs_dev_open(loop, name, flags, &dev);
+		if (rc)
+			errx(1, "%s, opened again: %s", name, strerror(-rc));
+	}
+	return 0;
+}
+
 int main(int argc, char **argv)
 {
 	uint32_t flags = 0;
@@ -563,8 +587,8 @@ int main(int argc, char **argv)
 	int rc;
 
 	if (argc < 3 || (strcmp(argv[1], "io") && strcmp(argv[1], "store") &&
-			 strcmp(argv[1], "cost") && strcmp(argv[1], "zones")))
-		errx(2, "usage: devcheck io|store|cost|zones NAME [SEED] [iopoll] [sqpoll]");
+			 strcmp(argv[1], "cost") && strcmp(argv[1], "zones") && strcmp(argv[1], "reopen")))
+		errx(2, "usage: devcheck io|store|cost|zones|reopen NAME [SEED] [iopoll] [sqpoll]");
 	name = argv[2];
 	for (int i = 3; i < argc; i++) {
 		if (!strcmp(argv[i], "iopoll"))
@@ -583,6 +607,7 @@ int main(int argc, char **argv)
 	rc = !strcmp(argv[1], "io")    ? check_io() :
 	     !strcmp(argv[1], "cost")  ? measure_cost(flags) :
 	     !strcmp(argv[1], "zones") ? measure_zones() :
+	     !strcmp(argv[1], "reopen") ? check_reopen(flags) :
 					 check_store();
 	cfs_dev_close(dev);
 	cfs_loop_destroy(loop);

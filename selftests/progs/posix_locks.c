@@ -3,16 +3,9 @@
  * posix_locks.c - fcntl, OFD and flock locks between processes: conflicts, ranges, waiting, signals,
  * dead-locks, and what releases them.
  */
-#include "prog.h"
+#include "filelock.h"
 
 #include <sys/file.h>
-
-static int set_lock(int fd, int cmd, short type, off_t start, off_t len)
-{
-	struct flock fl = { .l_type = type, .l_whence = SEEK_SET, .l_start = start, .l_len = len };
-
-	return fcntl(fd, cmd, &fl);
-}
 
 static int make(void)
 {
@@ -464,12 +457,42 @@ CHECK(unlinked, "locks work on a file without a name")
 	OK(flock(b, LOCK_EX | LOCK_NB));
 }
 
+CHECK(closed, "flock and OFD locks are free as soon as close(2) has returned, or their process is gone")
+{
+	enum { TIMES = 1000 };
+	int b = make();
+
+	for (int i = 0; i < TIMES; i++) {
+		int a = (int)OK(open("f", O_RDWR));
+
+		OK(flock(a, LOCK_EX));
+		OK(set_lock(a, F_OFD_SETLK, F_WRLCK, 0, 0));
+		OK(close(a));
+		if (i % 2)
+			OK(flock(b, LOCK_EX | LOCK_NB));
+		if (i % 3) {
+			struct flock fl = { .l_type = F_WRLCK, .l_whence = SEEK_SET };
+
+			OK(fcntl(b, F_OFD_GETLK, &fl));
+			IS(fl.l_type, F_UNLCK);
+		}
+		OK(set_lock(b, F_OFD_SETLK, F_WRLCK, 0, 0));
+		OK(flock(b, LOCK_UN));
+		OK(set_lock(b, F_OFD_SETLK, F_UNLCK, 0, 0));
+	}
+	for (int i = 0; i < TIMES / 10; i++) {
+		REAP(CHILD({ OK(flock((int)OK(open("f", O_RDWR)), LOCK_EX)); }));
+		OK(flock(b, LOCK_EX | LOCK_NB));
+		OK(flock(b, LOCK_UN));
+	}
+}
+
 CHECK(counter, "a counter raised under a lock by 4 processes, by each kind of lock, ends exact")
 {
 	enum { EACH = 200 };
 	int fd = make(), n = 0;
 
-	for (int kind = 0; kind < 3; kind++) {
+	for (enum filelock kind = BY_FLOCK; kind <= BY_OFD; kind++) {
 		pid_t pids[4];
 
 		OK(pwrite(fd, &n, sizeof(n), 0));
@@ -477,21 +500,8 @@ CHECK(counter, "a counter raised under a lock by 4 processes, by each kind of lo
 			pids[i] = CHILD({
 				int f2 = OK(open("f", O_RDWR));
 
-				for (int j = 0; j < EACH; j++) {
-					int v;
-
-					if (kind == 0)
-						OK(flock(f2, LOCK_EX));
-					else
-						OK(set_lock(f2, kind == 1 ? F_SETLKW : F_OFD_SETLKW, F_WRLCK, 0, 0));
-					IS(pread(f2, &v, sizeof(v), 0), sizeof(v));
-					v++;
-					IS(pwrite(f2, &v, sizeof(v), 0), sizeof(v));
-					if (kind == 0)
-						OK(flock(f2, LOCK_UN));
-					else
-						OK(set_lock(f2, kind == 1 ? F_SETLK : F_OFD_SETLK, F_UNLCK, 0, 0));
-				}
+				for (int j = 0; j < EACH; j++)
+					raise_locked(f2, kind);
 			});
 		}
 		for (int i = 0; i < 4; i++)

@@ -10,6 +10,7 @@
  *   rawclient ADDR rm NAME                  unlinks /NAME
  *   rawclient ADDR status                   prints STATUS
  *   rawclient ADDR map                      prints the map's epoch and targets
+ *   rawclient ADDR peer DIR                 prints the answer to a HELLO as another server, with these credentials
  *   rawclient ADDR protocol                 TAP: what the server must refuse, and how
  * Exits 0 on success; `make` prints how many were answered when it ends early.
  */
@@ -25,6 +26,7 @@
 #include "base/base.h"
 #include "rpc/codec.h"
 #include "rpc/conn.h"
+#include "tls/creds.h"
 
 #define WAIT_NS (30 * CFS_NSEC_PER_SEC)
 
@@ -112,7 +114,7 @@ static int dial(uint32_t role, uint64_t sess)
 
 	cfs_rpc_close(conn);
 	conn = NULL;
-	rc = cfs_rpc_connect(addr, 5000, &conn);
+	rc = cfs_rpc_connect(addr, NULL, 5000, &conn);
 	if (rc)
 		return rc;
 	return cfs_rpc_hello(conn, role, sess, NULL, &hello, -1, cfs_boot_ns() + WAIT_NS);
@@ -456,7 +458,7 @@ static int odd_hello(uint32_t min, uint32_t max, uint64_t features, uint8_t clus
 	memset(req.cluster, cluster, sizeof(req.cluster));
 	cfs_rpc_close(conn);
 	conn = NULL;
-	rc = cfs_rpc_connect(addr, 5000, &conn);
+	rc = cfs_rpc_connect(addr, NULL, 5000, &conn);
 	if (rc)
 		return rc;
 	cfs_hdr_init(&hdr, CFS_OP_HELLO);
@@ -599,7 +601,7 @@ static void cmd_protocol(void)
 
 	cfs_rpc_close(conn);
 	conn = NULL;
-	if (cfs_rpc_connect(addr, 5000, &conn))
+	if (cfs_rpc_connect(addr, NULL, 5000, &conn))
 		die("connect");
 	cfs_hdr_init(&hdr, CFS_OP_STATUS);
 	is(call_raw(&hdr, NULL, 0, NULL, 0) < 0, 1, "a request before HELLO ends the connection");
@@ -620,10 +622,30 @@ static void cmd_protocol(void)
 
 	cfs_rpc_close(conn);
 	conn = NULL;
-	if (cfs_rpc_connect(addr, 5000, &conn))
+	if (cfs_rpc_connect(addr, NULL, 5000, &conn))
 		die("connect");
 	is(closed(8 * CFS_NSEC_PER_SEC), 1, "silence instead of HELLO ends the connection");
 	printf("1..%u\n", tests);
+}
+
+static void cmd_peer(const char *dir)
+{
+	static const uint32_t roles[] = { CFS_ROLE_ADMIN, CFS_ROLE_PEER };	/* the first one tells the cluster */
+	struct cfs_creds *creds = NULL;
+	char why[CFS_CREDS_WHY_MAX];
+	int rc = 0;
+
+	if (cfs_creds_open(dir, CFS_CERT_CLIENT, why, &creds))
+		die("%s", why);
+	for (unsigned i = 0; i < CFS_ARRAY_SIZE(roles); i++) {
+		if (rc || cfs_rpc_connect(addr, creds, 5000, &conn))
+			die("connect");
+		rc = cfs_rpc_hello(conn, roles[i], 0, hello.cluster, &hello, -1, cfs_boot_ns() + WAIT_NS);
+		cfs_rpc_close(conn);
+		conn = NULL;
+	}
+	puts(strerror(rc));
+	cfs_creds_close(creds);
 }
 
 int main(int argc, char **argv)
@@ -646,10 +668,12 @@ int main(int argc, char **argv)
 		cmd_status();
 	else if (!strcmp(cmd, "map") && argc == 3)
 		cmd_map();
+	else if (!strcmp(cmd, "peer") && argc == 4)
+		cmd_peer(argv[3]);
 	else if (!strcmp(cmd, "protocol") && argc == 3)
 		cmd_protocol();
 	else
-		die("usage: rawclient ADDR write|check|make|count|rm|status|map|protocol ...");
+		die("usage: rawclient ADDR write|check|make|count|rm|status|map|peer|protocol ...");
 	cfs_rpc_close(conn);
 	free(payload);
 	return 0;

@@ -214,6 +214,14 @@ static void link_drop(struct link *l, uint64_t wait_ns)
 	}
 }
 
+/* somebody else leads, says this one */
+static void next_leader(struct client_s *c)
+{
+	c->server = (c->server + 1) % W->n_servers;
+	for (unsigned i = 0; i < CONNS; i++)
+		link_drop(&c->links[i], 0);
+}
+
 /* the leader's, any of the two */
 static struct link *leader_link(struct client_s *c)
 {
@@ -237,7 +245,7 @@ static struct link *object_link(struct client_s *c, struct req *r)
 		at[0] = cfs_le32_to_cpu(wr.target);
 	} else {
 		memcpy(&rd, r->body, sizeof(rd));
-		n = object_servers(&rd.oid, at);
+		n = object_sources(&rd.oid, at);
 		if (!n)
 			return NULL;
 		at[0] = at[cfs_sim_below(W->sim, n)];
@@ -253,7 +261,7 @@ void req_send(struct client_s *c, unsigned t)
 	struct cfs_msg_hdr hdr;
 	struct link *l;
 
-	if (c->state != CL_UP || c->epoch != c->seen_epoch)
+	if (c->state != CL_UP || c->epoch != c->seen_epoch || write_elsewhere(c, t))
 		return;
 	l = W->n_servers > 1 && (r->op == CFS_OP_OBJ_WRITE || r->op == CFS_OP_OBJ_READ) ? object_link(c, r) : leader_link(c);
 	if (!l)
@@ -313,6 +321,7 @@ static void session_lost(struct client_s *c)
 	trace("client %u loses session %" PRIu64, c->i, c->session);
 	W->st.lost_sessions++;
 	forget_all(c);
+	locks_lost(c);
 	c->session = 0;
 	c->state = CL_OPENING;
 	c->n_owed = 0;
@@ -351,6 +360,10 @@ static void on_opened(struct client_s *c, struct cfs_msg *msg)
 	uint32_t status = cfs_le32_to_cpu(msg->hdr.status);
 
 	c->open_req.sent = false;
+	if (status == CFS_E_NOTLEADER) {
+		next_leader(c);
+		return;
+	}
 	if (status) {
 		link_drop(&c->links[0], 50 * MS);
 		return;
@@ -398,6 +411,10 @@ static void on_beat(struct client_s *c, struct cfs_msg *msg)
 	c->beat_tag = 0;
 	if (status == CFS_E_BADSESSION) {
 		session_lost(c);
+		return;
+	}
+	if (status == CFS_E_NOTLEADER) {
+		next_leader(c);
 		return;
 	}
 	if (status || cfs_le32_to_cpu(msg->hdr.body_len) < sizeof(struct cfs_heartbeat_rep)) {
@@ -478,6 +495,10 @@ static void on_reclaimed(struct client_s *c, struct cfs_msg *msg)
 	c->reclaim_tag = 0;
 	if (status == CFS_E_BADSESSION) {
 		session_lost(c);
+		return;
+	}
+	if (status == CFS_E_NOTLEADER) {
+		next_leader(c);
 		return;
 	}
 	if (status || cfs_le32_to_cpu(msg->hdr.body_len) < sizeof(struct cfs_lease_list)) {
@@ -616,6 +637,8 @@ static bool must_flush(struct client_s *c, struct owed *o)
 	for (unsigned i = 0; i < o->n; i++) {
 		struct file_ent *f = o->it[i].flags & CFS_BRK_DATA ? file_find(c, o->it[i].ino) : NULL;
 
+		if (o->it[i].flags & CFS_BRK_LOCKS)
+			wait |= locks_owed(c, o->it[i].ino);
 		if (!f || (!f->dirty && !f->flushing))
 			continue;
 		wait = true;
@@ -743,11 +766,8 @@ static void on_msg(struct cfs_conn *conn, struct cfs_msg *msg)
 			if (status == CFS_E_GRACE || status == CFS_E_NOTLEADER) {
 				r->sent = false;
 				r->again_ns = client_clock(c) + 50 * MS;
-				if (status == CFS_E_NOTLEADER) {
-					c->server = (c->server + 1) % W->n_servers;
-					for (unsigned i = 0; i < CONNS; i++)
-						link_drop(&c->links[i], 0);
-				}
+				if (status == CFS_E_NOTLEADER)
+					next_leader(c);
 			} else if (status == CFS_E_BADSESSION) {
 				session_lost(c);
 			} else if (status == CFS_E_BADSEQ || status == CFS_E_PROTO) {
@@ -806,8 +826,11 @@ static void keep_links(struct client_s *c)
 
 		if (!l->conn && t >= l->retry_ns && (c->session || i == 0))
 			dial(l);
-		else if (l->conn && !l->ready && t > l->hello_ns + 1000 * MS)
+		else if (l->conn && !l->ready && t > l->hello_ns + 1000 * MS) {
+			if (i < DATA)		/* it may be gone for good */
+				c->server = (c->server + 1) % W->n_servers;
 			link_drop(l, 0);
+		}
 	}
 }
 
@@ -872,6 +895,7 @@ void client_reset(struct client_s *c)
 	unsigned i = c->i, life = c->life, server = c->server;
 
 	forget_all(c);
+	locks_lost(c);
 	for (unsigned t = 0; t < SLOTS; t++)
 		bufs[t] = c->th[t].buf;
 	memset(c, 0, sizeof(*c));
@@ -929,6 +953,7 @@ void client_close_session(struct client_s *c)
 
 	if (c->state != CL_UP || !c->links[0].ready)
 		return;
+	c->leaves = true;
 	cfs_hdr_init(&hdr, CFS_OP_SESSION_CLOSE);
 	hdr.tag = cfs_cpu_to_le64(++c->tag);
 	link_send(&c->links[0], &hdr, NULL, 0, NULL, 0);

@@ -28,6 +28,8 @@ static void check_bytes(struct client_s *c, uint64_t ino, const uint8_t *data, u
 }
 
 /* the disk's fault, and it said so; or the zone has just gone offline */
+static void flush_failed(struct client_s *c, struct thread *th);
+
 static bool disk_failed(uint32_t status)
 {
 	return status == EIO || ((status == ENXIO || status == EROFS) && W->st.zones);
@@ -336,7 +338,8 @@ static void object_read(struct client_s *c, unsigned t, struct cfs_msg *msg)
 		fail("inode %" PRIu64 " has an extent in an object that nobody wrote", th->ino);
 		return;
 	}
-	if (status == CFS_E_NOOBJECT && a_disk_was_lost()) {	/* another copy is asked, sooner or later */
+	/* another copy is asked, sooner or later; one that rotted may just be made anew */
+	if (status == CFS_E_NOOBJECT && (a_disk_was_lost() || W->leaver || (W->n_servers > 1 && o->rotten))) {
 		read_next(c, t);
 		return;
 	}
@@ -434,6 +437,34 @@ unsigned object_servers(const struct cfs_oid *oid, uint32_t at[NODES_MAX])
 	return row ? map->replicas : 0;
 }
 
+unsigned object_sources(const struct cfs_oid *oid, uint32_t at[NODES_MAX])
+{
+	unsigned n = object_servers(oid, at);
+
+	for (uint32_t i = 0; n && i < W->map->n_targets && n < NODES_MAX; i++)
+		if (cfs_map_is_leaving(&W->map->targets[i]))
+			at[n++] = cfs_le32_to_cpu(W->map->targets[i].id);
+	return n;
+}
+
+bool write_elsewhere(struct client_s *c, unsigned t)
+{
+	const struct cfs_map *map = W->leaver ? newest_map() : NULL;
+	struct thread *th = &c->th[t];
+	const struct cfs_map_target *to;
+	struct cfs_obj_write_req q;
+
+	if (!map || th->r.op != CFS_OP_OBJ_WRITE)
+		return false;
+	memcpy(&q, th->r.body, sizeof(q));
+	to = cfs_map_target(map, cfs_le32_to_cpu(q.target));
+	if (to && !cfs_map_is_leaving(to))
+		return false;
+	th->r.busy = th->r.sent = false;
+	flush_failed(c, th);
+	return true;
+}
+
 /* one whose servers are up, if there is any */
 static uint64_t choose_group(void)
 {
@@ -497,6 +528,7 @@ bool flush_start(struct client_s *c, unsigned t, struct file_ent *f)
 	if (!f->dirty || f->flushing || c->epoch != c->seen_epoch)
 		return false;
 	f->flushing = true;
+	f->flusher = t;
 	th->job = JOB_FLUSH;
 	th->dir = th->dir2 = 0;
 	th->ino = f->ino;
@@ -519,16 +551,17 @@ bool flush_start(struct client_s *c, unsigned t, struct file_ent *f)
 	return true;
 }
 
-static bool is_flushing(struct client_s *c, uint64_t ino)
+/* the file that this thread flushes; NULL: its lease ended meanwhile, and may have come again since, with other content */
+static struct file_ent *is_flushing(struct client_s *c, const struct thread *th)
 {
-	struct file_ent *f = file_find(c, ino);
+	struct file_ent *f = file_find(c, th->ino);
 
-	return f && f->flushing;
+	return f && f->flushing && &c->th[f->flusher] == th ? f : NULL;
 }
 
 static void flush_failed(struct client_s *c, struct thread *th)
 {
-	struct file_ent *f = file_find(c, th->ino);
+	struct file_ent *f = is_flushing(c, th);
 
 	if (f && !th->through)
 		f->flushing = false;
@@ -538,7 +571,7 @@ static void flush_failed(struct client_s *c, struct thread *th)
 static void committed(struct client_s *c, unsigned t, struct cfs_msg *msg)
 {
 	struct thread *th = &c->th[t];
-	struct file_ent *f = file_find(c, th->ino);
+	struct file_ent *f = is_flushing(c, th);
 	struct inode *in = inode_of(th->ino);
 	struct cfs_commit_result res;
 	bool obj;
@@ -592,11 +625,11 @@ void data_reply(struct client_s *c, unsigned t, struct cfs_msg *msg)
 			committed(c, t, msg);
 		break;
 	case CFS_OP_OBJ_WRITE:
-		if (status == ENOSPC || disk_failed(status)) {
+		if (status == ENOSPC || disk_failed(status) || (status == ENODEV && W->leaver)) {
 			flush_failed(c, th);
 		} else if (status) {
 			fail("client %u: writing an object is answered with %u", c->i, status);
-		} else if (!th->through && !is_flushing(c, th->ino)) { /* its lease ran out meanwhile: what it wrote is lost */
+		} else if (!th->through && !is_flushing(c, th)) { /* its lease ran out meanwhile: what it wrote is lost */
 			done(th);
 		} else if (!write_copy(c, t)) {
 			struct cfs_obj_write_req q;

@@ -54,9 +54,9 @@ static bool one(unsigned test, uint64_t seed, const struct options *o, struct st
 	bool ok = world_run(seed, o, st, hash);
 
 	printf("%s %u - seed %" PRIu64 ": %" PRIu64 " entries, %" PRIu64 " replies, %" PRIu64 " cached answers, %" PRIu64 " data reads, %"
-	       PRIu64 " written through, %" PRIu64 " objects moved, %" PRIu64 " recalls, %" PRIu64 "+%" PRIu64 " crashes, %" PRIu64 " fenced, %" PRIu64 " put off, %.1f s\n", ok ? "ok" : "not ok", test, seed, st->entries,
-	       st->replies, st->cached, st->data_reads, st->through, st->moved, st->breaks, st->crashes, st->powers, st->fenced, st->put_off,
-	       seconds() - begin);
+	       PRIu64 " written through, %" PRIu64 " locks, %" PRIu64 " under %" PRIu64 " leases, %" PRIu64 " objects moved, %" PRIu64 " recalls, %" PRIu64 "+%" PRIu64 " crashes, %" PRIu64 " fenced, %" PRIu64 " put off, %" PRIu64 " mended, %.1f s\n", ok ? "ok" : "not ok", test, seed, st->entries,
+	       st->replies, st->cached, st->data_reads, st->through, st->locks, st->locks_here, st->lock_leases, st->moved, st->breaks, st->crashes, st->powers, st->fenced, st->put_off,
+	       st->mended, seconds() - begin);
 	if (!ok) {
 		printf("# to replay: make sim SEED=%" PRIu64 " ARGS=\"--nodes %u", seed, o->servers);
 		if (o->clients)

@@ -6,6 +6,7 @@
  *   world.c   servers, faults, the course of one seed, what must hold at its end
  *   client.c  a protocol client as a step machine: connections, session, heartbeats, recalls
  *   work.c    what clients do: requests made by dice, replies compared with the witness
+ *   locks.c   file locks: at the leader, and by the client itself under lock leases
  *   data.c    file contents: reading, writing under exclusive leases, flushing
  *   witness.c the order of things: every log entry as it is applied, against a model that knows POSIX, and histories
  *
@@ -27,6 +28,7 @@
 #include "base/hash.h"
 #include "base/rng.h"
 #include "client/cache/leasecheck.h"
+#include "client/fuse/locktab.h"
 #include "rpc/codec.h"
 #include "selftests/lib/shard_world.h"
 #include "server/cluster/node_i.h"
@@ -48,6 +50,7 @@
 #define FILE_MAX	24576u		/* bytes of one file's content */
 #define CACHE		512u		/* entries of each of a client's caches */
 #define BREAKS		128u		/* recalls that a client owes an answer */
+#define LOCK_LEASES	16u		/* that a client has at a time */
 #define CELLS		4u		/* lockable parts of a file, of 8 bytes */
 
 /* ---- histories (witness.c) ------------------------------------------------------------------------------ */
@@ -80,6 +83,7 @@ struct inode {
 	uint64_t holders[CLIENTS_MAX * 4];	/* sessions that keep it as an orphan */
 	unsigned n_holders;
 	struct lock *locks[CELLS];
+	uint64_t lock_lease;		/* the session that grants locks by itself; 0: none */
 	struct hist attr;		/* nlink, mode, parent, change; all 0: not there */
 	struct hist bytes;		/* size, hash: as the holder of the exclusive lease sees it */
 	struct hist names[NAMES];	/* inode number */
@@ -142,7 +146,7 @@ struct req {
 	uint32_t payload_len;
 };
 
-enum job { JOB_NONE, JOB_READ_META, JOB_MUTATE, JOB_READ, JOB_WRITE, JOB_FLUSH, JOB_LOCK, JOB_RELEASE };
+enum job { JOB_NONE, JOB_READ_META, JOB_MUTATE, JOB_READ, JOB_WRITE, JOB_FLUSH, JOB_LOCK, JOB_TELL, JOB_RELEASE };
 
 struct thread {
 	enum job job;
@@ -181,6 +185,7 @@ struct file_ent {
 	uint64_t ino;			/* 0: free */
 	unsigned lease;
 	bool known, dirty, open, flushing;
+	unsigned flusher;		/* thread that flushes it */
 	bool in_objects;		/* the server has it so since our last flush: the next one may bring a part */
 	uint64_t size, ver;
 	uint64_t from, to;		/* written since */
@@ -196,6 +201,13 @@ struct owed {
 		uint32_t flags;
 		uint8_t to_mode;
 	} it[CFS_BREAK_MAX];
+};
+
+struct lock_lease {
+	uint64_t ino;			/* 0: free */
+	bool returning;
+	unsigned told;			/* of tab, while it is */
+	struct cfs_locktab tab;
 };
 
 enum client_state { CL_DEAD, CL_OPENING, CL_UP };
@@ -225,7 +237,9 @@ struct client_s {
 	uint64_t mine_ns[INOS_MAX];	/* world's time until which it knew more of a file than the server */
 	struct owed owed[BREAKS];
 	unsigned n_owed;
+	struct lock_lease locks[LOCK_LEASES];
 	bool lazy;			/* answers late, or never */
+	bool leaves;			/* has asked for its session to be closed, which may not get there */
 	struct thread th[SLOTS];
 };
 
@@ -244,14 +258,17 @@ struct server {
 	struct cfs_node *node;
 	struct cfs_node_target target;
 	struct cfs_raft_member members[NODES_MAX];
+	const char *join[NODES_MAX];
 	bool started, stopped, failed, power;
 	bool lost;		/* its disk was, and is replaced */
+	bool leaving;		/* it is to be removed, or is being */
+	bool gone;		/* from the cluster, or with its disk: it does not come back */
 	bool sparse;		/* its disk is a file in a file system that runs full */
 };
 
 struct stats {
 	uint64_t entries, records, replies, reads, cached, kept, breaks, asks, crashes, powers, cuts, partitions, deaths,
-		disks, fenced, flushed, through, writes, data_reads, rotten, zones, corrupt, locks, lost_sessions, reclaims, expired, full, moved,
+		disks, fenced, flushed, through, writes, data_reads, rotten, mended, zones, corrupt, locks, locks_here, lock_leases, lost_sessions, reclaims, expired, full, moved,
 		put_off;	/* requests that came again, as space of their file was still being freed */
 };
 
@@ -260,6 +277,10 @@ struct simworld {
 	struct cfs_sim *sim;
 	bool trace, failed, calm;	/* calm: no new work, no new faults */
 	unsigned n_servers, n_clients;
+	unsigned n_founders;		/* of the servers; of the others each is added, and then one that was there before it removed */
+	unsigned n_joined;		/* of these */
+	enum { CHANGE_ADD, CHANGE_REMOVE, CHANGE_WAIT, CHANGE_DONE } change;
+	struct server *leaver;		/* the last one that was chosen; NULL: nobody is to go yet */
 	struct server servers[NODES_MAX];
 	struct client_s clients[CLIENTS_MAX];
 	struct cfs_map *map;		/* data.c; NULL: none yet */
@@ -330,6 +351,10 @@ void model_compare(struct cfs_meta *m);			/* at the end: everything */
 
 /* data.c: the servers that have an object, as one of them knows; how many. 0: none does */
 unsigned object_servers(const struct cfs_oid *oid, uint32_t at[NODES_MAX]);
+/* the same, and who is leaving and may have it */
+unsigned object_sources(const struct cfs_oid *oid, uint32_t at[NODES_MAX]);
+/* an object that goes to a server that leaves: its file is flushed anew. false: it stays */
+bool write_elsewhere(struct client_s *c, unsigned t);
 
 /* client.c */
 void client_start(struct client_s *c);
@@ -366,6 +391,14 @@ void note_own(struct client_s *c, const struct thread *th);
 void check_attr(struct client_s *c, const struct cfs_attr *a, uint64_t from, bool size, bool change, const char *what);
 void keep_attr(struct client_s *c, uint64_t gen, const struct cfs_attr *a);
 void keep_lease(struct client_s *c, uint64_t gen, const struct cfs_attr *a, unsigned lease);
+
+/* locks.c */
+void locks_ask(struct client_s *c, unsigned t, uint64_t ino);	/* of this file, or of the one where the thread has locks */
+void locks_answered(struct client_s *c, unsigned t, struct cfs_msg *msg);
+void locks_told(struct client_s *c, unsigned t, struct cfs_msg *msg);
+bool locks_return(struct client_s *c, unsigned t);	/* a lease that nobody recalled; false: none was found */
+bool locks_owed(struct client_s *c, uint64_t ino);	/* a recalled lease is not returned yet: it is begun */
+void locks_lost(struct client_s *c);
 
 /* data.c */
 void data_start(struct client_s *c, unsigned t, uint64_t ino, bool write);

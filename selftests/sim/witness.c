@@ -231,6 +231,7 @@ static void destroy(struct inode *in)
 {
 	in->exists = false;
 	in->n_holders = 0;
+	in->lock_lease = 0;
 	for (unsigned i = 0; i < CELLS; i++) {
 		while (in->locks[i]) {
 			struct lock *l = in->locks[i];
@@ -556,16 +557,58 @@ static void unlock(struct inode *in, unsigned cell, uint64_t session, uint64_t o
 	}
 }
 
+static void set_cells(struct inode *in, uint64_t session, const struct cfs_lock_req *q)
+{
+	for (uint64_t i = cfs_le64_to_cpu(q->start) / 8; i <= cfs_le64_to_cpu(q->end) / 8 && i < CELLS; i++) {
+		unlock(in, (unsigned)i, session, cfs_le64_to_cpu(q->owner), false);
+		if (q->kind != CFS_LOCK_UNLOCK) {
+			struct lock *l = xcalloc(sizeof(*l));
+
+			*l = (struct lock){ session, cfs_le64_to_cpu(q->owner), q->kind, in->locks[i] };
+			in->locks[i] = l;
+		}
+	}
+}
+
+/* what a session has granted under its lease, or the end of that */
+static void do_tell(struct apply *a)
+{
+	const struct cfs_lock_req *q = (const void *)a->body;
+	uint64_t session = cfs_le64_to_cpu(a->rec->session);
+
+	for (; (const uint8_t *)q < a->body + a->len; q++) {
+		struct inode *in = inode_of(cfs_le64_to_cpu(q->ino));
+
+		if (!in || !in->exists || in->lock_lease != session)
+			continue;
+		if (q->kind == CFS_LOCK_RETURN)
+			in->lock_lease = 0;
+		else
+			set_cells(in, session, q);
+	}
+}
+
 static void do_lock(struct apply *a, struct errs *e)
 {
 	const struct cfs_lock_req *q = (const void *)a->body;
 	struct inode *in = inode_of(cfs_le64_to_cpu(q->ino));
 	uint64_t first = cfs_le64_to_cpu(q->start) / 8, last = cfs_le64_to_cpu(q->end) / 8;
 	uint64_t session = cfs_le64_to_cpu(a->rec->session), owner = cfs_le64_to_cpu(q->owner);
-	bool bad = false;
+	bool bad = false, any = false;
 
+	if (q->flags & CFS_LF_TELL) {
+		do_tell(a);
+		return;
+	}
 	if (!in || !in->exists) {
 		err(e, ENOENT), err(e, ESTALE);
+		return;
+	}
+	if (in->lock_lease) {
+		if (in->lock_lease == session)
+			err(e, CFS_E_LEASED);
+		else if (q->kind != CFS_LOCK_UNLOCK)
+			err(e, EAGAIN);
 		return;
 	}
 	if (q->kind != CFS_LOCK_UNLOCK)
@@ -575,16 +618,17 @@ static void do_lock(struct apply *a, struct errs *e)
 		err(e, EAGAIN);
 	if (bad || a->status)
 		return;
-	for (uint64_t i = first; i <= last && i < CELLS; i++) {
-		unlock(in, (unsigned)i, session, owner, false);
-		if (q->kind != CFS_LOCK_UNLOCK) {
-			struct lock *l = xcalloc(sizeof(*l));
-
-			*l = (struct lock){ session, owner, q->kind, in->locks[i] };
-			in->locks[i] = l;
-		}
-	}
 	W->st.locks++;
+	for (unsigned i = 0; i < CELLS; i++)
+		any |= in->locks[i] != NULL;
+	if ((a->rep_len == sizeof(struct cfs_lock_rep)) != (q->flags && !any))
+		fail("entry %" PRIu64 ": the lock lease of inode %" PRIu64 " was %s", a->index, in->ino, a->rep_len ? "granted" : "not granted");
+	if (a->rep_len) {
+		in->lock_lease = session;
+		W->st.lock_leases++;
+	} else {
+		set_cells(in, session, q);
+	}
 }
 
 static void unhold(struct inode *in, uint64_t session)
@@ -624,6 +668,8 @@ static void close_session(uint64_t id)
 			continue;
 		for (unsigned k = 0; k < CELLS; k++)
 			unlock(&W->inos[i], k, id, 0, true);
+		if (W->inos[i].lock_lease == id)
+			W->inos[i].lock_lease = 0;
 		unhold(&W->inos[i], id);
 	}
 }
@@ -1038,6 +1084,7 @@ void model_compare(struct cfs_meta *m)
 		orphans += in->exists && !in->nlink;
 		for (unsigned k = 0; k < CELLS; k++)
 			locks += in->locks[k] != NULL;
+		locks += in->lock_lease != 0;
 		for (unsigned k = 0; in->exists && S_ISDIR(in->mode) && k < NAMES; k++) {
 			char body[64];
 			uint32_t len = 0, rc = cfs_meta_read(m, CFS_OP_LOOKUP, 0, body,

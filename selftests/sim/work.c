@@ -264,28 +264,6 @@ static void readdir(struct client_s *c, unsigned t)
 	req_start(c, t, CFS_OP_READDIR, sizeof(q));
 }
 
-static void lock(struct client_s *c, unsigned t)
-{
-	struct thread *th = &c->th[t];
-	uint64_t ino = th->has_locks ? th->lock_ino : some_file();
-	unsigned a = pick(CELLS), b = a + pick(CELLS - a);
-	uint8_t kind = pick(2) ? CFS_LOCK_READ : CFS_LOCK_WRITE;
-
-	if (!ino)
-		return;
-	if (th->has_locks && (W->calm || pick(3))) {
-		a = 0;
-		b = CELLS - 1;
-		kind = CFS_LOCK_UNLOCK;
-	}
-	th->dir = 0;
-	th->lock_ino = ino;
-	th->cancelled = false;
-	th->job = JOB_LOCK;
-	req_start(c, t, CFS_OP_LOCK, (uint32_t)body_lock(th->r.body, ino, t + 1, 8 * a, 8 * b + 7, kind,
-							 kind != CFS_LOCK_UNLOCK && pick(2)));
-}
-
 static bool release(struct client_s *c, unsigned t)
 {
 	struct thread *th = &c->th[t];
@@ -403,7 +381,8 @@ static void choose(struct client_s *c, unsigned t)
 	} else if (dice < 93) {
 		flush_some(c, t);
 	} else if (dice < 98) {
-		lock(c, t);
+		if (pick(8) || !locks_return(c, t))
+			locks_ask(c, t, some_file());
 	} else {
 		release(c, t);
 	}
@@ -421,7 +400,7 @@ void work_start(struct client_s *c, unsigned t)
 	th->next_ns = client_clock(c) + cfs_sim_below(W->sim, 12 * MS);
 	if (W->calm) {
 		if (th->has_locks)
-			lock(c, t);
+			locks_ask(c, t, 0);
 		else if (!flush_some(c, t))
 			release(c, t);
 		return;
@@ -629,21 +608,6 @@ static void read_meta(struct client_s *c, unsigned t, struct cfs_msg *msg)
 	}
 }
 
-static void locked(struct client_s *c, unsigned t, struct cfs_msg *msg)
-{
-	struct thread *th = &c->th[t];
-	struct cfs_lock_req q;
-
-	memcpy(&q, th->r.body, sizeof(q));
-	th->job = JOB_NONE;
-	if (!msg->hdr.status)
-		th->has_locks = q.kind != CFS_LOCK_UNLOCK;
-	else if (cfs_le32_to_cpu(msg->hdr.status) == ENOENT || cfs_le32_to_cpu(msg->hdr.status) == ESTALE)
-		th->has_locks = false;
-	else if (q.kind == CFS_LOCK_UNLOCK)
-		fail("client %u: unlocking inode %" PRIu64 " gives %u", c->i, th->lock_ino, cfs_le32_to_cpu(msg->hdr.status));
-}
-
 void work_reply(struct client_s *c, unsigned t, struct cfs_msg *msg)
 {
 	struct thread *th = &c->th[t];
@@ -660,7 +624,10 @@ void work_reply(struct client_s *c, unsigned t, struct cfs_msg *msg)
 		read_meta(c, t, msg);
 		break;
 	case JOB_LOCK:
-		locked(c, t, msg);
+		locks_answered(c, t, msg);
+		break;
+	case JOB_TELL:
+		locks_told(c, t, msg);
 		break;
 	case JOB_RELEASE:
 		th->job = JOB_NONE;

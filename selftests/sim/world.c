@@ -148,12 +148,12 @@ static void on_stopped(void *arg)
 static void server_start(struct server *s)
 {
 	struct cfs_node_params p = { .listen = s->addr, .state_dir = s->dir, .targets = &s->target, .n_targets = 1,
-		.lease_ms = LEASE_MS, .checkpoint_bytes = 60000, .compact_ms = 100, .started = on_started, .failed = on_failed, .arg = s,
-		.members = s->members, .n_members = W->n_servers, .copies = 1 + W->n_servers / 2 };
+		.lease_ms = LEASE_MS, .checkpoint_bytes = 60000, .compact_ms = 100, .scrub_ms = 2000, .started = on_started, .failed = on_failed, .arg = s,
+		.members = s->members, .n_members = W->n_founders, .copies = 1 + W->n_founders / 2 };
 
 	if (s->node && !cfs_sim_node_alive(s->sn))	/* a torn vote was its end */
 		server_crash(s, CFS_SIM_POWER);
-	if (s->node || W->failed)
+	if (s->node || s->gone || W->failed)
 		return;
 	if (!cfs_sim_node_alive(s->sn))
 		cfs_sim_node_restart(s->sn);
@@ -164,8 +164,16 @@ static void server_start(struct server *s)
 	s->target = (struct cfs_node_target){ .dev = s->dev, .path = s->addr };
 	p.clock = cfs_sim_node_clock(s->sn);
 	p.net = cfs_sim_node_net(s->sn);
-	for (unsigned i = 0; i < W->n_servers; i++)
+	for (unsigned i = 0; i < W->n_founders; i++)
 		s->members[i] = (struct cfs_raft_member){ .id = i + 1, .address = W->servers[i].addr };
+	if (s->i >= W->n_founders) {
+		/* whichever of them leaves */
+		for (unsigned i = 0; i < W->n_founders; i++)
+			s->join[i] = W->servers[i].addr;
+		p.join = s->join;
+		p.n_join = W->n_founders;
+		p.n_members = 0;
+	}
 	s->started = s->stopped = s->failed = false;
 	trace("server %u starts", s->i);
 	if (cfs_node_create(&p, &s->node))
@@ -183,6 +191,7 @@ static void server_crash(struct server *s, enum cfs_sim_crash how)
 	cfs_sim_node_crash(s->sn, how);
 	cfs_node_stop(s->node, on_stopped);
 	cfs_sim_node_unwind(s->sn);
+	W->st.mended += cfs_node_mended(s->node);
 	cfs_node_abandon(s->node);
 	cfs_dev_close(s->dev);
 	s->node = NULL;
@@ -373,12 +382,22 @@ static void zone_fails(struct server *s)
 	cfs_sim_disk_zone_fail(s->disk, zone, offline ? CFS_ZONE_OFFLINE : CFS_ZONE_READONLY);
 }
 
+/* there are two copies of each object, of which one at most may come to harm */
+static bool a_copy_is_lost(void)
+{
+	if (W->n_servers > 1 && W->st.rotten)
+		return true;
+	for (unsigned i = 0; i < W->n_servers; i++)
+		if (W->servers[i].lost)
+			return true;
+	return false;
+}
+
 /* a server of several gets an empty disk in the place of its own: once, as each object has two copies */
 static void disk_lost(struct server *s)
 {
-	for (unsigned i = 0; i < W->n_servers; i++)
-		if (W->servers[i].lost)
-			return;
+	if (a_copy_is_lost())
+		return;
 	server_crash(s, CFS_SIM_POWER);
 	trace("server %u loses its disk", s->i);
 	cfs_sim_node_restart(s->sn);
@@ -455,7 +474,7 @@ static void weather(void *arg)
 			W->st.deaths++;
 		}
 	} else if (dice < 88) {
-		if (W->n_servers == 1)
+		if (W->n_servers == 1 || (pick(3) && !a_copy_is_lost()))
 			rot(s);
 		else if (!W->full && s->zones_failed == 0)
 			disk_lost(s);
@@ -469,6 +488,101 @@ static void weather(void *arg)
 		W->st.full++;
 	}
 	cfs_sim_at(W->sim, now() + cfs_sim_between(W->sim, 20 * MS, 500 * MS), weather, NULL);
+}
+
+/* ---- a server more, a server less ----------------------------------------------------------------------------------- */
+
+static struct server *leader(void);
+
+static bool has_left(const struct server *s, const struct cfs_node *n)
+{
+	struct cfs_raft_peer peers[CFS_RAFT_SERVERS_MAX];
+	uint64_t index;
+	unsigned count = cfs_raft_log_members(n->raft, peers, &index);
+
+	for (unsigned i = 0; i < count; i++)
+		if (peers[i].id == s->i + 1)
+			return false;
+	return !cfs_map_target(n->map, s->i);
+}
+
+static void choose_leaver(void)
+{
+	struct server *s;
+
+	do
+		s = &W->servers[pick(W->n_founders + W->n_joined - 1)];
+	while (s->gone || s->leaving);
+	W->leaver = s;
+	s->leaving = true;
+	if (pick(2) && !a_copy_is_lost()) {	/* it is removed because it is lost */
+		trace("server %u is lost", s->i);
+		server_crash(s, CFS_SIM_POWER);
+		s->lost = s->gone = true;
+	}
+}
+
+/* those that have left can be stopped; false: some have not yet */
+static bool all_have_left(const struct cfs_node *n)
+{
+	bool all = true;
+
+	for (unsigned i = 0; i < W->n_servers; i++) {
+		struct server *s = &W->servers[i];
+
+		if (!s->leaving)
+			continue;
+		if (!has_left(s, n)) {
+			all = false;
+			continue;
+		}
+		trace("server %u has left", i);
+		server_crash(s, CFS_SIM_KILL);
+		s->leaving = false;
+		s->gone = true;
+	}
+	return all;
+}
+
+/* an administrator who repeats himself until it is so, whoever leads, and whatever the weather */
+static void administer(void *arg)
+{
+	bool last = W->n_founders + W->n_joined == W->n_servers;
+	struct server *s = W->change == CHANGE_ADD ? &W->servers[W->n_founders + W->n_joined] : W->leaver;
+	struct cfs_member_req req = { 0 };
+	char why[CFS_MEMBER_WHY_MAX] = "";
+	const struct server *to = leader();
+	uint32_t status = EAGAIN;
+
+	(void)arg;
+	if (W->failed || W->change == CHANGE_DONE)
+		return;
+	if (to && W->change == CHANGE_WAIT) {
+		/* in half of the seeds the next one comes and goes without waiting for the first */
+		if (all_have_left(to->node) || (!last && W->seed % 2))
+			W->change = last ? CHANGE_DONE : CHANGE_ADD;
+	} else if (to) {
+		req.member = cfs_cpu_to_le64(s->i + 1);
+		req.action = cfs_cpu_to_le32(W->change == CHANGE_ADD ? CFS_MEMBER_ADD : CFS_MEMBER_REMOVE);
+		strcpy(req.addr, s->addr);
+		status = cfs_node_member_change(to->node, &req, why);
+		if (status && status != EAGAIN && status != CFS_E_NOTLEADER && status != EHOSTUNREACH && status != ENOSPC)
+			fail("server %u cannot be %s: %s", s->i, W->change == CHANGE_ADD ? "added" : "removed", why);
+	}
+	if (!status) {
+		trace("server %u is %s", s->i, W->change == CHANGE_ADD ? "added" : "to leave");
+		if (W->change++ == CHANGE_ADD) {
+			W->n_joined++;
+			choose_leaver();
+		}
+	}
+	cfs_sim_at(W->sim, now() + cfs_sim_between(W->sim, 50 * MS, status ? 500 * MS : 3000 * MS), administer, NULL);
+}
+
+static bool change_done(void *arg)
+{
+	(void)arg;
+	return W->failed || W->change == CHANGE_DONE;
 }
 
 static void clear_up(void)
@@ -667,6 +781,29 @@ static void check_disk(struct server *s)
 	cfs_sim_node_crash(s->sn, CFS_SIM_KILL);
 }
 
+/* for people: who thinks what of whom */
+static void trace_members(void)
+{
+	for (unsigned i = 0; i < W->n_servers; i++) {
+		struct cfs_raft_peer peers[CFS_RAFT_SERVERS_MAX];
+		const struct server *s = &W->servers[i];
+		struct cfs_raft_stat st;
+		char text[256] = "";
+		uint64_t index = 0;
+		unsigned n;
+
+		if (!s->node || !s->node->raft)
+			continue;
+		cfs_raft_log_stat(s->node->raft, &st);
+		n = cfs_raft_log_members(s->node->raft, peers, &index);
+		for (unsigned k = 0; k < n; k++)
+			snprintf(text + strlen(text), sizeof(text) - strlen(text), " %" PRIu64 "%s", peers[k].id - 1,
+				 peers[k].role == CFS_RAFT_VOTER ? "" : "(learner)");
+		trace("server %u%s: %s in term %" PRIu64 ", log to %" PRIu64 ", committed to %" PRIu64 "; members by entry %" PRIu64 ":%s", i,
+		      s->started ? "" : " is starting", st.role, st.term, st.last, st.commit, index, text);
+	}
+}
+
 static void finish(void)
 {
 	struct cfs_meta_stat st;
@@ -683,6 +820,7 @@ static void finish(void)
 	}
 	W->calm = true;
 	if (!step_until(all_idle, 60000 * MS) && !W->failed) {
+		trace_members();
 		for (unsigned i = 0; i < W->n_clients; i++)
 			for (unsigned t = 0; t < SLOTS; t++)
 				if (W->clients[i].th[t].r.busy)
@@ -693,6 +831,11 @@ static void finish(void)
 	for (unsigned i = 0; i < W->n_clients && !W->failed; i++) {
 		if (i % 2)		/* some just go away, and must be fenced */
 			client_close_session(&W->clients[i]);
+	}
+	if (!step_until(change_done, 600000 * MS) && !W->failed) {
+		trace_members();
+		fail("server %u is still not %s", W->change == CHANGE_ADD ? W->n_founders + W->n_joined : W->leaver->i,
+		     W->change == CHANGE_ADD ? "a member" : "gone");
 	}
 	if (!W->failed)
 		cfs_sim_run(W->sim, now() + 100 * MS);
@@ -714,7 +857,8 @@ static void finish(void)
 	if (!W->failed)
 		cfs_meta_check(s->node->meta, false, on_finding, NULL);
 	for (unsigned i = 0; i < W->n_servers && !W->failed; i++)
-		check_objects(&W->servers[i]);
+		if (!W->servers[i].gone)
+			check_objects(&W->servers[i]);
 	for (unsigned i = 0; i < W->n_servers && !W->failed; i++) {
 		server_crash(&W->servers[i], CFS_SIM_KILL);
 		check_disk(&W->servers[i]);
@@ -734,7 +878,12 @@ static void begin(uint64_t seed, const struct options *o)
 	W->powercut = o->powercut;
 	if (cfs_sim_create(seed, &sp, &W->sim))
 		abort();
-	W->n_servers = o->servers;
+	W->n_servers = W->n_founders = o->servers;
+	W->change = CHANGE_DONE;
+	if (o->servers == 3 && !o->full && !o->powercut && seed % 3) {
+		W->n_servers += seed % 3;
+		W->change = CHANGE_ADD;
+	}
 	W->n_clients = o->clients ? o->clients : 2 + pick(CLIENTS_MAX - 1);
 	W->focus = 1 + pick(NAMES);
 	W->readers = pick(3) * 40;
@@ -796,8 +945,16 @@ bool world_run(uint64_t seed, const struct options *o, struct stats *sum, uint64
 	bool ok;
 
 	begin(seed, o);
+	/* several servers need seconds to find each other: in most seeds the weather waits until there is something to disturb */
+	if (W->n_servers > 1 && pick(4)) {
+		until = now() + 20000 * MS;
+		while (!W->st.replies && now() < until && !W->failed && cfs_sim_step(W->sim))
+			;
+	}
 	until = now() + (o->ms ? o->ms : 3000 + pick(6000)) * MS;
 	cfs_sim_at(W->sim, now() + (o->powercut ? 100 : 1000) * MS, weather, NULL);
+	if (W->change != CHANGE_DONE)
+		cfs_sim_at(W->sim, now() + cfs_sim_between(W->sim, 0, 4000 * MS), administer, NULL);
 	while (now() < until && !W->failed && cfs_sim_step(W->sim))
 		;
 	if (!W->failed)

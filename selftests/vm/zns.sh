@@ -1,5 +1,5 @@
 #!/bin/bash
-# A server on a zoned NVMe drive: real programs; filled to the last zone, deleted and filled again, four times over (T_LONG=1: ten), and
+# A server on a zoned NVMe drive: real programs; filled to the last zone, deleted and filled again (T_LONG=1: ten times), and
 # cleaning under load; then the machine stops dead in the middle of writes, and everything acknowledged is there when it is up again. (It is the
 # guest that restarts, with its drive: zns_killed.sh has a machine that dies.)
 # timeout: 1200

@@ -14,20 +14,27 @@
  * minutes, all that lies there in small pieces side by side is moved, so that it can be read in
  * long ones: once, since it costs what it moves.
  *
- * Here and not in a client, because no byte has to travel, no lease is needed, and what nobody has
- * open is seen to as well.
+ * When some targets are much fuller than others (balance.h), as after a new one has come, all other
+ * files are looked at, too, one after the other: objects that lie in too full a group move to an
+ * empty one in the same way. That ends when as much has moved as would make all alike, and begins again
+ * only some time after: room comes back later than it is taken.
+ *
+ * Here and not in a client, because few bytes have to travel, no lease is needed, and what nobody
+ * has open is seen to as well.
+ *
+ * Bytes are read from this server's copy of an object, if it has one; a new object is written to
+ * all targets of its group before the file gets it.
  *
  * What is left alone: objects that another file shares, since that would keep them anyway; what
- * cannot be read, so rot is never copied as good data; objects that are not on this node's own
- * targets. A file with more objects than the largest table holds is done in parts, by the objects'
- * names, and its pieces are not joined.
+ * cannot be read, so rot is never copied as good data. A file with more objects than the largest
+ * table holds is done in parts, by the objects' names, and its pieces are not joined.
  *
  * It gives way: one request to a store at a time, none while clients' are under way, unless that
  * lasts; after each new object a pause, as long as it took. Not so when less than a quarter of the
  * targets is free: then clients may be waiting for the room that this makes. It takes no more than
  * a quarter of what is free before it gives something back.
  *
- * A leader that dies may leave an object that no file has: garbage, which scrub.c finds once the
+ * A leader that dies may leave an object that no file has: garbage, which garbage.c finds once the
  * next one has taken a number of its own. So it does that at once, also when it is to leave files
  * alone.
  */
@@ -40,6 +47,8 @@
 #include <string.h>
 
 #include "base/hash.h"
+#include "server/cluster/balance.h"
+#include "server/cluster/copies.h"
 #include "server/store/codec.h"
 
 #define TABLE_MIN	1024u			/* places: a power of two; half of them are used */
@@ -47,15 +56,15 @@
 #define SCAN_EXTENTS	256u			/* of one step */
 #define LOOKED_MAX	64u
 #define WAITING_MAX	1024u
-#define START_NS	CFS_NSEC_PER_SEC	/* to the first look; scrub.c begins later */
+#define START_NS	CFS_NSEC_PER_SEC	/* to the first look; garbage.c begins later */
 #define EVERY_NS	(10 * CFS_NSEC_PER_SEC)	/* between rounds */
 #define HURRY_NS	CFS_NSEC_PER_SEC	/* the same when there is little room */
 #define RETRY_NS	(60 * CFS_NSEC_PER_SEC)	/* after one that came to nothing */
 #define REST_NS		(300 * CFS_NSEC_PER_SEC)	/* no change for so long: pieces are joined */
 #define SCAN_PAUSE_NS	CFS_NSEC_PER_MSEC
+#define SPREAD_LOOK	1024u			/* inodes that are passed at once, until one has extents */
+#define SPREAD_FILES	32u			/* those with extents, of one step */
 #define ALIVE_NS	CFS_NSEC_PER_SEC	/* waiting for the log: do we still lead? */
-#define YIELD_NS	CFS_NSEC_PER_MSEC
-#define YIELDS_MAX	20u			/* then one request goes anyway */
 #define GAIN_MIN	(64 * CFS_KIB)		/* of a part of a file */
 #define SHARES		8u
 #define SPAN_MAX	(1u << 20)		/* bytes that are read at once */
@@ -67,7 +76,7 @@ struct object {
 	uint32_t live;				/* bytes that the file has of it */
 	uint32_t extents;
 	bool move;
-	bool bad;				/* another file's, too, or not here, or damaged */
+	bool bad;				/* another file's, too, or damaged */
 	bool sure;				/* that it is not bad */
 };
 
@@ -94,7 +103,7 @@ struct node_compact {
 	struct cfs_timer timer;
 	enum { C_IDLE, C_SCAN, C_MOVE, C_READ, C_WRITE, C_NAME, C_LOG } what;
 	bool closed;
-	bool io;				/* a store has a request of ours */
+	bool io;				/* an object is being read or written */
 	bool logging;				/* the log has a record that is waited for */
 	uint64_t epoch;				/* of the leader that this work is for */
 	uint64_t owner, seq;			/* of the objects we write; owner 0: none yet */
@@ -102,9 +111,16 @@ struct node_compact {
 	struct cfs_worn looked[LOOKED_MAX];
 	struct cfs_worn waiting[WAITING_MAX];	/* until they are at rest */
 	unsigned n_looked, n_waiting;
+	uint64_t round_ns;			/* when it begins */
 	bool short_of_room, failed, moved;	/* in this round */
 	bool stuck;				/* the last one could not do what there was to do */
 	bool hurry;				/* there is little room */
+	/* moving to emptier targets */
+	struct cfs_balance balance;
+	bool spreading;
+	uint64_t spread_left, spread_enough;	/* bytes still to be moved; with so few it is done */
+	uint64_t spread_ino, spread_after_ns;
+	bool spreads;				/* the file is looked at for that, not because it is worn */
 	/* the file */
 	struct cfs_worn file;
 	bool again;				/* it is not done with */
@@ -117,17 +133,16 @@ struct node_compact {
 	uint64_t off;				/* looked at up to here */
 	/* the new object */
 	uint8_t *buf;				/* CFS_OBJECT_MAX */
-	uint32_t len, len_max;
+	uint32_t len, len_max;			/* len_max: of any */
 	uint64_t batch_off, batch_ns;		/* where and when it was begun */
 	unsigned n_pieces;
 	unsigned read;				/* of `order` */
 	unsigned span;				/* how many of them the present request brings */
 	unsigned yields;
-	struct cfs_store *store;
-	struct cfs_store_read rd;
-	struct cfs_store_write wr;
+	struct cfs_copy_read rd;
+	struct cfs_copy_write wr;
 	/* figures */
-	uint64_t files, objects, read_bytes, written_bytes, n_failed;
+	uint64_t files, objects, read_bytes, written_bytes, spread_bytes, n_failed;
 };
 
 static void step(struct cfs_timer *t);
@@ -174,17 +189,23 @@ static void tell_looked(struct node_compact *c)
 
 static void round_over(struct node_compact *c)
 {
+	uint64_t pause_ns;
+
 	work_free(c);
 	c->what = C_IDLE;
+	c->spreads = false;
 	c->next_ino = 0;
 	if (c->closed)
 		return;
 	tell_looked(c);
 	c->stuck = c->failed || (c->short_of_room && !c->moved);
-	later(c, c->stuck ? cfs_max(RETRY_NS, every_ns(c)) :
-		 c->hurry ? cfs_min(HURRY_NS, every_ns(c)) :
-			    every_ns(c));
+	pause_ns = c->stuck	? cfs_max(RETRY_NS, every_ns(c)) :
+		   c->spreading ? SCAN_PAUSE_NS :
+		   c->hurry	? cfs_min(HURRY_NS, every_ns(c)) :
+				  every_ns(c);
+	later(c, pause_ns);
 	c->failed = c->short_of_room = c->moved = false;
+	c->round_ns = now(c) + pause_ns;
 }
 
 /* 0, or -ENOMEM */
@@ -222,13 +243,17 @@ static struct cfs_worn *waits(struct node_compact *c, const struct cfs_worn *w)
 	return NULL;
 }
 
+static uint64_t rest_ns(const struct node_compact *c)
+{
+	return c->n->p.compact_ms ? 10 * every_ns(c) : REST_NS;
+}
+
 static bool at_rest(const struct node_compact *c, const struct cfs_worn *w)
 {
-	uint64_t rest_ns = c->n->p.compact_ms ? 10 * every_ns(c) : REST_NS;
 	struct cfs_attr a;
 
 	return !cfs_meta_getattr(c->n->meta, cfs_le64_to_cpu(w->ino), &a) &&
-	       cfs_le64_to_cpu(a.ctime.sec) + rest_ns / CFS_NSEC_PER_SEC <
+	       cfs_le64_to_cpu(a.ctime.sec) + rest_ns(c) / CFS_NSEC_PER_SEC <
 		       cfs_clock_real_ns(c->n->p.clock) / CFS_NSEC_PER_SEC;
 }
 
@@ -243,11 +268,77 @@ static bool is_due(struct node_compact *c, const struct cfs_worn *w)
 	return !was || was->index != w->index || c->rest;
 }
 
+static void look_at_balance(struct node_compact *c)
+{
+	struct cfs_target_info info[CFS_MAP_TARGETS_MAX] = { 0 };
+	const struct cfs_map *map = c->n->map;
+
+	for (uint32_t i = 0; map && i < map->n_targets; i++)
+		cfs_node_target_info(c->n, cfs_le32_to_cpu(map->targets[i].id), &info[i]);
+	if (map)
+		cfs_balance_look(map, info, &c->balance);
+}
+
+/* a walk through all files, over several rounds. False: there is no need */
+static bool spread_begin(struct node_compact *c)
+{
+	look_at_balance(c);
+	if (!cfs_balance_is_due(&c->balance))
+		return false;
+	c->spreading = true;
+	c->spread_left = c->balance.excess_bytes;
+	c->spread_enough = c->spread_left / 16;
+	c->spread_ino = 0;
+	cfs_info("some targets are fuller than others: moving up to %" PRIu64 " MiB", c->spread_left >> 20);
+	return true;
+}
+
+/* a look at its first extents: most files are small */
+static bool may_spread(const struct node_compact *c, uint64_t ino)
+{
+	struct cfs_extent x[16];
+	int n = cfs_meta_shrinks(c->n->meta, ino) ? 0 : cfs_meta_file_extents(c->n->meta, ino, 0, x, CFS_ARRAY_SIZE(x));
+	bool moves = n == (int)CFS_ARRAY_SIZE(x);
+
+	for (int i = 0; i < n && !moves; i++)
+		moves = cfs_balance_moves(&c->balance, &x[i].oid);
+	return moves;
+}
+
+/* the next file of that. False: there is none at the moment */
+static bool spread(struct node_compact *c)
+{
+	int rc = 1;
+
+	if (c->n->p.no_balance || now(c) < c->spread_after_ns || (!c->spreading && !spread_begin(c)))
+		return false;
+	for (unsigned i = 0; i < SPREAD_FILES && rc > 0; i++) {
+		rc = c->spread_left > c->spread_enough ? cfs_meta_next_file(c->n->meta, &c->spread_ino, SPREAD_LOOK) : -ENOENT;
+		if (rc <= 0 || !may_spread(c, c->spread_ino++))
+			continue;
+		c->file = (struct cfs_worn){ .ino = cfs_cpu_to_le64(c->spread_ino - 1) };
+		c->spreads = true;
+		c->rest = false;
+		c->failed = file_begin(c);
+		return !c->failed;
+	}
+	if (rc >= 0) {
+		c->what = C_IDLE;
+		later(c, SCAN_PAUSE_NS);
+		return true;
+	}
+	if (rc != -ENOENT)
+		cfs_err("files that are to be moved cannot be read: %s", strerror(-rc));
+	c->spreading = false;
+	c->spread_after_ns = now(c) + rest_ns(c);
+	return false;
+}
+
 /* the next file that is due, or the end of the round */
 static void next_file(struct node_compact *c)
 {
 	struct cfs_worn w[LOOKED_MAX];
-	int n = cfs_meta_worn(c->n->meta, c->next_ino, w, LOOKED_MAX);
+	int n = c->n->p.no_compact ? 0 : cfs_meta_worn(c->n->meta, c->next_ino, w, LOOKED_MAX);
 
 	if (n < 0)
 		cfs_err("files that are to be compacted cannot be read: %s", strerror(-n));
@@ -264,7 +355,7 @@ static void next_file(struct node_compact *c)
 	if (n == (int)LOOKED_MAX) {
 		c->what = C_IDLE;
 		later(c, SCAN_PAUSE_NS);
-	} else {
+	} else if (c->failed || now(c) > c->round_ns + every_ns(c) || !spread(c)) {
 		round_over(c);
 	}
 }
@@ -277,6 +368,11 @@ static void file_over(struct node_compact *c)
 {
 	struct cfs_worn *was = waits(c, &c->file);
 
+	if (c->spreads) {
+		c->spreads = false;
+		next_file(c);
+		return;
+	}
 	c->files++;
 	if (!c->again && !c->rest && (was || c->n_waiting < WAITING_MAX)) {
 		*(was ? was : &c->waiting[c->n_waiting++]) = c->file;
@@ -356,19 +452,22 @@ static bool add_up(struct node_compact *c, const struct cfs_extent *x)
 	return true;
 }
 
-/* what is free on our targets, what is kept from users for such as us, too */
+/* what is free, what is kept from users for such as us, too: for one copy of each object */
 static uint64_t room_look(struct node_compact *c)
 {
 	uint64_t total = 0, free_bytes = 0;
-	struct cfs_store_stat st;
+	const struct cfs_map *map = c->n->map;
 
-	for (unsigned i = 0; i < c->n->n_targets; i++) {
-		cfs_store_stat(c->n->targets[i].store, &st);
-		total += st.total_bytes;
-		free_bytes += st.free_bytes;
+	for (uint32_t i = 0; map && i < map->n_targets; i++) {
+		struct cfs_target_info t;
+
+		if (!cfs_node_target_info(c->n, cfs_le32_to_cpu(map->targets[i].id), &t))
+			continue;
+		total += cfs_le64_to_cpu(t.total_bytes);
+		free_bytes += cfs_le64_to_cpu(t.free_bytes);
 	}
 	c->hurry = free_bytes < total / 4;
-	return free_bytes;
+	return map ? free_bytes / map->replicas : 0;
 }
 
 static void batch_begin(struct node_compact *c)
@@ -422,20 +521,35 @@ static uint64_t choose_objects(struct node_compact *c, uint64_t free_bytes)
 	return gain;
 }
 
+/* those that should lie elsewhere. Returns their bytes */
+static uint64_t choose_to_spread(struct node_compact *c, uint64_t free_bytes)
+{
+	uint64_t max = cfs_min(c->spread_left, free_bytes / 4), sum = 0;
+
+	look_at_balance(c);
+	for (uint32_t i = 0; i < c->places; i++) {
+		struct object *o = &c->table[i];
+
+		o->move = o->len && sum + o->live <= max && cfs_balance_moves(&c->balance, &o->oid);
+		sum += o->move ? o->live : 0;
+	}
+	return sum;
+}
+
 static void choose(struct node_compact *c)
 {
-	uint64_t free_bytes = room_look(c), gain = choose_objects(c, free_bytes);
+	uint64_t free_bytes = room_look(c);
+	uint64_t gain = c->spreads ? choose_to_spread(c, free_bytes) : choose_objects(c, free_bytes);
 	struct cfs_attr a;
 
 	c->join = c->rest && c->parts == 1 && !c->again &&
 		  !cfs_meta_getattr(c->n->meta, cfs_le64_to_cpu(c->file.ino), &a) &&
 		  cfs_le64_to_cpu(a.alloc) <= free_bytes / 4;
-	if (!c->join && gain < (c->n->p.compact_ms ? 1 : GAIN_MIN)) {
+	if (!c->join && gain < (c->n->p.compact_ms || c->spreads ? 1 : GAIN_MIN)) {
 		next_part(c);
 		return;
 	}
 	c->off = 0;
-	c->len_max = CFS_OBJECT_MAX;
 	batch_begin(c);
 	c->what = C_MOVE;
 	later(c, SCAN_PAUSE_NS);
@@ -476,15 +590,6 @@ static void scan_some(struct node_compact *c)
 
 /* ---- pieces for one new object ----------------------------------------------- */
 
-/* where an object is, if its only copy is here */
-static struct cfs_store *store_of(const struct node_compact *c, const struct cfs_oid *oid)
-{
-	const uint32_t *row =
-		c->n->map && c->n->map->replicas == 1 ? cfs_map_pg(c->n->map, oid) : NULL;
-
-	return row ? cfs_node_store(c->n, *row) : NULL;
-}
-
 /* join: whatever is left of its object */
 static bool may_move(struct node_compact *c, const struct cfs_extent *x, bool join)
 {
@@ -494,8 +599,7 @@ static bool may_move(struct node_compact *c, const struct cfs_extent *x, bool jo
 		return false;
 	if (!o->sure) {
 		o->sure = true;
-		o->bad = !store_of(c, &o->oid) ||
-			 cfs_meta_object_extents(c->n->meta, &o->oid) > o->extents;
+		o->bad = cfs_meta_object_extents(c->n->meta, &o->oid) > o->extents;
 	}
 	return !o->bad;
 }
@@ -595,18 +699,18 @@ static const struct piece *nth(const struct node_compact *c, unsigned i)
 	return &c->w->pieces[c->w->order[i]];
 }
 
-static void read_done(struct cfs_store_read *r, int err)
+static void read_done(struct cfs_copy_read *r, int err)
 {
 	struct node_compact *c = r->user;
 
 	c->io = false;
 	if (c->closed) {
 		if (!err)
-			cfs_store_read_release(c->store, r);
+			cfs_copy_read_release(r);
 		work_free(c);
 		return;
 	}
-	if (err) { /* the store has told of rot. Gone: all of it was written over since */
+	if (err) { /* stores tell of rot. Gone: all of it was written over since */
 		find(c, &r->oid)->bad = true;
 		c->n_failed += err != -ENOENT;
 		collect_again(c);
@@ -617,7 +721,7 @@ static void read_done(struct cfs_store_read *r, int err)
 		const struct piece *p = nth(c, i);
 
 		if (p->obj_off < r->ret_off || p->obj_off + p->len > r->ret_off + r->ret_len) {
-			cfs_store_read_release(c->store, r);
+			cfs_copy_read_release(r);
 			cfs_err("inode %" PRIx64 " has an extent beyond the end of its object",
 				cfs_le64_to_cpu(c->file.ino));
 			find(c, &r->oid)->bad = true;
@@ -625,10 +729,10 @@ static void read_done(struct cfs_store_read *r, int err)
 			collect_again(c);
 			return;
 		}
-		memcpy(c->buf + p->new_off, (const uint8_t *)r->data + (p->obj_off - r->ret_off),
+		memcpy(c->buf + p->new_off, r->data + (p->obj_off - r->ret_off),
 		       p->len);
 	}
-	cfs_store_read_release(c->store, r);
+	cfs_copy_read_release(r);
 	c->read += c->span;
 	if (c->read == c->n_pieces)
 		c->what = C_WRITE;
@@ -650,19 +754,13 @@ static void read_some(struct node_compact *c)
 			break;
 		end = cfs_max(end, p->obj_off + p->len);
 	}
-	c->store = store_of(c, &first->oid);
-	if (!c->store) {
-		find(c, &first->oid)->bad = true;
-		collect_again(c);
-		return;
-	}
-	c->rd = (struct cfs_store_read){ .oid = first->oid,
-					 .off = first->obj_off,
-					 .len = end - first->obj_off,
-					 .done = read_done,
-					 .user = c };
+	c->rd = (struct cfs_copy_read){ .oid = first->oid,
+					.off = first->obj_off,
+					.len = end - first->obj_off,
+					.done = read_done,
+					.user = c };
 	c->io = true;
-	cfs_store_read(c->store, &c->rd);
+	cfs_copy_read(c->n, &c->rd);
 }
 
 /* ---- writing, and the log ---------------------------------------------------- */
@@ -705,7 +803,7 @@ static void relocate(struct node_compact *c, bool used)
 		sizeof(c->w->body.hdr) + n * sizeof(c->w->body.pieces[0]));
 }
 
-static void written(struct cfs_store_write *w, int err)
+static void written(struct cfs_copy_write *w, int err)
 {
 	struct node_compact *c = w->user;
 
@@ -718,41 +816,61 @@ static void written(struct cfs_store_write *w, int err)
 		c->objects++;
 		c->moved = true;
 		c->written_bytes += c->len;
+		if (c->spreads) {
+			c->spread_bytes += c->len;
+			c->spread_left -= cfs_min(c->spread_left, (uint64_t)c->len);
+		}
 		relocate(c, true);
 		return;
 	}
 	if (err == -EFBIG && c->len_max > CFS_CRC_BLOCK) { /* a small target has small segments */
 		c->len_max /= 2;
-		collect_again(c);
+		c->again |= w->some;
+		if (w->some) /* on a larger one: this batch comes another time */
+			relocate(c, false);
+		else
+			collect_again(c);
 		return;
 	}
-	if (err != -ENOSPC) /* who knows what is there */
+	if (w->some) /* who knows what is there */
 		relocate(c, false);
 	if (c->what != C_IDLE)
 		give_up(c, "a new object cannot be written", err);
 }
 
-/* as clients do: from a group that the name chooses on, the first that will do. NULL: none has room
- */
-static struct cfs_store *place(struct node_compact *c, struct cfs_oid *ret_oid)
+/* all of its targets are there, and have room */
+static bool will_do(const struct node_compact *c, const uint32_t *group)
+{
+	const struct cfs_map *map = c->n->map;
+
+	for (uint32_t i = 0; i < map->replicas; i++) {
+		const struct cfs_map_target *t = cfs_map_target(map, group[i]);
+		struct cfs_target_info info;
+
+		if (!t || !cfs_map_is_up(t) || !cfs_node_target_info(c->n, group[i], &info) ||
+		    cfs_le64_to_cpu(info.free_bytes) <= 2 * room(c->len))
+			return false;
+	}
+	return true;
+}
+
+/* as clients do: from a group that the name chooses on, the first that will do. False: none will */
+static bool place(struct node_compact *c, struct cfs_oid *ret_oid)
 {
 	const struct cfs_map *map = c->n->map;
 	uint64_t seq = ++c->seq, first = cfs_hash_u64(seq ^ cfs_hash_u64(c->owner));
 
 	ret_oid->owner = cfs_cpu_to_le64(c->owner);
-	for (uint32_t i = 0; map && i < map->n_pgs; i++) {
-		struct cfs_store_stat st;
-		struct cfs_store *store;
-
-		ret_oid->seq = cfs_cpu_to_le64(seq | (first + i) % map->n_pgs << CFS_OID_PG_SHIFT);
-		store = store_of(c, ret_oid);
-		if (!store)
-			continue;
-		cfs_store_stat(store, &st);
-		if (st.free_bytes > 2 * room(c->len))
-			return store;
+	if (c->spreads) {
+		ret_oid->seq = cfs_cpu_to_le64(seq | (uint64_t)cfs_balance_group(&c->balance, first) << CFS_OID_PG_SHIFT);
+		return will_do(c, cfs_map_pg(map, ret_oid));
 	}
-	return NULL;
+	for (uint32_t i = 0; map && i < map->n_pgs; i++) {
+		ret_oid->seq = cfs_cpu_to_le64(seq | (first + i) % map->n_pgs << CFS_OID_PG_SHIFT);
+		if (will_do(c, cfs_map_pg(map, ret_oid)))
+			return true;
+	}
+	return false;
 }
 
 static void write_it(struct node_compact *c)
@@ -764,22 +882,20 @@ static void write_it(struct node_compact *c)
 		propose(c, CFS_LOG_MOVER, NULL, 0);
 		return;
 	}
-	c->store = place(c, &oid);
-	if (!c->store) {
+	if (!place(c, &oid)) {
 		c->short_of_room = true;
 		round_over(c);
 		return;
 	}
 	cfs_payload_crcs(c->buf, c->len, c->w->crcs);
-	c->wr = (struct cfs_store_write){ .oid = oid,
-					  .data = c->buf,
-					  .len = c->len,
-					  .n_crcs = cfs_crc_blocks(c->len),
-					  .crcs = c->w->crcs,
-					  .done = written,
-					  .user = c };
+	c->wr.oid = oid;
+	c->wr.data = c->buf;
+	c->wr.len = c->len;
+	c->wr.crcs = c->w->crcs;
+	c->wr.done = written;
+	c->wr.user = c;
 	c->io = true;
-	cfs_store_write(c->store, &c->wr);
+	cfs_copy_write(c->n, &c->wr);
 }
 
 /* from inside the shard: only noted */
@@ -813,12 +929,9 @@ static void relocated(struct node_compact *c)
 /* clients' requests first */
 static bool give_way(struct node_compact *c)
 {
-	if (!c->n->n_ops || c->hurry || c->yields == YIELDS_MAX) {
-		c->yields = 0;
+	if (c->hurry || !cfs_node_gives_way(c->n, &c->yields))
 		return false;
-	}
-	c->yields++;
-	later(c, YIELD_NS);
+	later(c, CFS_NODE_YIELD_NS);
 	return true;
 }
 
@@ -827,6 +940,7 @@ static void new_leader(struct node_compact *c, bool we)
 	c->owner = c->seq = 0;
 	c->logging = false;
 	c->n_looked = c->n_waiting = 0;
+	c->spreading = false;
 	c->epoch = 0;
 	round_over(c);
 	if (!we ||
@@ -854,7 +968,7 @@ static void step(struct cfs_timer *t)
 	}
 	switch (c->what) {
 	case C_IDLE:
-		if (c->n->p.no_compact)
+		if (c->n->p.no_compact && c->n->p.no_balance)
 			round_over(c);
 		else
 			next_file(c);
@@ -894,14 +1008,14 @@ bool cfs_node_making_room(void *arg)
 
 	if (n->p.no_compact || c->closed || !c->epoch || c->stuck)
 		return false;
-	if (c->what != C_IDLE)
+	if (c->what != C_IDLE && !c->spreads)
 		return true;
 	for (int i = cfs_meta_worn(n->meta, 0, w, LOOKED_MAX); i-- > 0;) {
 		const struct cfs_worn *was = waits(c, &w[i]);
 
 		due += !was || was->index != w[i].index;
 	}
-	if (due)
+	if (due && c->what == C_IDLE)
 		later(c, 0);
 	return due;
 }
@@ -914,6 +1028,7 @@ int cfs_node_compact_init(struct cfs_node *n)
 	if (!n->compact)
 		return -ENOMEM;
 	n->compact->n = n;
+	n->compact->len_max = CFS_OBJECT_MAX;
 	return 0;
 }
 
@@ -958,9 +1073,10 @@ json_t *cfs_node_compact_json(const struct cfs_node *n)
 
 	if (!c)
 		return json_null();
-	return json_pack("{s:b, s:b, s:I, s:I, s:I, s:I, s:I}", "on", !n->p.no_compact, "busy",
+	return json_pack("{s:b, s:b, s:I, s:I, s:I, s:I, s:I, s:I}", "on", !n->p.no_compact, "busy",
 			 c->what != C_IDLE, "files", (json_int_t)c->files, "objects",
 			 (json_int_t)c->objects, "read_bytes", (json_int_t)c->read_bytes,
-			 "written_bytes", (json_int_t)c->written_bytes, "failures",
+			 "written_bytes", (json_int_t)c->written_bytes, "balanced_bytes",
+			 (json_int_t)c->spread_bytes, "failures",
 			 (json_int_t)c->n_failed);
 }

@@ -21,6 +21,8 @@
 #define DEFAULT_STATE_DIR	"/var/lib/claudefs"
 #define LEASE_MIN_MS		1000u
 #define LEASE_MAX_MS		300000u
+#define SCRUB_HOURS		168u		/* a week */
+#define SCRUB_MAX_HOURS		8784u
 #define CHECKPOINT_MIN_BYTES	(1 * CFS_MIB)
 #define CHECKPOINT_MAX_BYTES	(16 * CFS_GIB)
 
@@ -32,6 +34,7 @@ int cfs_config_init(struct cfs_config *c)
 	c->state_dir = strdup(DEFAULT_STATE_DIR);
 	c->log_level = CFS_LOG_INFO;
 	c->lease_ms = CFS_NODE_LEASE_MS;
+	c->scrub_hours = SCRUB_HOURS;
 	return c->state_dir ? 0 : -ENOMEM;
 }
 
@@ -40,10 +43,13 @@ void cfs_config_free(struct cfs_config *c)
 	free(c->listen);
 	free(c->advertise);
 	free(c->state_dir);
+	free(c->tls);
 	free(c->pid_file);
 	free(c->log_file);
 	for (unsigned i = 0; i < c->n_members; i++)
 		free(c->members[i].addr);
+	for (unsigned i = 0; i < c->n_join; i++)
+		free(c->join[i]);
 	for (unsigned i = 0; i < CFS_NODE_TARGETS_MAX; i++)
 		free(c->targets[i]);
 	memset(c, 0, sizeof(*c));
@@ -214,14 +220,25 @@ static const char *add_member(struct cfs_config *c, char *text)
 	return NULL;
 }
 
+static const char *add_join(struct cfs_config *c, char *text)
+{
+	const char *why;
+
+	if (c->n_join == CFS_NODE_MEMBERS_MAX)
+		return "there can be 7 members at most";
+	why = set_addr(&c->join[c->n_join], text);
+	c->n_join += !why;
+	return why;
+}
+
 /* several, with commas or spaces between them */
-static const char *set_members(struct cfs_config *c, const char *value)
+static const char *set_several(struct cfs_config *c, const char *value, const char *(*add)(struct cfs_config *c, char *text))
 {
 	char *text = strdup(value), *save = NULL;
 	const char *why = text ? NULL : "out of memory";
 
 	for (char *m = text ? strtok_r(text, ", \t", &save) : NULL; m && !why; m = strtok_r(NULL, ", \t", &save))
-		why = add_member(c, m);
+		why = add(c, m);
 	free(text);
 	return why;
 }
@@ -237,6 +254,8 @@ static const char *set(struct cfs_config *c, const char *key, const char *value)
 		return set_addr(&c->advertise, value);
 	if (!strcmp(key, "state_dir"))
 		return set_path(&c->state_dir, value);
+	if (!strcmp(key, "tls"))
+		return set_path(&c->tls, value);
 	if (!strcmp(key, "pid_file"))
 		return set_path(&c->pid_file, value);
 	if (!strcmp(key, "log_file"))
@@ -253,6 +272,8 @@ static const char *set(struct cfs_config *c, const char *key, const char *value)
 		return cfs_sched_mode_parse(value, &c->sched) ? NULL : "not auto, ext or off";
 	if (!strcmp(key, "compact"))
 		return set_switch(&c->no_compact, value);
+	if (!strcmp(key, "balance"))
+		return set_switch(&c->no_balance, value);
 	if (!strcmp(key, "checkpoint_bytes"))
 		return set_number(&c->checkpoint_bytes, value, CHECKPOINT_MIN_BYTES,
 				  CHECKPOINT_MAX_BYTES, true);
@@ -260,6 +281,12 @@ static const char *set(struct cfs_config *c, const char *key, const char *value)
 		why = set_number(&v, value, LEASE_MIN_MS, LEASE_MAX_MS, false);
 		if (!why)
 			c->lease_ms = (uint32_t)v;
+		return why;
+	}
+	if (!strcmp(key, "scrub_hours")) {
+		why = set_number(&v, value, 0, SCRUB_MAX_HOURS, false);
+		if (!why)
+			c->scrub_hours = (uint32_t)v;
 		return why;
 	}
 	return "unknown key";
@@ -293,7 +320,9 @@ static const char *set_cluster(struct cfs_config *c, const char *key, const char
 	uint64_t v = 0;
 
 	if (!strcmp(key, "members"))
-		return set_members(c, value);
+		return set_several(c, value, add_member);
+	if (!strcmp(key, "join"))
+		return set_several(c, value, add_join);
 	if (!strcmp(key, "copies")) {
 		why = set_number(&v, value, 1, CFS_NODE_MEMBERS_MAX - 1, false);
 		c->copies = (uint32_t)v;
@@ -419,7 +448,9 @@ static int check_members(struct cfs_config *c, char *errbuf, size_t errlen)
 	for (unsigned i = 0; i < n; i++)
 		listed |= !strcmp(c->members[i].addr, c->advertise);
 	errbuf[0] = 0;
-	if (n < 3 || n % 2 == 0)
+	if (c->n_join)
+		snprintf(errbuf, errlen, "[cluster] join: who joins a cluster gets its members and copies from there: leave them out");
+	else if (n < 3 || n % 2 == 0)
 		snprintf(errbuf, errlen, "[cluster] members: %u are named; it takes 3, 5 or 7, so that a majority is left when one is away", n);
 	else if (c->copies >= n)
 		snprintf(errbuf, errlen, "[cluster] copies = %" PRIu32 ": with %u members at most %u, or nothing could be written when one is away",

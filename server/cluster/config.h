@@ -20,6 +20,7 @@ struct cfs_config {
 	char *listen;		/* host:port */
 	char *advertise;	/* NULL: made from listen */
 	char *state_dir;
+	char *tls;		/* directory of credentials (tls/creds.h); NULL: in the clear */
 	char *pid_file;		/* NULL: none */
 	char *log_file;		/* NULL: stderr */
 	enum cfs_log_level log_level;
@@ -27,13 +28,16 @@ struct cfs_config {
 	enum cfs_sched_mode sched;
 	uint32_t lease_ms;
 	uint64_t checkpoint_bytes;
-	bool no_compact;
+	bool no_compact, no_balance;
+	uint32_t scrub_hours;
 	/* the servers of the cluster, by their first targets' numbers plus one; 0: this one is alone */
 	struct {
 		uint64_t id;
 		char *addr;
 	} members[CFS_NODE_MEMBERS_MAX];
 	unsigned n_members;
+	char *join[CFS_NODE_MEMBERS_MAX];	/* or: addresses of some of a cluster that there is */
+	unsigned n_join;
 	uint32_t copies;	/* 0: as many as are best */
 	char *targets[CFS_NODE_TARGETS_MAX];	/* paths; NULL where a number is not used */
 	uint32_t poll[CFS_NODE_TARGETS_MAX];	/* CFS_NVME_IOPOLL, CFS_NVME_SQPOLL: flags for cfs_dev_open() */

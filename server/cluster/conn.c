@@ -13,6 +13,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "tls/creds.h"
+
 static bool is_shard_op(uint16_t op)
 {
 	return (op >= CFS_OP_SESSION_OPEN && op <= CFS_OP_LEASE_RETURN) ||
@@ -23,6 +25,12 @@ static bool is_shard_op(uint16_t op)
 static bool is_object_op(uint16_t op)
 {
 	return op >= CFS_OP_OBJ_WRITE && op <= CFS_OP_OBJ_LIST;
+}
+
+/* does its certificate allow as much? Without TLS everybody may do everything */
+static bool may(const struct node_conn *nc, enum cfs_cert_role role)
+{
+	return !nc->conn->who || nc->conn->who->role >= role;
 }
 
 /* ---- life ------------------------------------------------------------------------------------ */
@@ -97,7 +105,10 @@ static void on_close(struct cfs_conn *conn, int err)
 	if (!nc)
 		return;
 	n = nc->n;
-	if (err && !nc->closing && err != -ECONNRESET && err != -EPIPE)
+	if (cfs_tls_is_error(err))
+		cfs_warn("no connection with %s (%s): %s", conn->peer, conn->who && *conn->who->name ? conn->who->name : "no name",
+			 cfs_tls_strerror(err));
+	else if (err && !nc->closing && err != -ECONNRESET && err != -EPIPE)
 		cfs_info("the connection of %s ended: %s", conn->peer, strerror(-err));
 	cfs_timer_cancel(n->p.clock, &nc->hello);
 	while (!cfs_list_empty(&nc->reads)) {
@@ -217,6 +228,8 @@ static void on_hello(struct node_conn *nc, const struct cfs_msg *msg)
 	else if (cfs_le64_to_cpu(req.features) & ~CFS_FEAT_ALL || role < CFS_ROLE_WORKER || role > CFS_ROLE_PEER ||
 		 (session && role != CFS_ROLE_WORKER && role != CFS_ROLE_CALLBACK))
 		status = CFS_E_PROTO;
+	else if (role == CFS_ROLE_PEER && !may(nc, CFS_CERT_SERVER))
+		status = EACCES;
 	else if (role == CFS_ROLE_PEER && memcmp(req.cluster, n->cluster, sizeof(any)))
 		status = CFS_E_CLUSTER;
 	else if (session && n->shard && cfs_shard_session_gone(n->shard, session))
@@ -325,6 +338,26 @@ static void on_map(struct node_conn *nc, const struct cfs_msg *msg)
 		cfs_node_reply(nc, &msg->hdr, CFS_E_NOTLEADER, NULL, 0);
 }
 
+static void on_member(struct node_conn *nc, const struct cfs_msg *msg)
+{
+	char why[CFS_MEMBER_WHY_MAX] = "";
+	struct cfs_member_req req;
+	struct cfs_cursor c;
+	uint32_t status;
+
+	cfs_cursor_init(&c, msg->body, cfs_le32_to_cpu(msg->hdr.body_len));
+	cfs_take_struct(&c, &req);
+	if (cfs_cursor_end(&c)) {
+		status = CFS_E_PROTO;
+	} else if (!may(nc, CFS_CERT_ADMIN)) {
+		status = EACCES;
+		strcpy(why, "that takes the certificate of an admin or a server");
+	} else {
+		status = cfs_node_member_change(nc->n, &req, why);
+	}
+	cfs_node_reply(nc, &msg->hdr, status, why, (uint32_t)strlen(why));
+}
+
 static bool allowed(const struct node_conn *nc, uint16_t op)
 {
 	switch (nc->role) {
@@ -334,7 +367,7 @@ static bool allowed(const struct node_conn *nc, uint16_t op)
 	case CFS_ROLE_CALLBACK:
 		return is_shard_op(op) || op == CFS_OP_MAP;
 	case CFS_ROLE_ADMIN:
-		return op == CFS_OP_STATUS || op == CFS_OP_MAP;
+		return op == CFS_OP_STATUS || op == CFS_OP_MAP || op == CFS_OP_MEMBER;
 	case CFS_ROLE_PEER:
 		return op == CFS_OP_RAFT || is_object_op(op) || op == CFS_OP_MAP;
 	}
@@ -387,6 +420,8 @@ static void on_msg(struct cfs_conn *conn, struct cfs_msg *msg)
 		cfs_node_object(nc, msg);
 	} else if (op == CFS_OP_STATUS) {
 		on_status(nc, msg);
+	} else if (op == CFS_OP_MEMBER) {
+		on_member(nc, msg);
 	} else {
 		on_map(nc, msg);
 	}

@@ -33,9 +33,21 @@ int cfs_map_create(const struct cfs_map_target *targets, uint32_t n_targets, con
 		   uint32_t replicas, struct cfs_map **ret_map);
 /*
  * one more target, with new groups of its own: the old ones are in the names of objects and stay as they are. It gets
- * n_pgs of them, or half of those that a map can still have. 0, -EEXIST, -ENOSPC (no group is left), -ENOMEM
+ * n_pgs of them, or half of those that a map can still have. 0, -EEXIST, -ENOSPC (no group is left, or too few others stay), -ENOMEM
  */
 int cfs_map_add(struct cfs_map *map, const struct cfs_map_target *target, uint32_t n_pgs);
+/**
+ * cfs_map_leave() - the targets of a server are to leave: others take their places in the groups, on other servers than the rest of the group,
+ * each in proportion to what it has. They are marked, for what they hold is to be copied from them.
+ * Return: 0; -ENOSPC: there are too few other servers, and the map is not what it was; -ENOMEM.
+ */
+int cfs_map_leave(struct cfs_map *map, const char *addr);
+/* those that are marked and answer at `addr` are no more */
+void cfs_map_drop(struct cfs_map *map, const char *addr);
+/* more copies of each object: as cfs_map_leave() chooses them. `copies` > map->replicas. 0, -ENOSPC, -ENOMEM */
+int cfs_map_widen(struct cfs_map *map, uint32_t copies);
+/* do both have the same groups on the same targets? */
+bool cfs_map_same_groups(const struct cfs_map *a, const struct cfs_map *b);
 /* NULL is fine */
 void cfs_map_free(struct cfs_map *map);
 
@@ -47,6 +59,14 @@ int cfs_map_decode(const void *buf, size_t len, struct cfs_map **ret_map, const 
 
 /* NULL: no such target */
 const struct cfs_map_target *cfs_map_target(const struct cfs_map *map, uint32_t id);
+static inline bool cfs_map_is_up(const struct cfs_map_target *t)
+{
+	return cfs_le32_to_cpu(t->state) & CFS_TARGET_UP;
+}
+static inline bool cfs_map_is_leaving(const struct cfs_map_target *t)
+{
+	return cfs_le32_to_cpu(t->state) & CFS_TARGET_LEAVING;
+}
 /* how many groups have their first copy there */
 uint32_t cfs_map_pgs_of(const struct cfs_map *map, uint32_t id);
 /*

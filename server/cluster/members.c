@@ -1,17 +1,14 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * members.c - the servers of a group of several: each tells all others once a second which targets it has, how large they
- * are, and whether their devices are there. Whoever leads makes the cluster map of that: the first one when all have been heard
- * of, later ones when a server is silent for AWAY_NS or back, or has a new target.
+ * members.c - the servers of a group: each tells all others once a second which targets it has, how large they are, and whether
+ * their devices are there. Whoever leads makes the cluster map of that (members_map.c). A server that is alone knows itself.
  *
- * A server whose log is empty waits until all others have been heard of. If the log of one of them has commands, the group has been in use: then this
- * is not how it began, but a disk that lost what it had promised to keep, or took the place of one. The server joins again
- * (cfs_raft_log_rejoin()), and gets its copies back (refill.c).
- *
- * A target that is down keeps its place: objects are never changed, so that all it has is still true when it is back. New ones
- * are written to groups whose targets are all up; deletions wait for it.
+ * Who belongs to the group is in Raft's log, and nowhere else. What a server is told when it starts counts as long as its log is empty: then
+ * it asks there. If nobody has a log, all of them begin one together. If the others have been in use, either it is not in their
+ * list, and waits until it is added. Or it is: then it has lost its disk, and with it what it had promised to keep. It joins again
+ * (cfs_raft_log_rejoin()), and gets its copies back (refill.c). Or it was added, and ended before it was told anything: then it goes on.
  */
-#include "server/cluster/node_i.h"
+#include "server/cluster/members_i.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -20,61 +17,124 @@
 #include <string.h>
 
 #define REPORT_NS	CFS_NSEC_PER_SEC
-#define AWAY_NS		(4 * CFS_NSEC_PER_SEC)
 #define TELL_NS		(10 * CFS_NSEC_PER_SEC)	/* for whom we wait */
-#define PGS_PER_TARGET	CFS_MAP_PGS_DEFAULT	/* of the largest one; others by their size */
-
-struct member {
-	uint64_t id;
-	char addr[CFS_RAFT_ADDR_MAX + 1];
-	uint64_t heard_ns;		/* 0: never */
-	uint64_t term;
-	bool used;
-	uint32_t n;
-	struct cfs_target_info targets[CFS_MEMBER_TARGETS_MAX];
-};
-
-struct node_members {
-	struct cfs_node *n;
-	struct cfs_timer timer;
-	uint64_t since_ns, told_ns;
-	void (*met)(struct cfs_node *n, uint64_t rejoin_term);	/* NULL: nobody is waited for */
-	unsigned self, count;
-	struct member m[CFS_NODE_MEMBERS_MAX];
-};
-_Static_assert(CFS_MEMBER_TARGETS_MAX == CFS_NODE_TARGETS_MAX, "all of a node's targets fit");
 
 static uint64_t now(const struct node_members *ms)
 {
 	return cfs_clock_boot_ns(ms->n->p.clock);
 }
 
-static bool is_here(const struct node_members *ms, const struct member *m)
+bool cfs_member_is_here(const struct node_members *ms, const struct member *m)
 {
-	return m->heard_ns && now(ms) < m->heard_ns + AWAY_NS;
+	return m == ms->m || (m->heard_ns && now(ms) < m->heard_ns + CFS_MEMBER_AWAY_NS);
+}
+
+/* ---- who there is -------------------------------------------------------------------------------- */
+
+static void forget(struct node_members *ms, unsigned i)
+{
+	memmove(&ms->m[i], &ms->m[i + 1], (--ms->count - i) * sizeof(ms->m[0]));
+}
+
+/* the one with this number, or with this address and no number yet, or a new one; NULL: there are strangers enough */
+static struct member *know(struct node_members *ms, uint64_t id, const char *addr)
+{
+	struct member *m = NULL;
+
+	for (unsigned i = 0; i < ms->count && !m; i++)
+		if (ms->m[i].id ? ms->m[i].id == id : !strcmp(ms->m[i].addr, addr))
+			m = &ms->m[i];
+	if (!m) {
+		if (ms->count == CFS_ARRAY_SIZE(ms->m))
+			return NULL;
+		m = &ms->m[ms->count++];
+		memset(m, 0, sizeof(*m));
+		snprintf(m->addr, sizeof(m->addr), "%s", addr);
+	}
+	m->id = id;
+	return m;
+}
+
+struct cfs_target_info cfs_member_own_target(const struct node_target *t)
+{
+	struct cfs_store_stat st;
+
+	cfs_store_stat(t->store, &st);
+	return (struct cfs_target_info){
+		.id = cfs_cpu_to_le32(t->id),
+		.state = cfs_cpu_to_le32(t->dev->stat.gone ? 0 : CFS_TARGET_UP),
+		.total_bytes = cfs_cpu_to_le64(st.total_bytes),
+		.free_bytes = cfs_cpu_to_le64(st.free_bytes),
+	};
+}
+
+static void look_at_own(struct node_members *ms)
+{
+	struct member *self = &ms->m[0];
+	struct cfs_node *n = ms->n;
+
+	self->filled = cfs_node_filled(n);
+	self->n = n->n_targets;
+	for (unsigned i = 0; i < n->n_targets; i++)
+		self->targets[i] = cfs_member_own_target(&n->targets[i]);
+}
+
+void cfs_members_refresh(struct node_members *ms)
+{
+	struct cfs_raft_peer peers[CFS_RAFT_SERVERS_MAX];
+	unsigned n;
+
+	look_at_own(ms);
+	n = cfs_raft_log_members(ms->n->raft, peers, &ms->list);
+	if (!n)
+		return;
+	for (unsigned i = ms->count; i-- > 0;) {
+		ms->m[i].role = CFS_RAFT_NONE;
+		for (unsigned k = 0; k < n; k++)
+			if (peers[k].id == ms->m[i].id)
+				ms->m[i].role = peers[k].role;
+		if (i && !ms->m[i].role && !cfs_member_is_here(ms, &ms->m[i]))
+			forget(ms, i);
+	}
+	for (unsigned k = 0; k < n; k++) {
+		struct member *m = know(ms, peers[k].id, peers[k].address);
+
+		if (!m)
+			continue;	/* strangers are in its place for some seconds */
+		m->role = peers[k].role;
+		m->match = peers[k].match;
+		snprintf(m->addr, sizeof(m->addr), "%s", peers[k].address);
+	}
 }
 
 int cfs_node_members_init(struct cfs_node *n, char *errbuf, size_t errlen)
 {
-	uint64_t id = (uint64_t)n->targets[0].id + 1;
-	struct node_members *ms;
+	struct node_members *ms = calloc(1, sizeof(*ms));
+	bool listed = n->p.n_members < 2 || cfs_raft_log_last(n->raft);
 
-	if (n->p.n_members < 2)
-		return 0;
-	CFS_ASSERT(n->p.n_members <= CFS_NODE_MEMBERS_MAX);
-	ms = calloc(1, sizeof(*ms));
 	if (!ms)
 		return -ENOMEM;
+	CFS_ASSERT(n->p.n_members <= CFS_NODE_MEMBERS_MAX && n->p.n_join <= CFS_NODE_MEMBERS_MAX);
 	n->members = ms;
 	ms->n = n;
-	ms->self = ms->count = n->p.n_members;
-	for (unsigned i = 0; i < ms->count; i++) {
-		ms->m[i].id = n->p.members[i].id;
-		snprintf(ms->m[i].addr, sizeof(ms->m[i].addr), "%s", n->p.members[i].address);
-		if (ms->m[i].id == id && !strcmp(ms->m[i].addr, n->advertise))
-			ms->self = i;
+	ms->count = 1;
+	ms->m[0].id = (uint64_t)n->targets[0].id + 1;
+	strcpy(ms->m[0].addr, n->advertise);
+	strcpy(ms->m[0].said, n->advertise);
+	for (unsigned i = 0; i < n->p.n_members; i++) {
+		if (n->p.members[i].id == ms->m[0].id)
+			listed |= !strcmp(n->p.members[i].address, n->advertise);
+		else
+			know(ms, n->p.members[i].id, n->p.members[i].address)->role = CFS_RAFT_VOTER;
 	}
-	if (ms->self < ms->count)
+	for (unsigned i = 0; i < n->p.n_join; i++)
+		if (strcmp(n->p.join[i], n->advertise))
+			know(ms, 0, n->p.join[i]);
+	if (n->p.n_join && ms->count == 1 && !cfs_raft_log_last(n->raft)) {
+		snprintf(errbuf, errlen, "[cluster] join names only this server, %s: whom is it to ask?", n->advertise);
+		return -EINVAL;
+	}
+	if (listed)
 		return 0;
 	snprintf(errbuf, errlen, "none of the members is this server: %s, whose first target is number %" PRIu32,
 		 n->advertise, n->targets[0].id);
@@ -94,93 +154,176 @@ void cfs_node_members_free(struct cfs_node *n)
 	n->members = NULL;
 }
 
-/* ---- telling ----------------------------------------------------------------------------------- */
+/* ---- the first start ------------------------------------------------------------------------------ */
 
-static void look_at_own(struct node_members *ms)
+/*
+ * What the others make of us, when enough of them agree on who is who. A majority of the voters is enough to know that we are in no list: if there were a
+ * later one, some of them would have it. All of them have to be here if we are in it: one may have been in a term that we voted in.
+ *
+ * But a learner with a term in its journal (`own_term`) has lost nothing: it ended before it was told anything. It must not wait for all: one may be
+ * lost for good, and that one keeps its vote until we can have it. Voters had a log: one that has only a term lost its disk, and ended when it
+ * had begun to rejoin.
+ */
+static bool others_decide(const struct node_members *ms, uint64_t own_term, enum node_beginning *ret_how)
 {
-	struct member *self = &ms->m[ms->self];
-	struct cfs_node *n = ms->n;
+	const struct member *newest = NULL;
+	unsigned agree = 0;
 
-	self->heard_ns = now(ms);
-	self->n = n->n_targets;
-	for (unsigned i = 0; i < n->n_targets; i++) {
-		struct cfs_store_stat st;
-
-		cfs_store_stat(n->targets[i].store, &st);
-		self->targets[i] = (struct cfs_target_info){
-			.id = cfs_cpu_to_le32(n->targets[i].id),
-			.state = cfs_cpu_to_le32(!n->targets[i].dev->stat.gone),
-			.total_bytes = cfs_cpu_to_le64(st.total_bytes),
-			.free_bytes = cfs_cpu_to_le64(st.free_bytes),
-		};
+	for (unsigned i = 1; i < ms->count; i++)
+		if (cfs_member_is_here(ms, &ms->m[i]) && (!newest || ms->m[i].list > newest->list))
+			newest = &ms->m[i];
+	for (unsigned i = 1; newest && i < ms->count; i++)
+		agree += cfs_member_is_here(ms, &ms->m[i]) && ms->m[i].list == newest->list && ms->m[i].says_role == CFS_RAFT_VOTER;
+	if (!newest)
+		return false;
+	if (newest->says_ours == CFS_RAFT_NONE) {
+		*ret_how = NODE_JOINS;
+		return agree > newest->voters / 2u;
 	}
+	if (newest->says_ours == CFS_RAFT_LEARNER && own_term) {
+		*ret_how = NODE_GOES_ON;
+		return true;
+	}
+	*ret_how = NODE_REJOINS;
+	return agree + (newest->says_ours == CFS_RAFT_VOTER) >= newest->voters;
 }
 
-/* the first start: have all been heard of? */
-static void meet(struct node_members *ms)
+static void meet(struct node_members *ms, uint64_t own_term)
 {
-	void (*met)(struct cfs_node *n, uint64_t rejoin_term) = ms->met;
-	const struct member *missing = NULL;
+	void (*met)(struct cfs_node *n, enum node_beginning how, uint64_t term) = ms->met;
+	enum node_beginning how = NODE_FOUNDS;
+	const struct member *silent = NULL;
 	uint64_t term = 0;
-	bool used = false;
+	bool used = false, missing = ms->n->p.n_join > 0;	/* who joins begins nothing */
 
-	for (unsigned i = 0; i < ms->count; i++) {
-		if (i != ms->self && !is_here(ms, &ms->m[i]))
-			missing = &ms->m[i];
-		used |= ms->m[i].used;
+	for (unsigned i = 1; i < ms->count; i++) {
+		if (!cfs_member_is_here(ms, &ms->m[i])) {
+			silent = &ms->m[i];
+			missing |= silent->role != CFS_RAFT_NONE;
+		}
+		used |= (ms->m[i].flags & CFS_TARGETS_USED) != 0;
 		term = cfs_max(term, ms->m[i].term);
 	}
-	if (!missing) {
+	if (used ? others_decide(ms, own_term, &how) : !missing) {
 		ms->met = NULL;
-		met(ms->n, used ? term : 0);
+		met(ms->n, how, term);
 	} else if (now(ms) >= ms->told_ns + TELL_NS) {
 		ms->told_ns = now(ms);
-		cfs_info("the log on %s is empty: waiting for the other servers, %s for one", ms->n->targets[0].path, missing->addr);
+		cfs_info("the log on %s is empty: waiting for the other servers%s%s", ms->n->targets[0].path, silent ? ", for one " : "",
+			 silent ? silent->addr : "");
 	}
 }
 
-static void report(struct cfs_timer *t)
-{
-	struct node_members *ms = cfs_container_of(t, struct node_members, timer);
-	const struct member *self = &ms->m[ms->self];
-	struct {
-		struct cfs_targets_msg msg;
-		struct cfs_target_info targets[CFS_MEMBER_TARGETS_MAX];
-	} body = { .msg.member = cfs_cpu_to_le64(self->id) };
-	struct cfs_raft_stat st;
-	uint32_t count;
-
-	look_at_own(ms);
-	cfs_raft_log_stat(ms->n->raft, &st);
-	body.msg.term = cfs_cpu_to_le64(st.term);
-	count = cfs_raft_log_last(ms->n->raft) ? self->n : 0;	/* what it promises is on its disk */
-	body.msg.n = cfs_cpu_to_le32(count);
-	body.msg.used = cfs_cpu_to_le32(st.used);
-	memcpy(body.targets, self->targets, count * sizeof(self->targets[0]));
-	for (unsigned i = 0; i < ms->count; i++)
-		if (i != ms->self)
-			cfs_peer_post(ms->n->peers, ms->m[i].addr, CFS_OP_TARGETS, &body,
-				      (uint32_t)(sizeof(body.msg) + count * sizeof(self->targets[0])), NULL, 0);
-	cfs_timer_set(ms->n->p.clock, t, now(ms) + REPORT_NS);
-	if (ms->met)
-		meet(ms);
-	else
-		cfs_node_look_at_map(ms->n);
-}
-
-void cfs_node_members_meet(struct cfs_node *n, void (*met)(struct cfs_node *n, uint64_t rejoin_term))
+void cfs_node_members_meet(struct cfs_node *n, void (*met)(struct cfs_node *n, enum node_beginning how, uint64_t term))
 {
 	n->members->met = met;
 	cfs_node_members_start(n);
 }
 
+/* ---- telling and hearing --------------------------------------------------------------------------- */
+
+static void tell(const struct node_members *ms, const struct member *to, const struct cfs_raft_stat *st)
+{
+	const struct member *self = &ms->m[0];
+	bool has_log = cfs_raft_log_last(ms->n->raft) != 0;
+	struct cfs_targets_msg msg = {
+		.member = cfs_cpu_to_le64(self->id),
+		.term = cfs_cpu_to_le64(st->term),
+		.flags = cfs_cpu_to_le32((st->used ? CFS_TARGETS_USED : 0) | (has_log || ms->met ? 0 : CFS_TARGETS_WAITS)),
+		.n = cfs_cpu_to_le32(has_log ? self->n : 0),	/* what it promises is on its disk */
+		.list = cfs_cpu_to_le64(ms->list),
+		.filled = cfs_cpu_to_le64(self->filled),
+		.role = (uint8_t)self->role,
+		.yours = (uint8_t)to->role,
+	};
+	uint8_t body[sizeof(msg) + CFS_MEMBER_TARGETS_MAX * sizeof(struct cfs_target_info) +
+		     CFS_MEMBERS_LISTED_MAX * sizeof(struct cfs_member_info)];
+	struct cfs_member_info members[CFS_MEMBERS_LISTED_MAX] = { 0 };
+	struct cfs_builder b;
+
+	for (unsigned i = 0; i < ms->count; i++) {
+		msg.voters = (uint8_t)(msg.voters + (ms->m[i].role == CFS_RAFT_VOTER));
+		if (to->role || !ms->list || !ms->m[i].role)
+			continue;
+		members[msg.n_members].id = cfs_cpu_to_le64(ms->m[i].id);
+		strcpy(members[msg.n_members++].addr, ms->m[i].addr);
+	}
+	strcpy(msg.addr, self->said);
+	cfs_builder_init(&b, body, sizeof(body));
+	cfs_put_struct(&b, &msg);
+	cfs_put(&b, self->targets, cfs_le32_to_cpu(msg.n) * sizeof(self->targets[0]), "targets");
+	cfs_put(&b, members, msg.n_members * sizeof(members[0]), "members");
+	CFS_ASSERT(cfs_builder_ok(&b) == 0);
+	cfs_peer_post(ms->n->peers, to->said[0] && !to->role ? to->said : to->addr, CFS_OP_TARGETS, body, (uint32_t)b.len, NULL, 0);
+}
+_Static_assert(CFS_ARRAY_SIZE(((struct node_members *)0)->m) <= CFS_MEMBERS_LISTED_MAX, "all members can be listed");
+
+static void report(struct cfs_timer *t)
+{
+	struct node_members *ms = cfs_container_of(t, struct node_members, timer);
+	struct cfs_raft_stat st;
+
+	cfs_members_refresh(ms);
+	cfs_raft_log_stat(ms->n->raft, &st);
+	for (unsigned i = 1; i < ms->count; i++)
+		tell(ms, &ms->m[i], &st);
+	if (ms->count > 1)
+		cfs_timer_set(ms->n->p.clock, t, now(ms) + REPORT_NS);
+	if (ms->met) {
+		meet(ms, st.term);
+		return;
+	}
+	cfs_members_tend(ms);
+	cfs_node_look_at_map(ms->n);
+}
+
 void cfs_node_members_start(struct cfs_node *n)
 {
-	if (!n->members || cfs_timer_armed(&n->members->timer))
+	struct node_members *ms = n->members;
+
+	if (ms->count < 2 || cfs_timer_armed(&ms->timer))
 		return;
-	n->members->since_ns = now(n->members);
-	n->members->timer.fn = report;
-	cfs_timer_set(n->p.clock, &n->members->timer, now(n->members));
+	ms->since_ns = now(ms);
+	ms->timer.fn = report;
+	cfs_timer_set(n->p.clock, &ms->timer, now(ms));
+}
+
+/* the others have gone on without us */
+static void note_removal(struct node_members *ms, const struct member *m)
+{
+	if (ms->told_gone || !ms->list || m->list <= ms->list || m->says_role != CFS_RAFT_VOTER || m->says_ours != CFS_RAFT_NONE)
+		return;
+	ms->told_gone = true;
+	cfs_warn("this server has been removed from the cluster: it can be stopped");
+}
+
+static bool is_address(const char *addr)
+{
+	return addr[0] && memchr(addr, 0, CFS_RAFT_ADDR_MAX + 1);
+}
+
+/* a member tells who the others are: who is in no list asks them, too */
+static void note_others(struct node_members *ms, const void *others, unsigned count)
+{
+	struct cfs_member_info o;
+
+	for (unsigned i = 0; i < count && !ms->list; i++) {
+		cfs_copy_elem(&o, others, i);
+		if (o.id && is_address(o.addr))
+			know(ms, cfs_le64_to_cpu(o.id), o.addr);
+	}
+}
+
+/* a member may come back at another address; but while it answers at the old one, this is somebody who has taken its number */
+static bool is_impostor(struct node_members *ms, const struct member *m, const char *addr)
+{
+	if (!m->role || !cfs_member_is_here(ms, m) || !strcmp(m->said, addr))
+		return false;
+	if (now(ms) >= ms->told_ns + TELL_NS) {
+		ms->told_ns = now(ms);
+		cfs_warn("%s and %s both have a target %" PRIu64 ": the second one is not listened to", m->said, addr, m->id - 1);
+	}
+	return true;
 }
 
 int cfs_node_members_heard(struct cfs_node *n, const struct cfs_msg *msg)
@@ -188,7 +331,8 @@ int cfs_node_members_heard(struct cfs_node *n, const struct cfs_msg *msg)
 	struct node_members *ms = n->members;
 	struct cfs_targets_msg req;
 	struct cfs_cursor c;
-	const void *targets;
+	const void *targets, *others;
+	struct member *m;
 	uint32_t count;
 
 	cfs_cursor_init(&c, msg->body, cfs_le32_to_cpu(msg->hdr.body_len));
@@ -196,120 +340,34 @@ int cfs_node_members_heard(struct cfs_node *n, const struct cfs_msg *msg)
 	count = cfs_le32_to_cpu(req.n);
 	if (!c.err && count > CFS_MEMBER_TARGETS_MAX)
 		cfs_cursor_fail(&c, "number of targets");
+	if (!c.err && (!req.member || !is_address(req.addr)))
+		cfs_cursor_fail(&c, "name of the server");
 	targets = cfs_take_array(&c, count, sizeof(struct cfs_target_info), "targets");
+	others = cfs_take_array(&c, req.n_members, sizeof(struct cfs_member_info), "members");
 	if (cfs_cursor_end(&c))
 		return -EPROTO;
-	for (unsigned i = 0; ms && i < ms->count; i++) {
-		if (ms->m[i].id != cfs_le64_to_cpu(req.member) || i == ms->self)
-			continue;
-		ms->m[i].n = count;
-		ms->m[i].used = cfs_le32_to_cpu(req.used);
-		ms->m[i].term = cfs_le64_to_cpu(req.term);
-		if (count)
-			memcpy(ms->m[i].targets, targets, count * sizeof(struct cfs_target_info));
-		ms->m[i].heard_ns = now(ms);
-	}
+	m = know(ms, cfs_le64_to_cpu(req.member), req.addr);
+	if (!m || is_impostor(ms, m, req.addr) || m == ms->m)
+		return 0;
+	memcpy(m->said, req.addr, sizeof(m->said));
+	m->flags = cfs_le32_to_cpu(req.flags);
+	m->term = cfs_le64_to_cpu(req.term);
+	m->list = cfs_le64_to_cpu(req.list);
+	m->filled = cfs_le64_to_cpu(req.filled);
+	m->voters = req.voters;
+	m->says_role = req.role;
+	m->says_ours = req.yours;
+	m->n = count;
+	if (count)
+		memcpy(m->targets, targets, count * sizeof(struct cfs_target_info));
+	m->heard_ns = now(ms);
+	note_others(ms, others, req.n_members);
+	note_removal(ms, m);
+	if (n->phase == NODE_SERVING)
+		cfs_node_members_start(n);
 	return 0;
 }
-
-/* ---- the map ------------------------------------------------------------------------------------- */
-
-static struct cfs_map_target entry(const struct member *m, const struct cfs_target_info *t)
-{
-	struct cfs_map_target e = { .id = t->id, .state = t->state };
-
-	strcpy(e.addr, m->addr);
-	return e;
-}
-
-int cfs_node_members_first_map(struct cfs_node *n, struct cfs_map **ret_map)
-{
-	struct cfs_map_target targets[CFS_NODE_MEMBERS_MAX * CFS_MEMBER_TARGETS_MAX];
-	uint64_t bytes[CFS_ARRAY_SIZE(targets)], most = 1;
-	uint32_t pgs[CFS_ARRAY_SIZE(targets)], count = 0, each;
-	struct node_members *ms = n->members;
-
-	look_at_own(ms);
-	for (unsigned i = 0; i < ms->count; i++) {
-		if (!is_here(ms, &ms->m[i]) || !ms->m[i].n)
-			return -EAGAIN;
-		for (uint32_t k = 0; k < ms->m[i].n; k++) {
-			bytes[count] = cfs_le64_to_cpu(ms->m[i].targets[k].total_bytes);
-			most = cfs_max(most, bytes[count]);
-			targets[count++] = entry(&ms->m[i], &ms->m[i].targets[k]);
-		}
-	}
-	for (uint32_t i = 0; i < count; i++)
-		for (uint32_t k = 0; k < i; k++)
-			if (targets[k].id == targets[i].id) {
-				snprintf(n->why, sizeof(n->why), "%s and %s both have a target %" PRIu32, targets[k].addr,
-					 targets[i].addr, cfs_le32_to_cpu(targets[i].id));
-				return -EEXIST;
-			}
-	each = cfs_min(PGS_PER_TARGET, CFS_MAP_PGS_MAX / 2 / cfs_max(count, 1u)); /* half is for targets that join later */
-	for (uint32_t i = 0; i < count; i++)
-		pgs[i] = cfs_max(1u, (uint32_t)((double)bytes[i] / (double)most * each + 0.5));
-	return cfs_map_create(targets, count, pgs, cfs_max(1u, n->p.copies), ret_map);
-}
-
-static const struct cfs_target_info *find(const struct node_members *ms, uint32_t id, const struct member **ret_m)
-{
-	for (unsigned i = 0; i < ms->count; i++)
-		for (uint32_t k = 0; k < ms->m[i].n; k++)
-			if (cfs_le32_to_cpu(ms->m[i].targets[k].id) == id) {
-				*ret_m = &ms->m[i];
-				return &ms->m[i].targets[k];
-			}
-	return NULL;
-}
-
-static int add_new(struct node_members *ms, struct cfs_map *map)
-{
-	int changed = 0;
-
-	for (unsigned i = 0; i < ms->count; i++)
-		for (uint32_t k = 0; k < ms->m[i].n; k++) {
-			struct cfs_map_target e = entry(&ms->m[i], &ms->m[i].targets[k]);
-			int rc;
-
-			if (cfs_map_target(map, cfs_le32_to_cpu(e.id)))
-				continue;
-			rc = cfs_map_add(map, &e, PGS_PER_TARGET);
-			if (rc == -ENOSPC)
-				continue;
-			if (rc)
-				return rc;
-			cfs_info("target %" PRIu32 " of %s joins the cluster map", cfs_le32_to_cpu(e.id), e.addr);
-			changed = 1;
-		}
-	return changed;
-}
-
-int cfs_node_members_update(struct cfs_node *n, struct cfs_map *map)
-{
-	struct node_members *ms = n->members;
-	int changed = 0, rc;
-
-	look_at_own(ms);
-	for (uint32_t i = 0; i < map->n_targets; i++) {
-		struct cfs_map_target *t = &map->targets[i];
-		uint32_t id = cfs_le32_to_cpu(t->id);
-		const struct member *m = NULL;
-		const struct cfs_target_info *info = find(ms, id, &m);
-		uint32_t up = info && is_here(ms, m) && cfs_le32_to_cpu(info->state);
-
-		if (up == cfs_le32_to_cpu(t->state) || (!up && !info && now(ms) < ms->since_ns + AWAY_NS))
-			continue;	/* as it was, or we have only just begun to listen */
-		if (up)
-			cfs_info("target %" PRIu32 " of %s is back", id, t->addr);
-		else
-			cfs_warn("target %" PRIu32 " of %s is away: new data goes to others", id, t->addr);
-		t->state = cfs_cpu_to_le32(up);
-		changed = 1;
-	}
-	rc = add_new(ms, map);
-	return rc < 0 ? rc : changed | rc;
-}
+_Static_assert(sizeof(((struct cfs_targets_msg *)0)->addr) == sizeof(((struct member *)0)->said), "an address is as long as that of a member");
 
 /* ---- for people ------------------------------------------------------------------------------------ */
 
@@ -317,11 +375,21 @@ void cfs_node_members_space(const struct cfs_node *n, uint64_t *total, uint64_t 
 {
 	const struct node_members *ms = n->members;
 
-	for (unsigned i = 0; ms && i < ms->count; i++)
-		for (uint32_t k = 0; i != ms->self && k < ms->m[i].n; k++) {
+	for (unsigned i = 1; i < ms->count; i++)
+		for (uint32_t k = 0; ms->m[i].role && k < ms->m[i].n; k++) {
+			const struct cfs_map_target *t = n->map ? cfs_map_target(n->map, cfs_le32_to_cpu(ms->m[i].targets[k].id)) : NULL;
+
+			if (t && cfs_map_is_leaving(t))
+				continue;
 			*total += cfs_le64_to_cpu(ms->m[i].targets[k].total_bytes);
-			*free_bytes += is_here(ms, &ms->m[i]) ? cfs_le64_to_cpu(ms->m[i].targets[k].free_bytes) : 0;
+			*free_bytes += cfs_member_is_here(ms, &ms->m[i]) ? cfs_le64_to_cpu(ms->m[i].targets[k].free_bytes) : 0;
 		}
+}
+
+static const char *part(const struct node_members *ms, const struct member *m)
+{
+	return cfs_member_is_leaving(ms, m) ? "leaving" : m->role == CFS_RAFT_VOTER ? "voter" : m->role ? "learner" :
+	       m->flags & CFS_TARGETS_WAITS ? "waiting" : "none";
 }
 
 json_t *cfs_node_members_json(const struct cfs_node *n)
@@ -329,12 +397,16 @@ json_t *cfs_node_members_json(const struct cfs_node *n)
 	const struct node_members *ms = n->members;
 	json_t *all = json_array();
 
-	for (unsigned i = 0; ms && i < ms->count; i++) {
+	for (unsigned i = 0; ms->count > 1 && i < ms->count; i++) {
 		const struct member *m = &ms->m[i];
-		json_int_t heard = m->heard_ns ? (json_int_t)((now(ms) - m->heard_ns) / CFS_NSEC_PER_MSEC) : -1;
+		json_int_t heard = !i ? 0 : m->heard_ns ? (json_int_t)((now(ms) - m->heard_ns) / CFS_NSEC_PER_MSEC) : -1;
 
-		json_array_append_new(all, json_pack("{s:I, s:s, s:b, s:I, s:i}", "id", (json_int_t)m->id, "address", m->addr,
-						     "here", is_here(ms, m), "heard_ms", heard, "targets", (int)m->n));
+		if (i && !m->role && !(m->flags & CFS_TARGETS_WAITS))
+			continue;	/* it was one once, and runs still */
+		json_array_append_new(all, json_pack("{s:I, s:I, s:s, s:s, s:b, s:I, s:i, s:b}", "id", (json_int_t)m->id, "target",
+						     (json_int_t)m->id - 1, "address", m->addr, "part", part(ms, m), "here",
+						     cfs_member_is_here(ms, m), "heard_ms", heard, "targets", (int)m->n, "filled",
+						     n->map && m->filled >= n->map->epoch));
 	}
 	return all;
 }

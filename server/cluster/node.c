@@ -14,7 +14,6 @@
 #include <unistd.h>
 
 #define STOP_POLL_NS	CFS_NSEC_PER_MSEC
-#define REJOIN		"rejoin"	/* in the state directory */
 
 static uint64_t now(const struct cfs_node *n)
 {
@@ -68,77 +67,36 @@ static int listen_on(struct cfs_node *n, char *errbuf, size_t errlen)
 	return rc;
 }
 
-/* the group that the log is of stays the one that it was begun with */
-static bool other_group(struct cfs_node *n)
+/* the log is empty, but the others have been a cluster, up to this term */
+static int join(struct cfs_node *n, enum node_beginning how, uint64_t term)
 {
-	unsigned members = cfs_max(n->p.n_members, 1u);
-	struct cfs_raft_stat st;
-
-	cfs_raft_log_stat(n->raft, &st);
-	if (!st.members || st.members == members)	/* 0: the first configuration is still being written */
-		return false;
-	snprintf(n->why, sizeof(n->why), "the log on %s is of a group of %u, and the configuration names %u: members cannot be added or removed yet",
-		 n->targets[0].path, st.members, members);
-	return true;
+	if (how == NODE_JOINS)
+		cfs_info("the log on %s is empty: waiting until this server is added: 'claudefs member add %" PRIu32 "@%s'", n->targets[0].path,
+			 n->targets[0].id, n->advertise);
+	if (how == NODE_GOES_ON)
+		cfs_info("the log on %s is still empty: it gets everything from the others", n->targets[0].path);
+	if (how != NODE_REJOINS)
+		return cfs_raft_log_join(n->raft, term);
+	cfs_info("%s takes the place of a target that was lost: it gets everything from the others", n->targets[0].path);
+	return cfs_raft_log_rejoin(n->raft, term);
 }
 
-/*
- * A member that joins again (members.c) notes so in its state directory before it promises anything, and until it has all that it may have
- * promised before. 0, or the term
- */
-static uint64_t rejoin_read(const struct cfs_node *n)
-{
-	int fd = openat(n->state_fd, REJOIN, O_RDONLY | O_CLOEXEC);
-	cfs_le64 term = 0;
-
-	if (fd < 0)
-		return 0;
-	if (read(fd, &term, sizeof(term)) != sizeof(term))	/* it was never finished: nor begun */
-		term = 0;
-	close(fd);
-	return cfs_le64_to_cpu(term);
-}
-
-static int rejoin_write(const struct cfs_node *n, uint64_t term)
-{
-	int fd = openat(n->state_fd, REJOIN, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-	cfs_le64 le = cfs_cpu_to_le64(term);
-	int rc = 0;
-
-	if (fd < 0)
-		return -errno;
-	if (write(fd, &le, sizeof(le)) != sizeof(le) || fsync(fd) || fsync(n->state_fd))
-		rc = errno ? -errno : -EIO;
-	close(fd);
-	return rc;
-}
-
-void cfs_node_rejoined(struct cfs_node *n)
-{
-	cfs_info("this server is a full member again");
-	if (unlinkat(n->state_fd, REJOIN, 0))
-		cfs_warn("%s/" REJOIN " cannot be removed: %s", n->state_dir, strerror(errno));
-}
-
-/* rejoin_term: the log is empty, but the others have been a cluster, up to this term; or 0 */
-static void start_log(struct cfs_node *n, uint64_t rejoin_term)
+static void start_log(struct cfs_node *n, enum node_beginning how, uint64_t term)
 {
 	struct cfs_raft_member self = { .id = (uint64_t)n->targets[0].id + 1,
 					.address = n->advertise };
 	uint64_t applied = cfs_meta_applied(n->meta), first_lost, last_lost;
-	int rc;
+	int rc = 0;
 
-	if (rejoin_term) {
-		cfs_info("%s takes the place of a target that was lost: it gets everything from the others", n->targets[0].path);
-		rc = rejoin_write(n, rejoin_term + 1);
-		if (!rc)
-			rc = cfs_raft_log_rejoin(n->raft, rejoin_term);
-		if (rc) {
-			cfs_node_fail(n, rc, "cannot join the cluster again");
-			return;
-		}
+	if (how != NODE_FOUNDS)
+		rc = join(n, how, term);
+	if (rc) {
+		cfs_node_fail(n, rc, "cannot join the cluster");
+		return;
 	}
-	if (n->p.n_members)
+	if (how != NODE_FOUNDS)
+		rc = cfs_raft_log_start(n->raft, applied, NULL, 0);
+	else if (n->p.n_members)
 		rc = cfs_raft_log_start(n->raft, applied, n->p.members, n->p.n_members);
 	else
 		rc = cfs_raft_log_start(n->raft, applied, &self, 1);
@@ -148,12 +106,9 @@ static void start_log(struct cfs_node *n, uint64_t rejoin_term)
 		cfs_node_fail(n, rc, "cannot start the log of shard 0");
 		return;
 	}
-	if (other_group(n)) {
-		cfs_node_fail(n, -EINVAL, n->why);
-		return;
-	}
 	n->phase = NODE_SERVING;
 	n->serving_ns = now(n);
+	cfs_node_garbage_start(n);
 	cfs_node_scrub_start(n);
 	cfs_node_compact_start(n);
 	cfs_node_refill_start(n);
@@ -193,10 +148,10 @@ static void start_serving(struct cfs_node *n)
 	}
 	cfs_ckpt_keep(n->ckpt, cfs_node_manifest(n, &m) ? NULL : &m);
 	cfs_node_pace_checkpoints(n);
-	if (n->members && !last)
+	if ((n->p.n_members > 1 || n->p.n_join) && !last)
 		cfs_node_members_meet(n, start_log);
 	else
-		start_log(n, 0);
+		start_log(n, NODE_FOUNDS, 0);
 }
 
 static void restored(void *arg, int err, const struct cfs_ckpt_manifest *m)
@@ -329,7 +284,7 @@ static int open_stores(struct cfs_node *n, char *errbuf, size_t errlen)
 
 	for (unsigned i = 0; i < n->p.n_targets; i++) {
 		struct cfs_store_params p = { .dev = n->p.targets[i].dev, .clock = n->p.clock, .lost = on_zones_lost,
-					      .room_coming = room_coming, .arg = n };
+					      .damaged = cfs_node_rotten, .room_coming = room_coming, .arg = n };
 		struct node_target t = { 0 };
 
 		rc = p.dev ? cfs_store_open(&p, &t.store, why, sizeof(why)) : -ENODEV;
@@ -459,7 +414,6 @@ static int create_parts(struct cfs_node *n, char *errbuf, size_t errlen)
 		return rc;
 	raft.journal = n->journal;
 	raft.id = (uint64_t)n->targets[0].id + 1;
-	raft.rejoin_term = rejoin_read(n);
 	rc = cfs_raft_log_create(&raft, &n->raft, errbuf, errlen);
 	if (rc)
 		return rc;
@@ -474,6 +428,8 @@ static int create_parts(struct cfs_node *n, char *errbuf, size_t errlen)
 		rc = cfs_node_members_init(n, errbuf, errlen);
 	if (!rc)
 		rc = cfs_node_purge_init(n);
+	if (!rc)
+		rc = cfs_node_garbage_init(n);
 	if (!rc)
 		rc = cfs_node_scrub_init(n);
 	if (!rc)
@@ -543,7 +499,8 @@ const char *cfs_node_busy(const struct cfs_node *n)
 	       n->ckpt && cfs_ckpt_busy(n->ckpt) ? "a checkpoint is being written" :
 	       n->peers && cfs_peers_busy(n->peers) ? "connections to other nodes are closing" :
 	       cfs_node_purge_busy(n) ? "deletions are under way" :
-	       cfs_node_scrub_busy(n) ? "objects are being looked through" :
+	       cfs_node_scrub_busy(n) ? "an object is being checked" :
+	       cfs_node_garbage_busy(n) ? "objects are being looked through" :
 	       cfs_node_compact_busy(n) ? "an object is being moved" :
 	       cfs_node_refill_busy(n) ? "a copy is being brought back" :
 	       n->stores_stopping ? "the targets are finishing" : NULL;
@@ -591,6 +548,8 @@ void cfs_node_stop(struct cfs_node *n, void (*stopped)(void *arg))
 		cfs_ckpt_cancel(n->ckpt);
 	if (n->purge)
 		cfs_node_purge_close(n);
+	if (n->garbage)
+		cfs_node_garbage_close(n);
 	if (n->scrub)
 		cfs_node_scrub_close(n);
 	if (n->compact)
@@ -614,6 +573,8 @@ void cfs_node_abandon(struct cfs_node *n)
 		cfs_raft_log_abandon(n->raft);
 	if (n->ckpt)
 		cfs_ckpt_abandon(n->ckpt);
+	if (n->garbage)
+		cfs_node_garbage_abandon(n);
 	if (n->scrub)
 		cfs_node_scrub_abandon(n);
 	if (n->compact)
@@ -639,6 +600,8 @@ void cfs_node_destroy(struct cfs_node *n)
 	cfs_node_members_free(n);
 	if (n->purge)
 		cfs_node_purge_free(n);
+	if (n->garbage)
+		cfs_node_garbage_free(n);
 	if (n->scrub)
 		cfs_node_scrub_free(n);
 	if (n->compact)

@@ -41,17 +41,24 @@ struct cfs_node_params {
 	unsigned n_targets;
 	/*
 	 * The members of shard 0's Raft group when it is new, this node among them; ids are those
-	 * of their first targets plus one. None: this node alone. They stay the same ever after. Borrowed until started()
+	 * of their first targets plus one. None: this node alone. Once there is a log, it alone says who belongs to it. Borrowed until
+	 * started()
 	 */
 	const struct cfs_raft_member *members;
 	unsigned n_members;
+	/* or: members of a group that there is, which this node is to be added to, or has been. Borrowed as they are */
+	const char *const *join;
+	unsigned n_join;
 	uint32_t copies;		/* of each object, on as many servers, when the group is new; 0: 1 */
 	uint32_t lease_ms;		/* 0: CFS_NODE_LEASE_MS */
 	/* for STATUS only; NULL: none */
 	const struct cfs_sched *sched;
 	const struct cfs_loop *loop;
+	struct cfs_creds *creds;
 	uint64_t checkpoint_bytes;	/* most log between two checkpoints; 0: by the size of the state alone */
+	uint64_t scrub_ms;		/* all objects are read once in that time, to find rot; 0: never */
 	bool no_compact;		/* leave files that are written over in small pieces as they are */
+	bool no_balance;		/* leave files where they are, however full some targets are */
 	uint32_t compact_ms;		/* for tests: look so often, and move what there is, however little. 0: as it is best */
 	/*
 	 * serving: the node listens. err: it will not, and `why` is one line; stop and destroy it

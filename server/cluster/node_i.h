@@ -4,12 +4,15 @@
  *
  *   node.c     create, start, stop: stores, state, listening
  *   node_log.c between Raft and the shard; the cluster map
- *   members.c  what the members of a group of several tell each other of their targets
+ *   members.c  the servers of the group (members_i.h), and the cluster map that they make
  *   conn.c     connections: HELLO, credits, who answers which opcode
  *   objects.c  OBJ_* requests against the stores
  *   purge.c    deleting the objects of dead files on their targets; fetching a checkpoint
- *   scrub.c    deleting what clients wrote and never committed
+ *   garbage.c    deleting what clients wrote and never committed
+ *   scrub.c    finding rot, and mending it
  *   compact.c  moving what is left of objects that are mostly dead
+ *   balance.c  which objects should lie on other targets
+ *   copies.c   objects for this node's own work, wherever they are (copies.h)
  *   refill.c   copies that a target of ours should have and has not
  *   opstat.c   requests by opcode: how many, how long
  *   status.c   STATUS
@@ -73,6 +76,7 @@ struct node_read {
 
 struct node_members;
 struct node_purge;
+struct node_garbage;
 struct node_scrub;
 struct node_compact;
 struct node_refill;
@@ -110,8 +114,9 @@ struct cfs_node {
 	struct cfs_net shim_net;
 	struct cfs_timer timer;		/* starting, or stopping */
 	bool restoring;			/* the state is being made from a checkpoint */
-	struct node_members *members;	/* NULL: this node is alone */
+	struct node_members *members;
 	struct node_purge *purge;
+	struct node_garbage *garbage;
 	struct node_scrub *scrub;
 	struct node_compact *compact;
 	struct node_refill *refill;
@@ -128,7 +133,6 @@ struct cfs_node {
 
 /* node.c */
 void cfs_node_fail(struct cfs_node *n, int err, const char *why);
-void cfs_node_rejoined(struct cfs_node *n);
 
 /* node_log.c */
 extern const struct cfs_raft_user cfs_node_raft_user;
@@ -141,25 +145,40 @@ void cfs_node_pace_checkpoints(struct cfs_node *n);
 /* which objects the log's snapshot names; else why not: static text */
 const char *cfs_node_manifest(struct cfs_node *n, struct cfs_ckpt_manifest *ret);
 
+/* of a leader: propose a map that somebody wants. 0; -EAGAIN: another one is on its way, or too much is; -errno */
+int cfs_node_change_map(struct cfs_node *n, const struct cfs_map *map);
 /* a target's device comes, goes, or another server does: if this node leads, the map follows */
 void cfs_node_look_at_map(struct cfs_node *n);
 
-/* members.c. Without members all of these but the first do nothing, and find nothing */
+/* members.c, members_map.c, members_change.c. One server is a group, too */
 int cfs_node_members_init(struct cfs_node *n, char *errbuf, size_t errlen);
+/* tell others, from now on, if there are any */
 void cfs_node_members_start(struct cfs_node *n);
-/* the log is empty: start, and say when all others are there; with the highest term, if they have been a cluster before */
-void cfs_node_members_meet(struct cfs_node *n, void (*met)(struct cfs_node *n, uint64_t rejoin_term));
+/*
+ * the log is empty: start, and say how it begins: with all others, who have none either; as a new member of theirs; as one that they have told
+ * nothing yet; or once more as an old one, whose disk is lost
+ */
+enum node_beginning { NODE_FOUNDS, NODE_JOINS, NODE_GOES_ON, NODE_REJOINS };
+void cfs_node_members_meet(struct cfs_node *n, void (*met)(struct cfs_node *n, enum node_beginning how, uint64_t highest_term));
 void cfs_node_members_stop(struct cfs_node *n);
 void cfs_node_members_free(struct cfs_node *n);
 /* 0 or -EPROTO */
 int cfs_node_members_heard(struct cfs_node *n, const struct cfs_msg *msg);
+#define CFS_MEMBER_WHY_MAX	256u
+/* MEMBER. Return: its status, with a line for people */
+uint32_t cfs_node_member_change(struct cfs_node *n, const struct cfs_member_req *req, char why[CFS_MEMBER_WHY_MAX]);
 /* a map of all their targets. -EAGAIN: one of them has not said what it has yet */
 int cfs_node_members_first_map(struct cfs_node *n, struct cfs_map **ret_map);
 /* states of targets, and new ones. 1: something has changed; 0 or -errno */
 int cfs_node_members_update(struct cfs_node *n, struct cfs_map *map);
+/* a target as its server has it, or said lately. False: nobody did */
+bool cfs_node_target_info(const struct cfs_node *n, uint32_t id, struct cfs_target_info *ret_info);
 /* room on the targets of the others */
 void cfs_node_members_space(const struct cfs_node *n, uint64_t *total, uint64_t *free_bytes);
-/* [ { id, address, here, heard_ms: since it was heard of, -1: never; targets: how many } ]; empty: this node is alone */
+/*
+ * [ { id, target: its first one's number, address, part: voter, learner, leaving, waiting, none; here, heard_ms: since it was heard of, -1: never;
+ * targets: how many, filled: it has all the copies that it should have } ]; empty: this node is alone
+ */
 struct json_t *cfs_node_members_json(const struct cfs_node *n);
 
 /* conn.c */
@@ -188,19 +207,40 @@ struct json_t *cfs_node_opstat_json(const struct cfs_node *n);
 void cfs_node_object(struct node_conn *nc, struct cfs_msg *msg);
 void cfs_node_objects_abandon(struct cfs_node *n);
 struct cfs_store *cfs_node_store(struct cfs_node *n, uint32_t target);
-/* the answer to an OBJ_READ of another node, from the object's beginning: 0 or -EPROTO. The payload has not been checked yet */
-int cfs_node_object_read(const struct cfs_msg *reply, uint32_t crcs[CFS_OBJECT_CRCS], uint32_t *ret_len);
+/* the answer to an OBJ_READ of another node: 0 or -EPROTO. The payload has not been checked yet. ret_off: NULL: it must be the object's beginning */
+int cfs_node_object_read(const struct cfs_msg *reply, uint32_t crcs[CFS_OBJECT_CRCS], uint32_t *ret_off, uint32_t *ret_len);
+
+/* for work that can wait: are clients' requests under way? Then it is asked again after CFS_NODE_YIELD_NS; but not for ever */
+#define CFS_NODE_YIELD_NS	CFS_NSEC_PER_MSEC
+#define CFS_NODE_YIELDS_MAX	20u
+static inline bool cfs_node_gives_way(const struct cfs_node *n, unsigned *yields)
+{
+	*yields = n->n_ops && *yields < CFS_NODE_YIELDS_MAX ? *yields + 1 : 0;
+	return *yields;
+}
 
 /* scrub.c */
 int cfs_node_scrub_init(struct cfs_node *n);
 void cfs_node_scrub_start(struct cfs_node *n);	/* the state is there */
-/* while held, no helper thread begins to read the state; false: one does at this moment */
-bool cfs_node_scrub_hold(struct cfs_node *n, bool hold);
 void cfs_node_scrub_close(struct cfs_node *n);
 void cfs_node_scrub_abandon(struct cfs_node *n);
 void cfs_node_scrub_free(struct cfs_node *n);
 bool cfs_node_scrub_busy(const struct cfs_node *n);
-uint64_t cfs_node_scrub_deleted(const struct cfs_node *n);	/* objects, since the start */
+/* cfs_store_params.damaged of our targets; arg: the node. It will be made anew, if that can be */
+void cfs_node_rotten(void *arg, const struct cfs_store *store, const struct cfs_oid *oid);
+uint64_t cfs_node_mended(const struct cfs_node *n);	/* copies, since the start */
+struct json_t *cfs_node_scrub_json(const struct cfs_node *n);
+
+/* garbage.c */
+int cfs_node_garbage_init(struct cfs_node *n);
+void cfs_node_garbage_start(struct cfs_node *n);	/* the state is there */
+/* while held, no helper thread begins to read the state; false: one does at this moment */
+bool cfs_node_garbage_hold(struct cfs_node *n, bool hold);
+void cfs_node_garbage_close(struct cfs_node *n);
+void cfs_node_garbage_abandon(struct cfs_node *n);
+void cfs_node_garbage_free(struct cfs_node *n);
+bool cfs_node_garbage_busy(const struct cfs_node *n);
+uint64_t cfs_node_garbage_deleted(const struct cfs_node *n);	/* objects, since the start */
 
 /* refill.c */
 int cfs_node_refill_init(struct cfs_node *n);
@@ -210,6 +250,9 @@ void cfs_node_refill_abandon(struct cfs_node *n);
 void cfs_node_refill_free(struct cfs_node *n);
 bool cfs_node_refill_busy(const struct cfs_node *n);
 uint64_t cfs_node_refilled(const struct cfs_node *n);	/* objects, since the start */
+void cfs_node_refill_again(struct cfs_node *n);	/* groups have other targets, or copies are missing */
+void cfs_node_refill_applied(struct cfs_node *n, const void *entry, size_t len);	/* are the objects here that it brings into files? */
+uint64_t cfs_node_filled(const struct cfs_node *n);	/* epoch of the map, if all copies that it wants here are; else 0 */
 
 /* compact.c */
 int cfs_node_compact_init(struct cfs_node *n);

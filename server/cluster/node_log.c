@@ -42,12 +42,27 @@ int cfs_node_load_map(struct cfs_node *n)
 		return -ENOMEM;
 	}
 	memcpy(copy, n->scratch, len);
+	if (n->map && !cfs_map_same_groups(n->map, map))
+		cfs_node_refill_again(n);
 	cfs_map_free(n->map);
 	free(n->map_bytes);
 	n->map = map;
 	n->map_bytes = copy;
 	n->map_len = len;
 	return 0;
+}
+
+/* what nobody could apply must not get into the log: it would be there for ever */
+static bool is_sound(const void *bytes, size_t len)
+{
+	struct cfs_map *map = NULL;
+	const char *why = "out of memory";
+	bool sound = !cfs_map_decode(bytes, len, &map, &why);
+
+	if (!sound)
+		cfs_err("a new cluster map is not used: %s", why);
+	cfs_map_free(map);
+	return sound;
 }
 
 static int propose_map(struct cfs_node *n, const struct cfs_map *map)
@@ -79,89 +94,9 @@ static int propose_map(struct cfs_node *n, const struct cfs_map *map)
 	rec->body_len = cfs_cpu_to_le32((uint32_t)body);
 	rec->slot = cfs_cpu_to_le32(CFS_SLOT_NONE);
 	cfs_map_encode(map, rec + 1);
-	rc = cfs_raft_log_propose(n->raft, buf, len, &n->map_index);
+	rc = is_sound(rec + 1, body) ? cfs_raft_log_propose(n->raft, buf, len, &n->map_index) : -EINVAL;
 	free(buf);
 	return rc;
-}
-
-static struct cfs_map_target map_entry(const struct cfs_node *n, const struct node_target *t)
-{
-	struct cfs_map_target e = { .id = cfs_cpu_to_le32(t->id), .state = cfs_cpu_to_le32(1) };
-
-	strcpy(e.addr, n->advertise);
-	return e;
-}
-
-/* a target that the map does not have: its share of new objects is to be that of its size */
-static int add_target(struct cfs_node *n, struct cfs_map *map, const struct node_target *t)
-{
-	struct cfs_map_target e = map_entry(n, t);
-	uint64_t bytes = 0, pgs = 0, want;
-	struct cfs_store_stat st;
-	int rc;
-
-	for (unsigned i = 0; i < n->n_targets; i++) {
-		uint32_t has = cfs_map_pgs_of(map, n->targets[i].id);
-
-		cfs_store_stat(n->targets[i].store, &st);
-		pgs += has;
-		bytes += has ? st.total_bytes : 0;
-	}
-	cfs_store_stat(t->store, &st);
-	want = bytes ? (st.total_bytes * pgs + bytes / 2) / bytes : CFS_MAP_PGS_DEFAULT;
-	rc = cfs_map_add(map, &e, (uint32_t)cfs_min(want, (uint64_t)CFS_MAP_PGS_MAX));
-	if (!rc)
-		cfs_info("target %" PRIu32 " (%s) joins the cluster map with %" PRIu32 " of %" PRIu32 " placement groups",
-			 t->id, t->path, cfs_map_pgs_of(map, t->id), map->n_pgs);
-	return rc;
-}
-
-/* this node's targets in the map: where they answer, and whether their devices are there. true: something has changed */
-static bool update_targets(struct cfs_node *n, struct cfs_map *map)
-{
-	const struct cfs_map_target *first = cfs_map_target(map, n->targets[0].id);
-	char was[sizeof(first->addr)];
-	bool differs = false;
-
-	strcpy(was, first ? first->addr : n->advertise);
-	for (uint32_t i = 0; i < map->n_targets; i++) {
-		struct cfs_map_target *t = &map->targets[i];
-		uint32_t up = cfs_node_store(n, cfs_le32_to_cpu(t->id)) != NULL;
-
-		if (!up && strcmp(t->addr, was))
-			continue;	/* another node's */
-		if (!up)
-			cfs_warn("target %" PRIu32 " is degraded: its device is not there; what it holds cannot be read until it is back",
-				 cfs_le32_to_cpu(t->id));
-		if (!strcmp(t->addr, n->advertise) && cfs_le32_to_cpu(t->state) == up)
-			continue;
-		memset(t->addr, 0, sizeof(t->addr));
-		strcpy(t->addr, n->advertise);
-		t->state = cfs_cpu_to_le32(up);
-		differs = true;
-	}
-	return differs;
-}
-
-/* as cfs_node_members_update(), for a node that is alone */
-static int update_alone(struct cfs_node *n, struct cfs_map *map)
-{
-	int changed = update_targets(n, map);
-
-	for (unsigned i = 0; i < n->n_targets; i++) {
-		const struct node_target *t = &n->targets[i];
-		int rc;
-
-		if (cfs_map_target(map, t->id))
-			continue;
-		rc = add_target(n, map, t);
-		if (rc == -ENOSPC)
-			cfs_warn("target %" PRIu32 " (%s) is not used: the cluster map is full", t->id, t->path);
-		else if (rc)
-			return rc;
-		changed |= !rc;
-	}
-	return changed;
 }
 
 /*
@@ -169,21 +104,17 @@ static int update_alone(struct cfs_node *n, struct cfs_map *map)
  */
 static int better_map(struct cfs_node *n, struct cfs_map **ret_map)
 {
-	struct cfs_map_target first = map_entry(n, &n->targets[0]);
-	uint32_t pgs = CFS_MAP_PGS_DEFAULT;
 	struct cfs_map *map;
 	const char *why;
 	int rc;
 
 	if (n->map)
 		rc = cfs_map_decode(n->map_bytes, n->map_len, &map, &why);
-	else if (n->members)
-		rc = cfs_node_members_first_map(n, &map);
 	else
-		rc = cfs_map_create(&first, 1, &pgs, 1, &map);
+		rc = cfs_node_members_first_map(n, &map);
 	if (rc)
 		return rc;
-	rc = n->members ? cfs_node_members_update(n, map) : update_alone(n, map);
+	rc = cfs_node_members_update(n, map);
 	if (rc < 0 || (!rc && n->map)) {
 		cfs_map_free(map);
 		return rc;
@@ -220,6 +151,13 @@ static void lead(struct cfs_node *n)
 	}
 	cfs_info("leading shard 0 in term %" PRIu64, n->raft_term);
 	cfs_shard_become_leader(n->shard, n->raft_term);
+}
+
+int cfs_node_change_map(struct cfs_node *n, const struct cfs_map *map)
+{
+	int rc = n->map_index ? -EAGAIN : propose_map(n, map);
+
+	return rc == -EBUSY || rc == -ENOTCONN ? -EAGAIN : rc;
 }
 
 void cfs_node_look_at_map(struct cfs_node *n)
@@ -275,6 +213,7 @@ static int on_apply(void *arg, uint64_t index, const void *entry, size_t len)
 		if (cfs_le16_to_cpu(rec.opcode) == CFS_LOG_MAP)
 			rc = cfs_node_load_map(n);
 	}
+	cfs_node_refill_applied(n, entry, len);
 	if (n->map_index && index >= n->map_index) {
 		n->map_index = 0;
 		if (!rc)
@@ -388,7 +327,7 @@ static void on_install(void *arg, uint64_t index, const char *from, const void *
 		ckpt_fetched(n, -EBADMSG, NULL);
 		return;
 	}
-	if (!cfs_node_scrub_hold(n, true)) {	/* the state that it reads is about to go */
+	if (!cfs_node_garbage_hold(n, true)) {	/* the state that it reads is about to go */
 		ckpt_fetched(n, -EBUSY, NULL);
 		return;
 	}
@@ -511,7 +450,8 @@ static int on_installed(void *arg)
 		rc = cfs_node_make_shard(n);
 	if (!rc)
 		rc = cfs_node_load_map(n);
-	cfs_node_scrub_hold(n, false);
+	cfs_node_garbage_hold(n, false);
+	cfs_node_refill_again(n);	/* we have not seen what was committed meanwhile */
 	if (rc)
 		cfs_err("cannot take over the leader's state: %s", err[0] ? err : strerror(-rc));
 	return rc;
@@ -523,11 +463,6 @@ static void on_send(void *arg, struct cfs_raft_out *out)
 
 	cfs_peer_post(n->peers, out->addr, CFS_OP_RAFT, out->body, out->body_len, out->payload,
 		      out->payload_len);
-}
-
-static void on_rejoined(void *arg)
-{
-	cfs_node_rejoined(arg);
 }
 
 static void on_failed(void *arg, int err, const char *why)
@@ -543,6 +478,5 @@ const struct cfs_raft_user cfs_node_raft_user = {
 	.install = on_install,
 	.installed = on_installed,
 	.send = on_send,
-	.rejoined = on_rejoined,
 	.failed = on_failed,
 };

@@ -40,7 +40,7 @@ static uint32_t why_not_here(const struct cfs_node *n, uint32_t target)
 {
 	const struct cfs_map_target *t = n->map ? cfs_map_target(n->map, target) : NULL;
 
-	return t && !cfs_le32_to_cpu(t->state) ? ENODEV : CFS_E_MAPEPOCH;
+	return t && !cfs_map_is_up(t) ? ENODEV : CFS_E_MAPEPOCH;
 }
 
 static uint32_t status_of(int err)
@@ -112,6 +112,13 @@ static void written(struct cfs_store_write *w, int err)
 	op_free(op);
 }
 
+static bool is_leaving(const struct cfs_node *n, uint32_t target)
+{
+	const struct cfs_map_target *t = n->map ? cfs_map_target(n->map, target) : NULL;
+
+	return t && cfs_map_is_leaving(t);
+}
+
 static uint32_t obj_write(struct node_conn *nc, struct cfs_msg *msg,
 			  const struct cfs_obj_write_req *req, struct cfs_cursor *c,
 			  struct cfs_store *store)
@@ -133,6 +140,9 @@ static uint32_t obj_write(struct node_conn *nc, struct cfs_msg *msg,
 	if (nc->role != CFS_ROLE_PEER &&
 	    cfs_le64_to_cpu(req->oid.owner) != cfs_le64_to_cpu(msg->hdr.session))
 		return CFS_E_PROTO;	/* nobody makes objects in another's name */
+	/* by a map that is old: where it would be the only copy, or nobody would look for it. The client takes another group */
+	if (nc->role != CFS_ROLE_PEER && is_leaving(n, cfs_le32_to_cpu(req->target)))
+		return ENODEV;
 	op = op_new(nc, store, msg, 0);
 	if (!op)
 		return ENOMEM;
@@ -228,7 +238,7 @@ static uint32_t obj_read(struct node_conn *nc, struct cfs_msg *msg,
 	return 0;
 }
 
-int cfs_node_object_read(const struct cfs_msg *reply, uint32_t crcs[CFS_OBJECT_CRCS], uint32_t *ret_len)
+int cfs_node_object_read(const struct cfs_msg *reply, uint32_t crcs[CFS_OBJECT_CRCS], uint32_t *ret_off, uint32_t *ret_len)
 {
 	uint32_t len = cfs_le32_to_cpu(reply->hdr.payload_len);
 	struct cfs_obj_read_rep rep;
@@ -237,13 +247,15 @@ int cfs_node_object_read(const struct cfs_msg *reply, uint32_t crcs[CFS_OBJECT_C
 
 	cfs_cursor_init(&c, reply->body, cfs_le32_to_cpu(reply->hdr.body_len));
 	cfs_take_struct(&c, &rep);
-	if (c.err || len == 0 || len > CFS_OBJECT_MAX || cfs_le32_to_cpu(rep.len) != len || rep.off)
+	if (c.err || len == 0 || len > CFS_OBJECT_MAX || cfs_le32_to_cpu(rep.len) != len || (rep.off && !ret_off))
 		return -EPROTO;
 	array = cfs_take_array(&c, cfs_crc_blocks(len), sizeof(cfs_le32), "crcs");
 	if (cfs_cursor_end(&c))
 		return -EPROTO;
 	for (uint32_t i = 0; i < cfs_crc_blocks(len); i++)
 		crcs[i] = cfs_get_le32((const uint8_t *)array + i * sizeof(cfs_le32));
+	if (ret_off)
+		*ret_off = cfs_le32_to_cpu(rep.off);
 	*ret_len = len;
 	return 0;
 }
@@ -297,6 +309,22 @@ static uint32_t obj_delete(struct node_conn *nc, struct cfs_msg *msg,
 	return 0;
 }
 
+/* what clients still write to a target that takes nothing new any more is in no list yet */
+static bool is_settling(const struct cfs_node *n, uint32_t target, const struct cfs_store *store)
+{
+	struct cfs_list *pos;
+
+	if (!is_leaving(n, target))
+		return false;
+	cfs_list_for_each(pos, &n->ops) {
+		const struct obj_op *op = cfs_list_entry(pos, struct obj_op, link);
+
+		if (op->store == store && cfs_le16_to_cpu(op->hdr.opcode) == CFS_OP_OBJ_WRITE)
+			return true;
+	}
+	return false;
+}
+
 static uint32_t obj_list(struct node_conn *nc, const struct cfs_msg *msg,
 			 const struct cfs_obj_list_req *req, struct cfs_store *store)
 {
@@ -309,6 +337,8 @@ static uint32_t obj_list(struct node_conn *nc, const struct cfs_msg *msg,
 
 	if (max == 0 || max > CFS_OBJ_LIST_MAX)
 		return CFS_E_PROTO;
+	if (is_settling(nc->n, cfs_le32_to_cpu(req->target), store))
+		return EAGAIN;
 	oids = calloc(max, sizeof(*oids));
 	lens = calloc(max, sizeof(*lens));
 	if (!oids || !lens) {

@@ -11,6 +11,7 @@
 #include "base/base.h"
 #include "base/log.h"
 #include "rpc/codec.h"
+#include "tls/creds.h"
 
 #define RETRY_MIN_NS	(100 * CFS_NSEC_PER_MSEC)
 #define RETRY_MAX_NS	(2 * CFS_NSEC_PER_SEC)
@@ -125,8 +126,8 @@ static void on_close(struct cfs_conn *conn, int err)
 	p->conn = NULL;
 	ps->conns--;
 	p->closing = false;
-	if (!p->hello_done && p->pause_ns == 0 && err && !ps->closed)
-		cfs_warn("node %s cannot be reached: %s", p->addr, strerror(-err));
+	if (((!p->hello_done && p->pause_ns == 0 && err) || cfs_tls_is_error(err)) && !ps->closed)
+		cfs_warn("node %s cannot be reached: %s", p->addr, cfs_tls_strerror(err));
 	if (p->hello_done || !p->pause_ns)
 		p->pause_ns = RETRY_MIN_NS;
 	else
@@ -275,20 +276,13 @@ void cfs_peer_post(struct cfs_peers *ps, const char *addr, uint16_t opcode, cons
 		free(payload);
 }
 
-int cfs_peer_call(struct cfs_peers *ps, const char *addr, struct cfs_peer_call *call)
+/* 0: it is on its way, and the payload the connection's */
+static int send_call(struct cfs_peers *ps, struct peer *p, struct cfs_peer_call *call)
 {
-	struct cfs_send send = { .body = call->body, .body_len = call->body_len };
-	struct peer *p;
-	int rc;
+	struct cfs_send send = { .body = call->body, .body_len = call->body_len, .payload = call->payload, .payload_len = call->payload_len,
+				 .payload_done = call->payload ? free : NULL, .payload_arg = call->payload };
+	int rc = p->n_calls >= CFS_PEER_CALLS_MAX ? -EBUSY : ready(p);
 
-	if (ps->closed)
-		return -ENOTCONN;
-	p = find(ps, addr);
-	if (!p)
-		return -ENOMEM;
-	if (p->n_calls >= CFS_PEER_CALLS_MAX)
-		return -EBUSY;
-	rc = ready(p);
 	if (rc)
 		return rc;
 	call->tag = ps->next_tag++;
@@ -296,9 +290,18 @@ int cfs_peer_call(struct cfs_peers *ps, const char *addr, struct cfs_peer_call *
 	cfs_hdr_init(&send.hdr, call->opcode);
 	send.hdr.tag = cfs_cpu_to_le64(call->tag);
 	send.hdr.map_epoch = cfs_cpu_to_le64(call->map_epoch);
-	rc = cfs_conn_send(p->conn, &send);
-	if (rc)
+	return cfs_conn_send(p->conn, &send);
+}
+
+int cfs_peer_call(struct cfs_peers *ps, const char *addr, struct cfs_peer_call *call)
+{
+	struct peer *p = ps->closed ? NULL : find(ps, addr);
+	int rc = ps->closed ? -ENOTCONN : p ? send_call(ps, p, call) : -ENOMEM;
+
+	if (rc) {
+		free(call->payload);
 		return rc;
+	}
 	cfs_list_add_tail(&p->calls, &call->link);
 	p->n_calls++;
 	if (!cfs_timer_armed(&ps->timer))

@@ -51,6 +51,8 @@ struct cfs_peer_call {
 	uint64_t map_epoch;
 	const void *body;
 	uint32_t body_len;
+	void *payload;			/* malloc()ed, and cfs_peer_call() takes it in any case; or NULL */
+	uint32_t payload_len;
 	/*
 	 * err: 0 with the reply (borrowed; its status may be anything), -ETIMEDOUT, -EPIPE,
 	 * -ECONNREFUSED, ...

@@ -5,7 +5,8 @@
  * its leader's checkpoint.
  *
  * A round of deletions is reported to the shard when every target has answered: those objects that all of their
- * targets have deleted. The shard offers the others again.
+ * targets have deleted. The shard offers the others again. Targets that are leaving are told, too, as what they have is copied (refill.c); nobody
+ * waits for them.
  */
 #include "server/cluster/node_i.h"
 
@@ -18,6 +19,7 @@
 
 struct round {
 	struct cfs_node *n;
+	uint64_t epoch;			/* of the map by which they were asked */
 	unsigned pending;
 	unsigned count;
 	struct {
@@ -77,7 +79,7 @@ static void round_put(struct round *r)
 	if (--r->pending)
 		return;
 	n->purge->rounds--;
-	for (unsigned i = 0; i < r->count; i++)
+	for (unsigned i = 0; i < r->count && r->epoch == n->map->epoch; i++)	/* else others may have copies now */
 		if (!r->objects[i].failed)
 			keys[done++] = r->objects[i].dead.key;
 	if (!n->purge->closed && n->shard)
@@ -85,7 +87,7 @@ static void round_put(struct round *r)
 	free(r);
 }
 
-/* is `target` one of those that hold the object? A group's targets never change */
+/* is `target` one of those that hold the object? */
 static bool on_target(const struct cfs_map *map, const struct cfs_oid *oid, uint32_t target)
 {
 	const uint32_t *row = cfs_map_pg(map, oid);
@@ -94,6 +96,12 @@ static bool on_target(const struct cfs_map *map, const struct cfs_oid *oid, uint
 		if (row[i] == target)
 			return true;
 	return false;
+}
+
+/* may it have the object? */
+static bool concerns(const struct cfs_map *map, const struct cfs_oid *oid, const struct cfs_map_target *t)
+{
+	return cfs_map_is_leaving(t) || on_target(map, oid, cfs_le32_to_cpu(t->id));
 }
 
 static void part_failed(struct round *r, uint32_t target)
@@ -126,7 +134,7 @@ static bool is_gone(const struct cfs_node *n, const struct cfs_map_target *t)
 	for (unsigned i = 1; i < n->n_targets; i++)
 		if (n->targets[i].id == cfs_le32_to_cpu(t->id))
 			return n->targets[i].dev->stat.gone;
-	return !cfs_le32_to_cpu(t->state);
+	return !cfs_map_is_up(t);
 }
 
 /* 0, also when there is nothing for this target, or -errno: it will not be told */
@@ -139,7 +147,7 @@ static int send_part(struct round *r, const struct cfs_map_target *t)
 	int rc;
 
 	for (unsigned i = 0; i < r->count; i++)
-		count += on_target(r->n->map, &r->objects[i].dead.oid, id);
+		count += concerns(r->n->map, &r->objects[i].dead.oid, t);
 	if (!count)
 		return 0;
 	if (is_gone(r->n, t))
@@ -152,7 +160,7 @@ static int send_part(struct round *r, const struct cfs_map_target *t)
 	req->target = t->id;
 	req->n = cfs_cpu_to_le32(count);
 	for (unsigned i = 0; i < r->count; i++)
-		if (on_target(r->n->map, &r->objects[i].dead.oid, id))
+		if (concerns(r->n->map, &r->objects[i].dead.oid, t))
 			*oids++ = r->objects[i].dead.oid;
 	part->round = r;
 	part->target = id;
@@ -184,6 +192,7 @@ void cfs_node_delete_objects(void *arg, const struct cfs_dead *dead, unsigned co
 	if (!r)
 		return;
 	r->n = n;
+	r->epoch = n->map->epoch;
 	r->count = count;
 	r->pending = 1;
 	n->purge->rounds++;
@@ -208,7 +217,7 @@ static const void *fetched_data(struct cfs_msg *reply, uint32_t *ret_len)
 {
 	uint32_t crcs[CFS_OBJECT_CRCS];
 
-	if (cfs_node_object_read(reply, crcs, ret_len) || cfs_payload_verify(reply->payload, *ret_len, crcs) >= 0)
+	if (cfs_node_object_read(reply, crcs, NULL, ret_len) || cfs_payload_verify(reply->payload, *ret_len, crcs) >= 0)
 		return NULL;
 	return reply->payload;
 }

@@ -125,7 +125,7 @@ static void maybe_announce(struct cfs_raft_log *l)
 	l->user->leader(l->arg, true, l->lead_term);
 }
 
-static int commit_change(struct cfs_raft_log *l, uint64_t index, struct cfs_elog_entry *e)
+int cfs_raft_commit_change(struct cfs_raft_log *l, uint64_t index, const struct cfs_elog_entry *e)
 {
 	struct raft_event ev = { .type = RAFT_CONFIGURATION };
 	struct raft_buffer buf = { .base = e->buf->data, .len = e->buf->len };
@@ -144,7 +144,7 @@ static int commit_one(struct cfs_raft_log *l, uint64_t index)
 
 	CFS_ASSERT(e && e->buf);
 	if (e->type == RAFT_CHANGE) {
-		rc = commit_change(l, index, e);
+		rc = cfs_raft_commit_change(l, index, e);
 	} else if (e->type == RAFT_COMMAND && index > l->applied) {
 		buf = cfs_ebuf_get(e->buf);	/* apply may propose, and so move the ring */
 		rc = l->user->apply(l->arg, index, buf->data, buf->len);
@@ -162,8 +162,10 @@ static int commit_one(struct cfs_raft_log *l, uint64_t index)
 	 * nobody else will ask for it; entry 1 and its kind are what libraft wants to see at a
 	 * restart
 	 */
-	if (e && e->type == RAFT_COMMAND && cfs_raft_alone(l))
+	if (e && e->type == RAFT_COMMAND && cfs_raft_alone(l) && !l->keep) {
 		cfs_elog_release(&l->elog, index);
+		l->released = index;
+	}
 	return 0;
 }
 
@@ -173,10 +175,14 @@ static void maybe_rejoined(struct cfs_raft_log *l)
 	struct cfs_elog_entry *e = cfs_elog_get(&l->elog, l->committed);
 	uint64_t term = e ? e->term : l->committed == l->snap_index ? l->snap_term : 0;
 
-	if (!l->rejoin_term || l->installing || term < l->rejoin_term)
+	if (!l->rejoin_term || l->installing || term < l->rejoin_term || cfs_raft_dead(l))
 		return;
 	l->rejoin_term = 0;
-	l->user->rejoined(l->arg);
+	if (cfs_raft_save_vote(l, l->term, l->vote)) {
+		cfs_raft_fail(l, -EIO, "cannot write term and vote to the journal");
+		return;
+	}
+	cfs_info("shard %" PRIu32 ": this server is a full member again", l->group);
 }
 
 static void commit(struct cfs_raft_log *l);
@@ -252,7 +258,7 @@ int cfs_raft_step(struct cfs_raft_log *l, struct raft_event *ev)
 	if (raft_current_term(&l->raft) != l->term || raft_voted_for(&l->raft) != l->vote) {
 		l->term = raft_current_term(&l->raft);
 		l->vote = raft_voted_for(&l->raft);
-		rc = cfs_journal_set_vote(l->journal, l->term, l->vote);
+		rc = cfs_raft_save_vote(l, l->term, l->vote);
 		if (rc) {
 			cfs_raft_fail(l, rc, "cannot write term and vote to the journal");
 			return rc;
@@ -277,7 +283,7 @@ int cfs_raft_step(struct cfs_raft_log *l, struct raft_event *ev)
 		cfs_raft_send(l, up.messages.batch, up.messages.n);
 	arm_timer(l);
 	commit(l);
-	if (!cfs_raft_dead(l) && !cfs_list_empty(&l->reads_next) && !l->barrier && l->announced)
+	if (!cfs_raft_dead(l) && !cfs_list_empty(&l->reads_next) && !l->barrier && l->announced && !raft_transferee(&l->raft))
 		next_barrier(l);
 	if (!cfs_raft_dead(l))
 		cfs_raft_maybe_checkpoint(l);
@@ -286,7 +292,7 @@ int cfs_raft_step(struct cfs_raft_log *l, struct raft_event *ev)
 
 /* ---- proposing and reading ------------------------------------------------------------------- */
 
-static int submit(struct cfs_raft_log *l, enum raft_entry_type type, const void *data, size_t len)
+int cfs_raft_submit(struct cfs_raft_log *l, enum raft_entry_type type, const void *data, size_t len)
 {
 	struct raft_event ev = { .type = RAFT_SUBMIT };
 	struct raft_entry entry = { .type = type, .term = raft_current_term(&l->raft) };
@@ -312,13 +318,13 @@ int cfs_raft_log_propose(struct cfs_raft_log *l, const void *entry, size_t len, 
 	uint64_t index = cfs_elog_last(&l->elog) + 1;
 	int rc;
 
-	if (cfs_raft_dead(l) || !l->announced || raft_transferee(&l->raft))
+	if (cfs_raft_dead(l) || !l->announced)
 		return -ENOTCONN;
 	if (len == 0 || len > CFS_LOG_ENTRY_MAX)
 		return -EMSGSIZE;
-	if (cfs_elog_last(&l->elog) - l->committed >= CFS_RAFT_PROPOSALS_MAX)
+	if (raft_transferee(&l->raft) || cfs_elog_last(&l->elog) - l->committed >= CFS_RAFT_PROPOSALS_MAX)
 		return -EBUSY;
-	rc = submit(l, RAFT_COMMAND, entry, len);
+	rc = cfs_raft_submit(l, RAFT_COMMAND, entry, len);
 	if (rc)
 		return rc;
 	l->n_proposals++;
@@ -353,7 +359,7 @@ static int next_barrier(struct cfs_raft_log *l)
 		cfs_list_add_tail(&l->reads, first);
 	}
 	l->barrier = cfs_elog_last(&l->elog) + 1;
-	rc = submit(l, RAFT_BARRIER, &zero, sizeof(zero));
+	rc = cfs_raft_submit(l, RAFT_BARRIER, &zero, sizeof(zero));
 	if (rc) {
 		l->barrier = 0;
 		end_reads(&l->reads, -ENOTCONN);
@@ -374,7 +380,7 @@ bool cfs_raft_log_read(struct cfs_raft_log *l, struct cfs_raft_read *r)
 	if (cfs_raft_dead(l) || !l->announced) {
 		cfs_list_del(&r->link);
 		r->done(r, -ENOTCONN);
-	} else if (!l->barrier && !l->submitting) {
+	} else if (!l->barrier && !l->submitting && !raft_transferee(&l->raft)) {
 		next_barrier(l);
 	}
 	return false;

@@ -51,8 +51,6 @@ struct cfs_raft_user {
 	int (*installed)(void *arg);
 	/* send to out->addr, or drop it; takes out->payload */
 	void (*send)(void *arg, struct cfs_raft_out *out);
-	/* after cfs_raft_log_rejoin(): all that this member may have promised is in its log again */
-	void (*rejoined)(void *arg);
 	/* this replica cannot go on; called once, after which nothing is called any more */
 	void (*failed)(void *arg, int err, const char *why);
 };
@@ -67,7 +65,6 @@ struct cfs_raft_params {
 	uint32_t heartbeat_ms;		/* 0: 100 */
 	uint64_t checkpoint_bytes;	/* take a checkpoint after this much log; 0: 256 MiB */
 	uint64_t checkpoint_entries;	/* or this many entries; 0: 262144 */
-	uint64_t rejoin_term;		/* of cfs_raft_log_rejoin(), if it has not ended; 0: it has */
 	const struct cfs_raft_user *user;
 	void *arg;
 };
@@ -108,11 +105,13 @@ int cfs_raft_log_start(struct cfs_raft_log *l, uint64_t applied,
 /**
  * cfs_raft_log_rejoin() - before the start: this member's journal was lost, and with it votes and entries that it had promised to keep.
  * So it neither votes nor stands for election until it has a committed entry of a later term: whoever leads in that was elected without its
- * promises, and has everything that had ever been committed before.
+ * promises, and has everything that had ever been committed before. The journal knows this, so that no restart ends it.
  * @term: the highest that any other member has been in, all of whom have been heard of since. This one begins in the next, by which the leader of
  * now steps down: it would not believe that a member has less than it once had
  */
 int cfs_raft_log_rejoin(struct cfs_raft_log *l, uint64_t term);
+/* before the start: this member is new, or was removed, and has no vote in any term up to now. The others are in `term` */
+int cfs_raft_log_join(struct cfs_raft_log *l, uint64_t term);
 
 /*
  * stop: no more events; poll cfs_raft_log_busy() until writes under way have come back, then
@@ -126,7 +125,7 @@ void cfs_raft_log_abandon(struct cfs_raft_log *l);
 /**
  * cfs_raft_log_propose() - append a command (copied). It comes back through apply().
  * @ret_index: where it will be, if it is committed; may be NULL
- * Return: 0; -ENOTCONN not the leader; -EBUSY too many on their way; -EMSGSIZE; -ENOMEM.
+ * Return: 0; -ENOTCONN not the leader; -EBUSY too many on their way, or somebody else is just asked to lead; -EMSGSIZE; -ENOMEM.
  */
 int cfs_raft_log_propose(struct cfs_raft_log *l, const void *entry, size_t len,
 			 uint64_t *ret_index);
@@ -134,6 +133,32 @@ int cfs_raft_log_propose(struct cfs_raft_log *l, const void *entry, size_t len,
 
 /* the same as struct cfs_log_ops, for the shard; `log` is a struct cfs_raft_log */
 extern const struct cfs_log_ops cfs_raft_log_ops;
+
+/* a learner has the log and no vote */
+enum cfs_raft_role { CFS_RAFT_NONE, CFS_RAFT_LEARNER, CFS_RAFT_VOTER };
+struct cfs_raft_peer {
+	uint64_t id;
+	const char *address;		/* borrowed until the log takes another step */
+	enum cfs_raft_role role;
+	uint64_t match;			/* of a leader: how much of its log the member is known to have; else 0 */
+};
+/**
+ * cfs_raft_log_members() - the newest list in the log, which counts, committed or not; this member is in it, or has been removed.
+ * @ret_index: where in the log it stands
+ * Return: how many; 0: there is none yet, and @ret_index is untouched.
+ */
+unsigned cfs_raft_log_members(const struct cfs_raft_log *l, struct cfs_raft_peer ret[CFS_RAFT_SERVERS_MAX], uint64_t *ret_index);
+/**
+ * cfs_raft_log_change() - the leader adds a member, removes one (CFS_RAFT_NONE), changes its role or its address. To be called until it is so.
+ * Return: 0: it is, and that is committed; -EINPROGRESS: it has just been begun; -EAGAIN: not yet, whatever is in its way; -ENOTCONN: not the leader; -EADDRINUSE: another one has
+ * this address; -EINVAL: nobody would have a vote; -ENOSPC: too many; -ENOMEM.
+ */
+int cfs_raft_log_change(struct cfs_raft_log *l, uint64_t id, const char *address, enum cfs_raft_role role);
+/*
+ * The leader has another voter stand for election as soon as that one has the whole log. Proposals and reads wait until it is elected, or an
+ * election timeout has passed: then the old one goes on. Return: 0; -ENOTCONN: not the leader, or one is asked already; -EINVAL: not another voter.
+ */
+int cfs_raft_log_hand_over(struct cfs_raft_log *l, uint64_t id);
 
 /*
  * May the leader answer from its state now? True: yes. False: `r` is queued, and done() is called

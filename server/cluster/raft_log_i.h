@@ -7,6 +7,7 @@
  *   raft_journal.c   writes to the journal, one after the other
  *   raft_snapshot.c  checkpoints taken and installed
  *   raft_msg.c       messages, leases
+ *   raft_members.c   who belongs to it, and changes of that
  */
 #ifndef CFS_SERVER_CLUSTER_RAFT_LOG_I_H
 #define CFS_SERVER_CLUSTER_RAFT_LOG_I_H
@@ -59,6 +60,8 @@ struct cfs_raft_log {
 	uint64_t committed; /* everything up to here has gone through commit_one() */
 	uint64_t applied;			/* last index that the state contains */
 	uint64_t command; /* last command that the state contains: where a snapshot can be */
+	uint64_t released;			/* last command whose bytes are forgotten, as nobody else needs them */
+	bool keep;				/* none is any more: there will be others */
 	uint64_t log_bytes;			/* appended since the snapshot */
 	uint64_t checkpoint_bytes, checkpoint_entries, checkpoint_journal;
 	bool committing;
@@ -70,9 +73,11 @@ struct cfs_raft_log {
 	struct cfs_list reads,
 		reads_next; /* waiting for the barrier under way, and for the one after it */
 	uint64_t barrier;			/* index of that barrier, 0: none */
+	uint64_t gave_term;			/* in which it has had somebody else stand for election */
 	struct raft_contact contacts[CFS_RAFT_SERVERS_MAX];
 	unsigned n_contacts;
 	uint64_t echo_stamp;			/* of the last append entries received */
+	uint64_t leader_ns;			/* when a leader was last heard */
 	uint64_t back_logged_ns;
 	bool used;				/* there was a command in it */
 	uint64_t rejoin_term;			/* 0: it votes; see cfs_raft_log_rejoin() */
@@ -103,6 +108,10 @@ struct cfs_raft_log {
 /* raft_log.c */
 int cfs_raft_step(struct cfs_raft_log *l, struct raft_event *ev);
 void cfs_raft_fail(struct cfs_raft_log *l, int err, const char *why);
+/* tell libraft that the list of members at `index` is committed */
+int cfs_raft_commit_change(struct cfs_raft_log *l, uint64_t index, const struct cfs_elog_entry *e);
+/* of a leader: append an entry (copied). 0; -ENOTCONN, -ENOMEM, ... */
+int cfs_raft_submit(struct cfs_raft_log *l, enum raft_entry_type type, const void *data, size_t len);
 static inline bool cfs_raft_dead(const struct cfs_raft_log *l)
 {
 	return l->stopped || l->failed;
@@ -112,6 +121,9 @@ static inline bool cfs_raft_alone(const struct cfs_raft_log *l)
 {
 	return l->raft.configuration.n == 1 && l->raft.configuration.servers[0].id == l->raft.id;
 }
+
+/* raft_start.c: term and vote become durable */
+int cfs_raft_save_vote(struct cfs_raft_log *l, uint64_t term, uint64_t vote);
 
 /* raft_journal.c */
 int cfs_raft_queue_entries(struct cfs_raft_log *l, uint64_t index, const struct raft_entry *entries,
@@ -136,5 +148,14 @@ int cfs_raft_snapshot_conf(struct cfs_raft_log *l, struct raft_configuration *re
 /* raft_msg.c */
 void cfs_raft_send(struct cfs_raft_log *l, struct raft_message *messages, unsigned n);
 bool cfs_raft_lease_valid(struct cfs_raft_log *l);
+
+/* raft_members.c */
+/*
+ * Before append entries with a change of members are given to libraft: no leader makes one until that before it is committed. So it is, whether word of
+ * that has come or not; but libraft forgets it if it is not told, and would go back behind it. 0, or what cfs_raft_step() says
+ */
+int cfs_raft_settle_change(struct cfs_raft_log *l, const struct raft_append_entries *a);
+/* cfs_raft_step() for a request for votes */
+int cfs_raft_step_vote(struct cfs_raft_log *l, struct raft_event *ev);
 
 #endif

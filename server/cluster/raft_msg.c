@@ -95,6 +95,15 @@ static void send_install(struct cfs_raft_log *l, struct raft_message *m)
 	raft_configuration_close(&s->conf);
 }
 
+static void send_result(struct cfs_raft_log *l, struct raft_message *m)
+{
+	struct raft_append_entries_result *r = &m->append_entries_result;
+
+	/* libraft does not set it when it refuses a leader of an earlier term */
+	r->last_log_index = cfs_min(r->last_log_index, (raft_index)cfs_max(cfs_raft_log_last(l), l->snap_index));
+	send_one(l, m, l->echo_stamp);
+}
+
 void cfs_raft_send(struct cfs_raft_log *l, struct raft_message *messages, unsigned n)
 {
 	for (unsigned i = 0; i < n; i++) {
@@ -106,8 +115,10 @@ void cfs_raft_send(struct cfs_raft_log *l, struct raft_message *messages, unsign
 			send_append(l, m);
 		else if (m->type == RAFT_INSTALL_SNAPSHOT)
 			send_install(l, m);
+		else if (m->type == RAFT_APPEND_ENTRIES_RESULT)
+			send_result(l, m);
 		else
-			send_one(l, m, m->type == RAFT_APPEND_ENTRIES_RESULT ? l->echo_stamp : 0);
+			send_one(l, m, 0);
 	}
 }
 
@@ -139,7 +150,7 @@ bool cfs_raft_lease_valid(struct cfs_raft_log *l)
 	uint64_t now = cfs_clock_boot_ns(l->clock);
 	unsigned voters = 0, heard = 0;
 
-	if (raft_transferee(&l->raft))	/* a transfer makes an election before the timeout */
+	if (l->gave_term == l->term)	/* then there may be an election before the timeout */
 		return false;
 	for (unsigned i = 0; i < conf->n; i++) {
 		if (conf->servers[i].role != RAFT_VOTER)
@@ -211,7 +222,8 @@ int cfs_raft_log_receive(struct cfs_raft_log *l, const void *body, uint32_t body
 			rc = -EPROTO;
 		}
 	}
-	if (rc || cfs_raft_dead(l) || !l->started || (l->rejoin_term && in.m.type == RAFT_REQUEST_VOTE))
+	if (rc || cfs_raft_dead(l) || !l->started ||
+	    (l->rejoin_term && (in.m.type == RAFT_REQUEST_VOTE || in.m.type == RAFT_TIMEOUT_NOW)))
 		goto drop;
 	/* one at a time; the leader sends it again */
 	if (in.m.type == RAFT_INSTALL_SNAPSHOT && (l->checkpointing || l->installing))
@@ -228,8 +240,15 @@ int cfs_raft_log_receive(struct cfs_raft_log *l, const void *body, uint32_t body
 		l->echo_stamp = 0;
 		snprintf(l->install_from, sizeof(l->install_from), "%s", in.addr);
 	}
+	if (in.m.type == RAFT_APPEND_ENTRIES) {
+		rc = cfs_raft_settle_change(l, &in.m.append_entries);
+		if (rc)
+			goto drop;
+	}
+	if (in.m.type == RAFT_APPEND_ENTRIES || in.m.type == RAFT_INSTALL_SNAPSHOT)
+		l->leader_ns = cfs_clock_boot_ns(l->clock);
 	ev.receive.message = &in.m;
-	rc = cfs_raft_step(l, &ev);
+	rc = in.m.type == RAFT_REQUEST_VOTE ? cfs_raft_step_vote(l, &ev) : cfs_raft_step(l, &ev);
 	raft_free(entries);	/* the array; their batch is libraft's or ours by now */
 	if (rc == -EBADMSG)
 		*ret_why = "refused by libraft";

@@ -184,6 +184,9 @@ void cfs_raft_maybe_checkpoint(struct cfs_raft_log *l)
 	if (l->checkpointing || l->installing || !l->started || (!anew && (l->command <= l->snap_index || !e)) ||
 	    l->raft.configuration_committed_index > l->command)
 		return;
+	/* a list of members that is in what the checkpoint contains must be the one that it names */
+	if (l->raft.configuration_uncommitted_index && l->raft.configuration_uncommitted_index <= l->command)
+		return;
 	/* a majority without us has committed what our journal has not got yet: it could not go on behind such a snapshot */
 	if (l->command > l->raft.last_stored)
 		return;

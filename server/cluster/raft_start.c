@@ -8,6 +8,28 @@
 #include <stdlib.h>
 #include <string.h>
 
+/* ---- term and vote --------------------------------------------------------------------------- */
+
+/*
+ * A member that rejoins has no vote to give. In its place the journal has this bit, and the term from which on it may vote again: so this is
+ * lost together with the log only, and who has lost that begins to rejoin anew.
+ */
+#define REJOINS		(1ull << 63)
+
+int cfs_raft_save_vote(struct cfs_raft_log *l, uint64_t term, uint64_t vote)
+{
+	return cfs_journal_set_vote(l->journal, term, l->rejoin_term ? REJOINS | l->rejoin_term : vote);
+}
+
+static void load_vote(struct cfs_raft_log *l)
+{
+	cfs_journal_get_vote(l->journal, &l->term, &l->vote);
+	if (!(l->vote & REJOINS))
+		return;
+	l->rejoin_term = l->vote & ~REJOINS;
+	l->vote = l->raft.id;
+}
+
 /* ---- create and destroy ---------------------------------------------------------------------- */
 
 struct loading {
@@ -84,7 +106,6 @@ int cfs_raft_log_create(const struct cfs_raft_params *p, struct cfs_raft_log **r
 	l->user = p->user;
 	l->arg = p->arg;
 	strcpy(l->address, p->address);
-	l->rejoin_term = p->rejoin_term;
 	l->election_ms = p->election_ms ? p->election_ms : 1000;
 	l->checkpoint_bytes = p->checkpoint_bytes ? p->checkpoint_bytes : 256 * CFS_MIB;
 	l->checkpoint_entries = p->checkpoint_entries ? p->checkpoint_entries : 1u << 18;
@@ -106,7 +127,7 @@ int cfs_raft_log_create(const struct cfs_raft_params *p, struct cfs_raft_log **r
 	raft_set_install_snapshot_timeout(&l->raft, 60000);
 	raft_set_pre_vote(&l->raft, true);
 
-	cfs_journal_get_vote(l->journal, &l->term, &l->vote);
+	load_vote(l);
 	rc = cfs_raft_snapshot_load(l, errbuf, errlen);
 	if (rc)
 		goto out;
@@ -174,6 +195,7 @@ static int start_raft(struct cfs_raft_log *l)
 	struct raft_snapshot_metadata meta;
 	struct raft_event ev = { .type = RAFT_START };
 	struct raft_entry *entries = NULL;
+	uint64_t change;
 	int rc;
 
 	if (l->elog.n) {
@@ -213,6 +235,10 @@ static int start_raft(struct cfs_raft_log *l)
 	l->started = true;
 	rc = cfs_raft_step(l, &ev);
 	free(entries);
+	/* libraft cannot know whether the last change of members was committed; what the state has applied since then was */
+	change = l->raft.configuration_uncommitted_index;
+	if (!rc && change && change <= l->command)
+		rc = cfs_raft_commit_change(l, change, cfs_elog_get(&l->elog, change));
 	return rc;
 }
 
@@ -262,7 +288,7 @@ static int bootstrap(struct cfs_raft_log *l, const struct cfs_raft_member *membe
 		goto out;
 	}
 	if (l->term == 0) {
-		rc = cfs_journal_set_vote(l->journal, 1, 0);
+		rc = cfs_raft_save_vote(l, 1, 0);
 		if (rc)
 			goto out;
 		l->term = 1;
@@ -282,6 +308,18 @@ out:
 	return rc;
 }
 
+static bool only_voter(const struct raft_configuration *conf, uint64_t id)
+{
+	unsigned voters = 0;
+	bool voter = false;
+
+	for (unsigned i = 0; i < conf->n; i++) {
+		voters += conf->servers[i].role == RAFT_VOTER;
+		voter |= conf->servers[i].role == RAFT_VOTER && conf->servers[i].id == id;
+	}
+	return voter && voters == 1;
+}
+
 bool cfs_raft_log_only_voter(struct cfs_raft_log *l)
 {
 	struct raft_configuration conf;
@@ -297,25 +335,36 @@ bool cfs_raft_log_only_voter(struct cfs_raft_log *l)
 		buf.len = e->buf->len;
 		if (raft_configuration_decode(&buf, &conf))
 			return false;
-		alone = conf.n == 1 && conf.servers[0].id == l->raft.id;
+		alone = only_voter(&conf, l->raft.id);
 		raft_configuration_close(&conf);
 		found = true;
 	}
 	if (!found && l->snap_conf_valid)
-		alone = l->snap_conf.n == 1 && l->snap_conf.servers[0].id == l->raft.id;
+		alone = only_voter(&l->snap_conf, l->raft.id);
 	return alone;
 }
 
 int cfs_raft_log_rejoin(struct cfs_raft_log *l, uint64_t term)
 {
-	int rc = cfs_journal_set_vote(l->journal, term + 1, l->raft.id);
-
 	CFS_ASSERT(!l->started);
-	if (rc)
-		return rc;
 	l->term = l->rejoin_term = term + 1;
 	l->vote = l->raft.id;
-	return 0;
+	return cfs_raft_save_vote(l, l->term, l->vote);
+}
+
+int cfs_raft_log_join(struct cfs_raft_log *l, uint64_t term)
+{
+	int rc = 0;
+
+	CFS_ASSERT(!l->started);
+	if (term > l->term) {
+		rc = cfs_raft_save_vote(l, term, l->raft.id);
+		if (!rc) {
+			l->term = term;
+			l->vote = l->raft.id;
+		}
+	}
+	return rc;
 }
 
 int cfs_raft_log_start(struct cfs_raft_log *l, uint64_t applied,
@@ -331,7 +380,7 @@ int cfs_raft_log_start(struct cfs_raft_log *l, uint64_t applied,
 	 * know a new leader by its term, so this one begins a new one.
 	 */
 	if (l->term > 0 && cfs_raft_log_only_voter(l)) {
-		int rc = cfs_journal_set_vote(l->journal, l->term + 1, l->raft.id);
+		int rc = cfs_raft_save_vote(l, l->term + 1, l->raft.id);
 
 		if (rc)
 			return rc;

@@ -11,6 +11,7 @@
 
 #include "ring/loop.h"
 #include "sched/sched.h"
+#include "tls/creds.h"
 
 #define I(v) ((json_int_t)(v))
 
@@ -102,8 +103,8 @@ static json_t *shard_json(struct cfs_node *n)
 		"asks_sent", I(s.asks_sent), "fenced", I(s.fenced), "replays", I(s.replays),
 		"waits", I(s.waits), "lock_waiters", I(s.lock_waiters), "inodes", I(m.inodes),
 		"dirs", I(m.dirs), "extents", I(m.extents), "data_bytes", I(m.data_bytes),
-		"dead_objects", I(m.dead_objects), "scrubbed_objects",
-		I(cfs_node_scrub_deleted(n)), "orphans", I(m.orphans), "db_bytes",
+		"dead_objects", I(m.dead_objects), "garbage_deleted",
+		I(cfs_node_garbage_deleted(n)), "orphans", I(m.orphans), "db_bytes",
 		I(m.db_bytes));
 }
 
@@ -210,7 +211,7 @@ char *cfs_node_status(struct cfs_node *n)
 		json_object_set_new(t, "device", device_json(n->targets[i].dev));
 	}
 	for (uint32_t i = 0; n->map && i < n->map->n_targets; i++)
-		if (!cfs_le32_to_cpu(n->map->targets[i].state))
+		if (!cfs_map_is_up(&n->map->targets[i]))
 			json_array_append_new(targets, away_json(n, cfs_le32_to_cpu(n->map->targets[i].id)));
 	objects = json_pack("{s:I, s:I, s:I, s:I, s:I}", "writes", I(n->n_obj_writes), "reads",
 			    I(n->n_obj_reads), "received_bytes", I(n->n_obj_bytes_in), "sent_bytes",
@@ -218,10 +219,12 @@ char *cfs_node_status(struct cfs_node *n)
 	root = json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "space", space_json(n), "node", node, "raft",
 			 raft_json(n), "shard", shard_json(n), "map", map_json(n), "objects",
 			 objects, "targets", targets);
+	json_object_set_new(root, "tls", cfs_creds_json(n->p.creds));
 	json_object_set_new(root, "ops", cfs_node_opstat_json(n));
 	json_object_set_new(root, "members", cfs_node_members_json(n));
 	json_object_set_new(root, "refilled_objects", json_integer(I(cfs_node_refilled(n))));
 	json_object_set_new(root, "compact", cfs_node_compact_json(n));
+	json_object_set_new(root, "scrub", cfs_node_scrub_json(n));
 	text = root ? json_dumps(root, JSON_INDENT(1)) : NULL;
 	json_decref(root);
 	return text;

@@ -365,3 +365,38 @@ int cfs_meta_apply(struct cfs_meta *m, uint64_t index, const void *entry, size_t
 		sink(arg, i, m->replies[i].status, m->arena + m->replies[i].off, m->replies[i].len);
 	return rc;
 }
+
+/* ---- what others want to know of an entry ------------------------------------------ */
+static void commit_objects(const struct rec *r, void (*cb)(void *arg, const struct cfs_oid *oid), void *arg)
+{
+	uint32_t n, pos = sizeof(struct cfs_commit_req);
+	const uint8_t *data, *exts;
+	struct cfs_commit_item ci;
+	struct cfs_extent x;
+
+	if (cfs_ms_req_commit(r->body, r->body_len, &n))
+		return;
+	for (uint32_t i = 0; i < n; i++) {
+		cfs_ms_req_commit_item(r->body, &pos, &ci, &data, &exts);
+		for (uint32_t k = 0; k < cfs_le32_to_cpu(ci.n_extents); k++) {
+			cfs_copy_elem(&x, exts, k);
+			cb(arg, &x.oid);
+		}
+	}
+}
+
+void cfs_meta_entry_objects(const void *entry, size_t len, void (*cb)(void *arg, const struct cfs_oid *oid), void *arg)
+{
+	size_t pos = sizeof(struct cfs_log_hdr);
+	struct cfs_relocate moved;
+	struct rec r;
+
+	while (pos < len && rec_decode(entry, len, &pos, &r)) {
+		if (r.opcode == CFS_OP_COMMIT) {
+			commit_objects(&r, cb, arg);
+		} else if (r.opcode == CFS_LOG_RELOCATE && r.body_len >= sizeof(moved)) {
+			memcpy(&moved, r.body, sizeof(moved));
+			cb(arg, &moved.oid);
+		}
+	}
+}

@@ -509,7 +509,7 @@ int cfs_ck_sessions(struct cfs_ck *c)
 	return rc;
 }
 
-/* ---- for scrub: every extent ---------------------------------------------------- */
+/* ---- for fsck: every extent ---------------------------------------------------- */
 static int walk_map(struct cfs_meta *m, uint64_t map, uint64_t ino,
 		    int (*cb)(void *arg, uint64_t ino, const struct cfs_extent *e), void *arg)
 {

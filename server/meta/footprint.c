@@ -309,13 +309,13 @@ static int fp_copy(struct cfs_tx *t, const uint8_t *body, uint32_t len, struct c
 /* locks and releases touch neither names nor attributes nor data */
 static int fp_none(const uint8_t *body, uint32_t len, uint16_t opcode)
 {
-	struct cfs_lock_req lock;
+	struct cfs_lock_req first;
 	const uint8_t *inos;
 	uint32_t n;
 
 	switch (opcode) {
 	case CFS_OP_LOCK:
-		return cfs_ms_req_fixed(body, len, &lock, sizeof(lock));
+		return cfs_ms_req_lock(body, len, &first, &n);
 	case CFS_OP_RELEASE:
 		return cfs_ms_req_release(body, len, &n, &inos);
 	case CFS_OP_SESSION_OPEN:

@@ -21,6 +21,15 @@ uint64_t cfs_meta_sessions_ended(struct cfs_meta *m)
 	return m->st.next_session - m->st.sessions;
 }
 
+bool cfs_meta_may_commit(struct cfs_meta *m, const struct cfs_oid *oid)
+{
+	uint64_t owner = cfs_le64_to_cpu(oid->owner);
+
+	/* a session that this replica has not heard of may live, too */
+	return owner != CFS_OID_OWNER_META &&
+	       (owner >= m->st.next_session || owner == cfs_meta_mover(m) || cfs_meta_session_exists(m, owner));
+}
+
 /*
  * Which objects files have is kept as a Bloom filter: some bits for each, in one cache line. It
  * takes two bytes an object, and one look at every extent, however many objects are asked about

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * keys.h - the durable format of a shard's state: one LMDB tree, version 3.
+ * keys.h - the durable format of a shard's state: one LMDB tree, version 4.
  *
  * A key is one type byte and then big-endian integers (so that memcmp order is numeric order),
  * with a name at the end where one belongs to it. A value is one of the little-endian records
@@ -23,7 +23,9 @@
  * ORPHAN   ino, session                          nothing: the session keeps the unlinked ino open
  * HELD     session, ino                          nothing: ORPHAN the other way round
  * LOCK     ino, space (8), session, owner, start cfs_lock_rec
- * LOCKED   session, ino                          nothing: the session has locks on ino
+ * LOCK     ino, 3, session, 0, 0                 cfs_lock_rec: the session has the lock lease of ino, and there are no other records
+ *                                                of its locks but those that it tells before it returns that
+ * LOCKED   session, ino                          nothing: the session has locks, or the lock lease, on ino
  * DEAD     key                                   cfs_dead_rec: an object that nothing refers to
  * REF      owner, seq                            le64 extents that refer to it, if more than one
  * PURGE    map                                   nothing: extents of a file that is gone; or
@@ -44,8 +46,8 @@
  * is free among the names with the same upper bits; never 0 to 2, which stand for the start, "."
  * and "..".
  *
- * Version 1 had neither cfs_purge_rec nor sessions at PURGE, version 2 neither MOVER nor WORN, and 0 as an inode's `worn`. They are
- * read as they are.
+ * Version 1 had neither cfs_purge_rec nor sessions at PURGE, version 2 neither MOVER nor WORN, and 0 as an inode's `worn`, version 3
+ * no lock leases. They are read as they are.
  */
 #ifndef CFS_SERVER_META_KEYS_H
 #define CFS_SERVER_META_KEYS_H
@@ -55,7 +57,7 @@
 #include <string.h>
 
 #define CFS_STATE_MAGIC		0x54454d43u	/* "CMET" */
-#define CFS_STATE_VERSION	3u
+#define CFS_STATE_VERSION	4u
 
 enum cfs_key_type {
 	CFS_KEY_STATE = 0x00,
@@ -138,6 +140,7 @@ struct cfs_slot_rec {			/* followed by the reply's body */
 };
 _Static_assert(sizeof(struct cfs_slot_rec) == 16, "cfs_slot_rec");
 
+#define CFS_LOCK_SPACE_LEASE	3u	/* beside enum cfs_lock_space */
 struct cfs_lock_rec {
 	cfs_le64 end;			/* inclusive */
 	cfs_le32 kind;			/* enum cfs_lock_kind */

@@ -6,6 +6,9 @@
  * leader changes. A LOCK holds the key (inode, LOCK_KEY), so the test against the applied
  * state still holds when its record is applied; one that finds a conflict lets go of the key and waits until
  * any lock of the inode has changed. What is granted is logged with the slot it came with.
+ *
+ * Where another session has the inode's lock lease (docs/leases.md) it is asked to return that, and the request waits in the same queue:
+ * so nobody gets the lease meanwhile, and the holder's list of locks, once it is applied, wakes it.
  */
 #include "server/meta/shard_i.h"
 
@@ -16,6 +19,70 @@ static bool lock_req(const struct shard_op *op, struct cfs_lock_req *ret_req)
 	if (op->len != sizeof(*ret_req))
 		return false;
 	memcpy(ret_req, op->body, sizeof(*ret_req));
+	return true;
+}
+
+/* a list of locks that its session has given out, or the end of leases */
+static bool tells(const struct shard_op *op)
+{
+	struct cfs_lock_req first;
+
+	if (op->len < sizeof(first))
+		return false;
+	memcpy(&first, op->body, sizeof(first));
+	return first.flags & CFS_LF_TELL;
+}
+
+/* it is applied: who waits for one of these inodes may look again */
+void lock_told(struct cfs_shard *s, const struct shard_op *op)
+{
+	struct cfs_lock_req req;
+
+	for (uint32_t at = 0; tells(op) && at + sizeof(req) <= op->len; at += sizeof(req)) {
+		memcpy(&req, (const uint8_t *)op->body + at, sizeof(req));
+		if (req.kind == CFS_LOCK_RETURN && req.ino)
+			lock_recheck(s, cfs_le64_to_cpu(req.ino));
+	}
+}
+
+/* nor may its requester have the lease: others want locks there, too */
+static void want_no_lease(struct shard_op *op)
+{
+	CFS_ASSERT(op->len == sizeof(struct cfs_lock_req) && op->body == op->inl);
+	op->inl[offsetof(struct cfs_lock_req, flags)] &= (uint8_t)~CFS_LF_LEASE;
+}
+
+/* to the end of the queue of its inode; false: no memory, and it was answered so */
+static bool queue_up(struct cfs_shard *s, struct shard_op *op)
+{
+	if (inoq_join(&s->lockqs, op, op->ino)) {
+		op_abort(s, op, CFS_E_GRACE);
+		return false;
+	}
+	op->state = OP_LOCKWAIT;
+	s->st.lock_waiters++;
+	return true;
+}
+
+/* true: another session has the lock lease of the inode. `op` waits until it has returned that, and holds no key */
+static bool await_lease(struct cfs_shard *s, struct shard_op *op)
+{
+	struct shard_sess *holder;
+	uint64_t id;
+	int rc;
+
+	if (cfs_meta_lock_lease(s->p.meta, op->ino, &id) || id == op->sess->id) {
+		break_drop_op(s, op); /* its list came before its answer */
+		return false;
+	}
+	keys_release(s, op);
+	want_no_lease(op);
+	holder = sess_find(s, id);
+	rc = !holder ? -ESRCH : cfs_list_empty(&op->brks) ? break_locks(s, op, holder, op->ino) : 0;
+	if (rc)
+		op_abort(s, op, CFS_E_GRACE);
+	else
+		queue_up(s, op);
 	return true;
 }
 
@@ -45,7 +112,7 @@ static void follow(struct cfs_shard *s, struct cfs_lock_holder *list, unsigned *
 	cfs_list_for_each(pos, &sess->ops) {
 		const struct shard_op *op = cfs_list_entry(pos, struct shard_op, sess_link);
 
-		if (op->state != OP_LOCKWAIT || !lock_req(op, &req) || req.space != CFS_LOCK_POSIX ||
+		if (op->state != OP_LOCKWAIT || !lock_req(op, &req) || !req.wait || req.space != CFS_LOCK_POSIX ||
 		    cfs_le64_to_cpu(req.owner) != who->owner)
 			continue;
 		k = cfs_meta_lock_blockers(s->p.meta, sess->id, &req, in_the_way, SHARD_LOCK_BLOCKERS);
@@ -82,6 +149,10 @@ void lock_start(struct cfs_shard *s, struct shard_op *op)
 	struct cfs_lock_req req;
 	int n, rc;
 
+	if (tells(op)) {
+		op_log(s, op);
+		return;
+	}
 	if (!lock_req(op, &req) || req.kind < CFS_LOCK_READ || req.kind > CFS_LOCK_UNLOCK) {
 		op_fail(s, op, CFS_E_PROTO);
 		return;
@@ -94,6 +165,10 @@ void lock_start(struct cfs_shard *s, struct shard_op *op)
 		op_abort(s, op, CFS_E_GRACE);
 		return;
 	}
+	if (req.kind != CFS_LOCK_UNLOCK && await_lease(s, op))
+		return;
+	if (inoq_find(&s->lockqs, op->ino))
+		want_no_lease(op);
 	if (req.kind == CFS_LOCK_UNLOCK || !req.wait) {
 		op_log(s, op);
 		return;
@@ -108,12 +183,38 @@ void lock_start(struct cfs_shard *s, struct shard_op *op)
 		op_fail(s, op, EDEADLK);
 		return;
 	}
-	if (inoq_join(&s->lockqs, op, op->ino)) {
-		op_abort(s, op, CFS_E_GRACE);
+	queue_up(s, op);
+}
+
+/* GETLK: asked of the state, which knows all locks once nobody else has the lease */
+void getlk_try(struct cfs_shard *s, struct shard_op *op)
+{
+	uint32_t status, len = 0;
+
+	if (await_lease(s, op))
 		return;
+	status = cfs_meta_read(s->p.meta, op->opcode, op->sess->id, op->body, op->len, s->out, &len);
+	op_reply(s, op, status, s->out, len);
+	op_free(s, op);
+}
+
+bool getlk_start(struct cfs_shard *s, struct shard_conn *c, const struct cfs_msg *msg)
+{
+	struct cfs_lock_req req;
+	struct shard_op *op;
+	uint64_t id;
+
+	if (cfs_le32_to_cpu(msg->hdr.body_len) != sizeof(req))
+		return false;
+	memcpy(&req, msg->body, sizeof(req));
+	if (cfs_meta_lock_lease(s->p.meta, cfs_le64_to_cpu(req.ino), &id) || id == c->sess->id)
+		return false;
+	op = op_new(s, c, &msg->hdr, msg->body);
+	if (op) {
+		op->ino = cfs_le64_to_cpu(req.ino);
+		getlk_try(s, op);
 	}
-	op->state = OP_LOCKWAIT;
-	s->st.lock_waiters++;
+	return true;
 }
 
 /* CFS_LOCK_CANCEL. One that is granted already stays granted: the client sees its reply and unlocks */

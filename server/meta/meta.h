@@ -47,11 +47,11 @@ bool cfs_meta_room(struct cfs_meta *m);
 int cfs_meta_checkpoint(struct cfs_meta *m, int fd);
 
 /*
- * ---- log entries (durable format, version 2; golden vectors in selftests) ----------------
- * Version 1 has the same bytes, but an entry of it frees all that it is about, however much.
+ * ---- log entries (durable format, version 3; golden vectors in selftests) ----------------
+ * Version 1 has the same bytes, but an entry of it frees all that it is about, however much. Version 2 had no lock leases.
  */
 #define CFS_LOG_MAGIC	0x474f4c43u	/* "CLOG" */
-#define CFS_LOG_VERSION	2u
+#define CFS_LOG_VERSION	3u
 #define CFS_LOG_BATCH_MAX 256u		/* requests in one entry */
 #define CFS_LOG_ENTRY_MAX (1u << 20)	/* bytes of one entry */
 struct cfs_log_hdr {		/* followed by n records, each padded to 8 bytes */
@@ -139,6 +139,9 @@ int cfs_meta_apply(struct cfs_meta *m, uint64_t index, const void *entry, size_t
 		   void (*sink)(void *arg, unsigned rec, uint32_t status, const void *body, uint32_t body_len),
 		   void *arg);
 
+/* the objects that COMMIT and RELOCATE in an entry that was applied bring into files, whether or not these could have them; one may come several times */
+void cfs_meta_entry_objects(const void *entry, size_t len, void (*cb)(void *arg, const struct cfs_oid *oid), void *arg);
+
 /*
  * on: entries share LMDB transactions, sinks are called before the commit; what reads the state on this thread sees all that
  * was applied, other threads and processes what was settled. The caller settles when cfs_meta_unsettled() has lasted some
@@ -220,6 +223,8 @@ uint64_t cfs_meta_purge_pending(struct cfs_meta *m);
 /* dead objects, and dead files that still have some: their space is about to come back; O(1) */
 uint64_t cfs_meta_dying(struct cfs_meta *m);
 
+/* which session has the lock lease of an inode: 0, ENOENT: none, or -errno */
+int cfs_meta_lock_lease(struct cfs_meta *m, uint64_t ino, uint64_t *ret_session);
 /* who holds locks that keep `req` from being granted to (session, req->owner): how many (<= max), or -errno */
 struct cfs_lock_holder {
 	uint64_t session, owner;
@@ -235,7 +240,7 @@ struct cfs_meta_stat {
 int cfs_meta_stat(struct cfs_meta *m, struct cfs_meta_stat *ret);
 
 /*
- * for fsck and scrub: every extent, in file order; those of files that are gone but not purged come last, as of ino 0.
+ * for fsck: every extent, in file order; those of files that are gone but not purged come last, as of ino 0.
  * Non-zero from cb stops. The callback may read
  */
 int cfs_meta_walk_extents(struct cfs_meta *m, int (*cb)(void *arg, uint64_t ino, const struct cfs_extent *e), void *arg);
@@ -254,6 +259,9 @@ int cfs_meta_used_make(struct cfs_meta *m, uint64_t seed, struct cfs_meta_used *
 bool cfs_meta_used_garbage(const struct cfs_meta_used *u, const struct cfs_oid *oid);
 void cfs_meta_used_free(struct cfs_meta_used *u);
 
+/* may this object still be committed? O(1): false if the session that wrote it has ended, or there is another mover */
+bool cfs_meta_may_commit(struct cfs_meta *m, const struct cfs_oid *oid);
+
 /* all extents of all files and of those that are gone but not purged, some at a time. From the first on: a position of zeros */
 struct cfs_extent_pos {
 	uint64_t map, off;
@@ -267,6 +275,8 @@ int cfs_meta_worn(struct cfs_meta *m, uint64_t from, struct cfs_worn *ret, unsig
 uint64_t cfs_meta_mover(struct cfs_meta *m);
 /* extents of a file that end behind `off`, in order: how many, -ENOENT no such inode, or -errno */
 int cfs_meta_file_extents(struct cfs_meta *m, uint64_t ino, uint64_t off, struct cfs_extent *ret, unsigned max);
+/* the next file with extents from *ino on: 1, and it is *ino; 0: none among `max` inodes, go on from *ino; -ENOENT: there are no more; or -errno */
+int cfs_meta_next_file(struct cfs_meta *m, uint64_t *ino, unsigned max);
 /* of an object that some file refers to: how many extents do, in all files; or -errno */
 int64_t cfs_meta_object_extents(struct cfs_meta *m, const struct cfs_oid *oid);
 /* grows whenever a session ends, or a mover; O(1) */

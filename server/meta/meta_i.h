@@ -337,6 +337,8 @@ struct cfs_lock {
 	uint32_t kind, pid;
 };
 int cfs_ms_lock_check(const struct cfs_lock_req *req);	/* 0, EINVAL */
+/* LOCK's body: the first item, and how many there are */
+int cfs_ms_req_lock(const uint8_t *body, uint32_t len, struct cfs_lock_req *ret_req, uint32_t *ret_n);
 /* the first lock in the way of req; ENOENT if there is none */
 int cfs_ms_lock_conflict(struct cfs_tx *t, uint64_t session, const struct cfs_lock_req *req,
 			 struct cfs_lock *ret);

@@ -5,6 +5,9 @@
  * An owner's locks on an inode never overlap, and neighbours of the same kind are one. Waiting,
  * cancelling and deadlocks are the leader's (lockwait.c): a LOCK that comes out of the log is
  * granted now or fails with EAGAIN. flock locks are whole-file locks in a space of their own.
+ *
+ * A session may have the lock lease of an inode (docs/leases.md): a record in a third space. Nobody else has a
+ * lock there then, and what the session itself has, it knows; it tells its locks before it returns the lease.
  */
 #include "server/meta/meta_i.h"
 
@@ -78,6 +81,30 @@ int cfs_ms_lock_conflict(struct cfs_tx *t, uint64_t session, const struct cfs_lo
 		found = true;
 	}
 	return rc != ENOENT ? rc : found ? 0 : ENOENT;
+}
+
+/* the session that has the lock lease; ENOENT: nobody has */
+static int lease_find(struct cfs_tx *t, uint64_t ino, uint64_t *ret_session)
+{
+	struct cfs_key k;
+	MDB_val key, v;
+	int rc;
+
+	if (!t->m->st.locks)
+		return ENOENT;
+	cfs_key_lock(&k, ino, CFS_LOCK_SPACE_LEASE, 0, 0, 0);
+	rc = cfs_ms_db_seek(t, &k, CFS_KEY_LOCK_SPACE_LEN, &key, &v);
+	if (!rc)
+		*ret_session = cfs_key_get_u64(key.mv_data, 10);
+	return rc;
+}
+
+int cfs_meta_lock_lease(struct cfs_meta *m, uint64_t ino, uint64_t *ret_session)
+{
+	struct cfs_tx *t;
+	int rc = cfs_ms_state_rd(m, &t);
+
+	return rc ? rc : lease_find(t, ino, ret_session);
 }
 
 int cfs_meta_lock_blockers(struct cfs_meta *m, uint64_t session, const struct cfs_lock_req *req,
@@ -214,7 +241,7 @@ static int index_session(struct cfs_tx *t, uint64_t ino, uint64_t session)
 	MDB_val key, v;
 	int rc, have;
 
-	for (uint8_t space = CFS_LOCK_POSIX; space <= CFS_LOCK_FLOCK && !any; space++) {
+	for (uint8_t space = CFS_LOCK_POSIX; space <= CFS_LOCK_SPACE_LEASE && !any; space++) {
 		cfs_key_lock(&k, ino, space, session, 0, 0);
 		rc = cfs_ms_db_seek(t, &k, CFS_KEY_LOCK_SESSION_LEN, &key, &v);
 		if (rc && rc != ENOENT)
@@ -230,25 +257,128 @@ static int index_session(struct cfs_tx *t, uint64_t ino, uint64_t session)
 	return have == 0 ? cfs_ms_db_del(t, &locked) : 0;
 }
 
+/* ---- the lock lease -------------------------------------------------------------- */
+static const struct cfs_lock lease_rec = { .end = LOCK_END, .kind = CFS_LOCK_WRITE };
+
+/* with this lock, which its session then keeps itself; not while there is any other. *ret_leased: it was granted */
+static int lease_grant(struct cfs_tx *t, uint64_t ino, bool *ret_leased)
+{
+	struct cfs_lock_rep rep = { .leased = cfs_cpu_to_le32(1) };
+	struct cfs_lock l = lease_rec;
+	struct cfs_key k;
+	MDB_val key, v;
+	int rc;
+
+	cfs_key_u64(&k, CFS_KEY_LOCK, ino);
+	rc = cfs_ms_db_seek(t, &k, CFS_KEY_LOCK_INO_LEN, &key, &v);
+	/* half of the room is for locks */
+	if (rc != ENOENT || t->m->st.locks >= CFS_META_LOCKS_MAX / 2)
+		return rc == ENOENT ? 0 : rc;
+	l.session = t->session;
+	rc = put(t, ino, CFS_LOCK_SPACE_LEASE, &l);
+	if (!rc)
+		rc = index_session(t, ino, t->session);
+	memcpy(t->rep, &rep, sizeof(rep));
+	t->rep_len = sizeof(rep);
+	*ret_leased = true;
+	return rc;
+}
+
+int cfs_ms_req_lock(const uint8_t *body, uint32_t len, struct cfs_lock_req *ret_req, uint32_t *ret_n)
+{
+	uint32_t n = len / sizeof(*ret_req);
+	struct cfs_lock_req req;
+
+	if (!n || len % sizeof(req) || n > CFS_LOCK_TELL_MAX)
+		return CFS_E_PROTO;
+	for (uint32_t i = n; i-- > 0;) {
+		memcpy(&req, body + i * sizeof(req), sizeof(req));
+		if (n > 1 && !(req.flags & CFS_LF_TELL))
+			return CFS_E_PROTO;
+	}
+	*ret_req = req;
+	*ret_n = n;
+	return 0;
+}
+
+/* one lock that was given out under a lease, or its end */
+static int tell_one(struct cfs_tx *t, const struct cfs_lock_req *req)
+{
+	uint64_t ino = cfs_le64_to_cpu(req->ino), holder = 0;
+	struct cfs_lock l = lease_rec;
+	int rc = lease_find(t, ino, &holder);
+
+	/* the inode is gone, and its locks with it */
+	if (rc == ENOENT || (!rc && holder != t->session))
+		return 0;
+	if (!rc && req->kind == CFS_LOCK_RETURN) {
+		l.session = t->session;
+		rc = del(t, ino, CFS_LOCK_SPACE_LEASE, &l);
+		return rc ? rc : index_session(t, ino, t->session);
+	}
+	l = (struct cfs_lock){
+		.session = t->session,
+		.owner = cfs_le64_to_cpu(req->owner),
+		.start = cfs_le64_to_cpu(req->start),
+		.end = cfs_le64_to_cpu(req->end),
+		.kind = req->kind,
+		.pid = cfs_le32_to_cpu(req->pid),
+	};
+	if (!rc)
+		rc = own_locks(t, ino, req->space, &l);
+	return rc ? rc : put(t, ino, req->space, &l);
+}
+
+/* granted already, so that only what no working client comes to is refused; it then loses its session */
+static int tell(struct cfs_tx *t, const uint8_t *body, uint32_t n)
+{
+	struct cfs_lock_req req;
+	uint32_t locks = 0;
+	int rc = 0;
+
+	for (uint32_t i = 0; i < n; i++) {
+		memcpy(&req, body + i * sizeof(req), sizeof(req));
+		locks += req.kind != CFS_LOCK_RETURN;
+		if (req.kind != CFS_LOCK_RETURN && req.kind != CFS_LOCK_READ && req.kind != CFS_LOCK_WRITE)
+			return EINVAL;
+		if (req.kind != CFS_LOCK_RETURN && cfs_ms_lock_check(&req))
+			return EINVAL;
+	}
+	if (locks && t->m->st.locks + 2 * locks > 2 * CFS_META_LOCKS_MAX)
+		return ENOLCK;
+	for (uint32_t i = 0; i < n && !rc; i++) {
+		memcpy(&req, body + i * sizeof(req), sizeof(req));
+		rc = tell_one(t, &req);
+	}
+	return rc;
+}
+
 int cfs_ms_op_lock(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 {
 	struct cfs_lock want, other;
 	struct cfs_lock_req req;
 	struct cfs_inode in;
-	uint64_t ino;
+	uint64_t ino, holder;
+	bool leased = false;
 	uint32_t n;
 	int rc;
 
-	rc = cfs_ms_req_fixed(body, len, &req, sizeof(req));
+	rc = cfs_ms_req_lock(body, len, &req, &n);
 	if (rc)
 		return rc;
+	if (req.flags & CFS_LF_TELL)
+		return tell(t, body, n);
 	ino = cfs_le64_to_cpu(req.ino);
 	rc = kind_ok(&req) ? cfs_ms_lock_check(&req) : EINVAL;
 	if (!rc)
 		rc = cfs_ms_inode_get(t, ino, &in);
 	if (rc)
 		return rc;
-	rc = cfs_ms_lock_conflict(t, t->session, &req, &other);
+	rc = lease_find(t, ino, &holder);
+	if (!rc) /* another session has no lock to give up here, and the leader has the lease returned before it may have one */
+		return holder == t->session ? (int)CFS_E_LEASED : req.kind == CFS_LOCK_UNLOCK ? 0 : EAGAIN;
+	if (rc == ENOENT)
+		rc = cfs_ms_lock_conflict(t, t->session, &req, &other);
 	if (rc != ENOENT)
 		return rc ? rc : EAGAIN;
 	rc = count(t, ino, req.space, &n);
@@ -258,6 +388,11 @@ int cfs_ms_op_lock(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 	if (n + 2 > CFS_META_LOCKS_INO_MAX * (req.kind == CFS_LOCK_UNLOCK ? 2 : 1) ||
 	    (req.kind != CFS_LOCK_UNLOCK && t->m->st.locks + 2 > CFS_META_LOCKS_MAX))
 		return ENOLCK;
+	if (req.flags & CFS_LF_LEASE && req.kind != CFS_LOCK_UNLOCK) {
+		rc = lease_grant(t, ino, &leased);
+		if (rc || leased)
+			return rc;
+	}
 
 	want = (struct cfs_lock){
 		.session = t->session,
@@ -323,7 +458,7 @@ int cfs_ms_lock_drop_session(struct cfs_tx *t, uint64_t session)
 		if (key.mv_size != 17)
 			return -EUCLEAN;
 		ino = cfs_key_get_u64(key.mv_data, 9);
-		for (uint8_t space = CFS_LOCK_POSIX; !rc && space <= CFS_LOCK_FLOCK; space++) {
+		for (uint8_t space = CFS_LOCK_POSIX; !rc && space <= CFS_LOCK_SPACE_LEASE; space++) {
 			cfs_key_lock(&k, ino, space, session, 0, 0);
 			rc = drop(t, &k, CFS_KEY_LOCK_SESSION_LEN);
 		}

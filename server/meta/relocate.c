@@ -305,6 +305,33 @@ int cfs_meta_file_extents(struct cfs_meta *m, uint64_t ino, uint64_t off, struct
 	return rc ? rc : (int)n;
 }
 
+int cfs_meta_next_file(struct cfs_meta *m, uint64_t *ino, unsigned max)
+{
+	struct cfs_inode in;
+	struct cfs_key k;
+	struct cfs_tx *t;
+	MDB_val key, v;
+	int rc;
+
+	rc = cfs_ms_state_rd(m, &t);
+	if (rc)
+		return rc;
+	for (unsigned n = 0; n < max; n++) {
+		cfs_key_u64(&k, CFS_KEY_INODE, *ino);
+		rc = cfs_ms_db_seek(t, &k, 1, &key, &v);
+		if (rc)
+			return rc == ENOENT ? -ENOENT : rc;
+		if (key.mv_size != 9)
+			return -EUCLEAN;
+		*ino = cfs_key_get_u64(key.mv_data, 1);
+		rc = cfs_ms_inode_get(t, *ino, &in);
+		if (rc || in.n_extents)
+			return rc ? -EUCLEAN : 1;
+		++*ino;
+	}
+	return 0;
+}
+
 int64_t cfs_meta_object_extents(struct cfs_meta *m, const struct cfs_oid *oid)
 {
 	struct cfs_key k;

@@ -225,7 +225,9 @@ void shard_run(struct cfs_shard *s)
 
 		cfs_list_del(&op->wait_link);
 		op->wait_ino = op->wait_hash = 0;
-		if (!op->mutates)
+		if (op->opcode == CFS_OP_GETLK)
+			getlk_try(s, op);
+		else if (!op->mutates)
 			open_try(s, op);
 		else if (op->answered)
 			op_log(s, op);
@@ -332,6 +334,7 @@ void cfs_shard_lost_leadership(struct cfs_shard *s)
 	if (!s->leader)
 		return;
 	s->leader = s->ready = s->grace = false;
+	s->epoch = 0;
 	cfs_timer_cancel(s->p.clock, &s->tick);
 	cfs_timer_cancel(s->p.clock, &s->seek);
 	batch_drop(s);

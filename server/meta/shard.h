@@ -56,7 +56,7 @@ void cfs_shard_destroy(struct cfs_shard *s);
 void cfs_shard_become_leader(struct cfs_shard *s, uint64_t epoch);
 void cfs_shard_lost_leadership(struct cfs_shard *s);
 bool cfs_shard_is_leader(struct cfs_shard *s);
-uint64_t cfs_shard_leader_epoch(struct cfs_shard *s);
+uint64_t cfs_shard_leader_epoch(struct cfs_shard *s);	/* 0: it does not lead */
 
 /* does the leader know that there is no such session? False while it is not one, or does not know everything yet */
 bool cfs_shard_session_gone(struct cfs_shard *s, uint64_t session);

@@ -285,6 +285,18 @@ int break_footprint(struct cfs_shard *s, struct shard_op *op, const struct cfs_f
 	return rc;
 }
 
+int break_locks(struct cfs_shard *s, struct shard_op *op, struct shard_sess *to, uint64_t ino)
+{
+	struct shard_brk *b = brk_new(s, op, to);
+
+	if (!b)
+		return -ENOMEM;
+	b->items[0] = (struct cfs_break_item){ .ino = cfs_cpu_to_le64(ino), .flags = cfs_cpu_to_le32(CFS_BRK_LOCKS) };
+	b->n = 1;
+	brk_send(s, b);
+	return 0;
+}
+
 /* ---- answers ----------------------------------------------------------------------------------- */
 int op_add_holder(struct shard_op *op, uint64_t session)
 {
@@ -341,6 +353,15 @@ static void item_done(struct cfs_shard *s, struct shard_brk *b, const struct cfs
 	}
 }
 
+/* who still waits for a lock lease to be returned keeps it from being granted anew: it is there if it was not returned */
+static bool keeps_lease(struct cfs_shard *s, const struct shard_brk *b)
+{
+	uint64_t id;
+
+	return b->op && cfs_le32_to_cpu(b->items[0].flags) & CFS_BRK_LOCKS &&
+	       !cfs_meta_lock_lease(s->p.meta, cfs_le64_to_cpu(b->items[0].ino), &id) && id == b->sess->id;
+}
+
 /* a reply to CB_BREAK or CB_ASK. One that makes no sense counts as none: its session will be fenced */
 void break_answer(struct cfs_shard *s, struct shard_conn *c, const struct cfs_msg *msg)
 {
@@ -370,7 +391,7 @@ void break_answer(struct cfs_shard *s, struct shard_conn *c, const struct cfs_ms
 	cfs_take_struct(&cur, &rep);
 	how = cfs_take(&cur, b->n, "answers");
 	if (cfs_le16_to_cpu(msg->hdr.opcode) != CFS_OP_CB_BREAK || msg->hdr.status || cfs_cursor_end(&cur) ||
-	    cfs_le32_to_cpu(rep.n) != b->n)
+	    cfs_le32_to_cpu(rep.n) != b->n || keeps_lease(s, b))
 		goto refuse;
 	for (unsigned i = 0; i < b->n; i++)
 		item_done(s, b, &b->items[i], how[i]);

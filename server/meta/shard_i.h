@@ -52,7 +52,7 @@ enum shard_op_state {
 	OP_KEYS,     /* waits for a key */
 	OP_BREAK,    /* waits for answers of other sessions; holds its keys */
 	OP_OPENQ,    /* OPEN: waits for its turn on the inode */
-	OP_LOCKWAIT, /* LOCK: waits for a lock to be released */
+	OP_LOCKWAIT, /* LOCK: waits for a lock to be released; GETLK too: for a lock lease to be returned */
 	OP_READY,    /* waits for room in a batch */
 	OP_SEEK,     /* SEEK: goes on when others have had their turn */
 	OP_LOG,	     /* in a batch, proposed or about to be */
@@ -307,6 +307,8 @@ bool keys_foreign(struct cfs_shard *s, uint64_t ino, const struct shard_sess *se
 int break_footprint(struct cfs_shard *s, struct shard_op *op, const struct cfs_footprint *fp);
 int break_item(struct cfs_shard *s, struct shard_op *op, unsigned i, const struct cfs_fp_break *b);
 void break_send_built(struct cfs_shard *s, struct shard_op *op);
+/* have `to` tell its locks on an inode, and return its lock lease */
+int break_locks(struct cfs_shard *s, struct shard_op *op, struct shard_sess *to, uint64_t ino);
 int ask_send(struct cfs_shard *s, struct shard_op *op, struct shard_sess *to, uint64_t ino);
 void break_answer(struct cfs_shard *s, struct shard_conn *c, const struct cfs_msg *msg);
 void break_resend(struct cfs_shard *s, struct shard_sess *sess, bool all);
@@ -348,6 +350,10 @@ void ask_answered(struct cfs_shard *s, struct shard_op *op, const struct cfs_ask
 
 /* lockwait.c */
 void lock_start(struct cfs_shard *s, struct shard_op *op);
+void lock_told(struct cfs_shard *s, const struct shard_op *op); /* a LOCK with a list is applied */
+/* another session's lease is in the way of a GETLK: it waits, and is answered. Then, and when it is woken: try */
+bool getlk_start(struct cfs_shard *s, struct shard_conn *c, const struct cfs_msg *msg);
+void getlk_try(struct cfs_shard *s, struct shard_op *op);
 void lock_cancel(struct cfs_shard *s, struct shard_conn *c, const struct cfs_msg *msg);
 void lock_recheck(struct cfs_shard *s, uint64_t ino); /* 0: all */
 void lock_refused(struct cfs_shard *s, const struct shard_op *op); /* note whose locks were in the way */

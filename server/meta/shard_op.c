@@ -232,7 +232,7 @@ void op_start(struct cfs_shard *s, struct shard_op *op)
 
 void op_answered(struct cfs_shard *s, struct shard_op *op)
 {
-	op->answered = true;
+	op->answered = op->opcode != CFS_OP_LOCK; /* that looks anew at who has which locks */
 	op_wake(s, op);
 }
 
@@ -354,8 +354,10 @@ int op_applied(struct cfs_shard *s, struct shard_op *op, uint32_t status, const 
 		status = op->status;
 	if (opcode == CFS_OP_SESSION_OPEN && !status)
 		rc = session_opened(s, op, body, len);
-	if (opcode == CFS_OP_LOCK && !status)
+	if (opcode == CFS_OP_LOCK && !status) {
 		lock_ino = op->ino;
+		lock_told(s, op);
+	}
 	if (op->sess && op->slot != CFS_SLOT_NONE)
 		op->sess->slots[op->slot].seq = cfs_le64_to_cpu(op->hdr.seq);
 	if (op->conn || op->sess) {

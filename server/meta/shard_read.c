@@ -427,6 +427,8 @@ void read_op(struct cfs_shard *s, struct shard_conn *c, struct cfs_msg *msg)
 	}
 	if (opcode == CFS_OP_GETATTR && getattr_asks(s, c, msg))
 		return;
+	if (opcode == CFS_OP_GETLK && getlk_start(s, c, msg))
+		return;
 	if (opcode == CFS_OP_SEEK && cfs_le32_to_cpu(msg->hdr.body_len) == sizeof(struct cfs_seek_req)) {
 		seek_start(s, c, msg);
 		return;

@@ -473,6 +473,8 @@ static void copy_read(struct cfs_dev_req *req)
 	if (req->result < 0) {
 		cfs_err("store: reading segment %u, block %u, to move it failed: %s", c->victim,
 			it->from.block, strerror((int)-req->result));
+		if (req->result == -EIO)
+			cfs_rot_tell(st, &it->ent->oid);
 		it->skip = c->rot = true;
 	} else if (!rec || !cfs_oid_eq(&cfs_rec_obj(rec)->oid, &it->ent->oid) ||
 		   rec->body_len != it->ent->len || !cfs_rec_body_ok(rec)) {

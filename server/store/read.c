@@ -71,6 +71,29 @@ void cfs_read_exit(struct cfs_store *st)
 	}
 }
 
+static void tell_rot(struct cfs_defer *d)
+{
+	struct cfs_store *st = cfs_container_of(d, struct cfs_store, rot_defer);
+
+	while (st->n_rot) {
+		struct cfs_oid oid = st->rot[--st->n_rot];
+
+		if (!st->stopping)
+			st->damaged(st->arg, st, &oid);
+	}
+}
+
+void cfs_rot_tell(struct cfs_store *st, const struct cfs_oid *oid)
+{
+	if (!st->damaged || st->n_rot == CFS_ROT_MAX)
+		return;
+	st->rot[st->n_rot++] = *oid;
+	if (st->n_rot > 1)
+		return;
+	st->rot_defer.fn = tell_rot;
+	cfs_store_later(st, &st->rot_defer);
+}
+
 void cfs_rot_report(struct cfs_store *st, const struct cfs_oid *oid, const struct cfs_loc *loc,
 		    int crc_block)
 {
@@ -78,6 +101,7 @@ void cfs_rot_report(struct cfs_store *st, const struct cfs_oid *oid, const struc
 	uint32_t behind = loc->sector ? 0 : (cfs_loc_blocks(st, loc) - 1) * BLK;
 
 	st->checksum_errors++;
+	cfs_rot_tell(st, oid);
 	off += loc->sector * CFS_DISK_SECTOR;
 	if (crc_block >= 0)
 		off += (uint32_t)crc_block * CFS_CRC_BLOCK < behind ? BLK + (uint64_t)crc_block * CFS_CRC_BLOCK :
@@ -113,6 +137,7 @@ static int absent(struct cfs_store *st, const struct cfs_oid *oid)
 	if (!cut)
 		return -ENOENT;
 	st->checksum_errors++;
+	cfs_rot_tell(st, oid);
 	cfs_err("store: target %u: object %llx.%llx is damaged: its record in segment %u at device offset %llu was not whole "
 		"when the store was opened", cfs_le32_to_cpu(st->sb.target_id),
 		(unsigned long long)cfs_le64_to_cpu(oid->owner), (unsigned long long)cfs_le64_to_cpu(oid->seq), cut->seg,
@@ -228,6 +253,8 @@ static void part_done(struct cfs_rbuf *rb, const struct cfs_dev_req *req)
 	}
 	if (--rb->pending)
 		return;
+	if (rb->err == -EIO)
+		cfs_rot_tell(st, &job->oid);
 	err = rb->err ? rb->err : verify(job);
 	if (!--st->segs[job->loc.seg].readers)
 		cfs_clean_kick(st);

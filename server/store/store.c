@@ -138,6 +138,7 @@ int cfs_store_open(const struct cfs_store_params *p, struct cfs_store **ret_stor
 	st->dev = p->dev;
 	st->clock = p->clock;
 	st->lost = p->lost;
+	st->damaged = p->damaged;
 	st->room_coming = p->room_coming;
 	st->arg = p->arg;
 	rc = cfs_super_load(&st->root, st->dev, &st->sb, errbuf, errlen);

@@ -28,6 +28,11 @@ struct cfs_store_params {
 	 */
 	void (*lost)(void *arg);
 	/*
+	 * An object cannot be read back as it was written: found by a read of it, or when it was to be moved. It stays where it is; a good copy
+	 * can take its place when it has been deleted. Told again when it is found again. Never inside a call. NULL: as above.
+	 */
+	void (*damaged)(void *arg, const struct cfs_store *store, const struct cfs_oid *oid);
+	/*
 	 * A write finds no room: will objects be deleted in a moment? Then it waits for that, up to 10 s, before it ends
 	 * with -ENOSPC. NULL: it never does.
 	 */

@@ -301,6 +301,8 @@ struct cfs_cut {
 };
 #define CFS_CUT_MAX	1024u	/* more than can be under way at a time */
 
+#define CFS_ROT_MAX	16u	/* damaged objects that are told of at a time; others will be when they are found again */
+
 struct cfs_zq;
 
 struct cfs_store {
@@ -323,9 +325,13 @@ struct cfs_store {
 	struct iovec watch_iov;
 	void (*lost)(void *arg);	/* see cfs_store_params */
 	bool (*room_coming)(void *arg);
-	void *arg;		/* of both */
+	void (*damaged)(void *arg, const struct cfs_store *store, const struct cfs_oid *oid);
+	void *arg;		/* of all of them */
 	bool lost_pending;
 	struct cfs_defer lost_defer;
+	struct cfs_oid rot[CFS_ROT_MAX];	/* to be told of */
+	uint32_t n_rot;
+	struct cfs_defer rot_defer;
 	uint32_t seg_bytes, seg_blocks, n_segs;
 	uint32_t obj_max;	/* bytes */
 	uint64_t format_id, epoch;
@@ -608,6 +614,8 @@ void cfs_rjob_release(struct cfs_rjob *job);
 const struct cfs_cut *cfs_cut_find(const struct cfs_store *st, const struct cfs_oid *oid);
 /* it is written again, or deleted */
 void cfs_cut_forget(struct cfs_store *st, const struct cfs_oid *oid);
+/* the caller hears of it later; _report() also logs and counts it */
+void cfs_rot_tell(struct cfs_store *st, const struct cfs_oid *oid);
 void cfs_rot_report(struct cfs_store *st, const struct cfs_oid *oid, const struct cfs_loc *loc,
 		    int crc_block);
 int cfs_delete_init(struct cfs_store *st);

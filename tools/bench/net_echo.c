@@ -3,7 +3,7 @@
  * net_echo.c - what a small request and its reply cost on loopback: raw TCP between two blocking threads (the
  * floor), beside a client connection (rpc/conn.h) against a server on the reactor (ring/loop.h, net/net.h).
  * Prints round trips per second, microseconds each, and what both sides' processors spent (which a busy machine
- * changes least); then bulk, in MiB/s, both ways.
+ * changes least); then bulk, in MiB/s, both ways. With -s and a server's credentials, the same again with TLS, and what a handshake takes.
  */
 #include <errno.h>
 #include <getopt.h>
@@ -22,6 +22,7 @@
 #include "ring/loop.h"
 #include "rpc/codec.h"
 #include "rpc/conn.h"
+#include "tls/creds.h"
 
 static unsigned seconds_ms = 1000;
 static uint32_t req_bytes = 40, rep_bytes = 160;	/* bodies: about a LOOKUP and its answer */
@@ -115,7 +116,8 @@ static void bench_raw(void)
 /* ---- the reactor ----------------------------------------------------------------------------------- */
 
 static struct cfs_loop *loop;
-static uint16_t port;
+static struct cfs_creds *creds;
+static char addr[32];
 static pthread_barrier_t ready;
 static char rep_body[65536];
 static void *rep_payload;
@@ -153,16 +155,15 @@ static void *server(void *arg)
 
 	(void)arg;
 	if (!rc)
-		rc = cfs_net_tcp_create(loop, &net);
+		rc = cfs_net_tcp_create(loop, creds, &net);
 	if (!rc)
 		rc = net->ops->listen(net, "127.0.0.1:0", &handler, NULL);
 	if (rc)
 		die("server", rc);
-	port = cfs_net_tcp_port(net);
+	snprintf(addr, sizeof(addr), "127.0.0.1:%u", cfs_net_tcp_port(net));
 	pthread_barrier_wait(&ready);
 	cfs_loop_run(loop);
 	net->ops->close(net);
-	cfs_loop_destroy(loop);
 	return NULL;
 }
 
@@ -175,15 +176,13 @@ static void bench_rpc(const char *name, uint16_t opcode, unsigned depth, uint32_
 	struct cfs_rpc_reply r = { .body = rep, .body_max = sizeof(rep) };
 	const struct iovec body = { req, req_bytes };
 	uint64_t start, now, n = 0, sent = 0, limit, cpu = cpu_ns();
-	char addr[32];
 	int rc;
 
 	if (!payload && posix_memalign((void **)&payload, 4096, CFS_PAYLOAD_MAX))
 		die("memory", ENOMEM);
 	r.payload = payload;
 	r.payload_max = CFS_PAYLOAD_MAX;
-	snprintf(addr, sizeof(addr), "127.0.0.1:%u", port);
-	rc = cfs_rpc_connect(addr, 0, &c);
+	rc = cfs_rpc_connect(addr, creds, 0, &c);
 	if (rc)
 		die("connect", rc);
 	start = now = cfs_boot_ns();
@@ -208,26 +207,31 @@ static void bench_rpc(const char *name, uint16_t opcode, unsigned depth, uint32_
 	cfs_rpc_close(c);
 }
 
-int main(int argc, char **argv)
+static void bench_connect(void)
+{
+	static char rep[65536];
+	const unsigned n = 500;
+	uint64_t start = cfs_boot_ns(), cpu = cpu_ns();
+
+	for (unsigned i = 0; i < n; i++) {
+		struct cfs_rpc_reply r = { .body = rep, .body_max = sizeof(rep) };
+		struct cfs_rpc_conn *c = NULL;
+		struct cfs_msg_hdr hdr;
+		int rc;
+
+		cfs_hdr_init(&hdr, CFS_OP_LOOKUP);
+		rc = cfs_rpc_connect(addr, creds, 0, &c) ?: cfs_rpc_call(c, &hdr, NULL, 0, NULL, 0, &r, -1, CFS_RPC_NO_DEADLINE);
+		if (rc)
+			die("connect", rc);
+		cfs_rpc_close(c);
+	}
+	report("a connection for each request", n, cfs_boot_ns() - start, cpu_ns() - cpu, 0);
+}
+
+static void bench_all(void)
 {
 	pthread_t t;
-	int opt;
 
-	while ((opt = getopt(argc, argv, "t:q:r:b:h")) != -1) {
-		switch (opt) {
-		case 't': seconds_ms = (unsigned)atoi(optarg); break;
-		case 'q': req_bytes = cfs_min((uint32_t)atoi(optarg), 4000u); break;
-		case 'r': rep_bytes = cfs_min((uint32_t)atoi(optarg), 4000u); break;
-		case 'b': bulk_bytes = cfs_min((uint32_t)atoi(optarg), CFS_PAYLOAD_MAX); break;
-		default:
-			puts("net_echo [-t MS each] [-q BYTES request] [-r BYTES reply] [-b BYTES bulk]");
-			return opt == 'h' ? 0 : 2;
-		}
-	}
-	if (posix_memalign(&rep_payload, 4096, CFS_PAYLOAD_MAX))
-		die("memory", ENOMEM);
-	memset(rep_payload, 1, CFS_PAYLOAD_MAX);
-	pthread_barrier_init(&ready, NULL, 2);
 	pthread_create(&t, NULL, server, NULL);
 	pthread_barrier_wait(&ready);
 	for (int round = 0; round < 2; round++) {	/* interleaved: trust what agrees */
@@ -237,7 +241,42 @@ int main(int argc, char **argv)
 	bench_rpc("the same, 32 in flight", CFS_OP_LOOKUP, 32, 0, 0);
 	bench_rpc("bulk to the server, 2 in flight", CFS_OP_OBJ_WRITE, 2, bulk_bytes, 0);
 	bench_rpc("bulk from the server, 2 in flight", CFS_OP_OBJ_READ, 2, 0, bulk_bytes);
+	bench_connect();
 	cfs_loop_stop(loop);
 	pthread_join(t, NULL);
+	cfs_loop_destroy(loop);
+}
+
+int main(int argc, char **argv)
+{
+	char why[CFS_CREDS_WHY_MAX];
+	const char *tls = NULL;
+	int opt, rc;
+
+	while ((opt = getopt(argc, argv, "t:q:r:b:s:h")) != -1) {
+		switch (opt) {
+		case 't': seconds_ms = (unsigned)atoi(optarg); break;
+		case 'q': req_bytes = cfs_min((uint32_t)atoi(optarg), 4000u); break;
+		case 'r': rep_bytes = cfs_min((uint32_t)atoi(optarg), 4000u); break;
+		case 'b': bulk_bytes = cfs_min((uint32_t)atoi(optarg), CFS_PAYLOAD_MAX); break;
+		case 's': tls = optarg; break;
+		default:
+			puts("net_echo [-t MS each] [-q BYTES request] [-r BYTES reply] [-b BYTES bulk] [-s DIR credentials]");
+			return opt == 'h' ? 0 : 2;
+		}
+	}
+	if (posix_memalign(&rep_payload, 4096, CFS_PAYLOAD_MAX))
+		die("memory", ENOMEM);
+	memset(rep_payload, 1, CFS_PAYLOAD_MAX);
+	pthread_barrier_init(&ready, NULL, 2);
+	bench_all();
+	if (!tls)
+		return 0;
+	rc = cfs_creds_open(tls, CFS_CERT_SERVER, why, &creds);
+	if (rc)
+		die(why, rc);
+	puts("with TLS:");
+	bench_all();
+	cfs_creds_close(creds);
 	return 0;
 }

@@ -4,6 +4,7 @@
  *
  *   stat      stat by name            statsync  the file's attributes, asking the file system (AT_STATX_FORCE_SYNC)
  *   open      open and close          absent    stat of a name that is not there
+ *   lock      a fcntl(2) lock and its unlocking, of a file that is open
  *
  * Each thread has a file of its own in DIR, made at the start and removed at the end. Threads run from one barrier until the clock
  * of the first says that it is time; state is theirs but for the flag that ends them.
@@ -29,44 +30,57 @@ struct worker {
 	pthread_t thread;
 	const struct op *op;
 	char path[512];
+	int fd;				/* open all the time: of `lock` */
 	uint64_t n;
 	int err;
 };
 
-static int op_stat(const char *path)
+static int op_stat(const struct worker *w)
 {
 	struct stat st;
 
-	return stat(path, &st) ? errno : 0;
+	return stat(w->path, &st) ? errno : 0;
 }
 
-static int op_statsync(const char *path)
+static int op_statsync(const struct worker *w)
 {
 	struct statx sx;
 
-	return statx(AT_FDCWD, path, AT_STATX_FORCE_SYNC, STATX_BASIC_STATS, &sx) ? errno : 0;
+	return statx(AT_FDCWD, w->path, AT_STATX_FORCE_SYNC, STATX_BASIC_STATS, &sx) ? errno : 0;
 }
 
-static int op_open(const char *path)
+static int op_open(const struct worker *w)
 {
-	int fd = open(path, O_RDONLY | O_CLOEXEC);
+	int fd = open(w->path, O_RDONLY | O_CLOEXEC);
 
 	return fd < 0 || close(fd) ? errno : 0;
 }
 
-static int op_absent(const char *path)
+static int op_absent(const struct worker *w)
 {
 	char name[520];
 	struct stat st;
 
-	snprintf(name, sizeof(name), "%s.no", path);
+	snprintf(name, sizeof(name), "%s.no", w->path);
 	return stat(name, &st) && errno == ENOENT ? 0 : EEXIST;
+}
+
+static int op_lock(const struct worker *w)
+{
+	struct flock fl = { .l_type = F_WRLCK, .l_whence = SEEK_SET, .l_len = 100 };
+
+	if (fcntl(w->fd, F_SETLK, &fl))
+		return errno;
+	fl.l_type = F_UNLCK;
+	return fcntl(w->fd, F_SETLK, &fl) ? errno : 0;
 }
 
 static const struct op {
 	const char *name;
-	int (*run)(const char *path);
-} ops[] = { { "stat", op_stat }, { "statsync", op_statsync }, { "open", op_open }, { "absent", op_absent } };
+	int (*run)(const struct worker *w);
+} ops[] = {
+	{ "stat", op_stat }, { "statsync", op_statsync }, { "open", op_open }, { "absent", op_absent }, { "lock", op_lock },
+};
 
 static void *work(void *arg)
 {
@@ -74,7 +88,7 @@ static void *work(void *arg)
 
 	pthread_barrier_wait(&barrier);
 	while (!w->err && !__atomic_load_n(&stop, __ATOMIC_RELAXED)) {
-		w->err = w->op->run(w->path);
+		w->err = w->op->run(w);
 		w->n++;
 	}
 	return NULL;
@@ -90,7 +104,7 @@ static double now(void)
 
 int main(int argc, char **argv)
 {
-	int n = argc == 5 ? atoi(argv[2]) : 0, fd;
+	int n = argc == 5 ? atoi(argv[2]) : 0;
 	double seconds = argc == 5 ? atof(argv[3]) : 0, start;
 	static struct worker w[THREADS_MAX];
 	const struct op *op = NULL;
@@ -100,15 +114,15 @@ int main(int argc, char **argv)
 		if (!strcmp(argv[1], ops[i].name))
 			op = &ops[i];
 	if (!op || n < 1 || n > THREADS_MAX || seconds <= 0) {
-		fprintf(stderr, "Usage: opbench stat|statsync|open|absent THREADS SECONDS DIR\n");
+		fprintf(stderr, "Usage: opbench stat|statsync|open|absent|lock THREADS SECONDS DIR\n");
 		return 2;
 	}
 	pthread_barrier_init(&barrier, NULL, (unsigned)n + 1);
 	for (int i = 0; i < n; i++) {
 		w[i].op = op;
 		snprintf(w[i].path, sizeof(w[i].path), "%s/opbench.%d", argv[4], i);
-		fd = open(w[i].path, O_CREAT | O_WRONLY | O_CLOEXEC, 0644);
-		if (fd < 0 || close(fd)) {
+		w[i].fd = open(w[i].path, O_CREAT | O_WRONLY | O_CLOEXEC, 0644);
+		if (w[i].fd < 0 || (op->run != op_lock && close(w[i].fd))) {
 			fprintf(stderr, "opbench: %s: %s\n", w[i].path, strerror(errno));
 			return 1;
 		}

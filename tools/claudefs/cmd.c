@@ -60,6 +60,13 @@ const char *cmd_human(uint64_t bytes, char *buf, size_t len)
 	return buf;
 }
 
+const char *cmd_date(time_t when, char buf[16])
+{
+	struct tm tm;
+
+	return gmtime_r(&when, &tm) && strftime(buf, 16, "%F", &tm) ? buf : "?";
+}
+
 int cmd_parse_uuid(const char *text, uint8_t uuid[16])
 {
 	uint8_t out[16];

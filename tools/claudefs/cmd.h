@@ -8,6 +8,7 @@
 
 #include "base/base.h"
 #include <stdio.h>
+#include <time.h>
 
 #define CMD_OK 0
 #define CMD_FAIL 1
@@ -26,6 +27,8 @@ int cmd_upgrade(int argc, char **argv);
 int cmd_top(int argc, char **argv);
 int cmd_trace(int argc, char **argv);
 int cmd_device(int argc, char **argv);
+int cmd_member(int argc, char **argv);
+int cmd_cert(int argc, char **argv);
 
 /* "claudefs VERB: message" on stderr, one line; returns `code` */
 int cmd_fail(int code, const char *verb, const char *fmt, ...) CFS_PRINTF(3, 4);
@@ -34,13 +37,21 @@ int cmd_fail(int code, const char *verb, const char *fmt, ...) CFS_PRINTF(3, 4);
 int cmd_parse_size(const char *text, uint64_t *ret_bytes);
 /* bytes for people: "1.2 GiB" */
 const char *cmd_human(uint64_t bytes, char *buf, size_t len);
+/* seconds since 1970 for people: "2027-03-01", in UTC */
+const char *cmd_date(time_t when, char buf[16]);
 /* 32 hex digits, dashes allowed. 0 or -EINVAL */
 int cmd_parse_uuid(const char *text, uint8_t uuid[16]);
 void cmd_print_uuid(char out[37], const uint8_t uuid[16]);
 
 /* one line (client/mount/control.h) to the mount at `dir`, and its answer. 0; -ENOTCONN: no mount there; -errno */
 int cmd_ask_mount(const char *dir, const char *line, char *buf, uint32_t max, uint32_t *ret_len);
-/* the STATUS document of the server at HOST:PORT. 0 or -errno (cmd_status.c) */
+/* once, before servers are asked: with the credentials in `dir`, or else in $CLAUDEFS_TLS, if any. An exit code, after a message */
+int cmd_use_tls(const char *verb, const char *dir);
+/* says why there was no answer; returns CMD_FAIL */
+int cmd_fail_server(const char *verb, const char *addr, int err);
+/* one request to the server at HOST:PORT on an ADMIN connection. 0 or its status, with a body in either case; or -errno */
+int cmd_call_server(const char *addr, uint16_t opcode, const void *req, uint32_t req_len, char *buf, uint32_t max, uint32_t *ret_len);
+/* the STATUS document of the server at HOST:PORT. 0 or -errno */
 int cmd_ask_server(const char *addr, char *buf, uint32_t max, uint32_t *ret_len);
 /* one line to it, and the connection, for verbs that go on. As cmd_ask_mount() */
 int cmd_call_mount(const char *dir, const char *line, int *ret_fd);

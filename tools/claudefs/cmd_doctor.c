@@ -219,7 +219,7 @@ static void check_rest(struct report *r)
 	l = add(r, "rdma", false, "not built yet: TCP");
 	snprintf(l->kernel, TEXT_MAX, "%s", have ? "devices present" : "no devices");
 	have = read_word("/proc/sys/net/ipv4/tcp_available_ulp", word, sizeof(word)) && strstr(word, "tls");
-	l = add(r, "ktls", false, "not built yet: traffic is not encrypted, use a trusted network");
+	l = add(r, "ktls", false, "not built yet: with the option tls, GnuTLS encrypts");
 	snprintf(l->kernel, TEXT_MAX, "%s", have ? "yes" : "no");
 }
 

@@ -8,6 +8,8 @@
  *  3. the metadata by itself;
  *  4. metadata against objects: every extent has its object, which can be read, and every object is an
  *     extent's, is on the list of the dead, or belongs to a checkpoint. Files are told by name.
+ * One of several servers is not started: what the log's end is, only a majority of them knows. Its metadata is looked at as it was left, and
+ * says which objects should be here. What is missing it gets from the others when it starts, what is too much it deletes by itself.
  * With --repair, wrong counts are set right and objects that nothing refers to are deleted. What is called fixed was
  * looked for again, and not found.
  * Exit codes are fsck(8)'s.
@@ -16,6 +18,7 @@
 #include "fsck_node.h"
 
 #include "server/cluster/config.h"
+#include "server/cluster/map.h"
 #include "server/meta/meta.h"
 #include "server/store/store.h"
 
@@ -47,6 +50,13 @@ struct object {
 	bool used;
 };
 
+/* a record of an object that is not whole */
+struct damaged {
+	struct cfs_store_finding found;
+	bool replaced;		/* there is a good one, too */
+	bool needed;		/* else, and a file has it, or a checkpoint */
+};
+
 struct fsck {
 	struct cfs_config cfg;
 	bool repair, json;
@@ -55,8 +65,13 @@ struct fsck {
 	json_t *faults;		/* keys: what was wrong with the metadata, while it is not known what --repair made of it */
 	uint64_t faults_untold;	/* beyond those */
 	bool mended;
+	struct cfs_store *stores[CFS_NODE_TARGETS_MAX];
+	struct cfs_dev *devs[CFS_NODE_TARGETS_MAX];
+	uint32_t ids[CFS_NODE_TARGETS_MAX];	/* of the targets */
 	struct cfs_meta *meta;
-	struct cfs_oid *damaged;	/* objects that cannot be read */
+	struct cfs_map *map;	/* NULL: this server is the only one */
+	uint64_t missing;	/* copies that should be here, of one of several servers */
+	struct damaged *damaged;
 	size_t n_damaged, cap_damaged;
 	uint64_t named;		/* the inode whose path is in `name` */
 	char name[PATH_MAX];
@@ -105,28 +120,38 @@ CFS_PRINTF(3, 4) static void finding(struct fsck *f, const char *kind, const cha
 }
 
 /* ---- 1. targets ------------------------------------------------------------------------------- */
-/* without memory for it the object is told, but not whose it is */
-static void damaged_add(struct fsck *f, const struct cfs_oid *oid)
+/* told when it is known whether anybody needs it. False: no memory */
+static bool damaged_add(struct fsck *f, const struct cfs_store_finding *s)
 {
 	if (f->n_damaged == f->cap_damaged) {
 		size_t cap = f->cap_damaged ? f->cap_damaged * 2 : 64;
-		struct cfs_oid *oids = realloc(f->damaged, cap * sizeof(*oids));
+		struct damaged *d = realloc(f->damaged, cap * sizeof(*d));
 
-		if (!oids)
-			return;
-		f->damaged = oids;
+		if (!d)
+			return false;
+		f->damaged = d;
 		f->cap_damaged = cap;
 	}
-	f->damaged[f->n_damaged++] = *oid;
+	f->damaged[f->n_damaged++] = (struct damaged){ .found = *s, .needed = true };
+	return true;
+}
+
+static void tell(struct fsck *f, const struct cfs_store_finding *s, bool error, const char *more)
+{
+	finding(f, error ? "error" : "note", "segment %u, offset %" PRIu64 ": %s%s", s->segment, s->offset, s->text, more);
+}
+
+static void tell_damaged(struct fsck *f)
+{
+	for (size_t i = 0; i < f->n_damaged; i++)
+		tell(f, &f->damaged[i].found, f->damaged[i].needed, f->damaged[i].needed ? "" : "; nothing needs it any more");
+	f->n_damaged = 0;
 }
 
 static void on_store_finding(void *arg, const struct cfs_store_finding *s)
 {
-	struct fsck *f = arg;
-
-	if (s->error && (s->oid.owner || s->oid.seq))
-		damaged_add(f, &s->oid);
-	finding(f, s->error ? "error" : "note", "segment %u, offset %" PRIu64 ": %s", s->segment, s->offset, s->text);
+	if (!s->error || !(s->oid.owner || s->oid.seq) || !damaged_add(arg, s))
+		tell(arg, s, s->error, "");
 }
 
 static int check_targets(struct fsck *f, struct cfs_loop *loop)
@@ -194,30 +219,38 @@ static struct object *object_find(struct fsck *f, const struct cfs_oid *oid)
 	return f->n_objects ? bsearch(&key, f->objects, f->n_objects, sizeof(key), object_cmp) : NULL;
 }
 
-static int oid_cmp(const void *a, const void *b)
+static int damaged_cmp(const void *a, const void *b)
 {
-	return memcmp(a, b, sizeof(struct cfs_oid));
+	return memcmp(&((const struct damaged *)a)->found.oid, &((const struct damaged *)b)->found.oid, sizeof(struct cfs_oid));
 }
 
-/* of the objects that were found damaged those stay that cannot be read: the cleaner may have left an old copy of others */
-static void forget_readable(struct fsck *f, struct cfs_loop *loop, struct cfs_store **stores)
+/* which of them another record stands in for: the cleaner has left an old one, or it was written again. The others are needed if a file has them */
+static void sort_damaged(struct fsck *f, struct cfs_loop *loop)
 {
-	size_t n = 0;
-
+	if (f->n_damaged)
+		qsort(f->damaged, f->n_damaged, sizeof(*f->damaged), damaged_cmp);
 	for (size_t i = 0; i < f->n_damaged; i++) {
-		const struct object *o = object_find(f, &f->damaged[i]);
+		struct damaged *d = &f->damaged[i];
+		const struct object *o = object_find(f, &d->found.oid);
 
-		if (!o || fsck_read_object(loop, stores[o->target], &o->oid, o->len))
-			f->damaged[n++] = f->damaged[i];
+		d->replaced = o && !fsck_read_object(loop, f->stores[o->target], &o->oid, o->len);
+		d->needed = !d->replaced && cfs_le64_to_cpu(d->found.oid.owner) == CFS_OID_OWNER_META;
 	}
-	f->n_damaged = n;
-	if (n)
-		qsort(f->damaged, n, sizeof(*f->damaged), oid_cmp);
 }
 
-static bool is_damaged(const struct fsck *f, const struct cfs_oid *oid)
+/* a file has this object: is it damaged? */
+static bool need_damaged(struct fsck *f, const struct cfs_oid *oid)
 {
-	return f->n_damaged && bsearch(oid, f->damaged, f->n_damaged, sizeof(*oid), oid_cmp);
+	struct damaged key = { .found.oid = *oid };
+	struct damaged *d = f->n_damaged ? bsearch(&key, f->damaged, f->n_damaged, sizeof(key), damaged_cmp) : NULL;
+
+	if (!d || d->replaced)
+		return false;
+	while (d > f->damaged && !damaged_cmp(d - 1, &key))
+		d--;
+	for (; d < f->damaged + f->n_damaged && !damaged_cmp(d, &key); d++)
+		d->needed = true;
+	return true;
 }
 
 /* what people know a file by; for lines that are printed: it takes its time */
@@ -229,6 +262,18 @@ static const char *file_name(struct fsck *f, uint64_t ino)
 	if (f->printed >= FINDINGS_PRINTED_MAX || cfs_meta_path(f->meta, ino, f->name, sizeof(f->name)))
 		snprintf(f->name, sizeof(f->name), "inode %" PRIu64 "%s", ino, ino ? "" : " (deleted)");
 	return f->name;
+}
+
+/* is one of this server's targets to have a copy? */
+static bool belongs_here(const struct fsck *f, const struct cfs_oid *oid)
+{
+	const uint32_t *group = f->map ? cfs_map_pg(f->map, oid) : NULL;
+
+	for (uint32_t i = 0; group && i < f->map->replicas; i++)
+		for (unsigned t = 0; t < CFS_NODE_TARGETS_MAX; t++)
+			if (f->stores[t] && f->ids[t] == group[i])
+				return true;
+	return !f->map;
 }
 
 static int on_extent(void *arg, uint64_t ino, const struct cfs_extent *e)
@@ -244,9 +289,11 @@ static int on_extent(void *arg, uint64_t ino, const struct cfs_extent *e)
 	o = object_find(f, &e->oid);
 	if (o)
 		o->used = true;
-	if (is_damaged(f, &e->oid))
-		finding(f, "error", "%s, offset %" PRIu64 ": object %" PRIx64 ".%" PRIx64 " cannot be read", file_name(f, ino), off,
-			owner, seq);
+	if (need_damaged(f, &e->oid))
+		finding(f, "error", "%s, offset %" PRIu64 ": object %" PRIx64 ".%" PRIx64 " cannot be read%s", file_name(f, ino), off,
+			owner, seq, f->map && f->map->replicas > 1 ? " here; other servers have copies" : "");
+	else if (!o && f->map)
+		f->missing += belongs_here(f, &e->oid);
 	else if (!o)
 		finding(f, "error", "%s, offset %" PRIu64 ": object %" PRIx64 ".%" PRIx64 " is on no target", file_name(f, ino), off,
 			owner, seq);
@@ -311,7 +358,7 @@ static int delete_garbage(struct fsck *f, struct cfs_loop *loop, struct cfs_stor
 	return rc;
 }
 
-static int drop_garbage(struct fsck *f, struct cfs_loop *loop, struct cfs_store **stores)
+static int drop_garbage(struct fsck *f, struct cfs_loop *loop)
 {
 	uint64_t deleted = 0;
 
@@ -324,7 +371,7 @@ static int drop_garbage(struct fsck *f, struct cfs_loop *loop, struct cfs_store 
 		return 0;
 	f->told_ns = cfs_clock_boot_ns(cfs_loop_clock(loop));
 	for (unsigned t = 0; t < CFS_NODE_TARGETS_MAX && f->repair; t++) {
-		int rc = stores[t] ? delete_garbage(f, loop, stores[t], t, &deleted) : 0;
+		int rc = f->stores[t] ? delete_garbage(f, loop, f->stores[t], t, &deleted) : 0;
 
 		if (rc)
 			return cmd_fail(FSCK_OPERATIONAL, "fsck", "%s: cannot delete objects, %" PRIu64 " of %" PRIu64 " were: %s",
@@ -377,85 +424,159 @@ static int check_meta(struct fsck *f)
 }
 
 /* ---- 3 and 4 -------------------------------------------------------------------------------------- */
-static int check_state(struct fsck *f, struct cfs_loop *loop)
+static void close_all(struct fsck *f, struct cfs_loop *loop)
 {
-	struct cfs_store *stores[CFS_NODE_TARGETS_MAX] = { NULL };
-	struct cfs_dev *devs[CFS_NODE_TARGETS_MAX] = { NULL };
-	struct cfs_meta_params mp = { .map_bytes = CFS_GIB };
-	char err[512] = "", path[4096];
-	int rc = 0;
+	cfs_meta_close(f->meta);
+	f->meta = NULL;
+	cfs_map_free(f->map);
+	f->map = NULL;
+	for (unsigned i = 0; i < CFS_NODE_TARGETS_MAX; i++) {
+		if (f->stores[i])
+			fsck_close_store(loop, f->stores[i]);
+		cfs_dev_close(f->devs[i]);
+		f->stores[i] = NULL;
+		f->devs[i] = NULL;
+	}
+}
 
+static int open_stores(struct fsck *f, struct cfs_loop *loop)
+{
 	for (unsigned i = 0; i < CFS_NODE_TARGETS_MAX; i++) {
 		struct cfs_store_params sp = { .clock = cfs_loop_clock(loop) };
 		struct cfs_store_stat st;
+		char err[512] = "";
+		int rc;
 
 		if (!f->cfg.targets[i])
 			continue;
-		rc = cfs_dev_open(loop, f->cfg.targets[i], 0, &devs[i]);
-		sp.dev = devs[i];
+		rc = cfs_dev_open(loop, f->cfg.targets[i], 0, &f->devs[i]);
+		sp.dev = f->devs[i];
 		if (!rc)
-			rc = cfs_store_open(&sp, &stores[i], err, sizeof(err));
-		if (!rc)
-			rc = list_store(f, stores[i], i);
-		if (rc) {
-			rc = cmd_fail(FSCK_OPERATIONAL, "fsck", "%s: %s", f->cfg.targets[i], err[0] ? err : strerror(-rc));
-			goto out;
-		}
-		cfs_store_stat(stores[i], &st);
-		memcpy(mp.cluster, st.cluster, sizeof(mp.cluster));
+			rc = cfs_store_open(&sp, &f->stores[i], err, sizeof(err));
+		if (rc)
+			return cmd_fail(FSCK_OPERATIONAL, "fsck", "%s: %s", f->cfg.targets[i], err[0] ? err : strerror(-rc));
+		cfs_store_stat(f->stores[i], &st);
+		memcpy(f->cluster, st.cluster, sizeof(f->cluster));
+		f->ids[i] = st.target_id;
 	}
-	memcpy(f->cluster, mp.cluster, sizeof(f->cluster));
-	if (f->n_objects)
-		qsort(f->objects, f->n_objects, sizeof(*f->objects), object_cmp);
+	return 0;
+}
 
+/* the map in the state, if it has targets of other servers */
+static int look_at_map(struct fsck *f)
+{
+	uint8_t *bytes = malloc(CFS_BODY_MAX);
+	const char *why = "";
+	uint32_t len = 0, ours = 0;
+	int rc = bytes ? cfs_meta_map(f->meta, bytes, &len) : -ENOMEM;
+
+	if (!rc)
+		rc = cfs_map_decode(bytes, len, &f->map, &why);
+	free(bytes);
+	if (rc == -ENOENT)
+		return 0;
+	if (rc)
+		return cmd_fail(FSCK_OPERATIONAL, "fsck", "the cluster map in %s cannot be read: %s", f->cfg.state_dir, why[0] ? why : strerror(-rc));
+	for (unsigned i = 0; i < CFS_NODE_TARGETS_MAX; i++)
+		ours += f->stores[i] && cfs_map_target(f->map, f->ids[i]);
+	if (ours == f->map->n_targets) {
+		cfs_map_free(f->map);
+		f->map = NULL;
+	}
+	return 0;
+}
+
+static int open_meta(struct fsck *f)
+{
+	struct cfs_meta_params mp = { .map_bytes = CFS_GIB };
+	char err[512] = "", path[PATH_MAX];
+	int rc;
+
+	memcpy(mp.cluster, f->cluster, sizeof(mp.cluster));
 	snprintf(path, sizeof(path), "%s/shard0", f->cfg.state_dir);
 	mp.path = path;
 	rc = cfs_meta_open(&mp, &f->meta, err, sizeof(err));
-	if (rc) {
-		rc = cmd_fail(FSCK_OPERATIONAL, "fsck", "%s: %s", path, err[0] ? err : strerror(-rc));
-		goto out;
-	}
+	if (rc)
+		return cmd_fail(FSCK_OPERATIONAL, "fsck", "%s: %s", path, err[0] ? err : strerror(-rc));
+	return look_at_map(f);
+}
+
+static int open_all(struct fsck *f, struct cfs_loop *loop)
+{
+	int rc = open_stores(f, loop);
+
+	return rc ? rc : open_meta(f);
+}
+
+static int check_state(struct fsck *f, struct cfs_loop *loop)
+{
+	int rc = 0;
+
+	for (unsigned i = 0; i < CFS_NODE_TARGETS_MAX && !rc; i++)
+		rc = f->stores[i] ? list_store(f, f->stores[i], i) : 0;
+	if (rc)
+		return cmd_fail(FSCK_OPERATIONAL, "fsck", "the objects cannot be listed: %s", strerror(-rc));
+	if (f->n_objects)
+		qsort(f->objects, f->n_objects, sizeof(*f->objects), object_cmp);
 	rc = check_meta(f);
 	if (rc >= 0) {
-		forget_readable(f, loop, stores);
+		sort_damaged(f, loop);
 		rc = cfs_meta_walk_extents(f->meta, on_extent, f);
 	}
-	if (rc < 0) {
-		rc = cmd_fail(FSCK_OPERATIONAL, "fsck", "%s: cannot read the metadata: %s", path, strerror(-rc));
-		goto out;
-	}
+	if (rc < 0)
+		return cmd_fail(FSCK_OPERATIONAL, "fsck", "%s/shard0: cannot read the metadata: %s", f->cfg.state_dir, strerror(-rc));
+	tell_damaged(f);
+	if (f->missing)
+		finding(f, "note", "%" PRIu64 " extents have no copy here that should be: the server gets them from others when it runs", f->missing);
 	mark_dead(f, f->meta);
-	rc = drop_garbage(f, loop, stores);
-out:
-	cfs_meta_close(f->meta);
-	for (unsigned i = 0; i < CFS_NODE_TARGETS_MAX; i++) {
-		if (stores[i])
-			fsck_close_store(loop, stores[i]);
-		cfs_dev_close(devs[i]);
-	}
+	return f->map ? 0 : drop_garbage(f, loop);
+}
+
+/* 2 to 4 of the only server */
+static int check_alone(struct fsck *f, struct cfs_loop *loop)
+{
+	char err[512] = "";
+	int rc;
+
+	close_all(f, loop);
+	if (fsck_node_run(loop, &f->cfg, false, err, sizeof(err)))
+		return cmd_fail(f->errors || f->n_damaged ? FSCK_ERRORS : FSCK_OPERATIONAL, "fsck", "recovery failed: %s", err);
+	rc = open_all(f, loop);
+	if (!rc)
+		rc = check_state(f, loop);
+	close_all(f, loop);
+	/* the log knows nothing of what was mended: a checkpoint makes it what a restart begins with */
+	if (!rc && f->mended && fsck_node_run(loop, &f->cfg, true, err, sizeof(err)))
+		rc = cmd_fail(FSCK_OPERATIONAL, "fsck", "repaired, but cannot take a checkpoint: %s", err);
 	return rc;
+}
+
+/* 3 and 4 of one of several */
+static int check_member(struct fsck *f, struct cfs_loop *loop)
+{
+	if (!f->map)
+		return cmd_fail(FSCK_OPERATIONAL, "fsck", "the targets' own records were looked at; there is no metadata here: start the server, and stop it");
+	if (f->repair)
+		return cmd_fail(FSCK_OPERATIONAL, "fsck",
+				"one of several servers cannot be repaired by itself: without %s/shard0 it makes its metadata anew", f->cfg.state_dir);
+	return check_state(f, loop);
 }
 
 static int run(struct fsck *f)
 {
 	struct cfs_loop *loop = NULL;
-	char err[512] = "";
 	int rc = cfs_dev_loop_create(256, (const char *const *)f->cfg.targets, CFS_NODE_TARGETS_MAX, &loop);
 
 	if (rc)
 		return cmd_fail(FSCK_OPERATIONAL, "fsck", "io_uring: %s", strerror(-rc));
 	rc = check_targets(f, loop);
-	if (!rc && f->cfg.n_members)	/* what the log's end is only a majority knows */
-		rc = cmd_fail(f->errors ? FSCK_ERRORS : FSCK_OPERATIONAL, "fsck",
-			      "the targets' own records were looked at; the metadata of a cluster of several servers cannot be checked yet");
-	if (!rc && fsck_node_run(loop, &f->cfg, false, err, sizeof(err)))
-		rc = cmd_fail(f->errors ? FSCK_ERRORS : FSCK_OPERATIONAL, "fsck", "recovery failed: %s", err);
 	if (!rc)
-		rc = check_state(f, loop);
-	/* the log knows nothing of what was mended: a checkpoint makes it what a restart begins with */
-	if (!rc && f->mended && fsck_node_run(loop, &f->cfg, true, err, sizeof(err)))
-		rc = cmd_fail(FSCK_OPERATIONAL, "fsck", "repaired, but cannot take a checkpoint: %s", err);
+		rc = open_all(f, loop);
+	if (!rc)
+		rc = f->map || f->cfg.n_members || f->cfg.n_join ? check_member(f, loop) : check_alone(f, loop);
+	close_all(f, loop);
 	cfs_loop_destroy(loop);
+	tell_damaged(f);	/* if it did not come to that: all of them */
 	return rc;
 }
 

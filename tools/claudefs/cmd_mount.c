@@ -9,6 +9,7 @@
 
 #include <errno.h>
 #include <getopt.h>
+#include <mntent.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -21,12 +22,28 @@
 
 static void usage(FILE *f)
 {
-	fputs("Usage: claudefs mount [-f] [-s] [-o OPTION[,OPTION]...] SERVER[:PORT][,SERVER...] DIR\n"
+	fputs("Usage: claudefs mount [-f] [-s] [-o OPTION[,OPTION]...] SERVER[:PORT][,SERVER...][:/[SUBDIR]] DIR\n"
 	      "Mounts the file system that SERVER serves at DIR; unmount with umount(8).\n"
 	      "  -f          stay in the foreground\n"
 	      "  -o OPTIONS  ro, allow_other, cachedir=DIR, cachesize=SIZE, dirtysize=SIZE, cache_entries=N,\n"
-	      "              hard, softerr, timeo=SECONDS, cache=strict|none, persist: see mount.claudefs(8)\n"
+	      "              hard, softerr, timeo=SECONDS, cache=strict|none, persist, tls=DIR: see mount.claudefs(8)\n"
 	      "  -s          ignore options that are not known\n", f);
+}
+
+/* `mount -a` asks again for what it has mounted already, if that is a directory of a file system and not its root */
+static bool is_there(const struct cfs_mount_opts *o)
+{
+	FILE *f = setmntent("/proc/self/mounts", "re");
+	char buf[3 * PATH_MAX];
+	struct mntent e;
+	bool there = false;
+
+	while (f && getmntent_r(f, &e, buf, sizeof(buf)))
+		if (!strcmp(e.mnt_dir, o->mountpoint))
+			there = !strcmp(e.mnt_type, "fuse.claudefs") && !strcmp(e.mnt_fsname, o->source);
+	if (f)
+		endmntent(f);
+	return there;
 }
 
 /* how this program is called to go on with a mount that outlives it: all that was said, with the mount point spelled out. To be freed */
@@ -129,6 +146,10 @@ static int run(int argc, char **argv, bool helper)
 		goto out;
 	}
 	snprintf(o->mountpoint, sizeof(o->mountpoint), "%s", dir);
+	if (helper && o->subdir[0] && is_there(o)) {
+		rc = MOUNT_OK;
+		goto out;
+	}
 	again = restart_args(o, options, n_options, sloppy, argv[optind]);
 	if (!again) {
 		rc = cmd_fail(MOUNT_SYSERR, "mount", "out of memory");

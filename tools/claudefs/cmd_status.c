@@ -6,8 +6,7 @@
 #include "cmd.h"
 #include "status_summary.h"
 
-#include "rpc/codec.h"
-#include "rpc/conn.h"
+#include "claudefs/wire.h"
 
 #include <errno.h>
 #include <getopt.h>
@@ -16,42 +15,17 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#define TIMEOUT_MS 5000u
 #define DEPTH_MAX 8
 
 static void usage(FILE *f)
 {
-	fputs("Usage: claudefs status [--all | --json] [HOST:PORT | MOUNTPOINT]\n"
+	fputs("Usage: claudefs status [--all | --json] [--tls DIR] [HOST:PORT | MOUNTPOINT]\n"
 	      "The state of a server (default 127.0.0.1:9510) or of a mount on this machine, in some lines; those with a\n"
 	      "\"!\" tell what is not as it should be.\n"
 	      "  --all   everything that it knows of itself\n"
 	      "  --json  the same for programs\n"
+	      "  --tls   credentials, for a server that wants them (default: $CLAUDEFS_TLS)\n"
 	      "Exits 0 when it answers, 1 when it does not.\n", f);
-}
-
-int cmd_ask_server(const char *addr, char *buf, uint32_t max, uint32_t *ret_len)
-{
-	uint64_t deadline = cfs_boot_ns() + TIMEOUT_MS * CFS_NSEC_PER_MSEC;
-	struct cfs_rpc_reply r = { .body = buf, .body_max = max };
-	struct cfs_rpc_conn *conn = NULL;
-	struct cfs_hello_rep hello;
-	struct cfs_msg_hdr hdr;
-	int rc;
-
-	rc = cfs_rpc_connect(addr, TIMEOUT_MS, &conn);
-	if (rc)
-		return rc;
-	rc = cfs_rpc_hello(conn, CFS_ROLE_ADMIN, 0, NULL, &hello, -1, deadline);
-	if (!rc) {
-		cfs_hdr_init(&hdr, CFS_OP_STATUS);
-		rc = cfs_rpc_call(conn, &hdr, NULL, 0, NULL, 0, &r, -1, deadline);
-	}
-	if (!rc)
-		rc = (int)cfs_le32_to_cpu(r.hdr.status);
-	if (!rc)
-		*ret_len = r.body_len;
-	cfs_rpc_close(conn);
-	return rc > 0 ? -EPROTO : rc;
 }
 
 /* "key: value" lines, objects and arrays indented below their key */
@@ -99,9 +73,10 @@ void cmd_print_value(const char *key, json_t *v, int depth)
 int cmd_status(int argc, char **argv)
 {
 	static const struct option opts[] = {
-		{ "all", no_argument, NULL, 'a' }, { "json", no_argument, NULL, 'j' }, { "help", no_argument, NULL, 'h' }, { 0 },
+		{ "all", no_argument, NULL, 'a' }, { "json", no_argument, NULL, 'j' }, { "tls", required_argument, NULL, 't' },
+		{ "help", no_argument, NULL, 'h' }, { 0 },
 	};
-	const char *target = "127.0.0.1:9510";
+	const char *target = "127.0.0.1:9510", *tls = NULL;
 	char *buf = NULL;
 	bool json = false, all = false, is_dir;
 	uint32_t len = 0;
@@ -114,6 +89,7 @@ int cmd_status(int argc, char **argv)
 		switch (c) {
 		case 'a': all = true; break;
 		case 'j': json = true; break;
+		case 't': tls = optarg; break;
 		case 'h': usage(stdout); return CMD_OK;
 		default: usage(stderr); return CMD_USAGE;
 		}
@@ -126,6 +102,8 @@ int cmd_status(int argc, char **argv)
 		target = argv[optind];
 	/* a hung mount must not hang us: a path is told by its look, not by stat() alone */
 	is_dir = strchr(target, '/') || (!strchr(target, ':') && !stat(target, &st));
+	if (!is_dir && cmd_use_tls("status", tls))
+		return CMD_FAIL;
 
 	buf = malloc(CFS_BODY_MAX + 1);
 	if (!buf)
@@ -136,8 +114,7 @@ int cmd_status(int argc, char **argv)
 		goto out;
 	}
 	if (rc) {
-		rc = cmd_fail(CMD_FAIL, "status", "%s: %s%s", target, strerror(-rc),
-			      rc == -ECONNREFUSED ? ": is claudefsd running?" : "");
+		rc = cmd_fail_server("status", target, rc);
 		goto out;
 	}
 	buf[len] = 0;

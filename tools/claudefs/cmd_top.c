@@ -20,11 +20,11 @@
 
 static void usage(FILE *f)
 {
-	fputs("Usage: claudefs top [--once] [--interval SECONDS] [--json] MOUNTPOINT | HOST:PORT\n"
+	fputs("Usage: claudefs top [--once] [--interval SECONDS] [--json] [--tls DIR] MOUNTPOINT | HOST:PORT\n"
 	      "Shows what a mount or a server is doing, each second or SECONDS: requests by operation with their latencies; of a mount:\n"
 	      "who answered them, leases, the hottest files; of a server: the log, leases, data. Ends with q, or with --once after the\n"
 	      "first interval. --json prints an object a line. Only root and who mounted may look at a mount. docs/observability.md\n"
-	      "explains the columns.\n", f);
+	      "explains the columns. --tls: credentials, for a server that wants them (default: $CLAUDEFS_TLS).\n", f);
 }
 
 /* ---- numbers out of samples ------------------------------------------------------------------- */
@@ -204,7 +204,7 @@ static int run(struct top *t, bool raw)
 int cmd_top(int argc, char **argv)
 {
 	static const struct option opts[] = {
-		{ "json", no_argument, NULL, 'j' }, { "once", no_argument, NULL, '1' },
+		{ "json", no_argument, NULL, 'j' }, { "tls", required_argument, NULL, 't' }, { "once", no_argument, NULL, '1' },
 		{ "interval", required_argument, NULL, 'i' }, { "help", no_argument, NULL, 'h' }, { 0 },
 	};
 	struct top t = { .interval_ms = 1000, .fd = -1 };
@@ -218,6 +218,7 @@ int cmd_top(int argc, char **argv)
 
 		switch (c) {
 		case 'j': t.json = true; break;
+		case 't': t.tls = optarg; break;
 		case '1': t.once = true; break;
 		case 'i':
 			s = strtod(optarg, &end);

@@ -23,6 +23,8 @@ static const struct verb {
 	{ "umount", cmd_umount, "unmount it, and wait until all is saved" },
 	{ "status", cmd_status, "show the state of a server or of a mount" },
 	{ "doctor", cmd_doctor, "what this machine offers, what is used, and why not" },
+	{ "member", cmd_member, "list the servers of a cluster, add and remove one" },
+	{ "cert", cmd_cert, "make, list and revoke the certificates of a cluster" },
 	{ "tier", cmd_tier, "show a mount's tiers, or switch one on or off" },
 	{ "upgrade", cmd_upgrade, "replace the process of a mount by the program installed now" },
 	{ "top", cmd_top, "what a mount is doing: operations, times, hit rates, hot files" },

@@ -9,6 +9,8 @@
 #include <jansson.h>
 #include <string.h>
 
+#define RENEW_S (30 * 86400)	/* before a certificate expires */
+
 static const char *size(json_int_t bytes, char buf[32])
 {
 	return cmd_human((uint64_t)bytes, buf, 32);
@@ -26,6 +28,21 @@ static void print_time(json_int_t ms)
 		printf("%lld h", s / 3600);
 	else
 		printf("%lld days", s / 86400);
+}
+
+static void print_tls(json_t *root)
+{
+	const char *name, *role;
+	json_int_t expires;
+	char date[16];
+
+	if (json_unpack(root, "{s:{s:s, s:s, s:I}}", "tls", "name", &name, "role", &role, "expires", &expires)) {
+		puts("tls       off: nothing is authenticated or encrypted");
+		return;
+	}
+	printf("tls       as %s %s, until %s\n", role, name, cmd_date(expires, date));
+	if (expires < time(NULL) + RENEW_S)
+		puts("! its certificate has less than 30 days left, and its connections end with it: renew it (claudefs cert issue)");
 }
 
 /* ---- a server ------------------------------------------------------------------------------------ */
@@ -60,20 +77,27 @@ static void print_target(json_t *t)
 /* of a group of several servers */
 static void print_members(json_t *root)
 {
-	const char *role = "?", *leader = "", *addr;
+	const char *role = "?", *leader = "", *addr, *part;
 	json_t *members = NULL, *m;
 	json_int_t heard;
-	size_t i;
+	size_t i, count = 0;
 	int here;
 
 	json_unpack(root, "{s?o, s?{s?s, s?s}}", "members", &members, "raft", "role", &role, "leader_address", &leader);
 	if (!json_array_size(members))
 		return;
-	printf("cluster   %zu servers, led by %s\n", json_array_size(members),
+	json_array_foreach(members, i, m) {
+		part = "";
+		json_unpack(m, "{s?s}", "part", &part);
+		count += strcmp(part, "none") && strcmp(part, "waiting");
+	}
+	printf("cluster   %zu server%s, led by %s\n", count, count == 1 ? "" : "s",
 	       !strcmp(role, "leader") ? "this one" : *leader ? leader : "nobody at the moment");
 	json_array_foreach(members, i, m) {
-		addr = "?", heard = -1, here = 1;
-		json_unpack(m, "{s?s, s?b, s?I}", "address", &addr, "here", &here, "heard_ms", &heard);
+		addr = "?", part = "", heard = -1, here = 1;
+		json_unpack(m, "{s?s, s?s, s?b, s?I}", "address", &addr, "part", &part, "here", &here, "heard_ms", &heard);
+		if (!strcmp(part, "leaving"))
+			printf("! server %s is being removed: it has to run until others have copies of what it holds\n", addr);
 		if (here)
 			continue;
 		printf("! server %s has not been heard of", addr);
@@ -105,6 +129,7 @@ void status_print_server(const char *addr, json_t *root)
 	printf("space     %s free of %s\n", size(free_bytes, a), size(total, b));
 	printf("contents  %lld files and directories, %s of data\n", (long long)inodes, size(data, a));
 	printf("mounts    %lld\n", (long long)sessions);
+	print_tls(root);
 	json_array_foreach(targets, i, t)
 		print_target(t);
 	if (grace)
@@ -127,6 +152,7 @@ void status_print_mount(json_t *root)
 	printf("cached    %lld directories, %lld names, %lld attributes, %s of data\n", (long long)dirs, (long long)names, (long long)attrs,
 	       size(cached, a));
 	printf("unsaved   %s\n", size(dirty, b));
+	print_tls(root);
 	json_object_foreach(tiers, key, t) {
 		const char *is = "?", *why = "";
 

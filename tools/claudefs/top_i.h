@@ -14,6 +14,7 @@ struct json_t;
 
 struct top {
 	const char *target;		/* a mount point, or HOST:PORT */
+	const char *tls;		/* --tls, or NULL */
 	const struct top_view *view;
 	bool json, once, screen;	/* screen: drawn anew for each interval */
 	unsigned interval_ms;

@@ -24,8 +24,7 @@ static json_t *server_sample(struct top *t, int *ret_code)
 	}
 	free(buf);
 	if (rc)
-		*ret_code = cmd_fail(CMD_FAIL, "top", "%s: %s%s", t->target, strerror(-rc),
-				     rc == -ECONNREFUSED ? ": is claudefsd running?" : "");
+		*ret_code = cmd_fail_server("top", t->target, rc);
 	else
 		json_object_set_new(doc, "taken_ns", json_integer((json_int_t)cfs_boot_ns()));
 	return doc;
@@ -33,8 +32,8 @@ static json_t *server_sample(struct top *t, int *ret_code)
 
 static int server_open(struct top *t)
 {
-	(void)t;	/* each sample has a connection of its own: a server that starts again is no end */
-	return 0;
+	/* each sample has a connection of its own: a server that starts again is no end */
+	return cmd_use_tls("top", t->tls);
 }
 
 static void server_close(struct top *t)

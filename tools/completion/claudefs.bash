@@ -27,11 +27,12 @@ _claudefs_mount_options()
 	if [[ $cur = *,* ]]; then done=${cur%,*}, cur=${cur##*,} name=''; fi
 	case ${name##*,} in
 	cache) _claudefs_words "$cur" 'strict none' ;;
+	local_lock) _claudefs_words "$cur" 'none flock posix all' ;;
 	uring | passthrough | bpf | persist) _claudefs_words "$cur" 'auto on off' ;;
-	cachedir | log) _claudefs_files "$cur" ;;
+	cachedir | log | tls) _claudefs_files "$cur" ;;
 	'') mapfile -t COMPREPLY < <(compgen -P "$done" -W 'ro rw nosuid suid nodev dev noexec exec sync async dirsync allow_other
-		cachedir= cachesize= dirtysize= cache_entries= hard softerr timeo= cache= through nothrough uring= passthrough= pass_min=
-		pass_max= bpf= bpf_mem= metrics= persist persist_deaths= workers_max= log= debug' -- "$cur") ;;
+		cachedir= cachesize= dirtysize= cache_entries= hard softerr timeo= cache= local_lock= through nothrough locklease nolocklease uring= passthrough= pass_min=
+		pass_max= bpf= bpf_mem= metrics= persist persist_deaths= workers_max= tls= log= debug' -- "$cur") ;;
 	esac
 }
 
@@ -41,14 +42,17 @@ _claudefs()
 
 	COMPREPLY=()
 	if [ "$COMP_CWORD" -eq 1 ]; then
-		_claudefs_words "$cur" 'format device mount umount status tier upgrade top trace doctor fsck --help --version'
+		_claudefs_words "$cur" 'format device mount umount status member cert tier upgrade top trace doctor fsck --help --version'
 		return
 	fi
 	if [ "$verb" = mount ] && _claudefs_after_o; then _claudefs_mount_options "$cur"; return; fi
 	case $prev in
 	--config) _claudefs_files "$cur"; return ;;
-	--size | --cluster | --target-id | --seconds | --interval | --count) return ;;
+	--tls) _claudefs_dirs "$cur"; return ;;
+	--days | --size | --cluster | --target-id | --seconds | --interval | --count) return ;;
 	device) _claudefs_words "$cur" 'ls bench --help'; return ;;
+	member) _claudefs_words "$cur" 'ls add remove copies --json --tls --help'; return ;;
+	cert) _claudefs_words "$cur" 'init issue revoke ls --days --json --help'; return ;;
 	esac
 	case $verb:$cur in
 	format:-*) _claudefs_words "$cur" '--size --force --yes --cluster --target-id --json --help' ;;
@@ -60,13 +64,15 @@ _claudefs()
 		fi ;;
 	umount:-*) _claudefs_words "$cur" '-f -l --help' ;;
 	mount:-*) _claudefs_words "$cur" '-o -f -s --help' ;;
-	status:-*) _claudefs_words "$cur" '--all --json --help' ;;
+	status:-*) _claudefs_words "$cur" '--all --json --tls --help' ;;
+	member:-*) _claudefs_words "$cur" '--json --tls --help' ;;
+	cert:-*) _claudefs_words "$cur" '--days --json --help' ;;
 	doctor:-* | tier:-*) _claudefs_words "$cur" '--json --help' ;;
 	upgrade:-*) _claudefs_words "$cur" '--help' ;;
-	top:-*) _claudefs_words "$cur" '--once --interval --json --help' ;;
+	top:-*) _claudefs_words "$cur" '--once --interval --json --tls --help' ;;
 	trace:-*) _claudefs_words "$cur" '--count --json --help' ;;
 	fsck:-*) _claudefs_words "$cur" '--config --repair --json --help' ;;
-	status:* | mount:* | umount:* | tier:* | upgrade:* | top:*) _claudefs_dirs "$cur" ;;
+	status:* | mount:* | umount:* | tier:* | upgrade:* | top:* | cert:*) _claudefs_dirs "$cur" ;;
 	trace:* | format:* | device:*) _claudefs_files "$cur" ;;
 	esac
 }
@@ -92,12 +98,12 @@ _claudefsd()
 	COMPREPLY=()
 	case $prev in
 	-c | --config | --target | --log-file | --pid-file) _claudefs_files "$cur" ;;
-	--state-dir) _claudefs_dirs "$cur" ;;
+	--state-dir | --tls) _claudefs_dirs "$cur" ;;
 	--log-level) _claudefs_words "$cur" 'error warning info debug' ;;
 	--sched) _claudefs_words "$cur" 'auto ext off' ;;
 	--listen | --advertise | --metrics-port) ;;
 	*) _claudefs_words "$cur" '--config --listen --advertise --target --state-dir --log-file --log-level --metrics-port --sched
-		--pid-file --foreground --daemon --check-config --help --version' ;;
+		--tls --pid-file --foreground --daemon --check-config --help --version' ;;
 	esac
 }
 complete -F _claudefs claudefs

@@ -13,6 +13,8 @@
 
 #include "base/base.h"
 
+#include <claudefs/wire.h>
+
 #define KEEPALIVE_IDLE_S	10
 #define KEEPALIVE_EVERY_S	5
 #define KEEPALIVE_PROBES	4
@@ -74,6 +76,15 @@ int cfs_addr_parse(const char *text, bool numeric, struct cfs_addr *ret_addrs, u
 	}
 	freeaddrinfo(list);
 	return n ? (int)n : -ENOENT;
+}
+
+int cfs_addr_full(const char *text, char *out, size_t size)
+{
+	const char *colon = strrchr(text, ':');
+	bool has_port = colon && !strchr(colon, ']');
+	int n = has_port ? snprintf(out, size, "%s", text) : snprintf(out, size, "%s:%u", text, CFS_DEFAULT_PORT);
+
+	return (size_t)n < size ? 0 : -EINVAL;
 }
 
 void cfs_addr_format(const struct sockaddr *sa, char *text, size_t size)

@@ -21,6 +21,8 @@ struct cfs_addr {
  * Return: how many (1 .. max), -EINVAL malformed, -ENOENT unknown name, -EAGAIN the resolver failed for now.
  */
 int cfs_addr_parse(const char *text, bool numeric, struct cfs_addr *ret_addrs, unsigned max);
+/* a text with CFS_DEFAULT_PORT where it names none; a v6 address in brackets. 0, or -EINVAL: too long */
+int cfs_addr_full(const char *text, char *out, size_t size);
 /* "1.2.3.4:5" or "[::1]:5" */
 void cfs_addr_format(const struct sockaddr *sa, char *text, size_t size);
 /* do both ends of a connected socket live on this machine? */

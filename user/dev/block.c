@@ -179,6 +179,8 @@ static void block_complete(struct cfs_ring_op *op, int32_t res, uint32_t cqe_fla
 	}
 	free(p->rest);
 	b->pending--;
+	if (result == -ENODATA || result == -EILSEQ)	/* so the block layer calls a bad sector and wrong protection information (blk_errors) */
+		result = -EIO;
 	if (result < 0) {
 		b->dev.stat.errors++;
 		b->dev.stat.gone |= !b->is_file && (result == -ENODEV || result == -ENXIO);
@@ -580,37 +582,41 @@ static int identify(struct block_dev *b, const struct stat *st)
 /*
  * The kernel takes a dead process's io_uring apart in the background, and lets go of the files that were
  * registered with it only then: up to a second later on Linux 6.1. So who finds a device taken waits a little.
+ * The holder may be our own ring, too: a kernel worker that drops a request after its completion was taken leaves the freeing to our
+ * next io_uring_enter() (IORING_SETUP_DEFER_TASKRUN).
  */
 #define TAKEN_WAIT_MS 3000u
 #define TAKEN_STEP_MS 50u
 
-static bool wait_for_holder(unsigned *waited_ms)
+static bool wait_for_holder(const struct block_dev *b, unsigned *waited_ms)
 {
 	if (*waited_ms >= TAKEN_WAIT_MS)
 		return false;
 	usleep(TAKEN_STEP_MS * 1000);
+	if (b->loop)
+		io_uring_get_events(cfs_loop_ring(b->loop));	/* completions stay in the ring for the next turn */
 	*waited_ms += TAKEN_STEP_MS;
 	return true;
 }
 
-static int open_waiting(const char *path, int oflags, unsigned *waited_ms)
+static int open_waiting(const struct block_dev *b, const char *path, int oflags, unsigned *waited_ms)
 {
 	int fd;
 
 	do {
 		fd = open(path, oflags);
-	} while (fd < 0 && errno == EBUSY && wait_for_holder(waited_ms));
+	} while (fd < 0 && errno == EBUSY && wait_for_holder(b, waited_ms));
 	return fd;
 }
 
 /* nobody else writes here. -EBUSY if somebody does */
-static int lock_exclusively(int fd, unsigned *waited_ms)
+static int lock_exclusively(const struct block_dev *b, unsigned *waited_ms)
 {
 	int rc;
 
 	do {
-		rc = set_lock(fd, F_WRLCK);
-	} while ((rc == -EAGAIN || rc == -EACCES) && wait_for_holder(waited_ms));
+		rc = set_lock(b->fd, F_WRLCK);
+	} while ((rc == -EAGAIN || rc == -EACCES) && wait_for_holder(b, waited_ms));
 	return rc == -EAGAIN || rc == -EACCES ? -EBUSY : rc;
 }
 
@@ -641,7 +647,7 @@ int cfs_dev_block_open(struct cfs_loop *loop, const char *path, uint32_t flags,
 	snprintf(b->path, sizeof(b->path), "%s", path);
 	if (S_ISBLK(st.st_mode) && !readonly)
 		oflags |= O_EXCL;	/* not while it is mounted, or part of a RAID */
-	b->fd = open_waiting(path, oflags | O_DIRECT, &waited_ms);
+	b->fd = open_waiting(b, path, oflags | O_DIRECT, &waited_ms);
 	if (b->fd < 0 && errno == EINVAL) {
 		b->direct = false;
 		b->fd = open(path, oflags);
@@ -657,7 +663,7 @@ int cfs_dev_block_open(struct cfs_loop *loop, const char *path, uint32_t flags,
 		rc = -ENOTBLK;
 		goto err;
 	}
-	rc = readonly ? 0 : lock_exclusively(b->fd, &waited_ms);
+	rc = readonly ? 0 : lock_exclusively(b, &waited_ms);
 	if (!rc)
 		rc = identify(b, &st);
 	if (rc)

@@ -49,6 +49,14 @@ void tcp_conn_fail(struct tcp_conn *c, int err)
 	end_later(c);
 }
 
+void tcp_conn_alert(struct tcp_conn *c, int err)
+{
+	tcp_conn_fail(c, err);
+	tcp_tx_drop(c);
+	c->draining = true;
+	tcp_tx_dirty(c);
+}
+
 static void tcp_conn_close(struct cfs_conn *conn)
 {
 	struct tcp_conn *c = tcp_conn_of(conn);
@@ -56,7 +64,7 @@ static void tcp_conn_close(struct cfs_conn *conn)
 	if (c->closing)
 		return;
 	c->closing = true;
-	c->draining = c->connected && !tcp_tx_idle(c);
+	c->draining = tcp_conn_ready(c) && !tcp_tx_idle(c);
 	c->since_tick = c->t->ticks;
 	end_later(c);
 }
@@ -116,6 +124,13 @@ void tcp_conn_settle(struct tcp_conn *c)
 	}
 }
 
+static void conn_free(struct tcp_conn *c)
+{
+	cfs_tls_destroy(c->tls);
+	free(c->addrs);
+	free(c);
+}
+
 static void conn_end(struct tcp_conn *c)
 {
 	struct tcp_net *t = c->t;
@@ -125,8 +140,7 @@ static void conn_end(struct tcp_conn *c)
 	cfs_list_del(&c->link);
 	t->n_conns--;
 	c->conn.handler->on_close(&c->conn, c->err);
-	free(c->addrs);
-	free(c);
+	conn_free(c);
 }
 
 /* what calls of others have caused: on the next turn, outside of their calls */
@@ -167,7 +181,7 @@ static void tick_arm(struct tcp_net *t)
 		cfs_timer_set(clock, &t->timer, cfs_clock_boot_ns(clock) + TCP_TICK_NS);
 }
 
-static int conn_new(struct tcp_net *t, const struct cfs_conn_handler *handler, void *user,
+static int conn_new(struct tcp_net *t, bool accepting, const struct cfs_conn_handler *handler, void *user,
 		    struct tcp_conn **ret_c)
 {
 	struct tcp_conn *c;
@@ -185,10 +199,11 @@ static int conn_new(struct tcp_net *t, const struct cfs_conn_handler *handler, v
 	c->since_tick = c->rx_tick = t->ticks;
 	cfs_list_init(&c->end_link);
 	tcp_tx_init(c);
-	if (tcp_rx_init(c)) {
-		free(c);
+	if ((t->creds && cfs_tls_create(t->creds, accepting, &c->tls)) || tcp_rx_init(c)) {
+		conn_free(c);
 		return -ENOMEM;
 	}
+	c->conn.who = c->tls ? cfs_tls_peer(c->tls) : NULL;
 	cfs_list_add_tail(&t->conns, &c->link);
 	t->n_conns++;
 	tick_arm(t);
@@ -241,7 +256,7 @@ static void accepted(struct tcp_listener *l, int fd)
 		close(fd);	/* gone again */
 		return;
 	}
-	if (conn_new(t, l->handler, l->user, &c)) {
+	if (conn_new(t, true, l->handler, l->user, &c)) {
 		t->refused++;
 		close(fd);
 		return;
@@ -370,8 +385,7 @@ static void connect_done(struct cfs_ring_op *op, int32_t res, uint32_t flags)
 	c->ops--;
 	if (!c->closing && !res) {
 		conn_start(c);
-		if (c->txq)
-			tcp_tx_dirty(c);
+		tcp_tx_dirty(c);
 	} else if (!c->closing) {
 		close(c->fd);
 		c->fd = -1;
@@ -414,7 +428,7 @@ static int tcp_connect(struct cfs_net *net, const char *addr, const struct cfs_c
 	n = cfs_addr_parse(addr, true, numeric, 1);
 	if ((n < 0 && n != -ENOENT) || strlen(addr) >= sizeof(c->conn.peer))
 		return n == -EAGAIN ? n : -EINVAL;
-	rc = conn_new(t, handler, user, &c);
+	rc = conn_new(t, false, handler, user, &c);
 	if (rc)
 		return rc;
 	strcpy(c->conn.peer, addr);
@@ -440,8 +454,7 @@ err:
 	tcp_rx_fini(c);
 	cfs_list_del(&c->link);
 	t->n_conns--;
-	free(c->addrs);
-	free(c);
+	conn_free(c);
 	return rc;
 }
 
@@ -451,7 +464,7 @@ static void conn_tick(struct tcp_conn *c)
 {
 	uint32_t now = c->t->ticks;
 
-	if (!c->closing && !c->connected && now - c->since_tick > TCP_CONNECT_TICKS) {
+	if (!c->closing && !tcp_conn_ready(c) && now - c->since_tick > TCP_CONNECT_TICKS) {
 		tcp_conn_fail(c, -ETIMEDOUT);
 	} else if (!c->closing && c->connected && tcp_rx_stalled(c)) {
 		cfs_warn("net: closing connection with %s: a message stalled half received",
@@ -464,14 +477,30 @@ static void conn_tick(struct tcp_conn *c)
 	tcp_conn_settle(c);
 }
 
+/* true: that took time */
+static bool conn_recheck(struct tcp_conn *c)
+{
+	int rc = c->tls && !c->closing ? cfs_tls_recheck(c->tls) : 0;
+
+	if (rc < 0)
+		tcp_conn_alert(c, rc);
+	return rc;
+}
+
 static void tcp_tick(struct cfs_timer *timer)
 {
 	struct tcp_net *t = cfs_container_of(timer, struct tcp_net, timer);
 	struct cfs_list *pos;
+	unsigned rechecks = 0;
 
 	t->ticks++;
-	cfs_list_for_each(pos, &t->conns)
-		conn_tick(cfs_list_entry(pos, struct tcp_conn, link));
+	cfs_list_for_each(pos, &t->conns) {
+		struct tcp_conn *c = cfs_list_entry(pos, struct tcp_conn, link);
+
+		if (rechecks < TCP_RECHECKS_A_TICK)
+			rechecks += conn_recheck(c);
+		conn_tick(c);
+	}
 	cfs_list_for_each(pos, &t->listeners) {
 		struct tcp_listener *l = cfs_list_entry(pos, struct tcp_listener, link);
 
@@ -566,7 +595,7 @@ static const struct cfs_net_ops tcp_ops = {
 	.close = tcp_net_close,
 };
 
-int tcp_net_create(struct cfs_loop *loop, uint64_t payload_bytes, bool provided_buffers,
+int tcp_net_create(struct cfs_loop *loop, struct cfs_creds *creds, uint64_t payload_bytes, bool provided_buffers,
 		   struct cfs_net **ret_net)
 {
 	struct tcp_net *t = calloc(1, sizeof(*t));
@@ -576,11 +605,13 @@ int tcp_net_create(struct cfs_loop *loop, uint64_t payload_bytes, bool provided_
 		return -ENOMEM;
 	t->net.ops = &tcp_ops;
 	t->loop = loop;
+	t->creds = creds;
 	cfs_list_init(&t->conns);
 	cfs_list_init(&t->listeners);
 	cfs_list_init(&t->dirty);
 	cfs_list_init(&t->starved);
 	cfs_list_init(&t->nobufs);
+	cfs_list_init(&t->shaking);
 	cfs_list_init(&t->ending);
 	cfs_list_init(&t->quick);
 	t->timer.fn = tcp_tick;
@@ -588,7 +619,7 @@ int tcp_net_create(struct cfs_loop *loop, uint64_t payload_bytes, bool provided_
 	t->hook.last = true;
 	probe(t);
 	rc = cfs_pool_create(payload_bytes, &t->pool);
-	if (!rc && provided_buffers)
+	if (!rc && provided_buffers && !creds)
 		rc = tcp_rx_net_init(t);
 	if (rc) {
 		net_free(t);
@@ -600,7 +631,7 @@ int tcp_net_create(struct cfs_loop *loop, uint64_t payload_bytes, bool provided_
 	return 0;
 }
 
-int cfs_net_tcp_create(struct cfs_loop *loop, struct cfs_net **ret_net)
+int cfs_net_tcp_create(struct cfs_loop *loop, struct cfs_creds *creds, struct cfs_net **ret_net)
 {
-	return tcp_net_create(loop, CFS_NET_PAYLOAD_BYTES, true, ret_net);
+	return tcp_net_create(loop, creds, CFS_NET_PAYLOAD_BYTES, true, ret_net);
 }

@@ -18,12 +18,16 @@
 #include "net/frame.h"
 #include "net/net.h"
 #include "ring/loop.h"
+#include "tls/stream.h"
 
 #define TCP_TICK_NS		CFS_NSEC_PER_SEC
 #define TCP_CONNECT_TICKS	10u
 #define TCP_DRAIN_TICKS		2u	/* at least one whole second, for what is queued at close */
 #define TCP_ABORT_TICKS		4u	/* then what the peer has not acknowledged is dropped */
 #define TCP_STALL_TICKS		30u
+/* signatures take a millisecond, and thousands of mounts may come at once: Raft's heartbeats must not wait for them all */
+#define TCP_SHAKES_A_TURN	2u
+#define TCP_RECHECKS_A_TICK	128u
 #define TCP_BULK_MIN		(16u << 10)	/* payloads from here on: zero-copy send, direct receive */
 
 struct tcp_net;
@@ -71,6 +75,7 @@ struct tcp_conn {
 	struct tcp_net *t;
 	struct cfs_list link;		/* in t->conns */
 	int fd;
+	struct cfs_tls *tls;		/* NULL: in the clear */
 	uint32_t ops;			/* requests in the ring, but for zero-copy notifications */
 	uint32_t notifs;		/* of those */
 	int err;			/* for on_close */
@@ -85,17 +90,18 @@ struct tcp_conn {
 	bool rx_cancelling, rx_bulk;
 	uint8_t rx_small;		/* messages without bulk since the last one */
 	uint32_t rx_tick;		/* of the last byte */
-	struct cfs_list wait_link;	/* in t->starved or t->nobufs */
+	struct cfs_list wait_link;	/* in t->starved, t->nobufs or t->shaking */
 	bool starved;
 	uint16_t pend_head, pend_tail;	/* chunks that wait for a payload buffer, by buffer number */
-	uint8_t *own_buf;		/* when there is no ring of provided buffers */
-	uint32_t own_at, own_len;
+	uint8_t *own_buf;		/* when there is no ring of provided buffers, and for TLS */
+	uint32_t own_size, own_at, own_len;
 	struct cfs_frame frame;
 
 	/* sending */
 	struct tx_msg *txq, **txq_tail;
 	uint32_t tx_queued;
 	uint64_t tx_bytes;
+	uint32_t tx_sealed;		/* TLS: bytes of the first in txq that have gone */
 	struct tx_batch *tx;		/* being sent */
 	uint32_t tx_tick;
 	bool tx_zc;			/* peer is elsewhere, kernel can */
@@ -132,7 +138,8 @@ struct tcp_net {
 	struct cfs_net net;
 	struct cfs_loop *loop;
 	struct cfs_pool *pool;
-	struct cfs_list conns, listeners, dirty, starved, nobufs, ending;
+	struct cfs_creds *creds;
+	struct cfs_list conns, listeners, dirty, starved, nobufs, shaking, ending;
 	struct cfs_loop_hook hook;
 	struct cfs_timer timer;
 	uint32_t n_conns, ticks;
@@ -158,11 +165,18 @@ static inline struct tcp_conn *tcp_conn_of(struct cfs_conn *conn)
 	return cfs_container_of(conn, struct tcp_conn, conn);
 }
 
+/* can messages pass? */
+static inline bool tcp_conn_ready(const struct tcp_conn *c)
+{
+	return c->connected && (!c->tls || cfs_tls_ready(c->tls));
+}
+
 /* tcp.c */
 /* cfs_net_tcp_create() with a choice: a small pool, a kernel without provided buffers (tests) */
-int tcp_net_create(struct cfs_loop *loop, uint64_t payload_bytes, bool provided_buffers,
+int tcp_net_create(struct cfs_loop *loop, struct cfs_creds *creds, uint64_t payload_bytes, bool provided_buffers,
 		   struct cfs_net **ret_net);
 void tcp_conn_fail(struct tcp_conn *c, int err);		/* broken: on_close(err) follows */
+void tcp_conn_alert(struct tcp_conn *c, int err);		/* TLS has failed: the same, but the peer is told */
 void tcp_conn_settle(struct tcp_conn *c);			/* one step on its way out, if it is on it */
 void tcp_wake_later(struct tcp_net *t);
 

@@ -6,6 +6,9 @@
  * bulk, the multishot is cancelled and the rest of the payload received straight into its place; as long as
  * bulk keeps coming the connection stays with single receives, short ones for the headers, so that little
  * of a payload is copied. Who finds no payload buffer stops receiving: TCP then stops the peer.
+ *
+ * With TLS nothing can go straight to its place, and each connection receives into a buffer of its own, a large one while bulk comes. With
+ * shared ones, those who wait for a payload buffer could hold all that the others need to finish theirs.
  */
 #include <errno.h>
 #include <stdlib.h>
@@ -61,6 +64,18 @@ void tcp_rx_net_fini(struct tcp_net *t)
 static void rx_done(struct cfs_ring_op *op, int32_t res, uint32_t flags);
 static void cancel_done(struct cfs_ring_op *op, int32_t res, uint32_t flags);
 
+/* of an empty buffer; without memory it stays as it is */
+static void own_resize(struct tcp_conn *c, uint32_t size)
+{
+	uint8_t *buf = size != c->own_size ? aligned_alloc(64, size) : NULL;
+
+	if (!buf)
+		return;
+	free(c->own_buf);
+	c->own_buf = buf;
+	c->own_size = size;
+}
+
 int tcp_rx_init(struct tcp_conn *c)
 {
 	c->rx_op.done = rx_done;
@@ -69,7 +84,7 @@ int tcp_rx_init(struct tcp_conn *c)
 	cfs_list_init(&c->wait_link);
 	cfs_frame_init(&c->frame, c->t->pool);
 	if (!c->t->bufs) {
-		c->own_buf = aligned_alloc(64, RX_BUF_BYTES);
+		own_resize(c, RX_BUF_BYTES);
 		if (!c->own_buf)
 			return -ENOMEM;
 	}
@@ -144,7 +159,11 @@ void tcp_rx_arm(struct tcp_conn *c)
 		return;
 	sqe = cfs_loop_sqe(t->loop);
 	n = cfs_frame_direct(&c->frame, &place);
-	if (n >= TCP_BULK_MIN) {
+	if (c->tls) {
+		c->rx = RX_SINGLE;
+		own_resize(c, c->rx_bulk || n >= TCP_BULK_MIN ? CFS_TLS_SLICE_BYTES : RX_BUF_BYTES);
+		io_uring_prep_recv(sqe, c->fd, c->own_buf, c->own_size, 0);
+	} else if (n >= TCP_BULK_MIN) {
 		c->rx = RX_DIRECT;
 		io_uring_prep_recv(sqe, c->fd, place, cfs_min(n, (size_t)RX_DIRECT_MAX), MSG_WAITALL);
 	} else if (!t->bufs) {
@@ -179,14 +198,24 @@ static void deliver(struct tcp_conn *c)
 	cfs_frame_next(&c->frame);
 }
 
+/* is what stands in the place of a header TLS? */
+static bool rx_meets_tls(const struct tcp_conn *c)
+{
+	return !c->tls && cfs_tls_begins(&c->frame.msg.hdr, sizeof(c->frame.msg.hdr));
+}
+
 static void rx_bad(struct tcp_conn *c, int err)
 {
+	if (rx_meets_tls(c)) {
+		tcp_conn_fail(c, -CFS_TLS_E_REQUIRED);
+		return;
+	}
 	cfs_warn("net: closing connection with %s: bad message: %s", c->conn.peer, c->frame.why);
 	tcp_conn_fail(c, err);
 }
 
 /* parse buf[at, len); returns true when all was consumed or the connection is closing */
-static bool rx_parse(struct tcp_conn *c, const uint8_t *buf, uint32_t *at, uint32_t len)
+static bool parse_frames(struct tcp_conn *c, const uint8_t *buf, uint32_t *at, uint32_t len)
 {
 	do {
 		size_t used;
@@ -203,6 +232,31 @@ static bool rx_parse(struct tcp_conn *c, const uint8_t *buf, uint32_t *at, uint3
 		}
 	} while (*at < len && !c->closing);
 	return true;
+}
+
+/* the same of TLS; plaintext that has to wait stays in the stream */
+static bool parse_records(struct tcp_conn *c, const uint8_t *buf, uint32_t *at, uint32_t len)
+{
+	const uint8_t *plain;
+	bool fed = true;
+	ssize_t n = 0;
+
+	while (fed && !c->closing && (n = cfs_tls_peek(c->tls, buf, at, len, &plain)) > 0) {
+		uint32_t used = 0;
+
+		fed = parse_frames(c, plain, &used, (uint32_t)n);
+		cfs_tls_consume(c->tls, used);
+	}
+	if (n < 0)
+		tcp_conn_alert(c, (int)n);
+	else if (!c->closing)
+		tcp_tx_dirty(c);	/* the handshake's next step, or what has waited for its end */
+	return fed;
+}
+
+static bool rx_parse(struct tcp_conn *c, const uint8_t *buf, uint32_t *at, uint32_t len)
+{
+	return c->tls ? parse_records(c, buf, at, len) : parse_frames(c, buf, at, len);
 }
 
 /* out of payload buffers: stop the stream, and wait in the queue for one */
@@ -230,6 +284,25 @@ static void rx_chunk(struct tcp_conn *c, uint16_t bid, uint32_t len)
 	c->pend_tail = bid;
 	t->bufs_held++;
 	rx_starve(c);
+}
+
+static void rx_own(struct tcp_conn *c)
+{
+	if (!c->closing && !rx_parse(c, c->own_buf, &c->own_at, c->own_len))
+		rx_starve(c);
+}
+
+static void rx_shake_some(struct tcp_net *t)
+{
+	for (unsigned i = 0; i < TCP_SHAKES_A_TURN && !cfs_list_empty(&t->shaking); i++) {
+		struct tcp_conn *c = cfs_list_first(&t->shaking, struct tcp_conn, wait_link);
+
+		cfs_list_del(&c->wait_link);
+		rx_own(c);
+		tcp_rx_arm(c);
+	}
+	if (!cfs_list_empty(&t->shaking))
+		tcp_wake_later(t);
 }
 
 /* a starved connection goes on; false when there is still no payload buffer */
@@ -265,6 +338,7 @@ void tcp_rx_wake(struct tcp_net *t)
 	struct cfs_list starved, nobufs, *pos;
 	bool stop = false;
 
+	rx_shake_some(t);
 	cfs_list_init(&starved);
 	while (!cfs_list_empty(&t->starved)) {
 		pos = t->starved.next;
@@ -314,6 +388,8 @@ static void rx_failed(struct tcp_conn *c, enum rx_kind was, int32_t res)
 		c->t->multi_recv = false;	/* before 6.0 */
 		return;
 	}
+	if (rx_meets_tls(c))	/* an alert is shorter than a header */
+		res = -CFS_TLS_E_REQUIRED;
 	if (res == 0 && cfs_frame_partial(&c->frame) && !c->closing)
 		cfs_info("net: %s closed the connection in the middle of a message", c->conn.peer);
 	/* an orderly end has nothing left half done, in either direction */
@@ -346,8 +422,12 @@ static void rx_done(struct cfs_ring_op *op, int32_t res, uint32_t flags)
 	} else {
 		c->own_at = 0;
 		c->own_len = (uint32_t)res;
-		if (!c->closing && !rx_parse(c, c->own_buf, &c->own_at, c->own_len))
-			rx_starve(c);
+		if (tcp_conn_ready(c) || c->closing) {
+			rx_own(c);
+		} else {
+			cfs_list_add_tail(&c->t->shaking, &c->wait_link);
+			tcp_wake_later(c->t);
+		}
 	}
 	/* the rest of a bulk payload goes straight to its place: end the multishot that copies */
 	if (c->rx == RX_MULTI && !c->closing && cfs_frame_direct(&c->frame, &place) >= TCP_BULK_MIN)

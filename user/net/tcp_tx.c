@@ -7,6 +7,8 @@
  * Small sends are "quick": they may not wait (MSG_DONTWAIT) and say nothing when they succeed, so that the wait for the
  * next request is not cut short by the completion of the last reply: one io_uring_enter() a round trip. What does
  * not fit into the socket's buffer comes back as a completion and goes on as an ordinary send.
+ *
+ * With TLS a batch is one slice of the queue, encrypted into a buffer of its own; a long message takes several.
  */
 #include <errno.h>
 #include <stdlib.h>
@@ -18,7 +20,7 @@
 #define TX_INLINE	(sizeof(struct cfs_msg_hdr) + 448u)	/* of messages that are recycled */
 #define TX_QUICK_BYTES	(32u << 10)
 #define TX_FREE_MAX	4096u
-#define TX_BATCH_BYTES	(16u << 20)	/* of one sendmsg */
+#define TX_BATCH_BYTES	(16u << 20)	/* of one sendmsg, but for its last message */
 #define TX_NOTIFS_MAX	16u		/* batches of a connection that the kernel still refers to */
 
 /* ---- memory ------------------------------------------------------------------------------------ */
@@ -138,15 +140,26 @@ int tcp_tx_send(struct cfs_conn *conn, const struct cfs_send *send)
 	return 0;
 }
 
+static size_t tls_pending(const struct tcp_conn *c)
+{
+	return c->tls ? cfs_tls_pending(c->tls) : 0;
+}
+
+/* is there something for another batch? */
+static bool tx_more(const struct tcp_conn *c)
+{
+	return c->connected && !c->shut && ((c->txq && tcp_conn_ready(c)) || tls_pending(c));
+}
+
 void tcp_tx_dirty(struct tcp_conn *c)
 {
-	if (cfs_list_empty(&c->dirty_link) && !c->tx && c->connected)
+	if (cfs_list_empty(&c->dirty_link) && !c->tx && tx_more(c))
 		cfs_list_add_tail(&c->t->dirty, &c->dirty_link);
 }
 
 bool tcp_tx_idle(const struct tcp_conn *c)
 {
-	return !c->tx && !c->txq;
+	return !c->tx && !c->txq && !tls_pending(c);
 }
 
 void tcp_tx_drop(struct tcp_conn *c)
@@ -158,6 +171,7 @@ void tcp_tx_drop(struct tcp_conn *c)
 	c->txq_tail = &c->txq;
 	c->tx_queued = 0;
 	c->tx_bytes = 0;
+	c->tx_sealed = 0;
 	msgs_release(c->t, m);
 }
 
@@ -165,34 +179,83 @@ void tcp_tx_drop(struct tcp_conn *c)
 
 static void tx_done(struct cfs_ring_op *op, int32_t res, uint32_t flags);
 
-/* as many messages as fit into the iovec, from the queue */
-static void batch_fill(struct tcp_conn *c, struct tx_batch *b)
+static uint32_t msg_bytes(const struct tx_msg *m)
 {
-	struct tx_msg *m, **tail = &b->msgs;
-	bool bulk = false, payload = false;
+	return m->len + m->payload_len;
+}
 
-	b->left = 0;
-	b->iov_at = b->iov_n = 0;
-	while ((m = c->txq) && b->iov_n + 2 <= TX_IOV_MAX &&
-	       (!b->left || b->left + m->len + m->payload_len <= TX_BATCH_BYTES)) {
+/* messages from the queue's head into the iovec, as many as fit, until they are `enough` bytes; returns their longest payload */
+static uint32_t batch_gather(const struct tcp_conn *c, struct tx_batch *b, uint64_t enough)
+{
+	uint32_t longest = 0;
+
+	for (struct tx_msg *m = c->txq; m && b->iov_n + 2 <= TX_IOV_MAX && b->left < enough; m = m->next) {
+		b->iov[b->iov_n++] = (struct iovec){ m->bytes, m->len };
+		if (m->payload_len)
+			b->iov[b->iov_n++] = (struct iovec){ (void *)(uintptr_t)m->payload, m->payload_len };
+		longest = cfs_max(longest, m->payload_len);
+		b->left += msg_bytes(m);
+	}
+	return longest;
+}
+
+/* moves the messages that end within the queue's first `bytes` to *list; returns how far that is into the next one */
+static uint32_t queue_take(struct tcp_conn *c, uint64_t bytes, struct tx_msg **list)
+{
+	struct tx_msg *m;
+
+	while ((m = c->txq) && msg_bytes(m) <= bytes) {
+		bytes -= msg_bytes(m);
 		c->txq = m->next;
 		c->tx_queued--;
 		c->tx_bytes -= m->len;
-		*tail = m;
-		tail = &m->next;
-		b->iov[b->iov_n++] = (struct iovec){ m->bytes, m->len };
-		if (m->payload_len)
-			b->iov[b->iov_n++] = (struct iovec){
-				(void *)(uintptr_t)m->payload, m->payload_len };
-		payload |= m->payload_len > 0;
-		bulk |= m->payload_len >= TCP_BULK_MIN;
-		b->left += (uint64_t)m->len + m->payload_len;
+		*list = m;
+		list = &m->next;
 	}
-	*tail = NULL;
+	*list = NULL;
 	if (!c->txq)
 		c->txq_tail = &c->txq;
-	b->zc = bulk && c->tx_zc && c->notifs < TX_NOTIFS_MAX;
-	b->quick = !payload && c->t->send_quick && b->left <= TX_QUICK_BYTES;
+	return (uint32_t)bytes;
+}
+
+/* a slice of what was gathered, encrypted, takes its place */
+static int batch_seal(struct tcp_conn *c, struct tx_batch *b)
+{
+	size_t bytes = cfs_min(b->left - c->tx_sealed, (uint64_t)CFS_TLS_SLICE_BYTES);
+	struct tx_msg *wire = msg_alloc(c->t, (uint32_t)(tls_pending(c) + CFS_TLS_SEALED(bytes)));
+	ssize_t n;
+
+	if (!wire)
+		return -ENOMEM;
+	wire->payload_done = NULL;
+	n = cfs_tls_seal(c->tls, b->iov, c->tx_sealed, bytes, wire->bytes, wire->cap);
+	c->tx_sealed = queue_take(c, c->tx_sealed + bytes, &wire->next);
+	b->msgs = wire;
+	if (n < 0)
+		return (int)n;
+	b->iov[0] = (struct iovec){ wire->bytes, (size_t)n };
+	b->iov_n = 1;
+	b->left = (uint64_t)n;
+	return 0;
+}
+
+static int batch_fill(struct tcp_conn *c, struct tx_batch *b)
+{
+	uint32_t payload = 0;
+	int rc = 0;
+
+	b->msgs = NULL;
+	b->left = b->iov_at = b->iov_n = 0;
+	if (tcp_conn_ready(c))
+		payload = batch_gather(c, b, c->tls ? c->tx_sealed + CFS_TLS_SLICE_BYTES : TX_BATCH_BYTES);
+	if (c->tls)
+		rc = batch_seal(c, b);
+	else
+		queue_take(c, b->left, &b->msgs);
+	b->zc = payload >= TCP_BULK_MIN && c->tx_zc && c->notifs < TX_NOTIFS_MAX;
+	/* what comes next, also the end, needs a completion to wake the loop */
+	b->quick = !payload && !tx_more(c) && !c->closing && c->t->send_quick && b->left <= TX_QUICK_BYTES;
+	return rc;
 }
 
 static void batch_start(struct tcp_conn *c, struct tx_batch *b)
@@ -230,8 +293,7 @@ static void batch_end(struct tcp_conn *c, struct tx_batch *b)
 {
 	b->complete = true;
 	c->tx = NULL;
-	if (c->txq)	/* at the end of the turn: until then more may come */
-		tcp_tx_dirty(c);
+	tcp_tx_dirty(c);	/* at the end of the turn: until then more may come */
 	if (!b->notifs)
 		batch_release(c->t, b);
 }
@@ -254,12 +316,16 @@ void tcp_tx_reap_quick(struct tcp_net *t)
 void tcp_tx_flush(struct tcp_conn *c)
 {
 	struct tx_batch *b;
+	int rc;
 
-	if (c->tx || !c->txq || !c->connected || c->shut)
+	if (c->tx || !tx_more(c))
 		return;
 	b = batch_alloc(c->t);
-	if (!b) {
-		tcp_conn_fail(c, -ENOMEM);
+	rc = b ? batch_fill(c, b) : -ENOMEM;
+	if (rc) {
+		if (b)
+			batch_release(c->t, b);
+		tcp_conn_fail(c, rc);
 		tcp_conn_settle(c);
 		return;
 	}
@@ -268,7 +334,6 @@ void tcp_tx_flush(struct tcp_conn *c)
 	b->notifs = 0;
 	b->complete = false;
 	cfs_list_init(&b->quick_link);
-	batch_fill(c, b);
 	c->tx = b;
 	c->tx_tick = c->t->ticks;
 	batch_start(c, b);

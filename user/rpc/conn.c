@@ -2,7 +2,7 @@
 /*
  * conn.c - see conn.h. The socket does not block; waiting is ppoll() on it and on the interrupt descriptor.
  * One recvmsg() fills what is missing of body and payload in place, and behind them a buffer with the beginning
- * of whatever follows.
+ * of whatever follows. With TLS all bytes pass through buffers for ciphertext.
  */
 #include "rpc/conn.h"
 
@@ -17,14 +17,22 @@
 #include "base/base.h"
 #include "base/addr.h"
 #include "rpc/codec.h"
+#include "tls/stream.h"
 
 #define RX_BYTES		(32u << 10)
 #define STALL_NS		(2 * CFS_NSEC_PER_SEC)	/* of silence inside a message, until interrupts count */
 #define CONNECT_DEFAULT_MS	10000u
 #define LOOK_AGAIN_NS		CFS_NSEC_PER_SEC	/* ppoll's clock stands still in suspend, ours does not */
 
+struct sealed {
+	struct cfs_tls *tls;
+	uint32_t at, len;	/* rx[at, len) is received and not yet opened */
+	uint8_t rx[CFS_TLS_SLICE_BYTES], tx[CFS_TLS_SEALED(CFS_TLS_SLICE_BYTES)];
+};
+
 struct cfs_rpc_conn {
 	int fd;
+	struct sealed *sealed;	/* NULL: in the clear */
 	int err;		/* 0, or what broke it (negative) */
 	bool sent;		/* nothing has been received since the last send: wait before reading */
 	uint32_t at, len;	/* rx[at, len) is received and not yet looked at */
@@ -38,16 +46,6 @@ uint64_t cfs_boot_ns(void)
 
 	clock_gettime(CLOCK_BOOTTIME, &ts);
 	return (uint64_t)ts.tv_sec * CFS_NSEC_PER_SEC + (uint64_t)ts.tv_nsec;
-}
-
-int cfs_rpc_fd(const struct cfs_rpc_conn *conn)
-{
-	return conn->fd;
-}
-
-bool cfs_rpc_buffered(const struct cfs_rpc_conn *conn)
-{
-	return conn->at < conn->len;
 }
 
 bool cfs_rpc_broken(const struct cfs_rpc_conn *conn)
@@ -123,7 +121,19 @@ static int connect_one(const struct cfs_addr *a, uint64_t deadline)
 	return fd;
 }
 
-int cfs_rpc_connect(const char *addr, uint32_t timeout_ms, struct cfs_rpc_conn **ret_conn)
+static struct sealed *sealed_new(struct cfs_creds *creds)
+{
+	struct sealed *s = malloc(sizeof(*s));	/* not zeroed: small messages touch little of it */
+
+	if (!s || cfs_tls_create(creds, false, &s->tls)) {
+		free(s);
+		return NULL;
+	}
+	s->at = s->len = 0;
+	return s;
+}
+
+int cfs_rpc_connect(const char *addr, struct cfs_creds *creds, uint32_t timeout_ms, struct cfs_rpc_conn **ret_conn)
 {
 	struct cfs_addr addrs[CFS_ADDRS_MAX];
 	struct cfs_rpc_conn *conn;
@@ -148,6 +158,11 @@ int cfs_rpc_connect(const char *addr, uint32_t timeout_ms, struct cfs_rpc_conn *
 	conn->sent = false;
 	conn->at = conn->len = 0;
 	snprintf(conn->peer, sizeof(conn->peer), "%s", addr);
+	conn->sealed = creds ? sealed_new(creds) : NULL;
+	if (creds && !conn->sealed) {
+		cfs_rpc_close(conn);
+		return -ENOMEM;
+	}
 	*ret_conn = conn;
 	return 0;
 }
@@ -156,11 +171,14 @@ void cfs_rpc_close(struct cfs_rpc_conn *conn)
 {
 	if (!conn)
 		return;
+	if (conn->sealed)
+		cfs_tls_destroy(conn->sealed->tls);
+	free(conn->sealed);
 	close(conn->fd);
 	free(conn);
 }
 
-/* ---- sending ---------------------------------------------------------------------------------------- */
+/* ---- bytes ------------------------------------------------------------------------------------------ */
 
 /* take n bytes off the front of an iovec */
 static void iov_advance(struct iovec **iov, size_t *cnt, size_t n)
@@ -178,49 +196,19 @@ static void iov_advance(struct iovec **iov, size_t *cnt, size_t n)
 	}
 }
 
-int cfs_rpc_send(struct cfs_rpc_conn *conn, struct cfs_msg_hdr *hdr, const struct iovec *body,
-		 unsigned n_body, const void *payload, uint32_t payload_len, uint64_t deadline_boot_ns)
+/* all `left` bytes of iov, which is used up */
+static int socket_write(struct cfs_rpc_conn *conn, struct iovec *iov, size_t cnt, size_t left, uint64_t deadline)
 {
-	struct iovec parts[CFS_RPC_IOV_MAX + 2], *iov = parts;
-	struct msghdr msg = { 0 };
-	size_t n = 0, body_len = 0, left;
-	int rc;
+	while (left) {
+		ssize_t sent = sendmsg(conn->fd, &(struct msghdr){ .msg_iov = iov, .msg_iovlen = cnt }, MSG_NOSIGNAL | MSG_DONTWAIT);
+		int rc = 0;
 
-	if (conn->err)
-		return conn->err;
-	if (n_body > CFS_RPC_IOV_MAX || payload_len > CFS_PAYLOAD_MAX)
-		return -EMSGSIZE;
-	parts[n++] = (struct iovec){ hdr, sizeof(*hdr) };
-	for (unsigned i = 0; i < n_body; i++) {
-		if (!body[i].iov_len)
-			continue;
-		parts[n++] = body[i];
-		body_len += body[i].iov_len;
-		if (body_len > CFS_BODY_MAX)
-			return -EMSGSIZE;
-	}
-	if (payload_len)
-		parts[n++] = (struct iovec){ (void *)(uintptr_t)payload, payload_len };
-	cfs_hdr_seal_iov(hdr, body, n_body, payload_len);
-	left = sizeof(*hdr) + body_len + payload_len;
-	for (;;) {
-		ssize_t sent;
-
-		msg.msg_iov = iov;
-		msg.msg_iovlen = n;
-		sent = sendmsg(conn->fd, &msg, MSG_NOSIGNAL | MSG_DONTWAIT);
 		if (sent >= 0) {
 			left -= (size_t)sent;
-			if (!left)
-				break;
-			iov_advance(&iov, &n, (size_t)sent);
-			continue;
+			iov_advance(&iov, &cnt, (size_t)sent);
+		} else if (errno != EINTR) {
+			rc = errno == EAGAIN ? wait_for(conn->fd, POLLOUT, -1, deadline) : -errno;
 		}
-		if (errno == EINTR)
-			continue;
-		if (errno != EAGAIN)
-			return broken(conn, -errno);
-		rc = wait_for(conn->fd, POLLOUT, -1, deadline_boot_ns);
 		if (rc)
 			return broken(conn, rc);
 	}
@@ -228,14 +216,12 @@ int cfs_rpc_send(struct cfs_rpc_conn *conn, struct cfs_msg_hdr *hdr, const struc
 	return 0;
 }
 
-/* ---- receiving ---------------------------------------------------------------------------------------- */
-
 /*
  * Read at least one byte into iov. `inside` a message, silence is something else than between messages:
  * see cfs_rpc_recv() in conn.h. Returns bytes (> 0) or -errno.
  */
-static ssize_t read_some(struct cfs_rpc_conn *conn, struct iovec *iov, size_t cnt, bool inside,
-			 int interrupt_fd, uint64_t deadline)
+static ssize_t socket_read(struct cfs_rpc_conn *conn, struct iovec *iov, size_t cnt, bool inside,
+			   int interrupt_fd, uint64_t deadline)
 {
 	struct msghdr msg = { .msg_iov = iov, .msg_iovlen = cnt };
 	int rc = 0;
@@ -269,6 +255,121 @@ static ssize_t read_some(struct cfs_rpc_conn *conn, struct iovec *iov, size_t cn
 	}
 }
 
+/* ---- the same through TLS --------------------------------------------------------------------------- */
+
+/* what is pending, and so many bytes of iov */
+static int sealed_flush(struct cfs_rpc_conn *conn, const struct iovec *iov, size_t bytes, uint64_t deadline)
+{
+	struct sealed *s = conn->sealed;
+	int rc = 0;
+
+	for (size_t done = 0; !rc && (done < bytes || cfs_tls_pending(s->tls));) {
+		size_t slice = cfs_min(bytes - done, (size_t)CFS_TLS_SLICE_BYTES);
+		ssize_t n = cfs_tls_seal(s->tls, iov, done, slice, s->tx, sizeof(s->tx));
+
+		rc = n < 0 ? broken(conn, (int)n) : socket_write(conn, &(struct iovec){ s->tx, (size_t)n }, 1, (size_t)n, deadline);
+		done += slice;
+	}
+	return rc;
+}
+
+/* all that was received is used: more */
+static int sealed_fill(struct cfs_rpc_conn *conn, bool inside, int interrupt_fd, uint64_t deadline)
+{
+	struct sealed *s = conn->sealed;
+	ssize_t n = socket_read(conn, &(struct iovec){ s->rx, sizeof(s->rx) }, 1, inside, interrupt_fd, deadline);
+
+	if (n < 0)
+		return (int)n;
+	s->at = 0;
+	s->len = (uint32_t)n;
+	return 0;
+}
+
+static ssize_t sealed_peek(struct cfs_rpc_conn *conn, const uint8_t **ret_plain)
+{
+	struct sealed *s = conn->sealed;
+	ssize_t n = cfs_tls_peek(s->tls, s->rx, &s->at, s->len, ret_plain);
+
+	if (n < 0) {
+		broken(conn, (int)n);
+		sealed_flush(conn, NULL, 0, 0);	/* the alert, if the socket takes it at once */
+	}
+	return n;
+}
+
+/* our last step stays pending, and goes with the first message */
+static int handshake(struct cfs_rpc_conn *conn, uint64_t deadline)
+{
+	const uint8_t *plain;
+
+	while (!conn->err && !cfs_tls_ready(conn->sealed->tls))
+		if (!sealed_flush(conn, NULL, 0, deadline) && !sealed_fill(conn, true, -1, deadline))
+			sealed_peek(conn, &plain);
+	if (conn->err == -ECONNRESET && !conn->sealed->len)	/* hung up without a word, as servers do on what is no header */
+		conn->err = -CFS_TLS_E_ABSENT;
+	return conn->err;
+}
+
+/* as socket_read(), into one part */
+static ssize_t sealed_read(struct cfs_rpc_conn *conn, const struct iovec *iov, bool inside, int interrupt_fd, uint64_t deadline)
+{
+	const uint8_t *plain;
+	ssize_t n;
+
+	while (!(n = sealed_peek(conn, &plain))) {
+		n = sealed_fill(conn, inside, interrupt_fd, deadline);
+		if (n)
+			break;
+	}
+	if (n < 0)
+		return n;
+	n = cfs_min(n, (ssize_t)iov->iov_len);
+	memcpy(iov->iov_base, plain, (size_t)n);
+	cfs_tls_consume(conn->sealed->tls, (size_t)n);
+	return n;
+}
+
+/* ---- sending ---------------------------------------------------------------------------------------- */
+
+int cfs_rpc_send(struct cfs_rpc_conn *conn, struct cfs_msg_hdr *hdr, const struct iovec *body,
+		 unsigned n_body, const void *payload, uint32_t payload_len, uint64_t deadline_boot_ns)
+{
+	struct iovec parts[CFS_RPC_IOV_MAX + 2];
+	size_t n = 0, body_len = 0, bytes;
+
+	if (conn->err)
+		return conn->err;
+	if (n_body > CFS_RPC_IOV_MAX || payload_len > CFS_PAYLOAD_MAX)
+		return -EMSGSIZE;
+	parts[n++] = (struct iovec){ hdr, sizeof(*hdr) };
+	for (unsigned i = 0; i < n_body; i++) {
+		if (!body[i].iov_len)
+			continue;
+		parts[n++] = body[i];
+		body_len += body[i].iov_len;
+		if (body_len > CFS_BODY_MAX)
+			return -EMSGSIZE;
+	}
+	if (payload_len)
+		parts[n++] = (struct iovec){ (void *)(uintptr_t)payload, payload_len };
+	cfs_hdr_seal_iov(hdr, body, n_body, payload_len);
+	bytes = sizeof(*hdr) + body_len + payload_len;
+	if (conn->sealed)
+		return handshake(conn, deadline_boot_ns) ?: sealed_flush(conn, parts, bytes, deadline_boot_ns);
+	return socket_write(conn, parts, n, bytes, deadline_boot_ns);
+}
+
+/* ---- receiving ---------------------------------------------------------------------------------------- */
+
+static ssize_t read_some(struct cfs_rpc_conn *conn, struct iovec *iov, size_t cnt, bool inside,
+			 int interrupt_fd, uint64_t deadline)
+{
+	if (conn->sealed)
+		return sealed_read(conn, iov, inside, interrupt_fd, deadline);
+	return socket_read(conn, iov, cnt, inside, interrupt_fd, deadline);
+}
+
 static uint32_t buffered(const struct cfs_rpc_conn *conn)
 {
 	return conn->len - conn->at;
@@ -292,6 +393,8 @@ static int recv_hdr(struct cfs_rpc_conn *conn, struct cfs_msg_hdr *hdr, int inte
 		if (n < 0)
 			return (int)n;
 		conn->len += (uint32_t)n;
+		if (cfs_tls_begins(conn->rx, conn->len))
+			return broken(conn, -CFS_TLS_E_REQUIRED);
 	}
 	memcpy(hdr, conn->rx, sizeof(*hdr));
 	conn->at = sizeof(*hdr);

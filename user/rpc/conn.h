@@ -5,7 +5,7 @@
  * One thread at a time owns a connection. Several requests may be in flight; replies come in any
  * order and are told apart by tag; on a callback connection requests of the server come the same
  * way. Every message is verified (magic, version, lengths, header and body checksum) before it is
- * handed out. No allocation after connect: bodies and payloads land in the caller's buffers. This
+ * handed out. No allocation after connect, but by TLS: bodies and payloads land in the caller's buffers. This
  * layer knows nothing of sessions, slots or retries: client/core/rpc.h does.
  */
 #ifndef CFS_RPC_CONN_H
@@ -16,6 +16,7 @@
 #include <stdint.h>
 #include <sys/uio.h>
 
+struct cfs_creds;
 struct cfs_rpc_conn;
 
 #define CFS_RPC_IOV_MAX		60u		/* parts of one body */
@@ -24,16 +25,14 @@ struct cfs_rpc_conn;
 /**
  * cfs_rpc_connect() - connect; no HELLO yet.
  * @addr: "host:port" or "[v6]:port"
+ * @creds: for TLS, borrowed until it is closed; NULL: in the clear. The handshake is part of the first send, and that and any later
+ *         call may fail with a CFS_TLS_E_* (tls/creds.h)
  * @timeout_ms: for the whole of it but the resolver, over all addresses of the name; 0: 10 s
  * Return: 0; -ETIMEDOUT, -ECONNREFUSED, ...; -EINVAL malformed address; -EHOSTUNREACH unknown name.
  */
-int cfs_rpc_connect(const char *addr, uint32_t timeout_ms, struct cfs_rpc_conn **ret_conn);
+int cfs_rpc_connect(const char *addr, struct cfs_creds *creds, uint32_t timeout_ms, struct cfs_rpc_conn **ret_conn);
 /** cfs_rpc_close() - NULL is fine. */
 void cfs_rpc_close(struct cfs_rpc_conn *conn);
-/* the socket, to wait for together with others: readable means that cfs_rpc_recv() has something to do */
-int cfs_rpc_fd(const struct cfs_rpc_conn *conn);
-/* has a message been read from the socket already? (poll on the socket would not tell) */
-bool cfs_rpc_buffered(const struct cfs_rpc_conn *conn);
 /* has the connection broken? Then every call returns the error that broke it */
 bool cfs_rpc_broken(const struct cfs_rpc_conn *conn);
 const char *cfs_rpc_peer(const struct cfs_rpc_conn *conn);

@@ -702,6 +702,11 @@ unsigned cfs_client_pg_targets(struct cfs_client *c, const struct cfs_oid *oid, 
 	return FAKE_REPLICAS;
 }
 
+unsigned cfs_client_copies(struct cfs_client *c, const struct cfs_oid *oid, uint32_t *targets, unsigned max)
+{
+	return cfs_client_pg_targets(c, oid, targets, max);
+}
+
 void cfs_client_changed(struct cfs_client *c, uint64_t ino)
 {
 	pthread_mutex_lock(&fake.lock);

@@ -4,7 +4,8 @@
  * part is a small model of the module claudefs_gate (bpf/kmod/claudefs_gate.h): who reads or writes enters the gate, touches the cache
  * file by a descriptor of its own, and waits where the gate is shut. Writers of a page take turns and write growing stamps; whoever reads
  * must see at least the last stamp that was complete when he began. Meanwhile others sync, evict, ask for attributes and change the size.
- * And that each gets its turn where it takes long to fetch what a gate needs; that the kernel's attributes are dropped for stores only.
+ * And that each gets its turn where it takes long to fetch what a gate needs; that the kernel's attributes are dropped for stores only; that
+ * the holes of a large file take no room in the cache.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -491,6 +492,59 @@ static void test_sync_of_a_shut_gate(void **state)
 	end();
 }
 
+static uint64_t host_bytes(const struct gate *g)
+{
+	struct stat st;
+
+	assert_int_equal(fstat(g->fd, &st), 0);
+	return (uint64_t)st.st_blocks * 512;
+}
+
+/* three pages in a terabyte, written on one client, and found on the other, whose gate wants all of the file */
+static void test_sparse(void **state)
+{
+	const uint64_t off[] = { 0, 300ull << 30 | PAGE, (1ull << 40) - PAGE };
+	pthread_t ev[CLIENTS][2];
+	struct cfs_data_stat st;
+	char page[PAGE], back[PAGE];
+
+	(void)state;
+	begin(0, 0);
+	memset(page, 'x', sizeof(page));
+	for (unsigned c = 0; c < CLIENTS; c++)
+		for (unsigned i = 0; i < 2; i++)
+			assert_int_equal(pthread_create(&ev[c][i], NULL, events, &kernels[c]), 0);
+	for (unsigned round = 0; round < 3; round++)
+		for (unsigned c = 0; c < CLIENTS; c++) {
+			struct cfs_data *d = kernels[c].d[0];
+			struct gate *g = kernels[c].gate[0];
+
+			for (unsigned i = 0; i < CFS_ARRAY_SIZE(off); i++) {
+				enter(g, CFS_GATE_WRITE);
+				assert_int_equal(pread(g->fd, back, PAGE, (off_t)off[i]), round || c ? PAGE : 0);
+				if (round || c)
+					assert_memory_equal(back, page, PAGE);
+				assert_int_equal(pwrite(g->fd, page, PAGE, (off_t)off[i]), PAGE);
+				record(g, off[i], off[i] + PAGE);
+				leave(g);
+			}
+			enter(g, CFS_GATE_READ);
+			assert_int_equal(pread(g->fd, back, PAGE, 200ll << 30), PAGE);
+			leave(g);
+			for (unsigned i = 0; i < PAGE; i++)
+				assert_int_equal(back[i], 0);
+			assert_true(host_bytes(g) < CFS_MIB);
+			cfs_data_stat(&fake.clients[c], &st);
+			assert_true(st.cached_bytes < CFS_MIB);
+			assert_int_equal(cfs_data_fsync(d), 0);
+			if (round == 1)
+				cfs_data_evict(cfs_data_ctx_of(&fake.clients[c]), 0, 0);
+		}
+	for (unsigned c = 0; c < CLIENTS; c++)
+		events_end(&kernels[c], ev[c], 2);
+	end();
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -499,6 +553,7 @@ int main(void)
 		cmocka_unit_test(test_turns),
 		cmocka_unit_test(test_attr_drops),
 		cmocka_unit_test(test_sync_of_a_shut_gate),
+		cmocka_unit_test(test_sparse),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

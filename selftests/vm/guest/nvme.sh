@@ -64,11 +64,13 @@ like "$(claudefs format /dev/nullb0 2>&1)" '/dev/nullb0: a zoned device \(host-m
 printf '[server]\nstate_dir = /tmp/t/nullstate\n\n[target.0]\npath = /dev/nullb0\n' >null.conf
 like "$("$T_BIN/claudefsd" --config null.conf 2>&1)" '/dev/nullb0: a zoned device \(host-managed\)' "by the server as well"
 like "$("$T_PROGS/devcheck" store "$large" 7 2>&1)" "$atomic" "through the block device as well (RWF_ATOMIC)"
+try "who has closed a block device can have it again" "$T_PROGS/devcheck" reopen "$large"
 
 # ---- a drive with a bad place (reads at 20 MiB fail)
 try "the good part of a drive" dd if="$bad" of=/dev/null bs=1M count=16 iflag=direct status=none
 out=$(claudefs device bench nvme:serial.nbad.1 2>&1)
 like "$out" 'unrecovered read error' "a read that the drive cannot satisfy is named"
+like "$(claudefs device bench "$bad" 2>&1)" 'Input/output error' "... and is an I/O error through the kernel's block device, too, which says otherwise"
 
 # ---- a server whose drives are polled (submissions by a thread of the kernel: guest/nvme_cluster.sh)
 T_TARGETS="nvme:serial.n4k.1 nvme:serial.n512.1"

@@ -8,9 +8,9 @@ guest_modules fuse && guest_scratch scratch /mnt && mkdir /mnt/run && insmod "$1
 if [ "${T_LONG-}" ]; then
 	suites='(posix|model|coherence|kill|crash)/'
 	export T_ROUNDS=${T_ROUNDS:-8} T_OPS=${T_OPS:-300} T_CUTS=${T_CUTS:-4} T_SECONDS=${T_SECONDS:-4} T_KILLS=${T_KILLS:-2}
-else # names, every operation from two mounts, all at once, and all that can die
-	suites='(posix/names|model/two_mounts|coherence/concurrent|kill/both)'
-	export T_OPS=${T_OPS:-100} T_SEEDS=${T_SEEDS:-21} T_SECONDS=${T_SECONDS:-1} T_KILLS=${T_KILLS:-1}
+else # names, every operation from two mounts, all at once, all that can die, what must outlive that
+	suites='(posix/names|model/two_mounts|coherence/concurrent|kill/both|kill/dsync)'
+	export T_ROUNDS=${T_ROUNDS:-8} T_OPS=${T_OPS:-100} T_SEEDS=${T_SEEDS:-21} T_SECONDS=${T_SECONDS:-1} T_KILLS=${T_KILLS:-1}
 fi
 # every file goes through a gate where that can be
 export T_MOUNT_OPTS=${T_MOUNT_OPTS:+$T_MOUNT_OPTS,}pass_min=0

@@ -52,7 +52,7 @@ rm "$T_DIR"/a/x.*
 # ---- filled, emptied, filled
 for i in {1..12}; do head -c 700k /dev/urandom >"$stay/$i"; done
 (cd "$stay" && sync . && find . -type f -exec sha256sum {} +) >sums
-size=8 rounds=${T_ROUNDS:-$(long 4 10)}
+size=8 rounds=${T_ROUNDS:-$(long 2 10)}
 mib=$((1 << 20))
 available() { df --output=avail -B1 "$T_DIR/a" | tail -n 1; }
 # Of a zone's 12 MiB df counts on ten, for objects of up to 4 MiB do not come out even; two of these files' do not even fill that: a

@@ -22,7 +22,7 @@
 # no $T_DIR. Its output is ours; the kernel's log goes to a file, its end is shown when the guest dies.
 # Ends with: SCRIPT's status; 124 when time was up; 125 when the guest ended before SCRIPT did; 126 when the
 # machine's parts cannot be had; 143 when we got SIGTERM, which cuts the guest's power at once.
-# Environment: VM_ACCEL (tcg,thread=multi), VM_CPU (max,la57=off), VM_CACHE (build/dl/vm).
+# Environment: VM_ACCEL (tcg,thread=multi), VM_CPU (max, less what is slow), VM_CACHE (build/dl/vm).
 set -uo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 top=$(cd "$here/../../.." && pwd)
@@ -31,6 +31,8 @@ die() { echo "vm: $*" >&2; exit 126; }
 usage() { sed -n 2,28p "$0" >&2; exit 2; }
 
 accel=${VM_ACCEL:-tcg,thread=multi}
+# The emulator does "rep movsb" a byte at a time: kernel and libc must not be told that it is fast. With --icount the code is to be a real CPU's.
+no_fast_strings=,erms=off,fsrm=off,fzrm=off,fsrs=off,fsrc=off
 kernel=7 mem=2G cpus=2 limit=300 append='' share='' log='' shell='' restarts='' drives=0 devices=()
 
 bytes() { numfmt --from=iec "$1" || die "not a size: '$1'"; }
@@ -79,7 +81,7 @@ while [ $# -gt 0 ]; do
 	case $1 in
 	--shell) shell=1; shift; continue ;;
 	--restarts) restarts=1; shift; continue ;;
-	--icount) accel=tcg,thread=single devices+=(-icount shift=1,sleep=on); shift; continue ;;
+	--icount) accel=tcg,thread=single no_fast_strings='' devices+=(-icount shift=1,sleep=on); shift; continue ;;
 	--) shift; break ;;
 	--*) [ $# -ge 2 ] || usage ;;
 	*) break ;;
@@ -164,7 +166,7 @@ deathsig=(setpriv --pdeathsig KILL)
 "${deathsig[@]}" timeout --foreground -s KILL "$limit" "${deathsig[@]}" \
 	"$lib/ld-linux-x86-64.so.2" --library-path "$lib" "$qemu/usr/bin/qemu-system-x86_64" \
 	-L "$qemu/usr/share/qemu" -L "$qemu/usr/share/seabios" -pidfile "$work/pid" \
-	-M q35 -accel "$accel" -cpu "${VM_CPU:-max,la57=off}" -smp "$cpus" -m "$mem" \
+	-M q35 -accel "$accel" -cpu "${VM_CPU:-max,la57=off$no_fast_strings}" -smp "$cpus" -m "$mem" \
 	-nodefaults -no-user-config -display none "${ends[@]}" -nic none -serial "file:$log" \
 	-device virtio-serial-pci -chardev stdio,id=c0,signal=off -device virtconsole,chardev=c0 \
 	-chardev "file,id=c1,path=$work/status" -device virtconsole,chardev=c1 \

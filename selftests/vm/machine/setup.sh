@@ -3,6 +3,7 @@
 #
 #   qemu        QEMU of trixie-backports (11 or newer, for atomic writes above a block) beside trixie's libc
 #   guest       tools that the host need not have: a static busybox, kmod, zstd, mke2fs
+#   nfs         what the kernel's NFS server and client need; installed, it would be a service of this machine
 #   7 6.1 ...   the newest kernel of that series in Debian's suites, with modules and an initial ramdisk
 #
 # All of it comes from Debian, through apt lists of our own and under apt's signatures; packages are unpacked,
@@ -23,7 +24,7 @@ have_all() {
 	local part
 	for part in "$@"; do have "$part" || return 1; done
 }
-[ $# -gt 0 ] || { sed -n 2,7p "$0" >&2; exit 2; }
+[ $# -gt 0 ] || { sed -n 2,8p "$0" >&2; exit 2; }
 [ "$(uname -m)" = x86_64 ] || die "the test machine is an x86_64 one, this is $(uname -m)"
 have_all "$@" && exit 0
 
@@ -95,13 +96,14 @@ make_qemu() {
 	finish qemu "$version"
 }
 
-make_guest() {
+make_tools() { # PART PACKAGE...: of the suite that the guest's root file system has
+	local part=$1
+	shift
 	mkdir "$new/debs"
-	download "$new/debs" {busybox-static,kmod,libkmod2,zstd,e2fsprogs,libext2fs2,libcom-err2,libss2}/bookworm ||
-		die "the guest's tools could not be fetched: $(grep '^E:' "$vm/apt/log" | tail -n 1)"
+	download "$new/debs" "${@/%//bookworm}" || die "the guest's tools could not be fetched: $(grep '^E:' "$vm/apt/log" | tail -n 1)"
 	unpack "$new" "$new"/debs/*.deb
 	rmdir "$new/debs"
-	finish guest bookworm
+	finish "$part" bookworm
 }
 tool() { # NAME ARGUMENT...: one of the guest's tools; depmod and modprobe are names of kmod
 	local name=$1 program=$1
@@ -178,7 +180,8 @@ for part in "$@"; do
 	mkdir "$new"
 	case $part in
 	qemu) make_qemu ;;
-	guest) make_guest ;;
+	guest) make_tools guest busybox-static kmod libkmod2 zstd e2fsprogs libext2fs2 libcom-err2 libss2 ;;
+	nfs) make_tools nfs nfs-common nfs-kernel-server libnfsidmap1 libevent-core-2.1-7 libwrap0 keyutils ;;
 	[5-9] | [5-9].*) make_kernel "$part" ;;
 	*) die "no part of the test machine is called '$part'" ;;
 	esac

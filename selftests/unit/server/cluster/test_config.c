@@ -45,8 +45,8 @@ static void all_keys(void **state)
 		read_text(
 			&c,
 			"; comment\n[server]\nlisten = 10.0.0.1:9511\nadvertise = [fd00::1]:9511\n"
-			"state_dir = /s/d\npid_file=/p\nlog_file = /l\nlog_level = debug\nlease_ms = 2000\n"
-			"checkpoint_bytes = 64M\ncompact = off\n\n[target.0]\npath = /dev/a\n[target.3]\npath = /dev/b\n"),
+			"state_dir = /s/d\npid_file=/p\nlog_file = /l\nlog_level = debug\nlease_ms = 2000\nscrub_hours = 0\n"
+			"checkpoint_bytes = 64M\ncompact = off\nbalance = off\n\n[target.0]\npath = /dev/a\n[target.3]\npath = /dev/b\n"),
 		0);
 	assert_string_equal(c.listen, "10.0.0.1:9511");
 	assert_string_equal(c.state_dir, "/s/d");
@@ -54,8 +54,10 @@ static void all_keys(void **state)
 	assert_string_equal(c.log_file, "/l");
 	assert_int_equal(c.log_level, CFS_LOG_DEBUG);
 	assert_int_equal(c.lease_ms, 2000);
+	assert_int_equal(c.scrub_hours, 0);
 	assert_int_equal(c.checkpoint_bytes, 64 << 20);
 	assert_true(c.no_compact);
+	assert_true(c.no_balance);
 	assert_int_equal(c.n_targets, 2);
 	assert_string_equal(c.targets[0], "/dev/a");
 	assert_string_equal(c.targets[3], "/dev/b");
@@ -72,6 +74,7 @@ static void defaults(void **state)
 	assert_int_equal(read_text(&c, "[target.0]\npath = /dev/a\n"), 0);
 	assert_string_equal(c.listen, "127.0.0.1:9510");
 	assert_int_equal(c.lease_ms, 10000);
+	assert_int_equal(c.scrub_hours, 168);
 	assert_int_equal(cfs_config_check(&c, err, sizeof(err)), 0);
 	assert_null(strstr(c.advertise, "0.0.0.0"));	/* nobody connects to that */
 	assert_non_null(strstr(c.advertise, ":9510"));
@@ -94,6 +97,7 @@ static void members(void **state)
 		{ "members = 0@a:1 4@b:1 5@c:1\ncopies = 3\n", "at most 2" },
 		{ "members = 0@a:2 4@b:1 5@c:1\n", "none of them is this server" },
 		{ "copies = 2\n", "3, 5 or 7" },
+		{ "join = b:1\ncopies = 2\n", "leave them out" },
 	};
 	char text[256];
 
@@ -112,6 +116,19 @@ static void members(void **state)
 			assert_true(c.n_members == 3 && c.members[1].id == 5 && c.copies == (i ? 1 : 2));
 		cfs_config_free(&c);
 	}
+}
+
+static void joins(void **state)
+{
+	struct cfs_config c;
+
+	(void)state;
+	assert_int_equal(read_text(&c, "[server]\nlisten = a:1\n[target.0]\npath = /a\n[cluster]\njoin = b:1, c:2\n"), 0);
+	assert_int_equal(cfs_config_check(&c, err, sizeof(err)), 0);
+	assert_int_equal(c.n_join, 2);
+	assert_string_equal(c.join[1], "c:2");
+	assert_int_equal(c.n_members, 0);
+	cfs_config_free(&c);
 }
 
 static void refused(void **state)
@@ -231,7 +248,7 @@ static void options_win(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(all_keys), cmocka_unit_test(defaults), cmocka_unit_test(members),
+		cmocka_unit_test(all_keys), cmocka_unit_test(defaults), cmocka_unit_test(members), cmocka_unit_test(joins),
 		cmocka_unit_test(refused),
 		cmocka_unit_test(polling), cmocka_unit_test(options_win),
 	};

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Proves of the cluster map: what is encoded comes back, placement covers all targets with distinct
- * copies, a target that joins later gets groups of its own and changes no other, and every cut or
- * contradictory map is refused.
+ * copies, a target that joins later gets groups of its own and changes no other, a server that leaves is replaced in its groups and
+ * nowhere else, more copies come to those that there are, and every cut or contradictory map is refused.
  */
 #include <errno.h>
 #include <setjmp.h>
@@ -153,6 +153,98 @@ static void joins(void **state)
 	cfs_map_free(old);
 }
 
+static bool on(const struct cfs_map *map, uint32_t pg, uint32_t id)
+{
+	for (uint32_t k = 0; k < map->replicas; k++)
+		if (map->pgs[pg * map->replicas + k] == id)
+			return true;
+	return false;
+}
+
+/* five servers, the last of which has two targets; one is away */
+static struct cfs_map *five(uint32_t replicas)
+{
+	static const uint32_t pgs[6] = { 64, 64, 64, 32, 32, 32 };
+	struct cfs_map_target t[6];
+	struct cfs_map *map;
+
+	memset(t, 0, sizeof(t));
+	for (unsigned i = 0; i < 6; i++) {
+		t[i].id = cfs_cpu_to_le32(i);
+		t[i].state = cfs_cpu_to_le32(i != 2);
+		snprintf(t[i].addr, sizeof(t[i].addr), "%c:1", "abcdee"[i]);
+	}
+	assert_int_equal(cfs_map_create(t, 6, pgs, replicas, &map), 0);
+	return map;
+}
+
+static void leaves(void **state)
+{
+	struct cfs_map_target later = { .id = cfs_cpu_to_le32(9), .addr = "z:1" };	/* it is away */
+	struct cfs_map *map = five(2), *old = five(2), *back;
+	unsigned got[6] = { 0 };
+	const char *why;
+	uint8_t *buf;
+
+	(void)state;
+	assert_int_equal(cfs_map_leave(map, "e:1"), 0);
+	assert_false(cfs_map_same_groups(map, old));
+	for (uint32_t pg = 0; pg < map->n_pgs; pg++) {
+		const uint32_t *row = &map->pgs[2 * pg], *was = &old->pgs[2 * pg];
+
+		assert_string_not_equal(cfs_map_target(map, row[0])->addr, cfs_map_target(map, row[1])->addr);
+		for (unsigned k = 0; k < 2; k++) {
+			if (was[k] < 4)
+				assert_int_equal(row[k], was[k]);
+			else
+				got[row[k]]++;
+		}
+	}
+	assert_int_equal(got[2] + got[4] + got[5], 0);	/* it is away, and who leaves takes no other's place */
+	assert_true(got[0] > got[3] && got[1] > got[3] && got[3] > 0);	/* by size */
+	assert_int_equal(cfs_map_add(map, &later, 64), 0);
+	for (uint32_t pg = old->n_pgs; pg < map->n_pgs; pg++)
+		assert_false(on(map, pg, 4) || on(map, pg, 5));
+	buf = malloc(cfs_map_size(map));
+	cfs_map_encode(map, buf);
+	assert_int_equal(cfs_map_decode(buf, cfs_map_size(map), &back, &why), 0);
+	assert_true(cfs_map_same_groups(map, back));
+	assert_true(cfs_map_is_leaving(cfs_map_target(back, 5)) && cfs_map_is_up(cfs_map_target(back, 5)));
+	back->pgs[0] = 5;
+	cfs_map_encode(back, buf);
+	cfs_map_free(back);
+	assert_int_equal(cfs_map_decode(buf, cfs_map_size(map), &back, &why), -EPROTO);	/* a group on one that leaves */
+	free(buf);
+	cfs_map_drop(map, "a:1");			/* which does not leave */
+	assert_int_equal(map->n_targets, 7);
+	cfs_map_drop(map, "e:1");
+	assert_int_equal(map->n_targets, 5);
+	assert_null(cfs_map_target(map, 4));
+	assert_int_equal(cfs_map_leave(map, "a:1"), 0);
+	cfs_map_drop(map, "a:1");
+	assert_int_equal(cfs_map_leave(map, "b:1"), -ENOSPC);	/* of three, one is away */
+	cfs_map_free(map);
+	cfs_map_free(old);
+}
+
+static void widens(void **state)
+{
+	struct cfs_map *map = five(1), *old = five(1);
+
+	(void)state;
+	assert_int_equal(cfs_map_widen(map, 3), 0);
+	assert_int_equal(map->replicas, 3);
+	for (uint32_t pg = 0; pg < map->n_pgs; pg++) {
+		assert_int_equal(map->pgs[3 * pg], old->pgs[pg]);
+		assert_true(old->pgs[pg] == 2 || !on(map, pg, 2));
+		assert_false(on(map, pg, 4) && on(map, pg, 5));
+	}
+	assert_int_equal(cfs_map_widen(old, 5), -ENOSPC);
+	assert_int_equal(old->replicas, 1);
+	cfs_map_free(map);
+	cfs_map_free(old);
+}
+
 static void refused(void **state)
 {
 	struct cfs_map *map = three(1), *back;
@@ -190,6 +282,8 @@ int main(void)
 		cmocka_unit_test(placement),
 		cmocka_unit_test(servers),
 		cmocka_unit_test(joins),
+		cmocka_unit_test(leaves),
+		cmocka_unit_test(widens),
 		cmocka_unit_test(refused),
 	};
 

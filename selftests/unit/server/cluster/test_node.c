@@ -22,7 +22,7 @@
 #include "sim/sim.h"
 
 #define DISK_BYTES	(256u << 20)
-#define SERVERS		3u
+#define SERVERS		5u
 #define MS		CFS_NSEC_PER_MSEC
 
 static struct cfs_sim *sim;
@@ -41,10 +41,12 @@ struct server {
 	bool started, stopped, failed;
 	char refused[256];		/* why it does not start */
 	struct cfs_raft_member members[SERVERS];
+	const char *join;
 	struct cfs_node_target targets[2];
 };
 static struct server servers[SERVERS];
 static unsigned n_servers;
+static unsigned founders;		/* of them: the others join later. 0: all */
 static uint64_t checkpoint_bytes;
 
 /* ---- servers --------------------------------------------------------------------------------- */
@@ -97,7 +99,13 @@ static void begin_start(struct server *s)
 	for (unsigned i = 0; i < n_servers; i++)
 		s->members[i] = (struct cfs_raft_member){ .id = i + 1, .address = servers[i].addr };
 	p.members = s->members;
-	p.n_members = n_servers;
+	p.n_members = founders ? founders : n_servers;
+	if (s->i >= p.n_members) {
+		s->join = servers[s->i > 1].addr;
+		p.join = &s->join;
+		p.n_join = 1;
+		p.n_members = 0;
+	}
 	s->started = s->stopped = s->failed = false;
 	s->refused[0] = 0;
 	assert_int_equal(cfs_node_create(&p, &s->node), 0);
@@ -166,7 +174,7 @@ static void stop(struct server *s)
 	cfs_sim_node_crash(s->sn, CFS_SIM_KILL);	/* the process ends */
 }
 
-static void format_disk(struct server *s, uint32_t target, struct cfs_sim_disk **ret_disk)
+static void format_disk(struct server *s, uint32_t target, uint64_t bytes, struct cfs_sim_disk **ret_disk)
 {
 	struct cfs_format_params fp = { .target_id = target, .segment_bytes = 4u << 20 };
 	struct cfs_dev *dev;
@@ -175,7 +183,7 @@ static void format_disk(struct server *s, uint32_t target, struct cfs_sim_disk *
 	if (!cfs_sim_node_alive(s->sn))
 		cfs_sim_node_restart(s->sn);
 	memcpy(fp.cluster, cluster, sizeof(cluster));
-	assert_int_equal(cfs_sim_disk_create(s->sn, DISK_BYTES, 4096, ret_disk), 0);
+	assert_int_equal(cfs_sim_disk_create(s->sn, bytes, 4096, ret_disk), 0);
 	assert_int_equal(cfs_sim_disk_open(*ret_disk, &dev), 0);
 	assert_int_equal(cfs_store_format(dev, &fp, err, sizeof(err)), 0);
 	cfs_dev_close(dev);
@@ -183,12 +191,12 @@ static void format_disk(struct server *s, uint32_t target, struct cfs_sim_disk *
 
 static void format(struct server *s)
 {
-	format_disk(s, s->i, &s->disk);
+	format_disk(s, s->i, DISK_BYTES, &s->disk);
 }
 
-static void format_second(struct server *s)
+static void format_second(struct server *s, uint64_t bytes)
 {
-	format_disk(s, n_servers, &s->disk2);
+	format_disk(s, n_servers, bytes, &s->disk2);
 }
 
 /* ---- a client: one request at a time --------------------------------------------------------- */
@@ -348,6 +356,7 @@ static uint32_t look(uint32_t n)
 static void begin(uint64_t seed, unsigned n)
 {
 	n_servers = n;
+	founders = 0;
 	on_retry = NULL;
 	memset(&cl, 0, sizeof(cl));
 	memset(servers, 0, sizeof(servers));
@@ -497,35 +506,31 @@ static void ignore(void *arg)
 	(void)arg;
 }
 
-/* file `n`, with one object in this placement group, which is on this target */
-static void store_file(uint32_t n, uint64_t pg, uint32_t target)
+#define OBJECT_BYTES	100000u
+
+static struct cfs_oid object_of(uint32_t n, uint64_t pg)
 {
-	static uint8_t data[100000] __attribute__((aligned(4096)));
+	return (struct cfs_oid){ .owner = cfs_cpu_to_le64(cl.session), .seq = cfs_cpu_to_le64(pg << CFS_OID_PG_SHIFT | (n + 1)) };
+}
+
+/* the object of file `n` in this placement group, to this target of the server that is connected */
+static void write_object(uint32_t n, uint64_t pg, uint32_t target)
+{
+	static uint8_t data[OBJECT_BYTES] __attribute__((aligned(4096)));
 	struct {
 		struct cfs_obj_write_req req;
 		cfs_le32 crcs[2];
-	} wr = { .req = { .target = cfs_cpu_to_le32(target), .len = cfs_cpu_to_le32(sizeof(data)) } };
-	struct {
-		struct cfs_commit_req req;
-		struct cfs_commit_item item;
-		struct cfs_extent ext;
-	} commit = { .req = { .n = cfs_cpu_to_le32(1) }, .item = { .n_extents = cfs_cpu_to_le32(1),
-		.size = cfs_cpu_to_le64(sizeof(data)) } };
+	} wr = { .req = { .oid = object_of(n, pg), .target = cfs_cpu_to_le32(target), .len = cfs_cpu_to_le32(sizeof(data)) } };
 	struct cfs_send send = { .payload = data,
 				 .payload_len = sizeof(data),
 				 .payload_done = ignore,
 				 .body = &wr,
 				 .body_len = sizeof(wr) };
-	struct cfs_entry_rep entry;
 	uint32_t crcs[2];
 
-	assert_int_equal(make(n), 0);
-	memcpy(&entry, cl.body, sizeof(entry));
 	cfs_payload_crcs(data, sizeof(data), crcs);
 	wr.crcs[0] = cfs_cpu_to_le32(crcs[0]);
 	wr.crcs[1] = cfs_cpu_to_le32(crcs[1]);
-	wr.req.oid = (struct cfs_oid){ .owner = cfs_cpu_to_le64(cl.session),
-				       .seq = cfs_cpu_to_le64(pg << CFS_OID_PG_SHIFT | (n + 1)) };
 	cfs_hdr_init(&send.hdr, CFS_OP_OBJ_WRITE);
 	send.hdr.session = cfs_cpu_to_le64(cl.session);
 	send.hdr.tag = cfs_cpu_to_le64(++cl.tag);
@@ -533,11 +538,30 @@ static void store_file(uint32_t n, uint64_t pg, uint32_t target)
 	assert_int_equal(cfs_conn_send(cl.conn, &send), 0);
 	assert_true(cfs_sim_run_until(sim, cl_over, NULL, cfs_sim_now(sim) + 5 * CFS_NSEC_PER_SEC));
 	assert_true(cl.answered && cl.status == 0);
-	commit.item.ino = entry.attr.ino;
-	commit.ext = (struct cfs_extent){ .len = cfs_cpu_to_le32(sizeof(data)),
-					  .obj_len = cfs_cpu_to_le32(sizeof(data)),
-					  .oid = wr.req.oid };
+}
+
+static void commit_object(cfs_le64 ino, uint32_t n, uint64_t pg)
+{
+	struct {
+		struct cfs_commit_req req;
+		struct cfs_commit_item item;
+		struct cfs_extent ext;
+	} commit = { .req = { .n = cfs_cpu_to_le32(1) },
+		     .item = { .ino = ino, .n_extents = cfs_cpu_to_le32(1), .size = cfs_cpu_to_le64(OBJECT_BYTES) },
+		     .ext = { .len = cfs_cpu_to_le32(OBJECT_BYTES), .obj_len = cfs_cpu_to_le32(OBJECT_BYTES), .oid = object_of(n, pg) } };
+
 	assert_int_equal(call(CFS_OP_COMMIT, &commit, sizeof(commit)), 0);
+}
+
+/* file `n`, with one object in this placement group, which is on this target */
+static void store_file(uint32_t n, uint64_t pg, uint32_t target)
+{
+	struct cfs_entry_rep entry;
+
+	assert_int_equal(make(n), 0);
+	memcpy(&entry, cl.body, sizeof(entry));
+	write_object(n, pg, target);
+	commit_object(entry.attr.ino, n, pg);
 }
 
 static void unlink_file(uint32_t n)
@@ -591,7 +615,7 @@ static void dead_on_gone_target(void **state)
 	(void)state;
 	checkpoint_bytes = 0;
 	begin(22, 1);
-	format_second(&servers[0]);
+	format_second(&servers[0], DISK_BYTES);
 	start(&servers[0]);
 	n = servers[0].node;
 	open_session();
@@ -627,7 +651,7 @@ static void start_without_second(void **state)
 	(void)state;
 	checkpoint_bytes = 0;
 	begin(23, 1);
-	format_second(s);
+	format_second(s, DISK_BYTES);
 	start(s);
 	open_session();
 	store_file(0, 0, 0);
@@ -820,6 +844,405 @@ static void three_forgetful(void **state)
 	end();
 }
 
+/* a target that one member of several gets later has as many groups as its size deserves, and the old ones stay where they were */
+static void three_later_target(void **state)
+{
+	struct server *s = &servers[1];
+	struct cfs_store_stat first, second;
+	const struct cfs_map *map;
+	uint64_t want;
+	uint32_t old;
+
+	(void)state;
+	checkpoint_bytes = 0;
+	begin(12, 3);
+	start_all();
+	open_session();
+	hang_up();
+	old = s->node->map->n_pgs;
+	assert_int_equal(cfs_map_pgs_of(s->node->map, 1), CFS_MAP_PGS_DEFAULT);
+	crash(s, CFS_SIM_KILL, false);
+	format_second(s, DISK_BYTES / 4);
+	start(s);
+	cfs_sim_run(sim, cfs_sim_now(sim) + 10 * CFS_NSEC_PER_SEC);
+	cfs_store_stat(s->node->targets[0].store, &first);
+	cfs_store_stat(s->node->targets[1].store, &second);
+	want = second.total_bytes * CFS_MAP_PGS_DEFAULT / first.total_bytes;
+	assert_in_range(want, 4, CFS_MAP_PGS_DEFAULT / 4);
+	for (unsigned i = 0; i < 3; i++) {
+		map = servers[i].node->map;
+		assert_int_equal(map->n_targets, 4);
+		assert_in_range(cfs_map_pgs_of(map, 3), want, want + 1);
+		assert_int_equal(map->n_pgs, old + cfs_map_pgs_of(map, 3));
+		assert_string_equal(cfs_map_target(map, 3)->addr, s->addr);
+	}
+	end();
+}
+
+/* ---- servers join and leave ------------------------------------------------------------------- */
+
+static uint32_t ask(uint32_t action, unsigned i, uint32_t copies, char *why)
+{
+	struct cfs_member_req req = { .member = cfs_cpu_to_le64(i + 1), .action = cfs_cpu_to_le32(action), .copies = cfs_cpu_to_le32(copies) };
+	uint32_t status = CFS_E_NOTLEADER;
+
+	strcpy(req.addr, servers[i].addr);
+	for (unsigned k = 0; k < n_servers && status == CFS_E_NOTLEADER; k++)
+		if (servers[k].node && servers[k].started)
+			status = cfs_node_member_change(servers[k].node, &req, why);
+	return status;
+}
+
+/* as `claudefs member` does: until it is so, or refused */
+static uint32_t want(uint32_t action, unsigned i, uint32_t copies, char *why)
+{
+	uint32_t status = EAGAIN;
+
+	for (unsigned tries = 0; tries < 600 && (status == EAGAIN || status == CFS_E_NOTLEADER); tries++) {
+		cfs_sim_run(sim, cfs_sim_now(sim) + 100 * MS);
+		status = ask(action, i, copies, why);
+	}
+	return status;
+}
+
+static bool voters_are(void *arg)
+{
+	unsigned wanted = *(unsigned *)arg, seen = 0;
+
+	for (unsigned i = 0; i < n_servers; i++) {
+		struct cfs_raft_peer peers[CFS_RAFT_SERVERS_MAX];
+		unsigned n, voters = 0;
+		uint64_t index;
+
+		if (!servers[i].node || !cfs_node_is_leader(servers[i].node))
+			continue;
+		n = cfs_raft_log_members(servers[i].node->raft, peers, &index);
+		for (unsigned k = 0; k < n; k++)
+			voters |= peers[k].role == CFS_RAFT_VOTER ? 1u << (peers[k].id - 1) : 0;
+		seen = voters;
+	}
+	return seen == wanted;
+}
+
+static void await_voters(unsigned mask)
+{
+	assert_true(cfs_sim_run_until(sim, voters_are, &mask, cfs_sim_now(sim) + 60 * CFS_NSEC_PER_SEC));
+}
+
+/* on how many of these servers is file n's object? */
+static unsigned copies_on(uint64_t session, uint32_t n, unsigned mask)
+{
+	struct cfs_oid oid = { .owner = cfs_cpu_to_le64(session), .seq = cfs_cpu_to_le64((uint64_t)n << CFS_OID_PG_SHIFT | (n + 1)) };
+	unsigned found = 0;
+
+	for (unsigned i = 0; i < n_servers; i++)
+		found += mask >> i & 1 && servers[i].node && cfs_store_has(servers[i].node->targets[0].store, &oid);
+	return found;
+}
+
+struct holders {
+	uint64_t session;
+	unsigned mask, copies;
+};
+#define FILES 30u
+
+static bool all_copied(void *arg)
+{
+	const struct holders *h = arg;
+
+	for (uint32_t n = 0; n < FILES; n++)
+		if (copies_on(h->session, n, h->mask) < h->copies)
+			return false;
+	return true;
+}
+
+static bool left_map(void *arg)
+{
+	unsigned i = *(unsigned *)arg;
+
+	for (unsigned k = 0; k < n_servers; k++)
+		if (k != i && servers[k].node && cfs_node_is_leader(servers[k].node))
+			return !cfs_map_target(servers[k].node->map, i);
+	return false;
+}
+
+static bool first_follows(void *arg)
+{
+	(void)arg;
+	return cfs_meta_applied(servers[0].node->meta) == cfs_meta_applied(servers[1].node->meta);
+}
+
+/*
+ * One server becomes one of three, its files get second copies, and it is replaced by a fourth one and goes, though it leads: nothing is missing. What
+ * makes no sense is refused with a reason.
+ */
+static void one_grows(void **state)
+{
+	struct holders h = { .mask = 7, .copies = 2 };
+	unsigned first = 0;
+	char why[CFS_MEMBER_WHY_MAX];
+
+	(void)state;
+	checkpoint_bytes = 0;
+	begin(31, 5);
+	founders = 1;
+	start(&servers[0]);
+	open_session();
+	for (uint32_t n = 0; n < FILES; n++)
+		store_file(n, n, 0);
+	h.session = cl.session;
+	hang_up();
+	assert_int_equal(ask(CFS_MEMBER_ADD, 1, 0, why), EHOSTUNREACH);
+	assert_int_equal(ask(CFS_MEMBER_REMOVE, 0, 0, why), EPERM);
+	for (unsigned i = 1; i < 3; i++) {
+		start(&servers[i]);
+		assert_int_equal(want(CFS_MEMBER_ADD, i, 0, why), 0);
+		assert_int_equal(want(CFS_MEMBER_ADD, i, 0, why), 0);	/* twice is once */
+	}
+	await_voters(7);
+	assert_int_equal(want(CFS_MEMBER_COPIES, 0, 3, why), EINVAL);
+	assert_int_equal(want(CFS_MEMBER_COPIES, 0, 2, why), 0);
+	assert_true(cfs_sim_run_until(sim, all_copied, &h, cfs_sim_now(sim) + 60 * CFS_NSEC_PER_SEC));
+	assert_int_equal(want(CFS_MEMBER_REMOVE, 0, 0, why), EPERM);	/* two would be left */
+	start(&servers[3]);
+	assert_int_equal(want(CFS_MEMBER_ADD, 3, 0, why), 0);
+	cfs_sim_run(sim, cfs_sim_now(sim) + 10 * CFS_NSEC_PER_SEC);
+	await_voters(7);			/* a fourth one would be of no use */
+	assert_int_equal(want(CFS_MEMBER_REMOVE, 0, 0, why), 0);
+	await_voters(14);
+	assert_true(cfs_sim_run_until(sim, left_map, &first, cfs_sim_now(sim) + 120 * CFS_NSEC_PER_SEC));
+	h.mask = 14;
+	assert_true(all_copied(&h));
+	assert_int_equal(want(CFS_MEMBER_REMOVE, 0, 0, why), 0);	/* it is gone */
+	crash(&servers[0], CFS_SIM_POWER, true);
+	open_session();
+	for (uint32_t n = 0; n < FILES; n++)
+		assert_int_equal(look(n), 0);
+	/* it comes back as it was: nothing that it has is wrong, only old */
+	start(&servers[0]);
+	assert_int_equal(want(CFS_MEMBER_ADD, 0, 0, why), 0);
+	assert_true(cfs_sim_run_until(sim, first_follows, NULL, cfs_sim_now(sim) + 100 * CFS_NSEC_PER_SEC));
+	await_voters(14);
+	/* somebody who has a member's number by mistake is not taken for it */
+	format_disk(&servers[4], 1, DISK_BYTES, &servers[4].disk);
+	begin_start(&servers[4]);
+	cfs_sim_run(sim, cfs_sim_now(sim) + 10 * CFS_NSEC_PER_SEC);
+	assert_false(servers[4].started);
+	for (unsigned i = 1; i < 4; i++)
+		assert_string_equal(cfs_map_target(servers[i].node->map, 1)->addr, servers[1].addr);
+	end();
+}
+
+static bool has_both(void *arg)
+{
+	return copies_on(cl.session, *(uint32_t *)arg, 7) == 2;
+}
+
+/*
+ * A client writes an object by the map that it knows, and commits it when all servers have long looked for what the new map wants of them: one copy is not
+ * where it belongs, here nowhere. It is made at once, not when they look again by themselves.
+ */
+static void committed_late(void **state)
+{
+	char why[CFS_MEMBER_WHY_MAX];
+	uint32_t n = 0;
+
+	(void)state;
+	checkpoint_bytes = 0;
+	begin(33, 3);
+	start_all();
+	assert_int_equal(want(CFS_MEMBER_COPIES, 0, 2, why), 0);
+	cfs_sim_run(sim, cfs_sim_now(sim) + 60 * CFS_NSEC_PER_SEC);
+	for (unsigned i = 0; i < 3; i++)
+		assert_int_equal(cfs_node_filled(servers[i].node), servers[i].node->map->epoch);
+	open_session();
+	while (servers[0].node->map->pgs[2 * n] != cl.at && servers[0].node->map->pgs[2 * n + 1] != cl.at)
+		n++;
+	store_file(n, n, cl.at);
+	assert_int_equal(copies_on(cl.session, n, 7), 1);
+	assert_true(cfs_sim_run_until(sim, has_both, &n, cfs_sim_now(sim) + 60 * CFS_NSEC_PER_SEC));
+	end();
+}
+
+static uint64_t checkpoints_of(const struct server *s)
+{
+	struct cfs_raft_stat st;
+
+	cfs_raft_log_stat(s->node->raft, &st);
+	return st.checkpoints;
+}
+
+static bool all_have_checkpoints(void *arg)
+{
+	uint64_t want = *(uint64_t *)arg;
+
+	for (unsigned i = 0; i < n_servers; i++)
+		if (checkpoints_of(&servers[i]) < want)
+			return false;
+	return true;
+}
+
+/*
+ * A part of a server's checkpoint rots: others have objects of that name, too, but with their own bytes. It takes another checkpoint.
+ */
+static void rotten_checkpoint(void **state)
+{
+	char why[CFS_MEMBER_WHY_MAX];
+	struct cfs_store *store;
+	struct cfs_oid oid;
+	uint64_t cursor = 0, before = 1;
+	uint32_t len;
+
+	(void)state;
+	checkpoint_bytes = 0;
+	begin(36, 3);
+	start_all();
+	assert_int_equal(want(CFS_MEMBER_COPIES, 0, 2, why), 0);
+	open_session();
+	for (uint32_t n = 0; n < 50; n++)
+		assert_int_equal(make(n), 0);
+	for (unsigned i = 0; i < n_servers; i++)
+		cfs_node_checkpoint(servers[i].node);
+	assert_true(cfs_sim_run_until(sim, all_have_checkpoints, &before, cfs_sim_now(sim) + 60 * CFS_NSEC_PER_SEC));
+	store = servers[0].node->targets[0].store;
+	do
+		assert_int_equal(cfs_store_list(store, &cursor, &oid, &len, 1), 1);
+	while (cfs_le64_to_cpu(oid.owner) != CFS_OID_OWNER_META);
+	before = checkpoints_of(&servers[0]);
+	cfs_node_rotten(servers[0].node, store, &oid);
+	cfs_sim_run(sim, cfs_sim_now(sim) + 20 * CFS_NSEC_PER_SEC);
+	assert_int_equal(cfs_node_mended(servers[0].node), 0);
+	assert_true(checkpoints_of(&servers[0]) > before);
+	end();
+}
+
+/* a mount that does nothing, but is there */
+static void idle_until(bool (*cond)(void *arg), void *arg, unsigned seconds)
+{
+	for (uint64_t end = cfs_sim_now(sim) + seconds * CFS_NSEC_PER_SEC; !cond(arg) && cfs_sim_now(sim) < end;) {
+		cfs_sim_run(sim, cfs_sim_now(sim) + 100 * MS);
+		assert_int_equal(look(0), 0);
+	}
+	assert_true(cond(arg));
+}
+
+static bool is_done(void *arg)
+{
+	char why[CFS_MEMBER_WHY_MAX];
+
+	return ask(CFS_MEMBER_REMOVE, *(unsigned *)arg, 0, why) == 0;
+}
+
+/*
+ * A client has written an object to both servers of its group, and both are removed, one after the other or together, before it commits
+ * it. They take their disks with them, and the object is there nevertheless
+ */
+static void both_leave(bool together)
+{
+	unsigned gone[2], left = 31;
+	char why[CFS_MEMBER_WHY_MAX];
+	struct cfs_entry_rep entry;
+	const uint32_t n = 0;
+
+	checkpoint_bytes = 0;
+	begin(34 + together, 5);
+	start_all();
+	assert_int_equal(want(CFS_MEMBER_COPIES, 0, 2, why), 0);
+	cfs_sim_run(sim, cfs_sim_now(sim) + 60 * CFS_NSEC_PER_SEC);
+	open_session();
+	assert_int_equal(make(n), 0);
+	memcpy(&entry, cl.body, sizeof(entry));
+	for (unsigned i = 0; i < 2; i++) {
+		gone[i] = servers[0].node->map->pgs[2 * n + i];
+		hang_up();
+		cl.at = gone[i];
+		assert_true(dial());
+		write_object(n, n, gone[i]);
+	}
+	hang_up();
+	assert_int_equal(copies_on(cl.session, n, left), 2);
+	for (unsigned i = 0; i < 2; i++) {
+		idle_until(is_done, &gone[i], 10);
+		if (!together)
+			idle_until(left_map, &gone[i], 120);
+	}
+	for (unsigned i = 0; i < 2; i++) {
+		idle_until(left_map, &gone[i], 120);
+		left &= ~(1u << gone[i]);
+	}
+	for (unsigned i = 0; i < 2; i++)
+		crash(&servers[gone[i]], CFS_SIM_POWER, true);
+	commit_object(entry.attr.ino, n, n);
+	assert_int_equal(copies_on(cl.session, n, left), 2);
+	end();
+}
+
+static void written_and_not_committed(void **state)
+{
+	(void)state;
+	both_leave(false);
+	both_leave(true);
+}
+
+/*
+ * Two that leave are both away. All copies of something may be there, so they are waited for, until one is back, here with an empty disk: then there is
+ * nothing to wait for
+ */
+static void both_are_missed(void **state)
+{
+	unsigned gone[2] = { 3, 4 };
+	char why[CFS_MEMBER_WHY_MAX];
+
+	(void)state;
+	checkpoint_bytes = 0;
+	begin(44, 5);
+	start_all();
+	assert_int_equal(want(CFS_MEMBER_COPIES, 0, 2, why), 0);
+	cfs_sim_run(sim, cfs_sim_now(sim) + 60 * CFS_NSEC_PER_SEC);
+	for (unsigned i = 0; i < 2; i++)
+		crash(&servers[gone[i]], CFS_SIM_POWER, true);
+	for (unsigned i = 0; i < 2; i++)
+		assert_int_equal(want(CFS_MEMBER_REMOVE, gone[i], 0, why), 0);
+	assert_false(cfs_sim_run_until(sim, left_map, &gone[1], cfs_sim_now(sim) + 300 * CFS_NSEC_PER_SEC));
+	format(&servers[gone[0]]);
+	begin_start(&servers[gone[0]]);
+	for (unsigned i = 0; i < 2; i++)
+		assert_true(cfs_sim_run_until(sim, left_map, &gone[i], cfs_sim_now(sim) + 120 * CFS_NSEC_PER_SEC));
+	end();
+}
+
+/*
+ * A new server loses power when it has been added, but told nothing yet; then one of the old ones is lost for good. The new one does not wait for
+ * that, but takes its part, so that it can be removed.
+ */
+static void three_new_one_is_cut(void **state)
+{
+	unsigned lost = 2;
+	char why[CFS_MEMBER_WHY_MAX];
+
+	(void)state;
+	checkpoint_bytes = 0;
+	begin(32, 4);
+	founders = 3;
+	for (unsigned i = 0; i < 3; i++)
+		begin_start(&servers[i]);
+	for (unsigned i = 0; i < 3; i++)
+		await_start(&servers[i]);
+	open_session();
+	hang_up();
+	assert_int_equal(want(CFS_MEMBER_COPIES, 0, 2, why), 0);
+	start(&servers[3]);
+	cfs_sim_run(sim, cfs_sim_now(sim) + 2 * CFS_NSEC_PER_SEC);	/* the others know that it waits */
+	crash(&servers[3], CFS_SIM_POWER, true);
+	assert_int_equal(want(CFS_MEMBER_ADD, 3, 0, why), 0);
+	crash(&servers[lost], CFS_SIM_POWER, true);
+	begin_start(&servers[3]);
+	assert_int_equal(want(CFS_MEMBER_REMOVE, lost, 0, why), 0);
+	await_voters(11);
+	assert_true(cfs_sim_run_until(sim, left_map, &lost, cfs_sim_now(sim) + 120 * CFS_NSEC_PER_SEC));
+	end();
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -827,6 +1250,10 @@ int main(void)
 		cmocka_unit_test(dead_objects),	 cmocka_unit_test(dead_on_gone_target),
 		cmocka_unit_test(start_without_second), cmocka_unit_test(three_members),
 		cmocka_unit_test(three_install), cmocka_unit_test(three_forgetful),
+		cmocka_unit_test(three_later_target), cmocka_unit_test(one_grows),
+		cmocka_unit_test(committed_late),
+		cmocka_unit_test(written_and_not_committed), cmocka_unit_test(both_are_missed),
+		cmocka_unit_test(three_new_one_is_cut), cmocka_unit_test(rotten_checkpoint),
 	};
 
 	cfs_log_set_level(CFS_LOG_ERR);

@@ -6,7 +6,8 @@
  * a new term each, groups writes, waits out a full journal, stops at a broken one, and begins again
  * at its checkpoint; three members elect, replicate, replace a dead leader, bring a late member
  * back by entries and by checkpoint, and never apply two histories; reads wait when nobody confirms
- * the leader.
+ * the leader. Members come and go: one becomes three, a leader removes itself, and under loss and crashes there is still one history. Who has lost its journal does
+ * not vote until it has everything again, however often it starts.
  */
 #include <errno.h>
 #include <setjmp.h>
@@ -18,7 +19,7 @@
 #include <cmocka.h>
 
 #include "base/base.h"
-#include "server/cluster/raft_log.h"
+#include "server/cluster/raft_log_i.h"
 
 #define MS CFS_NSEC_PER_MSEC
 
@@ -128,8 +129,7 @@ void cfs_journal_get_vote(struct cfs_journal *j, uint64_t *term, uint64_t *vote)
 int cfs_journal_set_vote(struct cfs_journal *j, uint64_t term, uint64_t vote)
 {
 	assert_true(term >= j->term);
-	assert_true(term > j->term || j->vote == 0 ||
-		    j->vote == vote); /* never two votes in a term */
+	assert_true(term > j->term || j->vote == 0 || j->vote >> 63 || j->vote == vote); /* never two votes in a term. The upper bit: it had none */
 	j->term = term;
 	j->vote = vote;
 	return 0;
@@ -274,7 +274,7 @@ static bool j_pump(struct cfs_journal *j)
 
 /* ---- members: the state is the list of what was applied -------------------------------------- */
 
-#define MEMBERS 3
+#define MEMBERS 5
 struct state {
 	uint64_t index[LOG_MAX];
 	uint32_t value[LOG_MAX];
@@ -305,7 +305,7 @@ struct packet {
 static struct packet *net_first, **net_last = &net_first;
 
 /* checkpoints are kept for ever, by number, so that a manifest is four bytes */
-static struct state *store[64];
+static struct state *store[1024];
 static uint32_t n_store;
 
 static int u_apply(void *arg, uint64_t index, const void *entry, size_t len)
@@ -415,6 +415,7 @@ static const struct cfs_raft_user user = {
 };
 
 static uint64_t ckpt_bytes;
+static uint64_t rejoin_after;	/* the next start is that of a member that has lost its journal; the others were in this term */
 
 static void start(unsigned id, unsigned members, bool keep_state)
 {
@@ -448,6 +449,9 @@ static void start(unsigned id, unsigned members, bool keep_state)
 	assert_true(applied >= snap);
 	for (unsigned i = 0; i < members; i++)
 		list[i] = (struct cfs_raft_member){ .id = i + 1, .address = m[i + 1].addr };
+	if (rejoin_after)
+		assert_int_equal(cfs_raft_log_rejoin(m[id].l, rejoin_after), 0);
+	rejoin_after = 0;
 	assert_int_equal(cfs_raft_log_start(m[id].l, applied, list, members), 0);
 }
 
@@ -1071,6 +1075,398 @@ static void three_chaos(void **state)
 	same_state(&m[1], &m[3]);
 }
 
+/* ---- members come and go ------------------------------------------------------------------------ */
+
+/* until it is so, whoever leads */
+static void change(unsigned id, enum cfs_raft_role role)
+{
+	for (unsigned i = 0; i < 20000; i++) {
+		struct member *lead = wait_leader(20000);
+		int rc = cfs_raft_log_change(lead->l, id, m[id].addr, role);
+
+		if (!rc)
+			return;
+		assert_true(rc == -EAGAIN || rc == -EINPROGRESS || rc == -ENOTCONN);
+		propose(lead, 7);
+		tick(0);
+	}
+	fail_msg("member %u does not change", id);
+}
+
+static unsigned voters(const struct member *me, unsigned *ret_all)
+{
+	struct cfs_raft_peer peers[CFS_RAFT_SERVERS_MAX];
+	unsigned n, count = 0;
+	uint64_t index;
+
+	n = cfs_raft_log_members(me->l, peers, &index);
+	for (unsigned i = 0; i < n; i++)
+		count += peers[i].role == CFS_RAFT_VOTER;
+	*ret_all = n;
+	return count;
+}
+
+static void one_becomes_three(void **state)
+{
+	struct member *lead;
+	unsigned all = 0;
+
+	(void)state;
+	start(1, 1, false);
+	ticks(10);
+	propose_all(&m[1], 0, 200);	/* which it has forgotten, but for the state */
+	ticks(10);
+	for (unsigned i = 2; i <= 3; i++) {
+		start(i, 0, false);	/* empty: it waits */
+		change(i, CFS_RAFT_LEARNER);
+	}
+	assert_true(m[1].checkpointed > 0);
+	assert_int_equal(voters(&m[1], &all), 1);
+	assert_int_equal(all, 3);
+	ticks(3000);
+	assert_int_equal(m[2].installs + m[3].installs, 2);
+	same_state(&m[1], &m[2]);
+	/* learners are not needed for a majority, and a restart does not change that */
+	crash(2);
+	crash(3);
+	crash(1);
+	start(1, 1, true);
+	ticks(10);
+	assert_true(m[1].leader);
+	propose_all(&m[1], 300, 310);
+	start(2, 0, true);
+	start(3, 0, true);
+	change(2, CFS_RAFT_VOTER);
+	change(3, CFS_RAFT_VOTER);
+	ticks(500);
+	crash(1);
+	lead = wait_leader(10000);	/* the others can do without the first one */
+	propose_all(lead, 400, 410);
+	start(1, 1, true);		/* what it is told of its beginning does not count any more */
+	ticks(3000);
+	for (unsigned i = 1; i <= 3; i++) {
+		same_state(lead, &m[i]);
+		assert_int_equal(voters(&m[i], &all), 3);
+	}
+}
+
+static void leader_leaves(void **state)
+{
+	struct member *lead, *next;
+	unsigned all = 0;
+
+	(void)state;
+	three_start();
+	lead = wait_leader(5000);
+	propose_all(lead, 0, 20);
+	start(4, 0, false);
+	change(4, CFS_RAFT_LEARNER);
+	ticks(1000);
+	change(4, CFS_RAFT_VOTER);
+	assert_int_equal(cfs_raft_log_change(lead->l, 9, m[4].addr, CFS_RAFT_LEARNER), -EADDRINUSE);
+	change((unsigned)lead->id, CFS_RAFT_LEARNER);	/* its vote first: so it never stands for election again */
+	ticks(3000);
+	next = wait_leader(5000);
+	assert_ptr_not_equal(next, lead);
+	propose_all(next, 100, 120);
+	ticks(500);
+	same_state(next, lead);
+	change((unsigned)lead->id, CFS_RAFT_NONE);
+	change((unsigned)lead->id, CFS_RAFT_NONE);
+	propose_all(next, 200, 220);
+	ticks(5000);
+	assert_true(wait_leader(5000) == next);		/* who was removed disturbs nobody */
+	assert_int_equal(voters(next, &all), 3);
+	assert_int_equal(all, 3);
+	assert_true(lead->state.n < next->state.n);
+}
+
+/*
+ * a leader hands over to one that does not hear it, and goes on, but trusts its lease no more; then to one that does, and that one leads long
+ * before anybody would have missed the old one
+ */
+static void leader_hands_over(void **state)
+{
+	struct cfs_raft_read r = { .done = read_done };
+	struct member *lead, *next, *deaf;
+
+	(void)state;
+	reads_ok = reads_lost = 0;
+	three_start();
+	lead = wait_leader(5000);
+	next = &m[lead->id % 3 + 1];
+	deaf = &m[next->id % 3 + 1];
+	propose_all(lead, 0, 10);
+	ticks(300);
+	assert_int_equal(cfs_raft_log_hand_over(next->l, lead->id), -ENOTCONN);
+	assert_int_equal(cfs_raft_log_hand_over(lead->l, lead->id), -EINVAL);
+	assert_int_equal(cfs_raft_log_hand_over(lead->l, 5), -EINVAL);
+	deaf->cut = true;
+	assert_int_equal(cfs_raft_log_hand_over(lead->l, deaf->id), 0);
+	assert_int_equal(propose(lead, 10), -EBUSY);
+	assert_false(cfs_raft_log_read(lead->l, &r));
+	ticks(500);
+	assert_int_equal(reads_ok + reads_lost, 0);
+	ticks(1000);
+	assert_true(lead->leader);
+	assert_int_equal(reads_ok, 1);
+	assert_false(cfs_raft_log_lease(lead->l));
+	propose_all(lead, 10, 20);
+	ticks(10);
+	assert_int_equal(cfs_raft_log_hand_over(lead->l, next->id), 0);
+	ticks(20);
+	assert_true(next->leader && !lead->leader);
+	deaf->cut = false;
+	propose_all(next, 20, 30);
+	ticks(1000);
+	assert_true(next->leader && cfs_raft_log_lease(next->l));
+	same_state(next, lead);
+	same_state(next, deaf);
+}
+
+/* who hears of the next change before it has heard that the last one was committed knows, even so, what to go back to */
+static void two_changes(void **state)
+{
+	struct member *lead, *late, *other;
+	struct cfs_raft_peer peers[CFS_RAFT_SERVERS_MAX];
+	uint64_t first = 0, second = 0;
+
+	(void)state;
+	three_start();
+	lead = wait_leader(5000);
+	late = &m[lead->id % 3 + 1];
+	other = &m[late->id % 3 + 1];
+	propose_all(lead, 0, 10);
+	ticks(200);
+	assert_int_equal(cfs_raft_log_change(lead->l, 4, m[4].addr, CFS_RAFT_LEARNER), -EINPROGRESS);
+	tick(0);
+	cfs_raft_log_members(late->l, peers, &first);
+	late->cut = true;
+	ticks(10);
+	assert_int_equal(cfs_raft_log_change(lead->l, 4, m[4].addr, CFS_RAFT_LEARNER), 0);
+	assert_int_equal(late->l->raft.configuration_uncommitted_index, first);
+	late->cut = false;
+	other->cut = true;
+	assert_int_equal(cfs_raft_log_change(lead->l, 5, m[5].addr, CFS_RAFT_LEARNER), -EINPROGRESS);
+	tick(0);
+	cfs_raft_log_members(late->l, peers, &second);
+	assert_true(second > first);
+	assert_int_equal(late->l->raft.configuration_uncommitted_index, second);
+	assert_int_equal(late->l->raft.configuration_committed_index, first);
+}
+
+/* a checkpoint that is taken right after a start names the members that its state was made by, though nobody has said that they are committed */
+static void checkpoint_after_change(void **state)
+{
+	struct member *lead;
+	unsigned all = 0, id;
+
+	(void)state;
+	three_start();
+	lead = wait_leader(5000);
+	change(4, CFS_RAFT_LEARNER);
+	propose_all(lead, 0, 10);
+	ticks(500);
+	id = (unsigned)lead->id % 3 + 1;
+	crash(id);
+	start(id, 0, true);
+	cfs_raft_log_checkpoint(m[id].l);
+	for (unsigned i = 0; i < 5; i++)
+		j_pump(&m[id].j);
+	assert_int_equal(m[id].checkpointed, 1);
+	crash(id);
+	j_drop_first(&m[id].j, m[id].j.snap_index);
+	start(id, 0, true);
+	assert_int_equal(voters(&m[id], &all), 3);
+	assert_int_equal(all, 4);
+}
+
+/*
+ * a leader gives a learner its vote, and dies before anybody knows; one of the old voters is gone for good. The others cannot do without
+ * either of the two
+ */
+static void vote_unheard_of(void **state)
+{
+	struct member *lead, *other;
+	uint32_t v = 0;
+
+	(void)state;
+	three_start();
+	lead = wait_leader(5000);
+	other = &m[lead->id % 3 + 1];
+	propose_all(lead, 0, 10);
+	start(4, 0, false);
+	change(4, CFS_RAFT_LEARNER);
+	ticks(500);
+	m[other->id % 3 + 1].cut = true;
+	propose_all(lead, 10, 20);
+	ticks(50);
+	assert_int_equal(cfs_raft_log_change(lead->l, 4, m[4].addr, CFS_RAFT_VOTER), -EINPROGRESS);
+	drop_packets();
+	j_pump(&lead->j);
+	crash((unsigned)lead->id);
+	ticks(5000);
+	assert_false(other->leader);
+	start((unsigned)lead->id, 0, true);
+	lead = wait_leader(20000);
+	while (v < 10)
+		v += !propose(lead, v);
+	ticks(1000);
+	assert_true(lead->state.n >= 30);
+	same_state(lead, &m[4]);
+}
+
+static bool is_rejoining(const struct member *me)
+{
+	struct cfs_raft_stat st;
+
+	cfs_raft_log_stat(me->l, &st);
+	return st.rejoining;
+}
+
+/*
+ * A member loses its disk, and power again when it has the beginning of its log: the journal alone has to tell that it may not vote.
+ * For now only the leader has some entries that were committed, and dies. The other two must not elect anybody; later all is there
+ */
+static void rejoins_without_vote(void **state)
+{
+	struct member *lead, *back, *late;
+
+	(void)state;
+	three_start();
+	lead = wait_leader(5000);
+	back = &m[lead->id % 3 + 1];
+	late = &m[back->id % 3 + 1];
+	propose_all(lead, 0, 10);
+	ticks(300);
+	late->cut = true;
+	propose_all(lead, 10, 20);
+	ticks(300);
+	assert_int_equal(back->state.n, 20);
+	assert_int_equal(late->state.n, 10);
+	crash((unsigned)back->id);
+	j_reset(&back->j);
+	rejoin_after = lead->j.term;
+	start((unsigned)back->id, 0, false);
+	assert_true(is_rejoining(back));
+	for (unsigned i = 0; i < 20000 && !back->j.n; i++) {
+		late->cut = lead->l->leader;	/* it is needed to elect the leader, and gets nothing */
+		tick(0);
+	}
+	drop_packets();			/* nobody knows yet what it has */
+	crash((unsigned)lead->id);
+	crash((unsigned)back->id);
+	assert_int_equal(late->state.n, 10);
+	assert_true(back->j.n > 5);
+	cfs_journal_truncate(&back->j, 5);	/* the end of it was not durable */
+	start((unsigned)back->id, 0, false);
+	late->cut = false;
+	for (unsigned i = 0; i < 10000; i++) {
+		tick(0);
+		assert_false(late->leader || back->leader);
+	}
+	assert_true(is_rejoining(back));
+	start((unsigned)lead->id, 0, true);
+	lead = wait_leader(20000);
+	propose_all(lead, 20, 30);
+	ticks(1000);
+	assert_int_equal(lead->state.n, 30);
+	same_state(lead, back);
+	same_state(lead, late);
+	/* now it has its vote, for good */
+	assert_false(is_rejoining(back));
+	crash((unsigned)back->id);
+	start((unsigned)back->id, 0, true);
+	assert_false(is_rejoining(back));
+	crash((unsigned)lead->id);
+	propose_all(wait_leader(20000), 30, 40);
+}
+
+/* of five, at least three have a vote; who is removed comes back empty */
+static void chaos_of_members(uint64_t seed)
+{
+	enum cfs_raft_role want[MEMBERS + 1] = { 0, CFS_RAFT_VOTER, CFS_RAFT_VOTER, CFS_RAFT_VOTER, 0, 0 };
+	unsigned changing = 0, changes = 0, down = 0;
+	uint32_t v = 0;
+
+	clk.seed = seed;
+	ckpt_bytes = 4 * 150;
+	three_start();
+	start(4, 0, false);
+	start(5, 0, false);
+	for (unsigned i = 0; i < 60000; i++) {
+		uint64_t r = clk_random(&clk.c);
+		unsigned id = (unsigned)(r % MEMBERS) + 1;
+
+		tick(10);
+		for (unsigned k = 1; k <= MEMBERS; k++) {
+			if (!m[k].leader || !m[k].l)
+				continue;
+			if (i % 20 == 0 && m[k].state.n < 3500)
+				propose(&m[k], v++);
+			if (changing && !cfs_raft_log_change(m[k].l, changing, m[changing].addr, want[changing])) {
+				if (want[changing] == CFS_RAFT_NONE) {
+					uint64_t term = m[k].j.term;
+
+					if (m[changing].l)
+						crash(changing);
+					else
+						down = 0;
+					j_reset(&m[changing].j);
+					cfs_journal_set_vote(&m[changing].j, term, changing);
+					m[changing].state.n = 0;
+					start(changing, 0, false);
+				}
+				changing = 0;
+				changes++;
+			}
+		}
+		if (!changing && (r >> 8) % 300 == 0) {
+			unsigned n = 0;
+
+			for (unsigned k = 1; k <= MEMBERS; k++)
+				n += want[k] == CFS_RAFT_VOTER;
+			changing = id;
+			if (want[id] != CFS_RAFT_VOTER)
+				want[id] = want[id] == CFS_RAFT_LEARNER && (r >> 40) & 1 ? CFS_RAFT_NONE : want[id] + 1;
+			else if (n > 3)
+				want[id] = CFS_RAFT_LEARNER;
+			else
+				changing = 0;
+		}
+		if ((r >> 20) % 900 == 0) {
+			if (down)
+				start(down, 0, false);
+			else
+				crash(id);
+			down = down ? 0 : id;
+		}
+		for (unsigned k = 1; k <= MEMBERS; k++)
+			assert_int_equal(m[k].failed, 0);
+		for (unsigned a = 1; i % 100 == 0 && a < MEMBERS; a++)
+			assert_memory_equal(m[a].state.value, m[a + 1].state.value, 4 * cfs_min(m[a].state.n, m[a + 1].state.n));
+	}
+	assert_true(changes > 50);
+	if (down)
+		start(down, 0, false);
+	ticks(10000);
+	for (unsigned k = 1; k <= MEMBERS; k++)
+		if (want[k] != CFS_RAFT_NONE && k != changing)
+			same_state(wait_leader(5000), &m[k]);
+	assert_true(wait_leader(5000)->state.n > 500);
+}
+
+static void members_chaos(void **state)
+{
+	for (uint64_t seed = 1; seed <= 10; seed++) {
+		if (seed > 1) {
+			teardown(state);
+			setup(state);
+		}
+		chaos_of_members(seed);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -1090,6 +1486,14 @@ int main(void)
 		cmocka_unit_test_setup_teardown(three_install, setup, teardown),
 		cmocka_unit_test_setup_teardown(three_reads, setup, teardown),
 		cmocka_unit_test_setup_teardown(three_chaos, setup, teardown),
+		cmocka_unit_test_setup_teardown(one_becomes_three, setup, teardown),
+		cmocka_unit_test_setup_teardown(leader_leaves, setup, teardown),
+		cmocka_unit_test_setup_teardown(leader_hands_over, setup, teardown),
+		cmocka_unit_test_setup_teardown(two_changes, setup, teardown),
+		cmocka_unit_test_setup_teardown(checkpoint_after_change, setup, teardown),
+		cmocka_unit_test_setup_teardown(vote_unheard_of, setup, teardown),
+		cmocka_unit_test_setup_teardown(rejoins_without_vote, setup, teardown),
+		cmocka_unit_test_setup_teardown(members_chaos, setup, teardown),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -518,7 +518,9 @@ static void test_new_leader(void **state)
 	t3 = client_send(t->a, CFS_OP_MKNODE, 0, t->buf, body_mknode(t->buf, ROOT, "new", REG, 0)); /* recall of b */
 	t4 = client_send(t->a, CFS_OP_MKNODE, 1, t->buf, body_mknode(t->buf, ROOT, "new", DIR, 0)); /* key */
 	assert_int_equal(shard_test_stat(t).waits, 1);
+	assert_int_equal(cfs_shard_leader_epoch(t->w->shard), t->w->term);
 	cfs_shard_lost_leadership(t->w->shard);
+	assert_int_equal(cfs_shard_leader_epoch(t->w->shard), 0); /* or clients would come to tell it what they hold */
 	assert_int_equal(client_reply(t->b, t1, NULL), CFS_E_NOTLEADER);
 	assert_int_equal(client_reply(t->c, t2, NULL), CFS_E_NOTLEADER);
 	assert_int_equal(client_reply(t->a, t3, NULL), CFS_E_NOTLEADER);

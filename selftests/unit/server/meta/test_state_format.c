@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Golden vectors of the durable formats: a log entry (meta.h, versions 1 and 2), every key and record of
- * the state (keys.h, version 3), and the hash of a whole small state. They must never change
+ * Golden vectors of the durable formats: a log entry (meta.h, versions 1 to 3), every key and record of
+ * the state (keys.h, version 4), and the hash of a whole small state. They must never change
  * without a new version: logs and checkpoints in the field are in this format. The entry is also
  * applied, so that the bytes mean what they say.
  */
@@ -87,9 +87,9 @@ static void test_log_entry(void **arg)
 	memcpy(e.buf + offsetof(struct cfs_log_hdr, time) + offsetof(struct cfs_time, nsec), &seven.nsec, 4);
 	entry_add(&e, CFS_OP_SESSION_OPEN, 0, CFS_SLOT_NONE, 0, &so, sizeof(so.req) + 3, NULL, 0);
 	entry_add(&e, CFS_OP_UNLINK, 1000, 2, 5, &ul, sizeof(ul.req) + 2, (uint64_t[]){ 1001 }, 1);
-	expect(e.buf, e.len, ENTRY("0200"));
+	expect(e.buf, e.len, ENTRY("0300"));
 	for (unsigned version = 1; version <= CFS_LOG_VERSION; version++) {
-		from_hex(version == 1 ? ENTRY("0100") : ENTRY("0200"), buf, &len);
+		from_hex(version == 1 ? ENTRY("0100") : version == 2 ? ENTRY("0200") : ENTRY("0300"), buf, &len);
 		state_start(&s);
 		cfs_meta_close(s.m);
 		assert_int_equal(cfs_meta_discard(s.dir), 0);
@@ -137,6 +137,8 @@ static void test_keys(void **arg)
 	cfs_key_lock(&k, 2, CFS_LOCK_FLOCK, 1000, 9, 0x10);
 	expect(k.b, k.len, "50" "0000000000000002" "02" "00000000000003e8" "0000000000000009" "0000000000000010");
 	assert_int_equal(k.len, CFS_KEY_LOCK_LEN);
+	cfs_key_lock(&k, 2, CFS_LOCK_SPACE_LEASE, 1000, 0, 0);
+	expect(k.b, k.len, "50" "0000000000000002" "03" "00000000000003e8" "0000000000000000" "0000000000000000");
 	cfs_key_u64x2(&k, CFS_KEY_LOCKED, 1000, 2);
 	expect(k.b, k.len, "51" "00000000000003e8" "0000000000000002");
 	cfs_key_u64(&k, CFS_KEY_DEAD, 5);
@@ -209,7 +211,7 @@ static void test_state_digest(void **arg)
 	assert_int_equal(state_truncate(&s, f, 4104), 0);
 	assert_int_equal(state_commit_inline(&s, state_file(&s, d, "small"), "bytes", 5), 0);
 	assert_int_equal(cfs_meta_digest(s.m, &digest), 0);
-	assert_int_equal(digest, 0x3d7c88577ec06a85);
+	assert_int_equal(digest, 0xe00def3fc28d2a21);
 	state_stop(&s);
 }
 
@@ -241,7 +243,7 @@ static void test_versions(void **arg)
 		cfs_meta_close(s.m);
 		if (version > CFS_STATE_VERSION) {
 			assert_int_equal(cfs_meta_open(&p, &s.m, err, sizeof(err)), -EPROTONOSUPPORT);
-			assert_non_null(strstr(err, "format version 4, this program knows 3"));
+			assert_non_null(strstr(err, "format version 5, this program knows 4"));
 			break;
 		}
 		s.m = state_open_at(s.dir, 1 << 20);

@@ -715,7 +715,7 @@ static void test_malformed(void **arg)
 		assert_int_equal(digest(s.m), before);                                          \
 	} while (0)
 	REFUSED(h->magic ^= 1);
-	REFUSED(h->version ^= 1);
+	REFUSED(h->version = cfs_cpu_to_le16(CFS_LOG_VERSION + 1));
 	REFUSED(h->n = cfs_cpu_to_le16(2));
 	REFUSED(h->n = 0);
 	REFUSED(h->n = cfs_cpu_to_le16(CFS_LOG_BATCH_MAX + 1));

@@ -224,6 +224,7 @@ static void test_rot(void **state)
 	cfs_store_stat(w.st, &s);
 	assert_int_equal(s.checksum_errors, 4);
 	assert_int_equal(get_obj(&w, 4, 300000), 0);
+	assert_int_equal(w.damaged, 4);
 	/* acknowledged: a scan must not take it for a torn write */
 	world_kill(&w);
 	world_open(&w);
@@ -353,6 +354,8 @@ static void test_rot_cleaning(void **state)
 	assert_memory_equal(&now, &loc, sizeof(loc));
 	cfs_store_stat(w.st, &s);
 	assert_int_equal(s.checksum_errors, 1); /* told once */
+	assert_int_equal(w.damaged, 1);
+	assert_true(cfs_oid_eq(&w.damaged_oid, &oid));
 	oid = oid_of(1);
 	assert_true(cfs_index_get(w.st->index, &oid, &now));
 	assert_true(now.seg != loc.seg);

@@ -47,6 +47,8 @@ UNUSED_OK static bool world_kind_wanted(void)
 struct world {
 	struct cfs_crashdev *cd;
 	struct cfs_store *st;
+	uint32_t damaged;		/* how often the store told of some object */
+	struct cfs_oid damaged_oid;	/* the last one */
 	char err[256];
 };
 
@@ -89,10 +91,19 @@ UNUSED_OK static void world_format(struct world *w, uint64_t bytes, uint32_t seg
 	assert_int_equal(cfs_store_format(cfs_crashdev_dev(w->cd), &fp, w->err, sizeof(w->err)), 0);
 }
 
+static void world_damaged(void *arg, const struct cfs_store *st, const struct cfs_oid *oid)
+{
+	struct world *w = arg;
+
+	assert_ptr_equal(st, w->st);
+	w->damaged++;
+	w->damaged_oid = *oid;
+}
+
 UNUSED_OK static int world_try_open(struct world *w)
 {
 	struct cfs_store_params p = { .dev = cfs_crashdev_dev(w->cd),
-				      .clock = cfs_crashdev_clock(w->cd) };
+				      .clock = cfs_crashdev_clock(w->cd), .damaged = world_damaged, .arg = w };
 
 	w->st = NULL;
 	return cfs_store_open(&p, &w->st, w->err, sizeof(w->err));

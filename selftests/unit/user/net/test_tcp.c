@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Proves of TCP over the ring, in each way the kernel may allow (multishot, single receives, own buffers, zero-copy),
+ * Proves of TCP over the ring, in each way the kernel may allow (multishot, single receives, own buffers, zero-copy), with TLS,
  * and of loopback where it applies: messages of all sizes arrive whole, in order, in both directions at once;
  * payload_done comes exactly once, also when the peer goes away; garbage, refused connections and full
  * queues give their errors; close sends what is queued first; a lack of payload buffers delays and loses nothing.
@@ -23,12 +23,14 @@
 #include "base/log.h"
 #include "net/tcp_i.h"
 #include "rpc/codec.h"
+#include "selftests/lib/pki.h"
 
-enum mode { MULTI, SINGLE, OWN, ZC, LOOPBACK };
+enum mode { MULTI, SINGLE, OWN, ZC, TLS, TLS_ZC, LOOPBACK };
 
 struct fixture {
 	struct cfs_loop *loop;
 	struct cfs_net *net;
+	struct pki *pki;
 	enum mode mode;
 	char addr[32];
 };
@@ -154,14 +156,15 @@ static int setup(void **state, enum mode mode, uint64_t pool_bytes)
 	struct fixture *f = calloc(1, sizeof(*f));
 
 	f->mode = mode;
+	f->pki = mode == TLS || mode == TLS_ZC ? pki_create() : NULL;
 	assert_int_equal(cfs_loop_create(64, &f->loop), 0);
 	if (mode == LOOPBACK)
 		assert_int_equal(cfs_net_loopback_create(f->loop, &f->net), 0);
 	else
-		assert_int_equal(tcp_net_create(f->loop, pool_bytes, mode != OWN, &f->net), 0);
+		assert_int_equal(tcp_net_create(f->loop, f->pki ? f->pki->server : NULL, pool_bytes, mode != OWN, &f->net), 0);
 	if (mode == SINGLE)
 		cfs_container_of(f->net, struct tcp_net, net)->multi_recv = false;
-	if (mode == ZC)
+	if (mode == ZC || mode == TLS_ZC)
 		cfs_container_of(f->net, struct tcp_net, net)->zc_local = true;
 	strcpy(f->addr, "127.0.0.1:0");
 	*state = f;
@@ -172,6 +175,9 @@ static int setup_multi(void **state) { return setup(state, MULTI, 64 << 20); }
 static int setup_single(void **state) { return setup(state, SINGLE, 64 << 20); }
 static int setup_own(void **state) { return setup(state, OWN, 64 << 20); }
 static int setup_zc(void **state) { return setup(state, ZC, 64 << 20); }
+static int setup_tls(void **state) { return setup(state, TLS, 64 << 20); }
+static int setup_tls_zc(void **state) { return setup(state, TLS_ZC, 64 << 20); }
+static int setup_tls_small(void **state) { return setup(state, TLS, 8 << 20); }
 static int setup_loopback(void **state) { return setup(state, LOOPBACK, 0); }
 static int setup_multi_small(void **state) { return setup(state, MULTI, 8 << 20); }
 static int setup_single_small(void **state) { return setup(state, SINGLE, 8 << 20); }
@@ -184,6 +190,7 @@ static int teardown(void **state)
 	if (f->net)
 		f->net->ops->close(f->net);
 	cfs_loop_destroy(f->loop);
+	pki_destroy(f->pki);
 	free(f);
 	return 0;
 }
@@ -247,7 +254,7 @@ static void test_close_sends_the_queue(void **state)
 	struct end server = { 0 }, client = { 0 };
 
 	listen_and_connect(f, &server, &client);
-	TURN_UNTIL(f, server.conn);
+	TURN_UNTIL(f, server.conn && (!f->pki || tcp_conn_ready(tcp_conn_of(client.conn))));
 	for (unsigned i = 0; i < 11; i++)	/* the last one is 4 MiB: more than a socket buffer takes */
 		assert_int_equal(send_n(&client, i), 0);
 	cfs_conn_close(client.conn);
@@ -325,6 +332,30 @@ static int raw_connect(struct fixture *f)
 
 	assert_int_equal(connect(fd, (struct sockaddr *)&in, sizeof(in)), 0);
 	return fd;
+}
+
+/* more than one sendmsg takes, to a peer that says nothing: the loop does not go to sleep on the rest */
+static void test_burst(void **state)
+{
+	struct fixture *f = *state;
+	struct tcp_net *t = cfs_container_of(f->net, struct tcp_net, net);
+	struct end server = { 0 };
+	struct cfs_send s = { 0 };
+	uint32_t ticks;
+	int fd;
+
+	assert_int_equal(f->net->ops->listen(f->net, f->addr, &handler, &server), 0);
+	fd = raw_connect(f);
+	TURN_UNTIL(f, server.conn);
+	cfs_hdr_init(&s.hdr, CFS_OP_LOOKUP);
+	for (unsigned i = 0; i < 8 * TX_IOV_MAX; i++)
+		assert_int_equal(cfs_conn_send(server.conn, &s), 0);
+	ticks = t->ticks;
+	while (tcp_conn_of(server.conn)->txq)
+		assert_int_equal(cfs_loop_turn(f->loop, UINT64_MAX), 0);
+	assert_true(t->ticks - ticks < 8);	/* it was not the timer that woke it for each */
+	close(fd);
+	TURN_UNTIL(f, server.closed);
 }
 
 /* who speaks something else is thrown out; who leaves in the middle of a message is noticed */
@@ -473,6 +504,75 @@ static void test_starvation(void **state)
 			cfs_msg_free(server[i].held[--server[i].n_held]);
 }
 
+/* the client on a net of its own, with a message queued */
+static void connect_nets(struct cfs_net *from, struct cfs_net *to, struct end *client, struct end *server)
+{
+	char addr[32];
+
+	assert_int_equal(to->ops->listen(to, "127.0.0.1:0", &handler, server), 0);
+	snprintf(addr, sizeof(addr), "127.0.0.1:%u", cfs_net_tcp_port(to));
+	assert_int_equal(from->ops->connect(from, addr, &handler, client, &client->conn), 0);
+	assert_int_equal(send_n(client, 0), 0);
+}
+
+static void test_tls_one_sided(void **state)
+{
+	struct fixture *f = *state;
+	struct end server[2] = { 0 }, client[2] = { 0 };
+	struct cfs_net *clear;
+
+	assert_int_equal(cfs_net_tcp_create(f->loop, NULL, &clear), 0);
+	connect_nets(clear, f->net, &client[0], &server[0]);
+	connect_nets(f->net, clear, &client[1], &server[1]);
+	TURN_UNTIL(f, client[0].closed && server[0].closed && client[1].closed && server[1].closed);
+	assert_int_equal(server[0].received + server[1].received, 0);
+	assert_int_equal(client[0].close_err, -CFS_TLS_E_REQUIRED);
+	assert_int_equal(server[0].close_err, -CFS_TLS_E_ABSENT);
+	assert_int_equal(server[1].close_err, -CFS_TLS_E_REQUIRED);
+	clear->ops->close(clear);
+}
+
+/* in the middle of bulk both ways: every payload is given back */
+static void test_tls_revoked(void **state)
+{
+	struct fixture *f = *state;
+	struct end server = { .echo = true }, client = { .sent = 1 };
+	struct cfs_net *other;
+
+	assert_int_equal(cfs_net_tcp_create(f->loop, f->pki->client, &other), 0);
+	connect_nets(other, f->net, &client, &server);
+	TURN_UNTIL(f, client.received == 1);
+	assert_int_equal(server.conn->who->role, CFS_CERT_CLIENT);
+	pki_revoke(f->pki, "client");
+	while (!client.closed) {
+		assert_true(client.sent < 100000);
+		while (client.sent - client.received < N_SHAPES)
+			send_n(&client, client.sent++);
+		TURN_UNTIL(f, client.closed || client.sent - client.received < N_SHAPES);
+	}
+	TURN_UNTIL(f, server.closed);
+	assert_int_equal(server.close_err, -CFS_TLS_E_REVOKED);
+	assert_int_equal(server.payloads_done, server.payloads_out);
+	assert_int_equal(client.payloads_done, client.payloads_out);
+	other->ops->close(other);
+}
+
+/* many handshakes at once take many turns, in which others are served */
+static void test_tls_crowd(void **state)
+{
+	struct fixture *f = *state;
+	struct end server[60] = { 0 }, client[60] = { 0 };
+	unsigned turns = 0;
+
+	for (unsigned i = 0; i < CFS_ARRAY_SIZE(client); i++)
+		connect_nets(f->net, f->net, &client[i], &server[i]);
+	for (unsigned i = 0; i < CFS_ARRAY_SIZE(client); i++)
+		TURN_UNTIL(f, server[i].received || !++turns);
+	assert_true(turns >= CFS_ARRAY_SIZE(client));
+	f->net->ops->close(f->net);
+	f->net = NULL;
+}
+
 /* a net that is closed ends everything, and messages taken from it stay */
 static void test_net_close(void **state)
 {
@@ -514,7 +614,7 @@ int main(void)
 {
 #define T(t, how) cmocka_unit_test_setup_teardown(t, setup_##how, teardown)
 #define ON_TCP(t) T(t, multi), T(t, single), T(t, own), T(t, zc)
-#define ON_ALL(t) ON_TCP(t), T(t, loopback)
+#define ON_ALL(t) ON_TCP(t), T(t, tls), T(t, tls_zc), T(t, loopback)
 	const struct CMUnitTest tests[] = {
 		ON_ALL(test_echo),
 		ON_ALL(test_small),
@@ -522,6 +622,7 @@ int main(void)
 		ON_ALL(test_bounded_queue),
 		T(test_refused, multi),
 		T(test_by_name, multi),
+		T(test_burst, multi),
 		ON_TCP(test_garbage),
 		T(test_full_socket, multi),
 		T(test_peer_dies, multi),
@@ -529,6 +630,11 @@ int main(void)
 		T(test_starvation, multi_small),
 		T(test_starvation, single_small),
 		T(test_starvation, own_small),
+		T(test_starvation, tls_small),
+		T(test_refused, tls),
+		T(test_tls_one_sided, tls),
+		T(test_tls_revoked, tls),
+		T(test_tls_crowd, tls),
 		ON_ALL(test_net_close),
 	};
 

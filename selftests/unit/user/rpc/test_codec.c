@@ -108,9 +108,26 @@ static void test_golden(void **state)
 	struct cfs_commit_rep committed = { .n = cfs_cpu_to_le32(1) };
 	struct cfs_commit_result result = { .flags = cfs_cpu_to_le32(CFS_CR_CONTENDED), .off = cfs_cpu_to_le64(4096) };
 	struct cfs_unlink_rep unlinked = { .valid = cfs_cpu_to_le32(CFS_V_ENTRY | CFS_V_GONE) };
-	struct cfs_targets_msg targets = { .member = cfs_cpu_to_le64(3), .term = cfs_cpu_to_le64(5), .used = cfs_cpu_to_le32(1), .n = cfs_cpu_to_le32(1) };
+	struct cfs_targets_msg targets = {
+		.member = cfs_cpu_to_le64(3), .term = cfs_cpu_to_le64(5), .flags = cfs_cpu_to_le32(CFS_TARGETS_USED), .n = cfs_cpu_to_le32(1),
+		.list = cfs_cpu_to_le64(77), .filled = cfs_cpu_to_le64(9), .voters = 3, .role = 2, .n_members = 1, .addr = "10.0.0.3:9510",
+	};
+	struct cfs_member_info other = { .id = cfs_cpu_to_le64(3), .addr = "10.0.0.3:9510" };
+	struct cfs_member_req member = { .member = cfs_cpu_to_le64(5), .action = cfs_cpu_to_le32(CFS_MEMBER_ADD), .addr = "10.0.0.4:9510" };
 	struct cfs_target_info info = { .id = cfs_cpu_to_le32(2), .state = cfs_cpu_to_le32(1), .total_bytes = cfs_cpu_to_le64(1ull << 40),
 					.free_bytes = cfs_cpu_to_le64(123456789) };
+	struct cfs_map_rep map = { .epoch = cfs_cpu_to_le64(12), .n_targets = cfs_cpu_to_le32(3), .n_pgs = cfs_cpu_to_le32(2),
+				   .replicas = cfs_cpu_to_le32(2), .shards = cfs_cpu_to_le32(1) };
+	struct cfs_map_target of_map[3] = {
+		{ .id = cfs_cpu_to_le32(1), .state = cfs_cpu_to_le32(CFS_TARGET_UP), .addr = "10.0.0.1:9510" },
+		{ .id = cfs_cpu_to_le32(2), .state = 0, .addr = "10.0.0.2:9510" },
+		{ .id = cfs_cpu_to_le32(3), .state = cfs_cpu_to_le32(CFS_TARGET_UP | CFS_TARGET_LEAVING), .addr = "10.0.0.3:9510" },
+	};
+	cfs_le32 groups[4] = { of_map[0].id, of_map[1].id, of_map[1].id, of_map[0].id };
+	struct cfs_lock_req lock = { .ino = cfs_cpu_to_le64(11), .owner = cfs_cpu_to_le64(0xfeedbeef), .start = cfs_cpu_to_le64(16),
+				     .end = cfs_cpu_to_le64(31), .pid = cfs_cpu_to_le32(4711), .space = CFS_LOCK_POSIX,
+				     .kind = CFS_LOCK_WRITE };
+	struct cfs_lock_rep leased = { .leased = cfs_cpu_to_le32(1) };
 	const char *why;
 
 	(void)state;
@@ -174,8 +191,29 @@ static void test_golden(void **state)
 	cfs_builder_init(&b, buf, sizeof(buf));
 	cfs_put_struct(&b, &targets);
 	cfs_put_struct(&b, &info);
+	cfs_put_struct(&b, &other);
 	assert_int_equal(cfs_builder_ok(&b), 0);
 	golden("wire-targets-req", buf, b.len);
+	golden("wire-member-req", &member, sizeof(member));
+
+	cfs_builder_init(&b, buf, sizeof(buf));
+	cfs_put_struct(&b, &map);
+	cfs_put(&b, of_map, sizeof(of_map), "targets");
+	cfs_put(&b, groups, sizeof(groups), "groups");
+	assert_int_equal(cfs_builder_ok(&b), 0);
+	golden("wire-map-rep", buf, b.len);
+
+	/* a lock with its file's lock lease, the list that ends it, and the answer to the first */
+	cfs_builder_init(&b, buf, sizeof(buf));
+	lock.flags = CFS_LF_LEASE;
+	cfs_put_struct(&b, &lock);
+	lock.flags = CFS_LF_TELL;
+	cfs_put_struct(&b, &lock);
+	lock = (struct cfs_lock_req){ .ino = lock.ino, .kind = CFS_LOCK_RETURN, .flags = CFS_LF_TELL };
+	cfs_put_struct(&b, &lock);
+	cfs_put_struct(&b, &leased);
+	assert_int_equal(cfs_builder_ok(&b), 0);
+	golden("wire-lock-lease", buf, b.len);
 }
 
 /* ---- headers ------------------------------------------------------------------------------------- */

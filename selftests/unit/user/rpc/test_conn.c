@@ -3,7 +3,7 @@
  * Proves of the blocking connection, against a reactor server in another thread: calls of all sizes; several in
  * flight, answered in any order and put where their tag says; a reply nobody wants is dropped and the next one
  * is whole; interrupt and deadline between messages leave the connection usable, inside one they break it; what
- * does not fit or is damaged is EPROTO; a callback request of the server is received like a reply.
+ * does not fit or is damaged is EPROTO; a callback request of the server is received like a reply. The same with TLS.
  */
 #include <errno.h>
 #include <netinet/in.h>
@@ -25,6 +25,7 @@
 #include "ring/loop.h"
 #include "rpc/codec.h"
 #include "rpc/conn.h"
+#include "selftests/lib/pki.h"
 
 #define NO_DEADLINE CFS_RPC_NO_DEADLINE
 
@@ -37,6 +38,8 @@ struct server {
 	struct cfs_msg *parked[16];
 	unsigned n_parked;
 };
+
+static struct pki *pki;	/* NULL: in the clear */
 
 static void done_free(void *arg)
 {
@@ -107,7 +110,7 @@ static void *server_thread(void *arg)
 	struct cfs_net *net;
 
 	assert_int_equal(cfs_loop_create(64, &sv->loop), 0);
-	assert_int_equal(cfs_net_tcp_create(sv->loop, &net), 0);
+	assert_int_equal(cfs_net_tcp_create(sv->loop, pki ? pki->server : NULL, &net), 0);
 	assert_int_equal(net->ops->listen(net, "127.0.0.1:0", &handler, sv), 0);
 	sv->port = cfs_net_tcp_port(net);
 	pthread_barrier_wait(&sv->ready);
@@ -141,6 +144,7 @@ static int group_teardown(void **state)
 	(void)state;
 	cfs_loop_stop(server.loop);
 	pthread_join(server.thread, NULL);
+	pthread_barrier_destroy(&server.ready);
 	cfs_loop_destroy(server.loop);
 	free(bulk);
 	return 0;
@@ -150,7 +154,7 @@ static int setup(void **state)
 {
 	struct cfs_rpc_conn *c;
 
-	assert_int_equal(cfs_rpc_connect(server_addr, 0, &c), 0);
+	assert_int_equal(cfs_rpc_connect(server_addr, pki ? pki->client : NULL, 0, &c), 0);
 	*state = c;
 	return 0;
 }
@@ -251,7 +255,8 @@ static void test_many_in_flight(void **state)
 	}
 	assert_int_equal(seen, 0xff);
 	assert_int_equal(p->payload[3][0], 0);
-	assert_false(cfs_rpc_buffered(*state));
+	assert_int_equal(cfs_rpc_recv(*state, &r, -1, in_ms(0)), -ETIMEDOUT);	/* nothing is left over */
+	assert_false(cfs_rpc_broken(*state));
 	free(p);
 }
 
@@ -342,7 +347,7 @@ static void test_bad_peers(void **state)
 		int efd = eventfd(1, EFD_CLOEXEC), want = 0;
 		uint64_t start = cfs_boot_ns();
 
-		assert_int_equal(cfs_rpc_connect(addr, 1000, &c), 0);
+		assert_int_equal(cfs_rpc_connect(addr, NULL, 1000, &c), 0);
 		fd = accept(lfd, NULL, NULL);
 		cfs_hdr_init(&hdr, CFS_OP_GETATTR);
 		cfs_hdr_seal(&hdr, bulk, 100, 0);
@@ -386,7 +391,7 @@ static void test_bad_peers(void **state)
 			close(fd);
 	}
 	/* takes nothing: the deadline ends the sending */
-	assert_int_equal(cfs_rpc_connect(addr, 1000, &c), 0);
+	assert_int_equal(cfs_rpc_connect(addr, NULL, 1000, &c), 0);
 	fd = accept(lfd, NULL, NULL);
 	cfs_hdr_init(&hdr, CFS_OP_GETATTR);
 	for (int i = 0; i < 8; i++) {
@@ -400,9 +405,9 @@ static void test_bad_peers(void **state)
 	cfs_rpc_close(c);
 	close(fd);
 	close(lfd);
-	assert_int_equal(cfs_rpc_connect(addr, 1000, &c), -ECONNREFUSED);
-	assert_int_equal(cfs_rpc_connect("nobody.invalid:1", 1000, &c), -EHOSTUNREACH);
-	assert_int_equal(cfs_rpc_connect("no port", 1000, &c), -EINVAL);
+	assert_int_equal(cfs_rpc_connect(addr, NULL, 1000, &c), -ECONNREFUSED);
+	assert_int_equal(cfs_rpc_connect("nobody.invalid:1", NULL, 1000, &c), -EHOSTUNREACH);
+	assert_int_equal(cfs_rpc_connect("no port", NULL, 1000, &c), -EINVAL);
 	cfs_rpc_close(NULL);
 }
 
@@ -414,8 +419,13 @@ int main(void)
 		cmocka_unit_test_setup_teardown(test_call_and_callback, setup, teardown),
 		cmocka_unit_test_setup_teardown(test_interrupt_and_deadline, setup, teardown),
 		cmocka_unit_test_setup_teardown(test_does_not_fit, setup, teardown),
-		cmocka_unit_test(test_bad_peers),
 	};
+	const struct CMUnitTest raw[] = { cmocka_unit_test(test_bad_peers) };
+	int failed = cmocka_run_group_tests(raw, group_setup, group_teardown);
 
-	return cmocka_run_group_tests(tests, group_setup, group_teardown);
+	failed += cmocka_run_group_tests_name("clear", tests, group_setup, group_teardown);
+	pki = pki_create();
+	failed += cmocka_run_group_tests_name("tls", tests, group_setup, group_teardown);
+	pki_destroy(pki);
+	return failed;
 }

@@ -1,0 +1,324 @@
+/* SPDX-License-Identifier: MIT */
+/* creds.c - see creds.h. One function judges every certificate: ours at the start, the other end's in the handshake, and again later. */
+#include "tls/tls_i.h"
+
+#include <jansson.h>
+#include <pthread.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/hash.h"
+
+#define PRIORITY "NORMAL:-VERS-ALL:+VERS-TLS1.3:-CIPHER-ALL:+AES-128-GCM:+AES-256-GCM:+CHACHA20-POLY1305:" \
+		 "-GROUP-ALL:+GROUP-X25519:+GROUP-SECP256R1"
+#define VERIFY_FLAGS GNUTLS_PROFILE_TO_VFLAGS(GNUTLS_PROFILE_MEDIUM)	/* 112 bits: RSA from 2048 on, no SHA-1 */
+
+struct cfs_creds {
+	pthread_mutex_t lock;		/* of `keys` */
+	pthread_mutex_t reloading;	/* what was read earlier does not replace what was read later. Before `lock` */
+	struct tls_keys *keys;
+	enum cfs_cert_role role;
+	char dir[];
+};
+
+/* ---- words ------------------------------------------------------------------------------------- */
+
+static const char *error_text(int err)
+{
+	switch (-err) {
+	case CFS_TLS_E_REQUIRED:
+		return "it speaks only TLS, and we were given no certificate (option tls)";
+	case CFS_TLS_E_ABSENT:
+		return "it takes no part in a TLS handshake: it lacks the option tls, or is going down";
+	case CFS_TLS_E_REFUSED:
+		return "it does not accept our certificate, and says why in its log";
+	case CFS_TLS_E_UNTRUSTED:
+		return "it has no sound certificate of an authority in " TLS_FILE_CA;
+	case CFS_TLS_E_EXPIRED:
+		return "its certificate has expired, or is not valid yet";
+	case CFS_TLS_E_REVOKED:
+		return "its certificate is revoked";
+	case CFS_TLS_E_ROLE:
+		return "its certificate is not for this role";
+	case CFS_TLS_E_BROKEN:
+		return "what it sent is not TLS 1.3, or was changed on the way";
+	}
+	return NULL;
+}
+
+bool cfs_tls_is_error(int err)
+{
+	return error_text(err);
+}
+
+const char *cfs_tls_strerror(int err)
+{
+	return error_text(err) ?: strerror(-err);
+}
+
+const char *cfs_cert_role_name(enum cfs_cert_role role)
+{
+	static const char *const names[] = { "none", [CFS_CERT_CLIENT] = "client", [CFS_CERT_ADMIN] = "admin",
+					     [CFS_CERT_SERVER] = "server" };
+
+	return names[role];
+}
+
+enum cfs_cert_role cfs_cert_role_parse(const char *name)
+{
+	enum cfs_cert_role role = CFS_CERT_SERVER;
+
+	while (role != CFS_CERT_NONE && strcmp(name, cfs_cert_role_name(role)))
+		role--;
+	return role;
+}
+
+/* ---- certificates ------------------------------------------------------------------------------ */
+
+/* a stranger's text, fit for a log; false: there is none, or it is too long */
+static bool subject_part(gnutls_x509_crt_t crt, const char *oid, unsigned index, char text[CFS_CERT_NAME_MAX + 1])
+{
+	size_t len = CFS_CERT_NAME_MAX + 1;
+
+	if (gnutls_x509_crt_get_dn_by_oid(crt, oid, index, 0, text, &len) || len > CFS_CERT_NAME_MAX)
+		len = 0;
+	for (size_t i = 0; i < len; i++)
+		if (text[i] < ' ' || text[i] > '~')
+			text[i] = '?';
+	text[len] = 0;
+	return len;
+}
+
+struct cfs_identity cfs_cert_identity(gnutls_x509_crt_t crt)
+{
+	struct cfs_identity who = { .expires = gnutls_x509_crt_get_expiration_time(crt) };
+	char unit[CFS_CERT_NAME_MAX + 1];
+
+	subject_part(crt, GNUTLS_OID_X520_COMMON_NAME, 0, who.name);
+	for (unsigned i = 0; i < TLS_UNITS_MAX && !who.role; i++)
+		if (subject_part(crt, GNUTLS_OID_X520_ORGANIZATIONAL_UNIT_NAME, i, unit) &&
+		    !strncmp(unit, TLS_ROLE_PREFIX, strlen(TLS_ROLE_PREFIX)))
+			who.role = cfs_cert_role_parse(unit + strlen(TLS_ROLE_PREFIX));
+	return who;
+}
+
+static int verdict(unsigned status)
+{
+	const unsigned times = GNUTLS_CERT_EXPIRED | GNUTLS_CERT_NOT_ACTIVATED;
+
+	if (status & GNUTLS_CERT_REVOKED)
+		return -CFS_TLS_E_REVOKED;
+	if (status & times && !(status & GNUTLS_CERT_SIGNER_NOT_FOUND))
+		return -CFS_TLS_E_EXPIRED;
+	return status ? -CFS_TLS_E_UNTRUSTED : 0;
+}
+
+int cfs_keys_verify(const struct tls_keys *keys, const gnutls_datum_t *chain, unsigned n, enum cfs_cert_role role,
+		    struct cfs_identity *who)
+{
+	gnutls_x509_crt_t crts[TLS_CHAIN_MAX] = { 0 };
+	int rc = -CFS_TLS_E_UNTRUSTED;
+	unsigned status;
+
+	*who = (struct cfs_identity){ 0 };
+	if (!chain || !n || n > TLS_CHAIN_MAX)
+		return rc;
+	for (unsigned i = 0; i < n; i++)
+		if (gnutls_x509_crt_init(&crts[i]) || gnutls_x509_crt_import(crts[i], &chain[i], GNUTLS_X509_FMT_DER))
+			goto out;
+	*who = cfs_cert_identity(crts[0]);
+	if (!gnutls_x509_trust_list_verify_crt(keys->trust, crts, n, VERIFY_FLAGS, &status, NULL))
+		rc = verdict(status);
+	if (!rc && who->role < role)
+		rc = -CFS_TLS_E_ROLE;
+out:
+	for (unsigned i = 0; i < n; i++)
+		gnutls_x509_crt_deinit(crts[i]);
+	return rc;
+}
+
+/* ---- one reading of the directory -------------------------------------------------------------- */
+
+enum { CA, CRL, CERT, KEY, N_FILES };
+static const char *const file_names[N_FILES] = { TLS_FILE_CA, TLS_FILE_CRL, TLS_FILE_CERT, TLS_FILE_KEY };
+
+struct tls_keys *cfs_keys_get(struct cfs_creds *creds)
+{
+	struct tls_keys *keys;
+
+	pthread_mutex_lock(&creds->lock);
+	keys = creds->keys;
+	__atomic_add_fetch(&keys->refs, 1, __ATOMIC_RELAXED);
+	pthread_mutex_unlock(&creds->lock);
+	return keys;
+}
+
+void cfs_keys_put(struct tls_keys *keys)
+{
+	if (!keys || __atomic_sub_fetch(&keys->refs, 1, __ATOMIC_ACQ_REL))
+		return;
+	if (keys->own)
+		gnutls_certificate_free_credentials(keys->own);
+	gnutls_x509_trust_list_deinit(keys->trust, 1);
+	gnutls_priority_deinit(keys->priority);
+	free(keys);
+}
+
+/* all of them or an error: a list that is left out in silence would let in whom it names */
+static bool add_crls(struct tls_keys *keys, const gnutls_datum_t *pem)
+{
+	gnutls_x509_crl_t *crls;
+	unsigned n, added = 0;
+
+	if (gnutls_x509_crl_list_import2(&crls, &n, pem, GNUTLS_X509_FMT_PEM, 0) < 0)
+		return false;
+	for (unsigned i = 0; i < n; i++) {
+		if (gnutls_x509_trust_list_add_crls(keys->trust, &crls[i], 1, GNUTLS_TL_VERIFY_CRL, 0) == 1)
+			added++;
+		else
+			gnutls_x509_crl_deinit(crls[i]);
+	}
+	gnutls_free(crls);
+	return n && added == n;
+}
+
+/* GnuTLS 3.7 takes any Ed25519 key for any such certificate; and while they are renewed, one of the two files is the newer */
+static bool is_key_of(gnutls_x509_privkey_t key, gnutls_x509_crt_t crt)
+{
+	uint8_t a[64], b[64];
+	size_t a_len = sizeof(a), b_len = sizeof(b);
+
+	return !gnutls_x509_privkey_get_key_id(key, 0, a, &a_len) && !gnutls_x509_crt_get_key_id(crt, 0, b, &b_len) &&
+	       a_len == b_len && !memcmp(a, b, a_len);
+}
+
+static int add_own(struct tls_keys *keys, const char *dir, const gnutls_datum_t *pem, char *why)
+{
+	gnutls_x509_crt_t crts[TLS_CHAIN_MAX];
+	gnutls_x509_privkey_t key = NULL;
+	unsigned max = TLS_CHAIN_MAX;
+	int n, rc = 0;
+
+	n = gnutls_x509_crt_list_import(crts, &max, &pem[CERT], GNUTLS_X509_FMT_PEM, GNUTLS_X509_CRT_LIST_IMPORT_FAIL_IF_EXCEED);
+	if (n <= 0)
+		rc = cfs_pem_fail(why, -EINVAL, dir, TLS_FILE_CERT, "not 1 to 4 certificates in PEM");
+	else if (gnutls_x509_privkey_init(&key) || gnutls_x509_privkey_import(key, &pem[KEY], GNUTLS_X509_FMT_PEM))
+		rc = cfs_pem_fail(why, -EINVAL, dir, TLS_FILE_KEY, "not a key in PEM, without a password");
+	else if (!is_key_of(key, crts[0]) || gnutls_certificate_set_x509_key(keys->own, crts, n, key) < 0)
+		rc = cfs_pem_fail(why, -EINVAL, dir, TLS_FILE_KEY, "not the key of " TLS_FILE_CERT);
+	while (n > 0)
+		gnutls_x509_crt_deinit(crts[--n]);
+	gnutls_x509_privkey_deinit(key);
+	return rc;
+}
+
+static int keys_fill(struct tls_keys *keys, const struct cfs_creds *creds, const gnutls_datum_t *pem, char *why)
+{
+	gnutls_datum_t chain[TLS_CHAIN_MAX];
+	const char *dir = creds->dir;
+	unsigned n = 0;
+	int rc;
+
+	if (gnutls_certificate_allocate_credentials(&keys->own) || gnutls_x509_trust_list_init(&keys->trust, 0) ||
+	    gnutls_priority_init(&keys->priority, PRIORITY, NULL))
+		return cfs_pem_fail(why, -EINVAL, dir, "", "GnuTLS cannot be set up for TLS 1.3");
+	if (gnutls_x509_trust_list_add_trust_mem(keys->trust, &pem[CA], NULL, GNUTLS_X509_FMT_PEM, 0, 0) <= 0)
+		return cfs_pem_fail(why, -EINVAL, dir, TLS_FILE_CA, "no certificate in PEM");
+	if (pem[CRL].data && !add_crls(keys, &pem[CRL]))
+		return cfs_pem_fail(why, -EINVAL, dir, TLS_FILE_CRL, "not a current revocation list of an authority in " TLS_FILE_CA);
+	rc = add_own(keys, dir, pem, why);
+	if (rc)
+		return rc;
+	while (n < CFS_ARRAY_SIZE(chain) && !gnutls_certificate_get_crt_raw(keys->own, 0, n, &chain[n]))
+		n++;
+	rc = cfs_keys_verify(keys, chain, n, creds->role, &keys->self);
+	return rc ? cfs_pem_fail(why, rc, dir, TLS_FILE_CERT, error_text(rc)) : 0;
+}
+
+static int keys_replace(struct cfs_creds *creds, const gnutls_datum_t *pem, uint64_t hash, char *why)
+{
+	struct tls_keys *keys = calloc(1, sizeof(*keys)), *old = creds->keys;
+	int rc;
+
+	if (!keys)
+		return cfs_pem_fail(why, -ENOMEM, creds->dir, "", strerror(ENOMEM));
+	keys->refs = 1;
+	keys->hash = hash;
+	rc = keys_fill(keys, creds, pem, why);
+	if (!rc) {
+		pthread_mutex_lock(&creds->lock);
+		creds->keys = keys;
+		pthread_mutex_unlock(&creds->lock);
+	}
+	cfs_keys_put(rc ? keys : old);
+	return rc;
+}
+
+int cfs_creds_reload(struct cfs_creds *creds, char why[CFS_CREDS_WHY_MAX])
+{
+	gnutls_datum_t pem[N_FILES] = { 0 };
+	uint64_t hash = 0;
+	int rc = 0;
+
+	pthread_mutex_lock(&creds->reloading);
+	for (unsigned i = 0; i < N_FILES && !rc; i++) {
+		rc = cfs_pem_read(creds->dir, file_names[i], i == KEY, why, &pem[i]);
+		if (!rc)
+			hash = cfs_hash64(pem[i].data, pem[i].size, hash);
+		else if (rc == -ENOENT && i == CRL)
+			rc = 0;
+	}
+	if (!rc && (!creds->keys || creds->keys->hash != hash))
+		rc = keys_replace(creds, pem, hash, why) ?: 1;
+	pthread_mutex_unlock(&creds->reloading);
+	for (unsigned i = 0; i < N_FILES; i++)
+		cfs_pem_free(&pem[i]);
+	return rc;
+}
+
+/* ---- life -------------------------------------------------------------------------------------- */
+
+int cfs_creds_open(const char *dir, enum cfs_cert_role role, char why[CFS_CREDS_WHY_MAX], struct cfs_creds **ret_creds)
+{
+	struct cfs_creds *creds = calloc(1, sizeof(*creds) + strlen(dir) + 1);
+	int rc;
+
+	CFS_ASSERT(role != CFS_CERT_NONE);
+	if (!creds)
+		return cfs_pem_fail(why, -ENOMEM, dir, "", strerror(ENOMEM));
+	pthread_mutex_init(&creds->lock, NULL);
+	pthread_mutex_init(&creds->reloading, NULL);
+	creds->role = role;
+	strcpy(creds->dir, dir);
+	rc = cfs_creds_reload(creds, why);
+	if (rc < 0) {
+		cfs_creds_close(creds);
+		return rc;
+	}
+	*ret_creds = creds;
+	return 0;
+}
+
+void cfs_creds_close(struct cfs_creds *creds)
+{
+	if (!creds)
+		return;
+	cfs_keys_put(creds->keys);
+	pthread_mutex_destroy(&creds->reloading);
+	pthread_mutex_destroy(&creds->lock);
+	free(creds);
+}
+
+json_t *cfs_identity_json(const struct cfs_identity *who)
+{
+	return json_pack("{s:s, s:s, s:I}", "name", who->name, "role", cfs_cert_role_name(who->role), "expires", (json_int_t)who->expires);
+}
+
+json_t *cfs_creds_json(struct cfs_creds *creds)
+{
+	struct tls_keys *keys = creds ? cfs_keys_get(creds) : NULL;
+	json_t *self = keys ? cfs_identity_json(&keys->self) : json_null();
+
+	cfs_keys_put(keys);
+	return self;
+}

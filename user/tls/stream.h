@@ -1,0 +1,74 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * stream.h - one end of a TLS 1.3 connection (RFC 8446), without the socket: bytes in, bytes out. So the servers' ring (net/) and
+ * the clients' blocking connections (rpc/) have the same one, and do their own waiting.
+ *
+ * Both ends show a certificate, and who accepts must show a server's. No tickets, no early data. Nothing marks the end: messages know
+ * their lengths, and a connection may break between any two anyway.
+ *
+ * One thread at a time.
+ */
+#ifndef CFS_TLS_STREAM_H
+#define CFS_TLS_STREAM_H
+
+#include <sys/types.h>
+#include <sys/uio.h>
+
+#include "tls/creds.h"
+
+struct cfs_tls;
+
+#define CFS_TLS_RECORD_BYTES	(16u << 10)	/* of plaintext in one record, at most */
+#define CFS_TLS_SLICE_BYTES	(128u << 10)	/* for one system call: enough to pay for it, and still in the CPU's cache */
+/* what so many bytes of plaintext become: header, type and tag for each record */
+#define CFS_TLS_SEALED(bytes)	((bytes) + ((bytes) / CFS_TLS_RECORD_BYTES + 1) * 22u)
+
+/**
+ * cfs_tls_create() - begin the handshake; who connects has something to send at once.
+ * @creds: borrowed until cfs_tls_destroy()
+ * Return: 0 or -ENOMEM.
+ */
+int cfs_tls_create(struct cfs_creds *creds, bool accepting, struct cfs_tls **ret_tls);
+/* NULL is fine */
+void cfs_tls_destroy(struct cfs_tls *tls);
+
+/* is the handshake over, and has nothing failed since? */
+bool cfs_tls_ready(const struct cfs_tls *tls);
+/* the other end. Proved where cfs_tls_ready(); otherwise what it has claimed, if anything, for messages */
+const struct cfs_identity *cfs_tls_peer(const struct cfs_tls *tls);
+
+/**
+ * cfs_tls_peek() - the next plaintext; on the way there, the handshake.
+ * @wire, @at, @len: wire[*at, len) has been received; *at is moved over what was needed of it
+ * @ret_plain: valid, and returned again, until it is consumed
+ * Return: bytes at *ret_plain; 0: all of @wire is used, and more is needed; -EPIPE: the other end is done; -ENOMEM; -CFS_TLS_E_*.
+ * Errors are final. In any case there may be something to send now.
+ */
+ssize_t cfs_tls_peek(struct cfs_tls *tls, const uint8_t *wire, uint32_t *at, uint32_t len, const uint8_t **ret_plain);
+void cfs_tls_consume(struct cfs_tls *tls, size_t bytes);
+
+/* bytes that wait to be sent, plaintext or not: the handshake, an alert, what did not fit */
+size_t cfs_tls_pending(const struct cfs_tls *tls);
+/**
+ * cfs_tls_seal() - the next bytes for the wire: what is pending, then plaintext, encrypted.
+ * @plain, @from, @bytes: so many bytes of these parts, from this offset on; none unless cfs_tls_ready()
+ * @wire, @wire_max: where to, at least CFS_TLS_SEALED(bytes); what does not fit is pending afterwards
+ * Return: bytes at @wire; -ENOMEM, -CFS_TLS_E_BROKEN.
+ */
+ssize_t cfs_tls_seal(struct cfs_tls *tls, const struct iovec *plain, size_t from, size_t bytes, uint8_t *wire, size_t wire_max);
+
+/**
+ * cfs_tls_recheck() - judge the other end's certificate again, if it has expired or our credentials were reloaded since.
+ * Return: 0: no need; 1: it is still good, and that took a signature's time; -CFS_TLS_E_*, with an alert pending.
+ */
+int cfs_tls_recheck(struct cfs_tls *tls);
+
+/* do these first bytes of a connection look like a handshake or an alert? For who expected something else */
+static inline bool cfs_tls_begins(const void *wire, size_t len)
+{
+	const uint8_t *p = wire;
+
+	return len >= 2 && (p[0] == 21 || p[0] == 22) && p[1] == 3;	/* RFC 8446 5.1: ContentType, legacy_record_version */
+}
+
+#endif
