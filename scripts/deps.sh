@@ -3,7 +3,7 @@
 #
 # What the distribution has and is new enough comes from its packages. liburing, libfuse, libbpf and raft
 # do not, so they are built as static libraries, from Debian *source* packages of newer suites, into
-# build/deps. Those suites are read through apt lists of our own below build/dl: the system's lists, its
+# build/deps, at the versions in scripts/deps.versions. Those suites are read through apt lists of our own below build/dl: the system's lists, its
 # suites and its libc stay as they are. apt's signatures vouch for every source. Nothing is built twice:
 # build/deps/stamp-libs holds the hash of the part of this script that builds libraries, stamp-packages* that of
 # all of it: another package makes nobody build libraries again.
@@ -16,7 +16,7 @@ packages=(gcc make clang libclang-rt-dev libc6-dev linux-libc-dev meson ninja-bu
 	libelf-dev zlib1g-dev libattr1-dev libacl1-dev libnvme-dev libblkid-dev libgnutls28-dev acl attr scdoc fuse3)
 optional=(clang-19 bpftool)             # BPF programs want them; absent on other releases
 test_packages=(sqlite3 postgresql rsync fio stress-ng git tar util-linux procps iproute2 e2fsprogs xfsprogs btrfs-progs attr dmsetup
-	python3 openssl)
+	python3 openssl clang-format clang-tidy shellcheck)
 
 dl=$PWD/build/dl prefix=$PWD/build/deps
 stamp=$prefix/stamp-packages
@@ -26,7 +26,8 @@ test) packages+=("${test_packages[@]}") stamp=$prefix/stamp-packages-test ;;
 *) echo "usage: scripts/deps.sh [test]" >&2; exit 2 ;;
 esac
 hash=$(sha256sum <scripts/deps.sh)
-libs_hash=$(sed -n '/^# ---- static libraries/,$p' scripts/deps.sh | sha256sum)
+libs_hash=$(sed -n '/^# ---- static libraries/,$p' scripts/deps.sh | cat - scripts/deps.versions | sha256sum)
+. scripts/deps-pin.sh
 say() { echo "deps: $*"; }
 die() { echo "deps: $*" >&2; exit 1; }
 
@@ -39,15 +40,19 @@ missing() { # the packages of "$@" that are not installed
 		sed -n 's/^installed //p' | sort) <(printf '%s\n' "$@" | sort)
 }
 libraries_done() { [ "$(cat "$prefix/stamp-libs" 2>/dev/null)" = "$libs_hash" ] && [ -s "$prefix/deps.mk" ]; }
+finish() {
+	touch "$prefix/deps.mk"
+	pin_report "$prefix/versions" >&2
+}
 done_already() {
 	[ "$(cat "$stamp" 2>/dev/null)" = "$hash" ] && libraries_done && [ -z "$(missing "${packages[@]}")" ]
 }
 
-done_already && { touch "$prefix/deps.mk"; exit 0; }
+done_already && { finish; exit 0; }
 mkdir -p "$dl/apt/lists/partial" "$dl/apt/cache/archives/partial" "$prefix/lib"
 exec 9>"$dl/lock"
 flock -w 900 9 || die "another deps.sh has held $dl/lock for 15 minutes: gave up"
-done_already && { touch "$prefix/deps.mk"; exit 0; }
+done_already && { finish; exit 0; }
 
 # ---- packages of the distribution ----------------------------------------------------------------------
 install_packages() {
@@ -87,31 +92,30 @@ source_lists() { # our own lists of source packages, from the mirror the machine
 	[ -n "$("${ask[@]}")" ] || timeout 200 apt-get "${net[@]}" update || true
 	mirror=$("${ask[@]}" | head -n 1)
 	[ -n "$mirror" ] || die "apt has no package lists of Debian: the registry did not answer, or /etc/apt names none"
-	for suite in trixie sid; do
+	for suite in trixie forky sid; do
 		echo "deb-src [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror $suite main"
 	done >"$dl/apt/list"
 	timeout 200 apt-get "${net[@]}" "${own[@]}" update ||
 		say "warning: the Debian registry did not answer in full, trying with the lists at hand"
 }
 
-# library NAME SOURCE MIN SYSTEM_MIN: builds NAME with build_NAME from the newest source >= MIN that builds,
-# unless the system has >= SYSTEM_MIN.
+# library NAME: builds it with build_NAME from the first of pin_candidates that builds, and records the version.
 library() {
-	local name=$1 source=$2 min=$3 system_min=$4 version
-	if pkg-config --atleast-version="$system_min" "$name"; then say "$name: the system's own will do"; return; fi
-	for version in $(apt-cache "${own[@]}" showsrc --only-source "$source" | sed -n 's/^Version: //p' | sort -Vru); do
-		dpkg --compare-versions "$version" ge "$min" || continue
+	local name=$1 version available
+	mapfile -t available < <(apt-cache "${own[@]}" showsrc --only-source "$name" | sed -n 's/^Version: //p')
+	for version in $(pin_candidates "$name" "${available[@]}"); do
 		rm -rf "${dl:?}/$name"
-		if (cd "$dl" && timeout 600 apt-get "${net[@]}" "${own[@]}" source --only-source -d "$source=$version" &&
-			dpkg-source --no-check -x "${source}_${version#*:}.dsc" "$name" &&
+		if (cd "$dl" && timeout 600 apt-get "${net[@]}" "${own[@]}" source --only-source -d "$name=$version" &&
+			dpkg-source --no-check -x "${name}_${version#*:}.dsc" "$name" &&
 			cd "$name" && export PKG_CONFIG_PATH=$prefix/lib/pkgconfig && set -x && "build_$name") >"$dl/$name.log" 2>&1; then
 			say "$name $version"
+			echo "$name $version" >>"$prefix/versions"
 			return
 		fi
-		say "$name $version could not be fetched or built ($dl/$name.log), trying an older one"
+		say "$name $version could not be fetched or built ($dl/$name.log), trying the next version"
 	done
 	tail -n 3 "$dl/$name.log" >&2 2>/dev/null || true
-	die "no source of $name >= $min could be had: did the registry answer?"
+	die "no source of $name >= $(pin_minimum "$name") could be had: did the registry answer?"
 }
 jobs=$(nproc)
 build_liburing() { # its install makes the shared library too unless told not to, and then that one wins
@@ -141,37 +145,29 @@ build_raft() { # the core and its test fixture only: no libuv, no lz4; with the 
 
 # ---- what the Makefile includes ------------------------------------------------------------------------------
 write_deps_mk() { # whole paths of the static libraries, so that no shared one of the system can win
-	local name archive cflags="-isystem build/deps/include -isystem build/deps/include/fuse3" libs=
-	for name in fuse3 liburing libbpf raft; do
-		archive=build/deps/lib/lib${name#lib}.a
-		if [ -e "$archive" ]; then
-			libs+=" $archive"
-		else
-			cflags+=" $(pkg-config --cflags "$name")" libs+=" $(pkg-config --libs "$name")"
-		fi
-	done
+	local name cflags="-isystem build/deps/include -isystem build/deps/include/fuse3" libs=
+	for name in fuse3 uring bpf raft; do libs+=" build/deps/lib/lib$name.a"; done
 	printf 'DEPS_CFLAGS := %s\nDEPS_LIBS :=%s\n' "$cflags" "$libs" >"$prefix/deps.mk"
 }
 
 install_packages
 if ! libraries_done; then
 	say "building liburing, libfuse, libbpf and raft (about a minute)"
-	rm -rf "${prefix:?}/include" "${prefix:?}/lib"
+	rm -rf "${prefix:?}/include" "${prefix:?}/lib" "$prefix/versions" "$prefix/stamp-libs"
 	mkdir -p "$prefix/lib/pkgconfig"
 	source_lists
-	library libbpf libbpf 1.5 1.5 & pids=($!)
-	library raft raft 0.22 0.22 & pids+=($!)
-	# A distribution's libfuse leaves fuse_session_custom_io() out, so ours is built in any case.
-	(library liburing liburing 2.9 2.9 && library fuse3 fuse3 3.17 999) & pids+=($!)
+	library libbpf & pids=($!)
+	library raft & pids+=($!)
+	(library liburing && library fuse3) & pids+=($!)
 	for pid in "${pids[@]}"; do wait "$pid" || failed=1; done
 	[ -z "${failed-}" ] || die "not all libraries could be built, see above"
 	nm "$prefix/lib/libfuse3.a" 2>/dev/null | grep -q ' T fuse_uring_start$' ||
 		say "warning: this libfuse came out WITHOUT io_uring: mounts will use /dev/fuse only"
-	grep -q '^struct raft_io$' "$prefix/include/raft.h" 2>/dev/null || [ ! -e "$prefix/lib/libraft.a" ] ||
+	grep -q '^struct raft_io$' "$prefix/include/raft.h" 2>/dev/null ||
 		die "this raft has no struct raft_io, the interface the server is written to"
 	write_deps_mk
 	echo "$libs_hash" >"$prefix/stamp-libs"
 fi
 echo "$hash" >"$stamp"
-touch "$prefix/deps.mk"
+finish
 say "ready: $(cd "$prefix" && echo lib/*.a)"
