@@ -33,6 +33,7 @@ struct cfs_control {
 	struct cfs_client *c;
 	const struct cfs_mount_opts *o;
 	struct sockaddr_un sa;
+	struct stat bound;		/* the socket's inode: the next mount here may take over its name */
 	int fd, stop_fd;
 	pthread_t thread;
 };
@@ -262,7 +263,8 @@ int cfs_control_start(struct cfs_client *c, const struct cfs_mount_opts *o, stru
 	unlink(k->sa.sun_path); /* of a mount here that died */
 	k->fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
 	k->stop_fd = eventfd(0, EFD_CLOEXEC);
-	if (k->fd < 0 || k->stop_fd < 0 || bind(k->fd, (struct sockaddr *)&k->sa, sizeof(k->sa)) || listen(k->fd, 8)) {
+	if (k->fd < 0 || k->stop_fd < 0 || bind(k->fd, (struct sockaddr *)&k->sa, sizeof(k->sa)) || listen(k->fd, 8) ||
+	    stat(k->sa.sun_path, &k->bound)) {
 		rc = -errno;
 		goto fail;
 	}
@@ -283,12 +285,14 @@ fail:
 void cfs_control_stop(struct cfs_control *k)
 {
 	uint64_t one = 1;
+	struct stat st;
 
 	if (!k)
 		return;
 	if (write(k->stop_fd, &one, sizeof(one)) == sizeof(one))
 		pthread_join(k->thread, NULL);
-	unlink(k->sa.sun_path);
+	if (!stat(k->sa.sun_path, &st) && st.st_ino == k->bound.st_ino)
+		unlink(k->sa.sun_path);
 	close(k->fd);
 	close(k->stop_fd);
 	free(k);

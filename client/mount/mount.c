@@ -60,8 +60,9 @@
 #define DATA_ENTRIES	4u		/* what is known of a closed file's data takes as much memory as so many names */
 #define FDS_MAX		65536u
 #define MAP_RETRY_MS	500
-#define METRICS_TRIES	20u
-#define METRICS_TRY_MS	100
+#define PREVIOUS_MS	10000u		/* for the previous client to release a resource */
+#define TAKEOVER_MS	2000u		/* the same in a takeover, which goes on without it */
+#define PREVIOUS_POLL_MS 20
 #define LEAVE_MS	5000u		/* for requests that are being served, when the next process is ready */
 
 struct mounted {
@@ -232,6 +233,20 @@ static int make_cachedir(struct mounted *m)
 	return 0;
 }
 
+/*
+ * umount(2) returns before the client has exited, so the next mount can find a resource still taken. Pauses before
+ * retry number @attempt; false when the time is up.
+ */
+static bool await_previous(const struct mounted *m, const char *resource, unsigned attempt)
+{
+	if (attempt * PREVIOUS_POLL_MS >= (m->c->takeover ? TAKEOVER_MS : PREVIOUS_MS))
+		return false;
+	if (!attempt)
+		cfs_info("waiting for %s, which another process holds", resource);
+	poll(NULL, 0, PREVIOUS_POLL_MS);
+	return true;
+}
+
 static int start_data(struct mounted *m)
 {
 	struct cfs_data_params p = { .cachedir = m->cachedir, .cache_fd = m->c->takeover ? m->persist->cache_fd : 0,
@@ -260,6 +275,8 @@ static int start_data(struct mounted *m)
 	if (!p.dirty_bytes)
 		p.dirty_bytes = cfs_min(DIRTY_MAX, p.cache_bytes / 4);
 	rc = cfs_data_start(m->c, &p);
+	for (unsigned i = 0; rc == -EBUSY && !p.cache_fd && await_previous(m, "cache directory", i); i++)
+		rc = cfs_data_start(m->c, &p);
 	if (rc)
 		return fail(m, rc, "cache directory %s: %s", m->cachedir, rc != -EBUSY ? strerror(-rc) :
 			    "another mount uses it, perhaps one that was unmounted here and not yet in some container; name another one");
@@ -573,11 +590,8 @@ static int set_up(struct mounted *m)
 	raise_read_ahead(m->o->mountpoint);
 	if (m->o->metrics_port) {
 		rc = cfs_metrics_start(m->c, m->o, &m->c->metrics);
-		/* of the process before, which may not be quite gone */
-		for (unsigned i = 0; rc == -EADDRINUSE && m->c->takeover && i < METRICS_TRIES; i++) {
-			poll(NULL, 0, METRICS_TRY_MS);
+		for (unsigned i = 0; rc == -EADDRINUSE && await_previous(m, "metrics port", i); i++)
 			rc = cfs_metrics_start(m->c, m->o, &m->c->metrics);
-		}
 		if (rc && m->c->takeover)
 			cfs_warn("option 'metrics=%u': %s", m->o->metrics_port, strerror(-rc));
 		else if (rc)

@@ -29,7 +29,8 @@ The helper that *mount*(8) calls. _SERVER_ is HOST:PORT; the port defaults to 95
 
 *cachedir=*_DIR_, *cachesize=*_SIZE_
 	Where file data is cached locally, and how much at most. The directory belongs to the mount alone
-	and is emptied when it starts and ends. Default: a new one below /var/cache/claudefs (for who is not root, $TMPDIR); half
+	and is emptied when it starts and ends. If another client holds it, as one does for a moment after its unmount,
+	the mount waits up to 10 s and then fails. Default: a new one below /var/cache/claudefs (for who is not root, $TMPDIR); half
 	of what is free there, but 64M to 16G.
 
 *dirtysize=*_SIZE_
