@@ -101,6 +101,7 @@ struct cfs_client_counters {
 /* passed through, by themselves (data/pass.h) and by gates (mount/gates.h); atomic */
 struct cfs_pass_stats {
 	uint64_t files, opens;		/* so far */
+	uint64_t all_opens;		/* of scratch files and of files behind a gate */
 	uint64_t open_files;		/* just now */
 	uint64_t no_room, failed;	/* were plain because the cache's disk is nearly full, because something did not work */
 };

@@ -266,8 +266,10 @@ static bool fill_open(struct cfs_client *c, struct cfs_fh *fh, struct fuse_file_
 	fh->io = cfs_iostate_open(&fh->i->io, want);
 	pthread_mutex_unlock(&fh->i->lock);
 	CFS_ASSERT(fh->io == want);	/* there is a backing file from the first open file on, or none */
-	if (id)
+	if (id) {
 		fi->backing_id = id;
+		__atomic_add_fetch(&c->pass.all_opens, 1, __ATOMIC_RELAXED);
+	}
 	fi->direct_io = want == CFS_IO_DIRECT;
 	/* else the kernel would drop the pages that others have open, too; with a backing file it takes no such word */
 	fi->keep_cache = want != CFS_IO_PASSTHROUGH && !c->o.cache_none && !cfs_data_inherited(fh->i->data);

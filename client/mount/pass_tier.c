@@ -90,6 +90,7 @@ static void stat_put(struct cfs_client *c, cfs_tier_put_fn put, void *arg)
 #define PUT(field) put(arg, #field, __atomic_load_n(&c->pass.field, __ATOMIC_RELAXED))
 	PUT(files);
 	PUT(opens);
+	PUT(all_opens);
 	PUT(open_files);
 	PUT(no_room);
 	PUT(failed);

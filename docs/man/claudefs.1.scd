@@ -64,7 +64,8 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 *status*
 	Asks a server (by default 127.0.0.1:9510) or a mount on this machine for its state, and tells the main things in some
 	lines; those that begin with *!* tell what is not as it should be. *--all* prints everything, with sessions, leases and
-	counters, *--json* the same for scripts.
+	counters, *--json* the same for scripts. For a mount, the line _served_ counts the use of its fast paths. For a server,
+	_garbage\_pending_ is true until the uncommitted objects of ended sessions have been deleted.
 
 *member* *ls* | *add* _TARGET_@_HOST:PORT_ | *remove* _TARGET_ | *copies* _N_
 	The servers of a cluster, each called by the number of its first target. The last argument is any of them (default 127.0.0.1:9510). *add* makes a

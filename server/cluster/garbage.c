@@ -16,24 +16,24 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define GARBAGE_BATCH	512u
-#define GARBAGE_PAUSE_NS	(20 * CFS_NSEC_PER_MSEC)	/* between batches */
-#define GARBAGE_IDLE_NS	(10 * CFS_NSEC_PER_SEC)		/* between looks whether sessions have ended */
-#define GARBAGE_RETRY_NS	(60 * CFS_NSEC_PER_SEC)
+#define GARBAGE_BATCH 512u
+#define GARBAGE_PAUSE_NS (20 * CFS_NSEC_PER_MSEC) /* between batches */
+#define GARBAGE_IDLE_NS (10 * CFS_NSEC_PER_SEC) /* between looks whether sessions have ended */
+#define GARBAGE_RETRY_NS (60 * CFS_NSEC_PER_SEC)
 
 struct node_garbage {
 	struct cfs_node *n;
 	struct cfs_timer timer;
 	bool closed, held;
-	bool working, deleting;		/* a helper thread has the state; the store has oids */
-	uint64_t ended;			/* cfs_meta_sessions_ended() when the last pass began */
+	bool working, deleting; /* a helper thread has the state; the store has oids */
+	uint64_t ended; /* cfs_meta_sessions_ended() when the last pass began */
 	unsigned target;
 	uint64_t cursor;
-	struct cfs_meta_used *used;	/* while a pass is under way */
+	struct cfs_meta_used *used; /* while a pass is under way */
 	struct cfs_oid oids[GARBAGE_BATCH];
 	int err;
 	struct cfs_store_delete del;
-	uint64_t deleted, here;		/* ever; by this pass on this target */
+	uint64_t deleted, here; /* ever; by this pass on this target */
 };
 
 static void step(struct cfs_timer *t);
@@ -51,8 +51,9 @@ static void pass_over(struct node_garbage *s, int err)
 	if (s->closed)
 		return;
 	if (err) {
-		cfs_warn("cannot delete the uncommitted objects of dead clients: %s; trying again in a minute",
-			 strerror(-err));
+		cfs_warn(
+			"cannot delete the uncommitted objects of dead clients: %s; trying again in a minute",
+			strerror(-err));
 		s->ended = 0;
 	}
 	later(s, err ? GARBAGE_RETRY_NS : GARBAGE_IDLE_NS);
@@ -104,7 +105,10 @@ static void list_some(struct node_garbage *s)
 		later(s, GARBAGE_PAUSE_NS);
 	} else {
 		s->del = (struct cfs_store_delete){
-			.oids = s->oids, .n = n, .done = deleted, .user = s,
+			.oids = s->oids,
+			.n = n,
+			.done = deleted,
+			.user = s,
 		};
 		s->deleting = true;
 		cfs_store_delete(store, &s->del);
@@ -199,6 +203,14 @@ void cfs_node_garbage_abandon(struct cfs_node *n)
 bool cfs_node_garbage_busy(const struct cfs_node *n)
 {
 	return n->garbage && (n->garbage->working || n->garbage->deleting);
+}
+
+bool cfs_node_garbage_pending(const struct cfs_node *n)
+{
+	const struct node_garbage *s = n->garbage;
+
+	return s && n->meta &&
+	       (s->held || s->working || s->used || cfs_meta_sessions_ended(n->meta) != s->ended);
 }
 
 uint64_t cfs_node_garbage_deleted(const struct cfs_node *n)

@@ -240,6 +240,7 @@ void cfs_node_garbage_close(struct cfs_node *n);
 void cfs_node_garbage_abandon(struct cfs_node *n);
 void cfs_node_garbage_free(struct cfs_node *n);
 bool cfs_node_garbage_busy(const struct cfs_node *n);
+bool cfs_node_garbage_pending(const struct cfs_node *n);	/* a pass is due or running */
 uint64_t cfs_node_garbage_deleted(const struct cfs_node *n);	/* objects, since the start */
 
 /* refill.c */

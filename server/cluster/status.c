@@ -223,6 +223,7 @@ char *cfs_node_status(struct cfs_node *n)
 	json_object_set_new(root, "ops", cfs_node_opstat_json(n));
 	json_object_set_new(root, "members", cfs_node_members_json(n));
 	json_object_set_new(root, "refilled_objects", json_integer(I(cfs_node_refilled(n))));
+	json_object_set_new(root, "garbage_pending", json_boolean(cfs_node_garbage_pending(n)));
 	json_object_set_new(root, "compact", cfs_node_compact_json(n));
 	json_object_set_new(root, "scrub", cfs_node_scrub_json(n));
 	text = root ? json_dumps(root, JSON_INDENT(1)) : NULL;

@@ -137,6 +137,22 @@ void status_print_server(const char *addr, json_t *root)
 }
 
 /* ---- a mount ------------------------------------------------------------------------------------- */
+static long long tier_counter(const json_t *tiers, const char *tier, const char *counter)
+{
+	return json_integer_value(json_object_get(json_object_get(tiers, tier), counter));
+}
+
+static void print_fast_path_use(const json_t *tiers)
+{
+	long long hits = tier_counter(tiers, "bpf", "lookup_hit") + tier_counter(tiers, "bpf", "getattr_hit") +
+			 tier_counter(tiers, "bpf", "getxattr_hit") + tier_counter(tiers, "bpf", "statx_hit");
+	long long opens = tier_counter(tiers, "passthrough", "all_opens");
+	long long requests = tier_counter(tiers, "uring", "requests");
+
+	if (hits || opens || requests)
+		printf("served    %lld BPF hits, %lld passthrough opens, %lld io_uring requests\n", hits, opens, requests);
+}
+
 void status_print_mount(json_t *root)
 {
 	json_int_t left = 0, names = 0, attrs = 0, dirs = 0, cached = 0, dirty = 0, lost = 0;
@@ -159,6 +175,7 @@ void status_print_mount(json_t *root)
 		json_unpack(t, "{s?s, s?s}", "state", &is, "why", &why);
 		printf("tier      %s: %s%s%s\n", key, is, *why ? ", " : "", why);
 	}
+	print_fast_path_use(tiers);
 	if (!left && !strcmp(state, "live"))
 		puts("! its lease has run out: the server does not answer, and nothing is served from caches");
 	if (lost)
