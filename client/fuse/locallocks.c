@@ -24,13 +24,14 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#define BUCKETS		4096u
-#define FILES_MAX	65536u	/* more are the server's */
-#define IDLE_MS		5000u	/* without a lock, then the lease goes back: when we die others wait for its end */
-#define QUIET_MIN_MS	1000u	/* after a recall or refusal no lease is asked for, doubled each time */
-#define QUIET_MAX_MS	16000u
-#define LOOK_MS		20u	/* how often a waiting thread looks whether it may give up */
-#define CHAIN_MAX	1024u	/* owners looked at in search of a deadlock */
+#define BUCKETS 4096u
+#define FILES_MAX 65536u /* more are the server's */
+#define IDLE_MS \
+	5000u /* without a lock, then the lease goes back: when we die others wait for its end */
+#define QUIET_MIN_MS 1000u /* after a recall or refusal no lease is asked for, doubled each time */
+#define QUIET_MAX_MS 16000u
+#define LOOK_MS 20u /* how often a waiting thread looks whether it may give up */
+#define CHAIN_MAX 1024u /* owners looked at in search of a deadlock */
 
 enum who { SERVER, ASKING, HELD, RETURNING };
 
@@ -38,14 +39,14 @@ struct cfs_lockfile {
 	struct cfs_lockfile *next;
 	uint64_t ino;
 	enum who who;
-	unsigned refs;			/* who looks at it, asks about it, or waits for it, here or at the server: it stays */
-	unsigned asked;			/* LOCKs without a lease on their way */
-	unsigned waits;			/* at the server */
-	uint64_t gen;			/* HELD: of the session */
+	unsigned refs; /* who looks at it, asks about it, or waits for it, here or at the server: it stays */
+	unsigned asked; /* LOCKs without a lease on their way */
+	unsigned waits; /* at the server */
+	uint64_t gen; /* HELD: of the session */
 	uint64_t held_ns, used_ns;
-	uint64_t quiet_ns;		/* until then no lease is asked for */
+	uint64_t quiet_ns; /* until then no lease is asked for */
 	uint32_t quiet_ms;
-	struct cfs_locktab tab;		/* RETURNING: read without the lock by who returns it */
+	struct cfs_locktab tab; /* RETURNING: read without the lock by who returns it */
 };
 
 /* this owner may have POSIX locks on the file at the server */
@@ -57,18 +58,19 @@ struct told {
 struct cfs_locallocks {
 	struct cfs_client *c;
 	pthread_mutex_t lock;
-	pthread_cond_t changed;		/* `who`, or `asked` */
+	pthread_cond_t changed; /* `who`, or `asked` */
 	struct cfs_lockfile *files[BUCKETS];
 	unsigned n_files;
 	struct told *told[BUCKETS];
-	bool told_lost;			/* one could not be noted: any owner may */
-	struct cfs_list waiters;	/* in the order in which they came; their files are HELD or RETURNING */
-	bool stalled;			/* atomic: one of them could have had his lock, but the session's deadline had passed */
+	bool told_lost; /* one could not be noted: any owner may */
+	struct cfs_list
+		waiters; /* in the order in which they came; their files are HELD or RETURNING */
+	bool stalled; /* atomic: one of them could have had his lock, but the session's deadline had passed */
 	bool stop;
 	uint64_t chain[CHAIN_MAX];
 };
 
-#define ms_ns(ms) ((uint64_t)(ms) * CFS_NSEC_PER_MSEC)
+#define ms_ns(ms) ((uint64_t)(ms)*CFS_NSEC_PER_MSEC)
 
 static uint64_t session_gen(struct cfs_client *c)
 {
@@ -151,8 +153,9 @@ static void told_add(struct cfs_locallocks *l, uint64_t owner, uint64_t ino)
 	cfs_list_for_each(pos, &l->waiters) {
 		struct cfs_lock_waiter *w = cfs_list_entry(pos, struct cfs_lock_waiter, link);
 
-		if (w->body.space == CFS_LOCK_POSIX && cfs_le64_to_cpu(w->body.owner) == owner && w->file->ino != ino &&
-		    w->file->who == HELD && cfs_jobs_submit(l->c->jobs, recall_job, (void *)(uintptr_t)w->file->ino))
+		if (w->body.space == CFS_LOCK_POSIX && cfs_le64_to_cpu(w->body.owner) == owner &&
+		    w->file->ino != ino && w->file->who == HELD &&
+		    cfs_jobs_submit(l->c->jobs, recall_job, (void *)(uintptr_t)w->file->ino))
 			cfs_warn("a deadlock may not be found: too much is to be done");
 	}
 }
@@ -190,7 +193,8 @@ static bool has_told(struct cfs_locallocks *l, uint64_t owner)
 
 /* ---- waiting here ----------------------------------------------------------------------------------- */
 /* owners in the way of a lock join the chain */
-static void chain_add(struct cfs_locallocks *l, unsigned *n, const struct cfs_lockfile *f, const struct cfs_held_lock *want)
+static void chain_add(struct cfs_locallocks *l, unsigned *n, const struct cfs_lockfile *f,
+		      const struct cfs_held_lock *want)
 {
 	for (unsigned i = 0; i < f->tab.n; i++) {
 		unsigned k = 0;
@@ -205,7 +209,8 @@ static void chain_add(struct cfs_locallocks *l, unsigned *n, const struct cfs_lo
 }
 
 /* would waiting close a circle? As lockwait.c of the server looks for one */
-static bool deadlock(struct cfs_locallocks *l, const struct cfs_lockfile *f, const struct cfs_held_lock *want)
+static bool deadlock(struct cfs_locallocks *l, const struct cfs_lockfile *f,
+		     const struct cfs_held_lock *want)
 {
 	struct cfs_list *pos;
 	unsigned n = 0;
@@ -215,7 +220,8 @@ static bool deadlock(struct cfs_locallocks *l, const struct cfs_lockfile *f, con
 		if (l->chain[i] == want->owner)
 			return true;
 		cfs_list_for_each(pos, &l->waiters) {
-			struct cfs_lock_waiter *w = cfs_list_entry(pos, struct cfs_lock_waiter, link);
+			struct cfs_lock_waiter *w =
+				cfs_list_entry(pos, struct cfs_lock_waiter, link);
 			struct cfs_held_lock wants = cfs_held_lock_of(&w->body);
 
 			if (wants.space == CFS_LOCK_POSIX && wants.owner == l->chain[i])
@@ -263,12 +269,14 @@ static void grant(struct cfs_locallocks *l, struct cfs_lockfile *f, struct cfs_l
 		if (!cfs_locktab_set(&f->tab, &want))
 			waiter_done(w, done);
 		else if (cfs_jobs_submit(l->c->jobs, recall_job, (void *)(uintptr_t)f->ino))
-			cfs_warn("inode %llu: a lock has to wait: too much is to be done", (unsigned long long)f->ino);
+			cfs_warn("inode %llu: a lock has to wait: too much is to be done",
+				 (unsigned long long)f->ino);
 	}
 }
 
 /* EAGAIN, or what it can be: 0, -ENOMEM, -ENOSPC */
-static int decide(struct cfs_locallocks *l, struct cfs_lockfile *f, const struct cfs_held_lock *want, struct cfs_list *done)
+static int decide(struct cfs_locallocks *l, struct cfs_lockfile *f,
+		  const struct cfs_held_lock *want, struct cfs_list *done)
 {
 	int rc;
 
@@ -291,8 +299,13 @@ static int send_list(struct cfs_client *c, const struct cfs_lock_req *items, uns
 {
 	struct cfs_thread *t = cfs_thread_self(c);
 	struct iovec iov = { (void *)(uintptr_t)items, n * sizeof(*items) };
-	struct cfs_call call = { .opcode = CFS_OP_LOCK, .mutating = true, .body = &iov, .n_body = 1, .rep = cfs_thread_buf(t),
-				 .rep_max = CFS_BODY_MAX, .timeout_ms = UINT32_MAX };
+	struct cfs_call call = { .opcode = CFS_OP_LOCK,
+				 .mutating = true,
+				 .body = &iov,
+				 .n_body = 1,
+				 .rep = cfs_thread_buf(t),
+				 .rep_max = CFS_BODY_MAX,
+				 .timeout_ms = UINT32_MAX };
 	uint64_t session = cfs_client_session(c);
 	void *req = t->req;
 	int rc;
@@ -301,7 +314,8 @@ static int send_list(struct cfs_client *c, const struct cfs_lock_req *items, uns
 	rc = cfs_call(c, &call);
 	t->req = req;
 	if (rc && rc != CFS_E_BADSESSION && rc != -ESHUTDOWN) {
-		cfs_err("the server did not take our locks back: %s: starting a new session", strerror(cfs_op_errno(rc)));
+		cfs_err("the server did not take our locks back: %s: starting a new session",
+			strerror(cfs_op_errno(rc)));
 		cfs_session_report_lost(c, session);
 	}
 	return rc;
@@ -309,7 +323,9 @@ static int send_list(struct cfs_client *c, const struct cfs_lock_req *items, uns
 
 static struct cfs_lock_req return_of(uint64_t ino)
 {
-	return (struct cfs_lock_req){ .ino = cfs_cpu_to_le64(ino), .kind = CFS_LOCK_RETURN, .flags = CFS_LF_TELL };
+	return (struct cfs_lock_req){ .ino = cfs_cpu_to_le64(ino),
+				      .kind = CFS_LOCK_RETURN,
+				      .flags = CFS_LF_TELL };
 }
 
 /* all locks of a file, in as many parts as it takes; the last one has the RETURN. As send_list() */
@@ -353,11 +369,13 @@ static void give_back(struct cfs_locallocks *l, struct cfs_lockfile *f)
 
 		if (w->file != f)
 			continue;
-		f->waits++;	/* with its reference */
+		f->waits++; /* with its reference */
 		if (w->body.space == CFS_LOCK_POSIX)
 			told_add(l, cfs_le64_to_cpu(w->body.owner), f->ino);
 		cfs_list_del(&w->link);
-		cfs_locks_add(l->c->locks, w);	/* it is there: cfs_locallocks_stop() comes first, and leaves no waiter */
+		cfs_locks_add(
+			l->c->locks,
+			w); /* it is there: cfs_locallocks_stop() comes first, and leaves no waiter */
 	}
 	cfs_locktab_free(&f->tab);
 	set_who(l, f, SERVER);
@@ -405,7 +423,8 @@ static int await_decider(struct cfs_locallocks *l, struct cfs_lockfile *f, bool 
 	int rc = l->stop ? -ESHUTDOWN : 0;
 
 	while (!rc && f->who != SERVER) {
-		bool ahead = cfs_client_live(l->c);	/* looked at first: a new session has its number before it has a deadline */
+		bool ahead = cfs_client_live(
+			l->c); /* looked at first: a new session has its number before it has a deadline */
 
 		if (f->who != HELD) {
 			rc = pause_for(l, start_ns);
@@ -424,8 +443,8 @@ static int await_decider(struct cfs_locallocks *l, struct cfs_lockfile *f, bool 
 }
 
 /* *ret_here: the answer; otherwise the server is to be asked: the file is SERVER, and the lock was not let go since that was seen */
-static int try_here(struct cfs_locallocks *l, struct cfs_lockfile *f, const struct cfs_held_lock *want, struct cfs_list *done,
-		    bool *ret_here)
+static int try_here(struct cfs_locallocks *l, struct cfs_lockfile *f,
+		    const struct cfs_held_lock *want, struct cfs_list *done, bool *ret_here)
 {
 	int rc;
 
@@ -437,7 +456,7 @@ static int try_here(struct cfs_locallocks *l, struct cfs_lockfile *f, const stru
 		rc = decide(l, f, want, done);
 		if (rc >= 0)
 			return rc;
-		give_back(l, f);	/* too many locks for here */
+		give_back(l, f); /* too many locks for here */
 	}
 }
 
@@ -458,7 +477,8 @@ static int claim(struct cfs_locallocks *l, struct cfs_lockfile *f, bool *ret_ask
 	return rc;
 }
 
-bool cfs_locallocks_begin(struct cfs_client *c, struct cfs_lock_req *body, struct cfs_lockfile **ret_f, int *ret_rc)
+bool cfs_locallocks_begin(struct cfs_client *c, struct cfs_lock_req *body,
+			  struct cfs_lockfile **ret_f, int *ret_rc)
 {
 	struct cfs_held_lock want = cfs_held_lock_of(body);
 	struct cfs_list done = CFS_LIST_INIT(done);
@@ -491,7 +511,8 @@ bool cfs_locallocks_begin(struct cfs_client *c, struct cfs_lock_req *body, struc
 }
 
 /* ASKING -> HELD, or SERVER */
-static void asked(struct cfs_locallocks *l, struct cfs_lockfile *f, const struct cfs_held_lock *lock, const struct cfs_call *call, int rc)
+static void asked(struct cfs_locallocks *l, struct cfs_lockfile *f,
+		  const struct cfs_held_lock *lock, const struct cfs_call *call, int rc)
 {
 	struct cfs_lock_rep rep = { 0 };
 
@@ -500,7 +521,8 @@ static void asked(struct cfs_locallocks *l, struct cfs_lockfile *f, const struct
 	if (rep.leased && call->session_gen == session_gen(l->c)) {
 		f->gen = call->session_gen;
 		f->held_ns = f->used_ns = cfs_boot_ns();
-		CFS_ASSERT(!f->tab.n && !cfs_locktab_set(&f->tab, lock));	/* claim() has made room */
+		CFS_ASSERT(!f->tab.n &&
+			   !cfs_locktab_set(&f->tab, lock)); /* claim() has made room */
 		set_who(l, f, HELD);
 	} else {
 		be_quiet(f);
@@ -508,12 +530,13 @@ static void asked(struct cfs_locallocks *l, struct cfs_lockfile *f, const struct
 	}
 }
 
-void cfs_locallocks_end(struct cfs_client *c, struct cfs_lockfile *f, const struct cfs_lock_req *body, const struct cfs_call *call, int rc)
+void cfs_locallocks_end(struct cfs_client *c, struct cfs_lockfile *f,
+			const struct cfs_lock_req *body, const struct cfs_call *call, int rc)
 {
 	struct cfs_held_lock lock = cfs_held_lock_of(body);
 	struct cfs_locallocks *l = c->locallocks;
 
-	if (!f || (cfs_call_gave_up(rc) && body->flags))	/* it stays ASKING */
+	if (!f || (cfs_call_gave_up(rc) && body->flags)) /* it stays ASKING */
 		return;
 	pthread_mutex_lock(&l->lock);
 	if (body->flags) {
@@ -579,7 +602,8 @@ static void disown_job(struct cfs_client *c, void *arg)
 
 void cfs_locallocks_disown_later(struct cfs_client *c, uint64_t ino)
 {
-	cfs_jobs_submit(c->jobs, disown_job, (void *)(uintptr_t)ino);	/* if not: who is told so again asks again */
+	cfs_jobs_submit(c->jobs, disown_job,
+			(void *)(uintptr_t)ino); /* if not: who is told so again asks again */
 }
 
 bool cfs_locallocks_test(struct cfs_client *c, struct cfs_lock_req *body, int *ret_rc)
@@ -613,8 +637,9 @@ bool cfs_locallocks_test(struct cfs_client *c, struct cfs_lock_req *body, int *r
 
 /* ---- who waits ---------------------------------------------------------------------------------------- */
 /* *ret_w: he waits here now, and is another thread's to answer; else as try_here() */
-static int wait_here(struct cfs_locallocks *l, struct cfs_lockfile *f, struct fuse_req *req, const struct cfs_lock_req *body,
-		     struct cfs_list *done, bool *ret_here, bool *ret_listed)
+static int wait_here(struct cfs_locallocks *l, struct cfs_lockfile *f, struct fuse_req *req,
+		     const struct cfs_lock_req *body, struct cfs_list *done, bool *ret_here,
+		     bool *ret_listed)
 {
 	struct cfs_held_lock want = cfs_held_lock_of(body);
 	struct cfs_lock_waiter *w;
@@ -647,7 +672,8 @@ static int wait_here(struct cfs_locallocks *l, struct cfs_lockfile *f, struct fu
 	return EINTR;
 }
 
-bool cfs_locallocks_wait(struct cfs_client *c, struct fuse_req *req, const struct cfs_lock_req *body, struct cfs_lockfile **ret_f)
+bool cfs_locallocks_wait(struct cfs_client *c, struct fuse_req *req,
+			 const struct cfs_lock_req *body, struct cfs_lockfile **ret_f)
 {
 	struct cfs_list done = CFS_LIST_INIT(done);
 	struct cfs_locallocks *l = c->locallocks;
@@ -750,8 +776,10 @@ static bool return_idle(struct cfs_locallocks *l, uint64_t now_ns)
 
 	pthread_mutex_lock(&l->lock);
 	for (unsigned i = 0; i < BUCKETS; i++)
-		for (struct cfs_lockfile *f = l->files[i]; f && n < CFS_LOCK_TELL_MAX; f = f->next) {
-			if (f->who != HELD || f->refs || f->tab.n || now_ns < f->used_ns + ms_ns(IDLE_MS))
+		for (struct cfs_lockfile *f = l->files[i]; f && n < CFS_LOCK_TELL_MAX;
+		     f = f->next) {
+			if (f->who != HELD || f->refs || f->tab.n ||
+			    now_ns < f->used_ns + ms_ns(IDLE_MS))
 				continue;
 			f->refs++;
 			f->who = RETURNING;
@@ -780,7 +808,8 @@ void cfs_locallocks_idle(struct cfs_client *c)
 	pthread_mutex_lock(&l->lock);
 	for (unsigned i = 0; i < BUCKETS; i++)
 		for (struct cfs_lockfile **p = &l->files[i], *f = *p; f; f = *p) {
-			if (f->who != SERVER || f->refs || now_ns < f->quiet_ns + ms_ns(f->quiet_ms)) {
+			if (f->who != SERVER || f->refs ||
+			    now_ns < f->quiet_ns + ms_ns(f->quiet_ms)) {
 				p = &f->next;
 				continue;
 			}
@@ -800,7 +829,7 @@ void cfs_locallocks_lost(struct cfs_client *c)
 	pthread_mutex_lock(&l->lock);
 	for (unsigned i = 0; i < BUCKETS; i++)
 		for (struct cfs_lockfile *f = l->files[i]; f; f = f->next)
-			if (f->who == HELD) {	/* who asks or returns finds out by himself */
+			if (f->who == HELD) { /* who asks or returns finds out by himself */
 				cfs_locktab_free(&f->tab);
 				set_who(l, f, SERVER);
 			}

@@ -28,9 +28,11 @@ void cfs_locallocks_stop(struct cfs_client *c);
  * cfs_locallocks_begin() - a LOCK that does not wait for others.
  * Return: true: *ret_rc is the answer, as of cfs_call(). False: to be sent as *body is now, and then _end(), with what it gave.
  */
-bool cfs_locallocks_begin(struct cfs_client *c, struct cfs_lock_req *body, struct cfs_lockfile **ret_f, int *ret_rc);
+bool cfs_locallocks_begin(struct cfs_client *c, struct cfs_lock_req *body,
+			  struct cfs_lockfile **ret_f, int *ret_rc);
 /* rc: of the call; one that was given up is to be settled if its body has CFS_LF_LEASE: nobody knows who grants the file's locks until then */
-void cfs_locallocks_end(struct cfs_client *c, struct cfs_lockfile *f, const struct cfs_lock_req *body, const struct cfs_call *call, int rc);
+void cfs_locallocks_end(struct cfs_client *c, struct cfs_lockfile *f,
+			const struct cfs_lock_req *body, const struct cfs_call *call, int rc);
 /* its outcome is known, but not here: whatever it got is given up. Waits for the server */
 void cfs_locallocks_settled(struct cfs_client *c, uint64_t ino);
 
@@ -38,7 +40,8 @@ void cfs_locallocks_settled(struct cfs_client *c, uint64_t ino);
 bool cfs_locallocks_test(struct cfs_client *c, struct cfs_lock_req *body, int *ret_rc);
 
 /* LOCK that waits: true: `req` is answered, or will be. False: it has to wait at the server; cfs_locallocks_waited() when that is over */
-bool cfs_locallocks_wait(struct cfs_client *c, struct fuse_req *req, const struct cfs_lock_req *body, struct cfs_lockfile **ret_f);
+bool cfs_locallocks_wait(struct cfs_client *c, struct fuse_req *req,
+			 const struct cfs_lock_req *body, struct cfs_lockfile **ret_f);
 void cfs_locallocks_waited(struct cfs_client *c, struct cfs_lockfile *f);
 /* the waits of a request, or (was_killed) of those whose callers are being killed, end with EINTR */
 void cfs_locallocks_cancel(struct cfs_client *c, uint64_t unique, bool (*was_killed)(uint32_t pid));

@@ -15,30 +15,41 @@ void cfs_locktab_free(struct cfs_locktab *t)
 
 struct cfs_held_lock cfs_held_lock_of(const struct cfs_lock_req *req)
 {
-	return (struct cfs_held_lock){ .owner = cfs_le64_to_cpu(req->owner), .start = cfs_le64_to_cpu(req->start),
-				       .end = cfs_le64_to_cpu(req->end), .pid = cfs_le32_to_cpu(req->pid), .space = req->space,
+	return (struct cfs_held_lock){ .owner = cfs_le64_to_cpu(req->owner),
+				       .start = cfs_le64_to_cpu(req->start),
+				       .end = cfs_le64_to_cpu(req->end),
+				       .pid = cfs_le32_to_cpu(req->pid),
+				       .space = req->space,
 				       .kind = req->kind };
 }
 
 struct cfs_lock_req cfs_held_lock_req(uint64_t ino, const struct cfs_held_lock *l)
 {
-	return (struct cfs_lock_req){ .ino = cfs_cpu_to_le64(ino), .owner = cfs_cpu_to_le64(l->owner), .start = cfs_cpu_to_le64(l->start),
-				      .end = cfs_cpu_to_le64(l->end), .pid = cfs_cpu_to_le32(l->pid), .space = l->space,
+	return (struct cfs_lock_req){ .ino = cfs_cpu_to_le64(ino),
+				      .owner = cfs_cpu_to_le64(l->owner),
+				      .start = cfs_cpu_to_le64(l->start),
+				      .end = cfs_cpu_to_le64(l->end),
+				      .pid = cfs_cpu_to_le32(l->pid),
+				      .space = l->space,
 				      .kind = l->kind };
 }
 
 bool cfs_held_lock_blocks(const struct cfs_held_lock *l, const struct cfs_held_lock *want)
 {
-	return l->space == want->space && l->owner != want->owner && want->kind != CFS_LOCK_UNLOCK &&
-	       (l->kind == CFS_LOCK_WRITE || want->kind == CFS_LOCK_WRITE) && l->start <= want->end && want->start <= l->end;
+	return l->space == want->space && l->owner != want->owner &&
+	       want->kind != CFS_LOCK_UNLOCK &&
+	       (l->kind == CFS_LOCK_WRITE || want->kind == CFS_LOCK_WRITE) &&
+	       l->start <= want->end && want->start <= l->end;
 }
 
-const struct cfs_held_lock *cfs_locktab_conflict(const struct cfs_locktab *t, const struct cfs_held_lock *want)
+const struct cfs_held_lock *cfs_locktab_conflict(const struct cfs_locktab *t,
+						 const struct cfs_held_lock *want)
 {
 	const struct cfs_held_lock *first = NULL;
 
 	for (unsigned i = 0; i < t->n; i++)
-		if (cfs_held_lock_blocks(&t->v[i], want) && (!first || t->v[i].start < first->start))
+		if (cfs_held_lock_blocks(&t->v[i], want) &&
+		    (!first || t->v[i].start < first->start))
 			first = &t->v[i];
 	return first;
 }
@@ -71,7 +82,8 @@ int cfs_locktab_set(struct cfs_locktab *t, const struct cfs_held_lock *want)
 	for (unsigned i = 0; i < t->n;) {
 		old = t->v[i];
 		if (old.owner != want->owner || old.space != want->space ||
-		    (old.start > want->end && old.start - want->end > 1) || (old.end < want->start && want->start - old.end > 1) ||
+		    (old.start > want->end && old.start - want->end > 1) ||
+		    (old.end < want->start && want->start - old.end > 1) ||
 		    (old.kind != want->kind && (old.start > want->end || old.end < want->start))) {
 			i++;
 			continue;

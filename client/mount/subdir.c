@@ -12,7 +12,9 @@
 /* a mount of its own that is nowhere yet: descriptor or -errno */
 static int clone_dir(const char *mountpoint, const char *dir)
 {
-	struct open_how how = { .flags = O_PATH | O_DIRECTORY | O_CLOEXEC, .resolve = RESOLVE_IN_ROOT | RESOLVE_NO_MAGICLINKS | RESOLVE_NO_XDEV };
+	struct open_how how = { .flags = O_PATH | O_DIRECTORY | O_CLOEXEC,
+				.resolve =
+					RESOLVE_IN_ROOT | RESOLVE_NO_MAGICLINKS | RESOLVE_NO_XDEV };
 	int root = open(mountpoint, O_PATH | O_DIRECTORY | O_CLOEXEC), fd, tree, err;
 
 	if (root < 0)
@@ -34,7 +36,8 @@ int cfs_mount_subdir(const char *mountpoint, const char *dir)
 
 	if (tree < 0)
 		return tree;
-	if (umount2(mountpoint, MNT_DETACH) || move_mount(tree, "", AT_FDCWD, mountpoint, MOVE_MOUNT_F_EMPTY_PATH))
+	if (umount2(mountpoint, MNT_DETACH) ||
+	    move_mount(tree, "", AT_FDCWD, mountpoint, MOVE_MOUNT_F_EMPTY_PATH))
 		rc = -errno;
 	close(tree);
 	return rc;

@@ -6,23 +6,26 @@
 
 #include <string.h>
 
-#define AWAY	UINT16_MAX
-#define BEGIN	100u	/* thousandths between the fullest and the emptiest target */
-#define ENOUGH	50u	/* between an object's group and the emptiest one: less is left alone */
-#define NEAR	10u	/* as good as the emptiest */
+#define AWAY UINT16_MAX
+#define BEGIN 100u /* thousandths between the fullest and the emptiest target */
+#define ENOUGH 50u /* between an object's group and the emptiest one: less is left alone */
+#define NEAR 10u /* as good as the emptiest */
 
 static uint16_t in_use(const struct cfs_target_info *t)
 {
-	uint64_t total = cfs_le64_to_cpu(t->total_bytes), free_bytes = cfs_min(cfs_le64_to_cpu(t->free_bytes), total);
+	uint64_t total = cfs_le64_to_cpu(t->total_bytes),
+		 free_bytes = cfs_min(cfs_le64_to_cpu(t->free_bytes), total);
 
 	return (uint16_t)((double)(total - free_bytes) / (double)total * 1000);
 }
 
-void cfs_balance_look(const struct cfs_map *map, const struct cfs_target_info *info, struct cfs_balance *b)
+void cfs_balance_look(const struct cfs_map *map, const struct cfs_target_info *info,
+		      struct cfs_balance *b)
 {
 	uint16_t load[CFS_MAP_TARGETS_MAX], fullest = 0, emptiest = 1000;
 	double total = 0, used = 0;
 
+	CFS_ASSERT(map->replicas > 0);
 	memset(b, 0, sizeof(*b));
 	for (uint32_t i = 0; i < map->n_targets; i++) {
 		const struct cfs_map_target *t = &map->targets[i];
@@ -38,7 +41,8 @@ void cfs_balance_look(const struct cfs_map *map, const struct cfs_target_info *i
 	}
 	for (uint32_t i = 0; i < map->n_targets; i++)
 		if (load[i] != AWAY && load[i] > used / total * 1000)
-			b->excess_bytes += (uint64_t)((load[i] / 1000. - used / total) * (double)cfs_le64_to_cpu(info[i].total_bytes));
+			b->excess_bytes += (uint64_t)((load[i] / 1000. - used / total) *
+						      (double)cfs_le64_to_cpu(info[i].total_bytes));
 	b->uneven = fullest > emptiest ? fullest - emptiest : 0;
 	b->lowest = AWAY;
 	b->n_pgs = map->n_pgs;
@@ -46,7 +50,9 @@ void cfs_balance_look(const struct cfs_map *map, const struct cfs_target_info *i
 		uint32_t sum = 0;
 
 		for (uint32_t k = 0; k < map->replicas; k++) {
-			uint32_t i = (uint32_t)(cfs_map_target(map, map->pgs[pg * map->replicas + k]) - map->targets);
+			uint32_t i =
+				(uint32_t)(cfs_map_target(map, map->pgs[pg * map->replicas + k]) -
+					   map->targets);
 
 			sum = load[i] == AWAY || sum == AWAY ? AWAY : sum + load[i];
 		}
@@ -72,7 +78,7 @@ uint32_t cfs_balance_group(const struct cfs_balance *b, uint64_t from)
 	uint32_t pg = (uint32_t)(from % b->n_pgs);
 
 	CFS_ASSERT(b->lowest != AWAY);
-	while (b->load[pg] > b->lowest + NEAR)	/* AWAY is above all */
+	while (b->load[pg] > b->lowest + NEAR) /* AWAY is above all */
 		pg = (pg + 1) % b->n_pgs;
 	return pg;
 }

@@ -10,11 +10,11 @@
 
 static int errno_of(uint32_t status)
 {
-	return status == 0		  ? 0 :
+	return status == 0		? 0 :
 	       status == CFS_E_NOOBJECT ? -ENOENT :
-	       status == CFS_E_CORRUPT  ? -EBADMSG :
-	       status < 512		  ? -(int)status :
-					    -EIO;
+	       status == CFS_E_CORRUPT	? -EBADMSG :
+	       status < 512		? -(int)status :
+					  -EIO;
 }
 
 /* ---- reading --------------------------------------------------------------------------------- */
@@ -72,8 +72,15 @@ static bool ask(struct cfs_copy_read *r, const struct cfs_map_target *t)
 
 	if (!t || !cfs_map_is_up(t) || cfs_node_store(r->n, cfs_le32_to_cpu(t->id)))
 		return false;
-	r->req = (struct cfs_obj_read_req){ .oid = r->oid, .target = t->id, .off = cfs_cpu_to_le32(r->off), .len = cfs_cpu_to_le32(r->len) };
-	r->call = (struct cfs_peer_call){ .opcode = CFS_OP_OBJ_READ, .body = &r->req, .body_len = sizeof(r->req), .done = read_there, .user = r };
+	r->req = (struct cfs_obj_read_req){ .oid = r->oid,
+					    .target = t->id,
+					    .off = cfs_cpu_to_le32(r->off),
+					    .len = cfs_cpu_to_le32(r->len) };
+	r->call = (struct cfs_peer_call){ .opcode = CFS_OP_OBJ_READ,
+					  .body = &r->req,
+					  .body_len = sizeof(r->req),
+					  .done = read_there,
+					  .user = r };
 	rc = cfs_peer_call(r->n->peers, t->addr, &r->call);
 	if (rc)
 		r->err = rc;
@@ -88,7 +95,9 @@ static void ask_next(struct cfs_copy_read *r)
 
 	while (row && r->tried < map->replicas + map->n_targets) {
 		uint32_t i = r->tried++;
-		const struct cfs_map_target *t = i < map->replicas ? cfs_map_target(map, row[i]) : &map->targets[i - map->replicas];
+		const struct cfs_map_target *t = i < map->replicas ?
+							 cfs_map_target(map, row[i]) :
+							 &map->targets[i - map->replicas];
 
 		if ((i < map->replicas || cfs_map_is_leaving(t)) && ask(r, t))
 			return;
@@ -114,7 +123,9 @@ void cfs_copy_read(struct cfs_node *n, struct cfs_copy_read *r)
 		ask_next(r);
 		return;
 	}
-	r->rd = (struct cfs_store_read){ .oid = r->oid, .off = r->off, .len = r->len, .done = read_here, .user = r };
+	r->rd = (struct cfs_store_read){
+		.oid = r->oid, .off = r->off, .len = r->len, .done = read_here, .user = r
+	};
 	cfs_store_read(r->store, &r->rd);
 }
 
@@ -145,7 +156,8 @@ static void written_here(struct cfs_store_write *wr, int err)
 
 static void written_there(struct cfs_peer_call *call, int err, struct cfs_msg *reply)
 {
-	one_done(((struct cfs_copy *)call->user)->w, err ? err : errno_of(cfs_le32_to_cpu(reply->hdr.status)));
+	one_done(((struct cfs_copy *)call->user)->w,
+		 err ? err : errno_of(cfs_le32_to_cpu(reply->hdr.status)));
 }
 
 /* 0: it has been sent */
@@ -153,7 +165,9 @@ static int send_copy(struct cfs_node *n, struct cfs_copy *c, uint32_t target)
 {
 	const struct cfs_map_target *t = cfs_map_target(n->map, target);
 	struct cfs_copy_write *w = c->w;
-	struct cfs_obj_write_req req = { .oid = w->oid, .target = cfs_cpu_to_le32(target), .len = cfs_cpu_to_le32(w->len) };
+	struct cfs_obj_write_req req = { .oid = w->oid,
+					 .target = cfs_cpu_to_le32(target),
+					 .len = cfs_cpu_to_le32(w->len) };
 	struct cfs_builder b;
 	void *payload;
 
@@ -171,8 +185,13 @@ static int send_copy(struct cfs_node *n, struct cfs_copy *c, uint32_t target)
 	if (!payload)
 		return -ENOMEM;
 	memcpy(payload, w->data, w->len);
-	c->call = (struct cfs_peer_call){ .opcode = CFS_OP_OBJ_WRITE, .body = c->body, .body_len = (uint32_t)b.len, .payload = payload,
-					  .payload_len = w->len, .done = written_there, .user = c };
+	c->call = (struct cfs_peer_call){ .opcode = CFS_OP_OBJ_WRITE,
+					  .body = c->body,
+					  .body_len = (uint32_t)b.len,
+					  .payload = payload,
+					  .payload_len = w->len,
+					  .done = written_there,
+					  .user = c };
 	return cfs_peer_call(n->peers, t->addr, &c->call);
 }
 
@@ -183,7 +202,7 @@ void cfs_copy_write(struct cfs_node *n, struct cfs_copy_write *w)
 	CFS_ASSERT(row && w->len && w->len <= CFS_OBJECT_MAX);
 	w->err = 0;
 	w->some = false;
-	w->pending = n->map->replicas;	/* each is counted down once, some perhaps at once */
+	w->pending = n->map->replicas; /* each is counted down once, some perhaps at once */
 	for (uint32_t i = 0, replicas = n->map->replicas; i < replicas; i++) {
 		struct cfs_store *store = cfs_node_store(n, row[i]);
 		struct cfs_copy *c = &w->copies[i];
@@ -191,8 +210,13 @@ void cfs_copy_write(struct cfs_node *n, struct cfs_copy_write *w)
 
 		c->w = w;
 		if (store) {
-			c->wr = (struct cfs_store_write){ .oid = w->oid, .data = w->data, .len = w->len, .crcs = w->crcs,
-							  .n_crcs = cfs_crc_blocks(w->len), .done = written_here, .user = c };
+			c->wr = (struct cfs_store_write){ .oid = w->oid,
+							  .data = w->data,
+							  .len = w->len,
+							  .crcs = w->crcs,
+							  .n_crcs = cfs_crc_blocks(w->len),
+							  .done = written_here,
+							  .user = c };
 			cfs_store_write(store, &c->wr);
 			continue;
 		}

@@ -15,15 +15,15 @@ struct cfs_node;
 
 struct cfs_copy_read {
 	struct cfs_oid oid;
-	uint32_t off, len;		/* within the object; what is beyond its end is left out */
-	bool elsewhere;			/* not from this server's targets */
+	uint32_t off, len; /* within the object; what is beyond its end is left out */
+	bool elsewhere; /* not from this server's targets */
 	/* err: 0; -ENOENT: no server that is there has it; else what the last copy that failed had: -EBADMSG rot, -ETIMEDOUT, ... */
 	void (*done)(struct cfs_copy_read *r, int err);
 	void *user;
 	/* results, checked: whole checksum blocks; until cfs_copy_read_release() */
 	const uint8_t *data;
 	uint32_t ret_off, ret_len;
-	const uint32_t *crcs;		/* of each of those blocks */
+	const uint32_t *crcs; /* of each of those blocks */
 	/* private */
 	struct cfs_node *n;
 	struct cfs_store *store;
@@ -41,14 +41,14 @@ void cfs_copy_read(struct cfs_node *n, struct cfs_copy_read *r);
 void cfs_copy_read_release(struct cfs_copy_read *r);
 
 struct cfs_copy_write {
-	struct cfs_oid oid;		/* says the group */
+	struct cfs_oid oid; /* says the group */
 	const void *data;
 	uint32_t len;
-	const uint32_t *crcs;		/* of each CFS_CRC_BLOCK */
+	const uint32_t *crcs; /* of each CFS_CRC_BLOCK */
 	/* err: 0: every copy is durable; else that of one that is not: -ENOSPC, -EFBIG (see cfs_store_format()), ... */
 	void (*done)(struct cfs_copy_write *w, int err);
 	void *user;
-	bool some;			/* after an error: there may be copies all the same */
+	bool some; /* after an error: there may be copies all the same */
 	/* private */
 	unsigned pending;
 	int err;

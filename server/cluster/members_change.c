@@ -17,12 +17,13 @@
 #include <inttypes.h>
 #include <string.h>
 
-#define MEMBERS_MIN	3u	/* of which one may be away */
-#define BEHIND_MAX	256u	/* log entries that a server may lack to get a vote */
+#define MEMBERS_MIN 3u /* of which one may be away */
+#define BEHIND_MAX 256u /* log entries that a server may lack to get a vote */
 
 bool cfs_member_is_leaving(const struct node_members *ms, const struct member *m)
 {
-	const struct cfs_map_target *first = ms->n->map ? cfs_map_target(ms->n->map, (uint32_t)(m->id - 1)) : NULL;
+	const struct cfs_map_target *first =
+		ms->n->map ? cfs_map_target(ms->n->map, (uint32_t)(m->id - 1)) : NULL;
 
 	return m->role && first && cfs_map_is_leaving(first);
 }
@@ -31,15 +32,18 @@ bool cfs_member_is_leaving(const struct node_members *ms, const struct member *m
 
 static bool may_vote(const struct node_members *ms, const struct member *m)
 {
-	return m->role == CFS_RAFT_LEARNER && !cfs_member_is_leaving(ms, m) && cfs_member_is_here(ms, m) &&
-	       m->match + BEHIND_MAX > cfs_raft_log_last(ms->n->raft) && m->match >= ms->list;	/* it knows that it is a learner */
+	return m->role == CFS_RAFT_LEARNER && !cfs_member_is_leaving(ms, m) &&
+	       cfs_member_is_here(ms, m) &&
+	       m->match + BEHIND_MAX > cfs_raft_log_last(ms->n->raft) &&
+	       m->match >= ms->list; /* it knows that it is a learner */
 }
 
 /* have all who stay the copies that they should have, by the present map? */
 static bool all_filled(const struct node_members *ms)
 {
 	for (unsigned i = 0; i < ms->count; i++)
-		if (ms->m[i].role && !cfs_member_is_leaving(ms, &ms->m[i]) && ms->m[i].filled < ms->n->map->epoch)
+		if (ms->m[i].role && !cfs_member_is_leaving(ms, &ms->m[i]) &&
+		    ms->m[i].filled < ms->n->map->epoch)
 			return false;
 	return true;
 }
@@ -68,7 +72,9 @@ static const struct member *next_change(const struct node_members *ms, enum cfs_
 	if (ready && (voters % 2 == 0 || n_ready > 1))
 		return ready;
 	*ret_role = CFS_RAFT_LEARNER;
-	if (voter && voters >= MEMBERS_MIN)	/* else one of the others is to get a vote first: of two none may fail */
+	if (voter &&
+	    voters >=
+		    MEMBERS_MIN) /* else one of the others is to get a vote first: of two none may fail */
 		return voter;
 	*ret_role = CFS_RAFT_NONE;
 	return learner && all_filled(ms) ? learner : NULL;
@@ -82,7 +88,8 @@ static int hand_over(struct node_members *ms)
 	for (unsigned i = 1; i < ms->count; i++) {
 		const struct member *m = &ms->m[i];
 
-		if (m->role == CFS_RAFT_VOTER && !cfs_member_is_leaving(ms, m) && cfs_member_is_here(ms, m) && (!to || m->match > to->match))
+		if (m->role == CFS_RAFT_VOTER && !cfs_member_is_leaving(ms, m) &&
+		    cfs_member_is_here(ms, m) && (!to || m->match > to->match))
 			to = m;
 	}
 	rc = to ? cfs_raft_log_hand_over(ms->n->raft, to->id) : 0;
@@ -101,7 +108,8 @@ static int change_role(struct node_members *ms, const struct member *m, enum cfs
 
 void cfs_members_tend(struct node_members *ms)
 {
-	static const char *const parts[] = { "leaves the cluster", "has no vote any more", "gets a vote" };
+	static const char *const parts[] = { "leaves the cluster", "has no vote any more",
+					     "gets a vote" };
 	struct cfs_node *n = ms->n;
 	const struct member *m;
 	enum cfs_raft_role role;
@@ -111,7 +119,8 @@ void cfs_members_tend(struct node_members *ms)
 		return;
 	for (unsigned i = 0; i < ms->count; i++) {
 		m = &ms->m[i];
-		if (!m->role || !m->said[0] || !strcmp(m->said, m->addr) || (i == 0 && ms->count == 1))
+		if (!m->role || !m->said[0] || !strcmp(m->said, m->addr) ||
+		    (i == 0 && ms->count == 1))
 			continue;
 		rc = cfs_raft_log_change(n->raft, m->id, m->said, m->role);
 		if (rc == -EINPROGRESS)
@@ -166,24 +175,30 @@ static int add(struct node_members *ms, uint64_t id, const char *addr, char *why
 	for (unsigned i = 0; i < ms->count; i++) {
 		members += ms->m[i].role != CFS_RAFT_NONE;
 		if (ms->m[i].role && ms->m[i].id != id && !strcmp(ms->m[i].addr, addr))
-			return SAY(EEXIST, "%s is the server with target %" PRIu64, addr, ms->m[i].id - 1);
+			return SAY(EEXIST, "%s is the server with target %" PRIu64, addr,
+				   ms->m[i].id - 1);
 	}
 	if (m && cfs_member_is_leaving(ms, m))
 		return SAY(EBUSY, "%s is being removed", m->addr);
 	if (m && m->role && strcmp(m->addr, addr))
 		return SAY(EEXIST, "the server with target %" PRIu64 " is %s", id - 1, m->addr);
-	if (m && m->role)	/* committed? */
+	if (m && m->role) /* committed? */
 		return status_of(cfs_raft_log_change(ms->n->raft, id, addr, m->role), why);
 	if (members >= CFS_NODE_MEMBERS_MAX)
 		return SAY(ENOSPC, "there are %u servers, and there can be no more", members);
 	if (!m || !cfs_member_is_here(ms, m) || strcmp(m->said, addr))
-		return SAY(EHOSTUNREACH, "no server with target %" PRIu64 " at %s has asked to join: start it with [cluster] join = %s", id - 1, addr,
-			   ms->m[0].said);
+		return SAY(EHOSTUNREACH,
+			   "no server with target %" PRIu64
+			   " at %s has asked to join: start it with [cluster] join = %s",
+			   id - 1, addr, ms->m[0].said);
 	/* its own log may say that it learns: of a leader that died when it had begun to add it, or from before it was removed. With a vote it would be another cluster's */
 	if (m->says_role == CFS_RAFT_VOTER || cfs_map_target(ms->n->map, (uint32_t)(id - 1)))
-		return SAY(EEXIST, "target %" PRIu64 " of %s has been in use: format it anew, with a number that is free", id - 1, addr);
+		return SAY(EEXIST,
+			   "target %" PRIu64
+			   " of %s has been in use: format it anew, with a number that is free",
+			   id - 1, addr);
 	if (!m->list && !(m->flags & CFS_TARGETS_WAITS))
-		return EAGAIN;		/* it is still asking around */
+		return EAGAIN; /* it is still asking around */
 	return status_of(cfs_raft_log_change(ms->n->raft, id, addr, CFS_RAFT_LEARNER), why);
 }
 
@@ -216,14 +231,16 @@ static int leave(struct node_members *ms, uint64_t id, char *why)
 		return first ? SAY(EINVAL, "a server is named by the first of its targets") : 0;
 	if (cfs_member_is_leaving(ms, m))
 		return 0;
-	if (!first && m->role == CFS_RAFT_LEARNER)	/* it has nothing yet */
+	if (!first && m->role == CFS_RAFT_LEARNER) /* it has nothing yet */
 		return status_of(cfs_raft_log_change(ms->n->raft, id, m->addr, CFS_RAFT_NONE), why);
 	if (map->replicas < 2)
 		return SAY(EPERM, "each object has one copy: 'claudefs member copies 2' first");
 	if (left < MEMBERS_MIN || left <= map->replicas)
-		return SAY(EPERM, "%u servers would be left, and it takes %u to do without one of them: add another first", left,
-			   cfs_max(MEMBERS_MIN, map->replicas + 1));
-	if (!first)		/* the map had no room for its targets: it has only its vote to lose */
+		return SAY(
+			EPERM,
+			"%u servers would be left, and it takes %u to do without one of them: add another first",
+			left, cfs_max(MEMBERS_MIN, map->replicas + 1));
+	if (!first) /* the map had no room for its targets: it has only its vote to lose */
 		return status_of(change_role(ms, m, CFS_RAFT_LEARNER), why);
 	return change_map(ms, first->addr, 0, why);
 }
@@ -235,13 +252,18 @@ static int copies(struct node_members *ms, uint32_t count, char *why)
 	if (count == now)
 		return 0;
 	if (count < now)
-		return SAY(EINVAL, "there are %" PRIu32 " copies of each object, and cannot be fewer", now);
+		return SAY(EINVAL,
+			   "there are %" PRIu32 " copies of each object, and cannot be fewer", now);
 	if (count >= staying(ms))
-		return SAY(EINVAL, "with %u servers at most %u, or nothing could be written when one is away", staying(ms), staying(ms) - 1);
+		return SAY(
+			EINVAL,
+			"with %u servers at most %u, or nothing could be written when one is away",
+			staying(ms), staying(ms) - 1);
 	return change_map(ms, NULL, count, why);
 }
 
-uint32_t cfs_node_member_change(struct cfs_node *n, const struct cfs_member_req *req, char why[CFS_MEMBER_WHY_MAX])
+uint32_t cfs_node_member_change(struct cfs_node *n, const struct cfs_member_req *req,
+				char why[CFS_MEMBER_WHY_MAX])
 {
 	uint64_t id = cfs_le64_to_cpu(req->member);
 	struct cfs_raft_stat st;

@@ -11,17 +11,17 @@
 
 #include "server/cluster/node_i.h"
 
-#define CFS_MEMBER_AWAY_NS	(4 * CFS_NSEC_PER_SEC)	/* silent for so long: it is away */
-#define CFS_STRANGERS_MAX	4u			/* servers that are no members, and talk to us */
+#define CFS_MEMBER_AWAY_NS (4 * CFS_NSEC_PER_SEC) /* silent for so long: it is away */
+#define CFS_STRANGERS_MAX 4u /* servers that are no members, and talk to us */
 
 struct member {
-	uint64_t id;			/* in Raft's configuration: the number of its first target plus one. 0: only its address is known */
-	char addr[CFS_RAFT_ADDR_MAX + 1];	/* by that configuration */
-	enum cfs_raft_role role;	/* NONE: a stranger */
-	uint64_t match;			/* if we lead: how much of the log it has */
+	uint64_t id; /* in Raft's configuration: the number of its first target plus one. 0: only its address is known */
+	char addr[CFS_RAFT_ADDR_MAX + 1]; /* by that configuration */
+	enum cfs_raft_role role; /* NONE: a stranger */
+	uint64_t match; /* if we lead: how much of the log it has */
 	/* what it says */
-	uint64_t heard_ns;		/* 0: never */
-	char said[CFS_RAFT_ADDR_MAX + 1];	/* its address */
+	uint64_t heard_ns; /* 0: never */
+	char said[CFS_RAFT_ADDR_MAX + 1]; /* its address */
 	uint64_t term, list, filled;
 	uint32_t flags;
 	uint8_t voters, says_role, says_ours;
@@ -33,12 +33,13 @@ struct node_members {
 	struct cfs_node *n;
 	struct cfs_timer timer;
 	uint64_t since_ns, told_ns;
-	bool told_full;			/* the map has no groups left */
-	bool told_gone;			/* we are no member any more */
-	void (*met)(struct cfs_node *n, enum node_beginning how, uint64_t term);	/* NULL: nobody is waited for */
-	uint64_t list;			/* where the configuration stands in the log; 0: there is none yet */
+	bool told_full; /* the map has no groups left */
+	bool told_gone; /* we are no member any more */
+	void (*met)(struct cfs_node *n, enum node_beginning how,
+		    uint64_t term); /* NULL: nobody is waited for */
+	uint64_t list; /* where the configuration stands in the log; 0: there is none yet */
 	unsigned count;
-	struct member m[CFS_NODE_MEMBERS_MAX + CFS_STRANGERS_MAX];	/* the first is this node */
+	struct member m[CFS_NODE_MEMBERS_MAX + CFS_STRANGERS_MAX]; /* the first is this node */
 };
 _Static_assert(CFS_MEMBER_TARGETS_MAX == CFS_NODE_TARGETS_MAX, "all of a node's targets fit");
 

@@ -14,7 +14,8 @@
 #include <inttypes.h>
 #include <string.h>
 
-#define PGS_PER_TARGET	CFS_MAP_PGS_DEFAULT	/* of the largest one in the first map; others by their size */
+#define PGS_PER_TARGET \
+	CFS_MAP_PGS_DEFAULT /* of the largest one in the first map; others by their size */
 
 static uint64_t now(const struct node_members *ms)
 {
@@ -25,13 +26,14 @@ static struct cfs_map_target entry(const struct member *m, const struct cfs_targ
 {
 	struct cfs_map_target e = { .id = t->id, .state = t->state };
 
-	strcpy(e.addr, m->said);
+	snprintf(e.addr, sizeof(e.addr), "%s", m->said);
 	return e;
 }
 
 int cfs_node_members_first_map(struct cfs_node *n, struct cfs_map **ret_map)
 {
-	struct cfs_map_target targets[CFS_ARRAY_SIZE(((struct node_members *)0)->m) * CFS_MEMBER_TARGETS_MAX];
+	struct cfs_map_target
+		targets[CFS_ARRAY_SIZE(((struct node_members *)0)->m) * CFS_MEMBER_TARGETS_MAX];
 	uint64_t bytes[CFS_ARRAY_SIZE(targets)], most = 1;
 	uint32_t pgs[CFS_ARRAY_SIZE(targets)], count = 0, each;
 	struct node_members *ms = n->members;
@@ -51,18 +53,22 @@ int cfs_node_members_first_map(struct cfs_node *n, struct cfs_map **ret_map)
 	for (uint32_t i = 0; i < count; i++)
 		for (uint32_t k = 0; k < i; k++)
 			if (targets[k].id == targets[i].id) {
-				snprintf(n->why, sizeof(n->why), "%s and %s both have a target %" PRIu32, targets[k].addr,
+				snprintf(n->why, sizeof(n->why),
+					 "%s and %s both have a target %" PRIu32, targets[k].addr,
 					 targets[i].addr, cfs_le32_to_cpu(targets[i].id));
 				return -EEXIST;
 			}
-	each = cfs_min(PGS_PER_TARGET, CFS_MAP_PGS_MAX / 2 / cfs_max(count, 1u)); /* half is for targets that join later */
+	each = cfs_min(PGS_PER_TARGET,
+		       CFS_MAP_PGS_MAX / 2 /
+			       cfs_max(count, 1u)); /* half is for targets that join later */
 	for (uint32_t i = 0; i < count; i++)
 		pgs[i] = cfs_max(1u, (uint32_t)((double)bytes[i] / (double)most * each + 0.5));
 	return cfs_map_create(targets, count, pgs, cfs_max(1u, n->p.copies), ret_map);
 }
 
 /* who has the target; NULL: nobody says so */
-static const struct cfs_target_info *find(const struct node_members *ms, uint32_t id, const struct member **ret_m)
+static const struct cfs_target_info *find(const struct node_members *ms, uint32_t id,
+					  const struct member **ret_m)
 {
 	for (unsigned i = 0; i < ms->count; i++)
 		for (uint32_t k = 0; k < ms->m[i].n; k++)
@@ -100,12 +106,14 @@ static uint32_t share(const struct node_members *ms, const struct cfs_map *map, 
 		const struct cfs_target_info *info = find(ms, id, &m);
 
 		if (!info)
-			continue;	/* nobody knows how large it is */
+			continue; /* nobody knows how large it is */
 		all_bytes += cfs_le64_to_cpu(info->total_bytes);
 		all_pgs += cfs_map_pgs_of(map, id);
 	}
-	return all_bytes ? (uint32_t)cfs_min((double)bytes / (double)all_bytes * (double)all_pgs + 0.5, (double)CFS_MAP_PGS_MAX) :
-			   PGS_PER_TARGET;
+	return all_bytes ?
+		       (uint32_t)cfs_min((double)bytes / (double)all_bytes * (double)all_pgs + 0.5,
+					 (double)CFS_MAP_PGS_MAX) :
+		       PGS_PER_TARGET;
 }
 
 static int add_new(struct node_members *ms, struct cfs_map *map)
@@ -113,24 +121,31 @@ static int add_new(struct node_members *ms, struct cfs_map *map)
 	int changed = 0;
 
 	for (unsigned i = 0; i < ms->count; i++)
-		for (uint32_t k = 0; ms->m[i].role && !cfs_member_is_leaving(ms, &ms->m[i]) && k < ms->m[i].n; k++) {
+		for (uint32_t k = 0;
+		     ms->m[i].role && !cfs_member_is_leaving(ms, &ms->m[i]) && k < ms->m[i].n;
+		     k++) {
 			struct cfs_map_target e = entry(&ms->m[i], &ms->m[i].targets[k]);
 			uint32_t id = cfs_le32_to_cpu(e.id);
 			int rc;
 
 			if (cfs_map_target(map, id))
 				continue;
-			rc = cfs_map_add(map, &e, share(ms, map, cfs_le64_to_cpu(ms->m[i].targets[k].total_bytes)));
+			rc = cfs_map_add(map, &e,
+					 share(ms, map,
+					       cfs_le64_to_cpu(ms->m[i].targets[k].total_bytes)));
 			if (rc == -ENOSPC) {
 				if (!ms->told_full)
-					cfs_warn("target %" PRIu32 " of %s is not used: the cluster map is full", id, e.addr);
+					cfs_warn("target %" PRIu32
+						 " of %s is not used: the cluster map is full",
+						 id, e.addr);
 				ms->told_full = true;
 				continue;
 			}
 			if (rc)
 				return rc;
-			cfs_info("target %" PRIu32 " of %s joins the cluster map with %" PRIu32 " of %" PRIu32 " placement groups", id,
-				 e.addr, cfs_map_pgs_of(map, id), map->n_pgs);
+			cfs_info("target %" PRIu32 " of %s joins the cluster map with %" PRIu32
+				 " of %" PRIu32 " placement groups",
+				 id, e.addr, cfs_map_pgs_of(map, id), map->n_pgs);
 			changed = 1;
 		}
 	return changed;
@@ -148,7 +163,7 @@ static int follow(const struct member *m, struct cfs_map *map)
 	for (uint32_t i = 0; i < map->n_targets; i++)
 		if (!strcmp(map->targets[i].addr, was)) {
 			memset(map->targets[i].addr, 0, sizeof(was));
-			strcpy(map->targets[i].addr, m->said);
+			snprintf(map->targets[i].addr, sizeof(map->targets[i].addr), "%s", m->said);
 		}
 	return 1;
 }
@@ -160,14 +175,18 @@ static int note_state(const struct node_members *ms, struct cfs_map_target *t)
 	const struct cfs_target_info *info = find(ms, id, &m);
 	bool up = info && cfs_member_is_here(ms, m) && cfs_le32_to_cpu(info->state);
 
-	if (up == cfs_map_is_up(t) || (!up && !info && ms->count > 1 && now(ms) < ms->since_ns + CFS_MEMBER_AWAY_NS))
-		return 0;	/* as it was, or we have only just begun to listen */
+	if (up == cfs_map_is_up(t) ||
+	    (!up && !info && ms->count > 1 && now(ms) < ms->since_ns + CFS_MEMBER_AWAY_NS))
+		return 0; /* as it was, or we have only just begun to listen */
 	if (up)
 		cfs_info("target %" PRIu32 " of %s is back", id, t->addr);
 	else if (ms->count > 1)
 		cfs_warn("target %" PRIu32 " of %s is away: new data goes to others", id, t->addr);
 	else
-		cfs_warn("target %" PRIu32 " is degraded: its device is not there; what it holds cannot be read until it is back", id);
+		cfs_warn(
+			"target %" PRIu32
+			" is degraded: its device is not there; what it holds cannot be read until it is back",
+			id);
 	t->state = cfs_cpu_to_le32(was ^ CFS_TARGET_UP);
 	return 1;
 }
@@ -185,7 +204,8 @@ static int drop_gone(const struct node_members *ms, struct cfs_map *map)
 			continue;
 		memcpy(addr, map->targets[i].addr, sizeof(addr));
 		for (unsigned k = 0; k < ms->count; k++) {
-			const struct cfs_map_target *first = cfs_map_target(map, (uint32_t)(ms->m[k].id - 1));
+			const struct cfs_map_target *first =
+				cfs_map_target(map, (uint32_t)(ms->m[k].id - 1));
 
 			member |= ms->m[k].role && first && !strcmp(first->addr, addr);
 		}

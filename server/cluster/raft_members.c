@@ -21,7 +21,8 @@ static struct raft_server *server_of(const struct raft_configuration *conf, raft
 	return NULL;
 }
 
-unsigned cfs_raft_log_members(const struct cfs_raft_log *l, struct cfs_raft_peer ret[CFS_RAFT_SERVERS_MAX], uint64_t *ret_index)
+unsigned cfs_raft_log_members(const struct cfs_raft_log *l,
+			      struct cfs_raft_peer ret[CFS_RAFT_SERVERS_MAX], uint64_t *ret_index)
 {
 	const struct raft *r = &l->raft;
 
@@ -33,7 +34,9 @@ unsigned cfs_raft_log_members(const struct cfs_raft_log *l, struct cfs_raft_peer
 
 		if (raft_match_index(r, s->id, &match))
 			match = 0;
-		ret[i] = (struct cfs_raft_peer){ .id = s->id, .address = s->address, .role = role_of(s->role), .match = match };
+		ret[i] = (struct cfs_raft_peer){
+			.id = s->id, .address = s->address, .role = role_of(s->role), .match = match
+		};
 	}
 	*ret_index = cfs_max(r->configuration_uncommitted_index, r->configuration_committed_index);
 	return r->configuration.n;
@@ -60,8 +63,8 @@ static bool can_tell_others(struct cfs_raft_log *l)
 }
 
 /* the present members with `id` as it is to be */
-static int make_configuration(const struct cfs_raft_log *l, uint64_t id, const char *address, enum cfs_raft_role role,
-			      struct raft_configuration *conf)
+static int make_configuration(const struct cfs_raft_log *l, uint64_t id, const char *address,
+			      enum cfs_raft_role role, struct raft_configuration *conf)
 {
 	const struct raft_configuration *now = &l->raft.configuration;
 	int raft_role = role == CFS_RAFT_VOTER ? RAFT_VOTER : RAFT_STANDBY, rv = 0;
@@ -75,7 +78,8 @@ static int make_configuration(const struct cfs_raft_log *l, uint64_t id, const c
 		found |= it;
 		if (it && role == CFS_RAFT_NONE)
 			continue;
-		rv = raft_configuration_add(conf, s->id, it ? address : s->address, it ? raft_role : s->role);
+		rv = raft_configuration_add(conf, s->id, it ? address : s->address,
+					    it ? raft_role : s->role);
 	}
 	if (!rv && !found)
 		rv = raft_configuration_add(conf, id, address, raft_role);
@@ -86,7 +90,8 @@ static int make_configuration(const struct cfs_raft_log *l, uint64_t id, const c
 	return !voters ? -EINVAL : conf->n > CFS_RAFT_SERVERS_MAX ? -ENOSPC : 0;
 }
 
-int cfs_raft_log_change(struct cfs_raft_log *l, uint64_t id, const char *address, enum cfs_raft_role role)
+int cfs_raft_log_change(struct cfs_raft_log *l, uint64_t id, const char *address,
+			enum cfs_raft_role role)
 {
 	const struct raft_server *s = server_of(&l->raft.configuration, id);
 	struct raft_configuration conf;
@@ -98,7 +103,8 @@ int cfs_raft_log_change(struct cfs_raft_log *l, uint64_t id, const char *address
 		return -ENOTCONN;
 	if (!knows_its_log(l))
 		return -EAGAIN;
-	if (s ? role != CFS_RAFT_NONE && role_of(s->role) == role && !strcmp(s->address, address) : role == CFS_RAFT_NONE)
+	if (s ? role != CFS_RAFT_NONE && role_of(s->role) == role && !strcmp(s->address, address) :
+		role == CFS_RAFT_NONE)
 		return 0;
 	if (!can_tell_others(l))
 		return -EAGAIN;
@@ -132,8 +138,8 @@ int cfs_raft_settle_change(struct cfs_raft_log *l, const struct raft_append_entr
 	const struct cfs_elog_entry *prev = cfs_elog_get(&l->elog, a->prev_log_index);
 	uint64_t pending = l->raft.configuration_uncommitted_index;
 
-	if (!pending || !a->n_entries || a->entries[0].type != RAFT_CHANGE || a->prev_log_index < pending || !prev ||
-	    prev->term != a->prev_log_term)
+	if (!pending || !a->n_entries || a->entries[0].type != RAFT_CHANGE ||
+	    a->prev_log_index < pending || !prev || prev->term != a->prev_log_term)
 		return 0;
 	return cfs_raft_commit_change(l, pending, cfs_elog_get(&l->elog, pending));
 }
@@ -146,7 +152,8 @@ int cfs_raft_settle_change(struct cfs_raft_log *l, const struct raft_append_entr
 int cfs_raft_step_vote(struct cfs_raft_log *l, struct raft_event *ev)
 {
 	struct raft *r = &l->raft;
-	bool silent = cfs_clock_boot_ns(l->clock) - l->leader_ns > l->election_ms * CFS_NSEC_PER_MSEC;
+	bool silent =
+		cfs_clock_boot_ns(l->clock) - l->leader_ns > l->election_ms * CFS_NSEC_PER_MSEC;
 	struct raft_server *self = server_of(&r->configuration, r->id);
 	raft_id leader;
 	int role, rc;

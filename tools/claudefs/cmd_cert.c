@@ -10,13 +10,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define CA_DAYS		7305
-#define ISSUE_DAYS	1096
-#define DAYS_MAX	36525
+#define CA_DAYS 7305
+#define ISSUE_DAYS 1096
+#define DAYS_MAX 36525
 
 struct job {
-	char **args;		/* the authority's directory, and what follows it */
-	long days;		/* 0: as usual */
+	char **args; /* the authority's directory, and what follows it */
+	long days; /* 0: as usual */
 	bool json;
 	struct cfs_ca *ca;
 	char why[CFS_CREDS_WHY_MAX];
@@ -32,7 +32,8 @@ static void usage(FILE *f)
 	      "  init    make it, for 20 years or N days\n"
 	      "  issue   credentials in DIR, for 3 years or N days: what the option tls of a server, mount or command wants\n"
 	      "  revoke  all that NAME has got so far; it counts where the new CA/ca.crl has been put\n"
-	      "  ls      all that were issued\n", f);
+	      "  ls      all that were issued\n",
+	      f);
 }
 
 static int failed(const struct job *j)
@@ -61,13 +62,17 @@ static bool is_name(const char *text)
 
 static int issue(struct job *j)
 {
-	struct cfs_identity who = { .role = cfs_cert_role_parse(j->args[1]), .expires = expiry(j, ISSUE_DAYS) };
+	struct cfs_identity who = { .role = cfs_cert_role_parse(j->args[1]),
+				    .expires = expiry(j, ISSUE_DAYS) };
 
 	if (!who.role)
-		return cmd_fail(CMD_USAGE, "cert", "role '%s': must be server, admin or client", j->args[1]);
+		return cmd_fail(CMD_USAGE, "cert", "role '%s': must be server, admin or client",
+				j->args[1]);
 	if (!is_name(j->args[2]))
-		return cmd_fail(CMD_USAGE, "cert", "name '%s': must be 1 to %u letters, digits and .-_@", j->args[2], CFS_CERT_NAME_MAX);
-	strcpy(who.name, j->args[2]);
+		return cmd_fail(CMD_USAGE, "cert",
+				"name '%s': must be 1 to %u letters, digits and .-_@", j->args[2],
+				CFS_CERT_NAME_MAX);
+	snprintf(who.name, sizeof(who.name), "%s", j->args[2]);
 	return cfs_ca_issue(j->ca, &who, j->args[3]) ? failed(j) : CMD_OK;
 }
 
@@ -92,13 +97,16 @@ static int list(struct job *j)
 	if (!j->json)
 		printf("%-7s %-11s %-8s %s\n", "role", "until", "state", "name");
 	for (unsigned i = 0; cfs_ca_issued(j->ca, i, &who, &revoked); i++) {
-		const char *state = revoked ? "revoked" : who.expires < time(NULL) ? "expired" : "valid";
+		const char *state = revoked		     ? "revoked" :
+				    who.expires < time(NULL) ? "expired" :
+							       "valid";
 
 		if (j->json) {
 			json_array_append_new(all, cfs_identity_json(&who));
 			json_object_set_new(json_array_get(all, i), "state", json_string(state));
 		} else {
-			printf("%-7s %-11s %-8s %s\n", cfs_cert_role_name(who.role), cmd_date(who.expires, date), state, who.name);
+			printf("%-7s %-11s %-8s %s\n", cfs_cert_role_name(who.role),
+			       cmd_date(who.expires, date), state, who.name);
 		}
 	}
 	if (j->json) {
@@ -115,18 +123,22 @@ static int run(struct job *j, const char *what, int n_args)
 		const char *name;
 		int (*run)(struct job *j);
 		int n_args;
-		bool days, json;	/* may be given */
+		bool days, json; /* may be given */
 	} actions[] = {
-		{ "init", init, 1, true, false }, { "issue", issue, 4, true, false },
-		{ "revoke", revoke_name, 2, false, false }, { "ls", list, 1, false, true },
+		{ "init", init, 1, true, false },
+		{ "issue", issue, 4, true, false },
+		{ "revoke", revoke_name, 2, false, false },
+		{ "ls", list, 1, false, true },
 	};
 
 	for (const struct action *a = actions; a < actions + CFS_ARRAY_SIZE(actions); a++) {
 		int rc;
 
-		if (n_args != a->n_args || strcmp(what, a->name) || (j->days && !a->days) || (j->json && !a->json))
+		if (n_args != a->n_args || strcmp(what, a->name) || (j->days && !a->days) ||
+		    (j->json && !a->json))
 			continue;
-		rc = a->run != init && cfs_ca_open(j->args[0], j->why, &j->ca) ? failed(j) : a->run(j);
+		rc = a->run != init && cfs_ca_open(j->args[0], j->why, &j->ca) ? failed(j) :
+										 a->run(j);
 		cfs_ca_close(j->ca);
 		return rc;
 	}
@@ -137,7 +149,10 @@ static int run(struct job *j, const char *what, int n_args)
 int cmd_cert(int argc, char **argv)
 {
 	static const struct option opts[] = {
-		{ "days", required_argument, NULL, 'd' }, { "json", no_argument, NULL, 'j' }, { "help", no_argument, NULL, 'h' }, { 0 },
+		{ "days", required_argument, NULL, 'd' },
+		{ "json", no_argument, NULL, 'j' },
+		{ "help", no_argument, NULL, 'h' },
+		{ 0 },
 	};
 	struct job j = { 0 };
 	char *end;
@@ -148,11 +163,18 @@ int cmd_cert(int argc, char **argv)
 		case 'd':
 			j.days = strtol(optarg, &end, 10);
 			if (*end || j.days < 1 || j.days > DAYS_MAX)
-				return cmd_fail(CMD_USAGE, "cert", "--days %s: must be 1 to %d", optarg, DAYS_MAX);
+				return cmd_fail(CMD_USAGE, "cert", "--days %s: must be 1 to %d",
+						optarg, DAYS_MAX);
 			break;
-		case 'j': j.json = true; break;
-		case 'h': usage(stdout); return CMD_OK;
-		default: usage(stderr); return CMD_USAGE;
+		case 'j':
+			j.json = true;
+			break;
+		case 'h':
+			usage(stdout);
+			return CMD_OK;
+		default:
+			usage(stderr);
+			return CMD_USAGE;
 		}
 	}
 	j.args = argv + optind + 1;

@@ -15,9 +15,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#define PATIENCE_NS	(30 * CFS_NSEC_PER_SEC)
-#define PAUSE_US	200000u
-#define TEXT_MAX	1024u
+#define PATIENCE_NS (30 * CFS_NSEC_PER_SEC)
+#define PAUSE_US 200000u
+#define TEXT_MAX 1024u
 
 static void usage(FILE *f)
 {
@@ -30,7 +30,8 @@ static void usage(FILE *f)
 	      "  add     one that has been started with \"join\" in its configuration\n"
 	      "  remove  one; it has to run until others have copies of what it holds, and \"ls\" does not show it any more\n"
 	      "  copies  keep each object on so many servers, more than before\n"
-	      "  --tls DIR  credentials, for servers that want them (default: $CLAUDEFS_TLS); an admin's, but for ls\n", f);
+	      "  --tls DIR  credentials, for servers that want them (default: $CLAUDEFS_TLS); an admin's, but for ls\n",
+	      f);
 }
 
 static int print_list(const char *server, json_t *root, bool json)
@@ -48,14 +49,19 @@ static int print_list(const char *server, json_t *root, bool json)
 		return CMD_OK;
 	}
 	printf("%-8s %-24s %-8s %-6s %s\n", "target", "address", "part", "there", "copies");
-	json_array_foreach(members, i, m) {
+	json_array_foreach(members, i, m)
+	{
 		const char *addr = "?", *part = "?";
 		int here = 0, filled = 0;
 		json_int_t target = 0;
 
-		json_unpack(m, "{s?I, s?s, s?s, s?b, s?b}", "target", &target, "address", &addr, "part", &part, "here", &here, "filled", &filled);
-		printf("%-8lld %-24s %-8s %-6s %s\n", (long long)target, addr, part, here ? "yes" : "no",
-		       strcmp(part, "voter") && strcmp(part, "learner") ? "-" : filled ? "all" : "not yet all");
+		json_unpack(m, "{s?I, s?s, s?s, s?b, s?b}", "target", &target, "address", &addr,
+			    "part", &part, "here", &here, "filled", &filled);
+		printf("%-8lld %-24s %-8s %-6s %s\n", (long long)target, addr, part,
+		       here ? "yes" : "no",
+		       strcmp(part, "voter") && strcmp(part, "learner") ? "-" :
+		       filled						? "all" :
+									  "not yet all");
 	}
 	return CMD_OK;
 }
@@ -73,7 +79,8 @@ static int list(const char *server, bool json)
 	root = rc ? NULL : json_loadb(buf, len, 0, NULL);
 	free(buf);
 	if (!root)
-		return rc ? cmd_fail_server("member", server, rc) : cmd_fail(CMD_FAIL, "member", "%s: the answer is not JSON", server);
+		return rc ? cmd_fail_server("member", server, rc) :
+			    cmd_fail(CMD_FAIL, "member", "%s: the answer is not JSON", server);
 	rc = print_list(server, root, json);
 	json_decref(root);
 	return rc;
@@ -89,17 +96,22 @@ static int change(const char *server, const struct cfs_member_req *req)
 	snprintf(at, sizeof(at), "%s", server);
 	for (;;) {
 		len = 0;
-		rc = cmd_call_server(at, CFS_OP_MEMBER, req, sizeof(*req), text, sizeof(text) - 1, &len);
+		rc = cmd_call_server(at, CFS_OP_MEMBER, req, sizeof(*req), text, sizeof(text) - 1,
+				     &len);
 		text[rc < 0 ? 0 : len] = 0;
 		if (!rc)
 			return CMD_OK;
 		if (rc > 0 && rc != EAGAIN && rc != CFS_E_NOTLEADER)
-			return cmd_fail(CMD_FAIL, "member", "%s", *text ? text : "the server refuses it");
+			return cmd_fail(CMD_FAIL, "member", "%s",
+					*text ? text : "the server refuses it");
 		if (rc < 0 && !strcmp(at, server))
 			return cmd_fail_server("member", at, rc);
 		if (cfs_boot_ns() > end)
-			return cmd_fail(CMD_FAIL, "member", "%s: not done within 30 s: is a majority of the servers there? The same command goes on with it", at);
-		if (rc != EAGAIN)	/* it is not the leader, or is no more */
+			return cmd_fail(
+				CMD_FAIL, "member",
+				"%s: not done within 30 s: is a majority of the servers there? The same command goes on with it",
+				at);
+		if (rc != EAGAIN) /* it is not the leader, or is no more */
 			snprintf(at, sizeof(at), "%s", rc > 0 && *text ? text : server);
 		usleep(PAUSE_US);
 	}
@@ -128,9 +140,10 @@ static bool parse(const char *what, const char *arg, struct cfs_member_req *req)
 
 	*req = (struct cfs_member_req){ 0 };
 	if (!strcmp(what, "add")) {
-		if (!number(arg, '@', &v, &rest) || !strchr(rest, ':') || strlen(rest) >= sizeof(req->addr))
+		if (!number(arg, '@', &v, &rest) || !strchr(rest, ':') ||
+		    strlen(rest) >= sizeof(req->addr))
 			return false;
-		strcpy(req->addr, rest);
+		snprintf(req->addr, sizeof(req->addr), "%s", rest);
 		req->action = cfs_cpu_to_le32(CFS_MEMBER_ADD);
 	} else if (!strcmp(what, "remove")) {
 		if (!number(arg, 0, &v, &rest))
@@ -150,7 +163,10 @@ static bool parse(const char *what, const char *arg, struct cfs_member_req *req)
 int cmd_member(int argc, char **argv)
 {
 	static const struct option opts[] = {
-		{ "json", no_argument, NULL, 'j' }, { "tls", required_argument, NULL, 't' }, { "help", no_argument, NULL, 'h' }, { 0 },
+		{ "json", no_argument, NULL, 'j' },
+		{ "tls", required_argument, NULL, 't' },
+		{ "help", no_argument, NULL, 'h' },
+		{ 0 },
 	};
 	const char *server = "127.0.0.1:9510", *tls = NULL;
 	struct cfs_member_req req;
@@ -159,15 +175,24 @@ int cmd_member(int argc, char **argv)
 
 	while ((c = getopt_long(argc, argv, "h", opts, NULL)) != -1) {
 		switch (c) {
-		case 'j': json = true; break;
-		case 't': tls = optarg; break;
-		case 'h': usage(stdout); return CMD_OK;
-		default: usage(stderr); return CMD_USAGE;
+		case 'j':
+			json = true;
+			break;
+		case 't':
+			tls = optarg;
+			break;
+		case 'h':
+			usage(stdout);
+			return CMD_OK;
+		default:
+			usage(stderr);
+			return CMD_USAGE;
 		}
 	}
 	args = argc - optind;
 	ls = args > 0 && !strcmp(argv[optind], "ls");
-	if (args < (ls ? 1 : 2) || args > (ls ? 2 : 3) || (!ls && (json || !parse(argv[optind], argv[optind + 1], &req)))) {
+	if (args < (ls ? 1 : 2) || args > (ls ? 2 : 3) ||
+	    (!ls && (json || !parse(argv[optind], argv[optind + 1], &req)))) {
 		usage(stderr);
 		return CMD_USAGE;
 	}

@@ -11,7 +11,7 @@
 
 #define TIMEOUT_MS 5000u
 
-static struct cfs_creds *creds;	/* of this process; NULL: in the clear */
+static struct cfs_creds *creds; /* of this process; NULL: in the clear */
 
 static void close_creds(void)
 {
@@ -31,17 +31,19 @@ int cmd_use_tls(const char *verb, const char *dir)
 	return CMD_OK;
 }
 
-int cmd_call_server(const char *addr, uint16_t opcode, const void *req, uint32_t req_len, char *buf, uint32_t max, uint32_t *ret_len)
+int cmd_call_server(const char *addr, uint16_t opcode, const void *req, uint32_t req_len, char *buf,
+		    uint32_t max, uint32_t *ret_len)
 {
 	uint64_t deadline = cfs_boot_ns() + TIMEOUT_MS * CFS_NSEC_PER_MSEC;
 	struct iovec body = { (void *)(uintptr_t)req, req_len };
-	struct cfs_rpc_reply r = { .body = buf, .body_max = max };
+	struct cfs_rpc_reply r = { .body_max = max };
 	struct cfs_rpc_conn *conn = NULL;
 	struct cfs_hello_rep hello;
 	struct cfs_msg_hdr hdr;
 	char full[300];
 	int rc;
 
+	r.body = buf;
 	rc = cfs_addr_full(addr, full, sizeof(full));
 	if (!rc)
 		rc = cfs_rpc_connect(full, creds, TIMEOUT_MS, &conn);
@@ -69,5 +71,6 @@ int cmd_ask_server(const char *addr, char *buf, uint32_t max, uint32_t *ret_len)
 
 int cmd_fail_server(const char *verb, const char *addr, int err)
 {
-	return cmd_fail(CMD_FAIL, verb, "%s: %s%s", addr, cfs_tls_strerror(err), err == -ECONNREFUSED ? ": is claudefsd running?" : "");
+	return cmd_fail(CMD_FAIL, verb, "%s: %s%s", addr, cfs_tls_strerror(err),
+			err == -ECONNREFUSED ? ": is claudefsd running?" : "");
 }

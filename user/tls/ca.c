@@ -14,12 +14,12 @@
 
 #include "tls/tls_i.h"
 
-#define FILE_CA_KEY	"ca.key"
-#define FILE_ISSUED	"issued.crt"
-#define PEM		GNUTLS_X509_FMT_PEM
-#define DIGEST		GNUTLS_DIG_SHA512	/* the only one of Ed25519 */
-#define LOCK_TRIES	3000u
-#define LOCK_PAUSE_US	10000u
+#define FILE_CA_KEY "ca.key"
+#define FILE_ISSUED "issued.crt"
+#define PEM GNUTLS_X509_FMT_PEM
+#define DIGEST GNUTLS_DIG_SHA512 /* the only one of Ed25519 */
+#define LOCK_TRIES 3000u
+#define LOCK_PAUSE_US 10000u
 
 struct pair {
 	gnutls_x509_privkey_t key;
@@ -59,23 +59,23 @@ static int set_subject(gnutls_x509_crt_t crt, const char *oid, const char *text)
 /* what any certificate has; not signed yet */
 static int pair_begin(struct pair *p, const struct pair *issuer, const char *name, time_t expires)
 {
-	uint8_t serial[16] = { 1 }, id[32];	/* positive, and without a leading zero */
+	uint8_t serial[16] = { 1 }, id[32]; /* positive, and without a leading zero */
 	size_t id_len = sizeof(id);
 
 	return gnutls_x509_privkey_init(&p->key) ?:
-	       gnutls_x509_privkey_generate(p->key, GNUTLS_PK_EDDSA_ED25519, GNUTLS_CURVE_TO_BITS(GNUTLS_ECC_CURVE_ED25519), 0) ?:
-	       gnutls_x509_crt_init(&p->crt) ?:
-	       gnutls_x509_crt_set_version(p->crt, 3) ?:
-	       gnutls_rnd(GNUTLS_RND_RANDOM, serial + 1, sizeof(serial) - 1) ?:
-	       gnutls_x509_crt_set_serial(p->crt, serial, sizeof(serial)) ?:
-	       gnutls_x509_crt_set_key(p->crt, p->key) ?:
-	       gnutls_x509_crt_get_key_id(p->crt, 0, id, &id_len) ?:
-	       gnutls_x509_crt_set_subject_key_id(p->crt, id, id_len) ?:
-	       gnutls_x509_crt_get_key_id(issuer->crt, 0, id, &id_len) ?:
-	       gnutls_x509_crt_set_authority_key_id(p->crt, id, id_len) ?:
-	       gnutls_x509_crt_set_activation_time(p->crt, time(NULL) - CFS_DAY_S) ?:
-	       gnutls_x509_crt_set_expiration_time(p->crt, expires) ?:
-	       set_subject(p->crt, GNUTLS_OID_X520_COMMON_NAME, name);
+		       gnutls_x509_privkey_generate(p->key, GNUTLS_PK_EDDSA_ED25519, GNUTLS_CURVE_TO_BITS(GNUTLS_ECC_CURVE_ED25519), 0) ?:
+		       gnutls_x509_crt_init(&p->crt)					   ?:
+		       gnutls_x509_crt_set_version(p->crt, 3)				   ?:
+		       gnutls_rnd(GNUTLS_RND_RANDOM, serial + 1, sizeof(serial) - 1)	   ?:
+		       gnutls_x509_crt_set_serial(p->crt, serial, sizeof(serial))	   ?:
+		       gnutls_x509_crt_set_key(p->crt, p->key)				   ?:
+		       gnutls_x509_crt_get_key_id(p->crt, 0, id, &id_len)		   ?:
+		       gnutls_x509_crt_set_subject_key_id(p->crt, id, id_len)		   ?:
+		       gnutls_x509_crt_get_key_id(issuer->crt, 0, id, &id_len)		   ?:
+		       gnutls_x509_crt_set_authority_key_id(p->crt, id, id_len)		   ?:
+		       gnutls_x509_crt_set_activation_time(p->crt, time(NULL) - CFS_DAY_S) ?:
+		       gnutls_x509_crt_set_expiration_time(p->crt, expires)		   ?:
+		       set_subject(p->crt, GNUTLS_OID_X520_COMMON_NAME, name);
 }
 
 static int make_authority(struct pair *p, time_t expires)
@@ -84,11 +84,13 @@ static int make_authority(struct pair *p, time_t expires)
 	unsigned long long tag = 0;
 	int code = gnutls_rnd(GNUTLS_RND_RANDOM, &tag, sizeof(tag));
 
-	snprintf(name, sizeof(name), "ClaudeFS authority %016llx", tag);	/* two are trusted while one takes the other's place */
-	return code ?: pair_begin(p, p, name, expires) ?:
-	       gnutls_x509_crt_set_basic_constraints(p->crt, 1, 0) ?:
-	       gnutls_x509_crt_set_key_usage(p->crt, GNUTLS_KEY_KEY_CERT_SIGN | GNUTLS_KEY_CRL_SIGN) ?:
-	       gnutls_x509_crt_sign2(p->crt, p->crt, p->key, DIGEST, 0);
+	snprintf(name, sizeof(name), "ClaudeFS authority %016llx",
+		 tag); /* two are trusted while one takes the other's place */
+	return code							   ?:
+		       pair_begin(p, p, name, expires)			   ?:
+		       gnutls_x509_crt_set_basic_constraints(p->crt, 1, 0) ?:
+		       gnutls_x509_crt_set_key_usage(p->crt, GNUTLS_KEY_KEY_CERT_SIGN | GNUTLS_KEY_CRL_SIGN) ?:
+		       gnutls_x509_crt_sign2(p->crt, p->crt, p->key, DIGEST, 0);
 }
 
 static int make_leaf(struct pair *p, const struct pair *issuer, const struct cfs_identity *who)
@@ -97,15 +99,16 @@ static int make_leaf(struct pair *p, const struct pair *issuer, const struct cfs
 
 	snprintf(unit, sizeof(unit), TLS_ROLE_PREFIX "%s", cfs_cert_role_name(who->role));
 	return pair_begin(p, issuer, who->name, cfs_min(who->expires, gnutls_x509_crt_get_expiration_time(issuer->crt))) ?:
-	       set_subject(p->crt, GNUTLS_OID_X520_ORGANIZATIONAL_UNIT_NAME, unit) ?:
-	       gnutls_x509_crt_set_basic_constraints(p->crt, 0, -1) ?:
-	       gnutls_x509_crt_set_key_usage(p->crt, GNUTLS_KEY_DIGITAL_SIGNATURE) ?:
-	       gnutls_x509_crt_sign2(p->crt, issuer->crt, issuer->key, DIGEST, 0);
+		       set_subject(p->crt, GNUTLS_OID_X520_ORGANIZATIONAL_UNIT_NAME, unit) ?:
+		       gnutls_x509_crt_set_basic_constraints(p->crt, 0, -1)		   ?:
+		       gnutls_x509_crt_set_key_usage(p->crt, GNUTLS_KEY_DIGITAL_SIGNATURE) ?:
+		       gnutls_x509_crt_sign2(p->crt, issuer->crt, issuer->key, DIGEST, 0);
 }
 
 static int pair_export(const struct pair *p, gnutls_datum_t *key, gnutls_datum_t *crt)
 {
-	return gnutls_x509_privkey_export2_pkcs8(p->key, PEM, NULL, GNUTLS_PKCS_PLAIN, key) ?: gnutls_x509_crt_export2(p->crt, PEM, crt);
+	return gnutls_x509_privkey_export2_pkcs8(p->key, PEM, NULL, GNUTLS_PKCS_PLAIN, key) ?:
+		       gnutls_x509_crt_export2(p->crt, PEM, crt);
 }
 
 /* ---- the revocation list ----------------------------------------------------------------------- */
@@ -124,7 +127,9 @@ static int crl_parse(struct cfs_ca *ca)
 {
 	gnutls_x509_crl_deinit(ca->crl);
 	ca->crl = NULL;
-	return told(ca, TLS_FILE_CRL, gnutls_x509_crl_init(&ca->crl) ?: gnutls_x509_crl_import(ca->crl, &ca->crl_pem, PEM));
+	return told(ca, TLS_FILE_CRL,
+		    gnutls_x509_crl_init(&ca->crl) ?:
+			    gnutls_x509_crl_import(ca->crl, &ca->crl_pem, PEM));
 }
 
 /* those that are in it, and those of `name`. It lasts as long as the authority: no cluster stops because nobody made another */
@@ -138,13 +143,16 @@ static int crl_write(struct cfs_ca *ca, const char *name)
 		if (is_revoked(ca, i) || is_named(ca, i, name))
 			code = gnutls_x509_crl_set_crt(crl, ca->issued[i], since);
 	cfs_pem_free(&ca->crl_pem);
-	code = code ?: gnutls_x509_crl_set_version(crl, 2) ?:
-	       gnutls_x509_crl_set_this_update(crl, since) ?:
-	       gnutls_x509_crl_set_next_update(crl, gnutls_x509_crt_get_expiration_time(ca->own.crt)) ?:
-	       gnutls_x509_crl_sign2(crl, ca->own.crt, ca->own.key, DIGEST, 0) ?:
-	       gnutls_x509_crl_export2(crl, PEM, &ca->crl_pem);
+	code = code						   ?:
+		       gnutls_x509_crl_set_version(crl, 2)	   ?:
+		       gnutls_x509_crl_set_this_update(crl, since) ?:
+		       gnutls_x509_crl_set_next_update(crl, gnutls_x509_crt_get_expiration_time(ca->own.crt)) ?:
+		       gnutls_x509_crl_sign2(crl, ca->own.crt, ca->own.key, DIGEST, 0) ?:
+		       gnutls_x509_crl_export2(crl, PEM, &ca->crl_pem);
 	gnutls_x509_crl_deinit(crl);
-	return told(ca, TLS_FILE_CRL, code) ?: crl_parse(ca) ?: cfs_pem_write(ca->dir, TLS_FILE_CRL, false, &ca->crl_pem, ca->why);
+	return told(ca, TLS_FILE_CRL, code) ?:
+		       crl_parse(ca)	    ?:
+		       cfs_pem_write(ca->dir, TLS_FILE_CRL, false, &ca->crl_pem, ca->why);
 }
 
 int cfs_ca_revoke(struct cfs_ca *ca, const char *name)
@@ -154,7 +162,8 @@ int cfs_ca_revoke(struct cfs_ca *ca, const char *name)
 	for (unsigned i = 0; i < ca->n_issued; i++)
 		n += is_named(ca, i, name);
 	if (!n)
-		return cfs_pem_fail(ca->why, -ENOENT, ca->dir, FILE_ISSUED, "no certificate has that name");
+		return cfs_pem_fail(ca->why, -ENOENT, ca->dir, FILE_ISSUED,
+				    "no certificate has that name");
 	return crl_write(ca, name) ?: n;
 }
 
@@ -171,7 +180,9 @@ static void issued_free(struct cfs_ca *ca)
 static int issued_parse(struct cfs_ca *ca)
 {
 	issued_free(ca);
-	return told(ca, FILE_ISSUED, gnutls_x509_crt_list_import2(&ca->issued, &ca->n_issued, &ca->issued_pem, PEM, 0));
+	return told(ca, FILE_ISSUED,
+		    gnutls_x509_crt_list_import2(&ca->issued, &ca->n_issued, &ca->issued_pem, PEM,
+						 0));
 }
 
 static int issued_add(struct cfs_ca *ca, const gnutls_datum_t *crt)
@@ -181,12 +192,14 @@ static int issued_add(struct cfs_ca *ca, const gnutls_datum_t *crt)
 
 	if (!grown)
 		return told(ca, FILE_ISSUED, GNUTLS_E_MEMORY_ERROR);
+	CFS_ASSERT(crt->data);
 	memcpy(grown + all->size, crt->data, crt->size);
 	*all = (gnutls_datum_t){ grown, all->size + crt->size };
 	return issued_parse(ca) ?: cfs_pem_write(ca->dir, FILE_ISSUED, false, all, ca->why);
 }
 
-bool cfs_ca_issued(const struct cfs_ca *ca, unsigned index, struct cfs_identity *ret_who, bool *ret_revoked)
+bool cfs_ca_issued(const struct cfs_ca *ca, unsigned index, struct cfs_identity *ret_who,
+		   bool *ret_revoked)
 {
 	if (index >= ca->n_issued)
 		return false;
@@ -207,7 +220,10 @@ static int must_lack(const char *dir, const char *file, char *why)
 	char path[PATH_MAX];
 
 	snprintf(path, sizeof(path), "%s/%s", dir, file);
-	return access(path, F_OK) ? 0 : cfs_pem_fail(why, -EEXIST, dir, file, "this key is there already: take another directory");
+	return access(path, F_OK) ?
+		       0 :
+		       cfs_pem_fail(why, -EEXIST, dir, file,
+				    "this key is there already: take another directory");
 }
 
 int cfs_ca_issue(struct cfs_ca *ca, const struct cfs_identity *who, const char *dir)
@@ -237,7 +253,9 @@ static int ca_lock(const char *dir, char *why, struct cfs_ca **ret_ca)
 	int err = ENOMEM;
 
 	if (ca) {
-		*ca = (struct cfs_ca){ .dir = dir, .why = why, .lock_fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC) };
+		*ca = (struct cfs_ca){ .dir = dir,
+				       .why = why,
+				       .lock_fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC) };
 		err = ca->lock_fd < 0 ? errno : 0;
 	}
 	for (unsigned i = 0; !err && flock(ca->lock_fd, LOCK_EX | LOCK_NB); i++) {
@@ -258,11 +276,15 @@ int cfs_ca_create(const char *dir, time_t expires, char why[CFS_CREDS_WHY_MAX])
 	struct cfs_ca *ca = NULL;
 	int rc;
 
-	rc = make_dir(dir, why) ?: ca_lock(dir, why, &ca) ?: must_lack(dir, FILE_CA_KEY, why) ?: must_lack(dir, TLS_FILE_KEY, why) ?:
-	     told(ca, FILE_CA_KEY, make_authority(&ca->own, expires) ?: pair_export(&ca->own, &key, &ca->crt_pem)) ?:
-	     cfs_pem_write(dir, TLS_FILE_CA, false, &ca->crt_pem, why) ?:
-	     crl_write(ca, "") ?:
-	     cfs_pem_write(dir, FILE_CA_KEY, true, &key, why);	/* last: what was interrupted can be done again */
+	rc = make_dir(dir, why)			       ?:
+		     ca_lock(dir, why, &ca)	       ?:
+		     must_lack(dir, FILE_CA_KEY, why)  ?:
+		     must_lack(dir, TLS_FILE_KEY, why) ?:
+		     told(ca, FILE_CA_KEY, make_authority(&ca->own, expires) ?: pair_export(&ca->own, &key, &ca->crt_pem)) ?:
+		     cfs_pem_write(dir, TLS_FILE_CA, false, &ca->crt_pem, why) ?:
+		     crl_write(ca, "")					       ?:
+		     cfs_pem_write(dir, FILE_CA_KEY, true, &key,
+				   why); /* last: what was interrupted can be done again */
 	cfs_pem_free(&key);
 	cfs_ca_close(ca);
 	return rc;
@@ -274,17 +296,18 @@ int cfs_ca_open(const char *dir, char why[CFS_CREDS_WHY_MAX], struct cfs_ca **re
 	struct cfs_ca *ca = NULL;
 	int rc;
 
-	rc = ca_lock(dir, why, &ca) ?:
-	     cfs_pem_read(dir, FILE_CA_KEY, true, why, &key) ?:
-	     told(ca, FILE_CA_KEY, gnutls_x509_privkey_init(&ca->own.key) ?: gnutls_x509_privkey_import(ca->own.key, &key, PEM)) ?:
-	     cfs_pem_read(dir, TLS_FILE_CA, false, why, &ca->crt_pem) ?:
-	     told(ca, TLS_FILE_CA, gnutls_x509_crt_init(&ca->own.crt) ?: gnutls_x509_crt_import(ca->own.crt, &ca->crt_pem, PEM)) ?:
-	     cfs_pem_read(dir, TLS_FILE_CRL, false, why, &ca->crl_pem) ?:
-	     crl_parse(ca);
+	rc = ca_lock(dir, why, &ca)				     ?:
+		     cfs_pem_read(dir, FILE_CA_KEY, true, why, &key) ?:
+		     told(ca, FILE_CA_KEY, gnutls_x509_privkey_init(&ca->own.key) ?: gnutls_x509_privkey_import(ca->own.key, &key, PEM)) ?:
+		     cfs_pem_read(dir, TLS_FILE_CA, false, why, &ca->crt_pem) ?:
+		     told(ca, TLS_FILE_CA, gnutls_x509_crt_init(&ca->own.crt) ?: gnutls_x509_crt_import(ca->own.crt, &ca->crt_pem, PEM)) ?:
+		     cfs_pem_read(dir, TLS_FILE_CRL, false, why, &ca->crl_pem) ?:
+										 crl_parse(ca);
 	if (!rc) {
-		rc = cfs_pem_read(dir, FILE_ISSUED, false, why, &ca->issued_pem) ?: issued_parse(ca);
+		rc = cfs_pem_read(dir, FILE_ISSUED, false, why, &ca->issued_pem) ?:
+										   issued_parse(ca);
 		if (rc == -ENOENT && !gnutls_x509_crl_get_crt_count(ca->crl))
-			rc = 0;	/* none yet */
+			rc = 0; /* none yet */
 	}
 	cfs_pem_free(&key);
 	if (rc)

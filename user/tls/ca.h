@@ -12,7 +12,7 @@
 
 struct cfs_ca;
 
-#define CFS_DAY_S	86400
+#define CFS_DAY_S 86400
 
 /** cfs_ca_create() - a new one in @dir, which is made if need be; valid until @expires (seconds since 1970). -EEXIST: there is one */
 int cfs_ca_create(const char *dir, time_t expires, char why[CFS_CREDS_WHY_MAX]);
@@ -30,6 +30,7 @@ int cfs_ca_issue(struct cfs_ca *ca, const struct cfs_identity *who, const char *
 /** cfs_ca_revoke() - all that have been issued to @name so far, in ca.crl. Return: how many they are; -ENOENT: none */
 int cfs_ca_revoke(struct cfs_ca *ca, const char *name);
 /** cfs_ca_issued() - the one that was issued as number @index, from 0; false: there are not so many */
-bool cfs_ca_issued(const struct cfs_ca *ca, unsigned index, struct cfs_identity *ret_who, bool *ret_revoked);
+bool cfs_ca_issued(const struct cfs_ca *ca, unsigned index, struct cfs_identity *ret_who,
+		   bool *ret_revoked);
 
 #endif

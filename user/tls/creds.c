@@ -9,13 +9,16 @@
 
 #include "base/hash.h"
 
-#define PRIORITY "NORMAL:-VERS-ALL:+VERS-TLS1.3:-CIPHER-ALL:+AES-128-GCM:+AES-256-GCM:+CHACHA20-POLY1305:" \
-		 "-GROUP-ALL:+GROUP-X25519:+GROUP-SECP256R1"
-#define VERIFY_FLAGS GNUTLS_PROFILE_TO_VFLAGS(GNUTLS_PROFILE_MEDIUM)	/* 112 bits: RSA from 2048 on, no SHA-1 */
+#define PRIORITY                                                                                  \
+	"NORMAL:-VERS-ALL:+VERS-TLS1.3:-CIPHER-ALL:+AES-128-GCM:+AES-256-GCM:+CHACHA20-POLY1305:" \
+	"-GROUP-ALL:+GROUP-X25519:+GROUP-SECP256R1"
+#define VERIFY_FLAGS \
+	GNUTLS_PROFILE_TO_VFLAGS(GNUTLS_PROFILE_MEDIUM) /* 112 bits: RSA from 2048 on, no SHA-1 */
 
 struct cfs_creds {
-	pthread_mutex_t lock;		/* of `keys` */
-	pthread_mutex_t reloading;	/* what was read earlier does not replace what was read later. Before `lock` */
+	pthread_mutex_t lock; /* of `keys` */
+	pthread_mutex_t
+		reloading; /* what was read earlier does not replace what was read later. Before `lock` */
 	struct tls_keys *keys;
 	enum cfs_cert_role role;
 	char dir[];
@@ -58,8 +61,10 @@ const char *cfs_tls_strerror(int err)
 
 const char *cfs_cert_role_name(enum cfs_cert_role role)
 {
-	static const char *const names[] = { "none", [CFS_CERT_CLIENT] = "client", [CFS_CERT_ADMIN] = "admin",
-					     [CFS_CERT_SERVER] = "server" };
+	static const char *const names[] = {
+		"none", [CFS_CERT_CLIENT] = "client", [CFS_CERT_ADMIN] = "admin",
+		[CFS_CERT_SERVER] = "server"
+	};
 
 	return names[role];
 }
@@ -76,11 +81,13 @@ enum cfs_cert_role cfs_cert_role_parse(const char *name)
 /* ---- certificates ------------------------------------------------------------------------------ */
 
 /* a stranger's text, fit for a log; false: there is none, or it is too long */
-static bool subject_part(gnutls_x509_crt_t crt, const char *oid, unsigned index, char text[CFS_CERT_NAME_MAX + 1])
+static bool subject_part(gnutls_x509_crt_t crt, const char *oid, unsigned index,
+			 char text[CFS_CERT_NAME_MAX + 1])
 {
 	size_t len = CFS_CERT_NAME_MAX + 1;
 
-	if (gnutls_x509_crt_get_dn_by_oid(crt, oid, index, 0, text, &len) || len > CFS_CERT_NAME_MAX)
+	if (gnutls_x509_crt_get_dn_by_oid(crt, oid, index, 0, text, &len) ||
+	    len > CFS_CERT_NAME_MAX)
 		len = 0;
 	for (size_t i = 0; i < len; i++)
 		if (text[i] < ' ' || text[i] > '~')
@@ -113,8 +120,8 @@ static int verdict(unsigned status)
 	return status ? -CFS_TLS_E_UNTRUSTED : 0;
 }
 
-int cfs_keys_verify(const struct tls_keys *keys, const gnutls_datum_t *chain, unsigned n, enum cfs_cert_role role,
-		    struct cfs_identity *who)
+int cfs_keys_verify(const struct tls_keys *keys, const gnutls_datum_t *chain, unsigned n,
+		    enum cfs_cert_role role, struct cfs_identity *who)
 {
 	gnutls_x509_crt_t crts[TLS_CHAIN_MAX] = { 0 };
 	int rc = -CFS_TLS_E_UNTRUSTED;
@@ -124,7 +131,8 @@ int cfs_keys_verify(const struct tls_keys *keys, const gnutls_datum_t *chain, un
 	if (!chain || !n || n > TLS_CHAIN_MAX)
 		return rc;
 	for (unsigned i = 0; i < n; i++)
-		if (gnutls_x509_crt_init(&crts[i]) || gnutls_x509_crt_import(crts[i], &chain[i], GNUTLS_X509_FMT_DER))
+		if (gnutls_x509_crt_init(&crts[i]) ||
+		    gnutls_x509_crt_import(crts[i], &chain[i], GNUTLS_X509_FMT_DER))
 			goto out;
 	*who = cfs_cert_identity(crts[0]);
 	if (!gnutls_x509_trust_list_verify_crt(keys->trust, crts, n, VERIFY_FLAGS, &status, NULL))
@@ -140,7 +148,8 @@ out:
 /* ---- one reading of the directory -------------------------------------------------------------- */
 
 enum { CA, CRL, CERT, KEY, N_FILES };
-static const char *const file_names[N_FILES] = { TLS_FILE_CA, TLS_FILE_CRL, TLS_FILE_CERT, TLS_FILE_KEY };
+static const char *const file_names[N_FILES] = { TLS_FILE_CA, TLS_FILE_CRL, TLS_FILE_CERT,
+						 TLS_FILE_KEY };
 
 struct tls_keys *cfs_keys_get(struct cfs_creds *creds)
 {
@@ -173,7 +182,8 @@ static bool add_crls(struct tls_keys *keys, const gnutls_datum_t *pem)
 	if (gnutls_x509_crl_list_import2(&crls, &n, pem, GNUTLS_X509_FMT_PEM, 0) < 0)
 		return false;
 	for (unsigned i = 0; i < n; i++) {
-		if (gnutls_x509_trust_list_add_crls(keys->trust, &crls[i], 1, GNUTLS_TL_VERIFY_CRL, 0) == 1)
+		if (gnutls_x509_trust_list_add_crls(keys->trust, &crls[i], 1, GNUTLS_TL_VERIFY_CRL,
+						    0) == 1)
 			added++;
 		else
 			gnutls_x509_crl_deinit(crls[i]);
@@ -188,8 +198,9 @@ static bool is_key_of(gnutls_x509_privkey_t key, gnutls_x509_crt_t crt)
 	uint8_t a[64], b[64];
 	size_t a_len = sizeof(a), b_len = sizeof(b);
 
-	return !gnutls_x509_privkey_get_key_id(key, 0, a, &a_len) && !gnutls_x509_crt_get_key_id(crt, 0, b, &b_len) &&
-	       a_len == b_len && !memcmp(a, b, a_len);
+	return !gnutls_x509_privkey_get_key_id(key, 0, a, &a_len) &&
+	       !gnutls_x509_crt_get_key_id(crt, 0, b, &b_len) && a_len == b_len &&
+	       !memcmp(a, b, a_len);
 }
 
 static int add_own(struct tls_keys *keys, const char *dir, const gnutls_datum_t *pem, char *why)
@@ -199,12 +210,17 @@ static int add_own(struct tls_keys *keys, const char *dir, const gnutls_datum_t 
 	unsigned max = TLS_CHAIN_MAX;
 	int n, rc = 0;
 
-	n = gnutls_x509_crt_list_import(crts, &max, &pem[CERT], GNUTLS_X509_FMT_PEM, GNUTLS_X509_CRT_LIST_IMPORT_FAIL_IF_EXCEED);
+	n = gnutls_x509_crt_list_import(crts, &max, &pem[CERT], GNUTLS_X509_FMT_PEM,
+					GNUTLS_X509_CRT_LIST_IMPORT_FAIL_IF_EXCEED);
 	if (n <= 0)
-		rc = cfs_pem_fail(why, -EINVAL, dir, TLS_FILE_CERT, "not 1 to 4 certificates in PEM");
-	else if (gnutls_x509_privkey_init(&key) || gnutls_x509_privkey_import(key, &pem[KEY], GNUTLS_X509_FMT_PEM))
-		rc = cfs_pem_fail(why, -EINVAL, dir, TLS_FILE_KEY, "not a key in PEM, without a password");
-	else if (!is_key_of(key, crts[0]) || gnutls_certificate_set_x509_key(keys->own, crts, n, key) < 0)
+		rc = cfs_pem_fail(why, -EINVAL, dir, TLS_FILE_CERT,
+				  "not 1 to 4 certificates in PEM");
+	else if (gnutls_x509_privkey_init(&key) ||
+		 gnutls_x509_privkey_import(key, &pem[KEY], GNUTLS_X509_FMT_PEM))
+		rc = cfs_pem_fail(why, -EINVAL, dir, TLS_FILE_KEY,
+				  "not a key in PEM, without a password");
+	else if (!is_key_of(key, crts[0]) ||
+		 gnutls_certificate_set_x509_key(keys->own, crts, n, key) < 0)
 		rc = cfs_pem_fail(why, -EINVAL, dir, TLS_FILE_KEY, "not the key of " TLS_FILE_CERT);
 	while (n > 0)
 		gnutls_x509_crt_deinit(crts[--n]);
@@ -212,30 +228,37 @@ static int add_own(struct tls_keys *keys, const char *dir, const gnutls_datum_t 
 	return rc;
 }
 
-static int keys_fill(struct tls_keys *keys, const struct cfs_creds *creds, const gnutls_datum_t *pem, char *why)
+static int keys_fill(struct tls_keys *keys, const struct cfs_creds *creds,
+		     const gnutls_datum_t *pem, char *why)
 {
 	gnutls_datum_t chain[TLS_CHAIN_MAX];
 	const char *dir = creds->dir;
 	unsigned n = 0;
 	int rc;
 
-	if (gnutls_certificate_allocate_credentials(&keys->own) || gnutls_x509_trust_list_init(&keys->trust, 0) ||
+	if (gnutls_certificate_allocate_credentials(&keys->own) ||
+	    gnutls_x509_trust_list_init(&keys->trust, 0) ||
 	    gnutls_priority_init(&keys->priority, PRIORITY, NULL))
 		return cfs_pem_fail(why, -EINVAL, dir, "", "GnuTLS cannot be set up for TLS 1.3");
-	if (gnutls_x509_trust_list_add_trust_mem(keys->trust, &pem[CA], NULL, GNUTLS_X509_FMT_PEM, 0, 0) <= 0)
+	if (gnutls_x509_trust_list_add_trust_mem(keys->trust, &pem[CA], NULL, GNUTLS_X509_FMT_PEM,
+						 0, 0) <= 0)
 		return cfs_pem_fail(why, -EINVAL, dir, TLS_FILE_CA, "no certificate in PEM");
 	if (pem[CRL].data && !add_crls(keys, &pem[CRL]))
-		return cfs_pem_fail(why, -EINVAL, dir, TLS_FILE_CRL, "not a current revocation list of an authority in " TLS_FILE_CA);
+		return cfs_pem_fail(
+			why, -EINVAL, dir, TLS_FILE_CRL,
+			"not a current revocation list of an authority in " TLS_FILE_CA);
 	rc = add_own(keys, dir, pem, why);
 	if (rc)
 		return rc;
-	while (n < CFS_ARRAY_SIZE(chain) && !gnutls_certificate_get_crt_raw(keys->own, 0, n, &chain[n]))
+	while (n < CFS_ARRAY_SIZE(chain) &&
+	       !gnutls_certificate_get_crt_raw(keys->own, 0, n, &chain[n]))
 		n++;
 	rc = cfs_keys_verify(keys, chain, n, creds->role, &keys->self);
 	return rc ? cfs_pem_fail(why, rc, dir, TLS_FILE_CERT, error_text(rc)) : 0;
 }
 
-static int keys_replace(struct cfs_creds *creds, const gnutls_datum_t *pem, uint64_t hash, char *why)
+static int keys_replace(struct cfs_creds *creds, const gnutls_datum_t *pem, uint64_t hash,
+			char *why)
 {
 	struct tls_keys *keys = calloc(1, sizeof(*keys)), *old = creds->keys;
 	int rc;
@@ -278,7 +301,8 @@ int cfs_creds_reload(struct cfs_creds *creds, char why[CFS_CREDS_WHY_MAX])
 
 /* ---- life -------------------------------------------------------------------------------------- */
 
-int cfs_creds_open(const char *dir, enum cfs_cert_role role, char why[CFS_CREDS_WHY_MAX], struct cfs_creds **ret_creds)
+int cfs_creds_open(const char *dir, enum cfs_cert_role role, char why[CFS_CREDS_WHY_MAX],
+		   struct cfs_creds **ret_creds)
 {
 	struct cfs_creds *creds = calloc(1, sizeof(*creds) + strlen(dir) + 1);
 	int rc;
@@ -289,7 +313,7 @@ int cfs_creds_open(const char *dir, enum cfs_cert_role role, char why[CFS_CREDS_
 	pthread_mutex_init(&creds->lock, NULL);
 	pthread_mutex_init(&creds->reloading, NULL);
 	creds->role = role;
-	strcpy(creds->dir, dir);
+	memcpy(creds->dir, dir, strlen(dir) + 1);
 	rc = cfs_creds_reload(creds, why);
 	if (rc < 0) {
 		cfs_creds_close(creds);
@@ -311,7 +335,8 @@ void cfs_creds_close(struct cfs_creds *creds)
 
 json_t *cfs_identity_json(const struct cfs_identity *who)
 {
-	return json_pack("{s:s, s:s, s:I}", "name", who->name, "role", cfs_cert_role_name(who->role), "expires", (json_int_t)who->expires);
+	return json_pack("{s:s, s:s, s:I}", "name", who->name, "role",
+			 cfs_cert_role_name(who->role), "expires", (json_int_t)who->expires);
 }
 
 json_t *cfs_creds_json(struct cfs_creds *creds)

@@ -24,30 +24,31 @@ struct json_t;
 /* each may do what those before it may */
 enum cfs_cert_role {
 	CFS_CERT_NONE,
-	CFS_CERT_CLIENT,	/* mounts, and asks for the status */
-	CFS_CERT_ADMIN,		/* adds and removes servers */
-	CFS_CERT_SERVER,	/* answers, and takes part in Raft */
+	CFS_CERT_CLIENT, /* mounts, and asks for the status */
+	CFS_CERT_ADMIN, /* adds and removes servers */
+	CFS_CERT_SERVER, /* answers, and takes part in Raft */
 };
 
-#define CFS_CERT_NAME_MAX	64u	/* bytes: ub-common-name of RFC 5280 */
-#define CFS_CREDS_WHY_MAX	512u	/* room for a line that says what is wrong */
+#define CFS_CERT_NAME_MAX 64u /* bytes: ub-common-name of RFC 5280 */
+#define CFS_CREDS_WHY_MAX 512u /* room for a line that says what is wrong */
 
 struct cfs_identity {
 	enum cfs_cert_role role;
 	time_t expires;
-	char name[CFS_CERT_NAME_MAX + 1];	/* printable ASCII */
+	char name[CFS_CERT_NAME_MAX + 1]; /* printable ASCII */
 };
 
 /* Why there is no connection, where TLS is the reason; negative, as other errors. Sockets have none of these numbers. */
 enum cfs_tls_error {
-	CFS_TLS_E_REQUIRED	= ENOKEY,	/* the other end speaks TLS, and we do not */
-	CFS_TLS_E_ABSENT	= ENOPKG,	/* the other way round */
-	CFS_TLS_E_REFUSED	= EKEYREJECTED,	/* our certificate, by the other end */
-	CFS_TLS_E_UNTRUSTED	= EBADE,	/* its certificate, by us; and the three that follow */
-	CFS_TLS_E_EXPIRED	= EKEYEXPIRED,
-	CFS_TLS_E_REVOKED	= EKEYREVOKED,
-	CFS_TLS_E_ROLE		= EBADR,
-	CFS_TLS_E_BROKEN	= EBADRQC,	/* bytes were changed on their way, or nothing can be agreed on */
+	CFS_TLS_E_REQUIRED = ENOKEY, /* the other end speaks TLS, and we do not */
+	CFS_TLS_E_ABSENT = ENOPKG, /* the other way round */
+	CFS_TLS_E_REFUSED = EKEYREJECTED, /* our certificate, by the other end */
+	CFS_TLS_E_UNTRUSTED = EBADE, /* its certificate, by us; and the three that follow */
+	CFS_TLS_E_EXPIRED = EKEYEXPIRED,
+	CFS_TLS_E_REVOKED = EKEYREVOKED,
+	CFS_TLS_E_ROLE = EBADR,
+	CFS_TLS_E_BROKEN =
+		EBADRQC, /* bytes were changed on their way, or nothing can be agreed on */
 };
 
 /* is @err (negative) one of these? */
@@ -66,7 +67,8 @@ enum cfs_cert_role cfs_cert_role_parse(const char *name);
  * @why: on failure, one line that names the file
  * Return: 0; -errno of a file; -EACCES when everybody can read the key; -EINVAL; -CFS_TLS_E_* of the certificate.
  */
-int cfs_creds_open(const char *dir, enum cfs_cert_role role, char why[CFS_CREDS_WHY_MAX], struct cfs_creds **ret_creds);
+int cfs_creds_open(const char *dir, enum cfs_cert_role role, char why[CFS_CREDS_WHY_MAX],
+		   struct cfs_creds **ret_creds);
 /* after the last stream that uses them; NULL is fine */
 void cfs_creds_close(struct cfs_creds *creds);
 /**

@@ -10,13 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define PEM_MAX_BYTES	(16 << 20)
-
-int cfs_pem_fail(char why[CFS_CREDS_WHY_MAX], int err, const char *dir, const char *name, const char *text)
-{
-	snprintf(why, CFS_CREDS_WHY_MAX, "%.300s/%s: %s", dir, name, text);
-	return err;
-}
+#define PEM_MAX_BYTES (16 << 20)
 
 static int fail_errno(char *why, const char *dir, const char *name)
 {
@@ -33,19 +27,24 @@ void cfs_pem_free(gnutls_datum_t *pem)
 	*pem = (gnutls_datum_t){ 0 };
 }
 
-int cfs_pem_read(const char *dir, const char *name, bool secret, char why[CFS_CREDS_WHY_MAX], gnutls_datum_t *ret_pem)
+int cfs_pem_read(const char *dir, const char *name, bool secret, char why[CFS_CREDS_WHY_MAX],
+		 gnutls_datum_t *ret_pem)
 {
 	char path[PATH_MAX];
 	struct stat st;
 
 	errno = ENAMETOOLONG;
-	if (snprintf(path, sizeof(path), "%s/%s", dir, name) >= PATH_MAX || stat(path, &st) || eaccess(path, R_OK))
+	if (snprintf(path, sizeof(path), "%s/%s", dir, name) >= PATH_MAX || stat(path, &st) ||
+	    eaccess(path, R_OK))
 		return fail_errno(why, dir, name);
 	if (!S_ISREG(st.st_mode) || !st.st_size || st.st_size > PEM_MAX_BYTES)
 		return cfs_pem_fail(why, -EINVAL, dir, name, "not a file of 1 byte to 16 MiB");
 	if (secret && st.st_mode & S_IRWXO)
-		return cfs_pem_fail(why, -EACCES, dir, name, "everybody can get at this key: chmod o= it");
-	return gnutls_load_file(path, ret_pem) ? cfs_pem_fail(why, -EIO, dir, name, "it cannot be read") : 0;
+		return cfs_pem_fail(why, -EACCES, dir, name,
+				    "everybody can get at this key: chmod o= it");
+	return gnutls_load_file(path, ret_pem) ?
+		       cfs_pem_fail(why, -EIO, dir, name, "it cannot be read") :
+		       0;
 }
 
 static bool write_all(int fd, const gnutls_datum_t *pem)
@@ -58,7 +57,8 @@ static bool write_all(int fd, const gnutls_datum_t *pem)
 	return true;
 }
 
-int cfs_pem_write(const char *dir, const char *name, bool secret, const gnutls_datum_t *pem, char why[CFS_CREDS_WHY_MAX])
+int cfs_pem_write(const char *dir, const char *name, bool secret, const gnutls_datum_t *pem,
+		  char why[CFS_CREDS_WHY_MAX])
 {
 	char temp[PATH_MAX];
 	int fd, dirfd, rc = 0;
@@ -66,7 +66,9 @@ int cfs_pem_write(const char *dir, const char *name, bool secret, const gnutls_d
 	if (pem->size > PEM_MAX_BYTES)
 		return cfs_pem_fail(why, -EFBIG, dir, name, "it would have more than 16 MiB");
 	errno = ENAMETOOLONG;
-	fd = snprintf(temp, sizeof(temp), "%s/.%s.XXXXXX", dir, name) < PATH_MAX ? mkostemp(temp, O_CLOEXEC) : -1;
+	fd = snprintf(temp, sizeof(temp), "%s/.%s.XXXXXX", dir, name) < PATH_MAX ?
+		     mkostemp(temp, O_CLOEXEC) :
+		     -1;
 	if (fd < 0)
 		return fail_errno(why, dir, name);
 	dirfd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);

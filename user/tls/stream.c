@@ -10,24 +10,24 @@
 
 #include "tls/tls_i.h"
 
-#define HANDSHAKE_MAX_BYTES	(32u << 10)	/* that a stranger can have us keep */
-#define PENDING_MAX_BYTES	(64u << 10)
+#define HANDSHAKE_MAX_BYTES (32u << 10) /* that a stranger can have us keep */
+#define PENDING_MAX_BYTES (64u << 10)
 
 struct cfs_tls {
 	gnutls_session_t session;
 	struct cfs_creds *creds;
-	struct tls_keys *keys;		/* that the session uses */
+	struct tls_keys *keys; /* that the session uses */
 	bool accepting, heard, verified, shaken;
 	int err;
 	struct cfs_identity peer;
-	uint64_t verified_by;		/* hash of those keys */
+	uint64_t verified_by; /* hash of those keys */
 
-	const uint8_t *in;		/* during cfs_tls_peek() */
+	const uint8_t *in; /* during cfs_tls_peek() */
 	size_t in_left;
-	gnutls_packet_t packet;		/* the latest record, */
-	gnutls_datum_t plain;		/* and what is not consumed of it */
+	gnutls_packet_t packet; /* the latest record, */
+	gnutls_datum_t plain; /* and what is not consumed of it */
 
-	uint8_t *out;			/* during cfs_tls_seal() */
+	uint8_t *out; /* during cfs_tls_seal() */
 	size_t out_left;
 	uint8_t *pending;
 	size_t n_pending;
@@ -88,7 +88,8 @@ static int verify(gnutls_session_t session)
 	unsigned n = 0;
 	const gnutls_datum_t *chain = gnutls_certificate_get_peers(session, &n);
 
-	tls->err = cfs_keys_verify(keys, chain, n, tls->accepting ? CFS_CERT_CLIENT : CFS_CERT_SERVER, &tls->peer);
+	tls->err = cfs_keys_verify(keys, chain, n,
+				   tls->accepting ? CFS_CERT_CLIENT : CFS_CERT_SERVER, &tls->peer);
 	tls->verified = !tls->err;
 	tls->verified_by = keys->hash;
 	cfs_keys_put(keys);
@@ -107,7 +108,9 @@ static int error_of(struct cfs_tls *tls, int code)
 	case GNUTLS_E_CERTIFICATE_REQUIRED:
 		return -CFS_TLS_E_UNTRUSTED;
 	case GNUTLS_E_FATAL_ALERT_RECEIVED:
-		return gnutls_alert_get(tls->session) == GNUTLS_A_BAD_CERTIFICATE ? -CFS_TLS_E_REFUSED : -CFS_TLS_E_BROKEN;
+		return gnutls_alert_get(tls->session) == GNUTLS_A_BAD_CERTIFICATE ?
+			       -CFS_TLS_E_REFUSED :
+			       -CFS_TLS_E_BROKEN;
 	}
 	return -CFS_TLS_E_BROKEN;
 }
@@ -135,20 +138,26 @@ static void shake(struct cfs_tls *tls)
 
 int cfs_tls_create(struct cfs_creds *creds, bool accepting, struct cfs_tls **ret_tls)
 {
-	unsigned flags = accepting ? GNUTLS_SERVER : GNUTLS_CLIENT | GNUTLS_FORCE_CLIENT_CERT | GNUTLS_KEY_SHARE_TOP;
+	unsigned flags = accepting ?
+				 GNUTLS_SERVER :
+				 GNUTLS_CLIENT | GNUTLS_FORCE_CLIENT_CERT | GNUTLS_KEY_SHARE_TOP;
 	struct cfs_tls *tls = calloc(1, sizeof(*tls));
 	gnutls_session_t session;
 
 	if (!tls || gnutls_init(&session, flags | GNUTLS_NONBLOCK | GNUTLS_NO_TICKETS))
 		goto err;
-	*tls = (struct cfs_tls){ .session = session, .creds = creds, .keys = cfs_keys_get(creds), .accepting = accepting };
-	if (gnutls_priority_set(session, tls->keys->priority) || gnutls_credentials_set(session, GNUTLS_CRD_CERTIFICATE, tls->keys->own))
+	*tls = (struct cfs_tls){ .session = session,
+				 .creds = creds,
+				 .keys = cfs_keys_get(creds),
+				 .accepting = accepting };
+	if (gnutls_priority_set(session, tls->keys->priority) ||
+	    gnutls_credentials_set(session, GNUTLS_CRD_CERTIFICATE, tls->keys->own))
 		goto err;
 	gnutls_transport_set_ptr(session, tls);
 	gnutls_transport_set_pull_function(session, pull);
 	gnutls_transport_set_push_function(session, push);
 	gnutls_session_set_verify_function(session, verify);
-	gnutls_handshake_set_timeout(session, 0);	/* time is the caller's business */
+	gnutls_handshake_set_timeout(session, 0); /* time is the caller's business */
 	gnutls_handshake_set_max_packet_length(session, HANDSHAKE_MAX_BYTES);
 	if (accepting)
 		gnutls_certificate_server_set_request(session, GNUTLS_CERT_REQUIRE);
@@ -211,7 +220,8 @@ static void open_record(struct cfs_tls *tls)
 		fail(tls, (int)n);
 }
 
-ssize_t cfs_tls_peek(struct cfs_tls *tls, const uint8_t *wire, uint32_t *at, uint32_t len, const uint8_t **ret_plain)
+ssize_t cfs_tls_peek(struct cfs_tls *tls, const uint8_t *wire, uint32_t *at, uint32_t len,
+		     const uint8_t **ret_plain)
 {
 	tls->in = wire + *at;
 	tls->in_left = len - *at;
@@ -267,7 +277,8 @@ static void put_pending(struct cfs_tls *tls)
 }
 
 /* `bytes` from `from` on in one piece: where they are, or gathered in `room`, so that small messages share a record */
-static const uint8_t *in_one_piece(const struct iovec *part, size_t from, size_t bytes, uint8_t *room)
+static const uint8_t *in_one_piece(const struct iovec *part, size_t from, size_t bytes,
+				   uint8_t *room)
 {
 	for (; from >= part->iov_len; part++)
 		from -= part->iov_len;
@@ -280,7 +291,8 @@ static const uint8_t *in_one_piece(const struct iovec *part, size_t from, size_t
 	return room;
 }
 
-ssize_t cfs_tls_seal(struct cfs_tls *tls, const struct iovec *plain, size_t from, size_t bytes, uint8_t *wire, size_t wire_max)
+ssize_t cfs_tls_seal(struct cfs_tls *tls, const struct iovec *plain, size_t from, size_t bytes,
+		     uint8_t *wire, size_t wire_max)
 {
 	uint8_t room[CFS_TLS_RECORD_BYTES];
 	ssize_t n = 0;
@@ -292,7 +304,8 @@ ssize_t cfs_tls_seal(struct cfs_tls *tls, const struct iovec *plain, size_t from
 	for (size_t done = 0; done < bytes; done += (size_t)n) {
 		size_t len = cfs_min(bytes - done, sizeof(room));
 
-		n = gnutls_record_send(tls->session, in_one_piece(plain, from + done, len, room), len);
+		n = gnutls_record_send(tls->session, in_one_piece(plain, from + done, len, room),
+				       len);
 		if (n < 0)
 			break;
 	}

@@ -18,10 +18,11 @@
 
 struct cfs_tls;
 
-#define CFS_TLS_RECORD_BYTES	(16u << 10)	/* of plaintext in one record, at most */
-#define CFS_TLS_SLICE_BYTES	(128u << 10)	/* for one system call: enough to pay for it, and still in the CPU's cache */
+#define CFS_TLS_RECORD_BYTES (16u << 10) /* of plaintext in one record, at most */
+#define CFS_TLS_SLICE_BYTES \
+	(128u << 10) /* for one system call: enough to pay for it, and still in the CPU's cache */
 /* what so many bytes of plaintext become: header, type and tag for each record */
-#define CFS_TLS_SEALED(bytes)	((bytes) + ((bytes) / CFS_TLS_RECORD_BYTES + 1) * 22u)
+#define CFS_TLS_SEALED(bytes) ((bytes) + ((bytes) / CFS_TLS_RECORD_BYTES + 1) * 22u)
 
 /**
  * cfs_tls_create() - begin the handshake; who connects has something to send at once.
@@ -44,7 +45,8 @@ const struct cfs_identity *cfs_tls_peer(const struct cfs_tls *tls);
  * Return: bytes at *ret_plain; 0: all of @wire is used, and more is needed; -EPIPE: the other end is done; -ENOMEM; -CFS_TLS_E_*.
  * Errors are final. In any case there may be something to send now.
  */
-ssize_t cfs_tls_peek(struct cfs_tls *tls, const uint8_t *wire, uint32_t *at, uint32_t len, const uint8_t **ret_plain);
+ssize_t cfs_tls_peek(struct cfs_tls *tls, const uint8_t *wire, uint32_t *at, uint32_t len,
+		     const uint8_t **ret_plain);
 void cfs_tls_consume(struct cfs_tls *tls, size_t bytes);
 
 /* bytes that wait to be sent, plaintext or not: the handshake, an alert, what did not fit */
@@ -55,7 +57,8 @@ size_t cfs_tls_pending(const struct cfs_tls *tls);
  * @wire, @wire_max: where to, at least CFS_TLS_SEALED(bytes); what does not fit is pending afterwards
  * Return: bytes at @wire; -ENOMEM, -CFS_TLS_E_BROKEN.
  */
-ssize_t cfs_tls_seal(struct cfs_tls *tls, const struct iovec *plain, size_t from, size_t bytes, uint8_t *wire, size_t wire_max);
+ssize_t cfs_tls_seal(struct cfs_tls *tls, const struct iovec *plain, size_t from, size_t bytes,
+		     uint8_t *wire, size_t wire_max);
 
 /**
  * cfs_tls_recheck() - judge the other end's certificate again, if it has expired or our credentials were reloaded since.
@@ -68,7 +71,8 @@ static inline bool cfs_tls_begins(const void *wire, size_t len)
 {
 	const uint8_t *p = wire;
 
-	return len >= 2 && (p[0] == 21 || p[0] == 22) && p[1] == 3;	/* RFC 8446 5.1: ContentType, legacy_record_version */
+	return len >= 2 && (p[0] == 21 || p[0] == 22) &&
+	       p[1] == 3; /* RFC 8446 5.1: ContentType, legacy_record_version */
 }
 
 #endif

@@ -5,44 +5,54 @@
 
 #include <gnutls/gnutls.h>
 #include <gnutls/x509.h>
+#include <stdio.h>
 #include <sys/types.h>
 
+#include "base/base.h"
 #include "tls/creds.h"
 
-#define TLS_FILE_CA	"ca.crt"
-#define TLS_FILE_CRL	"ca.crl"
-#define TLS_FILE_CERT	"tls.crt"
-#define TLS_FILE_KEY	"tls.key"
-#define TLS_ROLE_PREFIX	"claudefs-"	/* of the OU */
-#define TLS_UNITS_MAX	8u		/* OUs of a subject that are looked at */
-#define TLS_CHAIN_MAX	4u		/* certificates that one end shows */
+#define TLS_FILE_CA "ca.crt"
+#define TLS_FILE_CRL "ca.crl"
+#define TLS_FILE_CERT "tls.crt"
+#define TLS_FILE_KEY "tls.key"
+#define TLS_ROLE_PREFIX "claudefs-" /* of the OU */
+#define TLS_UNITS_MAX 8u /* OUs of a subject that are looked at */
+#define TLS_CHAIN_MAX 4u /* certificates that one end shows */
 
 /* ---- pem.c: files. Failures are -errno, with a line in `why` ---- */
 /* writes "DIR/NAME: text"; returns err */
-int cfs_pem_fail(char why[CFS_CREDS_WHY_MAX], int err, const char *dir, const char *name, const char *text);
+static inline int cfs_pem_fail(char why[CFS_CREDS_WHY_MAX], int err, const char *dir,
+			       const char *name, const char *text)
+{
+	CFS_ASSERT(err < 0);
+	snprintf(why, CFS_CREDS_WHY_MAX, "%.300s/%s: %s", dir, name, text);
+	return err;
+}
 /* all of a file, for cfs_pem_free(). secret: -EACCES if everybody can get at it */
-int cfs_pem_read(const char *dir, const char *name, bool secret, char why[CFS_CREDS_WHY_MAX], gnutls_datum_t *ret_pem);
+int cfs_pem_read(const char *dir, const char *name, bool secret, char why[CFS_CREDS_WHY_MAX],
+		 gnutls_datum_t *ret_pem);
 /* in one step, and durably */
-int cfs_pem_write(const char *dir, const char *name, bool secret, const gnutls_datum_t *pem, char why[CFS_CREDS_WHY_MAX]);
+int cfs_pem_write(const char *dir, const char *name, bool secret, const gnutls_datum_t *pem,
+		  char why[CFS_CREDS_WHY_MAX]);
 /* wipes it first; also for what GnuTLS has exported, and for an empty one */
 void cfs_pem_free(gnutls_datum_t *pem);
 
 /* ---- creds.c ---- */
 /* one reading of the directory: never changes, and lives as long as a stream that began with it */
 struct tls_keys {
-	uint32_t refs;		/* atomic */
-	uint64_t hash;		/* of the files */
+	uint32_t refs; /* atomic */
+	uint64_t hash; /* of the files */
 	gnutls_certificate_credentials_t own;
 	gnutls_x509_trust_list_t trust;
 	gnutls_priority_t priority;
 	struct cfs_identity self;
 };
 
-struct tls_keys *cfs_keys_get(struct cfs_creds *creds);	/* the newest */
+struct tls_keys *cfs_keys_get(struct cfs_creds *creds); /* the newest */
 void cfs_keys_put(struct tls_keys *keys);
 /* is this chain (DER) good now, for at least @role? 0 or -CFS_TLS_E_*; @who is set in either case, as far as it can be read */
-int cfs_keys_verify(const struct tls_keys *keys, const gnutls_datum_t *chain, unsigned n, enum cfs_cert_role role,
-		    struct cfs_identity *who);
+int cfs_keys_verify(const struct tls_keys *keys, const gnutls_datum_t *chain, unsigned n,
+		    enum cfs_cert_role role, struct cfs_identity *who);
 /* what a certificate claims */
 struct cfs_identity cfs_cert_identity(gnutls_x509_crt_t crt);
 

@@ -1,4 +1,4 @@
-# shellcheck shell=bash
+# shellcheck shell=bash disable=SC2154 # kernel.sh sets the variables and sources this file
 # open.sh - a known file is opened for reading and closed: with locks that all mounts see, and with -o local_lock=all, which saves the FLUSH
 if kb_mount shared uring=off && kb_mount local uring=off,local_lock=all; then
 	mkdir "$kb_dir"/shared/s "$kb_dir"/local/l
