@@ -28,7 +28,7 @@ O := $(B)/$(VARIANT)$(if $(findstring clang,$(CC)),$(if $(filter fuzz,$(VARIANT)
 no_deps := help clean distclean down check-includes kmod install-dkms
 ifneq ($(filter-out $(no_deps),$(or $(MAKECMDGOALS),all)),)
 include build/deps/deps.mk
-build/deps/deps.mk: scripts/deps.sh
+build/deps/deps.mk: scripts/deps.sh scripts/deps.versions
 	scripts/deps.sh
 endif
 
@@ -36,7 +36,7 @@ include mk/build.mk
 include mk/install.mk
 include $(filter-out mk/build.mk mk/install.mk,$(wildcard mk/*.mk))
 
-.PHONY: all everything deps up down test test-tiers tests-build check-build check-includes bench bench-scale bench-cluster sim fuzz install clean distclean help
+.PHONY: all everything deps up down check-build check-includes bench bench-scale bench-cluster sim fuzz install clean distclean help
 
 all: $(PROGRAMS) $(BENCHES) $(MANPAGES)		## programs and manual pages (the default)
 
@@ -45,27 +45,12 @@ everything: all $(LIBS) $(TEST_PROGRAMS)	## all, and every library and test prog
 deps:						## packages and static libraries the build needs
 	scripts/deps.sh
 
-up:						## build, format a store, start a server, mount it at ./mnt
+up:						## build, format a store, start a server, mount it at ./mnt; ACCEL=1: with all fast paths
 	@$(MAKE) --no-print-directory VARIANT=release all >&2
 	@scripts/up.sh
 
-down:						## unmount ./mnt and stop the server; data stays
+down:						## unmount ./mnt, stop the server, undo ACCEL=1; data stays
 	@scripts/down.sh
-
-# The last line is always "N passed, N failed, N skipped".
-test:						## all tests; T=pattern for those whose name matches
-	@scripts/deps.sh test && $(MAKE) --no-print-directory tests-build || \
-		{ echo "the build failed"; echo "0 passed, 1 failed, 0 skipped"; exit 1; }
-	@selftests/run.sh $(if $(T),'$(T)')
-
-test-tiers:					## the POSIX, model, coherence, kill and crash suites in every tier, at full length
-	@T_LONG=1 $(MAKE) --no-print-directory test T='@|^vm/(tiers|bpf)|^tiers/'
-
-tests-build:
-	@$(MAKE) --no-print-directory VARIANT=release CC=gcc everything
-	@$(MAKE) --no-print-directory VARIANT=asan CC=gcc everything
-	@$(MAKE) --no-print-directory VARIANT=fuzz everything
-	@$(MAKE) --no-print-directory VARIANT=tsan all
 
 check-build:					## everything, with gcc and with clang, without a warning
 	@$(MAKE) --no-print-directory VARIANT=release CC=gcc everything
@@ -93,7 +78,7 @@ sim: $(SIM)					## the simulator: SEED=n, SEEDS=n, ARGS="--trace ..."
 FUZZ_SECONDS ?= 60
 fuzz:						## every fuzz target, FUZZ_SECONDS=60 each
 	@$(MAKE) --no-print-directory VARIANT=fuzz everything
-	@FUZZ_SECONDS=$(FUZZ_SECONDS) selftests/run.sh fuzz/
+	@FUZZ_SECONDS=$(FUZZ_SECONDS) selftests/run.sh --lane long fuzz/
 
 clean:						## what was compiled; keeps build/deps and the data in build/up
 	rm -rf $(addprefix $(B)/,release* asan* tsan* fuzz* bpf man deb test-run)

@@ -1,13 +1,15 @@
 #!/bin/bash
-# run.sh [PATTERN]: runs every test case (whose name matches the regular expression PATTERN), prints one line
+# run.sh [--lane gate|vm|long] [PATTERN]: runs every test case (of that lane, whose name matches the regular expression PATTERN), prints one line
 # a case, and last of all "N passed, N failed, N skipped". Exits 0 only if something passed and nothing failed.
 #
 # A case speaks TAP. Cases are
 #   selftests/DIR/X.sh        any executable script (DIR is not lib): name DIR/X
 #   selftests/unit/**/X.c     the cmocka program of the asan build:   name unit/.../X
 #   selftests/sim/*.c         the simulator of the asan build:        name sim/sim
-#   selftests/fuzz/X.c        FUZZ_SECONDS (60) of libFuzzer, from the golden vectors (selftests/fuzz/seeds.py)
-# Lines such as "# timeout: 900" in the first ten of a case's source change how it runs:
+#   selftests/fuzz/X.c        a libFuzzer target, run by lib/fuzz.sh:  name fuzz/X
+# Lines such as "# timeout: 900" in the first twelve of a case's source change how it runs:
+#   lane: gate, vm, long, or a list such as gate,long (required; without --lane a case runs as in its first lane)
+#   guest: yes (needs the VM's kernel: in the vm lane it is run there, by vm/cases)
 #   timeout: SECONDS (300)   parallel: yes (beside others)   variant: asan (which build's programs, release)
 #   parallel: idle (mostly waits for timers: such cases run one after the other beside the first ones, and are none of the JOBS)
 #   net: host (stay in the machine's network namespace)
@@ -18,6 +20,7 @@
 #   $T_DIR   fresh directory, also the working directory; kept when the case failed, or with KEEP=1
 #   $T_ISOLATED  empty where the machine allows no namespaces, and cases share its mounts and processes
 #   $T_TOP   this checkout     $T_BIN   its programs (first in $PATH)     $T_PROGS   its selftests/progs
+#   $T_LANE  its lane     $T_SEED  the seed of this run: 1, or a fresh one in the long lane and with T_LONG=1, unless it is set
 # T_LONG=1 lets cases do more than fits into a usual run, and gives each five times its time. T_SLOW=n: this machine is so many times
 # slower than most; every limit of time is n times as long. T_ROOT: where the directories of cases go, instead of $B/test-run.
 # It fails, too, when it leaves a FUSE mount, a process, a loop device or a pinned BPF object behind, when it dumps
@@ -26,7 +29,17 @@
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit 1
 export LC_ALL=C T_TOP=$PWD
-B=${B:-build} JOBS=${JOBS:-2} FUZZ_SECONDS=${FUZZ_SECONDS:-60}
+B=${B:-build} JOBS=${JOBS:-2}
+lane=
+if [ "${1-}" = --lane ]; then
+	lane=${2-}
+	[[ $lane =~ ^(gate|vm|long)$ ]] || { echo "run.sh: unknown lane '$lane': use gate, vm or long" >&2; exit 2; }
+	shift 2
+fi
+if [ "$lane" = long ] || [ "${T_LONG:-0}" != 0 ]; then : "${T_SEED:=$((SRANDOM % 999999999 + 1))}"; fi
+export T_SEED=${T_SEED:-1}
+[[ $T_SEED =~ ^[1-9][0-9]{0,8}$ ]] || { echo "run.sh: T_SEED must be a number from 1 to 999999999" >&2; exit 2; }
+echo "# lane ${lane:-any}, T_SEED=$T_SEED"
 [[ $B = /* ]] || B=$PWD/$B
 root=${T_ROOT:-$B/test-run} pattern=${1-}
 mkdir -p "$root"
@@ -90,17 +103,10 @@ inside() { # LIMIT WORK COMMAND...: runs it; WORK.rc and WORK.left say how it we
 	printf '%s' "$left" >"$note.left"
 	echo "$rc" >"$note.rc"
 }
-fuzz() { # PROGRAM SECONDS: libFuzzer as a case of one test, from what the golden vectors give
-	mkdir -p corpus
-	echo 1..1
-	"$T_TOP/selftests/fuzz/seeds.py" "${1##*/}" corpus && "$1" -max_total_time="$2" -timeout=20 -artifact_prefix="$PWD/" corpus 2>&1 || {
-		echo "not ok 1 - $2 seconds of fuzzing"; return 1; }
-	echo "ok 1 - $2 seconds of fuzzing"
-}
-export -f inside others fuse_mounts bpf_pins fuzz
+export -f inside others fuse_mounts bpf_pins
 
 # ---- one case -----------------------------------------------------------------------------------------------
-tag() { sed -n "1,10s|^[#/* ]*$2: *\([^ ]*\).*|\1|p" "$1" | head -n 1; }
+tag() { sed -n "1,12s|^[#/* ]*$2: *\([^ ]*\).*|\1|p" "$1" | head -n 1; }
 
 run_case() { # NAME SOURCE COMMAND...
 	local name=$1 source=$2 note=$work/${1//\//_} limit variant again space=("${isolate[@]}") start=$EPOCHREALTIME
@@ -188,8 +194,15 @@ report() { # NAME NOTE LIMIT SECONDS: judges $T_DIR/log, prints, and leaves "pas
 matching=0
 start() { # NAME SOURCE COMMAND...: run_case, alone or beside others
 	[[ $1 =~ $pattern ]] || return 0
+	local how lanes
+	lanes=$(tag "$2" lane)
+	if ! [[ $lanes, =~ ^((gate|vm|long),)+$ ]]; then # it fails in every lane, instead of running in none
+		set -- "$1" "$2" printf '1..1\nnot ok 1 - %s declares its lane: gate, vm or long\n' "$2"
+	elif [[ $lane && ,$lanes, != *,$lane,* ]] || [[ $lane = vm && $(tag "$2" guest) = yes ]]; then
+		return 0
+	fi
+	export T_LANE=${lane:-${lanes%%,*}}
 	matching=$((matching + 1))
-	local how
 	how=$(tag "$2" parallel)
 	[[ $2 != *.c ]] || how=yes
 	[ "$JOBS" != 1 ] || how=
@@ -236,12 +249,11 @@ for f in "${sources[@]}"; do
 	name=${f#selftests/}
 	start "${name%.c}" "$f" "$B/asan/${f%.c}"
 done
-sim=$(find selftests/sim -name '*.c' 2>/dev/null | sort | head -n 1)
-[ -z "$sim" ] || start sim/sim "$sim" "$B/asan/selftests/sim/sim"
+[ ! -e selftests/sim/main.c ] || start sim/sim selftests/sim/main.c "$B/asan/selftests/sim/sim"
 for f in selftests/fuzz/*.c; do
 	[ -e "$f" ] || continue
 	name=$(basename "$f" .c)
-	start "fuzz/$name" "$f" bash -c 'fuzz "$@"' fuzz "$B/fuzz/selftests/fuzz/$name" "$FUZZ_SECONDS"
+	start "fuzz/$name" "$f" "$T_TOP/selftests/lib/fuzz.sh" "$B/fuzz/selftests/fuzz/$name"
 done
 # who may take long begins first, so that nobody is left to run alone at the end
 mapfile -t beside < <(for f in "${beside[@]}"; do
@@ -262,7 +274,7 @@ if [ "$failed" != 0 ]; then
 		echo "once more, what failed:"
 		grep -lZ '^FAIL' "$work"/*.out | xargs -0r head -qn 30
 	fi
-	awk '$2 {printf " %s", $4} END {print ""}' "$work"/*.sum 2>/dev/null | sed 's/^/failed:/'
+	awk '$2 {printf " %s", $4} END {print ""}' "$work"/*.sum 2>/dev/null | sed "s/^/failed with T_SEED=$T_SEED:/"
 fi
 [ "$matching" != 0 ] || echo "no case's name matches '$pattern'"
 echo "$passed passed, $failed failed, $skipped skipped"

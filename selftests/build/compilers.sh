@@ -1,5 +1,7 @@
 #!/bin/bash
 # Every program and test program compiles and links without a warning, with gcc and with clang.
+# lane: gate
+# parallel: yes
 # timeout: 1800
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"

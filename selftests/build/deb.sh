@@ -1,5 +1,6 @@
 #!/bin/bash
 # `make deb` makes a package that apt would install here: what it depends on exists, everything is in its place, and its programs run.
+# lane: long
 # timeout: 400
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"

@@ -1,5 +1,6 @@
 #!/bin/bash
 # The include graph of this tree runs one way, and check-includes.sh sees each kind of arrow that does not.
+# lane: gate
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"

@@ -2,6 +2,7 @@
 # The kernel module as it is delivered: `make kmod` signs it, with a signature that openssl verifies and that a change of one byte breaks; a kernel
 # that insists on signatures tells it from an unsigned one, and a mount there says why and works; `make install-dkms` and DKMS of
 # Debian 13 build, sign and install it.
+# lane: vm
 # timeout: 900
 # net: host
 # shellcheck source=selftests/lib/tap.sh

@@ -1,5 +1,6 @@
 #!/bin/bash
 # The test runner counts what a case says, and fails a case that lies, dies, hangs, or leaves something behind.
+# lane: gate
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
@@ -9,9 +10,10 @@ cp "$T_TOP/selftests/run.sh" tree/selftests/
 cp "$T_TOP/selftests/lib/tap.sh" tree/selftests/lib/
 fresh() { # NAME LINE...: the only case of the tree
 	rm -f tree/selftests/c/*
-	printf '%s\n' '#!/bin/bash' "${@:2}" >"tree/selftests/c/$1.sh"
+	printf '%s\n' '#!/bin/bash' "# lane: ${LANES-gate}" "${@:2}" >"tree/selftests/c/$1.sh"
 	chmod +x "tree/selftests/c/$1.sh"
 }
+unset T_SEED T_LONG T_SLOW T_ROOT
 run() { B=$T_DIR/tree/build tree/selftests/run.sh "$@" 2>&1; }
 expect() { # LAST-LINE REGEX WHAT: what the runner says about the tree's case
 	local out rc
@@ -75,6 +77,30 @@ fresh tap '. "$T_TOP/selftests/lib/tap.sh"' 'cleanup echo cleaned' 'is 1 1 a; is
 expect "3 passed, 2 failed, 1 skipped rc=1" "wanted: 2" "tap.sh"
 fresh forgot '. "$T_TOP/selftests/lib/tap.sh"' 'ok a'
 expect "1 passed, 1 failed, 0 skipped rc=1" "without done_testing" "tap.sh notices an early end"
+from() { fresh from '. "$T_TOP/selftests/lib/tap.sh"' "tap_from printf '$1'" 'ok after; done_testing'; }
+from '1..2\nok 1\nok 2\n'
+expect "3 passed, 0 failed, 0 skipped rc=0" "" "tap_from passes results on"
+from '1..2\nok 1\n'
+expect "2 passed, 1 failed, 0 skipped rc=1" "planned 2, reported 1" "tap_from notices an early exit"
+from 'ok 1\n'
+expect "2 passed, 1 failed, 0 skipped rc=1" "planned nothing" "and a missing plan"
+from '1..0\n'
+expect "1 passed, 1 failed, 0 skipped rc=1" "reported 0" "and a program that tests nothing"
+from '1..0 # SKIP no drive\n'
+expect "1 passed, 0 failed, 1 skipped rc=0" "SKIP no drive" "and shows a skip"
+for lanes in "" gate,slow; do
+	LANES=$lanes fresh laneless 'echo 1..1; echo ok 1'
+	like "$(run --lane vm)" "declares its lane.*0 passed, 1 failed" "lane '$lanes' fails in any lane"
+done
+LANES=gate,long fresh lanes '. "$T_TOP/selftests/lib/tap.sh"' 'skip "$T_LANE $RANDOM [$(seeds 7)]"; ok a; done_testing'
+drawn() { run "$@" | sed -n 's/.*SKIP //p'; }
+like "$(run --lane gate)" "^# lane gate, T_SEED=1"$'\n'".*SKIP gate [0-9]+ .7.[[:space:]]" "the gate prints its fixed seed"
+is "$(drawn --lane gate)" "$(drawn)" "and draws the same numbers each time"
+like "$(T_SEED=5 drawn --lane long)" "^long [0-9]+ .7 112.$" "the long lane adds a seed that follows from T_SEED"
+try "which is fresh unless it is given" test "$(drawn --lane long)" != "$(drawn --lane long)"
+is "$(drawn --lane vm)" "" "a case stays out of other lanes"
+like "$(run --lane slow)" "unknown lane 'slow'" "an unknown lane is refused"
+like "$(T_SEED=x run)" "T_SEED must be a number" "so is a bad seed"
 is "$(run nothing-like-it | tail -n 1)" "0 passed, 0 failed, 0 skipped" "a pattern that matches nothing"
 fails "is an error" run nothing-like-it
 rm -rf tree # or our own runner would see its crashes

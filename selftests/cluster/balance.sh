@@ -1,6 +1,7 @@
 #!/bin/bash
 # A server that is added gets its share of what there is: not a byte of it changes, who reads it meanwhile notices nothing, and what moved is gone from where
 # it was.
+# lane: long
 # timeout: 600
 # parallel: idle
 # shellcheck source=selftests/lib/tap.sh
@@ -16,7 +17,7 @@ servers_begin
 servers_three
 cluster_mount a
 for i in $(seq 30); do head -c 5M /dev/urandom >"$T_DIR/a/$i"; done
-sync -f "$T_DIR/a"
+cluster_sync a
 (cd "$T_DIR/a" && sha256sum -- *) >"$T_DIR/sums"
 all=$(($(held 1) + $(held 2) + $(held 3)))
 server_make 4 "join = 127.0.0.1:9511"
@@ -28,7 +29,7 @@ for ((i = 0; i < $(slow 120); i++)); do
 	(cd "$T_DIR/a" && sha256sum --quiet -c "$T_DIR/sums" >&2) || bad=$((bad + 1))
 	sleep 1
 done
-has_share && ok "it gets half of an equal share at least" || not_ok "it gets half of an equal share at least" "$(held 4) of $all MiB"
+try "it gets half of an equal share at least" has_share || diag "$(held 4) of $all MiB"
 is "$bad" 0 "who reads the files meanwhile notices nothing"
 given_back() { [ $(($(held 1) + $(held 2) + $(held 3) + $(held 4))) -le $((all + 8)) ]; }
 try "nothing is there twice in the end" wait_for 150 given_back

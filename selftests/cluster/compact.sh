@@ -1,6 +1,7 @@
 #!/bin/bash
 # In a cluster, too, a file that was written over in small pieces gives its room back, on all servers; every object that is made for that has
 # its two copies: whichever server is killed, the file is read from the other two.
+# lane: long
 # timeout: 600
 # parallel: idle
 # shellcheck source=selftests/lib/tap.sh
@@ -28,7 +29,7 @@ cluster_mount a
 try "a file of 16 MiB is written over four times in pieces" "$T_PROGS/rewrite" "$T_DIR/a/f" "$T_DIR/copy" 16 64 1
 before=$(held)
 diag "it holds $before MiB"
-[ "$before" -gt 100 ] && ok "both copies hold more than three times its size" || not_ok "both copies hold more than three times its size" "$before MiB"
+try "both copies hold more than three times its size" test "$before" -gt 100
 try "they give back what is more than twice its size" wait_for 150 at_most 64
 diag "it holds $(held) MiB; $(moved) objects were made"
 try "its bytes are the same" cmp "$T_DIR/a/f" "$T_DIR/copy"

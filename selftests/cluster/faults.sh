@@ -1,6 +1,7 @@
 #!/bin/bash
 # While programs work on two mounts of three servers, one server after the other is killed, stops answering for a while, or is stopped and
 # started: no program notices. Every result is compared with that of a plain directory, and everything happens once. With TLS, unless T_TLS is empty.
+# lane: long
 # timeout: 600
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
@@ -52,7 +53,7 @@ cluster_mount a
 cluster_mount b
 
 mkdir "$T_DIR/oracle" "$T_DIR/a/once"
-for seed in $(seeds $((RANDOM))); do
+for seed in ${T_SEEDS-$T_SEED}; do
 	beside "random operations on two mounts give what a plain directory gives (seed $seed)" \
 		"$T_PROGS/model" --seed "$seed" --ops "$(long 3000 20000)" --procs 4 --noise 1 --dirs "$T_DIR/a" "$T_DIR/b" --oracle "$T_DIR/oracle"
 done

@@ -1,6 +1,7 @@
 #!/bin/bash
 # One server becomes one of three under a mount that knew only it, its files get second copies, and then a fourth one takes its place: it is
 # removed while it leads, and killed in the middle. The mount goes on, and nothing is missing, also when one of the three is away.
+# lane: long
 # timeout: 600
 # parallel: idle
 # shellcheck source=selftests/lib/tap.sh
@@ -26,7 +27,7 @@ wait_for 30 cluster_listening
 cluster_mount a
 for i in 1 2 3 4 5 6; do head -c $((i * 700000)) /dev/urandom >"$T_DIR/a/$i"; done
 for i in $(seq 30); do echo "$i" >"$T_DIR/a/small$i"; done
-sync -f "$T_DIR/a"
+cluster_sync a
 sums a >"$T_DIR/sums"
 
 like "$(member add 2@127.0.0.1:9512 127.0.0.1:9511)" "start it with" "who has not been started cannot be added"

@@ -1,6 +1,7 @@
 #!/bin/bash
 # Bits of one copy flip: fsck of that server names the file, the others are clean, the file is read from another copy, and the server that finds
 # out makes its own anew.
+# lane: gate
 # timeout: 300
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
@@ -22,7 +23,7 @@ mkdir "$T_DIR/a/dir"
 # a client reads each MiB from another copy first: one of the two finds it
 { echo "this is rotten"; head -c 1048577 /dev/urandom; echo "and that, too"; head -c 300000 /dev/urandom; } >"$T_DIR/a/dir/file"
 cp "$T_DIR/a/dir/file" "$T_DIR/copy"
-sync -f "$T_DIR/a"
+cluster_sync a
 cluster_umount a
 servers_stop
 for i in 1 2 3; do is "$(fsck $i)" "0: " "server $i is clean"; done

@@ -1,6 +1,7 @@
 #!/bin/bash
 # Three servers, two copies of each object: whichever of them is killed, mounts go on, and what was acknowledged is there, also when only
 # the other two are left to read it from. One that comes back has what it missed; one that comes back with an empty disk gets everything.
+# lane: long
 # timeout: 900
 # parallel: idle
 # shellcheck source=selftests/lib/tap.sh
@@ -18,7 +19,7 @@ cluster_mount b
 mkdir "$T_DIR/a/old" "$T_DIR/a/new"
 for i in 1 2 3 4 5 6; do head -c $((i * 1300000)) /dev/urandom >"$T_DIR/a/old/$i"; done
 for i in $(seq 50); do echo "$i" >"$T_DIR/a/old/small$i"; done
-sync -f "$T_DIR/a"
+cluster_sync a
 sums() { (cd "$T_DIR/$1/$2" && find . -type f -print0 | sort -z | xargs -0 sha256sum); }
 sums a old >"$T_DIR/old.sums"
 is "$(sums b old)" "$(cat "$T_DIR/old.sums")" "another mount reads the same"
@@ -45,12 +46,11 @@ cluster_kill9 server2 137
 mv "$T_DIR/2.img" "$T_DIR/2.lost"
 server_format 2
 server_start 2
-objects() { server_status "$1" 's["targets"][0]["objects"]'; }
 refilled() { [ "$(server_status 2 's["refilled_objects"]')" -gt 4 ] 2>/dev/null; }
 try "an empty target takes the place of a lost one" wait_for 60 servers_up
 try "... and is filled from the other copies" wait_for 120 refilled
-before=0 n=$(objects 2)
-while [ "$n" != "$before" ]; do sleep 3; before=$n n=$(objects 2); done # all of them
+backfilled() { [ "$(server_status 2 's["members"][0]["filled"]')" = True ]; }
+try "... completely" wait_for 120 backfilled
 for victim in 1 3; do
 	cluster_kill9 "server$victim" 137
 	cluster_umount b

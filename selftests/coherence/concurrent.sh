@@ -1,6 +1,8 @@
 #!/bin/bash
 # Two mounts, four processes at once: appends, versions, races for a name, locks, a storm in one directory.
 # See selftests/progs/contend.c.
+# lane: gate
+# parallel: yes
 # timeout: 400
 # tiers: yes
 # shellcheck source=selftests/lib/tap.sh

@@ -1,5 +1,7 @@
 #!/bin/bash
 # Locks of two mounts, of which one grants them by itself while it is alone with a file: selftests/progs/mount_locks.c tells what is checked.
+# lane: gate
+# parallel: yes
 # timeout: 300
 # tiers: yes
 # shellcheck source=selftests/lib/tap.sh

@@ -1,6 +1,8 @@
 #!/bin/bash
 # Two mounts, one process: the next call on one mount sees what the last on the other did, in every kind of cache.
 # See selftests/progs/coherence.c.
+# lane: gate
+# parallel: yes
 # timeout: 400
 # tiers: yes
 # shellcheck source=selftests/lib/tap.sh

@@ -1,5 +1,7 @@
 #!/bin/bash
 # One file used by two and by four mounts at the same time: selftests/progs/sharedfile.c. And writes did go through.
+# lane: gate
+# parallel: yes
 # timeout: 500
 # tiers: yes
 # shellcheck source=selftests/lib/tap.sh

@@ -1,6 +1,8 @@
 #!/bin/bash
 # Server and clients built with ThreadSanitizer, two mounts at work at once: no data race in their threads.
 # What they compute is proved elsewhere; here the only question is what the sanitizer says.
+# lane: long
+# parallel: yes
 # timeout: 400
 # tiers: yes
 # shellcheck source=selftests/lib/tap.sh

@@ -3,6 +3,7 @@
 # is made as it would be after a cut at many places of that record (flushed writes are there, of the others nothing, all, or some
 # sectors), and each such store passes fsck, starts, mounts, and holds what had been acknowledged by then.
 # T_CUTS=n: how many places (6, T_LONG=1: 40); the kinds of cut alternate. See selftests/progs/recorder.c.
+# lane: long
 # timeout: 900
 # parallel: yes
 # tiers: yes
@@ -15,7 +16,7 @@ cluster_need
 cleanup cluster_cleanup
 [ "$T_ISOLATED" != net ] || ip link set lo up
 
-seed=${T_SEED:-$((RANDOM * 32768 + RANDOM + 1))}
+seed=$T_SEED
 diag "T_SEED=$seed"
 rec=$T_DIR/rec base=$T_DIR/base.img
 mkdir -p "$rec" "$T_DIR/state"

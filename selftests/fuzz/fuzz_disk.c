@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* lane: gate,long */
 /*
  * Fuzzes what a store reads from its device: cfs_store_open(), cfs_journal_open() and _load(),
  * cfs_store_check(). It must neither crash, nor leak, nor run for long, whatever the bytes are.

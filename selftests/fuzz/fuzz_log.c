@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* lane: gate,long */
 /*
  * Fuzzes the state machine: the input is a list of steps, applied to a fresh state. A step is a
  * whole log entry of arbitrary bytes, or an arbitrary body in a sound record with the right slot

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* lane: gate,long */
 /*
  * Fuzz target: the stream parser of every connection (net/frame.h), and the codec's cursor and name check.
  *

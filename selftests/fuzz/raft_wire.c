@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* lane: gate,long */
 /*
  * Fuzz target: decoding Raft messages from peers (server/cluster/raft_wire.h). First two bytes:
  * length of the body.

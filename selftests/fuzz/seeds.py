@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: MIT
 """seeds.py TARGET DIR: what a fuzz target begins with, made of the golden vectors; nothing for a target whose formats have none.
 
-Each target's first comment tells what its inputs look like.
+Inputs that once failed are added from regressions/TARGET/*.hex. Each target's first comment tells what its inputs look like.
 """
 import pathlib
 import re
@@ -65,3 +65,5 @@ if __name__ == "__main__":
     target, directory = sys.argv[1:]
     for i, seed in enumerate(globals().get(target, tuple)()):
         (pathlib.Path(directory) / f"golden-{i}").write_bytes(seed)
+    for regression in (pathlib.Path(__file__).parent / "regressions" / target).glob("*.hex"):
+        (pathlib.Path(directory) / regression.stem).write_bytes(bytes.fromhex(regression.read_text()))

@@ -2,6 +2,7 @@
 # A client's memory is bounded by cache_entries= and cachesize=, whatever it has seen: files are made, listed, read and
 # left, many more than it may know, a lot after the other. Where it has reached its bounds a lot adds nothing; how soon
 # that is depends on how much was under way at once, and so on the machine. What grows with the files grows with every lot.
+# lane: long
 # timeout: 600
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh

@@ -1,6 +1,8 @@
 #!/bin/bash
 # A hostile peer on the server's port: the server answers or closes, stays alive, does not grow, and a mount works on
 # meanwhile. See selftests/progs/badframes.c.
+# lane: gate
+# parallel: yes
 # timeout: 400
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"

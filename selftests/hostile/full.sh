@@ -1,6 +1,7 @@
 #!/bin/bash
 # A full store: ENOSPC comes as an error of write or fsync and nothing hangs; reading and removing work; the space comes
 # back; writing works again; nothing that was synced is damaged.
+# lane: long
 # timeout: 500
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
@@ -54,7 +55,7 @@ if fill unsynced notrunc; then
 	ok "filling without fsync ends with an error"
 else
 	# all writes were taken into the cache: then fsync must tell
-	error=$(sync -f "$T_DIR/a" 2>&1 && for f in "$T_DIR"/a/unsynced*; do sync "$f" 2>&1; done)
+	error=$(for f in "$T_DIR"/a/unsynced*; do sync "$f" 2>&1; done)
 	[ "$error" ] && ok "filling without fsync ends with an error" || not_ok "filling without fsync ends with an error"
 fi
 like "$error" "No space left" "it is ENOSPC as well"

@@ -2,6 +2,7 @@
 # The file system below a sparse store, and below the state, runs full because of somebody else's file: writes end with
 # ENOSPC, what was acknowledged is there, removing works, the server keeps running; kill -9 there, start, fsck clean; with
 # room again writes go on by themselves. On ext4, XFS and btrfs, in a file of their own.
+# lane: long
 # timeout: 500
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
@@ -59,8 +60,7 @@ on() { # FILESYSTEM MKFS...
 	pid=$(cluster_pid server)
 	for ((i = 0; i < 20; i++)); do write_one "kept$i" >/dev/null; done
 	for i in {1..500}; do echo "$i" >"$T_DIR/a/small$i"; done
-	sync "$T_DIR"/a/small*
-	sync -f "$T_DIR/a"
+	cluster_sync a
 	i=$(df_free)
 	[ "$i" -lt $(($(below_free) + 600)) ] && ok "$fs: df of an 8 GiB store says what 2 GiB below can hold" ||
 		not_ok "$fs: df of an 8 GiB store says what 2 GiB below can hold" "$i MiB free, $(below_free) below"
@@ -120,7 +120,7 @@ state_alone() {
 	pid=$(cluster_pid server)
 	mkdir "$T_DIR/a/d"
 	for i in {1..300}; do echo "$i" >"$T_DIR/a/d/f$i"; done
-	sync -f "$T_DIR/a"
+	cluster_sync a
 	fill_below
 	head -c 60000 /dev/urandom | base64 -w 0 | head -c 60000 >"$T_DIR/value"
 	# bounded: the state cannot grow by more than what was kept for it, and a bit

@@ -1,8 +1,9 @@
 #!/bin/bash
 # A mount that walks a tree much larger than its cache gives back the leases that came with the answers, of directories and of
 # files with several links, which govern their own attributes: else the server could remember no more some day.
+# lane: gate
 # timeout: 300
-# parallel: yes
+# parallel: idle
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 # shellcheck source=selftests/lib/cluster.sh

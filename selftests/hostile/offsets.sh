@@ -1,6 +1,8 @@
 #!/bin/bash
 # Offsets and lengths up to 2^63-1: EFBIG beyond 2^60, no cost within; neither server nor client grows.
 # See selftests/progs/hugeoff.c.
+# lane: gate
+# parallel: yes
 # timeout: 120
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"

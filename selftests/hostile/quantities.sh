@@ -1,6 +1,8 @@
 #!/bin/bash
 # A directory of 20,000 names (T_LONG=1: a million), 20,000 open files (100,000), a file of 20,000 extents (a million),
 # 65,000 hard links. See selftests/progs/manyfiles.c.
+# lane: long
+# parallel: yes
 # timeout: 3200
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"

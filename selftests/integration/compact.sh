@@ -1,6 +1,7 @@
 #!/bin/bash
 # What a file that is written over in small pieces holds is given back by itself, while others read it; not a byte of it changes, nor
 # its times; `compact = off` leaves it as it is.
+# lane: long
 # timeout: 400
 # parallel: idle
 # shellcheck source=selftests/lib/tap.sh

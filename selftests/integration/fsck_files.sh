@@ -1,6 +1,8 @@
 #!/bin/bash
 # fsck names the files that have lost data, when an object is missing and when a bit of one has flipped, and --repair does not
 # call fixed what it cannot mend. The server then refuses that file alone, and names the object.
+# lane: gate
+# parallel: yes
 # timeout: 300
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
@@ -31,7 +33,7 @@ done
 ln "$T_DIR/a/some/dir/lost" "$T_DIR/a/some/dir/z"
 touch "$T_DIR/a/links" "$T_DIR/a/huge"
 links=$(stat -c %i "$T_DIR/a/links") huge=$(stat -c %i "$T_DIR/a/huge")
-sync -f "$T_DIR/a"
+cluster_sync a
 sum=$(md5sum <"$T_DIR/a/some/dir/whole")
 stop
 clean "an untouched store is clean"

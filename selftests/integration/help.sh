@@ -1,6 +1,7 @@
 #!/bin/bash
 # Every verb that `claudefs --help` lists, and every other way its programs are called, explains itself on --help, on
 # standard output and with status 0.
+# lane: gate
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"

@@ -1,6 +1,7 @@
 #!/bin/bash
 # What `make install` puts in place works as it stands: programs, pages, completion and units refer to where they are, and with
 # the helpers in /sbin an fstab line is mounted once however often `mount -a` runs, and umount(8) returns when all is saved.
+# lane: gate
 # timeout: 400
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"

@@ -1,9 +1,10 @@
 #!/bin/bash
 # server_basic.sh: claudefsd by itself, spoken to in the bare protocol: what it answered survives kill -9, the loss of the
 # state directory, and a machine that seems to have crashed; checkpoints; daemon, signals, notifications.
+# lane: gate
+# parallel: yes
 # timeout: 300
 . "$T_TOP/selftests/lib/tap.sh"
-[ -x "$T_BIN/claudefsd" ] || skip_all "no claudefsd in $T_BIN"
 raw=$T_PROGS/rawclient
 A=127.0.0.1:9520
 [ "$T_ISOLATED" != net ] || ip link set lo up

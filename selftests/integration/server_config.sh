@@ -1,9 +1,9 @@
 #!/bin/bash
 # server_config.sh: claudefsd refuses what it cannot do, each time with one clear line and status 1 (2: wrong use).
+# lane: gate
 # parallel: yes
 # timeout: 120
 . "$T_TOP/selftests/lib/tap.sh"
-[ -x "$T_BIN/claudefsd" ] || skip_all "no claudefsd in $T_BIN"
 
 conf() { printf '%s\n' "$@" >"$T_DIR/c.conf"; }
 refused() { # STATUS REGEX WHAT ARGS...: one line that matches, and that status

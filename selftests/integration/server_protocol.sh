@@ -1,9 +1,10 @@
 #!/bin/bash
 # server_protocol.sh: what claudefsd must refuse of a peer that speaks the protocol wrongly, and that it serves on afterwards.
+# lane: gate
+# parallel: yes
 # variant: asan
 # timeout: 120
 . "$T_TOP/selftests/lib/tap.sh"
-[ -x "$T_BIN/claudefsd" ] || skip_all "no claudefsd in $T_BIN"
 raw=$T_PROGS/rawclient
 A=127.0.0.1:9521
 [ "$T_ISOLATED" != net ] || ip link set lo up

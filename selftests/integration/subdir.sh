@@ -1,5 +1,6 @@
 #!/bin/bash
 # SERVER:/DIR mounts a directory: paths end there, symlinks stay inside, and what cannot be mounted leaves nothing behind.
+# lane: gate
 # timeout: 120
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
@@ -21,7 +22,7 @@ ln -s "$T_DIR" "$T_DIR/a/outside"
 
 is "$(sub_mount /x/y)" "" "a directory is mounted"
 is "$(cd "$sub" && echo * && cat f)" $'f z\ntext' "its files are there"
-is "$(ls -id "$sub" | cut -d' ' -f1) $(readlink -f "$sub/..")" "$(stat -c %i "$T_DIR/a/x/y") $T_DIR" "it is the root there"
+is "$(stat -c %i "$sub") $(readlink -f "$sub/..")" "$(stat -c %i "$T_DIR/a/x/y") $T_DIR" "it is the root there"
 echo more >"$sub/z/g"
 is "$(cat "$T_DIR/a/x/y/z/g")" more "what is written there is seen elsewhere"
 like "$("$T_BIN/claudefs" status "$sub")" "live, served by" "claudefs status knows it"
@@ -36,6 +37,6 @@ try "unmounted by umount(8)" umount "$sub"
 like "$(sub_mount /x/none)" "cannot mount the directory /x/none: No such file or directory" "what is not there is refused"
 like "$(sub_mount /x/y/f)" "cannot mount the directory /x/y/f: Not a directory" "so is a file"
 like "$(sub_mount /outside)" "cannot mount the directory /outside: No such file or directory" "and what a symlink finds outside"
-cluster_mounted "$sub" && not_ok "nothing is left" "$(grep "$sub" /proc/self/mountinfo)" || ok "nothing is left"
+fails "nothing is left" cluster_mounted "$sub"
 cluster_end
 done_testing

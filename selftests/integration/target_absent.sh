@@ -2,6 +2,7 @@
 # A server whose second target is not there starts without it, and says so: metadata, writing and what the first target holds work, what the
 # other one holds ends in an error, room comes back on the first one; with the target back all is there, without a restart by hand. Without
 # the target that has the journal there is no start, nor is another journal begun.
+# lane: long
 # timeout: 400
 # parallel: idle
 # shellcheck source=selftests/lib/tap.sh
@@ -20,7 +21,7 @@ cluster_mount a
 is "$(status "d['map']['targets']")" 2 "two targets"
 dd if=/dev/urandom of="$T_DIR/random" bs=1M count=4 2>/dev/null
 for i in {1..40}; do cp "$T_DIR/random" "$T_DIR/a/old$i"; done
-sync -f "$T_DIR/a"
+cluster_sync a
 objects=$(status "[t['objects'] for t in d['targets']]")
 diag "objects on the targets: $objects"
 cluster_umount a

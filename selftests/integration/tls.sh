@@ -1,6 +1,7 @@
 #!/bin/bash
 # TLS as an administrator meets it: nothing of a file is to be seen on the wire; who has no certificate, or the wrong one, is told so and gets
 # nothing; certificates are renewed and revoked under running mounts; those of another authority's making, and OpenSSL as a peer, will do.
+# lane: gate
 # parallel: yes
 # variant: asan
 # shellcheck source=selftests/lib/tap.sh

@@ -1,6 +1,8 @@
 #!/bin/bash
 # `claudefs umount`, also called as umount(8) calls it, returns when what was written is saved and the process behind the mount
 # has ended; where a bind mount keeps it, it does not wait for ever; busy and wrong places are told in one line.
+# lane: gate
+# parallel: yes
 # timeout: 120
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"

@@ -1,6 +1,8 @@
 #!/bin/bash
 # A file that is removed soon after it was written costs one request: the answer says that nobody else has it, so that there is nothing to save
 # or to ask. Where another mount has it open, that one keeps all that was written.
+# lane: gate
+# parallel: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 # shellcheck source=selftests/lib/cluster.sh

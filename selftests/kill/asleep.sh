@@ -1,6 +1,7 @@
 #!/bin/bash
 # kill -9 of a client while a thread of it sleeps for a page's lock, which a request holds that it was to answer: no signal ends that thread, and
 # /dev/fuse stays open. The process beside it (client/mount/watch.h) ends the connection, so that callers are told and everything goes.
+# lane: long
 # timeout: 120
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"

@@ -1,6 +1,7 @@
 #!/bin/bash
 # kill -9 of the server and of a client at once, under load, three times (T_LONG=1: ten; T_KILLS=n): as after a power cut of the machine they
 # ran on, but for the page cache. All that was acknowledged is there; the surviving mount goes on.
+# lane: long
 # timeout: 500
 # parallel: yes
 # tiers: yes
@@ -18,7 +19,8 @@ cluster_mount b
 kills=${T_KILLS-$(long 3 10)}
 for ((round = 1; round <= kills; round++)); do
 	load_start "$round" a b a b
-	nap 15 30
+	load_advances "$round" "the load runs" 0 1 2 3
+	nap 0 15
 	if [ $((round % 2)) = 0 ]; then
 		cluster_kill9 a
 		cluster_kill9 server
@@ -29,7 +31,7 @@ for ((round = 1; round <= kills; round++)); do
 	nap 0 10
 	cluster_restart
 	cluster_mount a
-	nap 20 30
+	load_advances "$round" "the surviving mount goes on" 1 3
 	load_stop "$round" 3 0 3 0
 	load_check "$round" a
 	load_check "$round" b

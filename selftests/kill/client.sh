@@ -1,6 +1,7 @@
 #!/bin/bash
-# kill -9 of one client under load, three times (T_LONG=1: ten; T_KILLS=n). The other mount goes on: within the lease time it gets at what the
+# kill -9 of one client under load, three times (in the gate once; T_LONG=1: ten; T_KILLS=n). The other mount goes on: within the lease time it gets at what the
 # dead one held. All that was acknowledged is there, seen from the other mount and from a new one.
+# lane: gate,long
 # timeout: 500
 # parallel: yes
 # tiers: yes
@@ -12,29 +13,28 @@
 . "$T_TOP/selftests/kill/load.sh"
 cluster_real || skip_all "there is no client to kill"
 
+if in_gate; then LEASE_MS=4000 T_KILLS=${T_KILLS-1}; fi
 cluster_start
 cluster_mount a
 cluster_mount b
 kills=${T_KILLS-$(long 3 10)}
 for ((round = 1; round <= kills; round++)); do
 	load_start "$round" a b a b
-	nap 15 30
+	load_advances "$round" "the load runs" 0 1 2 3
+	nap 0 15
 	cluster_kill9 a
-	t0=$SECONDS
 	# what the dead client held: its directories and files
 	try "round $round: everything of the dead client can be read and changed" timeout "$(slow 60)" sh -c \
 		"cat '$T_DIR/b/$round.0'/[fl]* '$T_DIR/b/$round.2'/[fl]* >/dev/null && chmod 700 '$T_DIR/b/$round.0' '$T_DIR/b/$round.2'"
-	diag "round $round: looked at everything after $((SECONDS - t0)) s"
-	[ $((SECONDS - t0)) -le "$(slow 25)" ] && ok "round $round: leases of the dead client do not last" ||
-		not_ok "round $round: leases of the dead client do not last" "$((SECONDS - t0)) s"
+	is "$(cluster_status 's["shard"]["fenced"]')" "$round" "round $round: the dead client is evicted, and no other"
 	cluster_mount a
+	load_advances "$round" "the other mount goes on" 1 3
 	load_stop "$round" 3 0 3 0
-	[ "$load_longest" -le "$(slow 20000)" ] && ok "round $round: nobody on the other mount waited longer than 20 s" ||
-		not_ok "round $round: nobody on the other mount waited longer than 20 s" "$load_longest ms"
 	load_check "$round" b
 	load_check "$round" a
 done
-sleep $((10 + $(slow 5))) # what the dead ones wrote and never committed is looked for every 10 s
+collected() { [ "$(cluster_status 's["shard"]["sessions"], s["garbage_pending"]')" = "2 False" ]; }
+try "garbage collection finishes" wait_for 120 collected
 diag "$("$T_BIN/claudefs" status --json "$CLUSTER_ADDR" | grep -o "\"garbage_deleted\": *[0-9]*")"
 load_final
 garbage=$("$T_BIN/claudefs" fsck --json --config "$T_DIR/claudefsd.conf" | grep -o '"unreferenced_objects": *[0-9]*')

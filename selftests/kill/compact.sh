@@ -1,6 +1,7 @@
 #!/bin/bash
 # kill -9 of the server while it moves what is left of objects: four times (T_LONG=1: twelve; T_KILLS=n). The file has every byte that
 # was written, and of the objects that were on their way nothing stays behind.
+# lane: long
 # timeout: 500
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh

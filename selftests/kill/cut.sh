@@ -2,6 +2,7 @@
 # kill -9 of the server while what was cut off a file, or punched out of it, is still being freed: more extents than one log entry frees, on
 # either side of the cut, or was zeroed. Every mount reads what a local file that went through the same has, writes beyond the cut find zeros, and fsck
 # finds nothing.
+# lane: long
 # timeout: 600
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh

@@ -1,6 +1,7 @@
 #!/bin/bash
 # kill -9 of a client just after a synchronous write (O_DSYNC, O_SYNC, a mount with -o sync) returned: its bytes are there, however the kernel
 # handles the file: with pages, or past them, as files opened for appending and mounts without caches have it.
+# lane: gate
 # timeout: 120
 # parallel: idle
 # tiers: yes

@@ -1,6 +1,7 @@
 #!/bin/bash
 # While the server is silent (SIGSTOP) every process can be killed, as mount.claudefs(8) promises: also those that wait for no answer of their
 # own, but for room for what they write, or for somebody else's request. What they were at goes on without them.
+# lane: long
 # timeout: 300
 # tiers: yes
 # shellcheck source=selftests/lib/tap.sh

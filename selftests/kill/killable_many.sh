@@ -1,6 +1,7 @@
 #!/bin/bash
 # While the server is silent many processes are killed, at any moment: just as their requests begin, or long after. All of them die, also when there
 # are far more than the client has threads; and what it can answer without a server it still answers.
+# lane: long
 # timeout: 300
 # tiers: yes
 # shellcheck source=selftests/lib/tap.sh

@@ -4,14 +4,16 @@
 #
 #   load_start ROUND MOUNT... [-- OPTION...]  starts one process for each MOUNT named, in MOUNT/ROUND.N
 #   load_stop ROUND WANTED...                 stops them; results: each ended with its WANTED status (0, or 3 when its
-#                                             client was killed); `load_longest` is then the longest operation in ms
+#                                             client was killed)
+#   load_advances ROUND WHAT N...             a result: each process N completes LOAD_OPS more operations
 #   load_check ROUND MOUNT [SECONDS]          results: what each journal of ROUND acknowledges is there, seen from MOUNT
 #   load_check_all MOUNT                      the same for every round
 declare -A load_pids=()
-load_rounds=() load_longest=0
+load_rounds=()
+LOAD_OPS=$((${T_SLOW:-1} > 1 ? 10 : 200))
 
 load_start() {
-	local round=$1 n=0 mount
+	local round=$1 n=0 mount seed
 	shift
 	local mounts=()
 	while [ $# -gt 0 ] && [ "$1" != -- ]; do mounts+=("$1"); shift; done
@@ -19,7 +21,8 @@ load_start() {
 	load_rounds+=("$round")
 	load_pids[$round]=''
 	for mount in "${mounts[@]}"; do
-		"$T_PROGS/ackload" run --journal "$T_DIR/journal.$round.$n" --dir "$T_DIR/$mount/$round.$n" --seed "$((RANDOM * 32768 + RANDOM))" \
+		seed=$((RANDOM * 32768 + RANDOM))
+		"$T_PROGS/ackload" run --journal "$T_DIR/journal.$round.$n" --dir "$T_DIR/$mount/$round.$n" --seed "$seed" \
 			"$@" >"$T_DIR/load.$round.$n" 2>&1 &
 		load_pids[$round]+=" $!"
 		cleanup stop_pid $! 1
@@ -27,10 +30,19 @@ load_start() {
 	done
 }
 
+load_acked() { cat "$T_DIR/journal.$1" 2>/dev/null | grep -c '^E'; } # ROUND.N
+load_reached() { [ "$(load_acked "$1")" -ge "$2" ]; }
+load_advances() {
+	local round=$1 what=$2 n stuck='' goals=()
+	shift 2
+	for n; do goals[n]=$(($(load_acked "$round.$n") + LOAD_OPS)); done
+	for n; do wait_for 60 load_reached "$round.$n" "${goals[n]}" || stuck+="process $n is stuck "; done
+	is "$stuck" "" "round $round: $what"
+}
+
 load_stop() {
-	local round=$1 n=0 pid rc ms
+	local round=$1 n=0 pid rc
 	shift
-	load_longest=0
 	# shellcheck disable=SC2086 # a list
 	kill -TERM ${load_pids[$round]} 2>/dev/null
 	for pid in ${load_pids[$round]}; do
@@ -40,10 +52,6 @@ load_stop() {
 		if tap_gone "$pid"; then wait "$pid" 2>/dev/null || rc=$?; else rc=stuck; fi
 		diag "round $round, process $n: $(grep '^#' "$T_DIR/load.$round.$n" | tr '\n' ' ')"
 		is "$rc" "$1" "round $round: process $n ended with status $1" || diag "$(cat "$T_DIR/load.$round.$n")"
-		if [ "$1" = 0 ]; then
-			ms=$(sed -n 's/^longest_ms //p' "$T_DIR/load.$round.$n")
-			[ "${ms:-0}" -le "$load_longest" ] || load_longest=$ms
-		fi
 		n=$((n + 1))
 		shift
 	done
@@ -70,11 +78,7 @@ load_final() { # what every case ends with: stop all, check, start again, look a
 	local name
 	for name in "${cluster_mounts[@]}"; do cluster_umount "$name"; done
 	cluster_stop
-	if "$T_BIN/claudefs" fsck --help >/dev/null 2>&1; then
-		try "fsck finds nothing wrong" cluster_fsck
-	else
-		skip "claudefs fsck does not exist" "fsck"
-	fi
+	try "fsck finds nothing wrong" cluster_fsck
 	cluster_restart
 	cluster_mount final
 	load_check_all final

@@ -1,6 +1,7 @@
 #!/bin/bash
 # Locks that one mount has granted by itself (docs/leases.md, "Lock leases") while its server is killed, while it is killed or stopped itself:
 # others meet them afterwards, or get them when their holder is gone; and no increment under a lock is lost while servers die.
+# lane: long
 # timeout: 300
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
@@ -17,7 +18,7 @@ hold() { # NAME: sets holder, which has a lock of a until NAME.go is there
 }
 await() { # MOUNT NAME: sets waiter; NAME.had when it has the lock, NAME.refused when it cannot have it
 	# flock(1) would try again after an error
-	(python3 -c "import fcntl; fcntl.flock(open('$1/$2'), fcntl.LOCK_EX)" && : >"$2.had" || : >"$2.refused") 2>/dev/null &
+	(if python3 -c "import fcntl; fcntl.flock(open('$1/$2'), fcntl.LOCK_EX)"; then : >"$2.had"; else : >"$2.refused"; fi) 2>/dev/null &
 	waiter=$!
 	cleanup stop_pid "$waiter" 1
 	sleep 1

@@ -1,6 +1,7 @@
 #!/bin/bash
 # Locks while the server is silent (SIGSTOP, long enough for connections to be made anew) or starts again: who waits for one gets it, or can be
 # killed; who closes the file gives his up.
+# lane: long
 # timeout: 200
 # parallel: idle
 # shellcheck source=selftests/lib/tap.sh

@@ -1,6 +1,7 @@
 #!/bin/bash
 # A mount with softerr gives up waiting for a server; what it could not tell the server then it tells later: the space of a file without
 # names that was closed meanwhile comes back. And fsync says that the time is over, not later than that.
+# lane: long
 # timeout: 200
 # parallel: idle
 # shellcheck source=selftests/lib/tap.sh

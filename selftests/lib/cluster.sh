@@ -5,6 +5,8 @@
 #                               names devices to be used instead (WHAT THEY HOLD IS LOST)
 #   cluster_mount NAME [OPTS]   mounts at $T_DIR/NAME, with a cache directory of its own
 #   cluster_umount NAME         unmounts, and expects the client to end with status 0
+#   cluster_sync NAME           fsync of every file of a mount; syncfs(2) does not reach the client
+#   cluster_status EXPRESSION   prints a Python expression over the server's status document `s`
 #   cluster_stop                stops claudefsd, and expects status 0 (unmount first)
 #   cluster_restart             starts claudefsd on the store that is there (after a stop or a kill)
 #   cluster_kill9 server|NAME   SIGKILL to claudefsd or to the client of a mount
@@ -26,6 +28,8 @@
 
 # shellcheck source=selftests/lib/uring.sh
 . "$T_TOP/selftests/lib/uring.sh"
+# shellcheck source=selftests/lib/kernel.sh
+. "$T_TOP/selftests/lib/kernel.sh"
 
 CLUSTER_ADDR=127.0.0.1:9510
 cluster_mounts=() cluster_problems=()
@@ -50,7 +54,6 @@ cluster_rss() {
 cluster_need() { # of this machine and checkout
 	cluster_real || return 0
 	[ -w /dev/fuse ] || skip_all "no /dev/fuse"
-	[ -x "$T_BIN/claudefsd" ] || skip_all "no claudefsd in $T_BIN"
 	cluster_tier_need
 	[ -z "${T_TLS-}" ] || [ -d "$T_DIR/tls" ] || cluster_tls || { not_ok "credentials are made"; exit 1; }
 }
@@ -71,14 +74,12 @@ cluster_tier_opts() { # the mount options of T_TIER, followed by a comma
 	done
 }
 cluster_tier_need() { # skips the case where this machine has not got T_TIER
-	local tier why
-	case ${T_TIER-} in '' | plain) return ;; uring | passthrough | bpf | all) ;; *) skip_all "no tier is called '$T_TIER'" ;; esac
+	local tier
+	case ${T_TIER-} in '' | plain) return ;; uring | passthrough | bpf | all) ;; *) not_ok "T_TIER=$T_TIER names a tier"; exit 1 ;; esac
 	! cluster_tier_has uring || uring_need
 	for tier in passthrough bpf; do
 		cluster_tier_has $tier || continue
-		why=$("$T_BIN/claudefs" doctor --json | python3 -c "import json, sys
-print(*[f['kernel'] or '?' for f in json.load(sys.stdin)['features'] if f['feature'] == 'tier $tier' and not f['used']])")
-		[ -z "$why" ] || skip_all "no tier $tier on this machine: $why"
+		kernel_allows $tier || skip_all "the kernel does not allow the $tier fast path"
 	done
 }
 
@@ -192,6 +193,14 @@ cluster_umount() { # NAME
 	! cluster_real || cluster_reap "$1" 0
 }
 
+cluster_sync() { # NAME
+	find "$T_DIR/$1" -type f -exec sync {} + || cluster_problem "fsync failed on mount $1"
+}
+
+cluster_status() { # EXPRESSION
+	"$T_BIN/claudefs" status --json "$CLUSTER_ADDR" | python3 -c "import json, sys; s = json.load(sys.stdin); print($1)"
+}
+
 cluster_stop() {
 	local pid
 	cluster_real || return 0
@@ -256,21 +265,4 @@ cluster_cleanup() { # whatever is left when a case ends half way
 	cluster_unpin
 	[ -z "${cluster_base-}" ] || rm -rf "$cluster_base"
 	return 0
-}
-
-# What a program that speaks TAP prints becomes results of this script; its plan is dropped.
-tap_from() { # COMMAND...: 1 if it failed
-	local line last='' bad=$tap_failed
-	while IFS= read -r line; do
-		last=$line
-		case $line in
-		1..*) ;;
-		"ok "*) tap_count=$((tap_count + 1)); echo "ok $tap_count${line##ok +([0-9])}" ;;
-		"not ok "*) tap_count=$((tap_count + 1)) tap_failed=$((tap_failed + 1)); echo "not ok $tap_count${line##not ok +([0-9])}" ;;
-		"#"*) echo "$line" ;;
-		*) echo "# $line" ;;
-		esac
-	done < <("$@" 2>&1; echo "# exit $?")
-	if [ "$tap_failed" = "$bad" ] && [ "$last" != "# exit 0" ]; then not_ok "${1##*/} ended well" "$last"; fi
-	[ "$tap_failed" = "$bad" ]
 }

@@ -11,7 +11,7 @@ struct pki {
 	char dir[PATH_MAX / 2];
 	char why[CFS_CREDS_WHY_MAX];
 	struct cfs_ca *ca;
-	struct cfs_creds *server, *client;	/* of these names and roles */
+	struct cfs_creds *server, *client; /* of these names and roles */
 };
 
 struct pki *pki_create(void);

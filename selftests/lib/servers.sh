@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # servers.sh - several real servers on this machine as one cluster, for cases that source cluster.sh before. Server N listens on port 951N, has
-# one target (N.img, of SERVER_SIZE) and its configuration in N.conf; all end with the case.
+# one target (N.img, of SERVER_SIZE) and its configuration in N.conf, with SERVER_LINES in [server]; all end with the case.
 SERVERS_UUID=$(cat /proc/sys/kernel/random/uuid)
 SERVERS=()
 
@@ -26,15 +26,12 @@ server_start() { # SERVER [CONFIGURATION, without .conf]
 server_make() { # SERVER CLUSTER-LINES [SERVER-LINES]: format, configure, start
 	SERVERS+=("$1")
 	server_format "$1"
-	printf '[server]\nlisten = 127.0.0.1:951%s\nstate_dir = %s\n%s\n[cluster]\n%s\n[target.0]\npath = %s\n' "$1" "$T_DIR/state$1" "${3-}" "$2" \
+	printf '[server]\nlisten = 127.0.0.1:951%s\nstate_dir = %s\n%s\n[cluster]\n%s\n[target.0]\npath = %s\n' "$1" "$T_DIR/state$1" "${3-${SERVER_LINES-}}" "$2" \
 		"$T_DIR/$1.img" >"$T_DIR/$1.conf"
 	server_start "$1"
 }
 server_status() { # SERVER EXPRESSION: of its status document `s`
-	"$T_BIN/claudefs" status --json "127.0.0.1:951$1" | python3 -c "import json, sys
-s = json.load(sys.stdin)
-s = s.get('server', s)
-print($2)" 2>/dev/null
+	CLUSTER_ADDR=127.0.0.1:951$1 cluster_status "$2" 2>/dev/null
 }
 servers_leader() {
 	local i

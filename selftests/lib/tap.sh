@@ -11,13 +11,17 @@
 #   cleanup COMMAND...            runs COMMAND at exit, last registered first, whatever happens
 #   wait_for SECONDS COMMAND...   repeats COMMAND until it succeeds; 1 when time is up: T_SLOW (1) times SECONDS
 #   slow N                        prints N times T_SLOW: a limit of time, on this machine
-#   seeds N...                    prints these, with T_LONG=1 a random one too; or T_SEEDS if that is set: for who repeats what failed
+#   seeds N...                    prints these, in the long lane or with T_LONG=1 also one that follows from T_SEED; or T_SEEDS if that is set: for who repeats what failed
 #   long USUAL LONG               prints USUAL, or with T_LONG=1 LONG: how much of something is done
+#   in_gate                       true in the gate, where a case of several lanes runs its short form
+#   tap_from COMMAND...           the TAP results of COMMAND become ours; fails unless it exits 0 and meets its plan
 #   stop_pid PID [SECONDS]        TERM, wait, then KILL (returns 1 if it came to that)
 #   diag TEXT...                  a comment in the output
 # A script that dies half way fails: its plan is not met, or its exit status is not 0.
 set -u
 : "${T_DIR:?run this through selftests/run.sh}"
+: "${T_SEED:=1}" "${T_LANE:=}"
+RANDOM=$T_SEED # bash reseeds in every subshell, background commands included: draw numbers outside of them
 tap_count=0 tap_planned='' tap_failed=0 tap_done='' tap_cleanups=()
 
 diag() { printf '%s\n' "$*" | sed 's/^/# /'; }
@@ -52,7 +56,11 @@ fails() {
 }
 done_testing() { [ "$tap_planned" ] || plan "$tap_count"; tap_done=1; }
 slow() { echo $(($1 * ${T_SLOW:-1})); }
-seeds() { echo "${T_SEEDS-$*$(long "" " $((RANDOM << 15 | RANDOM))")}"; }
+seeds() {
+	if [ "$T_LANE" = long ] || [ "${T_LONG:-0}" != 0 ]; then set -- "$@" $((T_SEED + $1 + 100)); fi
+	echo "${T_SEEDS-$*}"
+}
+in_gate() { [ "$T_LANE" = gate ] && [ "${T_LONG:-0}" = 0 ]; }
 long() { if [ "${T_LONG:-0}" != 0 ]; then echo "$2"; else echo "$1"; fi; }
 cleanup() { tap_cleanups+=("$(printf '%q ' "$@")"); }
 wait_for() {
@@ -71,6 +79,31 @@ stop_pid() {
 	return 1
 }
 tap_gone() { [ ! -e "/proc/$1" ] || grep -q '^State:.*Z' "/proc/$1/status"; }
+tap_from() { # several plans add up: a guest that restarts prints one for each boot
+	local line last='' bad=$tap_failed seen=0 planned=''
+	while IFS= read -r line; do
+		last=$line
+		if [[ $line =~ ^1\.\.0\ *#\ *SKIP\ *(.*) ]]; then
+			skip "${BASH_REMATCH[1]}" "${1##*/}"
+			planned=$((planned + 1)) seen=$((seen + 1))
+		elif [[ $line =~ ^1\.\.([0-9]+) ]]; then
+			planned=$((planned + BASH_REMATCH[1]))
+		elif [[ $line =~ ^(not\ )?ok\ [0-9]*(.*) ]]; then
+			tap_count=$((tap_count + 1)) seen=$((seen + 1))
+			[ -z "${BASH_REMATCH[1]}" ] || tap_failed=$((tap_failed + 1))
+			echo "${BASH_REMATCH[1]}ok $tap_count${BASH_REMATCH[2]}"
+		else
+			echo "# ${line#\# }"
+		fi
+	done < <("$@" 2>&1; echo "# exit $?")
+	if [ "$tap_failed" != "$bad" ]; then
+		return 1
+	elif [ "$last" != "# exit 0" ]; then
+		not_ok "${1##*/} ended well" "$last"
+	elif [ "$planned" != "$seen" ] || [ "$seen" = 0 ]; then
+		not_ok "${1##*/} ran all its tests" "planned ${planned:-nothing}, reported $seen"
+	fi
+}
 tap_exit() {
 	local rc=$? i
 	trap - EXIT

@@ -1,6 +1,8 @@
 #!/bin/bash
 # One file under random reads, writes, truncates, mappings, holes, copies and direct I/O has the right bytes:
 # through one mount, and through two mounts in turn. See selftests/progs/fsx.c.
+# lane: gate,long
+# parallel: yes
 # timeout: 300
 # tiers: yes
 # shellcheck source=selftests/lib/tap.sh

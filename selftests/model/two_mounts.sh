@@ -1,6 +1,8 @@
 #!/bin/bash
 # Random operations of four processes on two mounts, in lock-step, with others working beside, give what a plain
 # directory gives: every call sees what the last one on the other mount did. See selftests/progs/model.c.
+# lane: gate,long
+# parallel: yes
 # timeout: 400
 # tiers: yes
 # shellcheck source=selftests/lib/tap.sh

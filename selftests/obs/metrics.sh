@@ -2,8 +2,9 @@
 # Metrics: server and mount serve well-formed Prometheus text on the loopback interface only, whose counters follow known work; other requests
 # are refused; a collector that says nothing does not keep others waiting for long; a port that is taken fails the start with one
 # line; the server answers while it is busy, and stops while it is asked; a target that is not there can be seen.
+# lane: gate
 # timeout: 240
-# parallel: yes
+# parallel: idle
 . "$T_TOP/selftests/lib/tap.sh"
 . "$T_TOP/selftests/lib/cluster.sh"
 

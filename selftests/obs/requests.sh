@@ -2,6 +2,7 @@
 # Requests are counted and timed: of 1000 creates, top counts 1000 in the kernel's view and in the client's own; percentiles are in order;
 # another mount's requests are not counted; the hot file is named; trace prints what a process asks, with all its threads, and what
 # happens to a file, also to its name, with results; when the last one who looks is gone, or is killed, no program stays attached.
+# lane: gate
 # timeout: 200
 # parallel: yes
 # variant: asan
@@ -49,7 +50,8 @@ is "$(json "max(e['hit_ratio'].get('client', 0) for e in d) > 0.9" <"$T_DIR/top"
 
 looking a creates "$T_DIR/a" y
 view=$(json "d[0]['view'] + ': ' + d[0].get('why', '')" <"$T_DIR/top")
-if [ "$view" = "kernel: " ]; then
+if kernel_has fuse-tracepoints; then
+	is "$view" "kernel: " "top has the kernel's view"
 	is "$(json "sum(e['ops'].get('create', {}).get('count', 0) for e in d)" <"$T_DIR/top")" 1000 "the kernel's view counts 1000 creates"
 	is "$(claudefs doctor --json | python3 -c "import json, sys; d = json.load(sys.stdin)
 print([f['used'] for f in d['features'] if f['feature'] == 'bpf observing'])")" "[True]" "doctor says so, too"

@@ -2,6 +2,8 @@
 # The tables in the BPF file system: a mount has them, cat(1) and bpftool read them, also while the daemon is stopped; they are gone
 # after umount, and after SIGKILL with the next mount; with bpf=off there are none. A request that hangs is in `inflight`, once, whether
 # somebody observes or not.
+# lane: vm
+# guest: yes
 # timeout: 120
 . "$T_TOP/selftests/lib/tap.sh"
 . "$T_TOP/selftests/lib/cluster.sh"
@@ -16,14 +18,12 @@ mounted() { # NAME [OPTS]: and asked: the tables are made a moment after the mou
 	wait_for 10 status "$1" "['bpf']" || not_ok "mount $1 answers questions"
 }
 
+kernel_need bpf-iterators
 cluster_start
 mounted a
 why=$(status a "['bpf'].get('why', '')")
 dir=$(status a "['bpf'].get('tables', '')")
-if [ "$why" ]; then
-	cluster_end >/dev/null
-	skip_all "$why"
-fi
+is "$why" "" "the mount creates its tables" || exit
 is "$(find "$dir" -maxdepth 1 -type f -printf '%f\n' | sort | paste -sd ' ')" "attrs dirs inflight long_names names sessions" \
 	"the tables of a mount"
 for table in attrs dirs inflight long_names names sessions; do

@@ -1,5 +1,6 @@
 #!/bin/bash
 # Requests that come by io_uring are counted and traced like others, in the kernel's view and in the client's own.
+# lane: gate
 # timeout: 120
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
@@ -31,7 +32,8 @@ uring_with Y cluster_mount b bpf=off
 wait_for 20 answers a
 wait_for 20 answers b
 is "$(claudefs tier --json "$T_DIR/a" | json "d[0]['uring']['state']")" on "requests come by io_uring"
-like "$(creates a)" '^(kernel|client) 50$' "50 creates are counted"
+if kernel_has fuse-tracepoints; then view=kernel; else view=client; fi
+is "$(creates a)" "$view 50" "50 creates are counted"
 is "$(creates b)" "client 50" "and by the client itself"
 claudefs trace --json "$T_DIR/b" >"$T_DIR/trace" 2>"$T_DIR/trace.err" &
 pid=$!

@@ -1,6 +1,7 @@
 #!/bin/bash
 # kill -9 of the daemon, again and again, under a load that keeps files open: the mount goes on. Every operation is done once, locks are
 # held and waited for throughout, no byte that write(2) took is lost, another mount sees the same, and nothing is left in the end.
+# lane: long
 # timeout: 500
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
@@ -10,7 +11,7 @@
 # shellcheck source=selftests/persist/lib.sh
 . "$T_TOP/selftests/persist/lib.sh"
 cluster_real || skip_all "there is no client to kill"
-why=$(persist_works) || skip_all "$why"
+kernel_need fuse-resend fuse-epoch
 kills=${T_KILLS-25}
 
 start() { # NAME COMMAND...: in the background, output in NAME.out

@@ -30,6 +30,7 @@ daemon_answers() {
 kill_loop() {
 	local name=$1 n=$2 i=0 t pid
 	shift 2
+	RANDOM=$T_SEED # callers run this in a subshell
 	while [ "$i" -lt "$n" ]; do
 		t=$((RANDOM % 150 + 20))
 		sleep "$((t / 100)).$(printf %02d $((t % 100)))"
@@ -40,13 +41,6 @@ kill_loop() {
 }
 tier_of() { # NAME KEY: of the persist tier
 	"$T_BIN/claudefs" tier --json "$T_DIR/$1" | python3 -c "import json, sys; print(json.load(sys.stdin)['persist']['$2'])"
-}
-persist_works() {
-	"$T_BIN/claudefs" doctor --json | python3 -c "
-import json, sys
-f = [f for f in json.load(sys.stdin)['features'] if f['feature'] == 'tier persist'][0]
-print(f['kernel'])
-sys.exit(0 if f['used'] else 1)"
 }
 work_start() { # NAME
 	"$T_PROGS/once" run --dir "$T_DIR/$1/once" --procs 3 >"$T_DIR/once.out" 2>&1 &

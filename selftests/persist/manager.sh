@@ -1,6 +1,7 @@
 #!/bin/bash
 # A service manager keeps the descriptors of a persistent mount: SIGKILL to holder, to daemon and holder, again and again under load,
 # and the holder that it starts goes on with the mount. Every operation is done once, locks stay, and nothing is kept after the unmount.
+# lane: long
 # timeout: 300
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
@@ -9,7 +10,7 @@
 # shellcheck source=selftests/persist/lib.sh
 . "$T_TOP/selftests/persist/lib.sh"
 cluster_real || skip_all "there is no client to kill"
-why=$(persist_works) || skip_all "$why"
+kernel_need fuse-resend fuse-epoch
 log=$T_DIR/manager.log
 
 holder_pid() { sed -n 's/^started //p' "$log" | tail -n 1; }

@@ -1,6 +1,8 @@
 #!/bin/bash
 # `claudefs upgrade` under load: the process of a mount is replaced, and nobody who uses it notices. A program that cannot take over is
 # refused, with the reason, and the old one stays. Without its holder a mount goes on as an ordinary one; one whose daemon dies too often ends.
+# lane: gate
+# parallel: yes
 # timeout: 300
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
@@ -9,7 +11,7 @@
 # shellcheck source=selftests/persist/lib.sh
 . "$T_TOP/selftests/persist/lib.sh"
 cluster_real || skip_all "there is no client to replace"
-why=$(persist_works) || skip_all "$why"
+kernel_need fuse-resend fuse-epoch
 
 cluster_start
 for other in uring passthrough; do

@@ -1,8 +1,8 @@
 #!/bin/bash
 # File handles (name_to_handle_at(2)), which NFS servers give away: each leads to its file after the kernel forgot that, after a remount, and from another
 # mount; and nowhere once the file is gone.
+# lane: gate
 # timeout: 120
-# parallel: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 # shellcheck source=selftests/lib/cluster.sh

@@ -1,6 +1,8 @@
 #!/bin/bash
 # A mount shown with other user ids (an id-mapped mount, as container engines make them): who makes something there owns it by the ids that are
 # stored, whatever makes it; chown, ACLs and permissions follow; the mount itself and another one see the stored ids.
+# lane: gate
+# parallel: yes
 # timeout: 120
 # tiers: yes
 # shellcheck source=selftests/lib/tap.sh

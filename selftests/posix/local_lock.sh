@@ -1,6 +1,7 @@
 #!/bin/bash
 # -o local_lock=: the kernel keeps the locks of a mount, and other mounts do not know of them. One mount has the same semantics as ever
 # (posix_locks); a read-only open(2) does without the FLUSH of its close(2), and what could not be written is still reported.
+# lane: gate
 # timeout: 180
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh

@@ -1,5 +1,7 @@
 #!/bin/bash
 # POSIX, one mount: selftests/progs/posix_open.c tells what is checked.
+# lane: gate
+# parallel: yes
 # timeout: 180
 # tiers: yes
 # shellcheck source=selftests/lib/tap.sh

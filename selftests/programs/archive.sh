@@ -1,6 +1,7 @@
 #!/bin/bash
 # tar and rsync -aHAX there and back keep contents and everything about them: modes, owners, times to the nanosecond,
 # hard links, symlinks, ACLs, xattrs, a fifo, device nodes, a set-gid directory.
+# lane: long
 # timeout: 300
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh

@@ -1,6 +1,7 @@
 #!/bin/bash
 # fio writes blocks with checksums in random order and verifies them: buffered, direct, mapped, mixed sizes, with fsyncs,
 # by several processes; then once more through another mount.
+# lane: long
 # timeout: 200
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh

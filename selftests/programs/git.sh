@@ -1,6 +1,7 @@
 #!/bin/bash
 # git: a repository of 3,000 objects and more, cloned into a mount, checked, branched, committed to, collected, cloned
 # from mount to mount.
+# lane: gate
 # timeout: 240
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh

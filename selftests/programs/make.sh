@@ -1,5 +1,6 @@
 #!/bin/bash
 # Building libclaudefs.a in a mount with make -j2: compilers, archives, time stamps; nothing is built twice.
+# lane: long
 # timeout: 300
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh

@@ -1,6 +1,7 @@
 #!/bin/bash
 # PostgreSQL with checksums and fsync: initdb, pgbench with four clients, immediate stop, recovery, the sums agree,
 # pg_checksums.
+# lane: long
 # timeout: 240
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
@@ -21,7 +22,7 @@ chown postgres:postgres "$T_DIR/a/pg" "$socket"
 chmod 700 "$T_DIR/a/pg"
 pg() { (cd / && setpriv --reuid postgres --regid postgres --init-groups env PGHOST="$socket" "$@"); }
 data=$T_DIR/a/pg/data
-pg test -x "$T_DIR/a/pg" || skip_all "user postgres cannot reach $T_DIR"
+pg test -x "$T_DIR" || skip_all "user postgres cannot reach $T_DIR"
 up() { pg "$bin/pg_ctl" -D "$data" -w -t 60 -l "$socket/server" -o "-k $socket -c listen_addresses= -c shared_buffers=32MB" start; }
 down() { pg "$bin/pg_ctl" -D "$data" -w -t 60 -m "$1" stop; }
 

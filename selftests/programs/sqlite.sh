@@ -1,5 +1,6 @@
 #!/bin/bash
 # sqlite3 with four writers: rollback journal on one mount and on two, WAL ten times; nothing is lost, integrity_check.
+# lane: gate
 # timeout: 300
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh

@@ -1,5 +1,6 @@
 #!/bin/bash
 # stress-ng --verify: file system stressors, two workers each, those that pass on ext4.
+# lane: long
 # timeout: 400
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
@@ -25,7 +26,14 @@ for s in ${T_STRESSORS-"${stressors[@]}"}; do
 	rc=$?
 	case $rc in
 	0) ok "$s" ;;
-	3 | 4) skip "$(grep -m 1 -E "skipp|not (supported|implemented)" "$T_DIR/out" | sed 's/.*] //')" "$s" ;;
+	3 | 4) # unsupported: a skip only if the local file system cannot run it either
+		why=$(grep -m 1 -E "skipp|not (supported|implemented)" "$T_DIR/out" | sed 's/.*] //')
+		if timeout -k 5 60 stress-ng "--$name" 1 "${opts[@]}" --timeout 1s --temp-path "$T_DIR" >/dev/null 2>&1; then
+			not_ok "$s" "$why"
+		else
+			skip "$why" "$s"
+		fi
+		;;
 	124 | 137) not_ok "$s" "does not end" ;;
 	*) not_ok "$s" "exit $rc"$'\n'"$(grep -vE 'setting to|dispatching|metrc' "$T_DIR/out" | tail -n 12)" ;;
 	esac

@@ -278,7 +278,7 @@ static int run(void)
 		}
 		apply(names, &x);
 	}
-	printf("# %llu operations, longest %.1f s (%c)\nlongest_ms %.0f\n", seq, longest, what, longest * 1000);
+	printf("# %llu operations, longest %.1f s (%c)\n", seq, longest, what);
 	return rc ? 3 : 0;
 }
 

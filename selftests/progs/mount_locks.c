@@ -68,10 +68,11 @@ static void hear_nothing(unsigned ms)
 	OK(fcntl(steps[0], F_SETFL, 0));
 }
 
-/* long enough that who is about to wait does */
+/* spaces requests so that each order is tried; no result depends on it */
 #define SOON_US 200000
 
-CHECK(refused, "what one mount has granted alone keeps the other out, F_GETLK tells whose it is, and it is free after the release")
+CHECK(refused,
+      "what one mount has granted alone keeps the other out, F_GETLK tells whose it is, and it is free after the release")
 {
 	struct flock fl = { .l_type = F_RDLCK, .l_whence = SEEK_SET, .l_start = 0, .l_len = 0 };
 	int fd = make("f"), b = (int)OK(open(there("f"), O_RDWR));
@@ -112,7 +113,7 @@ CHECK(kinds, "so it is with flock and OFD locks, and with shared ones")
 	ERR2(set_lock(a, F_OFD_SETLK, F_WRLCK, 19, 1), EAGAIN, EACCES);
 	OK(close(a));
 	/* the kernel does not wait for a RELEASE: docs/semantics.md */
-	for (int i = 0; i < 200 && set_lock(b, F_OFD_SETLK, F_WRLCK, 0, 10); i++)
+	while (set_lock(b, F_OFD_SETLK, F_WRLCK, 0, 10))
 		usleep(10000);
 	OK(set_lock(b, F_OFD_SETLK, F_WRLCK, 0, 10));
 }
@@ -151,7 +152,8 @@ static pid_t waiter(const char *path)
 	});
 }
 
-CHECK(waiters, "who waits on either mount gets the lock, also when the other mount comes in between")
+CHECK(waiters,
+      "who waits on either mount gets the lock, also when the other mount comes in between")
 {
 	int fd = make("f");
 	pid_t pids[5];
@@ -160,8 +162,9 @@ CHECK(waiters, "who waits on either mount gets the lock, also when the other mou
 	OK(set_lock(fd, F_SETLK, F_WRLCK, 0, 1));
 	pids[0] = waiter("f");
 	pids[1] = waiter("f");
-	usleep(SOON_US);
-	EXPECT(!free_there("f", F_WRLCK, 0, 1));	/* they wait at the server from now on */
+	await_blocked(pids[0]);
+	await_blocked(pids[1]);
+	EXPECT(!free_there("f", F_WRLCK, 0, 1)); /* they wait at the server from now on */
 	pids[2] = waiter("f");
 	pids[3] = waiter(there("f"));
 	pids[4] = waiter(there("f"));
@@ -179,7 +182,8 @@ static void on_alarm(int sig)
 	(void)sig;
 }
 
-CHECK(signals, "a signal ends a wait that began on this mount alone, before and after the other one came; so does SIGKILL")
+CHECK(signals,
+      "a signal ends a wait that began on this mount alone, before and after the other one came; so does SIGKILL")
 {
 	int fd = make("f");
 
@@ -199,7 +203,8 @@ CHECK(signals, "a signal ends a wait that began on this mount alone, before and 
 		});
 		pids[1] = waiter("f");
 		hear('w');
-		usleep(SOON_US);
+		await_blocked(pids[0]);
+		await_blocked(pids[1]);
 		if (comes)
 			EXPECT(!free_there("f", F_WRLCK, 0, 1));
 		OK(kill(pids[0], SIGALRM));
@@ -211,18 +216,19 @@ CHECK(signals, "a signal ends a wait that began on this mount alone, before and 
 	EXPECT(free_there("f", F_WRLCK, 0, 0));
 }
 
-CHECK(killed, "a process that is killed leaves no lock, whether the other mount waits for it or comes later")
+CHECK(killed,
+      "a process that is killed leaves no lock, whether the other mount waits for it or comes later")
 {
 	make("f");
 	OK(pipe(steps));
 	for (int waits = 0; waits < 2; waits++) {
 		pid_t next = 0, pid = CHILD({
-			int fd = OK(open("f", O_RDWR));
+					int fd = OK(open("f", O_RDWR));
 
-			OK(set_lock(fd, F_SETLK, F_WRLCK, 0, 100));
-			tell('h');
-			pause();
-		});
+					OK(set_lock(fd, F_SETLK, F_WRLCK, 0, 100));
+					tell('h');
+					pause();
+				});
 
 		hear('h');
 		if (waits) {
@@ -272,9 +278,11 @@ static void go(const struct party *p)
 	usleep(SOON_US);
 }
 
-CHECK(deadlock, "a circle of waits is found, whichever way it goes through the mounts, and in whatever order it closes")
+CHECK(deadlock,
+      "a circle of waits is found, whichever way it goes through the mounts, and in whatever order it closes")
 {
-	static const int orders[][3] = { { 0, 1, 2 }, { 0, 2, 1 }, { 1, 0, 2 }, { 1, 2, 0 }, { 2, 0, 1 }, { 2, 1, 0 } };
+	static const int orders[][3] = { { 0, 1, 2 }, { 0, 2, 1 }, { 1, 0, 2 },
+					 { 1, 2, 0 }, { 2, 0, 1 }, { 2, 1, 0 } };
 	char names[3][64], z[4096], x[4096];
 
 	OK(pipe(steps));
@@ -321,7 +329,10 @@ static void raise_counter(enum filelock kind)
 		pids[i] = CHILD({
 			int f2 = OK(open(i < HERE ? "f" : there("f"), O_RDWR));
 
-			for (int j = 0; i < HERE ? __atomic_load_n(&all->done, __ATOMIC_SEQ_CST) < THERE : j < BURSTS * EACH; j++) {
+			for (int j = 0;
+			     i < HERE ? __atomic_load_n(&all->done, __ATOMIC_SEQ_CST) < THERE :
+					j < BURSTS * EACH;
+			     j++) {
 				if (i >= HERE && j % EACH == 0)
 					usleep(1200000);
 				raise_locked(f2, kind);
@@ -336,7 +347,8 @@ static void raise_counter(enum filelock kind)
 	IS(n, all->raised);
 	printf("# %d times\n", n);
 }
-CHECK(counter_flock, "a counter that processes of both mounts raise at full speed under flock ends exact")
+CHECK(counter_flock,
+      "a counter that processes of both mounts raise at full speed under flock ends exact")
 {
 	raise_counter(BY_FLOCK);
 }

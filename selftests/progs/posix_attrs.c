@@ -4,6 +4,7 @@
  * away, sticky and set-gid directories, ACLs and their inheritance, access by other users, statfs.
  */
 #include "prog.h"
+#include "selftests/lib/kernel_probe.h"
 
 #include <acl/libacl.h>
 #include <linux/capability.h>
@@ -175,7 +176,7 @@ CHECK(fallocate_setid, "fallocate by an unprivileged process takes the set-id bi
 		if (fallocate(OK(open("f", O_RDWR)), 0, 0, 8192) && errno == EOPNOTSUPP)
 			_exit(0);
 	});
-	if (stat_of("f").st_size == 1)
+	if (stat_of("f").st_size == 1 && !on_fuse("."))
 		SKIP("no fallocate here");
 	IS(perm("f"), 0777);
 	OK(chmod("f", 06777));
@@ -705,8 +706,9 @@ CHECK(btime, "the birth time, where there is one, does not change and is not bef
 
 	put_file("f", "x");
 	OK(syscall(SYS_statx, AT_FDCWD, "f", 0, STATX_BTIME | STATX_BASIC_STATS, &a));
-	if (!(a.stx_mask & STATX_BTIME))
+	if (on_fuse(".") ? !cfs_kernel_has(CFS_KERNEL_FUSE_STATX) : !(a.stx_mask & STATX_BTIME))
 		SKIP("no birth time here");
+	EXPECT(a.stx_mask & STATX_BTIME);
 	EXPECT(a.stx_btime.tv_sec >= time(NULL) - 60);
 	tick();
 	put_file("f", "longer");

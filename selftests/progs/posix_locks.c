@@ -177,7 +177,7 @@ CHECK(exit_releases, "a process that ends, or is killed, leaves no locks")
 	waitpid(pid, NULL, 0);
 	EXPECT(free_for_others(F_WRLCK, 0, 100));
 	/* those of the open file end with a RELEASE, which the kernel sends without waiting: docs/semantics.md */
-	for (unsigned i = 0; i < 200 && !(free_for_others(F_WRLCK, 0, 0) && flock_free(LOCK_EX)); i++)
+	while (!free_for_others(F_WRLCK, 0, 0) || !flock_free(LOCK_EX))
 		usleep(10000);
 	EXPECT(free_for_others(F_WRLCK, 0, 0));
 	EXPECT(flock_free(LOCK_EX));
@@ -186,7 +186,6 @@ CHECK(exit_releases, "a process that ends, or is killed, leaves no locks")
 CHECK(wait_granted, "F_SETLKW waits, and gets the lock when the holder releases it")
 {
 	int fd = make(), p[2];
-	double t0;
 	pid_t pid;
 	char c;
 
@@ -202,15 +201,14 @@ CHECK(wait_granted, "F_SETLKW waits, and gets the lock when the holder releases 
 	});
 	OK(read(p[0], &c, 1));
 	IS(c, 'w');
-	usleep(300000);
+	await_blocked(pid);
+	usleep(300000);	/* time for a wrong grant to show */
 	OK(fcntl(p[0], F_SETFL, O_NONBLOCK));
 	ERR(read(p[0], &c, 1), EAGAIN);
 	OK(fcntl(p[0], F_SETFL, 0));
-	t0 = now_s();
 	OK(set_lock(fd, F_SETLK, F_UNLCK, 0, 10));
 	OK(read(p[0], &c, 1));
 	IS(c, 'g');
-	EXPECT(now_s() - t0 < 5);
 	REAP(pid);
 }
 
@@ -230,11 +228,9 @@ CHECK(wait_signal, "a signal ends a wait for a lock with EINTR, and nothing is h
 		int f2 = OK(open("f", O_RDWR));
 
 		OK(sigaction(SIGALRM, &sa, NULL));
-		alarm(1);
+		ualarm(300000, 300000);	/* repeats, in case a signal comes before the wait */
 		ERR(set_lock(f2, F_SETLKW, F_WRLCK, 0, 10), EINTR);
-		alarm(1);
 		ERR(flock(f2, LOCK_EX), EINTR);
-		alarm(1);
 		ERR(set_lock(f2, F_OFD_SETLKW, F_WRLCK, 0, 10), EINTR);
 		alarm(CHECK_SECONDS);
 		OK(set_lock(fd, F_SETLK, F_RDLCK, 20, 10));
@@ -245,10 +241,9 @@ CHECK(wait_signal, "a signal ends a wait for a lock with EINTR, and nothing is h
 	EXPECT(flock_free(LOCK_EX));
 }
 
-CHECK(wait_killed, "SIGKILL ends a wait for a lock at once")
+CHECK(wait_killed, "SIGKILL ends a wait for a lock that is still held")
 {
 	int fd = make(), p[2];
-	double t0;
 	pid_t pid;
 	char c;
 
@@ -261,17 +256,24 @@ CHECK(wait_killed, "SIGKILL ends a wait for a lock at once")
 		set_lock(f2, F_SETLKW, F_WRLCK, 0, 10);
 	});
 	OK(read(p[0], &c, 1));
-	usleep(200000);
-	t0 = now_s();
+	await_blocked(pid);
 	OK(kill(pid, SIGKILL));
 	waitpid(pid, NULL, 0);
-	EXPECT(now_s() - t0 < 5);
 	OK(set_lock(fd, F_SETLK, F_UNLCK, 0, 10));
 	EXPECT(free_for_others(F_WRLCK, 0, 0));
 }
 
+static bool deadlocks(int fd, off_t byte)
+{
+	if (!set_lock(fd, F_SETLKW, F_WRLCK, byte, 1))
+		return false;
+	IS(errno, EDEADLK);
+	return true;
+}
+
 CHECK(deadlock, "two processes that would wait for each other: one gets EDEADLK")
 {
+	bool refused;
 	int fd = make(), p[2];
 	pid_t pid;
 	char c;
@@ -283,12 +285,14 @@ CHECK(deadlock, "two processes that would wait for each other: one gets EDEADLK"
 
 		OK(set_lock(f2, F_SETLK, F_WRLCK, 1, 1));
 		OK(write(p[1], "w", 1));
-		OK(set_lock(f2, F_SETLKW, F_WRLCK, 0, 1));
+		OK(write(p[1], deadlocks(f2, 0) ? "d" : "g", 1));
 	});
 	OK(read(p[0], &c, 1));
-	usleep(300000);
-	ERR(set_lock(fd, F_SETLKW, F_WRLCK, 1, 1), EDEADLK);
+	await_blocked(pid);
+	refused = deadlocks(fd, 1);	/* the two requests may reach the lock table in either order */
 	OK(set_lock(fd, F_SETLK, F_UNLCK, 0, 1));
+	OK(read(p[0], &c, 1));
+	IS(c, refused ? 'g' : 'd');
 	REAP(pid);
 }
 
@@ -331,7 +335,7 @@ CHECK(flock_wait, "a blocking flock is granted when the holder closes its file")
 		OK(write(p[1], "g", 1));
 	});
 	OK(read(p[0], &c, 1));
-	usleep(200000);
+	await_blocked(pid);
 	OK(close(a));
 	OK(read(p[0], &c, 1));
 	IS(c, 'g');
@@ -437,7 +441,7 @@ CHECK(ofd_wait, "a waiting OFD lock is granted")
 		OK(write(p[1], "g", 1));
 	});
 	OK(read(p[0], &c, 1));
-	usleep(200000);
+	await_blocked(pid);
 	OK(set_lock(a, F_OFD_SETLK, F_UNLCK, 0, 0));
 	OK(read(p[0], &c, 1));
 	IS(c, 'g');

@@ -35,7 +35,7 @@
 
 #define MAYBE_UNUSED __attribute__((unused))
 #define N_OF(a) (sizeof(a) / sizeof((a)[0]))
-#define CHECK_SECONDS slow(30)	/* of one check */
+#define CHECK_SECONDS slow(120)	/* of one check: detects a hang */
 #define EXIT_SKIP 77
 #define NOBODY 65534
 

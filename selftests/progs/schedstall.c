@@ -79,8 +79,8 @@ int main(void)
 	unsigned long before;
 	bool good = true, ended = false;
 
-	if (metas > THREADS_MAX || !cfs_sched_possible(why, sizeof(why))) {
-		printf("1..0 # SKIP %s\n", metas > THREADS_MAX ? "too many CPUs" : why);
+	if (metas > THREADS_MAX || access("/sys/kernel/sched_ext", F_OK)) {
+		printf("1..0 # SKIP %s\n", metas > THREADS_MAX ? "too many CPUs" : "the kernel has no sched_ext");
 		return 0;
 	}
 	if (cfs_sched_start(CFS_SCHED_EXT, why, sizeof(why), &sched)) {

@@ -47,19 +47,22 @@ static bool has_room(struct client_s *c)
 	return n > THREADS;
 }
 
-static void lock_here(struct client_s *c, struct thread *th, struct lock_lease *l, const struct cfs_held_lock *want)
+static void lock_here(struct client_s *c, struct thread *th, struct lock_lease *l,
+		      const struct cfs_held_lock *want)
 {
 	const struct inode *in = inode_of(l->ino);
 
 	if (l->returning || (want->kind != CFS_LOCK_UNLOCK && !client_live(c)))
 		return;
 	if (client_live(c) && !c->leaves && in->exists && in->lock_lease != c->session)
-		fail("client %u grants locks on inode %" PRIu64 ", which session %" PRIu64 " may", c->i, l->ino, in->lock_lease);
+		fail("client %u grants locks on inode %" PRIu64 ", which session %" PRIu64 " may",
+		     c->i, l->ino, in->lock_lease);
 	if (cfs_locktab_conflict(&l->tab, want))
 		return;
 	CFS_ASSERT(!cfs_locktab_set(&l->tab, want));
-	trace("client %u: owner %" PRIu64 " has lock %u of inode %" PRIu64 " from %" PRIu64 " to %" PRIu64 " by itself", c->i, want->owner,
-	      want->kind, l->ino, want->start, want->end);
+	trace("client %u: owner %" PRIu64 " has lock %u of inode %" PRIu64 " from %" PRIu64
+	      " to %" PRIu64 " by itself",
+	      c->i, want->owner, want->kind, l->ino, want->start, want->end);
 	th->has_locks = want->kind != CFS_LOCK_UNLOCK;
 	th->lock_ino = l->ino;
 	W->st.locks_here++;
@@ -84,7 +87,8 @@ void locks_ask(struct client_s *c, unsigned t, uint64_t ino)
 		b = CELLS - 1;
 		kind = CFS_LOCK_UNLOCK;
 	}
-	len = (uint32_t)body_lock(th->r.body, ino, t + 1, 8 * a, 8 * b + 7, kind, kind != CFS_LOCK_UNLOCK && pick(2));
+	len = (uint32_t)body_lock(th->r.body, ino, t + 1, 8 * a, 8 * b + 7, kind,
+				  kind != CFS_LOCK_UNLOCK && pick(2));
 	want = cfs_held_lock_of(q);
 	l = lease_find(c, ino);
 	if (l) {
@@ -93,8 +97,8 @@ void locks_ask(struct client_s *c, unsigned t, uint64_t ino)
 	}
 	if (kind != CFS_LOCK_UNLOCK && pick(3) && has_room(c) && !under_way(c, ino, false))
 		q->flags = CFS_LF_LEASE;
-	trace("client %u/%u: lock %u of inode %" PRIu64 " cells %u to %u%s%s", c->i, t, kind, ino, a, b, q->wait ? ", waits" : "",
-	      q->flags ? ", wants the lease" : "");
+	trace("client %u/%u: lock %u of inode %" PRIu64 " cells %u to %u%s%s", c->i, t, kind, ino,
+	      a, b, q->wait ? ", waits" : "", q->flags ? ", wants the lease" : "");
 	th->dir = 0;
 	th->lock_ino = ino;
 	th->cancelled = false;
@@ -111,7 +115,8 @@ void locks_answered(struct client_s *c, unsigned t, struct cfs_msg *msg)
 
 	memcpy(&q, th->r.body, sizeof(q));
 	th->job = JOB_NONE;
-	if (!status && cfs_le32_to_cpu(msg->hdr.body_len) == sizeof(struct cfs_lock_rep) && cfs_get_le32(msg->body)) {
+	if (!status && cfs_le32_to_cpu(msg->hdr.body_len) == sizeof(struct cfs_lock_rep) &&
+	    cfs_get_le32(msg->body)) {
 		struct lock_lease *l = c->locks;
 
 		while (l->ino)
@@ -141,7 +146,9 @@ static void tell(struct client_s *c, unsigned t, struct lock_lease *l)
 		q[n++].flags = CFS_LF_TELL;
 	}
 	if (l->told == l->tab.n)
-		q[n++] = (struct cfs_lock_req){ .ino = cfs_cpu_to_le64(l->ino), .kind = CFS_LOCK_RETURN, .flags = CFS_LF_TELL };
+		q[n++] = (struct cfs_lock_req){ .ino = cfs_cpu_to_le64(l->ino),
+						.kind = CFS_LOCK_RETURN,
+						.flags = CFS_LF_TELL };
 	th->ino = l->ino;
 	th->dir = 0;
 	th->job = JOB_TELL;
@@ -156,7 +163,8 @@ void locks_told(struct client_s *c, unsigned t, struct cfs_msg *msg)
 
 	th->job = JOB_NONE;
 	if (msg->hdr.status)
-		fail("client %u: telling the locks on inode %" PRIu64 " gives %u", c->i, th->ino, cfs_le32_to_cpu(msg->hdr.status));
+		fail("client %u: telling the locks on inode %" PRIu64 " gives %u", c->i, th->ino,
+		     cfs_le32_to_cpu(msg->hdr.status));
 	else if (q[th->r.len / sizeof(*q) - 1].kind == CFS_LOCK_RETURN)
 		lease_drop(l);
 	else

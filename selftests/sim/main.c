@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT */
+/* lane: gate */
+/* timeout: 900 */
 /*
- * main.c - the simulator: see docs/simulation.md. Without arguments it proves, for as many seeds as fit into a minute, that a
+ * main.c - the simulator: see docs/simulation.md. Without arguments it proves, for a fixed set of seeds, that a
  * server and several clients under faults keep the promises of docs/leases.md: linearizable metadata, each request exactly
  * once, exclusive leases, durability, no rotten byte, no leak; and that a seed replays exactly. TAP on stdout.
  */
@@ -10,7 +12,6 @@
 #include <time.h>
 
 #define DEFAULT_SEEDS	60u
-#define DEFAULT_SECONDS	35
 #define FULL_SEEDS	6u
 #define CLUSTER_SEEDS	8u	/* of three servers */
 #define POWERCUT_SEEDS	4u
@@ -28,7 +29,7 @@ static void usage(FILE *f)
 {
 	fputs("usage: sim [options]\n"
 	      "      --seed N      run this seed alone\n"
-	      "      --seeds N     run N seeds (default: as many as fit into 35 s, then a few with --full and --powercut)\n"
+	      "      --seeds N     run N seeds (default: 60, then a few with --full and --powercut)\n"
 	      "      --start N     the first of them (default 1)\n"
 	      "      --nodes N     servers, 1 to 5 (default 1)\n"
 	      "      --clients N   2 to 5 (default: by the seed)\n"
@@ -77,7 +78,6 @@ int main(int argc, char **argv)
 	uint64_t seed = 0, start = 1, seeds = 0, hash, again;
 	struct stats st;
 	unsigned test = 0, failed = 0;
-	double begin = seconds();
 	bool bad = false;
 	int c;
 
@@ -114,8 +114,6 @@ int main(int argc, char **argv)
 		seeds = 1;
 	}
 	for (uint64_t i = 0; i < (seeds ? seeds : DEFAULT_SEEDS); i++) {
-		if (!seeds && seconds() - begin > DEFAULT_SECONDS)
-			break;
 		failed += !one(++test, start + i, &o, &st, &hash);
 		if (i || seed)
 			continue;

@@ -2,6 +2,8 @@
 # The maps of the bpf tier are filled where no program can answer from them, too (-o bpf_mem=): a directory of which some
 # names were asked for is fetched whole; what another mount changes is not valid any more when its call returns. The
 # program itself is tested in the machine of selftests/vm/bpf.sh.
+# lane: vm
+# guest: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 # shellcheck source=selftests/lib/cluster.sh
@@ -15,6 +17,7 @@ present() {
 }
 kept() { table attrs | awk -v i="$1" '$1 == i && $4 == "valid" {n = 1} END {exit !n}'; }
 
+kernel_need bpf-iterators
 cluster_start
 cluster_mount w bpf=off
 mkdir w/d
@@ -24,7 +27,7 @@ cluster_umount w
 cluster_mount a bpf_mem=4M
 answers() { "$T_BIN/claudefs" status --all "$T_DIR/a" >status.txt 2>&1; } # when everything has been started
 wait_for 20 answers
-ls /sys/fs/bpf/claudefs/*-a/names >/dev/null 2>&1 || { cluster_end >/dev/null; skip_all "no tables here: $(sed -n '/^bpf:/,$p' status.txt | tr -s '\n ' ' ')"; }
+try "the mount creates its tables" ls /sys/fs/bpf/claudefs/*-a/names || { diag "$(cat status.txt)"; exit 1; }
 cluster_mount b
 stat a/d/f{1..4} >/dev/null
 try "a directory of which four names were asked for is fetched whole" wait_for 20 present f{1..60}

@@ -1,6 +1,7 @@
 #!/bin/bash
 # The frame of the tiers: options are checked, every tier has a state that status, doctor and the log agree on, =on of one that
 # does not work here fails the mount with its reason and leaves nothing, and the switch says what it cannot do.
+# lane: gate
 # timeout: 120
 # parallel: yes
 . "$T_TOP/selftests/lib/tap.sh"
@@ -33,13 +34,20 @@ cluster_umount a
 for tier in uring passthrough bpf; do
 	mkdir -p "$T_DIR/on-$tier" "$T_DIR/cache-on"
 	used=$(doctor $tier used) why=$(doctor $tier kernel)
-	if [ "$used" = True ]; then
-		skip "works on this machine: $why" "$tier=on fails where it does not work"
+	if kernel_allows $tier; then
+		cluster_mount a "$tier=on"
+		is "$used $(state $tier state)" "True on" "$tier=on works where the kernel allows it, as doctor says"
+		cluster_umount a
 		continue
 	fi
 	out=$(timeout 30 "$T_BIN/claudefs" mount -o "$tier=on,cachedir=$T_DIR/cache-on" "$CLUSTER_ADDR" "$T_DIR/on-$tier" 2>&1)
 	is "$? $out" "32 claudefs: option '$tier=on': $why" "$tier=on fails with the reason that doctor gives"
 	if cluster_mounted "$T_DIR/on-$tier"; then not_ok "and nothing is mounted"; else ok "and nothing is mounted"; fi
 done
+# Passthrough needs a cache file system with holes, so ramfs shows its refusal on any kernel.
+mount -t ramfs none "$T_DIR/cache-on"
+cleanup umount -l "$T_DIR/cache-on"
+out=$(timeout 30 "$T_BIN/claudefs" mount -o "passthrough=on,cachedir=$T_DIR/cache-on" "$CLUSTER_ADDR" "$T_DIR/on-passthrough" 2>&1)
+like "$? $out" "^32 claudefs: option 'passthrough=on': ." "passthrough=on fails with a reason on an unsuitable cache"
 cluster_end
 done_testing

@@ -3,6 +3,8 @@
 # may even be stopped; random operations on one give the right bytes; its attributes, holes and locks are as of any file; the kill
 # switch leaves open files alone; the death of the client leaves nothing behind; all other files go the ordinary way, and scratch files,
 # too, where the cache has no room for them.
+# lane: gate
+# parallel: yes
 # timeout: 180
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
@@ -16,10 +18,11 @@ tier() { status "d['tiers']['passthrough'].get('$1')"; }
 requests() { status "[d['fuse'].get(k, 0) for k in ('read', 'write')]"; } # of file data, so far
 cached_files() { find "$T_DIR/cache-a" -type f | wc -l; }
 
+kernel_need fuse-passthrough
 cluster_start
 cluster_mount a
 wait_for 10 eval '[ "$(tier state 2>/dev/null)" ]' # the control socket comes last
-[ "$(tier state)" = on ] || skip_all "passthrough is $(tier state): $(tier why)"
+is "$(tier state)" on "passthrough starts" || { diag "$(tier why)"; exit 1; }
 
 # fsx opens its file by name, again and again, also with O_DIRECT: here the name of an open file without one
 cat >"$T_DIR/scratch.py" <<'END'
@@ -160,7 +163,7 @@ if [ "$(tier state)" = on ]; then
 	tap_from python3 "$T_DIR/scratch.py" "$T_DIR/b" "$T_PROGS/fsx" --seed 5 --ops 500 --size 20000
 	is "$(tier files) $(tier no_room)" "1 1" "a new scratch file does not go to a cache that is nearly full"
 else
-	skip "passthrough is $(tier state): $(tier why)" "scratch files on a full cache"
+	not_ok "passthrough starts with a cache on tmpfs" "$(tier state): $(tier why)"
 fi
 cluster_end
 done_testing

@@ -2,6 +2,7 @@
 # FUSE over io_uring: where it is off the mount says so and works; where it is on, all requests come by rings, and POSIX checks, the
 # model and two contending mounts give what they give without it. More callers wait for locks than a queue has threads, on
 # one CPU, and nobody else is kept waiting. Unmount, SIGTERM with open files, kill -9 and an abort by the kernel end as they should.
+# lane: gate
 # timeout: 300
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
@@ -63,10 +64,12 @@ is $missed 0 "all the others get the lock"
 
 # ---- ends -------------------------------------------------------------------------------------------------
 cluster_umount b
-ok "unmounted"
+is "${cluster_problems[*]}" "" "unmounted: the client exits with status 0"
+fails "and the mount is gone" cluster_mounted "$T_DIR/b"
 open_files a
 kill -TERM "$(cluster_pid a)"
-sleep 0.3
+detached() { ! cluster_mounted "$T_DIR/a"; }
+try "SIGTERM detaches the mount" wait_for 60 detached
 exec {held}>&-
 cluster_reap a 0
 cluster_forget a
@@ -74,9 +77,9 @@ try "SIGTERM with an open file: the client ends when it is closed" [ ${#cluster_
 
 uring_with Y cluster_mount a uring=on
 echo 1 >"$T_DIR/a/x" && sync "$T_DIR/a/x"
-while cat "$T_DIR/a/x" && touch "$T_DIR/a/y" && rm "$T_DIR/a/y"; do :; done >/dev/null 2>&1 &
+while cat "$T_DIR/a/x" && touch "$T_DIR/a/y" && rm "$T_DIR/a/y"; do : >"$T_DIR/busy"; done >/dev/null 2>&1 &
 busy=$!
-sleep 0.3
+try "a process keeps the mount busy" wait_for 60 test -e "$T_DIR/busy"
 cluster_kill9 a
 wait_for 20 tap_gone $busy && ok "kill -9: who is in a call gets an error" || not_ok "kill -9: who is in a call gets an error"
 kill -KILL $busy 2>/dev/null

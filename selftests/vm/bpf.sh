@@ -1,6 +1,7 @@
 #!/bin/bash
 # The bpf tier on Debian's newest kernel, with the module that `make kmod` builds for it: what was seen is answered in the
 # kernel without the daemon, stays right between mounts and while everything around it ends. One boot.
+# lane: vm
 # timeout: 1200
 # net: host
 # shellcheck source=selftests/lib/tap.sh

@@ -1,5 +1,6 @@
 #!/bin/bash
 # The bpf tier where it could break: full maps, epochs at their end, fork, the module going and coming while somebody asks.
+# lane: vm
 # timeout: 1200
 # net: host
 # shellcheck source=selftests/lib/tap.sh

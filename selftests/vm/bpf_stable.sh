@@ -1,6 +1,7 @@
 #!/bin/bash
 # The bpf tier, as in bpf.sh, on the kernel that Debian 13 is shipped with, 6.12: fs/fuse and the module's ways into it are
 # others there.
+# lane: vm
 # timeout: 1200
 # net: host
 # shellcheck source=selftests/lib/tap.sh

@@ -1,5 +1,6 @@
 #!/bin/bash
 # The kernel's NFS server exports a mount: who installs nothing has the same files.
+# lane: vm
 # timeout: 900
 # parallel: yes
 # net: host

@@ -1,6 +1,7 @@
 #!/bin/bash
 # The NVMe back end in the test machine: identification, formats refused, all kinds of requests on blocks of 512 and 4096
 # bytes, polled rings, stores on plain and zoned namespaces, media errors by name.
+# lane: vm
 # timeout: 900
 # parallel: yes
 # net: host

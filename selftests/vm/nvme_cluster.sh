@@ -1,6 +1,7 @@
 #!/bin/bash
 # A cluster of one on two NVMe namespaces, with blocks of 4096 and of 512 bytes, in the test machine: real programs on the mount,
 # kill -9 of the server, drives that are pulled and put back.
+# lane: vm
 # timeout: 900
 # net: host
 # shellcheck source=selftests/lib/tap.sh

@@ -2,6 +2,7 @@
 # Drives behind a network: the kernel's NVMe target over loop, TCP and RDMA as drives of a server. Under load controllers are
 # reset, connections and namespaces go away and come back, controllers are removed, the server is killed; then namespaces
 # come back with other block sizes, shrunk, or formatted anew. Nothing acknowledged is lost, and errors are clear.
+# lane: vm
 # timeout: 1300
 # net: host
 # shellcheck source=selftests/lib/tap.sh

@@ -4,6 +4,7 @@
 # Booted again, everything acknowledged is there and fsck finds nothing wrong: on the drives as the dead QEMU left them
 # ("killed": nothing lost but what was under way), and as a volatile write cache may leave them ("cut": what was
 # not flushed is kept, lost or torn sector by sector, see selftests/progs/powercut.c).
+# lane: vm
 # timeout: 1200
 # net: host
 # shellcheck source=selftests/lib/tap.sh
@@ -13,7 +14,7 @@
 # shellcheck source=selftests/lib/vm.sh
 . "$T_TOP/selftests/lib/vm.sh"
 vm_need 7
-seed=${T_SEED:-$((RANDOM * 32768 + RANDOM))}
+seed=$T_SEED
 diag "T_SEED=$seed repeats what the write caches lost"
 mkdir "$T_DIR/share"
 guest=$T_TOP/selftests/vm/guest/power.sh

@@ -2,6 +2,7 @@
 # The server's scheduler (sched_ext, bpf/meta_sched.bpf.c) on Debian's newest kernel: claudefsd loads it for its own threads only; when it is
 # taken away or the server ends, the default class has all threads; and requests wait less under it while bulk work
 # takes every CPU, which costs bulk work next to nothing.
+# lane: vm
 # timeout: 900
 # net: host
 # shellcheck source=selftests/lib/tap.sh

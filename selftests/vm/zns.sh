@@ -2,6 +2,7 @@
 # A server on a zoned NVMe drive: real programs; filled to the last zone, deleted and filled again (T_LONG=1: ten times), and
 # cleaning under load; then the machine stops dead in the middle of writes, and everything acknowledged is there when it is up again. (It is the
 # guest that restarts, with its drive: zns_killed.sh has a machine that dies.)
+# lane: vm
 # timeout: 1200
 # net: host
 # shellcheck source=selftests/lib/tap.sh

@@ -2,6 +2,7 @@
 # A server's machine is killed in the middle of writes to a zoned NVMe drive (SIGKILL to QEMU), twice (T_LONG=1: twelve times), and booted again:
 # fsck finds nothing wrong, and everything acknowledged in any of its lives is there. QEMU forgets the zones' write pointers when
 # its process ends; so the drive belongs to another machine, which lends it (NVMe over TCP) and lives on.
+# lane: vm
 # timeout: 1800
 # net: host
 # shellcheck source=selftests/lib/tap.sh

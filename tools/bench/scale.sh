@@ -55,7 +55,7 @@ empty=$(mem "$server" RssAnon)
 per=$((files / 16))
 "$bin/mdbench" -d "$dir/mnt/e" -t 16 -n $((per * 9 / 10)) -p mkdir,create >"$dir/md.log"
 "$bin/mdbench" -d "$dir/mnt/w" -t 16 -n $((per / 10)) -s 8192 -p mkdir,write >>"$dir/md.log"
-sync -f "$dir/mnt"
+find "$dir/mnt/w" -type f -exec sync {} +
 inodes=$(figure inodes) objects=$(figure objects)
 anon=$(mem "$server" RssAnon) file=$(mem "$server" RssFile) c_anon=$(mem "$client" RssAnon)
 index=$(figure index_bytes) db=$(figure db_bytes)

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: MIT
+/* lane: gate */
 /*
  * test_fuse_answer.c - the twin: the body that answers FUSE requests in the kernel (bpf/fuse_answer.h), compiled for user
  * space over maps that are tables. Proves: answers are the daemon's own, byte for byte where it counts; what does

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: MIT
+/* lane: gate */
 /*
  * Proves, with real BPF maps, that they follow the dcache: what it keeps is there, with the epoch that its directory has
  * there; what it drops is gone when the call returns; what it refuses never gets in; evicting a directory ends its

@@ -1,4 +1,6 @@
 // SPDX-License-Identifier: MIT
+/* lane: gate,vm */
+/* guest: yes */
 /*
  * test_bpf_maps.c - proves that the tables in the BPF file system say what stands in the maps and whether it counts (epoch, floor,
  * deadline), that names which would break a line cannot, that memory stays below its ceiling, that nothing is left at the end, and that
@@ -8,6 +10,7 @@
 
 #include "base/base.h"
 #include "rpc/conn.h"
+#include "selftests/lib/kernel_probe.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -45,16 +48,15 @@ static struct cfs_bpf_maps *make(const char *where, uint64_t mem, bool tables)
 {
 	struct cfs_bpf_maps *m = NULL;
 	char why[256] = "";
-	int rc = cfs_bpf_maps_create(where, mem, &m, why, sizeof(why));
+	bool iterators = cfs_kernel_has(CFS_KERNEL_BPF_ITERATORS);
+	int rc;
 
-	if (rc == -EPERM || rc == -EOPNOTSUPP || rc == -ESRCH || (!rc && why[0] && (tables || !strstr(why, "BPF iterators")))) {
-		print_message("skipped: %s\n", why);
-		cfs_bpf_maps_destroy(m);
+	if (!cfs_kernel_has(CFS_KERNEL_BPF_MAPS) || (tables && !iterators))
 		skip();
-	}
-	if (rc)
-		fail_msg("%s", why);
+	rc = cfs_bpf_maps_create(where, mem, &m, why, sizeof(why));
 	live[live[0] ? 1 : 0] = m;
+	if (rc || (iterators && why[0]))
+		fail_msg("%s", why);
 	return m;
 }
 

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* lane: gate */
 /*
  * test_cachefile.c - proves that cached bytes come back from memory, from files, from behind the host's largest offset, and
  * with far more files than descriptors; that a file which somebody else has stays the same one; that small files make no host files; and that nothing is left behind.

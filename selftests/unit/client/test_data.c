@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* lane: gate */
 /*
  * test_data.c - proves that cfs_data gives back the bytes that were written, whatever lies between: two clients do random
  * reads, writes, truncations, fsyncs, recalls and evictions on a few files and are compared with plain byte arrays, also
@@ -313,7 +314,7 @@ static void test_many_small(void **state)
 	assert_int_equal(fake.n_open, 0);
 	assert_int_equal(fake.n_commit, 0);
 	cfs_data_kick(cfs_data_ctx_of(&fake.clients[0]));
-	for (unsigned i = 0; i < 500 && fake_count(&fake.n_commit_items) < N; i++)
+	for (unsigned i = 0; i < 6000 && fake_count(&fake.n_commit_items) < N; i++)
 		usleep(10000);
 	assert_int_equal(fake.n_commit_items, N);
 	assert_true(fake.n_commit <= N / 256 + 4);
@@ -874,7 +875,7 @@ static void wait_inodes(unsigned n)
 {
 	struct cfs_data_stat st;
 
-	for (unsigned i = 0; i < 100; i++) {
+	for (unsigned i = 0; i < 6000; i++) {
 		cfs_data_stat(&fake.clients[0], &st);
 		if (st.inodes == n)
 			break;
@@ -1587,7 +1588,7 @@ static void test_background(void **state)
 	fake_start(2, &p);
 	d = fake_get(2, 1);
 	must_write(d, "by itself", 9, 0);
-	for (unsigned i = 0; i < 200 && !fake_count(&fake.n_commit); i++)
+	for (unsigned i = 0; i < 6000 && !fake_count(&fake.n_commit); i++)
 		usleep(10000);
 	assert_int_equal(fake.n_commit, 1);
 	cfs_data_put(d);

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* lane: gate */
 /*
  * test_data_old.c - proves that bytes which outlive their lease (client/data/data_old.c) are used again where the file is what it was, and only there:
  * after others wrote, truncated, made holes; after this client wrote before it knew; and that they go when room is wanted.

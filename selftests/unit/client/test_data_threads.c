@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* lane: gate */
 /*
  * test_data_threads.c - proves that two clients under load neither deadlock nor show old bytes. Each client has a small
  * model of the kernel's page cache above cfs_data: pages are locked while a READ or WRITE is under way, hits ask

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: MIT
+/* lane: gate */
 /*
  * Proves that the name and attribute cache gives out what was put in, forgets exactly what a break names, takes
  * nothing that a break touched since it was asked for, knows what the kernel may still hold, and stays in its bound.

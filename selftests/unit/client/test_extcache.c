@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* lane: gate */
 /*
  * test_extcache.c - proves that the extent cache says of every byte what the server last said: random replies are
  * compared with an array that has, for each byte, unknown, hole, or (object, offset); and that lies are refused.

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* lane: gate */
 /* fhtab: numbers are never 0, never mean two things, and what another process gave is kept beside what is given here. */
 #include "client/core/fhtab.h"
 

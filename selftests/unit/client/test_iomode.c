@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* lane: gate */
 /*
  * test_iomode.c - proves that whatever order files of an inode are opened and closed in, no open is answered in a way that the
  * kernel would refuse (its rules are written down here once more), and that passthrough begins with the first open file only.

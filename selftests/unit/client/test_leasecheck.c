@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: MIT
+/* lane: gate */
 /*
  * Proves that a reply's valid bits are refused exactly when a break that touches them came after the request
  * was sent: by name, by directory, by inode, by loss of the session, and whenever the ring has lapped.

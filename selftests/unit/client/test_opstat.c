@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: MIT
+/* lane: gate */
 /*
  * test_opstat.c - proves that requests are counted exactly by many threads at once, and that opcodes out of range are harmless.
  */

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* lane: gate */
 /*
  * test_rangeset.c - proves that a range set is the set of bytes it was told to be: random additions and removals are
  * compared with a bitmap, and the invariants (sorted, apart, counted) hold after each.

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: MIT
+/* lane: gate */
 /*
  * Proves that a client of which no thread asks anything finds the leader again by itself: when it comes to a server that led once, says so, and
  * refuses to hear what the client holds; and when the leader is one that it was never told of, and that only those know who do not lead.
@@ -15,14 +16,14 @@
 #include <string.h>
 #include <cmocka.h>
 
-#define LEASE_MS	400u
-#define PATIENCE_MS	60000u
+#define LEASE_MS 400u
+#define PATIENCE_MS 60000u
 
 static struct node {
-	uint64_t epoch;			/* atomic */
-	bool leads;			/* atomic */
-	bool tells;			/* atomic: its map has the second server */
-	unsigned reclaims;		/* atomic: that it was sent */
+	uint64_t epoch; /* atomic */
+	bool leads; /* atomic */
+	bool tells; /* atomic: its map has the second server */
+	unsigned reclaims; /* atomic: that it was sent */
 } nodes[2];
 static struct cfs_loop *loop;
 static char addr[2][32];
@@ -52,15 +53,17 @@ static uint32_t answer(struct node *n, uint16_t opcode, void *body, uint32_t *re
 {
 	uint64_t epoch = __atomic_load_n(&n->epoch, __ATOMIC_SEQ_CST);
 
-#define REPLY(type, ...) (*ret_len = sizeof(type), memcpy(body, &(type){ __VA_ARGS__ }, sizeof(type)))
+#define REPLY(type, ...) \
+	(*ret_len = sizeof(type), memcpy(body, &(type){ __VA_ARGS__ }, sizeof(type)))
 	if (opcode == CFS_OP_HELLO) {
-		REPLY(struct cfs_hello_rep, .version = cfs_cpu_to_le32(CFS_WIRE_VERSION), .lease_ms = cfs_cpu_to_le32(LEASE_MS),
+		REPLY(struct cfs_hello_rep, .version = cfs_cpu_to_le32(CFS_WIRE_VERSION),
+		      .lease_ms = cfs_cpu_to_le32(LEASE_MS),
 		      .leader_epoch = cfs_cpu_to_le64(epoch));
 		return 0;
 	}
 	if (opcode == CFS_OP_RECLAIM)
 		__atomic_add_fetch(&n->reclaims, 1, __ATOMIC_SEQ_CST);
-	if (opcode == CFS_OP_MAP) {	/* who does not lead knows it, too */
+	if (opcode == CFS_OP_MAP) { /* who does not lead knows it, too */
 		map(n, body, ret_len);
 		return 0;
 	}
@@ -68,7 +71,8 @@ static uint32_t answer(struct node *n, uint16_t opcode, void *body, uint32_t *re
 		return CFS_E_NOTLEADER;
 	switch (opcode) {
 	case CFS_OP_SESSION_OPEN:
-		REPLY(struct cfs_session_open_rep, .session = cfs_cpu_to_le64(1), .slots = cfs_cpu_to_le32(8));
+		REPLY(struct cfs_session_open_rep, .session = cfs_cpu_to_le64(1),
+		      .slots = cfs_cpu_to_le32(8));
 		break;
 	case CFS_OP_HEARTBEAT:
 		REPLY(struct cfs_heartbeat_rep, .leader_epoch = cfs_cpu_to_le64(epoch));
@@ -85,7 +89,8 @@ static void on_msg(struct cfs_conn *conn, struct cfs_msg *msg)
 	uint64_t body[16];
 	struct cfs_send s = { .body = body };
 
-	cfs_hdr_init_reply(&s.hdr, &msg->hdr, answer(conn->user, cfs_le16_to_cpu(msg->hdr.opcode), body, &s.body_len));
+	cfs_hdr_init_reply(&s.hdr, &msg->hdr,
+			   answer(conn->user, cfs_le16_to_cpu(msg->hdr.opcode), body, &s.body_len));
 	if (cfs_conn_send(conn, &s))
 		cfs_conn_close(conn);
 }
@@ -105,7 +110,8 @@ static void *serve(void *arg)
 	assert_int_equal(cfs_loop_create(64, &loop), 0);
 	for (unsigned i = 0; i < 2; i++) {
 		assert_int_equal(cfs_net_tcp_create(loop, NULL, &net[i]), 0);
-		assert_int_equal(net[i]->ops->listen(net[i], "127.0.0.1:0", &handler, &nodes[i]), 0);
+		assert_int_equal(net[i]->ops->listen(net[i], "127.0.0.1:0", &handler, &nodes[i]),
+				 0);
 		snprintf(addr[i], sizeof(addr[i]), "127.0.0.1:%u", cfs_net_tcp_port(net[i]));
 	}
 	pthread_barrier_wait(&listening);
@@ -118,7 +124,8 @@ static void *serve(void *arg)
 static void wait_for(struct cfs_client *c, uint64_t epoch)
 {
 	for (unsigned ms = 0; ms < PATIENCE_MS; ms += 10) {
-		if (__atomic_load_n(&c->leader_epoch, __ATOMIC_SEQ_CST) == epoch && cfs_client_live(c))
+		if (__atomic_load_n(&c->leader_epoch, __ATOMIC_SEQ_CST) == epoch &&
+		    cfs_client_live(c))
 			return;
 		poll(NULL, 0, 10);
 	}
@@ -134,7 +141,11 @@ static struct cfs_client *begin(unsigned n_servers)
 	pthread_barrier_init(&listening, NULL, 2);
 	assert_int_equal(pthread_create(&thread, NULL, serve, NULL), 0);
 	pthread_barrier_wait(&listening);
-	assert_int_equal(cfs_client_create(&(struct cfs_client_opts){ .servers = servers, .n_servers = n_servers, .cache_entries = 1000 }, &c), 0);
+	assert_int_equal(cfs_client_create(&(struct cfs_client_opts){ .servers = servers,
+								      .n_servers = n_servers,
+								      .cache_entries = 1000 },
+					   &c),
+			 0);
 	if (cfs_client_start(c, err, sizeof(err)))
 		fail_msg("%s", err);
 	return c;
@@ -162,7 +173,8 @@ static void test_led_once(void **state)
 
 	/* nobody leads for a while: it comes to the other one, which led before; then the first one does again */
 	__atomic_store_n(&nodes[0].leads, false, __ATOMIC_SEQ_CST);
-	for (unsigned ms = 0; ms < PATIENCE_MS && !__atomic_load_n(&nodes[1].reclaims, __ATOMIC_SEQ_CST); ms += 10)
+	for (unsigned ms = 0;
+	     ms < PATIENCE_MS && !__atomic_load_n(&nodes[1].reclaims, __ATOMIC_SEQ_CST); ms += 10)
 		poll(NULL, 0, 10);
 	assert_int_not_equal(__atomic_load_n(&nodes[1].reclaims, __ATOMIC_SEQ_CST), 0);
 	__atomic_store_n(&nodes[0].epoch, 6, __ATOMIC_SEQ_CST);
@@ -195,7 +207,8 @@ static void test_never_heard_of(void **state)
 
 int main(void)
 {
-	const struct CMUnitTest tests[] = { cmocka_unit_test(test_led_once), cmocka_unit_test(test_never_heard_of) };
+	const struct CMUnitTest tests[] = { cmocka_unit_test(test_led_once),
+					    cmocka_unit_test(test_never_heard_of) };
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

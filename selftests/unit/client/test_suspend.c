@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: MIT
+/* lane: gate */
 /*
  * Proves that after a suspend the kernel is taken to keep what it was told, though its time is over by the clock that went on: recalls
  * tell it of names and attributes again. What the client itself keeps stays; an answer that was on its way is not kept.

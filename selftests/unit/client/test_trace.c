@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: MIT
+/* lane: gate */
 /*
  * test_trace.c - proves that readers of the trace see every event once and in order, each at his own pace; that one who is too slow is told
  * exactly how many he lost; and that a wait ends with an event, with its time, and when it is woken.

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: MIT
+/* lane: gate */
 /*
  * test_bpf_shared.c - proves that latency buckets cover all times without gaps: every time is below its bucket's bound and not
  * below the one before, and bounds are at most a quarter apart. The same C is compiled into the BPF programs.

@@ -54,7 +54,7 @@ load() { # PREFIX: ends only with the machine
 	for name in file drive nvme; do up $name "${port[$name]}" || exit 1; done
 	for name in file drive nvme; do
 		for i in 0 1; do
-			"$T_PROGS/ackload" run --journal "/share/journal.$name.$i" --dir "$T_DIR/$name/$i" --seed $RANDOM$i &
+			"$T_PROGS/ackload" run --journal "/share/journal.$name.$i" --dir "$T_DIR/$name/$i" --seed "$T_SEED$i" &
 		done
 	done
 	noise &

@@ -136,6 +136,7 @@ acked=$(grep -c ^E $journal)
 # ---- and then there is no power, for the machine: its own drive goes on with what it has
 cp "$T_DIR/claudefsd.conf" /share/ && : >/share/second
 echo "# the machine stops dead after $acked operations"
+done_testing
 sleep 0.5
 echo b >/proc/sysrq-trigger
 sleep 60

@@ -48,6 +48,7 @@ if [ "${3-}" = last ]; then
 	done_testing
 	exit
 fi
+done_testing
 for ((i = 0;; i = (i + 1) % 8)); do # unacknowledged writes beside it
 	head -c 300k /dev/zero >"$T_DIR/a/noise$i"
 	sleep 0.5

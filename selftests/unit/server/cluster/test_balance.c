@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* lane: gate */
 /*
  * test_balance.c - proves when objects move to other groups of targets, and to which: not while all are about as full; from full to empty, and
  * never to or from a target that is away or leaves.
@@ -59,7 +60,8 @@ static int teardown(void **state)
 
 static struct cfs_oid object_in(uint32_t pg)
 {
-	return (struct cfs_oid){ .owner = cfs_cpu_to_le64(1), .seq = cfs_cpu_to_le64((uint64_t)pg << CFS_OID_PG_SHIFT | 7) };
+	return (struct cfs_oid){ .owner = cfs_cpu_to_le64(1),
+				 .seq = cfs_cpu_to_le64((uint64_t)pg << CFS_OID_PG_SHIFT | 7) };
 }
 
 static bool has(uint32_t pg, uint32_t id)
@@ -109,7 +111,8 @@ static void test_away(void **state)
 		struct cfs_oid oid = object_in(pg);
 
 		assert_false(cfs_balance_moves(&b, &oid) && (has(pg, 4) || has(pg, 3)));
-		assert_true(has(cfs_balance_group(&b, pg), 3) && !has(cfs_balance_group(&b, pg), 4));
+		assert_true(has(cfs_balance_group(&b, pg), 3) &&
+			    !has(cfs_balance_group(&b, pg), 4));
 	}
 	/* nothing may be written anywhere */
 	for (unsigned i = 0; i < 3; i++)

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* lane: gate */
 /*
  * Proves of checkpoints (server/cluster/checkpoint.h), on the simulator's disk and a real store and
  * state: a copy of the state comes back key by key; taking goes on while entries are applied; old

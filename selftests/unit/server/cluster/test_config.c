@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* lane: gate */
 /*
  * Proves of claudefsd's configuration: the documented keys are read, what is wrong is refused in
  * one line that names file and line, options win over the file, and an address that nobody can

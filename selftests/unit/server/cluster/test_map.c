@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* lane: gate */
 /*
  * Proves of the cluster map: what is encoded comes back, placement covers all targets with distinct
  * copies, a target that joins later gets groups of its own and changes no other, a server that leaves is replaced in its groups and

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* lane: gate */
 /*
  * timeout: 300 Proves of whole nodes (server/cluster/node.h), in the simulator's time, network and
  * disks, with a client that asks again, with the same slot and seq, until it is answered: whatever

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* lane: gate */
 /*
  * Proves of the Raft log (server/cluster/raft_log.h), with virtual time, a journal in memory that
  * forgets what it has not completed, and a network that loses messages on request: a group of one

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* lane: gate */
 /*
  * Proves of Raft's wire format (server/cluster/raft_wire.h): every type of message comes back as it
  * went, version 1 has the bytes it had (golden vector), every cut and every changed byte of a

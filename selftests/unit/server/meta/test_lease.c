@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* lane: gate */
 /*
  * Proves of the lease table: modes are raised by grants and lowered by nothing else than lower, break_end and
  * drop; a record under recall is reported as what the recalls leave, survives until the last answer, and an open mark

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* lane: gate */
 /*
  * Proves of the lock lease (docs/leases.md) at the leader: it comes with a lock where nobody has another one, its holder is told to decide by
  * himself, whoever else wants a lock there waits until the holder's own are told, and then meets them; it outlives leaders, ends with its
@@ -20,10 +21,11 @@
 #include "server/meta/shard_i.h"
 
 #define ROOT CFS_INO_ROOT
-#define REG  (S_IFREG | 0644)
+#define REG (S_IFREG | 0644)
 
 /* one item of a LOCK's body at buf + at; returns where the next one goes */
-static size_t put(char *buf, size_t at, uint64_t ino, uint64_t owner, uint64_t end, uint8_t kind, uint8_t flags)
+static size_t put(char *buf, size_t at, uint64_t ino, uint64_t owner, uint64_t end, uint8_t kind,
+		  uint8_t flags)
 {
 	size_t len = body_lock(buf + at, ino, owner, 0, end, kind, false);
 
@@ -37,7 +39,8 @@ static bool lease(struct client *c, int slot, uint64_t ino, uint64_t owner)
 	struct cfs_lock_rep rep = { 0 };
 	struct fake_sent *m;
 	char buf[64];
-	uint64_t tag = client_send(c, CFS_OP_LOCK, slot, buf, put(buf, 0, ino, owner, 99, CFS_LOCK_WRITE, CFS_LF_LEASE));
+	uint64_t tag = client_send(c, CFS_OP_LOCK, slot, buf,
+				   put(buf, 0, ino, owner, 99, CFS_LOCK_WRITE, CFS_LF_LEASE));
 
 	assert_int_equal(client_reply(c, tag, &m), 0);
 	if (m->body_len == sizeof(rep))
@@ -46,11 +49,13 @@ static bool lease(struct client *c, int slot, uint64_t ino, uint64_t owner)
 	return cfs_le32_to_cpu(rep.leased) == 1;
 }
 
-static uint32_t lock(struct client *c, int slot, uint64_t ino, uint64_t owner, uint64_t start, uint64_t end, uint8_t kind)
+static uint32_t lock(struct client *c, int slot, uint64_t ino, uint64_t owner, uint64_t start,
+		     uint64_t end, uint8_t kind)
 {
 	char buf[64];
 
-	return client_call(c, CFS_OP_LOCK, slot, buf, body_lock(buf, ino, owner, start, end, kind, false), NULL, 0);
+	return client_call(c, CFS_OP_LOCK, slot, buf,
+			   body_lock(buf, ino, owner, start, end, kind, false), NULL, 0);
 }
 
 static uint64_t locks(struct shard_test *t)
@@ -78,13 +83,16 @@ static void test_story(void **state)
 	/* others have nothing to give up there; who wants a lock waits for the holder, also one who would not wait for a lock */
 	assert_int_equal(lock(t->b, 0, f, 1, 0, 99, CFS_LOCK_UNLOCK), 0);
 	client_no_break(t->a);
-	tb = client_send(t->b, CFS_OP_LOCK, 0, t->buf, body_lock(t->buf, f, 1, 50, 60, CFS_LOCK_READ, false));
+	tb = client_send(t->b, CFS_OP_LOCK, 0, t->buf,
+			 body_lock(t->buf, f, 1, 50, 60, CFS_LOCK_READ, false));
 	client_break(t->a, &b);
 	assert_int_equal(b.items[0].flags, CFS_BRK_LOCKS);
 	assert_int_equal(b.items[0].ino, f);
-	tc = client_send(t->c, CFS_OP_LOCK, 0, t->buf, body_lock(t->buf, f, 1, 150, 160, CFS_LOCK_READ, true));
+	tc = client_send(t->c, CFS_OP_LOCK, 0, t->buf,
+			 body_lock(t->buf, f, 1, 150, 160, CFS_LOCK_READ, true));
 	client_break(t->a, &c);
-	tg = client_send(t->c, CFS_OP_GETLK, -1, t->buf, body_lock(t->buf, f, 1, 0, 60, CFS_LOCK_READ, false));
+	tg = client_send(t->c, CFS_OP_GETLK, -1, t->buf,
+			 body_lock(t->buf, f, 1, 0, 60, CFS_LOCK_READ, false));
 	client_break(t->a, &g);
 	client_no_reply(t->b);
 	client_no_reply(t->c);
@@ -138,7 +146,8 @@ static void test_awaited(void **state)
 	fake_sent_free(m);
 	client_answer(t->a, &b, 0);
 	/* c waits for b's lock. When that is given up c has it, and a may have one beside it, but no lease */
-	tb = client_send(t->c, CFS_OP_LOCK, 0, t->buf, body_lock(t->buf, f, 1, 0, 0, CFS_LOCK_READ, true));
+	tb = client_send(t->c, CFS_OP_LOCK, 0, t->buf,
+			 body_lock(t->buf, f, 1, 0, 0, CFS_LOCK_READ, true));
 	assert_int_equal(lock(t->b, 0, f, 1, 0, 99, CFS_LOCK_UNLOCK), 0);
 	assert_int_equal(client_reply(t->c, tb, NULL), 0);
 	len = put(t->buf, 0, f, 1, 99, CFS_LOCK_READ, CFS_LF_LEASE);
@@ -150,7 +159,8 @@ static void test_awaited(void **state)
 	assert_int_equal(lock(t->a, 0, f, 1, 0, 99, CFS_LOCK_UNLOCK), 0);
 	assert_int_equal(lock(t->c, 0, f, 1, 0, 99, CFS_LOCK_UNLOCK), 0);
 	assert_true(lease(t->a, 0, f, 1));
-	tb = client_send(t->b, CFS_OP_LOCK, 0, t->buf, body_lock(t->buf, f, 1, 0, 9, CFS_LOCK_READ, true));
+	tb = client_send(t->b, CFS_OP_LOCK, 0, t->buf,
+			 body_lock(t->buf, f, 1, 0, 9, CFS_LOCK_READ, true));
 	client_break(t->a, &b);
 	len = body_lock(t->buf, f, 1, 0, 9, CFS_LOCK_CANCEL, false);
 	assert_int_equal(client_call(t->b, CFS_OP_LOCK, -1, t->buf, len, NULL, 0), 0);
@@ -166,7 +176,8 @@ static void test_liar(void **state)
 	struct brk b;
 
 	assert_true(lease(t->a, 0, f, 1));
-	tag = client_send(t->b, CFS_OP_LOCK, 0, t->buf, body_lock(t->buf, f, 1, 0, 9, CFS_LOCK_READ, false));
+	tag = client_send(t->b, CFS_OP_LOCK, 0, t->buf,
+			  body_lock(t->buf, f, 1, 0, 9, CFS_LOCK_READ, false));
 	client_break(t->a, &b);
 	client_answer(t->a, &b, 0);
 	client_no_reply(t->b);
@@ -196,7 +207,8 @@ static void test_new_leader(void **state)
 	client_heartbeat(t->a);
 	client_heartbeat(t->b);
 	assert_int_equal(lock(t->a, 0, f, 1, 0, 9, CFS_LOCK_UNLOCK), CFS_E_LEASED);
-	tag = client_send(t->b, CFS_OP_LOCK, 0, t->buf, body_lock(t->buf, f, 1, 0, 9, CFS_LOCK_READ, false));
+	tag = client_send(t->b, CFS_OP_LOCK, 0, t->buf,
+			  body_lock(t->buf, f, 1, 0, 9, CFS_LOCK_READ, false));
 	client_break(t->a, &b);
 	assert_int_equal(b.items[0].flags, CFS_BRK_LOCKS);
 	len = put(t->buf, 0, f, 1, 99, CFS_LOCK_WRITE, CFS_LF_TELL);
@@ -215,7 +227,8 @@ static void test_new_leader(void **state)
 static void test_lists(void **state)
 {
 	struct shard_test *t = *state;
-	uint64_t f = client_create(t->a, ROOT, "f", REG, 0, NULL), g = client_create(t->a, ROOT, "g", REG, 0, NULL);
+	uint64_t f = client_create(t->a, ROOT, "f", REG, 0, NULL),
+		 g = client_create(t->a, ROOT, "g", REG, 0, NULL);
 	static char big[(CFS_LOCK_TELL_MAX + 1) * sizeof(struct cfs_lock_req)];
 	size_t len = 0;
 
@@ -231,21 +244,29 @@ static void test_lists(void **state)
 	/* refused as a whole: an item of another sort, a kind that is none, too many */
 	assert_true(lease(t->a, 0, f, 1));
 	len = put(t->buf, 0, f, 0, 0, CFS_LOCK_RETURN, CFS_LF_TELL);
-	assert_int_equal(client_call(t->a, CFS_OP_LOCK, 0, t->buf, put(t->buf, len, f, 1, 9, CFS_LOCK_READ, 0), NULL, 0), CFS_E_PROTO);
-	assert_int_equal(client_call(t->a, CFS_OP_LOCK, 0, t->buf, put(t->buf, len, f, 1, 9, CFS_LOCK_UNLOCK, CFS_LF_TELL), NULL, 0), EINVAL);
+	assert_int_equal(client_call(t->a, CFS_OP_LOCK, 0, t->buf,
+				     put(t->buf, len, f, 1, 9, CFS_LOCK_READ, 0), NULL, 0),
+			 CFS_E_PROTO);
+	assert_int_equal(client_call(t->a, CFS_OP_LOCK, 0, t->buf,
+				     put(t->buf, len, f, 1, 9, CFS_LOCK_UNLOCK, CFS_LF_TELL), NULL,
+				     0),
+			 EINVAL);
 	assert_int_equal(client_call(t->a, CFS_OP_LOCK, 0, t->buf, len + 3, NULL, 0), CFS_E_PROTO);
 	for (len = 0; len < sizeof(big);)
 		len = put(big, len, f, 1 + len, 9, CFS_LOCK_READ, CFS_LF_TELL);
 	assert_int_equal(client_call(t->a, CFS_OP_LOCK, 0, big, len, NULL, 0), CFS_E_PROTO);
 	assert_int_equal(locks(t), 2);
-	assert_int_equal(client_call(t->a, CFS_OP_LOCK, 0, big, len - sizeof(struct cfs_lock_req), NULL, 0), 0);
+	assert_int_equal(client_call(t->a, CFS_OP_LOCK, 0, big, len - sizeof(struct cfs_lock_req),
+				     NULL, 0),
+			 0);
 	assert_int_equal(locks(t), 2 + CFS_LOCK_TELL_MAX);
 }
 
 #define T(f) cmocka_unit_test_setup_teardown(f, shard_test_setup, shard_test_teardown)
 int main(void)
 {
-	const struct CMUnitTest tests[] = { T(test_story), T(test_awaited), T(test_liar), T(test_new_leader), T(test_lists) };
+	const struct CMUnitTest tests[] = { T(test_story), T(test_awaited), T(test_liar),
+					    T(test_new_leader), T(test_lists) };
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

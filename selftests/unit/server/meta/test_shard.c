@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* lane: gate */
 /*
  * Proves of the shard leader: sessions and slots as wire.h has them, group commit without delay, V bits only under a
  * lease and with nothing under way, anti-storm, rmdir, early ENOSPC, dead objects, bounds, status text. What arrives

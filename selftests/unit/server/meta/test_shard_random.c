@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* lane: gate */
 /*
  * Proves the one rule of docs/leases.md against random clients: after every message and every log entry, whatever any
  * client may still believe (names, attributes, leases, data) is what the applied state says. The clients keep what V bits allow,

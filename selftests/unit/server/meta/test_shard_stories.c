@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* lane: gate */
 /*
  * Proves of the shard leader, story by story, what docs/leases.md promises: replies only after recalls are answered
  * or their sessions fenced, flushes that pass whoever waits for them, exactly-once slots across connections and

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* lane: gate */
 /*
  * Proves that names, links, paths, modes, ACLs, xattrs and orphans of the replicated state behave as
  * POSIX and Linux say: every errno of rename, link counts, set-group-id directories, default

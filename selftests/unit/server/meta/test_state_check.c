@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* lane: gate */
 /*
  * Proves that the consistency check finds each kind of damage (made here key by key behind the
  * state's back), that repairing leaves nothing to be found, and that it keeps what can be kept: a

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* lane: gate */
 /*
  * Proves that the extent map is right after any sequence of commits, truncates, punches and
  * copies: against a byte-by-byte model of what a reader sees; that objects die exactly when

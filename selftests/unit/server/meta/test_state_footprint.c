@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* lane: gate */
 /*
  * Proves that the footprint of each request names the keys it locks and the leases it breaks, as
  * docs/leases.md has it: names exclusive, their directories shared, the governing lease of each

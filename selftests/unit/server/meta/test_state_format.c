@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* lane: gate */
 /*
  * Golden vectors of the durable formats: a log entry (meta.h, versions 1 to 3), every key and record of
  * the state (keys.h, version 4), and the hash of a whole small state. They must never change

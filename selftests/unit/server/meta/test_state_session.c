@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* lane: gate */
 /*
  * Proves exactly once (a repeated request gets its first answer and changes nothing), that
  * sessions open by nonce and leave nothing behind when they end, and that POSIX and flock locks

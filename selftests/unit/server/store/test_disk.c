@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* lane: gate */
 /*
  * Proves: what a store writes is, byte for byte, what the golden vectors in
  * selftests/golden/disk_v6.txt say: a format change that forgets to bump the version fails here.

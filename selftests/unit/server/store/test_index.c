@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* lane: gate */
 /*
  * Proves: the index answers as a plain table does under random insertions, replacements and
  * deletions; stays within 40 bytes an object at every size from 50 thousand on; and a listing

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* lane: gate */
 /*
  * Proves: a store that version 3 of the format left behind, where no object has its tail in its header's block, is opened, read in whole
  * and in part, checked and cleaned; it goes on in new segments, and what is moved there gets its tail into the header block. Both as it was

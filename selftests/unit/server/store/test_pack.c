@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* lane: gate */
 /*
  * Proves of short objects, which the cleaner puts side by side into one record: they take less room than before; each is read, also in
  * part, deleted, and moved again by itself; a start finds them by summary and by scanning, on zones as elsewhere; damage to one, or to the

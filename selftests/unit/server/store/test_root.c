@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* lane: gate */
 /*
  * Proves of the log of superblocks and votes on zones: zones of it that fail are passed over, and one that goes offline takes
  * nothing with it; while writes fail, what was durable is never reset; superblocks that are not the newest are not

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* lane: gate */
 /* Proves: who waits for what may come is patient for a time, longer while it gets nearer, never for ever, and again after a while. */
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* lane: gate */
 /*
  * test_log.c - proves that a line repeated without end is written CFS_LOG_BURST times and no more, that others still get
  * through, and that debug lines are not limited.

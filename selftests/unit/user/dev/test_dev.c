@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* lane: gate */
 /*
  * Proves of the block and the memory device: what was written is read back through every kind of request;
  * requests that break the rules are refused; completions never come inside submit(); a file that was cut
@@ -21,6 +22,7 @@
 #include "base/rng.h"
 #include "dev/dev.h"
 #include "ring/loop.h"
+#include "selftests/lib/kernel_probe.h"
 
 #define DEV_BYTES (16u << 20)
 
@@ -309,7 +311,7 @@ static void test_reserve(void **state)
 	assert_int_equal(missing, size);
 	assert_true(f->dev->room.free && f->dev->room.below);
 	has = f->dev->ops->reserved_sync(f->dev, 0, half);
-	if (has == -EOPNOTSUPP) {
+	if (!cfs_kernel_has_fiemap(f->path)) {
 		free(a);
 		free(b);
 		skip();

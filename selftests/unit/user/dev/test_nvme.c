@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* lane: gate */
 /*
  * Proves of the nvme back end, on a drive of memory with faults: requests are cut at MDTS and at the pages of
  * one command, never more commands are under way than the queue takes; what is DURABLE is on the medium

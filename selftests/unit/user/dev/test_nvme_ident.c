@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* lane: gate */
 /*
  * Proves of what identify data become: the stable name comes from NGUID, EUI-64 or serial number and namespace,
  * in this order, and holds no byte that a configuration file could stumble over; transfer limits, atomic

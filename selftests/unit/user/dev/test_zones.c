@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* lane: gate */
 /*
  * Proves of the zoned device in memory that it keeps the rules it is there to keep: writes only at the write
  * pointer, one at a time; appends say where they landed; capacity below the zone's size; limits of active and

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* lane: gate */
 /*
  * Proves of the frame parser and the payload pool: any cutting of the stream gives the same messages; each
  * kind of damage is found and named, before any payload memory is taken; the tail of a payload is zero up to

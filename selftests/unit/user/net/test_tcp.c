@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* lane: gate */
 /*
  * Proves of TCP over the ring, in each way the kernel may allow (multishot, single receives, own buffers, zero-copy), with TLS,
  * and of loopback where it applies: messages of all sizes arrive whole, in order, in both directions at once;

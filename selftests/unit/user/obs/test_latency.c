@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: MIT
+/* lane: gate */
 /*
  * test_latency.c - proves that percentiles are at most a quarter too high and never too low, that latencies survive the way through
  * JSON, whatever stands in it, and that the histogram for Prometheus counts each request once, in seconds.

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: MIT
+/* lane: gate */
 /*
  * test_prom.c - proves that a table and a document make exactly the expected text: members, stars over objects and arrays, several
  * stars, scales, texts and booleans; that what is missing makes no line; that labels are escaped and never cut within one; and

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* lane: gate */
 /*
  * Proves of a loop's ring: resized with hundreds of requests in flight and others queued, in both
  * directions, it completes each exactly once; a ring that is too small grows by itself, stays while the load

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* lane: gate */
 /*
  * Proves of the codec: header and three bodies have exactly the bytes of selftests/golden/wire-*.hex, so that
  * no compiler, machine or edit changes the protocol unseen; cursor and builder never step over the end, keep

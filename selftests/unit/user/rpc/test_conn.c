@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* lane: gate */
 /*
  * Proves of the blocking connection, against a reactor server in another thread: calls of all sizes; several in
  * flight, answered in any order and put where their tag says; a reply nobody wants is dropped and the next one

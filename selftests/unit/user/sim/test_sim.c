@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* lane: gate */
 /*
  * Proves of the simulator: one seed gives one trace, another seed another; timers obey each node's own clock;
  * messages come whole, in order, and not at all over a cut or partition; a crash silences a node at once and

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* lane: gate */
 /*
  * Proves of two ends of TLS in memory: bytes arrive however the wire cuts them; no change on the wire, nor a recording played again, makes
  * other plaintext arrive; who is of another authority, revoked, expired or in another role gets none through, and both ends say why;
@@ -21,15 +22,15 @@
 struct end {
 	struct cfs_tls *tls;
 	int err;
-	size_t sent, got;	/* of `text` */
+	size_t sent, got; /* of `text` */
 };
 
 struct link {
 	struct end client, server;
-	size_t bytes;		/* that each has to say */
-	uint32_t cut;		/* the wire carries so many at a time; 0: all */
-	size_t carried, flip;	/* bytes in both directions; which of them is changed, from 1 */
-	uint8_t tape[4096];	/* what the client sent first */
+	size_t bytes; /* that each has to say */
+	uint32_t cut; /* the wire carries so many at a time; 0: all */
+	size_t carried, flip; /* bytes in both directions; which of them is changed, from 1 */
+	uint8_t tape[4096]; /* what the client sent first */
 	uint32_t taped;
 };
 
@@ -42,7 +43,7 @@ static void hear(struct end *e, const uint8_t *wire, uint32_t len)
 	ssize_t n;
 
 	while ((n = cfs_tls_peek(e->tls, wire, &at, len, &plain)) > 0) {
-		n = cfs_min(n, 5000);	/* the rest comes again */
+		n = cfs_min(n, 5000); /* the rest comes again */
 		assert_true(e->got + (size_t)n <= TEXT_BYTES);
 		assert_memory_equal(plain, text + e->got, n);
 		e->got += (size_t)n;
@@ -54,7 +55,9 @@ static void hear(struct end *e, const uint8_t *wire, uint32_t len)
 
 static size_t carry(struct link *l, struct end *from, struct end *to)
 {
-	const struct iovec parts[] = { { text, 7 }, { text + 7, 57 }, { text + 64, TEXT_BYTES - 64 } };
+	const struct iovec parts[] = { { text, 7 },
+				       { text + 7, 57 },
+				       { text + 64, TEXT_BYTES - 64 } };
 	size_t bytes = cfs_tls_ready(from->tls) ? l->bytes - from->sent : 0;
 	uint8_t wire[CFS_TLS_SEALED(TEXT_BYTES)];
 	ssize_t sealed = cfs_tls_seal(from->tls, parts, from->sent, bytes, wire, sizeof(wire));
@@ -95,7 +98,8 @@ static void hang_up(struct link *l)
 }
 
 /* either everything arrives, or nothing does and each has its reason */
-static void expect(struct cfs_creds *client, struct cfs_creds *server, int client_err, int server_err)
+static void expect(struct cfs_creds *client, struct cfs_creds *server, int client_err,
+		   int server_err)
 {
 	struct link l = { .bytes = 100 };
 
@@ -138,7 +142,8 @@ static void test_each_byte_changed(void **state)
 		harmless += l.client.got + l.server.got == 200;
 	}
 	assert_true(flip > 1000);
-	assert_in_range(harmless, 0, 2 * 16);	/* legacy_record_version, of some records, is not looked at */
+	assert_in_range(harmless, 0,
+			2 * 16); /* legacy_record_version, of some records, is not looked at */
 }
 
 static void test_replay(void **state)
@@ -208,7 +213,7 @@ static void test_revoked(void **state)
 	assert_int_equal(l.server.got, 0);
 	assert_int_equal(l.client.err, -CFS_TLS_E_REFUSED);
 	hang_up(&l);
-	pki_revoke(pki, "another");	/* the next list has it, too */
+	pki_revoke(pki, "another"); /* the next list has it, too */
 	expect(pki->client, pki->server, CFS_TLS_E_REFUSED, CFS_TLS_E_REVOKED);
 	pki_issue(pki, CFS_CERT_CLIENT, "client", CFS_DAY_S);
 	assert_int_equal(cfs_creds_reload(pki->client, pki->why), 1);
@@ -252,7 +257,8 @@ static void refused(struct pki *pki, int err, const char *said)
 
 static void test_wrong_files(void **state)
 {
-	static const char *const files[] = { "server/ca.crt", "server/ca.crl", "server/tls.crt", "server/tls.key" };
+	static const char *const files[] = { "server/ca.crt", "server/ca.crl", "server/tls.crt",
+					     "server/tls.key" };
 	struct pki *pki = *state, *other = pki_create();
 
 	assert_int_equal(cfs_creds_reload(pki->server, pki->why), 0);
@@ -307,8 +313,15 @@ int main(void)
 {
 #define T(t) cmocka_unit_test_setup_teardown(t, setup, teardown)
 	const struct CMUnitTest tests[] = {
-		T(test_cuts), T(test_each_byte_changed), T(test_replay), T(test_other_authority), T(test_client_as_server),
-		T(test_revoked), T(test_expired), T(test_wrong_files), T(test_many_records),
+		T(test_cuts),
+		T(test_each_byte_changed),
+		T(test_replay),
+		T(test_other_authority),
+		T(test_client_as_server),
+		T(test_revoked),
+		T(test_expired),
+		T(test_wrong_files),
+		T(test_many_records),
 	};
 
 	for (unsigned i = 0; i < TEXT_BYTES; i++)

@@ -1,0 +1,72 @@
+#!/bin/bash
+# lint.sh [--list] (`make lint`): clang-format, clang-tidy and shellcheck on the files added since
+# the released commit, untracked ones included. A released file is exempt, also after a move.
+# Runs at the top of a checkout. LINT_CFLAGS and LINT_BPF_FLAGS hold the compiler flags.
+set -euo pipefail
+# shellcheck source=scripts/release.sh
+. "$(dirname "$0")/release.sh"
+export LC_ALL=C
+
+git() { command git -c core.quotePath=false "$@"; }
+
+# Moves are followed commit by commit, so that later edits cannot hide one.
+exempt_files() {
+	local moves=(-M -l0 --diff-filter=R --name-status)
+	{
+		git ls-tree -r --name-only "$RELEASE"
+		git log --reverse --topo-order --format= "${moves[@]}" "$RELEASE..HEAD"
+		git diff "${moves[@]}" HEAD
+	} | awk -F'\t' 'NF == 1 {old[$1]}
+		NF == 3 && $2 in old {delete old[$2]; old[$3]}
+		END {for (file in old) print file}'
+}
+
+new_files() {
+	local file
+	comm -23 <(git ls-files --cached --others --exclude-standard | sort -u) <(exempt_files | sort) |
+		while IFS= read -r file; do [ ! -f "$file" ] || printf '%s\n' "$file"; done
+}
+
+tidy() { # FLAGS FILE...
+	local flags filter
+	read -ra flags <<<"$1"
+	shift
+	[ $# -gt 0 ] || return 0
+	filter=$(IFS='|' && echo "(^|/)(${headers[*]:-none})\$")
+	printf '%s\0' "$@" |
+		xargs -0 -P "$(nproc)" -I{} clang-tidy --quiet --header-filter="$filter" {} -- "${flags[@]}" 2>&1 |
+		sed '/^[0-9]* warnings\? generated\.$/d'
+}
+
+if ! release_in_history .; then
+	echo "lint: commit ${RELEASE:0:7} is not in this checkout: use a full git clone" >&2
+	exit 2
+fi
+if [ "${1-}" = --list ]; then
+	new_files
+	exit
+fi
+
+formatted=() sources=() headers=() bpf=() scripts=()
+while IFS= read -r file; do
+	[[ $file != *.[ch] ]] || formatted+=("$file")
+	case $file in
+	bpf/kmod/*.[ch]) ;; # these compile only inside a kernel build
+	*.bpf.c) bpf+=("$file") ;;
+	*.c) sources+=("$file") ;;
+	*.h) headers+=("$file") ;;
+	*.sh | *.bash) scripts+=("$file") ;;
+	*) ! grep -qIE '^#!.*[/ ](ba)?sh\b' <(head -n 1 "$file") || scripts+=("$file") ;;
+	esac
+done < <(new_files)
+
+failed=()
+[ ${#formatted[@]} = 0 ] || clang-format --dry-run -Werror "${formatted[@]}" || failed+=(clang-format)
+tidy "${LINT_CFLAGS-}" "${sources[@]}" || failed+=(clang-tidy)
+tidy "${LINT_BPF_FLAGS-}" "${bpf[@]}" || failed+=("clang-tidy (BPF)")
+[ ${#scripts[@]} = 0 ] || shellcheck -x -f gcc "${scripts[@]}" || failed+=(shellcheck)
+if [ ${#failed[@]} != 0 ]; then
+	echo "lint: findings from ${failed[*]}" >&2
+	exit 1
+fi
+echo "lint: ${#formatted[@]} C files and ${#scripts[@]} scripts are clean"

@@ -1,0 +1,55 @@
+#!/bin/bash
+# `make lint` passes. Each linter rejects a bad new file; released files are exempt, also when moved.
+# lane: gate
+# timeout: 900
+# parallel: yes
+# shellcheck source=selftests/lib/tap.sh
+. "$T_TOP/selftests/lib/tap.sh"
+# shellcheck source=scripts/release.sh
+. "$T_TOP/scripts/release.sh"
+
+if release_in_history "$T_TOP"; then
+	try "make lint" env -u MAKEFLAGS -u MAKELEVEL make -s -C "$T_TOP" lint
+else
+	skip "the released commit is not in this checkout" "make lint"
+fi
+
+lint() { "$T_TOP/scripts/lint.sh" "$@" 2>&1; }
+commit() { git add -A && git -c user.name=test -c user.email=test@invalid commit -qm "$1"; }
+rejects() { # LINTER FILE CONTENT
+	local out
+	printf '%b' "$3" >"$2"
+	out=$(lint)
+	like "$? $out" "^1 .*$2:.*findings from $1\$" "$1 rejects $2"
+	rm "$2"
+}
+
+git init -q tree && cd tree || exit 1
+cp "$T_TOP"/.clang-{format,tidy} .
+seq -f 'int   old%g ;' 20 >old.c
+commit release
+CLAUDEFS_RELEASE=$(git rev-parse HEAD)
+export CLAUDEFS_RELEASE
+
+try "a released file is exempt" lint
+git mv old.c moved.c
+try "also after a staged move" lint
+commit move
+seq -f 'long   rewritten%g ;' 20 >moved.c
+commit rewrite
+try "and after a move and a rewrite" lint
+
+echo 'int added;' >old.c
+commit add
+echo 'int untracked;' >'with space.c'
+is "$(lint --list)" $'old.c\nwith space.c' "committed and untracked new files are checked"
+try "clean new files pass" lint
+
+rejects clang-format bad.h 'int   x ;\n'
+rejects clang-tidy bad.c 'int get(int *p)\n{\n\treturn *p;\n}\n'
+rejects shellcheck bad.sh '#!/bin/sh\ncd somewhere\n'
+rejects shellcheck no-suffix '#!/bin/bash\ncd somewhere\n'
+echo '#include "bad.h"' >user.c
+rejects clang-tidy bad.h '#define TWICE(x) x * 2\n'
+like "$(CLAUDEFS_RELEASE=0000000 lint)" "use a full git clone" "missing history is reported"
+done_testing

@@ -1,0 +1,14 @@
+#!/bin/bash
+# The simulator with seeds that follow from this run's seed, in each of its modes.
+# lane: long
+# timeout: 900
+# parallel: yes
+# shellcheck source=selftests/lib/tap.sh
+. "$T_TOP/selftests/lib/tap.sh"
+
+simulate() { tap_from "$T_PROGS/../sim/sim" --start "$T_SEED" --seeds "$@"; }
+simulate "$(long 60 600)"
+simulate "$(long 20 200)" --nodes 3
+simulate "$(long 6 60)" --full
+simulate "$(long 4 40)" --powercut --ms 2000
+done_testing
