@@ -1,9 +1,10 @@
 #!/bin/bash
 # down.sh (`make down`): unmounts what up.sh mounted and stops its server; the data in build/up stays.
-# A no-op when nothing is up. Takes the same variables as up.sh.
+# Undoes what ACCEL=1 changed in the kernel. A no-op when nothing is up. Takes the same variables as up.sh.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/up-common.sh
+. scripts/accel.sh
 
 users_of_mount() { # "name (pid N) ..." of who has a file or directory open below it
 	local l p
@@ -31,6 +32,10 @@ if server=$(server_pid); then
 	kill -TERM "$server"
 	wait_gone 60 "$server" || die "claudefsd (pid $server) has not ended 60 s after SIGTERM, see $UP/claudefsd.log"
 	rm -f "$UP/claudefsd.pid" "$UP/port"
+	did=1
+fi
+if [ -e "$ACCEL_CHANGES" ]; then
+	accel_restore
 	did=1
 fi
 if [ -d "$MNT" ]; then rmdir "$MNT" 2>/dev/null || echo "down.sh: $MNT is not empty and stays" >&2; fi

@@ -2,9 +2,11 @@
 # up.sh (`make up`): one server with one store in a sparse file, mounted at ./mnt; says in three lines where.
 # Formats the store the first time only, so data survives `make down`. A no-op when all is up.
 # PORT=9510, UP=build/up (store, configuration, logs), MNT=mnt and BIN=build/release/bin can be set.
+# ACCEL=1 also turns on every fast path that this kernel allows, and reports each (accel.sh).
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/up-common.sh
+. scripts/accel.sh
 
 holder_of_port() { # "name (pid N)" of who listens there
 	local inode fd
@@ -20,7 +22,13 @@ holder_of_port() { # "name (pid N)" of who listens there
 	echo "a process of another user"
 }
 listening() { (exec 3<>"/dev/tcp/127.0.0.1/$PORT") 2>/dev/null; }
+mount_with() { # MORE-OPTIONS
+	timeout 60 "$BIN/claudefs" mount "127.0.0.1:$PORT" "$MNT" -o "cachedir=$UP/cache,cachesize=1G$1" \
+		>"$UP/mount.log" 2>&1 </dev/null
+}
 
+ACCEL=${ACCEL:-0}
+[[ $ACCEL = [01] ]] || die "ACCEL=$ACCEL: must be 0 or 1"
 for program in claudefsd claudefs; do
 	[ -x "$BIN/$program" ] || die "$BIN/$program is missing: run make first"
 done
@@ -60,16 +68,22 @@ already=
 if mounted && ! timeout 10 stat -f "$MNT" >/dev/null 2>&1; then # its client is dead
 	umount -l "$MNT" 2>/dev/null || fusermount3 -uz "$MNT"
 fi
+if [ "$ACCEL" = 1 ]; then
+	! mounted || [ -e "$ACCEL_CHANGES" ] || die "${MNT#"$PWD/"} is mounted without ACCEL=1: run make down first"
+	accel_enable
+fi
 if mounted; then
 	[ -z "$server" ] || already="already up: "
 else
 	mkdir -p "$MNT"
-	timeout 60 "$BIN/claudefs" mount "127.0.0.1:$PORT" "$MNT" -o "cachedir=$UP/cache,cachesize=1G" \
-		>"$UP/mount.log" 2>&1 </dev/null || die "cannot mount $MNT: $(tail -n 1 "$UP/mount.log")"
+	# passthrough=on fails the mount where passthrough cannot work; the report then gives the reason
+	{ [ "$ACCEL" = 1 ] && mount_with ,passthrough=on; } || mount_with "" ||
+		die "cannot mount $MNT: $(tail -n 1 "$UP/mount.log")"
 	mounted || die "claudefs mount succeeded, but nothing is mounted at $MNT"
 fi
 address=
 [ "$PORT" = 9510 ] || address=" 127.0.0.1:$PORT"
 echo "${already}mounted at ${MNT#"$PWD/"}"
+[ "$ACCEL" = 0 ] || accel_report
 echo "state:      ${BIN#"$PWD/"}/claudefs status$address"
 echo "stop:       make down"

@@ -1,0 +1,69 @@
+#!/bin/bash
+# accel.sh TARBALL: runs in the guest; see ../accel.sh.
+# shellcheck source=selftests/lib/vm_guest.sh
+. "$T_TOP/selftests/lib/vm_guest.sh"
+guest_scratch scratch /mnt && mkdir /mnt/t && cd /mnt/t || exit 1
+export T_DIR=/mnt/t T_SLOW=6 UP=/mnt/t/up MNT=/mnt/t/fs BIN=$T_BIN
+# shellcheck source=selftests/lib/tap.sh
+. "$T_TOP/selftests/lib/tap.sh"
+# shellcheck source=selftests/lib/vm_bpf.sh
+. "$T_TOP/selftests/lib/vm_bpf.sh"
+build=${T_BIN%/release/bin}
+
+top_make() { make -s -C "$T_TOP" B="${build#"$T_TOP/"}" "$@" 2>&1; }
+machine() {
+	cat /sys/module/fuse/parameters/enable_uring
+	grep -o '^claudefs_[a-z]*' /proc/modules | sort
+	ls -A /sys/fs/bpf/claudefs 2>/dev/null
+}
+reads() { state fs | python3 -c 'import json, sys; print(json.load(sys.stdin)["fuse"].get("read", 0))'; }
+bpftool_hits() {
+	bpftool -j map dump pinned /sys/fs/bpf/claudefs/*/maps/stats | python3 -c 'import json, sys
+print(sum(sum(cpu["value"]["hit"]) for cpu in json.load(sys.stdin)[0]["formatted"]["values"]))'
+}
+all_on() { # WHAT COMMAND...
+	local out
+	out=$("${@:2}" 2>&1)
+	is "$? $(grep -cE '^fast path: +[a-z]+: on' <<<"$out") $(grep -cE '^module:|scratch files' <<<"$out")" \
+		"0 3 0" "$1"
+	diag "$out"
+}
+
+is "$(machine)" N "the machine starts without fast paths"
+all_on "make up ACCEL=1 turns every fast path on" top_make up ACCEL=1
+
+head -c 128M /dev/urandom >large
+try "a source tree unpacks" tar -C fs -xf "$1"
+try "a large file is copied" cp large fs/large
+try "the tree matches its archive" tar -C fs -df "$1"
+try "the file matches" cmp large fs/large
+try "make down" top_make down
+is "$(machine)" N "unloads the modules and restores fuse.enable_uring"
+
+insmod "$T_TOP/build/kmod/$(uname -r)/claudefs_gate.ko"
+all_on "up again, with one module loaded beforehand" env ACCEL=1 "$T_TOP/scripts/up.sh"
+try "the tree matches when read from the server" tar -C fs -df "$1"
+try "so does the file" cmp large fs/large
+echo 3 >/proc/sys/vm/drop_caches
+before=$(reads)
+try "the file matches when read again" cmp large fs/large
+is "$(reads)" "$before" "without a read request to the client"
+try "the tree matches with cold kernel caches" tar -C fs -df "$1"
+
+status=$(claudefs status "$MNT")
+diag "$status"
+for counter in "BPF hits" "passthrough opens" "io_uring requests"; do
+	like "$status" " [1-9][0-9]* $counter" "claudefs status shows $counter"
+done
+hits=$(bpftool_hits)
+try "bpftool reads $hits hits" test "$hits" -gt 0
+is "$hits" "$(hits fs)" "as many as claudefs status"
+try "down" "$T_TOP/scripts/down.sh"
+is "$(machine)" $'N\nclaudefs_gate' "keeps the module that it did not load"
+
+mkdir -p up/cache && mount -t ramfs none up/cache
+out=$(ACCEL=1 "$T_TOP/scripts/up.sh" 2>&1)
+like "$? $out" "^0 .*passthrough: unavailable, the cache .*bpf: on" "an unsuitable cache costs only passthrough"
+try "down" "$T_TOP/scripts/down.sh"
+kernel_well
+done_testing
