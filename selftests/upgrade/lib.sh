@@ -1,0 +1,102 @@
+# lib.sh: what the upgrade cases share. Sourced after cluster.sh.
+# shellcheck shell=bash
+#
+#   upgrade_begin               builds the released commit from git history
+#   released COMMAND...         runs COMMAND with the released programs as $T_BIN
+#   upgrade_write stop|kill     writes every kind of data through the released mount `old`, and
+#                               starts a load that a kill interrupts
+#   upgrade_verify MOUNT WHAT   results: MOUNT shows all of it
+#   upgrade_check stop|kill     results: with the current servers running, released and current
+#                               clients see all of it and are coherent with each other
+# shellcheck source=scripts/release.sh
+. "$T_TOP/scripts/release.sh"
+# shellcheck source=selftests/kill/load.sh
+. "$T_TOP/selftests/kill/load.sh"
+release_tree=${T_BIN%/release/bin}/released-${RELEASE:0:7}
+
+release_build() ( # against this build's libraries, so that nothing is downloaded
+	mkdir -p "$release_tree/build" && cd "$release_tree" || exit 1
+	exec 9<. && flock -w 900 9 || exit 1
+	git -C "$T_TOP" archive "$RELEASE" | tar -x || exit 1
+	ln -sfn "$T_TOP/build/deps" build/deps
+	env -u MAKEFLAGS -u MAKELEVEL make -s -o build/deps/deps.mk B=build VARIANT=release \
+		build/release/bin/{claudefs,claudefsd}
+)
+
+upgrade_begin() {
+	cluster_real || skip_all "this needs real servers"
+	release_in_history "$T_TOP" || skip_all "the released commit is not in this checkout"
+	try "commit ${RELEASE:0:7} builds" release_build || exit 1
+}
+
+released() { T_BIN=$release_tree/build/release/bin "$@"; }
+
+populate() ( # DIRECTORY
+	mkdir "$1" && cd "$1" || exit 1
+	for size in 0 1 4095 4096 4097 70000 1048577 20000000; do
+		head -c $size /dev/urandom >"size$size" || exit 1
+	done
+	for i in {1..40}; do # enough log for a checkpoint, and a fragmented file
+		touch "xattr$i" &&
+			setfattr -n user.large -v "$(head -c 45000 /dev/urandom | base64 -w 0 | tr 0 x)" "xattr$i" &&
+			dd if=size4096 of=size20000000 bs=4096 seek=$((i * 97)) conv=notrunc,fsync status=none ||
+			exit 1
+	done
+	cp -a "$release_tree/server" source &&
+		dd if=size70000 of=sparse bs=1M seek=16 status=none &&
+		cp size20000000 clone && fallocate -p -o 1M -l 1M clone && truncate -s 9M clone &&
+		ln size4097 link && ln -s size1 symlink && mkfifo fifo && mknod device c 1 3 &&
+		echo text >$'space, newline\n, \xff' &&
+		chown 1000:2000 size1 && chmod 4750 size1 && touch -d '1999-12-31 23:59:59.5' size1 &&
+		setfacl -m u:1000:rw size4096 && setfacl -d -m g:2000:rx source &&
+		mv source/store moved && rm -r source/meta
+)
+
+manifest() ( # MOUNT
+	set -o pipefail
+	cd "$T_DIR/$1/data" &&
+		find . -printf '%p %y %i %m %U:%G %n %s %T@ %C@ %l\n' | sort &&
+		stat -c %t:%T device &&
+		find . -type f -print0 | sort -z | xargs -0 sha256sum &&
+		find . -print0 | sort -z | xargs -0 getfattr -h -d -m - -e hex | sha256sum
+)
+matches() { manifest "$1" >"$T_DIR/seen" && diff -a "$T_DIR/written" "$T_DIR/seen"; }
+
+upgrade_write() {
+	released cluster_mount old
+	try "$1: the release stores every kind of file" populate "$T_DIR/old/data"
+	cluster_sync old
+	manifest old >"$T_DIR/written" || not_ok "$1: the release reads its own data"
+	try "$1: it has written a checkpoint" wait_for 60 has_checkpoint
+	load_rounds=()
+	load_start "$1" old old
+	load_advances "$1" "a load runs on the release" 0 1
+	if [ "$1" = stop ]; then
+		load_stop stop 0 0
+		cluster_umount old
+	fi
+}
+has_checkpoint() {
+	[ "$(CLUSTER_ADDR=${CLUSTER_ADDR%%,*} cluster_status 's["raft"]["checkpoints"]')" -gt 0 ]
+}
+
+upgrade_verify() {
+	try "$2" matches "$1"
+	load_check_all "$1"
+}
+
+upgrade_check() {
+	if [ "$1" = kill ]; then
+		load_advances kill "the released mount goes on with the current servers" 0 1
+		load_stop kill 0 0
+		cluster_umount old
+	fi
+	cluster_mount new
+	released cluster_mount old
+	upgrade_verify new "$1: the current client sees everything"
+	upgrade_verify old "$1: so does the released client"
+	tap_from "$T_PROGS/coherence" --rounds 4 "$T_DIR/new" "$T_DIR/old"
+	tap_from "$T_PROGS/mount_locks" "$T_DIR/new" "$T_DIR/old" refused kinds waiters counter_posix
+	cluster_umount old
+	cluster_umount new
+}

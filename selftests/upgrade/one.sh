@@ -1,0 +1,39 @@
+#!/bin/bash
+# One server: what the released commit stored opens whole in this build, after a clean stop and after
+# kill -9, through the current and the released client. So do its checkpoint and log alone.
+# lane: long
+# timeout: 900
+# parallel: yes
+# shellcheck source=selftests/lib/tap.sh
+. "$T_TOP/selftests/lib/tap.sh"
+# shellcheck source=selftests/lib/cluster.sh
+. "$T_TOP/selftests/lib/cluster.sh"
+# shellcheck source=selftests/upgrade/lib.sh
+. "$T_TOP/selftests/upgrade/lib.sh"
+upgrade_begin
+LEASE_MS=4000
+
+for how in stop kill; do
+	released cluster_start 2G
+	cluster_stop
+	sed -i '/^\[server\]/a checkpoint_bytes = 1M' claudefsd.conf
+	released cluster_restart
+	upgrade_write $how
+	if [ $how = stop ]; then cluster_stop; else cluster_kill9 server; fi
+	flock -w 60 store.img cp --sparse=always store.img released.img
+
+	cluster_restart
+	upgrade_check $how
+	cluster_stop
+	try "$how: fsck passes after the upgrade" cluster_fsck
+
+	mv released.img store.img
+	rm -r state
+	cluster_restart
+	cluster_mount new
+	try "$how: the released checkpoint and log restore everything" matches new
+	cluster_end
+	try "$how: fsck passes after that restore" cluster_fsck
+	rm -r state store.img
+done
+done_testing
