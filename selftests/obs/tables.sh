@@ -19,6 +19,7 @@ mounted() { # NAME [OPTS]: and asked: the tables are made a moment after the mou
 }
 
 kernel_need bpf-iterators
+LEASE_MS=$(slow 8000) # outlasts the checks that run while the server is stopped
 cluster_start
 mounted a
 why=$(status a "['bpf'].get('why', '')")
@@ -36,6 +37,7 @@ like "$(timeout 10 cat "$dir/sessions" | sed -n 2p)" "^$session live $pid " "als
 kill -CONT "$pid"
 
 mkdir "$T_DIR/a/sub"
+stat "$T_DIR/a/hangs" "$T_DIR/a/sub/too" 2>/dev/null # cached as absent, or the LOOKUP would hang instead of the MKDIR
 kill -STOP "$(cluster_pid server)"
 mkdir "$T_DIR/a/hangs" &
 maker=$!
