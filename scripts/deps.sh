@@ -37,7 +37,7 @@ own=(-o Dir::Etc::sourcelist="$dl/apt/list" -o Dir::Etc::sourceparts=- -o Dir::S
 	-o Dir::Cache="$dl/apt/cache" -o APT::Sandbox::User=root)
 missing() { # the packages of "$@" that are not installed
 	comm -13 <(dpkg-query -W -f '${db:Status-Status} ${Package}\n' "$@" 2>/dev/null |
-		sed -n 's/^installed //p' | sort) <(printf '%s\n' "$@" | sort)
+		sed -n 's/^installed //p' | sort) <(printf '%s\n' "$@" | sort -u)
 }
 libraries_done() { [ "$(cat "$prefix/stamp-libs" 2>/dev/null)" = "$libs_hash" ] && [ -s "$prefix/deps.mk" ]; }
 finish() {
