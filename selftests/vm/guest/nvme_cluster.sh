@@ -22,7 +22,7 @@ src=/usr/include
 try "tar in" sh -c "cd $src && tar cf - linux/netfilter asm-generic | tar xf - -C '$T_DIR/a'"
 try "what was written is there" diff -r --no-dereference "$src/linux/netfilter" "$T_DIR/a/linux/netfilter"
 try "a database" sqlite3 "$T_DIR/a/db" "create table t(x); with recursive c(i) as (select 1 union all select i+1 from c where i < 600) insert into t select randomblob(500) from c; pragma integrity_check"
-fio --name=x --directory="$T_DIR/a" --size=16M --bs=256k --rw=write --verify=crc32c --do_verify=1 --end_fsync=1 --output=/dev/null &
+fio --eta=never --name=x --directory="$T_DIR/a" --size=16M --bs=256k --rw=write --verify=crc32c --do_verify=1 --end_fsync=1 --output=/dev/null &
 fio=$!
 for i in 1 2 3; do
 	sleep 0.5
