@@ -438,6 +438,9 @@ int cfs_data_learn(struct cfs_data *d, uint64_t pos)
 		return -ENOMEM;
 	rc = ask(d, false, 0, pos, 0, b);
 	if (!rc && d->break_seq == break_seq && d->content_seq == content_seq) {
+		/* the reply may show our own truncation before srv_size does: no data lies past its size */
+		if (d->truncating && cfs_le64_to_cpu(b->rep.attr.size) <= pos)
+			b->rep.extents_end = cfs_cpu_to_le64(CFS_FILE_SIZE_MAX);
 		rc = install_content(d, b, pos);
 		if (!d->inline_srv && cfs_le64_to_cpu(b->rep.extents_end) <= pos && pos < d->srv_size)
 			rc = -EPROTO;

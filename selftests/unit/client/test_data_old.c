@@ -150,6 +150,26 @@ static void test_closed(void **state)
 	a = fake_get(0, 1);
 }
 
+/* the server has applied this client's truncation, and an EXTENTS reply overtakes the SETATTR reply */
+static void test_truncation_overtaken(void **state)
+{
+	int rc = 0;
+
+	(void)state;
+	look(a, SIZE);
+	pthread_mutex_lock(&fake.lock);
+	fake_overlay(fake_file(1), PART, INT64_MAX, NULL);
+	fake_file(1)->size = PART;
+	pthread_mutex_unlock(&fake.lock);
+	pthread_mutex_lock(&a->lock);
+	a->truncating = true;
+	for (unsigned i = 0; i < 32 && !rc; i++)	/* half of the fake's replies end at the file size */
+		rc = cfs_data_learn(a, 2 * PART);
+	a->truncating = false;
+	pthread_mutex_unlock(&a->lock);
+	assert_int_equal(rc, 0);
+}
+
 static void test_pieces(void **state)
 {
 	(void)state;
@@ -291,6 +311,7 @@ int main(void)
 		T(test_pieces),
 		T(test_truncated),
 		T(test_truncated_here),
+		T(test_truncation_overtaken),
 		T(test_holes),
 		T(test_same_object_elsewhere),
 		T(test_written_before_it_is_known),
