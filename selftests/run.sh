@@ -227,7 +227,7 @@ start_script() { # SOURCE
 }
 wait_all() {
 	local pid
-	for pid in "${!running[@]}" "${!idling[@]}"; do wait "$pid"; done
+	for pid in "${!running[@]}" "${!idling[@]}"; do wait "$pid" 2>/dev/null; done # bash may have forgotten one that ended long ago
 	running=() idling=()
 }
 wait_below() {
