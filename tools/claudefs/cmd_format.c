@@ -7,6 +7,7 @@
 #include "cmd.h"
 
 #include "base/file.h"
+#include "base/size.h"
 #include "dev/dev.h"
 #include "dev/holds.h"
 #include "dev/nvme.h"
@@ -32,7 +33,7 @@ static void usage(FILE *f)
 	fputs("Usage: claudefs format [--size SIZE] [--force] [--cluster UUID] [--target-id N] [--json] PATH\n"
 	      "Makes PATH, a regular file, a block device or an NVMe namespace (nvme:NAME as `claudefs\n"
 	      "device ls` prints it, or /dev/ngXnY), an empty ClaudeFS target.\n"
-	      "  --size SIZE      create PATH as a sparse file of this size (K, M, G, T) if absent\n"
+	      "  --size SIZE      create PATH as a sparse file of this size (8G, 1.5TiB) if absent\n"
 	      "  --force          overwrite what PATH holds\n"
 	      "  --yes            accepted for scripts: there is no question to answer\n"
 	      "  --cluster UUID   join this cluster (default: a new one)\n"
@@ -134,7 +135,10 @@ int cmd_format(int argc, char **argv)
 	while ((c = getopt_long(argc, argv, "h", opts, NULL)) != -1) {
 		switch (c) {
 		case 's':
-			if (cmd_parse_size(optarg, &size))
+			rc = cfs_size_parse(optarg, &size);
+			if (rc == -ERANGE || size > INT64_MAX)
+				return cmd_fail(CMD_USAGE, "format", "--size '%s' is too large", optarg);
+			if (rc)
 				return cmd_fail(CMD_USAGE, "format", "--size '%s' is not a size (such as 8G)", optarg);
 			break;
 		case 'f': force = true; break;
@@ -146,7 +150,7 @@ int cmd_format(int argc, char **argv)
 			have_uuid = true;
 			break;
 		case 't':
-			if (cmd_parse_size(optarg, &target) || target > UINT32_MAX)
+			if (cfs_size_parse(optarg, &target) || target > UINT32_MAX)
 				return cmd_fail(CMD_USAGE, "format", "--target-id '%s' is not a number", optarg);
 			break;
 		case 'h': usage(stdout); return CMD_OK;

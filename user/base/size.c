@@ -1,0 +1,58 @@
+/* SPDX-License-Identifier: MIT */
+/* size.c - see size.h. */
+#include "base/size.h"
+
+#include <errno.h>
+#include <string.h>
+
+#define DIGITS "0123456789"
+#define SPACES " \t\n\v\f\r"
+
+/* Returns the unit's size in bytes, or 0 if @text is not a unit. */
+static uint64_t parse_unit(const char *text)
+{
+	static const char prefixes[] = "KkMmGgTtPpEe";
+	const char *prefix = *text ? strchr(prefixes, *text) : NULL;
+	uint64_t unit = 1;
+
+	if (prefix) {
+		unit <<= 10 * ((prefix - prefixes) / 2 + 1);
+		text++;
+		text += *text == 'i' || *text == 'I';
+	}
+	text += *text == 'b' || *text == 'B';
+	return text[strspn(text, SPACES)] ? 0 : unit;
+}
+
+int cfs_size_parse(const char *text, uint64_t *ret_bytes)
+{
+	uint64_t unit, bytes = 0, fraction_bytes = 0;
+	size_t n_whole, n_fraction = 0;
+	const char *fraction, *suffix;
+
+	text += strspn(text, SPACES);
+	text += *text == '+';
+	n_whole = strspn(text, DIGITS);
+	fraction = text + n_whole;
+	if (*fraction == '.') {
+		n_fraction = strspn(++fraction, DIGITS);
+		if (!n_fraction)
+			return -EINVAL;
+	}
+	suffix = fraction + n_fraction;
+	unit = parse_unit(suffix + strspn(suffix, SPACES));
+	if (!unit || n_whole + n_fraction == 0 || (n_fraction && unit == 1))
+		return -EINVAL;
+
+	for (size_t i = 0; i < n_whole; i++)
+		if (__builtin_mul_overflow(bytes, 10, &bytes) ||
+		    __builtin_add_overflow(bytes, text[i] - '0', &bytes))
+			return -ERANGE;
+	if (__builtin_mul_overflow(bytes, unit, &bytes))
+		return -ERANGE;
+	/* Starting at the last digit keeps this exact and below 10 units, which fit in 64 bits. */
+	while (n_fraction--)
+		fraction_bytes = (fraction_bytes + (fraction[n_fraction] - '0') * unit) / 10;
+	*ret_bytes = bytes + fraction_bytes;
+	return 0;
+}
