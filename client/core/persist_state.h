@@ -48,7 +48,8 @@ struct cfs_pst_fh {
 	uint8_t state;			/* enum cfs_pst_fh_state */
 	uint8_t kind;			/* enum cfs_pst_fh_kind */
 	uint8_t io;			/* enum cfs_iomode */
-	uint8_t pad[5];
+	uint8_t lock_spaces;		/* bit CFS_LOCK_POSIX, CFS_LOCK_FLOCK: locks are held through this file */
+	uint32_t lock_session;		/* low half of the id of the session that granted them; 0: revoked */
 };
 _Static_assert(sizeof(struct cfs_pst_fh) == 32, "cfs_pst_fh");
 
