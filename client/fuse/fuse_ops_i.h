@@ -124,6 +124,8 @@ void cfs_op_lookup_dots(struct cfs_op *op, uint64_t ino, bool up);
  * server before, so that every mount sees it at once. 0 or errno.
  */
 int cfs_op_kill_priv(struct cfs_op *op, uint64_t ino);
+/* Passes attributes that this mount changed at the server to the data path. valid: the CFS_SA_* that were set */
+void cfs_op_tell_data(struct cfs_client *c, const struct cfs_attr *attr, uint32_t valid);
 
 /*
  * A change of content, size or times is about to be answered: in a mount that outlives its daemon it must outlive it, too. 0 or

@@ -4,6 +4,7 @@
 
 #include "base/addr.h"
 #include "base/hash.h"
+#include "base/size.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -107,25 +108,13 @@ void cfs_mount_opts_init(struct cfs_mount_opts *o)
 
 static int parse_number(const char *text, bool sizes, uint64_t min, uint64_t max, uint64_t *ret)
 {
-	static const char units[] = "KMGT";
-	const char *unit;
-	char *end;
-	uint64_t v;
+	uint64_t v = 0;
+	int rc;
 
-	errno = 0;
-	v = strtoull(text, &end, 10);
-	if (errno || end == text || *text == '-')
-		return -EINVAL;
-	if (sizes && *end) {
-		unit = strchr(units, toupper((unsigned char)*end));
-		if (!unit || end[1])
-			return -EINVAL;
-		for (int i = 0; i <= unit - units; i++)
-			if (__builtin_mul_overflow(v, 1024ull, &v))
-				return -ERANGE;
-	} else if (*end) {
-		return -EINVAL;
-	}
+	text += *text == '+';
+	rc = sizes || !text[strspn(text, "0123456789")] ? cfs_size_parse(text, &v) : -EINVAL;
+	if (rc)
+		return rc;
 	if (v < min || v > max)
 		return -ERANGE;
 	*ret = v;

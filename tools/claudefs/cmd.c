@@ -20,32 +20,6 @@ int cmd_fail(int code, const char *verb, const char *fmt, ...)
 	return code;
 }
 
-int cmd_parse_size(const char *text, uint64_t *ret_bytes)
-{
-	static const char units[] = "KMGT";
-	unsigned long long v;
-	unsigned shift = 0;
-	const char *u;
-	char *end;
-
-	if (!isdigit((unsigned char)text[0]))
-		return -EINVAL;
-	errno = 0;
-	v = strtoull(text, &end, 10);
-	if (errno)
-		return -ERANGE;
-	if (*end) {
-		u = strchr(units, toupper((unsigned char)*end));
-		if (!u || (end[1] && strcmp(end + 1, "iB") && strcmp(end + 1, "B")))
-			return -EINVAL;
-		shift = 10 * (unsigned)(u - units + 1);
-	}
-	if (v > UINT64_MAX >> shift)
-		return -ERANGE;
-	*ret_bytes = (uint64_t)v << shift;
-	return 0;
-}
-
 const char *cmd_human(uint64_t bytes, char *buf, size_t len)
 {
 	static const char *const units[] = { "B", "KiB", "MiB", "GiB", "TiB", "PiB" };

@@ -33,8 +33,6 @@ int cmd_cert(int argc, char **argv);
 /* "claudefs VERB: message" on stderr, one line; returns `code` */
 int cmd_fail(int code, const char *verb, const char *fmt, ...) CFS_PRINTF(3, 4);
 
-/* "8G", "512M", "4096": bytes with an optional K, M, G, T (powers of 1024). 0 or -EINVAL, -ERANGE */
-int cmd_parse_size(const char *text, uint64_t *ret_bytes);
 /* bytes for people: "1.2 GiB" */
 const char *cmd_human(uint64_t bytes, char *buf, size_t len);
 /* seconds since 1970 for people: "2027-03-01", in UTC */
