@@ -25,12 +25,15 @@
 #include "base/list.h"
 #include "claudefs/bpf_shared.h"
 #include "client/cache/accel_maps.h"
+#include "client/cache/paths.h"
 #include "rpc/conn.h"
 
 #define SHARDS		64u
 #define SETTLE_NS	(100 * CFS_NSEC_PER_MSEC)	/* from looking at a directory here to telling the kernel, and noting it */
 #define LOST		4096u	/* words about names that are not here any more, by directory */
 #define UNDER		64u	/* lists of a shard and kind, by directory */
+#define PATHS_MIN	((size_t)16384)	/* in each list of paths.h; else a quarter of max_entries */
+#define PATHS_MAX	((size_t)1 << 20)
 
 enum kind { K_DIR, K_NAME, K_ATTR, K_MARK /* where a walk stands in a list */ };
 #define KINDS		K_MARK
@@ -90,6 +93,7 @@ struct evicted_list {
 struct cfs_dcache {
 	const struct cfs_breaks *breaks;
 	const struct cfs_bpf_gate *gate;	/* NULL: nobody but the daemon tells the kernel anything */
+	struct cfs_paths *paths;
 	uint64_t next_epoch;
 	uint64_t lost[LOST];
 	uint64_t gone_until[LOST];	/* by directory: until when the kernel may keep names that are not here any more */
@@ -272,7 +276,7 @@ int cfs_dcache_create(size_t max_entries, const struct cfs_breaks *breaks, struc
 {
 	struct cfs_dcache *dc = aligned_alloc(128, sizeof(*dc));
 	size_t per_shard = max_entries / SHARDS + 1;
-	size_t n_buckets = 16;
+	size_t n_buckets = 16, n_paths = cfs_max(max_entries / 4, PATHS_MIN);
 
 	if (!dc)
 		return -ENOMEM;
@@ -297,8 +301,23 @@ int cfs_dcache_create(size_t max_entries, const struct cfs_breaks *breaks, struc
 			return -ENOMEM;
 		}
 	}
+	if (cfs_paths_create(cfs_min(n_paths, PATHS_MAX), &dc->paths)) {
+		cfs_dcache_destroy(dc);
+		return -ENOMEM;
+	}
 	*ret_dc = dc;
 	return 0;
+}
+
+struct cfs_paths *cfs_dcache_paths(const struct cfs_dcache *dc)
+{
+	return dc->paths;
+}
+
+void cfs_dcache_seen(struct cfs_dcache *dc, uint64_t dir, const char *name, size_t len,
+		     const struct cfs_attr *attr)
+{
+	cfs_paths_put(dc->paths, dir, name, len, attr);
 }
 
 void cfs_dcache_gate(struct cfs_dcache *dc, const struct cfs_bpf_gate *gate)
@@ -366,6 +385,7 @@ void cfs_dcache_destroy(struct cfs_dcache *dc)
 	}
 	evicted_clear(&dc->evicted_dirs);
 	evicted_clear(&dc->evicted_files);
+	cfs_paths_destroy(dc->paths);
 	free(dc);
 }
 

@@ -19,6 +19,7 @@
 struct cfs_accel_maps;
 struct cfs_bpf_gate;
 struct cfs_dcache;
+struct cfs_paths;
 
 /** cfs_dcache_create() - @max_entries: names, attributes and directories together. 0 or -ENOMEM */
 int cfs_dcache_create(size_t max_entries, const struct cfs_breaks *breaks, struct cfs_dcache **ret_dc);
@@ -38,6 +39,12 @@ void cfs_dcache_mirror_name(struct cfs_dcache *dc, uint64_t dir, const char *nam
 void cfs_dcache_mirror_attr(struct cfs_dcache *dc, uint64_t ino);
 /* a program that answers from those maps notes here until when the kernel may keep what it said; before any other call */
 void cfs_dcache_gate(struct cfs_dcache *dc, const struct cfs_bpf_gate *gate);
+
+/* The last known entry of each inode (paths.h). Nothing that drops cached entries affects it. */
+struct cfs_paths *cfs_dcache_paths(const struct cfs_dcache *dc);
+/* The server reported that (dir, name) leads to this inode. Call it after any cfs_dcache_put_name(). */
+void cfs_dcache_seen(struct cfs_dcache *dc, uint64_t dir, const char *name, size_t len,
+		     const struct cfs_attr *attr);
 
 enum cfs_dcache_hit { CFS_DC_MISS = 0, CFS_DC_PRESENT, CFS_DC_ABSENT };
 /**

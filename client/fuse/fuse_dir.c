@@ -245,6 +245,7 @@ static bool add_plus(struct cfs_client *c, struct listing *l, uint64_t dir, cons
 		return add_plain(l, name, cfs_le64_to_cpu(de->ino), cfs_le32_to_cpu(de->mode),
 				 cfs_le64_to_cpu(de->cookie));
 	cfs_op_entry(c, attr, de->valid, since, ttl, &e);
+	cfs_dcache_seen(c->dcache, dir, name, len, attr);
 	n = fuse_add_direntry_plus(l->req, l->buf + l->used, room, name, &e, (off_t)cfs_le64_to_cpu(de->cookie));
 	l->used += n;
 	return true;

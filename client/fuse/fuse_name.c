@@ -5,6 +5,7 @@
  * A mutation marks its directories busy while it waits (notify.h). What it changed is noted like a break when its reply is
  * here, so that older replies that are still on their way to their workers do not bring the old state back.
  */
+#include "client/core/path.h"
 #include "client/fuse/fuse_ops_i.h"
 #include "client/fuse/notify.h"
 #include "client/fuse/orphans.h"
@@ -42,6 +43,7 @@ static bool lookup_cached(struct cfs_op *op, uint64_t dir, const char *name, siz
 		e.generation = cfs_le64_to_cpu(attr.gen);
 		cfs_op_stat(c, &attr, &e.attr);
 		cfs_inode_told(c, &attr);
+		cfs_dcache_seen(c->dcache, dir, name, len, &attr);
 		break;
 	case CFS_DC_MISS:
 		return false;
@@ -112,8 +114,10 @@ void cfs_fuse_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 	ttl = cfs_op_ttl(c);
 	e.entry_timeout = cfs_op_keep_name(c, parent, name, len, cfs_attr_ino(&rep.attr), cfs_le32_to_cpu(rep.valid),
 					   r.break_gen, &ttl);
-	if (rep.attr.ino)
+	if (rep.attr.ino) {
 		cfs_op_entry(c, &rep.attr, cfs_le32_to_cpu(rep.valid), r.break_gen, &ttl, &e);
+		cfs_dcache_seen(c->dcache, parent, name, len, &rep.attr);
+	}
 	/* an absent name that may not be kept is an error for the kernel, which then keeps nothing */
 	if (rep.attr.ino || e.entry_timeout > 0)
 		fuse_reply_entry(req, &e);
@@ -207,6 +211,9 @@ void cfs_op_made(struct cfs_op *op, struct cfs_mk *mk, struct fuse_entry_param *
 		e->entry_timeout = cfs_op_changed_name(c, mk->dir, mk->name, mk->len, cfs_attr_ino(&mk->rep.attr),
 						       valid, mk->break_gen, &ttl);
 		cfs_op_changed_dir(c, mk->dir, &mk->dirattr, valid, mk->break_gen);
+		cfs_dcache_seen(c->dcache, mk->dir, mk->name, mk->len, &mk->rep.attr);
+		if (S_ISREG(mk->mode))
+			cfs_client_path_written(c, cfs_attr_ino(&mk->rep.attr));
 	}
 	cfs_op_entry(c, &mk->rep.attr, valid, mk->break_gen, &ttl, e);
 	/* with its lease from the first moment: what is not there is known */
@@ -297,6 +304,7 @@ void cfs_fuse_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t newparent, const c
 	e.generation = cfs_le64_to_cpu(rep.entry.attr.gen);
 	cfs_op_stat(c, &rep.entry.attr, &e.attr);
 	cfs_inode_told(c, &rep.entry.attr);
+	cfs_dcache_seen(c->dcache, newparent, newname, len, &rep.entry.attr);
 	fuse_reply_entry(req, &e);
 	cfs_reply_end(c);
 }
@@ -352,6 +360,8 @@ static void lost_name(struct cfs_client *c, const struct cfs_attr *attr, uint32_
 		      struct after *after)
 {
 	changed_inode(c, attr, valid, since, after);
+	if (is_gone(attr, valid))
+		cfs_paths_remove(cfs_dcache_paths(c->dcache), cfs_attr_ino(attr));
 	/* our hint may have spoken of another inode */
 	if (orphan && !cfs_inode_set_orphan(c, cfs_attr_ino(attr)))
 		after->orphan = cfs_attr_ino(attr);
@@ -482,6 +492,9 @@ static void renamed(struct cfs_client *c, const struct rename_args *a, const str
 	old_kept = cfs_op_changed_name(c, a->old_dir, a->old_name, a->old_len, a->exchange ? other : 0,
 				       a->whiteout ? 0 : valid, since, &ttl);
 	new_kept = cfs_op_changed_name(c, a->new_dir, a->new_name, a->new_len, ino, valid, since, &ttl);
+	cfs_dcache_seen(c->dcache, a->new_dir, a->new_name, a->new_len, &rep->attr);
+	if (a->exchange && other)
+		cfs_dcache_seen(c->dcache, a->old_dir, a->old_name, a->old_len, &rep->other);
 	after->stale_names = !(new_kept > 0) || (a->exchange && !(old_kept > 0));
 	cfs_op_changed_dir(c, a->old_dir, NULL, 0, since);
 	if (a->new_dir != a->old_dir)
