@@ -44,6 +44,12 @@ struct cfs_upward_ops {
 	void (*returned)(struct cfs_client *c, const struct cfs_call *call);
 	/* COMMIT was answered: sizes and times changed at the server */
 	void (*committed)(struct cfs_client *c, const struct cfs_call *call);
+
+	/*
+	 * True if the request that this thread serves must fail with EIO, because its caller's lock on its open files or, if it has
+	 * none, on ino was revoked. On a thread without a request: if any lock on ino was revoked. Takes only a leaf lock.
+	 */
+	bool (*fenced)(struct cfs_client *c, uint64_t ino);
 };
 
 #endif

@@ -7,6 +7,7 @@
 #include "client/fuse/fuse_ops_i.h"
 #include "client/fuse/locallocks.h"
 #include "client/fuse/locks.h"
+#include "client/fuse/lockstate.h"
 
 #include <fcntl.h>
 #include <poll.h>
@@ -56,56 +57,75 @@ static bool await_release(struct cfs_inode *i, unsigned released, uint64_t start
 	}
 }
 
-/* who does not want to wait for others does not have to wait for himself: locks of files that were closed before are none */
-static int ask_now(struct cfs_op *op, struct cfs_inode *i, const struct cfs_lock_req *body)
+/* cfs_op_lock() that records the result. Repeated if the session changed meanwhile, since either one may have granted the lock */
+static int try_lock(struct cfs_op *op, const struct cfs_fh *fh, const struct cfs_lock_req *body)
 {
+	uint64_t gen;
+	int rc;
+
+	do {
+		gen = __atomic_load_n(&op->c->session_gen, __ATOMIC_ACQUIRE);
+		rc = cfs_op_lock(op, body);
+	} while (!rc && gen != __atomic_load_n(&op->c->session_gen, __ATOMIC_ACQUIRE));
+	if (!rc && body->kind == CFS_LOCK_UNLOCK)
+		cfs_lockstate_unlocked(op->c, fh->id, body);
+	else if (!rc)
+		cfs_lockstate_granted(op->c, fh->id, body, gen);
+	return rc;
+}
+
+/* who does not want to wait for others does not have to wait for himself: locks of files that were closed before are none */
+static int ask_now(struct cfs_op *op, const struct cfs_fh *fh, const struct cfs_lock_req *body)
+{
+	struct cfs_inode *i = fh->i;
 	uint64_t start_ns = cfs_boot_ns();
 	unsigned released;
 	int rc;
 
 	do {
 		released = __atomic_load_n(&i->released, __ATOMIC_ACQUIRE);
-		rc = cfs_op_lock(op, body);
+		rc = try_lock(op, fh, body);
 	} while (rc == EAGAIN && await_release(i, released, start_ns));
 	return rc;
 }
 
-static void wait_lock(struct cfs_op *op, struct cfs_lock_req *body)
+static void wait_lock(struct cfs_op *op, const struct cfs_fh *fh, struct cfs_lock_req *body)
 {
 	struct cfs_lockfile *f;
 
 	body->wait = 1;
-	if (cfs_locallocks_wait(op->c, op->req, body, &f))
+	if (cfs_locallocks_wait(op->c, op->req, fh->id, body, &f))
 		return;
 	op->t->req = NULL;
-	cfs_locks_wait(op->c, op->req, body, f);
+	cfs_locks_wait(op->c, op->req, fh->id, body, f);
 }
 
-/* flocker: the open file whose flock(2) lock it is, else NULL */
-static void take_lock(struct cfs_op *op, struct cfs_inode *i, struct cfs_lock_req *body, bool sleep, struct cfs_fh *flocker)
+static void take_lock(struct cfs_op *op, struct cfs_fh *fh, struct cfs_lock_req *body, bool sleep)
 {
+	struct cfs_fh *flocker = body->space == CFS_LOCK_FLOCK ? fh : NULL;
 	int rc;
 
 	/* it comes again, and the process before waited: what that got is not to be asked for, nor given up, beside it */
 	if (sleep && cfs_slots_lock_waits(&op->c->slots, cfs_thread_unique(op->t))) {
 		if (flocker)
 			__atomic_store_n(&flocker->flocked, true, __ATOMIC_RELAXED);
-		wait_lock(op, body);
+		wait_lock(op, fh, body);
 		return;
 	}
-	rc = sleep ? cfs_op_lock(op, body) : ask_now(op, i, body);
+	rc = sleep ? try_lock(op, fh, body) : ask_now(op, fh, body);
 	/*
 	 * flock(2) changes a lock by giving up the old one first: two that share the file and both want it for themselves get it
 	 * in turn, and who does not want to wait has lost what he had.
 	 */
 	if (rc == EAGAIN && flocker && __atomic_exchange_n(&flocker->flocked, false, __ATOMIC_RELAXED)) {
-		cfs_op_unlock_all(op, i->ino, cfs_le64_to_cpu(body->owner), CFS_LOCK_FLOCK);
-		rc = cfs_op_lock(op, body);
+		cfs_lockstate_unlocked(op->c, fh->id, body);
+		cfs_op_unlock_all(op, fh->i->ino, cfs_le64_to_cpu(body->owner), CFS_LOCK_FLOCK);
+		rc = try_lock(op, fh, body);
 	}
 	if (flocker && body->kind != CFS_LOCK_UNLOCK && (!rc || sleep))
 		__atomic_store_n(&flocker->flocked, true, __ATOMIC_RELAXED);
 	if (rc == EAGAIN && sleep && body->kind != CFS_LOCK_UNLOCK)
-		wait_lock(op, body);
+		wait_lock(op, fh, body);
 	else
 		cfs_op_err(op, cfs_op_errno_stale(rc));
 }
@@ -125,7 +145,7 @@ void cfs_fuse_setlk(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, s
 	if (err)
 		cfs_op_err(&op, err);
 	else
-		take_lock(&op, fh->i, &body, sleep, NULL);
+		take_lock(&op, fh, &body, sleep);
 }
 
 void cfs_fuse_flock(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, int how)
@@ -140,7 +160,7 @@ void cfs_fuse_flock(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, i
 	body.pid = cfs_cpu_to_le32((uint32_t)fuse_req_ctx(req)->pid);
 	if (body.kind == CFS_LOCK_UNLOCK)
 		__atomic_store_n(&fh->flocked, false, __ATOMIC_RELAXED);
-	take_lock(&op, fh->i, &body, !(how & LOCK_NB), fh);
+	take_lock(&op, fh, &body, !(how & LOCK_NB));
 }
 
 void cfs_fuse_getlk(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struct flock *lock)

@@ -10,6 +10,7 @@
 #include "client/core/interrupt.h"
 #include "client/fuse/fuse_ops_i.h"
 #include "client/fuse/locallocks.h"
+#include "client/fuse/lockstate.h"
 
 #include "base/log.h"
 
@@ -161,6 +162,7 @@ void cfs_op_unlock_all(struct cfs_op *op, uint64_t ino, uint64_t owner, uint8_t 
 	struct cfs_client *c = op->c;
 	struct owed *o;
 
+	cfs_lockstate_unlocked(c, 0, &body);
 	pthread_mutex_lock(&c->owed_lock);
 	o = find(c, &body);
 	if (o)

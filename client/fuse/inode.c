@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "client/core/persist.h"
 #include "client/data/data.h"
+#include "client/fuse/lockstate.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -22,6 +23,7 @@ struct inode_shard {
 
 struct cfs_inodes {
 	uint64_t n;			/* atomic */
+	struct cfs_lockstate *lockstate;
 	pthread_mutex_t removed_lock;
 	struct cfs_attr removed[REMOVED_MAX];
 	unsigned next_removed;
@@ -42,8 +44,10 @@ int cfs_inodes_create(struct cfs_client *c, struct cfs_inodes **ret_t)
 	struct cfs_inodes *t = calloc(1, sizeof(*t));
 
 	(void)c;
-	if (!t)
+	if (!t || cfs_lockstate_create(&t->lockstate)) {
+		free(t);
 		return -ENOMEM;
+	}
 	pthread_mutex_init(&t->removed_lock, NULL);
 	for (unsigned i = 0; i < SHARDS; i++)
 		pthread_mutex_init(&t->shards[i].lock, NULL);
@@ -67,7 +71,13 @@ void cfs_inodes_destroy(struct cfs_inodes *t)
 	for (unsigned s = 0; s < SHARDS; s++)
 		for (unsigned b = 0; b < BUCKETS; b++)
 			CFS_ASSERT(!t->shards[s].buckets[b]);
+	cfs_lockstate_destroy(t->lockstate);
 	free(t);
+}
+
+struct cfs_lockstate *cfs_inodes_lockstate(struct cfs_client *c)
+{
+	return c->inodes->lockstate;
 }
 
 static struct cfs_inode *find_or_make(struct cfs_client *c, uint64_t ino, bool make)

@@ -11,7 +11,9 @@
 #include "client/core/client.h"
 #include "client/fuse/iomode.h"
 
-#define CFS_LOCK_OWNERS_MAX 4096u	/* of POSIX locks on one inode; more get ENOLCK */
+#define CFS_LOCK_OWNERS_MAX 65536u	/* of POSIX locks on one inode; more get ENOLCK */
+
+struct cfs_lockstate;
 
 /* who has (perhaps) POSIX locks, and by which open file he got them */
 struct cfs_lock_owner {
@@ -47,6 +49,7 @@ struct cfs_inode {
 
 int cfs_inodes_create(struct cfs_client *c, struct cfs_inodes **ret_t);
 void cfs_inodes_destroy(struct cfs_inodes *t);
+struct cfs_lockstate *cfs_inodes_lockstate(struct cfs_client *c);
 /* find or make; NULL: no memory */
 struct cfs_inode *cfs_inode_get(struct cfs_client *c, uint64_t ino);
 struct cfs_inode *cfs_inode_find(struct cfs_client *c, uint64_t ino);

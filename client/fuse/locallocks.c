@@ -19,6 +19,7 @@
 #include "client/core/interrupt.h"
 #include "client/fuse/fuse_ops_i.h"
 #include "client/fuse/locks.h"
+#include "client/fuse/lockstate.h"
 #include "client/fuse/locktab.h"
 
 #include <errno.h>
@@ -638,8 +639,8 @@ bool cfs_locallocks_test(struct cfs_client *c, struct cfs_lock_req *body, int *r
 /* ---- who waits ---------------------------------------------------------------------------------------- */
 /* *ret_w: he waits here now, and is another thread's to answer; else as try_here() */
 static int wait_here(struct cfs_locallocks *l, struct cfs_lockfile *f, struct fuse_req *req,
-		     const struct cfs_lock_req *body, struct cfs_list *done, bool *ret_here,
-		     bool *ret_listed)
+		     uint64_t fh_id, const struct cfs_lock_req *body, struct cfs_list *done,
+		     bool *ret_here, bool *ret_listed)
 {
 	struct cfs_held_lock want = cfs_held_lock_of(body);
 	struct cfs_lock_waiter *w;
@@ -657,7 +658,7 @@ static int wait_here(struct cfs_locallocks *l, struct cfs_lockfile *f, struct fu
 			break;
 		give_back(l, f);
 	}
-	w = cfs_lock_waiter_new(l->c, req, body);
+	w = cfs_lock_waiter_new(l->c, req, fh_id, body);
 	if (!w)
 		return ENOLCK;
 	w->file = f;
@@ -672,7 +673,7 @@ static int wait_here(struct cfs_locallocks *l, struct cfs_lockfile *f, struct fu
 	return EINTR;
 }
 
-bool cfs_locallocks_wait(struct cfs_client *c, struct fuse_req *req,
+bool cfs_locallocks_wait(struct cfs_client *c, struct fuse_req *req, uint64_t fh_id,
 			 const struct cfs_lock_req *body, struct cfs_lockfile **ret_f)
 {
 	struct cfs_list done = CFS_LIST_INIT(done);
@@ -685,7 +686,9 @@ bool cfs_locallocks_wait(struct cfs_client *c, struct fuse_req *req,
 	f = enter(c, body);
 	if (!f)
 		return false;
-	rc = wait_here(l, f, req, body, &done, &here, &listed);
+	rc = wait_here(l, f, req, fh_id, body, &done, &here, &listed);
+	if (here && !rc)
+		cfs_lockstate_granted(c, fh_id, body, f->gen);
 	if (here && !listed) {
 		f->refs--;
 	} else if (!here) {

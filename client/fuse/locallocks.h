@@ -40,7 +40,7 @@ void cfs_locallocks_settled(struct cfs_client *c, uint64_t ino);
 bool cfs_locallocks_test(struct cfs_client *c, struct cfs_lock_req *body, int *ret_rc);
 
 /* LOCK that waits: true: `req` is answered, or will be. False: it has to wait at the server; cfs_locallocks_waited() when that is over */
-bool cfs_locallocks_wait(struct cfs_client *c, struct fuse_req *req,
+bool cfs_locallocks_wait(struct cfs_client *c, struct fuse_req *req, uint64_t fh_id,
 			 const struct cfs_lock_req *body, struct cfs_lockfile **ret_f);
 void cfs_locallocks_waited(struct cfs_client *c, struct cfs_lockfile *f);
 /* the waits of a request, or (was_killed) of those whose callers are being killed, end with EINTR */

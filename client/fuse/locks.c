@@ -12,6 +12,7 @@
 #include "client/core/client.h"
 #include "client/core/interrupt.h"
 #include "client/fuse/locallocks.h"
+#include "client/fuse/lockstate.h"
 
 #include <errno.h>
 #include <fuse3/fuse_lowlevel.h>
@@ -76,7 +77,7 @@ void cfs_locks_look(struct cfs_locks *l, bool (*was_killed)(uint32_t pid))
 	cfs_locallocks_cancel(l->c, 0, was_killed);
 }
 
-struct cfs_lock_waiter *cfs_lock_waiter_new(struct cfs_client *c, struct fuse_req *req, const struct cfs_lock_req *body)
+struct cfs_lock_waiter *cfs_lock_waiter_new(struct cfs_client *c, struct fuse_req *req, uint64_t fh_id, const struct cfs_lock_req *body)
 {
 	struct cfs_thread *t = cfs_thread_self(c);
 	struct cfs_lock_waiter *w = calloc(1, sizeof(*w));
@@ -90,6 +91,7 @@ struct cfs_lock_waiter *cfs_lock_waiter_new(struct cfs_client *c, struct fuse_re
 	}
 	cfs_list_init(&w->link);
 	w->req = req;
+	w->fh_id = fh_id;
 	w->body = *body;
 	w->chan = cfs_chan_get(t->chan);
 	w->unique = t->serves;
@@ -112,6 +114,8 @@ void cfs_lock_waiter_end(struct cfs_client *c, struct cfs_lock_waiter *w, int er
 	struct cfs_thread *t = cfs_thread_self(c);
 	struct cfs_chan *chan = t->chan;
 
+	if (!err)
+		cfs_lockstate_granted(c, w->fh_id, &w->body, w->session_gen);
 	t->chan = w->chan;
 	fuse_reply_err(w->req, err);
 	t->chan = chan;
@@ -376,11 +380,11 @@ void cfs_locks_add(struct cfs_locks *l, struct cfs_lock_waiter *w)
 	wake(l);
 }
 
-void cfs_locks_wait(struct cfs_client *c, struct fuse_req *req, const struct cfs_lock_req *body, struct cfs_lockfile *f)
+void cfs_locks_wait(struct cfs_client *c, struct fuse_req *req, uint64_t fh_id, const struct cfs_lock_req *body, struct cfs_lockfile *f)
 {
 	struct cfs_slot_use use = { .unique = cfs_thread_unique(cfs_thread_self(c)), .opcode = CFS_OP_LOCK, .lock = body,
 				    .key = cfs_hash64(body, sizeof(*body), CFS_OP_LOCK) };
-	struct cfs_lock_waiter *w = cfs_lock_waiter_new(c, req, body);
+	struct cfs_lock_waiter *w = cfs_lock_waiter_new(c, req, fh_id, body);
 
 	if (!w) {
 		cfs_locallocks_waited(c, f);

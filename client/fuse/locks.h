@@ -30,6 +30,7 @@ struct cfs_lock_waiter {
 	struct cfs_list link;
 	struct fuse_req *req;
 	uint64_t unique;		/* its number */
+	uint64_t fh_id;
 	uint32_t pid;			/* who waits */
 	struct cfs_chan *chan;
 	struct cfs_lock_req body;
@@ -41,7 +42,7 @@ struct cfs_lock_waiter {
 	bool cancel;
 };
 /* for the request that this thread serves; NULL: too many wait, or no memory. `body` with wait 1 */
-struct cfs_lock_waiter *cfs_lock_waiter_new(struct cfs_client *c, struct fuse_req *req, const struct cfs_lock_req *body);
+struct cfs_lock_waiter *cfs_lock_waiter_new(struct cfs_client *c, struct fuse_req *req, uint64_t fh_id, const struct cfs_lock_req *body);
 void cfs_lock_waiter_drop(struct cfs_client *c, struct cfs_lock_waiter *w);
 /* the same, after the kernel was told how it ended; from any thread */
 void cfs_lock_waiter_end(struct cfs_client *c, struct cfs_lock_waiter *w, int err);
@@ -55,6 +56,6 @@ void cfs_locks_interrupt(struct cfs_locks *l, uint64_t unique);
 void cfs_locks_look(struct cfs_locks *l, bool (*was_killed)(uint32_t pid));
 
 /* wait at the server: answers `req` in any case, perhaps later; called by the worker that serves it. body->wait is 1; f: of cfs_locallocks_wait() */
-void cfs_locks_wait(struct cfs_client *c, struct fuse_req *req, const struct cfs_lock_req *body, struct cfs_lockfile *f);
+void cfs_locks_wait(struct cfs_client *c, struct fuse_req *req, uint64_t fh_id, const struct cfs_lock_req *body, struct cfs_lockfile *f);
 
 #endif

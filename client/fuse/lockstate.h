@@ -1,0 +1,45 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * lockstate.h - the locks that applications believe they hold, and fencing once those are revoked.
+ *
+ * Locks end with the session that granted them, and no system call reports that. I/O therefore
+ * fails with EIO until the application has released all its locks on the file or closed it. This
+ * applies to the open file that took the lock and, for fcntl(2) locks, to the whole process.
+ *
+ * Thread-safe. The mutex is a leaf, so callers may hold any lock. There is at most one record per
+ * open file and lock owner, and no more ranges than were granted.
+ */
+#ifndef CFS_CLIENT_LOCKSTATE_H
+#define CFS_CLIENT_LOCKSTATE_H
+
+#include <claudefs/wire.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+struct cfs_client;
+struct cfs_fh;
+struct cfs_lockstate;
+
+/* 0 or -ENOMEM */
+int cfs_lockstate_create(struct cfs_lockstate **ret_s);
+void cfs_lockstate_destroy(struct cfs_lockstate *s);
+/* Takeover: call after the open files are restored and before the session is inherited. */
+void cfs_lockstate_restore(struct cfs_client *c);
+
+/* Records a lock, before the kernel is answered. @session_gen: of the granting session. */
+void cfs_lockstate_granted(struct cfs_client *c, uint64_t fh_id, const struct cfs_lock_req *lock,
+			   uint64_t session_gen);
+/* Removes the range of @unlock from its owner's locks. @fh_id may be 0 if it is not known. */
+void cfs_lockstate_unlocked(struct cfs_client *c, uint64_t fh_id,
+			    const struct cfs_lock_req *unlock);
+/* The open file is about to be freed. */
+void cfs_lockstate_closed(struct cfs_client *c, const struct cfs_fh *fh);
+/* False if @owner holds no lock on any file. May return true for an owner without locks. */
+bool cfs_lockstate_may_hold(struct cfs_client *c, uint64_t owner);
+
+/* True if the request that this thread serves must not do I/O through @fh. */
+bool cfs_lockstate_revoked(struct cfs_client *c, const struct cfs_fh *fh);
+/* cfs_upward_ops.fenced */
+bool cfs_lockstate_fenced(struct cfs_client *c, uint64_t ino);
+
+#endif
