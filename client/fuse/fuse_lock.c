@@ -39,7 +39,7 @@ static uint8_t kind_of(int type)
  * A lock is in the way. It may be that of a file whose close(2) has returned, while its RELEASE is being served, or has not even come.
  * True: one has ended since `released` was read, so that it is worth asking again.
  */
-static bool await_release(struct cfs_inode *i, unsigned released, uint64_t start_ns)
+static bool await_release(struct cfs_inode *i, unsigned released, uint64_t until_ns)
 {
 	bool more, wait;
 
@@ -50,11 +50,21 @@ static bool await_release(struct cfs_inode *i, unsigned released, uint64_t start
 		more = i->released != released;
 		wait = i->releasing || (i->closing && now < i->closed_ns + CLOSE_NS);
 		pthread_mutex_unlock(&i->lock);
-		if (now > start_ns + RELEASE_NS)
+		if (now > until_ns)
 			return false;
 		if (more || !wait)
 			return more;
 	}
+}
+
+void cfs_locks_await_releases(struct cfs_client *c, uint64_t ino)
+{
+	struct cfs_inode *i = cfs_inode_find(c, ino);
+	uint64_t until_ns = cfs_boot_ns() + CLOSE_NS;
+
+	while (i && await_release(i, __atomic_load_n(&i->released, __ATOMIC_ACQUIRE), until_ns))
+		;
+	cfs_inode_put(c, i);
 }
 
 /* cfs_op_lock() that records the result. Repeated if the session changed meanwhile, since either one may have granted the lock */
@@ -85,7 +95,7 @@ static int ask_now(struct cfs_op *op, const struct cfs_fh *fh, const struct cfs_
 	do {
 		released = __atomic_load_n(&i->released, __ATOMIC_ACQUIRE);
 		rc = try_lock(op, fh, body);
-	} while (rc == EAGAIN && await_release(i, released, start_ns));
+	} while (rc == EAGAIN && await_release(i, released, start_ns + RELEASE_NS));
 	return rc;
 }
 
@@ -182,7 +192,7 @@ void cfs_fuse_getlk(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, s
 		got = body;
 		if (!cfs_locallocks_test(op.c, &got, &rc))
 			rc = cfs_op_call_want(&op, &r, sizeof(got));
-	} while (!rc && got.kind != CFS_LOCK_UNLOCK && await_release(fh->i, released, start_ns));
+	} while (!rc && got.kind != CFS_LOCK_UNLOCK && await_release(fh->i, released, start_ns + RELEASE_NS));
 	if (rc) {
 		cfs_op_err(&op, cfs_op_errno_stale(rc));
 		return;

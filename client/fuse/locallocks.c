@@ -267,11 +267,14 @@ static void grant(struct cfs_locallocks *l, struct cfs_lockfile *f, struct cfs_l
 			return;
 		}
 		/* too many, or no memory: he waits at the server then */
-		if (!cfs_locktab_set(&f->tab, &want))
+		if (!cfs_locktab_set(&f->tab, &want)) {
 			waiter_done(w, done);
-		else if (cfs_jobs_submit(l->c->jobs, recall_job, (void *)(uintptr_t)f->ino))
+			continue;
+		}
+		if (cfs_jobs_submit(l->c->jobs, recall_job, (void *)(uintptr_t)f->ino))
 			cfs_warn("inode %llu: a lock has to wait: too much is to be done",
 				 (unsigned long long)f->ino);
+		return;
 	}
 }
 
@@ -757,6 +760,7 @@ void cfs_locallocks_recall(struct cfs_client *c, uint64_t ino)
 	struct cfs_locallocks *l = c->locallocks;
 	struct cfs_lockfile *f;
 
+	cfs_locks_await_releases(c, ino);
 	pthread_mutex_lock(&l->lock);
 	f = file_find(l, ino);
 	if (f) {

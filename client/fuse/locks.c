@@ -10,8 +10,12 @@
 #include "base/log.h"
 #include "client/core/chan.h"
 #include "client/core/client.h"
+#include "client/core/fhtab.h"
 #include "client/core/interrupt.h"
+#include "client/core/persist.h"
+#include "client/fuse/inode.h"
 #include "client/fuse/locallocks.h"
+#include "client/fuse/lockqueue.h"
 #include "client/fuse/lockstate.h"
 
 #include <errno.h>
@@ -20,9 +24,9 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
-#define SLICE_MS	1000u
 #define SEND_MS		5000u
 #define RETRY_MS	100u
 
@@ -33,6 +37,7 @@ struct cfs_locks {
 	unsigned n;			/* atomic: waiters, here and in locallocks.c */
 	bool stop;
 	uint64_t conn_id;		/* where the tags of waiters mean something */
+	unsigned in_flight;		/* unanswered requests on that connection */
 	int wake_fd;
 	pthread_t thread;
 };
@@ -77,18 +82,33 @@ void cfs_locks_look(struct cfs_locks *l, bool (*was_killed)(uint32_t pid))
 	cfs_locallocks_cancel(l->c, 0, was_killed);
 }
 
+static unsigned waiters_max(const struct cfs_client *c)
+{
+	struct rlimit files;
+
+	if (!c->rings || getrlimit(RLIMIT_NOFILE, &files))
+		return CFS_LOCK_WAITS_MAX;
+	return (unsigned)cfs_min(files.rlim_cur / 4, (rlim_t)CFS_LOCK_RING_WAITS_MAX);
+}
+
 struct cfs_lock_waiter *cfs_lock_waiter_new(struct cfs_client *c, struct fuse_req *req, uint64_t fh_id, const struct cfs_lock_req *body)
 {
 	struct cfs_thread *t = cfs_thread_self(c);
 	struct cfs_lock_waiter *w = calloc(1, sizeof(*w));
+	unsigned n;
 
 	if (!w)
 		return NULL;
-	if (__atomic_add_fetch(&c->locks->n, 1, __ATOMIC_RELAXED) > CFS_LOCK_WAITS_MAX) {
+	n = __atomic_add_fetch(&c->locks->n, 1, __ATOMIC_RELAXED);
+	if (n > waiters_max(c)) {
+		cfs_warn("a blocking lock request fails with ENOLCK: %u are waiting already", n - 1);
 		__atomic_sub_fetch(&c->locks->n, 1, __ATOMIC_RELAXED);
 		free(w);
 		return NULL;
 	}
+	/* a ring's thread sleeps until the answer: thousands of them must not keep a connection each */
+	for (unsigned i = 0; c->rings && n > CFS_LOCK_WINDOW_MAX && i < CFS_NODES_MAX; i++)
+		cfs_node_conn_close(&t->nodes[i]);
 	cfs_list_init(&w->link);
 	w->req = req;
 	w->fh_id = fh_id;
@@ -108,6 +128,18 @@ void cfs_lock_waiter_drop(struct cfs_client *c, struct cfs_lock_waiter *w)
 	free(w);
 }
 
+static void record_grant(struct cfs_client *c, const struct cfs_lock_waiter *w)
+{
+	struct cfs_inode *i = cfs_inode_find(c, cfs_le64_to_cpu(w->body.ino));
+
+	/* Closing another descriptor during the wait made the inode forget the owner, whose next close must release this lock. */
+	if (i && w->body.space == CFS_LOCK_POSIX &&
+	    cfs_inode_owner_add(i, cfs_le64_to_cpu(w->body.owner), cfs_fhtab_get(c->fhtab, w->fh_id), c->persist, w->fh_id))
+		cfs_warn("inode %llu: too many lock owners: a lock will not be released at close", (unsigned long long)i->ino);
+	cfs_inode_put(c, i);
+	cfs_lockstate_granted(c, w->fh_id, &w->body, w->session_gen);
+}
+
 /* the kernel gets its answer on the descriptor that the request came by */
 void cfs_lock_waiter_end(struct cfs_client *c, struct cfs_lock_waiter *w, int err)
 {
@@ -115,7 +147,7 @@ void cfs_lock_waiter_end(struct cfs_client *c, struct cfs_lock_waiter *w, int er
 	struct cfs_chan *chan = t->chan;
 
 	if (!err)
-		cfs_lockstate_granted(c, w->fh_id, &w->body, w->session_gen);
+		record_grant(c, w);
 	t->chan = w->chan;
 	fuse_reply_err(w->req, err);
 	t->chan = chan;
@@ -154,14 +186,21 @@ static int send_lock(struct cfs_locks *l, struct cfs_node_conn *nc, struct cfs_l
 		hdr.seq = cfs_cpu_to_le64(w->slot.seq);
 		w->tag = t->tag;
 	}
+	l->in_flight++;
 	cfs_count(l->c, rpc[CFS_OP_LOCK]);
 	return cfs_rpc_send(nc->conn, &hdr, &iov, 1, NULL, 0, cfs_boot_ns() + SEND_MS * CFS_NSEC_PER_MSEC);
 }
 
-/* one that waited here before has none yet. There are more than waiters: if not now, then soon */
+static struct cfs_slot_use slot_use(const struct cfs_lock_waiter *w)
+{
+	return (struct cfs_slot_use){ .unique = w->unique & ~CFS_UNIQUE_RESENT, .opcode = CFS_OP_LOCK, .lock = &w->body,
+				      .key = cfs_hash64(&w->body, sizeof(w->body), CFS_OP_LOCK) };
+}
+
+/* there are more slots than admitted waiters: if none is free now, one will be soon */
 static bool has_slot(struct cfs_locks *l, struct cfs_lock_waiter *w)
 {
-	struct cfs_slot_use use = { .opcode = CFS_OP_LOCK, .lock = &w->body };
+	struct cfs_slot_use use = slot_use(w);
 
 	return w->slot.slot != CFS_SLOT_NONE || !cfs_slots_get(&l->c->slots, 0, &use, &w->slot);
 }
@@ -169,13 +208,14 @@ static bool has_slot(struct cfs_locks *l, struct cfs_lock_waiter *w)
 /* what there is to do for one waiter before waiting for answers; 0 or an error of the connection */
 static int attend(struct cfs_locks *l, struct cfs_node_conn *nc, struct cfs_lock_waiter *w)
 {
+	bool cancel = w->turn == CFS_TURN_OVER || __atomic_load_n(&w->cancel, __ATOMIC_ACQUIRE);
 	int rc = 0;
 
-	if (!has_slot(l, w))
+	if (l->in_flight >= nc->credits || cfs_boot_ns() < w->retry_ns || !has_slot(l, w))
 		return 0;
 	if (!w->tag)
 		rc = send_lock(l, nc, w, false);
-	if (!rc && !w->cancel_tag && __atomic_load_n(&w->cancel, __ATOMIC_ACQUIRE))
+	if (!rc && cancel && !w->cancel_tag && l->in_flight < nc->credits)
 		rc = send_lock(l, nc, w, true);
 	return rc;
 }
@@ -196,58 +236,87 @@ static void resend_all(struct cfs_locks *l)
 	pthread_mutex_unlock(&l->lock);
 }
 
-/* the waiter at a place; only this thread takes waiters off, new ones come at the end */
-static struct cfs_lock_waiter *waiter_at(struct cfs_locks *l, struct cfs_lock_waiter *after)
+static bool any_waiter(struct cfs_locks *l)
 {
-	struct cfs_list *p;
+	bool any;
 
 	pthread_mutex_lock(&l->lock);
-	p = after ? after->link.next : l->waiters.next;
+	any = !cfs_list_empty(&l->waiters);
 	pthread_mutex_unlock(&l->lock);
-	return p == &l->waiters ? NULL : cfs_list_entry(p, struct cfs_lock_waiter, link);
+	return any;
 }
 
-/* locks do not survive their session, and waiters not the mount */
+/* locks do not survive their session, and waiters not the mount. An interrupted waiter that the server has not seen ends here */
 static void fail_stale(struct cfs_locks *l)
 {
+	struct cfs_list failed = CFS_LIST_INIT(failed), *pos, *tmp;
 	struct cfs_client *c = l->c;
-	uint64_t gen = __atomic_load_n(&c->session_gen, __ATOMIC_ACQUIRE);
-	bool lost = cfs_client_state(c) == CFS_SESS_LOST, stop = __atomic_load_n(&l->stop, __ATOMIC_ACQUIRE);
-	struct cfs_lock_waiter *w = waiter_at(l, NULL), *next;
+	bool lost, stop;
+	uint64_t gen;
 
-	for (; w; w = next) {
-		next = waiter_at(l, w);
-		if (stop || lost || w->session_gen != gen)
-			finish(l, w, stop ? EINTR : EIO, false);
+	pthread_mutex_lock(&l->lock);
+	gen = __atomic_load_n(&c->session_gen, __ATOMIC_ACQUIRE);
+	lost = cfs_client_state(c) == CFS_SESS_LOST;
+	stop = l->stop;
+	cfs_list_for_each_safe(pos, tmp, &l->waiters) {
+		const struct cfs_lock_waiter *w = cfs_list_entry(pos, struct cfs_lock_waiter, link);
+
+		if (stop || lost || w->session_gen != gen || (w->cancel && w->slot.slot == CFS_SLOT_NONE)) {
+			cfs_list_del(pos);
+			cfs_list_add_tail(&failed, pos);
+		}
+	}
+	pthread_mutex_unlock(&l->lock);
+	cfs_list_for_each_safe(pos, tmp, &failed) {
+		struct cfs_lock_waiter *w = cfs_list_entry(pos, struct cfs_lock_waiter, link);
+
+		finish(l, w, stop || w->cancel ? EINTR : EIO, false);
 	}
 }
 
-static void take_reply(struct cfs_locks *l, const struct cfs_rpc_reply *r)
+/* the server has answered without granting the lock: to the end of the queue */
+static void requeue(struct cfs_locks *l, struct cfs_lock_waiter *w)
+{
+	cfs_slots_put(&l->c->slots, &w->slot, true);
+	w->slot.slot = CFS_SLOT_NONE;
+	w->turn = CFS_TURN_QUEUED;
+	resend(w);
+	pthread_mutex_lock(&l->lock);
+	cfs_list_del(&w->link);
+	cfs_list_add_tail(&l->waiters, &w->link);
+	pthread_mutex_unlock(&l->lock);
+}
+
+static void take_reply(struct cfs_locks *l, const struct cfs_lock_window *window, const struct cfs_rpc_reply *r)
 {
 	uint32_t status = cfs_le32_to_cpu(r->hdr.status);
-	bool later = status == CFS_E_GRACE || status == CFS_E_NOTLEADER;
 	uint64_t tag = cfs_le64_to_cpu(r->hdr.tag);
-	struct cfs_lock_waiter *w = waiter_at(l, NULL);
+	struct cfs_lock_waiter *w = NULL;
 
-	while (w && w->tag != tag && w->cancel_tag != tag)
-		w = waiter_at(l, w);
-	if (!w || (w->tag != tag && !later))	/* cancelled: its own reply says so */
+	l->in_flight -= l->in_flight > 0;
+	for (unsigned i = 0; i < window->n && !w; i++)
+		if (window->v[i]->tag == tag || window->v[i]->cancel_tag == tag)
+			w = window->v[i];
+	if (!w)
 		return;
+	w->retry_ns = cfs_boot_ns() + RETRY_MS * CFS_NSEC_PER_MSEC;
+	/* A cancellation may end another request of the same owner and range, so it is repeated until the LOCK is answered. */
+	if (w->tag != tag) {
+		w->cancel_tag = 0;
+		return;
+	}
 	switch (status) {
 	case CFS_E_GRACE:
 	case CFS_E_NOTLEADER:
-		if (w->tag == tag)
-			resend(w);
-		else
-			w->cancel_tag = 0;
-		poll(NULL, 0, RETRY_MS);
+		resend(w);
 		break;
 	case CFS_E_LEASED:	/* we are said to grant them ourselves, and know nothing of it */
-		cfs_slots_put(&l->c->slots, &w->slot, true);
-		w->slot.slot = CFS_SLOT_NONE;
-		resend(w);
+		requeue(l, w);
 		cfs_locallocks_disown_later(l->c, cfs_le64_to_cpu(w->body.ino));
-		poll(NULL, 0, RETRY_MS);
+		break;
+	case EINTR:		/* fail_stale() ends it if its caller was interrupted */
+		w->retry_ns = 0;
+		requeue(l, w);
 		break;
 	case CFS_E_BADSESSION:
 	case CFS_E_BADSEQ:
@@ -267,6 +336,7 @@ static void serve(struct cfs_locks *l)
 	struct cfs_rpc_reply r = { .drop = false };
 	uint8_t body[sizeof(struct cfs_lock_req)];
 	struct cfs_node_conn *nc = NULL;
+	struct cfs_lock_window window;
 	struct cfs_thread *t = cfs_thread_self(c);
 	uint64_t v;
 	int rc;
@@ -281,28 +351,31 @@ static void serve(struct cfs_locks *l)
 		return;
 	}
 	if (rc) {
-		resend_all(l);
 		cfs_client_next_leader(c, leader);
 		poll(NULL, 0, RETRY_MS);
 		return;
 	}
-	if (nc->id != l->conn_id)
+	if (nc->id != l->conn_id) {
 		resend_all(l);
+		l->in_flight = 0;
+	}
 	l->conn_id = nc->id;
-	for (struct cfs_lock_waiter *w = waiter_at(l, NULL); w && !rc; w = waiter_at(l, w))
-		rc = attend(l, nc, w);
+	pthread_mutex_lock(&l->lock);
+	cfs_lockqueue_schedule(c, &l->waiters, nc->credits, &window);
+	pthread_mutex_unlock(&l->lock);
+	for (unsigned i = 0; i < window.n && !rc; i++)
+		rc = attend(l, nc, window.v[i]);
 	if (!rc) {
 		r.body = body;
 		r.body_max = sizeof(body);
-		rc = cfs_rpc_recv(nc->conn, &r, l->wake_fd, cfs_boot_ns() + SLICE_MS * CFS_NSEC_PER_MSEC);
+		rc = cfs_rpc_recv(nc->conn, &r, l->wake_fd, cfs_boot_ns() + CFS_LOCK_TURN_MS * CFS_NSEC_PER_MSEC);
 	}
 	if (rc == -EINTR && read(l->wake_fd, &v, sizeof(v)) < 0 && errno != EAGAIN)
 		cfs_warn("lock wake-up: %s", strerror(errno));
 	if (!rc) {
-		take_reply(l, &r);
+		take_reply(l, &window, &r);
 	} else if (cfs_rpc_broken(nc->conn) || (rc != -EINTR && rc != -ETIMEDOUT)) {
 		cfs_node_conn_close(nc);
-		resend_all(l);
 	}
 }
 
@@ -315,7 +388,7 @@ static void *locks_main(void *arg)
 		bool stop = __atomic_load_n(&l->stop, __ATOMIC_ACQUIRE);	/* who comes after that is not listed */
 
 		fail_stale(l);
-		if (waiter_at(l, NULL)) {
+		if (any_waiter(l)) {
 			serve(l);
 			continue;
 		}
@@ -382,8 +455,7 @@ void cfs_locks_add(struct cfs_locks *l, struct cfs_lock_waiter *w)
 
 void cfs_locks_wait(struct cfs_client *c, struct fuse_req *req, uint64_t fh_id, const struct cfs_lock_req *body, struct cfs_lockfile *f)
 {
-	struct cfs_slot_use use = { .unique = cfs_thread_unique(cfs_thread_self(c)), .opcode = CFS_OP_LOCK, .lock = body,
-				    .key = cfs_hash64(body, sizeof(*body), CFS_OP_LOCK) };
+	struct cfs_slot_use use;
 	struct cfs_lock_waiter *w = cfs_lock_waiter_new(c, req, fh_id, body);
 
 	if (!w) {
@@ -393,10 +465,7 @@ void cfs_locks_wait(struct cfs_client *c, struct fuse_req *req, uint64_t fh_id, 
 	}
 	w->file = f;
 	/* one that waited before the daemon died goes on waiting */
-	if (!cfs_slots_claim(&c->slots, &use, &w->slot) && cfs_slots_get(&c->slots, 1000, &use, &w->slot)) {
-		cfs_locallocks_waited(c, f);
-		cfs_lock_waiter_end(c, w, ENOLCK);
-		return;
-	}
+	use = slot_use(w);
+	cfs_slots_claim(&c->slots, &use, &w->slot);
 	cfs_locks_add(c->locks, w);
 }
