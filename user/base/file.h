@@ -3,6 +3,9 @@
 #ifndef CFS_BASE_FILE_H
 #define CFS_BASE_FILE_H
 
+#include <stdbool.h>
+#include <stdint.h>
+
 /**
  * cfs_file_nocow() - have an empty file, or what will be made in a directory, overwritten in place.
  *
@@ -11,5 +14,10 @@
  * Source: chattr(1), attribute C; ioctl_iflags(2).
  */
 void cfs_file_nocow(int fd);
+
+/* bytes that any user may still write to the file system of @path; UINT64_MAX if it does not say */
+uint64_t cfs_fs_free_bytes(const char *path);
+/* so little is free that a short write is explained by it */
+bool cfs_fs_is_full(const char *path);
 
 #endif
