@@ -331,7 +331,7 @@ static int set_size(struct cfs_op *op, uint64_t ino, uint64_t size, struct cfs_f
  * Attributes were changed at the server, which may not know yet of writes here: their mtime stands unless it was set. valid:
  * CFS_SA_* that were.
  */
-static void tell_data(struct cfs_client *c, const struct cfs_attr *attr, uint32_t valid)
+void cfs_op_tell_data(struct cfs_client *c, const struct cfs_attr *attr, uint32_t valid)
 {
 	struct cfs_data *d = cfs_has_data(c) ? cfs_data_find(c, cfs_attr_ino(attr)) : NULL;
 	struct cfs_attr copy = *attr;
@@ -367,7 +367,7 @@ static int set_rest(struct cfs_op *op, uint64_t ino, const struct stat *st, uint
 	f->attr = rep.attr;
 	f->valid = cfs_le32_to_cpu(rep.valid);
 	f->since = r.break_gen;
-	tell_data(op->c, &rep.attr, valid);
+	cfs_op_tell_data(op->c, &rep.attr, valid);
 	return 0;
 }
 
@@ -658,7 +658,7 @@ static void change_xattr(struct cfs_op *op, uint64_t ino, const char *name, cons
 		cfs_op_err(op, cfs_op_errno_stale(rc));
 		return;
 	}
-	tell_data(op->c, &rep.attr, 0);
+	cfs_op_tell_data(op->c, &rep.attr, 0);
 	ttl = cfs_op_ttl(op->c);
 	kept = cfs_op_changed_attr(op->c, &rep.attr, cfs_le32_to_cpu(rep.valid), r.break_gen, &ttl) > 0;
 	cfs_op_err(op, 0);
