@@ -11,6 +11,7 @@
 #include "client/data/pass.h"
 #include "client/fuse/fuse_fh.h"
 #include "client/fuse/fuse_ops_i.h"
+#include "client/fuse/lockstate.h"
 #include "client/fuse/notify.h"
 #include "client/fuse/offered.h"
 #include "client/fuse/orphans.h"
@@ -79,6 +80,7 @@ static void fh_free(struct cfs_client *c, struct cfs_fh *fh)
 	if (ask)
 		cfs_orphan_inherited(c, i->ino);
 	if (fh->id) {
+		cfs_lockstate_closed(c, fh);
 		cfs_persist_fh_del(c->persist, fh->id);
 		cfs_fhtab_del(c->fhtab, fh->id);
 	}
@@ -209,6 +211,8 @@ int cfs_fh_restore_all(struct cfs_client *c)
 	}
 	if (!rc)
 		rc = restore_owners(c);
+	if (!rc)
+		cfs_lockstate_restore(c);
 	cfs_info("%u open files and directories are inherited", n);
 	return rc;
 }
@@ -645,11 +649,16 @@ void cfs_fuse_fsync(fuse_req_t req, fuse_ino_t ino, int datasync, struct fuse_fi
 {
 	struct cfs_op op = cfs_op_begin(req);
 	struct cfs_fh *fh = cfs_op_file(&op, fi);
+	int err;
 
 	(void)ino;
 	(void)datasync;
-	if (fh)
-		cfs_op_err(&op, cfs_op_errno(cfs_data_fsync_seen(fh->i->data, &fh->err_seen)));
+	if (!fh)
+		return;
+	err = cfs_op_errno(cfs_data_fsync_seen(fh->i->data, &fh->err_seen));
+	if (!err && cfs_lockstate_revoked(op.c, fh))
+		err = EIO;
+	cfs_op_err(&op, err);
 }
 
 /* ---- bytes --------------------------------------------------------------------------------------- */
@@ -679,6 +688,8 @@ void cfs_fuse_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struc
 		if (cfs_client_live(op.c))
 			break;
 	}
+	if (!rc && cfs_lockstate_revoked(op.c, fh))
+		rc = EIO;
 	op.t->req = NULL;
 	if (rc || n < 0)
 		fuse_reply_err(req, rc ? rc : cfs_op_errno((int)n));

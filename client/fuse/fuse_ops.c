@@ -7,6 +7,7 @@
 #include "client/fuse/fuse_ops_i.h"
 
 #include "base/log.h"
+#include "client/fuse/lockstate.h"
 #include "client/fuse/notify.h"
 #include "client/fuse/orphans.h"
 #include "uapi/fuse_new.h"
@@ -52,6 +53,10 @@ struct cfs_fh *cfs_op_file(struct cfs_op *op, const struct fuse_file_info *fi)
 
 	if (!fh)
 		return NULL;
+	if (cfs_unlikely(cfs_lockstate_revoked(op->c, fh))) {
+		cfs_op_err(op, EIO);
+		return NULL;
+	}
 	CFS_ASSERT(op->t->n_fhs < CFS_ARRAY_SIZE(op->t->fhs));
 	__atomic_add_fetch(&fh->users, 1, __ATOMIC_RELAXED);
 	op->t->fhs[op->t->n_fhs++] = fh;

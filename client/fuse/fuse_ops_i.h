@@ -77,6 +77,7 @@ struct cfs_fh *cfs_op_fh(struct cfs_op *op, const struct fuse_file_info *fi);
 /*
  * the same for an operation that may go on when the kernel has its answer (standin.h): the open file
  * stays until it has ended
+ * Answers EIO if the caller's lock was revoked (lockstate.h).
  */
 struct cfs_fh *cfs_op_file(struct cfs_op *op, const struct fuse_file_info *fi);
 /* the same for RELEASE, which may come again when all but the answer was done: then it is answered with 0 */

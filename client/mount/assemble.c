@@ -14,6 +14,7 @@
 #include "client/fuse/inode.h"
 #include "client/fuse/locallocks.h"
 #include "client/fuse/locks.h"
+#include "client/fuse/lockstate.h"
 #include "client/fuse/notify.h"
 #include "client/fuse/offered.h"
 #include "client/fuse/orphans.h"
@@ -46,7 +47,7 @@ static const struct cfs_upward_ops upward = {
 	.callback = cfs_breaks_message, .callbacks_pending = cfs_breaks_pending, .changed = cfs_observe_session,
 	.deadline = deadline, .forget = cfs_breaks_drop_all, .chores = cfs_give_back, .leases = leases,
 	.refused = cfs_breaks_refused, .returning = cfs_breaks_returning, .returned = cfs_breaks_returned,
-	.committed = cfs_breaks_committed,
+	.committed = cfs_breaks_committed, .fenced = cfs_lockstate_fenced,
 };
 
 /* ---- life --------------------------------------------------------------------------------------- */

@@ -16,7 +16,7 @@
  * its own, which it answers at once: a RETRIEVE of nothing, by notification, on its CPU. That needs a regular file which the
  * kernel knows. Whoever waits for a lock has one open, so such waits never keep others; without any, the next answer does it.
  *
- * Waits for locks are answered by the lock thread (locks.c, at most CFS_LOCK_WAITS_MAX): the thread that took the request waits for the
+ * Waits for locks are answered by the lock thread (locks.c, at most CFS_LOCK_RING_WAITS_MAX): the thread that took the request waits for the
  * answer and sends it; it does not count as busy. FORGET, INTERRUPT and notifications stay on /dev/fuse.
  *
  * Who gives the answer in place of a thread that is stuck (standin.h) starts another thread, which
