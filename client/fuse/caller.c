@@ -1,0 +1,124 @@
+// SPDX-License-Identifier: MIT
+/* caller.c - see caller.h. */
+#include "client/fuse/caller.h"
+
+#include "base/proc.h"
+#include "client/core/client.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sched.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/uio.h>
+#include <unistd.h>
+
+#define INITIAL_USER_NS_INO 0xeffffffdu /* fixed since Linux 3.8 */
+
+enum { TEXT_MAX = 256, GROUPS_TEXT_MAX = 16384, YIELDS = 4, PAUSE_US = 50 };
+
+static bool read_proc(uint32_t tid, const char *name, char text[TEXT_MAX])
+{
+	char path[64];
+	ssize_t n;
+	int fd;
+
+	snprintf(path, sizeof(path), "/proc/%u/%s", tid, name);
+	fd = open(path, O_RDONLY | O_CLOEXEC);
+	if (fd < 0)
+		return false;
+	n = read(fd, text, TEXT_MAX - 1);
+	close(fd);
+	text[n > 0 ? n : 0] = 0;
+	return n > 0;
+}
+
+bool cfs_caller_syscall(uint32_t tid, uint32_t wait_ms, struct cfs_syscall *ret_call)
+{
+	const uint64_t deadline_ns = cfs_boot_ns() + wait_ms * CFS_NSEC_PER_MSEC;
+	struct cfs_syscall call;
+	char text[TEXT_MAX], *at;
+
+	for (unsigned tries = 0;; tries++) {
+		if (!read_proc(tid, "syscall", text))
+			return false;
+		if (strcmp(text, "running\n"))
+			break;
+		if (cfs_boot_ns() >= deadline_ns)
+			return false;
+		if (tries < YIELDS)
+			sched_yield();
+		else
+			usleep(PAUSE_US);
+	}
+	call.number = strtol(text, &at, 10);
+	for (size_t i = 0; i < CFS_ARRAY_SIZE(call.args); i++)
+		call.args[i] = strtoul(at, &at, 16);
+	/* An io_uring worker shows the registers of its creator, without a stack pointer. */
+	if (call.number < 0 || !strtoul(at, NULL, 16))
+		return false;
+	*ret_call = call;
+	return true;
+}
+
+bool cfs_caller_read(uint32_t tid, unsigned long address, void *buf, size_t size)
+{
+	const struct iovec local = { buf, size }, remote = { (void *)address, size };
+
+	return process_vm_readv((pid_t)tid, &local, 1, &remote, 1, 0) == (ssize_t)size;
+}
+
+bool cfs_caller_has_open(uint32_t tid, unsigned fd, uint64_t ino)
+{
+	char name[32], text[TEXT_MAX], line[40];
+
+	snprintf(name, sizeof(name), "fdinfo/%u", fd);
+	snprintf(line, sizeof(line), "\nino:\t%llu\n", (unsigned long long)ino);
+	return read_proc(tid, name, text) && strstr(text, line);
+}
+
+bool cfs_caller_capable(uint32_t tid, unsigned capability)
+{
+	char text[64];
+	struct stat st;
+
+	if (!cfs_proc_status(tid, "CapEff:", text, sizeof(text)) ||
+	    !(strtoull(text, NULL, 16) >> capability & 1))
+		return false;
+	snprintf(text, sizeof(text), "/proc/%u/ns/user", tid);
+	if (stat(text, &st)) /* a kernel without user namespaces has only the initial one */
+		return errno == ENOENT && access("/proc/self/ns/user", F_OK);
+	return st.st_ino == INITIAL_USER_NS_INO;
+}
+
+static bool has_fs_id(uint32_t tid, const char *key, uint32_t id)
+{
+	char text[64];
+	unsigned fs_id;
+
+	return cfs_proc_status(tid, key, text, sizeof(text)) &&
+	       sscanf(text, "%*u %*u %*u %u", &fs_id) == 1 && fs_id == id;
+}
+
+bool cfs_caller_is_user(uint32_t tid, uint32_t uid)
+{
+	return has_fs_id(tid, "Uid:", uid);
+}
+
+bool cfs_caller_in_group(uint32_t tid, uint32_t gid)
+{
+	char text[GROUPS_TEXT_MAX], *end;
+
+	if (has_fs_id(tid, "Gid:", gid))
+		return true;
+	if (!cfs_proc_status(tid, "Groups:", text, sizeof(text)))
+		return false;
+	for (const char *at = text;; at = end) {
+		const unsigned long group = strtoul(at, &end, 10);
+
+		if (end == at || group == gid)
+			return end != at;
+	}
+}

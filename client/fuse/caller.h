@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * caller.h - facts about the thread behind a request that FUSE does not send, from proc(5).
+ *
+ * Each function costs several system calls, so hot paths avoid them. Nothing is known of a thread
+ * outside the client's PID namespace (@tid 0). Its system call also needs ptrace access.
+ */
+#ifndef CFS_CLIENT_CALLER_H
+#define CFS_CLIENT_CALLER_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+/* A thread that has sent a request goes to sleep within this time, even on a loaded machine. */
+#define CFS_CALLER_SLEEP_MS 500u
+
+struct cfs_syscall {
+	long number;
+	unsigned long args[6];
+};
+
+/* The system call in which @tid sleeps. Waits up to @wait_ms while it runs. False if unknown. */
+bool cfs_caller_syscall(uint32_t tid, uint32_t wait_ms, struct cfs_syscall *ret_call);
+
+/* Copies a system call's argument from @address. False unless all @size bytes were read. */
+bool cfs_caller_read(uint32_t tid, unsigned long address, void *buf, size_t size);
+
+/* Whether descriptor @fd of @tid refers to an inode with the number @ino. */
+bool cfs_caller_has_open(uint32_t tid, unsigned fd, uint64_t ino);
+
+/* Whether @tid has @capability (CAP_*) in the initial user namespace. False if unknown. */
+bool cfs_caller_capable(uint32_t tid, unsigned capability);
+
+/* Whether the file system user id of @tid is @uid. False if unknown. */
+bool cfs_caller_is_user(uint32_t tid, uint32_t uid);
+
+/* Whether @gid is the file system group or a supplementary group of @tid. False if unknown. */
+bool cfs_caller_in_group(uint32_t tid, uint32_t gid);
+
+#endif

@@ -1,0 +1,30 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * privs.h - clears set-uid, set-gid and security.capability when a file is modified.
+ *
+ * With FUSE_HANDLE_KILLPRIV_V2 the kernel leaves this to the file system, and keeps its cached mode
+ * after a write. The rules are those of setattr_should_drop_suidgid() in fs/attr.c. The server and
+ * the kernel's cache are updated before the modification starts. Functions return 0 or an errno.
+ */
+#ifndef CFS_CLIENT_PRIVS_H
+#define CFS_CLIENT_PRIVS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct cfs_fh;
+struct cfs_op;
+
+/* Whether the caller lacks CAP_FSETID, for the requests that do not say so. */
+bool cfs_privs_caller_unprivileged(const struct cfs_op *op);
+
+/* Before the content changes. Capabilities always go, set-id bits if @unprivileged. */
+int cfs_privs_clear(struct cfs_op *op, uint64_t ino, bool unprivileged);
+
+/* The same for WRITE. A privileged writer fetches uncached attributes ten times a second at most. */
+int cfs_privs_write(struct cfs_op *op, struct cfs_fh *fh, bool unprivileged);
+
+/* Before any SETATTR. @to_set: FUSE_SET_ATTR_* */
+int cfs_privs_setattr(struct cfs_op *op, uint64_t ino, int to_set);
+
+#endif
