@@ -23,10 +23,7 @@ bool cfs_data_exclusive_size(struct cfs_data *d, uint64_t *ret_size);
 void cfs_data_placed(struct cfs_data *d, uint64_t kernel_off, uint64_t off, uint64_t size,
 		     unsigned how);
 
-/*
- * Lets a split append finish before the recall that the caller has begun. Waits for at most a
- * second, or a quarter of the lease time if that is less.
- */
+/* Gives a split append up to 250 ms to finish before the recall that the caller has begun. */
 void cfs_data_await_append(struct cfs_data *d);
 
 #endif
