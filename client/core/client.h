@@ -83,6 +83,7 @@ struct cfs_client_opts {
 	bool local_flock, local_posix;	/* locks that the kernel keeps: other mounts do not know of them */
 	bool ro;
 	size_t cache_entries;
+	unsigned workers_max;		/* threads that serve /dev/fuse */
 	bool bpf;			/* BPF programs may answer the kernel */
 	uint64_t pass_min, pass_max;	/* bytes of a file that may be passed through; pass_min 0: no matter what was read of it */
 };

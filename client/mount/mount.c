@@ -135,7 +135,7 @@ static int make_client(struct mounted *m)
 		.local_posix = o->local_lock & CFS_LOCAL_POSIX,
 		.no_through = o->no_through, .no_locklease = o->no_locklease, .ro = o->ro,
 		.cache_entries = o->cache_entries, .bpf = o->bpf != CFS_TIER_WANT_OFF,
-		.pass_min = o->pass_min, .pass_max = o->pass_max,
+		.pass_min = o->pass_min, .pass_max = o->pass_max, .workers_max = o->workers_max,
 	};
 	const enum cfs_tier_want want[CFS_TIERS] = {
 		[CFS_TIER_URING] = o->uring, [CFS_TIER_PASSTHROUGH] = o->passthrough, [CFS_TIER_BPF] = o->bpf,

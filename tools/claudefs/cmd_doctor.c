@@ -29,6 +29,7 @@
 
 #define TEXT_MAX 160
 #define LINES_MAX 24
+#define HAS_EXPIRE_ONLY (1ull << 35)	/* FUSE_HAS_EXPIRE_ONLY, which Debian 12's headers lack */
 
 struct line {
 	char feature[24];
@@ -151,6 +152,7 @@ static void check_fuse(struct report *r)
 {
 	struct fuse_probe p = probe_fuse();
 	struct line *l = add(r, "fuse", !p.err, p.err ? "needed to mount" : "the plain tier: every mount");
+	bool expires;
 
 	l->required = true;
 	if (p.err == EPERM)
@@ -159,9 +161,12 @@ static void check_fuse(struct report *r)
 		snprintf(l->kernel, TEXT_MAX, "%s", strerror(p.err));
 	else
 		snprintf(l->kernel, TEXT_MAX, "protocol 7.%u", p.env.minor);
-	l = add(r, "fuse notify epoch", !p.err && p.env.minor >= 44,
-		"invalidates names without a lock; else ESTALE makes the kernel retry");
+	l = add(r, "fuse notify epoch", false, "not used: it detaches mounts below the entries that it drops");
 	snprintf(l->kernel, TEXT_MAX, "%s", p.err ? "not known" : p.env.minor >= 44 ? "yes" : "no (needs 7.44)");
+	expires = !p.err && (p.env.flags & HAS_EXPIRE_ONLY);
+	l = add(r, "fuse expire entries", expires, expires ? "invalidates directory entries without dropping them" :
+		"a mount on a regular file can be detached when other clients change its directory");
+	snprintf(l->kernel, TEXT_MAX, "%s", p.err ? "not known" : expires ? "yes" : "no");
 	for (int i = 0; i < CFS_TIERS; i++) {
 		const char *gives = cfs_all_tiers[i]->gives;
 		char feature[24], why[TEXT_MAX] = "";
