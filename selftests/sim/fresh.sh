@@ -9,6 +9,7 @@
 simulate() { tap_from "$T_PROGS/../sim/sim" --start "$T_SEED" --seeds "$@"; }
 simulate "$(long 60 600)"
 simulate "$(long 20 200)" --nodes 3
+simulate "$(long 24 240)" --nodes 3 --snapshots
 simulate "$(long 6 60)" --full
 simulate "$(long 4 40)" --powercut --ms 2000
 done_testing

@@ -14,6 +14,8 @@
 #define DEFAULT_SEEDS	60u
 #define FULL_SEEDS	6u
 #define CLUSTER_SEEDS	8u	/* of three servers */
+#define SNAPSHOT_SEEDS	6u	/* one for each fault of liveness.c */
+#define SNAPSHOT_MS	500u
 #define POWERCUT_SEEDS	4u
 #define POWERCUT_MS	2000u
 
@@ -36,6 +38,7 @@ static void usage(FILE *f)
 	      "      --ms N        virtual milliseconds of bad weather (default: by the seed)\n"
 	      "      --full        disks are full at times\n"
 	      "      --powercut    nothing but power cuts, every few milliseconds; the state is checked after each\n"
+	      "      --snapshots   aim a fault at a snapshot transfer; needs --nodes 3 or more\n"
 	      "      --disk KIND   plain, zoned or atomic (default: by the seed)\n"
 	      "      --trace       tell everything\n", f);
 }
@@ -46,6 +49,7 @@ static const struct option opts[] = {
 	{ "clients", required_argument, NULL, 'c' }, { "ms", required_argument, NULL, 'm' },
 	{ "steps", required_argument, NULL, 'm' }, { "full", no_argument, NULL, 'f' },
 	{ "powercut", no_argument, NULL, 'p' }, { "disk", required_argument, NULL, 'd' },
+	{ "snapshots", no_argument, NULL, 'S' },
 	{ "trace", no_argument, NULL, 't' }, { "help", no_argument, NULL, 'h' }, { 0 },
 };
 
@@ -66,7 +70,7 @@ static bool one(unsigned test, uint64_t seed, const struct options *o, struct st
 			printf(" --ms %u", o->ms);
 		if (o->disk)
 			printf(" --disk %s", disk_kind_names[o->disk]);
-		printf("%s%s\"\n", o->full ? " --full" : "", o->powercut ? " --powercut" : "");
+		printf("%s%s%s\"\n", o->full ? " --full" : "", o->powercut ? " --powercut" : "", o->snapshots ? " --snapshots" : "");
 	}
 	fflush(stdout);
 	return ok;
@@ -99,12 +103,13 @@ int main(int argc, char **argv)
 			bad |= !o.disk;
 			break;
 		case 'p': o.powercut = true; break;
+		case 'S': o.snapshots = true; break;
 		case 't': o.trace = true; break;
 		case 'h': usage(stdout); return 0;
 		default: usage(stderr); return 2;
 		}
 	}
-	if (bad || optind < argc || o.servers < 1 || o.servers > NODES_MAX || (o.clients && (o.clients < 2 || o.clients > CLIENTS_MAX))) {
+	if (bad || optind < argc || o.servers < (o.snapshots ? 3 : 1) || o.servers > NODES_MAX || (o.clients && (o.clients < 2 || o.clients > CLIENTS_MAX))) {
 		usage(stderr);
 		return 2;
 	}
@@ -129,6 +134,11 @@ int main(int argc, char **argv)
 		o.servers = 3;
 		for (seed = 1; seed <= CLUSTER_SEEDS; seed++)
 			failed += !one(++test, seed, &o, &st, &hash);
+		o.snapshots = true;
+		o.ms = SNAPSHOT_MS;
+		for (seed = 1; seed <= SNAPSHOT_SEEDS; seed++)
+			failed += !one(++test, seed, &o, &st, &hash);
+		o.snapshots = false;
 		o.servers = 1;
 		o.powercut = true;
 		o.ms = POWERCUT_MS;

@@ -4,6 +4,7 @@
  *
  *   main.c    options, TAP, seeds one after the other
  *   world.c   servers, faults, the course of one seed, what must hold at its end
+ *   liveness.c elections and catching up without a restart; faults during snapshot transfers
  *   client.c  a protocol client as a step machine: connections, session, heartbeats, recalls
  *   work.c    what clients do: requests made by dice, replies compared with the witness
  *   locks.c   file locks: at the leader, and by the client itself under lock leases
@@ -37,6 +38,7 @@
 
 #define MS		CFS_NSEC_PER_MSEC
 #define LEASE_MS	2000u
+#define SHORT_TRAILING	8u		/* log entries kept behind a checkpoint, so that lagging servers need snapshots */
 #define NODES_MAX	5u
 #define CLIENTS_MAX	5u
 #define THREADS		5u		/* of a client: slots 0 .. THREADS - 1 */
@@ -289,6 +291,7 @@ struct simworld {
 	bool full;			/* disks refuse writes at times */
 	bool pieces;			/* few files, written over in pieces all the time, as databases do: so that there is something to compact */
 	bool powercut;			/* nothing but power cuts, and many of them */
+	bool snapshots;			/* one more fault is aimed at a snapshot transfer */
 	bool calm_down, over;		/* faults are over; all clients are gone */
 	/* witness */
 	struct inode *inos;		/* INOS_MAX */
@@ -326,11 +329,18 @@ extern const char *const disk_kind_names[DISK_KINDS];
 struct options {
 	unsigned clients, servers;	/* clients 0: by the seed */
 	unsigned ms;			/* of virtual time with faults; 0: by the seed */
-	bool trace, full, powercut;
+	bool trace, full, powercut, snapshots;
 	enum disk_kind disk;
 };
 /* false: failed, and said so */
 bool world_run(uint64_t seed, const struct options *o, struct stats *sum, uint64_t *ret_trace);
+void server_start(struct server *s);
+void server_crash(struct server *s, enum cfs_sim_crash how);
+struct server *leader(void);	/* NULL: none */
+
+/* liveness.c */
+void liveness_check(const char *after);
+void liveness_snapshot_fault(void);
 
 /* witness.c */
 void witness_init(void);

@@ -66,9 +66,6 @@ static void on_finding(void *arg, const char *finding)
 	fail("the state is not sound: %s", finding);
 }
 
-static void server_start(struct server *s);
-static void server_crash(struct server *s, enum cfs_sim_crash how);
-
 /* a server that ended by itself is started again by its service manager */
 static void reboot(void *arg)
 {
@@ -145,11 +142,12 @@ static void on_stopped(void *arg)
 	((struct server *)arg)->stopped = true;
 }
 
-static void server_start(struct server *s)
+void server_start(struct server *s)
 {
 	struct cfs_node_params p = { .listen = s->addr, .state_dir = s->dir, .targets = &s->target, .n_targets = 1,
 		.lease_ms = LEASE_MS, .checkpoint_bytes = 60000, .compact_ms = 100, .scrub_ms = 2000, .started = on_started, .failed = on_failed, .arg = s,
-		.members = s->members, .n_members = W->n_founders, .copies = 1 + W->n_founders / 2 };
+		.members = s->members, .n_members = W->n_founders, .copies = 1 + W->n_founders / 2,
+		.log_trailing = W->snapshots || W->seed % 4 ? SHORT_TRAILING : 0 };
 
 	if (s->node && !cfs_sim_node_alive(s->sn))	/* a torn vote was its end */
 		server_crash(s, CFS_SIM_POWER);
@@ -180,7 +178,7 @@ static void server_start(struct server *s)
 		abort();
 }
 
-static void server_crash(struct server *s, enum cfs_sim_crash how)
+void server_crash(struct server *s, enum cfs_sim_crash how)
 {
 	char shard[96];
 
@@ -492,8 +490,6 @@ static void weather(void *arg)
 
 /* ---- a server more, a server less ----------------------------------------------------------------------------------- */
 
-static struct server *leader(void);
-
 static bool has_left(const struct server *s, const struct cfs_node *n)
 {
 	struct cfs_raft_peer peers[CFS_RAFT_SERVERS_MAX];
@@ -632,18 +628,12 @@ static bool never(void *arg)
 	return W->failed;
 }
 
-static struct server *leader(void)
+struct server *leader(void)
 {
 	for (unsigned i = 0; i < W->n_servers; i++)
 		if (W->servers[i].node && W->servers[i].started && cfs_node_is_leader(W->servers[i].node))
 			return &W->servers[i];
 	return NULL;
-}
-
-static bool has_leader(void *arg)
-{
-	(void)arg;
-	return W->failed || leader();
 }
 
 struct live {
@@ -810,8 +800,9 @@ static void finish(void)
 	struct server *s;
 
 	clear_up();
-	if (!step_until(has_leader, 60000 * MS) && !W->failed)
-		fail("nobody leads");
+	liveness_check("the faults ended");
+	if (W->snapshots && !W->failed)
+		liveness_snapshot_fault();
 	for (unsigned i = 0; i < W->n_servers && !W->failed; i++) {
 		if (W->servers[i].steady_ns > now())
 			cfs_sim_run(W->sim, W->servers[i].steady_ns);
@@ -876,11 +867,12 @@ static void begin(uint64_t seed, const struct options *o)
 	W->trace = o->trace;
 	W->full = o->full;
 	W->powercut = o->powercut;
+	W->snapshots = o->snapshots;
 	if (cfs_sim_create(seed, &sp, &W->sim))
 		abort();
 	W->n_servers = W->n_founders = o->servers;
 	W->change = CHANGE_DONE;
-	if (o->servers == 3 && !o->full && !o->powercut && seed % 3) {
+	if (o->servers == 3 && !o->full && !o->powercut && !o->snapshots && seed % 3) {
 		W->n_servers += seed % 3;
 		W->change = CHANGE_ADD;
 	}

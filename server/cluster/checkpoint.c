@@ -561,6 +561,15 @@ int cfs_ckpt_swap(struct cfs_ckpt *ck)
 	return rc;
 }
 
+void cfs_ckpt_discard(struct cfs_ckpt *ck)
+{
+	CFS_ASSERT(ck->what == IDLE);
+	remove_file(ck);
+	if (ck->stored)
+		drop(ck, &ck->to);
+	ck->stored = false;
+}
+
 /* ---- deleting what no manifest names --------------------------------------------------------- */
 
 static bool wanted(const struct cfs_ckpt *ck, uint64_t seq)

@@ -98,6 +98,8 @@ void cfs_ckpt_restore(struct cfs_ckpt *ck, const struct cfs_ckpt_manifest *manif
 		      const char *addr, cfs_ckpt_fetch_fn fetch, cfs_ckpt_done_fn done);
 /* blocking, short: the restored file replaces the live one, which nobody has open. 0 or -errno */
 int cfs_ckpt_swap(struct cfs_ckpt *ck);
+/* instead of the swap: delete the restored file and the fetched objects, if there are any */
+void cfs_ckpt_discard(struct cfs_ckpt *ck);
 
 /*
  * These are the objects to keep (NULL: none); others are deleted in the background: the first time

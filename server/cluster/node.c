@@ -86,8 +86,13 @@ static void start_log(struct cfs_node *n, enum node_beginning how, uint64_t term
 	struct cfs_raft_member self = { .id = (uint64_t)n->targets[0].id + 1,
 					.address = n->advertise };
 	uint64_t applied = cfs_meta_applied(n->meta), first_lost, last_lost;
+	struct cfs_raft_stat st;
 	int rc = 0;
 
+	/* The state is ahead of the log, see start_serving(). It skips the entries that it has when they come again. */
+	cfs_raft_log_stat(n->raft, &st);
+	if (applied > st.last)
+		applied = st.snapshot;
 	if (how != NODE_FOUNDS)
 		rc = join(n, how, term);
 	if (rc) {
@@ -126,7 +131,11 @@ static void start_serving(struct cfs_node *n)
 	int rc;
 
 	n->why[0] = 0;
-	if (applied > last) {
+	/*
+	 * A checkpoint is copied while entries are applied, so it may contain committed entries beyond its index. In a
+	 * cluster those need never have reached this journal.
+	 */
+	if (applied > last && cfs_raft_log_only_voter(n->raft)) {
 		snprintf(n->why, sizeof(n->why),
 			 "the journal of %s ends at %" PRIu64 ", but the state in %s "
 			 "has applied %" PRIu64
@@ -146,6 +155,7 @@ static void start_serving(struct cfs_node *n)
 		cfs_node_fail(n, rc, n->why);
 		return;
 	}
+	cfs_ckpt_discard(n->ckpt);	/* of a fetch that a crash interrupted */
 	cfs_ckpt_keep(n->ckpt, cfs_node_manifest(n, &m) ? NULL : &m);
 	cfs_node_pace_checkpoints(n);
 	if ((n->p.n_members > 1 || n->p.n_join) && !last)
@@ -399,7 +409,7 @@ static int create_parts(struct cfs_node *n, char *errbuf, size_t errlen)
 					  .local_addr = n->advertise,
 					  .local_listen = NODE_LOCAL_ADDR };
 	struct cfs_raft_params raft = { .clock = n->p.clock, .address = n->advertise,
-		.checkpoint_bytes = n->p.checkpoint_bytes, .user = &cfs_node_raft_user, .arg = n };
+		.checkpoint_bytes = n->p.checkpoint_bytes, .trailing = n->p.log_trailing, .user = &cfs_node_raft_user, .arg = n };
 	struct cfs_ckpt_params ckpt = { .clock = n->p.clock, .dir = n->shard_dir, .arg = n };
 	int rc;
 

@@ -59,6 +59,7 @@ struct cfs_node_params {
 	uint64_t scrub_ms;		/* all objects are read once in that time, to find rot; 0: never */
 	bool no_compact;		/* leave files that are written over in small pieces as they are */
 	bool no_balance;		/* leave files where they are, however full some targets are */
+	uint32_t log_trailing;		/* for tests: cfs_raft_params.trailing */
 	uint32_t compact_ms;		/* for tests: look so often, and move what there is, however little. 0: as it is best */
 	/*
 	 * serving: the node listens. err: it will not, and `why` is one line; stop and destroy it

@@ -334,6 +334,14 @@ static void on_install(void *arg, uint64_t index, const char *from, const void *
 	cfs_ckpt_restore(n->ckpt, &m, from, cfs_node_fetch, ckpt_fetched);
 }
 
+static void on_install_aborted(void *arg)
+{
+	struct cfs_node *n = arg;
+
+	cfs_ckpt_discard(n->ckpt);
+	cfs_node_garbage_hold(n, false);
+}
+
 int cfs_node_open_meta(struct cfs_node *n, char *errbuf, size_t errlen)
 {
 	struct cfs_meta_params p = { .path = n->shard_dir, .map_bytes = MAP_BYTES, .shard = 0 };
@@ -477,6 +485,7 @@ const struct cfs_raft_user cfs_node_raft_user = {
 	.checkpointed = on_checkpointed,
 	.install = on_install,
 	.installed = on_installed,
+	.install_aborted = on_install_aborted,
 	.send = on_send,
 	.failed = on_failed,
 };

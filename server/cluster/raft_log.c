@@ -45,7 +45,6 @@ void cfs_raft_fail(struct cfs_raft_log *l, int err, const char *why)
 	cfs_timer_cancel(l->clock, &l->timer);
 	cfs_timer_cancel(l->clock, &l->retry);
 	cfs_timer_cancel(l->clock, &l->apply_retry);
-	cfs_timer_cancel(l->clock, &l->install_retry);
 	end_reads(&l->reads, -ENOTCONN);
 	end_reads(&l->reads_next, -ENOTCONN);
 	l->user->failed(l->arg, err, why);
@@ -59,7 +58,6 @@ void cfs_raft_log_stop(struct cfs_raft_log *l)
 	cfs_timer_cancel(l->clock, &l->timer);
 	cfs_timer_cancel(l->clock, &l->retry);
 	cfs_timer_cancel(l->clock, &l->apply_retry);
-	cfs_timer_cancel(l->clock, &l->install_retry);
 	end_reads(&l->reads, -ENOTCONN);
 	end_reads(&l->reads_next, -ENOTCONN);
 }

@@ -45,10 +45,13 @@ struct cfs_raft_user {
 	/*
 	 * Another member's checkpoint replaces the state: fetch it and store a copy of it, then
 	 * call cfs_raft_log_install_done(). The live state changes in installed(), not before.
+	 * Either installed() and checkpointed() follow, or install_aborted().
 	 */
 	void (*install)(void *arg, uint64_t index, const char *from_addr, const void *manifest,
 			uint32_t len);
 	int (*installed)(void *arg);
+	/* the fetch failed, or its result is no longer needed */
+	void (*install_aborted)(void *arg);
 	/* send to out->addr, or drop it; takes out->payload */
 	void (*send)(void *arg, struct cfs_raft_out *out);
 	/* this replica cannot go on; called once, after which nothing is called any more */
@@ -65,6 +68,7 @@ struct cfs_raft_params {
 	uint32_t heartbeat_ms;		/* 0: 100 */
 	uint64_t checkpoint_bytes;	/* take a checkpoint after this much log; 0: 256 MiB */
 	uint64_t checkpoint_entries;	/* or this many entries; 0: 262144 */
+	uint32_t trailing;		/* entries kept behind a checkpoint for members that lag; 0: 4096 */
 	const struct cfs_raft_user *user;
 	void *arg;
 };

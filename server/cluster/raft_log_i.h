@@ -6,6 +6,7 @@
  *   raft_log.c       the step around raft_step(): commit, leadership, proposals, reads
  *   raft_journal.c   writes to the journal, one after the other
  *   raft_snapshot.c  checkpoints taken and installed
+ *   raft_fetch.c     a leader's checkpoint, until it is on local storage
  *   raft_msg.c       messages, leases
  *   raft_members.c   who belongs to it, and changes of that
  */
@@ -45,7 +46,7 @@ struct cfs_raft_log {
 	void *arg;
 	uint32_t group;
 	char address[CFS_RAFT_ADDR_MAX + 1];
-	uint32_t election_ms;
+	uint32_t election_ms, trailing;
 	bool raft_ready, started, stopped, failed;
 	struct cfs_timer timer;			/* libraft's next timeout */
 
@@ -78,6 +79,7 @@ struct cfs_raft_log {
 	unsigned n_contacts;
 	uint64_t echo_stamp;			/* of the last append entries received */
 	uint64_t leader_ns;			/* when a leader was last heard */
+	uint64_t vote_not_before_ns;		/* after a restart */
 	uint64_t back_logged_ns;
 	bool used;				/* there was a command in it */
 	uint64_t rejoin_term;			/* 0: it votes; see cfs_raft_log_rejoin() */
@@ -91,16 +93,16 @@ struct cfs_raft_log {
 	uint64_t apply_logged_ns;
 	uint64_t full_logged_ns;
 
-	/* checkpoint being taken, or snapshot being installed; never both */
-	bool checkpointing, installing, checkpoint_wanted;
+	/* checkpoint being taken, fetched or installed; one at a time */
+	bool checkpointing, fetching, installing, checkpoint_wanted;
 	bool checkpoint_anew;	/* also if the last one has all there is: its objects may be lost */
 	uint64_t ckpt_index, ckpt_term, ckpt_conf_index, ckpt_bytes;
 	struct raft_buffer ckpt_conf;
 	uint64_t ckpt_not_before_ns;		/* after a failure */
 	struct raft_snapshot_metadata install;
-	struct raft_buffer install_data;
-	char install_from[CFS_RAFT_ADDR_MAX + 1];
-	struct cfs_timer install_retry;
+	struct cfs_raft_in offer;		/* while fetching: the InstallSnapshot that libraft has not seen */
+	uint64_t fetch_not_before_ns;		/* after a failure */
+	uint64_t offered_until_ns;		/* a follower is probably fetching our checkpoint */
 
 	uint64_t n_proposals, n_writes, n_checkpoints, n_full;
 };
@@ -144,6 +146,11 @@ int cfs_raft_snapshot_load(struct cfs_raft_log *l, char *errbuf, size_t errlen);
 int cfs_raft_snapshot_data(struct cfs_raft_log *l, const void **ret_data, uint32_t *ret_len);
 int cfs_raft_snapshot_conf(struct cfs_raft_log *l, struct raft_configuration *ret_conf,
 			   uint64_t *ret_index);
+
+/* raft_fetch.c */
+bool cfs_raft_wants_snapshot(const struct cfs_raft_log *l, const struct raft_install_snapshot *s);
+/* takes the memory of `offer` */
+void cfs_raft_fetch(struct cfs_raft_log *l, struct cfs_raft_in *offer);
 
 /* raft_msg.c */
 void cfs_raft_send(struct cfs_raft_log *l, struct raft_message *messages, unsigned n);

@@ -13,6 +13,8 @@
 
 #include "base/log.h"
 
+#define OFFER_NS (5 * CFS_NSEC_PER_SEC)	/* from the last offer of a checkpoint: to install it and read the log behind it */
+
 /* ---- out ------------------------------------------------------------------------------------- */
 
 static void send_one(struct cfs_raft_log *l, const struct raft_message *m, uint64_t stamp)
@@ -91,6 +93,7 @@ static void send_install(struct cfs_raft_log *l, struct raft_message *m)
 	s->conf_index = conf_index;
 	s->data.base = (void *)(uintptr_t)data;
 	s->data.len = len;
+	l->offered_until_ns = cfs_clock_boot_ns(l->clock) + OFFER_NS;
 	send_one(l, m, 0);
 	raft_configuration_close(&s->conf);
 }
@@ -228,8 +231,17 @@ int cfs_raft_log_receive(struct cfs_raft_log *l, const void *body, uint32_t body
 	/* one at a time; the leader sends it again */
 	if (in.m.type == RAFT_INSTALL_SNAPSHOT && (l->checkpointing || l->installing))
 		goto drop;
+	if (in.m.type == RAFT_INSTALL_SNAPSHOT && cfs_raft_wants_snapshot(l, &in.m.install_snapshot)) {
+		cfs_raft_fetch(l, &in);
+		return 0;
+	}
+	/* a leader that hands over has given up its lease */
+	if (in.m.type == RAFT_REQUEST_VOTE && !in.m.request_vote.disrupt_leader &&
+	    cfs_clock_boot_ns(l->clock) < l->vote_not_before_ns)
+		goto drop;
 	if (in.m.type == RAFT_APPEND_ENTRIES) {
-		l->echo_stamp = in.stamp;
+		/* a former leader's clock must not extend the present one's lease */
+		l->echo_stamp = in.m.append_entries.term >= l->term ? in.stamp : 0;
 		entries = in.m.append_entries.n_entries ? in.m.append_entries.entries : NULL;
 	} else if (in.m.type == RAFT_APPEND_ENTRIES_RESULT) {
 		if (l->leader && in.m.append_entries_result.term == l->term)
@@ -238,7 +250,6 @@ int cfs_raft_log_receive(struct cfs_raft_log *l, const void *body, uint32_t body
 			goto drop;
 	} else if (in.m.type == RAFT_INSTALL_SNAPSHOT) {
 		l->echo_stamp = 0;
-		snprintf(l->install_from, sizeof(l->install_from), "%s", in.addr);
 	}
 	if (in.m.type == RAFT_APPEND_ENTRIES) {
 		rc = cfs_raft_settle_change(l, &in.m.append_entries);

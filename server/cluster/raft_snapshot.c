@@ -14,7 +14,7 @@
 #include "base/log.h"
 #include "rpc/codec.h"
 
-#define TRAILING 4096u /* entries kept behind a snapshot for members that lag */
+#define OFFERED_STRETCH		4u	/* times as much log between checkpoints while a follower fetches the last one */
 #define CKPT_RETRY_NS		(5 * CFS_NSEC_PER_SEC)
 
 /* the manifest in the journal: followed by configuration, then the user's manifest */
@@ -169,7 +169,7 @@ static struct raft_job *snapshot_job(struct cfs_raft_log *l, int kind, uint64_t 
 		.manifest = buf,
 		.manifest_len = (uint32_t)total,
 		.done = done,
-		.trailing = kind == JOB_INSTALL || cfs_raft_alone(l) ? 0 : TRAILING,
+		.trailing = kind == JOB_INSTALL || cfs_raft_alone(l) ? 0 : l->trailing,
 	};
 	return job;
 }
@@ -180,8 +180,9 @@ void cfs_raft_maybe_checkpoint(struct cfs_raft_log *l)
 {
 	struct cfs_elog_entry *e = cfs_elog_get(&l->elog, l->command);
 	bool anew = l->checkpoint_anew && l->snap_index && l->command == l->snap_index;
+	unsigned stretch = 1;
 
-	if (l->checkpointing || l->installing || !l->started || (!anew && (l->command <= l->snap_index || !e)) ||
+	if (l->checkpointing || l->fetching || l->installing || !l->started || (!anew && (l->command <= l->snap_index || !e)) ||
 	    l->raft.configuration_committed_index > l->command)
 		return;
 	/* a list of members that is in what the checkpoint contains must be the one that it names */
@@ -190,9 +191,12 @@ void cfs_raft_maybe_checkpoint(struct cfs_raft_log *l)
 	/* a majority without us has committed what our journal has not got yet: it could not go on behind such a snapshot */
 	if (l->command > l->raft.last_stored)
 		return;
-	if (!l->checkpoint_wanted && l->log_bytes < l->checkpoint_bytes &&
+	/* a new checkpoint deletes the one being fetched, and under steady load no fetch might ever finish */
+	if (l->offered_until_ns && cfs_clock_boot_ns(l->clock) < l->offered_until_ns)
+		stretch = OFFERED_STRETCH;
+	if (!l->checkpoint_wanted && l->log_bytes / stretch < l->checkpoint_bytes &&
 	    cfs_journal_bytes(l->journal) < l->checkpoint_journal &&
-	    l->command - l->snap_index < l->checkpoint_entries)
+	    (l->command - l->snap_index) / stretch < l->checkpoint_entries)
 		return;
 	if (cfs_clock_boot_ns(l->clock) < l->ckpt_not_before_ns)
 		return;
@@ -300,28 +304,6 @@ void cfs_raft_log_checkpoint_done(struct cfs_raft_log *l, int err, const void *m
 
 /* ---- installing another member's ------------------------------------------------------------- */
 
-static void ask_install(struct cfs_timer *t)
-{
-	struct cfs_raft_log *l = cfs_container_of(t, struct cfs_raft_log, install_retry);
-
-	l->user->install(l->arg, l->install.index, l->install_from, l->install_data.base,
-			 (uint32_t)l->install_data.len);
-}
-
-/* libraft has forgotten its log already: what is not under way to the journal need not go there */
-void cfs_raft_install_begin(struct cfs_raft_log *l, struct raft_snapshot_metadata *meta,
-			    struct raft_buffer *data)
-{
-	CFS_ASSERT(!l->installing && !l->checkpointing);
-	l->installing = true;
-	l->install = *meta;
-	l->install_data = *data;
-	cfs_raft_drop_waiting(l);
-	cfs_elog_reset(&l->elog, meta->index + 1);
-	l->install_retry.fn = ask_install;
-	ask_install(&l->install_retry);
-}
-
 static void install_written(struct cfs_journal_snapshot *s, int err)
 {
 	struct raft_job *job = cfs_container_of(s, struct raft_job, snap);
@@ -346,7 +328,7 @@ static void install_written(struct cfs_journal_snapshot *s, int err)
 	l->snap_term = l->install.term;
 	l->log_bytes = 0;
 	l->installing = false;
-	raft_free(l->install_data.base);
+	l->user->checkpointed(l->arg);
 	ev.persisted_snapshot.metadata = l->install;	/* libraft's from now on */
 	ev.persisted_snapshot.last = true;
 	if (cfs_raft_step(l, &ev))
@@ -354,31 +336,25 @@ static void install_written(struct cfs_journal_snapshot *s, int err)
 	cfs_raft_run(l);
 }
 
-void cfs_raft_log_install_done(struct cfs_raft_log *l, int err, const void *manifest, uint32_t len)
+/* `data` names a local copy (raft_fetch.c). libraft has forgotten its log: what is not under way to the journal need not go there */
+void cfs_raft_install_begin(struct cfs_raft_log *l, struct raft_snapshot_metadata *meta,
+			    struct raft_buffer *data)
 {
 	struct raft_buffer conf = { 0 };
 	struct raft_job *job = NULL;
 
-	if (cfs_raft_dead(l))
-		return;
-	CFS_ASSERT(l->installing);
-	if (!err && raft_configuration_encode(&l->install.configuration, &conf))
-		err = -ENOMEM;
-	if (!err) {
-		job = snapshot_job(l, JOB_INSTALL, l->install.index, l->install.term,
-				   l->install.configuration_index, &conf, manifest, len,
-				   install_written);
-		raft_free(conf.base);
-		if (!job)
-			err = -ENOMEM;
-	}
-	if (err) {
-		cfs_warn(
-			"shard %" PRIu32
-			": cannot fetch the leader's checkpoint at log index %llu: %s; trying again",
-			l->group, l->install.index, strerror(-err));
-		cfs_timer_set(l->clock, &l->install_retry,
-			      cfs_clock_boot_ns(l->clock) + CFS_NSEC_PER_SEC);
+	CFS_ASSERT(!l->installing && !l->checkpointing && data->base == l->offer.m.install_snapshot.data.base);
+	l->installing = true;
+	l->install = *meta;
+	cfs_raft_drop_waiting(l);
+	cfs_elog_reset(&l->elog, meta->index + 1);
+	if (!raft_configuration_encode(&meta->configuration, &conf))
+		job = snapshot_job(l, JOB_INSTALL, meta->index, meta->term, meta->configuration_index, &conf,
+				   data->base, (uint32_t)data->len, install_written);
+	raft_free(conf.base);
+	raft_free(data->base);
+	if (!job) {
+		cfs_raft_fail(l, -ENOMEM, "out of memory for the leader's checkpoint");
 		return;
 	}
 	job->truncate = l->snap_index + 1;

@@ -109,6 +109,7 @@ int cfs_raft_log_create(const struct cfs_raft_params *p, struct cfs_raft_log **r
 	l->election_ms = p->election_ms ? p->election_ms : 1000;
 	l->checkpoint_bytes = p->checkpoint_bytes ? p->checkpoint_bytes : 256 * CFS_MIB;
 	l->checkpoint_entries = p->checkpoint_entries ? p->checkpoint_entries : 1u << 18;
+	l->trailing = p->trailing ? p->trailing : 4096;
 	l->checkpoint_journal = UINT64_MAX;
 	l->timer.fn = on_timeout;
 	cfs_list_init(&l->reads);
@@ -124,7 +125,8 @@ int cfs_raft_log_create(const struct cfs_raft_params *p, struct cfs_raft_log **r
 	raft_seed(&l->raft, (unsigned)l->clock->ops->random(l->clock));
 	raft_set_election_timeout(&l->raft, l->election_ms);
 	raft_set_heartbeat_timeout(&l->raft, p->heartbeat_ms ? p->heartbeat_ms : 100);
-	raft_set_install_snapshot_timeout(&l->raft, 60000);
+	/* An offer is only a manifest. After a new checkpoint libraft makes the next one no sooner than this. */
+	raft_set_install_snapshot_timeout(&l->raft, l->election_ms);
 	raft_set_pre_vote(&l->raft, true);
 
 	load_vote(l);
@@ -166,10 +168,10 @@ void cfs_raft_log_destroy(struct cfs_raft_log *l)
 	if (l->snap_conf_valid)
 		raft_configuration_close(&l->snap_conf);
 	raft_free(l->ckpt_conf.base);
-	if (l->installing) {
+	if (l->installing)
 		raft_configuration_close(&l->install.configuration);
-		raft_free(l->install_data.base);
-	}
+	if (l->fetching)
+		cfs_raft_in_drop(&l->offer);
 	cfs_elog_free(&l->elog);
 	free(l);
 }
@@ -375,6 +377,8 @@ int cfs_raft_log_start(struct cfs_raft_log *l, uint64_t applied,
 	l->applied = l->command = applied;
 	if (l->snap_index == 0 && l->elog.n == 0 && n > 0)
 		return bootstrap(l, members, n);
+	/* A leader's read lease may rest on a reply that was sent just before the restart. */
+	l->vote_not_before_ns = cfs_clock_boot_ns(l->clock) + l->election_ms * CFS_NSEC_PER_MSEC;
 	/*
 	 * An only voter needs no election, and so libraft would let it lead in its old term. Leases
 	 * know a new leader by its term, so this one begins a new one.

@@ -385,6 +385,11 @@ static int u_installed(void *arg)
 	return 0;
 }
 
+static void u_install_aborted(void *arg)
+{
+	((struct member *)arg)->incoming.n = 0;
+}
+
 static void u_send(void *arg, struct cfs_raft_out *out)
 {
 	struct member *me = arg;
@@ -411,6 +416,7 @@ static const struct cfs_raft_user user = {
 	.checkpointed = u_checkpointed,
 	.install = u_install,
 	.installed = u_installed,
+	.install_aborted = u_install_aborted,
 	.send = u_send,
 	.failed = u_failed,
 };
@@ -992,6 +998,31 @@ static void read_done(struct cfs_raft_read *r, int err)
 		reads_ok++;
 }
 
+/* the leader's lease rests on one follower, which restarts while the other one campaigns */
+static void restart_keeps_lease(void **state)
+{
+	struct member *lead, *loyal, *rival;
+
+	(void)state;
+	three_start();
+	for (unsigned round = 0; round < 12; round++) {
+		ticks(1500);
+		lead = wait_leader(5000);
+		loyal = &m[lead->id % 3 + 1];
+		rival = &m[loyal->id % 3 + 1];
+		rival->cut = true;
+		ticks(2100 + 150 * round);
+		assert_true(cfs_raft_log_lease(lead->l));
+		lead->cut = true;
+		rival->cut = false;
+		crash((unsigned)loyal->id);
+		start((unsigned)loyal->id, 3, true);
+		wait_leader(10000);
+		assert_false(cfs_raft_log_lease(lead->l));
+		lead->cut = false;
+	}
+}
+
 static void three_reads(void **state)
 {
 	struct cfs_raft_read r1 = { .done = read_done }, r2 = { .done = read_done };
@@ -1486,6 +1517,7 @@ int main(void)
 		cmocka_unit_test_setup_teardown(three_repair, setup, teardown),
 		cmocka_unit_test_setup_teardown(three_install, setup, teardown),
 		cmocka_unit_test_setup_teardown(three_reads, setup, teardown),
+		cmocka_unit_test_setup_teardown(restart_keeps_lease, setup, teardown),
 		cmocka_unit_test_setup_teardown(three_chaos, setup, teardown),
 		cmocka_unit_test_setup_teardown(one_becomes_three, setup, teardown),
 		cmocka_unit_test_setup_teardown(leader_leaves, setup, teardown),
