@@ -9,6 +9,7 @@
 #define CFS_CLIENT_INODE_H
 
 #include "client/core/client.h"
+#include "client/fuse/append.h"
 #include "client/fuse/iomode.h"
 
 #define CFS_LOCK_OWNERS_MAX 65536u	/* of POSIX locks on one inode; more get ENOLCK */
@@ -31,6 +32,7 @@ struct cfs_inode {
 	unsigned n_open;		/* file handles */
 	struct cfs_iostate io;		/* those that the kernel has, and */
 	struct cfs_fh *parked;		/* those that it has released, but which still count, as the file is mapped */
+	struct cfs_append_state append;
 	bool inherited;			/* opened by the process before (takeover.h): it may have lost its names since */
 	bool only_ours;			/* atomic: made here, and never opened by another session */
 	bool orphan;			/* no name any more, kept by us: RELEASE at last close */
