@@ -5,6 +5,7 @@
 #include <endian.h>
 #include <errno.h>
 #include <netinet/in.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -292,17 +293,18 @@ static void accept_done(struct cfs_ring_op *op, int32_t res, uint32_t flags)
 		listener_arm(l);
 }
 
-static int listen_on(const struct cfs_addr *a, uint16_t *ret_port)
+static int listen_on(const struct cfs_addr *a, bool dual_stack, uint16_t *ret_port)
 {
 	struct sockaddr_storage ss;
 	socklen_t len = sizeof(ss);
-	const int one = 1;
+	const int one = 1, zero = 0;
 	int fd, rc;
 
 	fd = socket(a->ss.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
 	if (fd < 0)
 		return -errno;
 	if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof(one)) ||
+	    (dual_stack && setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &zero, sizeof(zero))) ||
 	    bind(fd, (const struct sockaddr *)&a->ss, a->len) || listen(fd, LISTEN_BACKLOG) ||
 	    getsockname(fd, (struct sockaddr *)&ss, &len)) {
 		rc = -errno;
@@ -314,23 +316,40 @@ static int listen_on(const struct cfs_addr *a, uint16_t *ret_port)
 	return fd;
 }
 
+/* "*:PORT" is every IPv4 and IPv6 address; glibc would resolve it to loopback. Returns the socket or -errno */
+static int listen_at(const char *addr, uint16_t *ret_port)
+{
+	bool everywhere = !strncmp(addr, "*:", 2);
+	char any[CFS_ADDR_MAX];
+	struct cfs_addr a;
+	int rc;
+
+	if (everywhere) {
+		snprintf(any, sizeof(any), "[::]%s", addr + 1);
+		rc = cfs_addr_parse(any, true, &a, 1);
+		if (rc > 0)
+			rc = listen_on(&a, true, ret_port);
+		if (rc != -EAFNOSUPPORT)
+			return rc;
+		snprintf(any, sizeof(any), "0.0.0.0%s", addr + 1);
+	}
+	rc = cfs_addr_parse(everywhere ? any : addr, false, &a, 1);	/* at start-up: may ask the resolver */
+	return rc < 0 ? rc : listen_on(&a, false, ret_port);
+}
+
 static int tcp_listen(struct cfs_net *net, const char *addr, const struct cfs_conn_handler *handler,
 		      void *user)
 {
 	struct tcp_net *t = tcp_net_of(net);
 	struct tcp_listener *l;
-	struct cfs_addr a;
 	int rc;
 
 	if (t->closing)
 		return -EPIPE;
-	rc = cfs_addr_parse(addr, false, &a, 1);	/* at start-up: may ask the resolver */
-	if (rc < 0)
-		return rc;
 	l = calloc(1, sizeof(*l));
 	if (!l)
 		return -ENOMEM;
-	rc = l->fd = listen_on(&a, &l->port);
+	rc = l->fd = listen_at(addr, &l->port);
 	if (rc < 0) {
 		free(l);
 		return rc;
