@@ -6,13 +6,23 @@ claudefsd.conf - configuration of the ClaudeFS server
 
 # DESCRIPTION
 
-An INI file: sections in brackets, _key_ = _value_ below them, comments after ; or #. A key that is not known, a
-value that cannot be, and a key given twice are errors that name file and line.
+An INI file of at most 1 MiB: sections in brackets, _key_ = _value_ below them. An unknown key, an invalid value and a key
+given twice are errors that name file and line.
+
+- Sections, keys and keywords such as *off* are case-insensitive. Any line may be indented.
+- A comment starts with # or ; at the beginning of a line or after white space.
+- A value in single or double quotes is taken literally. There are no escape sequences.
+- A backslash at the end of a line joins the next line, without its indentation. The lists *members* and *join* also continue on
+  indented lines.
+- A _SIZE_ is a number of bytes, or a number with a unit: 16M, 16MiB, 16 mb, 1.5G. All units are powers of 1024.
+
+If the value of *state_dir*, *tls* or *path* names an existing file when its quotes and # comment are included, as a directory
+"/x # fast disk" does, the server uses that file and prints a warning. Quote the whole name, or rename the file.
 
 # [server]
 
 *listen* = _HOST:PORT_
-	Where to listen; [_V6_]:_PORT_ for IPv6. Default: 127.0.0.1:9510. Without *tls*, 0.0.0.0:9510 serves everybody who can reach it.
+	Where to listen; [_V6_]:_PORT_ for IPv6, \*:_PORT_ for all IPv4 and IPv6 addresses. Default: 127.0.0.1:9510. Without *tls*, 0.0.0.0:9510 serves everybody who can reach it.
 
 *advertise* = _HOST:PORT_
 	What clients and other servers are told to connect to, at most 55 bytes. Default: made from *listen*; when that

@@ -6,16 +6,19 @@
 #include <ctype.h>
 #include <errno.h>
 #include <ifaddrs.h>
-#include <ini.h>
 #include <inttypes.h>
 #include <limits.h>
 #include <net/if.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
+#include <sys/stat.h>
 
 #include "base/base.h"
+#include "base/size.h"
 #include "dev/nvme.h"
+#include "server/cluster/config_file.h"
 #include "server/cluster/raft_wire.h"
 
 #define DEFAULT_STATE_DIR	"/var/lib/claudefs"
@@ -100,29 +103,21 @@ static const char *set_addr(char **dst, const char *value)
 	return set_text(dst, value);
 }
 
-/* a number, with K, M, G for powers of 1024 where `size` */
+/* a number, or where `size` anything that cfs_size_parse() takes */
 static const char *set_number(uint64_t *dst, const char *value, uint64_t min, uint64_t max,
 			      bool size)
 {
 	static char why[96];
-	uint64_t v, unit = 1;
-	char *end;
+	uint64_t v = 0;
+	int rc = cfs_size_parse(value, &v);
 
-	errno = 0;
-	v = strtoull(value, &end, 10);
-	if (!isdigit((unsigned char)value[0]) || errno)
-		return "a number is needed";
-	if (size && *end) {
-		unit = *end == 'K' ? CFS_KIB : *end == 'M' ? CFS_MIB : *end == 'G' ? CFS_GIB : 0;
-		end++;
-	}
-	if (*end || !unit)
-		return size ? "a size is a number with K, M or G after it" : "a number is needed";
-	if (v > max / unit || v * unit < min) {
+	if (rc == -EINVAL || (!size && value[strspn(value, "0123456789")]))
+		return size ? "a size such as 16M or 1.5GiB is needed" : "a number is needed";
+	if (rc || v > max || v < min) {
 		snprintf(why, sizeof(why), "it must be from %" PRIu64 " to %" PRIu64, min, max);
 		return why;
 	}
-	*dst = v * unit;
+	*dst = v;
 	return NULL;
 }
 
@@ -139,7 +134,7 @@ static const char *set_level(enum cfs_log_level *dst, const char *value)
 	};
 
 	for (unsigned i = 0; i < CFS_ARRAY_SIZE(levels); i++)
-		if (!strcmp(value, levels[i].name)) {
+		if (!strcasecmp(value, levels[i].name)) {
 			*dst = levels[i].level;
 			return NULL;
 		}
@@ -149,15 +144,15 @@ static const char *set_level(enum cfs_log_level *dst, const char *value)
 /* on or off, of what is on by default */
 static const char *set_switch(bool *ret_off, const char *value)
 {
-	if (strcmp(value, "on") && strcmp(value, "off"))
+	if (strcasecmp(value, "on") && strcasecmp(value, "off"))
 		return "it must be on or off";
-	*ret_off = !strcmp(value, "off");
+	*ret_off = !strcasecmp(value, "off");
 	return NULL;
 }
 
 static const char *add_target(struct cfs_config *c, unsigned at, const char *value)
 {
-	const char *why = set_path(&c->targets[at], value);
+	const char *why = c->targets[at] ? "given twice" : set_path(&c->targets[at], value);
 
 	if (!why)
 		c->n_targets++;
@@ -177,7 +172,7 @@ static const struct {
 static const char *set_poll(uint32_t *dst, const char *value)
 {
 	for (unsigned i = 0; i < CFS_ARRAY_SIZE(polls); i++)
-		if (!strcmp(value, polls[i].name)) {
+		if (!strcasecmp(value, polls[i].name)) {
 			*dst = polls[i].flags;
 			return NULL;
 		}
@@ -335,22 +330,35 @@ static const char *set_cluster(struct cfs_config *c, const char *key, const char
 #define KEYS_MAX 64
 struct reading {
 	struct cfs_config *c;
-	char why[256];
+	const char *path;
 	char seen[KEYS_MAX][64];	/* "section.key" */
 	unsigned n_seen;
 };
 
-/* inih reports the line of the first entry for which this returns 0 */
-static int on_entry(void *user, const char *section, const char *name, const char *value)
+/* Releases without quotes and # comments took both as part of a path. Data that exists under such a name stays in use. */
+static const char *effective_value(const struct reading *r, const struct cfs_config_entry *e)
+{
+	bool names_data = !strcmp(e->key, "state_dir") || !strcmp(e->key, "path") || !strcmp(e->key, "tls");
+	struct stat st;
+
+	if (!names_data || !strcmp(e->literal, e->value) || lstat(e->literal, &st))
+		return e->value;
+	cfs_warn("%s:%u: %s: using '%s', which exists, instead of '%s': put the whole name in quotes, or rename it while the server is stopped",
+		 r->path, e->line, e->key, e->literal, e->value);
+	return e->literal;
+}
+
+static const char *on_entry(void *user, const struct cfs_config_entry *e)
 {
 	struct reading *r = user;
+	const char *section = e->section, *name = e->key, *value = effective_value(r, e);
 	const char *why = NULL;
 	char id[64];
 	unsigned target;
 	char end;
 
-	if (r->why[0])
-		return 1;	/* inih goes on after the first error */
+	if (e->is_list && strcmp(name, "members") && strcmp(name, "join"))
+		return "this key takes one value, but more follows after the quotes or on an indented line";
 	snprintf(id, sizeof(id), "%.30s.%.30s", section, name);
 	for (unsigned i = 0; i < r->n_seen; i++)
 		if (!strcmp(r->seen[i], id))
@@ -370,30 +378,14 @@ static int on_entry(void *user, const char *section, const char *name, const cha
 		why = add_target(r->c, target, value);
 	else
 		why = strcmp(name, "poll") ? "unknown key" : set_poll(&r->c->poll[target], value);
-	if (!why)
-		return 1;
-	snprintf(r->why, sizeof(r->why), "[%.30s] %.30s = %.60s: %s", section, name, value, why);
-	return 0;
+	return why;
 }
 
 int cfs_config_read(struct cfs_config *c, const char *path, char *errbuf, size_t errlen)
 {
-	struct reading r = { .c = c };
-	int rc;
+	struct reading r = { .c = c, .path = path };
 
-	errno = 0;
-	rc = ini_parse(path, on_entry, &r);
-	if (rc < 0) {
-		rc = errno ? -errno : -EIO;
-		snprintf(errbuf, errlen, "cannot read %s: %s", path, strerror(-rc));
-		return rc;
-	}
-	if (rc > 0) {
-		snprintf(errbuf, errlen, "%s:%d: %s", path, rc,
-			 r.why[0] ? r.why : "neither [section] nor key = value");
-		return -EINVAL;
-	}
-	return 0;
+	return cfs_config_file_read(path, on_entry, &r, errbuf, errlen);
 }
 
 /* ---- the whole ------------------------------------------------------------------------------- */

@@ -48,7 +48,7 @@ bool cfs_sched_mode_parse(const char *word, enum cfs_sched_mode *ret_mode)
 	static const char *const words[] = { "auto", "ext", "off" };
 
 	for (unsigned i = 0; i < 3; i++)
-		if (!strcmp(word, words[i])) {
+		if (!strcasecmp(word, words[i])) {
 			*ret_mode = (enum cfs_sched_mode)i;
 			return true;
 		}

@@ -132,6 +132,65 @@ static void joins(void **state)
 	cfs_config_free(&c);
 }
 
+static void path_forms(void **state)
+{
+	static const char *const forms[][2] = {
+		{ "state_dir = /x # it's fast", "/x" },
+		{ "state_dir = /x\t; fast\r\n", "/x" },
+		{ "state_dir\xc2\xa0= /x", "/x" },
+		{ "state_dir = /x#1;2", "/x#1;2" },
+		{ "state_dir = /bob's \"x\" y", "/bob's \"x\" y" },
+		{ "state_dir = \"/x # y ; z \" # fast", "/x # y ; z " },
+		{ "state_dir='/x\\'", "/x\\" },
+		{ "  lease_ms = 2000\n    STATE_DIR: /X\n  [target.0]\n  path = /a", "/X" },
+		{ "state_dir = /x/\\\n    y\n", "/x/y" },
+		{ "state_dir =\n    /x\n", "/x" },
+	};
+	struct cfs_config c;
+	char text[4096];
+
+	(void)state;
+	for (unsigned i = 0; i < CFS_ARRAY_SIZE(forms); i++) {
+		snprintf(text, sizeof(text), "\xef\xbb\xbf [ Server ] # here\n# %0300d\n%s", 0, forms[i][0]);
+		if (read_text(&c, text))
+			fail_msg("%s", err);
+		assert_string_equal(c.state_dir, forms[i][1]);
+		cfs_config_free(&c);
+	}
+	snprintf(text, sizeof(text), "[server]\nstate_dir = /%03000d\ncheckpoint_bytes = 1.5 GiB\ncompact = OFF\nsched = Off\n", 0);
+	assert_int_equal(read_text(&c, text), 0);
+	assert_int_equal(strlen(c.state_dir), 3001);
+	assert_int_equal(c.checkpoint_bytes, 1536u << 20);
+	assert_true(c.no_compact);
+	cfs_config_free(&c);
+}
+
+static void list_forms(void **state)
+{
+	static const char *const forms[] = {
+		"a:1 \\\n  b:2 \\\n[fd00::1]:3",
+		"a:1, # first\n  b:2,\n  # x:9\n\n  [fd00::1]:3",
+		"\n\ta:1\n\tb:2\n\t[fd00::1]:3",
+		"\"a:1\", 'b:2', \"[fd00::1]:3\"",
+		"\"a:1 b:2\n  [fd00::1]:3\"",
+	};
+	struct cfs_config c;
+	char text[256];
+
+	(void)state;
+	for (unsigned i = 0; i < CFS_ARRAY_SIZE(forms); i++) {
+		snprintf(text, sizeof(text), "[cluster]\njoin = %s\n  copies = 2\n", forms[i]);
+		if (read_text(&c, text))
+			fail_msg("%s", err);
+		assert_int_equal(c.n_join, 3);
+		assert_string_equal(c.join[0], "a:1");
+		assert_string_equal(c.join[1], "b:2");
+		assert_string_equal(c.join[2], "[fd00::1]:3");
+		assert_int_equal(c.copies, 2);
+		cfs_config_free(&c);
+	}
+}
+
 static void refused(void **state)
 {
 	static const struct {
@@ -154,7 +213,19 @@ static void refused(void **state)
 		{ "[server]\nlease_ms = 5\n", "from 1000", 2 },
 		{ "[server]\nlease_ms = 10s\n", "number", 2 },
 		{ "[server]\nlease_ms = -1\n", "number", 2 },
-		{ "[server]\ncheckpoint_bytes = 1T\n", "K, M or G", 2 },
+		{ "[server]\ncheckpoint_bytes = 1T\n", "from", 2 },
+		{ "[server]\ncheckpoint_bytes = 1,5G\n", "a size", 2 },
+		{ "[server]\nlease_ms = 2K\n", "number", 2 },
+		{ "[server]\nstate_dir = \"/x\nlisten = a:1\n", "closing quote", 2 },
+		{ "[server]\nstate_dir = \"/x\"y\n", "closing quote", 2 },
+		{ "[server]\nstate_dir = /x \\\nlisten = a:1\n", "backslash", 2 },
+		{ "[server]\nstate_dir = /x\n  compact off\n", "indented", 2 },
+		{ "[server]\nstate_dir = '/x' y\n", "one value", 2 },
+		{ "[server]\nstate_dir = # none\n", "a path is needed", 2 },
+		{ "[server]\nlisten = a:1\nLISTEN = b:1\n", "twice", 3 },
+		{ "[server]\nnonsense\nfoo = 1\n", "neither", 2 },
+		{ "[target.0]\npath = /a\n[target.00]\npath = /b\n", "twice", 4 },
+		{ "[cluster]\r\njoin = a:1\r\n\r\n  b:1\r\nfoo = 1\r\n", "unknown key", 5 },
 		{ "[server]\ncompact = no\n", "on or off", 2 },
 		{ "[server]\ncheckpoint_bytes = 1K\n", "from", 2 },
 		{ "[server]\ncheckpoint_bytes = 99999999999G\n", "from", 2 },
@@ -250,7 +321,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(all_keys), cmocka_unit_test(defaults), cmocka_unit_test(members), cmocka_unit_test(joins),
-		cmocka_unit_test(refused),
+		cmocka_unit_test(path_forms), cmocka_unit_test(list_forms), cmocka_unit_test(refused),
 		cmocka_unit_test(polling), cmocka_unit_test(options_win),
 	};
 
