@@ -182,6 +182,8 @@ static void restored(void *arg, int err, const struct cfs_ckpt_manifest *m)
 		snprintf(detail, sizeof(detail), "its state is older than it says");
 		err = -EUCLEAN;
 	}
+	if (err == -ENOSPC || err == -EDQUOT)
+		snprintf(detail, sizeof(detail), "state directory %s is full", n->state_dir);
 	if (err) {
 		snprintf(n->why, sizeof(n->why),
 			 "cannot restore shard 0 from its checkpoint on %s: %s", n->targets[0].path,

@@ -114,6 +114,9 @@ struct cfs_node {
 	struct cfs_net shim_net;
 	struct cfs_timer timer;		/* starting, or stopping */
 	bool restoring;			/* the state is being made from a checkpoint */
+	uint64_t restore_bytes;		/* size of the checkpoint being fetched */
+	bool state_full;		/* state_dir has no space for the state to grow */
+	uint64_t state_probed_ns, state_warned_ns;
 	struct node_members *members;
 	struct node_purge *purge;
 	struct node_garbage *garbage;

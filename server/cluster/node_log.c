@@ -11,6 +11,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/file.h"
+
+#define FULL_PROBE_NS	(200 * CFS_NSEC_PER_MSEC)
+#define FULL_WARN_NS	(60 * CFS_NSEC_PER_SEC)
 #define SETTLE_NS	(10 * CFS_NSEC_PER_MSEC)
 #define SETTLE_RETRY_NS	(200 * CFS_NSEC_PER_MSEC)
 #define GRACE_DEAD_MS	60000u		/* objects outlive their files: somebody may be reading */
@@ -142,8 +146,8 @@ static void lead(struct cfs_node *n)
 	if (rc == 1) {
 		rc = propose_map(n, map);
 		cfs_map_free(map);
-		if (!rc)
-			return;		/* again when it has been applied */
+		if (!rc || rc == -EBUSY)
+			return;		/* again when it has been applied, or at the next look */
 	}
 	if (rc) {
 		cfs_node_fail(n, rc, n->why[0] ? n->why : "cannot store the cluster map");
@@ -200,6 +204,9 @@ static int on_apply(void *arg, uint64_t index, const void *entry, size_t len)
 	int rc;
 
 	rc = cfs_shard_apply(n->shard, index, entry, len);
+	/* LMDB reports a short write as EIO */
+	if (rc == -EDQUOT || (rc == -EIO && cfs_fs_is_full(n->shard_dir)))
+		return -ENOSPC;
 	if (rc)
 		return rc;
 	if (cfs_meta_unsettled(n->meta) && !cfs_timer_armed(&n->settle))
@@ -220,6 +227,28 @@ static int on_apply(void *arg, uint64_t index, const void *entry, size_t len)
 			lead(n);
 	}
 	return rc;
+}
+
+static bool has_space(void *arg)
+{
+	struct cfs_node *n = arg;
+	bool was_full = n->state_full;
+	uint64_t now;
+
+	if (!was_full && cfs_meta_room(n->meta))
+		return true;
+	now = cfs_clock_boot_ns(n->p.clock);
+	if (was_full && now - n->state_probed_ns < FULL_PROBE_NS)
+		return false;
+	n->state_probed_ns = now;
+	n->state_full = !was_full || !cfs_meta_room(n->meta);
+	if (!n->state_full) {
+		cfs_info("state directory %s has free space again", n->state_dir);
+	} else if (!was_full || now - n->state_warned_ns > FULL_WARN_NS) {
+		cfs_err("state directory %s is full: the metadata cannot grow on this server until space is freed there", n->state_dir);
+		n->state_warned_ns = now;
+	}
+	return !n->state_full;
 }
 
 static void on_leader(void *arg, bool leading, uint64_t term)
@@ -310,6 +339,8 @@ static void ckpt_fetched(void *arg, int err, const struct cfs_ckpt_manifest *m)
 	struct cfs_node *n = arg;
 
 	n->restoring = false;
+	if (err == -ENOSPC && cfs_fs_free_bytes(n->shard_dir) < n->restore_bytes)
+		cfs_err("state directory %s is full: the leader's checkpoint needs %" PRIu64 " bytes there", n->state_dir, n->restore_bytes);
 	cfs_raft_log_install_done(n->raft, err, m, m ? sizeof(*m) : 0);
 }
 
@@ -331,6 +362,7 @@ static void on_install(void *arg, uint64_t index, const char *from, const void *
 		ckpt_fetched(n, -EBUSY, NULL);
 		return;
 	}
+	n->restore_bytes = cfs_le64_to_cpu(m.total);
 	cfs_ckpt_restore(n->ckpt, &m, from, cfs_node_fetch, ckpt_fetched);
 }
 
@@ -486,6 +518,7 @@ const struct cfs_raft_user cfs_node_raft_user = {
 	.install = on_install,
 	.installed = on_installed,
 	.install_aborted = on_install_aborted,
+	.has_space = has_space,
 	.send = on_send,
 	.failed = on_failed,
 };

@@ -112,6 +112,7 @@ static void look_at_state(struct cfs_raft_log *l)
 		 */
 		l->lead_index = cfs_elog_last(&l->elog);
 		l->n_contacts = 0;
+		l->resign_until_ns = 0;
 	}
 }
 
@@ -206,7 +207,7 @@ static void wait_to_apply(struct cfs_raft_log *l)
 /* go through what libraft knows to be committed; calls from inside only note that there is more */
 static void commit(struct cfs_raft_log *l)
 {
-	if (l->committing)
+	if (l->committing || cfs_timer_armed(&l->apply_retry))
 		return;
 	l->committing = true;
 	while (!cfs_raft_dead(l) && !l->installing && l->committed < raft_commit_index(&l->raft)) {
@@ -251,7 +252,7 @@ int cfs_raft_step(struct cfs_raft_log *l, struct raft_event *ev)
 		return -ENOTCONN;
 	memset(&up, 0, sizeof(up));
 	ev->time = cfs_clock_boot_ns(l->clock) / CFS_NSEC_PER_MSEC;
-	ev->capacity = 0;
+	ev->capacity = cfs_raft_has_space(l);
 	rv = raft_step(&l->raft, ev, &up);
 	if (raft_current_term(&l->raft) != l->term || raft_voted_for(&l->raft) != l->vote) {
 		l->term = raft_current_term(&l->raft);
@@ -285,6 +286,7 @@ int cfs_raft_step(struct cfs_raft_log *l, struct raft_event *ev)
 		next_barrier(l);
 	if (!cfs_raft_dead(l))
 		cfs_raft_maybe_checkpoint(l);
+	cfs_raft_resign_if_full(l);
 	return 0;
 }
 
@@ -320,7 +322,8 @@ int cfs_raft_log_propose(struct cfs_raft_log *l, const void *entry, size_t len, 
 		return -ENOTCONN;
 	if (len == 0 || len > CFS_LOG_ENTRY_MAX)
 		return -EMSGSIZE;
-	if (raft_transferee(&l->raft) || cfs_elog_last(&l->elog) - l->committed >= CFS_RAFT_PROPOSALS_MAX)
+	if (raft_transferee(&l->raft) || cfs_elog_last(&l->elog) - l->committed >= CFS_RAFT_PROPOSALS_MAX ||
+	    cfs_raft_resign_if_full(l))
 		return -EBUSY;
 	rc = cfs_raft_submit(l, RAFT_COMMAND, entry, len);
 	if (rc)

@@ -52,6 +52,8 @@ struct cfs_raft_user {
 	int (*installed)(void *arg);
 	/* the fetch failed, or its result is no longer needed */
 	void (*install_aborted)(void *arg);
+	/* can the state grow? Asked at every step. If not, a leader hands over to a member whose state can */
+	bool (*has_space)(void *arg);
 	/* send to out->addr, or drop it; takes out->payload */
 	void (*send)(void *arg, struct cfs_raft_out *out);
 	/* this replica cannot go on; called once, after which nothing is called any more */

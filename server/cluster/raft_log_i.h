@@ -8,6 +8,7 @@
  *   raft_snapshot.c  checkpoints taken and installed
  *   raft_fetch.c     a leader's checkpoint, until it is on local storage
  *   raft_msg.c       messages, leases
+ *   raft_resign.c    handing over leadership when the state directory is full
  *   raft_members.c   who belongs to it, and changes of that
  */
 #ifndef CFS_SERVER_CLUSTER_RAFT_LOG_I_H
@@ -36,6 +37,7 @@ struct raft_job {
 struct raft_contact {
 	uint64_t id;
 	uint64_t stamp_ns;
+	bool has_space;
 };
 
 struct cfs_raft_log {
@@ -75,6 +77,7 @@ struct cfs_raft_log {
 		reads_next; /* waiting for the barrier under way, and for the one after it */
 	uint64_t barrier;			/* index of that barrier, 0: none */
 	uint64_t gave_term;			/* in which it has had somebody else stand for election */
+	uint64_t resign_until_ns;		/* end of the last attempt to resign in this term; 0: none */
 	struct raft_contact contacts[CFS_RAFT_SERVERS_MAX];
 	unsigned n_contacts;
 	uint64_t echo_stamp;			/* of the last append entries received */
@@ -155,6 +158,11 @@ void cfs_raft_fetch(struct cfs_raft_log *l, struct cfs_raft_in *offer);
 /* raft_msg.c */
 void cfs_raft_send(struct cfs_raft_log *l, struct raft_message *messages, unsigned n);
 bool cfs_raft_lease_valid(struct cfs_raft_log *l);
+
+/* raft_resign.c */
+bool cfs_raft_has_space(struct cfs_raft_log *l);
+/* true: a handover is under way, and nothing may be proposed */
+bool cfs_raft_resign_if_full(struct cfs_raft_log *l);
 
 /* raft_members.c */
 /*

@@ -131,7 +131,7 @@ void cfs_raft_send(struct cfs_raft_log *l, struct raft_message *messages, unsign
  * a member has answered something we sent at `stamp`: it elected nobody until an election timeout
  * after that
  */
-static void note_contact(struct cfs_raft_log *l, uint64_t id, uint64_t stamp)
+static void note_contact(struct cfs_raft_log *l, uint64_t id, uint64_t stamp, bool has_space)
 {
 	if (stamp > cfs_clock_boot_ns(l->clock))	/* not one of ours */
 		return;
@@ -140,10 +140,11 @@ static void note_contact(struct cfs_raft_log *l, uint64_t id, uint64_t stamp)
 			continue;
 		if (stamp > l->contacts[i].stamp_ns)
 			l->contacts[i].stamp_ns = stamp;
+		l->contacts[i].has_space = has_space;
 		return;
 	}
 	if (l->n_contacts < CFS_RAFT_SERVERS_MAX)
-		l->contacts[l->n_contacts++] = (struct raft_contact){ .id = id, .stamp_ns = stamp };
+		l->contacts[l->n_contacts++] = (struct raft_contact){ .id = id, .stamp_ns = stamp, .has_space = has_space };
 }
 
 bool cfs_raft_lease_valid(struct cfs_raft_log *l)
@@ -245,7 +246,7 @@ int cfs_raft_log_receive(struct cfs_raft_log *l, const void *body, uint32_t body
 		entries = in.m.append_entries.n_entries ? in.m.append_entries.entries : NULL;
 	} else if (in.m.type == RAFT_APPEND_ENTRIES_RESULT) {
 		if (l->leader && in.m.append_entries_result.term == l->term)
-			note_contact(l, in.m.server_id, in.stamp);
+			note_contact(l, in.m.server_id, in.stamp, in.m.append_entries_result.capacity);
 		if (went_back(l, in.m.server_id, &in.m.append_entries_result))
 			goto drop;
 	} else if (in.m.type == RAFT_INSTALL_SNAPSHOT) {

@@ -390,6 +390,11 @@ static void u_install_aborted(void *arg)
 	((struct member *)arg)->incoming.n = 0;
 }
 
+static bool u_has_space(void *arg)
+{
+	return !((struct member *)arg)->no_room;
+}
+
 static void u_send(void *arg, struct cfs_raft_out *out)
 {
 	struct member *me = arg;
@@ -417,6 +422,7 @@ static const struct cfs_raft_user user = {
 	.install = u_install,
 	.installed = u_installed,
 	.install_aborted = u_install_aborted,
+	.has_space = u_has_space,
 	.send = u_send,
 	.failed = u_failed,
 };
@@ -1023,6 +1029,33 @@ static void restart_keeps_lease(void **state)
 	}
 }
 
+/* a full leader stays while all are full, and hands over to the first member that has space */
+static void full_leader_resigns(void **state)
+{
+	struct member *lead, *heir;
+	uint64_t term;
+
+	(void)state;
+	three_start();
+	lead = wait_leader(5000);
+	heir = &m[lead->id % 3 + 1];
+	term = lead->lead_term;
+	heir->no_room = m[heir->id % 3 + 1].no_room = true;
+	ticks(500);
+	lead->no_room = true;
+	assert_int_equal(propose(lead, 1), 0);
+	ticks(10000);
+	assert_true(lead->leader && lead->lead_term == term);
+	heir->no_room = false;
+	ticks(10000);
+	assert_true(heir->leader && heir->lead_term == term + 1);
+	assert_int_equal(propose(heir, 2), 0);
+	lead->no_room = false;
+	ticks(1000);
+	assert_int_equal(lead->state.n, 2);
+	same_state(lead, heir);
+}
+
 static void three_reads(void **state)
 {
 	struct cfs_raft_read r1 = { .done = read_done }, r2 = { .done = read_done };
@@ -1518,6 +1551,7 @@ int main(void)
 		cmocka_unit_test_setup_teardown(three_install, setup, teardown),
 		cmocka_unit_test_setup_teardown(three_reads, setup, teardown),
 		cmocka_unit_test_setup_teardown(restart_keeps_lease, setup, teardown),
+		cmocka_unit_test_setup_teardown(full_leader_resigns, setup, teardown),
 		cmocka_unit_test_setup_teardown(three_chaos, setup, teardown),
 		cmocka_unit_test_setup_teardown(one_becomes_three, setup, teardown),
 		cmocka_unit_test_setup_teardown(leader_leaves, setup, teardown),
