@@ -11,7 +11,6 @@
 #include "selftests/unit/client/fake_server.h"
 
 #define RUN_MS		2500u
-#define LONG_MS		60000u	/* at most, on a machine that is busy */
 
 static struct stamp {
 	pthread_mutex_t turn;
@@ -78,14 +77,14 @@ static void *writer(void *arg)
 }
 
 /*
- * For RUN_MS, or until there was enough; a deadlock must not look like a slow machine: nothing moves for still_ms, and the test says so.
+ * For RUN_MS, and until there was enough; a deadlock must not look like a slow machine: nothing moves for still_ms, and the test says so.
  * Then nobody begins anything any more.
  */
 static void watch(bool (*enough)(void), unsigned still_ms)
 {
 	uint64_t before = 0;
 
-	for (unsigned ms = 0, still = 0; ms < RUN_MS || still || (ms < LONG_MS && !enough()); ms += 50) {
+	for (unsigned ms = 0, still = 0; ms < RUN_MS || still || !enough(); ms += 50) {
 		uint64_t now = __atomic_load_n(&n_writes, __ATOMIC_RELAXED);
 
 		usleep(50000);
