@@ -49,6 +49,21 @@ struct cfs_time {
 };
 _Static_assert(sizeof(struct cfs_time) == 16, "cfs_time");
 
+static inline int cfs_time_cmp(const struct cfs_time *a, const struct cfs_time *b)
+{
+	int64_t a_sec = (int64_t)cfs_le64_to_cpu(a->sec), b_sec = (int64_t)cfs_le64_to_cpu(b->sec);
+	uint32_t a_nsec = cfs_le32_to_cpu(a->nsec), b_nsec = cfs_le32_to_cpu(b->nsec);
+
+	if (a_sec != b_sec)
+		return a_sec < b_sec ? -1 : 1;
+	return a_nsec < b_nsec ? -1 : a_nsec > b_nsec;
+}
+
+static inline struct cfs_time cfs_time_max(struct cfs_time a, struct cfs_time b)
+{
+	return cfs_time_cmp(&a, &b) > 0 ? a : b;
+}
+
 /*
  * The name of an object. `owner` is the session that wrote it (never reused), `seq` is
  * that session's own counter with the placement group in its top 16 bits, so that who
@@ -64,7 +79,8 @@ _Static_assert(sizeof(struct cfs_oid) == 16, "cfs_oid");
 
 /*
  * One extent: `len` bytes of the file at `file_off` are the bytes at `obj_off` of an object.
- * CFS_EXT_UNWRITTEN: space that fallocate promised, reads as zeros, has no object.
+ * CFS_EXT_UNWRITTEN: reads as zeros, has no object. With CFS_EXT_RESERVED it also counts against
+ * the cluster's free space.
  */
 struct cfs_extent {
 	cfs_le64 file_off;
@@ -76,6 +92,7 @@ struct cfs_extent {
 };
 _Static_assert(sizeof(struct cfs_extent) == 40, "cfs_extent");
 #define CFS_EXT_UNWRITTEN	1u
+#define CFS_EXT_RESERVED	2u
 
 /* inode attributes as they travel; see wire.h for who may cache them */
 struct cfs_attr {
@@ -100,5 +117,20 @@ _Static_assert(sizeof(struct cfs_attr) == 144, "cfs_attr");
 #define CFS_IF_XATTR		2u	/* has at least one xattr (else: answer ENODATA without asking) */
 #define CFS_IF_ACL		4u	/* has system.posix_acl_access or _default */
 #define CFS_IF_CAPS		8u	/* has security.capability */
+#define CFS_IF_BLOCKS		16u	/* `alloc` counts every CFS_ALLOC_BLOCK that holds data, else bytes */
+#define CFS_IF_PREALLOC		32u	/* may have unwritten extents beyond its size */
+
+#define CFS_ALLOC_BLOCK		4096u
+static inline uint64_t cfs_alloc_unit(uint32_t inode_flags)
+{
+	return inode_flags & CFS_IF_BLOCKS ? CFS_ALLOC_BLOCK : 1;
+}
+
+/* With CFS_FEAT_WRITEBACK, each change of a regular file's data increments the upper bits of `change`. */
+#define CFS_DATA_VERSION_SHIFT	16
+static inline uint64_t cfs_data_version(uint64_t change)
+{
+	return change >> CFS_DATA_VERSION_SHIFT;
+}
 
 #endif

@@ -139,7 +139,8 @@ enum cfs_role { CFS_ROLE_WORKER = 1, CFS_ROLE_CALLBACK = 2, CFS_ROLE_ADMIN = 3, 
 
 #define CFS_FEAT_THROUGH	1ull	/* CFS_OPEN_THROUGH, CFS_V_CONTENDED, CFS_CI_PATCH, CFS_CR_CONTENDED */
 #define CFS_FEAT_LOCK_LEASE	2ull	/* CFS_LF_*, CFS_LOCK_RETURN, CFS_E_LEASED, CFS_BRK_LOCKS */
-#define CFS_FEAT_ALL		(CFS_FEAT_THROUGH | CFS_FEAT_LOCK_LEASE)
+#define CFS_FEAT_WRITEBACK	4ull	/* space grants, CFS_CI_WRITEBACK, CFS_CI_COVERED, cfs_data_version() */
+#define CFS_FEAT_ALL		(CFS_FEAT_THROUGH | CFS_FEAT_LOCK_LEASE | CFS_FEAT_WRITEBACK)
 
 struct cfs_hello_req {
 	cfs_le32 version_min, version_max;
@@ -248,6 +249,29 @@ struct cfs_heartbeat_rep {
 	cfs_le64 map_epoch;
 };
 
+/*
+ * Space grants. A HEARTBEAT may have a cfs_grant_req as its body; a cfs_grant_rep then follows the
+ * reply. The leader keeps used + unused + more bytes free for the session until its next report.
+ */
+struct cfs_grant_req {
+	cfs_le64 used;		/* covers dirty data */
+	cfs_le64 unused;
+	cfs_le64 need;		/* writers wait until this much is unused */
+};
+_Static_assert(sizeof(struct cfs_grant_req) == 24, "cfs_grant_req");
+enum cfs_grant_verdict {
+	CFS_GRANT_OK = 0,	/* `need` is met */
+	CFS_GRANT_LATER = 1,	/* space may become free: ask again */
+	CFS_GRANT_FULL = 2,
+};
+struct cfs_grant_rep {
+	cfs_le64 more;
+	cfs_le64 share;		/* the client returns what is unused beyond this */
+	cfs_le32 verdict;
+	cfs_le32 pad;
+};
+_Static_assert(sizeof(struct cfs_grant_rep) == 24, "cfs_grant_rep");
+
 enum cfs_lease_mode { CFS_LEASE_NONE = 0, CFS_LEASE_SHARED = 1, CFS_LEASE_EXCL = 2 };
 
 /*
@@ -260,6 +284,7 @@ struct cfs_lease_list {		/* followed by n items */
 	cfs_le32 flags;		/* RECLAIM: CFS_RECLAIM_LAST on the last message */
 };
 #define CFS_RECLAIM_LAST	1u
+#define CFS_RECLAIM_GRANT	2u	/* in the request, the le64 used part of the space grant follows the items */
 #define CFS_LEASE_LIST_MAX	4096u
 struct cfs_lease_item {
 	cfs_le64 ino;
@@ -559,6 +584,17 @@ _Static_assert(sizeof(struct cfs_commit_item) == 48, "cfs_commit_item");
 #define CFS_CI_KILLPRIV	8u	/* a write by somebody not privileged: drop suid, sgid, capabilities */
 #define CFS_CI_PATCH	16u	/* write the inline data at offset `size` (with CFS_CI_APPEND: at the end) of a file that is
 				 * inline, or has no data, and is not longer than CFS_INLINE_MAX then: else EMSGSIZE */
+#define CFS_CI_WRITEBACK 32u	/* written under the exclusive lease; a cfs_commit_writeback follows the extents */
+#define CFS_CI_COVERED	64u	/* by a space grant or a reservation: not refused on a full cluster */
+struct cfs_commit_writeback {
+	struct cfs_time ctime;	/* of the last write; the inode keeps its own if that is later */
+	cfs_le64 change;	/* as the client knows it. EBUSY if the lease has lapsed and the data has changed */
+};
+_Static_assert(sizeof(struct cfs_commit_writeback) == 24, "cfs_commit_writeback");
+static inline uint32_t cfs_commit_trailer_len(uint32_t flags)
+{
+	return flags & CFS_CI_WRITEBACK ? sizeof(struct cfs_commit_writeback) : 0;
+}
 struct cfs_commit_rep {		/* followed by n results */
 	cfs_le32 n;
 	cfs_le32 pad;

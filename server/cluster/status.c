@@ -147,11 +147,14 @@ static json_t *below_json(const struct cfs_store_stat *s)
 static json_t *space_json(const struct cfs_node *n)
 {
 	uint64_t total, free_bytes;
+	struct cfs_shard_stat st;
 
 	if (!n->shard)
 		return json_null();
 	cfs_shard_space(n->shard, &total, &free_bytes);
-	return json_pack("{s:I, s:I}", "total_bytes", I(total), "free_bytes", I(free_bytes));
+	cfs_shard_stat(n->shard, &st);
+	return json_pack("{s:I, s:I, s:I, s:I}", "total_bytes", I(total), "free_bytes", I(free_bytes), "reserved_bytes",
+			 I(cfs_meta_reserved(n->meta)), "granted_bytes", I(st.granted_bytes));
 }
 
 static json_t *target_json(const struct node_target *t)

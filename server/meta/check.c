@@ -337,13 +337,13 @@ static void judge_data(struct cfs_ck *c, struct cfs_ck_inode *p)
 {
 	expect(c, p, "extents", &p->in.n_extents, p->n_extents);
 	expect(c, p, "alloc", &p->in.alloc,
-	       p->ext_bytes + (S_ISREG(p->in.mode) ? p->inline_bytes : 0));
+	       p->ext_bytes + (S_ISREG(p->in.mode) ? cfs_ms_alloc_next(&p->in, 0, 0, p->inline_bytes) : 0));
 	expect32(c, p, "inline bytes", &p->in.inline_len,
 		 S_ISREG(p->in.mode) ? p->inline_bytes : 0);
 	expect32(c, p, "xattrs", &p->in.n_xattrs, p->n_xattrs);
 	expect32(c, p, "xattr list", &p->in.xattr_list_len, p->xattr_list_len);
 	expect32(c, p, "flags", &p->in.flags, p->xattr_flags | (p->n_xattrs ? CFS_IF_XATTR : 0) |
-		 (p->in.inline_len ? CFS_IF_INLINE : 0));
+		 (p->in.inline_len ? CFS_IF_INLINE : 0) | (p->in.flags & (CFS_IF_BLOCKS | CFS_IF_PREALLOC)));
 	if (S_ISLNK(p->in.mode))
 		expect(c, p, "symlink length", &p->in.size, p->inline_bytes);
 	if (p->in.size > CFS_FILE_SIZE_MAX)
@@ -423,7 +423,10 @@ static int run(struct cfs_ck *c)
 	counter(c, "sessions", &st->sessions, c->seen.sessions);
 	counter(c, "locks", &st->locks, c->seen.locks);
 	counter(c, "files to purge", &st->purging, c->seen.purging);
-	return 0;
+	if (st->reserved == c->seen.reserved)
+		return 0;
+	counter(c, "reserved bytes", &st->reserved, c->seen.reserved);
+	return c->repair ? cfs_ms_reserved_store(c->t) : 0;
 }
 
 /* one pass; how many findings, or -errno */

@@ -128,7 +128,7 @@ static const char *ext_fault(const struct cfs_ext *e, const struct cfs_ck_map *m
 		return "overlaps the one before";
 	if (e->off > CFS_FILE_SIZE_MAX || e->off + e->len > CFS_FILE_SIZE_MAX)
 		return "beyond the largest file";
-	if (e->flags & ~CFS_EXT_UNWRITTEN)
+	if (e->flags & ~CFS_EXT_UNWRITTEN && e->flags != (CFS_EXT_UNWRITTEN | CFS_EXT_RESERVED))
 		return "unknown flags";
 	if (!(e->flags & CFS_EXT_UNWRITTEN) &&
 	    (e->obj_len > CFS_OBJECT_MAX || (uint64_t)e->obj_off + e->len > e->obj_len))
@@ -176,12 +176,13 @@ static int walk_extents(struct cfs_ck *c)
 				return rc;
 			continue;
 		}
-		prev_end = e.off + e.len;
+		c->seen.reserved += e.flags & CFS_EXT_RESERVED ? e.len : 0;
 		c->seen.extents++;
 		if (m->ino) {
 			m->ino->n_extents++;
-			m->ino->ext_bytes += e.len;
+			m->ino->ext_bytes += cfs_ms_alloc_next(&m->ino->in, prev_end, e.off, e.off + e.len);
 		}
+		prev_end = e.off + e.len;
 		if (!(e.flags & CFS_EXT_UNWRITTEN))
 			rc = obj_count(c, &e.oid);
 		if (rc)

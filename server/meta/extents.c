@@ -139,8 +139,14 @@ static int cut_some(struct cfs_tx *t, struct cfs_inode *in, uint64_t off, uint64
 			return 0;
 		rc = cfs_ms_ext_collect(t, in->map, off, end, e, max, &n);
 		for (unsigned i = 0; !rc && i < n; i++) {
+			uint64_t from = cfs_max(e[i].off, off), freed = 0;
+
 			rc = cut_one(t, in, &e[i], off, end, &bytes);
-			cfs_ms_inode_add_alloc(t, in, -(int64_t)bytes);
+			if (!rc)
+				rc = cfs_ms_reserved_add(t, &e[i], -(int64_t)bytes);
+			if (!rc)
+				rc = cfs_ms_alloc_gap(t, in, from, from + bytes, &freed);
+			cfs_ms_inode_add_alloc(t, in, -(int64_t)freed);
 		}
 		if (rc)
 			return rc;
@@ -164,14 +170,19 @@ int cfs_ms_ext_cut(struct cfs_tx *t, struct cfs_inode *in, uint64_t off, uint64_
 int cfs_ms_ext_insert(struct cfs_tx *t, struct cfs_inode *in, const struct cfs_ext *e, bool live)
 {
 	int rc = ref(t, e, 1, live);
+	uint64_t bytes;
 
+	if (!rc)
+		rc = cfs_ms_reserved_add(t, e, e->len);
+	if (!rc)
+		rc = cfs_ms_alloc_gap(t, in, e->off, e->off + e->len, &bytes);
 	if (rc)
 		return rc;
 	if (!e->obj_off && !(e->flags & CFS_EXT_UNWRITTEN))
 		cfs_ms_worn_add(in, 1);	/* the object's header */
 	in->n_extents++;
 	t->m->st.extents++;
-	cfs_ms_inode_add_alloc(t, in, e->len);
+	cfs_ms_inode_add_alloc(t, in, (int64_t)bytes);
 	return put(t, in->map, e);
 }
 
@@ -190,13 +201,16 @@ static int new_map(struct cfs_tx *t, struct cfs_inode *in, uint64_t off, struct 
 		if (head[i].off + head[i].len > off) {	/* the old map keeps it, too */
 			head[i].len = (uint32_t)(off - head[i].off);
 			rc = ref(t, &head[i], 1, true);
+			if (!rc)
+				rc = cfs_ms_reserved_add(t, &head[i], head[i].len);
 			t->m->st.extents++;
 		} else {
 			rc = del(t, old, head[i].off);
 		}
 		if (!rc)
 			rc = put(t, in->map, &head[i]);
-		kept += head[i].len;
+		kept += cfs_ms_alloc_next(in, i ? head[i - 1].off + head[i - 1].len : 0, head[i].off,
+					  head[i].off + head[i].len);
 	}
 	if (rc)
 		return rc < 0 ? rc : -ENOSPC;	/* inode numbers are used up: cannot be */
@@ -340,6 +354,8 @@ int cfs_ms_ext_free_map(struct cfs_tx *t, uint64_t map, unsigned max, unsigned *
 	for (unsigned i = 0; !rc && i < n; i++) {
 		rc = ref(t, &buf[i], -1, true);
 		if (!rc)
+			rc = cfs_ms_reserved_add(t, &buf[i], -(int64_t)buf[i].len);
+		if (!rc)
 			rc = del(t, map, buf[i].off);
 	}
 	t->m->st.extents -= n;
@@ -356,7 +372,7 @@ int cfs_ms_inline_set(struct cfs_tx *t, struct cfs_inode *in, const void *data, 
 		return 0;
 	CFS_ASSERT(len <= CFS_INLINE_MAX && S_ISREG(in->mode) && !(len && in->n_extents));
 	cfs_key_u64(&k, CFS_KEY_INLINE, in->ino);
-	cfs_ms_inode_add_alloc(t, in, (int64_t)len - old);
+	cfs_ms_inode_add_alloc(t, in, (int64_t)(cfs_ms_alloc_next(in, 0, 0, len) - cfs_ms_alloc_next(in, 0, 0, old)));
 	in->inline_len = len;
 	if (!len) {
 		in->flags &= ~CFS_IF_INLINE;

@@ -149,6 +149,8 @@ void cfs_ms_inode_touch(struct cfs_tx *t, struct cfs_inode *in)
 void cfs_ms_inode_touch_data(struct cfs_tx *t, struct cfs_inode *in)
 {
 	in->mtime = time_after(in->mtime, t->now);
+	if (S_ISREG(in->mode) && t->version >= CFS_LOG_VERSION_SPACE)
+		in->change |= (1ull << CFS_DATA_VERSION_SHIFT) - 1;
 	cfs_ms_inode_touch(t, in);
 }
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * keys.h - the durable format of a shard's state: one LMDB tree, version 4.
+ * keys.h - the durable format of a shard's state: one LMDB tree, version 5.
  *
  * A key is one type byte and then big-endian integers (so that memcmp order is numeric order),
  * with a name at the end where one belongs to it. A value is one of the little-endian records
@@ -12,6 +12,7 @@
  * STATE    -                                     cfs_state_rec: version, applied index, counters
  * MAP      -                                     body of CFS_LOG_MAP
  * MOVER    -                                     le64 owner of the objects that the leader writes itself
+ * RESERVED -                                     le64 bytes of all CFS_EXT_RESERVED extents; absent: 0
  * INODE    ino                                   cfs_inode_rec
  * INLINE   ino                                   bytes of a small file, or a symlink's target
  * XATTR    ino, name                             value
@@ -47,7 +48,7 @@
  * and "..".
  *
  * Version 1 had neither cfs_purge_rec nor sessions at PURGE, version 2 neither MOVER nor WORN, and 0 as an inode's `worn`, version 3
- * no lock leases. They are read as they are.
+ * no lock leases, version 4 no RESERVED, CFS_EXT_RESERVED, CFS_IF_BLOCKS or CFS_IF_PREALLOC. They are read as they are.
  */
 #ifndef CFS_SERVER_META_KEYS_H
 #define CFS_SERVER_META_KEYS_H
@@ -57,12 +58,13 @@
 #include <string.h>
 
 #define CFS_STATE_MAGIC		0x54454d43u	/* "CMET" */
-#define CFS_STATE_VERSION	4u
+#define CFS_STATE_VERSION	5u
 
 enum cfs_key_type {
 	CFS_KEY_STATE = 0x00,
 	CFS_KEY_MAP = 0x01,
 	CFS_KEY_MOVER = 0x02,
+	CFS_KEY_RESERVED = 0x03,
 	CFS_KEY_INODE = 0x10,
 	CFS_KEY_INLINE = 0x11,
 	CFS_KEY_XATTR = 0x12,
@@ -95,7 +97,7 @@ _Static_assert(sizeof(struct cfs_state_rec) == 152, "cfs_state_rec");
 struct cfs_inode_rec {
 	cfs_le64 gen;
 	cfs_le64 size;			/* bytes; of a directory: entries */
-	cfs_le64 alloc;			/* bytes held by extents, written or not, and inline */
+	cfs_le64 alloc;			/* bytes held by extents, written or not, and inline; see CFS_IF_BLOCKS */
 	cfs_le64 map;			/* whose EXTENT keys are this file's */
 	cfs_le64 change;
 	cfs_le64 parent; /* directory: its parent; else: the directory of the only link, or 0 */

@@ -47,11 +47,13 @@ bool cfs_meta_room(struct cfs_meta *m);
 int cfs_meta_checkpoint(struct cfs_meta *m, int fd);
 
 /*
- * ---- log entries (durable format, version 3; golden vectors in selftests) ----------------
+ * ---- log entries (durable format, version 4; golden vectors in selftests) ----------------
  * Version 1 has the same bytes, but an entry of it frees all that it is about, however much. Version 2 had no lock leases.
+ * Entries before version 4 reserve no space, create no CFS_IF_BLOCKS files and do not advance cfs_data_version().
  */
 #define CFS_LOG_MAGIC	0x474f4c43u	/* "CLOG" */
-#define CFS_LOG_VERSION	3u
+#define CFS_LOG_VERSION	4u
+#define CFS_LOG_VERSION_SPACE 4u
 #define CFS_LOG_BATCH_MAX 256u		/* requests in one entry */
 #define CFS_LOG_ENTRY_MAX (1u << 20)	/* bytes of one entry */
 struct cfs_log_hdr {		/* followed by n records, each padded to 8 bytes */
@@ -222,6 +224,14 @@ int cfs_meta_dead(struct cfs_meta *m, uint64_t from, const struct cfs_time *befo
 uint64_t cfs_meta_purge_pending(struct cfs_meta *m);
 /* dead objects, and dead files that still have some: their space is about to come back; O(1) */
 uint64_t cfs_meta_dying(struct cfs_meta *m);
+
+/* bytes that fallocate has reserved and nobody has written yet; O(1) */
+uint64_t cfs_meta_reserved(const struct cfs_meta *m);
+/* bytes within a range of a file; zeros if it cannot be read */
+struct cfs_meta_usage {
+	uint64_t written, reserved;
+};
+struct cfs_meta_usage cfs_meta_usage(struct cfs_meta *m, uint64_t ino, uint64_t off, uint64_t len);
 
 /* which session has the lock lease of an inode: 0, ENOENT: none, or -errno */
 int cfs_meta_lock_lease(struct cfs_meta *m, uint64_t ino, uint64_t *ret_session);

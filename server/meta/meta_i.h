@@ -38,6 +38,7 @@ struct cfs_state {
 	struct cfs_ts time;
 	uint64_t next_ino, next_session, next_dead;
 	uint64_t inodes, dirs, extents, data_bytes, dead_objects, orphans, sessions, locks, purging;
+	uint64_t reserved;		/* has a key of its own */
 };
 
 struct cfs_inode {
@@ -76,6 +77,7 @@ struct cfs_tx {
 	uint64_t writes;		/* puts and deletes so far */
 	/* of the entry */
 	uint64_t index;
+	unsigned version;
 	struct cfs_ts now;
 	/* extents, and files without a name, that it may still free where PURGE can do the rest */
 	uint32_t may_free, may_drop;
@@ -289,6 +291,24 @@ int cfs_ms_ext_decode(const MDB_val *k, const MDB_val *v, struct cfs_ext *ret);	
 int cfs_ms_inline_set(struct cfs_tx *t, struct cfs_inode *in, const void *data, uint32_t len);
 int cfs_ms_inline_get(struct cfs_tx *t, const struct cfs_inode *in,
 		      void *buf); /* in->inline_len bytes */
+
+/* ---- alloc.c -------------------------------------------------------------------- */
+/* what an extent in the gap [off, end) adds to `alloc`: the blocks that it shares with no neighbour */
+int cfs_ms_alloc_gap(struct cfs_tx *t, const struct cfs_inode *in, uint64_t off, uint64_t end, uint64_t *ret_bytes);
+/* the same while extents are summed in order; prev_end: of the previous one, or 0 */
+static inline uint64_t cfs_ms_alloc_next(const struct cfs_inode *in, uint64_t prev_end, uint64_t off, uint64_t end)
+{
+	uint64_t unit = cfs_alloc_unit(in->flags);
+
+	return cfs_align_up(end, unit) - cfs_max(cfs_align_down(off, unit), cfs_align_up(prev_end, unit));
+}
+/* A block that is only partly cut stays allocated: if it is used before the cut, keep it afterwards */
+int cfs_ms_block_used(struct cfs_tx *t, const struct cfs_inode *in, uint64_t pos, bool *ret_used);
+int cfs_ms_block_keep(struct cfs_tx *t, struct cfs_inode *in, uint64_t pos);
+/* the shard's reserved bytes; _add() ignores other extents than reserved ones */
+int cfs_ms_reserved_add(struct cfs_tx *t, const struct cfs_ext *e, int64_t bytes);
+int cfs_ms_reserved_load(struct cfs_tx *t);
+int cfs_ms_reserved_store(struct cfs_tx *t);
 
 /* ---- dead.c --------------------------------------------------------------------- */
 int cfs_ms_ref_note(struct cfs_tx *t, const struct cfs_oid *oid, int delta, bool live);

@@ -76,8 +76,17 @@ static int set_size(struct cfs_tx *t, struct cfs_inode *in, uint64_t size)
 			rc = cfs_ms_inline_set(t, in, data, (uint32_t)size);
 	} else if (size <= in->size &&
 		   in->n_extents) { /* beyond the end there is nothing but reserved space */
-		rc = cfs_ms_ext_truncate(t, in, size);
+		bool partial = false;
+
+		if (size % CFS_ALLOC_BLOCK)
+			rc = cfs_ms_block_used(t, in, size - 1, &partial);
+		if (!rc)
+			rc = cfs_ms_ext_truncate(t, in, size);
+		if (!rc && partial)
+			rc = cfs_ms_block_keep(t, in, size - 1);
 	}
+	if (size <= in->size)
+		in->flags &= ~CFS_IF_PREALLOC;
 	in->size = size;
 	return rc ? rc : cfs_ms_worn_note(t, in);
 }

@@ -12,7 +12,8 @@
 
 #include <linux/falloc.h>
 
-#define CI_ALL	(CFS_CI_INLINE | CFS_CI_APPEND | CFS_CI_MTIME | CFS_CI_KILLPRIV | CFS_CI_PATCH)
+#define CI_ALL	(CFS_CI_INLINE | CFS_CI_APPEND | CFS_CI_MTIME | CFS_CI_KILLPRIV | CFS_CI_PATCH | \
+		 CFS_CI_WRITEBACK | CFS_CI_COVERED)
 
 static int reg_get(struct cfs_tx *t, uint64_t ino, struct cfs_inode *ret_in)
 {
@@ -44,7 +45,7 @@ struct item {
 	uint64_t size;		/* given */
 	uint64_t base;		/* added to the extents' file_off */
 	uint64_t end;		/* of the last extent */
-	struct cfs_ts mtime;
+	struct cfs_ts mtime, ctime;
 };
 
 /* do the extents, together, cover [0, len)? len <= CFS_INLINE_MAX */
@@ -78,7 +79,7 @@ static int item_check(struct cfs_tx *t, struct item *it, const struct cfs_inode 
 {
 	struct cfs_ext e;
 
-	if (it->flags & ~CI_ALL || it->inline_len > CFS_INLINE_MAX ||
+	if (it->flags & ~CI_ALL || it->inline_len > CFS_INLINE_MAX || it->ctime.nsec >= CFS_NSEC_PER_SEC ||
 	    (it->flags & CFS_CI_MTIME && it->mtime.nsec >= CFS_NSEC_PER_SEC))
 		return EINVAL;
 	if (it->flags & CFS_CI_PATCH)
@@ -120,6 +121,7 @@ static int patch_write(struct cfs_tx *t, const struct item *it, struct cfs_inode
 
 static int item_write(struct cfs_tx *t, const struct item *it, struct cfs_inode *in)
 {
+	struct cfs_ts ctime = in->ctime;
 	struct cfs_ext e;
 	int rc = 0;
 
@@ -151,6 +153,8 @@ static int item_write(struct cfs_tx *t, const struct item *it, struct cfs_inode 
 	cfs_ms_inode_touch_data(t, in);
 	if (it->flags & CFS_CI_MTIME)
 		in->mtime = it->mtime;
+	if (it->flags & CFS_CI_WRITEBACK)	/* the file changed when it was written, not now */
+		in->ctime = cfs_ts_cmp(it->ctime, ctime) > 0 ? it->ctime : ctime;
 	rc = cfs_ms_worn_note(t, in);
 	return rc ? rc : cfs_ms_inode_put(t, in);
 }
@@ -159,6 +163,7 @@ static int commit_item(struct cfs_tx *t, const uint8_t *body, uint32_t *pos,
 		       struct cfs_commit_result *ret)
 {
 	struct cfs_commit_item ci;
+	struct cfs_commit_writeback writeback = { .change = 0 };
 	uint64_t writes = t->writes;
 	struct cfs_inode in;
 	struct item it;
@@ -170,6 +175,8 @@ static int commit_item(struct cfs_tx *t, const uint8_t *body, uint32_t *pos,
 	it.n_extents = cfs_le32_to_cpu(ci.n_extents);
 	it.size = cfs_le64_to_cpu(ci.size);
 	it.mtime = cfs_ts_get(&ci.mtime);
+	memcpy(&writeback, body + *pos - cfs_commit_trailer_len(it.flags), cfs_commit_trailer_len(it.flags));
+	it.ctime = cfs_ts_get(&writeback.ctime);
 	rc = reg_get(t, cfs_le64_to_cpu(ci.ino), &in);
 	if (!rc)
 		rc = item_check(t, &it, &in);
@@ -252,7 +259,31 @@ static int inline_zero(struct cfs_tx *t, struct cfs_inode *in, uint64_t off, uin
 	return cfs_ms_inline_set(t, in, data, in->inline_len);
 }
 
-/* the next hole in [off, end): 0, or ENOENT */
+static uint32_t unwritten_flags(const struct cfs_tx *t)
+{
+	return CFS_EXT_UNWRITTEN | (t->version >= CFS_LOG_VERSION_SPACE ? CFS_EXT_RESERVED : 0);
+}
+
+/* [off, end) reads as zeros; as on a block file system, only whole blocks are freed */
+static int punch(struct cfs_tx *t, struct cfs_inode *in, uint64_t off, uint64_t end)
+{
+	bool head = false, tail = false;
+	int rc = 0;
+
+	if (off % CFS_ALLOC_BLOCK)
+		rc = cfs_ms_block_used(t, in, off, &head);
+	if (!rc && end % CFS_ALLOC_BLOCK && end <= in->size)
+		rc = cfs_ms_block_used(t, in, end - 1, &tail);
+	if (!rc)
+		rc = inline_zero(t, in, off, end);
+	if (!rc)
+		rc = cfs_ms_ext_drop(t, in, off, end);
+	if (!rc && head)
+		rc = cfs_ms_block_keep(t, in, off);
+	return !rc && tail ? cfs_ms_block_keep(t, in, end - 1) : rc;
+}
+
+/* the next hole in [off, end), or unwritten extent that reserves nothing: 0, or ENOENT */
 static int next_hole(struct cfs_tx *t, uint64_t map, uint64_t off, uint64_t end, uint64_t *ret_off,
 		     uint64_t *ret_end)
 {
@@ -269,6 +300,11 @@ static int next_hole(struct cfs_tx *t, uint64_t map, uint64_t off, uint64_t end,
 			if (e[i].off > off) {
 				*ret_off = off;
 				*ret_end = e[i].off;
+				return 0;
+			}
+			if (e[i].flags && e[i].flags != unwritten_flags(t)) {
+				*ret_off = off;
+				*ret_end = cfs_min(e[i].off + e[i].len, end);
 				return 0;
 			}
 			off = e[i].off + e[i].len;
@@ -295,7 +331,7 @@ static int extend_left(struct cfs_tx *t, struct cfs_inode *in, uint64_t *off, ui
 	if (!*off || !in->n_extents)
 		return 0;
 	rc = cfs_ms_ext_collect(t, in->map, *off - 1, *off, &e, 1, &n);
-	if (rc || !n || !(e.flags & CFS_EXT_UNWRITTEN) || e.len >= CFS_FALLOC_EXT_LEN)
+	if (rc || !n || e.flags != unwritten_flags(t) || e.len >= CFS_FALLOC_EXT_LEN)
 		return rc;
 	rc = cfs_ms_ext_cut(t, in, e.off, *off);
 	if (rc)
@@ -307,9 +343,11 @@ static int extend_left(struct cfs_tx *t, struct cfs_inode *in, uint64_t *off, ui
 
 static int fill_hole(struct cfs_tx *t, struct cfs_inode *in, uint64_t off, uint64_t end)
 {
-	struct cfs_ext e = { .flags = CFS_EXT_UNWRITTEN };
-	int rc = extend_left(t, in, &off, end);
+	struct cfs_ext e = { .flags = unwritten_flags(t) };
+	int rc = cfs_ms_ext_cut(t, in, off, end);
 
+	if (!rc)
+		rc = extend_left(t, in, &off, end);
 	for (; !rc && off < end; off += e.len) {
 		e.off = off;
 		e.len = (uint32_t)cfs_min((uint64_t)CFS_FALLOC_EXT_LEN, end - off);
@@ -389,8 +427,8 @@ int cfs_ms_op_fallocate(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 	if (rc)
 		return rc;
 	/*
-	 * An inline file reserves nothing: its bytes are in the log already, and those that
-	 * follow will be written to new places in any case. Zeroed from its start it is none any more.
+	 * An inline file cannot have extents, so it reserves nothing: a client that wants the reservation
+	 * turns the inline data into an object first. Zeroed from its start it is none any more.
 	 */
 	if (!(mode & FALLOC_FL_PUNCH_HOLE) && (!in.inline_len || (mode & FALLOC_FL_ZERO_RANGE && !off))) {
 		if (mode & FALLOC_FL_ZERO_RANGE)
@@ -401,11 +439,8 @@ int cfs_ms_op_fallocate(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 			return rc;
 	}
 
-	if (mode & (FALLOC_FL_PUNCH_HOLE | FALLOC_FL_ZERO_RANGE)) {
-		rc = inline_zero(t, &in, off, end);
-		if (!rc)
-			rc = cfs_ms_ext_drop(t, &in, off, end);
-	}
+	if (mode & (FALLOC_FL_PUNCH_HOLE | FALLOC_FL_ZERO_RANGE))
+		rc = punch(t, &in, off, end);
 	/*
 	 * where PURGE still has to free something it stays a hole, until the client asks for the
 	 * reservation alone
@@ -422,6 +457,8 @@ int cfs_ms_op_fallocate(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 	cfs_ms_inode_touch_data(t, &in);	/* in every mode, as local file systems do (file_modified()) */
 	if (!(mode & FALLOC_FL_KEEP_SIZE))
 		in.size = cfs_max(in.size, end);
+	if (end > in.size && !(mode & FALLOC_FL_PUNCH_HOLE) && t->version >= CFS_LOG_VERSION_SPACE)
+		in.flags |= CFS_IF_PREALLOC;
 	rc = cfs_ms_worn_note(t, &in);
 	if (!rc)
 		rc = cfs_ms_inode_put(t, &in);

@@ -148,6 +148,7 @@ int cfs_ms_req_commit(const uint8_t *body, uint32_t len, uint32_t *ret_n)
 		cfs_take(&c, cfs_le32_to_cpu(item.inline_len), "inline data");
 		cfs_take_array(&c, cfs_le32_to_cpu(item.n_extents), sizeof(struct cfs_extent),
 			       "extents");
+		cfs_take(&c, cfs_commit_trailer_len(cfs_le32_to_cpu(item.flags)), "write-back times");
 	}
 	if (cfs_cursor_end(&c))
 		return CFS_E_PROTO;
@@ -164,4 +165,5 @@ void cfs_ms_req_commit_item(const uint8_t *body, uint32_t *pos, struct cfs_commi
 	*pos += cfs_le32_to_cpu(item->inline_len);
 	*ret_extents = body + *pos;
 	*pos += cfs_le32_to_cpu(item->n_extents) * (uint32_t)sizeof(struct cfs_extent);
+	*pos += cfs_commit_trailer_len(cfs_le32_to_cpu(item->flags));
 }

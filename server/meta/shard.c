@@ -147,6 +147,7 @@ void op_free(struct cfs_shard *s, struct shard_op *op)
 		inoq_leave(&s->openqs, op);
 		open_kick(s, q_ino);
 	}
+	space_op_done(s, op);
 	break_drop_op(s, op);
 	keys_release(s, op);
 	if (op->sess) {
@@ -248,6 +249,7 @@ void shard_space(struct cfs_shard *s)
 	s->p.space(s->p.arg, &s->space_total, &s->space_free);
 	s->state_full = !cfs_meta_room(s->p.meta);
 	s->space_ns = s->now_ns;
+	space_sampled(s);
 }
 
 void cfs_shard_space(struct cfs_shard *s, uint64_t *ret_total, uint64_t *ret_free)
@@ -258,7 +260,7 @@ void cfs_shard_space(struct cfs_shard *s, uint64_t *ret_total, uint64_t *ret_fre
 	shard_space(s);
 	kept = shard_space_kept(s);
 	*ret_total = s->space_total - kept;
-	*ret_free = s->state_full || shard_space_low(s) ? 0 : s->space_free - kept;
+	*ret_free = space_pool(s);
 }
 
 /* ---- leadership -------------------------------------------------------------------------------------- */
@@ -275,6 +277,7 @@ static void next_tick(struct cfs_shard *s)
 
 static void note_map(struct cfs_shard *s)
 {
+	const struct cfs_map_target *targets = (const void *)(s->cb_out + sizeof(struct cfs_map_rep));
 	struct cfs_map_rep map;
 	uint32_t len = 0;
 
@@ -282,6 +285,9 @@ static void note_map(struct cfs_shard *s)
 		return;
 	memcpy(&map, s->cb_out, sizeof(map));
 	s->map_epoch = cfs_le64_to_cpu(map.epoch);
+	s->space.remote = false;
+	for (size_t i = 1; i < cfs_le32_to_cpu(map.n_targets) && i < (len - sizeof(map)) / sizeof(*targets); i++)
+		s->space.remote |= strncmp(targets[i].addr, targets[0].addr, sizeof(targets->addr)) != 0;
 }
 
 void cfs_shard_become_leader(struct cfs_shard *s, uint64_t epoch)

@@ -96,6 +96,7 @@ void cfs_shard_space(struct cfs_shard *s, uint64_t *ret_total, uint64_t *ret_fre
 struct cfs_shard_stat {
 	uint64_t sessions, conns, dir_leases, file_leases, requests, batches, batched_requests;
 	uint64_t breaks_sent, asks_sent, fenced, replays, waits, lock_waiters, lease_bytes;
+	uint64_t granted_bytes;
 	bool leader, grace;
 };
 void cfs_shard_stat(struct cfs_shard *s, struct cfs_shard_stat *ret);

@@ -201,21 +201,16 @@ static void reply_attr(struct cfs_shard *s, struct shard_op *op, bool replay, st
 static void reply_commit(struct cfs_shard *s, struct shard_op *op, bool replay, uint8_t *body, uint32_t len)
 {
 	struct cfs_commit_result res;
-	struct cfs_commit_item item;
-	struct cfs_cursor cur;
+	struct shard_commit c;
 	size_t at = sizeof(struct cfs_commit_rep);
 
-	cfs_cursor_init(&cur, op->body, op->len);
-	cfs_take(&cur, sizeof(struct cfs_commit_req), "n");
+	commit_first(&c, op);
 	for (; at + sizeof(res) <= len; at += sizeof(res)) {
 		struct cfs_lease_obj *obj;
 
-		cfs_take_struct(&cur, &item);
-		cfs_take(&cur, cfs_le32_to_cpu(item.inline_len), "inline data");
-		cfs_take_array(&cur, cfs_le32_to_cpu(item.n_extents), sizeof(struct cfs_extent), "extents");
-		if (cur.err)
+		if (!commit_next(&c))
 			break; /* not the request that was answered, under the same seq */
-		obj = cfs_lease_obj(&s->leases, cfs_le64_to_cpu(item.ino));
+		obj = cfs_lease_obj(&s->leases, cfs_le64_to_cpu(c.item.ino));
 		if (!obj || obj->dir) /* a directory: refused, item by item */
 			continue;
 		if (!replay && !(obj->excl && obj->excl->owner == &op->sess->leases))

@@ -10,6 +10,8 @@
  *   shard_op.c       a mutating request from footprint to log
  *   shard_grant.c    leases and CFS_V_ bits of replies
  *   shard_read.c     reads, OPEN, GETATTR that asks
+ *   shard_space.c    space grants, and which requests are refused for lack of space
+ *   shard_commit.c   the items of a COMMIT
  *   lockwait.c       blocking locks
  *   batch.c          log entries
  *
@@ -87,7 +89,10 @@ struct shard_sess {
 	uint32_t data_breaks;	/* of brks: those that make it flush */
 	uint32_t n_ops, n_conns;
 	uint32_t n_slots;
+	uint64_t granted;	/* bytes of its space grant */
+	struct cfs_patience space_wait;
 	bool reclaimed;
+	bool leases_known;	/* it did not miss this leader's grace period */
 	bool lock_refused;	/* since its last heartbeat: somebody was, because of one of its locks */
 	bool fencing;		/* the entry that closes it is on its way: nothing is renewed any more */
 	char *name;
@@ -131,6 +136,7 @@ struct shard_op {
 	bool through;  /* OPEN: CFS_OPEN_THROUGH */
 	uint64_t since_ns; /* OPEN: when it came */
 	bool contended; /* OPEN: it will be told to write through */
+	uint64_t reserving; /* FALLOCATE: its part of shard_space.reserving */
 	/* keys */
 	bool wait_excl;
 	uint64_t wait_ino, wait_hash; /* the key it waits for, or waited for last */
@@ -186,6 +192,18 @@ struct shard_entry { /* a log entry on its way */
 	struct shard_op *ops[CFS_LOG_BATCH_MAX];
 };
 
+/* shard_space.c; amounts are bytes */
+struct shard_space {
+	uint64_t granted;	/* to all sessions */
+	uint64_t reserving;	/* by FALLOCATEs that are admitted and not applied */
+	uint64_t unseen;	/* committed, and perhaps still counted in space_free */
+	uint64_t windows[2];	/* committed since window_ns, and in the window before */
+	uint64_t window_ns;
+	uint64_t recall_until_ns;
+	uint64_t freed_ns;	/* when dead objects were last deleted */
+	bool remote;		/* other servers have targets, so space_free lags */
+};
+
 struct cfs_shard {
 	struct cfs_shard_params p;
 	uint64_t now_ns; /* boot time of the present event */
@@ -231,7 +249,7 @@ struct cfs_shard {
 	uint64_t space_ns, space_total, space_free;
 	bool state_full;	/* no room for the state itself */
 	uint64_t wanted_ns;	/* when room was last missed while something was dead */
-	struct cfs_patience held;	/* requests are held because of that */
+	struct shard_space space;
 
 	struct cfs_lock_holder lock_chain[SHARD_LOCK_CHAIN_MAX];
 	struct cfs_footprint fp;
@@ -264,7 +282,7 @@ static inline bool shard_space_tight(const struct cfs_shard *s)
 {
 	bool wanted = s->wanted_ns && s->now_ns - s->wanted_ns < SHARD_ROOM_WAIT_MS * CFS_NSEC_PER_MSEC;
 
-	return s->p.space && (wanted || s->space_free < s->space_total / 4);
+	return s->p.space && (wanted || s->space_free < s->space_total / 4 + cfs_meta_reserved(s->p.meta));
 }
 
 /* kept from users: what is removed needs some, too. Checkpoints have room of their own: cfs_store_keep_room() */
@@ -273,10 +291,27 @@ static inline uint64_t shard_space_kept(const struct cfs_shard *s)
 	return cfs_min(s->space_total / 64, 256 * CFS_MIB);
 }
 
-static inline bool shard_space_low(const struct cfs_shard *s)
-{
-	return s->p.space && s->space_free < shard_space_kept(s);
-}
+/* shard_space.c */
+uint64_t space_pool(const struct cfs_shard *s);
+void space_sampled(struct cfs_shard *s); /* space_free was refreshed */
+void space_set_grant(struct cfs_shard *s, struct shard_sess *sess, uint64_t bytes);
+struct cfs_grant_rep space_grant(struct cfs_shard *s, struct shard_sess *sess, const struct cfs_grant_req *req);
+uint32_t space_admit(struct cfs_shard *s, struct shard_op *op); /* 0, ENOSPC, or CFS_E_GRACE: repeat it */
+void space_committed(struct cfs_shard *s, const struct shard_op *op);
+void space_op_done(struct cfs_shard *s, struct shard_op *op);
+
+/* shard_commit.c */
+struct shard_commit {
+	struct cfs_cursor cur;
+	uint32_t left;
+	struct cfs_commit_item item;
+	const uint8_t *extents; /* unaligned */
+	struct cfs_commit_writeback writeback;
+};
+void commit_first(struct shard_commit *c, const struct shard_op *op);
+bool commit_next(struct shard_commit *c); /* false: the end, or a malformed body */
+/* would this write-back overwrite what others wrote after its lease had lapsed in a failover? */
+bool commit_is_stale(struct cfs_shard *s, const struct shard_op *op);
 
 /* shard_session.c */
 struct shard_sess *sess_find(struct cfs_shard *s, uint64_t id);

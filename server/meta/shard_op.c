@@ -106,71 +106,6 @@ static bool keeps_victim(struct cfs_shard *s, const struct shard_op *op)
 	return cfs_lease_get(&s->leases, &op->sess->leases, op->victim) != NULL;
 }
 
-/* COMMIT: does it bring data? Size and times alone take no space */
-static bool brings_data(const struct shard_op *op)
-{
-	struct cfs_commit_item item;
-	struct cfs_commit_req req;
-	struct cfs_cursor cur;
-	uint32_t n;
-
-	cfs_cursor_init(&cur, op->body, op->len);
-	cfs_take_struct(&cur, &req);
-	n = cfs_le32_to_cpu(req.n);
-	for (uint32_t i = 0; i < n && !cur.err; i++) {
-		cfs_take_struct(&cur, &item);
-		if (item.inline_len || item.n_extents)
-			return true;
-	}
-	return false;
-}
-
-static bool sets_xattr(const struct shard_op *op)
-{
-	struct cfs_setxattr_req req;
-
-	if (op->len < sizeof(req))
-		return false;	/* its footprint refuses it */
-	memcpy(&req, op->body, sizeof(req));
-	return !(cfs_le32_to_cpu(req.flags) & CFS_XATTR_REMOVE);
-}
-
-/*
- * Early, so that what frees space still has some. The targets are nearly full: no COMMIT of data, no new inodes. The
- * state itself has no room to grow: nothing that makes it grow.
- */
-static bool refused_for_space(struct cfs_shard *s, const struct shard_op *op)
-{
-	switch (op->opcode) {
-	case CFS_OP_MKNODE:
-		shard_space(s);
-		return shard_space_low(s) || s->state_full;
-	case CFS_OP_COMMIT:
-		shard_space(s);
-		return (shard_space_low(s) || s->state_full) && brings_data(op);
-	case CFS_OP_LINK:
-	case CFS_OP_COPY:
-	case CFS_OP_FALLOCATE:
-		shard_space(s);
-		return s->state_full;
-	case CFS_OP_SETXATTR:
-		shard_space(s);
-		return s->state_full && sets_xattr(op);
-	default:
-		return false;
-	}
-}
-
-/* what has been removed comes back in a moment: the request is to come again. For a while: then it is refused, for another while */
-static bool held_for_room(struct cfs_shard *s)
-{
-	if (s->state_full || !cfs_shard_room_coming(s)) {
-		s->held = (struct cfs_patience){ 0 };
-		return false;
-	}
-	return cfs_patience(&s->held, s->now_ns, SHARD_ROOM_WAIT_MS * CFS_NSEC_PER_MSEC);
-}
-
 /*
  * A COMMIT by who writes through goes with others of its kind, so that many sessions' are in one batch: what it does depends on no
  * other state of the inode than what it is applied to. One by the exclusive holder is alone with the inode: nobody else may be there.
@@ -201,14 +136,13 @@ void op_start(struct cfs_shard *s, struct shard_op *op)
 		op_log(s, op);
 		return;
 	}
-	if (refused_for_space(s, op)) {
-		if (held_for_room(s))
-			op_abort(s, op, CFS_E_GRACE);
-		else
-			op_fail(s, op, ENOSPC);
+	status = commit_is_stale(s, op) ? EBUSY : space_admit(s, op);
+	if (status == CFS_E_GRACE) {
+		op_abort(s, op, status);
 		return;
 	}
-	status = cfs_meta_footprint(s->p.meta, op->opcode, op->body, op->len, &s->fp);
+	if (!status)
+		status = cfs_meta_footprint(s->p.meta, op->opcode, op->body, op->len, &s->fp);
 	if (status) {
 		op_fail(s, op, status);
 		return;
@@ -304,7 +238,7 @@ static int session_opened(struct cfs_shard *s, struct shard_op *op, const void *
 		      cfs_le32_to_cpu(req.name_len), &sess);
 	if (rc)
 		return rc;
-	sess->reclaimed = true;
+	sess->reclaimed = sess->leases_known = true;
 	if (op->conn && !op->conn->sess)
 		sess_bind(s, sess, op->conn);
 	return 0;
@@ -352,6 +286,8 @@ int op_applied(struct cfs_shard *s, struct shard_op *op, uint32_t status, const 
 	session = opcode == CFS_LOG_FENCE ? op->ino : op->sess ? op->sess->id : 0;
 	if (opcode == CFS_LOG_FAIL)
 		status = op->status;
+	if (opcode == CFS_OP_COMMIT && !status)
+		space_committed(s, op);
 	if (opcode == CFS_OP_SESSION_OPEN && !status)
 		rc = session_opened(s, op, body, len);
 	if (opcode == CFS_OP_LOCK && !status) {
@@ -377,7 +313,7 @@ int op_applied(struct cfs_shard *s, struct shard_op *op, uint32_t status, const 
 		break;
 	case CFS_LOG_DEAD_DONE:
 		s->space_ns = 0;	/* there is more than the last look said */
-		cfs_patience_moved(&s->held, s->now_ns);
+		s->space.freed_ns = s->now_ns;
 		shard_dead_next(s);
 		break;
 	case CFS_LOG_PURGE:

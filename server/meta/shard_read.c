@@ -135,7 +135,7 @@ static void getattr_finish(struct cfs_shard *s, struct shard_op *op, const struc
 			rep->attr.size = merge->size;
 			rep->attr.alloc = merge->alloc;
 			rep->attr.mtime = merge->mtime;
-			rep->attr.ctime = merge->ctime;
+			rep->attr.ctime = cfs_time_max(rep->attr.ctime, merge->ctime);
 		}
 		patch_getattr(s, op->sess);
 	}

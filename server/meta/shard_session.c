@@ -100,6 +100,7 @@ static void sess_free(struct cfs_shard *s, struct shard_sess *sess)
 {
 	while (!cfs_list_empty(&sess->conns))
 		sess_unbind(cfs_list_first(&sess->conns, struct shard_conn, sess_link));
+	space_set_grant(s, sess, 0);
 	cfs_lease_drop_owner(&s->leases, &sess->leases);
 	cfs_htable_del(&s->sessions, &sess->node);
 	cfs_list_del(&sess->link);
@@ -192,16 +193,23 @@ static bool waited_for(const struct shard_sess *sess)
 
 void sess_heartbeat(struct cfs_shard *s, struct shard_conn *c, const struct cfs_msg *msg)
 {
-	struct cfs_heartbeat_rep rep = {
-		.leader_epoch = cfs_cpu_to_le64(s->epoch),
-		.map_epoch = cfs_cpu_to_le64(s->map_epoch),
-	};
+	struct {
+		struct cfs_heartbeat_rep beat;
+		struct cfs_grant_rep grant;
+	} rep = { .beat = { .leader_epoch = cfs_cpu_to_le64(s->epoch), .map_epoch = cfs_cpu_to_le64(s->map_epoch) } };
+	struct cfs_grant_req req;
+	/* a heartbeat that was delayed on a replaced connection reports an old grant */
+	bool grant = cfs_le32_to_cpu(msg->hdr.body_len) == sizeof(req) && (c == c->sess->cb || !c->sess->cb);
 
 	if (overdue(s, c->sess))
 		return; /* silence: its deadline stands */
 	c->sess->deadline_ns = s->now_ns + s->lease_ns;
 	c->sess->lock_refused = false;
-	shard_reply_hdr(s, c, &msg->hdr, 0, &rep, sizeof(rep));
+	if (grant) {
+		memcpy(&req, msg->body, sizeof(req));
+		rep.grant = space_grant(s, c->sess, &req);
+	}
+	shard_reply_hdr(s, c, &msg->hdr, 0, &rep, grant ? sizeof(rep) : sizeof(rep.beat));
 }
 
 static void fence(struct cfs_shard *s, struct shard_sess *sess, const char *why)
@@ -325,6 +333,8 @@ static const void *take_list(struct cfs_shard *s, struct shard_conn *c, const st
 		if (*ret_n > CFS_LEASE_LIST_MAX)
 			cfs_cursor_fail(&cur, "number of leases");
 		items = cfs_take_array(&cur, *ret_n, sizeof(struct cfs_lease_item), "leases");
+		if (cfs_le32_to_cpu(ret_list->flags) & CFS_RECLAIM_GRANT)
+			cfs_take(&cur, sizeof(cfs_le64), "space grant");
 	}
 	if (!cfs_cursor_end(&cur))
 		return items;
@@ -353,8 +363,12 @@ void sess_reclaim(struct cfs_shard *s, struct shard_conn *c, const struct cfs_ms
 		cfs_put_struct(&body, &item);
 	}
 	CFS_ASSERT(!cfs_builder_ok(&body));
-	if (cfs_le32_to_cpu(list.flags) & CFS_RECLAIM_LAST)
+	if (cfs_le32_to_cpu(list.flags) & CFS_RECLAIM_GRANT)
+		space_set_grant(s, c->sess, cfs_get_le64((const uint8_t *)items + n * sizeof(item)));
+	if (cfs_le32_to_cpu(list.flags) & CFS_RECLAIM_LAST) {
 		c->sess->reclaimed = true;
+		c->sess->leases_known |= s->grace;
+	}
 	shard_reply_hdr(s, c, &msg->hdr, 0, s->out, (uint32_t)body.len);
 	sess_end_grace_if_complete(s);
 }

@@ -14,6 +14,7 @@ void cfs_shard_stat(struct cfs_shard *s, struct cfs_shard_stat *ret)
 	ret->dir_leases = s->leases.dir_leases;
 	ret->file_leases = s->leases.file_leases;
 	ret->lease_bytes = cfs_leases_bytes(&s->leases);
+	ret->granted_bytes = s->space.granted;
 	ret->leader = s->leader;
 	ret->grace = s->leader && (s->grace || !s->ready);
 }

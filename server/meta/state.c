@@ -283,6 +283,8 @@ static int load(struct cfs_meta *m, char *errbuf, size_t errlen)
 		if (!rc)
 			return cfs_ms_state_commit(m, &t);
 	}
+	if (!rc)
+		rc = cfs_ms_reserved_load(&t);
 	cfs_ms_state_abort(m, &t);
 	if (rc) {
 		snprintf(errbuf, errlen, "%s: the state record is damaged (%s)", m->path,

@@ -244,14 +244,20 @@ UNUSED static uint32_t state_mknode(struct state *s, const struct mk *mk, uint64
 	return 0;
 }
 
+UNUSED static bool state_old_files;	/* state_file() makes them as earlier releases did: `alloc` counts bytes */
+
 UNUSED static uint64_t state_file(struct state *s, uint64_t dir, const char *name)
 {
+	uint16_t version = state_log_version;
 	uint64_t ino = 0;
 
+	if (state_old_files && version >= CFS_LOG_VERSION_SPACE)
+		state_log_version = CFS_LOG_VERSION_SPACE - 1;
 	assert_int_equal(
 		state_mknode(s, &(struct mk){ .dir = dir, .name = name, .mode = S_IFREG | 0644 },
 			     &ino),
 		0);
+	state_log_version = version;
 	return ino;
 }
 

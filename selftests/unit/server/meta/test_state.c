@@ -447,11 +447,11 @@ static void test_setgid(void **arg)
 	 */
 	assert_int_equal(state_chmod(&s, f, 06755), 0);
 	assert_int_equal(state_setxattr(&s, f, "security.capability", "cap", 3, 0), 0);
-	assert_int_equal(cfs_le32_to_cpu(state_attr(&s, f).flags), CFS_IF_XATTR | CFS_IF_CAPS);
+	assert_int_equal(cfs_le32_to_cpu(state_attr(&s, f).flags), CFS_IF_BLOCKS | CFS_IF_XATTR | CFS_IF_CAPS);
 	assert_int_equal(
 		state_setattr(&s, f, CFS_SA_KILLPRIV, &(struct cfs_setattr_req){ .ino = 0 }), 0);
 	assert_int_equal(mode_of(&s, f), S_IFREG | 0755);
-	assert_int_equal(cfs_le32_to_cpu(state_attr(&s, f).flags), 0);
+	assert_int_equal(cfs_le32_to_cpu(state_attr(&s, f).flags), CFS_IF_BLOCKS);
 	assert_int_equal(state_chmod(&s, f, 06745), 0);
 	assert_int_equal(state_commit(&s, f, CFS_CI_KILLPRIV, 10, NULL, 0), 0);
 	assert_int_equal(mode_of(&s, f), S_IFREG | 02745);
@@ -476,7 +476,7 @@ static void test_acl(void **arg)
 	/* the group bits of the mode are the mask's */
 	assert_int_equal(state_setxattr(&s, f, "system.posix_acl_access", acc.buf, acc.len, 0), 0);
 	assert_int_equal(mode_of(&s, f), S_IFREG | 0660);
-	assert_int_equal(cfs_le32_to_cpu(state_attr(&s, f).flags), CFS_IF_XATTR | CFS_IF_ACL);
+	assert_int_equal(cfs_le32_to_cpu(state_attr(&s, f).flags), CFS_IF_BLOCKS | CFS_IF_XATTR | CFS_IF_ACL);
 	/* chmod sets owner, mask and others */
 	assert_int_equal(state_chmod(&s, f, 0751), 0);
 	assert_int_equal(state_getxattr(&s, f, "system.posix_acl_access"), 0);
@@ -492,7 +492,7 @@ static void test_acl(void **arg)
 	assert_int_equal(state_setxattr(&s, f, "system.posix_acl_access", min.buf, min.len, 0), 0);
 	assert_int_equal(mode_of(&s, f), S_IFREG | 0754);
 	assert_int_equal(state_getxattr(&s, f, "system.posix_acl_access"), ENODATA);
-	assert_int_equal(cfs_le32_to_cpu(state_attr(&s, f).flags), 0);
+	assert_int_equal(cfs_le32_to_cpu(state_attr(&s, f).flags), CFS_IF_BLOCKS);
 	/* what is no ACL */
 	acl_add(&bad, U_OBJ, 7, NOID);
 	acl_add(&bad, USER, 7, 5);

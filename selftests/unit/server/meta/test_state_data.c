@@ -121,7 +121,7 @@ static void test_commit(void **arg)
 				      1),
 			 EFBIG);
 	assert_int_equal(state_commit(&s, f, 0, CFS_FILE_SIZE_MAX + 1, NULL, 0), EFBIG);
-	assert_int_equal(state_commit(&s, f, 64, 0, NULL, 0), EINVAL);
+	assert_int_equal(state_commit(&s, f, 128, 0, NULL, 0), EINVAL);
 	{	/* an object of another session */
 		uint64_t mine = s.session;
 
@@ -876,14 +876,31 @@ static void test_refs_full(void **arg)
 	state_stop(&s);
 }
 
+/* these tests assert the exact bytes that extents hold; test_state_alloc.c covers block counts */
+static int in_bytes(void **arg)
+{
+	(void)arg;
+	state_old_files = true;
+	return 0;
+}
+
+static int in_blocks(void **arg)
+{
+	(void)arg;
+	state_old_files = false;
+	return 0;
+}
+
+#define byte_test(fn) cmocka_unit_test_setup_teardown(fn, in_bytes, in_blocks)
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_garbage),
-		cmocka_unit_test(test_commit),	  cmocka_unit_test(test_object_twice),
-		cmocka_unit_test(test_inline),	  cmocka_unit_test(test_patch),
-		cmocka_unit_test(test_fallocate), cmocka_unit_test(test_copy),
-		cmocka_unit_test(test_purge),	  cmocka_unit_test(test_cut_in_steps),
+		byte_test(test_commit),	  cmocka_unit_test(test_object_twice),
+		byte_test(test_inline),	  cmocka_unit_test(test_patch),
+		byte_test(test_fallocate), byte_test(test_copy),
+		byte_test(test_purge),	  byte_test(test_cut_in_steps),
 		cmocka_unit_test(test_model),
 		cmocka_unit_test(test_zero_inline), cmocka_unit_test(test_refs_full),
 	};

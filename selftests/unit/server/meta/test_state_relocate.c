@@ -69,9 +69,10 @@ static void compare(struct state *s, unsigned f)
 
 	assert_in_range(n, 0, CFS_ARRAY_SIZE(x) - 1);
 	for (int i = 0; i < n; i++)
-		memcpy(have + cfs_le64_to_cpu(x[i].file_off),
-		       object_of(&x[i].oid)->bytes + cfs_le32_to_cpu(x[i].obj_off),
-		       cfs_le32_to_cpu(x[i].len));
+		if (!x[i].flags)	/* unwritten ones read as zeros */
+			memcpy(have + cfs_le64_to_cpu(x[i].file_off),
+			       object_of(&x[i].oid)->bytes + cfs_le32_to_cpu(x[i].obj_off),
+			       cfs_le32_to_cpu(x[i].len));
 	assert_memory_equal(have, model[f], SIZE);
 }
 
@@ -141,7 +142,7 @@ static size_t move_read(struct state *s, unsigned f, uint64_t owner, struct move
 		uint32_t cut =
 			cfs_le32_to_cpu(x[i].len) > 2 ? pick(2) : 0; /* not always whole extents */
 
-		if (!pick(4))
+		if (!pick(4) || x[i].flags)
 			continue;
 		m->p[n] = (struct cfs_relocate_piece){
 			.file_off = cfs_cpu_to_le64(cfs_le64_to_cpu(x[i].file_off) + cut),
