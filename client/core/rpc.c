@@ -531,6 +531,9 @@ static int run_call(struct cfs_client *c, struct cfs_call *call, bool *ret_maybe
 	if (call->opcode == CFS_OP_LEASE_RETURN)
 		c->up->returning(c, call);
 	rc = get_session(&a);
+	if (!rc && (call->fenced_ino || call->opcode == CFS_OP_FALLOCATE || call->opcode == CFS_OP_COPY) &&
+	    cfs_call_fenced(c, call->fenced_ino))
+		rc = -EIO;
 	if (!rc && call->mutating)
 		rc = take_slot(&a);
 	while (!rc) {
@@ -597,4 +600,14 @@ int cfs_call_slot(struct cfs_client *c, struct cfs_call *call, const struct cfs_
 		rc = get_session(&a);
 	}
 	return rc;
+}
+
+bool cfs_call_fenced(struct cfs_client *c, uint64_t ino)
+{
+	return c->up->fenced(c, ino);
+}
+
+bool cfs_client_stopping(const struct cfs_client *c)
+{
+	return __atomic_load_n(&c->stopping, __ATOMIC_ACQUIRE);
 }

@@ -38,6 +38,7 @@ struct cfs_call {
 	uint64_t break_gen;		/* out: the client's break_gen before the request was sent */
 	uint64_t session_gen;		/* out: cfs_client.session_gen of the session that it was made under */
 	uint32_t timeout_ms;		/* 0: as the mount's options say; else give up after this: -ETIMEDOUT */
+	uint64_t fenced_ino;		/* not 0: fails with -EIO, unsent, if cfs_call_fenced() */
 	bool settles;			/* when it is given up, the caller calls cfs_call_settle() */
 	struct cfs_parked *parked;	/* out, for that */
 };
@@ -51,6 +52,11 @@ struct cfs_call {
  * after that wait for the new session. A mutating request may have been carried out before it.
  */
 int cfs_call(struct cfs_client *c, struct cfs_call *call);
+
+/* the caller's lock on the file was revoked, so its I/O fails with EIO (cfs_upward_ops.fenced) */
+bool cfs_call_fenced(struct cfs_client *c, uint64_t ino);
+/* the mount is ending, and waits for no server any more */
+bool cfs_client_stopping(const struct cfs_client *c);
 
 /* was it given up, so that a mutation may yet be carried out? */
 static inline bool cfs_call_gave_up(int rc)
@@ -130,6 +136,8 @@ void cfs_client_changed(struct cfs_client *c, uint64_t ino);
 uint64_t cfs_client_features(struct cfs_client *c);
 /* is the session's deadline still ahead? If not, nothing cached may be given out before a heartbeat was answered */
 bool cfs_client_live(struct cfs_client *c);
+/* wait until it is, under a new session if need be. 0, -EINTR, -ETIMEDOUT, -ESHUTDOWN */
+int cfs_client_await_session(struct cfs_client *c);
 /* id of the present session; 0 while there is none */
 uint64_t cfs_client_session(struct cfs_client *c);
 

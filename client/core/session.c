@@ -118,6 +118,11 @@ int cfs_session_wait_live(struct cfs_client *c)
 	return rc;
 }
 
+int cfs_client_await_session(struct cfs_client *c)
+{
+	return cfs_session_wait_live(c);
+}
+
 /* ---- the callback connection ------------------------------------------------------------------ */
 static void drop_conn(struct cfs_session *s)
 {
@@ -212,6 +217,7 @@ static void pong(struct cfs_session *s, const struct cfs_rpc_reply *r)
 {
 	struct cfs_client *c = s->c;
 	uint32_t status = cfs_le32_to_cpu(r->hdr.status);
+	struct cfs_grant_rep grant = { .more = 0 };
 	struct cfs_heartbeat_rep rep;
 	struct cfs_cursor cur;
 
@@ -226,6 +232,8 @@ static void pong(struct cfs_session *s, const struct cfs_rpc_reply *r)
 	}
 	cfs_cursor_init(&cur, s->rx, r->body_len);
 	cfs_take_struct(&cur, &rep);
+	if (r->body_len > sizeof(rep))
+		cfs_take_struct(&cur, &grant);
 	if (status || cfs_cursor_end(&cur)) {
 		if (status == CFS_E_NOTLEADER)
 			go_on(s);
@@ -234,10 +242,13 @@ static void pong(struct cfs_session *s, const struct cfs_rpc_reply *r)
 		return;
 	}
 	see_epoch(s, cfs_le64_to_cpu(rep.leader_epoch));
+	cfs_grant_reply(&s->grant, &grant);
 	if (s->reclaim_epoch) /* another leader: it renews nothing before it knows what we hold */
 		s->next_ping_ns = 0;
 	else
 		cfs_session_renew(c, s->ping_sent_ns);
+	if (s->ping_early)
+		return;
 	if (rep.map_epoch && cfs_client_map_epoch(c) < cfs_le64_to_cpu(rep.map_epoch))
 		cfs_jobs_submit(c->jobs, refresh_map, NULL);
 	if (!__atomic_exchange_n(&s->chores_running, true, __ATOMIC_ACQ_REL) && cfs_jobs_submit(c->jobs, chores, s))
@@ -293,8 +304,16 @@ int cfs_session_await_reply(struct cfs_session *s, uint64_t tag, struct cfs_rpc_
 	return -ECONNRESET;
 }
 
+static uint64_t ping_due_ns(struct cfs_session *s)
+{
+	return cfs_min(s->next_ping_ns, cfs_grant_due_ns(&s->grant));
+}
+
 static int ping(struct cfs_session *s)
 {
+	struct cfs_grant_req grant = cfs_grant_request(&s->grant);
+	struct iovec body = { &grant, sizeof(grant) };
+	unsigned n_body = cfs_client_features(s->c) & CFS_FEAT_WRITEBACK ? 1 : 0;
 	struct cfs_msg_hdr hdr;
 	int rc;
 
@@ -302,9 +321,11 @@ static int ping(struct cfs_session *s)
 	hdr.tag = cfs_cpu_to_le64(++s->tag);
 	hdr.session = cfs_cpu_to_le64(cfs_client_session(s->c));
 	s->ping_sent_ns = cfs_boot_ns();
-	rc = cfs_rpc_send(s->conn, &hdr, NULL, 0, NULL, 0, s->ping_sent_ns + ms_ns(IO_MS));
+	rc = cfs_rpc_send(s->conn, &hdr, &body, n_body, NULL, 0, s->ping_sent_ns + ms_ns(IO_MS));
 	s->ping_tag = rc ? 0 : s->tag;
-	s->next_ping_ns = s->ping_sent_ns + ms_ns(s->c->lease_ms / CFS_PING_DIV);
+	s->ping_early = s->ping_sent_ns < s->next_ping_ns;
+	if (!s->ping_early)
+		s->next_ping_ns = s->ping_sent_ns + ms_ns(s->c->lease_ms / CFS_PING_DIV);
 	return rc;
 }
 
@@ -377,6 +398,7 @@ static bool ready(struct cfs_session *s)
 	switch (cfs_client_state(c)) {
 	case CFS_SESS_LOST:
 		drop_conn(s);
+		cfs_grant_reset(&s->grant);
 		c->up->forget(c, true);
 		cfs_session_set_state(c, CFS_SESS_OPENING);
 		return false;
@@ -424,7 +446,7 @@ static void turn(struct cfs_session *s)
 	if (c->up->callbacks_pending(c))
 		silent_ns = ms_ns(c->lease_ms);
 	rc = send_answers(s);
-	if (!rc && !s->ping_tag && now >= s->next_ping_ns)
+	if (!rc && !s->ping_tag && now >= ping_due_ns(s))
 		rc = ping(s);
 	if (!rc && s->ping_tag && cfs_boot_ns() - s->ping_sent_ns >= silent_ns) {
 		cfs_warn("%s has not answered a heartbeat for %llu ms: connecting anew", cfs_rpc_peer(s->conn),
@@ -436,7 +458,7 @@ static void turn(struct cfs_session *s)
 		drop_conn(s);
 		return;
 	}
-	until = s->ping_tag ? s->ping_sent_ns + silent_ns : s->next_ping_ns;
+	until = s->ping_tag ? s->ping_sent_ns + silent_ns : ping_due_ns(s);
 	rc = receive(s, &r, until);
 	if (!rc)
 		dispatch(s, &r);
@@ -483,6 +505,7 @@ int cfs_session_start(struct cfs_client *c, char *err, size_t errlen)
 	c->sess = s;
 	s->c = c;
 	s->wake_fd = -1;
+	cfs_grant_init(&s->grant);
 	cfs_list_init(&s->answers);
 	pthread_mutex_init(&s->answers_lock, NULL);
 	s->rx = malloc(CFS_BODY_MAX);
@@ -539,6 +562,7 @@ void cfs_session_stop(struct cfs_client *c)
 	if (s->wake_fd >= 0)
 		close(s->wake_fd);
 	pthread_mutex_destroy(&s->answers_lock);
+	cfs_grant_destroy(&s->grant);
 	free(s->rx);
 	free(s);
 	c->sess = NULL;

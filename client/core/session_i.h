@@ -18,7 +18,19 @@
 
 #define ms_ns(ms) ((uint64_t)(ms) * CFS_NSEC_PER_MSEC)
 
+/* the ledger of the space grant: grant.c */
+struct cfs_grant {
+	pthread_mutex_t lock;
+	pthread_cond_t cond;		/* a reply came */
+	uint64_t used, unused, need, share;	/* bytes, as in wire.h */
+	uint64_t sent, answered;	/* numbers of heartbeats */
+	uint64_t not_before_ns;
+	enum cfs_grant_verdict verdict;
+	bool wanted;			/* a heartbeat is due early */
+};
+
 struct cfs_session {
+	struct cfs_grant grant;
 	struct cfs_client *c;
 	pthread_t thread;
 	bool running, stop;
@@ -31,6 +43,7 @@ struct cfs_session {
 	uint64_t conn_gen;		/* counts callback connections */
 	uint64_t tag, ping_tag;		/* ping_tag 0: none outstanding */
 	uint64_t ping_sent_ns, next_ping_ns;
+	bool ping_early;		/* the outstanding one was sent for the space grant only */
 	uint64_t reclaim_epoch;		/* a leader we have not told yet what we hold; 0: none */
 	uint32_t backoff_ms;
 	bool chores_running;		/* atomic */
@@ -46,6 +59,16 @@ void cfs_session_set_state(struct cfs_client *c, enum cfs_session_state state);
 void cfs_session_renew(struct cfs_client *c, uint64_t sent_ns);
 /* the reply to what was sent with this tag; everything else that comes is dispatched. 0 or -errno */
 int cfs_session_await_reply(struct cfs_session *s, uint64_t tag, struct cfs_rpc_reply *r);
+
+/* ---- grant.c ---- */
+void cfs_grant_init(struct cfs_grant *g);
+void cfs_grant_destroy(struct cfs_grant *g);
+/* the session or the leader is new: give up the unused part. Returns the used one */
+uint64_t cfs_grant_reset(struct cfs_grant *g);
+/* when the grant needs a heartbeat; UINT64_MAX: not before the regular one */
+uint64_t cfs_grant_due_ns(struct cfs_grant *g);
+struct cfs_grant_req cfs_grant_request(struct cfs_grant *g);
+void cfs_grant_reply(struct cfs_grant *g, const struct cfs_grant_rep *rep);
 
 /* ---- session_open.c ---- */
 /* try one server: 0, CFS_E_*, errno or -errno */

@@ -14,7 +14,9 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #define NAME_LEN 16
@@ -54,6 +56,7 @@ static int wipe(int dirfd)
 
 int cfs_cachestore_open(struct cfs_cachestore *s, const char *dir, int fd, uint64_t mem_limit, unsigned max_open)
 {
+	struct statvfs sv;
 	int rc;
 
 	if (fd < 0) {
@@ -75,6 +78,10 @@ int cfs_cachestore_open(struct cfs_cachestore *s, const char *dir, int fd, uint6
 	if (rc)
 		goto fail;
 	*s = (struct cfs_cachestore){ .dirfd = fd, .max_open = max_open, .mem_limit = mem_limit };
+	s->block_bytes = 4096;
+	if (!fstatvfs(fd, &sv))
+		while (s->block_bytes < cfs_min((uint64_t)sv.f_frsize, CFS_MIB))
+			s->block_bytes *= 2;
 	cfs_list_init(&s->lru);
 	pthread_mutex_init(&s->lock, NULL);
 	return 0;
@@ -126,13 +133,16 @@ int cfs_cachefile_pin(struct cfs_cachestore *s, struct cfs_cachefile *cf)
 
 		if (s->n_open < s->max_open)
 			break;
-		if (!old->pins)
+		if (!old->pins && !old->bypass)
 			fd_close(s, old);
 	}
 	file_name(cf->ino, name);
-	cf->fd = openat(s->dirfd, name, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
+	if (cf->bypass)
+		cf->fd = memfd_create(name, MFD_CLOEXEC);
+	else
+		cf->fd = openat(s->dirfd, name, O_RDWR | (cf->on_disk ? 0 : O_CREAT) | O_CLOEXEC | O_NOFOLLOW, 0600);
 	if (cf->fd < 0) {
-		rc = -errno;
+		rc = errno == ENOENT && cf->on_disk ? -ENODATA : -errno;
 		cf->fd = -1;
 		goto out;
 	}
@@ -193,12 +203,15 @@ int cfs_cachefile_pread(struct cfs_cachefile *cf, void *buf, uint64_t len, uint6
 	while (len) {
 		uint64_t part = len;
 		int64_t at = place(cf, off, &part, false);
+		uint64_t length = __atomic_load_n(&cf->length, __ATOMIC_ACQUIRE);
 		ssize_t n = at < 0 ? 0 : pread(cf->fd, p, part, at);
 
 		if (n < 0 && errno == EINTR)
 			continue;
 		if (n < 0)
 			return -errno;
+		if (!n && at >= 0 && (uint64_t)at < length)
+			return -ENODATA;
 		if (!n) {	/* never written */
 			memset(p, 0, part);
 			n = (ssize_t)part;
@@ -210,10 +223,66 @@ int cfs_cachefile_pread(struct cfs_cachefile *cf, void *buf, uint64_t len, uint6
 	return 0;
 }
 
-static int file_pwrite(struct cfs_cachefile *cf, const void *buf, uint64_t len, uint64_t off)
+static void blocks_add(struct cfs_cachestore *s, struct cfs_cachefile *cf, uint64_t off, uint64_t end)
+{
+	uint64_t before = cf->blocks.bytes;
+
+	cfs_rangeset_add(&cf->blocks, cfs_align_down(off, s->block_bytes), cfs_align_up(end, s->block_bytes));
+	__atomic_add_fetch(&s->disk_bytes, cf->blocks.bytes - before, __ATOMIC_RELAXED);
+}
+
+static void blocks_del(struct cfs_cachestore *s, struct cfs_cachefile *cf, uint64_t off, uint64_t end)
+{
+	uint64_t before = cf->blocks.bytes;
+
+	off = cfs_align_up(off, s->block_bytes);
+	cfs_rangeset_del(&cf->blocks, off, cfs_max(off, cfs_align_down(end, s->block_bytes)));
+	__atomic_sub_fetch(&s->disk_bytes, before - cf->blocks.bytes, __ATOMIC_RELAXED);
+}
+
+static void set_length(struct cfs_cachefile *cf, uint64_t length)
+{
+	__atomic_store_n(&cf->length, length, __ATOMIC_RELEASE);
+}
+
+static uint64_t actual_length(const struct cfs_cachefile *cf)
+{
+	off_t end = lseek(cf->fd, 0, SEEK_END);
+
+	return end < 0 ? 0 : (uint64_t)end;
+}
+
+bool cfs_cachefile_damaged(struct cfs_cachestore *s, struct cfs_cachefile *cf, uint64_t *ret_intact)
+{
+	int rc = cf->on_disk ? cfs_cachefile_pin(s, cf) : -EAGAIN;
+	uint64_t length = rc ? 0 : actual_length(cf);
+
+	*ret_intact = cfs_min(length, CFS_CACHE_FAR);
+	if (rc)
+		return rc == -ENODATA;
+	cfs_cachefile_unpin(s, cf);
+	return length < cf->length;
+}
+
+void cfs_cachefile_shrunk(struct cfs_cachestore *s, struct cfs_cachefile *cf, uint64_t intact)
+{
+	set_length(cf, intact);
+	blocks_del(s, cf, intact, UINT64_MAX);
+}
+
+void cfs_cachefile_wrote(struct cfs_cachestore *s, struct cfs_cachefile *cf, uint64_t off, uint64_t end)
+{
+	blocks_add(s, cf, off, end);
+	set_length(cf, cfs_max(cf->length, end));
+}
+
+static int file_pwrite(struct cfs_cachestore *s, struct cfs_cachefile *cf, const void *buf, uint64_t len, uint64_t off)
 {
 	const unsigned char *p = buf;
 
+	/* extending a truncated file would turn what is missing into zeros */
+	if (cf->length && actual_length(cf) < cf->length)
+		return -ENODATA;
 	while (len) {
 		uint64_t part = len;
 		int64_t at = place(cf, off, &part, true);
@@ -226,6 +295,8 @@ static int file_pwrite(struct cfs_cachefile *cf, const void *buf, uint64_t len, 
 			continue;
 		if (n <= 0)
 			return n < 0 ? -errno : -EIO;
+		blocks_add(s, cf, off, off + (uint64_t)n);
+		set_length(cf, cfs_max(cf->length, (uint64_t)(at + n)));
 		p += n;
 		off += (uint64_t)n;
 		len -= (uint64_t)n;
@@ -265,6 +336,17 @@ static bool mem_reserve(struct cfs_cachestore *s, struct cfs_cachefile *cf, uint
 	return true;
 }
 
+int cfs_cachefile_force_memory(struct cfs_cachestore *s, struct cfs_cachefile *cf, uint32_t bytes)
+{
+	CFS_ASSERT(!cf->mem && !cf->on_disk);
+	cf->mem = calloc(1, bytes);
+	if (!cf->mem)
+		return -ENOMEM;
+	cf->mem_cap = bytes;
+	__atomic_add_fetch(&s->mem_bytes, bytes, __ATOMIC_RELAXED);
+	return 0;
+}
+
 /* memory -> file */
 static int spill(struct cfs_cachestore *s, struct cfs_cachefile *cf)
 {
@@ -274,7 +356,7 @@ static int spill(struct cfs_cachestore *s, struct cfs_cachefile *cf)
 	cf->mem = NULL;		/* pin() decides by it */
 	rc = cfs_cachefile_pin(s, cf);
 	if (!rc) {
-		rc = file_pwrite(cf, mem, cf->mem_cap, 0);
+		rc = file_pwrite(s, cf, mem, cf->mem_cap, 0);
 		cfs_cachefile_unpin(s, cf);
 		if (rc)
 			cfs_cachefile_drop(s, cf);
@@ -282,6 +364,18 @@ static int spill(struct cfs_cachestore *s, struct cfs_cachefile *cf)
 	cf->mem = mem;
 	if (!rc)
 		mem_free(s, cf);
+	return rc;
+}
+
+int cfs_cachefile_bypass(struct cfs_cachestore *s, struct cfs_cachefile *cf)
+{
+	int rc;
+
+	CFS_ASSERT(!cf->on_disk);
+	cf->bypass = true;
+	rc = spill(s, cf);
+	if (rc)
+		cf->bypass = false;
 	return rc;
 }
 
@@ -303,7 +397,7 @@ int cfs_cachefile_write(struct cfs_cachestore *s, struct cfs_cachefile *cf, cons
 	rc = cfs_cachefile_pin(s, cf);
 	if (rc)
 		return rc;
-	rc = file_pwrite(cf, buf, len, off);
+	rc = file_pwrite(s, cf, buf, len, off);
 	cfs_cachefile_unpin(s, cf);
 	return rc;
 }
@@ -330,13 +424,15 @@ int cfs_cachefile_read(struct cfs_cachestore *s, struct cfs_cachefile *cf, void 
 
 void cfs_cachefile_punch(struct cfs_cachestore *s, struct cfs_cachefile *cf, uint64_t off, uint64_t len)
 {
+	int failed = 0;
+
 	if (!cf->on_disk || !len || cfs_cachefile_pin(s, cf))
 		return;
 	/* a file system without holes keeps the space until the whole file goes */
 	if (off < CFS_CACHE_FAR) {
 		uint64_t n = cfs_min(len, CFS_CACHE_FAR - off);
 
-		(void)!fallocate(cf->fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, (off_t)off, (off_t)n);
+		failed |= fallocate(cf->fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, (off_t)off, (off_t)n);
 	}
 	for (uint32_t i = 0; i < cf->n_far; i++) {
 		uint64_t from = cfs_max(off, cf->far[i] * CFS_CACHE_FAR_CHUNK);
@@ -347,8 +443,10 @@ void cfs_cachefile_punch(struct cfs_cachestore *s, struct cfs_cachefile *cf, uin
 		if (from >= to)
 			continue;
 		at = place(cf, from, &n, false);
-		(void)!fallocate(cf->fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, at, (off_t)n);
+		failed |= fallocate(cf->fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, at, (off_t)n);
 	}
+	if (!failed)
+		blocks_del(s, cf, off, off + len);
 	cfs_cachefile_unpin(s, cf);
 }
 
@@ -363,6 +461,7 @@ void cfs_cachefile_drop(struct cfs_cachestore *s, struct cfs_cachefile *cf)
 	free(cf->far);
 	cf->far = NULL;
 	cf->n_far = 0;
+	cfs_cachefile_shrunk(s, cf, 0);
 	if (cf->kept) {
 		(void)!ftruncate(cf->fd, 0);	/* else its bytes are anything, which is as good */
 		return;
@@ -374,7 +473,7 @@ void cfs_cachefile_drop(struct cfs_cachestore *s, struct cfs_cachefile *cf)
 	pthread_mutex_unlock(&s->lock);
 	file_name(cf->ino, name);
 	unlinkat(s->dirfd, name, 0);
-	cf->on_disk = false;
+	cf->on_disk = cf->bypass = false;
 }
 
 int cfs_cachefile_keep(struct cfs_cachestore *s, struct cfs_cachefile *cf)
@@ -382,6 +481,8 @@ int cfs_cachefile_keep(struct cfs_cachestore *s, struct cfs_cachefile *cf)
 	int rc = cf->mem ? spill(s, cf) : 0;
 
 	CFS_ASSERT(!cf->kept);
+	if (cf->bypass)
+		return -ENOSPC;
 	if (!rc)
 		rc = cfs_cachefile_pin(s, cf);
 	cf->kept = !rc;
@@ -406,5 +507,10 @@ int cfs_cachefile_zero(struct cfs_cachefile *cf, uint64_t off, uint64_t len)
 int cfs_cachefile_resize(struct cfs_cachefile *cf, uint64_t size)
 {
 	CFS_ASSERT(cf->kept && size <= CFS_CACHE_FAR);
-	return ftruncate(cf->fd, (off_t)size) ? -errno : 0;
+	if (actual_length(cf) < cf->length)
+		return -ENODATA;
+	if (ftruncate(cf->fd, (off_t)size))
+		return -errno;
+	set_length(cf, size);
+	return 0;
 }

@@ -6,11 +6,14 @@
  * A struct cfs_cachefile belongs to one inode. Its owner serialises all calls on it by the inode's lock, except
  * cfs_cachefile_pread() after cfs_cachefile_pin(), which needs no lock. The store (directory, open descriptors,
  * counters) is thread-safe. Bounds: descriptors (least recently used are closed), bytes in memory.
+ *
+ * Reading, writing and pinning fail with -ENODATA if another program has deleted or truncated the file.
  */
 #ifndef CFS_CLIENT_CACHEFILE_H
 #define CFS_CLIENT_CACHEFILE_H
 
 #include "base/list.h"
+#include "client/data/rangeset.h"
 
 #include <pthread.h>
 
@@ -31,6 +34,8 @@ struct cfs_cachestore {
 	unsigned n_open, max_open;
 	uint64_t mem_bytes;		/* atomic */
 	uint64_t mem_limit;
+	uint64_t block_bytes;		/* of the directory's file system */
+	uint64_t disk_bytes;		/* atomic: sum of all files' `blocks` */
 };
 
 struct cfs_cachefile {
@@ -39,6 +44,9 @@ struct cfs_cachefile {
 	uint32_t mem_cap;
 	bool on_disk;			/* a file exists */
 	bool kept;			/* and stays this one: cfs_cachefile_keep() */
+	bool bypass;			/* the file is a memfd: cfs_cachefile_bypass() */
+	uint64_t length;		/* atomic: the file is at least this long */
+	struct cfs_rangeset blocks;	/* disk blocks in use, by the cached file's offsets */
 	int fd;				/* -1: not open */
 	unsigned pins;
 	uint64_t *far;			/* chunk numbers, by slot; NULL: none */
@@ -61,6 +69,17 @@ int cfs_cachefile_write(struct cfs_cachestore *s, struct cfs_cachefile *cf, cons
 int cfs_cachefile_read(struct cfs_cachestore *s, struct cfs_cachefile *cf, void *buf, uint64_t len, uint64_t off);
 /* give the space of [off, off+len) back; its bytes are anything afterwards. Not while pinned */
 void cfs_cachefile_punch(struct cfs_cachestore *s, struct cfs_cachefile *cf, uint64_t off, uint64_t len);
+
+/* Until it is dropped, a cache file that is not on disk lives in a memfd. 0 or -errno */
+int cfs_cachefile_bypass(struct cfs_cachestore *s, struct cfs_cachefile *cf);
+/* The first bytes of an empty one stay in memory even beyond mem_limit, until eviction. 0 or -ENOMEM */
+int cfs_cachefile_force_memory(struct cfs_cachestore *s, struct cfs_cachefile *cf, uint32_t bytes);
+/* Was it deleted or truncated? The bytes before *ret_intact remain */
+bool cfs_cachefile_damaged(struct cfs_cachestore *s, struct cfs_cachefile *cf, uint64_t *ret_intact);
+/* Accept that only those remain */
+void cfs_cachefile_shrunk(struct cfs_cachestore *s, struct cfs_cachefile *cf, uint64_t intact);
+/* The kernel has written [off, end) of a kept one */
+void cfs_cachefile_wrote(struct cfs_cachestore *s, struct cfs_cachefile *cf, uint64_t off, uint64_t end);
 
 /*
  * Somebody beside us has the file, by its descriptor cf->fd: from now on it exists, is open, and stays this one, even without content,

@@ -12,6 +12,7 @@
 #include "client/data/pass.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -159,6 +160,9 @@ static void data_free(struct cfs_data *d)
 
 	CFS_ASSERT(!d->n_io && !d->flushing && !d->dirty.n && !d->on_dirty_list);
 	cfs_data_gate_free(d);
+	cfs_data_unstrand(d);
+	cfs_data_space_release(d);
+	cfs_rangeset_clear(&d->fresh);
 	cfs_data_drop_content(d);
 	cfs_pass_free(d->pass);
 	cfs_rangeset_clear(&d->inval_set);
@@ -265,7 +269,7 @@ void cfs_data_put(struct cfs_data *d)
 	pthread_mutex_lock(&s->lock);
 	CFS_ASSERT(d->refs > 0);
 	/* with no reference left nobody else can be looking at the content, so its lock is not needed */
-	if (--d->refs || d->lease != CFS_LEASE_NONE || d->n_open || d->kept || (d->err && !d->err_told) ||
+	if (--d->refs || d->lease != CFS_LEASE_NONE || d->n_open || d->kept || d->stranded || (d->err && !d->err_told) ||
 	    (d->old && __atomic_load_n(&d->g->n_inodes, __ATOMIC_RELAXED) <= d->g->p.inodes)) {
 		pthread_mutex_unlock(&s->lock);
 		return;
@@ -454,6 +458,7 @@ static struct cfs_data_ctx *ctx_new(struct cfs_client *c, const struct cfs_data_
 	g->p = *p;
 	if (!g->p.inodes || g->p.inodes > CFS_DATA_INODES_MAX)
 		g->p.inodes = CFS_DATA_INODES_MAX;
+	snprintf(g->cachedir, sizeof(g->cachedir), "%s", p->cachedir);
 	g->p.cachedir = NULL;
 	g->page_bytes = (uint64_t)sysconf(_SC_PAGESIZE);
 	/* what is dirty cannot be evicted: it must fit beside something clean, and hold a few objects */
@@ -537,10 +542,10 @@ static unsigned flush_all(struct cfs_data_ctx *g, bool lose)
 			cfs_data_flush_many(g, v, n);
 			for (unsigned i = 0; i < n; i++) {
 				pthread_mutex_lock(&v[i]->lock);
-				if (cfs_data_is_dirty(v[i]) || v[i]->flushing) {
+				if (cfs_data_pending(v[i])) {
 					left++;
 					if (lose)
-						cfs_data_lose(v[i], 0);
+						cfs_data_abandon(v[i], -EIO, "the file system was unmounted");
 				}
 				pthread_mutex_unlock(&v[i]->lock);
 				cfs_data_put(v[i]);
@@ -564,7 +569,7 @@ int cfs_data_stop(struct cfs_client *c, uint32_t timeout_ms)
 	if (left)
 		left = flush_all(g, true);
 	if (left)
-		cfs_err("unmount: data of %u files could not be written back and is lost", left);
+		cfs_err("unmount: data of %u files could not be written back; see %s/recovered", left, g->cachedir);
 	cfs_data_flusher_stop(g);
 	return left ? -EIO : 0;
 }
@@ -610,10 +615,14 @@ void cfs_data_stat(struct cfs_client *c, struct cfs_data_stat *ret)
 	COPY(commits);
 	COPY(commit_items);
 	COPY(writes_through);
+	COPY(writes_uncached);
+	COPY(files_recovered);
+	COPY(files_lost);
 	COPY(gate_opens);
 	COPY(gate_shuts);
 	COPY(gate_wants);
 #undef COPY
+	ret->cache_disk_bytes = __atomic_load_n(&g->store.disk_bytes, __ATOMIC_RELAXED);
 	ret->cached_bytes = __atomic_load_n(&g->cached_bytes, __ATOMIC_RELAXED);
 	ret->dirty_bytes = __atomic_load_n(&g->dirty_bytes, __ATOMIC_RELAXED);
 	ret->inodes = __atomic_load_n(&g->n_inodes, __ATOMIC_RELAXED);

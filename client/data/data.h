@@ -23,6 +23,7 @@
 
 #include <claudefs/wire.h>
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 struct cfs_client;
@@ -61,11 +62,14 @@ struct cfs_data_params {
 	void (*changing)(void *arg, uint64_t ino, bool begin);
 	/* this thread's write at the end of a file is placed at off; or NULL */
 	void (*appending)(void *arg, uint64_t off);
+	/* the path of a file, for messages and the recovery directory; takes leaf locks only. Or NULL */
+	void (*path)(struct cfs_client *c, uint64_t ino, char *buf, size_t size);
+	void (*dirtied)(struct cfs_client *c, uint64_t ino);	/* its path may be needed from now on; likewise */
 	const struct cfs_data_gate_ops *gates;	/* or NULL */
 	void *arg;
 };
 int cfs_data_start(struct cfs_client *c, const struct cfs_data_params *p);
-/* nobody reads or writes any more: flush all, bounded by timeout_ms. 0, or -EIO if something was lost. Breaks may still come */
+/* nobody reads or writes any more: flush all, bounded by timeout_ms. 0, or -EIO: the rest is in the recovery directory. Breaks may still come */
 int cfs_data_stop(struct cfs_client *c, uint32_t timeout_ms);
 /* after that, when the client's threads have ended, too: remove cache files, free all */
 void cfs_data_free(struct cfs_client *c);
@@ -137,7 +141,9 @@ int cfs_data_fsync_seen(struct cfs_data *d, uint32_t *seen);
 int cfs_data_fsync(struct cfs_data *d);			/* the same, for who has no open file */
 /* everything of the inode that the server must see before an operation on it there (fallocate, copy, seek) */
 int cfs_data_flush(struct cfs_data *d);
-/* for close(2): losses since `seen`; what is still failing, too. Asks nobody */
+/* the same before an fallocate that reserves space up to `end`: inline data must become an extent first */
+int cfs_data_prepare_reservation(struct cfs_data *d, uint64_t end);
+/* for close(2): losses since `seen`; what is still failing, too. Writes back only data for which no space is granted */
 int cfs_data_error(struct cfs_data *d, uint32_t seen);
 /* the server changed the content [off, off+len) (len 0: to the end), new attributes: drop what is cached of it.
  * attr may be NULL. Call cfs_data_flush() before the request that does so */
@@ -175,7 +181,7 @@ void cfs_data_forget(struct cfs_data *d);
 
 /* break handler: lower to to_mode; flushes when EXCL; then invalidates pages. Returns whether open */
 bool cfs_data_break(struct cfs_client *c, uint64_t ino, unsigned to_mode);
-/* session lost: everything goes without a flush; dirty inodes get an error for their next fsync/close */
+/* session lost: leases and clean data go; dirty data is written back later if its file is unchanged (data_recover.c) */
 void cfs_data_session_lost(struct cfs_client *c);
 /* the same for one inode: RECLAIM did not grant its lease again */
 void cfs_data_lease_lost(struct cfs_client *c, uint64_t ino);
@@ -192,6 +198,9 @@ struct cfs_data_stat {
 	uint64_t cached_bytes, dirty_bytes, inodes, reads_cache, reads_net, bytes_read_net, bytes_written_net;
 	uint64_t bytes_kept;		/* cached bytes that were still right when a lease came back */
 	uint64_t flushes, commits, commit_items, writes_through;
+	uint64_t writes_uncached;	/* written through because the cache was full */
+	uint64_t files_recovered, files_lost;	/* dirty data that outlived an eviction; that was given up */
+	uint64_t cache_disk_bytes;
 	uint64_t gate_opens, gate_shuts, gate_wants;
 };
 void cfs_data_stat(struct cfs_client *c, struct cfs_data_stat *ret);

@@ -139,7 +139,7 @@ static bool recall_excl(struct cfs_data *d, unsigned to)
 		off = end = 0;
 		if (rc && cfs_data_is_dirty(d)) {
 			if (cfs_data_now_ms() > give_up) {
-				cfs_data_lose(d, rc);
+				cfs_data_abandon(d, rc, "another client needs the file, and write-back keeps failing");
 				return false;
 			}
 			cfs_cond_wait_ms(&d->cond, &d->lock, pause_ms);
@@ -249,6 +249,7 @@ bool cfs_data_break(struct cfs_client *c, uint64_t ino, unsigned to_mode)
 	start = cfs_data_now_ms();
 	while ((passed = cfs_data_now_ms() - start) < (limit = late_ms(d)))
 		cfs_cond_wait_ms(&d->cond, &d->lock, (uint32_t)(limit - passed));
+	cfs_data_await_append(d);
 	d->break_seq++;
 	if (d->lease > to_mode)
 		lower(d, to_mode);
@@ -271,7 +272,7 @@ static bool is_idle(struct cfs_data *d, uint32_t idle_ms, unsigned *ret_to)
 	uint64_t unused_ms = cfs_data_now_ms() - d->used_ms;
 
 	if (d->n_open || d->recalling || d->opening || d->truncating || d->n_io || d->flushing || d->n_through ||
-	    d->writers_blocked)
+	    d->writers_blocked || d->stranded)
 		return false;
 	*ret_to = d->kept || unused_ms >= idle_ms ? CFS_LEASE_NONE : CFS_LEASE_SHARED;
 	if (*ret_to == CFS_LEASE_NONE)
@@ -316,8 +317,10 @@ static unsigned keep_idle(struct cfs_data **v, unsigned n, uint32_t idle_ms)
 
 		pthread_mutex_lock(&v[i]->lock);
 		idle = is_idle(v[i], idle_ms, &to);
-		if (!v[i]->n_open && cfs_data_now_ms() - v[i]->used_ms >= cfs_min(idle_ms, EXCL_IDLE_MS))
-			v[i]->err = 0;	/* nobody is left who would ask */
+		/* an unreported loss stays until the table overflows */
+		if (!v[i]->n_open && cfs_data_now_ms() - v[i]->used_ms >= cfs_min(idle_ms, EXCL_IDLE_MS) &&
+		    (v[i]->err_told || __atomic_load_n(&v[i]->g->n_inodes, __ATOMIC_RELAXED) > 2 * CFS_DATA_INODES_MAX))
+			v[i]->err = 0;
 		pthread_mutex_unlock(&v[i]->lock);
 		if (idle)
 			v[k++] = v[i];
@@ -446,7 +449,11 @@ static struct cfs_data_inval *lose_one(struct cfs_data *d)
 
 	pthread_mutex_lock(&d->lock);
 	if (d->lease != CFS_LEASE_NONE || d->opening || cfs_data_is_dirty(d) || d->flushing)
-		cfs_data_lose(d, -EIO);
+		cfs_data_strand(d);
+	if (d->stranded) {
+		cfs_data_due_now(d);
+		cfs_data_mark_dirty(d);
+	}
 	iv = cfs_data_inval_post(d, 0, UINT64_MAX);
 	if (!iv)
 		cfs_data_inval_later(d, 0, UINT64_MAX);
@@ -512,6 +519,8 @@ void cfs_data_forget(struct cfs_data *d)
 	pthread_mutex_lock(&d->lock);
 	d->gone = true;
 	d->kept = false;
+	d->err_told = true;
+	cfs_data_unstrand(d);
 	cfs_data_lose(d, 0);
 	pthread_mutex_unlock(&d->lock);
 }

@@ -19,7 +19,8 @@
 
 static uint32_t item_len(const struct cfs_data_commit *ci)
 {
-	return (uint32_t)(sizeof(struct cfs_commit_item) + ci->inline_len + ci->n_ext * sizeof(struct cfs_extent));
+	return (uint32_t)(sizeof(struct cfs_commit_item) + ci->inline_len + ci->n_ext * sizeof(struct cfs_extent)) +
+	       cfs_commit_trailer_len(ci->flags);
 }
 
 static unsigned char *put(unsigned char *p, const void *data, size_t len)
@@ -45,6 +46,7 @@ static void encode(unsigned char *p, struct cfs_data_commit **v, unsigned n)
 		p = put(p, &item, sizeof(item));
 		p = put(p, ci->inl, ci->inline_len);
 		p = put(p, ci->ext, ci->n_ext * sizeof(*ci->ext));
+		p = put(p, &ci->writeback, cfs_commit_trailer_len(ci->flags));
 	}
 }
 
@@ -56,6 +58,7 @@ static void send(struct cfs_data_ctx *g, struct cfs_data_commit **v, unsigned n,
 	struct iovec iov = { body, body_len };
 	struct cfs_call call = {
 		.opcode = CFS_OP_COMMIT, .mutating = true, .body = &iov, .n_body = 1, .rep = rep, .rep_max = rep_len,
+		.fenced_ino = v[0]->may_refuse ? v[0]->ino : 0,	/* write-through, on the writer's thread */
 	};
 	struct cfs_commit_rep head;
 	int rc = -ENOMEM;

@@ -8,6 +8,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#define SESSION_TRIES	3u
 #define PART_BYTES	(16ull << 20)	/* of a file whose write-back goes on */
 
 /* it may not be ours to commit any more */
@@ -116,7 +117,7 @@ static void run_one(void *arg)
 	run(job->d->g, job, 1);
 }
 
-int cfs_data_flush_inode(struct cfs_data *d, bool for_break)
+static int flush_once(struct cfs_data *d, bool for_break)
 {
 	struct cfs_data_job job;
 	uint64_t since = 0;
@@ -133,6 +134,48 @@ int cfs_data_flush_inode(struct cfs_data *d, bool for_break)
 	return cfs_call_steadily(d->g->c, run_one, &job) ? -EINTR : job.rc;
 }
 
+int cfs_data_flush_inode(struct cfs_data *d, bool for_break)
+{
+	uint32_t err_seq, lost_seq;
+	int rc = 0;
+
+	if (for_break)
+		return flush_once(d, true);
+	pthread_mutex_lock(&d->lock);
+	err_seq = d->err_seq;
+	/* an eviction does not fail the flush: it continues under the next session */
+	for (unsigned i = 0; i < SESSION_TRIES && !cfs_given_up(rc); i++) {
+		bool evicted;
+
+		rc = cfs_data_resolve(d);
+		if (rc)
+			break;
+		lost_seq = d->lost_seq;
+		pthread_mutex_unlock(&d->lock);
+		rc = flush_once(d, false);
+		evicted = rc == -EIO && !cfs_client_live(d->g->c) && !cfs_client_await_session(d->g->c);
+		pthread_mutex_lock(&d->lock);
+		if (!evicted && d->lost_seq == lost_seq)
+			break;
+		rc = rc ? rc : -EIO;
+	}
+	if (!rc && d->err_seq != err_seq)
+		rc = d->err;
+	pthread_mutex_unlock(&d->lock);
+	return rc;
+}
+
+/* before any job is taken: an OPEN may wait for a recall, and a job must not */
+static void resolve_stranded(struct cfs_data_ctx *g, struct cfs_data **v, unsigned n)
+{
+	for (unsigned i = 0; i < n; i++) {
+		pthread_mutex_lock(&v[i]->lock);
+		if (v[i]->stranded && cfs_client_live(g->c))
+			cfs_data_resolve(v[i]);
+		pthread_mutex_unlock(&v[i]->lock);
+	}
+}
+
 void cfs_data_flush_many(struct cfs_data_ctx *g, struct cfs_data **v, unsigned n)
 {
 	struct cfs_data_job *jobs;
@@ -141,6 +184,7 @@ void cfs_data_flush_many(struct cfs_data_ctx *g, struct cfs_data **v, unsigned n
 	CFS_ASSERT(n <= CFS_DATA_FLUSH_MANY);
 	if (!n)
 		return;
+	resolve_stranded(g, v, n);
 	jobs = malloc(n * sizeof(*jobs));
 	if (!jobs)	/* one at a time needs less */
 		return;

@@ -49,6 +49,7 @@ static unsigned collect(struct cfs_data_ctx *g, struct cfs_data **v, uint32_t *r
 static void trim(struct cfs_data_ctx *g)
 {
 	if (__atomic_load_n(&g->cached_bytes, __ATOMIC_RELAXED) > g->p.cache_bytes ||
+	    !cfs_data_cache_fits(g, g->p.cache_bytes / 32) ||
 	    __atomic_load_n(&g->store.mem_bytes, __ATOMIC_RELAXED) > g->store.mem_limit / 8 * 7)
 		cfs_data_evict(g, g->p.cache_bytes / 8 * 7, g->store.mem_limit / 4 * 3);
 }
@@ -83,7 +84,7 @@ static void *flusher_main(void *arg)
 			for (unsigned i = 0; i < n; i++) {
 				pthread_mutex_lock(&v[i]->lock);
 				/* who is flushing it puts it back himself */
-				if (cfs_data_is_dirty(v[i]) && !v[i]->flushing)
+				if (v[i]->stranded || (cfs_data_is_dirty(v[i]) && !v[i]->flushing))
 					cfs_data_mark_dirty(v[i]);
 				pthread_mutex_unlock(&v[i]->lock);
 				cfs_data_put(v[i]);
@@ -139,6 +140,7 @@ void cfs_data_flusher_stop(struct cfs_data_ctx *g)
 static bool low_enough(struct cfs_data_ctx *g, uint64_t cached_goal, uint64_t mem_goal)
 {
 	return __atomic_load_n(&g->cached_bytes, __ATOMIC_RELAXED) <= cached_goal &&
+	       __atomic_load_n(&g->store.disk_bytes, __ATOMIC_RELAXED) <= cached_goal &&
 	       __atomic_load_n(&g->store.mem_bytes, __ATOMIC_RELAXED) <= mem_goal;
 }
 
@@ -146,8 +148,8 @@ static void evict_one(struct cfs_data *d)
 {
 	pthread_mutex_lock(&d->lock);
 	/* inline content that is being written must stay complete */
-	if ((cfs_data_held(d) > d->dirty.bytes || d->old) && !d->n_io && !d->flushing && !d->recalling && !d->drop_later &&
-	    !(d->inline_srv && d->lease == CFS_LEASE_EXCL))
+	if ((cfs_data_held(d) > d->dirty.bytes || d->old || (d->cf.blocks.n && !d->dirty.n)) && !d->n_io && !d->flushing &&
+	    !d->recalling && !d->drop_later && !d->stranded && !(d->inline_srv && cfs_data_is_dirty(d)))
 		cfs_data_drop_clean(d);
 	pthread_mutex_unlock(&d->lock);
 }

@@ -45,10 +45,18 @@ static void note(struct cfs_data *d, const struct cfs_gate_taken *t)
 		cfs_data_hole_add(d, d->size, t->size);
 		d->size = t->size;
 	}
-	for (uint32_t i = 0; i < t->n; i++)
-		if (t->range[i].off < d->size)	/* else the rest of a page behind the end */
-			cfs_data_dirty_add(d, t->range[i].off, cfs_min(t->range[i].end, d->size));
-	d->mtime = d->ctime = mtime;
+	for (uint32_t i = 0; i < t->n; i++) {
+		uint64_t off = t->range[i].off, end = cfs_min(t->range[i].end, d->size);
+
+		if (off >= end)		/* the rest of a page behind the end */
+			continue;
+		cfs_cachefile_wrote(&d->g->store, &d->cf, off, end);
+		cfs_data_blocks_add(d, off, end);
+		cfs_data_dirty_add(d, off, end);
+	}
+	cfs_data_space_try(d);
+	d->mtime = mtime;
+	cfs_data_stamp(d, mtime);
 	d->times_known = true;
 	d->meta_dirty = true;
 	d->kill_priv |= t->kill;
@@ -113,6 +121,8 @@ static int open_gate(struct cfs_data *d, unsigned lease)
 		if (!rc && d->gate->mode == CFS_GATE_SHUT)
 			rc = d->size <= CFS_CACHE_FAR ? cfs_cachefile_resize(&d->cf, d->size) : -EFBIG;
 	}
+	if (rc == -ENODATA)
+		return cfs_data_cache_repair(d) ? -EINTR : -EAGAIN;
 	if (rc)
 		return rc;
 	CFS_ASSERT(!d->old);	/* all of [0, size) is valid; nothing is old beyond it */
@@ -137,6 +147,8 @@ static void serve(struct cfs_data *d, unsigned lease)
 		while (d->recalling || d->truncating || d->drop_later)
 			pthread_cond_wait(&d->cond, &d->lock);
 		rc = cfs_data_want(d, lease, 0, UINT64_MAX, 0, NULL);
+		if (!rc && cfs_call_fenced(d->g->c, d->ino))
+			rc = -EIO;
 		if (!rc && !may_open(d, lease))
 			rc = -EAGAIN;
 		if (rc)

@@ -15,9 +15,11 @@
 #include "client/core/rpc.h"
 #include "client/data/cachefile.h"
 #include "client/data/data.h"
+#include "client/data/data_append.h"
 #include "client/data/extcache.h"
 #include "client/data/rangeset.h"
 
+#include <limits.h>
 #include <pthread.h>
 
 #define CFS_DATA_SHARDS		64u
@@ -30,6 +32,7 @@
 #define CFS_DATA_INVAL_MIN	2u		/* threads that notify the kernel */
 #define CFS_DATA_INVAL_MAX	64u
 #define CFS_DATA_BUFS		20u		/* write-back buffers of CFS_OBJECT_MAX */
+#define CFS_DATA_ERR_SEQ_MASK	0x7fffffffu	/* of an open file's `seen`; the top bit: only fsync reports that loss */
 #define CFS_DATA_OPEN_REP_MAX	(sizeof(struct cfs_open_rep) + CFS_INLINE_MAX + \
 				 CFS_DATA_EXTENTS_ASK * sizeof(struct cfs_extent))
 
@@ -43,17 +46,22 @@ struct cfs_data_ctx {
 	struct cfs_client *c;
 	struct cfs_data_params p;
 	struct cfs_cachestore store;
+	char cachedir[PATH_MAX];	/* for messages */
+	uint64_t disk_full_ms;		/* atomic: no eviction for a full disk before this time */
 	uint64_t page_bytes;		/* of the kernel */
 	uint64_t inherited_ms;		/* when it was taken over, if it was */
 	struct cfs_data_shard shards[CFS_DATA_SHARDS];
 	uint64_t n_inodes;		/* atomic */
 	uint64_t cached_bytes;		/* atomic: valid bytes of all inodes, but for their holes */
 	uint64_t dirty_bytes;		/* atomic: dirty, and being written back */
+	uint64_t drain_progress;	/* atomic: COMMITs of files that cfs_data_drain() waits for */
 	int last_error;			/* atomic: of the last write-back, 0 when it worked */
 
 	pthread_mutex_t list_lock;
 	struct cfs_list dirty_list;	/* by the time they became dirty */
 	unsigned n_dirty;
+	uint32_t loss_seq;		/* counts losses of dirty data in the whole mount */
+	int loss_err;			/* of the last one */
 	bool stop, kick;
 	pthread_cond_t flush_cond;	/* the flushers wait */
 	pthread_cond_t throttle_cond;	/* writers wait for dirty_bytes to fall */
@@ -151,10 +159,14 @@ struct cfs_data {
 	unsigned lost_grants;		/* in a row, to breaks that came before the reply */
 	unsigned lost_fills;		/* in a row, to breaks that came before the gate was open */
 	uint64_t used_ms;
+	uint64_t append_until_ms;	/* recalls wait for a split append until then; 0: none */
 	/* content; means something while lease != NONE */
 	uint64_t size, srv_size;	/* ours; what the server has for sure (beyond it: zeros), <= size */
 	uint64_t alloc;			/* bytes the server holds, as far as known */
 	uint64_t flight_bytes;		/* being written back */
+	const struct cfs_rangeset *flight;	/* those ranges, in the job; NULL: no write-back */
+	uint64_t change;		/* the server's change counter, */
+	uint32_t srv_flags;		/* and its CFS_IF_* */
 	struct cfs_time mtime, ctime;
 	bool times_known;		/* mtime, ctime are newer than what others have */
 	bool meta_dirty;		/* size or times are to be committed */
@@ -169,11 +181,23 @@ struct cfs_data {
 	struct cfs_pass *pass;		/* set once, before others see the inode */
 	struct cfs_data_gate *gate;	/* data_gate.c: the kernel reads and writes the cache file by this; NULL: not */
 	uint64_t heat;			/* bytes that were read and written by requests since the content came */
+	unsigned drain_flushes;		/* successful write-backs that cfs_data_drain() still waits for */
+	/* data_space.c */
+	uint64_t granted, reserved;	/* bytes of space for the dirty data: from the grant, from fallocate */
+	struct cfs_rangeset fresh;
+	bool uncovered;			/* some dirty data has neither */
+	bool evict_inline;		/* the next write-back turns inline data into an extent */
+	/* data_recover.c; size and times keep their meaning while stranded */
+	bool stranded, stranded_kill;
+	struct cfs_rangeset stranded_dirty;
+	struct cfs_time sent_ctime;	/* of the last COMMIT */
+	uint64_t lost_bytes;		/* by the last loss */
 	/* errors of write-back */
 	int err, err_now;		/* what lost data, and is to be reported; what fails at the moment */
 	uint32_t err_seq;		/* counts losses: who has seen this one needs no report (data.h) */
 	uint32_t err_seen;		/* by who has no open file of his own */
-	bool err_told;			/* to somebody: who opens the file from now on has nothing to do with it */
+	bool err_told;			/* by fsync: who opens the file from now on has nothing to do with it */
+	bool err_closed;		/* reported by close(2) */
 	uint32_t retry_ms;
 };
 
@@ -211,7 +235,61 @@ static inline bool cfs_data_is_dirty(const struct cfs_data *d)
 	return d->dirty.n || d->meta_dirty;
 }
 
+/* is anything not stored yet? */
+static inline bool cfs_data_pending(const struct cfs_data *d)
+{
+	return cfs_data_is_dirty(d) || d->flushing || d->stranded;
+}
+
+/* data_space.c; d->lock held */
+struct cfs_admission {		/* of one write, over its attempts; zero at first */
+	uint64_t since_ns;
+	unsigned lookups;
+	bool refused;
+};
+/* Secure space for a write under EXCL. 0; -EAGAIN: the lock was dropped, start again; -ENOSPC; or -errno */
+int cfs_data_space_admit(struct cfs_data *d, uint64_t off, uint64_t end, bool mapped, struct cfs_admission *a);
+bool cfs_data_space_try(struct cfs_data *d);		/* cover what is dirty already, without waiting */
+void cfs_data_space_release(struct cfs_data *d);	/* less is dirty now */
+void cfs_data_blocks_add(struct cfs_data *d, uint64_t off, uint64_t end);	/* written here */
+void cfs_data_blocks_stored(struct cfs_data *d, uint64_t off, uint64_t end);	/* committed */
+void cfs_data_blocks_cut(struct cfs_data *d, uint64_t size);	/* truncated; d->dirty is already */
+
+/* data_cache.c; d->lock held, which may be dropped meanwhile */
+enum cfs_cache_remedy {		/* for a write that does not fit, in the order of trying */
+	CFS_CACHE_EVICT,	/* clean data */
+	CFS_CACHE_FLUSH,	/* write back and drop this inode's data */
+	CFS_CACHE_BYPASS,	/* write through; repeated while readers refill the cache file */
+	CFS_CACHE_GIVE_UP = CFS_CACHE_BYPASS + 16,
+};
+bool cfs_data_cache_fits(const struct cfs_data_ctx *g, uint64_t bytes);
+/* 0; -EAGAIN: *remedy was applied and advanced, start again; or -errno */
+int cfs_data_cache_write(struct cfs_data *d, const void *buf, uint64_t size, uint64_t off, enum cfs_cache_remedy *remedy);
+int cfs_data_cache_written(struct cfs_data *d);	/* completes a write that bypassed the cache; 0 or -errno */
+int cfs_data_cache_repair(struct cfs_data *d);	/* after -ENODATA. 0: start again; or -EINTR */
+void cfs_data_cache_lost(struct cfs_data *d);	/* dirty data cannot be read back; keeps the lock */
+
+/* data_recover.c; d->lock held */
+void cfs_data_strand(struct cfs_data *d);	/* the lease is lost; dirty data is set aside */
+void cfs_data_unstrand(struct cfs_data *d);	/* forget what was set aside */
+/* has nobody else changed the data since we last held the lease? */
+bool cfs_data_unchanged(const struct cfs_data *d, const struct cfs_attr *attr);
+void cfs_data_reinstate(struct cfs_data *d, const struct cfs_attr *attr);	/* EXCL was granted again */
+/* give up the lease, and move what is dirty or stranded to the recovery directory */
+void cfs_data_abandon(struct cfs_data *d, int err, const char *why);
+int cfs_data_resolve(struct cfs_data *d);	/* reinstate or abandon; drops the lock. 0 or -errno */
+void cfs_data_note_loss(struct cfs_data *d, int err, uint64_t bytes);
+void cfs_data_path(const struct cfs_data *d, char *buf, size_t size);	/* needs no lock */
+
 /* data_lease.c; d->lock held */
+void cfs_data_install_attr(struct cfs_data *d, const struct cfs_attr *attr);	/* a lease begins */
+/* allocation and version, from the reply to a change of data */
+static inline void cfs_data_server_has(struct cfs_data *d, const struct cfs_attr *attr)
+{
+	d->alloc = cfs_le64_to_cpu(attr->alloc);
+	d->change = cfs_le64_to_cpu(attr->change);
+	d->srv_flags = cfs_le32_to_cpu(attr->flags);
+}
 void cfs_data_set_lease(struct cfs_data *d, unsigned mode);
 /*
  * Have at least `mode`. [off, end): the bytes it is for. 0; CFS_DATA_UNLEASED: `rep` is a correct answer from some instant during the
@@ -339,6 +417,8 @@ void cfs_data_fetch(struct cfs_data_ctx *g, uint64_t ino, struct cfs_data_fetch 
 
 /* data_write.c */
 void cfs_data_mark_dirty(struct cfs_data *d);		/* onto the dirty list; d->lock held */
+void cfs_data_due_now(struct cfs_data *d);		/* to its head; d->lock held */
+void cfs_data_stamp(struct cfs_data *d, struct cfs_time now);	/* advance ctime; d->lock held */
 void cfs_data_kick(struct cfs_data_ctx *g);
 #define CFS_DATA_STREAM_MIN	(16ull << 20)
 /* lock held: written in sequence, and enough for some whole objects: its write-back need not wait for flush_ms */
@@ -369,6 +449,7 @@ struct cfs_data_commit {
 	uint64_t ino, size;
 	struct cfs_time mtime;
 	uint32_t flags;
+	struct cfs_commit_writeback writeback;	/* with CFS_CI_WRITEBACK */
 	const void *inl;
 	uint32_t inline_len;
 	const struct cfs_extent *ext;
@@ -405,7 +486,7 @@ struct cfs_data_job {
 	uint32_t lost_seq;
 	struct cfs_rangeset flight;	/* taken from d->dirty, not yet committed */
 	uint64_t size;			/* at the time of the snapshot, as the times and */
-	struct cfs_time mtime;
+	struct cfs_time mtime, ctime;
 	bool kill;
 	bool stream;			/* what is long does not stay in the cache */
 	uint64_t taken;			/* bytes, from the dirty ones */

@@ -55,8 +55,8 @@ static int cover(struct cfs_data *d, uint64_t end)
  */
 static bool goes_inline(struct cfs_data *d)
 {
-	return d->size <= CFS_INLINE_MAX && (d->inline_srv || !d->alloc) &&
-	       cfs_rangeset_covers(&d->valid, 0, d->srv_size);
+	return d->dirty.n && !d->evict_inline && d->size <= CFS_INLINE_MAX && (d->inline_srv || !d->alloc) &&
+	       (!d->alloc || cfs_rangeset_covers(&d->valid, 0, d->srv_size));
 }
 
 /* lock held: the begun object at the end of a file that is being written stays; true if there is one */
@@ -100,7 +100,7 @@ bool cfs_data_job_take(struct cfs_data *d, bool stream, struct cfs_data_job *j, 
 		if (rc)
 			goto fail;
 		j->inl = true;
-	} else if (d->inline_srv) {
+	} else if (d->inline_srv && (d->dirty.n || d->evict_inline)) {
 		rc = cover(d, cfs_min(d->size, CFS_INLINE_MAX));
 		if (rc)
 			goto fail;
@@ -109,9 +109,11 @@ bool cfs_data_job_take(struct cfs_data *d, bool stream, struct cfs_data_job *j, 
 	j->taken = j->flight.bytes;
 	j->size = d->size;
 	j->mtime = d->mtime;
+	j->ctime = d->ctime;
+	d->flight = &j->flight;
 	j->kill = d->kill_pending;
 	d->streaming = false;
-	d->meta_dirty = stream && leave_tail(d, j);
+	d->meta_dirty = stream && !d->drain_flushes && leave_tail(d, j);
 	d->flight_bytes = j->flight.bytes;
 	d->kill_pending = false;
 	stat_add(d->g, flushes, 1);
@@ -124,6 +126,10 @@ fail:
 	if (cfs_data_is_dirty(d))	/* a flusher that came by left it to us */
 		cfs_data_mark_dirty(d);
 	cfs_data_io_end(d);
+	if (rc == -ENODATA) {
+		cfs_data_cache_repair(d);
+		rc = -EIO;
+	}
 	*ret_rc = rc;
 	return false;
 }
@@ -146,6 +152,7 @@ bool cfs_data_job_extend(struct cfs_data_job *j)
 		j->taken += cut - last.off;
 		j->size = cut;
 		j->mtime = d->mtime;
+		j->ctime = d->ctime;
 		j->kill |= d->kill_pending;
 		d->kill_pending = false;
 		d->flight_bytes = j->flight.bytes;
@@ -180,6 +187,20 @@ out:
 	return rc;
 }
 
+/* what lets the server keep the file's ctime, and accept the data on a full cluster */
+static void mark_writeback(const struct cfs_data_job *j, struct cfs_data_commit *ci)
+{
+	struct cfs_data *d = j->d;
+
+	if (!(cfs_client_features(d->g->c) & CFS_FEAT_WRITEBACK))
+		return;
+	pthread_mutex_lock(&d->lock);
+	ci->flags |= CFS_CI_WRITEBACK | (!d->uncovered || cfs_data_space_try(d) ? CFS_CI_COVERED : 0);
+	ci->writeback = (struct cfs_commit_writeback){ .ctime = j->ctime, .change = cfs_cpu_to_le64(d->change) };
+	d->sent_ctime = j->ctime;
+	pthread_mutex_unlock(&d->lock);
+}
+
 void cfs_data_job_commit(struct cfs_data_job *j, bool last)
 {
 	j->ci = (struct cfs_data_commit){
@@ -191,6 +212,7 @@ void cfs_data_job_commit(struct cfs_data_job *j, bool last)
 		.inl = j->inl_buf, .inline_len = j->inl ? (uint32_t)j->size : 0,
 		.ext = j->ext, .n_ext = j->n_ext,
 	};
+	mark_writeback(j, &j->ci);
 	j->finished = last;
 }
 
@@ -199,22 +221,24 @@ static void install(struct cfs_data *d, const struct cfs_data_commit *ci)
 {
 	d->content_seq++;
 	d->srv_size = cfs_max(d->srv_size, ci->size);
-	d->alloc = cfs_le64_to_cpu(ci->attr.alloc);
-	if (!d->meta_dirty) {
+	cfs_data_server_has(d, &ci->attr);
+	if (!d->meta_dirty && !(ci->flags & CFS_CI_WRITEBACK)) {
 		d->mtime = ci->attr.mtime;
 		d->ctime = ci->attr.ctime;
 	}
 	if (ci->flags & CFS_CI_INLINE) {
 		d->inline_srv = true;
+		cfs_data_blocks_stored(d, 0, ci->inline_len);
 		cfs_extcache_clear(&d->ext);
 		return;
 	}
 	if (!ci->n_ext)
 		return;
-	d->inline_srv = false;
+	d->inline_srv = d->evict_inline = false;
 	for (uint32_t i = 0; i < ci->n_ext; i++) {
 		uint64_t off = cfs_le64_to_cpu(ci->ext[i].file_off);
 
+		cfs_data_blocks_stored(d, off, off + cfs_le32_to_cpu(ci->ext[i].len));
 		if (cfs_extcache_put(&d->ext, off, off + cfs_le32_to_cpu(ci->ext[i].len), &ci->ext[i], 1))
 			cfs_extcache_clear(&d->ext);
 	}
@@ -261,8 +285,12 @@ static void arrived(struct cfs_data_job *j, const struct cfs_data_commit *ci, ui
 		if (j->stream)
 			drop_long(d, ci);
 	}
-	pthread_mutex_unlock(&d->lock);
+	if (d->drain_flushes)
+		__atomic_add_fetch(&g->drain_progress, 1, __ATOMIC_RELAXED);
 	cfs_rangeset_del(&j->flight, 0, end);
+	d->flight_bytes = j->flight.bytes;
+	cfs_data_space_release(d);
+	pthread_mutex_unlock(&d->lock);
 	__atomic_sub_fetch(&g->dirty_bytes, before - j->flight.bytes, __ATOMIC_RELAXED);
 	room_made(g);
 }
@@ -270,7 +298,7 @@ static void arrived(struct cfs_data_job *j, const struct cfs_data_commit *ci, ui
 /* these are the server's words; other errors are ours, of an answer that did not come */
 static bool may_have_arrived(int rc)
 {
-	return rc != -ENOSPC && rc != -ENOENT && rc != -ESTALE && rc != -EFBIG;
+	return rc != -ENOSPC && rc != -ENOENT && rc != -ESTALE && rc != -EFBIG && rc != -EBUSY;
 }
 
 void cfs_data_job_committed(struct cfs_data_job *j)
@@ -313,6 +341,7 @@ void cfs_data_job_part_begin(struct cfs_data_job *j, uint32_t n_ext, uint64_t en
 	j->cap_ext = 0;
 	j->n_ext -= n_ext;
 	j->kill = false;
+	mark_writeback(j, &j->part.ci);
 	cfs_data_commit_begin(j->d->g, &j->part.ci);
 }
 
@@ -353,20 +382,27 @@ void cfs_data_job_end(struct cfs_data_job *j)
 			cfs_data_lose(d, d->n_open ? j->rc : 0);
 		j->rc = 0;
 	}
+	if (j->rc == -ENODATA || j->rc == -EBUSY) {
+		if (d->lost_seq == j->lost_seq && j->rc == -ENODATA)
+			cfs_data_cache_lost(d);
+		j->rc = -EIO;
+	}
 	if (d->lost_seq == j->lost_seq) {
 		if (j->rc) {
 			for (uint32_t i = 0; i < j->flight.n; i++)
 				cfs_data_dirty_add(d, j->flight.v[i].off, j->flight.v[i].end);
 			d->meta_dirty = true;
 			d->kill_pending |= j->kill;
+		} else if (d->drain_flushes) {
+			d->drain_flushes--;
 		}
 		d->err_now = j->rc == -EINTR ? 0 : j->rc;	/* that is not the file's */
 		d->retry_ms = !j->rc ? 0 : d->retry_ms ? cfs_min(d->retry_ms * 2, RETRY_MAX_MS) : RETRY_MIN_MS;
-	} else if (!j->rc && d->err) {
-		j->rc = d->err;		/* it was lost while we wrote it */
 	}
 	__atomic_sub_fetch(&g->dirty_bytes, j->flight.bytes, __ATOMIC_RELAXED);
 	d->flight_bytes = 0;
+	d->flight = NULL;
+	cfs_data_space_release(d);
 	d->flushing = false;
 	if (cfs_data_is_dirty(d))
 		cfs_data_mark_dirty(d);

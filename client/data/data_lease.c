@@ -49,7 +49,7 @@ void cfs_data_set_lease(struct cfs_data *d, unsigned mode)
 void cfs_data_new_content(struct cfs_data *d)
 {
 	CFS_ASSERT(!d->valid.n && !d->ext.n);
-	if (!d->old)
+	if (!d->old && !d->stranded)
 		cfs_cachefile_drop(&d->g->store, &d->cf);
 	d->heat = 0;
 	cfs_rangeset_clear(&d->served);
@@ -79,9 +79,7 @@ void cfs_data_lose(struct cfs_data *d, int err)
 	cfs_data_gate_shut(d);
 	if (err && (cfs_data_is_dirty(d) || d->flushing)) {
 		cfs_err("inode %" PRIx64 ": lost %" PRIu64 " bytes that were not yet written back", d->ino, d->dirty.bytes);
-		d->err = err;
-		d->err_seq++;
-		d->err_told = false;
+		cfs_data_note_loss(d, err, d->dirty.bytes + d->flight_bytes);
 	}
 	d->break_seq++;
 	d->lost_seq++;
@@ -92,6 +90,8 @@ void cfs_data_lose(struct cfs_data *d, int err)
 	cfs_data_valid_del(d, 0, UINT64_MAX);
 	cfs_extcache_clear(&d->ext);
 	cfs_data_set_lease(d, CFS_LEASE_NONE);
+	cfs_data_space_release(d);
+	d->through_ms = 0;
 	d->drop_later = true;
 	cfs_data_io_end(d);
 }
@@ -113,6 +113,8 @@ void cfs_data_drop_clean(struct cfs_data *d)
 	cfs_data_old_discard(d, 0, UINT64_MAX);
 	cfs_rangeset_add_set(&keep, &d->dirty);
 	last = d->valid.v[d->valid.n - 1];	/* what is dirty is valid, too */
+	if (d->cf.blocks.n)
+		last.end = cfs_max(last.end, d->cf.blocks.v[d->cf.blocks.n - 1].end);
 	/* all between two dirty ranges at once: there may be very many clean ones */
 	for (; pos < last.end; pos = k.end) {
 		end = cfs_rangeset_next(&keep, pos, &k) ? k.off : last.end;
@@ -175,13 +177,14 @@ bad:
 	return -EPROTO;
 }
 
-static void install_attr(struct cfs_data *d, const struct cfs_attr *attr)
+void cfs_data_install_attr(struct cfs_data *d, const struct cfs_attr *attr)
 {
 	CFS_ASSERT(d->lease == CFS_LEASE_NONE && !cfs_data_is_dirty(d) && !d->drop_later);
 	cfs_data_old_discard(d, cfs_le32_to_cpu(attr->flags) & CFS_IF_INLINE ? 0 : cfs_le64_to_cpu(attr->size), UINT64_MAX);
 	cfs_data_new_content(d);
 	d->size = d->srv_size = cfs_le64_to_cpu(attr->size);
-	d->alloc = cfs_le64_to_cpu(attr->alloc);
+	cfs_data_server_has(d, attr);
+	d->evict_inline = false;
 	d->mtime = attr->mtime;
 	d->ctime = attr->ctime;
 	d->times_known = false;
@@ -195,6 +198,13 @@ static int install_inline(struct cfs_data *d, const void *inl, uint32_t len)
 	static const unsigned char zeros[CFS_INLINE_MAX];
 	int rc = cfs_data_fill(d, 0, len, inl);
 
+	if (rc && !d->valid.n && !d->n_io && !d->cf.kept) {	/* the cache is full or damaged */
+		cfs_data_old_del(d, 0, UINT64_MAX);
+		cfs_cachefile_drop(&d->g->store, &d->cf);
+		rc = cfs_cachefile_force_memory(&d->g->store, &d->cf, CFS_INLINE_MAX);
+		if (!rc)
+			rc = cfs_data_fill(d, 0, len, inl);
+	}
 	return rc ? rc : cfs_data_fill(d, len, CFS_INLINE_MAX, zeros);
 }
 
@@ -260,10 +270,18 @@ static int open_request(struct cfs_data *d, unsigned mode, uint64_t off, unsigne
 	int rc;
 
 	CFS_ASSERT(!d->opening && !d->n_through);
+	if (d->stranded) {
+		mode = CFS_LEASE_EXCL;
+		how &= ~CFS_WANT_THROUGH;
+	}
+	if (mode == CFS_LEASE_EXCL)	/* st_blocks depends on the extents of whole blocks */
+		off = cfs_align_down(off, CFS_ALLOC_BLOCK);
 	d->opening = true;
 	rc = ask(d, true, mode, off, how, b);
 	d->opening = false;
 	pthread_cond_broadcast(&d->cond);
+	if (rc == -ESTALE && d->stranded)
+		cfs_data_abandon(d, -ESTALE, "the file was deleted while this client was evicted");
 	if (rc)
 		return rc;
 	if (mode == CFS_LEASE_EXCL) {
@@ -278,8 +296,16 @@ static int open_request(struct cfs_data *d, unsigned mode, uint64_t off, unsigne
 	if (d->break_seq != break_seq || d->drop_later || granted == CFS_LEASE_NONE)
 		return CFS_DATA_UNLEASED;
 	d->lost_grants = 0;
+	if (d->stranded && granted != CFS_LEASE_EXCL)
+		return CFS_DATA_UNLEASED;
+	if (d->stranded && cfs_data_unchanged(d, &b->rep.attr)) {
+		cfs_data_reinstate(d, &b->rep.attr);
+		content_seq = d->content_seq;
+	} else if (d->stranded) {
+		cfs_data_abandon(d, -EIO, "the file changed while this client was evicted");
+	}
 	if (d->lease == CFS_LEASE_NONE) {
-		install_attr(d, &b->rep.attr);
+		cfs_data_install_attr(d, &b->rep.attr);
 		content_seq = d->content_seq;
 	}
 	if (granted > d->lease)
@@ -411,7 +437,7 @@ int cfs_data_want(struct cfs_data *d, unsigned mode, uint64_t off, uint64_t end,
 			break;
 		if (!give_up)
 			give_up = cfs_data_now_ms() + GIVE_UP_MS;
-		if (rep && (!data_io || cfs_data_now_ms() > give_up - GIVE_UP_MS + UNLEASED_MS))
+		if (rep && !d->stranded && (!data_io || cfs_data_now_ms() > give_up - GIVE_UP_MS + UNLEASED_MS))
 			break;
 		rc = 0;
 		if (cfs_data_now_ms() > give_up) {
@@ -456,11 +482,11 @@ void cfs_data_granted(struct cfs_data *d, const struct cfs_attr *attr, uint32_t 
 		      const void *inline_data, uint32_t inline_len)
 {
 	pthread_mutex_lock(&d->lock);
-	if (lease <= d->lease || lease > CFS_LEASE_EXCL || d->recalling || d->n_through || d->drop_later ||
+	if (lease <= d->lease || lease > CFS_LEASE_EXCL || d->recalling || d->n_through || d->drop_later || d->stranded ||
 	    cfs_le64_to_cpu(attr->size) > CFS_FILE_SIZE_MAX || cfs_client_broken_since(d->g->c, d->ino, break_gen))
 		goto out;
 	if (d->lease == CFS_LEASE_NONE) {
-		install_attr(d, attr);
+		cfs_data_install_attr(d, attr);
 		if (d->inline_srv && inline_len && inline_len <= CFS_INLINE_MAX)
 			install_inline(d, inline_data, inline_len);	/* else asked for when it is read */
 	}
@@ -482,7 +508,9 @@ int cfs_data_open(struct cfs_data *d, int flags)
 	cfs_data_use(d);
 	if (d->lease == CFS_LEASE_NONE || d->recalling || d->lease < mode) {
 		rep = malloc(sizeof(*rep));
-		rc = rep ? cfs_data_want(d, mode, 0, 0, CFS_WANT_THROUGH, rep) : -ENOMEM;
+		rc = rep ? cfs_data_resolve(d) : -ENOMEM;
+		if (!rc)
+			rc = cfs_data_want(d, mode, 0, 0, CFS_WANT_THROUGH, rep);
 		if (rc > 0)	/* contended: the server knows that it is open */
 			rc = 0;
 		if (rc)
@@ -579,16 +607,17 @@ bool cfs_data_attr(struct cfs_data *d, struct cfs_attr *attr)
 	pthread_mutex_lock(&d->lock);
 	if (d->pass) {
 		cfs_pass_attr(d->pass, attr);
-	} else if (d->lease == CFS_LEASE_EXCL) {
+	} else if (d->lease == CFS_LEASE_EXCL || (d->stranded && cfs_data_unchanged(d, attr))) {
 		uint32_t mode = cfs_le32_to_cpu(attr->mode);
 
 		cfs_data_gate_take(d);
 		changed = d->times_known || cfs_le64_to_cpu(attr->size) != d->size;
 		attr->size = cfs_cpu_to_le64(d->size);
-		if (d->times_known) {
+		d->ctime = cfs_time_max(d->ctime, attr->ctime);	/* link, rename and the like happen on the server */
+		if (d->times_known || d->stranded) {
 			attr->mtime = d->mtime;
 			attr->ctime = d->ctime;
-			attr->alloc = cfs_cpu_to_le64(d->alloc + cfs_align_up(d->dirty.bytes + d->flight_bytes, 512));
+			attr->alloc = cfs_cpu_to_le64(d->alloc + d->fresh.bytes);
 		}
 		if (d->kill_priv) {
 			if (mode & 010)		/* without group execute it means mandatory locking */
@@ -606,7 +635,7 @@ bool cfs_data_unsaved(struct cfs_data *d)
 	bool unsaved;
 
 	pthread_mutex_lock(&d->lock);
-	unsaved = d->pass || cfs_data_is_dirty(d) || d->flushing;
+	unsaved = d->pass || cfs_data_pending(d);
 	pthread_mutex_unlock(&d->lock);
 	return unsaved;
 }
@@ -621,7 +650,7 @@ bool cfs_data_set_times(struct cfs_data *d, const struct cfs_time *mtime)
 	ok = d->lease == CFS_LEASE_EXCL && d->meta_dirty && !d->kill_priv && !d->pass && !d->recalling && !d->gone &&
 	     !d->truncating;
 	if (ok) {
-		d->ctime = cfs_data_time();
+		cfs_data_stamp(d, cfs_data_time());
 		if (mtime)
 			d->mtime = *mtime;
 		d->times_known = true;
@@ -635,6 +664,8 @@ void cfs_data_setattr_done(struct cfs_data *d, const struct cfs_attr *attr, bool
 	pthread_mutex_lock(&d->lock);
 	if (d->pass) {
 		cfs_pass_set_mtime(d->pass, &attr->mtime);
+	} else if (d->stranded) {
+		d->mtime = attr->mtime;
 	} else if (d->lease == CFS_LEASE_EXCL) {
 		cfs_data_gate_take(d);
 		d->mtime = attr->mtime;
@@ -655,21 +686,31 @@ uint32_t cfs_data_error_seen(struct cfs_data *d)
 	uint32_t seen;
 
 	pthread_mutex_lock(&d->lock);
-	seen = d->err && !d->err_told ? d->err_seq - 1 : d->err_seq;
+	seen = d->err_seq;
+	if (d->err && !d->err_told)
+		seen = ((seen - 1) & CFS_DATA_ERR_SEQ_MASK) | (d->err_closed ? ~CFS_DATA_ERR_SEQ_MASK : 0);
 	pthread_mutex_unlock(&d->lock);
 	return seen;
 }
 
 int cfs_data_error(struct cfs_data *d, uint32_t seen)
 {
-	int rc;
+	int rc = 0;
 
+	if (seen & ~CFS_DATA_ERR_SEQ_MASK)	/* an earlier close(2) has reported that loss */
+		seen = (seen + 1) & CFS_DATA_ERR_SEQ_MASK;
 	pthread_mutex_lock(&d->lock);
 	cfs_data_gate_take(d);
-	rc = d->err_now;
+	if (d->stranded || (d->uncovered && !cfs_data_space_try(d))) {
+		pthread_mutex_unlock(&d->lock);
+		rc = cfs_data_flush(d);
+		pthread_mutex_lock(&d->lock);
+	}
+	if (!rc)
+		rc = d->err_now;
 	if (d->err && seen != d->err_seq) {
 		rc = d->err;
-		d->err_told = true;
+		d->err_closed = true;
 	}
 	pthread_mutex_unlock(&d->lock);
 	return rc;

@@ -47,7 +47,8 @@ static void plan_object(struct plan *p, const struct cfs_ext *e, uint64_t off, u
  */
 static bool may_keep(const struct cfs_data *d)
 {
-	return __atomic_load_n(&d->g->cached_bytes, __ATOMIC_RELAXED) <= d->g->p.cache_bytes &&
+	return __atomic_load_n(&d->g->cached_bytes, __ATOMIC_RELAXED) <= d->g->p.cache_bytes && !d->cf.bypass &&
+	       cfs_data_cache_fits(d->g, CFS_MIB) &&
 	       (d->valid.n <= CFS_DATA_VALID_RANGES ||
 		(!d->n_io && !d->flushing && d->valid.bytes / d->valid.n >= CFS_CRC_BLOCK / 4));
 }
@@ -177,7 +178,7 @@ static int plan_run(struct cfs_data *d, struct plan *p, bool pinned)
 	for (unsigned i = 0; i < p->n_cached && !rc; i++) {
 		CFS_ASSERT(pinned);
 		rc = cfs_cachefile_pread(&d->cf, p->cached[i].dst, p->cached[i].len, p->cached[i].off);
-		if (rc)
+		if (rc && rc != -ENODATA)
 			cfs_err("inode %" PRIx64 ": cache file cannot be read at %" PRIu64 ": error %d", d->ino,
 				p->cached[i].off, rc);
 	}
@@ -424,6 +425,8 @@ int64_t cfs_data_read(struct cfs_data *d, void *buf, uint64_t size, uint64_t off
 			if (pos >= d->size)
 				break;
 			rc = step(d, (unsigned char *)buf + (pos - off), &pos, cfs_min(end, d->size), &gone);
+			if (rc == -ENODATA)
+				rc = cfs_data_cache_repair(d);
 			if (!rc && pos == before && ++looks > LOOKS_MAX) {
 				cfs_err("inode %" PRIx64 ": its extents change faster than they can be read", d->ino);
 				rc = -EIO;

@@ -13,7 +13,6 @@
 #include <string.h>
 
 #define STUCK_MS	10000u		/* writers fail when write-back fails, and nothing moved for that long */
-#define NOSPC_TRIES	3u
 #define BUSY_MS		50u		/* being recalled or truncated: that will flush it, or soon be over */
 
 void cfs_data_kick(struct cfs_data_ctx *g)
@@ -27,13 +26,15 @@ void cfs_data_kick(struct cfs_data_ctx *g)
 void cfs_data_mark_dirty(struct cfs_data *d)
 {
 	struct cfs_data_ctx *g = d->g;
+	bool first;
 
 	pthread_mutex_lock(&g->list_lock);
-	if (!d->on_dirty_list) {
+	first = !d->on_dirty_list;
+	if (first) {
 		cfs_data_ref(d);
 		d->on_dirty_list = true;
 		/* what failed is not tried all the time, not even when too much is dirty */
-		d->backing_off = d->err_now || d->recalling || d->truncating;
+		d->backing_off = d->err_now || d->recalling || d->truncating || d->stranded;
 		d->due_ms = cfs_data_now_ms() +
 			    (!d->backing_off ? g->p.flush_ms : d->err_now ? d->retry_ms : BUSY_MS);
 		cfs_list_add_tail(&g->dirty_list, &d->dirty_link);
@@ -42,6 +43,8 @@ void cfs_data_mark_dirty(struct cfs_data *d)
 			pthread_cond_signal(&g->flush_cond);
 	}
 	pthread_mutex_unlock(&g->list_lock);
+	if (first && g->p.dirtied)
+		g->p.dirtied(g->c, d->ino);
 }
 
 bool cfs_data_is_stream(const struct cfs_data *d)
@@ -50,14 +53,10 @@ bool cfs_data_is_stream(const struct cfs_data *d)
 	       d->dirty.bytes / d->dirty.n >= CFS_OBJECT_MAX;
 }
 
-/* lock held: to the head of the dirty list. Scattered writes better wait for more of their kind */
-static void stream(struct cfs_data *d)
+void cfs_data_due_now(struct cfs_data *d)
 {
 	struct cfs_data_ctx *g = d->g;
 
-	if (d->flushing || d->streaming || !cfs_data_is_stream(d))
-		return;
-	d->streaming = true;
 	pthread_mutex_lock(&g->list_lock);
 	if (d->on_dirty_list && !d->backing_off) {
 		d->due_ms = 0;
@@ -66,6 +65,15 @@ static void stream(struct cfs_data *d)
 		pthread_cond_signal(&g->flush_cond);
 	}
 	pthread_mutex_unlock(&g->list_lock);
+}
+
+/* lock held: to the head of the dirty list. Scattered writes better wait for more of their kind */
+static void stream(struct cfs_data *d)
+{
+	if (d->flushing || d->streaming || !cfs_data_is_stream(d))
+		return;
+	d->streaming = true;
+	cfs_data_due_now(d);
 }
 
 /* wait for room for `size` more dirty bytes; holds no inode's lock. 0 or -errno */
@@ -100,10 +108,21 @@ static int throttle(struct cfs_data_ctx *g, uint64_t size)
 	return rc;
 }
 
+void cfs_data_stamp(struct cfs_data *d, struct cfs_time now)
+{
+	/* strictly later, even if the clock that set the last one is ahead of ours */
+	uint32_t nsec = cfs_le32_to_cpu(d->ctime.nsec) + 1;
+
+	d->ctime.sec = cfs_cpu_to_le64(cfs_le64_to_cpu(d->ctime.sec) + nsec / CFS_NSEC_PER_SEC);
+	d->ctime.nsec = cfs_cpu_to_le32(nsec % CFS_NSEC_PER_SEC);
+	d->ctime = cfs_time_max(d->ctime, now);
+}
+
 /* what every local change of content or size does; lock held */
 static void touch(struct cfs_data *d, bool kill_priv)
 {
-	d->mtime = d->ctime = cfs_data_time();
+	d->mtime = cfs_data_time();
+	cfs_data_stamp(d, d->mtime);
 	d->times_known = true;
 	d->meta_dirty = true;
 	d->kill_priv |= kill_priv;
@@ -113,11 +132,13 @@ static void touch(struct cfs_data *d, bool kill_priv)
 
 int64_t cfs_data_write(struct cfs_data *d, const void *buf, uint64_t size, uint64_t off, unsigned how)
 {
-	bool append = how & CFS_DATA_APPEND, through = !(how & CFS_DATA_MAPPED), full;
+	bool append = how & CFS_DATA_APPEND, full;
+	bool through = !(how & (CFS_DATA_MAPPED | CFS_DATA_AT_END | CFS_DATA_MORE));
 	bool holds = size && cfs_data_holds_page(d, off, off + size, how);
 	uint64_t kernel_off = off;
 	struct cfs_data_ctx *g = d->g;
-	unsigned nospc = 0;
+	enum cfs_cache_remedy remedy = CFS_CACHE_EVICT;
+	struct cfs_admission admission = { 0 };
 	int rc;
 
 	if (!size)
@@ -147,9 +168,15 @@ again:
 			   (append || how & CFS_DATA_MAPPED ? 0 : CFS_WANT_PART), NULL);
 	if (rc == CFS_DATA_CONTENDED)
 		goto again;
+	if (!rc && cfs_call_fenced(d->g->c, d->ino))
+		rc = -EIO;
 	if (rc)
 		goto out;
 	cfs_data_gate_take(d);
+	if (how & CFS_DATA_AT_END && kernel_off != d->size) {
+		rc = -EAGAIN;
+		goto out;
+	}
 	if (append)
 		off = d->size;
 	if (off > d->size)	/* a hole is not in the cache */
@@ -161,22 +188,16 @@ again:
 		goto out;
 	}
 	size = cfs_min(size, CFS_FILE_SIZE_MAX - off);
-	cfs_data_old_del(d, off, off + size);
-	rc = cfs_cachefile_write(&g->store, &d->cf, buf, size, off);
-	if (rc == -ENOSPC && nospc++ < NOSPC_TRIES) {
-		/* what is clean can go, and this file's dirty bytes after a flush */
-		pthread_mutex_unlock(&d->lock);
-		rc = cfs_data_flush_inode(d, false);
-		cfs_data_evict(g, 0, 0);
-		pthread_mutex_lock(&d->lock);
-		if (rc == -EINTR)
-			goto out;
+	rc = cfs_data_space_admit(d, off, off + size, how & CFS_DATA_MAPPED, &admission);
+	if (!rc) {
+		cfs_data_old_del(d, off, off + size);
+		rc = cfs_data_cache_write(d, buf, size, off, &remedy);
+	}
+	if (rc == -EAGAIN)
 		goto again;
-	}
-	if (rc) {
-		cfs_err("inode %" PRIx64 ": cannot write to its cache file: error %d", d->ino, rc);
+	if (rc)
 		goto out;
-	}
+	cfs_data_blocks_add(d, off, off + size);
 	cfs_data_valid_add(d, off, off + size);
 	cfs_data_dirty_add(d, off, off + size);
 	d->heat += size;
@@ -186,19 +207,25 @@ again:
 	full = d->dirty.n >= CFS_DATA_DIRTY_RANGES;
 	if (d->valid.n > CFS_DATA_VALID_RANGES && !d->n_io && !d->flushing)
 		cfs_data_drop_clean(d);
+	cfs_data_placed(d, kernel_off, off, size, how);
 	if (!(how & CFS_DATA_MAPPED))
 		cfs_data_write_end(d, off, off + size, append);
+	rc = cfs_data_cache_written(d);
 	pthread_mutex_unlock(&d->lock);
+	if (rc)
+		return rc;
 	if (full)	/* in pieces too small to go on like that; an error is the next fsync's */
 		cfs_data_flush_inode(d, false);
 	if (__atomic_load_n(&g->cached_bytes, __ATOMIC_RELAXED) > g->p.cache_bytes + CFS_OBJECT_MAX)
 		cfs_data_evict(g, g->p.cache_bytes, UINT64_MAX);
 	return (int64_t)size;
 written:
+	cfs_data_space_release(d);
 	cfs_data_write_end(d, off, off + size, append);
 	pthread_mutex_unlock(&d->lock);
 	return (int64_t)size;
 out:
+	cfs_data_space_release(d);
 	if (!(how & CFS_DATA_MAPPED))
 		cfs_data_write_end(d, 0, 0, false);
 	pthread_mutex_unlock(&d->lock);
@@ -214,6 +241,8 @@ static void cut(struct cfs_data *d, uint64_t size)
 	cfs_data_dirty_del(d, size, UINT64_MAX);
 	cfs_data_valid_del(d, size, UINT64_MAX);
 	cfs_data_old_discard(d, size, UINT64_MAX);
+	cfs_data_blocks_cut(d, size);
+	cfs_data_space_release(d);
 	cfs_extcache_hole(&d->ext, size, INT64_MAX);
 	d->content_seq++;
 }
@@ -239,6 +268,7 @@ static int setattr_size(struct cut *t)
 	struct iovec iov = { &req, sizeof(req) };
 	struct cfs_call call = {
 		.opcode = CFS_OP_SETATTR, .mutating = true, .body = &iov, .n_body = 1, .rep = &rep, .rep_max = sizeof(rep),
+		.fenced_ino = t->d->ino,
 	};
 	int rc = cfs_call(t->d->g->c, &call);
 
@@ -276,12 +306,14 @@ static void changed(struct cfs_data *d, uint64_t off, uint64_t end, const struct
 		pos = stop;
 	}
 	cfs_extcache_forget(&d->ext, off, end);
+	if (d->inline_srv)	/* no extents were tracked */
+		cfs_extcache_clear(&d->ext);
 	if (!attr)
 		return;
 	d->srv_size = cfs_le64_to_cpu(attr->size);
 	d->size = cfs_max(d->srv_size, d->dirty.n ? d->dirty.v[d->dirty.n - 1].end : 0);
 	cfs_data_valid_del(d, d->size, UINT64_MAX);
-	d->alloc = cfs_le64_to_cpu(attr->alloc);
+	cfs_data_server_has(d, attr);
 	d->inline_srv = cfs_le32_to_cpu(attr->flags) & CFS_IF_INLINE;
 	if (!d->meta_dirty) {
 		d->mtime = attr->mtime;
@@ -314,7 +346,9 @@ static void cut_answered(struct cut *t, int rc)
 	} else if (!rc && alone) {
 		/* d->size may have grown again; extents may have been learned that were cut */
 		cfs_extcache_hole(&d->ext, t->size, INT64_MAX);
-		d->alloc = cfs_le64_to_cpu(t->attr.alloc);
+		if (t->size % CFS_ALLOC_BLOCK)	/* the server may have added an extent to keep the last block */
+			cfs_extcache_forget(&d->ext, t->size - 1, t->size);
+		cfs_data_server_has(d, &t->attr);
 		d->inline_srv = cfs_le32_to_cpu(t->attr.flags) & CFS_IF_INLINE;
 		d->content_seq++;
 		if (!memcmp(&d->mtime, &t->mtime, sizeof(t->mtime))) { /* else something was written meanwhile */
@@ -323,6 +357,8 @@ static void cut_answered(struct cut *t, int rc)
 			d->times_known = true;
 		}
 	} else if (!rc) {
+		if (t->size % CFS_ALLOC_BLOCK)
+			cfs_extcache_forget(&d->ext, t->size - 1, t->size);
 		changed(d, t->size, UINT64_MAX, &t->attr);
 	}
 }
@@ -379,7 +415,8 @@ int cfs_data_setsize(struct cfs_data *d, uint64_t size, bool kill_priv, struct c
 {
 	struct cfs_attr got = { 0 };
 	uint64_t since = 0;
-	int rc = 0;
+	bool trim;
+	int rc;
 
 	if (size > CFS_FILE_SIZE_MAX)
 		return -EFBIG;
@@ -387,16 +424,26 @@ int cfs_data_setsize(struct cfs_data *d, uint64_t size, bool kill_priv, struct c
 		return cfs_pass_truncate(d->pass, size);
 	pthread_mutex_lock(&d->lock);
 	cfs_data_use(d);
+	rc = cfs_data_resolve(d);
+	/* a truncation frees space preallocated beyond the end, for which the server needs the true size */
+	trim = d->srv_flags & CFS_IF_PREALLOC && size <= d->size;
+	if (!rc && trim && size > d->srv_size) {
+		pthread_mutex_unlock(&d->lock);
+		rc = cfs_data_flush(d);
+		pthread_mutex_lock(&d->lock);
+	}
 	while (!rc && (d->recalling || d->opening || d->truncating || d->flushing || d->n_io || d->drop_later))
 		rc = cfs_data_wait(d->g, &d->cond, &d->lock, &since);
 	if (!rc && d->lease == CFS_LEASE_EXCL)
 		rc = cfs_data_want(d, CFS_LEASE_EXCL, 0, 0, 0, NULL);	/* alive? */
 	while (!rc && (d->flushing || d->n_io || d->drop_later))
 		rc = cfs_data_wait(d->g, &d->cond, &d->lock, &since);
+	if (!rc && cfs_call_fenced(d->g->c, d->ino))
+		rc = -EIO;
 	if (rc)
 		goto out;
 	cfs_data_gate_shut(d);
-	if (d->lease != CFS_LEASE_EXCL || size < d->srv_size) {
+	if (d->lease != CFS_LEASE_EXCL || size < d->srv_size || (trim && size == d->srv_size)) {
 		rc = shrink(d, size, kill_priv, &got);
 	} else {
 		if (size < d->size)

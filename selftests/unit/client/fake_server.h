@@ -14,10 +14,12 @@
 #include "base/crc32c.h"
 #include "base/hash.h"
 #include "client/data/data.h"
+#include "client/core/grant.h"
 #include "client/core/rpc.h"
 
 #include <limits.h>
 #include <errno.h>
+#include <ftw.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -42,7 +44,7 @@ static inline void test_dir(char *buf, size_t len, const char *what, unsigned id
 #define FAKE_FATAL(...) do { fprintf(stderr, "fake server: " __VA_ARGS__); fputc('\n', stderr); abort(); } while (0)
 
 struct fake_file {
-	uint64_t size;
+	uint64_t size, change;
 	struct cfs_time mtime;
 	bool gone;
 	uint32_t inline_len;		/* 0: not inline; what is beyond reads as zeros */
@@ -68,6 +70,7 @@ struct fake_object {
 struct cfs_client {
 	unsigned id;
 	bool dead;			/* session lost: requests fail */
+	uint64_t granted;		/* atomic: bytes of the space grant in use */
 };
 
 static struct fake {
@@ -94,6 +97,7 @@ static struct fake {
 	unsigned extents_max;		/* in one reply, 0: what is asked for */
 	bool tight;			/* the store is nearly full: what dies is deleted at once */
 	unsigned silent;		/* requests with this opcode wait until it is 0 */
+	bool no_grant;			/* the cluster has no space to promise */
 	int extents_status;		/* of every EXTENTS */
 } fake = { .lock = PTHREAD_MUTEX_INITIALIZER, .cond = PTHREAD_COND_INITIALIZER };
 
@@ -145,6 +149,7 @@ static inline void fake_attr(uint64_t ino, struct cfs_attr *a)
 	memset(a, 0, sizeof(*a));
 	a->ino = ino;
 	a->size = f->size;
+	a->change = f->change;
 	a->mtime = a->ctime = f->mtime;
 	a->mode = 0100644;
 	a->nlink = 1;
@@ -286,8 +291,10 @@ static inline int fake_setattr(struct cfs_client *c, const struct cfs_setattr_re
 	if (r->valid & CFS_SA_SIZE) {
 		if (f->inline_len > r->size)
 			f->inline_len = (uint32_t)r->size;
+		memset(f->bytes + f->inline_len, 0, sizeof(f->bytes) - f->inline_len);
 		fake_overlay(f, r->size, INT64_MAX, NULL);
 		f->size = r->size;
+		f->change++;
 	}
 	if (r->valid & CFS_SA_MTIME)
 		f->mtime = r->mtime;
@@ -355,6 +362,7 @@ static inline int fake_commit_one(struct cfs_client *c, const struct cfs_commit_
 	if (fake.commit_status && !fake.commits_good)
 		return fake.commit_status;
 	fake.commits_good -= fake.commits_good > 0;
+	f->change++;
 	if (f->lease[c->id] != CFS_LEASE_EXCL && fake.may_through)
 		return fake_commit_through(c, it, inl, ext, ret_off);
 	if (f->lease[c->id] != CFS_LEASE_EXCL)
@@ -750,6 +758,43 @@ bool cfs_client_live(struct cfs_client *c)
 	return true;
 }
 
+bool cfs_call_fenced(struct cfs_client *c, uint64_t ino)
+{
+	(void)c, (void)ino;
+	return false;
+}
+
+bool cfs_client_stopping(const struct cfs_client *c)
+{
+	(void)c;
+	return false;
+}
+
+int cfs_client_await_session(struct cfs_client *c)
+{
+	return __atomic_load_n(&c->dead, __ATOMIC_RELAXED) ? -ETIMEDOUT : 0;
+}
+
+bool cfs_grant_take(struct cfs_client *c, uint64_t bytes)
+{
+	if (fake.no_grant)
+		return false;
+	__atomic_add_fetch(&c->granted, bytes, __ATOMIC_RELAXED);
+	return true;
+}
+
+int cfs_grant_wait(struct cfs_client *c, uint64_t bytes, uint64_t *since_ns)
+{
+	(void)since_ns;
+	return cfs_grant_take(c, bytes) ? 0 : -ENOSPC;
+}
+
+void cfs_grant_release(struct cfs_client *c, uint64_t bytes)
+{
+	if (__atomic_fetch_sub(&c->granted, bytes, __ATOMIC_RELAXED) < bytes)
+		FAKE_FATAL("more of the grant released than taken");
+}
+
 /* a counter, while other threads are at work */
 static inline uint64_t fake_count(const uint64_t *counter)
 {
@@ -793,6 +838,12 @@ static inline void fake_start(unsigned id, const struct cfs_data_params *with)
 		FAKE_FATAL("cfs_data_start: %d", rc);
 }
 
+static inline int fake_remove_recovered(const char *path, const struct stat *st, int type, struct FTW *at)
+{
+	(void)st, (void)type, (void)at;
+	return strstr(path, "/recovered") ? remove(path) : 0;
+}
+
 static inline void fake_stop(unsigned id, int expect)
 {
 	char dir[PATH_MAX];
@@ -800,8 +851,11 @@ static inline void fake_stop(unsigned id, int expect)
 
 	if (rc != expect)
 		FAKE_FATAL("cfs_data_stop: %d, not %d", rc, expect);
+	if (fake.clients[id].granted)
+		FAKE_FATAL("%llu bytes of the grant leaked", (unsigned long long)fake.clients[id].granted);
 	cfs_data_free(&fake.clients[id]);
 	test_dir(dir, sizeof(dir), "data", id);
+	nftw(dir, fake_remove_recovered, 8, FTW_DEPTH | FTW_PHYS);
 	if (rmdir(dir))	/* empty: no cache file was left */
 		FAKE_FATAL("rmdir %s: %s", dir, strerror(errno));
 }

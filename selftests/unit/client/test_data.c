@@ -1297,6 +1297,7 @@ static void test_session_lost(void **state)
 	fake.clients[0].dead = true;
 	cfs_data_session_lost(&fake.clients[0]);
 	fake_file(1)->lease[0] = fake_file(2)->lease[0] = 0;
+	fake_file(1)->change++;		/* by another client */
 	fake.clients[0].dead = false;
 	assert_int_equal(cfs_data_fsync(d), -EIO);	/* once */
 	assert_int_equal(cfs_data_fsync(d), 0);
@@ -1325,6 +1326,7 @@ static void test_lost_reports(void **state)
 	fake.clients[0].dead = true;
 	cfs_data_session_lost(&fake.clients[0]);
 	fake_file(1)->lease[0] = 0;
+	fake_file(1)->change++;
 	fake.clients[0].dead = false;
 	for (int i = 0; i < 3; i++)	/* children that were forked with it exit */
 		assert_int_equal(cfs_data_error(d, first), -EIO);
@@ -1341,6 +1343,7 @@ static void test_lost_reports(void **state)
 	fake.clients[0].dead = true;
 	cfs_data_session_lost(&fake.clients[0]);
 	fake_file(1)->lease[0] = 0;
+	fake_file(1)->change++;
 	fake.clients[0].dead = false;
 	cfs_data_put(d);
 	d = fake_get(0, 1);

@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: MIT
+/* data_append.c - see data_append.h. */
+#include "client/data/data_append.h"
+
+#include "client/data/data_i.h"
+
+enum { HOLD_MS = 250, DROP_MS = 100 };
+
+bool cfs_data_exclusive_size(struct cfs_data *d, uint64_t *ret_size)
+{
+	bool exclusive;
+
+	pthread_mutex_lock(&d->lock);
+	exclusive = d->lease == CFS_LEASE_EXCL;
+	if (exclusive)
+		*ret_size = d->size;
+	pthread_mutex_unlock(&d->lock);
+	return exclusive;
+}
+
+static uint32_t ms_until(uint64_t deadline_ms)
+{
+	const uint64_t now_ms = cfs_data_now_ms();
+
+	return now_ms < deadline_ms ? (uint32_t)(deadline_ms - now_ms) : 0;
+}
+
+static uint32_t drop_timeout_ms(const struct cfs_data *d, const void *deadline_ms)
+{
+	(void)d;
+	return ms_until(*(const uint64_t *)deadline_ms);
+}
+
+/*
+ * The kernel cached the bytes where it believed the end to be. It may keep a partly written last
+ * page locked until the reply, so that page is left to the caller.
+ */
+static void drop_misplaced(struct cfs_data *d, uint64_t off, uint64_t end, unsigned how)
+{
+	const uint64_t deadline_ms = cfs_data_now_ms() + DROP_MS;
+	const uint64_t first = cfs_align_down(off, d->g->page_bytes);
+
+	if (cfs_data_holds_page(d, off, end, how))
+		end = cfs_align_down(end - 1, d->g->page_bytes);
+	if (first < end)
+		cfs_data_inval_wait(d, first, end, drop_timeout_ms, &deadline_ms);
+}
+
+void cfs_data_placed(struct cfs_data *d, uint64_t kernel_off, uint64_t off, uint64_t size,
+		     unsigned how)
+{
+	if (how & CFS_DATA_MORE) {
+		d->append_until_ms = cfs_data_now_ms() + HOLD_MS;
+	} else if (d->append_until_ms && (how & CFS_DATA_APPEND)) {
+		d->append_until_ms = 0;
+		pthread_cond_broadcast(&d->cond);
+	}
+	if (off != kernel_off && !(how & CFS_DATA_DIRECT))
+		drop_misplaced(d, kernel_off, kernel_off + size, how);
+}
+
+void cfs_data_await_append(struct cfs_data *d)
+{
+	const uint64_t deadline_ms = cfs_data_now_ms() + HOLD_MS;
+	uint32_t left_ms;
+
+	while ((left_ms = ms_until(cfs_min(deadline_ms, d->append_until_ms)))) {
+		d->recalling = false; /* writes wait while it is set */
+		pthread_cond_broadcast(&d->cond);
+		cfs_cond_wait_ms(&d->cond, &d->lock, left_ms);
+		while (d->recalling)
+			pthread_cond_wait(&d->cond, &d->lock);
+		d->recalling = true;
+	}
+}

@@ -1,0 +1,127 @@
+// SPDX-License-Identifier: MIT
+/*
+ * data_cache.c - what to do when the cache is full, or when another program has deleted or
+ * truncated a cache file. All functions but cfs_data_cache_fits() run under the inode's lock.
+ */
+#include "client/data/data_i.h"
+
+#include "base/log.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#define DISK_FULL_MS 1000u /* between attempts to make space on a full disk by eviction */
+
+bool cfs_data_cache_fits(const struct cfs_data_ctx *g, uint64_t bytes)
+{
+	/* The last sixteenth is for concurrent writers and the file system's own metadata. */
+	return __atomic_load_n(&g->store.disk_bytes, __ATOMIC_RELAXED) + bytes <=
+	       g->p.cache_bytes / 16 * 15;
+}
+
+static int wait_idle(struct cfs_data *d)
+{
+	uint64_t since = 0;
+	int rc = 0;
+
+	while (!rc && (d->n_io || d->flushing))
+		rc = cfs_data_wait(d->g, &d->cond, &d->lock, &since);
+	return rc;
+}
+
+void cfs_data_cache_lost(struct cfs_data *d)
+{
+	cfs_data_abandon(d, -EIO, "its cache file was deleted or truncated");
+	cfs_data_inval_later(d, 0, UINT64_MAX);
+}
+
+int cfs_data_cache_repair(struct cfs_data *d)
+{
+	int rc = wait_idle(d);
+	uint64_t intact;
+
+	if (rc || d->stranded || !cfs_cachefile_damaged(&d->g->store, &d->cf, &intact))
+		return rc;
+	cfs_data_gate_shut(d);
+	if (d->dirty.n && d->dirty.v[d->dirty.n - 1].end > intact) {
+		cfs_data_cache_lost(d);
+		return 0;
+	}
+	cfs_warn("inode %" PRIx64 ": its cache file was deleted or truncated; refetching", d->ino);
+	cfs_cachefile_shrunk(&d->g->store, &d->cf, intact);
+	cfs_data_drop_clean(d);
+	d->content_seq++;
+	return 0;
+}
+
+/* Write the inode back and drop its cache file. */
+static int empty_own(struct cfs_data *d)
+{
+	int rc;
+
+	pthread_mutex_unlock(&d->lock);
+	rc = cfs_data_flush(d);
+	pthread_mutex_lock(&d->lock);
+	if (!rc)
+		rc = wait_idle(d);
+	if (!rc && !d->stranded)
+		cfs_data_drop_clean(d);
+	return rc;
+}
+
+static void evict_others(struct cfs_data *d, int err)
+{
+	struct cfs_data_ctx *g = d->g;
+	uint64_t goal = g->p.cache_bytes / 4 * 3, now = cfs_data_now_ms();
+
+	if (err != -ENOBUFS) {
+		if (now < __atomic_load_n(&g->disk_full_ms, __ATOMIC_RELAXED))
+			return;
+		__atomic_store_n(&g->disk_full_ms, now + DISK_FULL_MS, __ATOMIC_RELAXED);
+		cfs_warn("cache directory %s: %s; writing through", g->cachedir, strerror(-err));
+		goal = 0;
+	}
+	pthread_mutex_unlock(&d->lock);
+	cfs_data_evict(g, goal, UINT64_MAX);
+	pthread_mutex_lock(&d->lock);
+}
+
+int cfs_data_cache_write(struct cfs_data *d, const void *buf, uint64_t size, uint64_t off,
+			 enum cfs_cache_remedy *remedy)
+{
+	struct cfs_data_ctx *g = d->g;
+	int rc = 0;
+
+	if (*remedy >= CFS_CACHE_BYPASS && !d->cf.on_disk)
+		rc = cfs_cachefile_bypass(&g->store, &d->cf);
+	else if (!d->cf.kept && !cfs_data_cache_fits(g, size))
+		rc = -ENOBUFS;
+	if (!rc)
+		rc = cfs_cachefile_write(&g->store, &d->cf, buf, size, off);
+	if (!rc)
+		return 0;
+	if (rc == -EFBIG || *remedy == CFS_CACHE_GIVE_UP) {
+		cfs_err("inode %" PRIx64 ": cannot write to its cache file: %s", d->ino,
+			strerror(-rc));
+		return rc == -ENOBUFS ? -ENOSPC : rc;
+	}
+	if (rc == -ENODATA) {
+		rc = cfs_data_cache_repair(d);
+	} else if (*remedy == CFS_CACHE_EVICT) {
+		evict_others(d, rc);
+		rc = 0;
+	} else {
+		cfs_data_kick(g);
+		rc = empty_own(d);
+	}
+	(*remedy)++;
+	return rc ? rc : -EAGAIN;
+}
+
+int cfs_data_cache_written(struct cfs_data *d)
+{
+	if (!d->cf.bypass)
+		return 0;
+	stat_add(d->g, writes_uncached, 1);
+	return empty_own(d);
+}

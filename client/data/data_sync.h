@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: MIT */
+/* data_sync.h - write-back of a whole mount, for syncfs(2), remount and unmount. Thread-safe. */
+#ifndef CFS_CLIENT_DATA_SYNC_H
+#define CFS_CLIENT_DATA_SYNC_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct cfs_client;
+struct cfs_data;
+
+/**
+ * cfs_data_sync_all() - store everything that was written before the call; waits as fsync does.
+ * @seen: the caller's position in the mount's sequence of losses, 0 at first. Each loss is
+ *        reported once per position, as with the kernel's errseq_t.
+ * Return: 0, or the -errno of a failed write-back or of a loss.
+ */
+int cfs_data_sync_all(struct cfs_client *c, uint32_t *seen);
+
+/* Let the flushers store what is dirty now. False after stall_ms without progress. */
+bool cfs_data_drain(struct cfs_client *c, uint32_t stall_ms);
+
+struct cfs_unstored {
+	uint64_t ino;
+	const char *path; /* relative to the mount's root; may hold any byte but NUL */
+	uint64_t bytes;
+	int err; /* positive errno of the last attempt; 0: none has failed */
+	bool lost; /* given up and moved to the recovery directory; otherwise still dirty */
+};
+
+/* Call cb for each dirty file, and for each loss that no fsync has reported. Makes no request. */
+void cfs_data_unstored(struct cfs_client *c, void (*cb)(void *arg, const struct cfs_unstored *file),
+		       void *arg);
+
+/* Schedule the file's write-back now. Does not block. */
+void cfs_data_start_writeback(struct cfs_data *d);
+
+#endif

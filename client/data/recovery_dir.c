@@ -1,0 +1,101 @@
+// SPDX-License-Identifier: MIT
+/* recovery_dir.c - see recovery_dir.h. */
+#include "client/data/recovery_dir.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+#define PARENT "recovered"
+#define CHUNK_BYTES CFS_MIB
+#define NAME_TRIES 1000u /* losses of one inode within a second */
+
+enum entry_file { FILE_PATH, FILE_RANGES, FILE_DATA, FILE_COUNT };
+
+static int make_entry(int cachedir, uint64_t ino, char name[CFS_RECOVERY_NAME_MAX])
+{
+	time_t now = time(NULL);
+	char stamp[32];
+	struct tm tm;
+	int fd;
+
+	if (mkdirat(cachedir, PARENT, 0700) && errno != EEXIST)
+		return -errno;
+	strftime(stamp, sizeof(stamp), "%Y%m%dT%H%M%SZ", gmtime_r(&now, &tm));
+	for (unsigned n = 1;; n++) {
+		snprintf(name, CFS_RECOVERY_NAME_MAX, PARENT "/%s-%" PRIu64 "-%u", stamp, ino, n);
+		if (!mkdirat(cachedir, name, 0700))
+			break;
+		if (errno != EEXIST || n == NAME_TRIES)
+			return -errno;
+	}
+	fd = openat(cachedir, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC | O_NOFOLLOW);
+	return fd < 0 ? -errno : fd;
+}
+
+/* Each chunk leaves the cache file before it is written, so that a nearly full disk suffices. */
+static int move_range(struct cfs_cachestore *s, struct cfs_cachefile *cf, struct cfs_range r,
+		      const int fds[FILE_COUNT], unsigned char *buf)
+{
+	uint64_t pos = r.off;
+	int rc = 0;
+
+	while (pos < r.end && !rc) {
+		uint64_t len = cfs_min(r.end - pos, CHUNK_BYTES - pos % CHUNK_BYTES);
+		ssize_t n;
+
+		rc = cfs_cachefile_read(s, cf, buf, len, pos);
+		if (rc)
+			break;
+		cfs_cachefile_punch(s, cf, pos, len);
+		n = pwrite(fds[FILE_DATA], buf, len, (off_t)pos);
+		if (n != (ssize_t)len)
+			rc = n < 0 ? -errno : -ENOSPC;
+		pos += n > 0 ? (uint64_t)n : 0;
+	}
+	if (pos > r.off &&
+	    dprintf(fds[FILE_RANGES], "%" PRIu64 " %" PRIu64 "\n", r.off, pos - r.off) < 0)
+		rc = -errno;
+	return rc;
+}
+
+int cfs_recovery_save(struct cfs_cachestore *s, struct cfs_cachefile *cf,
+		      const struct cfs_rangeset *ranges, const char *path,
+		      char ret_name[CFS_RECOVERY_NAME_MAX])
+{
+	static const char *const names[FILE_COUNT] = { "path", "ranges", "data" };
+	int dir = make_entry(s->dirfd, cf->ino, ret_name), fds[FILE_COUNT], rc = 0;
+	unsigned char *buf;
+
+	if (dir < 0)
+		return dir;
+	buf = malloc(CHUNK_BYTES);
+	if (!buf)
+		rc = -ENOMEM;
+	for (enum entry_file f = 0; f < FILE_COUNT; f++) {
+		fds[f] = openat(dir, names[f], O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+		if (fds[f] < 0)
+			rc = -errno;
+	}
+	if (!rc && dprintf(fds[FILE_PATH], "%s\n", path) < 0)
+		rc = -errno;
+	for (uint32_t i = 0; i < ranges->n && !rc; i++)
+		rc = move_range(s, cf, ranges->v[i], fds, buf);
+	for (enum entry_file f = 0; f < FILE_COUNT; f++) {
+		if (fds[f] < 0)
+			continue;
+		if (fsync(fds[f]) && !rc)
+			rc = -errno;
+		close(fds[f]);
+	}
+	if (fsync(dir) && !rc)
+		rc = -errno;
+	close(dir);
+	free(buf);
+	return rc;
+}
