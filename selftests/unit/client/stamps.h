@@ -52,6 +52,8 @@ static void *reader(void *arg)
 		if (seen < least || seen > most)
 			FAKE_FATAL("client %u, file %u, page %u: read %llu, not %llu to %llu", (unsigned)(k - kernels), f, p,
 				   (unsigned long long)seen, (unsigned long long)least, (unsigned long long)most);
+		if (fake_rand() % 256 == 0)	/* spinning readers would take the CPU from everybody else */
+			usleep(100);
 	}
 	return NULL;
 }

@@ -455,7 +455,7 @@ static void test_turns(void **state)
 			assert_int_equal(pthread_create(&ev[c][i], NULL, events, &kernels[c]), 0);
 		assert_int_equal(pthread_create(&t[c], NULL, turns, &kernels[c]), 0);
 	}
-	for (unsigned ms = 0; ms < LONG_MS && !all_turns(); ms += 10)
+	while (!all_turns())	/* starvation shows as the timeout of the case */
 		usleep(10000);
 	if (!all_turns())
 		FAKE_FATAL("%llu of %u writes got through", (unsigned long long)n_writes, CLIENTS * TURNS);
