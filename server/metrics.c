@@ -96,6 +96,8 @@ static const struct cfs_prom_row rows[] = {
 	GAUGE("targets.*.kept_bytes", "target_kept_bytes", "Free, but kept for the cleaner and for a full target.", .labels = "target"),
 	GAUGE("space.total_bytes", "space_total_bytes", "As df tells it."),
 	GAUGE("space.free_bytes", "space_free_bytes", "As df tells it: what a write will get."),
+	GAUGE("space.reserved_bytes", "space_reserved_bytes", "Reserved by fallocate and not yet written."),
+	GAUGE("space.granted_bytes", "space_granted_bytes", "Granted to clients for dirty data."),
 	GAUGE("targets.*.live_bytes", "target_live_bytes", "Objects that are referred to.", .labels = "target"),
 	GAUGE("targets.*.dead_bytes", "target_dead_bytes", "Objects that are deleted and not yet cleaned.", .labels = "target"),
 	GAUGE("targets.*.objects", "target_objects", "Objects.", .labels = "target"),

@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "base/file.h"
+#include "server/cluster/capacity.h"
 
 #define FULL_PROBE_NS	(200 * CFS_NSEC_PER_MSEC)
 #define FULL_WARN_NS	(60 * CFS_NSEC_PER_SEC)
@@ -437,7 +438,7 @@ static void space(void *arg, uint64_t *ret_total, uint64_t *ret_free)
 		free_bytes = 0;
 	replicas = n->map ? n->map->replicas : 1;
 	*ret_total = total / replicas;
-	*ret_free = free_bytes / replicas;
+	*ret_free = cfs_min(free_bytes / replicas, cfs_node_capacity(n));
 }
 
 int cfs_node_make_shard(struct cfs_node *n)
