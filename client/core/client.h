@@ -188,6 +188,7 @@ struct cfs_client {
 	struct cfs_list owed;		/* fuse_lock_ask.c: LOCKs that were given up, and have no outcome yet */
 	struct cfs_orphans *orphans;
 	struct cfs_inodes *inodes;
+	struct cfs_write_order *write_order;
 	struct fuse_session *se;	/* NULL without a mount (tests) */
 	struct cfs_transport *transport;
 	struct cfs_standin *standin;	/* as long as threads serve requests */

@@ -8,6 +8,7 @@
  * page there. FICLONE never comes here, the kernel refuses it for FUSE; cp(1) uses copy_file_range(2) then.
  */
 #include "client/core/persist.h"
+#include "client/data/data_append.h"
 #include "client/data/pass.h"
 #include "client/fuse/fuse_fh.h"
 #include "client/fuse/fuse_ops_i.h"
@@ -17,7 +18,7 @@
 #include "client/fuse/orphans.h"
 
 #include "base/log.h"
-#include "base/proc.h"
+#include "client/fuse/privs.h"
 
 #include <fcntl.h>
 #include <linux/fuse.h>
@@ -44,6 +45,8 @@ static int fh_new(struct cfs_op *op, const struct cfs_attr *attr, int flags, str
 	pthread_mutex_lock(&fh->i->lock);
 	if (!fh->i->data)
 		fh->i->data = cfs_data_get(op->c, attr);
+	if (fh->i->data && !fh->i->n_open && !cfs_data_exclusive_size(fh->i->data, &fh->i->append.local_size))
+		fh->i->append.local_size = cfs_le64_to_cpu(attr->size);
 	fh->i->n_open += fh->i->data != NULL;
 	pthread_mutex_unlock(&fh->i->lock);
 	if (!fh->i->data) {
@@ -255,8 +258,9 @@ static int32_t backing(struct cfs_fh *fh, const struct fuse_file_info *fi, const
 /* attr: of the file, or of what it was just before. False: too many are open */
 static bool fill_open(struct cfs_client *c, struct cfs_fh *fh, struct fuse_file_info *fi, const struct cfs_attr *attr)
 {
-	enum cfs_iomode want = c->o.cache_none || (fi->flags & O_APPEND) || no_use_for_pages(fh, fi) ? CFS_IO_DIRECT :
-			       CFS_IO_CACHED;
+	/* only a buffered write makes the kernel replace its cached set-id bits (privs.c) */
+	bool bypass = ((fi->flags & O_APPEND) || no_use_for_pages(fh, fi)) && !cfs_privs_runs_setid(cfs_le32_to_cpu(attr->mode));
+	enum cfs_iomode want = c->o.cache_none || bypass ? CFS_IO_DIRECT : CFS_IO_CACHED;
 	int32_t id;
 
 	fh->opened = true;
@@ -316,8 +320,7 @@ static int open_data(struct cfs_op *op, struct cfs_fh *fh, struct fuse_file_info
 
 	if (rc || !(fi->flags & O_TRUNC))
 		return rc;
-	if (fi->kill_suidgid)
-		rc = -cfs_op_kill_priv(op, fh->i->ino);
+	rc = -cfs_privs_clear(op, fh->i->ino, fi->kill_suidgid);
 	if (!rc)
 		rc = cfs_data_setsize(fh->i->data, 0, false, &attr);
 	if (!rc)
@@ -385,8 +388,10 @@ void cfs_fuse_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 		close_again(op.c, fh);
 		return;
 	}
-	if (fi->flags & O_TRUNC)
+	if (fi->flags & O_TRUNC) {
 		cfs_inode_told_size(fh->i, 0);
+		cfs_append_truncated(op.c, ino, 0);
+	}
 	cfs_debug("opened inode %llx", (unsigned long long)ino);
 	cfs_pin_opened(op.c, pid);	/* before the reply: after it the process may already need another */
 	op.t->req = NULL;
@@ -697,48 +702,47 @@ void cfs_fuse_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struc
 		fuse_reply_buf(req, buf, (size_t)n);
 }
 
-/* a write at the end that comes again: the process before may have brought it to the servers, and died before it said so */
-static bool is_appended(struct cfs_op *op, struct cfs_data *d, const char *buf, size_t size)
+/* bytes or -errno */
+static int64_t write_bytes(struct cfs_op *op, struct cfs_fh *fh, const struct fuse_file_info *fi, struct cfs_write *w)
 {
-	const struct fuse_in_header *in = op->t->in;
-	uint64_t off;
-	void *there;
-	bool same;
+	struct cfs_pass *pass = cfs_data_pass(fh->i->data);
+	int err = fi->writepage ? 0 : cfs_privs_write(op, fh, fi->kill_suidgid);
 
-	if (cfs_likely(!(in->unique & CFS_UNIQUE_RESENT)) || !op->c->takeover || size > CFS_IO_MAX ||
-	    !cfs_persist_append_find(op->c->persist, in->unique & ~CFS_UNIQUE_RESENT, &off))
-		return false;
-	there = malloc(size);
-	same = there && cfs_data_read(d, there, size, off) == (int64_t)size && !memcmp(there, buf, size);
-	free(there);
-	return same;
+	if (err)
+		return -err;
+	if (pass)
+		return cfs_pass_write(pass, w->buf, w->size, w->off);
+	if (fi->writepage)
+		return cfs_data_write(fh->i->data, w->buf, w->size, w->off, CFS_DATA_MAPPED);
+	return cfs_append_write(op, w);
 }
 
 void cfs_fuse_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size, off_t off, struct fuse_file_info *fi)
 {
 	struct cfs_op op = cfs_op_begin(req);
 	struct cfs_fh *fh = cfs_op_file(&op, fi);
-	bool append = (fi->flags & O_APPEND) && !fi->writepage;
 	struct cfs_inode *i = fh ? fh->i : NULL;
-	uint64_t unique = cfs_thread_unique(op.t);
-	bool direct;
+	struct cfs_write w = { .inode = i, .buf = buf, .size = size, .off = (uint64_t)off, .o_append = fi->flags & O_APPEND,
+			       .turn = { .unique = cfs_thread_unique(op.t), .ino = ino } };
 	int err = 0;
 	int64_t n;
 
 	if (!fh)
 		return;
-	direct = fh->flags & O_APPEND;
 	if ((uint64_t)off > CFS_FILE_SIZE_MAX || CFS_FILE_SIZE_MAX - (uint64_t)off < size) {
 		cfs_op_err(&op, EFBIG);
 		return;
 	}
 	cfs_kernel_has_pages(op.c, ino);
-	if (fi->kill_suidgid)
-		err = cfs_op_kill_priv(&op, ino);
-	n = err ? -err : append && is_appended(&op, i->data, buf, size) ? (int64_t)size : cfs_data_pass(i->data) ? cfs_pass_write(cfs_data_pass(i->data), buf, size, (uint64_t)off) :
-	    cfs_data_write(i->data, buf, size, (uint64_t)off,
-			   (append ? CFS_DATA_APPEND : fi->writepage ? CFS_DATA_MAPPED : 0) |
-				   (fh->io == CFS_IO_DIRECT && !fi->writepage ? CFS_DATA_DIRECT : 0));
+	w.how = fh->io == CFS_IO_DIRECT ? CFS_DATA_DIRECT : 0;
+	w.direct = !fi->writepage && (fh->io == CFS_IO_DIRECT || (fi->flags & O_DIRECT));
+	if (w.direct)
+		cfs_write_order_enter(op.c->write_order, &w.turn);
+	else
+		cfs_write_order_skip(op.c->write_order, w.turn.unique);
+	n = write_bytes(&op, fh, fi, &w);
+	if (w.direct)
+		cfs_write_order_leave(op.c->write_order, &w.turn);
 	if (n > 0 && !cfs_data_pass(i->data))
 		err = cfs_op_settle(&op, i->data);
 	/* the kernel sends an FSYNC after a synchronous write, but not after direct I/O */
@@ -750,32 +754,14 @@ void cfs_fuse_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size
 		fuse_reply_err(req, cfs_op_errno((int)n));
 	else
 		fuse_reply_write(req, (size_t)n);
-	if (append)
-		cfs_persist_append_done(op.c->persist, unique);
-	/* O_APPEND set later by fcntl(2): the kernel's page is where it thought the end was */
-	if (n > 0 && append && !direct)
+	if (w.how & CFS_DATA_APPEND)
+		cfs_persist_append_done(op.c->persist, w.turn.unique);
+	/* a buffered append: the kernel's page is where it thought the end was */
+	if (n > 0 && !w.direct && (w.how & (CFS_DATA_APPEND | CFS_DATA_AT_END)) == CFS_DATA_APPEND)
 		cfs_notify_pages_later(op.c, ino);
 }
 
 /* ---- space and ranges -------------------------------------------------------------------------------- */
-/* does this thread work as root? Nobody knows is no */
-static bool is_root(pid_t tid)
-{
-	unsigned fsuid = 1;
-	char text[64];
-
-	return cfs_proc_status((uint32_t)tid, "Uid:", text, sizeof(text)) &&
-	       sscanf(text, "%*u %*u %*u %u", &fsuid) == 1 && !fsuid;
-}
-
-/* does this change end the file's set-id bits and capabilities? Kernels with FUSE_ALLOW_IDMAP do not say whose it is */
-static bool ends_priv(fuse_req_t req)
-{
-	const struct fuse_ctx *ctx = fuse_req_ctx(req);
-
-	return ctx->uid == UINT32_MAX ? !is_root(ctx->pid) : ctx->uid != 0;
-}
-
 static int fallocate_call(struct cfs_op *op, struct cfs_data *d, const struct cfs_fallocate_req *body)
 {
 	struct cfs_attr_rep rep;
@@ -797,10 +783,11 @@ void cfs_fuse_fallocate(fuse_req_t req, fuse_ino_t ino, int mode, off_t off, off
 	struct cfs_op op = cfs_op_begin(req);
 	struct cfs_fh *fh = cfs_op_file(&op, fi);
 	struct cfs_data *d = fh ? fh->i->data : NULL;
+	bool unprivileged = fh && cfs_privs_caller_unprivileged(&op);
 	struct cfs_fallocate_req body = {
 		.ino = cfs_cpu_to_le64(ino), .off = cfs_cpu_to_le64((uint64_t)off), .len = cfs_cpu_to_le64((uint64_t)len),
 		.mode = cfs_cpu_to_le32((uint32_t)mode),
-		.flags = cfs_cpu_to_le32(ends_priv(req) ? CFS_SA_KILLPRIV : 0),
+		.flags = cfs_cpu_to_le32(unprivileged ? CFS_SA_KILLPRIV : 0),
 	};
 	int rc;
 
@@ -814,7 +801,9 @@ void cfs_fuse_fallocate(fuse_req_t req, fuse_ino_t ino, int mode, off_t off, off
 		cfs_op_err(&op, cfs_op_errno(cfs_pass_fallocate(cfs_data_pass(d), mode, (uint64_t)off, (uint64_t)len)));
 		return;
 	}
-	rc = cfs_data_flush(d);
+	rc = cfs_privs_clear(&op, ino, unprivileged);
+	if (!rc)
+		rc = cfs_data_flush(d);
 	if (!rc)
 		rc = fallocate_call(&op, d, &body);
 	/* where thousands of pieces were, a hole is left that reads as zeros, and they are freed first: then it can be reserved */
@@ -822,6 +811,8 @@ void cfs_fuse_fallocate(fuse_req_t req, fuse_ino_t ino, int mode, off_t off, off
 		body.mode = cfs_cpu_to_le32(FALLOC_FL_KEEP_SIZE);
 		rc = fallocate_call(&op, d, &body);
 	}
+	if (!rc && !(mode & FALLOC_FL_KEEP_SIZE))
+		cfs_append_extended(fh->i, (uint64_t)(off + len));
 	cfs_op_err(&op, cfs_op_errno(rc));
 }
 
@@ -831,11 +822,12 @@ void cfs_fuse_copy_file_range(fuse_req_t req, fuse_ino_t ino_in, off_t off_in, s
 	struct cfs_op op = cfs_op_begin(req);
 	struct cfs_fh *in = cfs_op_file(&op, fi_in), *out = in ? cfs_op_file(&op, fi_out) : NULL;
 	struct cfs_data *src = in ? in->i->data : NULL, *dst = out ? out->i->data : NULL;
+	bool unprivileged = out && cfs_privs_caller_unprivileged(&op);
 	struct cfs_copy_req body = {
 		.src = cfs_cpu_to_le64(ino_in), .src_off = cfs_cpu_to_le64((uint64_t)off_in),
 		.dst = cfs_cpu_to_le64(ino_out), .dst_off = cfs_cpu_to_le64((uint64_t)off_out),
 		.len = cfs_cpu_to_le64(len),
-		.flags = cfs_cpu_to_le32(ends_priv(req) ? CFS_COPY_KILLPRIV : 0),
+		.flags = cfs_cpu_to_le32(unprivileged ? CFS_COPY_KILLPRIV : 0),
 	};
 	struct cfs_copy_rep rep;
 	struct cfs_op_req r = { .opcode = CFS_OP_COPY, .mutating = true, .fixed = &body, .fixed_len = sizeof(body),
@@ -850,13 +842,16 @@ void cfs_fuse_copy_file_range(fuse_req_t req, fuse_ino_t ino_in, off_t off_in, s
 	if (!rc && (cfs_data_pass(src) || cfs_data_pass(dst)))
 		rc = -EOPNOTSUPP;	/* the server has none of it; the kernel copies by itself then */
 	if (!rc && len) {
-		rc = cfs_data_flush(src);
+		rc = cfs_privs_clear(&op, ino_out, unprivileged);
+		if (!rc)
+			rc = cfs_data_flush(src);
 		if (!rc && src != dst)
 			rc = cfs_data_flush(dst);
 		if (!rc)
 			rc = cfs_op_call_want(&op, &r, sizeof(rep));
 		if (!rc) {
 			copied = cfs_le64_to_cpu(rep.copied);
+			cfs_append_extended(out->i, copied ? (uint64_t)off_out + copied : 0);
 			cfs_data_changed(dst, (uint64_t)off_out, copied, &rep.attr);
 			cfs_client_note(op.c, CFS_BRK_ATTR, 0, ino_out, NULL, 0);
 			cfs_dcache_drop_attr(op.c->dcache, ino_out);

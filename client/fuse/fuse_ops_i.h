@@ -29,6 +29,7 @@ struct cfs_fh {
 	bool opened;			/* cfs_data_open() succeeded */
 	unsigned users;			/* atomic: the kernel, and cfs_op_file(); the last one closes */
 	uint32_t err_seen;		/* data.h: the last loss of written data that was reported here */
+	uint64_t privs_due_ns;		/* atomic: when privs.c may next fetch the attributes */
 	bool flocked;			/* atomic: it may hold a flock(2) lock */
 	bool closing;			/* counted in cfs_inode.closing, under its lock */
 	enum cfs_iomode io;		/* CLOSED: the kernel does not have it */

@@ -15,6 +15,9 @@
 struct cfs_fh;
 struct cfs_op;
 
+/* Whether a program of this mode runs as its owner or group. */
+bool cfs_privs_runs_setid(uint32_t mode);
+
 /* Whether the caller lacks CAP_FSETID, for the requests that do not say so. */
 bool cfs_privs_caller_unprivileged(const struct cfs_op *op);
 

@@ -20,6 +20,7 @@
 #include "client/fuse/orphans.h"
 #include "client/fuse/prefetch.h"
 #include "client/fuse/suspend.h"
+#include "client/fuse/write_order.h"
 #include "client/mount/gates.h"
 #include "client/mount/observe.h"
 #include "client/transport/opstat.h"
@@ -98,6 +99,8 @@ int cfs_client_create(const struct cfs_client_opts *o, struct cfs_client **ret_c
 	if (!rc)
 		rc = cfs_fhtab_create(&c->fhtab);
 	if (!rc)
+		rc = cfs_write_order_create(&c->write_order);
+	if (!rc)
 		rc = cfs_notify_create(c, &c->notify);
 	if (!rc)
 		rc = cfs_orphans_create(c, &c->orphans);
@@ -151,6 +154,7 @@ void cfs_client_destroy(struct cfs_client *c)
 	CFS_ASSERT(cfs_list_empty(&c->threads));
 	cfs_locallocks_destroy(c->locallocks);
 	cfs_orphans_destroy(c->orphans);
+	cfs_write_order_destroy(c->write_order);
 	cfs_fhtab_destroy(c->fhtab);
 	cfs_inodes_destroy(c->inodes);
 	cfs_opstat_destroy(c->opstat);

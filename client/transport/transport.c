@@ -14,6 +14,7 @@
 #include "client/core/persist.h"
 #include "client/fuse/fuse_fh.h"
 #include "client/fuse/locks.h"
+#include "client/fuse/write_order.h"
 #include "client/transport/serving.h"
 #include "client/transport/standin.h"
 #include "uapi/fuse_new.h"
@@ -74,6 +75,7 @@ struct cfs_transport {
 	unsigned n_workers, n_ended, readers, n_away, n_overflow;
 	size_t overflow_bytes;
 	uint64_t overflowed;
+	uint64_t newest;		/* the highest request number that a reader has begun to serve */
 	time_t last_end;
 	bool stop, gone;		/* gone: the kernel has ended the connection */
 	int end_fd;
@@ -241,10 +243,13 @@ bool cfs_transport_serve(struct cfs_client *c, struct cfs_chan *chan, char *byte
 	const struct fuse_in_header *in = (const void *)bytes;
 	struct fuse_buf buf = { .size = len, .mem = bytes };
 	uint32_t opcode = in->opcode;
+	uint64_t unique = in->unique;
 	bool forsaken;
 
 	if (opcode < CFS_FUSE_OPS_MAX)
 		cfs_count(c, fuse[opcode]);
+	if (opcode != FUSE_WRITE)
+		cfs_write_order_skip(c->write_order, unique);
 	t->chan = chan;
 	t->in = bytes;
 	t->in_len = len;
@@ -258,6 +263,7 @@ bool cfs_transport_serve(struct cfs_client *c, struct cfs_chan *chan, char *byte
 		take_interrupt(c, in, len);
 	else
 		fuse_session_process_buf(c->se, &buf);
+	cfs_write_order_skip(c->write_order, unique);
 	/* a stand-in may have answered, and the bytes are gone */
 	cfs_serving_done(t, 0, 0);
 	cfs_thread_answered(t);
@@ -390,9 +396,17 @@ bool cfs_transport_forsake(struct cfs_transport *tr)
 	return left;
 }
 
+/* The lock is held. An overtaken request is not queued, because an append may wait for it (write_order.h) */
+static bool may_add_worker(const struct cfs_transport *tr, const struct fuse_in_header *in)
+{
+	return !at_limit(tr) || (in->opcode == FUSE_WRITE && in->unique < tr->newest &&
+				 tr->n_workers - tr->n_ended < tr->workers_max + AWAY_MAX);
+}
+
 /* a request was read: serve it, or see that it is served. false: this worker is not needed any more */
 static bool handle(struct cfs_transport *tr, struct worker *w, char *bytes, size_t len)
 {
+	const struct fuse_in_header *in = (const void *)bytes;
 	bool stay = true, forsaken;
 	struct timespec ts;
 
@@ -401,14 +415,17 @@ static bool handle(struct cfs_transport *tr, struct worker *w, char *bytes, size
 		return true;
 	}
 	pthread_mutex_lock(&tr->lock);
-	if (tr->readers == 1 && (at_limit(tr) || worker_start(tr))) {
+	if (tr->readers == 1 && (!may_add_worker(tr, in) || worker_start(tr))) {
 		if (tr->n_workers - tr->n_ended > 1) {
+			if (in->opcode != FUSE_WRITE)
+				cfs_write_order_skip(tr->c->write_order, in->unique);
 			overflow(tr, w, bytes, len);
 			pthread_mutex_unlock(&tr->lock);
 			return true;
 		}
 	}
 	tr->readers--;
+	tr->newest = cfs_max(tr->newest, in->unique & ~CFS_UNIQUE_RESENT);
 	pthread_mutex_unlock(&tr->lock);
 	forsaken = cfs_transport_serve(tr->c, &w->chan->base, bytes, len);
 	pthread_mutex_lock(&tr->lock);
