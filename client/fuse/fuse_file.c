@@ -803,7 +803,7 @@ void cfs_fuse_fallocate(fuse_req_t req, fuse_ino_t ino, int mode, off_t off, off
 	}
 	rc = cfs_privs_clear(&op, ino, unprivileged);
 	if (!rc)
-		rc = cfs_data_flush(d);
+		rc = mode & FALLOC_FL_PUNCH_HOLE ? cfs_data_flush(d) : cfs_data_prepare_reservation(d, (uint64_t)(off + len));
 	if (!rc)
 		rc = fallocate_call(&op, d, &body);
 	/* where thousands of pieces were, a hole is left that reads as zeros, and they are freed first: then it can be reserved */
@@ -811,6 +811,9 @@ void cfs_fuse_fallocate(fuse_req_t req, fuse_ino_t ino, int mode, off_t off, off
 		body.mode = cfs_cpu_to_le32(FALLOC_FL_KEEP_SIZE);
 		rc = fallocate_call(&op, d, &body);
 	}
+	pthread_mutex_lock(&op.c->statfs_lock);
+	op.c->statfs_ns = 0;	/* df shows the reservation at once */
+	pthread_mutex_unlock(&op.c->statfs_lock);
 	if (!rc && !(mode & FALLOC_FL_KEEP_SIZE))
 		cfs_append_extended(fh->i, (uint64_t)(off + len));
 	cfs_op_err(&op, cfs_op_errno(rc));

@@ -16,6 +16,7 @@
 #include "client/bpf/bpf_maps.h"
 #include "client/core/client.h"
 #include "client/core/fhtab.h"
+#include "client/core/path.h"
 #include "client/core/persist.h"
 #include "client/data/data.h"
 #include "client/fuse/fuse_fh.h"
@@ -254,6 +255,7 @@ static int start_data(struct mounted *m)
 				     .dirty_bytes = m->o->dirty_bytes, .flush_ms = FLUSH_MS,
 				     .inodes = m->o->cache_entries / DATA_ENTRIES,
 				     .inval_pages = inval_pages, .ahead = ahead, .changing = changing, .arg = m->c,
+				     .path = cfs_client_path, .dirtied = cfs_client_path_written,
 				     .gates = m->persist ? NULL : &cfs_gates_ops,
 				     .appending = m->persist ? appending : NULL };
 	struct statvfs sv;

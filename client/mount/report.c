@@ -72,6 +72,10 @@ static json_t *data_state(struct cfs_client *c)
 	put(o, "written_net_bytes", st.bytes_written_net);
 	put(o, "flushes", st.flushes);
 	put(o, "writes_through", st.writes_through);
+	put(o, "writes_uncached", st.writes_uncached);
+	put(o, "files_recovered", st.files_recovered);
+	put(o, "files_lost", st.files_lost);
+	put(o, "cache_disk_bytes", st.cache_disk_bytes);
 	put(o, "commits", st.commits);
 	put(o, "commit_items", st.commit_items);
 	return o;
