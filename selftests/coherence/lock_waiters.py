@@ -1,4 +1,4 @@
-"""lock_waiters.py MOUNT OTHER_MOUNT COUNT: see lock_waiters.sh."""
+"""lock_waiters.py MOUNT OTHER_MOUNT COUNT [restarts]: see lock_waiters.sh."""
 import collections
 import os
 import signal
@@ -100,12 +100,26 @@ def last_close(mount, what):
     check(seen, 0, f"F_OFD_GETLK on {what} mount shows no lock after the last close")
 
 
-crowd("flock", HERE, EXCLUSIVE, "flock on one mount")
-crowd("posix", THERE, EXCLUSIVE, "POSIX lock held elsewhere")
-crowd("ofd", HERE, SHARED, "OFD readers with a recall", recall=True)
-distinct_ranges()
-upgrade_behind_identical_request()
-close_during_wait()
-last_close(HERE, "this")
-last_close(THERE, "another")
+def across_restarts():
+    holder = lock("posix", create(f"{THERE}/restarts"))
+    pids = blocked([waiter("posix", "restarts", start=i % DISTINCT, length=1) for i in range(COUNT)])
+    create("waiting")
+    wait_for(lambda: os.path.exists("restarted"))
+    check(sum(state_of(pid) == "Z" for pid in pids), 0, "waiters outlive their daemon and the server")
+    lock("posix", holder, UNLOCK)
+    check(outcomes(pids), {"ok": COUNT}, "and all get their locks")
+    check(is_locked(holder), False, "no lock is left behind")
+
+
+if sys.argv[4:]:
+    across_restarts()
+else:
+    crowd("flock", HERE, EXCLUSIVE, "flock on one mount")
+    crowd("posix", THERE, EXCLUSIVE, "POSIX lock held elsewhere")
+    crowd("ofd", HERE, SHARED, "OFD readers with a recall", recall=True)
+    distinct_ranges()
+    upgrade_behind_identical_request()
+    close_during_wait()
+    last_close(HERE, "this")
+    last_close(THERE, "another")
 done()

@@ -1,0 +1,119 @@
+"""lock_lost.py MOUNT OTHER_MOUNT DAEMON_PID [takeover]: see lock_lost.sh."""
+import os
+import signal
+import subprocess
+import sys
+import threading
+
+from locking import (EXCLUSIVE, KINDS, SHARED, UNLOCK, check, create, done, is_blocked_on, lock,
+                     outcome, reap, spawn, state_of, wait_for)
+
+HERE, THERE, PID, TAKEOVER = sys.argv[1], sys.argv[2], int(sys.argv[3]), len(sys.argv) > 4
+NEW = b"the new holder's data"
+WRITES = {
+    "write": lambda fd: os.pwrite(fd, b"stale", 0),
+    "shrink": lambda fd: os.ftruncate(fd, 1),
+    "extend": lambda fd: os.ftruncate(fd, 9999),
+    "fallocate": lambda fd: os.posix_fallocate(fd, 0, 9999),
+}
+OPERATIONS = WRITES | {
+    "read": lambda fd: os.pread(fd, 1, 0),
+    "fsync": os.fsync,
+    "copy into": lambda fd: os.copy_file_range(files["never locked"], fd, 3, 0, 0),
+    "copy from": lambda fd: os.copy_file_range(fd, files["never locked"], 3, 0, 0),
+}
+write = WRITES["write"]
+files = {}
+
+
+def path(name, mount=HERE):
+    return f"{mount}/{HERE} {name}"
+
+
+def prepare(name):
+    files[name] = fd = create(path(name))
+    os.write(fd, b"old")
+    os.fsync(fd)
+    return fd
+
+
+def start(function, fd):
+    """Starts function(fd) in a thread, which blocks. The returned function gives its outcome."""
+    result = []
+    thread = threading.Thread(target=lambda: result.append(outcome(function, fd)))
+    thread.start()
+    wait_for(lambda: result or is_blocked_on(thread.native_id, fd))
+    return lambda: thread.join() or result[0]
+
+
+def upgrade():
+    subprocess.run(["claudefs", "upgrade", HERE], check=True, stdout=subprocess.DEVNULL)
+
+
+def daemon():
+    if not TAKEOVER:
+        return PID
+    for pid in filter(str.isdigit, os.listdir("/proc")):
+        try:
+            with open(f"/proc/{pid}/status") as status:
+                if f"PPid:\t{PID}\n" in status.read() and state_of(pid) != "Z":
+                    return int(pid)
+        except (FileNotFoundError, ProcessLookupError):
+            pass
+    raise ProcessLookupError("the holder has no daemon")
+
+
+prepare("never locked")
+for kind in KINDS:
+    lock(kind, prepare(kind))
+    lock(kind, lock(kind, prepare(f"released {kind}"), EXCLUSIVE, 5, 5), UNLOCK, 5, 5)
+for name in WRITES:
+    lock("flock", prepare(name))
+lock("posix", lock("posix", prepare("partly released"), SHARED, 0, 9), UNLOCK, 0, 5)
+prepare("waited")
+blocker = lock("flock", create(path("waited")))
+granted = start(lambda fd: lock("flock", fd), files["waited"])
+os.close(blocker)
+granted()
+if TAKEOVER:
+    upgrade()
+    check([outcome(write, files[kind]) for kind in KINDS], ["ok"] * 3, "locks outlive a takeover")
+
+stopped = daemon()
+os.kill(stopped, signal.SIGSTOP)
+try:
+    wait_for(lambda: all(state_of(tid) == "T" for tid in os.listdir(f"/proc/{stopped}/task")))
+    pending = {name: start(function, files[name]) for name, function in WRITES.items()}
+    for name in (*KINDS, *WRITES):
+        fd = lock(name if name in KINDS else "flock", create(path(name, THERE)))
+        os.write(fd, NEW)
+        os.fsync(fd)
+        os.close(fd)
+finally:
+    os.kill(stopped, signal.SIGCONT)
+for name, result in pending.items():
+    check(result(), "EIO", f"{HERE}: a pending {name} fails")
+wait_for(lambda: outcome(os.mkdir, path("new session")) in ("ok", "EEXIST"))
+if TAKEOVER:
+    upgrade()
+
+for kind in KINDS:
+    check({name: outcome(function, files[kind]) for name, function in OPERATIONS.items()},
+          dict.fromkeys(OPERATIONS, "EIO"), f"{HERE}: I/O under a revoked {kind} lock fails")
+if not TAKEOVER:
+    check([outcome(write, create(path("posix"))), outcome(os.truncate, path("posix"), 0),
+           outcome(create, path("posix"), os.O_TRUNC)], ["EIO"] * 3,
+          f"{HERE}: a POSIX lock fences the whole process")
+check({os.pread(create(path(name, THERE)), 9999, 0) for name in (*KINDS, *WRITES)}, {NEW},
+      f"{HERE}: the new holder's data is intact")
+for name in ("waited", "partly released"):
+    check(outcome(write, files[name]), "EIO", f"{HERE}: {name}: the write fails")
+check(outcome(write, lock("posix", files["partly released"])), "EIO",
+      f"{HERE}: upgrading a revoked lock does not restore it")
+for name in ("never locked", *(f"released {kind}" for kind in KINDS)):
+    check(outcome(write, files[name]), "ok", f"{HERE}: {name}: the write succeeds")
+for kind in KINDS:
+    check(reap(spawn(lambda: write(create(path(kind))))), "ok", f"{HERE}: {kind}: other processes write")
+    check(outcome(write, lock(kind, lock(kind, files[kind], UNLOCK))), "ok",
+          f"{HERE}: {kind}: unlocking and locking again recovers")
+done()
