@@ -10,6 +10,7 @@
 #include "client/fuse/notify.h"
 
 #include "base/log.h"
+#include "client/fuse/privs.h"
 
 #include <linux/fuse.h>
 #include <sys/stat.h>
@@ -391,24 +392,6 @@ static void change_removed(struct cfs_client *c, const struct stat *st, uint32_t
 	cfs_removed_change(c, attr);
 }
 
-int cfs_op_kill_priv(struct cfs_op *op, uint64_t ino)
-{
-	struct stat none = { .st_mode = 0 };
-	struct found f = { .cached = false };
-	struct cfs_ttl ttl;
-	struct cfs_attr attr;
-	int err = cfs_op_getattr(op, ino, &attr);
-
-	if (err || !((cfs_le32_to_cpu(attr.mode) & 06000) || (cfs_le32_to_cpu(attr.flags) & CFS_IF_CAPS)))
-		return err;
-	err = set_rest(op, ino, &none, CFS_SA_KILLPRIV, &f);
-	if (err)
-		return err;
-	ttl = cfs_op_ttl(op->c);
-	cfs_op_changed_attr(op->c, &f.attr, f.valid, f.since, &ttl);
-	return 0;
-}
-
 static bool is_same(const struct cfs_attr *a, const struct stat *st, uint32_t valid)
 {
 	uint32_t mode = cfs_le32_to_cpu(a->mode);
@@ -472,15 +455,19 @@ void cfs_fuse_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_se
 		if (!fh)
 			return;
 	}
+	err = cfs_privs_setattr(&op, ino, to_set);
+	if (err) {
+		cfs_op_err(&op, err);
+		return;
+	}
 	if (!(to_set & FUSE_SET_ATTR_SIZE) && set_with_data(&op, ino, st, valid))
 		return;
 	if (to_set & FUSE_SET_ATTR_SIZE) {
 		cfs_busy_begin(c, ino);
 		cfs_busy_end_later(c, ino);
-		if (valid & CFS_SA_KILLPRIV)
-			err = cfs_op_kill_priv(&op, ino);
+		err = set_size(&op, ino, (uint64_t)st->st_size, fh, &f);
 		if (!err)
-			err = set_size(&op, ino, (uint64_t)st->st_size, fh, &f);
+			cfs_append_truncated(c, ino, (uint64_t)st->st_size);
 		valid &= ~(CFS_SA_KILLPRIV | CFS_SA_MTIME_NOW | CFS_SA_CTIME); /* these come with a new size */
 	}
 	if (!err && valid)
