@@ -4,7 +4,7 @@
 
 #include "client/data/data_i.h"
 
-enum { HOLD_MS = 250, DROP_MS = 100 };
+enum { HOLD_MS = 250, HOLD_ROUNDS = 16, DROP_MS = 100 };
 
 bool cfs_data_exclusive_size(struct cfs_data *d, uint64_t *ret_size)
 {
@@ -59,17 +59,19 @@ void cfs_data_placed(struct cfs_data *d, uint64_t kernel_off, uint64_t off, uint
 		drop_misplaced(d, kernel_off, kernel_off + size, how);
 }
 
+bool cfs_data_append_pending(const struct cfs_data *d)
+{
+	return d->append_until_ms && ms_until(d->append_until_ms) &&
+	       !(d->lowering && d->recall_round >= HOLD_ROUNDS);
+}
+
 void cfs_data_await_append(struct cfs_data *d)
 {
-	const uint64_t deadline_ms = cfs_data_now_ms() + HOLD_MS;
-	uint32_t left_ms;
+	const uint64_t deadline_ms = d->append_until_ms;
 
-	while ((left_ms = ms_until(cfs_min(deadline_ms, d->append_until_ms)))) {
-		d->recalling = false; /* writes wait while it is set */
+	while (cfs_data_append_pending(d) && ms_until(deadline_ms)) {
+		d->saving = false; /* writes wait while it is set */
 		pthread_cond_broadcast(&d->cond);
-		cfs_cond_wait_ms(&d->cond, &d->lock, left_ms);
-		while (d->recalling)
-			pthread_cond_wait(&d->cond, &d->lock);
-		d->recalling = true;
+		cfs_cond_wait_ms(&d->cond, &d->lock, ms_until(deadline_ms));
 	}
 }

@@ -17,13 +17,16 @@ enum {
 /* The size of a file under the exclusive lease. False without that lease. Sends no request. */
 bool cfs_data_exclusive_size(struct cfs_data *d, uint64_t *ret_size);
 
-/* The rest is for the data path, which holds d->lock. Both functions may drop it. */
+/* The rest is for the data path, which holds d->lock. Waiting drops it. */
 
 /* A write of @size bytes, which the kernel sent for @kernel_off, was placed at @off. */
 void cfs_data_placed(struct cfs_data *d, uint64_t kernel_off, uint64_t off, uint64_t size,
 		     unsigned how);
 
-/* Gives a split append up to 250 ms to finish before the recall that the caller has begun. */
+/* Whether the rest of a split append is expected. A recall admits it in its first 16 rounds. */
+bool cfs_data_append_pending(const struct cfs_data *d);
+
+/* One round of a recall waits up to 250 ms for it. */
 void cfs_data_await_append(struct cfs_data *d);
 
 #endif

@@ -128,6 +128,7 @@ static bool recall_excl(struct cfs_data *d, unsigned to)
 			cfs_data_inval_now(d, off, end);
 			pthread_mutex_lock(&d->lock);
 		}
+		cfs_data_await_append(d);
 		d->saving = to == CFS_LEASE_NONE || d->recall_round >= SAVE_ROUNDS;
 		pthread_mutex_unlock(&d->lock);
 		rc = cfs_data_flush_inode(d, true);
@@ -146,7 +147,7 @@ static bool recall_excl(struct cfs_data *d, unsigned to)
 			pause_ms = cfs_min(pause_ms * 2, 1000u);
 			continue;
 		}
-		if (cfs_data_is_dirty(d))
+		if (cfs_data_is_dirty(d) || cfs_data_append_pending(d))
 			continue;
 		if (to == CFS_LEASE_SHARED || !d->served.n)
 			return true;
@@ -249,7 +250,6 @@ bool cfs_data_break(struct cfs_client *c, uint64_t ino, unsigned to_mode)
 	start = cfs_data_now_ms();
 	while ((passed = cfs_data_now_ms() - start) < (limit = late_ms(d)))
 		cfs_cond_wait_ms(&d->cond, &d->lock, (uint32_t)(limit - passed));
-	cfs_data_await_append(d);
 	d->break_seq++;
 	if (d->lease > to_mode)
 		lower(d, to_mode);

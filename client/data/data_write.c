@@ -163,9 +163,9 @@ again:
 		through = d->lease == CFS_LEASE_EXCL;	/* else this one needs it */
 		goto again;
 	}
-	rc = cfs_data_want(d, CFS_LEASE_EXCL, append ? 0 : off, append ? UINT64_MAX : off + size,
-			   (holds ? CFS_WANT_IO : 0) | (through ? CFS_WANT_THROUGH : 0) |
-			   (append || how & CFS_DATA_MAPPED ? 0 : CFS_WANT_PART), NULL);
+	rc = cfs_data_want(d, CFS_LEASE_EXCL, kernel_off, kernel_off + size,
+			   (holds || cfs_data_append_pending(d) ? CFS_WANT_IO : 0) | (through ? CFS_WANT_THROUGH : 0) |
+			   (how & CFS_DATA_MAPPED ? 0 : CFS_WANT_PART), NULL);
 	if (rc == CFS_DATA_CONTENDED)
 		goto again;
 	if (!rc && cfs_call_fenced(d->g->c, d->ino))
