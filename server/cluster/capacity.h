@@ -7,8 +7,12 @@
 
 struct cfs_node;
 
-/* Bytes that fit, given each server's free bytes; replicas <= n. Reorders the array. */
-uint64_t cfs_capacity(uint64_t *free_bytes, uint32_t n, uint32_t replicas);
+/**
+ * cfs_capacity() - bytes that fit if writers spread them over all groups that still have space.
+ * @free_bytes: of each server, at most CFS_MEMBERS_LISTED_MAX; consumed
+ * @groups: for each placement group, a bit mask of the servers that hold a replica
+ */
+uint64_t cfs_capacity(uint64_t *free_bytes, const uint16_t *groups, uint32_t n_groups);
 
 /* The same from the servers' last reports; UINT64_MAX if they set no bound. */
 uint64_t cfs_node_capacity(const struct cfs_node *n);

@@ -285,6 +285,7 @@ static void note_map(struct cfs_shard *s)
 		return;
 	memcpy(&map, s->cb_out, sizeof(map));
 	s->map_epoch = cfs_le64_to_cpu(map.epoch);
+	s->space.replicas = cfs_max(cfs_le32_to_cpu(map.replicas), 1u);
 	s->space.remote = false;
 	for (size_t i = 1; i < cfs_le32_to_cpu(map.n_targets) && i < (len - sizeof(map)) / sizeof(*targets); i++)
 		s->space.remote |= strncmp(targets[i].addr, targets[0].addr, sizeof(targets->addr)) != 0;

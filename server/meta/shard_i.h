@@ -201,6 +201,7 @@ struct shard_space {
 	uint64_t window_ns;
 	uint64_t recall_until_ns;
 	uint64_t freed_ns;	/* when dead objects were last deleted */
+	uint32_t replicas;
 	bool remote;		/* other servers have targets, so space_free lags */
 };
 

@@ -16,7 +16,7 @@
 #define SHARE_MAX (128 * CFS_MIB) /* of one session's unused grant */
 #define SHARE_MIN (256ull << 10) /* below this, writers ask for each write */
 #define SHARE_DIVISOR 4u /* all unused grants together take this part of the pool */
-#define GRANT_MAX (1ull << 46) /* of one session; keeps the sum from overflowing */
+#define GRANT_MAX (1ull << 43) /* of one session; keeps the sum from overflowing */
 #define REPORT_LAG_NS (1250 * CFS_NSEC_PER_MSEC) /* other servers report once a second */
 #define RECALL_NS CFS_NSEC_PER_SEC /* shares stay 0 for this long after a shortage */
 
@@ -58,9 +58,19 @@ static uint64_t promised(const struct cfs_shard *s)
 	return s->space.granted + s->space.reserving;
 }
 
+/*
+ * What data can cost the pool: objects may fill only half of a small segment, and all replicas may
+ * go to the fullest servers. This limits dirty data on a nearly full cluster, not its capacity.
+ */
+static uint64_t worst_case(const struct cfs_shard *s, uint64_t bytes)
+{
+	return bytes * 2 * (s->space.remote ? s->space.replicas : 1);
+}
+
 static uint64_t available(const struct cfs_shard *s)
 {
-	return minus(space_pool(s), promised(s) + s->space.unseen);
+	return minus(space_pool(s),
+		     s->space.reserving + worst_case(s, s->space.granted + s->space.unseen));
 }
 
 /* Is `need` available? The cached sample of free space may say yes, only a new one no. */
@@ -100,7 +110,8 @@ void space_set_grant(struct cfs_shard *s, struct shard_sess *sess, uint64_t byte
 
 static uint64_t share(const struct cfs_shard *s)
 {
-	uint64_t bytes = cfs_min(space_pool(s) / SHARE_DIVISOR / s->sessions.n, SHARE_MAX);
+	uint64_t bytes =
+		cfs_min(space_pool(s) / worst_case(s, SHARE_DIVISOR) / s->sessions.n, SHARE_MAX);
 
 	return bytes < SHARE_MIN || s->now_ns < s->space.recall_until_ns ? 0 : bytes;
 }
@@ -109,19 +120,21 @@ struct cfs_grant_rep space_grant(struct cfs_shard *s, struct shard_sess *sess,
 				 const struct cfs_grant_req *req)
 {
 	uint64_t unused = cfs_min(cfs_le64_to_cpu(req->unused), GRANT_MAX), more = 0;
-	uint64_t need = minus(cfs_le64_to_cpu(req->need), unused);
+	uint64_t need = minus(cfs_min(cfs_le64_to_cpu(req->need), GRANT_MAX), unused);
 	enum cfs_grant_verdict verdict = CFS_GRANT_OK;
 
 	space_set_grant(s, sess, cfs_min(cfs_le64_to_cpu(req->used), GRANT_MAX) + unused);
 	if (s->grace) /* not every grant of the previous leader is known yet */
 		verdict = CFS_GRANT_LATER;
-	else if (!have(s, need))
-		verdict = worth_waiting(s, sess, space_pool(s) >= need + unused) ? CFS_GRANT_LATER :
-										   CFS_GRANT_FULL;
+	else if (!have(s, worst_case(s, need)))
+		verdict = worth_waiting(s, sess, space_pool(s) >= worst_case(s, need + unused)) ?
+				  CFS_GRANT_LATER :
+				  CFS_GRANT_FULL;
 	else if (need)
 		sess->space_wait = (struct cfs_patience){ 0 };
 	if (!s->grace)
-		more = cfs_min(cfs_max(need, minus(share(s), unused)), available(s));
+		more = cfs_min(cfs_max(need, minus(share(s), unused)),
+			       available(s) / worst_case(s, 1));
 	space_set_grant(s, sess, sess->granted + more);
 	return (struct cfs_grant_rep){ .more = cfs_cpu_to_le64(more),
 				       .share = cfs_cpu_to_le64(share(s)),

@@ -128,6 +128,9 @@ static void test_golden(void **state)
 	struct cfs_lock_req lock = { .ino = cfs_cpu_to_le64(11), .owner = cfs_cpu_to_le64(0xfeedbeef), .start = cfs_cpu_to_le64(16),
 				     .end = cfs_cpu_to_le64(31), .pid = cfs_cpu_to_le32(4711), .space = CFS_LOCK_POSIX,
 				     .kind = CFS_LOCK_WRITE };
+	struct cfs_grant_req grant = { .used = cfs_cpu_to_le64(1), .unused = cfs_cpu_to_le64(2), .need = cfs_cpu_to_le64(3) };
+	struct cfs_grant_rep granted = { .more = cfs_cpu_to_le64(4), .share = cfs_cpu_to_le64(5), .verdict = cfs_cpu_to_le32(CFS_GRANT_FULL) };
+	struct cfs_commit_writeback writeback = { .ctime = { cfs_cpu_to_le64(6), cfs_cpu_to_le32(7), 0 }, .change = cfs_cpu_to_le64(8) };
 	struct cfs_lock_rep leased = { .leased = cfs_cpu_to_le32(1) };
 	const char *why;
 
@@ -215,6 +218,13 @@ static void test_golden(void **state)
 	cfs_put_struct(&b, &leased);
 	assert_int_equal(cfs_builder_ok(&b), 0);
 	golden("wire-lock-lease", buf, b.len);
+
+	/* a space grant's request and reply, and the trailer of a write-back */
+	cfs_builder_init(&b, buf, sizeof(buf));
+	cfs_put_struct(&b, &grant);
+	cfs_put_struct(&b, &granted);
+	cfs_put_struct(&b, &writeback);
+	golden("wire-writeback", buf, b.len);
 }
 
 /* ---- headers ------------------------------------------------------------------------------------- */
