@@ -3,13 +3,16 @@
  * model.c - random operations on one or two mounts and, each one, on a plain directory, the oracle;
  * results, error codes, attributes, listings and contents must be the same.
  *
- *	model [--seed N] [--ops N] [--procs N] [--noise N] --dirs A [B] --oracle DIR
+ *	model [--seed N] [--ops N] [--procs N] [--noise N] [--attrs] --dirs A [B] --oracle DIR
  *
  * Operations follow from the seed alone, never from results, so any subset of them can be run again. Several
  * processes work in lock-step (one operation at a time, the odd ones on B), so the oracle stays exact; `noise`
  * processes do other things beside in directories that nobody compares. On a mismatch the program looks for a
  * smaller set of operations that still fails, for at most SHRINK_SECONDS, and prints it.
+ *
+ * --attrs also compares which times each operation changes, and st_blocks; the oracle must be ext4.
  */
+#include "model_attrs.h"
 #include "prog.h"
 
 #include <getopt.h>
@@ -60,6 +63,7 @@ struct result {
 	int err;
 	uint64_t digest;	/* of the bytes or attributes it returned */
 	char text[96];		/* the same for people */
+	char changes[96];	/* --attrs: see describe_changes() */
 };
 
 static struct op ops[OPS_MAX];
@@ -67,6 +71,7 @@ static char world[2][2048], oracle_dir[2048];	/* where this run works */
 static const char *base[2], *oracle_base;
 static unsigned n_mounts, n_procs = 1, n_noise, n_ops = 1500, n_worked;
 static uint64_t seed = 1;
+static bool compare_attrs;
 static char message[8192];			/* of a mismatch, shared with the workers' parent */
 
 /* ---- operations out of a seed --------------------------------------------------------------------- */
@@ -433,8 +438,34 @@ static long long act(struct side *s, const struct op *op, struct result *r)
 	return 0;
 }
 
+static struct watched watch_all(const struct side *s, const struct op *op)
+{
+	bool oracle = s->root == oracle_dir;
+	struct watched w = { 0 };
+
+	watch_path(&w, s->root, op->path, true, oracle);
+	watch_path(&w, s->root, op->path2, false, oracle);
+	for (unsigned i = 0; i < SLOTS; i++)
+		watch_file(&w, s->fd[i], "", 0, oracle);
+	return w;
+}
+
+static void note_changes(const struct side *s, const struct op *op, const struct watched *before, struct result *r)
+{
+	struct watched after = watch_all(s, op);
+
+	/* a failed rename changes nothing, though ext4 stamps the directory when it undoes a whiteout */
+	if (op->kind == RENAME && r->rc < 0 && s->root == oracle_dir)
+		after = *before;
+	describe_changes(before, &after, op->kind != COPY, r->changes, sizeof(r->changes));
+	/* a copy that shares extents keeps holes, which ext4 fills: make both sides equal again */
+	if (op->kind == COPY && r->rc > 0 && fallocate(s->fd[op->slot2], 0, op->b, r->rc))
+		die("fallocate: %s", strerror(errno));
+}
+
 static struct result perform(struct side *s, const struct op *op)
 {
+	struct watched before = compare_attrs ? watch_all(s, op) : (struct watched){ 0 };
 	struct result r = { 0 };
 
 	if (op->uid) {
@@ -448,6 +479,8 @@ static struct result perform(struct side *s, const struct op *op)
 		setfsuid(0);
 		setfsgid(0);
 	}
+	if (compare_attrs)
+		note_changes(s, op, &before, &r);
 	return r;
 }
 
@@ -594,12 +627,13 @@ static bool op_matches(struct side *mine, struct side *theirs, unsigned i, unsig
 	struct result a = perform(mine, &ops[i]), b = perform(theirs, &ops[i]);
 
 	*ret_worked = b.rc >= 0;
-	if (a.rc == b.rc && canonical(a.err) == canonical(b.err) && a.digest == b.digest)
+	if (a.rc == b.rc && canonical(a.err) == canonical(b.err) && a.digest == b.digest && !strcmp(a.changes, b.changes))
 		return true;
 	snprintf(message, sizeof(message),
-		 "operation %u (%s %s %s, process %u): mount gave %lld (%s) %016llx %s\n#   the oracle gave %lld (%s) %016llx %s",
+		 "operation %u (%s %s %s, process %u): mount gave %lld (%s) %016llx %s%s\n#   the oracle gave %lld (%s) %016llx %s%s",
 		 i, kind_name[ops[i].kind], ops[i].path, ops[i].path2, proc, a.rc, strerror(a.err),
-		 (unsigned long long)a.digest, a.text, b.rc, strerror(b.err), (unsigned long long)b.digest, b.text);
+		 (unsigned long long)a.digest, a.text, a.changes, b.rc, strerror(b.err), (unsigned long long)b.digest, b.text,
+		 b.changes);
 	return false;
 }
 
@@ -802,7 +836,8 @@ int main(int argc, char **argv)
 	static const struct option opts[] = {
 		{ "seed", required_argument, NULL, 's' }, { "ops", required_argument, NULL, 'o' },
 		{ "procs", required_argument, NULL, 'p' }, { "noise", required_argument, NULL, 'n' },
-		{ "dirs", required_argument, NULL, 'd' }, { "oracle", required_argument, NULL, 'O' }, { 0 },
+		{ "dirs", required_argument, NULL, 'd' }, { "oracle", required_argument, NULL, 'O' },
+		{ "attrs", no_argument, NULL, 'a' }, { 0 },
 	};
 	static bool use[OPS_MAX];
 	pid_t noisy[PROCS_MAX];
@@ -817,6 +852,7 @@ int main(int argc, char **argv)
 		case 'o': n_ops = (unsigned)atoi(optarg); break;
 		case 'p': n_procs = (unsigned)atoi(optarg); break;
 		case 'n': n_noise = (unsigned)atoi(optarg); break;
+		case 'a': compare_attrs = true; break;
 		case 'O': oracle_base = optarg; break;
 		case 'd':
 			base[n_mounts++] = optarg;
@@ -828,7 +864,7 @@ int main(int argc, char **argv)
 	}
 	if (!n_mounts || n_mounts > 2 || !oracle_base || n_ops < 1 || n_ops > OPS_MAX || n_procs < 1 ||
 	    n_procs > PROCS_MAX || n_noise > PROCS_MAX) {
-		fprintf(stderr, "usage: model [--seed N] [--ops N] [--procs N] [--noise N] --dirs A [B] --oracle DIR\n");
+		fprintf(stderr, "usage: model [--seed N] [--ops N] [--procs N] [--noise N] [--attrs] --dirs A [B] --oracle DIR\n");
 		return 2;
 	}
 	puts("1..1");
