@@ -448,6 +448,8 @@ static struct cfs_data_inval *lose_one(struct cfs_data *d)
 	struct cfs_data_inval *iv;
 
 	pthread_mutex_lock(&d->lock);
+	if (d->lease != CFS_LEASE_NONE && d->pages == CFS_PAGES_CURRENT)
+		d->pages = CFS_PAGES_LAPSED;
 	if (d->lease != CFS_LEASE_NONE || d->opening || cfs_data_is_dirty(d) || d->flushing)
 		cfs_data_strand(d);
 	if (d->stranded) {
@@ -516,13 +518,18 @@ void cfs_data_lease_lost(struct cfs_client *c, uint64_t ino)
 
 void cfs_data_forget(struct cfs_data *d)
 {
+	bool listed;
+
 	pthread_mutex_lock(&d->lock);
 	d->gone = true;
 	d->kept = false;
 	d->err_told = true;
 	cfs_data_unstrand(d);
 	cfs_data_lose(d, 0);
+	listed = cfs_data_unlist(d);	/* else memory would grow with the rate of deletions */
 	pthread_mutex_unlock(&d->lock);
+	if (listed)
+		cfs_data_put(d);
 }
 
 void cfs_data_leases(struct cfs_client *c, void (*cb)(void *arg, uint64_t ino, unsigned mode, bool open), void *arg)

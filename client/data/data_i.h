@@ -102,6 +102,13 @@ struct cfs_data_old {
 	struct cfs_extcache ext;	/* of what; known there */
 };
 
+/* the kernel's pages between an eviction and their invalidation, which writes back mapped ones */
+enum cfs_data_pages {
+	CFS_PAGES_CURRENT,
+	CFS_PAGES_LAPSED,		/* no lease covers them */
+	CFS_PAGES_OUTDATED,		/* and another client has changed the file */
+};
+
 struct cfs_data {
 	struct cfs_data_ctx *g;
 	uint64_t ino;
@@ -189,6 +196,7 @@ struct cfs_data {
 	bool evict_inline;		/* the next write-back turns inline data into an extent */
 	/* data_recover.c; size and times keep their meaning while stranded */
 	bool stranded, stranded_kill;
+	enum cfs_data_pages pages;
 	struct cfs_rangeset stranded_dirty;
 	struct cfs_time sent_ctime;	/* of the last COMMIT */
 	uint64_t lost_bytes;		/* by the last loss */
@@ -417,6 +425,7 @@ void cfs_data_fetch(struct cfs_data_ctx *g, uint64_t ino, struct cfs_data_fetch 
 
 /* data_write.c */
 void cfs_data_mark_dirty(struct cfs_data *d);		/* onto the dirty list; d->lock held */
+bool cfs_data_unlist(struct cfs_data *d);		/* off it; true: the caller has its reference */
 void cfs_data_due_now(struct cfs_data *d);		/* to its head; d->lock held */
 void cfs_data_stamp(struct cfs_data *d, struct cfs_time now);	/* advance ctime; d->lock held */
 void cfs_data_kick(struct cfs_data_ctx *g);

@@ -251,7 +251,7 @@ static int ask(struct cfs_data *d, bool open, unsigned mode, uint64_t off, unsig
 	/* a lost session has taken our lease along, and a new one may give another */
 	for (unsigned tries = 0; tries < SESSION_TRIES; tries++) {
 		rc = cfs_call(d->g->c, &call);
-		if (rc != CFS_E_BADSESSION)
+		if (rc != CFS_E_BADSESSION || cfs_client_await_session(d->g->c))
 			break;
 	}
 	if (!rc)
@@ -298,6 +298,8 @@ static int open_request(struct cfs_data *d, unsigned mode, uint64_t off, unsigne
 	d->lost_grants = 0;
 	if (d->stranded && granted != CFS_LEASE_EXCL)
 		return CFS_DATA_UNLEASED;
+	if (d->pages == CFS_PAGES_LAPSED && !cfs_data_unchanged(d, &b->rep.attr))
+		d->pages = CFS_PAGES_OUTDATED;
 	if (d->stranded && cfs_data_unchanged(d, &b->rep.attr)) {
 		cfs_data_reinstate(d, &b->rep.attr);
 		content_seq = d->content_seq;

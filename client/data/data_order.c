@@ -48,8 +48,10 @@ void cfs_data_drop_end(struct cfs_data *d)
 {
 	pthread_mutex_lock(&d->lock);
 	CFS_ASSERT(d->n_dropping > 0);
-	if (!--d->n_dropping)
+	if (!--d->n_dropping) {
 		cfs_rangeset_clear(&d->dropping);
+		d->pages = CFS_PAGES_CURRENT;
+	}
 	pthread_mutex_unlock(&d->lock);
 }
 

@@ -11,6 +11,7 @@
  */
 #include "client/data/data_i.h"
 
+#include "base/escape.h"
 #include "base/log.h"
 #include "client/data/recovery_dir.h"
 
@@ -19,6 +20,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#define LOGGED_NAME_MAX 512u
 #define SESSION_TRIES 3u
 
 void cfs_data_path(const struct cfs_data *d, char *buf, size_t size)
@@ -65,20 +67,21 @@ void cfs_data_unstrand(struct cfs_data *d)
 
 static void save_stranded(struct cfs_data *d, const char *why)
 {
-	char path[PATH_MAX], entry[CFS_RECOVERY_NAME_MAX];
+	char path[PATH_MAX], name[LOGGED_NAME_MAX], entry[CFS_RECOVERY_NAME_MAX];
 	uint64_t bytes = d->stranded_dirty.bytes;
 	int rc = 0;
 
 	cfs_data_path(d, path, sizeof(path));
 	if (bytes)
 		rc = cfs_recovery_save(&d->g->store, &d->cf, &d->stranded_dirty, path, entry);
+	cfs_escape(path, name, sizeof(name));
 	if (!bytes)
-		cfs_err("%s: its size and times were not written back: %s", path, why);
+		cfs_err("%s: its size and times were not written back: %s", name, why);
 	else if (rc)
 		cfs_err("%s: %" PRIu64 " bytes were not written back: %s; saving them failed: %s",
-			path, bytes, why, strerror(-rc));
+			name, bytes, why, strerror(-rc));
 	else
-		cfs_err("%s: %" PRIu64 " bytes were not written back: %s; they are in %s/%s", path,
+		cfs_err("%s: %" PRIu64 " bytes were not written back: %s; they are in %s/%s", name,
 			bytes, why, d->g->cachedir, entry);
 }
 

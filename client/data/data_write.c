@@ -47,6 +47,22 @@ void cfs_data_mark_dirty(struct cfs_data *d)
 		g->p.dirtied(g->c, d->ino);
 }
 
+bool cfs_data_unlist(struct cfs_data *d)
+{
+	struct cfs_data_ctx *g = d->g;
+	bool listed;
+
+	pthread_mutex_lock(&g->list_lock);
+	listed = d->on_dirty_list;
+	if (listed) {
+		cfs_list_del(&d->dirty_link);
+		d->on_dirty_list = false;
+		g->n_dirty--;
+	}
+	pthread_mutex_unlock(&g->list_lock);
+	return listed;
+}
+
 bool cfs_data_is_stream(const struct cfs_data *d)
 {
 	return d->dirty.bytes >= cfs_min(CFS_DATA_STREAM_MIN, d->g->p.dirty_bytes / 2) &&
@@ -170,6 +186,11 @@ again:
 		goto again;
 	if (!rc && cfs_call_fenced(d->g->c, d->ino))
 		rc = -EIO;
+	if (!rc && how & CFS_DATA_MAPPED && d->pages == CFS_PAGES_OUTDATED) {
+		rc = -EIO;
+		cfs_err("inode %" PRIx64 ": a mapped page was not written back: the file changed while this client was evicted", d->ino);
+		cfs_data_note_loss(d, rc, size);
+	}
 	if (rc)
 		goto out;
 	cfs_data_gate_take(d);

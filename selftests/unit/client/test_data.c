@@ -1284,6 +1284,50 @@ static void test_nospace(void **state)
 	cfs_data_put(d);
 }
 
+/* without a grant write(2) fails; a mapped page cannot be refused, so close(2) writes it back */
+static void test_no_grant(void **state)
+{
+	struct cfs_data *d = fake_get(0, 1);
+
+	(void)state;
+	fake.no_grant = true;
+	assert_int_equal(cfs_data_write(d, "refused", 7, 0, 0), -ENOSPC);
+	assert_false(cfs_data_unsaved(d));
+	fake.commit_status = ENOSPC;
+	assert_int_equal(cfs_data_write(d, "mapped", 6, 0, CFS_DATA_MAPPED), 6);
+	assert_int_equal(cfs_data_error(d, 0), -ENOSPC);
+	fake.commit_status = 0;
+	assert_int_equal(cfs_data_error(d, 0), 0);
+	assert_int_equal(fake_file(1)->size, 6);
+	cfs_data_put(d);
+}
+
+static void evict_now(void)
+{
+	struct cfs_data *d = fake_get(0, 1);
+
+	pthread_mutex_lock(&d->lock);
+	cfs_data_strand(d);
+	pthread_mutex_unlock(&d->lock);
+	fake_file(1)->lease[0] = 0;
+	cfs_data_put(d);
+}
+
+/* an eviction in the middle of a write-back loses nothing, and fsync succeeds */
+static void test_evicted_in_flight(void **state)
+{
+	struct cfs_data *d = fake_get(0, 1);
+
+	(void)state;
+	must_write(d, "in flight", 9, 100000);
+	fake.on_obj_write = evict_now;
+	assert_int_equal(cfs_data_fsync(d), 0);
+	assert_null(fake.on_obj_write);
+	fake_recall(0, 1, CFS_LEASE_NONE);
+	must_read(d, "in flight", 9, 100000);
+	cfs_data_put(d);
+}
+
 static void test_session_lost(void **state)
 {
 	struct cfs_data *d = fake_get(0, 1), *clean = fake_get(0, 2);
@@ -1608,7 +1652,9 @@ int main(void)
 		T(test_recalled_while_blocked), T(test_recalled_at_end),
 		T(test_grant_and_break),
 		T(test_idle_and_reclaim), T(test_asked), T(test_idle_by_mode), T(test_crowded), T(test_truncate_local), T(test_begun_in_vain),
-		T(test_killed_waiting), T(test_killed), T(test_times), T(test_nospace), T(test_session_lost),
+		T(test_killed_waiting), T(test_killed), T(test_times), T(test_nospace), T(test_no_grant),
+		T(test_evicted_in_flight),
+		T(test_session_lost),
 		T(test_lost_reports),
 		T(test_deleted), T(test_limits), T(test_stream), T(test_stream_extended), T(test_long), T(test_part_refused), T(test_background), T(test_random), T(test_random_far),
 		T(test_random_faults),

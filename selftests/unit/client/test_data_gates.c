@@ -457,8 +457,6 @@ static void test_turns(void **state)
 	}
 	while (!all_turns())	/* starvation shows as the timeout of the case */
 		usleep(10000);
-	if (!all_turns())
-		FAKE_FATAL("%llu of %u writes got through", (unsigned long long)n_writes, CLIENTS * TURNS);
 	for (unsigned c = 0; c < CLIENTS; c++)
 		pthread_join(t[c], NULL);
 	fake.read_ms = 0;

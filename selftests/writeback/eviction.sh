@@ -1,0 +1,91 @@
+#!/bin/bash
+# A mount is evicted while it has dirty data. Files that nobody changed are written back. For the
+# others the next fsync fails, the other mount's data stays, and the bytes are kept with their path.
+# lane: gate
+# parallel: yes
+# timeout: 200
+# shellcheck source=selftests/lib/tap.sh
+. "$T_TOP/selftests/lib/tap.sh"
+# shellcheck source=selftests/lib/cluster.sh
+. "$T_TOP/selftests/lib/cluster.sh"
+# shellcheck source=selftests/writeback/lib.sh
+. "$T_TOP/selftests/writeback/lib.sh"
+
+cluster_real || skip_all "there is no client to evict"
+LEASE_MS=3000 cluster_start
+cluster_mount a
+cluster_mount b
+head -c 1000000 /dev/urandom >payload
+mkdir a/dir
+echo 0123456789 >a/patched
+files=(fsynced untouched renamed 'dir/in conflict' deleted)
+# One process writes and stops the client, so that the write-back timer does not come first.
+python3 - "$(cluster_pid a)" "${files[@]}" <<'END'
+import os, signal, sys
+data = open("payload", "rb").read()
+small = os.open("a/patched", os.O_WRONLY)
+os.fsync(small)
+fds = [os.open("a/" + name, os.O_WRONLY | os.O_CREAT) for name in sys.argv[2:]]
+os.pwrite(small, b"xx", 3)
+for fd in fds:
+    os.write(fd, data)
+for fd in fds + [small]:
+    os.close(fd)
+os.kill(int(sys.argv[1]), signal.SIGSTOP)
+END
+echo theirs >'b/dir/in conflict' # waits for the eviction
+mv b/renamed b/moved
+rm b/deleted
+is "$(wc -c <b/untouched)" 0 "the data was dirty at the eviction"
+kill -CONT "$(cluster_pid a)"
+
+try "fsync of an unchanged file through a new descriptor succeeds" sync a/fsynced
+try "and has stored the data" cmp payload b/fsynced
+try "a file that nobody opens is written back" wait_for 60 cmp -s payload b/untouched
+try "a rename is no conflict" wait_for 60 cmp -s payload b/moved
+is "$(cat a/patched b/patched | xargs)" "012xx56789 012xx56789" "dirty bytes merge with inline data"
+
+is "$(cat 'a/dir/in conflict' 2>/dev/null)" theirs "after a conflict the other mount's data stays"
+try "only the first close reports the loss" cat 'a/dir/in conflict'
+like "$(sync 'a/dir/in conflict' 2>&1)" "Input/output error" "the next fsync reports it"
+try "once" sync 'a/dir/in conflict'
+both_lost() { [ "$(counter a files_lost)" = 2 ]; }
+try "status counts both losses" wait_for 60 both_lost
+for name in 'dir/in conflict' deleted; do
+	entry=$(dirname "$(grep -lx "$name" cache-a/recovered/*/path)")
+	try "the bytes of '$name' are kept with its path" cmp payload "$entry/data"
+	is "$(cat "$entry/ranges")" "0 1000000" "and their range"
+done
+
+try "open files: a writer continues, and mapped pages overwrite no newer data" python3 - "$(cluster_pid a)" <<'END'
+import errno, mmap, os, signal, sys
+def mapped(name):
+    fd = os.open("a/" + name, os.O_RDWR | os.O_CREAT)
+    os.write(fd, b"....")
+    os.fsync(fd)
+    m = mmap.mmap(fd, 4)
+    m[:] = b"mine"
+    return m
+kept, refused = mapped("kept"), mapped("refused")
+log = os.open("a/log", os.O_WRONLY | os.O_CREAT)
+os.write(log, b"before ")
+os.kill(int(sys.argv[1]), signal.SIGSTOP)
+try:
+    with open("b/refused", "r+b") as f:
+        f.write(b"your")
+finally:
+    os.kill(int(sys.argv[1]), signal.SIGCONT)
+os.write(log, b"after")
+os.fsync(log)
+kept.flush()
+try:
+    refused.flush()
+    sys.exit("msync reported no error")
+except OSError as e:
+    assert e.errno == errno.EIO, e
+got = [open("b/" + name).read() for name in ("log", "kept", "refused")]
+assert got == ["before after", "mine", "your"], got
+END
+cluster_kill9 a
+cluster_end
+done_testing
