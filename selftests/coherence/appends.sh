@@ -1,0 +1,16 @@
+#!/bin/bash
+# Appends from two mounts by AIO, RWF_APPEND and long vectors: see progs/appends.c.
+# lane: gate
+# parallel: yes
+# tiers: yes
+# shellcheck source=selftests/lib/tap.sh
+. "$T_TOP/selftests/lib/tap.sh"
+# shellcheck source=selftests/lib/cluster.sh
+. "$T_TOP/selftests/lib/cluster.sh"
+
+cluster_start
+cluster_mount a
+cluster_mount b
+tap_from "$T_PROGS/appends" a b
+cluster_end
+done_testing
