@@ -7,14 +7,16 @@ MANDIR ?= $(PREFIX)/share/man
 UNITDIR ?= $(PREFIX)/lib/systemd/system
 SHAREDIR ?= $(PREFIX)/share
 
+# A remount or unmount finds its helper by the type in the mount table.
+HELPERS := mount.claudefs $(foreach type,fuse fuseblk,mount.$(type).claudefs umount.$(type).claudefs)
 UNIT_FILES := $(wildcard systemd/*.service systemd/*.socket systemd/*.target systemd/*.timer systemd/*.mount)
 put = $(if $(strip $(2)),install -d $(DESTDIR)$(1) && install -m $(3) $(2) $(DESTDIR)$(1)/)
 
 install: all				## into DESTDIR, below PREFIX=/usr/local
 	$(call put,$(SBINDIR),$(CLAUDEFSD),755)
 	$(call put,$(BINDIR),$(CLI),755)
-	$(if $(CLI),install -d $(DESTDIR)$(MOUNTDIR) && ln -sfn $(BINDIR)/claudefs $(DESTDIR)$(MOUNTDIR)/mount.claudefs)
-	$(if $(CLI),install -d $(DESTDIR)$(MOUNTDIR) && ln -sfn $(BINDIR)/claudefs $(DESTDIR)$(MOUNTDIR)/umount.fuse.claudefs)
+	$(if $(CLI),install -d $(DESTDIR)$(MOUNTDIR) && for name in $(HELPERS); do \
+		ln -sfn $(BINDIR)/claudefs $(DESTDIR)$(MOUNTDIR)/$$name || exit; done)
 	$(foreach n,1 5 7 8,$(call put,$(MANDIR)/man$(n),$(filter %.$(n),$(MANPAGES)),644)$(newline))
 	$(call put,$(SHAREDIR)/bash-completion/completions,$(wildcard tools/completion/*.bash),644)
 	$(if $(CLI),for name in claudefsd mount.claudefs; do \

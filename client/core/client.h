@@ -81,7 +81,8 @@ struct cfs_client_opts {
 	bool no_locklease;
 	bool cache_none;
 	bool local_flock, local_posix;	/* locks that the kernel keeps: other mounts do not know of them */
-	bool ro;
+	bool flush_on_close;
+	uint32_t umount_timeo_ms;	/* an unmount gives up when write-back has stalled for so long */
 	size_t cache_entries;
 	unsigned workers_max;		/* threads that serve /dev/fuse */
 	bool bpf;			/* BPF programs may answer the kernel */
@@ -218,6 +219,11 @@ struct cfs_client {
 	uint32_t breaks_pending;	/* atomic */
 	uint32_t making;		/* atomic: creations under way */
 	bool data_started;		/* atomic; read by cfs_has_data() */
+	uint32_t device;		/* atomic: of the mount, as major << 20 | minor; 0: not known yet */
+	bool has_syncfs;		/* the kernel sends SYNCFS and DESTROY (mount/fuseblk.h); set before workers start */
+	char syncfs_why[96];		/* why not */
+	uint32_t syncfs_seen;		/* atomic: the last loss that syncfs(2) reported */
+	bool drain_stalled;		/* atomic: cfs_fuse_final_drain() has given up */
 	bool setxattr_ext;		/* the kernel sends setxattr_flags */
 	uint64_t init_flags;		/* FUSE_* that libfuse does not know, and that INIT is answered with */
 	bool end_done;			/* atomic: the end is over */

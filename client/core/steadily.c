@@ -19,6 +19,9 @@ static bool can_fail(const struct fuse_in_header *in)
 	case FUSE_SETATTR:
 	case FUSE_WRITE:
 	case FUSE_FSYNC:
+	case FUSE_FLUSH:	/* its locks are released before it writes back */
+	case FUSE_SYNCFS:
+	case FUSE_IOCTL:
 	case FUSE_FALLOCATE:
 	case FUSE_LSEEK:
 	case FUSE_COPY_FILE_RANGE:

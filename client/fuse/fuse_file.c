@@ -9,6 +9,7 @@
  */
 #include "client/core/persist.h"
 #include "client/data/data_append.h"
+#include "client/data/data_sync.h"
 #include "client/data/pass.h"
 #include "client/fuse/fuse_fh.h"
 #include "client/fuse/fuse_ops_i.h"
@@ -534,11 +535,25 @@ static void locks_closing(struct cfs_fh *fh)
 	pthread_mutex_unlock(&i->lock);
 }
 
+/* may it have written data that outlives it? */
+static bool wrote_named_file(struct cfs_fh *fh)
+{
+	bool orphan;
+
+	if ((fh->flags & O_ACCMODE) == O_RDONLY)
+		return false;
+	pthread_mutex_lock(&fh->i->lock);
+	orphan = fh->i->orphan;
+	pthread_mutex_unlock(&fh->i->lock);
+	return !orphan;
+}
+
 void cfs_fuse_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
 	struct cfs_op op = cfs_op_begin(req);
 	struct cfs_fh *fh = cfs_op_fh(&op, fi);
 	uint64_t owner;
+	int rc = 0;
 
 	(void)ino;
 	if (!fh)
@@ -546,7 +561,12 @@ void cfs_fuse_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	unlock_owner(&op, fh->i, fi->lock_owner);
 	if (__atomic_load_n(&fh->flocked, __ATOMIC_RELAXED) || cfs_inode_owner_of_fh(fh->i, fh, &owner))
 		locks_closing(fh);
-	cfs_op_err(&op, cfs_op_errno(cfs_data_error(fh->i->data, fh->err_seen)));
+	if (op.c->o.flush_on_close && wrote_named_file(fh)) {
+		if (!cfs_op_file(&op, fi))
+			return;
+		rc = cfs_data_flush(fh->i->data);
+	}
+	cfs_op_err(&op, cfs_op_errno(rc ? rc : cfs_data_error(fh->i->data, fh->err_seen)));
 }
 
 static void locks_releasing(struct cfs_fh *fh)
@@ -637,6 +657,8 @@ void cfs_fuse_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 		unlock_owner(&op, fh->i, owner);
 	if (locks)
 		locks_released(fh);
+	if (!op.c->has_syncfs && wrote_named_file(fh))
+		cfs_data_start_writeback(fh->i->data);
 	if (park(fh) || !last_user(fh)) {
 		cfs_op_err(&op, 0);
 		return;

@@ -306,11 +306,11 @@ static void op_init(void *userdata, struct fuse_conn_info *conn)
 	WANT(SETXATTR_EXT, false);
 	WANT(CACHE_SYMLINKS, false);
 	WANT(DIRECT_IO_ALLOW_MMAP, false);
+	WANT(IOCTL_DIR, false);
 #undef WANT
 	c->setxattr_ext = fuse_get_feature_flag(conn, FUSE_CAP_SETXATTR_EXT);
 	fuse_unset_feature_flag(conn, FUSE_CAP_WRITEBACK_CACHE);
 	fuse_unset_feature_flag(conn, FUSE_CAP_OVER_IO_URING);
-	fuse_unset_feature_flag(conn, FUSE_CAP_IOCTL_DIR);
 	fuse_unset_feature_flag(conn, FUSE_CAP_PASSTHROUGH);
 	conn->max_backing_stack_depth = FUSE_BACKING_STACKED_UNDER;	/* an overlay on top of us stays possible */
 	if (cfs_tier_ready(c, CFS_TIER_PASSTHROUGH))
@@ -367,6 +367,7 @@ const struct fuse_lowlevel_ops cfs_fuse_ops = {
 	.flock = cfs_fuse_flock,
 	.fallocate = cfs_fuse_fallocate,
 	.copy_file_range = cfs_fuse_copy_file_range,
+	.ioctl = cfs_fuse_ioctl,
 	.lseek = cfs_fuse_lseek,
 	.statx = cfs_fuse_statx,
 };

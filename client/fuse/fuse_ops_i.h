@@ -121,11 +121,6 @@ int cfs_op_getattr(struct cfs_op *op, uint64_t ino, struct cfs_attr *ret_attr);
  */
 void cfs_op_lookup_dots(struct cfs_op *op, uint64_t ino, bool up);
 
-/*
- * A write or truncation by somebody without CAP_FSETID drops suid, sgid and capabilities, if there are any: told to the
- * server before, so that every mount sees it at once. 0 or errno.
- */
-int cfs_op_kill_priv(struct cfs_op *op, uint64_t ino);
 /* Passes attributes that this mount changed at the server to the data path. valid: the CFS_SA_* that were set */
 void cfs_op_tell_data(struct cfs_client *c, const struct cfs_attr *attr, uint32_t valid);
 
@@ -208,6 +203,8 @@ CFS_FUSE_OP(fsync)(fuse_req_t req, fuse_ino_t ino, int datasync, struct fuse_fil
 CFS_FUSE_OP(fallocate)(fuse_req_t req, fuse_ino_t ino, int mode, off_t off, off_t len, struct fuse_file_info *fi);
 CFS_FUSE_OP(copy_file_range)(fuse_req_t req, fuse_ino_t ino_in, off_t off_in, struct fuse_file_info *fi_in,
 			     fuse_ino_t ino_out, off_t off_out, struct fuse_file_info *fi_out, size_t len, int flags);
+CFS_FUSE_OP(ioctl)(fuse_req_t req, fuse_ino_t ino, unsigned int cmd, void *arg, struct fuse_file_info *fi, unsigned flags,
+		   const void *in, size_t in_size, size_t out_size);
 CFS_FUSE_OP(lseek)(fuse_req_t req, fuse_ino_t ino, off_t off, int whence, struct fuse_file_info *fi);
 CFS_FUSE_OP(getlk)(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struct flock *lock);
 CFS_FUSE_OP(setlk)(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struct flock *lock, int sleep);

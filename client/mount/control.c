@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "client/core/client.h"
 #include "client/core/persist.h"
+#include "client/mount/drain.h"
 #include "client/mount/holder.h"
 #include "client/mount/mount.h"
 #include "client/mount/observe.h"
@@ -32,7 +33,9 @@
 struct cfs_control {
 	struct cfs_client *c;
 	const struct cfs_mount_opts *o;
+	struct cfs_drain *drain;
 	struct sockaddr_un sa;
+	char alias[160];		/* a hard link: CFS_CONTROL_ALIAS */
 	struct stat bound;		/* the socket's inode: the next mount here may take over its name */
 	int fd, stop_fd;
 	pthread_t thread;
@@ -145,10 +148,38 @@ static json_t *do_trace(const struct request *r)
 						      .name_sum = v[3] });
 }
 
+static json_t *report_at(const struct request *r, enum cfs_drain_event event)
+{
+	int rc;
+
+	if (!r->owner)
+		return error("only root and the mount's owner may list its dirty files");
+	if (event == CFS_DRAIN_NONE)
+		return cfs_drain_report(r->k->c);
+	rc = cfs_drain_add(r->k->drain, r->k->c, r->fd, event);
+	return rc ? error("cannot wait for write-back: %s", strerror(-rc)) : NULL;
+}
+
+static json_t *do_unstored(const struct request *r)
+{
+	return report_at(r, CFS_DRAIN_NONE);
+}
+
+static json_t *do_drain(const struct request *r)
+{
+	return report_at(r, CFS_DRAIN_WRITEBACK);
+}
+
+static json_t *do_await_exit(const struct request *r)
+{
+	return report_at(r, CFS_DRAIN_EXIT);
+}
+
 static const struct {
 	const char *name;
 	json_t *(*run)(const struct request *r);	/* NULL: the connection is not ours any more */
-} verbs[] = { { "status", do_status }, { "tier", do_tier }, { "upgrade", do_upgrade }, { "top", do_top }, { "trace", do_trace } };
+} verbs[] = { { "status", do_status }, { "tier", do_tier }, { "upgrade", do_upgrade }, { "top", do_top }, { "trace", do_trace },
+	      { "unstored", do_unstored }, { "drain", do_drain }, { "await-exit", do_await_exit } };
 
 static json_t *obey(struct cfs_control *k, int fd, char *line)
 {
@@ -189,21 +220,12 @@ static void read_line(int fd, char *line, size_t max)
 	line[strcspn(line, "\n")] = 0;
 }
 
-/* false: the connection has another owner now */
-static bool answer(struct cfs_control *k, int fd)
+void cfs_control_send(int fd, const json_t *doc)
 {
-	char line[LINE_MAX_BYTES];
 	struct pollfd p = { .fd = fd, .events = POLLOUT };
-	size_t len, at = 0;
-	json_t *doc;
-	char *text;
+	char *text = json_dumps(doc, JSON_COMPACT);
+	size_t len = text ? strlen(text) : 0, at = 0;
 
-	read_line(fd, line, sizeof(line));
-	doc = obey(k, fd, line);
-	if (!doc)
-		return false;
-	text = json_dumps(doc, JSON_COMPACT);
-	len = text ? strlen(text) : 0;
 	while (at < len && poll(&p, 1, ANSWER_MS) > 0) {
 		ssize_t n = send(fd, text + at, len - at, MSG_NOSIGNAL | MSG_DONTWAIT);
 
@@ -212,6 +234,19 @@ static bool answer(struct cfs_control *k, int fd)
 		at += (size_t)n;
 	}
 	free(text);
+}
+
+/* false: the connection has another owner now */
+static bool answer(struct cfs_control *k, int fd)
+{
+	char line[LINE_MAX_BYTES];
+	json_t *doc;
+
+	read_line(fd, line, sizeof(line));
+	doc = obey(k, fd, line);
+	if (!doc)
+		return false;
+	cfs_control_send(fd, doc);
 	json_decref(doc);
 	return true;
 }
@@ -239,7 +274,8 @@ static void *control_main(void *arg)
 	return NULL;
 }
 
-int cfs_control_start(struct cfs_client *c, const struct cfs_mount_opts *o, struct cfs_control **ret_k)
+int cfs_control_start(struct cfs_client *c, const struct cfs_mount_opts *o, uint32_t connection, struct cfs_drain *drain,
+		      struct cfs_control **ret_k)
 {
 	struct cfs_control *k = calloc(1, sizeof(*k));
 	char dir[sizeof(k->sa.sun_path)];
@@ -249,6 +285,7 @@ int cfs_control_start(struct cfs_client *c, const struct cfs_mount_opts *o, stru
 		return -ENOMEM;
 	k->c = c;
 	k->o = o;
+	k->drain = drain;
 	k->sa.sun_family = AF_UNIX;
 	k->fd = k->stop_fd = -1;
 	rc = cfs_mount_control_path(o->mountpoint, k->sa.sun_path, sizeof(k->sa.sun_path));
@@ -268,6 +305,10 @@ int cfs_control_start(struct cfs_client *c, const struct cfs_mount_opts *o, stru
 		rc = -errno;
 		goto fail;
 	}
+	snprintf(k->alias, sizeof(k->alias), "%s/" CFS_CONTROL_ALIAS, dir, connection);
+	unlink(k->alias);
+	if (link(k->sa.sun_path, k->alias))
+		cfs_warn("cannot link %s: %s", k->alias, strerror(errno));
 	rc = -pthread_create(&k->thread, NULL, control_main, k);
 	if (rc)
 		goto fail;
@@ -293,6 +334,8 @@ void cfs_control_stop(struct cfs_control *k)
 		pthread_join(k->thread, NULL);
 	if (!stat(k->sa.sun_path, &st) && st.st_ino == k->bound.st_ino)
 		unlink(k->sa.sun_path);
+	if (!stat(k->alias, &st) && st.st_ino == k->bound.st_ino)
+		unlink(k->alias);
 	close(k->fd);
 	close(k->stop_fd);
 	free(k);

@@ -18,6 +18,7 @@
 #include "base/sendfd.h"
 #include "base/stdnull.h"
 #include "client/core/persist.h"
+#include "client/mount/kernel_mount.h"
 #include "client/mount/mount.h"
 #include "client/mount/watch.h"
 
@@ -391,11 +392,11 @@ static int reap(struct holder *h)
 /* just mounted, so that the mount point is the mount's */
 static void learn_abort(struct holder *h)
 {
-	unsigned major, minor;
-	int rc = cfs_mount_device(h->o->mountpoint, &major, &minor);
+	uint32_t connection;
+	int rc = cfs_mount_connection(h->o->mountpoint, &connection);
 
 	if (!rc)
-		rc = h->abort_fd = cfs_watch_open_abort(minor);
+		rc = h->abort_fd = cfs_watch_open_abort(connection);
 	if (rc < 0)
 		cfs_warn("the connection of %s cannot be aborted should that be needed: %s", h->o->mountpoint, strerror(-rc));
 }

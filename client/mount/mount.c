@@ -3,7 +3,7 @@
  * mount.c - from options to a mount that answers, and back: start and end of everything in order.
  *
  * The main thread starts the parts, tells whoever waits that the mount answers, and sleeps until the kernel ends the
- * connection (umount) or a signal comes (lazy unmount). Then all data is flushed, bounded in time, and the session closed.
+ * connection (umount) or a signal comes (lazy unmount). Then all data is flushed, unless write-back stalls, and the session closed.
  */
 #define FUSE_USE_VERSION FUSE_MAKE_VERSION(3, 18)
 #include "client/mount/mount_i.h"
@@ -21,12 +21,16 @@
 #include "client/data/data.h"
 #include "client/fuse/fuse_fh.h"
 #include "client/fuse/fuse_ops.h"
+#include "client/fuse/fuse_sync.h"
 #include "client/fuse/notify.h"
 #include "client/fuse/prefetch.h"
 #include "client/mount/assemble.h"
 #include "client/mount/control.h"
+#include "client/mount/drain.h"
+#include "client/mount/fuseblk.h"
 #include "client/mount/gates.h"
 #include "client/mount/holder.h"
+#include "client/mount/kernel_mount.h"
 #include "client/mount/metrics.h"
 #include "client/mount/observe.h"
 #include "client/mount/subdir.h"
@@ -47,7 +51,6 @@
 #include <sys/signalfd.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
-#include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -76,7 +79,8 @@ struct mounted {
 	char name[CFS_NAME_MAX + 1];
 	char cachedir[PATH_MAX];
 	bool own_cachedir;		/* made by us: removed at the end */
-	bool unmounted;			/* by us, lazily */
+	uint32_t connection;		/* cfs_mount_connection(); 0: not mounted */
+	struct cfs_drain drain;
 	int signal_fd;
 	char err[512];
 };
@@ -134,7 +138,8 @@ static int make_client(struct mounted *m)
 		.servers = m->servers, .n_servers = o->n_servers, .name = m->name, .softerr = o->softerr,
 		.timeo_ms = o->timeo_s * 1000, .cache_none = o->cache == CFS_CACHE_NONE, .local_flock = o->local_lock & CFS_LOCAL_FLOCK,
 		.local_posix = o->local_lock & CFS_LOCAL_POSIX,
-		.no_through = o->no_through, .no_locklease = o->no_locklease, .ro = o->ro,
+		.no_through = o->no_through, .no_locklease = o->no_locklease,
+		.flush_on_close = o->flush_on_close, .umount_timeo_ms = o->umount_timeo_s * 1000,
 		.cache_entries = o->cache_entries, .bpf = o->bpf != CFS_TIER_WANT_OFF,
 		.pass_min = o->pass_min, .pass_max = o->pass_max, .workers_max = o->workers_max,
 	};
@@ -303,6 +308,7 @@ static int new_session(struct mounted *m)
 {
 	const struct cfs_mount_opts *o = m->o;
 	char text[8192] = "default_permissions,subtype=claudefs,fsname=";
+	char contexts[sizeof(o->contexts)], *at = contexts, *word;
 	char *argv[] = { (char *)"claudefs", (char *)"-o", text, NULL };
 	struct fuse_args args = FUSE_ARGS_INIT(3, argv);
 	struct cfs_client *c = m->c;
@@ -324,7 +330,15 @@ static int new_session(struct mounted *m)
 		ADD("sync");
 	if (o->dirsync)
 		ADD("dirsync");
+	if (o->nosymfollow)
+		ADD("nosymfollow");
 	ADD("noatime");
+	strcpy(contexts, o->contexts);
+	while ((word = cfs_mount_next_option(&at))) {
+		if (*word)
+			ADD("");
+		append_escaped(text, sizeof(text), word);
+	}
 #undef ADD
 	fuse_set_log_func(fuse_log_fn);
 	c->se = fuse_session_new(&args, &cfs_fuse_ops, sizeof(cfs_fuse_ops), c);
@@ -335,19 +349,52 @@ static int new_session(struct mounted *m)
 	return 0;
 }
 
+/* as fuseblk where that makes syncfs(2) durable. The /dev/fuse descriptor or -errno */
+static int attach(struct mounted *m)
+{
+	const struct cfs_mount_opts *o = m->o;
+	struct cfs_client *c = m->c;
+	int fd = -1;
+
+	c->has_syncfs = o->syncfs != CFS_TIER_WANT_OFF && !cfs_fuseblk_mount(o, c->syncfs_why, sizeof(c->syncfs_why), &fd);
+	if (c->has_syncfs)
+		return fd;
+	if (o->syncfs == CFS_TIER_WANT_ON)
+		return fail(m, -EOPNOTSUPP, "option 'syncfs=on': %s", c->syncfs_why);
+	if (o->syncfs == CFS_TIER_WANT_AUTO)
+		cfs_info("syncfs(2) will not flush this mount: %s", c->syncfs_why);
+	if (fuse_session_mount(c->se, o->mountpoint))
+		return fail(m, -EIO, "cannot mount at %s: %s", o->mountpoint, fuse_said[0] ? fuse_said : strerror(errno));
+	return fuse_session_fd(c->se);
+}
+
+/* unless the mount point shows something else by now */
+static void detach(struct mounted *m, int flags)
+{
+	uint32_t there = 0;
+	int rc = cfs_mount_connection(m->o->mountpoint, &there);
+
+	if (!rc && there == m->connection)
+		rc = cfs_mount_unmount(m->o->mountpoint, MNT_DETACH | flags);
+	if (rc)
+		cfs_warn("umount %s: %s", m->o->mountpoint, strerror(-rc));
+	m->connection = 0;
+}
+
 static int mount_fuse(struct mounted *m)
 {
 	const struct cfs_mount_opts *o = m->o;
 	struct cfs_client *c = m->c;
-	int rc = new_session(m);
+	int rc = new_session(m), fd = rc ? rc : attach(m);
 
-	if (rc)
-		return rc;
-	if (fuse_session_mount(c->se, o->mountpoint))
-		return fail(m, -EIO, "cannot mount at %s: %s", o->mountpoint, fuse_said[0] ? fuse_said : strerror(errno));
+	if (fd < 0)
+		return fd;
 	if (m->persist)
-		m->persist->fuse_fd = fuse_session_fd(c->se);
-	rc = cfs_transport_create(c, fuse_session_fd(c->se), o->workers_max, &c->transport);
+		m->persist->fuse_fd = fd;
+	rc = cfs_mount_connection(o->mountpoint, &m->connection);
+	__atomic_store_n(&c->device, m->connection, __ATOMIC_RELEASE);
+	if (!rc)
+		rc = cfs_transport_create(c, fd, o->workers_max, &c->transport);
 	if (!rc)
 		rc = cfs_transport_start(c->transport);
 	if (rc)
@@ -389,40 +436,14 @@ static int check_root(struct mounted *m)
 	return 0;
 }
 
-int cfs_mount_device(const char *mountpoint, unsigned *ret_major, unsigned *ret_minor)
-{
-	char line[8192];
-	FILE *f = fopen("/proc/self/mountinfo", "re");
-	unsigned major = 0, minor = 0, a, b;
-
-	if (!f)
-		return -errno;
-	while (fgets(line, sizeof(line), f)) {
-		char where[PATH_MAX];
-
-		if (sscanf(line, "%*u %*u %u:%u %*s %4095s", &a, &b, where) == 3 && !strcmp(where, mountpoint)) {
-			major = a;
-			minor = b;
-		}
-	}
-	fclose(f);
-	if (!major && !minor)
-		return -ENOENT;
-	*ret_major = major;
-	*ret_minor = minor;
-	return 0;
-}
-
 /* best effort: large sequential reads profit from more than the kernel's 128 KiB */
-static void raise_read_ahead(const char *mountpoint)
+static void raise_read_ahead(const struct mounted *m)
 {
-	unsigned major, minor;
 	char path[96];
 	FILE *f;
 
-	if (cfs_mount_device(mountpoint, &major, &minor))
-		return;
-	snprintf(path, sizeof(path), "/sys/class/bdi/%u:%u/read_ahead_kb", major, minor);
+	snprintf(path, sizeof(path), "/sys/class/bdi/%u:%u%s/read_ahead_kb", m->connection >> CFS_MINOR_BITS,
+		 m->connection % (1u << CFS_MINOR_BITS), m->c->has_syncfs ? "-fuseblk" : "");
 	f = fopen(path, "we");
 	if (f) {
 		fprintf(f, "%d\n", READ_AHEAD_KB);
@@ -433,14 +454,11 @@ static void raise_read_ahead(const char *mountpoint)
 /* who ends the connection when we are killed and cannot. The mount does without where it has to */
 static void watch_connection(struct mounted *m)
 {
-	unsigned major, minor;
 	int rc;
 
 	if (!m->watch.pid)	/* there is a holder, or it has been said */
 		return;
-	rc = cfs_mount_device(m->o->mountpoint, &major, &minor);
-	if (!rc)
-		rc = cfs_watch_connection(&m->watch, minor);
+	rc = cfs_watch_connection(&m->watch, m->connection);
 	if (rc)
 		cfs_warn("nobody can abort the kernel's connection if this process is killed: %s", strerror(-rc));
 }
@@ -530,8 +548,12 @@ static int await_map(struct mounted *m)
 /* a mount whose daemon died, or leaves */
 static int go_on(struct mounted *m)
 {
+	struct cfs_mount_entry entry;
 	int rc = await_turn(m);
 
+	if (!rc && !cfs_mount_find(m->o->mountpoint, &entry) && !cfs_mount_connection(m->o->mountpoint, &m->connection))
+		m->c->has_syncfs = entry.fuseblk;
+	__atomic_store_n(&m->c->device, m->connection, __ATOMIC_RELEASE);
 	if (!rc)
 		rc = start_data(m);
 	/* a recall asks what is open: so that is known before the servers know of us */
@@ -589,7 +611,7 @@ static int set_up(struct mounted *m)
 		rc = show_subdir(m);
 	if (rc)
 		return rc;
-	raise_read_ahead(m->o->mountpoint);
+	raise_read_ahead(m);
 	if (m->o->metrics_port) {
 		rc = cfs_metrics_start(m->c, m->o, &m->c->metrics);
 		for (unsigned i = 0; rc == -EADDRINUSE && await_previous(m, "metrics port", i); i++)
@@ -599,7 +621,7 @@ static int set_up(struct mounted *m)
 		else if (rc)
 			return fail(m, rc, "option 'metrics=%u': %s", m->o->metrics_port, strerror(-rc));
 	}
-	rc = cfs_control_start(m->c, m->o, &m->c->control);
+	rc = cfs_control_start(m->c, m->o, m->connection, &m->drain, &m->c->control);
 	if (rc)
 		cfs_warn("no control socket: %s", strerror(-rc));
 	return 0;
@@ -635,19 +657,6 @@ static bool hear_holder(struct mounted *m)
 	return false;
 }
 
-/* libfuse would do it, had it mounted in this process */
-static int unmount_as_user(const char *mountpoint)
-{
-	pid_t pid = fork();
-	int status;
-
-	if (!pid) {
-		execlp("fusermount3", "fusermount3", "-u", "-q", "-z", "--", mountpoint, (char *)NULL);
-		_exit(127);
-	}
-	return pid < 0 || waitpid(pid, &status, 0) != pid || status ? -EPERM : 0;
-}
-
 /*
  * Unmounted here: the kernel ends the connection, unless files are open still, which get a while, or another mount namespace has a copy
  * of the mount, for which nobody waits.
@@ -681,10 +690,7 @@ static bool serve(struct mounted *m)
 		if (!(p[0].revents & POLLIN) || read(m->signal_fd, &si, sizeof(si)) != sizeof(si))
 			continue;
 		cfs_info("signal %u: unmounting", si.ssi_signo);
-		if (!m->unmounted && umount2(m->o->mountpoint, MNT_DETACH) &&
-		    (errno != EPERM || (m->c->takeover && unmount_as_user(m->o->mountpoint))))
-			cfs_warn("umount %s: %s", m->o->mountpoint, strerror(errno));
-		m->unmounted = true;
+		detach(m, 0);
 		await_end(m, &p[1]);
 		break;
 	}
@@ -730,9 +736,18 @@ static uint32_t flush_ms(struct cfs_client *c)
 	return __atomic_load_n(&c->stopping, __ATOMIC_ACQUIRE) ? 0 : END_MS;
 }
 
+/* after an unmount or an abort the number may belong to another mount */
+static bool is_connected(const struct mounted *m)
+{
+	struct pollfd p = { .fd = fuse_session_fd(m->c->se) };
+
+	return m->connection && poll(&p, 1, 0) <= 0;
+}
+
 static int tear_down(struct mounted *m)
 {
 	struct cfs_client *c = m->c;
+	json_t *report = NULL;
 	bool watched = false;
 	pthread_t watch;
 	int rc = 0;
@@ -740,10 +755,13 @@ static int tear_down(struct mounted *m)
 	if (m->persist)
 		cfs_holder_tell(m->persist->holder, CFS_HOLDER_END, NULL, -1);
 	if (c) {
-		watched = !pthread_create(&watch, NULL, end_watch, c);
 		cfs_control_stop(c->control);
 		cfs_observe_disconnect(c);
 		cfs_metrics_stop(c->metrics);
+		if (!cfs_fuse_final_drain(c))
+			__atomic_store_n(&c->stopping, true, __ATOMIC_SEQ_CST);
+		watched = !pthread_create(&watch, NULL, end_watch, c);
+		cfs_drain_join(&m->drain);
 		cfs_tiers_stop(c);
 		cfs_transport_destroy(c->transport);
 		c->transport = NULL;
@@ -751,6 +769,7 @@ static int tear_down(struct mounted *m)
 		cfs_takeover_stop(c);
 		cfs_fh_drop_all(c);
 		cfs_session_rest(c);
+		report = cfs_drain_report(c);
 		if (cfs_has_data(c))
 			rc = cfs_data_stop(c, flush_ms(c));
 		__atomic_store_n(&c->data_started, false, __ATOMIC_RELEASE);
@@ -760,8 +779,8 @@ static int tear_down(struct mounted *m)
 		cfs_data_free(c);	/* breaks were under way until now */
 		cfs_gates_destroy(c);	/* its session told them of each new deadline */
 		if (c->se) {
-			if (!m->unmounted)
-				fuse_session_unmount(c->se);
+			if (!c->takeover && is_connected(m))	/* no worker is left to answer DESTROY */
+				detach(m, c->has_syncfs ? MNT_FORCE : 0);
 			fuse_session_destroy(c->se);
 			c->se = NULL;
 		}
@@ -777,6 +796,7 @@ static int tear_down(struct mounted *m)
 		rmdir(m->cachedir);
 	if (m->signal_fd >= 0)
 		close(m->signal_fd);
+	cfs_drain_exit(&m->drain, report, !rc, m->cachedir);
 	return rc;
 }
 

@@ -32,7 +32,12 @@ struct cfs_mount_opts {
 	uint32_t timeo_s;		/* softerr: calls fail with ETIMEDOUT after this */
 	uint32_t workers_max;		/* threads that serve FUSE requests */
 	bool foreground, debug;
-	bool ro, nosuid, nodev, noexec, sync, dirsync;
+	bool ro, nosuid, nodev, noexec, sync, dirsync, nosymfollow, remount;	/* generic: from ro to remount */
+	char contexts[2048];		/* SELinux options for the kernel, each after a comma */
+	uint64_t given;			/* the options that were named, by their index in the table */
+	enum cfs_tier_want syncfs;	/* mount as fuseblk (fuseblk.h) */
+	bool flush_on_close;
+	uint32_t umount_timeo_s;
 	bool allow_other;
 	bool softerr;
 	bool no_through;		/* nothrough: leases of contended files are passed on instead */
@@ -57,6 +62,8 @@ void cfs_mount_opts_init(struct cfs_mount_opts *o);
  * Return: 0 or -EINVAL.
  */
 int cfs_mount_parse_options(struct cfs_mount_opts *o, const char *text, bool sloppy, char *err, size_t errlen);
+/* strsep(3) for options: commas in a quoted value do not separate */
+char *cfs_mount_next_option(char **at);
 /** cfs_mount_parse_source() - "HOST[:PORT][,HOST[:PORT]...][:/[DIR]]"; [v6] in brackets. Keeps `text`. 0 or -EINVAL */
 int cfs_mount_parse_source(struct cfs_mount_opts *o, const char *text, char *err, size_t errlen);
 
@@ -71,8 +78,14 @@ int cfs_mount_main(const struct cfs_mount_opts *o);
 /* was this program started to go on with a mount? Then nothing may look at its mount point before cfs_mount_main() */
 bool cfs_mount_goes_on(void);
 
-/* the device number of what is mounted last at a mount point that is spelled as mountinfo does. 0, -ENOENT, -errno */
-int cfs_mount_device(const char *mountpoint, unsigned *ret_major, unsigned *ret_minor);
+struct json_t;
+/* The options that only a new mount can change, as an object that the caller owns */
+struct json_t *cfs_mount_client_options(const struct cfs_mount_opts *o, bool given_only);
+/* Copies the generic flags that were named for @from */
+void cfs_mount_copy_given_flags(struct cfs_mount_opts *to, const struct cfs_mount_opts *from);
+
+/* A second name of the control socket, by cfs_mount_connection(). Bind mounts and subdirectories are found through it */
+#define CFS_CONTROL_ALIAS "connection:%u"
 
 /**
  * cfs_mount_control_path() - the UNIX stream socket of the mount at `dir` (any spelling of its path): who sends it one line

@@ -7,10 +7,13 @@
 
 #include "base/log.h"
 #include "client/core/persist.h"
+#include "client/mount/fuseblk.h"
 #include "client/mount/holder.h"
+#include "client/mount/utab.h"
 
 #include <errno.h>
 #include <fcntl.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -135,6 +138,8 @@ int cfs_mount_main(const struct cfs_mount_opts *o)
 
 	if (check_persist(o))
 		return 1;
+	cfs_fuseblk_pin_namespace();
+	signal(SIGCHLD, SIG_DFL);	/* an inherited SIG_IGN would discard exit statuses */
 	if (getenv(CFS_HOLDER_ENV)) {
 		rc = start_log(o);
 		return rc ? 1 : run_takeover(o);
@@ -153,6 +158,8 @@ int cfs_mount_main(const struct cfs_mount_opts *o)
 		fprintf(stderr, "claudefs: log file %s: %s\n", o->logfile, strerror(-rc));
 		return 1;
 	}
+	if (!cfs_mount_goes_on())
+		cfs_utab_register(o->mountpoint);
 	if (o->foreground)
 		return start(o, -1);
 	if (pipe2(fds, O_CLOEXEC)) {

@@ -3,11 +3,13 @@
 #include "client/mount/mount.h"
 
 #include "base/addr.h"
+#include "base/base.h"
 #include "base/hash.h"
 #include "base/size.h"
 
 #include <ctype.h>
 #include <errno.h>
+#include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -17,7 +19,7 @@
 
 #define ESCAPED_MAX	80u	/* longer mount points are known by a hash */
 
-enum opt_kind { O_FLAG, O_FLAG_OFF, O_TIER_FLAG, O_SIZE, O_COUNT, O_PATH, O_CACHE, O_LOCAL_LOCK, O_TIER, O_IGNORE };
+enum opt_kind { O_FLAG, O_FLAG_OFF, O_TIER_FLAG, O_SIZE, O_COUNT, O_PATH, O_CACHE, O_LOCAL_LOCK, O_TIER };
 
 static const char *const tier_wants[] = { [CFS_TIER_WANT_AUTO] = "auto", [CFS_TIER_WANT_ON] = "on",
 					  [CFS_TIER_WANT_OFF] = "off", NULL };
@@ -27,7 +29,7 @@ static const char *const *const words[] = {
 	[O_CACHE] = (const char *const[]){ [CFS_CACHE_STRICT] = "strict", [CFS_CACHE_NONE] = "none", NULL },
 	[O_LOCAL_LOCK] = (const char *const[]){ "none", [CFS_LOCAL_FLOCK] = "flock", [CFS_LOCAL_POSIX] = "posix",
 						[CFS_LOCAL_FLOCK | CFS_LOCAL_POSIX] = "all", NULL },
-	[O_TIER] = tier_wants, [O_TIER_FLAG] = tier_wants, [O_IGNORE] = NULL,
+	[O_TIER] = tier_wants, [O_TIER_FLAG] = tier_wants,
 };
 
 static const struct opt {
@@ -48,6 +50,13 @@ static const struct opt {
 	{ "sync", O_FLAG, AT(sync), 0, 0 },
 	{ "async", O_FLAG_OFF, AT(sync), 0, 0 },
 	{ "dirsync", O_FLAG, AT(dirsync), 0, 0 },
+	{ "nosymfollow", O_FLAG, AT(nosymfollow), 0, 0 },
+	{ "symfollow", O_FLAG_OFF, AT(nosymfollow), 0, 0 },
+	{ "remount", O_FLAG, AT(remount), 0, 0 },
+	{ "syncfs", O_TIER, AT(syncfs), 0, 0 },
+	{ "flush_on_close", O_FLAG, AT(flush_on_close), 0, 0 },
+	{ "noflush_on_close", O_FLAG_OFF, AT(flush_on_close), 0, 0 },
+	{ "umount_timeo", O_COUNT, AT(umount_timeo_s), 1, 86400 },
 	{ "allow_other", O_FLAG, AT(allow_other), 0, 0 },
 	{ "softerr", O_FLAG, AT(softerr), 0, 0 },
 	{ "hard", O_FLAG_OFF, AT(softerr), 0, 0 },
@@ -76,21 +85,21 @@ static const struct opt {
 	{ "metrics", O_COUNT, AT(metrics_port), 1, 65535 },
 	{ "bpf_mem", O_SIZE, AT(bpf_mem), 1 << 16, 1ull << 36 },
 #undef AT
-	/* always so, or nothing to us */
-	{ "default_permissions", O_IGNORE, 0, 0, 0 },
-	{ "noatime", O_IGNORE, 0, 0, 0 },
-	{ "nodiratime", O_IGNORE, 0, 0, 0 },
-	{ "relatime", O_IGNORE, 0, 0, 0 },
-	{ "defaults", O_IGNORE, 0, 0, 0 },
-	{ "auto", O_IGNORE, 0, 0, 0 },
-	{ "noauto", O_IGNORE, 0, 0, 0 },
-	{ "user", O_IGNORE, 0, 0, 0 },
-	{ "users", O_IGNORE, 0, 0, 0 },
-	{ "nouser", O_IGNORE, 0, 0, 0 },
-	{ "owner", O_IGNORE, 0, 0, 0 },
-	{ "_netdev", O_IGNORE, 0, 0, 0 },
-	{ "nofail", O_IGNORE, 0, 0, 0 },
 };
+_Static_assert(CFS_ARRAY_SIZE(opts) <= 64, "cfs_mount_opts.given has a bit for each option");
+
+static const char *const ignored[] = {
+	/* generic options without an effect here */
+	"atime", "noatime", "diratime", "nodiratime", "relatime", "norelatime", "strictatime", "nostrictatime",
+	"lazytime", "nolazytime", "iversion", "noiversion", "mand", "nomand", "silent", "loud",
+	/* for mount(8) itself */
+	"defaults", "auto", "noauto", "user", "nouser", "users", "nousers", "owner", "noowner", "group", "nogroup",
+	"_netdev", "nofail", "comment", "helper", "uhelper",
+	/* from the mount table, in a remount */
+	"default_permissions", "user_id", "group_id", "blksize", "seclabel", NULL,
+};
+
+static const char *const contexts[] = { "context", "fscontext", "defcontext", "rootcontext", NULL };
 
 void cfs_mount_opts_init(struct cfs_mount_opts *o)
 {
@@ -101,6 +110,7 @@ void cfs_mount_opts_init(struct cfs_mount_opts *o)
 	o->pass_min = 64 << 10;
 	o->pass_max = 256 << 20;
 	o->timeo_s = 60;
+	o->umount_timeo_s = 30;
 	o->workers_max = 64;
 	o->allow_other = geteuid() == 0;
 	o->nosuid = o->nodev = geteuid() != 0;
@@ -153,10 +163,11 @@ static int set_opt(struct cfs_mount_opts *o, const struct opt *opt, const char *
 		snprintf(err, errlen, "option '%s' takes no value", opt->name);
 		return -EINVAL;
 	}
-	if (opt->kind >= O_SIZE && opt->kind != O_IGNORE && (!value || !*value)) {
+	if (opt->kind >= O_SIZE && (!value || !*value)) {
 		snprintf(err, errlen, "option '%s' needs a value", opt->name);
 		return -EINVAL;
 	}
+	o->given |= 1ull << (opt - opts);
 	switch (opt->kind) {
 	case O_FLAG:
 	case O_FLAG_OFF:
@@ -182,8 +193,6 @@ static int set_opt(struct cfs_mount_opts *o, const struct opt *opt, const char *
 	case O_TIER_FLAG:
 		rc = parse_word(value ? value : "on", words[opt->kind], field);
 		break;
-	case O_IGNORE:
-		break;
 	}
 	if (rc == -ERANGE)
 		snprintf(err, errlen, "option '%s=%s': must be %llu to %llu", opt->name, value,
@@ -196,21 +205,44 @@ static int set_opt(struct cfs_mount_opts *o, const struct opt *opt, const char *
 	return rc ? -EINVAL : 0;
 }
 
+static int add_context(struct cfs_mount_opts *o, const char *name, const char *value, char *err, size_t errlen)
+{
+	size_t n = strlen(o->contexts), left = sizeof(o->contexts) - n;
+
+	if (value && *value && (size_t)snprintf(o->contexts + n, left, ",%s=%s", name, value) < left)
+		return 0;
+	snprintf(err, errlen, "option '%s' %s", name, value && *value ? "is too long" : "needs a value");
+	return -EINVAL;
+}
+
 static int parse_option(struct cfs_mount_opts *o, char *word, bool sloppy, char *err, size_t errlen)
 {
 	char *value = strchr(word, '=');
+	unsigned index;
 
-	if (!*word || !strncmp(word, "x-", 2))
+	if (!*word || !strncasecmp(word, "x-", 2))
 		return 0;
 	if (value)
 		*value++ = 0;
 	for (size_t i = 0; i < sizeof(opts) / sizeof(opts[0]); i++)
 		if (!strcmp(word, opts[i].name))
 			return set_opt(o, &opts[i], value, err, errlen);
-	if (sloppy)
+	if (!parse_word(word, contexts, &index))
+		return add_context(o, word, value, err, errlen);
+	if (sloppy || !parse_word(word, ignored, &index))
 		return 0;
 	snprintf(err, errlen, "unknown option '%s' (see mount.claudefs(8))", word);
 	return -EINVAL;
+}
+
+char *cfs_mount_next_option(char **at)
+{
+	char *word = *at, *end = word ? word + strcspn(word, "=,") : NULL;
+
+	if (end && !strncmp(end, "=\"", 2) && strchr(end + 2, '"'))
+		*at = strchr(end + 2, '"');
+	strsep(at, ",");
+	return word;
 }
 
 int cfs_mount_parse_options(struct cfs_mount_opts *o, const char *text, bool sloppy, char *err, size_t errlen)
@@ -218,10 +250,51 @@ int cfs_mount_parse_options(struct cfs_mount_opts *o, const char *text, bool slo
 	char *copy = strdup(text), *at = copy, *word;
 	int rc = copy ? 0 : -ENOMEM;
 
-	while (!rc && (word = strsep(&at, ",")))
+	while (!rc && (word = cfs_mount_next_option(&at)))
 		rc = parse_option(o, word, sloppy, err, errlen);
 	free(copy);
 	return rc;
+}
+
+static bool is_generic(const struct opt *opt)
+{
+	return opt->at >= offsetof(struct cfs_mount_opts, ro) && opt->at <= offsetof(struct cfs_mount_opts, remount);
+}
+
+static json_t *value_of(const struct cfs_mount_opts *o, const struct opt *opt)
+{
+	const void *field = (const char *)o + opt->at;
+
+	switch (opt->kind) {
+	case O_FLAG:
+	case O_FLAG_OFF:
+		return json_boolean(*(const bool *)field == (opt->kind == O_FLAG));
+	case O_SIZE:
+		return json_integer((json_int_t)*(const uint64_t *)field);
+	case O_COUNT:
+		return json_integer(*(const uint32_t *)field);
+	case O_PATH:
+		return json_string(field);
+	default:
+		return json_string(words[opt->kind][*(const unsigned *)field]);
+	}
+}
+
+json_t *cfs_mount_client_options(const struct cfs_mount_opts *o, bool given_only)
+{
+	json_t *all = json_object();
+
+	for (size_t i = 0; i < CFS_ARRAY_SIZE(opts); i++)
+		if (!is_generic(&opts[i]) && (!given_only || o->given >> i & 1))
+			json_object_set_new(all, opts[i].name, value_of(o, &opts[i]));
+	return all;
+}
+
+void cfs_mount_copy_given_flags(struct cfs_mount_opts *to, const struct cfs_mount_opts *from)
+{
+	for (size_t i = 0; i < CFS_ARRAY_SIZE(opts); i++)
+		if (is_generic(&opts[i]) && from->given >> i & 1)
+			memcpy((char *)to + opts[i].at, (const char *)from + opts[i].at, sizeof(bool));
 }
 
 /* one HOST[:PORT] with the port filled in */
@@ -264,6 +337,8 @@ int cfs_mount_parse_source(struct cfs_mount_opts *o, const char *text, char *err
 	} else if (path) {
 		path[-1] = 0;
 		strcpy(o->subdir, path[strspn(path, "/")] ? path : "");
+	} else if (copy && *copy && copy[strlen(copy) - 1] == ':') {	/* as the mount table shows it (fuseblk.h) */
+		copy[strlen(copy) - 1] = 0;
 	}
 	while (!rc && (word = strsep(&at, ",")))
 		rc = parse_server(o, word, err, errlen);

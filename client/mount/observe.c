@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "client/bpf/bpf_maps.h"
 #include "client/core/client.h"
+#include "client/mount/kernel_mount.h"
 #include "client/mount/mount.h"
 #include "client/transport/opstat.h"
 
@@ -165,7 +166,6 @@ static void make_maps(struct cfs_client *c, const struct cfs_mount_opts *o)
 void cfs_observe_start(struct cfs_client *c, const struct cfs_mount_opts *o)
 {
 	struct cfs_observe *ob = calloc(1, sizeof(*ob));
-	unsigned major, minor;
 
 	make_maps(c, o);
 	if (!ob || cfs_trace_create(&ob->trace)) {
@@ -174,8 +174,7 @@ void cfs_observe_start(struct cfs_client *c, const struct cfs_mount_opts *o)
 	}
 	ob->c = c;
 	ob->o = o;
-	if (!cfs_mount_device(o->mountpoint, &major, &minor))
-		ob->conn_dev = major << 20 | minor;
+	cfs_mount_connection(o->mountpoint, &ob->conn_dev);
 	pthread_mutex_init(&ob->lock, NULL);
 	for (unsigned i = 0; i < CFS_OBSERVERS_MAX; i++)
 		ob->observers[i].fd = -1;

@@ -141,6 +141,13 @@ static json_t *bpf_state(struct cfs_client *c, const struct cfs_mount_opts *mo)
 	return o;
 }
 
+static json_t *syncfs_state(const struct cfs_client *c, const struct cfs_mount_opts *mo)
+{
+	const char *why = mo->syncfs == CFS_TIER_WANT_OFF ? "off by option" : c->syncfs_why[0] ? c->syncfs_why : "not a fuseblk mount";
+
+	return json_pack("{s:b, s:s*}", "durable", c->has_syncfs, "why", c->has_syncfs ? NULL : why);
+}
+
 json_t *cfs_report(struct cfs_client *c, const struct cfs_mount_opts *mo)
 {
 	static const char *const states[] = { "opening", "live", "lost", "closed" };
@@ -180,6 +187,8 @@ json_t *cfs_report(struct cfs_client *c, const struct cfs_mount_opts *mo)
 	json_object_set_new(o, "leases", lease_state(c));
 	json_object_set_new(o, "data", data_state(c));
 	json_object_set_new(o, "tiers", cfs_report_tiers(c));
+	json_object_set_new(o, "syncfs", syncfs_state(c, mo));
+	json_object_set_new(o, "options", cfs_mount_client_options(mo, false));
 	json_object_set_new(o, "bpf", bpf_state(c, mo));
 	return o;
 }

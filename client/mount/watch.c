@@ -29,12 +29,12 @@
 #define DEATH_SIGNAL	SIGUSR1
 
 /* where the control file system is mounted, or from a mount of our own that no path leads to */
-int cfs_watch_open_abort(unsigned minor)
+int cfs_watch_open_abort(unsigned device)
 {
 	char path[64];
 	int fs, dir, fd, err;
 
-	snprintf(path, sizeof(path), "/sys/fs/fuse/connections/%u/abort", minor);
+	snprintf(path, sizeof(path), "/sys/fs/fuse/connections/%u/abort", device);
 	fd = open(path, O_WRONLY | O_CLOEXEC);
 	if (fd >= 0 || errno != ENOENT)
 		return fd >= 0 ? fd : -errno;
@@ -46,7 +46,7 @@ int cfs_watch_open_abort(unsigned minor)
 	close(fs);
 	if (dir < 0)
 		return -err;
-	snprintf(path, sizeof(path), "%u/abort", minor);
+	snprintf(path, sizeof(path), "%u/abort", device);
 	fd = openat(dir, path, O_WRONLY | O_CLOEXEC);
 	err = errno;
 	close(dir);
@@ -55,18 +55,18 @@ int cfs_watch_open_abort(unsigned minor)
 
 /* ---- in the process -------------------------------------------------------------------------------------- */
 /* true: go on; false: the client has ended */
-static bool hear_client(int sock, int *abort_fd, uint32_t *minor)
+static bool hear_client(int sock, int *abort_fd, uint32_t *device)
 {
 	int32_t answer;
-	ssize_t n = recv(sock, minor, sizeof(*minor), MSG_DONTWAIT);
+	ssize_t n = recv(sock, device, sizeof(*device), MSG_DONTWAIT);
 
 	if (n < 0 && (errno == EAGAIN || errno == EINTR))
 		return true;
-	if (n != sizeof(*minor))
+	if (n != sizeof(*device))
 		return false;
 	if (*abort_fd >= 0)
 		close(*abort_fd);
-	*abort_fd = cfs_watch_open_abort(*minor);
+	*abort_fd = cfs_watch_open_abort(*device);
 	answer = *abort_fd < 0 ? -*abort_fd : 0;
 	return send(sock, &answer, sizeof(answer), MSG_NOSIGNAL) == sizeof(answer);
 }
@@ -76,13 +76,13 @@ static void watch(pid_t client, int sock, int signals)
 	struct pollfd p[2] = { { .fd = sock, .events = POLLIN }, { .fd = signals, .events = POLLIN } };
 	struct signalfd_siginfo si;
 	int abort_fd = -1;
-	uint32_t minor = 0;
+	uint32_t device = 0;
 
 	for (;;) {
 		if (poll(p, 2, -1) < 0 && errno != EINTR)
 			return;
 		/* who died may have said it before */
-		if (p[0].revents && !hear_client(sock, &abort_fd, &minor))
+		if (p[0].revents && !hear_client(sock, &abort_fd, &device))
 			return;
 		/* the kernel sends it in the name of the thread that ended */
 		if ((p[1].revents & POLLIN) && read(signals, &si, sizeof(si)) == sizeof(si) && (pid_t)si.ssi_pid == client)
@@ -91,9 +91,9 @@ static void watch(pid_t client, int sock, int signals)
 	if (abort_fd < 0)
 		return;
 	if (write(abort_fd, "1", 1) == 1)
-		cfs_err("process %d, which served the mount, was killed: connection %u is aborted", (int)client, minor);
+		cfs_err("process %d, which served the mount, was killed: connection %u is aborted", (int)client, device);
 	else
-		cfs_err("process %d, which served the mount, was killed; connection %u cannot be aborted: %s", (int)client, minor, strerror(errno));
+		cfs_err("process %d, which served the mount, was killed; connection %u cannot be aborted: %s", (int)client, device, strerror(errno));
 }
 
 static _Noreturn void child_main(pid_t client, int sock, int report)
@@ -150,10 +150,10 @@ int cfs_watch_start(struct cfs_watch *w, int report)
 	return 0;
 }
 
-int cfs_watch_connection(struct cfs_watch *w, unsigned minor)
+int cfs_watch_connection(struct cfs_watch *w, unsigned device)
 {
 	struct pollfd p = { .fd = w->sock, .events = POLLIN };
-	uint32_t number = minor;
+	uint32_t number = device;
 	int32_t answer;
 
 	if (!w->pid)

@@ -28,14 +28,14 @@ struct cfs_watch {
  */
 int cfs_watch_start(struct cfs_watch *w, int report);
 
-/* the connection is that of the FUSE file system with this (minor) device number. 0, or -errno: it cannot be aborted from here */
-int cfs_watch_connection(struct cfs_watch *w, unsigned minor);
+/* the connection is that of the FUSE file system with this device number (cfs_mount_connection()). 0, or -errno: it cannot be aborted from here */
+int cfs_watch_connection(struct cfs_watch *w, unsigned device);
 
 /*
  * The file that ends the connection of the file system with this device number when "1" is written to it, then or later; it does nothing once
  * that one is unmounted. Descriptor or -errno
  */
-int cfs_watch_open_abort(unsigned minor);
+int cfs_watch_open_abort(unsigned device);
 
 /* the connection has ended: so does the process */
 void cfs_watch_end(struct cfs_watch *w);

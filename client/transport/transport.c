@@ -13,6 +13,7 @@
 #include "client/core/interrupt.h"
 #include "client/core/persist.h"
 #include "client/fuse/fuse_fh.h"
+#include "client/fuse/fuse_sync.h"
 #include "client/fuse/locks.h"
 #include "client/fuse/write_order.h"
 #include "client/transport/serving.h"
@@ -237,6 +238,22 @@ static void take_interrupt(struct cfs_client *c, const struct fuse_in_header *in
 	cfs_standin_look(c->standin);
 }
 
+/* libfuse lacks SYNCFS, and after DESTROY it would refuse the RELEASE requests that are still queued */
+static void serve_sync(struct cfs_thread *t, const struct fuse_in_header *in)
+{
+	struct fuse_out_header out = { .len = sizeof(out), .unique = in->unique };
+
+	cfs_busy_end_now(t);
+	if (in->opcode == FUSE_SYNCFS) {
+		t->req = &out;	/* makes the waits interruptible */
+		out.error = -cfs_fuse_syncfs(t->c, in->pid);
+		t->req = NULL;
+	} else {
+		cfs_fuse_final_drain(t->c);
+	}
+	io_writev(fuse_session_fd(t->c->se), &(struct iovec){ &out, sizeof(out) }, 1, t->c);
+}
+
 bool cfs_transport_serve(struct cfs_client *c, struct cfs_chan *chan, char *bytes, size_t len)
 {
 	struct cfs_thread *t = cfs_thread_self(c);
@@ -261,6 +278,8 @@ bool cfs_transport_serve(struct cfs_client *c, struct cfs_chan *chan, char *byte
 	cfs_serving_took(t);
 	if (opcode == FUSE_INTERRUPT)
 		take_interrupt(c, in, len);
+	else if (opcode == FUSE_SYNCFS || opcode == FUSE_DESTROY)
+		serve_sync(t, in);
 	else
 		fuse_session_process_buf(c->se, &buf);
 	cfs_write_order_skip(c->write_order, unique);

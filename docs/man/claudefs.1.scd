@@ -11,6 +11,7 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 *claudefs* device bench [--destructive [--force]] [--seconds _N_] [--json] _NAME_++
 *claudefs* mount [-f] [-s] [-o _OPTIONS_] _SERVER_ _DIR_++
 *claudefs* umount [-f | -l] _DIR_++
+*claudefs* sync _DIR_++
 *claudefs* status [--all | --json] [--tls _DIR_] [_HOST:PORT_ | _MOUNTPOINT_]++
 *claudefs* member ls [--json] [--tls _DIR_] [_HOST:PORT_]++
 *claudefs* member add [--tls _DIR_] _TARGET_@_HOST:PORT_ [_HOST:PORT_]++
@@ -56,10 +57,16 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 	that are not known. The options are those of *mount.claudefs*(8).
 
 *umount* [*-f* | *-l*] _DIR_
-	Unmounts, and returns when the process behind the mount has ended, that is, when all that was written is saved or, after 30
-	seconds in vain, given up (which its log says). *-f* gives up requests that wait for a server: what could not be saved is
-	lost. *-l* detaches it now, and does not wait. *umount*(8) does the same where *make install* has put umount.fuse.claudefs
-	into /sbin; by itself it returns before the last data is sent, because the kernel does.
+	Stores all dirty data, unmounts, and waits for the client to end. If write-back makes no progress for *umount_timeo* (30
+	seconds), it names the files, exits 32 and leaves _DIR_ mounted. *-f* unmounts regardless, and data that cannot be stored goes
+	to the recovery directory. The exit status is 32 whenever data was not stored, including an earlier loss that no *fsync*(2)
+	reported. *-l* detaches at once and reports nothing. A user's own mount is unmounted through *fusermount3*(1). See UNMOUNTING in
+	*mount.claudefs*(8).
+
+*sync* _DIR_
+	Makes everything written to the mount that contains _DIR_ durable, on every kernel and for any user. Waits as *fsync*(2) does,
+	and exits 1 if data could not be stored. Without *syncfs* (see *mount.claudefs*(8)), stores to a file that is still mapped
+	need *msync*(2).
 
 *status*
 	Asks a server (by default 127.0.0.1:9510) or a mount on this machine for its state, and tells the main things in some

@@ -21,8 +21,24 @@ The helper that *mount*(8) calls. _SERVER_ is HOST:PORT; the port defaults to 95
 *ro*, *rw*
 	Read-only or read-write (default).
 
-*nosuid*, *suid*, *nodev*, *dev*, *noexec*, *exec*, *sync*, *async*, *dirsync*
+*nosuid*, *suid*, *nodev*, *dev*, *noexec*, *exec*, *sync*, *async*, *dirsync*, *nosymfollow*, *symfollow*
 	As *mount*(8) says. Who is not root always has nosuid and nodev.
+
+*remount*
+	Changes the flags above, except *dirsync*, on a live mount (root only). *remount,ro* stores dirty data first, and fails if it
+	cannot. A different value for any option below is an error.
+
+*syncfs=*_auto_|_on_|_off_
+	Whether *sync*(2) and *syncfs*(2) make the mount's data durable. That needs root, Linux 6.18 and a loop device, which holds no
+	data and is released with the mount. The mount table then shows the type fuseblk.claudefs instead of fuse.claudefs, and the
+	source without a trailing slash. _on_ fails where this is impossible, and _auto_ (default) falls back to _off_. With _off_ both
+	calls return without flushing, and write-back starts when a file is closed. *claudefs status* shows which applies.
+
+*flush_on_close*, *noflush_on_close*
+	Whether *close*(2) of a file opened for writing waits until its data is durable, as on NFS. Default: *noflush_on_close*.
+
+*umount_timeo=*_SECONDS_
+	How long an unmount or *remount,ro* waits for write-back that makes no progress. Default: 30.
 
 *allow_other*
 	Other users than the one who mounts may use it; on by default for root.
@@ -32,6 +48,10 @@ The helper that *mount*(8) calls. _SERVER_ is HOST:PORT; the port defaults to 95
 	and is emptied when it starts and ends. If another client holds it, as one does for a moment after its unmount,
 	the mount waits up to 10 s and then fails. Default: a new one below /var/cache/claudefs (for who is not root, $TMPDIR); half
 	of what is free there, but 64M to 16G.
+
+	*cachesize* bounds the disk blocks of the cache files. When it is reached or the disk is full, writes are synchronous. Data that
+	cannot be written back is kept in the recovery directory, _DIR_/recovered/TIME-INODE-N/{path,ranges,data}. The client never
+	deletes that, so a default cache directory then remains after the unmount.
 
 *dirtysize=*_SIZE_
 	Written data that has not reached the servers yet; writers wait beyond it. Default: a quarter of *cachesize*, at most 1G.
@@ -104,8 +124,26 @@ The helper that *mount*(8) calls. _SERVER_ is HOST:PORT; the port defaults to 95
 *debug*
 	Log more, for developers.
 
-Options of mount(8) that mean nothing here (\_netdev, nofail, user, defaults, those that begin with x-)
-are accepted; an unknown one is an error, or ignored with *-s*.
+A _SIZE_ is a number with an optional unit in powers of 1024, such as 16M, 16MiB or 1.5T.
+
+The SELinux options *context*, *fscontext*, *defcontext* and *rootcontext* go to the kernel. The other generic options of
+*mount*(8), such as relatime, lazytime, \_netdev, nofail and those that begin with x- or X-, are accepted and have no effect on
+the client. An unknown option is an error, or ignored with *-s*. The helper also takes *-f*, *-n*, *-v* and *-N*.
+
+# UNMOUNTING
+
+The client writes back its dirty data when the mount ends. After *umount_timeo* without progress it moves the rest to the recovery
+directory, names the files in its log, and exits 32.
+
+*claudefs umount*, and *umount*(8) with the installed helper
+	Wait for write-back first. If it stalls, they name the files, fail, and leave the mount in place. *umount*(8) can skip the
+	helper for a bind mount or an ordinary user's mount.
+
+*umount*(2), and *umount*(8) without the helper
+	Wait for write-back only with *syncfs*. The kernel gives them no way to report a failure.
+
+SIGTERM, SIGINT or SIGHUP to the client
+	Detaches the mount and gives open files 30 seconds. The client's exit status tells whether all data was stored.
 
 # EXIT STATUS
 

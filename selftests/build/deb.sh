@@ -12,7 +12,7 @@ file=$(echo "${T_BIN%/release/bin}"/deb/claudefs_*.deb)
 like "$(dpkg-deb -f "$file" Depends)" "libc6 .*liblmdb0" "it depends on what its programs are linked with"
 try "apt would install it" apt-get -s -o Debug::NoLocking=1 install "$file"
 names=$(dpkg-deb --contents "$file" | awk '{print $1, $2, substr($6, 2)}')
-for name in /usr/sbin/claudefsd /usr/bin/claudefs /usr/sbin/mount.claudefs /usr/sbin/umount.fuse.claudefs \
+for name in /usr/sbin/claudefsd /usr/bin/claudefs /usr/sbin/mount.claudefs /usr/sbin/{,u}mount.fuse{,blk}.claudefs \
 	/usr/lib/systemd/system/claudefsd.service /usr/share/man/man8/mount.claudefs.8.gz \
 	/usr/share/bash-completion/completions/claudefs.bash; do
 	grep -q " root/root $name\$" <<<"$names" && ok "it has $name" || not_ok "it has $name" "$names"

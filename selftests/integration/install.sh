@@ -29,6 +29,7 @@ for program in $programs; do
 	try "a unit starts $program, which is there" "$program" --help
 done
 
+mount -t tmpfs none /run # for utab
 cluster_start
 mkdir "$mnt" cache
 cleanup umount -l "$mnt"
@@ -38,7 +39,8 @@ try "mount -a" mount -a -T fstab
 is "$(mounts)" 1 "mounts it"
 try "mount -a once more" mount -a -T fstab
 is "$(mounts)" 1 "leaves it as it is"
-is "$(findmnt -n -o SOURCE "$mnt")" "127.0.0.1:/" "its source reads as in fstab"
+is "$(findmnt -n -o TARGET --source 127.0.0.1:/)" "$mnt" "it is found by its source in fstab"
+like "$(findmnt -m -n -o OPTIONS "$mnt")" _netdev "systemd can see that it needs the network"
 dd if=/dev/urandom of=data bs=1M count=24 status=none
 cp data "$mnt/data"
 try "umount(8)" umount "$mnt"

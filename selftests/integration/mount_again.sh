@@ -34,6 +34,7 @@ mount_waits_for() { # RESOURCE OPTIONS
 	cluster_reap previous 0
 }
 
+T_MOUNT_OPTS=syncfs=off # the unmount of a fuseblk mount would wait for the stopped client
 cluster_start
 cluster_mount a
 echo dirty >a/file

@@ -5,7 +5,7 @@
 #                               names devices to be used instead (WHAT THEY HOLD IS LOST)
 #   cluster_mount NAME [OPTS]   mounts at $T_DIR/NAME, with a cache directory of its own
 #   cluster_umount NAME         unmounts, and expects the client to end with status 0
-#   cluster_sync NAME           fsync of every file of a mount; syncfs(2) does not reach the client
+#   cluster_sync NAME           fsync of every file of a mount; works on every kernel and with the released client
 #   cluster_status EXPRESSION   prints a Python expression over the server's status document `s`
 #   cluster_stop                stops claudefsd, and expects status 0 (unmount first)
 #   cluster_restart             starts claudefsd on the store that is there (after a stop or a kill)
@@ -259,7 +259,7 @@ cluster_cleanup() { # whatever is left when a case ends half way
 	local name pid
 	for name in "${cluster_mounts[@]}"; do
 		pid=$(cluster_pid "$name") && kill -KILL "$pid" 2>/dev/null # its mount then fails instead of waiting
-		umount -l "$T_DIR/$name" 2>/dev/null
+		umount -cfl "$T_DIR/$name" 2>/dev/null
 	done
 	pid=$(cluster_pid server) && stop_pid "$pid"
 	cluster_unpin

@@ -2,6 +2,7 @@
 # shellcheck shell=bash
 #
 #   kernel_has FEATURE          FEATURE is a name that progs/kernel_features prints
+#   kernel_has_syncfs           a default mount must receive syncfs(2)
 #   kernel_need FEATURE...      skips the case if one is missing
 #   kernel_allows FAST-PATH     a mount must be able to use uring, passthrough or bpf now
 
@@ -13,6 +14,8 @@ kernel_has() {
 	not_ok "the kernel can be probed for $1"
 	exit 1
 }
+
+kernel_has_syncfs() { kernel_has fuse-syncfs && [ -w "$(losetup -f 2>/dev/null)" ]; }
 
 kernel_need() {
 	local feature

@@ -14,7 +14,7 @@
 #include <uapi/fuse_new.h>
 #include <unistd.h>
 
-enum { MINOR_STATX = 39, MINOR_EPOCH = 44 };
+enum { MINOR_STATX = 39, MINOR_EPOCH = 44, MINOR_SYNCFS = 45 };
 
 /* A FUSE connection whose superblock is mounted nowhere, and what the kernel offered in INIT. */
 struct connection {
@@ -146,6 +146,8 @@ bool cfs_kernel_has(enum cfs_kernel_feature feature)
 		return fuse_offers(MINOR_EPOCH, 0);
 	case CFS_KERNEL_FUSE_STATX:
 		return fuse_offers(MINOR_STATX, 0);
+	case CFS_KERNEL_FUSE_SYNCFS:
+		return fuse_offers(MINOR_SYNCFS, 0);
 	case CFS_KERNEL_FUSE_TRACEPOINTS:
 		return loads_program("fuse_request_send", BPF_TRACE_RAW_TP);
 	case CFS_KERNEL_BPF_MAPS:

@@ -15,6 +15,7 @@ enum cfs_kernel_feature {
 	CFS_KERNEL_FUSE_RESEND,
 	CFS_KERNEL_FUSE_EPOCH,
 	CFS_KERNEL_FUSE_STATX,
+	CFS_KERNEL_FUSE_SYNCFS, /* to fuseblk mounts */
 	CFS_KERNEL_FUSE_TRACEPOINTS, /* for BPF programs */
 	CFS_KERNEL_BPF_MAPS, /* and a BPF file system to pin them in */
 	CFS_KERNEL_BPF_ITERATORS, /* over map elements */

@@ -6,7 +6,7 @@
  * 0. To be killed.
  */
 #define FUSE_USE_VERSION FUSE_MAKE_VERSION(3, 18)
-#include "client/mount/mount.h"
+#include "client/mount/kernel_mount.h"
 #include "client/mount/watch.h"
 
 #include <fuse3/fuse_lowlevel.h>
@@ -71,7 +71,7 @@ int main(int argc, char **argv)
 	char *fuse_argv[] = { argv[0], NULL };
 	struct fuse_args args = FUSE_ARGS_INIT(1, fuse_argv);
 	struct cfs_watch watch = { .pid = 0 };
-	unsigned major, minor;
+	uint32_t connection;
 	bool watched;
 	int rc;
 
@@ -91,14 +91,14 @@ int main(int argc, char **argv)
 		fprintf(stderr, "deadclient: cannot mount on %s\n", argv[1]);
 		return 1;
 	}
-	rc = cfs_mount_device(argv[1], &major, &minor);
+	rc = cfs_mount_connection(argv[1], &connection);
 	if (!rc && watched)
-		rc = cfs_watch_connection(&watch, minor);
+		rc = cfs_watch_connection(&watch, connection);
 	if (rc) {
 		fprintf(stderr, "deadclient: connection of %s: %s\n", argv[1], strerror(-rc));
 		return 1;
 	}
-	printf("mounted %u %d\n", minor, (int)watch.pid);
+	printf("mounted %u %d\n", connection, (int)watch.pid);
 	fflush(stdout);
 	return fuse_session_loop(session) ? 1 : 0;
 }

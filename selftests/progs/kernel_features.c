@@ -9,6 +9,7 @@ static const char *const names[CFS_KERNEL_FEATURES] = {
 	[CFS_KERNEL_FUSE_RESEND] = "fuse-resend",
 	[CFS_KERNEL_FUSE_EPOCH] = "fuse-epoch",
 	[CFS_KERNEL_FUSE_STATX] = "fuse-statx",
+	[CFS_KERNEL_FUSE_SYNCFS] = "fuse-syncfs",
 	[CFS_KERNEL_FUSE_TRACEPOINTS] = "fuse-tracepoints",
 	[CFS_KERNEL_BPF_MAPS] = "bpf-maps",
 	[CFS_KERNEL_BPF_ITERATORS] = "bpf-iterators",

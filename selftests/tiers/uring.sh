@@ -90,9 +90,9 @@ is "$(cat "$T_DIR/a/x")" 1 "what was saved is there at the next mount"
 ctl=$T_DIR/ctl
 mkdir "$ctl"
 mount -t fusectl none "$ctl"
-minor=$(awk -v m="$T_DIR/a" '$5 == m {split($3, d, ":"); print d[2]}' /proc/self/mountinfo)
+connection=$(awk -v m="$T_DIR/a" '$5 == m {split($3, d, ":"); print d[1] * 2 ^ 20 + d[2]}' /proc/self/mountinfo)
 open_files a
-echo 1 >"$ctl/$minor/abort"
+echo 1 >"$ctl/$connection/abort"
 fails "aborted by the kernel: calls fail" timeout 10 stat "$T_DIR/a/x"
 exec {held}>&-
 umount "$ctl"

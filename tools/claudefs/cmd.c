@@ -4,9 +4,12 @@
 
 #include <ctype.h>
 #include <errno.h>
+#include <fcntl.h>
+#include <sched.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 int cmd_fail(int code, const char *verb, const char *fmt, ...)
 {
@@ -18,6 +21,18 @@ int cmd_fail(int code, const char *verb, const char *fmt, ...)
 	va_end(ap);
 	fputc('\n', stderr);
 	return code;
+}
+
+bool cmd_enter_namespace(const char *verb, const char *path)
+{
+	int fd = open(path, O_RDONLY | O_CLOEXEC);
+	bool entered = fd >= 0 && !setns(fd, CLONE_NEWNS);
+
+	if (!entered)
+		cmd_fail(CMD_FAIL, verb, "cannot enter the mount namespace %s: %s", path, strerror(errno));
+	if (fd >= 0)
+		close(fd);
+	return entered;
 }
 
 const char *cmd_human(uint64_t bytes, char *buf, size_t len)

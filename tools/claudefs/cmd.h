@@ -19,6 +19,7 @@ int cmd_mount(int argc, char **argv);
 int cmd_mount_helper(int argc, char **argv);	/* as mount.claudefs */
 int cmd_umount(int argc, char **argv);
 int cmd_umount_helper(int argc, char **argv);	/* as umount.fuse.claudefs */
+int cmd_sync(int argc, char **argv);
 int cmd_status(int argc, char **argv);
 int cmd_doctor(int argc, char **argv);
 int cmd_fsck(int argc, char **argv);
@@ -56,5 +57,11 @@ int cmd_call_mount(const char *dir, const char *line, int *ret_fd);
 /* "key: value" lines for people, objects and arrays indented below their key (cmd_status.c); depth 0 to begin with */
 struct json_t;
 void cmd_print_value(const char *key, struct json_t *v, int depth);
+/* The JSON document that a mount sends on @fd, which the caller owns. NULL: none within five seconds */
+struct json_t *cmd_read_reply(int fd);
+/* cmd_ask_mount() with the reply parsed. -ETIMEDOUT: the client sent none */
+int cmd_query_mount(const char *dir, const char *line, struct json_t **ret_reply);
+/* The -N option of mount(8) and umount(8): joins a mount namespace, given as a file. False after a message */
+bool cmd_enter_namespace(const char *verb, const char *path);
 
 #endif

@@ -2,17 +2,43 @@
 /* cmd_ask.c - one question to a mount on this machine through its control socket (client/mount/control.h). */
 #include "cmd.h"
 
+#include "client/mount/kernel_mount.h"
 #include "client/mount/mount.h"
 
 #include <errno.h>
+#include <jansson.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/time.h>
 #include <sys/uio.h>
 #include <sys/un.h>
 #include <unistd.h>
 
-#define TIMEOUT_S 5
+static const struct timeval timeout = { .tv_sec = 5 };
+
+/* Finds a mount whose path differs from the one it was mounted at, or that belongs to another user */
+static bool connect_by_device(int fd, const char *dir)
+{
+	struct sockaddr_un sa = { .sun_family = AF_UNIX };
+	struct cfs_mount_entry entry = { .owner = geteuid() };
+	char places[3][40] = { "/run/claudefs" };
+	uint32_t connection;
+	struct stat st;
+
+	if (cfs_mount_connection(dir, &connection))
+		return false;
+	cfs_mount_find(dir, &entry);
+	snprintf(places[1], sizeof(places[1]), "/run/user/%u/claudefs", entry.owner);
+	snprintf(places[2], sizeof(places[2]), "/tmp/claudefs-%u", entry.owner);
+	for (size_t i = 0; i < (entry.owner ? CFS_ARRAY_SIZE(places) : 1); i++) {
+		snprintf(sa.sun_path, sizeof(sa.sun_path), "%.39s/" CFS_CONTROL_ALIAS, places[i], connection);
+		if (!lstat(sa.sun_path, &st) && S_ISSOCK(st.st_mode) && st.st_uid == entry.owner &&
+		    !connect(fd, (struct sockaddr *)&sa, sizeof(sa)))
+			return true;
+	}
+	return false;
+}
 
 int cmd_call_mount(const char *dir, const char *line, int *ret_fd)
 {
@@ -27,9 +53,12 @@ int cmd_call_mount(const char *dir, const char *line, int *ret_fd)
 	fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
 	if (fd < 0)
 		return -errno;
+	setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof(timeout));	/* bounds connect(2), too */
 	if (connect(fd, (struct sockaddr *)&sa, sizeof(sa)))
 		rc = errno == ENOENT || errno == ECONNREFUSED ? -ENOTCONN : -errno;
-	else if (sendmsg(fd, &msg, MSG_NOSIGNAL) < 0)
+	if (rc == -ENOTCONN && connect_by_device(fd, dir))
+		rc = 0;
+	if (!rc && sendmsg(fd, &msg, MSG_NOSIGNAL) < 0)
 		rc = -errno;
 	if (rc)
 		close(fd);
@@ -40,7 +69,6 @@ int cmd_call_mount(const char *dir, const char *line, int *ret_fd)
 
 int cmd_ask_mount(const char *dir, const char *line, char *buf, uint32_t max, uint32_t *ret_len)
 {
-	struct timeval tv = { .tv_sec = TIMEOUT_S };
 	uint32_t got = 0;
 	ssize_t n;
 	int fd, rc;
@@ -48,12 +76,33 @@ int cmd_ask_mount(const char *dir, const char *line, char *buf, uint32_t max, ui
 	rc = cmd_call_mount(dir, line, &fd);
 	if (rc)
 		return rc;
-	setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &tv, sizeof(tv));
+	setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof(timeout));
 	while (got < max && (n = recv(fd, buf + got, max - got, 0)) > 0)
 		got += (uint32_t)n;
 	close(fd);
 	if (got == max || !got)
 		return got ? -EMSGSIZE : -EPROTO;
 	*ret_len = got;
+	return 0;
+}
+
+json_t *cmd_read_reply(int fd)
+{
+	setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof(timeout));
+	return json_loadfd(fd, JSON_DISABLE_EOF_CHECK, NULL);
+}
+
+int cmd_query_mount(const char *dir, const char *line, json_t **ret_reply)
+{
+	int fd, rc = cmd_call_mount(dir, line, &fd);
+	json_t *reply;
+
+	if (rc)
+		return rc;
+	reply = cmd_read_reply(fd);
+	close(fd);
+	if (!reply)
+		return -ETIMEDOUT;
+	*ret_reply = reply;
 	return 0;
 }

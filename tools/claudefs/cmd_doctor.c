@@ -5,24 +5,20 @@
  */
 #include "cmd.h"
 
+#include "client/mount/fuse_probe.h"
+#include "client/mount/fuseblk.h"
 #include "client/mount/observe.h"
 #include "client/mount/tiers.h"
 
 #include <dirent.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <getopt.h>
 #include <jansson.h>
 #include <liburing.h>
-#include <linux/fuse.h>
-#include <poll.h>
-#include <sched.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mount.h>
 #include <sys/stat.h>
 #include <sys/utsname.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "sched/sched.h"
@@ -85,66 +81,11 @@ struct fuse_probe {
 	struct cfs_tier_env env;
 };
 
-/*
- * Mounts a FUSE file system in a namespace that dies with this child, only to read the INIT
- * request, in which the kernel says what it can do. Never answered: the abort is the close.
- */
-static void fuse_probe_child(struct fuse_probe *p)
-{
-	char dir[] = "/tmp/claudefs-doctor-XXXXXX", opts[96];
-	char buf[FUSE_MIN_READ_BUFFER];
-	struct pollfd pfd = { .fd = open("/dev/fuse", O_RDWR | O_CLOEXEC), .events = POLLIN };
-
-	if (pfd.fd < 0) {
-		p->err = errno;
-		return;
-	}
-	if (unshare(CLONE_NEWNS) || mount("none", "/", NULL, MS_REC | MS_PRIVATE, NULL) || !mkdtemp(dir)) {
-		p->err = errno;
-		return;
-	}
-	snprintf(opts, sizeof(opts), "fd=%d,rootmode=40000,user_id=0,group_id=0", pfd.fd);
-	if (mount("claudefs-doctor", dir, "fuse", MS_NOSUID | MS_NODEV, opts)) {
-		p->err = errno;
-	} else {
-		ssize_t n = poll(&pfd, 1, 2000) == 1 ? read(pfd.fd, buf, sizeof(buf)) : -1;
-
-		if (n < 0 || !cfs_tier_env_parse(buf, (size_t)n, &p->env))
-			p->err = ETIME;
-		p->env.no_start = true;
-		umount2(dir, MNT_DETACH);
-	}
-	close(pfd.fd);
-	rmdir(dir);
-}
-
 static struct fuse_probe probe_fuse(void)
 {
-	struct fuse_probe p = { .err = EIO };
-	int fds[2], status;
-	pid_t pid;
+	struct fuse_probe p = { .env.no_start = true };
 
-	if (geteuid() != 0) {
-		p.err = EPERM;
-		return p;
-	}
-	if (pipe2(fds, O_CLOEXEC)) {
-		p.err = errno;
-		return p;
-	}
-	pid = fork();
-	if (pid == 0) {
-		struct fuse_probe c = { 0 };
-
-		fuse_probe_child(&c);
-		_exit(write(fds[1], &c, sizeof(c)) == (ssize_t)sizeof(c) ? 0 : 1);
-	}
-	close(fds[1]);
-	if (pid < 0 || read(fds[0], &p, sizeof(p)) != (ssize_t)sizeof(p))
-		p.err = pid < 0 ? EAGAIN : EIO;
-	close(fds[0]);
-	if (pid > 0)
-		waitpid(pid, &status, 0);
+	p.err = geteuid() ? EPERM : -cfs_fuse_probe(&p.env);
 	return p;
 }
 
@@ -176,6 +117,16 @@ static void check_fuse(struct report *r)
 		l = add(r, feature, !rc, gives);
 		snprintf(l->kernel, TEXT_MAX, "%s", p.err ? "not known" : why[0] ? why : rc ? strerror(-rc) : "yes");
 	}
+}
+
+static void check_syncfs(struct report *r)
+{
+	char why[TEXT_MAX] = "yes";
+	int rc = cfs_fuseblk_probe(why, sizeof(why));
+	struct line *l = add(r, "syncfs", !rc, !rc ? "sync(2), syncfs(2) and umount(2) wait for dirty data" :
+			     "sync(2) and syncfs(2) flush nothing: use fsync, claudefs sync or -o flush_on_close");
+
+	snprintf(l->kernel, TEXT_MAX, "%s", why);
 }
 
 static void check_observe(struct report *r)
@@ -284,6 +235,7 @@ int cmd_doctor(int argc, char **argv)
 	}
 	uname(&un);
 	check_fuse(&r);
+	check_syncfs(&r);
 	check_observe(&r);
 	check_io_uring(&r);
 	check_rest(&r);

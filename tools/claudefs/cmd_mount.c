@@ -4,12 +4,14 @@
  * calls with SOURCE DIR [-sfnv] [-N ns] [-t type] [-o options]. Exit codes are mount(8)'s.
  */
 #include "cmd.h"
+#include "remount.h"
 
+#include "client/mount/fuseblk.h"
+#include "client/mount/kernel_mount.h"
 #include "client/mount/mount.h"
 
 #include <errno.h>
 #include <getopt.h>
-#include <mntent.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -25,25 +27,21 @@ static void usage(FILE *f)
 	fputs("Usage: claudefs mount [-f] [-s] [-o OPTION[,OPTION]...] SERVER[:PORT][,SERVER...][:/[SUBDIR]] DIR\n"
 	      "Mounts the file system that SERVER serves at DIR; unmount with umount(8).\n"
 	      "  -f          stay in the foreground\n"
-	      "  -o OPTIONS  ro, allow_other, cachedir=DIR, cachesize=SIZE, dirtysize=SIZE, cache_entries=N,\n"
+	      "  -o OPTIONS  ro, remount, allow_other, cachedir=DIR, cachesize=SIZE, dirtysize=SIZE, cache_entries=N,\n"
 	      "              hard, softerr, timeo=SECONDS, cache=strict|none, persist, tls=DIR: see mount.claudefs(8)\n"
 	      "  -s          ignore options that are not known\n", f);
 }
 
-/* `mount -a` asks again for what it has mounted already, if that is a directory of a file system and not its root */
+/* `mount -a` asks again for a subdirectory that it has mounted already, and for a source that the mount table abbreviates */
 static bool is_there(const struct cfs_mount_opts *o)
 {
-	FILE *f = setmntent("/proc/self/mounts", "re");
-	char buf[3 * PATH_MAX];
-	struct mntent e;
-	bool there = false;
+	struct cfs_mount_entry entry;
+	char shown[PATH_MAX];
 
-	while (f && getmntent_r(f, &e, buf, sizeof(buf)))
-		if (!strcmp(e.mnt_dir, o->mountpoint))
-			there = !strcmp(e.mnt_type, "fuse.claudefs") && !strcmp(e.mnt_fsname, o->source);
-	if (f)
-		endmntent(f);
-	return there;
+	if (cfs_mount_find(o->mountpoint, &entry))
+		return false;
+	cfs_fuseblk_source(o->source, shown);
+	return (o->subdir[0] || strlen(o->source) > NAME_MAX) && !strcmp(entry.source, entry.fuseblk ? shown : o->source);
 }
 
 /* how this program is called to go on with a mount that outlives it: all that was said, with the mount point spelled out. To be freed */
@@ -109,7 +107,9 @@ static int run(int argc, char **argv, bool helper)
 		case 'r': o->ro = true; break;
 		case 'n': case 'v': case 'w': case 't': break;
 		case 'N':
-			rc = cmd_fail(MOUNT_USAGE, "mount", "-N: mounting into another namespace is not supported");
+			if (cmd_enter_namespace("mount", optarg))
+				break;
+			rc = MOUNT_SYSERR;
 			goto out;
 		case 'h':
 			usage(stdout);
@@ -132,6 +132,13 @@ static int run(int argc, char **argv, bool helper)
 			goto out;
 		}
 	}
+	if (o->remount) {	/* without stat(2), which would wait for a server */
+		if (!realpath(argv[optind + 1], o->mountpoint))
+			rc = cmd_fail(MOUNT_FAIL, "mount", "%s: %s", argv[optind + 1], strerror(errno));
+		else
+			rc = fake || cmd_remount("mount", o, !helper) ? MOUNT_OK : MOUNT_FAIL;
+		goto out;
+	}
 	if (cfs_mount_parse_source(o, argv[optind], err, sizeof(err))) {
 		rc = cmd_fail(MOUNT_USAGE, "mount", "%s", err);
 		goto out;
@@ -146,7 +153,7 @@ static int run(int argc, char **argv, bool helper)
 		goto out;
 	}
 	snprintf(o->mountpoint, sizeof(o->mountpoint), "%s", dir);
-	if (helper && o->subdir[0] && is_there(o)) {
+	if (helper && is_there(o)) {
 		rc = MOUNT_OK;
 		goto out;
 	}

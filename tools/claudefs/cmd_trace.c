@@ -6,6 +6,7 @@
 #include "cmd.h"
 
 #include "claudefs/bpf_shared.h"
+#include "client/mount/kernel_mount.h"
 #include "client/mount/mount.h"
 
 #include <ctype.h>
@@ -66,6 +67,19 @@ static void unescape(char *s)
 	*to = 0;
 }
 
+/* a bind mount leads to the same client as its origin */
+static bool is_listed(const struct trace *t, const char *dir)
+{
+	uint32_t connection, other;
+
+	if (cfs_mount_connection(dir, &connection))
+		return false;
+	for (unsigned i = 0; i < t->n; i++)
+		if (!cfs_mount_connection(t->src[i].dir, &other) && other == connection)
+			return true;
+	return false;
+}
+
 /* every ClaudeFS mount, or with `within` the one that this path lies in: the longest that is a prefix */
 static unsigned find_mounts(struct trace *t, const char *within)
 {
@@ -76,12 +90,14 @@ static unsigned find_mounts(struct trace *t, const char *within)
 	while (f && fgets(line, sizeof(line), f) && t->n < MOUNTS_MAX) {
 		size_t len;
 
-		if (!strstr(line, " - fuse.claudefs ") || sscanf(line, "%*u %*u %*u:%*u %*s %4095s", dir) != 1)
+		if ((!strstr(line, " - fuse.claudefs ") && !strstr(line, " - fuseblk.claudefs ")) ||
+		    sscanf(line, "%*u %*u %*u:%*u %*s %4095s", dir) != 1)
 			continue;
 		unescape(dir);
 		len = strlen(dir);
 		if (!within) {
-			memcpy(t->src[t->n++].dir, dir, len + 1);
+			if (!is_listed(t, dir))
+				memcpy(t->src[t->n++].dir, dir, len + 1);
 		} else if (!strncmp(within, dir, len) && (!within[len] || within[len] == '/') && len >= best) {
 			best = len;
 			memcpy(t->src[0].dir, dir, len + 1);

@@ -21,6 +21,7 @@ static const struct verb {
 	{ "device", cmd_device, "list this machine's NVMe namespaces, measure a device" },
 	{ "mount", cmd_mount, "mount a file system" },
 	{ "umount", cmd_umount, "unmount it, and wait until all is saved" },
+	{ "sync", cmd_sync, "make everything written to a mount durable" },
 	{ "status", cmd_status, "show the state of a server or of a mount" },
 	{ "doctor", cmd_doctor, "what this machine offers, what is used, and why not" },
 	{ "member", cmd_member, "list the servers of a cluster, add and remove one" },
@@ -44,7 +45,7 @@ int main(int argc, char **argv)
 {
 	const char *self = strrchr(argv[0], '/') ? strrchr(argv[0], '/') + 1 : argv[0];
 
-	if (!strcmp(self, "mount.claudefs"))
+	if (!strncmp(self, "mount.", 6))
 		return cmd_mount_helper(argc, argv);
 	if (!strncmp(self, "umount.", 7))
 		return cmd_umount_helper(argc, argv);

@@ -156,7 +156,7 @@ static void print_fast_path_use(const json_t *tiers)
 void status_print_mount(json_t *root)
 {
 	json_int_t left = 0, names = 0, attrs = 0, dirs = 0, cached = 0, dirty = 0, lost = 0;
-	const char *dir = "", *state = "?", *leader = "?", *key;
+	const char *dir = "", *state = "?", *leader = "?", *no_syncfs = NULL, *key;
 	json_t *tiers = NULL, *t;
 	char a[32], b[32];
 
@@ -168,6 +168,10 @@ void status_print_mount(json_t *root)
 	printf("cached    %lld directories, %lld names, %lld attributes, %s of data\n", (long long)dirs, (long long)names, (long long)attrs,
 	       size(cached, a));
 	printf("unsaved   %s\n", size(dirty, b));
+	if (!json_unpack(root, "{s:{s?s}}", "syncfs", "why", &no_syncfs) && !no_syncfs)
+		puts("syncfs    durable");
+	else if (no_syncfs)
+		printf("syncfs    flushes nothing (%s): use fsync, claudefs sync or -o flush_on_close\n", no_syncfs);
 	print_tls(root);
 	json_object_foreach(tiers, key, t) {
 		const char *is = "?", *why = "";

@@ -28,9 +28,10 @@ _claudefs_mount_options()
 	case ${name##*,} in
 	cache) _claudefs_words "$cur" 'strict none' ;;
 	local_lock) _claudefs_words "$cur" 'none flock posix all' ;;
-	uring | passthrough | bpf | persist) _claudefs_words "$cur" 'auto on off' ;;
+	uring | passthrough | bpf | persist | syncfs) _claudefs_words "$cur" 'auto on off' ;;
 	cachedir | log | tls) _claudefs_files "$cur" ;;
 	'') mapfile -t COMPREPLY < <(compgen -P "$done" -W 'ro rw nosuid suid nodev dev noexec exec sync async dirsync allow_other
+		nosymfollow symfollow remount syncfs= flush_on_close noflush_on_close umount_timeo=
 		cachedir= cachesize= dirtysize= cache_entries= hard softerr timeo= cache= local_lock= through nothrough locklease nolocklease uring= passthrough= pass_min=
 		pass_max= bpf= bpf_mem= metrics= persist persist_deaths= workers_max= tls= log= debug' -- "$cur") ;;
 	esac
@@ -42,7 +43,7 @@ _claudefs()
 
 	COMPREPLY=()
 	if [ "$COMP_CWORD" -eq 1 ]; then
-		_claudefs_words "$cur" 'format device mount umount status member cert tier upgrade top trace doctor fsck --help --version'
+		_claudefs_words "$cur" 'format device mount umount sync status member cert tier upgrade top trace doctor fsck --help --version'
 		return
 	fi
 	if [ "$verb" = mount ] && _claudefs_after_o; then _claudefs_mount_options "$cur"; return; fi
@@ -68,11 +69,11 @@ _claudefs()
 	member:-*) _claudefs_words "$cur" '--json --tls --help' ;;
 	cert:-*) _claudefs_words "$cur" '--days --json --help' ;;
 	doctor:-* | tier:-*) _claudefs_words "$cur" '--json --help' ;;
-	upgrade:-*) _claudefs_words "$cur" '--help' ;;
+	upgrade:-* | sync:-*) _claudefs_words "$cur" '--help' ;;
 	top:-*) _claudefs_words "$cur" '--once --interval --json --tls --help' ;;
 	trace:-*) _claudefs_words "$cur" '--count --json --help' ;;
 	fsck:-*) _claudefs_words "$cur" '--config --repair --json --help' ;;
-	status:* | mount:* | umount:* | tier:* | upgrade:* | top:* | cert:*) _claudefs_dirs "$cur" ;;
+	status:* | mount:* | umount:* | sync:* | tier:* | upgrade:* | top:* | cert:*) _claudefs_dirs "$cur" ;;
 	trace:* | format:* | device:*) _claudefs_files "$cur" ;;
 	esac
 }
