@@ -106,6 +106,19 @@ static void checkpoint_from(const struct server *s, uint64_t index)
 		fail("server %u takes no checkpoint from index %" PRIu64, s->i, index);
 }
 
+/* Restarts that earlier faults have scheduled must not bring the server back. */
+static void hold_down(struct server *s, enum cfs_sim_crash how)
+{
+	server_crash(s, how);
+	s->gone = true;
+}
+
+static void bring_up(struct server *s)
+{
+	s->gone = false;
+	server_start(s);
+}
+
 /* Returns a follower that has just begun to fetch a snapshot, or NULL after a failure. */
 static struct server *start_fetch(void)
 {
@@ -113,11 +126,11 @@ static struct server *start_fetch(void)
 		&W->servers[(leader()->i + 1 + pick(W->n_servers - 1)) % W->n_servers];
 	uint64_t beyond_log = raft_stat(follower).last + 3 * SHORT_TRAILING;
 
-	server_crash(follower, CFS_SIM_KILL);
+	hold_down(follower, CFS_SIM_KILL);
 	for (unsigned i = 0; i < W->n_servers; i++)
 		if (i != follower->i)
 			checkpoint_from(&W->servers[i], beyond_log);
-	server_start(follower);
+	bring_up(follower);
 	if (!reach(is_fetching, follower, 0) || !reach(is_led, NULL, 0))
 		fail("server %u fetches no snapshot", follower->i);
 	return W->failed ? NULL : follower;
@@ -140,7 +153,7 @@ static void crash_after_install(struct server *follower, bool in_checkpoint)
 static void inject(enum snapshot_fault fault, struct server *source, struct server *follower)
 {
 	if (fault == LEADER_KILLED || fault == LEADER_LOSES_POWER) {
-		server_crash(source, fault == LEADER_KILLED ? CFS_SIM_KILL : CFS_SIM_POWER);
+		hold_down(source, fault == LEADER_KILLED ? CFS_SIM_KILL : CFS_SIM_POWER);
 	} else if (fault == NEW_CHECKPOINT) {
 		cfs_sim_net_partition(source->sn, follower->sn, true);
 		checkpoint_from(source, raft_stat(source).snapshot + 3);
@@ -172,6 +185,6 @@ void liveness_snapshot_fault(void)
 		trace("server %u: %s", follower->i, fault_names[fault]);
 		inject(fault, source, follower);
 		liveness_check(fault_names[fault]);
-		server_start(source);
+		bring_up(source);
 	}
 }

@@ -191,6 +191,12 @@ void cfs_raft_maybe_checkpoint(struct cfs_raft_log *l)
 	/* a majority without us has committed what our journal has not got yet: it could not go on behind such a snapshot */
 	if (l->command > l->raft.last_stored)
 		return;
+	/*
+	 * After a restart the state may be ahead of what is known to be committed. Wait for a leader to confirm the log that far,
+	 * unless the checkpoint was asked for: with full journals no leader can commit anything.
+	 */
+	if (l->command > l->committed && !l->checkpoint_wanted)
+		return;
 	/* a new checkpoint deletes the one being fetched, and under steady load no fetch might ever finish */
 	if (l->offered_until_ns && cfs_clock_boot_ns(l->clock) < l->offered_until_ns)
 		stretch = OFFERED_STRETCH;
@@ -265,6 +271,7 @@ static void checkpoint_written(struct cfs_journal_snapshot *s, int err)
 	} else if (!err) {
 		l->snap_index = l->ckpt_index;
 		l->snap_term = l->ckpt_term;
+		l->committed = cfs_max(l->committed, l->snap_index);
 		l->log_bytes -= l->ckpt_bytes;
 		l->n_checkpoints++;
 		if (l->snap_index > trailing)

@@ -292,7 +292,7 @@ struct member {
 	uint64_t lead_term;
 	int failed;
 	unsigned checkpoints, checkpointed, installs;
-	bool hold_checkpoint;
+	bool hold_checkpoint, hold_fetch;
 	bool no_room;			/* below the state */
 	struct state *copy;		/* the checkpoint under way */
 };
@@ -373,7 +373,8 @@ static void u_install(void *arg, uint64_t index, const char *from, const void *m
 	memcpy(&number, manifest, sizeof(number));
 	me->incoming = *store[number];
 	assert_true(me->incoming.index[me->incoming.n - 1] >= index);
-	cfs_raft_log_install_done(me->l, 0, manifest, len);
+	if (!me->hold_fetch)
+		cfs_raft_log_install_done(me->l, 0, manifest, len);
 }
 
 static int u_installed(void *arg)
@@ -428,6 +429,7 @@ static const struct cfs_raft_user user = {
 };
 
 static uint64_t ckpt_bytes;
+static uint32_t trailing;
 static uint64_t rejoin_after;	/* the next start is that of a member that has lost its journal; the others were in this term */
 
 static void start(unsigned id, unsigned members, bool keep_state)
@@ -439,6 +441,7 @@ static void start(unsigned id, unsigned members, bool keep_state)
 				     .id = id,
 				     .address = m[id].addr,
 				     .checkpoint_bytes = ckpt_bytes,
+				     .trailing = trailing,
 				     .user = &user,
 				     .arg = &m[id] };
 	char err[256] = "";
@@ -493,7 +496,7 @@ static int setup(void **state)
 	clk.c.ops = &clk_ops;
 	clk.now = 5000 * MS;
 	clk.seed = 42;
-	ckpt_bytes = 0;
+	ckpt_bytes = trailing = 0;
 	n_store = 0;
 	for (unsigned i = 1; i <= MEMBERS; i++) {
 		memset(&m[i], 0, sizeof(m[i]));
@@ -990,6 +993,65 @@ static void three_install(void **state)
 	crash((unsigned)late->id);
 	start((unsigned)late->id, 3, false);	/* from its own copy of the checkpoint */
 	ticks(2000);
+	same_state(late, lead);
+}
+
+/* libraft may probe a follower only once per heartbeat: stay below the limit of proposals meanwhile */
+static void propose_slowly(struct member *me, uint32_t first, uint32_t end)
+{
+	for (uint32_t v = first; v < end; v++) {
+		assert_int_equal(propose(me, v), 0);
+		ticks(4);
+	}
+}
+
+/* the leader postpones the checkpoint that would replace the one being fetched, within a bound */
+static void slow_fetch(void **state)
+{
+	struct member *lead, *late;
+
+	(void)state;
+	ckpt_bytes = 400;	/* a hundred entries */
+	trailing = 8;
+	three_start();
+	lead = wait_leader(5000);
+	late = &m[lead->id % 3 + 1];
+	ticks(300);
+	late->cut = late->hold_fetch = true;
+	propose_all(lead, 0, 120);
+	late->cut = false;
+	ticks(1000);
+	assert_true(late->incoming.n > 0);
+	propose_slowly(lead, 120, 400);
+	assert_int_equal(lead->checkpoints, 1);
+	propose_slowly(lead, 400, 550);
+	assert_int_equal(lead->checkpoints, 2);
+	late->hold_fetch = false;
+	cfs_raft_log_install_done(late->l, -EREMOTEIO, NULL, 0);
+	ticks(4000);
+	same_state(late, lead);
+}
+
+/* a restarted member compacts entries that it has applied, before a leader has told it that they are committed */
+static void checkpoint_before_leader(void **state)
+{
+	struct member *lead, *late;
+
+	(void)state;
+	trailing = 8;
+	three_start();
+	lead = wait_leader(5000);
+	late = &m[lead->id % 3 + 1];
+	ticks(300);
+	propose_all(lead, 0, 50);
+	ticks(300);
+	crash((unsigned)late->id);
+	start((unsigned)late->id, 3, true);
+	cfs_raft_log_checkpoint(late->l);
+	j_pump(&late->j);
+	assert_int_equal(late->checkpointed, 1);
+	propose_all(lead, 50, 60);
+	ticks(500);
 	same_state(late, lead);
 }
 
@@ -1549,6 +1611,8 @@ int main(void)
 		cmocka_unit_test_setup_teardown(three_slow_journal, setup, teardown),
 		cmocka_unit_test_setup_teardown(three_repair, setup, teardown),
 		cmocka_unit_test_setup_teardown(three_install, setup, teardown),
+		cmocka_unit_test_setup_teardown(slow_fetch, setup, teardown),
+		cmocka_unit_test_setup_teardown(checkpoint_before_leader, setup, teardown),
 		cmocka_unit_test_setup_teardown(three_reads, setup, teardown),
 		cmocka_unit_test_setup_teardown(restart_keeps_lease, setup, teardown),
 		cmocka_unit_test_setup_teardown(full_leader_resigns, setup, teardown),
