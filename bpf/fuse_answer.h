@@ -200,6 +200,7 @@ CFS_ANSWER_FN int cfs_answer_lookup(struct cfs_fuse_req *req, struct cfs_answer 
 	struct fuse_entry_out *out;
 	struct cfs_bpf_attr attr;
 	struct cfs_bpf_name n;
+	uint32_t max_ms;
 
 	for (int i = 0; i < CFS_TRIES; i++) {
 		a->noted = 1;
@@ -236,6 +237,11 @@ known:
 	} else {
 		out->generation = out->attr_valid = out->attr_valid_nsec = 0;
 		__builtin_memset(&out->attr, 0, sizeof(out->attr));
+	}
+	max_ms = *(volatile uint32_t *)&a->c->entry_max_ms;
+	if (max_ms && a->until > a->now + max_ms * 1000000ull) {
+		out->entry_valid = max_ms / 1000u;
+		out->entry_valid_nsec = max_ms % 1000u * 1000000u;
 	}
 	return 0;
 }

@@ -6,8 +6,10 @@
  * stand under no directory (epoch 0). Lock order: one shard at a time, never two.
  *
  * Nodes are also on lists by kind and hash of the directory that they stand under, in each shard: the walk of a directory whose lease
- * ended looks at no more than that. It forgets what it has told, so that each is told once. Names that the kernel was not told of
- * one by one, as it has epochs, stay: who takes one of them away later must know that the kernel may still have it.
+ * ended looks at no more than that. It forgets what it has told, so that each is told once.
+ *
+ * Ghosts. The kernel can expire an entry only by name. So a name that leaves the cache while the kernel may hold it stays as a
+ * ghost until its timeout ends: recalls and walks find it, lookups do not. A shard with its limit of ghosts accepts no new names.
  *
  * Whole directories. The names of one lie in all shards, so what is lost of them is counted beside: losing a name counts in
  * lost[] of its directory, under the lock of the name's shard and before anybody can miss it there. A directory is whole
@@ -19,6 +21,7 @@
 #include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "base/base.h"
 #include "base/hash.h"
@@ -32,6 +35,7 @@
 #define SETTLE_NS	(100 * CFS_NSEC_PER_MSEC)	/* from looking at a directory here to telling the kernel, and noting it */
 #define LOST		4096u	/* words about names that are not here any more, by directory */
 #define UNDER		64u	/* lists of a shard and kind, by directory */
+#define GHOSTS_MIN	((size_t)256)	/* a shard's limit; else as many as its other nodes */
 #define PATHS_MIN	((size_t)16384)	/* in each list of paths.h; else a quarter of max_entries */
 #define PATHS_MAX	((size_t)1 << 20)
 
@@ -46,7 +50,7 @@ struct node {
 	uint32_t hash;			/* of (kind, key, name) */
 	uint8_t kind;
 	uint8_t name_len;
-	uint8_t pad[2];
+	bool ghost, is_dir;		/* K_NAME */
 };
 
 struct dir_node {
@@ -72,6 +76,8 @@ struct shard {
 	struct node **buckets;
 	size_t n_buckets, count, max;
 	struct cfs_list lru;		/* first: most recently used */
+	struct cfs_list ghosts;		/* by node.lru, oldest first; not in count or kinds */
+	size_t n_ghosts;
 	struct cfs_list under[KINDS][UNDER];
 	uint64_t kinds[KINDS];
 	uint64_t hits, misses, absent_hits, whole_hits, evictions, refused;
@@ -96,7 +102,8 @@ struct cfs_dcache {
 	struct cfs_paths *paths;
 	uint64_t next_epoch;
 	uint64_t lost[LOST];
-	uint64_t gone_until[LOST];	/* by directory: until when the kernel may keep names that are not here any more */
+	uint64_t gone_until[LOST];	/* kernel_until of evicted directories */
+	uint32_t refused_attrs[LOST];	/* atomic; by inode */
 	pthread_mutex_t evicted_lock;
 	struct evicted_list evicted_dirs, evicted_files;
 	size_t evicted_max;		/* of either: as many as may be here; beyond it they are simply kept leased */
@@ -168,6 +175,10 @@ static void unlink_node(struct shard *s, struct node *n)
 	*p = n->next;
 	cfs_list_del(&n->lru);
 	cfs_list_del(&n->under);
+	if (n->ghost) {
+		s->n_ghosts--;
+		return;
+	}
 	s->count--;
 	s->kinds[n->kind]--;
 }
@@ -204,10 +215,45 @@ static uint64_t *gone_until(struct cfs_dcache *dc, uint64_t dir)
 	return &dc->gone_until[cfs_hash_u64(dir) % LOST];
 }
 
-/* it leaves, and the kernel is not told; its shard is locked */
-static void note_gone(struct cfs_dcache *dc, const struct name_node *e)
+/* Free the oldest ghosts if they have timed out. The shard is locked. */
+static void reap_ghosts(struct shard *s)
 {
-	cfs_lease_raise(gone_until(dc, e->n.key), told_until(dc, e));
+	while (s->n_ghosts) {
+		struct name_node *e = cfs_list_first(&s->ghosts, struct name_node, n.lru);
+
+		if (cfs_lease_kernel_keeps(e->kernel_until, cfs_boot_ns()))
+			return;
+		unlink_node(s, &e->n);
+		free(e);
+	}
+}
+
+static bool accepts_names(struct shard *s)
+{
+	reap_ghosts(s);
+	return s->n_ghosts < cfs_max(s->max, GHOSTS_MIN);
+}
+
+/* Remove a node, of which the kernel is not told. The shard is locked; BPF no longer answers from a name. */
+static void retire(struct cfs_dcache *dc, struct shard *s, struct node *n)
+{
+	uint64_t until = n->kind == K_NAME ? told_until(dc, (struct name_node *)n) : 0;
+
+	if (n->kind == K_DIR)
+		cfs_lease_raise(gone_until(dc, n->key), ((struct dir_node *)n)->kernel_until);
+	if (!until || !cfs_lease_kernel_keeps(until, cfs_boot_ns())) {
+		unlink_node(s, n);
+		free(n);
+		return;
+	}
+	((struct name_node *)n)->kernel_until = until;
+	n->ghost = true;
+	n->epoch = __atomic_add_fetch(&dc->next_epoch, 1, __ATOMIC_RELAXED); /* matches no lease, nor an earlier ghost */
+	cfs_list_del(&n->lru);
+	cfs_list_add_tail(&s->ghosts, &n->lru);
+	s->n_ghosts++;
+	s->count--;
+	s->kinds[K_NAME]--;
 }
 
 static void evicted_add(struct cfs_dcache *dc, struct evicted_list *l, const struct evicted *e)
@@ -244,39 +290,51 @@ static void note_evicted(struct cfs_dcache *dc, const struct node *n)
 }
 
 /* the shard is locked; makes room first */
-static void insert(struct cfs_dcache *dc, struct shard *s, struct node *n)
+static void link_lru(struct cfs_dcache *dc, struct shard *s, struct node *n)
 {
-	struct node **p;
-
 	while (s->count >= s->max) {
 		struct node *old = cfs_list_entry(s->lru.prev, struct node, lru);
 
-		unlink_node(s, old);
 		s->evictions++;
 		if (old->kind == K_NAME) {
-			note_gone(dc, (struct name_node *)old);
+			cfs_accel_drop_name(s->maps, old->key, ((struct name_node *)old)->name, old->name_len);
 			if (((struct name_node *)old)->ino)
 				lose_name(dc, old->key);
 		}
 		if (old->kind == K_DIR)
 			cfs_accel_drop_dir(s->maps, old->key);
 		note_evicted(dc, old);
-		free(old);
+		retire(dc, s, old);
 	}
-	p = bucket_of(s, n->hash);
-	n->next = *p;
-	*p = n;
 	cfs_list_add_head(&s->lru, &n->lru);
-	link_under(s, n);
 	s->count++;
 	s->kinds[n->kind]++;
+}
+
+static void insert(struct cfs_dcache *dc, struct shard *s, struct node *n)
+{
+	struct node **p = bucket_of(s, n->hash);
+
+	link_lru(dc, s, n);
+	n->next = *p;
+	*p = n;
+	link_under(s, n);
+}
+
+/* The node keeps its place under its directory, so that a walk in progress still reaches it. */
+static void revive(struct cfs_dcache *dc, struct shard *s, struct node *n)
+{
+	n->ghost = false;
+	s->n_ghosts--;
+	cfs_list_del(&n->lru);
+	link_lru(dc, s, n);
 }
 
 int cfs_dcache_create(size_t max_entries, const struct cfs_breaks *breaks, struct cfs_dcache **ret_dc)
 {
 	struct cfs_dcache *dc = aligned_alloc(128, sizeof(*dc));
 	size_t per_shard = max_entries / SHARDS + 1;
-	size_t n_buckets = 16, n_paths = cfs_max(max_entries / 4, PATHS_MIN);
+	size_t n_buckets = GHOSTS_MIN, n_paths = cfs_max(max_entries / 4, PATHS_MIN);
 
 	if (!dc)
 		return -ENOMEM;
@@ -291,6 +349,7 @@ int cfs_dcache_create(size_t max_entries, const struct cfs_breaks *breaks, struc
 
 		pthread_mutex_init(&s->lock, NULL);
 		cfs_list_init(&s->lru);
+		cfs_list_init(&s->ghosts);
 		for (unsigned k = 0; k < KINDS * UNDER; k++)
 			cfs_list_init(&s->under[k / UNDER][k % UNDER]);
 		s->max = per_shard < 4 ? 4 : per_shard;
@@ -318,6 +377,17 @@ void cfs_dcache_seen(struct cfs_dcache *dc, uint64_t dir, const char *name, size
 		     const struct cfs_attr *attr)
 {
 	cfs_paths_put(dc->paths, dir, name, len, attr);
+	if (S_ISDIR(cfs_le32_to_cpu(attr->mode))) {
+		uint32_t hash = key_hash(K_NAME, dir, name, len);
+		struct shard *s = shard_of(dc, hash);
+		struct node *n;
+
+		pthread_mutex_lock(&s->lock);
+		n = find(s, K_NAME, dir, name, len, hash);
+		if (n)
+			n->is_dir = true;
+		pthread_mutex_unlock(&s->lock);
+	}
 }
 
 void cfs_dcache_gate(struct cfs_dcache *dc, const struct cfs_bpf_gate *gate)
@@ -363,12 +433,9 @@ static void empty_shard(struct cfs_dcache *dc, struct shard *s, bool leased)
 	while (!cfs_list_empty(&s->lru)) {
 		struct node *n = cfs_list_first(&s->lru, struct node, lru);
 
-		unlink_node(s, n);
-		if (n->kind == K_NAME)
-			note_gone(dc, (struct name_node *)n);
 		if (leased)
 			note_evicted(dc, n);
-		free(n);
+		retire(dc, s, n);
 	}
 }
 
@@ -381,6 +448,12 @@ void cfs_dcache_destroy(struct cfs_dcache *dc)
 
 		if (s->lru.next)
 			empty_shard(dc, s, false);
+		while (s->n_ghosts) {
+			struct node *n = cfs_list_first(&s->ghosts, struct node, lru);
+
+			unlink_node(s, n);
+			free(n);
+		}
 		free(s->buckets);
 	}
 	evicted_clear(&dc->evicted_dirs);
@@ -418,7 +491,7 @@ void cfs_dcache_mirror_name(struct cfs_dcache *dc, uint64_t dir, const char *nam
 	cfs_dcache_mirror_dir(dc, dir);
 	pthread_mutex_lock(&s->lock);
 	e = find(s, K_NAME, dir, name, len, hash);
-	if (e)
+	if (e && !e->ghost)
 		mirror_node(s->maps, e);
 	pthread_mutex_unlock(&s->lock);
 }
@@ -493,7 +566,6 @@ static uint64_t dir_epoch_make(struct cfs_dcache *dc, uint64_t dir, uint64_t sin
 	d->n.key = dir;
 	d->n.hash = hash;
 	d->n.epoch = __atomic_add_fetch(&dc->next_epoch, 1, __ATOMIC_RELAXED);
-	d->kernel_until = kernel_until;
 	pthread_mutex_lock(&s->lock);
 	have = (struct dir_node *)find(s, K_DIR, dir, NULL, 0, hash);
 	if (have) {
@@ -502,6 +574,7 @@ static uint64_t dir_epoch_make(struct cfs_dcache *dc, uint64_t dir, uint64_t sin
 			have->kernel_until = kernel_until;
 	} else if (!cfs_breaks_attr(dc->breaks, since, 0, dir)) {
 		epoch = d->n.epoch;
+		d->kernel_until = cfs_max(kernel_until, __atomic_load_n(gone_until(dc, dir), __ATOMIC_SEQ_CST));
 		insert(dc, s, &d->n);
 		cfs_accel_put_dir(s->maps, dir, epoch);
 		d = NULL;
@@ -557,7 +630,7 @@ static struct name_node *absent_of_whole(struct cfs_dcache *dc, struct shard *s,
 {
 	struct name_node *e;
 
-	if (!whole || __atomic_load_n(lost_of(dc, dir), __ATOMIC_SEQ_CST) != whole - 1)
+	if (!whole || __atomic_load_n(lost_of(dc, dir), __ATOMIC_SEQ_CST) != whole - 1 || !accepts_names(s))
 		return NULL;
 	e = name_node_new(dir, name, len, hash, epoch, 0, 0);
 	if (!e)
@@ -641,13 +714,16 @@ bool cfs_dcache_put_name(struct cfs_dcache *dc, uint64_t dir, const char *name, 
 	if (!fresh)
 		return false;
 	pthread_mutex_lock(&s->lock);
-	ok = !cfs_breaks_name(dc->breaks, since, dir, name, len);
+	ok = accepts_names(s) && !cfs_breaks_name(dc->breaks, since, dir, name, len);
 	if (!ok) {
 		s->refused++;
 	} else {
 		e = (struct name_node *)find(s, K_NAME, dir, name, len, hash);
 		if (e) {
 			e->kernel_until = cfs_max(told_until(dc, e), kernel_until);
+			if (e->n.ghost)
+				revive(dc, s, &e->n);
+			e->n.is_dir &= e->ino == ino;
 			e->n.epoch = epoch;
 			e->ino = ino;
 			touch(s, &e->n);
@@ -660,6 +736,19 @@ bool cfs_dcache_put_name(struct cfs_dcache *dc, uint64_t dir, const char *name, 
 	pthread_mutex_unlock(&s->lock);
 	free(fresh);
 	return ok;
+}
+
+static uint32_t *refused_attrs(struct cfs_dcache *dc, uint64_t ino)
+{
+	return &dc->refused_attrs[cfs_hash_u64(ino) % LOST];
+}
+
+void cfs_dcache_refuse_attr(struct cfs_dcache *dc, uint64_t ino, bool refuse)
+{
+	if (refuse)
+		__atomic_add_fetch(refused_attrs(dc, ino), 1, __ATOMIC_SEQ_CST);
+	else
+		__atomic_sub_fetch(refused_attrs(dc, ino), 1, __ATOMIC_SEQ_CST);
 }
 
 bool cfs_dcache_put_attr(struct cfs_dcache *dc, const struct cfs_attr *attr, uint64_t since)
@@ -681,7 +770,8 @@ bool cfs_dcache_put_attr(struct cfs_dcache *dc, const struct cfs_attr *attr, uin
 	fresh->n = (struct node){ .kind = K_ATTR, .key = ino, .hash = hash, .epoch = epoch };
 	fresh->attr = *attr;
 	pthread_mutex_lock(&s->lock);
-	ok = !cfs_breaks_attr(dc->breaks, since, ino, governor ? governor : ino);
+	ok = !cfs_breaks_attr(dc->breaks, since, ino, governor ? governor : ino) &&
+	     !__atomic_load_n(refused_attrs(dc, ino), __ATOMIC_SEQ_CST);
 	if (!ok) {
 		s->refused++;
 	} else {
@@ -703,24 +793,40 @@ bool cfs_dcache_put_attr(struct cfs_dcache *dc, const struct cfs_attr *attr, uin
 	return ok;
 }
 
-uint64_t cfs_dcache_recall_name(struct cfs_dcache *dc, uint64_t dir, const char *name, size_t len)
+static struct cfs_dcache_item kernel_entry(struct cfs_dcache *dc, uint64_t dir, const char *name, size_t len, bool recall)
 {
+	struct cfs_dcache_item item = { .dir = dir, .name = name, .len = len };
 	uint32_t hash = key_hash(K_NAME, dir, name, len);
 	struct shard *s = shard_of(dc, hash);
 	struct name_node *e;
-	uint64_t until;
 
 	pthread_mutex_lock(&s->lock);
-	lose_name(dc, dir);
 	e = (struct name_node *)find(s, K_NAME, dir, name, len, hash);
-	if (e)
-		unlink_node(s, &e->n);
-	cfs_accel_drop_name(s->maps, dir, name, len);
-	/* names that are not here were never told, or have left since */
-	until = e ? e->kernel_until : __atomic_load_n(gone_until(dc, dir), __ATOMIC_SEQ_CST);
+	if (e) {
+		item.ino = e->ino;
+		item.is_dir = e->n.is_dir;
+		item.kernel_until = e->kernel_until;
+	}
+	if (recall) {
+		lose_name(dc, dir);
+		if (e)
+			unlink_node(s, &e->n);
+		free(e);
+		cfs_accel_drop_name(s->maps, dir, name, len);
+	}
 	pthread_mutex_unlock(&s->lock);
-	free(e);
-	return cfs_max(until, program_until(dc, dir));
+	item.kernel_until = cfs_max(item.kernel_until, program_until(dc, dir));
+	return item;
+}
+
+struct cfs_dcache_item cfs_dcache_peek_name(struct cfs_dcache *dc, uint64_t dir, const char *name, size_t len)
+{
+	return kernel_entry(dc, dir, name, len, false);
+}
+
+struct cfs_dcache_item cfs_dcache_recall_name(struct cfs_dcache *dc, uint64_t dir, const char *name, size_t len)
+{
+	return kernel_entry(dc, dir, name, len, true);
 }
 
 void cfs_dcache_drop_name(struct cfs_dcache *dc, uint64_t dir, const char *name, size_t len)
@@ -732,13 +838,10 @@ void cfs_dcache_drop_name(struct cfs_dcache *dc, uint64_t dir, const char *name,
 	pthread_mutex_lock(&s->lock);
 	lose_name(dc, dir);
 	e = (struct name_node *)find(s, K_NAME, dir, name, len, hash);
-	if (e) {
-		note_gone(dc, e);
-		unlink_node(s, &e->n);
-	}
 	cfs_accel_drop_name(s->maps, dir, name, len);
+	if (e && !e->n.ghost)
+		retire(dc, s, &e->n);
 	pthread_mutex_unlock(&s->lock);
-	free(e);
 }
 
 static void drop_attr(struct cfs_dcache *dc, uint64_t ino, bool leased)
@@ -822,7 +925,8 @@ struct walk {
 
 /* a copy of a node, so that the walk calls out without the lock */
 struct found {
-	uint64_t key, kernel_until, epoch;
+	struct cfs_dcache_item item;
+	uint64_t key, epoch;
 	uint32_t hash;
 	uint8_t name_len;
 	bool dead;
@@ -839,10 +943,14 @@ static bool walk_wants(const struct cfs_dcache *dc, const struct walk *w, const 
 static void found_set(const struct cfs_dcache *dc, struct found *f, const struct walk *w, const struct node *n)
 {
 	*f = (struct found){ .key = n->key, .epoch = n->epoch, .hash = n->hash, .name_len = n->name_len };
-	f->dead = w->dir && n->epoch != w->now && n->epoch <= w->past;
+	f->dead = n->ghost || (w->dir && n->epoch != w->now && n->epoch <= w->past);
+	f->item.ino = n->key;
 	if (n->kind == K_NAME) {
-		f->kernel_until = told_until(dc, (const struct name_node *)n);
-		memcpy(f->name, ((const struct name_node *)n)->name, n->name_len);
+		const struct name_node *e = (const struct name_node *)n;
+
+		f->item = (struct cfs_dcache_item){ .dir = n->key, .ino = e->ino, .kernel_until = told_until(dc, e),
+						    .name = f->name, .len = n->name_len, .is_dir = n->is_dir };
+		memcpy(f->name, e->name, n->name_len);
 	}
 }
 
@@ -881,8 +989,7 @@ static void walk_list(struct cfs_dcache *dc, struct shard *s, struct cfs_list *l
 			break;
 		pthread_mutex_unlock(&s->lock);
 		for (unsigned i = 0; i < n; i++)
-			w->fn(w->arg, w->kind == K_NAME ? found[i].name : NULL, found[i].name_len, found[i].key,
-			      found[i].kernel_until);
+			w->fn(w->arg, &found[i].item);
 		pthread_mutex_lock(&s->lock);
 		for (unsigned i = 0; i < n; i++)
 			found_forget(dc, s, w->kind, &found[i]);
@@ -918,12 +1025,11 @@ struct walk_inos {
 	void *arg;
 };
 
-static void walk_ino(void *arg, const char *name, size_t len, uint64_t ino, uint64_t kernel_until)
+static void walk_ino(void *arg, const struct cfs_dcache_item *item)
 {
 	struct walk_inos *w = arg;
 
-	(void)name, (void)len, (void)kernel_until;
-	w->fn(w->arg, ino);
+	w->fn(w->arg, item->ino);
 }
 
 static void walk_kind(struct cfs_dcache *dc, enum kind kind, void (*fn)(void *arg, uint64_t ino), void *arg)

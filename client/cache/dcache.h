@@ -21,6 +21,16 @@ struct cfs_bpf_gate;
 struct cfs_dcache;
 struct cfs_paths;
 
+/* A directory entry that the kernel may hold or, if name is NULL, the attributes of ino. */
+struct cfs_dcache_item {
+	uint64_t dir;
+	uint64_t ino;			/* 0: absent, or unknown */
+	uint64_t kernel_until;
+	const char *name;		/* borrowed, not terminated */
+	size_t len;
+	bool is_dir;
+};
+
 /** cfs_dcache_create() - @max_entries: names, attributes and directories together. 0 or -ENOMEM */
 int cfs_dcache_create(size_t max_entries, const struct cfs_breaks *breaks, struct cfs_dcache **ret_dc);
 void cfs_dcache_destroy(struct cfs_dcache *dc);
@@ -74,18 +84,22 @@ uint64_t cfs_dcache_whole_begin(const struct cfs_dcache *dc, uint64_t dir);
  */
 bool cfs_dcache_put_whole(struct cfs_dcache *dc, uint64_t dir, uint64_t since, uint64_t begun);
 
-/* ino 0: absent. `since`: call.break_gen. false: touched meanwhile, not kept */
+/* ino 0: absent. `since`: call.break_gen. false: not kept, as it was touched meanwhile or there are too many ghosts (dcache.c) */
 bool cfs_dcache_put_name(struct cfs_dcache *dc, uint64_t dir, const char *name, size_t len, uint64_t ino,
 			 uint64_t since, uint64_t kernel_until);
 bool cfs_dcache_put_attr(struct cfs_dcache *dc, const struct cfs_attr *attr, uint64_t since);
+/* Begin or end a period in which attributes of ino, and of inodes with the same hash, are not put. Calls nest. */
+void cfs_dcache_refuse_attr(struct cfs_dcache *dc, uint64_t ino, bool refuse);
 
+/* What the kernel may hold under this name, whether or not a lease still covers it. */
+struct cfs_dcache_item cfs_dcache_peek_name(struct cfs_dcache *dc, uint64_t dir, const char *name, size_t len);
 /** cfs_dcache_drop_name() - forget it here; the kernel may know it still. */
 void cfs_dcache_drop_name(struct cfs_dcache *dc, uint64_t dir, const char *name, size_t len);
 /**
  * cfs_dcache_recall_name() - forget it here, and then tell the kernel to forget it.
- * Return: until when that may keep the name; 0 when it cannot know it.
+ * Return: as cfs_dcache_peek_name().
  */
-uint64_t cfs_dcache_recall_name(struct cfs_dcache *dc, uint64_t dir, const char *name, size_t len);
+struct cfs_dcache_item cfs_dcache_recall_name(struct cfs_dcache *dc, uint64_t dir, const char *name, size_t len);
 void cfs_dcache_drop_attr(struct cfs_dcache *dc, uint64_t ino);
 /* the same, and if the inode's own lease governed them, that has been returned */
 void cfs_dcache_returned_attr(struct cfs_dcache *dc, uint64_t ino);
@@ -100,12 +114,11 @@ void cfs_dcache_drop_all(struct cfs_dcache *dc, bool lost);
 /**
  * cfs_dcache_walk_dir() - tell everything that stands under a directory, or stood there until its lease ended: that is told
  * once, and forgotten afterwards.
- * @dir: 0: all directories, and nothing is forgotten
+ * @dir: 0: all directories, and only names that were already dropped are forgotten
  * @names: names, too, of those that the kernel may keep; false: they are neither told nor forgotten
- * @fn: called without any lock held. name NULL: the attributes of ino; else a name in directory ino that the kernel may keep
- *	until kernel_until
+ * @fn: called without any lock held
  */
-typedef void (*cfs_dcache_walk_fn)(void *arg, const char *name, size_t len, uint64_t ino, uint64_t kernel_until);
+typedef void (*cfs_dcache_walk_fn)(void *arg, const struct cfs_dcache_item *item);
 void cfs_dcache_walk_dir(struct cfs_dcache *dc, uint64_t dir, bool names, cfs_dcache_walk_fn fn, void *arg);
 /* all inodes with attributes kept */
 void cfs_dcache_walk_attrs(struct cfs_dcache *dc, void (*fn)(void *arg, uint64_t ino), void *arg);

@@ -262,6 +262,11 @@ void cfs_persist_init_done(struct cfs_persist *p, const void *in, size_t in_len,
 	__atomic_store_n(&h->init_out_len, (uint32_t)out_len, __ATOMIC_RELEASE);
 }
 
+uint32_t cfs_persist_entry_max_ms(const struct cfs_client *c)
+{
+	return c->persist ? __atomic_load_n(&c->lease_ms, __ATOMIC_RELAXED) / CFS_PST_ENTRY_DIV : 0;
+}
+
 void cfs_persist_session(struct cfs_persist *p, struct cfs_client *c, uint64_t session)
 {
 	struct cfs_pst_head *h;

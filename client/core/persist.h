@@ -38,6 +38,9 @@ struct cfs_persist {
 	uint32_t free_owners[CFS_PST_OWNERS];
 };
 
+/* The longest timeout of a directory entry in the kernel; 0 (no limit) unless the mount persists. */
+uint32_t cfs_persist_entry_max_ms(const struct cfs_client *c);
+
 /* a memfd with an empty state. 0 or -errno */
 int cfs_persist_new(int *ret_memfd);
 /* map and check it; why: one line on failure. 0, -EPROTO: not of this version, -errno */

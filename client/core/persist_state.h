@@ -17,6 +17,7 @@
 #define CFS_PST_MAGIC		0x3150534654534643ull	/* "CFSTFSP1" */
 #define CFS_PST_VERSION		1u
 #define CFS_PST_INIT_MAX	512u
+#define CFS_PST_ENTRY_DIV	10u			/* entry timeouts are limited to lease_ms / this */
 #define CFS_PST_OWNERS		65536u			/* of POSIX locks; more get ENOLCK */
 #define CFS_PST_APPENDS		4096u			/* being served: no more than there are workers */
 
@@ -90,7 +91,8 @@ struct cfs_pst_head {
 	uint8_t init_in[CFS_PST_INIT_MAX];	/* INIT as it came, header included */
 	uint8_t init_out[CFS_PST_INIT_MAX];	/* its answer, header included; its length is set last */
 	uint32_t own_cachedir;		/* made by us: removed at the end */
-	uint32_t pad;
+	uint16_t limited_life;		/* low bits of the last life that left only limited entry timeouts */
+	uint16_t dirs_blocked;		/* 1: recalled entries may still be in the kernel (fuse/expire.h) */
 	char cachedir[PATH_MAX];
 };
 

@@ -8,9 +8,13 @@
 #include "client/fuse/breaks.h"
 
 #include "base/log.h"
+#include "client/cache/paths.h"
 #include "client/core/client.h"
 #include "client/core/persist.h"
 #include "client/data/data.h"
+#include "client/fuse/expire.h"
+#include "client/fuse/follow.h"
+#include "client/fuse/holds.h"
 #include "client/fuse/inode.h"
 #include "client/fuse/locallocks.h"
 #include "client/fuse/notify.h"
@@ -22,7 +26,7 @@
 
 struct item {
 	uint64_t dir, ino;
-	uint64_t kernel_until;
+	struct cfs_dcache_item entry;	/* with CFS_BRK_NAME */
 	uint32_t flags;
 	uint8_t to_mode;
 	uint8_t name_len;
@@ -40,20 +44,12 @@ struct cb_job {
 };
 
 /* ---- forgetting many things ----------------------------------------------------------------- */
-struct forget_walk {
-	struct cfs_client *c;
-	uint64_t dir;
-};
-
-static void forget_one(void *arg, const char *name, size_t len, uint64_t ino, uint64_t kernel_until)
+static void forget_one(void *arg, const struct cfs_dcache_item *item)
 {
-	struct forget_walk *w = arg;
-
-	/* telling many takes its time, in which that of the others runs out */
-	if (!name)
-		cfs_notify_attr(w->c, ino);
-	else if (cfs_lease_kernel_keeps(kernel_until, cfs_boot_ns()))
-		cfs_notify_entry(w->c, w->dir ? w->dir : ino, name, len);
+	if (item->name)
+		cfs_expire_add(arg, item->dir, item, CFS_ENTRY_EXPIRE);
+	else
+		cfs_notify_attr(arg, item->ino);
 }
 
 static void forget_open(void *arg, uint64_t ino)
@@ -63,18 +59,16 @@ static void forget_open(void *arg, uint64_t ino)
 
 void cfs_breaks_drop_dir(struct cfs_client *c, uint64_t dir)
 {
-	struct forget_walk w = { .c = c, .dir = dir };
 	uint64_t until = cfs_dcache_drop_dir(c->dcache, dir);
 	bool names;
 
-	cfs_dcache_drop_attr(c->dcache, dir);
-	cfs_reply_barrier(c);
-	cfs_notify_attr(c, dir);
-	/* the kernel may know more names and inodes than are kept here: it asks again for every name, open or not */
-	names = cfs_lease_kernel_keeps(until, cfs_boot_ns()) && !cfs_notify_epoch(c);
+	cfs_notify_uncache_attr(c, dir);
+	names = cfs_lease_kernel_keeps(until, cfs_boot_ns());
 	/* not for a directory of which the kernel has nothing */
 	if (names || cfs_lease_kernel_keeps(cfs_kernel_attrs_until(c, dir), cfs_boot_ns()))
-		cfs_dcache_walk_dir(c->dcache, dir, names, forget_one, &w);
+		cfs_dcache_walk_dir(c->dcache, dir, names, forget_one, c);
+	cfs_entries_wait_inherited(c);
+	cfs_expire_flush(c, dir);
 	cfs_inodes_walk(c, forget_open, c);
 }
 
@@ -101,17 +95,15 @@ static void list_add(void *arg, uint64_t ino)
 
 void cfs_breaks_drop_all(struct cfs_client *c, bool lost)
 {
-	struct forget_walk w = { .c = c };
 	struct ino_list l = { 0 };
 
 	cfs_client_note(c, CFS_BRK_ALL, 0, 0, NULL, 0);
 	cfs_dcache_walk_attrs(c->dcache, list_add, &l);
 	cfs_inodes_walk(c, list_add, &l);
-	if (!cfs_notify_epoch(c))
-		cfs_dcache_walk_dir(c->dcache, 0, true, forget_one, &w);
 	cfs_dcache_drop_all(c->dcache, lost);
 	cfs_reply_barrier(c);
-	cfs_notify_epoch(c); /* what was on its way when the first one was sent */
+	cfs_dcache_walk_dir(c->dcache, 0, true, forget_one, c);
+	cfs_expire_flush_all(c);
 	for (size_t i = 0; i < l.n; i++)
 		cfs_notify_attr(c, l.v[i]);
 	free(l.v);
@@ -123,18 +115,11 @@ void cfs_breaks_drop_all(struct cfs_client *c, bool lost)
 
 void cfs_breaks_forget_kernel(struct cfs_client *c)
 {
-	struct forget_walk w = { .c = c };
-	struct ino_list l = { 0 };
-
 	cfs_client_note(c, CFS_BRK_ALL, 0, 0, NULL, 0);	/* what was asked for before is not kept, */
 	cfs_reply_barrier(c);				/* and what was told without seeing that has arrived */
-	if (!cfs_notify_epoch(c))
-		cfs_dcache_walk_dir(c->dcache, 0, true, forget_one, &w);
-	cfs_dcache_walk_attrs(c->dcache, list_add, &l);
-	cfs_inodes_walk(c, list_add, &l);
-	for (size_t i = 0; i < l.n; i++)
-		cfs_notify_attr(c, l.v[i]);
-	free(l.v);
+	cfs_dcache_walk_dir(c->dcache, 0, true, forget_one, c);
+	cfs_expire_flush_all(c);
+	cfs_inodes_walk(c, forget_open, c);
 }
 
 void cfs_breaks_refused(struct cfs_client *c, uint64_t ino, unsigned mode)
@@ -192,11 +177,12 @@ static void note_returned(struct cfs_client *c, uint64_t ino)
 /* a directory that was taken up again meanwhile loses what it got: correct, and rare */
 static void drop_returned(struct cfs_client *c, uint64_t ino)
 {
-	struct forget_walk w = { .c = c, .dir = ino };
 	uint64_t until = cfs_dcache_drop_dir(c->dcache, ino);
 
-	if (until != UINT64_MAX && cfs_lease_kernel_keeps(until, cfs_boot_ns()) && !cfs_notify_epoch(c))
-		cfs_dcache_walk_dir(c->dcache, ino, true, forget_one, &w);
+	if (until != UINT64_MAX && cfs_lease_kernel_keeps(until, cfs_boot_ns())) {
+		cfs_dcache_walk_dir(c->dcache, ino, true, forget_one, c);
+		cfs_expire_flush(c, ino);
+	}
 }
 
 static void drop_returned_attr(struct cfs_client *c, uint64_t ino)
@@ -268,7 +254,7 @@ static void forget_here(struct cfs_client *c, struct item *it)
 		__atomic_store_n(&i->only_ours, false, __ATOMIC_SEQ_CST);
 	cfs_inode_put(c, i);
 	if (it->flags & CFS_BRK_NAME)
-		it->kernel_until = cfs_dcache_recall_name(c->dcache, it->dir, it->name, it->name_len);
+		it->entry = cfs_dcache_recall_name(c->dcache, it->dir, it->name, it->name_len);
 	if (it->flags & CFS_BRK_DIRATTR)
 		cfs_dcache_drop_attr(c->dcache, it->dir);
 	if ((it->flags & CFS_BRK_UNLINK) && cfs_dcache_attr(c->dcache, it->ino, &attr))
@@ -284,8 +270,12 @@ static void forget_in_kernel(struct cfs_client *c, struct item *it)
 		cfs_locallocks_recall(c, it->ino);
 	if (it->flags & CFS_BRK_DIR)
 		cfs_breaks_drop_dir(c, it->dir);
-	if ((it->flags & CFS_BRK_NAME) && cfs_lease_kernel_keeps(it->kernel_until, cfs_boot_ns()))
-		cfs_notify_entry(c, it->dir, it->name, it->name_len);
+	if (it->flags & CFS_BRK_NAME) {
+		/* A directory may only be moving. A file's entry is dropped, which need not wait for replies. */
+		cfs_expire_add(c, it->dir, &it->entry,
+			       it->entry.ino && !it->entry.is_dir ? CFS_ENTRY_DROP : CFS_ENTRY_EXPIRE);
+		cfs_expire_flush(c, it->dir);
+	}
 	if (it->flags & CFS_BRK_DIRATTR)
 		cfs_notify_attr(c, it->dir);
 	if (it->flags & (CFS_BRK_ATTR | CFS_BRK_DATA | CFS_BRK_UNLINK))
@@ -293,20 +283,23 @@ static void forget_in_kernel(struct cfs_client *c, struct item *it)
 	if ((it->flags & CFS_BRK_DATA) && cfs_has_data(c) && cfs_data_break(c, it->ino, it->to_mode))
 		it->answer |= CFS_BRKR_OPEN;
 	if (it->flags & (CFS_BRK_DATA | CFS_BRK_UNLINK)) {
-		bool making, open;
+		bool making, open, hold;
 
 		/* first look who is making files, then whether this one is open: it may change from one to the other */
 		cfs_victim_begin(c, it->ino);
 		making = cfs_making(c);
 		open = cfs_inode_is_open(c, it->ino);
 		it->claimed = !open && making;
-		if (open || making)
+		hold = (it->flags & CFS_BRK_UNLINK) && it->dir != it->ino && cfs_hold_remote(c, it->ino, open);
+		if (open || making || hold)
 			it->answer |= CFS_BRKR_OPEN;
 		/* our lease on what is not open ends with the unlink, without another word; which may fail yet: save first */
 		if ((it->flags & CFS_BRK_UNLINK) && !(it->answer & CFS_BRKR_OPEN) && cfs_has_data(c))
 			cfs_data_break(c, it->ino, CFS_LEASE_NONE);
 		cfs_victim_end(c, it->ino);
-		if ((it->flags & CFS_BRK_UNLINK) && (it->answer & CFS_BRKR_OPEN))
+		if (hold)
+			cfs_orphan_hold(c, it->ino);
+		else if ((it->flags & CFS_BRK_UNLINK) && (it->answer & CFS_BRKR_OPEN))
 			cfs_orphan_watch(c, it->ino);
 	}
 	cfs_debug("break of %llx/%.*s inode %llx flags %x mode %u: answer %u%s", (unsigned long long)it->dir, it->name_len,
@@ -346,6 +339,36 @@ static void free_job(struct cfs_client *c, struct cb_job *j)
 	free(j);
 }
 
+static bool removes(const struct cb_job *j, uint64_t ino)
+{
+	for (uint32_t i = 0; i < j->n; i++)
+		if ((j->items[i].flags & CFS_BRK_UNLINK) && j->items[i].ino == ino)
+			return true;
+	return false;
+}
+
+/* A rename of a directory recalls its old entry, its new entry and its attributes, each from the holders of that lease. */
+static void follow_rename(struct cfs_client *c, const struct cb_job *j)
+{
+	struct cfs_dcache_item from = { .ino = 0 };
+	const struct cfs_dcache_item *to = NULL;
+	struct cfs_path_entry known;
+
+	for (const struct item *it = j->items; it < j->items + j->n; it++) {
+		if (!from.ino && it->entry.is_dir && !removes(j, it->entry.ino))
+			from = it->entry;
+		else if (it->flags & CFS_BRK_NAME)
+			to = &it->entry;
+		else if (!from.ino && it->flags == CFS_BRK_ATTR && it->dir == it->ino &&
+			 cfs_paths_get(cfs_dcache_paths(c->dcache), it->ino, &known) &&
+			 cfs_dcache_name(c->dcache, known.parent, known.name, strlen(known.name), 0, NULL) != CFS_DC_PRESENT)
+			from = (struct cfs_dcache_item){ .dir = known.parent, .ino = it->ino, .name = known.name,
+							 .len = strlen(known.name) };
+	}
+	if (from.ino)
+		cfs_follow_start(c, &from, to);
+}
+
 static void handle_break(struct cfs_client *c, void *arg)
 {
 	struct cb_job *j = arg;
@@ -361,6 +384,7 @@ static void handle_break(struct cfs_client *c, void *arg)
 		forget_in_kernel(c, &j->items[i]);
 		out.answers[i] = j->items[i].answer;
 	}
+	follow_rename(c, j);
 	cfs_session_answer(c, j->conn_gen, &j->hdr, 0, &out, (uint32_t)sizeof(out.rep) + j->n);
 	__atomic_sub_fetch(&c->breaks_pending, 1, __ATOMIC_ACQ_REL);
 	settle_claims(c, j);

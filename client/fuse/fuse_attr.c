@@ -6,8 +6,11 @@
  * the file exclusively it is told the true size but the mtime that it knows already, not to be kept: a new mtime would
  * make it drop the pages that were just written here (FUSE_AUTO_INVAL_DATA).
  */
+#include "client/fuse/expire.h"
+#include "client/fuse/follow.h"
 #include "client/fuse/fuse_ops_i.h"
 #include "client/fuse/notify.h"
+#include "client/fuse/removed.h"
 
 #include "base/log.h"
 #include "client/fuse/privs.h"
@@ -59,23 +62,6 @@ int cfs_op_getattr(struct cfs_op *op, uint64_t ino, struct cfs_attr *ret_attr)
 	cfs_op_keep_attr(op->c, &f.attr, f.valid, f.since, &ttl);
 	*ret_attr = f.attr;
 	return 0;
-}
-
-/* removed while it is in use here: its last attributes, without links */
-static bool removed(struct cfs_client *c, uint64_t ino, struct cfs_attr *attr)
-{
-	struct cfs_inode *i = cfs_inode_find(c, ino);
-	bool found = false;
-
-	if (i) {
-		pthread_mutex_lock(&i->lock);
-		found = i->attr_set;
-		*attr = i->attr;
-		attr->nlink = 0;
-		pthread_mutex_unlock(&i->lock);
-	}
-	cfs_inode_put(c, i);
-	return found || cfs_removed_find(c, ino, attr);
 }
 
 /* what the kernel is told of the mtime when it reads by itself; true: the file is held exclusively */
@@ -140,6 +126,8 @@ static void grow(struct cfs_client *c, struct cfs_fh *fh, const struct cfs_attr 
 	pthread_mutex_unlock(&fh->i->lock);
 }
 
+static void reply_entry(fuse_req_t req, const struct stat *st, const struct cfs_attr *attr, double keep);
+
 /*
  * Find attributes and hand them to `reply`, inside a section. Answers errors itself.
  */
@@ -172,7 +160,8 @@ static void find_attr(struct cfs_op *op, uint64_t ino, struct cfs_fh *fh,
 		}
 	}
 	rc = ask_attr(op, ino, &f);
-	if ((rc == ENOENT || rc == ESTALE) && removed(c, ino, &f.attr)) {
+	/* a file handle does not bring a removed inode back */
+	if ((rc == ENOENT || rc == ESTALE) && reply != reply_entry && cfs_removed_attr(c, ino, &f.attr)) {
 		f.valid = 0;
 		rc = 0;
 	}
@@ -198,8 +187,14 @@ static void reply_attr(fuse_req_t req, const struct stat *st, const struct cfs_a
 void cfs_fuse_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
 	struct cfs_op op = cfs_op_begin(req);
+	uint32_t tid = (uint32_t)fuse_req_ctx(req)->pid;
+	int rc = cfs_expire_admit(op.c, ino, tid);
 
-	find_attr(&op, ino, fi && fi->fh ? cfs_fh_of(op.c, fi) : NULL, reply_attr);
+	cfs_follow_admit(op.c, ino, tid);
+	if (rc)
+		cfs_op_err(&op, -rc);
+	else
+		find_attr(&op, ino, fi && fi->fh ? cfs_fh_of(op.c, fi) : NULL, reply_attr);
 }
 
 static void reply_entry(fuse_req_t req, const struct stat *st, const struct cfs_attr *attr, double keep)
@@ -472,7 +467,7 @@ void cfs_fuse_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_se
 	}
 	if (!err && valid)
 		err = set_rest(&op, ino, st, valid, &f);
-	if (err == ESTALE && !(to_set & FUSE_SET_ATTR_SIZE) && removed(c, ino, &f.attr)) {
+	if (err == ESTALE && !(to_set & FUSE_SET_ATTR_SIZE) && cfs_removed_attr(c, ino, &f.attr)) {
 		change_removed(c, st, valid, &f.attr);
 		valid = 0;
 		err = 0;
@@ -553,6 +548,13 @@ static bool known_absent(struct cfs_client *c, uint64_t ino, const char *name)
 	return true;
 }
 
+static bool is_removed(struct cfs_client *c, uint64_t ino, int rc)
+{
+	struct cfs_attr attr;
+
+	return rc == ENOENT && cfs_removed_attr(c, ino, &attr);
+}
+
 static void reply_value(struct cfs_op *op, const struct cfs_op_req *r, size_t size)
 {
 	op->t->req = NULL;
@@ -592,6 +594,8 @@ void cfs_fuse_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t 
 		return;
 	}
 	rc = cfs_op_call(&op, &r);
+	if (is_removed(op.c, ino, rc))
+		rc = ENODATA;
 	if (rc)
 		cfs_op_err(&op, cfs_op_errno_stale(rc));
 	else
@@ -607,7 +611,7 @@ void cfs_fuse_listxattr(fuse_req_t req, fuse_ino_t ino, size_t size)
 
 	if (!known_absent(op.c, ino, NULL))
 		rc = cfs_op_call(&op, &r);
-	if (rc)
+	if (rc && !is_removed(op.c, ino, rc))
 		cfs_op_err(&op, cfs_op_errno_stale(rc));
 	else
 		reply_value(&op, &r, size);

@@ -7,9 +7,11 @@
  * entry of a buffered reply allows to keep is checked when it is handed out: it may be a while later.
  */
 #include "client/core/persist.h"
+#include "client/fuse/entries.h"
 #include "client/fuse/fuse_ops_i.h"
 #include "client/fuse/orphans.h"
 #include "client/fuse/prefetch.h"
+#include "client/fuse/removed.h"
 
 #include "base/log.h"
 
@@ -60,6 +62,8 @@ void cfs_fuse_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 
 	if (fh && b)
 		err = cfs_op_getattr(&op, ino, &attr);
+	if (err == ESTALE && cfs_removed_attr(op.c, ino, &attr))
+		err = 0;
 	if (!err) {
 		fh->dir = b;
 		fh->flags = fi->flags;
@@ -246,6 +250,7 @@ static bool add_plus(struct cfs_client *c, struct listing *l, uint64_t dir, cons
 				 cfs_le64_to_cpu(de->cookie));
 	cfs_op_entry(c, attr, de->valid, since, ttl, &e);
 	cfs_dcache_seen(c->dcache, dir, name, len, attr);
+	cfs_entry_limit(c, &e);
 	n = fuse_add_direntry_plus(l->req, l->buf + l->used, room, name, &e, (off_t)cfs_le64_to_cpu(de->cookie));
 	l->used += n;
 	return true;

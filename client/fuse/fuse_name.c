@@ -2,11 +2,14 @@
 /*
  * fuse_name.c - operations on names: lookup, mknod and its kin, unlink, rename, link, readlink.
  *
- * A mutation marks its directories busy while it waits (notify.h). What it changed is noted like a break when its reply is
+ * A mutation marks its directories busy while it waits (expire.h). What it changed is noted like a break when its reply is
  * here, so that older replies that are still on their way to their workers do not bring the old state back.
  */
 #include "client/core/path.h"
+#include "client/fuse/breaks.h"
+#include "client/fuse/expire.h"
 #include "client/fuse/fuse_ops_i.h"
+#include "client/fuse/holds.h"
 #include "client/fuse/notify.h"
 #include "client/fuse/orphans.h"
 #include "client/fuse/prefetch.h"
@@ -49,9 +52,40 @@ static bool lookup_cached(struct cfs_op *op, uint64_t dir, const char *name, siz
 		return false;
 	}
 	op->t->req = NULL;
+	cfs_entry_looked_up(c, (uint32_t)fuse_req_ctx(op->req)->pid, &e);
 	fuse_reply_entry(op->req, &e);
 	*ret_ino = ino;
 	return true;
+}
+
+/* An entry whose timeout is not known. */
+static struct cfs_dcache_item any_entry(const struct cfs_client *c, uint64_t dir, const char *name, const struct cfs_attr *attr)
+{
+	return (struct cfs_dcache_item){
+		.dir = dir, .name = name, .len = strlen(name), .ino = cfs_attr_ino(attr),
+		.is_dir = S_ISDIR(cfs_le32_to_cpu(attr->mode)),
+		.kernel_until = cfs_boot_ns() + __atomic_load_n(&c->lease_ms, __ATOMIC_RELAXED) * CFS_NSEC_PER_MSEC,
+	};
+}
+
+/*
+ * A lookup found a directory that another mount may have moved here. The kernel moves its dentry, but fails with ESTALE if it
+ * cannot get the locks at once, as inside rename(2) (__d_unalias()). So that its retry succeeds, drop whatever is left under the
+ * old name once the lookup is over; the first queued entry waits for that.
+ */
+static void drop_old_alias(struct cfs_client *c, uint64_t dir, const char *name, const struct cfs_attr *attr)
+{
+	struct cfs_dcache_item item;
+	struct cfs_path_entry old;
+
+	if (!cfs_paths_get(cfs_dcache_paths(c->dcache), cfs_attr_ino(attr), &old) || old.parent == dir ||
+	    cfs_hint_get(c, old.parent, old.name, strlen(old.name)) != cfs_attr_ino(attr))
+		return;
+	item = any_entry(c, dir, name, attr);
+	cfs_expire_add(c, dir, &item, CFS_ENTRY_EXPIRE);
+	item = any_entry(c, old.parent, old.name, attr);
+	cfs_expire_add(c, dir, &item, CFS_ENTRY_DROP);
+	cfs_expire_block(c, dir);
 }
 
 void cfs_fuse_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
@@ -93,7 +127,7 @@ void cfs_fuse_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 	for (unsigned tries = 0; tries < PIN_TRIES; tries++) {
 		rc = cfs_op_call_want(&op, &r, sizeof(rep));
 		if (rc && !(rc == ENOENT && r.rep_len >= sizeof(rep))) {
-			cfs_op_err(&op, cfs_op_errno(rc));
+			cfs_op_err(&op, rc == ESTALE ? ENOENT : cfs_op_errno(rc)); /* a removed directory is empty */
 			return;
 		}
 		memcpy(&rep, cfs_thread_buf(op.t), sizeof(rep));
@@ -109,6 +143,8 @@ void cfs_fuse_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 	if (!rc && S_ISREG(cfs_le32_to_cpu(rep.attr.mode)) && !(cfs_le32_to_cpu(rep.valid) & CFS_V_ATTR) &&
 	    !cfs_op_getattr(&op, cfs_attr_ino(&rep.attr), &attr))
 		rep.attr = attr;
+	if (!rc && S_ISDIR(cfs_le32_to_cpu(rep.attr.mode)))
+		drop_old_alias(c, parent, name, &rep.attr);
 	op.t->req = NULL;
 	cfs_reply_begin(c);
 	ttl = cfs_op_ttl(c);
@@ -118,6 +154,7 @@ void cfs_fuse_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 		cfs_op_entry(c, &rep.attr, cfs_le32_to_cpu(rep.valid), r.break_gen, &ttl, &e);
 		cfs_dcache_seen(c->dcache, parent, name, len, &rep.attr);
 	}
+	cfs_entry_looked_up(c, (uint32_t)fuse_req_ctx(req)->pid, &e);
 	/* an absent name that may not be kept is an error for the kernel, which then keeps nothing */
 	if (rep.attr.ino || e.entry_timeout > 0)
 		fuse_reply_entry(req, &e);
@@ -216,6 +253,7 @@ void cfs_op_made(struct cfs_op *op, struct cfs_mk *mk, struct fuse_entry_param *
 			cfs_client_path_written(c, cfs_attr_ino(&mk->rep.attr));
 	}
 	cfs_op_entry(c, &mk->rep.attr, valid, mk->break_gen, &ttl, e);
+	cfs_entry_limit(c, e);
 	/* with its lease from the first moment: what is not there is known */
 	if (S_ISDIR(cfs_le32_to_cpu(mk->rep.attr.mode)) && e->attr_timeout > 0)
 		cfs_dcache_put_whole(c->dcache, e->ino, mk->break_gen, cfs_dcache_whole_begin(c->dcache, e->ino));
@@ -305,6 +343,7 @@ void cfs_fuse_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t newparent, const c
 	cfs_op_stat(c, &rep.entry.attr, &e.attr);
 	cfs_inode_told(c, &rep.entry.attr);
 	cfs_dcache_seen(c->dcache, newparent, newname, len, &rep.entry.attr);
+	cfs_entry_limit(c, &e);
 	fuse_reply_entry(req, &e);
 	cfs_reply_end(c);
 }
@@ -315,6 +354,7 @@ static uint64_t hint_begin(struct cfs_client *c, uint64_t dir, const char *name,
 {
 	uint64_t ino = 0;
 
+	cfs_orphans_throttle(c);
 	/* the kernel has looked it up before it asks to remove it */
 	if (cfs_dcache_name(c->dcache, dir, name, len, 0, &ino) != CFS_DC_PRESENT)
 		ino = cfs_hint_get(c, dir, name, len);
@@ -338,7 +378,8 @@ static void hint_end(struct cfs_client *c, uint64_t ino)
 struct after {
 	uint64_t stale[2];		/* inodes whose attributes the kernel may hold without a lease */
 	unsigned n_stale;
-	bool stale_names;
+	bool stale_new, stale_old;	/* the same of the names of a rename */
+	bool hold;			/* the victim is to be kept as long as the kernel has it */
 	uint64_t orphan;		/* kept by the server, but not open here any more; or 0 */
 };
 
@@ -363,7 +404,7 @@ static void lost_name(struct cfs_client *c, const struct cfs_attr *attr, uint32_
 	if (is_gone(attr, valid))
 		cfs_paths_remove(cfs_dcache_paths(c->dcache), cfs_attr_ino(attr));
 	/* our hint may have spoken of another inode */
-	if (orphan && !cfs_inode_set_orphan(c, cfs_attr_ino(attr)))
+	if (orphan && (after->hold || !cfs_inode_set_orphan(c, cfs_attr_ino(attr))))
 		after->orphan = cfs_attr_ino(attr);
 }
 
@@ -377,7 +418,9 @@ static void forget_stale(struct cfs_client *c, const struct after *after)
 /* after the reply, when nothing may block: others tell the server, and the kernel (thread.h, "Reply sections") */
 static void finish_after(struct cfs_client *c, const struct after *after)
 {
-	if (after->orphan)
+	if (after->orphan && after->hold)
+		cfs_orphan_hold(c, after->orphan);
+	else if (after->orphan)
 		cfs_orphan_watch(c, after->orphan);
 }
 
@@ -427,6 +470,8 @@ static void remove_name(fuse_req_t req, uint64_t dir, const char *name, bool rmd
 	if (!len)
 		return;
 	victim = hint_begin(c, dir, name, len, &body.hint_open);
+	after.hold = victim && !rmdir && cfs_hold_local(c, victim, name);
+	body.hint_open |= after.hold;
 	body.hint_ino = cfs_cpu_to_le64(victim);
 	cfs_busy_begin(c, dir);
 	if (rmdir && victim)
@@ -479,6 +524,22 @@ struct rename_args {
 	bool exchange, whiteout;
 };
 
+/* A recalled entry passes from the cache to a recall job and then to a queue: look in that order. */
+static bool kernel_may_hold(struct cfs_client *c, uint64_t dir, const char *name, size_t len)
+{
+	return cfs_lease_kernel_keeps(cfs_dcache_peek_name(c->dcache, dir, name, len).kernel_until, cfs_boot_ns()) ||
+	       cfs_breaks_pending(c) || cfs_expire_pending(c, dir);
+}
+
+/* Before the reply to a rename: the dentry keeps its timeout, but no lease covers its new name. */
+static void expire_moved(struct cfs_client *c, uint64_t dir, const char *name, const struct cfs_attr *attr)
+{
+	const struct cfs_dcache_item item = any_entry(c, dir, name, attr);
+
+	cfs_expire_add(c, dir, &item, CFS_ENTRY_EXPIRE);
+	cfs_expire_block(c, dir);
+}
+
 /* inside a section: names, attributes and directories after a rename */
 static void renamed(struct cfs_client *c, const struct rename_args *a, const struct cfs_rename_rep *rep, uint64_t since,
 		    struct after *after)
@@ -495,7 +556,8 @@ static void renamed(struct cfs_client *c, const struct rename_args *a, const str
 	cfs_dcache_seen(c->dcache, a->new_dir, a->new_name, a->new_len, &rep->attr);
 	if (a->exchange && other)
 		cfs_dcache_seen(c->dcache, a->old_dir, a->old_name, a->old_len, &rep->other);
-	after->stale_names = !(new_kept > 0) || (a->exchange && !(old_kept > 0));
+	after->stale_new = !(new_kept > 0) && kernel_may_hold(c, a->old_dir, a->old_name, a->old_len);
+	after->stale_old = a->exchange && !(old_kept > 0) && kernel_may_hold(c, a->new_dir, a->new_name, a->new_len);
 	cfs_op_changed_dir(c, a->old_dir, NULL, 0, since);
 	if (a->new_dir != a->old_dir)
 		cfs_op_changed_dir(c, a->new_dir, NULL, 0, since);
@@ -540,6 +602,9 @@ void cfs_fuse_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_i
 	if (a.whiteout)
 		r.more[2] = (struct iovec){ &who, sizeof(who) };
 	victim = hint_begin(c, newparent, newname, a.new_len, &body.hint_open);
+	after.hold = victim && !a.exchange && cfs_hold_local(c, victim, newname);
+	body.hint_open |= after.hold;
+	cfs_hold_renamed(c, name, newname);
 	body.hint_ino = cfs_cpu_to_le64(victim);
 	if (cfs_dcache_name(c->dcache, parent, name, a.old_len, 0, &moved) != CFS_DC_PRESENT)
 		moved = 0;
@@ -574,16 +639,16 @@ void cfs_fuse_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_i
 	if (rep.other.ino && !rep.other.nlink)
 		cfs_removed_add(c, &rep.other);
 	forget_stale(c, &after);
-	/* what the kernel moves keeps its time: at best that is over before it moves */
-	if (after.stale_names && cfs_notify_epoch(c))
-		after.stale_names = false;
+	if (after.stale_new || after.stale_old) {
+		cfs_reply_end(c);
+		if (after.stale_new)
+			expire_moved(c, newparent, newname, &rep.attr);
+		if (after.stale_old)
+			expire_moved(c, parent, name, &rep.other);
+		cfs_reply_begin(c);
+	}
 	fuse_reply_err(req, 0);
 	cfs_reply_end(c);
-	if (after.stale_names) {
-		cfs_notify_entry_later(c, newparent, newname, a.new_len);
-		if (a.exchange)
-			cfs_notify_entry_later(c, parent, name, a.old_len);
-	}
 	finish_after(c, &after);
 	hint_end(c, victim);
 }

@@ -5,7 +5,7 @@
  * The kernel opens by node id what it looked up by name before. If the file was replaced in between, OPEN is answered
  * ESTALE, and the kernel looks the name up and tries again, once. So that it succeeds then, the process is remembered, and what its
  * next look-up finds is opened on its behalf before the answer: a pin, which keeps the file until the process has
- * opened it itself, or for PIN_MS. Small tables: a process that finds no room gets ESTALE as before.
+ * opened it itself, or for PIN_MS. Small tables: with more processes than they hold, some get ESTALE.
  */
 #include "client/bpf/accel.h"
 #include "client/fuse/fuse_fh.h"
@@ -65,26 +65,43 @@ bool cfs_pin_wanted(struct cfs_client *c, uint32_t pid)
 	return found;
 }
 
+/*
+ * pins_lock is held. stat(2) never releases its pin, so a process replaces the older of its two (link(2) and rename(2) look up
+ * two files). Otherwise a free slot, or the oldest.
+ */
+static struct cfs_pin *slot_for(struct cfs_client *c, uint32_t pid)
+{
+	struct cfs_pin *best = c->pins, *own = NULL;
+
+	for (struct cfs_pin *p = c->pins; p < c->pins + CFS_PINS_MAX; p++) {
+		if (p->fh && pid && p->pid == pid) {
+			if (own)
+				return own->since_ns < p->since_ns ? own : p;
+			own = p;
+		}
+		if (best->fh && (!p->fh || p->since_ns < best->since_ns))
+			best = p;
+	}
+	return best;
+}
+
 int cfs_pin(struct cfs_op *op, const struct cfs_attr *attr)
 {
+	uint32_t pid = (uint32_t)fuse_req_ctx(op->req)->pid;
 	struct cfs_client *c = op->c;
-	struct cfs_fh *fh = NULL;
-	bool kept = false;
+	struct cfs_fh *fh = NULL, *replaced;
+	struct cfs_pin *slot;
 	int err = cfs_op_open_for(op, attr, &fh);
 
 	if (err)
 		return err;
 	pthread_mutex_lock(&c->pins_lock);
-	for (unsigned i = 0; i < CFS_PINS_MAX && !kept; i++) {
-		if (c->pins[i].fh)
-			continue;
-		c->pins[i] = (struct cfs_pin){ .pid = (uint32_t)fuse_req_ctx(op->req)->pid, .fh = fh,
-					       .since_ns = cfs_boot_ns() };
-		kept = true;
-	}
+	slot = slot_for(c, pid);
+	replaced = slot->fh;
+	*slot = (struct cfs_pin){ .pid = pid, .fh = fh, .since_ns = cfs_boot_ns() };
 	pthread_mutex_unlock(&c->pins_lock);
-	if (!kept)
-		cfs_op_close_for(c, fh);
+	if (replaced)
+		cfs_op_close_for(c, replaced);
 	return 0;
 }
 

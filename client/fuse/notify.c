@@ -1,16 +1,18 @@
 // SPDX-License-Identifier: MIT
 /*
- * notify.c - see notify.h. The queue belongs to the notifier threads; a job is freed by whoever comes last, its
- * sender or its thread. More threads are started while all are held up, up to NOTIFIERS_MAX.
+ * notify.c - see notify.h. The queue belongs to the notifier threads.
+ * More threads are started while all are held up, up to NOTIFIERS_MAX.
  */
 #define FUSE_USE_VERSION FUSE_MAKE_VERSION(3, 18)
 #include "client/fuse/notify.h"
 
-#include "base/cond.h"
 #include "base/hash.h"
 #include "base/log.h"
 #include "claudefs/bpf_shared.h"
 #include "client/core/client.h"
+#include "client/fuse/expire.h"
+#include "client/fuse/follow.h"
+#include "client/fuse/replies.h"
 
 #include <errno.h>
 #include <fuse3/fuse_lowlevel.h>
@@ -19,29 +21,25 @@
 #include <string.h>
 #include <sys/uio.h>
 #include <time.h>
+#include <unistd.h>
 
 #define NOTIFIERS_MAX	16u
 #define QUEUED_MAX	4096u
-#define ENTRY_PATIENCE_MS 100u
-#define ENTRY_WAITS	20u		/* so many times, where there are no epochs */
-#define BUSY_PATIENCE_MS 10u
-#define FRESH_NS	100000000ull	/* from an answer to the kernel's having it, on a busy machine */
+#define NOTIFY_PRUNE	9		/* enum fuse_notify_code; libfuse lacks it */
 #define FRESH_NAP_NS	200000
 
 struct note_job {
 	struct cfs_list link;
 	uint64_t ino;
-	bool pages;
-	unsigned refs;			/* under the lock */
-	bool done;
-	size_t len;
-	char name[CFS_NAME_MAX + 1];
 };
 
 struct cfs_notify {
 	struct cfs_client *c;
+	struct cfs_entries *entries;
+	struct cfs_expire *expire;
+	struct cfs_follow *follow;
 	pthread_mutex_t lock;
-	pthread_cond_t work, done;
+	pthread_cond_t work;
 	struct cfs_list queue;
 	unsigned n_queued, n_threads, n_idle;
 	bool stop;
@@ -68,7 +66,12 @@ static uint32_t *attr_told(struct cfs_client *c, uint64_t ino)
 
 static bool is_fresh(uint32_t told)
 {
-	return cfs_bpf_told(cfs_boot_ns()) - told <= cfs_bpf_told(FRESH_NS);
+	return cfs_bpf_told(cfs_boot_ns()) - told <= cfs_bpf_told(CFS_REPLY_APPLY_NS);
+}
+
+bool cfs_kernel_just_told(struct cfs_client *c, uint64_t ino)
+{
+	return is_fresh(__atomic_load_n(attr_told(c, ino), __ATOMIC_SEQ_CST));
 }
 
 void cfs_kernel_has_attr(struct cfs_client *c, const struct cfs_attr *attr, uint64_t until_ns)
@@ -110,13 +113,7 @@ void cfs_kernel_keeps_all(struct cfs_client *c, uint64_t until_ns)
 	}
 }
 
-static void put_job(struct note_job *j)
-{
-	if (!--j->refs)
-		free(j);
-}
-
-static void check(const char *what, int rc)
+void cfs_notify_check(const char *what, int rc)
 {
 	/* ENOENT: the kernel does not have it; ENOTDIR: not a directory any more; ENOTCONN, ENODEV: unmounted */
 	if (rc && rc != -ENOENT && rc != -ENOTDIR && rc != -ENOTCONN && rc != -ENODEV && rc != -ENOSYS)
@@ -143,14 +140,9 @@ static void *notify_main(void *arg)
 		cfs_list_del(&j->link);
 		n->n_queued--;
 		pthread_mutex_unlock(&n->lock);
-		if (j->pages)
-			cfs_notify_pages(n->c, j->ino, 0, 0);
-		else
-			check("a name", fuse_lowlevel_notify_inval_entry(n->c->se, j->ino, j->name, j->len));
+		cfs_notify_pages(n->c, j->ino, 0, 0);
+		free(j);
 		pthread_mutex_lock(&n->lock);
-		j->done = true;
-		put_job(j);
-		pthread_cond_broadcast(&n->done);
 	}
 	pthread_mutex_unlock(&n->lock);
 	return NULL;
@@ -166,7 +158,10 @@ int cfs_notify_create(struct cfs_client *c, struct cfs_notify **ret_n)
 	cfs_list_init(&n->queue);
 	pthread_mutex_init(&n->lock, NULL);
 	pthread_cond_init(&n->work, NULL);
-	cfs_cond_init(&n->done);
+	if (cfs_entries_create(&n->entries) || cfs_expire_create(c, &n->expire) || cfs_follow_create(&n->follow)) {
+		cfs_notify_destroy(n);
+		return -ENOMEM;
+	}
 	*ret_n = n;
 	return 0;
 }
@@ -181,8 +176,10 @@ void cfs_notify_destroy(struct cfs_notify *n)
 	pthread_mutex_unlock(&n->lock);
 	for (unsigned i = 0; i < n->n_threads; i++)
 		pthread_join(n->threads[i], NULL);
+	cfs_follow_destroy(n->follow);
+	cfs_expire_destroy(n->expire);
+	cfs_entries_destroy(n->entries);
 	pthread_cond_destroy(&n->work);
-	pthread_cond_destroy(&n->done);
 	pthread_mutex_destroy(&n->lock);
 	free(n);
 }
@@ -203,69 +200,43 @@ static bool enqueue(struct cfs_notify *n, struct note_job *j)
 	return true;
 }
 
-bool cfs_notify_epoch(struct cfs_client *c)
+struct cfs_entries *cfs_notify_entries(const struct cfs_client *c)
 {
-	int rc;
-
-	if (!c->se)
-		return true;
-	rc = fuse_lowlevel_notify_increment_epoch(c->se);
-	if (rc == -ENOSYS)
-		return false;
-	cfs_count(c, inc_epoch);
-	check("all names", rc);
-	return true;
+	return c->notify->entries;
 }
 
-/* the lock is held. Has the kernel taken it, within a moment? */
-static bool wait_job(struct cfs_notify *n, const struct note_job *j, uint32_t ms)
+struct cfs_expire *cfs_notify_expire(const struct cfs_client *c)
 {
-	struct timespec until = cfs_cond_after(ms);
-
-	while (!j->done && cfs_cond_wait(&n->done, &n->lock, &until))
-		;
-	return j->done;
+	return c->notify->expire;
 }
 
-void cfs_notify_entry(struct cfs_client *c, uint64_t dir, const char *name, size_t len)
+struct cfs_follow *cfs_notify_follow(const struct cfs_client *c)
 {
-	struct cfs_notify *n = c->notify;
-	bool busy = cfs_busy(c, dir), all = false, sent, done;
-	struct note_job *j;
+	return c->notify->follow;
+}
 
-	if (!c->se || !n || len > CFS_NAME_MAX || (busy && cfs_notify_epoch(c)))
-		return;
-	cfs_count(c, inval_entry);
-	j = calloc(1, sizeof(*j));
-	if (!j) {
-		cfs_notify_epoch(c);
-		return;
-	}
-	j->ino = dir;
-	j->len = len;
-	j->refs = 2;
-	memcpy(j->name, name, len);
-	pthread_mutex_lock(&n->lock);
-	sent = enqueue(n, j);
-	if (!sent)
-		j->refs--;
-	for (unsigned i = 0; sent && !all && i < ENTRY_WAITS; i++) {
-		/* the kernel's lock waits for our own change then, which may wait for us: no longer than it takes if it does not */
-		if (wait_job(n, j, busy ? BUSY_PATIENCE_MS : ENTRY_PATIENCE_MS) || busy)
-			break;
-		pthread_mutex_unlock(&n->lock);
-		all = cfs_notify_epoch(c);
-		busy = cfs_busy(c, dir);
-		pthread_mutex_lock(&n->lock);
-	}
-	done = j->done;
-	put_job(j);
-	pthread_mutex_unlock(&n->lock);
-	if (!done) {
-		cfs_count(c, inval_late);
-		if (!all)
-			cfs_notify_epoch(c);
-	}
+bool cfs_notify_prune(struct cfs_client *c, uint64_t ino)
+{
+	const struct {
+		struct fuse_out_header head;
+		uint32_t count, padding;	/* struct fuse_notify_prune_out */
+		uint64_t spare;
+		uint64_t nodeid;
+	} msg = { .head = { .len = sizeof(msg), .error = NOTIFY_PRUNE }, .count = 1, .nodeid = ino };
+
+	return c->se && write(fuse_session_fd(c->se), &msg, sizeof(msg)) == sizeof(msg);
+}
+
+bool cfs_kernel_has_inode(struct cfs_client *c, uint64_t ino)
+{
+	return c->se && !fuse_lowlevel_notify_inval_inode(c->se, ino, -1, 0);
+}
+
+void cfs_notify_uncache_attr(struct cfs_client *c, uint64_t ino)
+{
+	cfs_dcache_drop_attr(c->dcache, ino);
+	cfs_reply_barrier(c);
+	cfs_notify_attr(c, ino);
 }
 
 void cfs_notify_attr(struct cfs_client *c, uint64_t ino)
@@ -284,7 +255,7 @@ void cfs_notify_attr(struct cfs_client *c, uint64_t ino)
 	do {
 		rc = fuse_lowlevel_notify_inval_inode(c->se, ino, -1, 0);
 	} while (rc == -ENOENT && is_fresh(told) && !nanosleep(&(struct timespec){ .tv_nsec = FRESH_NAP_NS }, NULL));
-	check("attributes", rc);
+	cfs_notify_check("attributes", rc);
 }
 
 /*
@@ -307,7 +278,7 @@ void cfs_notify_grown(struct cfs_client *c, uint64_t ino, uint64_t size)
 		return;
 	cfs_count(c, grown);
 	if (writev(fuse_session_fd(c->se), iov, 2) < 0 && errno != EFAULT)
-		check("that a file is shorter", -errno);
+		cfs_notify_check("that a file is shorter", -errno);
 }
 
 void cfs_notify_pages(struct cfs_client *c, uint64_t ino, int64_t off, int64_t len)
@@ -321,43 +292,19 @@ void cfs_notify_pages(struct cfs_client *c, uint64_t ino, int64_t off, int64_t l
 		return;
 	}
 	cfs_count(c, inval_inode);
-	check("pages", fuse_lowlevel_notify_inval_inode(c->se, ino, off, len));
-}
-
-/* false: nobody will do it */
-static bool later(struct cfs_client *c, const struct note_job *what)
-{
-	struct cfs_notify *n = c->notify;
-	struct note_job *j;
-	bool sent;
-
-	if (!c->se || !n)
-		return true;
-	j = malloc(sizeof(*j));
-	if (!j)
-		return false;
-	*j = *what;
-	j->refs = 1;
-	pthread_mutex_lock(&n->lock);
-	sent = enqueue(n, j);
-	if (!sent)
-		put_job(j);
-	pthread_mutex_unlock(&n->lock);
-	return sent;
+	cfs_notify_check("pages", fuse_lowlevel_notify_inval_inode(c->se, ino, off, len));
 }
 
 void cfs_notify_pages_later(struct cfs_client *c, uint64_t ino)
 {
-	later(c, &(struct note_job){ .ino = ino, .pages = true });
-}
+	struct cfs_notify *n = c->notify;
+	struct note_job *j = c->se && n ? malloc(sizeof(*j)) : NULL;
 
-void cfs_notify_entry_later(struct cfs_client *c, uint64_t dir, const char *name, size_t len)
-{
-	struct note_job j = { .ino = dir, .len = len };
-
-	CFS_ASSERT(len <= CFS_NAME_MAX);
-	memcpy(j.name, name, len);
-	cfs_count(c, inval_entry);
-	if (!later(c, &j))
-		cfs_count(c, inval_late);
+	if (!j)
+		return;
+	j->ino = ino;
+	pthread_mutex_lock(&n->lock);
+	if (!enqueue(n, j))
+		free(j);
+	pthread_mutex_unlock(&n->lock);
 }

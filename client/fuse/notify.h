@@ -2,11 +2,8 @@
 /*
  * notify.h - telling the kernel to forget. Only for threads that serve no FUSE request.
  *
- * Attributes and epochs take no lock in the kernel; pages wait for page locks, that is, for READs and WRITEs that are being
- * served; a name waits for its directory's lock, which a mutation of this mount in that directory holds while it
- * waits for the server, which may be waiting for us. So names are sent by threads of their own: when the directory is
- * known to be busy, or the kernel has not taken the name after a moment, the epoch is raised instead, which
- * makes it ask again for every name. Kernels without epochs (before 6.16) may get the name late in that case (docs/semantics.md).
+ * Attributes take no lock in the kernel; pages wait for page locks, that is, for READs and WRITEs that are being
+ * served. Directory entries go through expire.h.
  */
 #ifndef CFS_CLIENT_NOTIFY_H
 #define CFS_CLIENT_NOTIFY_H
@@ -17,6 +14,9 @@
 
 struct cfs_attr;
 struct cfs_client;
+struct cfs_entries;
+struct cfs_expire;
+struct cfs_follow;
 struct cfs_notify;
 
 /*
@@ -31,16 +31,28 @@ void cfs_kernel_has_all(struct cfs_client *c, uint64_t until_ns);
 /* whatever names and attributes it has, it may keep until then */
 void cfs_kernel_keeps_all(struct cfs_client *c, uint64_t until_ns);
 
+/* was a reply with these attributes sent so recently that the kernel may not have applied it? */
+bool cfs_kernel_just_told(struct cfs_client *c, uint64_t ino);
 /* until when the kernel may keep attributes that stand under a directory */
 uint64_t cfs_kernel_attrs_until(struct cfs_client *c, uint64_t dir);
 
 int cfs_notify_create(struct cfs_client *c, struct cfs_notify **ret_n);
 void cfs_notify_destroy(struct cfs_notify *n);
 
-void cfs_notify_entry(struct cfs_client *c, uint64_t dir, const char *name, size_t len);
-/* all names at once; any thread may call it. false: the kernel cannot */
-bool cfs_notify_epoch(struct cfs_client *c);
+/* the state of entries.c, expire.c and follow.c, which lives as long as c->notify */
+struct cfs_entries *cfs_notify_entries(const struct cfs_client *c);
+struct cfs_expire *cfs_notify_expire(const struct cfs_client *c);
+struct cfs_follow *cfs_notify_follow(const struct cfs_client *c);
+/* log the result of a notification if it is an unexpected error */
+void cfs_notify_check(const char *what, int rc);
+
 void cfs_notify_attr(struct cfs_client *c, uint64_t ino);
+/* The same after dropping them from the client's cache. Not inside a reply section. */
+void cfs_notify_uncache_attr(struct cfs_client *c, uint64_t ino);
+/* Free the unused dentries of an inode; takes no directory lock. False before Linux 6.18. */
+bool cfs_notify_prune(struct cfs_client *c, uint64_t ino);
+/* Does the kernel have the inode? Asking invalidates its attributes. */
+bool cfs_kernel_has_inode(struct cfs_client *c, uint64_t ino);
 /*
  * The file has at least this size. Answers to GETATTR do not tell that for sure: the kernel throws them away when anything of the
  * inode was invalidated while it waited, and then reads with the size it had, that is, not what others have appended.
@@ -51,7 +63,5 @@ void cfs_notify_grown(struct cfs_client *c, uint64_t ino, uint64_t size);
 void cfs_notify_pages(struct cfs_client *c, uint64_t ino, int64_t off, int64_t len);
 /* the same from a thread that serves a request, which must not block: done later */
 void cfs_notify_pages_later(struct cfs_client *c, uint64_t ino);
-/* for kernels without epochs: only these need it */
-void cfs_notify_entry_later(struct cfs_client *c, uint64_t dir, const char *name, size_t len);
 
 #endif

@@ -13,7 +13,9 @@
 
 #include "base/log.h"
 #include "client/data/data.h"
+#include "client/fuse/holds.h"
 #include "client/fuse/inode.h"
+#include "client/fuse/notify.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -23,16 +25,22 @@
 #define WATCH_LEASES	8u	/* lease times after which an unlink that was announced is over in any case */
 #define LOOK_MIN_MS	5
 #define LOOK_MAX_MS	500
+#define HELD_MAX	4096u
+#define BACKLOG_MAX	1024u
+#define THROTTLE_MS	10
 
 struct watched {
 	struct cfs_list link;
 	uint64_t ino, until_ns;
+	bool held;
 };
 
 struct cfs_orphans {
 	pthread_mutex_t lock;
 	struct cfs_list list;
 	bool running;
+	unsigned n_held, n_others;	/* atomic */
+	struct cfs_holds *holds;
 };
 
 int cfs_orphans_create(struct cfs_client *c, struct cfs_orphans **ret_o)
@@ -40,8 +48,10 @@ int cfs_orphans_create(struct cfs_client *c, struct cfs_orphans **ret_o)
 	struct cfs_orphans *o = calloc(1, sizeof(*o));
 
 	(void)c;
-	if (!o)
+	if (!o || cfs_holds_create(&o->holds)) {
+		free(o);
 		return -ENOMEM;
+	}
 	pthread_mutex_init(&o->lock, NULL);
 	cfs_list_init(&o->list);
 	*ret_o = o;
@@ -58,6 +68,7 @@ void cfs_orphans_destroy(struct cfs_orphans *o)
 		cfs_list_del(&w->link);
 		free(w);
 	}
+	cfs_holds_destroy(o->holds);
 	pthread_mutex_destroy(&o->lock);
 	free(o);
 }
@@ -77,12 +88,22 @@ static int links_of(struct cfs_client *c, uint64_t ino, uint32_t *ret_links)
 	return rc;
 }
 
+static bool in_use(struct cfs_client *c, uint64_t ino)
+{
+	if (cfs_inode_is_open(c, ino))
+		return true;
+	cfs_notify_prune(c, ino);
+	return cfs_kernel_has_inode(c, ino);
+}
+
 /* true: nothing is left to watch */
 static bool look_at(struct cfs_client *c, const struct watched *w)
 {
 	uint32_t links = 0;
 	int rc;
 
+	if (w->held && in_use(c, w->ino))
+		return false;
 	cfs_victim_begin(c, w->ino); /* who opens it just now waits */
 	rc = links_of(c, w->ino, &links);
 	if (!rc && !links && !cfs_inode_set_orphan(c, w->ino))
@@ -136,6 +157,7 @@ static void watch_job(struct cfs_client *c, void *arg)
 
 			cfs_list_del(&w->link);
 			if (__atomic_load_n(&c->stopping, __ATOMIC_ACQUIRE) || look_at(c, w)) {
+				__atomic_sub_fetch(w->held ? &o->n_held : &o->n_others, 1, __ATOMIC_RELAXED);
 				free(w);
 				nap_ms = LOOK_MIN_MS;
 				continue;
@@ -147,7 +169,7 @@ static void watch_job(struct cfs_client *c, void *arg)
 	}
 }
 
-void cfs_orphan_watch(struct cfs_client *c, uint64_t ino)
+static void watch(struct cfs_client *c, uint64_t ino, bool hold)
 {
 	struct watched *w = calloc(1, sizeof(*w));
 	struct cfs_orphans *o = c->orphans;
@@ -158,6 +180,8 @@ void cfs_orphan_watch(struct cfs_client *c, uint64_t ino)
 	w->until_ns = cfs_boot_ns() + (uint64_t)WATCH_LEASES * c->lease_ms * CFS_NSEC_PER_MSEC;
 	pthread_mutex_lock(&o->lock);
 	cfs_list_add_tail(&o->list, &w->link);
+	w->held = hold && __atomic_load_n(&o->n_held, __ATOMIC_RELAXED) < HELD_MAX;
+	__atomic_add_fetch(w->held ? &o->n_held : &o->n_others, 1, __ATOMIC_RELAXED);
 	start = !o->running;
 	o->running = true;
 	pthread_mutex_unlock(&o->lock);
@@ -167,4 +191,25 @@ void cfs_orphan_watch(struct cfs_client *c, uint64_t ino)
 		o->running = false;
 		pthread_mutex_unlock(&o->lock);
 	}
+}
+
+void cfs_orphan_watch(struct cfs_client *c, uint64_t ino)
+{
+	watch(c, ino, false);
+}
+
+void cfs_orphan_hold(struct cfs_client *c, uint64_t ino)
+{
+	watch(c, ino, true);
+}
+
+void cfs_orphans_throttle(const struct cfs_client *c)
+{
+	if (__atomic_load_n(&c->orphans->n_others, __ATOMIC_RELAXED) > BACKLOG_MAX)
+		poll(NULL, 0, THROTTLE_MS);
+}
+
+struct cfs_holds *cfs_orphans_holds(const struct cfs_client *c)
+{
+	return c->orphans->holds;
 }

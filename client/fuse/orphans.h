@@ -7,12 +7,18 @@
 #include <stdint.h>
 
 struct cfs_client;
+struct cfs_holds;
 struct cfs_orphans;
 
 int cfs_orphans_create(struct cfs_client *c, struct cfs_orphans **ret_o);
 void cfs_orphans_destroy(struct cfs_orphans *o);
 /* see to it that it is released once it is not open here. Does not block */
 void cfs_orphan_watch(struct cfs_client *c, uint64_t ino);
+/* the same, but not before the kernel has forgotten the inode (holds.h); for at most 4096 inodes at a time */
+void cfs_orphan_hold(struct cfs_client *c, uint64_t ino);
+/* before a removal: pause for 10 ms if orphans arrive faster than they are released */
+void cfs_orphans_throttle(const struct cfs_client *c);
+struct cfs_holds *cfs_orphans_holds(const struct cfs_client *c);
 /* the last close of a file that the process before opened: has it lost its names? Asks the server */
 void cfs_orphan_inherited(struct cfs_client *c, uint64_t ino);
 /*

@@ -100,6 +100,7 @@ static int keep(struct cfs_client *c, uint64_t dir, const void *reply, uint32_t 
 			continue;
 		}
 		*whole &= cfs_dcache_put_name(c->dcache, dir, name, cfs_le16_to_cpu(de.name_len), cfs_le64_to_cpu(de.ino), since, 0);
+		cfs_hint_put(c, dir, name, cfs_le16_to_cpu(de.name_len), cfs_le64_to_cpu(de.ino));
 		if (attr.ino == de.ino)
 			cfs_dcache_seen(c->dcache, dir, name, cfs_le16_to_cpu(de.name_len), &attr);
 		if ((de.valid & CFS_V_ATTR) && attr.ino == de.ino)

@@ -9,8 +9,8 @@
 #include <unistd.h>
 
 /*
- * RESEND alone (7.40) would do to bring requests back. But who takes over does not know which names the kernel was given, and must be
- * able to have all of them forgotten at once.
+ * RESEND (7.40) is all that this daemon uses. But `claudefs upgrade` can also go back to an earlier release, which needs
+ * FUSE_NOTIFY_INC_EPOCH to take over.
  */
 #define MINOR_EPOCH 44u		/* FUSE_NOTIFY_INC_EPOCH, Linux 6.16 */
 

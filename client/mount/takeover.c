@@ -14,6 +14,7 @@
 #include "client/core/fhtab.h"
 #include "client/core/persist.h"
 #include "client/fuse/breaks.h"
+#include "client/fuse/entries.h"
 #include "client/fuse/fuse_fh.h"
 #include "client/fuse/notify.h"
 #include "client/fuse/offered.h"
@@ -203,6 +204,7 @@ int cfs_takeover_inherit(struct cfs_client *c)
 		poll(NULL, 0, LATE_RETURN_MS);
 	/* its timeouts ended with the session's lease, whose last renewal was before now */
 	cfs_kernel_has_all(c, cfs_boot_ns() + (uint64_t)cfs_max(h->lease_ms, 100u) * CFS_NSEC_PER_MSEC);
+	cfs_entries_inherit(c);
 	rc = cfs_fh_restore_all(c);
 	if (!rc && h->session)
 		cfs_slots_inherit(&c->slots);
@@ -219,7 +221,6 @@ int cfs_takeover_resume(struct cfs_client *c)
 		rc = -errno;
 	if (rc == -ENOTCONN || rc == -ENODEV)	/* unmounted meanwhile: the workers find out */
 		rc = 0;
-	cfs_notify_epoch(c);
 	if (!rc)
 		rc = -pthread_create(&t->thread, NULL, takeover_main, t);
 	t->running = !rc;

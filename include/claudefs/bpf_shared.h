@@ -44,7 +44,8 @@ struct cfs_bpf_ctl {
 	uint32_t broken;	/* the daemon could not delete something: never answer again */
 	uint64_t until_ns;	/* boot time until when the kernel may keep answers: a little before deadline_ns */
 	uint32_t hold;		/* look-ups go to the daemon, see client/fuse/fuse_pin.c */
-	uint32_t spare[7];
+	uint32_t entry_max_ms;	/* the longest timeout of a directory entry; 0: no limit */
+	uint32_t spare[6];
 };
 _Static_assert(sizeof(struct cfs_bpf_ctl) == 64, "cfs_bpf_ctl");
 

@@ -94,20 +94,13 @@ static void dropping(void **state)
 	assert_true(cfs_dcache_put_attr(dc, &a, 0));
 	assert_true(cfs_dcache_put_attr(dc, &b, 0));
 	assert_true(cfs_dcache_put_attr(dc, &d, 0));
-	assert_int_equal(cfs_dcache_recall_name(dc, 1, "b", 1), 0);
+	assert_int_equal(cfs_dcache_recall_name(dc, 1, "b", 1).kernel_until, 0);
 	assert_int_equal(cfs_dcache_name(dc, 1, "b", 1, 0, &ino), CFS_DC_MISS);
-	assert_int_equal(cfs_dcache_recall_name(dc, 1, "b", 1), 0);	/* it was never told */
-	/* forgotten without a word to the kernel: any name of the directory may be that one */
-	assert_true(cfs_dcache_put_name(dc, 1, "c", 1, 6, 0, 900));
-	cfs_dcache_drop_name(dc, 1, "c", 1);
-	assert_int_equal(cfs_dcache_name(dc, 1, "c", 1, 0, &ino), CFS_DC_MISS);
-	assert_int_equal(cfs_dcache_recall_name(dc, 1, "c", 1), 900);
-	assert_int_equal(cfs_dcache_recall_name(dc, 1, "b", 1), 900);
-	assert_int_equal(cfs_dcache_recall_name(dc, 3, "b", 1), 0);
+	assert_int_equal(cfs_dcache_recall_name(dc, 1, "b", 1).kernel_until, 0);	/* it was never told */
 	/* told, and told something else without a recall */
 	assert_true(cfs_dcache_put_name(dc, 1, "e", 1, 6, 0, 800));
 	assert_true(cfs_dcache_put_name(dc, 1, "e", 1, 5, 0, 0));
-	assert_int_equal(cfs_dcache_recall_name(dc, 1, "e", 1), 800);
+	assert_int_equal(cfs_dcache_recall_name(dc, 1, "e", 1).kernel_until, 800);
 	cfs_dcache_drop_attr(dc, 5);
 	assert_false(cfs_dcache_attr(dc, 5, &got));
 	assert_true(cfs_dcache_attr(dc, 6, &got));
@@ -128,19 +121,48 @@ struct seen {
 	uint64_t sum, until;	/* until: of the last name */
 };
 
-static void seen_fn(void *arg, const char *name, size_t len, uint64_t ino, uint64_t kernel_until)
+static void seen_fn(void *arg, const struct cfs_dcache_item *item)
 {
 	struct seen *s = arg;
 
-	if (name) {
+	if (item->name) {
 		s->names++;
-		assert_int_equal(len, strlen("nN"));
-		assert_true(kernel_until > 0);
-		s->until = kernel_until;
+		assert_int_equal(item->len, strlen("nN"));
+		assert_true(item->kernel_until > 0);
+		s->until = item->kernel_until;
 	} else {
 		s->attrs++;
-		s->sum += ino;
+		s->sum += item->ino;
 	}
+}
+
+#define FUTURE (UINT64_MAX / 2)
+
+/* Every name that the kernel was given can be listed until it times out, in bounded memory. */
+static void ghosts(void **state)
+{
+	struct cfs_dcache *small;
+	struct seen s = { 0 };
+	unsigned accepted = 0;
+
+	(void)state;
+	assert_int_equal(cfs_dcache_create(256, &breaks, &small), 0);
+	assert_true(cfs_dcache_put_name(small, 1, "c", 1, 6, 0, FUTURE));
+	cfs_dcache_drop_name(small, 1, "c", 1);
+	assert_int_equal(cfs_dcache_name(small, 1, "c", 1, 0, NULL), CFS_DC_MISS);
+	assert_int_equal(cfs_dcache_peek_name(small, 1, "c", 1).kernel_until, FUTURE);
+	assert_true(cfs_dcache_put_name(small, 1, "c", 1, 7, 0, 0));
+	assert_int_equal(cfs_dcache_name(small, 1, "c", 1, 0, NULL), CFS_DC_PRESENT);
+	assert_int_equal(cfs_dcache_recall_name(small, 1, "c", 1).kernel_until, FUTURE);
+	for (uint16_t i = 0; i < 50000; i++)
+		accepted += cfs_dcache_put_name(small, 1, (const char *)&i, sizeof(i), i, 0, FUTURE);
+	assert_in_range(accepted, 16384, 17000);
+	cfs_dcache_drop_all(small, true);
+	cfs_dcache_walk_dir(small, 1, true, seen_fn, &s);
+	assert_int_equal(s.names, accepted);
+	assert_true(cfs_dcache_put_name(small, 1, "c", 1, 6, 0, 0));
+	assert_int_equal(cfs_dcache_drop_dir(small, 1), FUTURE);
+	cfs_dcache_destroy(small);
 }
 
 /* what a program told the kernel is told like what the daemon told */
@@ -169,11 +191,13 @@ static void walking_told(void **state)
 	s = (struct seen){ 0 };
 	cfs_dcache_walk_dir(dc, 2, true, seen_fn, &s);
 	assert_int_equal(s.names, 0);
-	assert_int_equal(cfs_dcache_recall_name(dc, 1, "n1", 2), 7);	/* one alone: what the directory says */
-	assert_int_equal(cfs_dcache_recall_name(dc, 1, "??", 2), 7);
+	assert_int_equal(cfs_dcache_recall_name(dc, 1, "n1", 2).kernel_until, 7);	/* one alone: what the directory says */
+	assert_int_equal(cfs_dcache_recall_name(dc, 1, "??", 2).kernel_until, 7);
+	gate->name_until[cfs_bpf_hash(1) % CFS_BPF_BUSY] = FUTURE;
+	gate->attr_until[cfs_bpf_hash(100) % CFS_BPF_ATTR_UNTIL] = FUTURE;
 	cfs_dcache_drop_name(dc, 1, "n0", 2);
 	gate->name_until[cfs_bpf_hash(1) % CFS_BPF_BUSY] = 0;
-	assert_int_equal(cfs_dcache_recall_name(dc, 1, "n0", 2), 7);
+	assert_int_equal(cfs_dcache_recall_name(dc, 1, "n0", 2).kernel_until, FUTURE);
 	cfs_dcache_gate(dc, NULL);
 	free(gate);
 }
@@ -347,7 +371,7 @@ static void whole_directory(void **state)
 	assert_int_equal(cfs_dcache_name(dc, 1, "y", 1, 800, &ino), CFS_DC_ABSENT);
 	/* another session makes one: its break drops the name, and what the kernel was told of it is known */
 	cfs_breaks_note(&breaks, CFS_BRK_NAME, 1, 0, "y", 1);
-	assert_int_equal(cfs_dcache_recall_name(dc, 1, "y", 1), 800);
+	assert_int_equal(cfs_dcache_recall_name(dc, 1, "y", 1).kernel_until, 800);
 	assert_int_equal(cfs_dcache_name(dc, 1, "y", 1, 0, &ino), CFS_DC_MISS);
 	assert_int_equal(cfs_dcache_name(dc, 1, "z", 1, 0, &ino), CFS_DC_MISS);
 	/* a listing that a break overtook does not make it whole */
@@ -419,6 +443,7 @@ int main(void)
 		cmocka_unit_test_setup_teardown(dropping, setup, teardown),
 		cmocka_unit_test_setup_teardown(walking, setup, teardown),
 		cmocka_unit_test_setup_teardown(walking_told, setup, teardown),
+		cmocka_unit_test_setup_teardown(ghosts, setup, teardown),
 		cmocka_unit_test_setup_teardown(bounded, setup, teardown),
 		cmocka_unit_test_setup_teardown(evicted_directories, setup, teardown),
 		cmocka_unit_test_setup_teardown(evicted_files, setup, teardown),

@@ -38,14 +38,14 @@ static void test_forgets(void **state)
 	assert_true(cfs_dcache_put_name(c->dcache, 1, "too", 3, 5, since, over));
 	assert_true(cfs_dcache_put_attr(c->dcache, &a, since));
 	cfs_kernel_has_attr(c, &a, over);
-	assert_false(cfs_lease_kernel_keeps(cfs_dcache_recall_name(c->dcache, 1, "too", 3), now));
+	assert_false(cfs_lease_kernel_keeps(cfs_dcache_recall_name(c->dcache, 1, "too", 3).kernel_until, now));
 
 	cfs_suspend_ended(c);
 	now = cfs_boot_ns();
 	assert_true(cfs_lease_kernel_keeps(cfs_kernel_attrs_until(c, 1), now));
 	assert_true(cfs_dcache_attr(c->dcache, 5, &got));
 	assert_int_equal(cfs_dcache_name(c->dcache, 1, "slept", 5, 0, &ino), CFS_DC_PRESENT);
-	assert_true(cfs_lease_kernel_keeps(cfs_dcache_recall_name(c->dcache, 1, "slept", 5), now));
+	assert_true(cfs_lease_kernel_keeps(cfs_dcache_recall_name(c->dcache, 1, "slept", 5).kernel_until, now));
 	assert_false(cfs_dcache_put_name(c->dcache, 1, "late", 4, 6, since, 0));
 	assert_true(cfs_dcache_put_name(c->dcache, 1, "late", 4, 6, cfs_breaks_gen(&c->breaks), 0));
 }

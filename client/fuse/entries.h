@@ -1,0 +1,54 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * entries.h - the timeouts of directory entries in the kernel, and how to end one early.
+ *
+ * Dropping a dentry detaches the mounts below it and breaks getcwd(2). Expiring it only forces a
+ * LOOKUP. Where expiry is unavailable, timeouts are short enough to be waited out instead. See
+ * docs/leases.md, "Directory entries in the kernel". Thread-safe.
+ */
+#ifndef CFS_CLIENT_ENTRIES_H
+#define CFS_CLIENT_ENTRIES_H
+
+#include "base/list.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct cfs_client;
+struct cfs_entries;
+struct fuse_entry_param;
+
+enum cfs_entry_action { CFS_ENTRY_EXPIRE, CFS_ENTRY_DROP };
+
+struct cfs_stale_entry {
+	struct cfs_list link;
+	uint64_t dir, ino; /* ino is 0 if the entry is negative or unknown */
+	uint64_t until_ns; /* the end of its timeout */
+	enum cfs_entry_action action;
+	bool is_dir;
+	char name[];
+};
+
+/* Returns 0 or -ENOMEM. */
+int cfs_entries_create(struct cfs_entries **ret_entries);
+void cfs_entries_destroy(struct cfs_entries *entries);
+
+/* Inside a reply section, for every entry that is given to the kernel: limit its timeout. */
+void cfs_entry_limit(struct cfs_client *c, struct fuse_entry_param *e);
+/* The same for the reply to a LOOKUP by thread @tid. */
+void cfs_entry_looked_up(struct cfs_client *c, uint32_t tid, struct fuse_entry_param *e);
+
+/*
+ * Invalidate and free a list of struct cfs_stale_entry, counting each in @progress (atomic).
+ * Blocks on the kernel's directory locks: only the threads of expire.c call it.
+ */
+void cfs_entries_invalidate(struct cfs_client *c, struct cfs_list *stale, uint64_t *progress);
+
+/* At takeover: the kernel holds entries of the previous daemon, which this one cannot list. */
+void cfs_entries_inherit(struct cfs_client *c);
+/* Wait until they have timed out: a tenth of a lease, or a lease if that daemon set no limit. */
+void cfs_entries_wait_inherited(struct cfs_client *c);
+/* Periodically: record for the next daemon that the kernel holds only limited timeouts. */
+void cfs_entries_persist(struct cfs_client *c);
+
+#endif

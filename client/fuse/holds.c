@@ -1,0 +1,138 @@
+// SPDX-License-Identifier: MIT
+/* holds.c - see holds.h. Mount sources are matched by a hash of their last component. */
+#include "client/fuse/holds.h"
+
+#include "client/cache/paths.h"
+#include "client/fuse/fuse_ops_i.h"
+#include "client/fuse/mounts.h"
+#include "client/fuse/notify.h"
+#include "client/fuse/orphans.h"
+
+#include <fcntl.h>
+#include <poll.h>
+#include <stdlib.h>
+#include <time.h>
+#include <unistd.h>
+
+#define SOURCE_SLOTS 16384u
+#define SMALL_BYTES (1 << 20)
+#define GUESSES_PER_S 16u
+
+struct cfs_holds {
+	pthread_mutex_t lock;
+	int table_fd; /* signals changes of the mount table; -1: not read yet */
+	bool sources[SOURCE_SLOTS];
+	time_t second;
+	unsigned guesses; /* in that second */
+};
+
+int cfs_holds_create(struct cfs_holds **ret_holds)
+{
+	struct cfs_holds *holds = calloc(1, sizeof(*holds));
+
+	if (!holds)
+		return -ENOMEM;
+	holds->table_fd = -1;
+	pthread_mutex_init(&holds->lock, NULL);
+	*ret_holds = holds;
+	return 0;
+}
+
+void cfs_holds_destroy(struct cfs_holds *holds)
+{
+	if (!holds)
+		return;
+	if (holds->table_fd >= 0)
+		close(holds->table_fd);
+	pthread_mutex_destroy(&holds->lock);
+	free(holds);
+}
+
+static bool *source_slot(struct cfs_holds *holds, const char *name)
+{
+	return &holds->sources[cfs_breaks_name_hash(name, strlen(name)) % SOURCE_SLOTS];
+}
+
+static bool add_source(void *arg, const char *root, const char *target)
+{
+	const char *slash = strrchr(root, '/');
+
+	(void)target;
+	if (slash && slash[1])
+		*source_slot(arg, slash + 1) = true;
+	return false;
+}
+
+static bool is_source(struct cfs_client *c, const char *name)
+{
+	struct cfs_holds *holds = cfs_orphans_holds(c);
+	struct pollfd table = { .events = POLLPRI };
+	bool found;
+
+	if (!__atomic_load_n(&c->device, __ATOMIC_RELAXED))
+		return false;
+	pthread_mutex_lock(&holds->lock);
+	table.fd = holds->table_fd;
+	if (table.fd < 0)
+		holds->table_fd = open(CFS_MOUNTINFO, O_RDONLY | O_CLOEXEC);
+	if (table.fd < 0 || poll(&table, 1, 0) > 0) {
+		memset(holds->sources, 0, sizeof(holds->sources));
+		cfs_mounts_walk(c, add_source, holds);
+	}
+	found = *source_slot(holds, name);
+	pthread_mutex_unlock(&holds->lock);
+	return found;
+}
+
+void cfs_hold_renamed(struct cfs_client *c, const char *old_name, const char *new_name)
+{
+	struct cfs_holds *holds = cfs_orphans_holds(c);
+
+	if (!is_source(c, old_name))
+		return;
+	pthread_mutex_lock(&holds->lock);
+	*source_slot(holds, new_name) = true;
+	pthread_mutex_unlock(&holds->lock);
+}
+
+/* Files younger than a second are mostly temporary, and would use up the rate. */
+static bool worth_a_guess(struct cfs_client *c, uint64_t ino)
+{
+	struct cfs_holds *holds = cfs_orphans_holds(c);
+	struct timespec now;
+	struct cfs_attr attr;
+	struct stat st;
+	time_t born_s;
+	bool allowed;
+
+	if (!cfs_dcache_attr(c->dcache, ino, &attr))
+		return false;
+	clock_gettime(CLOCK_REALTIME, &now);
+	born_s = (time_t)cfs_le64_to_cpu(attr.btime.sec);
+	cfs_op_stat(c, &attr, &st);
+	if (!S_ISREG(st.st_mode) || st.st_nlink != 1 || st.st_size > SMALL_BYTES ||
+	    born_s >= now.tv_sec - (now.tv_nsec < cfs_le32_to_cpu(attr.btime.nsec)))
+		return false;
+	pthread_mutex_lock(&holds->lock);
+	if (holds->second != now.tv_sec)
+		holds->guesses = 0;
+	holds->second = now.tv_sec;
+	allowed = holds->guesses++ < GUESSES_PER_S;
+	pthread_mutex_unlock(&holds->lock);
+	return allowed;
+}
+
+bool cfs_hold_local(struct cfs_client *c, uint64_t ino, const char *name)
+{
+	return is_source(c, name) || worth_a_guess(c, ino);
+}
+
+bool cfs_hold_remote(struct cfs_client *c, uint64_t ino, bool open)
+{
+	struct cfs_path_entry entry;
+
+	if (cfs_paths_get(cfs_dcache_paths(c->dcache), ino, &entry) && is_source(c, entry.name))
+		return true;
+	/* Here no system call holds the dentry, so whatever pruning leaves is in use. */
+	return !open && cfs_notify_prune(c, ino) && cfs_kernel_has_inode(c, ino);
+}

@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: MIT
+/* mounts.c - see mounts.h and proc_pid_mountinfo(5). getmntent(3) does not report a mount's root. */
+#include "client/fuse/mounts.h"
+
+#include "client/core/client.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define MINORS (1u << 20)
+
+enum field { FIELD_ID, FIELD_PARENT, FIELD_DEVICE, FIELD_ROOT, FIELD_TARGET, FIELD_COUNT };
+
+/* Decode \ooo in place. */
+static const char *unescape(char *text)
+{
+	for (char *p = text; (p = strchr(p, '\\')) && strspn(p + 1, "01234567") >= 3; p++) {
+		const char digits[] = { p[1], p[2], p[3], '\0' };
+
+		*p = (char)strtoul(digits, NULL, 8);
+		memmove(p + 1, p + 4, strlen(p + 4) + 1);
+	}
+	return text;
+}
+
+bool cfs_mounts_walk(const struct cfs_client *c, cfs_mounts_fn fn, void *arg)
+{
+	const uint32_t number = __atomic_load_n(&c->device, __ATOMIC_RELAXED);
+	FILE *table = fopen(CFS_MOUNTINFO, "re");
+	char device[24], *line = NULL;
+	bool stop = false;
+	size_t size = 0;
+
+	if (!table)
+		return false;
+	snprintf(device, sizeof(device), "%u:%u", number / MINORS, number % MINORS);
+	while (!stop && getline(&line, &size, table) > 0) {
+		char *fields[FIELD_COUNT], *rest = line;
+
+		for (unsigned i = 0; i < FIELD_COUNT; i++)
+			fields[i] = strsep(&rest, " ");
+		if (rest && !strcmp(fields[FIELD_DEVICE], device))
+			stop = fn(arg, unescape(fields[FIELD_ROOT]),
+				  unescape(fields[FIELD_TARGET]));
+	}
+	free(line);
+	fclose(table);
+	return stop;
+}

@@ -1,0 +1,18 @@
+/* SPDX-License-Identifier: MIT */
+/* mounts.h - the mounts of this file system in the daemon's mount namespace, bind mounts included. */
+#ifndef CFS_CLIENT_MOUNTS_H
+#define CFS_CLIENT_MOUNTS_H
+
+#include <stdbool.h>
+
+#define CFS_MOUNTINFO "/proc/self/mountinfo"
+
+struct cfs_client;
+
+/* @root is the path within the file system that is mounted at @target. Return true to stop. */
+typedef bool (*cfs_mounts_fn)(void *arg, const char *root, const char *target);
+
+/* Returns true if @fn did. */
+bool cfs_mounts_walk(const struct cfs_client *c, cfs_mounts_fn fn, void *arg);
+
+#endif

@@ -1,0 +1,24 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * task.h - the scheduling state of the thread behind a FUSE request. Thread-safe, and too slow for
+ * hot paths. A tid of 0 is a caller outside the daemon's pid namespace.
+ */
+#ifndef CFS_CLIENT_TASK_H
+#define CFS_CLIENT_TASK_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+enum cfs_task_activity {
+	CFS_TASK_UNKNOWN,
+	CFS_TASK_WALKING, /* resolving a path, so it holds no directory lock */
+	CFS_TASK_OTHER,
+};
+
+/* Why the thread waits for a reply, from its kernel stack. Needs CAP_SYS_ADMIN. */
+enum cfs_task_activity cfs_task_activity(uint32_t tid);
+
+/* True if the thread is running or waiting for a CPU; then @ret_ticks is its CPU time. */
+bool cfs_task_runnable(uint32_t tid, uint64_t *ret_ticks);
+
+#endif
