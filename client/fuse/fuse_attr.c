@@ -437,11 +437,12 @@ static bool set_with_data(struct cfs_op *op, uint64_t ino, const struct stat *st
 void cfs_fuse_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_set, struct fuse_file_info *fi)
 {
 	struct cfs_op op = cfs_op_begin(req);
-	uint32_t valid = wanted_changes(to_set), wanted = valid;
+	uint32_t valid = wanted_changes(to_set);
 	struct found f = { .cached = false };
 	struct cfs_client *c = op.c;
 	struct cfs_fh *fh = NULL;
 	struct cfs_ttl ttl;
+	bool changed;
 	double keep;
 	int err = 0;
 
@@ -465,15 +466,14 @@ void cfs_fuse_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_se
 			cfs_append_truncated(c, ino, (uint64_t)st->st_size);
 		valid &= ~(CFS_SA_KILLPRIV | CFS_SA_MTIME_NOW | CFS_SA_CTIME); /* these come with a new size */
 	}
-	if (!err && valid)
+	changed = valid || !(to_set & FUSE_SET_ATTR_SIZE); /* chown(-1, -1) sets nothing but ctime */
+	if (!err && changed)
 		err = set_rest(&op, ino, st, valid, &f);
 	if (err == ESTALE && !(to_set & FUSE_SET_ATTR_SIZE) && cfs_removed_attr(c, ino, &f.attr)) {
 		change_removed(c, st, valid, &f.attr);
-		valid = 0;
+		changed = false;
 		err = 0;
 	}
-	if (!err && !wanted && !(to_set & FUSE_SET_ATTR_SIZE))
-		err = cfs_op_errno_stale(ask_attr(&op, ino, &f));
 	cfs_debug("setattr %llx: set %x size %llu: error %d valid %x mtime %lld", (unsigned long long)ino, to_set,
 		  (unsigned long long)st->st_size, err, f.valid, (long long)cfs_le64_to_cpu(f.attr.mtime.sec));
 	if (err) {
@@ -483,7 +483,7 @@ void cfs_fuse_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_se
 	op.t->req = NULL;
 	cfs_reply_begin(c);
 	ttl = cfs_op_ttl(c);
-	if (valid)
+	if (changed)
 		keep = cfs_op_changed_attr(c, &f.attr, f.valid, f.since, &ttl);
 	else
 		keep = cfs_op_keep_attr(c, &f.attr, f.valid, f.since, &ttl);
