@@ -63,7 +63,7 @@ for mount in a b c; do
 	pids+=($!)
 done
 wait "${pids[@]}"
-is "$(grep -hvE 'No such file|File exists|not empty' errors.? | head)" "" \
+is "$(grep -hvE 'No such file|File exists|not empty|Is a directory' errors.? | head)" "" \
 	"racing copies and removals get only the errors of a local file system"
 cluster_end
 done_testing
