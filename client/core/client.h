@@ -82,6 +82,7 @@ struct cfs_client_opts {
 	bool cache_none;
 	bool local_flock, local_posix;	/* locks that the kernel keeps: other mounts do not know of them */
 	bool flush_on_close;
+	bool delay_given;		/* writeback_delay=: closing a file never starts its write-back */
 	uint32_t umount_timeo_ms;	/* an unmount gives up when write-back has stalled for so long */
 	size_t cache_entries;
 	unsigned workers_max;		/* threads that serve /dev/fuse */

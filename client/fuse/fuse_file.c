@@ -657,7 +657,7 @@ void cfs_fuse_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 		unlock_owner(&op, fh->i, owner);
 	if (locks)
 		locks_released(fh);
-	if (!op.c->has_syncfs && wrote_named_file(fh))
+	if (!op.c->has_syncfs && !op.c->o.delay_given && wrote_named_file(fh))
 		cfs_data_start_writeback(fh->i->data);
 	if (park(fh) || !last_user(fh)) {
 		cfs_op_err(&op, 0);

@@ -140,6 +140,7 @@ static int make_client(struct mounted *m)
 		.local_posix = o->local_lock & CFS_LOCAL_POSIX,
 		.no_through = o->no_through, .no_locklease = o->no_locklease,
 		.flush_on_close = o->flush_on_close, .umount_timeo_ms = o->umount_timeo_s * 1000,
+		.delay_given = o->writeback_delay_s,
 		.cache_entries = o->cache_entries, .bpf = o->bpf != CFS_TIER_WANT_OFF,
 		.pass_min = o->pass_min, .pass_max = o->pass_max, .workers_max = o->workers_max,
 	};
@@ -257,7 +258,8 @@ static int start_data(struct mounted *m)
 {
 	struct cfs_data_params p = { .cachedir = m->cachedir, .cache_fd = m->c->takeover ? m->persist->cache_fd : 0,
 				     .inherited = m->c->takeover != NULL, .cache_bytes = m->o->cache_bytes,
-				     .dirty_bytes = m->o->dirty_bytes, .flush_ms = FLUSH_MS,
+				     .dirty_bytes = m->o->dirty_bytes,
+				     .flush_ms = m->o->writeback_delay_s ? m->o->writeback_delay_s * 1000 : FLUSH_MS,
 				     .inodes = m->o->cache_entries / DATA_ENTRIES,
 				     .inval_pages = inval_pages, .ahead = ahead, .changing = changing, .arg = m->c,
 				     .path = cfs_client_path, .dirtied = cfs_client_path_written,

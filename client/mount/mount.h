@@ -38,6 +38,7 @@ struct cfs_mount_opts {
 	enum cfs_tier_want syncfs;	/* mount as fuseblk (fuseblk.h) */
 	bool flush_on_close;
 	uint32_t umount_timeo_s;
+	uint32_t writeback_delay_s;	/* 0: not given */
 	bool allow_other;
 	bool softerr;
 	bool no_through;		/* nothrough: leases of contended files are passed on instead */

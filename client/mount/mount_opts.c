@@ -57,6 +57,7 @@ static const struct opt {
 	{ "flush_on_close", O_FLAG, AT(flush_on_close), 0, 0 },
 	{ "noflush_on_close", O_FLAG_OFF, AT(flush_on_close), 0, 0 },
 	{ "umount_timeo", O_COUNT, AT(umount_timeo_s), 1, 86400 },
+	{ "writeback_delay", O_COUNT, AT(writeback_delay_s), 1, 3600 },
 	{ "allow_other", O_FLAG, AT(allow_other), 0, 0 },
 	{ "softerr", O_FLAG, AT(softerr), 0, 0 },
 	{ "hard", O_FLAG_OFF, AT(softerr), 0, 0 },

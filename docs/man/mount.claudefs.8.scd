@@ -37,6 +37,10 @@ The helper that *mount*(8) calls. _SERVER_ is HOST:PORT; the port defaults to 95
 *flush_on_close*, *noflush_on_close*
 	Whether *close*(2) of a file opened for writing waits until its data is durable, as on NFS. Default: *noflush_on_close*.
 
+*writeback_delay=*_SECONDS_
+	How long data may stay dirty before write-back starts, from 1 to 3600. Default: 5. If it is given, closing a file does not
+	start write-back, even without *syncfs*.
+
 *umount_timeo=*_SECONDS_
 	How long an unmount or *remount,ro* waits for write-back that makes no progress. Default: 30.
 

@@ -18,7 +18,7 @@ mount -t tmpfs none /run
 
 dir=$T_DIR/$'a b\tc\\d'
 mkdir "$dir"
-own=cachedir=$T_DIR/cache,cachesize=0.5GiB,log=$T_DIR/client-own.log
+own=cachedir=$T_DIR/cache,cachesize=0.5GiB,writeback_delay=3600,log=$T_DIR/client-own.log
 flags() { findmnt -n -o VFS-OPTIONS --mountpoint "$dir"; }
 mounts() { flags | wc -l; }
 dirty() { claudefs status --json "$dir" | grep -o '"dirty_bytes":[0-9]*'; }

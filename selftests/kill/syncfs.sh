@@ -10,6 +10,7 @@
 . "$T_TOP/selftests/lib/cluster.sh"
 
 cluster_real || skip_all "there is no client process"
+T_MOUNT_OPTS=${T_MOUNT_OPTS:+$T_MOUNT_OPTS,}writeback_delay=3600
 LEASE_MS=2000 cluster_start
 head -c 300000 /dev/urandom >data
 written=()

@@ -8,6 +8,7 @@
 . "$T_TOP/selftests/lib/cluster.sh"
 
 cluster_real || skip_all "there is no client process"
+T_MOUNT_OPTS=${T_MOUNT_OPTS:+$T_MOUNT_OPTS,}writeback_delay=3600
 cluster_start
 head -c 100000 /dev/urandom >data
 mounts=(refused forced term bare lazy patient)
@@ -40,7 +41,7 @@ done
 gave_up() { # NAME
 	cluster_forget "$1"
 	cluster_reap "$1" 32
-	try "$1: the log names the file" grep -q "$1/new" "client-$1.log"
+	try "$1: the log names the file" grep -q "$1/new.x0aline" "client-$1.log"
 	try "$1: its data is in the recovery directory" cmp -i 1 data "cache-$1"/recovered/*/data
 }
 

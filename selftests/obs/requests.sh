@@ -92,7 +92,7 @@ like "$(json "[(e['inode'], e['latency_ns'] > 0) for e in d if e['op'] == 'looku
 	'^.\(1, True\)' "and a name that is not there"
 # in both views, and beside a mount that does not answer
 mkdir "$T_DIR/deaf"
-mount --bind "$T_DIR/b" "$T_DIR/deaf"
+mount -i -t fuse.claudefs -o fd=3,rootmode=40000,user_id=0,group_id=0 none "$T_DIR/deaf" 3<>/dev/fuse
 traced() { # WHAT: starts to trace it; stop with untraced
 	: >"$T_DIR/trace"
 	claudefs trace --json "$1" >"$T_DIR/trace" 2>"$T_DIR/trace.err" &
