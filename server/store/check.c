@@ -180,7 +180,8 @@ static void check_data(struct check *c, uint32_t seg)
 			proven = cfs_max(proven, list.rec[i].block);
 	for (uint32_t i = 0; i < list.n; i++) {
 		const struct cfs_scan_rec *r = &list.rec[i];
-		bool acked = r->block < list.durable ||
+		/* a zone keeps a torn record below the summary that recovery wrote, which does not list it */
+		bool acked = (r->block < list.durable && !(c->st.zoned && r->objects && r->block < end)) ||
 			     (c->st.zoned ? in_summary(ents, n, r) : r->block < end || sealed);
 		const struct cfs_disk_rec *rec;
 		struct cfs_oid oid = { 0 };

@@ -1,0 +1,10 @@
+#!/bin/bash
+# Simulator seeds that once failed.
+# lane: gate
+# parallel: yes
+# shellcheck source=selftests/lib/tap.sh
+. "$T_TOP/selftests/lib/tap.sh"
+
+# fsck must not take a torn, unacknowledged object in a zone for corruption.
+tap_from "$T_PROGS/../sim/sim" --nodes 3 --snapshots --start 1049 --seeds 1
+done_testing
