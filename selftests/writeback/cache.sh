@@ -16,7 +16,7 @@ mkdir disk
 mount -t tmpfs -o size=128M tmpfs disk
 cleanup umount -l "$T_DIR/disk"
 cluster_start
-cluster_mount a "cachedir=$T_DIR/disk/cache,cachesize=32M"
+cluster_mount a "cachedir=$T_DIR/disk/cache,cachesize=32M,writeback_delay=3600"
 cluster_mount b
 head -c 3000000 /dev/urandom >payload
 uncache() { dd if="$1" iflag=nocache count=0 status=none; }
@@ -50,10 +50,10 @@ try "a truncated cache file is refetched" cmp payload a/read
 try "also after a write has extended it" cmp <(cat payload - <<<tail) a/extended
 sync a/extended
 
-cp payload a/dirty
+head -c 100000 payload >a/dirty
 truncate_cache 0
-reported_or_stored() { ! sync a/dirty || cmp payload b/dirty; }
-try "dirty data cut from the cache is reported, not stored as zeros" reported_or_stored
+like "$(sync a/dirty 2>&1)" "Input/output error" "dirty data cut from the cache is reported"
+is "$(wc -c <b/dirty)" 0 "and not stored as zeros"
 
 try "one-byte writes to 20,000 blocks stay within cachesize" python3 - <<'END'
 import os

@@ -13,26 +13,15 @@
 
 cluster_real || skip_all "there is no client to evict"
 LEASE_MS=3000 cluster_start
-cluster_mount a
+cluster_mount a writeback_delay=3600
 cluster_mount b
 head -c 1000000 /dev/urandom >payload
 mkdir a/dir
 echo 0123456789 >a/patched
-files=(fsynced untouched renamed 'dir/in conflict' deleted)
-# One process writes and stops the client, so that the write-back timer does not come first.
-python3 - "$(cluster_pid a)" "${files[@]}" <<'END'
-import os, signal, sys
-data = open("payload", "rb").read()
-small = os.open("a/patched", os.O_WRONLY)
-os.fsync(small)
-fds = [os.open("a/" + name, os.O_WRONLY | os.O_CREAT) for name in sys.argv[2:]]
-os.pwrite(small, b"xx", 3)
-for fd in fds:
-    os.write(fd, data)
-for fd in fds + [small]:
-    os.close(fd)
-os.kill(int(sys.argv[1]), signal.SIGSTOP)
-END
+sync a/patched
+printf xx | dd of=a/patched bs=1 seek=3 conv=notrunc status=none
+for name in fsynced untouched renamed 'dir/in conflict' deleted; do cp payload "a/$name"; done
+kill -STOP "$(cluster_pid a)"
 echo theirs >'b/dir/in conflict' # waits for the eviction
 mv b/renamed b/moved
 rm b/deleted
