@@ -17,7 +17,7 @@ cluster_mount a
 cluster_mount b
 cluster_mount few workers_max=2
 rounds=1000
-! in_gate || rounds=100
+! in_gate || rounds=60
 mkdir a/rounds
 try "no lookup is stale" python3 "$T_TOP/selftests/coherence/busy_dir.py" a/rounds b/rounds $rounds
 

@@ -325,6 +325,11 @@ static void test_gate(void **state)
 	assert_int_equal(lookup("file"), 0);
 	assert_int_equal(e->entry_valid, 8);
 	assert_int_equal(*name_until, 109 * SEC_NS);
+	/* a persistent mount limits the timeouts of entries, but not of attributes */
+	w.ctl.entry_max_ms = 1500;
+	assert_int_equal(lookup("file"), 0);
+	assert_int_equal(e->entry_valid * SEC_NS + e->entry_valid_nsec, 3 * SEC_NS / 2);
+	assert_int_equal(e->attr_valid, 8);
 }
 
 /*

@@ -32,4 +32,6 @@ tap_from "$T_PROGS/posix_attrs" "$T_DIR/a" write_setid suid_exec access_suppleme
 tap_from "$T_PROGS/posix_locks" "$T_DIR/a" conflicts ofd wait_signal
 cluster_end
 try "fsck finds nothing wrong" cluster_fsck
+mkdir submounts && cd submounts || exit 1
+T_DIR=$PWD tap_from "$T_TOP/selftests/coherence/submounts.sh"
 done_testing
