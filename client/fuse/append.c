@@ -205,6 +205,14 @@ int64_t cfs_append_write(struct cfs_op *op, struct cfs_write *w)
 	return call.append ? append_for_call(op, w, &call) : store(w, 0);
 }
 
+bool cfs_append_is_stale_rollback(struct cfs_inode *inode, uint32_t tid)
+{
+	struct cfs_syscall call;
+
+	return !view_of(inode).in_step && cfs_caller_syscall(tid, CFS_CALLER_SLEEP_MS, &call) &&
+	       cfs_syscall_writes(call.number);
+}
+
 void cfs_append_truncated(struct cfs_client *c, uint64_t ino, uint64_t size)
 {
 	struct cfs_inode *inode = cfs_inode_find(c, ino);

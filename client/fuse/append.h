@@ -47,6 +47,12 @@ struct cfs_write {
 /* Places and writes @w. Returns as cfs_data_write(). */
 int64_t cfs_append_write(struct cfs_op *op, struct cfs_write *w);
 
+/*
+ * After a failed extending direct write the kernel truncates the file to its cached size
+ * (fuse_direct_IO()). Whether this truncation by @tid is one that could cut off other clients' data.
+ */
+bool cfs_append_is_stale_rollback(struct cfs_inode *inode, uint32_t tid);
+
 /* This mount has set the size of @ino, which need not be open. */
 void cfs_append_truncated(struct cfs_client *c, uint64_t ino, uint64_t size);
 

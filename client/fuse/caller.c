@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/uio.h>
 #include <unistd.h>
 
@@ -61,6 +62,14 @@ bool cfs_caller_syscall(uint32_t tid, uint32_t wait_ms, struct cfs_syscall *ret_
 		return false;
 	*ret_call = call;
 	return true;
+}
+
+bool cfs_syscall_writes(long number)
+{
+	return number == SYS_write || number == SYS_pwrite64 || number == SYS_writev ||
+	       number == SYS_pwritev || number == SYS_pwritev2 || number == SYS_fallocate ||
+	       number == SYS_copy_file_range || number == SYS_splice || number == SYS_sendfile ||
+	       number == SYS_io_submit;
 }
 
 bool cfs_caller_read(uint32_t tid, unsigned long address, void *buf, size_t size)

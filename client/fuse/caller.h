@@ -23,6 +23,9 @@ struct cfs_syscall {
 /* The system call in which @tid sleeps. Waits up to @wait_ms while it runs. False if unknown. */
 bool cfs_caller_syscall(uint32_t tid, uint32_t wait_ms, struct cfs_syscall *ret_call);
 
+/* Whether this system call changes the content of a file, other than by truncation. */
+bool cfs_syscall_writes(long number);
+
 /* Copies a system call's argument from @address. False unless all @size bytes were read. */
 bool cfs_caller_read(uint32_t tid, unsigned long address, void *buf, size_t size);
 

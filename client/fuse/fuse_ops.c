@@ -329,13 +329,23 @@ static void op_init(void *userdata, struct fuse_conn_info *conn)
 	c->fuse_agreed = true;
 }
 
+static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_set, struct fuse_file_info *fi)
+{
+	struct cfs_fh *fh = fi && (to_set & FUSE_SET_ATTR_SIZE) ? cfs_fh_of(fuse_req_userdata(req), fi) : NULL;
+
+	if (fh && fh->i->data && cfs_append_is_stale_rollback(fh->i, (uint32_t)fuse_req_ctx(req)->pid))
+		fuse_reply_err(req, EBUSY);	/* the kernel ignores the result */
+	else
+		cfs_fuse_setattr(req, ino, st, to_set, fi);
+}
+
 const struct fuse_lowlevel_ops cfs_fuse_ops = {
 	.init = op_init,
 	.lookup = cfs_fuse_lookup,
 	.forget = cfs_fuse_forget,
 	.forget_multi = cfs_fuse_forget_multi,
 	.getattr = cfs_fuse_getattr,
-	.setattr = cfs_fuse_setattr,
+	.setattr = op_setattr,
 	.readlink = cfs_fuse_readlink,
 	.mknod = cfs_fuse_mknod,
 	.mkdir = cfs_fuse_mkdir,

@@ -141,14 +141,6 @@ static bool is_chown(long number)
 	return number == SYS_fchown || number == SYS_fchownat;
 }
 
-static bool is_write(long number)
-{
-	return number == SYS_write || number == SYS_pwrite64 || number == SYS_writev ||
-	       number == SYS_pwritev || number == SYS_pwritev2 || number == SYS_fallocate ||
-	       number == SYS_copy_file_range || number == SYS_splice || number == SYS_sendfile ||
-	       number == SYS_io_submit;
-}
-
 /*
  * fuse_setattr() sends an empty request both for chown(-1, -1), without a permission check, and
  * before a buffered write to a privileged file. The write would clear the bits too, but only the
@@ -161,7 +153,7 @@ static int empty_setattr(struct cfs_op *op, const struct cfs_attr *attr)
 
 	if (!loses_setid(op, attr) || !cfs_caller_syscall(tid, CFS_CALLER_SLEEP_MS, &call))
 		return 0;
-	if (is_write(call.number))
+	if (cfs_syscall_writes(call.number))
 		return cfs_privs_caller_unprivileged(op) ? clear_all(op, attr) : 0;
 	if (!is_chown(call.number))
 		return 0;

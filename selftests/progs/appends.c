@@ -128,6 +128,16 @@ static bool overwrite_at_old_end(int flags, int rwf)
 	return good && holds(1, "aaaaXXbb", 8, 0) && has_size(8);
 }
 
+static bool failed_append(void)
+{
+	const int fd = open_on(0, O_RDWR | O_APPEND), other = open_on(1, O_WRONLY | O_APPEND);
+	const bool good = put(other, "bbbb", 4, 0, 0) && !put_async(fd, NULL, BLOCK, 0, 0);
+
+	close(fd);
+	close(other);
+	return good && holds(1, "bbbb", 4, 0);
+}
+
 static bool no_append(bool async)
 {
 	const int fd = open_on(0, O_RDWR | O_APPEND);
@@ -205,6 +215,7 @@ int main(int argc, char **argv)
 	result(alternate(10000, RWF_APPEND), "also with records of several pages");
 	result(alternate(10000, 0), "positional writes from two mounts stay in place");
 	result(overwrite_at_old_end(0, 0), "a positional write at the former end is no append");
+	result(failed_append(), "a failed asynchronous append keeps the other mount's data");
 	if (kernel_has_noappend()) {
 		result(no_append(false), "RWF_NOAPPEND writes at its offset");
 		result(no_append(true), "also with AIO");
