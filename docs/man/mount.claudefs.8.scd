@@ -147,7 +147,7 @@ directory, names the files in its log, and exits 32.
 	Wait for write-back only with *syncfs*. The kernel gives them no way to report a failure.
 
 SIGTERM, SIGINT or SIGHUP to the client
-	Detaches the mount and gives open files 30 seconds. The client's exit status tells whether all data was stored.
+	Detaches the mount and gives open files 30 seconds. The client's exit status tells whether the final write-back succeeded.
 
 # EXIT STATUS
 

@@ -64,6 +64,23 @@ else
 	skip "the kernel does not send SYNCFS"
 fi
 
+# An evicted client loses a file that another one has replaced meanwhile.
+cluster_mount a
+cluster_mount b
+echo mine >a/conflict
+kill -STOP "$(cluster_pid a)"
+echo theirs >b/conflict && sync b/conflict
+kill -CONT "$(cluster_pid a)"
+wait_for 30 grep -q 'conflict: .* not written back' client-a.log
+claudefs mount -o remount none a # sends SYNCFS and discards the result, as sync(2) does
+out=$(claudefs sync a 2>&1)
+like "$? $out" '^1 .*conflict: .* not stored' "the next sync reports an earlier loss"
+try "only once" claudefs sync a
+out=$(claudefs umount a 2>&1)
+like "$? $out" '^32 .*conflict: .* is unmounted' "the unmount reports it too"
+cluster_forget a
+cluster_reap a 0
+
 if [ "$T_ISOLATED" ]; then
 	[ ! -e /dev/loop-control ] || mount --bind /dev/null /dev/loop-control
 	cluster_mount a
@@ -75,7 +92,6 @@ if [ "$T_ISOLATED" ]; then
 	like "$? $out" "^32 claudefs: option 'syncfs=on': " "syncfs=on fails instead"
 fi
 
-cluster_mount b
 for name in "${written[@]}"; do
 	is "$(cat "b/$name"/* | cksum)" "$(for _ in {1..21}; do cat data; done | cksum)" "$name made every file durable"
 done
