@@ -436,23 +436,59 @@ static int open_made(struct cfs_op *op, struct cfs_mk *mk, struct fuse_file_info
 	return 0;
 }
 
+/* Open the file that a LOOKUP found, if the caller owns it and may read and write it. Otherwise ESTALE; ENOENT: it is gone. */
+static int open_owned(struct cfs_op *op, struct cfs_mk *mk, struct fuse_file_info *fi, struct cfs_fh **ret_fh)
+{
+	const uint32_t wanted = S_IFREG | S_IRUSR | S_IWUSR;
+	struct cfs_attr *attr = &mk->rep.attr;
+	struct cfs_fh *fh;
+	int err;
+
+	if ((cfs_le32_to_cpu(attr->mode) & (S_IFMT | S_ISUID | S_ISGID | wanted)) != wanted ||
+	    cfs_le32_to_cpu(attr->uid) != fuse_req_ctx(op->req)->uid)
+		return ESTALE;
+	err = fh_new(op, attr, fi->flags, &fh);
+	if (err)
+		return err;
+	err = cfs_op_errno(cfs_victim_wait(op->c, fh->i->ino));
+	if (!err)
+		err = cfs_op_errno(open_data(op, fh, fi));
+	if (err) {
+		fh_free(op->c, fh);
+		return err == ESTALE ? ENOENT : err;
+	}
+	err = cfs_op_getattr(op, fh->i->ino, attr);
+	if (err) {
+		close_again(op->c, fh);
+		return err;
+	}
+	mk->rep.valid = 0;
+	*ret_fh = fh;
+	return 0;
+}
+
 /*
  * The kernel sends CREATE when it believes that the name is absent, and takes the caller for entitled to the new file. So
- * one that is there already must not be opened here: ESTALE makes the kernel look it up and check permissions.
+ * one that is there already must not be opened here: ESTALE makes the kernel look it up and check permissions. It retries only
+ * once, so a caller that loses the race again gets its own file in *ret_fh.
  */
-static int create_exists(struct cfs_op *op, struct cfs_mk *mk, int flags)
+static int create_exists(struct cfs_op *op, struct cfs_mk *mk, struct fuse_file_info *fi, struct cfs_fh **ret_fh)
 {
 	struct cfs_lookup_req body = { .dir = cfs_cpu_to_le64(mk->dir), .name_len = cfs_cpu_to_le32((uint32_t)mk->len) };
 	struct cfs_op_req r = { .opcode = CFS_OP_LOOKUP, .fixed = &body, .fixed_len = sizeof(body),
-				.more = { { (void *)(uintptr_t)mk->name, mk->len } } };
+				.more = { { (void *)(uintptr_t)mk->name, mk->len } },
+				.rep = &mk->rep, .rep_max = sizeof(mk->rep) };
+	bool retry = cfs_pin_wanted(op->c, (uint32_t)fuse_req_ctx(op->req)->pid);
 	int rc = EEXIST;
 
-	if (flags & O_EXCL)
+	if (fi->flags & O_EXCL)
 		return EEXIST;
 	for (unsigned tries = 0; rc == EEXIST && tries < 16; tries++) {
-		rc = cfs_op_call(op, &r);
+		rc = cfs_op_call_want(op, &r, sizeof(mk->rep));
+		if (rc == ESTALE) /* the directory is gone */
+			return ENOENT;
 		if (!rc)
-			return ESTALE;
+			rc = retry ? open_owned(op, mk, fi, ret_fh) : ESTALE;
 		if (rc == ENOENT) /* gone again: ours to make */
 			rc = cfs_op_mknode(op, mk);
 	}
@@ -474,9 +510,9 @@ static void create(fuse_req_t req, struct cfs_mk *mk, struct fuse_file_info *fi)
 	cfs_making_begin(op.c);
 	err = cfs_op_mknode(&op, mk);
 	if (err == EEXIST && mk->name)
-		err = create_exists(&op, mk, fi->flags);
+		err = create_exists(&op, mk, fi, &fh);
 	err = cfs_op_errno(err);
-	if (!err)
+	if (!err && !fh)
 		err = open_made(&op, mk, fi, &fh);
 	cfs_making_end(op.c);
 	if (err) {

@@ -65,5 +65,20 @@ done
 wait "${pids[@]}"
 is "$(grep -hvE 'No such file|File exists|not empty|Is a directory' errors.? | head)" "" \
 	"racing copies and removals get only the errors of a local file system"
+
+pids=()
+for mount in a b c; do
+	python3 - $mount/file $((seconds / 2)) 2>errors.$mount <<-'END' &
+		import contextlib, os, sys, time
+		end = time.monotonic() + int(sys.argv[2])
+		while time.monotonic() < end:
+		    open(sys.argv[1], "w").close()
+		    with contextlib.suppress(FileNotFoundError):
+		        os.unlink(sys.argv[1])
+	END
+	pids+=($!)
+done
+wait "${pids[@]}"
+is "$(cat errors.?)" "" "open with O_CREAT succeeds while other mounts create and remove the file"
 cluster_end
 done_testing
