@@ -2,10 +2,13 @@
 /* task.c - see task.h and proc(5). */
 #include "client/fuse/task.h"
 
+#include "client/fuse/caller.h"
+
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #define STAT_FIELD_STATE 3
@@ -27,12 +30,42 @@ static bool read_task_file(uint32_t tid, const char *file, char *buf, size_t siz
 	return n > 0;
 }
 
+static bool in_read_only_call(uint32_t tid)
+{
+	struct cfs_syscall call;
+
+	if (!cfs_caller_syscall(tid, 0, &call))
+		return false;
+	switch (call.number) {
+	case SYS_openat:
+		return !(call.args[2] & (O_ACCMODE | O_CREAT | O_TRUNC));
+#ifdef SYS_stat
+	case SYS_stat:
+	case SYS_lstat:
+	case SYS_access:
+	case SYS_readlink:
+#endif
+	case SYS_newfstatat:
+	case SYS_statx:
+	case SYS_faccessat:
+	case SYS_faccessat2:
+	case SYS_readlinkat:
+	case SYS_chdir:
+	case SYS_execve:
+		return true;
+	default:
+		return false;
+	}
+}
+
 enum cfs_task_activity cfs_task_activity(uint32_t tid)
 {
 	char stack[4096];
 
+	if (!read_task_file(tid, "stack", stack, sizeof(stack)))
+		return in_read_only_call(tid) ? CFS_TASK_WALKING : CFS_TASK_UNKNOWN;
 	/* The stack of a thread that has not gone to sleep yet is empty or incomplete. */
-	if (!read_task_file(tid, "stack", stack, sizeof(stack)) || !strstr(stack, " fuse_"))
+	if (!strstr(stack, " fuse_"))
 		return CFS_TASK_UNKNOWN;
 	if (strstr(stack, " link_path_walk"))
 		return CFS_TASK_WALKING;

@@ -15,7 +15,7 @@ enum cfs_task_activity {
 	CFS_TASK_OTHER,
 };
 
-/* Why the thread waits for a reply, from its kernel stack. Needs CAP_SYS_ADMIN. */
+/* Why the thread waits: from its kernel stack or, without CAP_SYS_ADMIN, from its system call. */
 enum cfs_task_activity cfs_task_activity(uint32_t tid);
 
 /* True if the thread is running or waiting for a CPU; then @ret_ticks is its CPU time. */
