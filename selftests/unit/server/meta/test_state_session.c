@@ -149,7 +149,7 @@ static void test_map(void **arg)
 	assert_int_equal(state_read(&s, CFS_OP_STATFS, NULL, 0), 0);
 	memcpy(&fs, s.rep, sizeof(fs));
 	assert_int_equal(cfs_le64_to_cpu(fs.files), 2);
-	assert_int_equal(cfs_le64_to_cpu(fs.total_bytes), 4);
+	assert_int_equal(cfs_le64_to_cpu(fs.total_bytes), CFS_ALLOC_BLOCK);
 	assert_int_equal(cfs_le32_to_cpu(fs.name_max), 255);
 	state_stop(&s);
 }
