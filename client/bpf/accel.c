@@ -16,7 +16,6 @@
 #include "client/bpf/kmod.h"
 #include "client/cache/accel_maps.h"
 #include "client/core/client.h"
-#include "client/core/persist.h"
 #include "client/data/data.h"
 
 #include <errno.h>
@@ -57,7 +56,7 @@ void cfs_accel_deadline(struct cfs_client *c)
 	deadline = cfs_client_caching(c) ? __atomic_load_n(&c->deadline_ns, __ATOMIC_SEQ_CST) : 0;
 	/* as cfs_lease_ttl_ns(): the kernel's own clock starts when it gets to the answer */
 	margin = (uint64_t)__atomic_load_n(&c->lease_ms, __ATOMIC_RELAXED) * CFS_NSEC_PER_MSEC / 10;
-	__atomic_store_n(&a->ctl->entry_max_ms, cfs_persist_entry_max_ms(c), __ATOMIC_SEQ_CST);
+	__atomic_store_n(&a->ctl->entry_max_ms, cfs_client_entry_max_ms(c), __ATOMIC_SEQ_CST);
 	__atomic_store_n(&a->ctl->until_ns, deadline > margin ? deadline - margin : 0, __ATOMIC_SEQ_CST);
 	__atomic_store_n(&a->ctl->deadline_ns, deadline, __ATOMIC_SEQ_CST);
 	pthread_mutex_unlock(&a->lock);

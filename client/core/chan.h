@@ -3,6 +3,7 @@
 #ifndef CFS_CLIENT_CHAN_H
 #define CFS_CLIENT_CHAN_H
 
+#include <stdbool.h>
 #include <sys/types.h>
 #include <sys/uio.h>
 
@@ -17,6 +18,8 @@ struct cfs_chan {
 	 * -errno: not now
 	 */
 	int (*forsake)(struct cfs_chan *ch, struct iovec *iov);
+	/* this thread begins or ends a wait for another request, and does not count as a worker meanwhile; or NULL */
+	void (*waiting)(struct cfs_chan *ch, bool begin);
 	void (*destroy)(struct cfs_chan *ch);	/* after the last put */
 };
 

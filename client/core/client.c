@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT
 /* client.c - see client.h: what all parts of a mount note and mark, and the servers that are known */
 #include "client/core/client.h"
+#include "client/core/persist.h"
 
 #include "base/hash.h"
 #include "base/log.h"
@@ -172,4 +173,14 @@ struct cfs_creds *cfs_client_creds(struct cfs_client *c)
 	if (c->o.creds && cfs_creds_reload(c->o.creds, why) < 0)
 		cfs_warn("going on with the old credentials: %s", why);
 	return c->o.creds;
+}
+
+uint32_t cfs_client_entry_max_ms(const struct cfs_client *c)
+{
+	uint64_t short_ns = __atomic_load_n(&c->short_entries_ns, __ATOMIC_SEQ_CST);
+	uint32_t max_ms = cfs_persist_entry_max_ms(c);
+
+	if (short_ns && cfs_boot_ns() < short_ns && (!max_ms || max_ms > CFS_SHORT_ENTRY_MS))
+		return CFS_SHORT_ENTRY_MS;
+	return max_ms;
 }

@@ -85,7 +85,6 @@ struct cfs_client_opts {
 	bool delay_given;		/* writeback_delay=: closing a file never starts its write-back */
 	uint32_t umount_timeo_ms;	/* an unmount gives up when write-back has stalled for so long */
 	size_t cache_entries;
-	unsigned workers_max;		/* threads that serve /dev/fuse */
 	bool bpf;			/* BPF programs may answer the kernel */
 	uint64_t pass_min, pass_max;	/* bytes of a file that may be passed through; pass_min 0: no matter what was read of it */
 };
@@ -156,6 +155,7 @@ struct cfs_client {
 	struct cfs_slots slots;
 	uint64_t heard_ns;		/* atomic: when a server last answered a request, other than the session's own */
 	uint64_t parked;		/* atomic: requests given up whose outcome is not known: nothing is kept meanwhile */
+	uint64_t short_entries_ns;	/* atomic: until then directory entries get CFS_SHORT_ENTRY_MS (fuse/entries.h) */
 	bool no_keeping;		/* atomic: nothing is until the next session */
 	uint32_t returning;		/* atomic: LEASE_RETURNs under way: nor now */
 	uint64_t oid_seq_own, *oid_seq;	/* atomic; persist's, or our own */
@@ -273,6 +273,10 @@ static inline bool cfs_tier_on(struct cfs_client *c, enum cfs_tier_id id)
 {
 	return __atomic_load_n(&c->tiers.t[id].state, __ATOMIC_ACQUIRE) == CFS_TIER_ON;
 }
+
+#define CFS_SHORT_ENTRY_MS 50u
+/* the longest timeout that a directory entry may be given now; 0: no limit */
+uint32_t cfs_client_entry_max_ms(const struct cfs_client *c);
 
 /* may valid bits be kept at all just now? */
 static inline bool cfs_client_caching(struct cfs_client *c)

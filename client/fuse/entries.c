@@ -4,6 +4,7 @@
 #include "client/fuse/entries.h"
 
 #include "base/hash.h"
+#include "client/bpf/accel.h"
 #include "client/core/client.h"
 #include "client/core/persist.h"
 #include "client/fuse/notify.h"
@@ -17,6 +18,7 @@
 
 #define DIR_TIMEOUT_MS 50u /* of entries for directories, without FUSE_EXPIRE_ONLY */
 #define ROUNDING_MS 20u /* a timeout lasts up to two ticks longer; HZ is at least 100 */
+#define SHORT_FOR_NS (600 * CFS_NSEC_PER_SEC)
 #define DIR_SLOTS 4096u
 #define POLL_US 2000u
 
@@ -26,6 +28,7 @@ struct cfs_entries {
 	struct cfs_replies *replies;
 	enum support expire_only;
 	uint64_t inherited_until_ns;
+	uint64_t long_until_ns; /* the end of the timeouts given before cfs_entries_shorten() */
 	uint64_t dir_until_ns[DIR_SLOTS]; /* by hash of the inode: the end of DIR_TIMEOUT_MS */
 };
 
@@ -74,13 +77,31 @@ static uint64_t *dir_until_ns(const struct cfs_client *c, uint64_t ino)
 
 void cfs_entry_limit(struct cfs_client *c, struct fuse_entry_param *e)
 {
-	if (c->persist)
-		e->entry_timeout = cfs_min(e->entry_timeout, cfs_persist_entry_max_ms(c) / 1e3);
+	const uint32_t max_ms = cfs_client_entry_max_ms(c);
+
+	if (max_ms)
+		e->entry_timeout = cfs_min(e->entry_timeout, max_ms / 1e3);
 	if (e->entry_timeout > 0 && S_ISDIR(e->attr.st_mode) && !can_expire(c)) {
 		e->entry_timeout = cfs_min(e->entry_timeout, DIR_TIMEOUT_MS / 1e3);
 		cfs_lease_raise(dir_until_ns(c, e->ino),
 				cfs_boot_ns() + DIR_TIMEOUT_MS * CFS_NSEC_PER_MSEC);
 	}
+}
+
+uint64_t cfs_entries_shorten(struct cfs_client *c, uint64_t given_ns)
+{
+	const uint64_t lease_ns =
+		__atomic_load_n(&c->lease_ms, __ATOMIC_RELAXED) * CFS_NSEC_PER_MSEC;
+	uint64_t *long_until_ns = &cfs_notify_entries(c)->long_until_ns;
+	const uint64_t now_ns = cfs_boot_ns();
+
+	if (now_ns + lease_ns >= __atomic_load_n(&c->short_entries_ns, __ATOMIC_SEQ_CST))
+		cfs_lease_raise(long_until_ns, now_ns + lease_ns);
+	cfs_lease_raise(&c->short_entries_ns, now_ns + lease_ns + SHORT_FOR_NS);
+	cfs_accel_deadline(c);
+	return cfs_max(__atomic_load_n(long_until_ns, __ATOMIC_SEQ_CST),
+		       given_ns + CFS_REPLY_APPLY_NS +
+			       (CFS_SHORT_ENTRY_MS + ROUNDING_MS) * CFS_NSEC_PER_MSEC);
 }
 
 void cfs_entry_looked_up(struct cfs_client *c, uint32_t tid, struct fuse_entry_param *e)

@@ -39,6 +39,12 @@ void cfs_entry_limit(struct cfs_client *c, struct fuse_entry_param *e);
 void cfs_entry_looked_up(struct cfs_client *c, uint32_t tid, struct fuse_entry_param *e);
 
 /*
+ * For when entries cannot be invalidated: give only short timeouts for the next ten minutes.
+ * Returns when every entry that was given before @given_ns will have timed out.
+ */
+uint64_t cfs_entries_shorten(struct cfs_client *c, uint64_t given_ns);
+
+/*
  * Invalidate and free a list of struct cfs_stale_entry, counting each in @progress (atomic).
  * Blocks on the kernel's directory locks: only the threads of expire.c call it.
  */

@@ -7,6 +7,7 @@
 
 #include "base/cond.h"
 #include "base/hash.h"
+#include "client/core/chan.h"
 #include "client/core/client.h"
 #include "client/core/persist.h"
 #include "client/fuse/task.h"
@@ -31,6 +32,7 @@ struct queue {
 	uint64_t added,
 		done; /* the numbers of the last entry queued, and of the last invalidated */
 	uint64_t until_ns; /* when all entries will have timed out */
+	uint64_t added_ns; /* of the last entry */
 	uint64_t progress; /* atomic */
 	unsigned n_entries;
 	bool incomplete; /* an entry could not be queued */
@@ -211,6 +213,7 @@ void cfs_expire_add(struct cfs_client *c, uint64_t dir, const struct cfs_dcache_
 	pthread_mutex_lock(&x->lock);
 	q = get_queue(x, dir);
 	q->added = ++x->sequence;
+	q->added_ns = cfs_boot_ns();
 	q->until_ns = cfs_max(q->until_ns, item->kernel_until);
 	e = q->n_entries < QUEUE_MAX ? calloc(1, sizeof(*e) + item->len + 1) : NULL;
 	if (e) {
@@ -252,8 +255,10 @@ static void flush_until(struct cfs_client *c, uint64_t dir, uint64_t deadline_ns
 		cfs_cond_wait_ms(&x->done, &x->lock, 1);
 		q = find_unfinished(x, dir, last);
 	}
-	if (q)
+	if (q) {
+		q->added_ns = cfs_boot_ns(); /* replies that overlapped the recall have been sent */
 		set_blocked(x, q, true);
+	}
 	pthread_mutex_unlock(&x->lock);
 	if (q)
 		cfs_notify_uncache_attr(c, dir);
@@ -302,30 +307,35 @@ struct waiter {
 	enum cfs_task_activity activity;
 	uint64_t progress; /* of the queue, as last seen */
 	unsigned stalled_ms;
-	bool saw_mutation; /* then another thread held the lock, barring a hash collision */
+	uint64_t given_ns; /* the stale entries were given to the kernel before this */
+	uint64_t admit_ns; /* when they will have timed out; 0 while the queue may still drain */
 };
-
-static bool workers_exhausted(const struct cfs_client *c, unsigned n_waiters)
-{
-	return n_waiters + 1 >= cfs_min(c->o.workers_max, RING_THREADS);
-}
 
 /*
  * Called once a millisecond while no mutation of the directory is being served. The kernel also
  * checks permissions with the directory locked, and the queue cannot drain while that caller waits.
  */
-static bool holds_up_queue(struct cfs_client *c, struct waiter *w, unsigned n_waiters)
+static bool may_admit(struct cfs_client *c, struct waiter *w, unsigned n_waiters)
 {
 	if (w->activity == CFS_TASK_UNKNOWN)
 		w->activity = cfs_task_activity(w->tid);
 	if (w->activity == CFS_TASK_OTHER)
 		return true;
-	if (++w->stalled_ms < (w->saw_mutation ? 2 * STALL_MS : STALL_MS))
-		return false;
-	if (w->activity == CFS_TASK_WALKING && !workers_exhausted(c, n_waiters))
-		return false;
-	cfs_count(c, inval_late);
-	return true;
+	/* This may be the lock's holder, or occupy the thread that it needs: wait out the timeouts. */
+	if (!w->admit_ns && ++w->stalled_ms >= STALL_MS &&
+	    (w->activity == CFS_TASK_UNKNOWN || n_waiters + 1 >= RING_THREADS)) {
+		w->admit_ns = cfs_entries_shorten(c, w->given_ns);
+		cfs_count(c, inval_late);
+	}
+	return w->admit_ns && cfs_boot_ns() >= w->admit_ns;
+}
+
+static void set_waiting(struct cfs_client *c, bool begin)
+{
+	struct cfs_chan *chan = cfs_thread_self(c)->chan;
+
+	if (chan && chan->waiting)
+		chan->waiting(chan, begin);
 }
 
 int cfs_expire_admit(struct cfs_client *c, uint64_t ino, uint32_t tid)
@@ -340,10 +350,12 @@ int cfs_expire_admit(struct cfs_client *c, uint64_t ino, uint32_t tid)
 	if (cfs_likely(!__atomic_load_n(&x->n_blocked, __ATOMIC_SEQ_CST)))
 		return 0;
 	start_ns = cfs_boot_ns();
+	set_waiting(c, true);
 	pthread_mutex_lock(&x->lock);
 	q = find_queue(x, ino);
 	last = q && q->blocked ? q->added : 0;
 	until_ns = q ? q->until_ns : 0;
+	w.given_ns = q ? q->added_ns : 0;
 	x->n_waiters++;
 	while (!rc && !admit && (q = find_unfinished(x, ino, last)) && still_matters(c, until_ns)) {
 		const uint64_t progress = __atomic_load_n(&q->progress, __ATOMIC_RELAXED);
@@ -355,19 +367,16 @@ int cfs_expire_admit(struct cfs_client *c, uint64_t ino, uint32_t tid)
 		if (progress != w.progress)
 			w.stalled_ms = 0;
 		w.progress = progress;
-		w.saw_mutation |= busy;
-		admit = !busy && holds_up_queue(c, &w, n_waiters);
+		admit = !busy && may_admit(c, &w, n_waiters);
 		if (cfs_call_interrupted(c, (cfs_boot_ns() - start_ns) / CFS_NSEC_PER_MSEC))
 			rc = -EINTR;
 		pthread_mutex_lock(&x->lock);
 		while ((q = find_unfinished(x, ino, last)) && !admit &&
 		       cfs_cond_wait(&x->done, &x->lock, &tick))
 			;
-		/* The other waiters give this one time to release the lock. */
-		if (q && admit && w.stalled_ms)
-			__atomic_add_fetch(&q->progress, 1, __ATOMIC_RELAXED);
 	}
 	x->n_waiters--;
 	pthread_mutex_unlock(&x->lock);
+	set_waiting(c, false);
 	return rc;
 }

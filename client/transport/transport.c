@@ -96,18 +96,23 @@ static bool at_limit(const struct cfs_transport *tr)
 	return tr->n_workers - tr->n_ended >= tr->workers_max + cfs_min(tr->n_away, AWAY_MAX);
 }
 
-static int fd_forsake(struct cfs_chan *ch, struct iovec *iov)
+static void fd_waiting(struct cfs_chan *ch, bool begin)
 {
 	struct cfs_transport *tr = cfs_container_of(ch, struct fd_chan, base)->t;
 
-	/* ENOENT: the kernel has ended it, and wants no answer */
-	if (fd_reply(ch, iov, 1) < 0 && errno != ENOENT && errno != ENODEV)
-		return -errno;
 	pthread_mutex_lock(&tr->lock);
-	tr->n_away++;
+	tr->n_away = begin ? tr->n_away + 1 : tr->n_away - 1;
 	if (!cfs_list_empty(&tr->overflow) && !tr->stop && !at_limit(tr))
 		worker_start(tr);
 	pthread_mutex_unlock(&tr->lock);
+}
+
+static int fd_forsake(struct cfs_chan *ch, struct iovec *iov)
+{
+	/* ENOENT: the kernel has ended it, and wants no answer */
+	if (fd_reply(ch, iov, 1) < 0 && errno != ENOENT && errno != ENODEV)
+		return -errno;
+	fd_waiting(ch, true);
 	return 0;
 }
 
@@ -128,7 +133,7 @@ static int chan_new(struct cfs_transport *t, bool shared, struct fd_chan **ret_c
 
 	if (!ch)
 		return -ENOMEM;
-	ch->base = (struct cfs_chan){ .refs = 1, .reply = fd_reply, .forsake = fd_forsake,
+	ch->base = (struct cfs_chan){ .refs = 1, .reply = fd_reply, .forsake = fd_forsake, .waiting = fd_waiting,
 				      .destroy = fd_destroy };
 	ch->t = t;
 	ch->shared = shared;

@@ -1,0 +1,23 @@
+#!/bin/bash
+# As busy_dir.sh, with callers that the client cannot examine: it runs in its own PID namespace.
+# lane: long
+# parallel: yes
+# timeout: 400
+# shellcheck source=selftests/lib/tap.sh
+. "$T_TOP/selftests/lib/tap.sh"
+# shellcheck source=selftests/lib/cluster.sh
+. "$T_TOP/selftests/lib/cluster.sh"
+cluster_real || skip_all "there is no client"
+
+LEASE_MS=5000 cluster_start
+cluster_mount b
+mkdir a
+unshare --pid --fork --kill-child "$T_BIN/claudefs" mount -f -o "cachedir=$T_DIR/cache-a" "$CLUSTER_ADDR" "$T_DIR/a" >client-a.log 2>&1 &
+echo $! >a.pid
+cluster_mounts+=(a)
+try "the client starts" wait_for 30 grep -q ' is mounted at ' client-a.log
+mkdir a/rounds
+try "no lookup is stale" python3 "$T_TOP/selftests/coherence/busy_dir.py" a/rounds b/rounds 60
+like "$("$T_BIN/claudefs" status --json "$T_DIR/a")" '"inval_late": *[1-9]' "callers waited for timeouts"
+cluster_end
+done_testing
