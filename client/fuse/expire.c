@@ -371,7 +371,7 @@ int cfs_expire_admit(struct cfs_client *c, uint64_t ino, uint32_t tid)
 		if (cfs_call_interrupted(c, (cfs_boot_ns() - start_ns) / CFS_NSEC_PER_MSEC))
 			rc = -EINTR;
 		pthread_mutex_lock(&x->lock);
-		while ((q = find_unfinished(x, ino, last)) && !admit &&
+		while (find_unfinished(x, ino, last) && !admit &&
 		       cfs_cond_wait(&x->done, &x->lock, &tick))
 			;
 	}
