@@ -31,98 +31,122 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 # VERBS
 
 *format* _PATH_
-	Makes a regular file, a block device or an NVMe namespace an empty target. An NVMe namespace is given by the name that
-	*device ls* prints, or by its character device (/dev/ngXnY). Refuses one that is in use or mounted, and, unless *--force*
-	is given, one that holds a target, a file system, a partition table, zones in use, or any bytes that are not zeros at its
-	beginning. Prints the name to be used in the configuration: one that does not change from start to start. *--size* (with
-	K, M, G or T) creates a sparse file. *--cluster* joins an existing cluster by its uuid; without it, a new one begins.
-	*--target-id* is the target's number in its cluster (default 0), by which maps and logs call it: no two may have the same.
-	*--yes* is accepted for scripts: nothing is asked.
+	Formats a regular file, block device or NVMe namespace as an empty target, and prints a
+	stable name for the configuration file. Specify a namespace by the name that *device ls*
+	prints or by its character device (/dev/ngXnY).
+
+	A device that is in use or mounted is always refused. Without *--force*, so is one that
+	holds a target, a file system, a partition table, zones in use, or non-zero bytes at its
+	start.
+
+	*--size* creates a sparse file; _SIZE_ takes the units K, M, G and T. *--cluster* gives the
+	UUID of the cluster to join; the default is a new cluster. *--target-id* sets the ID used in
+	maps and logs (default 0), which must be unique in the cluster. *--yes* is accepted for
+	scripts; the command never prompts.
 
 *device ls* [_NAME_]...
-	Lists this machine's NVMe namespaces: their stable names, how they are reached (pcie, tcp, rdma, loop), model, size, block
-	size, zones, the bytes that a write may have to survive a power cut whole or not at all, whether their write cache
-	forgets when power fails (safe: it does not, or there is none), wear, temperature, and who uses them or what they
-	hold. Reads only.
+	Lists this machine's NVMe namespaces without modifying them: stable name, transport (pcie,
+	tcp, rdma, loop), model, size, block size, zones, power-fail atomic write size, write cache
+	("safe" if non-volatile or absent), wear, temperature, and current user or content.
 
 *device bench* _NAME_
-	Puts short loads on a device through the server's own back end and, for an NVMe namespace, beside it by bare commands,
-	which is the drive's own limit, and through the kernel's block device; prints rates, ratios and the processor's time for
-	each request. Reads only, unless *--destructive* says that what the device holds may be lost; and even then refuses one
-	that holds something, unless *--force* is given as well.
+	Runs short workloads through the server's I/O back end, and prints rates, ratios and CPU
+	time per request. An NVMe namespace is also measured with raw commands, which show the
+	drive's limit, and through the kernel's block device. *--seconds* sets the length of each
+	run (default 2). The benchmark only reads unless *--destructive* allows it to overwrite the
+	device. A device that holds data also needs *--force*.
 
 *mount* _SERVER_ _DIR_
-	Mounts the file system that _SERVER_ (HOST:PORT; several, separated by commas) serves. Returns when
-	the mount answers, and stays in the background; *-f* stays in the foreground, *-s* ignores options
-	that are not known. The options are those of *mount.claudefs*(8).
+	Mounts the file system from _SERVER_, a comma-separated list of HOST:PORT. The command
+	returns when the mount responds, and the client continues in the background. *-f* keeps it
+	in the foreground, and *-s* ignores unknown options. See *mount.claudefs*(8) for _OPTIONS_.
 
 *umount* [*-f* | *-l*] _DIR_
-	Stores all dirty data, unmounts, and waits for the client to end. If write-back makes no progress for *umount_timeo* (30
-	seconds), it names the files, exits 32 and leaves _DIR_ mounted. *-f* unmounts regardless, and data that cannot be stored goes
-	to the recovery directory. The exit status is 32 whenever data was not stored, including an earlier loss that no *fsync*(2)
-	reported. *-l* detaches at once and reports nothing. A user's own mount is unmounted through *fusermount3*(1). See UNMOUNTING in
-	*mount.claudefs*(8).
+	Stores all dirty data, unmounts, and waits for the client to exit. If write-back makes no
+	progress for *umount_timeo* (30 seconds), it names the files, exits 32 and leaves _DIR_
+	mounted. *-f* unmounts regardless, and data that cannot be stored goes to the recovery
+	directory. The exit status is 32 whenever data was not stored, including an earlier loss
+	that no *fsync*(2) reported. *-l* detaches at once and reports nothing. A user's own mount
+	is unmounted through *fusermount3*(1). See UNMOUNTING in *mount.claudefs*(8).
 
 *sync* _DIR_
-	Makes everything written to the mount that contains _DIR_ durable, on every kernel and for any user. Waits as *fsync*(2) does,
-	and exits 1 if data could not be stored. Without *syncfs* (see *mount.claudefs*(8)), stores to a file that is still mapped
-	need *msync*(2).
+	Makes everything written to the mount that contains _DIR_ durable, on every kernel and for
+	any user. Waits as *fsync*(2) does, and exits 1 if data could not be stored. Without
+	*syncfs* (see *mount.claudefs*(8)), stores to a file that is still mapped need *msync*(2).
 
 *status*
-	Asks a server (by default 127.0.0.1:9510) or a mount on this machine for its state, and tells the main things in some
-	lines; those that begin with *!* tell what is not as it should be. *--all* prints everything, with sessions, leases and
-	counters, *--json* the same for scripts. For a mount, the line _served_ counts the use of its fast paths. For a server,
-	_garbage\_pending_ is true until the uncommitted objects of ended sessions have been deleted.
+	Summarizes the state of a server (default 127.0.0.1:9510) or a local mount. Lines that begin
+	with *!* report problems. *--all* prints the full state, including sessions, leases and
+	counters, and *--json* prints the same as JSON. For a mount, the line _served_ counts the
+	use of its fast paths. For a server, _garbage\_pending_ is true until the uncommitted
+	objects of ended sessions have been deleted.
 
 *member* *ls* | *add* _TARGET_@_HOST:PORT_ | *remove* _TARGET_ | *copies* _N_
-	The servers of a cluster, each called by the number of its first target. The last argument is any of them (default 127.0.0.1:9510). *add* makes a
-	server a member that was started with *join* in its configuration. *remove* has others copy what a server holds; it has to run until *ls* does not show it any
-	more, unless it is lost: then the other copies are used. *copies* keeps each object on more servers than before. Each says nothing when it is done or, for *remove*
-	and *copies*, when it is decided; the same command again does no harm.
+	Lists or changes the servers of a cluster. A server is identified by the ID of its first
+	target. The last argument is the address of any member (default 127.0.0.1:9510).
+
+	*add* admits a server that was started with *join* in its configuration. *remove* backfills
+	a server's data to the others. Keep that server running until *ls* no longer lists it; if it
+	is lost, the other replicas are used. *copies* raises the number of replicas of each object.
+
+	These commands are idempotent and print nothing on success. *remove* and *copies* return
+	once the change is committed, before the backfill ends. See docs/cluster.md.
 
 *cert* *init* | *issue* | *revoke* | *ls*
-	A certificate authority for one cluster, in the directory _CA_. *init* makes it, for 20 years or _N_ days. *issue* writes credentials
-	to _DIR_, valid for 3 years or _N_ days, and replaces those that are there. *revoke* puts all certificates issued to _NAME_ so far into
-	_CA_/ca.crl, which takes effect where it is copied to. *ls* lists all that were issued. See docs/security.md.
+	Manages a cluster's certificate authority in the directory _CA_. *init* creates it, valid
+	for 20 years or _N_ days. *issue* writes credentials to _DIR_, valid for 3 years or _N_
+	days, and replaces existing ones. *revoke* adds all certificates issued to _NAME_ so far to
+	_CA_/ca.crl, which takes effect on the machines it is copied to. *ls* lists all issued
+	certificates. See docs/security.md.
 
 *tier* _MOUNTPOINT_
-	Shows by which tiers a mount answers (docs/tiers.md), or switches one, *uring*, *passthrough* or *bpf*, off or on while the
-	mount is in use. Only root and who mounted may do that.
+	Shows the fast paths that a mount uses, or switches *uring*, *passthrough* or *bpf* on or
+	off on a live mount. Restricted to root and the mount's owner. See docs/tiers.md.
 
 *upgrade* _MOUNTPOINT_
-	Replaces the process of a mount that was made with *-o persist* by the program that is installed now. Open files, locks and
-	requests that wait stay. If the new program cannot take over, it says why, exits 1, and all stays as it is. Only root and
-	who mounted may do that.
+	Replaces the client process of a *-o persist* mount with the installed program. Open files,
+	locks and pending requests are preserved. If the new program cannot take over, the command
+	prints the reason, exits 1 and changes nothing. Restricted to root and the mount's owner.
 
 *top* _MOUNTPOINT_|_HOST:PORT_
-	Shows what a mount or a server is doing, each second or _SECONDS_: requests by operation with percentiles of their latencies; of a mount:
-	who answered them, leases, the hottest files; of a server: the log, leases, data. Ends with q; with *--once* after the first interval. *--json* prints one object a line.
-	While it looks at a mount, BPF programs count in the kernel, where there is BPF; else the client's own counters are shown, and why.
+	Shows requests by operation with latency percentiles, every second or every _SECONDS_. For a
+	mount it also shows which path served them, leases and the busiest files; for a server, the
+	log, leases and data. Press q to quit. *--once* exits after one interval, and *--json*
+	prints one object per line.
+
+	While *top* watches a mount, BPF programs count in the kernel. Without BPF it shows the
+	client's own counters and gives the reason. Watching a mount is restricted to root and the
+	mount's owner.
 
 *trace* _PATH_|_PID_
-	Prints requests as they end: of a whole mount (its mount point), about one file or directory or its name, or of a process: time, process,
-	operation, inode, name, latency, result. What the kernel answers from its own caches makes no request. Only root and who
-	mounted may look, for both. docs/observability.md tells more.
+	Prints requests as they complete: time, process, operation, inode, name, latency and result.
+	A mount point selects the whole mount, another _PATH_ the requests about that inode or its
+	directory entry, and _PID_ those of one process. *--count* exits after _N_ lines. Calls
+	served from the kernel's caches make no request and do not appear. Restricted to root and
+	the mount's owner. See docs/observability.md.
 
 *doctor*
-	Lists what this kernel offers, what of it is used, and why not. Every line comes from asking the
-	kernel. Exits 1 when something that is needed is missing.
+	Probes the running kernel and lists its features, which of them are used, and why the others
+	are not. Exits 1 if a required feature is missing.
 
 *fsck*
-	Checks a stopped server's data: the metadata by itself, every object's checksums, and one against the
-	other, both ways. Files that have lost data are named. *--repair* mends what can be mended without guessing: wrong
-	counts, objects that nothing refers to. Of several servers it checks one, and mends nothing, as the others have what it lacks. Never run against a running server: the target's lock refuses it.
+	Checks a stopped server: the consistency of the metadata, the checksums of every object, and
+	the references between the two in both directions. It names the files that have lost data.
+	*--repair* fixes unambiguous errors: wrong counts and unreferenced objects. In a cluster,
+	*fsck* checks one server and repairs nothing, because the other servers hold the missing
+	data. The target's lock prevents a check of a running server.
 
 # ENVIRONMENT
 
 *CLAUDEFS_TLS*
-	The default of *--tls*: the directory of credentials with which *status*, *top* and *member* talk to servers. Changing
-	the members takes those of an admin or a server.
+	The default for *--tls*: the credentials directory that *status*, *top* and *member* use to
+	connect to servers. Membership changes need admin or server credentials.
 
 # EXIT STATUS
 
-0 on success, 1 on failure, 2 on wrong use. *mount* exits as *mount*(8) says, *fsck* as *fsck*(8):
-0 clean, 1 errors corrected, 4 errors left, 8 operational error, 16 wrong use.
+0 on success, 1 on failure, 2 on a usage error. *mount* follows *mount*(8). *umount* exits 32 if
+data was not stored. *fsck* follows *fsck*(8): 0 clean, 1 errors corrected, 4 errors left,
+8 operational error, 16 usage error.
 
 # SEE ALSO
 
