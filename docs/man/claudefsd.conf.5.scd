@@ -12,6 +12,7 @@ invalid value and a duplicate key are errors, reported with file and line.
 - Sections, keys and keywords such as *off* are case-insensitive. Any line may be indented.
 - A comment starts with # or ; at the beginning of a line or after white space.
 - A value in single or double quotes is taken literally. There are no escape sequences.
+  Outside quotes, a no-break space counts as a space.
 - A backslash at the end of a line joins the next line, without its indentation. The lists *members*
   and *join* also continue on indented lines.
 - A _SIZE_ is a number of bytes, or a number with a unit: 16M, 16MiB, 16 mb, 1.5G. All units are

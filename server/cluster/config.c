@@ -71,10 +71,20 @@ static const char *set_text(char **dst, const char *value)
 	return NULL;
 }
 
+/* U+2018 to U+201F, which word processors put in place of ' and " */
+static bool starts_with_curly_quote(const char *text)
+{
+	return !strncmp(text, "\xe2\x80", 2) && ((unsigned char)text[2] & 0xf8) == 0x98;
+}
+
 static const char *set_path(char **dst, const char *value)
 {
+	struct stat st;
+
 	if (!*value)
 		return "a path is needed";
+	if (starts_with_curly_quote(value) && lstat(value, &st))
+		return "typographic quotes do not quote a path: use \" or '";
 	if (strlen(value) > PATH_MAX - 64)
 		return "the path is too long";
 	return set_text(dst, value);

@@ -32,9 +32,19 @@ struct parser {
 	char value[FILE_MAX_BYTES + 2];
 };
 
+/* The length in bytes of the blank that starts @text, or 0. */
+static size_t blank_len(const char *text)
+{
+	if (!strncmp(text, NO_BREAK_SPACE, strlen(NO_BREAK_SPACE)))
+		return strlen(NO_BREAK_SPACE);
+	return *text && strchr(BLANKS, *text);
+}
+
 static char *skip_blanks(char *text)
 {
-	return text + strspn(text, BLANKS);
+	while (blank_len(text))
+		text += blank_len(text);
+	return text;
 }
 
 static size_t trimmed_len(const char *text, size_t len)
@@ -60,24 +70,27 @@ static bool starts_entry(char *text)
 }
 
 /* Quotes count only at the start of a value, or of an item that follows a quoted one. */
-static const char *append_line(struct parser *p, const char *text, char *quote, bool *ret_backslash)
+static const char *append_line(struct parser *p, char *text, char *quote, bool *ret_backslash)
 {
 	size_t quoted_len = p->value_len;
-	bool may_quote = true, closed = false, after_blank = isspace((unsigned char)*text);
+	bool may_quote = true, closed = false, after_blank = blank_len(text);
 
-	for (text += strspn(text, BLANKS); *text; text++) {
+	for (text = skip_blanks(text); *text; text++) {
 		if (!*quote && after_blank && (*text == '#' || *text == ';'))
 			break;
-		after_blank = isspace((unsigned char)*text);
+		after_blank = blank_len(text);
 		p->is_list |= closed && !after_blank;
 		if (*text == *quote) {
-			if (!strchr(BLANKS ",#;\\", text[1]))
+			if (!blank_len(text + 1) && !strchr(",#;\\", text[1]))
 				return "unexpected text after the closing quote";
 			*quote = 0;
 			quoted_len = p->value_len;
 			may_quote = after_blank = closed = true;
 		} else if (!*quote && may_quote && (*text == '"' || *text == '\'')) {
 			*quote = *text;
+		} else if (!*quote && blank_len(text) > 1) {
+			p->value[p->value_len++] = ' ';
+			text += blank_len(text) - 1;
 		} else {
 			may_quote = may_quote && (after_blank || *text == ',');
 			p->value[p->value_len++] = *text;
@@ -89,7 +102,7 @@ static const char *append_line(struct parser *p, const char *text, char *quote, 
 	return NULL;
 }
 
-static const char *read_value(struct parser *p, const char *first)
+static const char *read_value(struct parser *p, char *first)
 {
 	bool backslash = false;
 	char quote = 0;
@@ -124,7 +137,7 @@ static const char *cut_literal(char *text)
 	while (text[len] && !(isspace((unsigned char)text[len]) && text[len + 1] == ';'))
 		len++;
 	text[trimmed_len(text, len)] = 0;
-	return skip_blanks(text);
+	return text + strspn(text, BLANKS);
 }
 
 static void fold_name(char folded[NAME_MAX_BYTES], const char *name)

@@ -138,6 +138,10 @@ static void path_forms(void **state)
 		{ "state_dir = /x # it's fast", "/x" },
 		{ "state_dir = /x\t; fast\r\n", "/x" },
 		{ "state_dir\xc2\xa0= /x", "/x" },
+		{ "state_dir =\xc2\xa0/x\xc2\xa0", "/x" },
+		{ "\xc2\xa0state_dir = /x\xc2\xa0# fast", "/x" },
+		{ "state_dir =\xc2\xa0'/x\xc2\xa0y'\xc2\xa0# fast", "/x\xc2\xa0y" },
+		{ "state_dir = /voil\xc3\xa0", "/voil\xc3\xa0" },
 		{ "state_dir = /x#1;2", "/x#1;2" },
 		{ "state_dir = /bob's \"x\" y", "/bob's \"x\" y" },
 		{ "state_dir = \"/x # y ; z \" # fast", "/x # y ; z " },
@@ -170,6 +174,7 @@ static void list_forms(void **state)
 	static const char *const forms[] = {
 		"a:1 \\\n  b:2 \\\n[fd00::1]:3",
 		"a:1, # first\n  b:2,\n  # x:9\n\n  [fd00::1]:3",
+		"a:1\xc2\xa0 b:2\n\xc2\xa0[fd00::1]:3",
 		"\n\ta:1\n\tb:2\n\t[fd00::1]:3",
 		"\"a:1\", 'b:2', \"[fd00::1]:3\"",
 		"\"a:1 b:2\n  [fd00::1]:3\"",
@@ -198,6 +203,7 @@ static void refused(void **state)
 		int line;
 	} bad[] = {
 		{ "[server]\nlisten = 1.2.3.4\n", "host:port", 2 },
+		{ "[server]\nstate_dir = \xe2\x80\x9c/x\xe2\x80\x9d\n", "typographic quotes", 2 },
 		{ "[server]\nlisten = 1.2.3.4:70000\n", "port", 2 },
 		{ "[server]\nlisten = fd00::1:9510\n", "[v6]:port", 2 },
 		{ "[server]\n\nlisten = a:9 b\n", "port", 3 },
