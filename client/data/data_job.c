@@ -166,6 +166,7 @@ bool cfs_data_job_extend(struct cfs_data_job *j)
 int cfs_data_job_read(struct cfs_data_job *j, void *buf, uint32_t len, uint64_t off)
 {
 	struct cfs_data *d = j->d;
+	bool cache_failed;
 	int rc;
 
 	pthread_mutex_lock(&d->lock);
@@ -181,8 +182,10 @@ int cfs_data_job_read(struct cfs_data_job *j, void *buf, uint32_t len, uint64_t 
 	pthread_mutex_lock(&d->lock);
 	cfs_cachefile_unpin(&d->g->store, &d->cf);
 out:
+	/* After an eviction the data is written back later, or its loss is reported then. */
+	cache_failed = rc && d->lost_seq == j->lost_seq;
 	pthread_mutex_unlock(&d->lock);
-	if (rc)
+	if (cache_failed)
 		cfs_err("inode %" PRIx64 ": cached bytes at %" PRIu64 " cannot be read back: error %d", d->ino, off, rc);
 	return rc;
 }

@@ -199,7 +199,7 @@ static void judge(struct cfs_data_ctx *g, struct object *obj, const int *rc, boo
 	obj->rc = bad == CFS_E_BADSESSION ? -EIO : last ? cfs_data_errno(bad) : -EAGAIN;
 	if (!obj->n_targets)
 		cfs_warn("inode %" PRIx64 ": no targets to write to are known", obj->ino);
-	else
+	else if (bad != CFS_E_BADSESSION)	/* the session's thread reports the eviction */
 		cfs_warn("inode %" PRIx64 ": object %" PRIx64 ".%" PRIx64 " cannot be written to target %u: error %d%s",
 			 obj->ino, cfs_le64_to_cpu(obj->oid.owner), cfs_le64_to_cpu(obj->oid.seq), target, bad,
 			 last ? "" : "; trying another placement group");
