@@ -157,6 +157,7 @@ struct cfs_client {
 	uint64_t parked;		/* atomic: requests given up whose outcome is not known: nothing is kept meanwhile */
 	uint64_t short_entries_ns;	/* atomic: until then directory entries get CFS_SHORT_ENTRY_MS (fuse/entries.h) */
 	bool no_keeping;		/* atomic: nothing is until the next session */
+	bool entries_inherited;		/* atomic: nor until the previous daemon's entries have timed out */
 	uint32_t returning;		/* atomic: LEASE_RETURNs under way: nor now */
 	uint64_t oid_seq_own, *oid_seq;	/* atomic; persist's, or our own */
 	pthread_rwlock_t map_lock;
@@ -283,6 +284,7 @@ static inline bool cfs_client_caching(struct cfs_client *c)
 {
 	return !c->o.cache_none && !__atomic_load_n(&c->parked, __ATOMIC_SEQ_CST) &&
 	       !__atomic_load_n(&c->slots.n_inherited, __ATOMIC_SEQ_CST) &&
+	       !__atomic_load_n(&c->entries_inherited, __ATOMIC_SEQ_CST) &&
 	       !__atomic_load_n(&c->no_keeping, __ATOMIC_SEQ_CST) && !__atomic_load_n(&c->returning, __ATOMIC_SEQ_CST);
 }
 

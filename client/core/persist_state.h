@@ -77,6 +77,7 @@ struct cfs_pst_head {
 	uint32_t n_slots, n_fhs, n_owners, n_appends;	/* room for */
 	/* the session; changes of it begin with session = 0 and end with its new number */
 	uint32_t slots_used;
+	uint32_t entries_end_ms;	/* low bits of the boot time when all kernel entries have timed out; 0: unknown */
 	uint64_t session;
 	uint64_t leader_epoch;
 	uint64_t oid_seq;
@@ -91,7 +92,7 @@ struct cfs_pst_head {
 	uint8_t init_in[CFS_PST_INIT_MAX];	/* INIT as it came, header included */
 	uint8_t init_out[CFS_PST_INIT_MAX];	/* its answer, header included; its length is set last */
 	uint32_t own_cachedir;		/* made by us: removed at the end */
-	uint16_t limited_life;		/* low bits of the last life that left only limited entry timeouts */
+	uint16_t limited_life;		/* low bits of the last life that limits entry timeouts and sets entries_end_ms */
 	uint16_t dirs_blocked;		/* 1: recalled entries may still be in the kernel (fuse/expire.h) */
 	char cachedir[PATH_MAX];
 };

@@ -15,6 +15,7 @@
 #include "client/fuse/expire.h"
 #include "client/fuse/follow.h"
 #include "client/fuse/holds.h"
+#include "client/fuse/inherited.h"
 #include "client/fuse/inode.h"
 #include "client/fuse/locallocks.h"
 #include "client/fuse/notify.h"
@@ -67,7 +68,7 @@ void cfs_breaks_drop_dir(struct cfs_client *c, uint64_t dir)
 	/* not for a directory of which the kernel has nothing */
 	if (names || cfs_lease_kernel_keeps(cfs_kernel_attrs_until(c, dir), cfs_boot_ns()))
 		cfs_dcache_walk_dir(c->dcache, dir, names, forget_one, c);
-	cfs_entries_wait_inherited(c);
+	cfs_inherited_wait(c);
 	cfs_expire_flush(c, dir);
 	cfs_inodes_walk(c, forget_open, c);
 }

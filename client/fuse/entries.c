@@ -6,7 +6,6 @@
 #include "base/hash.h"
 #include "client/bpf/accel.h"
 #include "client/core/client.h"
-#include "client/core/persist.h"
 #include "client/fuse/notify.h"
 #include "client/fuse/replies.h"
 
@@ -27,7 +26,6 @@ enum support { SUPPORT_UNKNOWN, SUPPORT_NO, SUPPORT_YES };
 struct cfs_entries {
 	struct cfs_replies *replies;
 	enum support expire_only;
-	uint64_t inherited_until_ns;
 	uint64_t long_until_ns; /* the end of the timeouts given before cfs_entries_shorten() */
 	uint64_t dir_until_ns[DIR_SLOTS]; /* by hash of the inode: the end of DIR_TIMEOUT_MS */
 };
@@ -172,37 +170,4 @@ void cfs_entries_invalidate(struct cfs_client *c, struct cfs_list *stale, uint64
 	}
 	cfs_list_init(stale);
 	sleep_until(c, until_ns);
-}
-
-void cfs_entries_inherit(struct cfs_client *c)
-{
-	struct cfs_pst_head *h = c->persist->head;
-	bool limited = h->limited_life == (uint16_t)(h->life - 1);
-	uint64_t left_ms = limited ? h->lease_ms / CFS_PST_ENTRY_DIV : h->lease_ms;
-	uint64_t until_ns = cfs_boot_ns() + left_ms * CFS_NSEC_PER_MSEC + CFS_REPLY_APPLY_NS;
-
-	__atomic_store_n(&cfs_notify_entries(c)->inherited_until_ns, until_ns, __ATOMIC_SEQ_CST);
-	if (limited)
-		h->limited_life = (uint16_t)h->life;
-	/* Some of them are known to be stale, and their directories have been left blocked. */
-	if (h->dirs_blocked)
-		sleep_until(c, until_ns);
-	h->dirs_blocked = 0;
-}
-
-static uint64_t inherited_until_ns(const struct cfs_client *c)
-{
-	return __atomic_load_n(&cfs_notify_entries(c)->inherited_until_ns, __ATOMIC_SEQ_CST);
-}
-
-void cfs_entries_wait_inherited(struct cfs_client *c)
-{
-	if (c->takeover)
-		sleep_until(c, inherited_until_ns(c));
-}
-
-void cfs_entries_persist(struct cfs_client *c)
-{
-	if (c->persist && cfs_boot_ns() >= inherited_until_ns(c))
-		c->persist->head->limited_life = (uint16_t)c->persist->head->life;
 }

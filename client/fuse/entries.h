@@ -50,11 +50,4 @@ uint64_t cfs_entries_shorten(struct cfs_client *c, uint64_t given_ns);
  */
 void cfs_entries_invalidate(struct cfs_client *c, struct cfs_list *stale, uint64_t *progress);
 
-/* At takeover: the kernel holds entries of the previous daemon, which this one cannot list. */
-void cfs_entries_inherit(struct cfs_client *c);
-/* Wait until they have timed out: a tenth of a lease, or a lease if that daemon set no limit. */
-void cfs_entries_wait_inherited(struct cfs_client *c);
-/* Periodically: record for the next daemon that the kernel holds only limited timeouts. */
-void cfs_entries_persist(struct cfs_client *c);
-
 #endif

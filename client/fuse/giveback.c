@@ -4,7 +4,6 @@
 
 #include "client/core/client.h"
 #include "client/data/data.h"
-#include "client/fuse/entries.h"
 #include "client/fuse/fuse_fh.h"
 #include "client/fuse/locallocks.h"
 
@@ -58,7 +57,6 @@ void cfs_give_back(struct cfs_client *c)
 {
 	return_dirs(c);
 	cfs_pins_expire(c);
-	cfs_entries_persist(c);
 	cfs_locallocks_idle(c);
 	if (cfs_has_data(c))
 		return_files(c);

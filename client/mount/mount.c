@@ -22,6 +22,7 @@
 #include "client/fuse/fuse_fh.h"
 #include "client/fuse/fuse_ops.h"
 #include "client/fuse/fuse_sync.h"
+#include "client/fuse/inherited.h"
 #include "client/fuse/notify.h"
 #include "client/fuse/prefetch.h"
 #include "client/mount/assemble.h"
@@ -495,7 +496,7 @@ static int begin(struct mounted *m)
 		rc = check_root(m);
 	if (rc || !m->persist)
 		return rc;
-	m->persist->head->life = 1;
+	m->persist->head->life = m->persist->head->limited_life = 1;
 	if (cfs_tier_ready(m->c, CFS_TIER_PERSIST))
 		rc = cfs_holder_tell(m->persist->holder, CFS_HOLDER_CACHE, NULL, cfs_data_cachedir(m->c));
 	if (!rc && cfs_tier_ready(m->c, CFS_TIER_PERSIST))
@@ -524,7 +525,7 @@ static int await_turn(struct mounted *m)
 		rc = -ECANCELED;
 	if (rc)
 		return fail(m, rc, "it is not our turn to serve %s", m->o->mountpoint);
-	h->life++;
+	cfs_inherited_next_life(m->c);
 	h->upgrades += text[0] == 'U';
 	h->deaths += text[0] != 'U';
 	cfs_fhtab_set_life(m->c->fhtab, h->life);

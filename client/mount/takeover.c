@@ -14,8 +14,8 @@
 #include "client/core/fhtab.h"
 #include "client/core/persist.h"
 #include "client/fuse/breaks.h"
-#include "client/fuse/entries.h"
 #include "client/fuse/fuse_fh.h"
+#include "client/fuse/inherited.h"
 #include "client/fuse/notify.h"
 #include "client/fuse/offered.h"
 #include "client/transport/transport_i.h"
@@ -190,6 +190,8 @@ static void *takeover_main(void *arg)
 	if (!__atomic_load_n(&t->stop, __ATOMIC_ACQUIRE))
 		cfs_offered_accept(t->c);
 	cfs_info("taken over: %u requests of the one before looked after, %u of them its own", bg + others, bg);
+	while (!__atomic_load_n(&t->stop, __ATOMIC_ACQUIRE) && !cfs_inherited_try_end(t->c))
+		poll(NULL, 0, 10);
 	cfs_thread_drop(t->c);
 	return NULL;
 }
@@ -204,7 +206,7 @@ int cfs_takeover_inherit(struct cfs_client *c)
 		poll(NULL, 0, LATE_RETURN_MS);
 	/* its timeouts ended with the session's lease, whose last renewal was before now */
 	cfs_kernel_has_all(c, cfs_boot_ns() + (uint64_t)cfs_max(h->lease_ms, 100u) * CFS_NSEC_PER_MSEC);
-	cfs_entries_inherit(c);
+	cfs_inherited_wait_blocked(c);
 	rc = cfs_fh_restore_all(c);
 	if (!rc && h->session)
 		cfs_slots_inherit(&c->slots);
