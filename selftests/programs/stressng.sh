@@ -1,8 +1,8 @@
 #!/bin/bash
 # stress-ng --verify: file system stressors, two workers each, those that pass on ext4.
+# It runs alone: several stressors call sync(2), which waits for the mounts of other cases.
 # lane: long
 # timeout: 400
-# parallel: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 # shellcheck source=selftests/lib/cluster.sh
