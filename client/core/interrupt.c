@@ -26,6 +26,12 @@ bool cfs_interrupt_came(struct cfs_client *c, uint64_t unique)
 	return __atomic_load_n(note_of(c, unique), __ATOMIC_SEQ_CST) == unique;
 }
 
+bool cfs_interrupt_pending(struct cfs_client *c, uint64_t unique)
+{
+	return cfs_interrupt_came(c, unique) ||
+	       __atomic_load_n(&cfs_thread_self(c)->interrupted, __ATOMIC_SEQ_CST) == unique;
+}
+
 void cfs_interrupt_tell(struct cfs_thread *t, uint64_t unique)
 {
 	uint64_t one = 1;

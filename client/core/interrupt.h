@@ -22,6 +22,8 @@ struct cfs_thread;
 void cfs_interrupt(struct cfs_client *c, uint64_t unique);
 /* did one come, lately? For who has a request that no thread serves */
 bool cfs_interrupt_came(struct cfs_client *c, uint64_t unique);
+/* The same for a request that this thread may have served so far, however long ago the INTERRUPT came. */
+bool cfs_interrupt_pending(struct cfs_client *c, uint64_t unique);
 /* this thread serves a request from now on */
 void cfs_interrupt_watch(struct cfs_thread *t, uint64_t unique);
 /* another thread's request is interrupted, if it has this number */

@@ -668,7 +668,7 @@ static int wait_here(struct cfs_locallocks *l, struct cfs_lockfile *f, struct fu
 	cfs_thread_self(l->c)->req = NULL;
 	cfs_list_add_tail(&l->waiters, &w->link);
 	/* what comes from now on finds him */
-	*ret_listed = !cfs_interrupt_came(l->c, w->unique);
+	*ret_listed = !cfs_interrupt_pending(l->c, w->unique);
 	if (!*ret_listed) {
 		cfs_list_del(&w->link);
 		cfs_lock_waiter_drop(l->c, w);

@@ -443,7 +443,7 @@ void cfs_locks_add(struct cfs_locks *l, struct cfs_lock_waiter *w)
 	pthread_mutex_lock(&l->lock);
 	cfs_list_add_tail(&l->waiters, &w->link);
 	/* what comes from now on finds the waiter */
-	w->cancel |= cfs_interrupt_came(l->c, w->unique);
+	w->cancel |= cfs_interrupt_pending(l->c, w->unique);
 	if (l->stop) {	/* the thread may be gone */
 		pthread_mutex_unlock(&l->lock);
 		finish(l, w, EINTR, false);

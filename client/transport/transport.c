@@ -53,6 +53,7 @@ struct queued {
 	struct cfs_list link;
 	struct cfs_chan *chan;
 	uint64_t since_ns;
+	bool interrupted;		/* a later INTERRUPT can replace the note of interrupt.h */
 	size_t len;
 	char bytes[];
 };
@@ -232,6 +233,24 @@ static void init_answered(struct cfs_client *c)
 }
 
 /* ---- serving ---------------------------------------------------------------------------------- */
+static const struct fuse_in_header *header(const struct queued *q)
+{
+	return (const void *)q->bytes;
+}
+
+static void interrupt_queued(struct cfs_transport *tr, uint64_t unique)
+{
+	struct cfs_list *pos;
+
+	pthread_mutex_lock(&tr->lock);
+	cfs_list_for_each(pos, &tr->overflow) {
+		struct queued *q = cfs_list_entry(pos, struct queued, link);
+
+		q->interrupted |= header(q)->unique == unique;
+	}
+	pthread_mutex_unlock(&tr->lock);
+}
+
 static void take_interrupt(struct cfs_client *c, const struct fuse_in_header *in, size_t len)
 {
 	const struct fuse_interrupt_in *body = (const void *)(in + 1);
@@ -239,6 +258,7 @@ static void take_interrupt(struct cfs_client *c, const struct fuse_in_header *in
 	if (len < sizeof(*in) + sizeof(*body))
 		return;
 	cfs_interrupt(c, body->unique);
+	interrupt_queued(c->transport, body->unique);
 	cfs_locks_interrupt(c->locks, body->unique);
 	cfs_standin_look(c->standin);
 }
@@ -323,6 +343,7 @@ static void overflow(struct cfs_transport *tr, struct worker *w, const char *byt
 	q->since_ns = cfs_boot_ns();
 	q->len = len;
 	memcpy(q->bytes, bytes, len);
+	q->interrupted = cfs_interrupt_came(tr->c, header(q)->unique);
 	cfs_list_add_tail(&tr->overflow, &q->link);
 	tr->n_overflow++;
 	tr->overflow_bytes += len;
@@ -353,6 +374,8 @@ static void serve_overflow(struct cfs_transport *tr)
 
 		unqueue(tr, q);
 		pthread_mutex_unlock(&tr->lock);
+		if (q->interrupted)
+			cfs_interrupt(tr->c, header(q)->unique);
 		forsaken = cfs_transport_serve(tr->c, q->chan, q->bytes, q->len);
 		queued_free(q);
 		pthread_mutex_lock(&tr->lock);
@@ -360,15 +383,10 @@ static void serve_overflow(struct cfs_transport *tr)
 	}
 }
 
-static const struct fuse_in_header *header(const struct queued *q)
-{
-	return (const void *)q->bytes;
-}
-
 /* can it fail unseen, and did who waits get a signal? What a process leaves must be cleared away */
-static bool can_forsake(struct cfs_client *c, const struct fuse_in_header *in)
+static bool can_forsake(const struct queued *q)
 {
-	switch (in->opcode) {
+	switch (header(q)->opcode) {
 	case FUSE_FLUSH:
 	case FUSE_RELEASE:
 	case FUSE_RELEASEDIR:
@@ -376,7 +394,7 @@ static bool can_forsake(struct cfs_client *c, const struct fuse_in_header *in)
 	case FUSE_DESTROY:
 		return false;
 	}
-	return cfs_interrupt_came(c, in->unique);
+	return q->interrupted;
 }
 
 static void forsake_queued(struct queued *q)
@@ -401,7 +419,7 @@ bool cfs_transport_forsake(struct cfs_transport *tr)
 	cfs_list_for_each_safe(pos, tmp, &tr->overflow) {
 		struct queued *q = cfs_list_entry(pos, struct queued, link);
 
-		if (!can_forsake(tr->c, header(q)))
+		if (!can_forsake(q))
 			continue;
 		if (cfs_max(heard_ns, q->since_ns) <= before) {
 			unqueue(tr, q);

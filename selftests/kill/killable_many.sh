@@ -68,7 +68,7 @@ while left and time.monotonic() < end:
 os.kill(server, signal.SIGCONT)
 if left: sys.exit("still there: " + ", ".join(left.values()))
 END
-for seed in $(seeds 1 2 3); do
+for seed in $(seeds 1 2 3 994721459); do
 	at=$([ $((seed % 3)) = 0 ] && echo few || echo a)
 	try "200 processes are killed at any moment, and die ($at, seed $seed)" python3 many.py "$at" "$seed" "$(cluster_pid server)" 200 "$(slow 40)"
 	speaks
