@@ -174,6 +174,7 @@ struct cfs_data {
 	const struct cfs_rangeset *flight;	/* those ranges, in the job; NULL: no write-back */
 	uint64_t change;		/* the server's change counter, */
 	uint32_t srv_flags;		/* and its CFS_IF_* */
+	uint64_t size_change;		/* the counter of the newest reply that gave the size */
 	struct cfs_time mtime, ctime;
 	bool times_known;		/* mtime, ctime are newer than what others have */
 	bool meta_dirty;		/* size or times are to be committed */
@@ -297,6 +298,11 @@ static inline void cfs_data_server_has(struct cfs_data *d, const struct cfs_attr
 	d->alloc = cfs_le64_to_cpu(attr->alloc);
 	d->change = cfs_le64_to_cpu(attr->change);
 	d->srv_flags = cfs_le32_to_cpu(attr->flags);
+}
+/* This client's own changes recall none of its leases, so replies can arrive in another order than the server made them. */
+static inline bool cfs_data_outdated(const struct cfs_data *d, const struct cfs_attr *attr)
+{
+	return cfs_le64_to_cpu(attr->change) < d->size_change;
 }
 void cfs_data_set_lease(struct cfs_data *d, unsigned mode);
 /*

@@ -183,6 +183,7 @@ void cfs_data_install_attr(struct cfs_data *d, const struct cfs_attr *attr)
 	cfs_data_old_discard(d, cfs_le32_to_cpu(attr->flags) & CFS_IF_INLINE ? 0 : cfs_le64_to_cpu(attr->size), UINT64_MAX);
 	cfs_data_new_content(d);
 	d->size = d->srv_size = cfs_le64_to_cpu(attr->size);
+	d->size_change = cfs_le64_to_cpu(attr->change);
 	cfs_data_server_has(d, attr);
 	d->evict_inline = false;
 	d->mtime = attr->mtime;
@@ -296,6 +297,8 @@ static int open_request(struct cfs_data *d, unsigned mode, uint64_t off, unsigne
 	if (d->break_seq != break_seq || d->drop_later || granted == CFS_LEASE_NONE)
 		return CFS_DATA_UNLEASED;
 	d->lost_grants = 0;
+	if (d->lease == CFS_LEASE_NONE && d->content_seq != content_seq && cfs_data_outdated(d, &b->rep.attr))
+		return CFS_DATA_UNLEASED;
 	if (d->stranded && granted != CFS_LEASE_EXCL)
 		return CFS_DATA_UNLEASED;
 	if (d->pages == CFS_PAGES_LAPSED && !cfs_data_unchanged(d, &b->rep.attr))
@@ -488,6 +491,8 @@ void cfs_data_granted(struct cfs_data *d, const struct cfs_attr *attr, uint32_t 
 	    cfs_le64_to_cpu(attr->size) > CFS_FILE_SIZE_MAX || cfs_client_broken_since(d->g->c, d->ino, break_gen))
 		goto out;
 	if (d->lease == CFS_LEASE_NONE) {
+		if (cfs_data_outdated(d, attr))
+			goto out;
 		cfs_data_install_attr(d, attr);
 		if (d->inline_srv && inline_len && inline_len <= CFS_INLINE_MAX)
 			install_inline(d, inline_data, inline_len);	/* else asked for when it is read */

@@ -307,6 +307,10 @@ static void changed(struct cfs_data *d, uint64_t off, uint64_t end, const struct
 	struct cfs_range r;
 
 	d->content_seq++;
+	if (attr && cfs_data_outdated(d, attr))
+		attr = NULL;
+	if (attr)
+		d->size_change = cfs_le64_to_cpu(attr->change);
 	if (d->lease == CFS_LEASE_NONE)
 		return;
 	cfs_data_old_discard(d, off, end);

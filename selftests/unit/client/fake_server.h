@@ -83,6 +83,8 @@ static struct fake {
 	uint64_t n_through;		/* COMMITs without a lease */
 	uint64_t n_open, n_extents, n_commit, n_commit_items, n_setattr, n_obj_write, n_obj_read, n_return, n_break, n_refused;
 	/* faults */
+	void (*before_reply)(void);	/* called once, after a request with late_opcode has been applied */
+	uint16_t late_opcode;
 	bool target_down[FAKE_TARGETS];
 	int target_status;		/* of every request to one; 0: what comes of it */
 	unsigned write_fails_pct, refuse_pct, delay_us;
@@ -534,6 +536,8 @@ out:
 	pthread_mutex_unlock(&fake.lock);
 	free(body);
 	fake_delay();
+	if (fake.before_reply && call->opcode == fake.late_opcode)
+		__atomic_exchange_n(&fake.before_reply, NULL, __ATOMIC_SEQ_CST)();
 	return rc;
 }
 

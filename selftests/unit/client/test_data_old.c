@@ -170,6 +170,46 @@ static void test_truncation_overtaken(void **state)
 	assert_int_equal(rc, 0);
 }
 
+static void truncate_further_and_read(void)
+{
+	assert_int_equal(cfs_data_truncate(b, PART), 0);
+	look(a, PART);
+}
+
+/* the reply to a truncation is older than the lease that this client has taken meanwhile */
+static void test_truncation_answered_late(void **state)
+{
+	(void)state;
+	fake.late_opcode = CFS_OP_SETATTR;
+	fake.before_reply = truncate_further_and_read;
+	assert_int_equal(cfs_data_truncate(a, 4 * PART), 0);
+	assert_null(fake.before_reply);
+	look(a, PART);
+}
+
+static void apply_own_truncation(void)
+{
+	struct cfs_attr attr;
+
+	pthread_mutex_lock(&fake.lock);
+	fake_overlay(fake_file(1), PART, INT64_MAX, NULL);
+	fake_file(1)->size = PART;
+	fake_file(1)->change++;
+	fake_attr(1, &attr);
+	pthread_mutex_unlock(&fake.lock);
+	cfs_data_changed(a, PART, 0, &attr);
+}
+
+/* a lease is granted before this client's own change, which does not recall it, and arrives afterwards */
+static void test_lease_answered_late(void **state)
+{
+	(void)state;
+	fake.late_opcode = CFS_OP_OPEN;
+	fake.before_reply = apply_own_truncation;
+	look(a, PART);
+	assert_null(fake.before_reply);
+}
+
 static void test_pieces(void **state)
 {
 	(void)state;
@@ -312,6 +352,8 @@ int main(void)
 		T(test_truncated),
 		T(test_truncated_here),
 		T(test_truncation_overtaken),
+		T(test_truncation_answered_late),
+		T(test_lease_answered_late),
 		T(test_holes),
 		T(test_same_object_elsewhere),
 		T(test_written_before_it_is_known),
