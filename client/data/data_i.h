@@ -158,6 +158,7 @@ struct cfs_data {
 	uint64_t writing_off, writing_end;
 	unsigned n_overtaking;		/* reads that wait for those, holding locks of pages in this range: */
 	uint64_t overtaking_off, overtaking_end;
+	bool overtaken;			/* one of them has timed out, and no write has ended since */
 	uint64_t dropped_ms;		/* when we last made the kernel drop pages; 0: never */
 	uint64_t tail_read_ms;		/* when the last page was last read */
 	struct cfs_rangeset reread, dropping;	/* ... and of that, what is being dropped */

@@ -81,12 +81,26 @@ static void share_blocked_pages(struct cfs_data *d, uint64_t off, uint64_t end)
 	pthread_cond_broadcast(&d->cond);
 }
 
+/*
+ * The write may be waiting for a recall, and the recall for the page that a read has locked. The first read times out and is served,
+ * so the recall drops its page again. If the next read waited too, that could repeat without end.
+ */
+static bool should_wait(const struct cfs_data *d, uint64_t off, uint64_t end)
+{
+	/* of what is appended nothing was to be seen, and its place is not known */
+	return being_written(d, off, end) && d->writing_end != UINT64_MAX && !(d->overtaken && d->recalling);
+}
+
 void cfs_data_read_begin(struct cfs_data *d, uint64_t off, uint64_t end)
 {
 	uint64_t until = cfs_data_now_ms() + OVERTAKE_MS, now, at = cfs_align_down(off, d->g->page_bytes);
 
-	/* of what is appended nothing was to be seen, and its place is not known */
-	while (being_written(d, off, end) && d->writing_end != UINT64_MAX && (now = cfs_data_now_ms()) < until) {
+	while (should_wait(d, off, end)) {
+		now = cfs_data_now_ms();
+		if (now >= until) {
+			d->overtaken = true;
+			break;
+		}
 		share_blocked_pages(d, at, page_end(d, end));
 		if (!d->n_overtaking++) {
 			d->overtaking_off = UINT64_MAX;
@@ -142,6 +156,7 @@ void cfs_data_write_end(struct cfs_data *d, uint64_t off, uint64_t end, bool app
 	uint64_t first = UINT64_MAX, last = 0;
 
 	CFS_ASSERT(d->n_writing > 0);
+	d->overtaken = false;
 	if (!--d->n_writing)
 		pthread_cond_broadcast(&d->cond);
 	off = cfs_align_down(off, d->g->page_bytes);

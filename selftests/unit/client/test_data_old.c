@@ -210,6 +210,32 @@ static void test_lease_answered_late(void **state)
 	assert_null(fake.before_reply);
 }
 
+/* lock held. A read that waits records its range */
+static bool read_waits(void)
+{
+	a->overtaking_end = 0;
+	cfs_data_read_begin(a, 0, PART);
+	return a->overtaking_end;
+}
+
+/* a write waits for a recall: only the first read of its pages waits for it, or reads would starve both */
+static void test_reads_in_recall(void **state)
+{
+	bool first, second, without_recall;
+
+	(void)state;
+	pthread_mutex_lock(&a->lock);
+	cfs_data_write_begin(a, 0, PART);
+	a->recalling = true;
+	first = read_waits();
+	second = read_waits();
+	a->recalling = false;
+	without_recall = read_waits();
+	cfs_data_write_end(a, 0, PART, false);
+	pthread_mutex_unlock(&a->lock);
+	assert_true(first && !second && without_recall);
+}
+
 static void test_pieces(void **state)
 {
 	(void)state;
@@ -354,6 +380,7 @@ int main(void)
 		T(test_truncation_overtaken),
 		T(test_truncation_answered_late),
 		T(test_lease_answered_late),
+		T(test_reads_in_recall),
 		T(test_holes),
 		T(test_same_object_elsewhere),
 		T(test_written_before_it_is_known),
