@@ -278,6 +278,11 @@ static bool fill_open(struct cfs_client *c, struct cfs_fh *fh, struct fuse_file_
 	if (id) {
 		fi->backing_id = id;
 		__atomic_add_fetch(&c->pass.all_opens, 1, __ATOMIC_RELAXED);
+		cfs_count(c, opens_passthrough);
+	} else if (want == CFS_IO_DIRECT || (fi->flags & O_DIRECT)) {
+		cfs_count(c, opens_direct);
+	} else {
+		cfs_count(c, opens_cached);
 	}
 	fi->direct_io = want == CFS_IO_DIRECT;
 	/* else the kernel would drop the pages that others have open, too; with a backing file it takes no such word */

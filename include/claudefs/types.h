@@ -119,6 +119,7 @@ _Static_assert(sizeof(struct cfs_attr) == 144, "cfs_attr");
 #define CFS_IF_CAPS		8u	/* has security.capability */
 #define CFS_IF_BLOCKS		16u	/* `alloc` counts every CFS_ALLOC_BLOCK that holds data, else bytes */
 #define CFS_IF_PREALLOC		32u	/* may have unwritten extents beyond its size */
+#define CFS_IF_IMMUTABLE	64u	/* chattr +i: the server refuses every change but that of this flag */
 
 #define CFS_ALLOC_BLOCK		4096u
 static inline uint64_t cfs_alloc_unit(uint32_t inode_flags)
