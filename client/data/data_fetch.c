@@ -3,6 +3,10 @@
  * data_fetch.c - reads pieces of objects from their targets, several at once, and checks every 64 KiB block before
  * anybody sees a byte of it. A copy that is missing, rotten or out of reach makes the next one be tried.
  * No state; any thread.
+ *
+ * Only the wanted range crosses the network, straight into f->dst. A caller that wants to cache
+ * the bytes, or more than those, sets f->blk_off and f->blk_len and finds that range in f->bounce.
+ * A server without CFS_FEAT_EXACT_READ sends whole blocks, which also go to f->bounce.
  */
 #include "client/data/data_i.h"
 
@@ -20,7 +24,10 @@ struct try {
 	uint32_t targets[CFS_DATA_REPLICAS_MAX];
 	unsigned n_targets, tried;
 	bool missing;			/* some target says that there is no such object */
-	struct cfs_obj_read_req req;
+	struct {
+		struct cfs_obj_read_req req;
+		struct cfs_obj_read_opts opts;	/* sent if is_partial() */
+	} req;
 	struct iovec body;
 	struct {
 		struct cfs_obj_read_rep rep;
@@ -57,21 +64,49 @@ static void order(struct cfs_data_ctx *g, const struct cfs_data_fetch *f, struct
 	memcpy(t->targets + n_good, others, n_others * sizeof(others[0]));
 }
 
+/* does the range to be fetched begin or end inside a checksum block? */
+static bool is_partial(const struct cfs_data_fetch *f)
+{
+	uint32_t end = f->blk_off + f->blk_len;
+
+	return f->blk_off % CFS_CRC_BLOCK || (end % CFS_CRC_BLOCK && end != f->ext.obj_len);
+}
+
+static int alloc_bounce(struct cfs_data_fetch *f)
+{
+	free(f->bounce);
+	f->bounce = malloc(f->blk_len);
+	return f->bounce ? 0 : (f->rc = -ENOMEM);
+}
+
+static int widen_to_blocks(struct cfs_data_fetch *f)
+{
+	uint64_t end = cfs_align_up((uint64_t)f->blk_off + f->blk_len, CFS_CRC_BLOCK);
+
+	f->blk_off = (uint32_t)cfs_align_down(f->blk_off, CFS_CRC_BLOCK);
+	f->blk_len = (uint32_t)cfs_min(end, f->ext.obj_len) - f->blk_off;
+	return alloc_bounce(f);
+}
+
 static int prepare(struct cfs_data_ctx *g, struct cfs_data_fetch *f, struct try *t)
 {
-	uint64_t end = cfs_align_up((uint64_t)f->obj_off + f->len, CFS_CRC_BLOCK);
+	bool to_cache = f->blk_len;
 
-	CFS_ASSERT(f->len && (uint64_t)f->obj_off + f->len <= f->ext.obj_len);
+	if (!to_cache) {
+		f->blk_off = f->obj_off;
+		f->blk_len = f->len;
+	}
+	CFS_ASSERT(f->len && f->blk_off <= f->obj_off && (uint64_t)f->blk_off + f->blk_len <= f->ext.obj_len &&
+		   (uint64_t)f->obj_off + f->len <= (uint64_t)f->blk_off + f->blk_len);
 	t->tried = 0;
 	t->missing = false;
 	f->rc = -EIO;
-	f->blk_off = (uint32_t)cfs_align_down(f->obj_off, CFS_CRC_BLOCK);
-	f->blk_len = (uint32_t)cfs_min(end, f->ext.obj_len) - f->blk_off;
 	f->bounce = NULL;
-	if (f->blk_off != f->obj_off || f->blk_len != f->len) {
-		f->bounce = malloc(f->blk_len);
-		if (!f->bounce)
-			return f->rc = -ENOMEM;
+	if (is_partial(f) && !(cfs_client_features(g->c) & CFS_FEAT_EXACT_READ)) {
+		if (widen_to_blocks(f))
+			return f->rc;
+	} else if (to_cache && alloc_bounce(f)) {
+		return f->rc;
 	}
 	t->n_targets = cfs_client_copies(g->c, &f->ext.oid, t->targets, CFS_DATA_REPLICAS_MAX);
 	if (!t->n_targets)
@@ -84,7 +119,7 @@ static int prepare(struct cfs_data_ctx *g, struct cfs_data_fetch *f, struct try 
 /* 0 or what is wrong with the answer */
 static const char *check(const struct cfs_data_fetch *f, const struct try *t, const struct cfs_call *call)
 {
-	uint32_t n_crcs = (f->blk_len + CFS_CRC_BLOCK - 1) / CFS_CRC_BLOCK;
+	uint32_t n_crcs = (f->blk_off % CFS_CRC_BLOCK + f->blk_len + CFS_CRC_BLOCK - 1) / CFS_CRC_BLOCK;
 	const unsigned char *p = call->rep_payload;
 
 	if (call->rep_len != sizeof(t->rep.rep) + n_crcs * sizeof(cfs_le32) || call->rep_payload_len != f->blk_len ||
@@ -92,9 +127,8 @@ static const char *check(const struct cfs_data_fetch *f, const struct try *t, co
 		return "other bytes than asked for";
 	if (cfs_le32_to_cpu(t->rep.rep.obj_len) != f->ext.obj_len)
 		return "another length than the extent";
-	for (uint32_t i = 0; i < n_crcs; i++) {
-		uint32_t off = i * CFS_CRC_BLOCK, len = cfs_min(CFS_CRC_BLOCK, f->blk_len - off);
-
+	for (uint32_t i = 0, off = 0, len; i < n_crcs; i++, off += len) {
+		len = cfs_min(CFS_CRC_BLOCK - (f->blk_off + off) % CFS_CRC_BLOCK, f->blk_len - off);
 		if (cfs_crc32c(0, p + off, len) != cfs_le32_to_cpu(t->rep.crcs[i]))
 			return "a wrong checksum";
 	}
@@ -118,6 +152,12 @@ static void judge(struct cfs_data_ctx *g, uint64_t ino, struct cfs_data_fetch *f
 		f->rc = 0;
 		stat_add(g, reads_net, 1);
 		stat_add(g, bytes_read_net, f->blk_len);
+		return;
+	}
+	if (rc == CFS_E_PROTO && is_partial(f)) {
+		/* The features are the leader's. During an upgrade, this server may be older. */
+		widen_to_blocks(f);
+		t->tried--;
 		return;
 	}
 	if (cfs_given_up(rc))
@@ -144,11 +184,12 @@ static bool round_trip(struct cfs_data_ctx *g, uint64_t ino, struct cfs_data_fet
 		if (f[i].rc != -EIO || t[i].tried == t[i].n_targets)
 			continue;
 		targets[m] = t[i].targets[t[i].tried++];
-		t[i].req = (struct cfs_obj_read_req){
+		t[i].req.req = (struct cfs_obj_read_req){
 			.oid = f[i].ext.oid, .target = cfs_cpu_to_le32(targets[m]),
 			.off = cfs_cpu_to_le32(f[i].blk_off), .len = cfs_cpu_to_le32(f[i].blk_len),
 		};
-		t[i].body = (struct iovec){ &t[i].req, sizeof(t[i].req) };
+		t[i].req.opts = (struct cfs_obj_read_opts){ .flags = cfs_cpu_to_le32(CFS_OBJ_READ_EXACT) };
+		t[i].body = (struct iovec){ &t[i].req, is_partial(&f[i]) ? sizeof(t[i].req) : sizeof(t[i].req.req) };
 		calls[m] = (struct cfs_call){
 			.opcode = CFS_OP_OBJ_READ, .body = &t[i].body, .n_body = 1, .rep = &t[i].rep,
 			.rep_max = sizeof(t[i].rep), .rep_payload = where(&f[i]), .rep_payload_max = f[i].blk_len,

@@ -4,8 +4,9 @@
  *
  * Under the inode's lock a plan is made for as much of the range as CFS_DATA_FETCH_MAX pieces cover: zeros and bytes
  * in memory are copied at once, bytes in the cache file and in objects are noted and read without the lock, while
- * d->n_io keeps them from being dropped. Fetched checksum blocks of small reads stay in the cache for
- * their neighbours; long reads are not kept a second time, the kernel's page cache has them.
+ * d->n_io keeps them from being dropped. What small reads fetch stays in the cache: the exact
+ * range of a random read, whole checksum blocks where the neighbours are likely to be read next.
+ * Long reads are not kept a second time, the kernel's page cache has them.
  */
 #include "client/data/data_i.h"
 
@@ -17,6 +18,8 @@
 #include <string.h>
 
 #define KEEP_MAX	CFS_CRC_BLOCK	/* reads up to this leave their blocks in the cache */
+#define STREAM_READS	3u		/* adjacent reads after which the next one counts as sequential */
+#define STREAM_START	(16u << 10)	/* the kernel's first read-ahead window */
 #define NEAR		512u		/* extents before and behind one that may be in its blocks, too */
 #define COMPLETE_STEP	(1ull << 20)
 #define HOLE_MIN	CFS_CRC_BLOCK	/* smaller ones are filled with zeros */
@@ -61,11 +64,41 @@ static bool comes_along(const struct cfs_data *d, const struct plan *p, const st
 	if (!may_keep(d))
 		return false;
 	for (unsigned i = 0; i < p->n_f; i++)
-		if (p->f[i].len <= KEEP_MAX && !memcmp(&p->f[i].ext.oid, &e->oid, sizeof(e->oid)) &&
-		    at >= cfs_align_down(p->f[i].obj_off, CFS_CRC_BLOCK) &&
-		    at < cfs_align_up((uint64_t)p->f[i].obj_off + p->f[i].len, CFS_CRC_BLOCK))
+		if (!memcmp(&p->f[i].ext.oid, &e->oid, sizeof(e->oid)) && at >= p->f[i].blk_off &&
+		    at < (uint64_t)p->f[i].blk_off + p->f[i].blk_len)
 			return true;
 	return false;
+}
+
+/* Does a read of [off, end) continue a scan, in either direction? Small reads leave their trace in d->valid. */
+static bool is_sequential(const struct cfs_data *d, uint64_t off, uint64_t end)
+{
+	uint64_t run = cfs_min(STREAM_READS * (end - off), (uint64_t)CFS_CRC_BLOCK);
+
+	if (!off && end >= STREAM_START)
+		return true;
+	return (off >= run && cfs_rangeset_covers(&d->valid, off - run, off)) ||
+	       cfs_rangeset_covers(&d->valid, end, end + run);
+}
+
+/* Choose what the fetch f, a part of the read of [off, end), leaves in the cache: nothing, its range or its blocks. */
+static void plan_caching(const struct cfs_data *d, struct cfs_data_fetch *f, uint64_t off, uint64_t end)
+{
+	uint32_t first = (uint32_t)cfs_align_down(f->obj_off, CFS_CRC_BLOCK);
+	uint32_t last = (uint32_t)cfs_min(cfs_align_up((uint64_t)f->obj_off + f->len, CFS_CRC_BLOCK), f->ext.obj_len);
+	uint64_t ext_len = f->ext.end - f->ext.off;
+	/* a read of many short extents: those of one write-back are packed into the same blocks */
+	bool packed = ext_len < f->ext.obj_len && STREAM_READS * ext_len < end - off;
+
+	if (f->len > KEEP_MAX || last - first == f->len || !may_keep(d))
+		return;
+	if (packed || is_sequential(d, off, end)) {
+		f->blk_off = first;
+		f->blk_len = last - first;
+	} else if (end - off <= KEEP_MAX) {
+		f->blk_off = f->obj_off;
+		f->blk_len = f->len;
+	}
 }
 
 /* where the zeros from pos on end that are neither cached nor stored anywhere, as far as is known; pos: there are none. Lock and lease held */
@@ -125,6 +158,7 @@ static int plan_make(struct cfs_data *d, struct plan *p, unsigned char *buf, uin
 			break;
 		stop = cfs_min(stop, cfs_min(r.end, d->srv_size));
 		plan_object(p, &e, pos, stop, dst);
+		plan_caching(d, &p->f[p->n_f - 1], off, end);
 		pos = stop;
 	}
 	p->end = pos;
@@ -159,7 +193,7 @@ static void keep_blocks(struct cfs_data *d, const struct plan *p)
 			continue;
 		if (!keep_extent(d, f, &f->ext))
 			return;
-		if (f->ext.end - f->ext.off == f->ext.obj_len)
+		if (f->ext.end - f->ext.off == f->ext.obj_len || f->blk_len == f->len)
 			continue;
 		at = cfs_extcache_after(&d->ext, f->ext.off);
 		end = cfs_min(at + NEAR, d->ext.n);

@@ -140,7 +140,9 @@ enum cfs_role { CFS_ROLE_WORKER = 1, CFS_ROLE_CALLBACK = 2, CFS_ROLE_ADMIN = 3, 
 #define CFS_FEAT_THROUGH	1ull	/* CFS_OPEN_THROUGH, CFS_V_CONTENDED, CFS_CI_PATCH, CFS_CR_CONTENDED */
 #define CFS_FEAT_LOCK_LEASE	2ull	/* CFS_LF_*, CFS_LOCK_RETURN, CFS_E_LEASED, CFS_BRK_LOCKS */
 #define CFS_FEAT_WRITEBACK	4ull	/* space grants, CFS_CI_WRITEBACK, CFS_CI_COVERED, cfs_data_version() */
-#define CFS_FEAT_ALL		(CFS_FEAT_THROUGH | CFS_FEAT_LOCK_LEASE | CFS_FEAT_WRITEBACK)
+#define CFS_FEAT_EXACT_READ	8ull	/* struct cfs_obj_read_opts */
+#define CFS_FEAT_ALL		(CFS_FEAT_THROUGH | CFS_FEAT_LOCK_LEASE | CFS_FEAT_WRITEBACK | \
+				 CFS_FEAT_EXACT_READ)
 
 struct cfs_hello_req {
 	cfs_le32 version_min, version_max;
@@ -679,6 +681,20 @@ struct cfs_obj_read_req {
 	cfs_le32 pad;
 };
 _Static_assert(sizeof(struct cfs_obj_read_req) == 32, "cfs_obj_read_req");
+/*
+ * May follow cfs_obj_read_req. A server without CFS_FEAT_EXACT_READ answers CFS_E_PROTO.
+ *
+ * With CFS_OBJ_READ_EXACT the reply's off and len are those of the request, cut at the end of the
+ * object. The reply still has one crc32c for each 64 KiB block of the object that the payload
+ * touches, computed over the bytes of that block that are sent. The server has verified the whole
+ * blocks against their stored checksums.
+ */
+struct cfs_obj_read_opts {
+	cfs_le32 flags;		/* CFS_OBJ_READ_*; an unknown one is CFS_E_PROTO */
+	cfs_le32 pad;
+};
+_Static_assert(sizeof(struct cfs_obj_read_opts) == 8, "cfs_obj_read_opts");
+#define CFS_OBJ_READ_EXACT	1u
 struct cfs_obj_read_rep {	/* followed by crc32c of each block of the payload */
 	cfs_le32 obj_len;	/* whole object */
 	cfs_le32 off;		/* of the payload's first byte: the asked one, rounded down to 64 KiB */

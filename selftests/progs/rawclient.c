@@ -532,6 +532,11 @@ static void objects_refused(void)
 		struct cfs_obj_delete_req req;
 		struct cfs_oid oid;
 	} del = { .req = { .n = cfs_cpu_to_le32(1) } };
+	struct {
+		struct cfs_obj_read_req req;
+		struct cfs_obj_read_opts opts;
+	} exact = { { .oid = oid, .off = cfs_cpu_to_le32(8000), .len = cfs_cpu_to_le32(1000) },
+		    { .flags = cfs_cpu_to_le32(CFS_OBJ_READ_EXACT) } };
 	struct cfs_obj_list_req list = { .max = cfs_cpu_to_le32(10) };
 	static uint8_t data[8192] __attribute__((aligned(4096)));
 	uint64_t mine = session;
@@ -557,6 +562,10 @@ static void objects_refused(void)
 	data[5000] = 1;
 	is(obj_write(oid, 0, data, sizeof(data)), EEXIST, "other bytes under its name");
 	data[5000] = 0;
+	is(call(CFS_OP_OBJ_READ, &exact, sizeof(exact), NULL, 0), 0, "an exact range");
+	is((int)payload_len, sizeof(data) - 8000, "ends with the object");
+	exact.opts.flags = cfs_cpu_to_le32(CFS_OBJ_READ_EXACT << 1);
+	is(call(CFS_OP_OBJ_READ, &exact, sizeof(exact), NULL, 0), CFS_E_PROTO, "an unknown read flag");
 	map_epoch--;
 	is(map_epoch ? call(CFS_OP_OBJ_READ, &rd, sizeof(rd), NULL, 0) == CFS_E_MAPEPOCH : 1, 1,
 	   "an old map");

@@ -12,12 +12,15 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/crc32c.h"
+
 struct obj_op {
 	struct cfs_list link;		/* in node.ops */
 	struct node_conn *nc;
 	struct cfs_store *store;
 	struct cfs_msg_hdr hdr;		/* of the request */
 	struct cfs_msg *msg;		/* taken, or NULL */
+	bool exact;			/* READ: CFS_OBJ_READ_EXACT */
 	union {
 		struct cfs_store_write wr;
 		struct cfs_store_read rd;
@@ -176,12 +179,28 @@ static void read_sent(void *arg)
 	op_free(op);
 }
 
+/* Checksums of [off, end) of the object. Whole blocks keep the ones that the writer computed. */
+static void put_read_crcs(struct cfs_builder *b, const struct cfs_store_read *r, uint32_t off, uint32_t end)
+{
+	for (uint32_t i = 0; i < r->n_crcs; i++) {
+		uint32_t block = r->ret_off + i * CFS_CRC_BLOCK;
+		uint32_t block_end = cfs_min(block + CFS_CRC_BLOCK, r->obj_len);
+		uint32_t from = cfs_max(block, off), to = cfs_min(block_end, end);
+		const uint8_t *data = (const uint8_t *)r->data + (from - r->ret_off);
+		cfs_le32 crc = cfs_cpu_to_le32(from == block && to == block_end ? r->crcs[i] :
+										  cfs_crc32c(0, data, to - from));
+
+		cfs_put_struct(b, &crc);
+	}
+}
+
 static void read_done(struct cfs_store_read *r, int err)
 {
 	struct obj_op *op = r->user;
 	struct cfs_node *n = op->nc->n;
 	struct cfs_obj_read_rep rep;
 	struct cfs_builder b;
+	uint32_t off, len;
 
 	if (err && journal_lost(op))
 		return;
@@ -190,25 +209,23 @@ static void read_done(struct cfs_store_read *r, int err)
 		op_free(op);
 		return;
 	}
+	off = op->exact ? r->off : r->ret_off;
+	len = op->exact ? cfs_min(r->len, r->obj_len - off) : r->ret_len;
 	rep = (struct cfs_obj_read_rep){
 		.obj_len = cfs_cpu_to_le32(r->obj_len),
-		.off = cfs_cpu_to_le32(r->ret_off),
-		.len = cfs_cpu_to_le32(r->ret_len),
+		.off = cfs_cpu_to_le32(off),
+		.len = cfs_cpu_to_le32(len),
 	};
 	cfs_builder_init(&b, n->scratch, CFS_BODY_MAX);
 	cfs_put_struct(&b, &rep);
-	for (uint32_t i = 0; i < r->n_crcs; i++) {
-		cfs_le32 crc = cfs_cpu_to_le32(r->crcs[i]);
-
-		cfs_put_struct(&b, &crc);
-	}
-	CFS_ASSERT(cfs_builder_ok(&b) == 0 && r->ret_len <= CFS_PAYLOAD_MAX);
-	n->n_obj_bytes_out += r->ret_len;
+	put_read_crcs(&b, r, off, off + len);
+	CFS_ASSERT(cfs_builder_ok(&b) == 0 && len <= CFS_PAYLOAD_MAX);
+	n->n_obj_bytes_out += len;
 	struct cfs_send send = {
 		.body = n->scratch,
 		.body_len = (uint32_t)b.len,
-		.payload = r->data,
-		.payload_len = r->ret_len,
+		.payload = (const uint8_t *)r->data + (off - r->ret_off),
+		.payload_len = len,
 		.payload_done = read_sent,
 		.payload_arg = op,
 	};
@@ -218,16 +235,23 @@ static void read_done(struct cfs_store_read *r, int err)
 }
 
 static uint32_t obj_read(struct node_conn *nc, struct cfs_msg *msg,
-			 const struct cfs_obj_read_req *req, struct cfs_store *store)
+			 const struct cfs_obj_read_req *req, struct cfs_cursor *c,
+			 struct cfs_store *store)
 {
 	uint32_t off = cfs_le32_to_cpu(req->off), len = cfs_le32_to_cpu(req->len);
+	struct cfs_obj_read_opts opts = { 0 };
 	struct obj_op *op;
 
+	if (c->left)
+		cfs_take_struct(c, &opts);
+	if (cfs_cursor_end(c) || cfs_le32_to_cpu(opts.flags) & ~CFS_OBJ_READ_EXACT)
+		return CFS_E_PROTO;
 	if (len == 0 || len > CFS_OBJECT_MAX || off >= CFS_OBJECT_MAX || off + len > CFS_OBJECT_MAX)
 		return CFS_E_PROTO;
 	op = op_new(nc, store, msg, 0);
 	if (!op)
 		return ENOMEM;
+	op->exact = cfs_le32_to_cpu(opts.flags) & CFS_OBJ_READ_EXACT;
 	op->rd.oid = req->oid;
 	op->rd.off = off;
 	op->rd.len = len;
@@ -398,7 +422,6 @@ void cfs_node_object(struct node_conn *nc, struct cfs_msg *msg)
 		break;
 	case CFS_OP_OBJ_READ:
 		cfs_take_struct(&c, &req.read);
-		cfs_cursor_end(&c);
 		target = cfs_le32_to_cpu(req.read.target);
 		break;
 	case CFS_OP_OBJ_DELETE:
@@ -421,7 +444,7 @@ void cfs_node_object(struct node_conn *nc, struct cfs_msg *msg)
 	else if (opcode == CFS_OP_OBJ_WRITE)
 		status = obj_write(nc, msg, &req.write, &c, store);
 	else if (opcode == CFS_OP_OBJ_READ)
-		status = obj_read(nc, msg, &req.read, store);
+		status = obj_read(nc, msg, &req.read, &c, store);
 	else if (opcode == CFS_OP_OBJ_DELETE)
 		status = obj_delete(nc, msg, &req.del, &c, store);
 	else

@@ -89,6 +89,8 @@ static struct fake {
 	int target_status;		/* of every request to one; 0: what comes of it */
 	unsigned write_fails_pct, refuse_pct, delay_us;
 	unsigned read_ms;		/* that each read of an object takes */
+	bool whole_blocks_only;		/* the targets lack CFS_FEAT_EXACT_READ */
+	bool exact_not_offered;		/* so does the leader */
 	bool reads_flaky;		/* target 0 sometimes does not answer */
 	void (*on_break)(struct cfs_client *c, uint64_t ino);	/* called after each, on the requester's thread; NULL: none */
 	void (*on_obj_write)(void);	/* called once, before an object is written; no lock is held */
@@ -580,21 +582,24 @@ static inline int fake_obj_read(uint32_t target, const struct cfs_obj_read_req *
 	struct fake_object *o = fake_find(&r->oid);
 	struct cfs_obj_read_rep rep;
 	unsigned char *out = call->rep;
-	uint32_t off = r->off / CFS_CRC_BLOCK * CFS_CRC_BLOCK, end, n = 0;
+	bool exact = call->body[0].iov_len > sizeof(*r);
+	uint32_t unit = exact ? 1 : CFS_CRC_BLOCK, off = r->off / unit * unit, end, n = 0;
 
 	fake.n_obj_read++;
+	if (exact && fake.whole_blocks_only)
+		return CFS_E_PROTO;
 	if (fake.target_down[target] || (fake.reads_flaky && target == 0 && fake_rand() % 2))
 		return -EIO;
 	if (!o || !o->on[target])
 		return CFS_E_NOOBJECT;
 	if (r->off + r->len > o->len)
 		return EINVAL;
-	end = (uint32_t)cfs_min(cfs_align_up((uint64_t)r->off + r->len, CFS_CRC_BLOCK), o->len);
+	end = (uint32_t)cfs_min(cfs_align_up((uint64_t)r->off + r->len, unit), o->len);
 	if (end - off > call->rep_payload_max)
 		FAKE_FATAL("no room for %u bytes", end - off);
 	memcpy(call->rep_payload, o->data + off, end - off);
-	for (uint32_t at = off; at < end; at += CFS_CRC_BLOCK) {
-		cfs_le32 crc = cfs_crc32c(0, o->data + at, cfs_min(CFS_CRC_BLOCK, end - at));
+	for (uint32_t at = off; at < end; at += CFS_CRC_BLOCK - at % CFS_CRC_BLOCK) {
+		cfs_le32 crc = cfs_crc32c(0, o->data + at, cfs_min(CFS_CRC_BLOCK - at % CFS_CRC_BLOCK, end - at));
 
 		memcpy(out + sizeof(rep) + n++ * 4, &crc, 4);
 	}
@@ -729,7 +734,7 @@ void cfs_client_changed(struct cfs_client *c, uint64_t ino)
 uint64_t cfs_client_features(struct cfs_client *c)
 {
 	(void)c;
-	return CFS_FEAT_THROUGH;
+	return CFS_FEAT_THROUGH | (fake.exact_not_offered ? 0 : CFS_FEAT_EXACT_READ);
 }
 
 bool cfs_client_broken_since(struct cfs_client *c, uint64_t ino, uint64_t break_gen)

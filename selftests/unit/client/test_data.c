@@ -419,10 +419,14 @@ static void test_objects(void **state)
 	assert_int_equal(fake.n_obj_read, 2);
 	cfs_data_stat(&fake.clients[0], &st);
 	assert_int_equal(st.cached_bytes, 0);		/* streaming leaves nothing here */
-	/* a small read leaves its block for its neighbours */
+	/* a small read stays cached */
 	must_read(d, buf + 8192, 4096, 8192);
-	must_read(d, buf + 20480, 4096, 20480);
+	must_read(d, buf + 8192, 4096, 8192);
 	assert_int_equal(fake.n_obj_read, 3);
+	/* the fourth in sequence fetches the rest of the block */
+	for (unsigned off = 12288; off < CFS_CRC_BLOCK; off += 4096)
+		must_read(d, buf + off, 4096, off);
+	assert_int_equal(fake.n_obj_read, 6);
 	cfs_data_put(d);
 	free(buf);
 }
@@ -481,6 +485,41 @@ static void test_records(void **state)
 	for (unsigned off = 0; off < 4 << 20; off += 1 << 17)
 		must_read(d, buf + off, 1 << 17, off);
 	assert_true(fake.n_obj_read - reads <= 4 * (4 << 20) / CFS_CRC_BLOCK);
+	cfs_data_put(d);
+	free(buf);
+}
+
+/* one uncached read costs so many requests and payload bytes */
+static void read_costs(struct cfs_data *d, const unsigned char *buf, uint64_t off, uint64_t len, unsigned requests,
+		       uint64_t bytes)
+{
+	struct cfs_data_stat before, after;
+
+	cfs_data_evict(d->g, 0, 0);
+	cfs_data_evict(d->g, 0, 0);
+	cfs_data_stat(&fake.clients[0], &before);
+	fake.n_obj_read = 0;
+	must_read(d, buf + off, len, off);
+	cfs_data_stat(&fake.clients[0], &after);
+	assert_int_equal(fake.n_obj_read, requests);
+	assert_int_equal(after.bytes_read_net - before.bytes_read_net, bytes);
+}
+
+/* Only the wanted bytes are fetched. Older servers send whole blocks, also behind a newer leader. */
+static void test_exact_range(void **state)
+{
+	unsigned char *buf;
+	struct cfs_data *d = big_file(1, &buf, 1 << 20);
+
+	(void)state;
+	read_costs(d, buf, 65000, 1000, 1, 1000);
+	read_costs(d, buf, 65000, 300000, 1, 300000);
+	fake.whole_blocks_only = true;
+	read_costs(d, buf, 65000, 1000, 2, 2 * CFS_CRC_BLOCK);
+	read_costs(d, buf, 65000, 300000, 2, 6 * CFS_CRC_BLOCK);
+	fake.exact_not_offered = true;
+	read_costs(d, buf, 65000, 1000, 1, 2 * CFS_CRC_BLOCK);
+	read_costs(d, buf, 65000, 300000, 1, 6 * CFS_CRC_BLOCK);
 	cfs_data_put(d);
 	free(buf);
 }
@@ -1648,6 +1687,7 @@ int main(void)
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 	const struct CMUnitTest tests[] = {
 		T(test_one_request_fsync), T(test_many_small), T(test_outgrow_inline), T(test_objects), T(test_scattered), T(test_records),
+		T(test_exact_range),
 		T(test_rot), T(test_target_down), T(test_written_over_meanwhile), T(test_given_up), T(test_hole), T(test_handover), T(test_drop_under_way), T(test_through_meets_recall),
 		T(test_recalled_while_blocked), T(test_recalled_at_end),
 		T(test_grant_and_break),
