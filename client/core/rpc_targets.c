@@ -8,38 +8,45 @@
 
 #include "base/hash.h"
 #include "base/log.h"
+#include "placement/map.h"
 
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
-#define MAP_TARGETS_MAX	4096u
-#define MAP_PGS_MAX	65536u
-#define MAP_REPLICAS_MAX 16u
 #define MAP_MS		10000u
 #define MAP_ASK_MS	2000u
 #define TARGET_PATIENCE_MS 3000u	/* for a target of several: another one may have the same bytes */
 #define AVOID_NS	(30 * CFS_NSEC_PER_SEC)
 
+/* the cluster map, and what this client knows about each of its targets */
 struct cfs_cmap {
-	uint64_t epoch;
-	uint32_t n_targets, n_pgs, replicas, n_up;
-	struct target {
-		uint32_t id, node;
-		bool up;
-		bool leaving;			/* in no group any more, but it may be the only one to have some copies */
+	struct cfs_map *placement;
+	struct route {
+		uint32_t node;
 		uint64_t avoid_until_ns;	/* atomic */
-	} *targets;
-	uint32_t *pgs;			/* n_pgs * replicas target ids */
+	} routes[];				/* in the order of placement->targets */
 };
 
 static void map_free(struct cfs_cmap *m)
 {
 	if (!m)
 		return;
-	free(m->targets);
-	free(m->pgs);
+	cfs_map_free(m->placement);
 	free(m);
+}
+
+/* NULL: the map is not known, or has no such target */
+static struct route *route_of(struct cfs_cmap *m, uint32_t target)
+{
+	const struct cfs_map_target *t = m ? cfs_map_target(m->placement, target) : NULL;
+
+	return t ? &m->routes[t - m->placement->targets] : NULL;
+}
+
+static bool is_avoided(const struct cfs_cmap *m, const struct cfs_map_target *t, uint64_t now_ns)
+{
+	return __atomic_load_n(&m->routes[t - m->placement->targets].avoid_until_ns, __ATOMIC_RELAXED) > now_ns;
 }
 
 void cfs_client_map_free(struct cfs_client *c)
@@ -53,68 +60,39 @@ uint64_t cfs_client_map_epoch(struct cfs_client *c)
 	uint64_t epoch;
 
 	pthread_rwlock_rdlock(&c->map_lock);
-	epoch = c->map ? c->map->epoch : 0;
+	epoch = c->map ? c->map->placement->epoch : 0;
 	pthread_rwlock_unlock(&c->map_lock);
 	return epoch;
 }
 
-static int decode_targets(struct cfs_client *c, struct cfs_cmap *m, struct cfs_cursor *cur)
-{
-	for (uint32_t i = 0; i < m->n_targets; i++) {
-		struct cfs_map_target t;
-		int node;
-
-		if (!cfs_take_struct(cur, &t))
-			return -EPROTO;
-		t.addr[sizeof(t.addr) - 1] = 0;
-		/* a node that has no address of its own answers where it led us */
-		node = t.addr[0] ? cfs_client_node(c, t.addr) : (int)__atomic_load_n(&c->leader, __ATOMIC_ACQUIRE);
-		if (node < 0)
-			return node;
-		m->targets[i] = (struct target){ .id = cfs_le32_to_cpu(t.id), .node = (uint32_t)node,
-						 .up = cfs_le32_to_cpu(t.state) & CFS_TARGET_UP,
-						 .leaving = cfs_le32_to_cpu(t.state) & CFS_TARGET_LEAVING };
-		m->n_up += m->targets[i].up;
-	}
-	return 0;
-}
-
 static int map_decode(struct cfs_client *c, const void *body, uint32_t len, struct cfs_cmap **ret_map)
 {
-	struct cfs_cmap *m = calloc(1, sizeof(*m));
-	struct cfs_cursor cur;
-	struct cfs_map_rep rep;
-	const void *pgs;
-	size_t n;
-	int rc;
+	struct cfs_map *placement;
+	struct cfs_cmap *m;
+	const char *why;
+	int rc = cfs_map_decode(body, len, &placement, &why);
 
-	if (!m)
+	if (rc == -EPROTO)
+		cfs_warn("the server sent a malformed cluster map: %s", why);
+	if (rc)
+		return rc;
+	m = calloc(1, sizeof(*m) + placement->n_targets * sizeof(m->routes[0]));
+	if (!m) {
+		cfs_map_free(placement);
 		return -ENOMEM;
-	cfs_cursor_init(&cur, body, len);
-	cfs_take_struct(&cur, &rep);
-	m->epoch = cfs_le64_to_cpu(rep.epoch);
-	m->n_targets = cfs_le32_to_cpu(rep.n_targets);
-	m->n_pgs = cfs_le32_to_cpu(rep.n_pgs);
-	m->replicas = cfs_le32_to_cpu(rep.replicas);
-	rc = -EPROTO;
-	if (m->n_targets > MAP_TARGETS_MAX || m->n_pgs > MAP_PGS_MAX || !m->replicas || m->replicas > MAP_REPLICAS_MAX)
-		goto out;
-	n = (size_t)m->n_pgs * m->replicas;
-	m->targets = calloc(m->n_targets + 1, sizeof(*m->targets));
-	m->pgs = calloc(n + 1, sizeof(*m->pgs));
-	rc = m->targets && m->pgs ? decode_targets(c, m, &cur) : -ENOMEM;
-	if (rc)
-		goto out;
-	pgs = cfs_take_array(&cur, n, sizeof(cfs_le32), "placement groups");
-	for (size_t i = 0; pgs && i < n; i++)
-		m->pgs[i] = cfs_get_le32((const uint8_t *)pgs + i * sizeof(cfs_le32));
-	rc = cfs_cursor_end(&cur);
-out:
-	if (rc)
-		map_free(m);
-	else
-		*ret_map = m;
-	return rc;
+	}
+	m->placement = placement;
+	for (uint32_t i = 0; i < placement->n_targets; i++) {
+		int node = cfs_client_node(c, placement->targets[i].addr);
+
+		if (node < 0) {
+			map_free(m);
+			return node;
+		}
+		m->routes[i].node = (uint32_t)node;
+	}
+	*ret_map = m;
+	return 0;
 }
 
 static int map_take(struct cfs_client *c, const void *body, uint32_t len)
@@ -125,7 +103,7 @@ static int map_take(struct cfs_client *c, const void *body, uint32_t len)
 	if (rc)
 		return rc;
 	pthread_rwlock_wrlock(&c->map_lock);
-	if (!c->map || c->map->epoch <= fresh->epoch) {
+	if (!c->map || c->map->placement->epoch <= fresh->placement->epoch) {
 		old = c->map;
 		c->map = fresh;
 	} else {
@@ -174,8 +152,8 @@ int cfs_client_map_ask(struct cfs_client *c, struct cfs_rpc_conn *conn)
 /* does it have targets? map_lock is held */
 static bool in_map(const struct cfs_client *c, uint32_t node)
 {
-	for (uint32_t i = 0; c->map && i < c->map->n_targets; i++)
-		if (c->map->targets[i].node == node)
+	for (uint32_t i = 0; c->map && i < c->map->placement->n_targets; i++)
+		if (c->map->routes[i].node == node)
 			return true;
 	return false;
 }
@@ -198,15 +176,14 @@ void cfs_client_next_leader(struct cfs_client *c, uint32_t failed)
 /* the node of a target; -ENODEV. ret_patience_ms: how long to insist, 0: as the mount's options say */
 static int target_node(struct cfs_client *c, uint32_t target, uint32_t *ret_patience_ms)
 {
-	int node = -ENODEV;
+	const struct route *route;
+	int node;
 
 	pthread_rwlock_rdlock(&c->map_lock);
-	if (c->map) {
-		for (uint32_t i = 0; i < c->map->n_targets && node < 0; i++)
-			if (c->map->targets[i].id == target)
-				node = (int)c->map->targets[i].node;
-		*ret_patience_ms = c->map->n_targets > 1 ? TARGET_PATIENCE_MS : 0;
-	}
+	route = route_of(c->map, target);
+	node = route ? (int)route->node : -ENODEV;
+	if (c->map)
+		*ret_patience_ms = c->map->placement->n_targets > 1 ? TARGET_PATIENCE_MS : 0;
 	pthread_rwlock_unlock(&c->map_lock);
 	return node;
 }
@@ -216,19 +193,17 @@ enum pg_state { PG_DOWN, PG_AVOIDED, PG_GOOD };
 
 static enum pg_state pg_state(const struct cfs_cmap *m, uint32_t pg, uint64_t now_ns)
 {
+	const struct cfs_map *map = m->placement;
 	enum pg_state state = PG_GOOD;
 
-	for (uint32_t r = 0; r < m->replicas; r++)
-		for (uint32_t i = 0; i < m->n_targets; i++) {
-			const struct target *t = &m->targets[i];
+	for (uint32_t r = 0; r < map->replicas; r++) {
+		const struct cfs_map_target *t = cfs_map_target(map, map->pgs[pg * map->replicas + r]);
 
-			if (t->id != m->pgs[(size_t)pg * m->replicas + r])
-				continue;
-			if (!t->up)
-				return PG_DOWN;
-			if (__atomic_load_n(&t->avoid_until_ns, __ATOMIC_RELAXED) > now_ns)
-				state = PG_AVOIDED;
-		}
+		if (!cfs_map_is_up(t))
+			return PG_DOWN;
+		if (is_avoided(m, t, now_ns))
+			state = PG_AVOIDED;
+	}
 	return state;
 }
 
@@ -239,8 +214,8 @@ static uint32_t choose_pg(const struct cfs_cmap *m, uint32_t first)
 	enum pg_state best = PG_DOWN;
 	uint32_t ret = first;
 
-	for (uint32_t i = 0; i < m->n_pgs && best != PG_GOOD; i++) {
-		uint32_t pg = (first + i) % m->n_pgs;
+	for (uint32_t i = 0; i < m->placement->n_pgs && best != PG_GOOD; i++) {
+		uint32_t pg = (first + i) % m->placement->n_pgs;
 		enum pg_state state = pg_state(m, pg, now_ns);
 
 		if (state > best) {
@@ -254,13 +229,12 @@ static uint32_t choose_pg(const struct cfs_cmap *m, uint32_t first)
 bool cfs_client_target_good(struct cfs_client *c, uint32_t target)
 {
 	uint64_t now_ns = cfs_boot_ns();
-	bool good = false;
+	const struct cfs_map_target *t;
+	bool good;
 
 	pthread_rwlock_rdlock(&c->map_lock);
-	for (uint32_t i = 0; c->map && i < c->map->n_targets; i++)
-		if (c->map->targets[i].id == target)
-			good = c->map->targets[i].up && !c->map->targets[i].leaving &&
-			       __atomic_load_n(&c->map->targets[i].avoid_until_ns, __ATOMIC_RELAXED) <= now_ns;
+	t = c->map ? cfs_map_target(c->map->placement, target) : NULL;
+	good = t && cfs_map_is_up(t) && !cfs_map_is_leaving(t) && !is_avoided(c->map, t, now_ns);
 	pthread_rwlock_unlock(&c->map_lock);
 	return good;
 }
@@ -268,11 +242,12 @@ bool cfs_client_target_good(struct cfs_client *c, uint32_t target)
 void cfs_client_avoid_target(struct cfs_client *c, uint32_t target)
 {
 	uint64_t until_ns = cfs_boot_ns() + AVOID_NS;
+	struct route *route;
 
 	pthread_rwlock_rdlock(&c->map_lock);
-	for (uint32_t i = 0; c->map && i < c->map->n_targets; i++)
-		if (c->map->targets[i].id == target)
-			__atomic_store_n(&c->map->targets[i].avoid_until_ns, until_ns, __ATOMIC_RELAXED);
+	route = route_of(c->map, target);
+	if (route)
+		__atomic_store_n(&route->avoid_until_ns, until_ns, __ATOMIC_RELAXED);
 	pthread_rwlock_unlock(&c->map_lock);
 }
 
@@ -284,32 +259,32 @@ struct cfs_oid cfs_client_new_oid(struct cfs_client *c)
 
 	CFS_ASSERT(seq < 1ull << CFS_OID_PG_SHIFT);
 	pthread_rwlock_rdlock(&c->map_lock);
-	if (c->map && c->map->n_pgs)
-		pg = choose_pg(c->map, (uint32_t)(cfs_hash_u64(seq ^ cfs_hash_u64(session)) % c->map->n_pgs));
+	if (c->map)
+		pg = choose_pg(c->map, (uint32_t)(cfs_hash_u64(seq ^ cfs_hash_u64(session)) % c->map->placement->n_pgs));
 	pthread_rwlock_unlock(&c->map_lock);
 	return (struct cfs_oid){ .owner = cfs_cpu_to_le64(session),
 				 .seq = cfs_cpu_to_le64(seq | (uint64_t)pg << CFS_OID_PG_SHIFT) };
 }
 
-static unsigned pg_targets(struct cfs_client *c, uint32_t pg, uint32_t *targets, unsigned max)
+static unsigned pg_targets(struct cfs_client *c, const struct cfs_oid *oid, uint32_t *targets, unsigned max)
 {
+	const uint32_t *group;
 	unsigned n = 0;
 
 	pthread_rwlock_rdlock(&c->map_lock);
-	if (c->map && pg < c->map->n_pgs)
-		for (n = 0; n < c->map->replicas && n < max; n++)
-			targets[n] = c->map->pgs[(size_t)pg * c->map->replicas + n];
+	group = c->map ? cfs_map_pg(c->map->placement, oid) : NULL;
+	for (; group && n < c->map->placement->replicas && n < max; n++)
+		targets[n] = group[n];
 	pthread_rwlock_unlock(&c->map_lock);
 	return n;
 }
 
 unsigned cfs_client_pg_targets(struct cfs_client *c, const struct cfs_oid *oid, uint32_t *targets, unsigned max)
 {
-	uint32_t pg = (uint32_t)(cfs_le64_to_cpu(oid->seq) >> CFS_OID_PG_SHIFT);
-	unsigned n = pg_targets(c, pg, targets, max);
+	unsigned n = pg_targets(c, oid, targets, max);
 
 	if (!n && !cfs_client_map_refresh(c))
-		n = pg_targets(c, pg, targets, max);
+		n = pg_targets(c, oid, targets, max);
 	return n;
 }
 
@@ -318,9 +293,12 @@ unsigned cfs_client_copies(struct cfs_client *c, const struct cfs_oid *oid, uint
 	unsigned n = cfs_client_pg_targets(c, oid, targets, max);
 
 	pthread_rwlock_rdlock(&c->map_lock);
-	for (uint32_t i = 0; c->map && i < c->map->n_targets && n < max; i++)
-		if (c->map->targets[i].leaving && c->map->targets[i].up)
-			targets[n++] = c->map->targets[i].id;
+	for (uint32_t i = 0; c->map && i < c->map->placement->n_targets && n < max; i++) {
+		const struct cfs_map_target *t = &c->map->placement->targets[i];
+
+		if (cfs_map_is_leaving(t) && cfs_map_is_up(t))
+			targets[n++] = cfs_le32_to_cpu(t->id);
+	}
 	pthread_rwlock_unlock(&c->map_lock);
 	return n;
 }
@@ -420,7 +398,7 @@ static void launch(struct cfs_flight *f, unsigned i)
 	hdr.tag = cfs_cpu_to_le64(f->tag[i]);
 	hdr.session = cfs_cpu_to_le64(session);
 	pthread_rwlock_rdlock(&c->map_lock);
-	hdr.map_epoch = cfs_cpu_to_le64(c->map ? c->map->epoch : 0);
+	hdr.map_epoch = cfs_cpu_to_le64(c->map ? c->map->placement->epoch : 0);
 	pthread_rwlock_unlock(&c->map_lock);
 	rc = cfs_rpc_send(nc->conn, &hdr, call->body, call->n_body, call->payload, call->payload_len, f->deadline);
 	f->nc[i] = nc;

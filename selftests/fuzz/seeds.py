@@ -53,6 +53,13 @@ def fuzz_disk():
                                  for at, data in lines for half in range(0, len(data), 16) if len(data) == 32)
 
 
+def fuzz_map():
+    """the golden map, and a valid one of two targets and two groups"""
+    yield wire("map-rep")
+    targets = b"".join(struct.pack("<II56s", i, 1, b"host%d:9510" % i) for i in (1, 2))
+    yield struct.pack("<QIIII", 1, 2, 2, 2, 1) + targets + struct.pack("<4I", 1, 2, 2, 1)
+
+
 def raft_wire():
     """the golden vector of a vote stands in its unit test, as C: numbers and characters"""
     test = (GOLDEN.parent / "unit/server/cluster/test_raft_wire.c").read_text()

@@ -18,7 +18,7 @@
 #include "fsck_node.h"
 
 #include "server/cluster/config.h"
-#include "server/cluster/map.h"
+#include "placement/map.h"
 #include "server/meta/meta.h"
 #include "server/store/store.h"
 

@@ -6,6 +6,7 @@
  */
 #include "client/mount/assemble.h"
 #include "net/net.h"
+#include "placement/map.h"
 #include "ring/loop.h"
 #include "rpc/codec.h"
 
@@ -32,21 +33,21 @@ static pthread_t thread;
 
 static void map(const struct node *n, void *body, uint32_t *ret_len)
 {
-	struct {
-		struct cfs_map_rep rep;
-		struct cfs_map_target target;
-	} m = {
-		{ .epoch = cfs_cpu_to_le64(1), .replicas = cfs_cpu_to_le32(1) },
-		{ .id = cfs_cpu_to_le32(1), .state = cfs_cpu_to_le32(CFS_TARGET_UP) },
+	bool tells = __atomic_load_n(&n->tells, __ATOMIC_SEQ_CST);
+	struct cfs_map_target target = { .state = cfs_cpu_to_le32(CFS_TARGET_UP) };
+	const struct cfs_map m = {
+		.epoch = tells ? 2 : 1,
+		.n_targets = 1,
+		.n_pgs = 1,
+		.replicas = 1,
+		.shards = 1,
+		.targets = &target,
+		.pgs = (uint32_t[]){ 0 },
 	};
 
-	if (__atomic_load_n(&n->tells, __ATOMIC_SEQ_CST)) {
-		m.rep.epoch = cfs_cpu_to_le64(2);
-		m.rep.n_targets = cfs_cpu_to_le32(1);
-		snprintf(m.target.addr, sizeof(m.target.addr), "%s", addr[1]);
-	}
-	*ret_len = m.rep.n_targets ? sizeof(m) : sizeof(m.rep);
-	memcpy(body, &m, *ret_len);
+	snprintf(target.addr, sizeof(target.addr), "%s", addr[tells]);
+	cfs_map_encode(&m, body);
+	*ret_len = (uint32_t)cfs_map_size(&m);
 }
 
 static uint32_t answer(struct node *n, uint16_t opcode, void *body, uint32_t *ret_len)
