@@ -168,13 +168,10 @@ fail:
 	return rc;
 }
 
-void cfs_accel_destroy(struct cfs_client *c)
+void cfs_accel_destroy(struct cfs_accel *a)
 {
-	struct cfs_accel *a = c->accel;
-
 	if (!a)
 		return;
-	c->accel = NULL;
 	bpf_link__destroy(a->link);
 	fuse_answer_bpf__destroy(a->skel);
 	cfs_accel_maps_destroy(a->maps);
@@ -371,9 +368,9 @@ int cfs_accel_fill(struct cfs_client *c)
 	return -EOPNOTSUPP;
 }
 
-void cfs_accel_destroy(struct cfs_client *c)
+void cfs_accel_destroy(struct cfs_accel *a)
 {
-	(void)c;
+	(void)a;
 }
 
 static int tier_probe(const struct cfs_tier_env *env, char *why, size_t len)

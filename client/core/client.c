@@ -3,13 +3,66 @@
 #include "client/core/client.h"
 #include "client/core/persist.h"
 
+#include "base/cond.h"
 #include "base/hash.h"
 #include "base/log.h"
 
 #include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <time.h>
+
+int cfs_client_new(const struct cfs_client_opts *o, struct cfs_bpf_gate *gate, struct cfs_client **ret_c)
+{
+	struct cfs_client *c = calloc(1, sizeof(*c));
+
+	if (!c)
+		return -ENOMEM;
+	if (cfs_threads_init(c)) {
+		free(c);
+		return -EAGAIN;
+	}
+	c->o = *o;
+	snprintf(c->name, sizeof(c->name), "%s", o->name ? o->name : "client");
+	pthread_mutex_init(&c->nodes_lock, NULL);
+	pthread_mutex_init(&c->lock, NULL);
+	pthread_mutex_init(&c->breaks_lock, NULL);
+	pthread_mutex_init(&c->places_lock, NULL);
+	pthread_cond_init(&c->places_left, NULL);
+	pthread_rwlock_init(&c->map_lock, NULL);
+	cfs_cond_init(&c->cond);
+	cfs_slots_init(&c->slots);
+	c->oid_seq = &c->oid_seq_own;
+	for (unsigned i = 0; i < o->n_servers; i++)
+		cfs_client_node(c, o->servers[i]);
+	c->n_servers = c->n_nodes;
+	CFS_ASSERT(c->n_servers > 0);
+	c->lease_ms = 10000;
+	c->gate = gate;
+	c->gate_fd = -1;
+	if (cfs_dcache_create(o->cache_entries, &c->breaks, &c->dcache)) {
+		cfs_client_free(c);
+		return -ENOMEM;
+	}
+	cfs_dcache_gate(c->dcache, gate);
+	*ret_c = c;
+	return 0;
+}
+
+void cfs_client_free(struct cfs_client *c)
+{
+	cfs_thread_drop(c);
+	CFS_ASSERT(cfs_list_empty(&c->threads));
+	cfs_dcache_destroy(c->dcache);
+	cfs_client_map_free(c);
+	cfs_slots_destroy(&c->slots);
+	pthread_key_delete(c->thread_key);
+	pthread_cond_destroy(&c->cond);
+	pthread_cond_destroy(&c->places_left);
+	pthread_rwlock_destroy(&c->map_lock);
+	free(c);
+}
 
 /* ---- notes ------------------------------------------------------------------------------------ */
 uint64_t cfs_client_note(struct cfs_client *c, uint32_t flags, uint64_t dir, uint64_t ino, const char *name, size_t len)

@@ -5,7 +5,7 @@
  *
  * Who runs: FUSE workers (transport/), one session thread that owns the callback connection (session.c), a pool of job
  * threads that handle breaks and whatever else may block (jobs.c), notifier threads (fuse/notify.c), one lock-wait
- * thread (fuse/locks.c), one that waits for the machine to wake up (fuse/suspend.c), one control thread (mount/control.c), and the
+ * thread (fs/locks.c), one that waits for the machine to wake up (fuse/suspend.c), one control thread (mount/control.c), and the
  * threads of the data path. Locks are leaves unless said otherwise: none is held while another of these is taken, or
  * across a request.
  */
@@ -33,7 +33,6 @@
 #define CFS_PING_DIV		4u		/* heartbeats in one lease time */
 #define CFS_FUSE_OPS_MAX	64u		/* opcodes counted */
 #define CFS_RPC_OPS_MAX		128u
-#define CFS_KERNEL_PAGES	16384u	/* words of 64 inodes */
 #define CFS_HINTS		4096u	/* names whose last known inode is remembered, right or wrong */
 #define CFS_BUSY_DIRS		1024u		/* counters of inodes that are losing a name, by hash */
 #define CFS_INTERRUPTS		1024u	/* noted, each until one comes for a request so much later */
@@ -44,17 +43,11 @@ struct cfs_observe;
 struct cfs_opstat;
 struct cfs_metrics;
 struct cfs_chan;
-struct cfs_fh;
-struct cfs_notify;
-struct cfs_locks;
-struct cfs_locallocks;
 struct cfs_offered;
-struct cfs_orphans;
 struct cfs_persist;
 struct cfs_prefetch;
 struct cfs_session;
 struct cfs_standin;
-struct cfs_suspend;
 struct cfs_takeover;
 struct cfs_trace;
 struct cfs_transport;
@@ -113,19 +106,8 @@ struct cfs_gates_stats {
 	uint64_t gate_files, gate_no_room, gate_failed;
 };
 
-/* fuse_pin.c */
-#define CFS_PINS_MAX 64u
 struct cfs_fhtab;
 struct cfs_gates;
-struct cfs_stale_opener {
-	uint32_t pid;
-	uint64_t since_ns;		/* 0: free */
-};
-struct cfs_pin {
-	uint32_t pid;
-	uint64_t since_ns;
-	struct cfs_fh *fh;		/* NULL: free */
-};
 
 struct cfs_client {
 	struct cfs_client_opts o;
@@ -176,7 +158,6 @@ struct cfs_client {
 	int gate_fd;			/* of the map that it is, or -1 */
 	struct cfs_accel *accel;	/* atomic; NULL: the BPF maps are not filled */
 	struct cfs_prefetch *prefetch;	/* atomic; NULL: directories are not fetched whole */
-	uint64_t kernel_pages[CFS_KERNEL_PAGES]; /* atomic bits, by hash of inode: it was given pages, ever */
 	struct {
 		uint64_t key, ino;
 	} hints[CFS_HINTS];		/* each word atomic; a pair that does not fit is harmless */
@@ -184,15 +165,8 @@ struct cfs_client {
 
 	struct cfs_session *sess;
 	struct cfs_jobs *jobs;
-	struct cfs_notify *notify;
-	struct cfs_suspend *suspend;
-	struct cfs_locks *locks;
-	struct cfs_locallocks *locallocks;
-	pthread_mutex_t owed_lock;
-	struct cfs_list owed;		/* fuse_lock_ask.c: LOCKs that were given up, and have no outcome yet */
-	struct cfs_orphans *orphans;
-	struct cfs_inodes *inodes;
-	struct cfs_write_order *write_order;
+	struct cfs_fs *fs;		/* fs/parts.h */
+	struct cfs_kernel *kernel;	/* fuse/kernel.h; NULL in the library */
 	struct fuse_session *se;	/* NULL without a mount (tests) */
 	struct cfs_transport *transport;
 	struct cfs_standin *standin;	/* as long as threads serve requests */
@@ -212,30 +186,15 @@ struct cfs_client {
 	struct cfs_gates_stats gate_stats;
 	struct cfs_gates *gates;	/* atomic; NULL: no module, or the tier is off */
 	struct cfs_rings *rings;	/* the uring tier, NULL when it is not on */
-	pthread_mutex_t pins_lock;
-	bool any_stale;			/* atomic */
-	struct cfs_stale_opener stale[CFS_PINS_MAX];
-	struct cfs_pin pins[CFS_PINS_MAX];
-	pthread_mutex_t fhs_lock;
-	struct cfs_list fhs;		/* every open file and directory */
 	struct cfs_fhtab *fhtab;	/* those that the kernel has */
-	uint32_t breaks_pending;	/* atomic */
 	uint32_t making;		/* atomic: creations under way */
 	bool data_started;		/* atomic; read by cfs_has_data() */
 	uint32_t device;		/* atomic: of the mount, as major << 20 | minor; 0: not known yet */
 	bool has_syncfs;		/* the kernel sends SYNCFS and DESTROY (mount/fuseblk.h); set before workers start */
 	char syncfs_why[96];		/* why not */
-	uint32_t syncfs_seen;		/* atomic: the last loss that syncfs(2) reported */
-	bool drain_stalled;		/* atomic: cfs_fuse_final_drain() has given up */
-	bool setxattr_ext;		/* the kernel sends setxattr_flags */
-	uint64_t init_flags;		/* FUSE_* that libfuse does not know, and that INIT is answered with */
 	bool end_done;			/* atomic: the end is over */
-	bool fuse_agreed;		/* INIT was taken and its answer is on its way: of the thread that serves it */
 	bool fuse_ready;		/* INIT was answered; under lock */
 
-	pthread_mutex_t statfs_lock;
-	struct cfs_statfs_rep statfs;
-	uint64_t statfs_ns;		/* 0: never asked */
 	struct cfs_client_counters n;
 };
 
@@ -246,6 +205,9 @@ static inline bool cfs_has_data(const struct cfs_client *c)
 }
 
 /* client.c */
+/* the state that needs no other module; gate is borrowed. 0 or -errno */
+int cfs_client_new(const struct cfs_client_opts *o, struct cfs_bpf_gate *gate, struct cfs_client **ret_c);
+void cfs_client_free(struct cfs_client *c);
 /* index of the node with this address, added if new; -ENOSPC */
 int cfs_client_node(struct cfs_client *c, const char *addr);
 /* the credentials as they are in their directory now, so that renewed ones need no new mount; NULL: none */

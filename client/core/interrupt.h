@@ -17,7 +17,7 @@ struct cfs_thread;
 
 /*
  * An INTERRUPT was read, about the request with this number: a thread serves it, or it waits for a
- * thread, or is still being read. Those that wait for locks are others' business (fuse/locks.h).
+ * thread, or is still being read. Those that wait for locks are others' business (fs/locks.h).
  */
 void cfs_interrupt(struct cfs_client *c, uint64_t unique);
 /* did one come, lately? For who has a request that no thread serves */

@@ -76,9 +76,10 @@ bool cfs_call_steadily(struct cfs_client *c, void (*fn)(void *arg), void *arg)
 		return t->forsaken;
 	}
 	t->req = NULL;
-	memcpy(&t->head, t->in, sizeof(t->head));
+	if (t->in)	/* a caller of the library has no stand-in */
+		memcpy(&t->head, t->in, sizeof(t->head));
 	__atomic_store_n(&t->heard_ns, cfs_boot_ns(), __ATOMIC_RELAXED);
-	may = can_fail(&t->head);
+	may = t->in && can_fail(&t->head);
 	if (may)
 		__atomic_store_n(&t->standin, CFS_STANDIN_MAY, __ATOMIC_SEQ_CST);
 	fn(arg);

@@ -63,7 +63,7 @@ struct cfs_thread {
 	uint32_t standin;		/* atomic: may somebody else answer the request? */
 	bool forsaken;			/* somebody else has */
 	struct fuse_in_header head;	/* of the request, while its bytes may be gone */
-	unsigned n_fhs;			/* cfs_op_file() */
+	unsigned n_fhs;			/* cfs_op_use() */
 	struct cfs_fh *fhs[2];
 	void *ring_buf;			/* the same in the entry of a ring that is being served, or NULL */
 	struct cfs_node_conn nodes[CFS_NODES_MAX];

@@ -4,8 +4,8 @@
 
 #include "client/core/persist.h"
 #include "client/data/data_append.h"
+#include "client/fuse/adapter.h"
 #include "client/fuse/caller.h"
-#include "client/fuse/fuse_ops_i.h"
 #include "client/fuse/write_call.h"
 
 #include <stdlib.h>
@@ -25,10 +25,10 @@ static struct view view_of(struct cfs_inode *inode)
 
 	v.exclusive = cfs_data_exclusive_size(inode->data, &v.size);
 	pthread_mutex_lock(&inode->lock);
-	v.in_step = v.exclusive && v.size == inode->append.local_size;
+	v.in_step = v.exclusive && v.size == cfs_fuse_inode(inode)->append.local_size;
 	if (!v.in_step)
-		inode->append.size_confirmed = false;
-	v.state = inode->append;
+		cfs_fuse_inode(inode)->append.size_confirmed = false;
+	v.state = cfs_fuse_inode(inode)->append;
 	pthread_mutex_unlock(&inode->lock);
 	return v;
 }
@@ -43,8 +43,9 @@ static bool may_continue(const struct cfs_write *w)
 	const uint64_t page = (uint64_t)getpagesize();
 
 	if (w->direct)
-		return w->size >= CFS_IO_MAX / page;
-	return (w->off + w->size) % page == 0 && (w->off % page || w->size == CFS_IO_MAX);
+		return w->io.size >= CFS_IO_MAX / page;
+	return (w->io.off + w->io.size) % page == 0 &&
+	       (w->io.off % page || w->io.size == CFS_IO_MAX);
 }
 
 /* Whether the previous daemon stored this append and died before it replied. */
@@ -56,27 +57,30 @@ static bool already_appended(const struct cfs_op *op, const struct cfs_write *w)
 	bool same;
 
 	if (cfs_likely(!(in->unique & CFS_UNIQUE_RESENT)) || !op->c->takeover ||
-	    w->size > CFS_IO_MAX || !cfs_persist_append_find(op->c->persist, w->turn.unique, &off))
+	    w->io.size > CFS_IO_MAX ||
+	    !cfs_persist_append_find(op->c->persist, w->turn.unique, &off))
 		return false;
-	stored = malloc(w->size);
-	same = stored && cfs_data_read(w->inode->data, stored, w->size, off) == (int64_t)w->size &&
-	       !memcmp(stored, w->buf, w->size);
+	stored = malloc(w->io.size);
+	same = stored &&
+	       cfs_data_read(w->inode->data, stored, w->io.size, off) == (int64_t)w->io.size &&
+	       !memcmp(stored, w->io.buf, w->io.size);
 	free(stored);
 	return same;
 }
 
 static int64_t store(struct cfs_write *w, unsigned how)
 {
-	const int64_t n = cfs_data_write(w->inode->data, w->buf, w->size, w->off, w->how | how);
-	struct cfs_append_state *state = &w->inode->append;
+	const int64_t n =
+		cfs_data_write(w->inode->data, w->io.buf, w->io.size, w->io.off, w->io.how | how);
+	struct cfs_append_state *state = &cfs_fuse_inode(w->inode)->append;
 
 	if (n != -EAGAIN)
-		w->how |= how;
+		w->io.how |= how;
 	if (n <= 0)
 		return n;
 	pthread_mutex_lock(&w->inode->lock);
-	if ((how & CFS_DATA_APPEND) || w->off + (uint64_t)n > state->local_size)
-		state->local_size = w->off + (uint64_t)n;
+	if ((how & CFS_DATA_APPEND) || w->io.off + (uint64_t)n > state->local_size)
+		state->local_size = w->io.off + (uint64_t)n;
 	if (how & CFS_DATA_AT_END)
 		state->size_confirmed = true;
 	pthread_mutex_unlock(&w->inode->lock);
@@ -86,7 +90,7 @@ static int64_t store(struct cfs_write *w, unsigned how)
 /* Appends at the kernel's offset if that is the end, so that its cached pages stay valid. */
 static int64_t append_in_place(struct cfs_write *w, const struct view *v, unsigned how)
 {
-	return v->exclusive && w->off == v->size ?
+	return v->exclusive && w->io.off == v->size ?
 		       store(w, how | CFS_DATA_APPEND | CFS_DATA_AT_END) :
 		       -EAGAIN;
 }
@@ -96,7 +100,8 @@ static int64_t write_unexamined(const struct cfs_op *op, struct cfs_write *w)
 {
 	struct view v = view_of(w->inode);
 
-	if (w->direct && v.in_step && w->off > v.size) { /* it may have overtaken its predecessor */
+	if (w->direct && v.in_step &&
+	    w->io.off > v.size) { /* it may have overtaken its predecessor */
 		const int rc = cfs_write_order_wait(op->c, &w->turn);
 
 		if (rc)
@@ -105,7 +110,7 @@ static int64_t write_unexamined(const struct cfs_op *op, struct cfs_write *w)
 	}
 	if (!v.in_step || v.state.examine)
 		return -EAGAIN;
-	if (w->off != v.size)
+	if (w->io.off != v.size)
 		return w->o_append ? -EAGAIN : store(w, 0);
 	if (!v.state.sampled && may_continue(w))
 		return -EAGAIN;
@@ -118,11 +123,12 @@ static int64_t write_unexamined(const struct cfs_op *op, struct cfs_write *w)
 static bool examine_call(const struct cfs_op *op, const struct cfs_write *w,
 			 struct cfs_write_call *ret_call)
 {
-	const uint32_t tid = (uint32_t)fuse_req_ctx(op->req)->pid;
-	struct cfs_append_state *state = &w->inode->append;
+	const uint32_t tid = op->tid;
+	struct cfs_append_state *state = &cfs_fuse_inode(w->inode)->append;
 	const struct view v = view_of(w->inode);
 	/* A write that extends the file always blocks its caller (fuse_direct_IO()). */
-	const bool sleeps = !w->direct || tid != v.state.async_tid || w->off == v.state.local_size;
+	const bool sleeps =
+		!w->direct || tid != v.state.async_tid || w->io.off == v.state.local_size;
 	const bool known =
 		cfs_write_call_get(tid, sleeps ? CFS_CALLER_SLEEP_MS : 0, w->o_append, ret_call);
 
@@ -134,7 +140,7 @@ static bool examine_call(const struct cfs_op *op, const struct cfs_write *w,
 		state->async_tid = 0;
 	if (known && (ret_call->append != w->o_append ||
 		      (ret_call->append &&
-		       (ret_call->total_bytes > w->size || (v.exclusive && !v.in_step)))))
+		       (ret_call->total_bytes > w->io.size || (v.exclusive && !v.in_step)))))
 		state->examine = true;
 	pthread_mutex_unlock(&w->inode->lock);
 	return known;
@@ -147,7 +153,7 @@ static int64_t write_for_unknown_call(const struct cfs_op *op, struct cfs_write 
 	int64_t n;
 
 	/* An append cannot lie below the kernel's size, so that write has RWF_NOAPPEND. */
-	if (!w->o_append || (v.state.size_confirmed && w->off < v.size))
+	if (!w->o_append || (v.state.size_confirmed && w->io.off < v.size))
 		return store(w, 0);
 	n = v.in_step ? append_in_place(w, &v, 0) : -EAGAIN;
 	if (n != -EAGAIN)
@@ -161,28 +167,29 @@ static int64_t append_for_call(const struct cfs_op *op, struct cfs_write *w,
 			       const struct cfs_write_call *call)
 {
 	/* O_DIRECT on a cached file sends even a synchronous call's requests together. */
-	const bool parallel = w->direct && !(w->how & CFS_DATA_DIRECT);
+	const bool parallel = w->direct && !(w->io.how & CFS_DATA_DIRECT);
 	int64_t n = parallel ? cfs_write_order_wait(op->c, &w->turn) : 0;
-	struct cfs_append_state *state = &w->inode->append;
+	struct cfs_append_state *state = &cfs_fuse_inode(w->inode)->append;
 	const struct view v = view_of(w->inode);
-	const bool continues = v.state.split.tid == call->tid && v.state.split.next_off == w->off;
-	const uint64_t done_bytes = (continues ? v.state.split.done_bytes : 0) + w->size;
+	const bool continues =
+		v.state.split.tid == call->tid && v.state.split.next_off == w->io.off;
+	const uint64_t done_bytes = (continues ? v.state.split.done_bytes : 0) + w->io.size;
 	const bool more = done_bytes < call->total_bytes &&
-			  (w->direct ? w->size != call->last_bytes :
-				       (w->off + w->size) % (uint64_t)getpagesize() == 0);
+			  (w->direct ? w->io.size != call->last_bytes :
+				       (w->io.off + w->io.size) % (uint64_t)getpagesize() == 0);
 
 	if (n)
 		return n;
 	/* The request may belong to asynchronous I/O that the thread submitted before this call. */
 	if (w->direct && !w->o_append && !continues &&
-	    !cfs_write_call_starts_with(call, w->inode->ino, w->buf, w->size))
+	    !cfs_write_call_starts_with(call, w->inode->ino, w->io.buf, w->io.size))
 		return store(w, 0);
 	n = append_in_place(w, &v, more ? CFS_DATA_MORE : 0);
 	if (n == -EAGAIN)
 		n = store(w, CFS_DATA_APPEND | (more ? CFS_DATA_MORE : 0));
 	pthread_mutex_lock(&w->inode->lock);
-	state->split.tid = more && n == (int64_t)w->size ? call->tid : 0;
-	state->split.next_off = w->off + w->size;
+	state->split.tid = more && n == (int64_t)w->io.size ? call->tid : 0;
+	state->split.next_off = w->io.off + w->io.size;
 	state->split.done_bytes = done_bytes;
 	pthread_mutex_unlock(&w->inode->lock);
 	return n;
@@ -194,8 +201,8 @@ int64_t cfs_append_write(struct cfs_op *op, struct cfs_write *w)
 	int64_t n;
 
 	if (already_appended(op, w)) {
-		w->how |= CFS_DATA_APPEND;
-		return (int64_t)w->size;
+		w->io.how |= CFS_DATA_APPEND;
+		return (int64_t)w->io.size;
 	}
 	n = write_unexamined(op, w);
 	if (n != -EAGAIN)
@@ -220,8 +227,8 @@ void cfs_append_truncated(struct cfs_client *c, uint64_t ino, uint64_t size)
 	if (!inode)
 		return;
 	pthread_mutex_lock(&inode->lock);
-	inode->append.local_size = size;
-	inode->append.size_confirmed = false;
+	cfs_fuse_inode(inode)->append.local_size = size;
+	cfs_fuse_inode(inode)->append.size_confirmed = false;
 	pthread_mutex_unlock(&inode->lock);
 	cfs_inode_put(c, inode);
 }
@@ -229,7 +236,8 @@ void cfs_append_truncated(struct cfs_client *c, uint64_t ino, uint64_t size)
 void cfs_append_extended(struct cfs_inode *inode, uint64_t size)
 {
 	pthread_mutex_lock(&inode->lock);
-	inode->append.local_size = cfs_max(inode->append.local_size, size);
-	inode->append.size_confirmed = false;
+	cfs_fuse_inode(inode)->append.local_size =
+		cfs_max(cfs_fuse_inode(inode)->append.local_size, size);
+	cfs_fuse_inode(inode)->append.size_confirmed = false;
 	pthread_mutex_unlock(&inode->lock);
 }

@@ -10,14 +10,12 @@
 #ifndef CFS_CLIENT_APPEND_H
 #define CFS_CLIENT_APPEND_H
 
+#include "client/fs/fs.h"
 #include "client/fuse/write_order.h"
 
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
-
-struct cfs_inode;
-struct cfs_op;
 
 /* Part of an open inode, under its lock. Starts as zeros. */
 struct cfs_append_state {
@@ -34,11 +32,8 @@ struct cfs_append_state {
 
 /* A WRITE request that is no write-back of a mapped page. */
 struct cfs_write {
+	struct cfs_io io; /* @how gains CFS_DATA_APPEND if the bytes went to the end */
 	struct cfs_inode *inode;
-	const char *buf;
-	size_t size;
-	uint64_t off;
-	unsigned how; /* CFS_DATA_*; gains CFS_DATA_APPEND if the bytes went to the end */
 	bool o_append;
 	bool direct; /* direct I/O, which may be asynchronous: @turn has entered the write order */
 	struct cfs_write_turn turn;

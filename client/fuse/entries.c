@@ -102,9 +102,8 @@ uint64_t cfs_entries_shorten(struct cfs_client *c, uint64_t given_ns)
 			       (CFS_SHORT_ENTRY_MS + ROUNDING_MS) * CFS_NSEC_PER_MSEC);
 }
 
-void cfs_entry_looked_up(struct cfs_client *c, uint32_t tid, struct fuse_entry_param *e)
+void cfs_entry_looked_up(struct cfs_client *c, uint32_t tid, const struct fuse_entry_param *e)
 {
-	cfs_entry_limit(c, e);
 	if (e->ino && e->entry_timeout > 0)
 		cfs_replies_add(cfs_notify_entries(c)->replies, tid, e->ino);
 }

@@ -10,6 +10,7 @@
 #define CFS_CLIENT_ENTRIES_H
 
 #include "base/list.h"
+#include "client/fs/front.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -17,8 +18,6 @@
 struct cfs_client;
 struct cfs_entries;
 struct fuse_entry_param;
-
-enum cfs_entry_action { CFS_ENTRY_EXPIRE, CFS_ENTRY_DROP };
 
 struct cfs_stale_entry {
 	struct cfs_list link;
@@ -35,8 +34,8 @@ void cfs_entries_destroy(struct cfs_entries *entries);
 
 /* Inside a reply section, for every entry that is given to the kernel: limit its timeout. */
 void cfs_entry_limit(struct cfs_client *c, struct fuse_entry_param *e);
-/* The same for the reply to a LOOKUP by thread @tid. */
-void cfs_entry_looked_up(struct cfs_client *c, uint32_t tid, struct fuse_entry_param *e);
+/* After that, for the reply to a LOOKUP by thread @tid. */
+void cfs_entry_looked_up(struct cfs_client *c, uint32_t tid, const struct fuse_entry_param *e);
 
 /*
  * For when entries cannot be invalidated: give only short timeouts for the next ten minutes.

@@ -3,7 +3,7 @@
 #include "client/fuse/follow.h"
 
 #include "client/cache/paths.h"
-#include "client/fuse/fuse_ops_i.h"
+#include "client/fs/op.h"
 #include "client/fuse/mounts.h"
 #include "client/fuse/notify.h"
 #include "client/fuse/task.h"

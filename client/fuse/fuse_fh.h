@@ -3,22 +3,14 @@
 #ifndef CFS_CLIENT_FUSE_FH_H
 #define CFS_CLIENT_FUSE_FH_H
 
-#include <stdbool.h>
-#include <stdint.h>
-
-struct cfs_client;
-struct cfs_thread;
+#include "client/fs/op.h"
 
 /* no worker runs any more: close what is open */
 void cfs_fh_drop_all(struct cfs_client *c);
-/* does the kernel have any file or directory open? */
-bool cfs_fh_any(struct cfs_client *c);
 /* as they stand in c->persist; no worker runs yet, nor the session. 0 or -errno */
 int cfs_fh_restore_all(struct cfs_client *c);
 /* the kernel sends this OPEN or CREATE again: it does not have what was opened for it before */
 void cfs_fh_refused(struct cfs_client *c, uint64_t unique);
-/* the thread has done with what cfs_op_file() gave it: what the kernel has closed since is closed */
-void cfs_fh_done(struct cfs_thread *t);
 /* the last mapping of a file that is passed through is gone: so are those open files that were released before */
 void cfs_fh_unmapped(struct cfs_client *c, uint64_t ino);
 

@@ -5,6 +5,6 @@
 
 struct fuse_lowlevel_ops;
 
-extern const struct fuse_lowlevel_ops cfs_fuse_ops;
+void cfs_fuse_ops(struct fuse_lowlevel_ops *ret_ops);
 
 #endif

@@ -3,10 +3,10 @@
 #include "client/fuse/holds.h"
 
 #include "client/cache/paths.h"
-#include "client/fuse/fuse_ops_i.h"
+#include "client/fs/op.h"
+#include "client/fuse/kernel.h"
 #include "client/fuse/mounts.h"
 #include "client/fuse/notify.h"
-#include "client/fuse/orphans.h"
 
 #include <fcntl.h>
 #include <poll.h>
@@ -65,7 +65,7 @@ static bool add_source(void *arg, const char *root, const char *target)
 
 static bool is_source(struct cfs_client *c, const char *name)
 {
-	struct cfs_holds *holds = cfs_orphans_holds(c);
+	struct cfs_holds *holds = c->kernel->holds;
 	struct pollfd table = { .events = POLLPRI };
 	bool found;
 
@@ -86,7 +86,7 @@ static bool is_source(struct cfs_client *c, const char *name)
 
 void cfs_hold_renamed(struct cfs_client *c, const char *old_name, const char *new_name)
 {
-	struct cfs_holds *holds = cfs_orphans_holds(c);
+	struct cfs_holds *holds = c->kernel->holds;
 
 	if (!is_source(c, old_name))
 		return;
@@ -98,10 +98,9 @@ void cfs_hold_renamed(struct cfs_client *c, const char *old_name, const char *ne
 /* Files younger than a second are mostly temporary, and would use up the rate. */
 static bool worth_a_guess(struct cfs_client *c, uint64_t ino)
 {
-	struct cfs_holds *holds = cfs_orphans_holds(c);
+	struct cfs_holds *holds = c->kernel->holds;
 	struct timespec now;
 	struct cfs_attr attr;
-	struct stat st;
 	time_t born_s;
 	bool allowed;
 
@@ -109,8 +108,9 @@ static bool worth_a_guess(struct cfs_client *c, uint64_t ino)
 		return false;
 	clock_gettime(CLOCK_REALTIME, &now);
 	born_s = (time_t)cfs_le64_to_cpu(attr.btime.sec);
-	cfs_op_stat(c, &attr, &st);
-	if (!S_ISREG(st.st_mode) || st.st_nlink != 1 || st.st_size > SMALL_BYTES ||
+	cfs_op_overlay(c, &attr);
+	if (!S_ISREG(cfs_le32_to_cpu(attr.mode)) || cfs_le32_to_cpu(attr.nlink) != 1 ||
+	    cfs_le64_to_cpu(attr.size) > SMALL_BYTES ||
 	    born_s >= now.tv_sec - (now.tv_nsec < cfs_le32_to_cpu(attr.btime.nsec)))
 		return false;
 	pthread_mutex_lock(&holds->lock);

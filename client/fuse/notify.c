@@ -12,6 +12,7 @@
 #include "client/core/client.h"
 #include "client/fuse/expire.h"
 #include "client/fuse/follow.h"
+#include "client/fuse/kernel.h"
 #include "client/fuse/replies.h"
 
 #include <errno.h>
@@ -56,7 +57,7 @@ static uint64_t *pages_word(struct cfs_client *c, uint64_t ino, uint64_t *ret_bi
 	uint64_t h = cfs_hash_u64(ino);
 
 	*ret_bit = 1ull << (h & 63);
-	return &c->kernel_pages[(h >> 6) % CFS_KERNEL_PAGES];
+	return &c->kernel->pages[(h >> 6) % CFS_KERNEL_PAGES];
 }
 
 static uint32_t *attr_told(struct cfs_client *c, uint64_t ino)
@@ -97,7 +98,7 @@ void cfs_kernel_has_pages(struct cfs_client *c, uint64_t ino)
 void cfs_kernel_has_all(struct cfs_client *c, uint64_t until_ns)
 {
 	for (size_t i = 0; i < CFS_KERNEL_PAGES; i++)
-		__atomic_store_n(&c->kernel_pages[i], UINT64_MAX, __ATOMIC_SEQ_CST);
+		__atomic_store_n(&c->kernel->pages[i], UINT64_MAX, __ATOMIC_SEQ_CST);
 	for (size_t i = 0; i < CFS_BPF_ATTR_UNTIL; i++)
 		__atomic_store_n(&c->gate->attr_told[i], cfs_bpf_told(cfs_boot_ns()), __ATOMIC_SEQ_CST);
 	cfs_kernel_keeps_all(c, until_ns);
@@ -202,17 +203,17 @@ static bool enqueue(struct cfs_notify *n, struct note_job *j)
 
 struct cfs_entries *cfs_notify_entries(const struct cfs_client *c)
 {
-	return c->notify->entries;
+	return c->kernel->notify->entries;
 }
 
 struct cfs_expire *cfs_notify_expire(const struct cfs_client *c)
 {
-	return c->notify->expire;
+	return c->kernel->notify->expire;
 }
 
 struct cfs_follow *cfs_notify_follow(const struct cfs_client *c)
 {
-	return c->notify->follow;
+	return c->kernel->notify->follow;
 }
 
 bool cfs_notify_prune(struct cfs_client *c, uint64_t ino)
@@ -297,7 +298,7 @@ void cfs_notify_pages(struct cfs_client *c, uint64_t ino, int64_t off, int64_t l
 
 void cfs_notify_pages_later(struct cfs_client *c, uint64_t ino)
 {
-	struct cfs_notify *n = c->notify;
+	struct cfs_notify *n = c->kernel->notify;
 	struct note_job *j = c->se && n ? malloc(sizeof(*j)) : NULL;
 
 	if (!j)

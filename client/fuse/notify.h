@@ -39,7 +39,7 @@ uint64_t cfs_kernel_attrs_until(struct cfs_client *c, uint64_t dir);
 int cfs_notify_create(struct cfs_client *c, struct cfs_notify **ret_n);
 void cfs_notify_destroy(struct cfs_notify *n);
 
-/* the state of entries.c, expire.c and follow.c, which lives as long as c->notify */
+/* the state of entries.c, expire.c and follow.c, which lives as long as c->kernel->notify */
 struct cfs_entries *cfs_notify_entries(const struct cfs_client *c);
 struct cfs_expire *cfs_notify_expire(const struct cfs_client *c);
 struct cfs_follow *cfs_notify_follow(const struct cfs_client *c);

@@ -6,7 +6,7 @@
 #include "client/fuse/suspend.h"
 
 #include "client/core/client.h"
-#include "client/fuse/breaks.h"
+#include "client/fs/breaks.h"
 #include "client/fuse/notify.h"
 
 #include <errno.h>

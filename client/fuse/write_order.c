@@ -5,6 +5,7 @@
 #include "base/cond.h"
 #include "client/core/client.h"
 #include "client/core/persist.h"
+#include "client/fuse/kernel.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -107,7 +108,7 @@ static bool has_predecessor(struct cfs_write_order *order, const struct cfs_writ
 
 int cfs_write_order_wait(struct cfs_client *c, const struct cfs_write_turn *turn)
 {
-	struct cfs_write_order *order = c->write_order;
+	struct cfs_write_order *order = c->kernel->write_order;
 	const uint64_t start_ns = cfs_boot_ns();
 	int rc = 0;
 

@@ -24,7 +24,7 @@
 #include "client/fuse/fuse_sync.h"
 #include "client/fuse/inherited.h"
 #include "client/fuse/notify.h"
-#include "client/fuse/prefetch.h"
+#include "client/fs/prefetch.h"
 #include "client/mount/assemble.h"
 #include "client/mount/control.h"
 #include "client/mount/drain.h"
@@ -314,6 +314,7 @@ static int new_session(struct mounted *m)
 	char contexts[sizeof(o->contexts)], *at = contexts, *word;
 	char *argv[] = { (char *)"claudefs", (char *)"-o", text, NULL };
 	struct fuse_args args = FUSE_ARGS_INIT(3, argv);
+	struct fuse_lowlevel_ops ops;
 	struct cfs_client *c = m->c;
 
 	/* `mount -a` knows by the very words of fstab that it is mounted already */
@@ -344,7 +345,8 @@ static int new_session(struct mounted *m)
 	}
 #undef ADD
 	fuse_set_log_func(fuse_log_fn);
-	c->se = fuse_session_new(&args, &cfs_fuse_ops, sizeof(cfs_fuse_ops), c);
+	cfs_fuse_ops(&ops);
+	c->se = fuse_session_new(&args, &ops, sizeof(ops), c);
 	fuse_opt_free_args(&args);
 	if (!c->se)
 		return fail(m, -EINVAL, "libfuse refuses the options: %s", fuse_said);

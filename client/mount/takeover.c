@@ -13,7 +13,7 @@
 #include "client/core/client.h"
 #include "client/core/fhtab.h"
 #include "client/core/persist.h"
-#include "client/fuse/breaks.h"
+#include "client/fs/breaks.h"
 #include "client/fuse/fuse_fh.h"
 #include "client/fuse/inherited.h"
 #include "client/fuse/notify.h"

@@ -3,6 +3,7 @@
 #include "client/transport/serving.h"
 
 #include "client/core/client.h"
+#include "client/fuse/kernel.h"
 #include "client/transport/opstat.h"
 #include "client/transport/trace.h"
 
@@ -57,7 +58,7 @@ static int name_at(const struct cfs_client *c, uint32_t opcode)
 	case FUSE_CREATE:
 		return sizeof(struct fuse_create_in);
 	case FUSE_SETXATTR:
-		return c->setxattr_ext ? sizeof(struct fuse_setxattr_in) : FUSE_COMPAT_SETXATTR_IN_SIZE;
+		return c->kernel->setxattr_ext ? sizeof(struct fuse_setxattr_in) : FUSE_COMPAT_SETXATTR_IN_SIZE;
 	case FUSE_GETXATTR:
 		return sizeof(struct fuse_getxattr_in);
 	}

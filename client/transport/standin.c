@@ -10,7 +10,8 @@
 #include "client/core/client.h"
 #include "client/core/interrupt.h"
 #include "client/core/persist.h"
-#include "client/fuse/locks.h"
+#include "client/fs/locks.h"
+#include "client/fs/parts.h"
 #include "client/transport/transport_i.h"
 
 #include <errno.h>
@@ -66,7 +67,7 @@ static void look_at_rings(struct cfs_standin *s)
 		t->seen = unique;
 	}
 	pthread_mutex_unlock(&c->threads_lock);
-	cfs_locks_look(c->locks, was_killed);
+	cfs_locks_look(c->fs->locks, was_killed);
 }
 
 /* ---- the stand-in --------------------------------------------------------------------------- */

@@ -7,7 +7,7 @@
  * it goes on to the end (cfs_call_steadily()), and a stand-in, a thread of its own, gives the
  * kernel the answer, EINTR. The thread's own answer, later, finds that nobody wants it. So a request
  * is answered once, by who comes first; and what the kernel spoke of may be gone before the thread
- * is through: the open file stays for as long (cfs_op_file()), the bytes of the request do not.
+ * is through: the open file stays for as long (cfs_op_use()), the bytes of the request do not.
  */
 #ifndef CFS_CLIENT_STANDIN_H
 #define CFS_CLIENT_STANDIN_H

@@ -12,9 +12,11 @@
 #include "client/core/client.h"
 #include "client/core/interrupt.h"
 #include "client/core/persist.h"
+#include "client/fs/parts.h"
 #include "client/fuse/fuse_fh.h"
 #include "client/fuse/fuse_sync.h"
-#include "client/fuse/locks.h"
+#include "client/fs/locks.h"
+#include "client/fuse/kernel.h"
 #include "client/fuse/write_order.h"
 #include "client/transport/serving.h"
 #include "client/transport/standin.h"
@@ -158,12 +160,12 @@ static void answer_init(const struct cfs_thread *t, struct iovec *iov, int count
 	const struct fuse_in_header *in = t->in;
 	struct fuse_init_out *init;
 
-	if (!in || in->opcode != FUSE_INIT || count < 2 || !t->c->init_flags ||
+	if (!in || in->opcode != FUSE_INIT || count < 2 || !t->c->kernel->init_flags ||
 	    iov[1].iov_len < offsetof(struct fuse_init_out, flags2) + sizeof(init->flags2))
 		return;
 	init = iov[1].iov_base;
 	init->flags |= FUSE_INIT_EXT;
-	init->flags2 |= (uint32_t)(t->c->init_flags >> 32);
+	init->flags2 |= (uint32_t)(t->c->kernel->init_flags >> 32);
 }
 
 /* who takes over must give the same answer */
@@ -227,7 +229,7 @@ static ssize_t io_read(int fd, void *buf, size_t len, void *userdata)
 static void init_answered(struct cfs_client *c)
 {
 	pthread_mutex_lock(&c->lock);
-	c->fuse_ready = c->fuse_agreed;
+	c->fuse_ready = c->kernel->agreed;
 	pthread_cond_broadcast(&c->cond);
 	pthread_mutex_unlock(&c->lock);
 }
@@ -259,7 +261,7 @@ static void take_interrupt(struct cfs_client *c, const struct fuse_in_header *in
 		return;
 	cfs_interrupt(c, body->unique);
 	interrupt_queued(c->transport, body->unique);
-	cfs_locks_interrupt(c->locks, body->unique);
+	cfs_locks_interrupt(c->fs->locks, body->unique);
 	cfs_standin_look(c->standin);
 }
 
@@ -291,7 +293,7 @@ bool cfs_transport_serve(struct cfs_client *c, struct cfs_chan *chan, char *byte
 	if (opcode < CFS_FUSE_OPS_MAX)
 		cfs_count(c, fuse[opcode]);
 	if (opcode != FUSE_WRITE)
-		cfs_write_order_skip(c->write_order, unique);
+		cfs_write_order_skip(c->kernel->write_order, unique);
 	t->chan = chan;
 	t->in = bytes;
 	t->in_len = len;
@@ -307,7 +309,7 @@ bool cfs_transport_serve(struct cfs_client *c, struct cfs_chan *chan, char *byte
 		serve_sync(t, in);
 	else
 		fuse_session_process_buf(c->se, &buf);
-	cfs_write_order_skip(c->write_order, unique);
+	cfs_write_order_skip(c->kernel->write_order, unique);
 	/* a stand-in may have answered, and the bytes are gone */
 	cfs_serving_done(t, 0, 0);
 	cfs_thread_answered(t);
@@ -460,7 +462,7 @@ static bool handle(struct cfs_transport *tr, struct worker *w, char *bytes, size
 	if (tr->readers == 1 && (!may_add_worker(tr, in) || worker_start(tr))) {
 		if (tr->n_workers - tr->n_ended > 1) {
 			if (in->opcode != FUSE_WRITE)
-				cfs_write_order_skip(tr->c->write_order, in->unique);
+				cfs_write_order_skip(tr->c->kernel->write_order, in->unique);
 			overflow(tr, w, bytes, len);
 			pthread_mutex_unlock(&tr->lock);
 			return true;

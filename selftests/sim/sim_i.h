@@ -29,7 +29,7 @@
 #include "base/hash.h"
 #include "base/rng.h"
 #include "client/cache/leasecheck.h"
-#include "client/fuse/locktab.h"
+#include "client/fs/locktab.h"
 #include "rpc/codec.h"
 #include "selftests/lib/shard_world.h"
 #include "server/cluster/node_i.h"

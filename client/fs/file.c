@@ -1,0 +1,478 @@
+// SPDX-License-Identifier: MIT
+/* file.c - open files: open, create, flush, release and fsync. What is inside files is the data path's business (data.h). */
+#include "base/log.h"
+#include "client/core/persist.h"
+#include "client/data/data_sync.h"
+#include "client/data/pass.h"
+#include "client/fs/fs.h"
+#include "client/fs/lockstate.h"
+#include "client/fs/orphans.h"
+#include "client/fs/privs.h"
+
+#include <stdlib.h>
+
+struct cfs_open_files {
+	pthread_mutex_t lock;
+	struct cfs_list all;
+};
+
+int cfs_open_files_create(struct cfs_open_files **ret_files)
+{
+	struct cfs_open_files *files = calloc(1, sizeof(*files));
+
+	if (!files)
+		return -ENOMEM;
+	pthread_mutex_init(&files->lock, NULL);
+	cfs_list_init(&files->all);
+	*ret_files = files;
+	return 0;
+}
+
+void cfs_open_files_destroy(struct cfs_open_files *files)
+{
+	if (files)
+		pthread_mutex_destroy(&files->lock);
+	free(files);
+}
+
+/* ---- opening ------------------------------------------------------------------------------ */
+struct cfs_fh *cfs_fh_alloc(const struct cfs_client *c)
+{
+	struct cfs_fh *fh = calloc(1, cfs_front(c)->fh_size);
+
+	if (fh)
+		fh->users = 1;
+	return fh;
+}
+
+static int fh_new(struct cfs_op *op, const struct cfs_attr *attr, int flags, struct cfs_fh **ret_fh)
+{
+	struct cfs_fh *fh = cfs_fh_alloc(op->c);
+
+	if (!fh)
+		return ENOMEM;
+	fh->flags = flags;
+	fh->i = cfs_inode_get(op->c, cfs_attr_ino(attr));
+	if (!fh->i) {
+		free(fh);
+		return ENOMEM;
+	}
+	pthread_mutex_lock(&fh->i->lock);
+	if (!fh->i->data)
+		fh->i->data = cfs_data_get(op->c, attr);
+	if (fh->i->data && !fh->i->n_open)
+		cfs_front(op->c)->first_open(fh->i, attr);
+	fh->i->n_open += fh->i->data != NULL;
+	pthread_mutex_unlock(&fh->i->lock);
+	if (!fh->i->data) {
+		cfs_inode_put(op->c, fh->i);
+		free(fh);
+		return ENOMEM;
+	}
+	fh->err_seen = cfs_data_error_seen(fh->i->data);
+	cfs_fh_list(op->c, fh);
+	*ret_fh = fh;
+	return 0;
+}
+
+/* the last close of an orphan tells the server */
+static void fh_free(struct cfs_client *c, struct cfs_fh *fh)
+{
+	struct cfs_inode *i = fh->i;
+	bool release, ask;
+	cfs_victim_begin(
+		c, i->ino); /* who opens it just now waits until it is known what becomes of it */
+	pthread_mutex_lock(&i->lock);
+	CFS_ASSERT(i->n_open > 0);
+	cfs_front(c)->closing(fh);
+	release = !--i->n_open && i->orphan;
+	if (release)
+		i->orphan = false;
+	ask = !i->n_open && i->inherited && !release;
+	pthread_mutex_unlock(&i->lock);
+	if (release)
+		cfs_op_release_orphan(c, i->ino, __atomic_load_n(&i->only_ours, __ATOMIC_SEQ_CST));
+	cfs_victim_end(c, i->ino);
+	if (ask)
+		cfs_orphan_inherited(c, i->ino);
+	if (fh->id) {
+		cfs_lockstate_closed(c, fh);
+		cfs_persist_fh_del(c->persist, fh->id);
+		cfs_fhtab_del(c->fhtab, fh->id);
+	}
+	cfs_fh_unlist(c, fh);
+	cfs_inode_put(c, i);
+	free(fh);
+}
+
+/* ---- the list of what is open ---------------------------------------------------------------- */
+void cfs_fh_list(struct cfs_client *c, struct cfs_fh *fh)
+{
+	pthread_mutex_lock(&c->fs->files->lock);
+	cfs_list_add_tail(&c->fs->files->all, &fh->link);
+	pthread_mutex_unlock(&c->fs->files->lock);
+}
+
+void cfs_fh_unlist(struct cfs_client *c, struct cfs_fh *fh)
+{
+	pthread_mutex_lock(&c->fs->files->lock);
+	cfs_list_del(&fh->link);
+	pthread_mutex_unlock(&c->fs->files->lock);
+}
+
+bool cfs_fh_any(struct cfs_client *c)
+{
+	bool any;
+
+	pthread_mutex_lock(&c->fs->files->lock);
+	any = !cfs_list_empty(&c->fs->files->all);
+	pthread_mutex_unlock(&c->fs->files->lock);
+	return any;
+}
+
+static void drop_fh(struct cfs_client *c, struct cfs_fh *fh)
+{
+	if (fh->dir) {
+		cfs_dir_close(c, fh);
+		return;
+	}
+	if (fh->opened)
+		cfs_data_release(fh->i->data, fh->flags);
+	fh_free(c, fh);
+}
+
+/* RELEASEs that were still queued when the file system was unmounted never come */
+void cfs_fh_close_all(struct cfs_client *c)
+{
+	while (!cfs_list_empty(&c->fs->files->all)) {
+		struct cfs_fh *fh = cfs_list_first(&c->fs->files->all, struct cfs_fh, link);
+
+		fh->i->inherited = false; /* the session's end looks after files without names */
+		drop_fh(c, fh);
+	}
+}
+
+/* ---- opening, continued ------------------------------------------------------------------------ */
+
+void cfs_fh_put(struct cfs_client *c, struct cfs_fh *fh)
+{
+	if (!__atomic_sub_fetch(&fh->users, 1, __ATOMIC_ACQ_REL))
+		drop_fh(c, fh);
+}
+
+/* gives an opened file its number, or closes it */
+static int publish(struct cfs_client *c, struct cfs_fh *fh, struct cfs_open *open)
+{
+	fh->id = cfs_fhtab_add(c->fhtab, fh);
+	if (!fh->id) {
+		drop_fh(c, fh);
+		return ENFILE;
+	}
+	open->fh = fh;
+	return 0;
+}
+
+void cfs_fh_done(struct cfs_thread *t)
+{
+	while (t->n_fhs)
+		cfs_fh_put(t->c, t->fhs[--t->n_fhs]);
+}
+
+static int open_data(struct cfs_op *op, struct cfs_fh *fh, const struct cfs_open *open)
+{
+	struct cfs_client *c = op->c;
+	struct cfs_attr attr = { .ino = 0 };
+	int rc = cfs_data_open(fh->i->data, open->flags);
+
+	if (rc || !(open->flags & O_TRUNC))
+		return rc;
+	rc = -cfs_privs_clear(op, fh->i->ino, open->unprivileged);
+	if (!rc)
+		rc = cfs_data_setsize(fh->i->data, 0, false, &attr);
+	if (!rc)
+		rc = -cfs_op_settle(op, fh->i->data);
+	if (rc)
+		cfs_data_release(fh->i->data, open->flags);
+	if (attr.ino) {
+		cfs_client_note(c, CFS_BRK_ATTR, 0, fh->i->ino, NULL, 0);
+		cfs_dcache_drop_attr(c->dcache, fh->i->ino);
+	}
+	return rc;
+}
+
+int cfs_op_open_for(struct cfs_op *op, const struct cfs_attr *attr, struct cfs_fh **ret_fh)
+{
+	struct cfs_fh *fh = NULL;
+	int err = fh_new(op, attr, O_RDONLY, &fh);
+
+	if (err)
+		return err;
+	err = cfs_op_errno(cfs_victim_wait(op->c, fh->i->ino));
+	if (!err)
+		err = cfs_op_errno_stale(cfs_data_open(fh->i->data, O_RDONLY));
+	if (err) {
+		fh_free(op->c, fh);
+		return err == ENOENT ? ESTALE : err;
+	}
+	fh->opened = true;
+	*ret_fh = fh;
+	return 0;
+}
+
+int cfs_fs_open(struct cfs_op *op, uint64_t ino, struct cfs_open *open)
+{
+	struct cfs_fh *fh = NULL;
+	int err = cfs_op_getattr(op, ino, &open->attr);
+
+	if (!err && !S_ISREG(cfs_le32_to_cpu(open->attr.mode)))
+		err = ENXIO; /* fifos, sockets and devices are opened by the kernel itself */
+	if (!err)
+		err = fh_new(op, &open->attr, open->flags, &fh);
+	if (!err) {
+		err = cfs_op_errno(cfs_victim_wait(op->c, ino));
+		if (!err)
+			err = cfs_op_errno(open_data(op, fh, open));
+		err = err == ENOENT ? ESTALE : err;
+	}
+	if (err) {
+		cfs_debug("open of inode %llx fails: %d", (unsigned long long)ino, err);
+		if (fh)
+			fh_free(op->c, fh);
+		return err;
+	}
+	cfs_debug("opened inode %llx", (unsigned long long)ino);
+	fh->opened = true;
+	return publish(op->c, fh, open);
+}
+
+/* a file that was just made, with the lease that came along */
+static int open_made(struct cfs_op *op, struct cfs_mk *mk, const struct cfs_open *open,
+		     struct cfs_fh **ret_fh)
+{
+	struct cfs_fh *fh;
+	int err = fh_new(op, &mk->rep.attr, open->flags, &fh);
+
+	if (err)
+		return err;
+	cfs_data_granted(fh->i->data, &mk->rep.attr, cfs_le32_to_cpu(mk->rep.lease), mk->break_gen,
+			 NULL, 0);
+	err = cfs_op_errno(cfs_data_open(fh->i->data, open->flags & ~O_TRUNC));
+	if (err) {
+		fh_free(op->c, fh);
+		return err;
+	}
+	if (cfs_le32_to_cpu(mk->rep.lease) == CFS_LEASE_EXCL) {
+		__atomic_store_n(&fh->i->only_ours, true, __ATOMIC_SEQ_CST);
+		if (cfs_client_broken_since(op->c, fh->i->ino, mk->break_gen))
+			__atomic_store_n(&fh->i->only_ours, false, __ATOMIC_SEQ_CST);
+	}
+	if (mk->flags & CFS_MK_TMPFILE) {
+		pthread_mutex_lock(&fh->i->lock);
+		fh->i->orphan = true;
+		pthread_mutex_unlock(&fh->i->lock);
+	}
+	if (cfs_pass_fits(op->c, open->flags, mk->flags & CFS_MK_TMPFILE)) {
+		struct cfs_pass *pass = cfs_pass_new(op->c);
+
+		if (pass)
+			cfs_data_give_pass(fh->i->data, pass);
+	}
+	*ret_fh = fh;
+	return 0;
+}
+
+/* Open the file that a LOOKUP found, if the caller owns it and may read and write it. Otherwise ESTALE; ENOENT: it is gone. */
+static int open_owned(struct cfs_op *op, struct cfs_mk *mk, const struct cfs_open *open,
+		      struct cfs_fh **ret_fh)
+{
+	const uint32_t wanted = S_IFREG | S_IRUSR | S_IWUSR;
+	struct cfs_attr *attr = &mk->rep.attr;
+	struct cfs_fh *fh;
+	int err;
+
+	if ((cfs_le32_to_cpu(attr->mode) & (S_IFMT | S_ISUID | S_ISGID | wanted)) != wanted ||
+	    cfs_le32_to_cpu(attr->uid) != op->uid)
+		return ESTALE;
+	err = fh_new(op, attr, open->flags, &fh);
+	if (err)
+		return err;
+	err = cfs_op_errno(cfs_victim_wait(op->c, fh->i->ino));
+	if (!err)
+		err = cfs_op_errno(open_data(op, fh, open));
+	if (err) {
+		fh_free(op->c, fh);
+		return err == ESTALE ? ENOENT : err;
+	}
+	err = cfs_op_getattr(op, fh->i->ino, attr);
+	if (err) {
+		cfs_data_release(fh->i->data, fh->flags);
+		fh_free(op->c, fh);
+		return err;
+	}
+	mk->rep.valid = 0;
+	*ret_fh = fh;
+	return 0;
+}
+
+/*
+ * The kernel sends CREATE when it believes that the name is absent, and takes the caller for entitled to the new file. So
+ * one that is there already must not be opened here: ESTALE makes the kernel look it up and check permissions. It retries only
+ * once, so a caller that loses the race again gets its own file in *ret_fh.
+ */
+static int create_exists(struct cfs_op *op, struct cfs_mk *mk, const struct cfs_open *open,
+			 struct cfs_fh **ret_fh)
+{
+	struct cfs_lookup_req body = { .dir = cfs_cpu_to_le64(mk->dir),
+				       .name_len = cfs_cpu_to_le32((uint32_t)mk->len) };
+	struct cfs_op_req r = { .opcode = CFS_OP_LOOKUP,
+				.fixed = &body,
+				.fixed_len = sizeof(body),
+				.more = { { (void *)(uintptr_t)mk->name, mk->len } },
+				.rep = &mk->rep,
+				.rep_max = sizeof(mk->rep) };
+	int rc = EEXIST;
+
+	if (open->flags & O_EXCL)
+		return EEXIST;
+	for (unsigned tries = 0; rc == EEXIST && tries < 16; tries++) {
+		rc = cfs_op_call_want(op, &r, sizeof(mk->rep));
+		if (rc == ESTALE) /* the directory is gone */
+			return ENOENT;
+		if (!rc)
+			rc = op->retry ? open_owned(op, mk, open, ret_fh) : ESTALE;
+		if (rc == ENOENT) /* gone again: ours to make */
+			rc = cfs_op_mknode(op, mk);
+	}
+	return rc;
+}
+
+int cfs_fs_create(struct cfs_op *op, struct cfs_mk *mk, struct cfs_open *open)
+{
+	struct cfs_fh *fh = NULL;
+	int err = mk->name ? cfs_op_name_len(mk->name, &mk->len) : 0;
+
+	if (err)
+		return err;
+	mk->flags = CFS_MK_LEASE | (mk->name ? 0 : CFS_MK_TMPFILE);
+	cfs_making_begin(op->c);
+	err = cfs_op_mknode(op, mk);
+	if (err == EEXIST && mk->name)
+		err = create_exists(op, mk, open, &fh);
+	err = cfs_op_errno(err);
+	if (!err && !fh)
+		err = open_made(op, mk, open, &fh);
+	cfs_making_end(op->c);
+	if (err)
+		return err;
+	cfs_debug("created %llx/%s: inode %llx, lease %u", (unsigned long long)mk->dir,
+		  mk->name ? mk->name : "", (unsigned long long)fh->i->ino,
+		  cfs_le32_to_cpu(mk->rep.lease));
+	open->attr = mk->rep.attr;
+	fh->opened = true;
+	return publish(op->c, fh, open);
+}
+
+/* ---- closing ---------------------------------------------------------------------------------- */
+static void unlock_owner(struct cfs_op *op, struct cfs_inode *i, uint64_t owner)
+{
+	struct cfs_lock_owners taken;
+
+	if (cfs_inode_owner_take(i, owner, &taken))
+		cfs_op_unlock_all(op, i->ino, owner, CFS_LOCK_POSIX);
+	cfs_inode_owner_gone(op->c->persist, &taken);
+}
+
+/* somebody has closed it, perhaps as the last one */
+static void locks_closing(struct cfs_fh *fh)
+{
+	struct cfs_inode *i = fh->i;
+
+	pthread_mutex_lock(&i->lock);
+	i->closing += !fh->closing;
+	fh->closing = true;
+	i->closed_ns = cfs_boot_ns();
+	pthread_mutex_unlock(&i->lock);
+}
+
+/* may it have written data that outlives it? */
+static bool wrote_named_file(struct cfs_fh *fh)
+{
+	bool orphan;
+
+	if ((fh->flags & O_ACCMODE) == O_RDONLY)
+		return false;
+	pthread_mutex_lock(&fh->i->lock);
+	orphan = fh->i->orphan;
+	pthread_mutex_unlock(&fh->i->lock);
+	return !orphan;
+}
+
+int cfs_fs_flush(struct cfs_op *op, struct cfs_fh *fh, uint64_t lock_owner)
+{
+	uint64_t owner;
+	int rc = 0;
+
+	unlock_owner(op, fh->i, lock_owner);
+	if (__atomic_load_n(&fh->flocked, __ATOMIC_RELAXED) ||
+	    cfs_inode_owner_of_fh(fh->i, fh, &owner))
+		locks_closing(fh);
+	if (op->c->o.flush_on_close && wrote_named_file(fh)) {
+		rc = cfs_op_use(op, fh);
+		if (!rc)
+			rc = cfs_data_flush(fh->i->data);
+	}
+	return cfs_op_errno(rc ? rc : cfs_data_error(fh->i->data, fh->err_seen));
+}
+
+static void locks_releasing(struct cfs_fh *fh)
+{
+	pthread_mutex_lock(&fh->i->lock);
+	fh->i->releasing++;
+	pthread_mutex_unlock(&fh->i->lock);
+}
+
+static void locks_released(struct cfs_fh *fh)
+{
+	struct cfs_inode *i = fh->i;
+
+	pthread_mutex_lock(&i->lock);
+	i->releasing--;
+	i->closing -= fh->closing;
+	fh->closing = false;
+	__atomic_add_fetch(&i->released, 1, __ATOMIC_RELEASE);
+	pthread_mutex_unlock(&i->lock);
+}
+
+void cfs_fs_release(struct cfs_op *op, struct cfs_fh *fh, const uint64_t *flock_owner)
+{
+	uint64_t owner;
+	bool locks = flock_owner || cfs_inode_owner_of_fh(fh->i, fh, &owner) || fh->closing;
+
+	if (locks)
+		locks_releasing(fh);
+	if (flock_owner)
+		cfs_op_unlock_all(op, fh->i->ino, *flock_owner, CFS_LOCK_FLOCK);
+	while (cfs_inode_owner_of_fh(fh->i, fh, &owner)) /* OFD locks end with their open file */
+		unlock_owner(op, fh->i, owner);
+	if (locks)
+		locks_released(fh);
+	if (!op->c->has_syncfs && !op->c->o.delay_given && wrote_named_file(fh))
+		cfs_data_start_writeback(fh->i->data);
+}
+
+int cfs_fs_fsync(struct cfs_op *op, struct cfs_fh *fh)
+{
+	int err;
+
+	if (fh->dir) /* metadata is durable when it is answered */
+		return 0;
+	err = cfs_op_use(op, fh);
+	if (!err)
+		err = cfs_op_errno(cfs_data_fsync_seen(fh->i->data, &fh->err_seen));
+	return !err && cfs_lockstate_revoked(op->c, fh) ? EIO : err;
+}
+
+int cfs_fs_sync(struct cfs_client *c, uint32_t *seen)
+{
+	return cfs_op_errno(cfs_data_sync_all(c, seen));
+}

@@ -1,0 +1,63 @@
+// SPDX-License-Identifier: MIT
+/* giveback.c - see giveback.h */
+#include "client/fs/giveback.h"
+
+#include "client/core/client.h"
+#include "client/data/data.h"
+#include "client/fs/locallocks.h"
+#include "client/fs/parts.h"
+
+#define DATA_IDLE_MS	3600000u	/* with a lease go the kernel's pages; who is in its way has it recalled */
+#define RETURN_MAX	1024u		/* leases returned at a time, of those that nothing stands under any more, */
+#define RETURN_ROUNDS	256u		/* so often after one heartbeat */
+#define CLAIM_ROUNDS	8u		/* of files: so many at most wait for it in memory */
+
+/* leases on directories of which nothing is kept any more */
+static void return_dirs(struct cfs_client *c)
+{
+	struct {
+		struct cfs_lease_list list;
+		struct cfs_lease_item items[RETURN_MAX];
+	} req = { 0 };
+	uint64_t dirs[RETURN_MAX];
+	struct iovec body = { &req, 0 };
+	struct cfs_call call = { .opcode = CFS_OP_LEASE_RETURN, .body = &body, .n_body = 1, .timeout_ms = 10000 };
+	size_t pos = 0;
+	unsigned n;
+
+	for (unsigned i = 0; i < RETURN_ROUNDS; i++) {
+		n = cfs_dcache_evicted_dirs(c->dcache, cfs_boot_ns(), &pos, dirs, RETURN_MAX);
+		if (!n)
+			return;
+		req.list.n = cfs_cpu_to_le32(n);
+		for (unsigned k = 0; k < n; k++)
+			req.items[k].ino = cfs_cpu_to_le64(dirs[k]);
+		body.iov_len = sizeof(req.list) + n * sizeof(req.items[0]);
+		if (cfs_call(c, &call))
+			return;
+	}
+}
+
+/* the same of files; the data path knows when a file's lease may go */
+static void return_files(struct cfs_client *c)
+{
+	uint64_t inos[RETURN_MAX];
+	unsigned n = RETURN_MAX;
+
+	for (unsigned i = 0; i < RETURN_ROUNDS && n; i++) {
+		n = cfs_dcache_evicted_files(c->dcache, inos, RETURN_MAX);
+		for (unsigned k = 0; k < n; k++)
+			cfs_data_claimed(c, inos[k]);
+		if (!n || i % CLAIM_ROUNDS == CLAIM_ROUNDS - 1)
+			cfs_data_idle(c, DATA_IDLE_MS);
+	}
+}
+
+void cfs_give_back(struct cfs_client *c)
+{
+	return_dirs(c);
+	cfs_front(c)->refs.expire(c);
+	cfs_locallocks_idle(c);
+	if (cfs_has_data(c))
+		return_files(c);
+}

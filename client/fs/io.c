@@ -1,0 +1,200 @@
+// SPDX-License-Identifier: MIT
+/* io.c - operations on the content of open files: read, write, fallocate, copy and seek. */
+#include "client/data/pass.h"
+#include "client/fs/fs.h"
+#include "client/fs/lockstate.h"
+#include "client/fs/privs.h"
+
+#include <unistd.h>
+
+enum {
+	LIVE_RETRIES = 3,
+	ZERO_AT_ONCE = 4096, /* bytes; they cannot span more extents than a server frees at once */
+};
+
+static bool exceeds_max_size(uint64_t off, uint64_t len)
+{
+	return off > CFS_FILE_SIZE_MAX || len > CFS_FILE_SIZE_MAX - off;
+}
+
+int64_t cfs_fs_read(struct cfs_op *op, struct cfs_fh *fh, void *buf, size_t size, uint64_t off)
+{
+	struct cfs_pass *pass = cfs_data_pass(fh->i->data);
+	int64_t n = 0;
+
+	/* If the session's deadline passed during the read, the bytes may be stale. */
+	for (int i = 0; i < LIVE_RETRIES; i++) {
+		const int err = cfs_op_errno(cfs_session_wait_live(op->c));
+
+		if (err)
+			return -err;
+		n = pass ? cfs_pass_read(pass, buf, size, off) :
+			   cfs_data_read(fh->i->data, buf, size, off);
+		if (cfs_client_live(op->c))
+			break;
+	}
+	if (cfs_lockstate_revoked(op->c, fh))
+		return -EIO;
+	return n < 0 ? -cfs_op_errno((int)n) : n;
+}
+
+int64_t cfs_fs_write(struct cfs_op *op, struct cfs_fh *fh, struct cfs_io *io)
+{
+	struct cfs_pass *pass = cfs_data_pass(fh->i->data);
+	int err = cfs_op_use(op, fh);
+	int64_t n;
+
+	if (!err && exceeds_max_size(io->off, io->size))
+		err = EFBIG;
+	if (!err && !(io->how & CFS_DATA_MAPPED))
+		err = cfs_privs_write(op, fh, io->unprivileged);
+	if (err)
+		return -err;
+	if (pass)
+		n = cfs_pass_write(pass, io->buf, io->size, io->off);
+	else if (io->store)
+		n = io->store(op, io);
+	else
+		n = cfs_data_write(fh->i->data, io->buf, io->size, io->off, io->how);
+	return n < 0 ? -cfs_op_errno((int)n) : n;
+}
+
+int cfs_fs_written(struct cfs_op *op, struct cfs_fh *fh, bool sync)
+{
+	struct cfs_data *d = fh->i->data;
+	const int err = cfs_data_pass(d) ? 0 : cfs_op_settle(op, d);
+
+	return !err && sync ? cfs_op_errno(cfs_data_fsync(d)) : err;
+}
+
+static int fallocate_call(struct cfs_op *op, struct cfs_data *d,
+			  const struct cfs_fallocate_req *body)
+{
+	struct cfs_attr_rep rep;
+	struct cfs_op_req r = { .opcode = CFS_OP_FALLOCATE,
+				.mutating = true,
+				.fixed = body,
+				.fixed_len = sizeof(*body),
+				.rep = &rep,
+				.rep_max = sizeof(rep) };
+	const int rc = cfs_op_call_want(op, &r, sizeof(rep));
+	struct cfs_ttl ttl;
+
+	if (rc)
+		return rc;
+	cfs_data_changed(d, cfs_le64_to_cpu(body->off), cfs_le64_to_cpu(body->len), &rep.attr);
+	ttl = cfs_op_ttl(op->c);
+	cfs_op_changed_attr(op->c, &rep.attr, cfs_le32_to_cpu(rep.valid), r.break_gen, &ttl);
+	return 0;
+}
+
+int cfs_fs_fallocate(struct cfs_op *op, struct cfs_fh *fh, int mode, off_t off, off_t len)
+{
+	const bool unprivileged = cfs_front(op->c)->unprivileged(op);
+	struct cfs_data *d = fh->i->data;
+	struct cfs_fallocate_req body = {
+		.ino = cfs_cpu_to_le64(fh->i->ino),
+		.off = cfs_cpu_to_le64((uint64_t)off),
+		.len = cfs_cpu_to_le64((uint64_t)len),
+		.mode = cfs_cpu_to_le32((uint32_t)mode),
+		.flags = cfs_cpu_to_le32(unprivileged ? CFS_SA_KILLPRIV : 0),
+	};
+	int rc = cfs_op_use(op, fh);
+
+	if (rc)
+		return rc;
+	if (off < 0 || len <= 0)
+		return EINVAL;
+	if (exceeds_max_size((uint64_t)off, (uint64_t)len))
+		return EFBIG;
+	if (cfs_data_pass(d))
+		return cfs_op_errno(
+			cfs_pass_fallocate(cfs_data_pass(d), mode, (uint64_t)off, (uint64_t)len));
+	rc = cfs_privs_clear(op, fh->i->ino, unprivileged);
+	if (!rc)
+		rc = mode & FALLOC_FL_PUNCH_HOLE ?
+			     cfs_data_flush(d) :
+			     cfs_data_prepare_reservation(d, (uint64_t)(off + len));
+	if (!rc)
+		rc = fallocate_call(op, d, &body);
+	/* Zeroing thousands of extents leaves a hole, which a second request reserves. */
+	if (!rc && (mode & FALLOC_FL_ZERO_RANGE) && len > ZERO_AT_ONCE) {
+		body.mode = cfs_cpu_to_le32(FALLOC_FL_KEEP_SIZE);
+		rc = fallocate_call(op, d, &body);
+	}
+	cfs_statfs_expire(op->c); /* df shows the reservation at once */
+	return cfs_op_errno(rc);
+}
+
+int64_t cfs_fs_copy(struct cfs_op *op, struct cfs_fh *in, uint64_t in_off, struct cfs_fh *out,
+		    uint64_t out_off, uint64_t len)
+{
+	const bool unprivileged = cfs_front(op->c)->unprivileged(op);
+	struct cfs_data *src = in->i->data, *dst = out->i->data;
+	const struct cfs_copy_req body = {
+		.src = cfs_cpu_to_le64(in->i->ino),
+		.src_off = cfs_cpu_to_le64(in_off),
+		.dst = cfs_cpu_to_le64(out->i->ino),
+		.dst_off = cfs_cpu_to_le64(out_off),
+		.len = cfs_cpu_to_le64(len),
+		.flags = cfs_cpu_to_le32(unprivileged ? CFS_COPY_KILLPRIV : 0),
+	};
+	struct cfs_copy_rep rep;
+	struct cfs_op_req r = { .opcode = CFS_OP_COPY,
+				.mutating = true,
+				.fixed = &body,
+				.fixed_len = sizeof(body),
+				.rep = &rep,
+				.rep_max = sizeof(rep) };
+	int rc;
+
+	if (cfs_op_use(op, in) || cfs_op_use(op, out))
+		return -EIO;
+	if (exceeds_max_size(out_off, len))
+		return -EFBIG;
+	if (cfs_data_pass(src) || cfs_data_pass(dst))
+		return -EOPNOTSUPP; /* the server has none of the data, so the caller copies it */
+	if (!len)
+		return 0;
+	rc = cfs_privs_clear(op, out->i->ino, unprivileged);
+	if (!rc)
+		rc = cfs_data_flush(src);
+	if (!rc && src != dst)
+		rc = cfs_data_flush(dst);
+	if (!rc)
+		rc = cfs_op_call_want(op, &r, sizeof(rep));
+	if (rc)
+		return -cfs_op_errno(rc);
+	cfs_data_changed(dst, out_off, cfs_le64_to_cpu(rep.copied), &rep.attr);
+	cfs_client_note(op->c, CFS_BRK_ATTR, 0, out->i->ino, NULL, 0);
+	cfs_dcache_drop_attr(op->c->dcache, out->i->ino);
+	return (int64_t)cfs_le64_to_cpu(rep.copied);
+}
+
+int64_t cfs_fs_seek(struct cfs_op *op, struct cfs_fh *fh, off_t off, int whence)
+{
+	const struct cfs_seek_req body = { .ino = cfs_cpu_to_le64(fh->i->ino),
+					   .off = cfs_cpu_to_le64((uint64_t)off),
+					   .whence = cfs_cpu_to_le32((uint32_t)whence) };
+	cfs_le64 pos = 0;
+	struct cfs_op_req r = { .opcode = CFS_OP_SEEK,
+				.fixed = &body,
+				.fixed_len = sizeof(body),
+				.rep = &pos,
+				.rep_max = sizeof(pos) };
+	struct cfs_pass *pass = cfs_data_pass(fh->i->data);
+	int rc = cfs_op_use(op, fh);
+
+	if (rc)
+		return -rc;
+	if (whence != SEEK_DATA && whence != SEEK_HOLE)
+		return -EINVAL;
+	if (off < 0)
+		return -ENXIO;
+	if (pass)
+		return cfs_pass_seek(pass, (uint64_t)off, whence);
+	rc = cfs_data_flush(fh->i->data);
+	if (!rc)
+		rc = cfs_op_call_want(op, &r, sizeof(pos));
+	return rc ? -cfs_op_errno(rc) : (int64_t)cfs_le64_to_cpu(pos);
+}

@@ -1,0 +1,898 @@
+// SPDX-License-Identifier: MIT
+/*
+ * locallocks.c - see locallocks.h. One lock for all of it, held for moments: never across a request. Those of jobs.c and locks.c are taken under it.
+ *
+ * A file whose locks were asked about lately has an entry, which says who grants them. It goes from SERVER to ASKING, and from
+ * there to HELD if the lease came with the lock, then by way of RETURNING back. Only in SERVER and HELD is anything decided; whoever comes
+ * in between waits for the one who changes it.
+ *
+ * Deadlocks. The server finds circles among locks and waits that it knows. So an owner who has POSIX locks there must not wait here: the
+ * lease of the file for which he waits goes back first, also when he gets such a lock only later (told_add()). Circles among those who
+ * wait here are found here.
+ */
+#include "client/fs/locallocks.h"
+
+#include "base/cond.h"
+#include "base/hash.h"
+#include "base/log.h"
+#include "client/core/client.h"
+#include "client/core/interrupt.h"
+#include "client/fs/op.h"
+#include "client/fs/locks.h"
+#include "client/fs/lockstate.h"
+#include "client/fs/locktab.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+#define BUCKETS 4096u
+#define FILES_MAX 65536u /* more are the server's */
+#define IDLE_MS \
+	5000u /* without a lock, then the lease goes back: when we die others wait for its end */
+#define QUIET_MIN_MS 1000u /* after a recall or refusal no lease is asked for, doubled each time */
+#define QUIET_MAX_MS 16000u
+#define LOOK_MS 20u /* how often a waiting thread looks whether it may give up */
+#define CHAIN_MAX 1024u /* owners looked at in search of a deadlock */
+
+enum who { SERVER, ASKING, HELD, RETURNING };
+
+struct cfs_lockfile {
+	struct cfs_lockfile *next;
+	uint64_t ino;
+	enum who who;
+	unsigned refs; /* who looks at it, asks about it, or waits for it, here or at the server: it stays */
+	unsigned asked; /* LOCKs without a lease on their way */
+	unsigned waits; /* at the server */
+	uint64_t gen; /* HELD: of the session */
+	uint64_t held_ns, used_ns;
+	uint64_t quiet_ns; /* until then no lease is asked for */
+	uint32_t quiet_ms;
+	struct cfs_locktab tab; /* RETURNING: read without the lock by who returns it */
+};
+
+/* this owner may have POSIX locks on the file at the server */
+struct told {
+	struct told *next;
+	uint64_t owner, ino;
+};
+
+struct cfs_locallocks {
+	struct cfs_client *c;
+	pthread_mutex_t lock;
+	pthread_cond_t changed; /* `who`, or `asked` */
+	struct cfs_lockfile *files[BUCKETS];
+	unsigned n_files;
+	struct told *told[BUCKETS];
+	bool told_lost; /* one could not be noted: any owner may */
+	struct cfs_list
+		waiters; /* in the order in which they came; their files are HELD or RETURNING */
+	bool stalled; /* atomic: one of them could have had his lock, but the session's deadline had passed */
+	bool stop;
+	uint64_t chain[CHAIN_MAX];
+};
+
+#define ms_ns(ms) ((uint64_t)(ms)*CFS_NSEC_PER_MSEC)
+
+static uint64_t session_gen(struct cfs_client *c)
+{
+	return __atomic_load_n(&c->session_gen, __ATOMIC_ACQUIRE);
+}
+
+static bool whole(const struct cfs_held_lock *l)
+{
+	return !l->start && l->end == INT64_MAX;
+}
+
+/* ---- files ------------------------------------------------------------------------------------- */
+static struct cfs_lockfile *file_find(struct cfs_locallocks *l, uint64_t ino)
+{
+	struct cfs_lockfile *f = l->files[cfs_hash_u64(ino) % BUCKETS];
+
+	while (f && f->ino != ino)
+		f = f->next;
+	return f;
+}
+
+/* with a reference; NULL: the server decides, and no lease is asked for */
+static struct cfs_lockfile *file_get(struct cfs_locallocks *l, uint64_t ino)
+{
+	struct cfs_lockfile **b = &l->files[cfs_hash_u64(ino) % BUCKETS], *f = file_find(l, ino);
+
+	if (!f && l->n_files < FILES_MAX) {
+		f = calloc(1, sizeof(*f));
+		if (f) {
+			f->ino = ino;
+			f->next = *b;
+			*b = f;
+			l->n_files++;
+		}
+	}
+	if (f)
+		f->refs++;
+	return f;
+}
+
+static void set_who(struct cfs_locallocks *l, struct cfs_lockfile *f, enum who who)
+{
+	f->who = who;
+	pthread_cond_broadcast(&l->changed);
+}
+
+static void be_quiet(struct cfs_lockfile *f)
+{
+	uint64_t now = cfs_boot_ns();
+
+	if (f->held_ns && now - f->held_ns > ms_ns(QUIET_MAX_MS))
+		f->quiet_ms = 0;
+	f->quiet_ms = cfs_min(cfs_max(2 * f->quiet_ms, QUIET_MIN_MS), QUIET_MAX_MS);
+	f->quiet_ns = now + ms_ns(f->quiet_ms);
+	f->held_ns = 0;
+}
+
+/* ---- who has locks at the server ------------------------------------------------------------------ */
+static void recall_job(struct cfs_client *c, void *arg)
+{
+	cfs_locallocks_recall(c, (uint64_t)(uintptr_t)arg);
+}
+
+static void told_add(struct cfs_locallocks *l, uint64_t owner, uint64_t ino)
+{
+	struct told **b = &l->told[cfs_hash_u64(owner) % BUCKETS], *t = *b;
+	struct cfs_list *pos;
+
+	while (t && (t->owner != owner || t->ino != ino))
+		t = t->next;
+	if (!t) {
+		t = calloc(1, sizeof(*t));
+		if (t) {
+			*t = (struct told){ *b, owner, ino };
+			*b = t;
+		} else {
+			l->told_lost = true;
+		}
+	}
+	cfs_list_for_each(pos, &l->waiters) {
+		struct cfs_lock_waiter *w = cfs_list_entry(pos, struct cfs_lock_waiter, link);
+
+		if (w->body.space == CFS_LOCK_POSIX && cfs_le64_to_cpu(w->body.owner) == owner &&
+		    w->file->ino != ino && w->file->who == HELD &&
+		    cfs_jobs_submit(l->c->jobs, recall_job, (void *)(uintptr_t)w->file->ino))
+			cfs_warn("a deadlock may not be found: too much is to be done");
+	}
+}
+
+static void told_del(struct cfs_locallocks *l, uint64_t owner, uint64_t ino)
+{
+	struct told **p = &l->told[cfs_hash_u64(owner) % BUCKETS], *t;
+
+	while (*p && ((*p)->owner != owner || (*p)->ino != ino))
+		p = &(*p)->next;
+	t = *p;
+	if (t)
+		*p = t->next;
+	free(t);
+}
+
+static void told_clear(struct cfs_locallocks *l)
+{
+	for (unsigned i = 0; i < BUCKETS; i++)
+		while (l->told[i])
+			told_del(l, l->told[i]->owner, l->told[i]->ino);
+	l->told_lost = false;
+}
+
+static bool has_told(struct cfs_locallocks *l, uint64_t owner)
+{
+	for (struct told *t = l->told[cfs_hash_u64(owner) % BUCKETS]; t; t = t->next) {
+		struct cfs_lockfile *f = t->owner == owner ? file_find(l, t->ino) : NULL;
+
+		if (t->owner == owner && !(f && f->who == HELD))
+			return true;
+	}
+	return l->told_lost;
+}
+
+/* ---- waiting here ----------------------------------------------------------------------------------- */
+/* owners in the way of a lock join the chain */
+static void chain_add(struct cfs_locallocks *l, unsigned *n, const struct cfs_lockfile *f,
+		      const struct cfs_held_lock *want)
+{
+	for (unsigned i = 0; i < f->tab.n; i++) {
+		unsigned k = 0;
+
+		if (!cfs_held_lock_blocks(&f->tab.v[i], want))
+			continue;
+		while (k < *n && l->chain[k] != f->tab.v[i].owner)
+			k++;
+		if (k == *n && k < CHAIN_MAX)
+			l->chain[(*n)++] = f->tab.v[i].owner;
+	}
+}
+
+/* would waiting close a circle? As lockwait.c of the server looks for one */
+static bool deadlock(struct cfs_locallocks *l, const struct cfs_lockfile *f,
+		     const struct cfs_held_lock *want)
+{
+	struct cfs_list *pos;
+	unsigned n = 0;
+
+	chain_add(l, &n, f, want);
+	for (unsigned i = 0; i < n; i++) {
+		if (l->chain[i] == want->owner)
+			return true;
+		cfs_list_for_each(pos, &l->waiters) {
+			struct cfs_lock_waiter *w =
+				cfs_list_entry(pos, struct cfs_lock_waiter, link);
+			struct cfs_held_lock wants = cfs_held_lock_of(&w->body);
+
+			if (wants.space == CFS_LOCK_POSIX && wants.owner == l->chain[i])
+				chain_add(l, &n, w->file, &wants);
+		}
+	}
+	return false;
+}
+
+/* off the list, to *done; the caller ends them when he has let go of the lock */
+static void waiter_done(struct cfs_lock_waiter *w, struct cfs_list *done)
+{
+	cfs_list_del(&w->link);
+	w->file->refs--;
+	w->file = NULL;
+	cfs_list_add_tail(done, &w->link);
+}
+
+static void end_all(struct cfs_client *c, struct cfs_list *done, int err)
+{
+	while (!cfs_list_empty(done)) {
+		struct cfs_lock_waiter *w = cfs_list_first(done, struct cfs_lock_waiter, link);
+
+		cfs_list_del(&w->link);
+		cfs_lock_waiter_end(c, w, err);
+	}
+}
+
+/* locks of the file have changed: who can have his now? */
+static void grant(struct cfs_locallocks *l, struct cfs_lockfile *f, struct cfs_list *done)
+{
+	struct cfs_list *pos, *tmp;
+
+	cfs_list_for_each_safe(pos, tmp, &l->waiters) {
+		struct cfs_lock_waiter *w = cfs_list_entry(pos, struct cfs_lock_waiter, link);
+		struct cfs_held_lock want = cfs_held_lock_of(&w->body);
+
+		if (w->file != f || cfs_locktab_conflict(&f->tab, &want))
+			continue;
+		if (!cfs_client_live(l->c)) {
+			__atomic_store_n(&l->stalled, true, __ATOMIC_SEQ_CST);
+			return;
+		}
+		/* too many, or no memory: he waits at the server then */
+		if (!cfs_locktab_set(&f->tab, &want)) {
+			waiter_done(w, done);
+			continue;
+		}
+		if (cfs_jobs_submit(l->c->jobs, recall_job, (void *)(uintptr_t)f->ino))
+			cfs_warn("inode %llu: a lock has to wait: too much is to be done",
+				 (unsigned long long)f->ino);
+		return;
+	}
+}
+
+/* EAGAIN, or what it can be: 0, -ENOMEM, -ENOSPC */
+static int decide(struct cfs_locallocks *l, struct cfs_lockfile *f,
+		  const struct cfs_held_lock *want, struct cfs_list *done)
+{
+	int rc;
+
+	if (cfs_locktab_conflict(&f->tab, want))
+		return EAGAIN;
+	rc = cfs_locktab_set(&f->tab, want);
+	if (rc)
+		return rc;
+	f->used_ns = cfs_boot_ns();
+	if (want->kind == CFS_LOCK_UNLOCK && whole(want) && want->space == CFS_LOCK_POSIX)
+		told_del(l, want->owner, f->ino);
+	if (!cfs_list_empty(&l->waiters) && want->kind != CFS_LOCK_WRITE)
+		grant(l, f, done);
+	return 0;
+}
+
+/* ---- returning ------------------------------------------------------------------------------------- */
+/* a list of locks or RETURNs. It must get there: no signal ends it. 0, or there is no session any more that it was about */
+static int send_list(struct cfs_client *c, const struct cfs_lock_req *items, unsigned n)
+{
+	struct cfs_thread *t = cfs_thread_self(c);
+	struct iovec iov = { (void *)(uintptr_t)items, n * sizeof(*items) };
+	struct cfs_call call = { .opcode = CFS_OP_LOCK,
+				 .mutating = true,
+				 .body = &iov,
+				 .n_body = 1,
+				 .rep = cfs_thread_buf(t),
+				 .rep_max = CFS_BODY_MAX,
+				 .timeout_ms = UINT32_MAX };
+	uint64_t session = cfs_client_session(c);
+	void *req = t->req;
+	int rc;
+
+	t->req = NULL;
+	rc = cfs_call(c, &call);
+	t->req = req;
+	if (rc && rc != CFS_E_BADSESSION && rc != -ESHUTDOWN) {
+		cfs_err("the server did not take our locks back: %s: starting a new session",
+			strerror(cfs_op_errno(rc)));
+		cfs_session_report_lost(c, session);
+	}
+	return rc;
+}
+
+static struct cfs_lock_req return_of(uint64_t ino)
+{
+	return (struct cfs_lock_req){ .ino = cfs_cpu_to_le64(ino),
+				      .kind = CFS_LOCK_RETURN,
+				      .flags = CFS_LF_TELL };
+}
+
+/* all locks of a file, in as many parts as it takes; the last one has the RETURN. As send_list() */
+static int tell(struct cfs_client *c, const struct cfs_lockfile *f)
+{
+	struct cfs_lock_req items[CFS_LOCK_TELL_MAX];
+	unsigned i = 0, n;
+	int rc;
+
+	do {
+		for (n = 0; i < f->tab.n && n < CFS_LOCK_TELL_MAX - 1; n++) {
+			items[n] = cfs_held_lock_req(f->ino, &f->tab.v[i++]);
+			items[n].flags = CFS_LF_TELL;
+		}
+		if (i == f->tab.n)
+			items[n++] = return_of(f->ino);
+		rc = send_list(c, items, n);
+	} while (!rc && items[n - 1].kind != CFS_LOCK_RETURN);
+	return rc;
+}
+
+/* HELD -> SERVER. The lock is held, but not in between */
+static void give_back(struct cfs_locallocks *l, struct cfs_lockfile *f)
+{
+	struct cfs_list *pos, *tmp;
+	bool ours;
+
+	CFS_ASSERT(f->who == HELD);
+	be_quiet(f);
+	set_who(l, f, RETURNING);
+	pthread_mutex_unlock(&l->lock);
+	ours = !tell(l->c, f);
+	pthread_mutex_lock(&l->lock);
+	/* if the session was lost meanwhile, nobody waits here any more */
+	ours = ours && f->gen == session_gen(l->c);
+	for (unsigned i = 0; ours && i < f->tab.n; i++)
+		if (f->tab.v[i].space == CFS_LOCK_POSIX)
+			told_add(l, f->tab.v[i].owner, f->ino);
+	cfs_list_for_each_safe(pos, tmp, &l->waiters) {
+		struct cfs_lock_waiter *w = cfs_list_entry(pos, struct cfs_lock_waiter, link);
+
+		if (w->file != f)
+			continue;
+		f->waits++; /* with its reference */
+		if (w->body.space == CFS_LOCK_POSIX)
+			told_add(l, cfs_le64_to_cpu(w->body.owner), f->ino);
+		cfs_list_del(&w->link);
+		cfs_locks_add(
+			l->c->fs->locks,
+			w); /* it is there: cfs_locallocks_stop() comes first, and leaves no waiter */
+	}
+	cfs_locktab_free(&f->tab);
+	set_who(l, f, SERVER);
+}
+
+/* ---- deciding ------------------------------------------------------------------------------------- */
+static bool enabled(struct cfs_client *c)
+{
+	return cfs_client_features(c) & CFS_FEAT_LOCK_LEASE;
+}
+
+/* the file of a request, with a reference, and the lock held; NULL, and not held: the server decides */
+static struct cfs_lockfile *enter(struct cfs_client *c, const struct cfs_lock_req *body)
+{
+	struct cfs_lockfile *f;
+
+	if (!enabled(c))
+		return NULL;
+	pthread_mutex_lock(&c->fs->locallocks->lock);
+	f = file_get(c->fs->locallocks, cfs_le64_to_cpu(body->ino));
+	if (!f)
+		pthread_mutex_unlock(&c->fs->locallocks->lock);
+	return f;
+}
+
+/* wait a little for another thread. 0, or as cfs_call() that is given up */
+static int pause_for(struct cfs_locallocks *l, uint64_t start_ns)
+{
+	struct cfs_client *c = l->c;
+	uint64_t waited_ms;
+
+	cfs_cond_wait_ms(&l->changed, &l->lock, LOOK_MS);
+	waited_ms = (cfs_boot_ns() - start_ns) / CFS_NSEC_PER_MSEC;
+	if (l->stop)
+		return -ESHUTDOWN;
+	if (cfs_call_interrupted(c, waited_ms))
+		return -EINTR;
+	return c->o.softerr && waited_ms >= c->o.timeo_ms ? -ETIMEDOUT : 0;
+}
+
+/* until it is SERVER, or HELD with the session's deadline ahead (live; who unlocks does not need that). 0, or as pause_for() */
+static int await_decider(struct cfs_locallocks *l, struct cfs_lockfile *f, bool live)
+{
+	uint64_t start_ns = cfs_boot_ns();
+	int rc = l->stop ? -ESHUTDOWN : 0;
+
+	while (!rc && f->who != SERVER) {
+		bool ahead = cfs_client_live(
+			l->c); /* looked at first: a new session has its number before it has a deadline */
+
+		if (f->who != HELD) {
+			rc = pause_for(l, start_ns);
+		} else if (f->gen != session_gen(l->c)) {
+			cfs_locktab_free(&f->tab);
+			set_who(l, f, SERVER);
+		} else if (ahead || !live) {
+			break;
+		} else {
+			pthread_mutex_unlock(&l->lock);
+			rc = cfs_session_wait_live(l->c);
+			pthread_mutex_lock(&l->lock);
+		}
+	}
+	return rc;
+}
+
+/* *ret_here: the answer; otherwise the server is to be asked: the file is SERVER, and the lock was not let go since that was seen */
+static int try_here(struct cfs_locallocks *l, struct cfs_lockfile *f,
+		    const struct cfs_held_lock *want, struct cfs_list *done, bool *ret_here)
+{
+	int rc;
+
+	for (;;) {
+		rc = await_decider(l, f, want->kind != CFS_LOCK_UNLOCK);
+		*ret_here = rc || f->who == HELD;
+		if (!*ret_here || rc)
+			return rc;
+		rc = decide(l, f, want, done);
+		if (rc >= 0)
+			return rc;
+		give_back(l, f); /* too many locks for here */
+	}
+}
+
+/* SERVER -> ASKING, if a lease may be had, and when no other request about the file's locks is on its way. 0, or as pause_for() */
+static int claim(struct cfs_locallocks *l, struct cfs_lockfile *f, bool *ret_asks)
+{
+	uint64_t start_ns = cfs_boot_ns();
+	int rc = 0;
+
+	*ret_asks = !f->waits && start_ns >= f->quiet_ns && !cfs_locktab_room(&f->tab);
+	if (!*ret_asks)
+		return 0;
+	set_who(l, f, ASKING);
+	while (f->asked && !rc)
+		rc = pause_for(l, start_ns);
+	if (rc)
+		set_who(l, f, SERVER);
+	return rc;
+}
+
+bool cfs_locallocks_begin(struct cfs_client *c, struct cfs_lock_req *body,
+			  struct cfs_lockfile **ret_f, int *ret_rc)
+{
+	struct cfs_held_lock want = cfs_held_lock_of(body);
+	struct cfs_list done = CFS_LIST_INIT(done);
+	struct cfs_locallocks *l = c->fs->locallocks;
+	bool here, asks = false;
+	struct cfs_lockfile *f;
+
+	*ret_f = NULL;
+	body->flags = 0;
+	f = enter(c, body);
+	if (!f)
+		return false;
+	*ret_rc = try_here(l, f, &want, &done, &here);
+	if (!here && want.kind != CFS_LOCK_UNLOCK) {
+		*ret_rc = claim(l, f, &asks);
+		here = *ret_rc != 0;
+	}
+	if (here) {
+		f->refs--;
+	} else {
+		f->asked += !asks;
+		body->flags = asks ? CFS_LF_LEASE : 0;
+		if (want.kind != CFS_LOCK_UNLOCK && want.space == CFS_LOCK_POSIX)
+			told_add(l, want.owner, f->ino);
+		*ret_f = f;
+	}
+	pthread_mutex_unlock(&l->lock);
+	end_all(c, &done, 0);
+	return here;
+}
+
+/* ASKING -> HELD, or SERVER */
+static void asked(struct cfs_locallocks *l, struct cfs_lockfile *f,
+		  const struct cfs_held_lock *lock, const struct cfs_call *call, int rc)
+{
+	struct cfs_lock_rep rep = { 0 };
+
+	if (!rc && call->rep_len == sizeof(rep))
+		memcpy(&rep, call->rep, sizeof(rep));
+	if (rep.leased && call->session_gen == session_gen(l->c)) {
+		f->gen = call->session_gen;
+		f->held_ns = f->used_ns = cfs_boot_ns();
+		CFS_ASSERT(!f->tab.n &&
+			   !cfs_locktab_set(&f->tab, lock)); /* claim() has made room */
+		set_who(l, f, HELD);
+	} else {
+		be_quiet(f);
+		set_who(l, f, SERVER);
+	}
+}
+
+void cfs_locallocks_end(struct cfs_client *c, struct cfs_lockfile *f,
+			const struct cfs_lock_req *body, const struct cfs_call *call, int rc)
+{
+	struct cfs_held_lock lock = cfs_held_lock_of(body);
+	struct cfs_locallocks *l = c->fs->locallocks;
+
+	if (!f || (cfs_call_gave_up(rc) && body->flags)) /* it stays ASKING */
+		return;
+	pthread_mutex_lock(&l->lock);
+	if (body->flags) {
+		asked(l, f, &lock, call, rc);
+	} else {
+		f->asked--;
+		pthread_cond_broadcast(&l->changed);
+	}
+	if (!rc && lock.kind == CFS_LOCK_UNLOCK && lock.space == CFS_LOCK_POSIX && whole(&lock))
+		told_del(l, lock.owner, f->ino);
+	f->refs--;
+	pthread_mutex_unlock(&l->lock);
+}
+
+/* end a lease of which nothing is known here, if there is one. The lock is held, but not in between */
+static void return_unseen(struct cfs_locallocks *l, struct cfs_lockfile *f)
+{
+	struct cfs_lock_req item = return_of(f->ino);
+
+	set_who(l, f, RETURNING);
+	pthread_mutex_unlock(&l->lock);
+	send_list(l->c, &item, 1);
+	pthread_mutex_lock(&l->lock);
+	set_who(l, f, SERVER);
+}
+
+void cfs_locallocks_settled(struct cfs_client *c, uint64_t ino)
+{
+	struct cfs_locallocks *l = c->fs->locallocks;
+	struct cfs_lockfile *f;
+
+	pthread_mutex_lock(&l->lock);
+	f = file_find(l, ino);
+	CFS_ASSERT(f && f->who == ASKING);
+	return_unseen(l, f);
+	f->refs--;
+	pthread_mutex_unlock(&l->lock);
+}
+
+void cfs_locallocks_disown(struct cfs_client *c, uint64_t ino)
+{
+	struct cfs_locallocks *l = c->fs->locallocks;
+	struct cfs_lock_req item = return_of(ino);
+	struct cfs_lockfile *f;
+
+	pthread_mutex_lock(&l->lock);
+	f = file_get(l, ino);
+	/* if somebody asks, or returns it, just now, that is the one */
+	if (f && f->who == SERVER)
+		return_unseen(l, f);
+	if (f)
+		f->refs--;
+	pthread_mutex_unlock(&l->lock);
+	if (!f)
+		send_list(c, &item, 1);
+}
+
+static void disown_job(struct cfs_client *c, void *arg)
+{
+	cfs_locallocks_recall(c, (uint64_t)(uintptr_t)arg);
+	cfs_locallocks_disown(c, (uint64_t)(uintptr_t)arg);
+}
+
+void cfs_locallocks_disown_later(struct cfs_client *c, uint64_t ino)
+{
+	cfs_jobs_submit(c->jobs, disown_job,
+			(void *)(uintptr_t)ino); /* if not: who is told so again asks again */
+}
+
+bool cfs_locallocks_test(struct cfs_client *c, struct cfs_lock_req *body, int *ret_rc)
+{
+	struct cfs_held_lock want = cfs_held_lock_of(body);
+	struct cfs_locallocks *l = c->fs->locallocks;
+	const struct cfs_held_lock *other;
+	struct cfs_lockfile *f;
+	bool here = false;
+
+	if (!enabled(c))
+		return false;
+	pthread_mutex_lock(&l->lock);
+	f = file_find(l, cfs_le64_to_cpu(body->ino));
+	if (f) {
+		f->refs++;
+		*ret_rc = await_decider(l, f, true);
+		here = *ret_rc || f->who == HELD;
+		if (here && !*ret_rc) {
+			other = cfs_locktab_conflict(&f->tab, &want);
+			if (other)
+				*body = cfs_held_lock_req(f->ino, other);
+			else
+				body->kind = CFS_LOCK_UNLOCK;
+		}
+		f->refs--;
+	}
+	pthread_mutex_unlock(&l->lock);
+	return here;
+}
+
+/* ---- who waits ---------------------------------------------------------------------------------------- */
+/* *ret_w: he waits here now, and is another thread's to answer; else as try_here() */
+static int wait_here(struct cfs_locallocks *l, struct cfs_lockfile *f, struct cfs_request *req,
+		     uint64_t fh_id, const struct cfs_lock_req *body, struct cfs_list *done,
+		     bool *ret_here, bool *ret_listed)
+{
+	struct cfs_held_lock want = cfs_held_lock_of(body);
+	struct cfs_lock_waiter *w;
+	int rc;
+
+	for (;;) {
+		rc = try_here(l, f, &want, done, ret_here);
+		if (!*ret_here || rc != EAGAIN)
+			return rc;
+		if (want.space != CFS_LOCK_POSIX)
+			break;
+		if (deadlock(l, f, &want))
+			return EDEADLK;
+		if (!has_told(l, want.owner))
+			break;
+		give_back(l, f);
+	}
+	w = cfs_lock_waiter_new(l->c, req, fh_id, body);
+	if (!w)
+		return ENOLCK;
+	w->file = f;
+	cfs_thread_self(l->c)->req = NULL;
+	cfs_list_add_tail(&l->waiters, &w->link);
+	/* what comes from now on finds him */
+	*ret_listed = !cfs_interrupt_pending(l->c, w->unique);
+	if (!*ret_listed) {
+		cfs_list_del(&w->link);
+		cfs_lock_waiter_drop(l->c, w);
+	}
+	return EINTR;
+}
+
+bool cfs_locallocks_wait(struct cfs_client *c, struct cfs_request *req, uint64_t fh_id,
+			 const struct cfs_lock_req *body, struct cfs_lockfile **ret_f)
+{
+	struct cfs_list done = CFS_LIST_INIT(done);
+	struct cfs_locallocks *l = c->fs->locallocks;
+	bool here, listed = false;
+	struct cfs_lockfile *f;
+	int rc;
+
+	*ret_f = NULL;
+	f = enter(c, body);
+	if (!f)
+		return false;
+	rc = wait_here(l, f, req, fh_id, body, &done, &here, &listed);
+	if (here && !rc)
+		cfs_lockstate_granted(c, fh_id, body, f->gen);
+	if (here && !listed) {
+		f->refs--;
+	} else if (!here) {
+		f->waits++;
+		if (body->space == CFS_LOCK_POSIX)
+			told_add(l, cfs_le64_to_cpu(body->owner), f->ino);
+		*ret_f = f;
+	}
+	pthread_mutex_unlock(&l->lock);
+	end_all(c, &done, 0);
+	if (here && !listed) {
+		cfs_thread_self(c)->req = NULL;
+		cfs_front(c)->lock_done(req, cfs_op_errno_stale(rc));
+	}
+	return here;
+}
+
+void cfs_locallocks_waited(struct cfs_client *c, struct cfs_lockfile *f)
+{
+	struct cfs_locallocks *l = c->fs->locallocks;
+
+	if (!f)
+		return;
+	pthread_mutex_lock(&l->lock);
+	f->waits--;
+	f->refs--;
+	pthread_mutex_unlock(&l->lock);
+}
+
+void cfs_locallocks_cancel(struct cfs_client *c, uint64_t unique, bool (*was_killed)(uint32_t pid))
+{
+	struct cfs_list done = CFS_LIST_INIT(done), *pos, *tmp;
+	struct cfs_locallocks *l = c->fs->locallocks;
+
+	pthread_mutex_lock(&l->lock);
+	cfs_list_for_each_safe(pos, tmp, &l->waiters) {
+		struct cfs_lock_waiter *w = cfs_list_entry(pos, struct cfs_lock_waiter, link);
+
+		if (was_killed ? was_killed(w->pid) : w->unique == unique)
+			waiter_done(w, &done);
+	}
+	pthread_mutex_unlock(&l->lock);
+	end_all(c, &done, EINTR);
+}
+
+void cfs_locallocks_live(struct cfs_client *c)
+{
+	struct cfs_list done = CFS_LIST_INIT(done);
+	struct cfs_locallocks *l = c->fs->locallocks;
+
+	if (!l || !__atomic_load_n(&l->stalled, __ATOMIC_SEQ_CST) || !cfs_client_live(c))
+		return;
+	pthread_mutex_lock(&l->lock);
+	__atomic_store_n(&l->stalled, false, __ATOMIC_SEQ_CST);
+	for (unsigned i = 0; i < BUCKETS; i++)
+		for (struct cfs_lockfile *f = l->files[i]; f; f = f->next)
+			if (f->who == HELD && f->gen == session_gen(c))
+				grant(l, f, &done);
+	pthread_mutex_unlock(&l->lock);
+	end_all(c, &done, 0);
+}
+
+/* ---- ends of leases ------------------------------------------------------------------------------------- */
+void cfs_locallocks_recall(struct cfs_client *c, uint64_t ino)
+{
+	struct cfs_locallocks *l = c->fs->locallocks;
+	struct cfs_lockfile *f;
+
+	cfs_locks_await_releases(c, ino);
+	pthread_mutex_lock(&l->lock);
+	f = file_find(l, ino);
+	if (f) {
+		f->refs++;
+		while ((f->who == ASKING || f->who == RETURNING) && !l->stop)
+			pthread_cond_wait(&l->changed, &l->lock);
+		if (f->who == HELD && f->gen == session_gen(c))
+			give_back(l, f);
+		f->refs--;
+	}
+	pthread_mutex_unlock(&l->lock);
+}
+
+/* leases that nobody needed for a while, as many as go into one request; false: there are no more */
+static bool return_idle(struct cfs_locallocks *l, uint64_t now_ns)
+{
+	struct cfs_lockfile *files[CFS_LOCK_TELL_MAX];
+	struct cfs_lock_req items[CFS_LOCK_TELL_MAX];
+	unsigned n = 0;
+
+	pthread_mutex_lock(&l->lock);
+	for (unsigned i = 0; i < BUCKETS; i++)
+		for (struct cfs_lockfile *f = l->files[i]; f && n < CFS_LOCK_TELL_MAX;
+		     f = f->next) {
+			if (f->who != HELD || f->refs || f->tab.n ||
+			    now_ns < f->used_ns + ms_ns(IDLE_MS))
+				continue;
+			f->refs++;
+			f->who = RETURNING;
+			items[n] = return_of(f->ino);
+			files[n++] = f;
+		}
+	pthread_mutex_unlock(&l->lock);
+	if (n)
+		send_list(l->c, items, n);
+	pthread_mutex_lock(&l->lock);
+	for (unsigned i = 0; i < n; i++) {
+		files[i]->refs--;
+		set_who(l, files[i], SERVER);
+	}
+	pthread_mutex_unlock(&l->lock);
+	return n == CFS_LOCK_TELL_MAX;
+}
+
+void cfs_locallocks_idle(struct cfs_client *c)
+{
+	struct cfs_locallocks *l = c->fs->locallocks;
+	uint64_t now_ns = cfs_boot_ns();
+
+	while (return_idle(l, now_ns))
+		;
+	pthread_mutex_lock(&l->lock);
+	for (unsigned i = 0; i < BUCKETS; i++)
+		for (struct cfs_lockfile **p = &l->files[i], *f = *p; f; f = *p) {
+			if (f->who != SERVER || f->refs ||
+			    now_ns < f->quiet_ns + ms_ns(f->quiet_ms)) {
+				p = &f->next;
+				continue;
+			}
+			*p = f->next;
+			cfs_locktab_free(&f->tab);
+			free(f);
+			l->n_files--;
+		}
+	pthread_mutex_unlock(&l->lock);
+}
+
+void cfs_locallocks_lost(struct cfs_client *c)
+{
+	struct cfs_list done = CFS_LIST_INIT(done), *pos, *tmp;
+	struct cfs_locallocks *l = c->fs->locallocks;
+
+	pthread_mutex_lock(&l->lock);
+	for (unsigned i = 0; i < BUCKETS; i++)
+		for (struct cfs_lockfile *f = l->files[i]; f; f = f->next)
+			if (f->who == HELD) { /* who asks or returns finds out by himself */
+				cfs_locktab_free(&f->tab);
+				set_who(l, f, SERVER);
+			}
+	told_clear(l);
+	cfs_list_for_each_safe(pos, tmp, &l->waiters)
+		waiter_done(cfs_list_entry(pos, struct cfs_lock_waiter, link), &done);
+	pthread_mutex_unlock(&l->lock);
+	end_all(c, &done, EIO);
+}
+
+/* ---- life --------------------------------------------------------------------------------------------------- */
+int cfs_locallocks_create(struct cfs_client *c, struct cfs_locallocks **ret_l)
+{
+	struct cfs_locallocks *l = calloc(1, sizeof(*l));
+
+	if (!l)
+		return -ENOMEM;
+	l->c = c;
+	pthread_mutex_init(&l->lock, NULL);
+	cfs_cond_init(&l->changed);
+	cfs_list_init(&l->waiters);
+	*ret_l = l;
+	return 0;
+}
+
+void cfs_locallocks_stop(struct cfs_client *c)
+{
+	struct cfs_list done = CFS_LIST_INIT(done), *pos, *tmp;
+	struct cfs_locallocks *l = c->fs->locallocks;
+
+	if (!l)
+		return;
+	pthread_mutex_lock(&l->lock);
+	l->stop = true;
+	pthread_cond_broadcast(&l->changed);
+	cfs_list_for_each_safe(pos, tmp, &l->waiters)
+		waiter_done(cfs_list_entry(pos, struct cfs_lock_waiter, link), &done);
+	pthread_mutex_unlock(&l->lock);
+	end_all(c, &done, EINTR);
+}
+
+void cfs_locallocks_destroy(struct cfs_locallocks *l)
+{
+	if (!l)
+		return;
+	CFS_ASSERT(cfs_list_empty(&l->waiters));
+	told_clear(l);
+	for (unsigned i = 0; i < BUCKETS; i++)
+		while (l->files[i]) {
+			struct cfs_lockfile *f = l->files[i];
+
+			l->files[i] = f->next;
+			cfs_locktab_free(&f->tab);
+			free(f);
+		}
+	pthread_cond_destroy(&l->changed);
+	pthread_mutex_destroy(&l->lock);
+	free(l);
+}

@@ -1,0 +1,192 @@
+// SPDX-License-Identifier: MIT
+/*
+ * lock.c - fcntl(2) and flock(2) locks: replicated state of the server under this session, or, while nobody else locks the file, a
+ * matter of this mount alone (locallocks.h). Waiting at the server is locks.c's. A lock is first asked for without waiting, on the
+ * worker's own connection: that is the common case.
+ */
+#include "client/fs/fs.h"
+#include "client/fs/locallocks.h"
+#include "client/fs/locks.h"
+#include "client/fs/lockstate.h"
+
+#include <fcntl.h>
+#include <poll.h>
+#include <sys/file.h>
+
+#define OFF_MAX INT64_MAX
+#define RELEASE_NS (1000 * CFS_NSEC_PER_MSEC)	/* longer than that nobody waits for locks of closed files */
+#define CLOSE_NS (200 * CFS_NSEC_PER_MSEC)	/* a RELEASE that has not come by then will not: others have the file open, too */
+
+static struct cfs_lock_req lock_body(uint64_t ino, uint64_t owner, uint8_t space, uint8_t kind)
+{
+	return (struct cfs_lock_req){ .ino = cfs_cpu_to_le64(ino), .owner = cfs_cpu_to_le64(owner),
+				      .end = cfs_cpu_to_le64(OFF_MAX), .space = space, .kind = kind };
+}
+
+static void set_range(struct cfs_lock_req *body, const struct flock *fl)
+{
+	body->start = cfs_cpu_to_le64((uint64_t)fl->l_start);
+	body->end = cfs_cpu_to_le64(fl->l_len ? (uint64_t)(fl->l_start + fl->l_len - 1) : OFF_MAX);
+	body->pid = cfs_cpu_to_le32((uint32_t)fl->l_pid);
+}
+
+static uint8_t kind_of(int type)
+{
+	return type == F_RDLCK ? CFS_LOCK_READ : type == F_WRLCK ? CFS_LOCK_WRITE : CFS_LOCK_UNLOCK;
+}
+
+/*
+ * A lock is in the way. It may be that of a file whose close(2) has returned, while its RELEASE is being served, or has not even come.
+ * True: one has ended since `released` was read, so that it is worth asking again.
+ */
+static bool await_release(struct cfs_inode *i, unsigned released, uint64_t until_ns)
+{
+	bool more, wait;
+
+	for (;; poll(NULL, 0, 1)) {
+		uint64_t now = cfs_boot_ns();
+
+		pthread_mutex_lock(&i->lock);
+		more = i->released != released;
+		wait = i->releasing || (i->closing && now < i->closed_ns + CLOSE_NS);
+		pthread_mutex_unlock(&i->lock);
+		if (now > until_ns)
+			return false;
+		if (more || !wait)
+			return more;
+	}
+}
+
+void cfs_locks_await_releases(struct cfs_client *c, uint64_t ino)
+{
+	struct cfs_inode *i = cfs_inode_find(c, ino);
+	uint64_t until_ns = cfs_boot_ns() + CLOSE_NS;
+
+	while (i && await_release(i, __atomic_load_n(&i->released, __ATOMIC_ACQUIRE), until_ns))
+		;
+	cfs_inode_put(c, i);
+}
+
+/* cfs_op_lock() that records the result. Repeated if the session changed meanwhile, since either one may have granted the lock */
+static int try_lock(struct cfs_op *op, const struct cfs_fh *fh, const struct cfs_lock_req *body)
+{
+	uint64_t gen;
+	int rc;
+
+	do {
+		gen = __atomic_load_n(&op->c->session_gen, __ATOMIC_ACQUIRE);
+		rc = cfs_op_lock(op, body);
+	} while (!rc && gen != __atomic_load_n(&op->c->session_gen, __ATOMIC_ACQUIRE));
+	if (!rc && body->kind == CFS_LOCK_UNLOCK)
+		cfs_lockstate_unlocked(op->c, fh->id, body);
+	else if (!rc)
+		cfs_lockstate_granted(op->c, fh->id, body, gen);
+	return rc;
+}
+
+/* who does not want to wait for others does not have to wait for himself: locks of files that were closed before are none */
+static int ask_now(struct cfs_op *op, const struct cfs_fh *fh, const struct cfs_lock_req *body)
+{
+	struct cfs_inode *i = fh->i;
+	uint64_t start_ns = cfs_boot_ns();
+	unsigned released;
+	int rc;
+
+	do {
+		released = __atomic_load_n(&i->released, __ATOMIC_ACQUIRE);
+		rc = try_lock(op, fh, body);
+	} while (rc == EAGAIN && await_release(i, released, start_ns + RELEASE_NS));
+	return rc;
+}
+
+static int wait_lock(struct cfs_op *op, const struct cfs_fh *fh, struct cfs_lock_req *body)
+{
+	struct cfs_lockfile *f;
+
+	body->wait = 1;
+	if (!cfs_locallocks_wait(op->c, op->req, fh->id, body, &f)) {
+		op->t->req = NULL;
+		cfs_locks_wait(op->c, op->req, fh->id, body, f);
+	}
+	return CFS_LOCK_PENDING;
+}
+
+static int take_lock(struct cfs_op *op, struct cfs_fh *fh, struct cfs_lock_req *body, bool sleep)
+{
+	struct cfs_fh *flocker = body->space == CFS_LOCK_FLOCK ? fh : NULL;
+	int rc;
+
+	/* it comes again, and the process before waited: what that got is not to be asked for, nor given up, beside it */
+	if (sleep && cfs_slots_lock_waits(&op->c->slots, cfs_thread_unique(op->t))) {
+		if (flocker)
+			__atomic_store_n(&flocker->flocked, true, __ATOMIC_RELAXED);
+		return wait_lock(op, fh, body);
+	}
+	rc = sleep ? try_lock(op, fh, body) : ask_now(op, fh, body);
+	/*
+	 * flock(2) changes a lock by giving up the old one first: two that share the file and both want it for themselves get it
+	 * in turn, and who does not want to wait has lost what he had.
+	 */
+	if (rc == EAGAIN && flocker && __atomic_exchange_n(&flocker->flocked, false, __ATOMIC_RELAXED)) {
+		cfs_lockstate_unlocked(op->c, fh->id, body);
+		cfs_op_unlock_all(op, fh->i->ino, cfs_le64_to_cpu(body->owner), CFS_LOCK_FLOCK);
+		rc = try_lock(op, fh, body);
+	}
+	if (flocker && body->kind != CFS_LOCK_UNLOCK && (!rc || sleep))
+		__atomic_store_n(&flocker->flocked, true, __ATOMIC_RELAXED);
+	if (rc == EAGAIN && sleep && body->kind != CFS_LOCK_UNLOCK)
+		return wait_lock(op, fh, body);
+	return cfs_op_errno_stale(rc);
+}
+
+int cfs_fs_setlk(struct cfs_op *op, struct cfs_fh *fh, uint64_t owner, const struct flock *lock, bool sleep)
+{
+	struct cfs_lock_req body = lock_body(fh->i->ino, owner, CFS_LOCK_POSIX, kind_of(lock->l_type));
+	int err = 0;
+
+	set_range(&body, lock);
+	if (body.kind != CFS_LOCK_UNLOCK) /* if it fails: only a needless unlock at close */
+		err = cfs_inode_owner_add(fh->i, owner, fh, op->c->persist, fh->id);
+	return err ? err : take_lock(op, fh, &body, sleep);
+}
+
+int cfs_fs_flock(struct cfs_op *op, struct cfs_fh *fh, uint64_t owner, int how)
+{
+	int type = how & LOCK_SH ? F_RDLCK : how & LOCK_EX ? F_WRLCK : F_UNLCK;
+	struct cfs_lock_req body = lock_body(fh->i->ino, owner, CFS_LOCK_FLOCK, kind_of(type));
+
+	body.pid = cfs_cpu_to_le32(op->tid);
+	if (body.kind == CFS_LOCK_UNLOCK)
+		__atomic_store_n(&fh->flocked, false, __ATOMIC_RELAXED);
+	return take_lock(op, fh, &body, !(how & LOCK_NB));
+}
+
+int cfs_fs_getlk(struct cfs_op *op, struct cfs_fh *fh, uint64_t owner, struct flock *lock)
+{
+	struct cfs_lock_req body = lock_body(fh->i->ino, owner, CFS_LOCK_POSIX, kind_of(lock->l_type)), got;
+	struct cfs_op_req r = { .opcode = CFS_OP_GETLK, .fixed = &body, .fixed_len = sizeof(body), .rep = &got,
+				.rep_max = sizeof(got) };
+	uint64_t end, start_ns = cfs_boot_ns();
+	unsigned released;
+	int rc;
+
+	set_range(&body, lock);
+	do {
+		released = __atomic_load_n(&fh->i->released, __ATOMIC_ACQUIRE);
+		got = body;
+		if (!cfs_locallocks_test(op->c, &got, &rc))
+			rc = cfs_op_call_want(op, &r, sizeof(got));
+	} while (!rc && got.kind != CFS_LOCK_UNLOCK && await_release(fh->i, released, start_ns + RELEASE_NS));
+	if (rc)
+		return cfs_op_errno_stale(rc);
+	memset(lock, 0, sizeof(*lock));
+	lock->l_whence = SEEK_SET;
+	lock->l_type = got.kind == CFS_LOCK_READ ? F_RDLCK : got.kind == CFS_LOCK_WRITE ? F_WRLCK : F_UNLCK;
+	if (lock->l_type != F_UNLCK) {
+		end = cfs_le64_to_cpu(got.end);
+		lock->l_start = (off_t)cfs_le64_to_cpu(got.start);
+		lock->l_len = end >= OFF_MAX ? 0 : (off_t)(end - cfs_le64_to_cpu(got.start) + 1);
+		lock->l_pid = (pid_t)cfs_le32_to_cpu(got.pid);
+	}
+	return 0;
+}

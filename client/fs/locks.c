@@ -1,0 +1,470 @@
+// SPDX-License-Identifier: MIT
+/*
+ * locks.c - see locks.h. The list and the flags `cancel` and `dead` of waiters are under the lock; all else of a waiter
+ * belongs to the lock thread once it is on the list.
+ */
+#include "client/fs/locks.h"
+
+#include "base/hash.h"
+#include "base/log.h"
+#include "client/core/chan.h"
+#include "client/core/client.h"
+#include "client/core/fhtab.h"
+#include "client/core/interrupt.h"
+#include "client/core/persist.h"
+#include "client/fs/inode.h"
+#include "client/fs/locallocks.h"
+#include "client/fs/lockqueue.h"
+#include "client/fs/lockstate.h"
+#include "client/fs/parts.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/eventfd.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+#define SEND_MS		5000u
+#define RETRY_MS	100u
+
+struct cfs_locks {
+	struct cfs_client *c;
+	pthread_mutex_t lock;
+	struct cfs_list waiters;
+	unsigned n;			/* atomic: waiters, here and in locallocks.c */
+	bool stop;
+	uint64_t conn_id;		/* where the tags of waiters mean something */
+	unsigned in_flight;		/* unanswered requests on that connection */
+	int wake_fd;
+	pthread_t thread;
+};
+
+static void wake(struct cfs_locks *l)
+{
+	uint64_t one = 1;
+
+	if (write(l->wake_fd, &one, sizeof(one)) < 0 && errno != EAGAIN)
+		cfs_warn("cannot wake the lock thread: %s", strerror(errno));
+}
+
+/* end the waits of a request, or (was_killed) of those whose callers are being killed */
+static void cancel_waits(struct cfs_locks *l, uint64_t unique, bool (*was_killed)(uint32_t pid))
+{
+	struct cfs_list *pos;
+	bool found = false;
+
+	pthread_mutex_lock(&l->lock);
+	cfs_list_for_each(pos, &l->waiters) {
+		struct cfs_lock_waiter *w = cfs_list_entry(pos, struct cfs_lock_waiter, link);
+
+		if (__atomic_load_n(&w->cancel, __ATOMIC_RELAXED) || !(was_killed ? was_killed(w->pid) : w->unique == unique))
+			continue;
+		__atomic_store_n(&w->cancel, true, __ATOMIC_RELEASE);
+		found = true;
+	}
+	pthread_mutex_unlock(&l->lock);
+	if (found)
+		wake(l);
+}
+
+void cfs_locks_interrupt(struct cfs_locks *l, uint64_t unique)
+{
+	cancel_waits(l, unique, NULL);
+	cfs_locallocks_cancel(l->c, unique, NULL);
+}
+
+void cfs_locks_look(struct cfs_locks *l, bool (*was_killed)(uint32_t pid))
+{
+	cancel_waits(l, 0, was_killed);
+	cfs_locallocks_cancel(l->c, 0, was_killed);
+}
+
+static unsigned waiters_max(const struct cfs_client *c)
+{
+	struct rlimit files;
+
+	if (!c->rings || getrlimit(RLIMIT_NOFILE, &files))
+		return CFS_LOCK_WAITS_MAX;
+	return (unsigned)cfs_min(files.rlim_cur / 4, (rlim_t)CFS_LOCK_RING_WAITS_MAX);
+}
+
+struct cfs_lock_waiter *cfs_lock_waiter_new(struct cfs_client *c, struct cfs_request *req, uint64_t fh_id, const struct cfs_lock_req *body)
+{
+	struct cfs_thread *t = cfs_thread_self(c);
+	struct cfs_lock_waiter *w = calloc(1, sizeof(*w));
+	unsigned n;
+
+	if (!w)
+		return NULL;
+	n = __atomic_add_fetch(&c->fs->locks->n, 1, __ATOMIC_RELAXED);
+	if (n > waiters_max(c)) {
+		cfs_warn("a blocking lock request fails with ENOLCK: %u are waiting already", n - 1);
+		__atomic_sub_fetch(&c->fs->locks->n, 1, __ATOMIC_RELAXED);
+		free(w);
+		return NULL;
+	}
+	/* a ring's thread sleeps until the answer: thousands of them must not keep a connection each */
+	for (unsigned i = 0; c->rings && n > CFS_LOCK_WINDOW_MAX && i < CFS_NODES_MAX; i++)
+		cfs_node_conn_close(&t->nodes[i]);
+	cfs_list_init(&w->link);
+	w->req = req;
+	w->fh_id = fh_id;
+	w->body = *body;
+	w->chan = t->chan ? cfs_chan_get(t->chan) : NULL;
+	w->unique = t->serves;
+	w->pid = t->pid;
+	w->slot.slot = CFS_SLOT_NONE;
+	w->session_gen = __atomic_load_n(&c->session_gen, __ATOMIC_ACQUIRE);
+	return w;
+}
+
+void cfs_lock_waiter_drop(struct cfs_client *c, struct cfs_lock_waiter *w)
+{
+	__atomic_sub_fetch(&c->fs->locks->n, 1, __ATOMIC_RELAXED);
+	cfs_chan_put(w->chan);
+	free(w);
+}
+
+static void record_grant(struct cfs_client *c, const struct cfs_lock_waiter *w)
+{
+	struct cfs_inode *i = cfs_inode_find(c, cfs_le64_to_cpu(w->body.ino));
+
+	/* Closing another descriptor during the wait made the inode forget the owner, whose next close must release this lock. */
+	if (i && w->body.space == CFS_LOCK_POSIX &&
+	    cfs_inode_owner_add(i, cfs_le64_to_cpu(w->body.owner), cfs_fhtab_get(c->fhtab, w->fh_id), c->persist, w->fh_id))
+		cfs_warn("inode %llu: too many lock owners: a lock will not be released at close", (unsigned long long)i->ino);
+	cfs_inode_put(c, i);
+	cfs_lockstate_granted(c, w->fh_id, &w->body, w->session_gen);
+}
+
+/* the kernel gets its answer on the descriptor that the request came by */
+void cfs_lock_waiter_end(struct cfs_client *c, struct cfs_lock_waiter *w, int err)
+{
+	struct cfs_thread *t = cfs_thread_self(c);
+	struct cfs_chan *chan = t->chan;
+
+	if (!err)
+		record_grant(c, w);
+	t->chan = w->chan;
+	cfs_front(c)->lock_done(w->req, err);
+	t->chan = chan;
+	cfs_lock_waiter_drop(c, w);
+}
+
+/* off the list, and answered */
+static void finish(struct cfs_locks *l, struct cfs_lock_waiter *w, int err, bool answered)
+{
+	pthread_mutex_lock(&l->lock);
+	cfs_list_del(&w->link);
+	pthread_mutex_unlock(&l->lock);
+	/* a session's end makes its slots worthless, so nothing needs resolving */
+	if (w->slot.slot != CFS_SLOT_NONE)
+		cfs_slots_put(&l->c->slots, &w->slot, answered);
+	cfs_locallocks_waited(l->c, w->file);
+	cfs_lock_waiter_end(l->c, w, err);
+}
+
+static int send_lock(struct cfs_locks *l, struct cfs_node_conn *nc, struct cfs_lock_waiter *w, bool cancel)
+{
+	struct cfs_lock_req body = w->body;
+	struct iovec iov = { &body, sizeof(body) };
+	struct cfs_thread *t = cfs_thread_self(l->c);
+	struct cfs_msg_hdr hdr;
+
+	cfs_hdr_init(&hdr, CFS_OP_LOCK);
+	hdr.tag = cfs_cpu_to_le64(++t->tag);
+	hdr.session = cfs_cpu_to_le64(nc->session);
+	if (cancel) {
+		body.kind = CFS_LOCK_CANCEL;
+		body.wait = 0;
+		w->cancel_tag = t->tag;
+	} else {
+		hdr.slot = cfs_cpu_to_le32(w->slot.slot);
+		hdr.seq = cfs_cpu_to_le64(w->slot.seq);
+		w->tag = t->tag;
+	}
+	l->in_flight++;
+	cfs_count(l->c, rpc[CFS_OP_LOCK]);
+	return cfs_rpc_send(nc->conn, &hdr, &iov, 1, NULL, 0, cfs_boot_ns() + SEND_MS * CFS_NSEC_PER_MSEC);
+}
+
+static struct cfs_slot_use slot_use(const struct cfs_lock_waiter *w)
+{
+	return (struct cfs_slot_use){ .unique = w->unique & ~CFS_UNIQUE_RESENT, .opcode = CFS_OP_LOCK, .lock = &w->body,
+				      .key = cfs_hash64(&w->body, sizeof(w->body), CFS_OP_LOCK) };
+}
+
+/* there are more slots than admitted waiters: if none is free now, one will be soon */
+static bool has_slot(struct cfs_locks *l, struct cfs_lock_waiter *w)
+{
+	struct cfs_slot_use use = slot_use(w);
+
+	return w->slot.slot != CFS_SLOT_NONE || !cfs_slots_get(&l->c->slots, 0, &use, &w->slot);
+}
+
+/* what there is to do for one waiter before waiting for answers; 0 or an error of the connection */
+static int attend(struct cfs_locks *l, struct cfs_node_conn *nc, struct cfs_lock_waiter *w)
+{
+	bool cancel = w->turn == CFS_TURN_OVER || __atomic_load_n(&w->cancel, __ATOMIC_ACQUIRE);
+	int rc = 0;
+
+	if (l->in_flight >= nc->credits || cfs_boot_ns() < w->retry_ns || !has_slot(l, w))
+		return 0;
+	if (!w->tag)
+		rc = send_lock(l, nc, w, false);
+	if (!rc && cancel && !w->cancel_tag && l->in_flight < nc->credits)
+		rc = send_lock(l, nc, w, true);
+	return rc;
+}
+
+/* the LOCK is to be sent again: what cancels it has to come after it */
+static void resend(struct cfs_lock_waiter *w)
+{
+	w->tag = w->cancel_tag = 0;
+}
+
+static void resend_all(struct cfs_locks *l)
+{
+	struct cfs_list *pos;
+
+	pthread_mutex_lock(&l->lock);
+	cfs_list_for_each(pos, &l->waiters)
+		resend(cfs_list_entry(pos, struct cfs_lock_waiter, link));
+	pthread_mutex_unlock(&l->lock);
+}
+
+static bool any_waiter(struct cfs_locks *l)
+{
+	bool any;
+
+	pthread_mutex_lock(&l->lock);
+	any = !cfs_list_empty(&l->waiters);
+	pthread_mutex_unlock(&l->lock);
+	return any;
+}
+
+/* locks do not survive their session, and waiters not the mount. An interrupted waiter that the server has not seen ends here */
+static void fail_stale(struct cfs_locks *l)
+{
+	struct cfs_list failed = CFS_LIST_INIT(failed), *pos, *tmp;
+	struct cfs_client *c = l->c;
+	bool lost, stop;
+	uint64_t gen;
+
+	pthread_mutex_lock(&l->lock);
+	gen = __atomic_load_n(&c->session_gen, __ATOMIC_ACQUIRE);
+	lost = cfs_client_state(c) == CFS_SESS_LOST;
+	stop = l->stop;
+	cfs_list_for_each_safe(pos, tmp, &l->waiters) {
+		const struct cfs_lock_waiter *w = cfs_list_entry(pos, struct cfs_lock_waiter, link);
+
+		if (stop || lost || w->session_gen != gen || (w->cancel && w->slot.slot == CFS_SLOT_NONE)) {
+			cfs_list_del(pos);
+			cfs_list_add_tail(&failed, pos);
+		}
+	}
+	pthread_mutex_unlock(&l->lock);
+	cfs_list_for_each_safe(pos, tmp, &failed) {
+		struct cfs_lock_waiter *w = cfs_list_entry(pos, struct cfs_lock_waiter, link);
+
+		finish(l, w, stop || w->cancel ? EINTR : EIO, false);
+	}
+}
+
+/* the server has answered without granting the lock: to the end of the queue */
+static void requeue(struct cfs_locks *l, struct cfs_lock_waiter *w)
+{
+	cfs_slots_put(&l->c->slots, &w->slot, true);
+	w->slot.slot = CFS_SLOT_NONE;
+	w->turn = CFS_TURN_QUEUED;
+	resend(w);
+	pthread_mutex_lock(&l->lock);
+	cfs_list_del(&w->link);
+	cfs_list_add_tail(&l->waiters, &w->link);
+	pthread_mutex_unlock(&l->lock);
+}
+
+static void take_reply(struct cfs_locks *l, const struct cfs_lock_window *window, const struct cfs_rpc_reply *r)
+{
+	uint32_t status = cfs_le32_to_cpu(r->hdr.status);
+	uint64_t tag = cfs_le64_to_cpu(r->hdr.tag);
+	struct cfs_lock_waiter *w = NULL;
+
+	l->in_flight -= l->in_flight > 0;
+	for (unsigned i = 0; i < window->n && !w; i++)
+		if (window->v[i]->tag == tag || window->v[i]->cancel_tag == tag)
+			w = window->v[i];
+	if (!w)
+		return;
+	w->retry_ns = cfs_boot_ns() + RETRY_MS * CFS_NSEC_PER_MSEC;
+	/* A cancellation may end another request of the same owner and range, so it is repeated until the LOCK is answered. */
+	if (w->tag != tag) {
+		w->cancel_tag = 0;
+		return;
+	}
+	switch (status) {
+	case CFS_E_GRACE:
+	case CFS_E_NOTLEADER:
+		resend(w);
+		break;
+	case CFS_E_LEASED:	/* we are said to grant them ourselves, and know nothing of it */
+		requeue(l, w);
+		cfs_locallocks_disown_later(l->c, cfs_le64_to_cpu(w->body.ino));
+		break;
+	case EINTR:		/* fail_stale() ends it if its caller was interrupted */
+		w->retry_ns = 0;
+		requeue(l, w);
+		break;
+	case CFS_E_BADSESSION:
+	case CFS_E_BADSEQ:
+		cfs_session_report_lost(l->c, cfs_client_session(l->c));
+		finish(l, w, EIO, false);
+		break;
+	default:
+		finish(l, w, status < 512 ? (int)status : EIO, true);
+	}
+}
+
+/* one round with waiters: connect, send what is unsent, take an answer */
+static void serve(struct cfs_locks *l)
+{
+	struct cfs_client *c = l->c;
+	uint32_t leader = __atomic_load_n(&c->leader, __ATOMIC_ACQUIRE);
+	struct cfs_rpc_reply r = { .drop = false };
+	uint8_t body[sizeof(struct cfs_lock_req)];
+	struct cfs_node_conn *nc = NULL;
+	struct cfs_lock_window window;
+	struct cfs_thread *t = cfs_thread_self(c);
+	uint64_t v;
+	int rc;
+
+	if (cfs_client_state(c) != CFS_SESS_LIVE) {
+		poll(NULL, 0, RETRY_MS);
+		return;
+	}
+	rc = cfs_node_conn(c, t, leader, cfs_client_session(c), CFS_RPC_NO_DEADLINE, &nc);
+	if (rc == CFS_E_BADSESSION) {
+		cfs_session_report_lost(c, cfs_client_session(c));
+		return;
+	}
+	if (rc) {
+		cfs_client_next_leader(c, leader);
+		poll(NULL, 0, RETRY_MS);
+		return;
+	}
+	if (nc->id != l->conn_id) {
+		resend_all(l);
+		l->in_flight = 0;
+	}
+	l->conn_id = nc->id;
+	pthread_mutex_lock(&l->lock);
+	cfs_lockqueue_schedule(c, &l->waiters, nc->credits, &window);
+	pthread_mutex_unlock(&l->lock);
+	for (unsigned i = 0; i < window.n && !rc; i++)
+		rc = attend(l, nc, window.v[i]);
+	if (!rc) {
+		r.body = body;
+		r.body_max = sizeof(body);
+		rc = cfs_rpc_recv(nc->conn, &r, l->wake_fd, cfs_boot_ns() + CFS_LOCK_TURN_MS * CFS_NSEC_PER_MSEC);
+	}
+	if (rc == -EINTR && read(l->wake_fd, &v, sizeof(v)) < 0 && errno != EAGAIN)
+		cfs_warn("lock wake-up: %s", strerror(errno));
+	if (!rc) {
+		take_reply(l, &window, &r);
+	} else if (cfs_rpc_broken(nc->conn) || (rc != -EINTR && rc != -ETIMEDOUT)) {
+		cfs_node_conn_close(nc);
+	}
+}
+
+static void *locks_main(void *arg)
+{
+	struct cfs_locks *l = arg;
+	uint64_t v;
+
+	for (;;) {
+		bool stop = __atomic_load_n(&l->stop, __ATOMIC_ACQUIRE);	/* who comes after that is not listed */
+
+		fail_stale(l);
+		if (any_waiter(l)) {
+			serve(l);
+			continue;
+		}
+		if (stop)
+			break;
+		poll(&(struct pollfd){ .fd = l->wake_fd, .events = POLLIN }, 1, -1);
+		if (read(l->wake_fd, &v, sizeof(v)) < 0 && errno != EAGAIN)
+			break;
+	}
+	cfs_thread_drop(l->c);
+	return NULL;
+}
+
+int cfs_locks_create(struct cfs_client *c, struct cfs_locks **ret_l)
+{
+	struct cfs_locks *l = calloc(1, sizeof(*l));
+	int rc;
+
+	if (!l)
+		return -ENOMEM;
+	l->c = c;
+	cfs_list_init(&l->waiters);
+	pthread_mutex_init(&l->lock, NULL);
+	l->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+	rc = l->wake_fd < 0 ? -errno : -pthread_create(&l->thread, NULL, locks_main, l);
+	if (rc) {
+		if (l->wake_fd >= 0)
+			close(l->wake_fd);
+		free(l);
+		return rc;
+	}
+	*ret_l = l;
+	return 0;
+}
+
+void cfs_locks_destroy(struct cfs_locks *l)
+{
+	if (!l)
+		return;
+	pthread_mutex_lock(&l->lock);
+	__atomic_store_n(&l->stop, true, __ATOMIC_RELEASE);
+	pthread_mutex_unlock(&l->lock);
+	wake(l);
+	pthread_join(l->thread, NULL);
+	close(l->wake_fd);
+	pthread_mutex_destroy(&l->lock);
+	free(l);
+}
+
+void cfs_locks_add(struct cfs_locks *l, struct cfs_lock_waiter *w)
+{
+	pthread_mutex_lock(&l->lock);
+	cfs_list_add_tail(&l->waiters, &w->link);
+	/* what comes from now on finds the waiter */
+	w->cancel |= cfs_interrupt_pending(l->c, w->unique);
+	if (l->stop) {	/* the thread may be gone */
+		pthread_mutex_unlock(&l->lock);
+		finish(l, w, EINTR, false);
+		return;
+	}
+	pthread_mutex_unlock(&l->lock);
+	wake(l);
+}
+
+void cfs_locks_wait(struct cfs_client *c, struct cfs_request *req, uint64_t fh_id, const struct cfs_lock_req *body, struct cfs_lockfile *f)
+{
+	struct cfs_slot_use use;
+	struct cfs_lock_waiter *w = cfs_lock_waiter_new(c, req, fh_id, body);
+
+	if (!w) {
+		cfs_locallocks_waited(c, f);
+		cfs_front(c)->lock_done(req, ENOLCK);
+		return;
+	}
+	w->file = f;
+	/* one that waited before the daemon died goes on waiting */
+	use = slot_use(w);
+	cfs_slots_claim(&c->slots, &use, &w->slot);
+	cfs_locks_add(c->fs->locks, w);
+}

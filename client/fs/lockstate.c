@@ -1,0 +1,323 @@
+// SPDX-License-Identifier: MIT
+/*
+ * lockstate.c - see lockstate.h. A record carries the generation of its session, so the loss of a
+ * session revokes all its locks at once, including a grant that has yet to be recorded.
+ */
+#include "client/fs/lockstate.h"
+
+#include "base/hash.h"
+#include "base/log.h"
+#include "client/core/persist.h"
+#include "client/data/rangeset.h"
+#include "client/fs/op.h"
+
+#include <inttypes.h>
+#include <signal.h>
+#include <stdlib.h>
+
+#define BUCKETS 4096u
+#define OWNER_COUNTERS 16384u
+#define GEN_REVOKED 0u /* sessions count from 1 */
+#define GEN_INHERITED 1u
+#define GEN_NO_HOLDERS UINT64_MAX
+
+/* The locks that one owner took through one open file. */
+struct holder {
+	struct holder *next;
+	uint64_t ino, fh_id, owner;
+	uint64_t session_gen;
+	pid_t pid; /* fcntl(2) locks: the process; 0 if unknown */
+	enum cfs_lock_space space;
+	bool logged;
+	struct cfs_rangeset ranges;
+};
+
+struct cfs_lockstate {
+	pthread_mutex_t lock;
+	uint64_t common_gen; /* atomic: of all holders; GEN_REVOKED if they differ */
+	uint64_t newest_gen;
+	size_t n_holders, n_newest;
+	struct holder *by_ino[BUCKETS];
+	uint32_t by_owner[OWNER_COUNTERS]; /* atomic: number of holders */
+};
+
+static struct holder **bucket(struct cfs_lockstate *s, uint64_t ino)
+{
+	return &s->by_ino[cfs_hash_u64(ino) % BUCKETS];
+}
+
+static uint32_t *owner_counter(struct cfs_lockstate *s, uint64_t owner)
+{
+	return &s->by_owner[cfs_hash_u64(owner) % OWNER_COUNTERS];
+}
+
+/* The state is read first: a new session raises the generation before it becomes live. */
+static bool is_current(struct cfs_client *c, uint64_t session_gen)
+{
+	return cfs_client_state(c) == CFS_SESS_LIVE &&
+	       session_gen == __atomic_load_n(&c->session_gen, __ATOMIC_ACQUIRE);
+}
+
+static void account(struct cfs_lockstate *s, const struct holder *h, int delta)
+{
+	uint64_t common = GEN_NO_HOLDERS;
+
+	if (h->session_gen > s->newest_gen) {
+		s->newest_gen = h->session_gen;
+		s->n_newest = 0;
+	}
+	if (h->session_gen == s->newest_gen)
+		s->n_newest += delta;
+	s->n_holders += delta;
+	if (s->n_holders)
+		common = s->n_newest == s->n_holders ? s->newest_gen : GEN_REVOKED;
+	__atomic_store_n(&s->common_gen, common, __ATOMIC_RELEASE);
+	__atomic_add_fetch(owner_counter(s, h->owner), delta, __ATOMIC_RELAXED);
+}
+
+/* Summarises the holders of an open file for the daemon that takes over. */
+static void save(struct cfs_client *c, uint64_t ino, uint64_t fh_id)
+{
+	uint32_t session = (uint32_t)cfs_client_session(c);
+	struct cfs_pst_fh *record;
+	uint8_t spaces = 0;
+
+	if (!c->persist)
+		return;
+	for (const struct holder *h = *bucket(cfs_inodes_lockstate(c), ino); h; h = h->next) {
+		if (h->fh_id != fh_id)
+			continue;
+		spaces |= h->space;
+		if (!is_current(c, h->session_gen))
+			session = 0;
+	}
+	record = &c->persist->fhs[cfs_fhtab_place(fh_id)];
+	if (spaces)
+		__atomic_store_n(&record->lock_session, session, __ATOMIC_RELEASE);
+	__atomic_store_n(&record->lock_spaces, spaces, __ATOMIC_RELEASE);
+}
+
+/* Like a range set, this aborts without memory: an unrecorded lock could not be fenced. */
+static struct holder *holder_add(struct cfs_lockstate *s, const struct holder *init)
+{
+	struct holder *h = malloc(sizeof(*h));
+
+	CFS_ASSERT(h != NULL);
+	*h = *init;
+	h->next = *bucket(s, h->ino);
+	*bucket(s, h->ino) = h;
+	account(s, h, 1);
+	return h;
+}
+
+static void holder_remove(struct cfs_lockstate *s, struct holder **link)
+{
+	struct holder *h = *link;
+
+	*link = h->next;
+	account(s, h, -1);
+	cfs_rangeset_clear(&h->ranges);
+	free(h);
+}
+
+/* An open file has one flock(2) owner, whose id is not known after a takeover. */
+static bool same_owner(const struct holder *h, uint64_t fh_id, const struct cfs_lock_req *lock)
+{
+	if (h->ino != cfs_le64_to_cpu(lock->ino) || h->space != lock->space)
+		return false;
+	return h->owner == cfs_le64_to_cpu(lock->owner) ||
+	       (h->space == CFS_LOCK_FLOCK && h->fh_id == fh_id);
+}
+
+void cfs_lockstate_granted(struct cfs_client *c, uint64_t fh_id, const struct cfs_lock_req *lock,
+			   uint64_t session_gen)
+{
+	struct cfs_lockstate *s = cfs_inodes_lockstate(c);
+	const struct holder init = {
+		.ino = cfs_le64_to_cpu(lock->ino),
+		.fh_id = fh_id,
+		.owner = cfs_le64_to_cpu(lock->owner),
+		.session_gen = session_gen,
+		.pid = lock->space == CFS_LOCK_POSIX ? (pid_t)cfs_le32_to_cpu(lock->pid) : 0,
+		.space = lock->space,
+	};
+	struct holder *h;
+
+	pthread_mutex_lock(&s->lock);
+	h = *bucket(s, init.ino);
+	while (h && (h->fh_id != fh_id || !same_owner(h, fh_id, lock)))
+		h = h->next;
+	/* A revoked holder stays revoked: upgrading a lost read lock must not allow the write. */
+	if (!h) {
+		h = holder_add(s, &init);
+		save(c, init.ino, fh_id);
+	}
+	cfs_rangeset_add(&h->ranges, cfs_le64_to_cpu(lock->start), cfs_le64_to_cpu(lock->end) + 1);
+	pthread_mutex_unlock(&s->lock);
+}
+
+void cfs_lockstate_unlocked(struct cfs_client *c, uint64_t fh_id, const struct cfs_lock_req *unlock)
+{
+	struct cfs_lockstate *s = cfs_inodes_lockstate(c);
+	uint64_t ino = cfs_le64_to_cpu(unlock->ino);
+
+	pthread_mutex_lock(&s->lock);
+	for (struct holder **link = bucket(s, ino); *link;) {
+		struct holder *h = *link;
+		uint64_t holder_fh_id = h->fh_id;
+
+		if (same_owner(h, fh_id, unlock))
+			cfs_rangeset_del(&h->ranges, cfs_le64_to_cpu(unlock->start),
+					 cfs_le64_to_cpu(unlock->end) + 1);
+		if (h->ranges.n) {
+			link = &h->next;
+		} else {
+			holder_remove(s, link);
+			save(c, ino, holder_fh_id);
+		}
+	}
+	pthread_mutex_unlock(&s->lock);
+}
+
+void cfs_lockstate_closed(struct cfs_client *c, const struct cfs_fh *fh)
+{
+	struct cfs_lockstate *s = cfs_inodes_lockstate(c);
+
+	if (__atomic_load_n(&s->common_gen, __ATOMIC_ACQUIRE) == GEN_NO_HOLDERS)
+		return;
+	pthread_mutex_lock(&s->lock);
+	for (struct holder **link = bucket(s, fh->i->ino); *link;) {
+		if ((*link)->fh_id == fh->id)
+			holder_remove(s, link);
+		else
+			link = &(*link)->next;
+	}
+	pthread_mutex_unlock(&s->lock);
+}
+
+bool cfs_lockstate_may_hold(struct cfs_client *c, uint64_t owner)
+{
+	return __atomic_load_n(owner_counter(cfs_inodes_lockstate(c), owner), __ATOMIC_RELAXED);
+}
+
+/* ---- fencing ---- */
+
+/* All that I/O pays while no lock is revoked. */
+static bool none_revoked(struct cfs_client *c)
+{
+	uint64_t gen = __atomic_load_n(&cfs_inodes_lockstate(c)->common_gen, __ATOMIC_ACQUIRE);
+
+	return gen == GEN_NO_HOLDERS || is_current(c, gen);
+}
+
+/* Buffered reads and writes name a thread but no lock owner. Signal 0 only tests the ids. */
+static bool is_thread_of(pid_t tid, pid_t pid)
+{
+	return tid > 0 && pid > 0 && (!tgkill(pid, tid, 0) || errno == EPERM);
+}
+
+static bool find_revoked(struct cfs_client *c, uint64_t ino, uint64_t fh_id)
+{
+	struct cfs_lockstate *s = cfs_inodes_lockstate(c);
+	const struct cfs_thread *t = cfs_thread_self(c);
+	struct holder *of_file = NULL, *of_process = NULL, *found;
+	bool has_valid_lock = false, first = false;
+
+	pthread_mutex_lock(&s->lock);
+	for (struct holder *h = *bucket(s, ino); h && !of_file; h = h->next) {
+		if (h->ino != ino)
+			continue;
+		if (is_current(c, h->session_gen))
+			has_valid_lock |= h->fh_id == fh_id;
+		else if (h->fh_id == fh_id || !t->serves)
+			of_file = h;
+		else if (!of_process && is_thread_of((pid_t)t->pid, h->pid))
+			of_process = h;
+	}
+	/* A process may recover by opening and locking the file again. */
+	found = of_file || has_valid_lock ? of_file : of_process;
+	if (found) {
+		first = !found->logged;
+		found->logged = true;
+	}
+	pthread_mutex_unlock(&s->lock);
+	if (first)
+		cfs_warn(
+			"inode %" PRIu64
+			": a lock was revoked with the session: its holder gets EIO until it unlocks or closes the file",
+			ino);
+	return found != NULL;
+}
+
+bool cfs_lockstate_revoked(struct cfs_client *c, const struct cfs_fh *fh)
+{
+	return !none_revoked(c) && find_revoked(c, fh->i->ino, fh->id);
+}
+
+bool cfs_lockstate_fenced(struct cfs_client *c, uint64_t ino)
+{
+	const struct cfs_thread *t;
+
+	if (cfs_likely(none_revoked(c)))
+		return false;
+	t = cfs_thread_self(c);
+	for (unsigned i = 0; i < t->n_fhs; i++)
+		if (cfs_lockstate_revoked(c, t->fhs[i]))
+			return true;
+	return !t->n_fhs && find_revoked(c, ino, 0);
+}
+
+/* ---- life cycle ---- */
+
+/* Ranges are not saved, so an inherited lock covers the whole file. */
+static void restore_holder(struct cfs_client *c, uint64_t fh_id, enum cfs_lock_space space,
+			   uint64_t owner)
+{
+	struct holder init = { .fh_id = fh_id, .owner = owner, .space = space };
+	const struct cfs_pst_fh *record;
+
+	if (!fh_id || !cfs_fhtab_get(c->fhtab, fh_id))
+		return;
+	record = &c->persist->fhs[cfs_fhtab_place(fh_id)];
+	if (!(record->lock_spaces & space))
+		return;
+	init.ino = record->ino;
+	if (record->lock_session && record->lock_session == (uint32_t)c->persist->head->session)
+		init.session_gen = GEN_INHERITED;
+	cfs_rangeset_add(&init.ranges, 0, (uint64_t)INT64_MAX + 1);
+	holder_add(cfs_inodes_lockstate(c), &init);
+}
+
+void cfs_lockstate_restore(struct cfs_client *c)
+{
+	const struct cfs_persist *p = c->persist;
+
+	CFS_ASSERT(c->session_gen + 1 == GEN_INHERITED);
+	for (uint32_t i = 0; i < p->head->fhs_top; i++)
+		restore_holder(c, cfs_persist_fh_id(p, i), CFS_LOCK_FLOCK, 0);
+	for (uint32_t i = 0; i < CFS_PST_OWNERS; i++)
+		restore_holder(c, p->owners[i].fh, CFS_LOCK_POSIX, p->owners[i].owner);
+}
+
+int cfs_lockstate_create(struct cfs_lockstate **ret_s)
+{
+	struct cfs_lockstate *s = calloc(1, sizeof(*s));
+
+	if (!s)
+		return -ENOMEM;
+	pthread_mutex_init(&s->lock, NULL);
+	s->common_gen = GEN_NO_HOLDERS;
+	*ret_s = s;
+	return 0;
+}
+
+void cfs_lockstate_destroy(struct cfs_lockstate *s)
+{
+	if (!s)
+		return;
+	for (unsigned i = 0; i < BUCKETS; i++)
+		while (s->by_ino[i])
+			holder_remove(s, &s->by_ino[i]);
+	pthread_mutex_destroy(&s->lock);
+	free(s);
+}

@@ -1,0 +1,562 @@
+// SPDX-License-Identifier: MIT
+/*
+ * name.c - operations on names: lookup, mknod and its kin, unlink, rename, link, readlink.
+ *
+ * A mutation marks its directories busy while it waits (expire.h). What it changed is noted like a break when its reply is
+ * here, so that older replies that are still on their way to their workers do not bring the old state back.
+ */
+#include "client/core/path.h"
+#include "client/fs/breaks.h"
+#include "client/fs/fs.h"
+#include "client/fs/orphans.h"
+#include "client/fs/prefetch.h"
+
+#include "base/log.h"
+
+#include <stdlib.h>
+
+#define PIN_TRIES	128u	/* a file that is replaced each millisecond is missed more often than not */
+#define RENAME_NOREPLACE_	1u
+#define RENAME_EXCHANGE_	2u
+#define RENAME_WHITEOUT_	4u
+
+/* the cache's answer, inside a guard; false: ask the server */
+static bool lookup_cached(struct cfs_op *op, uint64_t dir, const char *name, size_t len, const struct cfs_ttl *ttl,
+			  struct cfs_entry *e)
+{
+	struct cfs_client *c = op->c;
+	struct cfs_attr attr;
+	uint64_t ino = 0;
+
+	switch (cfs_dcache_name(c->dcache, dir, name, len, ttl->until_ns, &ino)) {
+	case CFS_DC_ABSENT:
+		cfs_count(c, dc_negative);
+		break;
+	case CFS_DC_PRESENT:
+		if (!cfs_dcache_attr(c->dcache, ino, &attr))
+			return false;
+		cfs_count(c, dc_lookup);
+		e->attr_timeout = ttl->seconds;
+		cfs_front(c)->cache.given_attr(c, &attr, ttl->until_ns);
+		cfs_op_deliver(c, &attr, e);
+		cfs_dcache_seen(c->dcache, dir, name, len, &e->attr);
+		break;
+	case CFS_DC_MISS:
+		return false;
+	}
+	e->entry_timeout = ttl->seconds;
+	op->after = (struct cfs_op_after){ .mirror_dir = dir, .mirror_name = name, .mirror_ino = ino };
+	return true;
+}
+
+/* An entry whose timeout is not known. */
+static struct cfs_dcache_item any_entry(const struct cfs_client *c, uint64_t dir, const char *name, const struct cfs_attr *attr)
+{
+	return (struct cfs_dcache_item){
+		.dir = dir, .name = name, .len = strlen(name), .ino = cfs_attr_ino(attr),
+		.is_dir = S_ISDIR(cfs_le32_to_cpu(attr->mode)),
+		.kernel_until = cfs_boot_ns() + __atomic_load_n(&c->lease_ms, __ATOMIC_RELAXED) * CFS_NSEC_PER_MSEC,
+	};
+}
+
+/*
+ * A lookup found a directory that another mount may have moved here. The kernel moves its dentry, but fails with ESTALE if it
+ * cannot get the locks at once, as inside rename(2) (__d_unalias()). So that its retry succeeds, drop whatever is left under the
+ * old name once the lookup is over; the first queued entry waits for that.
+ */
+static void drop_old_alias(struct cfs_client *c, uint64_t dir, const char *name, const struct cfs_attr *attr)
+{
+	struct cfs_dcache_item item;
+	struct cfs_path_entry old;
+
+	if (!cfs_paths_get(cfs_dcache_paths(c->dcache), cfs_attr_ino(attr), &old) || old.parent == dir ||
+	    cfs_hint_get(c, old.parent, old.name, strlen(old.name)) != cfs_attr_ino(attr))
+		return;
+	item = any_entry(c, dir, name, attr);
+	cfs_front(c)->cache.inval_entry(c, dir, &item, CFS_ENTRY_EXPIRE);
+	item = any_entry(c, old.parent, old.name, attr);
+	cfs_front(c)->cache.inval_entry(c, dir, &item, CFS_ENTRY_DROP);
+	cfs_front(c)->cache.block_entries(c, dir);
+}
+
+static int lookup_parent(struct cfs_op *op, uint64_t dir, struct cfs_entry *e)
+{
+	struct cfs_attr attr;
+	int err = cfs_op_getattr(op, dir, &attr);
+
+	if (err)
+		return err;
+	return attr.dotdot ? cfs_fs_resolve(op, cfs_le64_to_cpu(attr.dotdot), e) : ESTALE;	/* removed */
+}
+
+int cfs_fs_lookup(struct cfs_op *op, uint64_t parent, const char *name, struct cfs_entry *e)
+{
+	struct cfs_lookup_req body = { .dir = cfs_cpu_to_le64(parent) };
+	struct cfs_op_req r = { .opcode = CFS_OP_LOOKUP, .fixed = &body, .fixed_len = sizeof(body) };
+	struct cfs_client *c = op->c;
+	struct cfs_entry_rep rep = { 0 };
+	struct cfs_ttl ttl = cfs_op_ttl(c);
+	struct cfs_attr attr;
+	size_t len;
+	int rc = cfs_op_name_len(name, &len);
+
+	*e = (struct cfs_entry){ .entry_timeout = 0 };
+	if (rc)
+		return rc;
+	if (!strcmp(name, "."))
+		return cfs_fs_resolve(op, parent, e);
+	if (!strcmp(name, ".."))
+		return lookup_parent(op, parent, e);
+	if (ttl.until_ns && !op->retry) {
+		cfs_op_guard(op);
+		if (lookup_cached(op, parent, name, len, &ttl, e))
+			return 0;
+		cfs_op_unguard(op);
+	}
+	cfs_prefetch_want(__atomic_load_n(&c->prefetch, __ATOMIC_ACQUIRE), parent, false);
+	body.name_len = cfs_cpu_to_le32((uint32_t)len);
+	r.more[0] = (struct iovec){ (void *)(uintptr_t)name, len };
+	for (unsigned tries = 0; tries < PIN_TRIES; tries++) {
+		rc = cfs_op_call_want(op, &r, sizeof(rep));
+		if (rc && !(rc == ENOENT && r.rep_len >= sizeof(rep)))
+			return rc == ESTALE ? ENOENT : cfs_op_errno(rc); /* a removed directory is empty */
+		memcpy(&rep, cfs_thread_buf(op->t), sizeof(rep));
+		if (rc)
+			rep.attr.ino = 0;
+		if (rc || !op->retry || !S_ISREG(cfs_le32_to_cpu(rep.attr.mode)) || cfs_front(c)->refs.pin(op, &rep.attr) != ESTALE)
+			break;
+	}
+	/*
+	 * Another session writes the file: its size is old. The kernel takes the size from here until it asks, and what it asks may
+	 * be lost to an invalidation; so ask first.
+	 */
+	if (!rc && S_ISREG(cfs_le32_to_cpu(rep.attr.mode)) && !(cfs_le32_to_cpu(rep.valid) & CFS_V_ATTR) &&
+	    !cfs_op_getattr(op, cfs_attr_ino(&rep.attr), &attr))
+		rep.attr = attr;
+	if (!rc && S_ISDIR(cfs_le32_to_cpu(rep.attr.mode)))
+		drop_old_alias(c, parent, name, &rep.attr);
+	cfs_op_guard(op);
+	ttl = cfs_op_ttl(c);
+	e->entry_timeout = cfs_op_keep_name(c, parent, name, len, cfs_attr_ino(&rep.attr), cfs_le32_to_cpu(rep.valid),
+					    r.break_gen, &ttl);
+	if (rep.attr.ino) {
+		cfs_op_entry(c, &rep.attr, cfs_le32_to_cpu(rep.valid), r.break_gen, &ttl, e);
+		cfs_dcache_seen(c->dcache, parent, name, len, &rep.attr);
+	}
+	return 0;
+}
+
+int cfs_fs_readlink(struct cfs_op *op, uint64_t ino, const char **ret_target)
+{
+	struct cfs_ino_req body = { .ino = cfs_cpu_to_le64(ino) };
+	struct cfs_op_req r = { .opcode = CFS_OP_READLINK, .fixed = &body, .fixed_len = sizeof(body) };
+	int rc = cfs_op_call_want(op, &r, 1);
+	char *target = cfs_thread_buf(op->t);
+
+	if (!rc && (r.rep_len > CFS_SYMLINK_MAX || memchr(target, 0, r.rep_len)))
+		rc = -EIO;
+	if (rc)
+		return cfs_op_errno_stale(rc);
+	target[r.rep_len] = 0;
+	*ret_target = target;
+	return 0;
+}
+
+static struct cfs_cred cred_of(const struct cfs_op *op)
+{
+	return (struct cfs_cred){ .uid = cfs_cpu_to_le32(op->uid), .gid = cfs_cpu_to_le32(op->gid),
+				  .umask = cfs_cpu_to_le32(op->umask), .pid = cfs_cpu_to_le32(op->tid) };
+}
+
+/* ---- making --------------------------------------------------------------------------------- */
+int cfs_op_mknode(struct cfs_op *op, struct cfs_mk *mk)
+{
+	size_t target_len = mk->target ? strlen(mk->target) : 0;
+	struct cfs_mknode_req body = {
+		.dir = cfs_cpu_to_le64(mk->dir),
+		.cred = cred_of(op),
+		.mode = cfs_cpu_to_le32(mk->mode), .rdev = cfs_cpu_to_le32(mk->rdev),
+		.flags = cfs_cpu_to_le32(mk->flags), .name_len = cfs_cpu_to_le32((uint32_t)mk->len),
+		.target_len = cfs_cpu_to_le32((uint32_t)target_len),
+	};
+	struct cfs_op_req r = {
+		.opcode = CFS_OP_MKNODE, .mutating = true, .fixed = &body, .fixed_len = sizeof(body),
+		.more = { { (void *)(uintptr_t)mk->name, mk->len }, { (void *)(uintptr_t)mk->target, target_len } },
+	};
+	struct cfs_make_rep rep;
+	int rc;
+
+	if (target_len > CFS_SYMLINK_MAX)
+		return -ENAMETOOLONG;
+	cfs_busy_begin(op->c, mk->dir);
+	rc = cfs_op_call_want(op, &r, sizeof(rep));
+	cfs_busy_end_later(op->c, mk->dir);
+	mk->break_gen = r.break_gen;
+	if (!rc) {
+		memcpy(&rep, cfs_thread_buf(op->t), sizeof(rep));
+		mk->rep = rep.entry;
+		mk->dirattr = rep.dirattr;
+	} else if (mk->name) /* whatever we believed about the name may be wrong */
+		cfs_dcache_drop_name(op->c->dcache, mk->dir, mk->name, mk->len);
+	return rc;
+}
+
+void cfs_fs_created(struct cfs_op *op, struct cfs_mk *mk, struct cfs_entry *e)
+{
+	uint32_t valid = cfs_le32_to_cpu(mk->rep.valid);
+	struct cfs_client *c = op->c;
+	uint64_t ino = cfs_attr_ino(&mk->rep.attr);
+	struct cfs_ttl ttl;
+
+	cfs_op_guard(op);
+	ttl = cfs_op_ttl(c);
+	e->entry_timeout = 0;
+	if (mk->name) {
+		e->entry_timeout = cfs_op_changed_name(c, mk->dir, mk->name, mk->len, cfs_attr_ino(&mk->rep.attr),
+						       valid, mk->break_gen, &ttl);
+		cfs_op_changed_dir(c, mk->dir, &mk->dirattr, valid, mk->break_gen);
+		cfs_dcache_seen(c->dcache, mk->dir, mk->name, mk->len, &mk->rep.attr);
+		if (S_ISREG(mk->mode))
+			cfs_client_path_written(c, cfs_attr_ino(&mk->rep.attr));
+	}
+	cfs_op_entry(c, &mk->rep.attr, valid, mk->break_gen, &ttl, e);
+	/* with its lease from the first moment: what is not there is known */
+	if (S_ISDIR(cfs_le32_to_cpu(mk->rep.attr.mode)) && e->attr_timeout > 0)
+		cfs_dcache_put_whole(c->dcache, ino, mk->break_gen, cfs_dcache_whole_begin(c->dcache, ino));
+}
+
+int cfs_fs_make(struct cfs_op *op, struct cfs_mk *mk, struct cfs_entry *e)
+{
+	int err = cfs_op_name_len(mk->name, &mk->len);
+
+	if (!err)
+		err = cfs_op_errno(cfs_op_mknode(op, mk));
+	if (!err)
+		cfs_fs_created(op, mk, e);
+	return err;
+}
+
+int cfs_fs_link(struct cfs_op *op, uint64_t ino, uint64_t newparent, const char *newname, struct cfs_entry *e)
+{
+	size_t len;
+	int err = cfs_op_name_len(newname, &len);
+	struct cfs_link_req body = { .ino = cfs_cpu_to_le64(ino), .dir = cfs_cpu_to_le64(newparent),
+				     .name_len = cfs_cpu_to_le32((uint32_t)len) };
+	struct cfs_make_rep rep;
+	struct cfs_op_req r = {
+		.opcode = CFS_OP_LINK, .mutating = true, .fixed = &body, .fixed_len = sizeof(body),
+		.more = { { (void *)(uintptr_t)newname, len } },
+	};
+	struct cfs_client *c = op->c;
+	struct cfs_inode *i;
+	struct cfs_ttl ttl;
+	uint32_t valid;
+	int rc;
+
+	if (err)
+		return err;
+	cfs_busy_begin(c, newparent);
+	rc = cfs_op_call_want(op, &r, sizeof(rep));
+	cfs_busy_end_later(c, newparent);
+	if (rc) {
+		cfs_dcache_drop_name(c->dcache, newparent, newname, len);
+		return cfs_op_errno(rc);
+	}
+	memcpy(&rep, cfs_thread_buf(op->t), sizeof(rep));
+	valid = cfs_le32_to_cpu(rep.entry.valid);
+	i = cfs_inode_find(c, ino);
+	if (i) { /* a file from O_TMPFILE has a name now */
+		pthread_mutex_lock(&i->lock);
+		i->orphan = false;
+		pthread_mutex_unlock(&i->lock);
+	}
+	cfs_inode_put(c, i);
+	cfs_op_guard(op);
+	ttl = cfs_op_ttl(c);
+	e->entry_timeout = cfs_op_changed_name(c, newparent, newname, len, ino, valid, r.break_gen, &ttl);
+	cfs_op_changed_dir(c, newparent, &rep.dirattr, valid, r.break_gen);
+	e->attr_timeout = cfs_op_changed_attr(c, &rep.entry.attr, valid, r.break_gen, &ttl);
+	cfs_op_deliver(c, &rep.entry.attr, e);
+	cfs_dcache_seen(c->dcache, newparent, newname, len, &rep.entry.attr);
+	return 0;
+}
+
+/* ---- taking away ---------------------------------------------------------------------------------- */
+/* what we know of the inode behind a name, to spare the server a question; 0: nothing. Else hint_end() afterwards */
+static uint64_t hint_begin(struct cfs_client *c, uint64_t dir, const char *name, size_t len, uint8_t *ret_open)
+{
+	uint64_t ino = 0;
+
+	cfs_orphans_throttle(c);
+	/* the kernel has looked it up before it asks to remove it */
+	if (cfs_dcache_name(c->dcache, dir, name, len, 0, &ino) != CFS_DC_PRESENT)
+		ino = cfs_hint_get(c, dir, name, len);
+	if (!ino)
+		return 0;
+	cfs_victim_begin(c, ino);
+	*ret_open = cfs_inode_is_open(c, ino);
+	return ino;
+}
+
+static void hint_end(struct cfs_client *c, uint64_t ino)
+{
+	if (ino)
+		cfs_victim_end(c, ino);
+}
+
+/*
+ * What is left to do after the reply. The reply of UNLINK and RENAME tells the kernel nothing new about inodes and
+ * moved names: it goes on with the timeouts it has. Where the lease for them was not given, it is told to forget.
+ */
+struct after {
+	uint64_t stale[2];		/* inodes whose attributes the kernel may hold without a lease */
+	unsigned n_stale;
+	bool stale_new, stale_old;	/* the same of the names of a rename */
+	bool hold;			/* the victim is to be kept as long as the kernel has it */
+	uint64_t orphan;		/* kept by the server, but not open here any more; or 0 */
+};
+
+/* a file that nobody has any more: nothing of it can change, or be of use */
+static bool is_gone(const struct cfs_attr *attr, uint32_t valid)
+{
+	return !attr->nlink && (valid & CFS_V_GONE) && S_ISREG(cfs_le32_to_cpu(attr->mode));
+}
+
+static void changed_inode(struct cfs_client *c, const struct cfs_attr *attr, uint32_t valid, uint64_t since, struct after *after)
+{
+	struct cfs_ttl ttl = cfs_op_ttl(c);
+
+	if (!(cfs_op_changed_attr(c, attr, attr->nlink ? valid : 0, since, &ttl) > 0) && !is_gone(attr, valid))
+		after->stale[after->n_stale++] = cfs_attr_ino(attr);
+}
+
+static void lost_name(struct cfs_client *c, const struct cfs_attr *attr, uint32_t valid, uint64_t since, bool orphan,
+		      struct after *after)
+{
+	changed_inode(c, attr, valid, since, after);
+	if (is_gone(attr, valid))
+		cfs_paths_remove(cfs_dcache_paths(c->dcache), cfs_attr_ino(attr));
+	/* our hint may have spoken of another inode */
+	if (orphan && (after->hold || !cfs_inode_set_orphan(c, cfs_attr_ino(attr))))
+		after->orphan = cfs_attr_ino(attr);
+}
+
+/* before the reply: an answer to who asks for these attributes after it must not be thrown away by this (notify.h) */
+static void forget_stale(struct cfs_client *c, const struct after *after)
+{
+	for (unsigned i = 0; i < after->n_stale; i++)
+		cfs_front(c)->cache.inval_attr(c, after->stale[i]);
+}
+
+/* after the reply, who waits to open the victim finds it gone */
+static void defer(struct cfs_op *op, const struct after *after, uint64_t victim)
+{
+	op->after = (struct cfs_op_after){ .victim = victim, .orphan = after->orphan, .hold = after->hold };
+}
+
+/*
+ * Outside of sections, before the reply: data of an inode without names that is not open here. It is of no use to anybody,
+ * unless another session has it open. Where the answer left that open, and there is something here that the server has not seen,
+ * it is asked.
+ */
+static void forget_data(struct cfs_op *op, const struct cfs_attr *attr, uint32_t valid, bool orphan)
+{
+	struct cfs_client *c = op->c;
+	struct cfs_attr known;
+	struct cfs_data *d;
+
+	if (attr->nlink || orphan || !cfs_has_data(c) || !S_ISREG(cfs_le32_to_cpu(attr->mode)))
+		return;
+	d = cfs_data_find(c, cfs_attr_ino(attr));
+	if (!d)
+		return;
+	if (!is_gone(attr, valid) && cfs_data_unsaved(d)) {
+		cfs_dcache_drop_attr(c->dcache, cfs_attr_ino(attr));
+		if (!cfs_op_getattr(op, cfs_attr_ino(attr), &known))
+			cfs_data_flush(d);
+	}
+	cfs_data_forget(d);
+	cfs_data_put(d);
+}
+
+int cfs_fs_remove(struct cfs_op *op, uint64_t dir, const char *name, bool rmdir)
+{
+	size_t len;
+	int err = cfs_op_name_len(name, &len);
+	struct cfs_unlink_req body = { .dir = cfs_cpu_to_le64(dir), .name_len = cfs_cpu_to_le32((uint32_t)len),
+				       .rmdir = rmdir };
+	struct cfs_op_req r = {
+		.opcode = CFS_OP_UNLINK, .mutating = true, .fixed = &body, .fixed_len = sizeof(body),
+		.more = { { (void *)(uintptr_t)name, len } },
+	};
+	struct cfs_client *c = op->c;
+	struct cfs_unlink_rep rep;
+	struct after after = { .n_stale = 0 };
+	uint64_t victim;
+	uint32_t valid;
+	struct cfs_ttl ttl;
+	int rc;
+
+	if (err)
+		return err;
+	victim = hint_begin(c, dir, name, len, &body.hint_open);
+	after.hold = victim && !rmdir && cfs_front(c)->refs.hold_local(c, victim, name);
+	body.hint_open |= after.hold;
+	body.hint_ino = cfs_cpu_to_le64(victim);
+	cfs_busy_begin(c, dir);
+	if (rmdir && victim)
+		cfs_busy_begin(c, victim);
+	rc = cfs_op_call_want(op, &r, sizeof(rep));
+	if (rmdir && victim)
+		cfs_busy_end_later(c, victim);
+	cfs_busy_end_later(c, dir);
+	if (rc) {
+		hint_end(c, victim);
+		cfs_dcache_drop_name(c->dcache, dir, name, len);
+		return cfs_op_errno(rc);
+	}
+	memcpy(&rep, cfs_thread_buf(op->t), sizeof(rep));
+	valid = cfs_le32_to_cpu(rep.valid);
+	cfs_debug("unlink %llx/%s: hint %llx open %u; inode %llx links %u orphan %u", (unsigned long long)dir, name,
+		  (unsigned long long)victim, body.hint_open, (unsigned long long)cfs_attr_ino(&rep.attr),
+		  cfs_le32_to_cpu(rep.attr.nlink), cfs_le32_to_cpu(rep.orphan));
+	forget_data(op, &rep.attr, valid, rep.orphan);
+	cfs_op_guard(op);
+	ttl = cfs_op_ttl(c);
+	cfs_op_changed_name(c, dir, name, len, 0, valid, r.break_gen, &ttl);
+	cfs_op_changed_dir(c, dir, &rep.dirattr, valid, r.break_gen);
+	lost_name(c, &rep.attr, valid, r.break_gen, rep.orphan, &after);
+	if (!rep.attr.nlink || rmdir)
+		cfs_removed_add(c, &rep.attr);
+	forget_stale(c, &after);
+	defer(op, &after, victim);
+	return 0;
+}
+
+struct rename_args {
+	uint64_t old_dir, new_dir;
+	const char *old_name, *new_name;
+	size_t old_len, new_len;
+	bool exchange, whiteout;
+};
+
+/* A recalled entry passes from the cache to a recall job and then to a queue: look in that order. */
+static bool kernel_may_hold(struct cfs_client *c, uint64_t dir, const char *name, size_t len)
+{
+	return cfs_lease_kernel_keeps(cfs_dcache_peek_name(c->dcache, dir, name, len).kernel_until, cfs_boot_ns()) ||
+	       cfs_breaks_pending(c) || cfs_front(c)->cache.entries_queued(c, dir);
+}
+
+/* Before the reply to a rename: the dentry keeps its timeout, but no lease covers its new name. */
+static void expire_moved(struct cfs_client *c, uint64_t dir, const char *name, const struct cfs_attr *attr)
+{
+	const struct cfs_dcache_item item = any_entry(c, dir, name, attr);
+
+	cfs_front(c)->cache.inval_entry(c, dir, &item, CFS_ENTRY_EXPIRE);
+	cfs_front(c)->cache.block_entries(c, dir);
+}
+
+/* inside a section: names, attributes and directories after a rename */
+static void renamed(struct cfs_client *c, const struct rename_args *a, const struct cfs_rename_rep *rep, uint64_t since,
+		    struct after *after)
+{
+	uint32_t valid = cfs_le32_to_cpu(rep->valid);
+	uint64_t ino = cfs_attr_ino(&rep->attr), other = cfs_attr_ino(&rep->other);
+	struct cfs_ttl ttl = cfs_op_ttl(c);
+	double old_kept, new_kept;
+
+	/* of a whiteout the reply says nothing: the next look-up will */
+	old_kept = cfs_op_changed_name(c, a->old_dir, a->old_name, a->old_len, a->exchange ? other : 0,
+				       a->whiteout ? 0 : valid, since, &ttl);
+	new_kept = cfs_op_changed_name(c, a->new_dir, a->new_name, a->new_len, ino, valid, since, &ttl);
+	cfs_dcache_seen(c->dcache, a->new_dir, a->new_name, a->new_len, &rep->attr);
+	if (a->exchange && other)
+		cfs_dcache_seen(c->dcache, a->old_dir, a->old_name, a->old_len, &rep->other);
+	after->stale_new = !(new_kept > 0) && kernel_may_hold(c, a->old_dir, a->old_name, a->old_len);
+	after->stale_old = a->exchange && !(old_kept > 0) && kernel_may_hold(c, a->new_dir, a->new_name, a->new_len);
+	cfs_op_changed_dir(c, a->old_dir, NULL, 0, since);
+	if (a->new_dir != a->old_dir)
+		cfs_op_changed_dir(c, a->new_dir, NULL, 0, since);
+	changed_inode(c, &rep->attr, valid, since, after);
+	if (other)
+		lost_name(c, &rep->other, valid, since, rep->orphan, after);
+}
+
+int cfs_fs_rename(struct cfs_op *op, uint64_t parent, const char *name, uint64_t newparent, const char *newname,
+		  unsigned flags)
+{
+	struct cfs_client *c = op->c;
+	struct rename_args a = {
+		.old_dir = parent, .new_dir = newparent, .old_name = name, .new_name = newname,
+		.exchange = flags & RENAME_EXCHANGE_, .whiteout = flags & RENAME_WHITEOUT_,
+	};
+	struct cfs_rename_req body = { .old_dir = cfs_cpu_to_le64(parent), .new_dir = cfs_cpu_to_le64(newparent),
+				       .flags = cfs_cpu_to_le32(flags) };
+	struct cfs_cred who = cred_of(op);
+	struct cfs_op_req r = { .opcode = CFS_OP_RENAME, .mutating = true, .fixed = &body, .fixed_len = sizeof(body) };
+	uint64_t moved = 0, victim, busy[4];
+	struct after after = { .n_stale = 0 };
+	struct cfs_rename_rep rep;
+	unsigned n_busy = 0;
+	int rc;
+
+	rc = cfs_op_name_len(name, &a.old_len);
+	if (!rc)
+		rc = cfs_op_name_len(newname, &a.new_len);
+	if (rc)
+		return rc;
+	if (flags & ~(RENAME_NOREPLACE_ | RENAME_EXCHANGE_ | RENAME_WHITEOUT_))
+		return EINVAL;
+	body.old_len = cfs_cpu_to_le32((uint32_t)a.old_len);
+	body.new_len = cfs_cpu_to_le32((uint32_t)a.new_len);
+	r.more[0] = (struct iovec){ (void *)(uintptr_t)name, a.old_len };
+	r.more[1] = (struct iovec){ (void *)(uintptr_t)newname, a.new_len };
+	if (a.whiteout)
+		r.more[2] = (struct iovec){ &who, sizeof(who) };
+	victim = hint_begin(c, newparent, newname, a.new_len, &body.hint_open);
+	after.hold = victim && !a.exchange && cfs_front(c)->refs.hold_local(c, victim, newname);
+	body.hint_open |= after.hold;
+	cfs_front(c)->refs.renaming(c, name, newname);
+	body.hint_ino = cfs_cpu_to_le64(victim);
+	if (cfs_dcache_name(c->dcache, parent, name, a.old_len, 0, &moved) != CFS_DC_PRESENT)
+		moved = 0;
+	busy[n_busy++] = parent;
+	busy[n_busy++] = newparent;
+	if (moved)
+		busy[n_busy++] = moved;
+	if (victim)
+		busy[n_busy++] = victim;
+	for (unsigned i = 0; i < n_busy; i++)
+		cfs_busy_begin(c, busy[i]);
+	rc = cfs_op_call_want(op, &r, sizeof(rep));
+	for (unsigned i = 0; i < n_busy; i++)
+		cfs_busy_end_later(c, busy[i]);
+	if (rc) {
+		hint_end(c, victim);
+		cfs_dcache_drop_name(c->dcache, parent, name, a.old_len);
+		cfs_dcache_drop_name(c->dcache, newparent, newname, a.new_len);
+		return cfs_op_errno(rc);
+	}
+	memcpy(&rep, cfs_thread_buf(op->t), sizeof(rep));
+	cfs_debug("rename %llx/%s to %llx/%s: hint %llx open %u; inode %llx instead of %llx links %u orphan %u",
+		  (unsigned long long)parent, name, (unsigned long long)newparent, newname, (unsigned long long)victim,
+		  body.hint_open, (unsigned long long)cfs_attr_ino(&rep.attr), (unsigned long long)cfs_attr_ino(&rep.other),
+		  cfs_le32_to_cpu(rep.other.nlink), cfs_le32_to_cpu(rep.orphan));
+	if (rep.other.ino && !a.exchange)
+		forget_data(op, &rep.other, cfs_le32_to_cpu(rep.valid), rep.orphan);
+	cfs_op_guard(op);
+	renamed(c, &a, &rep, r.break_gen, &after);
+	if (rep.other.ino && !rep.other.nlink)
+		cfs_removed_add(c, &rep.other);
+	forget_stale(c, &after);
+	if (after.stale_new || after.stale_old) {
+		cfs_op_unguard(op);
+		if (after.stale_new)
+			expire_moved(c, newparent, newname, &rep.attr);
+		if (after.stale_old)
+			expire_moved(c, parent, name, &rep.other);
+		cfs_op_guard(op);
+	}
+	defer(op, &after, victim);
+	return 0;
+}

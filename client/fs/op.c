@@ -1,0 +1,224 @@
+// SPDX-License-Identifier: MIT
+/* op.c - see op.h. */
+#include "client/fs/op.h"
+
+#include "base/log.h"
+#include "client/fs/lockstate.h"
+#include "client/fs/orphans.h"
+
+/* ---- errors and requests ---- */
+int cfs_op_errno(int rc)
+{
+	if (rc < 0)
+		return -rc == ESHUTDOWN ? EIO : -rc;
+	return rc < 512 ? rc : EIO;
+}
+
+int cfs_op_errno_stale(int rc)
+{
+	return rc == ENOENT ? ESTALE : cfs_op_errno(rc);
+}
+
+void cfs_op_guard(struct cfs_op *op)
+{
+	cfs_reply_begin(op->c);
+	op->t->req = NULL;
+	op->guarded = true;
+}
+
+void cfs_op_unguard(struct cfs_op *op)
+{
+	op->guarded = false;
+	op->t->req = op->req;
+	cfs_reply_end(op->c);
+}
+
+void cfs_op_finish(struct cfs_op *op)
+{
+	if (op->guarded)
+		return;
+	op->t->req = NULL;
+	cfs_busy_end_now(op->t);
+}
+
+void cfs_op_end(struct cfs_op *op)
+{
+	const struct cfs_op_after *after = &op->after;
+	struct cfs_client *c = op->c;
+
+	op->t->req = NULL;
+	if (op->guarded)
+		cfs_reply_end(c);
+	op->guarded = false;
+	if (after->orphan && after->hold)
+		cfs_orphan_hold(c, after->orphan);
+	else if (after->orphan)
+		cfs_orphan_watch(c, after->orphan);
+	if (after->victim)
+		cfs_victim_end(c, after->victim);
+	if (after->stale)
+		cfs_front(c)->cache.inval_attr(c, after->stale);
+	if (after->mirror_name)
+		cfs_dcache_mirror_name(c->dcache, after->mirror_dir, after->mirror_name,
+				       strlen(after->mirror_name));
+	if (after->mirror_ino)
+		cfs_dcache_mirror_attr(c->dcache, after->mirror_ino);
+}
+
+int cfs_op_use(struct cfs_op *op, struct cfs_fh *fh)
+{
+	if (cfs_unlikely(cfs_lockstate_revoked(op->c, fh)))
+		return EIO;
+	CFS_ASSERT(op->t->n_fhs < CFS_ARRAY_SIZE(op->t->fhs));
+	__atomic_add_fetch(&fh->users, 1, __ATOMIC_RELAXED);
+	op->t->fhs[op->t->n_fhs++] = fh;
+	return 0;
+}
+
+int cfs_op_call(struct cfs_op *op, struct cfs_op_req *r)
+{
+	struct iovec body[4] = { { (void *)(uintptr_t)r->fixed, r->fixed_len } };
+	struct cfs_call call = {
+		.opcode = r->opcode,
+		.mutating = r->mutating,
+		.body = body,
+		.n_body = 1,
+		.rep = r->rep,
+		.rep_max = r->rep_max,
+		.timeout_ms = r->timeout_ms,
+	};
+	int rc;
+
+	for (unsigned i = 0; i < 3; i++)
+		if (r->more[i].iov_len)
+			body[call.n_body++] = r->more[i];
+	if (!r->rep) {
+		call.rep = cfs_thread_buf(op->t);
+		call.rep_max = CFS_BODY_MAX;
+	}
+	rc = cfs_call_again(op->c, &call);
+	r->rep_len = call.rep_len;
+	r->break_gen = call.break_gen;
+	return rc;
+}
+
+int cfs_op_call_want(struct cfs_op *op, struct cfs_op_req *r, size_t want)
+{
+	int rc = cfs_op_call(op, r);
+
+	if (!rc && r->rep_len < want) {
+		cfs_err("a reply to request %u has %u bytes, fewer than %zu", r->opcode, r->rep_len,
+			want);
+		rc = -EPROTO;
+	}
+	return rc;
+}
+
+int cfs_op_name_len(const char *name, size_t *ret_len)
+{
+	*ret_len = strlen(name);
+	if (!*ret_len)
+		return EINVAL;
+	return *ret_len > CFS_NAME_MAX ? ENAMETOOLONG : 0;
+}
+
+/* ---- caching ---- */
+struct cfs_ttl cfs_op_ttl(struct cfs_client *c)
+{
+	uint64_t now = cfs_boot_ns(), ttl = 0;
+
+	if (cfs_client_caching(c))
+		ttl = cfs_lease_ttl_ns(now, __atomic_load_n(&c->deadline_ns, __ATOMIC_ACQUIRE),
+				       __atomic_load_n(&c->lease_ms, __ATOMIC_RELAXED));
+	return (struct cfs_ttl){ .seconds = (double)ttl / 1e9, .until_ns = ttl ? now + ttl : 0 };
+}
+
+double cfs_op_keep_attr(struct cfs_client *c, const struct cfs_attr *attr, uint32_t valid,
+			uint64_t since, const struct cfs_ttl *ttl)
+{
+	if (!(valid & CFS_V_ATTR) || !ttl->until_ns || !cfs_dcache_put_attr(c->dcache, attr, since))
+		return 0;
+	cfs_front(c)->cache.given_attr(c, attr, ttl->until_ns);
+	return ttl->seconds;
+}
+
+double cfs_op_keep_name(struct cfs_client *c, uint64_t dir, const char *name, size_t len,
+			uint64_t ino, uint32_t valid, uint64_t since, const struct cfs_ttl *ttl)
+{
+	cfs_hint_put(c, dir, name, len, ino);
+	if (!(valid & CFS_V_ENTRY) || !ttl->until_ns ||
+	    !cfs_dcache_put_name(c->dcache, dir, name, len, ino, since, ttl->until_ns))
+		return 0;
+	return ttl->seconds;
+}
+
+double cfs_op_changed_attr(struct cfs_client *c, const struct cfs_attr *attr, uint32_t valid,
+			   uint64_t since, const struct cfs_ttl *ttl)
+{
+	uint64_t ino = cfs_attr_ino(attr);
+	bool touched = cfs_breaks_attr(&c->breaks, since, ino, cfs_attr_governor(attr));
+
+	/* replies that are older than this change do not count any more */
+	since = cfs_client_note(c, CFS_BRK_ATTR, 0, ino, NULL, 0);
+	cfs_dcache_drop_attr(c->dcache, ino);
+	return touched ? 0 : cfs_op_keep_attr(c, attr, valid, since, ttl);
+}
+
+double cfs_op_changed_name(struct cfs_client *c, uint64_t dir, const char *name, size_t len,
+			   uint64_t ino, uint32_t valid, uint64_t since, const struct cfs_ttl *ttl)
+{
+	bool touched = cfs_breaks_name(&c->breaks, since, dir, name, len);
+	double kept;
+
+	since = cfs_client_note(c, CFS_BRK_NAME, dir, 0, name, len);
+	kept = cfs_op_keep_name(c, dir, name, len, ino, touched ? 0 : valid, since, ttl);
+	if (!(kept > 0)) /* else the new one has taken the place of the old */
+		cfs_dcache_drop_name(c->dcache, dir, name, len);
+	return kept;
+}
+
+void cfs_op_changed_dir(struct cfs_client *c, uint64_t dir, const struct cfs_attr *dirattr,
+			uint32_t valid, uint64_t since)
+{
+	struct cfs_ttl ttl = cfs_op_ttl(c);
+
+	if (dirattr && (valid & CFS_V_DIRATTR) && cfs_attr_ino(dirattr) == dir) {
+		cfs_op_changed_attr(c, dirattr, CFS_V_ATTR, since, &ttl);
+		return;
+	}
+	cfs_client_note(c, CFS_BRK_DIRATTR, dir, 0, NULL, 0);
+	cfs_dcache_drop_attr(c->dcache, dir);
+}
+
+void cfs_op_overlay(struct cfs_client *c, struct cfs_attr *attr)
+{
+	struct cfs_data *d;
+
+	if (!S_ISREG(cfs_le32_to_cpu(attr->mode)) || !cfs_has_data(c))
+		return;
+	d = cfs_data_find(c, cfs_attr_ino(attr));
+	if (d) {
+		cfs_data_attr(d, attr);
+		cfs_data_put(d);
+	}
+}
+
+void cfs_op_deliver(struct cfs_client *c, const struct cfs_attr *attr, struct cfs_entry *e)
+{
+	e->attr = *attr;
+	cfs_op_overlay(c, &e->attr);
+	if (S_ISDIR(cfs_le32_to_cpu(attr->mode)))
+		cfs_inode_remember(c, attr);
+}
+
+void cfs_op_entry(struct cfs_client *c, const struct cfs_attr *attr, uint32_t valid, uint64_t since,
+		  const struct cfs_ttl *ttl, struct cfs_entry *e)
+{
+	e->attr_timeout = cfs_op_keep_attr(c, attr, valid, since, ttl);
+	cfs_op_deliver(c, attr, e);
+}
+
+int cfs_op_settle(struct cfs_op *op, struct cfs_data *d)
+{
+	return op->c->persist ? cfs_op_errno(cfs_data_flush(d)) : 0;
+}

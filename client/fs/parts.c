@@ -1,0 +1,124 @@
+// SPDX-License-Identifier: MIT
+/* parts.c - see parts.h. */
+#include "client/fs/parts.h"
+
+#include "client/data/data.h"
+#include "client/fs/breaks.h"
+#include "client/fs/giveback.h"
+#include "client/fs/locallocks.h"
+#include "client/fs/locks.h"
+#include "client/fs/lockstate.h"
+#include "client/fs/op.h"
+#include "client/fs/orphans.h"
+#include "client/fs/prefetch.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+static void ignore_change(struct cfs_client *c)
+{
+	(void)c;
+}
+
+static void deadline_changed(struct cfs_client *c)
+{
+	c->fs->deadline_changed(c);
+	cfs_locallocks_live(c);
+}
+
+static void list_leases(struct cfs_client *c,
+			void (*fn)(void *arg, uint64_t ino, unsigned mode, bool open), void *arg)
+{
+	if (cfs_has_data(c))
+		cfs_data_leases(c, fn, arg);
+}
+
+static int create_modules(struct cfs_client *c)
+{
+	struct cfs_fs *fs = c->fs;
+
+	if (cfs_inodes_create(c, &fs->inodes) || cfs_open_files_create(&fs->files) ||
+	    cfs_fhtab_create(&c->fhtab) || cfs_orphans_create(c, &fs->orphans) ||
+	    cfs_locallocks_create(c, &fs->locallocks) || cfs_owed_locks_create(&fs->owed) ||
+	    cfs_statfs_cache_create(&fs->statfs))
+		return -ENOMEM;
+	return cfs_jobs_create(c, &c->jobs);
+}
+
+int cfs_fs_assemble(const struct cfs_client_opts *opts, const struct cfs_fs_params *params,
+		    struct cfs_client **ret_c)
+{
+	struct cfs_fs *fs = calloc(1, sizeof(*fs));
+	struct cfs_client *c = NULL;
+	int rc = fs ? cfs_client_new(opts, params->gate, &c) : -ENOMEM;
+
+	if (rc) {
+		free(fs);
+		return rc;
+	}
+	fs->front = params->front;
+	fs->deadline_changed = params->deadline_changed ? params->deadline_changed : ignore_change;
+	fs->upward = (struct cfs_upward_ops){
+		.callback = cfs_breaks_message,
+		.callbacks_pending = cfs_breaks_pending,
+		.changed = params->session_changed ? params->session_changed : ignore_change,
+		.deadline = deadline_changed,
+		.forget = cfs_breaks_drop_all,
+		.chores = cfs_give_back,
+		.leases = list_leases,
+		.refused = cfs_breaks_refused,
+		.returning = cfs_breaks_returning,
+		.returned = cfs_breaks_returned,
+		.committed = cfs_breaks_committed,
+		.fenced = cfs_lockstate_fenced,
+	};
+	c->fs = fs;
+	c->up = &fs->upward;
+	rc = create_modules(c);
+	if (rc) {
+		cfs_fs_destroy(c);
+		return rc;
+	}
+	*ret_c = c;
+	return 0;
+}
+
+int cfs_fs_start(struct cfs_client *c, char *err, size_t err_size)
+{
+	int rc = cfs_session_start(c, err, err_size);
+
+	if (rc)
+		return rc;
+	rc = cfs_locks_create(c, &c->fs->locks);
+	if (rc)
+		snprintf(err, err_size, "cannot start threads: %s", strerror(-rc));
+	return rc;
+}
+
+void cfs_fs_stop(struct cfs_client *c)
+{
+	__atomic_store_n(&c->stopping, true, __ATOMIC_SEQ_CST);
+	cfs_locallocks_stop(c);
+	cfs_locks_destroy(c->fs->locks);
+	c->fs->locks = NULL;
+	cfs_session_stop(c);
+	cfs_jobs_destroy(c->jobs);
+	c->jobs = NULL;
+}
+
+void cfs_fs_destroy(struct cfs_client *c)
+{
+	struct cfs_fs *fs = c->fs;
+
+	cfs_fs_stop(c);
+	cfs_statfs_cache_destroy(fs->statfs);
+	cfs_owed_locks_destroy(fs->owed);
+	cfs_locallocks_destroy(fs->locallocks);
+	cfs_orphans_destroy(fs->orphans);
+	cfs_fhtab_destroy(c->fhtab);
+	cfs_open_files_destroy(fs->files);
+	cfs_inodes_destroy(fs->inodes);
+	cfs_prefetch_destroy(c->prefetch);
+	cfs_client_free(c);
+	free(fs);
+}

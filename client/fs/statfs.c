@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: MIT
+/* statfs.c - the cluster's free space, cached for a second. */
+#include "client/fs/fs.h"
+
+#include <stdlib.h>
+
+enum { STATFS_MS = 1000 }; /* the maximum age of an answer, and the wait for a new one */
+
+struct cfs_statfs_cache {
+	pthread_mutex_t lock;
+	struct cfs_statfs_rep rep;
+	uint64_t fetched_ns; /* 0: expired */
+};
+
+int cfs_statfs_cache_create(struct cfs_statfs_cache **ret_cache)
+{
+	*ret_cache = calloc(1, sizeof(**ret_cache));
+	return *ret_cache ? -pthread_mutex_init(&(*ret_cache)->lock, NULL) : -ENOMEM;
+}
+
+void cfs_statfs_cache_destroy(struct cfs_statfs_cache *cache)
+{
+	if (cache)
+		pthread_mutex_destroy(&cache->lock);
+	free(cache);
+}
+
+void cfs_statfs_expire(struct cfs_client *c)
+{
+	struct cfs_statfs_cache *cache = c->fs->statfs;
+
+	pthread_mutex_lock(&cache->lock);
+	cache->fetched_ns = 0;
+	pthread_mutex_unlock(&cache->lock);
+}
+
+static struct cfs_statfs_rep current(struct cfs_op *op)
+{
+	struct cfs_statfs_cache *cache = op->c->fs->statfs;
+	struct cfs_statfs_rep known, rep;
+	struct cfs_op_req r = { .opcode = CFS_OP_STATFS,
+				.rep = &rep,
+				.rep_max = sizeof(rep),
+				.timeout_ms = STATFS_MS };
+	bool fresh;
+
+	pthread_mutex_lock(&cache->lock);
+	fresh = cache->fetched_ns &&
+		cfs_boot_ns() - cache->fetched_ns < STATFS_MS * CFS_NSEC_PER_MSEC;
+	known = cache->rep;
+	pthread_mutex_unlock(&cache->lock);
+	if (fresh)
+		return known;
+	if (cfs_op_call_want(op, &r, sizeof(rep)))
+		rep = known; /* an unreachable server must not hang df */
+	pthread_mutex_lock(&cache->lock);
+	cache->rep = rep;
+	cache->fetched_ns = cfs_boot_ns();
+	pthread_mutex_unlock(&cache->lock);
+	return rep;
+}
+
+void cfs_fs_statfs(struct cfs_op *op, struct statvfs *ret_stat)
+{
+	const struct cfs_statfs_rep rep = current(op);
+	const uint64_t block = rep.block_bytes ? cfs_le32_to_cpu(rep.block_bytes) : 4096;
+	const uint64_t free_blocks = cfs_le64_to_cpu(rep.free_bytes) / block;
+	const uint64_t free_files = cfs_le64_to_cpu(rep.files_free);
+
+	*ret_stat = (struct statvfs){
+		.f_namemax = CFS_NAME_MAX,
+		.f_bsize = block,
+		.f_frsize = block,
+		.f_blocks = cfs_le64_to_cpu(rep.total_bytes) / block,
+		.f_bfree = free_blocks,
+		.f_bavail = free_blocks,
+		.f_files = cfs_le64_to_cpu(rep.files) + free_files,
+		.f_ffree = free_files,
+		.f_favail = free_files,
+	};
+}

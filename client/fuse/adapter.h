@@ -1,0 +1,87 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * adapter.h - what the FUSE handlers share. A handler decodes a request, calls client/fs and
+ * replies exactly once. Node ids are inode numbers.
+ */
+#ifndef CFS_CLIENT_ADAPTER_H
+#define CFS_CLIENT_ADAPTER_H
+
+#define FUSE_USE_VERSION FUSE_MAKE_VERSION(3, 18)
+#include "client/fs/fs.h"
+#include "client/fuse/append.h"
+#include "client/fuse/iomode.h"
+#include "client/fuse/kernel.h"
+
+#include <fuse3/fuse_lowlevel.h>
+
+/* An open inode, with what the kernel knows of it. Under base.lock. */
+struct cfs_fuse_inode {
+	struct cfs_inode base;
+	struct cfs_iostate io;
+	struct cfs_fuse_fh *parked; /* released by the kernel, but the file is still mapped */
+	struct cfs_append_state append;
+	bool told; /* told_mtime is set */
+	struct cfs_time told_mtime;
+	uint64_t kernel_size; /* a lower bound (notify.h) */
+	uint64_t size_gen; /* raised whenever that bound falls */
+};
+
+struct cfs_fuse_fh {
+	struct cfs_fh base;
+	enum cfs_iomode io; /* CFS_IO_CLOSED: the kernel does not have it */
+	struct cfs_fuse_fh *next_parked;
+};
+
+static inline struct cfs_fuse_inode *cfs_fuse_inode(struct cfs_inode *inode)
+{
+	return (struct cfs_fuse_inode *)inode;
+}
+
+static inline struct cfs_fuse_fh *cfs_fuse_fh(struct cfs_fh *fh)
+{
+	return (struct cfs_fuse_fh *)fh;
+}
+
+static inline fuse_req_t cfs_fuse_req(const struct cfs_op *op)
+{
+	return (fuse_req_t)op->req;
+}
+
+struct cfs_op cfs_fuse_begin(fuse_req_t req);
+/* Replies with an errno or 0, and ends the operation. */
+void cfs_fuse_status(struct cfs_op *op, int err);
+/* The same with an entry unless @err is set. */
+void cfs_fuse_entry(struct cfs_op *op, int err, const struct cfs_entry *entry);
+/* The open file of a request. NULL: there is none, and the request was answered with EBADF. */
+struct cfs_fh *cfs_fuse_file(struct cfs_op *op, const struct fuse_file_info *fi);
+/* The same for RELEASE, which a takeover can repeat: then it is answered with 0. */
+struct cfs_fh *cfs_fuse_released(struct cfs_op *op, const struct fuse_file_info *fi);
+/* Replies to RELEASE or RELEASEDIR and drops the kernel's reference. */
+void cfs_fuse_close(struct cfs_op *op, struct cfs_fh *fh);
+
+struct stat cfs_fuse_stat(const struct cfs_attr *attr);
+/* Inside a guard: converts an entry that is about to be sent, and limits its timeout. */
+struct fuse_entry_param cfs_fuse_entry_param(struct cfs_client *c, const struct cfs_entry *entry);
+/* These attributes, or this size, are being sent to the kernel. */
+void cfs_fuse_told(struct cfs_client *c, const struct cfs_attr *attr);
+void cfs_fuse_told_size(struct cfs_inode *inode, uint64_t size);
+
+/* fuse_pin.c: a process was answered ESTALE; whether it is retrying; it has opened its file. */
+void cfs_pin_stale(struct cfs_client *c, uint32_t pid);
+bool cfs_pin_wanted(struct cfs_client *c, uint32_t pid);
+void cfs_pin_opened(struct cfs_client *c, uint32_t pid);
+/* Opens a file for the process that looks it up. Returns 0 or an errno; ESTALE: it is gone. */
+int cfs_pin(struct cfs_op *op, const struct cfs_attr *attr);
+int cfs_pins_create(struct cfs_pins **ret_pins);
+void cfs_pins_destroy(struct cfs_pins *pins);
+
+/* Each adds its handlers to the table. */
+void cfs_fuse_name_ops(struct fuse_lowlevel_ops *ops);
+void cfs_fuse_attr_ops(struct fuse_lowlevel_ops *ops);
+void cfs_fuse_dir_ops(struct fuse_lowlevel_ops *ops);
+void cfs_fuse_open_ops(struct fuse_lowlevel_ops *ops);
+void cfs_fuse_io_ops(struct fuse_lowlevel_ops *ops);
+void cfs_fuse_lock_ops(struct fuse_lowlevel_ops *ops);
+void cfs_fuse_ioctl_ops(struct fuse_lowlevel_ops *ops);
+
+#endif

@@ -1,0 +1,154 @@
+// SPDX-License-Identifier: MIT
+/* kernel.c - see kernel.h. */
+#include "client/fuse/kernel.h"
+
+#include "client/data/data_append.h"
+#include "client/fuse/adapter.h"
+#include "client/fuse/caller.h"
+#include "client/fuse/expire.h"
+#include "client/fuse/follow.h"
+#include "client/fuse/fuse_fh.h"
+#include "client/fuse/holds.h"
+#include "client/fuse/inherited.h"
+#include "client/fuse/notify.h"
+
+#include <linux/capability.h>
+#include <stdlib.h>
+
+static bool has_attrs(struct cfs_client *c, uint64_t dir)
+{
+	return cfs_lease_kernel_keeps(cfs_kernel_attrs_until(c, dir), cfs_boot_ns());
+}
+
+/* Takes no kernel lock, and also voids the GETATTR replies under way. */
+static void inval_mode(struct cfs_client *c, uint64_t ino)
+{
+	fuse_lowlevel_notify_inval_inode(c->se, ino, -1, 0);
+}
+
+static bool in_use(struct cfs_client *c, uint64_t ino)
+{
+	cfs_notify_prune(c, ino);
+	return cfs_kernel_has_inode(c, ino);
+}
+
+static void first_open(struct cfs_inode *inode, const struct cfs_attr *attr)
+{
+	uint64_t *size = &cfs_fuse_inode(inode)->append.local_size;
+
+	if (!cfs_data_exclusive_size(inode->data, size))
+		*size = cfs_le64_to_cpu(attr->size);
+}
+
+static void closing(struct cfs_fh *fh)
+{
+	struct cfs_iostate *io = &cfs_fuse_inode(fh->i)->io;
+
+	if (cfs_fuse_fh(fh)->io != CFS_IO_CLOSED)
+		cfs_iostate_close(io, cfs_fuse_fh(fh)->io);
+	if (io->mode == CFS_IO_CLOSED)
+		cfs_data_gate_end(fh->i->data);
+}
+
+/*
+ * The kernel is about to read and asks where the file ends. It may discard the reply (notify.h)
+ * and read with its old size, so a larger one is sent ahead as a notification.
+ */
+static void size_known(struct cfs_client *c, struct cfs_fh *fh, uint64_t size)
+{
+	struct cfs_fuse_inode *inode = cfs_fuse_inode(fh->i);
+	uint64_t gen;
+	bool grown;
+
+	pthread_mutex_lock(&fh->i->lock);
+	grown = size > inode->kernel_size;
+	gen = inode->size_gen;
+	pthread_mutex_unlock(&fh->i->lock);
+	if (!grown)
+		return;
+	cfs_notify_grown(c, fh->i->ino, size);
+	pthread_mutex_lock(&fh->i->lock);
+	if (inode->size_gen == gen)
+		inode->kernel_size = cfs_max(inode->kernel_size, size);
+	pthread_mutex_unlock(&fh->i->lock);
+}
+
+static bool unprivileged(const struct cfs_op *op)
+{
+	return op->tid ? !cfs_caller_capable(op->tid, CAP_FSETID) : op->uid != 0;
+}
+
+static bool in_group(const struct cfs_op *op, uint32_t gid)
+{
+	return cfs_caller_in_group(op->tid, gid);
+}
+
+static void lock_done(struct cfs_request *req, int err)
+{
+	fuse_reply_err((fuse_req_t)req, err);
+}
+
+const struct cfs_front_ops cfs_kernel_front = {
+	.cache = {
+		.given_attr = cfs_kernel_has_attr,
+		.has_attrs = has_attrs,
+		.inval_attr = cfs_notify_attr,
+		.inval_mode = inval_mode,
+		.inval_entry = cfs_expire_add,
+		.entries_queued = cfs_expire_pending,
+		.flush_entries = cfs_expire_flush,
+		.flush_all_entries = cfs_expire_flush_all,
+		.block_entries = cfs_expire_block,
+		.await_unknown_entries = cfs_inherited_wait,
+		.dir_moving = cfs_follow_start,
+	},
+	.refs = {
+		.hold_local = cfs_hold_local,
+		.hold_remote = cfs_hold_remote,
+		.renaming = cfs_hold_renamed,
+		.in_use = in_use,
+		.pin = cfs_pin,
+		.expire = cfs_pins_expire,
+	},
+	.inode_size = sizeof(struct cfs_fuse_inode),
+	.fh_size = sizeof(struct cfs_fuse_fh),
+	.first_open = first_open,
+	.closing = closing,
+	.size_known = size_known,
+	.unprivileged = unprivileged,
+	.in_group = in_group,
+	.lock_done = lock_done,
+};
+
+int cfs_kernel_create(struct cfs_client *c)
+{
+	struct cfs_kernel *k = calloc(1, sizeof(*k));
+
+	c->kernel = k;
+	if (!k || cfs_holds_create(&k->holds) || cfs_pins_create(&k->pins) ||
+	    cfs_write_order_create(&k->write_order))
+		return -ENOMEM;
+	return cfs_notify_create(c, &k->notify);
+}
+
+void cfs_kernel_stop(struct cfs_client *c)
+{
+	if (!c->kernel)
+		return;
+	cfs_notify_destroy(c->kernel->notify);
+	c->kernel->notify = NULL;
+}
+
+void cfs_kernel_destroy(struct cfs_client *c)
+{
+	struct cfs_kernel *k = c->kernel;
+
+	if (!k)
+		return;
+	cfs_kernel_stop(c);
+	cfs_write_order_destroy(k->write_order);
+	cfs_pins_destroy(k->pins);
+	cfs_holds_destroy(k->holds);
+	free(k);
+	c->kernel = NULL;
+}

@@ -1,0 +1,36 @@
+/* SPDX-License-Identifier: MIT */
+/* kernel.h - the kernel as a front end of client/fs: the adapter's state and its callbacks. */
+#ifndef CFS_CLIENT_KERNEL_H
+#define CFS_CLIENT_KERNEL_H
+
+#include "client/fs/front.h"
+
+#define CFS_KERNEL_PAGES 16384u /* words of 64 inodes */
+
+struct cfs_kernel {
+	struct cfs_notify *notify;
+	struct cfs_suspend *suspend;
+	struct cfs_holds *holds;
+	struct cfs_pins *pins;
+	struct cfs_write_order *write_order;
+	uint64_t pages[CFS_KERNEL_PAGES]; /* notify.c; atomic bits by inode hash: it ever had pages */
+
+	/* fuse_sync.c; atomic */
+	uint32_t syncfs_seen; /* the last loss that syncfs(2) reported */
+	bool drain_stalled;
+
+	/* Negotiated by INIT. */
+	bool setxattr_ext; /* the kernel sends setxattr_flags */
+	uint64_t init_flags; /* FUSE_* for the reply that libfuse does not know */
+	bool agreed; /* the reply is on its way; of the thread that serves INIT */
+};
+
+extern const struct cfs_front_ops cfs_kernel_front;
+
+/* Sets c->kernel. Returns 0 or -ENOMEM; call cfs_kernel_destroy() in either case. */
+int cfs_kernel_create(struct cfs_client *c);
+/* After the session has ended: joins the threads that notify the kernel. */
+void cfs_kernel_stop(struct cfs_client *c);
+void cfs_kernel_destroy(struct cfs_client *c);
+
+#endif

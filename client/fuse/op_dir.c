@@ -1,0 +1,118 @@
+// SPDX-License-Identifier: MIT
+/* op_dir.c - FUSE handlers for open directories. */
+#include "client/core/persist.h"
+#include "client/fuse/adapter.h"
+
+struct dirents {
+	struct cfs_listing listing;
+	struct cfs_op *op;
+	char *buf;
+	size_t size, used;
+};
+
+static void op_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
+{
+	struct cfs_op op = cfs_fuse_begin(req);
+	const struct cfs_pst_fh record = { .ino = ino,
+					   .flags = (uint32_t)fi->flags,
+					   .kind = CFS_PST_DIR,
+					   .unique = cfs_thread_unique(op.t) };
+	struct cfs_fh *fh;
+	const int err = cfs_fs_opendir(&op, ino, fi->flags, &fh);
+
+	if (err) {
+		cfs_fuse_status(&op, err);
+		return;
+	}
+	fi->fh = fh->id;
+	cfs_persist_fh_offer(op.c->persist, fh->id, &record);
+	cfs_op_finish(&op);
+	if (fuse_reply_open(req, fi)) /* interrupted: no RELEASEDIR will come */
+		cfs_fh_put(op.c, fh);
+	else
+		cfs_persist_fh_opened(op.c->persist, fi->fh);
+	cfs_op_end(&op);
+}
+
+static void op_releasedir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
+{
+	struct cfs_op op = cfs_fuse_begin(req);
+	struct cfs_fh *fh = cfs_fuse_released(&op, fi);
+
+	(void)ino;
+	if (fh)
+		cfs_fuse_close(&op, fh);
+}
+
+static bool fits(const struct cfs_listing *listing, const char *name)
+{
+	const struct dirents *d = (const struct dirents *)listing;
+	fuse_req_t req = cfs_fuse_req(d->op);
+	const size_t needed = listing->plus ? fuse_add_direntry_plus(req, NULL, 0, name, NULL, 0) :
+					      fuse_add_direntry(req, NULL, 0, name, NULL, 0);
+
+	return needed <= d->size - d->used;
+}
+
+static void add(struct cfs_listing *listing, const struct cfs_listed *item)
+{
+	struct dirents *d = (struct dirents *)listing;
+	/* With node id 0 the kernel uses an entry for the listing only. */
+	struct fuse_entry_param e = { .attr = { .st_ino = item->ino, .st_mode = item->mode } };
+	fuse_req_t req = cfs_fuse_req(d->op);
+	const size_t room = d->size - d->used;
+	char *at = d->buf + d->used;
+
+	if (item->entry)
+		e = cfs_fuse_entry_param(d->op->c, item->entry);
+	if (listing->plus)
+		d->used +=
+			fuse_add_direntry_plus(req, at, room, item->name, &e, (off_t)item->cookie);
+	else
+		d->used +=
+			fuse_add_direntry(req, at, room, item->name, &e.attr, (off_t)item->cookie);
+}
+
+static void list(fuse_req_t req, size_t size, off_t off, const struct fuse_file_info *fi, bool plus)
+{
+	struct cfs_op op = cfs_fuse_begin(req);
+	struct cfs_fh *fh = cfs_fuse_file(&op, fi);
+	struct dirents d = { .listing = { .plus = plus, .fits = fits, .add = add },
+			     .op = &op,
+			     .size = cfs_min(size, (size_t)CFS_BODY_MAX) };
+	int err;
+
+	if (!fh)
+		return;
+	d.buf = cfs_thread_io_buf(op.t);
+	err = cfs_fs_readdir(&op, fh, (uint64_t)off, &d.listing);
+	if (err) {
+		cfs_fuse_status(&op, err);
+		return;
+	}
+	cfs_op_finish(&op);
+	fuse_reply_buf(req, d.buf, d.used);
+	cfs_op_end(&op);
+}
+
+static void op_readdir(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
+		       struct fuse_file_info *fi)
+{
+	(void)ino;
+	list(req, size, off, fi, false);
+}
+
+static void op_readdirplus(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
+			   struct fuse_file_info *fi)
+{
+	(void)ino;
+	list(req, size, off, fi, true);
+}
+
+void cfs_fuse_dir_ops(struct fuse_lowlevel_ops *ops)
+{
+	ops->opendir = op_opendir;
+	ops->readdir = op_readdir;
+	ops->readdirplus = op_readdirplus;
+	ops->releasedir = op_releasedir;
+}

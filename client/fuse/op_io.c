@@ -1,0 +1,166 @@
+// SPDX-License-Identifier: MIT
+/* op_io.c - FUSE handlers for file content. The kernel refuses FICLONE, so cp(1) copies ranges. */
+#include "client/core/persist.h"
+#include "client/data/data_append.h"
+#include "client/fuse/adapter.h"
+#include "client/fuse/notify.h"
+
+static void op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
+		    struct fuse_file_info *fi)
+{
+	struct cfs_op op = cfs_fuse_begin(req);
+	struct cfs_fh *fh = cfs_fuse_file(&op, fi);
+	char *buf = cfs_thread_io_buf(op.t);
+	int64_t n;
+
+	if (!fh)
+		return;
+	/* Before the lease is checked: a recall during this READ must wait for its pages. */
+	cfs_kernel_has_pages(op.c, ino);
+	n = size > CFS_IO_MAX ? -EIO : cfs_fs_read(&op, fh, buf, size, (uint64_t)off);
+	if (n >= 0 && (size_t)n < size)
+		cfs_fuse_told_size(fh->i, (uint64_t)(off + n));
+	cfs_op_finish(&op);
+	if (n < 0)
+		fuse_reply_err(req, (int)-n);
+	else
+		fuse_reply_buf(req, buf, (size_t)n);
+	cfs_op_end(&op);
+}
+
+/* @n: bytes or -errno */
+static void reply_written(struct cfs_op *op, int64_t n)
+{
+	cfs_op_finish(op);
+	if (n < 0)
+		fuse_reply_err(cfs_fuse_req(op), (int)-n);
+	else
+		fuse_reply_write(cfs_fuse_req(op), (size_t)n);
+	cfs_op_end(op);
+}
+
+static int64_t place_and_store(struct cfs_op *op, struct cfs_io *io)
+{
+	return cfs_append_write(op, (struct cfs_write *)io);
+}
+
+static void op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size, off_t off,
+		     struct fuse_file_info *fi)
+{
+	struct cfs_op op = cfs_fuse_begin(req);
+	struct cfs_write_order *order = op.c->kernel->write_order;
+	struct cfs_fh *fh = cfs_fuse_file(&op, fi);
+	struct cfs_write w = {
+		.io = { .buf = buf,
+			.size = size,
+			.off = (uint64_t)off,
+			.unprivileged = fi->kill_suidgid },
+		.o_append = fi->flags & O_APPEND,
+		.turn = { .unique = cfs_thread_unique(op.t), .ino = ino },
+	};
+	bool uncached;
+	int64_t n;
+
+	if (!fh)
+		return;
+	cfs_kernel_has_pages(op.c, ino);
+	uncached = !fi->writepage && cfs_fuse_fh(fh)->io == CFS_IO_DIRECT;
+	w.inode = fh->i;
+	w.io.how = fi->writepage ? CFS_DATA_MAPPED : uncached ? CFS_DATA_DIRECT : 0;
+	w.io.store = fi->writepage ? NULL : place_and_store;
+	w.direct = uncached || (!fi->writepage && (fi->flags & O_DIRECT));
+	if (w.direct)
+		cfs_write_order_enter(order, &w.turn);
+	else
+		cfs_write_order_skip(order, w.turn.unique);
+	n = cfs_fs_write(&op, fh, &w.io);
+	if (w.direct)
+		cfs_write_order_leave(order, &w.turn);
+	if (n > 0) {
+		/* The kernel sends FSYNC after a synchronous write, but not with FOPEN_DIRECT_IO. */
+		const int err = cfs_fs_written(&op, fh, uncached && (fi->flags & O_DSYNC));
+
+		n = err ? -err : n;
+	}
+	reply_written(&op, n);
+	if (w.io.how & CFS_DATA_APPEND)
+		cfs_persist_append_done(op.c->persist, w.turn.unique);
+	/* A buffered append left its page where the kernel assumed the end. */
+	if (n > 0 && !w.direct &&
+	    (w.io.how & (CFS_DATA_APPEND | CFS_DATA_AT_END)) == CFS_DATA_APPEND)
+		cfs_notify_pages_later(op.c, ino);
+}
+
+static void op_fsync(fuse_req_t req, fuse_ino_t ino, int datasync, struct fuse_file_info *fi)
+{
+	struct cfs_op op = cfs_fuse_begin(req);
+	struct cfs_fh *fh = cfs_fuse_file(&op, fi);
+
+	(void)ino, (void)datasync;
+	if (fh)
+		cfs_fuse_status(&op, cfs_fs_fsync(&op, fh));
+}
+
+static void op_fallocate(fuse_req_t req, fuse_ino_t ino, int mode, off_t off, off_t len,
+			 struct fuse_file_info *fi)
+{
+	struct cfs_op op = cfs_fuse_begin(req);
+	struct cfs_fh *fh = cfs_fuse_file(&op, fi);
+	int err;
+
+	(void)ino;
+	if (!fh)
+		return;
+	err = cfs_fs_fallocate(&op, fh, mode, off, len);
+	if (!err && !(mode & FALLOC_FL_KEEP_SIZE))
+		cfs_append_extended(fh->i, (uint64_t)(off + len));
+	cfs_fuse_status(&op, err);
+}
+
+static void op_copy_file_range(fuse_req_t req, fuse_ino_t ino_in, off_t off_in,
+			       struct fuse_file_info *fi_in, fuse_ino_t ino_out, off_t off_out,
+			       struct fuse_file_info *fi_out, size_t len, int flags)
+{
+	struct cfs_op op = cfs_fuse_begin(req);
+	struct cfs_fh *in = cfs_fuse_file(&op, fi_in);
+	struct cfs_fh *out = in ? cfs_fuse_file(&op, fi_out) : NULL;
+	int64_t n;
+
+	(void)ino_in, (void)ino_out;
+	if (!out)
+		return;
+	n = flags ? -EINVAL : cfs_fs_copy(&op, in, (uint64_t)off_in, out, (uint64_t)off_out, len);
+	if (n >= 0 && len)
+		cfs_append_extended(out->i, n ? (uint64_t)(off_out + n) : 0);
+	reply_written(&op, n);
+}
+
+static void op_lseek(fuse_req_t req, fuse_ino_t ino, off_t off, int whence,
+		     struct fuse_file_info *fi)
+{
+	struct cfs_op op = cfs_fuse_begin(req);
+	struct cfs_fh *fh = cfs_fuse_file(&op, fi);
+	int64_t pos;
+
+	(void)ino;
+	if (!fh)
+		return;
+	pos = cfs_fs_seek(&op, fh, off, whence);
+	cfs_op_finish(&op);
+	if (pos < 0)
+		fuse_reply_err(req, (int)-pos);
+	else
+		fuse_reply_lseek(req, (off_t)pos);
+	cfs_op_end(&op);
+}
+
+void cfs_fuse_io_ops(struct fuse_lowlevel_ops *ops)
+{
+	ops->read = op_read;
+	ops->write = op_write;
+	ops->fsync = op_fsync;
+	ops->fsyncdir = op_fsync;
+	ops->fallocate = op_fallocate;
+	ops->copy_file_range = op_copy_file_range;
+	ops->lseek = op_lseek;
+}
