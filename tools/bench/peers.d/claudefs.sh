@@ -1,0 +1,36 @@
+# claudefs.sh: one ClaudeFS server with one target. The system claudefs:A+B mounts it with -o A,B.
+# shellcheck shell=bash disable=SC2154 # measure.sh sets the variables
+
+claudefs_server=$address:9510 claudefs_mounts=0
+
+claudefs_options() { # SYSTEM
+	local options=${1#claudefs}
+	echo "${options//[:+]/,}"
+}
+
+# Succeeds and prints the reason if this build rejects the options of SYSTEM. Options are parsed
+# before the mount point is examined, so nothing is mounted.
+claudefs_refusal() { # SYSTEM
+	local output
+	output=$("$bin/claudefs" mount -o "rw$(claudefs_options "$1")" "$claudefs_server" \
+		"$work/absent" 2>&1)
+	grep -oE "(unknown )?option '.*" <<<"$output"
+}
+
+claudefs_responds() { "$bin/claudefs" status "$claudefs_server" >/dev/null 2>&1; }
+
+claudefs_start() {
+	mkdir "$state/server" "$state/caches" || return
+	spread_subdirectories "$state/caches"
+	run "$bin/claudefs" format --size "$(image_mib)M" "$state/data/target" || return
+	start_daemon "$bin/claudefsd" --listen "$claudefs_server" --target "$state/data/target" \
+		--state-dir "$state/server"
+	wait_until 60 claudefs_responds
+}
+
+claudefs_mount() {
+	run find "$state/caches" -mindepth 1 -delete || return
+	claudefs_mounts=$((claudefs_mounts + 1))
+	start_client "$bin/claudefs" mount -f "$claudefs_server" "$mnt" \
+		-o "cachedir=$state/caches/$claudefs_mounts$(claudefs_options "$1")"
+}

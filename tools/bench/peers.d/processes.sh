@@ -1,0 +1,91 @@
+# processes.sh: starts and stops the daemons, the mounted client and the jobs of measure.sh.
+# Daemons stay in the foreground, so their process ids are known. One client is mounted at a time.
+# shellcheck shell=bash disable=SC2154 # measure.sh sets the variables
+
+declare -A daemons=() # process id -> back end
+client='' job_timeout_s=600
+
+start_daemon() { # COMMAND...
+	"$@" </dev/null 3>&- &
+	daemons[$!]=$backend
+}
+
+# Without this check, every remaining job of a crashed server would wait for its timeout.
+servers_are_alive() {
+	local pid
+	for pid in "${!daemons[@]}"; do
+		if [ "${daemons[$pid]}" = "$backend" ] && has_exited "$pid"; then
+			echo "server process $pid has exited" >&2
+			return 1
+		fi
+	done
+}
+
+# Runs COMMAND with a timeout and leaves its standard output in $work/output. Waiting for a
+# background process lets signals interrupt the wait.
+run() { # COMMAND...
+	timeout -s KILL "$job_timeout_s" "$@" </dev/null >"$work/output" 3>&- &
+	wait $! && return
+	echo "exit status $?: $*" >&2
+	return 1
+}
+
+# Reads only the mount table, because stat(2) would wait for an unresponsive client.
+is_mounted() { grep -qF " $mnt " /proc/self/mountinfo; }
+
+client_has_started() { is_mounted || has_exited "$client"; }
+
+start_client() { # COMMAND...
+	"$@" </dev/null 3>&- &
+	client=$!
+	wait_until 60 client_has_started && is_mounted && run stat "$mnt"
+}
+
+mount_client() { "${backend}_mount" "$system"; }
+
+# Waits for the client to exit, by which time it has written back its data.
+unmount_client() {
+	local pid=$client
+	run umount --internal-only --no-canonicalize "$mnt" || return
+	[ "$pid" ] || return 0
+	wait_until 120 has_exited "$pid" || return
+	client=''
+	wait "$pid"
+}
+
+abort_client() {
+	[ -z "$client" ] || kill -KILL "$client"
+	! is_mounted || umount --internal-only --no-canonicalize --force --lazy "$mnt"
+	[ -z "$client" ] || wait "$client"
+	client=''
+} 2>/dev/null
+
+daemon_ticks() {
+	local pid fields ticks=0
+	for pid in "${!daemons[@]}"; do
+		read -ra fields 2>/dev/null <"/proc/$pid/stat" || continue
+		ticks=$((ticks + fields[13] + fields[14]))
+	done
+	echo $ticks
+}
+
+daemons_are_idle() { # they use at most 15% of one CPU
+	local before
+	before=$(daemon_ticks)
+	sleep 0.2
+	[ $(($(daemon_ticks) - before)) -le 3 ]
+}
+
+# Keeps one job's background work, such as deletion and write-back, out of the next job's time.
+quiesce() {
+	[ "$idle_timeout_s" = 0 ] || wait_until "$idle_timeout_s" daemons_are_idle
+	run sync -f "$work"
+}
+
+# The state is about to be deleted, so no daemon needs a clean shutdown.
+stop_everything() {
+	trap '' TERM
+	abort_client
+	[ ${#daemons[@]} = 0 ] || { kill -KILL "${!daemons[@]}"; wait "${!daemons[@]}"; }
+	return 0
+} 2>/dev/null

@@ -1,0 +1,203 @@
+"""table.py FILE: prints the medians and targets for the raw output of `make bench-peers`.
+
+FILE has the tab-separated columns round, system, row, value and remark. A value is a positive
+number or "failed". Lines that start with # are notes. Exits with 1 if a job failed.
+"""
+
+import math
+import statistics
+import sys
+from dataclasses import dataclass, field
+
+HEADER = "round\tsystem\trow\tvalue\tremark"
+ROWS = {
+    "create": "create/s, 1 thread",
+    "unlink": "unlink/s, 1 thread",
+    "untar": "untar, s",
+    "rmtree": "rm -rf, s",
+    "fsync": "4 KiB write + fsync, per s",
+    "read": "cold read, MiB/s",
+    "write": "write + fsync, MiB/s",
+    "epoch-cold": "cold epoch, files/s",
+    "epoch-warm": "warm epoch, files/s",
+    "save": "checkpoint save, MiB/s",
+    "load": "checkpoint load, MiB/s",
+}
+DURATIONS = ("untar", "rmtree")  # lower is better
+SYSTEMS = {
+    "ext4": "ext4",
+    "bindfs": "bindfs",
+    "moosefs": "MooseFS",
+    "cephfs": "CephFS",
+    "claudefs": "ClaudeFS",
+}
+DEFAULT, NOWSYNC, CTO = "claudefs", "claudefs:nowsync", "claudefs:cache=cto"
+
+
+@dataclass(frozen=True)
+class Target:
+    """The ratio of `system` to the fastest of `references` must reach `bound`."""
+
+    row: str
+    system: str
+    bound: float
+    references: tuple[str, ...]
+
+
+TARGETS = (
+    Target("create", DEFAULT, 0.8, ("moosefs",)),
+    Target("create", NOWSYNC, 2, ("moosefs",)),
+    Target("unlink", DEFAULT, 0.8, ("moosefs",)),
+    Target("unlink", NOWSYNC, 2, ("moosefs",)),
+    Target("untar", NOWSYNC, 1.2, ("bindfs",)),
+    Target("rmtree", NOWSYNC, 0.6, ("moosefs",)),
+    Target("fsync", DEFAULT, 1, ("moosefs",)),
+    Target("read", DEFAULT, 0.85, ("ext4",)),
+    *(
+        Target(row, system, 2, ("moosefs", "cephfs"))
+        for row in ("epoch-cold", "epoch-warm", "save", "load")
+        for system in (DEFAULT, CTO)
+    ),
+)
+
+
+@dataclass
+class Cell:
+    """All rounds of one row on one system. One failed round invalidates the cell."""
+
+    values: list[float] = field(default_factory=list)
+    failed: bool = False
+    partial: bool = False
+
+    @property
+    def median(self) -> float:
+        return statistics.median(self.values)
+
+
+@dataclass
+class Results:
+    cells: dict[tuple[str, str], Cell] = field(default_factory=dict)  # by row and system
+    rounds: set[str] = field(default_factory=set)
+    notes: list[str] = field(default_factory=list)
+
+    def add(self, line: str) -> None:
+        round_, system, row, value, remark = line.split("\t")
+        if row not in ROWS:
+            raise ValueError(f"unknown row '{row}'")
+        self.rounds.add(round_)
+        cell = self.cells.setdefault((row, system), Cell())
+        cell.partial |= remark == "partial"
+        if value == "failed":
+            cell.failed = True
+        elif 0 < float(value) < math.inf:
+            cell.values.append(float(value))
+        else:
+            raise ValueError(f"'{value}' is not a positive number")
+
+    @property
+    def rows(self) -> list[str]:
+        return [row for row in ROWS if any(row == key[0] for key in self.cells)]
+
+    @property
+    def systems(self) -> list[str]:
+        return list(dict.fromkeys(system for _, system in self.cells))
+
+
+def load(path: str) -> Results:
+    results = Results()
+    with open(path, encoding="utf-8") as file:
+        for number, line in enumerate(file.read().splitlines(), 1):
+            if line.startswith("#"):
+                results.notes.append(line[1:].strip())
+            elif line != HEADER:
+                try:
+                    results.add(line)
+                except ValueError as error:
+                    raise ValueError(f"{path}:{number}: {error}") from error
+    return results
+
+
+def title(system: str) -> str:
+    return SYSTEMS.get(system, system.removeprefix("claudefs:"))
+
+
+def format_cell(row: str, cell: Cell | None) -> str:
+    """The last character is reserved for the mark of a partial epoch."""
+    if cell is None:
+        return "- "
+    if cell.failed:
+        return "failed "
+    decimals = 3 if row in DURATIONS else 1 if cell.median < 10 else 0
+    return f"{cell.median:,.{decimals}f}{'*' if cell.partial else ' '}"
+
+
+def format_target(target: Target, results: Results) -> list[str]:
+    is_duration = target.row in DURATIONS
+    own = results.cells.get((target.row, target.system))
+    peers = {
+        system: results.cells[target.row, system]
+        for system in target.references
+        if (target.row, system) in results.cells
+    }
+    reference = title(target.references[0]) if len(target.references) == 1 else "best peer"
+    ratio_text = "-"
+    if own is None or not peers:
+        verdict = "not measured"
+    elif own.failed or any(cell.failed for cell in peers.values()):
+        verdict = "failed"
+    else:
+        fastest = (min if is_duration else max)(peers, key=lambda system: peers[system].median)
+        ratio = own.median / peers[fastest].median
+        met = ratio <= target.bound if is_duration else ratio >= target.bound
+        reference, ratio_text, verdict = title(fastest), f"{ratio:.2f}", "met" if met else "not met"
+        for system in target.references:
+            if system not in peers:
+                verdict += f" (without {title(system)})"
+    bound = f"{'<=' if is_duration else '>='} {target.bound:g} x {reference}"
+    mount = "default" if target.system == DEFAULT else title(target.system)
+    return [ROWS[target.row], mount, bound, ratio_text, verdict]
+
+
+def print_aligned(lines: list[list[str]], alignments: str) -> None:
+    widths = [max(map(len, column)) for column in zip(*lines)]
+    for line in lines:
+        cells = (f"{text:{side}{width}}" for text, side, width in zip(line, alignments, widths))
+        print("  ".join(cells).rstrip())
+
+
+def print_report(results: Results) -> None:
+    systems, rows, rounds = results.systems, results.rows, len(results.rounds)
+    table = [[f"median of {rounds} rounds" if rounds != 1 else "1 round"]]
+    table[0] += [f"{title(system)} " for system in systems]
+    for row in rows:
+        cells = [format_cell(row, results.cells.get((row, system))) for system in systems]
+        table.append([ROWS[row], *cells])
+    print_aligned(table, "<" + ">" * len(systems))
+
+    targets = [format_target(target, results) for target in TARGETS if target.row in rows]
+    if targets:
+        print()
+        print_aligned([["target", "mount", "bound", "ratio", "result"], *targets], "<<<><")
+
+    notes = list(results.notes)
+    if any(cell.partial for cell in results.cells.values()):
+        notes.append("* covers only the files that the cold epoch read within its time limit")
+    if notes:
+        print("", *notes, sep="\n")
+
+
+def main() -> int:
+    if len(sys.argv) != 2 or sys.argv[1] in ("-h", "--help"):
+        print(__doc__, file=sys.stderr)
+        return 2
+    try:
+        results = load(sys.argv[1])
+    except (OSError, ValueError) as error:
+        print(f"table.py: {error}", file=sys.stderr)
+        return 2
+    print_report(results)
+    return 1 if any(cell.failed for cell in results.cells.values()) else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,147 @@
+#!/bin/bash
+# peers.sh (`make bench-peers`): compares ClaudeFS with other file systems in one table.
+#
+# This script checks the request, runs peers.d/measure.sh in private namespaces, prints the table
+# and removes the working directory. docs/benchmarks.md describes the method.
+set -euo pipefail
+export LC_ALL=C PATH=$PATH:/usr/sbin:/sbin
+here=$(dirname "$(realpath "$0")")
+# shellcheck source=tools/bench/peers.d/common.sh
+. "$here/peers.d/common.sh"
+# shellcheck source=tools/bench/peers.d/packages.sh
+. "$here/peers.d/packages.sh"
+
+all_systems=ext4,bindfs,moosefs,cephfs,claudefs,claudefs:nowsync,claudefs:cache=cto
+all_rows=create,unlink,untar,rmtree,fsync,read,write,epoch-cold,epoch-warm,save,load
+
+usage() {
+	cat <<-EOF
+		usage: make bench-peers [ARGS="OPTION..."]
+		Measures ClaudeFS and other file systems in turns, and prints medians and targets.
+
+		  --rounds N      number of rounds (3)
+		  --systems LIST  default: $all_systems
+		                  claudefs:A+B is ClaudeFS mounted with -o A,B
+		  --rows LIST     default: $all_rows
+		  --quick         small workloads and one round, to check the setup
+		  --dir DIR       keep the temporary state of all systems below DIR (build)
+		  --raw FILE      also write every measurement to FILE, as tab-separated values
+		  --install       first install missing peer packages, without starting their services
+
+		Needs root. Exit status: 0 success, 1 a job or the setup failed, 2 usage error.
+		A missed target does not affect the exit status.
+	EOF
+}
+
+usage_error() {
+	say "$*; see --help"
+	exit 2
+}
+
+parse_options() {
+	local name
+	rounds='' systems='' rows=$all_rows scale=full parent=$here/../../build raw='' install=''
+	while [ $# -gt 0 ]; do
+		case $1 in
+		--rounds=* | --systems=* | --rows=* | --dir=* | --raw=*)
+			set -- "${1%%=*}" "${1#*=}" "${@:2}"
+			continue
+			;;
+		--rounds | --systems | --rows | --dir | --raw)
+			[ -n "${2-}" ] || usage_error "$1 needs a value"
+			name=${1#--}
+			printf -v "${name/dir/parent}" %s "$2"
+			shift
+			;;
+		--quick) scale=quick ;;
+		--install) install=yes ;;
+		-h | --help) usage && exit ;;
+		*) usage_error "unknown option '$1'" ;;
+		esac
+		shift
+	done
+	if [ $scale = quick ]; then : "${rounds:=1}"; else : "${rounds:=3}"; fi
+	[[ $rounds =~ ^[1-9][0-9]{0,2}$ ]] || usage_error "--rounds must be a number from 1 to 999"
+	check_list row "$rows" "${all_rows//,/|}"
+	check_list system "${systems:-$all_systems}" \
+		'ext4|bindfs|moosefs|cephfs|claudefs(:[[:alnum:]_=+.]+)?'
+}
+
+check_list() { # KIND LIST REGEX
+	local name names seen=''
+	IFS=, read -ra names <<<"$2"
+	for name in "${names[@]}"; do
+		[[ $name =~ ^($3)$ ]] || usage_error "unknown $1 '$name'"
+		! in_list "$name" "$seen" || usage_error "$1 '$name' is listed twice"
+		seen+=,$name
+	done
+}
+
+# A peer that is not installed is an error if it was requested, and is otherwise left out.
+select_systems() {
+	local system missing names
+	IFS=, read -ra names <<<"${systems:-$all_systems}"
+	selected=()
+	for system in "${names[@]}"; do
+		[ -z "$install" ] || install_packages "$system"
+		missing=$(missing_packages "$system")
+		if [ -z "$missing" ]; then
+			selected+=("$system")
+		elif [ "$systems" ]; then
+			die "$system needs the packages $missing: add --install"
+		else
+			say "$system is left out: it needs the packages $missing (add --install)"
+		fi
+	done
+}
+
+check_free_space() {
+	local backend need_mib=0 free_mib
+	for backend in $(backends_of "${selected[@]}"); do
+		need_mib=$((need_mib + $(space_mib "$backend")))
+	done
+	free_mib=$(df --output=avail -BM "$parent" | tr -dc 0-9)
+	[ "$free_mib" -ge "$need_mib" ] ||
+		die "$parent has $free_mib MiB free, but the run needs $need_mib MiB:" \
+			"use --dir, fewer --systems or --rows, or --quick"
+}
+
+clean_up() {
+	trap '' INT TERM HUP
+	if [ "$namespace" ]; then
+		# unshare does not forward signals to its child, which stops the daemons.
+		xargs -r kill -TERM <"/proc/$namespace/task/$namespace/children" || true
+		wait_until 60 has_exited "$namespace" || kill -KILL "$namespace" || true
+		wait "$namespace" || true
+	fi 2>/dev/null
+	[ -z "$raw" ] || [ ! -e "$work/results.tsv" ] || cat "$work/results.tsv" >"$raw" || true
+	rm -rf --one-file-system "$work"
+}
+
+parse_options "$@"
+[ "$(id -u)" = 0 ] || die "needs root, for namespaces and mounts"
+bin=$(realpath -m "${T_BIN:-$here/../../build/release/bin}")
+[ -x "$bin/databench" ] || die "$bin/databench is missing: run make"
+hash python3 ip 2>/dev/null || die "needs the packages python3 and iproute2"
+[ -d "$parent" ] || die "$parent is not a directory"
+parent=$(realpath "$parent")
+[[ $parent =~ ^[[:alnum:]/._+@-]+$ ]] ||
+	die "$parent: the peers' configuration files cannot hold this path: use --dir"
+set_scale "$scale" "$rows"
+select_systems
+check_free_space
+[ -z "$raw" ] || : >"$raw" || die "cannot write $raw"
+
+namespace='' status=0
+work=$(mktemp -d "$parent/bench-peers.XXXXXX")
+trap clean_up EXIT
+trap 'exit 130' INT TERM HUP
+# The kernel ends every process of the PID namespace, even if this script is killed. setsid keeps
+# Ctrl-C from reaching the daemons, so that they stop in order.
+setsid setpriv --pdeathsig KILL unshare --net --mount --pid --fork --mount-proc --kill-child \
+	"$here/peers.d/measure.sh" "$bin" "$work" "$scale" "$rounds" "$rows" "${selected[@]}" &
+namespace=$!
+wait "$namespace" || status=$?
+namespace=''
+[ $status = 0 ] || exit 1
+python3 "$here/peers.d/table.py" "$work/results.tsv"
