@@ -5,7 +5,8 @@
  *
  * First byte: bit 0 sign the stream's frames, so that the fuzzer gets behind the checksums; bit 1 receive payloads
  * straight into place; bits 2-7 how the stream is cut. Whatever comes: no access outside of the given
- * bytes, all bytes accounted for, every message within the limits, every refusal named.
+ * bytes, all bytes accounted for, every message within the limits, every refusal named. Each stream is parsed twice: into
+ * a pool as on a server, and into the receiver's buffers as on a client.
  */
 #include <errno.h>
 #include <stdint.h>
@@ -89,12 +90,54 @@ static void check(struct cfs_frame *f, unsigned *n)
 	cfs_frame_next(f);
 }
 
+/* Without a pool. Messages with an odd tag are discarded. Returns how many messages there were. */
+static unsigned parse_placed(const uint8_t *stream, size_t size, size_t piece, bool in_place, bool *ret_discarded)
+{
+	uint8_t *body = NULL, *payload = NULL;
+	struct cfs_frame f;
+	unsigned n = 0;
+	size_t at = 0;
+	int rc;
+
+	cfs_frame_init(&f, NULL);
+	do {
+		void *place;
+		size_t len = cfs_min(size - at, piece), used = in_place ? cfs_min(cfs_frame_direct(&f, &place), len) : 0;
+
+		if (used) {
+			memcpy(place, stream + at, used);
+			rc = cfs_frame_direct_done(&f, used);
+		} else {
+			rc = cfs_frame_feed(&f, stream + at, len, &used);
+		}
+		at += used;
+		if (rc == CFS_FRAME_MESSAGE) {
+			n++;
+			cfs_frame_next(&f);
+		} else if (rc == CFS_FRAME_HEADER && cfs_le64_to_cpu(f.msg.hdr.tag) & 1) {
+			*ret_discarded = true;
+			cfs_frame_discard(&f);
+		} else if (rc == CFS_FRAME_HEADER) {
+			free(body);
+			free(payload);
+			body = malloc(f.body_len);
+			payload = malloc(f.payload_len);
+			cfs_frame_place(&f, body, payload);
+		}
+	} while (rc > 0 || (rc == CFS_FRAME_MORE && at < size));
+	cfs_frame_fini(&f);
+	free(body);
+	free(payload);
+	return n;
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	struct cfs_pool *pool;
 	struct cfs_frame f;
 	uint8_t *stream, flags, cut;
-	unsigned n = 0;
+	bool discarded = false;
+	unsigned n = 0, placed;
 	size_t at = 0;
 
 	if (size < 1)
@@ -141,6 +184,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	}
 	cfs_frame_fini(&f);
 	cfs_pool_destroy(pool);
+	/* both agree, except that a discarded body is not verified */
+	placed = parse_placed(stream, size, cut ? (size_t)cut * cut : size, flags & 2, &discarded);
+	if (discarded ? placed < n : placed != n)
+		abort();
 	free(stream);
 	return 0;
 }

@@ -6,7 +6,6 @@
 #include <errno.h>
 #include <netdb.h>
 #include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,11 +13,6 @@
 #include "base/base.h"
 
 #include <claudefs/wire.h>
-
-#define KEEPALIVE_IDLE_S	10
-#define KEEPALIVE_EVERY_S	5
-#define KEEPALIVE_PROBES	4
-#define USER_TIMEOUT_MS		30000u
 
 /* split "host:port" or "[v6]:port"; host without brackets */
 static int split(const char *text, char *host, size_t host_size, const char **ret_port)
@@ -104,44 +98,4 @@ void cfs_addr_format(const struct sockaddr *sa, char *text, size_t size)
 	} else {
 		snprintf(text, size, "family %u", sa->sa_family);
 	}
-}
-
-bool cfs_addr_is_local(int fd)
-{
-	struct sockaddr_storage a, b;
-	socklen_t la = sizeof(a), lb = sizeof(b);
-
-	memset(&a, 0, sizeof(a));
-	memset(&b, 0, sizeof(b));
-	if (getsockname(fd, (struct sockaddr *)&a, &la) || getpeername(fd, (struct sockaddr *)&b, &lb))
-		return false;
-	if (a.ss_family != b.ss_family)
-		return false;
-	/* what goes to an address of our own goes over the loopback device, whichever address it is */
-	if (a.ss_family == AF_INET)
-		return ((struct sockaddr_in *)&a)->sin_addr.s_addr ==
-			       ((struct sockaddr_in *)&b)->sin_addr.s_addr ||
-		       ntohl(((struct sockaddr_in *)&b)->sin_addr.s_addr) >> 24 == IN_LOOPBACKNET;
-	return a.ss_family == AF_INET6 && !memcmp(&((struct sockaddr_in6 *)&a)->sin6_addr,
-						  &((struct sockaddr_in6 *)&b)->sin6_addr, 16);
-}
-
-int cfs_addr_tune(int fd)
-{
-	static const struct {
-		int level, name, value;
-	} options[] = {
-		{ IPPROTO_TCP, TCP_NODELAY, 1 },
-		{ SOL_SOCKET, SO_KEEPALIVE, 1 },
-		{ IPPROTO_TCP, TCP_KEEPIDLE, KEEPALIVE_IDLE_S },
-		{ IPPROTO_TCP, TCP_KEEPINTVL, KEEPALIVE_EVERY_S },
-		{ IPPROTO_TCP, TCP_KEEPCNT, KEEPALIVE_PROBES },
-		{ IPPROTO_TCP, TCP_USER_TIMEOUT, USER_TIMEOUT_MS },
-	};
-
-	for (unsigned i = 0; i < CFS_ARRAY_SIZE(options); i++)
-		if (setsockopt(fd, options[i].level, options[i].name, &options[i].value,
-			       sizeof(options[i].value)))
-			return -errno;
-	return 0;
 }

@@ -25,9 +25,5 @@ int cfs_addr_parse(const char *text, bool numeric, struct cfs_addr *ret_addrs, u
 int cfs_addr_full(const char *text, char *out, size_t size);
 /* "1.2.3.4:5" or "[::1]:5" */
 void cfs_addr_format(const struct sockaddr *sa, char *text, size_t size);
-/* do both ends of a connected socket live on this machine? */
-bool cfs_addr_is_local(int fd);
-/* TCP_NODELAY, keepalive (dead after 30 s) and user timeout: for every connection of ours. 0 or -errno */
-int cfs_addr_tune(int fd);
 
 #endif

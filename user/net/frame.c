@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "base/base.h"
-#include "rpc/codec.h"
+#include "net/header.h"
 
 void cfs_frame_init(struct cfs_frame *f, struct cfs_pool *pool)
 {
@@ -72,7 +72,7 @@ static int take_hdr(struct cfs_frame *f)
 	f->payload_len = cfs_le32_to_cpu(f->msg.hdr.payload_len);
 	f->msg.body = NULL;
 	f->have = 0;
-	f->state = CFS_FRAME_BODY;
+	f->state = f->pool ? CFS_FRAME_BODY : CFS_FRAME_PLACE;
 	return 0;
 }
 
@@ -123,7 +123,10 @@ static int keep_body(struct cfs_frame *f)
 	if (f->msg.body == f->body || f->msg.body == f->heap_body)
 		return 0;
 	if (f->body_len > CFS_FRAME_BODY_INLINE) {
-		f->heap_body = place = malloc(f->body_len);
+		/* take_body() has one already if the header ended where the bytes did */
+		if (!f->heap_body)
+			f->heap_body = malloc(f->body_len);
+		place = f->heap_body;
 		if (!place)
 			return frame_bad(f, -ENOMEM, "no memory for a body");
 	}
@@ -132,53 +135,57 @@ static int keep_body(struct cfs_frame *f)
 	return 0;
 }
 
-static int payload_complete(struct cfs_frame *f)
+static int complete(struct cfs_frame *f)
 {
-	cfs_pbuf_zero_tail(f->msg.priv, f->payload_len);
+	if (f->msg.priv)
+		cfs_pbuf_zero_tail(f->msg.priv, f->payload_len);
 	f->state = CFS_FRAME_DONE;
-	return 1;
+	return CFS_FRAME_MESSAGE;
 }
 
-static int feed(struct cfs_frame *f, const uint8_t **p, size_t *left)
+/* all of the body is at msg.body */
+static int body_complete(struct cfs_frame *f)
+{
+	if (cfs_body_check(&f->msg.hdr, f->msg.body))
+		return frame_bad(f, -EBADMSG, "body checksum");
+	if (!f->payload_len)
+		return complete(f);
+	f->have = 0;
+	f->state = f->pool ? CFS_FRAME_WAIT : CFS_FRAME_PAYLOAD;
+	return CFS_FRAME_MORE;
+}
+
+static int skip(struct cfs_frame *f, size_t *left)
+{
+	uint32_t want = f->body_len + f->payload_len;
+	uint32_t n = (uint32_t)cfs_min((size_t)(want - f->have), *left);
+
+	*left -= n;
+	f->have += n;
+	return f->have == want ? complete(f) : CFS_FRAME_MORE;
+}
+
+/* as far as the bytes go in the present state. CFS_FRAME_MORE also when only the state has changed */
+static int step(struct cfs_frame *f, const uint8_t **p, size_t *left)
 {
 	int rc;
 
 	switch (f->state) {
 	case CFS_FRAME_HDR:
-		if (!gather(f, &f->msg.hdr, sizeof(f->msg.hdr), p, left))
-			return 0;
-		rc = take_hdr(f);
-		if (rc)
-			return rc;
-		/* fall through */
+		return gather(f, &f->msg.hdr, sizeof(f->msg.hdr), p, left) ? take_hdr(f) : CFS_FRAME_MORE;
+	case CFS_FRAME_PLACE:
+		return CFS_FRAME_HEADER;
+	case CFS_FRAME_DISCARD:
+		return skip(f, left);
 	case CFS_FRAME_BODY:
-		rc = take_body(f, p, left);
-		if (rc <= 0)
-			return rc;
-		if (cfs_body_check(&f->msg.hdr, f->msg.body))
-			return frame_bad(f, -EBADMSG, "body checksum");
-		if (!f->payload_len) {
-			f->state = CFS_FRAME_DONE;
-			return 1;
-		}
-		/* the payload may end in a later call than this one's bytes */
-		rc = *left < f->payload_len ? keep_body(f) : 0;
-		if (rc)
-			return rc;
-		f->state = CFS_FRAME_WAIT;
-		/* fall through */
+		rc = f->pool ? take_body(f, p, left) : gather(f, f->placed_body, f->body_len, p, left);
+		return rc <= 0 ? rc : body_complete(f);
 	case CFS_FRAME_WAIT:
 		rc = take_pbuf(f);
-		if (rc) {
-			int keep = keep_body(f);
-
-			return keep ? keep : rc;
-		}
-		/* fall through */
+		/* the payload may end in a later call than this one's bytes */
+		return rc || *left < f->payload_len ? keep_body(f) ?: rc : CFS_FRAME_MORE;
 	case CFS_FRAME_PAYLOAD:
-		if (!gather(f, f->msg.payload, f->payload_len, p, left))
-			return 0;
-		return payload_complete(f);
+		return gather(f, f->msg.payload, f->payload_len, p, left) ? complete(f) : CFS_FRAME_MORE;
 	case CFS_FRAME_DONE:
 	case CFS_FRAME_BAD:
 		break;
@@ -191,14 +198,37 @@ int cfs_frame_feed(struct cfs_frame *f, const void *buf, size_t len, size_t *ret
 {
 	const uint8_t *p = buf;
 	size_t left = len;
-	int rc = feed(f, &p, &left);
+	enum cfs_frame_state was;
+	int rc;
 
+	do {
+		was = f->state;
+		rc = step(f, &p, &left);
+	} while (rc == CFS_FRAME_MORE && f->state != was);
 	*ret_used = len - left;
 	return rc;
 }
 
+void cfs_frame_place(struct cfs_frame *f, void *body, void *payload)
+{
+	CFS_ASSERT(f->state == CFS_FRAME_PLACE);
+	f->msg.body = f->placed_body = body;
+	f->msg.payload = payload;
+	f->state = CFS_FRAME_BODY;
+}
+
+void cfs_frame_discard(struct cfs_frame *f)
+{
+	CFS_ASSERT(f->state == CFS_FRAME_PLACE);
+	f->state = CFS_FRAME_DISCARD;
+}
+
 size_t cfs_frame_direct(struct cfs_frame *f, void **ret_place)
 {
+	if (f->state == CFS_FRAME_BODY && !f->pool && f->body_len) {
+		*ret_place = f->placed_body + f->have;
+		return f->body_len - f->have;
+	}
 	if (f->state != CFS_FRAME_PAYLOAD)
 		return 0;
 	*ret_place = (uint8_t *)f->msg.payload + f->have;
@@ -207,7 +237,12 @@ size_t cfs_frame_direct(struct cfs_frame *f, void **ret_place)
 
 int cfs_frame_direct_done(struct cfs_frame *f, size_t n)
 {
-	CFS_ASSERT(f->state == CFS_FRAME_PAYLOAD && n <= f->payload_len - f->have);
+	void *place;
+	size_t missing = cfs_frame_direct(f, &place);
+
+	CFS_ASSERT(missing && n <= missing);
 	f->have += (uint32_t)n;
-	return f->have == f->payload_len ? payload_complete(f) : 0;
+	if (n < missing)
+		return CFS_FRAME_MORE;
+	return f->state == CFS_FRAME_BODY ? body_complete(f) : complete(f);
 }

@@ -15,7 +15,7 @@
 #include "base/list.h"
 #include "net/pool.h"
 #include "ring/loop.h"
-#include "rpc/codec.h"
+#include "net/header.h"
 
 struct lb_listener {
 	struct cfs_list link;

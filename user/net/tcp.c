@@ -2,18 +2,14 @@
 /*
  * tcp.c - TCP over the loop's ring: life and death of nets, listeners and connections; see tcp_i.h.
  */
-#include <endian.h>
 #include <errno.h>
-#include <netinet/in.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "base/log.h"
+#include "net/socket.h"
 #include "net/tcp_i.h"
-
-#define LISTEN_BACKLOG 1024
 
 static struct tcp_net *tcp_net_of(struct cfs_net *net)
 {
@@ -127,7 +123,7 @@ void tcp_conn_settle(struct tcp_conn *c)
 
 static void conn_free(struct tcp_conn *c)
 {
-	cfs_tls_destroy(c->tls);
+	cfs_channel_fini(&c->channel);
 	free(c->addrs);
 	free(c);
 }
@@ -182,7 +178,7 @@ static void tick_arm(struct tcp_net *t)
 		cfs_timer_set(clock, &t->timer, cfs_clock_boot_ns(clock) + TCP_TICK_NS);
 }
 
-static int conn_new(struct tcp_net *t, bool accepting, const struct cfs_conn_handler *handler, void *user,
+static int conn_new(struct tcp_net *t, enum cfs_channel_side side, const struct cfs_conn_handler *handler, void *user,
 		    struct tcp_conn **ret_c)
 {
 	struct tcp_conn *c;
@@ -200,11 +196,11 @@ static int conn_new(struct tcp_net *t, bool accepting, const struct cfs_conn_han
 	c->since_tick = c->rx_tick = t->ticks;
 	cfs_list_init(&c->end_link);
 	tcp_tx_init(c);
-	if ((t->creds && cfs_tls_create(t->creds, accepting, &c->tls)) || tcp_rx_init(c)) {
+	if (cfs_channel_init(&c->channel, t->creds, side, t->pool) || tcp_rx_init(c)) {
 		conn_free(c);
 		return -ENOMEM;
 	}
-	c->conn.who = c->tls ? cfs_tls_peer(c->tls) : NULL;
+	c->conn.who = cfs_channel_peer(&c->channel);
 	cfs_list_add_tail(&t->conns, &c->link);
 	t->n_conns++;
 	tick_arm(t);
@@ -215,12 +211,12 @@ static int conn_new(struct tcp_net *t, bool accepting, const struct cfs_conn_han
 /* the socket is connected */
 static void conn_start(struct tcp_conn *c)
 {
-	int rc = cfs_addr_tune(c->fd);
+	int rc = cfs_socket_tune(c->fd);
 
 	if (rc)		/* the peer may be gone already: receiving tells */
 		cfs_debug("net: socket options for %s: %s", c->conn.peer, strerror(-rc));
 	c->connected = true;
-	c->tx_zc = c->t->send_zc && (c->t->zc_local || !cfs_addr_is_local(c->fd));
+	c->tx_zc = c->t->send_zc && (c->t->zc_local || !cfs_socket_is_local(c->fd));
 	c->rx_tick = c->t->ticks;
 	tcp_rx_arm(c);
 }
@@ -257,7 +253,7 @@ static void accepted(struct tcp_listener *l, int fd)
 		close(fd);	/* gone again */
 		return;
 	}
-	if (conn_new(t, true, l->handler, l->user, &c)) {
+	if (conn_new(t, CFS_CHANNEL_ACCEPTING, l->handler, l->user, &c)) {
 		t->refused++;
 		close(fd);
 		return;
@@ -293,50 +289,6 @@ static void accept_done(struct cfs_ring_op *op, int32_t res, uint32_t flags)
 		listener_arm(l);
 }
 
-static int listen_on(const struct cfs_addr *a, bool dual_stack, uint16_t *ret_port)
-{
-	struct sockaddr_storage ss;
-	socklen_t len = sizeof(ss);
-	const int one = 1, zero = 0;
-	int fd, rc;
-
-	fd = socket(a->ss.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
-	if (fd < 0)
-		return -errno;
-	if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof(one)) ||
-	    (dual_stack && setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &zero, sizeof(zero))) ||
-	    bind(fd, (const struct sockaddr *)&a->ss, a->len) || listen(fd, LISTEN_BACKLOG) ||
-	    getsockname(fd, (struct sockaddr *)&ss, &len)) {
-		rc = -errno;
-		close(fd);
-		return rc;
-	}
-	*ret_port = be16toh(ss.ss_family == AF_INET6 ? ((struct sockaddr_in6 *)&ss)->sin6_port :
-						       ((struct sockaddr_in *)&ss)->sin_port);
-	return fd;
-}
-
-/* "*:PORT" is every IPv4 and IPv6 address; glibc would resolve it to loopback. Returns the socket or -errno */
-static int listen_at(const char *addr, uint16_t *ret_port)
-{
-	bool everywhere = !strncmp(addr, "*:", 2);
-	char any[CFS_ADDR_MAX];
-	struct cfs_addr a;
-	int rc;
-
-	if (everywhere) {
-		snprintf(any, sizeof(any), "[::]%s", addr + 1);
-		rc = cfs_addr_parse(any, true, &a, 1);
-		if (rc > 0)
-			rc = listen_on(&a, true, ret_port);
-		if (rc != -EAFNOSUPPORT)
-			return rc;
-		snprintf(any, sizeof(any), "0.0.0.0%s", addr + 1);
-	}
-	rc = cfs_addr_parse(everywhere ? any : addr, false, &a, 1);	/* at start-up: may ask the resolver */
-	return rc < 0 ? rc : listen_on(&a, false, ret_port);
-}
-
 static int tcp_listen(struct cfs_net *net, const char *addr, const struct cfs_conn_handler *handler,
 		      void *user)
 {
@@ -349,7 +301,7 @@ static int tcp_listen(struct cfs_net *net, const char *addr, const struct cfs_co
 	l = calloc(1, sizeof(*l));
 	if (!l)
 		return -ENOMEM;
-	rc = l->fd = listen_at(addr, &l->port);
+	rc = l->fd = cfs_socket_listen(addr, &l->port);
 	if (rc < 0) {
 		free(l);
 		return rc;
@@ -381,9 +333,9 @@ static void connect_next(struct tcp_conn *c, int err)
 		const struct cfs_addr *a = &c->addrs[c->addr_at];
 		struct io_uring_sqe *sqe;
 
-		c->fd = socket(a->ss.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+		c->fd = cfs_socket_open(a, 0);
 		if (c->fd < 0) {
-			err = -errno;
+			err = c->fd;
 			c->addr_at++;
 			continue;
 		}
@@ -447,7 +399,7 @@ static int tcp_connect(struct cfs_net *net, const char *addr, const struct cfs_c
 	n = cfs_addr_parse(addr, true, numeric, 1);
 	if ((n < 0 && n != -ENOENT) || strlen(addr) >= sizeof(c->conn.peer))
 		return n == -EAGAIN ? n : -EINVAL;
-	rc = conn_new(t, false, handler, user, &c);
+	rc = conn_new(t, CFS_CHANNEL_CONNECTING, handler, user, &c);
 	if (rc)
 		return rc;
 	strcpy(c->conn.peer, addr);
@@ -499,7 +451,7 @@ static void conn_tick(struct tcp_conn *c)
 /* true: that took time */
 static bool conn_recheck(struct tcp_conn *c)
 {
-	int rc = c->tls && !c->closing ? cfs_tls_recheck(c->tls) : 0;
+	int rc = c->closing ? 0 : cfs_channel_recheck(&c->channel);
 
 	if (rc < 0)
 		tcp_conn_alert(c, rc);

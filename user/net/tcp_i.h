@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * tcp_i.h - private to tcp.c (life of nets and connections), tcp_rx.c (receiving) and tcp_tx.c (sending).
+ * Together they are the reactor's driver of a channel (channel.h).
  *
  * All of it belongs to the loop's thread. A connection counts its requests in the ring (`ops`); it ends in
  * steps (tcp_conn_settle): what is queued is sent; shutdown() of the socket makes all requests complete; when also
@@ -15,10 +16,9 @@
 #include "base/base.h"
 #include "base/list.h"
 #include "base/addr.h"
-#include "net/frame.h"
+#include "net/channel.h"
 #include "net/net.h"
 #include "ring/loop.h"
-#include "tls/stream.h"
 
 #define TCP_TICK_NS		CFS_NSEC_PER_SEC
 #define TCP_CONNECT_TICKS	10u
@@ -75,7 +75,6 @@ struct tcp_conn {
 	struct tcp_net *t;
 	struct cfs_list link;		/* in t->conns */
 	int fd;
-	struct cfs_tls *tls;		/* NULL: in the clear */
 	uint32_t ops;			/* requests in the ring, but for zero-copy notifications */
 	uint32_t notifs;		/* of those */
 	int err;			/* for on_close */
@@ -95,13 +94,12 @@ struct tcp_conn {
 	uint16_t pend_head, pend_tail;	/* chunks that wait for a payload buffer, by buffer number */
 	uint8_t *own_buf;		/* when there is no ring of provided buffers, and for TLS */
 	uint32_t own_size, own_at, own_len;
-	struct cfs_frame frame;
 
 	/* sending */
 	struct tx_msg *txq, **txq_tail;
 	uint32_t tx_queued;
 	uint64_t tx_bytes;
-	uint32_t tx_sealed;		/* TLS: bytes of the first in txq that have gone */
+	uint32_t tx_sealed;		/* staged: bytes of the first in txq that have gone */
 	struct tx_batch *tx;		/* being sent */
 	uint32_t tx_tick;
 	bool tx_zc;			/* peer is elsewhere, kernel can */
@@ -112,6 +110,8 @@ struct tcp_conn {
 	struct cfs_addr *addrs;
 	unsigned n_addrs, addr_at;
 	int resolve_rc;
+
+	struct cfs_channel channel;
 };
 
 struct tcp_listener {
@@ -168,7 +168,7 @@ static inline struct tcp_conn *tcp_conn_of(struct cfs_conn *conn)
 /* can messages pass? */
 static inline bool tcp_conn_ready(const struct tcp_conn *c)
 {
-	return c->connected && (!c->tls || cfs_tls_ready(c->tls));
+	return c->connected && cfs_channel_ready(&c->channel);
 }
 
 /* tcp.c */
@@ -176,7 +176,7 @@ static inline bool tcp_conn_ready(const struct tcp_conn *c)
 int tcp_net_create(struct cfs_loop *loop, struct cfs_creds *creds, uint64_t payload_bytes, bool provided_buffers,
 		   struct cfs_net **ret_net);
 void tcp_conn_fail(struct tcp_conn *c, int err);		/* broken: on_close(err) follows */
-void tcp_conn_alert(struct tcp_conn *c, int err);		/* TLS has failed: the same, but the peer is told */
+void tcp_conn_alert(struct tcp_conn *c, int err);		/* the same, but the channel's pending alert is sent */
 void tcp_conn_settle(struct tcp_conn *c);			/* one step on its way out, if it is on it */
 void tcp_wake_later(struct tcp_net *t);
 

@@ -82,7 +82,6 @@ int tcp_rx_init(struct tcp_conn *c)
 	c->cancel_op.done = cancel_done;
 	c->pend_head = c->pend_tail = RX_CHUNK_NONE;
 	cfs_list_init(&c->wait_link);
-	cfs_frame_init(&c->frame, c->t->pool);
 	if (!c->t->bufs) {
 		own_resize(c, RX_BUF_BYTES);
 		if (!c->own_buf)
@@ -110,14 +109,13 @@ void tcp_rx_fini(struct tcp_conn *c)
 	cfs_list_del(&c->wait_link);
 	c->starved = false;
 	pend_drop(c);
-	cfs_frame_fini(&c->frame);
 	free(c->own_buf);
 	c->own_buf = NULL;
 }
 
 bool tcp_rx_stalled(const struct tcp_conn *c)
 {
-	return !c->starved && cfs_frame_partial(&c->frame) && cfs_list_empty(&c->wait_link) &&
+	return !c->starved && cfs_channel_partial(&c->channel) && cfs_list_empty(&c->wait_link) &&
 	       c->t->ticks - c->rx_tick > TCP_STALL_TICKS;
 }
 
@@ -158,10 +156,12 @@ void tcp_rx_arm(struct tcp_conn *c)
 	    !cfs_list_empty(&c->wait_link))
 		return;
 	sqe = cfs_loop_sqe(t->loop);
-	n = cfs_frame_direct(&c->frame, &place);
-	if (c->tls) {
+	n = cfs_channel_direct(&c->channel, &place);
+	if (cfs_channel_is_staged(&c->channel)) {
+		bool bulk = c->rx_bulk || cfs_channel_payload_left(&c->channel) >= TCP_BULK_MIN;
+
 		c->rx = RX_SINGLE;
-		own_resize(c, c->rx_bulk || n >= TCP_BULK_MIN ? CFS_TLS_SLICE_BYTES : RX_BUF_BYTES);
+		own_resize(c, bulk ? CFS_CHANNEL_SLICE_BYTES : RX_BUF_BYTES);
 		io_uring_prep_recv(sqe, c->fd, c->own_buf, c->own_size, 0);
 	} else if (n >= TCP_BULK_MIN) {
 		c->rx = RX_DIRECT;
@@ -188,75 +188,44 @@ void tcp_rx_arm(struct tcp_conn *c)
 
 static void deliver(struct tcp_conn *c)
 {
-	if (c->frame.payload_len >= TCP_BULK_MIN) {
+	struct cfs_msg *msg = cfs_channel_msg(&c->channel);
+
+	if (cfs_le32_to_cpu(msg->hdr.payload_len) >= TCP_BULK_MIN) {
 		c->rx_bulk = true;
 		c->rx_small = 0;
 	} else if (c->rx_bulk && ++c->rx_small >= RX_BULK_QUIET) {
 		c->rx_bulk = false;
 	}
-	c->conn.handler->on_msg(&c->conn, &c->frame.msg);
-	cfs_frame_next(&c->frame);
-}
-
-/* is what stands in the place of a header TLS? */
-static bool rx_meets_tls(const struct tcp_conn *c)
-{
-	return !c->tls && cfs_tls_begins(&c->frame.msg.hdr, sizeof(c->frame.msg.hdr));
+	c->conn.handler->on_msg(&c->conn, msg);
+	cfs_channel_next(&c->channel);
 }
 
 static void rx_bad(struct tcp_conn *c, int err)
 {
-	if (rx_meets_tls(c)) {
-		tcp_conn_fail(c, -CFS_TLS_E_REQUIRED);
-		return;
-	}
-	cfs_warn("net: closing connection with %s: bad message: %s", c->conn.peer, c->frame.why);
-	tcp_conn_fail(c, err);
+	const char *why = cfs_channel_why(&c->channel);
+
+	if (why)
+		cfs_warn("net: closing connection with %s: bad message: %s", c->conn.peer, why);
+	if (!why && cfs_channel_is_staged(&c->channel))
+		tcp_conn_alert(c, err);
+	else
+		tcp_conn_fail(c, err);
 }
 
 /* parse buf[at, len); returns true when all was consumed or the connection is closing */
-static bool parse_frames(struct tcp_conn *c, const uint8_t *buf, uint32_t *at, uint32_t len)
-{
-	do {
-		size_t used;
-		int rc = cfs_frame_feed(&c->frame, buf + *at, len - *at, &used);
-
-		*at += (uint32_t)used;
-		if (rc == 1) {
-			deliver(c);
-		} else if (rc == -EAGAIN) {
-			c->starved = true;
-			return false;
-		} else if (rc < 0) {
-			rx_bad(c, rc);
-		}
-	} while (*at < len && !c->closing);
-	return true;
-}
-
-/* the same of TLS; plaintext that has to wait stays in the stream */
-static bool parse_records(struct tcp_conn *c, const uint8_t *buf, uint32_t *at, uint32_t len)
-{
-	const uint8_t *plain;
-	bool fed = true;
-	ssize_t n = 0;
-
-	while (fed && !c->closing && (n = cfs_tls_peek(c->tls, buf, at, len, &plain)) > 0) {
-		uint32_t used = 0;
-
-		fed = parse_frames(c, plain, &used, (uint32_t)n);
-		cfs_tls_consume(c->tls, used);
-	}
-	if (n < 0)
-		tcp_conn_alert(c, (int)n);
-	else if (!c->closing)
-		tcp_tx_dirty(c);	/* the handshake's next step, or what has waited for its end */
-	return fed;
-}
-
 static bool rx_parse(struct tcp_conn *c, const uint8_t *buf, uint32_t *at, uint32_t len)
 {
-	return c->tls ? parse_records(c, buf, at, len) : parse_frames(c, buf, at, len);
+	int rc = CFS_FRAME_MORE;
+
+	while (!c->closing && (rc = cfs_channel_feed(&c->channel, buf, at, len)) == CFS_FRAME_MESSAGE)
+		deliver(c);
+	if (rc == -EAGAIN)
+		c->starved = true;
+	else if (rc < 0)
+		rx_bad(c, rc);
+	if (!c->closing)
+		tcp_tx_dirty(c);	/* the handshake's next step, or what has waited for its end */
+	return rc != -EAGAIN;
 }
 
 /* out of payload buffers: stop the stream, and wait in the queue for one */
@@ -313,7 +282,7 @@ static bool rx_unstarve(struct tcp_conn *c)
 
 	c->starved = false;
 	if (c->pend_head == RX_CHUNK_NONE && c->own_at == c->own_len &&
-	    !rx_parse(c, c->frame.body, &none, 0))
+	    !rx_parse(c, (const uint8_t *)"", &none, 0))
 		return false;
 	while (c->pend_head != RX_CHUNK_NONE && !c->closing) {
 		uint16_t bid = c->pend_head;
@@ -388,12 +357,10 @@ static void rx_failed(struct tcp_conn *c, enum rx_kind was, int32_t res)
 		c->t->multi_recv = false;	/* before 6.0 */
 		return;
 	}
-	if (rx_meets_tls(c))	/* an alert is shorter than a header */
-		res = -CFS_TLS_E_REQUIRED;
-	if (res == 0 && cfs_frame_partial(&c->frame) && !c->closing)
+	if (res == 0 && cfs_channel_partial(&c->channel) && !c->closing)
 		cfs_info("net: %s closed the connection in the middle of a message", c->conn.peer);
 	/* an orderly end has nothing left half done, in either direction */
-	if (res == 0 && (cfs_frame_partial(&c->frame) || !tcp_tx_idle(c)))
+	if (res == 0 && (cfs_channel_partial(&c->channel) || !tcp_tx_idle(c)))
 		res = -ECONNRESET;
 	tcp_conn_fail(c, res);
 }
@@ -414,8 +381,8 @@ static void rx_done(struct cfs_ring_op *op, int32_t res, uint32_t flags)
 			buf_return(c->t, (uint16_t)(flags >> IORING_CQE_BUFFER_SHIFT));
 		rx_failed(c, was, res);
 	} else if (was == RX_DIRECT) {
-		if (cfs_frame_direct(&c->frame, &place) && cfs_frame_direct_done(&c->frame, (size_t)res) &&
-		    !c->closing)
+		if (cfs_channel_direct(&c->channel, &place) &&
+		    cfs_channel_direct_done(&c->channel, (size_t)res) == CFS_FRAME_MESSAGE && !c->closing)
 			deliver(c);
 	} else if (flags & IORING_CQE_F_BUFFER) {
 		rx_chunk(c, (uint16_t)(flags >> IORING_CQE_BUFFER_SHIFT), (uint32_t)res);
@@ -430,7 +397,7 @@ static void rx_done(struct cfs_ring_op *op, int32_t res, uint32_t flags)
 		}
 	}
 	/* the rest of a bulk payload goes straight to its place: end the multishot that copies */
-	if (c->rx == RX_MULTI && !c->closing && cfs_frame_direct(&c->frame, &place) >= TCP_BULK_MIN)
+	if (c->rx == RX_MULTI && !c->closing && cfs_channel_direct(&c->channel, &place) >= TCP_BULK_MIN)
 		rx_cancel(c);
 	tcp_rx_arm(c);
 	tcp_conn_settle(c);

@@ -14,8 +14,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "net/header.h"
+#include "net/iov.h"
 #include "net/tcp_i.h"
-#include "rpc/codec.h"
 
 #define TX_INLINE	(sizeof(struct cfs_msg_hdr) + 448u)	/* of messages that are recycled */
 #define TX_QUICK_BYTES	(32u << 10)
@@ -140,15 +141,10 @@ int tcp_tx_send(struct cfs_conn *conn, const struct cfs_send *send)
 	return 0;
 }
 
-static size_t tls_pending(const struct tcp_conn *c)
-{
-	return c->tls ? cfs_tls_pending(c->tls) : 0;
-}
-
 /* is there something for another batch? */
 static bool tx_more(const struct tcp_conn *c)
 {
-	return c->connected && !c->shut && ((c->txq && tcp_conn_ready(c)) || tls_pending(c));
+	return c->connected && !c->shut && ((c->txq && tcp_conn_ready(c)) || cfs_channel_pending(&c->channel));
 }
 
 void tcp_tx_dirty(struct tcp_conn *c)
@@ -159,7 +155,7 @@ void tcp_tx_dirty(struct tcp_conn *c)
 
 bool tcp_tx_idle(const struct tcp_conn *c)
 {
-	return !c->tx && !c->txq && !tls_pending(c);
+	return !c->tx && !c->txq && !cfs_channel_pending(&c->channel);
 }
 
 void tcp_tx_drop(struct tcp_conn *c)
@@ -221,15 +217,15 @@ static uint32_t queue_take(struct tcp_conn *c, uint64_t bytes, struct tx_msg **l
 /* a slice of what was gathered, encrypted, takes its place */
 static int batch_seal(struct tcp_conn *c, struct tx_batch *b)
 {
-	size_t bytes = cfs_min(b->left - c->tx_sealed, (uint64_t)CFS_TLS_SLICE_BYTES);
-	struct tx_msg *wire = msg_alloc(c->t, (uint32_t)(tls_pending(c) + CFS_TLS_SEALED(bytes)));
+	size_t at = c->tx_sealed;
+	struct tx_msg *wire = msg_alloc(c->t, (uint32_t)cfs_channel_staging(&c->channel, b->left - at));
 	ssize_t n;
 
 	if (!wire)
 		return -ENOMEM;
 	wire->payload_done = NULL;
-	n = cfs_tls_seal(c->tls, b->iov, c->tx_sealed, bytes, wire->bytes, wire->cap);
-	c->tx_sealed = queue_take(c, c->tx_sealed + bytes, &wire->next);
+	n = cfs_channel_encode(&c->channel, b->iov, &at, b->left, wire->bytes, wire->cap);
+	c->tx_sealed = queue_take(c, at, &wire->next);
 	b->msgs = wire;
 	if (n < 0)
 		return (int)n;
@@ -241,14 +237,15 @@ static int batch_seal(struct tcp_conn *c, struct tx_batch *b)
 
 static int batch_fill(struct tcp_conn *c, struct tx_batch *b)
 {
+	bool staged = cfs_channel_is_staged(&c->channel);
 	uint32_t payload = 0;
 	int rc = 0;
 
 	b->msgs = NULL;
 	b->left = b->iov_at = b->iov_n = 0;
 	if (tcp_conn_ready(c))
-		payload = batch_gather(c, b, c->tls ? c->tx_sealed + CFS_TLS_SLICE_BYTES : TX_BATCH_BYTES);
-	if (c->tls)
+		payload = batch_gather(c, b, staged ? c->tx_sealed + CFS_CHANNEL_SLICE_BYTES : TX_BATCH_BYTES);
+	if (staged)
 		rc = batch_seal(c, b);
 	else
 		queue_take(c, b->left, &b->msgs);
@@ -339,21 +336,6 @@ void tcp_tx_flush(struct tcp_conn *c)
 	batch_start(c, b);
 }
 
-static void batch_advance(struct tx_batch *b, uint64_t n)
-{
-	b->left -= n;
-	while (n) {
-		struct iovec *iov = &b->iov[b->iov_at];
-		uint64_t k = cfs_min(n, (uint64_t)iov->iov_len);
-
-		iov->iov_base = (char *)iov->iov_base + k;
-		iov->iov_len -= k;
-		n -= k;
-		if (!iov->iov_len)
-			b->iov_at++;
-	}
-}
-
 /* a send that ended early: is there another way? */
 static bool tx_goes_on(struct tcp_conn *c, struct tx_batch *b, int32_t res)
 {
@@ -386,7 +368,8 @@ static void tx_done(struct cfs_ring_op *op, int32_t res, uint32_t flags)
 		c->notifs++;
 	}
 	if (res > 0) {
-		batch_advance(b, (uint64_t)res);
+		b->left -= (uint64_t)res;
+		b->iov_at += cfs_iov_advance(&b->iov[b->iov_at], (size_t)res);
 		c->tx_tick = c->t->ticks;
 	}
 	if (b->left && !c->shut && tx_goes_on(c, b, res)) {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * codec.h - building and checking messages: header, body cursor, body builder.
+ * codec.h - building and checking messages: body cursor, body builder, and net/header.h.
  *
  * Everything that comes from the wire is read through a cfs_cursor, everything that goes out is
  * written through a cfs_builder; both carry a sticky error that names what was short, so that a
@@ -17,27 +17,7 @@
 #include <sys/uio.h>
 
 #include "base/base.h"
-
-/* ---- header ------------------------------------------------------------------------------ */
-
-/* a request's header: opcode, slot CFS_SLOT_NONE, all else 0. Lengths and checksums: cfs_hdr_seal() */
-void cfs_hdr_init(struct cfs_msg_hdr *hdr, uint16_t opcode);
-/* the header of the reply to `req`: repeats opcode, tag, session, slot and seq */
-void cfs_hdr_init_reply(struct cfs_msg_hdr *hdr, const struct cfs_msg_hdr *req, uint32_t status);
-/* fill in magic, version, lengths and both checksums: the last thing before the bytes leave */
-void cfs_hdr_seal(struct cfs_msg_hdr *hdr, const void *body, uint32_t body_len, uint32_t payload_len);
-/* the same for a body in parts; the sum of their lengths must be <= CFS_BODY_MAX */
-void cfs_hdr_seal_iov(struct cfs_msg_hdr *hdr, const struct iovec *body, unsigned n_body,
-		      uint32_t payload_len);
-
-/**
- * cfs_hdr_check() - is this a header? Magic, version, flags, lengths, checksum.
- * @ret_why: static text that names what was wrong, on failure
- * Return: 0, or -EPROTO.
- */
-int cfs_hdr_check(const struct cfs_msg_hdr *hdr, const char **ret_why);
-/** cfs_body_check() - does the body match its checksum? 0, or -EBADMSG. `body` has hdr->body_len bytes. */
-int cfs_body_check(const struct cfs_msg_hdr *hdr, const void *body);
+#include "net/header.h"
 
 /* ---- reading a body ------------------------------------------------------------------------ */
 

@@ -16,6 +16,8 @@
 #include <stdint.h>
 #include <sys/uio.h>
 
+#include "base/boottime.h"
+
 struct cfs_creds;
 struct cfs_rpc_conn;
 
@@ -98,8 +100,5 @@ int cfs_rpc_call(struct cfs_rpc_conn *conn, struct cfs_msg_hdr *hdr, const struc
  */
 int cfs_rpc_hello(struct cfs_rpc_conn *conn, uint32_t role, uint64_t session, const uint8_t *cluster,
 		  struct cfs_hello_rep *ret_rep, int interrupt_fd, uint64_t deadline_boot_ns);
-
-/* CLOCK_BOOTTIME now, for deadlines */
-uint64_t cfs_boot_ns(void);
 
 #endif

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * stream.h - one end of a TLS 1.3 connection (RFC 8446), without the socket: bytes in, bytes out. So the servers' ring (net/) and
- * the clients' blocking connections (rpc/) have the same one, and do their own waiting.
+ * stream.h - one end of a TLS 1.3 connection (RFC 8446), without the socket: bytes in, bytes out.
+ * net/channel.h puts it below the framing of every connection.
  *
  * Both ends show a certificate, and who accepts must show a server's. No tickets, no early data. Nothing marks the end: messages know
  * their lengths, and a connection may break between any two anyway.

@@ -412,7 +412,7 @@ static void test_full_socket(void **state)
 	fd = raw_connect(f);
 	assert_int_equal(fcntl(fd, F_SETFL, O_NONBLOCK), 0);
 	TURN_UNTIL(f, a.conn);
-	cfs_frame_init(&frame, NULL);
+	cfs_frame_init(&frame, cfs_container_of(f->net, struct tcp_net, net)->pool);
 	while (got < total) {
 		ssize_t n;
 

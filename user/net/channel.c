@@ -1,0 +1,99 @@
+/* SPDX-License-Identifier: MIT */
+/* channel.c - see channel.h. Stacks the frame parser on the TLS stream, where there is one. */
+#include "net/channel.h"
+
+#include <errno.h>
+
+int cfs_channel_init(struct cfs_channel *ch, struct cfs_creds *creds, enum cfs_channel_side side,
+		     struct cfs_pool *pool)
+{
+	ch->tls = NULL;
+	ch->held = 0;
+	cfs_frame_init(&ch->frame, pool);
+	return creds ? cfs_tls_create(creds, side == CFS_CHANNEL_ACCEPTING, &ch->tls) : 0;
+}
+
+void cfs_channel_fini(struct cfs_channel *ch)
+{
+	cfs_frame_fini(&ch->frame);
+	cfs_tls_destroy(ch->tls);
+	ch->tls = NULL;
+}
+
+const struct cfs_identity *cfs_channel_peer(const struct cfs_channel *ch)
+{
+	return ch->tls ? cfs_tls_peer(ch->tls) : NULL;
+}
+
+int cfs_channel_recheck(struct cfs_channel *ch)
+{
+	return ch->tls ? cfs_tls_recheck(ch->tls) : 0;
+}
+
+static int feed_plaintext(struct cfs_channel *ch, const uint8_t *wire, uint32_t *at, uint32_t len)
+{
+	struct cfs_frame *f = &ch->frame;
+	size_t used;
+	int rc = cfs_frame_feed(f, wire + *at, len - *at, &used);
+
+	*at += (uint32_t)used;
+	/* A TLS alert is shorter than a header, so an incomplete header counts too. */
+	if ((rc == -EPROTO || f->state == CFS_FRAME_HDR) && cfs_tls_begins(&f->msg.hdr, f->have)) {
+		f->why = NULL;
+		return -CFS_TLS_E_REQUIRED;
+	}
+	return rc;
+}
+
+static int feed_records(struct cfs_channel *ch, const uint8_t *wire, uint32_t *at, uint32_t len)
+{
+	/* The first round has no bytes: the frame may have waited for nothing but a buffer. */
+	const uint8_t *plain = wire;
+	ssize_t n = 0;
+
+	do {
+		size_t used;
+		int rc = cfs_frame_feed(&ch->frame, plain, (size_t)n, &used);
+
+		if (rc == CFS_FRAME_MESSAGE)
+			ch->held = used;
+		else if (used)
+			cfs_tls_consume(ch->tls, used);
+		if (rc != CFS_FRAME_MORE)
+			return rc;
+		n = cfs_tls_peek(ch->tls, wire, at, len, &plain);
+	} while (n > 0);
+	return (int)n;
+}
+
+int cfs_channel_feed(struct cfs_channel *ch, const uint8_t *wire, uint32_t *at, uint32_t len)
+{
+	return ch->tls ? feed_records(ch, wire, at, len) : feed_plaintext(ch, wire, at, len);
+}
+
+void cfs_channel_next(struct cfs_channel *ch)
+{
+	cfs_frame_next(&ch->frame);
+	if (ch->held)
+		cfs_tls_consume(ch->tls, ch->held);
+	ch->held = 0;
+}
+
+static size_t slice_of(size_t bytes)
+{
+	return cfs_min(bytes, (size_t)CFS_CHANNEL_SLICE_BYTES);
+}
+
+size_t cfs_channel_staging(const struct cfs_channel *ch, size_t bytes)
+{
+	return cfs_tls_pending(ch->tls) + CFS_TLS_SEALED(slice_of(bytes));
+}
+
+ssize_t cfs_channel_encode(struct cfs_channel *ch, const struct iovec *parts, size_t *at,
+			   size_t len, uint8_t *wire, size_t wire_max)
+{
+	size_t from = *at;
+
+	*at += slice_of(len - from);
+	return cfs_tls_seal(ch->tls, parts, from, *at - from, wire, wire_max);
+}

@@ -1,0 +1,346 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * direct.c - see direct.h. The socket is non-blocking, and all waiting is in ppoll(). One recvmsg()
+ * fills the rest of a body or payload in place and, behind it, d->rx with whatever follows.
+ */
+#include "net/direct.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "base/boottime.h"
+#include "net/header.h"
+#include "net/iov.h"
+#include "net/socket.h"
+
+#define RX_BYTES (32u << 10)
+#define STALL_NS (2 * CFS_NSEC_PER_SEC) /* of silence inside a message until interrupts count */
+#define POLL_MAX_NS CFS_NSEC_PER_SEC /* ppoll's clock stops during suspend; deadlines do not */
+
+int cfs_direct_break(struct cfs_direct *d, int err)
+{
+	if (!d->err)
+		d->err = err;
+	return d->err;
+}
+
+/* 0 when one of @events is ready, -EINTR, -ETIMEDOUT or an error of ppoll(). */
+static int wait_for(int fd, short events, int interrupt_fd, uint64_t deadline_ns)
+{
+	struct pollfd fds[2] = { { fd, events, 0 }, { interrupt_fd, POLLIN, 0 } };
+	bool timed = deadline_ns != CFS_DIRECT_NO_DEADLINE;
+
+	for (;;) {
+		uint64_t now = timed ? cfs_boot_ns() : 0;
+		uint64_t ns = now < deadline_ns ? cfs_min(deadline_ns - now, POLL_MAX_NS) : 0;
+		struct timespec ts = { (time_t)(ns / CFS_NSEC_PER_SEC),
+				       (long)(ns % CFS_NSEC_PER_SEC) };
+		int n = ppoll(fds, interrupt_fd >= 0 ? 2 : 1, timed ? &ts : NULL, NULL);
+
+		if (n < 0 && errno != EINTR && errno != EAGAIN)
+			return -errno;
+		if (n > 0)
+			return fds[0].revents ? 0 : -EINTR;
+		if (n == 0 && !ns)
+			return -ETIMEDOUT;
+	}
+}
+
+/* ---- connecting ---- */
+
+static int await_connection(int fd, uint64_t deadline_ns)
+{
+	int rc = wait_for(fd, POLLOUT, -1, deadline_ns), err = 0;
+	socklen_t len = sizeof(err);
+
+	if (rc)
+		return rc;
+	return getsockopt(fd, SOL_SOCKET, SO_ERROR, &err, &len) ? -errno : -err;
+}
+
+static int connect_one(const struct cfs_addr *addr, uint64_t deadline_ns)
+{
+	int fd = cfs_socket_open(addr, SOCK_NONBLOCK), rc = 0;
+
+	if (fd < 0)
+		return fd;
+	if (connect(fd, (const struct sockaddr *)&addr->ss, addr->len))
+		rc = errno == EINPROGRESS ? await_connection(fd, deadline_ns) : -errno;
+	if (!rc)
+		rc = cfs_socket_tune(fd);
+	if (rc)
+		close(fd);
+	return rc ? rc : fd;
+}
+
+static int connect_any(const char *text, uint32_t timeout_ms)
+{
+	struct cfs_addr addrs[CFS_ADDRS_MAX];
+	int n = cfs_addr_parse(text, false, addrs, CFS_ADDRS_MAX);
+	int fd = n == -EINVAL ? -EINVAL : -EHOSTUNREACH;
+	uint64_t deadline_ns = cfs_boot_ns() + timeout_ms * CFS_NSEC_PER_MSEC;
+
+	for (int i = 0; i < n && fd < 0; i++)
+		fd = connect_one(&addrs[i], deadline_ns);
+	return fd;
+}
+
+/* Not zeroed: small messages touch few of the pages. */
+static int alloc_buffers(struct cfs_direct *d)
+{
+	bool staged = cfs_channel_is_staged(&d->channel);
+
+	d->rx_size = staged ? CFS_CHANNEL_SLICE_BYTES : RX_BYTES;
+	d->rx = malloc(d->rx_size);
+	d->staging = staged ? malloc(CFS_CHANNEL_STAGING_BYTES) : NULL;
+	return d->rx && (d->staging || !staged) ? 0 : -ENOMEM;
+}
+
+int cfs_direct_connect(struct cfs_direct *d, const char *addr, struct cfs_creds *creds,
+		       uint32_t timeout_ms)
+{
+	int fd = connect_any(addr, timeout_ms), rc;
+
+	if (fd < 0)
+		return fd;
+	*d = (struct cfs_direct){ .fd = fd };
+	rc = cfs_channel_init(&d->channel, creds, CFS_CHANNEL_CONNECTING, NULL);
+	if (!rc)
+		rc = alloc_buffers(d);
+	if (rc)
+		cfs_direct_close(d);
+	return rc;
+}
+
+void cfs_direct_close(struct cfs_direct *d)
+{
+	cfs_channel_fini(&d->channel);
+	free(d->staging);
+	free(d->rx);
+	close(d->fd);
+}
+
+/* ---- bytes ---- */
+
+/* Sends all @bytes of @iov, which it modifies. */
+static int send_all(struct cfs_direct *d, struct iovec *iov, unsigned n_iov, size_t bytes,
+		    uint64_t deadline_ns)
+{
+	for (unsigned first = 0; bytes;) {
+		struct msghdr msg = { .msg_iov = iov + first, .msg_iovlen = n_iov - first };
+		ssize_t n = sendmsg(d->fd, &msg, MSG_NOSIGNAL | MSG_DONTWAIT);
+		int rc = 0;
+
+		if (n >= 0) {
+			bytes -= (size_t)n;
+			first += cfs_iov_advance(iov + first, (size_t)n);
+		} else if (errno != EINTR) {
+			rc = errno == EAGAIN ? wait_for(d->fd, POLLOUT, -1, deadline_ns) : -errno;
+		}
+		if (rc)
+			return cfs_direct_break(d, rc);
+	}
+	d->sent = true;
+	return 0;
+}
+
+/* Sends the channel's pending output and @bytes of @parts through the staging buffer. */
+static int send_staged(struct cfs_direct *d, const struct iovec *parts, size_t bytes,
+		       uint64_t deadline_ns)
+{
+	size_t at = 0;
+	int rc = 0;
+
+	while (!rc && (at < bytes || cfs_channel_pending(&d->channel))) {
+		ssize_t n = cfs_channel_encode(&d->channel, parts, &at, bytes, d->staging,
+					       CFS_CHANNEL_STAGING_BYTES);
+
+		if (n < 0)
+			return cfs_direct_break(d, (int)n);
+		rc = send_all(d, &(struct iovec){ d->staging, (size_t)n }, 1, (size_t)n,
+			      deadline_ns);
+	}
+	return rc;
+}
+
+/* Would giving up now leave the byte stream in the middle of something? */
+static bool is_inside(const struct cfs_direct *d)
+{
+	return cfs_channel_partial(&d->channel) || !cfs_channel_ready(&d->channel);
+}
+
+static int await_input(struct cfs_direct *d, const struct cfs_direct_wait *wait)
+{
+	uint64_t stall_ns;
+	int rc;
+
+	if (!is_inside(d)) {
+		rc = wait_for(d->fd, POLLIN, wait->interrupt_fd, wait->deadline_ns);
+		return !rc || rc == -EINTR || rc == -ETIMEDOUT ? rc : cfs_direct_break(d, rc);
+	}
+	stall_ns = cfs_boot_ns() + STALL_NS;
+	rc = wait_for(d->fd, POLLIN, -1, cfs_min(stall_ns, wait->deadline_ns));
+	if (rc == -ETIMEDOUT && stall_ns < wait->deadline_ns)
+		rc = wait_for(d->fd, POLLIN, wait->interrupt_fd, wait->deadline_ns);
+	return rc ? cfs_direct_break(d, rc) : 0;
+}
+
+/* Returns at least one byte, or -errno. */
+static ssize_t recv_some(struct cfs_direct *d, struct msghdr *msg,
+			 const struct cfs_direct_wait *wait)
+{
+	int rc = d->sent ? await_input(d, wait) : 0;
+
+	d->sent = false;
+	while (!rc) {
+		ssize_t n = recvmsg(d->fd, msg, MSG_DONTWAIT);
+
+		if (n > 0)
+			return n;
+		if (n == 0)
+			rc = cfs_direct_break(d, is_inside(d) ? -ECONNRESET : -EPIPE);
+		else if (errno != EINTR)
+			rc = errno == EAGAIN ? await_input(d, wait) : cfs_direct_break(d, -errno);
+	}
+	return rc;
+}
+
+/* ---- driving the channel ---- */
+
+/* Passes on an event of the channel. An error breaks the connection. */
+static int checked(struct cfs_direct *d, int event)
+{
+	if (event >= 0)
+		return event;
+	cfs_direct_break(d, event == -EBADMSG ? -EPROTO : event);
+	(void)send_staged(d, NULL, 0, 0); /* a TLS alert, if the socket takes it at once */
+	return d->err;
+}
+
+static int feed(struct cfs_direct *d)
+{
+	return checked(d, cfs_channel_feed(&d->channel, d->rx, &d->rx_at, d->rx_len));
+}
+
+/* One receive, after everything in d->rx has been fed. Returns enum cfs_frame_event or -errno. */
+static int receive(struct cfs_direct *d, const struct cfs_direct_wait *wait)
+{
+	struct iovec iov[2] = { { NULL, 0 }, { d->rx, d->rx_size } };
+	size_t in_place = cfs_channel_direct(&d->channel, &iov[0].iov_base);
+	struct msghdr msg = { .msg_iov = in_place ? iov : iov + 1, .msg_iovlen = in_place ? 2 : 1 };
+	int event = CFS_FRAME_MORE;
+	ssize_t n;
+
+	iov[0].iov_len = in_place;
+	n = recv_some(d, &msg, wait);
+	if (n < 0)
+		return (int)n;
+	in_place = cfs_min(in_place, (size_t)n);
+	d->rx_at = 0;
+	d->rx_len = (uint32_t)((size_t)n - in_place);
+	if (in_place)
+		event = checked(d, cfs_channel_direct_done(&d->channel, in_place));
+	return event == CFS_FRAME_MORE ? feed(d) : event;
+}
+
+static int await_event(struct cfs_direct *d, const struct cfs_direct_wait *wait)
+{
+	int event = feed(d);
+
+	while (event == CFS_FRAME_MORE)
+		event = receive(d, wait);
+	return event;
+}
+
+/* The last step stays pending, and is sent with the first message. */
+static int handshake(struct cfs_direct *d, uint64_t deadline_ns)
+{
+	const struct cfs_direct_wait wait = { .deadline_ns = deadline_ns, .interrupt_fd = -1 };
+
+	while (!d->err && !cfs_channel_ready(&d->channel)) {
+		if (!send_staged(d, NULL, 0, deadline_ns))
+			(void)receive(
+				d, &wait); /* a header is reported again; an error is in d->err */
+		/* A plaintext server hangs up on a handshake without sending a byte. */
+		if (d->err == -ECONNRESET && !d->rx_len)
+			d->err = -CFS_TLS_E_ABSENT;
+	}
+	return d->err;
+}
+
+/* ---- messages ---- */
+
+int cfs_direct_send(struct cfs_direct *d, struct cfs_msg_hdr *hdr, const struct iovec *body,
+		    unsigned n_body, const void *payload, uint32_t payload_len,
+		    uint64_t deadline_ns)
+{
+	struct iovec parts[CFS_DIRECT_PARTS_MAX + 2];
+	size_t body_len = 0, bytes;
+	unsigned n = 0;
+
+	if (d->err)
+		return d->err;
+	if (n_body > CFS_DIRECT_PARTS_MAX || payload_len > CFS_PAYLOAD_MAX)
+		return -EMSGSIZE;
+	parts[n++] = (struct iovec){ hdr, sizeof(*hdr) };
+	for (unsigned i = 0; i < n_body; i++) {
+		if (body[i].iov_len > CFS_BODY_MAX - body_len)
+			return -EMSGSIZE;
+		body_len += body[i].iov_len;
+		if (body[i].iov_len)
+			parts[n++] = body[i];
+	}
+	if (payload_len)
+		parts[n++] = (struct iovec){ (void *)(uintptr_t)payload, payload_len };
+	cfs_hdr_seal_iov(hdr, body, n_body, payload_len);
+	bytes = sizeof(*hdr) + body_len + payload_len;
+	if (handshake(d, deadline_ns))
+		return d->err;
+	if (cfs_channel_is_staged(&d->channel))
+		return send_staged(d, parts, bytes, deadline_ns);
+	return send_all(d, parts, n, bytes, deadline_ns);
+}
+
+int cfs_direct_recv_header(struct cfs_direct *d, const struct cfs_direct_wait *wait,
+			   struct cfs_msg_hdr *ret_hdr)
+{
+	int event = d->err ? d->err : await_event(d, wait);
+
+	if (event < 0)
+		return event;
+	CFS_ASSERT(event == CFS_FRAME_HEADER);
+	*ret_hdr = cfs_channel_msg(&d->channel)->hdr;
+	return 0;
+}
+
+static int finish_message(struct cfs_direct *d, const struct cfs_direct_wait *wait)
+{
+	int event = await_event(d, wait);
+
+	if (event < 0)
+		return event;
+	cfs_channel_next(&d->channel);
+	return 0;
+}
+
+int cfs_direct_recv_rest(struct cfs_direct *d, const struct cfs_direct_wait *wait,
+			 struct iovec body, struct iovec payload)
+{
+	const struct cfs_msg_hdr *hdr = &cfs_channel_msg(&d->channel)->hdr;
+
+	if (d->err || cfs_le32_to_cpu(hdr->body_len) > body.iov_len ||
+	    cfs_le32_to_cpu(hdr->payload_len) > payload.iov_len)
+		return cfs_direct_break(d, -EPROTO);
+	cfs_channel_place(&d->channel, body.iov_base, payload.iov_base);
+	return finish_message(d, wait);
+}
+
+int cfs_direct_discard_rest(struct cfs_direct *d, const struct cfs_direct_wait *wait)
+{
+	if (d->err)
+		return d->err;
+	cfs_channel_discard(&d->channel);
+	return finish_message(d, wait);
+}

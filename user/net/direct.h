@@ -1,0 +1,76 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * direct.h - drives a channel (channel.h) from the calling thread, which waits on the socket itself.
+ *
+ * This spares a request the hand-off to a reactor, and needs no io_uring. Bodies and payloads are
+ * received into the caller's buffers. Nothing is allocated after connecting, except by TLS.
+ *
+ * One thread at a time. Deadlines are in cfs_boot_ns() time. Once a connection is broken, every
+ * call returns the error that broke it.
+ */
+#ifndef CFS_NET_DIRECT_H
+#define CFS_NET_DIRECT_H
+
+#include "net/channel.h"
+
+#define CFS_DIRECT_PARTS_MAX 60u /* of one body */
+#define CFS_DIRECT_NO_DEADLINE UINT64_MAX
+
+/* The owner embeds this struct, and may read `err`. */
+struct cfs_direct {
+	int err; /* 0, or the negative error that broke the connection */
+	int fd;
+	bool sent; /* nothing was received since the last send, so wait before reading */
+	uint32_t rx_at, rx_len, rx_size; /* rx[rx_at, rx_len) is received and not yet fed */
+	uint8_t *rx;
+	uint8_t *staging; /* CFS_CHANNEL_STAGING_BYTES, if the channel is staged */
+	struct cfs_channel channel;
+};
+
+/*
+ * What ends a receive early. Between messages, -ETIMEDOUT and -EINTR leave the connection usable.
+ * Inside a message both break it, and the interrupt counts only after 2 s of silence.
+ */
+struct cfs_direct_wait {
+	uint64_t deadline_ns;
+	int interrupt_fd; /* interrupts while it is readable; -1 for none */
+};
+
+/**
+ * cfs_direct_connect() - connect to the first address of @addr that answers.
+ * @creds: borrowed until cfs_direct_close(); NULL for plaintext. The first send does the handshake.
+ * @timeout_ms: for all addresses together, without the resolver
+ * Return: 0; -EINVAL malformed address; -EHOSTUNREACH unknown name; -ENOMEM; errors of connect(2).
+ * After an error there is nothing to close.
+ */
+int cfs_direct_connect(struct cfs_direct *d, const char *addr, struct cfs_creds *creds,
+		       uint32_t timeout_ms);
+void cfs_direct_close(struct cfs_direct *d);
+
+/**
+ * cfs_direct_send() - seal @hdr, and return once the socket has taken the whole message.
+ * Return: 0; -EMSGSIZE, and nothing was sent; any other error breaks the connection.
+ */
+int cfs_direct_send(struct cfs_direct *d, struct cfs_msg_hdr *hdr, const struct iovec *body,
+		    unsigned n_body, const void *payload, uint32_t payload_len,
+		    uint64_t deadline_ns);
+
+/**
+ * cfs_direct_recv_header() - wait for the verified header of the next message.
+ *
+ * cfs_direct_recv_rest() or cfs_direct_discard_rest() must follow.
+ *
+ * Return: 0; -ETIMEDOUT; -EINTR; -EPIPE if the peer closed between messages, -ECONNRESET if inside
+ * one; -EPROTO for a malformed message; -CFS_TLS_E_*; socket errors.
+ */
+int cfs_direct_recv_header(struct cfs_direct *d, const struct cfs_direct_wait *wait,
+			   struct cfs_msg_hdr *ret_hdr);
+/* Receives body and payload, and verifies the body. -EPROTO also if they do not fit. */
+int cfs_direct_recv_rest(struct cfs_direct *d, const struct cfs_direct_wait *wait,
+			 struct iovec body, struct iovec payload);
+int cfs_direct_discard_rest(struct cfs_direct *d, const struct cfs_direct_wait *wait);
+
+/* Breaks the connection with @err, unless it is broken already. Returns the error that broke it. */
+int cfs_direct_break(struct cfs_direct *d, int err);
+
+#endif
