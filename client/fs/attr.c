@@ -138,6 +138,8 @@ static int set_size(struct cfs_op *op, uint64_t ino, uint64_t size, struct cfs_f
 			return rc;
 		if (!S_ISREG(cfs_le32_to_cpu(attr.mode)))
 			return S_ISDIR(cfs_le32_to_cpu(attr.mode)) ? EISDIR : EINVAL;
+		if (cfs_le32_to_cpu(attr.flags) & CFS_IF_IMMUTABLE)
+			return EPERM;
 		d = cfs_data_get(c, &attr);
 		if (!d)
 			return ENOMEM;
@@ -329,5 +331,23 @@ int cfs_fs_setattr(struct cfs_op *op, uint64_t ino, struct cfs_fh *fh,
 	else
 		e->attr_timeout = cfs_op_keep_attr(c, &f.attr, f.valid, f.since, &ttl);
 	cfs_op_deliver(c, &f.attr, e);
+	return 0;
+}
+
+int cfs_fs_set_immutable(struct cfs_op *op, uint64_t ino, bool immutable)
+{
+	const struct cfs_setattr unused = { .valid = 0 };
+	struct found f = { .valid = 0 };
+	struct cfs_ttl ttl;
+	int err;
+
+	if (!(cfs_client_features(op->c) & CFS_FEAT_IMMUTABLE))
+		return EOPNOTSUPP;
+	err = set_rest(op, ino, &unused, immutable ? CFS_SA_IMMUTABLE : CFS_SA_MUTABLE, &f);
+	if (err)
+		return err;
+	ttl = cfs_op_ttl(op->c);
+	cfs_op_changed_attr(op->c, &f.attr, f.valid, f.since, &ttl);
+	cfs_front(op->c)->cache.inval_attr(op->c, ino);
 	return 0;
 }

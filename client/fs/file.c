@@ -219,6 +219,12 @@ int cfs_op_open_for(struct cfs_op *op, const struct cfs_attr *attr, struct cfs_f
 	return 0;
 }
 
+static bool refuses(const struct cfs_attr *attr, int flags)
+{
+	return (cfs_le32_to_cpu(attr->flags) & CFS_IF_IMMUTABLE) &&
+	       ((flags & O_ACCMODE) != O_RDONLY || (flags & O_TRUNC));
+}
+
 int cfs_fs_open(struct cfs_op *op, uint64_t ino, struct cfs_open *open)
 {
 	struct cfs_fh *fh = NULL;
@@ -226,6 +232,8 @@ int cfs_fs_open(struct cfs_op *op, uint64_t ino, struct cfs_open *open)
 
 	if (!err && !S_ISREG(cfs_le32_to_cpu(open->attr.mode)))
 		err = ENXIO; /* fifos, sockets and devices are opened by the kernel itself */
+	if (!err && refuses(&open->attr, open->flags))
+		err = EPERM;
 	if (!err)
 		err = fh_new(op, &open->attr, open->flags, &fh);
 	if (!err) {
@@ -293,7 +301,7 @@ static int open_owned(struct cfs_op *op, struct cfs_mk *mk, const struct cfs_ope
 	if ((cfs_le32_to_cpu(attr->mode) & (S_IFMT | S_ISUID | S_ISGID | wanted)) != wanted ||
 	    cfs_le32_to_cpu(attr->uid) != op->uid)
 		return ESTALE;
-	err = fh_new(op, attr, open->flags, &fh);
+	err = refuses(attr, open->flags) ? EPERM : fh_new(op, attr, open->flags, &fh);
 	if (err)
 		return err;
 	err = cfs_op_errno(cfs_victim_wait(op->c, fh->i->ino));

@@ -52,6 +52,8 @@ int cfs_fs_resolve(struct cfs_op *op, uint64_t ino, struct cfs_entry *ret_entry)
 /* Guarded. @fh is the open file of an ftruncate(2), or NULL. */
 int cfs_fs_setattr(struct cfs_op *op, uint64_t ino, struct cfs_fh *fh,
 		   const struct cfs_setattr *set, struct cfs_entry *ret_entry);
+/* Sets or clears CFS_IF_IMMUTABLE. Dirty data is stored first. */
+int cfs_fs_set_immutable(struct cfs_op *op, uint64_t ino, bool immutable);
 /* Never fails: without a timely answer it returns the last known values. */
 void cfs_fs_statfs(struct cfs_op *op, struct statvfs *ret_stat);
 

@@ -4,20 +4,72 @@
 #include "client/fuse/adapter.h"
 #include "client/fuse/fuse_sync.h"
 
+#include <linux/fs.h>
+
+union file_flags {
+	uint32_t flags; /* FS_*_FL */
+	struct fsxattr extended;
+};
+
+static int get_flags(struct cfs_op *op, uint64_t ino, bool extended, union file_flags *ret_flags)
+{
+	struct cfs_attr attr;
+	const int err = cfs_op_getattr(op, ino, &attr);
+	const bool immutable = !err && (cfs_le32_to_cpu(attr.flags) & CFS_IF_IMMUTABLE);
+
+	if (extended)
+		ret_flags->extended.fsx_xflags = immutable ? FS_XFLAG_IMMUTABLE : 0;
+	else
+		ret_flags->flags = immutable ? FS_IMMUTABLE_FL : 0;
+	return err;
+}
+
+/* The kernel has checked ownership and CAP_LINUX_IMMUTABLE (vfs_fileattr_set()). */
+static int set_flags(struct cfs_op *op, uint64_t ino, bool extended, const union file_flags *wanted)
+{
+	const struct fsxattr *x = &wanted->extended;
+	const uint32_t flags = extended ? x->fsx_xflags : wanted->flags;
+	const uint32_t immutable = extended ? FS_XFLAG_IMMUTABLE : FS_IMMUTABLE_FL;
+	union file_flags now = { .extended = { 0 } };
+	int err;
+
+	if ((flags & ~immutable) ||
+	    (extended && (x->fsx_extsize || x->fsx_projid || x->fsx_cowextsize)))
+		return EOPNOTSUPP;
+	err = get_flags(op, ino, false, &now);
+	if (err || !now.flags == !flags)
+		return err;
+	return cfs_fs_set_immutable(op, ino, flags);
+}
+
 static void op_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned cmd, void *arg,
 		     struct fuse_file_info *fi, unsigned flags, const void *in, size_t in_size,
 		     size_t out_size)
 {
 	struct cfs_op op = cfs_fuse_begin(req);
-	const int err = cmd == CFS_IOC_SYNC ? cfs_fuse_syncfs(op.c, 0) : ENOTTY;
+	const bool extended = cmd == FS_IOC_FSGETXATTR || cmd == FS_IOC_FSSETXATTR;
+	union file_flags value = { .extended = { 0 } };
+	size_t reply_size = 0;
+	int err = ENOTTY;
 
-	(void)ino, (void)arg, (void)fi, (void)flags, (void)in, (void)in_size, (void)out_size;
+	(void)arg, (void)fi, (void)flags;
+	if (cmd == CFS_IOC_SYNC) {
+		err = cfs_fuse_syncfs(op.c, 0);
+	} else if (cmd == FS_IOC_GETFLAGS || cmd == FS_IOC_FSGETXATTR) {
+		reply_size =
+			cfs_min(out_size, extended ? sizeof(value.extended) : sizeof(value.flags));
+		err = get_flags(&op, ino, extended, &value);
+	} else if ((cmd == FS_IOC_SETFLAGS || cmd == FS_IOC_FSSETXATTR) &&
+		   in_size >= sizeof(value.flags)) {
+		memcpy(&value, in, cfs_min(in_size, sizeof(value)));
+		err = set_flags(&op, ino, extended, &value);
+	}
 	if (err) {
 		cfs_fuse_status(&op, err);
 		return;
 	}
 	cfs_op_finish(&op);
-	fuse_reply_ioctl(req, 0, NULL, 0);
+	fuse_reply_ioctl(req, 0, &value, reply_size);
 	cfs_op_end(&op);
 }
 

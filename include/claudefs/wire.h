@@ -141,8 +141,9 @@ enum cfs_role { CFS_ROLE_WORKER = 1, CFS_ROLE_CALLBACK = 2, CFS_ROLE_ADMIN = 3, 
 #define CFS_FEAT_LOCK_LEASE	2ull	/* CFS_LF_*, CFS_LOCK_RETURN, CFS_E_LEASED, CFS_BRK_LOCKS */
 #define CFS_FEAT_WRITEBACK	4ull	/* space grants, CFS_CI_WRITEBACK, CFS_CI_COVERED, cfs_data_version() */
 #define CFS_FEAT_EXACT_READ	8ull	/* struct cfs_obj_read_opts */
+#define CFS_FEAT_IMMUTABLE	16ull	/* CFS_SA_IMMUTABLE, CFS_SA_MUTABLE */
 #define CFS_FEAT_ALL		(CFS_FEAT_THROUGH | CFS_FEAT_LOCK_LEASE | CFS_FEAT_WRITEBACK | \
-				 CFS_FEAT_EXACT_READ)
+				 CFS_FEAT_EXACT_READ | CFS_FEAT_IMMUTABLE)
 
 struct cfs_hello_req {
 	cfs_le32 version_min, version_max;
@@ -486,6 +487,9 @@ _Static_assert(sizeof(struct cfs_setattr_req) == 80, "cfs_setattr_req");
 #define CFS_SA_ATIME_NOW	128u	/* the leader's clock */
 #define CFS_SA_MTIME_NOW	256u
 #define CFS_SA_KILLPRIV		512u	/* drop suid, sgid (if group-executable) and security.capability */
+/* Each stands alone. They recall the data leases of every session, the requester's too: */
+#define CFS_SA_IMMUTABLE	1024u	/* set CFS_IF_IMMUTABLE; to SHARED */
+#define CFS_SA_MUTABLE		2048u	/* clear it; to NONE */
 
 struct cfs_mknode_req {		/* followed by name, then symlink target; reply: cfs_make_rep */
 	cfs_le64 dir;

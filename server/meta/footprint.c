@@ -219,7 +219,9 @@ static int fp_inode(struct cfs_tx *t, struct cfs_footprint *fp, uint64_t ino, un
 
 	add_key(fp, ino, 0, true);
 	rc = cfs_ms_inode_get(t, ino, &in);
-	if (!rc)
+	if (!rc && S_ISDIR(in.mode))	/* its lease covers no data */
+		to_mode = CFS_LEASE_EXCL;
+	if (!rc && (fp->recalls_own || !cfs_ms_inode_may_change(&in)))
 		break_inode(fp, &in, CFS_BRK_ATTR | (to_mode == CFS_LEASE_EXCL ? 0 : CFS_BRK_DATA),
 			    to_mode);
 	return rc == ENOENT ? 0 : rc;
@@ -236,9 +238,10 @@ static int fp_setattr(struct cfs_tx *t, const uint8_t *body, uint32_t len, struc
 	if (rc)
 		return rc;
 	valid = cfs_le32_to_cpu(req.valid);
-	if (valid & CFS_SA_SIZE)
+	fp->recalls_own = valid & (CFS_SA_IMMUTABLE | CFS_SA_MUTABLE);
+	if (valid & (CFS_SA_SIZE | CFS_SA_MUTABLE))
 		to_mode = CFS_LEASE_NONE;
-	else if (valid & (CFS_SA_MTIME | CFS_SA_MTIME_NOW | CFS_SA_CTIME))
+	else if (valid & (CFS_SA_MTIME | CFS_SA_MTIME_NOW | CFS_SA_CTIME | CFS_SA_IMMUTABLE))
 		to_mode = CFS_LEASE_SHARED;	/* a later flush of older writes would undo it */
 	return fp_inode(t, fp, cfs_le64_to_cpu(req.ino), to_mode);
 }
@@ -363,7 +366,7 @@ uint32_t cfs_meta_footprint(struct cfs_meta *m, uint16_t opcode, const void *bod
 
 	ret_fp->n_keys = ret_fp->n_breaks = 0;
 	ret_fp->victim = 0;
-	ret_fp->victim_dir = false;
+	ret_fp->victim_dir = ret_fp->recalls_own = false;
 	rc = cfs_ms_state_rd(m, &t);
 	if (!rc)
 		rc = run(t, opcode, body, len, ret_fp);

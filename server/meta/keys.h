@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * keys.h - the durable format of a shard's state: one LMDB tree, version 5.
+ * keys.h - the durable format of a shard's state: one LMDB tree, version 6.
  *
  * A key is one type byte and then big-endian integers (so that memcmp order is numeric order),
  * with a name at the end where one belongs to it. A value is one of the little-endian records
@@ -48,7 +48,8 @@
  * and "..".
  *
  * Version 1 had neither cfs_purge_rec nor sessions at PURGE, version 2 neither MOVER nor WORN, and 0 as an inode's `worn`, version 3
- * no lock leases, version 4 no RESERVED, CFS_EXT_RESERVED, CFS_IF_BLOCKS or CFS_IF_PREALLOC. They are read as they are.
+ * no lock leases, version 4 no RESERVED, CFS_EXT_RESERVED, CFS_IF_BLOCKS or CFS_IF_PREALLOC, version 5 no
+ * CFS_IF_IMMUTABLE. They are read as they are.
  */
 #ifndef CFS_SERVER_META_KEYS_H
 #define CFS_SERVER_META_KEYS_H
@@ -58,7 +59,7 @@
 #include <string.h>
 
 #define CFS_STATE_MAGIC		0x54454d43u	/* "CMET" */
-#define CFS_STATE_VERSION	5u
+#define CFS_STATE_VERSION	6u
 
 enum cfs_key_type {
 	CFS_KEY_STATE = 0x00,

@@ -47,13 +47,15 @@ bool cfs_meta_room(struct cfs_meta *m);
 int cfs_meta_checkpoint(struct cfs_meta *m, int fd);
 
 /*
- * ---- log entries (durable format, version 4; golden vectors in selftests) ----------------
+ * ---- log entries (durable format, version 5; golden vectors in selftests) ----------------
  * Version 1 has the same bytes, but an entry of it frees all that it is about, however much. Version 2 had no lock leases.
  * Entries before version 4 reserve no space, create no CFS_IF_BLOCKS files and do not advance cfs_data_version().
+ * Before version 5 a SETATTR of the immutable flag fails with EINVAL.
  */
 #define CFS_LOG_MAGIC	0x474f4c43u	/* "CLOG" */
-#define CFS_LOG_VERSION	4u
+#define CFS_LOG_VERSION	5u
 #define CFS_LOG_VERSION_SPACE 4u
+#define CFS_LOG_VERSION_IMMUTABLE 5u
 #define CFS_LOG_BATCH_MAX 256u		/* requests in one entry */
 #define CFS_LOG_ENTRY_MAX (1u << 20)	/* bytes of one entry */
 struct cfs_log_hdr {		/* followed by n records, each padded to 8 bytes */
@@ -200,6 +202,7 @@ struct cfs_footprint {
 	unsigned n_keys, n_breaks;
 	uint64_t victim;	/* inode that would lose its last link, or 0 */
 	bool victim_dir;
+	bool recalls_own;	/* DATA is recalled from the requester, too */
 	struct cfs_fp_key keys[CFS_FP_KEYS_MAX];
 	struct cfs_fp_break breaks[CFS_FP_BREAKS_MAX];
 };

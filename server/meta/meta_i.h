@@ -197,6 +197,12 @@ int cfs_ms_inode_unhold(struct cfs_tx *t, uint64_t ino, uint64_t session, unsign
 int cfs_ms_inode_unorphan(struct cfs_tx *t, uint64_t ino); /* linked again: nobody holds it */
 int cfs_ms_inode_destroy(struct cfs_tx *t, struct cfs_inode *in, unsigned sync_extents);
 
+/* 0, or EPERM: it is immutable */
+static inline int cfs_ms_inode_may_change(const struct cfs_inode *in)
+{
+	return in->flags & CFS_IF_IMMUTABLE ? EPERM : 0;
+}
+
 static inline struct cfs_ts cfs_ts_get(const struct cfs_time *tm)
 {
 	return (struct cfs_ts){ (int64_t)cfs_le64_to_cpu(tm->sec), cfs_le32_to_cpu(tm->nsec) };

@@ -28,6 +28,8 @@ static int setattr_check(const struct cfs_setattr_req *req, const struct cfs_ino
 
 	if (valid & ~SA_ALL)
 		return EINVAL;
+	if (cfs_ms_inode_may_change(in))
+		return EPERM;
 	if ((valid & CFS_SA_ATIME && cfs_le32_to_cpu(req->atime.nsec) >= CFS_NSEC_PER_SEC) ||
 	    (valid & CFS_SA_MTIME && cfs_le32_to_cpu(req->mtime.nsec) >= CFS_NSEC_PER_SEC) ||
 	    (valid & CFS_SA_CTIME && cfs_le32_to_cpu(req->ctime.nsec) >= CFS_NSEC_PER_SEC))
@@ -91,6 +93,23 @@ static int set_size(struct cfs_tx *t, struct cfs_inode *in, uint64_t size)
 	return rc ? rc : cfs_ms_worn_note(t, in);
 }
 
+static bool sets_flag(const struct cfs_tx *t, const struct cfs_setattr_req *req)
+{
+	uint32_t valid = cfs_le32_to_cpu(req->valid);
+
+	return t->version >= CFS_LOG_VERSION_IMMUTABLE && (valid == CFS_SA_IMMUTABLE || valid == CFS_SA_MUTABLE);
+}
+
+static int set_immutable(struct cfs_tx *t, struct cfs_inode *in, bool immutable)
+{
+	if (!S_ISREG(in->mode) && !S_ISDIR(in->mode))
+		return EINVAL;
+	in->flags = immutable ? in->flags | CFS_IF_IMMUTABLE : in->flags & ~CFS_IF_IMMUTABLE;
+	cfs_ms_inode_touch(t, in);
+	attr_reply(t, in);
+	return cfs_ms_inode_put(t, in);
+}
+
 int cfs_ms_op_setattr(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 {
 	struct cfs_setattr_req req;
@@ -101,6 +120,8 @@ int cfs_ms_op_setattr(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 	rc = cfs_ms_req_fixed(body, len, &req, sizeof(req));
 	if (!rc)
 		rc = cfs_ms_inode_get(t, cfs_le64_to_cpu(req.ino), &in);
+	if (!rc && sets_flag(t, &req))
+		return set_immutable(t, &in, cfs_le32_to_cpu(req.valid) == CFS_SA_IMMUTABLE);
 	if (!rc)
 		rc = setattr_check(&req, &in);
 	valid = rc ? 0 : cfs_le32_to_cpu(req.valid);
@@ -219,6 +240,8 @@ int cfs_ms_op_setxattr(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 	    extra & ~CFS_XATTR_KILL_SGID || (flags == CFS_XATTR_REMOVE && value_len))
 		return EINVAL;
 	rc = cfs_ms_inode_get(t, cfs_le64_to_cpu(req.ino), &in);
+	if (!rc)
+		rc = cfs_ms_inode_may_change(&in);
 	if (rc)
 		return rc;
 	cfs_key_xattr(&k, in.ino, name, name_len);

@@ -179,6 +179,8 @@ static int commit_item(struct cfs_tx *t, const uint8_t *body, uint32_t *pos,
 	it.ctime = cfs_ts_get(&writeback.ctime);
 	rc = reg_get(t, cfs_le64_to_cpu(ci.ino), &in);
 	if (!rc)
+		rc = cfs_ms_inode_may_change(&in);
+	if (!rc)
 		rc = item_check(t, &it, &in);
 	if (!rc) {
 		ret->off = cfs_cpu_to_le64(it.base);
@@ -423,6 +425,8 @@ int cfs_ms_op_fallocate(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 		return rc;
 	if (!S_ISREG(in.mode))
 		return S_ISDIR(in.mode) ? EISDIR : ENODEV;
+	if (cfs_ms_inode_may_change(&in))
+		return EPERM;
 	rc = cfs_ms_ext_settle(t, &in);
 	if (rc)
 		return rc;
@@ -577,6 +581,8 @@ static int copy_check(struct cfs_tx *t, const struct cfs_copy_req *req, struct c
 		c->dst = &c->dst_;
 		rc = reg_get(t, cfs_le64_to_cpu(req->dst), c->dst);
 	}
+	if (!rc)
+		rc = cfs_ms_inode_may_change(c->dst);
 	if (!rc)
 		rc = cfs_ms_ext_settle(t, &c->src);
 	if (!rc && c->dst != &c->src)

@@ -17,7 +17,7 @@ static int dir_get(struct cfs_tx *t, uint64_t ino, struct cfs_inode *ret_dir)
 		return rc;
 	if (!S_ISDIR(ret_dir->mode))
 		return ENOTDIR;
-	return ret_dir->nlink ? 0 : ENOENT;
+	return ret_dir->nlink ? cfs_ms_inode_may_change(ret_dir) : ENOENT;
 }
 
 /* an inode that a name leads to: it must exist */
@@ -244,7 +244,7 @@ int cfs_ms_op_link(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 	rc = cfs_ms_dent_find(t, dir.ino, name, name_len, &d);
 	if (rc != ENOENT)
 		return rc ? rc : EEXIST;
-	if (S_ISDIR(in.mode))
+	if (S_ISDIR(in.mode) || cfs_ms_inode_may_change(&in))
 		return EPERM;
 	if (in.nlink >= CFS_LINK_MAX)
 		return EMLINK;
@@ -309,6 +309,8 @@ int cfs_ms_op_unlink(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 		rc = cfs_ms_dent_find(t, dir.ino, name, cfs_le32_to_cpu(req.name_len), &d);
 	if (!rc)
 		rc = target_get(t, d.ino, &in);
+	if (!rc)
+		rc = cfs_ms_inode_may_change(&in);
 	if (rc)
 		return rc;
 	if (!req.rmdir && S_ISDIR(in.mode))
@@ -379,6 +381,8 @@ static int rename_check(struct cfs_tx *t, struct rename *r)
 	}
 	if (r->b.ino == r->a.ino)
 		return 0;
+	if (cfs_ms_inode_may_change(&r->a) || cfs_ms_inode_may_change(&r->b))
+		return EPERM;
 	if (a_dir && r->nd->ino != r->od.ino)
 		rc = below(t, r->nd->ino, r->a.ino);
 	else if (a_dir && r->nd->ino == r->a.ino)

@@ -209,7 +209,8 @@ static int item_add_all(struct cfs_shard *s, struct shard_op *op, unsigned i, co
 	cfs_list_for_each(pos, &obj->holders) {
 		struct cfs_lease *l = cfs_list_entry(pos, struct cfs_lease, obj_link);
 
-		if (op->sess && l->owner == &op->sess->leases && !(op->recalled_own && flags == CFS_BRK_ATTR))
+		if (op->sess && l->owner == &op->sess->leases && !(op->recalled_own && flags == CFS_BRK_ATTR) &&
+		    !(op->recalls_own && flags == CFS_BRK_DATA))
 			continue;
 		if ((flags & CFS_BRK_DATA) && l->mode <= fb->to_mode)
 			continue;
@@ -244,7 +245,7 @@ int break_item(struct cfs_shard *s, struct shard_op *op, unsigned i, const struc
 	if (!rc && (fb->flags & CFS_BRK_UNLINK))
 		rc = item_add_all(s, op, i, fb, fb->ino, CFS_BRK_UNLINK);
 	if (excl && op->sess && excl->owner == &op->sess->leases)
-		return rc;
+		return !rc && op->recalls_own && (fb->flags & CFS_BRK_DATA) ? item_add_all(s, op, i, fb, fb->ino, CFS_BRK_DATA) : rc;
 	if (!rc && (fb->flags & CFS_BRK_DATA))
 		rc = item_add_all(s, op, i, fb, fb->ino, CFS_BRK_DATA);
 	/* of a file that is written through nobody has the attributes */

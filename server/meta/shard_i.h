@@ -150,6 +150,7 @@ struct shard_op {
 	uint64_t *holders;    /* sessions that keep the victim open */
 	uint16_t n_holders, cap_holders;
 	bool victim_dir;
+	bool recalls_own;     /* cfs_footprint.recalls_own */
 	/* OPEN, GETATTR, LOCK */
 	struct shard_inoq *q; /* OPEN: its queue, whatever else it waits for; LOCK: while it waits */
 	struct cfs_list q_link;

@@ -235,7 +235,7 @@ bool keys_busy(struct cfs_shard *s, uint64_t ino, uint64_t name_hash, const stru
 	return false;
 }
 
-/* is a mutation of another session under way on this inode, or one of whomever that takes its last name? */
+/* is a mutation of another session under way on this inode, or one of whomever that takes its last name or sets its flags? */
 bool keys_foreign(struct cfs_shard *s, uint64_t ino, const struct shard_sess *sess)
 {
 	struct shard_key *k = key_find(s, ino, 0);
@@ -246,7 +246,7 @@ bool keys_foreign(struct cfs_shard *s, uint64_t ino, const struct shard_sess *se
 	cfs_list_for_each(pos, &k->holders) {
 		const struct shard_op *op = cfs_list_entry(pos, struct shard_opkey, link)->op;
 
-		if (op->sess != sess || op->victim == ino)
+		if (op->sess != sess || op->victim == ino || op->recalls_own)
 			return true;
 	}
 	return false;

@@ -154,6 +154,7 @@ void op_start(struct cfs_shard *s, struct shard_op *op)
 	op->state = OP_BREAK;
 	op->victim = s->fp.victim;
 	op->victim_dir = s->fp.victim_dir;
+	op->recalls_own = s->fp.recalls_own;
 	if (!rc && op->victim && keeps_victim(s, op))
 		rc = op_add_holder(op, op->sess->id);
 	if (!rc && s->fp.n_breaks)

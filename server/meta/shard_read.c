@@ -290,6 +290,11 @@ void open_try(struct cfs_shard *s, struct shard_op *op)
 		open_finish(s, op);
 		return;
 	}
+	if (op->want == CFS_LEASE_EXCL && (cfs_le32_to_cpu(attr.flags) & CFS_IF_IMMUTABLE)) {
+		op_reply(s, op, EPERM, NULL, 0);
+		op_free(s, op);
+		return;
+	}
 	if (op->want)
 		op->contended = open_through(s, op, l);
 	if (op->contended && cfs_lease_through(obj, s->now_ns))
