@@ -426,7 +426,7 @@ void cfs_cachefile_punch(struct cfs_cachestore *s, struct cfs_cachefile *cf, uin
 {
 	int failed = 0;
 
-	if (!cf->on_disk || !len || cfs_cachefile_pin(s, cf))
+	if (!cf->on_disk || cf->exposed || !len || cfs_cachefile_pin(s, cf))
 		return;
 	/* a file system without holes keeps the space until the whole file goes */
 	if (off < CFS_CACHE_FAR) {
@@ -456,7 +456,7 @@ void cfs_cachefile_drop(struct cfs_cachestore *s, struct cfs_cachefile *cf)
 
 	if (cf->mem)
 		mem_free(s, cf);
-	if (!cf->on_disk)
+	if (!cf->on_disk || cf->exposed)
 		return;
 	free(cf->far);
 	cf->far = NULL;
@@ -498,19 +498,21 @@ void cfs_cachefile_let_go(struct cfs_cachestore *s, struct cfs_cachefile *cf)
 
 int cfs_cachefile_zero(struct cfs_cachefile *cf, uint64_t off, uint64_t len)
 {
-	CFS_ASSERT(cf->kept);
+	CFS_ASSERT(cf->fd >= 0);
 	if (off >= CFS_CACHE_FAR || len > CFS_CACHE_FAR - off)
 		return -EFBIG;
 	return fallocate(cf->fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, (off_t)off, (off_t)len) ? -errno : 0;
 }
 
-int cfs_cachefile_resize(struct cfs_cachefile *cf, uint64_t size)
+int cfs_cachefile_resize(struct cfs_cachestore *s, struct cfs_cachefile *cf, uint64_t size)
 {
+	uint64_t length = actual_length(cf);
+
 	CFS_ASSERT(cf->kept && size <= CFS_CACHE_FAR);
-	if (actual_length(cf) < cf->length)
+	if (length < cf->length)
 		return -ENODATA;
-	if (ftruncate(cf->fd, (off_t)size))
+	if (length != size && ftruncate(cf->fd, (off_t)size))
 		return -errno;
-	set_length(cf, size);
+	cfs_cachefile_shrunk(s, cf, size);
 	return 0;
 }

@@ -44,6 +44,8 @@ struct cfs_cachefile {
 	uint32_t mem_cap;
 	bool on_disk;			/* a file exists */
 	bool kept;			/* and stays this one: cfs_cachefile_keep() */
+	bool exposed;			/* kept, and applications use it directly: drop and punch leave it alone */
+	bool abandoned;			/* applications may still use it after the mount has ended */
 	bool bypass;			/* the file is a memfd: cfs_cachefile_bypass() */
 	uint64_t length;		/* atomic: the file is at least this long */
 	struct cfs_rangeset blocks;	/* disk blocks in use, by the cached file's offsets */
@@ -87,10 +89,10 @@ void cfs_cachefile_wrote(struct cfs_cachestore *s, struct cfs_cachefile *cf, uin
  */
 int cfs_cachefile_keep(struct cfs_cachestore *s, struct cfs_cachefile *cf);
 void cfs_cachefile_let_go(struct cfs_cachestore *s, struct cfs_cachefile *cf);
-/* [off, off+len) of a kept one reads as zeros, and takes no room. 0; -EOPNOTSUPP: its file system knows no holes; or -errno */
+/* [off, off+len) of a pinned one reads as zeros, and takes no room. 0; -EOPNOTSUPP: its file system knows no holes; or -errno */
 int cfs_cachefile_zero(struct cfs_cachefile *cf, uint64_t off, uint64_t len);
 /* a kept one ends at `size` <= CFS_CACHE_FAR; what it grows by reads as zeros. 0 or -errno */
-int cfs_cachefile_resize(struct cfs_cachefile *cf, uint64_t size);
+int cfs_cachefile_resize(struct cfs_cachestore *s, struct cfs_cachefile *cf, uint64_t size);
 
 /* 0: it is in a file, whose descriptor stays open until unpin; -EAGAIN: it is in memory; or -errno */
 int cfs_cachefile_pin(struct cfs_cachestore *s, struct cfs_cachefile *cf);

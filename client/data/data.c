@@ -5,7 +5,7 @@
  * An inode stays in the table while somebody refers to it, or while it holds a lease, unsaved data or an error that
  * nobody has been told; and for the sake of bytes that outlived its lease, until they are evicted or there are too many inodes. The shard's lock guards references only; content has the inode's own lock.
  */
-#include "client/data/data_i.h"
+#include "client/data/backing.h"
 
 #include "base/hash.h"
 #include "base/log.h"
@@ -443,6 +443,7 @@ static void ctx_free(struct cfs_data_ctx *g)
 	pthread_mutex_destroy(&g->buf_lock);
 	pthread_cond_destroy(&g->buf_cond);
 	pthread_mutex_destroy(&g->evict_lock);
+	cfs_backings_destroy(&g->backings);
 	free(g);
 }
 
@@ -487,6 +488,7 @@ static struct cfs_data_ctx *ctx_new(struct cfs_client *c, const struct cfs_data_
 	pthread_mutex_init(&g->buf_lock, NULL);
 	cfs_cond_init(&g->buf_cond);
 	pthread_mutex_init(&g->evict_lock, NULL);
+	cfs_backings_init(&g->backings);
 	if (!ok) {
 		ctx_free(g);
 		g = NULL;
@@ -513,10 +515,15 @@ int cfs_data_start(struct cfs_client *c, const struct cfs_data_params *p)
 	rc = cfs_data_flusher_start(g);
 	if (rc)
 		goto fail_inval;
-	rc = mount_add(c, g);
+	rc = cfs_backings_start(g);
 	if (rc)
 		goto fail_flusher;
+	rc = mount_add(c, g);
+	if (rc)
+		goto fail_backings;
 	return 0;
+fail_backings:
+	cfs_backings_stop(g);
 fail_flusher:
 	cfs_data_flusher_stop(g);
 fail_inval:
@@ -560,14 +567,16 @@ int cfs_data_stop(struct cfs_client *c, uint32_t timeout_ms)
 	struct cfs_data_ctx *g = cfs_data_ctx_of(c);
 	uint64_t end_ms = cfs_data_now_ms() + timeout_ms;
 	struct timespec pause = { 0, 50 * 1000000 };
-	unsigned left = 1;
+	unsigned left = 1, uncollected;
 
 	if (!g)
 		return 0;
+	uncollected = cfs_backings_stop(g);
 	while (cfs_data_now_ms() < end_ms && (left = flush_all(g, false)))
 		nanosleep(&pause, NULL);
 	if (left)
 		left = flush_all(g, true);
+	left = cfs_max(left, uncollected);
 	if (left)
 		cfs_err("unmount: data of %u files could not be written back; see %s/recovered", left, g->cachedir);
 	cfs_data_flusher_stop(g);
@@ -621,7 +630,15 @@ void cfs_data_stat(struct cfs_client *c, struct cfs_data_stat *ret)
 	COPY(gate_opens);
 	COPY(gate_shuts);
 	COPY(gate_wants);
+	COPY(opens_gate);
+	COPY(opens_cto);
+	COPY(opens_immutable);
+	COPY(backing_refreshes);
+	COPY(backing_scanned_bytes);
 #undef COPY
+	pthread_mutex_lock(&g->backings.lock);
+	ret->backing_files = g->backings.n;
+	pthread_mutex_unlock(&g->backings.lock);
 	ret->cache_disk_bytes = __atomic_load_n(&g->store.disk_bytes, __ATOMIC_RELAXED);
 	ret->cached_bytes = __atomic_load_n(&g->cached_bytes, __ATOMIC_RELAXED);
 	ret->dirty_bytes = __atomic_load_n(&g->dirty_bytes, __ATOMIC_RELAXED);

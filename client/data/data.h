@@ -44,6 +44,15 @@ struct cfs_data_gate_ops {
 	int (*ask)(int gate, unsigned long what, void *p);
 };
 
+/* how cache files become backing files on a stock kernel (backing.h); called with locks held, they make no request */
+struct cfs_data_backing_ops {
+	bool (*enabled)(void *arg);
+	bool (*has_space)(void *arg);	/* may the cache's disk take data that cannot be evicted? */
+	bool (*attr)(void *arg, uint64_t ino, struct cfs_attr *ret_attr);	/* false: not cached */
+	int (*add)(void *arg, int fd, int32_t *ret_id);	/* 0 or -errno */
+	void (*remove)(void *arg, int32_t id);
+};
+
 struct cfs_data_params {
 	const char *cachedir;		/* private to this mount; created 0700, emptied */
 	int cache_fd;			/* of it, locked, by the process before (takeover.h); 0: none. The data path closes it */
@@ -66,6 +75,10 @@ struct cfs_data_params {
 	void (*path)(struct cfs_client *c, uint64_t ino, char *buf, size_t size);
 	void (*dirtied)(struct cfs_client *c, uint64_t ino);	/* its path may be needed from now on; likewise */
 	const struct cfs_data_gate_ops *gates;	/* or NULL */
+	const struct cfs_data_backing_ops *backing;	/* or NULL */
+	bool cto;			/* cache=cto: close-to-open consistency is enough */
+	bool sync;			/* every write is synchronous */
+	uint64_t pass_min, pass_max;	/* sizes of the files that are passed through; pass_min 0: new ones always are */
 	void *arg;
 };
 int cfs_data_start(struct cfs_client *c, const struct cfs_data_params *p);
@@ -97,6 +110,11 @@ struct cfs_pass *cfs_data_pass(struct cfs_data *d);	/* NULL: an ordinary file. L
  */
 int32_t cfs_data_gate_begin(struct cfs_data *d, int flags, const struct cfs_attr *attr);
 int32_t cfs_data_gate_id(struct cfs_data *d);		/* 0: there is none */
+/*
+ * For an open that was given a backing id: must its reads and writes still come as requests (FOPEN_DIRECT_IO)? Then only its
+ * mappings use the backing file. flags, attr: as above
+ */
+bool cfs_data_gate_direct(struct cfs_data *d, int flags, const struct cfs_attr *attr);
 void cfs_data_gate_end(struct cfs_data *d);		/* the last one was closed; nothing is mapped */
 bool cfs_data_gate_mapped(struct cfs_data *d);		/* true: CFS_GATE_UNMAPPED will come */
 /* an event of the gate: CFS_GATE_WANT_READ ... of bpf/kmod/claudefs_gate.h. May take long */
@@ -143,8 +161,13 @@ int cfs_data_fsync(struct cfs_data *d);			/* the same, for who has no open file 
 int cfs_data_flush(struct cfs_data *d);
 /* the same before an fallocate that reserves space up to `end`: inline data must become an extent first */
 int cfs_data_prepare_reservation(struct cfs_data *d, uint64_t end);
-/* for close(2): losses since `seen`; what is still failing, too. Writes back only data for which no space is granted */
+/*
+ * for close(2): losses since `seen`; what is still failing, too. Writes back only data for which no space is granted, and under
+ * cache=cto files of 1 MiB or more
+ */
 int cfs_data_error(struct cfs_data *d, uint32_t seen);
+/* the same for a file that was opened read-only: it does not wait for the data of other open files under cache=cto */
+int cfs_data_reader_error(struct cfs_data *d, uint32_t seen);
 /* the server changed the content [off, off+len) (len 0: to the end), new attributes: drop what is cached of it.
  * attr may be NULL. Call cfs_data_flush() before the request that does so */
 void cfs_data_changed(struct cfs_data *d, uint64_t off, uint64_t len, const struct cfs_attr *attr);
@@ -202,6 +225,9 @@ struct cfs_data_stat {
 	uint64_t files_recovered, files_lost;	/* dirty data that outlived an eviction; that was given up */
 	uint64_t cache_disk_bytes;
 	uint64_t gate_opens, gate_shuts, gate_wants;
+	uint64_t opens_gate, opens_cto, opens_immutable;	/* passthrough opens of named files, by kind */
+	uint64_t backing_files;		/* attached just now */
+	uint64_t backing_refreshes, backing_scanned_bytes;
 };
 void cfs_data_stat(struct cfs_client *c, struct cfs_data_stat *ret);
 

@@ -6,7 +6,7 @@
  * is: kernel pages (dirty ones of shared mappings come back as WRITEs, which are accepted), then what is dirty
  * here, then, if nothing new came meanwhile, the lease, in one step under the inode's lock. A gate is shut before all that.
  */
-#include "client/data/data_i.h"
+#include "client/data/backing.h"
 
 #include "base/log.h"
 
@@ -163,6 +163,8 @@ static void lower(struct cfs_data *d, unsigned to)
 	unsigned from = d->lease;
 
 	CFS_ASSERT(d->recalling && from > to);
+	if (d->backing)
+		cfs_backing_take(d);
 	d->lowering = true;
 	cfs_data_gate_shut(d);
 	cfs_rangeset_clear(&d->served);

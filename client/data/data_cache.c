@@ -3,7 +3,7 @@
  * data_cache.c - what to do when the cache is full, or when another program has deleted or
  * truncated a cache file. All functions but cfs_data_cache_fits() run under the inode's lock.
  */
-#include "client/data/data_i.h"
+#include "client/data/backing.h"
 
 #include "base/log.h"
 
@@ -15,8 +15,7 @@
 bool cfs_data_cache_fits(const struct cfs_data_ctx *g, uint64_t bytes)
 {
 	/* The last sixteenth is for concurrent writers and the file system's own metadata. */
-	return __atomic_load_n(&g->store.disk_bytes, __ATOMIC_RELAXED) + bytes <=
-	       g->p.cache_bytes / 16 * 15;
+	return cfs_data_counted(g, &g->store.disk_bytes) + bytes <= g->p.cache_bytes / 16 * 15;
 }
 
 static int wait_idle(struct cfs_data *d)
@@ -96,7 +95,9 @@ int cfs_data_cache_write(struct cfs_data *d, const void *buf, uint64_t size, uin
 		rc = cfs_cachefile_bypass(&g->store, &d->cf);
 	else if (!d->cf.kept && !cfs_data_cache_fits(g, size))
 		rc = -ENOBUFS;
-	if (!rc)
+	if (!rc && d->backing && d->backing->tracked)
+		rc = cfs_backing_write(d, buf, off, off + size);
+	else if (!rc)
 		rc = cfs_cachefile_write(&g->store, &d->cf, buf, size, off);
 	if (!rc)
 		return 0;

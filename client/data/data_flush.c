@@ -3,7 +3,7 @@
  * data_flush.c - the write-back of one or many inodes: snapshots, objects, COMMIT. Runs on flusher threads and on
  * those that fsync or give a lease up. Locks: none held across requests; a job (data_job.c) owns its inode.
  */
-#include "client/data/data_i.h"
+#include "client/data/backing.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -205,12 +205,20 @@ void cfs_data_flush_many(struct cfs_data_ctx *g, struct cfs_data **v, unsigned n
 
 int cfs_data_flush(struct cfs_data *d)
 {
-	return cfs_data_flush_inode(d, false);
+	int rc, stored;
+
+	pthread_mutex_lock(&d->lock);
+	rc = cfs_backing_collect(d);
+	pthread_mutex_unlock(&d->lock);
+	if (cfs_given_up(rc))
+		return rc;
+	stored = cfs_data_flush_inode(d, false);
+	return rc ? rc : stored;
 }
 
 int cfs_data_fsync_seen(struct cfs_data *d, uint32_t *seen)
 {
-	int rc = cfs_data_flush_inode(d, false);
+	int rc = cfs_data_flush(d);
 
 	if (rc == -EINTR)	/* nobody hears of a loss now */
 		return rc;

@@ -48,7 +48,7 @@ static unsigned collect(struct cfs_data_ctx *g, struct cfs_data **v, uint32_t *r
 
 static void trim(struct cfs_data_ctx *g)
 {
-	if (__atomic_load_n(&g->cached_bytes, __ATOMIC_RELAXED) > g->p.cache_bytes ||
+	if (cfs_data_counted(g, &g->cached_bytes) > g->p.cache_bytes ||
 	    !cfs_data_cache_fits(g, g->p.cache_bytes / 32) ||
 	    __atomic_load_n(&g->store.mem_bytes, __ATOMIC_RELAXED) > g->store.mem_limit / 8 * 7)
 		cfs_data_evict(g, g->p.cache_bytes / 8 * 7, g->store.mem_limit / 4 * 3);
@@ -139,8 +139,8 @@ void cfs_data_flusher_stop(struct cfs_data_ctx *g)
 /* ---- eviction ---------------------------------------------------------------------------- */
 static bool low_enough(struct cfs_data_ctx *g, uint64_t cached_goal, uint64_t mem_goal)
 {
-	return __atomic_load_n(&g->cached_bytes, __ATOMIC_RELAXED) <= cached_goal &&
-	       __atomic_load_n(&g->store.disk_bytes, __ATOMIC_RELAXED) <= cached_goal &&
+	return cfs_data_counted(g, &g->cached_bytes) <= cached_goal &&
+	       cfs_data_counted(g, &g->store.disk_bytes) <= cached_goal &&
 	       __atomic_load_n(&g->store.mem_bytes, __ATOMIC_RELAXED) <= mem_goal;
 }
 
@@ -149,7 +149,7 @@ static void evict_one(struct cfs_data *d)
 	pthread_mutex_lock(&d->lock);
 	/* inline content that is being written must stay complete */
 	if ((cfs_data_held(d) > d->dirty.bytes || d->old || (d->cf.blocks.n && !d->dirty.n)) && !d->n_io && !d->flushing &&
-	    !d->recalling && !d->drop_later && !d->stranded && !(d->inline_srv && cfs_data_is_dirty(d)))
+	    !d->backing && !d->recalling && !d->drop_later && !d->stranded && !(d->inline_srv && cfs_data_is_dirty(d)))
 		cfs_data_drop_clean(d);
 	pthread_mutex_unlock(&d->lock);
 }

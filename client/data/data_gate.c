@@ -9,7 +9,7 @@
  * What the kernel wrote is known only when the gate is asked. It is asked by everything that wants to know what is dirty, how long the
  * file is, or when it was changed; and before flush_ms are over, as the gate tells of the first byte.
  */
-#include "client/data/data_i.h"
+#include "client/data/backing.h"
 
 #include "base/log.h"
 #include "bpf/kmod/claudefs_gate.h"
@@ -95,6 +95,8 @@ void cfs_data_gate_shut(struct cfs_data *d)
 
 void cfs_data_gate_take(struct cfs_data *d)
 {
+	if (d->backing)
+		cfs_backing_take(d);
 	if (d->gate && d->gate->mode == CFS_GATE_WRITE)
 		ask(d, CFS_GATE_TAKE);
 }
@@ -119,7 +121,7 @@ static int open_gate(struct cfs_data *d, unsigned lease)
 		if (!rc && (!may_open(d, lease) || !cfs_rangeset_covers(&d->valid, 0, d->size)))
 			rc = -EAGAIN;
 		if (!rc && d->gate->mode == CFS_GATE_SHUT)
-			rc = d->size <= CFS_CACHE_FAR ? cfs_cachefile_resize(&d->cf, d->size) : -EFBIG;
+			rc = d->size <= CFS_CACHE_FAR ? cfs_cachefile_resize(&d->g->store, &d->cf, d->size) : -EFBIG;
 	}
 	if (rc == -ENODATA)
 		return cfs_data_cache_repair(d) ? -EINTR : -EAGAIN;
@@ -225,6 +227,23 @@ fail:
 	return rc;
 }
 
+/* the backing id for an open, or 0 */
+static int32_t count_open(struct cfs_data *d)
+{
+	if (d->gate) {
+		stat_add(d->g, opens_gate, 1);
+		return d->gate->id;
+	}
+	if (!d->backing)
+		return 0;
+	if (d->g->p.cto)
+		stat_add(d->g, opens_cto, 1);
+	else
+		stat_add(d->g, opens_immutable, 1);
+	d->backing->mappable |= d->n_mappers > 0;
+	return d->backing->id;
+}
+
 int32_t cfs_data_gate_begin(struct cfs_data *d, int flags, const struct cfs_attr *attr)
 {
 	const struct cfs_data_params *p = &d->g->p;
@@ -232,14 +251,15 @@ int32_t cfs_data_gate_begin(struct cfs_data *d, int flags, const struct cfs_attr
 	int rc = 0;
 
 	pthread_mutex_lock(&d->lock);
-	if (!d->gate && p->gates && !d->pass && !d->gone && d->lease != CFS_LEASE_NONE && !cfs_data_contended(d) &&
+	if (!d->gate && !d->backing && p->gates && !d->pass && !d->gone && d->lease != CFS_LEASE_NONE && !cfs_data_contended(d) &&
 	    d->size <= p->cache_bytes / SIZE_DIV &&
 	    p->gates->fits(p->arg, flags, attr, d->size, d->heat, cfs_rangeset_covers(&d->valid, 0, d->size)))
 		rc = make(d);
 	if (rc)
 		cfs_debug("inode %" PRIx64 ": cannot be passed through: %s", d->ino, strerror(-rc));
-	if (d->gate)
-		id = d->gate->id;
+	if (!d->gate)
+		cfs_backing_begin(d, flags, attr);
+	id = count_open(d);
 	pthread_mutex_unlock(&d->lock);
 	return id;
 }
@@ -249,7 +269,7 @@ int32_t cfs_data_gate_id(struct cfs_data *d)
 	int32_t id;
 
 	pthread_mutex_lock(&d->lock);
-	id = d->gate ? d->gate->id : 0;
+	id = count_open(d);
 	pthread_mutex_unlock(&d->lock);
 	return id;
 }
@@ -282,5 +302,10 @@ void cfs_data_gate_end(struct cfs_data *d)
 {
 	pthread_mutex_lock(&d->lock);
 	cfs_data_gate_free(d);
+	if (d->backing) {
+		d->backing->open = false;
+		d->backing->due_ms = 0;
+		cfs_backing_try_detach(d);
+	}
 	pthread_mutex_unlock(&d->lock);
 }

@@ -42,6 +42,20 @@ struct cfs_data_shard {
 	uint32_t n_buckets, n;		/* power of two */
 };
 
+/* backing.h: all attached backing files. The lock comes after cfs_data.lock and before a shard's */
+struct cfs_backings {
+	pthread_mutex_t lock;
+	pthread_cond_t cond;
+	struct cfs_list attached;
+	unsigned n;
+	uint64_t tokens_back_ms;	/* when the token bucket for new files is full again */
+	bool idle, stop;		/* the thread sleeps without a timeout; is to end */
+	bool probed;			/* atomic: the cache directory supports file leases */
+	bool running;
+	pthread_t thread;
+	uint64_t space_check_ms;	/* the thread's own */
+};
+
 struct cfs_data_ctx {
 	struct cfs_client *c;
 	struct cfs_data_params p;
@@ -53,6 +67,8 @@ struct cfs_data_ctx {
 	struct cfs_data_shard shards[CFS_DATA_SHARDS];
 	uint64_t n_inodes;		/* atomic */
 	uint64_t cached_bytes;		/* atomic: valid bytes of all inodes, but for their holes */
+	uint64_t exempt_bytes;		/* atomic: of backing files with writers, which do not count towards p.cache_bytes */
+	struct cfs_backings backings;
 	uint64_t dirty_bytes;		/* atomic: dirty, and being written back */
 	uint64_t drain_progress;	/* atomic: COMMITs of files that cfs_data_drain() waits for */
 	int last_error;			/* atomic: of the last write-back, 0 when it worked */
@@ -145,8 +161,11 @@ struct cfs_data {
 	bool streaming;			/* at the head of the dirty list because of cfs_data_is_stream() */
 	uint32_t break_seq, content_seq, lost_seq;
 	unsigned n_open;
+	unsigned n_writers;		/* of those, open for writing */
+	unsigned n_mappers;		/* and of those, for reading too, which allows writable mappings */
 	unsigned n_io;			/* cache reads without the lock */
 	unsigned n_replying;
+	unsigned n_resizing;		/* size changes under way: no backing file is attached meanwhile */
 	/* data_through.c */
 	uint64_t through_ms;		/* contended: written through until then; 0: not */
 	unsigned n_through;		/* COMMITs without a lease on their way */
@@ -189,6 +208,7 @@ struct cfs_data {
 	struct cfs_data_old *old;	/* NULL: nothing; else not empty */
 	struct cfs_pass *pass;		/* set once, before others see the inode */
 	struct cfs_data_gate *gate;	/* data_gate.c: the kernel reads and writes the cache file by this; NULL: not */
+	struct cfs_backing *backing;	/* backing.h: the same without the module; NULL: not */
 	uint64_t heat;			/* bytes that were read and written by requests since the content came */
 	unsigned drain_flushes;		/* successful write-backs that cfs_data_drain() still waits for */
 	/* data_space.c */
@@ -212,6 +232,18 @@ struct cfs_data {
 };
 
 #define stat_add(g, field, v) __atomic_add_fetch(&(g)->stat.field, (v), __ATOMIC_RELAXED)
+
+/* what counts towards p.cache_bytes, of g->cached_bytes or g->store.disk_bytes */
+static inline uint64_t cfs_data_counted(const struct cfs_data_ctx *g, const uint64_t *counter)
+{
+	uint64_t bytes = __atomic_load_n(counter, __ATOMIC_RELAXED);
+
+	return bytes - cfs_min(bytes, __atomic_load_n(&g->exempt_bytes, __ATOMIC_RELAXED));
+}
+
+/* backing.c: may a new file, whose size is unknown, be passed through? And how large it became */
+bool cfs_data_speculate(struct cfs_data_ctx *g);
+void cfs_data_speculated(struct cfs_data_ctx *g, uint64_t size);
 
 /* data.c */
 struct cfs_data_ctx *cfs_data_ctx_of(struct cfs_client *c);
@@ -287,6 +319,7 @@ bool cfs_data_unchanged(const struct cfs_data *d, const struct cfs_attr *attr);
 void cfs_data_reinstate(struct cfs_data *d, const struct cfs_attr *attr);	/* EXCL was granted again */
 /* give up the lease, and move what is dirty or stranded to the recovery directory */
 void cfs_data_abandon(struct cfs_data *d, int err, const char *why);
+void cfs_data_save_ranges(struct cfs_data *d, const struct cfs_rangeset *ranges, const char *why);
 int cfs_data_resolve(struct cfs_data *d);	/* reinstate or abandon; drops the lock. 0 or -errno */
 void cfs_data_note_loss(struct cfs_data *d, int err, uint64_t bytes);
 void cfs_data_path(const struct cfs_data *d, char *buf, size_t size);	/* needs no lock */
@@ -439,6 +472,7 @@ void cfs_data_kick(struct cfs_data_ctx *g);
 #define CFS_DATA_STREAM_MIN	(16ull << 20)
 /* lock held: written in sequence, and enough for some whole objects: its write-back need not wait for flush_ms */
 bool cfs_data_is_stream(const struct cfs_data *d);
+void cfs_data_stream(struct cfs_data *d);	/* if so, it starts now */
 
 /* data_order.c: reads and writes of one page of the kernel's */
 /* around the kernel's dropping of pages; they take d->lock */

@@ -7,7 +7,7 @@
  * ones. A file of which the server has the bytes inside the inode must have all of them replaced at once: either by
  * new inline data, or by objects that cover at least as much.
  */
-#include "client/data/data_i.h"
+#include "client/data/backing.h"
 
 #include "base/log.h"
 
@@ -33,6 +33,8 @@ static int read_inline(struct cfs_data *d, unsigned char *buf)
 
 		rc = cfs_cachefile_read(&d->g->store, &d->cf, buf + r.off, end - r.off, r.off);
 	}
+	if (!rc && d->backing && d->backing->tracked)
+		rc = cfs_backing_uploading(d, buf, 0, d->size);
 	return rc;
 }
 
@@ -144,6 +146,8 @@ bool cfs_data_job_extend(struct cfs_data_job *j)
 	if (!j->stream || j->inl || j->rc || j->taken >= TAKEN_MAX || cfs_rangeset_next(&j->flight, j->pos, &last))
 		return false;
 	pthread_mutex_lock(&d->lock);
+	if (d->backing)
+		cfs_backing_take(d);
 	last = d->dirty.n ? d->dirty.v[d->dirty.n - 1] : (struct cfs_range){ 0, 0 };
 	cut = cfs_align_down(last.end, CFS_OBJECT_MAX);
 	if (last.off == j->pos && cut > last.off && d->lost_seq == j->lost_seq && !d->recalling && !d->truncating) {
@@ -181,6 +185,8 @@ int cfs_data_job_read(struct cfs_data_job *j, void *buf, uint32_t len, uint64_t 
 	rc = cfs_cachefile_pread(&d->cf, buf, len, off);
 	pthread_mutex_lock(&d->lock);
 	cfs_cachefile_unpin(&d->g->store, &d->cf);
+	if (!rc && d->backing && d->backing->tracked && d->lost_seq == j->lost_seq)
+		rc = cfs_backing_uploading(d, buf, off, off + len);
 out:
 	/* After an eviction the data is written back later, or its loss is reported then. */
 	cache_failed = rc && d->lost_seq == j->lost_seq;
@@ -255,7 +261,7 @@ static void drop_long(struct cfs_data *d, const struct cfs_data_commit *ci)
 {
 	struct cfs_range dirty;
 
-	if (d->n_io || d->cf.mem || d->gate)
+	if (d->n_io || d->cf.mem || d->gate || d->backing || d->g->p.cto)
 		return;
 	for (uint32_t i = 0; i < ci->n_ext; i++) {
 		uint64_t off = cfs_le64_to_cpu(ci->ext[i].file_off), len = cfs_le32_to_cpu(ci->ext[i].len);
@@ -293,6 +299,7 @@ static void arrived(struct cfs_data_job *j, const struct cfs_data_commit *ci, ui
 	cfs_rangeset_del(&j->flight, 0, end);
 	d->flight_bytes = j->flight.bytes;
 	cfs_data_space_release(d);
+	pthread_cond_broadcast(&d->cond);
 	pthread_mutex_unlock(&d->lock);
 	__atomic_sub_fetch(&g->dirty_bytes, before - j->flight.bytes, __ATOMIC_RELAXED);
 	room_made(g);

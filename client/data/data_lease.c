@@ -10,7 +10,7 @@
  *
  * A file that is contended is written through under NONE: data_through.c.
  */
-#include "client/data/data_i.h"
+#include "client/data/backing.h"
 
 #include "base/log.h"
 #include "client/data/pass.h"
@@ -147,7 +147,12 @@ int cfs_data_fill(struct cfs_data *d, uint64_t off, uint64_t end, const void *bu
 			stop = cfs_min(stop, r.off);
 		}
 		cfs_data_old_del(d, pos, stop);
-		rc = cfs_cachefile_write(&d->g->store, &d->cf, p + (pos - off), stop - pos, pos);
+		if (d->backing && d->backing->hashing)
+			rc = -EAGAIN;
+		else if (d->backing && d->backing->tracked)
+			rc = cfs_backing_merge(d, p + (pos - off), pos, stop);
+		else
+			rc = cfs_cachefile_write(&d->g->store, &d->cf, p + (pos - off), stop - pos, pos);
 		if (rc)
 			return rc;
 		cfs_data_valid_add(d, pos, stop);
@@ -503,6 +508,22 @@ out:
 	pthread_mutex_unlock(&d->lock);
 }
 
+static void count_open(struct cfs_data *d, int flags)
+{
+	d->n_open++;
+	d->n_writers += (flags & O_ACCMODE) != O_RDONLY;
+	d->n_mappers += (flags & O_ACCMODE) == O_RDWR;
+}
+
+static void count_close(struct cfs_data *d, int flags)
+{
+	CFS_ASSERT(d->n_open > 0);
+	d->n_open--;
+	/* the flags of an inherited open were not counted */
+	d->n_writers -= d->n_writers && (flags & O_ACCMODE) != O_RDONLY;
+	d->n_mappers -= d->n_mappers && (flags & O_ACCMODE) == O_RDWR;
+}
+
 int cfs_data_open(struct cfs_data *d, int flags)
 {
 	/* who truncates is going to write */
@@ -511,18 +532,20 @@ int cfs_data_open(struct cfs_data *d, int flags)
 	int rc = 0;
 
 	pthread_mutex_lock(&d->lock);
-	d->n_open++;
+	count_open(d, flags);
 	cfs_data_use(d);
 	if (d->lease == CFS_LEASE_NONE || d->recalling || d->lease < mode) {
 		rep = malloc(sizeof(*rep));
 		rc = rep ? cfs_data_resolve(d) : -ENOMEM;
 		if (!rc)
-			rc = cfs_data_want(d, mode, 0, 0, CFS_WANT_THROUGH, rep);
+			rc = cfs_data_want(d, mode, 0, 0, d->backing ? 0 : CFS_WANT_THROUGH, rep);
 		if (rc > 0)	/* contended: the server knows that it is open */
 			rc = 0;
-		if (rc)
-			d->n_open--;
 	}
+	if (!rc)
+		rc = cfs_backing_prepare_open(d, flags);
+	if (rc)
+		count_close(d, flags);
 	pthread_mutex_unlock(&d->lock);
 	free(rep);
 	return rc;
@@ -530,10 +553,9 @@ int cfs_data_open(struct cfs_data *d, int flags)
 
 void cfs_data_release(struct cfs_data *d, int flags)
 {
-	(void)flags;
 	pthread_mutex_lock(&d->lock);
-	CFS_ASSERT(d->n_open > 0);
-	if (!--d->n_open && d->lease == CFS_LEASE_NONE)
+	count_close(d, flags);
+	if (!d->n_open && d->lease == CFS_LEASE_NONE)
 		d->kept = true;		/* cfs_data_idle() tells the server */
 	cfs_data_use(d);
 	pthread_mutex_unlock(&d->lock);
@@ -633,6 +655,8 @@ bool cfs_data_attr(struct cfs_data *d, struct cfs_attr *attr)
 			attr->flags &= ~cfs_cpu_to_le32(CFS_IF_CAPS);
 		}
 	}
+	if (d->backing)
+		changed |= cfs_backing_attr(d, attr);
 	pthread_mutex_unlock(&d->lock);
 	return changed;
 }
@@ -642,7 +666,7 @@ bool cfs_data_unsaved(struct cfs_data *d)
 	bool unsaved;
 
 	pthread_mutex_lock(&d->lock);
-	unsaved = d->pass || cfs_data_pending(d);
+	unsaved = d->pass || cfs_data_pending(d) || cfs_backing_uncollected(d);
 	pthread_mutex_unlock(&d->lock);
 	return unsaved;
 }
@@ -660,6 +684,8 @@ bool cfs_data_set_times(struct cfs_data *d, const struct cfs_time *mtime)
 		cfs_data_stamp(d, cfs_data_time());
 		if (mtime)
 			d->mtime = *mtime;
+		if (mtime && d->backing)
+			cfs_backing_set_mtime(d, *mtime);
 		d->times_known = true;
 	}
 	pthread_mutex_unlock(&d->lock);
@@ -669,6 +695,8 @@ bool cfs_data_set_times(struct cfs_data *d, const struct cfs_time *mtime)
 void cfs_data_setattr_done(struct cfs_data *d, const struct cfs_attr *attr, bool mode_set)
 {
 	pthread_mutex_lock(&d->lock);
+	if (d->backing)
+		cfs_backing_set_mtime(d, attr->mtime);
 	if (d->pass) {
 		cfs_pass_set_mtime(d->pass, &attr->mtime);
 	} else if (d->stranded) {
@@ -700,17 +728,22 @@ uint32_t cfs_data_error_seen(struct cfs_data *d)
 	return seen;
 }
 
-int cfs_data_error(struct cfs_data *d, uint32_t seen)
+static int close_error(struct cfs_data *d, uint32_t seen, bool writer)
 {
+	bool write_back;
 	int rc = 0;
 
 	if (seen & ~CFS_DATA_ERR_SEQ_MASK)	/* an earlier close(2) has reported that loss */
 		seen = (seen + 1) & CFS_DATA_ERR_SEQ_MASK;
 	pthread_mutex_lock(&d->lock);
 	cfs_data_gate_take(d);
-	if (d->stranded || (d->uncovered && !cfs_data_space_try(d))) {
+	if (writer)
+		rc = cfs_backing_collect(d);
+	/* a round trip would dominate the cost of a small file, and its space grant rules out ENOSPC */
+	write_back = writer && d->g->p.cto && d->size >= CFS_BACKING_SMALL && cfs_data_pending(d);
+	if (!rc && (write_back || d->stranded || (d->uncovered && !cfs_data_space_try(d)))) {
 		pthread_mutex_unlock(&d->lock);
-		rc = cfs_data_flush(d);
+		rc = cfs_data_flush_inode(d, false);
 		pthread_mutex_lock(&d->lock);
 	}
 	if (!rc)
@@ -721,4 +754,14 @@ int cfs_data_error(struct cfs_data *d, uint32_t seen)
 	}
 	pthread_mutex_unlock(&d->lock);
 	return rc;
+}
+
+int cfs_data_error(struct cfs_data *d, uint32_t seen)
+{
+	return close_error(d, seen, true);
+}
+
+int cfs_data_reader_error(struct cfs_data *d, uint32_t seen)
+{
+	return close_error(d, seen, false);
 }

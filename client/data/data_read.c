@@ -8,7 +8,7 @@
  * range of a random read, whole checksum blocks where the neighbours are likely to be read next.
  * Long reads are not kept a second time, the kernel's page cache has them.
  */
-#include "client/data/data_i.h"
+#include "client/data/backing.h"
 
 #include "base/log.h"
 
@@ -50,7 +50,7 @@ static void plan_object(struct plan *p, const struct cfs_ext *e, uint64_t off, u
  */
 static bool may_keep(const struct cfs_data *d)
 {
-	return __atomic_load_n(&d->g->cached_bytes, __ATOMIC_RELAXED) <= d->g->p.cache_bytes && !d->cf.bypass &&
+	return cfs_data_counted(d->g, &d->g->cached_bytes) <= d->g->p.cache_bytes && !d->backing && !d->cf.bypass &&
 	       cfs_data_cache_fits(d->g, CFS_MIB) &&
 	       (d->valid.n <= CFS_DATA_VALID_RANGES ||
 		(!d->n_io && !d->flushing && d->valid.bytes / d->valid.n >= CFS_CRC_BLOCK / 4));
@@ -324,6 +324,21 @@ static uint64_t hole_after(const struct cfs_data *d, uint64_t pos, uint64_t end)
 	return end;
 }
 
+/* make [off, end) of the cache file read as zeros */
+static int fill_hole(struct cfs_data *d, uint64_t off, uint64_t end)
+{
+	int rc;
+
+	if (d->backing && d->backing->tracked)
+		return cfs_backing_merge_zeros(d, off, end);
+	rc = cfs_cachefile_pin(&d->g->store, &d->cf);
+	if (rc)
+		return rc == -EAGAIN ? -EOPNOTSUPP : rc;
+	rc = cfs_cachefile_zero(&d->cf, off, end - off);
+	cfs_cachefile_unpin(&d->g->store, &d->cf);
+	return rc;
+}
+
 int cfs_data_complete(struct cfs_data *d)
 {
 	unsigned char *buf = NULL;
@@ -346,7 +361,7 @@ int cfs_data_complete(struct cfs_data *d)
 		}
 		hole = zeros_until(d, pos, end);
 		if (hole - pos >= HOLE_MIN) {
-			rc = cfs_cachefile_zero(&d->cf, pos, hole - pos);
+			rc = fill_hole(d, pos, hole);
 			if (!rc) {
 				cfs_data_hole_add(d, pos, hole);
 				pos = hole;
@@ -422,11 +437,39 @@ out:
 	return rc;
 }
 
+/* can a later open be passed through once all of the file is cached? */
+static bool keeps_reads(const struct cfs_data *d)
+{
+	const struct cfs_data_params *p = &d->g->p;
+
+	return p->backing && (p->cto || d->srv_flags & CFS_IF_IMMUTABLE) && !d->backing && !d->gate && !d->cf.bypass &&
+	       d->lease != CFS_LEASE_NONE && !d->lowering && d->size >= p->pass_min &&
+	       d->size <= cfs_min(p->pass_max, p->cache_bytes / 4 * 3) && d->valid.n < CFS_DATA_VALID_RANGES;
+}
+
+/* lock held, dropped while other files are evicted */
+static void keep_read(struct cfs_data *d, const void *buf, uint64_t off, uint64_t end)
+{
+	struct cfs_data_ctx *g = d->g;
+
+	if (cfs_data_cache_fits(g, end - off) && cfs_data_fill(d, off, end, buf))
+		return;		/* the disk is full: the file stays on the ordinary path */
+	if (cfs_data_cache_fits(g, g->p.cache_bytes / 16))
+		return;
+	d->n_io++;		/* exempts this file */
+	pthread_mutex_unlock(&d->lock);
+	cfs_data_evict(g, g->p.cache_bytes / 4 * 3, UINT64_MAX);
+	pthread_mutex_lock(&d->lock);
+	d->n_io--;
+	cfs_data_io_end(d);
+}
+
 int64_t cfs_data_read(struct cfs_data *d, void *buf, uint64_t size, uint64_t off)
 {
 	struct cfs_data_open_buf *rep = NULL;
 	uint64_t pos = off, end = off > CFS_FILE_SIZE_MAX ? off : cfs_min(off + size, CFS_FILE_SIZE_MAX);
 	struct cfs_oid gone = { 0 };
+	uint32_t break_seq, content_seq;
 	bool unleased = false;
 	unsigned looks = 0;
 	int rc = 0;
@@ -434,8 +477,14 @@ int64_t cfs_data_read(struct cfs_data *d, void *buf, uint64_t size, uint64_t off
 	pthread_mutex_lock(&d->lock);
 	cfs_data_use(d);
 	cfs_data_gate_take(d);
+	if (cfs_backing_uncollected(d))
+		rc = cfs_backing_catch_up(d, CFS_LEASE_SHARED);
+	if (rc == -EAGAIN)
+		rc = 0;
 	cfs_data_read_begin(d, off, end);
-	while (pos < end) {
+	break_seq = d->break_seq;
+	content_seq = d->content_seq;
+	while (!rc && pos < end) {
 		uint64_t before = pos;
 
 		if (d->lease == CFS_LEASE_NONE && !rep) {
@@ -470,6 +519,8 @@ int64_t cfs_data_read(struct cfs_data *d, void *buf, uint64_t size, uint64_t off
 			break;
 	}
 	d->heat += pos - off;
+	if (!rc && !unleased && d->break_seq == break_seq && d->content_seq == content_seq && keeps_reads(d))
+		keep_read(d, buf, off, pos);
 	/* the kernel is about to cache what no lease covers */
 	if (unleased && pos > off)
 		cfs_data_inval_later(d, off, end);

@@ -65,15 +65,15 @@ void cfs_data_unstrand(struct cfs_data *d)
 	d->stranded = false;
 }
 
-static void save_stranded(struct cfs_data *d, const char *why)
+void cfs_data_save_ranges(struct cfs_data *d, const struct cfs_rangeset *ranges, const char *why)
 {
 	char path[PATH_MAX], name[LOGGED_NAME_MAX], entry[CFS_RECOVERY_NAME_MAX];
-	uint64_t bytes = d->stranded_dirty.bytes;
+	uint64_t bytes = ranges->bytes;
 	int rc = 0;
 
 	cfs_data_path(d, path, sizeof(path));
 	if (bytes)
-		rc = cfs_recovery_save(&d->g->store, &d->cf, &d->stranded_dirty, path, entry);
+		rc = cfs_recovery_save(&d->g->store, &d->cf, ranges, path, entry);
 	cfs_escape(path, name, sizeof(name));
 	if (!bytes)
 		cfs_err("%s: its size and times were not written back: %s", name, why);
@@ -90,7 +90,7 @@ void cfs_data_abandon(struct cfs_data *d, int err, const char *why)
 	cfs_data_strand(d);
 	if (!d->stranded)
 		return;
-	save_stranded(d, why);
+	cfs_data_save_ranges(d, &d->stranded_dirty, why);
 	cfs_data_note_loss(d, err, d->stranded_dirty.bytes);
 	cfs_data_unstrand(d);
 	cfs_data_lose(d, 0);

@@ -2,7 +2,7 @@
 /* data_sync.c - see data_sync.h. */
 #include "client/data/data_sync.h"
 
-#include "client/data/data_i.h"
+#include "client/data/backing.h"
 
 #include <limits.h>
 
@@ -27,7 +27,7 @@ static bool needs_attention(struct cfs_data *d)
 
 	pthread_mutex_lock(&d->lock);
 	cfs_data_gate_take(d);
-	needs = cfs_data_pending(d) || loss_unreported(d);
+	needs = cfs_data_pending(d) || loss_unreported(d) || cfs_backing_uncollected(d);
 	pthread_mutex_unlock(&d->lock);
 	return needs;
 }

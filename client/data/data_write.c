@@ -3,7 +3,7 @@
  * data_write.c - what changes a file here: write, size, changes made at the server. Under the exclusive lease all of it
  * is local until the write-back (data_flush.c).
  */
-#include "client/data/data_i.h"
+#include "client/data/backing.h"
 
 #include "base/log.h"
 #include "client/data/pass.h"
@@ -84,7 +84,7 @@ void cfs_data_due_now(struct cfs_data *d)
 }
 
 /* lock held: to the head of the dirty list. Scattered writes better wait for more of their kind */
-static void stream(struct cfs_data *d)
+void cfs_data_stream(struct cfs_data *d)
 {
 	if (d->flushing || d->streaming || !cfs_data_is_stream(d))
 		return;
@@ -169,7 +169,7 @@ int64_t cfs_data_write(struct cfs_data *d, const void *buf, uint64_t size, uint6
 		cfs_data_write_begin(d, append ? 0 : off, append ? UINT64_MAX : off + size);
 again:
 	cfs_data_use(d);
-	if (through && cfs_data_contended(d)) {
+	if (through && !d->backing && cfs_data_contended(d)) {
 		size = cfs_min(size, CFS_OBJECT_MAX);
 		rc = cfs_data_through(d, buf, size, kernel_off, how, &off);
 		if (!rc)
@@ -179,10 +179,13 @@ again:
 		through = d->lease == CFS_LEASE_EXCL;	/* else this one needs it */
 		goto again;
 	}
-	rc = cfs_data_want(d, CFS_LEASE_EXCL, kernel_off, kernel_off + size,
-			   (holds || cfs_data_append_pending(d) ? CFS_WANT_IO : 0) | (through ? CFS_WANT_THROUGH : 0) |
-			   (how & CFS_DATA_MAPPED ? 0 : CFS_WANT_PART), NULL);
-	if (rc == CFS_DATA_CONTENDED)
+	if (d->backing)
+		rc = cfs_backing_catch_up(d, CFS_LEASE_EXCL);
+	else
+		rc = cfs_data_want(d, CFS_LEASE_EXCL, kernel_off, kernel_off + size,
+				   (holds || cfs_data_append_pending(d) ? CFS_WANT_IO : 0) | (through ? CFS_WANT_THROUGH : 0) |
+				   (how & CFS_DATA_MAPPED ? 0 : CFS_WANT_PART), NULL);
+	if (rc == CFS_DATA_CONTENDED || rc == -EAGAIN)
 		goto again;
 	if (!rc && cfs_call_fenced(d->g->c, d->ino))
 		rc = -EIO;
@@ -204,7 +207,7 @@ again:
 		cfs_data_gate_shut(d);
 	if (append && g->p.appending)
 		g->p.appending(g->p.arg, off);
-	if (off >= CFS_FILE_SIZE_MAX) {
+	if (off >= CFS_FILE_SIZE_MAX || (d->backing && off + size > CFS_CACHE_FAR)) {
 		rc = -EFBIG;
 		goto out;
 	}
@@ -224,7 +227,7 @@ again:
 	d->heat += size;
 	d->size = cfs_max(d->size, off + size);
 	touch(d, how & CFS_DATA_KILLPRIV);
-	stream(d);
+	cfs_data_stream(d);
 	full = d->dirty.n >= CFS_DATA_DIRTY_RANGES;
 	if (d->valid.n > CFS_DATA_VALID_RANGES && !d->n_io && !d->flushing)
 		cfs_data_drop_clean(d);
@@ -237,7 +240,7 @@ again:
 		return rc;
 	if (full)	/* in pieces too small to go on like that; an error is the next fsync's */
 		cfs_data_flush_inode(d, false);
-	if (__atomic_load_n(&g->cached_bytes, __ATOMIC_RELAXED) > g->p.cache_bytes + CFS_OBJECT_MAX)
+	if (cfs_data_counted(g, &g->cached_bytes) > g->p.cache_bytes + CFS_OBJECT_MAX)
 		cfs_data_evict(g, g->p.cache_bytes, UINT64_MAX);
 	return (int64_t)size;
 written:
@@ -354,6 +357,9 @@ void cfs_data_changed(struct cfs_data *d, uint64_t off, uint64_t len, const stru
 	cfs_data_gate_shut(d);
 	changed(d, off, len ? off + len : UINT64_MAX, attr);
 	cfs_data_use(d);
+	/* after a failure the next open, or the next collection that finds a change, tries again and reports it */
+	if (cfs_backing_revalidate(d))
+		cfs_warn("inode %" PRIx64 ": its backing file could not be refreshed", d->ino);
 	pthread_mutex_unlock(&d->lock);
 }
 
@@ -436,25 +442,20 @@ static int shrink(struct cfs_data *d, uint64_t size, bool kill_priv, struct cfs_
 	return t.rc;
 }
 
-int cfs_data_setsize(struct cfs_data *d, uint64_t size, bool kill_priv, struct cfs_attr *attr)
+/* lock held, dropped meanwhile */
+static int set_size(struct cfs_data *d, uint64_t size, bool kill_priv, struct cfs_attr *ret_attr)
 {
-	struct cfs_attr got = { 0 };
 	uint64_t since = 0;
 	bool trim;
 	int rc;
 
-	if (size > CFS_FILE_SIZE_MAX)
-		return -EFBIG;
-	if (d->pass)
-		return cfs_pass_truncate(d->pass, size);
-	pthread_mutex_lock(&d->lock);
 	cfs_data_use(d);
 	rc = cfs_data_resolve(d);
 	/* a truncation frees space preallocated beyond the end, for which the server needs the true size */
 	trim = d->srv_flags & CFS_IF_PREALLOC && size <= d->size;
 	if (!rc && trim && size > d->srv_size) {
 		pthread_mutex_unlock(&d->lock);
-		rc = cfs_data_flush(d);
+		rc = cfs_data_flush_inode(d, false);
 		pthread_mutex_lock(&d->lock);
 	}
 	while (!rc && (d->recalling || d->opening || d->truncating || d->flushing || d->n_io || d->drop_later))
@@ -466,17 +467,51 @@ int cfs_data_setsize(struct cfs_data *d, uint64_t size, bool kill_priv, struct c
 	if (!rc && cfs_call_fenced(d->g->c, d->ino))
 		rc = -EIO;
 	if (rc)
-		goto out;
+		return rc;
 	cfs_data_gate_shut(d);
-	if (d->lease != CFS_LEASE_EXCL || size < d->srv_size || (trim && size == d->srv_size)) {
-		rc = shrink(d, size, kill_priv, &got);
-	} else {
-		if (size < d->size)
-			cut(d, size);
-		d->size = size;
-		touch(d, kill_priv);
+	if (d->lease != CFS_LEASE_EXCL || size < d->srv_size || (trim && size == d->srv_size))
+		return shrink(d, size, kill_priv, ret_attr);
+	if (size < d->size)
+		cut(d, size);
+	d->size = size;
+	touch(d, kill_priv);
+	return 0;
+}
+
+/* the same with a backing file, which the caller has entered */
+static int set_backing_size(struct cfs_data *d, uint64_t size, bool kill_priv, struct cfs_attr *ret_attr)
+{
+	int rc = -EFBIG;
+
+	cfs_backing_take(d);
+	d->backing->resizing = true;
+	if (size <= CFS_CACHE_FAR)
+		rc = set_size(d, size, kill_priv, ret_attr);
+	if (!rc)
+		rc = cfs_backing_truncated(d, size);
+	d->backing->resizing = false;
+	cfs_backing_leave(d);
+	return rc;
+}
+
+int cfs_data_setsize(struct cfs_data *d, uint64_t size, bool kill_priv, struct cfs_attr *attr)
+{
+	struct cfs_attr got = { 0 };
+	int rc;
+
+	if (size > CFS_FILE_SIZE_MAX)
+		return -EFBIG;
+	if (d->pass)
+		return cfs_pass_truncate(d->pass, size);
+	pthread_mutex_lock(&d->lock);
+	rc = cfs_backing_enter(d);
+	if (!rc) {
+		rc = set_backing_size(d, size, kill_priv, &got);
+	} else if (rc == -ENOENT) {
+		d->n_resizing++;
+		rc = set_size(d, size, kill_priv, &got);
+		d->n_resizing--;
 	}
-out:
 	pthread_mutex_unlock(&d->lock);
 	if (!rc && attr) {
 		*attr = got;

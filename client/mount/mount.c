@@ -26,6 +26,7 @@
 #include "client/fuse/notify.h"
 #include "client/fs/prefetch.h"
 #include "client/mount/assemble.h"
+#include "client/mount/backing_ops.h"
 #include "client/mount/control.h"
 #include "client/mount/drain.h"
 #include "client/mount/fuseblk.h"
@@ -265,6 +266,9 @@ static int start_data(struct mounted *m)
 				     .inval_pages = inval_pages, .ahead = ahead, .changing = changing, .arg = m->c,
 				     .path = cfs_client_path, .dirtied = cfs_client_path_written,
 				     .gates = m->persist ? NULL : &cfs_gates_ops,
+				     .backing = m->persist || m->o->passthrough == CFS_TIER_WANT_OFF ? NULL : &cfs_backing_ops,
+				     .cto = m->o->cache == CFS_CACHE_CTO, .sync = m->o->sync,
+				     .pass_min = m->o->pass_min, .pass_max = m->o->pass_max,
 				     .appending = m->persist ? appending : NULL };
 	struct statvfs sv;
 	int rc = make_cachedir(m);

@@ -15,7 +15,7 @@
 
 #define CFS_MOUNT_SERVERS_MAX	16u
 
-enum cfs_mount_cache { CFS_CACHE_STRICT = 0, CFS_CACHE_NONE };	/* NONE: ask the server every time */
+enum cfs_mount_cache { CFS_CACHE_STRICT = 0, CFS_CACHE_NONE, CFS_CACHE_CTO };	/* NONE: ask the server every time; CTO: close-to-open */
 
 enum { CFS_LOCAL_FLOCK = 1, CFS_LOCAL_POSIX = 2 };	/* locks of which other mounts do not know */
 

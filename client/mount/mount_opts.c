@@ -26,7 +26,8 @@ static const char *const tier_wants[] = { [CFS_TIER_WANT_AUTO] = "auto", [CFS_TI
 
 /* what options of a kind may say, in the order of their enum */
 static const char *const *const words[] = {
-	[O_CACHE] = (const char *const[]){ [CFS_CACHE_STRICT] = "strict", [CFS_CACHE_NONE] = "none", NULL },
+	[O_CACHE] = (const char *const[]){ [CFS_CACHE_STRICT] = "strict", [CFS_CACHE_NONE] = "none",
+					   [CFS_CACHE_CTO] = "cto", NULL },
 	[O_LOCAL_LOCK] = (const char *const[]){ "none", [CFS_LOCAL_FLOCK] = "flock", [CFS_LOCAL_POSIX] = "posix",
 						[CFS_LOCAL_FLOCK | CFS_LOCAL_POSIX] = "all", NULL },
 	[O_TIER] = tier_wants, [O_TIER_FLAG] = tier_wants,
@@ -109,7 +110,7 @@ void cfs_mount_opts_init(struct cfs_mount_opts *o)
 	o->persist = CFS_TIER_WANT_OFF;
 	o->persist_deaths = 5;
 	o->pass_min = 64 << 10;
-	o->pass_max = 256 << 20;
+	o->pass_max = 1ull << 50;
 	o->timeo_s = 60;
 	o->umount_timeo_s = 30;
 	o->workers_max = 64;

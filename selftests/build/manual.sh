@@ -48,7 +48,7 @@ is "$(missing "$(page mount.claudefs.8)" "${names[@]}")" "" "mount.claudefs(8): 
 is "$(offers _claudefs claudefs mount -o '' | tr -d =)" "$(sorted <<<"${names[*]}")" "completion of -o: every mount option and no other"
 is "$(offers _claudefs claudefs mount -o ro,cachesi)" "ro,cachesize= " "also after a comma"
 is "$(offers _claudefs claudefs mount -o cachesize = 8G,ha)" "8G,hard " "and after a value"
-is "$(offers _claudefs_helper mount.claudefs server:/ /mnt -o cache = '')" "none strict " "values, too"
+is "$(offers _claudefs_helper mount.claudefs server:/ /mnt -o cache = '')" "cto none strict " "values, too"
 
 options=$(long_options server/options.c)
 is "$(missing "$(page claudefsd.8)" $options)" "" "claudefsd(8): every option"

@@ -26,7 +26,7 @@ _claudefs_mount_options()
 	fi
 	if [[ $cur = *,* ]]; then done=${cur%,*}, cur=${cur##*,} name=''; fi
 	case ${name##*,} in
-	cache) _claudefs_words "$cur" 'strict none' ;;
+	cache) _claudefs_words "$cur" 'strict cto none' ;;
 	local_lock) _claudefs_words "$cur" 'none flock posix all' ;;
 	uring | passthrough | bpf | persist | syncfs) _claudefs_words "$cur" 'auto on off' ;;
 	cachedir | log | tls) _claudefs_files "$cur" ;;

@@ -89,10 +89,10 @@ static void test_kept(void **unused)
 		put(&others[i], "x", CFS_CACHE_MEM_MAX);
 	}
 	cfs_cachefile_drop(&store, &cf);
-	assert_int_equal(cfs_cachefile_resize(&cf, 200), 0);
+	assert_int_equal(cfs_cachefile_resize(&store, &cf, 200), 0);
 	check(&cf, "\0\0\0", 100);
 	put(&cf, "again", 50);
-	assert_int_equal(cfs_cachefile_resize(&cf, 53), 0);
+	assert_int_equal(cfs_cachefile_resize(&store, &cf, 53), 0);
 	check(&cf, "aga", 50);
 	assert_int_equal(fstat(cf.fd, &after), 0);
 	assert_int_equal(before.st_ino, after.st_ino);

@@ -1,0 +1,123 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * backing.h - passthrough on a stock kernel: an inode's cache file serves as its FUSE backing
+ * file. Private to client/data; docs/passthrough.md states the guarantees.
+ *
+ * The kernel can use a backing file at any time, with or without a lease, and reports no change.
+ * The lease therefore covers only what the client knows: d->valid, d->dirty and d->size keep their
+ * meaning, and recalls never wait for an application. While a backing file is attached:
+ *
+ *  - its bytes are never evicted or punched, only replaced by newer ones (refresh);
+ *  - cf.length is the length that the client has accounted for, and the file may be longer;
+ *  - once it has a writer it is *tracked*: `sums` holds the hash of each block as the client last
+ *    fetched, wrote or uploaded it, so a block with another hash has a local change.
+ *
+ *   backing.c          attach and detach
+ *   backing_refresh.c  cluster -> backing file
+ *   backing_collect.c  backing file -> dirty ranges
+ *   backing_blocks.c   block updates that keep `sums` exact
+ *   backing_poll.c     the background thread
+ *
+ * Unless noted, functions need d->lock and an attached backing file.
+ */
+#ifndef CFS_CLIENT_BACKING_H
+#define CFS_CLIENT_BACKING_H
+
+#include "client/data/blocksums.h"
+#include "client/data/data_i.h"
+
+#define CFS_BACKING_SMALL CFS_MIB /* smaller new files gain nothing from passthrough */
+
+struct cfs_backing {
+	struct cfs_list link; /* in cfs_backings.attached, under its lock */
+	struct cfs_data *d; /* holds a reference */
+	int32_t id; /* FUSE backing id */
+	bool open; /* the kernel has open files; otherwise only mappings can remain */
+	bool speculative; /* attached to a new file whose size was unknown */
+	bool busy; /* a thread refreshes, collects or truncates, at times without d->lock */
+	bool resizing; /* that thread sets the size: the length of the file is not growth */
+	bool hashing; /* that thread starts tracking: the content must not change */
+	uint64_t exempt_bytes; /* its share of cfs_data_ctx.exempt_bytes */
+	uint64_t due_ms; /* of the next background refresh or scan; 0: not scheduled */
+
+	bool tracked;
+	bool mappable; /* a writable mapping may exist */
+	bool unscanned; /* may have been modified since the last scan began */
+	bool written; /* `mtime` has not reached the inode yet */
+	bool timed; /* the inode's mtime accounts for the changes that the next scan finds */
+	struct cfs_time mtime; /* of the last write(2) */
+	uint64_t actual; /* the file's length when it was last observed */
+	struct cfs_range grown; /* marked dirty as growth since the current scan began */
+	struct cfs_blocksums sums;
+};
+
+/* ---- backing.c ---- */
+/* Part of cfs_data_open(), under a lease: fetches or refreshes the content. Drops the lock. */
+int cfs_backing_prepare_open(struct cfs_data *d, int flags);
+/* Attaches one if the file is eligible and has none. */
+void cfs_backing_begin(struct cfs_data *d, int flags, const struct cfs_attr *attr);
+/* Detaches it unless the kernel uses it or it has uncollected changes. Never blocks. */
+bool cfs_backing_try_detach(struct cfs_data *d);
+void cfs_backing_detach(struct cfs_data *d); /* the caller holds another reference to @d */
+/* Does the kernel have an open file or a mapping of it? */
+bool cfs_backing_in_use(const struct cfs_data *d);
+/* Waits for `busy` and sets it. 0; -ENOENT: no backing file is attached any more; or -EINTR. */
+int cfs_backing_enter(struct cfs_data *d);
+void cfs_backing_leave(struct cfs_data *d);
+/* Keeps a backing file with a writer from counting towards cachesize. */
+void cfs_backing_account(struct cfs_data *d);
+
+/* ---- backing_refresh.c ---- */
+/* Is all that the cluster has in the backing file? */
+bool cfs_backing_current(const struct cfs_data *d);
+/* Obtains the lease @mode and makes the backing file current. Needs `busy`; drops the lock. */
+int cfs_backing_refresh(struct cfs_data *d, enum cfs_lease_mode mode);
+/* The same with the shared lease, for a caller without `busy`. */
+int cfs_backing_revalidate(struct cfs_data *d);
+/* This mount has set the size. Needs `busy`; drops the lock. */
+int cfs_backing_truncated(struct cfs_data *d, uint64_t size);
+
+/* ---- backing_collect.c ---- */
+/* Starts tracking: hashes the current content. Needs `busy`; drops the lock. */
+int cfs_backing_track(struct cfs_data *d);
+/* Updates `actual`, and notices whether write(2) was called. */
+void cfs_backing_observe(struct cfs_data *d);
+/* The client has modified the file itself since the last observation. */
+void cfs_backing_modified(struct cfs_data *d);
+/* May it have changes that are not dirty ranges yet? False without a backing file. */
+bool cfs_backing_uncollected(struct cfs_data *d);
+/* Marks a bounded part of its growth dirty, if that needs no request. Keeps the lock. */
+void cfs_backing_take(struct cfs_data *d);
+/* Before a READ or WRITE request: obtains @mode and takes all growth. Drops the lock. */
+int cfs_backing_catch_up(struct cfs_data *d, enum cfs_lease_mode mode);
+/* Marks all changes made before the call dirty. 0 without a backing file. Drops the lock. */
+int cfs_backing_collect(struct cfs_data *d);
+/* Overlays the size and times of uncollected writes. True if there are any. */
+bool cfs_backing_attr(struct cfs_data *d, struct cfs_attr *attr);
+/* utimensat(2) has set the time of all writes so far. */
+void cfs_backing_set_mtime(struct cfs_data *d, struct cfs_time mtime);
+
+/* ---- backing_blocks.c; for tracked files only ---- */
+/* Stores bytes from the cluster, and preserves local changes. */
+int cfs_backing_merge(struct cfs_data *d, const unsigned char *buf, uint64_t off, uint64_t end);
+int cfs_backing_merge_zeros(struct cfs_data *d, uint64_t off, uint64_t end);
+/* The first range with data in [off, end), from the start of a block. False: there is none. */
+bool cfs_backing_next_data(const struct cfs_data *d, uint64_t off, uint64_t end,
+			   struct cfs_range *ret);
+/* Does [off, end) read as zeros? */
+bool cfs_backing_zeros(struct cfs_data *d, uint64_t off, uint64_t end);
+/* Stores the bytes of a WRITE request. */
+int cfs_backing_write(struct cfs_data *d, const unsigned char *buf, uint64_t off, uint64_t end);
+/* Cuts the hashes, before the file is truncated to @size. */
+int cfs_backing_cut_sums(struct cfs_data *d, uint64_t size);
+/* Write-back has read @buf, at most CFS_OBJECT_MAX bytes. May update it; keeps the lock. */
+int cfs_backing_uploading(struct cfs_data *d, unsigned char *buf, uint64_t off, uint64_t end);
+
+/* ---- backing_poll.c; no lock needed ---- */
+void cfs_backings_init(struct cfs_backings *all);
+void cfs_backings_destroy(struct cfs_backings *all);
+int cfs_backings_start(struct cfs_data_ctx *g);
+/* Ends the thread and detaches all. Returns how many files had changes that were not collected. */
+unsigned cfs_backings_stop(struct cfs_data_ctx *g);
+
+#endif
