@@ -61,6 +61,10 @@ static const struct cfs_prom_row rows[] = {
 	COUNTER("data.files_recovered", "data_files_recovered_total", "Dirty files written back after an eviction."),
 	COUNTER("data.files_lost", "data_files_lost_total", "Files whose dirty data could not be written back."),
 	COUNTER("data.commits", "data_commits_total", "Requests that committed file data."),
+	COUNTER("data.backing_refreshes", "backing_refreshes_total", "Refreshes of backing files that were in use."),
+	COUNTER("data.backing_scanned_bytes", "backing_scanned_bytes_total", "Bytes of backing files hashed to find changes."),
+	COUNTER("opens.*", "opens_total", "Opens of regular files, by data path.", .labels = "path"),
+	COUNTER("passthrough_opens.*", "passthrough_opens_total", "Passthrough opens, by kind of backing file.", .labels = "kind"),
 	GAUGE("tiers.*.state", "tier_on", "1 while the tier is used.", .labels = "tier", .is = "on"),
 	COUNTER("tiers.*.*", "tier_events_total", "A tier's own counters.", .labels = "tier,event"),
 };

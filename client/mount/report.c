@@ -78,6 +78,33 @@ static json_t *data_state(struct cfs_client *c)
 	put(o, "cache_disk_bytes", st.cache_disk_bytes);
 	put(o, "commits", st.commits);
 	put(o, "commit_items", st.commit_items);
+	put(o, "backing_files", st.backing_files);
+	put(o, "backing_refreshes", st.backing_refreshes);
+	put(o, "backing_scanned_bytes", st.backing_scanned_bytes);
+	return o;
+}
+
+static json_t *opens_state(struct cfs_client *c)
+{
+	json_t *o = json_object();
+
+	put(o, "passthrough", __atomic_load_n(&c->n.opens_passthrough, __ATOMIC_RELAXED));
+	put(o, "cached", __atomic_load_n(&c->n.opens_cached, __ATOMIC_RELAXED));
+	put(o, "direct", __atomic_load_n(&c->n.opens_direct, __ATOMIC_RELAXED));
+	return o;
+}
+
+static json_t *passthrough_opens(struct cfs_client *c)
+{
+	struct cfs_data_stat st = { 0 };
+	json_t *o = json_object();
+
+	if (cfs_has_data(c))
+		cfs_data_stat(c, &st);
+	put(o, "scratch", __atomic_load_n(&c->pass.opens, __ATOMIC_RELAXED));
+	put(o, "gate", st.opens_gate);
+	put(o, "cto", st.opens_cto);
+	put(o, "immutable", st.opens_immutable);
 	return o;
 }
 
@@ -186,6 +213,8 @@ json_t *cfs_report(struct cfs_client *c, const struct cfs_mount_opts *mo)
 	json_object_set_new(o, "cache", cache_state(c));
 	json_object_set_new(o, "leases", lease_state(c));
 	json_object_set_new(o, "data", data_state(c));
+	json_object_set_new(o, "opens", opens_state(c));
+	json_object_set_new(o, "passthrough_opens", passthrough_opens(c));
 	json_object_set_new(o, "tiers", cfs_report_tiers(c));
 	json_object_set_new(o, "syncfs", syncfs_state(c, mo));
 	json_object_set_new(o, "options", cfs_mount_client_options(mo, false));

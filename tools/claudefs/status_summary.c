@@ -153,6 +153,28 @@ static void print_fast_path_use(const json_t *tiers)
 		printf("served    %lld BPF hits, %lld passthrough opens, %lld io_uring requests\n", hits, opens, requests);
 }
 
+static void print_opens(const json_t *root)
+{
+	const json_t *opens = json_object_get(root, "opens");
+	const char *mode = json_string_value(json_object_get(json_object_get(root, "options"), "cache"));
+	const char *kind, *separator = " (";
+	json_t *count;
+
+	if (mode && !strcmp(mode, "cto"))
+		puts("cache     cto: close-to-open consistency, as NFS");
+	if (!opens)
+		return;
+	printf("opens     %lld passthrough", tier_counter(root, "opens", "passthrough"));
+	json_object_foreach(json_object_get(root, "passthrough_opens"), kind, count) {
+		if (!json_integer_value(count))
+			continue;
+		printf("%s%lld %s", separator, (long long)json_integer_value(count), kind);
+		separator = ", ";
+	}
+	printf("%s, %lld page cache, %lld direct\n", *separator == ',' ? ")" : "", tier_counter(root, "opens", "cached"),
+	       tier_counter(root, "opens", "direct"));
+}
+
 void status_print_mount(json_t *root)
 {
 	json_int_t left = 0, names = 0, attrs = 0, dirs = 0, cached = 0, dirty = 0, lost = 0;
@@ -180,6 +202,7 @@ void status_print_mount(json_t *root)
 		printf("tier      %s: %s%s%s\n", key, is, *why ? ", " : "", why);
 	}
 	print_fast_path_use(tiers);
+	print_opens(root);
 	if (!left && !strcmp(state, "live"))
 		puts("! its lease has run out: the server does not answer, and nothing is served from caches");
 	if (lost)

@@ -106,6 +106,18 @@ static json_t *hot_json(json_t *now, json_t *before, double seconds)
 	return out;
 }
 
+/* by data path: since the mount began, and per second in this interval */
+static json_t *opens_json(json_t *now, json_t *before, double seconds)
+{
+	json_t *out = json_object(), *v;
+	const char *path;
+
+	json_object_foreach(now, path, v)
+		json_object_set_new(out, path, json_pack("{s:O, s:o}", "total", v, "per_s",
+							 top_per_second(top_since(top_num(now, path), top_num(before, path)), seconds)));
+	return out;
+}
+
 /* what happened between two samples */
 static json_t *interval_json(json_t *now, json_t *before)
 {
@@ -141,6 +153,7 @@ static json_t *interval_json(json_t *now, json_t *before)
 							       seconds));
 	json_object_set_new(doc, "leases", leases);
 	json_object_set_new(doc, "tiers", tiers_json(json_object_get(m, "tiers"), json_object_get(was, "tiers"), seconds));
+	json_object_set_new(doc, "opens", opens_json(json_object_get(m, "opens"), json_object_get(was, "opens"), seconds));
 	json_object_set_new(doc, "ops", top_ops_json(now, before, seconds));
 	json_object_set_new(doc, "hot", hot_json(now, before, seconds));
 	return doc;
@@ -178,6 +191,20 @@ static void print_hits(json_t *hits)
 		putchar('\n');
 }
 
+static void print_opens(json_t *opens)
+{
+	const char *path, *sep = "opens: ";
+	json_t *v;
+
+	json_object_foreach(opens, path, v) {
+		printf("%s%s %llu (%.1f/s)", sep, strcmp(path, "cached") ? path : "page cache", (unsigned long long)top_num(v, "total"),
+		       top_real(v, "per_s"));
+		sep = ", ";
+	}
+	if (json_object_size(opens))
+		putchar('\n');
+}
+
 static void print_screen(struct top *t, json_t *d)
 {
 	json_t *hot = json_object_get(d, "hot"), *l = json_object_get(d, "leases"), *v;
@@ -196,6 +223,7 @@ static void print_screen(struct top *t, json_t *d)
 	printf("\nleases on %llu directories: %llu names, %llu attributes; recalls %.1f/s\n", (unsigned long long)top_num(l, "directories"),
 	       (unsigned long long)top_num(l, "names"), (unsigned long long)top_num(l, "attributes"), top_real(l, "breaks_per_s"));
 	print_hits(json_object_get(d, "hit_ratio"));
+	print_opens(json_object_get(d, "opens"));
 	print_tiers(json_object_get(d, "tiers"));
 	top_print_ops(json_object_get(d, "ops"));
 	if (json_array_size(hot))
