@@ -1,5 +1,5 @@
 #!/bin/bash
-# up.sh (`make up`): one server with one store in a sparse file, mounted at ./mnt; says in three lines where.
+# up.sh (`make up`): one server with one store in a sparse file, mounted at ./mnt; says in four lines where.
 # Formats the store the first time only, so data survives `make down`. A no-op when all is up.
 # PORT=9510, UP=build/up (store, configuration, logs), MNT=mnt and BIN=build/release/bin can be set.
 # ACCEL=1 also turns on every fast path that this kernel allows, and reports each (accel.sh).
@@ -23,7 +23,7 @@ holder_of_port() { # "name (pid N)" of who listens there
 }
 listening() { (exec 3<>"/dev/tcp/127.0.0.1/$PORT") 2>/dev/null; }
 mount_with() { # MORE-OPTIONS
-	timeout 60 "$BIN/claudefs" mount "127.0.0.1:$PORT" "$MNT" -o "cachedir=$UP/cache,cachesize=1G$1" \
+	timeout 60 "$BIN/claudefs" mount "127.0.0.1:$PORT" "$MNT" -o "cachedir=$UP/cache,cache=cto$1" \
 		>"$UP/mount.log" 2>&1 </dev/null
 }
 
@@ -84,6 +84,7 @@ fi
 address=
 [ "$PORT" = 9510 ] || address=" 127.0.0.1:$PORT"
 echo "${already}mounted at ${MNT#"$PWD/"}"
+"$BIN/claudefs" status "$MNT" | sed -nE 's/^cache +(.*)/cache:      \1 (the default of mount is strict)/p'
 [ "$ACCEL" = 0 ] || accel_report
 echo "state:      ${BIN#"$PWD/"}/claudefs status$address"
 echo "stop:       make down"
