@@ -124,6 +124,18 @@ void cfs_busy_begin(struct cfs_client *c, uint64_t dir)
 	__atomic_add_fetch(busy_counter(c, dir), 1, __ATOMIC_SEQ_CST);
 }
 
+bool cfs_busy_try(struct cfs_client *c, uint64_t dir)
+{
+	uint32_t idle = 0;
+
+	return __atomic_compare_exchange_n(busy_counter(c, dir), &idle, 1, false, __ATOMIC_SEQ_CST, __ATOMIC_SEQ_CST);
+}
+
+bool cfs_busy_shared(uint64_t a, uint64_t b)
+{
+	return cfs_bpf_hash(a) % CFS_BPF_BUSY == cfs_bpf_hash(b) % CFS_BPF_BUSY;
+}
+
 void cfs_busy_end(struct cfs_client *c, uint64_t dir)
 {
 	CFS_ASSERT(__atomic_fetch_sub(busy_counter(c, dir), 1, __ATOMIC_SEQ_CST) > 0);

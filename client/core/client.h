@@ -75,6 +75,7 @@ struct cfs_client_opts {
 	bool cache_none;
 	bool local_flock, local_posix;	/* locks that the kernel keeps: other mounts do not know of them */
 	bool flush_on_close;
+	bool nowsync;			/* directory operations may complete before they are durable */
 	bool delay_given;		/* writeback_delay=: closing a file never starts its write-back */
 	uint32_t umount_timeo_ms;	/* an unmount gives up when write-back has stalled for so long */
 	size_t cache_entries;
@@ -88,6 +89,7 @@ struct cfs_client_counters {
 	uint64_t dc_lookup, dc_negative, dc_getattr, dc_setattr, dc_xattr;	/* answered without a request */
 	uint64_t breaks, break_items, asks, reconnects, retries, parked, sessions_lost, reclaims;
 	uint64_t forsaken;
+	uint64_t intents, intents_lost, delegation_recalls;
 	uint64_t opens_cached, opens_direct, opens_passthrough;	/* of regular files, by data path */
 	uint64_t inval_entry, inval_inode, inc_epoch, inval_late, grown;
 	uint64_t prefetched_dirs, prefetched_entries;
@@ -259,6 +261,9 @@ uint64_t cfs_client_note(struct cfs_client *c, uint32_t flags, uint64_t dir, uin
  * about it (accel.h). _later: it ends when the operation of this thread is answered, with what changed kept or dropped.
  */
 void cfs_busy_begin(struct cfs_client *c, uint64_t dir);
+/* the same if none is under way; and: do these two share their mark? */
+bool cfs_busy_try(struct cfs_client *c, uint64_t dir);
+bool cfs_busy_shared(uint64_t a, uint64_t b);
 void cfs_busy_end(struct cfs_client *c, uint64_t dir);
 void cfs_busy_end_later(struct cfs_client *c, uint64_t dir);
 void cfs_busy_end_now(struct cfs_thread *t);

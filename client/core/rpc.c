@@ -531,6 +531,8 @@ static int run_call(struct cfs_client *c, struct cfs_call *call, bool *ret_maybe
 	if (call->opcode == CFS_OP_LEASE_RETURN)
 		c->up->returning(c, call);
 	rc = get_session(&a);
+	if (!rc)
+		rc = c->up->order(c, call);
 	if (!rc && (call->fenced_ino || call->opcode == CFS_OP_FALLOCATE || call->opcode == CFS_OP_COPY) &&
 	    cfs_call_fenced(c, call->fenced_ino))
 		rc = -EIO;

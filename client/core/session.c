@@ -9,7 +9,6 @@
  */
 #include "client/core/session_i.h"
 
-
 #include "base/log.h"
 #include "client/core/interrupt.h"
 
@@ -23,6 +22,7 @@
 
 #define ANSWERS_MAX	4096u
 #define REST_POLL_MS	1
+#define DRAIN_POLL_MS	5
 
 struct answer {
 	struct cfs_list link;
@@ -420,7 +420,9 @@ static bool ready(struct cfs_session *s)
 			pause_longer(s);
 		return false;
 	}
-	if (s->reclaim_epoch) {
+	if (s->reclaim_epoch && !c->up->drained(c)) {
+		nap(s, DRAIN_POLL_MS);	/* heartbeats go on: they find a leader that has gone */
+	} else if (s->reclaim_epoch) {
 		rc = cfs_session_reclaim(s);
 		if (rc == CFS_E_BADSESSION)
 			cfs_session_report_lost(c, cfs_client_session(c));

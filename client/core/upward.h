@@ -32,6 +32,11 @@ struct cfs_upward_ops {
 	/* once after a heartbeat, in a job: give back what nobody uses any more */
 	void (*chores)(struct cfs_client *c);
 
+	/* before a request to the leader: wait for the intents that it must not overtake. 0, or as cfs_call() */
+	int (*order)(struct cfs_client *c, const struct cfs_call *call);
+	/* before RECLAIM: every delegation ends. Are all intents durable, or lost? */
+	bool (*drained)(struct cfs_client *c);
+
 	/* fn for each lease on a file that is held. And: a new leader has not granted one again, or less of it (mode); may wait */
 	void (*leases)(struct cfs_client *c, void (*fn)(void *arg, uint64_t ino, unsigned mode, bool open), void *arg);
 	void (*refused)(struct cfs_client *c, uint64_t ino, unsigned mode);

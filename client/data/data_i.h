@@ -454,9 +454,8 @@ struct cfs_data_fetch {
 	struct cfs_ext ext;
 	uint32_t obj_off, len;		/* wanted */
 	void *dst;
-	/* out: when dst could not take whole checksum blocks, they are here; free() it */
-	unsigned char *bounce;
-	uint32_t blk_off, blk_len;
+	unsigned char *bounce;		/* out: NULL, or a copy of the fetched range; free() it */
+	uint32_t blk_off, blk_len;	/* in: a range to have in bounce, or 0; out: the fetched range */
 	int rc;
 };
 #define CFS_DATA_FETCH_MAX 16u

@@ -77,6 +77,18 @@ static int sync_batch(struct cfs_client *c, struct scan *s)
 	return rc;
 }
 
+void cfs_data_count_loss(struct cfs_client *c, int err)
+{
+	struct cfs_data_ctx *g = cfs_data_ctx_of(c);
+
+	if (!g)
+		return;
+	pthread_mutex_lock(&g->list_lock);
+	g->loss_seq++;
+	g->loss_err = err;
+	pthread_mutex_unlock(&g->list_lock);
+}
+
 int cfs_data_sync_all(struct cfs_client *c, uint32_t *seen)
 {
 	struct cfs_data_ctx *g = cfs_data_ctx_of(c);

@@ -17,6 +17,9 @@ struct cfs_data;
  */
 int cfs_data_sync_all(struct cfs_client *c, uint32_t *seen);
 
+/* Makes cfs_data_sync_all() report a loss of something other than file data. @err: -errno */
+void cfs_data_count_loss(struct cfs_client *c, int err);
+
 /* Let the flushers store what is dirty now. False after stall_ms without progress. */
 bool cfs_data_drain(struct cfs_client *c, uint32_t stall_ms);
 

@@ -201,9 +201,7 @@ static int set_rest(struct cfs_op *op, uint64_t ino, const struct cfs_setattr *s
 				.rep_max = sizeof(rep) };
 	int rc;
 
-	cfs_busy_begin(op->c, ino);
-	rc = cfs_op_call_want(op, &r, sizeof(rep));
-	cfs_busy_end_later(op->c, ino);
+	rc = cfs_op_mutate(op, &r, sizeof(rep), &ino, 1);
 	if (rc)
 		return cfs_op_errno_stale(rc);
 	f->attr = rep.attr;

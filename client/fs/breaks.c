@@ -13,6 +13,7 @@
 #include "client/core/persist.h"
 #include "client/data/data.h"
 #include "client/fs/inode.h"
+#include "client/fs/intents.h"
 #include "client/fs/locallocks.h"
 #include "client/fs/orphans.h"
 #include "client/fs/parts.h"
@@ -59,6 +60,7 @@ void cfs_breaks_drop_dir(struct cfs_client *c, uint64_t dir)
 	uint64_t until = cfs_dcache_drop_dir(c->dcache, dir);
 	bool names;
 
+	cfs_intents_revoke(c, dir);
 	cfs_dcache_drop_attr(c->dcache, dir);
 	cfs_reply_barrier(c);
 	cfs_front(c)->cache.inval_attr(c, dir);
@@ -96,6 +98,7 @@ void cfs_breaks_drop_all(struct cfs_client *c, bool lost)
 {
 	struct ino_list l = { 0 };
 
+	cfs_intents_revoke(c, 0);
 	cfs_client_note(c, CFS_BRK_ALL, 0, 0, NULL, 0);
 	cfs_dcache_walk_attrs(c->dcache, list_add, &l);
 	cfs_inodes_walk(c, list_add, &l);
@@ -170,6 +173,7 @@ static bool for_returned(const struct cfs_call *call, void (*fn)(struct cfs_clie
 
 static void note_returned(struct cfs_client *c, uint64_t ino)
 {
+	cfs_intents_revoke(c, ino);
 	cfs_client_note(c, CFS_BRK_DIR | CFS_BRK_DIRATTR | CFS_BRK_ATTR, ino, ino, NULL, 0);
 }
 
@@ -265,6 +269,8 @@ static void forget_here(struct cfs_client *c, struct item *it)
 
 static void forget_in_kernel(struct cfs_client *c, struct item *it)
 {
+	if (it->flags & CFS_BRK_DELEGATION)
+		cfs_intents_recall(c, it->dir);
 	if (it->flags & CFS_BRK_LOCKS)
 		cfs_locallocks_recall(c, it->ino);
 	if (it->flags & CFS_BRK_DIR)

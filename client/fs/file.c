@@ -5,6 +5,7 @@
 #include "client/data/data_sync.h"
 #include "client/data/pass.h"
 #include "client/fs/fs.h"
+#include "client/fs/intents.h"
 #include "client/fs/lockstate.h"
 #include "client/fs/orphans.h"
 #include "client/fs/privs.h"
@@ -40,8 +41,10 @@ struct cfs_fh *cfs_fh_alloc(const struct cfs_client *c)
 {
 	struct cfs_fh *fh = calloc(1, cfs_front(c)->fh_size);
 
-	if (fh)
+	if (fh) {
 		fh->users = 1;
+		fh->intents_seen = cfs_intents_losses_seen(c);
+	}
 	return fh;
 }
 
@@ -468,19 +471,36 @@ void cfs_fs_release(struct cfs_op *op, struct cfs_fh *fh, const uint64_t *flock_
 		cfs_data_start_writeback(fh->i->data);
 }
 
+static int sync_intents(struct cfs_client *c, uint32_t *seen)
+{
+	const int err = cfs_op_errno(cfs_intents_wait(c));
+
+	return !err && cfs_intents_report_loss(c, seen) ? EIO : err;
+}
+
 int cfs_fs_fsync(struct cfs_op *op, struct cfs_fh *fh)
 {
 	int err;
 
-	if (fh->dir) /* metadata is durable when it is answered */
-		return 0;
+	if (fh->dir)
+		return sync_intents(op->c, &fh->intents_seen);
 	err = cfs_op_use(op, fh);
 	if (!err)
 		err = cfs_op_errno(cfs_data_fsync_seen(fh->i->data, &fh->err_seen));
+	if (!err)
+		err = sync_intents(op->c, &fh->intents_seen);
 	return !err && cfs_lockstate_revoked(op->c, fh) ? EIO : err;
 }
 
 int cfs_fs_sync(struct cfs_client *c, uint32_t *seen)
 {
-	return cfs_op_errno(cfs_data_sync_all(c, seen));
+	const int rc = cfs_intents_wait(c);
+
+	return cfs_op_errno(rc ? rc : cfs_data_sync_all(c, seen));
+}
+
+bool cfs_fs_drain(struct cfs_client *c)
+{
+	return cfs_intents_drain(c, c->o.umount_timeo_ms) &&
+	       (!cfs_has_data(c) || cfs_data_drain(c, c->o.umount_timeo_ms));
 }

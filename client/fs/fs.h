@@ -115,8 +115,10 @@ int cfs_fs_flush(struct cfs_op *op, struct cfs_fh *fh, uint64_t lock_owner);
 /* At the last one, before cfs_fh_put(). @flock_owner is NULL if flock(2) was never used. */
 void cfs_fs_release(struct cfs_op *op, struct cfs_fh *fh, const uint64_t *flock_owner);
 int cfs_fs_fsync(struct cfs_op *op, struct cfs_fh *fh);
-/* Stores all dirty data. @seen: as for cfs_data_sync_all(). */
+/* Stores all dirty data and pending operations. @seen: as for cfs_data_sync_all(). */
 int cfs_fs_sync(struct cfs_client *c, uint32_t *seen);
+/* The same before an unmount. False after the unmount timeout without progress. */
+bool cfs_fs_drain(struct cfs_client *c);
 
 struct cfs_io {
 	const char *buf;

@@ -2,6 +2,7 @@
 /* io.c - operations on the content of open files: read, write, fallocate, copy and seek. */
 #include "client/data/pass.h"
 #include "client/fs/fs.h"
+#include "client/fs/intents.h"
 #include "client/fs/lockstate.h"
 #include "client/fs/privs.h"
 
@@ -62,9 +63,12 @@ int64_t cfs_fs_write(struct cfs_op *op, struct cfs_fh *fh, struct cfs_io *io)
 int cfs_fs_written(struct cfs_op *op, struct cfs_fh *fh, bool sync)
 {
 	struct cfs_data *d = fh->i->data;
-	const int err = cfs_data_pass(d) ? 0 : cfs_op_settle(op, d);
+	int err = cfs_data_pass(d) ? 0 : cfs_op_settle(op, d);
 
-	return !err && sync ? cfs_op_errno(cfs_data_fsync(d)) : err;
+	if (!err && sync)
+		err = cfs_op_errno(cfs_data_fsync(d));
+	/* The commit has waited for the file's creation, and cannot tell its loss from an unlink. */
+	return !err && sync && cfs_intents_report_loss(op->c, &fh->intents_seen) ? EIO : err;
 }
 
 static int fallocate_call(struct cfs_op *op, struct cfs_data *d,

@@ -8,6 +8,7 @@
 #include "client/core/path.h"
 #include "client/fs/breaks.h"
 #include "client/fs/fs.h"
+#include "client/fs/intents.h"
 #include "client/fs/orphans.h"
 #include "client/fs/prefetch.h"
 
@@ -96,6 +97,7 @@ int cfs_fs_lookup(struct cfs_op *op, uint64_t parent, const char *name, struct c
 	struct cfs_client *c = op->c;
 	struct cfs_entry_rep rep = { 0 };
 	struct cfs_ttl ttl = cfs_op_ttl(c);
+	const uint64_t mark = cfs_intents_mark(c);
 	struct cfs_attr attr;
 	size_t len;
 	int rc = cfs_op_name_len(name, &len);
@@ -125,6 +127,11 @@ int cfs_fs_lookup(struct cfs_op *op, uint64_t parent, const char *name, struct c
 			rep.attr.ino = 0;
 		if (rc || !op->retry || !S_ISREG(cfs_le32_to_cpu(rep.attr.mode)) || cfs_front(c)->refs.pin(op, &rep.attr) != ESTALE)
 			break;
+	}
+	if (!rc && cfs_intents_changed_since(c, mark, cfs_attr_ino(&rep.attr))) {
+		rep.valid &= ~cfs_cpu_to_le32(CFS_V_ATTR);
+		if (!cfs_op_getattr(op, cfs_attr_ino(&rep.attr), &attr))
+			rep.attr = attr;
 	}
 	/*
 	 * Another session writes the file: its size is old. The kernel takes the size from here until it asks, and what it asks may
@@ -188,9 +195,7 @@ int cfs_op_mknode(struct cfs_op *op, struct cfs_mk *mk)
 
 	if (target_len > CFS_SYMLINK_MAX)
 		return -ENAMETOOLONG;
-	cfs_busy_begin(op->c, mk->dir);
-	rc = cfs_op_call_want(op, &r, sizeof(rep));
-	cfs_busy_end_later(op->c, mk->dir);
+	rc = cfs_op_mutate(op, &r, sizeof(rep), &mk->dir, 1);
 	mk->break_gen = r.break_gen;
 	if (!rc) {
 		memcpy(&rep, cfs_thread_buf(op->t), sizeof(rep));
@@ -255,9 +260,7 @@ int cfs_fs_link(struct cfs_op *op, uint64_t ino, uint64_t newparent, const char 
 
 	if (err)
 		return err;
-	cfs_busy_begin(c, newparent);
-	rc = cfs_op_call_want(op, &r, sizeof(rep));
-	cfs_busy_end_later(c, newparent);
+	rc = cfs_op_mutate(op, &r, sizeof(rep), (const uint64_t[]){ newparent, ino }, 2);
 	if (rc) {
 		cfs_dcache_drop_name(c->dcache, newparent, newname, len);
 		return cfs_op_errno(rc);
@@ -289,7 +292,7 @@ static uint64_t hint_begin(struct cfs_client *c, uint64_t dir, const char *name,
 
 	cfs_orphans_throttle(c);
 	/* the kernel has looked it up before it asks to remove it */
-	if (cfs_dcache_name(c->dcache, dir, name, len, 0, &ino) != CFS_DC_PRESENT)
+	if (cfs_dcache_name(c->dcache, dir, name, len, 0, &ino) == CFS_DC_MISS)
 		ino = cfs_hint_get(c, dir, name, len);
 	if (!ino)
 		return 0;
@@ -403,13 +406,7 @@ int cfs_fs_remove(struct cfs_op *op, uint64_t dir, const char *name, bool rmdir)
 	after.hold = victim && !rmdir && cfs_front(c)->refs.hold_local(c, victim, name);
 	body.hint_open |= after.hold;
 	body.hint_ino = cfs_cpu_to_le64(victim);
-	cfs_busy_begin(c, dir);
-	if (rmdir && victim)
-		cfs_busy_begin(c, victim);
-	rc = cfs_op_call_want(op, &r, sizeof(rep));
-	if (rmdir && victim)
-		cfs_busy_end_later(c, victim);
-	cfs_busy_end_later(c, dir);
+	rc = cfs_op_mutate(op, &r, sizeof(rep), (const uint64_t[]){ dir, rmdir ? victim : 0 }, 2);
 	if (rc) {
 		hint_end(c, victim);
 		cfs_dcache_drop_name(c->dcache, dir, name, len);
@@ -438,6 +435,7 @@ struct rename_args {
 	const char *old_name, *new_name;
 	size_t old_len, new_len;
 	bool exchange, whiteout;
+	struct cfs_attr dirattr;	/* with CFS_V_DIRATTR (async.h) */
 };
 
 /* A recalled entry passes from the cache to a recall job and then to a queue: look in that order. */
@@ -474,7 +472,7 @@ static void renamed(struct cfs_client *c, const struct rename_args *a, const str
 		cfs_dcache_seen(c->dcache, a->old_dir, a->old_name, a->old_len, &rep->other);
 	after->stale_new = !(new_kept > 0) && kernel_may_hold(c, a->old_dir, a->old_name, a->old_len);
 	after->stale_old = a->exchange && !(old_kept > 0) && kernel_may_hold(c, a->new_dir, a->new_name, a->new_len);
-	cfs_op_changed_dir(c, a->old_dir, NULL, 0, since);
+	cfs_op_changed_dir(c, a->old_dir, &a->dirattr, valid, since);
 	if (a->new_dir != a->old_dir)
 		cfs_op_changed_dir(c, a->new_dir, NULL, 0, since);
 	changed_inode(c, &rep->attr, valid, since, after);
@@ -494,10 +492,9 @@ int cfs_fs_rename(struct cfs_op *op, uint64_t parent, const char *name, uint64_t
 				       .flags = cfs_cpu_to_le32(flags) };
 	struct cfs_cred who = cred_of(op);
 	struct cfs_op_req r = { .opcode = CFS_OP_RENAME, .mutating = true, .fixed = &body, .fixed_len = sizeof(body) };
-	uint64_t moved = 0, victim, busy[4];
+	uint64_t moved = 0, victim;
 	struct after after = { .n_stale = 0 };
 	struct cfs_rename_rep rep;
-	unsigned n_busy = 0;
 	int rc;
 
 	rc = cfs_op_name_len(name, &a.old_len);
@@ -520,17 +517,7 @@ int cfs_fs_rename(struct cfs_op *op, uint64_t parent, const char *name, uint64_t
 	body.hint_ino = cfs_cpu_to_le64(victim);
 	if (cfs_dcache_name(c->dcache, parent, name, a.old_len, 0, &moved) != CFS_DC_PRESENT)
 		moved = 0;
-	busy[n_busy++] = parent;
-	busy[n_busy++] = newparent;
-	if (moved)
-		busy[n_busy++] = moved;
-	if (victim)
-		busy[n_busy++] = victim;
-	for (unsigned i = 0; i < n_busy; i++)
-		cfs_busy_begin(c, busy[i]);
-	rc = cfs_op_call_want(op, &r, sizeof(rep));
-	for (unsigned i = 0; i < n_busy; i++)
-		cfs_busy_end_later(c, busy[i]);
+	rc = cfs_op_mutate(op, &r, sizeof(rep), (const uint64_t[]){ parent, newparent, moved, victim }, 4);
 	if (rc) {
 		hint_end(c, victim);
 		cfs_dcache_drop_name(c->dcache, parent, name, a.old_len);
@@ -538,6 +525,8 @@ int cfs_fs_rename(struct cfs_op *op, uint64_t parent, const char *name, uint64_t
 		return cfs_op_errno(rc);
 	}
 	memcpy(&rep, cfs_thread_buf(op->t), sizeof(rep));
+	if (r.rep_len == sizeof(rep) + sizeof(a.dirattr))
+		memcpy(&a.dirattr, (const char *)cfs_thread_buf(op->t) + sizeof(rep), sizeof(a.dirattr));
 	cfs_debug("rename %llx/%s to %llx/%s: hint %llx open %u; inode %llx instead of %llx links %u orphan %u",
 		  (unsigned long long)parent, name, (unsigned long long)newparent, newname, (unsigned long long)victim,
 		  body.hint_open, (unsigned long long)cfs_attr_ino(&rep.attr), (unsigned long long)cfs_attr_ino(&rep.other),

@@ -3,6 +3,8 @@
 #include "client/fs/op.h"
 
 #include "base/log.h"
+#include "client/fs/async.h"
+#include "client/fs/intents.h"
 #include "client/fs/lockstate.h"
 #include "client/fs/orphans.h"
 
@@ -110,6 +112,36 @@ int cfs_op_call_want(struct cfs_op *op, struct cfs_op_req *r, size_t want)
 		cfs_err("a reply to request %u has %u bytes, fewer than %zu", r->opcode, r->rep_len,
 			want);
 		rc = -EPROTO;
+	}
+	return rc;
+}
+
+/* A file that arrives from elsewhere may be open on other clients, which a delegation rules out. */
+static bool crosses_directories(const struct cfs_op_req *r)
+{
+	const struct cfs_rename_req *rename = r->fixed;
+
+	return r->opcode == CFS_OP_LINK ||
+	       (r->opcode == CFS_OP_RENAME && rename->old_dir != rename->new_dir);
+}
+
+int cfs_op_mutate(struct cfs_op *op, struct cfs_op_req *r, size_t want, const uint64_t *busy,
+		  unsigned n_busy)
+{
+	int rc;
+
+	r->mutating = true;
+	if (cfs_async_call(op, r))
+		return 0;
+	for (unsigned i = 0; i < n_busy; i++)
+		if (busy[i])
+			cfs_busy_begin(op->c, busy[i]);
+	rc = cfs_op_call_want(op, r, want);
+	for (unsigned i = 0; i < n_busy; i++) {
+		if (busy[i] && crosses_directories(r))
+			cfs_intents_revoke(op->c, busy[i]);
+		if (busy[i])
+			cfs_busy_end_later(op->c, busy[i]);
 	}
 	return rc;
 }

@@ -28,6 +28,7 @@ struct cfs_fh {
 	bool opened; /* cfs_data_open() succeeded */
 	unsigned users; /* atomic: the front end, and cfs_op_use(); the last one closes */
 	uint32_t err_seen; /* data.h: the last loss of written data that was reported here */
+	uint32_t intents_seen; /* intents.h: the same for directory operations */
 	uint64_t privs_due_ns; /* atomic: when privs.c may next fetch the attributes */
 	bool flocked; /* atomic: it may hold a flock(2) lock */
 	bool closing; /* counted in cfs_inode.closing, under its lock */
@@ -128,6 +129,13 @@ struct cfs_op_req {
 int cfs_op_call(struct cfs_op *op, struct cfs_op_req *r);
 /* the same, and the reply must have at least `want` bytes (when the status is 0), else -EPROTO */
 int cfs_op_call_want(struct cfs_op *op, struct cfs_op_req *r, size_t want);
+
+/*
+ * The same for a mutation of the inodes in `busy` (0: none), which are marked until the operation
+ * ends. Under a delegation it completes without the server (async.h).
+ */
+int cfs_op_mutate(struct cfs_op *op, struct cfs_op_req *r, size_t want, const uint64_t *busy,
+		  unsigned n_busy);
 
 /* how long the kernel may keep what is valid now, and until when that is; 0: not at all */
 struct cfs_ttl {

@@ -5,6 +5,7 @@
 #include "client/data/data.h"
 #include "client/fs/breaks.h"
 #include "client/fs/giveback.h"
+#include "client/fs/intents.h"
 #include "client/fs/locallocks.h"
 #include "client/fs/locks.h"
 #include "client/fs/lockstate.h"
@@ -36,13 +37,15 @@ static void list_leases(struct cfs_client *c,
 static int create_modules(struct cfs_client *c)
 {
 	struct cfs_fs *fs = c->fs;
+	int rc;
 
 	if (cfs_inodes_create(c, &fs->inodes) || cfs_open_files_create(&fs->files) ||
 	    cfs_fhtab_create(&c->fhtab) || cfs_orphans_create(c, &fs->orphans) ||
 	    cfs_locallocks_create(c, &fs->locallocks) || cfs_owed_locks_create(&fs->owed) ||
 	    cfs_statfs_cache_create(&fs->statfs))
 		return -ENOMEM;
-	return cfs_jobs_create(c, &c->jobs);
+	rc = c->o.nowsync ? cfs_intents_create(c, &fs->intents) : 0;
+	return rc ? rc : cfs_jobs_create(c, &c->jobs);
 }
 
 int cfs_fs_assemble(const struct cfs_client_opts *opts, const struct cfs_fs_params *params,
@@ -65,6 +68,8 @@ int cfs_fs_assemble(const struct cfs_client_opts *opts, const struct cfs_fs_para
 		.deadline = deadline_changed,
 		.forget = cfs_breaks_drop_all,
 		.chores = cfs_give_back,
+		.order = cfs_intents_order,
+		.drained = cfs_intents_drained,
 		.leases = list_leases,
 		.refused = cfs_breaks_refused,
 		.returning = cfs_breaks_returning,
@@ -98,6 +103,7 @@ int cfs_fs_start(struct cfs_client *c, char *err, size_t err_size)
 void cfs_fs_stop(struct cfs_client *c)
 {
 	__atomic_store_n(&c->stopping, true, __ATOMIC_SEQ_CST);
+	cfs_intents_stop(c->fs->intents);
 	cfs_locallocks_stop(c);
 	cfs_locks_destroy(c->fs->locks);
 	c->fs->locks = NULL;
@@ -111,6 +117,7 @@ void cfs_fs_destroy(struct cfs_client *c)
 	struct cfs_fs *fs = c->fs;
 
 	cfs_fs_stop(c);
+	cfs_intents_destroy(fs->intents);
 	cfs_statfs_cache_destroy(fs->statfs);
 	cfs_owed_locks_destroy(fs->owed);
 	cfs_locallocks_destroy(fs->locallocks);

@@ -17,6 +17,7 @@ struct cfs_fs {
 	struct cfs_locallocks *locallocks;
 	struct cfs_owed_locks *owed;
 	struct cfs_statfs_cache *statfs;
+	struct cfs_intents *intents; /* NULL without nowsync */
 	void (*deadline_changed)(struct cfs_client *c);
 	uint32_t breaks_pending; /* atomic; breaks.c */
 };

@@ -95,9 +95,7 @@ int cfs_fs_setxattr(struct cfs_op *op, uint64_t ino, const struct cfs_setxattr *
 		return ERANGE;
 	if (set->size > CFS_XATTR_SIZE_MAX)
 		return E2BIG;
-	cfs_busy_begin(op->c, ino);
-	rc = cfs_op_call_want(op, &r, sizeof(rep));
-	cfs_busy_end_later(op->c, ino);
+	rc = cfs_op_mutate(op, &r, sizeof(rep), &ino, 1);
 	if (rc)
 		return cfs_op_errno_stale(rc);
 	cfs_op_tell_data(op->c, &rep.attr, 0);

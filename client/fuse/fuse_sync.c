@@ -2,7 +2,6 @@
 /* fuse_sync.c - see fuse_sync.h. */
 #include "client/fuse/fuse_sync.h"
 
-#include "client/data/data_sync.h"
 #include "client/fs/fs.h"
 #include "client/fuse/caller.h"
 #include "client/fuse/kernel.h"
@@ -33,7 +32,7 @@ bool cfs_fuse_final_drain(struct cfs_client *c)
 {
 	if (__atomic_load_n(&c->kernel->drain_stalled, __ATOMIC_RELAXED))
 		return false;
-	if (!cfs_has_data(c) || cfs_data_drain(c, c->o.umount_timeo_ms))
+	if (cfs_fs_drain(c))
 		return true;
 	__atomic_store_n(&c->kernel->drain_stalled, true, __ATOMIC_RELAXED);
 	return false;

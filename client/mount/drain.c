@@ -5,6 +5,8 @@
 #include "base/escape.h"
 #include "client/core/client.h"
 #include "client/data/data_sync.h"
+#include "client/fs/fs.h"
+#include "client/fs/intents.h"
 #include "client/mount/control.h"
 
 #include <errno.h>
@@ -42,11 +44,13 @@ static void list_file(void *arg, const struct cfs_unstored *file)
 json_t *cfs_drain_report(struct cfs_client *c)
 {
 	struct listing list = { .files = json_array() };
+	uint64_t pending, lost;
 
 	if (cfs_has_data(c))
 		cfs_data_unstored(c, list_file, &list);
-	return json_pack("{s:I, s:I, s:o}", "dirty", list.dirty, "lost", list.lost, "files",
-			 list.files);
+	cfs_intents_unstored(c, &pending, &lost);
+	return json_pack("{s:I, s:I, s:o, s:I}", "dirty", list.dirty, "lost", list.lost, "files",
+			 list.files, "operations", (json_int_t)(pending + lost));
 }
 
 static void answer(int fd, json_t *report, bool stored)
@@ -59,7 +63,7 @@ static void answer(int fd, json_t *report, bool stored)
 static void *writeback_thread(void *arg)
 {
 	const struct cfs_drain_waiter *w = arg;
-	const bool stored = cfs_data_drain(w->c, w->c->o.umount_timeo_ms);
+	const bool stored = cfs_fs_drain(w->c);
 	json_t *report = cfs_drain_report(w->c);
 
 	answer(w->fd, report, stored);

@@ -142,7 +142,7 @@ static int make_client(struct mounted *m)
 		.local_posix = o->local_lock & CFS_LOCAL_POSIX,
 		.no_through = o->no_through, .no_locklease = o->no_locklease,
 		.flush_on_close = o->flush_on_close, .umount_timeo_ms = o->umount_timeo_s * 1000,
-		.delay_given = o->writeback_delay_s,
+		.delay_given = o->writeback_delay_s, .nowsync = o->nowsync,
 		.cache_entries = o->cache_entries, .bpf = o->bpf != CFS_TIER_WANT_OFF,
 		.pass_min = o->pass_min, .pass_max = o->pass_max,
 	};

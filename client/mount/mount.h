@@ -37,6 +37,7 @@ struct cfs_mount_opts {
 	uint64_t given;			/* the options that were named, by their index in the table */
 	enum cfs_tier_want syncfs;	/* mount as fuseblk (fuseblk.h) */
 	bool flush_on_close;
+	bool nowsync;
 	uint32_t umount_timeo_s;
 	uint32_t writeback_delay_s;	/* 0: not given */
 	bool allow_other;

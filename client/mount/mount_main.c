@@ -75,6 +75,17 @@ static int start(const struct cfs_mount_opts *o, int report)
 	return o->persist == CFS_TIER_WANT_OFF ? cfs_mount_run(o, report, NULL) : cfs_hold(o, report, run_held);
 }
 
+static int check_nowsync(const struct cfs_mount_opts *o)
+{
+	const char *other = o->sync ? "sync" : o->dirsync ? "dirsync" : o->cache == CFS_CACHE_NONE ? "cache=none" :
+			    o->persist != CFS_TIER_WANT_OFF ? "persist" : NULL;
+
+	if (!o->nowsync || !other)
+		return 0;
+	fprintf(stderr, "claudefs: options 'nowsync' and '%s' exclude each other (see mount.claudefs(8))\n", other);
+	return -EINVAL;
+}
+
 static int check_persist(const struct cfs_mount_opts *o)
 {
 	const char *other = o->uring == CFS_TIER_WANT_ON ? "uring" : o->passthrough == CFS_TIER_WANT_ON ? "passthrough" : NULL;
@@ -136,7 +147,7 @@ int cfs_mount_main(const struct cfs_mount_opts *o)
 	int fds[2], rc;
 	pid_t pid;
 
-	if (check_persist(o))
+	if (check_persist(o) || check_nowsync(o))
 		return 1;
 	cfs_fuseblk_pin_namespace();
 	signal(SIGCHLD, SIG_DFL);	/* an inherited SIG_IGN would discard exit statuses */

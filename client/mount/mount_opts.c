@@ -57,6 +57,8 @@ static const struct opt {
 	{ "syncfs", O_TIER, AT(syncfs), 0, 0 },
 	{ "flush_on_close", O_FLAG, AT(flush_on_close), 0, 0 },
 	{ "noflush_on_close", O_FLAG_OFF, AT(flush_on_close), 0, 0 },
+	{ "nowsync", O_FLAG, AT(nowsync), 0, 0 },
+	{ "wsync", O_FLAG_OFF, AT(nowsync), 0, 0 },
 	{ "umount_timeo", O_COUNT, AT(umount_timeo_s), 1, 86400 },
 	{ "writeback_delay", O_COUNT, AT(writeback_delay_s), 1, 3600 },
 	{ "allow_other", O_FLAG, AT(allow_other), 0, 0 },

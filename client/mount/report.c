@@ -5,6 +5,7 @@
 #include "client/bpf/bpf_maps.h"
 #include "client/core/client.h"
 #include "client/data/data.h"
+#include "client/fs/intents.h"
 #include "client/mount/mount.h"
 #include "client/mount/tiers.h"
 #include "client/transport/opstat.h"
@@ -175,6 +176,20 @@ static json_t *syncfs_state(const struct cfs_client *c, const struct cfs_mount_o
 	return json_pack("{s:b, s:s*}", "durable", c->has_syncfs, "why", c->has_syncfs ? NULL : why);
 }
 
+static json_t *nowsync_state(const struct cfs_client *c)
+{
+	json_t *o = json_object();
+	uint64_t pending, unreported;
+
+	cfs_intents_unstored(c, &pending, &unreported);
+	json_object_set_new(o, "enabled", json_boolean(c->o.nowsync));
+	put(o, "operations", c->n.intents);
+	put(o, "pending", pending);
+	put(o, "lost", c->n.intents_lost);
+	put(o, "recalls", c->n.delegation_recalls);
+	return o;
+}
+
 json_t *cfs_report(struct cfs_client *c, const struct cfs_mount_opts *mo)
 {
 	static const char *const states[] = { "opening", "live", "lost", "closed" };
@@ -215,6 +230,7 @@ json_t *cfs_report(struct cfs_client *c, const struct cfs_mount_opts *mo)
 	json_object_set_new(o, "data", data_state(c));
 	json_object_set_new(o, "opens", opens_state(c));
 	json_object_set_new(o, "passthrough_opens", passthrough_opens(c));
+	json_object_set_new(o, "nowsync", nowsync_state(c));
 	json_object_set_new(o, "tiers", cfs_report_tiers(c));
 	json_object_set_new(o, "syncfs", syncfs_state(c, mo));
 	json_object_set_new(o, "options", cfs_mount_client_options(mo, false));

@@ -45,6 +45,13 @@ defaults to 9510. With _SUBDIR_, only that directory is mounted (root only). In 
 	Whether *close*(2) of a file opened for writing waits until its data is durable, as on NFS.
 	Default: *noflush_on_close*.
 
+*wsync*, *nowsync*
+	With *nowsync*, create, mkdir, symlink, mknod, unlink, rmdir, changes of attributes and renames
+	within a directory return before they are durable, in directories that no other client uses.
+	Other clients still see them at once. *fsync*(2) of any file or directory and *syncfs*(2) make
+	them durable, and a crash leaves a prefix of them. Excludes *sync*, *dirsync*, *persist* and
+	*cache=none*. Default: *wsync*.
+
 *writeback_delay=*_SECONDS_
 	How long data may stay dirty before write-back starts, from 1 to 3600. Default: 5. If it is
 	given, closing a file does not start write-back, even without *syncfs*.

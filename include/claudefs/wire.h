@@ -110,6 +110,7 @@ enum cfs_opcode {
 	CFS_OP_EXTENTS = 40,
 	CFS_OP_SEEK = 41,
 	CFS_OP_GETLK = 42,
+	CFS_OP_DELEGATE = 43,	/* wire_intent.h */
 	/* mutating: slot and seq required */
 	CFS_OP_SETATTR = 64,
 	CFS_OP_MKNODE = 65,	/* create, mknod, mkdir, symlink, O_TMPFILE */
@@ -122,6 +123,8 @@ enum cfs_opcode {
 	CFS_OP_COPY = 72,	/* share extents */
 	CFS_OP_LOCK = 73,	/* lock and unlock, flock and POSIX */
 	CFS_OP_RELEASE = 74,	/* open-but-unlinked files no longer held */
+	CFS_OP_RESERVE = 75,	/* wire_intent.h */
+	CFS_OP_INTENTS = 76,
 	/* objects, addressed to a target */
 	CFS_OP_OBJ_WRITE = 96,
 	CFS_OP_OBJ_READ = 97,
@@ -132,7 +135,7 @@ enum cfs_opcode {
 	CFS_OP_TARGETS = 113,	/* body: struct cfs_targets_msg */
 };
 #define cfs_op_mutates(op) ((op) == CFS_OP_SESSION_OPEN || (op) == CFS_OP_SESSION_CLOSE || \
-			    ((op) >= CFS_OP_SETATTR && (op) <= CFS_OP_RELEASE))
+			    ((op) >= CFS_OP_SETATTR && (op) <= CFS_OP_INTENTS))
 
 /* ---- HELLO ------------------------------------------------------------------ */
 enum cfs_role { CFS_ROLE_WORKER = 1, CFS_ROLE_CALLBACK = 2, CFS_ROLE_ADMIN = 3, CFS_ROLE_PEER = 4 };
@@ -142,8 +145,9 @@ enum cfs_role { CFS_ROLE_WORKER = 1, CFS_ROLE_CALLBACK = 2, CFS_ROLE_ADMIN = 3, 
 #define CFS_FEAT_WRITEBACK	4ull	/* space grants, CFS_CI_WRITEBACK, CFS_CI_COVERED, cfs_data_version() */
 #define CFS_FEAT_EXACT_READ	8ull	/* struct cfs_obj_read_opts */
 #define CFS_FEAT_IMMUTABLE	16ull	/* CFS_SA_IMMUTABLE, CFS_SA_MUTABLE */
+#define CFS_FEAT_DELEGATE	32ull	/* wire_intent.h, CFS_BRK_DELEGATION */
 #define CFS_FEAT_ALL		(CFS_FEAT_THROUGH | CFS_FEAT_LOCK_LEASE | CFS_FEAT_WRITEBACK | \
-				 CFS_FEAT_EXACT_READ | CFS_FEAT_IMMUTABLE)
+				 CFS_FEAT_EXACT_READ | CFS_FEAT_IMMUTABLE | CFS_FEAT_DELEGATE)
 
 struct cfs_hello_req {
 	cfs_le32 version_min, version_max;
@@ -319,6 +323,7 @@ _Static_assert(sizeof(struct cfs_break_item) == 24, "cfs_break_item");
 #define CFS_BRK_DIR	16u	/* the lease on dir ends: forget every name and attribute under it */
 #define CFS_BRK_UNLINK	32u	/* ino loses its last link: say in the answer whether it is open */
 #define CFS_BRK_LOCKS	64u	/* tell the locks on ino and return its lock lease, then answer */
+#define CFS_BRK_DELEGATION 128u	/* send all intents, keep only the shared lease on dir, then answer */
 struct cfs_break_rep {		/* followed by n bytes: CFS_BRKR_* per item */
 	cfs_le32 n;
 	cfs_le32 pad;

@@ -366,7 +366,7 @@ CHECK(in_session, "1500 well-formed frames with nasty bodies within an open sess
 
 		h = header(op);
 		h.session = rep.session;
-		if (op >= CFS_OP_SETATTR && op <= CFS_OP_RELEASE) {
+		if (op >= CFS_OP_SETATTR && op <= CFS_OP_INTENTS) {
 			h.slot = cfs_cpu_to_le32(slot);
 			h.seq = cfs_cpu_to_le64(++seq[slot]);
 		}

@@ -18,8 +18,8 @@
 static bool is_shard_op(uint16_t op)
 {
 	return (op >= CFS_OP_SESSION_OPEN && op <= CFS_OP_LEASE_RETURN) ||
-	       (op >= CFS_OP_LOOKUP && op <= CFS_OP_GETLK) ||
-	       (op >= CFS_OP_SETATTR && op <= CFS_OP_RELEASE);
+	       (op >= CFS_OP_LOOKUP && op <= CFS_OP_DELEGATE) ||
+	       (op >= CFS_OP_SETATTR && op <= CFS_OP_INTENTS);
 }
 
 static bool is_object_op(uint16_t op)

@@ -96,6 +96,10 @@ static int run_op(struct cfs_tx *t, const struct rec *r)
 		return cfs_ms_op_lock(t, r->body, r->body_len);
 	case CFS_OP_RELEASE:
 		return cfs_ms_op_release(t, r->body, r->body_len);
+	case CFS_OP_RESERVE:
+		return cfs_ms_op_reserve(t, r->body_len);
+	case CFS_OP_INTENTS:
+		return cfs_ms_op_intents(t, r->body, r->body_len);
 	case CFS_LOG_FAIL: {
 		uint32_t status = r->body_len >= 4 ? cfs_get_le32(r->body) : 0;
 
@@ -247,6 +251,7 @@ static int run_rec(struct cfs_tx *t, const struct rec *r, unsigned i)
 	t->session = r->session;
 	t->holders = r->holders;
 	t->n_holders = r->n_holders;
+	t->new_ino = 0;
 	rc = run_slotless(t, r, &done);
 	rc = done ? settle(t, rc, writes) : run_in_slot(t, r, slot_buf);
 	if (rc < 0)

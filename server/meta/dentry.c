@@ -82,3 +82,25 @@ int cfs_ms_dent_del(struct cfs_tx *t, uint64_t dir, uint64_t cookie)
 	cfs_key_u64x2(&k, CFS_KEY_DENTRY, dir, cookie);
 	return cfs_ms_db_del(t, &k);
 }
+
+int cfs_meta_children(struct cfs_meta *m, uint64_t dir, unsigned max, bool (*fn)(void *arg, uint64_t ino, uint32_t mode), void *arg)
+{
+	struct cfs_dent_view e;
+	struct cfs_tx *t;
+	struct cfs_key k;
+	MDB_val key, v;
+	int rc = cfs_ms_state_rd(m, &t);
+
+	if (rc)
+		return rc;
+	cfs_key_u64x2(&k, CFS_KEY_DENTRY, dir, 0);
+	for (rc = cfs_ms_db_seek(t, &k, 9, &key, &v); !rc; rc = cfs_ms_db_next(t, &k, 9, &key, &v)) {
+		if (!max--)
+			return -E2BIG;
+		if (cfs_ms_dent_decode(&key, &v, &e))
+			return -EUCLEAN;
+		if (fn(arg, e.d.ino, e.d.mode))
+			return -ECANCELED;
+	}
+	return rc == ENOENT ? 0 : rc;
+}

@@ -6,6 +6,7 @@
  * in one batch, and exclusive for who removes or changes the directory itself. A request that is
  * seen to fail locks its keys but breaks nothing.
  */
+#include "server/meta/intent.h"
 #include "server/meta/meta_i.h"
 
 #include <linux/fs.h>
@@ -349,6 +350,9 @@ static int run(struct cfs_tx *t, uint16_t opcode, const uint8_t *body, uint32_t 
 		return fp_fallocate(t, body, len, fp);
 	case CFS_OP_COPY:
 		return fp_copy(t, body, len, fp);
+	case CFS_OP_INTENTS:	/* its delegations exclude every other session */
+		return cfs_intents_check(body, len);
+	case CFS_OP_RESERVE:
 	case CFS_OP_LOCK:
 	case CFS_OP_RELEASE:
 	case CFS_OP_SESSION_OPEN:

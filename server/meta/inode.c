@@ -4,6 +4,8 @@
  */
 #include "server/meta/meta_i.h"
 
+#include <claudefs/wire_intent.h>
+
 /* ---- records -------------------------------------------------------------------- */
 int cfs_ms_inode_get(struct cfs_tx *t, uint64_t ino, struct cfs_inode *ret_in)
 {
@@ -131,13 +133,12 @@ void cfs_ms_inode_attr(const struct cfs_inode *in, struct cfs_attr *a)
  */
 static struct cfs_ts time_after(struct cfs_ts old, struct cfs_ts now)
 {
-	if (cfs_ts_cmp(now, old) > 0 || old.sec > now.sec + 1)
-		return now;
-	if (++old.nsec >= CFS_NSEC_PER_SEC) {
-		old.nsec = 0;
-		old.sec++;
-	}
-	return old;
+	struct cfs_time wire_old, wire_now, next;
+
+	cfs_ts_put(&wire_old, old);
+	cfs_ts_put(&wire_now, now);
+	next = cfs_time_after(wire_old, wire_now);
+	return cfs_ts_get(&next);
 }
 
 void cfs_ms_inode_touch(struct cfs_tx *t, struct cfs_inode *in)

@@ -20,6 +20,7 @@
  * DENTRY   directory, cookie                     cfs_dent_rec, name
  * SESSION  session                               cfs_session_rec, name
  * SLOT     session, slot (32 bits)               cfs_slot_rec, reply body
+ * RANGE    session                               cfs_reserve_rep: the inode numbers that it may still use
  * NONCE    16 bytes                              le64 session
  * ORPHAN   ino, session                          nothing: the session keeps the unlinked ino open
  * HELD     session, ino                          nothing: ORPHAN the other way round
@@ -49,7 +50,7 @@
  *
  * Version 1 had neither cfs_purge_rec nor sessions at PURGE, version 2 neither MOVER nor WORN, and 0 as an inode's `worn`, version 3
  * no lock leases, version 4 no RESERVED, CFS_EXT_RESERVED, CFS_IF_BLOCKS or CFS_IF_PREALLOC, version 5 no
- * CFS_IF_IMMUTABLE. They are read as they are.
+ * RANGE or CFS_IF_IMMUTABLE. They are read as they are.
  */
 #ifndef CFS_SERVER_META_KEYS_H
 #define CFS_SERVER_META_KEYS_H
@@ -74,6 +75,7 @@ enum cfs_key_type {
 	CFS_KEY_SESSION = 0x30,
 	CFS_KEY_SLOT = 0x31,
 	CFS_KEY_NONCE = 0x32,
+	CFS_KEY_RANGE = 0x33,
 	CFS_KEY_ORPHAN = 0x40,
 	CFS_KEY_HELD = 0x41,
 	CFS_KEY_LOCK = 0x50,

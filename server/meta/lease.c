@@ -102,6 +102,12 @@ static void set_mode(struct cfs_leases *t, struct cfs_lease *l, unsigned mode)
 		++*n;
 	if (l->mode && !mode)
 		--*n;
+	if (l->obj->dir) {
+		int more = (mode == CFS_LEASE_EXCL) - (l->mode == CFS_LEASE_EXCL);
+
+		t->delegations += more;
+		l->owner->delegations += more;
+	}
 	if (mode == CFS_LEASE_EXCL)
 		l->obj->excl = l;
 	else if (l->obj->excl == l)

@@ -3,7 +3,7 @@
  * lease.h - who holds what: the lease table of a shard leader.
  *
  * Pure bookkeeping: no clock, no messages, nothing durable. A record says that a session holds a mode on
- * an inode (a directory: shared; a file: shared or exclusive) or has it open, or both. Memory is
+ * an inode (shared or exclusive; the exclusive lease on a directory is a delegation) or has it open, or both. Memory is
  * O(records), about 170 bytes for the only holder of an inode and 80 for each further one. Records
  * whose recall is under way (`breaking`) are never granted more, and stay until it is answered.
  * One thread.
@@ -27,7 +27,7 @@
 /* a holder of leases: embedded in a session */
 struct cfs_lease_owner {
 	struct cfs_list leases; /* struct cfs_lease.owner_link */
-	uint64_t n;
+	uint64_t n, delegations;
 };
 
 /* an inode on which there are records, or which was contended a moment ago */
@@ -66,6 +66,7 @@ struct cfs_leases {
 	struct cfs_list storms;
 	uint64_t max;
 	uint64_t dir_leases, file_leases; /* records with a mode */
+	uint64_t delegations;
 };
 
 int cfs_leases_init(struct cfs_leases *t, uint64_t max);
@@ -74,7 +75,7 @@ void cfs_leases_free(struct cfs_leases *t); /* every owner dropped before */
 static inline void cfs_lease_owner_init(struct cfs_lease_owner *o)
 {
 	cfs_list_init(&o->leases);
-	o->n = 0;
+	o->n = o->delegations = 0;
 }
 
 struct cfs_lease_obj *cfs_lease_obj(const struct cfs_leases *t, uint64_t ino);

@@ -50,7 +50,7 @@ int cfs_meta_checkpoint(struct cfs_meta *m, int fd);
  * ---- log entries (durable format, version 5; golden vectors in selftests) ----------------
  * Version 1 has the same bytes, but an entry of it frees all that it is about, however much. Version 2 had no lock leases.
  * Entries before version 4 reserve no space, create no CFS_IF_BLOCKS files and do not advance cfs_data_version().
- * Before version 5 a SETATTR of the immutable flag fails with EINVAL.
+ * Before version 5 a SETATTR of the immutable flag fails with EINVAL, and there are no RESERVE or INTENTS records.
  */
 #define CFS_LOG_MAGIC	0x474f4c43u	/* "CLOG" */
 #define CFS_LOG_VERSION	5u
@@ -171,6 +171,9 @@ uint32_t cfs_meta_read(struct cfs_meta *m, uint16_t opcode, uint64_t session, co
 int cfs_meta_getattr(struct cfs_meta *m, uint64_t ino, struct cfs_attr *ret_attr);	/* 0, -ENOENT */
 /* is space of this file, which lives, still to be freed? Then `alloc` falls without anybody changing the file */
 bool cfs_meta_shrinks(struct cfs_meta *m, uint64_t ino);
+
+/* calls fn for each entry of a directory: 0, -ECANCELED if it returned true, -E2BIG beyond `max` entries, or -errno */
+int cfs_meta_children(struct cfs_meta *m, uint64_t dir, unsigned max, bool (*fn)(void *arg, uint64_t ino, uint32_t mode), void *arg);
 
 /* the name_hash of cfs_fp_key for a name; the cookie of READDIR has the same upper bits, and lower 8 bits of its own */
 uint64_t cfs_meta_name_hash(struct cfs_meta *m, const char *name, size_t len);

@@ -87,6 +87,7 @@ struct cfs_tx {
 	unsigned n_holders;
 	uint8_t *rep;			/* room for CFS_REPLY_MAX */
 	uint32_t rep_len;
+	uint64_t new_ino, new_gen;	/* of the inode that an intent creates; 0: the next number */
 };
 
 /* entries that one transaction applies (group.c) */
@@ -349,6 +350,9 @@ int cfs_ms_op_fallocate(struct cfs_tx *t, const uint8_t *body, uint32_t len);
 int cfs_ms_op_copy(struct cfs_tx *t, const uint8_t *body, uint32_t len);
 int cfs_ms_op_lock(struct cfs_tx *t, const uint8_t *body, uint32_t len);
 int cfs_ms_op_release(struct cfs_tx *t, const uint8_t *body, uint32_t len);
+int cfs_ms_op_reserve(struct cfs_tx *t, uint32_t len);
+int cfs_ms_op_intents(struct cfs_tx *t, const uint8_t *body, uint32_t len);
+int cfs_ms_range_drop(struct cfs_tx *t, uint64_t session);
 int cfs_ms_op_session_open(struct cfs_tx *t, const uint8_t *body, uint32_t len);
 int cfs_ms_op_session_close(struct cfs_tx *t);
 int cfs_ms_op_map(struct cfs_tx *t, const uint8_t *body, uint32_t len);

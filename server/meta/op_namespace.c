@@ -104,13 +104,14 @@ static int add_inode(struct cfs_tx *t, const struct cfs_inode *dir, struct cfs_i
 	size_t acl_len, default_len;
 	int rc;
 
-	in->gen = t->index;
+	in->ino = t->new_ino;
+	in->gen = t->new_ino ? t->new_gen : t->index;
 	in->change = 1;
 	if (S_ISREG(in->mode) && t->version >= CFS_LOG_VERSION_SPACE)
 		in->flags |= CFS_IF_BLOCKS;
 	in->atime = in->mtime = in->ctime = in->btime = t->now;
 	rc = inherit(t, dir, in, umask_bits, &acl_len, &default_len);
-	if (!rc)
+	if (!rc && !in->ino)
 		rc = cfs_ms_inode_new_ino(t, &in->ino);
 	if (rc)
 		return rc;

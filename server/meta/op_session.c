@@ -151,6 +151,8 @@ int cfs_ms_op_session_close(struct cfs_tx *t)
 		rc = drop_held(t, t->session);
 	if (!rc)
 		rc = drop_slots(t, t->session);
+	if (!rc)
+		rc = cfs_ms_range_drop(t, t->session);
 	if (rc)
 		return rc;
 	cfs_key_nonce(&k, r.nonce);

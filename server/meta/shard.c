@@ -228,6 +228,8 @@ void shard_run(struct cfs_shard *s)
 		op->wait_ino = op->wait_hash = 0;
 		if (op->opcode == CFS_OP_GETLK)
 			getlk_try(s, op);
+		else if (!op->mutates && op->opcode != CFS_OP_OPEN)
+			delegate_resume_read(s, op);
 		else if (!op->mutates)
 			open_try(s, op);
 		else if (op->answered)
@@ -589,7 +591,7 @@ static void request(struct cfs_shard *s, struct shard_conn *c, struct cfs_msg *m
 		status = CFS_E_GRACE;
 	else if (opcode != CFS_OP_SESSION_OPEN && !msg_session(s, c, msg))
 		status = CFS_E_BADSESSION;
-	else if (s->grace && opcode > CFS_OP_LEASE_RETURN)
+	else if (s->grace && opcode > CFS_OP_LEASE_RETURN && opcode != CFS_OP_INTENTS)
 		status = CFS_E_GRACE;
 	if (status) {
 		shard_reply_hdr(s, c, &msg->hdr, status, NULL, 0);
@@ -605,6 +607,9 @@ static void request(struct cfs_shard *s, struct shard_conn *c, struct cfs_msg *m
 		return;
 	case CFS_OP_LEASE_RETURN:
 		sess_lease_return(s, c, msg);
+		return;
+	case CFS_OP_DELEGATE:
+		delegate_request(s, c, msg);
 		return;
 	case CFS_OP_LOCK:
 		if (is_lock_cancel(msg)) {

@@ -298,6 +298,19 @@ int break_locks(struct cfs_shard *s, struct shard_op *op, struct shard_sess *to,
 	return 0;
 }
 
+int break_delegation(struct cfs_shard *s, struct shard_op *op, struct cfs_lease *l)
+{
+	struct shard_brk *b = brk_new(s, op, cfs_container_of(l->owner, struct shard_sess, leases));
+
+	if (!b)
+		return -ENOMEM;
+	cfs_lease_break_begin(l, CFS_LEASE_SHARED);
+	b->items[0] = (struct cfs_break_item){ .dir = cfs_cpu_to_le64(l->obj->ino), .flags = cfs_cpu_to_le32(CFS_BRK_DELEGATION) };
+	b->n = 1;
+	brk_send(s, b);
+	return 0;
+}
+
 /* ---- answers ----------------------------------------------------------------------------------- */
 int op_add_holder(struct shard_op *op, uint64_t session)
 {
@@ -333,6 +346,11 @@ static void item_done(struct cfs_shard *s, struct shard_brk *b, const struct cfs
 	bool open = how & CFS_BRKR_OPEN;
 	struct cfs_lease *l;
 
+	if (flags & CFS_BRK_DELEGATION) {
+		l = cfs_lease_get(&s->leases, &b->sess->leases, dir);
+		if (l && l->breaking)
+			cfs_lease_break_end(&s->leases, l, CFS_LEASE_SHARED, l->open);
+	}
 	if (flags & CFS_BRK_DIR) {
 		l = cfs_lease_get(&s->leases, &b->sess->leases, dir);
 		if (l && l->breaking)

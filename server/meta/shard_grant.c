@@ -10,13 +10,15 @@
  */
 #include "server/meta/shard_i.h"
 
+#include <claudefs/wire_intent.h>
 #include <sys/stat.h>
 
 static struct cfs_lease *hold_shared(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino, bool dir)
 {
 	struct cfs_lease *l = cfs_lease_get(&s->leases, &sess->leases, ino);
+	const struct cfs_lease_obj *obj = l ? l->obj : cfs_lease_obj(&s->leases, ino);
 
-	if (l ? cfs_lease_storm(l->obj, s->now_ns) : cfs_lease_storm(cfs_lease_obj(&s->leases, ino), s->now_ns))
+	if (cfs_lease_storm(obj, s->now_ns) || (obj && obj->excl && obj->excl != l))
 		return NULL;
 	if (l && l->breaking)
 		return NULL;
@@ -266,6 +268,9 @@ void grant_reply(struct cfs_shard *s, struct shard_op *op, bool replay, uint32_t
 	case CFS_OP_FALLOCATE:
 		need = sizeof(struct cfs_attr_rep);
 		break;
+	case CFS_OP_INTENTS:
+		need = sizeof(struct cfs_intents_rep);
+		break;
 	}
 	if (len < need) /* the slot's answer was to another request under the same seq */
 		return;
@@ -293,6 +298,10 @@ void grant_reply(struct cfs_shard *s, struct shard_op *op, bool replay, uint32_t
 	case CFS_OP_RELEASE:
 		if (!replay)
 			reply_release(s, op);
+		break;
+	case CFS_OP_INTENTS:
+		if (!replay)
+			delegate_applied(s, op, cfs_get_le32(body));
 		break;
 	}
 }

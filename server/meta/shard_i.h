@@ -12,6 +12,7 @@
  *   shard_read.c     reads, OPEN, GETATTR that asks
  *   shard_space.c    space grants, and which requests are refused for lack of space
  *   shard_commit.c   the items of a COMMIT
+ *   shard_delegate.c directory delegations
  *   lockwait.c       blocking locks
  *   batch.c          log entries
  *
@@ -129,6 +130,7 @@ struct shard_op {
 	uint16_t opcode;	   /* of its log record */
 	uint8_t state;
 	bool mutates;
+	bool restarts; /* it waits for a delegation, holds no key, and begins again afterwards */
 	bool answered; /* its recalls are; it holds its keys */
 	bool recalled; /* OPEN: has taken the attributes out of directory leases: of all but its own session, or */
 	bool recalled_own; /* of that too */
@@ -315,6 +317,15 @@ bool commit_next(struct shard_commit *c); /* false: the end, or a malformed body
 /* would this write-back overwrite what others wrote after its lease had lapsed in a failover? */
 bool commit_is_stale(struct cfs_shard *s, const struct shard_op *op);
 
+/* shard_delegate.c. The bool functions return true if the request now waits for a recall, or was refused */
+void delegate_request(struct cfs_shard *s, struct shard_conn *c, const struct cfs_msg *msg);
+bool delegate_recall(struct cfs_shard *s, struct shard_op *op, uint64_t ino);
+bool delegate_recall_footprint(struct cfs_shard *s, struct shard_op *op, const struct cfs_footprint *fp);
+bool delegate_delay_read(struct cfs_shard *s, struct shard_conn *c, const struct cfs_msg *msg, uint64_t ino);
+void delegate_resume_read(struct cfs_shard *s, struct shard_op *op);
+uint32_t delegate_admit(struct cfs_shard *s, const struct shard_op *op); /* of INTENTS: 0, ESTALE or CFS_E_GRACE */
+void delegate_applied(struct cfs_shard *s, struct shard_op *op, uint32_t n_applied);
+
 /* shard_session.c */
 struct shard_sess *sess_find(struct cfs_shard *s, uint64_t id);
 int sess_add(struct cfs_shard *s, uint64_t id, uint32_t slots, const char *name, size_t name_len,
@@ -346,6 +357,7 @@ int break_item(struct cfs_shard *s, struct shard_op *op, unsigned i, const struc
 void break_send_built(struct cfs_shard *s, struct shard_op *op);
 /* have `to` tell its locks on an inode, and return its lock lease */
 int break_locks(struct cfs_shard *s, struct shard_op *op, struct shard_sess *to, uint64_t ino);
+int break_delegation(struct cfs_shard *s, struct shard_op *op, struct cfs_lease *l);
 int ask_send(struct cfs_shard *s, struct shard_op *op, struct shard_sess *to, uint64_t ino);
 void break_answer(struct cfs_shard *s, struct shard_conn *c, const struct cfs_msg *msg);
 void break_resend(struct cfs_shard *s, struct shard_sess *sess, bool all);

@@ -126,7 +126,7 @@ void op_start(struct cfs_shard *s, struct shard_op *op)
 	uint32_t status;
 	int rc;
 
-	op->answered = false;
+	op->answered = op->restarts = false;
 	op->n_holders = 0;
 	if (op->opcode == CFS_OP_LOCK) {
 		lock_start(s, op);
@@ -136,7 +136,10 @@ void op_start(struct cfs_shard *s, struct shard_op *op)
 		op_log(s, op);
 		return;
 	}
-	status = commit_is_stale(s, op) ? EBUSY : space_admit(s, op);
+	if (op->opcode == CFS_OP_INTENTS)
+		status = delegate_admit(s, op);
+	else
+		status = commit_is_stale(s, op) ? EBUSY : space_admit(s, op);
 	if (status == CFS_E_GRACE) {
 		op_abort(s, op, status);
 		return;
@@ -147,6 +150,8 @@ void op_start(struct cfs_shard *s, struct shard_op *op)
 		op_fail(s, op, status);
 		return;
 	}
+	if (delegate_recall_footprint(s, op, &s->fp))
+		return;
 	share_key(s, op, &s->fp);
 	rc = keys_acquire(s, op, s->fp.keys, s->fp.n_keys);
 	if (rc == -EAGAIN)
@@ -167,7 +172,7 @@ void op_start(struct cfs_shard *s, struct shard_op *op)
 
 void op_answered(struct cfs_shard *s, struct shard_op *op)
 {
-	op->answered = op->opcode != CFS_OP_LOCK; /* that looks anew at who has which locks */
+	op->answered = !op->restarts && op->opcode != CFS_OP_LOCK; /* that looks anew at who has which locks */
 	op_wake(s, op);
 }
 

@@ -290,6 +290,8 @@ void open_try(struct cfs_shard *s, struct shard_op *op)
 		open_finish(s, op);
 		return;
 	}
+	if (delegate_recall(s, op, op->ino))
+		return;
 	if (op->want == CFS_LEASE_EXCL && (cfs_le32_to_cpu(attr.flags) & CFS_IF_IMMUTABLE)) {
 		op_reply(s, op, EPERM, NULL, 0);
 		op_free(s, op);
@@ -430,6 +432,10 @@ void read_op(struct cfs_shard *s, struct shard_conn *c, struct cfs_msg *msg)
 		open_start(s, c, msg);
 		return;
 	}
+	/* every other body begins with the inode that it reads; locks are not delegated */
+	if (opcode != CFS_OP_GETLK && cfs_le32_to_cpu(msg->hdr.body_len) >= sizeof(cfs_le64) &&
+	    delegate_delay_read(s, c, msg, cfs_get_le64(msg->body)))
+		return;
 	if (opcode == CFS_OP_GETATTR && getattr_asks(s, c, msg))
 		return;
 	if (opcode == CFS_OP_GETLK && getlk_start(s, c, msg))
@@ -440,6 +446,8 @@ void read_op(struct cfs_shard *s, struct shard_conn *c, struct cfs_msg *msg)
 	}
 	status = cfs_meta_read(s->p.meta, opcode, c->sess->id, msg->body, cfs_le32_to_cpu(msg->hdr.body_len), s->out,
 			       &len);
+	if (!status && opcode == CFS_OP_LOOKUP && delegate_delay_read(s, c, msg, cfs_get_le64(s->out)))
+		return;
 	if (opcode == CFS_OP_LOOKUP)
 		len = patch_lookup(s, c->sess, msg, status, len);
 	if (!status && opcode == CFS_OP_READDIR)

@@ -231,6 +231,7 @@ uint32_t space_admit(struct cfs_shard *s, struct shard_op *op)
 	shard_space(s);
 	switch (op->opcode) {
 	case CFS_OP_MKNODE:
+	case CFS_OP_RESERVE:
 		return s->state_full || s->space_free < set_aside(s) ? shortage(s, op, false) : 0;
 	case CFS_OP_COMMIT:
 		return admit_commit(s, op);

@@ -87,6 +87,8 @@ static int check_report(const struct client *client, const char *dir)
 	else if (!json_is_true(stored) || json_integer_value(json_object_get(report, "lost")))
 		rc = cmd_fail(UMOUNT_FAIL, "umount", "%s is unmounted, but data was not stored: see %s/recovered", dir,
 			      json_string_value(json_object_get(report, "cachedir")) ?: "CACHEDIR");
+	else if (json_integer_value(json_object_get(report, "operations")))
+		rc = UMOUNT_FAIL;
 	json_decref(report);
 	return rc;
 }

@@ -37,6 +37,9 @@ void cmd_print_unstored(const char *verb, const json_t *report)
 	}
 	if (left > 0)
 		cmd_fail(CMD_FAIL, verb, "%lld more files not stored", (long long)left);
+	left = json_integer_value(json_object_get(report, "operations"));
+	if (left > 0)
+		cmd_fail(CMD_FAIL, verb, "%lld directory operations not stored", (long long)left);
 }
 
 /* The client bounds the wait. This only detects a client that has stopped. */

@@ -194,6 +194,10 @@ void status_print_mount(json_t *root)
 		puts("syncfs    durable");
 	else if (no_syncfs)
 		printf("syncfs    flushes nothing (%s): use fsync, claudefs sync or -o flush_on_close\n", no_syncfs);
+	if (json_is_true(json_object_get(json_object_get(root, "nowsync"), "enabled")))
+		printf("nowsync   %lld operations, %lld pending, %lld lost, %lld recalls\n",
+		       tier_counter(root, "nowsync", "operations"), tier_counter(root, "nowsync", "pending"),
+		       tier_counter(root, "nowsync", "lost"), tier_counter(root, "nowsync", "recalls"));
 	print_tls(root);
 	json_object_foreach(tiers, key, t) {
 		const char *is = "?", *why = "";

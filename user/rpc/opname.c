@@ -18,6 +18,7 @@ static const char *const names[] = {
 	[CFS_OP_COMMIT] = "commit", [CFS_OP_FALLOCATE] = "fallocate", [CFS_OP_COPY] = "copy", [CFS_OP_LOCK] = "lock",
 	[CFS_OP_RELEASE] = "release", [CFS_OP_OBJ_WRITE] = "obj_write", [CFS_OP_OBJ_READ] = "obj_read",
 	[CFS_OP_OBJ_DELETE] = "obj_delete", [CFS_OP_OBJ_LIST] = "obj_list",
+	[CFS_OP_DELEGATE] = "delegate", [CFS_OP_RESERVE] = "reserve", [CFS_OP_INTENTS] = "intents",
 };
 
 const char *cfs_op_name(uint32_t op, char buf[16])

@@ -1,0 +1,34 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * delegations.h - which directories are delegated to this client. The owner serializes all calls.
+ *
+ * The table is direct-mapped. Forgetting a delegation is safe, because a recall flushes every intent
+ * and the leader grants it again on request.
+ */
+#ifndef CFS_CLIENT_DELEGATIONS_H
+#define CFS_CLIENT_DELEGATIONS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+enum { CFS_DELEGATION_SLOTS = 16384 };
+
+struct cfs_delegations {
+	uint64_t generation; /* entries of another one are void */
+	uint64_t revocations; /* a grant counts only if this did not change during its request */
+	struct cfs_delegation {
+		uint64_t dir, generation;
+		uint64_t retry_ns; /* 0: held */
+	} slots[CFS_DELEGATION_SLOTS];
+};
+
+enum cfs_delegation_state { CFS_DELEGATION_UNKNOWN, CFS_DELEGATION_HELD, CFS_DELEGATION_DENIED };
+
+enum cfs_delegation_state cfs_delegation_state(const struct cfs_delegations *table, uint64_t dir);
+void cfs_delegation_grant(struct cfs_delegations *table, uint64_t dir);
+/* It is not asked for during the next @ms. */
+void cfs_delegation_deny(struct cfs_delegations *table, uint64_t dir, uint32_t ms);
+/* The same if it is held. Also voids the grants under way. @dir 0: all, without a delay. */
+void cfs_delegation_revoke(struct cfs_delegations *table, uint64_t dir, uint32_t ms);
+
+#endif

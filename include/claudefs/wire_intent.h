@@ -1,0 +1,66 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * wire_intent.h - the messages of CFS_FEAT_DELEGATE. docs/nowsync.md specifies the protocol.
+ *
+ * A delegation is the exclusive lease on a directory. Its holder completes operations in that
+ * directory by itself, and sends them later as intents, in order.
+ */
+#ifndef CLAUDEFS_WIRE_INTENT_H
+#define CLAUDEFS_WIRE_INTENT_H
+
+#include <claudefs/wire.h>
+
+/* DELEGATE has a cfs_ino_req. EBUSY: another session uses the directory or a file in it. */
+struct cfs_delegate_rep {
+	cfs_le64 leader_epoch; /* the delegation ends with this leader */
+};
+
+/* RESERVE has no body. It replaces the session's range of inode numbers. */
+#define CFS_RESERVE_INODES 4096u
+struct cfs_reserve_rep {
+	cfs_le64 first, end;
+	cfs_le64 gen; /* of the inodes that get these numbers */
+};
+_Static_assert(sizeof(struct cfs_reserve_rep) == 24, "cfs_reserve_rep");
+
+/* INTENTS: one log record. ESTALE: a delegation is missing, and nothing was applied. */
+#define CFS_INTENTS_MAX 256u
+struct cfs_intents_req { /* followed by n intents */
+	cfs_le32 n;
+	cfs_le32 pad;
+};
+
+/*
+ * Followed by the body of a MKNODE, UNLINK, RENAME or SETATTR request. A RENAME stays in `dir` and
+ * has no flag but NOREPLACE. A SETATTR sets neither size nor flags. hint_ino must be exact.
+ */
+struct cfs_intent {
+	cfs_le64 dir; /* the delegated directory */
+	cfs_le64 ino; /* what is created, removed, moved or changed; new numbers must ascend */
+	struct cfs_time time; /* the client's clock, used in place of the leader's */
+	cfs_le32 opcode;
+	cfs_le32 len; /* of the body */
+};
+_Static_assert(sizeof(struct cfs_intent) == 40, "cfs_intent");
+
+struct cfs_intents_rep {
+	cfs_le32 applied; /* the first so many intents */
+	cfs_le32 status; /* why the next one failed; the rest were not tried */
+};
+
+/*
+ * An inode's next ctime or mtime. Times grow strictly, so that every change is visible, unless the
+ * old one is more than a second ahead. Server and delegation holder must compute the same.
+ */
+static inline struct cfs_time cfs_time_after(struct cfs_time old, struct cfs_time now)
+{
+	const int64_t sec = (int64_t)cfs_le64_to_cpu(old.sec);
+	const uint32_t nsec = cfs_le32_to_cpu(old.nsec) + 1;
+
+	if (cfs_time_cmp(&now, &old) > 0 || sec - 1 > (int64_t)cfs_le64_to_cpu(now.sec))
+		return now;
+	return (struct cfs_time){ .sec = cfs_cpu_to_le64((uint64_t)sec + nsec / 1000000000u),
+				  .nsec = cfs_cpu_to_le32(nsec % 1000000000u) };
+}
+
+#endif

@@ -1,0 +1,88 @@
+#!/bin/bash
+# With -o nowsync, fsync, syncfs and unmount make operations durable, a client crash leaves a prefix
+# of them, a server crash loses none, and an eviction is reported.
+# lane: gate
+# parallel: yes
+# tiers: yes
+# shellcheck source=selftests/lib/tap.sh
+. "$T_TOP/selftests/lib/tap.sh"
+# shellcheck source=selftests/lib/cluster.sh
+. "$T_TOP/selftests/lib/cluster.sh"
+# shellcheck source=selftests/lib/nowsync.sh
+. "$T_TOP/selftests/lib/nowsync.sh"
+
+LEASE_MS=2000 cluster_start
+cluster_mount b
+
+entries() { find "$1" -mindepth 1 | wc -l; }
+survives() { # NAME COMMAND...
+	cluster_mount a nowsync
+	mkdir "a/$1" "a/$1/"{1..20}
+	touch "a/$1/file"
+	try "$1 succeeds" "${@:2}"
+	cluster_kill9 a
+}
+survives fsync-directory sync a/fsync-directory
+survives fsync-file sync a/fsync-file/file
+survives syncfs claudefs sync a
+cluster_mount a nowsync,syncfs=off
+mkdir a/unmount a/unmount/{1..21}
+cluster_umount a
+
+# Two directories take turns, so the prefix must hold across directories.
+cluster_mount a nowsync
+mkdir a/prefix a/prefix/{0,1}
+python3 -c '
+import itertools, os
+for i in itertools.count(): os.mkdir(f"a/prefix/{i % 2}/{i}")' 2>/dev/null &
+writer=$!
+under_way() { [ "$(nowsync_count a operations)" -gt 2000 ]; }
+wait_for 60 under_way
+cluster_kill9 a
+wait $writer
+for name in fsync-directory fsync-file syncfs unmount; do
+	is "$(entries "b/$name")" 21 "$name: every operation survives the client"
+done
+found=$(find b/prefix -mindepth 2 -printf '%f\n' | sort -n)
+is "$found" "$(seq 0 $(($(wc -l <<<"$found") - 1)))" "a crash leaves a prefix"
+
+cluster_mount a nowsync
+nowsync_prepare a/restart
+kill -STOP "$(cluster_pid server)"
+mkdir a/restart/{1..300}
+echo data >a/restart/300/file
+seen=$(stat -c '%i %z' a/restart/{1,300})
+cluster_kill9 server
+cluster_restart
+is "$(stat -c '%i %z' b/restart/{1,300})" "$seen" "pending operations survive a server crash"
+is "$(entries b/restart) $(cat b/restart/300/file)" '301 data' "with the data of new files"
+is "$(nowsync_count a lost)" 0 "none is counted as lost"
+
+# The client stops with operations pending, misses the new server's grace period and is evicted.
+evict() { # DIR
+	kill -STOP "$(cluster_pid server)"
+	mkdir "a/$1/lost"
+	kill -STOP "$(cluster_pid a)"
+	cluster_kill9 server
+	cluster_restart
+	mkdir "b/$1/lost" "b/$1/lost/theirs"
+	kill -CONT "$(cluster_pid a)"
+}
+nowsync_prepare a/evicted
+evict evicted
+like "$(sync a/evicted 2>&1)" 'Input/output error' "fsync reports lost operations"
+try "once" sync a/evicted
+like "$(claudefs sync a 2>&1)" 'Input/output error' "so does syncfs"
+is "$(nowsync_count a lost) $(ls a/evicted/lost)" '1 theirs' "the client then shows the server's state"
+
+nowsync_prepare a/unreported
+evict unreported
+like "$(claudefs umount a 2>&1; echo "status $?")" '1 directory operations not stored.*status [1-9]' \
+	"unmount reports a loss that no fsync has"
+cluster_forget a
+cluster_reap a 0
+cluster_umount b
+cluster_stop
+try "fsck finds no fault" cluster_fsck
+cluster_end
+done_testing
