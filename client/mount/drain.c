@@ -50,7 +50,7 @@ json_t *cfs_drain_report(struct cfs_client *c)
 		cfs_data_unstored(c, list_file, &list);
 	cfs_intents_unstored(c, &pending, &lost);
 	return json_pack("{s:I, s:I, s:o, s:I}", "dirty", list.dirty, "lost", list.lost, "files",
-			 list.files, "operations", (json_int_t)(pending + lost));
+			 list.files, "operations", (json_int_t)pending + (json_int_t)lost);
 }
 
 static void answer(int fd, json_t *report, bool stored)
