@@ -432,6 +432,8 @@ int cfs_fs_flush(struct cfs_op *op, struct cfs_fh *fh, uint64_t lock_owner)
 		if (!rc)
 			rc = cfs_data_flush(fh->i->data);
 	}
+	if ((fh->flags & O_ACCMODE) == O_RDONLY)
+		return cfs_op_errno(cfs_data_reader_error(fh->i->data, fh->err_seen));
 	return cfs_op_errno(rc ? rc : cfs_data_error(fh->i->data, fh->err_seen));
 }
 

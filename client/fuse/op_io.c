@@ -64,7 +64,8 @@ static void op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t siz
 	if (!fh)
 		return;
 	cfs_kernel_has_pages(op.c, ino);
-	uncached = !fi->writepage && cfs_fuse_fh(fh)->io == CFS_IO_DIRECT;
+	uncached =
+		!fi->writepage && (cfs_fuse_fh(fh)->io == CFS_IO_DIRECT || cfs_fuse_fh(fh)->direct);
 	w.inode = fh->i;
 	w.io.how = fi->writepage ? CFS_DATA_MAPPED : uncached ? CFS_DATA_DIRECT : 0;
 	w.io.store = fi->writepage ? NULL : place_and_store;

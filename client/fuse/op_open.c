@@ -68,7 +68,9 @@ static void choose_path(struct cfs_op *op, const struct cfs_open *open, struct f
 	CFS_ASSERT(cfs_fuse_fh(fh)->io == mode);
 	count_open(c, mode, open->flags);
 	fi->fh = fh->id;
-	fi->direct_io = mode == CFS_IO_DIRECT;
+	fi->direct_io = cfs_fuse_fh(fh)->direct =
+		mode == CFS_IO_DIRECT ||
+		(fi->backing_id && cfs_data_gate_direct(fh->i->data, open->flags, &open->attr));
 	/* The kernel refuses this flag together with a backing file. */
 	fi->keep_cache =
 		mode != CFS_IO_PASSTHROUGH && !c->o.cache_none && !cfs_data_inherited(fh->i->data);

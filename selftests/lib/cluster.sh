@@ -23,6 +23,7 @@
 # has not got it, the case is skipped with the reason. Unset: each mount takes what there is.
 # T_MOUNT_OPTS is appended to the options of every mount. T_START_SECONDS (30): how long a server or mount may take to come up.
 # T_TLS=1: servers, mounts and commands speak TLS, with credentials in $T_DIR/tls.
+# KEEP_CACHE=1: a mount finds the cache files of the previous one. Otherwise it reads from the server.
 # LEASE_MS: how long the server's leases last, if not as usual.
 # Process ids are in $T_DIR/NAME.pid, logs in $T_DIR/{claudefsd,client-NAME}.log.
 
@@ -145,6 +146,7 @@ cluster_mount_here() {
 		cluster_mounts+=("$name")
 		return 0
 	fi
+	[ "${KEEP_CACHE-}" ] || find "$T_DIR/cache-$name" -maxdepth 1 -type f -delete
 	opts="$(cluster_tier_opts)cachedir=$T_DIR/cache-$name,cachesize=1G${T_TLS:+,tls=$T_DIR/tls/client}${2:+,$2}${T_MOUNT_OPTS:+,$T_MOUNT_OPTS}"
 	start=$(stat -c %s "$log" 2>/dev/null || echo 0)
 	"$T_BIN/claudefs" mount -f -o "$opts" "$CLUSTER_ADDR" "$dir" >>"$log" 2>&1 </dev/null &
