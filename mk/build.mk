@@ -1,6 +1,6 @@
 # build.mk: from sources to objects, libraries and programs, all below $(O).
 #
-#   user/**        -> libclaudefs.a      server/** but main.c -> libcfs_server.a
+#   user/**        -> libcfs_user.a      server/** but main.c -> libcfs_server.a
 #   selftests/lib  -> libcfs_test.a      client/** but main.c -> libcfs_client.a
 #   server/main.c  -> bin/claudefsd      tools/claudefs/**    -> bin/claudefs, bin/mount.claudefs
 #   tools/bench/X.c -> bin/X             docs/man/X.N.scd     -> man/X.N, in $(B)
@@ -30,7 +30,7 @@ endif
 find_c = $(if $(wildcard $(1)),$(sort $(shell find $(1) -name '*.c')))
 obj = $(patsubst %.c,$(O)/obj/%.o,$(1))
 
-SRC_claudefs := $(call find_c,user)
+SRC_user := $(call find_c,user)
 SRC_server := $(filter-out server/main.c,$(call find_c,server))
 SRC_client := $(filter-out client/main.c,$(call find_c,client))
 SRC_test := $(call find_c,selftests/lib)
@@ -42,11 +42,11 @@ SRC_fuzz := $(call find_c,selftests/fuzz)
 SRC_bench := $(wildcard tools/bench/*.c)
 SRC_main := $(wildcard server/main.c)
 
-LIB_claudefs := $(O)/libclaudefs.a
+LIB_user := $(O)/libcfs_user.a
 LIB_server := $(O)/libcfs_server.a
 LIB_client := $(O)/libcfs_client.a
 LIB_test := $(O)/libcfs_test.a
-LIBS := $(LIB_test) $(LIB_client) $(LIB_server) $(LIB_claudefs)
+LIBS := $(LIB_test) $(LIB_client) $(LIB_server) $(LIB_user)
 
 # ---- what is made -----------------------------------------------------------------------------------------
 CLAUDEFSD := $(if $(SRC_main),$(O)/bin/claudefsd)
@@ -70,7 +70,7 @@ Q := $(if $(V),,@)
 say = $(if $(V),,@printf '  %-5s %s\n' $(1) $(2))
 link = $(Q)mkdir -p $(@D) && $(CC) $(CFLAGS_ALL) $(LDFLAGS_ALL) $(filter %.o,$^) $(filter $(O)/%.a,$^) $(1) $(LDLIBS_ALL) -o $@
 
-OBJECTS := $(call obj,$(SRC_claudefs) $(SRC_server) $(SRC_client) $(SRC_test) $(SRC_cli) $(SRC_sim) $(SRC_unit) \
+OBJECTS := $(call obj,$(SRC_user) $(SRC_server) $(SRC_client) $(SRC_test) $(SRC_cli) $(SRC_sim) $(SRC_unit) \
 	$(SRC_progs) $(SRC_fuzz) $(SRC_bench) $(SRC_main))
 -include $(OBJECTS:.o=.d)
 
@@ -81,14 +81,14 @@ build/deps/stamp-libs: ;
 
 # An archive is made anew, and also when its list of objects changes: a deleted source must not live on in it.
 # `q` and not `r`: two objects may have the same base name.
-$(LIB_claudefs): $(call obj,$(SRC_claudefs))
+$(LIB_user): $(call obj,$(SRC_user))
 $(LIB_server): $(call obj,$(SRC_server))
 $(LIB_client): $(call obj,$(SRC_client))
 $(LIB_test): $(call obj,$(SRC_test))
 $(LIBS): $(O)/%.a: $(O)/%.list
 	$(call say,AR,$@)
 	$(Q)rm -f $@ && ar qcs $@ $(filter %.o,$^)
-$(O)/libclaudefs.list: LIST = $(SRC_claudefs)
+$(O)/libcfs_user.list: LIST = $(SRC_user)
 $(O)/libcfs_server.list: LIST = $(SRC_server)
 $(O)/libcfs_client.list: LIST = $(SRC_client)
 $(O)/libcfs_test.list: LIST = $(SRC_test)
@@ -96,15 +96,15 @@ $(O)/%.list: FORCE
 	@mkdir -p $(@D); [ "$$(cat $@ 2>/dev/null)" = "$(LIST)" ] || echo "$(LIST)" >$@
 FORCE:
 
-$(O)/bin/claudefsd: $(call obj,$(SRC_main)) $(LIB_server) $(LIB_claudefs)
+$(O)/bin/claudefsd: $(call obj,$(SRC_main)) $(LIB_server) $(LIB_user)
 	$(call say,LD,$@)
 	$(call link)
-$(O)/bin/claudefs: $(call obj,$(SRC_cli)) $(LIB_client) $(LIB_server) $(LIB_claudefs)
+$(O)/bin/claudefs: $(call obj,$(SRC_cli)) $(LIB_client) $(LIB_server) $(LIB_user)
 	$(call say,LD,$@)
 	$(call link)
 $(O)/bin/mount.claudefs: $(O)/bin/claudefs
 	$(Q)ln -sfn claudefs $@
-$(BENCHES): $(O)/bin/%: $(O)/obj/tools/bench/%.o $(LIB_client) $(LIB_claudefs)
+$(BENCHES): $(O)/bin/%: $(O)/obj/tools/bench/%.o $(LIB_client) $(LIB_user)
 	$(call say,LD,$@)
 	$(call link)
 $(UNITS) $(PROGS): $(O)/%: $(O)/obj/%.o $(LIBS)
