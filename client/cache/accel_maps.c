@@ -20,7 +20,31 @@ _Static_assert(CFS_BPF_IF_XATTR == CFS_IF_XATTR && CFS_BPF_IF_ACL == CFS_IF_ACL 
 	       "flags are copied as they are");
 
 #if CFS_HAVE_BPF
-#include <bpf/bpf.h>
+#include <linux/bpf.h>
+#include <sys/syscall.h>
+
+/* Without libbpf, because the metadata cache is also a part of libclaudefs. */
+static int map_call(enum bpf_cmd cmd, int fd, const void *key, const void *value, uint64_t flags)
+{
+	union bpf_attr attr;
+
+	memset(&attr, 0, sizeof(attr));
+	attr.map_fd = (uint32_t)fd;
+	attr.key = (uintptr_t)key;
+	attr.value = (uintptr_t)value;
+	attr.flags = flags;
+	return syscall(SYS_bpf, cmd, &attr, sizeof(attr)) ? -errno : 0;
+}
+
+static int bpf_map_update_elem(int fd, const void *key, const void *value, uint64_t flags)
+{
+	return map_call(BPF_MAP_UPDATE_ELEM, fd, key, value, flags);
+}
+
+static int bpf_map_delete_elem(int fd, const void *key)
+{
+	return map_call(BPF_MAP_DELETE_ELEM, fd, key, NULL, 0);
+}
 #else	/* there are no maps then: cfs_accel_maps_create() is never called */
 #define BPF_ANY 0
 static int bpf_map_update_elem(int fd, const void *key, const void *value, uint64_t flags)
