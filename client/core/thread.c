@@ -26,7 +26,8 @@ static void thread_free(void *arg)
 	pthread_mutex_unlock(&t->c->threads_lock);
 	for (unsigned i = 0; i < CFS_NODES_MAX; i++)
 		cfs_node_conn_close(&t->nodes[i]);
-	close(t->intr_fd);
+	if (t->intr_fd >= 0)
+		close(t->intr_fd);
 	free(t->buf);
 	free(t->io_buf);
 	free(t);
@@ -39,18 +40,15 @@ int cfs_threads_init(struct cfs_client *c)
 	return -pthread_key_create(&c->thread_key, thread_free);
 }
 
-struct cfs_thread *cfs_thread_self(struct cfs_client *c)
+/* intr_fd is -1 if no descriptor is left */
+static struct cfs_thread *thread_new(struct cfs_client *c)
 {
-	struct cfs_thread *t = pthread_getspecific(c->thread_key);
+	struct cfs_thread *t = calloc(1, sizeof(*t));
 
-	if (cfs_likely(t != NULL))
-		return t;
-	t = calloc(1, sizeof(*t));
-	CFS_ASSERT(t != NULL);
+	if (!t)
+		return NULL;
 	t->c = c;
 	t->intr_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-	CFS_ASSERT(t->intr_fd >= 0);
-	CFS_ASSERT(!pthread_setspecific(c->thread_key, t));
 	pthread_mutex_lock(&c->threads_lock);
 	cfs_list_add_tail(&c->threads, &t->link);
 	while (t->place < CFS_BPF_SERVING_MAX && c->places[t->place])
@@ -59,6 +57,45 @@ struct cfs_thread *cfs_thread_self(struct cfs_client *c)
 		c->places[t->place] = true;
 	pthread_mutex_unlock(&c->threads_lock);
 	return t;
+}
+
+struct cfs_thread *cfs_thread_self(struct cfs_client *c)
+{
+	struct cfs_thread *t = pthread_getspecific(c->thread_key);
+
+	if (cfs_likely(t != NULL))
+		return t;
+	t = thread_new(c);
+	CFS_ASSERT(t != NULL);
+	CFS_ASSERT(!pthread_setspecific(c->thread_key, t));
+	return t;
+}
+
+int cfs_thread_attach(struct cfs_client *c, struct cfs_thread *t)
+{
+	int rc;
+
+	CFS_ASSERT(!pthread_getspecific(c->thread_key));
+	t = t ? t : thread_new(c);
+	if (!t)
+		return -ENOMEM;
+	rc = t->intr_fd < 0 ? -EMFILE : -pthread_setspecific(c->thread_key, t);
+	if (rc)
+		thread_free(t);
+	return rc;
+}
+
+struct cfs_thread *cfs_thread_detach(struct cfs_client *c)
+{
+	struct cfs_thread *t = pthread_getspecific(c->thread_key);
+
+	pthread_setspecific(c->thread_key, NULL);
+	return t;
+}
+
+void cfs_thread_free(struct cfs_thread *t)
+{
+	thread_free(t);
 }
 
 void cfs_thread_drop(struct cfs_client *c)

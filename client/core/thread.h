@@ -93,6 +93,13 @@ void *cfs_thread_buf(struct cfs_thread *t);
 void *cfs_thread_io_buf(struct cfs_thread *t);
 /* free what the calling thread has; at the end of a thread this happens by itself */
 void cfs_thread_drop(struct cfs_client *c);
+/*
+ * Lends state to a thread that the client does not own, until cfs_thread_detach() takes it back.
+ * @t is a detached state, or NULL for a new one. On failure (-ENOMEM, -EMFILE) it is freed.
+ */
+int cfs_thread_attach(struct cfs_client *c, struct cfs_thread *t);
+struct cfs_thread *cfs_thread_detach(struct cfs_client *c);
+void cfs_thread_free(struct cfs_thread *t);
 
 /*
  * Reply sections. A worker that hands the kernel something to keep does the last check and the reply between begin and
