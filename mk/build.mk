@@ -2,6 +2,7 @@
 #
 #   user/**        -> libcfs_user.a      server/** but main.c -> libcfs_server.a
 #   selftests/lib  -> libcfs_test.a      client/** but main.c -> libcfs_client.a
+#   client/lib     -> lib/libclaudefs.so.1, by lib.mk; it is not a part of libcfs_client.a
 #   server/main.c  -> bin/claudefsd      tools/claudefs/**    -> bin/claudefs, bin/mount.claudefs
 #   tools/bench/X.c -> bin/X             docs/man/X.N.scd     -> man/X.N, in $(B)
 #   selftests/unit/**/X.c -> selftests/unit/**/X (cmocka)     selftests/sim/** -> selftests/sim/sim
@@ -32,7 +33,9 @@ obj = $(patsubst %.c,$(O)/obj/%.o,$(1))
 
 SRC_user := $(call find_c,user)
 SRC_server := $(filter-out server/main.c,$(call find_c,server))
-SRC_client := $(filter-out client/main.c,$(call find_c,client))
+SRC_lib := $(call find_c,client/lib)
+SRC_examples := $(call find_c,examples)
+SRC_client := $(filter-out client/main.c $(SRC_lib),$(call find_c,client))
 SRC_test := $(call find_c,selftests/lib)
 SRC_cli := $(call find_c,tools/claudefs)
 SRC_sim := $(call find_c,selftests/sim)
@@ -71,7 +74,7 @@ say = $(if $(V),,@printf '  %-5s %s\n' $(1) $(2))
 link = $(Q)mkdir -p $(@D) && $(CC) $(CFLAGS_ALL) $(LDFLAGS_ALL) $(filter %.o,$^) $(filter $(O)/%.a,$^) $(1) $(LDLIBS_ALL) -o $@
 
 OBJECTS := $(call obj,$(SRC_user) $(SRC_server) $(SRC_client) $(SRC_test) $(SRC_cli) $(SRC_sim) $(SRC_unit) \
-	$(SRC_progs) $(SRC_fuzz) $(SRC_bench) $(SRC_main))
+	$(SRC_progs) $(SRC_fuzz) $(SRC_bench) $(SRC_main) $(SRC_lib) $(SRC_examples))
 -include $(OBJECTS:.o=.d)
 
 $(O)/obj/%.o: %.c build/deps/stamp-libs mk/build.mk

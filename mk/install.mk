@@ -2,6 +2,8 @@
 PREFIX ?= /usr/local
 BINDIR ?= $(PREFIX)/bin
 SBINDIR ?= $(PREFIX)/sbin
+LIBDIR ?= $(PREFIX)/lib
+INCLUDEDIR ?= $(PREFIX)/include
 MOUNTDIR ?= /usr/sbin
 MANDIR ?= $(PREFIX)/share/man
 UNITDIR ?= $(PREFIX)/lib/systemd/system
@@ -17,6 +19,12 @@ install: all				## into DESTDIR, below PREFIX=/usr/local
 	$(call put,$(BINDIR),$(CLI),755)
 	$(if $(CLI),install -d $(DESTDIR)$(MOUNTDIR) && for name in $(HELPERS); do \
 		ln -sfn $(BINDIR)/claudefs $(DESTDIR)$(MOUNTDIR)/$$name || exit; done)
+	$(call put,$(LIBDIR),$(SHARED_LIB),644)
+	ln -sfn $(SONAME) $(DESTDIR)$(LIBDIR)/libclaudefs.so
+	$(call put,$(INCLUDEDIR)/claudefs,include/claudefs/claudefs.h,644)
+	install -d $(DESTDIR)$(LIBDIR)/pkgconfig
+	$(call pkg_config,$(PREFIX),$(LIBDIR),$(INCLUDEDIR)) >$(DESTDIR)$(LIBDIR)/pkgconfig/claudefs.pc
+	chmod 644 $(DESTDIR)$(LIBDIR)/pkgconfig/claudefs.pc
 	$(foreach n,1 5 7 8,$(call put,$(MANDIR)/man$(n),$(filter %.$(n),$(MANPAGES)),644)$(newline))
 	$(call put,$(SHAREDIR)/bash-completion/completions,$(wildcard tools/completion/*.bash),644)
 	$(if $(CLI),for name in claudefsd mount.claudefs; do \
@@ -24,7 +32,7 @@ install: all				## into DESTDIR, below PREFIX=/usr/local
 	$(call put,$(SHAREDIR)/zsh/site-functions,$(wildcard tools/completion/_*),644)
 	$(call put,$(SHAREDIR)/fish/vendor_completions.d,$(wildcard tools/completion/*.fish),644)
 	$(call put,$(SHAREDIR)/doc/claudefs,LICENSE $(wildcard LICENSES/*.txt README.md),644)
-	$(call put,$(SHAREDIR)/doc/claudefs/examples,$(wildcard docs/*.example),644)
+	$(call put,$(SHAREDIR)/doc/claudefs/examples,$(wildcard docs/*.example) $(SRC_examples),644)
 	$(call put,$(SHAREDIR)/doc/claudefs,$(wildcard docs/*.md),644)
 	$(if $(UNIT_FILES),install -d $(DESTDIR)$(UNITDIR))
 	$(foreach u,$(UNIT_FILES),sed 's|@BINDIR@|$(BINDIR)|g; s|@SBINDIR@|$(SBINDIR)|g' $(u) >$(DESTDIR)$(UNITDIR)/$(notdir $(u))$(newline))

@@ -9,10 +9,11 @@ deb=$(realpath -m "$B/deb") root=$deb/root
 rm -rf "$deb"
 mkdir -p "$deb/debian" "$root/DEBIAN"
 umask 022
-make --no-print-directory B="$B" DESTDIR="$root" PREFIX=/usr install >"$deb/install.log" ||
+libdir=/usr/lib/$(gcc -print-multiarch)
+make --no-print-directory B="$B" DESTDIR="$root" PREFIX=/usr LIBDIR="$libdir" install >"$deb/install.log" ||
 	{ tail -n 5 "$deb/install.log" >&2; exit 1; }
 
-mapfile -t programs < <(find "$root/usr/bin" "$root/usr/sbin" -type f)
+mapfile -t programs < <(find "$root/usr/bin" "$root/usr/sbin" "$root$libdir" -maxdepth 1 -type f)
 strip --strip-unneeded "${programs[@]}"
 find "$root/usr/share/man" -type f -exec gzip -9n {} +
 echo "Source: claudefs" >"$deb/debian/control" # dpkg-shlibdeps will not do without
@@ -34,8 +35,11 @@ Section: admin
 Priority: optional
 Description: scale-out POSIX file system: server, client and tools
  claudefsd keeps metadata and file data on files, block devices or NVMe
- namespaces; claudefs formats, mounts, inspects and checks.
+ namespaces; claudefs formats, mounts, inspects and checks. libclaudefs gives
+ programs access without a mount.
 END
+echo "libclaudefs 1 claudefs (>= $version)" >"$root/DEBIAN/shlibs"
+echo "activate-noawait ldconfig" >"$root/DEBIAN/triggers"
 cat >"$root/DEBIAN/postinst" <<'END'
 #!/bin/sh
 set -e

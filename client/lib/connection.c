@@ -1,0 +1,352 @@
+// SPDX-License-Identifier: MIT
+/* connection.c - connect and disconnect: starts and stops the client's modules in order. */
+#include "client/lib/connection.h"
+
+#include "base/addr.h"
+#include "base/cond.h"
+#include "base/escape.h"
+#include "client/core/path.h"
+#include "client/data/data_sync.h"
+#include "client/lib/abi.h"
+#include "client/lib/acl.h"
+#include "client/lib/front.h"
+#include "client/lib/process.h"
+#include "client/lib/stored.h"
+#include "client/lib/upcall.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+enum {
+	WRITEBACK_MS = 5000,
+	DISCONNECT_MS = 30000,
+	CACHE_ENTRIES = 1000000,
+	CACHE_ENTRIES_MIN = 256,
+	ENTRIES_PER_FILE =
+		4, /* the data state of a closed file takes the memory of so many names */
+};
+
+#define CACHE_ENTRIES_MAX (1ull << 32)
+#define CACHE_BYTES_MIN (16ull << 20)
+#define DEFAULT_CACHE_BYTES_MIN (64ull << 20)
+#define DEFAULT_CACHE_BYTES_MAX (16ull << 30)
+#define DIRTY_BYTES_MIN (1ull << 20)
+#define DEFAULT_DIRTY_BYTES_MAX (1ull << 30)
+
+struct message {
+	char text[2 * PATH_MAX];
+};
+
+CFS_PRINTF(3, 4)
+static int fail(struct message *why, int rc, const char *format, ...)
+{
+	va_list args;
+
+	va_start(args, format);
+	vsnprintf(why->text, sizeof(why->text), format, args);
+	va_end(args);
+	return rc;
+}
+
+static int report(int rc, const struct message *why, char *error, size_t error_size)
+{
+	if (rc && error && error_size)
+		snprintf(error, error_size, "%s", why->text[0] ? why->text : strerror(-rc));
+	return rc;
+}
+
+/* ---- connecting ---- */
+
+static int import_config(struct claudefs *fs, struct claudefs_config *config,
+			 const struct claudefs_config *given, struct message *why)
+{
+	int rc = cfs_abi_import(config, sizeof(*config), given,
+				CFS_ABI_SIZE_THROUGH(struct claudefs_config, upcalls));
+
+	if (!rc && config->upcalls)
+		rc = cfs_abi_import(&fs->upcalls, sizeof(fs->upcalls), config->upcalls,
+				    CFS_ABI_SIZE_THROUGH(struct claudefs_upcalls,
+							 invalidate_inode));
+	if (rc == -E2BIG || fs->upcalls.reserved)
+		return fail(why, -E2BIG, "the configuration needs a newer libclaudefs");
+	if (rc)
+		return fail(why, rc, "struct_size of the configuration or its upcalls is not set");
+	if (config->cache_bytes && config->cache_bytes < CACHE_BYTES_MIN)
+		return fail(why, -EINVAL, "cache_bytes must be at least 16 MiB");
+	if (!config->cache_entries)
+		config->cache_entries = CACHE_ENTRIES;
+	if (config->cache_entries < CACHE_ENTRIES_MIN || config->cache_entries > CACHE_ENTRIES_MAX)
+		return fail(why, -EINVAL, "cache_entries must be from 256 to 2^32");
+	return 0;
+}
+
+/* Returns the number of servers. */
+static int parse_servers(struct claudefs *fs, const char *list, struct message *why)
+{
+	if (!list)
+		return fail(why, -EINVAL, "no servers are configured");
+	for (int n = 0; n < CFS_LIB_SERVERS_MAX; n++) {
+		const size_t len = strcspn(list, ",");
+		char word[sizeof(fs->addresses[0])] = "";
+
+		memcpy(word, list, cfs_min(len, sizeof(word) - 1));
+		if (!len || len >= sizeof(word) || strpbrk(word, "/ \t\n") ||
+		    cfs_addr_full(word, fs->addresses[n], sizeof(fs->addresses[n])))
+			return fail(why, -EINVAL, "server %d of the list is not HOST[:PORT]",
+				    n + 1);
+		fs->servers[n] = fs->addresses[n];
+		if (!list[len])
+			return n + 1;
+		list += len + 1;
+	}
+	return fail(why, -EINVAL, "more than %d servers are configured", CFS_LIB_SERVERS_MAX);
+}
+
+static int create_client(struct claudefs *fs, const struct claudefs_config *config,
+			 struct message *why)
+{
+	const struct cfs_fs_params params = { .front = &cfs_lib_front, .gate = &fs->gate };
+	const int n_servers = parse_servers(fs, config->servers, why);
+	char host[64] = "", name[CFS_NAME_MAX + 1];
+	struct cfs_client_opts opts = {
+		.servers = fs->servers,
+		.n_servers = (unsigned)n_servers,
+		.name = config->name ? config->name : name,
+		.softerr = config->timeout_ms,
+		.timeo_ms = config->timeout_ms,
+		.delay_given = config->writeback_ms,
+		.umount_timeo_ms = config->disconnect_ms ? config->disconnect_ms : DISCONNECT_MS,
+		.cache_entries = config->cache_entries,
+	};
+	int rc = n_servers < 0 ? n_servers : cfs_acl_cache_create(&fs->acls);
+
+	if (!rc && fs->upcalls.store)
+		rc = cfs_stored_create(config->cache_entries, &fs->stored);
+	if (!rc && config->tls_dir)
+		rc = cfs_creds_open(config->tls_dir, CFS_CERT_CLIENT, why->text, &fs->creds);
+	if (rc)
+		return rc;
+	gethostname(host, sizeof(host) - 1);
+	snprintf(name, sizeof(name), "%s:%.160s[%u]", host, program_invocation_short_name, fs->pid);
+	opts.creds = fs->creds;
+	return cfs_fs_assemble(&opts, &params, &fs->c);
+}
+
+static int make_cache_dir(struct claudefs *fs, const char *given, struct message *why)
+{
+	const char *base = secure_getenv("TMPDIR");
+	char path[PATH_MAX];
+	int rc;
+
+	if (!given) {
+		snprintf(path, sizeof(path), "%s/claudefs-XXXXXX",
+			 base && *base == '/' ? base : "/var/tmp");
+		fs->temporary_cache_dir = mkdtemp(path);
+	}
+	if ((given ? !mkdir(given, 0700) || errno == EEXIST : fs->temporary_cache_dir) &&
+	    realpath(given ? given : path, fs->cache_dir))
+		return 0;
+	rc = -errno;
+	return fail(why, rc, "cannot create the cache directory %s: %s", given ? given : path,
+		    strerror(-rc));
+}
+
+static uint64_t default_cache_bytes(const char *dir)
+{
+	uint64_t bytes = DEFAULT_CACHE_BYTES_MAX;
+	struct statvfs sv;
+
+	if (!statvfs(dir, &sv))
+		bytes = cfs_min(bytes, (uint64_t)sv.f_bavail * sv.f_frsize / 2);
+	return cfs_max(bytes, DEFAULT_CACHE_BYTES_MIN);
+}
+
+static int start_data(struct claudefs *fs, const struct claudefs_config *config,
+		      struct message *why)
+{
+	struct cfs_data_params params = {
+		.cachedir = fs->cache_dir,
+		.cache_bytes = config->cache_bytes,
+		.dirty_bytes = config->dirty_bytes,
+		.flush_ms = config->writeback_ms ? config->writeback_ms : WRITEBACK_MS,
+		.inodes = config->cache_entries / ENTRIES_PER_FILE,
+		.inval_pages = fs->upcalls.invalidate_inode ? cfs_lib_inval_data : NULL,
+		.path = cfs_client_path,
+		.dirtied = cfs_client_path_written,
+		.arg = fs->c,
+	};
+	int rc = make_cache_dir(fs, config->cache_dir, why);
+
+	if (rc)
+		return rc;
+	if (!params.cache_bytes)
+		params.cache_bytes = default_cache_bytes(fs->cache_dir);
+	if (!params.dirty_bytes)
+		params.dirty_bytes = cfs_min(DEFAULT_DIRTY_BYTES_MAX, params.cache_bytes / 4);
+	if (params.dirty_bytes < DIRTY_BYTES_MIN || params.dirty_bytes > params.cache_bytes)
+		return fail(why, -EINVAL, "dirty_bytes must be from 1 MiB to the cache size");
+	rc = cfs_data_start(fs->c, &params);
+	if (rc == -EMFILE)
+		return fail(why, rc, "this process has too many connections or open files");
+	if (rc)
+		return fail(why, rc, "cache directory %s: %s", fs->cache_dir,
+			    rc == -EBUSY ? "another client uses it" : strerror(-rc));
+	__atomic_store_n(&fs->c->data_started, true, __ATOMIC_RELEASE);
+	return 0;
+}
+
+/* The data path must have stopped, or never started. */
+static void destroy(struct claudefs *fs)
+{
+	if (fs->c) {
+		cfs_fs_stop(fs->c);
+		cfs_data_free(fs->c);
+		cfs_fs_destroy(fs->c);
+	}
+	cfs_creds_close(fs->creds);
+	cfs_acl_cache_destroy(fs->acls);
+	cfs_stored_destroy(fs->stored);
+	if (fs->temporary_cache_dir)
+		rmdir(fs->cache_dir); /* fails if it holds recovered data */
+	pthread_cond_destroy(&fs->inode_unlocked);
+	pthread_mutex_destroy(&fs->lock);
+	free(fs);
+	cfs_process_remove_connection();
+}
+
+int claudefs_connect(const struct claudefs_config *given, char *error, size_t error_size,
+		     struct claudefs **ret_fs)
+{
+	struct message why = { .text = "" };
+	struct claudefs_config config;
+	struct claudefs *fs;
+	int rc;
+
+	if (cfs_upcall_running())
+		return report(-EDEADLK, &why, error, error_size);
+	fs = calloc(1, sizeof(*fs));
+	if (!fs)
+		return report(-ENOMEM, &why, error, error_size);
+	cfs_process_add_connection();
+	fs->pid = (uint32_t)getpid();
+	pthread_mutex_init(&fs->lock, NULL);
+	cfs_cond_init(&fs->inode_unlocked);
+	cfs_list_init(&fs->inode_lockers);
+	rc = import_config(fs, &config, given, &why);
+	if (!rc)
+		rc = create_client(fs, &config, &why);
+	if (!rc)
+		rc = cfs_fs_start(fs->c, why.text, sizeof(why.text));
+	if (!rc)
+		rc = start_data(fs, &config, &why);
+	if (rc) {
+		destroy(fs);
+		return report(rc, &why, error, error_size);
+	}
+	cfs_thread_drop(fs->c); /* this thread may end, or outlive the connection */
+	*ret_fs = fs;
+	return 0;
+}
+
+/* ---- disconnecting ---- */
+
+/* Makes the requests of a disconnect fail if they outlast its timeout. */
+struct watchdog {
+	struct cfs_client *c;
+	pthread_mutex_t lock;
+	pthread_cond_t cond;
+	bool done;
+};
+
+static void abort_requests(struct cfs_client *c)
+{
+	__atomic_store_n(&c->stopping, true, __ATOMIC_SEQ_CST);
+}
+
+static void *watchdog_main(void *arg)
+{
+	struct watchdog *dog = arg;
+	const struct timespec until = cfs_cond_after(dog->c->o.umount_timeo_ms);
+
+	pthread_mutex_lock(&dog->lock);
+	while (!dog->done && cfs_cond_wait(&dog->cond, &dog->lock, &until))
+		;
+	if (!dog->done)
+		abort_requests(dog->c);
+	pthread_mutex_unlock(&dog->lock);
+	return NULL;
+}
+
+struct unstored {
+	unsigned n_dirty, n_lost;
+	char path[PATH_MAX]; /* of a lost file if there is one */
+};
+
+static void count_unstored(void *arg, const struct cfs_unstored *file)
+{
+	struct unstored *unstored = arg;
+
+	if (!unstored->n_lost)
+		cfs_escape(file->path, unstored->path, sizeof(unstored->path));
+	unstored->n_lost += file->lost;
+	unstored->n_dirty += !file->lost;
+}
+
+static int stop_data(struct claudefs *fs, struct message *why)
+{
+	struct unstored unstored = { .n_lost = 0 };
+	struct cfs_client *c = fs->c;
+	int rc;
+
+	cfs_fh_close_all(c);
+	cfs_session_rest(c);
+	cfs_data_unstored(c, count_unstored, &unstored);
+	rc = cfs_data_stop(
+		c, __atomic_load_n(&c->stopping, __ATOMIC_ACQUIRE) ? 0 : c->o.umount_timeo_ms);
+	__atomic_store_n(&c->data_started, false, __ATOMIC_RELEASE);
+	if (!rc && !unstored.n_lost)
+		return 0;
+	return fail(why, -EIO, "data of %u file(s) was not stored, including %s: see %s/recovered",
+		    unstored.n_lost + (rc ? unstored.n_dirty : 0), unstored.path, fs->cache_dir);
+}
+
+static int stop_data_in_time(struct claudefs *fs, struct message *why)
+{
+	struct watchdog dog = { .c = fs->c, .lock = PTHREAD_MUTEX_INITIALIZER };
+	pthread_t thread;
+	bool watched;
+	int rc;
+
+	cfs_cond_init(&dog.cond);
+	watched = cfs_fs_drain(fs->c) && !pthread_create(&thread, NULL, watchdog_main, &dog);
+	if (!watched)
+		abort_requests(fs->c);
+	rc = stop_data(fs, why);
+	pthread_mutex_lock(&dog.lock);
+	dog.done = true;
+	pthread_cond_signal(&dog.cond);
+	pthread_mutex_unlock(&dog.lock);
+	if (watched)
+		pthread_join(thread, NULL);
+	pthread_cond_destroy(&dog.cond);
+	return rc;
+}
+
+int claudefs_disconnect(struct claudefs *fs, char *error, size_t error_size)
+{
+	struct message why = { .text = "" };
+	int rc;
+
+	if (!fs)
+		return 0;
+	rc = cfs_upcall_running() ? -EDEADLK : cfs_lib_quiesce(fs);
+	if (rc) {
+		fail(&why, rc, "cannot disconnect while a call is in progress");
+	} else {
+		rc = stop_data_in_time(fs, &why);
+		destroy(fs);
+	}
+	return report(rc, &why, error, error_size);
+}

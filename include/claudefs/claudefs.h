@@ -1,0 +1,405 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * claudefs.h - libclaudefs: access to a ClaudeFS file system without a mount.
+ *
+ * Build with `pkg-config --cflags --libs claudefs`. docs/library.md is the manual.
+ *
+ * Results. Functions return 0 or a count on success and a negative errno on failure, with the
+ * meaning it has for the Linux system call of the same name. Parameters named ret_* are written
+ * only on success, and a ret_attr may be NULL. Other pointers must be valid unless stated. Any call
+ * that takes a caller may also fail with:
+ *
+ *	-ESTALE		the inode does not exist any more
+ *	-EINTR		it was cancelled
+ *	-ETIMEDOUT	no server answered within claudefs_config.timeout_ms
+ *	-EINVAL		the caller structure is malformed
+ *	-E2BIG		a structure sets members that this version does not know
+ *	-EDEADLK	it was made from a callback
+ *	-EMFILE, -ENOMEM, -EIO
+ *
+ * A change that fails with -EINTR or -ETIMEDOUT may still take effect.
+ *
+ * Threads. Any thread may call any function, also on the same connection or file. Only closing a
+ * file and disconnecting must not overlap other uses of it. A child of fork(2) must not use the
+ * connections of its parent. No function may be interrupted by pthread_cancel(3).
+ *
+ * ABI. Input structures begin with struct_size and grow at the end: zero them, and set struct_size
+ * to their sizeof. Output structures keep their size and have reserved members, which read as 0.
+ */
+#ifndef CLAUDEFS_CLAUDEFS_H
+#define CLAUDEFS_CLAUDEFS_H
+
+#include <stddef.h>
+#include <stdint.h>
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+#define CLAUDEFS_ROOT_INO UINT64_C(1)
+#define CLAUDEFS_NAME_MAX 255 /* bytes of a name, without the NUL */
+#define CLAUDEFS_PATH_MAX 4096 /* bytes of a path or a link's target, with the NUL */
+#define CLAUDEFS_GROUPS_MAX 65536
+
+struct claudefs; /* a connection: one client session with its caches */
+struct claudefs_file; /* an open regular file */
+struct claudefs_dir; /* an open directory */
+struct claudefs_cancel; /* a cancellation token */
+
+/* ---- attributes ---- */
+
+struct claudefs_time {
+	int64_t sec; /* since 1970 */
+	uint32_t nsec;
+	uint32_t reserved;
+};
+
+enum claudefs_attr_flag { CLAUDEFS_ATTR_IMMUTABLE = 1 /* chattr +i */ };
+
+struct claudefs_attr {
+	uint64_t ino;
+	uint64_t generation; /* with ino, identifies the file for all time */
+	/*
+	 * Grows with every change that the server commits. A write that a client still caches
+	 * advances only ctime, so compare both to learn whether a file has changed.
+	 */
+	uint64_t change;
+	uint64_t size;
+	uint64_t blocks; /* allocated, in units of 512 bytes */
+	struct claudefs_time atime, mtime, ctime, btime;
+	uint32_t mode; /* as st_mode */
+	uint32_t nlink, uid, gid;
+	uint32_t rdev_major, rdev_minor;
+	uint32_t flags; /* enum claudefs_attr_flag */
+	uint32_t io_size; /* preferred size of a read or write, in bytes */
+	uint64_t reserved[7];
+};
+
+/* ---- caching ---- */
+
+/* A result that the application may cache. Deadlines are on CLOCK_BOOTTIME. 0: do not cache. */
+struct claudefs_cacheable {
+	uint64_t dir; /* 0: attributes only */
+	const char *name; /* NULL: attributes only */
+	const struct claudefs_attr *attr; /* NULL: the name does not exist */
+	uint64_t entry_until_ns, attr_until_ns;
+};
+
+enum claudefs_cause {
+	CLAUDEFS_CAUSE_RECALL, /* a lease ended, usually for a change by another client */
+	CLAUDEFS_CAUSE_OWN_CHANGE /* a call on this connection, in whose thread the upcall runs */
+};
+
+/*
+ * Callbacks for an application that caches directory entries and attributes. Each may be NULL.
+ *
+ * What store() delivers is valid until its deadline or until an invalidation names it. The
+ * invalidation starts after store() has returned, and ends before the call that makes the change
+ * returns, on any client. There may be invalidations for what has not changed or is not cached.
+ *
+ * Callbacks run concurrently, on the library's threads and inside calls. Other clients wait for
+ * them, so they must not block, except on a lock that is never held during a call to this library.
+ * Their pointers are valid until they return.
+ */
+struct claudefs_upcalls {
+	uint32_t struct_size;
+	uint32_t reserved;
+	void *arg;
+	/* Called by lookup, walk, getattr and readdir with attributes. */
+	void (*store)(void *arg, const struct claudefs_cacheable *result);
+	void (*invalidate_entry)(void *arg, uint64_t dir, const char *name,
+				 enum claudefs_cause cause);
+	/* The attributes, extended attributes or content of @ino may change. */
+	void (*invalidate_inode)(void *arg, uint64_t ino, enum claudefs_cause cause);
+};
+
+/* ---- connections ---- */
+
+struct claudefs_config {
+	uint32_t struct_size;
+	uint32_t timeout_ms; /* calls fail when no server answers for so long. 0: they wait */
+	const char *servers; /* "HOST[:PORT][,HOST[:PORT]...]", at most 16 */
+	const char *tls_dir; /* client credentials (docs/security.md). NULL: no TLS */
+	const char *name; /* of the session, for administrators. NULL: host, program and pid */
+	/* For file data; private to the connection. NULL: a new one in $TMPDIR or /var/tmp. */
+	const char *cache_dir;
+	uint64_t cache_bytes; /* at least 16 MiB. 0: half the free space, from 64 MiB to 16 GiB */
+	uint64_t dirty_bytes; /* from 1 MiB to cache_bytes. 0: a quarter of that, at most 1 GiB */
+	uint64_t cache_entries; /* names and attributes, from 256 to 2^32. 0: one million */
+	uint32_t writeback_ms; /* age at which dirty data is written back. 0: 5000, or at close */
+	uint32_t disconnect_ms; /* how long a disconnect waits without progress. 0: 30000 */
+	const struct claudefs_upcalls *upcalls; /* copied. May be NULL */
+};
+
+/*
+ * Opens a session. A process may have 16 connections. On failure @error, which may be NULL, gets
+ * one line of at most @error_size bytes that says why.
+ */
+int claudefs_connect(const struct claudefs_config *config, char *error, size_t error_size,
+		     struct claudefs **ret_fs);
+
+/*
+ * Closes all files and directories, writes dirty data back and frees @fs, which may be NULL. No
+ * callback runs afterwards. @error: as above.
+ *
+ * -EIO: data was not stored. @error names a file and the directory that holds the data.
+ * -EBUSY, -EDEADLK: a call is in progress. Only after these is the connection still open.
+ */
+int claudefs_disconnect(struct claudefs *fs, char *error, size_t error_size);
+
+enum claudefs_log_level {
+	CLAUDEFS_LOG_NONE = 0, /* the default */
+	CLAUDEFS_LOG_ERROR = 3,
+	CLAUDEFS_LOG_WARNING = 4,
+	CLAUDEFS_LOG_INFO = 6,
+	CLAUDEFS_LOG_DEBUG = 7
+};
+
+/*
+ * Sets the log level of the process. Lines go to standard error, or from now on to the file @path
+ * unless that is NULL. -EBUSY: @path is given while a connection is open.
+ */
+int claudefs_set_log(enum claudefs_log_level level, const char *path);
+
+/* ---- callers ---- */
+
+/* On whose behalf a call is made. User 0 has all capabilities, other users have none. */
+struct claudefs_caller {
+	uint32_t struct_size;
+	uint32_t uid, gid;
+	uint32_t umask;
+	uint32_t pid; /* shown as the holder of its locks. 0: this process */
+	uint32_t n_groups;
+	const uint32_t *groups; /* supplementary */
+	struct claudefs_cancel *cancel; /* may be NULL */
+};
+
+/* A token may be used by any number of calls, on any connection. */
+int claudefs_cancel_create(struct claudefs_cancel **ret_cancel);
+/*
+ * Cancels the calls that use the token now or later. Not for signal handlers or callbacks. A wait
+ * for a lock ends at once, and a wait for servers once they have been silent for two seconds,
+ * unless the call is writing data back or truncating. A call that completes returns its result.
+ */
+void claudefs_cancel_request(struct claudefs_cancel *cancel);
+/* No call may use the token any more. @cancel may be NULL. */
+void claudefs_cancel_destroy(struct claudefs_cancel *cancel);
+
+/* ---- inodes ---- */
+
+/* A @name is one path component: an empty one or one with a slash gives -EINVAL. */
+int claudefs_lookup(struct claudefs *fs, const struct claudefs_caller *caller, uint64_t dir,
+		    const char *name, struct claudefs_attr *ret_attr);
+
+enum claudefs_walk_flag { CLAUDEFS_WALK_NOFOLLOW = 1 /* a symbolic link in the last component */ };
+
+/*
+ * Resolves @path from @dir, through at most 40 symbolic links. Absolute paths and link targets
+ * start at the root of the file system, which ".." does not leave.
+ */
+int claudefs_walk(struct claudefs *fs, const struct claudefs_caller *caller, uint64_t dir,
+		  const char *path, unsigned flags, struct claudefs_attr *ret_attr);
+
+int claudefs_getattr(struct claudefs *fs, const struct claudefs_caller *caller, uint64_t ino,
+		     struct claudefs_attr *ret_attr);
+
+enum claudefs_set_flag {
+	CLAUDEFS_SET_MODE = 1 << 0,
+	CLAUDEFS_SET_UID = 1 << 1,
+	CLAUDEFS_SET_GID = 1 << 2,
+	CLAUDEFS_SET_SIZE = 1 << 3,
+	CLAUDEFS_SET_ATIME = 1 << 4,
+	CLAUDEFS_SET_MTIME = 1 << 5,
+	CLAUDEFS_SET_ATIME_NOW = 1 << 6, /* the server's time; excludes CLAUDEFS_SET_ATIME */
+	CLAUDEFS_SET_MTIME_NOW = 1 << 7 /* likewise */
+};
+
+struct claudefs_changes {
+	uint32_t struct_size;
+	uint32_t mask; /* enum claudefs_set_flag; at least one */
+	uint32_t mode, uid, gid;
+	uint32_t reserved;
+	int64_t size;
+	struct claudefs_time atime, mtime;
+};
+
+/* chmod(2), chown(2), truncate(2) and utimensat(2). Nothing changes unless all are permitted. */
+int claudefs_setattr(struct claudefs *fs, const struct claudefs_caller *caller, uint64_t ino,
+		     const struct claudefs_changes *changes, struct claudefs_attr *ret_attr);
+
+/* @mode: F_OK, or any of R_OK, W_OK and X_OK. */
+int claudefs_access(struct claudefs *fs, const struct claudefs_caller *caller, uint64_t ino,
+		    int mode);
+
+/* Returns the target's length. @buf gets it with a NUL, or the result is -ERANGE. */
+int claudefs_readlink(struct claudefs *fs, const struct claudefs_caller *caller, uint64_t ino,
+		      char *buf, size_t size);
+
+/* ---- namespace: changes are durable on return ---- */
+
+/* @mode includes the type: a regular file, device, FIFO or socket. */
+int claudefs_mknod(struct claudefs *fs, const struct claudefs_caller *caller, uint64_t dir,
+		   const char *name, uint32_t mode, uint32_t rdev_major, uint32_t rdev_minor,
+		   struct claudefs_attr *ret_attr);
+int claudefs_mkdir(struct claudefs *fs, const struct claudefs_caller *caller, uint64_t dir,
+		   const char *name, uint32_t mode, struct claudefs_attr *ret_attr);
+int claudefs_symlink(struct claudefs *fs, const struct claudefs_caller *caller, uint64_t dir,
+		     const char *name, const char *target, struct claudefs_attr *ret_attr);
+/* Applies the rules of fs.protected_hardlinks = 1. */
+int claudefs_link(struct claudefs *fs, const struct claudefs_caller *caller, uint64_t ino,
+		  uint64_t dir, const char *name, struct claudefs_attr *ret_attr);
+int claudefs_unlink(struct claudefs *fs, const struct claudefs_caller *caller, uint64_t dir,
+		    const char *name);
+int claudefs_rmdir(struct claudefs *fs, const struct claudefs_caller *caller, uint64_t dir,
+		   const char *name);
+
+enum claudefs_rename_flag { CLAUDEFS_RENAME_NOREPLACE = 1, CLAUDEFS_RENAME_EXCHANGE = 2 };
+
+int claudefs_rename(struct claudefs *fs, const struct claudefs_caller *caller, uint64_t old_dir,
+		    const char *old_name, uint64_t new_dir, const char *new_name, unsigned flags);
+
+/* ---- directories ---- */
+
+struct claudefs_dirent {
+	uint64_t ino;
+	uint64_t cookie; /* continues the listing after this entry; stable across connections */
+	uint32_t type; /* the S_IFMT bits */
+	uint32_t reserved;
+	struct claudefs_attr attr; /* attr.ino is 0 if there are none */
+	char name[CLAUDEFS_NAME_MAX + 1];
+};
+
+/* Attributes are left out if the caller may not search the directory, or the inode is gone. */
+enum claudefs_readdir_flag { CLAUDEFS_READDIR_ATTRS = 1 };
+
+int claudefs_opendir(struct claudefs *fs, const struct claudefs_caller *caller, uint64_t ino,
+		     struct claudefs_dir **ret_dir);
+/*
+ * Lists up to @max entries after @cookie, "." and ".." included. Cookie 0 is the start. Returns
+ * their number, which is 0 only at the end.
+ */
+int claudefs_readdir(struct claudefs_dir *dir, const struct claudefs_caller *caller,
+		     uint64_t cookie, unsigned flags, struct claudefs_dirent *entries,
+		     unsigned max);
+/* As claudefs_close(). */
+int claudefs_closedir(struct claudefs_dir *dir);
+
+/* ---- files ---- */
+
+/*
+ * @flags: O_RDONLY, O_WRONLY or O_RDWR, with O_APPEND, O_TRUNC, O_SYNC and O_DSYNC. O_CLOEXEC,
+ * O_DIRECT, O_LARGEFILE, O_NOATIME, O_NOCTTY, O_NOFOLLOW and O_NONBLOCK are ignored.
+ *
+ * Permissions are checked here; I/O through the file depends only on @flags. A directory gives
+ * -EISDIR, a symbolic link -ELOOP and a special file -ENXIO.
+ */
+int claudefs_open(struct claudefs *fs, const struct claudefs_caller *caller, uint64_t ino,
+		  int flags, struct claudefs_file **ret_file);
+/*
+ * open(2) with O_CREAT, which @flags may include, as it may O_EXCL. With a NULL @name the file is
+ * unnamed, as with O_TMPFILE, and claudefs_link() can name it unless O_EXCL is set.
+ */
+int claudefs_create(struct claudefs *fs, const struct claudefs_caller *caller, uint64_t dir,
+		    const char *name, int flags, uint32_t mode, struct claudefs_file **ret_file,
+		    struct claudefs_attr *ret_attr);
+/*
+ * Releases the file's locks and reports known write-back errors. It does not make data durable.
+ * @file may be NULL. It is freed unless the result is -EDEADLK, -EMFILE or -ENOMEM.
+ */
+int claudefs_close(struct claudefs_file *file);
+
+/* claudefs_setattr() through an open file. CLAUDEFS_SET_SIZE needs it to be open for writing. */
+int claudefs_fsetattr(struct claudefs_file *file, const struct claudefs_caller *caller,
+		      const struct claudefs_changes *changes, struct claudefs_attr *ret_attr);
+
+/* Buffers need no alignment. A count is short only at the end of the file or before an error. */
+int64_t claudefs_read(struct claudefs_file *file, const struct claudefs_caller *caller, void *buf,
+		      size_t size, int64_t offset);
+/* With O_APPEND @offset is ignored, and up to io_size bytes are appended atomically. */
+int64_t claudefs_write(struct claudefs_file *file, const struct claudefs_caller *caller,
+		       const void *buf, size_t size, int64_t offset);
+/* Makes the file's data durable in the cluster. Reports each lost write once per open file. */
+int claudefs_fsync(struct claudefs_file *file, const struct claudefs_caller *caller);
+
+enum claudefs_fallocate_flag {
+	CLAUDEFS_FALLOC_KEEP_SIZE = 0x01,
+	CLAUDEFS_FALLOC_PUNCH_HOLE = 0x02, /* needs CLAUDEFS_FALLOC_KEEP_SIZE */
+	CLAUDEFS_FALLOC_ZERO_RANGE = 0x10
+};
+
+int claudefs_fallocate(struct claudefs_file *file, const struct claudefs_caller *caller,
+		       unsigned flags, int64_t offset, int64_t length);
+/*
+ * copy_file_range(2): the servers share the data where they can. Returns the bytes copied, which
+ * may be fewer than @length, and 0 at the end of @in. -EXDEV: the connections differ.
+ */
+int64_t claudefs_copy_range(struct claudefs_file *in, const struct claudefs_caller *caller,
+			    int64_t in_offset, struct claudefs_file *out, int64_t out_offset,
+			    uint64_t length);
+
+enum claudefs_whence { CLAUDEFS_SEEK_DATA = 3, CLAUDEFS_SEEK_HOLE = 4 };
+
+/* Returns the offset of the first data or hole at or after @offset, or -ENXIO. */
+int64_t claudefs_seek(struct claudefs_file *file, const struct claudefs_caller *caller,
+		      int64_t offset, enum claudefs_whence whence);
+
+/* ---- locks: they exclude those of mounts and other connections ---- */
+
+enum claudefs_lock_type { CLAUDEFS_UNLOCK, CLAUDEFS_LOCK_SHARED, CLAUDEFS_LOCK_EXCLUSIVE };
+enum claudefs_lock_flag { CLAUDEFS_LOCK_WAIT = 1 /* block instead of failing with -EAGAIN */ };
+
+struct claudefs_lock {
+	/*
+	 * Any number but UINT64_MAX, private to the connection. An owner's locks on an inode end
+	 * when a file through which it took one is closed.
+	 */
+	uint64_t owner;
+	int64_t start;
+	int64_t length; /* 0: unbounded */
+	uint32_t type; /* enum claudefs_lock_type */
+	uint32_t pid; /* output only */
+};
+
+/* fcntl(2) byte-range locks. If the session loses a lock, I/O through @file gives -EIO. */
+int claudefs_setlk(struct claudefs_file *file, const struct claudefs_caller *caller,
+		   const struct claudefs_lock *lock, unsigned flags);
+/* @ret_conflict: a lock that prevents @lock, without its owner, or type CLAUDEFS_UNLOCK. */
+int claudefs_getlk(struct claudefs_file *file, const struct claudefs_caller *caller,
+		   const struct claudefs_lock *lock, struct claudefs_lock *ret_conflict);
+/* flock(2). The owner is the open file. */
+int claudefs_flock(struct claudefs_file *file, const struct claudefs_caller *caller,
+		   enum claudefs_lock_type type, unsigned flags);
+
+/* ---- extended attributes; POSIX ACLs have the names and format of Linux ---- */
+
+enum claudefs_xattr_flag { CLAUDEFS_XATTR_CREATE = 1, CLAUDEFS_XATTR_REPLACE = 2 };
+
+/* Both return a length of at most 65536 bytes. With a @size of 0 they return only that. */
+int claudefs_getxattr(struct claudefs *fs, const struct claudefs_caller *caller, uint64_t ino,
+		      const char *name, void *buf, size_t size);
+int claudefs_listxattr(struct claudefs *fs, const struct claudefs_caller *caller, uint64_t ino,
+		       char *buf, size_t size);
+int claudefs_setxattr(struct claudefs *fs, const struct claudefs_caller *caller, uint64_t ino,
+		      const char *name, const void *value, size_t size, unsigned flags);
+int claudefs_removexattr(struct claudefs *fs, const struct claudefs_caller *caller, uint64_t ino,
+			 const char *name);
+
+/* ---- the whole file system ---- */
+
+struct claudefs_usage {
+	uint64_t total_bytes, free_bytes, available_bytes;
+	uint64_t total_inodes, free_inodes;
+	uint64_t reserved[11];
+};
+
+/* Without a timely answer from the servers it returns the last known values. */
+int claudefs_statfs(struct claudefs *fs, const struct claudefs_caller *caller,
+		    struct claudefs_usage *ret_usage);
+/* Makes all data written through @fs durable. Reports each lost write once per connection. */
+int claudefs_syncfs(struct claudefs *fs, const struct claudefs_caller *caller);
+
+#ifdef __cplusplus
+}
+#endif
+
+#endif
