@@ -96,6 +96,8 @@ out:
 		v[i]->attr = res.attr;
 		v[i]->off = cfs_le64_to_cpu(res.off);
 		v[i]->contended = cfs_le32_to_cpu(res.flags) & CFS_CR_CONTENDED;
+		if (v[i]->rc == -EMSGSIZE && v[i]->flags & CFS_CI_STAGE)
+			continue;
 		if (v[i]->rc && !(v[i]->may_refuse && (v[i]->rc == -EINVAL || v[i]->rc == -EMSGSIZE)))
 			cfs_warn("inode %" PRIx64 ": COMMIT failed with error %d", v[i]->ino, v[i]->rc);
 	}
@@ -239,6 +241,6 @@ void cfs_data_committer_stop(struct cfs_data_ctx *g)
 
 void cfs_data_commit_alone(struct cfs_data_ctx *g, struct cfs_data_commit *ci)
 {
-	CFS_ASSERT(ci->n_ext <= CFS_DATA_COMMIT_EXTENTS && ci->inline_len <= CFS_INLINE_MAX);
+	CFS_ASSERT(ci->n_ext <= CFS_DATA_COMMIT_EXTENTS && ci->inline_len <= CFS_STAGE_MAX);
 	send(g, &ci, 1, (uint32_t)sizeof(struct cfs_commit_req) + item_len(ci));
 }

@@ -4,21 +4,13 @@
  * those that fsync or give a lease up. Locks: none held across requests; a job (data_job.c) owns its inode.
  */
 #include "client/data/backing.h"
+#include "client/data/data_stage.h"
 
 #include <errno.h>
 #include <stdlib.h>
 
 #define SESSION_TRIES	3u
 #define PART_BYTES	(16ull << 20)	/* of a file whose write-back goes on */
-
-/* it may not be ours to commit any more */
-static void check_lost(struct cfs_data_job *j)
-{
-	pthread_mutex_lock(&j->d->lock);
-	if (!j->rc && j->d->lost_seq != j->lost_seq)
-		j->rc = -EIO;
-	pthread_mutex_unlock(&j->d->lock);
-}
 
 /* what has been written of a long file is committed while more is on its way, so that the way is never empty */
 static void commit_behind(struct cfs_data_objects *o, struct cfs_data_job *j)
@@ -32,7 +24,7 @@ static void commit_behind(struct cfs_data_objects *o, struct cfs_data_job *j)
 	n = cfs_data_objects_ready(o, j, PART_BYTES, &end);
 	if (!n)
 		return;
-	check_lost(j);
+	cfs_data_job_check_lost(j);
 	if (!j->rc)
 		cfs_data_job_part_begin(j, n, end);
 }
@@ -66,7 +58,7 @@ static void write_objects(struct cfs_data_objects *o, struct cfs_data_ctx *g, st
 			continue;
 		cfs_data_objects_write(o);
 		cfs_data_job_part_end(j, true);
-		check_lost(j);
+		cfs_data_job_check_lost(j);
 		if (!j->rc) {
 			cfs_data_job_commit(j, false);
 			cfs_data_commit(g, &ci, 1);
@@ -96,7 +88,7 @@ static void run(struct cfs_data_ctx *g, struct cfs_data_job *jobs, unsigned n)
 		cfs_data_objects_free(o);
 	}
 	for (unsigned i = 0; i < n; i++) {
-		check_lost(&jobs[i]);
+		cfs_data_job_check_lost(&jobs[i]);
 		if (jobs[i].rc)
 			continue;
 		cfs_data_job_commit(&jobs[i], true);
@@ -117,6 +109,17 @@ static void run_one(void *arg)
 	run(job->d->g, job, 1);
 }
 
+/* somebody waits for durability, and nobody for the data */
+static void run_synced(void *arg)
+{
+	struct cfs_data_job *job = arg;
+
+	if (cfs_data_stage(job))
+		cfs_data_job_end(job);
+	else
+		run_one(job);
+}
+
 static int flush_once(struct cfs_data *d, bool for_break)
 {
 	struct cfs_data_job job;
@@ -131,7 +134,7 @@ static int flush_once(struct cfs_data *d, bool for_break)
 	pthread_mutex_unlock(&d->lock);
 	if (!taken)
 		return rc;
-	return cfs_call_steadily(d->g->c, run_one, &job) ? -EINTR : job.rc;
+	return cfs_call_steadily(d->g->c, for_break ? run_one : run_synced, &job) ? -EINTR : job.rc;
 }
 
 int cfs_data_flush_inode(struct cfs_data *d, bool for_break)

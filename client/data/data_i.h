@@ -568,6 +568,8 @@ bool cfs_data_job_take(struct cfs_data *d, bool stream, struct cfs_data_job *j, 
 bool cfs_data_job_extend(struct cfs_data_job *j);
 /* the bytes of [off, off+len), which are in flight */
 int cfs_data_job_read(struct cfs_data_job *j, void *buf, uint32_t len, uint64_t off);
+/* sets j->rc if it may not be ours to commit any more */
+void cfs_data_job_check_lost(struct cfs_data_job *j);
 /* fill j->ci with what is ready; last: nothing is left after it */
 void cfs_data_job_commit(struct cfs_data_job *j, bool last);
 /* j->ci was answered: what was in it is clean now, or j->rc is set */

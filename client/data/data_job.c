@@ -196,6 +196,14 @@ out:
 	return rc;
 }
 
+void cfs_data_job_check_lost(struct cfs_data_job *j)
+{
+	pthread_mutex_lock(&j->d->lock);
+	if (!j->rc && j->d->lost_seq != j->lost_seq)
+		j->rc = -EIO;
+	pthread_mutex_unlock(&j->d->lock);
+}
+
 /* what lets the server keep the file's ctime, and accept the data on a full cluster */
 static void mark_writeback(const struct cfs_data_job *j, struct cfs_data_commit *ci)
 {

@@ -146,8 +146,10 @@ enum cfs_role { CFS_ROLE_WORKER = 1, CFS_ROLE_CALLBACK = 2, CFS_ROLE_ADMIN = 3, 
 #define CFS_FEAT_EXACT_READ	8ull	/* struct cfs_obj_read_opts */
 #define CFS_FEAT_IMMUTABLE	16ull	/* CFS_SA_IMMUTABLE, CFS_SA_MUTABLE */
 #define CFS_FEAT_DELEGATE	32ull	/* wire_intent.h, CFS_BRK_DELEGATION */
+#define CFS_FEAT_STAGE		64ull	/* CFS_CI_STAGE */
 #define CFS_FEAT_ALL		(CFS_FEAT_THROUGH | CFS_FEAT_LOCK_LEASE | CFS_FEAT_WRITEBACK | \
-				 CFS_FEAT_EXACT_READ | CFS_FEAT_IMMUTABLE | CFS_FEAT_DELEGATE)
+				 CFS_FEAT_EXACT_READ | CFS_FEAT_IMMUTABLE | CFS_FEAT_DELEGATE | \
+				 CFS_FEAT_STAGE)
 
 struct cfs_hello_req {
 	cfs_le32 version_min, version_max;
@@ -597,6 +599,13 @@ _Static_assert(sizeof(struct cfs_commit_item) == 48, "cfs_commit_item");
 				 * inline, or has no data, and is not longer than CFS_INLINE_MAX then: else EMSGSIZE */
 #define CFS_CI_WRITEBACK 32u	/* written under the exclusive lease; a cfs_commit_writeback follows the extents */
 #define CFS_CI_COVERED	64u	/* by a space grant or a reservation: not refused on a full cluster */
+/*
+ * The inline data is the content of a new object, the only one that the extents name. The metadata
+ * servers keep it, and serve OBJ_READ from it, until the leader has written it to its targets.
+ * EMSGSIZE, for the item or the request: no room for that now; write the object first.
+ */
+#define CFS_CI_STAGE	128u
+#define CFS_STAGE_MAX	(32u << 10)	/* bytes of such an object */
 struct cfs_commit_writeback {
 	struct cfs_time ctime;	/* of the last write; the inode keeps its own if that is later */
 	cfs_le64 change;	/* as the client knows it. EBUSY if the lease has lapsed and the data has changed */
@@ -697,6 +706,9 @@ _Static_assert(sizeof(struct cfs_obj_read_req) == 32, "cfs_obj_read_req");
  * object. The reply still has one crc32c for each 64 KiB block of the object that the payload
  * touches, computed over the bytes of that block that are sent. The server has verified the whole
  * blocks against their stored checksums.
+ *
+ * With CFS_OBJ_READ_STAGED the target is ignored, and only a staged object (CFS_CI_STAGE) is found.
+ * A follower that lacks an object asks the leader in this way, since its own state may lag.
  */
 struct cfs_obj_read_opts {
 	cfs_le32 flags;		/* CFS_OBJ_READ_*; an unknown one is CFS_E_PROTO */
@@ -704,6 +716,7 @@ struct cfs_obj_read_opts {
 };
 _Static_assert(sizeof(struct cfs_obj_read_opts) == 8, "cfs_obj_read_opts");
 #define CFS_OBJ_READ_EXACT	1u
+#define CFS_OBJ_READ_STAGED	2u
 struct cfs_obj_read_rep {	/* followed by crc32c of each block of the payload */
 	cfs_le32 obj_len;	/* whole object */
 	cfs_le32 off;		/* of the payload's first byte: the asked one, rounded down to 64 KiB */

@@ -2,7 +2,9 @@
 /* copies.c - see copies.h. */
 #include "server/cluster/copies.h"
 
+#include "base/crc32c.h"
 #include "server/cluster/node_i.h"
+#include "server/meta/staged.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -105,12 +107,31 @@ static void ask_next(struct cfs_copy_read *r)
 	r->done(r, r->err);
 }
 
+static bool read_staged(struct cfs_copy_read *r)
+{
+	struct cfs_staged staged;
+
+	if (!r->n->meta || r->n->restoring || cfs_meta_staged_get(r->n->meta, &r->oid, &staged))
+		return false;
+	r->staged = aligned_alloc(CFS_DISK_BLOCK, CFS_STAGE_MAX);
+	if (!r->staged)
+		return false;
+	r->data = memcpy(memset(r->staged, 0, CFS_STAGE_MAX), staged.data, staged.len);
+	r->their_crcs[0] = cfs_crc32c(0, r->data, staged.len);
+	r->crcs = r->their_crcs;
+	r->ret_off = 0;
+	r->ret_len = staged.len;
+	r->done(r, 0);
+	return true;
+}
+
 void cfs_copy_read(struct cfs_node *n, struct cfs_copy_read *r)
 {
 	const uint32_t *row = cfs_map_pg(n->map, &r->oid);
 
 	r->n = n;
 	r->msg = NULL;
+	r->staged = NULL;
 	r->store = NULL;
 	r->tried = 0;
 	r->err = -ENOENT;
@@ -120,7 +141,8 @@ void cfs_copy_read(struct cfs_node *n, struct cfs_copy_read *r)
 			r->store = NULL;
 	}
 	if (!r->store) {
-		ask_next(r);
+		if (!read_staged(r))
+			ask_next(r);
 		return;
 	}
 	r->rd = (struct cfs_store_read){
@@ -133,8 +155,10 @@ void cfs_copy_read_release(struct cfs_copy_read *r)
 {
 	if (r->msg)
 		cfs_msg_free(r->msg);
-	else
+	else if (!r->staged)
 		cfs_store_read_release(r->store, &r->rd);
+	free(r->staged);
+	r->staged = NULL;
 	r->msg = NULL;
 }
 

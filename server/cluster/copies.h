@@ -31,6 +31,7 @@ struct cfs_copy_read {
 	struct cfs_peer_call call;
 	struct cfs_obj_read_req req;
 	struct cfs_msg *msg;
+	uint8_t *staged;
 	uint32_t their_crcs[CFS_OBJECT_CRCS];
 	uint32_t tried;
 	int err;

@@ -448,6 +448,8 @@ static int create_parts(struct cfs_node *n, char *errbuf, size_t errlen)
 		rc = cfs_node_compact_init(n);
 	if (!rc)
 		rc = cfs_node_refill_init(n);
+	if (!rc && !(n->destage = cfs_destage_new(n)))
+		rc = -ENOMEM;
 	return rc;
 }
 
@@ -515,6 +517,7 @@ const char *cfs_node_busy(const struct cfs_node *n)
 	       cfs_node_garbage_busy(n) ? "objects are being looked through" :
 	       cfs_node_compact_busy(n) ? "an object is being moved" :
 	       cfs_node_refill_busy(n) ? "a copy is being brought back" :
+	       cfs_destage_busy(n->destage) ? "staged objects are being written" :
 	       n->stores_stopping ? "the targets are finishing" : NULL;
 }
 
@@ -568,6 +571,7 @@ void cfs_node_stop(struct cfs_node *n, void (*stopped)(void *arg))
 		cfs_node_compact_close(n);
 	if (n->refill)
 		cfs_node_refill_close(n);
+	cfs_destage_close(n->destage);
 	if (n->peers)
 		cfs_peers_close(n->peers);
 	n->timer.fn = stop_poll;
@@ -593,6 +597,7 @@ void cfs_node_abandon(struct cfs_node *n)
 		cfs_node_compact_abandon(n);
 	if (n->refill)
 		cfs_node_refill_abandon(n);
+	cfs_destage_abandon(n->destage);
 	cfs_node_objects_abandon(n);
 	if (n->meta)
 		cfs_meta_lose(n->meta);
@@ -620,6 +625,7 @@ void cfs_node_destroy(struct cfs_node *n)
 		cfs_node_compact_free(n);
 	if (n->refill)
 		cfs_node_refill_free(n);
+	cfs_destage_free(n->destage);
 	cfs_peers_destroy(n->peers);
 	cfs_ckpt_destroy(n->ckpt);
 	cfs_raft_log_destroy(n->raft);

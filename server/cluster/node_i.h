@@ -14,6 +14,7 @@
  *   balance.c  which objects should lie on other targets
  *   copies.c   objects for this node's own work, wherever they are (copies.h)
  *   refill.c   copies that a target of ours should have and has not
+ *   destage.c  objects that came inside a COMMIT go to their targets (destage.h)
  *   opstat.c   requests by opcode: how many, how long
  *   status.c   STATUS
  */
@@ -24,6 +25,7 @@
 #include "base/log.h"
 #include "rpc/codec.h"
 #include "server/cluster/checkpoint.h"
+#include "server/cluster/destage.h"
 #include "server/cluster/map.h"
 #include "server/cluster/node.h"
 #include "server/cluster/peer.h"
@@ -123,6 +125,7 @@ struct cfs_node {
 	struct node_scrub *scrub;
 	struct node_compact *compact;
 	struct node_refill *refill;
+	struct cfs_destage *destage;
 	uint8_t *scratch;		/* CFS_BODY_MAX, for replies */
 	struct node_opstat *opstat;
 	char why[1024];

@@ -222,6 +222,7 @@ static int on_apply(void *arg, uint64_t index, const void *entry, size_t len)
 			rc = cfs_node_load_map(n);
 	}
 	cfs_node_refill_applied(n, entry, len);
+	cfs_destage_kick(n->destage);
 	if (n->map_index && index >= n->map_index) {
 		n->map_index = 0;
 		if (!rc)

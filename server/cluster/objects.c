@@ -7,6 +7,7 @@
  * network has sent it.
  */
 #include "server/cluster/node_i.h"
+#include "server/cluster/staged_read.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -21,6 +22,8 @@ struct obj_op {
 	struct cfs_msg_hdr hdr;		/* of the request */
 	struct cfs_msg *msg;		/* taken, or NULL */
 	bool exact;			/* READ: CFS_OBJ_READ_EXACT */
+	struct cfs_staged_read staged;	/* READ of what the store lacks */
+	uint8_t *staged_copy;		/* then the payload; else NULL */
 	union {
 		struct cfs_store_write wr;
 		struct cfs_store_read rd;
@@ -76,6 +79,7 @@ static void op_free(struct obj_op *op)
 
 	cfs_list_del(&op->link);
 	cfs_msg_free(op->msg);
+	free(op->staged_copy);
 	cfs_node_conn_put(op->nc);
 	n->n_ops--;
 	free(op);
@@ -175,7 +179,8 @@ static void read_sent(void *arg)
 {
 	struct obj_op *op = arg;
 
-	cfs_store_read_release(op->store, &op->rd);
+	if (!op->staged_copy)
+		cfs_store_read_release(op->store, &op->rd);
 	op_free(op);
 }
 
@@ -234,6 +239,30 @@ static void read_done(struct cfs_store_read *r, int err)
 	cfs_node_reply_send(op->nc, &send);
 }
 
+static void staged_done(struct cfs_staged_read *staged, const uint8_t *data, uint32_t len)
+{
+	struct obj_op *op = cfs_container_of(staged, struct obj_op, staged);
+	struct cfs_store_read *r = &op->rd;
+
+	if (!data && op->store) {	/* it may have been destaged meanwhile */
+		cfs_store_read(op->store, r);
+		return;
+	}
+	op->staged_copy = data && r->off < len ? malloc(len) : NULL;
+	if (!op->staged_copy) {
+		read_done(r, !data ? -ENOENT : r->off < len ? -ENOMEM : -EINVAL);
+		return;
+	}
+	r->data = memcpy(op->staged_copy, data, len);
+	op->crcs[0] = cfs_crc32c(0, data, len);
+	r->crcs = op->crcs;
+	r->n_crcs = 1;
+	r->ret_off = 0;
+	r->ret_len = r->obj_len = len;
+	read_done(r, 0);
+}
+
+/* @store: NULL if the target is not here, which only CFS_OBJ_READ_STAGED may ask for */
 static uint32_t obj_read(struct node_conn *nc, struct cfs_msg *msg,
 			 const struct cfs_obj_read_req *req, struct cfs_cursor *c,
 			 struct cfs_store *store)
@@ -241,11 +270,17 @@ static uint32_t obj_read(struct node_conn *nc, struct cfs_msg *msg,
 	uint32_t off = cfs_le32_to_cpu(req->off), len = cfs_le32_to_cpu(req->len);
 	struct cfs_obj_read_opts opts = { 0 };
 	struct obj_op *op;
+	bool only_staged;
 
 	if (c->left)
 		cfs_take_struct(c, &opts);
-	if (cfs_cursor_end(c) || cfs_le32_to_cpu(opts.flags) & ~CFS_OBJ_READ_EXACT)
+	if (cfs_cursor_end(c) || cfs_le32_to_cpu(opts.flags) & ~(CFS_OBJ_READ_EXACT | CFS_OBJ_READ_STAGED))
 		return CFS_E_PROTO;
+	only_staged = cfs_le32_to_cpu(opts.flags) & CFS_OBJ_READ_STAGED;
+	if (only_staged)
+		store = NULL;
+	else if (!store)
+		return why_not_here(nc->n, cfs_le32_to_cpu(req->target));
 	if (len == 0 || len > CFS_OBJECT_MAX || off >= CFS_OBJECT_MAX || off + len > CFS_OBJECT_MAX)
 		return CFS_E_PROTO;
 	op = op_new(nc, store, msg, 0);
@@ -258,7 +293,12 @@ static uint32_t obj_read(struct node_conn *nc, struct cfs_msg *msg,
 	op->rd.done = read_done;
 	op->rd.user = op;
 	nc->n->n_obj_reads++;
-	cfs_store_read(store, &op->rd);
+	if (store && (req->oid.owner == CFS_OID_OWNER_META || cfs_store_has(store, &req->oid))) {
+		cfs_store_read(store, &op->rd);
+		return 0;
+	}
+	op->staged = (struct cfs_staged_read){ .oid = req->oid, .ask_leader = !only_staged, .done = staged_done };
+	cfs_staged_read(nc->n, &op->staged);
 	return 0;
 }
 
@@ -439,12 +479,12 @@ void cfs_node_object(struct node_conn *nc, struct cfs_msg *msg)
 		status = CFS_E_PROTO;
 	else if (epoch && n->map && epoch < n->map->epoch)
 		status = CFS_E_MAPEPOCH;
+	else if (opcode == CFS_OP_OBJ_READ)
+		status = obj_read(nc, msg, &req.read, &c, store);
 	else if (!store)
 		status = why_not_here(n, target);
 	else if (opcode == CFS_OP_OBJ_WRITE)
 		status = obj_write(nc, msg, &req.write, &c, store);
-	else if (opcode == CFS_OP_OBJ_READ)
-		status = obj_read(nc, msg, &req.read, &c, store);
 	else if (opcode == CFS_OP_OBJ_DELETE)
 		status = obj_delete(nc, msg, &req.del, &c, store);
 	else

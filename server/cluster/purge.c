@@ -9,6 +9,7 @@
  * waits for them.
  */
 #include "server/cluster/node_i.h"
+#include "server/meta/staged.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -198,6 +199,8 @@ void cfs_node_delete_objects(void *arg, const struct cfs_dead *dead, unsigned co
 	n->purge->rounds++;
 	for (unsigned i = 0; i < count; i++) {
 		r->objects[i].dead = dead[i];
+		/* it is still to be written, so it has to be deleted again after that */
+		r->objects[i].failed = cfs_meta_is_staged(n->meta, &dead[i].oid);
 		if (!cfs_map_pg(n->map, &dead[i].oid))
 			cfs_err("dead object %" PRIu64 ":%" PRIu64
 				" names a placement group that is not in the map",

@@ -4,6 +4,7 @@
  * say.
  */
 #include "server/cluster/node_i.h"
+#include "server/meta/staged.h"
 
 #include <jansson.h>
 #include <stdio.h>
@@ -225,6 +226,7 @@ char *cfs_node_status(struct cfs_node *n)
 	json_object_set_new(root, "tls", cfs_creds_json(n->p.creds));
 	json_object_set_new(root, "ops", cfs_node_opstat_json(n));
 	json_object_set_new(root, "members", cfs_node_members_json(n));
+	json_object_set_new(root, "staged_objects", json_integer(n->meta ? cfs_meta_staged_count(n->meta) : 0));
 	json_object_set_new(root, "refilled_objects", json_integer(I(cfs_node_refilled(n))));
 	json_object_set_new(root, "garbage_pending", json_boolean(cfs_node_garbage_pending(n)));
 	json_object_set_new(root, "compact", cfs_node_compact_json(n));

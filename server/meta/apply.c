@@ -21,7 +21,7 @@ struct rec {
 /* ---- the format ----------------------------------------------------------------- */
 static bool opcode_known(uint16_t op)
 {
-	return cfs_op_mutates(op) || (op >= CFS_LOG_FENCE && op <= CFS_LOG_LOOKED);
+	return cfs_op_mutates(op) || (op >= CFS_LOG_FENCE && op <= CFS_LOG_DESTAGED);
 }
 
 /* the record at *pos, which moves behind it; false if it is malformed */
@@ -131,6 +131,8 @@ static int run_slotless(struct cfs_tx *t, const struct rec *r, bool *ret_done)
 		return cfs_ms_op_mover(t, r->body_len);
 	case CFS_LOG_RELOCATE:
 		return cfs_ms_op_relocate(t, r->body, r->body_len);
+	case CFS_LOG_DESTAGED:
+		return cfs_ms_op_destaged(t, r->body, r->body_len);
 	case CFS_LOG_LOOKED:
 		return cfs_ms_op_looked(t, r->body, r->body_len);
 	}
@@ -384,6 +386,8 @@ static void commit_objects(const struct rec *r, void (*cb)(void *arg, const stru
 		return;
 	for (uint32_t i = 0; i < n; i++) {
 		cfs_ms_req_commit_item(r->body, &pos, &ci, &data, &exts);
+		if (cfs_le32_to_cpu(ci.flags) & CFS_CI_STAGE)
+			continue;
 		for (uint32_t k = 0; k < cfs_le32_to_cpu(ci.n_extents); k++) {
 			cfs_copy_elem(&x, exts, k);
 			cb(arg, &x.oid);

@@ -35,6 +35,7 @@
  * PURGE    0, session                            nothing: what a session that has ended keeps open
  * WORN     ino                                   le64 raft index of the entry that said so: the file's objects hold much more
  *                                                than its bytes. The inode may be gone
+ * STAGED   owner, seq                            bytes of an object that its targets may not have yet
  *
  * Extents hang on a map number and not on the inode number, so that a huge file is truncated by
  * giving it a new map and leaving the old one to PURGE. A file's first map number is its inode
@@ -50,7 +51,7 @@
  *
  * Version 1 had neither cfs_purge_rec nor sessions at PURGE, version 2 neither MOVER nor WORN, and 0 as an inode's `worn`, version 3
  * no lock leases, version 4 no RESERVED, CFS_EXT_RESERVED, CFS_IF_BLOCKS or CFS_IF_PREALLOC, version 5 no
- * RANGE or CFS_IF_IMMUTABLE. They are read as they are.
+ * RANGE, STAGED or CFS_IF_IMMUTABLE. They are read as they are.
  */
 #ifndef CFS_SERVER_META_KEYS_H
 #define CFS_SERVER_META_KEYS_H
@@ -84,6 +85,7 @@ enum cfs_key_type {
 	CFS_KEY_REF = 0x61,
 	CFS_KEY_PURGE = 0x62,
 	CFS_KEY_WORN = 0x63,
+	CFS_KEY_STAGED = 0x64,
 };
 
 struct cfs_state_rec {

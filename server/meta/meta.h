@@ -50,7 +50,8 @@ int cfs_meta_checkpoint(struct cfs_meta *m, int fd);
  * ---- log entries (durable format, version 5; golden vectors in selftests) ----------------
  * Version 1 has the same bytes, but an entry of it frees all that it is about, however much. Version 2 had no lock leases.
  * Entries before version 4 reserve no space, create no CFS_IF_BLOCKS files and do not advance cfs_data_version().
- * Before version 5 a SETATTR of the immutable flag fails with EINVAL, and there are no RESERVE or INTENTS records.
+ * Before version 5 a SETATTR of the immutable flag fails with EINVAL, and there are no RESERVE or INTENTS records
+ * and no staged objects.
  */
 #define CFS_LOG_MAGIC	0x474f4c43u	/* "CLOG" */
 #define CFS_LOG_VERSION	5u
@@ -97,6 +98,7 @@ _Static_assert(sizeof(struct cfs_log_rec) == 32, "cfs_log_rec");
 #define CFS_LOG_MOVER		0x1006u
 #define CFS_LOG_RELOCATE	0x1007u
 #define CFS_LOG_LOOKED		0x1008u
+#define CFS_LOG_DESTAGED	0x1009u	/* body: cfs_oid[]: all targets of these staged objects have them */
 #define CFS_RELOCATE_MAX	1024u	/* pieces of one object */
 struct cfs_relocate {		/* followed by n pieces, in the order of the file and of the object, which has nothing else */
 	cfs_le64 ino;
@@ -143,7 +145,7 @@ int cfs_meta_apply(struct cfs_meta *m, uint64_t index, const void *entry, size_t
 		   void (*sink)(void *arg, unsigned rec, uint32_t status, const void *body, uint32_t body_len),
 		   void *arg);
 
-/* the objects that COMMIT and RELOCATE in an entry that was applied bring into files, whether or not these could have them; one may come several times */
+/* the objects, but for staged ones, that COMMIT and RELOCATE in an entry that was applied bring into files, whether or not these could have them; one may come several times */
 void cfs_meta_entry_objects(const void *entry, size_t len, void (*cb)(void *arg, const struct cfs_oid *oid), void *arg);
 
 /*

@@ -39,6 +39,7 @@ struct cfs_state {
 	uint64_t next_ino, next_session, next_dead;
 	uint64_t inodes, dirs, extents, data_bytes, dead_objects, orphans, sessions, locks, purging;
 	uint64_t reserved;		/* has a key of its own */
+	uint32_t staged;		/* counted when the state is opened */
 };
 
 struct cfs_inode {
@@ -327,6 +328,13 @@ int cfs_ms_purge_del(struct cfs_tx *t, uint64_t map);	/* if it is there */
 int cfs_ms_purge_get(const MDB_val *v, struct cfs_purge_rec *ret);	/* 0; ENOENT: the whole map; -EUCLEAN */
 int cfs_ms_op_purge(struct cfs_tx *t);
 int cfs_ms_op_dead_done(struct cfs_tx *t, const uint8_t *body, uint32_t len);
+
+/* ---- staged.c ------------------------------------------------------------------- */
+int cfs_ms_staged_load(struct cfs_tx *t);
+/* 0, or the status of a CFS_CI_STAGE item with these extents and so many bytes */
+int cfs_ms_staged_check(const struct cfs_tx *t, const uint8_t *exts, uint32_t n_extents, uint32_t len);
+int cfs_ms_staged_put(struct cfs_tx *t, const struct cfs_oid *oid, const uint8_t *data, uint32_t len);
+int cfs_ms_op_destaged(struct cfs_tx *t, const uint8_t *body, uint32_t len);
 
 /* ---- relocate.c ----------------------------------------------------------------- */
 /* `bytes` of an object's room serve this file no more, or never did, while the object stays; writes nothing */

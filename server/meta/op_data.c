@@ -13,7 +13,7 @@
 #include <linux/falloc.h>
 
 #define CI_ALL	(CFS_CI_INLINE | CFS_CI_APPEND | CFS_CI_MTIME | CFS_CI_KILLPRIV | CFS_CI_PATCH | \
-		 CFS_CI_WRITEBACK | CFS_CI_COVERED)
+		 CFS_CI_WRITEBACK | CFS_CI_COVERED | CFS_CI_STAGE)
 
 static int reg_get(struct cfs_tx *t, uint64_t ino, struct cfs_inode *ret_in)
 {
@@ -77,14 +77,18 @@ static int patch_check(struct item *it, const struct cfs_inode *in)
 
 static int item_check(struct cfs_tx *t, struct item *it, const struct cfs_inode *in)
 {
+	const bool stage = it->flags & CFS_CI_STAGE;
 	struct cfs_ext e;
 
-	if (it->flags & ~CI_ALL || it->inline_len > CFS_INLINE_MAX || it->ctime.nsec >= CFS_NSEC_PER_SEC ||
+	if (stage && it->flags & (CFS_CI_PATCH | CFS_CI_INLINE))
+		return EINVAL;
+	if (it->flags & ~CI_ALL || it->inline_len > (stage ? CFS_STAGE_MAX : CFS_INLINE_MAX) ||
+	    it->ctime.nsec >= CFS_NSEC_PER_SEC ||
 	    (it->flags & CFS_CI_MTIME && it->mtime.nsec >= CFS_NSEC_PER_SEC))
 		return EINVAL;
 	if (it->flags & CFS_CI_PATCH)
 		return patch_check(it, in);
-	if (it->flags & CFS_CI_INLINE ? it->n_extents || it->flags & CFS_CI_APPEND : it->inline_len)
+	if (it->flags & CFS_CI_INLINE ? it->n_extents || it->flags & CFS_CI_APPEND : it->inline_len && !stage)
 		return EINVAL;
 	if (it->size > CFS_FILE_SIZE_MAX)
 		return EFBIG;
@@ -103,7 +107,7 @@ static int item_check(struct cfs_tx *t, struct item *it, const struct cfs_inode 
 	}
 	if (it->n_extents && in->inline_len && !covers(it, in->inline_len))
 		return EINVAL;
-	return 0;
+	return stage ? cfs_ms_staged_check(t, it->exts, it->n_extents, it->inline_len) : 0;
 }
 
 static int patch_write(struct cfs_tx *t, const struct item *it, struct cfs_inode *in)
@@ -141,6 +145,8 @@ static int item_write(struct cfs_tx *t, const struct item *it, struct cfs_inode 
 			rc = cfs_ms_ext_cut(t, in, e.off, e.off + e.len);
 			if (!rc)
 				rc = cfs_ms_ext_insert(t, in, &e, false);
+			if (!rc && !i && it->flags & CFS_CI_STAGE)
+				rc = cfs_ms_staged_put(t, &e.oid, it->data, it->inline_len);
 		}
 		in->size = cfs_max(in->size, it->end);
 		if (!(it->flags & CFS_CI_APPEND))

@@ -396,7 +396,7 @@ int cfs_shard_propose(struct cfs_shard *s, uint16_t opcode, const void *body, si
 {
 	int rc;
 
-	CFS_ASSERT(opcode >= CFS_LOG_MOVER && opcode <= CFS_LOG_LOOKED && len <= CFS_BODY_MAX);
+	CFS_ASSERT(opcode >= CFS_LOG_MOVER && opcode <= CFS_LOG_DESTAGED && len <= CFS_BODY_MAX);
 	if (!s->leader || !s->ready)
 		return -ENOTCONN;
 	s->now_ns = cfs_clock_boot_ns(s->p.clock);

@@ -10,6 +10,7 @@
  * space and as grant, so a shortage of `available` alone makes a request wait and not fail.
  */
 #include "server/meta/shard_i.h"
+#include "server/meta/staged.h"
 
 #include <linux/falloc.h>
 
@@ -169,6 +170,19 @@ static bool is_reserved(struct cfs_shard *s, const struct shard_commit *c)
 	return true;
 }
 
+/* Staged objects take their space later, so there must be no doubt that all of them will get it. */
+static bool cannot_stage(struct cfs_shard *s, const struct shard_op *op)
+{
+	struct shard_commit c;
+
+	if (have(s, worst_case(s, (uint64_t)CFS_META_STAGED_MAX * CFS_STAGE_MAX)))
+		return false;
+	for (commit_first(&c, op); commit_next(&c);)
+		if (cfs_le32_to_cpu(c.item.flags) & CFS_CI_STAGE)
+			return true;
+	return false;
+}
+
 /* The objects are stored already. Those that nothing covers must not have taken promised space. */
 static uint32_t admit_commit(struct cfs_shard *s, const struct shard_op *op)
 {
@@ -234,7 +248,7 @@ uint32_t space_admit(struct cfs_shard *s, struct shard_op *op)
 	case CFS_OP_RESERVE:
 		return s->state_full || s->space_free < set_aside(s) ? shortage(s, op, false) : 0;
 	case CFS_OP_COMMIT:
-		return admit_commit(s, op);
+		return cannot_stage(s, op) ? EMSGSIZE : admit_commit(s, op);
 	case CFS_OP_FALLOCATE:
 		return s->state_full ? ENOSPC : admit_fallocate(s, op);
 	case CFS_OP_LINK:

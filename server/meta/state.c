@@ -285,6 +285,8 @@ static int load(struct cfs_meta *m, char *errbuf, size_t errlen)
 	}
 	if (!rc)
 		rc = cfs_ms_reserved_load(&t);
+	if (!rc)
+		rc = cfs_ms_staged_load(&t);
 	cfs_ms_state_abort(m, &t);
 	if (rc) {
 		snprintf(errbuf, errlen, "%s: the state record is damaged (%s)", m->path,

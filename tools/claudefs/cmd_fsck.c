@@ -20,6 +20,7 @@
 #include "server/cluster/config.h"
 #include "placement/map.h"
 #include "server/meta/meta.h"
+#include "server/meta/staged.h"
 #include "server/store/store.h"
 
 #include <ctype.h>
@@ -289,6 +290,8 @@ static int on_extent(void *arg, uint64_t ino, const struct cfs_extent *e)
 	o = object_find(f, &e->oid);
 	if (o)
 		o->used = true;
+	if (!o && cfs_meta_is_staged(f->meta, &e->oid))
+		return 0;
 	if (need_damaged(f, &e->oid))
 		finding(f, "error", "%s, offset %" PRIu64 ": object %" PRIx64 ".%" PRIx64 " cannot be read%s", file_name(f, ino), off,
 			owner, seq, f->map && f->map->replicas > 1 ? " here; other servers have copies" : "");

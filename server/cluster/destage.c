@@ -1,0 +1,236 @@
+// SPDX-License-Identifier: MIT
+/* destage.c - see destage.h. */
+#include "server/cluster/destage.h"
+
+#include "base/crc32c.h"
+#include "server/cluster/copies.h"
+#include "server/cluster/node_i.h"
+#include "server/meta/staged.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define BATCH_MAX 128u
+#define REMOTE_MAX (CFS_PEER_CALLS_MAX / 2) /* objects of a batch with a replica elsewhere */
+#define COLLECT_NS (50 * CFS_NSEC_PER_MSEC)
+#define APPLY_POLL_NS CFS_NSEC_PER_MSEC
+#define RETRY_NS CFS_NSEC_PER_SEC
+
+_Static_assert(CFS_STAGE_MAX <= CFS_CRC_BLOCK, "a staged object has one checksum");
+
+struct object {
+	struct cfs_copy_write write;
+	uint32_t crc;
+	uint8_t *data;
+};
+
+struct cfs_destage {
+	struct cfs_node *n;
+	struct cfs_timer timer;
+	bool closed;
+	struct cfs_oid cursor; /* the last object that this pass has taken */
+	bool pass_over; /* the last batch took all that was staged */
+	bool failed; /* some object of this pass stays staged */
+	struct object *batch[BATCH_MAX];
+	unsigned n_batch, pending;
+	struct cfs_oid written[BATCH_MAX];
+	unsigned n_written;
+	uint64_t logged_term; /* in which `written` was proposed; 0: no record is outstanding */
+};
+
+static void later(struct cfs_destage *d, uint64_t ns)
+{
+	struct cfs_clock *clock = d->n->p.clock;
+
+	if (!d->closed)
+		cfs_timer_set(clock, &d->timer, cfs_clock_boot_ns(clock) + ns);
+}
+
+static bool leads(const struct cfs_node *n)
+{
+	return n->raft_leads && n->shard && n->meta && n->map && !n->restoring;
+}
+
+static void free_batch(struct cfs_destage *d)
+{
+	while (d->n_batch) {
+		struct object *o = d->batch[--d->n_batch];
+
+		free(o->data);
+		free(o);
+	}
+}
+
+static void batch_put(struct cfs_destage *d)
+{
+	if (!--d->pending)
+		later(d, 0);
+}
+
+static void object_written(struct cfs_copy_write *w, int err)
+{
+	struct cfs_destage *d = w->user;
+
+	/* EEXIST: the client has reused the name of a stored object, which stays. */
+	if (!err || err == -EEXIST)
+		d->written[d->n_written++] = w->oid;
+	else
+		d->failed = true;
+	batch_put(d);
+}
+
+static bool has_remote_replica(struct cfs_node *n, const uint32_t *group)
+{
+	for (uint32_t i = 0; i < n->map->replicas; i++)
+		if (!cfs_node_store(n, group[i]))
+			return true;
+	return false;
+}
+
+static void write_object(struct cfs_destage *d, const struct cfs_staged *staged)
+{
+	const size_t padded = cfs_align_up(staged->len, CFS_DISK_BLOCK);
+	struct object *o = calloc(1, sizeof(*o));
+	uint8_t *data = aligned_alloc(CFS_DISK_BLOCK, padded);
+
+	if (!o || !data) {
+		free(o);
+		free(data);
+		d->failed = true;
+		return;
+	}
+	memcpy(data, staged->data, staged->len);
+	memset(data + staged->len, 0, padded - staged->len);
+	o->data = data;
+	o->crc = cfs_crc32c(0, data, staged->len);
+	o->write = (struct cfs_copy_write){ .oid = staged->oid,
+					    .data = data,
+					    .len = staged->len,
+					    .crcs = &o->crc,
+					    .done = object_written,
+					    .user = d };
+	d->batch[d->n_batch++] = o;
+	d->pending++;
+	cfs_copy_write(d->n, &o->write);
+}
+
+/* False: nothing was left to take. */
+static bool write_batch(struct cfs_destage *d)
+{
+	struct cfs_node *n = d->n;
+	struct cfs_staged staged;
+	unsigned taken = 0, remote = 0;
+
+	d->pending = 1;
+	while (taken < BATCH_MAX && remote < REMOTE_MAX &&
+	       !cfs_meta_staged_after(n->meta, &d->cursor, &staged)) {
+		const uint32_t *group = cfs_map_pg(n->map, &staged.oid);
+
+		d->cursor = staged.oid;
+		taken++;
+		if (!group) { /* The client made the group up, so nobody can read the object. */
+			d->written[d->n_written++] = staged.oid;
+			continue;
+		}
+		remote += has_remote_replica(n, group);
+		write_object(d, &staged);
+	}
+	d->pass_over = taken < BATCH_MAX && remote < REMOTE_MAX;
+	if (taken)
+		batch_put(d);
+	else
+		d->pending = 0;
+	return taken;
+}
+
+/*
+ * True once the last batch is no longer staged. Were one of its objects written again, the write
+ * could overtake the object's deletion.
+ */
+static bool log_written(struct cfs_destage *d)
+{
+	struct cfs_node *n = d->n;
+
+	if (d->n_written && !d->logged_term) {
+		if (cfs_shard_propose(n->shard, CFS_LOG_DESTAGED, d->written,
+				      d->n_written * sizeof(d->written[0])))
+			d->failed = true;
+		else
+			d->logged_term = n->raft_term;
+	}
+	if (d->logged_term == n->raft_term && cfs_meta_is_staged(n->meta, &d->written[0]))
+		return false;
+	d->n_written = 0;
+	d->logged_term = 0;
+	return true;
+}
+
+static void step(struct cfs_timer *timer)
+{
+	struct cfs_destage *d = cfs_container_of(timer, struct cfs_destage, timer);
+
+	free_batch(d);
+	if (!leads(d->n)) {
+		d->n_written = 0;
+		d->logged_term = 0;
+		return;
+	}
+	if (!log_written(d)) {
+		later(d, d->n->state_full ? RETRY_NS : APPLY_POLL_NS);
+		return;
+	}
+	if (!d->pass_over && write_batch(d))
+		return;
+	if (cfs_meta_staged_count(d->n->meta))
+		later(d, d->failed ? RETRY_NS : COLLECT_NS);
+	d->cursor = (struct cfs_oid){ 0 };
+	d->failed = d->pass_over = false;
+}
+
+void cfs_destage_kick(struct cfs_destage *d)
+{
+	if (leads(d->n) && cfs_meta_staged_count(d->n->meta) && !d->pending &&
+	    !cfs_timer_armed(&d->timer))
+		later(d, COLLECT_NS);
+}
+
+struct cfs_destage *cfs_destage_new(struct cfs_node *n)
+{
+	struct cfs_destage *d = calloc(1, sizeof(*d));
+
+	if (d) {
+		d->n = n;
+		d->timer.fn = step;
+	}
+	return d;
+}
+
+void cfs_destage_close(struct cfs_destage *d)
+{
+	if (!d)
+		return;
+	d->closed = true;
+	cfs_timer_cancel(d->n->p.clock, &d->timer);
+}
+
+bool cfs_destage_busy(const struct cfs_destage *d)
+{
+	return d && d->pending;
+}
+
+void cfs_destage_abandon(struct cfs_destage *d)
+{
+	if (d)
+		d->pending = 0;
+}
+
+void cfs_destage_free(struct cfs_destage *d)
+{
+	if (!d)
+		return;
+	CFS_ASSERT(!d->pending);
+	cfs_destage_close(d);
+	free_batch(d);
+	free(d);
+}

@@ -1,0 +1,129 @@
+// SPDX-License-Identifier: MIT
+/* staged.c - see staged.h. */
+#include "server/meta/staged.h"
+
+#include "server/meta/meta_i.h"
+
+#define KEY_LEN 17u
+
+static void staged_key(struct cfs_key *k, const struct cfs_oid *oid)
+{
+	cfs_key_u64x2(k, CFS_KEY_STAGED, cfs_le64_to_cpu(oid->owner), cfs_le64_to_cpu(oid->seq));
+}
+
+int cfs_ms_staged_load(struct cfs_tx *t)
+{
+	struct cfs_key k;
+	MDB_val key, v;
+	int rc;
+
+	t->m->st.staged = 0;
+	cfs_key_init(&k, CFS_KEY_STAGED);
+	for (rc = cfs_ms_db_seek(t, &k, 1, &key, &v); !rc; rc = cfs_ms_db_next(t, &k, 1, &key, &v))
+		t->m->st.staged++;
+	return rc == ENOENT ? 0 : rc;
+}
+
+int cfs_ms_staged_check(const struct cfs_tx *t, const uint8_t *exts, uint32_t n_extents,
+			uint32_t len)
+{
+	struct cfs_extent first, e;
+
+	if (!n_extents)
+		return EINVAL;
+	cfs_copy_elem(&first, exts, 0);
+	for (uint32_t i = 0; i < n_extents; i++) {
+		cfs_copy_elem(&e, exts, i);
+		if (cfs_le32_to_cpu(e.obj_len) != len || e.oid.seq != first.oid.seq)
+			return EINVAL;
+	}
+	return t->m->st.staged < CFS_META_STAGED_MAX ? 0 : EMSGSIZE;
+}
+
+int cfs_ms_staged_put(struct cfs_tx *t, const struct cfs_oid *oid, const uint8_t *data,
+		      uint32_t len)
+{
+	struct cfs_key k;
+	MDB_val v;
+	int rc;
+
+	staged_key(&k, oid);
+	rc = cfs_ms_db_get(t, &k, &v);
+	if (rc != ENOENT) /* Objects are immutable: if a client reuses a name, the first stays. */
+		return rc;
+	t->m->st.staged++;
+	return cfs_ms_db_put(t, &k, data, len);
+}
+
+int cfs_ms_op_destaged(struct cfs_tx *t, const uint8_t *body, uint32_t len)
+{
+	if (len % sizeof(struct cfs_oid))
+		return CFS_E_PROTO;
+	for (uint32_t i = 0; i < len / sizeof(struct cfs_oid); i++) {
+		struct cfs_oid oid;
+		struct cfs_key k;
+		MDB_val v;
+		int rc;
+
+		cfs_copy_elem(&oid, body, i);
+		staged_key(&k, &oid);
+		rc = cfs_ms_db_get(t, &k, &v);
+		if (rc == ENOENT) /* An earlier leader logged it too. */
+			continue;
+		if (!rc)
+			rc = cfs_ms_db_del(t, &k);
+		if (rc)
+			return rc;
+		t->m->st.staged--;
+	}
+	return 0;
+}
+
+uint32_t cfs_meta_staged_count(const struct cfs_meta *m)
+{
+	return m->st.staged;
+}
+
+/* The first staged object whose key is not below @from. */
+static int find_from(struct cfs_meta *m, const struct cfs_key *from, struct cfs_staged *ret)
+{
+	struct cfs_tx *t;
+	MDB_val key, v;
+	int rc;
+
+	if (!m->st.staged)
+		return -ENOENT;
+	rc = cfs_ms_state_rd(m, &t);
+	if (!rc)
+		rc = cfs_ms_db_seek(t, from, 1, &key, &v);
+	if (rc)
+		return rc > 0 ? -rc : rc;
+	if (key.mv_size != KEY_LEN || !v.mv_size || v.mv_size > CFS_STAGE_MAX)
+		return -EUCLEAN;
+	*ret = (struct cfs_staged){
+		.oid = { .owner = cfs_cpu_to_le64(cfs_key_get_u64(key.mv_data, 1)),
+			 .seq = cfs_cpu_to_le64(cfs_key_get_u64(key.mv_data, 9)) },
+		.data = v.mv_data,
+		.len = (uint32_t)v.mv_size,
+	};
+	return 0;
+}
+
+int cfs_meta_staged_get(struct cfs_meta *m, const struct cfs_oid *oid, struct cfs_staged *ret)
+{
+	struct cfs_key k;
+	int rc;
+
+	staged_key(&k, oid);
+	rc = find_from(m, &k, ret);
+	return rc || (ret->oid.owner == oid->owner && ret->oid.seq == oid->seq) ? rc : -ENOENT;
+}
+
+int cfs_meta_staged_after(struct cfs_meta *m, const struct cfs_oid *oid, struct cfs_staged *ret)
+{
+	struct cfs_key k;
+
+	staged_key(&k, oid);
+	cfs_key_add_u8(&k, 0);
+	return find_from(m, &k, ret);
+}
