@@ -281,7 +281,7 @@ static bool worth_completing(const struct cfs_data *d)
 	const bool immutable =
 		is_immutable(d, p->backing->attr(p->arg, d->ino, &attr) ? &attr : NULL);
 
-	if (stored > p->cache_bytes / 4 * 3 && missing)
+	if (stored > cfs_data_cacheable(d->g) && missing)
 		return false;
 	if (immutable && (missing <= FETCH_AT_OPEN_MAX || d->heat >= d->size))
 		return true;

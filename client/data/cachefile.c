@@ -33,8 +33,24 @@ static bool is_ours(const char *name)
 	return !name[NAME_LEN];
 }
 
-/* files of an earlier mount that ended without cleaning up */
-static int wipe(int dirfd)
+static bool stays(int dirfd, const char *name, cfs_cachestore_keep_fn *keep, void *arg)
+{
+	uint64_t ino = strtoull(name, NULL, 16);
+	char usual[NAME_LEN + 1];
+	bool kept;
+	int fd;
+
+	file_name(ino, usual);
+	fd = keep && !strcmp(name, usual) ? openat(dirfd, name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK) : -1;
+	if (fd < 0)
+		return false;
+	kept = keep(arg, ino, fd);
+	close(fd);
+	return kept;
+}
+
+/* files of an earlier mount */
+static int wipe(int dirfd, cfs_cachestore_keep_fn *keep, void *arg)
 {
 	int fd = openat(dirfd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	struct dirent *de;
@@ -48,13 +64,19 @@ static int wipe(int dirfd)
 		return -ENOMEM;
 	}
 	while ((de = readdir(dir)))
-		if (is_ours(de->d_name))
+		if (is_ours(de->d_name) && !stays(dirfd, de->d_name, keep, arg))
 			unlinkat(dirfd, de->d_name, 0);
 	closedir(dir);
 	return 0;
 }
 
 int cfs_cachestore_open(struct cfs_cachestore *s, const char *dir, int fd, uint64_t mem_limit, unsigned max_open)
+{
+	return cfs_cachestore_open_keeping(s, dir, fd, mem_limit, max_open, NULL, NULL);
+}
+
+int cfs_cachestore_open_keeping(struct cfs_cachestore *s, const char *dir, int fd, uint64_t mem_limit, unsigned max_open,
+				cfs_cachestore_keep_fn *keep, void *arg)
 {
 	struct statvfs sv;
 	int rc;
@@ -74,9 +96,6 @@ int cfs_cachestore_open(struct cfs_cachestore *s, const char *dir, int fd, uint6
 		rc = errno == EWOULDBLOCK ? -EBUSY : -errno;
 		goto fail;
 	}
-	rc = wipe(fd);
-	if (rc)
-		goto fail;
 	*s = (struct cfs_cachestore){ .dirfd = fd, .max_open = max_open, .mem_limit = mem_limit };
 	s->block_bytes = 4096;
 	if (!fstatvfs(fd, &sv))
@@ -84,7 +103,10 @@ int cfs_cachestore_open(struct cfs_cachestore *s, const char *dir, int fd, uint6
 			s->block_bytes *= 2;
 	cfs_list_init(&s->lru);
 	pthread_mutex_init(&s->lock, NULL);
-	return 0;
+	rc = wipe(fd, keep, arg);
+	if (!rc)
+		return 0;
+	pthread_mutex_destroy(&s->lock);
 fail:
 	close(fd);
 	return rc;
@@ -223,10 +245,17 @@ int cfs_cachefile_pread(struct cfs_cachefile *cf, void *buf, uint64_t len, uint6
 	return 0;
 }
 
+static void modified(struct cfs_cachefile *cf)
+{
+	cf->recorded = false;
+	cf->changes++;
+}
+
 static void blocks_add(struct cfs_cachestore *s, struct cfs_cachefile *cf, uint64_t off, uint64_t end)
 {
 	uint64_t before = cf->blocks.bytes;
 
+	modified(cf);
 	cfs_rangeset_add(&cf->blocks, cfs_align_down(off, s->block_bytes), cfs_align_up(end, s->block_bytes));
 	__atomic_add_fetch(&s->disk_bytes, cf->blocks.bytes - before, __ATOMIC_RELAXED);
 }
@@ -235,6 +264,7 @@ static void blocks_del(struct cfs_cachestore *s, struct cfs_cachefile *cf, uint6
 {
 	uint64_t before = cf->blocks.bytes;
 
+	modified(cf);
 	off = cfs_align_up(off, s->block_bytes);
 	cfs_rangeset_del(&cf->blocks, off, cfs_max(off, cfs_align_down(end, s->block_bytes)));
 	__atomic_sub_fetch(&s->disk_bytes, before - cf->blocks.bytes, __ATOMIC_RELAXED);
@@ -250,6 +280,19 @@ static uint64_t actual_length(const struct cfs_cachefile *cf)
 	off_t end = lseek(cf->fd, 0, SEEK_END);
 
 	return end < 0 ? 0 : (uint64_t)end;
+}
+
+void cfs_cachefile_adopt(struct cfs_cachestore *s, struct cfs_cachefile *cf, int fd)
+{
+	off_t off = 0, end = lseek(fd, 0, SEEK_END);
+
+	CFS_ASSERT(!cf->mem && !cf->on_disk);
+	set_length(cf, end < 0 ? 0 : (uint64_t)end);
+	while ((off = lseek(fd, off, SEEK_DATA)) >= 0 && (end = lseek(fd, off, SEEK_HOLE)) > off) {
+		blocks_add(s, cf, (uint64_t)off, (uint64_t)end);
+		off = end;
+	}
+	cf->on_disk = cf->recorded = true;
 }
 
 bool cfs_cachefile_damaged(struct cfs_cachestore *s, struct cfs_cachefile *cf, uint64_t *ret_intact)
@@ -452,6 +495,7 @@ void cfs_cachefile_punch(struct cfs_cachestore *s, struct cfs_cachefile *cf, uin
 
 void cfs_cachefile_drop(struct cfs_cachestore *s, struct cfs_cachefile *cf)
 {
+	bool stay = cf->recorded && __atomic_load_n(&s->closing, __ATOMIC_RELAXED);
 	char name[NAME_LEN + 1];
 
 	if (cf->mem)
@@ -472,7 +516,8 @@ void cfs_cachefile_drop(struct cfs_cachestore *s, struct cfs_cachefile *cf)
 		fd_close(s, cf);
 	pthread_mutex_unlock(&s->lock);
 	file_name(cf->ino, name);
-	unlinkat(s->dirfd, name, 0);
+	if (!stay)
+		unlinkat(s->dirfd, name, 0);
 	cf->on_disk = cf->bypass = false;
 }
 
@@ -499,6 +544,7 @@ void cfs_cachefile_let_go(struct cfs_cachestore *s, struct cfs_cachefile *cf)
 int cfs_cachefile_zero(struct cfs_cachefile *cf, uint64_t off, uint64_t len)
 {
 	CFS_ASSERT(cf->fd >= 0);
+	modified(cf);
 	if (off >= CFS_CACHE_FAR || len > CFS_CACHE_FAR - off)
 		return -EFBIG;
 	return fallocate(cf->fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, (off_t)off, (off_t)len) ? -errno : 0;
@@ -511,7 +557,9 @@ int cfs_cachefile_resize(struct cfs_cachestore *s, struct cfs_cachefile *cf, uin
 	CFS_ASSERT(cf->kept && size <= CFS_CACHE_FAR);
 	if (length < cf->length)
 		return -ENODATA;
-	if (length != size && ftruncate(cf->fd, (off_t)size))
+	if (length == size && cf->length == size)
+		return 0;
+	if (ftruncate(cf->fd, (off_t)size))
 		return -errno;
 	cfs_cachefile_shrunk(s, cf, size);
 	return 0;

@@ -34,6 +34,7 @@ struct cfs_cachestore {
 	unsigned n_open, max_open;
 	uint64_t mem_bytes;		/* atomic */
 	uint64_t mem_limit;
+	bool closing;			/* atomic: the mount ends, and dropping a recorded file leaves it on disk */
 	uint64_t block_bytes;		/* of the directory's file system */
 	uint64_t disk_bytes;		/* atomic: sum of all files' `blocks` */
 };
@@ -47,6 +48,8 @@ struct cfs_cachefile {
 	bool exposed;			/* kept, and applications use it directly: drop and punch leave it alone */
 	bool abandoned;			/* applications may still use it after the mount has ended */
 	bool bypass;			/* the file is a memfd: cfs_cachefile_bypass() */
+	bool recorded;			/* unchanged since its record was stored (cache_record.h) */
+	uint64_t changes;		/* counts modifications */
 	uint64_t length;		/* atomic: the file is at least this long */
 	struct cfs_rangeset blocks;	/* disk blocks in use, by the cached file's offsets */
 	int fd;				/* -1: not open */
@@ -61,9 +64,15 @@ struct cfs_cachefile {
  * @fd: of dir, and locked already by who opened it; taken over. -1: none
  */
 int cfs_cachestore_open(struct cfs_cachestore *s, const char *dir, int fd, uint64_t mem_limit, unsigned max_open);
+/* the same, but a file stays if keep() returns true; it gets the file's descriptor for the time of the call */
+typedef bool cfs_cachestore_keep_fn(void *arg, uint64_t ino, int fd);
+int cfs_cachestore_open_keeping(struct cfs_cachestore *s, const char *dir, int fd, uint64_t mem_limit, unsigned max_open,
+				cfs_cachestore_keep_fn *keep, void *arg);
 void cfs_cachestore_close(struct cfs_cachestore *s);	/* no cache file is left */
 
 void cfs_cachefile_init(struct cfs_cachefile *cf, uint64_t ino);
+/* an empty one takes over the recorded file of an earlier mount, which fd refers to */
+void cfs_cachefile_adopt(struct cfs_cachestore *s, struct cfs_cachefile *cf, int fd);
 /* no content any more; removes the file. Not while pinned */
 void cfs_cachefile_drop(struct cfs_cachestore *s, struct cfs_cachefile *cf);
 int cfs_cachefile_write(struct cfs_cachestore *s, struct cfs_cachefile *cf, const void *buf, uint64_t len, uint64_t off);

@@ -9,6 +9,7 @@
 
 #include "base/hash.h"
 #include "base/log.h"
+#include "client/data/data_saved.h"
 #include "client/data/pass.h"
 
 #include <errno.h>
@@ -187,13 +188,15 @@ static struct cfs_data *lookup(struct cfs_data_shard *s, uint64_t ino)
 struct cfs_data *cfs_data_get(struct cfs_client *c, const struct cfs_attr *attr)
 {
 	struct cfs_data_ctx *g = cfs_data_ctx_of(c);
-	uint64_t ino = cfs_le64_to_cpu(attr->ino);
-	struct cfs_data_shard *s;
+
+	return g ? cfs_data_get_ino(g, cfs_le64_to_cpu(attr->ino)) : NULL;
+}
+
+struct cfs_data *cfs_data_get_ino(struct cfs_data_ctx *g, uint64_t ino)
+{
+	struct cfs_data_shard *s = shard_of(g, ino);
 	struct cfs_data *d;
 
-	if (!g)
-		return NULL;
-	s = shard_of(g, ino);
 	pthread_mutex_lock(&s->lock);
 	d = lookup(s, ino);
 	if (!d) {
@@ -443,6 +446,7 @@ static void ctx_free(struct cfs_data_ctx *g)
 	pthread_mutex_destroy(&g->buf_lock);
 	pthread_cond_destroy(&g->buf_cond);
 	pthread_mutex_destroy(&g->evict_lock);
+	pthread_cond_destroy(&g->saver.cond);
 	cfs_backings_destroy(&g->backings);
 	free(g);
 }
@@ -488,12 +492,29 @@ static struct cfs_data_ctx *ctx_new(struct cfs_client *c, const struct cfs_data_
 	pthread_mutex_init(&g->buf_lock, NULL);
 	cfs_cond_init(&g->buf_cond);
 	pthread_mutex_init(&g->evict_lock, NULL);
+	cfs_cond_init(&g->saver.cond);
 	cfs_backings_init(&g->backings);
 	if (!ok) {
 		ctx_free(g);
 		g = NULL;
 	}
 	return g;
+}
+
+static void free_inodes(struct cfs_data_ctx *g)
+{
+	/* callers have stopped: nobody holds a reference but, maybe, forgotten ones */
+	for (unsigned s = 0; s < CFS_DATA_SHARDS; s++)
+		for (uint32_t i = 0; i < g->shards[s].n_buckets; i++) {
+			struct cfs_data *d = g->shards[s].buckets[i], *next;
+
+			for (; d; d = next) {
+				next = d->hash_next;
+				cfs_data_dirty_del(d, 0, UINT64_MAX);
+				data_free(d);
+			}
+		}
+	CFS_ASSERT(!g->n_inodes && !g->cached_bytes);
 }
 
 int cfs_data_start(struct cfs_client *c, const struct cfs_data_params *p)
@@ -506,7 +527,8 @@ int cfs_data_start(struct cfs_client *c, const struct cfs_data_params *p)
 		return -ENOMEM;
 	mem = cfs_max(g->p.cache_bytes / 8, 16 * CFS_MIB);
 	mem = cfs_min(mem, 256 * CFS_MIB);
-	rc = cfs_cachestore_open(&g->store, p->cachedir, p->cache_fd > 0 ? p->cache_fd : -1, mem, CFS_CACHE_FDS_MAX);
+	rc = cfs_cachestore_open_keeping(&g->store, p->cachedir, p->cache_fd > 0 ? p->cache_fd : -1, mem, CFS_CACHE_FDS_MAX,
+					 cfs_data_restore, g);
 	if (rc)
 		goto fail;
 	rc = cfs_data_inval_start(g);
@@ -518,17 +540,22 @@ int cfs_data_start(struct cfs_client *c, const struct cfs_data_params *p)
 	rc = cfs_backings_start(g);
 	if (rc)
 		goto fail_flusher;
-	rc = mount_add(c, g);
+	rc = cfs_data_saver_start(g);
+	if (!rc)
+		rc = mount_add(c, g);
 	if (rc)
 		goto fail_backings;
 	return 0;
 fail_backings:
+	cfs_data_saver_stop(g);
 	cfs_backings_stop(g);
 fail_flusher:
 	cfs_data_flusher_stop(g);
 fail_inval:
 	cfs_data_inval_stop(g);
 fail_store:
+	g->store.closing = true;
+	free_inodes(g);
 	cfs_cachestore_close(&g->store);
 fail:
 	ctx_free(g);
@@ -571,6 +598,7 @@ int cfs_data_stop(struct cfs_client *c, uint32_t timeout_ms)
 
 	if (!g)
 		return 0;
+	cfs_data_saver_stop(g);
 	uncollected = cfs_backings_stop(g);
 	while (cfs_data_now_ms() < end_ms && (left = flush_all(g, false)))
 		nanosleep(&pause, NULL);
@@ -580,6 +608,7 @@ int cfs_data_stop(struct cfs_client *c, uint32_t timeout_ms)
 	if (left)
 		cfs_err("unmount: data of %u files could not be written back; see %s/recovered", left, g->cachedir);
 	cfs_data_flusher_stop(g);
+	cfs_data_save_all(g);
 	return left ? -EIO : 0;
 }
 
@@ -591,18 +620,7 @@ void cfs_data_free(struct cfs_client *c)
 		return;
 	cfs_data_inval_stop(g);
 	mount_del(c);
-	/* callers have stopped: nobody holds a reference but, maybe, forgotten ones */
-	for (unsigned s = 0; s < CFS_DATA_SHARDS; s++)
-		for (uint32_t i = 0; i < g->shards[s].n_buckets; i++) {
-			struct cfs_data *d = g->shards[s].buckets[i], *next;
-
-			for (; d; d = next) {
-				next = d->hash_next;
-				cfs_data_dirty_del(d, 0, UINT64_MAX);
-				data_free(d);
-			}
-		}
-	CFS_ASSERT(!g->n_inodes && !g->cached_bytes);
+	free_inodes(g);
 	cfs_cachestore_close(&g->store);
 	ctx_free(g);
 }
@@ -619,6 +637,7 @@ void cfs_data_stat(struct cfs_client *c, struct cfs_data_stat *ret)
 	COPY(reads_net);
 	COPY(bytes_read_net);
 	COPY(bytes_kept);
+	COPY(bytes_restored);
 	COPY(bytes_written_net);
 	COPY(flushes);
 	COPY(commits);

@@ -3,7 +3,7 @@
  * data.h - file data of one client: local cache files, dirty ranges, write-back, objects.
  *
  * One struct cfs_data per inode whose data this client has touched. It owns the extent cache, the cache
- * file (cachedir/<ino>, sparse; valid and dirty ranges in memory; wiped at mount), the size and times
+ * file (cachedir/<ino>, sparse; valid and dirty ranges in memory; clean ones can outlive the mount), the size and times
  * that the server does not know yet, and the data lease of the file. Everything here may block (requests
  * to servers) unless said. Thread-safe: any thread may call; a lock per inode.
  *
@@ -54,7 +54,9 @@ struct cfs_data_backing_ops {
 };
 
 struct cfs_data_params {
-	const char *cachedir;		/* private to this mount; created 0700, emptied */
+	const char *cachedir;		/* private to this mount; created 0700 */
+	bool keep_cache;		/* clean cache files stay for the next mount; otherwise it is emptied */
+	const uint8_t *cluster;		/* 16 bytes, borrowed: the cluster's id by the time a lease is granted; or NULL */
 	int cache_fd;			/* of it, locked, by the process before (takeover.h); 0: none. The data path closes it */
 	bool inherited;			/* another process served the mount before: the kernel may have what we do not know of */
 	uint64_t cache_bytes;		/* limit of the cache files; least recently used clean ranges go first */
@@ -84,7 +86,7 @@ struct cfs_data_params {
 int cfs_data_start(struct cfs_client *c, const struct cfs_data_params *p);
 /* nobody reads or writes any more: flush all, bounded by timeout_ms. 0, or -EIO: the rest is in the recovery directory. Breaks may still come */
 int cfs_data_stop(struct cfs_client *c, uint32_t timeout_ms);
-/* after that, when the client's threads have ended, too: remove cache files, free all */
+/* after that, when the client's threads have ended, too: remove cache files that are not kept, free all */
 void cfs_data_free(struct cfs_client *c);
 
 /* find or make; reference counted. Attributes come from the caller's last reply. NULL: no memory */
@@ -220,6 +222,7 @@ void cfs_data_idle(struct cfs_client *c, uint32_t idle_ms);
 struct cfs_data_stat {
 	uint64_t cached_bytes, dirty_bytes, inodes, reads_cache, reads_net, bytes_read_net, bytes_written_net;
 	uint64_t bytes_kept;		/* cached bytes that were still right when a lease came back */
+	uint64_t bytes_restored;	/* found in the cache directory at mount */
 	uint64_t flushes, commits, commit_items, writes_through;
 	uint64_t writes_uncached;	/* written through because the cache was full */
 	uint64_t files_recovered, files_lost;	/* dirty data that outlived an eviction; that was given up */

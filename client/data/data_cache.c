@@ -85,6 +85,15 @@ static void evict_others(struct cfs_data *d, int err)
 	pthread_mutex_lock(&d->lock);
 }
 
+void cfs_data_evict_others(struct cfs_data *d)
+{
+	d->n_filling++;
+	pthread_mutex_unlock(&d->lock);
+	cfs_data_evict(d->g, cfs_data_cacheable(d->g), UINT64_MAX);
+	pthread_mutex_lock(&d->lock);
+	d->n_filling--;
+}
+
 int cfs_data_cache_write(struct cfs_data *d, const void *buf, uint64_t size, uint64_t off,
 			 enum cfs_cache_remedy *remedy)
 {

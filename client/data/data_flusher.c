@@ -149,7 +149,7 @@ static void evict_one(struct cfs_data *d)
 	pthread_mutex_lock(&d->lock);
 	/* inline content that is being written must stay complete */
 	if ((cfs_data_held(d) > d->dirty.bytes || d->old || (d->cf.blocks.n && !d->dirty.n)) && !d->n_io && !d->flushing &&
-	    !d->backing && !d->recalling && !d->drop_later && !d->stranded && !(d->inline_srv && cfs_data_is_dirty(d)))
+	    !d->backing && !d->n_filling && !d->recalling && !d->drop_later && !d->stranded && !(d->inline_srv && cfs_data_is_dirty(d)))
 		cfs_data_drop_clean(d);
 	pthread_mutex_unlock(&d->lock);
 }

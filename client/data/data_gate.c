@@ -84,6 +84,11 @@ bool cfs_data_gate_is_open(const struct cfs_data *d)
 	return d->gate && d->gate->mode != CFS_GATE_SHUT;
 }
 
+bool cfs_data_gate_is_writable(const struct cfs_data *d)
+{
+	return d->gate && d->gate->mode == CFS_GATE_WRITE;
+}
+
 void cfs_data_gate_shut(struct cfs_data *d)
 {
 	if (!cfs_data_gate_is_open(d))

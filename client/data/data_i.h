@@ -13,6 +13,7 @@
 #include "base/cond.h"
 #include "base/list.h"
 #include "client/core/rpc.h"
+#include "client/data/cache_record.h"
 #include "client/data/cachefile.h"
 #include "client/data/data.h"
 #include "client/data/data_append.h"
@@ -69,6 +70,13 @@ struct cfs_data_ctx {
 	uint64_t cached_bytes;		/* atomic: valid bytes of all inodes, but for their holes */
 	uint64_t exempt_bytes;		/* atomic: of backing files with writers, which do not count towards p.cache_bytes */
 	struct cfs_backings backings;
+	struct {			/* data_saved.c */
+		pthread_cond_t cond;	/* with list_lock */
+		pthread_t thread;
+		bool running;
+		bool unsupported;	/* atomic: the cache directory has no extended attributes */
+		uint64_t until_ms;	/* atomic: recording ends then */
+	} saver;
 	uint64_t dirty_bytes;		/* atomic: dirty, and being written back */
 	uint64_t drain_progress;	/* atomic: COMMITs of files that cfs_data_drain() waits for */
 	int last_error;			/* atomic: of the last write-back, 0 when it worked */
@@ -116,6 +124,10 @@ struct cfs_data_ctx {
 struct cfs_data_old {
 	struct cfs_rangeset valid;	/* in the cache file, and not in cfs_data.valid */
 	struct cfs_extcache ext;	/* of what; known there */
+	struct cfs_cache_key key;	/* if keyed: all of `valid` is right while the file has this key */
+	bool keyed;
+	bool unverified;		/* from an earlier mount, and still to be compared with: */
+	uint64_t checksum;
 };
 
 /* the kernel's pages between an eviction and their invalidation, which writes back mapped ones */
@@ -165,6 +177,7 @@ struct cfs_data {
 	unsigned n_mappers;		/* and of those, for reading too, which allows writable mappings */
 	unsigned n_io;			/* cache reads without the lock */
 	unsigned n_replying;
+	unsigned n_filling;		/* threads that evict other files for this one */
 	unsigned n_resizing;		/* size changes under way: no backing file is attached meanwhile */
 	/* data_through.c */
 	uint64_t through_ms;		/* contended: written through until then; 0: not */
@@ -192,6 +205,7 @@ struct cfs_data {
 	uint64_t alloc;			/* bytes the server holds, as far as known */
 	uint64_t flight_bytes;		/* being written back */
 	const struct cfs_rangeset *flight;	/* those ranges, in the job; NULL: no write-back */
+	uint64_t gen;
 	uint64_t change;		/* the server's change counter, */
 	uint32_t srv_flags;		/* and its CFS_IF_* */
 	uint64_t size_change;		/* the counter of the newest reply that gave the size */
@@ -206,6 +220,8 @@ struct cfs_data {
 	struct cfs_extcache ext;
 	struct cfs_cachefile cf;
 	struct cfs_data_old *old;	/* NULL: nothing; else not empty */
+	struct cfs_cache_key saved_key;	/* of the cache file's record, if cf.recorded */
+	bool verifying;			/* a thread is in cfs_data_verify_restored() */
 	struct cfs_pass *pass;		/* set once, before others see the inode */
 	struct cfs_data_gate *gate;	/* data_gate.c: the kernel reads and writes the cache file by this; NULL: not */
 	struct cfs_backing *backing;	/* backing.h: the same without the module; NULL: not */
@@ -241,12 +257,19 @@ static inline uint64_t cfs_data_counted(const struct cfs_data_ctx *g, const uint
 	return bytes - cfs_min(bytes, __atomic_load_n(&g->exempt_bytes, __ATOMIC_RELAXED));
 }
 
+/* so much can be fetched into the cache without evicting any of it again */
+static inline uint64_t cfs_data_cacheable(const struct cfs_data_ctx *g)
+{
+	return g->p.cache_bytes / 4 * 3;
+}
+
 /* backing.c: may a new file, whose size is unknown, be passed through? And how large it became */
 bool cfs_data_speculate(struct cfs_data_ctx *g);
 void cfs_data_speculated(struct cfs_data_ctx *g, uint64_t size);
 
 /* data.c */
 struct cfs_data_ctx *cfs_data_ctx_of(struct cfs_client *c);
+struct cfs_data *cfs_data_get_ino(struct cfs_data_ctx *g, uint64_t ino);	/* as cfs_data_get() */
 void cfs_data_ref(struct cfs_data *d);
 /* up to max inodes of a shard from a position on, each with a reference; *pos starts at 0; 0: the end */
 unsigned cfs_data_walk(struct cfs_data_ctx *g, unsigned shard, uint32_t *pos, struct cfs_data **ret, unsigned max);
@@ -307,6 +330,7 @@ enum cfs_cache_remedy {		/* for a write that does not fit, in the order of tryin
 bool cfs_data_cache_fits(const struct cfs_data_ctx *g, uint64_t bytes);
 /* 0; -EAGAIN: *remedy was applied and advanced, start again; or -errno */
 int cfs_data_cache_write(struct cfs_data *d, const void *buf, uint64_t size, uint64_t off, enum cfs_cache_remedy *remedy);
+void cfs_data_evict_others(struct cfs_data *d);	/* down to cfs_data_cacheable() */
 int cfs_data_cache_written(struct cfs_data *d);	/* completes a write that bypassed the cache; 0 or -errno */
 int cfs_data_cache_repair(struct cfs_data *d);	/* after -ENODATA. 0: start again; or -EINTR */
 void cfs_data_cache_lost(struct cfs_data *d);	/* dirty data cannot be read back; keeps the lock */
@@ -390,6 +414,10 @@ void cfs_data_drop_clean(struct cfs_data *d);
 void cfs_data_keep_content(struct cfs_data *d);
 /* d->ext knows [off, end), as the server has it under our lease: what is still right is valid, the rest is forgotten */
 void cfs_data_old_match(struct cfs_data *d, uint64_t off, uint64_t end);
+/* the key of the content under the lease. False: the server does not count versions of data */
+bool cfs_data_key(const struct cfs_data *d, struct cfs_cache_key *ret_key);
+/* a lease begins: all old bytes are valid if the file's key is theirs */
+void cfs_data_old_revalidate(struct cfs_data *d);
 /* forget old bytes, and give their space back */
 void cfs_data_old_discard(struct cfs_data *d, uint64_t off, uint64_t end);
 
@@ -410,10 +438,13 @@ void cfs_data_gate_shut(struct cfs_data *d);
 /* the same, but it stays open; nothing to do unless it lets writes through */
 void cfs_data_gate_take(struct cfs_data *d);
 bool cfs_data_gate_is_open(const struct cfs_data *d);
+bool cfs_data_gate_is_writable(const struct cfs_data *d);
 /* no open file is left */
 void cfs_data_gate_free(struct cfs_data *d);
 /* data_read.c: have all of [0, size) in the cache. 0; -EAGAIN: something came in between; or -errno. Drops the lock */
 int cfs_data_complete(struct cfs_data *d);
+/* the same for [off, limit); adds the bytes that it stores to *fetched */
+int cfs_data_complete_range(struct cfs_data *d, uint64_t off, uint64_t limit, uint64_t *fetched);
 
 /* data_through.c; d->lock held */
 /* is the file to be written through? Not while it is held exclusively all the same */

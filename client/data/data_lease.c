@@ -13,6 +13,7 @@
 #include "client/data/backing.h"
 
 #include "base/log.h"
+#include "client/data/data_saved.h"
 #include "client/data/pass.h"
 
 #include <errno.h>
@@ -196,6 +197,8 @@ void cfs_data_install_attr(struct cfs_data *d, const struct cfs_attr *attr)
 	d->times_known = false;
 	d->inline_srv = cfs_le32_to_cpu(attr->flags) & CFS_IF_INLINE;
 	d->gone = false;
+	d->gen = cfs_le64_to_cpu(attr->gen);
+	cfs_data_old_revalidate(d);
 }
 
 /* inline bytes; what they do not cover is zeros */
@@ -534,6 +537,8 @@ int cfs_data_open(struct cfs_data *d, int flags)
 	pthread_mutex_lock(&d->lock);
 	count_open(d, flags);
 	cfs_data_use(d);
+	if (!(flags & O_TRUNC))
+		cfs_data_verify_restored(d);
 	if (d->lease == CFS_LEASE_NONE || d->recalling || d->lease < mode) {
 		rep = malloc(sizeof(*rep));
 		rc = rep ? cfs_data_resolve(d) : -ENOMEM;

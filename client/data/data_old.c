@@ -10,6 +10,8 @@
  *   old -> valid         the same extent again, under a lease
  *   old -> forgotten     another extent there; written over; truncated; evicted; the next loss of the lease
  *
+ * The file's key (cache_record.h) is a shortcut: if it is unchanged, all old bytes are valid at once, whatever is known of extents.
+ *
  * Old bytes count as cached, and are evicted like others.
  */
 #include "client/data/data_i.h"
@@ -22,7 +24,7 @@
 
 static bool worth(const struct cfs_data *d)
 {
-	return !d->inline_srv && !d->gone && cfs_data_held(d) >= KEEP_MIN &&
+	return !d->inline_srv && !d->gone && (cfs_data_held(d) >= KEEP_MIN || d->cf.recorded) &&
 	       cfs_data_held(d) / WORTH >= (uint64_t)d->ext.n + d->ext.known.n + d->valid.n;
 }
 
@@ -39,6 +41,35 @@ void cfs_data_old_discard(struct cfs_data *d, uint64_t off, uint64_t end)
 	}
 }
 
+bool cfs_data_key(const struct cfs_data *d, struct cfs_cache_key *ret_key)
+{
+	if (!d->g->p.cluster || !(cfs_client_features(d->g->c) & CFS_FEAT_WRITEBACK))
+		return false;
+	*ret_key = (struct cfs_cache_key){ .gen = d->gen, .version = cfs_data_version(d->change), .size = d->size };
+	memcpy(ret_key->cluster, d->g->p.cluster, sizeof(ret_key->cluster));
+	return true;
+}
+
+void cfs_data_old_revalidate(struct cfs_data *d)
+{
+	struct cfs_cache_key key;
+	bool same_key;
+
+	if (!d->old)
+		return;
+	same_key = d->old->keyed && !d->old->unverified && cfs_data_key(d, &key) && cfs_cache_key_equal(&key, &d->old->key);
+	d->old->keyed = false;
+	if (!same_key && !d->old->ext.known.n)	/* no extents to compare either */
+		cfs_data_old_discard(d, 0, UINT64_MAX);
+	while (same_key && d->old) {
+		struct cfs_range r = d->old->valid.v[0];
+
+		cfs_data_old_del(d, r.off, r.end);
+		cfs_data_valid_add(d, r.off, r.end);
+		stat_add(d->g, bytes_kept, r.end - r.off);
+	}
+}
+
 void cfs_data_keep_content(struct cfs_data *d)
 {
 	struct cfs_rangeset valid = { 0 };
@@ -52,12 +83,15 @@ void cfs_data_keep_content(struct cfs_data *d)
 		cfs_data_drop_content(d);
 		return;
 	}
+	d->old->keyed = cfs_data_key(d, &d->old->key);
 	cfs_rangeset_add_set(&valid, &d->valid);
 	cfs_rangeset_del_set(&valid, &d->holes);
 	cfs_data_valid_del(d, 0, UINT64_MAX);
 	for (uint64_t pos = 0; cfs_rangeset_next(&valid, pos, &v); pos = v.end) {
 		v.off = cfs_max(v.off, pos);
-		if (!cfs_rangeset_next(&d->ext.known, v.off, &k))
+		if (d->old->keyed)
+			k = v;
+		else if (!cfs_rangeset_next(&d->ext.known, v.off, &k))
 			k.off = k.end = UINT64_MAX;
 		if (k.off > v.off) {	/* of what, nobody knows */
 			v.end = cfs_min(v.end, k.off);

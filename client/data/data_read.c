@@ -339,16 +339,16 @@ static int fill_hole(struct cfs_data *d, uint64_t off, uint64_t end)
 	return rc;
 }
 
-int cfs_data_complete(struct cfs_data *d)
+int cfs_data_complete_range(struct cfs_data *d, uint64_t off, uint64_t limit, uint64_t *fetched)
 {
 	unsigned char *buf = NULL;
 	struct cfs_oid gone = { 0 };
 	unsigned looks = 0;
-	uint64_t pos = 0;
+	uint64_t pos = off;
 	int rc = 0;
 
-	while (!rc && pos < d->size) {
-		uint64_t at = pos, end = d->size, hole;
+	while (!rc && pos < cfs_min(limit, d->size)) {
+		uint64_t at = pos, end = cfs_min(limit, d->size), hole;
 		uint32_t break_seq = d->break_seq, content_seq = d->content_seq;
 		struct cfs_range r;
 
@@ -380,11 +380,18 @@ int cfs_data_complete(struct cfs_data *d)
 			rc = -EAGAIN;
 		else if (at == pos || d->content_seq != content_seq)	/* look again; a write-back moves the bytes, too */
 			rc = ++looks > LOOKS_MAX ? -EIO : 0;
-		else
-			rc = cfs_data_fill(d, pos, at, buf);
+		else if (!(rc = cfs_data_fill(d, pos, at, buf)))
+			*fetched += at - pos;
 	}
 	free(buf);
 	return rc;
+}
+
+int cfs_data_complete(struct cfs_data *d)
+{
+	uint64_t fetched = 0;
+
+	return cfs_data_complete_range(d, 0, UINT64_MAX, &fetched);
 }
 
 /*
@@ -444,7 +451,7 @@ static bool keeps_reads(const struct cfs_data *d)
 
 	return p->backing && (p->cto || d->srv_flags & CFS_IF_IMMUTABLE) && !d->backing && !d->gate && !d->cf.bypass &&
 	       d->lease != CFS_LEASE_NONE && !d->lowering && d->size >= p->pass_min &&
-	       d->size <= cfs_min(p->pass_max, p->cache_bytes / 4 * 3) && d->valid.n < CFS_DATA_VALID_RANGES;
+	       d->size <= cfs_min(p->pass_max, cfs_data_cacheable(d->g)) && d->valid.n < CFS_DATA_VALID_RANGES;
 }
 
 /* lock held, dropped while other files are evicted */
@@ -454,14 +461,8 @@ static void keep_read(struct cfs_data *d, const void *buf, uint64_t off, uint64_
 
 	if (cfs_data_cache_fits(g, end - off) && cfs_data_fill(d, off, end, buf))
 		return;		/* the disk is full: the file stays on the ordinary path */
-	if (cfs_data_cache_fits(g, g->p.cache_bytes / 16))
-		return;
-	d->n_io++;		/* exempts this file */
-	pthread_mutex_unlock(&d->lock);
-	cfs_data_evict(g, g->p.cache_bytes / 4 * 3, UINT64_MAX);
-	pthread_mutex_lock(&d->lock);
-	d->n_io--;
-	cfs_data_io_end(d);
+	if (!cfs_data_cache_fits(g, g->p.cache_bytes / 16))
+		cfs_data_evict_others(d);
 }
 
 int64_t cfs_data_read(struct cfs_data *d, void *buf, uint64_t size, uint64_t off)

@@ -314,6 +314,8 @@ static void changed(struct cfs_data *d, uint64_t off, uint64_t end, const struct
 		attr = NULL;
 	if (attr)
 		d->size_change = cfs_le64_to_cpu(attr->change);
+	if (d->old)
+		d->old->keyed = false;
 	if (d->lease == CFS_LEASE_NONE)
 		return;
 	cfs_data_old_discard(d, off, end);

@@ -38,6 +38,7 @@
 #include "client/mount/subdir.h"
 #include "client/mount/takeover.h"
 #include "client/mount/tiers.h"
+#include "client/mount/warmup.h"
 #include "client/mount/watch.h"
 #include "client/transport/transport.h"
 
@@ -83,6 +84,7 @@ struct mounted {
 	bool own_cachedir;		/* made by us: removed at the end */
 	uint32_t connection;		/* cfs_mount_connection(); 0: not mounted */
 	struct cfs_drain drain;
+	struct cfs_warmup warmup;
 	int signal_fd;
 	char err[512];
 };
@@ -267,6 +269,7 @@ static int start_data(struct mounted *m)
 				     .path = cfs_client_path, .dirtied = cfs_client_path_written,
 				     .gates = m->persist ? NULL : &cfs_gates_ops,
 				     .backing = m->persist || m->o->passthrough == CFS_TIER_WANT_OFF ? NULL : &cfs_backing_ops,
+				     .cluster = m->c->cluster, .keep_cache = m->o->cachedir[0] && !m->o->no_keep_cache,
 				     .cto = m->o->cache == CFS_CACHE_CTO, .sync = m->o->sync,
 				     .pass_min = m->o->pass_min, .pass_max = m->o->pass_max,
 				     .appending = m->persist ? appending : NULL };
@@ -630,7 +633,7 @@ static int set_up(struct mounted *m)
 		else if (rc)
 			return fail(m, rc, "option 'metrics=%u': %s", m->o->metrics_port, strerror(-rc));
 	}
-	rc = cfs_control_start(m->c, m->o, m->connection, &m->drain, &m->c->control);
+	rc = cfs_control_start(m->c, m->o, m->connection, &m->drain, &m->warmup, &m->c->control);
 	if (rc)
 		cfs_warn("no control socket: %s", strerror(-rc));
 	return 0;
@@ -771,6 +774,7 @@ static int tear_down(struct mounted *m)
 			__atomic_store_n(&c->stopping, true, __ATOMIC_SEQ_CST);
 		watched = !pthread_create(&watch, NULL, end_watch, c);
 		cfs_drain_join(&m->drain);
+		cfs_warmup_stop(&m->warmup);
 		cfs_tiers_stop(c);
 		cfs_transport_destroy(c->transport);
 		c->transport = NULL;

@@ -66,6 +66,8 @@ static const struct opt {
 	{ "hard", O_FLAG_OFF, AT(softerr), 0, 0 },
 	{ "debug", O_FLAG, AT(debug), 0, 0 },
 	{ "cachedir", O_PATH, AT(cachedir), 0, 0 },
+	{ "keep_cache", O_FLAG_OFF, AT(no_keep_cache), 0, 0 },
+	{ "nokeep_cache", O_FLAG, AT(no_keep_cache), 0, 0 },
 	{ "tls", O_PATH, AT(tls), 0, 0 },
 	{ "log", O_PATH, AT(logfile), 0, 0 },
 	{ "cachesize", O_SIZE, AT(cache_bytes), 1 << 20, 1ull << 50 },

@@ -70,6 +70,7 @@ static json_t *data_state(struct cfs_client *c)
 	put(o, "reads_net", st.reads_net);
 	put(o, "read_net_bytes", st.bytes_read_net);
 	put(o, "kept_bytes", st.bytes_kept);
+	put(o, "restored_bytes", st.bytes_restored);
 	put(o, "written_net_bytes", st.bytes_written_net);
 	put(o, "flushes", st.flushes);
 	put(o, "writes_through", st.writes_through);

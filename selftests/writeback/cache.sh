@@ -67,7 +67,7 @@ assert open("b/sparse9", "rb").read()[::4096] == b"x" * 2000
 END
 
 cluster_umount a
-cluster_mount a "cachedir=$T_DIR/disk/cache"
+cluster_mount a "cachedir=$T_DIR/disk/cache,nokeep_cache"
 cat /dev/zero >disk/filler 2>/dev/null
 try "a full cache disk: reading works" cmp payload a/read
 try "writing works" cp payload a/through

@@ -22,6 +22,7 @@ static const struct verb {
 	{ "mount", cmd_mount, "mount a file system" },
 	{ "umount", cmd_umount, "unmount it, and wait until all is saved" },
 	{ "sync", cmd_sync, "make everything written to a mount durable" },
+	{ "warmup", cmd_warmup, "fetch files into a mount's cache" },
 	{ "status", cmd_status, "show the state of a server or of a mount" },
 	{ "doctor", cmd_doctor, "what this machine offers, what is used, and why not" },
 	{ "member", cmd_member, "list the servers of a cluster, add and remove one" },

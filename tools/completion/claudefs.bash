@@ -32,7 +32,7 @@ _claudefs_mount_options()
 	cachedir | log | tls) _claudefs_files "$cur" ;;
 	'') mapfile -t COMPREPLY < <(compgen -P "$done" -W 'ro rw nosuid suid nodev dev noexec exec sync async dirsync allow_other
 		nosymfollow symfollow remount syncfs= flush_on_close noflush_on_close wsync nowsync umount_timeo= writeback_delay=
-		cachedir= cachesize= dirtysize= cache_entries= hard softerr timeo= cache= local_lock= through nothrough locklease nolocklease uring= passthrough= pass_min=
+		cachedir= keep_cache nokeep_cache cachesize= dirtysize= cache_entries= hard softerr timeo= cache= local_lock= through nothrough locklease nolocklease uring= passthrough= pass_min=
 		pass_max= bpf= bpf_mem= metrics= persist persist_deaths= workers_max= tls= log= debug' -- "$cur") ;;
 	esac
 }
@@ -43,14 +43,14 @@ _claudefs()
 
 	COMPREPLY=()
 	if [ "$COMP_CWORD" -eq 1 ]; then
-		_claudefs_words "$cur" 'format device mount umount sync status member cert tier upgrade top trace doctor fsck --help --version'
+		_claudefs_words "$cur" 'format device mount umount sync warmup status member cert tier upgrade top trace doctor fsck --help --version'
 		return
 	fi
 	if [ "$verb" = mount ] && _claudefs_after_o; then _claudefs_mount_options "$cur"; return; fi
 	case $prev in
 	--config) _claudefs_files "$cur"; return ;;
 	--tls) _claudefs_dirs "$cur"; return ;;
-	--days | --size | --cluster | --target-id | --seconds | --interval | --count) return ;;
+	--days | --jobs | --size | --cluster | --target-id | --seconds | --interval | --count) return ;;
 	device) _claudefs_words "$cur" 'ls bench --help'; return ;;
 	member) _claudefs_words "$cur" 'ls add remove copies --json --tls --help'; return ;;
 	cert) _claudefs_words "$cur" 'init issue revoke ls --days --json --help'; return ;;
@@ -70,11 +70,12 @@ _claudefs()
 	cert:-*) _claudefs_words "$cur" '--days --json --help' ;;
 	doctor:-* | tier:-*) _claudefs_words "$cur" '--json --help' ;;
 	upgrade:-* | sync:-*) _claudefs_words "$cur" '--help' ;;
+	warmup:-*) _claudefs_words "$cur" '--jobs --json --help' ;;
 	top:-*) _claudefs_words "$cur" '--once --interval --json --tls --help' ;;
 	trace:-*) _claudefs_words "$cur" '--count --json --help' ;;
 	fsck:-*) _claudefs_words "$cur" '--config --repair --json --help' ;;
 	status:* | mount:* | umount:* | sync:* | tier:* | upgrade:* | top:* | cert:*) _claudefs_dirs "$cur" ;;
-	trace:* | format:* | device:*) _claudefs_files "$cur" ;;
+	warmup:* | trace:* | format:* | device:*) _claudefs_files "$cur" ;;
 	esac
 }
 

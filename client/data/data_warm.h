@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: MIT */
+/* data_warm.h - fills the cache ahead of use, for `claudefs warmup`. Thread-safe. */
+#ifndef CFS_CLIENT_DATA_WARM_H
+#define CFS_CLIENT_DATA_WARM_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define CFS_DATA_WARM_MAX (16ull << 20) /* bytes of data in one call */
+
+struct cfs_client;
+
+struct cfs_data_warm_limits {
+	uint64_t bytes, files; /* the cache holds this much without evicting any of it */
+	bool persistent; /* it survives a remount */
+};
+struct cfs_data_warm_limits cfs_data_warm_limits(struct cfs_client *c);
+
+/**
+ * cfs_data_warm() - fetch what the cache lacks of [off, end) of a file that is open on this mount.
+ * @ret_fetched: the bytes that were added to the cache
+ * Return: 0; -EBADF if the file is not open; -ENOSPC if the cache or its disk cannot take it;
+ * -EBUSY if other mounts keep changing it; or another -errno.
+ */
+int cfs_data_warm(struct cfs_client *c, uint64_t ino, uint64_t off, uint64_t end,
+		  uint64_t *ret_fetched);
+
+#endif

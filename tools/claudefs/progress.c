@@ -1,0 +1,26 @@
+// SPDX-License-Identifier: MIT
+/* progress.c - see progress.h. The line fits in 80 columns. */
+#include "progress.h"
+
+#include "cmd.h"
+
+#define BAR_COLUMNS 24
+
+void progress_draw(uint64_t done_bytes, uint64_t total_bytes, double seconds)
+{
+	const double part = total_bytes ? (double)done_bytes / (double)total_bytes : 1;
+	const uint64_t rate = seconds > 0 ? (uint64_t)((double)done_bytes / seconds) : 0;
+	char bar[BAR_COLUMNS + 1] = "", done[32], total[32], per_second[32];
+
+	for (int i = 0; i < BAR_COLUMNS; i++)
+		bar[i] = i < (int)(part * BAR_COLUMNS) ? '#' : '.';
+	fprintf(stderr, "\r[%s] %3d%%  %s of %s  %s/s\033[K", bar, (int)(part * 100),
+		cmd_human(done_bytes, done, sizeof(done)),
+		cmd_human(total_bytes, total, sizeof(total)),
+		cmd_human(rate, per_second, sizeof(per_second)));
+}
+
+void progress_erase(void)
+{
+	fputs("\r\033[K", stderr);
+}
