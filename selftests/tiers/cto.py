@@ -150,6 +150,25 @@ def attributes():
           "writes after a server-side copy")
 
 
+def shared_backing_file():
+    write("a/log", b"." * MIB)
+    released("a")
+    reader = os.open("a/log", os.O_RDONLY)
+    logs = [os.open(f"{m}/log", os.O_WRONLY | os.O_APPEND) for m in "as"]
+    for i in range(6):
+        os.write(logs[i % 2], b"%d" % i)
+    check([read(f"{m}/log")[MIB:] for m in "as"], [b"012345"] * 2,
+          "appends stay atomic beside a passed-through reader")
+    synchronous = os.open("a/log", os.O_WRONLY | os.O_DSYNC)
+    commits = counter("a", "data.commits")
+    os.write(synchronous, b"sync")
+    check((counter("a", "data.commits") > commits, counter("a", "data.dirty_bytes")), (True, 0),
+          "a synchronous write reaches the cluster")
+    check(os.pread(reader, 5, 0), b"sync.", "and the reader sees it")
+    for fd in [reader, synchronous] + logs:
+        os.close(fd)
+
+
 def ordinary_path():
     opens = counter("a", "opens.passthrough")
     for name, flags in (("rdwr", os.O_RDWR), ("append", os.O_WRONLY | os.O_APPEND),
@@ -161,7 +180,7 @@ def ordinary_path():
 
 
 for case in (new_and_cached_files, refresh_in_place, later_changes, mapping_outlives_close,
-             two_writers, attributes, ordinary_path):
+             two_writers, attributes, shared_backing_file, ordinary_path):
     case()
 check([released(m) for m in "ab"], [True, True], "no backing file is left")
 done()
