@@ -12,6 +12,7 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 *claudefs* mount [-f] [-s] [-o _OPTIONS_] _SERVER_ _DIR_++
 *claudefs* umount [-f | -l] _DIR_++
 *claudefs* sync _DIR_++
+*claudefs* warmup [--jobs _N_] [--json] _PATH_...++
 *claudefs* status [--all | --json] [--tls _DIR_] [_HOST:PORT_ | _MOUNTPOINT_]++
 *claudefs* member ls [--json] [--tls _DIR_] [_HOST:PORT_]++
 *claudefs* member add [--tls _DIR_] _TARGET_@_HOST:PORT_ [_HOST:PORT_]++
@@ -74,12 +75,20 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 	any user. Waits as *fsync*(2) does, and exits 1 if data could not be stored. Without
 	*syncfs* (see *mount.claudefs*(8)), stores to a file that is still mapped need *msync*(2).
 
+*warmup* _PATH_...
+	Fetches files and directory trees of one mount into its cache, with a progress bar on a
+	terminal. Symbolic links are followed only as arguments. *--jobs* sets the number of
+	parallel requests (1 to 32, default 8). *--json* prints _files_, _bytes_, _fetched\_bytes_,
+	_seconds_, _persistent_, _failed_, and the first 100 _errors_. Exits 1 if the files exceed
+	three quarters of *cachesize*, or if one could not be fetched. Only root and the mount's
+	owner may run it.
+
 *status*
 	Summarizes the state of a server (default 127.0.0.1:9510) or a local mount. Lines that begin
 	with *!* report problems. *--all* prints the full state, including sessions, leases and
 	counters, and *--json* prints the same as JSON. For a mount, the line _served_ counts the
-	use of its fast paths. For a server, _garbage\_pending_ is true until the uncommitted
-	objects of ended sessions have been deleted.
+	use of its fast paths, and _opens_ the opens of each data path. For a server,
+	_garbage\_pending_ is true until the uncommitted objects of ended sessions have been deleted.
 
 *member* *ls* | *add* _TARGET_@_HOST:PORT_ | *remove* _TARGET_ | *copies* _N_
 	Lists or changes the servers of a cluster. A server is identified by the ID of its first

@@ -64,14 +64,19 @@ defaults to 9510. With _SUBDIR_, only that directory is mounted (root only). In 
 	Allows access by users other than the mount's owner. On by default for root.
 
 *cachedir=*_DIR_
-	The directory for cached file data. It must be private to the mount, and is emptied at mount
-	and unmount. If another client holds it, as one does briefly after its unmount, the mount
-	waits up to 10 s and then fails. Default: a new directory under /var/cache/claudefs, or
+	The directory for cached file data. It must be private to the mount, and is kept for the
+	next one. If another client holds it, as one does briefly after its unmount, the mount waits
+	up to 10 s and then fails. Default: a temporary directory under /var/cache/claudefs, or
 	under $TMPDIR for non-root users.
 
 	Data that cannot be written back is kept in the recovery directory,
 	_DIR_/recovered/TIME-INODE-N/{path,ranges,data}. The client never deletes that, so a default
 	cache directory then remains after the unmount.
+
+*keep_cache*, *nokeep_cache*
+	With *keep_cache* (default), clean data stays in a named *cachedir* after an unmount or a
+	crash, and the next mount uses it if the files have not changed. *nokeep_cache* empties the
+	directory at mount and unmount.
 
 *cachesize=*_SIZE_
 	The limit on the disk blocks of the cache files. When it is reached or the disk is full,
@@ -102,9 +107,15 @@ defaults to 9510. With _SUBDIR_, only that directory is mounted (root only). In 
 *timeo=*_SECONDS_
 	The timeout for *softerr*. Default: 60.
 
-*cache=strict*, *cache=none*
+*cache=strict*, *cache=cto*, *cache=none*
 	*strict* (default) caches under leases, so every client sees the latest state. *none* sends
 	every operation to the server.
+
+	*cto* lets the kernel read cached files and write new files by passthrough, without the
+	module claudefs_gate. Their data then has close-to-open consistency, as in *nfs*(5): an open
+	sees what was closed or synced before it. *fsync*(2) is durable, and *close*(2) reports
+	write-back errors. A write fails with ENOSPC if its file outgrows the disk of *cachedir*.
+	*msync*(2) and locks do not synchronize such files. See docs/passthrough.md.
 
 *local_lock=*_none_|_flock_|_posix_|_all_
 	The lock types that the kernel handles locally, as in *nfs*(5). Local locks cost nothing,
@@ -142,9 +153,9 @@ defaults to 9510. With _SUBDIR_, only that directory is mounted (root only). In 
 	a live mount.
 
 *pass_min=*_SIZE_, *pass_max=*_SIZE_
-	The size range of linked files that the kernel reads and writes by passthrough. Needs
-	*passthrough=on* and the kernel module claudefs_gate (docs/passthrough.md).
-	Default: 64K and 256M.
+	The size range of existing files that the kernel reads and writes by passthrough
+	(docs/passthrough.md). With *pass_min=0*, every new file is passed through too, however many
+	turn out to be small. Default: 64K, and no upper limit.
 
 *metrics=*_PORT_
 	Serves Prometheus metrics at /metrics on 127.0.0.1 at this port (docs/observability.md).
