@@ -27,6 +27,7 @@ static bool decode_unlink(struct cfs_intent_view *v)
 	v->name_len = cfs_le32_to_cpu(req.name_len);
 	v->victim = cfs_le64_to_cpu(req.hint_ino);
 	v->victim_open = req.hint_open;
+	v->rmdir = req.rmdir;
 	return cfs_le64_to_cpu(req.dir) == v->dir && v->victim == v->ino;
 }
 

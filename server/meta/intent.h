@@ -22,6 +22,7 @@ struct cfs_intent_view {
 	uint32_t name_len, new_len;
 	uint64_t victim;
 	bool victim_open;
+	bool rmdir;
 };
 
 struct cfs_intent_iter {

@@ -163,22 +163,55 @@ void delegate_resume_read(struct cfs_shard *s, struct shard_op *op)
 
 /* ---- intents ---- */
 
-static bool may_apply_in(struct cfs_shard *s, struct shard_sess *sess, uint64_t dir)
+struct admission {
+	struct cfs_shard *s;
+	struct shard_sess *sess;
+	uint64_t made[CFS_INTENTS_MAX]; /* directories that the batch has created so far */
+	unsigned n_made;
+};
+
+static bool is_directory(struct cfs_shard *s, uint64_t ino)
 {
-	const struct cfs_lease *l = cfs_lease_get(&s->leases, &sess->leases, dir);
 	struct cfs_attr attr;
+
+	return ino && !cfs_meta_getattr(s->p.meta, ino, &attr) &&
+	       S_ISDIR(cfs_le32_to_cpu(attr.mode));
+}
+
+static bool is_delegated(const struct admission *a, uint64_t dir)
+{
+	const struct cfs_lease *l = cfs_lease_get(&a->s->leases, &a->sess->leases, dir);
 
 	if (l && l->mode == CFS_LEASE_EXCL && l->obj->dir)
 		return true;
-	if (cfs_meta_getattr(s->p.meta, dir, &attr))
-		return true; /* an earlier intent creates it, or this one fails when it is applied */
+	for (unsigned i = a->n_made; i--;)
+		if (a->made[i] == dir)
+			return true;
 	/* A client sends its intents to a new leader before it reclaims its leases. */
-	return s->grace && !sess->reclaimed && S_ISDIR(cfs_le32_to_cpu(attr.mode)) &&
-	       take_exclusive(s, sess, dir, true);
+	return a->s->grace && !a->sess->reclaimed && is_directory(a->s, dir) &&
+	       take_exclusive(a->s, a->sess, dir, true);
+}
+
+/* A subdirectory that is moved or removed has a delegation of its own. */
+static bool covers_child(const struct admission *a, uint64_t ino)
+{
+	return !is_directory(a->s, ino) || is_delegated(a, ino);
+}
+
+static bool admit_intent(struct admission *a, const struct cfs_intent_view *v)
+{
+	if (!is_delegated(a, v->dir))
+		return false;
+	if (S_ISDIR(v->mode))
+		a->made[a->n_made++] = v->ino;
+	if (v->opcode == CFS_OP_RENAME)
+		return covers_child(a, v->ino) && covers_child(a, v->victim);
+	return !v->rmdir || covers_child(a, v->ino);
 }
 
 uint32_t delegate_admit(struct cfs_shard *s, const struct shard_op *op)
 {
+	struct admission admission = { .s = s, .sess = op->sess };
 	struct cfs_intent_view intent;
 	struct cfs_intent_iter iter;
 
@@ -186,7 +219,7 @@ uint32_t delegate_admit(struct cfs_shard *s, const struct shard_op *op)
 		return CFS_E_GRACE;
 	cfs_intents_begin(&iter, op->body, op->len);
 	while (cfs_intents_next(&iter, &intent))
-		if (!may_apply_in(s, op->sess, intent.dir))
+		if (!admit_intent(&admission, &intent))
 			return ESTALE;
 	return 0;
 }
