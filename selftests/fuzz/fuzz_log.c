@@ -14,6 +14,7 @@
 #include "rpc/codec.h"
 #include "server/meta/meta.h"
 
+#include <claudefs/wire_intent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -42,6 +43,7 @@ static const uint16_t mutations[] = {
 	CFS_OP_SETXATTR,     CFS_OP_COMMIT, CFS_OP_FALLOCATE,  CFS_OP_COPY,   CFS_OP_LOCK,
 	CFS_OP_RELEASE,	     CFS_LOG_FAIL,  CFS_LOG_DEAD_DONE, CFS_LOG_PURGE, CFS_LOG_MAP,
 	CFS_OP_SESSION_OPEN, CFS_LOG_FENCE, CFS_LOG_MOVER,     CFS_LOG_RELOCATE, CFS_LOG_LOOKED,
+	CFS_OP_RESERVE,	     CFS_OP_INTENTS,
 };
 static const uint16_t readings[] = {
 	CFS_OP_LOOKUP,	 CFS_OP_GETATTR,   CFS_OP_READDIR, CFS_OP_READLINK,
@@ -296,6 +298,62 @@ static unsigned next(unsigned *seed)
 	return *seed >> 8;
 }
 
+/* one intent at p, on few names and inodes: the first numbers of a range that was reserved early are among them */
+static size_t make_intent(uint8_t *p, unsigned *seed)
+{
+	struct cfs_intent h = { .dir = next(seed) % 4 ? 1 : 2 + next(seed) % 3, .ino = 2 + next(seed) % 4, .time.sec = next(seed) % 4 };
+	char name[2] = { (char)('a' + next(seed) % 3), (char)('a' + next(seed) % 3) };
+	uint8_t open = next(seed) % 2, is_dir = next(seed) % 2;
+	union {
+		struct cfs_mknode_req mknode;
+		struct cfs_unlink_req unlink;
+		struct cfs_rename_req rename;
+		struct cfs_setattr_req setattr;
+	} r;
+	uint32_t names = 1;
+
+	switch (next(seed) % 5) {
+	default:
+		r.mknode = (struct cfs_mknode_req){ .dir = h.dir, .mode = is_dir ? 040755 : 0100644, .name_len = 1, .flags = open };
+		h.opcode = CFS_OP_MKNODE;
+		h.len = sizeof(r.mknode);
+		break;
+	case 0:
+		r.unlink = (struct cfs_unlink_req){ .dir = h.dir, .hint_ino = h.ino, .name_len = 1, .rmdir = is_dir, .hint_open = open };
+		h.opcode = CFS_OP_UNLINK;
+		h.len = sizeof(r.unlink);
+		break;
+	case 1:
+		r.rename = (struct cfs_rename_req){ .old_dir = h.dir, .new_dir = h.dir, .hint_ino = next(seed) % 2 ? 0 : 2 + next(seed) % 4,
+						    .old_len = 1, .new_len = 1, .hint_open = open };
+		h.opcode = CFS_OP_RENAME;
+		h.len = sizeof(r.rename);
+		names = 2;
+		break;
+	case 2:
+		r.setattr = (struct cfs_setattr_req){ .ino = h.ino, .mode = next(seed) & 07777, .valid = next(seed) & 0x3ff & ~CFS_SA_SIZE };
+		h.opcode = CFS_OP_SETATTR;
+		h.len = sizeof(r.setattr);
+		names = 0;
+	}
+	memcpy(p + sizeof(h), &r, h.len);
+	memcpy(p + sizeof(h) + h.len, name, names);
+	h.len += names;
+	memcpy(p, &h, sizeof(h));
+	return sizeof(h) + h.len;
+}
+
+static size_t make_intents(uint8_t *body, unsigned *seed)
+{
+	struct cfs_intents_req q = { .n = 1 + next(seed) % 4 };
+	size_t len = sizeof(q);
+
+	memcpy(body, &q, sizeof(q));
+	for (uint32_t i = 0; i < q.n; i++)
+		len += make_intent(body + len, seed);
+	return len;
+}
+
 static size_t make_step(uint8_t *p, unsigned *seed)
 {
 	static const char *const xattrs[] = { "user.a", "system.posix_acl_access",
@@ -306,7 +364,13 @@ static size_t make_step(uint8_t *p, unsigned *seed)
 	uint8_t body[512] = { 0 };
 	char name[2] = { (char)('a' + next(seed) % 4), (char)('a' + next(seed) % 4) };
 
-	switch (next(seed) % 12) {
+	switch (next(seed) % 16) {
+	case 12:
+		return put_step(p, 20, NULL, 0);	/* RESERVE */
+	case 13:
+	case 14:
+	case 15:
+		return put_step(p, 21, body, make_intents(body, seed));
 	case 0: {
 		struct cfs_setattr_req r = { .ino = a,
 					     .size = off,
