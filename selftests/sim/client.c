@@ -67,7 +67,7 @@ void file_drop(struct client_s *c, struct file_ent *f)
 	free(f->data);
 	memset(f, 0, sizeof(*f));
 	if (dirty) {
-		c->mine_ns[ino] = now();
+		c->mine_ns[inode_index(ino)] = now();
 		dirty_drop(c, ino);
 	}
 }
@@ -112,6 +112,7 @@ void forget_dir(struct client_s *c, uint64_t dir)
 {
 	cfs_le64 le = cfs_cpu_to_le64(dir);
 
+	intents_revoke(c, dir);
 	for (unsigned i = 0; i < CACHE; i++) {
 		if (c->names[i].dir == dir)
 			c->names[i].dir = 0;
@@ -143,6 +144,7 @@ void forget_all(struct client_s *c)
 {
 	for (unsigned t = 0; t < SLOTS; t++)
 		give_up_flush(&c->th[t]);
+	intents_revoke(c, 0);
 	cfs_breaks_note(&c->breaks, CFS_BRK_ALL, 0, 0, NULL, 0);
 	for (unsigned i = 0; i < CACHE; i++) {
 		c->names[i].dir = 0;
@@ -229,7 +231,7 @@ static struct link *leader_link(struct client_s *c)
 
 	if (!c->links[via].ready)
 		via = 1 - via;
-	return c->links[via].ready && c->links[via].epoch == c->epoch ? &c->links[via] : NULL;
+	return c->links[via].ready && c->links[via].epoch == c->seen_epoch ? &c->links[via] : NULL;
 }
 
 /* of several servers: a written object goes where its body says, one that is read is asked from any that has it */
@@ -261,7 +263,7 @@ void req_send(struct client_s *c, unsigned t)
 	struct cfs_msg_hdr hdr;
 	struct link *l;
 
-	if (c->state != CL_UP || c->epoch != c->seen_epoch || write_elsewhere(c, t))
+	if (c->state != CL_UP || !intents_may_send(c, t) || write_elsewhere(c, t))
 		return;
 	l = W->n_servers > 1 && (r->op == CFS_OP_OBJ_WRITE || r->op == CFS_OP_OBJ_READ) ? object_link(c, r) : leader_link(c);
 	if (!l)
@@ -293,6 +295,7 @@ void req_start(struct client_s *c, unsigned t, uint16_t op, uint32_t len)
 	r->mutates = cfs_op_mutates(op);
 	r->inv_ns = now();
 	r->again_ns = 0;
+	r->after = c->nowsync.logged;
 	if (r->mutates)
 		r->seq++;
 	req_send(c, t);
@@ -322,6 +325,7 @@ static void session_lost(struct client_s *c)
 	W->st.lost_sessions++;
 	forget_all(c);
 	locks_lost(c);
+	intents_abandon(c);
 	c->session = 0;
 	c->state = CL_OPENING;
 	c->n_owed = 0;
@@ -398,6 +402,7 @@ static void new_epoch(struct client_s *c, uint64_t epoch)
 	if (epoch && epoch != c->seen_epoch) {
 		trace("client %u sees epoch %" PRIu64, c->i, epoch);
 		c->seen_epoch = epoch;
+		intents_new_leader(c);
 		c->reclaim_tag = 0;
 	}
 }
@@ -478,7 +483,7 @@ static void lower(struct client_s *c, uint64_t ino, unsigned mode)
 	if (!mode) {
 		if (f->dirty) {
 			f->dirty = false;
-			c->mine_ns[ino] = now();
+			c->mine_ns[inode_index(ino)] = now();
 			dirty_drop(c, ino);
 		}
 		f->known = false;
@@ -611,6 +616,11 @@ static void on_break(struct client_s *c, struct cfs_msg *msg)
 				cfs_le16_to_cpu(it.name_len));
 		if (flags & CFS_BRK_NAME && k >= 0)
 			forget_name(c, o->it[i].dir, (unsigned)k);
+		if (flags & CFS_BRK_DELEGATION) {
+			W->st.delegation_recalls += c->nowsync.settled < c->nowsync.logged;
+			intents_revoke(c, o->it[i].dir);
+			o->after = c->nowsync.logged;
+		}
 		if (flags & CFS_BRK_DIRATTR)
 			forget_attr(c, o->it[i].dir);
 		if (flags & CFS_BRK_DIR)
@@ -632,7 +642,7 @@ bool client_owes_data(struct client_s *c, uint64_t ino)
 /* does a recall still wait for a flush? Starts it */
 static bool must_flush(struct client_s *c, struct owed *o)
 {
-	bool wait = false;
+	bool wait = !intents_await(c, o->after);
 
 	for (unsigned i = 0; i < o->n; i++) {
 		struct file_ent *f = o->it[i].flags & CFS_BRK_DATA ? file_find(c, o->it[i].ino) : NULL;
@@ -642,7 +652,7 @@ static bool must_flush(struct client_s *c, struct owed *o)
 		if (!f || (!f->dirty && !f->flushing))
 			continue;
 		wait = true;
-		for (unsigned t = THREADS; t < SLOTS && !f->flushing; t++)
+		for (unsigned t = THREADS; t < SENDER && !f->flushing; t++)
 			if (!c->th[t].r.busy && c->th[t].job == JOB_NONE)
 				flush_start(c, t, f);
 	}
@@ -851,7 +861,7 @@ static void session_tick(struct client_s *c)
 	if (c->seen_epoch != c->epoch) {
 		if (c->links[0].ready && c->links[0].epoch != c->seen_epoch)
 			link_drop(&c->links[0], 0);
-		else if (c->links[0].ready && !c->reclaim_tag)
+		else if (c->links[0].ready && !c->reclaim_tag && intents_await(c, c->nowsync.logged))
 			send_reclaim(c);
 		else if (c->reclaim_tag && t > c->reclaim_ns + SILENT_NS)
 			link_drop(&c->links[0], 0);
@@ -875,6 +885,7 @@ static void on_tick(struct cfs_timer *timer)
 		return;
 	keep_links(c);
 	session_tick(c);
+	intents_tick(c);
 	for (unsigned i = 0; i < SLOTS && c->state == CL_UP; i++) {
 		struct thread *th = &c->th[i];
 
@@ -896,6 +907,7 @@ void client_reset(struct client_s *c)
 
 	forget_all(c);
 	locks_lost(c);
+	intents_abandon(c);
 	for (unsigned t = 0; t < SLOTS; t++)
 		bufs[t] = c->th[t].buf;
 	memset(c, 0, sizeof(*c));
@@ -936,7 +948,7 @@ bool client_idle(struct client_s *c)
 {
 	if (c->state == CL_DEAD)
 		return true;
-	if (c->state != CL_UP || c->n_owed || c->epoch != c->seen_epoch)
+	if (c->state != CL_UP || c->n_owed || c->epoch != c->seen_epoch || c->nowsync.settled < c->nowsync.logged)
 		return false;
 	for (unsigned t = 0; t < SLOTS; t++)
 		if (c->th[t].r.busy || c->th[t].job)

@@ -271,7 +271,7 @@ static void opened(struct client_s *c, unsigned t, struct cfs_msg *msg)
 		return;
 	}
 	f = file_find(c, th->ino);
-	th->lease = (f && (f->dirty || f->flushing)) || c->mine_ns[th->ino] >= th->open_inv ? 0 : cfs_le32_to_cpu(rep.lease);	/* 0: not to be checked */
+	th->lease = (f && (f->dirty || f->flushing)) || c->mine_ns[inode_index(th->ino)] >= th->open_inv ? 0 : cfs_le32_to_cpu(rep.lease);	/* 0: not to be checked */
 	check_attr(c, &rep.attr, th->open_inv, th->lease, false, "OPEN");
 	keep_lease(c, th->r.gen, &rep.attr, cfs_le32_to_cpu(rep.lease));
 	if (cfs_le32_to_cpu(rep.valid) & CFS_V_ATTR)
@@ -586,7 +586,7 @@ static void committed(struct client_s *c, unsigned t, struct cfs_msg *msg)
 	obj = th->has_obj;
 	done(th);
 	W->st.flushed++;
-	c->mine_ns[th->ino] = now();
+	c->mine_ns[inode_index(th->ino)] = now();
 	if (!f)
 		return;
 	f->flushing = false;

@@ -53,6 +53,31 @@ static const struct option opts[] = {
 	{ "trace", no_argument, NULL, 't' }, { "help", no_argument, NULL, 'h' }, { 0 },
 };
 
+static struct stats nowsync_total;
+
+static void count_nowsync(const struct stats *st)
+{
+	nowsync_total.delegations += st->delegations;
+	nowsync_total.delegation_recalls += st->delegation_recalls;
+	nowsync_total.intents += st->intents;
+	nowsync_total.grace_batches += st->grace_batches;
+	nowsync_total.intents_refused += st->intents_refused;
+	nowsync_total.intents_abandoned += st->intents_abandoned;
+	nowsync_total.fsyncs += st->fsyncs;
+}
+
+/* prints the totals; true if every part of the protocol ran */
+static bool report_nowsync(void)
+{
+	const struct stats *st = &nowsync_total;
+
+	printf("# nowsync: %" PRIu64 " delegations, %" PRIu64 " recalls with pending intents, %" PRIu64 " intents applied, %" PRIu64
+	       " refused, %" PRIu64 " lost with a session, %" PRIu64 " batches in a grace period, %" PRIu64 " fsyncs\n", st->delegations,
+	       st->delegation_recalls, st->intents, st->intents_refused, st->intents_abandoned, st->grace_batches, st->fsyncs);
+	return st->delegations && st->delegation_recalls && st->intents && st->intents_refused && st->intents_abandoned &&
+	       st->grace_batches && st->fsyncs;
+}
+
 static bool one(unsigned test, uint64_t seed, const struct options *o, struct stats *st, uint64_t *hash)
 {
 	double begin = seconds();
@@ -62,6 +87,7 @@ static bool one(unsigned test, uint64_t seed, const struct options *o, struct st
 	       PRIu64 " written through, %" PRIu64 " locks, %" PRIu64 " under %" PRIu64 " leases, %" PRIu64 " objects moved, %" PRIu64 " recalls, %" PRIu64 "+%" PRIu64 " crashes, %" PRIu64 " fenced, %" PRIu64 " put off, %" PRIu64 " mended, %.1f s\n", ok ? "ok" : "not ok", test, seed, st->entries,
 	       st->replies, st->cached, st->data_reads, st->through, st->locks, st->locks_here, st->lock_leases, st->moved, st->breaks, st->crashes, st->powers, st->fenced, st->put_off,
 	       st->mended, seconds() - begin);
+	count_nowsync(st);
 	if (!ok) {
 		printf("# to replay: make sim SEED=%" PRIu64 " ARGS=\"--nodes %u", seed, o->servers);
 		if (o->clients)
@@ -82,7 +108,7 @@ int main(int argc, char **argv)
 	uint64_t seed = 0, start = 1, seeds = 0, hash, again;
 	struct stats st;
 	unsigned test = 0, failed = 0;
-	bool bad = false;
+	bool bad = false, covered;
 	int c;
 
 	while ((c = getopt_long(argc, argv, "h", opts, NULL)) != -1) {
@@ -144,6 +170,11 @@ int main(int argc, char **argv)
 		o.ms = POWERCUT_MS;
 		for (seed = 1; seed <= POWERCUT_SEEDS; seed++)
 			failed += !one(++test, seed, &o, &st, &hash);
+	}
+	covered = report_nowsync();
+	if (!seeds) {
+		failed += !covered;
+		printf("%s %u - the seeds exercise every part of nowsync\n", covered ? "ok" : "not ok", ++test);
 	}
 	printf("1..%u\n", test);
 	return failed != 0;

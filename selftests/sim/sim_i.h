@@ -9,6 +9,7 @@
  *   work.c    what clients do: requests made by dice, replies compared with the witness
  *   locks.c   file locks: at the leader, and by the client itself under lock leases
  *   data.c    file contents: reading, writing under exclusive leases, flushing
+ *   intents.c `nowsync` clients; intents_check.c checks their guarantees
  *   witness.c the order of things: every log entry as it is applied, against a model that knows POSIX, and histories
  *
  * One world at a time (struct simworld *W), one thread. Sizes are fixed: more than fits ends the seed with an error.
@@ -32,6 +33,7 @@
 #include "client/fs/locktab.h"
 #include "rpc/codec.h"
 #include "selftests/lib/shard_world.h"
+#include "selftests/sim/intents.h"
 #include "server/cluster/node_i.h"
 #include "server/store/journal_i.h"
 #include "sim/sim.h"
@@ -43,7 +45,8 @@
 #define CLIENTS_MAX	5u
 #define THREADS		5u		/* of a client: slots 0 .. THREADS - 1 */
 #define FLUSHERS	2u		/* and those that only answer recalls */
-#define SLOTS		(THREADS + FLUSHERS)
+#define SENDER		(THREADS + FLUSHERS)	/* the slot of INTENTS */
+#define SLOTS		(SENDER + 1)
 #define CONNS		3u		/* two workers, one callback */
 #define CALLBACK	2u
 #define DATA		CONNS		/* and where there are several servers one to each, for objects */
@@ -76,7 +79,7 @@ struct lock {
 };
 
 struct inode {
-	bool born, exists;
+	bool born, exists, has_intents;
 	uint64_t ino, size, parent, dotdot, change;
 	uint32_t mode, nlink;
 	uint8_t *data;			/* committed content: FILE_MAX bytes, zeros beyond size */
@@ -142,13 +145,14 @@ struct req {
 	uint16_t op;
 	unsigned via;			/* link it went by */
 	uint64_t tag, seq, gen, inv_ns, sent_ns, again_ns;	/* inv: world's time */
+	uint64_t after;			/* it waits until this intent is settled */
 	uint32_t len;
 	uint8_t body[6144] __attribute__((aligned(8)));
 	const uint8_t *payload;
 	uint32_t payload_len;
 };
 
-enum job { JOB_NONE, JOB_READ_META, JOB_MUTATE, JOB_READ, JOB_WRITE, JOB_FLUSH, JOB_LOCK, JOB_TELL, JOB_RELEASE };
+enum job { JOB_NONE, JOB_READ_META, JOB_MUTATE, JOB_READ, JOB_WRITE, JOB_FLUSH, JOB_LOCK, JOB_TELL, JOB_RELEASE, JOB_NOWSYNC };
 
 struct thread {
 	enum job job;
@@ -158,6 +162,7 @@ struct thread {
 	uint64_t dir, dir2, ino;
 	unsigned name, name2;
 	bool cancelled;
+	uint64_t revocations;		/* of the client when it sent DELEGATE */
 	/* reading and flushing */
 	unsigned step, n_ext;
 	struct cfs_extent ext[64];
@@ -197,6 +202,7 @@ struct file_ent {
 
 struct owed {
 	uint64_t tag, at_ns;
+	uint64_t after;			/* the answer waits until this intent is settled */
 	unsigned n;
 	struct {
 		uint64_t dir, ino;
@@ -240,6 +246,8 @@ struct client_s {
 	struct owed owed[BREAKS];
 	unsigned n_owed;
 	struct lock_lease locks[LOCK_LEASES];
+	struct nowsync nowsync;
+	uint64_t made_dir;		/* by its last synchronous mkdir */
 	bool lazy;			/* answers late, or never */
 	bool leaves;			/* has asked for its session to be closed, which may not get there */
 	struct thread th[SLOTS];
@@ -272,6 +280,7 @@ struct stats {
 	uint64_t entries, records, replies, reads, cached, kept, breaks, asks, crashes, powers, cuts, partitions, deaths,
 		disks, fenced, flushed, through, writes, data_reads, rotten, mended, zones, corrupt, locks, locks_here, lock_leases, lost_sessions, reclaims, expired, full, moved,
 		put_off;	/* requests that came again, as space of their file was still being freed */
+	uint64_t delegations, delegation_recalls, intents, grace_batches, intents_refused, intents_abandoned, fsyncs;
 };
 
 struct simworld {
@@ -303,6 +312,7 @@ struct simworld {
 	unsigned n_objects, cap_objects;
 	struct entry *entries;
 	unsigned n_entries, cap_entries;
+	struct intent_history intents;
 	struct stats st;
 	uint64_t hot;			/* an inode that is written through: more of that. 0: none */
 };
@@ -396,6 +406,8 @@ bool has_dir(struct client_s *c, uint64_t dir);
 /* work.c */
 void work_start(struct client_s *c, unsigned t);
 void work_reply(struct client_s *c, unsigned t, struct cfs_msg *msg);
+void mutate(struct client_s *c, unsigned t, uint16_t op, size_t len);
+bool own_request(struct client_s *c, uint64_t dir, uint64_t ino);	/* own_change() without intents */
 bool own_change(struct client_s *c, uint64_t dir, uint64_t ino);
 void note_own(struct client_s *c, const struct thread *th);
 void check_attr(struct client_s *c, const struct cfs_attr *a, uint64_t from, bool size, bool change, const char *what);

@@ -18,6 +18,8 @@ int __wrap_cfs_meta_apply(struct cfs_meta *m, uint64_t index, const void *entry,
 int __real_cfs_meta_open(const struct cfs_meta_params *p, struct cfs_meta **ret_meta, char *errbuf, size_t errlen);
 int __wrap_cfs_meta_open(const struct cfs_meta_params *p, struct cfs_meta **ret_meta, char *errbuf, size_t errlen);
 
+#define TOUCHED_MAX	(3 * PENDING_MAX)	/* inodes that one record changes */
+
 /* ---- histories ------------------------------------------------------------------------------------------- */
 
 void hist_add(struct hist *h, uint64_t t, uint64_t a, uint64_t b, uint64_t c, uint64_t d)
@@ -71,7 +73,7 @@ char *hist_text(const struct hist *h, uint64_t from, uint64_t to)
 
 struct inode *inode_of(uint64_t ino)
 {
-	struct inode *in = ino && ino < INOS_MAX ? &W->inos[ino] : NULL;
+	struct inode *in = ino && inode_index(ino) < INOS_MAX ? &W->inos[inode_index(ino)] : NULL;
 
 	if (in && !in->attr.n) {
 		in->ino = ino;
@@ -259,7 +261,8 @@ static void born(struct apply *a, uint64_t ino, uint32_t mode, uint64_t dir)
 	in->dotdot = S_ISDIR(mode) ? dir : 0;
 	in->size = 0;
 	if (S_ISDIR(mode)) {
-		W->dirs[W->n_dirs++ % CFS_ARRAY_SIZE(W->dirs)] = ino;
+		if (!in->has_intents || ino % 8 == 0)	/* most delegations are to last a while */
+			W->dirs[W->n_dirs++ % CFS_ARRAY_SIZE(W->dirs)] = ino;
 		inode_of(dir)->nlink++;
 	}
 }
@@ -801,6 +804,54 @@ static void judge(struct apply *a, const struct errs *e)
 	     cfs_le64_to_cpu(a->rec->session), a->status, e->n ? e->e[0] : 0);
 }
 
+/* each intent is the ordinary request; the reply says how many succeeded, and why the next one did not */
+static void do_intents(const struct apply *batch)
+{
+	const cfs_le64 holder = batch->rec->session;
+	uint32_t left = cfs_get_le32(batch->rep);
+	struct cfs_intent_iter iter;
+	struct cfs_intent_view v;
+
+	check_batch();
+	cfs_intents_begin(&iter, batch->body, batch->len);
+	for (bool more = true; more && cfs_intents_next(&iter, &v); more = left--) {
+		const cfs_le64 ino = cfs_cpu_to_le64(v.ino);
+		struct apply a = *batch;
+		struct errs e = { 0 };
+		uint64_t body[16];
+
+		CFS_ASSERT(v.len <= sizeof(body));
+		a.body = memcpy(body, v.body, v.len);
+		a.rep = (const uint8_t *)&ino;
+		a.holders = (const uint8_t *)&holder;
+		a.n_holders = v.victim_open;
+		a.status = left ? 0 : cfs_get_le32(batch->rep + offsetof(struct cfs_intents_rep, status));
+		if (!left && (a.status == ESTALE || a.status == ENOENT))
+			return;	/* check_discarded() decides whether it may be */
+		if (left)
+			check_applied(cfs_le64_to_cpu(holder), &v);
+		switch (v.opcode) {
+		case CFS_OP_MKNODE: do_mknode(&a, &e); break;
+		case CFS_OP_UNLINK: do_unlink(&a, &e); break;
+		case CFS_OP_RENAME: do_rename(&a, &e); break;
+		default: do_setattr(&a, &e); break;
+		}
+		judge(&a, &e);
+	}
+}
+
+static unsigned touched(const struct apply *a, uint64_t *ret);
+
+static void check_order(const struct apply *a)
+{
+	uint64_t inos[TOUCHED_MAX];
+
+	if (cfs_le16_to_cpu(a->rec->opcode) == CFS_OP_INTENTS)
+		return;
+	for (unsigned n = touched(a, inos); n--;)
+		check_logged_change(cfs_le64_to_cpu(a->rec->session), inos[n]);
+}
+
 static void apply_record(struct apply *a)
 {
 	uint16_t op = cfs_le16_to_cpu(a->rec->opcode);
@@ -837,7 +888,16 @@ static void apply_record(struct apply *a)
 		return;
 	trace("  #%" PRIu64 " session %" PRIu64 " slot %u seq %" PRIu64 " opcode %u: %u", a->index, cfs_le64_to_cpu(a->rec->session),
 	      cfs_le32_to_cpu(a->rec->slot), cfs_le64_to_cpu(a->rec->seq), op, a->status);
+	check_order(a);
 	switch (op) {
+	case CFS_OP_RESERVE:
+		if (!a->status)
+			check_reserved((const void *)a->rep);
+		break;
+	case CFS_OP_INTENTS:
+		if (!a->status)
+			do_intents(a);
+		break;
 	case CFS_OP_MKNODE: do_mknode(a, &e); break;
 	case CFS_OP_LINK: do_link(a, &e); break;
 	case CFS_OP_UNLINK: do_unlink(a, &e); break;
@@ -878,8 +938,18 @@ static unsigned touched(const struct apply *a, uint64_t *ret)
 {
 	const struct cfs_attr *r = (const void *)a->rep;
 	uint64_t first = a->len >= 8 ? cfs_get_le64(a->body) : 0;
+	struct cfs_intent_iter iter;
+	struct cfs_intent_view v;
+	unsigned n = 0;
 
 	switch (cfs_le16_to_cpu(a->rec->opcode)) {
+	case CFS_OP_INTENTS:
+		for (cfs_intents_begin(&iter, a->body, a->len); cfs_intents_next(&iter, &v); n += 3) {
+			ret[n] = v.dir;
+			ret[n + 1] = v.ino;
+			ret[n + 2] = v.victim;
+		}
+		return n;
 	case CFS_OP_MKNODE:
 	case CFS_OP_UNLINK:
 		ret[0] = first;
@@ -938,7 +1008,7 @@ static void new_entry(struct cfs_meta *m, uint64_t index, const uint8_t *entry, 
 {
 	size_t pos = sizeof(struct cfs_log_hdr);
 	const struct cfs_log_hdr *h = (const void *)entry;
-	uint64_t inos[4 * CFS_LOG_BATCH_MAX];
+	static uint64_t inos[TOUCHED_MAX * CFS_LOG_BATCH_MAX];
 	unsigned n_inos = 0, n = cfs_le16_to_cpu(h->n);
 
 	for (unsigned i = 0; i < n && !W->failed; i++) {
@@ -1066,6 +1136,8 @@ void witness_fini(void)
 	free(W->sessions);
 	free(W->objects);
 	free(W->entries);
+	free(W->intents.all);
+	free(W->intents.ranges);
 }
 
 void model_compare(struct cfs_meta *m)
@@ -1088,11 +1160,11 @@ void model_compare(struct cfs_meta *m)
 		for (unsigned k = 0; in->exists && S_ISDIR(in->mode) && k < NAMES; k++) {
 			char body[64];
 			uint32_t len = 0, rc = cfs_meta_read(m, CFS_OP_LOOKUP, 0, body,
-							     (uint32_t)body_lookup(body, i, names[k], 0), out, &len);
+							     (uint32_t)body_lookup(body, in->ino, names[k], 0), out, &len);
 			uint64_t got = rc ? 0 : cfs_get_le64(out);
 
 			if ((rc && rc != ENOENT) || got != in->ents[k])
-				fail("at the end %" PRIu64 "/%s is %" PRIu64 ", the model says %" PRIu64, i, names[k], got, in->ents[k]);
+				fail("at the end %" PRIu64 "/%s is %" PRIu64 ", the model says %" PRIu64, in->ino, names[k], got, in->ents[k]);
 		}
 	}
 	if (W->failed)

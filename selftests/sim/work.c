@@ -8,7 +8,7 @@
 
 /* ---- own changes under way ------------------------------------------------------------------------------------ */
 
-bool own_change(struct client_s *c, uint64_t dir, uint64_t ino)
+bool own_request(struct client_s *c, uint64_t dir, uint64_t ino)
 {
 	for (unsigned t = 0; t < SLOTS; t++) {
 		const struct thread *th = &c->th[t];
@@ -25,6 +25,11 @@ bool own_change(struct client_s *c, uint64_t dir, uint64_t ino)
 			return true;
 	}
 	return false;
+}
+
+bool own_change(struct client_s *c, uint64_t dir, uint64_t ino)
+{
+	return own_request(c, dir, ino) || intents_change(c, dir) || intents_change(c, ino);
 }
 
 static void note_name(struct client_s *c, uint64_t dir, unsigned name)
@@ -74,12 +79,16 @@ void check_attr(struct client_s *c, const struct cfs_attr *a, uint64_t from, boo
 	struct file_ent *f = file_find(c, ino);
 	uint64_t v[4] = { cfs_le32_to_cpu(a->nlink), cfs_le32_to_cpu(a->mode), cfs_le64_to_cpu(a->parent), cfs_le64_to_cpu(a->change) };
 	uint64_t b[4] = { cfs_le64_to_cpu(a->size) };
+	uint64_t fresh = from;
 	/* what is newer here than there, or was when the server answered */
-	bool mine = (f && (f->dirty || f->flushing)) || (ino < INOS_MAX && c->mine_ns[ino] >= from && from);
+	bool mine = (f && (f->dirty || f->flushing)) || (in && c->mine_ns[inode_index(ino)] >= from && from);
 
+	/* like the size under another client's lease, a delegated subdirectory is listed without a recall */
+	if (change || strcmp(what, "READDIR") || !S_ISDIR(v[1]))
+		fresh = check_read(READ_ATTR, ino, 0, from);
 	if (!in || !in->born)
 		fail("client %u: %s tells of inode %" PRIu64 ", which was never made", c->i, what, ino);
-	else if (!hist_match(&in->attr, from, now(), change && !mine ? 15 : 7, v))
+	else if (!hist_match(&in->attr, fresh, now(), change && !mine ? 15 : 7, v))
 		fail("client %u: %s of inode %" PRIu64 " says nlink %" PRIu64 " mode %" PRIo64 " parent %" PRIx64 " change %" PRIu64
 		     " in %" PRIu64 "..%" PRIu64 ":%s", c->i, what, ino, v[0], v[1], v[2], v[3], from, now(),
 		     hist_text(&in->attr, from, now()));
@@ -103,7 +112,7 @@ static void check_name(struct client_s *c, uint64_t dir, unsigned name, uint64_t
 	uint64_t v[4] = { ino };
 	struct inode *in = inode_of(dir);
 
-	if (in && !hist_match(&in->names[name], from, now(), 1, v))
+	if (in && !hist_match(&in->names[name], check_read(READ_ENTRY, dir, name, from), now(), 1, v))
 		fail("client %u: %s says %" PRIu64 "/%s is %" PRIu64 " in %" PRIu64 "..%" PRIu64 ":%s", c->i, what, dir, name_text(name),
 		     ino, from, now(), hist_text(&in->names[name], from, now()));
 }
@@ -187,6 +196,12 @@ static uint64_t some_dir(void)
 	unsigned n = (unsigned)cfs_min((size_t)W->n_dirs, CFS_ARRAY_SIZE(W->dirs));
 	uint64_t dir = CFS_INO_ROOT;
 
+	if (W->intents.n && !pick(16)) {
+		uint64_t delegated = intents_delegated_dir();
+
+		if (delegated)
+			return delegated;
+	}
 	if (n > 1 && cfs_sim_chance(W->sim, 550000))
 		dir = W->dirs[(W->n_dirs - 1 - pick(cfs_min(n, 4u))) % CFS_ARRAY_SIZE(W->dirs)];
 	return dir;
@@ -214,7 +229,7 @@ static uint64_t some_file(void)
 	return 0;
 }
 
-static void mutate(struct client_s *c, unsigned t, uint16_t op, size_t len)
+void mutate(struct client_s *c, unsigned t, uint16_t op, size_t len)
 {
 	c->th[t].job = JOB_MUTATE;
 	c->th[t].r.op = op;
@@ -407,7 +422,8 @@ void work_start(struct client_s *c, unsigned t)
 	}
 	th->dir = some_dir();
 	th->name = pick(W->focus);
-	choose(c, t);
+	if (!intents_work(c, t))
+		choose(c, t);
 }
 
 /* ---- answers ------------------------------------------------------------------------------------------------------------------- */
@@ -429,7 +445,8 @@ static void check_mutation(struct client_s *c, unsigned t, const struct cfs_msg 
 	struct record *rec = record_of(c->session, t, r->seq);
 	uint32_t status = cfs_le32_to_cpu(msg->hdr.status), len = cfs_le32_to_cpu(msg->hdr.body_len);
 	size_t n = r->op == CFS_OP_UNLINK || r->op == CFS_OP_RENAME ? 288 : r->op == CFS_OP_COMMIT ? 168 :
-		r->op == CFS_OP_LOCK || r->op == CFS_OP_RELEASE ? 0 : 144;
+		r->op == CFS_OP_LOCK || r->op == CFS_OP_RELEASE ? 0 :
+		r->op == CFS_OP_RESERVE ? sizeof(struct cfs_reserve_rep) : r->op == CFS_OP_INTENTS ? sizeof(struct cfs_intents_rep) : 144;
 
 	if (!rec) {
 		fail("client %u: (%" PRIu64 ", %u, %" PRIu64 ") opcode %u is answered, and was never applied", c->i, c->session, t, r->seq,
@@ -463,6 +480,13 @@ static void mutated(struct client_s *c, unsigned t, struct cfs_msg *msg)
 		note_own(c, th);
 		return;
 	}
+	/* the file may now belong to a delegated directory, and other clients may have it open */
+	if (th->r.op == CFS_OP_LINK || th->r.op == CFS_OP_RENAME)
+		intents_revoke(c, th->dir);
+	if (th->r.op == CFS_OP_RENAME)
+		intents_revoke(c, th->dir2);
+	if (th->r.op == CFS_OP_MKNODE && S_ISDIR(cfs_le32_to_cpu(e->attr.mode)))
+		c->made_dir = cfs_le64_to_cpu(e->attr.ino);
 	switch (th->r.op) {
 	case CFS_OP_MKNODE:
 	case CFS_OP_LINK:
@@ -560,7 +584,7 @@ static void listed(struct client_s *c, struct thread *th, struct cfs_msg *msg)
 	}
 	if (cfs_cursor_end(&cur) || !(more & CFS_READDIR_EOF))
 		fail("client %u: READDIR of %" PRIu64 ": %s", c->i, th->dir, cur.err ? cur.err : "no end");
-	else if (!hist_match(&inode_of(th->dir)->list, th->r.inv_ns, now(), 1, h))
+	else if (!hist_match(&inode_of(th->dir)->list, check_read(READ_LISTING, th->dir, 0, th->r.inv_ns), now(), 1, h))
 		fail("client %u: READDIR of %" PRIu64 " in %" PRIu64 "..%" PRIu64 " gives a list that never was", c->i, th->dir, th->r.inv_ns,
 		     now());
 	for (unsigned k = 0; k < NAMES && more & CFS_READDIR_KEEP; k++)
@@ -637,6 +661,9 @@ void work_reply(struct client_s *c, unsigned t, struct cfs_msg *msg)
 	case JOB_WRITE:
 	case JOB_FLUSH:
 		data_reply(c, t, msg);
+		break;
+	case JOB_NOWSYNC:
+		intents_reply(c, t, msg);
 		break;
 	case JOB_NONE:
 		break;

@@ -718,7 +718,7 @@ static void check_contents(struct cfs_meta *m)
 
 	for (uint64_t i = 1; i < INOS_MAX && !W->failed; i++) {
 		struct inode *in = &W->inos[i];
-		struct cfs_open_req q = { .ino = cfs_cpu_to_le64(i), .max_extents = cfs_cpu_to_le32(512) };
+		struct cfs_open_req q = { .ino = cfs_cpu_to_le64(in->ino), .max_extents = cfs_cpu_to_le32(512) };
 		struct cfs_open_rep rep;
 		const uint8_t *p = out + sizeof(rep);
 		uint32_t len = 0;
@@ -726,7 +726,7 @@ static void check_contents(struct cfs_meta *m)
 		if (!in->exists || !S_ISREG(in->mode))
 			continue;
 		if (cfs_meta_read(m, CFS_OP_OPEN, 0, &q, sizeof(q), out, &len)) {
-			fail("inode %" PRIu64 " cannot be opened", i);
+			fail("inode %" PRIu64 " cannot be opened", in->ino);
 			return;
 		}
 		memcpy(&rep, out, sizeof(rep));
@@ -743,7 +743,7 @@ static void check_contents(struct cfs_meta *m)
 				memcpy(data + cfs_le64_to_cpu(x.file_off), o->bytes + cfs_le32_to_cpu(x.obj_off), cfs_le32_to_cpu(x.len));
 		}
 		if (cfs_le64_to_cpu(rep.attr.size) != in->size || (in->size && in->data && memcmp(data, in->data, in->size)))
-			fail("at the end inode %" PRIu64 " has other bytes than were committed", i);
+			fail("at the end inode %" PRIu64 " has other bytes than were committed", in->ino);
 	}
 }
 
