@@ -80,6 +80,15 @@ static bool caches_entries(struct client_s *c, uint64_t dir)
 	return false;
 }
 
+static bool leases_a_file_in(const struct client_s *c, uint64_t dir)
+{
+	for (unsigned i = 0; i < CACHE; i++)
+		if (c->files[i].lease && inode_of(c->files[i].ino)->exists &&
+		    inode_of(c->files[i].ino)->parent == dir)
+			return true;
+	return false;
+}
+
 void check_granted(struct client_s *c, uint64_t dir)
 {
 	W->st.delegations++;
@@ -88,7 +97,8 @@ void check_granted(struct client_s *c, uint64_t dir)
 		struct client_s *other = &W->clients[i];
 
 		if (other != c && client_live(other) &&
-		    (intents_holds(other, dir) || caches_entries(other, dir)))
+		    (intents_holds(other, dir) || caches_entries(other, dir) ||
+		     (!own_request(c, dir, 0) && leases_a_file_in(other, dir))))
 			fail("client %u gets the delegation of %" PRIu64 ", which client %u caches",
 			     c->i, dir, i);
 	}
