@@ -18,6 +18,7 @@
 #include <sys/uio.h>
 
 struct cfs_client;
+struct cfs_file_range;
 struct cfs_parked;
 
 struct cfs_call {
@@ -29,6 +30,7 @@ struct cfs_call {
 	unsigned n_body;
 	const void *payload;
 	uint32_t payload_len;
+	const struct cfs_file_range *payload_file;	/* in place of those two, in a flight; or NULL */
 	/* reply: caller's buffers */
 	void *rep;
 	uint32_t rep_max;		/* a longer body is EPROTO */

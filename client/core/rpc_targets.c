@@ -400,7 +400,10 @@ static void launch(struct cfs_flight *f, unsigned i)
 	pthread_rwlock_rdlock(&c->map_lock);
 	hdr.map_epoch = cfs_cpu_to_le64(c->map ? c->map->placement->epoch : 0);
 	pthread_rwlock_unlock(&c->map_lock);
-	rc = cfs_rpc_send(nc->conn, &hdr, call->body, call->n_body, call->payload, call->payload_len, f->deadline);
+	if (call->payload_file)
+		rc = cfs_rpc_send_file(nc->conn, &hdr, call->body, call->n_body, call->payload_file, f->deadline);
+	else
+		rc = cfs_rpc_send(nc->conn, &hdr, call->body, call->n_body, call->payload, call->payload_len, f->deadline);
 	f->nc[i] = nc;
 	if (rc == -EMSGSIZE) {
 		f->nc[i] = NULL;

@@ -639,6 +639,7 @@ void cfs_data_stat(struct cfs_client *c, struct cfs_data_stat *ret)
 	COPY(bytes_kept);
 	COPY(bytes_restored);
 	COPY(bytes_written_net);
+	COPY(bytes_sent_in_place);
 	COPY(flushes);
 	COPY(commits);
 	COPY(commit_items);

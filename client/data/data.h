@@ -80,6 +80,7 @@ struct cfs_data_params {
 	const struct cfs_data_backing_ops *backing;	/* or NULL */
 	bool cto;			/* cache=cto: close-to-open consistency is enough */
 	bool sync;			/* every write is synchronous */
+	bool sendfile;			/* objects may be sent from the cache file: no TLS; SIGPIPE and SIGBUS are ours */
 	uint64_t pass_min, pass_max;	/* sizes of the files that are passed through; pass_min 0: new ones always are */
 	void *arg;
 };
@@ -150,6 +151,9 @@ int64_t cfs_data_read(struct cfs_data *d, void *buf, uint64_t size, uint64_t off
 #define CFS_DATA_MAPPED		4u	/* a page that was stored to through a mapping */
 #define CFS_DATA_DIRECT		8u	/* the kernel has no pages of it: direct I/O */
 int64_t cfs_data_write(struct cfs_data *d, const void *buf, uint64_t size, uint64_t off, unsigned how);
+/* the same with bytes that may still be in the kernel */
+struct cfs_payload;
+int64_t cfs_data_write_payload(struct cfs_data *d, struct cfs_payload *payload, uint64_t size, uint64_t off, unsigned how);
 /*
  * A write-back that lost data is reported as the kernel does it (errseq_t, lib/errseq.c): losses are counted, each open file remembers which it
  * has seen, and fsync(2) reports what is newer, once. close(2) reports it, too, and does not count: it may be that of a forked
@@ -221,6 +225,7 @@ void cfs_data_idle(struct cfs_client *c, uint32_t idle_ms);
 
 struct cfs_data_stat {
 	uint64_t cached_bytes, dirty_bytes, inodes, reads_cache, reads_net, bytes_read_net, bytes_written_net;
+	uint64_t bytes_sent_in_place;	/* of the last: straight from a cache file */
 	uint64_t bytes_kept;		/* cached bytes that were still right when a lease came back */
 	uint64_t bytes_restored;	/* found in the cache directory at mount */
 	uint64_t flushes, commits, commit_items, writes_through;

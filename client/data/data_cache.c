@@ -6,10 +6,12 @@
 #include "client/data/backing.h"
 
 #include "base/log.h"
+#include "client/core/payload.h"
 
 #include <inttypes.h>
 #include <string.h>
 
+#define IN_PLACE_MIN (128u << 10) /* bytes; the kernel hands such a copy to another thread */
 #define DISK_FULL_MS 1000u /* between attempts to make space on a full disk by eviction */
 
 bool cfs_data_cache_fits(const struct cfs_data_ctx *g, uint64_t bytes)
@@ -94,8 +96,41 @@ void cfs_data_evict_others(struct cfs_data *d)
 	d->n_filling--;
 }
 
-int cfs_data_cache_write(struct cfs_data *d, const void *buf, uint64_t size, uint64_t off,
-			 enum cfs_cache_remedy *remedy)
+/* Has the kernel copy the bytes into the cache file. False: they need an ordinary write. */
+static bool store_in_place(struct cfs_data *d, struct cfs_payload *payload, uint64_t size,
+			   uint64_t off)
+{
+	struct cfs_cachestore *s = &d->g->store;
+	uint64_t intact;
+	ssize_t n;
+
+	if (payload->bytes || size < IN_PLACE_MIN || off + size > CFS_CACHE_FAR ||
+	    cfs_cachefile_damaged(s, &d->cf, &intact) || cfs_cachefile_pin(s, &d->cf))
+		return false;
+	n = payload->store(payload, (uint32_t)size, d->cf.fd, off);
+	if (n > 0)
+		cfs_cachefile_wrote(s, &d->cf, off, off + (uint64_t)n);
+	cfs_cachefile_unpin(s, &d->cf);
+	return n == (ssize_t)size;
+}
+
+static int store(struct cfs_data *d, struct cfs_payload *payload, uint64_t size, uint64_t off)
+{
+	const bool tracked = d->backing && d->backing->tracked;
+	int rc;
+
+	if (!tracked && store_in_place(d, payload, size, off))
+		return 0;
+	rc = cfs_payload_load(payload);
+	if (rc)
+		return rc;
+	return tracked ? cfs_backing_write(d, (const unsigned char *)payload->bytes, off,
+					   off + size) :
+			 cfs_cachefile_write(&d->g->store, &d->cf, payload->bytes, size, off);
+}
+
+int cfs_data_cache_write(struct cfs_data *d, struct cfs_payload *payload, uint64_t size,
+			 uint64_t off, enum cfs_cache_remedy *remedy)
 {
 	struct cfs_data_ctx *g = d->g;
 	int rc = 0;
@@ -104,10 +139,8 @@ int cfs_data_cache_write(struct cfs_data *d, const void *buf, uint64_t size, uin
 		rc = cfs_cachefile_bypass(&g->store, &d->cf);
 	else if (!d->cf.kept && !cfs_data_cache_fits(g, size))
 		rc = -ENOBUFS;
-	if (!rc && d->backing && d->backing->tracked)
-		rc = cfs_backing_write(d, buf, off, off + size);
-	else if (!rc)
-		rc = cfs_cachefile_write(&g->store, &d->cf, buf, size, off);
+	if (!rc)
+		rc = store(d, payload, size, off);
 	if (!rc)
 		return 0;
 	if (rc == -EFBIG || *remedy == CFS_CACHE_GIVE_UP) {

@@ -329,7 +329,7 @@ enum cfs_cache_remedy {		/* for a write that does not fit, in the order of tryin
 };
 bool cfs_data_cache_fits(const struct cfs_data_ctx *g, uint64_t bytes);
 /* 0; -EAGAIN: *remedy was applied and advanced, start again; or -errno */
-int cfs_data_cache_write(struct cfs_data *d, const void *buf, uint64_t size, uint64_t off, enum cfs_cache_remedy *remedy);
+int cfs_data_cache_write(struct cfs_data *d, struct cfs_payload *payload, uint64_t size, uint64_t off, enum cfs_cache_remedy *remedy);
 void cfs_data_evict_others(struct cfs_data *d);	/* down to cfs_data_cacheable() */
 int cfs_data_cache_written(struct cfs_data *d);	/* completes a write that bypassed the cache; 0 or -errno */
 int cfs_data_cache_repair(struct cfs_data *d);	/* after -ENODATA. 0: start again; or -EINTR */
@@ -599,6 +599,9 @@ bool cfs_data_job_take(struct cfs_data *d, bool stream, struct cfs_data_job *j, 
 bool cfs_data_job_extend(struct cfs_data_job *j);
 /* the bytes of [off, off+len), which are in flight */
 int cfs_data_job_read(struct cfs_data_job *j, void *buf, uint32_t len, uint64_t off);
+/* Pins the cache file, if [off, off+len) can be sent straight from it: its descriptor. Else -1 */
+int cfs_data_job_pin(struct cfs_data_job *j, uint32_t len, uint64_t off);
+void cfs_data_job_unpin(struct cfs_data_job *j);
 /* sets j->rc if it may not be ours to commit any more */
 void cfs_data_job_check_lost(struct cfs_data_job *j);
 /* fill j->ci with what is ready; last: nothing is left after it */

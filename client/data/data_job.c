@@ -196,6 +196,27 @@ out:
 	return rc;
 }
 
+int cfs_data_job_pin(struct cfs_data_job *j, uint32_t len, uint64_t off)
+{
+	struct cfs_data *d = j->d;
+	int fd = -1;
+
+	if (!d->g->p.sendfile || off + len > CFS_CACHE_FAR)
+		return -1;
+	pthread_mutex_lock(&d->lock);
+	/* a tracked backing file needs a stable copy, for the hashes of what was uploaded */
+	if (d->lost_seq == j->lost_seq && !(d->backing && d->backing->tracked) && off + len <= d->cf.length &&
+	    !cfs_cachefile_pin(&d->g->store, &d->cf))
+		fd = d->cf.fd;
+	pthread_mutex_unlock(&d->lock);
+	return fd;
+}
+
+void cfs_data_job_unpin(struct cfs_data_job *j)
+{
+	cfs_cachefile_unpin(&j->d->g->store, &j->d->cf);
+}
+
 void cfs_data_job_check_lost(struct cfs_data_job *j)
 {
 	pthread_mutex_lock(&j->d->lock);

@@ -8,12 +8,14 @@
  * ranges are cut where the file's offset is a multiple of CFS_OBJECT_MAX, so that rewriting replaces whole
  * objects; short scattered ranges of a file are packed together, an extent each. An object that cannot be written to
  * all its targets is written again under another name to another placement group; the rest of it is garbage, which servers find.
+ * A long piece is sent straight from the cache file. If that fails, as when it is overwritten on the way, it is read into its buffer.
  * A round belongs to one thread; the buffers come from a bounded pool.
  */
 #include "client/data/data_i.h"
 
 #include "base/crc32c.h"
 #include "base/log.h"
+#include "client/data/file_crcs.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -40,6 +42,7 @@ struct object {
 	uint64_t ino;
 	unsigned char *data;
 	uint32_t len;
+	struct cfs_file_range file;	/* len is not 0: the bytes are there, pinned, and not at data */
 	uint32_t first, n;	/* pieces */
 	int rc;			/* -EAGAIN: not yet written */
 	uint32_t buf;		/* data is in the buffer of this number */
@@ -111,6 +114,9 @@ struct cfs_data_objects *cfs_data_objects_new(struct cfs_data_ctx *g)
 
 static void round_reset(struct cfs_data_objects *o)
 {
+	for (unsigned i = 0; i < o->n_objects; i++)
+		if (o->objects[i].file.len)
+			cfs_data_job_unpin(o->objects[i].job);
 	while (o->first_buf != o->end_buf)
 		buf_put(o->g, o->bufs[o->first_buf++ % BUFS_MAX]);
 	o->n_objects = o->n_ready = o->n_written = o->n_settled = o->n_calls = 0;
@@ -134,6 +140,34 @@ static void checksum(struct object *obj)
 			cfs_crc32c(0, obj->data + off, cfs_min(CFS_CRC_BLOCK, obj->len - off)));
 }
 
+/* fills a new object with one piece, which stays in the cache file. False: it has to be read */
+static bool leave_in_file(struct object *obj, uint32_t len, uint64_t off)
+{
+	struct cfs_file_range file = { .fd = cfs_data_job_pin(obj->job, len, off), .len = len, .off = off };
+
+	if (file.fd < 0)
+		return false;
+	if (cfs_file_crcs(&file, obj->crcs)) {
+		cfs_data_job_unpin(obj->job);
+		return false;
+	}
+	obj->file = file;
+	return true;
+}
+
+/* before it is written again */
+static void load_from_file(struct object *obj)
+{
+	int rc = cfs_data_job_read(obj->job, obj->data, obj->len, obj->file.off);
+
+	cfs_data_job_unpin(obj->job);
+	obj->file.len = 0;
+	if (rc)
+		obj->rc = rc;
+	else
+		checksum(obj);
+}
+
 /* a name and the calls that write it everywhere; how many calls */
 static unsigned prepare(struct cfs_data_ctx *g, struct object *obj, struct cfs_call *calls, uint32_t *targets)
 {
@@ -149,7 +183,7 @@ static unsigned prepare(struct cfs_data_ctx *g, struct object *obj, struct cfs_c
 		obj->body[i][1] = (struct iovec){ obj->crcs, n_crcs * sizeof(cfs_le32) };
 		calls[i] = (struct cfs_call){
 			.opcode = CFS_OP_OBJ_WRITE, .body = obj->body[i], .n_body = 2, .payload = obj->data,
-			.payload_len = obj->len,
+			.payload_len = obj->len, .payload_file = obj->file.len ? &obj->file : NULL,
 		};
 		targets[i] = obj->targets[i];
 	}
@@ -164,7 +198,8 @@ static void send_ready(struct cfs_data_objects *o, unsigned end)
 		uint32_t targets[CFS_DATA_REPLICAS_MAX];
 		unsigned n;
 
-		checksum(obj);
+		if (!obj->file.len)
+			checksum(obj);
 		obj->first_call = -1;
 		if (o->n_calls + CFS_DATA_REPLICAS_MAX > CALLS_MAX)
 			continue;
@@ -182,17 +217,23 @@ static void judge(struct cfs_data_ctx *g, struct object *obj, const int *rc, boo
 {
 	int bad = obj->n_targets ? 0 : EIO;
 	uint32_t target = 0;
+	bool changed = false;
 
 	for (unsigned i = 0; i < obj->n_targets && !cfs_given_up(bad); i++)
-		if (rc[i]) {
+		if (obj->file.len && (rc[i] == CFS_E_CORRUPT || rc[i] == -ENODATA)) {
+			changed = true;		/* no fault of the target */
+		} else if (rc[i]) {
 			bad = rc[i];
 			target = obj->targets[i];
 			if (bad != CFS_E_BADSESSION && bad != -EINTR)
 				cfs_client_avoid_target(g->c, target);
 		}
 	last |= cfs_given_up(bad);
+	if (!bad && changed)
+		return;
 	if (!bad) {
 		obj->rc = 0;
+		stat_add(g, bytes_sent_in_place, (uint64_t)obj->file.len * obj->n_targets);
 		stat_add(g, bytes_written_net, (uint64_t)obj->len * obj->n_targets);
 		return;
 	}
@@ -268,7 +309,7 @@ static struct object *object_for(struct cfs_data_objects *o, struct cfs_data_job
 
 	if (o->n_pieces == PIECES_MAX)
 		return NULL;
-	if (last && last->job == j && len < SMALL_PIECE && last->len + len <= CFS_OBJECT_MAX &&
+	if (last && last->job == j && !last->file.len && len < SMALL_PIECE && last->len + len <= CFS_OBJECT_MAX &&
 	    o->used + len <= CFS_OBJECT_MAX)
 		return last;
 	/* a long round ends rather than go on with objects that are not sent at once */
@@ -283,7 +324,7 @@ static struct object *object_for(struct cfs_data_objects *o, struct cfs_data_job
 	last->ino = j->d->ino;
 	last->data = data;
 	last->buf = o->end_buf - 1;
-	last->len = 0;
+	last->len = last->file.len = 0;
 	last->first = o->n_pieces;
 	last->n = 0;
 	last->rc = -EAGAIN;
@@ -307,7 +348,8 @@ bool cfs_data_objects_add(struct cfs_data_objects *o, struct cfs_data_job *j, bo
 				j->rc = -ENOMEM;
 			return false;
 		}
-		j->rc = cfs_data_job_read(j, obj->data + obj->len, len, off);
+		if (len < SMALL_PIECE || !leave_in_file(obj, len, off))
+			j->rc = cfs_data_job_read(j, obj->data + obj->len, len, off);
 		if (j->rc) {
 			o->n_objects -= !obj->n;
 			break;
@@ -480,6 +522,9 @@ void cfs_data_objects_write(struct cfs_data_objects *o)
 			attempt = 1;
 		}
 	o->n_calls = 0;
+	for (unsigned i = 0; i < o->n_objects; i++)
+		if (o->objects[i].rc == -EAGAIN && o->objects[i].file.len)
+			load_from_file(&o->objects[i]);
 	/* what was not sent, and what could not be written where it was sent */
 	for (; write_once(o, attempt) && !give_up(o); attempt++)
 		pause_after(attempt);

@@ -6,6 +6,7 @@
 #include "client/data/backing.h"
 
 #include "base/log.h"
+#include "client/core/payload.h"
 #include "client/data/pass.h"
 
 #include <errno.h>
@@ -148,6 +149,11 @@ static void touch(struct cfs_data *d, bool kill_priv)
 
 int64_t cfs_data_write(struct cfs_data *d, const void *buf, uint64_t size, uint64_t off, unsigned how)
 {
+	return cfs_data_write_payload(d, &(struct cfs_payload){ .bytes = buf }, size, off, how);
+}
+
+int64_t cfs_data_write_payload(struct cfs_data *d, struct cfs_payload *payload, uint64_t size, uint64_t off, unsigned how)
+{
 	bool append = how & CFS_DATA_APPEND, full;
 	bool through = !(how & (CFS_DATA_MAPPED | CFS_DATA_AT_END | CFS_DATA_MORE));
 	bool holds = size && cfs_data_holds_page(d, off, off + size, how);
@@ -171,7 +177,9 @@ again:
 	cfs_data_use(d);
 	if (through && !d->backing && cfs_data_contended(d)) {
 		size = cfs_min(size, CFS_OBJECT_MAX);
-		rc = cfs_data_through(d, buf, size, kernel_off, how, &off);
+		rc = cfs_payload_load(payload);
+		if (!rc)
+			rc = cfs_data_through(d, payload->bytes, size, kernel_off, how, &off);
 		if (!rc)
 			goto written;
 		if (rc < 0)
@@ -215,7 +223,7 @@ again:
 	rc = cfs_data_space_admit(d, off, off + size, how & CFS_DATA_MAPPED, &admission);
 	if (!rc) {
 		cfs_data_old_del(d, off, off + size);
-		rc = cfs_data_cache_write(d, buf, size, off, &remedy);
+		rc = cfs_data_cache_write(d, payload, size, off, &remedy);
 	}
 	if (rc == -EAGAIN)
 		goto again;

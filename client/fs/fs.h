@@ -12,6 +12,7 @@
 #ifndef CFS_CLIENT_FS_H
 #define CFS_CLIENT_FS_H
 
+#include "client/core/payload.h"
 #include "client/fs/front.h"
 #include "client/fs/op.h"
 
@@ -121,7 +122,7 @@ int cfs_fs_sync(struct cfs_client *c, uint32_t *seen);
 bool cfs_fs_drain(struct cfs_client *c);
 
 struct cfs_io {
-	const char *buf;
+	struct cfs_payload *payload;
 	size_t size;
 	uint64_t off;
 	unsigned how; /* CFS_DATA_* */

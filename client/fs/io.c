@@ -49,14 +49,16 @@ int64_t cfs_fs_write(struct cfs_op *op, struct cfs_fh *fh, struct cfs_io *io)
 		err = EFBIG;
 	if (!err && !(io->how & CFS_DATA_MAPPED))
 		err = cfs_privs_write(op, fh, io->unprivileged);
+	if (!err && pass)
+		err = -cfs_payload_load(io->payload);
 	if (err)
 		return -err;
 	if (pass)
-		n = cfs_pass_write(pass, io->buf, io->size, io->off);
+		n = cfs_pass_write(pass, io->payload->bytes, io->size, io->off);
 	else if (io->store)
 		n = io->store(op, io);
 	else
-		n = cfs_data_write(fh->i->data, io->buf, io->size, io->off, io->how);
+		n = cfs_data_write_payload(fh->i->data, io->payload, io->size, io->off, io->how);
 	return n < 0 ? -cfs_op_errno((int)n) : n;
 }
 

@@ -61,17 +61,17 @@ static bool already_appended(const struct cfs_op *op, const struct cfs_write *w)
 	    !cfs_persist_append_find(op->c->persist, w->turn.unique, &off))
 		return false;
 	stored = malloc(w->io.size);
-	same = stored &&
+	same = stored && !cfs_payload_load(w->io.payload) &&
 	       cfs_data_read(w->inode->data, stored, w->io.size, off) == (int64_t)w->io.size &&
-	       !memcmp(stored, w->io.buf, w->io.size);
+	       !memcmp(stored, w->io.payload->bytes, w->io.size);
 	free(stored);
 	return same;
 }
 
 static int64_t store(struct cfs_write *w, unsigned how)
 {
-	const int64_t n =
-		cfs_data_write(w->inode->data, w->io.buf, w->io.size, w->io.off, w->io.how | how);
+	const int64_t n = cfs_data_write_payload(w->inode->data, w->io.payload, w->io.size,
+						 w->io.off, w->io.how | how);
 	struct cfs_append_state *state = &cfs_fuse_inode(w->inode)->append;
 
 	if (n != -EAGAIN)
@@ -178,11 +178,13 @@ static int64_t append_for_call(const struct cfs_op *op, struct cfs_write *w,
 			  (w->direct ? w->io.size != call->last_bytes :
 				       (w->io.off + w->io.size) % (uint64_t)getpagesize() == 0);
 
+	if (!n && w->direct)
+		n = cfs_payload_load(w->io.payload);
 	if (n)
 		return n;
 	/* The request may belong to asynchronous I/O that the thread submitted before this call. */
 	if (w->direct && !w->o_append && !continues &&
-	    !cfs_write_call_starts_with(call, w->inode->ino, w->io.buf, w->io.size))
+	    !cfs_write_call_starts_with(call, w->inode->ino, w->io.payload->bytes, w->io.size))
 		return store(w, 0);
 	n = append_in_place(w, &v, more ? CFS_DATA_MORE : 0);
 	if (n == -EAGAIN)

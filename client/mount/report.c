@@ -72,6 +72,7 @@ static json_t *data_state(struct cfs_client *c)
 	put(o, "kept_bytes", st.bytes_kept);
 	put(o, "restored_bytes", st.bytes_restored);
 	put(o, "written_net_bytes", st.bytes_written_net);
+	put(o, "written_zero_copy_bytes", st.bytes_sent_in_place);
 	put(o, "flushes", st.flushes);
 	put(o, "writes_through", st.writes_through);
 	put(o, "writes_uncached", st.writes_uncached);

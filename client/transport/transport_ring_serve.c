@@ -12,7 +12,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#define QUEUE_THREADS_MAX	64u	/* that serve; waits for locks come on top */
 #define KICK_UNIQUE		(1ull << 62)	/* and more; the kernel's own count never gets there */
 
 /* if nobody waits for requests in this queue any more: have somebody. The lock is held */
@@ -138,9 +137,12 @@ static bool serve(struct ring_thread *t, struct ring_ent *e)
 	e->answered = e->committed = false;
 	bytes = cfs_ring_ent_gather(e, &len);
 	if (bytes) {
-		self->ring_buf = cfs_ring_payload(e);
+		/* others use it as scratch, and may have no buffer of the pool */
+		self->ring_buf = in->opcode == FUSE_READ ? e->reply_buf : cfs_ring_payload(e);
+		self->payload = in->opcode == FUSE_WRITE && t->q->pool ? &t->payload : NULL;
 		forsaken = cfs_transport_serve(t->r->c, &e->chan, bytes, len);
 		self->ring_buf = NULL;
+		self->payload = NULL;
 		if (forsaken)
 			return false;
 	} else {

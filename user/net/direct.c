@@ -8,6 +8,7 @@
 #include <errno.h>
 #include <poll.h>
 #include <stdlib.h>
+#include <sys/sendfile.h>
 #include <unistd.h>
 
 #include "base/boottime.h"
@@ -272,35 +273,79 @@ static int handshake(struct cfs_direct *d, uint64_t deadline_ns)
 
 /* ---- messages ---- */
 
-int cfs_direct_send(struct cfs_direct *d, struct cfs_msg_hdr *hdr, const struct iovec *body,
-		    unsigned n_body, const void *payload, uint32_t payload_len,
-		    uint64_t deadline_ns)
-{
+/* The header and the body. */
+struct message {
 	struct iovec parts[CFS_DIRECT_PARTS_MAX + 2];
-	size_t body_len = 0, bytes;
-	unsigned n = 0;
+	unsigned n_parts;
+	size_t bytes;
+};
+
+static int begin_message(struct cfs_direct *d, struct message *m, struct cfs_msg_hdr *hdr,
+			 const struct iovec *body, unsigned n_body, uint32_t payload_len)
+{
+	size_t body_len = 0;
 
 	if (d->err)
 		return d->err;
 	if (n_body > CFS_DIRECT_PARTS_MAX || payload_len > CFS_PAYLOAD_MAX)
 		return -EMSGSIZE;
-	parts[n++] = (struct iovec){ hdr, sizeof(*hdr) };
+	m->parts[0] = (struct iovec){ hdr, sizeof(*hdr) };
+	m->n_parts = 1;
 	for (unsigned i = 0; i < n_body; i++) {
 		if (body[i].iov_len > CFS_BODY_MAX - body_len)
 			return -EMSGSIZE;
 		body_len += body[i].iov_len;
 		if (body[i].iov_len)
-			parts[n++] = body[i];
+			m->parts[m->n_parts++] = body[i];
 	}
-	if (payload_len)
-		parts[n++] = (struct iovec){ (void *)(uintptr_t)payload, payload_len };
 	cfs_hdr_seal_iov(hdr, body, n_body, payload_len);
-	bytes = sizeof(*hdr) + body_len + payload_len;
+	m->bytes = sizeof(*hdr) + body_len;
+	return 0;
+}
+
+int cfs_direct_send(struct cfs_direct *d, struct cfs_msg_hdr *hdr, const struct iovec *body,
+		    unsigned n_body, const void *payload, uint32_t payload_len,
+		    uint64_t deadline_ns)
+{
+	struct message m;
+	const int rc = begin_message(d, &m, hdr, body, n_body, payload_len);
+
+	if (rc)
+		return rc;
+	if (payload_len)
+		m.parts[m.n_parts++] = (struct iovec){ (void *)(uintptr_t)payload, payload_len };
+	m.bytes += payload_len;
 	if (handshake(d, deadline_ns))
 		return d->err;
 	if (cfs_channel_is_staged(&d->channel))
-		return send_staged(d, parts, bytes, deadline_ns);
-	return send_all(d, parts, n, bytes, deadline_ns);
+		return send_staged(d, m.parts, m.bytes, deadline_ns);
+	return send_all(d, m.parts, m.n_parts, m.bytes, deadline_ns);
+}
+
+int cfs_direct_send_file(struct cfs_direct *d, struct cfs_msg_hdr *hdr, const struct iovec *body,
+			 unsigned n_body, const struct cfs_file_range *payload,
+			 uint64_t deadline_ns)
+{
+	const off_t end = (off_t)(payload->off + payload->len);
+	off_t off = (off_t)payload->off;
+	struct message m;
+	int rc;
+
+	if (cfs_channel_is_staged(&d->channel))
+		return -EOPNOTSUPP;
+	rc = begin_message(d, &m, hdr, body, n_body, payload->len);
+	if (rc)
+		return rc;
+	rc = send_all(d, m.parts, m.n_parts, m.bytes, deadline_ns);
+	while (!rc && off < end) {
+		const ssize_t n = sendfile(d->fd, payload->fd, &off, (size_t)(end - off));
+
+		if (!n)
+			rc = -ENODATA;
+		else if (n < 0 && errno != EINTR)
+			rc = errno == EAGAIN ? wait_for(d->fd, POLLOUT, -1, deadline_ns) : -errno;
+	}
+	return rc ? cfs_direct_break(d, rc) : 0;
 }
 
 int cfs_direct_recv_header(struct cfs_direct *d, const struct cfs_direct_wait *wait,

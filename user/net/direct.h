@@ -55,6 +55,24 @@ int cfs_direct_send(struct cfs_direct *d, struct cfs_msg_hdr *hdr, const struct 
 		    unsigned n_body, const void *payload, uint32_t payload_len,
 		    uint64_t deadline_ns);
 
+/* A payload that the kernel takes from a file's page cache, without a copy. */
+struct cfs_file_range {
+	int fd;
+	uint32_t len;
+	uint64_t off;
+};
+
+/**
+ * cfs_direct_send_file() - as cfs_direct_send(). The process must ignore SIGPIPE.
+ *
+ * The peer gets whatever the pages hold when they are transmitted, which is after this returns.
+ *
+ * Return: also -EOPNOTSUPP with TLS, and nothing was sent; -ENODATA if the file is too short.
+ */
+int cfs_direct_send_file(struct cfs_direct *d, struct cfs_msg_hdr *hdr, const struct iovec *body,
+			 unsigned n_body, const struct cfs_file_range *payload,
+			 uint64_t deadline_ns);
+
 /**
  * cfs_direct_recv_header() - wait for the verified header of the next message.
  *

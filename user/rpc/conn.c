@@ -57,6 +57,12 @@ int cfs_rpc_send(struct cfs_rpc_conn *conn, struct cfs_msg_hdr *hdr, const struc
 	return cfs_direct_send(&conn->direct, hdr, body, n_body, payload, payload_len, deadline_boot_ns);
 }
 
+int cfs_rpc_send_file(struct cfs_rpc_conn *conn, struct cfs_msg_hdr *hdr, const struct iovec *body,
+		      unsigned n_body, const struct cfs_file_range *payload, uint64_t deadline_boot_ns)
+{
+	return cfs_direct_send_file(&conn->direct, hdr, body, n_body, payload, deadline_boot_ns);
+}
+
 int cfs_rpc_recv(struct cfs_rpc_conn *conn, struct cfs_rpc_reply *r, int interrupt_fd,
 		 uint64_t deadline_boot_ns)
 {

@@ -50,6 +50,10 @@ const char *cfs_rpc_peer(const struct cfs_rpc_conn *conn);
 int cfs_rpc_send(struct cfs_rpc_conn *conn, struct cfs_msg_hdr *hdr, const struct iovec *body,
 		 unsigned n_body, const void *payload, uint32_t payload_len,
 		 uint64_t deadline_boot_ns);
+/* the same with the payload in a file: see cfs_direct_send_file() */
+struct cfs_file_range;
+int cfs_rpc_send_file(struct cfs_rpc_conn *conn, struct cfs_msg_hdr *hdr, const struct iovec *body,
+		      unsigned n_body, const struct cfs_file_range *payload, uint64_t deadline_boot_ns);
 
 struct cfs_rpc_reply {
 	struct cfs_msg_hdr hdr;		/* out: as on the wire, verified */
