@@ -24,6 +24,9 @@
  * Stores are learned from page_mkwrite, the first one into each folio. Taking what was written zaps the entries of these
  * folios with nobody inside: a store before the zap is part of what is taken, one after it faults, and is recorded anew.
  *
+ * The window. The real file may hold only a part of the content. Being in the window is one more condition for getting inside; it
+ * changes with nobody inside. A fault needs a whole PMD_SIZE, because the kernel may map all of a large folio.
+ *
  * The deadline. It is compared inside; a reader compares it once more when it has read, which is the comparison that counts (see
  * may_try()). A timer zaps what is mapped.
  *
@@ -59,6 +62,13 @@
 #define SERVE_MORE	7	/* twice as long whenever it was not, so often */
 #define FAIL_JIFFIES	(HZ / 10)
 #define HELD_MS		30000	/* a fault that cannot be retried holds the mmap lock: it waits this long */
+#define FULL_TRIES	8	/* a write finds the real file's disk full: the client is asked to make space so often */
+
+struct waiter {
+	struct list_head link;		/* gate->waiters */
+	unsigned int mode;
+	struct cfs_gate_range span;
+};
 
 /* an open device */
 struct gate_set {
@@ -97,6 +107,8 @@ struct gate {
 	u32 ev;				/* to be told */
 	struct list_head ev_link;
 	spinlock_t lock;		/* all below */
+	struct cfs_gate_ranges window;	/* written under sem, too */
+	struct list_head waiters;
 	u64 written;			/* bytes since they were taken */
 	struct cfs_gate_taken taken;
 	pgoff_t fault_from, fault_to;	/* folios that handlers have returned: [from, to) */
@@ -168,6 +180,63 @@ static bool may_try(const struct gate *g)
 	return READ_ONCE(g->mode) >= CFS_GATE_READ && ktime_get_coarse_boottime_ns() < READ_ONCE(g->set->deadline);
 }
 
+/* inside, or with g->lock: where the window ends that off is in; off if it is in none */
+static u64 window_end(const struct gate *g, u64 off)
+{
+	u32 lo = 0, hi = g->window.n;
+
+	while (lo < hi) {
+		const struct cfs_gate_range *r = &g->window.range[(lo + hi) / 2];
+
+		if (off < r->off)
+			hi = (lo + hi) / 2;
+		else if (off >= r->end)
+			lo = (lo + hi) / 2 + 1;
+		else
+			return r->end;
+	}
+	return off;
+}
+
+static bool in_window(const struct gate *g, struct cfs_gate_range span)
+{
+	return window_end(g, span.off) >= span.end;
+}
+
+static bool may_pass(struct gate *g, unsigned int mode, struct cfs_gate_range span)
+{
+	bool in;
+
+	spin_lock(&g->lock);
+	in = in_window(g, span);
+	spin_unlock(&g->lock);
+	return in && may_enter(g, mode);
+}
+
+/* how many of those who wait for this mode are outside of the window */
+static int outside(struct gate *g, unsigned int mode)
+{
+	const struct waiter *w;
+	int n = 0;
+
+	spin_lock(&g->lock);
+	list_for_each_entry(w, &g->waiters, link)
+		n += w->mode == mode && !in_window(g, w->span);
+	spin_unlock(&g->lock);
+	return n;
+}
+
+static struct cfs_gate_range io_span(u64 pos, size_t len)
+{
+	return (struct cfs_gate_range){ pos, pos + min_t(size_t, len, CFS_GATE_SPAN) };
+}
+
+static struct cfs_gate_range page_span(pgoff_t first, pgoff_t last)
+{
+	return (struct cfs_gate_range){ round_down((u64)first << PAGE_SHIFT, PMD_SIZE),
+					round_down((u64)last << PAGE_SHIFT, PMD_SIZE) + PMD_SIZE };
+}
+
 static void leave(struct gate *g)
 {
 	up_read(&g->sem);
@@ -189,17 +258,24 @@ static void waited(struct gate *g, unsigned int mode)
  * 0: it is worth another try, and waited() is to be called when that was made. Else waited() was called: -EINTR, killed; -EIO: nobody
  * is left who could open it; -ETIME: held_ms (0: no limit) are over; or what the client said.
  */
-static int wait_open(struct gate *g, unsigned int mode, unsigned int held_ms)
+static int wait_open(struct gate *g, unsigned int mode, struct cfs_gate_range span, unsigned int held_ms)
 {
+	struct waiter w = { .mode = mode, .span = span };
 	unsigned int fails = READ_ONCE(g->fails);
 	long left;
 	int err = 0;
 
+	spin_lock(&g->lock);
+	list_add_tail(&w.link, &g->waiters);
+	spin_unlock(&g->lock);
 	atomic_inc(&g->waiting[mode]);
 	want(g, mode);
-	left = wait_event_killable_timeout(g->wait, may_enter(g, mode) || READ_ONCE(g->set->dead) ||
+	left = wait_event_killable_timeout(g->wait, may_pass(g, mode, span) || READ_ONCE(g->set->dead) ||
 					   READ_ONCE(g->fails) != fails,
 					   held_ms ? msecs_to_jiffies(held_ms) : MAX_SCHEDULE_TIMEOUT);
+	spin_lock(&g->lock);
+	list_del(&w.link);
+	spin_unlock(&g->lock);
 	if (left <= 0)
 		err = left ? -EINTR : -ETIME;
 	else if (READ_ONCE(g->set->dead))
@@ -212,10 +288,10 @@ static int wait_open(struct gate *g, unsigned int mode, unsigned int held_ms)
 }
 
 /* try: it is a read that looks at the clock again, see may_try() */
-static int enter(struct gate *g, unsigned int mode, bool nowait, bool try)
+static int enter(struct gate *g, unsigned int mode, struct cfs_gate_range span, bool nowait, bool try)
 {
 	if (try && down_read_trylock(&g->sem)) {	/* as a rule it is open */
-		if (may_try(g))
+		if (may_try(g) && in_window(g, span))
 			return 0;
 		up_read(&g->sem);
 	}
@@ -227,7 +303,7 @@ static int enter(struct gate *g, unsigned int mode, bool nowait, bool try)
 		} else if (try ? may_try(g) : may_enter(g, mode)) {
 			if (nowait ? !down_read_trylock(&g->sem) : down_read_killable(&g->sem))
 				err = nowait ? -EAGAIN : -EINTR;
-			else if (!(try ? may_try(g) : may_enter(g, mode)))
+			else if (!(try ? may_try(g) : may_enter(g, mode)) || !in_window(g, span))
 				up_read(&g->sem);
 			else
 				inside = true;
@@ -241,7 +317,7 @@ static int enter(struct gate *g, unsigned int mode, bool nowait, bool try)
 			err = -EAGAIN;
 		}
 		if (!err)
-			err = wait_open(g, mode, 0);
+			err = wait_open(g, mode, span, 0);
 		if (err)
 			return err;
 	}
@@ -309,17 +385,20 @@ static ssize_t gate_read_iter(struct kiocb *iocb, struct iov_iter *to)
 	struct kiocb k;
 
 	while (iov_iter_count(to)) {
-		size_t want = iov_iter_count(to);
+		size_t want = iov_iter_count(to), piece;
 
-		n = enter(g, CFS_GATE_READ, nowait, !late);
+		n = enter(g, CFS_GATE_READ, io_span(iocb->ki_pos, want), nowait, !late);
 		if (n)
 			break;
+		piece = min_t(u64, want, window_end(g, iocb->ki_pos) - iocb->ki_pos);
+		iov_iter_truncate(to, piece);
 		kiocb_for(&k, real, iocb);
 		if (user_backed_iter(to))
 			pagefault_disable();
 		n = real->f_op->read_iter(&k, to);	/* FUSE has asked about the range, and all else, for the gate */
 		if (user_backed_iter(to))
 			pagefault_enable();
+		iov_iter_reexpand(to, iov_iter_count(to) + (want - piece));
 		late = n >= 0 && !set_alive(g->set);
 		if (late) {
 			iov_iter_revert(to, n);
@@ -334,7 +413,9 @@ static ssize_t gate_read_iter(struct kiocb *iocb, struct iov_iter *to)
 			iocb->ki_pos = k.ki_pos;
 			done += n;
 		}
-		if (!n || (n < 0 && n != -EFAULT) || n == want || !user_backed_iter(to) || nowait)
+		if (n == piece)		/* all, or up to the end of the window */
+			continue;
+		if (!n || (n < 0 && n != -EFAULT) || !user_backed_iter(to) || nowait)
 			break;
 		/* the end of the file, or a page of the buffer that is not there */
 		if (n > 0 && k.ki_pos >= i_size_read(g->mapping->host))
@@ -373,40 +454,58 @@ static bool is_dsync(const struct kiocb *iocb)
 	return iocb->ki_flags & IOCB_DSYNC || IS_SYNC(file_user_inode(iocb->ki_filp));
 }
 
+/* the next writer waits for the client, as if it had used up the budget. False: there is none */
+static bool spend_budget(struct gate *g)
+{
+	spin_lock(&g->lock);
+	WRITE_ONCE(g->written, max(g->written, g->budget));
+	spin_unlock(&g->lock);
+	return g->budget;
+}
+
 static ssize_t gate_write_iter(struct kiocb *iocb, struct iov_iter *from)
 {
 	struct gate *g = gate_of(file_inode(iocb->ki_filp));
 	struct file *real = iocb->ki_filp->private_data;
 	bool nowait = iocb->ki_flags & IOCB_NOWAIT;
 	ssize_t done = 0, n = 0;
+	unsigned int full = 0;
 	struct kiocb k;
 
 	if (nowait && is_dsync(iocb))
 		return -EAGAIN;
 	while (iov_iter_count(from)) {
-		size_t want = iov_iter_count(from), there = min_t(size_t, want, SZ_1M);
+		size_t want = iov_iter_count(from), there = min_t(size_t, want, SZ_1M), piece;
+		bool append = iocb->ki_flags & IOCB_APPEND, again;	/* the end of the file is always in the window */
 
 		if (user_backed_iter(from) && !nowait && fault_in_iov_iter_readable(from, there) == there) {
 			n = -EFAULT;
 			break;
 		}
-		n = enter(g, CFS_GATE_WRITE, nowait, false);
+		n = enter(g, CFS_GATE_WRITE, io_span(iocb->ki_pos, append ? 0 : want), nowait, false);
 		if (n)
 			break;
+		piece = append ? want : min_t(u64, want, window_end(g, iocb->ki_pos) - iocb->ki_pos);
+		if (g->budget)
+			piece = min_t(u64, piece, max_t(u64, g->budget, CFS_GATE_SPAN));
+		iov_iter_truncate(from, piece);
 		kiocb_for(&k, real, iocb);
 		if (user_backed_iter(from))
 			pagefault_disable();
 		n = vfs_iocb_iter_write(real, &k, from);
 		if (user_backed_iter(from))
 			pagefault_enable();
+		iov_iter_reexpand(from, iov_iter_count(from) + (want - piece));
 		if (n > 0)
 			record(g, k.ki_pos - n, k.ki_pos);
+		full = n == -ENOSPC ? full + 1 : 0;
+		again = n == piece || (full && full <= FULL_TRIES && spend_budget(g));
 		leave(g);
 		if (n > 0) {
 			iocb->ki_pos = k.ki_pos;
 			done += n;
 		}
-		if ((n <= 0 && n != -EFAULT) || !user_backed_iter(from) || nowait)
+		if (!again && ((n <= 0 && n != -EFAULT) || !user_backed_iter(from) || nowait))
 			break;
 	}
 	if (done > 0 && is_dsync(iocb)) {
@@ -483,11 +582,13 @@ static int vma_file_release(struct inode *inode, struct file *file)
 /* a fault finds the gate shut; 0: look again, else what the fault returns. VM_FAULT_RETRY: the vma may be gone */
 static vm_fault_t fault_wait(struct gate *g, struct vm_fault *vmf, unsigned int mode)
 {
+	struct cfs_gate_range span = page_span(vmf->pgoff, vmf->pgoff);
+
 	/* what it could not be told when it had dropped its lock, it is told when it comes again */
 	if (READ_ONCE(g->set->dead) || (READ_ONCE(g->fails) && time_before(jiffies, READ_ONCE(g->fail_jiffies) + FAIL_JIFFIES)))
 		return VM_FAULT_SIGBUS;
 	if (!(vmf->flags & FAULT_FLAG_ALLOW_RETRY)) {
-		int err = wait_open(g, mode, HELD_MS);
+		int err = wait_open(g, mode, span, HELD_MS);
 
 		if (!err)
 			waited(g, mode);
@@ -499,7 +600,7 @@ static vm_fault_t fault_wait(struct gate *g, struct vm_fault *vmf, unsigned int 
 		return VM_FAULT_RETRY;
 	}
 	release_fault_lock(vmf);
-	if (!wait_open(g, mode, HELD_MS))
+	if (!wait_open(g, mode, span, HELD_MS))
 		waited(g, mode);
 	return VM_FAULT_RETRY;
 }
@@ -511,7 +612,7 @@ static vm_fault_t fault_enter(struct gate *g, struct vm_fault *vmf, unsigned int
 
 		if (may_enter(g, mode)) {
 			down_read(&g->sem);	/* who has it for writing waits for nobody who waits for us */
-			if (may_enter(g, mode)) {
+			if (may_enter(g, mode) && in_window(g, page_span(vmf->pgoff, vmf->pgoff))) {
 				if (atomic_xchg(&g->retrying[mode], 0))
 					wake_up_all(&g->wait);
 				return 0;
@@ -578,11 +679,12 @@ out:
 static vm_fault_t vma_map_pages(struct vm_fault *vmf, pgoff_t start, pgoff_t end)
 {
 	struct gate *g = vma_gate(vmf->vma);
-	vm_fault_t ret;
+	vm_fault_t ret = 0;
 
 	if (!may_enter(g, CFS_GATE_READ) || !down_read_trylock(&g->sem))
 		return 0;
-	ret = may_enter(g, CFS_GATE_READ) ? gate_vma(vmf->vma)->real->map_pages(vmf, start, end) : 0;
+	if (may_enter(g, CFS_GATE_READ) && in_window(g, page_span(start, end)))
+		ret = gate_vma(vmf->vma)->real->map_pages(vmf, start, end);
 	leave(g);
 	return ret;
 }
@@ -718,7 +820,7 @@ static void zap_all(struct gate *g)
 
 static bool comes(struct gate *g, unsigned int mode)
 {
-	return atomic_read(&g->waiting[mode]) || atomic_read(&g->retrying[mode]);
+	return atomic_read(&g->waiting[mode]) > outside(g, mode) || atomic_read(&g->retrying[mode]);
 }
 
 /* all that can get in have been in */
@@ -740,7 +842,7 @@ static void serve(struct gate *g)
 		return;
 	if (wait_event_timeout(g->wait, served(g, mode), limit))
 		unserved = 0;
-	else if (atomic_read(&g->waiting[mode]))
+	else if (atomic_read(&g->waiting[mode]) > outside(g, mode))
 		unserved++;
 	WRITE_ONCE(g->unserved, unserved);
 	atomic_set(&g->retrying[CFS_GATE_READ], 0);	/* some never come */
@@ -749,9 +851,9 @@ static void serve(struct gate *g)
 
 static void want_again(struct gate *g)
 {
-	if (atomic_read(&g->waiting[CFS_GATE_READ]) && !may_enter(g, CFS_GATE_READ))
+	if (atomic_read(&g->waiting[CFS_GATE_READ]) && (!may_enter(g, CFS_GATE_READ) || outside(g, CFS_GATE_READ)))
 		want(g, CFS_GATE_READ);
-	if (atomic_read(&g->waiting[CFS_GATE_WRITE]) && !may_enter(g, CFS_GATE_WRITE))
+	if (atomic_read(&g->waiting[CFS_GATE_WRITE]) && (!may_enter(g, CFS_GATE_WRITE) || outside(g, CFS_GATE_WRITE)))
 		want(g, CFS_GATE_WRITE);
 }
 
@@ -804,6 +906,47 @@ static int take(struct gate *g, bool close, struct cfs_gate_taken __user *to)
 	return err;
 }
 
+static int set_window(struct gate *g, const struct cfs_gate_ranges __user *from)
+{
+	struct cfs_gate_ranges *w = memdup_user(from, sizeof(*w));
+	int err;
+
+	if (IS_ERR(w))
+		return PTR_ERR(w);
+	err = w->n > CFS_GATE_RANGES_MAX ? -EINVAL : 0;
+	for (u32 i = 0; !err && i < w->n; i++)
+		if (w->range[i].off >= w->range[i].end || (i && w->range[i].off <= w->range[i - 1].end))
+			err = -EINVAL;
+	if (!err) {
+		down_write(&g->sem);
+		spin_lock(&g->lock);
+		g->window = *w;
+		spin_unlock(&g->lock);
+		up_write(&g->sem);
+		wake_up_all(&g->wait);
+	}
+	kfree(w);
+	return err;
+}
+
+static int get_wanted(struct gate *g, struct cfs_gate_ranges __user *to)
+{
+	struct cfs_gate_ranges *spans = kzalloc(sizeof(*spans), GFP_KERNEL);
+	const struct waiter *w;
+	int err;
+
+	if (!spans)
+		return -ENOMEM;
+	spin_lock(&g->lock);
+	list_for_each_entry(w, &g->waiters, link)
+		if (spans->n < CFS_GATE_RANGES_MAX && w->span.off < w->span.end)
+			spans->range[spans->n++] = w->span;
+	spin_unlock(&g->lock);
+	err = copy_to_user(to, spans, sizeof(*spans)) ? -EFAULT : 0;
+	kfree(spans);
+	return err;
+}
+
 /* ---- a gate's descriptor ------------------------------------------------------------------------------------------------------ */
 static long gate_ioctl(struct file *file, unsigned int cmd, unsigned long arg)
 {
@@ -852,6 +995,10 @@ static long gate_ioctl(struct file *file, unsigned int cmd, unsigned long arg)
 		WRITE_ONCE(g->fails, g->fails + 1);
 		wake_up_all(&g->wait);
 		return 0;
+	case CFS_GATE_WINDOW:
+		return set_window(g, p);
+	case CFS_GATE_WANTED:
+		return get_wanted(g, p);
 	case CFS_GATE_MAPPINGS:
 		return put_user((u32)atomic_read(&g->maps), (u32 __user *)p);
 	}
@@ -1132,6 +1279,9 @@ static struct inode *gate_alloc_inode(struct super_block *sb)
 	memset((char *)g + sizeof(g->inode), 0, sizeof(*g) - sizeof(g->inode));
 	INIT_LIST_HEAD(&g->link);
 	INIT_LIST_HEAD(&g->ev_link);
+	INIT_LIST_HEAD(&g->waiters);
+	g->window.n = 1;
+	g->window.range[0].end = U64_MAX;
 	init_rwsem(&g->sem);
 	init_waitqueue_head(&g->wait);
 	spin_lock_init(&g->lock);

@@ -12,7 +12,7 @@
 #include <linux/types.h>
 
 /* raised with every change of what is below; CFS_GATE_ABI says the module's */
-#define CFS_GATE_ABI_NOW	2
+#define CFS_GATE_ABI_NOW	3
 #define CFS_GATE_DEVICE		"/dev/claudefs_gate"
 #define CFS_GATE_GATES_MAX	65536u	/* of one open device */
 
@@ -58,6 +58,18 @@ struct cfs_gate_taken {
 	struct cfs_gate_range range[CFS_GATE_RANGES_MAX];
 };
 
+/*
+ * The window of a gate: the ranges in which the real file's content is right, in order and apart. I/O elsewhere waits as at a shut
+ * gate. A read or write needs its first CFS_GATE_SPAN bytes in the window, a fault the aligned PMD_SIZE bytes around it. Changing
+ * the window unmaps nothing: shut the gate before content becomes wrong. A new gate's window is the whole file.
+ */
+#define CFS_GATE_SPAN		(1u << 20)
+struct cfs_gate_ranges {
+	__u32 n;
+	__u32 pad;
+	struct cfs_gate_range range[CFS_GATE_RANGES_MAX];
+};
+
 struct cfs_gate_synced {
 	__u64 sync;		/* all up to this `sync` is durable, or failed with err */
 	__s32 err;		/* 0 or -errno, for who waits */
@@ -77,5 +89,7 @@ struct cfs_gate_synced {
 #define CFS_GATE_SYNCED		_IOW(CFS_GATE_IOC, 6, struct cfs_gate_synced)
 #define CFS_GATE_FAIL		_IOW(CFS_GATE_IOC, 7, __s32)	/* -errno for who waits now: it cannot be opened */
 #define CFS_GATE_MAPPINGS	_IOR(CFS_GATE_IOC, 8, __u32)	/* how many there are; not 0: CFS_GATE_UNMAPPED will come */
+#define CFS_GATE_WINDOW		_IOW(CFS_GATE_IOC, 9, struct cfs_gate_ranges)
+#define CFS_GATE_WANTED		_IOR(CFS_GATE_IOC, 10, struct cfs_gate_ranges)	/* the ranges of those who wait, oldest first */
 
 #endif

@@ -33,10 +33,8 @@ struct fuse_bufvec;
 
 /* how files are passed through (gates.h); called with locks held, they ask nobody */
 struct cfs_data_gate_ops {
-	/*
-	 * May a file be, that is opened like this? heat: bytes of it that were read and written here lately; cached: all of it is here
-	 */
-	bool (*fits)(void *arg, int flags, const struct cfs_attr *attr, uint64_t size, uint64_t heat, bool cached);
+	/* may a file be, that is opened like this? Its size has been checked */
+	bool (*fits)(void *arg, int flags, const struct cfs_attr *attr);
 	/* a gate over fd, and its number for FUSE. 0 or -errno */
 	int (*make)(void *arg, int fd, uint64_t ino, int *ret_gate, int32_t *ret_id);
 	void (*unmake)(void *arg, int gate, int32_t id);

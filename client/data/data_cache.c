@@ -55,8 +55,7 @@ int cfs_data_cache_repair(struct cfs_data *d)
 	return 0;
 }
 
-/* Write the inode back and drop its cache file. */
-static int empty_own(struct cfs_data *d)
+int cfs_data_cache_empty(struct cfs_data *d)
 {
 	int rc;
 
@@ -87,11 +86,11 @@ static void evict_others(struct cfs_data *d, int err)
 	pthread_mutex_lock(&d->lock);
 }
 
-void cfs_data_evict_others(struct cfs_data *d)
+void cfs_data_evict_others(struct cfs_data *d, uint64_t goal)
 {
 	d->n_filling++;
 	pthread_mutex_unlock(&d->lock);
-	cfs_data_evict(d->g, cfs_data_cacheable(d->g), UINT64_MAX);
+	cfs_data_evict(d->g, goal, UINT64_MAX);
 	pthread_mutex_lock(&d->lock);
 	d->n_filling--;
 }
@@ -155,7 +154,7 @@ int cfs_data_cache_write(struct cfs_data *d, struct cfs_payload *payload, uint64
 		rc = 0;
 	} else {
 		cfs_data_kick(g);
-		rc = empty_own(d);
+		rc = cfs_data_cache_empty(d);
 	}
 	(*remedy)++;
 	return rc ? rc : -EAGAIN;
@@ -166,5 +165,5 @@ int cfs_data_cache_written(struct cfs_data *d)
 	if (!d->cf.bypass)
 		return 0;
 	stat_add(d->g, writes_uncached, 1);
-	return empty_own(d);
+	return cfs_data_cache_empty(d);
 }

@@ -3,7 +3,7 @@
  * data_gate.c - an inode that the kernel reads and writes by itself, through a gate over its cache file (gates.h,
  * bpf/kmod/claudefs_gate.h). What a gate lets through needs the same lease as any read or write here; the invariant is in data_i.h.
  *
- *   shut -> READ, WRITE    somebody waits: the lease is had, what is missing of the file is fetched (cfs_data_gate_event)
+ *   shut -> READ, WRITE    somebody waits: the lease is had, what it needs of the file is fetched (cfs_data_gate_event)
  *   READ, WRITE -> shut    recall, loss, truncation, eviction: by whoever does it, before
  *
  * What the kernel wrote is known only when the gate is asked. It is asked by everything that wants to know what is dirty, how long the
@@ -12,25 +12,37 @@
 #include "client/data/backing.h"
 
 #include "base/log.h"
-#include "bpf/kmod/claudefs_gate.h"
+#include "client/data/gate_window.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
-
-#define BUDGET_DIV	4u	/* of dirty_bytes: what one file's writers may be ahead of us */
-
-#define SIZE_DIV	4u	/* of cache_bytes: larger files would take all of it */
 
 struct cfs_data_gate {
 	int fd;
 	int32_t id;		/* as the kernel's FUSE knows it */
 	uint8_t mode;		/* enum cfs_gate_mode */
+	bool speculative;	/* made for a new file, whose size was unknown */
 	uint64_t sync;		/* see CFS_GATE_SYNCED */
 };
 
 /* ---- what was written ------------------------------------------------------------------------- */
+/* a gate that has more ranges than it can report closes gaps between them, which may lie outside of its window */
+static void note_range(struct cfs_data *d, uint64_t off, uint64_t end)
+{
+	struct cfs_range valid;
+
+	for (; off < end && cfs_rangeset_next(&d->valid, off, &valid) && valid.off < end; off = valid.end) {
+		uint64_t from = cfs_max(off, valid.off), to = cfs_min(end, valid.end);
+
+		cfs_cachefile_wrote(&d->g->store, &d->cf, from, to);
+		cfs_data_blocks_add(d, from, to);
+		cfs_data_dirty_add(d, from, to);
+	}
+}
+
 static void note(struct cfs_data *d, const struct cfs_gate_taken *t)
 {
 	struct cfs_time mtime = { .sec = cfs_cpu_to_le64(t->mtime / 1000000000u),
@@ -45,15 +57,8 @@ static void note(struct cfs_data *d, const struct cfs_gate_taken *t)
 		cfs_data_hole_add(d, d->size, t->size);
 		d->size = t->size;
 	}
-	for (uint32_t i = 0; i < t->n; i++) {
-		uint64_t off = t->range[i].off, end = cfs_min(t->range[i].end, d->size);
-
-		if (off >= end)		/* the rest of a page behind the end */
-			continue;
-		cfs_cachefile_wrote(&d->g->store, &d->cf, off, end);
-		cfs_data_blocks_add(d, off, end);
-		cfs_data_dirty_add(d, off, end);
-	}
+	for (uint32_t i = 0; i < t->n; i++)
+		note_range(d, t->range[i].off, cfs_min(t->range[i].end, d->size));
 	cfs_data_space_try(d);
 	d->mtime = mtime;
 	cfs_data_stamp(d, mtime);
@@ -62,11 +67,13 @@ static void note(struct cfs_data *d, const struct cfs_gate_taken *t)
 	d->kill_priv |= t->kill;
 	d->kill_pending |= t->kill;
 	cfs_data_mark_dirty(d);
+	cfs_data_stream(d);
 	if (t->kill)	/* the kernel may still believe in suid */
 		cfs_data_inval_later(d, 0, d->g->page_bytes);
 }
 
-static void ask(struct cfs_data *d, unsigned long how)
+/* true: something was written */
+static bool ask(struct cfs_data *d, unsigned long how)
 {
 	struct cfs_gate_taken t;
 	int rc = d->g->p.gates->ask(d->gate->fd, how, &t);
@@ -77,6 +84,7 @@ static void ask(struct cfs_data *d, unsigned long how)
 		abort();
 	}
 	note(d, &t);
+	return t.n;
 }
 
 bool cfs_data_gate_is_open(const struct cfs_data *d)
@@ -102,8 +110,9 @@ void cfs_data_gate_take(struct cfs_data *d)
 {
 	if (d->backing)
 		cfs_backing_take(d);
-	if (d->gate && d->gate->mode == CFS_GATE_WRITE)
-		ask(d, CFS_GATE_TAKE);
+	/* taking renews the writers' budget */
+	if (cfs_data_gate_is_writable(d) && ask(d, CFS_GATE_TAKE) && !cfs_gate_may_continue(d))
+		cfs_data_gate_shut(d);
 }
 
 /* ---- opening ------------------------------------------------------------------------------------- */
@@ -113,29 +122,46 @@ static bool may_open(const struct cfs_data *d, unsigned lease)
 	return d->gate && !d->lowering && !d->truncating && !d->drop_later && d->lease >= lease;
 }
 
-/* lock held. 0; -EAGAIN: look again; or -errno */
+static int wanted_ranges(struct cfs_data *d, bool writing, struct cfs_gate_ranges *ret)
+{
+	int rc = d->g->p.gates->ask(d->gate->fd, CFS_GATE_WANTED, ret);
+
+	ret->n = rc ? 0 : cfs_min(ret->n, CFS_GATE_WANTED_MAX);
+	for (uint32_t i = 0; i < ret->n; i++)
+		if (writing && ret->range[i].end > CFS_CACHE_FAR)
+			rc = -EFBIG;
+	return d->size > CFS_CACHE_FAR ? -EFBIG : rc;
+}
+
+/* lock held, dropped meanwhile. 0; -EAGAIN: look again; or -errno */
 static int open_gate(struct cfs_data *d, unsigned lease)
 {
-	struct cfs_gate_open o = { .mode = lease == CFS_LEASE_EXCL ? CFS_GATE_WRITE : CFS_GATE_READ,
-				   .budget = d->g->p.dirty_bytes / BUDGET_DIV };
-	int rc = 0;
+	const struct cfs_data_gate_ops *ops = d->g->p.gates;
+	struct cfs_gate_open o = { .mode = lease == CFS_LEASE_EXCL ? CFS_GATE_WRITE : CFS_GATE_READ };
+	struct cfs_gate_ranges wanted, window;
+	int rc = wanted_ranges(d, cfs_max(o.mode, (uint32_t)d->gate->mode) == CFS_GATE_WRITE, &wanted);
 
-	if (d->gate->mode < o.mode || d->gate->mode == CFS_GATE_SHUT) {
-		rc = cfs_data_complete(d);
+	if (!rc)
+		rc = cfs_gate_make_space(d, &wanted, o.mode == CFS_GATE_WRITE);
+	if (!rc)
+		rc = may_open(d, lease) ? cfs_gate_fetch(d, &wanted) : -EAGAIN;
+	if (!rc && !may_open(d, lease))
+		rc = -EAGAIN;
+	if (!rc) {
+		o.mode = cfs_max(o.mode, (uint32_t)d->gate->mode);
+		o.budget = cfs_gate_budget(d);
 		/* what was there when we began may have been evicted, or dropped, while we fetched the rest */
-		if (!rc && (!may_open(d, lease) || !cfs_rangeset_covers(&d->valid, 0, d->size)))
-			rc = -EAGAIN;
-		if (!rc && d->gate->mode == CFS_GATE_SHUT)
-			rc = d->size <= CFS_CACHE_FAR ? cfs_cachefile_resize(&d->g->store, &d->cf, d->size) : -EFBIG;
+		rc = cfs_gate_window(d, &wanted, o.mode == CFS_GATE_WRITE, &window) ? 0 : -EAGAIN;
 	}
+	if (!rc && d->gate->mode == CFS_GATE_SHUT)
+		rc = d->size <= CFS_CACHE_FAR ? cfs_cachefile_resize(&d->g->store, &d->cf, d->size) : -EFBIG;
 	if (rc == -ENODATA)
 		return cfs_data_cache_repair(d) ? -EINTR : -EAGAIN;
-	if (rc)
-		return rc;
-	CFS_ASSERT(!d->old);	/* all of [0, size) is valid; nothing is old beyond it */
-	o.mode = cfs_max(o.mode, (uint32_t)d->gate->mode);
+	if (!rc)
+		rc = ops->ask(d->gate->fd, CFS_GATE_WINDOW, &window);
 	/* also if it is open already: who waits for a deadline, or for its budget, is woken */
-	rc = d->g->p.gates->ask(d->gate->fd, CFS_GATE_OPEN, &o);
+	if (!rc)
+		rc = ops->ask(d->gate->fd, CFS_GATE_OPEN, &o);
 	if (rc)
 		return rc;
 	d->gate->mode = (uint8_t)o.mode;
@@ -150,6 +176,12 @@ static void serve(struct cfs_data *d, unsigned lease)
 
 	stat_add(d->g, gate_wants, 1);
 	cfs_data_use(d);
+	if (lease == CFS_LEASE_EXCL) {
+		pthread_mutex_unlock(&d->lock);
+		rc = cfs_data_throttle(d->g, 0);
+		pthread_mutex_lock(&d->lock);
+		rc = rc ? rc : -EAGAIN;
+	}
 	while (rc == -EAGAIN && d->gate) {
 		while (d->recalling || d->truncating || d->drop_later)
 			pthread_cond_wait(&d->cond, &d->lock);
@@ -209,6 +241,15 @@ void cfs_data_gate_event(struct cfs_data *d, unsigned what)
 }
 
 /* ---- the life of a gate ----------------------------------------------------------------------------- */
+static bool size_fits(struct cfs_data *d, int flags)
+{
+	const struct cfs_data_params *p = &d->g->p;
+
+	if (!d->size && (flags & O_ACCMODE) != O_RDONLY)
+		return cfs_data_speculate(d->g);
+	return d->size >= p->pass_min && d->size <= cfs_min(p->pass_max, CFS_CACHE_FAR);
+}
+
 static int make(struct cfs_data *d)
 {
 	const struct cfs_data_params *p = &d->g->p;
@@ -223,6 +264,7 @@ static int make(struct cfs_data *d)
 	rc = p->gates->make(p->arg, d->cf.fd, d->ino, &gate->fd, &gate->id);
 	if (rc)
 		goto fail_file;
+	gate->speculative = !d->size;
 	d->gate = gate;
 	return 0;
 fail_file:
@@ -257,8 +299,7 @@ int32_t cfs_data_gate_begin(struct cfs_data *d, int flags, const struct cfs_attr
 
 	pthread_mutex_lock(&d->lock);
 	if (!d->gate && !d->backing && p->gates && !d->pass && !d->gone && d->lease != CFS_LEASE_NONE && !cfs_data_contended(d) &&
-	    d->size <= p->cache_bytes / SIZE_DIV &&
-	    p->gates->fits(p->arg, flags, attr, d->size, d->heat, cfs_rangeset_covers(&d->valid, 0, d->size)))
+	    p->gates->fits(p->arg, flags, attr) && size_fits(d, flags))
 		rc = make(d);
 	if (rc)
 		cfs_debug("inode %" PRIx64 ": cannot be passed through: %s", d->ino, strerror(-rc));
@@ -297,6 +338,8 @@ void cfs_data_gate_free(struct cfs_data *d)
 	if (!gate)
 		return;
 	cfs_data_gate_shut(d);
+	if (gate->speculative)
+		cfs_data_speculated(d->g, d->size);
 	d->gate = NULL;
 	d->g->p.gates->unmake(d->g->p.arg, gate->fd, gate->id);
 	free(gate);

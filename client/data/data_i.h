@@ -330,7 +330,8 @@ enum cfs_cache_remedy {		/* for a write that does not fit, in the order of tryin
 bool cfs_data_cache_fits(const struct cfs_data_ctx *g, uint64_t bytes);
 /* 0; -EAGAIN: *remedy was applied and advanced, start again; or -errno */
 int cfs_data_cache_write(struct cfs_data *d, struct cfs_payload *payload, uint64_t size, uint64_t off, enum cfs_cache_remedy *remedy);
-void cfs_data_evict_others(struct cfs_data *d);	/* down to cfs_data_cacheable() */
+void cfs_data_evict_others(struct cfs_data *d, uint64_t goal);	/* down to so many bytes in all */
+int cfs_data_cache_empty(struct cfs_data *d);	/* writes the inode back and drops its cached data; 0 or -errno */
 int cfs_data_cache_written(struct cfs_data *d);	/* completes a write that bypassed the cache; 0 or -errno */
 int cfs_data_cache_repair(struct cfs_data *d);	/* after -ENODATA. 0: start again; or -EINTR */
 void cfs_data_cache_lost(struct cfs_data *d);	/* dirty data cannot be read back; keeps the lock */
@@ -429,13 +430,13 @@ void cfs_data_crowded(struct cfs_data_ctx *g);
 
 /*
  * data_gate.c; d->lock held. While a gate is open the lease is held, in the same mode or a higher one, and is not being lowered, no truncation is under
- * way, and all of [0, size) is valid, in a cache file that ends there. So whoever is about to take any of that away shuts it first; it is
+ * way, and all of its window (gate_window.h) is valid, in a cache file that ends at `size`. So whoever is about to take any of that away shuts it first; it is
  * opened again when somebody waits for it.
  */
 struct cfs_data_gate;
 /* nothing gets through any more; what was written is dirty now, and d->size and the times say so */
 void cfs_data_gate_shut(struct cfs_data *d);
-/* the same, but it stays open; nothing to do unless it lets writes through */
+/* the same, but it stays open unless the cache is full; nothing to do unless it lets writes through */
 void cfs_data_gate_take(struct cfs_data *d);
 bool cfs_data_gate_is_open(const struct cfs_data *d);
 bool cfs_data_gate_is_writable(const struct cfs_data *d);
@@ -498,6 +499,8 @@ void cfs_data_mark_dirty(struct cfs_data *d);		/* onto the dirty list; d->lock h
 bool cfs_data_unlist(struct cfs_data *d);		/* off it; true: the caller has its reference */
 void cfs_data_due_now(struct cfs_data *d);		/* to its head; d->lock held */
 void cfs_data_stamp(struct cfs_data *d, struct cfs_time now);	/* advance ctime; d->lock held */
+/* waits until `size` more bytes may become dirty; the caller holds no inode's lock. 0 or -errno */
+int cfs_data_throttle(struct cfs_data_ctx *g, uint64_t size);
 void cfs_data_kick(struct cfs_data_ctx *g);
 #define CFS_DATA_STREAM_MIN	(16ull << 20)
 /* lock held: written in sequence, and enough for some whole objects: its write-back need not wait for flush_ms */

@@ -462,7 +462,7 @@ static void keep_read(struct cfs_data *d, const void *buf, uint64_t off, uint64_
 	if (cfs_data_cache_fits(g, end - off) && cfs_data_fill(d, off, end, buf))
 		return;		/* the disk is full: the file stays on the ordinary path */
 	if (!cfs_data_cache_fits(g, g->p.cache_bytes / 16))
-		cfs_data_evict_others(d);
+		cfs_data_evict_others(d, cfs_data_cacheable(g));
 }
 
 int64_t cfs_data_read(struct cfs_data *d, void *buf, uint64_t size, uint64_t off)

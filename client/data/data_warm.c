@@ -40,7 +40,7 @@ static int warm_once(struct cfs_data *d, uint64_t off, uint64_t end, uint64_t *f
 	if (d->backing)
 		return cfs_backing_revalidate(d);
 	if (bytes && !cfs_data_cache_fits(d->g, cfs_min(bytes, CFS_DATA_WARM_MAX))) {
-		cfs_data_evict_others(d);
+		cfs_data_evict_others(d, cfs_data_cacheable(d->g));
 		if (!cfs_data_cache_fits(d->g, cfs_min(bytes, CFS_MIB)))
 			return -ENOSPC;
 		if (d->lease == CFS_LEASE_NONE || d->lowering || d->backing)

@@ -93,8 +93,7 @@ void cfs_data_stream(struct cfs_data *d)
 	cfs_data_due_now(d);
 }
 
-/* wait for room for `size` more dirty bytes; holds no inode's lock. 0 or -errno */
-static int throttle(struct cfs_data_ctx *g, uint64_t size)
+int cfs_data_throttle(struct cfs_data_ctx *g, uint64_t size)
 {
 	uint64_t dirty = __atomic_load_n(&g->dirty_bytes, __ATOMIC_RELAXED), least = dirty;
 	uint64_t moved_ms = 0, since = 0;
@@ -167,7 +166,7 @@ int64_t cfs_data_write_payload(struct cfs_data *d, struct cfs_payload *payload, 
 		return 0;
 	if (!append && off >= CFS_FILE_SIZE_MAX)
 		return -EFBIG;
-	rc = throttle(g, size);
+	rc = cfs_data_throttle(g, size);
 	if (rc)
 		return rc;
 	pthread_mutex_lock(&d->lock);

@@ -24,6 +24,7 @@
 #include <unistd.h>
 
 #define MODULE		"claudefs_gate"
+#define WITHOUT		"only scratch files, immutable files and cache=cto"
 #define EVENTS		64u
 #define MARGIN_DIV	50u	/* of the lease: mappings take a moment to be taken back */
 #define BUSY_MS		10
@@ -52,7 +53,7 @@ int cfs_gates_probe(char *why, size_t len)
 	else if (access(CFS_GATE_DEVICE, F_OK))
 		rc = cfs_kmod_load(MODULE, true, said, sizeof(said));
 	if (rc)
-		snprintf(why, len, "scratch files only: %.110s",
+		snprintf(why, len, WITHOUT ": %.100s",
 			 said[0] ? said : "this is a time namespace, whose boot-time clock is not the kernel's");
 	return rc;
 }
@@ -121,10 +122,10 @@ static int open_device(char *why, size_t len)
 	fd = open(CFS_GATE_DEVICE, O_RDWR | O_CLOEXEC | O_NONBLOCK);
 	if (fd < 0 || ioctl(fd, CFS_GATE_ABI, &abi)) {
 		rc = -errno;
-		snprintf(why, len, "scratch files only: %s: %s", CFS_GATE_DEVICE, strerror(-rc));
+		snprintf(why, len, WITHOUT ": %s: %s", CFS_GATE_DEVICE, strerror(-rc));
 	} else if (abi != CFS_GATE_ABI_NOW) {
 		rc = -EPROTONOSUPPORT;
-		snprintf(why, len, "scratch files only: the module %s has version %u of its interface, not %u", MODULE, abi,
+		snprintf(why, len, WITHOUT ": the module %s has version %u of its interface, not %u", MODULE, abi,
 			 CFS_GATE_ABI_NOW);
 	}
 	if (rc && fd >= 0)
@@ -208,7 +209,7 @@ void cfs_gates_deadline(struct cfs_client *c)
 /* ---- for the data path ------------------------------------------------------------------------------ */
 #define count(c, field, by) __atomic_add_fetch(&(c)->gate_stats.field, (by), __ATOMIC_RELAXED)
 
-static bool fits(void *arg, int flags, const struct cfs_attr *attr, uint64_t size, uint64_t heat, bool cached)
+static bool fits(void *arg, int flags, const struct cfs_attr *attr)
 {
 	struct cfs_client *c = arg;
 
@@ -216,8 +217,6 @@ static bool fits(void *arg, int flags, const struct cfs_attr *attr, uint64_t siz
 		return false;
 	/* who writes to these ends the bits by it, at once */
 	if ((cfs_le32_to_cpu(attr->mode) & 06000) || (cfs_le32_to_cpu(attr->flags) & CFS_IF_CAPS))
-		return false;
-	if (size < c->o.pass_min || size > c->o.pass_max || (c->o.pass_min && heat < size && !cached))
 		return false;
 	if (!cfs_pass_has_room(c)) {
 		count(c, gate_no_room, 1);

@@ -58,11 +58,7 @@ static int start(struct cfs_client *c, char *why, size_t len)
 		cfs_pass_unregister(c, id);
 	if (rc)
 		goto out;
-	/* files with a name as well, where there is the module, and if that was asked for */
-	if (c->tiers.t[CFS_TIER_PASSTHROUGH].want == CFS_TIER_WANT_ON)
-		cfs_gates_start(c, why, len);
-	else
-		snprintf(why, len, "scratch files only: passthrough=on asks for others");
+	cfs_gates_start(c, why, len);	/* without the module, `why` says what remains */
 out:
 	close(fd);
 	return rc;
@@ -76,9 +72,12 @@ static void stop(struct cfs_client *c)
 /* the kernel keeps to what was said when a file was opened: only new ones are affected */
 static int set(struct cfs_client *c, bool on, char *why, size_t len)
 {
+	struct cfs_data_stat data;
+
 	(void)on;
+	cfs_data_stat(c, &data);
 	snprintf(why, len, "%llu files were opened before and stay as they are",
-		 (unsigned long long)(__atomic_load_n(&c->pass.open_files, __ATOMIC_RELAXED) +
+		 (unsigned long long)(data.backing_files + __atomic_load_n(&c->pass.open_files, __ATOMIC_RELAXED) +
 				      __atomic_load_n(&c->gate_stats.gates, __ATOMIC_RELAXED)));
 	return 0;
 }
@@ -110,7 +109,7 @@ static void stat_put(struct cfs_client *c, cfs_tier_put_fn put, void *arg)
 }
 
 const struct cfs_tier_ops cfs_tier_passthrough = {
-	.gives = "the kernel reads and writes scratch files itself, and cached files where it has the module",
+	.gives = "the kernel reads and writes files without the client",
 	.probe = probe,
 	.start = start,
 	.stop = stop,

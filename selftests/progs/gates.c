@@ -189,6 +189,37 @@ CHECK(reads, "a read waits while the gate is shut, and says so")
 	IS(pread(gate, &c, 1, PAGES * PAGE), 0);
 }
 
+CHECK(window, "I/O outside of the window waits, and names the range that it needs")
+{
+	struct cfs_gate_ranges window = { .n = 1, .range = { { PAGE, 2 * PAGE } } }, wanted;
+	struct later reading, loading;
+	char bytes[PAGE];
+
+	begin();
+	OK(ioctl(gate, CFS_GATE_WINDOW, &window));
+	gate_open(gate, CFS_GATE_WRITE, 0);
+	IS(pread(gate, bytes, PAGE, PAGE), PAGE);
+	IS(pwrite(gate, bytes, PAGE, PAGE), PAGE);
+	later(&reading, do_read, gate, NULL);
+	waits(&reading);
+	expect_event(CFS_GATE_WANT_READ);
+	later(&loading, do_load, gate, map(gate, PROT_READ));
+	waits(&loading);
+	OK(ioctl(gate, CFS_GATE_WANTED, &wanted));
+	IS(wanted.n, 2);
+	EXPECT(wanted.range[0].off == 10 && wanted.range[0].end == 11);
+	EXPECT(wanted.range[1].off == 0 && wanted.range[1].end >= PAGES * PAGE);
+	window.range[0].off = 0;
+	OK(ioctl(gate, CFS_GATE_WINDOW, &window));
+	ends(&reading);
+	waits(&loading);
+	window.range[0].end = wanted.range[1].end;
+	OK(ioctl(gate, CFS_GATE_WINDOW, &window));
+	ends(&loading);
+	window.range[0].end = 0;
+	EXPECT(ioctl(gate, CFS_GATE_WINDOW, &window) < 0 && errno == EINVAL);
+}
+
 CHECK(writes, "a write waits for a gate that is open for writing; what was written is told, once")
 {
 	struct cfs_gate_taken t;

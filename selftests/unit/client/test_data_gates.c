@@ -6,7 +6,7 @@
  * file by a descriptor of its own, and waits where the gate is shut. Writers of a page take turns and write growing stamps; whoever reads
  * must see at least the last stamp that was complete when he began. Meanwhile others sync, evict, ask for attributes and change the size.
  * And that each gets its turn where it takes long to fetch what a gate needs; that the kernel's attributes are dropped for stores only; that
- * the holes of a large file take no room in the cache.
+ * the holes of a large file take no room in the cache; that a file can be larger than the cache.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -39,6 +39,8 @@ static struct gate {
 	uint32_t ev;
 	uint64_t fails;
 	struct cfs_gate_taken taken;
+	struct cfs_gate_ranges window;
+	const struct cfs_gate_range *waiters[8];
 } gates[GATES];
 
 static struct kernel {
@@ -69,21 +71,37 @@ static void tell(struct gate *g, uint32_t what)
 	pthread_mutex_unlock(&g->k->lock);
 }
 
+static bool in_window(const struct gate *g, const struct cfs_gate_range *span)
+{
+	for (uint32_t i = 0; i < g->window.n; i++)
+		if (g->window.range[i].off <= span->off && span->end <= g->window.range[i].end)
+			return true;
+	return false;
+}
+
 static bool may_enter(const struct gate *g, unsigned mode)
 {
 	return !g->shutting && g->mode >= mode && (mode < CFS_GATE_WRITE || !g->budget || g->written < g->budget);
 }
 
-static void enter(struct gate *g, unsigned mode)
+static void enter(struct gate *g, unsigned mode, uint64_t off, uint64_t len)
 {
+	const struct cfs_gate_range span = { off, off + len };
+
 	pthread_mutex_lock(&g->lock);
-	while (!may_enter(g, mode)) {
+	while (!may_enter(g, mode) || !in_window(g, &span)) {
+		unsigned slot = 0;
+
+		while (g->waiters[slot])
+			slot++;
+		g->waiters[slot] = &span;
 		/* what is only taken opens again by itself */
 		if (!g->shutting)
 			tell(g, mode == CFS_GATE_WRITE ? CFS_GATE_WANT_WRITE : CFS_GATE_WANT_READ);
 		g->waiting++;
 		pthread_cond_wait(&g->cond, &g->lock);
 		g->waiting--;
+		g->waiters[slot] = NULL;
 	}
 	g->inside++;
 	pthread_mutex_unlock(&g->lock);
@@ -122,9 +140,9 @@ static void record(struct gate *g, uint64_t off, uint64_t end)
 		tell(g, CFS_GATE_WRITTEN);
 }
 
-static bool fits(void *arg, int flags, const struct cfs_attr *attr, uint64_t size, uint64_t heat, bool cached)
+static bool fits(void *arg, int flags, const struct cfs_attr *attr)
 {
-	(void)arg, (void)flags, (void)attr, (void)size, (void)heat, (void)cached;
+	(void)arg, (void)flags, (void)attr;
 	return true;
 }
 
@@ -156,6 +174,7 @@ static int ask(int gate, unsigned long what, void *p)
 	struct gate *g = &gates[gate];
 	struct cfs_gate_taken *t = p;
 	const struct cfs_gate_open *o = p;
+	struct cfs_gate_ranges *ranges = p;
 	struct stat st;
 
 	pthread_mutex_lock(&g->lock);
@@ -190,6 +209,16 @@ static int ask(int gate, unsigned long what, void *p)
 	case CFS_GATE_SYNCED:
 		synced = ((const struct cfs_gate_synced *)p)->sync;
 		break;
+	case CFS_GATE_WINDOW:
+		g->window = *ranges;
+		break;
+	case CFS_GATE_WANTED:
+		ranges->n = 0;
+		for (unsigned i = 0; i < CFS_ARRAY_SIZE(g->waiters); i++)
+			if (g->waiters[i])
+				ranges->range[ranges->n++] = *g->waiters[i];
+		pthread_mutex_unlock(&g->lock);
+		return 0;
 	case CFS_GATE_MAPPINGS:
 		*(uint32_t *)p = 0;
 		break;
@@ -240,7 +269,7 @@ static uint64_t kernel_read(struct kernel *k, unsigned f, unsigned p)
 	struct gate *g = k->gate[f];
 	uint64_t word = 0;
 
-	enter(g, CFS_GATE_READ);
+	enter(g, CFS_GATE_READ, page_off(f, p), sizeof(word));
 	if (pread(g->fd, &word, sizeof(word), (off_t)page_off(f, p)) < 0)
 		FAKE_FATAL("read");
 	leave(g);
@@ -256,7 +285,7 @@ static void kernel_write(struct kernel *k, unsigned f, unsigned p, uint64_t stam
 
 	for (unsigned i = 0; i < PAGE / 8; i++)
 		buf[i] = stamp;
-	enter(g, CFS_GATE_WRITE);
+	enter(g, CFS_GATE_WRITE, off, len);
 	if (pwrite(g->fd, buf, len, (off_t)off) != (ssize_t)len)
 		FAKE_FATAL("write");
 	record(g, off, off + len);
@@ -310,7 +339,7 @@ static void begin(unsigned refuse_pct, unsigned delay_us)
 {
 	struct cfs_data_params params = {
 		.cache_bytes = 32 * CFS_MIB, .dirty_bytes = 8 * CFS_MIB, .flush_ms = 20, .gates = &ops,
-		.inval_pages = inval,
+		.inval_pages = inval, .pass_max = UINT64_MAX,
 	};
 	struct cfs_attr attr = { .ino = 0 };
 
@@ -499,7 +528,7 @@ static uint64_t host_bytes(const struct gate *g)
 	return (uint64_t)st.st_blocks * 512;
 }
 
-/* three pages in a terabyte, written on one client, and found on the other, whose gate wants all of the file */
+/* three pages in a terabyte, written on one client, and found on the other */
 static void test_sparse(void **state)
 {
 	const uint64_t off[] = { 0, 300ull << 30 | PAGE, (1ull << 40) - PAGE };
@@ -519,7 +548,7 @@ static void test_sparse(void **state)
 			struct gate *g = kernels[c].gate[0];
 
 			for (unsigned i = 0; i < CFS_ARRAY_SIZE(off); i++) {
-				enter(g, CFS_GATE_WRITE);
+				enter(g, CFS_GATE_WRITE, off[i], PAGE);
 				assert_int_equal(pread(g->fd, back, PAGE, (off_t)off[i]), round || c ? PAGE : 0);
 				if (round || c)
 					assert_memory_equal(back, page, PAGE);
@@ -527,7 +556,7 @@ static void test_sparse(void **state)
 				record(g, off[i], off[i] + PAGE);
 				leave(g);
 			}
-			enter(g, CFS_GATE_READ);
+			enter(g, CFS_GATE_READ, 200ll << 30, PAGE);
 			assert_int_equal(pread(g->fd, back, PAGE, 200ll << 30), PAGE);
 			leave(g);
 			for (unsigned i = 0; i < PAGE; i++)
@@ -544,6 +573,56 @@ static void test_sparse(void **state)
 	end();
 }
 
+static void fill_piece(uint64_t *piece, uint64_t off)
+{
+	for (uint64_t i = 0; i < CFS_MIB / 8; i++)
+		piece[i] = off + i;
+}
+
+/* 80 MiB through a cache of 32 MiB: written on one client, and read on both */
+static void test_larger_than_cache(void **state)
+{
+	const uint64_t size = 80 * CFS_MIB;
+	uint64_t *piece = malloc(CFS_MIB), *back = malloc(CFS_MIB), most = 0;
+	pthread_t ev[CLIENTS][2];
+	struct cfs_data_stat st;
+
+	(void)state;
+	begin(0, 0);
+	for (unsigned c = 0; c < CLIENTS; c++)
+		for (unsigned i = 0; i < 2; i++)
+			assert_int_equal(pthread_create(&ev[c][i], NULL, events, &kernels[c]), 0);
+	for (uint64_t off = 0; off < size; off += CFS_MIB) {
+		struct gate *g = kernels[0].gate[0];
+
+		fill_piece(piece, off);
+		enter(g, CFS_GATE_WRITE, off, CFS_MIB);
+		assert_int_equal(pwrite(g->fd, piece, CFS_MIB, (off_t)off), CFS_MIB);
+		record(g, off, off + CFS_MIB);
+		most = cfs_max(most, host_bytes(g));
+		leave(g);
+	}
+	for (unsigned c = 0; c < CLIENTS; c++)
+		for (uint64_t off = 0; off < size; off += CFS_MIB) {
+			struct gate *g = kernels[c].gate[0];
+
+			enter(g, CFS_GATE_READ, off, CFS_MIB);
+			assert_int_equal(pread(g->fd, back, CFS_MIB, (off_t)off), CFS_MIB);
+			most = cfs_max(most, host_bytes(g));
+			leave(g);
+			fill_piece(piece, off);
+			assert_int_equal(memcmp(back, piece, CFS_MIB), 0);
+			cfs_data_stat(&fake.clients[c], &st);
+			assert_true(!c || off || st.bytes_read_net < 2 * CFS_MIB);	/* the first read does not wait for all */
+		}
+	assert_true(most <= 33 * CFS_MIB);
+	for (unsigned c = 0; c < CLIENTS; c++)
+		events_end(&kernels[c], ev[c], 2);
+	free(piece);
+	free(back);
+	end();
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -553,6 +632,7 @@ int main(void)
 		cmocka_unit_test(test_attr_drops),
 		cmocka_unit_test(test_sync_of_a_shut_gate),
 		cmocka_unit_test(test_sparse),
+		cmocka_unit_test(test_larger_than_cache),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -16,18 +16,15 @@ LEASE_MS=10000 T_START_SECONDS=${T_START_SECONDS:-90}
 field() { state "$1" | python3 -c "import json, sys; d = json.load(sys.stdin); print(d['tiers']['passthrough'].get('$2'))"; }
 data_requests() { state "$1" | python3 -c "import json, sys; f = json.load(sys.stdin)['fuse']; print(f.get('read', 0) + f.get('write', 0))"; }
 
-like "$("$T_BIN/claudefs" doctor 2>&1 | grep passthrough)" 'scratch files only' "doctor: without the module, scratch files only"
+like "$("$T_BIN/claudefs" doctor 2>&1 | grep passthrough)" 'only scratch files' "doctor says what works without the module"
 insmod "$module" || { not_ok "the module loads"; exit 1; }
 ok "the module loads"
 mkdir alone
 tap_from "$T_PROGS/gates" "$T_DIR/alone"
 
-# a process that reads a file until it is worth a gate, holds it open and mapped, and answers commands about it
+# a process that holds a file open and mapped, and answers commands about it
 cat >holder.py <<'END'
 import mmap, os, sys, time
-for i in range(3):
-    open(sys.argv[1], "rb").read()
-    time.sleep(0.3)
 fd = os.open(sys.argv[1], os.O_RDWR)
 m = mmap.mmap(fd, 1 << 20)
 for line in sys.stdin:
@@ -63,8 +60,8 @@ tell() {
 }
 
 cluster_start
-cluster_mount a passthrough=on
-cluster_mount b passthrough=on
+cluster_mount a
+cluster_mount b
 for name in a b; do wait_for 20 state "$name"; done
 is "$(field a why)" None "the tier is on, with nothing to complain of"
 
@@ -72,9 +69,9 @@ is "$(field a why)" None "the tier is on, with nothing to complain of"
 yes abcdefg | head -c 1M >b/f
 echo small >b/small
 cat a/f a/small >/dev/null
-is "$(field a gate_files)" 0 "a file that is read for the first time goes the ordinary way"
-wait_for 10 eval 'cat a/f >/dev/null; [ "$(field a gate_files)" -gt 0 ]' && ok "the next time it is passed through" ||
-	not_ok "the next time it is passed through" "$(state a)"
+is "$(field b gate_files) $(data_requests b)" "2 0" "by default, new files are passed through"
+is "$(field a gate_files) $(data_requests a)" "1 1" "and so is a file that is opened for the first time, unless it is small"
+wait_for 20 eval '[ "$(field a gates)" = 0 ]'
 before=$(field a gate_files)
 cat a/small >/dev/null
 chmod u+s a/f
@@ -145,6 +142,25 @@ tap_from timeout 300 "$T_PROGS/fsx" --seed "${SEED:-$RANDOM}" --ops 300 c/y d/y
 [ "$(field c gate_opens)" -gt 20 ] && ok "random operations, by gates" || not_ok "random operations, by gates" "$(state c)"
 cluster_umount c
 cluster_umount d
+
+# ---- a file that is larger than the cache's disk
+mkdir cache-e
+mount -t tmpfs -o size=20M none cache-e
+cluster_mount e
+head -c 48M /dev/urandom >large
+try "a file outgrows the cache's disk, in a single write" dd if=large of=e/large bs=48M conv=fsync
+try "it is read back" cmp large e/large
+try "and mapped, and stored to" python3 - <<'END'
+import mmap
+with open("e/large", "r+b") as f, open("large", "r+b") as g, mmap.mmap(f.fileno(), 0) as m, mmap.mmap(g.fileno(), 0) as want:
+    for off in range(len(m) - 70000, 0, -1500001):
+        assert m[off:off + 70000] == want[off:off + 70000], off
+        m[off:off + 6] = want[off:off + 6] = b"stored"
+END
+is "$(data_requests e)" 0 "all without a READ or WRITE request"
+try "another mount reads it" cmp large b/large
+cluster_umount e
+umount cache-e
 
 # ---- deaths
 tell h write 100 durable >/dev/null
