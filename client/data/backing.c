@@ -217,34 +217,6 @@ bool cfs_backing_try_detach(struct cfs_data *d)
 	return true;
 }
 
-int cfs_backing_enter(struct cfs_data *d)
-{
-	uint64_t since = 0;
-	int rc = 0;
-
-	while (!rc && d->backing && d->backing->busy)
-		rc = cfs_data_wait(d->g, &d->cond, &d->lock, &since);
-	if (rc || !d->backing)
-		return rc ? rc : -ENOENT;
-	d->backing->busy = true;
-	return 0;
-}
-
-void cfs_backing_leave(struct cfs_data *d)
-{
-	d->backing->busy = false;
-	pthread_cond_broadcast(&d->cond);
-}
-
-void cfs_backing_account(struct cfs_data *d)
-{
-	struct cfs_backing *b = d->backing;
-	const uint64_t bytes = b->tracked ? d->cf.blocks.bytes : 0;
-
-	__atomic_add_fetch(&d->g->exempt_bytes, bytes - b->exempt_bytes, __ATOMIC_RELAXED);
-	b->exempt_bytes = bytes;
-}
-
 /* ---- open ---- */
 /* RELEASE is asynchronous. An open that overtakes it should not inherit the backing file. */
 static void await_release(struct cfs_data *d)

@@ -15,6 +15,7 @@
  *   backing.c          attach and detach
  *   backing_refresh.c  cluster -> backing file
  *   backing_collect.c  backing file -> dirty ranges
+ *   backing_take.c     the same for growth alone, without blocking
  *   backing_blocks.c   block updates that keep `sums` exact
  *   backing_poll.c     the background thread
  *
@@ -61,15 +62,8 @@ bool cfs_backing_try_detach(struct cfs_data *d);
 void cfs_backing_detach(struct cfs_data *d); /* the caller holds another reference to @d */
 /* Does the kernel have an open file or a mapping of it? */
 bool cfs_backing_in_use(const struct cfs_data *d);
-/* Waits for `busy` and sets it. 0; -ENOENT: no backing file is attached any more; or -EINTR. */
-int cfs_backing_enter(struct cfs_data *d);
-void cfs_backing_leave(struct cfs_data *d);
-/* Keeps a backing file with a writer from counting towards cachesize. */
-void cfs_backing_account(struct cfs_data *d);
 
 /* ---- backing_refresh.c ---- */
-/* Is all that the cluster has in the backing file? */
-bool cfs_backing_current(const struct cfs_data *d);
 /* Obtains the lease @mode and makes the backing file current. Needs `busy`; drops the lock. */
 int cfs_backing_refresh(struct cfs_data *d, enum cfs_lease_mode mode);
 /* The same with the shared lease, for a caller without `busy`. */
@@ -80,6 +74,19 @@ int cfs_backing_truncated(struct cfs_data *d, uint64_t size);
 /* ---- backing_collect.c ---- */
 /* Starts tracking: hashes the current content. Needs `busy`; drops the lock. */
 int cfs_backing_track(struct cfs_data *d);
+/* Before a READ or WRITE request: obtains @mode and takes all growth. Drops the lock. */
+int cfs_backing_catch_up(struct cfs_data *d, enum cfs_lease_mode mode);
+/* Marks all changes made before the call dirty. 0 without a backing file. Drops the lock. */
+int cfs_backing_collect(struct cfs_data *d);
+
+/* ---- backing_take.c ---- */
+/* Waits for `busy` and sets it. 0; -ENOENT: no backing file is attached any more; or -EINTR. */
+int cfs_backing_enter(struct cfs_data *d);
+void cfs_backing_leave(struct cfs_data *d);
+/* Keeps a backing file with a writer from counting towards cachesize. */
+void cfs_backing_account(struct cfs_data *d);
+/* Is all that the cluster has in the backing file? */
+bool cfs_backing_current(const struct cfs_data *d);
 /* Updates `actual`, and notices whether write(2) was called. */
 void cfs_backing_observe(struct cfs_data *d);
 /* The client has modified the file itself since the last observation. */
@@ -88,14 +95,15 @@ void cfs_backing_modified(struct cfs_data *d);
 bool cfs_backing_uncollected(struct cfs_data *d);
 /* Marks a bounded part of its growth dirty, if that needs no request. Keeps the lock. */
 void cfs_backing_take(struct cfs_data *d);
-/* Before a READ or WRITE request: obtains @mode and takes all growth. Drops the lock. */
-int cfs_backing_catch_up(struct cfs_data *d, enum cfs_lease_mode mode);
-/* Marks all changes made before the call dirty. 0 without a backing file. Drops the lock. */
-int cfs_backing_collect(struct cfs_data *d);
 /* Overlays the size and times of uncollected writes. True if there are any. */
 bool cfs_backing_attr(struct cfs_data *d, struct cfs_attr *attr);
 /* utimensat(2) has set the time of all writes so far. */
 void cfs_backing_set_mtime(struct cfs_data *d, struct cfs_time mtime);
+/* These need the exclusive lease and a current backing file. */
+uint64_t cfs_backing_budget(const struct cfs_data *d);
+void cfs_backing_grow(struct cfs_data *d, uint64_t bytes);
+void cfs_backing_mark_range(struct cfs_data *d, uint64_t off, uint64_t end);
+void cfs_backing_apply_time(struct cfs_data *d);
 
 /* ---- backing_blocks.c; for tracked files only ---- */
 /* Stores bytes from the cluster, and preserves local changes. */

@@ -5,192 +5,15 @@
  * Growth is marked dirty as it appears, so that the upload runs beside the writer. A scan finds all
  * other changes by their hashes. Both stay a bounded distance ahead of write-back, because a recall
  * has to store whatever is dirty.
- *
- * The file's mtime tells whether a scan is needed: the client sets it to MARK, and any write(2)
- * replaces that. Setting it takes the inode lock, and so waits for writes in progress. Stores
- * through a mapping do not reliably change it.
  */
 #include "client/data/backing.h"
 
-#include "base/log.h"
-
 #include <errno.h>
-#include <fcntl.h>
 #include <stdlib.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
 #define SCAN_BYTES (256u << 10) /* read at once; fits the processor's cache */
 #define SCAN_BLOCKS (SCAN_BYTES / CFS_SUM_BLOCK)
-#define MARK ((struct timespec){ .tv_sec = 1, .tv_nsec = 0 })
 
-/* ---- observation ---- */
-static void set_mark(const struct cfs_data *d)
-{
-	const struct timespec times[2] = { { .tv_nsec = UTIME_OMIT }, MARK };
-
-	if (futimens(d->cf.fd, times))
-		cfs_debug("cannot set the time of a backing file: error %d", errno);
-}
-
-static void update_length(struct cfs_data *d)
-{
-	const off_t end = lseek(d->cf.fd, 0, SEEK_END);
-
-	if (end >= 0)
-		d->backing->actual = (uint64_t)end;
-}
-
-void cfs_backing_observe(struct cfs_data *d)
-{
-	struct cfs_backing *b = d->backing;
-	struct stat st;
-
-	if (b->tracked && (fstat(d->cf.fd, &st) || st.st_mtim.tv_sec != MARK.tv_sec)) {
-		set_mark(d);
-		b->mtime = cfs_data_time();
-		b->written = b->timed = b->unscanned = true;
-	}
-	update_length(d);
-}
-
-void cfs_backing_modified(struct cfs_data *d)
-{
-	if (d->backing->tracked) {
-		set_mark(d);
-		d->backing->unscanned = true; /* the mark may hide a concurrent write */
-	}
-	update_length(d);
-	cfs_backing_account(d);
-}
-
-static bool needs_scan(const struct cfs_data *d)
-{
-	const struct cfs_backing *b = d->backing;
-
-	return b->unscanned || b->written || b->mappable || b->actual != d->cf.length;
-}
-
-bool cfs_backing_uncollected(struct cfs_data *d)
-{
-	if (!d->backing || !d->backing->tracked)
-		return false;
-	cfs_backing_observe(d);
-	return needs_scan(d);
-}
-
-bool cfs_backing_attr(struct cfs_data *d, struct cfs_attr *attr)
-{
-	const struct cfs_backing *b = d->backing;
-	bool grown;
-
-	if (!b->tracked)
-		return false;
-	cfs_backing_observe(d);
-	grown = b->actual > d->cf.length && b->actual > cfs_le64_to_cpu(attr->size);
-	if (grown) {
-		const uint64_t alloc = cfs_le64_to_cpu(attr->alloc) + b->actual - d->cf.length;
-		struct stat st;
-
-		attr->size = cfs_cpu_to_le64(b->actual);
-		if (!fstat(d->cf.fd, &st))
-			attr->alloc = cfs_cpu_to_le64(cfs_min(cfs_align_up(alloc, CFS_ALLOC_BLOCK),
-							      (uint64_t)st.st_blocks * 512));
-	}
-	if (b->written) {
-		attr->mtime = b->mtime;
-		attr->ctime = cfs_time_max(attr->ctime, b->mtime);
-	}
-	return grown || b->written;
-}
-
-void cfs_backing_set_mtime(struct cfs_data *d, struct cfs_time mtime)
-{
-	cfs_backing_observe(d);
-	d->backing->mtime = mtime;
-	d->backing->written = false;
-}
-
-/* ---- marking dirty; these need the exclusive lease and a current backing file ---- */
-static void apply_time(struct cfs_data *d)
-{
-	struct cfs_backing *b = d->backing;
-
-	if (b->written) {
-		d->mtime = b->mtime;
-		cfs_data_stamp(d, b->mtime);
-	}
-	b->written = false;
-	d->times_known = d->meta_dirty = true;
-	cfs_data_space_try(d);
-	cfs_data_mark_dirty(d);
-	cfs_data_stream(d);
-}
-
-static void mark_range(struct cfs_data *d, uint64_t off, uint64_t end)
-{
-	cfs_cachefile_wrote(&d->g->store, &d->cf, off, end);
-	cfs_data_blocks_add(d, off, end);
-	cfs_data_valid_add(d, off, end);
-	cfs_data_dirty_add(d, off, end);
-}
-
-/* How many more bytes may become dirty now? */
-static uint64_t budget(const struct cfs_data *d)
-{
-	const uint64_t limit = d->g->p.dirty_bytes, own = d->dirty.bytes + d->flight_bytes;
-	const uint64_t share = cfs_max(limit / 2, 2 * (uint64_t)CFS_OBJECT_MAX);
-
-	if (own >= share || d->dirty.n >= CFS_DATA_DIRTY_RANGES ||
-	    (own && __atomic_load_n(&d->g->dirty_bytes, __ATOMIC_RELAXED) > limit / 4 * 3))
-		return 0;
-	return share - own;
-}
-
-/* Accounts for growth with about @bytes of data. */
-static void grow(struct cfs_data *d, uint64_t bytes)
-{
-	struct cfs_backing *b = d->backing;
-	const uint64_t from = d->size, limit = cfs_min(b->actual, CFS_CACHE_FAR);
-	uint64_t pos = from;
-
-	while (pos < limit && bytes && d->dirty.n < 2 * CFS_DATA_DIRTY_RANGES) {
-		struct cfs_range r;
-
-		if (!cfs_backing_next_data(d, pos, limit, &r))
-			r.off = r.end = limit;
-		if (r.end - r.off > bytes)
-			r.end = cfs_min(r.end, cfs_align_up(r.off + bytes, CFS_OBJECT_MAX));
-		bytes -= cfs_min(bytes, r.end - r.off);
-		if (r.off > pos)
-			cfs_data_hole_add(d, pos, r.off);
-		d->size = pos = r.end;
-		if (r.off < r.end)
-			mark_range(d, r.off, r.end);
-	}
-	if (pos == from)
-		return;
-	cfs_cachefile_wrote(&d->g->store, &d->cf, pos - 1, pos);
-	if (b->grown.end != from)
-		b->grown.off = from;
-	b->grown.end = pos;
-	cfs_backing_account(d);
-	apply_time(d);
-}
-
-void cfs_backing_take(struct cfs_data *d)
-{
-	if (!d->backing->tracked || d->lease != CFS_LEASE_EXCL || d->backing->resizing)
-		return;
-	cfs_backing_observe(d);
-	if (!cfs_backing_current(d))
-		return;
-	grow(d, budget(d));
-	if (d->backing->written)
-		apply_time(d);
-}
-
-/* ---- collection ---- */
 /* One collection. After write-back has failed, it marks the rest dirty without waiting. */
 struct collection {
 	struct cfs_data *d;
@@ -208,7 +31,7 @@ static int prepare_marking(struct collection *c, uint64_t *ret_budget)
 
 		if (rc)
 			return rc;
-		*ret_budget = c->writeback_rc ? UINT64_MAX : budget(d);
+		*ret_budget = c->writeback_rc ? UINT64_MAX : cfs_backing_budget(d);
 		if (*ret_budget)
 			return 0;
 		pthread_mutex_unlock(&d->lock);
@@ -228,7 +51,7 @@ static int collect_growth(struct collection *c)
 	if (rc)
 		return rc;
 	before = d->size;
-	grow(d, bytes);
+	cfs_backing_grow(d, bytes);
 	if (d->size > before || d->size >= d->backing->actual)
 		return 0;
 	return c->writeback_rc ? c->writeback_rc : -EFBIG;
@@ -265,13 +88,13 @@ static int mark_changed(struct collection *c, const struct cfs_rangeset *changed
 	if (rc)
 		return rc;
 	for (uint32_t i = 0; i < changed->n && changed->v[i].off < d->size; i++)
-		mark_range(d, changed->v[i].off, cfs_min(changed->v[i].end, d->size));
+		cfs_backing_mark_range(d, changed->v[i].off, cfs_min(changed->v[i].end, d->size));
 	if (!c->stamped) { /* stores through a mapping: the kernel knows of no new mtime */
 		b->mtime = cfs_data_time();
 		b->written = c->stamped = true;
 		cfs_data_inval_later(d, 0, d->g->page_bytes);
 	}
-	apply_time(d);
+	cfs_backing_apply_time(d);
 	return 0;
 }
 
@@ -355,7 +178,7 @@ static int collect(struct cfs_data *d)
 	if (!rc && b->written)
 		rc = cfs_backing_refresh(d, CFS_LEASE_EXCL);
 	if (!rc && b->written)
-		apply_time(d);
+		cfs_backing_apply_time(d);
 	b->unscanned |= rc != 0;
 	free(buf);
 	return rc;

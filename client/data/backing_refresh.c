@@ -14,13 +14,6 @@
 
 #define REFRESH_MS 60000u /* for all attempts that recalls interrupt */
 
-bool cfs_backing_current(const struct cfs_data *d)
-{
-	return d->lease != CFS_LEASE_NONE && !d->lowering && !d->truncating &&
-	       d->cf.length == d->size && d->backing->actual >= d->size &&
-	       cfs_rangeset_covers(&d->valid, 0, d->size);
-}
-
 static int cut(struct cfs_data *d, uint64_t size)
 {
 	int rc = d->backing->tracked ? cfs_backing_cut_sums(d, size) : 0;

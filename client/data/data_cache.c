@@ -1,8 +1,5 @@
 // SPDX-License-Identifier: MIT
-/*
- * data_cache.c - what to do when the cache is full, or when another program has deleted or
- * truncated a cache file. All functions but cfs_data_cache_fits() run under the inode's lock.
- */
+/* data_cache.c - writes to the cache file, and what to do when it is full. Under the inode's lock. */
 #include "client/data/backing.h"
 
 #include "base/log.h"
@@ -14,47 +11,6 @@
 #define IN_PLACE_MIN (128u << 10) /* bytes; the kernel hands such a copy to another thread */
 #define DISK_FULL_MS 1000u /* between attempts to make space on a full disk by eviction */
 
-bool cfs_data_cache_fits(const struct cfs_data_ctx *g, uint64_t bytes)
-{
-	/* The last sixteenth is for concurrent writers and the file system's own metadata. */
-	return cfs_data_counted(g, &g->store.disk_bytes) + bytes <= g->p.cache_bytes / 16 * 15;
-}
-
-static int wait_idle(struct cfs_data *d)
-{
-	uint64_t since = 0;
-	int rc = 0;
-
-	while (!rc && (d->n_io || d->flushing))
-		rc = cfs_data_wait(d->g, &d->cond, &d->lock, &since);
-	return rc;
-}
-
-void cfs_data_cache_lost(struct cfs_data *d)
-{
-	cfs_data_abandon(d, -EIO, "its cache file was deleted or truncated");
-	cfs_data_inval_later(d, 0, UINT64_MAX);
-}
-
-int cfs_data_cache_repair(struct cfs_data *d)
-{
-	int rc = wait_idle(d);
-	uint64_t intact;
-
-	if (rc || d->stranded || !cfs_cachefile_damaged(&d->g->store, &d->cf, &intact))
-		return rc;
-	cfs_data_gate_shut(d);
-	if (d->dirty.n && d->dirty.v[d->dirty.n - 1].end > intact) {
-		cfs_data_cache_lost(d);
-		return 0;
-	}
-	cfs_warn("inode %" PRIx64 ": its cache file was deleted or truncated; refetching", d->ino);
-	cfs_cachefile_shrunk(&d->g->store, &d->cf, intact);
-	cfs_data_drop_clean(d);
-	d->content_seq++;
-	return 0;
-}
-
 int cfs_data_cache_empty(struct cfs_data *d)
 {
 	int rc;
@@ -63,7 +19,7 @@ int cfs_data_cache_empty(struct cfs_data *d)
 	rc = cfs_data_flush(d);
 	pthread_mutex_lock(&d->lock);
 	if (!rc)
-		rc = wait_idle(d);
+		rc = cfs_data_wait_idle(d);
 	if (!rc && !d->stranded)
 		cfs_data_drop_clean(d);
 	return rc;
@@ -84,15 +40,6 @@ static void evict_others(struct cfs_data *d, int err)
 	pthread_mutex_unlock(&d->lock);
 	cfs_data_evict(g, goal, UINT64_MAX);
 	pthread_mutex_lock(&d->lock);
-}
-
-void cfs_data_evict_others(struct cfs_data *d, uint64_t goal)
-{
-	d->n_filling++;
-	pthread_mutex_unlock(&d->lock);
-	cfs_data_evict(d->g, goal, UINT64_MAX);
-	pthread_mutex_lock(&d->lock);
-	d->n_filling--;
 }
 
 /* Has the kernel copy the bytes into the cache file. False: they need an ordinary write. */
@@ -130,6 +77,8 @@ static int store(struct cfs_data *d, struct cfs_payload *payload, uint64_t size,
 
 int cfs_data_cache_write(struct cfs_data *d, struct cfs_payload *payload, uint64_t size,
 			 uint64_t off, enum cfs_cache_remedy *remedy)
+int cfs_data_cache_write(struct cfs_data *d, const void *buf, uint64_t size, uint64_t off,
+			 enum cfs_cache_remedy *remedy)
 {
 	struct cfs_data_ctx *g = d->g;
 	int rc = 0;

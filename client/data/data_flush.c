@@ -3,7 +3,6 @@
  * data_flush.c - the write-back of one or many inodes: snapshots, objects, COMMIT. Runs on flusher threads and on
  * those that fsync or give a lease up. Locks: none held across requests; a job (data_job.c) owns its inode.
  */
-#include "client/data/backing.h"
 #include "client/data/data_stage.h"
 
 #include <errno.h>
@@ -204,38 +203,4 @@ void cfs_data_flush_many(struct cfs_data_ctx *g, struct cfs_data **v, unsigned n
 	if (k)
 		run(g, jobs, k);
 	free(jobs);
-}
-
-int cfs_data_flush(struct cfs_data *d)
-{
-	int rc, stored;
-
-	pthread_mutex_lock(&d->lock);
-	rc = cfs_backing_collect(d);
-	pthread_mutex_unlock(&d->lock);
-	if (cfs_given_up(rc))
-		return rc;
-	stored = cfs_data_flush_inode(d, false);
-	return rc ? rc : stored;
-}
-
-int cfs_data_fsync_seen(struct cfs_data *d, uint32_t *seen)
-{
-	int rc = cfs_data_flush(d);
-
-	if (rc == -EINTR)	/* nobody hears of a loss now */
-		return rc;
-	pthread_mutex_lock(&d->lock);
-	if (d->err && *seen != d->err_seq) {
-		rc = d->err;
-		d->err_told = true;
-	}
-	*seen = d->err_seq;
-	pthread_mutex_unlock(&d->lock);
-	return rc;
-}
-
-int cfs_data_fsync(struct cfs_data *d)
-{
-	return cfs_data_fsync_seen(d, &d->err_seen);
 }

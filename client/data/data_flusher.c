@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * data_flusher.c - the threads that write back what is dirty for flush_ms, or too much; and eviction.
+ * data_flusher.c - the threads that write back what is dirty for flush_ms, or too much, and that trim the cache.
  *
  * A dirty inode is on the dirty list (with a reference), or a flusher has taken it off and looks after it. The list is
  * in the order of becoming dirty; those that failed wait for a time of their own.
@@ -134,44 +134,4 @@ void cfs_data_flusher_stop(struct cfs_data_ctx *g)
 		g->n_dirty--;
 		cfs_data_put(d);
 	}
-}
-
-/* ---- eviction ---------------------------------------------------------------------------- */
-static bool low_enough(struct cfs_data_ctx *g, uint64_t cached_goal, uint64_t mem_goal)
-{
-	return cfs_data_counted(g, &g->cached_bytes) <= cached_goal &&
-	       cfs_data_counted(g, &g->store.disk_bytes) <= cached_goal &&
-	       __atomic_load_n(&g->store.mem_bytes, __ATOMIC_RELAXED) <= mem_goal;
-}
-
-static void evict_one(struct cfs_data *d)
-{
-	pthread_mutex_lock(&d->lock);
-	/* inline content that is being written must stay complete */
-	if ((cfs_data_held(d) > d->dirty.bytes || d->old || (d->cf.blocks.n && !d->dirty.n)) && !d->n_io && !d->flushing &&
-	    !d->backing && !d->n_filling && !d->recalling && !d->drop_later && !d->stranded && !(d->inline_srv && cfs_data_is_dirty(d)))
-		cfs_data_drop_clean(d);
-	pthread_mutex_unlock(&d->lock);
-}
-
-void cfs_data_evict(struct cfs_data_ctx *g, uint64_t cached_goal, uint64_t mem_goal)
-{
-	struct cfs_data *v[64];
-
-	/* a clock: the first round spares what was used since the last one; two rounds find everything */
-	pthread_mutex_lock(&g->evict_lock);
-	for (unsigned k = 0; k < 2 * CFS_DATA_SHARDS && !low_enough(g, cached_goal, mem_goal); k++) {
-		uint32_t pos = 0;
-		unsigned n;
-
-		while ((n = cfs_data_walk(g, g->evict_shard, &pos, v, CFS_ARRAY_SIZE(v))))
-			for (unsigned i = 0; i < n; i++) {
-				if (!__atomic_exchange_n(&v[i]->used, false, __ATOMIC_RELAXED) &&
-				    !low_enough(g, cached_goal, mem_goal))
-					evict_one(v[i]);
-				cfs_data_put(v[i]);
-			}
-		g->evict_shard = (g->evict_shard + 1) % CFS_DATA_SHARDS;
-	}
-	pthread_mutex_unlock(&g->evict_lock);
 }

@@ -20,101 +20,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-struct cfs_data_gate {
-	int fd;
-	int32_t id;		/* as the kernel's FUSE knows it */
-	uint8_t mode;		/* enum cfs_gate_mode */
-	bool speculative;	/* made for a new file, whose size was unknown */
-	uint64_t sync;		/* see CFS_GATE_SYNCED */
-};
-
-/* ---- what was written ------------------------------------------------------------------------- */
-/* a gate that has more ranges than it can report closes gaps between them, which may lie outside of its window */
-static void note_range(struct cfs_data *d, uint64_t off, uint64_t end)
-{
-	struct cfs_range valid;
-
-	for (; off < end && cfs_rangeset_next(&d->valid, off, &valid) && valid.off < end; off = valid.end) {
-		uint64_t from = cfs_max(off, valid.off), to = cfs_min(end, valid.end);
-
-		cfs_cachefile_wrote(&d->g->store, &d->cf, from, to);
-		cfs_data_blocks_add(d, from, to);
-		cfs_data_dirty_add(d, from, to);
-	}
-}
-
-static void note(struct cfs_data *d, const struct cfs_gate_taken *t)
-{
-	struct cfs_time mtime = { .sec = cfs_cpu_to_le64(t->mtime / 1000000000u),
-				  .nsec = cfs_cpu_to_le32((uint32_t)(t->mtime % 1000000000u)) };
-
-	d->gate->sync = t->sync;
-	if (!t->n)
-		return;
-	CFS_ASSERT(d->lease == CFS_LEASE_EXCL);
-	if (t->size > d->size) {
-		/* a gap before what was written is a hole in the cache file, too */
-		cfs_data_hole_add(d, d->size, t->size);
-		d->size = t->size;
-	}
-	for (uint32_t i = 0; i < t->n; i++)
-		note_range(d, t->range[i].off, cfs_min(t->range[i].end, d->size));
-	cfs_data_space_try(d);
-	d->mtime = mtime;
-	cfs_data_stamp(d, mtime);
-	d->times_known = true;
-	d->meta_dirty = true;
-	d->kill_priv |= t->kill;
-	d->kill_pending |= t->kill;
-	cfs_data_mark_dirty(d);
-	cfs_data_stream(d);
-	if (t->kill)	/* the kernel may still believe in suid */
-		cfs_data_inval_later(d, 0, d->g->page_bytes);
-}
-
-/* true: something was written */
-static bool ask(struct cfs_data *d, unsigned long how)
-{
-	struct cfs_gate_taken t;
-	int rc = d->g->p.gates->ask(d->gate->fd, how, &t);
-
-	/* a gate is ours until we close it: there is no reason why this could fail, and no way to go on */
-	if (rc) {
-		cfs_err("inode %" PRIx64 ": its gate does not answer: %s", d->ino, strerror(-rc));
-		abort();
-	}
-	note(d, &t);
-	return t.n;
-}
-
-bool cfs_data_gate_is_open(const struct cfs_data *d)
-{
-	return d->gate && d->gate->mode != CFS_GATE_SHUT;
-}
-
-bool cfs_data_gate_is_writable(const struct cfs_data *d)
-{
-	return d->gate && d->gate->mode == CFS_GATE_WRITE;
-}
-
-void cfs_data_gate_shut(struct cfs_data *d)
-{
-	if (!cfs_data_gate_is_open(d))
-		return;
-	ask(d, CFS_GATE_CLOSE);
-	d->gate->mode = CFS_GATE_SHUT;
-	stat_add(d->g, gate_shuts, 1);
-}
-
-void cfs_data_gate_take(struct cfs_data *d)
-{
-	if (d->backing)
-		cfs_backing_take(d);
-	/* taking renews the writers' budget */
-	if (cfs_data_gate_is_writable(d) && ask(d, CFS_GATE_TAKE) && !cfs_gate_may_continue(d))
-		cfs_data_gate_shut(d);
-}
-
 /* ---- opening ------------------------------------------------------------------------------------- */
 /* nobody is about to take away what the gate would stand on */
 static bool may_open(const struct cfs_data *d, unsigned lease)
@@ -221,7 +126,7 @@ void cfs_data_gate_event(struct cfs_data *d, unsigned what)
 		serve(d, what & CFS_GATE_WANT_WRITE ? CFS_LEASE_EXCL : CFS_LEASE_SHARED);
 	}
 	if (d->gate && what & CFS_GATE_SYNC) {
-		ask(d, CFS_GATE_TAKE);	/* even of one that was shut since: only so it says who waits */
+		cfs_gate_ask(d, CFS_GATE_TAKE);	/* even of one that was shut since: only so it says who waits */
 		synced.sync = d->gate->sync;
 	}
 	pthread_mutex_unlock(&d->lock);

@@ -2,6 +2,18 @@
 /*
  * data_i.h - private to this directory.
  *
+ * The files form no call cycle, which selftests/build/data_layers.sh checks. From the top:
+ *
+ *   threads, life cycle   data_start, data_flusher, backing_poll
+ *   operations            data_write, data_through, data_break, data_file, data_warm, data_gate, backing
+ *   write-back on demand  gate_window, data_admit, data_cache, data_sync, backing_collect, backing_refresh
+ *   write-back            data_flush, data_stage, data_job; reading: data_read
+ *   requests              data_objects, data_commit, data_fetch, data_lease
+ *   loss and eviction     data_recover, data_drop, data_saved
+ *   the kernel's side     gate_take, backing_take, data_append, data_order, data_inval
+ *   inode state           data_dirty, data, data_space, data_old, data_content, data_base
+ *   containers            backing_blocks, cachefile, cache_record, blocksums, file_crcs, extcache, rangeset
+ *
  * Locks, outermost first: cfs_data.lock (one inode; two are never held at once); list_lock (dirty list, throttle)
  * or inval_lock; a hash shard's lock (references). commit_lock and buf_lock are leaves. Requests, notifications
  * and lock-free reads of cache files happen without any of them; what has changed meanwhile is told by counters:
@@ -12,6 +24,7 @@
 
 #include "base/cond.h"
 #include "base/list.h"
+#include "bpf/kmod/claudefs_gate.h"
 #include "client/core/rpc.h"
 #include "client/data/cache_record.h"
 #include "client/data/cachefile.h"
@@ -32,6 +45,7 @@
 #define CFS_DATA_FLUSHERS	2u
 #define CFS_DATA_INVAL_MIN	2u		/* threads that notify the kernel */
 #define CFS_DATA_INVAL_MAX	64u
+#define CFS_DATA_REREAD_MAX	1024u	/* ranges; beyond: everything */
 #define CFS_DATA_BUFS		20u		/* write-back buffers of CFS_OBJECT_MAX */
 #define CFS_DATA_ERR_SEQ_MASK	0x7fffffffu	/* of an open file's `seen`; the top bit: only fsync reports that loss */
 #define CFS_DATA_OPEN_REP_MAX	(sizeof(struct cfs_open_rep) + CFS_INLINE_MAX + \
@@ -267,7 +281,11 @@ static inline uint64_t cfs_data_cacheable(const struct cfs_data_ctx *g)
 bool cfs_data_speculate(struct cfs_data_ctx *g);
 void cfs_data_speculated(struct cfs_data_ctx *g, uint64_t size);
 
-/* data.c */
+/* data_base.c, data.c, data_content.c */
+int cfs_data_ctx_add(struct cfs_client *c, struct cfs_data_ctx *g);	/* 0 or -EMFILE */
+void cfs_data_ctx_del(struct cfs_client *c);
+void cfs_data_destroy(struct cfs_data *d);	/* it is in no table any more */
+int cfs_data_wait_idle(struct cfs_data *d);	/* d->lock held: until no read or write-back uses the cache file; 0 or -EINTR */
 struct cfs_data_ctx *cfs_data_ctx_of(struct cfs_client *c);
 struct cfs_data *cfs_data_get_ino(struct cfs_data_ctx *g, uint64_t ino);	/* as cfs_data_get() */
 void cfs_data_ref(struct cfs_data *d);
@@ -306,7 +324,7 @@ static inline bool cfs_data_pending(const struct cfs_data *d)
 	return cfs_data_is_dirty(d) || d->flushing || d->stranded;
 }
 
-/* data_space.c; d->lock held */
+/* data_space.c, data_admit.c; d->lock held */
 struct cfs_admission {		/* of one write, over its attempts; zero at first */
 	uint64_t since_ns;
 	unsigned lookups;
@@ -314,6 +332,9 @@ struct cfs_admission {		/* of one write, over its attempts; zero at first */
 };
 /* Secure space for a write under EXCL. 0; -EAGAIN: the lock was dropped, start again; -ENOSPC; or -errno */
 int cfs_data_space_admit(struct cfs_data *d, uint64_t off, uint64_t end, bool mapped, struct cfs_admission *a);
+uint64_t cfs_data_space_shortfall(const struct cfs_data *d, uint64_t more_bytes);
+bool cfs_data_space_take(struct cfs_data *d, uint64_t bytes);	/* from the grant, without waiting */
+bool cfs_data_is_dense(const struct cfs_data *d);
 bool cfs_data_space_try(struct cfs_data *d);		/* cover what is dirty already, without waiting */
 void cfs_data_space_release(struct cfs_data *d);	/* less is dirty now */
 void cfs_data_blocks_add(struct cfs_data *d, uint64_t off, uint64_t end);	/* written here */
@@ -349,7 +370,7 @@ int cfs_data_resolve(struct cfs_data *d);	/* reinstate or abandon; drops the loc
 void cfs_data_note_loss(struct cfs_data *d, int err, uint64_t bytes);
 void cfs_data_path(const struct cfs_data *d, char *buf, size_t size);	/* needs no lock */
 
-/* data_lease.c; d->lock held */
+/* data_lease.c, and below it data_content.c and data_drop.c; d->lock held */
 void cfs_data_install_attr(struct cfs_data *d, const struct cfs_attr *attr);	/* a lease begins */
 /* allocation and version, from the reply to a change of data */
 static inline void cfs_data_server_has(struct cfs_data *d, const struct cfs_attr *attr)
@@ -405,6 +426,7 @@ void cfs_data_new_content(struct cfs_data *d);
 void cfs_data_lose(struct cfs_data *d, int err);
 /* bytes from the server into those parts of [off, end) that are not cached */
 int cfs_data_fill(struct cfs_data *d, uint64_t off, uint64_t end, const void *buf);
+int cfs_data_install_inline(struct cfs_data *d, const void *inl, uint32_t len);
 /* after n_io or flushing went down */
 void cfs_data_io_end(struct cfs_data *d);
 /* clean ranges go */
@@ -429,25 +451,43 @@ void cfs_data_give_up_shared(struct cfs_data *d);
 void cfs_data_crowded(struct cfs_data_ctx *g);
 
 /*
- * data_gate.c; d->lock held. While a gate is open the lease is held, in the same mode or a higher one, and is not being lowered, no truncation is under
+ * data_gate.c, gate_take.c; d->lock held. While a gate is open the lease is held, in the same mode or a higher one, and is not being lowered, no truncation is under
  * way, and all of its window (gate_window.h) is valid, in a cache file that ends at `size`. So whoever is about to take any of that away shuts it first; it is
  * opened again when somebody waits for it.
  */
-struct cfs_data_gate;
+struct cfs_data_gate {
+	int fd;
+	int32_t id;		/* as the kernel's FUSE knows it */
+	uint8_t mode;		/* enum cfs_gate_mode */
+	bool speculative;	/* made for a new file, whose size was unknown */
+	uint64_t sync;		/* see CFS_GATE_SYNCED */
+};
+
+static inline bool cfs_data_gate_is_open(const struct cfs_data *d)
+{
+	return d->gate && d->gate->mode != CFS_GATE_SHUT;
+}
+
+static inline bool cfs_data_gate_is_writable(const struct cfs_data *d)
+{
+	return d->gate && d->gate->mode == CFS_GATE_WRITE;
+}
+
+/* gate_take.c: CFS_GATE_TAKE or CFS_GATE_CLOSE; true: something was written */
+bool cfs_gate_ask(struct cfs_data *d, unsigned long how);
 /* nothing gets through any more; what was written is dirty now, and d->size and the times say so */
 void cfs_data_gate_shut(struct cfs_data *d);
 /* the same, but it stays open unless the cache is full; nothing to do unless it lets writes through */
 void cfs_data_gate_take(struct cfs_data *d);
-bool cfs_data_gate_is_open(const struct cfs_data *d);
-bool cfs_data_gate_is_writable(const struct cfs_data *d);
 /* no open file is left */
 void cfs_data_gate_free(struct cfs_data *d);
+int64_t cfs_data_read_locked(struct cfs_data *d, void *buf, uint64_t size, uint64_t off);	/* drops the lock meanwhile */
 /* data_read.c: have all of [0, size) in the cache. 0; -EAGAIN: something came in between; or -errno. Drops the lock */
 int cfs_data_complete(struct cfs_data *d);
 /* the same for [off, limit); adds the bytes that it stores to *fetched */
 int cfs_data_complete_range(struct cfs_data *d, uint64_t off, uint64_t limit, uint64_t *fetched);
 
-/* data_through.c; d->lock held */
+/* data_lease.c, data_through.c; d->lock held */
 /* is the file to be written through? Not while it is held exclusively all the same */
 bool cfs_data_contended(const struct cfs_data *d);
 /* what OPEN or COMMIT said */
@@ -494,7 +534,7 @@ struct cfs_data_fetch {
 /* all at once; f[i].rc: 0, -ESTALE no copy has it (the extent may be old), -EIO */
 void cfs_data_fetch(struct cfs_data_ctx *g, uint64_t ino, struct cfs_data_fetch *f, unsigned n);
 
-/* data_write.c */
+/* data_dirty.c */
 void cfs_data_mark_dirty(struct cfs_data *d);		/* onto the dirty list; d->lock held */
 bool cfs_data_unlist(struct cfs_data *d);		/* off it; true: the caller has its reference */
 void cfs_data_due_now(struct cfs_data *d);		/* to its head; d->lock held */
@@ -507,10 +547,12 @@ void cfs_data_kick(struct cfs_data_ctx *g);
 bool cfs_data_is_stream(const struct cfs_data *d);
 void cfs_data_stream(struct cfs_data *d);	/* if so, it starts now */
 
+static inline uint64_t cfs_data_page_end(const struct cfs_data *d, uint64_t end)
+{
+	return end > INT64_MAX ? UINT64_MAX : cfs_align_up(end, d->g->page_bytes);
+}
+
 /* data_order.c: reads and writes of one page of the kernel's */
-/* around the kernel's dropping of pages; they take d->lock */
-void cfs_data_drop_begin(struct cfs_data *d, uint64_t off, uint64_t end);
-void cfs_data_drop_end(struct cfs_data *d);
 /* d->lock held, which may be dropped meanwhile */
 void cfs_data_read_begin(struct cfs_data *d, uint64_t off, uint64_t end);
 void cfs_data_write_begin(struct cfs_data *d, uint64_t off, uint64_t end);
@@ -636,7 +678,7 @@ int cfs_data_object_put(struct cfs_data_ctx *g, uint64_t ino, const void *buf, u
 /* take back an object that was written and will not be committed */
 void cfs_data_objects_drop(struct cfs_data_ctx *g, const struct cfs_oid *oid);
 
-/* data_flusher.c */
+/* data_flusher.c, data_drop.c */
 int cfs_data_flusher_start(struct cfs_data_ctx *g);
 void cfs_data_flusher_stop(struct cfs_data_ctx *g);
 /* give back clean bytes until no more than the limits are held; also inodes beyond p.inodes */

@@ -17,15 +17,40 @@
 
 #define SET_MAX 256u	/* ranges of one inode */
 
+static void drop_begin(struct cfs_data *d, uint64_t off, uint64_t end)
+{
+	uint64_t pos = off;
+	struct cfs_range r;
+
+	pthread_mutex_lock(&d->lock);
+	d->dropped_ms = cfs_data_now_ms();
+	d->n_dropping++;
+	for (; cfs_rangeset_next(&d->reread, pos, &r) && r.off < end; pos = r.end)
+		cfs_rangeset_add(&d->dropping, cfs_max(r.off, off), d->dropping.n < CFS_DATA_REREAD_MAX ? cfs_min(r.end, end) : UINT64_MAX);
+	cfs_rangeset_del(&d->reread, off, end);
+	pthread_mutex_unlock(&d->lock);
+}
+
+static void drop_end(struct cfs_data *d)
+{
+	pthread_mutex_lock(&d->lock);
+	CFS_ASSERT(d->n_dropping > 0);
+	if (!--d->n_dropping) {
+		cfs_rangeset_clear(&d->dropping);
+		d->pages = CFS_PAGES_CURRENT;
+	}
+	pthread_mutex_unlock(&d->lock);
+}
+
 void cfs_data_inval_now(struct cfs_data *d, uint64_t off, uint64_t end)
 {
 	struct cfs_data_ctx *g = d->g;
 
 	if (off >= end || !g->p.inval_pages)
 		return;
-	cfs_data_drop_begin(d, off, end);
+	drop_begin(d, off, end);
 	g->p.inval_pages(g->p.arg, d->ino, (int64_t)off, end > INT64_MAX ? 0 : (int64_t)(end - off));
-	cfs_data_drop_end(d);
+	drop_end(d);
 }
 
 void cfs_data_inval_put(struct cfs_data_inval *iv)

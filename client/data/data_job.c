@@ -167,56 +167,6 @@ bool cfs_data_job_extend(struct cfs_data_job *j)
 	return more;
 }
 
-int cfs_data_job_read(struct cfs_data_job *j, void *buf, uint32_t len, uint64_t off)
-{
-	struct cfs_data *d = j->d;
-	bool cache_failed;
-	int rc;
-
-	pthread_mutex_lock(&d->lock);
-	rc = d->lost_seq == j->lost_seq ? cfs_cachefile_pin(&d->g->store, &d->cf) : -EIO;
-	if (rc == -EAGAIN) {
-		rc = cfs_cachefile_read(&d->g->store, &d->cf, buf, len, off);
-		goto out;
-	}
-	if (rc)
-		goto out;
-	pthread_mutex_unlock(&d->lock);
-	rc = cfs_cachefile_pread(&d->cf, buf, len, off);
-	pthread_mutex_lock(&d->lock);
-	cfs_cachefile_unpin(&d->g->store, &d->cf);
-	if (!rc && d->backing && d->backing->tracked && d->lost_seq == j->lost_seq)
-		rc = cfs_backing_uploading(d, buf, off, off + len);
-out:
-	/* After an eviction the data is written back later, or its loss is reported then. */
-	cache_failed = rc && d->lost_seq == j->lost_seq;
-	pthread_mutex_unlock(&d->lock);
-	if (cache_failed)
-		cfs_err("inode %" PRIx64 ": cached bytes at %" PRIu64 " cannot be read back: error %d", d->ino, off, rc);
-	return rc;
-}
-
-int cfs_data_job_pin(struct cfs_data_job *j, uint32_t len, uint64_t off)
-{
-	struct cfs_data *d = j->d;
-	int fd = -1;
-
-	if (!d->g->p.sendfile || off + len > CFS_CACHE_FAR)
-		return -1;
-	pthread_mutex_lock(&d->lock);
-	/* a tracked backing file needs a stable copy, for the hashes of what was uploaded */
-	if (d->lost_seq == j->lost_seq && !(d->backing && d->backing->tracked) && off + len <= d->cf.length &&
-	    !cfs_cachefile_pin(&d->g->store, &d->cf))
-		fd = d->cf.fd;
-	pthread_mutex_unlock(&d->lock);
-	return fd;
-}
-
-void cfs_data_job_unpin(struct cfs_data_job *j)
-{
-	cfs_cachefile_unpin(&j->d->g->store, &j->d->cf);
-}
-
 void cfs_data_job_check_lost(struct cfs_data_job *j)
 {
 	pthread_mutex_lock(&j->d->lock);

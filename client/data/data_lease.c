@@ -10,11 +10,9 @@
  *
  * A file that is contended is written through under NONE: data_through.c.
  */
-#include "client/data/backing.h"
+#include "client/data/data_i.h"
 
 #include "base/log.h"
-#include "client/data/data_saved.h"
-#include "client/data/pass.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -30,136 +28,18 @@
 #define UNLEASED_MS	3000u	/* of OPENs in vain before a read goes without a lease: the kernel may then cache
 				 * for an instant what nothing covers, so it is the very last resort */
 
-void cfs_data_set_lease(struct cfs_data *d, unsigned mode)
+#define THROUGH_MS	1000u	/* what an answer said is good for; no rule depends on it */
+
+bool cfs_data_contended(const struct cfs_data *d)
 {
-	CFS_ASSERT(mode <= CFS_LEASE_EXCL);
-	CFS_ASSERT(!d->n_through || mode == CFS_LEASE_NONE);
-	if (mode < d->lease) {
-		d->asked = false;
-		CFS_ASSERT(!cfs_data_is_dirty(d));
-		CFS_ASSERT(mode != CFS_LEASE_NONE || (!d->valid.n && !d->ext.n));
-		d->times_known = false;
-		d->kill_priv = d->kill_pending = false;
-	}
-	__atomic_store_n(&d->lease, (uint8_t)mode, __ATOMIC_SEQ_CST);
-	if (mode == CFS_LEASE_EXCL && d->g->p.ahead)
-		d->g->p.ahead(d->g->p.arg, d->ino);
-	pthread_cond_broadcast(&d->cond);
+	return d->through_ms && d->lease != CFS_LEASE_EXCL && cfs_data_now_ms() < d->through_ms;
 }
 
-void cfs_data_new_content(struct cfs_data *d)
+void cfs_data_told_contended(struct cfs_data *d, bool contended, const struct cfs_attr *attr)
 {
-	CFS_ASSERT(!d->valid.n && !d->ext.n);
-	if (!d->old && !d->stranded)
-		cfs_cachefile_drop(&d->g->store, &d->cf);
-	d->heat = 0;
-	cfs_rangeset_clear(&d->served);
-	cfs_extcache_clear(&d->ext);
-	d->content_seq++;
-}
-
-void cfs_data_drop_content(struct cfs_data *d)
-{
-	CFS_ASSERT(!d->n_io && !d->flushing && !cfs_data_gate_is_open(d));
-	cfs_data_valid_del(d, 0, UINT64_MAX);
-	cfs_extcache_clear(&d->ext);
-	cfs_data_old_del(d, 0, UINT64_MAX);
-	cfs_data_new_content(d);
-	d->drop_later = false;
-}
-
-void cfs_data_io_end(struct cfs_data *d)
-{
-	if (d->drop_later && !d->n_io && !d->flushing)
-		cfs_data_drop_content(d);
-	pthread_cond_broadcast(&d->cond);
-}
-
-void cfs_data_lose(struct cfs_data *d, int err)
-{
-	cfs_data_gate_shut(d);
-	if (err && (cfs_data_is_dirty(d) || d->flushing)) {
-		cfs_err("inode %" PRIx64 ": lost %" PRIu64 " bytes that were not yet written back", d->ino, d->dirty.bytes);
-		cfs_data_note_loss(d, err, d->dirty.bytes + d->flight_bytes);
-	}
-	d->break_seq++;
-	d->lost_seq++;
-	d->content_seq++;
-	cfs_data_dirty_del(d, 0, UINT64_MAX);
-	d->meta_dirty = false;
-	d->err_now = 0;
-	cfs_data_valid_del(d, 0, UINT64_MAX);
-	cfs_extcache_clear(&d->ext);
-	cfs_data_set_lease(d, CFS_LEASE_NONE);
-	cfs_data_space_release(d);
-	d->through_ms = 0;
-	d->drop_later = true;
-	cfs_data_io_end(d);
-}
-
-void cfs_data_drop_clean(struct cfs_data *d)
-{
-	struct cfs_rangeset keep = { 0 };
-	struct cfs_range last, k = { 0, 0 };
-	uint64_t pos = 0, end;
-
-	CFS_ASSERT(!d->n_io && !d->flushing);
-	cfs_data_gate_shut(d);
-	if (!d->dirty.n) {
-		cfs_data_valid_del(d, 0, UINT64_MAX);
-		cfs_data_old_del(d, 0, UINT64_MAX);
-		cfs_cachefile_drop(&d->g->store, &d->cf);
-		return;
-	}
-	cfs_data_old_discard(d, 0, UINT64_MAX);
-	cfs_rangeset_add_set(&keep, &d->dirty);
-	last = d->valid.v[d->valid.n - 1];	/* what is dirty is valid, too */
-	if (d->cf.blocks.n)
-		last.end = cfs_max(last.end, d->cf.blocks.v[d->cf.blocks.n - 1].end);
-	/* all between two dirty ranges at once: there may be very many clean ones */
-	for (; pos < last.end; pos = k.end) {
-		end = cfs_rangeset_next(&keep, pos, &k) ? k.off : last.end;
-		if (end > pos) {
-			cfs_cachefile_punch(&d->g->store, &d->cf, pos, end - pos);
-			cfs_data_valid_del(d, pos, end);
-		}
-		if (end == last.end)
-			break;
-	}
-	cfs_rangeset_clear(&keep);
-}
-
-int cfs_data_fill(struct cfs_data *d, uint64_t off, uint64_t end, const void *buf)
-{
-	const unsigned char *p = buf;
-	uint64_t pos = off;
-	int rc;
-
-	end = cfs_min(end, d->size);
-	while (pos < end) {
-		uint64_t stop = end;
-		struct cfs_range r;
-
-		if (cfs_rangeset_next(&d->valid, pos, &r)) {
-			if (r.off <= pos) {
-				pos = r.end;
-				continue;
-			}
-			stop = cfs_min(stop, r.off);
-		}
-		cfs_data_old_del(d, pos, stop);
-		if (d->backing && d->backing->hashing)
-			rc = -EAGAIN;
-		else if (d->backing && d->backing->tracked)
-			rc = cfs_backing_merge(d, p + (pos - off), pos, stop);
-		else
-			rc = cfs_cachefile_write(&d->g->store, &d->cf, p + (pos - off), stop - pos, pos);
-		if (rc)
-			return rc;
-		cfs_data_valid_add(d, pos, stop);
-		pos = stop;
-	}
-	return 0;
+	d->through_ms = contended ? cfs_data_now_ms() + THROUGH_MS : 0;
+	d->through_inline = cfs_le32_to_cpu(attr->flags) & CFS_IF_INLINE;
+	d->through_empty = !attr->size && !attr->alloc;
 }
 
 /* ---- replies of OPEN and EXTENTS ------------------------------------------------------ */
@@ -183,26 +63,8 @@ bad:
 	return -EPROTO;
 }
 
-void cfs_data_install_attr(struct cfs_data *d, const struct cfs_attr *attr)
-{
-	CFS_ASSERT(d->lease == CFS_LEASE_NONE && !cfs_data_is_dirty(d) && !d->drop_later);
-	cfs_data_old_discard(d, cfs_le32_to_cpu(attr->flags) & CFS_IF_INLINE ? 0 : cfs_le64_to_cpu(attr->size), UINT64_MAX);
-	cfs_data_new_content(d);
-	d->size = d->srv_size = cfs_le64_to_cpu(attr->size);
-	d->size_change = cfs_le64_to_cpu(attr->change);
-	cfs_data_server_has(d, attr);
-	d->evict_inline = false;
-	d->mtime = attr->mtime;
-	d->ctime = attr->ctime;
-	d->times_known = false;
-	d->inline_srv = cfs_le32_to_cpu(attr->flags) & CFS_IF_INLINE;
-	d->gone = false;
-	d->gen = cfs_le64_to_cpu(attr->gen);
-	cfs_data_old_revalidate(d);
-}
-
 /* inline bytes; what they do not cover is zeros */
-static int install_inline(struct cfs_data *d, const void *inl, uint32_t len)
+int cfs_data_install_inline(struct cfs_data *d, const void *inl, uint32_t len)
 {
 	static const unsigned char zeros[CFS_INLINE_MAX];
 	int rc = cfs_data_fill(d, 0, len, inl);
@@ -225,7 +87,7 @@ static int install_content(struct cfs_data *d, const struct cfs_data_open_buf *b
 
 	d->inline_srv = cfs_le32_to_cpu(b->rep.attr.flags) & CFS_IF_INLINE;
 	if (d->inline_srv)
-		return b->inline_len ? install_inline(d, b->inl, b->inline_len) : -EPROTO;
+		return b->inline_len ? cfs_data_install_inline(d, b->inl, b->inline_len) : -EPROTO;
 	/* extents_end == off tells nothing: the size ends before */
 	if (end <= off)
 		return 0;
@@ -490,283 +352,18 @@ int cfs_data_learn(struct cfs_data *d, uint64_t pos)
 	return rc;
 }
 
-/* ---- for the FUSE layer -------------------------------------------------------------------- */
-void cfs_data_granted(struct cfs_data *d, const struct cfs_attr *attr, uint32_t lease, uint64_t break_gen,
-		      const void *inline_data, uint32_t inline_len)
+int cfs_data_resolve(struct cfs_data *d)
 {
-	pthread_mutex_lock(&d->lock);
-	if (lease <= d->lease || lease > CFS_LEASE_EXCL || d->recalling || d->n_through || d->drop_later || d->stranded ||
-	    cfs_le64_to_cpu(attr->size) > CFS_FILE_SIZE_MAX || cfs_client_broken_since(d->g->c, d->ino, break_gen))
-		goto out;
-	if (d->lease == CFS_LEASE_NONE) {
-		if (cfs_data_outdated(d, attr))
-			goto out;
-		cfs_data_install_attr(d, attr);
-		if (d->inline_srv && inline_len && inline_len <= CFS_INLINE_MAX)
-			install_inline(d, inline_data, inline_len);	/* else asked for when it is read */
-	}
-	cfs_data_set_lease(d, lease);
-	cfs_data_use(d);
-out:
-	pthread_mutex_unlock(&d->lock);
-}
-
-static void count_open(struct cfs_data *d, int flags)
-{
-	d->n_open++;
-	d->n_writers += (flags & O_ACCMODE) != O_RDONLY;
-	d->n_mappers += (flags & O_ACCMODE) == O_RDWR;
-}
-
-static void count_close(struct cfs_data *d, int flags)
-{
-	CFS_ASSERT(d->n_open > 0);
-	d->n_open--;
-	/* the flags of an inherited open were not counted */
-	d->n_writers -= d->n_writers && (flags & O_ACCMODE) != O_RDONLY;
-	d->n_mappers -= d->n_mappers && (flags & O_ACCMODE) == O_RDWR;
-}
-
-int cfs_data_open(struct cfs_data *d, int flags)
-{
-	/* who truncates is going to write */
-	unsigned mode = flags & O_TRUNC ? CFS_LEASE_EXCL : CFS_LEASE_SHARED;
-	struct cfs_data_open_buf *rep = NULL;
 	int rc = 0;
 
-	pthread_mutex_lock(&d->lock);
-	count_open(d, flags);
-	cfs_data_use(d);
-	if (!(flags & O_TRUNC))
-		cfs_data_verify_restored(d);
-	if (d->lease == CFS_LEASE_NONE || d->recalling || d->lease < mode) {
-		rep = malloc(sizeof(*rep));
-		rc = rep ? cfs_data_resolve(d) : -ENOMEM;
-		if (!rc)
-			rc = cfs_data_want(d, mode, 0, 0, d->backing ? 0 : CFS_WANT_THROUGH, rep);
-		if (rc > 0)	/* contended: the server knows that it is open */
-			rc = 0;
-	}
-	if (!rc)
-		rc = cfs_backing_prepare_open(d, flags);
-	if (rc)
-		count_close(d, flags);
-	pthread_mutex_unlock(&d->lock);
-	free(rep);
-	return rc;
-}
-
-void cfs_data_release(struct cfs_data *d, int flags)
-{
-	pthread_mutex_lock(&d->lock);
-	count_close(d, flags);
-	if (!d->n_open && d->lease == CFS_LEASE_NONE)
-		d->kept = true;		/* cfs_data_idle() tells the server */
-	cfs_data_use(d);
-	pthread_mutex_unlock(&d->lock);
-}
-
-void cfs_data_open_inherited(struct cfs_data *d)
-{
-	pthread_mutex_lock(&d->lock);
-	d->n_open++;
-	cfs_data_use(d);
-	pthread_mutex_unlock(&d->lock);
-}
-
-bool cfs_data_inherited(struct cfs_data *d)
-{
-	bool inherited;
-
-	pthread_mutex_lock(&d->lock);
-	inherited = d->inherited;
-	d->inherited = false;
-	pthread_mutex_unlock(&d->lock);
-	return inherited;
-}
-
-void cfs_data_claimed(struct cfs_client *c, uint64_t ino)
-{
-	struct cfs_attr attr = { .ino = cfs_cpu_to_le64(ino) };
-	struct cfs_data *d = cfs_data_get(c, &attr);
-
-	if (!d)		/* no memory: it is not told, which costs it a question some day */
-		return;
-	pthread_mutex_lock(&d->lock);
-	d->kept |= !d->n_open && d->lease == CFS_LEASE_NONE;
-	pthread_mutex_unlock(&d->lock);
-	cfs_data_put(d);
-}
-
-bool cfs_data_is_contended(struct cfs_data *d)
-{
-	bool contended;
-
-	pthread_mutex_lock(&d->lock);
-	contended = cfs_data_contended(d);
-	pthread_mutex_unlock(&d->lock);
-	return contended;
-}
-
-bool cfs_data_is_open(struct cfs_data *d)
-{
-	bool open;
-
-	pthread_mutex_lock(&d->lock);
-	open = d->n_open > 0;
-	pthread_mutex_unlock(&d->lock);
-	return open;
-}
-
-void cfs_data_reply_begin(struct cfs_data *d)
-{
-	pthread_mutex_lock(&d->lock);
-	d->n_replying++;
-	pthread_mutex_unlock(&d->lock);
-}
-
-void cfs_data_reply_end(struct cfs_data *d)
-{
-	pthread_mutex_lock(&d->lock);
-	CFS_ASSERT(d->n_replying > 0);
-	if (!--d->n_replying)
-		pthread_cond_broadcast(&d->cond);
-	pthread_mutex_unlock(&d->lock);
-}
-
-bool cfs_data_attr(struct cfs_data *d, struct cfs_attr *attr)
-{
-	bool changed = d->pass;
-
-	pthread_mutex_lock(&d->lock);
-	if (d->pass) {
-		cfs_pass_attr(d->pass, attr);
-	} else if (d->lease == CFS_LEASE_EXCL || (d->stranded && cfs_data_unchanged(d, attr))) {
-		uint32_t mode = cfs_le32_to_cpu(attr->mode);
-
-		cfs_data_gate_take(d);
-		changed = d->times_known || cfs_le64_to_cpu(attr->size) != d->size;
-		attr->size = cfs_cpu_to_le64(d->size);
-		d->ctime = cfs_time_max(d->ctime, attr->ctime);	/* link, rename and the like happen on the server */
-		if (d->times_known || d->stranded) {
-			attr->mtime = d->mtime;
-			attr->ctime = d->ctime;
-			attr->alloc = cfs_cpu_to_le64(d->alloc + d->fresh.bytes);
-		}
-		if (d->kill_priv) {
-			if (mode & 010)		/* without group execute it means mandatory locking */
-				mode &= ~02000u;
-			attr->mode = cfs_cpu_to_le32(mode & ~04000u);
-			attr->flags &= ~cfs_cpu_to_le32(CFS_IF_CAPS);
-		}
-	}
-	if (d->backing)
-		changed |= cfs_backing_attr(d, attr);
-	pthread_mutex_unlock(&d->lock);
-	return changed;
-}
-
-bool cfs_data_unsaved(struct cfs_data *d)
-{
-	bool unsaved;
-
-	pthread_mutex_lock(&d->lock);
-	unsaved = d->pass || cfs_data_pending(d) || cfs_backing_uncollected(d);
-	pthread_mutex_unlock(&d->lock);
-	return unsaved;
-}
-
-bool cfs_data_set_times(struct cfs_data *d, const struct cfs_time *mtime)
-{
-	bool ok;
-
-	pthread_mutex_lock(&d->lock);
-	cfs_data_gate_take(d);	/* what was written before has an older time */
-	/* meta_dirty: a COMMIT is still to be made, whether or not one is on its way */
-	ok = d->lease == CFS_LEASE_EXCL && d->meta_dirty && !d->kill_priv && !d->pass && !d->recalling && !d->gone &&
-	     !d->truncating;
-	if (ok) {
-		cfs_data_stamp(d, cfs_data_time());
-		if (mtime)
-			d->mtime = *mtime;
-		if (mtime && d->backing)
-			cfs_backing_set_mtime(d, *mtime);
-		d->times_known = true;
-	}
-	pthread_mutex_unlock(&d->lock);
-	return ok;
-}
-
-void cfs_data_setattr_done(struct cfs_data *d, const struct cfs_attr *attr, bool mode_set)
-{
-	pthread_mutex_lock(&d->lock);
-	if (d->backing)
-		cfs_backing_set_mtime(d, attr->mtime);
-	if (d->pass) {
-		cfs_pass_set_mtime(d->pass, &attr->mtime);
-	} else if (d->stranded) {
-		d->mtime = attr->mtime;
-	} else if (d->lease == CFS_LEASE_EXCL) {
-		cfs_data_gate_take(d);
-		d->mtime = attr->mtime;
-		d->ctime = attr->ctime;
-		d->times_known = true;
-		if (mode_set)
-			d->kill_priv = d->kill_pending = false;
-		if (d->flushing) {	/* a COMMIT with the old time may come after it */
-			d->meta_dirty = true;
-			cfs_data_mark_dirty(d);
-		}
-	}
-	pthread_mutex_unlock(&d->lock);
-}
-
-uint32_t cfs_data_error_seen(struct cfs_data *d)
-{
-	uint32_t seen;
-
-	pthread_mutex_lock(&d->lock);
-	seen = d->err_seq;
-	if (d->err && !d->err_told)
-		seen = ((seen - 1) & CFS_DATA_ERR_SEQ_MASK) | (d->err_closed ? ~CFS_DATA_ERR_SEQ_MASK : 0);
-	pthread_mutex_unlock(&d->lock);
-	return seen;
-}
-
-static int close_error(struct cfs_data *d, uint32_t seen, bool writer)
-{
-	bool write_back;
-	int rc = 0;
-
-	if (seen & ~CFS_DATA_ERR_SEQ_MASK)	/* an earlier close(2) has reported that loss */
-		seen = (seen + 1) & CFS_DATA_ERR_SEQ_MASK;
-	pthread_mutex_lock(&d->lock);
-	cfs_data_gate_take(d);
-	if (writer)
-		rc = cfs_backing_collect(d);
-	/* a round trip would dominate the cost of a small file, and its space grant rules out ENOSPC */
-	write_back = writer && d->g->p.cto && d->size >= CFS_BACKING_SMALL && cfs_data_pending(d);
-	if (!rc && (write_back || d->stranded || (d->uncovered && !cfs_data_space_try(d)))) {
+	for (unsigned i = 0; d->stranded && !cfs_given_up(rc) && i < SESSION_TRIES; i++) {
 		pthread_mutex_unlock(&d->lock);
-		rc = cfs_data_flush_inode(d, false);
+		rc = cfs_client_await_session(d->g->c);
 		pthread_mutex_lock(&d->lock);
+		if (!rc && d->stranded)
+			rc = cfs_data_want(d, CFS_LEASE_EXCL, 0, 0, 0, NULL);
 	}
-	if (!rc)
-		rc = d->err_now;
-	if (d->err && seen != d->err_seq) {
-		rc = d->err;
-		d->err_closed = true;
-	}
-	pthread_mutex_unlock(&d->lock);
-	return rc;
-}
-
-int cfs_data_error(struct cfs_data *d, uint32_t seen)
-{
-	return close_error(d, seen, true);
-}
-
-int cfs_data_reader_error(struct cfs_data *d, uint32_t seen)
-{
-	return close_error(d, seen, false);
+	if (!d->stranded)
+		return 0;
+	return rc ? rc : -EIO;
 }

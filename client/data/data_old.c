@@ -143,3 +143,21 @@ void cfs_data_old_match(struct cfs_data *d, uint64_t off, uint64_t end)
 		off = r.end;
 	}
 }
+
+void cfs_data_install_attr(struct cfs_data *d, const struct cfs_attr *attr)
+{
+	CFS_ASSERT(d->lease == CFS_LEASE_NONE && !cfs_data_is_dirty(d) && !d->drop_later);
+	cfs_data_old_discard(d, cfs_le32_to_cpu(attr->flags) & CFS_IF_INLINE ? 0 : cfs_le64_to_cpu(attr->size), UINT64_MAX);
+	cfs_data_new_content(d);
+	d->size = d->srv_size = cfs_le64_to_cpu(attr->size);
+	d->size_change = cfs_le64_to_cpu(attr->change);
+	cfs_data_server_has(d, attr);
+	d->evict_inline = false;
+	d->mtime = attr->mtime;
+	d->ctime = attr->ctime;
+	d->times_known = false;
+	d->inline_srv = cfs_le32_to_cpu(attr->flags) & CFS_IF_INLINE;
+	d->gone = false;
+	d->gen = cfs_le64_to_cpu(attr->gen);
+	cfs_data_old_revalidate(d);
+}

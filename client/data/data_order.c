@@ -18,41 +18,10 @@
 #define OVERTAKE_MS	1000u	/* a read waits for a write that stands before it */
 #define DROP_MS		100u	/* a write waits for pages that must go before it is answered */
 #define REREAD_MS	5000u	/* from write(2)'s copying to the arrival of the WRITE, far more than that takes */
-#define REREAD_MAX	1024u	/* ranges; beyond: everything */
 
 static bool lately(uint64_t ms)
 {
 	return ms && cfs_data_now_ms() - ms < REREAD_MS;
-}
-
-static uint64_t page_end(const struct cfs_data *d, uint64_t end)
-{
-	return end > INT64_MAX ? UINT64_MAX : cfs_align_up(end, d->g->page_bytes);
-}
-
-void cfs_data_drop_begin(struct cfs_data *d, uint64_t off, uint64_t end)
-{
-	uint64_t pos = off;
-	struct cfs_range r;
-
-	pthread_mutex_lock(&d->lock);
-	d->dropped_ms = cfs_data_now_ms();
-	d->n_dropping++;
-	for (; cfs_rangeset_next(&d->reread, pos, &r) && r.off < end; pos = r.end)
-		cfs_rangeset_add(&d->dropping, cfs_max(r.off, off), d->dropping.n < REREAD_MAX ? cfs_min(r.end, end) : UINT64_MAX);
-	cfs_rangeset_del(&d->reread, off, end);
-	pthread_mutex_unlock(&d->lock);
-}
-
-void cfs_data_drop_end(struct cfs_data *d)
-{
-	pthread_mutex_lock(&d->lock);
-	CFS_ASSERT(d->n_dropping > 0);
-	if (!--d->n_dropping) {
-		cfs_rangeset_clear(&d->dropping);
-		d->pages = CFS_PAGES_CURRENT;
-	}
-	pthread_mutex_unlock(&d->lock);
 }
 
 void cfs_data_write_begin(struct cfs_data *d, uint64_t off, uint64_t end)
@@ -62,7 +31,7 @@ void cfs_data_write_begin(struct cfs_data *d, uint64_t off, uint64_t end)
 		d->writing_end = 0;
 	}
 	d->writing_off = cfs_min(d->writing_off, cfs_align_down(off, d->g->page_bytes));
-	d->writing_end = cfs_max(d->writing_end, page_end(d, end));
+	d->writing_end = cfs_max(d->writing_end, cfs_data_page_end(d, end));
 }
 
 static bool being_written(const struct cfs_data *d, uint64_t off, uint64_t end)
@@ -101,19 +70,19 @@ void cfs_data_read_begin(struct cfs_data *d, uint64_t off, uint64_t end)
 			d->overtaken = true;
 			break;
 		}
-		share_blocked_pages(d, at, page_end(d, end));
+		share_blocked_pages(d, at, cfs_data_page_end(d, end));
 		if (!d->n_overtaking++) {
 			d->overtaking_off = UINT64_MAX;
 			d->overtaking_end = 0;
 		}
 		d->overtaking_off = cfs_min(d->overtaking_off, at);
-		d->overtaking_end = cfs_max(d->overtaking_end, page_end(d, end));
+		d->overtaking_end = cfs_max(d->overtaking_end, cfs_data_page_end(d, end));
 		pthread_cond_broadcast(&d->cond);	/* a write that drops pages goes around these */
 		cfs_cond_wait_ms(&d->cond, &d->lock, (uint32_t)(until - now));
 		d->n_overtaking--;
 	}
 	if (being_written(d, off, end) || lately(d->dropped_ms))
-		cfs_rangeset_add(&d->reread, at, d->reread.n < REREAD_MAX ? page_end(d, end) : UINT64_MAX);
+		cfs_rangeset_add(&d->reread, at, d->reread.n < CFS_DATA_REREAD_MAX ? cfs_data_page_end(d, end) : UINT64_MAX);
 	if (end > cfs_align_down(d->size, d->g->page_bytes))
 		d->tail_read_ms = cfs_data_now_ms();
 }
@@ -160,7 +129,7 @@ void cfs_data_write_end(struct cfs_data *d, uint64_t off, uint64_t end, bool app
 	if (!--d->n_writing)
 		pthread_cond_broadcast(&d->cond);
 	off = cfs_align_down(off, d->g->page_bytes);
-	end = page_end(d, end);
+	end = cfs_data_page_end(d, end);
 	if (off < end && tail) {
 		first = off;
 		last = end;

@@ -465,7 +465,7 @@ static void keep_read(struct cfs_data *d, const void *buf, uint64_t off, uint64_
 		cfs_data_evict_others(d, cfs_data_cacheable(g));
 }
 
-int64_t cfs_data_read(struct cfs_data *d, void *buf, uint64_t size, uint64_t off)
+int64_t cfs_data_read_locked(struct cfs_data *d, void *buf, uint64_t size, uint64_t off)
 {
 	struct cfs_data_open_buf *rep = NULL;
 	uint64_t pos = off, end = off > CFS_FILE_SIZE_MAX ? off : cfs_min(off + size, CFS_FILE_SIZE_MAX);
@@ -475,17 +475,12 @@ int64_t cfs_data_read(struct cfs_data *d, void *buf, uint64_t size, uint64_t off
 	unsigned looks = 0;
 	int rc = 0;
 
-	pthread_mutex_lock(&d->lock);
 	cfs_data_use(d);
 	cfs_data_gate_take(d);
-	if (cfs_backing_uncollected(d))
-		rc = cfs_backing_catch_up(d, CFS_LEASE_SHARED);
-	if (rc == -EAGAIN)
-		rc = 0;
 	cfs_data_read_begin(d, off, end);
 	break_seq = d->break_seq;
 	content_seq = d->content_seq;
-	while (!rc && pos < end) {
+	while (pos < end) {
 		uint64_t before = pos;
 
 		if (d->lease == CFS_LEASE_NONE && !rep) {
@@ -525,7 +520,6 @@ int64_t cfs_data_read(struct cfs_data *d, void *buf, uint64_t size, uint64_t off
 	/* the kernel is about to cache what no lease covers */
 	if (unleased && pos > off)
 		cfs_data_inval_later(d, off, end);
-	pthread_mutex_unlock(&d->lock);
 	free(rep);
 	return rc ? rc : (int64_t)(pos - off);
 }

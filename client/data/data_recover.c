@@ -2,6 +2,8 @@
 /*
  * data_recover.c - dirty data that has lost its lease. All functions run under the inode's lock.
  *
+ * A cache file that another program has deleted or truncated is repaired here too.
+ *
  * When the client is evicted, its dirty data is stranded: it stays in the cache file, but nothing
  * reads it. The next user of the inode, or a flusher, takes the exclusive lease again:
  *
@@ -21,7 +23,6 @@
 #include <string.h>
 
 #define LOGGED_NAME_MAX 512u
-#define SESSION_TRIES 3u
 
 void cfs_data_path(const struct cfs_data *d, char *buf, size_t size)
 {
@@ -29,19 +30,6 @@ void cfs_data_path(const struct cfs_data *d, char *buf, size_t size)
 		d->g->p.path(d->g->c, d->ino, buf, size);
 	else
 		snprintf(buf, size, "<inode %" PRIu64 ">", d->ino);
-}
-
-void cfs_data_note_loss(struct cfs_data *d, int err, uint64_t bytes)
-{
-	d->err = err;
-	d->err_seq = (d->err_seq + 1) & CFS_DATA_ERR_SEQ_MASK;
-	d->err_told = d->err_closed = false;
-	d->lost_bytes = bytes;
-	stat_add(d->g, files_lost, 1);
-	pthread_mutex_lock(&d->g->list_lock);
-	d->g->loss_seq++;
-	d->g->loss_err = err;
-	pthread_mutex_unlock(&d->g->list_lock);
 }
 
 void cfs_data_strand(struct cfs_data *d)
@@ -56,13 +44,6 @@ void cfs_data_strand(struct cfs_data *d)
 		__atomic_add_fetch(&d->g->dirty_bytes, d->stranded_dirty.bytes, __ATOMIC_RELAXED);
 	}
 	cfs_data_lose(d, 0);
-}
-
-void cfs_data_unstrand(struct cfs_data *d)
-{
-	__atomic_sub_fetch(&d->g->dirty_bytes, d->stranded_dirty.bytes, __ATOMIC_RELAXED);
-	cfs_rangeset_clear(&d->stranded_dirty);
-	d->stranded = false;
 }
 
 void cfs_data_save_ranges(struct cfs_data *d, const struct cfs_rangeset *ranges, const char *why)
@@ -133,18 +114,27 @@ void cfs_data_reinstate(struct cfs_data *d, const struct cfs_attr *attr)
 	stat_add(d->g, files_recovered, 1);
 }
 
-int cfs_data_resolve(struct cfs_data *d)
+void cfs_data_cache_lost(struct cfs_data *d)
 {
-	int rc = 0;
+	cfs_data_abandon(d, -EIO, "its cache file was deleted or truncated");
+	cfs_data_inval_later(d, 0, UINT64_MAX);
+}
 
-	for (unsigned i = 0; d->stranded && !cfs_given_up(rc) && i < SESSION_TRIES; i++) {
-		pthread_mutex_unlock(&d->lock);
-		rc = cfs_client_await_session(d->g->c);
-		pthread_mutex_lock(&d->lock);
-		if (!rc && d->stranded)
-			rc = cfs_data_want(d, CFS_LEASE_EXCL, 0, 0, 0, NULL);
-	}
-	if (!d->stranded)
+int cfs_data_cache_repair(struct cfs_data *d)
+{
+	int rc = cfs_data_wait_idle(d);
+	uint64_t intact;
+
+	if (rc || d->stranded || !cfs_cachefile_damaged(&d->g->store, &d->cf, &intact))
+		return rc;
+	cfs_data_gate_shut(d);
+	if (d->dirty.n && d->dirty.v[d->dirty.n - 1].end > intact) {
+		cfs_data_cache_lost(d);
 		return 0;
-	return rc ? rc : -EIO;
+	}
+	cfs_warn("inode %" PRIx64 ": its cache file was deleted or truncated; refetching", d->ino);
+	cfs_cachefile_shrunk(&d->g->store, &d->cf, intact);
+	cfs_data_drop_clean(d);
+	d->content_seq++;
+	return 0;
 }

@@ -17,7 +17,6 @@
 #define FILE_OVERHEAD 16384u /* object header and padding, or inline data in two checkpoints */
 #define RANGE_OVERHEAD 256u /* an extent record */
 #define BYTES_PER_OVERHEAD 256u /* further object headers */
-#define LOOKUPS_MAX 8u /* extent requests for one write; st_blocks is an estimate beyond */
 
 static uint64_t cost(uint64_t bytes, uint64_t ranges)
 {
@@ -32,14 +31,14 @@ static uint64_t cost_with(const struct cfs_data *d, uint64_t more_bytes)
 		    (uint64_t)d->dirty.n + (d->flight ? d->flight->n : 0) + (more_bytes > 0));
 }
 
-static uint64_t shortfall(const struct cfs_data *d, uint64_t more_bytes)
+uint64_t cfs_data_space_shortfall(const struct cfs_data *d, uint64_t more_bytes)
 {
 	uint64_t need = cost_with(d, more_bytes), have = d->granted + d->reserved;
 
 	return need > have ? need - have : 0;
 }
 
-static bool take(struct cfs_data *d, uint64_t bytes)
+bool cfs_data_space_take(struct cfs_data *d, uint64_t bytes)
 {
 	if (bytes && !cfs_grant_take(d->g->c, bytes))
 		return false;
@@ -49,7 +48,7 @@ static bool take(struct cfs_data *d, uint64_t bytes)
 
 bool cfs_data_space_try(struct cfs_data *d)
 {
-	d->uncovered = !take(d, shortfall(d, 0));
+	d->uncovered = !cfs_data_space_take(d, cfs_data_space_shortfall(d, 0));
 	return !d->uncovered;
 }
 
@@ -75,7 +74,7 @@ static uint64_t block_bytes(const struct cfs_data *d)
 }
 
 /* Are exactly the first d->alloc bytes allocated on the server? Then no extent need be known. */
-static bool is_dense(const struct cfs_data *d)
+bool cfs_data_is_dense(const struct cfs_data *d)
 {
 	return !d->alloc || d->inline_srv ||
 	       (!(d->srv_flags & CFS_IF_PREALLOC) &&
@@ -94,7 +93,7 @@ void cfs_data_blocks_add(struct cfs_data *d, uint64_t off, uint64_t end)
 {
 	off = cfs_align_down(off, block_bytes(d));
 	end = cfs_align_up(end, block_bytes(d));
-	if (is_dense(d)) {
+	if (cfs_data_is_dense(d)) {
 		add_hole(d, cfs_max(off, d->alloc), end);
 		return;
 	}
@@ -126,107 +125,4 @@ void cfs_data_blocks_cut(struct cfs_data *d, uint64_t size)
 		cfs_rangeset_del(&d->fresh, last, UINT64_MAX);
 	else
 		cfs_data_dirty_add(d, size - 1, size);
-}
-
-/* ---- admission of a write ---- */
-/* 0 if the extents around [off, end) are known; -EAGAIN after a request for them; or -errno. */
-static int know_extents(struct cfs_data *d, uint64_t off, uint64_t end, struct cfs_admission *a)
-{
-	struct cfs_range known;
-	int rc;
-
-	off = cfs_align_down(off, block_bytes(d));
-	if (cfs_rangeset_next(&d->ext.known, off, &known) && known.off <= off)
-		off = known.end;
-	if (off >= cfs_align_up(end, block_bytes(d)) || !d->alloc || d->inline_srv ||
-	    d->recalling || !(cfs_client_features(d->g->c) & CFS_FEAT_WRITEBACK) ||
-	    a->lookups++ >= LOOKUPS_MAX)
-		return 0;
-	rc = cfs_data_learn(d, off);
-	return rc ? rc : -EAGAIN;
-}
-
-static uint64_t not_dirty(const struct cfs_data *d, uint64_t off, uint64_t end)
-{
-	uint64_t bytes = end - off;
-	struct cfs_range r;
-
-	for (; off < end && cfs_rangeset_next(&d->dirty, off, &r) && r.off < end; off = r.end)
-		bytes -= cfs_min(r.end, end) - cfs_max(r.off, off);
-	return bytes;
-}
-
-static uint64_t unused_reservation(const struct cfs_data *d, uint64_t off, uint64_t end)
-{
-	uint64_t bytes = 0;
-
-	for (uint32_t i = cfs_extcache_after(&d->ext, off); i < d->ext.n && d->ext.v[i].off < end;
-	     i++) {
-		const struct cfs_ext *e = &d->ext.v[i];
-
-		if (e->flags & CFS_EXT_RESERVED)
-			bytes += not_dirty(d, cfs_max(off, e->off), cfs_min(end, e->end));
-	}
-	return bytes;
-}
-
-/* One round trip to the leader, without the lock. */
-static int ask_for_grant(struct cfs_data *d, uint64_t bytes, struct cfs_admission *a)
-{
-	int rc;
-
-	pthread_mutex_unlock(&d->lock);
-	rc = cfs_grant_wait(d->g->c, bytes, &a->since_ns);
-	if (rc == -EBUSY) /* space is scarce, and stored data takes less than its grant */
-		cfs_data_kick(d->g);
-	pthread_mutex_lock(&d->lock);
-	if (!rc)
-		d->granted += bytes;
-	a->refused = rc == -ENOSPC;
-	return cfs_given_up(rc) ? rc : -EAGAIN;
-}
-
-int cfs_data_space_admit(struct cfs_data *d, uint64_t off, uint64_t end, bool mapped,
-			 struct cfs_admission *a)
-{
-	uint64_t bytes = not_dirty(d, off, end), need = bytes ? shortfall(d, bytes) : 0, reserved;
-	int rc = is_dense(d) ? 0 : know_extents(d, off, end, a);
-
-	if (rc || take(d, need))
-		return rc;
-	rc = know_extents(d, off, end, a);
-	if (rc)
-		return rc;
-	/* A reservation includes its overhead, and the rewrite of a partly filled block. */
-	reserved = unused_reservation(d, off, end);
-	reserved = reserved && bytes - reserved < CFS_ALLOC_BLOCK ? need : cfs_min(reserved, need);
-	if (take(d, need - reserved)) {
-		d->reserved += reserved;
-		return 0;
-	}
-	if (a->refused && !mapped)
-		return -ENOSPC;
-	/* A recall may be waiting for this write's pages, so the write must not wait for space. */
-	if (!a->refused && !d->recalling)
-		return ask_for_grant(d, need - reserved, a);
-	d->uncovered = true;
-	return 0;
-}
-
-int cfs_data_prepare_reservation(struct cfs_data *d, uint64_t end)
-{
-	int rc = cfs_data_flush(d);
-
-	if (rc || end <= CFS_INLINE_MAX)
-		return rc;
-	pthread_mutex_lock(&d->lock);
-	rc = cfs_data_want(d, CFS_LEASE_SHARED, 0, 0, 0, NULL);
-	if (!rc && d->inline_srv)
-		rc = cfs_data_want(d, CFS_LEASE_EXCL, 0, 0, 0, NULL);
-	if (!rc && d->inline_srv) {
-		d->evict_inline = d->meta_dirty = true;
-		cfs_data_mark_dirty(d);
-	}
-	pthread_mutex_unlock(&d->lock);
-	return rc ? rc : cfs_data_flush(d);
 }

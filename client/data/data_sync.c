@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT
-/* data_sync.c - see data_sync.h. */
+/* data_sync.c - fsync of one file, and see data_sync.h. */
 #include "client/data/data_sync.h"
 
 #include "client/data/backing.h"
@@ -7,6 +7,40 @@
 #include <limits.h>
 
 #define DRAIN_POLL_MS 20u
+
+int cfs_data_flush(struct cfs_data *d)
+{
+	int rc, stored;
+
+	pthread_mutex_lock(&d->lock);
+	rc = cfs_backing_collect(d);
+	pthread_mutex_unlock(&d->lock);
+	if (cfs_given_up(rc))
+		return rc;
+	stored = cfs_data_flush_inode(d, false);
+	return rc ? rc : stored;
+}
+
+int cfs_data_fsync_seen(struct cfs_data *d, uint32_t *seen)
+{
+	int rc = cfs_data_flush(d);
+
+	if (rc == -EINTR) /* nobody hears of a loss now */
+		return rc;
+	pthread_mutex_lock(&d->lock);
+	if (d->err && *seen != d->err_seq) {
+		rc = d->err;
+		d->err_told = true;
+	}
+	*seen = d->err_seq;
+	pthread_mutex_unlock(&d->lock);
+	return rc;
+}
+
+int cfs_data_fsync(struct cfs_data *d)
+{
+	return cfs_data_fsync_seen(d, &d->err_seen);
+}
 
 /* A pass over the inode table. Zero-initialised: at the start. */
 struct scan {

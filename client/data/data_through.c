@@ -19,23 +19,10 @@
 #include <errno.h>
 #include <inttypes.h>
 
-#define THROUGH_MS	1000u	/* what an answer said is good for; no rule depends on it */
 #define DROP_MS		1000u	/* for pages of the write: longer only if the kernel is stuck */
 #define STUCK_MS	3u	/* for pages that a READ may hold while it waits for the write */
 #define ROUNDS_MAX	16u	/* READs that took a lease while the pages went */
 #define PATCH_MAX	1024u	/* longer first writes are likely to be followed by others */
-
-bool cfs_data_contended(const struct cfs_data *d)
-{
-	return d->through_ms && d->lease != CFS_LEASE_EXCL && cfs_data_now_ms() < d->through_ms;
-}
-
-void cfs_data_told_contended(struct cfs_data *d, bool contended, const struct cfs_attr *attr)
-{
-	d->through_ms = contended ? cfs_data_now_ms() + THROUGH_MS : 0;
-	d->through_inline = cfs_le32_to_cpu(attr->flags) & CFS_IF_INLINE;
-	d->through_empty = !attr->size && !attr->alloc;
-}
 
 /* since start_ms; not so long while a READ waits for us that may hold the lock of one of the pages */
 static uint32_t drop_patience(const struct cfs_data *d, const void *arg)

@@ -2,25 +2,8 @@
 /* gate_window.c - see gate_window.h. */
 #include "client/data/gate_window.h"
 
-#include <sys/statvfs.h>
-
-#define BUDGET_SHARE 4u /* of dirtysize, and of the free space on the cache's disk */
 #define AHEAD_FIRST (256 * CFS_KIB) /* read-ahead at the start of a file */
 #define AHEAD_MAX (8 * CFS_MIB)
-
-static uint64_t disk_free(const struct cfs_data *d)
-{
-	struct statvfs sv;
-
-	return fstatvfs(d->g->store.dirfd, &sv) ? UINT64_MAX : (uint64_t)sv.f_bavail * sv.f_frsize;
-}
-
-uint64_t cfs_gate_budget(const struct cfs_data *d)
-{
-	const uint64_t bytes = cfs_min(d->g->p.dirty_bytes, disk_free(d)) / BUDGET_SHARE;
-
-	return cfs_max(bytes, (uint64_t)CFS_GATE_SPAN);
-}
 
 static bool is_valid(const struct cfs_data *d, const struct cfs_gate_range *r)
 {
@@ -43,23 +26,6 @@ static struct cfs_range to_fetch(const struct cfs_data *d, const struct cfs_gate
 						d->size) };
 }
 
-/* Twice the bytes, because other gates may use the same free space. */
-static bool disk_has(const struct cfs_data *d, uint64_t bytes)
-{
-	return disk_free(d) >= 2 * bytes;
-}
-
-static bool has_space(const struct cfs_data *d, uint64_t bytes)
-{
-	return cfs_data_cache_fits(d->g, bytes) && disk_has(d, bytes);
-}
-
-bool cfs_gate_may_continue(const struct cfs_data *d)
-{
-	return __atomic_load_n(&d->g->dirty_bytes, __ATOMIC_RELAXED) <= d->g->p.dirty_bytes &&
-	       has_space(d, cfs_gate_budget(d));
-}
-
 int cfs_gate_make_space(struct cfs_data *d, const struct cfs_gate_ranges *wanted, bool writing)
 {
 	uint64_t bytes = writing ? cfs_gate_budget(d) : 0;
@@ -70,11 +36,12 @@ int cfs_gate_make_space(struct cfs_data *d, const struct cfs_gate_ranges *wanted
 		bytes += r.end - r.off;
 	}
 	if (d->valid.n <= CFS_DATA_VALID_RANGES) {
-		if (!bytes || has_space(d, bytes))
+		if (!bytes || cfs_gate_has_space(d, bytes))
 			return 0;
-		cfs_data_evict_others(d, disk_has(d, bytes) ? cfs_data_cacheable(d->g) : 0);
-		if (has_space(d, bytes) || !d->cf.blocks.bytes ||
-		    (d->cf.blocks.bytes < bytes && disk_has(d, bytes)))
+		cfs_data_evict_others(d,
+				      cfs_gate_disk_has(d, bytes) ? cfs_data_cacheable(d->g) : 0);
+		if (cfs_gate_has_space(d, bytes) || !d->cf.blocks.bytes ||
+		    (d->cf.blocks.bytes < bytes && cfs_gate_disk_has(d, bytes)))
 			return 0;
 	}
 	cfs_data_gate_shut(d);

@@ -15,10 +15,14 @@
 
 #define CFS_GATE_WANTED_MAX 8u /* ranges served at once; the other waiters ask again */
 
+/* ---- gate_take.c ---- */
 /* How many bytes writers may add before they wait for the client again. */
 uint64_t cfs_gate_budget(const struct cfs_data *d);
-/* Is there space for another budget, in the cache and among the dirty data? */
-bool cfs_gate_may_continue(const struct cfs_data *d);
+/* Can the cache's disk take @bytes more? And the cache as well? */
+bool cfs_gate_disk_has(const struct cfs_data *d, uint64_t bytes);
+bool cfs_gate_has_space(const struct cfs_data *d, uint64_t bytes);
+
+/* ---- gate_window.c ---- */
 /* Makes space for @wanted, and for the budget if @writing. 0 or -errno; drops the lock. */
 int cfs_gate_make_space(struct cfs_data *d, const struct cfs_gate_ranges *wanted, bool writing);
 /* Fetches @wanted, with read-ahead. Returns as cfs_data_complete(); drops the lock. */

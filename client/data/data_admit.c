@@ -1,0 +1,115 @@
+// SPDX-License-Identifier: MIT
+/*
+ * data_admit.c - secures space in the cluster before a write is accepted (data_space.c has the
+ * accounting). May make requests, and drops the inode's lock for them.
+ */
+#include "client/data/data_i.h"
+
+#include "client/core/grant.h"
+
+#include <errno.h>
+
+#define LOOKUPS_MAX 8u /* extent requests for one write; st_blocks is an estimate beyond */
+
+/* 0 if the extents around [off, end) are known; -EAGAIN after a request for them; or -errno. */
+static int know_extents(struct cfs_data *d, uint64_t off, uint64_t end, struct cfs_admission *a)
+{
+	struct cfs_range known;
+	int rc;
+
+	off = cfs_align_down(off, cfs_alloc_unit(d->srv_flags));
+	if (cfs_rangeset_next(&d->ext.known, off, &known) && known.off <= off)
+		off = known.end;
+	if (off >= cfs_align_up(end, cfs_alloc_unit(d->srv_flags)) || !d->alloc || d->inline_srv ||
+	    d->recalling || !(cfs_client_features(d->g->c) & CFS_FEAT_WRITEBACK) ||
+	    a->lookups++ >= LOOKUPS_MAX)
+		return 0;
+	rc = cfs_data_learn(d, off);
+	return rc ? rc : -EAGAIN;
+}
+
+static uint64_t not_dirty(const struct cfs_data *d, uint64_t off, uint64_t end)
+{
+	uint64_t bytes = end - off;
+	struct cfs_range r;
+
+	for (; off < end && cfs_rangeset_next(&d->dirty, off, &r) && r.off < end; off = r.end)
+		bytes -= cfs_min(r.end, end) - cfs_max(r.off, off);
+	return bytes;
+}
+
+static uint64_t unused_reservation(const struct cfs_data *d, uint64_t off, uint64_t end)
+{
+	uint64_t bytes = 0;
+
+	for (uint32_t i = cfs_extcache_after(&d->ext, off); i < d->ext.n && d->ext.v[i].off < end;
+	     i++) {
+		const struct cfs_ext *e = &d->ext.v[i];
+
+		if (e->flags & CFS_EXT_RESERVED)
+			bytes += not_dirty(d, cfs_max(off, e->off), cfs_min(end, e->end));
+	}
+	return bytes;
+}
+
+/* One round trip to the leader, without the lock. */
+static int ask_for_grant(struct cfs_data *d, uint64_t bytes, struct cfs_admission *a)
+{
+	int rc;
+
+	pthread_mutex_unlock(&d->lock);
+	rc = cfs_grant_wait(d->g->c, bytes, &a->since_ns);
+	if (rc == -EBUSY) /* space is scarce, and stored data takes less than its grant */
+		cfs_data_kick(d->g);
+	pthread_mutex_lock(&d->lock);
+	if (!rc)
+		d->granted += bytes;
+	a->refused = rc == -ENOSPC;
+	return cfs_given_up(rc) ? rc : -EAGAIN;
+}
+
+int cfs_data_space_admit(struct cfs_data *d, uint64_t off, uint64_t end, bool mapped,
+			 struct cfs_admission *a)
+{
+	uint64_t bytes = not_dirty(d, off, end),
+		 need = bytes ? cfs_data_space_shortfall(d, bytes) : 0, reserved;
+	int rc = cfs_data_is_dense(d) ? 0 : know_extents(d, off, end, a);
+
+	if (rc || cfs_data_space_take(d, need))
+		return rc;
+	rc = know_extents(d, off, end, a);
+	if (rc)
+		return rc;
+	/* A reservation includes its overhead, and the rewrite of a partly filled block. */
+	reserved = unused_reservation(d, off, end);
+	reserved = reserved && bytes - reserved < CFS_ALLOC_BLOCK ? need : cfs_min(reserved, need);
+	if (cfs_data_space_take(d, need - reserved)) {
+		d->reserved += reserved;
+		return 0;
+	}
+	if (a->refused && !mapped)
+		return -ENOSPC;
+	/* A recall may be waiting for this write's pages, so the write must not wait for space. */
+	if (!a->refused && !d->recalling)
+		return ask_for_grant(d, need - reserved, a);
+	d->uncovered = true;
+	return 0;
+}
+
+int cfs_data_prepare_reservation(struct cfs_data *d, uint64_t end)
+{
+	int rc = cfs_data_flush(d);
+
+	if (rc || end <= CFS_INLINE_MAX)
+		return rc;
+	pthread_mutex_lock(&d->lock);
+	rc = cfs_data_want(d, CFS_LEASE_SHARED, 0, 0, 0, NULL);
+	if (!rc && d->inline_srv)
+		rc = cfs_data_want(d, CFS_LEASE_EXCL, 0, 0, 0, NULL);
+	if (!rc && d->inline_srv) {
+		d->evict_inline = d->meta_dirty = true;
+		cfs_data_mark_dirty(d);
+	}
+	pthread_mutex_unlock(&d->lock);
+	return rc ? rc : cfs_data_flush(d);
+}

@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: MIT
+/* data_base.c - the context of each client, clocks and interruptible waits. */
+#include "client/data/data_i.h"
+
+#include <errno.h>
+#include <time.h>
+
+#define WAIT_SLICE_MS 100u
+
+/* a process has one mount, tests a few: a scan of the first entry is all it costs */
+#define MOUNTS_MAX 16
+static struct {
+	struct cfs_client *c;
+	struct cfs_data_ctx *g;
+} mounts[MOUNTS_MAX];
+static pthread_mutex_t mounts_lock = PTHREAD_MUTEX_INITIALIZER;
+
+struct cfs_data_ctx *cfs_data_ctx_of(struct cfs_client *c)
+{
+	for (int i = 0; i < MOUNTS_MAX; i++)
+		if (__atomic_load_n(&mounts[i].c, __ATOMIC_ACQUIRE) == c)
+			return mounts[i].g;
+	return NULL;
+}
+
+int cfs_data_ctx_add(struct cfs_client *c, struct cfs_data_ctx *g)
+{
+	int rc = -EMFILE;
+
+	pthread_mutex_lock(&mounts_lock);
+	for (int i = 0; i < MOUNTS_MAX && rc; i++)
+		if (!mounts[i].c) {
+			mounts[i].g = g;
+			__atomic_store_n(&mounts[i].c, c, __ATOMIC_RELEASE);
+			rc = 0;
+		}
+	pthread_mutex_unlock(&mounts_lock);
+	return rc;
+}
+
+void cfs_data_ctx_del(struct cfs_client *c)
+{
+	pthread_mutex_lock(&mounts_lock);
+	for (int i = 0; i < MOUNTS_MAX; i++)
+		if (mounts[i].c == c)
+			__atomic_store_n(&mounts[i].c, NULL, __ATOMIC_RELEASE);
+	pthread_mutex_unlock(&mounts_lock);
+}
+
+int cfs_data_cachedir(struct cfs_client *c)
+{
+	return cfs_data_ctx_of(c)->store.dirfd;
+}
+
+uint64_t cfs_data_now_ms(void)
+{
+	struct timespec ts;
+
+	clock_gettime(CLOCK_MONOTONIC, &ts);
+	return (uint64_t)ts.tv_sec * 1000 + (uint64_t)ts.tv_nsec / 1000000;
+}
+
+struct cfs_time cfs_data_time(void)
+{
+	struct timespec ts;
+
+	clock_gettime(CLOCK_REALTIME, &ts);
+	return (struct cfs_time){
+		.sec = cfs_cpu_to_le64((uint64_t)ts.tv_sec),
+		.nsec = cfs_cpu_to_le32((uint32_t)ts.tv_nsec),
+	};
+}
+
+int cfs_data_errno(int rc)
+{
+	if (rc <= 0)
+		return rc;
+	return rc < 512 ? -rc : -EIO;
+}
+
+int cfs_data_wait(struct cfs_data_ctx *g, pthread_cond_t *cond, pthread_mutex_t *lock,
+		  uint64_t *since_ms)
+{
+	if (!*since_ms)
+		*since_ms = cfs_data_now_ms();
+	cfs_cond_wait_ms(cond, lock, WAIT_SLICE_MS);
+	return cfs_call_interrupted(g->c, cfs_data_now_ms() - *since_ms) ? -EINTR : 0;
+}
+
+void cfs_data_use(struct cfs_data *d)
+{
+	d->used_ms = cfs_data_now_ms();
+	__atomic_store_n(&d->used, true, __ATOMIC_RELAXED);
+}
+
+void cfs_data_stamp(struct cfs_data *d, struct cfs_time now)
+{
+	/* strictly later, even if the clock that set the last one is ahead of ours */
+	uint32_t nsec = cfs_le32_to_cpu(d->ctime.nsec) + 1;
+
+	d->ctime.sec = cfs_cpu_to_le64(cfs_le64_to_cpu(d->ctime.sec) + nsec / CFS_NSEC_PER_SEC);
+	d->ctime.nsec = cfs_cpu_to_le32(nsec % CFS_NSEC_PER_SEC);
+	d->ctime = cfs_time_max(d->ctime, now);
+}
+
+int cfs_data_wait_idle(struct cfs_data *d)
+{
+	uint64_t since = 0;
+	int rc = 0;
+
+	while (!rc && (d->n_io || d->flushing))
+		rc = cfs_data_wait(d->g, &d->cond, &d->lock, &since);
+	return rc;
+}

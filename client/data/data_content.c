@@ -1,0 +1,187 @@
+// SPDX-License-Identifier: MIT
+/*
+ * data_content.c - what an inode has in its cache file: valid, old and dirty ranges with the
+ * mount's counters, and the lease they depend on. Under the inode's lock; makes no request.
+ */
+#include "client/data/backing.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+/* Both return the number of bytes by which the set changed. */
+static uint64_t add(struct cfs_rangeset *s, uint64_t off, uint64_t end)
+{
+	uint64_t before = s->bytes;
+
+	cfs_rangeset_add(s, off, end);
+	return s->bytes - before;
+}
+
+static uint64_t del(struct cfs_rangeset *s, uint64_t off, uint64_t end)
+{
+	uint64_t before = s->bytes;
+
+	cfs_rangeset_del(s, off, end);
+	return before - s->bytes;
+}
+
+static void valid_changed(struct cfs_data *d, uint64_t held_before)
+{
+	if (cfs_data_held(d) != held_before)
+		__atomic_add_fetch(&d->g->cached_bytes, cfs_data_held(d) - held_before,
+				   __ATOMIC_RELAXED);
+}
+
+void cfs_data_valid_add(struct cfs_data *d, uint64_t off, uint64_t end)
+{
+	uint64_t before = cfs_data_held(d);
+	struct cfs_range r;
+
+	CFS_ASSERT(!d->old || !cfs_rangeset_next(&d->old->valid, off, &r) || r.off >= end);
+	cfs_rangeset_add(&d->valid, off, end);
+	cfs_rangeset_del(&d->holes, off, end);
+	valid_changed(d, before);
+}
+
+void cfs_data_hole_add(struct cfs_data *d, uint64_t off, uint64_t end)
+{
+	uint64_t before = cfs_data_held(d);
+
+	cfs_data_old_del(d, off, end);
+	cfs_rangeset_add(&d->valid, off, end);
+	cfs_rangeset_add(&d->holes, off, end);
+	valid_changed(d, before);
+}
+
+void cfs_data_valid_del(struct cfs_data *d, uint64_t off, uint64_t end)
+{
+	uint64_t before = cfs_data_held(d);
+
+	cfs_rangeset_del(&d->valid, off, end);
+	cfs_rangeset_del(&d->holes, off, end);
+	valid_changed(d, before);
+}
+
+void cfs_data_old_add(struct cfs_data *d, uint64_t off, uint64_t end)
+{
+	__atomic_add_fetch(&d->g->cached_bytes, add(&d->old->valid, off, end), __ATOMIC_RELAXED);
+}
+
+void cfs_data_old_del(struct cfs_data *d, uint64_t off, uint64_t end)
+{
+	struct cfs_data_old *old = d->old;
+
+	if (!old)
+		return;
+	__atomic_sub_fetch(&d->g->cached_bytes, del(&old->valid, off, end), __ATOMIC_RELAXED);
+	if (old->valid.n)
+		return;
+	cfs_rangeset_clear(&old->valid);
+	cfs_extcache_clear(&old->ext);
+	free(old);
+	d->old = NULL;
+}
+
+void cfs_data_dirty_add(struct cfs_data *d, uint64_t off, uint64_t end)
+{
+	if (d->holes.n)
+		cfs_data_valid_add(d, off, end); /* it was valid, but perhaps as a hole */
+	__atomic_add_fetch(&d->g->dirty_bytes, add(&d->dirty, off, end), __ATOMIC_RELAXED);
+}
+
+void cfs_data_dirty_del(struct cfs_data *d, uint64_t off, uint64_t end)
+{
+	__atomic_sub_fetch(&d->g->dirty_bytes, del(&d->dirty, off, end), __ATOMIC_RELAXED);
+}
+
+void cfs_data_unstrand(struct cfs_data *d)
+{
+	__atomic_sub_fetch(&d->g->dirty_bytes, d->stranded_dirty.bytes, __ATOMIC_RELAXED);
+	cfs_rangeset_clear(&d->stranded_dirty);
+	d->stranded = false;
+}
+
+bool cfs_data_cache_fits(const struct cfs_data_ctx *g, uint64_t bytes)
+{
+	/* The last sixteenth is for concurrent writers and the file system's own metadata. */
+	return cfs_data_counted(g, &g->store.disk_bytes) + bytes <= g->p.cache_bytes / 16 * 15;
+}
+
+void cfs_data_set_lease(struct cfs_data *d, unsigned mode)
+{
+	CFS_ASSERT(mode <= CFS_LEASE_EXCL);
+	CFS_ASSERT(!d->n_through || mode == CFS_LEASE_NONE);
+	if (mode < d->lease) {
+		d->asked = false;
+		CFS_ASSERT(!cfs_data_is_dirty(d));
+		CFS_ASSERT(mode != CFS_LEASE_NONE || (!d->valid.n && !d->ext.n));
+		d->times_known = false;
+		d->kill_priv = d->kill_pending = false;
+	}
+	__atomic_store_n(&d->lease, (uint8_t)mode, __ATOMIC_SEQ_CST);
+	if (mode == CFS_LEASE_EXCL && d->g->p.ahead)
+		d->g->p.ahead(d->g->p.arg, d->ino);
+	pthread_cond_broadcast(&d->cond);
+}
+
+void cfs_data_new_content(struct cfs_data *d)
+{
+	CFS_ASSERT(!d->valid.n && !d->ext.n);
+	if (!d->old && !d->stranded)
+		cfs_cachefile_drop(&d->g->store, &d->cf);
+	d->heat = 0;
+	cfs_rangeset_clear(&d->served);
+	cfs_extcache_clear(&d->ext);
+	d->content_seq++;
+}
+
+void cfs_data_drop_content(struct cfs_data *d)
+{
+	CFS_ASSERT(!d->n_io && !d->flushing && !cfs_data_gate_is_open(d));
+	cfs_data_valid_del(d, 0, UINT64_MAX);
+	cfs_extcache_clear(&d->ext);
+	cfs_data_old_del(d, 0, UINT64_MAX);
+	cfs_data_new_content(d);
+	d->drop_later = false;
+}
+
+void cfs_data_io_end(struct cfs_data *d)
+{
+	if (d->drop_later && !d->n_io && !d->flushing)
+		cfs_data_drop_content(d);
+	pthread_cond_broadcast(&d->cond);
+}
+
+int cfs_data_fill(struct cfs_data *d, uint64_t off, uint64_t end, const void *buf)
+{
+	const unsigned char *p = buf;
+	uint64_t pos = off;
+	int rc;
+
+	end = cfs_min(end, d->size);
+	while (pos < end) {
+		uint64_t stop = end;
+		struct cfs_range r;
+
+		if (cfs_rangeset_next(&d->valid, pos, &r)) {
+			if (r.off <= pos) {
+				pos = r.end;
+				continue;
+			}
+			stop = cfs_min(stop, r.off);
+		}
+		cfs_data_old_del(d, pos, stop);
+		if (d->backing && d->backing->hashing)
+			rc = -EAGAIN;
+		else if (d->backing && d->backing->tracked)
+			rc = cfs_backing_merge(d, p + (pos - off), pos, stop);
+		else
+			rc = cfs_cachefile_write(&d->g->store, &d->cf, p + (pos - off), stop - pos,
+						 pos);
+		if (rc)
+			return rc;
+		cfs_data_valid_add(d, pos, stop);
+		pos = stop;
+	}
+	return 0;
+}

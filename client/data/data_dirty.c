@@ -1,0 +1,119 @@
+// SPDX-License-Identifier: MIT
+/*
+ * data_dirty.c - the list of dirty inodes that the flushers work on, and the limit on dirty bytes.
+ */
+#include "client/data/data_i.h"
+
+#define STUCK_MS 10000u /* writers fail when write-back fails, and nothing moved for that long */
+#define BUSY_MS 50u /* being recalled or truncated: that will flush it, or soon be over */
+
+void cfs_data_kick(struct cfs_data_ctx *g)
+{
+	pthread_mutex_lock(&g->list_lock);
+	g->kick = true;
+	pthread_cond_signal(&g->flush_cond);
+	pthread_mutex_unlock(&g->list_lock);
+}
+
+void cfs_data_mark_dirty(struct cfs_data *d)
+{
+	struct cfs_data_ctx *g = d->g;
+	bool first;
+
+	pthread_mutex_lock(&g->list_lock);
+	first = !d->on_dirty_list;
+	if (first) {
+		cfs_data_ref(d);
+		d->on_dirty_list = true;
+		/* what failed is not tried all the time, not even when too much is dirty */
+		d->backing_off = d->err_now || d->recalling || d->truncating || d->stranded;
+		d->due_ms = cfs_data_now_ms() + (!d->backing_off ? g->p.flush_ms :
+						 d->err_now	 ? d->retry_ms :
+								   BUSY_MS);
+		cfs_list_add_tail(&g->dirty_list, &d->dirty_link);
+		/* a flusher that sleeps without a deadline, or now has enough for a batch */
+		if (!g->n_dirty++)
+			pthread_cond_signal(&g->flush_cond);
+	}
+	pthread_mutex_unlock(&g->list_lock);
+	if (first && g->p.dirtied)
+		g->p.dirtied(g->c, d->ino);
+}
+
+bool cfs_data_unlist(struct cfs_data *d)
+{
+	struct cfs_data_ctx *g = d->g;
+	bool listed;
+
+	pthread_mutex_lock(&g->list_lock);
+	listed = d->on_dirty_list;
+	if (listed) {
+		cfs_list_del(&d->dirty_link);
+		d->on_dirty_list = false;
+		g->n_dirty--;
+	}
+	pthread_mutex_unlock(&g->list_lock);
+	return listed;
+}
+
+bool cfs_data_is_stream(const struct cfs_data *d)
+{
+	return d->dirty.bytes >= cfs_min(CFS_DATA_STREAM_MIN, d->g->p.dirty_bytes / 2) &&
+	       d->dirty.bytes / d->dirty.n >= CFS_OBJECT_MAX;
+}
+
+void cfs_data_due_now(struct cfs_data *d)
+{
+	struct cfs_data_ctx *g = d->g;
+
+	pthread_mutex_lock(&g->list_lock);
+	if (d->on_dirty_list && !d->backing_off) {
+		d->due_ms = 0;
+		cfs_list_del(&d->dirty_link);
+		cfs_list_add_head(&g->dirty_list, &d->dirty_link);
+		pthread_cond_signal(&g->flush_cond);
+	}
+	pthread_mutex_unlock(&g->list_lock);
+}
+
+/* lock held: to the head of the dirty list. Scattered writes better wait for more of their kind */
+void cfs_data_stream(struct cfs_data *d)
+{
+	if (d->flushing || d->streaming || !cfs_data_is_stream(d))
+		return;
+	d->streaming = true;
+	cfs_data_due_now(d);
+}
+
+int cfs_data_throttle(struct cfs_data_ctx *g, uint64_t size)
+{
+	uint64_t dirty = __atomic_load_n(&g->dirty_bytes, __ATOMIC_RELAXED), least = dirty;
+	uint64_t moved_ms = 0, since = 0;
+	int rc = 0;
+
+	if (dirty + size > g->p.dirty_bytes / 2)
+		cfs_data_kick(g);
+	if (dirty + size <= g->p.dirty_bytes)
+		return 0;
+	pthread_mutex_lock(&g->list_lock);
+	while ((dirty = __atomic_load_n(&g->dirty_bytes, __ATOMIC_RELAXED)) + size >
+		       g->p.dirty_bytes &&
+	       dirty) {
+		if (dirty < least || !moved_ms) {
+			least = dirty;
+			moved_ms = cfs_data_now_ms();
+		} else if (cfs_data_now_ms() - moved_ms > STUCK_MS) {
+			/* without an error it is only slow, or the mount wants to wait */
+			rc = __atomic_load_n(&g->last_error, __ATOMIC_RELAXED);
+			if (rc)
+				break;
+		}
+		g->kick = true;
+		pthread_cond_signal(&g->flush_cond);
+		rc = cfs_data_wait(g, &g->throttle_cond, &g->list_lock, &since);
+		if (rc)
+			break;
+	}
+	pthread_mutex_unlock(&g->list_lock);
+	return rc;
+}

@@ -1,0 +1,310 @@
+// SPDX-License-Identifier: MIT
+/*
+ * data_file.c - the entry points of data.h for open files: open and close, attributes, reads and
+ * errors. Each takes the inode's lock.
+ */
+#include "client/data/backing.h"
+
+#include "client/data/data_saved.h"
+#include "client/data/pass.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+
+void cfs_data_granted(struct cfs_data *d, const struct cfs_attr *attr, uint32_t lease,
+		      uint64_t break_gen, const void *inline_data, uint32_t inline_len)
+{
+	pthread_mutex_lock(&d->lock);
+	if (lease <= d->lease || lease > CFS_LEASE_EXCL || d->recalling || d->n_through ||
+	    d->drop_later || d->stranded || cfs_le64_to_cpu(attr->size) > CFS_FILE_SIZE_MAX ||
+	    cfs_client_broken_since(d->g->c, d->ino, break_gen))
+		goto out;
+	if (d->lease == CFS_LEASE_NONE) {
+		if (cfs_data_outdated(d, attr))
+			goto out;
+		cfs_data_install_attr(d, attr);
+		if (d->inline_srv && inline_len && inline_len <= CFS_INLINE_MAX)
+			cfs_data_install_inline(d, inline_data,
+						inline_len); /* else asked for when it is read */
+	}
+	cfs_data_set_lease(d, lease);
+	cfs_data_use(d);
+out:
+	pthread_mutex_unlock(&d->lock);
+}
+
+static void count_open(struct cfs_data *d, int flags)
+{
+	d->n_open++;
+	d->n_writers += (flags & O_ACCMODE) != O_RDONLY;
+	d->n_mappers += (flags & O_ACCMODE) == O_RDWR;
+}
+
+static void count_close(struct cfs_data *d, int flags)
+{
+	CFS_ASSERT(d->n_open > 0);
+	d->n_open--;
+	/* the flags of an inherited open were not counted */
+	d->n_writers -= d->n_writers && (flags & O_ACCMODE) != O_RDONLY;
+	d->n_mappers -= d->n_mappers && (flags & O_ACCMODE) == O_RDWR;
+}
+
+int cfs_data_open(struct cfs_data *d, int flags)
+{
+	/* who truncates is going to write */
+	unsigned mode = flags & O_TRUNC ? CFS_LEASE_EXCL : CFS_LEASE_SHARED;
+	struct cfs_data_open_buf *rep = NULL;
+	int rc = 0;
+
+	pthread_mutex_lock(&d->lock);
+	count_open(d, flags);
+	cfs_data_use(d);
+	if (!(flags & O_TRUNC))
+		cfs_data_verify_restored(d);
+	if (d->lease == CFS_LEASE_NONE || d->recalling || d->lease < mode) {
+		rep = malloc(sizeof(*rep));
+		rc = rep ? cfs_data_resolve(d) : -ENOMEM;
+		if (!rc)
+			rc = cfs_data_want(d, mode, 0, 0, d->backing ? 0 : CFS_WANT_THROUGH, rep);
+		if (rc > 0) /* contended: the server knows that it is open */
+			rc = 0;
+	}
+	if (!rc)
+		rc = cfs_backing_prepare_open(d, flags);
+	if (rc)
+		count_close(d, flags);
+	pthread_mutex_unlock(&d->lock);
+	free(rep);
+	return rc;
+}
+
+void cfs_data_release(struct cfs_data *d, int flags)
+{
+	pthread_mutex_lock(&d->lock);
+	count_close(d, flags);
+	if (!d->n_open && d->lease == CFS_LEASE_NONE)
+		d->kept = true; /* cfs_data_idle() tells the server */
+	cfs_data_use(d);
+	pthread_mutex_unlock(&d->lock);
+}
+
+void cfs_data_open_inherited(struct cfs_data *d)
+{
+	pthread_mutex_lock(&d->lock);
+	d->n_open++;
+	cfs_data_use(d);
+	pthread_mutex_unlock(&d->lock);
+}
+
+bool cfs_data_inherited(struct cfs_data *d)
+{
+	bool inherited;
+
+	pthread_mutex_lock(&d->lock);
+	inherited = d->inherited;
+	d->inherited = false;
+	pthread_mutex_unlock(&d->lock);
+	return inherited;
+}
+
+void cfs_data_claimed(struct cfs_client *c, uint64_t ino)
+{
+	struct cfs_attr attr = { .ino = cfs_cpu_to_le64(ino) };
+	struct cfs_data *d = cfs_data_get(c, &attr);
+
+	if (!d) /* no memory: it is not told, which costs it a question some day */
+		return;
+	pthread_mutex_lock(&d->lock);
+	d->kept |= !d->n_open && d->lease == CFS_LEASE_NONE;
+	pthread_mutex_unlock(&d->lock);
+	cfs_data_put(d);
+}
+
+bool cfs_data_is_contended(struct cfs_data *d)
+{
+	bool contended;
+
+	pthread_mutex_lock(&d->lock);
+	contended = cfs_data_contended(d);
+	pthread_mutex_unlock(&d->lock);
+	return contended;
+}
+
+bool cfs_data_is_open(struct cfs_data *d)
+{
+	bool open;
+
+	pthread_mutex_lock(&d->lock);
+	open = d->n_open > 0;
+	pthread_mutex_unlock(&d->lock);
+	return open;
+}
+
+void cfs_data_reply_begin(struct cfs_data *d)
+{
+	pthread_mutex_lock(&d->lock);
+	d->n_replying++;
+	pthread_mutex_unlock(&d->lock);
+}
+
+void cfs_data_reply_end(struct cfs_data *d)
+{
+	pthread_mutex_lock(&d->lock);
+	CFS_ASSERT(d->n_replying > 0);
+	if (!--d->n_replying)
+		pthread_cond_broadcast(&d->cond);
+	pthread_mutex_unlock(&d->lock);
+}
+
+bool cfs_data_attr(struct cfs_data *d, struct cfs_attr *attr)
+{
+	bool changed = d->pass;
+
+	pthread_mutex_lock(&d->lock);
+	if (d->pass) {
+		cfs_pass_attr(d->pass, attr);
+	} else if (d->lease == CFS_LEASE_EXCL || (d->stranded && cfs_data_unchanged(d, attr))) {
+		uint32_t mode = cfs_le32_to_cpu(attr->mode);
+
+		cfs_data_gate_take(d);
+		changed = d->times_known || cfs_le64_to_cpu(attr->size) != d->size;
+		attr->size = cfs_cpu_to_le64(d->size);
+		d->ctime = cfs_time_max(
+			d->ctime, attr->ctime); /* link, rename and the like happen on the server */
+		if (d->times_known || d->stranded) {
+			attr->mtime = d->mtime;
+			attr->ctime = d->ctime;
+			attr->alloc = cfs_cpu_to_le64(d->alloc + d->fresh.bytes);
+		}
+		if (d->kill_priv) {
+			if (mode & 010) /* without group execute it means mandatory locking */
+				mode &= ~02000u;
+			attr->mode = cfs_cpu_to_le32(mode & ~04000u);
+			attr->flags &= ~cfs_cpu_to_le32(CFS_IF_CAPS);
+		}
+	}
+	if (d->backing)
+		changed |= cfs_backing_attr(d, attr);
+	pthread_mutex_unlock(&d->lock);
+	return changed;
+}
+
+bool cfs_data_unsaved(struct cfs_data *d)
+{
+	bool unsaved;
+
+	pthread_mutex_lock(&d->lock);
+	unsaved = d->pass || cfs_data_pending(d) || cfs_backing_uncollected(d);
+	pthread_mutex_unlock(&d->lock);
+	return unsaved;
+}
+
+bool cfs_data_set_times(struct cfs_data *d, const struct cfs_time *mtime)
+{
+	bool ok;
+
+	pthread_mutex_lock(&d->lock);
+	cfs_data_gate_take(d); /* what was written before has an older time */
+	/* meta_dirty: a COMMIT is still to be made, whether or not one is on its way */
+	ok = d->lease == CFS_LEASE_EXCL && d->meta_dirty && !d->kill_priv && !d->pass &&
+	     !d->recalling && !d->gone && !d->truncating;
+	if (ok) {
+		cfs_data_stamp(d, cfs_data_time());
+		if (mtime)
+			d->mtime = *mtime;
+		if (mtime && d->backing)
+			cfs_backing_set_mtime(d, *mtime);
+		d->times_known = true;
+	}
+	pthread_mutex_unlock(&d->lock);
+	return ok;
+}
+
+void cfs_data_setattr_done(struct cfs_data *d, const struct cfs_attr *attr, bool mode_set)
+{
+	pthread_mutex_lock(&d->lock);
+	if (d->backing)
+		cfs_backing_set_mtime(d, attr->mtime);
+	if (d->pass) {
+		cfs_pass_set_mtime(d->pass, &attr->mtime);
+	} else if (d->stranded) {
+		d->mtime = attr->mtime;
+	} else if (d->lease == CFS_LEASE_EXCL) {
+		cfs_data_gate_take(d);
+		d->mtime = attr->mtime;
+		d->ctime = attr->ctime;
+		d->times_known = true;
+		if (mode_set)
+			d->kill_priv = d->kill_pending = false;
+		if (d->flushing) { /* a COMMIT with the old time may come after it */
+			d->meta_dirty = true;
+			cfs_data_mark_dirty(d);
+		}
+	}
+	pthread_mutex_unlock(&d->lock);
+}
+
+uint32_t cfs_data_error_seen(struct cfs_data *d)
+{
+	uint32_t seen;
+
+	pthread_mutex_lock(&d->lock);
+	seen = d->err_seq;
+	if (d->err && !d->err_told)
+		seen = ((seen - 1) & CFS_DATA_ERR_SEQ_MASK) |
+		       (d->err_closed ? ~CFS_DATA_ERR_SEQ_MASK : 0);
+	pthread_mutex_unlock(&d->lock);
+	return seen;
+}
+
+static int close_error(struct cfs_data *d, uint32_t seen, bool writer)
+{
+	bool write_back;
+	int rc = 0;
+
+	if (seen & ~CFS_DATA_ERR_SEQ_MASK) /* an earlier close(2) has reported that loss */
+		seen = (seen + 1) & CFS_DATA_ERR_SEQ_MASK;
+	pthread_mutex_lock(&d->lock);
+	cfs_data_gate_take(d);
+	if (writer)
+		rc = cfs_backing_collect(d);
+	/* a round trip would dominate the cost of a small file, and its space grant rules out ENOSPC */
+	write_back = writer && d->g->p.cto && d->size >= CFS_BACKING_SMALL && cfs_data_pending(d);
+	if (!rc && (write_back || d->stranded || (d->uncovered && !cfs_data_space_try(d)))) {
+		pthread_mutex_unlock(&d->lock);
+		rc = cfs_data_flush_inode(d, false);
+		pthread_mutex_lock(&d->lock);
+	}
+	if (!rc)
+		rc = d->err_now;
+	if (d->err && seen != d->err_seq) {
+		rc = d->err;
+		d->err_closed = true;
+	}
+	pthread_mutex_unlock(&d->lock);
+	return rc;
+}
+
+int cfs_data_error(struct cfs_data *d, uint32_t seen)
+{
+	return close_error(d, seen, true);
+}
+
+int cfs_data_reader_error(struct cfs_data *d, uint32_t seen)
+{
+	return close_error(d, seen, false);
+}
+
+int64_t cfs_data_read(struct cfs_data *d, void *buf, uint64_t size, uint64_t off)
+{
+	int64_t n = 0;
+
+	pthread_mutex_lock(&d->lock);
+	if (cfs_backing_uncollected(d))
+		n = cfs_backing_catch_up(d, CFS_LEASE_SHARED);
+	if (!n || n == -EAGAIN)
+		n = cfs_data_read_locked(d, buf, size, off);
+	pthread_mutex_unlock(&d->lock);
+	return n;
+}

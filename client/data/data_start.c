@@ -1,0 +1,254 @@
+// SPDX-License-Identifier: MIT
+/* data_start.c - starts and stops the data path of a client, and reports its counters. */
+#include "client/data/backing.h"
+
+#include "base/log.h"
+#include "client/data/data_saved.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+static void ctx_free(struct cfs_data_ctx *g)
+{
+	for (unsigned i = 0; i < CFS_DATA_SHARDS; i++) {
+		free(g->shards[i].buckets);
+		pthread_mutex_destroy(&g->shards[i].lock);
+	}
+	for (unsigned i = 0; i < g->n_bufs; i++)
+		free(g->bufs[i]);
+	pthread_mutex_destroy(&g->list_lock);
+	pthread_cond_destroy(&g->flush_cond);
+	pthread_cond_destroy(&g->throttle_cond);
+	pthread_mutex_destroy(&g->inval_lock);
+	pthread_cond_destroy(&g->inval_cond);
+	pthread_mutex_destroy(&g->commit_lock);
+	pthread_cond_destroy(&g->commit_cond);
+	pthread_cond_destroy(&g->begun_cond);
+	pthread_mutex_destroy(&g->buf_lock);
+	pthread_cond_destroy(&g->buf_cond);
+	pthread_mutex_destroy(&g->evict_lock);
+	pthread_cond_destroy(&g->saver.cond);
+	cfs_backings_destroy(&g->backings);
+	free(g);
+}
+
+static struct cfs_data_ctx *ctx_new(struct cfs_client *c, const struct cfs_data_params *p)
+{
+	struct cfs_data_ctx *g = calloc(1, sizeof(*g));
+	bool ok = true;
+
+	if (!g)
+		return NULL;
+	g->c = c;
+	g->inherited_ms = cfs_data_now_ms();
+	g->p = *p;
+	if (!g->p.inodes || g->p.inodes > CFS_DATA_INODES_MAX)
+		g->p.inodes = CFS_DATA_INODES_MAX;
+	snprintf(g->cachedir, sizeof(g->cachedir), "%s", p->cachedir);
+	g->p.cachedir = NULL;
+	g->page_bytes = (uint64_t)sysconf(_SC_PAGESIZE);
+	/* what is dirty cannot be evicted: it must fit beside something clean, and hold a few objects */
+	g->p.cache_bytes = cfs_max(p->cache_bytes, 32 * CFS_MIB);
+	g->p.dirty_bytes = cfs_max(p->dirty_bytes, 8 * CFS_MIB);
+	g->p.dirty_bytes = cfs_min(g->p.dirty_bytes, g->p.cache_bytes / 2);
+	g->p.flush_ms = p->flush_ms ? p->flush_ms : 5000;
+	for (unsigned i = 0; i < CFS_DATA_SHARDS; i++) {
+		pthread_mutex_init(&g->shards[i].lock, NULL);
+		g->shards[i].n_buckets = 16;
+		g->shards[i].buckets = calloc(16, sizeof(struct cfs_data *));
+		ok = ok && g->shards[i].buckets;
+	}
+	pthread_mutex_init(&g->list_lock, NULL);
+	cfs_list_init(&g->dirty_list);
+	cfs_cond_init(&g->flush_cond);
+	cfs_cond_init(&g->throttle_cond);
+	pthread_mutex_init(&g->inval_lock, NULL);
+	cfs_cond_init(&g->inval_cond);
+	cfs_list_init(&g->inval_now);
+	cfs_list_init(&g->inval_later);
+	pthread_mutex_init(&g->commit_lock, NULL);
+	cfs_cond_init(&g->commit_cond);
+	cfs_cond_init(&g->begun_cond);
+	cfs_list_init(&g->commit_list);
+	pthread_mutex_init(&g->buf_lock, NULL);
+	cfs_cond_init(&g->buf_cond);
+	pthread_mutex_init(&g->evict_lock, NULL);
+	cfs_cond_init(&g->saver.cond);
+	cfs_backings_init(&g->backings);
+	if (!ok) {
+		ctx_free(g);
+		g = NULL;
+	}
+	return g;
+}
+
+static void free_inodes(struct cfs_data_ctx *g)
+{
+	/* callers have stopped: nobody holds a reference but, maybe, forgotten ones */
+	for (unsigned s = 0; s < CFS_DATA_SHARDS; s++)
+		for (uint32_t i = 0; i < g->shards[s].n_buckets; i++) {
+			struct cfs_data *d = g->shards[s].buckets[i], *next;
+
+			for (; d; d = next) {
+				next = d->hash_next;
+				cfs_data_gate_free(d);
+				cfs_data_dirty_del(d, 0, UINT64_MAX);
+				cfs_data_destroy(d);
+			}
+		}
+	CFS_ASSERT(!g->n_inodes && !g->cached_bytes);
+}
+
+int cfs_data_start(struct cfs_client *c, const struct cfs_data_params *p)
+{
+	struct cfs_data_ctx *g = ctx_new(c, p);
+	uint64_t mem;
+	int rc;
+
+	if (!g)
+		return -ENOMEM;
+	mem = cfs_max(g->p.cache_bytes / 8, 16 * CFS_MIB);
+	mem = cfs_min(mem, 256 * CFS_MIB);
+	rc = cfs_cachestore_open_keeping(&g->store, p->cachedir, p->cache_fd > 0 ? p->cache_fd : -1,
+					 mem, CFS_CACHE_FDS_MAX, cfs_data_restore, g);
+	if (rc)
+		goto fail;
+	rc = cfs_data_inval_start(g);
+	if (rc)
+		goto fail_store;
+	rc = cfs_data_flusher_start(g);
+	if (rc)
+		goto fail_inval;
+	rc = cfs_backings_start(g);
+	if (rc)
+		goto fail_flusher;
+	rc = cfs_data_saver_start(g);
+	if (!rc)
+		rc = cfs_data_ctx_add(c, g);
+	if (rc)
+		goto fail_backings;
+	return 0;
+fail_backings:
+	cfs_data_saver_stop(g);
+	cfs_backings_stop(g);
+fail_flusher:
+	cfs_data_flusher_stop(g);
+fail_inval:
+	cfs_data_inval_stop(g);
+fail_store:
+	g->store.closing = true;
+	free_inodes(g);
+	cfs_cachestore_close(&g->store);
+fail:
+	ctx_free(g);
+	return rc;
+}
+
+/* everything dirty, once; returns how many inodes stayed dirty. lose: that is given up, also by a recall that tries to save it */
+static unsigned flush_all(struct cfs_data_ctx *g, bool lose)
+{
+	struct cfs_data *v[256];
+	unsigned left = 0;
+
+	for (unsigned s = 0; s < CFS_DATA_SHARDS; s++) {
+		uint32_t pos = 0;
+		unsigned n;
+
+		while ((n = cfs_data_walk(g, s, &pos, v, CFS_ARRAY_SIZE(v)))) {
+			cfs_data_flush_many(g, v, n);
+			for (unsigned i = 0; i < n; i++) {
+				pthread_mutex_lock(&v[i]->lock);
+				if (cfs_data_pending(v[i])) {
+					left++;
+					if (lose)
+						cfs_data_abandon(v[i], -EIO,
+								 "the file system was unmounted");
+				}
+				pthread_mutex_unlock(&v[i]->lock);
+				cfs_data_put(v[i]);
+			}
+		}
+	}
+	return left;
+}
+
+int cfs_data_stop(struct cfs_client *c, uint32_t timeout_ms)
+{
+	struct cfs_data_ctx *g = cfs_data_ctx_of(c);
+	uint64_t end_ms = cfs_data_now_ms() + timeout_ms;
+	struct timespec pause = { 0, 50 * 1000000 };
+	unsigned left = 1, uncollected;
+
+	if (!g)
+		return 0;
+	cfs_data_saver_stop(g);
+	uncollected = cfs_backings_stop(g);
+	while (cfs_data_now_ms() < end_ms && (left = flush_all(g, false)))
+		nanosleep(&pause, NULL);
+	if (left)
+		left = flush_all(g, true);
+	left = cfs_max(left, uncollected);
+	if (left)
+		cfs_err("unmount: data of %u files could not be written back; see %s/recovered",
+			left, g->cachedir);
+	cfs_data_flusher_stop(g);
+	cfs_data_save_all(g);
+	return left ? -EIO : 0;
+}
+
+void cfs_data_free(struct cfs_client *c)
+{
+	struct cfs_data_ctx *g = cfs_data_ctx_of(c);
+
+	if (!g)
+		return;
+	cfs_data_inval_stop(g);
+	cfs_data_ctx_del(c);
+	free_inodes(g);
+	cfs_cachestore_close(&g->store);
+	ctx_free(g);
+}
+
+void cfs_data_stat(struct cfs_client *c, struct cfs_data_stat *ret)
+{
+	struct cfs_data_ctx *g = cfs_data_ctx_of(c);
+
+	memset(ret, 0, sizeof(*ret));
+	if (!g)
+		return;
+#define COPY(f) (ret->f = __atomic_load_n(&g->stat.f, __ATOMIC_RELAXED))
+	COPY(reads_cache);
+	COPY(reads_net);
+	COPY(bytes_read_net);
+	COPY(bytes_kept);
+	COPY(bytes_restored);
+	COPY(bytes_written_net);
+	COPY(bytes_sent_in_place);
+	COPY(flushes);
+	COPY(commits);
+	COPY(commit_items);
+	COPY(writes_through);
+	COPY(writes_uncached);
+	COPY(files_recovered);
+	COPY(files_lost);
+	COPY(gate_opens);
+	COPY(gate_shuts);
+	COPY(gate_wants);
+	COPY(opens_gate);
+	COPY(opens_cto);
+	COPY(opens_immutable);
+	COPY(backing_refreshes);
+	COPY(backing_scanned_bytes);
+#undef COPY
+	pthread_mutex_lock(&g->backings.lock);
+	ret->backing_files = g->backings.n;
+	pthread_mutex_unlock(&g->backings.lock);
+	ret->cache_disk_bytes = __atomic_load_n(&g->store.disk_bytes, __ATOMIC_RELAXED);
+	ret->cached_bytes = __atomic_load_n(&g->cached_bytes, __ATOMIC_RELAXED);
+	ret->dirty_bytes = __atomic_load_n(&g->dirty_bytes, __ATOMIC_RELAXED);
+	ret->inodes = __atomic_load_n(&g->n_inodes, __ATOMIC_RELAXED);
+}
