@@ -237,7 +237,9 @@ static int join(struct cfs_data *d, int flags)
 		return rc == -ENOENT ? 0 : rc;
 	if (!(flags & O_TRUNC))
 		rc = cfs_backing_refresh(d, CFS_LEASE_SHARED);
-	if (!rc && !reads_only(flags) && !d->backing->tracked)
+	/* The writes of other opens come as requests, and need no hashes. */
+	if (!rc && !d->backing->tracked &&
+	    ((flags & O_ACCMODE) == O_RDWR || kernel_may_write(&d->g->p, flags)))
 		rc = cfs_backing_track(d);
 	cfs_backing_leave(d);
 	return rc;

@@ -9,8 +9,8 @@
  *
  *  - its bytes are never evicted or punched, only replaced by newer ones (refresh);
  *  - cf.length is the length that the client has accounted for, and the file may be longer;
- *  - once it has a writer it is *tracked*: `sums` holds the hash of each block as the client last
- *    fetched, wrote or uploaded it, so a block with another hash has a local change.
+ *  - once the kernel can write it, it is *tracked*: `sums` holds the hash of each block as the
+ *    client last fetched, wrote or uploaded it, so a block with another hash has a local change.
  *
  *   backing.c          attach and detach
  *   backing_refresh.c  cluster -> backing file

@@ -154,6 +154,7 @@ def shared_backing_file():
     write("a/log", b"." * MIB)
     released("a")
     reader = os.open("a/log", os.O_RDONLY)
+    scanned = counter("a", "data.backing_scanned_bytes")
     logs = [os.open(f"{m}/log", os.O_WRONLY | os.O_APPEND) for m in "as"]
     for i in range(6):
         os.write(logs[i % 2], b"%d" % i)
@@ -165,8 +166,9 @@ def shared_backing_file():
     check((counter("a", "data.commits") > commits, counter("a", "data.dirty_bytes")), (True, 0),
           "a synchronous write reaches the cluster")
     check(os.pread(reader, 5, 0), b"sync.", "and the reader sees it")
-    for fd in [reader, synchronous] + logs:
+    for fd in logs + [synchronous, reader]:
         os.close(fd)
+    check(counter("a", "data.backing_scanned_bytes"), scanned, "none of this needs a scan")
 
 
 def ordinary_path():
