@@ -77,8 +77,6 @@ static int store(struct cfs_data *d, struct cfs_payload *payload, uint64_t size,
 
 int cfs_data_cache_write(struct cfs_data *d, struct cfs_payload *payload, uint64_t size,
 			 uint64_t off, enum cfs_cache_remedy *remedy)
-int cfs_data_cache_write(struct cfs_data *d, const void *buf, uint64_t size, uint64_t off,
-			 enum cfs_cache_remedy *remedy)
 {
 	struct cfs_data_ctx *g = d->g;
 	int rc = 0;
