@@ -65,8 +65,7 @@ static bool enter(struct attempt *a, uint64_t dir)
 	struct cfs_client *c = a->op->c;
 	struct timespec now;
 
-	if (!claim(a, dir) || !cfs_intents_delegate(c, dir) ||
-	    (a->r->opcode == CFS_OP_MKNODE && !cfs_intents_reserve(c)))
+	if (!claim(a, dir) || !cfs_intents_delegate(c, dir) || !cfs_intents_reserve(c))
 		return false;
 	a->r->break_gen = cfs_client_break_gen(c);
 	if (!get_attr(a, dir, &a->dir))

@@ -41,7 +41,10 @@ void cfs_intents_destroy(struct cfs_intents *intents);
 
 /* Whether the delegation is held. Asks for it, unless it was refused or recalled recently. */
 bool cfs_intents_delegate(struct cfs_client *c, uint64_t dir);
-/* Whether an inode number is available. Reserves a new range if needed. */
+/*
+ * Whether an inode number is available. Reserves a new range if needed. Every intent needs this,
+ * since the range is how a new leader knows that the session may have some.
+ */
 bool cfs_intents_reserve(struct cfs_client *c);
 /* Appends to the log. False if a delegation has ended meanwhile, or the log or range is full. */
 bool cfs_intents_add(struct cfs_client *c, struct cfs_new_intent *intent);

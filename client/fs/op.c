@@ -116,13 +116,13 @@ int cfs_op_call_want(struct cfs_op *op, struct cfs_op_req *r, size_t want)
 	return rc;
 }
 
-/* A file that arrives from elsewhere may be open on other clients, which a delegation rules out. */
-static bool crosses_directories(const struct cfs_op_req *r)
+/*
+ * A file that gets a new `parent` may be open on other clients, which a delegation rules out. A
+ * rename within a directory also sets it, for a file that once had a second link.
+ */
+static bool may_set_parent(const struct cfs_op_req *r)
 {
-	const struct cfs_rename_req *rename = r->fixed;
-
-	return r->opcode == CFS_OP_LINK ||
-	       (r->opcode == CFS_OP_RENAME && rename->old_dir != rename->new_dir);
+	return r->opcode == CFS_OP_LINK || r->opcode == CFS_OP_RENAME;
 }
 
 int cfs_op_mutate(struct cfs_op *op, struct cfs_op_req *r, size_t want, const uint64_t *busy,
@@ -138,7 +138,7 @@ int cfs_op_mutate(struct cfs_op *op, struct cfs_op_req *r, size_t want, const ui
 			cfs_busy_begin(op->c, busy[i]);
 	rc = cfs_op_call_want(op, r, want);
 	for (unsigned i = 0; i < n_busy; i++) {
-		if (busy[i] && crosses_directories(r))
+		if (busy[i] && may_set_parent(r))
 			cfs_intents_revoke(op->c, busy[i]);
 		if (busy[i])
 			cfs_busy_end_later(op->c, busy[i]);

@@ -186,6 +186,8 @@ int cfs_meta_slot(struct cfs_meta *m, uint64_t session, uint32_t slot, uint64_t 
 /* all sessions, in order; 0 or the callback's non-zero */
 int cfs_meta_sessions(struct cfs_meta *m, int (*cb)(void *arg, uint64_t session, uint32_t slots, const char *name), void *arg);
 bool cfs_meta_session_exists(struct cfs_meta *m, uint64_t session);
+/* has it sent RESERVE, which a client does before its first intent? */
+bool cfs_meta_session_defers(struct cfs_meta *m, uint64_t session);
 
 /* what a mutating request touches, computed from applied state (docs/leases.md, step 2) */
 struct cfs_fp_key {

@@ -38,6 +38,14 @@ int cfs_ms_range_drop(struct cfs_tx *t, uint64_t session)
 	return rc || !range.end ? rc : cfs_ms_db_del(t, &k);
 }
 
+bool cfs_meta_session_defers(struct cfs_meta *m, uint64_t session)
+{
+	struct cfs_reserve_rep range;
+	struct cfs_tx *t;
+
+	return !cfs_ms_state_rd(m, &t) && !range_get(t, session, &range) && range.end;
+}
+
 int cfs_ms_op_reserve(struct cfs_tx *t, uint32_t len)
 {
 	struct cfs_meta *m = t->m;

@@ -191,6 +191,15 @@ static bool waited_for(const struct shard_sess *sess)
 	return false;
 }
 
+/*
+ * A later leader would take its word for its delegations, although others may have changed those directories by then.
+ * So the grace period ends only after its session has.
+ */
+static bool holds_up_grace(struct cfs_shard *s, const struct shard_sess *sess)
+{
+	return s->grace && s->now_ns >= s->grace_end_ns && !sess->reclaimed && cfs_meta_session_defers(s->p.meta, sess->id);
+}
+
 void sess_heartbeat(struct cfs_shard *s, struct shard_conn *c, const struct cfs_msg *msg)
 {
 	struct {
@@ -201,7 +210,7 @@ void sess_heartbeat(struct cfs_shard *s, struct shard_conn *c, const struct cfs_
 	/* a heartbeat that was delayed on a replaced connection reports an old grant */
 	bool grant = cfs_le32_to_cpu(msg->hdr.body_len) == sizeof(req) && (c == c->sess->cb || !c->sess->cb);
 
-	if (overdue(s, c->sess))
+	if (overdue(s, c->sess) || holds_up_grace(s, c->sess))
 		return; /* silence: its deadline stands */
 	c->sess->deadline_ns = s->now_ns + s->lease_ns;
 	c->sess->lock_refused = false;
@@ -249,12 +258,14 @@ void sess_sweep(struct cfs_shard *s)
 {
 	/* clocks may run differently fast: 1 in 50 is more than any working one */
 	uint64_t drift_ns = s->lease_ns / 50;
+	bool held_up = false;
 	struct cfs_list *pos;
 
 	cfs_list_for_each(pos, &s->sess_list) {
 		struct shard_sess *sess = cfs_list_entry(pos, struct shard_sess, link);
 		const char *why = NULL;
 
+		held_up |= holds_up_grace(s, sess);
 		if (sess->fencing)
 			continue;
 		break_resend(s, sess, false);
@@ -264,12 +275,14 @@ void sess_sweep(struct cfs_shard *s)
 			why = "did not answer a recall";
 		else if (sess->lock_refused || lock_awaited(s, sess))
 			why = "holds locks that others want";
+		else if (holds_up_grace(s, sess))
+			why = "missed the grace period, perhaps with pending operations";
 		else if (s->now_ns >= sess->deadline_ns + SHARD_LEASE_LIVES * s->lease_ns)
 			why = "has not been heard of";
 		if (why)
 			fence(s, sess, why);
 	}
-	if (s->grace && s->now_ns >= s->grace_end_ns) {
+	if (s->grace && s->now_ns >= s->grace_end_ns && !held_up) {
 		cfs_info("shard %u: grace ends: not every session has come back", s->p.shard);
 		s->grace = false;
 	}

@@ -157,12 +157,14 @@ static void test_failover(void **state)
 	struct shard_test *t = *state;
 	const uint64_t ino = reserve(t->a), dir = delegated_dir(t->a, ROOT, "d");
 	const uint64_t late = delegated_dir(t->a, dir, "late");
+	const size_t len = body_lease(t->buf, dir, CFS_LEASE_SHARED, 0, CFS_RECLAIM_LAST);
 	struct cfs_attr_rep rep;
 
 	world_new_leader(t->w);
 	assert_int_equal(delegate(t->b, dir), CFS_E_GRACE);
 	batch_create(b, dir, "f", ino, REG);
 	assert_int_equal(send_batch(t->a), 0);
+	assert_int_equal(client_call(t->a, CFS_OP_RECLAIM, -1, t->buf, len, NULL, 0), 0);
 	end_grace(t->w);
 	assert_int_equal(client_getattr(t->b, late, &rep), 0);
 	batch_create(b, late, "f", ino + 1, REG);
@@ -194,12 +196,33 @@ static void test_rename_adopts_an_open_file(void **state)
 	assert_int_equal(delegate(t->a, dir), EBUSY);
 }
 
+static void test_two_failovers(void **state)
+{
+	struct shard_test *t = *state;
+	const uint64_t ino = reserve(t->a), dir = delegated_dir(t->a, ROOT, "d");
+	uint64_t theirs;
+
+	world_new_leader(t->w);
+	end_grace(t->w); /* A has missed it, and its eviction is not committed yet. */
+	assert_int_equal(delegate(t->b, dir), CFS_E_GRACE);
+	world_settle(t->w);
+	end_grace(t->w);
+	theirs = reserve(t->b);
+	assert_int_equal(delegate(t->b, dir), 0);
+	world_new_leader(t->w);
+	batch_create(b, dir, "a", ino, REG);
+	assert_int_equal(send_batch(t->a), CFS_E_BADSESSION);
+	batch_create(b, dir, "b", theirs, REG);
+	assert_int_equal(send_batch(t->b), 0);
+}
+
 #define SHARD_TEST(fn) cmocka_unit_test_setup_teardown(fn, shard_test_setup, shard_test_teardown)
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		SHARD_TEST(test_grant),
+		SHARD_TEST(test_two_failovers),
 		SHARD_TEST(test_read_waits_for_intents),
 		SHARD_TEST(test_subdirectory_needs_its_delegation),
 		SHARD_TEST(test_unborn_directory),
