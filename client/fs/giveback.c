@@ -4,7 +4,6 @@
 
 #include "client/core/client.h"
 #include "client/data/data.h"
-#include "client/fs/intents.h"
 #include "client/fs/locallocks.h"
 #include "client/fs/parts.h"
 
@@ -25,7 +24,6 @@ static void return_dirs(struct cfs_client *c)
 	struct cfs_call call = { .opcode = CFS_OP_LEASE_RETURN, .body = &body, .n_body = 1, .timeout_ms = 10000 };
 	size_t pos = 0;
 	unsigned n;
-	int rc;
 
 	for (unsigned i = 0; i < RETURN_ROUNDS; i++) {
 		n = cfs_dcache_evicted_dirs(c->dcache, cfs_boot_ns(), &pos, dirs, RETURN_MAX);
@@ -35,10 +33,7 @@ static void return_dirs(struct cfs_client *c)
 		for (unsigned k = 0; k < n; k++)
 			req.items[k].ino = cfs_cpu_to_le64(dirs[k]);
 		body.iov_len = sizeof(req.list) + n * sizeof(req.items[0]);
-		cfs_intents_return_begin(c, dirs, n);
-		rc = cfs_call(c, &call);
-		cfs_intents_return_end(c);
-		if (rc)
+		if (cfs_call(c, &call))
 			return;
 	}
 }

@@ -43,7 +43,6 @@ struct cfs_intents {
 	uint64_t session_gen; /* of the pending intents */
 	uint32_t losses, losses_reported; /* atomic */
 	uint64_t lost_unreported; /* atomic; operations */
-	unsigned returning; /* LEASE_RETURN requests under way */
 	bool recovering; /* caches still show lost intents */
 	bool stop;
 	struct record *pending[CFS_INTENTS_PENDING_MAX]; /* by number */
@@ -325,31 +324,6 @@ void cfs_intents_revoke(struct cfs_client *c, uint64_t dir)
 		revoke_for(c->fs->intents, dir, REVOKED_MS);
 }
 
-void cfs_intents_return_begin(struct cfs_client *c, const uint64_t *dirs, unsigned n_dirs)
-{
-	struct cfs_intents *x = c->fs->intents;
-
-	if (!x)
-		return;
-	pthread_mutex_lock(&x->lock);
-	x->returning++;
-	for (unsigned i = 0; i < n_dirs; i++)
-		cfs_delegation_revoke(&x->delegations, dirs[i], 0);
-	pthread_mutex_unlock(&x->lock);
-}
-
-void cfs_intents_return_end(struct cfs_client *c)
-{
-	struct cfs_intents *x = c->fs->intents;
-
-	if (!x)
-		return;
-	pthread_mutex_lock(&x->lock);
-	x->returning--;
-	x->delegations.revocations++;
-	pthread_mutex_unlock(&x->lock);
-}
-
 void cfs_intents_recall(struct cfs_client *c, uint64_t dir)
 {
 	struct cfs_intents *x = c->fs->intents;
@@ -398,7 +372,7 @@ bool cfs_intents_delegate(struct cfs_client *c, uint64_t dir)
 	pthread_mutex_lock(&x->lock);
 	if (!granted)
 		cfs_delegation_deny(&x->delegations, dir, CONTENDED_MS);
-	granted = granted && !x->returning && revocations == x->delegations.revocations &&
+	granted = granted && revocations == x->delegations.revocations &&
 		  cfs_le64_to_cpu(rep.leader_epoch) == load(&c->leader_epoch);
 	if (granted)
 		cfs_delegation_grant(&x->delegations, dir);

@@ -51,10 +51,7 @@ bool cfs_intents_add(struct cfs_client *c, struct cfs_new_intent *intent);
 
 /* Stops using a delegation, or all if @dir is 0. */
 void cfs_intents_revoke(struct cfs_client *c, uint64_t dir);
-/* Around a LEASE_RETURN of directories. A grant that it might overtake is not used. */
-void cfs_intents_return_begin(struct cfs_client *c, const uint64_t *dirs, unsigned n_dirs);
-void cfs_intents_return_end(struct cfs_client *c);
-/* Revokes for a recall, which is answered when this returns: all intents are then durable. */
+/* The same for a recall, which is answered when this returns: all intents are then durable. */
 void cfs_intents_recall(struct cfs_client *c, uint64_t dir);
 /* cfs_upward_ops.drained and .order */
 bool cfs_intents_drained(struct cfs_client *c);
