@@ -10,7 +10,7 @@ EXAMPLES := $(patsubst %.c,$(O)/%,$(SRC_examples))
 SHARED_LDLIBS := -lisal -ljansson -lgnutls
 SHARED_LDFLAGS := -shared -Wl,-soname,$(SONAME),--version-script=$(LIB_MAP),--gc-sections,-z,relro,-z,now \
 	$(if $(and $(findstring clang,$(CC)),$(filter-out release,$(VARIANT))),,-z defs) \
-	-Wl,--wrap=pthread_create,--wrap=cfs_assert_fail,--wrap=fuse_session_fd
+	-Wl,--wrap=pthread_create,--wrap=cfs_assert_fail
 
 # $(call pkg_config,PREFIX,LIBDIR,INCLUDEDIR) prints claudefs.pc.
 pkg_config = sed 's|@PREFIX@|$(1)|; s|@LIBDIR@|$(2)|; s|@INCLUDEDIR@|$(3)|; s|@VERSION@|$(LIB_VERSION)|' \

@@ -14,6 +14,7 @@
 #include "claudefs/bpf_shared.h"
 #include "client/bpf/bpf_maps.h"
 #include "client/bpf/kmod.h"
+#include "client/bpf/state.h"
 #include "client/cache/accel_maps.h"
 #include "client/core/client.h"
 #include "client/data/data.h"
@@ -25,9 +26,6 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <unistd.h>
-
-#define FUSE_USE_VERSION FUSE_MAKE_VERSION(3, 18)
-#include <fuse3/fuse_lowlevel.h>
 
 #define MODULE "claudefs_fuse"
 
@@ -42,7 +40,7 @@ struct cfs_accel {
 
 static struct cfs_accel *accel_of(struct cfs_client *c)
 {
-	return __atomic_load_n(&c->accel, __ATOMIC_ACQUIRE);
+	return __atomic_load_n(&c->bpf->accel, __ATOMIC_ACQUIRE);
 }
 
 void cfs_accel_deadline(struct cfs_client *c)
@@ -133,7 +131,7 @@ static bool ahead(void *arg, uint64_t ino)
 
 int cfs_accel_fill(struct cfs_client *c)
 {
-	struct cfs_bpf_maps *m = c->bpf_maps;
+	struct cfs_bpf_maps *m = c->bpf->maps;
 	struct cfs_accel *a = calloc(1, sizeof(*a));
 	struct cfs_accel_maps_params p = { .ahead = ahead, .arg = c };
 	int rc = -ENOMEM;
@@ -154,7 +152,7 @@ int cfs_accel_fill(struct cfs_client *c)
 	if (rc)
 		goto fail;
 	/* before the dcache's content is copied, so that who gets ahead of it deletes it here */
-	__atomic_store_n(&c->accel, a, __ATOMIC_SEQ_CST);
+	__atomic_store_n(&c->bpf->accel, a, __ATOMIC_SEQ_CST);
 	cfs_dcache_mirror(c->dcache, a->maps);
 	cfs_accel_deadline(c);
 	return 0;
@@ -232,16 +230,16 @@ static int load(struct cfs_client *c, struct cfs_accel *a)
 	a->skel = fuse_answer_bpf__open();
 	if (!a->skel)
 		return -errno;
-	rc = cfs_bpf_maps_reuse(c->bpf_maps, a->skel->obj);
+	rc = cfs_bpf_maps_reuse(c->bpf->maps, a->skel->obj);
 	gate = bpf_object__find_map_by_name(a->skel->obj, "gate");
 	if (!rc)
-		rc = bpf_map__reuse_fd(gate, c->gate_fd);
+		rc = bpf_map__reuse_fd(gate, c->bpf->gate_fd);
 	/* not by the skeleton's own members: an older bpftool leaves this kind out */
 	ops = bpf_object__find_map_by_name(a->skel->obj, "answer");
 	init = ops ? bpf_map__initial_value(ops, &size) : NULL;
 	if (!init || size < sizeof(*init))
 		return rc ? rc : -EINVAL;
-	init->fuse_fd = fuse_session_fd(c->se);
+	init->fuse_fd = c->fuse_fd;
 	if (!rc)
 		rc = fuse_answer_bpf__load(a->skel);
 	if (rc)
@@ -265,8 +263,8 @@ static int tier_start(struct cfs_client *c, char *why, size_t len)
 	libbpf_print_fn_t old;
 	int rc;
 
-	if (!a || c->gate_fd < 0) {
-		snprintf(why, len, "no BPF maps: %.120s", c->bpf_why[0] ? c->bpf_why : "not permitted");
+	if (!a || c->bpf->gate_fd < 0) {
+		snprintf(why, len, "no BPF maps: %.120s", c->bpf->why[0] ? c->bpf->why : "not permitted");
 		return -EPERM;
 	}
 	if (!module_loaded()) {

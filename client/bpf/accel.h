@@ -31,7 +31,7 @@ int cfs_gate_create(bool shared, struct cfs_bpf_gate **ret_g, int *ret_fd);
 void cfs_gate_destroy(struct cfs_bpf_gate *g, int fd);
 
 /* ---- the tier -------------------------------------------------------------------------------------------------- */
-/* fill the maps from now on (c->bpf_maps); before the tier starts. 0 or -errno */
+/* fill the maps from now on (c->bpf->maps); before the tier starts. 0 or -errno */
 int cfs_accel_fill(struct cfs_client *c);
 /* the session's deadline, or whether anything may be kept, has changed */
 void cfs_accel_deadline(struct cfs_client *c);

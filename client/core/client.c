@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT
 /* client.c - see client.h: what all parts of a mount note and mark, and the servers that are known */
 #include "client/core/client.h"
+#include "client/bpf/state.h"
 #include "client/core/persist.h"
 
 #include "base/cond.h"
@@ -25,22 +26,22 @@ int cfs_client_new(const struct cfs_client_opts *o, struct cfs_bpf_gate *gate, s
 	}
 	c->o = *o;
 	snprintf(c->name, sizeof(c->name), "%s", o->name ? o->name : "client");
-	pthread_mutex_init(&c->nodes_lock, NULL);
+	pthread_mutex_init(&c->nodes.lock, NULL);
 	pthread_mutex_init(&c->lock, NULL);
 	pthread_mutex_init(&c->breaks_lock, NULL);
-	pthread_mutex_init(&c->places_lock, NULL);
-	pthread_cond_init(&c->places_left, NULL);
+	pthread_mutex_init(&c->threads.places_lock, NULL);
+	pthread_cond_init(&c->threads.places_left, NULL);
 	pthread_rwlock_init(&c->map_lock, NULL);
 	cfs_cond_init(&c->cond);
 	cfs_slots_init(&c->slots);
 	c->oid_seq = &c->oid_seq_own;
 	for (unsigned i = 0; i < o->n_servers; i++)
 		cfs_client_node(c, o->servers[i]);
-	c->n_servers = c->n_nodes;
-	CFS_ASSERT(c->n_servers > 0);
+	c->nodes.n_servers = c->nodes.n;
+	CFS_ASSERT(c->nodes.n_servers > 0);
 	c->lease_ms = 10000;
 	c->gate = gate;
-	c->gate_fd = -1;
+	c->bpf->gate_fd = -1;
 	if (cfs_dcache_create(o->cache_entries, &c->breaks, &c->dcache)) {
 		cfs_client_free(c);
 		return -ENOMEM;
@@ -53,13 +54,13 @@ int cfs_client_new(const struct cfs_client_opts *o, struct cfs_bpf_gate *gate, s
 void cfs_client_free(struct cfs_client *c)
 {
 	cfs_thread_drop(c);
-	CFS_ASSERT(cfs_list_empty(&c->threads));
+	CFS_ASSERT(cfs_list_empty(&c->threads.all));
 	cfs_dcache_destroy(c->dcache);
 	cfs_client_map_free(c);
 	cfs_slots_destroy(&c->slots);
-	pthread_key_delete(c->thread_key);
+	pthread_key_delete(c->threads.key);
 	pthread_cond_destroy(&c->cond);
-	pthread_cond_destroy(&c->places_left);
+	pthread_cond_destroy(&c->threads.places_left);
 	pthread_rwlock_destroy(&c->map_lock);
 	free(c);
 }
@@ -218,16 +219,16 @@ int cfs_client_node(struct cfs_client *c, const char *addr)
 {
 	int found = -ENOSPC;
 
-	pthread_mutex_lock(&c->nodes_lock);
-	for (uint32_t i = 0; i < c->n_nodes && found < 0; i++)
-		if (!strcmp(c->nodes[i], addr))
+	pthread_mutex_lock(&c->nodes.lock);
+	for (uint32_t i = 0; i < c->nodes.n && found < 0; i++)
+		if (!strcmp(c->nodes.addr[i], addr))
 			found = (int)i;
-	if (found < 0 && c->n_nodes < CFS_NODES_MAX) {
-		found = (int)c->n_nodes;
-		snprintf(c->nodes[found], sizeof(c->nodes[found]), "%s", addr);
-		__atomic_store_n(&c->n_nodes, c->n_nodes + 1, __ATOMIC_RELEASE);
+	if (found < 0 && c->nodes.n < CFS_NODES_MAX) {
+		found = (int)c->nodes.n;
+		snprintf(c->nodes.addr[found], sizeof(c->nodes.addr[found]), "%s", addr);
+		__atomic_store_n(&c->nodes.n, c->nodes.n + 1, __ATOMIC_RELEASE);
 	}
-	pthread_mutex_unlock(&c->nodes_lock);
+	pthread_mutex_unlock(&c->nodes.lock);
 	return found;
 }
 

@@ -37,22 +37,10 @@
 #define CFS_BUSY_DIRS		1024u		/* counters of inodes that are losing a name, by hash */
 #define CFS_INTERRUPTS		1024u	/* noted, each until one comes for a request so much later */
 
-struct fuse_session;
-struct cfs_bpf_maps;
-struct cfs_observe;
-struct cfs_opstat;
-struct cfs_metrics;
 struct cfs_chan;
-struct cfs_offered;
 struct cfs_persist;
-struct cfs_prefetch;
 struct cfs_session;
-struct cfs_standin;
 struct cfs_takeover;
-struct cfs_trace;
-struct cfs_transport;
-struct cfs_control;
-struct cfs_rings;
 struct cfs_cmap;
 
 /* ---- the client ----------------------------------------------------------------------- */
@@ -103,23 +91,31 @@ struct cfs_pass_stats {
 	uint64_t open_files;		/* just now */
 	uint64_t no_room, failed;	/* were plain because the cache's disk is nearly full, because something did not work */
 };
-struct cfs_gates_stats {
-	uint64_t gates;			/* just now */
-	uint64_t gate_files, gate_no_room, gate_failed;
+
+struct cfs_nodes {
+	char addr[CFS_NODES_MAX][256];	/* only ever added to */
+	uint32_t n;			/* atomic */
+	uint32_t n_servers;		/* addr[0 .. n_servers-1] are the options' servers */
+	uint32_t leader;		/* atomic: index of the server believed to lead */
+	pthread_mutex_t lock;
 };
 
-struct cfs_fhtab;
-struct cfs_gates;
+struct cfs_threads {
+	pthread_key_t key;
+	pthread_mutex_t lock;
+	struct cfs_list all;
+	bool places[CFS_BPF_SERVING_MAX];	/* that threads have */
+	pthread_mutex_t places_lock;	/* steadily.c: cfs_thread.standin leaves _BUSY, */
+	pthread_cond_t places_left;	/* and who waits is told */
+	uint64_t interrupts[CFS_INTERRUPTS];	/* atomic: numbers of requests, each at its place */
+	uint32_t making;		/* atomic: creations under way */
+};
 
 struct cfs_client {
 	struct cfs_client_opts o;
 	const struct cfs_upward_ops *up;
 	char name[CFS_NAME_MAX + 1];
-	char nodes[CFS_NODES_MAX][256];	/* addresses; only ever added to */
-	uint32_t n_nodes;		/* atomic */
-	uint32_t n_servers;		/* nodes[0 .. n_servers-1] are the options' servers */
-	uint32_t leader;		/* atomic: index of the server believed to lead */
-	pthread_mutex_t nodes_lock;
+	struct cfs_nodes nodes;
 
 	pthread_mutex_t lock;		/* state, and waiting for it */
 	pthread_cond_t cond;
@@ -136,7 +132,6 @@ struct cfs_client {
 
 	struct cfs_persist *persist;	/* NULL: the mount ends with this process */
 	struct cfs_takeover *takeover;	/* NULL: this process mounted, and knows all that the kernel was told */
-	struct cfs_offered *offered;	/* with it */
 	struct cfs_slots slots;
 	uint64_t heard_ns;		/* atomic: when a server last answered a request, other than the session's own */
 	uint64_t parked;		/* atomic: requests given up whose outcome is not known: nothing is kept meanwhile */
@@ -148,18 +143,12 @@ struct cfs_client {
 	pthread_rwlock_t map_lock;
 	struct cfs_cmap *map;		/* NULL: not known yet */
 
-	pthread_key_t thread_key;
-	pthread_mutex_t threads_lock;
-	struct cfs_list threads;
-	bool places[CFS_BPF_SERVING_MAX];	/* that threads have */
+	struct cfs_threads threads;
 
 	struct cfs_breaks breaks;
 	pthread_mutex_t breaks_lock;	/* serialises notes */
 	struct cfs_dcache *dcache;
 	struct cfs_bpf_gate *gate;	/* atomic members: mutations under way, and until when the kernel may keep what */
-	int gate_fd;			/* of the map that it is, or -1 */
-	struct cfs_accel *accel;	/* atomic; NULL: the BPF maps are not filled */
-	struct cfs_prefetch *prefetch;	/* atomic; NULL: directories are not fetched whole */
 	struct {
 		uint64_t key, ino;
 	} hints[CFS_HINTS];		/* each word atomic; a pair that does not fit is harmless */
@@ -168,34 +157,15 @@ struct cfs_client {
 	struct cfs_session *sess;
 	struct cfs_jobs *jobs;
 	struct cfs_fs *fs;		/* fs/parts.h */
-	struct cfs_kernel *kernel;	/* fuse/kernel.h; NULL in the library */
-	struct fuse_session *se;	/* NULL without a mount (tests) */
-	struct cfs_transport *transport;
-	struct cfs_standin *standin;	/* as long as threads serve requests */
-	pthread_mutex_t places_lock;	/* steadily.c: cfs_thread.standin leaves _BUSY, */
-	pthread_cond_t places_left;	/* and who waits is told */
-	uint64_t interrupts[CFS_INTERRUPTS];	/* atomic: numbers of requests, each at its place */
-	struct cfs_control *control;
-	struct cfs_bpf_maps *bpf_maps;	/* NULL: bpf_why says why; under lock, set while the mount answers */
-	char bpf_why[160];
-	struct cfs_bpf_req *serving;	/* atomic; what each thread is at, for people (bpf_shared.h); NULL: no BPF */
-	struct cfs_observe *observe;	/* atomic; NULL before the mount answers, and in tests */
-	struct cfs_trace *traced;	/* atomic; requests are shown there (transport/serving.c); NULL: nobody traces them */
-	struct cfs_opstat *opstat;
-	struct cfs_metrics *metrics;
+	/* the layers of a mount; NULL in the library */
+	struct cfs_bpf *bpf;		/* bpf/state.h */
+	struct cfs_kernel *kernel;	/* fuse/kernel.h */
+	struct cfs_requests *requests;	/* transport/state.h */
+	struct cfs_mount *mount;	/* mount/state.h */
+	int fuse_fd;			/* for backing files and BPF; set before the mount answers */
 	struct cfs_tiers tiers;
 	struct cfs_pass_stats pass;
-	struct cfs_gates_stats gate_stats;
-	struct cfs_gates *gates;	/* atomic; NULL: no module, or the tier is off */
-	struct cfs_rings *rings;	/* the uring tier, NULL when it is not on */
-	struct cfs_fhtab *fhtab;	/* those that the kernel has */
-	uint32_t making;		/* atomic: creations under way */
 	bool data_started;		/* atomic; read by cfs_has_data() */
-	uint32_t device;		/* atomic: of the mount, as major << 20 | minor; 0: not known yet */
-	bool has_syncfs;		/* the kernel sends SYNCFS and DESTROY (mount/fuseblk.h); set before workers start */
-	char syncfs_why[96];		/* why not */
-	bool end_done;			/* atomic: the end is over */
-	bool fuse_ready;		/* INIT was answered; under lock */
 
 	struct cfs_client_counters n;
 };

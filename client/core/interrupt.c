@@ -18,7 +18,7 @@
 
 static uint64_t *note_of(struct cfs_client *c, uint64_t unique)
 {
-	return &c->interrupts[unique / 2 % CFS_INTERRUPTS];	/* the kernel counts in twos */
+	return &c->threads.interrupts[unique / 2 % CFS_INTERRUPTS];	/* the kernel counts in twos */
 }
 
 bool cfs_interrupt_came(struct cfs_client *c, uint64_t unique)
@@ -68,8 +68,8 @@ void cfs_interrupt(struct cfs_client *c, uint64_t unique)
 	struct cfs_list *pos;
 
 	__atomic_store_n(note_of(c, unique), unique, __ATOMIC_SEQ_CST);
-	pthread_mutex_lock(&c->threads_lock);
-	cfs_list_for_each(pos, &c->threads)
+	pthread_mutex_lock(&c->threads.lock);
+	cfs_list_for_each(pos, &c->threads.all)
 		cfs_interrupt_tell(cfs_list_entry(pos, struct cfs_thread, link), unique);
-	pthread_mutex_unlock(&c->threads_lock);
+	pthread_mutex_unlock(&c->threads.lock);
 }

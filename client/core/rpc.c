@@ -95,7 +95,7 @@ int cfs_node_conn(struct cfs_client *c, struct cfs_thread *t, uint32_t node, uin
 		left_ms = ms_until(by_ns);
 		if (!left_ms)
 			return -ETIMEDOUT;
-		rc = cfs_rpc_connect(c->nodes[node], cfs_client_creds(c), (uint32_t)cfs_min(CONNECT_MS, left_ms), &nc->conn);
+		rc = cfs_rpc_connect(c->nodes.addr[node], cfs_client_creds(c), (uint32_t)cfs_min(CONNECT_MS, left_ms), &nc->conn);
 		if (rc)
 			return rc;
 		id = cfs_count(c, reconnects);
@@ -369,7 +369,7 @@ static int back_off(struct attempt *a, uint32_t ms)
 static bool try_leader(struct attempt *a, int *ret)
 {
 	struct cfs_client *c = a->c;
-	uint32_t leader = __atomic_load_n(&c->leader, __ATOMIC_ACQUIRE), status = 0;
+	uint32_t leader = __atomic_load_n(&c->nodes.leader, __ATOMIC_ACQUIRE), status = 0;
 	struct cfs_node_conn *nc = NULL;
 	bool from_hello = true;
 	int rc;

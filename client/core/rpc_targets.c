@@ -160,17 +160,17 @@ static bool in_map(const struct cfs_client *c, uint32_t node)
 
 void cfs_client_next_leader(struct cfs_client *c, uint32_t failed)
 {
-	uint32_t n = __atomic_load_n(&c->n_nodes, __ATOMIC_ACQUIRE), next = failed;
+	uint32_t n = __atomic_load_n(&c->nodes.n, __ATOMIC_ACQUIRE), next = failed;
 
 	/* not those that have left: who has been mounted for long may know many of them */
 	pthread_rwlock_rdlock(&c->map_lock);
 	for (uint32_t i = 1; i <= n; i++) {
 		next = (failed + i) % n;
-		if (next < c->n_servers || in_map(c, next))
+		if (next < c->nodes.n_servers || in_map(c, next))
 			break;
 	}
 	pthread_rwlock_unlock(&c->map_lock);
-	__atomic_compare_exchange_n(&c->leader, &failed, next, false, __ATOMIC_SEQ_CST, __ATOMIC_SEQ_CST);
+	__atomic_compare_exchange_n(&c->nodes.leader, &failed, next, false, __ATOMIC_SEQ_CST, __ATOMIC_SEQ_CST);
 }
 
 /* the node of a target; -ENODEV. ret_patience_ms: how long to insist, 0: as the mount's options say */

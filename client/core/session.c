@@ -148,12 +148,12 @@ static void go_on(struct cfs_session *s)
 static int connect_callback(struct cfs_session *s)
 {
 	struct cfs_client *c = s->c;
-	uint32_t leader = __atomic_load_n(&c->leader, __ATOMIC_ACQUIRE);
+	uint32_t leader = __atomic_load_n(&c->nodes.leader, __ATOMIC_ACQUIRE);
 	struct cfs_hello_rep rep;
 	int rc;
 
 	s->node = leader;
-	rc = cfs_rpc_connect(c->nodes[leader], cfs_client_creds(c), CONNECT_MS, &s->conn);
+	rc = cfs_rpc_connect(c->nodes.addr[leader], cfs_client_creds(c), CONNECT_MS, &s->conn);
 	if (!rc)
 		rc = cfs_rpc_hello(s->conn, CFS_ROLE_CALLBACK, cfs_client_session(c), c->cluster, &rep, -1,
 				   cfs_boot_ns() + ms_ns(IO_MS));
@@ -168,7 +168,7 @@ static int connect_callback(struct cfs_session *s)
 	}
 	drop_conn(s);
 	if (cfs_tls_is_error(rc))	/* waiting does not help, somebody has to */
-		cfs_warn("cannot reach %s: %s", c->nodes[leader], cfs_session_why(rc));
+		cfs_warn("cannot reach %s: %s", c->nodes.addr[leader], cfs_session_why(rc));
 	if (rc == CFS_E_BADSESSION)
 		cfs_session_report_lost(c, cfs_client_session(c));
 	else
@@ -403,9 +403,9 @@ static bool ready(struct cfs_session *s)
 		cfs_session_set_state(c, CFS_SESS_OPENING);
 		return false;
 	case CFS_SESS_OPENING:
-		rc = cfs_session_open_at(c, __atomic_load_n(&c->leader, __ATOMIC_ACQUIRE));
+		rc = cfs_session_open_at(c, __atomic_load_n(&c->nodes.leader, __ATOMIC_ACQUIRE));
 		if (rc) {
-			cfs_client_next_leader(c, __atomic_load_n(&c->leader, __ATOMIC_ACQUIRE));
+			cfs_client_next_leader(c, __atomic_load_n(&c->nodes.leader, __ATOMIC_ACQUIRE));
 			pause_longer(s);
 		}
 		return !rc;
@@ -533,7 +533,7 @@ int cfs_session_start(struct cfs_client *c, char *err, size_t errlen)
 		return 0;
 	rc = cfs_client_map_refresh(c);
 	if (rc) {
-		snprintf(err, errlen, "cannot fetch the cluster map from %s: %s", c->nodes[c->leader], cfs_session_why(rc));
+		snprintf(err, errlen, "cannot fetch the cluster map from %s: %s", c->nodes.addr[c->nodes.leader], cfs_session_why(rc));
 		return rc < 0 ? rc : -EIO;
 	}
 	return 0;

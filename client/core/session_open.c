@@ -53,7 +53,7 @@ int cfs_session_open_at(struct cfs_client *c, uint32_t node)
 		c->sess->nonce_set = true;
 	}
 	sent_ns = cfs_boot_ns();
-	rc = cfs_rpc_connect(c->nodes[node], cfs_client_creds(c), CONNECT_MS, &conn);
+	rc = cfs_rpc_connect(c->nodes.addr[node], cfs_client_creds(c), CONNECT_MS, &conn);
 	if (rc)
 		return rc;
 	rc = cfs_rpc_hello(conn, CFS_ROLE_WORKER, 0, memcmp(c->cluster, any, 16) ? c->cluster : NULL, &hello, -1,
@@ -69,7 +69,7 @@ int cfs_session_open_at(struct cfs_client *c, uint32_t node)
 	__atomic_store_n(&c->lease_ms, cfs_max(cfs_le32_to_cpu(hello.lease_ms), 100u), __ATOMIC_SEQ_CST);
 	__atomic_store_n(&c->leader_epoch, cfs_le64_to_cpu(hello.leader_epoch), __ATOMIC_SEQ_CST);
 	__atomic_store_n(&c->features, cfs_le64_to_cpu(hello.features), __ATOMIC_RELAXED);
-	__atomic_store_n(&c->leader, node, __ATOMIC_SEQ_CST);
+	__atomic_store_n(&c->nodes.leader, node, __ATOMIC_SEQ_CST);
 	c->sess->nonce_set = false;
 	c->sess->reclaim_epoch = 0;
 	cfs_persist_session(c->persist, c, 0);
@@ -80,7 +80,7 @@ int cfs_session_open_at(struct cfs_client *c, uint32_t node)
 	__atomic_add_fetch(&c->session_gen, 1, __ATOMIC_SEQ_CST);
 	cfs_session_set_state(c, CFS_SESS_LIVE);
 	cfs_session_renew(c, sent_ns);
-	cfs_info("session %llu open at %s, lease %u ms", (unsigned long long)cfs_client_session(c), c->nodes[node],
+	cfs_info("session %llu open at %s, lease %u ms", (unsigned long long)cfs_client_session(c), c->nodes.addr[node],
 		 c->lease_ms);
 	return 0;
 }
@@ -108,13 +108,13 @@ int cfs_session_open_first(struct cfs_client *c, char *err, size_t errlen)
 
 	do {
 		soft = 0;
-		for (uint32_t i = 0; i < __atomic_load_n(&c->n_nodes, __ATOMIC_ACQUIRE); i++) {
+		for (uint32_t i = 0; i < __atomic_load_n(&c->nodes.n, __ATOMIC_ACQUIRE); i++) {
 			rc = cfs_session_open_at(c, i);
 			if (!rc)
 				return 0;
 			if (rc == CFS_E_NOTLEADER || rc == CFS_E_GRACE)
 				soft = rc;
-			snprintf(err, errlen, "cannot reach %s: %s%s", c->nodes[i], cfs_session_why(rc),
+			snprintf(err, errlen, "cannot reach %s: %s%s", c->nodes.addr[i], cfs_session_why(rc),
 				 rc == -ECONNREFUSED ? ": is claudefsd running?" : "");
 		}
 		if (soft)

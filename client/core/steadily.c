@@ -45,10 +45,10 @@ void cfs_place_leave(struct cfs_thread *t, bool answered)
 {
 	struct cfs_client *c = t->c;
 
-	pthread_mutex_lock(&c->places_lock);
+	pthread_mutex_lock(&c->threads.places_lock);
 	__atomic_store_n(&t->standin, answered ? CFS_STANDIN_GIVEN : CFS_STANDIN_MAY, __ATOMIC_SEQ_CST);
-	pthread_cond_broadcast(&c->places_left);
-	pthread_mutex_unlock(&c->places_lock);
+	pthread_cond_broadcast(&c->threads.places_left);
+	pthread_mutex_unlock(&c->threads.places_lock);
 }
 
 /* the stand-in is here, or was: has it answered? */
@@ -57,11 +57,11 @@ static bool was_answered(struct cfs_thread *t)
 	struct cfs_client *c = t->c;
 	uint32_t state;
 
-	pthread_mutex_lock(&c->places_lock);
+	pthread_mutex_lock(&c->threads.places_lock);
 	while ((state = __atomic_load_n(&t->standin, __ATOMIC_SEQ_CST)) == CFS_STANDIN_BUSY)
-		pthread_cond_wait(&c->places_left, &c->places_lock);
+		pthread_cond_wait(&c->threads.places_left, &c->threads.places_lock);
 	__atomic_store_n(&t->standin, CFS_STANDIN_NOT, __ATOMIC_SEQ_CST);
-	pthread_mutex_unlock(&c->places_lock);
+	pthread_mutex_unlock(&c->threads.places_lock);
 	return state == CFS_STANDIN_GIVEN;
 }
 

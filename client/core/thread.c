@@ -19,11 +19,11 @@ static void thread_free(void *arg)
 
 	if (!t)
 		return;
-	pthread_mutex_lock(&t->c->threads_lock);
+	pthread_mutex_lock(&t->c->threads.lock);
 	cfs_list_del(&t->link);
 	if (t->place < CFS_BPF_SERVING_MAX)
-		t->c->places[t->place] = false;
-	pthread_mutex_unlock(&t->c->threads_lock);
+		t->c->threads.places[t->place] = false;
+	pthread_mutex_unlock(&t->c->threads.lock);
 	for (unsigned i = 0; i < CFS_NODES_MAX; i++)
 		cfs_node_conn_close(&t->nodes[i]);
 	if (t->intr_fd >= 0)
@@ -35,9 +35,9 @@ static void thread_free(void *arg)
 
 int cfs_threads_init(struct cfs_client *c)
 {
-	cfs_list_init(&c->threads);
-	pthread_mutex_init(&c->threads_lock, NULL);
-	return -pthread_key_create(&c->thread_key, thread_free);
+	cfs_list_init(&c->threads.all);
+	pthread_mutex_init(&c->threads.lock, NULL);
+	return -pthread_key_create(&c->threads.key, thread_free);
 }
 
 /* intr_fd is -1 if no descriptor is left */
@@ -49,25 +49,25 @@ static struct cfs_thread *thread_new(struct cfs_client *c)
 		return NULL;
 	t->c = c;
 	t->intr_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-	pthread_mutex_lock(&c->threads_lock);
-	cfs_list_add_tail(&c->threads, &t->link);
-	while (t->place < CFS_BPF_SERVING_MAX && c->places[t->place])
+	pthread_mutex_lock(&c->threads.lock);
+	cfs_list_add_tail(&c->threads.all, &t->link);
+	while (t->place < CFS_BPF_SERVING_MAX && c->threads.places[t->place])
 		t->place++;
 	if (t->place < CFS_BPF_SERVING_MAX)
-		c->places[t->place] = true;
-	pthread_mutex_unlock(&c->threads_lock);
+		c->threads.places[t->place] = true;
+	pthread_mutex_unlock(&c->threads.lock);
 	return t;
 }
 
 struct cfs_thread *cfs_thread_self(struct cfs_client *c)
 {
-	struct cfs_thread *t = pthread_getspecific(c->thread_key);
+	struct cfs_thread *t = pthread_getspecific(c->threads.key);
 
 	if (cfs_likely(t != NULL))
 		return t;
 	t = thread_new(c);
 	CFS_ASSERT(t != NULL);
-	CFS_ASSERT(!pthread_setspecific(c->thread_key, t));
+	CFS_ASSERT(!pthread_setspecific(c->threads.key, t));
 	return t;
 }
 
@@ -75,11 +75,11 @@ int cfs_thread_attach(struct cfs_client *c, struct cfs_thread *t)
 {
 	int rc;
 
-	CFS_ASSERT(!pthread_getspecific(c->thread_key));
+	CFS_ASSERT(!pthread_getspecific(c->threads.key));
 	t = t ? t : thread_new(c);
 	if (!t)
 		return -ENOMEM;
-	rc = t->intr_fd < 0 ? -EMFILE : -pthread_setspecific(c->thread_key, t);
+	rc = t->intr_fd < 0 ? -EMFILE : -pthread_setspecific(c->threads.key, t);
 	if (rc)
 		thread_free(t);
 	return rc;
@@ -87,9 +87,9 @@ int cfs_thread_attach(struct cfs_client *c, struct cfs_thread *t)
 
 struct cfs_thread *cfs_thread_detach(struct cfs_client *c)
 {
-	struct cfs_thread *t = pthread_getspecific(c->thread_key);
+	struct cfs_thread *t = pthread_getspecific(c->threads.key);
 
-	pthread_setspecific(c->thread_key, NULL);
+	pthread_setspecific(c->threads.key, NULL);
 	return t;
 }
 
@@ -100,9 +100,9 @@ void cfs_thread_free(struct cfs_thread *t)
 
 void cfs_thread_drop(struct cfs_client *c)
 {
-	struct cfs_thread *t = pthread_getspecific(c->thread_key);
+	struct cfs_thread *t = pthread_getspecific(c->threads.key);
 
-	pthread_setspecific(c->thread_key, NULL);
+	pthread_setspecific(c->threads.key, NULL);
 	thread_free(t);
 }
 
@@ -179,28 +179,28 @@ void cfs_reply_barrier(struct cfs_client *c)
 {
 	struct cfs_list *pos;
 
-	pthread_mutex_lock(&c->threads_lock);
-	cfs_list_for_each(pos, &c->threads)
+	pthread_mutex_lock(&c->threads.lock);
+	cfs_list_for_each(pos, &c->threads.all)
 		wait_while_odd(&cfs_list_entry(pos, struct cfs_thread, link)->section);
-	pthread_mutex_unlock(&c->threads_lock);
+	pthread_mutex_unlock(&c->threads.lock);
 }
 
 /* ---- creations under way --------------------------------------------------------------------- */
 void cfs_making_begin(struct cfs_client *c)
 {
-	__atomic_add_fetch(&c->making, 1, __ATOMIC_SEQ_CST);
+	__atomic_add_fetch(&c->threads.making, 1, __ATOMIC_SEQ_CST);
 	__atomic_add_fetch(&cfs_thread_self(c)->making, 1, __ATOMIC_SEQ_CST);
 }
 
 void cfs_making_end(struct cfs_client *c)
 {
 	__atomic_add_fetch(&cfs_thread_self(c)->making, 1, __ATOMIC_SEQ_CST);
-	CFS_ASSERT(__atomic_fetch_sub(&c->making, 1, __ATOMIC_SEQ_CST) > 0);
+	CFS_ASSERT(__atomic_fetch_sub(&c->threads.making, 1, __ATOMIC_SEQ_CST) > 0);
 }
 
 bool cfs_making(struct cfs_client *c)
 {
-	return __atomic_load_n(&c->making, __ATOMIC_SEQ_CST) > 0;
+	return __atomic_load_n(&c->threads.making, __ATOMIC_SEQ_CST) > 0;
 }
 
 /* creations wait for servers: not with the lock held. A thread that ends has none */
@@ -214,30 +214,30 @@ void cfs_making_settle(struct cfs_client *c)
 	struct cfs_list *pos;
 	bool all = true;
 
-	pthread_mutex_lock(&c->threads_lock);
-	cfs_list_for_each(pos, &c->threads)
+	pthread_mutex_lock(&c->threads.lock);
+	cfs_list_for_each(pos, &c->threads.all)
 		n++;
 	v = calloc(n + 1, sizeof(*v));
 	CFS_ASSERT(v != NULL);
-	cfs_list_for_each(pos, &c->threads) {
+	cfs_list_for_each(pos, &c->threads.all) {
 		v[i].t = cfs_list_entry(pos, struct cfs_thread, link);
 		v[i].making = __atomic_load_n(&v[i].t->making, __ATOMIC_SEQ_CST);
 		i++;
 	}
-	pthread_mutex_unlock(&c->threads_lock);
+	pthread_mutex_unlock(&c->threads.lock);
 	do {
 		if (!all)
 			nanosleep(&(struct timespec){ .tv_nsec = 1000000 }, NULL);
 		all = true;
-		pthread_mutex_lock(&c->threads_lock);
-		cfs_list_for_each(pos, &c->threads) {
+		pthread_mutex_lock(&c->threads.lock);
+		cfs_list_for_each(pos, &c->threads.all) {
 			const struct cfs_thread *t = cfs_list_entry(pos, struct cfs_thread, link);
 
 			for (i = 0; i < n; i++)
 				all &= v[i].t != t || !(v[i].making & 1) ||
 				       __atomic_load_n(&t->making, __ATOMIC_SEQ_CST) != v[i].making;
 		}
-		pthread_mutex_unlock(&c->threads_lock);
+		pthread_mutex_unlock(&c->threads.lock);
 	} while (!all && !__atomic_load_n(&c->stopping, __ATOMIC_ACQUIRE));
 	free(v);
 }

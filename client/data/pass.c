@@ -15,8 +15,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#define FUSE_USE_VERSION FUSE_MAKE_VERSION(3, 18)
-#include <fuse3/fuse_lowlevel.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -44,7 +42,7 @@ static const struct timespec mark = { .tv_sec = 1, .tv_nsec = 1 };
 int cfs_pass_register(struct cfs_client *c, int fd, uint32_t *ret_id)
 {
 	struct fuse_backing_map map = { .fd = fd };
-	int id = ioctl(fuse_session_fd(c->se), FUSE_DEV_IOC_BACKING_OPEN, &map);
+	int id = ioctl(c->fuse_fd, FUSE_DEV_IOC_BACKING_OPEN, &map);
 
 	if (id <= 0)
 		return id ? -errno : -EIO;
@@ -55,7 +53,7 @@ int cfs_pass_register(struct cfs_client *c, int fd, uint32_t *ret_id)
 void cfs_pass_unregister(struct cfs_client *c, uint32_t id)
 {
 	/* what is still mapped keeps the file; after an unmount the number is gone already */
-	ioctl(fuse_session_fd(c->se), FUSE_DEV_IOC_BACKING_CLOSE, &id);
+	ioctl(c->fuse_fd, FUSE_DEV_IOC_BACKING_CLOSE, &id);
 }
 
 int cfs_pass_file_open(struct cfs_client *c)

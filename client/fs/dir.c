@@ -69,7 +69,7 @@ int cfs_fs_opendir(struct cfs_op *op, uint64_t ino, int flags, struct cfs_fh **r
 		err = fh->i ? 0 : ENOMEM;
 	}
 	if (!err) {
-		fh->id = cfs_fhtab_add(op->c->fhtab, fh);
+		fh->id = cfs_fhtab_add(op->c->fs->fhtab, fh);
 		err = fh->id ? 0 : ENFILE;
 		if (err)
 			cfs_inode_put(op->c, fh->i);
@@ -85,7 +85,7 @@ int cfs_fs_opendir(struct cfs_op *op, uint64_t ino, int flags, struct cfs_fh **r
 	fh->i->attr = attr;
 	pthread_mutex_unlock(&fh->i->lock);
 	cfs_fh_list(op->c, fh);
-	cfs_prefetch_want(__atomic_load_n(&op->c->prefetch, __ATOMIC_ACQUIRE), ino, true);
+	cfs_prefetch_want(__atomic_load_n(&op->c->fs->prefetch, __ATOMIC_ACQUIRE), ino, true);
 	*ret_fh = fh;
 	return 0;
 }
@@ -106,7 +106,7 @@ void cfs_dir_close(struct cfs_client *c, struct cfs_fh *fh)
 	if (ask)
 		cfs_orphan_inherited(c, i->ino);
 	cfs_persist_fh_del(c->persist, fh->id);
-	cfs_fhtab_del(c->fhtab, fh->id);
+	cfs_fhtab_del(c->fs->fhtab, fh->id);
 	cfs_fh_unlist(c, fh);
 	cfs_inode_put(c, i);
 	cfs_dirbuf_free(fh->dir);

@@ -101,7 +101,7 @@ static void fh_free(struct cfs_client *c, struct cfs_fh *fh)
 	if (fh->id) {
 		cfs_lockstate_closed(c, fh);
 		cfs_persist_fh_del(c->persist, fh->id);
-		cfs_fhtab_del(c->fhtab, fh->id);
+		cfs_fhtab_del(c->fs->fhtab, fh->id);
 	}
 	cfs_fh_unlist(c, fh);
 	cfs_inode_put(c, i);
@@ -166,7 +166,7 @@ void cfs_fh_put(struct cfs_client *c, struct cfs_fh *fh)
 /* gives an opened file its number, or closes it */
 static int publish(struct cfs_client *c, struct cfs_fh *fh, struct cfs_open *open)
 {
-	fh->id = cfs_fhtab_add(c->fhtab, fh);
+	fh->id = cfs_fhtab_add(c->fs->fhtab, fh);
 	if (!fh->id) {
 		drop_fh(c, fh);
 		return ENFILE;
@@ -469,7 +469,7 @@ void cfs_fs_release(struct cfs_op *op, struct cfs_fh *fh, const uint64_t *flock_
 		unlock_owner(op, fh->i, owner);
 	if (locks)
 		locks_released(fh);
-	if (!op->c->has_syncfs && !op->c->o.delay_given && wrote_named_file(fh))
+	if (!op->c->fs->has_syncfs && !op->c->o.delay_given && wrote_named_file(fh))
 		cfs_data_start_writeback(fh->i->data);
 }
 

@@ -85,7 +85,7 @@ static unsigned waiters_max(const struct cfs_client *c)
 {
 	struct rlimit files;
 
-	if (!c->rings || getrlimit(RLIMIT_NOFILE, &files))
+	if (!c->fs->waits_hold_threads || getrlimit(RLIMIT_NOFILE, &files))
 		return CFS_LOCK_WAITS_MAX;
 	return (unsigned)cfs_min(files.rlim_cur / 4, (rlim_t)CFS_LOCK_RING_WAITS_MAX);
 }
@@ -106,7 +106,7 @@ struct cfs_lock_waiter *cfs_lock_waiter_new(struct cfs_client *c, struct cfs_req
 		return NULL;
 	}
 	/* a ring's thread sleeps until the answer: thousands of them must not keep a connection each */
-	for (unsigned i = 0; c->rings && n > CFS_LOCK_WINDOW_MAX && i < CFS_NODES_MAX; i++)
+	for (unsigned i = 0; c->fs->waits_hold_threads && n > CFS_LOCK_WINDOW_MAX && i < CFS_NODES_MAX; i++)
 		cfs_node_conn_close(&t->nodes[i]);
 	cfs_list_init(&w->link);
 	w->req = req;
@@ -133,7 +133,7 @@ static void record_grant(struct cfs_client *c, const struct cfs_lock_waiter *w)
 
 	/* Closing another descriptor during the wait made the inode forget the owner, whose next close must release this lock. */
 	if (i && w->body.space == CFS_LOCK_POSIX &&
-	    cfs_inode_owner_add(i, cfs_le64_to_cpu(w->body.owner), cfs_fhtab_get(c->fhtab, w->fh_id), c->persist, w->fh_id))
+	    cfs_inode_owner_add(i, cfs_le64_to_cpu(w->body.owner), cfs_fhtab_get(c->fs->fhtab, w->fh_id), c->persist, w->fh_id))
 		cfs_warn("inode %llu: too many lock owners: a lock will not be released at close", (unsigned long long)i->ino);
 	cfs_inode_put(c, i);
 	cfs_lockstate_granted(c, w->fh_id, &w->body, w->session_gen);
@@ -331,7 +331,7 @@ static void take_reply(struct cfs_locks *l, const struct cfs_lock_window *window
 static void serve(struct cfs_locks *l)
 {
 	struct cfs_client *c = l->c;
-	uint32_t leader = __atomic_load_n(&c->leader, __ATOMIC_ACQUIRE);
+	uint32_t leader = __atomic_load_n(&c->nodes.leader, __ATOMIC_ACQUIRE);
 	struct cfs_rpc_reply r = { .drop = false };
 	uint8_t body[sizeof(struct cfs_lock_req)];
 	struct cfs_node_conn *nc = NULL;

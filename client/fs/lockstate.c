@@ -10,6 +10,7 @@
 #include "client/core/persist.h"
 #include "client/data/rangeset.h"
 #include "client/fs/op.h"
+#include "client/fs/parts.h"
 
 #include <inttypes.h>
 #include <signal.h>
@@ -276,7 +277,7 @@ static void restore_holder(struct cfs_client *c, uint64_t fh_id, enum cfs_lock_s
 	struct holder init = { .fh_id = fh_id, .owner = owner, .space = space };
 	const struct cfs_pst_fh *record;
 
-	if (!fh_id || !cfs_fhtab_get(c->fhtab, fh_id))
+	if (!fh_id || !cfs_fhtab_get(c->fs->fhtab, fh_id))
 		return;
 	record = &c->persist->fhs[cfs_fhtab_place(fh_id)];
 	if (!(record->lock_spaces & space))

@@ -115,7 +115,7 @@ int cfs_fs_lookup(struct cfs_op *op, uint64_t parent, const char *name, struct c
 			return 0;
 		cfs_op_unguard(op);
 	}
-	cfs_prefetch_want(__atomic_load_n(&c->prefetch, __ATOMIC_ACQUIRE), parent, false);
+	cfs_prefetch_want(__atomic_load_n(&c->fs->prefetch, __ATOMIC_ACQUIRE), parent, false);
 	body.name_len = cfs_cpu_to_le32((uint32_t)len);
 	r.more[0] = (struct iovec){ (void *)(uintptr_t)name, len };
 	for (unsigned tries = 0; tries < PIN_TRIES; tries++) {

@@ -18,6 +18,10 @@ struct cfs_fs {
 	struct cfs_owed_locks *owed;
 	struct cfs_statfs_cache *statfs;
 	struct cfs_intents *intents; /* NULL without nowsync */
+	struct cfs_prefetch *prefetch; /* atomic; NULL: directories are not fetched whole */
+	struct cfs_fhtab *fhtab; /* the open files that the front end has */
+	bool has_syncfs; /* the front end passes on syncfs(2) and waits for the unmount */
+	bool waits_hold_threads; /* each wait for a lock keeps a thread of the front end */
 	void (*deadline_changed)(struct cfs_client *c);
 	uint32_t breaks_pending; /* atomic; breaks.c */
 };

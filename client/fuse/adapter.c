@@ -41,7 +41,7 @@ void cfs_fuse_entry(struct cfs_op *op, int err, const struct cfs_entry *entry)
 
 struct cfs_fh *cfs_fuse_file(struct cfs_op *op, const struct fuse_file_info *fi)
 {
-	struct cfs_fh *fh = cfs_fhtab_get(op->c->fhtab, fi->fh);
+	struct cfs_fh *fh = cfs_fhtab_get(op->c->fs->fhtab, fi->fh);
 
 	if (cfs_unlikely(!fh)) {
 		cfs_err("the kernel names an unknown open file %llx", (unsigned long long)fi->fh);
@@ -52,7 +52,7 @@ struct cfs_fh *cfs_fuse_file(struct cfs_op *op, const struct fuse_file_info *fi)
 
 struct cfs_fh *cfs_fuse_released(struct cfs_op *op, const struct fuse_file_info *fi)
 {
-	if (op->c->takeover && !cfs_fhtab_get(op->c->fhtab, fi->fh)) {
+	if (op->c->takeover && !cfs_fhtab_get(op->c->fs->fhtab, fi->fh)) {
 		cfs_fuse_status(op, 0);
 		return NULL;
 	}

@@ -6,6 +6,7 @@
 #include "base/hash.h"
 #include "client/bpf/accel.h"
 #include "client/core/client.h"
+#include "client/fuse/kernel.h"
 #include "client/fuse/notify.h"
 #include "client/fuse/replies.h"
 
@@ -61,7 +62,7 @@ static bool can_expire(struct cfs_client *c)
 
 	if (__atomic_load_n(known, __ATOMIC_RELAXED) == SUPPORT_UNKNOWN) {
 		/* No inode has number 0, so the probe takes no lock. */
-		int rc = fuse_lowlevel_notify_expire_entry(c->se, 0, ".", 1);
+		int rc = fuse_lowlevel_notify_expire_entry(c->kernel->se, 0, ".", 1);
 
 		__atomic_store_n(known, rc == -ENOSYS ? SUPPORT_NO : SUPPORT_YES, __ATOMIC_RELAXED);
 	}
@@ -120,7 +121,7 @@ static void wait_for_replies(struct cfs_client *c, const struct cfs_replies_snap
 static void drop(struct cfs_client *c, uint64_t dir, const char *name)
 {
 	cfs_notify_check("a name",
-			 fuse_lowlevel_notify_inval_entry(c->se, dir, name, strlen(name)));
+			 fuse_lowlevel_notify_inval_entry(c->kernel->se, dir, name, strlen(name)));
 }
 
 /* Returns false if the entry was left to time out within DIR_TIMEOUT_MS. */
@@ -137,7 +138,8 @@ static bool invalidate(struct cfs_client *c, const struct cfs_stale_entry *e,
 	if (e->ino)
 		wait_for_replies(c, snapshot, e->ino);
 	if (can_expire(c)) {
-		int rc = fuse_lowlevel_notify_expire_entry(c->se, e->dir, e->name, strlen(e->name));
+		int rc = fuse_lowlevel_notify_expire_entry(c->kernel->se, e->dir, e->name,
+							   strlen(e->name));
 
 		cfs_notify_check("a name", rc);
 		return true;

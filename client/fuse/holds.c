@@ -69,7 +69,7 @@ static bool is_source(struct cfs_client *c, const char *name)
 	struct pollfd table = { .events = POLLPRI };
 	bool found;
 
-	if (!__atomic_load_n(&c->device, __ATOMIC_RELAXED))
+	if (!__atomic_load_n(&c->kernel->device, __ATOMIC_RELAXED))
 		return false;
 	pthread_mutex_lock(&holds->lock);
 	table.fd = holds->table_fd;

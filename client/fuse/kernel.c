@@ -23,7 +23,7 @@ static bool has_attrs(struct cfs_client *c, uint64_t dir)
 /* Takes no kernel lock, and also voids the GETATTR replies under way. */
 static void inval_mode(struct cfs_client *c, uint64_t ino)
 {
-	fuse_lowlevel_notify_inval_inode(c->se, ino, -1, 0);
+	fuse_lowlevel_notify_inval_inode(c->kernel->se, ino, -1, 0);
 }
 
 static bool in_use(struct cfs_client *c, uint64_t ino)

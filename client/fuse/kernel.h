@@ -8,6 +8,9 @@
 #define CFS_KERNEL_PAGES 16384u /* words of 64 inodes */
 
 struct cfs_kernel {
+	struct fuse_session *se; /* NULL until the mount exists */
+	uint32_t device; /* atomic: of the mount, as major << 20 | minor; 0: not known yet */
+	struct cfs_offered *offered; /* after a takeover, else NULL */
 	struct cfs_notify *notify;
 	struct cfs_suspend *suspend;
 	struct cfs_holds *holds;

@@ -3,6 +3,7 @@
 #include "client/fuse/mounts.h"
 
 #include "client/core/client.h"
+#include "client/fuse/kernel.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -26,7 +27,7 @@ static const char *unescape(char *text)
 
 bool cfs_mounts_walk(const struct cfs_client *c, cfs_mounts_fn fn, void *arg)
 {
-	const uint32_t number = __atomic_load_n(&c->device, __ATOMIC_RELAXED);
+	const uint32_t number = __atomic_load_n(&c->kernel->device, __ATOMIC_RELAXED);
 	FILE *table = fopen(CFS_MOUNTINFO, "re");
 	char device[24], *line = NULL;
 	bool stop = false;

@@ -225,12 +225,12 @@ bool cfs_notify_prune(struct cfs_client *c, uint64_t ino)
 		uint64_t nodeid;
 	} msg = { .head = { .len = sizeof(msg), .error = NOTIFY_PRUNE }, .count = 1, .nodeid = ino };
 
-	return c->se && write(fuse_session_fd(c->se), &msg, sizeof(msg)) == sizeof(msg);
+	return c->kernel->se && write(fuse_session_fd(c->kernel->se), &msg, sizeof(msg)) == sizeof(msg);
 }
 
 bool cfs_kernel_has_inode(struct cfs_client *c, uint64_t ino)
 {
-	return c->se && !fuse_lowlevel_notify_inval_inode(c->se, ino, -1, 0);
+	return c->kernel->se && !fuse_lowlevel_notify_inval_inode(c->kernel->se, ino, -1, 0);
 }
 
 void cfs_notify_uncache_attr(struct cfs_client *c, uint64_t ino)
@@ -245,7 +245,7 @@ void cfs_notify_attr(struct cfs_client *c, uint64_t ino)
 	uint32_t told;
 	int rc;
 
-	if (!c->se || !cfs_lease_kernel_keeps(__atomic_load_n(attr_until(c, ino), __ATOMIC_SEQ_CST), cfs_boot_ns()))
+	if (!c->kernel->se || !cfs_lease_kernel_keeps(__atomic_load_n(attr_until(c, ino), __ATOMIC_SEQ_CST), cfs_boot_ns()))
 		return;
 	cfs_count(c, inval_inode);
 	/*
@@ -254,7 +254,7 @@ void cfs_notify_attr(struct cfs_client *c, uint64_t ino)
 	 */
 	told = __atomic_load_n(attr_told(c, ino), __ATOMIC_SEQ_CST);
 	do {
-		rc = fuse_lowlevel_notify_inval_inode(c->se, ino, -1, 0);
+		rc = fuse_lowlevel_notify_inval_inode(c->kernel->se, ino, -1, 0);
 	} while (rc == -ENOENT && is_fresh(told) && !nanosleep(&(struct timespec){ .tv_nsec = FRESH_NAP_NS }, NULL));
 	cfs_notify_check("attributes", rc);
 }
@@ -275,10 +275,10 @@ void cfs_notify_grown(struct cfs_client *c, uint64_t ino, uint64_t size)
 	};
 	struct iovec iov[2] = { { &msg, sizeof(msg) }, { nowhere, 1 } };
 
-	if (!c->se || !size)
+	if (!c->kernel->se || !size)
 		return;
 	cfs_count(c, grown);
-	if (writev(fuse_session_fd(c->se), iov, 2) < 0 && errno != EFAULT)
+	if (writev(fuse_session_fd(c->kernel->se), iov, 2) < 0 && errno != EFAULT)
 		cfs_notify_check("that a file is shorter", -errno);
 }
 
@@ -286,20 +286,20 @@ void cfs_notify_pages(struct cfs_client *c, uint64_t ino, int64_t off, int64_t l
 {
 	uint64_t bit, *word = pages_word(c, ino, &bit);
 
-	if (!c->se)
+	if (!c->kernel->se)
 		return;
 	if (off < 0 || !(__atomic_load_n(word, __ATOMIC_SEQ_CST) & bit)) {
 		cfs_notify_attr(c, ino);
 		return;
 	}
 	cfs_count(c, inval_inode);
-	cfs_notify_check("pages", fuse_lowlevel_notify_inval_inode(c->se, ino, off, len));
+	cfs_notify_check("pages", fuse_lowlevel_notify_inval_inode(c->kernel->se, ino, off, len));
 }
 
 void cfs_notify_pages_later(struct cfs_client *c, uint64_t ino)
 {
 	struct cfs_notify *n = c->kernel->notify;
-	struct note_job *j = c->se && n ? malloc(sizeof(*j)) : NULL;
+	struct note_job *j = c->kernel->se && n ? malloc(sizeof(*j)) : NULL;
 
 	if (!j)
 		return;

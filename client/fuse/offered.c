@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "client/core/client.h"
 #include "client/core/persist.h"
+#include "client/fuse/kernel.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -66,7 +67,7 @@ uint64_t cfs_offered_refused(struct cfs_offered *o, uint64_t unique)
 
 void cfs_offered_accept(struct cfs_client *c)
 {
-	struct cfs_offered *o = c->offered;
+	struct cfs_offered *o = c->kernel->offered;
 
 	pthread_mutex_lock(&o->lock);
 	while (o->n)

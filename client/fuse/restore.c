@@ -25,7 +25,7 @@ static int restore_fh(struct cfs_client *c, const struct cfs_pst_fh *r, uint64_t
 	else if (fh->i && !fh->i->data)
 		fh->i->data = cfs_data_get(c, &attr);
 	if (!fh->i || (r->kind == CFS_PST_DIR ? !fh->dir : !fh->i->data) ||
-	    !cfs_fhtab_restore(c->fhtab, id, fh)) {
+	    !cfs_fhtab_restore(c->fs->fhtab, id, fh)) {
 		cfs_inode_put(c, fh->i);
 		cfs_dirbuf_free(fh->dir);
 		free(fh);
@@ -41,7 +41,7 @@ static int restore_fh(struct cfs_client *c, const struct cfs_pst_fh *r, uint64_t
 	}
 	cfs_fh_list(c, fh);
 	if (r->state == CFS_PST_FH_OFFERED)
-		cfs_offered_add(c->offered, id, r->unique);
+		cfs_offered_add(c->kernel->offered, id, r->unique);
 	return 0;
 }
 
@@ -52,7 +52,7 @@ static int restore_owners(struct cfs_client *c)
 
 	for (uint32_t i = 0; i < CFS_PST_OWNERS && !rc; i++) {
 		struct cfs_fh *fh =
-			p->owners[i].fh ? cfs_fhtab_get(c->fhtab, p->owners[i].fh) : NULL;
+			p->owners[i].fh ? cfs_fhtab_get(c->fs->fhtab, p->owners[i].fh) : NULL;
 		struct cfs_lock_owner o = { p->owners[i].owner, fh, i + 1 };
 
 		if (fh)
@@ -92,8 +92,8 @@ int cfs_fh_restore_all(struct cfs_client *c)
 
 void cfs_fh_refused(struct cfs_client *c, uint64_t unique)
 {
-	uint64_t id = cfs_offered_refused(c->offered, unique);
-	struct cfs_fh *fh = id ? cfs_fhtab_get(c->fhtab, id) : NULL;
+	uint64_t id = cfs_offered_refused(c->kernel->offered, unique);
+	struct cfs_fh *fh = id ? cfs_fhtab_get(c->fs->fhtab, id) : NULL;
 
 	if (fh)
 		cfs_fh_put(c, fh);

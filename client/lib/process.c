@@ -12,15 +12,12 @@
 #include <pthread.h>
 #include <signal.h>
 
-struct fuse_session;
-
 typedef int create_thread_fn(pthread_t *thread, const pthread_attr_t *attr, void *(*start)(void *),
 			     void *arg);
 typedef void assert_fail_fn(const char *expr, const char *file, int line, const char *func);
 
 create_thread_fn __real_pthread_create, __wrap_pthread_create;
 assert_fail_fn __real_cfs_assert_fail, __wrap_cfs_assert_fail;
-int __wrap_fuse_session_fd(struct fuse_session *session);
 
 static pthread_mutex_t log_lock = PTHREAD_MUTEX_INITIALIZER;
 static unsigned n_connections;
@@ -81,11 +78,4 @@ void __wrap_cfs_assert_fail(const char *expr, const char *file, int line, const 
 {
 	cfs_log_set_level(CFS_LOG_ERR);
 	__real_cfs_assert_fail(expr, file, line, func);
-}
-
-/* Only passthrough asks for the FUSE device, and it is never on without a mount. */
-int __wrap_fuse_session_fd(struct fuse_session *session)
-{
-	(void)session;
-	return -1;
 }

@@ -5,18 +5,28 @@
 #include "client/mount/assemble.h"
 
 #include "client/bpf/accel.h"
+#include "client/bpf/state.h"
 #include "client/fs/parts.h"
 #include "client/fuse/kernel.h"
 #include "client/fuse/offered.h"
 #include "client/fuse/suspend.h"
 #include "client/mount/gates.h"
 #include "client/mount/observe.h"
+#include "client/mount/state.h"
 #include "client/transport/opstat.h"
+#include "client/transport/state.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+
+/* One allocation, found through its first member. */
+struct layers {
+	struct cfs_mount mount;
+	struct cfs_requests requests;
+	struct cfs_bpf bpf;
+};
 
 static void deadline(struct cfs_client *c)
 {
@@ -28,18 +38,25 @@ int cfs_client_create(const struct cfs_client_opts *o, struct cfs_client **ret_c
 {
 	struct cfs_fs_params params = { .front = &cfs_kernel_front, .session_changed = cfs_observe_session,
 					.deadline_changed = deadline };
+	struct layers *layers = calloc(1, sizeof(*layers));
 	struct cfs_client *c;
-	int gate_fd, rc = cfs_gate_create(o->bpf, &params.gate, &gate_fd);
+	int gate_fd, rc = layers ? cfs_gate_create(o->bpf, &params.gate, &gate_fd) : -ENOMEM;
 
-	if (rc)
+	if (rc) {
+		free(layers);
 		return rc;
+	}
 	rc = cfs_fs_assemble(o, &params, &c);
 	if (rc) {
 		cfs_gate_destroy(params.gate, gate_fd);
+		free(layers);
 		return rc;
 	}
-	c->gate_fd = gate_fd;
-	rc = cfs_opstat_create(&c->opstat);
+	c->mount = &layers->mount;
+	c->requests = &layers->requests;
+	c->bpf = &layers->bpf;
+	c->bpf->gate_fd = gate_fd;
+	rc = cfs_opstat_create(&c->requests->opstat);
 	if (!rc)
 		rc = cfs_kernel_create(c);
 	if (rc) {
@@ -76,21 +93,21 @@ void cfs_client_stop(struct cfs_client *c)
 void cfs_client_destroy(struct cfs_client *c)
 {
 	struct cfs_bpf_gate *gate;
-	struct cfs_accel *accel;
-	int gate_fd;
+	struct layers *layers;
 
 	if (!c)
 		return;
 	cfs_client_stop(c);
 	gate = c->gate;
-	gate_fd = c->gate_fd;
-	accel = c->accel;
+	layers = cfs_container_of(c->mount, struct layers, mount);
+	if (c->kernel)
+		cfs_offered_destroy(c->kernel->offered);
 	cfs_kernel_destroy(c);
-	cfs_opstat_destroy(c->opstat);
-	cfs_offered_destroy(c->offered);
+	cfs_opstat_destroy(c->requests->opstat);
 	free(c->takeover);
 	cfs_fs_destroy(c);
 	/* the metadata cache has used both until now */
-	cfs_accel_destroy(accel);
-	cfs_gate_destroy(gate, gate_fd);
+	cfs_accel_destroy(layers->bpf.accel);
+	cfs_gate_destroy(gate, layers->bpf.gate_fd);
+	free(layers);
 }

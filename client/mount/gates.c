@@ -12,6 +12,7 @@
 #include "client/data/data.h"
 #include "client/data/pass.h"
 #include "client/fuse/fuse_fh.h"
+#include "client/mount/state.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -60,7 +61,7 @@ int cfs_gates_probe(char *why, size_t len)
 
 static struct cfs_gates *gates_of(struct cfs_client *c)
 {
-	return __atomic_load_n(&c->gates, __ATOMIC_ACQUIRE);
+	return __atomic_load_n(&c->mount->gates, __ATOMIC_ACQUIRE);
 }
 
 /* ---- events ------------------------------------------------------------------------------------- */
@@ -157,7 +158,7 @@ int cfs_gates_start(struct cfs_client *c, char *why, size_t len)
 		return rc;
 	}
 	g->running = true;
-	__atomic_store_n(&c->gates, g, __ATOMIC_RELEASE);
+	__atomic_store_n(&c->mount->gates, g, __ATOMIC_RELEASE);
 	cfs_gates_deadline(c);
 	return 0;
 }
@@ -184,7 +185,7 @@ void cfs_gates_destroy(struct cfs_client *c)
 	if (!g)
 		return;
 	cfs_gates_stop(c);
-	__atomic_store_n(&c->gates, NULL, __ATOMIC_RELEASE);
+	__atomic_store_n(&c->mount->gates, NULL, __ATOMIC_RELEASE);
 	close(g->dev);
 	close(g->stop_fd);
 	pthread_mutex_destroy(&g->lock);
@@ -207,7 +208,7 @@ void cfs_gates_deadline(struct cfs_client *c)
 }
 
 /* ---- for the data path ------------------------------------------------------------------------------ */
-#define count(c, field, by) __atomic_add_fetch(&(c)->gate_stats.field, (by), __ATOMIC_RELAXED)
+#define count(c, field, by) __atomic_add_fetch(&(c)->mount->gate_stats.field, (by), __ATOMIC_RELAXED)
 
 static bool fits(void *arg, int flags, const struct cfs_attr *attr)
 {

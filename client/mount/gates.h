@@ -18,7 +18,7 @@ struct cfs_data_gate_ops;
 
 /* is the module there, or could be loaded? 0 or -errno; why: one line */
 int cfs_gates_probe(char *why, size_t len);
-/* 0, or -errno and one line: then c->gates stays NULL */
+/* 0, or -errno and one line: then c->mount->gates stays NULL */
 int cfs_gates_start(struct cfs_client *c, char *why, size_t len);
 /* no event is handled any more; gates shut and tell what was written, but are not opened again */
 void cfs_gates_stop(struct cfs_client *c);

@@ -6,6 +6,7 @@
 #include "client/mount/mount.h"
 #include "client/mount/report.h"
 #include "client/transport/opstat.h"
+#include "client/transport/state.h"
 #include "obs/http.h"
 #include "obs/latency.h"
 #include "obs/prom.h"
@@ -76,7 +77,7 @@ static void put_ops(struct cfs_prom *p, struct cfs_client *c, const char *common
 
 	if (!ops)
 		return;
-	cfs_opstat_sum(c->opstat, ops);
+	cfs_opstat_sum(c->requests->opstat, ops);
 	cfs_prom_head(p, "claudefs_fuse_request_errors_total", "counter", "Requests of the kernel that were answered with an error.");
 	for (uint32_t op = 0; op < CFS_BPF_OPS; op++) {
 		if (!ops[op].count)

@@ -14,15 +14,18 @@
 #include "base/stdnull.h"
 #include "client/bpf/accel.h"
 #include "client/bpf/bpf_maps.h"
+#include "client/bpf/state.h"
 #include "client/core/client.h"
 #include "client/core/fhtab.h"
 #include "client/core/path.h"
 #include "client/core/persist.h"
 #include "client/data/data.h"
+#include "client/fs/parts.h"
 #include "client/fuse/fuse_fh.h"
 #include "client/fuse/fuse_ops.h"
 #include "client/fuse/fuse_sync.h"
 #include "client/fuse/inherited.h"
+#include "client/fuse/kernel.h"
 #include "client/fuse/notify.h"
 #include "client/fs/prefetch.h"
 #include "client/mount/assemble.h"
@@ -35,11 +38,13 @@
 #include "client/mount/kernel_mount.h"
 #include "client/mount/metrics.h"
 #include "client/mount/observe.h"
+#include "client/mount/state.h"
 #include "client/mount/subdir.h"
 #include "client/mount/takeover.h"
 #include "client/mount/tiers.h"
 #include "client/mount/warmup.h"
 #include "client/mount/watch.h"
+#include "client/transport/state.h"
 #include "client/transport/transport.h"
 
 #include <errno.h>
@@ -212,8 +217,8 @@ static void fill_maps(struct cfs_client *c)
 
 	/* a directory that would push everything else out of the maps is not worth fetching */
 	if (!rc)
-		rc = cfs_prefetch_create(c, cfs_bpf_maps_max_entries(c->bpf_maps, CFS_BPF_NAMES) / 2, &p);
-	__atomic_store_n(&c->prefetch, p, __ATOMIC_RELEASE);
+		rc = cfs_prefetch_create(c, cfs_bpf_maps_max_entries(c->bpf->maps, CFS_BPF_NAMES) / 2, &p);
+	__atomic_store_n(&c->fs->prefetch, p, __ATOMIC_RELEASE);
 	if (rc)
 		cfs_warn("BPF: the maps cannot be filled: %s", strerror(-rc));
 }
@@ -353,9 +358,9 @@ static int new_session(struct mounted *m)
 #undef ADD
 	fuse_set_log_func(fuse_log_fn);
 	cfs_fuse_ops(&ops);
-	c->se = fuse_session_new(&args, &ops, sizeof(ops), c);
+	c->kernel->se = fuse_session_new(&args, &ops, sizeof(ops), c);
 	fuse_opt_free_args(&args);
-	if (!c->se)
+	if (!c->kernel->se)
 		return fail(m, -EINVAL, "libfuse refuses the options: %s", fuse_said);
 	fuse_said[0] = 0;
 	return 0;
@@ -368,16 +373,16 @@ static int attach(struct mounted *m)
 	struct cfs_client *c = m->c;
 	int fd = -1;
 
-	c->has_syncfs = o->syncfs != CFS_TIER_WANT_OFF && !cfs_fuseblk_mount(o, c->syncfs_why, sizeof(c->syncfs_why), &fd);
-	if (c->has_syncfs)
+	c->fs->has_syncfs = o->syncfs != CFS_TIER_WANT_OFF && !cfs_fuseblk_mount(o, c->mount->syncfs_why, sizeof(c->mount->syncfs_why), &fd);
+	if (c->fs->has_syncfs)
 		return fd;
 	if (o->syncfs == CFS_TIER_WANT_ON)
-		return fail(m, -EOPNOTSUPP, "option 'syncfs=on': %s", c->syncfs_why);
+		return fail(m, -EOPNOTSUPP, "option 'syncfs=on': %s", c->mount->syncfs_why);
 	if (o->syncfs == CFS_TIER_WANT_AUTO)
-		cfs_info("syncfs(2) will not flush this mount: %s", c->syncfs_why);
-	if (fuse_session_mount(c->se, o->mountpoint))
+		cfs_info("syncfs(2) will not flush this mount: %s", c->mount->syncfs_why);
+	if (fuse_session_mount(c->kernel->se, o->mountpoint))
 		return fail(m, -EIO, "cannot mount at %s: %s", o->mountpoint, fuse_said[0] ? fuse_said : strerror(errno));
-	return fuse_session_fd(c->se);
+	return fuse_session_fd(c->kernel->se);
 }
 
 /* unless the mount point shows something else by now */
@@ -404,11 +409,11 @@ static int mount_fuse(struct mounted *m)
 	if (m->persist)
 		m->persist->fuse_fd = fd;
 	rc = cfs_mount_connection(o->mountpoint, &m->connection);
-	__atomic_store_n(&c->device, m->connection, __ATOMIC_RELEASE);
+	__atomic_store_n(&c->kernel->device, m->connection, __ATOMIC_RELEASE);
 	if (!rc)
-		rc = cfs_transport_create(c, fd, o->workers_max, &c->transport);
+		rc = cfs_transport_create(c, fd, o->workers_max, &c->requests->transport);
 	if (!rc)
-		rc = cfs_transport_start(c->transport);
+		rc = cfs_transport_start(c->requests->transport);
 	if (rc)
 		return fail(m, rc, "cannot serve %s: %s", o->mountpoint, strerror(-rc));
 	return 0;
@@ -421,7 +426,7 @@ static int wait_for_init(struct mounted *m)
 	bool left = true;
 
 	pthread_mutex_lock(&c->lock);
-	while (!c->fuse_ready && left)
+	while (!c->requests->ready && left)
 		left = cfs_cond_wait(&c->cond, &c->lock, &until);
 	pthread_mutex_unlock(&c->lock);
 	return !left ? fail(m, -ETIMEDOUT, "the kernel does not begin to use %s", m->o->mountpoint) : 0;
@@ -455,7 +460,7 @@ static void raise_read_ahead(const struct mounted *m)
 	FILE *f;
 
 	snprintf(path, sizeof(path), "/sys/class/bdi/%u:%u%s/read_ahead_kb", m->connection >> CFS_MINOR_BITS,
-		 m->connection % (1u << CFS_MINOR_BITS), m->c->has_syncfs ? "-fuseblk" : "");
+		 m->connection % (1u << CFS_MINOR_BITS), m->c->fs->has_syncfs ? "-fuseblk" : "");
 	f = fopen(path, "we");
 	if (f) {
 		fprintf(f, "%d\n", READ_AHEAD_KB);
@@ -521,7 +526,7 @@ static int await_turn(struct mounted *m)
 	int rc = new_session(m);
 
 	if (!rc)
-		rc = cfs_transport_create(m->c, m->persist->fuse_fd, m->o->workers_max, &m->c->transport);
+		rc = cfs_transport_create(m->c, m->persist->fuse_fd, m->o->workers_max, &m->c->requests->transport);
 	if (rc)
 		return fail(m, rc, "cannot serve %s: %s", m->o->mountpoint, strerror(-rc));
 	rc = cfs_takeover_init(m->c, text, sizeof(text));
@@ -537,7 +542,7 @@ static int await_turn(struct mounted *m)
 	cfs_inherited_next_life(m->c);
 	h->upgrades += text[0] == 'U';
 	h->deaths += text[0] != 'U';
-	cfs_fhtab_set_life(m->c->fhtab, h->life);
+	cfs_fhtab_set_life(m->c->fs->fhtab, h->life);
 	cfs_info("%s: process %u goes on with the mount: the one before %s", m->o->mountpoint, h->life,
 		 text[0] == 'U' ? "has left" : "died");
 	return 0;
@@ -564,8 +569,8 @@ static int go_on(struct mounted *m)
 	int rc = await_turn(m);
 
 	if (!rc && !cfs_mount_find(m->o->mountpoint, &entry) && !cfs_mount_connection(m->o->mountpoint, &m->connection))
-		m->c->has_syncfs = entry.fuseblk;
-	__atomic_store_n(&m->c->device, m->connection, __ATOMIC_RELEASE);
+		m->c->fs->has_syncfs = entry.fuseblk;
+	__atomic_store_n(&m->c->kernel->device, m->connection, __ATOMIC_RELEASE);
 	if (!rc)
 		rc = start_data(m);
 	/* a recall asks what is open: so that is known before the servers know of us */
@@ -579,7 +584,7 @@ static int go_on(struct mounted *m)
 	if (!rc)
 		rc = cfs_takeover_resume(m->c);
 	if (!rc)
-		rc = cfs_transport_start(m->c->transport);
+		rc = cfs_transport_start(m->c->requests->transport);
 	return rc;
 }
 
@@ -614,7 +619,7 @@ static int set_up(struct mounted *m)
 	if (!rc)
 		cfs_observe_start(m->c, m->o);
 	/* people may want to see what could be answered where nothing can answer */
-	if (!rc && m->c->bpf_maps && (cfs_tier_ready(m->c, CFS_TIER_BPF) || m->o->bpf_mem))
+	if (!rc && m->c->bpf->maps && (cfs_tier_ready(m->c, CFS_TIER_BPF) || m->o->bpf_mem))
 		fill_maps(m->c);
 	if (!rc)
 		rc = cfs_tiers_start(m->c, m->err, sizeof(m->err));
@@ -625,15 +630,15 @@ static int set_up(struct mounted *m)
 		return rc;
 	raise_read_ahead(m);
 	if (m->o->metrics_port) {
-		rc = cfs_metrics_start(m->c, m->o, &m->c->metrics);
+		rc = cfs_metrics_start(m->c, m->o, &m->c->mount->metrics);
 		for (unsigned i = 0; rc == -EADDRINUSE && await_previous(m, "metrics port", i); i++)
-			rc = cfs_metrics_start(m->c, m->o, &m->c->metrics);
+			rc = cfs_metrics_start(m->c, m->o, &m->c->mount->metrics);
 		if (rc && m->c->takeover)
 			cfs_warn("option 'metrics=%u': %s", m->o->metrics_port, strerror(-rc));
 		else if (rc)
 			return fail(m, rc, "option 'metrics=%u': %s", m->o->metrics_port, strerror(-rc));
 	}
-	rc = cfs_control_start(m->c, m->o, m->connection, &m->drain, &m->warmup, &m->c->control);
+	rc = cfs_control_start(m->c, m->o, m->connection, &m->drain, &m->warmup, &m->c->mount->control);
 	if (rc)
 		cfs_warn("no control socket: %s", strerror(-rc));
 	return 0;
@@ -688,7 +693,7 @@ static void await_end(struct mounted *m, struct pollfd *end)
 static bool serve(struct mounted *m)
 {
 	struct pollfd p[3] = { { .fd = m->signal_fd, .events = POLLIN },
-			       { .fd = cfs_transport_end_fd(m->c->transport), .events = POLLIN },
+			       { .fd = cfs_transport_end_fd(m->c->requests->transport), .events = POLLIN },
 			       { .fd = m->persist ? m->persist->holder : -1, .events = POLLIN } };
 	struct signalfd_siginfo si;
 
@@ -717,10 +722,10 @@ static void leave(struct mounted *m)
 {
 	struct cfs_client *c = m->c;
 
-	cfs_control_stop(c->control);
+	cfs_control_stop(c->mount->control);
 	cfs_observe_disconnect(c);
-	cfs_metrics_stop(c->metrics);
-	if (!cfs_transport_quiesce(c->transport, LEAVE_MS))
+	cfs_metrics_stop(c->mount->metrics);
+	if (!cfs_transport_quiesce(c->requests->transport, LEAVE_MS))
 		cfs_warn("requests that take long are left to the next process");
 	cfs_tiers_stop(c);
 	cfs_observe_stop(c);
@@ -734,7 +739,7 @@ static void *end_watch(void *arg)
 	uint64_t until = cfs_boot_ns() + (END_MS + 5000) * CFS_NSEC_PER_MSEC;
 
 	/* whoever still waits for a server that does not come back is told so */
-	while (!__atomic_load_n(&c->end_done, __ATOMIC_ACQUIRE)) {
+	while (!__atomic_load_n(&c->mount->end_done, __ATOMIC_ACQUIRE)) {
 		if (cfs_boot_ns() >= until)
 			__atomic_store_n(&c->stopping, true, __ATOMIC_SEQ_CST);
 		poll(NULL, 0, 100);
@@ -751,7 +756,7 @@ static uint32_t flush_ms(struct cfs_client *c)
 /* after an unmount or an abort the number may belong to another mount */
 static bool is_connected(const struct mounted *m)
 {
-	struct pollfd p = { .fd = fuse_session_fd(m->c->se) };
+	struct pollfd p = { .fd = fuse_session_fd(m->c->kernel->se) };
 
 	return m->connection && poll(&p, 1, 0) <= 0;
 }
@@ -767,17 +772,17 @@ static int tear_down(struct mounted *m)
 	if (m->persist)
 		cfs_holder_tell(m->persist->holder, CFS_HOLDER_END, NULL, -1);
 	if (c) {
-		cfs_control_stop(c->control);
+		cfs_control_stop(c->mount->control);
 		cfs_observe_disconnect(c);
-		cfs_metrics_stop(c->metrics);
+		cfs_metrics_stop(c->mount->metrics);
 		if (!cfs_fuse_final_drain(c))
 			__atomic_store_n(&c->stopping, true, __ATOMIC_SEQ_CST);
 		watched = !pthread_create(&watch, NULL, end_watch, c);
 		cfs_drain_join(&m->drain);
 		cfs_warmup_stop(&m->warmup);
 		cfs_tiers_stop(c);
-		cfs_transport_destroy(c->transport);
-		c->transport = NULL;
+		cfs_transport_destroy(c->requests->transport);
+		c->requests->transport = NULL;
 		cfs_observe_stop(c);
 		cfs_takeover_stop(c);
 		cfs_fh_drop_all(c);
@@ -791,13 +796,13 @@ static int tear_down(struct mounted *m)
 		cfs_client_stop(c);
 		cfs_data_free(c);	/* breaks were under way until now */
 		cfs_gates_destroy(c);	/* its session told them of each new deadline */
-		if (c->se) {
+		if (c->kernel->se) {
 			if (!c->takeover && is_connected(m))	/* no worker is left to answer DESTROY */
-				detach(m, c->has_syncfs ? MNT_FORCE : 0);
-			fuse_session_destroy(c->se);
-			c->se = NULL;
+				detach(m, c->fs->has_syncfs ? MNT_FORCE : 0);
+			fuse_session_destroy(c->kernel->se);
+			c->kernel->se = NULL;
 		}
-		__atomic_store_n(&c->end_done, true, __ATOMIC_RELEASE);
+		__atomic_store_n(&c->mount->end_done, true, __ATOMIC_RELEASE);
 		if (watched)
 			pthread_join(watch, NULL);
 		cfs_client_destroy(c);

@@ -4,10 +4,13 @@
 
 #include "base/log.h"
 #include "client/bpf/bpf_maps.h"
+#include "client/bpf/state.h"
 #include "client/core/client.h"
 #include "client/mount/kernel_mount.h"
 #include "client/mount/mount.h"
+#include "client/mount/state.h"
 #include "client/transport/opstat.h"
+#include "client/transport/state.h"
 
 #include <errno.h>
 #include <linux/fuse.h>
@@ -26,10 +29,10 @@ void cfs_observe_session(struct cfs_client *c)
 		.deadline_ns = c->deadline_ns, .lease_ms = c->lease_ms, .state = c->state, .pid = (uint32_t)getpid(),
 	};
 
-	if (!c->bpf_maps)
+	if (!c->bpf->maps)
 		return;
-	snprintf(s.server, sizeof(s.server), "%s", c->nodes[__atomic_load_n(&c->leader, __ATOMIC_RELAXED)]);
-	cfs_bpf_maps_session(c->bpf_maps, &s);
+	snprintf(s.server, sizeof(s.server), "%s", c->nodes.addr[__atomic_load_n(&c->nodes.leader, __ATOMIC_RELAXED)]);
+	cfs_bpf_maps_session(c->bpf->maps, &s);
 }
 
 /* ---- views -------------------------------------------------------------------------------------------------- */
@@ -60,7 +63,7 @@ static void set_tracing(struct cfs_observe *ob)
 	/* the kernel filters for one; of several, each takes his own out of all */
 	if (ob->bpf)
 		cfs_obs_bpf_trace(ob->bpf, n > 0, n == 1 ? only->pid : 0, n == 1 ? only->ino : 0);
-	__atomic_store_n(&ob->c->traced, n && !ob->bpf ? ob->trace : NULL, __ATOMIC_RELEASE);
+	__atomic_store_n(&ob->c->requests->traced, n && !ob->bpf ? ob->trace : NULL, __ATOMIC_RELEASE);
 }
 
 static void open_view(struct cfs_observe *ob)
@@ -68,11 +71,11 @@ static void open_view(struct cfs_observe *ob)
 	struct cfs_client *c = ob->c;
 
 	ob->why[0] = 0;
-	if (!c->bpf_maps)
-		snprintf(ob->why, sizeof(ob->why), "BPF: %s", c->bpf_why);
+	if (!c->bpf->maps)
+		snprintf(ob->why, sizeof(ob->why), "BPF: %s", c->bpf->why);
 	else if (!ob->conn_dev)
 		snprintf(ob->why, sizeof(ob->why), "the mount's device number is not known");
-	else if (cfs_obs_bpf_open(c->bpf_maps, ob->conn_dev, &ob->bpf, ob->why, sizeof(ob->why)))
+	else if (cfs_obs_bpf_open(c->bpf->maps, ob->conn_dev, &ob->bpf, ob->why, sizeof(ob->why)))
 		ob->bpf = NULL;
 	if (!ob->bpf)
 		return;
@@ -120,7 +123,7 @@ void cfs_observe_sample(struct cfs_observe *ob, struct cfs_observe_sample *ret)
 		ret->n_hot = cfs_obs_bpf_heat(ob->bpf, ret->hot, CFS_ARRAY_SIZE(ret->hot));
 		ret->inflight = cfs_obs_bpf_inflight(ob->bpf);
 	} else {
-		cfs_opstat_sum(ob->c->opstat, ret->ops);
+		cfs_opstat_sum(ob->c->requests->opstat, ret->ops);
 	}
 	pthread_mutex_unlock(&ob->lock);
 }
@@ -148,17 +151,17 @@ static void make_maps(struct cfs_client *c, const struct cfs_mount_opts *o)
 	int rc;
 
 	if (o->bpf == CFS_TIER_WANT_OFF) {
-		snprintf(c->bpf_why, sizeof(c->bpf_why), "off by option");
+		snprintf(c->bpf->why, sizeof(c->bpf->why), "off by option");
 		return;
 	}
-	rc = cfs_bpf_maps_create(o->mountpoint, mem, &m, c->bpf_why, sizeof(c->bpf_why));
-	if (c->bpf_why[0])
-		cfs_info("BPF: %s", c->bpf_why);
+	rc = cfs_bpf_maps_create(o->mountpoint, mem, &m, c->bpf->why, sizeof(c->bpf->why));
+	if (c->bpf->why[0])
+		cfs_info("BPF: %s", c->bpf->why);
 	if (rc)
 		return;
 	pthread_mutex_lock(&c->lock);
-	c->bpf_maps = m;
-	__atomic_store_n(&c->serving, cfs_bpf_maps_serving(m), __ATOMIC_RELEASE);
+	c->bpf->maps = m;
+	__atomic_store_n(&c->requests->serving, cfs_bpf_maps_serving(m), __ATOMIC_RELEASE);
 	cfs_observe_session(c);
 	pthread_mutex_unlock(&c->lock);
 }
@@ -178,30 +181,30 @@ void cfs_observe_start(struct cfs_client *c, const struct cfs_mount_opts *o)
 	pthread_mutex_init(&ob->lock, NULL);
 	for (unsigned i = 0; i < CFS_OBSERVERS_MAX; i++)
 		ob->observers[i].fd = -1;
-	__atomic_store_n(&c->observe, ob, __ATOMIC_RELEASE);
+	__atomic_store_n(&c->mount->observe, ob, __ATOMIC_RELEASE);
 }
 
 void cfs_observe_disconnect(struct cfs_client *c)
 {
-	if (c->observe)
-		cfs_observe_conns_end(c->observe);
+	if (c->mount->observe)
+		cfs_observe_conns_end(c->mount->observe);
 }
 
 void cfs_observe_stop(struct cfs_client *c)
 {
-	struct cfs_observe *ob = c->observe;
+	struct cfs_observe *ob = c->mount->observe;
 	struct cfs_bpf_maps *m;
 
-	c->observe = NULL;
+	c->mount->observe = NULL;
 	if (ob) {
 		cfs_trace_destroy(ob->trace);
 		pthread_mutex_destroy(&ob->lock);
 		free(ob);
 	}
 	pthread_mutex_lock(&c->lock);
-	m = c->bpf_maps;
-	c->bpf_maps = NULL;
-	c->serving = NULL; /* no worker is left */
+	m = c->bpf->maps;
+	c->bpf->maps = NULL;
+	c->requests->serving = NULL; /* no worker is left */
 	pthread_mutex_unlock(&c->lock);
 	cfs_bpf_maps_destroy(m);
 }

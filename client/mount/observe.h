@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * observe.h - seeing what a mount does: its BPF maps and tables (bpf_maps.h, for as long as the mount answers; c->bpf_maps is for
+ * observe.h - seeing what a mount does: its BPF maps and tables (bpf_maps.h, for as long as the mount answers; c->bpf->maps is for
  * whoever fills them), counters and times of every request, and the connections of `claudefs top` and `claudefs trace`.
  *
  * There are two views of requests. The client's own counts and times them in its workers: always there. The kernel's, by BPF programs,
@@ -22,7 +22,7 @@ struct cfs_mount_opts;
 
 /*
  * The mount answers, its tiers are probed but not started. Makes the maps, of a size that an answering program can use if one is going
- * to be loaded, or if the user names a size; with bpf=off none. Never fails: c->bpf_why then says what is missing.
+ * to be loaded, or if the user names a size; with bpf=off none. Never fails: c->bpf->why then says what is missing.
  */
 void cfs_observe_start(struct cfs_client *c, const struct cfs_mount_opts *o);
 /* ends all connections; no new ones come */

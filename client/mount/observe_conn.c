@@ -8,6 +8,7 @@
 #include "client/bpf/bpf_maps.h"
 #include "client/core/client.h"
 #include "client/mount/report.h"
+#include "client/mount/state.h"
 #include "client/transport/opstat.h"
 #include "obs/latency.h"
 
@@ -279,7 +280,7 @@ static void reap(struct cfs_observer *who)
 
 int cfs_observe_connect(struct cfs_client *c, int fd, const struct cfs_observe_want *want)
 {
-	struct cfs_observe *ob = c->observe;
+	struct cfs_observe *ob = c->mount->observe;
 	struct cfs_observer *free_one = NULL;
 	int rc = -EBUSY;
 

@@ -4,6 +4,7 @@
 #include "client/data/data.h"
 #include "client/data/pass.h"
 #include "client/mount/gates.h"
+#include "client/mount/state.h"
 #include "uapi/fuse_new.h"
 
 #include <errno.h>
@@ -78,7 +79,7 @@ static int set(struct cfs_client *c, bool on, char *why, size_t len)
 	cfs_data_stat(c, &data);
 	snprintf(why, len, "%llu files were opened before and stay as they are",
 		 (unsigned long long)(data.backing_files + __atomic_load_n(&c->pass.open_files, __ATOMIC_RELAXED) +
-				      __atomic_load_n(&c->gate_stats.gates, __ATOMIC_RELAXED)));
+				      __atomic_load_n(&c->mount->gate_stats.gates, __ATOMIC_RELAXED)));
 	return 0;
 }
 
@@ -94,7 +95,7 @@ static void stat_put(struct cfs_client *c, cfs_tier_put_fn put, void *arg)
 	PUT(no_room);
 	PUT(failed);
 #undef PUT
-#define PUT(field) put(arg, #field, __atomic_load_n(&c->gate_stats.field, __ATOMIC_RELAXED))
+#define PUT(field) put(arg, #field, __atomic_load_n(&c->mount->gate_stats.field, __ATOMIC_RELAXED))
 	PUT(gates);
 	PUT(gate_files);
 	PUT(gate_no_room);

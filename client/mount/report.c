@@ -3,12 +3,16 @@
 #include "client/mount/report.h"
 
 #include "client/bpf/bpf_maps.h"
+#include "client/bpf/state.h"
 #include "client/core/client.h"
 #include "client/data/data.h"
 #include "client/fs/intents.h"
+#include "client/fs/parts.h"
 #include "client/mount/mount.h"
+#include "client/mount/state.h"
 #include "client/mount/tiers.h"
 #include "client/transport/opstat.h"
+#include "client/transport/state.h"
 #include "client/transport/transport.h"
 #include "rpc/opname.h"
 
@@ -162,8 +166,8 @@ static json_t *bpf_state(struct cfs_client *c, const struct cfs_mount_opts *mo)
 	char path[PATH_MAX];
 
 	/* either there are tables, or there is a reason why not */
-	if (c->bpf_why[0] || !c->bpf_maps) {
-		json_object_set_new(o, "why", json_string(c->bpf_why));
+	if (c->bpf->why[0] || !c->bpf->maps) {
+		json_object_set_new(o, "why", json_string(c->bpf->why));
 		return o;
 	}
 	cfs_bpf_maps_path(mo->mountpoint, path, sizeof(path));
@@ -173,9 +177,9 @@ static json_t *bpf_state(struct cfs_client *c, const struct cfs_mount_opts *mo)
 
 static json_t *syncfs_state(const struct cfs_client *c, const struct cfs_mount_opts *mo)
 {
-	const char *why = mo->syncfs == CFS_TIER_WANT_OFF ? "off by option" : c->syncfs_why[0] ? c->syncfs_why : "not a fuseblk mount";
+	const char *why = mo->syncfs == CFS_TIER_WANT_OFF ? "off by option" : c->mount->syncfs_why[0] ? c->mount->syncfs_why : "not a fuseblk mount";
 
-	return json_pack("{s:b, s:s*}", "durable", c->has_syncfs, "why", c->has_syncfs ? NULL : why);
+	return json_pack("{s:b, s:s*}", "durable", c->fs->has_syncfs, "why", c->fs->has_syncfs ? NULL : why);
 }
 
 static json_t *nowsync_state(const struct cfs_client *c)
@@ -199,12 +203,12 @@ json_t *cfs_report(struct cfs_client *c, const struct cfs_mount_opts *mo)
 	struct cfs_transport_stat ts = { 0 };
 	json_t *o = json_object(), *servers = json_array();
 
-	for (unsigned i = 0; i < c->n_servers; i++)
-		json_array_append_new(servers, json_string(c->nodes[i]));
+	for (unsigned i = 0; i < c->nodes.n_servers; i++)
+		json_array_append_new(servers, json_string(c->nodes.addr[i]));
 	json_object_set_new(o, "mountpoint", json_string(mo->mountpoint));
 	put(o, "pid", (uint64_t)getpid());
 	json_object_set_new(o, "servers", servers);
-	json_object_set_new(o, "leader", json_string(c->nodes[__atomic_load_n(&c->leader, __ATOMIC_RELAXED)]));
+	json_object_set_new(o, "leader", json_string(c->nodes.addr[__atomic_load_n(&c->nodes.leader, __ATOMIC_RELAXED)]));
 	json_object_set_new(o, "state", json_string(states[cfs_client_state(c)]));
 	json_object_set_new(o, "tls", cfs_creds_json(cfs_client_creds(c)));
 	put(o, "session", cfs_client_session(c));
@@ -215,8 +219,8 @@ json_t *cfs_report(struct cfs_client *c, const struct cfs_mount_opts *mo)
 	put(o, "lease_left_ms", deadline > now ? (deadline - now) / CFS_NSEC_PER_MSEC : 0);
 	json_object_set_new(o, "caching", json_boolean(cfs_client_caching(c)));
 	json_object_set_new(o, "hard", json_boolean(!c->o.softerr));
-	if (c->transport)
-		cfs_transport_stat(c->transport, &ts);
+	if (c->requests->transport)
+		cfs_transport_stat(c->requests->transport, &ts);
 	put(o, "workers", ts.workers);
 	put(o, "workers_idle", ts.idle);
 	put(o, "overflowed", ts.overflowed);

@@ -16,6 +16,7 @@
 #include "client/fs/breaks.h"
 #include "client/fuse/fuse_fh.h"
 #include "client/fuse/inherited.h"
+#include "client/fuse/kernel.h"
 #include "client/fuse/notify.h"
 #include "client/fuse/offered.h"
 #include "client/transport/transport_i.h"
@@ -93,7 +94,7 @@ int cfs_takeover_init(struct cfs_client *c, char *why, size_t len)
 	if (!c->takeover)
 		return -ENOMEM;
 	c->takeover->c = c;
-	if (cfs_offered_create(&c->offered))
+	if (cfs_offered_create(&c->kernel->offered))
 		return -ENOMEM;
 	if (h->init_in_len < sizeof(struct fuse_in_header) ||
 	    h->init_out_len < sizeof(struct fuse_out_header) + sizeof(struct fuse_init_out)) {

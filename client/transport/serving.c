@@ -5,6 +5,7 @@
 #include "client/core/client.h"
 #include "client/fuse/kernel.h"
 #include "client/transport/opstat.h"
+#include "client/transport/state.h"
 #include "client/transport/trace.h"
 
 #include <linux/fuse.h>
@@ -13,7 +14,7 @@
 /* for the table `inflight`, which must have it before anything can hang; NULL: no place */
 static struct cfs_bpf_req *place_of(const struct cfs_thread *t)
 {
-	struct cfs_bpf_req *all = __atomic_load_n(&t->c->serving, __ATOMIC_ACQUIRE);
+	struct cfs_bpf_req *all = __atomic_load_n(&t->c->requests->serving, __ATOMIC_ACQUIRE);
 
 	return all && t->place < CFS_BPF_SERVING_MAX ? &all[t->place] : NULL;
 }
@@ -114,8 +115,8 @@ void cfs_serving_done(struct cfs_thread *t, int32_t error, size_t bytes)
 	if (r)
 		__atomic_store_n(&r->unique, 0, __ATOMIC_RELAXED);
 	now = cfs_boot_ns();
-	cfs_opstat_count(t->c->opstat, in->opcode, now - t->took_ns, error != 0);
-	trace = __atomic_load_n(&t->c->traced, __ATOMIC_ACQUIRE);
+	cfs_opstat_count(t->c->requests->opstat, in->opcode, now - t->took_ns, error != 0);
+	trace = __atomic_load_n(&t->c->requests->traced, __ATOMIC_ACQUIRE);
 	if (cfs_unlikely(trace != NULL))
 		put_event(t, trace, error, bytes, now);
 	t->took_ns = 0;

@@ -12,6 +12,7 @@
 #include "client/core/persist.h"
 #include "client/fs/locks.h"
 #include "client/fs/parts.h"
+#include "client/transport/state.h"
 #include "client/transport/transport_i.h"
 
 #include <errno.h>
@@ -55,8 +56,8 @@ static void look_at_rings(struct cfs_standin *s)
 	if (cfs_boot_ns() < s->looked_ns + LOOK_RINGS_MS * CFS_NSEC_PER_MSEC)
 		return;
 	s->looked_ns = cfs_boot_ns();
-	pthread_mutex_lock(&c->threads_lock);
-	cfs_list_for_each(pos, &c->threads) {
+	pthread_mutex_lock(&c->threads.lock);
+	cfs_list_for_each(pos, &c->threads.all) {
 		struct cfs_thread *t = cfs_list_entry(pos, struct cfs_thread, link);
 		uint64_t unique = __atomic_load_n(&t->serves, __ATOMIC_SEQ_CST);
 
@@ -66,7 +67,7 @@ static void look_at_rings(struct cfs_standin *s)
 			cfs_interrupt_tell(t, unique);
 		t->seen = unique;
 	}
-	pthread_mutex_unlock(&c->threads_lock);
+	pthread_mutex_unlock(&c->threads.lock);
 	cfs_locks_look(c->fs->locks, was_killed);
 }
 
@@ -87,8 +88,8 @@ static struct cfs_thread *take_place(struct cfs_client *c, bool *ret_left)
 	struct cfs_thread *found = NULL;
 	struct cfs_list *pos;
 
-	pthread_mutex_lock(&c->threads_lock);
-	cfs_list_for_each(pos, &c->threads) {
+	pthread_mutex_lock(&c->threads.lock);
+	cfs_list_for_each(pos, &c->threads.all) {
 		struct cfs_thread *t = cfs_list_entry(pos, struct cfs_thread, link);
 		uint64_t unique = __atomic_load_n(&t->serves, __ATOMIC_SEQ_CST);
 
@@ -98,7 +99,7 @@ static struct cfs_thread *take_place(struct cfs_client *c, bool *ret_left)
 		if (!found && is_silent(t) && cfs_place_take(t))
 			found = t;
 	}
-	pthread_mutex_unlock(&c->threads_lock);
+	pthread_mutex_unlock(&c->threads.lock);
 	return found;
 }
 
@@ -133,7 +134,7 @@ static bool look_at_all(struct cfs_standin *s)
 
 	while ((t = take_place(s->c, &left)))
 		cfs_place_leave(t, answer(s->c, t));
-	return cfs_transport_forsake(s->c->transport) || left;
+	return cfs_transport_forsake(s->c->requests->transport) || left;
 }
 
 /* the lock is held. wakes: not for so long when somebody gets a signal */

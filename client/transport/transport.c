@@ -20,6 +20,7 @@
 #include "client/fuse/write_order.h"
 #include "client/transport/serving.h"
 #include "client/transport/standin.h"
+#include "client/transport/state.h"
 #include "uapi/fuse_new.h"
 
 #include <errno.h>
@@ -229,7 +230,7 @@ static ssize_t io_read(int fd, void *buf, size_t len, void *userdata)
 static void init_answered(struct cfs_client *c)
 {
 	pthread_mutex_lock(&c->lock);
-	c->fuse_ready = c->kernel->agreed;
+	c->requests->ready = c->kernel->agreed;
 	pthread_cond_broadcast(&c->cond);
 	pthread_mutex_unlock(&c->lock);
 }
@@ -260,9 +261,9 @@ static void take_interrupt(struct cfs_client *c, const struct fuse_in_header *in
 	if (len < sizeof(*in) + sizeof(*body))
 		return;
 	cfs_interrupt(c, body->unique);
-	interrupt_queued(c->transport, body->unique);
+	interrupt_queued(c->requests->transport, body->unique);
 	cfs_locks_interrupt(c->fs->locks, body->unique);
-	cfs_standin_look(c->standin);
+	cfs_standin_look(c->requests->standin);
 }
 
 /* libfuse lacks SYNCFS, and after DESTROY it would refuse the RELEASE requests that are still queued */
@@ -278,7 +279,7 @@ static void serve_sync(struct cfs_thread *t, const struct fuse_in_header *in)
 	} else {
 		cfs_fuse_final_drain(t->c);
 	}
-	io_writev(fuse_session_fd(t->c->se), &(struct iovec){ &out, sizeof(out) }, 1, t->c);
+	io_writev(fuse_session_fd(t->c->kernel->se), &(struct iovec){ &out, sizeof(out) }, 1, t->c);
 }
 
 bool cfs_transport_serve(struct cfs_client *c, struct cfs_chan *chan, char *bytes, size_t len)
@@ -308,7 +309,7 @@ bool cfs_transport_serve(struct cfs_client *c, struct cfs_chan *chan, char *byte
 	else if (opcode == FUSE_SYNCFS || opcode == FUSE_DESTROY)
 		serve_sync(t, in);
 	else
-		fuse_session_process_buf(c->se, &buf);
+		fuse_session_process_buf(c->kernel->se, &buf);
 	cfs_write_order_skip(c->kernel->write_order, unique);
 	/* a stand-in may have answered, and the bytes are gone */
 	cfs_serving_done(t, 0, 0);
@@ -596,14 +597,14 @@ int cfs_transport_create(struct cfs_client *c, int fd, unsigned workers_max, str
 		return -ENOMEM;
 	t->c = c;
 	t->workers_max = cfs_max(workers_max, 2u);
-	t->fd = fd;
+	t->fd = c->fuse_fd = fd;
 	cfs_list_init(&t->workers);
 	cfs_list_init(&t->overflow);
 	pthread_mutex_init(&t->lock, NULL);
 	cfs_cond_init(&t->changed);
 	sigaction(CFS_WAKE_SIGNAL, &sa, NULL);
 	t->end_fd = eventfd(0, EFD_CLOEXEC);
-	rc = t->end_fd < 0 ? -errno : fuse_session_custom_io(c->se, &io, sizeof(io), t->fd);
+	rc = t->end_fd < 0 ? -errno : fuse_session_custom_io(c->kernel->se, &io, sizeof(io), t->fd);
 	if (rc) {
 		free(t);
 		return rc;
@@ -614,7 +615,7 @@ int cfs_transport_create(struct cfs_client *c, int fd, unsigned workers_max, str
 
 int cfs_transport_start(struct cfs_transport *t)
 {
-	int rc = cfs_standin_start(t->c, &t->c->standin);
+	int rc = cfs_standin_start(t->c, &t->c->requests->standin);
 
 	if (rc)
 		return rc;
@@ -668,8 +669,8 @@ void cfs_transport_destroy(struct cfs_transport *t)
 		return;
 	while (!cfs_transport_quiesce(t, 10000))
 		;
-	cfs_standin_stop(t->c->standin);
-	t->c->standin = NULL;
+	cfs_standin_stop(t->c->requests->standin);
+	t->c->requests->standin = NULL;
 	while (!cfs_list_empty(&t->workers)) {
 		struct worker *w = cfs_list_first(&t->workers, struct worker, link);
 

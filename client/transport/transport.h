@@ -21,8 +21,8 @@ struct cfs_transport;
 struct fuse_session;
 
 /**
- * cfs_transport_create() - between c->se and /dev/fuse.
- * @fd: of /dev/fuse, from now on c->se's
+ * cfs_transport_create() - between c->kernel->se and /dev/fuse.
+ * @fd: of /dev/fuse, from now on c->kernel->se's
  * @workers_max: threads that serve requests, at least 2
  */
 int cfs_transport_create(struct cfs_client *c, int fd, unsigned workers_max, struct cfs_transport **ret_t);

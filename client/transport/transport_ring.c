@@ -30,7 +30,10 @@
 #include "base/cond.h"
 #include "base/log.h"
 #include "client/core/client.h"
+#include "client/fs/parts.h"
+#include "client/fuse/kernel.h"
 #include "client/transport/standin.h"
+#include "client/transport/state.h"
 
 #include <errno.h>
 #include <sched.h>
@@ -347,7 +350,7 @@ static int uring_start(struct cfs_client *c, char *why, size_t len)
 	if (!r)
 		return -ENOMEM;
 	r->c = c;
-	r->fd = fuse_session_fd(c->se);
+	r->fd = fuse_session_fd(c->kernel->se);
 	r->n_queues = n;
 	cfs_list_init(&r->threads);
 	pthread_mutex_init(&r->lock, NULL);
@@ -372,16 +375,17 @@ static int uring_start(struct cfs_client *c, char *why, size_t len)
 		free(r);
 		return rc;
 	}
-	c->rings = r;
-	cfs_standin_rings(c->standin);
+	c->requests->rings = r;
+	c->fs->waits_hold_threads = true;
+	cfs_standin_rings(c->requests->standin);
 	return 0;
 }
 
 static void uring_stop(struct cfs_client *c)
 {
-	struct cfs_rings *r = c->rings;
+	struct cfs_rings *r = c->requests->rings;
 
-	c->rings = NULL;
+	c->requests->rings = NULL;
 	stop_threads(r);
 	pthread_cond_destroy(&r->cond);
 	pthread_mutex_destroy(&r->lock);
@@ -398,7 +402,7 @@ static int uring_set(struct cfs_client *c, bool on, char *why, size_t len)
 
 static void uring_stat(struct cfs_client *c, cfs_tier_put_fn put, void *arg)
 {
-	struct cfs_rings *r = c->rings;
+	struct cfs_rings *r = c->requests->rings;
 
 	put(arg, "requests", __atomic_load_n(&r->served, __ATOMIC_RELAXED));
 	put(arg, "waits", __atomic_load_n(&r->waits, __ATOMIC_RELAXED));

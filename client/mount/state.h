@@ -1,0 +1,25 @@
+/* SPDX-License-Identifier: MIT */
+/* state.h - the services of a mount's daemon. Each owns its state. */
+#ifndef CFS_CLIENT_MOUNT_STATE_H
+#define CFS_CLIENT_MOUNT_STATE_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+/* atomic */
+struct cfs_gates_stats {
+	uint64_t gates; /* at present */
+	uint64_t gate_files, gate_no_room, gate_failed;
+};
+
+struct cfs_mount {
+	struct cfs_control *control;
+	struct cfs_observe *observe; /* atomic; NULL before the mount answers */
+	struct cfs_metrics *metrics;
+	struct cfs_gates *gates; /* atomic; NULL: no module, or the tier is off */
+	struct cfs_gates_stats gate_stats;
+	char syncfs_why[96]; /* why the kernel does not send SYNCFS (fuseblk.h) */
+	bool end_done; /* atomic: the unmount has finished */
+};
+
+#endif
