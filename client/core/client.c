@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* client.c - see client.h: what all parts of a mount note and mark, and the servers that are known */
 #include "client/core/client.h"
-#include "client/bpf/state.h"
 #include "client/core/persist.h"
 
 #include "base/cond.h"
@@ -41,7 +40,6 @@ int cfs_client_new(const struct cfs_client_opts *o, struct cfs_bpf_gate *gate, s
 	CFS_ASSERT(c->nodes.n_servers > 0);
 	c->lease_ms = 10000;
 	c->gate = gate;
-	c->bpf->gate_fd = -1;
 	if (cfs_dcache_create(o->cache_entries, &c->breaks, &c->dcache)) {
 		cfs_client_free(c);
 		return -ENOMEM;

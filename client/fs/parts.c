@@ -40,7 +40,7 @@ static int create_modules(struct cfs_client *c)
 	int rc;
 
 	if (cfs_inodes_create(c, &fs->inodes) || cfs_open_files_create(&fs->files) ||
-	    cfs_fhtab_create(&c->fs->fhtab) || cfs_orphans_create(c, &fs->orphans) ||
+	    cfs_fhtab_create(&fs->fhtab) || cfs_orphans_create(c, &fs->orphans) ||
 	    cfs_locallocks_create(c, &fs->locallocks) || cfs_owed_locks_create(&fs->owed) ||
 	    cfs_statfs_cache_create(&fs->statfs))
 		return -ENOMEM;
@@ -122,10 +122,10 @@ void cfs_fs_destroy(struct cfs_client *c)
 	cfs_owed_locks_destroy(fs->owed);
 	cfs_locallocks_destroy(fs->locallocks);
 	cfs_orphans_destroy(fs->orphans);
-	cfs_fhtab_destroy(c->fs->fhtab);
+	cfs_fhtab_destroy(fs->fhtab);
 	cfs_open_files_destroy(fs->files);
 	cfs_inodes_destroy(fs->inodes);
-	cfs_prefetch_destroy(c->fs->prefetch);
+	cfs_prefetch_destroy(fs->prefetch);
 	cfs_client_free(c);
 	free(fs);
 }
