@@ -26,6 +26,11 @@ static void put(json_t *o, const char *key, uint64_t v)
 	json_object_set_new(o, key, json_integer((json_int_t)v));
 }
 
+static uint64_t load(const uint64_t *counter)
+{
+	return __atomic_load_n(counter, __ATOMIC_RELAXED);
+}
+
 static json_t *counters(const uint64_t *v, const char *(*name)(uint32_t op, char buf[16]), uint32_t n)
 {
 	json_t *o = json_object();
@@ -51,11 +56,11 @@ static json_t *cache_state(struct cfs_client *c)
 	put(o, "attributes", st.attrs);
 	put(o, "evictions", st.evictions);
 	put(o, "refused", st.refused);
-	put(o, "lookups_answered", c->n.dc_lookup);
-	put(o, "absent_answered", c->n.dc_negative);
-	put(o, "getattrs_answered", c->n.dc_getattr);
-	put(o, "setattrs_answered", c->n.dc_setattr);
-	put(o, "xattrs_answered", c->n.dc_xattr);
+	put(o, "lookups_answered", load(&c->n.dc_lookup));
+	put(o, "absent_answered", load(&c->n.dc_negative));
+	put(o, "getattrs_answered", load(&c->n.dc_getattr));
+	put(o, "setattrs_answered", load(&c->n.dc_setattr));
+	put(o, "xattrs_answered", load(&c->n.dc_xattr));
 	return o;
 }
 
@@ -95,9 +100,9 @@ static json_t *opens_state(struct cfs_client *c)
 {
 	json_t *o = json_object();
 
-	put(o, "passthrough", __atomic_load_n(&c->n.opens_passthrough, __ATOMIC_RELAXED));
-	put(o, "cached", __atomic_load_n(&c->n.opens_cached, __ATOMIC_RELAXED));
-	put(o, "direct", __atomic_load_n(&c->n.opens_direct, __ATOMIC_RELAXED));
+	put(o, "passthrough", load(&c->n.opens_passthrough));
+	put(o, "cached", load(&c->n.opens_cached));
+	put(o, "direct", load(&c->n.opens_direct));
 	return o;
 }
 
@@ -119,15 +124,15 @@ static json_t *lease_state(struct cfs_client *c)
 {
 	json_t *o = json_object();
 
-	put(o, "breaks", c->n.breaks);
-	put(o, "break_items", c->n.break_items);
-	put(o, "asks", c->n.asks);
-	put(o, "reclaims", c->n.reclaims);
-	put(o, "inval_entry", c->n.inval_entry);
-	put(o, "inval_inode", c->n.inval_inode);
-	put(o, "inc_epoch", c->n.inc_epoch);
-	put(o, "inval_late", c->n.inval_late);
-	put(o, "grown", c->n.grown);
+	put(o, "breaks", load(&c->n.breaks));
+	put(o, "break_items", load(&c->n.break_items));
+	put(o, "asks", load(&c->n.asks));
+	put(o, "reclaims", load(&c->n.reclaims));
+	put(o, "inval_entry", load(&c->n.inval_entry));
+	put(o, "inval_inode", load(&c->n.inval_inode));
+	put(o, "inc_epoch", load(&c->n.inc_epoch));
+	put(o, "inval_late", load(&c->n.inval_late));
+	put(o, "grown", load(&c->n.grown));
 	return o;
 }
 
@@ -189,10 +194,10 @@ static json_t *nowsync_state(const struct cfs_client *c)
 
 	cfs_intents_unstored(c, &pending, &unreported);
 	json_object_set_new(o, "enabled", json_boolean(c->o.nowsync));
-	put(o, "operations", c->n.intents);
+	put(o, "operations", load(&c->n.intents));
 	put(o, "pending", pending);
-	put(o, "lost", c->n.intents_lost);
-	put(o, "recalls", c->n.delegation_recalls);
+	put(o, "lost", load(&c->n.intents_lost));
+	put(o, "recalls", load(&c->n.delegation_recalls));
 	return o;
 }
 
@@ -226,11 +231,11 @@ json_t *cfs_report(struct cfs_client *c, const struct cfs_mount_opts *mo)
 	put(o, "overflowed", ts.overflowed);
 	json_object_set_new(o, "fuse", counters(c->n.fuse, cfs_opstat_name, CFS_FUSE_OPS_MAX));
 	json_object_set_new(o, "requests", counters(c->n.rpc, cfs_op_name, CFS_RPC_OPS_MAX));
-	put(o, "connects", c->n.reconnects);
-	put(o, "retries", c->n.retries);
-	put(o, "parked", c->n.parked);
-	put(o, "forsaken", c->n.forsaken);
-	put(o, "sessions_lost", c->n.sessions_lost);
+	put(o, "connects", load(&c->n.reconnects));
+	put(o, "retries", load(&c->n.retries));
+	put(o, "parked", load(&c->n.parked));
+	put(o, "forsaken", load(&c->n.forsaken));
+	put(o, "sessions_lost", load(&c->n.sessions_lost));
 	json_object_set_new(o, "cache", cache_state(c));
 	json_object_set_new(o, "leases", lease_state(c));
 	json_object_set_new(o, "data", data_state(c));
