@@ -60,6 +60,14 @@ static bool may_pass_reads(const struct cfs_data *d, int flags)
 	       d->size >= p->pass_min && d->size <= cfs_min(p->pass_max, CFS_CACHE_FAR);
 }
 
+/* A small file whose pages the kernel already has would only pay for its backing file. */
+static bool cto_gains(const struct cfs_data *d)
+{
+	const struct cfs_data_params *p = &d->g->p;
+
+	return p->cto && (d->size >= CFS_BACKING_SMALL || d->heat < d->size || !p->pass_min);
+}
+
 /* ---- new files ---- */
 /*
  * The size of a new file is unknown, and a small one pays for a backing file without gaining from
@@ -260,7 +268,7 @@ static bool worth_completing(const struct cfs_data *d)
 	if (immutable && (missing <= FETCH_AT_OPEN_MAX || d->heat >= d->size))
 		return true;
 	/* Holes, and the few blocks that another mount has changed, are cheap to fill in. */
-	return p->cto && (missing <= held / 8 || !p->pass_min);
+	return cto_gains(d) && (missing <= held / 8 || !p->pass_min);
 }
 
 int cfs_backing_prepare_open(struct cfs_data *d, int flags)
@@ -285,7 +293,7 @@ void cfs_backing_begin(struct cfs_data *d, int flags, const struct cfs_attr *att
 	const bool immutable = is_immutable(d, attr);
 
 	if (!d->backing && available(d)) {
-		if ((d->g->p.cto || immutable) && may_pass_reads(d, flags) &&
+		if ((cto_gains(d) || immutable) && may_pass_reads(d, flags) &&
 		    cfs_rangeset_covers(&d->valid, 0, d->size)) {
 			attach(d);
 		} else if (may_pass_writes(d, flags, attr) && !attach(d)) {

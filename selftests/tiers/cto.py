@@ -178,6 +178,10 @@ def ordinary_path():
         os.close(os.open(f"a/{name}", flags | os.O_CREAT))
     check(counter("a", "opens.passthrough"), opens,
           "read-write, append and synchronous opens take the ordinary path")
+    write("s/short", b"x" * 100 * KIB)
+    opens = counter("b", "opens.passthrough")
+    check(([len(read("b/short")) for _ in range(3)], counter("b", "opens.passthrough")),
+          ([100 * KIB] * 3, opens), "a small file stays in the page cache")
     check(counter("s", "opens.passthrough"), 0, "the strict mount passes nothing through")
 
 
