@@ -239,11 +239,17 @@ static void read_done(struct cfs_store_read *r, int err)
 	cfs_node_reply_send(op->nc, &send);
 }
 
-static void staged_done(struct cfs_staged_read *staged, const uint8_t *data, uint32_t len)
+static void staged_done(struct cfs_staged_read *staged, int err, const uint8_t *data, uint32_t len)
 {
 	struct obj_op *op = cfs_container_of(staged, struct obj_op, staged);
 	struct cfs_store_read *r = &op->rd;
 
+	if (err == -EAGAIN && !(op->store && cfs_store_has(op->store, &r->oid))) {
+		/* Clients repeat the request after this status; after NOOBJECT they report a loss. */
+		cfs_node_reply(op->nc, &op->hdr, CFS_E_GRACE, NULL, 0);
+		op_free(op);
+		return;
+	}
 	if (!data && op->store) {	/* it may have been destaged meanwhile */
 		cfs_store_read(op->store, r);
 		return;
