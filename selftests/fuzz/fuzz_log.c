@@ -13,6 +13,7 @@
 #include "base/base.h"
 #include "rpc/codec.h"
 #include "server/meta/meta.h"
+#include "server/meta/staged.h"
 
 #include <claudefs/wire_intent.h>
 #include <errno.h>
@@ -43,7 +44,7 @@ static const uint16_t mutations[] = {
 	CFS_OP_SETXATTR,     CFS_OP_COMMIT, CFS_OP_FALLOCATE,  CFS_OP_COPY,   CFS_OP_LOCK,
 	CFS_OP_RELEASE,	     CFS_LOG_FAIL,  CFS_LOG_DEAD_DONE, CFS_LOG_PURGE, CFS_LOG_MAP,
 	CFS_OP_SESSION_OPEN, CFS_LOG_FENCE, CFS_LOG_MOVER,     CFS_LOG_RELOCATE, CFS_LOG_LOOKED,
-	CFS_OP_RESERVE,	     CFS_OP_INTENTS,
+	CFS_OP_RESERVE,	     CFS_OP_INTENTS, CFS_LOG_DESTAGED,
 };
 static const uint16_t readings[] = {
 	CFS_OP_LOOKUP,	 CFS_OP_GETATTR,   CFS_OP_READDIR, CFS_OP_READLINK,
@@ -164,6 +165,19 @@ static size_t fresh_move(struct world *w, uint8_t *body, size_t len)
 	return len;
 }
 
+/* an object whose first byte is odd is replaced by one that is staged */
+static void name_staged(struct world *w, uint8_t *body, size_t len)
+{
+	struct cfs_staged staged = { .len = 0 };
+
+	for (size_t pos = 0; pos + sizeof(staged.oid) <= len; pos += sizeof(staged.oid)) {
+		const struct cfs_oid last = staged.oid;
+
+		if (body[pos] % 2 && !cfs_meta_staged_after(w->m[0], &last, &staged))
+			memcpy(body + pos, &staged.oid, sizeof(staged.oid));
+	}
+}
+
 /* does a whole entry have records with objects? Then they may be old ones: see above */
 static bool has_objects(const uint8_t *entry, size_t len)
 {
@@ -209,6 +223,11 @@ static void step(struct world *w, uint8_t kind, uint8_t op, const uint8_t *body,
 			len = fresh_move(w, commit, len);
 			body = commit;
 		}
+		if (opcode == CFS_LOG_DESTAGED) {
+			memcpy(commit, body, len);
+			name_staged(w, commit, len);
+			body = commit;
+		}
 		cfs_meta_footprint(w->m[0], opcode, body, (uint32_t)len, &fp);
 		apply_rec(w, opcode, opcode == CFS_OP_SESSION_OPEN ? 0 : 1000, 0, ++w->seq, body,
 			  len);
@@ -241,10 +260,23 @@ static void world_open(struct world *w)
 	apply_rec(w, CFS_OP_SESSION_OPEN, 0, CFS_SLOT_NONE, 0, (const uint8_t *)&so, sizeof(so));
 }
 
+static void check_staged(struct cfs_meta *m)
+{
+	struct cfs_staged staged;
+	struct cfs_oid last = { 0 };
+	uint32_t n = 0;
+	int rc;
+
+	for (; !(rc = cfs_meta_staged_after(m, &last, &staged)); n++)
+		last = staged.oid;
+	CFS_ASSERT(rc == -ENOENT && n == cfs_meta_staged_count(m));
+}
+
 static void world_close(struct world *w)
 {
 	uint64_t d[2];
 
+	check_staged(w->m[0]);
 	CFS_ASSERT(cfs_meta_check(w->m[0], false, complain, NULL) == 0);
 	CFS_ASSERT(!cfs_meta_digest(w->m[0], &d[0]) && !cfs_meta_digest(w->m[1], &d[1]) &&
 		   d[0] == d[1]);
@@ -354,6 +386,21 @@ static size_t make_intents(uint8_t *body, unsigned *seed)
 	return len;
 }
 
+/* a COMMIT that carries its object */
+static size_t make_staged(uint8_t *body, uint64_t ino, uint64_t off, unsigned *seed)
+{
+	struct cfs_commit_req q = { .n = 1 };
+	struct cfs_commit_item r = { .ino = ino, .flags = CFS_CI_STAGE | (next(seed) % 2 ? 0 : next(seed) % 32),
+				     .inline_len = 1 + next(seed) % 300, .n_extents = 1 };
+	struct cfs_extent e = { .file_off = off, .len = r.inline_len, .obj_len = r.inline_len, .oid.owner = 1000 };
+	size_t at = sizeof(q) + sizeof(r) + r.inline_len;
+
+	memcpy(body, &q, sizeof(q));
+	memcpy(body + sizeof(q), &r, sizeof(r));
+	memcpy(body + at, &e, sizeof(e));
+	return at + sizeof(e);
+}
+
 static size_t make_step(uint8_t *p, unsigned *seed)
 {
 	static const char *const xattrs[] = { "user.a", "system.posix_acl_access",
@@ -364,7 +411,13 @@ static size_t make_step(uint8_t *p, unsigned *seed)
 	uint8_t body[512] = { 0 };
 	char name[2] = { (char)('a' + next(seed) % 4), (char)('a' + next(seed) % 4) };
 
-	switch (next(seed) % 16) {
+	switch (next(seed) % 19) {
+	case 16:
+	case 17:
+		return put_step(p, 6, body, make_staged(body, a, off, seed));
+	case 18:
+		body[0] = 1;
+		return put_step(p, 22, body, 2 * sizeof(struct cfs_oid));	/* DESTAGED */
 	case 12:
 		return put_step(p, 20, NULL, 0);	/* RESERVE */
 	case 13:

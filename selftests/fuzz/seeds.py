@@ -37,6 +37,18 @@ def fuzz_log():
              for op, body in ((1, wire("mknode-req")), (6, wire("through-req")), (17, b""), (18, move))]
     yield from steps
     yield b"".join(steps)
+    yield from staged_steps()
+
+
+def staged_steps():
+    """MKNODE and a COMMIT with CFS_CI_STAGE; then the same and DESTAGED"""
+    mknode = struct.pack("<Q16x6I", 1, 0o100644, 0, 0, 1, 0, 0) + b"f"
+    item = struct.pack("<QQ16x4I", 2, 0, 128, 4, 1, 0) + b"data"
+    commit = struct.pack("<II", 1, 0) + item + struct.pack("<QIIQQII", 0, 4, 0, 1000, 0, 4, 0)
+    steps = [struct.pack("<BBH", 2, op, len(body)) + body
+             for op, body in ((1, mknode), (6, commit), (22, struct.pack("<QQ", 1, 0)))]
+    yield b"".join(steps[:2])
+    yield b"".join(steps)
 
 
 def fuzz_disk():
