@@ -7,13 +7,15 @@
  */
 #include "sim_i.h"
 
+#define STAGE_BYTES 5600u	/* what fits into a request beside its extents */
+
 static void done(struct thread *th)
 {
 	th->job = JOB_NONE;
 	th->step = 0;
 	th->r.payload = NULL;
 	th->r.payload_len = 0;
-	th->through = th->append = false;
+	th->through = th->append = th->stage = th->read_back = false;
 }
 
 static void check_bytes(struct client_s *c, uint64_t ino, const uint8_t *data, uint64_t size, uint64_t from, uint64_t to, const char *what)
@@ -97,6 +99,7 @@ void data_start(struct client_s *c, unsigned t, uint64_t ino, bool write)
 	th->ino = ino;
 	th->step = 0;
 	th->open_inv = now();
+	th->read_back = false;
 	th->file_ver = f ? f->ver : 0;
 	req_start(c, t, CFS_OP_OPEN, (uint32_t)body_open(th->r.body, ino, write ? CFS_LEASE_EXCL : CFS_LEASE_SHARED,
 							 (f && f->open ? CFS_OPEN_KEEP : 0) |
@@ -107,7 +110,7 @@ void data_start(struct client_s *c, unsigned t, uint64_t ino, bool write)
 /* ---- writing through ----------------------------------------------------------------------------------------------- */
 
 static void commit(struct client_s *c, unsigned t);
-static void write_object(struct client_s *c, unsigned t);
+static void send_object(struct client_s *c, unsigned t);
 static void flush_failed(struct client_s *c, struct thread *th);
 
 /* the file is contended: without a lease, whatever shared one there is given up by ourselves */
@@ -132,20 +135,20 @@ static void through_start(struct client_s *c, unsigned t)
 	th->append = pick(2) && size < max / 2;
 	th->off = pick((unsigned)cfs_min(size, max / 2) + 1);
 	th->size = 1 + pick(pick(3) ? 300 : 1500);
-	th->has_obj = false;
+	th->has_obj = th->stage = false;
 	cfs_rng_seed(&rng, cfs_sim_random(W->sim));
 	for (uint64_t i = 0; i < th->size; i++)
 		th->buf[i] = (uint8_t)cfs_rng_next(&rng);
 	th->len = th->size;
 	if (pick(2))
-		write_object(c, t);
+		send_object(c, t);
 	else
 		commit(c, t);
 }
 
 static void through_item(const struct thread *th, struct cfs_commit_item *it)
 {
-	uint32_t flags = (th->append ? CFS_CI_APPEND : 0) | (th->has_obj ? 0 : CFS_CI_PATCH);
+	uint32_t flags = (th->append ? CFS_CI_APPEND : 0) | (th->has_obj ? 0 : CFS_CI_PATCH) | (th->stage ? CFS_CI_STAGE : 0);
 
 	it->flags = cfs_cpu_to_le32(flags);
 	it->size = cfs_cpu_to_le64(th->has_obj || th->append ? 0 : th->off);
@@ -338,6 +341,7 @@ static void object_read(struct client_s *c, unsigned t, struct cfs_msg *msg)
 		fail("inode %" PRIu64 " has an extent in an object that nobody wrote", th->ino);
 		return;
 	}
+	staged_read_answered(o, W->n_servers > 1 ? th->r.via - DATA : 0, status);
 	/* another copy is asked, sooner or later; one that rotted may just be made anew */
 	if (status == CFS_E_NOOBJECT && (a_disk_was_lost() || W->leaver || (W->n_servers > 1 && o->rotten))) {
 		read_next(c, t);
@@ -358,6 +362,10 @@ static void object_read(struct client_s *c, unsigned t, struct cfs_msg *msg)
 	}
 	if (len != o->len || memcmp(msg->payload, o->bytes, len)) {
 		fail("client %u: an object of inode %" PRIu64 "%s is read with wrong bytes", c->i, th->ino, o->rotten ? " that rotted" : "");
+		return;
+	}
+	if (th->read_back) {
+		done(th);
 		return;
 	}
 	if (off + n > FILE_MAX || cfs_le32_to_cpu(x->obj_off) + n > o->len) {
@@ -385,6 +393,12 @@ static void commit(struct client_s *c, unsigned t)
 	if (th->has_obj) {
 		uint32_t size = (uint32_t)th->len, pieces = W->seed % 2 && !th->through ? 6 : 1, n = 0;
 
+		if (th->stage) {
+			it.flags = cfs_cpu_to_le32(CFS_CI_STAGE);
+			it.inline_len = cfs_cpu_to_le32(size);
+			memcpy(th->r.body + len, object_of(&th->oid)->bytes, size);
+			len += size;
+		}
 		/* in half of the seeds a file is of several extents, so that there is something to be freed in steps (witness.c) */
 		for (uint32_t at = 0, step = size / pieces + 1; at < size; at += step, n++) {
 			struct cfs_extent x = { .len = cfs_cpu_to_le32(cfs_min(step, size - at)), .oid = th->oid,
@@ -521,6 +535,22 @@ static void write_object(struct client_s *c, unsigned t)
 		flush_failed(c, th);
 }
 
+/* inside the COMMIT, or to its targets first */
+static void send_object(struct client_s *c, unsigned t)
+{
+	struct thread *th = &c->th[t];
+
+	if (!W->staging || !th->len || th->len > STAGE_BYTES || (W->n_servers > 1 && !newest_map()) || !pick(3)) {
+		write_object(c, t);
+		return;
+	}
+	th->oid.owner = cfs_cpu_to_le64(c->session);
+	th->oid.seq = cfs_cpu_to_le64(choose_group() << CFS_OID_PG_SHIFT | ++c->oid_seq);
+	object_new(&th->oid, th->buf + (th->through ? 0 : th->off), (uint32_t)th->len)->in_commit = true;
+	th->has_obj = th->stage = true;
+	commit(c, t);
+}
+
 bool flush_start(struct client_s *c, unsigned t, struct file_ent *f)
 {
 	struct thread *th = &c->th[t];
@@ -534,7 +564,7 @@ bool flush_start(struct client_s *c, unsigned t, struct file_ent *f)
 	th->ino = f->ino;
 	th->size = f->size;
 	th->file_ver = f->ver;
-	th->has_obj = false;
+	th->has_obj = th->stage = false;
 	memcpy(th->buf, f->data, FILE_MAX);
 	th->off = 0;
 	th->len = f->size;
@@ -543,7 +573,7 @@ bool flush_start(struct client_s *c, unsigned t, struct file_ent *f)
 		th->len = f->to - f->from;
 	}
 	if (f->size > CFS_INLINE_MAX || f->in_objects || W->pieces || !pick(5))
-		write_object(c, t);
+		send_object(c, t);
 	else
 		commit(c, t);
 	f->from = f->to = 0;
@@ -606,6 +636,41 @@ static void committed(struct client_s *c, unsigned t, struct cfs_msg *msg)
 		file_drop(c, f);
 }
 
+/* of the request, or else of its only item */
+static uint32_t commit_status(const struct cfs_msg *msg)
+{
+	if (msg->hdr.status || cfs_le32_to_cpu(msg->hdr.body_len) < sizeof(struct cfs_commit_rep) + sizeof(struct cfs_commit_result))
+		return cfs_le32_to_cpu(msg->hdr.status);
+	return cfs_get_le32((const uint8_t *)msg->body + sizeof(struct cfs_commit_rep));
+}
+
+static void commit_answered(struct client_s *c, unsigned t, struct cfs_msg *msg)
+{
+	struct thread *th = &c->th[t];
+	const struct cfs_extent object = { .oid = th->oid, .obj_len = cfs_cpu_to_le32((uint32_t)th->len) };
+	const uint32_t status = commit_status(msg);
+	const bool stage = th->stage;
+
+	if (stage && status == EMSGSIZE) {
+		W->st.staged_refused++;
+		th->has_obj = th->stage = false;
+		write_object(c, t);
+		return;
+	}
+	if (th->through)
+		through_committed(c, t, msg);
+	else
+		committed(c, t, msg);
+	if (!stage || status || th->job != JOB_NONE || pick(2))
+		return;
+	/* at once, while followers have not applied the COMMIT */
+	th->job = JOB_READ;
+	th->read_back = true;
+	th->ext[0] = object;
+	th->step = th->n_ext = 1;
+	read_next(c, t);
+}
+
 void data_reply(struct client_s *c, unsigned t, struct cfs_msg *msg)
 {
 	struct thread *th = &c->th[t];
@@ -619,10 +684,7 @@ void data_reply(struct client_s *c, unsigned t, struct cfs_msg *msg)
 		object_read(c, t, msg);
 		break;
 	case CFS_OP_COMMIT:
-		if (th->through)
-			through_committed(c, t, msg);
-		else
-			committed(c, t, msg);
+		commit_answered(c, t, msg);
 		break;
 	case CFS_OP_OBJ_WRITE:
 		if (status == ENOSPC || disk_failed(status) || (status == ENODEV && W->leaver)) {

@@ -88,6 +88,7 @@ static bool one(unsigned test, uint64_t seed, const struct options *o, struct st
 	       st->replies, st->cached, st->data_reads, st->through, st->locks, st->locks_here, st->lock_leases, st->moved, st->breaks, st->crashes, st->powers, st->fenced, st->put_off,
 	       st->mended, seconds() - begin);
 	count_nowsync(st);
+	staged_count_seed(st);
 	if (!ok) {
 		printf("# to replay: make sim SEED=%" PRIu64 " ARGS=\"--nodes %u", seed, o->servers);
 		if (o->clients)
@@ -175,6 +176,11 @@ int main(int argc, char **argv)
 	if (!seeds) {
 		failed += !covered;
 		printf("%s %u - the seeds exercise every part of nowsync\n", covered ? "ok" : "not ok", ++test);
+	}
+	covered = staged_report();
+	if (!seeds) {
+		failed += !covered;
+		printf("%s %u - the seeds exercise every part of staging\n", covered ? "ok" : "not ok", ++test);
 	}
 	printf("1..%u\n", test);
 	return failed != 0;

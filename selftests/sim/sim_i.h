@@ -10,6 +10,7 @@
  *   locks.c   file locks: at the leader, and by the client itself under lock leases
  *   data.c    file contents: reading, writing under exclusive leases, flushing
  *   intents.c `nowsync` clients; intents_check.c checks their guarantees
+ *   staged.c  objects that travel inside a COMMIT: their model and coverage
  *   witness.c the order of things: every log entry as it is applied, against a model that knows POSIX, and histories
  *
  * One world at a time (struct simworld *W), one thread. Sizes are fixed: more than fits ends the seed with an error.
@@ -34,6 +35,7 @@
 #include "rpc/codec.h"
 #include "selftests/lib/shard_world.h"
 #include "selftests/sim/intents.h"
+#include "selftests/sim/staged.h"
 #include "server/cluster/node_i.h"
 #include "server/store/journal_i.h"
 #include "sim/sim.h"
@@ -123,6 +125,9 @@ struct object {				/* as it was written; never freed before the end */
 	bool rotten, committed;
 	/* so that it may be missing: in a zone that is gone; or a start named it as not whole, which counts until the next one */
 	bool lost, cut;
+	bool in_commit;			/* sent with CFS_CI_STAGE */
+	bool staged;			/* and committed, but not yet destaged */
+	uint64_t staged_index;		/* of the entry that staged it; 0: none did */
 };
 
 struct entry {				/* a log entry that was applied */
@@ -173,6 +178,8 @@ struct thread {
 	uint64_t lock_ino;
 	struct cfs_oid oid;		/* of the object it has flushed to */
 	bool has_obj;
+	bool stage;			/* the COMMIT carries the object */
+	bool read_back;			/* reads only ext[0], which it has just staged */
 	unsigned copies;		/* of it, written so far */
 	bool through, append;		/* writes without a lease: buf goes to off, or to the end */
 	uint64_t off;			/* of the bytes that go into the object; when flushing, they are there in buf, too */
@@ -281,6 +288,7 @@ struct stats {
 		disks, fenced, flushed, through, writes, data_reads, rotten, mended, zones, corrupt, locks, locks_here, lock_leases, lost_sessions, reclaims, expired, full, moved,
 		put_off;	/* requests that came again, as space of their file was still being freed */
 	uint64_t delegations, delegation_recalls, intents, grace_batches, intents_refused, intents_abandoned, fsyncs;
+	uint64_t staged, staged_refused, staged_reads, staged_forwarded;
 };
 
 struct simworld {
@@ -299,6 +307,7 @@ struct simworld {
 	unsigned readers;		/* per cent of the work that only reads, on top of the rest */
 	bool full;			/* disks refuse writes at times */
 	bool pieces;			/* few files, written over in pieces all the time, as databases do: so that there is something to compact */
+	bool staging;			/* clients send some small objects with CFS_CI_STAGE */
 	bool powercut;			/* nothing but power cuts, and many of them */
 	bool snapshots;			/* one more fault is aimed at a snapshot transfer */
 	bool calm_down, over;		/* faults are over; all clients are gone */
@@ -309,7 +318,7 @@ struct simworld {
 	struct session *sessions;
 	unsigned n_sessions, cap_sessions;
 	struct object *objects;
-	unsigned n_objects, cap_objects;
+	unsigned n_objects, cap_objects, n_staged;
 	struct entry *entries;
 	unsigned n_entries, cap_entries;
 	struct intent_history intents;

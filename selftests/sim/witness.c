@@ -9,6 +9,8 @@
  */
 #include "sim_i.h"
 
+#include "server/meta/staged.h"
+
 int __real_cfs_meta_apply(struct cfs_meta *m, uint64_t index, const void *entry, size_t len,
 			  void (*sink)(void *arg, unsigned rec, uint32_t status, const void *body, uint32_t body_len),
 			  void *arg);
@@ -453,7 +455,7 @@ static void do_setattr(struct apply *a, struct errs *e)
 }
 
 /* landed: where the result says that an append went */
-static uint32_t commit_one(const struct cfs_commit_item *it, const uint8_t *data, const uint8_t *exts, uint64_t landed)
+static uint32_t commit_one(const struct cfs_commit_item *it, const uint8_t *data, const uint8_t *exts, uint64_t landed, uint64_t index)
 {
 	struct inode *in = inode_of(cfs_le64_to_cpu(it->ino));
 	uint32_t n = cfs_le32_to_cpu(it->inline_len), flags = cfs_le32_to_cpu(it->flags);
@@ -496,6 +498,8 @@ static uint32_t commit_one(const struct cfs_commit_item *it, const uint8_t *data
 			return 0;
 		}
 		o->committed = true;
+		if (flags & CFS_CI_STAGE && !i)
+			staged_committed(o, data, n, index);
 		memcpy(content(in) + off, o->bytes + cfs_le32_to_cpu(x.obj_off), cfs_le32_to_cpu(x.len));
 		in->size = cfs_max(in->size, off + cfs_le32_to_cpu(x.len));
 	}
@@ -529,9 +533,11 @@ static void do_commit(struct apply *a)
 		/* refused by what the file is made of, which we do not know */
 		if (got == EMSGSIZE && cfs_le32_to_cpu(it.flags) & CFS_CI_PATCH)
 			continue;
+		if (got == EMSGSIZE && cfs_le32_to_cpu(it.flags) & CFS_CI_STAGE && W->n_staged == CFS_META_STAGED_MAX)
+			continue;
 		if (got == EINVAL && it.n_extents && !it.size)	/* written through */
 			continue;
-		want = got == ENOSPC ? ENOSPC : commit_one(&it, data, exts, cfs_get_le64(at + offsetof(struct cfs_commit_result, off)));
+		want = got == ENOSPC ? ENOSPC : commit_one(&it, data, exts, cfs_get_le64(at + offsetof(struct cfs_commit_result, off)), a->index);
 		if (got != want)
 			fail("entry %" PRIu64 ": COMMIT to inode %" PRIu64 " gave %u, right is %u", a->index,
 			     cfs_le64_to_cpu(it.ino), got, want);
@@ -879,6 +885,9 @@ static void apply_record(struct apply *a)
 	case CFS_LOG_RELOCATE:
 		do_relocate(a);
 		return;
+	case CFS_LOG_DESTAGED:
+		staged_destaged(a->body, a->len);
+		return;
 	}
 	if (a->status == CFS_META_MORE) {	/* as if it had not come yet */
 		W->st.put_off++;
@@ -1039,6 +1048,7 @@ static void new_entry(struct cfs_meta *m, uint64_t index, const uint8_t *entry, 
 			note_attr(in);
 		}
 	}
+	staged_compare(m);
 	(void)len;
 }
 

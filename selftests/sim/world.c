@@ -199,6 +199,12 @@ void server_crash(struct server *s, enum cfs_sim_crash how)
 		abort();
 }
 
+/* a cluster stages objects only while it has space for the most that can be staged, on every replica */
+static uint64_t disk_bytes(void)
+{
+	return W->staging && W->n_servers > 1 ? 2 * DISK_BYTES : DISK_BYTES;
+}
+
 /* zones small enough to be changed often, and limits that are easily reached */
 static int zoned_disk(struct server *s, struct cfs_rng *rng)
 {
@@ -211,7 +217,7 @@ static int zoned_disk(struct server *s, struct cfs_rng *rng)
 	g.zone_bytes = 1ull << 20;
 	while (g.zone_bytes < g.zone_capacity)
 		g.zone_bytes *= 2;
-	g.n_zones = (uint32_t)(DISK_BYTES / g.zone_capacity);
+	g.n_zones = (uint32_t)(disk_bytes() / g.zone_capacity);
 	g.max_open = g.max_active && cfs_rng_below(rng, 2) ? g.max_active - (uint32_t)cfs_rng_below(rng, g.max_active - 4) : 0;
 	s->n_zones = g.n_zones;
 	s->disk_bytes = g.n_zones * g.zone_bytes;
@@ -258,11 +264,11 @@ static void server_format(struct server *s, enum disk_kind kind)
 	cfs_rng_seed(&rng, W->seed * 64 + s->i);
 	if (kind == DISK_ANY)
 		kind = (enum disk_kind)(DISK_PLAIN + cfs_rng_below(&rng, 3));
-	s->disk_bytes = DISK_BYTES;
+	s->disk_bytes = disk_bytes();
 	if (kind == DISK_ZONED) {
 		if (zoned_disk(s, &rng))
 			abort();
-	} else if (cfs_sim_disk_create(s->sn, DISK_BYTES, 4096, &s->disk)) {
+	} else if (cfs_sim_disk_create(s->sn, s->disk_bytes, 4096, &s->disk)) {
 		abort();
 	}
 	if (kind == DISK_ATOMIC || (kind == DISK_ZONED && !cfs_rng_below(&rng, 3)))
@@ -277,7 +283,7 @@ static void server_format(struct server *s, enum disk_kind kind)
 	/* one in two seeds: a sparse file, and a file system below that has room for it, until others take what is left; never one with zones */
 	s->sparse = W->full && W->seed % 2 && kind != DISK_ZONED;
 	if (s->sparse)
-		cfs_sim_disk_sparse(s->disk, DISK_BYTES + (128u << 20));
+		cfs_sim_disk_sparse(s->disk, s->disk_bytes + (128u << 20));
 }
 
 /* ---- weather ------------------------------------------------------------------------------------------------------ */
@@ -321,7 +327,7 @@ static void rot(struct server *s)
 	tail = cfs_obj_tail(o->len, true);
 	spot = o->len - 64 - (tail < 64 ? tail : 0);
 	at = memmem(disk, s->disk_bytes, o->bytes + spot, 64);
-	if (!at)
+	if (!at || staged_bytes_in_log(o->bytes + spot, 64))
 		return;
 	for (unsigned i = 0; i < W->n_objects; i++)
 		if (memmem(W->objects[i].bytes, W->objects[i].len, o->bytes + spot, 64))
@@ -842,6 +848,7 @@ static void finish(void)
 	}
 	model_compare(s->node->meta);
 	check_contents(s->node->meta);
+	staged_check_drained();
 	if (!W->failed && !cfs_meta_stat(s->node->meta, &st) && (st.sessions || st.locks || st.orphans || st.dead_objects || st.purging))
 		fail("left behind: %" PRIu64 " sessions, %" PRIu64 " locks, %" PRIu64 " orphans, %" PRIu64 " dead objects, %" PRIu64
 		     " files to be purged", st.sessions, st.locks, st.orphans, st.dead_objects, st.purging);
@@ -880,6 +887,7 @@ static void begin(uint64_t seed, const struct options *o)
 	W->focus = 1 + pick(NAMES);
 	W->readers = pick(3) * 40;
 	W->pieces = seed % 3 == 2 && o->servers == 1;
+	W->staging = seed % 7 < 5;
 	witness_init();
 	for (unsigned i = 0; i < W->n_servers; i++) {
 		struct server *s = &W->servers[i];
