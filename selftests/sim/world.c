@@ -199,10 +199,10 @@ void server_crash(struct server *s, enum cfs_sim_crash how)
 		abort();
 }
 
-/* a cluster stages objects only while it has space for the most that can be staged, on every replica */
+/* a cluster stages objects only while it has space for the most that can be staged; one seed in seven has not */
 static uint64_t disk_bytes(void)
 {
-	return W->staging && W->n_servers > 1 ? 2 * DISK_BYTES : DISK_BYTES;
+	return W->staging && W->n_servers > 1 && W->seed % 7 ? 2 * DISK_BYTES : DISK_BYTES;
 }
 
 /* zones small enough to be changed often, and limits that are easily reached */
