@@ -235,6 +235,8 @@ static void complete_some(struct client_s *c, uint64_t dir)
 
 	if (own_request(c, dir, dir) || !client_live(c))
 		return;
+	if (c->nowsync.next_ino == c->nowsync.end_ino) /* every intent needs a reserved range */
+		return;
 	if (in->born && !in->nlink) { /* by this client's synchronous rmdir */
 		intents_revoke(c, dir);
 		return;
@@ -360,7 +362,6 @@ void intents_tick(struct client_s *c)
 	struct cfs_intents_req req = { .n = 0 };
 	struct cfs_builder batch;
 
-	check_leader();
 	if (th->r.busy || x->settled == x->logged ||
 	    (x->wanted <= x->settled && client_clock(c) < x->due_ns))
 		return;
@@ -396,14 +397,9 @@ static void batch_answered(struct client_s *c, const struct cfs_msg *msg)
 			x->fsync_id = 0;
 		}
 	}
-	if (!rep.status)
-		return;
-	while (x->settled < x->logged)
-		check_discarded(x->pending[++x->settled % PENDING_MAX],
+	if (rep.status)
+		check_discarded(x->pending[(x->settled + 1) % PENDING_MAX],
 				cfs_le32_to_cpu(rep.status));
-	x->fsync_id = 0; /* it fails with EIO */
-	x->next_ino = x->end_ino;
-	forget_all(c);
 }
 
 void intents_reply(struct client_s *c, unsigned t, const struct cfs_msg *msg)

@@ -13,7 +13,7 @@ enum {
 
 struct client_s;
 
-enum intent_state { INTENT_PENDING, INTENT_APPLIED, INTENT_DISCARDED };
+enum intent_state { INTENT_PENDING, INTENT_APPLIED };
 
 /* An operation that a client has completed locally. Its id is 1 + its index in the history. */
 struct intent {
@@ -24,8 +24,8 @@ struct intent {
 	bool rmdir, open; /* open: the new file, or the victim */
 	/* set by the checker */
 	enum intent_state state;
-	uint64_t session, epoch, completed_ns;
-	uint64_t visible_ns; /* when it was applied under its delegation, else 0 */
+	uint64_t session, completed_ns;
+	uint64_t visible_ns; /* when it was applied, else 0 */
 	uint32_t previous; /* id of the session's preceding intent, or 0 */
 };
 
@@ -35,7 +35,6 @@ struct intent_history {
 	int inodes; /* created by intents, less those removed by intents */
 	uint64_t *ranges; /* first numbers of the reserved ranges, ascending */
 	unsigned n_ranges;
-	uint64_t served_epoch; /* of the newest leader whose grace period has ended */
 };
 
 /* A client's state. It ends with the session. */
@@ -71,7 +70,6 @@ uint64_t intents_delegated_dir(void); /* of any client; 0: none was found */
 /* intents_check.c */
 struct intent *intent_of(uint32_t id); /* valid until the next check_completed() */
 uint64_t inode_index(uint64_t ino); /* in the model's tables */
-void check_leader(void);
 void check_granted(struct client_s *c, uint64_t dir);
 uint32_t check_completed(const struct client_s *c,
 			 const struct intent *intent); /* returns its id */

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: MIT
 /*
  * intents_check.c - checks the guarantees of docs/nowsync.md against the history of all locally
- * completed operations. A pending intent may be ignored by others, or refused, for two reasons only:
- * its session is closed in the log, or a later leader's grace period has ended without it.
+ * completed operations. A pending intent may be ignored by others only once its session is closed
+ * in the log. No intent of an open session is refused.
  */
 #include "sim_i.h"
 
@@ -45,31 +45,15 @@ static const struct cfs_shard *ready_shard(unsigned server)
 		       NULL;
 }
 
-void check_leader(void)
-{
-	for (unsigned i = 0; i < W->n_servers; i++) {
-		const struct cfs_shard *shard = ready_shard(i);
-
-		if (shard && !shard->grace)
-			W->intents.served_epoch = cfs_max(W->intents.served_epoch, shard->epoch);
-	}
-}
-
 void check_batch(void)
 {
 	for (unsigned i = 0; i < W->n_servers; i++)
 		W->st.grace_batches += ready_shard(i) && ready_shard(i)->grace;
 }
 
-static bool has_lapsed(const struct intent *it)
-{
-	check_leader();
-	return W->intents.served_epoch > it->epoch;
-}
-
 static bool is_binding(const struct intent *it)
 {
-	return it->state == INTENT_PENDING && session_of(it->session)->open && !has_lapsed(it);
+	return it->state == INTENT_PENDING && session_of(it->session)->open;
 }
 
 static bool caches_entries(struct client_s *c, uint64_t dir)
@@ -114,7 +98,6 @@ uint32_t check_completed(const struct client_s *c, const struct intent *intent)
 	it = &h->all[h->n++];
 	*it = *intent;
 	it->session = c->session;
-	it->epoch = c->epoch;
 	it->completed_ns = now();
 	it->previous = c->nowsync.last;
 	inode_of(it->dir)->has_intents = inode_of(it->ino)->has_intents = true;
@@ -136,19 +119,13 @@ void check_applied(uint64_t session, const struct cfs_intent_view *view)
 	else if (it->previous && intent_of(it->previous)->state == INTENT_PENDING)
 		fail("intent %u is applied before intent %u", id, it->previous);
 	it->state = INTENT_APPLIED;
-	it->visible_ns = has_lapsed(it) ? 0 : now();
+	it->visible_ns = now();
 	W->st.intents++;
 }
 
 void check_discarded(uint32_t id, uint32_t status)
 {
-	struct intent *it = intent_of(id);
-
-	if (it->state != INTENT_PENDING || !has_lapsed(it))
-		fail("intent %u is refused with %u, though applied or under a delegation", id,
-		     status);
-	it->state = INTENT_DISCARDED;
-	W->st.intents_refused++;
+	fail("intent %u of an open session is refused with %u", id, status);
 }
 
 void check_fsync(uint32_t id)

@@ -61,7 +61,6 @@ static void count_nowsync(const struct stats *st)
 	nowsync_total.delegation_recalls += st->delegation_recalls;
 	nowsync_total.intents += st->intents;
 	nowsync_total.grace_batches += st->grace_batches;
-	nowsync_total.intents_refused += st->intents_refused;
 	nowsync_total.intents_abandoned += st->intents_abandoned;
 	nowsync_total.fsyncs += st->fsyncs;
 }
@@ -72,9 +71,9 @@ static bool report_nowsync(void)
 	const struct stats *st = &nowsync_total;
 
 	printf("# nowsync: %" PRIu64 " delegations, %" PRIu64 " recalls with pending intents, %" PRIu64 " intents applied, %" PRIu64
-	       " refused, %" PRIu64 " lost with a session, %" PRIu64 " batches in a grace period, %" PRIu64 " fsyncs\n", st->delegations,
-	       st->delegation_recalls, st->intents, st->intents_refused, st->intents_abandoned, st->grace_batches, st->fsyncs);
-	return st->delegations && st->delegation_recalls && st->intents && st->intents_refused && st->intents_abandoned &&
+	       " lost with a session, %" PRIu64 " batches in a grace period, %" PRIu64 " fsyncs\n", st->delegations,
+	       st->delegation_recalls, st->intents, st->intents_abandoned, st->grace_batches, st->fsyncs);
+	return st->delegations && st->delegation_recalls && st->intents && st->intents_abandoned &&
 	       st->grace_batches && st->fsyncs;
 }
 

@@ -287,7 +287,7 @@ struct stats {
 	uint64_t entries, records, replies, reads, cached, kept, breaks, asks, crashes, powers, cuts, partitions, deaths,
 		disks, fenced, flushed, through, writes, data_reads, rotten, mended, zones, corrupt, locks, locks_here, lock_leases, lost_sessions, reclaims, expired, full, moved,
 		put_off;	/* requests that came again, as space of their file was still being freed */
-	uint64_t delegations, delegation_recalls, intents, grace_batches, intents_refused, intents_abandoned, fsyncs;
+	uint64_t delegations, delegation_recalls, intents, grace_batches, intents_abandoned, fsyncs;
 	uint64_t staged, staged_refused, staged_reads, staged_forwarded;
 };
 
