@@ -31,7 +31,20 @@ struct cfs_server_metrics {
 #define GAUGE CFS_PROM_GAUGES
 
 static const struct cfs_prom_row rows[] = {
-	GAUGE("node.state", "server_serving", "1 while the node serves.", .is = "serving"),
+	GAUGE("node.state", "server_serving", "1 while the node runs and is part of a quorum.", .is = "serving"),
+	GAUGE("health.state", "health_ok", "1 while the cluster is known to be healthy.", .is = "healthy"),
+	GAUGE("health.state", "health_unavailable", "1 without a quorum, or while objects are unreachable and none is lost.",
+	      .is = "unavailable"),
+	GAUGE("health.counting", "health_counting", "1 while the object counts are out of date."),
+	GAUGE("health.servers_down", "health_servers_down", "Servers that do not answer the leader."),
+	GAUGE("health.servers_lagging", "health_servers_lagging", "Followers that are behind in applying the log."),
+	GAUGE("health.targets_down", "health_targets_down", "Targets that are down."),
+	GAUGE("health.objects.*", "health_objects", "Objects in the last scan.", .labels = "state"),
+	GAUGE("health.replicas.*", "health_replicas", "Unusable replicas in the last scan.", .labels = "state"),
+	GAUGE("health.damaged_files", "health_damaged_files", "Files with a lost or unreachable object."),
+	GAUGE("health.recovery.done", "health_recovery_done_replicas", "Replicas that the current recovery has restored."),
+	GAUGE("health.recovery.remaining", "health_recovery_remaining_replicas", "Replicas that it has yet to restore."),
+	GAUGE("health.recovery.eta_ms", "health_recovery_eta_seconds", "Estimated time until it ends.", .scale = 0.001),
 	GAUGE("node.uptime_ms", "server_uptime_seconds", "Since the process began.", .scale = 0.001),
 	GAUGE("node.start_ms", "server_start_duration_seconds", "From the start to serving.", .scale = 0.001),
 	GAUGE("node.connections", "server_connections", "Connections of clients and nodes."),

@@ -14,6 +14,7 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 *claudefs* sync _DIR_++
 *claudefs* warmup [--jobs _N_] [--json] _PATH_...++
 *claudefs* status [--all | --json] [--tls _DIR_] [_HOST:PORT_ | _MOUNTPOINT_]++
+*claudefs* health [--json] [--tls _DIR_] [_HOST:PORT_]++
 *claudefs* member ls [--json] [--tls _DIR_] [_HOST:PORT_]++
 *claudefs* member add [--tls _DIR_] _TARGET_@_HOST:PORT_ [_HOST:PORT_]++
 *claudefs* member remove [--tls _DIR_] _TARGET_ [_HOST:PORT_]++
@@ -90,6 +91,14 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 	use of its fast paths, and _opens_ the opens of each data path. For a server,
 	_garbage\_pending_ is true until the uncommitted objects of ended sessions have been deleted.
 
+*health*
+	Reports the health of the cluster that the server belongs to (default 127.0.0.1:9510): down
+	and lagging servers, degraded, unreachable and lost objects, up to 32 damaged files, and the
+	progress of recovery. Every server in the quorum gives the leader's report. Exits 0 if the
+	cluster is healthy, and 1 if it is degraded or its state is not yet known. Exits 2 if there
+	is no quorum, data is unreachable or lost, or the server does not answer. See
+	docs/cluster.md.
+
 *member* *ls* | *add* _TARGET_@_HOST:PORT_ | *remove* _TARGET_ | *copies* _N_
 	Lists or changes the servers of a cluster. A server is identified by the ID of its first
 	target. The last argument is the address of any member (default 127.0.0.1:9510).
@@ -148,14 +157,15 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 # ENVIRONMENT
 
 *CLAUDEFS_TLS*
-	The default for *--tls*: the credentials directory that *status*, *top* and *member* use to
+	The default for *--tls*: the credentials directory that *status*, *health*, *top* and *member* use to
 	connect to servers. Membership changes need admin or server credentials.
 
 # EXIT STATUS
 
 0 on success, 1 on failure, 2 on a usage error. *mount* follows *mount*(8). *umount* exits 32 if
 data was not stored. *fsck* follows *fsck*(8): 0 clean, 1 errors corrected, 4 errors left,
-8 operational error, 16 usage error.
+8 operational error, 16 usage error. *health* exits 0 if healthy, 1 if degraded or unknown, and 2 if
+unavailable or data is lost.
 
 # SEE ALSO
 

@@ -133,6 +133,8 @@ enum cfs_opcode {
 	/* between nodes */
 	CFS_OP_RAFT = 112,	/* body: one encoded raft message */
 	CFS_OP_TARGETS = 113,	/* body: struct cfs_targets_msg */
+	CFS_OP_HEALTH_PROBE = 114,	/* these two are answered; bodies: server/cluster/health_i.h */
+	CFS_OP_HEALTH_REPORT = 115,
 };
 #define cfs_op_mutates(op) ((op) == CFS_OP_SESSION_OPEN || (op) == CFS_OP_SESSION_CLOSE || \
 			    ((op) >= CFS_OP_SETATTR && (op) <= CFS_OP_INTENTS))

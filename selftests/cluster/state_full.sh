@@ -35,6 +35,8 @@ like "$leader" "^[^$full]\$" "another server leads"
 index=$(applied "$leader")
 try "the full server runs out of its reserve" wait_for 30 grep -q 'requests wait' "claudefsd$full.log"
 try "and keeps running" cluster_alive "server$full"
+reports_lag() { [ "$(server_status "$leader" 's["health"]["servers_lagging"]')" = 1 ]; }
+try "the health report shows it lagging" wait_for 30 reports_lag
 rm "state$full/filler"
 try "it catches up once space is freed" wait_for 60 has_applied "$full" "$index"
 try "and says so" wait_for 30 grep -q 'has free space again' "claudefsd$full.log"

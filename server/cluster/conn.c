@@ -369,7 +369,8 @@ static bool allowed(const struct node_conn *nc, uint16_t op)
 	case CFS_ROLE_ADMIN:
 		return op == CFS_OP_STATUS || op == CFS_OP_MAP || op == CFS_OP_MEMBER;
 	case CFS_ROLE_PEER:
-		return op == CFS_OP_RAFT || is_object_op(op) || op == CFS_OP_MAP;
+		return op == CFS_OP_RAFT || is_object_op(op) || op == CFS_OP_MAP ||
+		       op == CFS_OP_HEALTH_PROBE || op == CFS_OP_HEALTH_REPORT;
 	}
 	return false;
 }
@@ -422,6 +423,10 @@ static void on_msg(struct cfs_conn *conn, struct cfs_msg *msg)
 		on_status(nc, msg);
 	} else if (op == CFS_OP_MEMBER) {
 		on_member(nc, msg);
+	} else if (op == CFS_OP_HEALTH_PROBE) {
+		cfs_health_on_probe(nc->n->health, nc, msg);
+	} else if (op == CFS_OP_HEALTH_REPORT) {
+		cfs_health_on_report(nc->n->health, nc, msg);
 	} else {
 		on_map(nc, msg);
 	}

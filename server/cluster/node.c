@@ -117,6 +117,7 @@ static void start_log(struct cfs_node *n, enum node_beginning how, uint64_t term
 	cfs_node_scrub_start(n);
 	cfs_node_compact_start(n);
 	cfs_node_refill_start(n);
+	cfs_health_start(n->health);
 	cfs_node_members_start(n);
 	if (cfs_journal_lost(n->journal, &first_lost, &last_lost)) /* written again, but before a checkpoint: take it now */
 		cfs_raft_log_repair(n->raft);
@@ -448,6 +449,8 @@ static int create_parts(struct cfs_node *n, char *errbuf, size_t errlen)
 		rc = cfs_node_compact_init(n);
 	if (!rc)
 		rc = cfs_node_refill_init(n);
+	if (!rc && !(n->health = cfs_health_new(n)))
+		rc = -ENOMEM;
 	if (!rc && !(n->destage = cfs_destage_new(n)))
 		rc = -ENOMEM;
 	return rc;
@@ -572,6 +575,7 @@ void cfs_node_stop(struct cfs_node *n, void (*stopped)(void *arg))
 	if (n->refill)
 		cfs_node_refill_close(n);
 	cfs_destage_close(n->destage);
+	cfs_health_close(n->health);
 	if (n->peers)
 		cfs_peers_close(n->peers);
 	n->timer.fn = stop_poll;
@@ -626,6 +630,7 @@ void cfs_node_destroy(struct cfs_node *n)
 	if (n->refill)
 		cfs_node_refill_free(n);
 	cfs_destage_free(n->destage);
+	cfs_health_free(n->health);
 	cfs_peers_destroy(n->peers);
 	cfs_ckpt_destroy(n->ckpt);
 	cfs_raft_log_destroy(n->raft);

@@ -26,6 +26,7 @@
 #include "rpc/codec.h"
 #include "server/cluster/checkpoint.h"
 #include "server/cluster/destage.h"
+#include "server/cluster/health.h"
 #include "server/cluster/map.h"
 #include "server/cluster/node.h"
 #include "server/cluster/peer.h"
@@ -126,6 +127,7 @@ struct cfs_node {
 	struct node_compact *compact;
 	struct node_refill *refill;
 	struct cfs_destage *destage;
+	struct cfs_health *health;
 	uint8_t *scratch;		/* CFS_BODY_MAX, for replies */
 	struct node_opstat *opstat;
 	char why[1024];

@@ -18,7 +18,7 @@
 #include <stdlib.h>
 
 #define OPS 128u
-_Static_assert(CFS_OP_TARGETS < OPS, "every opcode has its place");
+_Static_assert(CFS_OP_HEALTH_REPORT < OPS, "every opcode has its place");
 _Static_assert((NODE_STARTED & (NODE_STARTED - 1)) == 0, "NODE_STARTED is a power of two");
 
 struct node_opstat {

@@ -83,6 +83,8 @@ static void written(struct cfs_store_write *w, int err)
 	r->brought += !err;
 	r->all += !err;
 	r->missing += err != 0;
+	if (!err)
+		cfs_health_note_rewritten(r->n->health, r->target, &w->oid);
 	if (err && !r->closed)
 		cfs_warn("a copy cannot be written to %s: %s", r->n->targets[r->target].path, strerror(-err));
 	next_object(r, now(r) - r->begun_ns);
@@ -323,13 +325,16 @@ static void look_for(void *arg, const struct cfs_oid *oid)
 {
 	struct cfs_node *n = arg;
 
-	if (!n->refill->again && who_lacks(n, oid) < n->n_targets)
+	if (who_lacks(n, oid) == n->n_targets)
+		return;
+	cfs_health_note_missing(n->health);
+	if (!n->refill->again)
 		cfs_node_refill_again(n);
 }
 
 void cfs_node_refill_applied(struct cfs_node *n, const void *entry, size_t len)
 {
-	if (n->map && n->map->replicas > 1 && !n->refill->again)
+	if (n->map && n->map->replicas > 1)
 		cfs_meta_entry_objects(entry, len, look_for, n);
 }
 

@@ -80,6 +80,8 @@ static void mend_over(struct node_scrub *s, const char *what, int err)
 	else if (!s->closed)
 		cfs_err("object %" PRIx64 ".%" PRIx64 " on %s stays damaged: %s: %s", owner, seq, r->target->path, what, strerror(-err));
 	s->mended += !err;
+	if (!err)
+		cfs_health_note_rewritten(s->n->health, (unsigned)(r->target - s->n->targets), &r->oid);
 	s->rotten[0] = s->rotten[--s->n_rotten];
 	later(s, PAUSE_MIN_NS);
 }
@@ -142,6 +144,7 @@ void cfs_node_rotten(void *arg, const struct cfs_store *store, const struct cfs_
 		cfs_node_checkpoint(n);
 		return;
 	}
+	cfs_health_note_corrupt(n->health, (unsigned)(t - n->targets), oid);
 	if (!has_others(n) || s->n_rotten == ROTTEN_MAX)
 		return;
 	for (unsigned i = 0; i < s->n_rotten; i++)
@@ -206,6 +209,8 @@ static bool list_more(struct node_scrub *s)
 	s->cursor = 0;
 	s->target = (s->target + 1) % n->n_targets;
 	s->passes += !s->target;
+	if (!s->target)
+		cfs_health_note_scrub_pass(n->health);
 	return false;
 }
 

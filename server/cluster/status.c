@@ -21,6 +21,8 @@ static const char *phase_name(const struct cfs_node *n)
 	static const char *const names[] = { "starting", "serving", "failed", "stopping",
 					     "stopped" };
 
+	if (n->phase == NODE_SERVING && !cfs_health_has_quorum(n->health))
+		return "no_quorum";
 	return names[n->phase];
 }
 
@@ -231,6 +233,7 @@ char *cfs_node_status(struct cfs_node *n)
 	json_object_set_new(root, "garbage_pending", json_boolean(cfs_node_garbage_pending(n)));
 	json_object_set_new(root, "compact", cfs_node_compact_json(n));
 	json_object_set_new(root, "scrub", cfs_node_scrub_json(n));
+	json_object_set_new(root, "health", n->health ? cfs_health_json(n->health) : NULL);
 	text = root ? json_dumps(root, JSON_INDENT(1)) : NULL;
 	json_decref(root);
 	return text;

@@ -22,6 +22,7 @@ int cmd_umount_helper(int argc, char **argv);	/* as umount.fuse.claudefs */
 int cmd_sync(int argc, char **argv);
 int cmd_warmup(int argc, char **argv);
 int cmd_status(int argc, char **argv);
+int cmd_health(int argc, char **argv);
 int cmd_doctor(int argc, char **argv);
 int cmd_fsck(int argc, char **argv);
 int cmd_tier(int argc, char **argv);

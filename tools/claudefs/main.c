@@ -24,6 +24,7 @@ static const struct verb {
 	{ "sync", cmd_sync, "make everything written to a mount durable" },
 	{ "warmup", cmd_warmup, "fetch files into a mount's cache" },
 	{ "status", cmd_status, "show the state of a server or of a mount" },
+	{ "health", cmd_health, "check a cluster: servers, replicas, damaged files, recovery" },
 	{ "doctor", cmd_doctor, "what this machine offers, what is used, and why not" },
 	{ "member", cmd_member, "list the servers of a cluster, add and remove one" },
 	{ "cert", cmd_cert, "make, list and revoke the certificates of a cluster" },

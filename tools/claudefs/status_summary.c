@@ -4,6 +4,7 @@
  * that --json prints, of which an older or newer server may lack parts: what is not there is left out.
  */
 #include "cmd.h"
+#include "health_print.h"
 #include "status_summary.h"
 
 #include <jansson.h>
@@ -126,6 +127,7 @@ void status_print_server(const char *addr, json_t *root)
 	print_time(uptime);
 	putchar('\n');
 	print_members(root);
+	health_print(json_object_get(root, "health"));
 	printf("space     %s free of %s\n", size(free_bytes, a), size(total, b));
 	printf("contents  %lld files and directories, %s of data\n", (long long)inodes, size(data, a));
 	printf("mounts    %lld\n", (long long)sessions);

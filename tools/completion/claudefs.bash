@@ -43,7 +43,7 @@ _claudefs()
 
 	COMPREPLY=()
 	if [ "$COMP_CWORD" -eq 1 ]; then
-		_claudefs_words "$cur" 'format device mount umount sync warmup status member cert tier upgrade top trace doctor fsck --help --version'
+		_claudefs_words "$cur" 'format device mount umount sync warmup status health member cert tier upgrade top trace doctor fsck --help --version'
 		return
 	fi
 	if [ "$verb" = mount ] && _claudefs_after_o; then _claudefs_mount_options "$cur"; return; fi
@@ -66,6 +66,7 @@ _claudefs()
 	umount:-*) _claudefs_words "$cur" '-f -l --help' ;;
 	mount:-*) _claudefs_words "$cur" '-o -f -s --help' ;;
 	status:-*) _claudefs_words "$cur" '--all --json --tls --help' ;;
+	health:-*) _claudefs_words "$cur" '--json --tls --help' ;;
 	member:-*) _claudefs_words "$cur" '--json --tls --help' ;;
 	cert:-*) _claudefs_words "$cur" '--days --json --help' ;;
 	doctor:-* | tier:-*) _claudefs_words "$cur" '--json --help' ;;

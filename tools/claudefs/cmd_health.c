@@ -1,0 +1,108 @@
+/* SPDX-License-Identifier: MIT */
+/* cmd_health.c - `claudefs health`: prints the health report of a server's STATUS document. */
+#include "cmd.h"
+#include "health_print.h"
+
+#include "claudefs/wire.h"
+#include "tls/creds.h"
+
+#include <errno.h>
+#include <getopt.h>
+#include <jansson.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum health_exit { EXIT_HEALTHY, EXIT_DEGRADED, EXIT_UNAVAILABLE };
+
+static void usage(FILE *f)
+{
+	fputs("Usage: claudefs health [--json] [--tls DIR] [HOST:PORT]\n"
+	      "The health of the cluster that a server (default 127.0.0.1:9510) belongs to.\n"
+	      "  --json  print the report as JSON\n"
+	      "  --tls   credentials directory (default: $CLAUDEFS_TLS)\n"
+	      "Exits 0 if healthy, 1 if degraded or not yet known, and 2 if the cluster or some\n"
+	      "data is unavailable, data is lost, or the server does not answer.\n",
+	      f);
+}
+
+static json_t *bare_report(const char *state, const char *addr, const char *problem)
+{
+	return json_pack("{s:s, s:[o*]}", "state", state, "problems",
+			 json_sprintf("%s: %s", addr, problem));
+}
+
+static json_t *fetch_report(const char *addr)
+{
+	char *buf = malloc(CFS_BODY_MAX);
+	uint32_t len = 0;
+	int rc = buf ? cmd_ask_server(addr, buf, CFS_BODY_MAX, &len) : -ENOMEM;
+	json_t *status = rc ? NULL : json_loadb(buf, len, 0, NULL);
+	json_t *report = json_incref(json_object_get(status, "health"));
+
+	if (!status)
+		report = bare_report("unavailable", addr, cfs_tls_strerror(rc ? rc : -EPROTO));
+	else if (!report)
+		report = bare_report("unknown", addr, "the server is too old to report its health");
+	json_decref(status);
+	free(buf);
+	return report;
+}
+
+static enum health_exit exit_status(const json_t *report)
+{
+	const char *state = json_string_value(json_object_get(report, "state"));
+
+	if (state && !strcmp(state, "healthy"))
+		return EXIT_HEALTHY;
+	if (state && (!strcmp(state, "degraded") || !strcmp(state, "unknown")))
+		return EXIT_DEGRADED;
+	return EXIT_UNAVAILABLE;
+}
+
+int cmd_health(int argc, char **argv)
+{
+	static const struct option options[] = {
+		{ "json", no_argument, NULL, 'j' },
+		{ "tls", required_argument, NULL, 't' },
+		{ "help", no_argument, NULL, 'h' },
+		{ 0 },
+	};
+	enum health_exit status;
+	const char *tls = NULL;
+	bool json = false;
+	json_t *report;
+	int c;
+
+	while ((c = getopt_long(argc, argv, "h", options, NULL)) != -1) {
+		switch (c) {
+		case 'j':
+			json = true;
+			break;
+		case 't':
+			tls = optarg;
+			break;
+		case 'h':
+			usage(stdout);
+			return CMD_OK;
+		default:
+			usage(stderr);
+			return CMD_USAGE;
+		}
+	}
+	if (argc - optind > 1) {
+		usage(stderr);
+		return CMD_USAGE;
+	}
+	if (cmd_use_tls("health", tls))
+		return EXIT_UNAVAILABLE;
+	report = fetch_report(optind < argc ? argv[optind] : "127.0.0.1:9510");
+	if (json) {
+		json_dumpf(report, stdout, JSON_INDENT(1));
+		putchar('\n');
+	} else {
+		health_print(report);
+	}
+	status = exit_status(report);
+	json_decref(report);
+	return (int)status;
+}

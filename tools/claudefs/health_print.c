@@ -1,0 +1,90 @@
+/* SPDX-License-Identifier: MIT */
+/* health_print.c - see health_print.h. */
+#include "health_print.h"
+
+#include <jansson.h>
+#include <stdio.h>
+#include <string.h>
+
+static long long number(const json_t *object, const char *key)
+{
+	return json_integer_value(json_object_get(object, key));
+}
+
+/* The server escapes paths. This keeps any other control character from the terminal. */
+static void print_line(const char *prefix, const json_t *string)
+{
+	const char *text = json_string_value(string);
+
+	fputs(prefix, stdout);
+	for (; text && *text; text++)
+		putchar(*text >= ' ' && *text <= '~' ? *text : '?');
+	putchar('\n');
+}
+
+static void print_counts(const json_t *report)
+{
+	const json_t *objects = json_object_get(report, "objects");
+	const json_t *replicas = json_object_get(report, "replicas");
+
+	if (!objects)
+		return;
+	printf("objects   %lld degraded, %lld unreachable, %lld lost\n",
+	       number(objects, "degraded"), number(objects, "unreachable"),
+	       number(objects, "lost"));
+	if (number(replicas, "down") || number(replicas, "missing") || number(replicas, "corrupt"))
+		printf("replicas  %lld on down targets, %lld missing, %lld corrupt\n",
+		       number(replicas, "down"), number(replicas, "missing"),
+		       number(replicas, "corrupt"));
+}
+
+static void print_recovery(const json_t *recovery)
+{
+	long long done = number(recovery, "done"), remaining = number(recovery, "remaining");
+	long long eta_s = number(recovery, "eta_ms") / 1000 + 1;
+
+	if (!remaining)
+		return;
+	printf("recovery  %lld of %lld replicas restored, ", done, done + remaining);
+	if (!json_is_integer(json_object_get(recovery, "eta_ms")))
+		puts("no estimate yet");
+	else if (eta_s < 120)
+		printf("about %lld s left\n", eta_s);
+	else
+		printf("about %lld min left\n", eta_s / 60);
+}
+
+static void print_files(const json_t *report)
+{
+	const json_t *files = json_object_get(report, "files");
+	long long unlisted = number(report, "damaged_files") - (long long)json_array_size(files);
+
+	for (size_t i = 0; i < json_array_size(files); i++) {
+		const json_t *file = json_array_get(files, i);
+		const json_t *path = json_object_get(file, "path");
+		const char *state = json_string_value(json_object_get(file, "state"));
+		const char *prefix =
+			state && !strcmp(state, "lost") ? "! lost: " : "! unreachable: ";
+
+		if (json_is_string(path))
+			print_line(prefix, path);
+		else
+			printf("%sinode %lld\n", prefix, number(file, "inode"));
+	}
+	if (unlisted > 0)
+		printf("! damaged files that are not listed: %lld\n", unlisted);
+}
+
+void health_print(json_t *report)
+{
+	const json_t *problems = json_object_get(report, "problems");
+
+	if (!report)
+		return;
+	print_line("health    ", json_object_get(report, "state"));
+	print_counts(report);
+	print_recovery(json_object_get(report, "recovery"));
+	for (size_t i = 0; i < json_array_size(problems); i++)
+		print_line("! ", json_array_get(problems, i));
+	print_files(report);
+}
