@@ -369,6 +369,7 @@ void cfs_node_refill_free(struct cfs_node *n)
 	CFS_ASSERT(!cfs_node_refill_busy(n));
 	cfs_timer_cancel(n->p.clock, &n->refill->timer);
 	cfs_msg_free(n->refill->rd.msg);
+	free(n->refill->rd.staged);
 	free(n->refill);
 	n->refill = NULL;
 }

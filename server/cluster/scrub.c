@@ -278,6 +278,7 @@ void cfs_node_scrub_free(struct cfs_node *n)
 {
 	cfs_timer_cancel(n->p.clock, &n->scrub->timer);
 	cfs_msg_free(n->scrub->good.msg);
+	free(n->scrub->good.staged);
 	free(n->scrub);
 	n->scrub = NULL;
 }
