@@ -27,6 +27,7 @@
 #include <stdint.h>
 
 struct cfs_client;
+struct cfs_file_range;
 struct cfs_data;
 struct cfs_pass;
 struct fuse_bufvec;
@@ -78,7 +79,8 @@ struct cfs_data_params {
 	const struct cfs_data_backing_ops *backing;	/* or NULL */
 	bool cto;			/* cache=cto: close-to-open consistency is enough */
 	bool sync;			/* every write is synchronous */
-	bool sendfile;			/* objects may be sent from the cache file: no TLS; SIGPIPE and SIGBUS are ours */
+	/* cfs_file_crcs(), if objects may be sent from the cache file: no TLS, and SIGPIPE and SIGBUS are ours. Or NULL */
+	int (*file_crcs)(const struct cfs_file_range *range, cfs_le32 *ret_crcs);
 	uint64_t pass_min, pass_max;	/* sizes of the files that are passed through; pass_min 0: new ones always are */
 	void *arg;
 };

@@ -15,7 +15,7 @@
 
 #include "base/crc32c.h"
 #include "base/log.h"
-#include "client/data/file_crcs.h"
+#include "net/direct.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -147,7 +147,7 @@ static bool leave_in_file(struct object *obj, uint32_t len, uint64_t off)
 
 	if (file.fd < 0)
 		return false;
-	if (cfs_file_crcs(&file, obj->crcs)) {
+	if (obj->job->d->g->p.file_crcs(&file, obj->crcs)) {
 		cfs_data_job_unpin(obj->job);
 		return false;
 	}
@@ -305,7 +305,7 @@ int cfs_data_job_pin(struct cfs_data_job *j, uint32_t len, uint64_t off)
 	struct cfs_data *d = j->d;
 	int fd = -1;
 
-	if (!d->g->p.sendfile || off + len > CFS_CACHE_FAR)
+	if (!d->g->p.file_crcs || off + len > CFS_CACHE_FAR)
 		return -1;
 	pthread_mutex_lock(&d->lock);
 	/* a tracked backing file needs a stable copy, for the hashes of what was uploaded */
