@@ -68,7 +68,6 @@ struct cfs_client_opts {
 	uint32_t umount_timeo_ms;	/* an unmount gives up when write-back has stalled for so long */
 	size_t cache_entries;
 	bool bpf;			/* BPF programs may answer the kernel */
-	uint64_t pass_min, pass_max;	/* bytes of a file that may be passed through; pass_min 0: no matter what was read of it */
 };
 
 struct cfs_client_counters {

@@ -152,7 +152,6 @@ static int make_client(struct mounted *m)
 		.flush_on_close = o->flush_on_close, .umount_timeo_ms = o->umount_timeo_s * 1000,
 		.delay_given = o->writeback_delay_s, .nowsync = o->nowsync,
 		.cache_entries = o->cache_entries, .bpf = o->bpf != CFS_TIER_WANT_OFF,
-		.pass_min = o->pass_min, .pass_max = o->pass_max,
 	};
 	const enum cfs_tier_want want[CFS_TIERS] = {
 		[CFS_TIER_URING] = o->uring, [CFS_TIER_PASSTHROUGH] = o->passthrough, [CFS_TIER_BPF] = o->bpf,
