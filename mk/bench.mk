@@ -2,3 +2,7 @@
 .PHONY: bench-peers
 bench-peers: all				## ClaudeFS beside ext4, bindfs, MooseFS and CephFS: ARGS=--help
 	@T_BIN=$(abspath $(O)/bin) tools/bench/peers.sh $(ARGS)
+
+.PHONY: bench-passthrough
+bench-passthrough: all				## cache=cto beside the cache's file system: ARGS="MIB ROUNDS"
+	@T_BIN=$(abspath $(O)/bin) tools/bench/named.sh $(ARGS)

@@ -385,6 +385,43 @@ static struct result cmd_read(const struct options *options)
 	return run_large(options, read_file);
 }
 
+static struct result cmd_fill(const struct options *options)
+{
+	const struct buffer buf = buffer_new((size_t)options->block_mib * MIB);
+	struct result result = { .operations = 1, .bytes = (uint64_t)options->size_mib * MIB };
+	const double start_s = now_s();
+	const int fd = write_file(options->path, LARGE_FILE_ID, result.bytes, &buf);
+
+	result.seconds = now_s() - start_s;
+	sync_and_close(fd, options->path);
+	free(buf.data);
+	return result;
+}
+
+static struct result cmd_sample(const struct options *options)
+{
+	const uint64_t pages = (uint64_t)options->size_mib * MIB / PAGE_BYTES;
+	const struct buffer buf = buffer_new(PAGE_BYTES);
+	const int fd = open_file(options->path, O_RDONLY);
+	const double start_s = now_s();
+	struct result result = { .operations = pages, .bytes = pages * PAGE_BYTES };
+
+	for (uint64_t i = 0; i < pages; i++) {
+		const uint64_t page = mix(options->seed, i) % pages,
+			       stamp = mix(LARGE_FILE_ID, page);
+
+		check_call(pread(fd, buf.data, PAGE_BYTES, (off_t)(page * PAGE_BYTES)) ==
+				   PAGE_BYTES,
+			   "read", options->path);
+		if (memcmp(buf.data, &stamp, sizeof(stamp)))
+			die(STATUS_FAILED, "%s: wrong data in page %" PRIu64, options->path, page);
+	}
+	result.seconds = now_s() - start_s;
+	close(fd);
+	free(buf.data);
+	return result;
+}
+
 static struct result cmd_overwrite(const struct options *options)
 {
 	const uint64_t pages = (uint64_t)options->size_mib * MIB / PAGE_BYTES;
@@ -443,8 +480,10 @@ static const struct command {
 	{ "populate", cmd_populate, "create a data set of files of 50 to 150 KiB" },
 	{ "epoch", cmd_epoch, "read each file of the data set once, in shuffled order" },
 	{ "write", cmd_write, "create a large file and fsync it" },
+	{ "fill", cmd_fill, "the same, but time only the writes" },
 	{ "save", cmd_save, "write PATH.tmp, rename it to PATH and fsync the directory" },
 	{ "read", cmd_read, "read a large file" },
+	{ "sample", cmd_sample, "read random 4 KiB pages, as many as the large file has" },
 	{ "overwrite", cmd_overwrite, "write random 4 KiB pages of a large file, each with fsync" },
 	{ "evict", cmd_evict, "drop the clean pages of all files below PATH from the page cache" },
 };
