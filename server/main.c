@@ -26,6 +26,7 @@
 
 #define RING_ENTRIES	128u	/* at least: it follows the load */
 #define SLOW_START_NS	(2 * CFS_NSEC_PER_SEC)	/* longer ones are told */
+#define RETIRE_MAX_NS	CFS_NSEC_PER_SEC
 #define STOP_MAX_NS	(10 * CFS_NSEC_PER_SEC)
 #define RETURN_PAUSE_US	1000000u	/* between two looks for a device that is gone */
 
@@ -360,6 +361,10 @@ static void stop(struct server *s)
 	s->metrics = NULL;
 	cfs_watch_stop(&s->watch);
 	if (s->node) {
+		deadline = cfs_clock_boot_ns(s->clock) + RETIRE_MAX_NS;
+		while (cfs_node_retire(s->node) && cfs_clock_boot_ns(s->clock) < deadline)
+			if (cfs_loop_turn(s->loop, CFS_NSEC_PER_MSEC))
+				break;
 		deadline = cfs_clock_boot_ns(s->clock) + STOP_MAX_NS;
 		cfs_node_stop(s->node, on_stopped);
 		while (!s->stopped && cfs_clock_boot_ns(s->clock) < deadline)

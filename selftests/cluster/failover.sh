@@ -1,6 +1,6 @@
 #!/bin/bash
 # kill -9 of the leader of three servers under load: no call fails, everything acknowledged is read
-# from the survivors, and the old leader rejoins.
+# from the survivors, and the old leader rejoins. A leader that is stopped hands over first.
 # lane: gate
 # timeout: 600
 # parallel: yes
@@ -35,7 +35,15 @@ try "a new mount reads the file from the surviving replicas" cmp large c/large
 load_check 1 c
 server_start "$leader"
 try "the old leader rejoins" wait_for 60 servers_up
+
+load_start 2 a b
+wait_for 60 find_leader
+servers_stop "$leader"
+try "a stopped leader hands over" grep -q "stopping: handing over leadership" "claudefsd$leader.log"
+load_advances 2 "both mounts go on" 0 1
+load_stop 2 0 0
+load_check 2 c
 for name in a b c; do cluster_umount $name; done
-servers_stop 1 2 3
+servers_stop $((leader % 3 + 1)) $(((leader + 1) % 3 + 1))
 cluster_end
 done_testing

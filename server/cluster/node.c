@@ -551,6 +551,11 @@ static void stop_poll(struct cfs_timer *t)
 	n->stopped(n->p.arg);
 }
 
+bool cfs_node_retire(struct cfs_node *n)
+{
+	return n->phase == NODE_SERVING && n->raft && cfs_raft_log_retire(n->raft);
+}
+
 void cfs_node_stop(struct cfs_node *n, void (*stopped)(void *arg))
 {
 	CFS_ASSERT(n->phase != NODE_STOPPING && n->phase != NODE_STOPPED);

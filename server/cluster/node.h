@@ -75,6 +75,8 @@ struct cfs_node_params {
  */
 int cfs_node_create(const struct cfs_node_params *p, struct cfs_node **ret_node);
 
+/* before a planned stop: a leader hands over. True while that is under way; the caller bounds the wait */
+bool cfs_node_retire(struct cfs_node *n);
 /* refuse and close connections, let writes under way end; then stopped() */
 void cfs_node_stop(struct cfs_node *n, void (*stopped)(void *arg));
 /* what is still under way, for a stop that takes long: static text, or NULL */

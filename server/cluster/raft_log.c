@@ -286,7 +286,7 @@ int cfs_raft_step(struct cfs_raft_log *l, struct raft_event *ev)
 		next_barrier(l);
 	if (!cfs_raft_dead(l))
 		cfs_raft_maybe_checkpoint(l);
-	cfs_raft_resign_if_full(l);
+	cfs_raft_resign_if_due(l);
 	return 0;
 }
 
@@ -323,7 +323,7 @@ int cfs_raft_log_propose(struct cfs_raft_log *l, const void *entry, size_t len, 
 	if (len == 0 || len > CFS_LOG_ENTRY_MAX)
 		return -EMSGSIZE;
 	if (raft_transferee(&l->raft) || cfs_elog_last(&l->elog) - l->committed >= CFS_RAFT_PROPOSALS_MAX ||
-	    cfs_raft_resign_if_full(l))
+	    cfs_raft_resign_if_due(l))
 		return -EBUSY;
 	rc = cfs_raft_submit(l, RAFT_COMMAND, entry, len);
 	if (rc)

@@ -165,6 +165,8 @@ int cfs_raft_log_change(struct cfs_raft_log *l, uint64_t id, const char *address
  * election timeout has passed: then the old one goes on. Return: 0; -ENOTCONN: not the leader, or one is asked already; -EINVAL: not another voter.
  */
 int cfs_raft_log_hand_over(struct cfs_raft_log *l, uint64_t id);
+/* Before a stop: leads no longer than it must. True while a handover is under way; to be called again then */
+bool cfs_raft_log_retire(struct cfs_raft_log *l);
 
 /*
  * May the leader answer from its state now? True: yes. False: `r` is queued, and done() is called

@@ -77,6 +77,7 @@ struct cfs_raft_log {
 		reads_next; /* waiting for the barrier under way, and for the one after it */
 	uint64_t barrier;			/* index of that barrier, 0: none */
 	uint64_t gave_term;			/* in which it has had somebody else stand for election */
+	bool retiring;				/* this server is about to stop */
 	uint64_t resign_until_ns;		/* end of the last attempt to resign in this term; 0: none */
 	struct raft_contact contacts[CFS_RAFT_SERVERS_MAX];
 	unsigned n_contacts;
@@ -162,7 +163,7 @@ bool cfs_raft_lease_valid(struct cfs_raft_log *l);
 /* raft_resign.c */
 bool cfs_raft_has_space(struct cfs_raft_log *l);
 /* true: a handover is under way, and nothing may be proposed */
-bool cfs_raft_resign_if_full(struct cfs_raft_log *l);
+bool cfs_raft_resign_if_due(struct cfs_raft_log *l);
 
 /* raft_members.c */
 /*

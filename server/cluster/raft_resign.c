@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * raft_resign.c - a leader whose state cannot grow hands over to a voter whose state can.
+ * raft_resign.c - a leader that is about to stop, or whose state cannot grow, hands over to a voter
+ * whose state can.
  *
  * Followers report free space in the capacity field of their replies. If none has any, the leader
  * stays, so that clients can still read and delete.
@@ -42,13 +43,13 @@ static struct cfs_raft_peer find_successor(const struct cfs_raft_log *l, uint64_
 	return best;
 }
 
-bool cfs_raft_resign_if_full(struct cfs_raft_log *l)
+bool cfs_raft_resign_if_due(struct cfs_raft_log *l)
 {
 	struct raft_event ev = { .type = RAFT_TRANSFER };
 	struct cfs_raft_peer successor;
 	uint64_t now_ns;
 
-	if (!l->leader || cfs_raft_dead(l) || cfs_raft_has_space(l))
+	if (!l->leader || cfs_raft_dead(l) || (!l->retiring && cfs_raft_has_space(l)))
 		return false;
 	if (raft_transferee(&l->raft))
 		return true;
@@ -63,9 +64,26 @@ bool cfs_raft_resign_if_full(struct cfs_raft_log *l)
 	/* libraft sends TimeoutNow only once, and a follower that lacks entries ignores it. */
 	if (successor.match < cfs_raft_log_last(l))
 		return true;
-	cfs_warn("shard %" PRIu32 ": the state directory is full: handing over leadership to %s",
-		 l->group, successor.address);
+	if (l->retiring)
+		cfs_info("shard %" PRIu32 ": stopping: handing over leadership to %s", l->group,
+			 successor.address);
+	else
+		cfs_warn("shard %" PRIu32
+			 ": the state directory is full: handing over leadership to %s",
+			 l->group, successor.address);
 	l->gave_term = l->term;
 	ev.transfer.server_id = successor.id;
 	return !cfs_raft_step(l, &ev);
+}
+
+bool cfs_raft_log_retire(struct cfs_raft_log *l)
+{
+	struct cfs_raft_stat st;
+
+	l->retiring = true;
+	if (l->leader)
+		return cfs_raft_resign_if_due(l);
+	/* The successor may need this server's vote. */
+	cfs_raft_log_stat(l, &st);
+	return !cfs_raft_dead(l) && l->gave_term && l->term <= l->gave_term + 1 && !st.leader;
 }
