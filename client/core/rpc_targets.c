@@ -468,17 +468,30 @@ static bool transient(struct cfs_client *c, int rc)
 	}
 }
 
+/* the target of call i has stayed out of reach: the later calls that missed it do not wait for it again */
+static void share_failure(struct cfs_flight *f, unsigned i, bool *settled)
+{
+	for (unsigned k = i + 1; k < f->n; k++)
+		if (f->target[k] == f->target[i] && f->rc[k] < 0) {
+			f->rc[k] = f->rc[i];
+			settled[k] = true;
+		}
+}
+
 void cfs_flight_finish(struct cfs_flight *f)
 {
+	bool settled[CFS_FLIGHT_MAX] = { false };
 	int over = 0;
 
 	land_all(f);
 	for (unsigned i = 0; i < f->n; i++) {
-		if (!f->rc[i] || !transient(f->c, f->rc[i]))
+		if (!f->rc[i] || settled[i] || !transient(f->c, f->rc[i]))
 			continue;
 		f->rc[i] = over ? over : cfs_call_target(f->c, f->target[i], &f->calls[i]);
 		if (cfs_given_up(f->rc[i]))
 			over = f->rc[i];
+		else if (f->rc[i] < 0 && transient(f->c, f->rc[i]))
+			share_failure(f, i, settled);
 	}
 	f->n = 0;
 }
