@@ -28,12 +28,13 @@ if mounted; then
 	wait_gone 60 "${clients[@]}" || die "the client (pid ${clients[*]}) has not ended 60 s after the unmount"
 	did=1
 fi
-if server=$(server_pid); then
+for dir in "$UP" "$UP"/node[1-7]; do
+	server=$(server_pid "$dir") || continue
 	kill -TERM "$server"
-	wait_gone 60 "$server" || die "claudefsd (pid $server) has not ended 60 s after SIGTERM, see $UP/claudefsd.log"
-	rm -f "$UP/claudefsd.pid" "$UP/port"
+	wait_gone 60 "$server" || die "claudefsd (pid $server) has not ended 60 s after SIGTERM, see $dir/claudefsd.log"
+	rm -f "$dir/claudefsd.pid" "$dir/port"
 	did=1
-fi
+done
 if [ -e "$ACCEL_CHANGES" ]; then
 	accel_restore
 	did=1

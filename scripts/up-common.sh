@@ -10,9 +10,9 @@ ours() { # PID PROGRAM: does this process run our PROGRAM? (a rebuilt one reads 
 	local exe
 	exe=$(readlink "/proc/$1/exe" 2>/dev/null) && [ "${exe% (deleted)}" = "$BIN/$2" ]
 }
-server_pid() { # prints it; fails when our server does not run
+server_pid() { # [DIR]: prints it; fails when our server does not run
 	local pid
-	read -r pid 2>/dev/null <"$UP/claudefsd.pid" && [[ $pid =~ ^[0-9]+$ ]] && ours "$pid" claudefsd && echo "$pid"
+	read -r pid 2>/dev/null <"${1:-$UP}/claudefsd.pid" && [[ $pid =~ ^[0-9]+$ ]] && ours "$pid" claudefsd && echo "$pid"
 }
 client_pids() { # the clients that serve $MNT
 	local p

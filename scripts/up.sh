@@ -2,11 +2,13 @@
 # up.sh (`make up`): one server with one store in a sparse file, mounted at ./mnt; says in four lines where.
 # Formats the store the first time only, so data survives `make down`. A no-op when all is up.
 # PORT=9510, UP=build/up (store, configuration, logs), MNT=mnt and BIN=build/release/bin can be set.
+# NODES=n starts a cluster of n servers instead (up-cluster.sh).
 # ACCEL=1 also turns on every fast path that this kernel allows, and reports each (accel.sh).
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/up-common.sh
 . scripts/accel.sh
+. scripts/up-cluster.sh
 
 holder_of_port() { # "name (pid N)" of who listens there
 	local inode fd
@@ -22,8 +24,27 @@ holder_of_port() { # "name (pid N)" of who listens there
 	echo "a process of another user"
 }
 listening() { (exec 3<>"/dev/tcp/127.0.0.1/$PORT") 2>/dev/null; }
+need_port() {
+	local i
+	for ((i = 0; i < 50; i++)); do # a killed server's ring lets go of its socket a little later
+		listening || break
+		sleep 0.1
+	done
+	! listening || die "port $PORT is taken by $(holder_of_port): stop that, or use make up PORT=..."
+}
+format_store() { # FILE OPTION...: unless it exists. An interrupted format leaves FILE.new only
+	[ ! -e "$1" ] || return 0
+	rm -f "$1.new"
+	"$BIN/claudefs" format --size 8G --yes "${@:2}" "$1.new" >"$UP/format.log" 2>&1 ||
+		die "cannot format $1: $(tail -n 1 "$UP/format.log")"
+	mv "$1.new" "$1"
+}
+start_server() { # DIR
+	timeout 60 "$BIN/claudefsd" --config "$1/claudefsd.conf" --daemon >"$1/start.log" 2>&1 </dev/null ||
+		die "claudefsd did not start: $(tail -qn 1 "$1/start.log" "$1/claudefsd.log" 2>/dev/null | grep . | tail -n 1)"
+}
 mount_with() { # MORE-OPTIONS
-	timeout 60 "$BIN/claudefs" mount "127.0.0.1:$PORT" "$MNT" -o "cachedir=$UP/cache,cache=cto$1" \
+	timeout 60 "$BIN/claudefs" mount "${servers:-127.0.0.1:$PORT}" "$MNT" -o "cachedir=$UP/cache,cache=cto$1" \
 		>"$UP/mount.log" 2>&1 </dev/null
 }
 
@@ -32,23 +53,18 @@ ACCEL=${ACCEL:-0}
 for program in claudefsd claudefs; do
 	[ -x "$BIN/$program" ] || die "$BIN/$program is missing: run make first"
 done
+cluster_size
 mkdir -p "$UP/state" "$UP/cache"
 store=$UP/store.img
 
-if server=$(server_pid); then
+servers=
+if [ "$NODES" != 1 ]; then
+	cluster_up
+elif server=$(server_pid); then
 	PORT=$(cat "$UP/port" 2>/dev/null || echo "$PORT")
 else
-	for ((i = 0; i < 50; i++)); do # a killed server's ring lets go of its socket a little later
-		listening || break
-		sleep 0.1
-	done
-	! listening || die "port $PORT is taken by $(holder_of_port): stop that, or use make up PORT=..."
-	if [ ! -e "$store" ]; then # an interrupted format leaves store.img.new only
-		rm -f "$store.new"
-		"$BIN/claudefs" format --size 8G --yes "$store.new" >"$UP/format.log" 2>&1 ||
-			die "cannot format $store: $(tail -n 1 "$UP/format.log")"
-		mv "$store.new" "$store"
-	fi
+	need_port
+	format_store "$store"
 	cat >"$UP/claudefsd.conf" <<-END
 		[server]
 		listen = 127.0.0.1:$PORT
@@ -60,8 +76,7 @@ else
 		path = $store
 	END
 	echo "$PORT" >"$UP/port"
-	timeout 60 "$BIN/claudefsd" --config "$UP/claudefsd.conf" --daemon >"$UP/start.log" 2>&1 </dev/null ||
-		die "claudefsd did not start: $(tail -qn 1 "$UP/start.log" "$UP/claudefsd.log" 2>/dev/null | grep . | tail -n 1)"
+	start_server "$UP"
 fi
 
 already=

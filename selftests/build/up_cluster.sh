@@ -1,0 +1,33 @@
+#!/bin/bash
+# `make up NODES=3` starts a cluster, restarts what is missing, and keeps its data.
+# lane: long
+# parallel: yes
+# shellcheck source=selftests/lib/tap.sh
+. "$T_TOP/selftests/lib/tap.sh"
+
+export UP=$T_DIR/up MNT=$T_DIR/mnt BIN=$T_BIN
+up() { "$T_TOP/scripts/up.sh" 2>&1; }
+down() { "$T_TOP/scripts/down.sh" 2>&1; }
+healthy() { "$T_BIN/claudefs" health 127.0.0.1:9512; }
+[ "$T_ISOLATED" != net ] || ip link set lo up
+cleanup down
+
+like "$(NODES=2 up)" "NODES=2: must be 1, or 3 to 7" "two servers are refused"
+like "$(NODES=3 up)" "^mounted at" "three are started"
+try "they are healthy" wait_for 60 healthy
+head -c 9M /dev/urandom >data
+try "a file is stored" dd if=data of=mnt/data conv=fsync bs=1M
+like "$(up)" "^already up" "a second call changes nothing"
+like "$(NODES=5 up)" "is for NODES=3" "another size is refused"
+
+read -r pid <up/node2/claudefsd.pid
+kill -KILL "$pid"
+like "$(up)" "^mounted at" "a dead server is started again"
+try "and rejoins" wait_for 60 healthy
+
+like "$(down)" "^down" "all stop"
+is "$(pgrep -c claudefs)" 0 "no process is left"
+like "$(up)" "^mounted at" "the cluster starts again without NODES"
+try "with the file" cmp data mnt/data
+like "$(down)" "^down" "and stops"
+done_testing
