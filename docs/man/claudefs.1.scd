@@ -19,6 +19,7 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 *claudefs* member add [--tls _DIR_] _TARGET_@_HOST:PORT_ [_HOST:PORT_]++
 *claudefs* member remove [--tls _DIR_] _TARGET_ [_HOST:PORT_]++
 *claudefs* member copies [--tls _DIR_] _N_ [_HOST:PORT_]++
+*claudefs* node ok-to-stop [--tls _DIR_] _TARGET_ [_HOST:PORT_]++
 *claudefs* cert init [--days _N_] _CA_++
 *claudefs* cert issue [--days _N_] _CA_ server|admin|client _NAME_ _DIR_++
 *claudefs* cert revoke _CA_ _NAME_++
@@ -109,6 +110,10 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 
 	These commands are idempotent and print nothing on success. *remove* and *copies* return
 	once the change is committed, before the backfill ends. See docs/cluster.md.
+
+*node* *ok-to-stop* _TARGET_
+	Exits 0 if all data stays available without that server, and otherwise 1 with the reason.
+	It agrees only while the cluster is healthy, so stop one server at a time.
 
 *cert* *init* | *issue* | *revoke* | *ls*
 	Manages a cluster's certificate authority in the directory _CA_. *init* creates it, valid

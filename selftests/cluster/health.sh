@@ -28,12 +28,16 @@ like "$("$T_BIN/claudefs" status 127.0.0.1:9512)" "health +degraded.*objects +$h
 like "$(health_metrics 1)" "claudefs_health_ok 0.*health_objects\{state=\"degraded\"\} $held" \
 	"the metrics show the count"
 health_expect unavailable 2 3
+ok_to_stop() { "$T_BIN/claudefs" node ok-to-stop "$1" 127.0.0.1:9511 2>&1 || echo "exit $?"; }
+like "$(ok_to_stop 2)" "do not stop server 2: the cluster is not healthy.*exit 1" "a second server must not stop"
 
 health_replace_disk 3
 any_healthy() { health 1 || health 2 || health 3; }
 try "the cluster recovers from a disk replacement" wait_for 90 any_healthy
 is "$(server_status 3 's["refilled_objects"]')" "$held" "and only with every replica restored"
 health_expect healthy 0 1 2 3
+is "$(ok_to_stop 2)" "server 2 can be stopped" "now one may"
+like "$(ok_to_stop 9)" "not a member.*exit 1" "but not one that does not exist"
 
 survivor=$(servers_leader)
 like "$(health_metrics "$survivor")" 'claudefs_server_serving 1.*claudefs_health_ok 1' \

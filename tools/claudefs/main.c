@@ -27,6 +27,7 @@ static const struct verb {
 	{ "health", cmd_health, "check a cluster: servers, replicas, damaged files, recovery" },
 	{ "doctor", cmd_doctor, "what this machine offers, what is used, and why not" },
 	{ "member", cmd_member, "list the servers of a cluster, add and remove one" },
+	{ "node", cmd_node, "ask whether a server can be stopped" },
 	{ "cert", cmd_cert, "make, list and revoke the certificates of a cluster" },
 	{ "tier", cmd_tier, "show a mount's tiers, or switch one on or off" },
 	{ "upgrade", cmd_upgrade, "replace the process of a mount by the program installed now" },

@@ -43,7 +43,7 @@ _claudefs()
 
 	COMPREPLY=()
 	if [ "$COMP_CWORD" -eq 1 ]; then
-		_claudefs_words "$cur" 'format device mount umount sync warmup status health member cert tier upgrade top trace doctor fsck --help --version'
+		_claudefs_words "$cur" 'format device mount umount sync warmup status health member node cert tier upgrade top trace doctor fsck --help --version'
 		return
 	fi
 	if [ "$verb" = mount ] && _claudefs_after_o; then _claudefs_mount_options "$cur"; return; fi
@@ -52,6 +52,7 @@ _claudefs()
 	--tls) _claudefs_dirs "$cur"; return ;;
 	--days | --jobs | --size | --cluster | --target-id | --seconds | --interval | --count) return ;;
 	device) _claudefs_words "$cur" 'ls bench --help'; return ;;
+	node) _claudefs_words "$cur" 'ok-to-stop --tls --help'; return ;;
 	member) _claudefs_words "$cur" 'ls add remove copies --json --tls --help'; return ;;
 	cert) _claudefs_words "$cur" 'init issue revoke ls --days --json --help'; return ;;
 	esac
@@ -67,6 +68,7 @@ _claudefs()
 	mount:-*) _claudefs_words "$cur" '-o -f -s --help' ;;
 	status:-*) _claudefs_words "$cur" '--all --json --tls --help' ;;
 	health:-*) _claudefs_words "$cur" '--json --tls --help' ;;
+	node:-*) _claudefs_words "$cur" '--tls --help' ;;
 	member:-*) _claudefs_words "$cur" '--json --tls --help' ;;
 	cert:-*) _claudefs_words "$cur" '--days --json --help' ;;
 	doctor:-* | tier:-*) _claudefs_words "$cur" '--json --help' ;;
