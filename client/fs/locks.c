@@ -69,16 +69,17 @@ static void cancel_waits(struct cfs_locks *l, uint64_t unique, bool (*was_killed
 		wake(l);
 }
 
+/* Local waiters first: a recall moves them here, so the other order could miss one in both lists. */
 void cfs_locks_interrupt(struct cfs_locks *l, uint64_t unique)
 {
-	cancel_waits(l, unique, NULL);
 	cfs_locallocks_cancel(l->c, unique, NULL);
+	cancel_waits(l, unique, NULL);
 }
 
 void cfs_locks_look(struct cfs_locks *l, bool (*was_killed)(uint32_t pid))
 {
-	cancel_waits(l, 0, was_killed);
 	cfs_locallocks_cancel(l->c, 0, was_killed);
+	cancel_waits(l, 0, was_killed);
 }
 
 static unsigned waiters_max(const struct cfs_client *c)
