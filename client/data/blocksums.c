@@ -7,8 +7,13 @@
 #include <string.h>
 #include <sys/random.h>
 
+#if defined(__x86_64__) && __has_include(<xxh_x86dispatch.h>)
+#define XXH_STATIC_LINKING_ONLY
+#include <xxh_x86dispatch.h> /* selects AVX2 or AVX-512 at run time */
+#else
 #define XXH_INLINE_ALL
 #include <xxhash.h>
+#endif
 
 #define LEAF_SUMS 1024u
 #define LEAF_BYTES ((uint64_t)LEAF_SUMS * CFS_SUM_BLOCK) /* of the file */
