@@ -149,17 +149,23 @@ enum cfs_role { CFS_ROLE_WORKER = 1, CFS_ROLE_CALLBACK = 2, CFS_ROLE_ADMIN = 3, 
 #define CFS_FEAT_IMMUTABLE	16ull	/* CFS_SA_IMMUTABLE, CFS_SA_MUTABLE */
 #define CFS_FEAT_DELEGATE	32ull	/* wire_intent.h, CFS_BRK_DELEGATION */
 #define CFS_FEAT_STAGE		64ull	/* CFS_CI_STAGE */
+#define CFS_FEAT_POOLS		128ull	/* wire_map.h, CFS_SA_LAYOUT */
 #define CFS_FEAT_ALL		(CFS_FEAT_THROUGH | CFS_FEAT_LOCK_LEASE | CFS_FEAT_WRITEBACK | \
 				 CFS_FEAT_EXACT_READ | CFS_FEAT_IMMUTABLE | CFS_FEAT_DELEGATE | \
-				 CFS_FEAT_STAGE)
+				 CFS_FEAT_STAGE | CFS_FEAT_POOLS)
 
 struct cfs_hello_req {
 	cfs_le32 version_min, version_max;
 	cfs_le64 features;	/* CFS_FEAT_* that the other end must know, else CFS_E_PROTO */
 	uint8_t  cluster[16];	/* uuid, all zero: any */
 	cfs_le32 role;
-	cfs_le32 pad;
+	cfs_le32 flags;		/* CFS_HELLO_*; unknown ones are ignored */
 };
+/*
+ * A WORKER or PEER connection that carries only OBJ_* requests, and nothing before HELLO's reply.
+ * The server may move it to a data reactor.
+ */
+#define CFS_HELLO_DATA		1u
 _Static_assert(sizeof(struct cfs_hello_req) == 40, "cfs_hello_req");
 
 /* status may be CFS_E_BADSESSION (the header's session is not known), with this body */
@@ -499,6 +505,8 @@ _Static_assert(sizeof(struct cfs_setattr_req) == 80, "cfs_setattr_req");
 /* Each stands alone. They recall the data leases of every session, the requester's too: */
 #define CFS_SA_IMMUTABLE	1024u	/* set CFS_IF_IMMUTABLE; to SHARED */
 #define CFS_SA_MUTABLE		2048u	/* clear it; to NONE */
+/* Stands alone. `mode` is the inode's new enum cfs_pool_id (CFS_IF_LAYOUT_MASK). */
+#define CFS_SA_LAYOUT		4096u
 
 struct cfs_mknode_req {		/* followed by name, then symlink target; reply: cfs_make_rep */
 	cfs_le64 dir;
