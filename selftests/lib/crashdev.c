@@ -9,6 +9,7 @@
 #include "base/base.h"
 #include "base/hash.h"
 #include "dev/zones.h"
+#include "ring/mailbox.h"
 #include "selftests/lib/realdev.h"
 
 #define TIMERS_MAX 64u
@@ -39,6 +40,8 @@ struct pending {
 struct cfs_crashdev {
 	struct cfs_dev dev;
 	struct cfs_clock clock;
+	struct cfs_mailbox mailbox;
+	struct cfs_timer mail_timer;
 	struct cfs_zone_geometry g; /* n_zones 0: it has none */
 	struct cfs_zones *zones;
 	struct cfs_sparse *sparse; /* NULL: all of it is there */
@@ -486,6 +489,20 @@ static uint64_t ck_random(struct cfs_clock *clock)
 	return next_random(&of_clock(clock)->random);
 }
 
+static void ck_deliver(struct cfs_timer *timer)
+{
+	cfs_mailbox_deliver(&cfs_container_of(timer, struct cfs_crashdev, mail_timer)->mailbox);
+}
+
+static void ck_post(struct cfs_clock *clock, struct cfs_mail *mail)
+{
+	struct cfs_crashdev *cd = of_clock(clock);
+
+	cfs_mailbox_put(&cd->mailbox, mail);
+	cd->mail_timer.fn = ck_deliver;
+	ck_set(clock, &cd->mail_timer, cd->now_ns);
+}
+
 static const struct cfs_clock_ops ck_ops = {
 	.name = "crashdev",
 	.version = CFS_CLOCK_OPS_VERSION,
@@ -494,6 +511,7 @@ static const struct cfs_clock_ops ck_ops = {
 	.timer_set = ck_set,
 	.timer_cancel = ck_cancel,
 	.random = ck_random,
+	.post = ck_post,
 };
 
 /* ---- running ---------------------------------------------------------------------------- */

@@ -63,6 +63,20 @@ static int offload(struct cfs_clock *c, void (*work)(void *), void (*done)(void 
 	return 0;
 }
 
+static void deliver_mail(struct cfs_timer *t)
+{
+	cfs_mailbox_deliver(&cfs_container_of(t, struct fake_clock, mail_timer)->mailbox);
+}
+
+static void post(struct cfs_clock *c, struct cfs_mail *mail)
+{
+	struct fake_clock *f = fake(c);
+
+	cfs_mailbox_put(&f->mailbox, mail);
+	f->mail_timer.fn = deliver_mail;
+	timer_set(c, &f->mail_timer, f->now_ns);
+}
+
 static const struct cfs_clock_ops clock_ops = {
 	.name = "fake",
 	.version = CFS_CLOCK_OPS_VERSION,
@@ -72,6 +86,7 @@ static const struct cfs_clock_ops clock_ops = {
 	.timer_cancel = timer_cancel,
 	.random = random_bits,
 	.offload = offload,
+	.post = post,
 };
 
 void fake_clock_init(struct fake_clock *c)

@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/list.h"
 #include "net/net.h"
+#include "ring/mailbox.h"
 #include "server/meta/shard.h"
 
 /* ---- clock -------------------------------------------------------------------------------------- */
@@ -21,6 +22,8 @@ struct fake_clock {
 	uint64_t random;
 	struct cfs_timer *timers[FAKE_TIMERS_MAX];
 	unsigned n;
+	struct cfs_mailbox mailbox; /* delivered by mail_timer, when time next passes */
+	struct cfs_timer mail_timer;
 };
 #define FAKE_REAL_NS (1700000000ull * 1000000000ull)
 

@@ -3,7 +3,8 @@
  * clock.h - the clock seam: the only way server logic learns of time or is woken by it.
  *
  * Implementations: the io_uring reactor (ring/loop.h) and the simulator (sim/). Threading:
- * a clock belongs to one thread; callbacks run on it, never inside timer_set().
+ * a clock belongs to one thread; callbacks run on it, never inside timer_set(). Other threads
+ * may call only cfs_clock_post().
  */
 #ifndef CFS_BASE_CLOCK_H
 #define CFS_BASE_CLOCK_H
@@ -21,6 +22,12 @@ struct cfs_timer {
 	uint64_t deadline_ns;	/* private to the clock */
 	uint32_t heap_pos;	/* private: 1-based place in the clock's heap, 0 not armed */
 	uint32_t pad;
+};
+
+/* A call that one thread asks another to make; see cfs_clock_post(). Owned by whoever embeds it. */
+struct cfs_mail {
+	void (*fn)(struct cfs_mail *mail);
+	struct cfs_mail *next;	/* private to the clock */
 };
 
 struct cfs_clock_ops {
@@ -43,6 +50,7 @@ struct cfs_clock_ops {
 	 */
 	int (*offload)(struct cfs_clock *clock, void (*work)(void *arg), void (*done)(void *arg),
 		       void *arg);
+	void (*post)(struct cfs_clock *clock, struct cfs_mail *mail);
 };
 #define CFS_CLOCK_OPS_VERSION 1u
 
@@ -68,6 +76,16 @@ static inline void cfs_timer_set(struct cfs_clock *c, struct cfs_timer *t, uint6
 static inline void cfs_timer_cancel(struct cfs_clock *c, struct cfs_timer *t)
 {
 	c->ops->timer_cancel(c, t);
+}
+
+/*
+ * Runs mail->fn on the thread of @to, never inside this call, in the order in which each sender
+ * posted. Callable from any thread; @to must outlive the call. fn may free the mail or post it
+ * again. Mail that is pending when the clock ends is dropped untouched.
+ */
+static inline void cfs_clock_post(struct cfs_clock *to, struct cfs_mail *mail)
+{
+	to->ops->post(to, mail);
 }
 
 static inline bool cfs_timer_armed(const struct cfs_timer *t)

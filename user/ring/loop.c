@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * loop.c - see loop.h; ring.c has the ring itself. The loop owns the ring, the timers, the posted functions and the hooks; all of it
- * belongs to the thread that made the loop. Only the eventfd and `stop` are touched from elsewhere.
+ * belongs to the thread that made the loop. Only the eventfd, the mailbox, `sleeping` and `stop` are touched from elsewhere.
  *
  * One turn costs one io_uring_enter(): what callbacks and hooks have queued is submitted by the same call
  * that waits for the next completion, and the first timer is that call's timeout.
@@ -89,6 +89,16 @@ static int loop_offload(struct cfs_clock *clock, void (*work)(void *arg), void (
 	return cfs_offload_submit(loop->offload, work, done, arg);
 }
 
+static void loop_post_mail(struct cfs_clock *clock, struct cfs_mail *mail)
+{
+	struct cfs_loop *loop = loop_of(clock);
+
+	cfs_mailbox_put(&loop->mailbox, mail);
+	if (__atomic_load_n(&loop->sleeping, __ATOMIC_SEQ_CST) &&
+	    __atomic_exchange_n(&loop->sleeping, false, __ATOMIC_SEQ_CST))
+		event_wake(loop);
+}
+
 static const struct cfs_clock_ops loop_clock_ops = {
 	.name = "loop",
 	.version = CFS_CLOCK_OPS_VERSION,
@@ -98,6 +108,7 @@ static const struct cfs_clock_ops loop_clock_ops = {
 	.timer_cancel = loop_timer_cancel,
 	.random = loop_random,
 	.offload = loop_offload,
+	.post = loop_post_mail,
 };
 
 struct cfs_clock *cfs_loop_clock(struct cfs_loop *loop)
@@ -305,6 +316,13 @@ static void reap(struct cfs_loop *loop)
 	loop->drained = !n && !io_uring_cq_has_overflow(&loop->ring);
 }
 
+/* Pairs with loop_post_mail(): either the loop sees the mail, or the sender sees the flag. */
+static bool may_sleep(struct cfs_loop *loop)
+{
+	__atomic_store_n(&loop->sleeping, true, __ATOMIC_SEQ_CST);
+	return cfs_mailbox_empty(&loop->mailbox);
+}
+
 /* submit what is queued and wait until a completion, the first timer or the timeout */
 static int submit_and_wait(struct cfs_loop *loop, uint64_t timeout_ns)
 {
@@ -322,7 +340,7 @@ static int submit_and_wait(struct cfs_loop *loop, uint64_t timeout_ns)
 			timeout_ns = cfs_min(timeout_ns, CFS_NSEC_PER_SEC);
 	}
 	if (!timeout_ns || loop->n_posts || loop->n_stash ||
-	    __atomic_load_n(&loop->stop, __ATOMIC_ACQUIRE)) {
+	    __atomic_load_n(&loop->stop, __ATOMIC_ACQUIRE) || !may_sleep(loop)) {
 		rc = io_uring_submit_and_get_events(&loop->ring);
 	} else {
 		ts.tv_sec = (long long)(timeout_ns / CFS_NSEC_PER_SEC);
@@ -330,6 +348,7 @@ static int submit_and_wait(struct cfs_loop *loop, uint64_t timeout_ns)
 		rc = io_uring_submit_and_wait_timeout(&loop->ring, &cqe, 1,
 						      timeout_ns == UINT64_MAX ? NULL : &ts, NULL);
 	}
+	__atomic_store_n(&loop->sleeping, false, __ATOMIC_RELAXED);
 	/* -EBUSY, -EAGAIN: the kernel wants completions taken first, which comes next */
 	if (rc >= 0 || rc == -ETIME || rc == -EINTR || rc == -EBUSY || rc == -EAGAIN)
 		return 0;
@@ -349,6 +368,7 @@ int cfs_loop_turn(struct cfs_loop *loop, uint64_t timeout_ns)
 	rc = submit_and_wait(loop, timeout_ns);
 	if (!rc) {
 		reap(loop);
+		cfs_mailbox_deliver(&loop->mailbox);
 		if (loop->timers.n)
 			cfs_timers_fire(&loop->timers, loop_boot_ns(&loop->clock));
 		run_posts(loop);

@@ -125,7 +125,7 @@ void cfs_loop_mem_unshare(struct cfs_loop *loop, struct cfs_loop_mem_peer *peer)
 uint16_t cfs_loop_buf_group(struct cfs_loop *loop);
 
 /**
- * cfs_loop_run() - turn until cfs_loop_stop(). One turn: complete, timers, posted functions, hooks,
+ * cfs_loop_run() - turn until cfs_loop_stop(). One turn: complete, mail, timers, posted functions, hooks,
  * submit-and-wait. 0, or the -errno of a ring that failed. May be called again after a stop.
  */
 int cfs_loop_run(struct cfs_loop *loop);

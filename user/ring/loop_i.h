@@ -8,6 +8,7 @@
 #include <liburing.h>
 
 #include "base/rng.h"
+#include "ring/mailbox.h"
 #include "ring/offload.h"
 #include "ring/timers.h"
 
@@ -60,6 +61,8 @@ struct cfs_loop {
 	struct cfs_loop_stat stat;
 	int event_fd;
 	uint16_t buf_groups;
+	struct cfs_mailbox mailbox;
+	bool sleeping;		/* atomic: the next sender of mail must write to event_fd */
 	int stop;		/* atomic; set from anywhere */
 	bool ring_ready, files_ready, mem_failed, fixed_size, clock_boottime, in_turn;
 };

@@ -222,6 +222,36 @@ static int sim_offload(struct cfs_clock *clock, void (*work)(void *arg), void (*
 	return 0;
 }
 
+struct sim_mail {
+	struct sim_event event;
+	struct cfs_mail *mail;
+};
+
+static void mail_fire(struct sim_event *e)
+{
+	struct sim_mail *m = cfs_container_of(e, struct sim_mail, event);
+	struct cfs_mail *mail = m->mail;
+
+	free(m);
+	mail->fn(mail);
+}
+
+static void sim_post(struct cfs_clock *clock, struct cfs_mail *mail)
+{
+	struct sim_life *l = life_of(clock);
+	struct sim_mail *m;
+	uint64_t at;
+
+	if (!l->alive)
+		return;
+	m = sim_alloc(sizeof(*m));
+	m->mail = mail;
+	m->event.fire = mail_fire;
+	at = l->sim->now + cfs_sim_between(l->sim, 1000, 50000);
+	l->mail_at = cfs_max(l->mail_at, at);
+	sim_schedule(l->sim, &m->event, l->mail_at, SIM_MAIL, l);
+}
+
 static const struct cfs_clock_ops sim_clock_ops = {
 	.name = "sim",
 	.version = CFS_CLOCK_OPS_VERSION,
@@ -231,6 +261,7 @@ static const struct cfs_clock_ops sim_clock_ops = {
 	.timer_cancel = sim_timer_cancel,
 	.random = sim_clock_random,
 	.offload = sim_offload,
+	.post = sim_post,
 };
 
 struct cfs_clock *cfs_sim_node_clock(struct cfs_sim_node *node)

@@ -36,6 +36,7 @@ struct sim_life {
 	bool alive;
 	uint64_t boot_base, boot_at;	/* its boot clock at virtual time boot_at */
 	int32_t ppm;
+	uint64_t mail_at;		/* when its latest mail arrives */
 	struct cfs_timers timers;
 	struct cfs_list events, lost, conns, listeners;
 };
@@ -85,6 +86,6 @@ void sim_disk_fini(struct cfs_sim_disk *disk);
 
 /* kinds of events, for the trace */
 enum { SIM_TIMER = 1, SIM_TEST, SIM_WORK, SIM_DONE, SIM_OPEN, SIM_REFUSED, SIM_MSG, SIM_EOF, SIM_CLOSED, SIM_PAYLOAD,
-       SIM_DEAD, SIM_DISK, SIM_CRASH, SIM_RESTART };
+       SIM_DEAD, SIM_DISK, SIM_CRASH, SIM_RESTART, SIM_MAIL };
 
 #endif
