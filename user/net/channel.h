@@ -44,6 +44,15 @@ int cfs_channel_init(struct cfs_channel *ch, struct cfs_creds *creds, enum cfs_c
 		     struct cfs_pool *pool);
 void cfs_channel_fini(struct cfs_channel *ch);
 
+/* Between messages: continue with another TLS session, or none. The caller owns the one returned. */
+static inline struct cfs_tls *cfs_channel_swap_tls(struct cfs_channel *ch, struct cfs_tls *tls)
+{
+	struct cfs_tls *old = ch->tls;
+
+	ch->tls = tls;
+	return old;
+}
+
 /* May messages be sent? False during the handshake and after a TLS failure. */
 static inline bool cfs_channel_ready(const struct cfs_channel *ch)
 {

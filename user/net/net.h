@@ -16,6 +16,7 @@
 struct cfs_net;
 struct cfs_conn;
 struct cfs_creds;
+struct cfs_detached;
 struct cfs_identity;
 struct cfs_loop;
 
@@ -30,12 +31,17 @@ struct cfs_msg {
 	void *priv;
 };
 
+/* tools/bench/net_echo.c initialises a handler by position, without on_detach */
+#pragma GCC diagnostic ignored "-Wmissing-field-initializers"
+
 struct cfs_conn_handler {
 	/* a connection came in on a listener (conn->handler is already set to the listener's) */
 	void (*on_open)(struct cfs_conn *conn);
 	void (*on_msg)(struct cfs_conn *conn, struct cfs_msg *msg);
 	/* once, also after cfs_conn_close(); err: 0 or -errno. The conn is freed afterwards */
 	void (*on_close)(struct cfs_conn *conn, int err);
+	/* after detach(), instead of on_close; the handler owns @d. The conn is freed afterwards */
+	void (*on_detach)(struct cfs_conn *conn, struct cfs_detached *d);
 };
 
 /*
@@ -71,6 +77,20 @@ struct cfs_net_ops {
 	int (*send)(struct cfs_conn *conn, const struct cfs_send *send);
 	void (*conn_close)(struct cfs_conn *conn);
 	void (*close)(struct cfs_net *net);	/* all listeners and connections */
+	/*
+	 * Take an established connection out of this net; may be called inside on_msg(). What is queued
+	 * is sent, further sends fail with -EPIPE, and on a later turn comes on_detach(), or on_close()
+	 * if it fails or is closed. The peer must stay silent until the adopting side has sent
+	 * something: earlier bytes may fail the connection. NULL in nets that cannot do this.
+	 */
+	void (*detach)(struct cfs_conn *conn);
+	/*
+	 * Continue a detached connection, with its `peer` and `who`, on this net's thread. Always consumes
+	 * @d. There is no on_open(), and sending works at once. 0, -EPIPE, -EMFILE, -ENOMEM, or -EINVAL
+	 * if only one of the nets has credentials. Those of the first net stay borrowed.
+	 */
+	int (*adopt)(struct cfs_net *net, struct cfs_detached *d, const struct cfs_conn_handler *handler,
+		     void *user, struct cfs_conn **ret_conn);
 };
 #define CFS_NET_OPS_VERSION 1u
 
@@ -95,6 +115,9 @@ static inline void cfs_conn_close(struct cfs_conn *conn)
 {
 	conn->net->ops->conn_close(conn);
 }
+
+/** cfs_detached_free() - close a connection that no net adopts; from any thread. NULL is fine. */
+void cfs_detached_free(struct cfs_detached *d);
 
 /** cfs_msg_take() - keep a message beyond on_msg(); returns a heap copy or the buffer itself. */
 struct cfs_msg *cfs_msg_take(struct cfs_msg *msg);

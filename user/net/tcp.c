@@ -28,7 +28,7 @@ void tcp_wake_later(struct tcp_net *t)
 		t->wake_posted = !cfs_loop_post(t->loop, tcp_wake, t);
 }
 
-static void end_later(struct tcp_conn *c)
+void tcp_end_later(struct tcp_conn *c)
 {
 	if (cfs_list_empty(&c->end_link))
 		cfs_list_add_tail(&c->t->ending, &c->end_link);
@@ -43,7 +43,7 @@ void tcp_conn_fail(struct tcp_conn *c, int err)
 		c->since_tick = c->t->ticks;
 	}
 	c->draining = false;
-	end_later(c);
+	tcp_end_later(c);
 }
 
 void tcp_conn_alert(struct tcp_conn *c, int err)
@@ -63,7 +63,7 @@ static void tcp_conn_close(struct cfs_conn *conn)
 	c->closing = true;
 	c->draining = tcp_conn_ready(c) && !tcp_tx_idle(c);
 	c->since_tick = c->t->ticks;
-	end_later(c);
+	tcp_end_later(c);
 }
 
 static void cancel_nothing(struct cfs_ring_op *op, int32_t res, uint32_t flags)
@@ -98,6 +98,8 @@ void tcp_conn_settle(struct tcp_conn *c)
 {
 	bool abort = c->err || c->t->ticks - c->since_tick > TCP_ABORT_TICKS;
 
+	if (c->detaching && !c->closing)
+		tcp_move_settle(c);
 	if (!c->closing)
 		return;
 	if (c->draining && !tcp_tx_idle(c) && c->t->ticks - c->since_tick <= TCP_DRAIN_TICKS)
@@ -117,7 +119,7 @@ void tcp_conn_settle(struct tcp_conn *c)
 	}
 	if (c->fd < 0 && !c->notifs) {
 		c->ended = true;
-		end_later(c);
+		tcp_end_later(c);
 	}
 }
 
@@ -136,7 +138,11 @@ static void conn_end(struct tcp_conn *c)
 	tcp_rx_fini(c);
 	cfs_list_del(&c->link);
 	t->n_conns--;
-	c->conn.handler->on_close(&c->conn, c->err);
+	if (!c->detaching || !tcp_move_hand_over(c)) {
+		if (c->fd >= 0)
+			close(c->fd);
+		c->conn.handler->on_close(&c->conn, c->err);
+	}
 	conn_free(c);
 }
 
@@ -178,8 +184,8 @@ static void tick_arm(struct tcp_net *t)
 		cfs_timer_set(clock, &t->timer, cfs_clock_boot_ns(clock) + TCP_TICK_NS);
 }
 
-static int conn_new(struct tcp_net *t, enum cfs_channel_side side, const struct cfs_conn_handler *handler, void *user,
-		    struct tcp_conn **ret_c)
+int tcp_conn_new(struct tcp_net *t, struct cfs_creds *creds, enum cfs_channel_side side,
+		 const struct cfs_conn_handler *handler, void *user, struct tcp_conn **ret_c)
 {
 	struct tcp_conn *c;
 
@@ -196,7 +202,7 @@ static int conn_new(struct tcp_net *t, enum cfs_channel_side side, const struct 
 	c->since_tick = c->rx_tick = t->ticks;
 	cfs_list_init(&c->end_link);
 	tcp_tx_init(c);
-	if (cfs_channel_init(&c->channel, t->creds, side, t->pool) || tcp_rx_init(c)) {
+	if (cfs_channel_init(&c->channel, creds, side, t->pool) || tcp_rx_init(c)) {
 		conn_free(c);
 		return -ENOMEM;
 	}
@@ -209,7 +215,7 @@ static int conn_new(struct tcp_net *t, enum cfs_channel_side side, const struct 
 }
 
 /* the socket is connected */
-static void conn_start(struct tcp_conn *c)
+void tcp_conn_start(struct tcp_conn *c)
 {
 	int rc = cfs_socket_tune(c->fd);
 
@@ -253,14 +259,14 @@ static void accepted(struct tcp_listener *l, int fd)
 		close(fd);	/* gone again */
 		return;
 	}
-	if (conn_new(t, CFS_CHANNEL_ACCEPTING, l->handler, l->user, &c)) {
+	if (tcp_conn_new(t, t->creds, CFS_CHANNEL_ACCEPTING, l->handler, l->user, &c)) {
 		t->refused++;
 		close(fd);
 		return;
 	}
 	cfs_addr_format((struct sockaddr *)&ss, c->conn.peer, sizeof(c->conn.peer));
 	c->fd = fd;
-	conn_start(c);
+	tcp_conn_start(c);
 	if (l->handler->on_open)
 		l->handler->on_open(&c->conn);
 }
@@ -355,7 +361,7 @@ static void connect_done(struct cfs_ring_op *op, int32_t res, uint32_t flags)
 	(void)flags;
 	c->ops--;
 	if (!c->closing && !res) {
-		conn_start(c);
+		tcp_conn_start(c);
 		tcp_tx_dirty(c);
 	} else if (!c->closing) {
 		close(c->fd);
@@ -399,7 +405,7 @@ static int tcp_connect(struct cfs_net *net, const char *addr, const struct cfs_c
 	n = cfs_addr_parse(addr, true, numeric, 1);
 	if ((n < 0 && n != -ENOENT) || strlen(addr) >= sizeof(c->conn.peer))
 		return n == -EAGAIN ? n : -EINVAL;
-	rc = conn_new(t, CFS_CHANNEL_CONNECTING, handler, user, &c);
+	rc = tcp_conn_new(t, t->creds, CFS_CHANNEL_CONNECTING, handler, user, &c);
 	if (rc)
 		return rc;
 	strcpy(c->conn.peer, addr);
@@ -451,7 +457,7 @@ static void conn_tick(struct tcp_conn *c)
 /* true: that took time */
 static bool conn_recheck(struct tcp_conn *c)
 {
-	int rc = c->closing ? 0 : cfs_channel_recheck(&c->channel);
+	int rc = c->closing || c->detaching ? 0 : cfs_channel_recheck(&c->channel);
 
 	if (rc < 0)
 		tcp_conn_alert(c, rc);
@@ -564,6 +570,8 @@ static const struct cfs_net_ops tcp_ops = {
 	.send = tcp_tx_send,
 	.conn_close = tcp_conn_close,
 	.close = tcp_net_close,
+	.detach = tcp_move_detach,
+	.adopt = tcp_move_adopt,
 };
 
 int tcp_net_create(struct cfs_loop *loop, struct cfs_creds *creds, uint64_t payload_bytes, bool provided_buffers,

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * tcp_i.h - private to tcp.c (life of nets and connections), tcp_rx.c (receiving) and tcp_tx.c (sending).
- * Together they are the reactor's driver of a channel (channel.h).
+ * tcp_i.h - private to tcp.c (life of nets and connections), tcp_rx.c (receiving), tcp_tx.c (sending) and
+ * tcp_move.c (changing nets). Together they are the reactor's driver of a channel (channel.h).
  *
  * All of it belongs to the loop's thread. A connection counts its requests in the ring (`ops`); it ends in
  * steps (tcp_conn_settle): what is queued is sent; shutdown() of the socket makes all requests complete; when also
@@ -78,8 +78,8 @@ struct tcp_conn {
 	uint32_t ops;			/* requests in the ring, but for zero-copy notifications */
 	uint32_t notifs;		/* of those */
 	int err;			/* for on_close */
-	bool connected, closing, draining, shut, resolving, ended;
-	uint32_t since_tick;		/* when connecting, or closing, began */
+	bool connected, closing, draining, shut, resolving, detaching, ended;
+	uint32_t since_tick;		/* when connecting, detaching or closing began */
 	struct cfs_list end_link;	/* in t->ending */
 
 	/* receiving */
@@ -179,6 +179,17 @@ void tcp_conn_fail(struct tcp_conn *c, int err);		/* broken: on_close(err) follo
 void tcp_conn_alert(struct tcp_conn *c, int err);		/* the same, but the channel's pending alert is sent */
 void tcp_conn_settle(struct tcp_conn *c);			/* one step on its way out, if it is on it */
 void tcp_wake_later(struct tcp_net *t);
+void tcp_end_later(struct tcp_conn *c);				/* settle it on the next turn */
+int tcp_conn_new(struct tcp_net *t, struct cfs_creds *creds, enum cfs_channel_side side,
+		 const struct cfs_conn_handler *handler, void *user, struct tcp_conn **ret_c);
+void tcp_conn_start(struct tcp_conn *c);			/* its socket is connected */
+
+/* tcp_move.c */
+void tcp_move_detach(struct cfs_conn *conn);
+void tcp_move_settle(struct tcp_conn *c);	/* one step of a detaching connection */
+bool tcp_move_hand_over(struct tcp_conn *c);	/* calls on_detach(); false: on_close() is due */
+int tcp_move_adopt(struct cfs_net *net, struct cfs_detached *d, const struct cfs_conn_handler *handler,
+		   void *user, struct cfs_conn **ret_conn);
 
 /* tcp_rx.c */
 int tcp_rx_net_init(struct tcp_net *t);
@@ -186,6 +197,7 @@ void tcp_rx_net_fini(struct tcp_net *t);
 int tcp_rx_init(struct tcp_conn *c);
 void tcp_rx_fini(struct tcp_conn *c);
 void tcp_rx_arm(struct tcp_conn *c);
+void tcp_rx_cancel(struct tcp_conn *c);		/* end the receive that is armed, if any */
 void tcp_rx_wake(struct tcp_net *t);		/* buffers may have come back */
 bool tcp_rx_stalled(const struct tcp_conn *c);
 

@@ -121,11 +121,11 @@ bool tcp_rx_stalled(const struct tcp_conn *c)
 
 /* ---- arming --------------------------------------------------------------------------------------- */
 
-static void rx_cancel(struct tcp_conn *c)
+void tcp_rx_cancel(struct tcp_conn *c)
 {
 	struct io_uring_sqe *sqe;
 
-	if (c->rx != RX_MULTI || c->rx_cancelling)
+	if (c->rx == RX_NONE || c->rx_cancelling)
 		return;
 	c->rx_cancelling = true;
 	sqe = cfs_loop_sqe(c->t->loop);
@@ -153,7 +153,7 @@ void tcp_rx_arm(struct tcp_conn *c)
 	size_t n;
 
 	if (c->rx != RX_NONE || c->rx_cancelling || c->closing || !c->connected || c->starved ||
-	    !cfs_list_empty(&c->wait_link))
+	    c->detaching || !cfs_list_empty(&c->wait_link))
 		return;
 	sqe = cfs_loop_sqe(t->loop);
 	n = cfs_channel_direct(&c->channel, &place);
@@ -196,7 +196,10 @@ static void deliver(struct tcp_conn *c)
 	} else if (c->rx_bulk && ++c->rx_small >= RX_BULK_QUIET) {
 		c->rx_bulk = false;
 	}
-	c->conn.handler->on_msg(&c->conn, msg);
+	if (c->detaching)
+		tcp_conn_fail(c, -EPROTO);
+	else
+		c->conn.handler->on_msg(&c->conn, msg);
 	cfs_channel_next(&c->channel);
 }
 
@@ -231,7 +234,8 @@ static bool rx_parse(struct tcp_conn *c, const uint8_t *buf, uint32_t *at, uint3
 /* out of payload buffers: stop the stream, and wait in the queue for one */
 static void rx_starve(struct tcp_conn *c)
 {
-	rx_cancel(c);
+	if (c->rx == RX_MULTI)
+		tcp_rx_cancel(c);
 	if (cfs_list_empty(&c->wait_link))
 		cfs_list_add_tail(&c->t->starved, &c->wait_link);
 }
@@ -398,7 +402,7 @@ static void rx_done(struct cfs_ring_op *op, int32_t res, uint32_t flags)
 	}
 	/* the rest of a bulk payload goes straight to its place: end the multishot that copies */
 	if (c->rx == RX_MULTI && !c->closing && cfs_channel_direct(&c->channel, &place) >= TCP_BULK_MIN)
-		rx_cancel(c);
+		tcp_rx_cancel(c);
 	tcp_rx_arm(c);
 	tcp_conn_settle(c);
 }

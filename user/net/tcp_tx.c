@@ -116,7 +116,7 @@ int tcp_tx_send(struct cfs_conn *conn, const struct cfs_send *send)
 
 	CFS_ASSERT(send->body_len <= CFS_BODY_MAX && send->payload_len <= CFS_PAYLOAD_MAX);
 	CFS_ASSERT(!send->payload_len || (send->payload && send->payload_done));
-	if (c->closing)
+	if (c->closing || c->detaching)
 		return -EPIPE;
 	if (c->tx_queued >= CFS_NET_QUEUE_MSGS || c->tx_bytes + len > CFS_NET_QUEUE_BYTES)
 		return -ENOBUFS;
@@ -251,7 +251,8 @@ static int batch_fill(struct tcp_conn *c, struct tx_batch *b)
 		queue_take(c, b->left, &b->msgs);
 	b->zc = payload >= TCP_BULK_MIN && c->tx_zc && c->notifs < TX_NOTIFS_MAX;
 	/* what comes next, also the end, needs a completion to wake the loop */
-	b->quick = !payload && !tx_more(c) && !c->closing && c->t->send_quick && b->left <= TX_QUICK_BYTES;
+	b->quick = !payload && !tx_more(c) && !c->closing && !c->detaching && c->t->send_quick &&
+		   b->left <= TX_QUICK_BYTES;
 	return rc;
 }
 

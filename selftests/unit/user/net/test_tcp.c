@@ -4,12 +4,14 @@
  * Proves of TCP over the ring, in each way the kernel may allow (multishot, single receives, own buffers, zero-copy), with TLS,
  * and of loopback where it applies: messages of all sizes arrive whole, in order, in both directions at once;
  * payload_done comes exactly once, also when the peer goes away; garbage, refused connections and full
- * queues give their errors; close sends what is queued first; a lack of payload buffers delays and loses nothing.
+ * queues give their errors; close sends what is queued first; a lack of payload buffers delays and loses nothing;
+ * a connection moves to a net on another thread, or closes if the peer speaks meanwhile.
  */
 #include <errno.h>
 #include <endian.h>
 #include <fcntl.h>
 #include <netinet/in.h>
+#include <pthread.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -142,7 +144,7 @@ static void on_open(struct cfs_conn *conn)
 	e->conn = conn;
 }
 
-static const struct cfs_conn_handler handler = { on_open, on_msg, on_close };
+static const struct cfs_conn_handler handler = { .on_open = on_open, .on_msg = on_msg, .on_close = on_close };
 
 #define TURN_UNTIL(f, cond) do { \
 	uint64_t end_ns = cfs_clock_boot_ns(cfs_loop_clock((f)->loop)) + 20 * CFS_NSEC_PER_SEC; \
@@ -594,6 +596,102 @@ static void test_net_close(void **state)
 	}
 }
 
+struct move {
+	struct end end;		/* first: conn->user is either */
+	struct cfs_creds *creds;
+	struct cfs_detached *d;
+	char peer[64];
+	bool has_who;
+};
+
+static void on_msg_detach(struct cfs_conn *conn, struct cfs_msg *msg)
+{
+	on_msg(conn, msg);
+	conn->net->ops->detach(conn);
+	assert_int_equal(send_n(conn->user, 0), -EPIPE);
+}
+
+static void on_detach(struct cfs_conn *conn, struct cfs_detached *d)
+{
+	struct move *m = conn->user;
+
+	m->d = d;
+	m->has_who = conn->who;
+	strcpy(m->peer, conn->peer);
+}
+
+/* The client sends `count` messages, and the server detaches at the first. */
+static void begin_move(struct fixture *f, struct move *m, struct end *client, unsigned count)
+{
+	static const struct cfs_conn_handler moving = { on_open, on_msg_detach, on_close, on_detach };
+
+	m->creds = cfs_container_of(f->net, struct tcp_net, net)->creds;
+	assert_int_equal(f->net->ops->listen(f->net, "127.0.0.1:0", &moving, m), 0);
+	snprintf(f->addr, sizeof(f->addr), "127.0.0.1:%u", cfs_net_tcp_port(f->net));
+	assert_int_equal(f->net->ops->connect(f->net, f->addr, &handler, client, &client->conn), 0);
+	for (unsigned i = 0; i < count; i++)
+		assert_int_equal(send_n(client, i), 0);
+	TURN_UNTIL(f, m->d || m->end.closed);
+}
+
+static void *adopt_and_echo(void *arg)
+{
+	struct move *m = arg;
+	struct cfs_loop *loop;
+	struct cfs_net *net;
+
+	assert_int_equal(cfs_loop_create(64, &loop), 0);
+	assert_int_equal(cfs_net_tcp_create(loop, m->creds, &net), 0);
+	assert_int_equal(net->ops->adopt(net, m->d, &handler, m, &m->end.conn), 0);
+	assert_string_equal(m->end.conn->peer, m->peer);
+	assert_int_equal(m->end.conn->who && m->end.conn->who->name[0], m->has_who);
+	m->end.echo = true;
+	assert_int_equal(send_n(&m->end, 0), 0);
+	while (!m->end.closed)
+		assert_int_equal(cfs_loop_turn(loop, UINT64_MAX), 0);
+	net->ops->close(net);
+	cfs_loop_destroy(loop);
+	return NULL;
+}
+
+static void test_move(void **state)
+{
+	struct fixture *f = *state;
+	struct end client = { .f = f };
+	struct move m = { .end.f = f };
+	pthread_t thread;
+
+	begin_move(f, &m, &client, 1);
+	assert_false(m.end.closed);
+	assert_int_equal(pthread_create(&thread, NULL, adopt_and_echo, &m), 0);
+	TURN_UNTIL(f, client.received == 1);
+	for (unsigned i = 1; i < 8; i++)
+		assert_int_equal(send_n(&client, i), 0);
+	TURN_UNTIL(f, client.received == 8);
+	cfs_conn_close(client.conn);
+	TURN_UNTIL(f, client.closed);
+	pthread_join(thread, NULL);
+	assert_int_equal(m.end.received, 8);
+}
+
+static void test_move_abandoned(void **state)
+{
+	struct fixture *f = *state;
+	struct end client = { .f = f }, talker = { .f = f };
+	struct move m = { .end.f = f }, early = { .end.f = f };
+
+	begin_move(f, &m, &client, 1);
+	assert_non_null(m.d);
+	cfs_detached_free(m.d);
+	TURN_UNTIL(f, client.closed);
+
+	begin_move(f, &early, &talker, 2);
+	assert_null(early.d);
+	assert_int_equal(early.end.close_err, -EPROTO);
+	assert_int_equal(early.end.received, 1);
+	TURN_UNTIL(f, talker.closed);
+}
+
 static int group_setup(void **state)
 {
 	(void)state;
@@ -636,6 +734,10 @@ int main(void)
 		T(test_tls_one_sided, tls),
 		T(test_tls_revoked, tls),
 		T(test_tls_crowd, tls),
+		ON_TCP(test_move),
+		T(test_move, tls),
+		T(test_move_abandoned, multi),
+		T(test_move_abandoned, tls),
 		ON_ALL(test_net_close),
 	};
 

@@ -88,7 +88,7 @@ static void on_close(struct cfs_conn *conn, int err)
 		p->conn = NULL;
 }
 
-static const struct cfs_conn_handler handler = { on_open, on_msg, on_close };
+static const struct cfs_conn_handler handler = { .on_open = on_open, .on_msg = on_msg, .on_close = on_close };
 
 static struct cfs_sim *new_sim(uint64_t seed)
 {
@@ -435,7 +435,7 @@ static void on_msg_die(struct cfs_conn *conn, struct cfs_msg *msg)
 	assert_int_equal(say(p, 99, 0), -EPIPE);
 }
 
-static const struct cfs_conn_handler dying_handler = { on_open, on_msg_die, on_close };
+static const struct cfs_conn_handler dying_handler = { .on_open = on_open, .on_msg = on_msg_die, .on_close = on_close };
 
 static void test_crash_inside(void **state)
 {
