@@ -222,7 +222,8 @@ static int verify(struct cfs_rjob *job)
 	if (!rec || !cfs_oid_eq(&cfs_rec_obj(rec)->oid, &job->oid) ||
 	    cfs_le32_to_cpu(rec->body_len) != job->loc.len)
 		goto rot;
-	bad = cfs_obj_data_check(rec, cfs_obj_data(rec), job->off, job->end - job->off);
+	if (!job->unverified)
+		bad = cfs_obj_data_check(rec, cfs_obj_data(rec), job->off, job->end - job->off);
 	if (bad >= 0)
 		goto rot;
 	if (job->end == job->loc.len) {
@@ -400,6 +401,7 @@ void cfs_store_read(struct cfs_store *st, struct cfs_store_read *r)
 				    .oid = r->oid,
 				    .off = r->off,
 				    .end = r->off + cfs_min(r->len, CFS_OBJECT_MAX - r->off),
+				    .unverified = r->unverified,
 				    .done = read_done };
 	cfs_rjob_start(&p->job);
 }

@@ -70,11 +70,14 @@ static void end_later(struct cfs_store *st, struct cfs_dev_req *req, int result)
 	cfs_store_later(st, d);
 }
 
+#define BACKGROUND_MIN_BYTES (256u << 10)
+
 void cfs_store_submit(struct cfs_store *st, struct cfs_dev_req *req)
 {
 	int rc;
 
 	st->inflight++;
+	req->background = st->shares_thread && req->len >= BACKGROUND_MIN_BYTES;
 	if (req->op == CFS_DEV_WRITE)
 		st->bytes_total += req->len;
 	if (st->zoned && (req->op == CFS_DEV_WRITE || req->op == CFS_DEV_ZONE_RESET)) {

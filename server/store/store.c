@@ -124,6 +124,18 @@ static int store_setup(struct cfs_store *st, uint64_t reserve_bytes)
 	return rc;
 }
 
+int cfs_store_identify(struct cfs_dev *dev, uint32_t *ret_target_id)
+{
+	struct cfs_disk_super sb;
+	struct cfs_root root;
+	char ignored[128];
+	int rc = cfs_super_load(&root, dev, &sb, ignored, sizeof(ignored));
+
+	if (!rc)
+		*ret_target_id = cfs_le32_to_cpu(sb.target_id);
+	return rc;
+}
+
 int cfs_store_open(const struct cfs_store_params *p, struct cfs_store **ret_store, char *errbuf,
 		   size_t errlen)
 {
@@ -141,6 +153,7 @@ int cfs_store_open(const struct cfs_store_params *p, struct cfs_store **ret_stor
 	st->damaged = p->damaged;
 	st->room_coming = p->room_coming;
 	st->arg = p->arg;
+	st->shares_thread = p->shares_thread;
 	rc = cfs_super_load(&st->root, st->dev, &st->sb, errbuf, errlen);
 	if (rc)
 		goto out;
@@ -193,6 +206,7 @@ int cfs_store_open(const struct cfs_store_params *p, struct cfs_store **ret_stor
 		snprintf(errbuf, errlen, "out of memory");
 		goto out;
 	}
+	st->suspect |= st->checksum_errors || st->n_cut;
 	st->open_ns = cfs_clock_boot_ns(p->clock) - start_ns;
 	/* what an earlier process wrote may still sit in the drive's cache */
 	st->open_flush = (struct cfs_dev_req){ .op = CFS_DEV_FLUSH, .done = open_flushed };
@@ -306,6 +320,8 @@ void cfs_store_stat(struct cfs_store *st, struct cfs_store_stat *ret)
 	free_blocks = free_blocks > lack ? free_blocks - lack : 0;
 	memcpy(ret->cluster, st->sb.cluster, sizeof(ret->cluster));
 	ret->target_id = cfs_le32_to_cpu(st->sb.target_id);
+	ret->incarnation = cfs_le64_to_cpu(st->sb.label_time_ns);
+	ret->suspect = st->suspect;
 	/* so that cleaning finds enough that is dead, when all that may be used is used */
 	spare = (uint64_t)data_segs * usable / CFS_SPARE_PART;
 	ret->total_bytes = ((uint64_t)data_segs * usable - spare) * BLK;

@@ -22,6 +22,8 @@ struct cfs_store_params {
 	struct cfs_clock *clock;
 	/* kept free for cleaning, journal and deletion; 0: default */
 	uint64_t reserve_bytes;
+	/* the thread also does latency-critical work: kernel workers submit large object I/O */
+	bool shares_thread;
 	/*
 	 * A zone has failed that held objects or parts of a journal: see cfs_journal_lost(); and what the caller needs of
 	 * objects that are nowhere else should be written again. Never inside a call. NULL: the caller does not care.
@@ -56,6 +58,12 @@ int cfs_store_format(struct cfs_dev *dev, const struct cfs_format_params *p, cha
 		     size_t errlen);
 
 /**
+ * cfs_store_identify() - which target is on the device? Blocking; reads only the superblock, so the
+ * device needs no loop. Return: as cfs_store_open().
+ */
+int cfs_store_identify(struct cfs_dev *dev, uint32_t *ret_target_id);
+
+/**
  * cfs_store_open() - read superblock, segment summaries and index checkpoint; blocking (start-up).
  * @errbuf: one line that names what was wrong and where, on failure
  * Return: 0; -EUCLEAN damaged beyond use; -EMEDIUMTYPE not a ClaudeFS target; -EPROTONOSUPPORT a
@@ -78,6 +86,9 @@ void cfs_store_close(struct cfs_store *store, bool clean);
 struct cfs_store_stat {
 	uint8_t cluster[16];
 	uint32_t target_id;
+	uint64_t incarnation;		/* differs after each format: the label time */
+	/* objects may be missing: opening found damaged or cut records or bad segments, or zones with data were lost */
+	bool suspect;
 	uint64_t total_bytes;		/* usable for object data */
 	uint64_t free_bytes;		/* what new objects will get, after reserve */
 	/* free, too, but kept back: for the cleaner to work well, and for what must go on when the target is full */
@@ -134,6 +145,7 @@ struct cfs_store_write {
 	uint32_t len;
 	uint32_t n_crcs;
 	const uint32_t *crcs;		/* host order, verified against data before it is written */
+	bool verified;			/* the caller has done that already */
 	/*
 	 * 0: durable (the same oid with the same crcs again counts as 0). -ENOSPC, -EEXIST (other
 	 * content), -EBADMSG (crcs do not match data), -EFBIG (see cfs_store_format()), -EIO
@@ -147,6 +159,8 @@ void cfs_store_write(struct cfs_store *store, struct cfs_store_write *w);
 struct cfs_store_read {
 	struct cfs_oid oid;
 	uint32_t off, len;
+	/* skip the data crcs: the caller checks them, and on a mismatch reads again without this */
+	bool unverified;
 	/* -ENOENT no such object, -EBADMSG rot */
 	void (*done)(struct cfs_store_read *r, int err);
 	void *user;

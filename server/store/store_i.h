@@ -185,6 +185,7 @@ struct cfs_rjob {		/* one read of an object, or of its header alone */
 	/* wanted bytes, widened to crc blocks at start; equal: header only */
 	uint32_t off, end;
 	int err;
+	bool unverified;	/* see cfs_store_read */
 	void (*done)(struct cfs_rjob *job, int err);
 };
 struct cfs_rclass {
@@ -328,6 +329,8 @@ struct cfs_store {
 	void (*damaged)(void *arg, const struct cfs_store *store, const struct cfs_oid *oid);
 	void *arg;		/* of all of them */
 	bool lost_pending;
+	bool shares_thread;	/* see cfs_store_params */
+	bool suspect;		/* see cfs_store_stat */
 	struct cfs_defer lost_defer;
 	struct cfs_oid rot[CFS_ROT_MAX];	/* to be told of */
 	uint32_t n_rot;

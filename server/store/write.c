@@ -160,7 +160,7 @@ static int check_request(const struct cfs_store *st, const struct cfs_store_writ
 		return -EFBIG;
 	if (st->failed || st->stopping)
 		return st->failed ? -EIO : -ESHUTDOWN;
-	for (uint32_t i = 0; i < w->n_crcs; i++) {
+	for (uint32_t i = 0; !w->verified && i < w->n_crcs; i++) {
 		uint32_t off = i * CFS_CRC_BLOCK;
 
 		if (cfs_crc32c(0, data + off, cfs_min(w->len - off, CFS_CRC_BLOCK)) != w->crcs[i])

@@ -103,6 +103,7 @@ static void zone_died(struct cfs_store *st, uint32_t seg, enum cfs_zone_state st
 	if (s->state == CFS_SS_BAD)
 		return; /* retired: no news */
 	s->flags |= state == CFS_ZONE_OFFLINE ? CFS_SF_LOST : 0;
+	st->suspect |= state == CFS_ZONE_OFFLINE && (!st->running || s->state != CFS_SS_FREE);
 	cfs_err("store: zone %u (segment %u, device offset %llu) is %s now: %s", seg + CFS_DISK_ROOT_ZONES,
 		seg, (unsigned long long)cfs_seg_off(st, seg, 0),
 		state == CFS_ZONE_READONLY ? "read-only" : "offline",

@@ -125,6 +125,8 @@ static void block_start(struct block_dev *b, struct cfs_dev_req *req)
 	}
 	if (b->slot >= 0)
 		sqe->flags |= IOSQE_FIXED_FILE;
+	if (req->background)
+		sqe->flags |= IOSQE_ASYNC;
 	cfs_loop_sqe_set(sqe, &p->op);
 }
 

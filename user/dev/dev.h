@@ -59,7 +59,7 @@ struct cfs_dev_req {
 	uint64_t offset;	/* bytes; a multiple of info.write_unit */
 	const struct iovec *iov;/* buffers aligned to info.mem_align; total a multiple of write_unit */
 	uint32_t iovcnt;	/* <= CFS_DEV_IOV_MAX */
-	uint32_t pad;
+	bool background;	/* a hint: submit it from a kernel worker, not from the caller's thread */
 	uint64_t len;		/* total bytes; DISCARD: the range; other zone requests: 0 */
 	int64_t result;		/* at done(): bytes, or -errno. Short transfers are errors (-EIO) */
 	uint64_t ret_offset;	/* ZONE_APPEND */

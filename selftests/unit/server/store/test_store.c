@@ -240,6 +240,38 @@ static void test_rot(void **state)
 	world_end(&w);
 }
 
+static void test_checked_by_caller(void **state)
+{
+	struct rd x = { .r = { .oid = oid_of(1), .len = 4096, .unverified = true, .done = rd_done } };
+	struct obj *o = obj_new(1, 4096);
+	uint32_t target = UINT32_MAX;
+	struct cfs_store_stat s;
+	struct world w;
+
+	(void)state;
+	world_format(&w, 64 * MB, 4 * MB, 0);
+	assert_int_equal(cfs_store_identify(cfs_crashdev_dev(w.cd), &target), 0);
+	world_open(&w);
+	cfs_store_stat(w.st, &s);
+	assert_int_equal(s.target_id, target);
+	assert_int_equal(s.incarnation, cfs_le64_to_cpu(w.st->sb.label_time_ns));
+	assert_false(s.suspect);
+	o->crcs[0] ^= 1;
+	o->w.verified = true;
+	cfs_store_write(w.st, &o->w);
+	world_wait(&w, &o->done);
+	assert_int_equal(o->err, 0);
+	cfs_store_read(w.st, &x.r);
+	world_wait(&w, &x.done);
+	assert_int_equal(x.err, 0);
+	assert_int_equal(x.r.crcs[0], o->crcs[0]);
+	assert_memory_equal(x.r.data, o->data, 4096);
+	cfs_store_read_release(w.st, &x.r);
+	assert_int_equal(get_obj(&w, 1, 4096), -EBADMSG);
+	obj_free(o);
+	world_end(&w);
+}
+
 static uint8_t *header_of(struct world *w, uint64_t n)
 {
 	struct cfs_oid oid = oid_of(n);
@@ -277,6 +309,7 @@ static void test_rot_unsealed(void **state)
 			world_open(&w);
 			cfs_store_stat(w.st, &s);
 			assert_int_equal(s.checksum_errors, again ? 0 : last ? 4 : 5);
+			assert_true(again || s.suspect);
 			for (uint32_t i = 0; i < 9; i++)
 				assert_int_equal(get_obj(&w, i, 30000 + i), i == 2 || i == 4 ? -EBADMSG :
 									    i == 5 || i == 6 ? -ENOENT :
@@ -941,7 +974,8 @@ int main(int argc, char **argv)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_roundtrip),   cmocka_unit_test(test_repeat),
 		cmocka_unit_test(test_gather),	    cmocka_unit_test(test_delete),
-		cmocka_unit_test(test_rot),	    cmocka_unit_test(test_rot_cleaning),
+		cmocka_unit_test(test_rot),
+		cmocka_unit_test(test_checked_by_caller),	    cmocka_unit_test(test_rot_cleaning),
 		cmocka_unit_test(test_room_coming), cmocka_unit_test(test_rot_unsealed), cmocka_unit_test(test_rot_footer),
 		cmocka_unit_test(test_churn),	    cmocka_unit_test(test_full),
 		cmocka_unit_test(test_large),	    cmocka_unit_test(test_segment_sizes),
