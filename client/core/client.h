@@ -251,7 +251,7 @@ int cfs_victim_wait(struct cfs_client *c, uint64_t ino);
 void cfs_hint_put(struct cfs_client *c, uint64_t dir, const char *name, size_t len, uint64_t ino);
 uint64_t cfs_hint_get(struct cfs_client *c, uint64_t dir, const char *name, size_t len);
 
-/* ---- rpc.c, rpc_targets.c ----------------------------------------------------------------- */
+/* ---- rpc.c, placement.c ------------------------------------------------------------------- */
 /* like cfs_call(), but what a lost session did not carry out is repeated under the new one */
 int cfs_call_again(struct cfs_client *c, struct cfs_call *call);
 /* one request with a slot that is already ours (resolving what was given up) */
@@ -274,6 +274,15 @@ int cfs_client_map_refresh(struct cfs_client *c);
  * nothing else in flight there. 0, CFS_E_*, or as cfs_rpc_call()
  */
 int cfs_client_map_ask(struct cfs_client *c, struct cfs_rpc_conn *conn);
+/* what the cluster map says about a target */
+struct cfs_route {
+	uint64_t epoch;		/* of the map; 0: none yet */
+	uint32_t node;
+	bool up;
+	bool has_peers;		/* the cluster has other targets */
+};
+/* 0, or -ENODEV with only `epoch` and `has_peers` set */
+int cfs_client_route(struct cfs_client *c, uint32_t target, struct cfs_route *ret_route);
 void cfs_client_map_free(struct cfs_client *c);
 uint64_t cfs_client_map_epoch(struct cfs_client *c);	/* 0: none yet */
 
