@@ -224,6 +224,7 @@ bool cfs_data_set_times(struct cfs_data *d, const struct cfs_time *mtime)
 void cfs_data_setattr_done(struct cfs_data *d, const struct cfs_attr *attr, bool mode_set)
 {
 	pthread_mutex_lock(&d->lock);
+	cfs_data_note_layout(d, attr);
 	if (d->backing)
 		cfs_backing_set_mtime(d, attr->mtime);
 	if (d->pass) {

@@ -32,6 +32,7 @@
 #include "client/data/data_append.h"
 #include "client/data/extcache.h"
 #include "client/data/rangeset.h"
+#include "placement/erasure.h"
 
 #include <limits.h>
 #include <pthread.h>
@@ -222,6 +223,8 @@ struct cfs_data {
 	uint64_t gen;
 	uint64_t change;		/* the server's change counter, */
 	uint32_t srv_flags;		/* and its CFS_IF_* */
+	enum cfs_pool_id pool;		/* the layout of new data, */
+	uint64_t pool_change;		/* and the counter of the newest reply that gave it */
 	uint64_t size_change;		/* the counter of the newest reply that gave the size */
 	struct cfs_time mtime, ctime;
 	bool times_known;		/* mtime, ctime are newer than what others have */
@@ -372,12 +375,23 @@ void cfs_data_path(const struct cfs_data *d, char *buf, size_t size);	/* needs n
 
 /* data_lease.c, and below it data_content.c and data_drop.c; d->lock held */
 void cfs_data_install_attr(struct cfs_data *d, const struct cfs_attr *attr);	/* a lease begins */
+/* Replies can arrive out of order. A pool that this client does not know counts as replicated. */
+static inline void cfs_data_note_layout(struct cfs_data *d, const struct cfs_attr *attr)
+{
+	const uint32_t layout = cfs_attr_layout(attr);
+
+	if (cfs_le64_to_cpu(attr->change) < d->pool_change)
+		return;
+	d->pool_change = cfs_le64_to_cpu(attr->change);
+	d->pool = layout < CFS_POOLS ? (enum cfs_pool_id)layout : CFS_POOL_REPLICATED;
+}
 /* allocation and version, from the reply to a change of data */
 static inline void cfs_data_server_has(struct cfs_data *d, const struct cfs_attr *attr)
 {
 	d->alloc = cfs_le64_to_cpu(attr->alloc);
 	d->change = cfs_le64_to_cpu(attr->change);
 	d->srv_flags = cfs_le32_to_cpu(attr->flags);
+	cfs_data_note_layout(d, attr);
 }
 /* This client's own changes recall none of its leases, so replies can arrive in another order than the server made them. */
 static inline bool cfs_data_outdated(const struct cfs_data *d, const struct cfs_attr *attr)

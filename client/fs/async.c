@@ -153,6 +153,8 @@ static struct cfs_attr new_attr(const struct attempt *a, const struct cfs_mknode
 	const uint32_t mode = S_ISLNK(asked) ? S_IFLNK | 0777 :
 					       asked & ~(cfs_le32_to_cpu(req->cred.umask) & 0777);
 	const cfs_le64 ino = cfs_cpu_to_le64(a->intent.ino);
+	const uint32_t layout =
+		is_dir || S_ISREG(mode) ? cfs_le32_to_cpu(a->dir.flags) & CFS_IF_LAYOUT_MASK : 0;
 
 	return (struct cfs_attr){
 		.ino = ino,
@@ -169,7 +171,7 @@ static struct cfs_attr new_attr(const struct attempt *a, const struct cfs_mknode
 		.uid = req->cred.uid,
 		.gid = inherits_group ? a->dir.gid : req->cred.gid,
 		.rdev = S_ISCHR(mode) || S_ISBLK(mode) ? req->rdev : 0,
-		.flags = cfs_cpu_to_le32(S_ISREG(mode) ? CFS_IF_BLOCKS : 0),
+		.flags = cfs_cpu_to_le32(layout | (S_ISREG(mode) ? CFS_IF_BLOCKS : 0)),
 		.dotdot = is_dir ? a->dir.ino : 0,
 	};
 }
@@ -296,7 +298,8 @@ static bool set_attr(struct attempt *a, const struct cfs_setattr_req *req)
 	const uint64_t ino = cfs_le64_to_cpu(req->ino);
 	struct cfs_attr_rep rep = { .valid = cfs_cpu_to_le32(CFS_V_ATTR) };
 
-	if ((cfs_le32_to_cpu(req->valid) & (CFS_SA_SIZE | CFS_SA_IMMUTABLE | CFS_SA_MUTABLE)) ||
+	if ((cfs_le32_to_cpu(req->valid) &
+	     (CFS_SA_SIZE | CFS_SA_IMMUTABLE | CFS_SA_MUTABLE | CFS_SA_LAYOUT)) ||
 	    !has_valid_times(req) || !get_attr(a, ino, &rep.attr) || !rep.attr.parent ||
 	    !enter(a, cfs_le64_to_cpu(rep.attr.parent)) || !claim(a, ino))
 		return false;

@@ -332,20 +332,41 @@ int cfs_fs_setattr(struct cfs_op *op, uint64_t ino, struct cfs_fh *fh,
 	return 0;
 }
 
-int cfs_fs_set_immutable(struct cfs_op *op, uint64_t ino, bool immutable)
+/* A SETATTR that the front end's cache does not see pass, so its attributes are invalidated. */
+static int set_alone(struct cfs_op *op, uint64_t ino, uint32_t valid, uint32_t value)
 {
-	const struct cfs_setattr unused = { .valid = 0 };
+	const struct cfs_setattr set = { .mode = value };
 	struct found f = { .valid = 0 };
 	struct cfs_ttl ttl;
-	int err;
+	const int err = set_rest(op, ino, &set, valid, &f);
 
-	if (!(cfs_client_features(op->c) & CFS_FEAT_IMMUTABLE))
-		return EOPNOTSUPP;
-	err = set_rest(op, ino, &unused, immutable ? CFS_SA_IMMUTABLE : CFS_SA_MUTABLE, &f);
 	if (err)
 		return err;
 	ttl = cfs_op_ttl(op->c);
 	cfs_op_changed_attr(op->c, &f.attr, f.valid, f.since, &ttl);
 	cfs_front(op->c)->cache.inval_attr(op->c, ino);
 	return 0;
+}
+
+int cfs_fs_set_immutable(struct cfs_op *op, uint64_t ino, bool immutable)
+{
+	if (!(cfs_client_features(op->c) & CFS_FEAT_IMMUTABLE))
+		return EOPNOTSUPP;
+	return set_alone(op, ino, immutable ? CFS_SA_IMMUTABLE : CFS_SA_MUTABLE, 0);
+}
+
+static bool pool_exists(struct cfs_client *c, enum cfs_pool_id pool)
+{
+	return pool == CFS_POOL_REPLICATED || cfs_client_features(c) & CFS_FEAT_POOLS;
+}
+
+int cfs_fs_set_layout(struct cfs_op *op, uint64_t ino, uint32_t pool)
+{
+	if (pool >= CFS_POOLS)
+		return EINVAL;
+	if (!pool_exists(op->c, (enum cfs_pool_id)pool))
+		return EOPNOTSUPP;
+	if (!(cfs_client_features(op->c) & CFS_FEAT_POOLS))
+		return 0; /* on such a server everything is replicated already */
+	return set_alone(op, ino, CFS_SA_LAYOUT, pool);
 }

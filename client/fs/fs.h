@@ -55,6 +55,11 @@ int cfs_fs_setattr(struct cfs_op *op, uint64_t ino, struct cfs_fh *fh,
 		   const struct cfs_setattr *set, struct cfs_entry *ret_entry);
 /* Sets or clears CFS_IF_IMMUTABLE. Dirty data is stored first. */
 int cfs_fs_set_immutable(struct cfs_op *op, uint64_t ino, bool immutable);
+/*
+ * Sets the enum cfs_pool_id of new data. The front end has checked ownership. EINVAL: @pool is
+ * unknown; EOPNOTSUPP: the cluster does not have it.
+ */
+int cfs_fs_set_layout(struct cfs_op *op, uint64_t ino, uint32_t pool);
 /* Never fails: without a timely answer it returns the last known values. */
 void cfs_fs_statfs(struct cfs_op *op, struct statvfs *ret_stat);
 

@@ -11,7 +11,15 @@
 
 #define MINORS (1u << 20)
 
-enum field { FIELD_ID, FIELD_PARENT, FIELD_DEVICE, FIELD_ROOT, FIELD_TARGET, FIELD_COUNT };
+enum field {
+	FIELD_ID,
+	FIELD_PARENT,
+	FIELD_DEVICE,
+	FIELD_ROOT,
+	FIELD_TARGET,
+	FIELD_OPTIONS,
+	FIELD_COUNT
+};
 
 /* Decode \ooo in place. */
 static const char *unescape(char *text)
@@ -25,27 +33,57 @@ static const char *unescape(char *text)
 	return text;
 }
 
-bool cfs_mounts_walk(const struct cfs_client *c, cfs_mounts_fn fn, void *arg)
+/* Reads up to the next mount of this file system. @fields point into *@line. False at the end. */
+static bool next_mount(const struct cfs_client *c, FILE *table, char **line, size_t *size,
+		       char *fields[FIELD_COUNT])
 {
 	const uint32_t number = __atomic_load_n(&c->kernel->device, __ATOMIC_RELAXED);
+	char device[24];
+
+	snprintf(device, sizeof(device), "%u:%u", number / MINORS, number % MINORS);
+	while (getline(line, size, table) > 0) {
+		char *rest = *line;
+
+		for (unsigned i = 0; i < FIELD_COUNT; i++)
+			fields[i] = strsep(&rest, " ");
+		if (rest && !strcmp(fields[FIELD_DEVICE], device))
+			return true;
+	}
+	return false;
+}
+
+bool cfs_mounts_walk(const struct cfs_client *c, cfs_mounts_fn fn, void *arg)
+{
 	FILE *table = fopen(CFS_MOUNTINFO, "re");
-	char device[24], *line = NULL;
+	char *fields[FIELD_COUNT], *line = NULL;
 	bool stop = false;
 	size_t size = 0;
 
 	if (!table)
 		return false;
-	snprintf(device, sizeof(device), "%u:%u", number / MINORS, number % MINORS);
-	while (!stop && getline(&line, &size, table) > 0) {
-		char *fields[FIELD_COUNT], *rest = line;
-
-		for (unsigned i = 0; i < FIELD_COUNT; i++)
-			fields[i] = strsep(&rest, " ");
-		if (rest && !strcmp(fields[FIELD_DEVICE], device))
-			stop = fn(arg, unescape(fields[FIELD_ROOT]),
-				  unescape(fields[FIELD_TARGET]));
-	}
+	while (!stop && next_mount(c, table, &line, &size, fields))
+		stop = fn(arg, unescape(fields[FIELD_ROOT]), unescape(fields[FIELD_TARGET]));
 	free(line);
 	fclose(table);
 	return stop;
+}
+
+bool cfs_mounts_read_only(const struct cfs_client *c, uint32_t tid)
+{
+	char *fields[FIELD_COUNT], *line = NULL, path[40];
+	bool found = false, writable = false;
+	size_t size = 0;
+	FILE *table;
+
+	snprintf(path, sizeof(path), "/proc/%u/mountinfo", tid);
+	table = fopen(tid ? path : CFS_MOUNTINFO, "re");
+	if (!table)
+		return false;
+	while (!writable && next_mount(c, table, &line, &size, fields)) {
+		found = true;
+		writable = !strncmp(fields[FIELD_OPTIONS], "rw", 2);
+	}
+	free(line);
+	fclose(table);
+	return found && !writable;
 }

@@ -4,6 +4,7 @@
 #define CFS_CLIENT_MOUNTS_H
 
 #include <stdbool.h>
+#include <stdint.h>
 
 #define CFS_MOUNTINFO "/proc/self/mountinfo"
 
@@ -14,5 +15,8 @@ typedef bool (*cfs_mounts_fn)(void *arg, const char *root, const char *target);
 
 /* Returns true if @fn did. */
 bool cfs_mounts_walk(const struct cfs_client *c, cfs_mounts_fn fn, void *arg);
+
+/* Whether thread @tid (0: the daemon) sees mounts of this file system, and all are read-only. */
+bool cfs_mounts_read_only(const struct cfs_client *c, uint32_t tid);
 
 #endif

@@ -2,8 +2,12 @@
 /* op_ioctl.c - the FUSE handler for ioctl(2). */
 #include "claudefs/ioctl.h"
 #include "client/fuse/adapter.h"
+#include "client/fuse/caller.h"
 #include "client/fuse/fuse_sync.h"
+#include "client/fuse/mounts.h"
+#include "placement/erasure.h"
 
+#include <linux/capability.h>
 #include <linux/fs.h>
 
 union file_flags {
@@ -42,6 +46,32 @@ static int set_flags(struct cfs_op *op, uint64_t ino, bool extended, const union
 	return cfs_fs_set_immutable(op, ino, flags);
 }
 
+static int get_layout(struct cfs_op *op, uint64_t ino, uint32_t *ret_pool)
+{
+	struct cfs_attr attr;
+	const int err = cfs_op_getattr(op, ino, &attr);
+
+	if (!err)
+		*ret_pool = cfs_attr_layout(&attr);
+	return err;
+}
+
+/* The kernel checks nothing for an ioctl that it does not know. */
+static int set_layout(struct cfs_op *op, uint64_t ino, uint32_t pool)
+{
+	struct cfs_attr attr;
+	const int err = cfs_op_getattr(op, ino, &attr);
+
+	if (err)
+		return err;
+	if (cfs_mounts_read_only(op->c, op->tid))
+		return EROFS;
+	if (op->uid != cfs_le32_to_cpu(attr.uid) &&
+	    !(op->tid ? cfs_caller_capable(op->tid, CAP_FOWNER) : op->uid == 0))
+		return EPERM;
+	return cfs_fs_set_layout(op, ino, pool);
+}
+
 static void op_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned cmd, void *arg,
 		     struct fuse_file_info *fi, unsigned flags, const void *in, size_t in_size,
 		     size_t out_size)
@@ -55,6 +85,12 @@ static void op_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned cmd, void *arg,
 	(void)arg, (void)fi, (void)flags;
 	if (cmd == CFS_IOC_SYNC) {
 		err = cfs_fuse_syncfs(op.c, 0);
+	} else if (cmd == CFS_IOC_GET_LAYOUT) {
+		reply_size = cfs_min(out_size, sizeof(value.flags));
+		err = get_layout(&op, ino, &value.flags);
+	} else if (cmd == CFS_IOC_SET_LAYOUT && in_size == sizeof(value.flags)) {
+		memcpy(&value.flags, in, in_size);
+		err = set_layout(&op, ino, value.flags);
 	} else if (cmd == FS_IOC_GETFLAGS || cmd == FS_IOC_FSGETXATTR) {
 		reply_size =
 			cfs_min(out_size, extended ? sizeof(value.extended) : sizeof(value.flags));

@@ -227,6 +227,23 @@ struct claudefs_changes {
 int claudefs_setattr(struct claudefs *fs, const struct claudefs_caller *caller, uint64_t ino,
 		     const struct claudefs_changes *changes, struct claudefs_attr *ret_attr);
 
+/* How new data is stored. New files and directories inherit the layout of their directory. */
+enum claudefs_layout {
+	CLAUDEFS_LAYOUT_REPLICATED = 0,
+	CLAUDEFS_LAYOUT_EC_2_1 = 1, /* erasure-coded: 2 data fragments and 1 parity fragment */
+	CLAUDEFS_LAYOUT_EC_4_2 = 2,
+	CLAUDEFS_LAYOUT_EC_8_3 = 3
+};
+
+/* Returns an enum claudefs_layout, or a negative errno. */
+int claudefs_get_layout(struct claudefs *fs, const struct claudefs_caller *caller, uint64_t ino);
+/*
+ * For the owner of a regular file or directory. Existing data is not converted. -EOPNOTSUPP: the
+ * cluster has erasure coding disabled, or too few nodes for @layout.
+ */
+int claudefs_set_layout(struct claudefs *fs, const struct claudefs_caller *caller, uint64_t ino,
+			enum claudefs_layout layout);
+
 /* @mode: F_OK, or any of R_OK, W_OK and X_OK. */
 int claudefs_access(struct claudefs *fs, const struct claudefs_caller *caller, uint64_t ino,
 		    int mode);

@@ -244,6 +244,8 @@ static int fp_setattr(struct cfs_tx *t, const uint8_t *body, uint32_t len, struc
 		to_mode = CFS_LEASE_NONE;
 	else if (valid & (CFS_SA_MTIME | CFS_SA_MTIME_NOW | CFS_SA_CTIME | CFS_SA_IMMUTABLE))
 		to_mode = CFS_LEASE_SHARED;	/* a later flush of older writes would undo it */
+	else if (valid & CFS_SA_LAYOUT)
+		to_mode = CFS_LEASE_SHARED;	/* a writer learns the pool with its next lease */
 	return fp_inode(t, fp, cfs_le64_to_cpu(req.ino), to_mode);
 }
 

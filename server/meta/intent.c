@@ -52,7 +52,8 @@ static bool decode_setattr(const struct cfs_intent_view *v)
 
 	return !cfs_ms_req_fixed(v->body, v->len, &req, sizeof(req)) &&
 	       cfs_le64_to_cpu(req.ino) == v->ino &&
-	       !(cfs_le32_to_cpu(req.valid) & (CFS_SA_SIZE | CFS_SA_IMMUTABLE | CFS_SA_MUTABLE));
+	       !(cfs_le32_to_cpu(req.valid) &
+		 (CFS_SA_SIZE | CFS_SA_IMMUTABLE | CFS_SA_MUTABLE | CFS_SA_LAYOUT));
 }
 
 static bool decode(struct cfs_intent_view *v)

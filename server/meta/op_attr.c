@@ -12,6 +12,8 @@
 	(CFS_SA_MODE | CFS_SA_UID | CFS_SA_GID | CFS_SA_SIZE | CFS_SA_ATIME | CFS_SA_MTIME | \
 	 CFS_SA_CTIME | CFS_SA_ATIME_NOW | CFS_SA_MTIME_NOW | CFS_SA_KILLPRIV)
 
+#define LOG_VERSION_LAYOUT 6u
+
 static void attr_reply(struct cfs_tx *t, const struct cfs_inode *in)
 {
 	struct cfs_attr_rep rep = { .valid = 0 };
@@ -110,6 +112,19 @@ static int set_immutable(struct cfs_tx *t, struct cfs_inode *in, bool immutable)
 	return cfs_ms_inode_put(t, in);
 }
 
+static int set_layout(struct cfs_tx *t, struct cfs_inode *in, uint32_t pool)
+{
+	if (t->version < LOG_VERSION_LAYOUT || pool >= CFS_POOLS ||
+	    (!S_ISREG(in->mode) && !S_ISDIR(in->mode)))
+		return EINVAL;
+	if (cfs_ms_inode_may_change(in))
+		return EPERM;
+	in->flags = (in->flags & ~CFS_IF_LAYOUT_MASK) | pool << CFS_IF_LAYOUT_SHIFT;
+	cfs_ms_inode_touch(t, in);
+	attr_reply(t, in);
+	return cfs_ms_inode_put(t, in);
+}
+
 int cfs_ms_op_setattr(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 {
 	struct cfs_setattr_req req;
@@ -122,6 +137,8 @@ int cfs_ms_op_setattr(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 		rc = cfs_ms_inode_get(t, cfs_le64_to_cpu(req.ino), &in);
 	if (!rc && sets_flag(t, &req))
 		return set_immutable(t, &in, cfs_le32_to_cpu(req.valid) == CFS_SA_IMMUTABLE);
+	if (!rc && cfs_le32_to_cpu(req.valid) == CFS_SA_LAYOUT)
+		return set_layout(t, &in, cfs_le32_to_cpu(req.mode));
 	if (!rc)
 		rc = setattr_check(&req, &in);
 	valid = rc ? 0 : cfs_le32_to_cpu(req.valid);
