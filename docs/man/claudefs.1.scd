@@ -6,6 +6,8 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 
 # SYNOPSIS
 
+*claudefs* cluster init --listen _HOST:PORT_ [--members _HOST:PORT_,... [--copies _N_] [--cluster _UUID_]] [--advertise _HOST:PORT_] [--config _FILE_] [--state-dir _DIR_] [--size _SIZE_] [--rack _NAME_] [--tls _DIR_] [--force] _TARGET_...++
+*claudefs* cluster join --listen _HOST:PORT_ [--storage] [--first-id _N_] [_OPTION_]... _SERVER_ _TARGET_...++
 *claudefs* format [--size _SIZE_] [--force] [--yes] [--cluster _UUID_] [--target-id _N_] [--json] _PATH_++
 *claudefs* device ls [--json] [_NAME_]...++
 *claudefs* device bench [--destructive [--force]] [--seconds _N_] [--json] _NAME_++
@@ -13,6 +15,8 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 *claudefs* umount [-f | -l] _DIR_++
 *claudefs* sync _DIR_++
 *claudefs* warmup [--jobs _N_] [--json] _PATH_...++
+*claudefs* layout get [--json] _PATH_++
+*claudefs* layout set _PATH_ replicated|2+1|4+2|8+3++
 *claudefs* status [--all | --json] [--tls _DIR_] [_HOST:PORT_ | _MOUNTPOINT_]++
 *claudefs* health [--json] [--tls _DIR_] [_HOST:PORT_]++
 *claudefs* member ls [--json] [--tls _DIR_] [_HOST:PORT_]++
@@ -32,6 +36,29 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 *claudefs* fsck [--repair] [--json] --config _FILE_
 
 # VERBS
+
+*cluster init* _TARGET_...
+	Sets up this server for a new cluster: formats up to 16 targets as *format* does, writes the
+	configuration to _FILE_ (default /etc/claudefs/claudefsd.conf), and prints the next commands.
+	It starts nothing. *--listen*, *--advertise*, *--state-dir*, *--rack* and *--tls* set the
+	keys of those names in *claudefsd.conf*(5), so *--tls* takes the server's credentials.
+
+	*--members* lists the 3, 5 or 7 founding servers, this one included, and *--copies* sets the
+	number of replicas (default 2). The command prints what to run on each of the others, with
+	*--cluster* _UUID_. Target IDs start at 0 on the first member, 16 on the second, and so on.
+
+	An existing configuration or a target that holds data needs *--force*. Everything is checked
+	before a target is written, and a failure removes the files and labels that the command
+	created, so that it can be repeated.
+
+*cluster join* _SERVER_ _TARGET_...
+	Sets up this server for the running cluster of _SERVER_, and prints the command that admits
+	it. *--storage* makes it a storage node, which holds data but no metadata. The other options
+	are those of *cluster init*.
+
+	Target IDs start at the next multiple of 16 above those in the cluster. Choose another start
+	with *--first-id* when you set up several servers before starting them, or when the server
+	with the highest IDs was removed: an ID must never be reused.
 
 *format* _PATH_
 	Formats a regular file, block device or NVMe namespace as an empty target, and prints a
@@ -84,6 +111,15 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 	_seconds_, _persistent_, _failed_, and the first 100 _errors_. Exits 1 if the files exceed
 	three quarters of *cachesize*, or if one could not be fetched. Only root and the mount's
 	owner may run it.
+
+*layout* *get* _PATH_ | *set* _PATH_ _LAYOUT_
+	Shows or sets how the new data of a regular file or directory is stored: *replicated*, or
+	erasure-coded as *2+1*, *4+2* or *8+3* data and parity fragments. Existing data is not
+	converted. New files and directories inherit the layout of their directory, and a renamed
+	file keeps its own. *--json* prints _layout_, _data_ and _parity_.
+
+	Only the owner and root may set a layout, and not on an immutable file. An erasure-coded
+	layout needs a cluster with erasure coding enabled and one node for each fragment.
 
 *status*
 	Summarizes the state of a server (default 127.0.0.1:9510) or a local mount. Lines that begin

@@ -30,8 +30,10 @@ int cmd_upgrade(int argc, char **argv);
 int cmd_top(int argc, char **argv);
 int cmd_trace(int argc, char **argv);
 int cmd_device(int argc, char **argv);
+int cmd_cluster(int argc, char **argv);
 int cmd_member(int argc, char **argv);
 int cmd_node(int argc, char **argv);
+int cmd_layout(int argc, char **argv);
 int cmd_cert(int argc, char **argv);
 
 /* "claudefs VERB: message" on stderr, one line; returns `code` */

@@ -17,12 +17,14 @@ static const struct verb {
 	int (*run)(int argc, char **argv);
 	const char *help;
 } verbs[] = {
+	{ "cluster", cmd_cluster, "set up this server for a new cluster, or to join one" },
 	{ "format", cmd_format, "make a file, block device or NVMe namespace a ClaudeFS target" },
 	{ "device", cmd_device, "list this machine's NVMe namespaces, measure a device" },
 	{ "mount", cmd_mount, "mount a file system" },
 	{ "umount", cmd_umount, "unmount it, and wait until all is saved" },
 	{ "sync", cmd_sync, "make everything written to a mount durable" },
 	{ "warmup", cmd_warmup, "fetch files into a mount's cache" },
+	{ "layout", cmd_layout, "show or set how new data is stored: replicated or erasure-coded" },
 	{ "status", cmd_status, "show the state of a server or of a mount" },
 	{ "health", cmd_health, "check a cluster: servers, replicas, damaged files, recovery" },
 	{ "doctor", cmd_doctor, "what this machine offers, what is used, and why not" },

@@ -43,20 +43,26 @@ _claudefs()
 
 	COMPREPLY=()
 	if [ "$COMP_CWORD" -eq 1 ]; then
-		_claudefs_words "$cur" 'format device mount umount sync warmup status health member node cert tier upgrade top trace doctor fsck --help --version'
+		_claudefs_words "$cur" 'cluster format device mount umount sync warmup layout status health member node cert tier upgrade top trace doctor fsck --help --version'
 		return
 	fi
 	if [ "$verb" = mount ] && _claudefs_after_o; then _claudefs_mount_options "$cur"; return; fi
+	if [ "$verb:${COMP_WORDS[2]-}:$COMP_CWORD" = layout:set:4 ]; then _claudefs_words "$cur" 'replicated 2+1 4+2 8+3'; return; fi
 	case $prev in
 	--config) _claudefs_files "$cur"; return ;;
-	--tls) _claudefs_dirs "$cur"; return ;;
+	--tls | --state-dir) _claudefs_dirs "$cur"; return ;;
+	--listen | --advertise | --members | --copies | --rack | --first-id) return ;;
+	cluster) [[ $cur = -* ]] || { _claudefs_words "$cur" 'init join'; return; } ;;
 	--days | --jobs | --size | --cluster | --target-id | --seconds | --interval | --count) return ;;
 	device) _claudefs_words "$cur" 'ls bench --help'; return ;;
+	layout) _claudefs_words "$cur" 'get set --json --help'; return ;;
 	node) _claudefs_words "$cur" 'ok-to-stop --tls --help'; return ;;
 	member) _claudefs_words "$cur" 'ls add remove copies --json --tls --help'; return ;;
 	cert) _claudefs_words "$cur" 'init issue revoke ls --days --json --help'; return ;;
 	esac
 	case $verb:$cur in
+	cluster:-*) _claudefs_words "$cur" '--listen --advertise --config --state-dir --size --rack --tls --force --members --copies
+		--cluster --storage --first-id --help' ;;
 	format:-*) _claudefs_words "$cur" '--size --force --yes --cluster --target-id --json --help' ;;
 	device:-*)
 		if [ "${COMP_WORDS[2]-}" = bench ]; then
@@ -71,14 +77,14 @@ _claudefs()
 	node:-*) _claudefs_words "$cur" '--tls --help' ;;
 	member:-*) _claudefs_words "$cur" '--json --tls --help' ;;
 	cert:-*) _claudefs_words "$cur" '--days --json --help' ;;
-	doctor:-* | tier:-*) _claudefs_words "$cur" '--json --help' ;;
+	doctor:-* | tier:-* | layout:-*) _claudefs_words "$cur" '--json --help' ;;
 	upgrade:-* | sync:-*) _claudefs_words "$cur" '--help' ;;
 	warmup:-*) _claudefs_words "$cur" '--jobs --json --help' ;;
 	top:-*) _claudefs_words "$cur" '--once --interval --json --tls --help' ;;
 	trace:-*) _claudefs_words "$cur" '--count --json --help' ;;
 	fsck:-*) _claudefs_words "$cur" '--config --repair --json --help' ;;
 	status:* | mount:* | umount:* | sync:* | tier:* | upgrade:* | top:* | cert:*) _claudefs_dirs "$cur" ;;
-	warmup:* | trace:* | format:* | device:*) _claudefs_files "$cur" ;;
+	warmup:* | layout:* | trace:* | cluster:* | format:* | device:*) _claudefs_files "$cur" ;;
 	esac
 }
 

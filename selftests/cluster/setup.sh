@@ -1,0 +1,71 @@
+#!/bin/bash
+# `claudefs cluster init` and `join` set up servers that start, serve a mount and form a cluster.
+# Bad input is refused in one line, and leaves nothing behind.
+# lane: long
+# timeout: 180
+# parallel: yes
+# shellcheck source=selftests/lib/tap.sh
+. "$T_TOP/selftests/lib/tap.sh"
+# shellcheck source=selftests/lib/cluster.sh
+. "$T_TOP/selftests/lib/cluster.sh"
+# shellcheck source=selftests/lib/servers.sh
+. "$T_TOP/selftests/lib/servers.sh"
+
+servers_begin
+cd "$T_DIR" || exit 1
+CLUSTER_ADDR=127.0.0.1:9511
+setup() { # VERB SERVER ARG...
+	claudefs cluster "$1" --listen "127.0.0.1:951$2" --config "$2.conf" --state-dir "state$2" \
+		--size 1G ${T_TLS:+--tls tls/server} "${@:3}" 2>&1
+}
+start() { SERVERS+=("$1") && server_start "$1"; }
+refused() { # MESSAGE ARG...
+	like "$(setup init 1 "${@:2}")" "^claudefs cluster: .*$1" "refused: $1"
+	is "$(compgen -G '1.*')" "" "... and no file is left"
+}
+
+truncate -s 1G blank.img used.img
+echo data | dd of=used.img conv=notrunc status=none
+refused "holds data" 1.img blank.img used.img
+refused "given twice" 1.img ./1.img
+refused "control characters" $'1.img\n[server]'
+refused "both kinds of quotes" --state-dir "a\"b'c" 1.img
+refused "--rack takes" --rack $'a\nb' 1.img
+refused "an address is" --advertise 'a;b:1' 1.img
+refused "3, 5 or 7" --members 127.0.0.1:9511,127.0.0.1:9512 1.img
+refused "must include" --members 127.0.0.1:9512,127.0.0.1:9513,127.0.0.1:9514 1.img
+refused "does not take --storage" --storage 1.img
+refused "both a target and" --force 1.conf
+
+like "$(setup init 1 '1 #"a".img' blank.img)" "blank.img: target 1 of" "init formats each target"
+like "$(setup init 1 other.img)" "1.conf exists" "a configuration is not overwritten"
+start 1
+try "the server starts" wait_for 30 servers_led
+cluster_mount a
+head -c 3000000 /dev/urandom >data
+try "and stores a file" dd if=data of=a/data bs=1M conv=fsync
+
+like "$(setup join 2 --first-id 1 "$CLUSTER_ADDR" 2.img)" "an id is in use" "join refuses a used id"
+out=$(setup join 2 "$CLUSTER_ADDR" 2.img)
+like "$out" "2.img: target 16 of" "join chooses a free id"
+like "$out" "claudefs node add .*127.0.0.1:9512 127.0.0.1:9511" "and prints the next command"
+start 2
+try "the server is admitted" wait_for 30 claudefs member add 16@127.0.0.1:9512 "$CLUSTER_ADDR"
+try "the file is intact" cmp data a/data
+cluster_umount a
+servers_stop
+
+# The printed commands run as they are, each in a directory that stands for a machine.
+SERVERS=()
+mkdir m4 m5 m6
+out=$(cd m4 && claudefs cluster init --listen 127.0.0.1:9514 --config conf --state-dir state \
+	--size 1G --members 127.0.0.1:9514,127.0.0.1:9515,127.0.0.1:9516 --copies 2 "it's.img")
+for i in 4 5 6; do
+	[ $i = 4 ] || try "the command for server $i" env -C m$i bash -c "$(grep -e "--listen 127.0.0.1:951$i" <<<"$out")"
+	cp m$i/conf $i.conf
+	start $i
+done
+try "three founders elect a leader" wait_for 60 servers_led
+try "and know each other's targets" wait_for 30 servers_up
+servers_stop
+done_testing

@@ -1,0 +1,258 @@
+// SPDX-License-Identifier: MIT
+/* cluster_setup.c - `claudefs cluster init` and `join`: choose the UUID and the target ids. */
+#include "cluster_verbs.h"
+
+#include "cmd.h"
+#include "new_target.h"
+#include "placement/map.h"
+
+#include <errno.h>
+#include <jansson.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define VERB "cluster"
+#define SHELL_SAFE "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-+.,:/@%"
+
+/* Prints a blank and one shell word. */
+static void print_word(const char *word)
+{
+	if (!word[strspn(word, SHELL_SAFE)]) {
+		printf(" %s", word);
+		return;
+	}
+	fputs(" '", stdout);
+	for (; *word; word++) {
+		if (*word == '\'')
+			fputs("'\\''", stdout);
+		else
+			putchar(*word);
+	}
+	putchar('\'');
+}
+
+static void print_option(const char *name, const char *value)
+{
+	if (!value)
+		return;
+	print_word(name);
+	print_word(value);
+}
+
+static void print_start(const struct cmd_setup *s)
+{
+	printf("Wrote %s.\n\nStart the server:\n", s->config);
+	if (strcmp(s->config, CMD_DEFAULT_CONFIG) == 0) {
+		puts("  systemctl enable --now claudefsd");
+		return;
+	}
+	fputs("  claudefsd --daemon", stdout);
+	print_option("--config", s->config);
+	putchar('\n');
+}
+
+static int take_targets(struct cmd_setup *s, char *const *targets, unsigned n)
+{
+	if (!s->listen)
+		return cmd_fail(CMD_USAGE, VERB, "--listen HOST:PORT is required");
+	if (n > CFS_NODE_TARGETS_MAX)
+		return cmd_fail(CMD_USAGE, VERB, "a server has at most %u targets",
+				CFS_NODE_TARGETS_MAX);
+	s->targets = targets;
+	s->n_targets = n;
+	return CMD_OK;
+}
+
+/* ---- init ---- */
+
+static void print_init(const struct cmd_cluster_args *args, const char *member)
+{
+	const struct cmd_setup *s = &args->setup;
+	char uuid[37], list[CFS_NODE_MEMBERS_MAX * CMD_ADDRESS_BYTES];
+	int len = 0;
+
+	for (unsigned i = 0; i < s->n_members; i++)
+		len += snprintf(list + len, sizeof(list) - (size_t)len, "%s%s", i ? "," : "",
+				s->members[i]);
+	cmd_print_uuid(uuid, s->cluster);
+	printf("  claudefs cluster init --cluster %s", uuid);
+	print_option("--listen", member);
+	print_option("--members", list);
+	if (s->copies)
+		printf(" --copies %u", s->copies);
+	print_option("--config", strcmp(s->config, CMD_DEFAULT_CONFIG) == 0 ? NULL : s->config);
+	print_option("--state-dir", s->state_dir);
+	print_option("--tls", s->tls);
+	print_option("--size", args->size_text);
+	if (s->rack)
+		fputs(" --rack RACK", stdout);
+	for (unsigned i = 0; i < s->n_targets; i++)
+		print_word(s->targets[i]);
+	putchar('\n');
+}
+
+static int find_position(const struct cmd_setup *s, unsigned *ret_position)
+{
+	const char *self = s->advertise ? s->advertise : s->listen;
+
+	if (s->n_members < 3 || s->n_members % 2 == 0)
+		return cmd_fail(CMD_USAGE, VERB, "--members takes 3, 5 or 7 addresses");
+	if (s->copies >= s->n_members)
+		return cmd_fail(CMD_USAGE, VERB, "--copies: %u members allow at most %u",
+				s->n_members, s->n_members - 1);
+	for (unsigned i = 0; i < s->n_members; i++) {
+		if (strcmp(s->members[i], self) == 0) {
+			*ret_position = i;
+			return CMD_OK;
+		}
+	}
+	return cmd_fail(CMD_USAGE, VERB, "--members must include this server, %s (see --advertise)",
+			self);
+}
+
+int cmd_cluster_init(struct cmd_cluster_args *args)
+{
+	struct cmd_setup *s = &args->setup;
+	char address[CMD_ADDRESS_BYTES];
+	unsigned position = 0;
+	int rc = take_targets(s, args->operands, args->n_operands);
+
+	if (!rc && s->n_members)
+		rc = find_position(s, &position);
+	else if (!rc && (s->copies || args->has_cluster))
+		rc = cmd_fail(CMD_USAGE, VERB, "--copies and --cluster need --members");
+	if (!rc && !args->has_cluster)
+		rc = cmd_new_uuid(VERB, s->cluster);
+	s->first_id = cmd_setup_first_id(position);
+	if (!rc)
+		rc = cmd_setup_server(s, address);
+	if (rc)
+		return rc;
+	print_start(s);
+	if (s->n_members && !args->has_cluster) {
+		puts("Set up and start each other server, with its own targets:");
+		for (unsigned i = 0; i < s->n_members; i++)
+			if (i != position)
+				print_init(args, s->members[i]);
+	}
+	fputs("Mount the file system:\n  claudefs mount", stdout);
+	print_option("-o", s->tls ? "tls=CLIENT_CREDENTIALS" : NULL);
+	print_word(address);
+	puts(" /mnt");
+	return CMD_OK;
+}
+
+/* ---- join ---- */
+
+struct id_survey {
+	uint64_t wanted, n_wanted; /* the range given by --first-id */
+	uint64_t end; /* above every id in use */
+	bool conflict;
+};
+
+static void note_ids(struct id_survey *ids, uint64_t first, uint64_t n)
+{
+	ids->end = cfs_max(ids->end, first + n);
+	ids->conflict |= first < ids->wanted + ids->n_wanted && ids->wanted < first + n;
+}
+
+/* The status also lists servers that wait to be added, whose targets are not in the map yet. */
+static int read_status(struct cmd_setup *s, char *buf, struct id_survey *ids)
+{
+	json_t *root, *members = NULL, *tls = NULL;
+	const char *uuid = NULL;
+	uint32_t len = 0;
+	int rc = cmd_ask_server(s->join, buf, CFS_BODY_MAX, &len);
+
+	if (rc)
+		return cmd_fail_server(VERB, s->join, rc);
+	root = json_loadb(buf, len, 0, NULL);
+	if (json_unpack(root, "{s:{s:s}, s?o, s?o}", "node", "cluster", &uuid, "members", &members,
+			"tls", &tls) ||
+	    cmd_parse_uuid(uuid, s->cluster))
+		rc = cmd_fail(CMD_FAIL, VERB, "%s: its status has no cluster UUID", s->join);
+	else if (json_is_object(tls) && !s->tls)
+		rc = cmd_fail(CMD_USAGE, VERB,
+			      "%s uses TLS: give this server's credentials with --tls", s->join);
+	for (size_t i = 0; i < json_array_size(members); i++) {
+		int n = 1;
+		json_int_t first = 0;
+
+		json_unpack(json_array_get(members, i), "{s?I, s?i}", "target", &first, "targets",
+			    &n);
+		note_ids(ids, (uint32_t)first, n > 1 ? (uint64_t)n : 1);
+	}
+	json_decref(root);
+	return rc;
+}
+
+static int read_map(const char *server, char *buf, struct id_survey *ids)
+{
+	struct cfs_map *map = NULL;
+	const char *why = NULL;
+	uint32_t len = 0;
+	const int rc = cmd_call_server(server, CFS_OP_MAP, NULL, 0, buf, CFS_BODY_MAX, &len);
+
+	if (rc < 0)
+		return cmd_fail_server(VERB, server, rc);
+	if (rc || cfs_map_decode(buf, len, &map, &why))
+		return cmd_fail(CMD_FAIL, VERB, "%s has no cluster map yet: see claudefs health",
+				server);
+	for (uint32_t i = 0; i < map->n_targets; i++)
+		note_ids(ids, cfs_le32_to_cpu(map->targets[i].id), 1);
+	cfs_map_free(map);
+	return CMD_OK;
+}
+
+static int ask_cluster(struct cmd_setup *s, bool has_first_id)
+{
+	struct id_survey ids = { .wanted = s->first_id, .n_wanted = s->n_targets };
+	char *buf = malloc(CFS_BODY_MAX);
+	uint64_t first, next_free;
+	int rc = buf ? read_status(s, buf, &ids) : cmd_fail(CMD_FAIL, VERB, "out of memory");
+
+	if (!rc)
+		rc = read_map(s->join, buf, &ids);
+	free(buf);
+	if (rc)
+		return rc;
+	next_free =
+		(ids.end + CFS_NODE_TARGETS_MAX - 1) / CFS_NODE_TARGETS_MAX * CFS_NODE_TARGETS_MAX;
+	if (has_first_id && ids.conflict)
+		return cmd_fail(CMD_FAIL, VERB,
+				"--first-id %u: an id is in use; those from %llu are free",
+				s->first_id, (unsigned long long)next_free);
+	first = has_first_id ? s->first_id : next_free;
+	if (first + s->n_targets > UINT32_MAX)
+		return cmd_fail(CMD_FAIL, VERB,
+				"target ids must be below %u: choose a lower --first-id",
+				UINT32_MAX);
+	s->first_id = (uint32_t)first;
+	return CMD_OK;
+}
+
+int cmd_cluster_join(struct cmd_cluster_args *args)
+{
+	struct cmd_setup *s = &args->setup;
+	char address[CMD_ADDRESS_BYTES];
+	int rc = take_targets(s, args->operands + 1, args->n_operands - 1);
+
+	s->join = args->operands[0];
+	if (!rc)
+		rc = cmd_cluster_check_address("SERVER", s->join);
+	if (!rc)
+		rc = cmd_use_tls(VERB, s->tls);
+	if (!rc)
+		rc = ask_cluster(s, args->has_first_id);
+	if (!rc)
+		rc = cmd_setup_server(s, address);
+	if (rc)
+		return rc;
+	print_start(s);
+	fputs("Add it to the cluster:\n  claudefs node add", stdout);
+	print_option("--tls", s->tls ? "ADMIN_CREDENTIALS" : NULL);
+	print_word(address);
+	print_word(s->join);
+	putchar('\n');
+	return CMD_OK;
+}

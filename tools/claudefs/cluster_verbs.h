@@ -1,0 +1,25 @@
+/* SPDX-License-Identifier: MIT */
+/* cluster_verbs.h - the verbs of `claudefs cluster`. Each returns an exit code, after a message. */
+#ifndef CFS_TOOLS_CLUSTER_VERBS_H
+#define CFS_TOOLS_CLUSTER_VERBS_H
+
+#include "server_setup.h"
+
+#define CMD_DEFAULT_CONFIG "/etc/claudefs/claudefsd.conf"
+
+/* The command line, with each option's value checked. */
+struct cmd_cluster_args {
+	struct cmd_setup setup;
+	const char *size_text;
+	bool has_cluster, has_first_id;
+	char *const *operands; /* those after the verb */
+	unsigned n_operands;
+};
+
+int cmd_cluster_init(struct cmd_cluster_args *args);
+int cmd_cluster_join(struct cmd_cluster_args *args);
+
+/* Refuses an address that is malformed, or unsafe in a configuration file. @what names it. */
+int cmd_cluster_check_address(const char *what, const char *address);
+
+#endif

@@ -1,0 +1,199 @@
+// SPDX-License-Identifier: MIT
+/* cmd_cluster.c - `claudefs cluster`: its options and its table of verbs. */
+#include "cmd.h"
+
+#include "base/size.h"
+#include "cluster_verbs.h"
+
+#include <getopt.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define VERB "cluster"
+#define NAME_CHARS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
+#define RACK_LEN_MAX 23u
+
+static const struct option options[] = {
+	{ "listen", required_argument, NULL, 'l' },
+	{ "advertise", required_argument, NULL, 'a' },
+	{ "config", required_argument, NULL, 'c' },
+	{ "state-dir", required_argument, NULL, 'd' },
+	{ "size", required_argument, NULL, 's' },
+	{ "rack", required_argument, NULL, 'r' },
+	{ "tls", required_argument, NULL, 't' },
+	{ "force", no_argument, NULL, 'f' },
+	{ "members", required_argument, NULL, 'm' },
+	{ "copies", required_argument, NULL, 'n' },
+	{ "cluster", required_argument, NULL, 'u' },
+	{ "storage", no_argument, NULL, 'o' },
+	{ "first-id", required_argument, NULL, 'i' },
+	{ "help", no_argument, NULL, 'h' },
+	{ 0 },
+};
+
+static const struct verb {
+	const char *name;
+	int (*run)(struct cmd_cluster_args *args);
+	const char *options; /* the letters, from the table above, of those that it takes */
+	unsigned operands_min, operands_max;
+} verbs[] = {
+	{ "init", cmd_cluster_init, "lacdsrtfmnu", 1, UINT_MAX },
+	{ "join", cmd_cluster_join, "lacdsrtfoi", 2, UINT_MAX },
+};
+
+static int usage(int code)
+{
+	fputs("Usage: claudefs cluster init --listen HOST:PORT [OPTION]... TARGET...\n"
+	      "       claudefs cluster join --listen HOST:PORT [OPTION]... SERVER TARGET...\n"
+	      "Formats this server's targets and writes its configuration, for a new cluster (init)\n"
+	      "or for the running cluster of SERVER (join). Prints the next commands.\n"
+	      "  --listen HOST:PORT       the address to listen on\n"
+	      "  --advertise HOST:PORT    the address that others connect to, if different\n"
+	      "  --config FILE            default: " CMD_DEFAULT_CONFIG "\n"
+	      "  --state-dir DIR          default: /var/lib/claudefs\n"
+	      "  --size SIZE              create absent targets as sparse files of this size\n"
+	      "  --rack NAME              the server's failure domain\n"
+	      "  --tls DIR                the server's credentials (claudefs cert issue)\n"
+	      "  --force                  overwrite the configuration and what the targets hold\n"
+	      "init:\n"
+	      "  --members HOST:PORT,...  the 3, 5 or 7 founding servers, this one included\n"
+	      "  --copies N               replicas of each object (default 2)\n"
+	      "  --cluster UUID           as printed on the first server\n"
+	      "join:\n"
+	      "  --storage                hold data only, and no metadata\n"
+	      "  --first-id N             the first target's id (default: above those in use)\n",
+	      code == CMD_OK ? stdout : stderr);
+	return code;
+}
+
+int cmd_cluster_check_address(const char *what, const char *address)
+{
+	struct cfs_config config = { .listen = NULL };
+	const char *why = "an address is host:port or [v6]:port";
+
+	if (!address[strspn(address, NAME_CHARS ":[]*%")] &&
+	    !cfs_config_set(&config, "listen", address, &why))
+		why = strtoul(strrchr(address, ':') + 1, NULL, 10) ? NULL : "the port cannot be 0";
+	cfs_config_free(&config);
+	return why ? cmd_fail(CMD_USAGE, VERB, "%s: %s", what, why) : CMD_OK;
+}
+
+static int parse_members(struct cmd_setup *s, char *list)
+{
+	s->n_members = 0;
+	while (list) {
+		const char *member = strsep(&list, ",");
+
+		if (s->n_members == CFS_NODE_MEMBERS_MAX)
+			return cmd_fail(CMD_USAGE, VERB, "--members takes 3, 5 or 7 addresses");
+		if (cmd_cluster_check_address("--members", member))
+			return CMD_USAGE;
+		for (unsigned i = 0; i < s->n_members; i++)
+			if (strcmp(s->members[i], member) == 0)
+				return cmd_fail(CMD_USAGE, VERB, "--members: %s is given twice",
+						member);
+		s->members[s->n_members++] = member;
+	}
+	return CMD_OK;
+}
+
+static int parse_number(const char *what, const char *text, uint32_t min, uint32_t max,
+			uint32_t *ret)
+{
+	uint64_t value = 0;
+
+	if (text[strspn(text, "0123456789")] || cfs_size_parse(text, &value) || value < min ||
+	    value > max)
+		return cmd_fail(CMD_USAGE, VERB, "%s takes a number from %u to %u", what, min, max);
+	*ret = (uint32_t)value;
+	return CMD_OK;
+}
+
+static int parse_path(const char *what, const char *text, const char **ret)
+{
+	*ret = text;
+	return *text ? CMD_OK : cmd_fail(CMD_USAGE, VERB, "%s: the path is empty", what);
+}
+
+static int parse_option(struct cmd_cluster_args *args, int option, char *value)
+{
+	struct cmd_setup *s = &args->setup;
+
+	switch (option) {
+	case 'l':
+		s->listen = value;
+		return cmd_cluster_check_address("--listen", value);
+	case 'a':
+		s->advertise = value;
+		return cmd_cluster_check_address("--advertise", value);
+	case 'c':
+		return parse_path("--config", value, &s->config);
+	case 'd':
+		return parse_path("--state-dir", value, &s->state_dir);
+	case 't':
+		return parse_path("--tls", value, &s->tls);
+	case 's':
+		args->size_text = value;
+		if (cfs_size_parse(value, &s->size) || s->size > INT64_MAX)
+			return cmd_fail(CMD_USAGE, VERB, "--size takes a size, such as 8G");
+		return CMD_OK;
+	case 'r':
+		s->rack = value;
+		if (!*value || value[strspn(value, NAME_CHARS)] || strlen(value) > RACK_LEN_MAX)
+			return cmd_fail(CMD_USAGE, VERB,
+					"--rack takes 1 to %u characters of A-Z a-z 0-9 . _ -",
+					RACK_LEN_MAX);
+		return CMD_OK;
+	case 'f':
+		s->force = true;
+		return CMD_OK;
+	case 'm':
+		return parse_members(s, value);
+	case 'n':
+		return parse_number("--copies", value, 1, CFS_NODE_MEMBERS_MAX - 1, &s->copies);
+	case 'u':
+		args->has_cluster = true;
+		if (cmd_parse_uuid(value, s->cluster))
+			return cmd_fail(CMD_USAGE, VERB, "--cluster takes a UUID");
+		return CMD_OK;
+	case 'o':
+		s->storage = true;
+		return CMD_OK;
+	case 'i':
+		args->has_first_id = true;
+		return parse_number("--first-id", value, 0, UINT32_MAX - 1, &s->first_id);
+	default:
+		return usage(CMD_USAGE);
+	}
+}
+
+int cmd_cluster(int argc, char **argv)
+{
+	struct cmd_cluster_args args = { .setup.config = CMD_DEFAULT_CONFIG };
+	bool given[CFS_ARRAY_SIZE(options)] = { false };
+	const struct verb *verb = NULL;
+	int option, index = 0;
+
+	while ((option = getopt_long(argc, argv, "h", options, &index)) != -1) {
+		if (option == 'h')
+			return usage(CMD_OK);
+		if (parse_option(&args, option, optarg))
+			return CMD_USAGE;
+		given[index] = true;
+	}
+	for (size_t i = 0; optind < argc && i < CFS_ARRAY_SIZE(verbs); i++)
+		if (strcmp(argv[optind], verbs[i].name) == 0)
+			verb = &verbs[i];
+	if (!verb)
+		return usage(CMD_USAGE);
+	for (size_t i = 0; i < CFS_ARRAY_SIZE(options); i++)
+		if (given[i] && !strchr(verb->options, options[i].val))
+			return cmd_fail(CMD_USAGE, VERB, "%s does not take --%s", verb->name,
+					options[i].name);
+	args.operands = argv + optind + 1;
+	args.n_operands = (unsigned)(argc - optind - 1);
+	if (args.n_operands < verb->operands_min || args.n_operands > verb->operands_max)
+		return usage(CMD_USAGE);
+	return verb->run(&args);
+}

@@ -1,0 +1,121 @@
+// SPDX-License-Identifier: MIT
+/* cmd_layout.c - `claudefs layout`: whether new data is replicated or erasure-coded. */
+#include "cmd.h"
+
+#include "claudefs/ioctl.h"
+#include "placement/erasure.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <getopt.h>
+#include <linux/magic.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/vfs.h>
+#include <unistd.h>
+
+static int usage(int code)
+{
+	fputs("Usage: claudefs layout get [--json] PATH\n"
+	      "       claudefs layout set PATH replicated|2+1|4+2|8+3\n"
+	      "Shows or sets how the new data of a file or directory is stored: replicated, or\n"
+	      "erasure-coded as DATA+PARITY fragments. Existing data is not converted.\n"
+	      "New files and directories inherit the layout of their directory.\n",
+	      code == CMD_OK ? stdout : stderr);
+	return code;
+}
+
+/* 0 or an errno. ENOTTY: another file system; ENXIO: a special file, which is not opened. */
+static int layout_ioctl(const char *path, unsigned long request, uint32_t *pool)
+{
+	struct statfs fs;
+	struct stat st;
+	int fd, err;
+
+	if (stat(path, &st) || statfs(path, &fs))
+		return errno;
+	if (fs.f_type != FUSE_SUPER_MAGIC)
+		return ENOTTY;
+	if (!S_ISREG(st.st_mode) && !S_ISDIR(st.st_mode))
+		return ENXIO;
+	fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+	if (fd < 0)
+		return errno;
+	err = ioctl(fd, request, pool) ? errno : 0;
+	close(fd);
+	return err;
+}
+
+static int fail(const char *path, int err)
+{
+	const char *why = strerror(err);
+
+	if (err == ENOTTY || err == ENOSYS)
+		why = "not on a ClaudeFS mount that supports this command";
+	else if (err == ENXIO)
+		why = "only regular files and directories have a layout";
+	else if (err == EPERM)
+		why = "only the owner can set the layout, and not while the file is immutable";
+	return cmd_fail(CMD_FAIL, "layout", "%s: %s", path, why);
+}
+
+static int get(const char *path, bool json)
+{
+	uint32_t pool = 0;
+	const int err = layout_ioctl(path, CFS_IOC_GET_LAYOUT, &pool);
+
+	if (err)
+		return fail(path, err);
+	if (pool >= CFS_POOLS)
+		return cmd_fail(CMD_FAIL, "layout", "%s: unknown layout %u: upgrade claudefs", path,
+				pool);
+	if (json)
+		printf("{\"schema\":1,\"layout\":\"%s\",\"data\":%u,\"parity\":%u}\n",
+		       cfs_pool_name(pool), cfs_pool_code(pool).data, cfs_pool_code(pool).parity);
+	else
+		puts(cfs_pool_name(pool));
+	return CMD_OK;
+}
+
+static int set(const char *path, const char *name)
+{
+	enum cfs_pool_id pool;
+	uint32_t value;
+	int err;
+
+	if (!cfs_pool_parse(name, &pool))
+		return cmd_fail(CMD_USAGE, "layout",
+				"'%s' is not a layout: use replicated, 2+1, 4+2 or 8+3", name);
+	value = pool;
+	err = layout_ioctl(path, CFS_IOC_SET_LAYOUT, &value);
+	if (err == EOPNOTSUPP)
+		return cmd_fail(
+			CMD_FAIL, "layout",
+			"%s: the cluster has no %s pool: run claudefs cluster enable erasure; %s needs %u nodes",
+			path, name, name, cfs_pool_code(pool).data + cfs_pool_code(pool).parity);
+	return err ? fail(path, err) : CMD_OK;
+}
+
+int cmd_layout(int argc, char **argv)
+{
+	static const struct option options[] = {
+		{ "json", no_argument, NULL, 'j' },
+		{ "help", no_argument, NULL, 'h' },
+		{ 0 },
+	};
+	bool json = false;
+	int option;
+
+	while ((option = getopt_long(argc, argv, "h", options, NULL)) != -1) {
+		if (option != 'j')
+			return usage(option == 'h' ? CMD_OK : CMD_USAGE);
+		json = true;
+	}
+	argc -= optind;
+	argv += optind;
+	if (argc == 2 && strcmp(argv[0], "get") == 0)
+		return get(argv[1], json);
+	if (argc == 3 && strcmp(argv[0], "set") == 0 && !json)
+		return set(argv[1], argv[2]);
+	return usage(CMD_USAGE);
+}

@@ -1,0 +1,209 @@
+// SPDX-License-Identifier: MIT
+/* new_target.c - see new_target.h. */
+#include "new_target.h"
+
+#include "base/file.h"
+#include "cmd.h"
+#include "dev/holds.h"
+#include "dev/nvme.h"
+#include "ring/loop.h"
+#include "server/store/store.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/random.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define SIZE_MIN (256 * CFS_MIB)
+#define LOOP_ENTRIES 64u
+#define LABEL_BYTES (1u << 20) /* what cfs_dev_holds() examines at the start of a device */
+
+int cmd_new_uuid(const char *verb, uint8_t uuid[16])
+{
+	if (getrandom(uuid, 16, 0) != 16)
+		return cmd_fail(CMD_FAIL, verb, "no random numbers: %s", strerror(errno));
+	uuid[6] = (uuid[6] & 0x0f) | 0x40; /* RFC 4122, version 4 */
+	uuid[8] = (uuid[8] & 0x3f) | 0x80;
+	return CMD_OK;
+}
+
+static int create_sparse(const char *path, uint64_t size)
+{
+	int fd = open(path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+	int rc = 0;
+
+	if (fd < 0)
+		return -errno;
+	cfs_file_nocow(fd);
+	if (ftruncate(fd, (off_t)size) || fsync(fd))
+		rc = -errno;
+	close(fd);
+	if (rc)
+		unlink(path);
+	return rc;
+}
+
+/* Kernel device numbers change at boot, so prefer a by-id link or the NVMe namespace's own name. */
+static void stable_name(const char *path, char *out, size_t len)
+{
+	static const char dir[] = "/dev/disk/by-id";
+	char real[PATH_MAX], link[PATH_MAX], target[PATH_MAX];
+	struct cfs_nvme_ns ns;
+	struct dirent *e;
+	DIR *d;
+
+	snprintf(out, len, "%s", path);
+	if (cfs_dev_is_nvme(path)) {
+		if (!cfs_nvme_identify(path, &ns))
+			snprintf(out, len, "%s", ns.name);
+		return;
+	}
+	if (!realpath(path, real))
+		return;
+	snprintf(out, len, "%s", real);
+	d = strncmp(real, "/dev/", 5) ? NULL : opendir(dir);
+	while (d && (e = readdir(d))) {
+		snprintf(link, sizeof(link), "%s/%s", dir, e->d_name);
+		/* Any link is stable; wwn- and eui. names are preferred. */
+		if (e->d_name[0] != '.' && realpath(link, target) && strcmp(target, real) == 0) {
+			snprintf(out, len, "%s", link);
+			if (!strncmp(e->d_name, "wwn-", 4) || strstr(e->d_name, "eui."))
+				break;
+		}
+	}
+	if (d)
+		closedir(d);
+}
+
+static int create_if_absent(struct cmd_target *t, uint64_t size)
+{
+	char human[32];
+	struct stat st;
+	int rc;
+
+	if (cfs_dev_is_nvme(t->path))
+		return size ? cmd_fail(CMD_USAGE, t->verb, "--size: %s has the size it has",
+				       t->path) :
+			      CMD_OK;
+	if (!stat(t->path, &st)) {
+		if (size && S_ISREG(st.st_mode) && (uint64_t)st.st_size != size)
+			return cmd_fail(CMD_FAIL, t->verb,
+					"%s exists with %s, not the --size given: remove it first",
+					t->path,
+					cmd_human((uint64_t)st.st_size, human, sizeof(human)));
+		return CMD_OK;
+	}
+	if (errno != ENOENT)
+		return cmd_fail(CMD_FAIL, t->verb, "%s: %s", t->path, strerror(errno));
+	if (!size)
+		return cmd_fail(CMD_FAIL, t->verb, "%s does not exist: --size makes a sparse file",
+				t->path);
+	if (size < SIZE_MIN)
+		return cmd_fail(CMD_USAGE, t->verb, "--size: a target needs at least %llu MiB",
+				(unsigned long long)(SIZE_MIN / CFS_MIB));
+	rc = create_sparse(t->path, size);
+	if (rc)
+		return cmd_fail(CMD_FAIL, t->verb, "%s: cannot create: %s", t->path, strerror(-rc));
+	t->created = true;
+	return CMD_OK;
+}
+
+static int check_device(const struct cmd_target *t, bool force)
+{
+	const struct cfs_dev_info *info = &t->dev->info;
+	char what[160];
+	int rc;
+
+	if (info->size_bytes < SIZE_MIN)
+		return cmd_fail(CMD_FAIL, t->verb,
+				"%s: too small (%llu bytes): a target needs %llu MiB", t->path,
+				(unsigned long long)info->size_bytes,
+				(unsigned long long)(SIZE_MIN / CFS_MIB));
+	/* An object is at most half a zone, and clients write objects of 4 MiB. */
+	if (info->flags & CFS_DEV_F_ZONED && info->zone_capacity < 2ull * CFS_OBJECT_MAX)
+		return cmd_fail(CMD_FAIL, t->verb,
+				"%s: zones of %llu KiB: files need zones of 8 MiB or more", t->path,
+				(unsigned long long)info->zone_capacity / 1024);
+	rc = force ? 0 : cfs_dev_holds(t->dev, what, sizeof(what));
+	if (rc < 0)
+		return cmd_fail(CMD_FAIL, t->verb, "%s: cannot read: %s", t->path, strerror(-rc));
+	if (rc)
+		return cmd_fail(CMD_FAIL, t->verb, "%s holds %s: --force overwrites it", t->path,
+				what);
+	return CMD_OK;
+}
+
+int cmd_target_open(struct cmd_target *t, uint64_t size, bool force)
+{
+	int rc = create_if_absent(t, size);
+
+	if (rc)
+		return rc;
+	rc = cfs_dev_loop_create(LOOP_ENTRIES, &t->path, 1, &t->loop);
+	if (rc)
+		return cmd_fail(CMD_FAIL, t->verb, "io_uring: %s", strerror(-rc));
+	rc = cfs_dev_open(t->loop, t->path, 0, &t->dev);
+	if (rc == -EBUSY)
+		return cmd_fail(CMD_FAIL, t->verb,
+				"%s: is in use, mounted or held by another process", t->path);
+	if (rc == -ENODEV && cfs_dev_is_nvme(t->path))
+		return cmd_fail(CMD_FAIL, t->verb, "%s: no such NVMe namespace here", t->path);
+	if (rc)
+		return cmd_fail(CMD_FAIL, t->verb, "%s: %s", t->path, strerror(-rc));
+	stable_name(t->path, t->name, sizeof(t->name));
+	return check_device(t, force);
+}
+
+int cmd_target_format(struct cmd_target *t, const uint8_t cluster[16], uint32_t id)
+{
+	struct cfs_format_params params = { .target_id = id };
+	char why[256] = "";
+	struct timespec now;
+	int rc;
+
+	memcpy(params.cluster, cluster, sizeof(params.cluster));
+	clock_gettime(CLOCK_REALTIME, &now);
+	params.label_time_ns = (uint64_t)now.tv_sec * CFS_NSEC_PER_SEC + (uint64_t)now.tv_nsec;
+	rc = cfs_store_format(t->dev, &params, why, sizeof(why));
+	if (rc)
+		return cmd_fail(CMD_FAIL, t->verb, "%s: %s", t->path, why[0] ? why : strerror(-rc));
+	t->formatted = true;
+	return CMD_OK;
+}
+
+void cmd_target_print(const struct cmd_target *t, const uint8_t cluster[16], uint32_t id)
+{
+	char uuid[37], human[32];
+
+	cmd_print_uuid(uuid, cluster);
+	printf("%s: target %u of cluster %s, %s\n", t->name, id, uuid,
+	       cmd_human(t->dev->info.size_bytes, human, sizeof(human)));
+}
+
+static bool erase_label(struct cfs_dev *dev)
+{
+	uint8_t *zeros =
+		dev->info.flags & CFS_DEV_F_ZONED ? NULL : aligned_alloc(4096, LABEL_BYTES);
+	bool erased;
+
+	if (!zeros)
+		return false;
+	memset(zeros, 0, LABEL_BYTES);
+	erased = !dev->ops->write_sync(dev, 0, zeros, LABEL_BYTES);
+	free(zeros);
+	return erased;
+}
+
+void cmd_target_close(struct cmd_target *t, bool undo)
+{
+	if (undo && t->formatted && !t->created && !erase_label(t->dev))
+		cmd_fail(CMD_FAIL, t->verb, "%s stays formatted: retry with --force", t->path);
+	cfs_dev_close(t->dev);
+	cfs_loop_destroy(t->loop);
+	if (undo && t->created)
+		unlink(t->path);
+}

@@ -1,0 +1,35 @@
+/* SPDX-License-Identifier: MIT */
+/* server_setup.h - formats a new server's targets and writes its configuration, all or nothing. */
+#ifndef CFS_TOOLS_SERVER_SETUP_H
+#define CFS_TOOLS_SERVER_SETUP_H
+
+#include "server/cluster/config.h"
+
+#define CMD_ADDRESS_BYTES 64u
+
+/* Optional strings are NULL if absent, and numbers 0. */
+struct cmd_setup {
+	const char *config, *listen, *advertise, *state_dir, *rack, *tls;
+	const char *join; /* NULL: a new cluster */
+	const char *members[CFS_NODE_MEMBERS_MAX];
+	char *const *targets;
+	unsigned n_members, n_targets; /* at most CFS_NODE_TARGETS_MAX targets */
+	uint32_t copies, first_id;
+	uint64_t size;
+	uint8_t cluster[16];
+	bool storage, force;
+};
+
+/* Each server gets a block of target ids that is large enough for any number of targets. */
+static inline uint32_t cmd_setup_first_id(unsigned position)
+{
+	return position * CFS_NODE_TARGETS_MAX;
+}
+
+/*
+ * Addresses and the rack must already be free of quotes, blanks and control characters.
+ * @ret_address is where others reach the server. Returns an exit code, after a message.
+ */
+int cmd_setup_server(const struct cmd_setup *setup, char ret_address[CMD_ADDRESS_BYTES]);
+
+#endif
