@@ -7,7 +7,7 @@
  * the leader's mistake or rot: it is refused before anything is touched, and the replica stops. A
  * malformed request inside a sound entry fails by itself.
  */
-#include "server/meta/meta_i.h"
+#include "server/meta/objects_i.h"
 
 #include <stdlib.h>
 
@@ -21,7 +21,7 @@ struct rec {
 /* ---- the format ----------------------------------------------------------------- */
 static bool opcode_known(uint16_t op)
 {
-	return cfs_op_mutates(op) || (op >= CFS_LOG_FENCE && op <= CFS_LOG_DESTAGED);
+	return cfs_op_mutates(op) || (op >= CFS_LOG_FENCE && op <= CFS_LOG_INDEX);
 }
 
 /* the record at *pos, which moves behind it; false if it is malformed */
@@ -133,6 +133,8 @@ static int run_slotless(struct cfs_tx *t, const struct rec *r, bool *ret_done)
 		return cfs_ms_op_relocate(t, r->body, r->body_len);
 	case CFS_LOG_DESTAGED:
 		return cfs_ms_op_destaged(t, r->body, r->body_len);
+	case CFS_LOG_INDEX:
+		return cfs_ms_op_index(t, r->body_len);
 	case CFS_LOG_LOOKED:
 		return cfs_ms_op_looked(t, r->body, r->body_len);
 	}
@@ -302,6 +304,7 @@ int cfs_ms_run_entry(struct cfs_tx *t, uint64_t index, const uint8_t *entry, siz
 	if (cfs_ts_cmp(time, m->st.time) > 0) /* a new leader's clock may be behind the old one's */
 		m->st.time = time;
 	t->now = m->st.time;
+	cfs_ms_objects_begin(t);
 	rc = date_root(t);
 	for (unsigned i = 0; !rc && i < n; i++) {
 		if (!rec_decode(entry, len, &pos, &r))

@@ -88,7 +88,7 @@ static struct cfs_ck_obj *obj_place(struct cfs_ck *c, const struct cfs_oid *oid)
 	return &c->objs[h & (c->cap_objs - 1)];
 }
 
-static int obj_count(struct cfs_ck *c, const struct cfs_oid *oid)
+static int obj_count(struct cfs_ck *c, const struct cfs_oid *oid, uint32_t len)
 {
 	struct cfs_ck_obj *p, *old = c->objs;
 	size_t old_cap = c->cap_objs;
@@ -109,9 +109,18 @@ static int obj_count(struct cfs_ck *c, const struct cfs_oid *oid)
 	p = obj_place(c, oid);
 	if (!p->count++) {
 		p->oid = *oid;
+		p->len = len;
 		c->n_objs++;
 	}
+	p->lens_differ |= p->len != len;
 	return 0;
+}
+
+const struct cfs_ck_obj *cfs_ck_object(struct cfs_ck *c, const struct cfs_oid *oid)
+{
+	const struct cfs_ck_obj *p = c->cap_objs ? obj_place(c, oid) : NULL;
+
+	return p && p->count ? p : NULL;
 }
 
 static uint64_t obj_counted(struct cfs_ck *c, const struct cfs_oid *oid)
@@ -184,7 +193,7 @@ static int walk_extents(struct cfs_ck *c)
 		}
 		prev_end = e.off + e.len;
 		if (!(e.flags & CFS_EXT_UNWRITTEN))
-			rc = obj_count(c, &e.oid);
+			rc = obj_count(c, &e.oid, e.obj_len);
 		if (rc)
 			return rc;
 	}

@@ -10,7 +10,7 @@
  * list with the time; the leader has the targets delete it after a grace period, and says so with
  * CFS_LOG_DEAD_DONE.
  */
-#include "server/meta/meta_i.h"
+#include "server/meta/objects_i.h"
 
 #include "base/hash.h"
 
@@ -25,7 +25,10 @@ int cfs_ms_object_dead(struct cfs_tx *t, const struct cfs_oid *oid)
 {
 	struct cfs_dead_rec r = { .oid = *oid };
 	struct cfs_key k;
+	int rc = cfs_ms_object_set_dead(t, oid);
 
+	if (rc)
+		return rc;
 	cfs_ts_put(&r.died, t->now);
 	cfs_key_u64(&k, CFS_KEY_DEAD, t->m->st.next_dead++);
 	t->m->st.dead_objects++;
@@ -62,8 +65,9 @@ int cfs_ms_ref_flush(struct cfs_tx *t)
 	struct cfs_refs *r = &t->m->refs;
 	int rc = 0;
 
+	/* an object that one request brings in and overwrites is in the table by now, and must die */
 	for (unsigned i = 0; !rc && i < r->n; i++)
-		if (r->e[i].delta)
+		if (r->e[i].delta || (!r->e[i].live && cfs_ms_objects_kept(t)))
 			rc = flush_one(t, &r->e[i].oid, r->e[i].delta, r->e[i].live);
 	cfs_ms_ref_reset(t->m);
 	return rc;
@@ -221,17 +225,19 @@ int cfs_ms_op_purge(struct cfs_tx *t)
 /* ---- dead objects --------------------------------------------------------------- */
 int cfs_ms_op_dead_done(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 {
+	struct cfs_dead_rec r;
 	struct cfs_key k;
-	MDB_val v;
 	int rc;
 
 	if (len % 8)
 		return CFS_E_PROTO;
 	for (uint32_t at = 0; at < len; at += 8) {
 		cfs_key_u64(&k, CFS_KEY_DEAD, cfs_get_le64(body + at));
-		rc = cfs_ms_db_get(t, &k, &v);
+		rc = cfs_ms_db_get_fixed(t, &k, &r, sizeof(r));
 		if (rc == ENOENT)	/* told twice */
 			continue;
+		if (!rc)
+			rc = cfs_ms_object_deleted(t, &r.oid);
 		if (!rc)
 			rc = cfs_ms_db_del(t, &k);
 		if (rc)

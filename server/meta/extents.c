@@ -6,7 +6,7 @@
  * A file has inline bytes or extents, never both. Either way what they do not cover reads as
  * zeros up to the size: a hole costs nothing. See meta_i.h.
  */
-#include "server/meta/meta_i.h"
+#include "server/meta/objects_i.h"
 
 #define CUT_BATCH	64u
 
@@ -28,6 +28,11 @@ int cfs_ms_ext_decode(const MDB_val *k, const MDB_val *v, struct cfs_ext *ret)
 	return ret->len ? 0 : -EUCLEAN;
 }
 
+static int index_object(struct cfs_tx *t, const struct cfs_ext *e)
+{
+	return e->flags & CFS_EXT_UNWRITTEN ? 0 : cfs_ms_object_set_live(t, &e->oid, e->obj_len);
+}
+
 static int put(struct cfs_tx *t, uint64_t map, const struct cfs_ext *e)
 {
 	struct cfs_ext_rec r = {
@@ -37,10 +42,11 @@ static int put(struct cfs_tx *t, uint64_t map, const struct cfs_ext *e)
 		.obj_len = cfs_cpu_to_le32(e->obj_len),
 		.flags = cfs_cpu_to_le32(e->flags),
 	};
+	int rc = cfs_ms_objects_indexing(t) ? index_object(t, e) : 0; /* it may evade the scan */
 	struct cfs_key k;
 
 	cfs_key_u64x2(&k, CFS_KEY_EXTENT, map, e->off);
-	return cfs_ms_db_put(t, &k, &r, sizeof(r));
+	return rc ? rc : cfs_ms_db_put(t, &k, &r, sizeof(r));
 }
 
 static int del(struct cfs_tx *t, uint64_t map, uint64_t off)
@@ -172,6 +178,8 @@ int cfs_ms_ext_insert(struct cfs_tx *t, struct cfs_inode *in, const struct cfs_e
 	int rc = ref(t, e, 1, live);
 	uint64_t bytes;
 
+	if (!rc && !live)
+		rc = index_object(t, e);
 	if (!rc)
 		rc = cfs_ms_reserved_add(t, e, e->len);
 	if (!rc)

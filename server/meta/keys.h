@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * keys.h - the durable format of a shard's state: one LMDB tree, version 6.
+ * keys.h - the durable format of a shard's state: one LMDB tree, version 7.
  *
  * A key is one type byte and then big-endian integers (so that memcmp order is numeric order),
  * with a name at the end where one belongs to it. A value is one of the little-endian records
@@ -13,6 +13,7 @@
  * MAP      -                                     body of CFS_LOG_MAP
  * MOVER    -                                     le64 owner of the objects that the leader writes itself
  * RESERVED -                                     le64 bytes of all CFS_EXT_RESERVED extents; absent: 0
+ * OBJECTS  -                                     cfs_objects_rec; absent: no log entry has started the object table
  * INODE    ino                                   cfs_inode_rec
  * INLINE   ino                                   bytes of a small file, or a symlink's target
  * XATTR    ino, name                             value
@@ -36,6 +37,7 @@
  * WORN     ino                                   le64 raft index of the entry that said so: the file's objects hold much more
  *                                                than its bytes. The inode may be gone
  * STAGED   owner, seq                            bytes of an object that its targets may not have yet
+ * OBJECT   group (16 bits), owner, seq           cfs_object_rec: the object table (objects.h)
  *
  * Extents hang on a map number and not on the inode number, so that a huge file is truncated by
  * giving it a new map and leaving the old one to PURGE. A file's first map number is its inode
@@ -51,7 +53,7 @@
  *
  * Version 1 had neither cfs_purge_rec nor sessions at PURGE, version 2 neither MOVER nor WORN, and 0 as an inode's `worn`, version 3
  * no lock leases, version 4 no RESERVED, CFS_EXT_RESERVED, CFS_IF_BLOCKS or CFS_IF_PREALLOC, version 5 no
- * RANGE, STAGED or CFS_IF_IMMUTABLE. They are read as they are.
+ * RANGE, STAGED or CFS_IF_IMMUTABLE, version 6 no OBJECTS, OBJECT or CFS_IF_LAYOUT_MASK. They are read as they are.
  */
 #ifndef CFS_SERVER_META_KEYS_H
 #define CFS_SERVER_META_KEYS_H
@@ -61,13 +63,14 @@
 #include <string.h>
 
 #define CFS_STATE_MAGIC		0x54454d43u	/* "CMET" */
-#define CFS_STATE_VERSION	6u
+#define CFS_STATE_VERSION	7u
 
 enum cfs_key_type {
 	CFS_KEY_STATE = 0x00,
 	CFS_KEY_MAP = 0x01,
 	CFS_KEY_MOVER = 0x02,
 	CFS_KEY_RESERVED = 0x03,
+	CFS_KEY_OBJECTS = 0x04,
 	CFS_KEY_INODE = 0x10,
 	CFS_KEY_INLINE = 0x11,
 	CFS_KEY_XATTR = 0x12,
@@ -86,6 +89,7 @@ enum cfs_key_type {
 	CFS_KEY_PURGE = 0x62,
 	CFS_KEY_WORN = 0x63,
 	CFS_KEY_STAGED = 0x64,
+	CFS_KEY_OBJECT = 0x65,
 };
 
 struct cfs_state_rec {
@@ -166,6 +170,25 @@ struct cfs_purge_rec {
 	cfs_le64 from, to;		/* bytes of the file; no extent lies across an end */
 };
 _Static_assert(sizeof(struct cfs_purge_rec) == 24, "cfs_purge_rec");
+
+struct cfs_object_rec {
+	cfs_le32 len;			/* 0: it is on the dead list */
+};
+
+enum cfs_objects_phase {
+	CFS_OBJECTS_ABSENT = 0,
+	CFS_OBJECTS_SCAN_DEAD = 1,
+	CFS_OBJECTS_SCAN_EXTENTS = 2,
+	CFS_OBJECTS_READY = 3,
+};
+
+struct cfs_objects_rec {
+	cfs_le32 phase, pad;		/* enum cfs_objects_phase */
+	cfs_le64 live;			/* entries that are not dead */
+	cfs_le64 next, next_off;	/* of a scan: the next DEAD key, or map and file offset */
+	cfs_le64 end;			/* the DEAD key or map at which the scan stops */
+};
+_Static_assert(sizeof(struct cfs_objects_rec) == 40, "cfs_objects_rec");
 
 /* ---- keys ----------------------------------------------------------------------- */
 #define CFS_KEY_MAX	272u
@@ -272,6 +295,22 @@ static inline void cfs_key_lock(struct cfs_key *k, uint64_t ino, uint8_t space, 
 static inline void cfs_key_ref(struct cfs_key *k, const struct cfs_oid *oid)
 {
 	cfs_key_u64x2(k, CFS_KEY_REF, cfs_le64_to_cpu(oid->owner), cfs_le64_to_cpu(oid->seq));
+}
+
+#define CFS_KEY_OBJECT_PG_LEN	3u
+#define CFS_KEY_OBJECT_LEN	19u
+static inline void cfs_key_object_in(struct cfs_key *k, uint16_t pg, const struct cfs_oid *oid)
+{
+	cfs_key_init(k, CFS_KEY_OBJECT);
+	cfs_key_add_u8(k, (uint8_t)(pg >> 8));
+	cfs_key_add_u8(k, (uint8_t)pg);
+	cfs_key_add_u64(k, cfs_le64_to_cpu(oid->owner));
+	cfs_key_add_u64(k, cfs_le64_to_cpu(oid->seq));
+}
+
+static inline void cfs_key_object(struct cfs_key *k, const struct cfs_oid *oid)
+{
+	cfs_key_object_in(k, (uint16_t)(cfs_le64_to_cpu(oid->seq) >> CFS_OID_PG_SHIFT), oid);
 }
 
 #define CFS_COOKIE_MIN		3u

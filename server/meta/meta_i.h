@@ -33,6 +33,11 @@ struct cfs_ts {
 	uint32_t nsec;
 };
 
+struct cfs_objects_state {		/* cfs_objects_rec in host order */
+	enum cfs_objects_phase phase;
+	uint64_t live, next, next_off, end;
+};
+
 struct cfs_state {
 	uint64_t applied;
 	struct cfs_ts time;
@@ -40,6 +45,7 @@ struct cfs_state {
 	uint64_t inodes, dirs, extents, data_bytes, dead_objects, orphans, sessions, locks, purging;
 	uint64_t reserved;		/* has a key of its own */
 	uint32_t staged;		/* counted when the state is opened */
+	struct cfs_objects_state objects;
 };
 
 struct cfs_inode {

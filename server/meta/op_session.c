@@ -5,6 +5,8 @@
  */
 #include "server/meta/meta_i.h"
 
+#include "placement/map.h"
+
 int cfs_ms_session_get(struct cfs_tx *t, uint64_t session, struct cfs_session_rec *ret_rec)
 {
 	struct cfs_key k;
@@ -182,31 +184,37 @@ int cfs_ms_op_release(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 }
 
 /* ---- the cluster map ------------------------------------------------------------ */
+/* 0, -EPROTO or -ENOMEM */
+static int map_epoch(const void *bytes, size_t len, uint64_t *ret_epoch)
+{
+	struct cfs_map *map;
+	const char *why;
+	int rc = cfs_map_decode(bytes, len, &map, &why);
+
+	if (rc)
+		return rc;
+	*ret_epoch = map->epoch;
+	cfs_map_free(map);
+	return 0;
+}
+
 int cfs_ms_op_map(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 {
-	struct cfs_map_rep rep, old;
-	uint64_t want;
+	uint64_t epoch, old;
 	struct cfs_key k;
 	MDB_val v;
 	int rc;
 
-	if (len < sizeof(rep) || len > CFS_BODY_MAX)
-		return CFS_E_PROTO;
-	memcpy(&rep, body, sizeof(rep));
-	want = sizeof(rep) +
-	       (uint64_t)cfs_le32_to_cpu(rep.n_targets) * sizeof(struct cfs_map_target);
-	if (cfs_le32_to_cpu(rep.replicas) > 64 || cfs_le32_to_cpu(rep.n_pgs) > CFS_BODY_MAX)
-		return CFS_E_PROTO;
-	want += (uint64_t)cfs_le32_to_cpu(rep.n_pgs) * cfs_le32_to_cpu(rep.replicas) * 4;
-	if (want != len)
-		return CFS_E_PROTO;
+	rc = len > CFS_BODY_MAX ? -EPROTO : map_epoch(body, len, &epoch);
+	if (rc)
+		return rc == -EPROTO ? CFS_E_PROTO : rc;
 	cfs_key_init(&k, CFS_KEY_MAP);
 	rc = cfs_ms_db_get(t, &k, &v);
 	if (!rc) {
-		if (v.mv_size < sizeof(old))
-			return -EUCLEAN;
-		memcpy(&old, v.mv_data, sizeof(old));
-		if (cfs_le64_to_cpu(rep.epoch) <= cfs_le64_to_cpu(old.epoch))
+		rc = map_epoch(v.mv_data, v.mv_size, &old);
+		if (rc)
+			return rc == -EPROTO ? -EUCLEAN : rc;
+		if (epoch <= old)
 			return CFS_E_MAPEPOCH;
 	} else if (rc != ENOENT) {
 		return rc;

@@ -6,6 +6,9 @@
  */
 #include "server/meta/shard_i.h"
 
+#include "placement/map.h"
+#include "server/meta/objects.h"
+
 #include <errno.h>
 
 #define TABLE_BUCKETS 256u
@@ -266,12 +269,12 @@ void cfs_shard_space(struct cfs_shard *s, uint64_t *ret_total, uint64_t *ret_fre
 }
 
 /* ---- leadership -------------------------------------------------------------------------------------- */
-/* sooner while there is something to purge: in steps that others have time between */
+/* sooner while there is something to purge or to index: in steps that others have time between */
 static void next_tick(struct cfs_shard *s)
 {
 	uint64_t ns = s->tick_ns;
 
-	if (cfs_meta_purge_pending(s->p.meta))
+	if (cfs_meta_purge_pending(s->p.meta) || !cfs_meta_objects_ready(s->p.meta))
 		ns = cfs_min(ns, SHARD_PURGE_EVERY_MS * CFS_NSEC_PER_MSEC);
 	s->tick_due_ns = s->now_ns + ns;
 	cfs_timer_set(s->p.clock, &s->tick, s->tick_due_ns);
@@ -279,18 +282,18 @@ static void next_tick(struct cfs_shard *s)
 
 static void note_map(struct cfs_shard *s)
 {
-	const struct cfs_map_target *targets = (const void *)(s->cb_out + sizeof(struct cfs_map_rep));
-	struct cfs_map_rep map;
+	struct cfs_map *map;
+	const char *why;
 	uint32_t len = 0;
 
-	if (cfs_meta_map(s->p.meta, s->cb_out, &len) || len < sizeof(map))
+	if (cfs_meta_map(s->p.meta, s->cb_out, &len) || cfs_map_decode(s->cb_out, len, &map, &why))
 		return;
-	memcpy(&map, s->cb_out, sizeof(map));
-	s->map_epoch = cfs_le64_to_cpu(map.epoch);
-	s->space.replicas = cfs_max(cfs_le32_to_cpu(map.replicas), 1u);
+	s->map_epoch = map->epoch;
+	s->space.replicas = map->replicas;
 	s->space.remote = false;
-	for (size_t i = 1; i < cfs_le32_to_cpu(map.n_targets) && i < (len - sizeof(map)) / sizeof(*targets); i++)
-		s->space.remote |= strncmp(targets[i].addr, targets[0].addr, sizeof(targets->addr)) != 0;
+	for (uint32_t i = 1; i < map->n_targets; i++)
+		s->space.remote |= strncmp(map->targets[i].addr, map->targets[0].addr, sizeof(map->targets->addr)) != 0;
+	cfs_map_free(map);
 }
 
 void cfs_shard_become_leader(struct cfs_shard *s, uint64_t epoch)
@@ -304,7 +307,7 @@ void cfs_shard_become_leader(struct cfs_shard *s, uint64_t epoch)
 	s->epoch = epoch;
 	/* what the one before us granted may be valid for so long; and clocks differ */
 	s->grace_end_ns = s->now_ns + s->lease_ns + s->lease_ns / 10;
-	s->purge_busy = false;
+	s->purge_busy = s->index_busy = false;
 	s->dead_next_ns = s->now_ns + SHARD_DEAD_EVERY_MS * CFS_NSEC_PER_MSEC;
 	s->dead_from = s->dead_again_ns = 0;
 	next_tick(s);
@@ -495,6 +498,8 @@ static void tick(struct cfs_timer *timer)
 		sweep_dead(s);
 		if (!s->purge_busy && cfs_meta_purge_pending(s->p.meta))
 			s->purge_busy = op_internal(s, CFS_LOG_PURGE, 0, NULL, 0) == 0;
+		if (!s->index_busy && !cfs_meta_objects_ready(s->p.meta))
+			s->index_busy = op_internal(s, CFS_LOG_INDEX, 0, NULL, 0) == 0;
 	}
 	shard_run(s);
 }

@@ -245,7 +245,7 @@ struct cfs_shard {
 	bool dead_full; /* the last round was: more are waiting */
 	uint64_t dead_from;	/* key */
 	uint64_t dead_again_ns; /* 0: the end was not reached yet */
-	bool purge_busy;
+	bool purge_busy, index_busy;
 	uint64_t dead_next_ns;
 	struct cfs_dead dead[SHARD_DEAD_BATCH];
 

@@ -322,6 +322,9 @@ int op_applied(struct cfs_shard *s, struct shard_op *op, uint32_t status, const 
 		s->space.freed_ns = s->now_ns;
 		shard_dead_next(s);
 		break;
+	case CFS_LOG_INDEX:
+		s->index_busy = false;
+		break;
 	case CFS_LOG_PURGE:
 		s->purge_busy = false;
 		break;

@@ -7,7 +7,7 @@
  * commit; losing the machine does not, and the `live` file tells. One thread;
  * cfs_meta_checkpoint() from any.
  */
-#include "server/meta/meta_i.h"
+#include "server/meta/objects_i.h"
 
 #include "base/hash.h"
 
@@ -159,6 +159,8 @@ int cfs_ms_state_commit(struct cfs_meta *m, struct cfs_tx *t)
 	cfs_key_init(&k, CFS_KEY_STATE);
 	state_encode(m, &rec);
 	rc = cfs_ms_db_put(t, &k, &rec, sizeof(rec));
+	if (!rc)
+		rc = cfs_ms_objects_store(t);
 	if (rc) {
 		cfs_ms_state_abort(m, t);
 		return rc;
@@ -252,7 +254,7 @@ static int fill_empty(struct cfs_meta *m, struct cfs_tx *t)
 	};
 
 	m->st = (struct cfs_state){ .next_ino = CFS_INO_ROOT + 1,
-				    .next_session = 1000,
+				    .next_session = (uint64_t)m->shard << CFS_INO_SHARD_SHIFT | 1000,
 				    .next_dead = 1 };
 	if (m->shard)
 		return 0;
@@ -287,6 +289,8 @@ static int load(struct cfs_meta *m, char *errbuf, size_t errlen)
 		rc = cfs_ms_reserved_load(&t);
 	if (!rc)
 		rc = cfs_ms_staged_load(&t);
+	if (!rc)
+		rc = cfs_ms_objects_load(&t);
 	cfs_ms_state_abort(m, &t);
 	if (rc) {
 		snprintf(errbuf, errlen, "%s: the state record is damaged (%s)", m->path,

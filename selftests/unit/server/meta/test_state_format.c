@@ -88,9 +88,9 @@ static void test_log_entry(void **arg)
 	memcpy(e.buf + offsetof(struct cfs_log_hdr, time) + offsetof(struct cfs_time, nsec), &seven.nsec, 4);
 	entry_add(&e, CFS_OP_SESSION_OPEN, 0, CFS_SLOT_NONE, 0, &so, sizeof(so.req) + 3, NULL, 0);
 	entry_add(&e, CFS_OP_UNLINK, 1000, 2, 5, &ul, sizeof(ul.req) + 2, (uint64_t[]){ 1001 }, 1);
-	expect(e.buf, e.len, ENTRY("0500"));
+	expect(e.buf, e.len, ENTRY("0600"));
 	for (unsigned version = 1; version <= CFS_LOG_VERSION; version++) {
-		static const char *const golden[CFS_LOG_VERSION] = { ENTRY("0100"), ENTRY("0200"), ENTRY("0300"), ENTRY("0400"), ENTRY("0500") };
+		static const char *const golden[CFS_LOG_VERSION] = { ENTRY("0100"), ENTRY("0200"), ENTRY("0300"), ENTRY("0400"), ENTRY("0500"), ENTRY("0600") };
 
 		from_hex(golden[version - 1], buf, &len);
 		state_start(&s);
@@ -154,6 +154,10 @@ static void test_keys(void **arg)
 	expect(k.b, k.len, "62" "0000000000000002");
 	cfs_key_u64x2(&k, CFS_KEY_PURGE, 0, 1000);
 	expect(k.b, k.len, "62" "0000000000000000" "00000000000003e8");
+	cfs_key_init(&k, CFS_KEY_OBJECTS);
+	expect(k.b, k.len, "04");
+	cfs_key_object(&k, &oid);
+	expect(k.b, k.len, "65" "3344" "0000000000001122" "3344000000005566");
 	cfs_key_u64(&k, CFS_KEY_WORN, 2);
 	expect(k.b, k.len, "63" "0000000000000002");
 }
@@ -182,6 +186,9 @@ static void test_records(void **arg)
 	       "0100000000000000" "0200000000000000" "0300000000000000" "04000000" "05000000");
 	expect(&(struct cfs_relocate_piece){ .file_off = 1, .len = 2, .obj_off = 3, .oid = { 4, 5 } }, 32,
 	       "0100000000000000" "02000000" "03000000" "0400000000000000" "0500000000000000");
+	expect(&(struct cfs_object_rec){ .len = 1 }, 4, "01000000");
+	expect(&(struct cfs_objects_rec){ .phase = CFS_OBJECTS_READY, .live = 1, .next = 2, .next_off = 3, .end = 4 }, 40,
+	       "03000000" "00000000" "0100000000000000" "0200000000000000" "0300000000000000" "0400000000000000");
 	expect(&(struct cfs_worn){ .ino = 1, .index = 2 }, 16, "0100000000000000" "0200000000000000");
 	expect(&(struct cfs_purge_rec){ .ino = 1, .from = 2, .to = 3 }, 24, "0100000000000000" "0200000000000000" "0300000000000000");
 	expect(&(struct cfs_state_rec){ .magic = CFS_STATE_MAGIC, .version = 1, .shard = 2, .applied = 3, .time = { 4, 5, 0 },
@@ -216,7 +223,7 @@ static void test_state_digest(void **arg)
 	assert_int_equal(state_truncate(&s, f, 4104), 0);
 	assert_int_equal(state_commit_inline(&s, state_file(&s, d, "small"), "bytes", 5), 0);
 	assert_int_equal(cfs_meta_digest(s.m, &digest), 0);
-	assert_int_equal(digest, 0x527bf89bfd054dba);
+	assert_int_equal(digest, 0x3c63fd4c814d95c1);
 	state_stop(&s);
 }
 
@@ -248,7 +255,7 @@ static void test_versions(void **arg)
 		cfs_meta_close(s.m);
 		if (version > CFS_STATE_VERSION) {
 			assert_int_equal(cfs_meta_open(&p, &s.m, err, sizeof(err)), -EPROTONOSUPPORT);
-			assert_non_null(strstr(err, "format version 7, this program knows 6"));
+			assert_non_null(strstr(err, "format version 8, this program knows 7"));
 			break;
 		}
 		s.m = state_open_at(s.dir, 1 << 20);

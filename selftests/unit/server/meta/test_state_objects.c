@@ -1,0 +1,231 @@
+// SPDX-License-Identifier: MIT
+/* lane: gate */
+/* The object table: an entry's life, listing by group, indexing an older state, and repair. */
+#include "selftests/unit/server/meta/state_test.h"
+
+#include "server/meta/objects_i.h"
+
+#define FILES 12U
+#define BLOCK 4096ULL
+
+static uint64_t in_group(uint64_t pg, uint64_t n)
+{
+	return pg << CFS_OID_PG_SHIFT | n;
+}
+
+static struct cfs_oid oid_of(uint64_t owner, uint64_t seq)
+{
+	return (struct cfs_oid){ cfs_cpu_to_le64(owner), cfs_cpu_to_le64(seq) };
+}
+
+static enum cfs_object_state state_of(struct state *s, uint64_t owner, uint64_t seq)
+{
+	const struct cfs_oid oid = oid_of(owner, seq);
+
+	return cfs_meta_object_state(s->m, &oid);
+}
+
+static void write_block(struct state *s, uint64_t ino, uint64_t block, uint64_t seq)
+{
+	const struct ext e = { .off = block * BLOCK, .len = BLOCK, .seq = seq };
+
+	assert_int_equal(state_commit(s, ino, 0, 0, &e, 1), 0);
+}
+
+static void internal(struct state *s, uint16_t opcode, uint64_t session)
+{
+	assert_int_equal(state_apply(s, opcode, session, CFS_SLOT_NONE, 0, NULL, 0), 0);
+}
+
+static void delete_oldest_dead(struct state *s)
+{
+	const struct cfs_time never = { .sec = cfs_cpu_to_le64(INT64_MAX) };
+	struct cfs_dead dead;
+	cfs_le64 key;
+
+	if (cfs_meta_dead(s->m, 0, &never, &dead, 1) != 1)
+		return;
+	key = cfs_cpu_to_le64(dead.key);
+	assert_int_equal(state_apply(s, CFS_LOG_DEAD_DONE, 0, CFS_SLOT_NONE, 0, &key, sizeof(key)),
+			 0);
+}
+
+static unsigned count_group(struct state *s, uint32_t pg)
+{
+	struct cfs_oid cursor = { 0, 0 };
+	struct cfs_object found[2];
+	unsigned total = 0;
+
+	for (bool end = false; !end;) {
+		const int n = cfs_meta_objects_after(s->m, pg, &cursor, found, 2, &end);
+
+		assert_in_range(n, 0, 2);
+		for (int i = 0; i < n; i++, total++) {
+			assert_int_equal(cfs_le64_to_cpu(found[i].oid.seq) >> CFS_OID_PG_SHIFT, pg);
+			assert_true(found[i].len >= BLOCK);
+		}
+	}
+	return total;
+}
+
+static void life_of_an_entry(void **arg)
+{
+	const struct ext twice[] = { { .len = 10, .seq = 50 }, { .len = 10, .seq = 51 } };
+	const uint64_t coded = in_group(CFS_POOL_EC_2_1 << CFS_PG_POOL_SHIFT, 9);
+	struct state s;
+	uint64_t f;
+
+	(void)arg;
+	state_start(&s);
+	assert_true(cfs_meta_objects_ready(s.m));
+	f = state_file(&s, CFS_INO_ROOT, "f");
+	assert_int_equal(state_of(&s, s.session, in_group(1, 1)), CFS_OBJECT_PENDING);
+	for (unsigned i = 0; i < 7; i++)
+		write_block(&s, f, i, in_group(1, i + 1));
+	write_block(&s, f, 0, in_group(2, 8));
+	write_block(&s, f, 1, coded);
+	assert_int_equal(state_of(&s, s.session, in_group(1, 1)), CFS_OBJECT_DEAD);
+	assert_int_equal(count_group(&s, 0), 0);
+	assert_int_equal(count_group(&s, 1), 5);
+	assert_int_equal(count_group(&s, 2), 1);
+	assert_int_equal(cfs_meta_objects_live(s.m), 7);
+	assert_int_equal(state_commit(&s, f, 0, 0, twice, 2), 0);
+	assert_int_equal(state_of(&s, s.session, 50), CFS_OBJECT_DEAD);
+
+	delete_oldest_dead(&s);
+	internal(&s, CFS_LOG_FENCE, s.session);
+	assert_int_equal(state_of(&s, s.session, in_group(1, 1)), CFS_OBJECT_GARBAGE);
+	assert_int_equal(state_of(&s, s.session, in_group(1, 3)), CFS_OBJECT_LIVE);
+	assert_int_equal(state_of(&s, s.session, coded | 2ULL << CFS_OID_FRAGMENT_SHIFT),
+			 CFS_OBJECT_LIVE);
+	assert_int_equal(state_of(&s, CFS_OID_OWNER_META, 1), CFS_OBJECT_PENDING);
+	assert_int_equal(state_of(&s, s.session | 1ULL << CFS_INO_SHARD_SHIFT, 1),
+			 CFS_OBJECT_PENDING);
+	state_stop(&s);
+}
+
+static void mirror(struct state *s, const void *entry, size_t len)
+{
+	struct cfs_meta *other = s->record_arg;
+
+	assert_int_equal(cfs_meta_apply(other, cfs_meta_applied(other) + 1, entry, len, NULL, NULL),
+			 0);
+}
+
+static void random_change(struct state *s, const uint64_t *files, unsigned *seed, uint64_t *seq)
+{
+	const uint64_t a = files[rand_r(seed) % FILES], b = files[rand_r(seed) % FILES];
+	const uint64_t block = rand_r(seed) % 16;
+
+	switch (rand_r(seed) % 8) {
+	case 0:
+		assert_int_equal(state_truncate(s, a, block * BLOCK / 2), 0);
+		break;
+	case 1: /* moves extents, possibly behind the scan */
+		if (a == b)
+			break;
+		assert_int_equal(state_copy(s, a, 0, b, 0, 16 * BLOCK, &(uint64_t){ 0 }), 0);
+		assert_int_equal(state_truncate(s, a, 0), 0);
+		break;
+	case 2:
+		internal(s, CFS_LOG_PURGE, 0);
+		delete_oldest_dead(s);
+		break;
+	default:
+		write_block(s, a, block, in_group(block % 3, ++*seq));
+	}
+}
+
+/* One replica is reopened during the scan and the other is not; both must agree. */
+static void index_with_seed(unsigned seed)
+{
+	char dir[] = "/tmp/cfs-objects-XXXXXX";
+	uint64_t files[FILES], seq = 0, ours, theirs;
+	struct state s;
+
+	state_log_version = CFS_LOG_VERSION_OBJECTS - 1;
+	state_start(&s);
+	assert_non_null(mkdtemp(dir));
+	s.record_arg = state_open_at(dir, 1 << 20);
+	cfs_meta_close(s.m);
+	assert_int_equal(cfs_meta_discard(s.dir), 0);
+	s.m = state_open_at(s.dir, 1 << 20);
+	s.index = 0;
+	s.record = mirror;
+	s.session = state_session(&s, "mirrored");
+	for (unsigned i = 0; i < FILES; i++)
+		files[i] = state_file(&s, CFS_INO_ROOT, (char[]){ (char)('a' + i), 0 });
+	for (unsigned i = 0; i < 150; i++)
+		random_change(&s, files, &seed, &seq);
+	assert_false(cfs_meta_objects_ready(s.m));
+	assert_int_equal(cfs_meta_objects_live(s.m), 0);
+	assert_int_equal(state_of(&s, s.session - 1, 1), CFS_OBJECT_PENDING);
+
+	state_log_version = CFS_LOG_VERSION;
+	for (unsigned step = 0; !cfs_meta_objects_ready(s.m); step++) {
+		assert_true(step < 500);
+		internal(&s, CFS_LOG_INDEX, 0);
+		random_change(&s, files, &seed, &seq);
+		state_check(&s);
+		if (step % 16 == 8) {
+			cfs_meta_close(s.m);
+			s.m = state_open_at(s.dir, 1 << 20);
+		}
+	}
+	assert_int_equal(count_group(&s, 0) + count_group(&s, 1) + count_group(&s, 2),
+			 cfs_meta_objects_live(s.m));
+	assert_int_equal(cfs_meta_digest(s.m, &ours), 0);
+	assert_int_equal(cfs_meta_digest(s.record_arg, &theirs), 0);
+	assert_int_equal(ours, theirs);
+	cfs_meta_close(s.record_arg);
+	state_rmdir(dir);
+	state_stop(&s);
+}
+
+static void older_state_is_indexed(void **arg)
+{
+	(void)arg;
+	state_entry_extents = 3;
+	for (unsigned seed = 1; seed <= 6; seed++)
+		index_with_seed(seed);
+	state_entry_extents = 0;
+}
+
+static void repair(void **arg)
+{
+	struct cfs_oid oid[4];
+	struct cfs_key k;
+	struct cfs_tx t;
+	struct state s;
+	uint64_t f;
+
+	(void)arg;
+	state_start(&s);
+	f = state_file(&s, CFS_INO_ROOT, "f");
+	for (unsigned i = 0; i < 4; i++)
+		oid[i] = oid_of(s.session, i + 1);
+	write_block(&s, f, 0, 1);
+	write_block(&s, f, 1, 2);
+	assert_int_equal(cfs_ms_state_begin(s.m, &t), 0);
+	cfs_key_object(&k, &oid[0]);
+	assert_int_equal(cfs_ms_db_del(&t, &k), 0);
+	assert_int_equal(cfs_ms_object_set_dead(&t, &oid[1]), 0);
+	assert_int_equal(cfs_ms_object_set_live(&t, &oid[2], 1), 0);
+	assert_int_equal(cfs_ms_object_set_dead(&t, &oid[3]), 0);
+	assert_int_equal(cfs_ms_state_commit(s.m, &t), 0);
+	assert_int_equal(cfs_meta_check(s.m, true, NULL, NULL), 5); /* and the counter */
+	assert_int_equal(count_group(&s, 0), 2);
+	assert_int_equal(cfs_meta_objects_live(s.m), 2);
+	state_stop(&s);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(life_of_an_entry),
+		cmocka_unit_test(older_state_is_indexed),
+		cmocka_unit_test(repair),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,199 @@
+// SPDX-License-Identifier: MIT
+/* node_checkpoint.c - opens a node's metadata state and connects its checkpoints to Raft. */
+#include "server/cluster/node_checkpoint.h"
+
+#include "base/file.h"
+#include "server/cluster/node_i.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <string.h>
+
+#define SETTLE_NS (10 * CFS_NSEC_PER_MSEC)
+#define SETTLE_RETRY_NS (200 * CFS_NSEC_PER_MSEC)
+/* LMDB's address space. It is generous because growing it has to wait for all readers. */
+#define MAP_BYTES (1ULL << 40)
+
+static void settle_later(struct cfs_node *n, uint64_t ns)
+{
+	cfs_timer_set(n->p.clock, &n->settle, cfs_clock_boot_ns(n->p.clock) + ns);
+}
+
+static void on_settle(struct cfs_timer *t)
+{
+	struct cfs_node *n = cfs_container_of(t, struct cfs_node, settle);
+
+	if (n->meta && cfs_meta_settle(n->meta))
+		settle_later(n, SETTLE_RETRY_NS); /* the log has it */
+}
+
+void cfs_node_settle_soon(struct cfs_node *n)
+{
+	if (cfs_meta_unsettled(n->meta) && !cfs_timer_armed(&n->settle))
+		settle_later(n, SETTLE_NS);
+}
+
+static void ckpt_taken(void *arg, int err, const struct cfs_ckpt_manifest *m)
+{
+	struct cfs_node *n = arg;
+
+	if (n->meta)
+		cfs_meta_group(n->meta, true);
+	cfs_raft_log_checkpoint_done(n->raft, err, m, m ? sizeof(*m) : 0);
+}
+
+void cfs_node_on_checkpoint(void *arg, uint64_t index)
+{
+	struct cfs_node *n = arg;
+	int rc = cfs_meta_group(n->meta,
+				false); /* the copy would wait for the transaction that is open */
+
+	cfs_info("checkpoint of shard 0 at log index %" PRIu64, index);
+	if (rc)
+		ckpt_taken(n, rc, NULL);
+	else
+		cfs_ckpt_take(n->ckpt, n->meta, ckpt_taken);
+}
+
+/* which objects the log's snapshot names */
+const char *cfs_node_manifest(struct cfs_node *n, struct cfs_ckpt_manifest *ret)
+{
+	const char *why = NULL;
+	const void *data;
+	uint32_t len;
+
+	if (!cfs_raft_log_snapshot(n->raft, &data, &len))
+		return "there is none";
+	cfs_ckpt_manifest_check(data, len, n->cluster, 0, ret, &why);
+	return why;
+}
+
+/*
+ * The next checkpoint must find room even on a full target, or nobody could remove anything any more: requests wait for the journal,
+ * which only a checkpoint gives back. An eighth more than the state has now, for what is applied until we look again.
+ */
+void cfs_node_keep_room(struct cfs_node *n, uint64_t db_bytes)
+{
+	struct cfs_ckpt_manifest m;
+	uint64_t last = cfs_node_manifest(n, &m) ? 0 : cfs_le64_to_cpu(m.total);
+
+	cfs_store_keep_room(n->targets[0].store, last + db_bytes + db_bytes / 8);
+}
+
+void cfs_node_pace_checkpoints(struct cfs_node *n)
+{
+	struct cfs_ckpt_pace pace;
+	struct cfs_meta_stat m;
+
+	if (cfs_meta_stat(n->meta, &m))
+		return;
+	cfs_node_keep_room(n, m.db_bytes);
+	cfs_ckpt_pace(m.db_bytes, n->p.checkpoint_bytes, &pace);
+	cfs_raft_log_checkpoint_every(n->raft, pace.log_bytes, pace.log_entries,
+				      pace.journal_bytes);
+}
+
+void cfs_node_on_checkpointed(void *arg)
+{
+	struct cfs_ckpt_manifest m;
+	struct cfs_node *n = arg;
+
+	if (!cfs_node_manifest(n, &m))
+		cfs_ckpt_keep(n->ckpt, &m);
+	cfs_node_pace_checkpoints(n);
+}
+
+static void ckpt_fetched(void *arg, int err, const struct cfs_ckpt_manifest *m)
+{
+	struct cfs_node *n = arg;
+
+	n->restoring = false;
+	if (err == -ENOSPC && cfs_fs_free_bytes(n->shard_dir) < n->restore_bytes)
+		cfs_err("state directory %s is full: the leader's checkpoint needs %" PRIu64
+			" bytes there",
+			n->state_dir, n->restore_bytes);
+	cfs_raft_log_install_done(n->raft, err, m, m ? sizeof(*m) : 0);
+}
+
+void cfs_node_on_install(void *arg, uint64_t index, const char *from, const void *manifest,
+			 uint32_t len)
+{
+	struct cfs_node *n = arg;
+	struct cfs_ckpt_manifest m;
+	const char *why;
+
+	cfs_info("fetching the checkpoint at log index %" PRIu64 " from %s", index, from);
+	n->restoring = true;
+	if (cfs_ckpt_manifest_check(manifest, len, n->cluster, 0, &m, &why)) {
+		cfs_err("the checkpoint that %s sent is of no use: %s", from, why);
+		ckpt_fetched(n, -EBADMSG, NULL);
+		return;
+	}
+	if (!cfs_node_garbage_hold(n, true)) { /* the state that it reads is about to go */
+		ckpt_fetched(n, -EBUSY, NULL);
+		return;
+	}
+	n->restore_bytes = cfs_le64_to_cpu(m.total);
+	cfs_ckpt_restore(n->ckpt, &m, from, cfs_node_fetch, ckpt_fetched);
+}
+
+void cfs_node_on_install_aborted(void *arg)
+{
+	struct cfs_node *n = arg;
+
+	cfs_ckpt_discard(n->ckpt);
+	cfs_node_garbage_hold(n, false);
+}
+
+int cfs_node_open_meta(struct cfs_node *n, char *errbuf, size_t errlen)
+{
+	struct cfs_meta_params p = { .path = n->shard_dir, .map_bytes = MAP_BYTES, .shard = 0 };
+	int rc;
+
+	memcpy(p.cluster, n->cluster, sizeof(p.cluster));
+	rc = cfs_meta_open(&p, &n->meta, errbuf, errlen);
+	n->settle.fn = on_settle;
+	if (!rc)
+		cfs_meta_group(
+			n->meta,
+			true); /* entries share transactions; without memory for it, each has its own */
+	return rc;
+}
+
+/*
+ * the leader's state replaces ours: a shard that does not lead has nothing that could not be made
+ * again
+ */
+int cfs_node_on_installed(void *arg)
+{
+	struct cfs_node *n = arg;
+	struct cfs_list *pos;
+	char err[256] = "";
+	int rc;
+
+	cfs_list_for_each(pos, &n->conns) {
+		struct node_conn *nc = cfs_list_entry(pos, struct node_conn, link);
+
+		if (nc->in_shard) {
+			cfs_shard_conn_close(n->shard, &nc->shim);
+			nc->in_shard = false;
+			cfs_conn_close(nc->conn);
+		}
+	}
+	cfs_shard_destroy(n->shard);
+	cfs_meta_close(n->meta);
+	n->shard = NULL;
+	n->meta = NULL;
+	rc = cfs_ckpt_swap(n->ckpt);
+	if (!rc)
+		rc = cfs_node_open_meta(n, err, sizeof(err));
+	if (!rc)
+		rc = cfs_node_make_shard(n);
+	if (!rc)
+		rc = cfs_node_load_map(n);
+	cfs_node_garbage_hold(n, false);
+	cfs_node_refill_again(n); /* we have not seen what was committed meanwhile */
+	if (rc)
+		cfs_err("cannot take over the leader's state: %s", err[0] ? err : strerror(-rc));
+	return rc;
+}

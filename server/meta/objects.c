@@ -1,0 +1,195 @@
+// SPDX-License-Identifier: MIT
+/* objects.c - entries of the object table, and queries. See objects.h. */
+#include "server/meta/objects_i.h"
+
+#define FRAGMENT_MASK (15ULL << CFS_OID_FRAGMENT_SHIFT)
+
+int cfs_ms_object_decode(const MDB_val *key, const MDB_val *v, struct cfs_object_entry *ret)
+{
+	struct cfs_object_rec rec;
+	struct cfs_key k;
+
+	if (key->mv_size != CFS_KEY_OBJECT_LEN || v->mv_size != sizeof(rec))
+		return -EUCLEAN;
+	memcpy(&rec, v->mv_data, sizeof(rec));
+	ret->oid.owner = cfs_cpu_to_le64(cfs_key_get_u64(key->mv_data, CFS_KEY_OBJECT_PG_LEN));
+	ret->oid.seq = cfs_cpu_to_le64(cfs_key_get_u64(key->mv_data, CFS_KEY_OBJECT_PG_LEN + 8));
+	ret->len = cfs_le32_to_cpu(rec.len);
+	ret->dead = !ret->len;
+	cfs_key_object(&k, &ret->oid);
+	return memcmp(k.b, key->mv_data, k.len) ? -EUCLEAN : 0;
+}
+
+int cfs_ms_object_get(struct cfs_tx *t, const struct cfs_oid *oid, struct cfs_object_entry *ret)
+{
+	struct cfs_object_rec rec;
+	struct cfs_key k;
+	int rc;
+
+	cfs_key_object(&k, oid);
+	rc = cfs_ms_db_get_fixed(t, &k, &rec, sizeof(rec));
+	if (!rc)
+		*ret = (struct cfs_object_entry){ *oid, cfs_le32_to_cpu(rec.len), !rec.len };
+	return rc;
+}
+
+static int set(struct cfs_tx *t, const struct cfs_oid *oid, uint32_t len)
+{
+	const struct cfs_object_rec rec = { .len = cfs_cpu_to_le32(len) };
+	struct cfs_object_entry old;
+	struct cfs_key k;
+	int rc;
+
+	if (!cfs_ms_objects_kept(t))
+		return 0;
+	rc = cfs_ms_object_get(t, oid, &old);
+	if (rc < 0 || (!rc && old.dead == !len))
+		return rc;
+	if (len)
+		t->m->st.objects.live++;
+	else if (!rc)
+		t->m->st.objects.live--;
+	cfs_key_object(&k, oid);
+	return cfs_ms_db_put(t, &k, &rec, sizeof(rec));
+}
+
+int cfs_ms_object_set_live(struct cfs_tx *t, const struct cfs_oid *oid, uint32_t len)
+{
+	return len ? set(t, oid, len) : -EUCLEAN;
+}
+
+int cfs_ms_object_set_dead(struct cfs_tx *t, const struct cfs_oid *oid)
+{
+	return set(t, oid, 0);
+}
+
+int cfs_ms_object_deleted(struct cfs_tx *t, const struct cfs_oid *oid)
+{
+	struct cfs_object_entry e;
+	struct cfs_key k;
+	int rc = cfs_ms_object_get(t, oid, &e);
+
+	if (rc || !e.dead)
+		return rc == ENOENT ? 0 : rc;
+	cfs_key_object(&k, oid);
+	return cfs_ms_db_del(t, &k);
+}
+
+int cfs_ms_objects_load(struct cfs_tx *t)
+{
+	struct cfs_objects_rec rec = { .phase = 0 };
+	struct cfs_key k;
+	int rc;
+
+	cfs_key_init(&k, CFS_KEY_OBJECTS);
+	rc = cfs_ms_db_get_fixed(t, &k, &rec, sizeof(rec));
+	if (rc < 0)
+		return rc;
+	if (cfs_le32_to_cpu(rec.phase) > CFS_OBJECTS_READY)
+		return -EUCLEAN;
+	t->m->st.objects = (struct cfs_objects_state){
+		.phase = (enum cfs_objects_phase)cfs_le32_to_cpu(rec.phase),
+		.live = cfs_le64_to_cpu(rec.live),
+		.next = cfs_le64_to_cpu(rec.next),
+		.next_off = cfs_le64_to_cpu(rec.next_off),
+		.end = cfs_le64_to_cpu(rec.end),
+	};
+	return 0;
+}
+
+int cfs_ms_objects_store(struct cfs_tx *t)
+{
+	const struct cfs_objects_state *s = &t->m->st.objects;
+	const struct cfs_objects_rec rec = {
+		.phase = cfs_cpu_to_le32(s->phase),
+		.live = cfs_cpu_to_le64(s->live),
+		.next = cfs_cpu_to_le64(s->next),
+		.next_off = cfs_cpu_to_le64(s->next_off),
+		.end = cfs_cpu_to_le64(s->end),
+	};
+	struct cfs_key k;
+
+	cfs_key_init(&k, CFS_KEY_OBJECTS);
+	return cfs_ms_objects_kept(t) ? cfs_ms_db_put(t, &k, &rec, sizeof(rec)) : 0;
+}
+
+bool cfs_meta_objects_ready(struct cfs_meta *m)
+{
+	if (m->st.objects.phase == CFS_OBJECTS_ABSENT)
+		return !m->st.extents && !m->st.dead_objects;
+	return m->st.objects.phase == CFS_OBJECTS_READY;
+}
+
+uint64_t cfs_meta_objects_live(struct cfs_meta *m)
+{
+	return m->st.objects.live;
+}
+
+int cfs_meta_objects_after(struct cfs_meta *m, uint32_t pg, struct cfs_oid *cursor,
+			   struct cfs_object *ret, unsigned max, bool *ret_end)
+{
+	struct cfs_oid last = *cursor;
+	struct cfs_object_entry e;
+	struct cfs_key k;
+	struct cfs_tx *t;
+	MDB_val key, v;
+	int rc, n = 0;
+
+	*ret_end = false;
+	if (pg > UINT16_MAX)
+		return -EINVAL;
+	rc = cfs_ms_state_rd(m, &t);
+	if (rc)
+		return rc;
+	cfs_key_object_in(&k, (uint16_t)pg, cursor);
+	cfs_key_add_u8(&k, 0);
+	rc = cfs_ms_db_seek(t, &k, CFS_KEY_OBJECT_PG_LEN, &key, &v);
+	for (unsigned seen = 0; !rc && seen < max; seen++) {
+		rc = cfs_ms_object_decode(&key, &v, &e);
+		if (rc)
+			break;
+		last = e.oid;
+		if (!e.dead)
+			ret[n++] = (struct cfs_object){ e.oid, e.len };
+		rc = cfs_ms_db_next(t, &k, CFS_KEY_OBJECT_PG_LEN, &key, &v);
+	}
+	if (rc < 0)
+		return rc;
+	*cursor = last;
+	*ret_end = rc == ENOENT;
+	return n;
+}
+
+/* Unlike !cfs_meta_may_commit(), this is false after a read error. */
+static bool owner_has_ended(struct cfs_tx *t, uint64_t owner)
+{
+	struct cfs_session_rec session;
+	uint64_t mover = 0;
+
+	if (owner == CFS_OID_OWNER_META || owner >> CFS_INO_SHARD_SHIFT != t->m->shard ||
+	    owner >= t->m->st.next_session)
+		return false;
+	return cfs_ms_mover_get(t, &mover) >= 0 && owner != mover &&
+	       cfs_ms_session_get(t, owner, &session) == ENOENT;
+}
+
+enum cfs_object_state cfs_meta_object_state(struct cfs_meta *m, const struct cfs_oid *oid)
+{
+	const uint64_t seq = cfs_le64_to_cpu(oid->seq);
+	const struct cfs_oid whole = { oid->owner, cfs_cpu_to_le64(seq & ~FRAGMENT_MASK) };
+	struct cfs_object_entry e;
+	struct cfs_tx *t;
+	int rc;
+
+	if (cfs_ms_state_rd(m, &t))
+		return CFS_OBJECT_PENDING;
+	rc = cfs_ms_object_get(t, oid, &e);
+	if (rc == ENOENT && seq & FRAGMENT_MASK && seq >> (CFS_OID_PG_SHIFT + CFS_PG_POOL_SHIFT))
+		rc = cfs_ms_object_get(t, &whole, &e);
+	if (!rc)
+		return e.dead ? CFS_OBJECT_DEAD : CFS_OBJECT_LIVE;
+	if (rc == ENOENT && cfs_meta_objects_ready(m) &&
+	    owner_has_ended(t, cfs_le64_to_cpu(oid->owner)))
+		return CFS_OBJECT_GARBAGE;
+	return CFS_OBJECT_PENDING;
+}

@@ -1,0 +1,51 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * objects.h - the object table: every object of a shard's files, ordered by placement group.
+ *
+ * An entry exists from the COMMIT or RELOCATE that brings the object in, staged or not, until
+ * CFS_LOG_DEAD_DONE. Recovery reads one group without scanning extents, and garbage collection
+ * classifies a stored object with one lookup.
+ */
+#ifndef CFS_SERVER_META_OBJECTS_H
+#define CFS_SERVER_META_OBJECTS_H
+
+#include "server/meta/meta.h"
+
+struct cfs_object {
+	struct cfs_oid oid;
+	uint32_t len;
+};
+
+enum cfs_object_state {
+	CFS_OBJECT_LIVE, /* an extent refers to it */
+	CFS_OBJECT_DEAD, /* on the dead list, from which the leader deletes it */
+	CFS_OBJECT_PENDING, /* not in the table, but it must be kept */
+	CFS_OBJECT_GARBAGE, /* no file has it, and none ever will */
+};
+
+/*
+ * False until a state from before version 7 has been indexed. A state without objects is ready at
+ * once, so a new replica that replays an old log is ready, then not ready, then ready for good.
+ */
+bool cfs_meta_objects_ready(struct cfs_meta *m);
+
+/**
+ * cfs_meta_objects_after() - list the next live objects of placement group @pg.
+ * @cursor: zeros for the start; advanced past the entries that were examined
+ * @max: the most entries to examine, and the size of @ret
+ * @ret_end: the group has no further entry. A count of 0 alone does not mean that.
+ * Return: the count, or -errno. The list is incomplete until cfs_meta_objects_ready().
+ */
+int cfs_meta_objects_after(struct cfs_meta *m, uint32_t pg, struct cfs_oid *cursor,
+			   struct cfs_object *ret, unsigned max, bool *ret_end);
+
+/*
+ * An erasure-coded fragment has the state of its object. Never GARBAGE for a checkpoint object, for
+ * an owner of another shard, after a read error, or before the table is ready.
+ */
+enum cfs_object_state cfs_meta_object_state(struct cfs_meta *m, const struct cfs_oid *oid);
+
+/* O(1) */
+uint64_t cfs_meta_objects_live(struct cfs_meta *m);
+
+#endif
