@@ -6,8 +6,10 @@
 #include "net/direct.h"
 
 #include <errno.h>
+#include <linux/sockios.h>
 #include <poll.h>
 #include <stdlib.h>
+#include <sys/ioctl.h>
 #include <sys/sendfile.h>
 #include <unistd.h>
 
@@ -46,6 +48,32 @@ static int wait_for(int fd, short events, int interrupt_fd, uint64_t deadline_ns
 			return fds[0].revents ? 0 : -EINTR;
 		if (n == 0 && !ns)
 			return -ETIMEDOUT;
+	}
+}
+
+/* As wait_for(), under d->watch. A shrinking send queue is progress, long before POLLOUT. */
+static int wait_watched(struct cfs_direct *d, short events, int interrupt_fd, uint64_t deadline_ns)
+{
+	int queued = -1, now_queued;
+	uint64_t since_ns;
+
+	if (!d->watch)
+		return wait_for(d->fd, events, interrupt_fd, deadline_ns);
+	since_ns = cfs_boot_ns();
+	for (uint64_t now = since_ns;; now = cfs_boot_ns()) {
+		uint64_t until_ns = now + CFS_DIRECT_WATCH_MS * CFS_NSEC_PER_MSEC;
+		int rc = wait_for(d->fd, events, interrupt_fd, cfs_min(until_ns, deadline_ns));
+
+		if (rc != -ETIMEDOUT || until_ns >= deadline_ns)
+			return rc;
+		if (!ioctl(d->fd, SIOCOUTQ, &now_queued)) {
+			if (now_queued < queued)
+				since_ns = until_ns;
+			queued = now_queued;
+		}
+		rc = d->watch->quiet(d->watch, until_ns - since_ns);
+		if (rc)
+			return cfs_direct_break(d, rc);
 	}
 }
 
@@ -138,7 +166,7 @@ static int send_all(struct cfs_direct *d, struct iovec *iov, unsigned n_iov, siz
 			bytes -= (size_t)n;
 			first += cfs_iov_advance(iov + first, (size_t)n);
 		} else if (errno != EINTR) {
-			rc = errno == EAGAIN ? wait_for(d->fd, POLLOUT, -1, deadline_ns) : -errno;
+			rc = errno == EAGAIN ? wait_watched(d, POLLOUT, -1, deadline_ns) : -errno;
 		}
 		if (rc)
 			return cfs_direct_break(d, rc);
@@ -178,13 +206,13 @@ static int await_input(struct cfs_direct *d, const struct cfs_direct_wait *wait)
 	int rc;
 
 	if (!is_inside(d)) {
-		rc = wait_for(d->fd, POLLIN, wait->interrupt_fd, wait->deadline_ns);
+		rc = wait_watched(d, POLLIN, wait->interrupt_fd, wait->deadline_ns);
 		return !rc || rc == -EINTR || rc == -ETIMEDOUT ? rc : cfs_direct_break(d, rc);
 	}
 	stall_ns = cfs_boot_ns() + STALL_NS;
-	rc = wait_for(d->fd, POLLIN, -1, cfs_min(stall_ns, wait->deadline_ns));
+	rc = wait_watched(d, POLLIN, -1, cfs_min(stall_ns, wait->deadline_ns));
 	if (rc == -ETIMEDOUT && stall_ns < wait->deadline_ns)
-		rc = wait_for(d->fd, POLLIN, wait->interrupt_fd, wait->deadline_ns);
+		rc = wait_watched(d, POLLIN, wait->interrupt_fd, wait->deadline_ns);
 	return rc ? cfs_direct_break(d, rc) : 0;
 }
 
@@ -343,7 +371,7 @@ int cfs_direct_send_file(struct cfs_direct *d, struct cfs_msg_hdr *hdr, const st
 		if (!n)
 			rc = -ENODATA;
 		else if (n < 0 && errno != EINTR)
-			rc = errno == EAGAIN ? wait_for(d->fd, POLLOUT, -1, deadline_ns) : -errno;
+			rc = errno == EAGAIN ? wait_watched(d, POLLOUT, -1, deadline_ns) : -errno;
 	}
 	return rc ? cfs_direct_break(d, rc) : 0;
 }

@@ -16,10 +16,22 @@
 #define CFS_DIRECT_PARTS_MAX 60u /* of one body */
 #define CFS_DIRECT_NO_DEADLINE UINT64_MAX
 
-/* The owner embeds this struct, and may read `err`. */
+#define CFS_DIRECT_WATCH_MS 100u
+
+/* Lets the owner end a wait for lack of progress, before its deadline. */
+struct cfs_direct_watch {
+	/*
+	 * Called every CFS_DIRECT_WATCH_MS of a wait in which the peer has neither sent nor accepted a
+	 * byte for @quiet_ns. Returns 0 to wait on, or a negative error that breaks the connection.
+	 */
+	int (*quiet)(struct cfs_direct_watch *watch, uint64_t quiet_ns);
+};
+
+/* The owner embeds this struct, may read `err`, and may set `watch`. */
 struct cfs_direct {
 	int err; /* 0, or the negative error that broke the connection */
 	int fd;
+	struct cfs_direct_watch *watch; /* or NULL */
 	bool sent; /* nothing was received since the last send, so wait before reading */
 	uint32_t rx_at, rx_len, rx_size; /* rx[rx_at, rx_len) is received and not yet fed */
 	uint8_t *rx;

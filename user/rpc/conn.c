@@ -51,6 +51,11 @@ const char *cfs_rpc_peer(const struct cfs_rpc_conn *conn)
 	return conn->peer;
 }
 
+void cfs_rpc_watch(struct cfs_rpc_conn *conn, struct cfs_direct_watch *watch)
+{
+	conn->direct.watch = watch;
+}
+
 int cfs_rpc_send(struct cfs_rpc_conn *conn, struct cfs_msg_hdr *hdr, const struct iovec *body,
 		 unsigned n_body, const void *payload, uint32_t payload_len, uint64_t deadline_boot_ns)
 {
@@ -130,10 +135,19 @@ int cfs_rpc_call(struct cfs_rpc_conn *conn, struct cfs_msg_hdr *hdr, const struc
 int cfs_rpc_hello(struct cfs_rpc_conn *conn, uint32_t role, uint64_t session, const uint8_t *cluster,
 		  struct cfs_hello_rep *ret_rep, int interrupt_fd, uint64_t deadline_boot_ns)
 {
+	const struct cfs_rpc_hello hello = { .role = role, .session = session, .cluster = cluster };
+
+	return cfs_rpc_hello_with(conn, &hello, ret_rep, interrupt_fd, deadline_boot_ns);
+}
+
+int cfs_rpc_hello_with(struct cfs_rpc_conn *conn, const struct cfs_rpc_hello *hello, struct cfs_hello_rep *ret_rep,
+		       int interrupt_fd, uint64_t deadline_boot_ns)
+{
 	struct cfs_hello_req req = {
 		.version_min = cfs_cpu_to_le32(CFS_WIRE_VERSION),
 		.version_max = cfs_cpu_to_le32(CFS_WIRE_VERSION),
-		.role = cfs_cpu_to_le32(role),
+		.role = cfs_cpu_to_le32(hello->role),
+		.flags = cfs_cpu_to_le32(hello->flags),
 	};
 	const struct iovec body = { &req, sizeof(req) };
 	struct cfs_hello_rep rep;
@@ -142,10 +156,10 @@ int cfs_rpc_hello(struct cfs_rpc_conn *conn, uint32_t role, uint64_t session, co
 	uint32_t status;
 	int rc;
 
-	if (cluster)
-		memcpy(req.cluster, cluster, sizeof(req.cluster));
+	if (hello->cluster)
+		memcpy(req.cluster, hello->cluster, sizeof(req.cluster));
 	cfs_hdr_init(&hdr, CFS_OP_HELLO);
-	hdr.session = cfs_cpu_to_le64(session);
+	hdr.session = cfs_cpu_to_le64(hello->session);
 	rc = cfs_rpc_call(conn, &hdr, &body, 1, NULL, 0, &r, interrupt_fd, deadline_boot_ns);
 	if (rc)
 		return rc;

@@ -38,6 +38,9 @@ void cfs_rpc_close(struct cfs_rpc_conn *conn);
 /* has the connection broken? Then every call returns the error that broke it */
 bool cfs_rpc_broken(const struct cfs_rpc_conn *conn);
 const char *cfs_rpc_peer(const struct cfs_rpc_conn *conn);
+/* from now on all waits are under @watch (net/direct.h), which is borrowed; NULL: none */
+struct cfs_direct_watch;
+void cfs_rpc_watch(struct cfs_rpc_conn *conn, struct cfs_direct_watch *watch);
 
 /**
  * cfs_rpc_send() - send one message: writev of header, body and payload.
@@ -104,5 +107,15 @@ int cfs_rpc_call(struct cfs_rpc_conn *conn, struct cfs_msg_hdr *hdr, const struc
  */
 int cfs_rpc_hello(struct cfs_rpc_conn *conn, uint32_t role, uint64_t session, const uint8_t *cluster,
 		  struct cfs_hello_rep *ret_rep, int interrupt_fd, uint64_t deadline_boot_ns);
+
+struct cfs_rpc_hello {
+	enum cfs_role role;
+	uint32_t flags;			/* CFS_HELLO_* */
+	uint64_t session;
+	const uint8_t *cluster;
+};
+/* the same, with flags */
+int cfs_rpc_hello_with(struct cfs_rpc_conn *conn, const struct cfs_rpc_hello *hello, struct cfs_hello_rep *ret_rep,
+		       int interrupt_fd, uint64_t deadline_boot_ns);
 
 #endif

@@ -22,6 +22,7 @@
 
 #include "base/base.h"
 #include "base/log.h"
+#include "net/direct.h"
 #include "net/net.h"
 #include "ring/loop.h"
 #include "rpc/codec.h"
@@ -412,9 +413,36 @@ static void test_bad_peers(void **state)
 	cfs_rpc_close(NULL);
 }
 
+struct counting_watch {
+	struct cfs_direct_watch watch;
+	unsigned calls;
+};
+
+static int give_up_second_time(struct cfs_direct_watch *watch, uint64_t quiet_ns)
+{
+	struct counting_watch *w = cfs_container_of(watch, struct counting_watch, watch);
+
+	(void)quiet_ns;
+	return ++w->calls < 2 ? 0 : -EHOSTDOWN;
+}
+
+static void test_watch(void **state)
+{
+	struct counting_watch w = { .watch.quiet = give_up_second_time };
+	struct cfs_rpc_conn *c = *state;
+	struct cfs_rpc_reply r = { 0 };
+
+	assert_int_equal(send_op(c, CFS_OP_OPEN, 1, 0, 0), 0);
+	cfs_rpc_watch(c, &w.watch);
+	assert_int_equal(cfs_rpc_recv(c, &r, -1, NO_DEADLINE), -EHOSTDOWN);
+	assert_int_equal(w.calls, 2);
+	assert_true(cfs_rpc_broken(c));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup_teardown(test_watch, setup, teardown),
 		cmocka_unit_test_setup_teardown(test_sizes, setup, teardown),
 		cmocka_unit_test_setup_teardown(test_many_in_flight, setup, teardown),
 		cmocka_unit_test_setup_teardown(test_call_and_callback, setup, teardown),
