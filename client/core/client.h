@@ -18,6 +18,7 @@
 #include "client/cache/dcache.h"
 #include "client/cache/leasecheck.h"
 #include "client/core/jobs.h"
+#include "client/core/liveness.h"
 #include "client/core/rpc.h"
 #include "client/core/thread.h"
 #include "client/core/tier.h"
@@ -92,7 +93,9 @@ struct cfs_pass_stats {
 };
 
 struct cfs_nodes {
-	char addr[CFS_NODES_MAX][256];	/* only ever added to */
+	char addr[CFS_KNOWN_NODES_MAX][256];	/* only ever added to */
+	struct cfs_liveness liveness[CFS_KNOWN_NODES_MAX];
+	uint32_t n_conns;		/* atomic: open in all threads */
 	uint32_t n;			/* atomic */
 	uint32_t n_servers;		/* addr[0 .. n_servers-1] are the options' servers */
 	uint32_t leader;		/* atomic: index of the server believed to lead */
@@ -251,7 +254,7 @@ int cfs_victim_wait(struct cfs_client *c, uint64_t ino);
 void cfs_hint_put(struct cfs_client *c, uint64_t dir, const char *name, size_t len, uint64_t ino);
 uint64_t cfs_hint_get(struct cfs_client *c, uint64_t dir, const char *name, size_t len);
 
-/* ---- rpc.c, placement.c ------------------------------------------------------------------- */
+/* ---- rpc.c, conns.c, placement.c ------------------------------------------------------------ */
 /* like cfs_call(), but what a lost session did not carry out is repeated under the new one */
 int cfs_call_again(struct cfs_client *c, struct cfs_call *call);
 /* one request with a slot that is already ours (resolving what was given up) */
@@ -261,7 +264,7 @@ int cfs_call_slot(struct cfs_client *c, struct cfs_call *call, const struct cfs_
  * over: cfs_interrupt_again()
  */
 bool cfs_pause_ms(struct cfs_thread *t, uint32_t ms);
-/* the thread's connection to a node, with HELLO said for `session`, by then (boot time); 0, CFS_E_*, or -errno */
+/* the thread's control connection to a node, with HELLO said for `session`, by then (boot time); 0, CFS_E_*, or -errno */
 int cfs_node_conn(struct cfs_client *c, struct cfs_thread *t, uint32_t node, uint64_t session, uint64_t by_ns,
 		  struct cfs_node_conn **ret_nc);
 void cfs_node_conn_close(struct cfs_node_conn *nc);

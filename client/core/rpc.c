@@ -20,13 +20,10 @@
 #include <string.h>
 #include <unistd.h>
 
-#define CONNECT_MS	2000u
-#define HELLO_MS	3000u
 #define SEND_MS		10000u	/* the peer must take a request within this */
-#define SLICE_MS	1000u	/* how often a waiting thread looks at things other than its socket */
+#define SLICE_MS	250u	/* how often a waiting thread looks at things other than its socket */
 #define GRACE_RETRY_MS	50u
 #define BACKOFF_MIN_MS	10u
-#define BACKOFF_MAX_MS	500u
 
 #define ms_ns(ms) ((uint64_t)(ms) * CFS_NSEC_PER_MSEC)
 
@@ -63,55 +60,12 @@ static bool stopping(struct cfs_client *c)
 	return __atomic_load_n(&c->stopping, __ATOMIC_ACQUIRE);
 }
 
-/* ---- connections ------------------------------------------------------------------------------ */
-void cfs_node_conn_close(struct cfs_node_conn *nc)
-{
-	cfs_rpc_close(nc->conn);
-	*nc = (struct cfs_node_conn){ 0 };
-}
-
 /* rounded up; 0: it is over */
 static uint64_t ms_until(uint64_t by_ns)
 {
 	uint64_t now = cfs_boot_ns();
 
 	return now < by_ns ? (by_ns - now) / CFS_NSEC_PER_MSEC + 1 : 0;
-}
-
-int cfs_node_conn(struct cfs_client *c, struct cfs_thread *t, uint32_t node, uint64_t session, uint64_t by_ns,
-		  struct cfs_node_conn **ret_nc)
-{
-	static const uint8_t any[16];
-	struct cfs_node_conn *nc = &t->nodes[node];
-	uint64_t gen = __atomic_load_n(&c->conn_gen, __ATOMIC_ACQUIRE);
-	struct cfs_hello_rep rep;
-	uint64_t id, left_ms;
-	int rc;
-
-	CFS_ASSERT(node < CFS_NODES_MAX);
-	if (nc->conn && (cfs_rpc_broken(nc->conn) || nc->session != session || nc->gen != gen))
-		cfs_node_conn_close(nc);
-	if (!nc->conn) {
-		left_ms = ms_until(by_ns);
-		if (!left_ms)
-			return -ETIMEDOUT;
-		rc = cfs_rpc_connect(c->nodes.addr[node], cfs_client_creds(c), (uint32_t)cfs_min(CONNECT_MS, left_ms), &nc->conn);
-		if (rc)
-			return rc;
-		id = cfs_count(c, reconnects);
-		rc = cfs_rpc_hello(nc->conn, CFS_ROLE_WORKER, session, memcmp(c->cluster, any, 16) ? c->cluster : NULL,
-				   &rep, -1, cfs_min(by_ns, cfs_boot_ns() + ms_ns(HELLO_MS)));
-		if (rc) {
-			cfs_node_conn_close(nc);
-			return rc;
-		}
-		nc->session = session;
-		nc->gen = gen;
-		nc->id = id;
-		nc->credits = cfs_max(1u, cfs_le32_to_cpu(rep.credits));
-	}
-	*ret_nc = nc;
-	return 0;
 }
 
 /* ---- one exchange ------------------------------------------------------------------------------- */
@@ -352,7 +306,7 @@ static int back_off(struct attempt *a, uint32_t ms)
 {
 	if (!ms) {
 		ms = a->backoff_ms ? 2 * a->backoff_ms : BACKOFF_MIN_MS;
-		ms = a->backoff_ms = cfs_min(BACKOFF_MAX_MS, ms);
+		ms = a->backoff_ms = cfs_min(cfs_backoff_max_ms(a->start_ns), ms);
 		cfs_count(a->c, retries);
 	}
 	ms = (uint32_t)cfs_min(ms, ms_until(a->give_up_ns));
@@ -429,7 +383,8 @@ unreachable:
 		*ret = -ESHUTDOWN;
 		return true;
 	}
-	if (rc == -ECONNREFUSED || rc == -EHOSTUNREACH || rc == -ETIMEDOUT || cfs_tls_is_error(rc))
+	if (rc == -ECONNREFUSED || rc == -EHOSTUNREACH || rc == -ENETUNREACH || rc == -ETIMEDOUT ||
+	    cfs_tls_is_error(rc))
 		cfs_client_next_leader(c, leader);
 	*ret = back_off(a, 0);
 	return *ret != 0;

@@ -2,7 +2,7 @@
 /*
  * rpc.h - requests of a client's threads to the servers.
  *
- * Each thread that calls has its own connection to each node and waits on it itself (poll on
+ * Each thread that calls has its own connections (conns.h) and waits on them itself (poll on
  * socket and interrupt eventfd), so that a request that misses every cache costs no hand-off.
  * The call hides what may go wrong in between: it reconnects, says HELLO again, repeats the request
  * with the same slot and seq, waits out CFS_E_GRACE and follows CFS_E_NOTLEADER, until the
@@ -88,6 +88,7 @@ bool cfs_call_steadily(struct cfs_client *c, void (*fn)(void *arg), void *arg);
 /**
  * cfs_call_target() - the same to the node that holds a target; body must name it.
  * Return: as cfs_call(); another target may do better, unless nobody waits any more: cfs_given_up().
+ * -EHOSTDOWN: the node is silent or down, and was abandoned early because others can serve (failover.h).
  */
 int cfs_call_target(struct cfs_client *c, uint32_t target, struct cfs_call *call);
 /* the caller was interrupted, its time (timeo=) is over, or the mount ends */

@@ -23,6 +23,8 @@
 #define ANSWERS_MAX	4096u
 #define REST_POLL_MS	1
 #define DRAIN_POLL_MS	5
+#define WATCH_PING_MS	1000u	/* between heartbeats at most, if another server could take over */
+#define WATCH_SLICE_MS	100u
 
 struct answer {
 	struct cfs_list link;
@@ -153,11 +155,13 @@ static int connect_callback(struct cfs_session *s)
 	int rc;
 
 	s->node = leader;
-	rc = cfs_rpc_connect(c->nodes.addr[leader], cfs_client_creds(c), CONNECT_MS, &s->conn);
+	rc = cfs_rpc_connect(c->nodes.addr[leader], cfs_client_creds(c),
+			     cfs_node_patience_ms(c, leader, CONNECT_MS), &s->conn);
 	if (!rc)
 		rc = cfs_rpc_hello(s->conn, CFS_ROLE_CALLBACK, cfs_client_session(c), c->cluster, &rep, -1,
-				   cfs_boot_ns() + ms_ns(IO_MS));
+				   cfs_boot_ns() + ms_ns(cfs_node_patience_ms(c, leader, IO_MS)));
 	if (!rc) {
+		cfs_node_answered(c, leader);
 		__atomic_store_n(&c->features, cfs_le64_to_cpu(rep.features), __ATOMIC_RELAXED);
 		s->conn_gen++;
 		s->ping_tag = 0;
@@ -209,7 +213,9 @@ static void refresh_map(struct cfs_client *c, void *arg)
 
 static void pause_longer(struct cfs_session *s)
 {
-	s->backoff_ms = s->backoff_ms ? cfs_min(2 * s->backoff_ms, 500u) : 20;
+	if (!s->backoff_ms)
+		s->backoff_since_ns = cfs_boot_ns();
+	s->backoff_ms = s->backoff_ms ? cfs_min(2 * s->backoff_ms, cfs_backoff_max_ms(s->backoff_since_ns)) : 20;
 	poll(NULL, 0, (int)s->backoff_ms); /* kicks of waiting threads do not shorten it */
 }
 
@@ -222,6 +228,7 @@ static void pong(struct cfs_session *s, const struct cfs_rpc_reply *r)
 	struct cfs_cursor cur;
 
 	s->ping_tag = 0;
+	cfs_node_answered(c, s->node);
 	if (status == CFS_E_BADSESSION) {
 		cfs_session_report_lost(c, cfs_client_session(c));
 		return;
@@ -247,10 +254,10 @@ static void pong(struct cfs_session *s, const struct cfs_rpc_reply *r)
 		s->next_ping_ns = 0;
 	else
 		cfs_session_renew(c, s->ping_sent_ns);
-	if (s->ping_early)
-		return;
 	if (rep.map_epoch && cfs_client_map_epoch(c) < cfs_le64_to_cpu(rep.map_epoch))
 		cfs_jobs_submit(c->jobs, refresh_map, NULL);
+	if (s->ping_early)
+		return;
 	if (!__atomic_exchange_n(&s->chores_running, true, __ATOMIC_ACQ_REL) && cfs_jobs_submit(c->jobs, chores, s))
 		__atomic_store_n(&s->chores_running, false, __ATOMIC_RELEASE);
 }
@@ -304,9 +311,32 @@ int cfs_session_await_reply(struct cfs_session *s, uint64_t tag, struct cfs_rpc_
 	return -ECONNRESET;
 }
 
+static bool knows_others(const struct cfs_client *c)
+{
+	return __atomic_load_n(&c->nodes.n, __ATOMIC_ACQUIRE) > 1;
+}
+
+/* a new leader's grace period waits for idle sessions too, so they must notice it soon */
 static uint64_t ping_due_ns(struct cfs_session *s)
 {
-	return cfs_min(s->next_ping_ns, cfs_grant_due_ns(&s->grant));
+	uint64_t due_ns = cfs_min(s->next_ping_ns, cfs_grant_due_ns(&s->grant));
+
+	return knows_others(s->c) ? cfs_min(due_ns, s->ping_sent_ns + ms_ns(WATCH_PING_MS)) : due_ns;
+}
+
+/* a heartbeat is late. True: the server is silent, and all threads turn to the next one */
+static bool leaves_silent_leader(struct cfs_session *s)
+{
+	struct cfs_client *c = s->c;
+
+	if (!cfs_node_silent(c, s->node)) {
+		cfs_node_probe(c, s->node);
+		return false;	/* the reply may have come meanwhile */
+	}
+	cfs_warn("%s answers neither a heartbeat nor a probe: looking for another leader", cfs_rpc_peer(s->conn));
+	cfs_client_next_leader(c, s->node);
+	__atomic_add_fetch(&c->conn_gen, 1, __ATOMIC_SEQ_CST);
+	return true;
 }
 
 static int ping(struct cfs_session *s)
@@ -440,8 +470,9 @@ static bool ready(struct cfs_session *s)
 static void turn(struct cfs_session *s)
 {
 	struct cfs_client *c = s->c;
-	uint64_t now = cfs_boot_ns(), silent_ns = ms_ns(c->lease_ms) / 2, until;
+	uint64_t now = cfs_boot_ns(), silent_ns = ms_ns(c->lease_ms) / 2, until, late_ns;
 	struct cfs_rpc_reply r;
+	bool watching;
 	int rc;
 
 	/* a server that waits for our answer to a recall does not answer heartbeats either */
@@ -461,10 +492,16 @@ static void turn(struct cfs_session *s)
 		return;
 	}
 	until = s->ping_tag ? s->ping_sent_ns + silent_ns : ping_due_ns(s);
+	watching = s->ping_tag && knows_others(c);
+	late_ns = s->ping_sent_ns + ms_ns(CFS_QUIET_MS);
+	if (watching)
+		until = cfs_min(until, cfs_max(late_ns, cfs_boot_ns() + ms_ns(WATCH_SLICE_MS)));
 	rc = receive(s, &r, until);
 	if (!rc)
 		dispatch(s, &r);
 	else if (rc != -EINTR && rc != -ETIMEDOUT)
+		drop_conn(s);
+	else if (watching && cfs_boot_ns() >= late_ns && leaves_silent_leader(s))
 		drop_conn(s);
 }
 

@@ -43,9 +43,10 @@ struct cfs_session {
 	uint64_t conn_gen;		/* counts callback connections */
 	uint64_t tag, ping_tag;		/* ping_tag 0: none outstanding */
 	uint64_t ping_sent_ns, next_ping_ns;
-	bool ping_early;		/* the outstanding one was sent for the space grant only */
+	bool ping_early;		/* the outstanding one was sent before the regular one was due */
 	uint64_t reclaim_epoch;		/* a leader we have not told yet what we hold; 0: none */
 	uint32_t backoff_ms;
+	uint64_t backoff_since_ns;
 	bool chores_running;		/* atomic */
 	void *rx;			/* CFS_BODY_MAX */
 	pthread_mutex_t answers_lock;

@@ -14,7 +14,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define CFS_NODES_MAX		256u		/* servers known by address, ever */
+#define CFS_KNOWN_NODES_MAX	1280u	/* addresses, ever: 1,024 nodes, and aliases and former nodes */
+#define CFS_NODES_MAX		96u		/* connections of one thread (conns.h) */
 #define CFS_SILENT_MS		2000u	/* a signal ends what had no answer for so long */
 #define CFS_SLOTS_HELD		8u		/* for one request of the kernel; with more, the oldest are let go */
 #define CFS_BUSY_LATER		8u		/* directories and inodes that one operation changes */
@@ -24,12 +25,22 @@ struct cfs_client;
 struct cfs_fh;
 struct cfs_rpc_conn;
 
+enum cfs_conn_kind {
+	CFS_CONN_CONTROL,		/* metadata and small objects */
+	CFS_CONN_DATA,			/* large objects; CFS_HELLO_DATA */
+};
+
 struct cfs_node_conn {
-	struct cfs_rpc_conn *conn;
+	struct cfs_rpc_conn *conn;	/* NULL: the slot is free */
+	struct cfs_client *c;
+	uint32_t node;
+	enum cfs_conn_kind kind;
+	uint64_t used_ns;		/* when it was opened, or last used by a flight */
 	uint64_t session;		/* said in its HELLO */
 	uint64_t gen;			/* cfs_client.conn_gen when it was made */
 	uint64_t id;			/* no other connection of this client has or had it; 0: there is none */
 	uint32_t credits;
+	uint32_t in_flight;		/* requests of a flight that await their replies */
 };
 
 /* what belongs to one calling thread; found by cfs_thread_self(), freed when the thread ends */
@@ -67,6 +78,7 @@ struct cfs_thread {
 	struct cfs_fh *fhs[2];
 	struct cfs_payload *payload;	/* of the WRITE that is being served, if its bytes do not follow `in`; or NULL */
 	void *ring_buf;			/* the same in the entry of a ring that is being served, or NULL */
+	unsigned n_slots;		/* nodes[] from here on have never been used */
 	struct cfs_node_conn nodes[CFS_NODES_MAX];
 };
 #define CFS_IO_MAX (1u << 20)

@@ -1,0 +1,136 @@
+// SPDX-License-Identifier: MIT
+/* conns.c - see conns.h. */
+#include "client/core/conns.h"
+
+#include <string.h>
+#include <sys/resource.h>
+
+#include "client/core/client.h"
+
+#define CONNECT_MS 2000u
+#define HELLO_MS 3000u
+#define IDLE_NS (60 * CFS_NSEC_PER_SEC)
+
+_Static_assert(CFS_NODES_MAX > CFS_FLIGHT_MAX + 1, "a flight and the leader leave a slot to evict");
+
+void cfs_node_conn_close(struct cfs_node_conn *nc)
+{
+	if (!nc->conn)
+		return;
+	cfs_rpc_close(nc->conn);
+	__atomic_sub_fetch(&nc->c->nodes.n_conns, 1, __ATOMIC_RELAXED);
+	*nc = (struct cfs_node_conn){ 0 };
+}
+
+struct cfs_node_conn *cfs_conns_find(struct cfs_thread *t, uint32_t node, enum cfs_conn_kind kind,
+				     uint64_t session)
+{
+	uint64_t gen = __atomic_load_n(&t->c->conn_gen, __ATOMIC_ACQUIRE);
+
+	for (struct cfs_node_conn *nc = t->nodes; nc < t->nodes + t->n_slots; nc++) {
+		if (!nc->conn || nc->node != node || nc->kind != kind)
+			continue;
+		if (!cfs_rpc_broken(nc->conn) && nc->session == session && nc->gen == gen)
+			return nc;
+		/* The flight still collects its replies from an outdated connection. */
+		if (!nc->in_flight)
+			cfs_node_conn_close(nc);
+	}
+	return NULL;
+}
+
+static bool short_of_descriptors(const struct cfs_client *c)
+{
+	struct rlimit limit;
+
+	return !getrlimit(RLIMIT_NOFILE, &limit) &&
+	       __atomic_load_n(&c->nodes.n_conns, __ATOMIC_RELAXED) >= limit.rlim_cur / 2;
+}
+
+static struct cfs_node_conn *free_slot(struct cfs_thread *t, uint64_t now_ns)
+{
+	uint32_t leader = __atomic_load_n(&t->c->nodes.leader, __ATOMIC_ACQUIRE);
+	struct cfs_node_conn *slot = NULL, *oldest = NULL;
+
+	for (struct cfs_node_conn *nc = t->nodes; nc < t->nodes + CFS_NODES_MAX; nc++) {
+		if (nc->in_flight ||
+		    (nc->conn && nc->node == leader && nc->kind == CFS_CONN_CONTROL))
+			continue;
+		if (now_ns - nc->used_ns > IDLE_NS)
+			cfs_node_conn_close(nc);
+		if (!nc->conn && !slot)
+			slot = nc;
+		if (nc->conn && (!oldest || nc->used_ns < oldest->used_ns))
+			oldest = nc;
+	}
+	if (oldest && (!slot || short_of_descriptors(t->c))) {
+		cfs_node_conn_close(oldest);
+		slot = oldest;
+	}
+	CFS_ASSERT(slot);
+	t->n_slots = cfs_max(t->n_slots, (unsigned)(slot - t->nodes) + 1);
+	return slot;
+}
+
+int cfs_conns_open(struct cfs_thread *t, uint32_t node, enum cfs_conn_kind kind, uint64_t session,
+		   uint64_t by_ns, struct cfs_node_conn **ret_nc)
+{
+	static const uint8_t any[sizeof(t->c->cluster)];
+	struct cfs_client *c = t->c;
+	const struct cfs_rpc_hello hello = {
+		.role = CFS_ROLE_WORKER,
+		.flags = kind == CFS_CONN_DATA ? CFS_HELLO_DATA : 0,
+		.session = session,
+		.cluster = memcmp(c->cluster, any, sizeof(any)) != 0 ? c->cluster : NULL,
+	};
+	struct cfs_node_conn fresh = {
+		.c = c,
+		.node = node,
+		.kind = kind,
+		.session = session,
+		.gen = __atomic_load_n(&c->conn_gen, __ATOMIC_ACQUIRE),
+		.used_ns = cfs_boot_ns(),
+	};
+	struct cfs_node_conn *slot;
+	struct cfs_hello_rep rep;
+	uint64_t left_ms;
+	int rc;
+
+	CFS_ASSERT(node < CFS_KNOWN_NODES_MAX);
+	if (fresh.used_ns >= by_ns)
+		return -ETIMEDOUT;
+	left_ms = (by_ns - fresh.used_ns) / CFS_NSEC_PER_MSEC + 1;
+	slot = free_slot(t, fresh.used_ns);
+	rc = cfs_rpc_connect(c->nodes.addr[node], cfs_client_creds(c),
+			     (uint32_t)cfs_min(CONNECT_MS, left_ms), &fresh.conn);
+	if (rc)
+		return rc;
+	fresh.id = cfs_count(c, reconnects);
+	rc = cfs_rpc_hello_with(fresh.conn, &hello, &rep, -1,
+				cfs_min(by_ns, cfs_boot_ns() + HELLO_MS * CFS_NSEC_PER_MSEC));
+	if (rc) {
+		cfs_rpc_close(fresh.conn);
+		return rc;
+	}
+	cfs_node_answered(c, node);
+	__atomic_add_fetch(&c->nodes.n_conns, 1, __ATOMIC_RELAXED);
+	fresh.credits = cfs_max(1u, cfs_le32_to_cpu(rep.credits));
+	*slot = fresh;
+	*ret_nc = slot;
+	return 0;
+}
+
+int cfs_node_conn(struct cfs_client *c, struct cfs_thread *t, uint32_t node, uint64_t session,
+		  uint64_t by_ns, struct cfs_node_conn **ret_nc)
+{
+	struct cfs_node_conn *nc = cfs_conns_find(t, node, CFS_CONN_CONTROL, session);
+	uint64_t patience_ns;
+
+	if (nc) {
+		*ret_nc = nc;
+		return 0;
+	}
+	patience_ns = cfs_node_patience_ms(c, node, CONNECT_MS + HELLO_MS) * CFS_NSEC_PER_MSEC;
+	return cfs_conns_open(t, node, CFS_CONN_CONTROL, session,
+			      cfs_min(by_ns, cfs_boot_ns() + patience_ns), ret_nc);
+}

@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * conns.h - a thread's connections to nodes: at most one of each kind per node, opened on demand.
+ *
+ * A thread has CFS_NODES_MAX slots. Before it opens a connection it closes those of its own that
+ * have been idle for a minute, and its least recently used one if the slots are full or the client
+ * has used half of RLIMIT_NOFILE. Those with requests in flight, and the leader's, stay open.
+ */
+#ifndef CFS_CLIENT_CONNS_H
+#define CFS_CLIENT_CONNS_H
+
+#include "client/core/thread.h"
+
+/* The thread's connection if it is open and usable under @session, else NULL. */
+struct cfs_node_conn *cfs_conns_find(struct cfs_thread *t, uint32_t node, enum cfs_conn_kind kind,
+				     uint64_t session);
+/* After cfs_conns_find() found none: connects and says HELLO by @by_ns. 0, CFS_E_* or -errno. */
+int cfs_conns_open(struct cfs_thread *t, uint32_t node, enum cfs_conn_kind kind, uint64_t session,
+		   uint64_t by_ns, struct cfs_node_conn **ret_nc);
+
+#endif

@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: MIT
+/* liveness.c - see liveness.h. */
+#include "client/core/liveness.h"
+
+#include "client/core/client.h"
+
+#define PROBE_MS 500u
+#define SILENT_NS (5 * CFS_NSEC_PER_SEC) /* outlasts an election and the map's verdict */
+#define SILENT_PATIENCE_MS 150u
+#define ELECTION_NS (5 * CFS_NSEC_PER_SEC)
+#define ELECTION_BACKOFF_MS 60u
+#define OUTAGE_BACKOFF_MS 500u
+
+bool cfs_node_silent(const struct cfs_client *c, uint32_t node)
+{
+	uint64_t until_ns =
+		__atomic_load_n(&c->nodes.liveness[node].silent_until_ns, __ATOMIC_RELAXED);
+
+	return until_ns && cfs_boot_ns() < until_ns;
+}
+
+void cfs_node_mark_silent(struct cfs_client *c, uint32_t node)
+{
+	__atomic_store_n(&c->nodes.liveness[node].silent_until_ns, cfs_boot_ns() + SILENT_NS,
+			 __ATOMIC_RELAXED);
+}
+
+void cfs_node_answered(struct cfs_client *c, uint32_t node)
+{
+	struct cfs_liveness *l = &c->nodes.liveness[node];
+
+	if (__atomic_load_n(&l->silent_until_ns, __ATOMIC_RELAXED))
+		__atomic_store_n(&l->silent_until_ns, 0, __ATOMIC_RELAXED);
+}
+
+uint32_t cfs_node_patience_ms(const struct cfs_client *c, uint32_t node, uint32_t usual_ms)
+{
+	return cfs_node_silent(c, node) ? SILENT_PATIENCE_MS : usual_ms;
+}
+
+uint32_t cfs_backoff_max_ms(uint64_t since_ns)
+{
+	return cfs_boot_ns() - since_ns < ELECTION_NS ? ELECTION_BACKOFF_MS : OUTAGE_BACKOFF_MS;
+}
+
+/* Any reply counts, also a refusal. A local error proves nothing about the node. */
+static bool misses_hello(struct cfs_client *c, uint32_t node)
+{
+	uint64_t by_ns = cfs_boot_ns() + PROBE_MS * CFS_NSEC_PER_MSEC;
+	struct cfs_rpc_conn *conn = NULL;
+	struct cfs_hello_rep rep;
+	int rc = cfs_rpc_connect(c->nodes.addr[node], c->o.creds, PROBE_MS, &conn);
+
+	if (!rc)
+		rc = cfs_rpc_hello(conn, CFS_ROLE_WORKER, 0, NULL, &rep, -1, by_ns);
+	cfs_rpc_close(conn);
+	return rc == -ETIMEDOUT || rc == -ECONNREFUSED || rc == -EHOSTUNREACH || rc == -ENETUNREACH;
+}
+
+void cfs_node_probe(struct cfs_client *c, uint32_t node)
+{
+	struct cfs_liveness *l = &c->nodes.liveness[node];
+	uint64_t due_ns = __atomic_load_n(&l->next_probe_ns, __ATOMIC_RELAXED);
+	uint64_t now_ns = cfs_boot_ns();
+
+	if (now_ns < due_ns || cfs_node_silent(c, node) ||
+	    !__atomic_compare_exchange_n(&l->next_probe_ns, &due_ns,
+					 now_ns + PROBE_MS * CFS_NSEC_PER_MSEC, false,
+					 __ATOMIC_RELAXED, __ATOMIC_RELAXED))
+		return;
+	if (misses_hello(c, node))
+		cfs_node_mark_silent(c, node);
+}
