@@ -2,11 +2,17 @@
 /*
  * checkpoint.h - copies of a shard's state in the store, and the way back.
  *
- * A checkpoint is a consistent copy of the LMDB file, cut into objects of 4 MiB (owner
- * CFS_OID_OWNER_META) and named by a manifest (below, format version 1) that Raft keeps as its
- * snapshot. The live LMDB file is a cache (see cfs_meta_open()): what cannot be trusted is made
- * anew from checkpoint and log. Blocking work (copying LMDB, reading and writing plain files) runs
- * on the clock's helper threads, a piece at a time.
+ * A checkpoint is a consistent image of the LMDB file, cut into chunks, and an index of them. Both
+ * are objects of CFS_OID_OWNER_META, named by a manifest that Raft keeps as its snapshot. Unchanged
+ * chunks are shared with the previous checkpoint. The live LMDB file is a cache (see
+ * cfs_meta_open()): what cannot be trusted is made anew from checkpoint and log. File I/O and
+ * hashing run on the clock's helper threads, 4 MiB at most at a time.
+ *
+ * An object's seq is its shard (16 bits), the random generation that wrote it (20) and its position
+ * (28). Chunks take the first positions; the pieces of the index follow.
+ *
+ * Version 1 has no index: chunk i has CFS_OBJECT_MAX bytes and the name first_seq + i, and `crc`
+ * covers the file. It is restored, but not written.
  */
 #ifndef CFS_SERVER_CLUSTER_CHECKPOINT_H
 #define CFS_SERVER_CLUSTER_CHECKPOINT_H
@@ -21,7 +27,7 @@
 /* ---- manifest -------------------------------------------------------------------------------- */
 
 #define CFS_CKPT_MAGIC		0x4b504343u	/* "CCPK" */
-#define CFS_CKPT_VERSION	1u
+#define CFS_CKPT_VERSION	2u
 
 struct cfs_ckpt_manifest {
 	cfs_le32 magic;
@@ -30,13 +36,27 @@ struct cfs_ckpt_manifest {
 	cfs_le32 shard;
 	cfs_le32 target;	/* that holds the objects */
 	uint8_t  cluster[16];
-	cfs_le64 first_seq;	/* object i is (CFS_OID_OWNER_META, first_seq + i) */
-	cfs_le64 total; /* bytes of the file; all objects but the last have CFS_OBJECT_MAX */
-	cfs_le32 crc;		/* crc32c of the file */
-	cfs_le32 pad2;
+	cfs_le64 first_seq;	/* position 0 of this generation */
+	cfs_le64 total;		/* bytes of the file */
+	cfs_le32 crc;		/* crc32c of the index */
+	cfs_le32 chunk_bytes;	/* of each chunk and piece of the index, except for the last */
 };
 _Static_assert(sizeof(struct cfs_ckpt_manifest) == 56, "cfs_ckpt_manifest");
-#define CFS_CKPT_BYTES_MAX	(1ull << 38)	/* 65536 objects: seq numbers of one checkpoint */
+
+#define CFS_CKPT_HASH_BYTES	16u
+struct cfs_ckpt_chunk {		/* the index is an array of these */
+	cfs_le64 seq;
+	uint8_t hash[CFS_CKPT_HASH_BYTES];	/* XXH3-128, big-endian */
+};
+_Static_assert(sizeof(struct cfs_ckpt_chunk) == 24, "cfs_ckpt_chunk");
+
+#define CFS_CKPT_CHUNK_MIN	4096u
+#define CFS_CKPT_CHUNK_MAX	(256u << 10)	/* three fit the smallest segment */
+#define CFS_CKPT_OBJECTS_MAX	(1ull << 28)
+#define CFS_CKPT_BYTES_MAX	(CFS_CKPT_OBJECTS_MAX * CFS_CKPT_CHUNK_MAX)	/* 64 TiB, with the index */
+
+/* chunks and pieces of the index */
+uint64_t cfs_ckpt_objects(const struct cfs_ckpt_manifest *m);
 
 /* 0, or -EUCLEAN with *ret_why: not this cluster's and shard's, or malformed */
 int cfs_ckpt_manifest_check(const void *buf, size_t len, const uint8_t *cluster, uint32_t shard,
@@ -63,6 +83,7 @@ struct cfs_ckpt_params {
 	const char *dir;		/* of the live state: exists */
 	uint8_t cluster[16];
 	uint32_t shard;
+	uint32_t chunk_bytes;		/* a multiple of CFS_CKPT_CHUNK_MIN; 0: CFS_CKPT_CHUNK_MAX */
 	void *arg;			/* of the callbacks */
 };
 
@@ -103,8 +124,11 @@ void cfs_ckpt_discard(struct cfs_ckpt *ck);
 
 /*
  * These are the objects to keep (NULL: none); others are deleted in the background: the first time
- * every checkpoint object in the store, later the ones that were to be kept before.
+ * every checkpoint object of this shard in the store, later the ones that were to be kept before.
  */
 void cfs_ckpt_keep(struct cfs_ckpt *ck, const struct cfs_ckpt_manifest *keep);
+
+/* The store reports @oid as damaged. No later checkpoint shares it; one in progress that does fails. */
+void cfs_ckpt_damaged(struct cfs_ckpt *ck, const struct cfs_oid *oid);
 
 #endif

@@ -4,6 +4,7 @@
 
 #include "base/file.h"
 #include "server/cluster/node_i.h"
+#include "server/meta/image.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -37,22 +38,15 @@ static void ckpt_taken(void *arg, int err, const struct cfs_ckpt_manifest *m)
 {
 	struct cfs_node *n = arg;
 
-	if (n->meta)
-		cfs_meta_group(n->meta, true);
 	cfs_raft_log_checkpoint_done(n->raft, err, m, m ? sizeof(*m) : 0);
 }
 
 void cfs_node_on_checkpoint(void *arg, uint64_t index)
 {
 	struct cfs_node *n = arg;
-	int rc = cfs_meta_group(n->meta,
-				false); /* the copy would wait for the transaction that is open */
 
 	cfs_info("checkpoint of shard 0 at log index %" PRIu64, index);
-	if (rc)
-		ckpt_taken(n, rc, NULL);
-	else
-		cfs_ckpt_take(n->ckpt, n->meta, ckpt_taken);
+	cfs_ckpt_take(n->ckpt, n->meta, ckpt_taken);
 }
 
 /* which objects the log's snapshot names */
@@ -76,8 +70,10 @@ void cfs_node_keep_room(struct cfs_node *n, uint64_t db_bytes)
 {
 	struct cfs_ckpt_manifest m;
 	uint64_t last = cfs_node_manifest(n, &m) ? 0 : cfs_le64_to_cpu(m.total);
+	uint64_t both = last + db_bytes + db_bytes / 8;
 
-	cfs_store_keep_room(n->targets[0].store, last + db_bytes + db_bytes / 8);
+	/* Sharing is not counted on. Each chunk has a header block, and each checkpoint an index. */
+	cfs_store_keep_room(n->targets[0].store, both + both / 48 + 4ULL * CFS_CKPT_CHUNK_MIN);
 }
 
 void cfs_node_pace_checkpoints(struct cfs_node *n)
@@ -181,7 +177,7 @@ int cfs_node_on_installed(void *arg)
 		}
 	}
 	cfs_shard_destroy(n->shard);
-	cfs_meta_close(n->meta);
+	cfs_meta_close_unsealed(n->meta);
 	n->shard = NULL;
 	n->meta = NULL;
 	rc = cfs_ckpt_swap(n->ckpt);

@@ -226,7 +226,7 @@ void cfs_raft_log_checkpoint_every(struct cfs_raft_log *l, uint64_t bytes, uint6
 
 void cfs_raft_log_checkpoint(struct cfs_raft_log *l)
 {
-	l->checkpoint_wanted = true;
+	l->checkpoint_wanted = l->checkpoint_anew = true;	/* the last one may be damaged */
 	if (!cfs_raft_dead(l))
 		cfs_raft_maybe_checkpoint(l);
 }

@@ -10,6 +10,7 @@
 #include "server/meta/objects_i.h"
 
 #include "base/hash.h"
+#include "server/meta/image.h"
 
 #include <fcntl.h>
 #include <stdio.h>
@@ -425,7 +426,7 @@ out:
 	return 0;
 }
 
-void cfs_meta_close(struct cfs_meta *m)
+static void close_state(struct cfs_meta *m, bool seal)
 {
 	char file[4096];
 	bool clean;
@@ -434,7 +435,7 @@ void cfs_meta_close(struct cfs_meta *m)
 		return;
 	cfs_ms_group_close(m);
 	rd_close(m);
-	clean = mdb_env_sync(m->env, 1) == 0;
+	clean = seal && mdb_env_sync(m->env, 1) == 0;
 	mdb_env_close(m->env);
 	snprintf(file, sizeof(file), "%s/live", m->path);
 	if (clean) {
@@ -446,6 +447,16 @@ void cfs_meta_close(struct cfs_meta *m)
 	free(m->arena);
 	free(m->path);
 	free(m);
+}
+
+void cfs_meta_close(struct cfs_meta *m)
+{
+	close_state(m, true);
+}
+
+void cfs_meta_close_unsealed(struct cfs_meta *m)
+{
+	close_state(m, false);
 }
 
 int cfs_meta_checkpoint(struct cfs_meta *m, int fd)

@@ -22,6 +22,7 @@ static struct cfs_store *store;
 static struct cfs_ckpt *ck;
 static struct state st;
 
+static uint32_t chunk_bytes, segment_bytes = 8u << 20;
 static bool done;
 static int done_err;
 static struct cfs_ckpt_manifest done_manifest;
@@ -63,6 +64,7 @@ static void make_ckpt(void)
 				     .store = store,
 				     .target = 3,
 				     .dir = st.dir,
+				     .chunk_bytes = chunk_bytes,
 				     .arg = &st };
 
 	memcpy(p.cluster, state_cluster, 16);
@@ -71,7 +73,7 @@ static void make_ckpt(void)
 
 static int setup(void **state)
 {
-	struct cfs_format_params fp = { .target_id = 3, .segment_bytes = 8u << 20 };
+	struct cfs_format_params fp = { .target_id = 3, .segment_bytes = segment_bytes };
 	struct cfs_store_params sp = { 0 };
 	char err[256] = "";
 
@@ -197,7 +199,7 @@ static void there_and_back(void **state)
 			 0);
 	assert_true(cfs_le64_to_cpu(m.total) > 2ull * CFS_OBJECT_MAX);
 	assert_int_equal(count_objects(CFS_OID_OWNER_META),
-			 (cfs_le64_to_cpu(m.total) + CFS_OBJECT_MAX - 1) / CFS_OBJECT_MAX);
+			 cfs_ckpt_objects(&m));
 	assert_int_equal(cfs_le32_to_cpu(m.target), 3);
 
 	uint64_t applied = cfs_meta_applied(st.m);
@@ -262,7 +264,7 @@ static void old_ones_go(void **state)
 	cfs_ckpt_keep(ck, &second);
 	run_ms(2000);
 	assert_int_equal(count_objects(CFS_OID_OWNER_META),
-			 (cfs_le64_to_cpu(second.total) + CFS_OBJECT_MAX - 1) / CFS_OBJECT_MAX);
+			 cfs_ckpt_objects(&second));
 	assert_int_equal(count_objects(5), n);
 	assert_int_equal(restore(&second), 0);
 	assert_int_not_equal(restore(&first), 0);
@@ -315,7 +317,7 @@ static void failed_deletion(void **state)
 		cfs_ckpt_keep(ck, &m);
 		run_ms(1000);
 	}
-	n = (unsigned)((cfs_le64_to_cpu(m.total) + CFS_OBJECT_MAX - 1) / CFS_OBJECT_MAX);
+	n = (unsigned)(cfs_ckpt_objects(&m));
 	assert_true(count_objects(CFS_OID_OWNER_META) > n);
 	cfs_sim_disk_faults(disk, &(struct cfs_sim_faults){ 0 });
 	run_ms(10000);
@@ -348,7 +350,7 @@ static void waiting_for_its_manifest(void **state)
 	cfs_ckpt_keep(ck, &second);
 	run_ms(2000);
 	assert_int_equal(count_objects(CFS_OID_OWNER_META),
-			 (cfs_le64_to_cpu(second.total) + CFS_OBJECT_MAX - 1) / CFS_OBJECT_MAX);
+			 cfs_ckpt_objects(&second));
 }
 
 static void failed_halves_go(void **state)
@@ -364,6 +366,7 @@ static void failed_halves_go(void **state)
 	cfs_ckpt_keep(ck, &good);
 	run_ms(1000);
 	n = count_objects(CFS_OID_OWNER_META);
+	grow(1000);
 	cfs_ckpt_take(ck, st.m, on_done);
 	while (count_objects(CFS_OID_OWNER_META) == n)
 		assert_true(cfs_sim_step(sim));
@@ -418,7 +421,7 @@ static void manifests(void **state)
 		switch (i) {
 		case 0: len--; break;
 		case 1: m.magic ^= 1; break;
-		case 2: m.version ^= 1; break;
+		case 2: m.version ^= 4; break;
 		case 3: m.cluster[3] ^= 1; break;
 		case 4: m.shard ^= 1; break;
 		case 5: m.total = 0; break;
@@ -433,6 +436,88 @@ static void manifests(void **state)
 	assert_int_equal(restore(&m), -EBADMSG);
 }
 
+static struct cfs_ckpt_manifest take_and_keep(void)
+{
+	cfs_ckpt_take(ck, st.m, on_done);
+	assert_int_equal(wait_done(), 0);
+	cfs_ckpt_keep(ck, &done_manifest);
+	run_ms(2000);
+	assert_int_equal(count_objects(CFS_OID_OWNER_META), cfs_ckpt_objects(&done_manifest));
+	return done_manifest;
+}
+
+static uint64_t bytes_written(void)
+{
+	struct cfs_store_stat s;
+
+	cfs_store_stat(store, &s);
+	return s.bytes_written_total;
+}
+
+static void expect_restores(struct cfs_ckpt_manifest m)
+{
+	uint64_t before, after;
+
+	assert_int_equal(cfs_meta_digest(st.m, &before), 0);
+	assert_int_equal(restore(&m), 0);
+	cfs_meta_close(st.m);
+	assert_int_equal(cfs_ckpt_swap(ck), 0);
+	st.m = state_open_at(st.dir, 1 << 20);
+	assert_int_equal(cfs_meta_digest(st.m, &after), 0);
+	assert_int_equal(after, before);
+}
+
+static int setup_small(void **state)
+{
+	segment_bytes = 1u << 20;
+	return setup(state);
+}
+
+static int setup_tiny_chunks(void **state)
+{
+	chunk_bytes = CFS_CKPT_CHUNK_MIN;
+	return setup(state);
+}
+
+/* also after a restart; a chunk that has rotted unnoticed is written again */
+static void unchanged_chunks_are_shared(void **state)
+{
+	const uint8_t *bytes = cfs_sim_disk_bytes(disk), *at;
+	struct cfs_ckpt_manifest m;
+	uint8_t needle[3000];
+	uint64_t before;
+
+	(void)state;
+	grow(chunk_bytes ? 250 : 2000);
+	m = take_and_keep();
+	cfs_ckpt_destroy(ck);
+	make_ckpt();
+	cfs_ckpt_keep(ck, &m);
+	grow(1);
+	before = bytes_written();
+	m = take_and_keep();
+	assert_true(bytes_written() - before < cfs_le64_to_cpu(m.total) / 2);
+	memset(needle, 77, sizeof(needle));
+	at = memmem(bytes, DISK_BYTES, needle, sizeof(needle));
+	assert_non_null(at);
+	cfs_sim_disk_rot(disk, (uint64_t)(at - bytes), 1000, 1);
+	expect_restores(take_and_keep());
+}
+
+static void manifest_of_a_terabyte(void **state)
+{
+	struct cfs_ckpt_manifest m, out;
+	const char *why;
+
+	(void)state;
+	m = take_and_keep();
+	m.total = cfs_cpu_to_le64(1024 * CFS_GIB);
+	assert_int_equal(cfs_ckpt_manifest_check(&m, sizeof(m), state_cluster, 0, &out, &why), 0);
+	assert_int_equal(cfs_ckpt_objects(&m), (4u << 20) + 384);
+	m.chunk_bytes = 0;
+	assert_int_equal(cfs_ckpt_manifest_check(&m, sizeof(m), state_cluster, 0, &out, &why), -EUCLEAN);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -445,6 +530,9 @@ int main(void)
 		cmocka_unit_test(pace),
 		cmocka_unit_test_setup_teardown(rot_is_found, setup, teardown),
 		cmocka_unit_test_setup_teardown(manifests, setup, teardown),
+		cmocka_unit_test_setup_teardown(manifest_of_a_terabyte, setup, teardown),
+		cmocka_unit_test_setup_teardown(unchanged_chunks_are_shared, setup_small, teardown),
+		cmocka_unit_test_setup_teardown(unchanged_chunks_are_shared, setup_tiny_chunks, teardown),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: MIT
+/*
+ * image.c - see image.h. The read transaction keeps every page of its commit intact, except for the
+ * two meta pages, which are therefore saved. Pages are read from the file and never through the
+ * map, so the map may grow meanwhile.
+ */
+#include "server/meta/image.h"
+
+#include "server/meta/meta_i.h"
+
+#include <stdlib.h>
+#include <unistd.h>
+
+#define META_PAGES 2UL
+
+struct cfs_meta_image {
+	MDB_txn *pin;
+	int fd;
+	uint64_t bytes;
+	size_t head_len;
+	uint8_t head[];
+};
+
+/* Free pages at the end of the file may never have been written; they read as zeros. */
+static int read_pages(int fd, uint64_t off, uint8_t *buf, size_t len)
+{
+	for (size_t got = 0; got < len;) {
+		const ssize_t n = pread(fd, buf + got, len - got, (off_t)(off + got));
+
+		if (n < 0)
+			return -errno;
+		if (!n) {
+			memset(buf + got, 0, len - got);
+			break;
+		}
+		got += (size_t)n;
+	}
+	return 0;
+}
+
+int cfs_meta_image_open(struct cfs_meta *m, struct cfs_meta_image **ret_image)
+{
+	struct cfs_meta_image *image;
+	MDB_envinfo info;
+	MDB_stat stat;
+	int fd, rc = cfs_meta_settle(m);
+
+	if (rc)
+		return rc;
+	if (mdb_env_info(m->env, &info) || mdb_env_stat(m->env, &stat) ||
+	    mdb_env_get_fd(m->env, &fd))
+		return -EIO;
+	image = calloc(1, sizeof(*image) + META_PAGES * stat.ms_psize);
+	if (!image)
+		return -ENOMEM;
+	image->fd = fd;
+	image->bytes = (info.me_last_pgno + 1) * stat.ms_psize;
+	image->head_len = META_PAGES * stat.ms_psize;
+	rc = read_pages(fd, 0, image->head, image->head_len);
+	if (!rc)
+		rc = cfs_ms_db_err(mdb_txn_begin(m->env, NULL, MDB_RDONLY, &image->pin));
+	if (rc) {
+		free(image);
+		return rc > 0 ? -EUCLEAN : rc;
+	}
+	*ret_image = image;
+	return 0;
+}
+
+void cfs_meta_image_close(struct cfs_meta_image *image)
+{
+	if (image)
+		mdb_txn_abort(image->pin);
+	free(image);
+}
+
+uint64_t cfs_meta_image_bytes(const struct cfs_meta_image *image)
+{
+	return image->bytes;
+}
+
+int cfs_meta_image_read(const struct cfs_meta_image *image, uint64_t off, uint8_t *buf, size_t len)
+{
+	const int rc = read_pages(image->fd, off, buf, len);
+
+	if (off < image->head_len)
+		memcpy(buf, image->head + off, cfs_min(len, image->head_len - off));
+	return rc;
+}
