@@ -18,6 +18,7 @@
 #include "server/cluster/config.h"
 #include "server/cluster/node.h"
 #include "server/cluster/raft_log.h"
+#include "server/data_threads.h"
 #include "server/metrics.h"
 #include "server/options.h"
 #include "server/process.h"
@@ -37,9 +38,10 @@ struct server {
 	struct cfs_loop *loop;
 	struct cfs_clock *clock;
 	struct cfs_net *net, *local_net;
-	struct cfs_dev *devs[CFS_NODE_TARGETS_MAX];
+	struct cfs_data_threads *threads;
 	struct cfs_node_target targets[CFS_NODE_TARGETS_MAX];
 	unsigned n_targets;
+	uint32_t dev_flags[CFS_NODE_TARGETS_MAX];
 	const char *journal;		/* path of the target that has it; NULL before the first start */
 	struct cfs_node *node;
 	struct cfs_server_metrics *metrics;
@@ -149,7 +151,7 @@ static int open_targets(struct server *s)
 		if (rc)
 			cfs_warn("target %s: its device is not there: %s", path, strerror(-rc));
 		there += !rc;
-		s->devs[s->n_targets] = dev;
+		s->dev_flags[s->n_targets] = s->config.poll[i];
 		s->targets[s->n_targets++] = (struct cfs_node_target){ .dev = dev, .path = path };
 	}
 	if (!there)
@@ -166,6 +168,15 @@ static int open_state_dir(struct server *s)
 	if (access(dir, R_OK | W_OK | X_OK))
 		return cfs_process_complain(&s->process, "cannot use state directory %s: %s", dir, strerror(errno));
 	return 0;
+}
+
+static int start_threads(struct server *s)
+{
+	const struct cfs_data_threads_params p = { .count = s->config.data_threads, .keep_first = !s->config.storage, .creds = s->creds,
+						   .sched = s->sched, .targets = s->targets, .dev_flags = s->dev_flags, .n_targets = s->n_targets };
+	int rc = cfs_data_threads_start(&p, &s->threads, s->why, sizeof(s->why));
+
+	return rc ? cfs_process_complain(&s->process, "%s", s->why) : 0;
 }
 
 /* who waits for a server wants to know for what it waited */
@@ -189,6 +200,8 @@ static int start(struct server *s)
 		.lease_ms = s->config.lease_ms,
 		.checkpoint_bytes = s->config.checkpoint_bytes,
 		.no_compact = s->config.no_compact, .no_balance = s->config.no_balance, .scrub_ms = s->config.scrub_hours * 3600000ull,
+		.storage = s->config.storage, .rack = s->config.rack, .erasure = s->config.erasure,
+		.down_out_ms = s->config.down_out_seconds * 1000ull, .background_rate = s->config.background_rate,
 		.started = on_started,
 		.failed = on_failed,
 		.arg = s,
@@ -214,7 +227,7 @@ static int start(struct server *s)
 	signal_loop = s->loop;
 	s->clock = cfs_loop_clock(s->loop);
 	begun_ns = cfs_clock_boot_ns(s->clock);
-	rc = open_state_dir(s);
+	rc = s->config.storage ? 0 : open_state_dir(s);
 	if (rc)
 		return rc;
 	rc = open_targets(s);
@@ -229,6 +242,10 @@ static int start(struct server *s)
 	rc = cfs_sched_start(s->config.sched, s->why, sizeof(s->why), &s->sched);
 	if (rc)
 		return cfs_process_complain(&s->process, "no scheduler: %s", rc == -ENOMEM ? strerror(ENOMEM) : s->why);
+	rc = start_threads(s);
+	if (rc)
+		return rc;
+	p.n_data = cfs_data_threads_seams(s->threads, &p.data);
 	p.sched = s->sched;
 	p.loop = s->loop;
 	p.creds = s->creds;
@@ -253,7 +270,7 @@ static int start(struct server *s)
 		return cfs_process_complain(&s->process, "stopped while starting");
 	tell_slow_start(s, begun_ns, held_ns);
 	for (unsigned i = 0; i < s->n_targets; i++)
-		if (s->devs[i] == cfs_node_journal_dev(s->node))
+		if (s->targets[i].dev && s->targets[i].dev == cfs_node_journal_dev(s->node))
 			s->journal = s->targets[i].path;
 	if (s->config.metrics_port) {
 		rc = cfs_server_metrics_start(s->config.metrics_port, s->loop, &s->metrics);
@@ -339,6 +356,8 @@ static bool lost_device(const struct server *s)
 /* the device of the journal went away: nothing can be served, but it may be put back. false: told to stop */
 static bool wait_for_journal(struct server *s)
 {
+	if (!s->journal)
+		return !want_stop;
 	if (!cfs_watch_present(s->journal)) {
 		cfs_err("target %s: its device is gone: not serving until it is back", s->journal);
 		cfs_manager_notify("STATUS=waiting for the device of a target");
@@ -385,8 +404,11 @@ static void stop(struct server *s)
 	if (s->local_net)
 		s->local_net->ops->close(s->local_net);
 	cfs_node_destroy(s->node);
+	cfs_data_threads_stop(s->threads);
+	s->threads = NULL;
 	for (unsigned i = 0; i < s->n_targets; i++)
-		cfs_dev_close(s->devs[i]);
+		if (!s->targets[i].reactor)
+			cfs_dev_close(s->targets[i].dev);
 	if (s->sched_look.fn)
 		cfs_timer_cancel(s->clock, &s->sched_look);
 	cfs_sched_stop(s->sched);

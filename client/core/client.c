@@ -221,7 +221,7 @@ int cfs_client_node(struct cfs_client *c, const char *addr)
 	for (uint32_t i = 0; i < c->nodes.n && found < 0; i++)
 		if (!strcmp(c->nodes.addr[i], addr))
 			found = (int)i;
-	if (found < 0 && c->nodes.n < CFS_KNOWN_NODES_MAX) {
+	if (found < 0 && c->nodes.n < CFS_NODES_MAX) {
 		found = (int)c->nodes.n;
 		snprintf(c->nodes.addr[found], sizeof(c->nodes.addr[found]), "%s", addr);
 		__atomic_store_n(&c->nodes.n, c->nodes.n + 1, __ATOMIC_RELEASE);

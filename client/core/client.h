@@ -93,8 +93,8 @@ struct cfs_pass_stats {
 };
 
 struct cfs_nodes {
-	char addr[CFS_KNOWN_NODES_MAX][256];	/* only ever added to */
-	struct cfs_liveness liveness[CFS_KNOWN_NODES_MAX];
+	char addr[CFS_NODES_MAX][256];	/* only ever added to */
+	struct cfs_liveness liveness[CFS_NODES_MAX];
 	uint32_t n_conns;		/* atomic: open in all threads */
 	uint32_t n;			/* atomic */
 	uint32_t n_servers;		/* addr[0 .. n_servers-1] are the options' servers */

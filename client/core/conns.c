@@ -11,7 +11,8 @@
 #define HELLO_MS 3000u
 #define IDLE_NS (60 * CFS_NSEC_PER_SEC)
 
-_Static_assert(CFS_NODES_MAX > CFS_FLIGHT_MAX + 1, "a flight and the leader leave a slot to evict");
+_Static_assert(CFS_THREAD_CONNS > CFS_FLIGHT_MAX + 1,
+	       "a flight and the leader leave a slot to evict");
 
 void cfs_node_conn_close(struct cfs_node_conn *nc)
 {
@@ -52,7 +53,7 @@ static struct cfs_node_conn *free_slot(struct cfs_thread *t, uint64_t now_ns)
 	uint32_t leader = __atomic_load_n(&t->c->nodes.leader, __ATOMIC_ACQUIRE);
 	struct cfs_node_conn *slot = NULL, *oldest = NULL;
 
-	for (struct cfs_node_conn *nc = t->nodes; nc < t->nodes + CFS_NODES_MAX; nc++) {
+	for (struct cfs_node_conn *nc = t->nodes; nc < t->nodes + CFS_THREAD_CONNS; nc++) {
 		if (nc->in_flight ||
 		    (nc->conn && nc->node == leader && nc->kind == CFS_CONN_CONTROL))
 			continue;
@@ -96,7 +97,7 @@ int cfs_conns_open(struct cfs_thread *t, uint32_t node, enum cfs_conn_kind kind,
 	uint64_t left_ms;
 	int rc;
 
-	CFS_ASSERT(node < CFS_KNOWN_NODES_MAX);
+	CFS_ASSERT(node < CFS_NODES_MAX);
 	if (fresh.used_ns >= by_ns)
 		return -ETIMEDOUT;
 	left_ms = (by_ns - fresh.used_ns) / CFS_NSEC_PER_MSEC + 1;

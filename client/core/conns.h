@@ -2,7 +2,7 @@
 /*
  * conns.h - a thread's connections to nodes: at most one of each kind per node, opened on demand.
  *
- * A thread has CFS_NODES_MAX slots. Before it opens a connection it closes those of its own that
+ * A thread has CFS_THREAD_CONNS slots. Before it opens a connection it closes those of its own that
  * have been idle for a minute, and its least recently used one if the slots are full or the client
  * has used half of RLIMIT_NOFILE. Those with requests in flight, and the leader's, stay open.
  */

@@ -4,6 +4,7 @@
  *
  * The map is immutable once installed, except for avoid_until_ns. Readers hold map_lock for reading.
  */
+#include "client/core/placement.h"
 #include "client/core/client.h"
 
 #include "base/hash.h"
@@ -31,19 +32,19 @@ static void map_free(struct cfs_cmap *m)
 {
 	if (!m)
 		return;
-	cfs_map_free(m->placement);
+	cfs_map_put(m->placement);
 	free(m);
 }
 
 /* NULL: the map is not known, or has no such target */
 static struct route *route_of(struct cfs_cmap *m, uint32_t target)
 {
-	const struct cfs_map_target *t = m ? cfs_map_target(m->placement, target) : NULL;
+	const struct cfs_target *t = m ? cfs_map_target(m->placement, target) : NULL;
 
 	return t ? &m->routes[t - m->placement->targets] : NULL;
 }
 
-static bool is_avoided(const struct cfs_cmap *m, const struct cfs_map_target *t, uint64_t now_ns)
+static bool is_avoided(const struct cfs_cmap *m, const struct cfs_target *t, uint64_t now_ns)
 {
 	return __atomic_load_n(&m->routes[t - m->placement->targets].avoid_until_ns,
 			       __ATOMIC_RELAXED) > now_ns;
@@ -79,12 +80,12 @@ static int map_decode(struct cfs_client *c, const void *body, uint32_t len,
 		return rc;
 	m = calloc(1, sizeof(*m) + placement->n_targets * sizeof(m->routes[0]));
 	if (!m) {
-		cfs_map_free(placement);
+		cfs_map_put(placement);
 		return -ENOMEM;
 	}
 	m->placement = placement;
 	for (uint32_t i = 0; i < placement->n_targets; i++) {
-		int node = cfs_client_node(c, placement->targets[i].addr);
+		int node = cfs_client_node(c, cfs_map_addr(placement, i));
 
 		if (node < 0) {
 			map_free(m);
@@ -117,7 +118,11 @@ static int map_take(struct cfs_client *c, const void *body, uint32_t len)
 
 int cfs_client_map_refresh(struct cfs_client *c)
 {
+	cfs_le32 version = cfs_cpu_to_le32(CFS_MAP_VERSION);
+	const struct iovec body = { &version, sizeof(version) };
 	struct cfs_call call = { .opcode = CFS_OP_MAP,
+				 .body = &body,
+				 .n_body = 1,
 				 .rep_max = CFS_BODY_MAX,
 				 .timeout_ms = MAP_MS };
 	int rc;
@@ -134,6 +139,8 @@ int cfs_client_map_refresh(struct cfs_client *c)
 
 int cfs_client_map_ask(struct cfs_client *c, struct cfs_rpc_conn *conn)
 {
+	cfs_le32 version = cfs_cpu_to_le32(CFS_MAP_VERSION);
+	const struct iovec body = { &version, sizeof(version) };
 	struct cfs_rpc_reply r = { .body_max = CFS_BODY_MAX };
 	struct cfs_msg_hdr hdr;
 	int rc;
@@ -143,7 +150,7 @@ int cfs_client_map_ask(struct cfs_client *c, struct cfs_rpc_conn *conn)
 		return -ENOMEM;
 	cfs_hdr_init(&hdr, CFS_OP_MAP);
 	hdr.tag = cfs_cpu_to_le64(UINT64_MAX); /* others count up from 1 */
-	rc = cfs_rpc_call(conn, &hdr, NULL, 0, NULL, 0, &r, -1,
+	rc = cfs_rpc_call(conn, &hdr, &body, 1, NULL, 0, &r, -1,
 			  cfs_boot_ns() + MAP_ASK_MS * CFS_NSEC_PER_MSEC);
 	if (!rc)
 		rc = (int)cfs_le32_to_cpu(r.hdr.status);
@@ -153,12 +160,12 @@ int cfs_client_map_ask(struct cfs_client *c, struct cfs_rpc_conn *conn)
 	return rc;
 }
 
-/* does it have targets? map_lock is held */
-static bool in_map(const struct cfs_client *c, uint32_t node)
+/* Whether the map has it as a metadata server. map_lock is held. */
+static bool may_lead(const struct cfs_client *c, uint32_t node)
 {
 	for (uint32_t i = 0; c->map && i < c->map->placement->n_targets; i++)
 		if (c->map->routes[i].node == node)
-			return true;
+			return c->map->placement->nodes[c->map->placement->targets[i].node].metadata;
 	return false;
 }
 
@@ -170,7 +177,7 @@ void cfs_client_next_leader(struct cfs_client *c, uint32_t failed)
 	pthread_rwlock_rdlock(&c->map_lock);
 	for (uint32_t i = 1; i <= n; i++) {
 		next = (failed + i) % n;
-		if (next < c->nodes.n_servers || in_map(c, next))
+		if (next < c->nodes.n_servers || may_lead(c, next))
 			break;
 	}
 	pthread_rwlock_unlock(&c->map_lock);
@@ -191,7 +198,7 @@ int cfs_client_route(struct cfs_client *c, uint32_t target, struct cfs_route *re
 	}
 	if (route) {
 		ret_route->node = route->node;
-		ret_route->up = cfs_map_is_up(cfs_map_target(c->map->placement, target));
+		ret_route->up = cfs_map_target(c->map->placement, target)->up;
 	}
 	pthread_rwlock_unlock(&c->map_lock);
 	return route ? 0 : -ENODEV;
@@ -202,49 +209,46 @@ enum pg_state { PG_DOWN, PG_AVOIDED, PG_GOOD };
 
 static enum pg_state pg_state(const struct cfs_cmap *m, uint32_t pg, uint64_t now_ns)
 {
-	const struct cfs_map *map = m->placement;
-	enum pg_state state = PG_GOOD;
+	struct cfs_placement group;
 
-	for (uint32_t r = 0; r < map->replicas; r++) {
-		const struct cfs_map_target *t =
-			cfs_map_target(map, map->pgs[pg * map->replicas + r]);
-
-		if (!cfs_map_is_up(t))
-			return PG_DOWN;
-		if (is_avoided(m, t, now_ns))
-			state = PG_AVOIDED;
-	}
-	return state;
+	if (cfs_map_access(m->placement, pg) == CFS_GROUP_UNWRITABLE ||
+	    !cfs_map_locate(m->placement, pg, &group))
+		return PG_DOWN;
+	for (const struct cfs_holder *h = group.holders; h < group.holders + group.width; h++)
+		if (h->up && is_avoided(m, &m->placement->targets[h->index], now_ns))
+			return PG_AVOIDED;
+	return PG_GOOD;
 }
 
-/* from `first` on, the next good one; else one that is up; when there is none, the caller finds out and comes again */
-static uint32_t choose_pg(const struct cfs_cmap *m, uint32_t first)
+/* The first good group of a pool from a random one on; otherwise one that is writable, or any. */
+static enum pg_state choose_pg(const struct cfs_cmap *m, enum cfs_pool_id pool, uint64_t hash,
+			       uint32_t *ret_pg)
 {
-	uint64_t now_ns = cfs_boot_ns();
+	const uint32_t n_pgs = m->placement->pools[pool].n_pgs;
+	const uint64_t now_ns = cfs_boot_ns();
 	enum pg_state best = PG_DOWN;
-	uint32_t ret = first;
 
-	for (uint32_t i = 0; i < m->placement->n_pgs && best != PG_GOOD; i++) {
-		uint32_t pg = (first + i) % m->placement->n_pgs;
-		enum pg_state state = pg_state(m, pg, now_ns);
+	for (uint32_t i = 0; i < n_pgs && best != PG_GOOD; i++) {
+		const uint32_t pg = cfs_pg_make(pool, (uint32_t)((hash % n_pgs + i) % n_pgs));
+		const enum pg_state state = pg_state(m, pg, now_ns);
 
-		if (state > best) {
+		if (state > best || !i) {
 			best = state;
-			ret = pg;
+			*ret_pg = pg;
 		}
 	}
-	return ret;
+	return best;
 }
 
 bool cfs_client_target_good(struct cfs_client *c, uint32_t target)
 {
 	uint64_t now_ns = cfs_boot_ns();
-	const struct cfs_map_target *t;
+	const struct cfs_target *t;
 	bool good;
 
 	pthread_rwlock_rdlock(&c->map_lock);
 	t = c->map ? cfs_map_target(c->map->placement, target) : NULL;
-	good = t && cfs_map_is_up(t) && !cfs_map_is_leaving(t) && !is_avoided(c->map, t, now_ns);
+	good = t && t->up && !is_avoided(c->map, t, now_ns);
 	pthread_rwlock_unlock(&c->map_lock);
 	return good;
 }
@@ -261,58 +265,85 @@ void cfs_client_avoid_target(struct cfs_client *c, uint32_t target)
 	pthread_rwlock_unlock(&c->map_lock);
 }
 
-struct cfs_oid cfs_client_new_oid(struct cfs_client *c)
+bool cfs_client_new_oid_in(struct cfs_client *c, enum cfs_pool_id pool, struct cfs_oid *ret_oid)
 {
-	uint64_t seq = __atomic_add_fetch(c->oid_seq, 1, __ATOMIC_RELAXED);
-	uint64_t session = cfs_client_session(c);
+	const uint64_t seq = __atomic_add_fetch(c->oid_seq, 1, __ATOMIC_RELAXED);
+	const uint64_t session = cfs_client_session(c);
+	enum pg_state state = PG_DOWN;
 	uint32_t pg = 0;
 
-	CFS_ASSERT(seq < 1ull << CFS_OID_PG_SHIFT);
+	CFS_ASSERT(seq < 1ull << CFS_OID_FRAGMENT_SHIFT);
 	pthread_rwlock_rdlock(&c->map_lock);
 	if (c->map)
-		pg = choose_pg(c->map, (uint32_t)(cfs_hash_u64(seq ^ cfs_hash_u64(session)) %
-						  c->map->placement->n_pgs));
+		state = choose_pg(c->map, pool, cfs_hash_u64(seq ^ cfs_hash_u64(session)), &pg);
 	pthread_rwlock_unlock(&c->map_lock);
-	return (struct cfs_oid){ .owner = cfs_cpu_to_le64(session),
-				 .seq = cfs_cpu_to_le64(seq | (uint64_t)pg << CFS_OID_PG_SHIFT) };
+	*ret_oid =
+		(struct cfs_oid){ .owner = cfs_cpu_to_le64(session),
+				  .seq = cfs_cpu_to_le64(seq | (uint64_t)pg << CFS_OID_PG_SHIFT) };
+	return state != PG_DOWN;
 }
 
-static unsigned pg_targets(struct cfs_client *c, const struct cfs_oid *oid, uint32_t *targets,
-			   unsigned max)
+/* If no group is writable, the write fails and comes again. */
+struct cfs_oid cfs_client_new_oid(struct cfs_client *c)
 {
-	const uint32_t *group;
-	unsigned n = 0;
+	struct cfs_oid oid;
+
+	(void)cfs_client_new_oid_in(c, CFS_POOL_REPLICATED, &oid);
+	return oid;
+}
+
+static bool locate(struct cfs_client *c, const struct cfs_oid *oid, struct cfs_location *ret)
+{
+	bool found;
 
 	pthread_rwlock_rdlock(&c->map_lock);
-	group = c->map ? cfs_map_pg(c->map->placement, oid) : NULL;
-	for (; group && n < c->map->placement->replicas && n < max; n++)
-		targets[n] = group[n];
+	found = c->map && cfs_map_locate(c->map->placement, cfs_oid_pg(oid), &ret->group);
+	if (found)
+		ret->access = cfs_map_access(c->map->placement, cfs_oid_pg(oid));
 	pthread_rwlock_unlock(&c->map_lock);
-	return n;
+	return found;
+}
+
+bool cfs_client_locate(struct cfs_client *c, const struct cfs_oid *oid, struct cfs_location *ret)
+{
+	return locate(c, oid, ret) || (!cfs_client_map_refresh(c) && locate(c, oid, ret));
+}
+
+bool cfs_client_pool_possible(struct cfs_client *c, enum cfs_pool_id pool)
+{
+	bool possible;
+
+	(void)cfs_client_map_refresh(c);
+	pthread_rwlock_rdlock(&c->map_lock);
+	possible = c->map && cfs_map_pool_possible(c->map->placement, pool);
+	pthread_rwlock_unlock(&c->map_lock);
+	return possible;
 }
 
 unsigned cfs_client_pg_targets(struct cfs_client *c, const struct cfs_oid *oid, uint32_t *targets,
 			       unsigned max)
 {
-	unsigned n = pg_targets(c, oid, targets, max);
+	struct cfs_location at;
+	unsigned n = 0;
 
-	if (!n && !cfs_client_map_refresh(c))
-		n = pg_targets(c, oid, targets, max);
+	if (!cfs_client_locate(c, oid, &at))
+		return 0;
+	for (uint32_t slot = 0; slot < at.group.width && n < max; slot++)
+		if (cfs_location_writes(&at, slot))
+			targets[n++] = at.group.holders[slot].target;
 	return n;
 }
 
 unsigned cfs_client_copies(struct cfs_client *c, const struct cfs_oid *oid, uint32_t *targets,
 			   unsigned max)
 {
-	unsigned n = cfs_client_pg_targets(c, oid, targets, max);
+	struct cfs_location at;
+	unsigned n = 0;
 
-	pthread_rwlock_rdlock(&c->map_lock);
-	for (uint32_t i = 0; c->map && i < c->map->placement->n_targets && n < max; i++) {
-		const struct cfs_map_target *t = &c->map->placement->targets[i];
-
-		if (cfs_map_is_leaving(t) && cfs_map_is_up(t))
-			targets[n++] = cfs_le32_to_cpu(t->id);
-	}
-	pthread_rwlock_unlock(&c->map_lock);
+	if (!cfs_client_locate(c, oid, &at))
+		return 0;
+	for (uint32_t i = 0; i < at.group.n_holders && n < max; i++)
+		if (i < at.group.width || at.group.holders[i].up)
+			targets[n++] = at.group.holders[i].target;
 	return n;
 }

@@ -24,7 +24,7 @@ static void thread_free(void *arg)
 	if (t->place < CFS_BPF_SERVING_MAX)
 		t->c->threads.places[t->place] = false;
 	pthread_mutex_unlock(&t->c->threads.lock);
-	for (unsigned i = 0; i < CFS_NODES_MAX; i++)
+	for (unsigned i = 0; i < CFS_THREAD_CONNS; i++)
 		cfs_node_conn_close(&t->nodes[i]);
 	if (t->intr_fd >= 0)
 		close(t->intr_fd);

@@ -14,8 +14,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define CFS_KNOWN_NODES_MAX	1280u	/* addresses, ever: 1,024 nodes, and aliases and former nodes */
-#define CFS_NODES_MAX		96u		/* connections of one thread (conns.h) */
+#define CFS_NODES_MAX	1280u	/* addresses, ever: 1,024 nodes, and aliases and former nodes */
+#define CFS_THREAD_CONNS		96u		/* connections of one thread (conns.h) */
 #define CFS_SILENT_MS		2000u	/* a signal ends what had no answer for so long */
 #define CFS_SLOTS_HELD		8u		/* for one request of the kernel; with more, the oldest are let go */
 #define CFS_BUSY_LATER		8u		/* directories and inodes that one operation changes */
@@ -79,7 +79,7 @@ struct cfs_thread {
 	struct cfs_payload *payload;	/* of the WRITE that is being served, if its bytes do not follow `in`; or NULL */
 	void *ring_buf;			/* the same in the entry of a ring that is being served, or NULL */
 	unsigned n_slots;		/* nodes[] from here on have never been used */
-	struct cfs_node_conn nodes[CFS_NODES_MAX];
+	struct cfs_node_conn nodes[CFS_THREAD_CONNS];
 };
 #define CFS_IO_MAX (1u << 20)
 /* cfs_thread.standin */

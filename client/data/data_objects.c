@@ -212,6 +212,18 @@ static void send_ready(struct cfs_data_objects *o, unsigned end)
 }
 
 /* ---- what became of it ----------------------------------------------------------------------- */
+/* A request that is repeated under a newer map may miss a target that the group has gained. */
+static bool reached_all(struct cfs_data_ctx *g, const struct object *obj)
+{
+	uint32_t targets[CFS_DATA_REPLICAS_MAX];
+	unsigned n = cfs_client_pg_targets(g->c, &obj->oid, targets, CFS_DATA_REPLICAS_MAX), found = 0;
+
+	for (unsigned i = 0; i < n; i++)
+		for (unsigned k = 0; k < obj->n_targets; k++)
+			found += obj->targets[k] == targets[i];
+	return found >= n;
+}
+
 /* what became of an object's copies. `last`: it will not be tried again */
 static void judge(struct cfs_data_ctx *g, struct object *obj, const int *rc, bool last)
 {
@@ -229,7 +241,7 @@ static void judge(struct cfs_data_ctx *g, struct object *obj, const int *rc, boo
 				cfs_client_avoid_target(g->c, target);
 		}
 	last |= cfs_given_up(bad);
-	if (!bad && changed)
+	if (!bad && (changed || (!last && !reached_all(g, obj))))
 		return;
 	if (!bad) {
 		obj->rc = 0;
@@ -260,6 +272,8 @@ static bool recycle(struct cfs_data_objects *o)
 		if (bad)
 			return false;	/* the end of the round sees to it, and needs its bytes */
 		judge(o->g, obj, o->rc + obj->first_call, false);
+		if (obj->rc)
+			return false;
 		obj->first_call = -1;
 		o->n_written++;
 	}

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT
 /* attr.c - getattr and setattr. */
 #include "base/log.h"
+#include "client/core/placement.h"
 #include "client/fs/fs.h"
 #include "client/fs/privs.h"
 #include "client/fs/removed.h"
@@ -357,7 +358,7 @@ int cfs_fs_set_immutable(struct cfs_op *op, uint64_t ino, bool immutable)
 
 static bool pool_exists(struct cfs_client *c, enum cfs_pool_id pool)
 {
-	return pool == CFS_POOL_REPLICATED || cfs_client_features(c) & CFS_FEAT_POOLS;
+	return pool == CFS_POOL_REPLICATED || cfs_client_pool_possible(c, pool);
 }
 
 int cfs_fs_set_layout(struct cfs_op *op, uint64_t ino, uint32_t pool)

@@ -8,6 +8,7 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 
 *claudefs* cluster init --listen _HOST:PORT_ [--members _HOST:PORT_,... [--copies _N_] [--cluster _UUID_]] [--advertise _HOST:PORT_] [--config _FILE_] [--state-dir _DIR_] [--size _SIZE_] [--rack _NAME_] [--tls _DIR_] [--force] _TARGET_...++
 *claudefs* cluster join --listen _HOST:PORT_ [--storage] [--first-id _N_] [_OPTION_]... _SERVER_ _TARGET_...++
+*claudefs* cluster enable erasure [--tls _DIR_] [_SERVER_]++
 *claudefs* format [--size _SIZE_] [--force] [--yes] [--cluster _UUID_] [--target-id _N_] [--json] _PATH_++
 *claudefs* device ls [--json] [_NAME_]...++
 *claudefs* device bench [--destructive [--force]] [--seconds _N_] [--json] _NAME_++
@@ -23,7 +24,14 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 *claudefs* member add [--tls _DIR_] _TARGET_@_HOST:PORT_ [_HOST:PORT_]++
 *claudefs* member remove [--tls _DIR_] _TARGET_ [_HOST:PORT_]++
 *claudefs* member copies [--tls _DIR_] _N_ [_HOST:PORT_]++
-*claudefs* node ok-to-stop [--tls _DIR_] _TARGET_ [_HOST:PORT_]++
+*claudefs* node ls [--json] [--tls _DIR_] [_SERVER_]++
+*claudefs* node add _HOST:PORT_|_ID_ [_SERVER_]++
+*claudefs* node drain|ok-to-stop _ID_ [_SERVER_]++
+*claudefs* node remove [--force] _ID_ [_SERVER_]++
+*claudefs* target ls [--json] [--tls _DIR_] [_SERVER_]++
+*claudefs* target add|drain _ID_ [_SERVER_]++
+*claudefs* target remove [--force] _ID_ [_SERVER_]++
+*claudefs* target weight _ID_ _SIZE_|auto [_SERVER_]++
 *claudefs* cert init [--days _N_] _CA_++
 *claudefs* cert issue [--days _N_] _CA_ server|admin|client _NAME_ _DIR_++
 *claudefs* cert revoke _CA_ _NAME_++
@@ -136,20 +144,32 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 	is no quorum, data is unreachable or lost, or the server does not answer. See
 	docs/cluster.md.
 
-*member* *ls* | *add* _TARGET_@_HOST:PORT_ | *remove* _TARGET_ | *copies* _N_
-	Lists or changes the servers of a cluster. A server is identified by the ID of its first
-	target. The last argument is the address of any member (default 127.0.0.1:9510).
+*node* *ls* | *add* _HOST:PORT_ | *drain* _ID_ | *remove* _ID_ | *ok-to-stop* _ID_
+	Lists or changes the nodes of a cluster. _SERVER_ is the address of any of them (default
+	127.0.0.1:9510). A node's _ID_ is that of its first target when it joined.
 
-	*add* admits a server that was started with *join* in its configuration. *remove* backfills
-	a server's data to the others. Keep that server running until *ls* no longer lists it; if it
-	is lost, the other replicas are used. *copies* raises the number of replicas of each object.
+	*add* admits a node that was started with *join* in its configuration. *drain* moves a
+	node's data to the others, and *add* _ID_ undoes that. *remove* drains it and then forgets
+	it. Keep it running until *ls* no longer lists it; if it is down, the other replicas are
+	used. A change that would endanger the quorum or the last replica is refused. *--force*
+	gives up the data that only a node that is down has.
 
-	These commands are idempotent and print nothing on success. *remove* and *copies* return
-	once the change is committed, before the backfill ends. See docs/cluster.md.
+	Changes are idempotent, print nothing on success, and return before the data has moved.
+	*ok-to-stop* exits 0 if all data stays available without that node, and otherwise 1 with the
+	reason. See docs/cluster.md.
 
-*node* *ok-to-stop* _TARGET_
-	Exits 0 if all data stays available without that server, and otherwise 1 with the reason.
-	It agrees only while the cluster is healthy, so stop one server at a time.
+*target* *ls* | *add* _ID_ | *drain* _ID_ | *remove* _ID_ | *weight* _ID_ _SIZE_
+	The same for targets. A new target is used once its server starts with it, so *add* only
+	undoes *drain* or *remove*. A removed target stays listed until its server starts without it.
+	*weight* gives a target the share of data that one of _SIZE_ would get; *auto* is its size.
+
+*member* *ls* | *add* _ID_@_HOST:PORT_ | *remove* _ID_ | *copies* _N_
+	*ls* shows the metadata servers as the addressed one sees them, and needs no quorum. *add* and
+	*remove* are those of *node*. *copies* raises the number of replicas of each object.
+
+*cluster enable erasure*
+	Allows erasure-coded layouts in a cluster that was not made by *cluster init*. Upgrade all
+	clients first: older ones get EIO when they read erasure-coded data.
 
 *cert* *init* | *issue* | *revoke* | *ls*
 	Manages a cluster's certificate authority in the directory _CA_. *init* creates it, valid
@@ -198,7 +218,7 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 # ENVIRONMENT
 
 *CLAUDEFS_TLS*
-	The default for *--tls*: the credentials directory that *status*, *health*, *top* and *member* use to
+	The default for *--tls*: the credentials directory that commands use to
 	connect to servers. Membership changes need admin or server credentials.
 
 # EXIT STATUS

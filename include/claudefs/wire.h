@@ -87,7 +87,7 @@ enum cfs_opcode {
 	CFS_OP_HELLO = 1,
 	/* admin */
 	CFS_OP_STATUS = 2,	/* ADMIN; reply body: JSON text */
-	CFS_OP_MAP = 3,		/* reply: struct cfs_map_rep */
+	CFS_OP_MAP = 3,		/* reply: struct cfs_map_rep, or see wire_map.h */
 	CFS_OP_MEMBER = 4,	/* ADMIN; reply body: text, also where the status is not 0 */
 	/* sessions */
 	CFS_OP_SESSION_OPEN = 8,	/* logged */
@@ -130,11 +130,13 @@ enum cfs_opcode {
 	CFS_OP_OBJ_READ = 97,
 	CFS_OP_OBJ_DELETE = 98,
 	CFS_OP_OBJ_LIST = 99,
+	CFS_OP_OBJ_PROBE = 100,	/* these two: wire_map.h */
+	CFS_OP_OBJ_PULL = 101,
 	/* between nodes */
 	CFS_OP_RAFT = 112,	/* body: one encoded raft message */
 	CFS_OP_TARGETS = 113,	/* body: struct cfs_targets_msg */
-	CFS_OP_HEALTH_PROBE = 114,	/* these two are answered; bodies: server/cluster/health_i.h */
-	CFS_OP_HEALTH_REPORT = 115,
+	CFS_OP_HEALTH_REPORT = 115,	/* reply: JSON text, or CFS_E_NOTLEADER */
+	CFS_OP_NODE_REPORT = 116,	/* wire_map.h */
 };
 #define cfs_op_mutates(op) ((op) == CFS_OP_SESSION_OPEN || (op) == CFS_OP_SESSION_CLOSE || \
 			    ((op) >= CFS_OP_SETATTR && (op) <= CFS_OP_INTENTS))
@@ -200,8 +202,8 @@ struct cfs_map_target {
 _Static_assert(sizeof(struct cfs_map_target) == 64, "cfs_map_target");
 
 /*
- * TARGETS, from each member of a group to each other, every second and without an answer: how its targets are. The leader
- * makes the cluster map of it, and the room that df shows. A server that is no member, because its disk is new, says so, too, and hears
+ * TARGETS, from each member of a Raft group to each other, every second and without an answer: its part in the group.
+ * The list of targets and `filled` are unused; see NODE_REPORT. A server that is no member, because its disk is new, says so, too, and hears
  * from those it tells what they know of it.
  */
 struct cfs_targets_msg {	/* followed by n targets, then by n_members */
@@ -236,15 +238,26 @@ _Static_assert(sizeof(struct cfs_member_info) == 64, "cfs_member_info");
 
 /* MEMBER, to the leader, again until it is so: status EAGAIN: not yet; CFS_E_NOTLEADER: the body is the leader's address, if known; other errno: why not */
 struct cfs_member_req {
-	cfs_le64 member;	/* ADD, REMOVE */
-	cfs_le32 action;	/* CFS_MEMBER_* */
-	cfs_le32 copies;	/* COPIES: of each object */
-	char addr[56];		/* ADD: where it answers, NUL-terminated */
+	cfs_le64 member;	/* the id of a node or target, plus one. ADD: 0 for whichever node is at `addr` */
+	cfs_le32 action;	/* enum cfs_member_action */
+	cfs_le32 value;		/* COPIES: of each object; TARGET_WEIGHT: MiB, 0 for its size; the removals: 1 forces */
+	char addr[56];		/* ADD: where it answers, NUL-terminated; empty ends a drain */
 };
 _Static_assert(sizeof(struct cfs_member_req) == 72, "cfs_member_req");
-#define CFS_MEMBER_ADD		1u
-#define CFS_MEMBER_REMOVE	2u
-#define CFS_MEMBER_COPIES	3u
+enum cfs_member_action {
+	CFS_MEMBER_ADD = 1,
+	CFS_MEMBER_REMOVE = 2,
+	CFS_MEMBER_COPIES = 3,
+	CFS_MEMBER_DRAIN = 4,
+	CFS_MEMBER_OK_TO_STOP = 5,
+	CFS_MEMBER_LIST = 6,		/* reply: JSON text, as for TARGET_LIST */
+	CFS_MEMBER_TARGET_ADD = 7,
+	CFS_MEMBER_TARGET_REMOVE = 8,
+	CFS_MEMBER_TARGET_DRAIN = 9,
+	CFS_MEMBER_TARGET_WEIGHT = 10,
+	CFS_MEMBER_TARGET_LIST = 11,
+	CFS_MEMBER_ENABLE_ERASURE = 12,
+};
 
 /* ---- sessions ---------------------------------------------------------------- */
 struct cfs_session_open_req {	/* followed by name (host, mount point; for people) */
@@ -719,6 +732,9 @@ _Static_assert(sizeof(struct cfs_obj_read_req) == 32, "cfs_obj_read_req");
  *
  * With CFS_OBJ_READ_STAGED the target is ignored, and only a staged object (CFS_CI_STAGE) is found.
  * A follower that lacks an object asks the leader in this way, since its own state may lag.
+ *
+ * A target that lacks an object asks the group's previous holders too, unless CFS_OBJ_READ_DIRECT
+ * confines the request to its own store.
  */
 struct cfs_obj_read_opts {
 	cfs_le32 flags;		/* CFS_OBJ_READ_*; an unknown one is CFS_E_PROTO */
@@ -727,6 +743,7 @@ struct cfs_obj_read_opts {
 _Static_assert(sizeof(struct cfs_obj_read_opts) == 8, "cfs_obj_read_opts");
 #define CFS_OBJ_READ_EXACT	1u
 #define CFS_OBJ_READ_STAGED	2u
+#define CFS_OBJ_READ_DIRECT	4u
 struct cfs_obj_read_rep {	/* followed by crc32c of each block of the payload */
 	cfs_le32 obj_len;	/* whole object */
 	cfs_le32 off;		/* of the payload's first byte: the asked one, rounded down to 64 KiB */

@@ -36,7 +36,7 @@ for i in 2 3; do
 	try "server $i is added" wait_for 20 member add "$i@127.0.0.1:951$i" 127.0.0.1:9511
 done
 is "$(member add 3@127.0.0.1:9513 127.0.0.1:9512)" "" "the same again, asked of another one, changes nothing"
-like "$(member remove 1 127.0.0.1:9511)" "one copy" "the only copies cannot be taken away"
+like "$(member remove 1 127.0.0.1:9511)" "add another first" "a voter cannot leave two"
 is "$(member copies 2 127.0.0.1:9513)" "" "each object is to have two copies"
 try "all have a vote, and their copies" wait_for 60 parts_are 2 "1:voter+ 2:voter+ 3:voter+"
 like "$(member remove 1 127.0.0.1:9511)" "add another first" "two would not be enough"

@@ -29,7 +29,7 @@ like "$(health_metrics 1)" "claudefs_health_ok 0.*health_objects\{state=\"degrad
 	"the metrics show the count"
 health_expect unavailable 2 3
 ok_to_stop() { "$T_BIN/claudefs" node ok-to-stop "$1" 127.0.0.1:9511 2>&1 || echo "exit $?"; }
-like "$(ok_to_stop 2)" "do not stop server 2: the cluster is not healthy.*exit 1" "a second server must not stop"
+like "$(ok_to_stop 2)" "do not stop server 2: the others would have no quorum.*exit 1" "a second server must not stop"
 
 health_replace_disk 3
 any_healthy() { health 1 || health 2 || health 3; }

@@ -1,50 +1,50 @@
 /* SPDX-License-Identifier: MIT */
 /* lane: gate,long */
 /*
- * Fuzz target: the cluster map decoder (placement/map.h). The input is one encoded map. A rejected
- * map has a reason. An accepted one encodes to the same bytes, and every group can be looked up.
+ * Fuzz target: the decoders of the cluster map and of a node's report. A rejected map has a reason.
+ * An accepted one encodes to a fixed point, and every group can be looked up.
  */
 #include <errno.h>
-#include <stdlib.h>
 #include <string.h>
 
-#include "base/base.h"
-#include "placement/map.h"
+#include "server/cluster/roster.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static void check_groups(const struct cfs_map *map)
+static void check_groups(const struct cfs_map *map, enum cfs_pool_id pool)
 {
-	for (uint64_t pg = 0; pg <= map->n_pgs; pg++) {
-		const struct cfs_oid oid = { .seq = cfs_cpu_to_le64(pg << CFS_OID_PG_SHIFT) };
-		const uint32_t *group = cfs_map_pg(map, &oid);
+	for (uint32_t i = 0; i < map->pools[pool].n_pgs; i++) {
+		struct cfs_placement group;
 
-		CFS_ASSERT(!group == (pg == map->n_pgs));
-		for (uint32_t i = 0; group && i < map->replicas; i++) {
-			const struct cfs_map_target *t = cfs_map_target(map, group[i]);
-
-			CFS_ASSERT(t && strnlen(t->addr, sizeof(t->addr)) < sizeof(t->addr));
-		}
+		CFS_ASSERT(cfs_map_locate(map, cfs_pg_make(pool, i), &group));
+		for (uint32_t k = 0; k < group.n_holders; k++)
+			CFS_ASSERT(strlen(cfs_map_addr(map, group.holders[k].index)) <
+				   CFS_ADDR_BYTES);
 	}
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-	struct cfs_map *map = NULL;
+	static uint8_t first[CFS_BODY_MAX], second[CFS_BODY_MAX];
+	struct cfs_map *map = NULL, *again = NULL;
+	struct cfs_report report;
 	const char *why = NULL;
-	int rc = cfs_map_decode(data, size, &map, &why);
-	uint8_t *again;
+	const int rc = cfs_map_decode(data, size, &map, &why);
+	uint32_t len;
 
+	if (!cfs_report_decode(data, (uint32_t)size, &report))
+		CFS_ASSERT(cfs_report_bytes(&report) == size);
 	if (rc) {
 		CFS_ASSERT(rc == -EPROTO && why && !map);
 		return 0;
 	}
-	check_groups(map);
-	again = malloc(size);
-	CFS_ASSERT(again && cfs_map_size(map) == size);
-	cfs_map_encode(map, again);
-	CFS_ASSERT(!memcmp(again, data, size));
-	free(again);
-	cfs_map_free(map);
+	for (enum cfs_pool_id pool = 0; pool < CFS_POOLS; pool++)
+		check_groups(map, pool);
+	cfs_map_encode(map, CFS_MAP_V1, first);
+	len = cfs_map_encode(map, CFS_MAP_V2, first);
+	CFS_ASSERT(!cfs_map_decode(first, len, &again, &why));
+	CFS_ASSERT(cfs_map_encode(again, CFS_MAP_V2, second) == len && !memcmp(first, second, len));
+	cfs_map_put(again);
+	cfs_map_put(map);
 	return 0;
 }

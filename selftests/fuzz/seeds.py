@@ -11,16 +11,13 @@ import sys
 
 GOLDEN = pathlib.Path(__file__).parent.parent / "golden"
 
-
 def wire(name):
     return bytes.fromhex((GOLDEN / f"wire-{name}.hex").read_text())
-
 
 def frame(body, payload=b""):
     """the golden header, for this body; the target makes the checksums right"""
     header = wire("header")
     return header[:8] + struct.pack("<II", len(body), len(payload)) + header[16:] + body + payload
-
 
 def fuzz_wire():
     bodies = [wire(f.stem[5:]) for f in sorted(GOLDEN.glob("wire-*.hex")) if f.stem != "wire-header"]
@@ -28,7 +25,6 @@ def fuzz_wire():
         yield b"\x01" + frame(body)
     yield b"\x0d" + b"".join(map(frame, bodies))  # in pieces of 9 bytes
     yield b"\x03" + frame(bodies[0], bytes(range(256)) * 16) + frame(b"")
-
 
 def fuzz_log():
     """one mutation each, by its place in the target's table: MKNODE, COMMIT, MOVER and RELOCATE (of what the file has); then all"""
@@ -39,7 +35,6 @@ def fuzz_log():
     yield b"".join(steps)
     yield from staged_steps()
 
-
 def staged_steps():
     """MKNODE and a COMMIT with CFS_CI_STAGE; then the same and DESTAGED"""
     mknode = struct.pack("<Q16x6I", 1, 0o100644, 0, 0, 1, 0, 0) + b"f"
@@ -49,7 +44,6 @@ def staged_steps():
              for op, body in ((1, mknode), (6, commit), (22, struct.pack("<QQ", 1, 0)))]
     yield b"".join(steps[:2])
     yield b"".join(steps)
-
 
 def fuzz_disk():
     """the superblock at its place; then each structure over some other one's, with right checksums"""
@@ -64,13 +58,16 @@ def fuzz_disk():
         yield b"\x02" + b"".join(struct.pack("<BHB", which, at + half, 16) + data[half:half + 16]
                                  for at, data in lines for half in range(0, len(data), 16) if len(data) == 32)
 
-
 def fuzz_map():
-    """the golden map, and a valid one of two targets and two groups"""
+    """the golden map, a valid one of each version, and a node's report"""
     yield wire("map-rep")
     targets = b"".join(struct.pack("<II56s", i, 1, b"host%d:9510" % i) for i in (1, 2))
     yield struct.pack("<QIIII", 1, 2, 2, 2, 1) + targets + struct.pack("<4I", 1, 2, 2, 1)
-
+    head = struct.pack("<Q16I", 1, 0, 2, 1, 1, 2, 2, 1, 4, 1, 1, 0, 0, 0, 0, 0, 0)
+    nodes = b"".join(struct.pack("<II56s24s", i, 1, b"host%d:9510" % i, b"r") for i in (0, 1))
+    targets = b"".join(struct.pack("<QIIHBBI", 9, i, 100, i, 0, 1, 0) for i in (0, 1))
+    yield head + nodes + targets + struct.pack("<HB3H", 0, 1, 0, 0, 1)
+    yield struct.pack("<QII56s24sII5Q", 1, 1, 1, b"host:9510", b"r", 3, 1, 9, 8, 7, 0, 0)
 
 def raft_wire():
     """the golden vector of a vote stands in its unit test, as C: numbers and characters"""
@@ -78,7 +75,6 @@ def raft_wire():
     items = re.search(r"golden\[\] = \{(.*?)\}", test, re.S)[1].replace("\n", " ").split(",")
     body = bytes(ord(i.strip()[1]) if "'" in i else int(i) for i in items if i.strip())
     yield struct.pack("<H", len(body)) + body
-
 
 if __name__ == "__main__":
     target, directory = sys.argv[1:]

@@ -184,6 +184,20 @@ static void test_listing(struct claudefs *fs)
 	end_test("a listing has every entry once, with current sizes if the caller may search");
 }
 
+static void test_layout(struct claudefs *fs)
+{
+	struct claudefs_caller other = root;
+	uint64_t ino;
+
+	other.uid = 4711;
+	EXPECT(claudefs_close(create_file(fs, "layout", &ino)), 0);
+	EXPECT(claudefs_set_layout(fs, &other, ino, CLAUDEFS_LAYOUT_REPLICATED), -EPERM);
+	EXPECT(claudefs_set_layout(fs, &root, ino, CLAUDEFS_LAYOUT_EC_8_3 + 1), -EINVAL);
+	EXPECT(claudefs_set_layout(fs, &root, ino, CLAUDEFS_LAYOUT_REPLICATED), 0);
+	EXPECT(claudefs_get_layout(fs, &other, ino), CLAUDEFS_LAYOUT_REPLICATED);
+	end_test("anyone reads a layout, and only the owner sets it");
+}
+
 void test_names(struct claudefs *fs)
 {
 	test_walk(fs);
@@ -191,4 +205,5 @@ void test_names(struct claudefs *fs)
 	test_attributes(fs);
 	test_xattrs(fs);
 	test_listing(fs);
+	test_layout(fs);
 }

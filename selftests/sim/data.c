@@ -430,50 +430,50 @@ static const struct cfs_map *newest_map(void)
 {
 	for (unsigned i = 0; i < W->n_servers; i++) {
 		const struct cfs_node *n = W->servers[i].node;
-		const char *why;
 
 		if (!n || !n->map || (W->map && n->map->epoch <= W->map->epoch))
 			continue;
-		cfs_map_free(W->map);
-		if (cfs_map_decode(n->map_bytes, n->map_len, &W->map, &why))
-			abort();
+		cfs_map_put(W->map);
+		W->map = cfs_map_get(n->map);
 	}
 	return W->map;
 }
 
-unsigned object_servers(const struct cfs_oid *oid, uint32_t at[NODES_MAX])
+static unsigned holders(const struct cfs_oid *oid, bool previous, uint32_t at[NODES_MAX])
 {
 	const struct cfs_map *map = newest_map();
-	const uint32_t *row = map ? cfs_map_pg(map, oid) : NULL;
+	struct cfs_placement group;
+	unsigned n = 0;
 
-	for (uint32_t i = 0; row && i < map->replicas; i++)
-		at[i] = row[i];		/* a server's number is its target's */
-	return row ? map->replicas : 0;
+	if (!map || !cfs_map_locate(map, cfs_oid_pg(oid), &group))
+		return 0;
+	for (; n < (previous ? group.n_holders : group.width) && n < NODES_MAX; n++)
+		at[n] = group.holders[n].target;	/* a server's number is its target's */
+	return n;
+}
+
+unsigned object_servers(const struct cfs_oid *oid, uint32_t at[NODES_MAX])
+{
+	return holders(oid, false, at);
 }
 
 unsigned object_sources(const struct cfs_oid *oid, uint32_t at[NODES_MAX])
 {
-	unsigned n = object_servers(oid, at);
-
-	for (uint32_t i = 0; n && i < W->map->n_targets && n < NODES_MAX; i++)
-		if (cfs_map_is_leaving(&W->map->targets[i]))
-			at[n++] = cfs_le32_to_cpu(W->map->targets[i].id);
-	return n;
+	return holders(oid, true, at);
 }
 
 bool write_elsewhere(struct client_s *c, unsigned t)
 {
-	const struct cfs_map *map = W->leaver ? newest_map() : NULL;
 	struct thread *th = &c->th[t];
-	const struct cfs_map_target *to;
 	struct cfs_obj_write_req q;
+	uint32_t at[NODES_MAX];
 
-	if (!map || th->r.op != CFS_OP_OBJ_WRITE)
+	if (W->n_servers == 1 || th->r.op != CFS_OP_OBJ_WRITE)
 		return false;
 	memcpy(&q, th->r.body, sizeof(q));
-	to = cfs_map_target(map, cfs_le32_to_cpu(q.target));
-	if (to && !cfs_map_is_leaving(to))
-		return false;
+	for (unsigned i = object_servers(&q.oid, at); i-- > 0;)
+		if (at[i] == cfs_le32_to_cpu(q.target))
+			return false;
 	th->r.busy = th->r.sent = false;
 	flush_failed(c, th);
 	return true;
@@ -486,12 +486,8 @@ static uint64_t choose_group(void)
 	uint32_t pg = 1;
 
 	for (unsigned tries = 0; map && tries < 20; tries++) {
-		bool up = true;
-
-		pg = pick(map->n_pgs);
-		for (uint32_t i = 0; i < map->replicas; i++)
-			up &= !!cfs_map_target(map, map->pgs[pg * map->replicas + i])->state;
-		if (up)
+		pg = pick(map->pools[CFS_POOL_REPLICATED].n_pgs);
+		if (cfs_map_access(map, pg) == CFS_GROUP_COMPLETE)
 			break;
 	}
 	return pg;
@@ -507,6 +503,9 @@ static bool write_copy(struct client_s *c, unsigned t)
 
 	memcpy(&q, th->r.body, sizeof(q));
 	n = W->n_servers > 1 ? object_servers(&q.oid, at) : 1;
+	if (memcmp(th->group, at, sizeof(at)))	/* the group has moved: as the real client, it begins again */
+		th->copies = 0;
+	memcpy(th->group, at, sizeof(at));
 	if (th->copies == n)
 		return false;
 	q.target = cfs_cpu_to_le32(at[th->copies++]);

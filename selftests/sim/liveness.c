@@ -62,10 +62,9 @@ static bool is_fetching(const struct server *s, uint64_t index)
 	return s->started && s->node->restoring;
 }
 
-static bool has_collected_garbage(const struct server *s, uint64_t index)
+static bool has_given_up_fetch(const struct server *s, uint64_t index)
 {
-	(void)index;
-	return !cfs_node_garbage_pending(s->node);
+	return !is_fetching(s, index);
 }
 
 static bool reach(condition_fn *condition, const struct server *s, uint64_t index)
@@ -162,8 +161,8 @@ static void inject(enum snapshot_fault fault, struct server *source, struct serv
 	} else if (fault == FOLLOWER_CUT_OFF) {
 		W->calm = true;
 		cfs_sim_net_isolate(follower->sn, true);
-		if (!reach(has_collected_garbage, follower, 0))
-			fail("server %u collects no garbage after %s", follower->i,
+		if (!reach(has_given_up_fetch, follower, 0))
+			fail("server %u goes on fetching after %s", follower->i,
 			     fault_names[fault]);
 		cfs_sim_net_isolate(follower->sn, false);
 		W->calm = false;

@@ -181,6 +181,7 @@ struct thread {
 	bool stage;			/* the COMMIT carries the object */
 	bool read_back;			/* reads only ext[0], which it has just staged */
 	unsigned copies;		/* of it, written so far */
+	uint32_t group[NODES_MAX];	/* to these servers */
 	bool through, append;		/* writes without a lease: buf goes to off, or to the end */
 	uint64_t off;			/* of the bytes that go into the object; when flushing, they are there in buf, too */
 	uint64_t len;
@@ -274,6 +275,7 @@ struct server {
 	struct cfs_dev *dev;
 	struct cfs_node *node;
 	struct cfs_node_target target;
+	struct cfs_reactor_seams data;
 	struct cfs_raft_member members[NODES_MAX];
 	const char *join[NODES_MAX];
 	bool started, stopped, failed, power;
@@ -380,9 +382,9 @@ void model_compare(struct cfs_meta *m);			/* at the end: everything */
 
 /* data.c: the servers that have an object, as one of them knows; how many. 0: none does */
 unsigned object_servers(const struct cfs_oid *oid, uint32_t at[NODES_MAX]);
-/* the same, and who is leaving and may have it */
+/* the same, and its previous holders */
 unsigned object_sources(const struct cfs_oid *oid, uint32_t at[NODES_MAX]);
-/* an object that goes to a server that leaves: its file is flushed anew. false: it stays */
+/* an object that goes to a server that its group has left: its file is flushed anew. false: it stays */
 bool write_elsewhere(struct client_s *c, unsigned t);
 
 /* client.c */

@@ -49,7 +49,8 @@ void staged_read_answered(const struct object *o, unsigned server, uint32_t stat
 	if (status == CFS_E_NOOBJECT)
 		fail("server %u denies the object that entry %" PRIu64 " staged", server,
 		     o->staged_index);
-	if (status || !s->node || !s->started || cfs_store_has(s->node->targets[0].store, &o->oid))
+	if (status || !s->node || !s->started ||
+	    cfs_store_has(s->node->journal_target.store, &o->oid))
 		return;
 	W->st.staged_reads++;
 	/* Neither its store nor its state has the object, so the leader supplied it. */

@@ -90,12 +90,12 @@ static void give_up(struct server *s, const char *why)
 /* objects that the store found not whole when it was opened: the next start knows nothing of them any more */
 static void note_cuts(struct server *s)
 {
-	if (!s->node || !s->node->n_targets)
+	if (!s->node || !s->node->journal_target.store)
 		return;
 	for (unsigned i = 0; i < W->n_objects; i++) {
 		struct object *o = &W->objects[i];
 
-		o->cut |= o->rotten && cfs_cut_find(s->node->targets[0].store, &o->oid);
+		o->cut |= o->rotten && cfs_cut_find(s->node->journal_target.store, &o->oid);
 	}
 }
 
@@ -162,6 +162,9 @@ void server_start(struct server *s)
 	s->target = (struct cfs_node_target){ .dev = s->dev, .path = s->addr };
 	p.clock = cfs_sim_node_clock(s->sn);
 	p.net = cfs_sim_node_net(s->sn);
+	s->data = (struct cfs_reactor_seams){ p.clock, p.net };
+	p.data = &s->data;
+	p.n_data = W->seed % 8 != 7;
 	for (unsigned i = 0; i < W->n_founders; i++)
 		s->members[i] = (struct cfs_raft_member){ .id = i + 1, .address = W->servers[i].addr };
 	if (s->i >= W->n_founders) {
@@ -189,7 +192,7 @@ void server_crash(struct server *s, enum cfs_sim_crash how)
 	cfs_sim_node_crash(s->sn, how);
 	cfs_node_stop(s->node, on_stopped);
 	cfs_sim_node_unwind(s->sn);
-	W->st.mended += cfs_node_mended(s->node);
+	W->st.mended += s->node->service ? cfs_service_count(s->node->service, CFS_COUNT_MENDED) : 0;
 	cfs_node_abandon(s->node);
 	cfs_dev_close(s->dev);
 	s->node = NULL;
@@ -242,7 +245,7 @@ static void age_superblocks(struct cfs_dev *dev, unsigned left)
 
 static void format(struct server *s)
 {
-	struct cfs_format_params fp = { .target_id = s->i };
+	struct cfs_format_params fp = { .target_id = s->i, .label_time_ns = now() };
 	struct cfs_dev *dev;
 	char err[256] = "";
 
@@ -697,7 +700,7 @@ static void check_objects(const struct server *s)
 	int got;
 
 	cfs_meta_walk_extents(n->meta, on_extent, &used);
-	while ((got = cfs_store_list(n->targets[0].store, &cursor, oids, lens, 64)) > 0)
+	while ((got = cfs_store_list(n->journal_target.store, &cursor, oids, lens, 64)) > 0)
 		for (int i = 0; i < got; i++)
 			on_extent(&stored, 0, &(struct cfs_extent){ .oid = oids[i] });
 	for (unsigned i = 0; i < used.n && !W->failed; i++)
@@ -933,7 +936,7 @@ static void end(void)
 		rmdir(s->dir);
 	}
 	cfs_sim_destroy(W->sim);
-	cfs_map_free(W->map);
+	cfs_map_put(W->map);
 	witness_fini();
 	free(W);
 	W = NULL;

@@ -2,9 +2,7 @@
 /* capacity.c - see capacity.h. Runs on the node's thread. */
 #include "server/cluster/capacity.h"
 
-#include "server/cluster/node_i.h"
-
-#include <string.h>
+#include "server/cluster/roster.h"
 
 #define SERVERS_MAX CFS_MEMBERS_LISTED_MAX
 
@@ -39,50 +37,35 @@ uint64_t cfs_capacity(uint64_t *free_bytes, const uint16_t *groups, uint32_t n_g
 	}
 }
 
-/* Sum free space by server, and give each usable target its server's bit. False: not all known. */
-static bool survey(const struct cfs_node *n, uint64_t *free_bytes, uint16_t *target_bits)
+uint64_t cfs_node_capacity(const struct cfs_map *map, const struct cfs_survey *survey)
 {
-	const char *addr[SERVERS_MAX];
-	unsigned servers = 0;
-
-	for (uint32_t i = 0; i < n->map->n_targets; i++) {
-		const struct cfs_map_target *t = &n->map->targets[i];
-		struct cfs_target_info info;
-		unsigned k = 0;
-
-		if (!cfs_map_is_up(t) || cfs_map_is_leaving(t))
-			continue;
-		while (k < servers && strncmp(addr[k], t->addr, sizeof(t->addr)) != 0)
-			k++;
-		if (k == SERVERS_MAX || !cfs_node_target_info(n, cfs_le32_to_cpu(t->id), &info))
-			return false;
-		if (k == servers)
-			addr[servers++] = t->addr;
-		free_bytes[k] += cfs_le64_to_cpu(info.free_bytes);
-		target_bits[i] = (uint16_t)(1u << k);
-	}
-	return true;
-}
-
-uint64_t cfs_node_capacity(const struct cfs_node *n)
-{
-	uint16_t target_bits[CFS_MAP_TARGETS_MAX] = { 0 }, groups[CFS_MAP_PGS_MAX];
+	const struct cfs_map_pool *pool = &map->pools[CFS_POOL_REPLICATED];
 	uint64_t free_bytes[SERVERS_MAX] = { 0 };
-	const struct cfs_map *map = n->map;
+	uint16_t groups[CFS_MAP_PGS_MAX];
 	uint32_t n_groups = 0;
 
-	if (!map || map->replicas < 2 || !survey(n, free_bytes, target_bits))
+	if (pool->width < 2 || map->n_nodes > SERVERS_MAX)
 		return UINT64_MAX;
-	for (size_t g = 0; g < map->n_pgs; g++) {
+	for (uint32_t i = 0; i < map->n_targets; i++) {
+		if (!map->targets[i].up)
+			continue;
+		if (!survey->targets[i])
+			return UINT64_MAX;
+		free_bytes[map->targets[i].node] += cfs_le64_to_cpu(survey->targets[i]->free_bytes);
+	}
+	for (uint32_t pg = 0; pg < pool->n_pgs; pg++) {
 		uint16_t servers = 0;
 
-		for (uint32_t r = 0; r < map->replicas; r++)
-			servers |=
-				target_bits[cfs_map_target(map, map->pgs[g * map->replicas + r]) -
-					    map->targets];
-		if ((uint32_t)__builtin_popcount(servers) == map->replicas)
-			groups[n_groups++] = servers;
+		if (cfs_map_access(map, pg) == CFS_GROUP_UNWRITABLE)
+			continue;
+		for (uint32_t slot = 0; slot < pool->width; slot++) {
+			const struct cfs_target *t =
+				&map->targets[pool->rows[pg * pool->width + slot]];
+
+			servers |= (uint16_t)(t->up << t->node);
+		}
+		groups[n_groups++] = servers;
 	}
-	/* Without a complete group writes wait or fail for that reason, which is not ENOSPC. */
+	/* Without a writable group writes wait or fail for that reason, which is not ENOSPC. */
 	return n_groups ? cfs_capacity(free_bytes, groups, n_groups) : UINT64_MAX;
 }

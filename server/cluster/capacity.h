@@ -5,7 +5,8 @@
 
 #include <stdint.h>
 
-struct cfs_node;
+struct cfs_map;
+struct cfs_survey;
 
 /**
  * cfs_capacity() - bytes that fit if writers spread them over all groups that still have space.
@@ -14,7 +15,7 @@ struct cfs_node;
  */
 uint64_t cfs_capacity(uint64_t *free_bytes, const uint16_t *groups, uint32_t n_groups);
 
-/* The same from the servers' last reports; UINT64_MAX if they set no bound. */
-uint64_t cfs_node_capacity(const struct cfs_node *n);
+/* The same from the servers' last reports; UINT64_MAX if they set no bound, or are too many. */
+uint64_t cfs_node_capacity(const struct cfs_map *map, const struct cfs_survey *survey);
 
 #endif

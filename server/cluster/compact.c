@@ -14,11 +14,6 @@
  * minutes, all that lies there in small pieces side by side is moved, so that it can be read in
  * long ones: once, since it costs what it moves.
  *
- * When some targets are much fuller than others (balance.h), as after a new one has come, all other
- * files are looked at, too, one after the other: objects that lie in too full a group move to an
- * empty one in the same way. That ends when as much has moved as would make all alike, and begins again
- * only some time after: room comes back later than it is taken.
- *
  * Here and not in a client, because few bytes have to travel, no lease is needed, and what nobody
  * has open is seen to as well.
  *
@@ -29,12 +24,11 @@
  * cannot be read, so rot is never copied as good data. A file with more objects than the largest
  * table holds is done in parts, by the objects' names, and its pieces are not joined.
  *
- * It gives way: one request to a store at a time, none while clients' are under way, unless that
- * lasts; after each new object a pause, as long as it took. Not so when less than a quarter of the
+ * It is a task of the server's runner, and throttled as such, unless less than a quarter of the
  * targets is free: then clients may be waiting for the room that this makes. It takes no more than
  * a quarter of what is free before it gives something back.
  *
- * A leader that dies may leave an object that no file has: garbage, which garbage.c finds once the
+ * A leader that dies may leave an object that no file has: garbage, which a sweep finds once the
  * next one has taken a number of its own. So it does that at once, also when it is to leave files
  * alone.
  */
@@ -47,7 +41,6 @@
 #include <string.h>
 
 #include "base/hash.h"
-#include "server/cluster/balance.h"
 #include "server/cluster/copies.h"
 #include "server/store/codec.h"
 
@@ -56,14 +49,12 @@
 #define SCAN_EXTENTS	256u			/* of one step */
 #define LOOKED_MAX	64u
 #define WAITING_MAX	1024u
-#define START_NS	CFS_NSEC_PER_SEC	/* to the first look; garbage.c begins later */
+#define START_NS	CFS_NSEC_PER_SEC	/* to the first look */
 #define EVERY_NS	(10 * CFS_NSEC_PER_SEC)	/* between rounds */
 #define HURRY_NS	CFS_NSEC_PER_SEC	/* the same when there is little room */
 #define RETRY_NS	(60 * CFS_NSEC_PER_SEC)	/* after one that came to nothing */
 #define REST_NS		(300 * CFS_NSEC_PER_SEC)	/* no change for so long: pieces are joined */
 #define SCAN_PAUSE_NS	CFS_NSEC_PER_MSEC
-#define SPREAD_LOOK	1024u			/* inodes that are passed at once, until one has extents */
-#define SPREAD_FILES	32u			/* those with extents, of one step */
 #define ALIVE_NS	CFS_NSEC_PER_SEC	/* waiting for the log: do we still lead? */
 #define GAIN_MIN	(64 * CFS_KIB)		/* of a part of a file */
 #define SHARES		8u
@@ -91,7 +82,6 @@ struct work {
 	struct piece pieces[CFS_RELOCATE_MAX];
 	uint16_t order[CFS_RELOCATE_MAX];	/* by the old objects */
 	struct cfs_extent ext[SCAN_EXTENTS];
-	uint32_t crcs[CFS_OBJECT_CRCS];
 	struct {
 		struct cfs_relocate hdr;
 		struct cfs_relocate_piece pieces[CFS_RELOCATE_MAX];
@@ -100,7 +90,7 @@ struct work {
 
 struct node_compact {
 	struct cfs_node *n;
-	struct cfs_timer timer;
+	struct cfs_task task;
 	enum { C_IDLE, C_SCAN, C_MOVE, C_READ, C_WRITE, C_NAME, C_LOG } what;
 	bool closed;
 	bool io;				/* an object is being read or written */
@@ -111,16 +101,9 @@ struct node_compact {
 	struct cfs_worn looked[LOOKED_MAX];
 	struct cfs_worn waiting[WAITING_MAX];	/* until they are at rest */
 	unsigned n_looked, n_waiting;
-	uint64_t round_ns;			/* when it begins */
 	bool short_of_room, failed, moved;	/* in this round */
 	bool stuck;				/* the last one could not do what there was to do */
 	bool hurry;				/* there is little room */
-	/* moving to emptier targets */
-	struct cfs_balance balance;
-	bool spreading;
-	uint64_t spread_left, spread_enough;	/* bytes still to be moved; with so few it is done */
-	uint64_t spread_ino, spread_after_ns;
-	bool spreads;				/* the file is looked at for that, not because it is worn */
 	/* the file */
 	struct cfs_worn file;
 	bool again;				/* it is not done with */
@@ -134,30 +117,19 @@ struct node_compact {
 	/* the new object */
 	uint8_t *buf;				/* CFS_OBJECT_MAX */
 	uint32_t len, len_max;			/* len_max: of any */
-	uint64_t batch_off, batch_ns;		/* where and when it was begun */
+	uint64_t batch_off;			/* where it was begun */
 	unsigned n_pieces;
 	unsigned read;				/* of `order` */
 	unsigned span;				/* how many of them the present request brings */
-	unsigned yields;
 	struct cfs_copy_read rd;
 	struct cfs_copy_write wr;
 	/* figures */
-	uint64_t files, objects, read_bytes, written_bytes, spread_bytes, n_failed;
+	uint64_t files, objects, read_bytes, written_bytes, n_failed;
 };
-
-static void step(struct cfs_timer *t);
-
-static uint64_t now(const struct node_compact *c)
-{
-	return cfs_clock_boot_ns(c->n->p.clock);
-}
 
 static void later(struct node_compact *c, uint64_t ns)
 {
-	if (c->closed)
-		return;
-	c->timer.fn = step;
-	cfs_timer_set(c->n->p.clock, &c->timer, now(c) + ns);
+	cfs_task_run(&c->task, ns, 0);
 }
 
 static uint64_t every_ns(const struct node_compact *c)
@@ -193,19 +165,16 @@ static void round_over(struct node_compact *c)
 
 	work_free(c);
 	c->what = C_IDLE;
-	c->spreads = false;
 	c->next_ino = 0;
 	if (c->closed)
 		return;
 	tell_looked(c);
 	c->stuck = c->failed || (c->short_of_room && !c->moved);
 	pause_ns = c->stuck	? cfs_max(RETRY_NS, every_ns(c)) :
-		   c->spreading ? SCAN_PAUSE_NS :
 		   c->hurry	? cfs_min(HURRY_NS, every_ns(c)) :
 				  every_ns(c);
 	later(c, pause_ns);
 	c->failed = c->short_of_room = c->moved = false;
-	c->round_ns = now(c) + pause_ns;
 }
 
 /* 0, or -ENOMEM */
@@ -268,72 +237,6 @@ static bool is_due(struct node_compact *c, const struct cfs_worn *w)
 	return !was || was->index != w->index || c->rest;
 }
 
-static void look_at_balance(struct node_compact *c)
-{
-	struct cfs_target_info info[CFS_MAP_TARGETS_MAX] = { 0 };
-	const struct cfs_map *map = c->n->map;
-
-	for (uint32_t i = 0; map && i < map->n_targets; i++)
-		cfs_node_target_info(c->n, cfs_le32_to_cpu(map->targets[i].id), &info[i]);
-	if (map)
-		cfs_balance_look(map, info, &c->balance);
-}
-
-/* a walk through all files, over several rounds. False: there is no need */
-static bool spread_begin(struct node_compact *c)
-{
-	look_at_balance(c);
-	if (!cfs_balance_is_due(&c->balance))
-		return false;
-	c->spreading = true;
-	c->spread_left = c->balance.excess_bytes;
-	c->spread_enough = c->spread_left / 16;
-	c->spread_ino = 0;
-	cfs_info("some targets are fuller than others: moving up to %" PRIu64 " MiB", c->spread_left >> 20);
-	return true;
-}
-
-/* a look at its first extents: most files are small */
-static bool may_spread(const struct node_compact *c, uint64_t ino)
-{
-	struct cfs_extent x[16];
-	int n = cfs_meta_shrinks(c->n->meta, ino) ? 0 : cfs_meta_file_extents(c->n->meta, ino, 0, x, CFS_ARRAY_SIZE(x));
-	bool moves = n == (int)CFS_ARRAY_SIZE(x);
-
-	for (int i = 0; i < n && !moves; i++)
-		moves = cfs_balance_moves(&c->balance, &x[i].oid);
-	return moves;
-}
-
-/* the next file of that. False: there is none at the moment */
-static bool spread(struct node_compact *c)
-{
-	int rc = 1;
-
-	if (c->n->p.no_balance || now(c) < c->spread_after_ns || (!c->spreading && !spread_begin(c)))
-		return false;
-	for (unsigned i = 0; i < SPREAD_FILES && rc > 0; i++) {
-		rc = c->spread_left > c->spread_enough ? cfs_meta_next_file(c->n->meta, &c->spread_ino, SPREAD_LOOK) : -ENOENT;
-		if (rc <= 0 || !may_spread(c, c->spread_ino++))
-			continue;
-		c->file = (struct cfs_worn){ .ino = cfs_cpu_to_le64(c->spread_ino - 1) };
-		c->spreads = true;
-		c->rest = false;
-		c->failed = file_begin(c);
-		return !c->failed;
-	}
-	if (rc >= 0) {
-		c->what = C_IDLE;
-		later(c, SCAN_PAUSE_NS);
-		return true;
-	}
-	if (rc != -ENOENT)
-		cfs_err("files that are to be moved cannot be read: %s", strerror(-rc));
-	c->spreading = false;
-	c->spread_after_ns = now(c) + rest_ns(c);
-	return false;
-}
-
 /* the next file that is due, or the end of the round */
 static void next_file(struct node_compact *c)
 {
@@ -355,7 +258,7 @@ static void next_file(struct node_compact *c)
 	if (n == (int)LOOKED_MAX) {
 		c->what = C_IDLE;
 		later(c, SCAN_PAUSE_NS);
-	} else if (c->failed || now(c) > c->round_ns + every_ns(c) || !spread(c)) {
+	} else {
 		round_over(c);
 	}
 }
@@ -368,11 +271,6 @@ static void file_over(struct node_compact *c)
 {
 	struct cfs_worn *was = waits(c, &c->file);
 
-	if (c->spreads) {
-		c->spreads = false;
-		next_file(c);
-		return;
-	}
 	c->files++;
 	if (!c->again && !c->rest && (was || c->n_waiting < WAITING_MAX)) {
 		*(was ? was : &c->waiting[c->n_waiting++]) = c->file;
@@ -455,27 +353,25 @@ static bool add_up(struct node_compact *c, const struct cfs_extent *x)
 /* what is free, what is kept from users for such as us, too: for one copy of each object */
 static uint64_t room_look(struct node_compact *c)
 {
-	uint64_t total = 0, free_bytes = 0;
+	const struct cfs_survey *survey = cfs_membership_survey(c->n->membership);
 	const struct cfs_map *map = c->n->map;
+	uint64_t total = 0, free_bytes = 0;
 
-	for (uint32_t i = 0; map && i < map->n_targets; i++) {
-		struct cfs_target_info t;
-
-		if (!cfs_node_target_info(c->n, cfs_le32_to_cpu(map->targets[i].id), &t))
+	for (uint32_t i = 0; i < map->n_targets; i++) {
+		if (!survey->targets[i] || map->targets[i].state != CFS_TARGET_IN)
 			continue;
-		total += cfs_le64_to_cpu(t.total_bytes);
-		free_bytes += cfs_le64_to_cpu(t.free_bytes);
+		total += cfs_le64_to_cpu(survey->targets[i]->total_bytes);
+		free_bytes += cfs_le64_to_cpu(survey->targets[i]->free_bytes);
 	}
 	c->hurry = free_bytes < total / 4;
-	return map ? free_bytes / map->replicas : 0;
+	return free_bytes / cfs_map_replicas(map);
 }
 
 static void batch_begin(struct node_compact *c)
 {
 	c->batch_off = c->off;
-	c->n_pieces = c->read = c->span = c->yields = 0;
+	c->n_pieces = c->read = c->span = 0;
 	c->len = 0;
-	c->batch_ns = now(c);
 	room_look(c);
 }
 
@@ -521,31 +417,16 @@ static uint64_t choose_objects(struct node_compact *c, uint64_t free_bytes)
 	return gain;
 }
 
-/* those that should lie elsewhere. Returns their bytes */
-static uint64_t choose_to_spread(struct node_compact *c, uint64_t free_bytes)
-{
-	uint64_t max = cfs_min(c->spread_left, free_bytes / 4), sum = 0;
-
-	look_at_balance(c);
-	for (uint32_t i = 0; i < c->places; i++) {
-		struct object *o = &c->table[i];
-
-		o->move = o->len && sum + o->live <= max && cfs_balance_moves(&c->balance, &o->oid);
-		sum += o->move ? o->live : 0;
-	}
-	return sum;
-}
-
 static void choose(struct node_compact *c)
 {
 	uint64_t free_bytes = room_look(c);
-	uint64_t gain = c->spreads ? choose_to_spread(c, free_bytes) : choose_objects(c, free_bytes);
+	uint64_t gain = choose_objects(c, free_bytes);
 	struct cfs_attr a;
 
 	c->join = c->rest && c->parts == 1 && !c->again &&
 		  !cfs_meta_getattr(c->n->meta, cfs_le64_to_cpu(c->file.ino), &a) &&
 		  cfs_le64_to_cpu(a.alloc) <= free_bytes / 4;
-	if (!c->join && gain < (c->n->p.compact_ms || c->spreads ? 1 : GAIN_MIN)) {
+	if (!c->join && gain < (c->n->p.compact_ms ? 1 : GAIN_MIN)) {
 		next_part(c);
 		return;
 	}
@@ -699,40 +580,26 @@ static const struct piece *nth(const struct node_compact *c, unsigned i)
 	return &c->w->pieces[c->w->order[i]];
 }
 
-static void read_done(struct cfs_copy_read *r, int err)
+static void read_done(struct cfs_copy_read *r, int err, const uint8_t *data)
 {
-	struct node_compact *c = r->user;
+	struct node_compact *c = cfs_container_of(r, struct node_compact, rd);
 
 	c->io = false;
 	if (c->closed) {
-		if (!err)
-			cfs_copy_read_release(r);
 		work_free(c);
 		return;
 	}
+	if (err == -ERANGE)
+		cfs_err("inode %" PRIx64 " has an extent beyond the end of its object", cfs_le64_to_cpu(c->file.ino));
 	if (err) { /* stores tell of rot. Gone: all of it was written over since */
 		find(c, &r->oid)->bad = true;
 		c->n_failed += err != -ENOENT;
 		collect_again(c);
 		return;
 	}
-	c->read_bytes += r->ret_len;
-	for (unsigned i = c->read; i < c->read + c->span; i++) {
-		const struct piece *p = nth(c, i);
-
-		if (p->obj_off < r->ret_off || p->obj_off + p->len > r->ret_off + r->ret_len) {
-			cfs_copy_read_release(r);
-			cfs_err("inode %" PRIx64 " has an extent beyond the end of its object",
-				cfs_le64_to_cpu(c->file.ino));
-			find(c, &r->oid)->bad = true;
-			c->n_failed++;
-			collect_again(c);
-			return;
-		}
-		memcpy(c->buf + p->new_off, r->data + (p->obj_off - r->ret_off),
-		       p->len);
-	}
-	cfs_copy_read_release(r);
+	c->read_bytes += r->len;
+	for (unsigned i = c->read; i < c->read + c->span; i++)
+		memcpy(c->buf + nth(c, i)->new_off, data + (nth(c, i)->obj_off - r->off), nth(c, i)->len);
 	c->read += c->span;
 	if (c->read == c->n_pieces)
 		c->what = C_WRITE;
@@ -755,10 +622,10 @@ static void read_some(struct node_compact *c)
 		end = cfs_max(end, p->obj_off + p->len);
 	}
 	c->rd = (struct cfs_copy_read){ .oid = first->oid,
+					.obj_len = find(c, &first->oid)->len,
 					.off = first->obj_off,
 					.len = end - first->obj_off,
-					.done = read_done,
-					.user = c };
+					.done = read_done };
 	c->io = true;
 	cfs_copy_read(c->n, &c->rd);
 }
@@ -816,10 +683,6 @@ static void written(struct cfs_copy_write *w, int err)
 		c->objects++;
 		c->moved = true;
 		c->written_bytes += c->len;
-		if (c->spreads) {
-			c->spread_bytes += c->len;
-			c->spread_left -= cfs_min(c->spread_left, (uint64_t)c->len);
-		}
 		relocate(c, true);
 		return;
 	}
@@ -839,38 +702,46 @@ static void written(struct cfs_copy_write *w, int err)
 }
 
 /* all of its targets are there, and have room */
-static bool will_do(const struct node_compact *c, const uint32_t *group)
+static bool will_do(const struct node_compact *c, const struct cfs_survey *survey, uint32_t pg)
 {
-	const struct cfs_map *map = c->n->map;
+	struct cfs_placement group;
 
-	for (uint32_t i = 0; i < map->replicas; i++) {
-		const struct cfs_map_target *t = cfs_map_target(map, group[i]);
-		struct cfs_target_info info;
-
-		if (!t || !cfs_map_is_up(t) || !cfs_node_target_info(c->n, group[i], &info) ||
-		    cfs_le64_to_cpu(info.free_bytes) <= 2 * room(c->len))
+	if (cfs_map_access(c->n->map, pg) == CFS_GROUP_UNWRITABLE || !cfs_map_locate(c->n->map, pg, &group))
+		return false;
+	for (const struct cfs_holder *h = group.holders; h < group.holders + group.width; h++)
+		if (h->up && (!survey->targets[h->index] || cfs_le64_to_cpu(survey->targets[h->index]->free_bytes) <= 2 * room(c->len)))
 			return false;
-	}
 	return true;
 }
 
 /* as clients do: from a group that the name chooses on, the first that will do. False: none will */
-static bool place(struct node_compact *c, struct cfs_oid *ret_oid)
+static bool place(struct node_compact *c, enum cfs_pool_id pool, struct cfs_oid *ret_oid)
 {
-	const struct cfs_map *map = c->n->map;
-	uint64_t seq = ++c->seq, first = cfs_hash_u64(seq ^ cfs_hash_u64(c->owner));
+	const struct cfs_survey *survey = cfs_membership_survey(c->n->membership);
+	uint32_t n_pgs = c->n->map->pools[pool].n_pgs;
+	uint64_t seq = ++c->seq, first = cfs_hash_u64(seq ^ cfs_hash_u64(c->owner)) >> 1;
 
 	ret_oid->owner = cfs_cpu_to_le64(c->owner);
-	if (c->spreads) {
-		ret_oid->seq = cfs_cpu_to_le64(seq | (uint64_t)cfs_balance_group(&c->balance, first) << CFS_OID_PG_SHIFT);
-		return will_do(c, cfs_map_pg(map, ret_oid));
-	}
-	for (uint32_t i = 0; map && i < map->n_pgs; i++) {
-		ret_oid->seq = cfs_cpu_to_le64(seq | (first + i) % map->n_pgs << CFS_OID_PG_SHIFT);
-		if (will_do(c, cfs_map_pg(map, ret_oid)))
+	for (uint32_t i = 0; i < n_pgs; i++) {
+		uint32_t pg = cfs_pg_make(pool, (uint32_t)((first + i) % n_pgs));
+
+		ret_oid->seq = cfs_cpu_to_le64(seq | (uint64_t)pg << CFS_OID_PG_SHIFT);
+		if (will_do(c, survey, pg))
 			return true;
 	}
 	return false;
+}
+
+/* by the file's layout */
+static enum cfs_pool_id pool_of_batch(const struct node_compact *c)
+{
+	struct cfs_attr a;
+	uint32_t pool;
+
+	if (c->len < CFS_EC_MIN_BYTES || cfs_meta_getattr(c->n->meta, cfs_le64_to_cpu(c->file.ino), &a))
+		return CFS_POOL_REPLICATED;
+	pool = (cfs_le32_to_cpu(a.flags) & CFS_IF_LAYOUT_MASK) >> CFS_IF_LAYOUT_SHIFT;
+	return pool < CFS_POOLS ? (enum cfs_pool_id)pool : CFS_POOL_REPLICATED;
 }
 
 static void write_it(struct node_compact *c)
@@ -882,16 +753,14 @@ static void write_it(struct node_compact *c)
 		propose(c, CFS_LOG_MOVER, NULL, 0);
 		return;
 	}
-	if (!place(c, &oid)) {
+	if (!place(c, pool_of_batch(c), &oid) && !place(c, CFS_POOL_REPLICATED, &oid)) {
 		c->short_of_room = true;
 		round_over(c);
 		return;
 	}
-	cfs_payload_crcs(c->buf, c->len, c->w->crcs);
 	c->wr.oid = oid;
 	c->wr.data = c->buf;
 	c->wr.len = c->len;
-	c->wr.crcs = c->w->crcs;
 	c->wr.done = written;
 	c->wr.user = c;
 	c->io = true;
@@ -915,32 +784,22 @@ void cfs_node_proposed(void *arg, uint16_t opcode, uint32_t status)
 
 static void relocated(struct node_compact *c)
 {
-	uint64_t took = now(c) - c->batch_ns;
+	uint64_t cost = c->len;
 
 	c->rest = c->rest && at_rest(c, &c->file); /* else it comes again */
 	c->join = c->join && c->rest;
 	batch_begin(c);
 	c->what = C_MOVE;
-	later(c, c->hurry ? 0 : took);
+	cfs_task_run(&c->task, 0, c->hurry ? 0 : cost);
 }
 
 /* ---- time -------------------------------------------------------------------- */
-
-/* clients' requests first */
-static bool give_way(struct node_compact *c)
-{
-	if (c->hurry || !cfs_node_gives_way(c->n, &c->yields))
-		return false;
-	later(c, CFS_NODE_YIELD_NS);
-	return true;
-}
 
 static void new_leader(struct node_compact *c, bool we)
 {
 	c->owner = c->seq = 0;
 	c->logging = false;
 	c->n_looked = c->n_waiting = 0;
-	c->spreading = false;
 	c->epoch = 0;
 	round_over(c);
 	if (!we ||
@@ -953,9 +812,9 @@ static void new_leader(struct node_compact *c, bool we)
 	}
 }
 
-static void step(struct cfs_timer *t)
+static void step(struct cfs_task *t)
 {
-	struct node_compact *c = cfs_container_of(t, struct node_compact, timer);
+	struct node_compact *c = cfs_container_of(t, struct node_compact, task);
 	bool leads = cfs_node_is_leader(c->n);
 
 	if (!leads || c->epoch != cfs_shard_leader_epoch(c->n->shard)) {
@@ -968,7 +827,7 @@ static void step(struct cfs_timer *t)
 	}
 	switch (c->what) {
 	case C_IDLE:
-		if (c->n->p.no_compact && c->n->p.no_balance)
+		if (c->n->p.no_compact)
 			round_over(c);
 		else
 			next_file(c);
@@ -980,8 +839,7 @@ static void step(struct cfs_timer *t)
 		collect_some(c);
 		break;
 	case C_READ:
-		if (!give_way(c))
-			read_some(c);
+		read_some(c);
 		break;
 	case C_NAME:
 		c->owner = cfs_meta_mover(c->n->meta);
@@ -989,8 +847,7 @@ static void step(struct cfs_timer *t)
 		later(c, 0);
 		break;
 	case C_WRITE:
-		if (!give_way(c))
-			write_it(c);
+		write_it(c);
 		break;
 	case C_LOG:
 		relocated(c);
@@ -1008,7 +865,7 @@ bool cfs_node_making_room(void *arg)
 
 	if (n->p.no_compact || c->closed || !c->epoch || c->stuck)
 		return false;
-	if (c->what != C_IDLE && !c->spreads)
+	if (c->what != C_IDLE)
 		return true;
 	for (int i = cfs_meta_worn(n->meta, 0, w, LOOKED_MAX); i-- > 0;) {
 		const struct cfs_worn *was = waits(c, &w[i]);
@@ -1028,6 +885,7 @@ int cfs_node_compact_init(struct cfs_node *n)
 	if (!n->compact)
 		return -ENOMEM;
 	n->compact->n = n;
+	cfs_task_init(&n->compact->task, &n->tasks, n->p.clock, step);
 	n->compact->len_max = CFS_OBJECT_MAX;
 	return 0;
 }
@@ -1042,7 +900,7 @@ void cfs_node_compact_close(struct cfs_node *n)
 	struct node_compact *c = n->compact;
 
 	c->closed = true;
-	cfs_timer_cancel(n->p.clock, &c->timer);
+	cfs_task_close(&c->task);
 	if (!c->io)
 		work_free(c);
 }
@@ -1061,7 +919,7 @@ bool cfs_node_compact_busy(const struct cfs_node *n)
 
 void cfs_node_compact_free(struct cfs_node *n)
 {
-	cfs_timer_cancel(n->p.clock, &n->compact->timer);
+	cfs_task_close(&n->compact->task);
 	work_free(n->compact);
 	free(n->compact);
 	n->compact = NULL;
@@ -1073,10 +931,9 @@ json_t *cfs_node_compact_json(const struct cfs_node *n)
 
 	if (!c)
 		return json_null();
-	return json_pack("{s:b, s:b, s:I, s:I, s:I, s:I, s:I, s:I}", "on", !n->p.no_compact, "busy",
+	return json_pack("{s:b, s:b, s:I, s:I, s:I, s:I, s:I}", "on", !n->p.no_compact, "busy",
 			 c->what != C_IDLE, "files", (json_int_t)c->files, "objects",
 			 (json_int_t)c->objects, "read_bytes", (json_int_t)c->read_bytes,
-			 "written_bytes", (json_int_t)c->written_bytes, "balanced_bytes",
-			 (json_int_t)c->spread_bytes, "failures",
+			 "written_bytes", (json_int_t)c->written_bytes, "failures",
 			 (json_int_t)c->n_failed);
 }

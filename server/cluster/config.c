@@ -26,6 +26,10 @@
 #define LEASE_MAX_MS		300000u
 #define SCRUB_HOURS		168u		/* a week */
 #define SCRUB_MAX_HOURS		8784u
+#define DOWN_OUT_SECONDS	600u
+#define DOWN_OUT_MAX_SECONDS	(30u * 86400)
+#define RATE_MIN		(4 * CFS_MIB)	/* an object a second */
+#define RATE_MAX		(1024 * CFS_GIB)
 #define CHECKPOINT_MIN_BYTES	(1 * CFS_MIB)
 #define CHECKPOINT_MAX_BYTES	(16 * CFS_GIB)
 
@@ -38,6 +42,8 @@ int cfs_config_init(struct cfs_config *c)
 	c->log_level = CFS_LOG_INFO;
 	c->lease_ms = CFS_NODE_LEASE_MS;
 	c->scrub_hours = SCRUB_HOURS;
+	c->data_threads = -1;
+	c->down_out_seconds = DOWN_OUT_SECONDS;
 	return c->state_dir ? 0 : -ENOMEM;
 }
 
@@ -47,6 +53,7 @@ void cfs_config_free(struct cfs_config *c)
 	free(c->advertise);
 	free(c->state_dir);
 	free(c->tls);
+	free(c->rack);
 	free(c->pid_file);
 	free(c->log_file);
 	for (unsigned i = 0; i < c->n_members; i++)
@@ -288,6 +295,20 @@ static const char *set(struct cfs_config *c, const char *key, const char *value)
 			c->lease_ms = (uint32_t)v;
 		return why;
 	}
+	if (!strcmp(key, "role")) {
+		c->storage = !strcasecmp(value, "storage");
+		return c->storage || !strcasecmp(value, "metadata") ? NULL : "it must be metadata or storage";
+	}
+	if (!strcmp(key, "rack"))
+		return *value && cfs_rack_valid(value) ? set_text(&c->rack, value) : "a rack's name has 1 to 23 letters, digits, dots, dashes or underscores";
+	if (!strcmp(key, "background_rate"))
+		return set_number(&c->background_rate, value, RATE_MIN, RATE_MAX, true);
+	if (!strcmp(key, "data_threads")) {
+		why = set_number(&v, value, 0, CFS_DATA_REACTORS_MAX, false);
+		if (!why)
+			c->data_threads = (int)v;
+		return why;
+	}
 	if (!strcmp(key, "scrub_hours")) {
 		why = set_number(&v, value, 0, SCRUB_MAX_HOURS, false);
 		if (!why)
@@ -329,8 +350,18 @@ static const char *set_cluster(struct cfs_config *c, const char *key, const char
 	if (!strcmp(key, "join"))
 		return set_several(c, value, add_join);
 	if (!strcmp(key, "copies")) {
-		why = set_number(&v, value, 1, CFS_NODE_MEMBERS_MAX - 1, false);
+		why = set_number(&v, value, 1, CFS_NODE_MEMBERS_MAX, false);
 		c->copies = (uint32_t)v;
+	}
+	if (!strcmp(key, "down_out_seconds")) {
+		why = set_number(&v, value, 0, DOWN_OUT_MAX_SECONDS, false);
+		c->down_out_seconds = (uint32_t)v;
+	}
+	if (!strcmp(key, "erasure")) {
+		bool off = true;
+
+		why = set_switch(&off, value);
+		c->erasure = !off;
 	}
 	return why;
 }
@@ -445,6 +476,10 @@ static int check_members(struct cfs_config *c, char *errbuf, size_t errlen)
 	unsigned n = c->n_members;
 	bool listed = false;
 
+	if (c->storage && !c->n_join) {
+		snprintf(errbuf, errlen, "role = storage: [cluster] join must name a metadata server");
+		return -EINVAL;
+	}
 	if (n == 0 && !c->copies)
 		return 0;
 	for (unsigned i = 0; i < n; i++)
@@ -454,9 +489,8 @@ static int check_members(struct cfs_config *c, char *errbuf, size_t errlen)
 		snprintf(errbuf, errlen, "[cluster] join: who joins a cluster gets its members and copies from there: leave them out");
 	else if (n < 3 || n % 2 == 0)
 		snprintf(errbuf, errlen, "[cluster] members: %u are named; it takes 3, 5 or 7, so that a majority is left when one is away", n);
-	else if (c->copies >= n)
-		snprintf(errbuf, errlen, "[cluster] copies = %" PRIu32 ": with %u members at most %u, or nothing could be written when one is away",
-			 c->copies, n, n - 1);
+	else if (c->copies > n)
+		snprintf(errbuf, errlen, "[cluster] copies = %" PRIu32 ": with %u members at most %u", c->copies, n, n);
 	else if (!listed)
 		snprintf(errbuf, errlen, "[cluster] members: none of them is this server, which others find at %s (advertise)",
 			 c->advertise);

@@ -30,6 +30,12 @@ struct cfs_config {
 	uint64_t checkpoint_bytes;
 	bool no_compact, no_balance;
 	uint32_t scrub_hours;
+	bool storage;		/* role: it has no metadata */
+	char *rack;		/* NULL: none */
+	int data_threads;	/* -1: by the targets and the CPUs */
+	uint64_t background_rate;
+	uint32_t down_out_seconds;
+	bool erasure;
 	/* the servers of the cluster, by their first targets' numbers plus one; 0: this one is alone */
 	struct {
 		uint64_t id;

@@ -4,12 +4,13 @@
  * node_i.h.
  *
  * The node counts the requests that a connection has in flight, its own and the shard's: whoever
- * sends a reply does so through cfs_node_reply_send() or through the connection's shim.
+ * sends a reply does so as a cfs_caller or through the connection's shim.
  */
 #include "server/cluster/node_i.h"
 
 #include <errno.h>
 #include <inttypes.h>
+#include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -22,47 +23,22 @@ static bool is_shard_op(uint16_t op)
 	       (op >= CFS_OP_SETATTR && op <= CFS_OP_INTENTS);
 }
 
-static bool is_object_op(uint16_t op)
-{
-	return op >= CFS_OP_OBJ_WRITE && op <= CFS_OP_OBJ_LIST;
-}
-
 /* does its certificate allow as much? Without TLS everybody may do everything */
 static bool may(const struct node_conn *nc, enum cfs_cert_role role)
 {
-	return !nc->conn->who || nc->conn->who->role >= role;
+	return !nc->caller.conn->who || nc->caller.conn->who->role >= role;
 }
 
 /* ---- life ------------------------------------------------------------------------------------ */
 
-void cfs_node_conn_put(struct node_conn *nc)
+static void free_conn(struct cfs_caller *caller)
 {
-	CFS_ASSERT(nc->refs > 0);
-	if (--nc->refs == 0)
-		free(nc);
-}
-
-static void close_conn(struct node_conn *nc)
-{
-	if (nc->closing || !nc->conn)
-		return;
-	nc->closing = true;
-	cfs_conn_close(nc->conn);
-}
-
-/* the client's fault: say so, once */
-static void refuse(struct node_conn *nc, const char *why)
-{
-	if (nc->closing)
-		return;
-	nc->n->n_refused++;
-	cfs_warn("closing the connection of %s: %s", nc->conn->peer, why);
-	close_conn(nc);
+	free(cfs_container_of(caller, struct node_conn, caller));
 }
 
 static void hello_late(struct cfs_timer *t)
 {
-	refuse(cfs_container_of(t, struct node_conn, hello), "no HELLO within 5 s");
+	cfs_caller_refuse(&cfs_container_of(t, struct node_conn, hello)->caller, "no HELLO within 5 s");
 }
 
 static void on_open(struct cfs_conn *conn)
@@ -78,8 +54,11 @@ static void on_open(struct cfs_conn *conn)
 		return;
 	}
 	nc->n = n;
-	nc->conn = conn;
-	nc->refs = 1;
+	nc->caller.conn = conn;
+	nc->conn = conn; /*SHIM*/
+	nc->caller.reactor = cfs_service_main(n->service);
+	nc->caller.refs = 1;
+	nc->caller.free = free_conn;
 	nc->shim.net = &n->shim_net;
 	nc->shim.user = nc;
 	memcpy(nc->shim.peer, conn->peer, sizeof(nc->shim.peer));
@@ -105,11 +84,7 @@ static void on_close(struct cfs_conn *conn, int err)
 	if (!nc)
 		return;
 	n = nc->n;
-	if (cfs_tls_is_error(err))
-		cfs_warn("no connection with %s (%s): %s", conn->peer, conn->who && *conn->who->name ? conn->who->name : "no name",
-			 cfs_tls_strerror(err));
-	else if (err && !nc->closing && err != -ECONNRESET && err != -EPIPE)
-		cfs_info("the connection of %s ended: %s", conn->peer, strerror(-err));
+	cfs_caller_ended(&nc->caller, err);
 	cfs_timer_cancel(n->p.clock, &nc->hello);
 	while (!cfs_list_empty(&nc->reads)) {
 		struct node_read *r = cfs_list_first(&nc->reads, struct node_read, link);
@@ -120,10 +95,9 @@ static void on_close(struct cfs_conn *conn, int err)
 	if (nc->in_shard && n->shard)
 		cfs_shard_conn_close(n->shard, &nc->shim);
 	nc->in_shard = false;
-	nc->conn = NULL;
 	cfs_list_del(&nc->link);
 	n->n_conns--;
-	cfs_node_conn_put(nc);
+	cfs_caller_put(&nc->caller);
 }
 
 void cfs_node_conns_close(struct cfs_node *n)
@@ -131,39 +105,21 @@ void cfs_node_conns_close(struct cfs_node *n)
 	struct cfs_list *pos;
 
 	cfs_list_for_each(pos, &n->conns)
-		close_conn(cfs_list_entry(pos, struct node_conn, link));
+		cfs_caller_close(&cfs_list_entry(pos, struct node_conn, link)->caller);
 }
 
 /* ---- answers --------------------------------------------------------------------------------- */
 
-static void answered(struct node_conn *nc, const struct cfs_msg_hdr *reply)
+void cfs_node_reply_json(struct cfs_caller *caller, const struct cfs_msg_hdr *req, json_t *value)
 {
-	if (nc->in_flight)
-		nc->in_flight--;
-	cfs_node_opstat_end(nc, reply);
-}
+	char *text = value ? json_dumps(value, JSON_COMPACT) : NULL;
 
-void cfs_node_reply_send(struct node_conn *nc, struct cfs_send *send)
-{
-	int rc = -EPIPE;
-
-	answered(nc, &send->hdr);
-	if (nc->conn && !nc->closing)
-		rc = cfs_conn_send(nc->conn, send);
-	if (rc && send->payload_done)
-		send->payload_done(send->payload_arg);
-	if (rc == -ENOBUFS)
-		refuse(nc, "it does not take its replies");
-}
-
-void cfs_node_reply(struct node_conn *nc, const struct cfs_msg_hdr *req, uint32_t status,
-		    const void *body, uint32_t body_len)
-{
-	struct cfs_send send = { .body = body, .body_len = body_len };
-
-	cfs_hdr_init_reply(&send.hdr, req, status);
-	send.hdr.map_epoch = cfs_cpu_to_le64(nc->n->map ? nc->n->map->epoch : 0);
-	cfs_node_reply_send(nc, &send);
+	if (text && strlen(text) <= CFS_BODY_MAX)
+		cfs_caller_reply(caller, req, 0, text, (uint32_t)strlen(text));
+	else
+		cfs_caller_reply(caller, req, ENOMEM, NULL, 0);
+	free(text);
+	json_decref(value);
 }
 
 static int shim_send(struct cfs_conn *shim, const struct cfs_send *send)
@@ -171,13 +127,13 @@ static int shim_send(struct cfs_conn *shim, const struct cfs_send *send)
 	struct node_conn *nc = shim->user;
 
 	if (send->hdr.flags & CFS_MSG_REPLY)
-		answered(nc, &send->hdr);
-	return nc->conn && !nc->closing ? cfs_conn_send(nc->conn, send) : -EPIPE;
+		cfs_caller_answered(&nc->caller, &send->hdr);
+	return nc->caller.conn && !nc->caller.closing ? cfs_conn_send(nc->caller.conn, send) : -EPIPE;
 }
 
 static void shim_close(struct cfs_conn *shim)
 {
-	close_conn(shim->user);
+	cfs_caller_close(&((struct node_conn *)shim->user)->caller);
 }
 
 void cfs_node_conns_init(struct cfs_node *n)
@@ -190,6 +146,44 @@ void cfs_node_conns_init(struct cfs_node *n)
 }
 
 /* ---- HELLO ----------------------------------------------------------------------------------- */
+
+static struct cfs_hello_rep hello_reply(const struct cfs_node *n)
+{
+	struct cfs_hello_rep rep = {
+		.version = cfs_cpu_to_le32(CFS_WIRE_VERSION),
+		.lease_ms = cfs_cpu_to_le32(n->p.lease_ms),
+		.features = cfs_cpu_to_le64(CFS_FEAT_ALL),
+		.leader_epoch = cfs_cpu_to_le64(n->shard ? cfs_shard_leader_epoch(n->shard) : 0),
+		.body_max = cfs_cpu_to_le32(CFS_BODY_MAX),
+		.payload_max = cfs_cpu_to_le32(CFS_PAYLOAD_MAX),
+		.credits = cfs_cpu_to_le32(CFS_CREDITS_DEFAULT),
+	};
+
+	memcpy(rep.cluster, n->cluster, sizeof(rep.cluster));
+	return rep;
+}
+
+/* the data reactor answers HELLO, so that the other end stays silent until the connection has moved */
+static bool hand_over(struct node_conn *nc, const struct cfs_msg *msg, uint32_t role)
+{
+	struct cfs_conn *conn = nc->caller.conn;
+
+	if ((role != CFS_ROLE_WORKER && role != CFS_ROLE_PEER) || !conn->net->ops->detach || !cfs_service_takes_conns(nc->n->service))
+		return false;
+	nc->role = role;
+	nc->hello_req = msg->hdr;
+	conn->net->ops->detach(conn);
+	return true;
+}
+
+static void on_detach(struct cfs_conn *conn, struct cfs_detached *detached)
+{
+	const struct node_conn *nc = conn->user;
+	const struct cfs_hello_rep rep = hello_reply(nc->n);
+
+	cfs_service_adopt(nc->n->service, detached, nc->role == CFS_ROLE_PEER, &nc->hello_req, &rep);
+	on_close(conn, 0);
+}
 
 static void on_hello(struct node_conn *nc, const struct cfs_msg *msg)
 {
@@ -204,21 +198,12 @@ static void on_hello(struct node_conn *nc, const struct cfs_msg *msg)
 	cfs_cursor_init(&c, msg->body, cfs_le32_to_cpu(msg->hdr.body_len));
 	cfs_take_struct(&c, &req);
 	if (cfs_cursor_end(&c)) {
-		cfs_node_reply(nc, &msg->hdr, CFS_E_PROTO, NULL, 0);
-		refuse(nc, "malformed HELLO");
+		cfs_caller_reply(&nc->caller, &msg->hdr, CFS_E_PROTO, NULL, 0);
+		cfs_caller_refuse(&nc->caller, "malformed HELLO");
 		return;
 	}
 	role = cfs_le32_to_cpu(req.role);
-	rep = (struct cfs_hello_rep){
-		.version = cfs_cpu_to_le32(CFS_WIRE_VERSION),
-		.lease_ms = cfs_cpu_to_le32(n->p.lease_ms),
-		.features = cfs_cpu_to_le64(CFS_FEAT_ALL),
-		.leader_epoch = cfs_cpu_to_le64(n->shard ? cfs_shard_leader_epoch(n->shard) : 0),
-		.body_max = cfs_cpu_to_le32(CFS_BODY_MAX),
-		.payload_max = cfs_cpu_to_le32(CFS_PAYLOAD_MAX),
-		.credits = cfs_cpu_to_le32(NODE_CREDITS),
-	};
-	memcpy(rep.cluster, n->cluster, sizeof(rep.cluster));
+	rep = hello_reply(n);
 	if (cfs_le32_to_cpu(req.version_min) > CFS_WIRE_VERSION ||
 	    cfs_le32_to_cpu(req.version_max) < CFS_WIRE_VERSION)
 		status = CFS_E_VERSION;
@@ -234,22 +219,25 @@ static void on_hello(struct node_conn *nc, const struct cfs_msg *msg)
 		status = CFS_E_CLUSTER;
 	else if (session && n->shard && cfs_shard_session_gone(n->shard, session))
 		status = CFS_E_BADSESSION;
+	if (!status && cfs_le32_to_cpu(req.flags) & CFS_HELLO_DATA && hand_over(nc, msg, role))
+		return;
 	if (!status || status == CFS_E_BADSESSION)
-		cfs_node_reply(nc, &msg->hdr, status, &rep, sizeof(rep));
+		cfs_caller_reply(&nc->caller, &msg->hdr, status, &rep, sizeof(rep));
 	else
-		cfs_node_reply(nc, &msg->hdr, status, NULL, 0);
+		cfs_caller_reply(&nc->caller, &msg->hdr, status, NULL, 0);
 	if (status) {
 		if (status != CFS_E_BADSESSION)
-			cfs_info("HELLO of %s refused with status %" PRIu32, nc->conn->peer,
+			cfs_info("HELLO of %s refused with status %" PRIu32, nc->caller.conn->peer,
 				 status);
-		close_conn(nc);		/* the answer goes out first */
+		cfs_caller_close(&nc->caller);		/* the answer goes out first */
 		return;
 	}
 	cfs_timer_cancel(n->p.clock, &nc->hello);
 	nc->ready = true;
 	nc->role = role;
 	nc->session = session;
-	if (role == CFS_ROLE_WORKER || role == CFS_ROLE_CALLBACK) {
+	nc->caller.is_server = role == CFS_ROLE_PEER;
+	if (n->shard && (role == CFS_ROLE_WORKER || role == CFS_ROLE_CALLBACK)) {
 		cfs_shard_conn_open(n->shard, &nc->shim, session, role);
 		nc->in_shard = true;
 	}
@@ -263,10 +251,22 @@ static void read_confirmed(struct cfs_raft_read *read, int err)
 	struct node_conn *nc = r->nc;
 
 	if (err)
-		cfs_node_reply(nc, &r->msg->hdr, CFS_E_NOTLEADER, NULL, 0);
+		cfs_caller_reply(&nc->caller, &r->msg->hdr, CFS_E_NOTLEADER, NULL, 0);
 	else if (nc->in_shard)
 		cfs_shard_msg(nc->n->shard, &nc->shim, r->msg);
 	drop_read(r);
+}
+
+/* a pool is created when the first layout names it; the request is repeated until then */
+static bool awaits_pool(struct cfs_node *n, const struct cfs_msg *msg)
+{
+	struct cfs_setattr_req req;
+
+	if (cfs_le32_to_cpu(msg->hdr.body_len) != sizeof(req) || !cfs_node_is_leader(n))
+		return false;
+	memcpy(&req, msg->body, sizeof(req));
+	return cfs_le32_to_cpu(req.valid) == CFS_SA_LAYOUT && cfs_le32_to_cpu(req.mode) < CFS_POOLS &&
+	       cfs_membership_awaits_pool(n->membership, (enum cfs_pool_id)cfs_le32_to_cpu(req.mode));
 }
 
 static void to_shard(struct node_conn *nc, struct cfs_msg *msg, uint16_t op)
@@ -274,6 +274,10 @@ static void to_shard(struct node_conn *nc, struct cfs_msg *msg, uint16_t op)
 	struct cfs_node *n = nc->n;
 	struct node_read *r;
 
+	if (!n->shard || (op == CFS_OP_SETATTR && awaits_pool(n, msg))) {
+		cfs_caller_reply(&nc->caller, &msg->hdr, n->shard ? CFS_E_GRACE : CFS_E_NOTLEADER, NULL, 0);
+		return;
+	}
 	/*
 	 * a reply to a callback, a mutation (the log decides), or nobody who leads (the shard says
 	 * so)
@@ -288,7 +292,7 @@ static void to_shard(struct node_conn *nc, struct cfs_msg *msg, uint16_t op)
 	}
 	r = calloc(1, sizeof(*r));
 	if (!r) {
-		cfs_node_reply(nc, &msg->hdr, ENOMEM, NULL, 0);
+		cfs_caller_reply(&nc->caller, &msg->hdr, ENOMEM, NULL, 0);
 		return;
 	}
 	r->nc = nc;
@@ -297,7 +301,7 @@ static void to_shard(struct node_conn *nc, struct cfs_msg *msg, uint16_t op)
 	cfs_list_init(&r->link);
 	if (!r->msg) {
 		free(r);
-		cfs_node_reply(nc, &msg->hdr, ENOMEM, NULL, 0);
+		cfs_caller_reply(&nc->caller, &msg->hdr, ENOMEM, NULL, 0);
 		return;
 	}
 	cfs_list_add_tail(&nc->reads, &r->link);
@@ -312,8 +316,8 @@ static void on_raft(struct node_conn *nc, const struct cfs_msg *msg)
 				      msg->payload, cfs_le32_to_cpu(msg->hdr.payload_len), &why);
 
 	if (rc) {
-		cfs_warn("Raft message from %s: %s", nc->conn->peer, why);
-		refuse(nc, "malformed Raft message");
+		cfs_warn("Raft message from %s: %s", nc->caller.conn->peer, why);
+		cfs_caller_refuse(&nc->caller, "malformed Raft message");
 	}
 }
 
@@ -322,20 +326,47 @@ static void on_status(struct node_conn *nc, const struct cfs_msg *msg)
 	char *text = cfs_node_status(nc->n);
 
 	if (text && strlen(text) <= CFS_BODY_MAX)
-		cfs_node_reply(nc, &msg->hdr, 0, text, (uint32_t)strlen(text));
+		cfs_caller_reply(&nc->caller, &msg->hdr, 0, text, (uint32_t)strlen(text));
 	else
-		cfs_node_reply(nc, &msg->hdr, ENOMEM, NULL, 0);
+		cfs_caller_reply(&nc->caller, &msg->hdr, ENOMEM, NULL, 0);
 	free(text);
 }
 
 static void on_map(struct node_conn *nc, const struct cfs_msg *msg)
 {
+	bool v2 = cfs_le32_to_cpu(msg->hdr.body_len) == sizeof(cfs_le32) && cfs_get_le32(msg->body) >= CFS_MAP_VERSION;
 	struct cfs_node *n = nc->n;
 
 	if (n->map)
-		cfs_node_reply(nc, &msg->hdr, 0, n->map_bytes, n->map_len);
+		cfs_caller_reply(&nc->caller, &msg->hdr, 0, n->scratch, cfs_map_encode(n->map, v2 ? CFS_MAP_V2 : CFS_MAP_V1, n->scratch));
 	else	/* the first leader has not stored one yet */
-		cfs_node_reply(nc, &msg->hdr, CFS_E_NOTLEADER, NULL, 0);
+		cfs_caller_reply(&nc->caller, &msg->hdr, CFS_E_NOTLEADER, NULL, 0);
+}
+
+static void on_object(struct node_conn *nc, struct cfs_msg *msg, uint16_t op)
+{
+	struct cfs_node *n = nc->n;
+
+	/* an evicted client learns it early here; what it writes elsewhere is collected as garbage */
+	if (op == CFS_OP_OBJ_WRITE && !nc->caller.is_server && cfs_node_is_leader(n) &&
+	    !cfs_meta_session_exists(n->meta, cfs_le64_to_cpu(msg->hdr.session)))
+		cfs_caller_reply(&nc->caller, &msg->hdr, CFS_E_BADSESSION, NULL, 0);
+	else
+		cfs_serve_object(&nc->caller, msg);
+}
+
+static void on_node_report(struct node_conn *nc, const struct cfs_msg *msg)
+{
+	char leader[CFS_ADDR_BYTES];
+	struct cfs_node *n = nc->n;
+
+	if (cfs_membership_on_report(n->membership, msg->body, cfs_le32_to_cpu(msg->hdr.body_len))) {
+		cfs_caller_reply(&nc->caller, &msg->hdr, CFS_E_PROTO, NULL, 0);
+		return;
+	}
+	if (!cfs_node_leader_addr(n, leader) && n->raft_leads)
+		snprintf(leader, sizeof(leader), "%s", n->advertise);
+	cfs_caller_reply(&nc->caller, &msg->hdr, 0, leader, (uint32_t)strlen(leader));
 }
 
 static void on_member(struct node_conn *nc, const struct cfs_msg *msg)
@@ -343,34 +374,41 @@ static void on_member(struct node_conn *nc, const struct cfs_msg *msg)
 	char why[CFS_MEMBER_WHY_MAX] = "";
 	struct cfs_member_req req;
 	struct cfs_cursor c;
-	uint32_t status;
+	uint32_t status, action;
+	bool lists;
 
 	cfs_cursor_init(&c, msg->body, cfs_le32_to_cpu(msg->hdr.body_len));
 	cfs_take_struct(&c, &req);
+	action = cfs_le32_to_cpu(req.action);
+	lists = action == CFS_MEMBER_LIST || action == CFS_MEMBER_TARGET_LIST;
 	if (cfs_cursor_end(&c)) {
 		status = CFS_E_PROTO;
-	} else if (!may(nc, CFS_CERT_ADMIN)) {
+	} else if (lists && cfs_node_is_leader(nc->n)) {
+		cfs_node_reply_json(&nc->caller, &msg->hdr,
+				    (action == CFS_MEMBER_LIST ? cfs_membership_nodes_json : cfs_membership_targets_json)(nc->n->membership));
+		return;
+	} else if (!lists && action != CFS_MEMBER_OK_TO_STOP && !may(nc, CFS_CERT_ADMIN)) {
 		status = EACCES;
 		strcpy(why, "that takes the certificate of an admin or a server");
 	} else {
 		status = cfs_node_member_change(nc->n, &req, why);
 	}
-	cfs_node_reply(nc, &msg->hdr, status, why, (uint32_t)strlen(why));
+	cfs_caller_reply(&nc->caller, &msg->hdr, status, why, (uint32_t)strlen(why));
 }
 
 static bool allowed(const struct node_conn *nc, uint16_t op)
 {
 	switch (nc->role) {
 	case CFS_ROLE_WORKER:
-		return is_shard_op(op) || is_object_op(op) || op == CFS_OP_MAP ||
+		return is_shard_op(op) || cfs_is_object_op(op) || op == CFS_OP_MAP ||
 		       op == CFS_OP_STATUS;
 	case CFS_ROLE_CALLBACK:
 		return is_shard_op(op) || op == CFS_OP_MAP;
 	case CFS_ROLE_ADMIN:
 		return op == CFS_OP_STATUS || op == CFS_OP_MAP || op == CFS_OP_MEMBER;
 	case CFS_ROLE_PEER:
-		return op == CFS_OP_RAFT || is_object_op(op) || op == CFS_OP_MAP ||
-		       op == CFS_OP_HEALTH_PROBE || op == CFS_OP_HEALTH_REPORT;
+		return cfs_is_object_op(op) || op == CFS_OP_MAP ||
+		       (nc->n->raft && (op == CFS_OP_NODE_REPORT || op == CFS_OP_HEALTH_REPORT));
 	}
 	return false;
 }
@@ -380,21 +418,24 @@ static void on_msg(struct cfs_conn *conn, struct cfs_msg *msg)
 	uint16_t op = cfs_le16_to_cpu(msg->hdr.opcode);
 	struct node_conn *nc = conn->user;
 
-	if (!nc || nc->closing || nc->n->phase == NODE_STOPPING || nc->n->phase == NODE_FAILED)
+	if (!nc || nc->caller.closing || nc->n->phase == NODE_STOPPING || nc->n->phase == NODE_FAILED)
 		return;
 	if (msg->hdr.flags & CFS_MSG_REPLY) {
-		if (nc->role == CFS_ROLE_CALLBACK && (op == CFS_OP_CB_BREAK || op == CFS_OP_CB_ASK))
+		if (nc->in_shard && nc->role == CFS_ROLE_CALLBACK && (op == CFS_OP_CB_BREAK || op == CFS_OP_CB_ASK))
 			to_shard(nc, msg, op);
 		else
-			refuse(nc, "a reply to nothing");
+			cfs_caller_refuse(&nc->caller, "a reply to nothing");
 		return;
 	}
 	if (!nc->ready) {
-		nc->in_flight++;
-		if (op == CFS_OP_HELLO)
+		if (op == CFS_OP_HELLO && !nc->role)
 			on_hello(nc, msg);
 		else
-			refuse(nc, "no HELLO first");
+			cfs_caller_refuse(&nc->caller, "no HELLO first");
+		return;
+	}
+	if (!nc->n->raft && (op == CFS_OP_RAFT || op == CFS_OP_TARGETS)) {
+		cfs_caller_refuse(&nc->caller, "it takes this storage node for a metadata server");
 		return;
 	}
 	if (op == CFS_OP_RAFT && nc->role == CFS_ROLE_PEER) {	/* not answered */
@@ -403,30 +444,26 @@ static void on_msg(struct cfs_conn *conn, struct cfs_msg *msg)
 	}
 	if (op == CFS_OP_TARGETS && nc->role == CFS_ROLE_PEER) {	/* nor is this */
 		if (cfs_node_members_heard(nc->n, msg))
-			refuse(nc, "malformed list of targets");
+			cfs_caller_refuse(&nc->caller, "malformed list of targets");
 		return;
 	}
-	nc->n->n_requests++;
-	if (++nc->in_flight > NODE_CREDITS) {
-		refuse(nc, "more requests in flight than granted");
+	if (!cfs_caller_admit(&nc->caller, &msg->hdr))
 		return;
-	}
-	cfs_node_opstat_start(nc, &msg->hdr);
 	if (!allowed(nc, op)) {
 		cfs_debug("%s: opcode %u in role %" PRIu32, conn->peer, op, nc->role);
-		cfs_node_reply(nc, &msg->hdr, CFS_E_PROTO, NULL, 0);
+		cfs_caller_reply(&nc->caller, &msg->hdr, CFS_E_PROTO, NULL, 0);
 	} else if (is_shard_op(op)) {
 		to_shard(nc, msg, op);
-	} else if (is_object_op(op)) {
-		cfs_node_object(nc, msg);
+	} else if (cfs_is_object_op(op)) {
+		on_object(nc, msg, op);
 	} else if (op == CFS_OP_STATUS) {
 		on_status(nc, msg);
 	} else if (op == CFS_OP_MEMBER) {
 		on_member(nc, msg);
-	} else if (op == CFS_OP_HEALTH_PROBE) {
-		cfs_health_on_probe(nc->n->health, nc, msg);
+	} else if (op == CFS_OP_NODE_REPORT) {
+		on_node_report(nc, msg);
 	} else if (op == CFS_OP_HEALTH_REPORT) {
-		cfs_health_on_report(nc->n->health, nc, msg);
+		cfs_health_on_report(nc->n->health, &nc->caller, msg);
 	} else {
 		on_map(nc, msg);
 	}
@@ -434,4 +471,5 @@ static void on_msg(struct cfs_conn *conn, struct cfs_msg *msg)
 
 const struct cfs_conn_handler cfs_node_handler = { .on_open = on_open,
 						   .on_msg = on_msg,
-						   .on_close = on_close };
+						   .on_close = on_close,
+						   .on_detach = on_detach };

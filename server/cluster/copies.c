@@ -2,250 +2,260 @@
 /* copies.c - see copies.h. */
 #include "server/cluster/copies.h"
 
-#include "base/crc32c.h"
 #include "server/cluster/node_i.h"
 #include "server/meta/staged.h"
+#include "server/target/fetch.h"
 
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
-static int errno_of(uint32_t status)
+#define MAPS_MAX 4u /* that a write is attempted with */
+
+/* ---- reading ---- */
+
+struct read_job {
+	struct cfs_job job;
+	struct cfs_copy_read *asked;
+	struct cfs_fetch fetch;
+	uint32_t have;
+	uint8_t data[];
+};
+
+static void release_read(struct cfs_job *job)
 {
-	return status == 0		? 0 :
-	       status == CFS_E_NOOBJECT ? -ENOENT :
-	       status == CFS_E_CORRUPT	? -EBADMSG :
-	       status < 512		? -(int)status :
-					  -EIO;
+	free(cfs_container_of(job, struct read_job, job)->fetch.data);
 }
 
-/* ---- reading --------------------------------------------------------------------------------- */
-static void ask_next(struct cfs_copy_read *r);
+static void read_piece(struct read_job *j);
 
-/* this copy is of no use */
-static void failed(struct cfs_copy_read *r, int err)
+static void piece_done(struct cfs_fetch *f, int err)
 {
-	if (err != -ENOENT)
-		r->err = err;
-	ask_next(r);
-}
+	struct read_job *j = cfs_container_of(f, struct read_job, fetch);
 
-static void read_here(struct cfs_store_read *rd, int err)
-{
-	struct cfs_copy_read *r = rd->user;
-
-	if (err) {
-		failed(r, err);
-		return;
-	}
-	r->data = rd->data;
-	r->crcs = rd->crcs;
-	r->ret_off = rd->ret_off;
-	r->ret_len = rd->ret_len;
-	r->done(r, 0);
-}
-
-static void read_there(struct cfs_peer_call *call, int err, struct cfs_msg *reply)
-{
-	struct cfs_copy_read *r = call->user;
-
-	if (!err)
-		err = errno_of(cfs_le32_to_cpu(reply->hdr.status));
-	if (!err)
-		err = cfs_node_object_read(reply, r->their_crcs, &r->ret_off, &r->ret_len);
-	if (!err && cfs_payload_verify(reply->payload, r->ret_len, r->their_crcs) >= 0)
-		err = -EBADMSG;
+	if (!err && f->off + f->len > f->ret_off + f->ret_len)
+		err = -ERANGE;
 	if (!err) {
-		r->msg = cfs_msg_take(reply);
-		err = r->msg ? 0 : -ENOMEM;
+		memcpy(j->data + j->have, f->data + (f->off - f->ret_off), f->len);
+		j->have += f->len;
 	}
-	if (err) {
-		failed(r, err);
+	free(f->data);
+	f->data = NULL;
+	if (!err && j->have < j->asked->len) {
+		read_piece(j);
 		return;
 	}
-	r->data = r->msg->payload;
-	r->crcs = r->their_crcs;
-	r->done(r, 0);
+	j->asked->done(j->asked, err, j->data);
+	cfs_job_free(&j->job);
 }
 
-static bool ask(struct cfs_copy_read *r, const struct cfs_map_target *t)
+static void read_piece(struct read_job *j)
 {
-	int rc;
+	const struct cfs_copy_read *r = j->asked;
+	const uint32_t stored_len = cfs_stored_len(&r->oid, r->obj_len), at = r->off + j->have;
 
-	if (!t || !cfs_map_is_up(t) || cfs_node_store(r->n, cfs_le32_to_cpu(t->id)))
-		return false;
-	r->req = (struct cfs_obj_read_req){ .oid = r->oid,
-					    .target = t->id,
-					    .off = cfs_cpu_to_le32(r->off),
-					    .len = cfs_cpu_to_le32(r->len) };
-	r->call = (struct cfs_peer_call){ .opcode = CFS_OP_OBJ_READ,
-					  .body = &r->req,
-					  .body_len = sizeof(r->req),
-					  .done = read_there,
-					  .user = r };
-	rc = cfs_peer_call(r->n->peers, t->addr, &r->call);
-	if (rc)
-		r->err = rc;
-	return !rc;
-}
-
-/* of the group, and after them those that are leaving: they may still have what they had to hand over */
-static void ask_next(struct cfs_copy_read *r)
-{
-	const struct cfs_map *map = r->n->map;
-	const uint32_t *row = cfs_map_pg(map, &r->oid);
-
-	while (row && r->tried < map->replicas + map->n_targets) {
-		uint32_t i = r->tried++;
-		const struct cfs_map_target *t = i < map->replicas ?
-							 cfs_map_target(map, row[i]) :
-							 &map->targets[i - map->replicas];
-
-		if ((i < map->replicas || cfs_map_is_leaving(t)) && ask(r, t))
-			return;
-	}
-	r->done(r, r->err);
-}
-
-static bool read_staged(struct cfs_copy_read *r)
-{
-	struct cfs_staged staged;
-
-	if (!r->n->meta || r->n->restoring || cfs_meta_staged_get(r->n->meta, &r->oid, &staged))
-		return false;
-	r->staged = aligned_alloc(CFS_DISK_BLOCK, CFS_STAGE_MAX);
-	if (!r->staged)
-		return false;
-	r->data = memcpy(memset(r->staged, 0, CFS_STAGE_MAX), staged.data, staged.len);
-	r->their_crcs[0] = cfs_crc32c(0, r->data, staged.len);
-	r->crcs = r->their_crcs;
-	r->ret_off = 0;
-	r->ret_len = staged.len;
-	r->done(r, 0);
-	return true;
+	j->fetch =
+		(struct cfs_fetch){ .oid = cfs_oid_stored(&r->oid, at / stored_len),
+				    .off = at % stored_len,
+				    .len = cfs_min(r->len - j->have, stored_len - at % stored_len),
+				    .done = piece_done };
+	cfs_fetch(j->job.reactor, &j->fetch);
 }
 
 void cfs_copy_read(struct cfs_node *n, struct cfs_copy_read *r)
 {
-	const uint32_t *row = cfs_map_pg(n->map, &r->oid);
+	struct cfs_staged staged;
+	struct read_job *j;
 
-	r->n = n;
-	r->msg = NULL;
-	r->staged = NULL;
-	r->store = NULL;
-	r->tried = 0;
-	r->err = -ENOENT;
-	for (uint32_t i = 0; row && i < n->map->replicas && !r->store && !r->elsewhere; i++) {
-		r->store = cfs_node_store(n, row[i]);
-		if (r->store && !cfs_store_has(r->store, &r->oid))
-			r->store = NULL;
-	}
-	if (!r->store) {
-		if (!read_staged(r))
-			ask_next(r);
+	if (!r->len || (uint64_t)r->off + r->len > r->obj_len) {
+		r->done(r, -ERANGE, NULL);
 		return;
 	}
-	r->rd = (struct cfs_store_read){
-		.oid = r->oid, .off = r->off, .len = r->len, .done = read_here, .user = r
-	};
-	cfs_store_read(r->store, &r->rd);
+	if (!cfs_meta_staged_get(n->meta, &r->oid, &staged) && staged.len == r->obj_len) {
+		r->done(r, 0, staged.data + r->off);
+		return;
+	}
+	j = cfs_job_new(cfs_service_main(n->service), sizeof(*j) + r->len, release_read);
+	if (!j) {
+		r->done(r, -ENOMEM, NULL);
+		return;
+	}
+	j->asked = r;
+	read_piece(j);
 }
 
-void cfs_copy_read_release(struct cfs_copy_read *r)
+/* ---- writing ---- */
+
+struct write_job {
+	struct cfs_job job;
+	struct cfs_copy_write *asked;
+	uint8_t *data; /* the object, or its fragments one after the other */
+	uint32_t stored_len;
+	unsigned pending, maps;
+	int err;
+	struct part {
+		struct write_job *job;
+		uint32_t crcs[CFS_OBJECT_CRCS];
+		struct cfs_request request;
+		struct cfs_peer_call call;
+		struct {
+			struct cfs_obj_write_req head;
+			cfs_le32 crcs[CFS_OBJECT_CRCS];
+		} body;
+	} parts[];
+};
+
+static void release_write(struct cfs_job *job)
 {
-	if (r->msg)
-		cfs_msg_free(r->msg);
-	else if (!r->staged)
-		cfs_store_read_release(r->store, &r->rd);
-	free(r->staged);
-	r->staged = NULL;
-	r->msg = NULL;
+	free(cfs_container_of(job, struct write_job, job)->data);
 }
 
-/* ---- writing --------------------------------------------------------------------------------- */
-static void one_done(struct cfs_copy_write *w, int err)
+static void write_parts(struct write_job *j);
+
+/* Callers treat EEXIST and ENOSPC specially, so any other error takes precedence. */
+static void part_done(struct write_job *j, int err)
 {
-	if (err && (!w->err || w->err == -ENOSPC))
-		w->err = err;
-	/* what a store refuses is not there */
-	w->some |= err != -ENOSPC && err != -EFBIG;
-	if (!--w->pending)
-		w->done(w, w->err);
+	struct cfs_copy_write *asked = j->asked;
+
+	if (err && (!j->err || j->err == -EEXIST || (j->err == -ENOSPC && err != -EEXIST)))
+		j->err = err;
+	if (--j->pending)
+		return;
+	if (j->err == -ESTALE && ++j->maps < MAPS_MAX) {
+		write_parts(j);
+		return;
+	}
+	err = j->err;
+	cfs_job_free(&j->job);
+	asked->done(asked, err);
 }
 
-static void written_here(struct cfs_store_write *wr, int err)
+static void part_answered(struct write_job *j, int err)
 {
-	one_done(((struct cfs_copy *)wr->user)->w, err);
+	j->asked->some |= err != -ENOSPC && err != -EFBIG;
+	part_done(j, err);
+}
+
+static void written_here(struct cfs_request *r)
+{
+	part_answered(cfs_container_of(r, struct part, request)->job, cfs_status_errno(r->status));
 }
 
 static void written_there(struct cfs_peer_call *call, int err, struct cfs_msg *reply)
 {
-	one_done(((struct cfs_copy *)call->user)->w,
-		 err ? err : errno_of(cfs_le32_to_cpu(reply->hdr.status)));
+	part_answered(cfs_container_of(call, struct part, call)->job,
+		      err ? err : cfs_status_errno(cfs_le32_to_cpu(reply->hdr.status)));
 }
 
-/* 0: it has been sent */
-static int send_copy(struct cfs_node *n, struct cfs_copy *c, uint32_t target)
+static void write_part(struct write_job *j, const struct cfs_map *map,
+		       const struct cfs_holder *holder, const uint8_t *data)
 {
-	const struct cfs_map_target *t = cfs_map_target(n->map, target);
-	struct cfs_copy_write *w = c->w;
-	struct cfs_obj_write_req req = { .oid = w->oid,
-					 .target = cfs_cpu_to_le32(target),
-					 .len = cfs_cpu_to_le32(w->len) };
-	struct cfs_builder b;
+	const struct cfs_oid oid = cfs_oid_stored(&j->asked->oid, holder->slot);
+	struct cfs_local_target *local = cfs_reactor_target(j->job.reactor, holder->target);
+	const uint32_t len = j->stored_len, n_crcs = cfs_crc_blocks(len);
+	struct part *part = &j->parts[holder->slot];
 	void *payload;
+	int rc;
 
-	if (!t || !cfs_map_is_up(t))
-		return -EHOSTDOWN;
-	cfs_builder_init(&b, c->body, sizeof(c->body));
-	cfs_put_struct(&b, &req);
-	for (uint32_t i = 0; i < cfs_crc_blocks(w->len); i++) {
-		cfs_le32 crc = cfs_cpu_to_le32(w->crcs[i]);
-
-		cfs_put_struct(&b, &crc);
+	part->job = j;
+	cfs_payload_crcs(data, len, part->crcs);
+	j->pending++;
+	if (local) {
+		part->request = (struct cfs_request){ .type = CFS_REQUEST_WRITE,
+						      .target = local,
+						      .epoch = map->epoch,
+						      .done = written_here,
+						      .write = { .oid = oid,
+								 .data = data,
+								 .len = len,
+								 .crcs = part->crcs,
+								 .n_crcs = n_crcs } };
+		cfs_request_submit(j->job.reactor, &part->request);
+		return;
 	}
-	/* the connection may still be at it when the call has been given up */
-	payload = malloc(w->len);
-	if (!payload)
+	part->body.head = (struct cfs_obj_write_req){ .oid = oid,
+						      .target = cfs_cpu_to_le32(holder->target),
+						      .len = cfs_cpu_to_le32(len) };
+	for (uint32_t i = 0; i < n_crcs; i++)
+		part->body.crcs[i] = cfs_cpu_to_le32(part->crcs[i]);
+	payload = malloc(len); /* the connection may still be sending when the call has timed out */
+	if (payload)
+		memcpy(payload, data, len);
+	part->call = (struct cfs_peer_call){ .opcode = CFS_OP_OBJ_WRITE,
+					     .map_epoch = map->epoch,
+					     .body = &part->body,
+					     .body_len = (uint32_t)(sizeof(part->body.head) +
+								    n_crcs * sizeof(cfs_le32)),
+					     .payload = payload,
+					     .payload_len = len,
+					     .done = written_there };
+	rc = payload ? cfs_peer_call(cfs_reactor_peers(j->job.reactor),
+				     cfs_map_addr(map, holder->index), &part->call) :
+		       -ENOMEM;
+	if (rc)
+		part_done(j, rc);
+}
+
+static void write_parts(struct write_job *j)
+{
+	const struct cfs_map *map = cfs_reactor_map(j->job.reactor);
+	const uint32_t pg = cfs_oid_pg(&j->asked->oid);
+	struct cfs_placement group;
+
+	j->pending = 1;
+	j->err = 0;
+	if (cfs_map_access(map, pg) == CFS_GROUP_UNWRITABLE || !cfs_map_locate(map, pg, &group)) {
+		part_done(j, -EHOSTDOWN);
+		return;
+	}
+	for (uint32_t slot = 0; slot < group.width; slot++)
+		if (group.holders[slot].up)
+			write_part(j, map, &group.holders[slot],
+				   j->data + (group.pool == CFS_POOL_REPLICATED ?
+						      0 :
+						      slot * j->stored_len));
+	part_done(j, 0);
+}
+
+static int encode(struct write_job *j, enum cfs_pool_id pool)
+{
+	const struct cfs_code code = cfs_pool_code(pool);
+	const size_t stride = cfs_align_up(j->stored_len, CFS_DISK_BLOCK);
+	const uint8_t *data[CFS_EC_WIDTH_MAX];
+	uint8_t *parity[CFS_EC_WIDTH_MAX];
+
+	j->data = aligned_alloc(CFS_DISK_BLOCK, stride * (code.data + code.parity));
+	if (!j->data)
 		return -ENOMEM;
-	memcpy(payload, w->data, w->len);
-	c->call = (struct cfs_peer_call){ .opcode = CFS_OP_OBJ_WRITE,
-					  .body = c->body,
-					  .body_len = (uint32_t)b.len,
-					  .payload = payload,
-					  .payload_len = w->len,
-					  .done = written_there,
-					  .user = c };
-	return cfs_peer_call(n->peers, t->addr, &c->call);
+	memcpy(j->data, j->asked->data, j->asked->len);
+	memset(j->data + j->asked->len, 0, stride * code.data - j->asked->len);
+	for (uint32_t i = 0; i < code.data; i++)
+		data[i] = j->data + i * stride;
+	for (uint32_t i = 0; i < code.parity; i++)
+		parity[i] = j->data + (code.data + i) * stride;
+	if (code.parity)
+		cfs_ec_encode(pool, j->stored_len, data, parity);
+	return 0;
 }
 
 void cfs_copy_write(struct cfs_node *n, struct cfs_copy_write *w)
 {
-	const uint32_t *row = cfs_map_pg(n->map, &w->oid);
+	const enum cfs_pool_id pool = cfs_pg_pool(cfs_oid_pg(&w->oid));
+	struct write_job *j =
+		cfs_job_new(cfs_service_main(n->service),
+			    sizeof(*j) + CFS_EC_WIDTH_MAX * sizeof(j->parts[0]), release_write);
 
-	CFS_ASSERT(row && w->len && w->len <= CFS_OBJECT_MAX);
-	w->err = 0;
+	CFS_ASSERT(pool < CFS_POOLS && w->len && w->len <= CFS_OBJECT_MAX);
 	w->some = false;
-	w->pending = n->map->replicas; /* each is counted down once, some perhaps at once */
-	for (uint32_t i = 0, replicas = n->map->replicas; i < replicas; i++) {
-		struct cfs_store *store = cfs_node_store(n, row[i]);
-		struct cfs_copy *c = &w->copies[i];
-		int rc;
-
-		c->w = w;
-		if (store) {
-			c->wr = (struct cfs_store_write){ .oid = w->oid,
-							  .data = w->data,
-							  .len = w->len,
-							  .crcs = w->crcs,
-							  .n_crcs = cfs_crc_blocks(w->len),
-							  .done = written_here,
-							  .user = c };
-			cfs_store_write(store, &c->wr);
-			continue;
-		}
-		rc = send_copy(n, c, row[i]);
-		if (rc)
-			one_done(w, rc);
+	if (j) {
+		j->asked = w;
+		j->stored_len = cfs_stored_len(&w->oid, w->len);
 	}
+	if (j && !encode(j, pool)) {
+		write_parts(j);
+		return;
+	}
+	if (j)
+		cfs_job_free(&j->job);
+	w->done(w, -ENOMEM);
 }

@@ -2,28 +2,18 @@
 /* destage.c - see destage.h. */
 #include "server/cluster/destage.h"
 
-#include "base/crc32c.h"
 #include "server/cluster/copies.h"
 #include "server/cluster/node_i.h"
 #include "server/meta/staged.h"
 
 #include <errno.h>
 #include <stdlib.h>
-#include <string.h>
 
 #define BATCH_MAX 128u
 #define REMOTE_MAX (CFS_PEER_CALLS_MAX / 2) /* objects of a batch with a replica elsewhere */
 #define COLLECT_NS (50 * CFS_NSEC_PER_MSEC)
 #define APPLY_POLL_NS CFS_NSEC_PER_MSEC
 #define RETRY_NS CFS_NSEC_PER_SEC
-
-_Static_assert(CFS_STAGE_MAX <= CFS_CRC_BLOCK, "a staged object has one checksum");
-
-struct object {
-	struct cfs_copy_write write;
-	uint32_t crc;
-	uint8_t *data;
-};
 
 struct cfs_destage {
 	struct cfs_node *n;
@@ -32,8 +22,8 @@ struct cfs_destage {
 	struct cfs_oid cursor; /* the last object that this pass has taken */
 	bool pass_over; /* the last batch took all that was staged */
 	bool failed; /* some object of this pass stays staged */
-	struct object *batch[BATCH_MAX];
-	unsigned n_batch, pending;
+	struct cfs_copy_write batch[BATCH_MAX];
+	unsigned pending;
 	struct cfs_oid written[BATCH_MAX];
 	unsigned n_written;
 	uint64_t logged_term; /* in which `written` was proposed; 0: no record is outstanding */
@@ -50,16 +40,6 @@ static void later(struct cfs_destage *d, uint64_t ns)
 static bool leads(const struct cfs_node *n)
 {
 	return n->raft_leads && n->shard && n->meta && n->map && !n->restoring;
-}
-
-static void free_batch(struct cfs_destage *d)
-{
-	while (d->n_batch) {
-		struct object *o = d->batch[--d->n_batch];
-
-		free(o->data);
-		free(o);
-	}
 }
 
 static void batch_put(struct cfs_destage *d)
@@ -80,39 +60,12 @@ static void object_written(struct cfs_copy_write *w, int err)
 	batch_put(d);
 }
 
-static bool has_remote_replica(struct cfs_node *n, const uint32_t *group)
+static bool has_remote_replica(struct cfs_node *n, const struct cfs_placement *group)
 {
-	for (uint32_t i = 0; i < n->map->replicas; i++)
-		if (!cfs_node_store(n, group[i]))
+	for (uint32_t i = 0; i < group->width; i++)
+		if (!cfs_reactor_target(cfs_service_main(n->service), group->holders[i].target))
 			return true;
 	return false;
-}
-
-static void write_object(struct cfs_destage *d, const struct cfs_staged *staged)
-{
-	const size_t padded = cfs_align_up(staged->len, CFS_DISK_BLOCK);
-	struct object *o = calloc(1, sizeof(*o));
-	uint8_t *data = aligned_alloc(CFS_DISK_BLOCK, padded);
-
-	if (!o || !data) {
-		free(o);
-		free(data);
-		d->failed = true;
-		return;
-	}
-	memcpy(data, staged->data, staged->len);
-	memset(data + staged->len, 0, padded - staged->len);
-	o->data = data;
-	o->crc = cfs_crc32c(0, data, staged->len);
-	o->write = (struct cfs_copy_write){ .oid = staged->oid,
-					    .data = data,
-					    .len = staged->len,
-					    .crcs = &o->crc,
-					    .done = object_written,
-					    .user = d };
-	d->batch[d->n_batch++] = o;
-	d->pending++;
-	cfs_copy_write(d->n, &o->write);
 }
 
 /* False: nothing was left to take. */
@@ -125,16 +78,24 @@ static bool write_batch(struct cfs_destage *d)
 	d->pending = 1;
 	while (taken < BATCH_MAX && remote < REMOTE_MAX &&
 	       !cfs_meta_staged_after(n->meta, &d->cursor, &staged)) {
-		const uint32_t *group = cfs_map_pg(n->map, &staged.oid);
+		struct cfs_copy_write *write = &d->batch[taken];
+		struct cfs_placement group;
 
 		d->cursor = staged.oid;
 		taken++;
-		if (!group) { /* The client made the group up, so nobody can read the object. */
+		/* If the client made the group up, nobody can read the object. */
+		if (!cfs_map_locate(n->map, cfs_oid_pg(&staged.oid), &group)) {
 			d->written[d->n_written++] = staged.oid;
 			continue;
 		}
-		remote += has_remote_replica(n, group);
-		write_object(d, &staged);
+		remote += has_remote_replica(n, &group);
+		*write = (struct cfs_copy_write){ .oid = staged.oid,
+						  .data = staged.data,
+						  .len = staged.len,
+						  .done = object_written,
+						  .user = d };
+		d->pending++;
+		cfs_copy_write(n, write);
 	}
 	d->pass_over = taken < BATCH_MAX && remote < REMOTE_MAX;
 	if (taken)
@@ -170,7 +131,6 @@ static void step(struct cfs_timer *timer)
 {
 	struct cfs_destage *d = cfs_container_of(timer, struct cfs_destage, timer);
 
-	free_batch(d);
 	if (!leads(d->n)) {
 		d->n_written = 0;
 		d->logged_term = 0;
@@ -231,6 +191,5 @@ void cfs_destage_free(struct cfs_destage *d)
 		return;
 	CFS_ASSERT(!d->pending);
 	cfs_destage_close(d);
-	free_batch(d);
 	free(d);
 }

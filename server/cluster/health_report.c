@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: MIT */
-/* health_report.c - turns the leader's probes and its last census into the health report. */
+/* health_report.c - turns the nodes' reports and recovery's census into the health report. */
 #include "server/cluster/health_i.h"
+#include "server/cluster/members_i.h"
 
 #include <inttypes.h>
 #include <jansson.h>
 #include <stdarg.h>
 #include <stdio.h>
 
-#define TARGET_PROBLEMS_MAX 16u /* down targets that get a line each; all are counted */
+#define LISTED_MAX 16u /* down storage nodes and targets that get a line each; all are counted */
 
 /* In JSON, an escaped byte of a path takes five. */
 _Static_assert(HEALTH_FILES_MAX *CFS_PATH_WALK_BYTES * 5 <= CFS_BODY_MAX / 2, "the report fits");
@@ -19,83 +20,123 @@ struct verdict {
 	json_t *problems;
 };
 
+static void raise_to(struct verdict *verdict, enum severity severity)
+{
+	if (severity > verdict->severity)
+		verdict->severity = severity;
+}
+
 static CFS_PRINTF(3, 4) void add_problem(struct verdict *verdict, enum severity severity,
 					 const char *format, ...)
 {
 	va_list args;
 
-	if (severity > verdict->severity)
-		verdict->severity = severity;
+	raise_to(verdict, severity);
 	va_start(args, format);
 	json_array_append_new(verdict->problems, json_vsprintf(format, args));
 	va_end(args);
 }
 
-static json_int_t whole(uint64_t count)
-{
-	return (json_int_t)health_whole(count);
-}
+enum server_state { SERVER_UP, SERVER_UNKNOWN, SERVER_DOWN, SERVER_LAGGING };
 
-static json_t *member_json(const struct health_member *member, struct verdict *verdict)
-{
-	const char *state = "up";
+struct servers {
+	json_t *rows;
+	unsigned down, lagging;
+};
 
-	if (!member->probed) {
-		state = "unknown";
-		add_problem(verdict, UNKNOWN, "server %s has not answered yet", member->addr);
-	} else if (!member->up) {
-		state = "down";
-		add_problem(verdict, DEGRADED, "server %s is down", member->addr);
-	} else if (member->lagging) {
-		state = "lagging";
+/* A storage node that has been down for long enough to be rebuilt no longer matters. */
+static void add_server(const struct cfs_health *h, struct verdict *verdict, struct servers *servers,
+		       uint32_t index)
+{
+	static const char *const states[] = { "up", "unknown", "down", "lagging" };
+	const struct cfs_membership *ms = h->node->membership;
+	const struct cfs_map_node *node = &h->node->map->nodes[index];
+	const struct cfs_roster_entry *entry = ms->survey.nodes[index];
+	const enum cfs_liveness live = cfs_roster_node_live(&ms->roster, entry);
+	enum server_state state = live == CFS_LIVE_UP	? SERVER_UP :
+				  live == CFS_LIVE_DOWN ? SERVER_DOWN :
+							  SERVER_UNKNOWN;
+	uint64_t behind = 0;
+
+	if (state == SERVER_UP && node->metadata) {
+		const uint64_t applied = cfs_le64_to_cpu(entry->report.head.applied);
+
+		if (applied < h->commit_due ||
+		    cfs_report_has(&entry->report, CFS_REPORT_REJOINING)) {
+			state = SERVER_LAGGING;
+			behind = h->commit_next - cfs_min(applied, h->commit_next);
+		}
+	}
+	servers->down += state == SERVER_DOWN;
+	servers->lagging += state == SERVER_LAGGING;
+	if (!node->metadata && (state == SERVER_UP || json_array_size(servers->rows) >=
+							      CFS_NODE_MEMBERS_MAX + LISTED_MAX))
+		return;
+	if (state == SERVER_UNKNOWN)
+		add_problem(verdict, UNKNOWN, "server %s has not answered yet", node->addr);
+	else if (state == SERVER_DOWN)
+		add_problem(verdict, node->metadata ? DEGRADED : HEALTHY, "server %s is down",
+			    node->addr);
+	else if (state == SERVER_LAGGING)
 		add_problem(verdict, DEGRADED, "server %s is lagging by %" PRIu64 " log entries",
-			    member->addr, member->behind);
-	}
-	if (member->up && cfs_le32_to_cpu(member->answer.rep.flags) & HEALTH_UNTRACKED)
-		add_problem(verdict, DEGRADED,
-			    "server %s found over %u corrupt replicas: the counts are too low",
-			    member->addr, HEALTH_CORRUPT_MAX);
-	return json_pack("{s:I, s:s, s:s, s:o}", "target", (json_int_t)member->id - 1, "address",
-			 member->addr, "state", state, "lag_entries",
-			 member->up ?
-				 json_integer(member->lagging ? (json_int_t)member->behind : 0) :
-				 json_null());
+			    node->addr, behind);
+	json_array_append_new(
+		servers->rows,
+		json_pack("{s:I, s:s, s:s, s:o}", "target", (json_int_t)node->id, "address",
+			  node->addr, "state", states[state], "lag_entries",
+			  live == CFS_LIVE_UP ? json_integer((json_int_t)behind) : json_null()));
 }
 
-static void add_members(const struct cfs_health *h, struct verdict *verdict, json_t *report)
+static void add_servers(const struct cfs_health *h, struct verdict *verdict, json_t *report)
 {
-	json_t *servers = json_array();
-	int down = 0, lagging = 0;
+	struct servers servers = { json_array(), 0, 0 };
 
-	for (unsigned i = 0; i < h->probe.n_members; i++) {
-		const struct health_member *member = &h->probe.members[i];
+	for (uint32_t i = 0; i < h->node->map->n_nodes; i++)
+		add_server(h, verdict, &servers, i);
+	json_object_set_new(report, "servers", servers.rows);
+	json_object_set_new(report, "servers_down", json_integer(servers.down));
+	json_object_set_new(report, "servers_lagging", json_integer(servers.lagging));
+}
 
-		json_array_append_new(servers, member_json(member, verdict));
-		down += member->probed && !member->up;
-		lagging += member->up && member->lagging;
-	}
-	json_object_set_new(report, "servers", servers);
-	json_object_set_new(report, "servers_down", json_integer(down));
-	json_object_set_new(report, "servers_lagging", json_integer(lagging));
+static void find_used_targets(const struct cfs_map *map, bool *used)
+{
+	for (const struct cfs_map_pool *pool = map->pools; pool < map->pools + CFS_POOLS; pool++)
+		for (uint32_t i = 0; i < pool->n_pgs * pool->width; i++)
+			used[pool->rows[i]] = true;
+	for (uint32_t i = 0; i < map->n_moves; i++)
+		used[map->moves[i].target] = true;
 }
 
 static void add_targets(const struct cfs_health *h, struct verdict *verdict, json_t *report)
 {
+	const struct cfs_membership *ms = h->node->membership;
 	const struct cfs_map *map = h->node->map;
-	unsigned down = 0, bit;
-	bool all_probed = true;
+	bool used[CFS_MAP_TARGETS_MAX] = { false };
+	unsigned down = 0, lines = 0;
 
-	for (unsigned i = 0; i < h->probe.n_members; i++)
-		all_probed &= h->probe.members[i].probed;
+	find_used_targets(map, used);
 	for (uint32_t i = 0; i < map->n_targets; i++) {
-		const struct cfs_map_target *target = &map->targets[i];
-		uint32_t id = cfs_le32_to_cpu(target->id);
+		const struct cfs_target *t = &map->targets[i];
+		const struct cfs_target_report *said = ms->survey.targets[i];
+		const enum cfs_liveness live =
+			cfs_roster_target_live(&ms->roster, ms->survey.nodes[t->node], said);
+		const bool is_down = !t->up || live == CFS_LIVE_DOWN,
+			   matters = used[i] || t->state == CFS_TARGET_IN;
+		const bool untracked = !is_down && said &&
+				       cfs_le32_to_cpu(said->flags) & CFS_TARGET_REPORT_UNTRACKED;
 
-		if (cfs_map_is_up(target) && (!all_probed || cfs_health_target_owner(h, id, &bit)))
+		down += is_down;
+		if (live == CFS_LIVE_UNKNOWN)
+			raise_to(verdict, UNKNOWN);
+		if ((is_down && matters) || untracked)
+			raise_to(verdict, DEGRADED);
+		if ((!is_down && !untracked) || lines++ >= LISTED_MAX)
 			continue;
-		if (down++ < TARGET_PROBLEMS_MAX)
-			add_problem(verdict, DEGRADED, "target %" PRIu32 " of %s is down", id,
-				    target->addr);
+		add_problem(verdict, HEALTHY, "target %" PRIu32 " of %s %s", t->id,
+			    map->nodes[t->node].addr,
+			    untracked ? "has too many corrupt replicas to count" :
+			    matters   ? "is down" :
+					"is down, and its data has been rebuilt");
 	}
 	json_object_set_new(report, "targets_down", json_integer(down));
 }
@@ -115,12 +156,12 @@ static json_t *path_json(const char *path)
 	return len ? json_stringn(text, len) : json_null();
 }
 
-static json_t *files_json(const struct health_census *census)
+static json_t *files_json(const struct health_files *found)
 {
 	json_t *files = json_array();
 
-	for (unsigned i = 0; i < census->n_files; i++) {
-		const struct health_file *file = &census->files[i];
+	for (unsigned i = 0; i < found->n_listed; i++) {
+		const struct health_file *file = &found->listed[i];
 
 		json_array_append_new(files,
 				      json_pack("{s:I, s:s, s:o}", "inode", (json_int_t)file->ino,
@@ -131,63 +172,70 @@ static json_t *files_json(const struct health_census *census)
 }
 
 /* The estimate extrapolates the mean rate since the recovery began. */
-static json_t *recovery_json(const struct health_scan *scan)
+static json_t *recovery_json(const struct cfs_census *census)
 {
-	uint64_t remaining = health_whole(scan->last.counts.repairable);
-	uint64_t done = scan->recovery_total - remaining;
-	uint64_t took_ms = (scan->last.finished_ns - scan->recovery_started_ns) / CFS_NSEC_PER_MSEC;
+	const uint64_t remaining = census->counts.repairable,
+		       done = remaining ? census->repaired : 0;
 	json_t *eta = json_null();
 
 	if (!remaining)
 		eta = json_integer(0);
 	else if (done)
-		eta = json_integer(
-			(json_int_t)((double)took_ms / (double)done * (double)remaining));
-	return json_pack("{s:I, s:I, s:o}", "done", (json_int_t)done, "remaining",
-			 (json_int_t)remaining, "eta_ms", eta);
+		eta = json_integer((json_int_t)((double)census->elapsed_ns / CFS_NSEC_PER_MSEC /
+						(double)done * (double)remaining));
+	return json_pack("{s:I, s:I, s:o, s:I}", "done", (json_int_t)done, "remaining",
+			 (json_int_t)remaining, "eta_ms", eta, "dirty_groups",
+			 (json_int_t)census->dirty_groups);
 }
 
-static void add_census(const struct cfs_health *h, struct verdict *verdict, json_t *report)
+static void add_census(const struct cfs_census *census, struct verdict *verdict, json_t *report)
 {
-	const struct health_census *census = &h->scan.last;
-	const struct health_counts *counts = &census->counts;
+	const struct cfs_replica_counts *counts = &census->counts;
 
 	if (counts->lost)
 		add_problem(verdict, DATA_LOST, "lost objects, with no good replica: %" PRIu64,
-			    health_whole(counts->lost));
+			    counts->lost);
 	if (counts->unreachable)
 		add_problem(verdict, UNAVAILABLE,
 			    "unreachable objects, which need a target that is down: %" PRIu64,
-			    health_whole(counts->unreachable));
+			    counts->unreachable);
 	if (counts->degraded)
 		add_problem(verdict, DEGRADED, "degraded objects, with too few replicas: %" PRIu64,
-			    health_whole(counts->degraded));
-	json_object_set_new(report, "objects",
-			    json_pack("{s:I, s:I, s:I, s:I}", "checked", whole(counts->checked),
-				      "degraded", whole(counts->degraded), "unreachable",
-				      whole(counts->unreachable), "lost", whole(counts->lost)));
+			    counts->degraded);
+	if (census->blocked)
+		add_problem(verdict, DEGRADED, "recovery is blocked: target %" PRIu32 " is full",
+			    census->blocked_target);
+	json_object_set_new(
+		report, "objects",
+		json_pack("{s:I, s:I, s:I, s:I}", "checked", (json_int_t)counts->checked,
+			  "degraded", (json_int_t)counts->degraded, "unreachable",
+			  (json_int_t)counts->unreachable, "lost", (json_int_t)counts->lost));
 	json_object_set_new(report, "replicas",
-			    json_pack("{s:I, s:I, s:I}", "down", whole(counts->down), "missing",
-				      whole(counts->missing), "corrupt", whole(counts->corrupt)));
-	json_object_set_new(report, "recovery", recovery_json(&h->scan));
-	json_object_set_new(report, "damaged_files",
-			    json_integer((json_int_t)census->damaged_files));
-	json_object_set_new(report, "files", files_json(census));
+			    json_pack("{s:I, s:I, s:I}", "down", (json_int_t)counts->down,
+				      "missing", (json_int_t)counts->missing, "corrupt",
+				      (json_int_t)counts->corrupt));
+	json_object_set_new(report, "recovery", recovery_json(census));
 }
 
-json_t *cfs_health_leader_report(const struct cfs_health *h)
+json_t *cfs_health_leader_report(struct cfs_health *h)
 {
 	static const char *const states[] = { "healthy", "unknown", "degraded", "unavailable",
 					      "data_lost" };
-	const struct health_census *census = &h->scan.last;
-	bool counting = !census->finished_ns || census->changes != h->changes;
 	struct verdict verdict = { HEALTHY, json_array() };
-	json_t *report = json_pack("{s:n, s:n, s:b}", "state", "problems", "counting", counting);
+	struct cfs_census census;
+	json_t *report;
+	bool counting;
 
-	add_members(h, &verdict, report);
+	cfs_recovery_census(h->node->recovery, &census);
+	counting = cfs_health_search_update(h, &census);
+	counting |= cfs_membership_is_ahead(h->node->membership) || census.counting;
+	report = json_pack("{s:n, s:n, s:b}", "state", "problems", "counting", counting);
+	add_servers(h, &verdict, report);
 	add_targets(h, &verdict, report);
-	if (census->finished_ns)
-		add_census(h, &verdict, report);
+	add_census(&census, &verdict, report);
+	json_object_set_new(report, "damaged_files",
+			    json_integer((json_int_t)h->search.last.count));
+	json_object_set_new(report, "files", files_json(&h->search.last));
 	if (counting)
 		add_problem(&verdict, UNKNOWN, "the leader has not finished counting replicas");
 	json_object_set_new(report, "state", json_string(states[verdict.severity]));

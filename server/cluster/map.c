@@ -8,189 +8,197 @@
 
 #include "base/base.h"
 
-/*
- * The targets of one group: `first`, and for the other copies such on other servers, as long as there are any; none that is leaving. `turn` makes
- * the groups of one target differ, so that all others share what it has. False: there are too few
- */
-static bool place(const struct cfs_map *map, uint32_t first, uint32_t turn, uint32_t *row)
+struct cfs_map *cfs_map_new(uint32_t replicas)
 {
-	uint32_t n = map->n_targets, have = 1;
-	uint32_t at[CFS_MAP_REPLICAS_MAX] = { first };
+	struct cfs_map *map = calloc(1, sizeof(*map));
 
-	for (int anywhere = 0; have < map->replicas && anywhere < 2; anywhere++)
-		for (uint32_t i = 0; i + 1 < n && have < map->replicas; i++) {
-			uint32_t t = (first + 1 + (turn + i) % (n - 1)) % n;
-			bool taken = cfs_map_is_leaving(&map->targets[t]);
-
-			for (uint32_t k = 0; k < have; k++)
-				taken |= at[k] == t || (!anywhere && !strcmp(map->targets[at[k]].addr, map->targets[t].addr));
-			if (!taken)
-				at[have++] = t;
-		}
-	for (uint32_t k = 0; k < have; k++)
-		row[k] = cfs_le32_to_cpu(map->targets[at[k]].id);
-	return have == map->replicas;
+	if (map) {
+		map->refs = 1;
+		map->shards = 1;
+		map->pools[CFS_POOL_REPLICATED].width = replicas;
+	}
+	return map;
 }
 
-int cfs_map_create(const struct cfs_map_target *targets, uint32_t n_targets, const uint32_t *pgs,
-		   uint32_t replicas, struct cfs_map **ret_map)
+static void *duplicate(const void *table, size_t bytes, bool *ok)
 {
-	uint32_t n_pgs = 0;
-	struct cfs_map *map;
-	uint32_t *row;
+	void *copy = malloc(bytes + 1);
 
-	if (n_targets == 0 || n_targets > CFS_MAP_TARGETS_MAX)
-		return -EINVAL;
-	for (uint32_t i = 0; i < n_targets && n_pgs <= CFS_MAP_PGS_MAX; i++)
-		n_pgs += cfs_min(pgs[i], CFS_MAP_PGS_MAX + 1);
-	if (n_pgs == 0 || n_pgs > CFS_MAP_PGS_MAX || replicas == 0 || replicas > CFS_MAP_REPLICAS_MAX ||
-	    replicas > n_targets)
-		return -EINVAL;
-	map = cfs_map_alloc(n_targets, n_pgs, replicas);
-	if (!map)
-		return -ENOMEM;
-	map->epoch = 1;
-	map->shards = 1;
-	memcpy(map->targets, targets, n_targets * sizeof(*targets));
-	row = map->pgs;
-	for (uint32_t i = 0; i < n_targets; i++)
-		for (uint32_t k = 0; k < pgs[i]; k++, row += replicas)
-			CFS_ASSERT(place(map, i, k, row));
-	*ret_map = map;
-	return 0;
+	*ok = *ok && copy;
+	return copy && bytes ? memcpy(copy, table, bytes) : copy;
 }
 
-int cfs_map_add(struct cfs_map *map, const struct cfs_map_target *target, uint32_t n_pgs)
+struct cfs_map *cfs_map_copy(const struct cfs_map *map)
 {
-	uint32_t n = map->n_targets, left = CFS_MAP_PGS_MAX - map->n_pgs;
-	struct cfs_map_target *targets;
-	uint32_t *pgs;
+	struct cfs_map *copy = cfs_map_new(0);
+	bool ok = true;
 
-	if (cfs_map_target(map, cfs_le32_to_cpu(target->id)))
+	if (!copy)
+		return NULL;
+	copy->epoch = map->epoch;
+	copy->shards = map->shards;
+	copy->erasure = map->erasure;
+	copy->n_nodes = map->n_nodes;
+	copy->n_targets = map->n_targets;
+	copy->n_moves = map->n_moves;
+	copy->nodes = duplicate(map->nodes, map->n_nodes * sizeof(*map->nodes), &ok);
+	copy->targets = duplicate(map->targets, map->n_targets * sizeof(*map->targets), &ok);
+	copy->moves = duplicate(map->moves, map->n_moves * sizeof(*map->moves), &ok);
+	for (unsigned i = 0; i < CFS_POOLS; i++) {
+		const struct cfs_map_pool *pool = &map->pools[i];
+
+		copy->pools[i] = *pool;
+		copy->pools[i].rows = duplicate(pool->rows, sizeof(*pool->rows) * pool->n_pgs * pool->width, &ok);
+		copy->pools[i].dirty = duplicate(pool->dirty, sizeof(*pool->dirty) * pool->n_pgs, &ok);
+	}
+	if (ok)
+		return copy;
+	cfs_map_put(copy);
+	return NULL;
+}
+
+int cfs_map_add_node(struct cfs_map *map, const struct cfs_map_node *node)
+{
+	struct cfs_map_node *nodes;
+
+	if (cfs_map_node(map, node->id))
 		return -EEXIST;
-	if (n == CFS_MAP_TARGETS_MAX || !left)
+	if (map->n_nodes == CFS_MAP_NODES_MAX)
 		return -ENOSPC;
-	n_pgs = cfs_min(cfs_max(n_pgs, 1u), (left + 1) / 2);
-	targets = realloc(map->targets, (n + 1) * sizeof(*targets));
+	nodes = realloc(map->nodes, (map->n_nodes + 1) * sizeof(*nodes));
+	if (!nodes)
+		return -ENOMEM;
+	map->nodes = nodes;
+	nodes[map->n_nodes] = *node;
+	return (int)map->n_nodes++;
+}
+
+int cfs_map_add_target(struct cfs_map *map, const struct cfs_target *target)
+{
+	struct cfs_target *targets;
+
+	if (cfs_map_target(map, target->id))
+		return -EEXIST;
+	if (map->n_targets == CFS_MAP_TARGETS_MAX)
+		return -ENOSPC;
+	targets = realloc(map->targets, (map->n_targets + 1) * sizeof(*targets));
 	if (!targets)
 		return -ENOMEM;
 	map->targets = targets;
-	pgs = realloc(map->pgs, (size_t)(map->n_pgs + n_pgs) * map->replicas * sizeof(*pgs));
-	if (!pgs)
-		return -ENOMEM;
-	map->pgs = pgs;
-	targets[n] = *target;
-	map->n_targets++;
-	for (uint32_t k = 0; k < n_pgs; k++)
-		if (!place(map, n, k, pgs + (size_t)(map->n_pgs + k) * map->replicas)) {
-			map->n_targets--;
-			return -ENOSPC;
-		}
-	map->n_pgs += n_pgs;
-	return 0;
+	targets[map->n_targets] = *target;
+	return (int)map->n_targets++;
 }
 
-/* ---- other targets for groups that there are -------------------------------------------------------- */
-
-/* how many copies of groups each target has, and how many groups are its own: those tell its size */
-struct load {
-	uint32_t has, own;
-};
-
-static struct load *loads(const struct cfs_map *map)
+void cfs_map_drop_target(struct cfs_map *map, uint32_t index)
 {
-	struct load *l = calloc(map->n_targets, sizeof(*l));
-
-	for (uint32_t i = 0; l && i < map->n_targets; i++)
-		l[i].own = cfs_max(1u, cfs_map_pgs_of(map, cfs_le32_to_cpu(map->targets[i].id)));
-	for (uint32_t i = 0; l && i < map->n_pgs * map->replicas; i++)
-		l[cfs_map_target(map, map->pgs[i]) - map->targets].has++;
-	return l;
+	CFS_ASSERT(!cfs_map_uses(map, index));
+	memmove(&map->targets[index], &map->targets[index + 1], (--map->n_targets - index) * sizeof(*map->targets));
+	for (struct cfs_map_pool *pool = map->pools; pool < map->pools + CFS_POOLS; pool++)
+		for (uint32_t i = 0; i < pool->n_pgs * pool->width; i++)
+			pool->rows[i] -= pool->rows[i] > index;
+	for (uint32_t i = 0; i < map->n_moves; i++)
+		map->moves[i].target -= map->moves[i].target > index;
 }
 
-/* the place in the row, one of `n`, gets the target that has least for its size, on a server that the others are not on */
-static int fill_place(const struct cfs_map *map, struct load *l, uint32_t *row, uint32_t n, uint32_t place)
+void cfs_map_drop_node(struct cfs_map *map, uint32_t index)
 {
-	const struct cfs_map_target *best = NULL;
-
-	for (const struct cfs_map_target *t = map->targets; t < map->targets + map->n_targets; t++) {
-		const struct load *a = &l[t - map->targets], *b = best ? &l[best - map->targets] : NULL;
-		bool taken = cfs_map_is_leaving(t) || !cfs_map_is_up(t);
-
-		for (uint32_t k = 0; k < n && !taken; k++)
-			taken = k != place && !strcmp(cfs_map_target(map, row[k])->addr, t->addr);
-		if (!taken && (!b || (uint64_t)a->has * b->own < (uint64_t)b->has * a->own))
-			best = t;
+	memmove(&map->nodes[index], &map->nodes[index + 1], (--map->n_nodes - index) * sizeof(*map->nodes));
+	for (uint32_t i = 0; i < map->n_targets; i++) {
+		CFS_ASSERT(map->targets[i].node != index);
+		map->targets[i].node -= map->targets[i].node > index;
 	}
-	if (!best)
+}
+
+uint32_t cfs_map_uses(const struct cfs_map *map, uint32_t index)
+{
+	uint32_t uses = 0;
+
+	for (const struct cfs_map_pool *pool = map->pools; pool < map->pools + CFS_POOLS; pool++)
+		for (uint32_t i = 0; i < pool->n_pgs * pool->width; i++)
+			uses += pool->rows[i] == index;
+	for (uint32_t i = 0; i < map->n_moves; i++)
+		uses += map->moves[i].target == index;
+	return uses;
+}
+
+void cfs_map_dirty_target(struct cfs_map *map, uint32_t index)
+{
+	for (struct cfs_map_pool *pool = map->pools; pool < map->pools + CFS_POOLS; pool++)
+		for (uint32_t i = 0; i < pool->n_pgs * pool->width; i++)
+			pool->dirty[i / pool->width] |= pool->rows[i] == index;
+}
+
+bool cfs_map_allow_degraded(struct cfs_map *map)
+{
+	bool changed = false;
+
+	cfs_map_summarize(map);
+	for (enum cfs_pool_id id = 0; id < CFS_POOLS; id++) {
+		struct cfs_map_pool *pool = &map->pools[id];
+
+		for (uint32_t i = 0; i < pool->n_pgs && !pool->complete; i++)
+			if (!pool->dirty[i] && cfs_map_group_up(map, cfs_pg_make(id, i)) >= cfs_map_write_quorum(map, id))
+				changed = pool->dirty[i] = true;
+	}
+	return changed;
+}
+
+static void drop_move(struct cfs_map *map, uint32_t i)
+{
+	memmove(&map->moves[i], &map->moves[i + 1], (--map->n_moves - i) * sizeof(*map->moves));
+}
+
+void cfs_map_forget_moves(struct cfs_map *map, uint32_t index)
+{
+	for (uint32_t i = map->n_moves; i-- > 0;)
+		if (map->moves[i].target == index)
+			drop_move(map, i);
+}
+
+void cfs_map_clean(struct cfs_map *map, uint32_t pg)
+{
+	for (uint32_t i = map->n_moves; i-- > 0;)
+		if (map->moves[i].pg == pg)
+			drop_move(map, i);
+	map->pools[cfs_pg_pool(pg)].dirty[cfs_pg_index(pg)] = false;
+}
+
+static int add_move(struct cfs_map *map, struct cfs_move move)
+{
+	uint32_t at = 0, of_group = 0;
+	struct cfs_move *moves;
+
+	for (; at < map->n_moves && map->moves[at].pg <= move.pg; at++)
+		of_group += map->moves[at].pg == move.pg;
+	if (map->n_moves == CFS_MAP_MOVES_MAX || of_group == CFS_MAP_PREVIOUS_MAX)
 		return -ENOSPC;
-	l[best - map->targets].has++;
-	row[place] = cfs_le32_to_cpu(best->id);
+	moves = realloc(map->moves, (map->n_moves + 1) * sizeof(*moves));
+	if (!moves)
+		return -ENOMEM;
+	map->moves = moves;
+	memmove(&moves[at + 1], &moves[at], (map->n_moves++ - at) * sizeof(*moves));
+	moves[at] = move;
 	return 0;
 }
 
-int cfs_map_leave(struct cfs_map *map, const char *addr)
+int cfs_map_move(struct cfs_map *map, uint32_t pg, uint32_t slot, uint32_t to_index)
 {
-	struct load *l = loads(map);
-	int rc = l ? 0 : -ENOMEM;
+	struct cfs_map_pool *pool = &map->pools[cfs_pg_pool(pg)];
+	uint16_t *entry = &pool->rows[cfs_pg_index(pg) * pool->width + slot];
 
-	for (uint32_t i = 0; i < map->n_targets; i++)
-		if (!strcmp(map->targets[i].addr, addr))
-			map->targets[i].state = cfs_cpu_to_le32(cfs_le32_to_cpu(map->targets[i].state) | CFS_TARGET_LEAVING);
-	for (uint32_t i = 0; i < map->n_pgs * map->replicas && !rc; i++)
-		if (cfs_map_is_leaving(cfs_map_target(map, map->pgs[i])))
-			rc = fill_place(map, l, &map->pgs[i - i % map->replicas], map->replicas, i % map->replicas);
-	free(l);
-	return rc;
-}
+	if (map->targets[*entry].state != CFS_TARGET_LOST) {
+		const int rc = add_move(map, (struct cfs_move){ (uint16_t)pg, (uint16_t)slot, *entry });
 
-void cfs_map_drop(struct cfs_map *map, const char *addr)
-{
-	uint32_t n = 0;
-
-	for (uint32_t i = 0; i < map->n_targets; i++)
-		if (!cfs_map_is_leaving(&map->targets[i]) || strcmp(map->targets[i].addr, addr))
-			map->targets[n++] = map->targets[i];
-	map->n_targets = n;
-}
-
-int cfs_map_widen(struct cfs_map *map, uint32_t copies)
-{
-	uint32_t was = map->replicas;
-	struct load *l = loads(map);
-	uint32_t *pgs = calloc((size_t)map->n_pgs * copies, sizeof(*pgs));
-	int rc = l && pgs ? 0 : -ENOMEM;
-
-	CFS_ASSERT(copies > was && copies <= CFS_MAP_REPLICAS_MAX);
-	for (uint32_t pg = 0; pg < map->n_pgs && !rc; pg++) {
-		uint32_t *row = &pgs[pg * copies];
-
-		memcpy(row, &map->pgs[pg * was], was * sizeof(*row));
-		for (uint32_t k = was; k < copies && !rc; k++)
-			rc = fill_place(map, l, row, k, k);
+		if (rc)
+			return rc;
 	}
-	free(l);
-	if (rc) {
-		free(pgs);
-		return rc;
+	for (uint32_t i = map->n_moves; i-- > 0;) {
+		const struct cfs_move *move = &map->moves[i];
+
+		if (move->pg == pg && move->target == to_index && (move->slot == slot || cfs_pg_pool(pg) == CFS_POOL_REPLICATED))
+			drop_move(map, i);
 	}
-	free(map->pgs);
-	map->pgs = pgs;
-	map->replicas = copies;
+	*entry = (uint16_t)to_index;
+	pool->dirty[cfs_pg_index(pg)] = true;
 	return 0;
-}
-
-bool cfs_map_same_groups(const struct cfs_map *a, const struct cfs_map *b)
-{
-	return a->n_pgs == b->n_pgs && a->replicas == b->replicas &&
-	       !memcmp(a->pgs, b->pgs, (size_t)a->n_pgs * a->replicas * sizeof(*a->pgs));
-}
-
-uint32_t cfs_map_pgs_of(const struct cfs_map *map, uint32_t id)
-{
-	uint32_t count = 0;
-
-	for (uint32_t pg = 0; pg < map->n_pgs; pg++)
-		count += map->pgs[pg * map->replicas] == id;
-	return count;
 }

@@ -1,41 +1,39 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * map.h - building and changing the cluster map (placement/map.h): which targets get which groups.
- *
- * The map is part of shard 0's state (CFS_LOG_MAP). The map in use never changes: a new one
- * replaces it. Any thread.
+ * map.h - editing a private copy of the cluster map (placement/map.h), which then replaces the one
+ * in use through CFS_LOG_MAP. Any thread.
  */
 #ifndef CFS_SERVER_CLUSTER_MAP_H
 #define CFS_SERVER_CLUSTER_MAP_H
 
 #include "placement/map.h"
 
-#define CFS_MAP_PGS_DEFAULT	64u
+/* These two return NULL if out of memory. A new map has no nodes and no groups yet. */
+struct cfs_map *cfs_map_new(uint32_t replicas);
+struct cfs_map *cfs_map_copy(const struct cfs_map *map);
+
+/* These append, and return the index, -EEXIST, -ENOSPC or -ENOMEM. Pointers into the table end. */
+int cfs_map_add_node(struct cfs_map *map, const struct cfs_map_node *node);
+int cfs_map_add_target(struct cfs_map *map, const struct cfs_target *target);
+/* These renumber the later entries. No group uses the target, and the node has no targets. */
+void cfs_map_drop_target(struct cfs_map *map, uint32_t index);
+void cfs_map_drop_node(struct cfs_map *map, uint32_t index);
+
+/* How many slots and moves name the target. */
+uint32_t cfs_map_uses(const struct cfs_map *map, uint32_t index);
+/* Marks every group with a slot on the target as dirty. */
+void cfs_map_dirty_target(struct cfs_map *map, uint32_t index);
+/* Forgets the target as a previous holder. */
+void cfs_map_forget_moves(struct cfs_map *map, uint32_t index);
+/* After targets went down: marks the groups that must take degraded writes. True if any is new. */
+bool cfs_map_allow_degraded(struct cfs_map *map);
 
 /*
- * a first map. pgs: how many groups have their first copy on each target; the other copies are on other servers' targets, as far as
- * there are any. replicas <= number of targets. 0, -EINVAL, -ENOMEM
+ * Gives a slot to another target. The old one becomes a previous holder, unless it is lost.
+ * Return: 0, -ENOSPC if there are too many moves, or -ENOMEM.
  */
-int cfs_map_create(const struct cfs_map_target *targets, uint32_t n_targets, const uint32_t *pgs,
-		   uint32_t replicas, struct cfs_map **ret_map);
-/*
- * one more target, with new groups of its own: the old ones are in the names of objects and stay as they are. It gets
- * n_pgs of them, or half of those that a map can still have. 0, -EEXIST, -ENOSPC (no group is left, or too few others stay), -ENOMEM
- */
-int cfs_map_add(struct cfs_map *map, const struct cfs_map_target *target, uint32_t n_pgs);
-/**
- * cfs_map_leave() - the targets of a server are to leave: others take their places in the groups, on other servers than the rest of the group,
- * each in proportion to what it has. They are marked, for what they hold is to be copied from them.
- * Return: 0; -ENOSPC: there are too few other servers, and the map is not what it was; -ENOMEM.
- */
-int cfs_map_leave(struct cfs_map *map, const char *addr);
-/* those that are marked and answer at `addr` are no more */
-void cfs_map_drop(struct cfs_map *map, const char *addr);
-/* more copies of each object: as cfs_map_leave() chooses them. `copies` > map->replicas. 0, -ENOSPC, -ENOMEM */
-int cfs_map_widen(struct cfs_map *map, uint32_t copies);
-/* do both have the same groups on the same targets? */
-bool cfs_map_same_groups(const struct cfs_map *a, const struct cfs_map *b);
-/* how many groups have their first copy there */
-uint32_t cfs_map_pgs_of(const struct cfs_map *map, uint32_t id);
+int cfs_map_move(struct cfs_map *map, uint32_t pg, uint32_t slot, uint32_t to_index);
+/* The group has all its replicas: it is no longer dirty, and has no previous holders. */
+void cfs_map_clean(struct cfs_map *map, uint32_t pg);
 
 #endif

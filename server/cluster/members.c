@@ -1,12 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * members.c - the servers of a group: each tells all others once a second which targets it has, how large they are, and whether
- * their devices are there. Whoever leads makes the cluster map of that (members_map.c). A server that is alone knows itself.
+ * members.c - the servers of a Raft group: each tells all others once a second where it answers and what part it has.
  *
  * Who belongs to the group is in Raft's log, and nowhere else. What a server is told when it starts counts as long as its log is empty: then
  * it asks there. If nobody has a log, all of them begin one together. If the others have been in use, either it is not in their
  * list, and waits until it is added. Or it is: then it has lost its disk, and with it what it had promised to keep. It joins again
- * (cfs_raft_log_rejoin()), and gets its copies back (refill.c). Or it was added, and ended before it was told anything: then it goes on.
+ * (cfs_raft_log_rejoin()), and gets its replicas back (server/recovery). Or it was added, and ended before it was told anything: then it goes on.
  */
 #include "server/cluster/members_i.h"
 
@@ -55,36 +54,11 @@ static struct member *know(struct node_members *ms, uint64_t id, const char *add
 	return m;
 }
 
-struct cfs_target_info cfs_member_own_target(const struct node_target *t)
-{
-	struct cfs_store_stat st;
-
-	cfs_store_stat(t->store, &st);
-	return (struct cfs_target_info){
-		.id = cfs_cpu_to_le32(t->id),
-		.state = cfs_cpu_to_le32(t->dev->stat.gone ? 0 : CFS_TARGET_UP),
-		.total_bytes = cfs_cpu_to_le64(st.total_bytes),
-		.free_bytes = cfs_cpu_to_le64(st.free_bytes),
-	};
-}
-
-static void look_at_own(struct node_members *ms)
-{
-	struct member *self = &ms->m[0];
-	struct cfs_node *n = ms->n;
-
-	self->filled = cfs_node_filled(n);
-	self->n = n->n_targets;
-	for (unsigned i = 0; i < n->n_targets; i++)
-		self->targets[i] = cfs_member_own_target(&n->targets[i]);
-}
-
 void cfs_members_refresh(struct node_members *ms)
 {
 	struct cfs_raft_peer peers[CFS_RAFT_SERVERS_MAX];
 	unsigned n;
 
-	look_at_own(ms);
 	n = cfs_raft_log_members(ms->n->raft, peers, &ms->list);
 	if (!n)
 		return;
@@ -118,7 +92,7 @@ int cfs_node_members_init(struct cfs_node *n, char *errbuf, size_t errlen)
 	n->members = ms;
 	ms->n = n;
 	ms->count = 1;
-	ms->m[0].id = (uint64_t)n->targets[0].id + 1;
+	ms->m[0].id = (uint64_t)n->journal_target.id + 1;
 	strcpy(ms->m[0].addr, n->advertise);
 	strcpy(ms->m[0].said, n->advertise);
 	for (unsigned i = 0; i < n->p.n_members; i++) {
@@ -137,7 +111,7 @@ int cfs_node_members_init(struct cfs_node *n, char *errbuf, size_t errlen)
 	if (listed)
 		return 0;
 	snprintf(errbuf, errlen, "none of the members is this server: %s, whose first target is number %" PRIu32,
-		 n->advertise, n->targets[0].id);
+		 n->advertise, n->journal_target.id);
 	return -EINVAL;
 }
 
@@ -209,7 +183,7 @@ static void meet(struct node_members *ms, uint64_t own_term)
 		met(ms->n, how, term);
 	} else if (now(ms) >= ms->told_ns + TELL_NS) {
 		ms->told_ns = now(ms);
-		cfs_info("the log on %s is empty: waiting for the other servers%s%s", ms->n->targets[0].path, silent ? ", for one " : "",
+		cfs_info("the log on %s is empty: waiting for the other servers%s%s", ms->n->journal_target.path, silent ? ", for one " : "",
 			 silent ? silent->addr : "");
 	}
 }
@@ -230,13 +204,11 @@ static void tell(const struct node_members *ms, const struct member *to, const s
 		.member = cfs_cpu_to_le64(self->id),
 		.term = cfs_cpu_to_le64(st->term),
 		.flags = cfs_cpu_to_le32((st->used ? CFS_TARGETS_USED : 0) | (has_log || ms->met ? 0 : CFS_TARGETS_WAITS)),
-		.n = cfs_cpu_to_le32(has_log ? self->n : 0),	/* what it promises is on its disk */
 		.list = cfs_cpu_to_le64(ms->list),
-		.filled = cfs_cpu_to_le64(self->filled),
 		.role = (uint8_t)self->role,
 		.yours = (uint8_t)to->role,
 	};
-	uint8_t body[sizeof(msg) + CFS_MEMBER_TARGETS_MAX * sizeof(struct cfs_target_info) +
+	uint8_t body[sizeof(msg) +
 		     CFS_MEMBERS_LISTED_MAX * sizeof(struct cfs_member_info)];
 	struct cfs_member_info members[CFS_MEMBERS_LISTED_MAX] = { 0 };
 	struct cfs_builder b;
@@ -251,7 +223,6 @@ static void tell(const struct node_members *ms, const struct member *to, const s
 	strcpy(msg.addr, self->said);
 	cfs_builder_init(&b, body, sizeof(body));
 	cfs_put_struct(&b, &msg);
-	cfs_put(&b, self->targets, cfs_le32_to_cpu(msg.n) * sizeof(self->targets[0]), "targets");
 	cfs_put(&b, members, msg.n_members * sizeof(members[0]), "members");
 	CFS_ASSERT(cfs_builder_ok(&b) == 0);
 	cfs_peer_post(ms->n->peers, to->said[0] && !to->role ? to->said : to->addr, CFS_OP_TARGETS, body, (uint32_t)b.len, NULL, 0);
@@ -274,7 +245,6 @@ static void report(struct cfs_timer *t)
 		return;
 	}
 	cfs_members_tend(ms);
-	cfs_node_look_at_map(ms->n);
 }
 
 void cfs_node_members_start(struct cfs_node *n)
@@ -283,7 +253,6 @@ void cfs_node_members_start(struct cfs_node *n)
 
 	if (ms->count < 2 || cfs_timer_armed(&ms->timer))
 		return;
-	ms->since_ns = now(ms);
 	ms->timer.fn = report;
 	cfs_timer_set(n->p.clock, &ms->timer, now(ms));
 }
@@ -331,7 +300,7 @@ int cfs_node_members_heard(struct cfs_node *n, const struct cfs_msg *msg)
 	struct node_members *ms = n->members;
 	struct cfs_targets_msg req;
 	struct cfs_cursor c;
-	const void *targets, *others;
+	const void *others;
 	struct member *m;
 	uint32_t count;
 
@@ -342,7 +311,7 @@ int cfs_node_members_heard(struct cfs_node *n, const struct cfs_msg *msg)
 		cfs_cursor_fail(&c, "number of targets");
 	if (!c.err && (!req.member || !is_address(req.addr)))
 		cfs_cursor_fail(&c, "name of the server");
-	targets = cfs_take_array(&c, count, sizeof(struct cfs_target_info), "targets");
+	cfs_take_array(&c, count, sizeof(struct cfs_target_info), "targets");
 	others = cfs_take_array(&c, req.n_members, sizeof(struct cfs_member_info), "members");
 	if (cfs_cursor_end(&c))
 		return -EPROTO;
@@ -353,13 +322,9 @@ int cfs_node_members_heard(struct cfs_node *n, const struct cfs_msg *msg)
 	m->flags = cfs_le32_to_cpu(req.flags);
 	m->term = cfs_le64_to_cpu(req.term);
 	m->list = cfs_le64_to_cpu(req.list);
-	m->filled = cfs_le64_to_cpu(req.filled);
 	m->voters = req.voters;
 	m->says_role = req.role;
 	m->says_ours = req.yours;
-	m->n = count;
-	if (count)
-		memcpy(m->targets, targets, count * sizeof(struct cfs_target_info));
 	m->heard_ns = now(ms);
 	note_others(ms, others, req.n_members);
 	note_removal(ms, m);
@@ -371,25 +336,27 @@ _Static_assert(sizeof(((struct cfs_targets_msg *)0)->addr) == sizeof(((struct me
 
 /* ---- for people ------------------------------------------------------------------------------------ */
 
-void cfs_node_members_space(const struct cfs_node *n, uint64_t *total, uint64_t *free_bytes)
-{
-	const struct node_members *ms = n->members;
-
-	for (unsigned i = 1; i < ms->count; i++)
-		for (uint32_t k = 0; ms->m[i].role && k < ms->m[i].n; k++) {
-			const struct cfs_map_target *t = n->map ? cfs_map_target(n->map, cfs_le32_to_cpu(ms->m[i].targets[k].id)) : NULL;
-
-			if (t && cfs_map_is_leaving(t))
-				continue;
-			*total += cfs_le64_to_cpu(ms->m[i].targets[k].total_bytes);
-			*free_bytes += cfs_member_is_here(ms, &ms->m[i]) ? cfs_le64_to_cpu(ms->m[i].targets[k].free_bytes) : 0;
-		}
-}
-
 static const char *part(const struct node_members *ms, const struct member *m)
 {
 	return cfs_member_is_leaving(ms, m) ? "leaving" : m->role == CFS_RAFT_VOTER ? "voter" : m->role ? "learner" :
 	       m->flags & CFS_TARGETS_WAITS ? "waiting" : "none";
+}
+
+/* how many targets the map has on a server, and whether all their groups are clean */
+static bool is_filled(const struct cfs_map *map, const struct member *m, int *ret_targets)
+{
+	const struct cfs_map_node *node = map ? cfs_map_node(map, (uint32_t)(m->id - 1)) : NULL;
+
+	*ret_targets = 0;
+	if (!node)
+		return false;
+	for (uint32_t i = 0; i < map->n_targets; i++)
+		*ret_targets += &map->nodes[map->targets[i].node] == node;
+	for (const struct cfs_map_pool *pool = map->pools; pool < map->pools + CFS_POOLS; pool++)
+		for (uint32_t i = 0; i < pool->n_pgs * pool->width; i++)
+			if (pool->dirty[i / pool->width] && &map->nodes[map->targets[pool->rows[i]].node] == node)
+				return false;
+	return true;
 }
 
 json_t *cfs_node_members_json(const struct cfs_node *n)
@@ -400,13 +367,14 @@ json_t *cfs_node_members_json(const struct cfs_node *n)
 	for (unsigned i = 0; ms->count > 1 && i < ms->count; i++) {
 		const struct member *m = &ms->m[i];
 		json_int_t heard = !i ? 0 : m->heard_ns ? (json_int_t)((now(ms) - m->heard_ns) / CFS_NSEC_PER_MSEC) : -1;
+		int targets;
+		bool filled = is_filled(n->map, m, &targets);
 
 		if (i && !m->role && !(m->flags & CFS_TARGETS_WAITS))
 			continue;	/* it was one once, and runs still */
 		json_array_append_new(all, json_pack("{s:I, s:I, s:s, s:s, s:b, s:I, s:i, s:b}", "id", (json_int_t)m->id, "target",
 						     (json_int_t)m->id - 1, "address", m->addr, "part", part(ms, m), "here",
-						     cfs_member_is_here(ms, m), "heard_ms", heard, "targets", (int)m->n, "filled",
-						     n->map && m->filled >= n->map->epoch));
+						     cfs_member_is_here(ms, m), "heard_ms", heard, "targets", targets, "filled", filled));
 	}
 	return all;
 }

@@ -6,7 +6,7 @@
  *
  *   a learner that has caught up gets a vote, if that makes the voters an odd number
  *   a leaving server loses its vote, once three others have one; it stays and tells what it has, until the servers that took its places in the groups have copies of
- *   all (refill.c); then it leaves Raft's list, and last of all the map
+ *   all; then it leaves Raft's list, and last of all the map
  *
  * A leader that leaves has somebody else lead first. For whoever has taken a vote away may be the only one who knows, and then be needed to elect a leader:
  * one without a vote does not stand for that.
@@ -20,12 +20,22 @@
 #define MEMBERS_MIN 3u /* of which one may be away */
 #define BEHIND_MAX 256u /* log entries that a server may lack to get a vote */
 
+const struct member *cfs_member_find(const struct node_members *ms, uint64_t id)
+{
+	for (unsigned i = 0; i < ms->count; i++)
+		if (ms->m[i].id == id)
+			return &ms->m[i];
+	return NULL;
+}
+
+static const struct cfs_map_node *in_map(const struct node_members *ms, const struct member *m)
+{
+	return ms->n->map ? cfs_map_node(ms->n->map, (uint32_t)(m->id - 1)) : NULL;
+}
+
 bool cfs_member_is_leaving(const struct node_members *ms, const struct member *m)
 {
-	const struct cfs_map_target *first =
-		ms->n->map ? cfs_map_target(ms->n->map, (uint32_t)(m->id - 1)) : NULL;
-
-	return m->role && first && cfs_map_is_leaving(first);
+	return m->role && in_map(ms, m) && in_map(ms, m)->leaving;
 }
 
 /* ---- what follows ----------------------------------------------------------------------------------- */
@@ -36,16 +46,6 @@ static bool may_vote(const struct node_members *ms, const struct member *m)
 	       cfs_member_is_here(ms, m) &&
 	       m->match + BEHIND_MAX > cfs_raft_log_last(ms->n->raft) &&
 	       m->match >= ms->list; /* it knows that it is a learner */
-}
-
-/* have all who stay the copies that they should have, by the present map? */
-static bool all_filled(const struct node_members *ms)
-{
-	for (unsigned i = 0; i < ms->count; i++)
-		if (ms->m[i].role && !cfs_member_is_leaving(ms, &ms->m[i]) &&
-		    ms->m[i].filled < ms->n->map->epoch)
-			return false;
-	return true;
 }
 
 /* who is to get which part next; NULL: all is well */
@@ -65,7 +65,8 @@ static const struct member *next_change(const struct node_members *ms, enum cfs_
 		}
 		if (leaving && m->role == CFS_RAFT_VOTER)
 			voter = m;
-		if (leaving && m->role == CFS_RAFT_LEARNER)
+		if (leaving && m->role == CFS_RAFT_LEARNER &&
+		    cfs_map_node_is_empty(ms->n->map, in_map(ms, m)))
 			learner = m;
 	}
 	*ret_role = CFS_RAFT_VOTER;
@@ -77,7 +78,7 @@ static const struct member *next_change(const struct node_members *ms, enum cfs_
 		    MEMBERS_MIN) /* else one of the others is to get a vote first: of two none may fail */
 		return voter;
 	*ret_role = CFS_RAFT_NONE;
-	return learner && all_filled(ms) ? learner : NULL;
+	return learner;
 }
 
 static int hand_over(struct node_members *ms)
@@ -139,14 +140,6 @@ void cfs_members_tend(struct node_members *ms)
 
 /* ---- what an administrator wants --------------------------------------------------------------------- */
 
-static const struct member *find(const struct node_members *ms, uint64_t id)
-{
-	for (unsigned i = 0; i < ms->count; i++)
-		if (ms->m[i].id == id)
-			return &ms->m[i];
-	return NULL;
-}
-
 /* servers that stay */
 static unsigned staying(const struct node_members *ms)
 {
@@ -167,11 +160,19 @@ static int status_of(int rc, char *why)
 	return SAY(-rc, "%s", strerror(-rc));
 }
 
-static int add(struct node_members *ms, uint64_t id, const char *addr, char *why)
+int cfs_members_add(struct node_members *ms, uint64_t id, const char *addr, char *why)
 {
-	const struct member *m = find(ms, id);
+	const struct member *m;
 	unsigned members = 0;
 
+	for (unsigned i = 0; i < ms->count && !id; i++)
+		if (!strcmp(ms->m[i].said, addr) && cfs_member_is_here(ms, &ms->m[i]))
+			id = ms->m[i].id;
+	if (!id)
+		return SAY(EHOSTUNREACH,
+			   "no server at %s has asked to join: start it with [cluster] join = %s",
+			   addr, ms->m[0].said);
+	m = cfs_member_find(ms, id);
 	for (unsigned i = 0; i < ms->count; i++) {
 		members += ms->m[i].role != CFS_RAFT_NONE;
 		if (ms->m[i].role && ms->m[i].id != id && !strcmp(ms->m[i].addr, addr))
@@ -185,7 +186,10 @@ static int add(struct node_members *ms, uint64_t id, const char *addr, char *why
 	if (m && m->role) /* committed? */
 		return status_of(cfs_raft_log_change(ms->n->raft, id, addr, m->role), why);
 	if (members >= CFS_NODE_MEMBERS_MAX)
-		return SAY(ENOSPC, "there are %u servers, and there can be no more", members);
+		return SAY(
+			ENOSPC,
+			"there are %u metadata servers, and there can be no more: give it role = storage",
+			members);
 	if (!m || !cfs_member_is_here(ms, m) || strcmp(m->said, addr))
 		return SAY(EHOSTUNREACH,
 			   "no server with target %" PRIu64
@@ -202,87 +206,54 @@ static int add(struct node_members *ms, uint64_t id, const char *addr, char *why
 	return status_of(cfs_raft_log_change(ms->n->raft, id, addr, CFS_RAFT_LEARNER), why);
 }
 
-static int change_map(struct node_members *ms, const char *leave, uint32_t copies, char *why)
+bool cfs_members_quorum_without(const struct node_members *ms, uint64_t id)
 {
-	struct cfs_map *map;
-	const char *bad;
-	int rc = cfs_map_decode(ms->n->map_bytes, ms->n->map_len, &map, &bad);
+	const struct cfs_roster *roster = &ms->n->membership->roster;
+	unsigned voters = 0, up = 0;
 
-	if (rc)
-		return SAY(ENOMEM, "out of memory");
-	rc = leave ? cfs_map_leave(map, leave) : cfs_map_widen(map, copies);
-	map->epoch++;
-	if (!rc)
-		rc = cfs_node_change_map(ms->n, map);
-	cfs_map_free(map);
-	if (rc == -ENOSPC)
-		return SAY(ENOSPC, "too few of the other servers are there to take the copies");
-	return rc ? status_of(rc, why) : EAGAIN;
+	for (const struct member *m = ms->m; m < ms->m + ms->count; m++) {
+		const struct cfs_roster_entry *entry = cfs_roster_find(roster, m->said);
+
+		voters += m->role == CFS_RAFT_VOTER;
+		up += m->role == CFS_RAFT_VOTER && m->id != id &&
+		      cfs_roster_node_live(roster, entry) == CFS_LIVE_UP &&
+		      !cfs_report_has(&entry->report, CFS_REPORT_REJOINING);
+	}
+	return up > voters / 2;
 }
 
-static int leave(struct node_members *ms, uint64_t id, char *why)
+int cfs_members_may_remove(const struct node_members *ms, uint64_t id, char *why)
 {
-	const struct member *m = find(ms, id);
-	const struct cfs_map *map = ms->n->map;
-	const struct cfs_map_target *first = cfs_map_target(map, (uint32_t)(id - 1));
-	unsigned left = staying(ms) - 1;
+	unsigned left = staying(ms) - 1, up = 0;
 
-	if (!m || !m->role)
-		return first ? SAY(EINVAL, "a server is named by the first of its targets") : 0;
-	if (cfs_member_is_leaving(ms, m))
-		return 0;
-	if (!first && m->role == CFS_RAFT_LEARNER) /* it has nothing yet */
-		return status_of(cfs_raft_log_change(ms->n->raft, id, m->addr, CFS_RAFT_NONE), why);
-	if (map->replicas < 2)
-		return SAY(EPERM, "each object has one copy: 'claudefs member copies 2' first");
-	if (left < MEMBERS_MIN || left <= map->replicas)
+	for (const struct member *m = ms->m; m < ms->m + ms->count; m++)
+		up += m->role && m->id != id && !cfs_member_is_leaving(ms, m) &&
+		      cfs_member_is_here(ms, m);
+	if (left < MEMBERS_MIN && cfs_member_find(ms, id) &&
+	    cfs_member_find(ms, id)->role == CFS_RAFT_VOTER)
 		return SAY(
 			EPERM,
-			"%u servers would be left, and it takes %u to do without one of them: add another first",
-			left, cfs_max(MEMBERS_MIN, map->replicas + 1));
-	if (!first) /* the map had no room for its targets: it has only its vote to lose */
-		return status_of(change_role(ms, m, CFS_RAFT_LEARNER), why);
-	return change_map(ms, first->addr, 0, why);
+			"%u metadata servers would be left, and it takes %u to do without one of them: add another first",
+			left, MEMBERS_MIN);
+	if (up <= left / 2)
+		return SAY(EHOSTDOWN,
+			   "only %u of the other %u metadata servers are up, which is no quorum",
+			   up, left);
+	return 0;
 }
 
-static int copies(struct node_members *ms, uint32_t count, char *why)
+int cfs_members_remove_unmapped(struct node_members *ms, uint64_t id, char *why)
 {
-	uint32_t now = ms->n->map->replicas;
+	const struct member *m = cfs_member_find(ms, id);
+	int status;
 
-	if (count == now)
+	if (!m || !m->role)
 		return 0;
-	if (count < now)
-		return SAY(EINVAL,
-			   "there are %" PRIu32 " copies of each object, and cannot be fewer", now);
-	if (count >= staying(ms))
-		return SAY(
-			EINVAL,
-			"with %u servers at most %u, or nothing could be written when one is away",
-			staying(ms), staying(ms) - 1);
-	return change_map(ms, NULL, count, why);
-}
-
-uint32_t cfs_node_member_change(struct cfs_node *n, const struct cfs_member_req *req,
-				char why[CFS_MEMBER_WHY_MAX])
-{
-	uint64_t id = cfs_le64_to_cpu(req->member);
-	struct cfs_raft_stat st;
-
-	if (!cfs_node_is_leader(n) || !n->map) {
-		cfs_raft_log_stat(n->raft, &st);
-		return SAY(CFS_E_NOTLEADER, "%s", st.leader == st.id ? "" : st.leader_addr);
-	}
-	cfs_members_refresh(n->members);
-	switch (cfs_le32_to_cpu(req->action)) {
-	case CFS_MEMBER_ADD:
-		if (!id || !req->addr[0] || !memchr(req->addr, 0, sizeof(req->addr)))
-			return CFS_E_PROTO;
-		return (uint32_t)add(n->members, id, req->addr, why);
-	case CFS_MEMBER_REMOVE:
-		return id ? (uint32_t)leave(n->members, id, why) : CFS_E_PROTO;
-	case CFS_MEMBER_COPIES:
-		return (uint32_t)copies(n->members, cfs_le32_to_cpu(req->copies), why);
-	default:
-		return CFS_E_PROTO;
-	}
+	if (m->role == CFS_RAFT_LEARNER)
+		return status_of(cfs_raft_log_change(ms->n->raft, id, m->addr, CFS_RAFT_NONE), why);
+	status = cfs_members_may_remove(ms, id, why);
+	if (status)
+		return status;
+	status = status_of(change_role(ms, m, CFS_RAFT_LEARNER), why);
+	return status ? status : EAGAIN;
 }

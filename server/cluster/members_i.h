@@ -3,7 +3,6 @@
  * members_i.h - what a node knows of the servers of its group.
  *
  *   members.c         who they are, what they say of themselves; a server's first start
- *   members_map.c     the cluster map that the leader makes of it
  *   members_change.c  what the leader does when one is added or removed
  */
 #ifndef CFS_SERVER_CLUSTER_MEMBERS_I_H
@@ -22,18 +21,15 @@ struct member {
 	/* what it says */
 	uint64_t heard_ns; /* 0: never */
 	char said[CFS_RAFT_ADDR_MAX + 1]; /* its address */
-	uint64_t term, list, filled;
+	uint64_t term, list;
 	uint32_t flags;
 	uint8_t voters, says_role, says_ours;
-	uint32_t n;
-	struct cfs_target_info targets[CFS_MEMBER_TARGETS_MAX];
 };
 
 struct node_members {
 	struct cfs_node *n;
 	struct cfs_timer timer;
-	uint64_t since_ns, told_ns;
-	bool told_full; /* the map has no groups left */
+	uint64_t told_ns;
 	bool told_gone; /* we are no member any more */
 	void (*met)(struct cfs_node *n, enum node_beginning how,
 		    uint64_t term); /* NULL: nobody is waited for */
@@ -45,14 +41,21 @@ _Static_assert(CFS_MEMBER_TARGETS_MAX == CFS_NODE_TARGETS_MAX, "all of a node's 
 
 /* members.c */
 bool cfs_member_is_here(const struct node_members *ms, const struct member *m);
-/* as it is now */
-struct cfs_target_info cfs_member_own_target(const struct node_target *t);
-/* what Raft's configuration says, and this node's own targets */
+/* what Raft's configuration says */
 void cfs_members_refresh(struct node_members *ms);
 
 /* members_change.c */
+/* NULL if it is not known */
+const struct member *cfs_member_find(const struct node_members *ms, uint64_t id);
 bool cfs_member_is_leaving(const struct node_members *ms, const struct member *m);
 /* if this node leads: one step towards votes and addresses as they should be */
 void cfs_members_tend(struct node_members *ms);
+/* would the other voters that are up be a majority? */
+bool cfs_members_quorum_without(const struct node_members *ms, uint64_t id);
+/* These return the status of a MEMBER request, with a line in `why`. id 0: whichever server is at addr */
+int cfs_members_add(struct node_members *ms, uint64_t id, const char *addr, char *why);
+int cfs_members_may_remove(const struct node_members *ms, uint64_t id, char *why);
+/* for a server that the cluster map does not have */
+int cfs_members_remove_unmapped(struct node_members *ms, uint64_t id, char *why);
 
 #endif

@@ -26,7 +26,6 @@ int cfs_node_load_map(struct cfs_node *n)
 	struct cfs_map *map = NULL;
 	const char *why = "";
 	uint32_t len = 0;
-	void *copy;
 	int rc;
 
 	rc = cfs_meta_map(n->meta, n->scratch, &len);
@@ -38,19 +37,8 @@ int cfs_node_load_map(struct cfs_node *n)
 		cfs_err("the cluster map in the state is malformed: %s", why);
 		return rc;
 	}
-	copy = malloc(len);
-	if (!copy) {
-		cfs_map_free(map);
-		return -ENOMEM;
-	}
-	memcpy(copy, n->scratch, len);
-	if (n->map && !cfs_map_same_groups(n->map, map))
-		cfs_node_refill_again(n);
-	cfs_map_free(n->map);
-	free(n->map_bytes);
-	n->map = map;
-	n->map_bytes = copy;
-	n->map_len = len;
+	cfs_node_set_map(n, map);
+	cfs_map_put(map);
 	return 0;
 }
 
@@ -63,13 +51,13 @@ static bool is_sound(const void *bytes, size_t len)
 
 	if (!sound)
 		cfs_err("a new cluster map is not used: %s", why);
-	cfs_map_free(map);
+	cfs_map_put(map);
 	return sound;
 }
 
-static int propose_map(struct cfs_node *n, const struct cfs_map *map)
+int cfs_node_propose_map(struct cfs_node *n, const struct cfs_map *map, uint64_t *ret_index)
 {
-	size_t body = cfs_map_size(map);
+	size_t body = cfs_map_encode(map, CFS_MAP_V2, n->scratch);
 	size_t len =
 		cfs_align_up(sizeof(struct cfs_log_hdr) + sizeof(struct cfs_log_rec) + body, 8);
 	uint64_t ns = cfs_clock_real_ns(n->p.clock), last;
@@ -95,35 +83,10 @@ static int propose_map(struct cfs_node *n, const struct cfs_map *map)
 	rec->opcode = cfs_cpu_to_le16(CFS_LOG_MAP);
 	rec->body_len = cfs_cpu_to_le32((uint32_t)body);
 	rec->slot = cfs_cpu_to_le32(CFS_SLOT_NONE);
-	cfs_map_encode(map, rec + 1);
-	rc = is_sound(rec + 1, body) ? cfs_raft_log_propose(n->raft, buf, len, &n->map_index) : -EINVAL;
+	memcpy(rec + 1, n->scratch, body);
+	rc = is_sound(rec + 1, body) ? cfs_raft_log_propose(n->raft, buf, len, ret_index) : -EINVAL;
 	free(buf);
 	return rc;
-}
-
-/*
- * 1: *ret_map is what should be there instead of the map we have; 0: nothing to change; or -errno
- */
-static int better_map(struct cfs_node *n, struct cfs_map **ret_map)
-{
-	struct cfs_map *map;
-	const char *why;
-	int rc;
-
-	if (n->map)
-		rc = cfs_map_decode(n->map_bytes, n->map_len, &map, &why);
-	else
-		rc = cfs_node_members_first_map(n, &map);
-	if (rc)
-		return rc;
-	rc = cfs_node_members_update(n, map);
-	if (rc < 0 || (!rc && n->map)) {
-		cfs_map_free(map);
-		return rc;
-	}
-	map->epoch += n->map != NULL;
-	*ret_map = map;
-	return 1;
 }
 
 /*
@@ -132,51 +95,31 @@ static int better_map(struct cfs_node *n, struct cfs_map **ret_map)
  */
 static void lead(struct cfs_node *n)
 {
-	struct cfs_map *map = NULL;
 	int rc;
 
-	if (!n->raft_leads || n->map_index || cfs_shard_is_leader(n->shard))
+	if (!n->raft_leads || cfs_shard_is_leader(n->shard))
 		return;
 	n->why[0] = 0;
-	rc = better_map(n, &map);
+	rc = cfs_membership_update(n->membership);
 	if (rc == -EAGAIN)
-		return;			/* again when more has been heard of the others */
-	if (rc == 1) {
-		rc = propose_map(n, map);
-		cfs_map_free(map);
-		if (!rc || rc == -EBUSY)
-			return;		/* again when it has been applied, or at the next look */
-	}
+		return;			/* again when it has been applied, or more has been heard of the others */
 	if (rc) {
 		cfs_node_fail(n, rc, n->why[0] ? n->why : "cannot store the cluster map");
 		return;
 	}
 	cfs_info("leading shard 0 in term %" PRIu64, n->raft_term);
+	cfs_recovery_lead(n->recovery, n->meta, n->map);
 	cfs_shard_become_leader(n->shard, n->raft_term);
-}
-
-int cfs_node_change_map(struct cfs_node *n, const struct cfs_map *map)
-{
-	int rc = n->map_index ? -EAGAIN : propose_map(n, map);
-
-	return rc == -EBUSY || rc == -ENOTCONN ? -EAGAIN : rc;
 }
 
 void cfs_node_look_at_map(struct cfs_node *n)
 {
-	struct cfs_map *map = NULL;
-
-	if (!n->raft_leads || n->map_index || n->phase != NODE_SERVING)
+	if (!n->raft_leads || n->phase != NODE_SERVING)
 		return;
-	if (!cfs_shard_is_leader(n->shard)) {
+	if (cfs_shard_is_leader(n->shard))
+		(void)cfs_membership_update(n->membership);	/* else at the next look */
+	else
 		lead(n);
-		return;
-	}
-	if (better_map(n, &map) != 1)
-		return;
-	if (propose_map(n, map))	/* too much is on its way: the next look */
-		n->map_index = 0;
-	cfs_map_free(map);
 }
 
 /* ---- what Raft calls ------------------------------------------------------------------------- */
@@ -204,10 +147,9 @@ static int on_apply(void *arg, uint64_t index, const void *entry, size_t len)
 		if (cfs_le16_to_cpu(rec.opcode) == CFS_LOG_MAP)
 			rc = cfs_node_load_map(n);
 	}
-	cfs_node_refill_applied(n, entry, len);
 	cfs_destage_kick(n->destage);
-	if (n->map_index && index >= n->map_index) {
-		n->map_index = 0;
+	if (n->membership->proposed_index && index >= n->membership->proposed_index) {
+		n->membership->proposed_index = 0;
 		if (!rc)
 			lead(n);
 	}
@@ -242,11 +184,12 @@ static void on_leader(void *arg, bool leading, uint64_t term)
 
 	n->raft_leads = leading;
 	n->raft_term = term;
-	n->map_index = 0;
+	cfs_membership_reset(n->membership);
 	if (leading) {
 		lead(n);
 	} else if (cfs_shard_is_leader(n->shard)) {
 		cfs_warn("no longer leading shard 0");
+		cfs_recovery_resign(n->recovery);
 		cfs_shard_lost_leadership(n->shard);
 	}
 }
@@ -276,32 +219,37 @@ static uint64_t counted_twice(const struct cfs_store_stat *st, unsigned n)
 
 static void space(void *arg, uint64_t *ret_total, uint64_t *ret_free)
 {
-	uint64_t total = 0, free_bytes = 0, twice, replicas;
 	struct cfs_store_stat st[CFS_NODE_TARGETS_MAX];
+	uint64_t total = 0, free_bytes = 0;
+	const struct cfs_survey *survey;
 	struct cfs_node *n = arg;
+	const struct cfs_map *map = n->map;
 	struct cfs_meta_stat m;
 	unsigned used = 0;
-	bool outgrown;
+	bool outgrown = false;
 
 	if (!cfs_meta_stat(n->meta, &m))
 		cfs_node_keep_room(n, m.db_bytes);
-	cfs_store_stat(n->targets[0].store, &st[0]);
-	outgrown = st[0].kept_room_missing;	/* others may have room, but the state has its checkpoints there */
-	for (unsigned i = 0; i < n->n_targets; i++) {
-		if (n->map && !cfs_map_target(n->map, n->targets[i].id))
-			continue;	/* nothing is written there */
-		cfs_store_stat(n->targets[i].store, &st[used]);
-		total += st[used].total_bytes;
-		free_bytes += st[used++].free_bytes;
+	for (unsigned i = 0; i < cfs_service_n_targets(n->service); i++) {
+		struct cfs_target_status own;
+		const struct cfs_target *t;
+
+		cfs_service_status(n->service, i, &own);
+		t = map ? cfs_map_target(map, own.id) : NULL;
+		outgrown |= !i && own.store.kept_room_missing;	/* others may have room, but the state has its checkpoints there */
+		if (t && t->state == CFS_TARGET_IN)
+			st[used++] = own.store;
 	}
-	cfs_node_members_space(n, &total, &free_bytes);
-	twice = counted_twice(st, used);
-	free_bytes = free_bytes > twice ? free_bytes - twice : 0;
-	if (outgrown)
-		free_bytes = 0;
-	replicas = n->map ? n->map->replicas : 1;
-	*ret_total = total / replicas;
-	*ret_free = cfs_min(free_bytes / replicas, cfs_node_capacity(n));
+	survey = cfs_membership_survey(n->membership);
+	for (uint32_t i = 0; map && i < map->n_targets; i++) {
+		if (!survey->targets[i] || map->targets[i].state != CFS_TARGET_IN)
+			continue;
+		total += cfs_le64_to_cpu(survey->targets[i]->total_bytes);
+		free_bytes += map->targets[i].up ? cfs_le64_to_cpu(survey->targets[i]->free_bytes) : 0;
+	}
+	free_bytes = outgrown ? 0 : free_bytes - cfs_min(free_bytes, counted_twice(st, used));
+	*ret_total = map ? total / cfs_map_replicas(map) : 0;
+	*ret_free = map ? cfs_min(free_bytes / cfs_map_replicas(map), cfs_node_capacity(map, survey)) : 0;
 }
 
 int cfs_node_make_shard(struct cfs_node *n)

@@ -5,11 +5,12 @@
  * its leader's checkpoint.
  *
  * A round of deletions is reported to the shard when every target has answered: those objects that all of their
- * targets have deleted. The shard offers the others again. Targets that are leaving are told, too, as what they have is copied (refill.c); nobody
- * waits for them.
+ * targets have deleted. The shard offers the others again. Previous holders are told, too, but nobody waits for them: a sweep
+ * finds what they keep.
  */
 #include "server/cluster/node_i.h"
 #include "server/meta/staged.h"
+#include "server/target/fetch.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -20,11 +21,12 @@
 
 struct round {
 	struct cfs_node *n;
-	uint64_t epoch;			/* of the map by which they were asked */
+	struct cfs_map *map;		/* by which they were asked */
 	unsigned pending;
 	unsigned count;
 	struct {
 		struct cfs_dead dead;
+		struct cfs_placement group;
 		bool failed;
 	} objects[];
 };
@@ -80,35 +82,20 @@ static void round_put(struct round *r)
 	if (--r->pending)
 		return;
 	n->purge->rounds--;
-	for (unsigned i = 0; i < r->count && r->epoch == n->map->epoch; i++)	/* else others may have copies now */
+	for (unsigned i = 0; i < r->count && r->map == n->map; i++)	/* else others may have copies now */
 		if (!r->objects[i].failed)
 			keys[done++] = r->objects[i].dead.key;
 	if (!n->purge->closed && n->shard)
 		cfs_shard_dead_done(n->shard, keys, done);
+	cfs_map_put(r->map);
 	free(r);
-}
-
-/* is `target` one of those that hold the object? */
-static bool on_target(const struct cfs_map *map, const struct cfs_oid *oid, uint32_t target)
-{
-	const uint32_t *row = cfs_map_pg(map, oid);
-
-	for (uint32_t i = 0; row && i < map->replicas; i++)
-		if (row[i] == target)
-			return true;
-	return false;
-}
-
-/* may it have the object? */
-static bool concerns(const struct cfs_map *map, const struct cfs_oid *oid, const struct cfs_map_target *t)
-{
-	return cfs_map_is_leaving(t) || on_target(map, oid, cfs_le32_to_cpu(t->id));
 }
 
 static void part_failed(struct round *r, uint32_t target)
 {
 	for (unsigned i = 0; i < r->count; i++)
-		r->objects[i].failed |= on_target(r->n->map, &r->objects[i].dead.oid, target);
+		for (uint32_t slot = 0; slot < r->objects[i].group.width; slot++)
+			r->objects[i].failed |= r->objects[i].group.holders[slot].target == target;
 }
 
 static void part_done(struct cfs_peer_call *call, int err, struct cfs_msg *reply)
@@ -119,7 +106,7 @@ static void part_done(struct cfs_peer_call *call, int err, struct cfs_msg *reply
 
 	if (err || status) {
 		part_failed(r, part->target);
-		if (!r->n->purge->closed)
+		if (!r->n->purge->closed && status != CFS_E_MAPEPOCH)
 			cfs_warn("target %" PRIu32 " did not delete objects: %s", part->target,
 				 err	      ? strerror(-err) :
 				 status < 512 ? strerror((int)status) :
@@ -129,51 +116,49 @@ static void part_done(struct cfs_peer_call *call, int err, struct cfs_msg *reply
 	round_put(r);
 }
 
-/* it has no device, and need not be asked. Our first one has the journal: its loss ends the node */
-static bool is_gone(const struct cfs_node *n, const struct cfs_map_target *t)
+static const struct cfs_holder *holder_on(const struct cfs_placement *group, uint32_t index)
 {
-	for (unsigned i = 1; i < n->n_targets; i++)
-		if (n->targets[i].id == cfs_le32_to_cpu(t->id))
-			return n->targets[i].dev->stat.gone;
-	return !cfs_map_is_up(t);
+	for (uint32_t i = 0; i < group->n_holders; i++)
+		if (group->holders[i].index == index)
+			return &group->holders[i];
+	return NULL;
 }
 
-/* 0, also when there is nothing for this target, or -errno: it will not be told */
-static int send_part(struct round *r, const struct cfs_map_target *t)
+/* `count` ids are this target's. 0, or -errno: it will not be told */
+static int send_part(struct round *r, uint32_t index, uint32_t count)
 {
-	uint32_t id = cfs_le32_to_cpu(t->id), count = 0;
+	const struct cfs_target *t = &r->map->targets[index];
 	struct cfs_obj_delete_req *req;
 	struct cfs_oid *oids;
 	struct part *part;
 	int rc;
 
-	for (unsigned i = 0; i < r->count; i++)
-		count += concerns(r->n->map, &r->objects[i].dead.oid, t);
-	if (!count)
-		return 0;
-	if (is_gone(r->n, t))
+	if (!t->up)
 		return -ENODEV;
 	part = calloc(1, sizeof(*part) + sizeof(*req) + count * sizeof(*oids));
 	if (!part)
 		return -ENOMEM;
 	req = (struct cfs_obj_delete_req *)(void *)part->body;
 	oids = (struct cfs_oid *)(void *)(part->body + sizeof(*req));
-	req->target = t->id;
+	req->target = cfs_cpu_to_le32(t->id);
 	req->n = cfs_cpu_to_le32(count);
-	for (unsigned i = 0; i < r->count; i++)
-		if (concerns(r->n->map, &r->objects[i].dead.oid, t))
-			*oids++ = r->objects[i].dead.oid;
+	for (unsigned i = 0; i < r->count; i++) {
+		const struct cfs_holder *h = holder_on(&r->objects[i].group, index);
+
+		if (h)
+			*oids++ = cfs_oid_stored(&r->objects[i].dead.oid, h->slot);
+	}
 	part->round = r;
-	part->target = id;
+	part->target = t->id;
 	part->call = (struct cfs_peer_call){
 		.opcode = CFS_OP_OBJ_DELETE,
-		.map_epoch = r->n->map->epoch,
+		.map_epoch = r->map->epoch,
 		.body = part->body,
 		.body_len = (uint32_t)(sizeof(*req) + count * sizeof(*oids)),
 		.done = part_done,
 		.user = part,
 	};
-	rc = cfs_peer_call(r->n->peers, t->addr, &part->call);
+	rc = cfs_peer_call(cfs_reactor_peers(cfs_service_main(r->n->service)), cfs_map_addr(r->map, index), &part->call);
 	if (rc)
 		free(part);
 	else
@@ -183,6 +168,7 @@ static int send_part(struct round *r, const struct cfs_map_target *t)
 
 void cfs_node_delete_objects(void *arg, const struct cfs_dead *dead, unsigned count)
 {
+	uint32_t counts[CFS_MAP_TARGETS_MAX] = { 0 };
 	struct cfs_node *n = arg;
 	struct round *r;
 
@@ -193,23 +179,27 @@ void cfs_node_delete_objects(void *arg, const struct cfs_dead *dead, unsigned co
 	if (!r)
 		return;
 	r->n = n;
-	r->epoch = n->map->epoch;
+	r->map = cfs_map_get(n->map);
 	r->count = count;
 	r->pending = 1;
 	n->purge->rounds++;
 	for (unsigned i = 0; i < count; i++) {
+		struct cfs_placement *group = &r->objects[i].group;
+
 		r->objects[i].dead = dead[i];
 		/* it is still to be written, so it has to be deleted again after that */
 		r->objects[i].failed = cfs_meta_is_staged(n->meta, &dead[i].oid);
-		if (!cfs_map_pg(n->map, &dead[i].oid))
+		if (!cfs_map_locate(n->map, cfs_oid_pg(&dead[i].oid), group))
 			cfs_err("dead object %" PRIu64 ":%" PRIu64
 				" names a placement group that is not in the map",
 				cfs_le64_to_cpu(dead[i].oid.owner),
 				cfs_le64_to_cpu(dead[i].oid.seq));
+		for (const struct cfs_holder *h = group->holders; h < group->holders + group->n_holders; h++)
+			counts[h->index] += holder_on(group, h->index) == h;
 	}
 	for (uint32_t i = 0; i < n->map->n_targets; i++)
-		if (send_part(r, &n->map->targets[i]))
-			part_failed(r, cfs_le32_to_cpu(n->map->targets[i].id));
+		if (counts[i] && send_part(r, i, counts[i]))
+			part_failed(r, n->map->targets[i].id);
 	round_put(r);
 }
 
@@ -219,9 +209,11 @@ void cfs_node_delete_objects(void *arg, const struct cfs_dead *dead, unsigned co
 static const void *fetched_data(struct cfs_msg *reply, uint32_t *ret_len)
 {
 	uint32_t crcs[CFS_OBJECT_CRCS];
+	struct cfs_obj_read_rep rep;
 
-	if (cfs_node_object_read(reply, crcs, NULL, ret_len) || cfs_payload_verify(reply->payload, *ret_len, crcs) >= 0)
+	if (cfs_object_reply(reply, &rep, crcs) || rep.off)
 		return NULL;
+	*ret_len = cfs_le32_to_cpu(rep.len);
 	return reply->payload;
 }
 
@@ -259,7 +251,7 @@ void cfs_node_fetch(void *arg, struct cfs_ckpt *ck, const char *addr, uint32_t t
 						  .done = fetch_done,
 						  .user = n };
 	n->purge->fetch_for = ck;
-	rc = cfs_peer_call(n->peers, addr, &n->purge->fetch);
+	rc = cfs_peer_call(cfs_reactor_peers(cfs_service_main(n->service)), addr, &n->purge->fetch);
 	if (rc) {
 		n->purge->fetch_for = NULL;
 		cfs_ckpt_fetched(ck, rc, NULL, 0);

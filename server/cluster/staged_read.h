@@ -8,28 +8,9 @@
 #ifndef CFS_SERVER_CLUSTER_STAGED_READ_H
 #define CFS_SERVER_CLUSTER_STAGED_READ_H
 
-#include "server/cluster/node_i.h"
+#include "server/target/service.h"
 
-/* The caller's memory until done(). */
-struct cfs_staged_read {
-	struct cfs_oid oid;
-	bool ask_leader; /* if this server is a follower whose state does not have it */
-	/*
-	 * @err: 0, with the whole object borrowed for the call; -ENOENT: it is not staged;
-	 * -EAGAIN: no leader has answered.
-	 */
-	void (*done)(struct cfs_staged_read *r, int err, const uint8_t *data, uint32_t len);
-	/* private */
-	struct cfs_node *n;
-	struct cfs_raft_read confirm;
-	struct cfs_peer_call call;
-	struct {
-		struct cfs_obj_read_req read;
-		struct cfs_obj_read_opts opts;
-	} req;
-};
-
-/* done() may be called before this returns. */
-void cfs_staged_read(struct cfs_node *n, struct cfs_staged_read *r);
+/* cfs_service_hooks.read_staged; @node is the struct cfs_node. */
+void cfs_staged_read(void *node, struct cfs_staged_query *query);
 
 #endif

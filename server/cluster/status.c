@@ -15,13 +15,14 @@
 #include "tls/creds.h"
 
 #define I(v) ((json_int_t)(v))
+#define COUNT(n, what) I(cfs_service_count((n)->service, CFS_COUNT_##what))
 
 static const char *phase_name(const struct cfs_node *n)
 {
 	static const char *const names[] = { "starting", "serving", "failed", "stopping",
 					     "stopped" };
 
-	if (n->phase == NODE_SERVING && !cfs_health_has_quorum(n->health))
+	if (n->phase == NODE_SERVING && !(n->p.storage ? *cfs_heartbeat_leader(n->heartbeat) : cfs_health_has_quorum(n->health)))
 		return "no_quorum";
 	return names[n->phase];
 }
@@ -52,7 +53,7 @@ static json_t *node_json(struct cfs_node *n)
 		"state", phase_name(n), "cluster", uuid, "listen", n->listen, "address",
 		n->advertise, "state_dir", text_json(n->state_dir), "wire_version",
 		(int)CFS_WIRE_VERSION, "log_version", (int)CFS_LOG_VERSION, "connections",
-		I(n->n_conns), "requests", I(n->n_requests), "refused", I(n->n_refused), "lease_ms",
+		I(n->n_conns) + COUNT(n, CONNECTIONS), "requests", COUNT(n, REQUESTS), "refused", COUNT(n, REFUSED), "lease_ms",
 		I(n->p.lease_ms), "uptime_ms", I((now - n->born_ns) / CFS_NSEC_PER_MSEC), "open_ms",
 		I(n->open_ns / CFS_NSEC_PER_MSEC), "restore_ms",
 		I(n->restoring ? 0 : n->restore_ns / CFS_NSEC_PER_MSEC), "start_ms",
@@ -76,6 +77,8 @@ static json_t *raft_json(struct cfs_node *n)
 {
 	struct cfs_raft_stat st;
 
+	if (!n->raft)
+		return json_null();
 	cfs_raft_log_stat(n->raft, &st);
 	return json_pack(
 		"{s:s, s:I, s:I, s:I, s:s, s:i, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I}",
@@ -107,15 +110,14 @@ static json_t *shard_json(struct cfs_node *n)
 		"waits", I(s.waits), "lock_waiters", I(s.lock_waiters), "inodes", I(m.inodes),
 		"dirs", I(m.dirs), "extents", I(m.extents), "data_bytes", I(m.data_bytes),
 		"dead_objects", I(m.dead_objects), "garbage_deleted",
-		I(cfs_node_garbage_deleted(n)), "orphans", I(m.orphans), "db_bytes",
+		I(cfs_recovery_garbage_deleted(n->recovery)), "orphans", I(m.orphans), "db_bytes",
 		I(m.db_bytes));
 }
 
 /* the drive below a target, and what is used of it */
-static json_t *device_json(const struct cfs_dev *dev)
+static json_t *device_json(const struct cfs_dev *dev, const struct cfs_dev_stat *st)
 {
 	const struct cfs_dev_info *info = &dev->info;
-	const struct cfs_dev_stat *st = &dev->stat;
 
 	return json_pack("{s:s, s:o, s:I, s:I, s:I, s:b, s:b, s:b, s:I, s:I, s:I, s:I, s:I}", "backend", dev->ops->name,
 			 "model", text_json(info->model), "block_bytes", I(info->write_unit), "atomic_bytes",
@@ -160,11 +162,10 @@ static json_t *space_json(const struct cfs_node *n)
 			 I(cfs_meta_reserved(n->meta)), "granted_bytes", I(st.granted_bytes));
 }
 
-static json_t *target_json(const struct node_target *t)
+static json_t *target_json(const struct cfs_target_status *t)
 {
-	struct cfs_store_stat s;
+	const struct cfs_store_stat s = t->store;
 
-	cfs_store_stat(t->store, &s);
 	return json_pack(
 		"{s:I, s:o, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, "
 		"s:I, s:I, s:I, s:f, s:o, s:o, s:o}",
@@ -186,7 +187,8 @@ static json_t *target_json(const struct node_target *t)
 /* a target of the map whose device is not there: little is known of it */
 static json_t *away_json(const struct cfs_node *n, uint32_t id)
 {
-	json_t *path = n->n_absent == 1 ? text_json(n->absent) : json_null();
+	const char *absent;
+	json_t *path = cfs_service_absent(n->service, &absent) == 1 ? text_json(absent) : json_null();
 
 	return json_pack("{s:I, s:o, s:s}", "id", I(id), "path", path, "state", "degraded");
 }
@@ -195,9 +197,25 @@ static json_t *map_json(const struct cfs_node *n)
 {
 	if (!n->map)
 		return json_null();
-	return json_pack("{s:I, s:I, s:I, s:I, s:I}", "epoch", I(n->map->epoch), "targets",
-			 I(n->map->n_targets), "pgs", I(n->map->n_pgs), "replicas",
-			 I(n->map->replicas), "shards", I(n->map->shards));
+	return json_pack("{s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:b}", "epoch", I(n->map->epoch), "targets",
+			 I(n->map->n_targets), "pgs", I(n->map->pools[CFS_POOL_REPLICATED].n_pgs), "replicas",
+			 I(cfs_map_replicas(n->map)), "shards", I(n->map->shards), "nodes", I(n->map->n_nodes), "moves", I(n->map->n_moves),
+			 "erasure", n->map->erasure);
+}
+
+static json_t *scrub_json(const struct cfs_node *n)
+{
+	return json_pack("{s:I, s:I, s:I, s:I, s:I, s:I}", "period_ms", I(n->p.scrub_ms), "passes", I(cfs_service_scrub_passes(n->service)), "objects",
+			 COUNT(n, SCRUBBED), "bytes", COUNT(n, SCRUBBED_BYTES), "damaged", COUNT(n, SCRUB_DAMAGED), "mended", COUNT(n, MENDED));
+}
+
+static void add_metadata(struct cfs_node *n, json_t *root)
+{
+	json_object_set_new(root, "members", cfs_node_members_json(n));
+	json_object_set_new(root, "staged_objects", json_integer(n->meta ? cfs_meta_staged_count(n->meta) : 0));
+	json_object_set_new(root, "garbage_pending", json_boolean(cfs_recovery_garbage_pending(n->recovery)));
+	json_object_set_new(root, "compact", cfs_node_compact_json(n));
+	json_object_set_new(root, "health", cfs_health_json(n->health));
 }
 
 char *cfs_node_status(struct cfs_node *n)
@@ -208,32 +226,35 @@ char *cfs_node_status(struct cfs_node *n)
 
 	json_object_set_new(node, "scheduler", text_json(cfs_sched_text(n->p.sched)));
 	json_object_set_new(node, "ring", ring_json(n));
-	for (unsigned i = 0; i < n->n_targets; i++)
-		json_array_append_new(targets, target_json(&n->targets[i]));
-	for (unsigned i = 0; i < n->n_targets; i++) {
-		json_t *t = json_array_get(targets, i);
+	json_object_set_new(node, "role", json_string(n->p.storage ? "storage" : "metadata"));
+	json_object_set_new(node, "data_threads", json_integer(n->p.n_data));
+	if (n->p.storage)
+		json_object_set_new(node, "leader_address", text_json(cfs_heartbeat_leader(n->heartbeat)));
+	for (unsigned i = 0; i < cfs_service_n_targets(n->service); i++) {
+		struct cfs_target_status status;
+		json_t *t;
 
-		json_object_set_new(t, "state", json_string(n->targets[i].dev->stat.gone ? "degraded" : "up"));
-		json_object_set_new(t, "device", device_json(n->targets[i].dev));
+		cfs_service_status(n->service, i, &status);
+		t = target_json(&status);
+		json_object_set_new(t, "state", json_string(status.dev_stat.gone ? "degraded" : "up"));
+		json_object_set_new(t, "device", device_json(status.dev, &status.dev_stat));
+		json_array_append_new(targets, t);
 	}
 	for (uint32_t i = 0; n->map && i < n->map->n_targets; i++)
-		if (!cfs_map_is_up(&n->map->targets[i]))
-			json_array_append_new(targets, away_json(n, cfs_le32_to_cpu(n->map->targets[i].id)));
-	objects = json_pack("{s:I, s:I, s:I, s:I, s:I}", "writes", I(n->n_obj_writes), "reads",
-			    I(n->n_obj_reads), "received_bytes", I(n->n_obj_bytes_in), "sent_bytes",
-			    I(n->n_obj_bytes_out), "under_way", I(n->n_ops));
+		if (!n->map->targets[i].up)
+			json_array_append_new(targets, away_json(n, n->map->targets[i].id));
+	objects = json_pack("{s:I, s:I, s:I, s:I, s:I}", "writes", COUNT(n, WRITES), "reads", COUNT(n, READS), "received_bytes",
+			    COUNT(n, BYTES_IN), "sent_bytes", COUNT(n, BYTES_OUT), "under_way", COUNT(n, UNDER_WAY));
 	root = json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "space", space_json(n), "node", node, "raft",
 			 raft_json(n), "shard", shard_json(n), "map", map_json(n), "objects",
 			 objects, "targets", targets);
 	json_object_set_new(root, "tls", cfs_creds_json(n->p.creds));
-	json_object_set_new(root, "ops", cfs_node_opstat_json(n));
-	json_object_set_new(root, "members", cfs_node_members_json(n));
-	json_object_set_new(root, "staged_objects", json_integer(n->meta ? cfs_meta_staged_count(n->meta) : 0));
-	json_object_set_new(root, "refilled_objects", json_integer(I(cfs_node_refilled(n))));
-	json_object_set_new(root, "garbage_pending", json_boolean(cfs_node_garbage_pending(n)));
-	json_object_set_new(root, "compact", cfs_node_compact_json(n));
-	json_object_set_new(root, "scrub", cfs_node_scrub_json(n));
-	json_object_set_new(root, "health", n->health ? cfs_health_json(n->health) : NULL);
+	json_object_set_new(root, "ops", cfs_service_opstat_json(n->service));
+	json_object_set_new(root, "refilled_objects", json_integer(COUNT(n, BACKFILLED)));
+	json_object_set_new(root, "refilled_bytes", json_integer(COUNT(n, BACKFILLED_BYTES)));
+	json_object_set_new(root, "scrub", scrub_json(n));
+	if (n->raft)
+		add_metadata(n, root);
 	text = root ? json_dumps(root, JSON_INDENT(1)) : NULL;
 	json_decref(root);
 	return text;

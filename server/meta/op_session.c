@@ -194,7 +194,7 @@ static int map_epoch(const void *bytes, size_t len, uint64_t *ret_epoch)
 	if (rc)
 		return rc;
 	*ret_epoch = map->epoch;
-	cfs_map_free(map);
+	cfs_map_put(map);
 	return 0;
 }
 

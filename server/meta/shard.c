@@ -289,11 +289,9 @@ static void note_map(struct cfs_shard *s)
 	if (cfs_meta_map(s->p.meta, s->cb_out, &len) || cfs_map_decode(s->cb_out, len, &map, &why))
 		return;
 	s->map_epoch = map->epoch;
-	s->space.replicas = map->replicas;
-	s->space.remote = false;
-	for (uint32_t i = 1; i < map->n_targets; i++)
-		s->space.remote |= strncmp(map->targets[i].addr, map->targets[0].addr, sizeof(map->targets->addr)) != 0;
-	cfs_map_free(map);
+	s->space.replicas = cfs_map_replicas(map);
+	s->space.remote = map->n_nodes > 1;
+	cfs_map_put(map);
 }
 
 void cfs_shard_become_leader(struct cfs_shard *s, uint64_t epoch)

@@ -146,7 +146,7 @@ static void on_close(struct cfs_conn *conn, int err)
 	(void)conn, (void)err;
 }
 
-static const struct cfs_conn_handler handler = { NULL, on_msg, on_close };
+static const struct cfs_conn_handler handler = { .on_msg = on_msg, .on_close = on_close };
 
 static void *server(void *arg)
 {

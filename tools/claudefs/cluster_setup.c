@@ -97,9 +97,9 @@ static int find_position(const struct cmd_setup *s, unsigned *ret_position)
 
 	if (s->n_members < 3 || s->n_members % 2 == 0)
 		return cmd_fail(CMD_USAGE, VERB, "--members takes 3, 5 or 7 addresses");
-	if (s->copies >= s->n_members)
+	if (s->copies > s->n_members)
 		return cmd_fail(CMD_USAGE, VERB, "--copies: %u members allow at most %u",
-				s->n_members, s->n_members - 1);
+				s->n_members, s->n_members);
 	for (unsigned i = 0; i < s->n_members; i++) {
 		if (strcmp(s->members[i], self) == 0) {
 			*ret_position = i;
@@ -199,8 +199,8 @@ static int read_map(const char *server, char *buf, struct id_survey *ids)
 		return cmd_fail(CMD_FAIL, VERB, "%s has no cluster map yet: see claudefs health",
 				server);
 	for (uint32_t i = 0; i < map->n_targets; i++)
-		note_ids(ids, cfs_le32_to_cpu(map->targets[i].id), 1);
-	cfs_map_free(map);
+		note_ids(ids, map->targets[i].id, 1);
+	cfs_map_put(map);
 	return CMD_OK;
 }
 

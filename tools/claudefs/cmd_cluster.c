@@ -2,6 +2,7 @@
 /* cmd_cluster.c - `claudefs cluster`: its options and its table of verbs. */
 #include "cmd.h"
 
+#include "admin_call.h"
 #include "base/size.h"
 #include "cluster_verbs.h"
 
@@ -12,7 +13,6 @@
 
 #define VERB "cluster"
 #define NAME_CHARS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
-#define RACK_LEN_MAX 23u
 
 static const struct option options[] = {
 	{ "listen", required_argument, NULL, 'l' },
@@ -32,6 +32,18 @@ static const struct option options[] = {
 	{ 0 },
 };
 
+static int enable(struct cmd_cluster_args *args)
+{
+	const struct cfs_member_req req = { .action = cfs_cpu_to_le32(CFS_MEMBER_ENABLE_ERASURE) };
+
+	if (strcmp(args->operands[0], "erasure") != 0)
+		return cmd_fail(CMD_USAGE, VERB, "the only feature to enable is erasure");
+	if (cmd_use_tls(VERB, args->setup.tls))
+		return CMD_FAIL;
+	return cmd_admin_call(VERB, args->n_operands > 1 ? args->operands[1] : CMD_DEFAULT_SERVER,
+			      &req, "", NULL);
+}
+
 static const struct verb {
 	const char *name;
 	int (*run)(struct cmd_cluster_args *args);
@@ -40,14 +52,17 @@ static const struct verb {
 } verbs[] = {
 	{ "init", cmd_cluster_init, "lacdsrtfmnu", 1, UINT_MAX },
 	{ "join", cmd_cluster_join, "lacdsrtfoi", 2, UINT_MAX },
+	{ "enable", enable, "t", 1, 2 },
 };
 
 static int usage(int code)
 {
 	fputs("Usage: claudefs cluster init --listen HOST:PORT [OPTION]... TARGET...\n"
 	      "       claudefs cluster join --listen HOST:PORT [OPTION]... SERVER TARGET...\n"
+	      "       claudefs cluster enable erasure [--tls DIR] [SERVER]\n"
 	      "Formats this server's targets and writes its configuration, for a new cluster (init)\n"
 	      "or for the running cluster of SERVER (join). Prints the next commands.\n"
+	      "enable allows erasure-coded layouts, which older clients cannot read.\n"
 	      "  --listen HOST:PORT       the address to listen on\n"
 	      "  --advertise HOST:PORT    the address that others connect to, if different\n"
 	      "  --config FILE            default: " CMD_DEFAULT_CONFIG "\n"
@@ -140,10 +155,10 @@ static int parse_option(struct cmd_cluster_args *args, int option, char *value)
 		return CMD_OK;
 	case 'r':
 		s->rack = value;
-		if (!*value || value[strspn(value, NAME_CHARS)] || strlen(value) > RACK_LEN_MAX)
+		if (!*value || !cfs_rack_valid(value))
 			return cmd_fail(CMD_USAGE, VERB,
 					"--rack takes 1 to %u characters of A-Z a-z 0-9 . _ -",
-					RACK_LEN_MAX);
+					CFS_RACK_BYTES - 1);
 		return CMD_OK;
 	case 'f':
 		s->force = true;
@@ -151,7 +166,7 @@ static int parse_option(struct cmd_cluster_args *args, int option, char *value)
 	case 'm':
 		return parse_members(s, value);
 	case 'n':
-		return parse_number("--copies", value, 1, CFS_NODE_MEMBERS_MAX - 1, &s->copies);
+		return parse_number("--copies", value, 1, CFS_NODE_MEMBERS_MAX, &s->copies);
 	case 'u':
 		args->has_cluster = true;
 		if (cmd_parse_uuid(value, s->cluster))

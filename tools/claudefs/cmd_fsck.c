@@ -265,38 +265,45 @@ static const char *file_name(struct fsck *f, uint64_t ino)
 	return f->name;
 }
 
-/* is one of this server's targets to have a copy? */
-static bool belongs_here(const struct fsck *f, const struct cfs_oid *oid)
+/* is one of this server's targets to have a copy? Then *ret_stored is the id under which */
+static bool belongs_here(const struct fsck *f, const struct cfs_oid *oid, struct cfs_oid *ret_stored)
 {
-	const uint32_t *group = f->map ? cfs_map_pg(f->map, oid) : NULL;
+	struct cfs_placement group;
 
-	for (uint32_t i = 0; group && i < f->map->replicas; i++)
+	*ret_stored = *oid;
+	if (!f->map || !cfs_map_locate(f->map, cfs_oid_pg(oid), &group))
+		return !f->map;
+	for (uint32_t slot = 0; slot < group.width; slot++)
 		for (unsigned t = 0; t < CFS_NODE_TARGETS_MAX; t++)
-			if (f->stores[t] && f->ids[t] == group[i])
+			if (f->stores[t] && f->ids[t] == group.holders[slot].target) {
+				*ret_stored = cfs_oid_stored(oid, slot);
 				return true;
-	return !f->map;
+			}
+	return false;
 }
 
 static int on_extent(void *arg, uint64_t ino, const struct cfs_extent *e)
 {
 	uint64_t off = cfs_le64_to_cpu(e->file_off), owner = cfs_le64_to_cpu(e->oid.owner), seq = cfs_le64_to_cpu(e->oid.seq);
-	uint32_t len = cfs_le32_to_cpu(e->obj_len);
+	uint32_t len = cfs_stored_len(&e->oid, cfs_le32_to_cpu(e->obj_len));
 	struct fsck *f = arg;
+	struct cfs_oid stored;
+	bool here = belongs_here(f, &e->oid, &stored);
 	struct object *o;
 
 	f->extents++;
 	if (cfs_le32_to_cpu(e->flags) & CFS_EXT_UNWRITTEN)
 		return 0;
-	o = object_find(f, &e->oid);
+	o = object_find(f, &stored);
 	if (o)
 		o->used = true;
 	if (!o && cfs_meta_is_staged(f->meta, &e->oid))
 		return 0;
-	if (need_damaged(f, &e->oid))
+	if (need_damaged(f, &stored))
 		finding(f, "error", "%s, offset %" PRIu64 ": object %" PRIx64 ".%" PRIx64 " cannot be read%s", file_name(f, ino), off,
-			owner, seq, f->map && f->map->replicas > 1 ? " here; other servers have copies" : "");
+			owner, seq, f->map && cfs_map_replicas(f->map) > 1 ? " here; other servers have copies" : "");
 	else if (!o && f->map)
-		f->missing += belongs_here(f, &e->oid);
+		f->missing += here;
 	else if (!o)
 		finding(f, "error", "%s, offset %" PRIu64 ": object %" PRIx64 ".%" PRIx64 " is on no target", file_name(f, ino), off,
 			owner, seq);
@@ -431,7 +438,7 @@ static void close_all(struct fsck *f, struct cfs_loop *loop)
 {
 	cfs_meta_close(f->meta);
 	f->meta = NULL;
-	cfs_map_free(f->map);
+	cfs_map_put(f->map);
 	f->map = NULL;
 	for (unsigned i = 0; i < CFS_NODE_TARGETS_MAX; i++) {
 		if (f->stores[i])
@@ -483,7 +490,7 @@ static int look_at_map(struct fsck *f)
 	for (unsigned i = 0; i < CFS_NODE_TARGETS_MAX; i++)
 		ours += f->stores[i] && cfs_map_target(f->map, f->ids[i]);
 	if (ours == f->map->n_targets) {
-		cfs_map_free(f->map);
+		cfs_map_put(f->map);
 		f->map = NULL;
 	}
 	return 0;
@@ -573,9 +580,9 @@ static int run(struct fsck *f)
 	if (rc)
 		return cmd_fail(FSCK_OPERATIONAL, "fsck", "io_uring: %s", strerror(-rc));
 	rc = check_targets(f, loop);
-	if (!rc)
+	if (!rc && !f->cfg.storage)	/* it has no metadata to compare with */
 		rc = open_all(f, loop);
-	if (!rc)
+	if (!rc && !f->cfg.storage)
 		rc = f->map || f->cfg.n_members || f->cfg.n_join ? check_member(f, loop) : check_alone(f, loop);
 	close_all(f, loop);
 	cfs_loop_destroy(loop);

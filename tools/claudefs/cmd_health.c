@@ -31,20 +31,41 @@ static json_t *bare_report(const char *state, const char *addr, const char *prob
 			 json_sprintf("%s: %s", addr, problem));
 }
 
-static json_t *fetch_report(const char *addr)
+static json_t *fetch_status(const char *addr, int *ret_rc)
 {
 	char *buf = malloc(CFS_BODY_MAX);
 	uint32_t len = 0;
 	int rc = buf ? cmd_ask_server(addr, buf, CFS_BODY_MAX, &len) : -ENOMEM;
 	json_t *status = rc ? NULL : json_loadb(buf, len, 0, NULL);
-	json_t *report = json_incref(json_object_get(status, "health"));
 
+	free(buf);
+	*ret_rc = rc ? rc : -EPROTO;
+	return status;
+}
+
+/* A storage node has no report, and names the leader. */
+static json_t *fetch_report(const char *addr)
+{
+	int rc;
+	json_t *status = fetch_status(addr, &rc), *report;
+	const char *leader = json_string_value(
+		json_object_get(json_object_get(status, "node"), "leader_address"));
+
+	if (leader) {
+		json_t *own = status;
+
+		status = *leader ? fetch_status(leader, &rc) : NULL;
+		json_decref(own);
+		if (!status)
+			return bare_report("unavailable", addr,
+					   "this storage node has no contact with a leader");
+	}
+	report = json_incref(json_object_get(status, "health"));
 	if (!status)
-		report = bare_report("unavailable", addr, cfs_tls_strerror(rc ? rc : -EPROTO));
+		report = bare_report("unavailable", addr, cfs_tls_strerror(rc));
 	else if (!report)
 		report = bare_report("unknown", addr, "the server is too old to report its health");
 	json_decref(status);
-	free(buf);
 	return report;
 }
 

@@ -3,21 +3,13 @@
  * cmd_member.c - `claudefs member`: the servers of a cluster. What is asked for is asked of the leader, wherever that is, until it is so: a
  * leader that dies in the middle leaves it to the next one.
  */
+#include "admin_call.h"
 #include "cmd.h"
 
-#include "rpc/codec.h"
-#include "rpc/conn.h"
-
-#include <errno.h>
 #include <getopt.h>
 #include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
-
-#define PATIENCE_NS (30 * CFS_NSEC_PER_SEC)
-#define PAUSE_US 200000u
-#define TEXT_MAX 1024u
 
 static void usage(FILE *f)
 {
@@ -86,78 +78,23 @@ static int list(const char *server, bool json)
 	return rc;
 }
 
-static int change(const char *server, const struct cfs_member_req *req)
-{
-	uint64_t end = cfs_boot_ns() + PATIENCE_NS;
-	char at[TEXT_MAX], text[TEXT_MAX];
-	uint32_t len;
-	int rc;
-
-	snprintf(at, sizeof(at), "%s", server);
-	for (;;) {
-		len = 0;
-		rc = cmd_call_server(at, CFS_OP_MEMBER, req, sizeof(*req), text, sizeof(text) - 1,
-				     &len);
-		text[rc < 0 ? 0 : len] = 0;
-		if (!rc)
-			return CMD_OK;
-		if (rc > 0 && rc != EAGAIN && rc != CFS_E_NOTLEADER)
-			return cmd_fail(CMD_FAIL, "member", "%s",
-					*text ? text : "the server refuses it");
-		if (rc < 0 && !strcmp(at, server))
-			return cmd_fail_server("member", at, rc);
-		if (cfs_boot_ns() > end)
-			return cmd_fail(
-				CMD_FAIL, "member",
-				"%s: not done within 30 s: is a majority of the servers there? The same command goes on with it",
-				at);
-		if (rc != EAGAIN) /* it is not the leader, or is no more */
-			snprintf(at, sizeof(at), "%s", rc > 0 && *text ? text : server);
-		usleep(PAUSE_US);
-	}
-}
-
-/* the number before `end_char`; false: there is none */
-static bool number(const char *text, char end_char, uint32_t *ret_value, const char **ret_rest)
-{
-	unsigned long v;
-	char *end;
-
-	errno = 0;
-	v = strtoul(text, &end, 10);
-	if (*text < '0' || *text > '9' || errno || v > UINT32_MAX || *end != end_char)
-		return false;
-	*ret_value = (uint32_t)v;
-	*ret_rest = end + (end_char != 0);
-	return true;
-}
-
 /* false: neither this nor anything else that there is */
 static bool parse(const char *what, const char *arg, struct cfs_member_req *req)
 {
-	const char *rest = "";
-	uint32_t v = 0;
-
 	*req = (struct cfs_member_req){ 0 };
 	if (!strcmp(what, "add")) {
-		if (!number(arg, '@', &v, &rest) || !strchr(rest, ':') ||
-		    strlen(rest) >= sizeof(req->addr))
-			return false;
-		snprintf(req->addr, sizeof(req->addr), "%s", rest);
 		req->action = cfs_cpu_to_le32(CFS_MEMBER_ADD);
-	} else if (!strcmp(what, "remove")) {
-		if (!number(arg, 0, &v, &rest))
-			return false;
+		return cmd_admin_parse_server(arg, req) && req->member;
+	}
+	if (!cmd_admin_parse_id(arg, req))
+		return false;
+	if (!strcmp(what, "remove")) {
 		req->action = cfs_cpu_to_le32(CFS_MEMBER_REMOVE);
-	} else {
-		if (strcmp(what, "copies") || !number(arg, 0, &v, &rest))
-			return false;
-		req->action = cfs_cpu_to_le32(CFS_MEMBER_COPIES);
-		req->copies = cfs_cpu_to_le32(v);
 		return true;
 	}
-	req->member = cfs_cpu_to_le64((uint64_t)v + 1);
-	return true;
+	req->action = cfs_cpu_to_le32(CFS_MEMBER_COPIES);
+	req->value = cfs_cpu_to_le32((uint32_t)(cfs_le64_to_cpu(req->member) - 1));
+	return !strcmp(what, "copies");
 }
 
 int cmd_member(int argc, char **argv)
@@ -168,7 +105,7 @@ int cmd_member(int argc, char **argv)
 		{ "help", no_argument, NULL, 'h' },
 		{ 0 },
 	};
-	const char *server = "127.0.0.1:9510", *tls = NULL;
+	const char *server = CMD_DEFAULT_SERVER, *tls = NULL;
 	struct cfs_member_req req;
 	bool json = false, ls;
 	int c, args;
@@ -200,5 +137,5 @@ int cmd_member(int argc, char **argv)
 		server = argv[argc - 1];
 	if (cmd_use_tls("member", tls))
 		return CMD_FAIL;
-	return ls ? list(server, json) : change(server, &req);
+	return ls ? list(server, json) : cmd_admin_call("member", server, &req, "", NULL);
 }

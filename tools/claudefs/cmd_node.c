@@ -1,112 +1,115 @@
 // SPDX-License-Identifier: MIT
-/* cmd_node.c - `claudefs node ok-to-stop`: whether the cluster can do without a server. */
+/* cmd_node.c - `claudefs node`: list, add, drain and remove the nodes of a cluster. */
+#include "admin_call.h"
 #include "cmd.h"
 
-#include "claudefs/wire.h"
-
-#include <errno.h>
 #include <getopt.h>
-#include <jansson.h>
-#include <stdlib.h>
 #include <string.h>
 
-static void usage(FILE *f)
+#define VERB "node"
+
+static const struct cmd_column columns[] = {
+	{ "id", "id", CMD_COLUMN_NUMBER, 6 },
+	{ "address", "address", CMD_COLUMN_TEXT, 22 },
+	{ "role", "role", CMD_COLUMN_TEXT, 8 },
+	{ "rack", "rack", CMD_COLUMN_TEXT, 8 },
+	{ "state", "up", CMD_COLUMN_UP, 6 },
+	{ "placement", "placement", CMD_COLUMN_TEXT, 10 },
+	{ "groups", "groups", CMD_COLUMN_NUMBER, 7 },
+	{ "size", "total_bytes", CMD_COLUMN_BYTES, 10 },
+	{ "free", "free_bytes", CMD_COLUMN_BYTES, 0 },
+	{ 0 },
+};
+
+static int usage(int code)
 {
-	fputs("Usage: claudefs node ok-to-stop [--tls DIR] TARGET [HOST:PORT]\n"
-	      "Whether all data stays available if a server stops. TARGET is the ID of its first\n"
-	      "target; HOST:PORT is any member (default 127.0.0.1:9510).\n"
-	      "  --tls  credentials directory (default: $CLAUDEFS_TLS)\n"
-	      "Exits 0 if so, and otherwise 1 with the reason.\n",
-	      f);
+	fputs("Usage: claudefs node ls [--json] [SERVER]\n"
+	      "       claudefs node add HOST:PORT|ID [SERVER]\n"
+	      "       claudefs node drain ID [SERVER]\n"
+	      "       claudefs node remove [--force] ID [SERVER]\n"
+	      "       claudefs node ok-to-stop ID [SERVER]\n"
+	      "The nodes of the cluster that SERVER (default " CMD_DEFAULT_SERVER ") belongs to.\n"
+	      "  add         admit a node that was started with \"join\"; with an ID, end its drain\n"
+	      "  drain       move its data to other nodes\n"
+	      "  remove      the same, and then forget it; keep it running until ls omits it\n"
+	      "  ok-to-stop  exit 0 if all data stays available without it, else 1 with the reason\n"
+	      "  --force     give up the data that only this node has, if it is down\n"
+	      "  --tls DIR   credentials (default: $CLAUDEFS_TLS); an admin's for changes\n",
+	      code == CMD_OK ? stdout : stderr);
+	return code;
 }
 
-static bool has_text(const json_t *object, const char *key, const char *text)
+static bool parse(const char *what, const char *arg, struct cfs_member_req *req)
 {
-	const char *value = json_string_value(json_object_get(object, key));
+	static const struct {
+		const char *name;
+		enum cfs_member_action action;
+	} actions[] = { { "add", CFS_MEMBER_ADD },
+			{ "drain", CFS_MEMBER_DRAIN },
+			{ "remove", CFS_MEMBER_REMOVE },
+			{ "ok-to-stop", CFS_MEMBER_OK_TO_STOP } };
 
-	return value && !strcmp(value, text);
-}
-
-/* NULL: there is no objection. In a healthy cluster every member is up and has its replicas. */
-static const char *objection(const json_t *status, json_int_t target)
-{
-	const json_t *members = json_object_get(status, "members");
-	const json_t *replicas = json_object_get(json_object_get(status, "map"), "replicas");
-	const json_t *found = NULL;
-	size_t voters = 0;
-
-	if (!json_array_size(members))
-		return "the cluster has only one server";
-	for (size_t i = 0; i < json_array_size(members); i++) {
-		const json_t *member = json_array_get(members, i);
-
-		voters += has_text(member, "part", "voter");
-		if (json_integer_value(json_object_get(member, "target")) == target)
-			found = member;
+	for (size_t i = 0; i < CFS_ARRAY_SIZE(actions); i++) {
+		if (strcmp(what, actions[i].name) != 0)
+			continue;
+		req->action = cfs_cpu_to_le32(actions[i].action);
+		if (req->value && actions[i].action != CFS_MEMBER_REMOVE)
+			return false;
+		return cmd_admin_parse_id(arg, req) ||
+		       (actions[i].action == CFS_MEMBER_ADD && cmd_admin_parse_server(arg, req));
 	}
-	if (!found)
-		return "it is not a member; see claudefs member ls";
-	if (!has_text(json_object_get(status, "health"), "state", "healthy"))
-		return "the cluster is not healthy; see claudefs health";
-	if (has_text(found, "part", "voter") && voters - 1 <= voters / 2)
-		return "the others would have no quorum";
-	if (json_integer_value(replicas) < 2)
-		return "objects have only one replica; see claudefs member copies";
-	return NULL;
+	return false;
 }
 
-static int ok_to_stop(const char *server, json_int_t target)
+static int ok_to_stop(const char *server, const struct cfs_member_req *req)
 {
-	char *buf = malloc(CFS_BODY_MAX);
-	uint32_t len = 0;
-	const int rc = buf ? cmd_ask_server(server, buf, CFS_BODY_MAX, &len) : -ENOMEM;
-	json_t *status = rc ? NULL : json_loadb(buf, len, 0, NULL);
-	const char *why;
+	const unsigned long long id = cfs_le64_to_cpu(req->member) - 1;
+	char refusal[64];
 
-	free(buf);
-	if (!status)
-		return cmd_fail_server("node", server, rc ? rc : -EPROTO);
-	why = objection(status, target);
-	json_decref(status);
-	if (why)
-		return cmd_fail(CMD_FAIL, "node", "do not stop server %lld: %s", target, why);
-	printf("server %lld can be stopped\n", target);
+	snprintf(refusal, sizeof(refusal), "do not stop server %llu: ", id);
+	if (cmd_admin_call(VERB, server, req, refusal, NULL))
+		return CMD_FAIL;
+	printf("server %llu can be stopped\n", id);
 	return CMD_OK;
-}
-
-static bool parse_target(const char *text, json_int_t *ret_target)
-{
-	char *end;
-
-	*ret_target = strtoll(text, &end, 10);
-	return *text >= '0' && *text <= '9' && !*end && *ret_target <= UINT32_MAX;
 }
 
 int cmd_node(int argc, char **argv)
 {
 	static const struct option options[] = {
+		{ "json", no_argument, NULL, 'j' },
+		{ "force", no_argument, NULL, 'f' },
 		{ "tls", required_argument, NULL, 't' },
 		{ "help", no_argument, NULL, 'h' },
 		{ 0 },
 	};
-	const char *tls = NULL;
-	json_int_t target;
-	int c;
+	struct cfs_member_req req = { 0 };
+	const char *tls = NULL, *server;
+	bool json = false, ls;
+	int option, needed;
 
-	while ((c = getopt_long(argc, argv, "h", options, NULL)) == 't')
-		tls = optarg;
-	if (c == 'h') {
-		usage(stdout);
-		return CMD_OK;
+	while ((option = getopt_long(argc, argv, "h", options, NULL)) != -1) {
+		if (option == 'j')
+			json = true;
+		else if (option == 'f')
+			req.value = cfs_cpu_to_le32(1);
+		else if (option == 't')
+			tls = optarg;
+		else
+			return usage(option == 'h' ? CMD_OK : CMD_USAGE);
 	}
 	argc -= optind;
 	argv += optind;
-	if (c != -1 || argc < 2 || argc > 3 || strcmp(argv[0], "ok-to-stop") ||
-	    !parse_target(argv[1], &target)) {
-		usage(stderr);
-		return CMD_USAGE;
-	}
-	if (cmd_use_tls("node", tls))
+	ls = argc && !strcmp(argv[0], "ls");
+	needed = ls ? 1 : 2;
+	if (argc < needed || argc > needed + 1 ||
+	    (ls ? req.value != 0 : json || !parse(argv[0], argv[1], &req)))
+		return usage(CMD_USAGE);
+	server = argc > needed ? argv[needed] : CMD_DEFAULT_SERVER;
+	if (cmd_use_tls(VERB, tls))
 		return CMD_FAIL;
-	return ok_to_stop(argc == 3 ? argv[2] : "127.0.0.1:9510", target);
+	if (ls)
+		return cmd_admin_list(VERB, server, CFS_MEMBER_LIST, columns, json);
+	if (cfs_le32_to_cpu(req.action) == CFS_MEMBER_OK_TO_STOP)
+		return ok_to_stop(server, &req);
+	return cmd_admin_call(VERB, server, &req, "", NULL);
 }

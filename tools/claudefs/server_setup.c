@@ -61,6 +61,7 @@ static void put_cluster(FILE *file, const struct cmd_setup *s)
 		fprintf(file, "join = %s\n", s->join);
 		return;
 	}
+	fputs("erasure = on\n", file);
 	if (s->n_members) {
 		fputs("members =", file);
 		for (unsigned i = 0; i < s->n_members; i++)

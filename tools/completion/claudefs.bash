@@ -43,7 +43,7 @@ _claudefs()
 
 	COMPREPLY=()
 	if [ "$COMP_CWORD" -eq 1 ]; then
-		_claudefs_words "$cur" 'cluster format device mount umount sync warmup layout status health member node cert tier upgrade top trace doctor fsck --help --version'
+		_claudefs_words "$cur" 'cluster format device mount umount sync warmup layout status health member node target cert tier upgrade top trace doctor fsck --help --version'
 		return
 	fi
 	if [ "$verb" = mount ] && _claudefs_after_o; then _claudefs_mount_options "$cur"; return; fi
@@ -52,11 +52,13 @@ _claudefs()
 	--config) _claudefs_files "$cur"; return ;;
 	--tls | --state-dir) _claudefs_dirs "$cur"; return ;;
 	--listen | --advertise | --members | --copies | --rack | --first-id) return ;;
-	cluster) [[ $cur = -* ]] || { _claudefs_words "$cur" 'init join'; return; } ;;
+	cluster) [[ $cur = -* ]] || { _claudefs_words "$cur" 'init join enable'; return; } ;;
 	--days | --jobs | --size | --cluster | --target-id | --seconds | --interval | --count) return ;;
 	device) _claudefs_words "$cur" 'ls bench --help'; return ;;
 	layout) _claudefs_words "$cur" 'get set --json --help'; return ;;
-	node) _claudefs_words "$cur" 'ok-to-stop --tls --help'; return ;;
+	node) [[ $cur = -* ]] || { _claudefs_words "$cur" 'ls add drain remove ok-to-stop'; return; } ;;
+	target) [[ $cur = -* ]] || { _claudefs_words "$cur" 'ls add drain remove weight'; return; } ;;
+	enable) _claudefs_words "$cur" 'erasure'; return ;;
 	member) _claudefs_words "$cur" 'ls add remove copies --json --tls --help'; return ;;
 	cert) _claudefs_words "$cur" 'init issue revoke ls --days --json --help'; return ;;
 	esac
@@ -74,7 +76,7 @@ _claudefs()
 	mount:-*) _claudefs_words "$cur" '-o -f -s --help' ;;
 	status:-*) _claudefs_words "$cur" '--all --json --tls --help' ;;
 	health:-*) _claudefs_words "$cur" '--json --tls --help' ;;
-	node:-*) _claudefs_words "$cur" '--tls --help' ;;
+	node:-* | target:-*) _claudefs_words "$cur" '--json --force --tls --help' ;;
 	member:-*) _claudefs_words "$cur" '--json --tls --help' ;;
 	cert:-*) _claudefs_words "$cur" '--days --json --help' ;;
 	doctor:-* | tier:-* | layout:-*) _claudefs_words "$cur" '--json --help' ;;

@@ -31,9 +31,6 @@ struct cfs_msg {
 	void *priv;
 };
 
-/* tools/bench/net_echo.c initialises a handler by position, without on_detach */
-#pragma GCC diagnostic ignored "-Wmissing-field-initializers"
-
 struct cfs_conn_handler {
 	/* a connection came in on a listener (conn->handler is already set to the listener's) */
 	void (*on_open)(struct cfs_conn *conn);

@@ -1,145 +1,204 @@
 /* SPDX-License-Identifier: MIT */
-/* map.c - see map.h. */
+/* map.c - lookups in the cluster map; see map.h. */
 #include "placement/map.h"
 
-#include <errno.h>
+#include "base/base.h"
+
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "rpc/codec.h"
+#define FRAGMENT_MASK (UINT64_C(15) << CFS_OID_FRAGMENT_SHIFT)
 
-struct cfs_map *cfs_map_alloc(uint32_t n_targets, uint32_t n_pgs, uint32_t replicas)
+struct cfs_map *cfs_map_get(struct cfs_map *map)
 {
-	struct cfs_map *map = calloc(1, sizeof(*map));
-
-	if (!map)
-		return NULL;
-	map->n_targets = n_targets;
-	map->n_pgs = n_pgs;
-	map->replicas = replicas;
-	map->targets = calloc(n_targets, sizeof(*map->targets));
-	map->pgs = calloc((size_t)n_pgs * replicas, sizeof(*map->pgs));
-	if (!map->targets || !map->pgs) {
-		cfs_map_free(map);
-		return NULL;
-	}
+	if (map)
+		atomic_fetch_add(&map->refs, 1);
 	return map;
 }
 
-void cfs_map_free(struct cfs_map *map)
+void cfs_map_put(struct cfs_map *map)
 {
-	if (!map)
+	if (!map || atomic_fetch_sub(&map->refs, 1) != 1)
 		return;
+	for (unsigned i = 0; i < CFS_POOLS; i++) {
+		free(map->pools[i].rows);
+		free(map->pools[i].dirty);
+	}
+	free(map->nodes);
 	free(map->targets);
-	free(map->pgs);
+	free(map->moves);
 	free(map);
 }
 
-size_t cfs_map_size(const struct cfs_map *map)
+static bool is_coded(const struct cfs_oid *oid)
 {
-	return sizeof(struct cfs_map_rep) + map->n_targets * sizeof(struct cfs_map_target) +
-	       (size_t)map->n_pgs * map->replicas * sizeof(cfs_le32);
+	const enum cfs_pool_id pool = cfs_pg_pool(cfs_oid_pg(oid));
+
+	return pool != CFS_POOL_REPLICATED && pool < CFS_POOLS;
 }
 
-void cfs_map_encode(const struct cfs_map *map, void *buf)
+struct cfs_oid cfs_oid_object(const struct cfs_oid *stored)
 {
-	struct cfs_map_rep rep = {
-		.epoch = cfs_cpu_to_le64(map->epoch),
-		.n_targets = cfs_cpu_to_le32(map->n_targets),
-		.n_pgs = cfs_cpu_to_le32(map->n_pgs),
-		.replicas = cfs_cpu_to_le32(map->replicas),
-		.shards = cfs_cpu_to_le32(map->shards),
+	struct cfs_oid oid = *stored;
+
+	if (is_coded(stored))
+		oid.seq &= cfs_cpu_to_le64(~FRAGMENT_MASK);
+	return oid;
+}
+
+struct cfs_oid cfs_oid_stored(const struct cfs_oid *object, uint32_t slot)
+{
+	struct cfs_oid oid = cfs_oid_object(object);
+
+	if (is_coded(object))
+		oid.seq |= cfs_cpu_to_le64((uint64_t)(slot + 1) << CFS_OID_FRAGMENT_SHIFT);
+	return oid;
+}
+
+uint32_t cfs_stored_len(const struct cfs_oid *object, uint32_t obj_len)
+{
+	return is_coded(object) ? cfs_fragment_len(cfs_pg_pool(cfs_oid_pg(object)), obj_len) :
+				  obj_len;
+}
+
+bool cfs_holder_keeps(const struct cfs_holder *holder, const struct cfs_oid *stored)
+{
+	return cfs_oid_stored(stored, holder->slot).seq == stored->seq;
+}
+
+static const struct cfs_map_pool *pool_of(const struct cfs_map *map, uint32_t pg)
+{
+	if (cfs_pg_pool(pg) >= CFS_POOLS || cfs_pg_index(pg) >= map->pools[cfs_pg_pool(pg)].n_pgs)
+		return NULL;
+	return &map->pools[cfs_pg_pool(pg)];
+}
+
+static void add_holder(const struct cfs_map *map, struct cfs_placement *p, uint16_t index,
+		       uint32_t slot)
+{
+	const struct cfs_target *t = &map->targets[index];
+
+	p->holders[p->n_holders++] = (struct cfs_holder){
+		.target = t->id, .index = index, .slot = (uint8_t)slot, .up = t->up
 	};
-	struct cfs_builder b;
-
-	cfs_builder_init(&b, buf, cfs_map_size(map));
-	cfs_put_struct(&b, &rep);
-	cfs_put(&b, map->targets, map->n_targets * sizeof(*map->targets), "targets");
-	for (uint32_t i = 0; i < map->n_pgs * map->replicas; i++) {
-		cfs_le32 id = cfs_cpu_to_le32(map->pgs[i]);
-
-		cfs_put_struct(&b, &id);
-	}
-	CFS_ASSERT(cfs_builder_ok(&b) == 0);
 }
 
-const struct cfs_map_target *cfs_map_target(const struct cfs_map *map, uint32_t id)
+static uint32_t first_move(const struct cfs_map *map, uint32_t pg)
+{
+	uint32_t low = 0, high = map->n_moves;
+
+	while (low < high) {
+		const uint32_t middle = (low + high) / 2;
+
+		if (map->moves[middle].pg < pg)
+			low = middle + 1;
+		else
+			high = middle;
+	}
+	return low;
+}
+
+bool cfs_map_locate(const struct cfs_map *map, uint32_t pg, struct cfs_placement *ret)
+{
+	const struct cfs_map_pool *pool = pool_of(map, pg);
+
+	if (!pool)
+		return false;
+	ret->pool = cfs_pg_pool(pg);
+	ret->width = pool->width;
+	ret->data = cfs_pool_code(ret->pool).data;
+	ret->dirty = pool->dirty[cfs_pg_index(pg)];
+	ret->n_holders = 0;
+	for (uint32_t slot = 0; slot < pool->width; slot++)
+		add_holder(map, ret, pool->rows[cfs_pg_index(pg) * pool->width + slot], slot);
+	for (uint32_t i = first_move(map, pg); i < map->n_moves && map->moves[i].pg == pg; i++)
+		add_holder(map, ret, map->moves[i].target, map->moves[i].slot);
+	return true;
+}
+
+uint32_t cfs_map_group_up(const struct cfs_map *map, uint32_t pg)
+{
+	const struct cfs_map_pool *pool = &map->pools[cfs_pg_pool(pg)];
+	uint32_t up = 0;
+
+	for (uint32_t slot = 0; slot < pool->width; slot++)
+		up += map->targets[pool->rows[cfs_pg_index(pg) * pool->width + slot]].up;
+	return up;
+}
+
+uint32_t cfs_map_write_quorum(const struct cfs_map *map, enum cfs_pool_id pool)
+{
+	if (pool == CFS_POOL_REPLICATED)
+		return cfs_map_replicas(map) / 2 + 1;
+	return cfs_pool_code(pool).data + 1;
+}
+
+enum cfs_group_access cfs_map_access(const struct cfs_map *map, uint32_t pg)
+{
+	const struct cfs_map_pool *pool = pool_of(map, pg);
+	uint32_t up;
+
+	if (!pool)
+		return CFS_GROUP_UNWRITABLE;
+	up = cfs_map_group_up(map, pg);
+	if (up == pool->width)
+		return CFS_GROUP_COMPLETE;
+	if (!map->legacy && !pool->complete && pool->dirty[cfs_pg_index(pg)] &&
+	    up >= cfs_map_write_quorum(map, cfs_pg_pool(pg)))
+		return CFS_GROUP_DEGRADED;
+	return CFS_GROUP_UNWRITABLE;
+}
+
+/* Free space is accounted in replicas, which must therefore cost more than parity does. */
+bool cfs_map_pool_possible(const struct cfs_map *map, enum cfs_pool_id pool)
+{
+	const struct cfs_code code = cfs_pool_code(pool);
+	bool counted[CFS_MAP_NODES_MAX] = { false };
+	uint32_t nodes = 0;
+
+	if (map->pools[pool].n_pgs)
+		return true;
+	for (const struct cfs_target *t = map->targets; t < map->targets + map->n_targets; t++)
+		if (t->up && t->state == CFS_TARGET_IN && t->weight && !counted[t->node]) {
+			counted[t->node] = true;
+			nodes++;
+		}
+	return map->erasure && cfs_map_replicas(map) > 1 && nodes >= code.data + code.parity;
+}
+
+void cfs_map_summarize(struct cfs_map *map)
+{
+	for (enum cfs_pool_id id = 0; id < CFS_POOLS; id++) {
+		struct cfs_map_pool *pool = &map->pools[id];
+
+		pool->complete = false;
+		for (uint32_t i = 0; i < pool->n_pgs && !pool->complete; i++)
+			pool->complete = cfs_map_group_up(map, cfs_pg_make(id, i)) == pool->width;
+	}
+}
+
+const struct cfs_target *cfs_map_target(const struct cfs_map *map, uint32_t id)
 {
 	for (uint32_t i = 0; i < map->n_targets; i++)
-		if (cfs_le32_to_cpu(map->targets[i].id) == id)
+		if (map->targets[i].id == id)
 			return &map->targets[i];
 	return NULL;
 }
 
-static const char *check(const struct cfs_map *map)
+const struct cfs_map_node *cfs_map_node(const struct cfs_map *map, uint32_t id)
 {
-	for (uint32_t i = 0; i < map->n_targets; i++) {
-		const struct cfs_map_target *t = &map->targets[i];
-
-		if (!memchr(t->addr, 0, sizeof(t->addr)) || !t->addr[0])
-			return "address of a target";
-		if (cfs_le32_to_cpu(t->state) & ~(CFS_TARGET_UP | CFS_TARGET_LEAVING))
-			return "state of a target";
-		if (cfs_map_target(map, cfs_le32_to_cpu(t->id)) != t)
-			return "target named twice";
-	}
-	for (uint32_t i = 0; i < map->n_pgs * map->replicas; i++) {
-		const struct cfs_map_target *t = cfs_map_target(map, map->pgs[i]);
-
-		if (!t || cfs_map_is_leaving(t))
-			return "group on a target that is not there";
-	}
+	for (uint32_t i = 0; i < map->n_nodes; i++)
+		if (map->nodes[i].id == id)
+			return &map->nodes[i];
 	return NULL;
 }
 
-int cfs_map_decode(const void *buf, size_t len, struct cfs_map **ret_map, const char **ret_why)
+bool cfs_rack_valid(const char *rack)
 {
-	struct cfs_map *map = NULL;
-	struct cfs_map_rep rep;
-	struct cfs_cursor c;
-	const void *pgs;
-	uint32_t n_targets, n_pgs, replicas;
+	const size_t len = strnlen(rack, CFS_RACK_BYTES);
 
-	cfs_cursor_init(&c, buf, len);
-	cfs_take_struct(&c, &rep);
-	n_targets = cfs_le32_to_cpu(rep.n_targets);
-	n_pgs = cfs_le32_to_cpu(rep.n_pgs);
-	replicas = cfs_le32_to_cpu(rep.replicas);
-	if (!c.err && (n_targets == 0 || n_targets > CFS_MAP_TARGETS_MAX))
-		cfs_cursor_fail(&c, "number of targets");
-	if (!c.err && (n_pgs == 0 || n_pgs > CFS_MAP_PGS_MAX))
-		cfs_cursor_fail(&c, "number of groups");
-	if (!c.err && (replicas == 0 || replicas > CFS_MAP_REPLICAS_MAX))
-		cfs_cursor_fail(&c, "number of replicas");
-	if (!c.err && (cfs_le32_to_cpu(rep.shards) == 0 || cfs_le64_to_cpu(rep.epoch) == 0))
-		cfs_cursor_fail(&c, "epoch or shards");
-	if (c.err)
-		goto proto;
-	map = cfs_map_alloc(n_targets, n_pgs, replicas);
-	if (!map)
-		return -ENOMEM;
-	map->epoch = cfs_le64_to_cpu(rep.epoch);
-	map->shards = cfs_le32_to_cpu(rep.shards);
-	cfs_take_copy(&c, map->targets, n_targets * sizeof(*map->targets), "targets");
-	pgs = cfs_take_array(&c, (size_t)n_pgs * replicas, sizeof(cfs_le32), "groups");
-	if (cfs_cursor_end(&c))
-		goto proto;
-	for (uint32_t i = 0; i < n_pgs * replicas; i++)
-		map->pgs[i] = cfs_get_le32((const uint8_t *)pgs + i * sizeof(cfs_le32));
-	c.err = check(map);
-	if (c.err)
-		goto proto;
-	*ret_map = map;
-	return 0;
-proto:
-	cfs_map_free(map);
-	*ret_why = c.err;
-	return -EPROTO;
-}
-
-const uint32_t *cfs_map_pg(const struct cfs_map *map, const struct cfs_oid *oid)
-{
-	uint64_t pg = cfs_le64_to_cpu(oid->seq) >> CFS_OID_PG_SHIFT;
-
-	return pg < map->n_pgs ? &map->pgs[pg * map->replicas] : NULL;
+	return len < CFS_RACK_BYTES &&
+	       strspn(rack, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-") ==
+		       len;
 }

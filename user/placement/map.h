@@ -1,61 +1,178 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * map.h - the cluster map: the targets, their addresses, and the targets of each placement group.
+ * map.h - the cluster map: nodes, their targets, and the targets of each placement group.
  *
- * Client, server and fsck share this encoder and decoder. The encoding, on the wire and in the
- * metadata log, is struct cfs_map_rep. Only the server builds maps (server/cluster/map.h).
- * A map in use is immutable, so any thread may read it.
+ * An object's id names its group for ever; the group's targets change by epoch. A *move* records a
+ * previous holder, which stays a source until the new one has been backfilled. A *dirty* group may
+ * lack replicas. Only the leader builds maps (server/cluster/map.h). A map in use is immutable, so
+ * any thread may read it.
  */
 #ifndef CFS_PLACEMENT_MAP_H
 #define CFS_PLACEMENT_MAP_H
 
-#include <claudefs/wire.h>
+#include <claudefs/wire_map.h>
 #include <stdbool.h>
 #include <stddef.h>
 
+#include "placement/erasure.h"
+
 #define CFS_MAP_TARGETS_MAX 1024u
-#define CFS_MAP_PGS_MAX 4096u /* at most 65536: an object id has 16 bits for its group */
+#define CFS_MAP_NODES_MAX 1024u
+#define CFS_MAP_PGS_MAX (1u << CFS_PG_POOL_SHIFT) /* of the replicated pool */
+#define CFS_MAP_EC_PGS_MAX 1024u
 #define CFS_MAP_REPLICAS_MAX 8u
+#define CFS_MAP_MOVES_MAX 4096u
+#define CFS_MAP_PREVIOUS_MAX 12u /* moves of one group */
+#define CFS_MAP_HOLDERS_MAX (CFS_EC_WIDTH_MAX + CFS_MAP_PREVIOUS_MAX)
+
+enum cfs_target_state {
+	CFS_TARGET_IN,
+	CFS_TARGET_OUT, /* down for too long; in again when it returns */
+	CFS_TARGET_DRAINED,
+	CFS_TARGET_REMOVED, /* leaves the map once it is empty and no server has it */
+	CFS_TARGET_LOST, /* the same, but its data is given up */
+	CFS_TARGET_STATES
+};
+
+struct cfs_map_node {
+	uint32_t id; /* that of its first target when it joined */
+	bool metadata, leaving;
+	char addr[CFS_ADDR_BYTES];
+	char rack[CFS_RACK_BYTES]; /* empty: a failure domain of its own */
+};
+
+struct cfs_target {
+	uint32_t id;
+	uint32_t node; /* index */
+	uint32_t weight; /* its size in MiB, unless the administrator has fixed it */
+	uint64_t incarnation;
+	enum cfs_target_state state;
+	bool up, fixed_weight;
+};
+
+struct cfs_map_pool {
+	uint32_t n_pgs; /* 0: the pool does not exist */
+	uint32_t width; /* replicas, or fragments */
+	uint16_t *rows; /* `width` target indexes for each group */
+	bool *dirty;
+	bool complete; /* all targets of some group are up */
+};
+
+struct cfs_move {
+	uint16_t pg, slot, target; /* target: index */
+};
 
 struct cfs_map {
 	uint64_t epoch;
-	uint32_t n_targets, n_pgs, replicas, shards;
-	struct cfs_map_target *targets; /* as on the wire; the ids are unique */
-	uint32_t *pgs; /* n_pgs rows of `replicas` target ids */
+	uint32_t shards, n_nodes, n_targets, n_moves;
+	bool erasure;
+	bool legacy; /* decoded from version 1: no weights or incarnations, and all groups dirty */
+	struct cfs_map_node *nodes;
+	struct cfs_target *targets;
+	struct cfs_map_pool pools[CFS_POOLS];
+	struct cfs_move *moves; /* ordered by group */
+	_Atomic unsigned refs;
 };
 
-/* A map with zeroed tables of these sizes, or NULL if out of memory. */
-struct cfs_map *cfs_map_alloc(uint32_t n_targets, uint32_t n_pgs, uint32_t replicas);
-/* Accepts NULL. */
-void cfs_map_free(struct cfs_map *map);
+/* Another reference. Both accept NULL. */
+struct cfs_map *cfs_map_get(struct cfs_map *map);
+void cfs_map_put(struct cfs_map *map);
 
-/* The length of the encoding, in bytes. */
-size_t cfs_map_size(const struct cfs_map *map);
-/* Writes cfs_map_size() bytes. */
-void cfs_map_encode(const struct cfs_map *map, void *buf);
+/* ---- encoding (map_codec.c) ---- */
+
+enum cfs_map_format { CFS_MAP_V1 = 1, CFS_MAP_V2 = CFS_MAP_VERSION };
+/* Writes at most CFS_BODY_MAX bytes, and returns how many. */
+uint32_t cfs_map_encode(const struct cfs_map *map, enum cfs_map_format format, void *buf);
 
 /**
- * cfs_map_decode() - check and decode untrusted bytes of any alignment.
- * @ret_map: the caller frees it. Every count is within its limit and not 0, every address is a
- *           string that is not empty, and every group names targets that exist and are not leaving.
+ * cfs_map_decode() - check and decode untrusted bytes of either version and any alignment.
  * @ret_why: with -EPROTO, static text that names the bad field
  * Return: 0, -EPROTO or -ENOMEM.
  */
 int cfs_map_decode(const void *buf, size_t len, struct cfs_map **ret_map, const char **ret_why);
 
-/* NULL if there is no such target. */
-const struct cfs_map_target *cfs_map_target(const struct cfs_map *map, uint32_t id);
-/* The map->replicas target ids of an object's placement group; NULL if there is no such group. */
-const uint32_t *cfs_map_pg(const struct cfs_map *map, const struct cfs_oid *oid);
+/* ---- objects and groups ---- */
 
-static inline bool cfs_map_is_up(const struct cfs_map_target *t)
+static inline uint32_t cfs_pg_make(enum cfs_pool_id pool, uint32_t index)
 {
-	return cfs_le32_to_cpu(t->state) & CFS_TARGET_UP;
+	return (uint32_t)pool << CFS_PG_POOL_SHIFT | index;
 }
 
-static inline bool cfs_map_is_leaving(const struct cfs_map_target *t)
+/* Possibly CFS_POOLS or more. */
+static inline enum cfs_pool_id cfs_pg_pool(uint32_t pg)
 {
-	return cfs_le32_to_cpu(t->state) & CFS_TARGET_LEAVING;
+	return (enum cfs_pool_id)(pg >> CFS_PG_POOL_SHIFT);
 }
+
+static inline uint32_t cfs_pg_index(uint32_t pg)
+{
+	return pg & (CFS_MAP_PGS_MAX - 1);
+}
+
+static inline uint32_t cfs_oid_pg(const struct cfs_oid *oid)
+{
+	return (uint32_t)(cfs_le64_to_cpu(oid->seq) >> CFS_OID_PG_SHIFT);
+}
+
+/* The id and length under which the holder of @slot stores its replica or fragment. */
+struct cfs_oid cfs_oid_stored(const struct cfs_oid *object, uint32_t slot);
+uint32_t cfs_stored_len(const struct cfs_oid *object, uint32_t obj_len);
+/* The inverse: the id that extents use. */
+struct cfs_oid cfs_oid_object(const struct cfs_oid *stored);
+
+struct cfs_holder {
+	uint32_t target; /* id */
+	uint16_t index; /* in map->targets */
+	uint8_t slot;
+	bool up;
+};
+
+/* The first `width` holders are the group's targets, by slot. The rest are previous ones. */
+struct cfs_placement {
+	enum cfs_pool_id pool;
+	uint32_t width;
+	uint32_t data; /* how many different slots a reader needs */
+	uint32_t n_holders;
+	bool dirty;
+	struct cfs_holder holders[CFS_MAP_HOLDERS_MAX];
+};
+
+/* False if the map has no such group. */
+bool cfs_map_locate(const struct cfs_map *map, uint32_t pg, struct cfs_placement *ret);
+/* Whether @stored is an id that this holder keeps. */
+bool cfs_holder_keeps(const struct cfs_holder *holder, const struct cfs_oid *stored);
+
+enum cfs_group_access {
+	CFS_GROUP_UNWRITABLE,
+	CFS_GROUP_DEGRADED, /* writers skip the targets that are down; recovery catches them up */
+	CFS_GROUP_COMPLETE,
+};
+/* A group takes degraded writes only while its pool has no complete one. */
+enum cfs_group_access cfs_map_access(const struct cfs_map *map, uint32_t pg);
+/* The fewest targets that a write must reach. */
+uint32_t cfs_map_write_quorum(const struct cfs_map *map, enum cfs_pool_id pool);
+/* How many targets of an existing group are up. */
+uint32_t cfs_map_group_up(const struct cfs_map *map, uint32_t pg);
+/* Whether the pool exists, or may be created now: enabled, with replicas, and enough nodes up. */
+bool cfs_map_pool_possible(const struct cfs_map *map, enum cfs_pool_id pool);
+/* Sets `complete` in each pool, after a change. */
+void cfs_map_summarize(struct cfs_map *map);
+
+/* NULL if there is none with that id. */
+const struct cfs_target *cfs_map_target(const struct cfs_map *map, uint32_t id);
+const struct cfs_map_node *cfs_map_node(const struct cfs_map *map, uint32_t id);
+
+static inline const char *cfs_map_addr(const struct cfs_map *map, uint32_t target_index)
+{
+	return map->nodes[map->targets[target_index].node].addr;
+}
+
+static inline uint32_t cfs_map_replicas(const struct cfs_map *map)
+{
+	return map->pools[CFS_POOL_REPLICATED].width;
+}
+
+/* Up to 23 of the characters A-Z a-z 0-9 . _ - */
+bool cfs_rack_valid(const char *rack);
 
 #endif

@@ -8,7 +8,7 @@
 #include <stdio.h>
 
 static const char *const names[] = {
-	[CFS_OP_HEALTH_PROBE] = "health_probe", [CFS_OP_HEALTH_REPORT] = "health_report",
+	[CFS_OP_NODE_REPORT] = "node_report", [CFS_OP_HEALTH_REPORT] = "health_report",
 	[CFS_OP_HELLO] = "hello", [CFS_OP_STATUS] = "status", [CFS_OP_MAP] = "map", [CFS_OP_MEMBER] = "member", [CFS_OP_SESSION_OPEN] = "session_open",
 	[CFS_OP_SESSION_CLOSE] = "session_close", [CFS_OP_HEARTBEAT] = "heartbeat", [CFS_OP_RECLAIM] = "reclaim",
 	[CFS_OP_LEASE_RETURN] = "lease_return", [CFS_OP_LOOKUP] = "lookup", [CFS_OP_GETATTR] = "getattr",
@@ -18,7 +18,8 @@ static const char *const names[] = {
 	[CFS_OP_LINK] = "link", [CFS_OP_UNLINK] = "unlink", [CFS_OP_RENAME] = "rename", [CFS_OP_SETXATTR] = "setxattr",
 	[CFS_OP_COMMIT] = "commit", [CFS_OP_FALLOCATE] = "fallocate", [CFS_OP_COPY] = "copy", [CFS_OP_LOCK] = "lock",
 	[CFS_OP_RELEASE] = "release", [CFS_OP_OBJ_WRITE] = "obj_write", [CFS_OP_OBJ_READ] = "obj_read",
-	[CFS_OP_OBJ_DELETE] = "obj_delete", [CFS_OP_OBJ_LIST] = "obj_list",
+	[CFS_OP_OBJ_DELETE] = "obj_delete", [CFS_OP_OBJ_LIST] = "obj_list", [CFS_OP_OBJ_PROBE] = "obj_probe",
+	[CFS_OP_OBJ_PULL] = "obj_pull",
 	[CFS_OP_DELEGATE] = "delegate", [CFS_OP_RESERVE] = "reserve", [CFS_OP_INTENTS] = "intents",
 };
 

@@ -34,20 +34,22 @@ static pthread_t thread;
 static void map(const struct node *n, void *body, uint32_t *ret_len)
 {
 	bool tells = __atomic_load_n(&n->tells, __ATOMIC_SEQ_CST);
-	struct cfs_map_target target = { .state = cfs_cpu_to_le32(CFS_TARGET_UP) };
+	struct cfs_map_node node = { .metadata = true };
 	const struct cfs_map m = {
 		.epoch = tells ? 2 : 1,
+		.n_nodes = 1,
 		.n_targets = 1,
-		.n_pgs = 1,
-		.replicas = 1,
 		.shards = 1,
-		.targets = &target,
-		.pgs = (uint32_t[]){ 0 },
+		.nodes = &node,
+		.targets = &(struct cfs_target){ .up = true },
+		.pools = { { .n_pgs = 1,
+			     .width = 1,
+			     .rows = (uint16_t[]){ 0 },
+			     .dirty = (bool[]){ false } } },
 	};
 
-	snprintf(target.addr, sizeof(target.addr), "%s", addr[tells]);
-	cfs_map_encode(&m, body);
-	*ret_len = (uint32_t)cfs_map_size(&m);
+	snprintf(node.addr, sizeof(node.addr), "%s", addr[tells]);
+	*ret_len = cfs_map_encode(&m, CFS_MAP_V2, body);
 }
 
 static uint32_t answer(struct node *n, uint16_t opcode, void *body, uint32_t *ret_len)

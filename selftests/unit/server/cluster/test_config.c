@@ -95,7 +95,7 @@ static void members(void **state)
 		{ "members = 0@a:1 4@b:1 5@c:1\ncopies = 1\n", NULL },
 		{ "members = 0@a:1 4@b:1\n", "3, 5 or 7" },
 		{ "members = 0@a:1 4@b:1 5@c:1 6@d:1\n", "3, 5 or 7" },
-		{ "members = 0@a:1 4@b:1 5@c:1\ncopies = 3\n", "at most 2" },
+		{ "members = 0@a:1 4@b:1 5@c:1\ncopies = 4\n", "at most 3" },
 		{ "members = 0@a:2 4@b:1 5@c:1\n", "none of them is this server" },
 		{ "copies = 2\n", "3, 5 or 7" },
 		{ "join = b:1\ncopies = 2\n", "leave them out" },
@@ -244,7 +244,13 @@ static void refused(void **state)
 		{ "[cluster]\nmembers = 0@a:1 1@b:1 2@a:1\n", "twice", 2 },
 		{ "[cluster]\nmembers = 0@a:1 1@b:1 2@c\n", "host:port", 2 },
 		{ "[cluster]\nmembers = 0@a:1 1@a:2 2@a:3 3@a:4 4@a:5 5@a:6 6@a:7 7@a:8\n", "7 members", 2 },
-		{ "[cluster]\ncopies = 0\n", "from 1 to 6", 2 },
+		{ "[cluster]\ncopies = 0\n", "from 1 to 7", 2 },
+		{ "[server]\nrole = both\n", "metadata or storage", 2 },
+		{ "[server]\nrack = a b\n", "letters, digits", 2 },
+		{ "[server]\ndata_threads = 17\n", "from 0 to 16", 2 },
+		{ "[server]\nbackground_rate = 1K\n", "must be from", 2 },
+		{ "[cluster]\ndown_out_seconds = 10m\n", "a number is needed", 2 },
+		{ "[cluster]\nerasure = 4+2\n", "on or off", 2 },
 	};
 	struct cfs_config c;
 

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /* lane: gate */
 /*
- * Proves of the cluster map: what is encoded comes back, placement covers all targets with distinct
- * copies, a target that joins later gets groups of its own and changes no other, a server that leaves is replaced in its groups and
- * nowhere else, more copies come to those that there are, and every cut or contradictory map is refused.
+ * The planner respects weights and failure domains, moves no more than it must, and reaches a
+ * fixed point. Every map that it makes survives both encodings.
  */
 #include <errno.h>
 #include <setjmp.h>
@@ -14,278 +13,242 @@
 
 #include <cmocka.h>
 
-#include "server/cluster/map.h"
+#include "base/base.h"
+#include "server/cluster/planner.h"
 
-static const uint32_t shares[3] = { 22, 21, 21 };
+static uint8_t bytes[CFS_BODY_MAX];
 
-static struct cfs_map *three(uint32_t replicas)
+/* One target, with the node's id. @rack < 0: none */
+static void add_node(struct cfs_map *map, uint32_t weight, int rack)
 {
-	static const char *const addrs[3] = { "a:1", "b:2", "c:3" };
-	struct cfs_map_target t[3];
-	struct cfs_map *map;
+	struct cfs_map_node node = { .id = map->n_nodes };
+	const struct cfs_target target = { .id = node.id, .node = node.id, .weight = weight, .up = true };
 
-	memset(t, 0, sizeof(t));
-	for (unsigned i = 0; i < 3; i++) {
-		t[i].id = cfs_cpu_to_le32(10 + i);
-		t[i].state = cfs_cpu_to_le32(1);
-		strcpy(t[i].addr, addrs[i]);
-	}
-	assert_int_equal(cfs_map_create(t, 3, shares, replicas, &map), 0);
+	snprintf(node.addr, sizeof(node.addr), "n%u:1", node.id);
+	if (rack >= 0)
+		snprintf(node.rack, sizeof(node.rack), "r%d", rack);
+	assert_int_equal(cfs_map_add_node(map, &node), node.id);
+	assert_int_equal(cfs_map_add_target(map, &target), node.id);
+}
+
+static struct cfs_map *cluster(uint32_t nodes, uint32_t replicas, int racks)
+{
+	struct cfs_map *map = cfs_map_new(replicas);
+
+	map->epoch = 1;
+	for (uint32_t i = 0; i < nodes; i++)
+		add_node(map, 1000, racks ? (int)i % racks : -1);
+	assert_int_equal(cfs_plan_pool(map, CFS_POOL_REPLICATED), 0);
 	return map;
 }
 
-static void round_trip(void **state)
+static struct cfs_map *decoded(const struct cfs_map *map, enum cfs_map_format format)
 {
-	struct cfs_map *map = three(2), *back;
-	size_t len = cfs_map_size(map);
-	uint8_t *buf = malloc(len);
-	const char *why = NULL;
-
-	(void)state;
-	map->epoch = 7;
-	cfs_map_encode(map, buf);
-	assert_int_equal(cfs_map_decode(buf, len, &back, &why), 0);
-	assert_int_equal(back->epoch, 7);
-	assert_int_equal(back->n_targets, 3);
-	assert_int_equal(back->n_pgs, 64);
-	assert_int_equal(back->replicas, 2);
-	assert_memory_equal(back->targets, map->targets, 3 * sizeof(*map->targets));
-	assert_memory_equal(back->pgs, map->pgs, 64 * 2 * sizeof(*map->pgs));
-	cfs_map_free(back);
-	for (size_t cut = 0; cut < len; cut++) {
-		uint8_t *p = malloc(cut + 1);
-
-		memcpy(p, buf, cut);
-		why = NULL;
-		assert_int_equal(cfs_map_decode(p, cut, &back, &why), -EPROTO);
-		assert_non_null(why);
-		free(p);
-	}
-	free(buf);
-	cfs_map_free(map);
-}
-
-static void placement(void **state)
-{
-	struct cfs_map *map = three(2);
-	unsigned on[3] = { 0 };
-
-	(void)state;
-	for (uint64_t pg = 0; pg < 64; pg++) {
-		struct cfs_oid oid = { .owner = 5,
-				       .seq = cfs_cpu_to_le64(pg << CFS_OID_PG_SHIFT | 99) };
-		const uint32_t *row = cfs_map_pg(map, &oid);
-
-		assert_non_null(row);
-		assert_int_not_equal(row[0], row[1]);
-		on[row[0] - 10]++;
-		on[row[1] - 10]++;
-	}
-	for (unsigned i = 0; i < 3; i++)
-		assert_true(on[i] >= 40 && on[i] <= 45);
-	assert_null(cfs_map_pg(
-		map, &(struct cfs_oid){ .seq = cfs_cpu_to_le64(64ull << CFS_OID_PG_SHIFT) }));
-	assert_non_null(cfs_map_target(map, 12));
-	assert_null(cfs_map_target(map, 13));
-	cfs_map_free(map);
-}
-
-/* copies are on different servers as long as there are enough, and a server's loss is shared by all others */
-static void servers(void **state)
-{
-	static const uint32_t pgs[5] = { 12, 12, 12, 6, 6 };
-	struct cfs_map_target t[5];
-	unsigned with[5] = { 0 };
-	struct cfs_map *map;
-
-	(void)state;
-	memset(t, 0, sizeof(t));
-	for (unsigned i = 0; i < 5; i++) {
-		t[i].id = cfs_cpu_to_le32(i);
-		snprintf(t[i].addr, sizeof(t[i].addr), "%c:1", "abcab"[i]);
-	}
-	assert_int_equal(cfs_map_create(t, 5, pgs, 2, &map), 0);
-	for (unsigned pg = 0; pg < map->n_pgs; pg++) {
-		const uint32_t *row = &map->pgs[2 * pg];
-
-		assert_string_not_equal(t[row[0]].addr, t[row[1]].addr);
-		if (row[0] == 0)
-			with[row[1]]++;
-	}
-	assert_int_equal(with[3], 0);	/* on the same server */
-	assert_true(with[1] >= 3 && with[2] >= 3 && with[4] >= 3);
-	cfs_map_free(map);
-
-	assert_int_equal(cfs_map_create(t, 5, pgs, 4, &map), 0);	/* three servers: two copies share one */
-	for (unsigned pg = 0; pg < map->n_pgs; pg++)
-		for (unsigned i = 0; i < 4; i++)
-			for (unsigned k = 0; k < i; k++)
-				assert_int_not_equal(map->pgs[4 * pg + i], map->pgs[4 * pg + k]);
-	cfs_map_free(map);
-}
-
-static void joins(void **state)
-{
-	struct cfs_map *map = three(2), *old = three(2);
-	struct cfs_map_target t = { .id = cfs_cpu_to_le32(7), .state = cfs_cpu_to_le32(1), .addr = "c:3" };
-	uint32_t total = 64;
-
-	(void)state;
-	assert_int_equal(cfs_map_add(map, &t, 100), 0);
-	assert_int_equal(cfs_map_add(map, &t, 100), -EEXIST);
-	assert_int_equal(map->n_targets, 4);
-	assert_int_equal(map->n_pgs, 164);
-	assert_int_equal(cfs_map_pgs_of(map, 7), 100);
-	assert_memory_equal(map->pgs, old->pgs, 64 * 2 * sizeof(*map->pgs));	/* objects are named after them */
-	for (uint32_t pg = 64; pg < 164; pg++)
-		assert_true(cfs_map_target(map, map->pgs[2 * pg + 1]) && map->pgs[2 * pg + 1] != 7);
-	cfs_map_free(map);
-	/* however large they are, some groups are left for those after them */
-	for (uint32_t i = 0; i < 12; i++) {
-		t.id = cfs_cpu_to_le32(100 + i);
-		assert_int_equal(cfs_map_add(old, &t, UINT32_MAX), 0);
-		total += (CFS_MAP_PGS_MAX - total + 1) / 2;
-		assert_int_equal(old->n_pgs, total);
-	}
-	assert_int_equal(total, CFS_MAP_PGS_MAX);
-	t.id = cfs_cpu_to_le32(1);
-	assert_int_equal(cfs_map_add(old, &t, 1), -ENOSPC);
-	assert_int_equal(old->n_targets, 15);
-	cfs_map_free(old);
-}
-
-static bool on(const struct cfs_map *map, uint32_t pg, uint32_t id)
-{
-	for (uint32_t k = 0; k < map->replicas; k++)
-		if (map->pgs[pg * map->replicas + k] == id)
-			return true;
-	return false;
-}
-
-/* five servers, the last of which has two targets; one is away */
-static struct cfs_map *five(uint32_t replicas)
-{
-	static const uint32_t pgs[6] = { 64, 64, 64, 32, 32, 32 };
-	struct cfs_map_target t[6];
-	struct cfs_map *map;
-
-	memset(t, 0, sizeof(t));
-	for (unsigned i = 0; i < 6; i++) {
-		t[i].id = cfs_cpu_to_le32(i);
-		t[i].state = cfs_cpu_to_le32(i != 2);
-		snprintf(t[i].addr, sizeof(t[i].addr), "%c:1", "abcdee"[i]);
-	}
-	assert_int_equal(cfs_map_create(t, 6, pgs, replicas, &map), 0);
-	return map;
-}
-
-static void leaves(void **state)
-{
-	struct cfs_map_target later = { .id = cfs_cpu_to_le32(9), .addr = "z:1" };	/* it is away */
-	struct cfs_map *map = five(2), *old = five(2), *back;
-	unsigned got[6] = { 0 };
+	struct cfs_map *back;
 	const char *why;
-	uint8_t *buf;
 
-	(void)state;
-	assert_int_equal(cfs_map_leave(map, "e:1"), 0);
-	assert_false(cfs_map_same_groups(map, old));
-	for (uint32_t pg = 0; pg < map->n_pgs; pg++) {
-		const uint32_t *row = &map->pgs[2 * pg], *was = &old->pgs[2 * pg];
+	assert_int_equal(cfs_map_decode(bytes, cfs_map_encode(map, format, bytes), &back, &why), 0);
+	return back;
+}
 
-		assert_string_not_equal(cfs_map_target(map, row[0])->addr, cfs_map_target(map, row[1])->addr);
-		for (unsigned k = 0; k < 2; k++) {
-			if (was[k] < 4)
-				assert_int_equal(row[k], was[k]);
-			else
-				got[row[k]]++;
+/* Plans and cleans until nothing changes. Returns how many slots have moved. */
+static uint32_t converge(struct cfs_map *map)
+{
+	uint32_t moved = 0;
+
+	for (unsigned steps = 0; cfs_plan(map, true); steps++) {
+		assert_in_range(steps, 0, 100);
+		cfs_map_put(decoded(map, CFS_MAP_V1));
+		cfs_map_put(decoded(map, CFS_MAP_V2));
+		moved += map->n_moves;
+		while (map->n_moves)
+			cfs_map_clean(map, map->moves[0].pg);
+	}
+	return moved;
+}
+
+static void assert_spread(const struct cfs_map *map, enum cfs_pool_id pool, uint32_t per_rack)
+{
+	for (uint32_t i = 0; i < map->pools[pool].n_pgs; i++) {
+		struct cfs_placement g;
+
+		assert_true(cfs_map_locate(map, cfs_pg_make(pool, i), &g));
+		for (uint32_t a = 0; a < g.width; a++) {
+			const struct cfs_map_node *node = &map->nodes[map->targets[g.holders[a].index].node];
+			uint32_t in_rack = 0;
+
+			for (uint32_t b = 0; b < g.width; b++) {
+				const struct cfs_map_node *other = &map->nodes[map->targets[g.holders[b].index].node];
+
+				assert_true(a == b || node != other);
+				in_rack += node->rack[0] && !strcmp(node->rack, other->rack);
+			}
+			assert_in_range(in_rack, 0, per_rack);
 		}
 	}
-	assert_int_equal(got[2] + got[4] + got[5], 0);	/* it is away, and who leaves takes no other's place */
-	assert_true(got[0] > got[3] && got[1] > got[3] && got[3] > 0);	/* by size */
-	assert_int_equal(cfs_map_add(map, &later, 64), 0);
-	for (uint32_t pg = old->n_pgs; pg < map->n_pgs; pg++)
-		assert_false(on(map, pg, 4) || on(map, pg, 5));
-	buf = malloc(cfs_map_size(map));
-	cfs_map_encode(map, buf);
-	assert_int_equal(cfs_map_decode(buf, cfs_map_size(map), &back, &why), 0);
-	assert_true(cfs_map_same_groups(map, back));
-	assert_true(cfs_map_is_leaving(cfs_map_target(back, 5)) && cfs_map_is_up(cfs_map_target(back, 5)));
-	back->pgs[0] = 5;
-	cfs_map_encode(back, buf);
-	cfs_map_free(back);
-	assert_int_equal(cfs_map_decode(buf, cfs_map_size(map), &back, &why), -EPROTO);	/* a group on one that leaves */
-	free(buf);
-	cfs_map_drop(map, "a:1");			/* which does not leave */
-	assert_int_equal(map->n_targets, 7);
-	cfs_map_drop(map, "e:1");
-	assert_int_equal(map->n_targets, 5);
-	assert_null(cfs_map_target(map, 4));
-	assert_int_equal(cfs_map_leave(map, "a:1"), 0);
-	cfs_map_drop(map, "a:1");
-	assert_int_equal(cfs_map_leave(map, "b:1"), -ENOSPC);	/* of three, one is away */
-	cfs_map_free(map);
-	cfs_map_free(old);
 }
 
-static void widens(void **state)
+static void a_new_node_takes_its_share_and_no_more(void **state)
 {
-	struct cfs_map *map = five(1), *old = five(1);
+	static const uint32_t sizes[] = { 3, 4, 10, 50 };
 
 	(void)state;
-	assert_int_equal(cfs_map_widen(map, 3), 0);
-	assert_int_equal(map->replicas, 3);
-	for (uint32_t pg = 0; pg < map->n_pgs; pg++) {
-		assert_int_equal(map->pgs[3 * pg], old->pgs[pg]);
-		assert_true(old->pgs[pg] == 2 || !on(map, pg, 2));
-		assert_false(on(map, pg, 4) && on(map, pg, 5));
-	}
-	assert_int_equal(cfs_map_widen(old, 5), -ENOSPC);
-	assert_int_equal(old->replicas, 1);
-	cfs_map_free(map);
-	cfs_map_free(old);
+	for (size_t i = 0; i < CFS_ARRAY_SIZE(sizes); i++)
+		for (uint32_t replicas = 1; replicas <= 3; replicas++) {
+			struct cfs_map *map = cluster(sizes[i], replicas, 0);
+			const uint32_t share = map->pools[0].n_pgs * replicas / (sizes[i] + 1);
+
+			converge(map);
+			add_node(map, 1000, -1);
+			assert_in_range(converge(map), share * 9 / 10, share * 11 / 10);
+			assert_in_range(cfs_map_uses(map, sizes[i]), share * 9 / 10, share + 1);
+			assert_spread(map, CFS_POOL_REPLICATED, 1);
+			cfs_map_put(map);
+		}
 }
 
-static void refused(void **state)
+static void load_follows_weight(void **state)
 {
-	struct cfs_map *map = three(1), *back;
-	size_t len = cfs_map_size(map);
-	struct cfs_map_target t = { 0 };
-	uint8_t *buf = malloc(len);
-	const char *why;
+	struct cfs_map *map = cluster(7, 2, 0);
 
 	(void)state;
-	assert_int_equal(cfs_map_create(&t, 1, shares, 2, &back),
-			 -EINVAL); /* more copies than targets */
-	assert_int_equal(cfs_map_create(&t, 0, shares, 1, &back), -EINVAL);
-	assert_int_equal(cfs_map_create(&t, 1, (const uint32_t[]){ 0 }, 1, &back), -EINVAL);
-	map->pgs[3] = 99;
-	cfs_map_encode(map, buf);
-	assert_int_equal(cfs_map_decode(buf, len, &back, &why),
-			 -EPROTO); /* a target that is not there */
-	map->pgs[3] = 10;
-	map->targets[1].id = map->targets[0].id;
-	cfs_map_encode(map, buf);
-	assert_int_equal(cfs_map_decode(buf, len, &back, &why), -EPROTO);	/* twice */
-	map->targets[1].id = cfs_cpu_to_le32(11);
-	memset(map->targets[1].addr, 'x', sizeof(map->targets[1].addr));
-	cfs_map_encode(map, buf);
-	assert_int_equal(cfs_map_decode(buf, len, &back, &why),
-			 -EPROTO); /* an address without an end */
-	free(buf);
-	cfs_map_free(map);
+	map->targets[0].weight = 2000;
+	converge(map);
+	assert_in_range(cfs_map_uses(map, 0), 2 * 7 * 64 / 4 - 16, 2 * 7 * 64 / 4 + 1);
+	map->targets[0].weight = 1000000; /* more than one slot of each group */
+	converge(map);
+	assert_int_equal(cfs_map_uses(map, 0), 7 * 64);
+	for (uint32_t i = 1; i < 7; i++)
+		assert_in_range(cfs_map_uses(map, i), 73, 76);
+	cfs_map_put(map);
+}
+
+static void racks_are_failure_domains(void **state)
+{
+	struct cfs_map *map = cluster(12, 3, 3), *late = cluster(6, 2, 0);
+
+	(void)state;
+	assert_int_equal(cfs_plan_pool(map, CFS_POOL_EC_4_2), 0);
+	assert_int_equal(cfs_plan_pool(map, CFS_POOL_EC_8_3), 0);
+	map->targets[4].state = CFS_TARGET_DRAINED;
+	converge(map);
+	assert_int_equal(cfs_map_uses(map, 4), 0);
+	assert_spread(map, CFS_POOL_REPLICATED, 1);
+	assert_spread(map, CFS_POOL_EC_4_2, 2);
+	assert_spread(map, CFS_POOL_EC_8_3, 4);
+	for (uint32_t i = 0; i < 6; i++) /* racks that are named later */
+		late->nodes[i].rack[0] = (char)('a' + i % 2);
+	converge(late);
+	assert_spread(late, CFS_POOL_REPLICATED, 1);
+	assert_int_equal(cfs_plan_pool(late, CFS_POOL_EC_8_3), -ENOSPC);
+	cfs_map_put(map);
+	cfs_map_put(late);
+}
+
+static void a_lost_target_is_rebuilt_on_many(void **state)
+{
+	struct cfs_map *map = cluster(10, 2, 0);
+	uint32_t before[10], held;
+
+	(void)state;
+	converge(map);
+	for (uint32_t i = 0; i < 10; i++)
+		before[i] = cfs_map_uses(map, i);
+	held = before[0];
+	map->targets[0].up = false;
+	assert_int_equal(converge(map), 0); /* down is not out */
+	map->targets[0].state = CFS_TARGET_OUT;
+	assert_in_range(converge(map), held, held * 11 / 10);
+	assert_int_equal(cfs_map_uses(map, 0), 0);
+	for (uint32_t i = 1; i < 10; i++)
+		assert_true(cfs_map_uses(map, i) > before[i]);
+	cfs_map_put(map);
+}
+
+static void the_only_replica_stays_until_it_is_given_up(void **state)
+{
+	struct cfs_map *map = cluster(3, 1, 0);
+
+	(void)state;
+	map->targets[0].up = false;
+	map->targets[0].state = CFS_TARGET_OUT;
+	converge(map);
+	assert_in_range(cfs_map_uses(map, 0), 63, 65);
+	map->targets[0].state = CFS_TARGET_LOST;
+	assert_int_equal(cfs_plan(map, false), 1);
+	assert_int_equal(cfs_map_uses(map, 0), 0);
+	cfs_map_drop_target(map, 0);
+	cfs_map_drop_node(map, 0);
+	assert_string_equal(cfs_map_addr(map, 0), "n1:1");
+	cfs_map_put(decoded(map, CFS_MAP_V2));
+	cfs_map_put(map);
+}
+
+static void degraded_writes_only_without_a_complete_group(void **state)
+{
+	struct cfs_map *three = cluster(3, 3, 0), *four = cluster(4, 3, 0), *old;
+	struct cfs_placement g;
+
+	(void)state;
+	three->targets[1].up = four->targets[1].up = false;
+	assert_false(cfs_map_allow_degraded(four));
+	assert_true(cfs_map_allow_degraded(three));
+	assert_int_equal(cfs_map_access(three, 0), CFS_GROUP_DEGRADED);
+	old = decoded(three, CFS_MAP_V1); /* an old client sees a group whose targets are all up */
+	assert_true(cfs_map_locate(old, 0, &g));
+	assert_int_equal(cfs_map_group_up(old, 0), 3);
+	three->targets[2].up = false;
+	assert_int_equal(cfs_map_access(three, 0), CFS_GROUP_UNWRITABLE);
+	cfs_map_put(three);
+	cfs_map_put(four);
+	cfs_map_put(old);
+}
+
+static void a_single_server_grows(void **state)
+{
+	struct cfs_map *map = cluster(1, 1, 0);
+
+	(void)state;
+	assert_int_equal(cfs_plan_replicas(map, 2), -ENOSPC);
+	while (map->n_nodes < 40)
+		add_node(map, 1000, -1);
+	assert_int_equal(cfs_plan_replicas(map, 2), 0);
+	assert_true(map->pools[0].dirty[0]);
+	for (uint32_t pg = 0; pg < 64; pg++)
+		cfs_map_clean(map, pg);
+	converge(map);
+	assert_int_equal(map->pools[0].n_pgs, 1024);
+	for (uint32_t i = 0; i < 40; i++)
+		assert_in_range(cfs_map_uses(map, i), 49, 53);
+	assert_spread(map, CFS_POOL_REPLICATED, 1);
+	cfs_map_put(map);
+}
+
+static void the_largest_cluster_fits_a_message(void **state)
+{
+	struct cfs_map *map = cluster(CFS_MAP_NODES_MAX, 3, 32);
+
+	(void)state;
+	assert_int_equal(cfs_plan_pool(map, CFS_POOL_EC_8_3), 0);
+	assert_int_equal(cfs_map_add_node(map, &(struct cfs_map_node){ .id = 5000 }), -ENOSPC);
+	assert_int_equal(cfs_plan(map, false), 1);
+	assert_int_equal(map->pools[0].n_pgs, CFS_MAP_PGS_MAX);
+	assert_in_range(cfs_map_encode(map, CFS_MAP_V2, bytes), 150000, 170000);
+	cfs_map_put(decoded(map, CFS_MAP_V2));
+	cfs_map_put(map);
 }
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(round_trip),
-		cmocka_unit_test(placement),
-		cmocka_unit_test(servers),
-		cmocka_unit_test(joins),
-		cmocka_unit_test(leaves),
-		cmocka_unit_test(widens),
-		cmocka_unit_test(refused),
+		cmocka_unit_test(a_new_node_takes_its_share_and_no_more),
+		cmocka_unit_test(load_follows_weight),
+		cmocka_unit_test(racks_are_failure_domains),
+		cmocka_unit_test(a_lost_target_is_rebuilt_on_many),
+		cmocka_unit_test(the_only_replica_stays_until_it_is_given_up),
+		cmocka_unit_test(degraded_writes_only_without_a_complete_group),
+		cmocka_unit_test(a_single_server_grows),
+		cmocka_unit_test(the_largest_cluster_fits_a_message),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -20,6 +20,7 @@
 #include <cmocka.h>
 
 #include "server/cluster/node_i.h"
+#include "server/store/store_i.h"
 #include "sim/sim.h"
 
 #define DISK_BYTES	(256u << 20)
@@ -44,6 +45,7 @@ struct server {
 	struct cfs_raft_member members[SERVERS];
 	const char *join;
 	struct cfs_node_target targets[2];
+	struct cfs_reactor_seams data;
 };
 static struct server servers[SERVERS];
 static unsigned n_servers;
@@ -94,9 +96,12 @@ static void begin_start(struct server *s)
 	s->dev2 = NULL;
 	if (s->disk2 && !s->pulled)
 		assert_int_equal(cfs_sim_disk_open(s->disk2, &s->dev2), 0);
-	s->targets[1] = (struct cfs_node_target){ .path = "second", .dev = s->dev2 };
+	s->targets[1] = (struct cfs_node_target){ .path = "second", .dev = s->dev2, .reactor = 1 };
 	p.clock = cfs_sim_node_clock(s->sn);
 	p.net = cfs_sim_node_net(s->sn);
+	s->data = (struct cfs_reactor_seams){ p.clock, p.net };
+	p.data = &s->data;
+	p.n_data = 1;
 	for (unsigned i = 0; i < n_servers; i++)
 		s->members[i] = (struct cfs_raft_member){ .id = i + 1, .address = servers[i].addr };
 	p.members = s->members;
@@ -177,7 +182,7 @@ static void stop(struct server *s)
 
 static void format_disk(struct server *s, uint32_t target, uint64_t bytes, struct cfs_sim_disk **ret_disk)
 {
-	struct cfs_format_params fp = { .target_id = target, .segment_bytes = 4u << 20 };
+	struct cfs_format_params fp = { .target_id = target, .label_time_ns = cfs_sim_now(sim), .segment_bytes = 4u << 20 };
 	struct cfs_dev *dev;
 	char err[256] = "";
 
@@ -579,10 +584,28 @@ static void unlink_file(uint32_t n)
 
 static uint64_t objects_on(unsigned target)
 {
-	struct cfs_store_stat st;
+	struct cfs_target_status st;
 
-	cfs_store_stat(servers[0].node->targets[target].store, &st);
-	return st.objects;
+	cfs_service_status(servers[0].node->service, target, &st);
+	return st.store.objects;
+}
+
+/* of group `pg`, by the first server's map */
+static uint32_t target_of(uint32_t pg, unsigned slot)
+{
+	struct cfs_placement group;
+
+	assert_true(cfs_map_locate(servers[0].node->map, pg, &group));
+	return group.holders[slot].target;
+}
+
+static uint32_t group_on(uint32_t target)
+{
+	uint32_t pg = 0;
+
+	while (target_of(pg, 0) != target)
+		pg++;
+	return pg;
 }
 
 /*
@@ -621,10 +644,8 @@ static void dead_on_gone_target(void **state)
 	n = servers[0].node;
 	open_session();
 	assert_int_equal(n->map->n_targets, 2);
-	assert_int_equal(n->map->pgs[0], 0);
-	assert_int_equal(n->map->pgs[n->map->n_pgs - 1], 1);
 	for (uint32_t i = 0; i < 4; i++)
-		store_file(i, i % 2 ? 0 : n->map->n_pgs - 1, i % 2 ? 0 : 1);
+		store_file(i, group_on(i % 2), i % 2);
 	assert_int_equal(objects_on(0), 2);
 	assert_int_equal(objects_on(1), 2);
 	servers[0].dev2->stat.gone = true;
@@ -655,18 +676,18 @@ static void start_without_second(void **state)
 	format_second(s, DISK_BYTES);
 	start(s);
 	open_session();
-	store_file(0, 0, 0);
-	store_file(1, s->node->map->n_pgs - 1, 1);
+	store_file(0, group_on(0), 0);
+	store_file(1, group_on(1), 1);
 	epoch = s->node->map->epoch;
 	hang_up();
 	crash(s, CFS_SIM_POWER, true);
 	s->pulled = true;
 	start(s);
 	assert_int_equal(look(1), 0);		/* so it leads, and has its map */
-	assert_int_equal(s->node->n_targets, 1);
+	assert_int_equal(cfs_service_n_targets(s->node->service), 1);
 	assert_int_equal(s->node->map->epoch, epoch + 1);
-	assert_int_equal(cfs_le32_to_cpu(s->node->map->targets[0].state), 1);
-	assert_int_equal(cfs_le32_to_cpu(s->node->map->targets[1].state), 0);
+	assert_int_equal(s->node->map->targets[0].up, 1);
+	assert_int_equal(s->node->map->targets[1].up, 0);
 	unlink_file(0);
 	unlink_file(1);
 	cfs_sim_run(sim, cfs_sim_now(sim) + 90 * CFS_NSEC_PER_SEC);
@@ -678,7 +699,7 @@ static void start_without_second(void **state)
 	open_session();			/* the first one was silent for too long */
 	assert_int_equal(look(1), ENOENT);
 	assert_int_equal(s->node->map->epoch, epoch + 2);
-	assert_int_equal(cfs_le32_to_cpu(s->node->map->targets[1].state), 1);
+	assert_int_equal(s->node->map->targets[1].up, 1);
 	assert_int_equal(objects_on(1), 1);
 	cfs_sim_run(sim, cfs_sim_now(sim) + 90 * CFS_NSEC_PER_SEC);
 	assert_int_equal(objects_on(1), 0);
@@ -845,14 +866,12 @@ static void three_forgetful(void **state)
 	end();
 }
 
-/* a target that one member of several gets later has as many groups as its size deserves, and the old ones stay where they were */
+/* a target that one member of several gets later gets as many groups as its size deserves */
 static void three_later_target(void **state)
 {
 	struct server *s = &servers[1];
-	struct cfs_store_stat first, second;
 	const struct cfs_map *map;
-	uint64_t want;
-	uint32_t old;
+	uint64_t want, all = 0;
 
 	(void)state;
 	checkpoint_bytes = 0;
@@ -860,22 +879,19 @@ static void three_later_target(void **state)
 	start_all();
 	open_session();
 	hang_up();
-	old = s->node->map->n_pgs;
-	assert_int_equal(cfs_map_pgs_of(s->node->map, 1), CFS_MAP_PGS_DEFAULT);
 	crash(s, CFS_SIM_KILL, false);
 	format_second(s, DISK_BYTES / 4);
 	start(s);
 	cfs_sim_run(sim, cfs_sim_now(sim) + 10 * CFS_NSEC_PER_SEC);
-	cfs_store_stat(s->node->targets[0].store, &first);
-	cfs_store_stat(s->node->targets[1].store, &second);
-	want = second.total_bytes * CFS_MAP_PGS_DEFAULT / first.total_bytes;
-	assert_in_range(want, 4, CFS_MAP_PGS_DEFAULT / 4);
+	for (unsigned i = 0; i < 4; i++)
+		all += s->node->map->targets[i].weight;
+	want = 192ull * s->node->map->targets[3].weight / all;
+	assert_in_range(want, 4, 16);
 	for (unsigned i = 0; i < 3; i++) {
 		map = servers[i].node->map;
 		assert_int_equal(map->n_targets, 4);
-		assert_in_range(cfs_map_pgs_of(map, 3), want, want + 1);
-		assert_int_equal(map->n_pgs, old + cfs_map_pgs_of(map, 3));
-		assert_string_equal(cfs_map_target(map, 3)->addr, s->addr);
+		assert_in_range(cfs_map_uses(map, 3), want - 2, want + 1);
+		assert_string_equal(cfs_map_addr(map, 3), s->addr);
 	}
 	end();
 }
@@ -884,7 +900,7 @@ static void three_later_target(void **state)
 
 static uint32_t ask(uint32_t action, unsigned i, uint32_t copies, char *why)
 {
-	struct cfs_member_req req = { .member = cfs_cpu_to_le64(i + 1), .action = cfs_cpu_to_le32(action), .copies = cfs_cpu_to_le32(copies) };
+	struct cfs_member_req req = { .member = cfs_cpu_to_le64(i + 1), .action = cfs_cpu_to_le32(action), .value = cfs_cpu_to_le32(copies) };
 	uint32_t status = CFS_E_NOTLEADER;
 
 	strcpy(req.addr, servers[i].addr);
@@ -937,7 +953,7 @@ static unsigned copies_on(uint64_t session, uint32_t n, unsigned mask)
 	unsigned found = 0;
 
 	for (unsigned i = 0; i < n_servers; i++)
-		found += mask >> i & 1 && servers[i].node && cfs_store_has(servers[i].node->targets[0].store, &oid);
+		found += mask >> i & 1 && servers[i].node && cfs_store_has(servers[i].node->journal_target.store, &oid);
 	return found;
 }
 
@@ -1001,7 +1017,7 @@ static void one_grows(void **state)
 		assert_int_equal(want(CFS_MEMBER_ADD, i, 0, why), 0);	/* twice is once */
 	}
 	await_voters(7);
-	assert_int_equal(want(CFS_MEMBER_COPIES, 0, 3, why), EINVAL);
+	assert_int_equal(want(CFS_MEMBER_COPIES, 0, 4, why), EINVAL);
 	assert_int_equal(want(CFS_MEMBER_COPIES, 0, 2, why), 0);
 	assert_true(cfs_sim_run_until(sim, all_copied, &h, cfs_sim_now(sim) + 60 * CFS_NSEC_PER_SEC));
 	assert_int_equal(want(CFS_MEMBER_REMOVE, 0, 0, why), EPERM);	/* two would be left */
@@ -1030,7 +1046,7 @@ static void one_grows(void **state)
 	cfs_sim_run(sim, cfs_sim_now(sim) + 10 * CFS_NSEC_PER_SEC);
 	assert_false(servers[4].started);
 	for (unsigned i = 1; i < 4; i++)
-		assert_string_equal(cfs_map_target(servers[i].node->map, 1)->addr, servers[1].addr);
+		assert_string_equal(cfs_map_node(servers[i].node->map, 1)->addr, servers[1].addr);
 	end();
 }
 
@@ -1039,9 +1055,15 @@ static bool has_both(void *arg)
 	return copies_on(cl.session, *(uint32_t *)arg, 7) == 2;
 }
 
+static bool first_group_is_clean(void *arg)
+{
+	(void)arg;
+	return cfs_map_replicas(servers[0].node->map) == 2 && !servers[0].node->map->pools[0].dirty[0] && !servers[0].node->map->pools[0].dirty[191];
+}
+
 /*
- * A client writes an object by the map that it knows, and commits it when all servers have long looked for what the new map wants of them: one copy is not
- * where it belongs, here nowhere. It is made at once, not when they look again by themselves.
+ * A client of an earlier release writes an object by the map that it knew, when the group has just been found clean: one copy is not where it belongs,
+ * here nowhere. It is made at the second look, and not only the next day.
  */
 static void committed_late(void **state)
 {
@@ -1053,11 +1075,9 @@ static void committed_late(void **state)
 	begin(33, 3);
 	start_all();
 	assert_int_equal(want(CFS_MEMBER_COPIES, 0, 2, why), 0);
-	cfs_sim_run(sim, cfs_sim_now(sim) + 60 * CFS_NSEC_PER_SEC);
-	for (unsigned i = 0; i < 3; i++)
-		assert_int_equal(cfs_node_filled(servers[i].node), servers[i].node->map->epoch);
+	assert_true(cfs_sim_run_until(sim, first_group_is_clean, NULL, cfs_sim_now(sim) + 60 * CFS_NSEC_PER_SEC));
 	open_session();
-	while (servers[0].node->map->pgs[2 * n] != cl.at && servers[0].node->map->pgs[2 * n + 1] != cl.at)
+	while (target_of(n, 0) != cl.at && target_of(n, 1) != cl.at)
 		n++;
 	store_file(n, n, cl.at);
 	assert_int_equal(copies_on(cl.session, n, 7), 1);
@@ -1105,14 +1125,14 @@ static void rotten_checkpoint(void **state)
 	for (unsigned i = 0; i < n_servers; i++)
 		cfs_node_checkpoint(servers[i].node);
 	assert_true(cfs_sim_run_until(sim, all_have_checkpoints, &before, cfs_sim_now(sim) + 60 * CFS_NSEC_PER_SEC));
-	store = servers[0].node->targets[0].store;
+	store = servers[0].node->journal_target.store;
 	do
 		assert_int_equal(cfs_store_list(store, &cursor, &oid, &len, 1), 1);
 	while (cfs_le64_to_cpu(oid.owner) != CFS_OID_OWNER_META);
 	before = checkpoints_of(&servers[0]);
-	cfs_node_rotten(servers[0].node, store, &oid);
+	store->damaged(store->arg, store, &oid);
 	cfs_sim_run(sim, cfs_sim_now(sim) + 20 * CFS_NSEC_PER_SEC);
-	assert_int_equal(cfs_node_mended(servers[0].node), 0);
+	assert_int_equal(cfs_service_count(servers[0].node->service, CFS_COUNT_MENDED), 0);
 	assert_true(checkpoints_of(&servers[0]) > before);
 	end();
 }
@@ -1154,7 +1174,7 @@ static void both_leave(bool together)
 	assert_int_equal(make(n), 0);
 	memcpy(&entry, cl.body, sizeof(entry));
 	for (unsigned i = 0; i < 2; i++) {
-		gone[i] = servers[0].node->map->pgs[2 * n + i];
+		gone[i] = target_of(n, i);
 		hang_up();
 		cl.at = gone[i];
 		assert_true(dial());
@@ -1185,10 +1205,7 @@ static void written_and_not_committed(void **state)
 	both_leave(true);
 }
 
-/*
- * Two that leave are both away. All copies of something may be there, so they are waited for, until one is back, here with an empty disk: then there is
- * nothing to wait for
- */
+/* Two that are both away may have all copies of something, so they are removed only by force */
 static void both_are_missed(void **state)
 {
 	unsigned gone[2] = { 3, 4 };
@@ -1202,11 +1219,11 @@ static void both_are_missed(void **state)
 	cfs_sim_run(sim, cfs_sim_now(sim) + 60 * CFS_NSEC_PER_SEC);
 	for (unsigned i = 0; i < 2; i++)
 		crash(&servers[gone[i]], CFS_SIM_POWER, true);
+	cfs_sim_run(sim, cfs_sim_now(sim) + 10 * CFS_NSEC_PER_SEC);
+	assert_int_equal(want(CFS_MEMBER_REMOVE, gone[0], 0, why), EPERM);
+	assert_non_null(strstr(why, "last replica"));
 	for (unsigned i = 0; i < 2; i++)
-		assert_int_equal(want(CFS_MEMBER_REMOVE, gone[i], 0, why), 0);
-	assert_false(cfs_sim_run_until(sim, left_map, &gone[1], cfs_sim_now(sim) + 300 * CFS_NSEC_PER_SEC));
-	format(&servers[gone[0]]);
-	begin_start(&servers[gone[0]]);
+		assert_int_equal(want(CFS_MEMBER_REMOVE, gone[i], 1, why), 0);
 	for (unsigned i = 0; i < 2; i++)
 		assert_true(cfs_sim_run_until(sim, left_map, &gone[i], cfs_sim_now(sim) + 120 * CFS_NSEC_PER_SEC));
 	end();

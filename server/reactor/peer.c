@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* peer.c - see peer.h. */
-#include "server/cluster/peer.h"
+#include "server/reactor/peer.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -72,6 +72,8 @@ static void fail_calls(struct peer *p, int err)
 		struct cfs_peer_call *call = cfs_list_first(&batch, struct cfs_peer_call, link);
 
 		cfs_list_del(&call->link);
+		if (!call->sent)
+			free(call->payload);
 		call->done(call, err, NULL);
 	}
 }
@@ -137,8 +139,24 @@ static void on_close(struct cfs_conn *conn, int err)
 	fail_calls(p, err ? err : -EPIPE);
 }
 
+/* 0: it is on its way, and the payload the connection's */
+static int transmit(struct peer *p, struct cfs_peer_call *call)
+{
+	struct cfs_send send = { .body = call->body, .body_len = call->body_len, .payload = call->payload, .payload_len = call->payload_len,
+				 .payload_done = call->payload ? free : NULL, .payload_arg = call->payload };
+	int rc;
+
+	cfs_hdr_init(&send.hdr, call->opcode);
+	send.hdr.tag = cfs_cpu_to_le64(call->tag);
+	send.hdr.map_epoch = cfs_cpu_to_le64(call->map_epoch);
+	rc = cfs_conn_send(p->conn, &send);
+	call->sent = !rc;
+	return rc;
+}
+
 static void on_hello(struct peer *p, const struct cfs_msg *msg)
 {
+	struct cfs_list *pos;
 	uint32_t status = cfs_le32_to_cpu(msg->hdr.status);
 
 	if (status) {
@@ -149,6 +167,12 @@ static void on_hello(struct peer *p, const struct cfs_msg *msg)
 	}
 	p->hello_done = true;
 	p->pause_ns = 0;
+	cfs_list_for_each(pos, &p->calls) {
+		struct cfs_peer_call *call = cfs_list_entry(pos, struct cfs_peer_call, link);
+
+		if (!call->sent && !p->closing && transmit(p, call))
+			drop_conn(p);
+	}
 }
 
 static void on_msg(struct cfs_conn *conn, struct cfs_msg *msg)
@@ -171,7 +195,7 @@ static void on_msg(struct cfs_conn *conn, struct cfs_msg *msg)
 	cfs_list_for_each(pos, &p->calls) {
 		struct cfs_peer_call *call = cfs_list_entry(pos, struct cfs_peer_call, link);
 
-		if (call->tag != tag)
+		if (call->tag != tag || !call->sent)
 			continue;
 		cfs_list_del(&call->link);
 		p->n_calls--;
@@ -189,6 +213,7 @@ static int say_hello(struct peer *p)
 		.version_min = cfs_cpu_to_le32(CFS_WIRE_VERSION),
 		.version_max = cfs_cpu_to_le32(CFS_WIRE_VERSION),
 		.role = cfs_cpu_to_le32(CFS_ROLE_PEER),
+		.flags = cfs_cpu_to_le32(p->ps->p.data ? CFS_HELLO_DATA : 0),
 	};
 	struct cfs_send send = { .body = &req, .body_len = sizeof(req) };
 
@@ -276,21 +301,17 @@ void cfs_peer_post(struct cfs_peers *ps, const char *addr, uint16_t opcode, cons
 		free(payload);
 }
 
-/* 0: it is on its way, and the payload the connection's */
+/* a data connection must be silent until HELLO has been answered */
 static int send_call(struct cfs_peers *ps, struct peer *p, struct cfs_peer_call *call)
 {
-	struct cfs_send send = { .body = call->body, .body_len = call->body_len, .payload = call->payload, .payload_len = call->payload_len,
-				 .payload_done = call->payload ? free : NULL, .payload_arg = call->payload };
 	int rc = p->n_calls >= CFS_PEER_CALLS_MAX ? -EBUSY : ready(p);
 
 	if (rc)
 		return rc;
 	call->tag = ps->next_tag++;
 	call->deadline_ns = p->used_ns + CFS_PEER_DEADLINE_MS * CFS_NSEC_PER_MSEC;
-	cfs_hdr_init(&send.hdr, call->opcode);
-	send.hdr.tag = cfs_cpu_to_le64(call->tag);
-	send.hdr.map_epoch = cfs_cpu_to_le64(call->map_epoch);
-	return cfs_conn_send(p->conn, &send);
+	call->sent = false;
+	return ps->p.data && !p->hello_done ? 0 : transmit(p, call);
 }
 
 int cfs_peer_call(struct cfs_peers *ps, const char *addr, struct cfs_peer_call *call)

@@ -8,8 +8,8 @@
  * passes. The node's own address goes through a loopback net, so that there is one path. One
  * thread.
  */
-#ifndef CFS_SERVER_CLUSTER_PEER_H
-#define CFS_SERVER_CLUSTER_PEER_H
+#ifndef CFS_SERVER_REACTOR_PEER_H
+#define CFS_SERVER_REACTOR_PEER_H
 
 #include <stdbool.h>
 
@@ -17,7 +17,7 @@
 #include "base/list.h"
 #include "net/net.h"
 
-#define CFS_PEERS_MAX		64u	/* addresses */
+#define CFS_PEERS_MAX		1100u	/* addresses: the largest map, and some that ask to join */
 #define CFS_PEER_CALLS_MAX	32u	/* in flight to one address: below the credits of HELLO */
 #define CFS_PEER_DEADLINE_MS	10000u
 
@@ -31,6 +31,7 @@ struct cfs_peers_params {
 	const char *local_addr;		/* the node's own address in the cluster map */
 	const char *local_listen;	/* and on local_net */
 	uint8_t cluster[16];
+	bool data;			/* only OBJ_* calls: see CFS_HELLO_DATA */
 };
 
 int cfs_peers_create(const struct cfs_peers_params *p, struct cfs_peers **ret_peers);
@@ -62,6 +63,7 @@ struct cfs_peer_call {
 	/* private */
 	struct cfs_list link;
 	uint64_t tag, deadline_ns;
+	bool sent;
 };
 /* 0; -EBUSY too many in flight; -ENOTCONN closed; other -errno: done() is not called */
 int cfs_peer_call(struct cfs_peers *ps, const char *addr, struct cfs_peer_call *call);

@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: MIT */
+/* placement.h - objects in any pool, by the client's cluster map. Any thread. */
+#ifndef CFS_CLIENT_CORE_PLACEMENT_H
+#define CFS_CLIENT_CORE_PLACEMENT_H
+
+#include "placement/map.h"
+
+struct cfs_client;
+
+struct cfs_location {
+	struct cfs_placement group;
+	enum cfs_group_access access;
+};
+
+/* Whether a write has to reach the slot's target. */
+static inline bool cfs_location_writes(const struct cfs_location *at, uint32_t slot)
+{
+	return at->group.holders[slot].up || at->access != CFS_GROUP_DEGRADED;
+}
+
+/* Fetches the map if it lacks the object's group. False if it still does. */
+bool cfs_client_locate(struct cfs_client *c, const struct cfs_oid *oid, struct cfs_location *ret);
+/* An id for a new object. False if the pool has no writable group. */
+bool cfs_client_new_oid_in(struct cfs_client *c, enum cfs_pool_id pool, struct cfs_oid *ret_oid);
+/* Fetches the map; see cfs_map_pool_possible(). */
+bool cfs_client_pool_possible(struct cfs_client *c, enum cfs_pool_id pool);
+
+#endif

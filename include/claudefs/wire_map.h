@@ -1,0 +1,107 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * wire_map.h - version 2 of the cluster map, and the messages that maintain and repair placement.
+ *
+ * The metadata log stores the map in this encoding. A MAP request whose body is the le32
+ * CFS_MAP_VERSION gets it too. Any other gets version 1 (struct cfs_map_rep), which has only the
+ * replicated pool.
+ */
+#ifndef CLAUDEFS_WIRE_MAP_H
+#define CLAUDEFS_WIRE_MAP_H
+
+#include <claudefs/wire.h>
+
+#define CFS_MAP_VERSION 2u
+#define CFS_ADDR_BYTES 56u /* these two include the NUL */
+#define CFS_RACK_BYTES 24u
+
+/*
+ * Followed by the nodes; the targets; for each pool, `width` le16 target indexes per group and then
+ * one dirty bit per group, padded to a byte; and the moves, ordered by group.
+ */
+struct cfs_map_head {
+	cfs_le64 epoch;
+	cfs_le32 zero; /* version 1 has its number of targets here */
+	cfs_le32 version;
+	cfs_le32 flags; /* CFS_MAP_* */
+	cfs_le32 shards;
+	cfs_le32 n_nodes, n_targets, n_moves;
+	cfs_le32 n_pools; /* CFS_POOLS */
+	struct {
+		cfs_le32 n_pgs, width;
+	} pools[CFS_POOLS];
+};
+_Static_assert(sizeof(struct cfs_map_head) == 72, "cfs_map_head");
+#define CFS_MAP_ERASURE 1u /* erasure-coded pools are created when a layout first needs them */
+
+struct cfs_map_node_rec {
+	cfs_le32 id;
+	cfs_le32 flags; /* CFS_MAP_NODE_* */
+	char addr[CFS_ADDR_BYTES];
+	char rack[CFS_RACK_BYTES];
+};
+_Static_assert(sizeof(struct cfs_map_node_rec) == 88, "cfs_map_node_rec");
+#define CFS_MAP_NODE_METADATA 1u
+#define CFS_MAP_NODE_LEAVING 2u
+
+struct cfs_map_target_rec {
+	cfs_le64 incarnation;
+	cfs_le32 id;
+	cfs_le32 weight;
+	cfs_le16 node; /* index */
+	uint8_t state; /* enum cfs_target_state */
+	uint8_t flags; /* CFS_MAP_TARGET_* */
+	cfs_le32 pad;
+};
+_Static_assert(sizeof(struct cfs_map_target_rec) == 24, "cfs_map_target_rec");
+#define CFS_MAP_TARGET_UP 1u
+#define CFS_MAP_TARGET_FIXED_WEIGHT 2u
+
+struct cfs_map_move_rec {
+	cfs_le16 pg, slot, target; /* target: index */
+};
+_Static_assert(sizeof(struct cfs_map_move_rec) == 6, "cfs_map_move_rec");
+
+/*
+ * NODE_REPORT, from every node to every metadata server, twice a second. The reply's header has the
+ * map epoch, and its body the leader's address if that is known.
+ */
+struct cfs_node_report { /* followed by n_targets struct cfs_target_report */
+	cfs_le64 applied; /* log index */
+	cfs_le32 flags; /* CFS_REPORT_* */
+	cfs_le32 n_targets;
+	char addr[CFS_ADDR_BYTES];
+	char rack[CFS_RACK_BYTES];
+};
+_Static_assert(sizeof(struct cfs_node_report) == 96, "cfs_node_report");
+#define CFS_REPORT_STORAGE 1u /* it has no metadata */
+#define CFS_REPORT_REJOINING 2u /* it replaces a lost disk and has no vote yet */
+#define CFS_REPORT_STOPPING 4u
+
+struct cfs_target_report {
+	cfs_le32 id;
+	cfs_le32 flags; /* CFS_TARGET_REPORT_* */
+	cfs_le64 total_bytes, free_bytes;
+	cfs_le64 incarnation; /* changes when the target is formatted */
+	cfs_le64 damage; /* changes when the target finds damage; 0: it has found none */
+	cfs_le64 damaged_groups; /* bit (group % 64) */
+};
+_Static_assert(sizeof(struct cfs_target_report) == 48, "cfs_target_report");
+#define CFS_TARGET_REPORT_UP 1u
+#define CFS_TARGET_REPORT_UNTRACKED 2u /* more corrupt replicas than it can remember */
+
+/*
+ * OBJ_PROBE and OBJ_PULL are for servers. They, and OBJ_LIST, fail with EAGAIN until the target has
+ * a map as new as the header's epoch, and has completed every change admitted under an older one.
+ *
+ * OBJ_PROBE: struct cfs_obj_delete_req and its ids. The reply has one byte for each.
+ */
+enum cfs_replica_state { CFS_REPLICA_MISSING, CFS_REPLICA_GOOD, CFS_REPLICA_CORRUPT };
+#define CFS_OBJ_PROBE_MAX 1024u
+
+/*
+ * OBJ_PULL: struct cfs_obj_write_req without checksums or payload. The target copies the replica, or
+ * rebuilds the fragment, from the other holders. EBUSY: it is throttled.
+ */
+
+#endif

@@ -1,0 +1,429 @@
+// SPDX-License-Identifier: MIT
+/*
+ * admin.c - MEMBER requests. Each edits the map or Raft's configuration, and is answered with EAGAIN
+ * until a repetition finds the change made. The planner and recovery then move the data.
+ */
+#include "server/cluster/members_i.h"
+#include "server/cluster/planner.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#define FULL_PERCENT 95u /* that the remaining targets may reach by taking over */
+
+struct admin {
+	struct cfs_node *node;
+	const struct cfs_member_req *req;
+	uint32_t id; /* of the node or target */
+	struct cfs_map *map; /* a copy */
+	char *why;
+};
+
+#define REFUSE(a, status, ...) (snprintf((a)->why, CFS_MEMBER_WHY_MAX, __VA_ARGS__), (status))
+
+static int propose(const struct admin *a)
+{
+	const int rc = cfs_membership_propose(a->node->membership, a->map);
+
+	return !rc || rc == -EAGAIN ? EAGAIN : REFUSE(a, -rc, "%s", strerror(-rc));
+}
+
+static struct cfs_map_node *named_node(const struct admin *a)
+{
+	const struct cfs_map_node *node = cfs_map_node(a->map, a->id);
+
+	return node ? &a->map->nodes[node - a->map->nodes] : NULL;
+}
+
+static struct cfs_target *named_target(const struct admin *a)
+{
+	const struct cfs_target *t = cfs_map_target(a->map, a->id);
+
+	return t ? &a->map->targets[t - a->map->targets] : NULL;
+}
+
+static bool is_on(const struct cfs_map *map, const struct cfs_target *t,
+		  const struct cfs_map_node *node)
+{
+	return &map->nodes[t->node] == node;
+}
+
+static int no_such_node(const struct admin *a)
+{
+	return REFUSE(a, ENOENT, "node %" PRIu32 " is not a member; see claudefs node ls", a->id);
+}
+
+/* ---- whether the cluster can do without something ---- */
+
+/* Whether a group on the target has too few holders up to be copied elsewhere. */
+static bool holds_last_replica(const struct cfs_map *map, uint32_t target)
+{
+	for (enum cfs_pool_id pool = 0; pool < CFS_POOLS; pool++)
+		for (uint32_t i = 0; i < map->pools[pool].n_pgs; i++) {
+			struct cfs_placement group;
+			uint32_t up = 0;
+			bool holds = false;
+
+			CFS_ASSERT(cfs_map_locate(map, cfs_pg_make(pool, i), &group));
+			for (uint32_t k = 0; k < group.n_holders; k++) {
+				up += group.holders[k].up;
+				holds |= group.holders[k].target == target;
+			}
+			if (holds && up < group.data)
+				return true;
+		}
+	return false;
+}
+
+static bool data_fits(const struct admin *a)
+{
+	const struct cfs_survey *survey = cfs_membership_survey(a->node->membership);
+	uint64_t used = 0, total = 0;
+
+	for (uint32_t i = 0; i < a->map->n_targets; i++) {
+		const struct cfs_target_report *t = survey->targets[i];
+
+		if (!t)
+			continue;
+		if (cfs_map_uses(a->map, i))
+			used += cfs_le64_to_cpu(t->total_bytes) -
+				cfs_min(cfs_le64_to_cpu(t->free_bytes),
+					cfs_le64_to_cpu(t->total_bytes));
+		total += a->map->targets[i].state == CFS_TARGET_IN ?
+				 cfs_le64_to_cpu(t->total_bytes) :
+				 0;
+	}
+	return used <= total / 100 * FULL_PERCENT;
+}
+
+/* Proposes a map in which some targets are no longer wanted, unless it endangers data. */
+static int propose_without(const struct admin *a)
+{
+	const uint32_t nodes = cfs_plan_nodes(a->map);
+
+	for (enum cfs_pool_id pool = 0; pool < CFS_POOLS; pool++)
+		if (nodes < a->map->pools[pool].width)
+			return REFUSE(
+				a, EPERM,
+				"%" PRIu32
+				" nodes would be left for data, and the %s layout needs %" PRIu32
+				": add another first",
+				nodes, cfs_pool_name(pool), a->map->pools[pool].width);
+	for (uint32_t i = 0; i < a->map->n_targets; i++) {
+		const struct cfs_target *t = &a->map->targets[i];
+
+		if (t->state != a->node->map->targets[i].state && t->state != CFS_TARGET_LOST &&
+		    !t->up && holds_last_replica(a->map, t->id))
+			return REFUSE(
+				a, EPERM,
+				"target %" PRIu32
+				" is down and may have the last replica of some data: bring it back, or give the data up with remove --force",
+				t->id);
+	}
+	if (!data_fits(a))
+		return REFUSE(a, ENOSPC,
+			      "the remaining targets would be over %u %% full: add another first",
+			      FULL_PERCENT);
+	return propose(a);
+}
+
+/* True if that changes the target. Only one that is down can be given up. */
+static bool retire(const struct admin *a, struct cfs_target *t, enum cfs_target_state state)
+{
+	if (state == CFS_TARGET_REMOVED && a->req->value && !t->up)
+		state = CFS_TARGET_LOST;
+	if (t->state >= state)
+		return false;
+	t->state = state;
+	if (state == CFS_TARGET_LOST)
+		cfs_map_forget_moves(a->map, (uint32_t)(t - a->map->targets));
+	return true;
+}
+
+static bool retire_node(const struct admin *a, const struct cfs_map_node *node,
+			enum cfs_target_state state)
+{
+	bool changed = false;
+
+	for (struct cfs_target *t = a->map->targets; t < a->map->targets + a->map->n_targets; t++)
+		changed |= is_on(a->map, t, node) && retire(a, t, state);
+	return changed;
+}
+
+static int groups_allow_stop(const struct admin *a, const struct cfs_map_node *node,
+			     enum cfs_pool_id pool)
+{
+	bool writable =
+		pool != CFS_POOL_REPLICATED; /* erasure-coded writes fall back to replicas */
+
+	for (uint32_t i = 0; i < a->map->pools[pool].n_pgs; i++) {
+		struct cfs_placement group;
+		uint32_t others = 0;
+		bool holds = false;
+
+		CFS_ASSERT(cfs_map_locate(a->map, cfs_pg_make(pool, i), &group));
+		for (uint32_t k = 0; k < group.n_holders; k++) {
+			const bool here =
+				is_on(a->map, &a->map->targets[group.holders[k].index], node);
+
+			holds |= here;
+			others += k < group.width && group.holders[k].up && !here;
+		}
+		writable |= others >= cfs_map_write_quorum(a->map, pool);
+		if (holds && others < group.data)
+			return REFUSE(a, EPERM, "it has the last available replica of some data");
+		if (holds && (group.dirty ||
+			      !cfs_recovery_is_intact(a->node->recovery, cfs_pg_make(pool, i))))
+			return REFUSE(
+				a, EPERM,
+				"some of its data is being recovered or moved; see claudefs health");
+	}
+	return writable ? 0 : REFUSE(a, EPERM, "too few nodes would be left to write to");
+}
+
+static int ok_to_stop(const struct admin *a)
+{
+	const struct cfs_map_node *node = named_node(a);
+	struct cfs_membership *ms = a->node->membership;
+	const struct cfs_survey *survey = cfs_membership_survey(ms);
+	struct cfs_census census;
+	int status = 0;
+
+	if (!node)
+		return no_such_node(a);
+	if (a->map->n_nodes == 1)
+		return REFUSE(a, EPERM, "the cluster has only one server");
+	if (node->metadata && !cfs_members_quorum_without(a->node->members, (uint64_t)node->id + 1))
+		return REFUSE(a, EPERM, "the others would have no quorum");
+	cfs_recovery_census(a->node->recovery, &census);
+	if (census.counting || cfs_membership_is_ahead(ms))
+		return EAGAIN;
+	if (cfs_roster_node_live(&ms->roster, survey->nodes[node - a->map->nodes]) == CFS_LIVE_DOWN)
+		return 0;
+	for (enum cfs_pool_id pool = 0; pool < CFS_POOLS && !status; pool++)
+		status = groups_allow_stop(a, node, pool);
+	return status;
+}
+
+/* ---- nodes ---- */
+
+static int end_drain(const struct admin *a)
+{
+	const struct cfs_map_node *node = named_node(a);
+	bool changed = false;
+
+	if (!node)
+		return no_such_node(a);
+	if (node->leaving)
+		return REFUSE(a, EBUSY, "%s is being removed", node->addr);
+	for (struct cfs_target *t = a->map->targets; t < a->map->targets + a->map->n_targets; t++)
+		if (is_on(a->map, t, node) && t->state == CFS_TARGET_DRAINED) {
+			t->state = CFS_TARGET_IN;
+			changed = true;
+		}
+	return changed ? propose(a) : 0;
+}
+
+static int add_storage_node(const struct admin *a, const struct cfs_roster_entry *entry)
+{
+	const struct cfs_survey *survey = cfs_membership_survey(a->node->membership);
+	int rc;
+
+	for (uint32_t i = 0; i < a->map->n_nodes; i++) {
+		if (survey->nodes[i] == entry)
+			return a->map->nodes[i].leaving ?
+				       REFUSE(a, EBUSY, "%s is being removed", a->req->addr) :
+				       0;
+		if (!strcmp(a->map->nodes[i].addr, a->req->addr))
+			return REFUSE(a, EEXIST,
+				      "%s is the address of node %" PRIu32 ": remove that first",
+				      a->req->addr, a->map->nodes[i].id);
+	}
+	if (a->req->member && a->id != cfs_le32_to_cpu(entry->report.targets[0].id))
+		return REFUSE(a, EINVAL, "the first target of %s is %" PRIu32, a->req->addr,
+			      cfs_le32_to_cpu(entry->report.targets[0].id));
+	rc = cfs_map_admit(a->map, &entry->report);
+	if (rc == -EEXIST)
+		return REFUSE(a, EEXIST,
+			      "a target of %s has an id that is in use: format it with a free one",
+			      a->req->addr);
+	if (rc == -ENOSPC)
+		return REFUSE(a, ENOSPC, "a cluster has at most %u targets", CFS_MAP_TARGETS_MAX);
+	return rc ? REFUSE(a, -rc, "%s", strerror(-rc)) : propose(a);
+}
+
+static int add_node(const struct admin *a)
+{
+	const struct cfs_roster *roster = &a->node->membership->roster;
+	const struct cfs_roster_entry *entry = cfs_roster_find(roster, a->req->addr);
+
+	if (!a->req->addr[0])
+		return a->req->member ? end_drain(a) : CFS_E_PROTO;
+	if (cfs_roster_node_live(roster, entry) == CFS_LIVE_UP &&
+	    cfs_report_has(&entry->report, CFS_REPORT_STORAGE))
+		return add_storage_node(a, entry);
+	return cfs_members_add(a->node->members, cfs_le64_to_cpu(a->req->member), a->req->addr,
+			       a->why);
+}
+
+static int drain_node(const struct admin *a)
+{
+	const struct cfs_map_node *node = named_node(a);
+
+	if (!node)
+		return no_such_node(a);
+	return retire_node(a, node, CFS_TARGET_DRAINED) ? propose_without(a) : 0;
+}
+
+static int remove_node(const struct admin *a)
+{
+	struct cfs_map_node *node = named_node(a);
+	int status = 0;
+
+	if (!node && named_target(a))
+		return REFUSE(a, EINVAL, "%" PRIu32 " is a target of node %" PRIu32, a->id,
+			      a->map->nodes[named_target(a)->node].id);
+	if (!node)
+		return cfs_members_remove_unmapped(a->node->members, (uint64_t)a->id + 1, a->why);
+	if (node->metadata && !node->leaving)
+		status = cfs_members_may_remove(a->node->members, (uint64_t)a->id + 1, a->why);
+	if (status || (!retire_node(a, node, CFS_TARGET_REMOVED) && node->leaving))
+		return status;
+	node->leaving = true;
+	return propose_without(a);
+}
+
+/* ---- targets ---- */
+
+static int set_weight(const struct admin *a, struct cfs_target *t)
+{
+	const uint32_t weight = cfs_le32_to_cpu(a->req->value);
+
+	if (weight ? t->fixed_weight && t->weight == weight : !t->fixed_weight)
+		return 0;
+	if (!weight && !t->up)
+		return REFUSE(a, EHOSTDOWN, "target %" PRIu32 " is down, so its size is not known",
+			      t->id);
+	t->fixed_weight = weight;
+	t->weight = weight; /* 0 is replaced by the size before the next plan */
+	return propose(a);
+}
+
+static int change_target(const struct admin *a, enum cfs_member_action action)
+{
+	struct cfs_target *t = named_target(a);
+	const struct cfs_map_node *node = t ? &a->map->nodes[t->node] : NULL;
+
+	if (!t)
+		return REFUSE(
+			a, ENOENT, "there is no target %" PRIu32 "%s", a->id,
+			action == CFS_MEMBER_TARGET_ADD ?
+				": put it into its server's configuration, and restart that server" :
+				"; see claudefs target ls");
+	switch (action) {
+	case CFS_MEMBER_TARGET_WEIGHT:
+		return set_weight(a, t);
+	case CFS_MEMBER_TARGET_ADD:
+		if (node->leaving)
+			return REFUSE(a, EBUSY, "%s is being removed", node->addr);
+		if (t->state <= CFS_TARGET_OUT)
+			return 0;
+		t->state = CFS_TARGET_IN;
+		return propose(a);
+	case CFS_MEMBER_TARGET_REMOVE:
+		if (node->metadata && node->id == t->id)
+			return REFUSE(a, EPERM,
+				      "target %" PRIu32
+				      " has the journal of %s: drain it, or remove the node",
+				      t->id, node->addr);
+		return retire(a, t, CFS_TARGET_REMOVED) ? propose_without(a) : 0;
+	default:
+		return retire(a, t, CFS_TARGET_DRAINED) ? propose_without(a) : 0;
+	}
+}
+
+/* ---- the cluster ---- */
+
+static int set_copies(const struct admin *a)
+{
+	const uint32_t copies = cfs_le32_to_cpu(a->req->value), now = cfs_map_replicas(a->map);
+	const uint32_t nodes = cfs_plan_nodes(a->map);
+	const uint32_t most = cfs_min(nodes < 3 ? 1 : nodes, CFS_MAP_REPLICAS_MAX);
+	int rc;
+
+	if (copies == now)
+		return 0;
+	if (copies < now)
+		return REFUSE(a, EINVAL,
+			      "there are %" PRIu32 " copies of each object, and cannot be fewer",
+			      now);
+	if (copies > most)
+		return REFUSE(a, EINVAL, "with %" PRIu32 " servers at most %" PRIu32 "%s", nodes,
+			      most,
+			      nodes == 2 ? ", or nothing could be written when one is away" : "");
+	rc = cfs_plan_replicas(a->map, copies);
+	if (rc)
+		return REFUSE(a, -rc, "%s",
+			      rc == -ENOSPC ? "too few servers are up to take the copies" :
+					      strerror(-rc));
+	return propose(a);
+}
+
+static int dispatch(const struct admin *a)
+{
+	const enum cfs_member_action action =
+		(enum cfs_member_action)cfs_le32_to_cpu(a->req->action);
+
+	if (action == CFS_MEMBER_ADD)
+		return add_node(a);
+	if (action == CFS_MEMBER_COPIES)
+		return set_copies(a);
+	if (action == CFS_MEMBER_ENABLE_ERASURE) {
+		a->map->erasure = true;
+		return a->node->map->erasure ? 0 : propose(a);
+	}
+	if (!a->req->member)
+		return CFS_E_PROTO;
+	switch (action) {
+	case CFS_MEMBER_REMOVE:
+		return remove_node(a);
+	case CFS_MEMBER_DRAIN:
+		return drain_node(a);
+	case CFS_MEMBER_OK_TO_STOP:
+		return ok_to_stop(a);
+	case CFS_MEMBER_TARGET_ADD:
+	case CFS_MEMBER_TARGET_REMOVE:
+	case CFS_MEMBER_TARGET_DRAIN:
+	case CFS_MEMBER_TARGET_WEIGHT:
+		return change_target(a, action);
+	default:
+		return CFS_E_PROTO;
+	}
+}
+
+uint32_t cfs_node_member_change(struct cfs_node *n, const struct cfs_member_req *req,
+				char why[CFS_MEMBER_WHY_MAX])
+{
+	struct admin a = { .node = n,
+			   .req = req,
+			   .id = (uint32_t)(cfs_le64_to_cpu(req->member) - 1),
+			   .why = why };
+	int status;
+
+	if (!cfs_node_is_leader(n) || !n->map) {
+		cfs_node_leader_addr(n, why);
+		return CFS_E_NOTLEADER;
+	}
+	if (!memchr(req->addr, 0, sizeof(req->addr)) ||
+	    cfs_le64_to_cpu(req->member) > (uint64_t)UINT32_MAX + 1)
+		return CFS_E_PROTO;
+	a.map = cfs_map_copy(n->map);
+	if (!a.map)
+		return REFUSE(&a, ENOMEM, "out of memory");
+	cfs_members_refresh(n->members);
+	status = dispatch(&a);
+	cfs_map_put(a.map);
+	return (uint32_t)status;
+}

@@ -1,0 +1,156 @@
+// SPDX-License-Identifier: MIT
+/* admin_list.c - the lists of `claudefs node ls` and `claudefs target ls`. */
+#include "server/cluster/members_i.h"
+
+#include <jansson.h>
+#include <stdlib.h>
+
+/* Of a target, or summed over a node. */
+struct usage {
+	uint32_t groups, moving;
+	uint64_t total_bytes, free_bytes;
+	enum cfs_target_state state; /* the least */
+};
+
+/* By target index; NULL if out of memory. */
+static struct usage *target_usage(const struct cfs_map *map, const struct cfs_survey *survey)
+{
+	struct usage *usage = calloc(map->n_targets, sizeof(*usage));
+
+	if (!usage)
+		return NULL;
+	for (const struct cfs_map_pool *pool = map->pools; pool < map->pools + CFS_POOLS; pool++)
+		for (uint32_t i = 0; i < pool->n_pgs * pool->width; i++)
+			usage[pool->rows[i]].groups++;
+	for (uint32_t i = 0; i < map->n_moves; i++)
+		usage[map->moves[i].target].moving++;
+	for (uint32_t i = 0; i < map->n_targets; i++) {
+		usage[i].state = map->targets[i].state;
+		usage[i].total_bytes =
+			survey->targets[i] ? cfs_le64_to_cpu(survey->targets[i]->total_bytes) : 0;
+		usage[i].free_bytes =
+			survey->targets[i] ? cfs_le64_to_cpu(survey->targets[i]->free_bytes) : 0;
+	}
+	return usage;
+}
+
+static const char *placement_name(const struct usage *usage)
+{
+	const bool empty = !usage->groups && !usage->moving;
+
+	switch (usage->state) {
+	case CFS_TARGET_IN:
+		return "in";
+	case CFS_TARGET_OUT:
+		return "out";
+	case CFS_TARGET_DRAINED:
+		return empty ? "drained" : "draining";
+	default:
+		return empty ? "removed" : "removing";
+	}
+}
+
+static json_t *with_usage(json_t *row, const struct usage *usage)
+{
+	json_object_set_new(row, "placement", json_string(placement_name(usage)));
+	json_object_set_new(row, "groups", json_integer(usage->groups));
+	json_object_set_new(row, "total_bytes", json_integer((json_int_t)usage->total_bytes));
+	json_object_set_new(row, "free_bytes", json_integer((json_int_t)usage->free_bytes));
+	return row;
+}
+
+json_t *cfs_membership_targets_json(struct cfs_membership *ms)
+{
+	const struct cfs_map *map = ms->node->map;
+	struct usage *usage = target_usage(map, cfs_membership_survey(ms));
+	json_t *rows = usage ? json_array() : NULL;
+
+	for (uint32_t i = 0; usage && i < map->n_targets; i++) {
+		const struct cfs_target *t = &map->targets[i];
+
+		json_array_append_new(rows, with_usage(json_pack("{s:I, s:I, s:b, s:I}", "id",
+								 (json_int_t)t->id, "node",
+								 (json_int_t)map->nodes[t->node].id,
+								 "up", t->up, "weight_bytes",
+								 (json_int_t)(t->weight * CFS_MIB)),
+						       &usage[i]));
+	}
+	free(usage);
+	return rows;
+}
+
+static json_t *node_json(uint32_t id, const char *addr, const char *role, const char *rack, bool up)
+{
+	return json_pack("{s:I, s:s, s:s, s:s, s:b}", "id", (json_int_t)id, "address", addr, "role",
+			 role, "rack", rack, "up", up);
+}
+
+static json_t *member_json(struct cfs_membership *ms, uint32_t index, const struct usage *targets)
+{
+	const struct cfs_map *map = ms->node->map;
+	const struct cfs_map_node *node = &map->nodes[index];
+	const struct member *m = cfs_member_find(ms->node->members, (uint64_t)node->id + 1);
+	const char *role = !node->metadata		  ? "storage" :
+			   m && m->role == CFS_RAFT_VOTER ? "voter" :
+							    "learner";
+	struct usage sum = { .state = CFS_TARGET_LOST };
+
+	for (uint32_t i = 0; i < map->n_targets; i++) {
+		if (map->targets[i].node != index)
+			continue;
+		sum.groups += targets[i].groups;
+		sum.moving += targets[i].moving;
+		sum.total_bytes += targets[i].total_bytes;
+		sum.free_bytes += targets[i].free_bytes;
+		sum.state = cfs_min(sum.state, targets[i].state);
+	}
+	return with_usage(node_json(node->id, node->addr, role, node->rack,
+				    cfs_roster_node_live(&ms->roster, ms->survey.nodes[index]) ==
+					    CFS_LIVE_UP),
+			  &sum);
+}
+
+static void add_waiting(json_t *rows, json_t *row)
+{
+	json_object_set_new(row, "placement", json_string("waiting"));
+	json_array_append_new(rows, row);
+}
+
+static bool is_surveyed(const struct cfs_membership *ms, const struct cfs_roster_entry *entry)
+{
+	for (uint32_t i = 0; i < ms->node->map->n_nodes; i++)
+		if (ms->survey.nodes[i] == entry)
+			return true;
+	return false;
+}
+
+json_t *cfs_membership_nodes_json(struct cfs_membership *ms)
+{
+	const struct node_members *members = ms->node->members;
+	const struct cfs_map *map = ms->node->map;
+	struct usage *usage = target_usage(map, cfs_membership_survey(ms));
+	json_t *rows = usage ? json_array() : NULL;
+
+	if (!usage)
+		return NULL;
+	for (uint32_t i = 0; i < map->n_nodes; i++)
+		json_array_append_new(rows, member_json(ms, i, usage));
+	free(usage);
+	for (const struct member *m = members->m; m < members->m + members->count; m++)
+		if (m->id && !cfs_map_node(map, (uint32_t)(m->id - 1)) &&
+		    (m->role || (m->flags & CFS_TARGETS_WAITS && cfs_member_is_here(members, m))))
+			add_waiting(rows, node_json((uint32_t)(m->id - 1), m->addr, "learner", "",
+						    cfs_member_is_here(members, m)));
+	for (unsigned i = 0; i < ms->roster.count; i++) {
+		const struct cfs_roster_entry *entry = ms->roster.entries[i];
+		const struct cfs_report *report = &entry->report;
+
+		if (cfs_report_has(report, CFS_REPORT_STORAGE) &&
+		    cfs_roster_node_live(&ms->roster, entry) == CFS_LIVE_UP &&
+		    !is_surveyed(ms, entry))
+			add_waiting(rows, node_json(cfs_le32_to_cpu(report->targets[0].id),
+						    report->head.addr, "storage", report->head.rack,
+						    true));
+	}
+	return rows;
+}

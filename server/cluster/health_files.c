@@ -1,0 +1,136 @@
+// SPDX-License-Identifier: MIT
+/*
+ * health_files.c - finds the files that own lost or unreachable objects, and their paths. This is
+ * the only walk over all extents, and it runs only when there are such objects.
+ */
+#include "server/cluster/health_i.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#define BATCH 256u
+#define INODES_PER_LOOKUP 4u /* so a step reads at most 4 * BATCH inodes */
+#define NAME_STEPS_MAX 1024u /* for one path; then the file is listed by its inode number */
+
+/* When the list is full, a lost file replaces an unreachable one. */
+static void note_file(struct health_search *s, bool lost)
+{
+	struct health_files *files = &s->next;
+	struct health_file *slot = NULL;
+
+	files->count += s->last_ino != s->ino;
+	s->last_ino = s->ino;
+	for (struct health_file *file = files->listed; file < files->listed + files->n_listed;
+	     file++) {
+		if (file->ino == s->ino) {
+			file->lost |= lost;
+			return;
+		}
+		if (lost && !file->lost)
+			slot = file;
+	}
+	if (files->n_listed < HEALTH_FILES_MAX)
+		slot = &files->listed[files->n_listed++];
+	if (slot)
+		*slot = (struct health_file){ .ino = s->ino, .lost = lost };
+}
+
+/* Return: 0, -ENOENT after the last file, or another -errno. */
+static int walk_extents(const struct cfs_node *n, struct health_search *s)
+{
+	struct cfs_extent extents[BATCH];
+	unsigned budget = BATCH;
+
+	while (budget) {
+		int got = s->off ? 1 : cfs_meta_next_file(n->meta, &s->ino, INODES_PER_LOOKUP);
+
+		if (got < 0)
+			return got;
+		if (!got) {
+			budget--;
+			continue;
+		}
+		got = cfs_meta_file_extents(n->meta, s->ino, s->off, extents, budget);
+		if (got < 0 && got != -ENOENT)
+			return got;
+		for (int i = 0; i < got; i++) {
+			const enum cfs_object_damage damage =
+				cfs_recovery_damage(n->recovery, &extents[i].oid);
+
+			s->off = cfs_le64_to_cpu(extents[i].file_off) +
+				 cfs_le32_to_cpu(extents[i].len);
+			if (damage && !(cfs_le32_to_cpu(extents[i].flags) & CFS_EXT_UNWRITTEN))
+				note_file(s, damage == CFS_DAMAGE_LOST);
+		}
+		if (got < (int)budget) {
+			s->ino++;
+			s->off = 0;
+		}
+		budget -= got > 0 ? (unsigned)got : 1;
+	}
+	return 0;
+}
+
+static void name_next_file(const struct cfs_node *n, struct health_search *s)
+{
+	struct health_file *file = &s->next.listed[s->named];
+	const char *path;
+	int rc;
+
+	if (!s->name_steps)
+		cfs_path_walk_init(&s->walk, file->ino);
+	rc = cfs_path_walk_step(n->meta, &s->walk, &path);
+	if (rc == -EAGAIN && ++s->name_steps < NAME_STEPS_MAX)
+		return;
+	snprintf(file->path, sizeof(file->path), "%s", rc ? "" : path);
+	s->named++;
+	s->name_steps = 0;
+}
+
+static void step(struct cfs_task *task)
+{
+	struct cfs_health *h = cfs_container_of(task, struct cfs_health, search.task);
+	struct health_search *s = &h->search;
+
+	if (!cfs_node_is_leader(h->node)) {
+		s->phase = SEARCH_IDLE;
+	} else if (s->phase == SEARCH_EXTENTS) {
+		const int rc = walk_extents(h->node, s);
+
+		if (rc)
+			s->phase = rc == -ENOENT ? SEARCH_NAMES : SEARCH_IDLE;
+	} else if (s->named < s->next.n_listed) {
+		name_next_file(h->node, s);
+	} else {
+		s->last = s->next;
+		s->phase = SEARCH_IDLE;
+	}
+	if (s->phase != SEARCH_IDLE)
+		cfs_task_run(task, 0, BATCH * CFS_TASKS_ENTRY_COST);
+}
+
+bool cfs_health_search_update(struct cfs_health *h, const struct cfs_census *census)
+{
+	struct health_search *s = &h->search;
+
+	if (!census->counts.lost && !census->counts.unreachable) {
+		s->last.count = s->last.n_listed = 0;
+		s->last.version = census->damage_version;
+	}
+	if (s->last.version == census->damage_version)
+		return false;
+	if (s->phase == SEARCH_IDLE && !census->counting) {
+		s->phase = SEARCH_EXTENTS;
+		s->ino = s->off = s->last_ino = s->named = s->name_steps = 0;
+		s->next.count = s->next.n_listed = 0;
+		s->next.version = census->damage_version;
+		cfs_task_run(&s->task, 0, 0);
+	}
+	return true;
+}
+
+void cfs_health_search_init(struct cfs_health *h)
+{
+	cfs_task_init(&h->search.task, &h->node->tasks, h->node->p.clock, step);
+}

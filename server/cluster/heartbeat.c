@@ -1,0 +1,222 @@
+// SPDX-License-Identifier: MIT
+/* heartbeat.c - see heartbeat.h. */
+#include "server/cluster/heartbeat.h"
+
+#include "server/cluster/members_i.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define TICK_NS (CFS_REPORT_EVERY_NS / 2)
+#define RECEIVERS_MAX (CFS_MEMBERS_LISTED_MAX + CFS_NODE_MEMBERS_MAX)
+#define LEADER_NS (2 * CFS_NODE_DOWN_NS) /* how long the name of the leader is believed */
+
+struct receiver {
+	struct cfs_heartbeat *heartbeat;
+	bool calling;
+	char addr[CFS_ADDR_BYTES];
+	struct cfs_peer_call call;
+	struct cfs_report report;
+};
+
+struct cfs_heartbeat {
+	struct cfs_node *node;
+	struct cfs_timer timer;
+	uint64_t reported_ns;
+	bool stopping, closed;
+	struct receiver receivers[RECEIVERS_MAX];
+	/* of a storage node */
+	char leader[CFS_ADDR_BYTES];
+	uint64_t leader_ns;
+	struct cfs_peer_call map_call;
+	cfs_le32 map_version;
+	bool fetching;
+};
+
+static uint64_t now(const struct cfs_heartbeat *h)
+{
+	return cfs_clock_boot_ns(h->node->p.clock);
+}
+
+static struct cfs_target_report target_report(const struct cfs_target_status *t)
+{
+	return (struct cfs_target_report){
+		.id = cfs_cpu_to_le32(t->id),
+		.flags = cfs_cpu_to_le32((t->dev_stat.gone ? 0 : CFS_TARGET_REPORT_UP) |
+					 (t->untracked ? CFS_TARGET_REPORT_UNTRACKED : 0)),
+		.total_bytes = cfs_cpu_to_le64(t->store.total_bytes),
+		.free_bytes = cfs_cpu_to_le64(t->store.free_bytes),
+		.incarnation = cfs_cpu_to_le64(t->store.incarnation),
+		.damage = cfs_cpu_to_le64(t->damage),
+		.damaged_groups = cfs_cpu_to_le64(t->damaged_groups),
+	};
+}
+
+bool cfs_heartbeat_report(const struct cfs_heartbeat *h, struct cfs_report *ret)
+{
+	const struct cfs_node *n = h->node;
+	struct cfs_raft_stat raft = { 0 };
+
+	if (n->raft)
+		cfs_raft_log_stat(n->raft, &raft);
+	ret->head = (struct cfs_node_report){
+		.applied = cfs_cpu_to_le64(raft.applied),
+		.flags = cfs_cpu_to_le32((n->p.storage ? CFS_REPORT_STORAGE : 0) |
+					 (raft.rejoining ? CFS_REPORT_REJOINING : 0) |
+					 (h->stopping ? CFS_REPORT_STOPPING : 0)),
+		.n_targets = cfs_cpu_to_le32(cfs_service_n_targets(n->service)),
+	};
+	snprintf(ret->head.addr, sizeof(ret->head.addr), "%s", n->advertise);
+	snprintf(ret->head.rack, sizeof(ret->head.rack), "%s", n->p.rack ? n->p.rack : "");
+	for (unsigned i = 0; i < cfs_report_targets(ret); i++) {
+		struct cfs_target_status status;
+
+		cfs_service_status(n->service, i, &status);
+		ret->targets[i] = target_report(&status);
+	}
+	return !n->raft || cfs_raft_log_last(n->raft);
+}
+
+const char *cfs_heartbeat_leader(const struct cfs_heartbeat *h)
+{
+	return now(h) < h->leader_ns + LEADER_NS ? h->leader : "";
+}
+
+static void map_fetched(struct cfs_peer_call *call, int err, struct cfs_msg *reply)
+{
+	struct cfs_heartbeat *h = cfs_container_of(call, struct cfs_heartbeat, map_call);
+	struct cfs_map *map = NULL;
+	const char *why;
+
+	h->fetching = false;
+	if (err || reply->hdr.status || h->closed)
+		return;
+	if (cfs_map_decode(reply->body, cfs_le32_to_cpu(reply->hdr.body_len), &map, &why))
+		cfs_warn("the cluster map cannot be used: %s", why);
+	else if (!h->node->map || map->epoch > h->node->map->epoch)
+		cfs_node_set_map(h->node, map);
+	cfs_map_put(map);
+}
+
+static void report_done(struct cfs_peer_call *call, int err, struct cfs_msg *reply)
+{
+	struct receiver *to = cfs_container_of(call, struct receiver, call);
+	struct cfs_heartbeat *h = to->heartbeat;
+	const struct cfs_node *n = h->node;
+	uint32_t len;
+
+	to->calling = false;
+	if (err || reply->hdr.status || !n->p.storage || h->closed)
+		return;
+	len = cfs_le32_to_cpu(reply->hdr.body_len);
+	if (len && len < sizeof(h->leader)) {
+		snprintf(h->leader, sizeof(h->leader), "%.*s", (int)len, (const char *)reply->body);
+		h->leader_ns = now(h);
+	}
+	if (h->fetching || cfs_le64_to_cpu(reply->hdr.map_epoch) <= (n->map ? n->map->epoch : 0))
+		return;
+	h->map_version = cfs_cpu_to_le32(CFS_MAP_VERSION);
+	h->map_call = (struct cfs_peer_call){ .opcode = CFS_OP_MAP,
+					      .body = &h->map_version,
+					      .body_len = sizeof(h->map_version),
+					      .done = map_fetched };
+	h->fetching = !cfs_peer_call(n->peers, to->addr, &h->map_call);
+}
+
+/* A receiver has one report in flight at most. */
+static void send_report(struct cfs_heartbeat *h, const char *addr, const struct cfs_report *report)
+{
+	struct receiver *idle = NULL;
+
+	for (struct receiver *to = h->receivers; to < h->receivers + RECEIVERS_MAX; to++) {
+		if (!to->calling)
+			idle = to;
+		else if (!strcmp(to->addr, addr) && to->report.head.flags == report->head.flags)
+			return;
+	}
+	if (!idle)
+		return;
+	idle->heartbeat = h;
+	snprintf(idle->addr, sizeof(idle->addr), "%s", addr);
+	memcpy(&idle->report, report, cfs_report_bytes(report));
+	idle->call = (struct cfs_peer_call){ .opcode = CFS_OP_NODE_REPORT,
+					     .body = &idle->report,
+					     .body_len = cfs_report_bytes(report),
+					     .done = report_done };
+	idle->calling = !cfs_peer_call(h->node->peers, addr, &idle->call);
+}
+
+static void report_to_all(struct cfs_heartbeat *h)
+{
+	const struct cfs_node *n = h->node;
+	struct cfs_report report;
+
+	h->reported_ns = now(h);
+	if (!cfs_heartbeat_report(h, &report))
+		return;
+	if (!n->p.storage) {
+		for (unsigned i = 1; i < n->members->count; i++)
+			if (n->members->m[i].role)
+				send_report(h, n->members->m[i].addr, &report);
+		return;
+	}
+	for (uint32_t i = 0; n->map && i < n->map->n_nodes; i++)
+		if (n->map->nodes[i].metadata)
+			send_report(h, n->map->nodes[i].addr, &report);
+	for (unsigned i = 0; (!n->map || !*cfs_heartbeat_leader(h)) && i < n->p.n_join; i++)
+		send_report(h, n->p.join[i], &report);
+}
+
+static void tick(struct cfs_timer *timer)
+{
+	struct cfs_heartbeat *h = cfs_container_of(timer, struct cfs_heartbeat, timer);
+
+	if (now(h) >= h->reported_ns + CFS_REPORT_EVERY_NS - TICK_NS / 2)
+		report_to_all(h);
+	cfs_timer_set(h->node->p.clock, timer, now(h) + TICK_NS);
+	if (!h->node->p.storage)
+		cfs_membership_tick(h->node->membership);
+}
+
+bool cfs_heartbeat_retire(struct cfs_heartbeat *h)
+{
+	if (!h->stopping && h->node->map && h->node->map->n_nodes > 1) {
+		h->stopping = true;
+		report_to_all(h);
+	}
+	for (const struct receiver *to = h->receivers; to < h->receivers + RECEIVERS_MAX; to++)
+		if (to->calling && cfs_report_has(&to->report, CFS_REPORT_STOPPING))
+			return true;
+	return false;
+}
+
+struct cfs_heartbeat *cfs_heartbeat_new(struct cfs_node *n)
+{
+	struct cfs_heartbeat *h = calloc(1, sizeof(*h));
+
+	if (h) {
+		h->node = n;
+		h->timer.fn = tick;
+	}
+	return h;
+}
+
+void cfs_heartbeat_start(struct cfs_heartbeat *h)
+{
+	cfs_timer_set(h->node->p.clock, &h->timer, now(h));
+}
+
+void cfs_heartbeat_close(struct cfs_heartbeat *h)
+{
+	if (!h)
+		return;
+	h->closed = true;
+	cfs_timer_cancel(h->node->p.clock, &h->timer);
+}
+
+void cfs_heartbeat_free(struct cfs_heartbeat *h)
+{
+	cfs_heartbeat_close(h);
+	free(h);
+}

@@ -1,0 +1,308 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * map_update.c - what the nodes' reports change in the cluster map.
+ *
+ * A target that is down keeps its groups, because its objects are still valid when it returns.
+ * After `down_out_seconds` it is out, and the planner gives its groups to others.
+ */
+#include "server/cluster/members_i.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#define WARN_EVERY_NS (60 * CFS_NSEC_PER_SEC)
+
+struct update {
+	struct cfs_membership *ms;
+	struct cfs_map *map;
+	struct cfs_survey survey;
+	uint64_t now_ns;
+	bool changed;
+};
+
+static bool may_warn(struct update *u)
+{
+	if (u->ms->warned_ns && u->now_ns < u->ms->warned_ns + WARN_EVERY_NS)
+		return false;
+	u->ms->warned_ns = u->now_ns;
+	return true;
+}
+
+static uint32_t size_weight(const struct cfs_target_report *t)
+{
+	return (uint32_t)cfs_min(cfs_max(cfs_le64_to_cpu(t->total_bytes) / CFS_MIB, 1ull),
+				 (uint64_t)UINT32_MAX);
+}
+
+static int add_target(struct cfs_map *map, uint32_t node, const struct cfs_target_report *t)
+{
+	const struct cfs_target target = { .id = cfs_le32_to_cpu(t->id),
+					   .node = node,
+					   .weight = size_weight(t),
+					   .incarnation = cfs_le64_to_cpu(t->incarnation),
+					   .up = cfs_le32_to_cpu(t->flags) & CFS_TARGET_REPORT_UP };
+	const int rc = cfs_map_add_target(map, &target);
+
+	return rc < 0 ? rc : 0;
+}
+
+int cfs_map_admit(struct cfs_map *map, const struct cfs_report *report)
+{
+	struct cfs_map_node node = { .id = cfs_le32_to_cpu(report->targets[0].id),
+				     .metadata = !cfs_report_has(report, CFS_REPORT_STORAGE) };
+	int index, rc = 0;
+
+	for (uint32_t i = 0; i < cfs_report_targets(report); i++)
+		if (cfs_map_target(map, cfs_le32_to_cpu(report->targets[i].id)))
+			return -EEXIST;
+	if (map->n_targets + cfs_report_targets(report) > CFS_MAP_TARGETS_MAX)
+		return -ENOSPC;
+	snprintf(node.addr, sizeof(node.addr), "%s", report->head.addr);
+	snprintf(node.rack, sizeof(node.rack), "%s", report->head.rack);
+	index = cfs_map_add_node(map, &node);
+	for (uint32_t i = 0; index >= 0 && i < cfs_report_targets(report) && !rc; i++)
+		rc = add_target(map, (uint32_t)index, &report->targets[i]);
+	return index < 0 ? index : rc;
+}
+
+/* Raft's members enter the map by themselves. The first map waits for all of them. */
+static int admit_members(struct update *u)
+{
+	struct cfs_node *n = u->ms->node;
+
+	cfs_members_refresh(n->members);
+	for (unsigned i = 0; i < n->members->count; i++) {
+		const struct member *m = &n->members->m[i];
+		const struct cfs_roster_entry *entry =
+			cfs_roster_find(&u->ms->roster, i ? m->addr : n->advertise);
+		int rc = -EAGAIN;
+
+		if (!m->role || cfs_map_node(u->map, (uint32_t)(m->id - 1)))
+			continue;
+		if (cfs_roster_node_live(&u->ms->roster, entry) == CFS_LIVE_UP &&
+		    cfs_le32_to_cpu(entry->report.targets[0].id) == m->id - 1)
+			rc = cfs_map_admit(u->map, &entry->report);
+		if (rc == -EEXIST && !n->map)
+			snprintf(n->why, sizeof(n->why),
+				 "%s and another server both have a target with the same id",
+				 m->addr);
+		if (rc == -ENOMEM || (rc && !n->map))
+			return rc;
+		if (rc && rc != -EAGAIN && may_warn(u))
+			cfs_warn("the targets of %s are not used: %s", m->addr,
+				 rc == -EEXIST ? "one has the id of another target" :
+						 "the cluster map is full");
+		u->changed |= !rc;
+	}
+	return 0;
+}
+
+/* A target that its node no longer has may have been moved to this one. */
+static int take_target(struct update *u, uint32_t node, const struct cfs_target_report *report)
+{
+	const struct cfs_target *known = cfs_map_target(u->map, cfs_le32_to_cpu(report->id));
+	const uint32_t index = known ? (uint32_t)(known - u->map->targets) : 0;
+	int rc;
+
+	if (known) {
+		const struct cfs_roster_entry *owner = u->survey.nodes[known->node];
+
+		if (known->node != node &&
+		    known->incarnation == cfs_le64_to_cpu(report->incarnation) &&
+		    known->id != u->map->nodes[known->node].id &&
+		    (cfs_roster_node_live(&u->ms->roster, owner) == CFS_LIVE_DOWN ||
+		     (owner && !cfs_report_target(&owner->report, known->id)))) {
+			u->map->targets[index].node = node;
+			u->changed = true;
+		} else if (known->node != node && may_warn(u)) {
+			cfs_warn("%s and %s both have a target %" PRIu32 ": the second is not used",
+				 u->map->nodes[known->node].addr, u->map->nodes[node].addr,
+				 known->id);
+		}
+		return 0;
+	}
+	rc = add_target(u->map, node, report);
+	if (!rc)
+		cfs_info("target %" PRIu32 " of %s joins the cluster map",
+			 cfs_le32_to_cpu(report->id), u->map->nodes[node].addr);
+	else if (rc == -ENOSPC && may_warn(u))
+		cfs_warn("target %" PRIu32 " of %s is not used: the cluster map is full",
+			 cfs_le32_to_cpu(report->id), u->map->nodes[node].addr);
+	u->changed |= !rc;
+	return rc == -ENOSPC ? 0 : rc;
+}
+
+static int follow_node(struct update *u, uint32_t index)
+{
+	const struct cfs_roster_entry *entry = u->survey.nodes[index];
+	struct cfs_map_node *node = &u->map->nodes[index];
+	int rc = 0;
+
+	if (cfs_roster_node_live(&u->ms->roster, entry) != CFS_LIVE_UP)
+		return 0;
+	if (strcmp(node->addr, entry->report.head.addr) != 0 ||
+	    strcmp(node->rack, entry->report.head.rack) != 0) {
+		memset(node->addr, 0, sizeof(node->addr));
+		snprintf(node->addr, sizeof(node->addr), "%s", entry->report.head.addr);
+		snprintf(node->rack, sizeof(node->rack), "%s", entry->report.head.rack);
+		u->changed = true;
+	}
+	for (uint32_t i = 0; i < cfs_report_targets(&entry->report) && !node->leaving && !rc; i++)
+		rc = take_target(u, index, &entry->report.targets[i]);
+	return rc;
+}
+
+static void follow_device(struct update *u, uint32_t index, const struct cfs_target_report *report)
+{
+	struct cfs_target *t = &u->map->targets[index];
+	const bool replaced = t->incarnation != cfs_le64_to_cpu(report->incarnation);
+
+	if (replaced && t->incarnation)
+		cfs_info("target %" PRIu32 " of %s has been replaced, and is backfilled", t->id,
+			 cfs_map_addr(u->map, index));
+	if (replaced) {
+		t->incarnation = cfs_le64_to_cpu(report->incarnation);
+		cfs_map_dirty_target(u->map, index);
+		u->changed = true;
+	}
+	/* The usable size varies with the journal, so it is taken once. */
+	if (!t->fixed_weight && (replaced || !t->weight)) {
+		t->weight = size_weight(report);
+		u->changed = true;
+	}
+}
+
+static uint64_t down_since(const struct update *u, uint32_t id)
+{
+	for (uint32_t i = 0; i < u->ms->n_down; i++)
+		if (u->ms->down[i].id == id)
+			return u->ms->down[i].since_ns;
+	return u->now_ns;
+}
+
+static void follow_target(struct update *u, uint32_t index)
+{
+	struct cfs_target *t = &u->map->targets[index];
+	const enum cfs_liveness live = cfs_roster_target_live(
+		&u->ms->roster, u->survey.nodes[t->node], u->survey.targets[index]);
+	const char *addr = cfs_map_addr(u->map, index);
+
+	if (live == CFS_LIVE_UP)
+		follow_device(u, index, u->survey.targets[index]);
+	if (live == CFS_LIVE_UNKNOWN || t->up == (live == CFS_LIVE_UP))
+		return;
+	t->up = live == CFS_LIVE_UP;
+	u->changed = true;
+	if (t->up && t->state == CFS_TARGET_OUT)
+		t->state = CFS_TARGET_IN;
+	if (t->up)
+		cfs_info("target %" PRIu32 " of %s is back", t->id, addr);
+	else if (u->map->n_nodes > 1)
+		cfs_warn("target %" PRIu32 " of %s is away: new data goes to others", t->id, addr);
+	else
+		cfs_warn(
+			"target %" PRIu32
+			" is degraded: its device is not there; what it holds cannot be read until it is back",
+			t->id);
+}
+
+/* The time counts from when this leader first saw the target down. */
+static void mark_out(struct update *u)
+{
+	const uint64_t limit_ns = u->ms->node->p.down_out_ms * CFS_NSEC_PER_MSEC;
+	struct cfs_down_target down[CFS_MAP_TARGETS_MAX];
+	uint32_t n_down = 0;
+
+	for (struct cfs_target *t = u->map->targets; t < u->map->targets + u->map->n_targets; t++) {
+		if (t->up || t->state != CFS_TARGET_IN)
+			continue;
+		down[n_down] = (struct cfs_down_target){ t->id, down_since(u, t->id) };
+		if (u->now_ns - down[n_down++].since_ns < limit_ns || !limit_ns)
+			continue;
+		cfs_warn("target %" PRIu32
+			 " of %s is out: its data is rebuilt on others where possible",
+			 t->id, u->map->nodes[t->node].addr);
+		t->state = CFS_TARGET_OUT;
+		u->changed = true;
+	}
+	memcpy(u->ms->down, down, n_down * sizeof(down[0]));
+	u->ms->n_down = n_down;
+}
+
+bool cfs_map_node_is_empty(const struct cfs_map *map, const struct cfs_map_node *node)
+{
+	for (uint32_t i = 0; i < map->n_targets; i++)
+		if (&map->nodes[map->targets[i].node] == node && cfs_map_uses(map, i))
+			return false;
+	return true;
+}
+
+static bool is_last_of_node(const struct cfs_map *map, uint32_t index)
+{
+	for (uint32_t i = 0; i < map->n_targets; i++)
+		if (i != index && map->targets[i].node == map->targets[index].node)
+			return false;
+	return true;
+}
+
+/* A removed target stays listed while its server still has it, or it would join again. */
+static void drop_removed_targets(struct update *u)
+{
+	for (uint32_t i = u->map->n_targets; i-- > 0;) {
+		const struct cfs_target *t = &u->map->targets[i];
+
+		if (t->state < CFS_TARGET_REMOVED || u->survey.targets[i] ||
+		    u->map->nodes[t->node].leaving ||
+		    cfs_roster_node_live(&u->ms->roster, u->survey.nodes[t->node]) != CFS_LIVE_UP ||
+		    cfs_map_uses(u->map, i) || is_last_of_node(u->map, i))
+			continue;
+		cfs_info("target %" PRIu32 " has left the cluster map", t->id);
+		cfs_map_drop_target(u->map, i);
+		u->changed = true;
+	}
+}
+
+static void drop_departed_nodes(struct update *u)
+{
+	struct cfs_map *map = u->map;
+
+	for (uint32_t i = map->n_nodes; i-- > 0;) {
+		const struct cfs_map_node *node = &map->nodes[i];
+		const struct member *m = node->metadata ? cfs_member_find(u->ms->node->members,
+									  (uint64_t)node->id + 1) :
+							  NULL;
+
+		if (!node->leaving || (m && m->role) || !cfs_map_node_is_empty(map, node))
+			continue;
+		cfs_info("server %s has left the cluster map", node->addr);
+		for (uint32_t k = map->n_targets; k-- > 0;)
+			if (map->targets[k].node == i)
+				cfs_map_drop_target(map, k);
+		cfs_map_drop_node(map, i);
+		u->changed = true;
+	}
+}
+
+int cfs_map_update(struct cfs_membership *ms, struct cfs_map *map)
+{
+	struct update u = { .ms = ms, .map = map, .now_ns = cfs_clock_boot_ns(ms->roster.clock) };
+	int rc = admit_members(&u);
+
+	cfs_roster_survey(&ms->roster, map, &u.survey);
+	for (uint32_t i = 0; i < map->n_nodes && !rc; i++)
+		rc = follow_node(&u, i);
+	if (rc)
+		return rc;
+	if (u.changed)
+		cfs_roster_survey(&ms->roster, map, &u.survey);
+	for (uint32_t i = 0; i < map->n_targets; i++)
+		follow_target(&u, i);
+	mark_out(&u);
+	drop_removed_targets(&u);
+	drop_departed_nodes(&u);
+	if (ms->node->p.erasure && !map->erasure)
+		u.changed = map->erasure = true;
+	return u.changed;
+}

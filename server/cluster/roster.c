@@ -1,0 +1,184 @@
+// SPDX-License-Identifier: MIT
+/* roster.c - see roster.h. */
+#include "server/cluster/roster.h"
+
+#include "rpc/codec.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* It ends up in the map, in logs and in JSON. */
+static bool addr_valid(const char addr[CFS_ADDR_BYTES])
+{
+	size_t len = 0;
+
+	while (len < CFS_ADDR_BYTES && addr[len] > ' ' && addr[len] <= '~')
+		len++;
+	return len && len < CFS_ADDR_BYTES && !addr[len];
+}
+
+int cfs_report_decode(const void *body, uint32_t len, struct cfs_report *ret)
+{
+	struct cfs_cursor c;
+
+	cfs_cursor_init(&c, body, len);
+	cfs_take_struct(&c, &ret->head);
+	if (!cfs_report_targets(ret) || cfs_report_targets(ret) > CFS_MEMBER_TARGETS_MAX ||
+	    !addr_valid(ret->head.addr) || !cfs_rack_valid(ret->head.rack))
+		return -EPROTO;
+	cfs_take_copy(&c, ret->targets, cfs_report_targets(ret) * sizeof(ret->targets[0]),
+		      "targets");
+	return cfs_cursor_end(&c);
+}
+
+const struct cfs_target_report *cfs_report_target(const struct cfs_report *report, uint32_t id)
+{
+	for (uint32_t i = 0; i < cfs_report_targets(report); i++)
+		if (cfs_le32_to_cpu(report->targets[i].id) == id)
+			return &report->targets[i];
+	return NULL;
+}
+
+void cfs_roster_clear(struct cfs_roster *roster)
+{
+	while (roster->count)
+		free(roster->entries[--roster->count]);
+}
+
+struct cfs_roster_entry *cfs_roster_find(const struct cfs_roster *roster, const char *addr)
+{
+	for (unsigned i = 0; i < roster->count; i++)
+		if (!strcmp(roster->entries[i]->report.head.addr, addr))
+			return roster->entries[i];
+	return NULL;
+}
+
+static bool is_fresh(const struct cfs_roster *roster, const struct cfs_roster_entry *entry)
+{
+	return entry && cfs_clock_boot_ns(roster->clock) < entry->heard_ns + CFS_NODE_DOWN_NS;
+}
+
+/* A full roster reuses the entry that has been silent longest. NULL if none is silent. */
+static struct cfs_roster_entry *new_entry(struct cfs_roster *roster)
+{
+	struct cfs_roster_entry *entry = NULL;
+
+	if (roster->count < CFS_ROSTER_MAX) {
+		entry = calloc(1, sizeof(*entry));
+		if (entry)
+			roster->entries[roster->count++] = entry;
+		return entry;
+	}
+	for (unsigned i = 0; i < roster->count; i++)
+		if (!entry || roster->entries[i]->heard_ns < entry->heard_ns)
+			entry = roster->entries[i];
+	return is_fresh(roster, entry) ? NULL : memset(entry, 0, sizeof(*entry));
+}
+
+static bool differs(const struct cfs_report *a, const struct cfs_report *b)
+{
+	if (a->head.flags != b->head.flags || a->head.n_targets != b->head.n_targets)
+		return true;
+	for (uint32_t i = 0; i < cfs_report_targets(a); i++)
+		if (a->targets[i].id != b->targets[i].id ||
+		    a->targets[i].flags != b->targets[i].flags ||
+		    a->targets[i].incarnation != b->targets[i].incarnation)
+			return true;
+	return false;
+}
+
+bool cfs_roster_note(struct cfs_roster *roster, const struct cfs_report *report)
+{
+	struct cfs_roster_entry *entry = cfs_roster_find(roster, report->head.addr);
+	const bool news = !is_fresh(roster, entry) || differs(&entry->report, report);
+
+	if (!entry)
+		entry = new_entry(roster);
+	if (!entry)
+		return false;
+	memcpy(&entry->report, report, cfs_report_bytes(report));
+	entry->heard_ns = cfs_clock_boot_ns(roster->clock);
+	return news;
+}
+
+enum cfs_liveness cfs_roster_node_live(const struct cfs_roster *roster,
+				       const struct cfs_roster_entry *entry)
+{
+	if (is_fresh(roster, entry))
+		return cfs_report_has(&entry->report, CFS_REPORT_STOPPING) ? CFS_LIVE_DOWN :
+									     CFS_LIVE_UP;
+	return cfs_clock_boot_ns(roster->clock) < roster->patient_until_ns ? CFS_LIVE_UNKNOWN :
+									     CFS_LIVE_DOWN;
+}
+
+enum cfs_liveness cfs_roster_target_live(const struct cfs_roster *roster,
+					 const struct cfs_roster_entry *entry,
+					 const struct cfs_target_report *target)
+{
+	const enum cfs_liveness node = cfs_roster_node_live(roster, entry);
+
+	if (node == CFS_LIVE_UP &&
+	    !(target && cfs_le32_to_cpu(target->flags) & CFS_TARGET_REPORT_UP))
+		return CFS_LIVE_DOWN;
+	return node;
+}
+
+/* A metadata server is the one with its journal's target. */
+static bool speaks_for(const struct cfs_report *report, const struct cfs_map_node *node,
+		       uint32_t target)
+{
+	return node->metadata ? !cfs_report_has(report, CFS_REPORT_STORAGE) && target == node->id :
+				cfs_report_has(report, CFS_REPORT_STORAGE);
+}
+
+/* The index of the node that the report speaks for, preferring one at its address; or -1. */
+static int node_of(const struct cfs_map *map, const struct cfs_report *report)
+{
+	int found = -1;
+
+	for (uint32_t i = 0; i < cfs_report_targets(report); i++) {
+		const struct cfs_target *t =
+			cfs_map_target(map, cfs_le32_to_cpu(report->targets[i].id));
+
+		if (!t || !speaks_for(report, &map->nodes[t->node], t->id))
+			continue;
+		if (!strcmp(map->nodes[t->node].addr, report->head.addr))
+			return (int)t->node;
+		if (found < 0)
+			found = (int)t->node;
+	}
+	return found;
+}
+
+static unsigned rank(const struct cfs_roster *roster, const struct cfs_roster_entry *entry,
+		     const struct cfs_map_node *node)
+{
+	const bool up = cfs_roster_node_live(roster, entry) == CFS_LIVE_UP;
+
+	if (!strcmp(entry->report.head.addr, node->addr))
+		return up ? 3 : 1;
+	return up ? 2 : 0;
+}
+
+void cfs_roster_survey(const struct cfs_roster *roster, const struct cfs_map *map,
+		       struct cfs_survey *ret)
+{
+	for (uint32_t i = 0; i < map->n_nodes; i++)
+		ret->nodes[i] = NULL;
+	for (unsigned i = 0; i < roster->count; i++) {
+		struct cfs_roster_entry *entry = roster->entries[i];
+		const int at = node_of(map, &entry->report);
+
+		if (at >= 0 &&
+		    rank(roster, entry, &map->nodes[at]) >
+			    (ret->nodes[at] ? rank(roster, ret->nodes[at], &map->nodes[at]) : 0))
+			ret->nodes[at] = entry;
+	}
+	for (uint32_t i = 0; i < map->n_targets; i++) {
+		const struct cfs_roster_entry *entry = ret->nodes[map->targets[i].node];
+
+		ret->targets[i] =
+			entry ? cfs_report_target(&entry->report, map->targets[i].id) : NULL;
+	}
+}

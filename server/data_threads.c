@@ -1,0 +1,220 @@
+// SPDX-License-Identifier: MIT
+/* data_threads.c - see data_threads.h. */
+#include "server/data_threads.h"
+
+#include "base/log.h"
+#include "ring/loop.h"
+#include "sched/sched.h"
+#include "server/process.h"
+
+#include <errno.h>
+#include <pthread.h>
+#include <semaphore.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/sysinfo.h>
+#include <unistd.h>
+
+#define RING_ENTRIES 128u
+
+struct thread {
+	struct cfs_data_threads *all;
+	unsigned number; /* as in cfs_node_target.reactor */
+	pthread_t id;
+	pid_t tid;
+	sem_t ready, released;
+	int rc;
+	const char *failed; /* with rc: what could not be opened */
+	struct cfs_loop *loop;
+	struct cfs_net *net;
+	struct cfs_mail stop;
+	bool stopping;
+};
+
+struct cfs_data_threads {
+	struct cfs_data_threads_params p;
+	unsigned count;
+	struct thread threads[CFS_DATA_REACTORS_MAX];
+	struct cfs_reactor_seams seams[CFS_DATA_REACTORS_MAX];
+};
+
+static int open_thread(struct thread *t)
+{
+	const struct cfs_data_threads_params *p = &t->all->p;
+	const char *paths[CFS_NODE_TARGETS_MAX] = { NULL };
+	int rc;
+
+	for (unsigned i = 0; i < p->n_targets; i++)
+		paths[i] = p->targets[i].reactor == t->number ? p->targets[i].path : NULL;
+	t->failed = "a data thread's io_uring";
+	rc = cfs_dev_loop_create(RING_ENTRIES, paths, p->n_targets, &t->loop);
+	if (!rc)
+		rc = cfs_net_tcp_create(t->loop, p->creds, &t->net);
+	for (unsigned i = 0; i < p->n_targets && !rc; i++)
+		if (paths[i]) {
+			t->failed = paths[i];
+			rc = cfs_dev_open(t->loop, paths[i], p->dev_flags[i], &p->targets[i].dev);
+		}
+	return rc;
+}
+
+static void close_thread(struct thread *t)
+{
+	const struct cfs_data_threads_params *p = &t->all->p;
+
+	if (t->net)
+		t->net->ops->close(t->net);
+	for (unsigned i = 0; i < p->n_targets; i++)
+		if (p->targets[i].reactor == t->number)
+			cfs_dev_close(p->targets[i].dev);
+}
+
+static void on_stop(struct cfs_mail *mail)
+{
+	struct thread *t = cfs_container_of(mail, struct thread, stop);
+
+	t->stopping = true;
+	cfs_loop_stop(t->loop);
+}
+
+static void *run(void *arg)
+{
+	struct thread *t = arg;
+	char name[16];
+
+	snprintf(name, sizeof(name), "cfs-data-%u", t->number);
+	pthread_setname_np(pthread_self(), name);
+	t->tid = gettid();
+	t->rc = open_thread(t);
+	t->stopping = t->rc;
+	sem_post(&t->ready);
+	while (!t->stopping) {
+		const int rc = cfs_loop_run(t->loop);
+
+		if (rc) {
+			cfs_err("io_uring failed: %s", strerror(-rc));
+			_exit(CFS_EXIT_FAILED);
+		}
+	}
+	close_thread(t);
+	while (sem_wait(&t->released)) /* the poster of `stop` may still be using the loop */
+		;
+	cfs_loop_destroy(t->loop);
+	return NULL;
+}
+
+/* Signals go to the main thread. */
+static int spawn(struct thread *t)
+{
+	sigset_t all, old;
+	int rc;
+
+	sigfillset(&all);
+	pthread_sigmask(SIG_SETMASK, &all, &old);
+	rc = -pthread_create(&t->id, NULL, run, t);
+	pthread_sigmask(SIG_SETMASK, &old, NULL);
+	return rc;
+}
+
+static unsigned thread_count(const struct cfs_data_threads_params *p)
+{
+	cpu_set_t cpus;
+	const int n_cpus =
+		sched_getaffinity(0, sizeof(cpus), &cpus) ? get_nprocs() : CPU_COUNT(&cpus);
+
+	if (p->count >= 0)
+		return (unsigned)p->count;
+	return (unsigned)cfs_max(cfs_min((int)p->n_targets, n_cpus - 1), 1);
+}
+
+/* A device that cannot be identified stays too: the node reports what is wrong with it. */
+static void assign_targets(const struct cfs_data_threads_params *p, unsigned threads)
+{
+	uint32_t ids[CFS_NODE_TARGETS_MAX], lowest = UINT32_MAX;
+	bool known[CFS_NODE_TARGETS_MAX];
+	unsigned moved = 0;
+
+	if (!threads || (p->keep_first && p->n_targets == 1))
+		return;
+	for (unsigned i = 0; i < p->n_targets; i++) {
+		known[i] = p->targets[i].dev && !cfs_store_identify(p->targets[i].dev, &ids[i]);
+		lowest = known[i] ? cfs_min(lowest, ids[i]) : lowest;
+	}
+	for (unsigned i = 0; i < p->n_targets; i++) {
+		if (!known[i] || (p->keep_first && ids[i] == lowest))
+			continue;
+		cfs_dev_close(p->targets[i].dev);
+		p->targets[i].dev = NULL;
+		p->targets[i].reactor = 1 + moved++ % threads;
+	}
+}
+
+static int start_thread(struct cfs_data_threads *all, char *errbuf, size_t errlen)
+{
+	struct thread *t = &all->threads[all->count];
+	int rc;
+
+	t->all = all;
+	t->number = all->count + 1;
+	sem_init(&t->ready, 0, 0);
+	sem_init(&t->released, 0, 0);
+	rc = spawn(t);
+	if (rc) {
+		snprintf(errbuf, errlen, "cannot start a data thread: %s", strerror(-rc));
+		return rc;
+	}
+	while (sem_wait(&t->ready))
+		;
+	all->count++;
+	if (t->rc) {
+		snprintf(errbuf, errlen, "cannot open %s: %s", t->failed, strerror(-t->rc));
+		return t->rc;
+	}
+	all->seams[t->number - 1] = (struct cfs_reactor_seams){ cfs_loop_clock(t->loop), t->net };
+	rc = all->p.sched ? cfs_sched_thread(all->p.sched, t->tid, CFS_SCHED_BULK) : 0;
+	if (rc)
+		cfs_warn("the scheduler does not take a data thread: %s", strerror(-rc));
+	return 0;
+}
+
+int cfs_data_threads_start(const struct cfs_data_threads_params *p,
+			   struct cfs_data_threads **ret_threads, char *errbuf, size_t errlen)
+{
+	struct cfs_data_threads *all = calloc(1, sizeof(*all));
+	const unsigned count = thread_count(p);
+	int rc = 0;
+
+	*ret_threads = all;
+	if (!all) {
+		snprintf(errbuf, errlen, "out of memory");
+		return -ENOMEM;
+	}
+	all->p = *p;
+	assign_targets(p, count);
+	while (all->count < count && !rc)
+		rc = start_thread(all, errbuf, errlen);
+	return rc;
+}
+
+unsigned cfs_data_threads_seams(const struct cfs_data_threads *threads,
+				const struct cfs_reactor_seams **ret_seams)
+{
+	*ret_seams = threads->seams;
+	return threads->count;
+}
+
+void cfs_data_threads_stop(struct cfs_data_threads *threads)
+{
+	if (!threads)
+		return;
+	for (struct thread *t = threads->threads; t < threads->threads + threads->count; t++) {
+		t->stop.fn = on_stop;
+		if (!t->rc)
+			cfs_clock_post(cfs_loop_clock(t->loop), &t->stop);
+		sem_post(&t->released);
+		pthread_join(t->id, NULL);
+	}
+	free(threads);
+}

@@ -1,0 +1,31 @@
+/* SPDX-License-Identifier: MIT */
+/* data_threads.h - the threads of the data reactors, each with a ring, a TCP net and some devices. */
+#ifndef CFS_SERVER_DATA_THREADS_H
+#define CFS_SERVER_DATA_THREADS_H
+
+#include "server/target/service.h"
+
+struct cfs_data_threads;
+struct cfs_sched;
+
+struct cfs_data_threads_params {
+	int count; /* -1: one for each target, but fewer than the CPUs, and at least one */
+	bool keep_first; /* the target with the lowest id has the journal, and stays with the caller */
+	struct cfs_creds *creds;
+	struct cfs_sched *sched;
+	/* Open on the caller's ring. Those that move are reopened, and closed by their thread. */
+	struct cfs_node_target *targets;
+	const uint32_t *dev_flags;
+	unsigned n_targets;
+};
+
+/* Return: 0, or -errno with one line. *ret_threads must be stopped in either case. */
+int cfs_data_threads_start(const struct cfs_data_threads_params *p,
+			   struct cfs_data_threads **ret_threads, char *errbuf, size_t errlen);
+/* Returns how many there are. */
+unsigned cfs_data_threads_seams(const struct cfs_data_threads *threads,
+				const struct cfs_reactor_seams **ret_seams);
+/* After the node has been destroyed. Accepts NULL. */
+void cfs_data_threads_stop(struct cfs_data_threads *threads);
+
+#endif

@@ -1,0 +1,47 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * task.h - the runner of a server's background jobs: backfill, scans, scrub and compaction.
+ *
+ * A task is a timer with a cost in bytes. All tasks of a server, on whichever reactor, draw on one
+ * budget in the order in which they become due. The budget is CFS_TASKS_IDLE_FACTOR times as large
+ * while no client does I/O.
+ */
+#ifndef CFS_SERVER_REACTOR_TASK_H
+#define CFS_SERVER_REACTOR_TASK_H
+
+#include "base/base.h"
+#include "base/clock.h"
+
+#define CFS_TASKS_RATE_DEFAULT (128 * CFS_MIB)
+#define CFS_TASKS_IDLE_FACTOR 8u
+#define CFS_TASKS_ENTRY_COST CFS_KIB /* of looking at one entry of a table */
+
+/* Any thread. */
+struct cfs_tasks {
+	uint64_t rate; /* bytes per second */
+	_Atomic uint64_t spent_ns; /* the budget is used up until then */
+	_Atomic uint64_t client_ns; /* the last client I/O */
+};
+
+void cfs_tasks_note_client(struct cfs_tasks *tasks, uint64_t now_ns);
+/* How long a task that became due now would wait. */
+uint64_t cfs_tasks_backlog_ns(struct cfs_tasks *tasks, uint64_t now_ns);
+
+/* Belongs to the thread of its clock. */
+struct cfs_task {
+	struct cfs_tasks *tasks;
+	struct cfs_clock *clock;
+	void (*fn)(struct cfs_task *task);
+	struct cfs_timer timer;
+	uint64_t cost;
+	bool closed;
+};
+
+void cfs_task_init(struct cfs_task *task, struct cfs_tasks *tasks, struct cfs_clock *clock,
+		   void (*fn)(struct cfs_task *task));
+/* Runs fn once, after @delay_ns and when the budget has @cost bytes. Replaces an earlier call. */
+void cfs_task_run(struct cfs_task *task, uint64_t delay_ns, uint64_t cost);
+/* It never runs again. Accepts a zeroed task. */
+void cfs_task_close(struct cfs_task *task);
+
+#endif

@@ -1,0 +1,478 @@
+// SPDX-License-Identifier: MIT
+/* recovery.c - the state of each group, and what is worked on next; see recovery.h. */
+#include "server/recovery/recovery_i.h"
+
+#include "base/hash.h"
+#include "server/store/codec.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#define TICK_NS (500 * CFS_NSEC_PER_MSEC)
+#define DAY_NS (86400 * CFS_NSEC_PER_SEC)
+/* A client of an earlier release may complete a write by an outdated map this late, in leases. */
+#define LATE_WRITE_LEASES 12u
+/* Sweeps for garbage look at no more than 1,000 objects a second on average. */
+#define GARBAGE_PAUSE_NS (10 * CFS_NSEC_PER_SEC)
+#define GARBAGE_NS_PER_OBJECT CFS_NSEC_PER_MSEC
+#define STRAYS_PAUSE_NS (2 * CFS_NSEC_PER_SEC)
+#define STRAYS_NS_PER_OBJECT 20000u
+#define BLOCKED_NS (30 * CFS_NSEC_PER_SEC) /* a full target is reported for this long */
+
+/* ---- groups ---- */
+
+uint32_t cfs_recovery_next_group(const struct cfs_map *map, uint32_t pg)
+{
+	while (pg < CFS_PG_END && cfs_pg_index(pg) >= map->pools[cfs_pg_pool(pg)].n_pgs)
+		pg = cfs_pg_make(cfs_pg_pool(pg) + 1, 0);
+	return pg;
+}
+
+static uint64_t signature(const struct cfs_map *map, const struct cfs_placement *group)
+{
+	uint64_t hash = group->width * 2 + group->dirty;
+
+	for (uint32_t i = 0; i < group->n_holders; i++) {
+		const struct cfs_holder *holder = &group->holders[i];
+
+		hash = cfs_hash_u64(
+			hash ^ ((uint64_t)holder->target << 32 | holder->slot << 1 | holder->up));
+		hash = cfs_hash_u64(hash ^ map->targets[holder->index].incarnation);
+	}
+	return hash;
+}
+
+static void forget_findings(struct cfs_recovery *r, struct group *g)
+{
+	r->damage_version += g->damaged != NULL;
+	free(g->damaged);
+	g->damaged = NULL;
+	g->found = (struct findings){ 0 };
+}
+
+static void outdate(struct cfs_recovery *r, uint32_t pg, const struct cfs_placement *group)
+{
+	struct group *g = group_of(r, pg);
+
+	g->version = ++r->versions;
+	g->sweeping = g->swept = g->unverified = g->verified = false;
+	g->retry_ns = 0;
+	g->uncounted = group->dirty || g->suspect || g->found.gaps ||
+		       cfs_map_group_up(r->map, pg) < group->width;
+	if (!g->uncounted)
+		forget_findings(r, g);
+}
+
+static uint64_t late_write_ns(const struct cfs_recovery *r)
+{
+	return (uint64_t)LATE_WRITE_LEASES * r->p.lease_ms * CFS_NSEC_PER_MSEC;
+}
+
+static void follow_map(struct cfs_recovery *r)
+{
+	const uint64_t now = recovery_now(r);
+
+	for_each_group(pg, r->map)
+	{
+		struct group *g = group_of(r, pg);
+		struct cfs_placement group;
+
+		CFS_ASSERT(cfs_map_locate(r->map, pg, &group));
+		if (g->signature == signature(r->map, &group))
+			continue;
+		if (g->verified)
+			g->recheck_ns = now + late_write_ns(r);
+		else if (!g->recheck_ns)
+			g->recheck_ns = now + DAY_NS / 24 + cfs_hash_u64(now + pg) % DAY_NS;
+		g->signature = signature(r->map, &group);
+		g->epoch = r->map->epoch;
+		g->changed_ns = now;
+		outdate(r, pg, &group);
+	}
+	cfs_recovery_kick(r);
+}
+
+void cfs_recovery_note_strays(struct cfs_recovery *r, uint32_t target)
+{
+	for (uint32_t i = 0; i < r->n_stray_targets; i++)
+		if (r->stray_targets[i] == target)
+			return;
+	if (r->n_stray_targets < CFS_MAP_TARGETS_MAX)
+		r->stray_targets[r->n_stray_targets++] = target;
+}
+
+/* A target has strays once a move from it has ended, and may have missed a sweep while it was down. */
+static void find_strays(struct cfs_recovery *r, const struct cfs_map *old,
+			const struct cfs_map *map)
+{
+	for (const struct cfs_move *move = old->moves; move < old->moves + old->n_moves; move++)
+		if (!map->pools[cfs_pg_pool(move->pg)].dirty[cfs_pg_index(move->pg)])
+			cfs_recovery_note_strays(r, old->targets[move->target].id);
+	for (const struct cfs_target *was = old->targets; was < old->targets + old->n_targets;
+	     was++) {
+		const struct cfs_target *t = was->up ? NULL : cfs_map_target(map, was->id);
+
+		if (t && t->up && was->state != CFS_TARGET_IN)
+			cfs_recovery_note_strays(r, t->id);
+	}
+}
+
+void cfs_recovery_set_map(struct cfs_recovery *r, struct cfs_map *map)
+{
+	if (!r->meta)
+		return;
+	find_strays(r, r->map, map);
+	cfs_map_put(r->map);
+	r->map = cfs_map_get(map);
+	follow_map(r);
+}
+
+void cfs_recovery_suspect(struct cfs_recovery *r, uint32_t target, uint64_t groups)
+{
+	if (!r->meta)
+		return;
+	for_each_group(pg, r->map)
+	{
+		struct cfs_placement group;
+
+		if (!(groups >> pg % 64 & 1) || !cfs_map_locate(r->map, pg, &group))
+			continue;
+		for (uint32_t i = 0; i < group.n_holders; i++)
+			if (group.holders[i].target == target) {
+				group_of(r, pg)->suspect = true;
+				outdate(r, pg, &group);
+			}
+	}
+	cfs_recovery_kick(r);
+}
+
+enum cfs_group_verdict cfs_recovery_verdict(const struct cfs_recovery *r,
+					    const struct cfs_map *next, uint32_t pg)
+{
+	const struct group *g = group_of(r, pg);
+	struct cfs_placement group;
+
+	if (!r->meta || !(g->verified || g->found.gaps) || g->uncounted ||
+	    !cfs_map_locate(next, pg, &group) || signature(next, &group) != g->signature)
+		return CFS_GROUP_AS_IT_IS;
+	if (group.dirty)
+		return g->verified ? CFS_GROUP_IS_CLEAN : CFS_GROUP_AS_IT_IS;
+	/* What this leader is about to repair need not be recorded. */
+	return g->found.counts.lost || g->found.counts.missing ? CFS_GROUP_IS_DIRTY :
+								 CFS_GROUP_AS_IT_IS;
+}
+
+bool cfs_recovery_is_intact(const struct cfs_recovery *r, uint32_t pg)
+{
+	const struct group *g = group_of(r, pg);
+
+	return r->meta && !g->uncounted && !g->found.gaps && !g->found.counts.unreachable;
+}
+
+/* ---- scheduling ---- */
+
+enum urgency {
+	URGENCY_COUNT,
+	URGENCY_REPAIR, /* plus the margin */
+	URGENCY_VERIFY = URGENCY_REPAIR + CFS_EC_WIDTH_MAX + 1,
+	URGENCY_REFRESH,
+	URGENCY_NONE
+};
+
+static unsigned urgency(const struct group *g, uint64_t now)
+{
+	if (g->scanning)
+		return URGENCY_NONE;
+	if (g->uncounted)
+		return URGENCY_COUNT;
+	if (g->found.counts.repairable && g->retry_ns <= now)
+		return URGENCY_REPAIR + g->found.margin;
+	if (g->unverified)
+		return URGENCY_VERIFY;
+	if (((g->found.gaps || g->found.counts.down) && g->retry_ns <= now) || g->recheck_ns <= now)
+		return URGENCY_REFRESH;
+	return URGENCY_NONE;
+}
+
+/* Counting comes first, so that repairs start with the least redundant group. */
+static uint32_t most_urgent(const struct cfs_recovery *r)
+{
+	const uint64_t now = recovery_now(r);
+	unsigned best = URGENCY_NONE;
+	uint32_t best_pg = CFS_PG_END;
+
+	for_each_group(pg, r->map)
+	{
+		const unsigned rank = urgency(group_of(r, pg), now);
+
+		if (rank < best) {
+			best = rank;
+			best_pg = pg;
+		}
+		if (best == URGENCY_COUNT)
+			break;
+	}
+	return best_pg;
+}
+
+static void start_scans(struct cfs_recovery *r)
+{
+	const uint32_t parallel = cfs_min(cfs_max(r->map->n_targets, SCANS_MIN), SCANS_MAX);
+
+	for (uint32_t i = 0; i < parallel; i++) {
+		uint32_t pg;
+
+		if (r->scans[i] && cfs_scan_busy(r->scans[i]))
+			continue;
+		pg = most_urgent(r);
+		if (pg != CFS_PG_END && !r->scans[i])
+			r->scans[i] = cfs_scan_new(r);
+		if (pg == CFS_PG_END || !r->scans[i])
+			return;
+		cfs_scan_start(r->scans[i], pg);
+	}
+}
+
+/* An uncommitted object might be only on previous holders that are down. They get some time. */
+static bool may_sweep(const struct cfs_recovery *r, const struct group *g,
+		      const struct cfs_placement *group)
+{
+	uint32_t down_slots = 0;
+
+	for (uint32_t i = 0; i < group->n_holders; i++) {
+		if (!group->holders[i].up && i < group->width)
+			return false;
+		if (!group->holders[i].up)
+			down_slots |= 1u << group->holders[i].slot;
+	}
+	return (uint32_t)__builtin_popcount(down_slots) <= group->width - group->data ||
+	       recovery_now(r) > g->changed_ns + late_write_ns(r);
+}
+
+static void start_group_sweep(struct cfs_recovery *r)
+{
+	bool listed[CFS_MAP_TARGETS_MAX] = { false };
+	uint32_t targets[CFS_MAP_TARGETS_MAX], count = 0;
+
+	for_each_group(pg, r->map)
+	{
+		struct group *g = group_of(r, pg);
+		struct cfs_placement group;
+
+		if (!r->map->pools[cfs_pg_pool(pg)].dirty[cfs_pg_index(pg)] || g->swept ||
+		    g->uncounted || g->found.counts.repairable ||
+		    !cfs_map_locate(r->map, pg, &group) || !may_sweep(r, g, &group))
+			continue;
+		g->sweeping = true;
+		for (const struct cfs_holder *h = group.holders;
+		     h < group.holders + group.n_holders; h++)
+			if (h->up && !listed[h->index]) {
+				listed[h->index] = true;
+				targets[count++] = h->target;
+			}
+	}
+	if (count)
+		cfs_sweep_start(r->group_sweep, targets, count, true);
+}
+
+static void postpone_garbage(struct cfs_recovery *r)
+{
+	r->garbage_ns = recovery_now(r) + GARBAGE_PAUSE_NS +
+			cfs_meta_objects_live(r->meta) * GARBAGE_NS_PER_OBJECT;
+}
+
+static void start_garbage_sweep(struct cfs_recovery *r)
+{
+	const uint64_t now = recovery_now(r), ended = cfs_meta_sessions_ended(r->meta);
+	uint32_t targets[CFS_MAP_TARGETS_MAX], count = 0, kept = 0;
+
+	if (now >= r->garbage_ns && (ended != r->sessions_ended || now >= r->routine_ns)) {
+		r->sessions_ended = ended;
+		r->routine_ns = now + DAY_NS;
+		postpone_garbage(r);
+		for (r->n_stray_targets = 0; r->n_stray_targets < r->map->n_targets;
+		     r->n_stray_targets++)
+			r->stray_targets[r->n_stray_targets] =
+				r->map->targets[r->n_stray_targets].id;
+	} else if (now < r->strays_ns) {
+		return;
+	}
+	for (uint32_t i = 0; i < r->n_stray_targets; i++) {
+		const struct cfs_target *t = cfs_map_target(r->map, r->stray_targets[i]);
+
+		if (t && t->up)
+			targets[count++] = t->id;
+		else if (t)
+			r->stray_targets[kept++] = t->id;
+	}
+	r->n_stray_targets = kept;
+	if (!count)
+		return;
+	r->strays_ns =
+		now + STRAYS_PAUSE_NS + cfs_meta_objects_live(r->meta) * STRAYS_NS_PER_OBJECT;
+	cfs_sweep_start(r->garbage_sweep, targets, count, false);
+}
+
+static void track_progress(struct cfs_recovery *r)
+{
+	struct cfs_census census;
+
+	cfs_recovery_census(r, &census);
+	if (census.counts.repairable)
+		return;
+	r->repaired = 0;
+	r->started_ns = recovery_now(r);
+}
+
+static void step(struct cfs_task *task)
+{
+	struct cfs_recovery *r = cfs_container_of(task, struct cfs_recovery, task);
+
+	if (!r->meta)
+		return;
+	cfs_task_run(task, TICK_NS, 0);
+	if (!cfs_meta_objects_ready(r->meta))
+		return;
+	start_scans(r);
+	if (recovery_now(r) < r->next_tick_ns)
+		return;
+	r->next_tick_ns = recovery_now(r) + TICK_NS / 2;
+	track_progress(r);
+	if (!cfs_sweep_busy(r->group_sweep))
+		start_group_sweep(r);
+	if (!cfs_sweep_busy(r->garbage_sweep))
+		start_garbage_sweep(r);
+}
+
+void cfs_recovery_kick(struct cfs_recovery *r)
+{
+	if (r->meta)
+		cfs_task_run(&r->task, 0, 0);
+}
+
+/* ---- results ---- */
+
+void cfs_recovery_census(const struct cfs_recovery *r, struct cfs_census *ret)
+{
+	const uint64_t now = recovery_now(r);
+
+	*ret = (struct cfs_census){ .counting = !r->meta,
+				    .repaired = r->repaired,
+				    .elapsed_ns = now - r->started_ns,
+				    .damage_version = r->damage_version,
+				    .blocked_target = r->blocked_target };
+	if (!r->meta)
+		return;
+	ret->counts.checked = cfs_meta_objects_live(r->meta);
+	for_each_group(pg, r->map)
+	{
+		const struct group *g = group_of(r, pg);
+
+		ret->counting |= g->uncounted;
+		ret->dirty_groups += r->map->pools[cfs_pg_pool(pg)].dirty[cfs_pg_index(pg)];
+		ret->counts.degraded += g->found.counts.degraded;
+		ret->counts.unreachable += g->found.counts.unreachable;
+		ret->counts.lost += g->found.counts.lost;
+		ret->counts.down += g->found.counts.down;
+		ret->counts.missing += g->found.counts.missing;
+		ret->counts.corrupt += g->found.counts.corrupt;
+		ret->counts.repairable += g->found.counts.repairable;
+	}
+	ret->blocked = ret->counts.repairable && r->blocked_ns && now < r->blocked_ns + BLOCKED_NS;
+}
+
+enum cfs_object_damage cfs_recovery_damage(const struct cfs_recovery *r, const struct cfs_oid *oid)
+{
+	const struct group *g = cfs_oid_pg(oid) < CFS_PG_END ? group_of(r, cfs_oid_pg(oid)) : NULL;
+
+	if (!g || !g->damaged)
+		return CFS_DAMAGE_NONE;
+	for (unsigned i = 0; i < g->damaged->count; i++)
+		if (cfs_oid_eq(&g->damaged->objects[i].oid, oid))
+			return g->damaged->objects[i].damage;
+	if (g->damaged->count < CFS_DAMAGED_PER_GROUP)
+		return CFS_DAMAGE_NONE;
+	if (g->found.counts.lost == g->found.counts.checked)
+		return CFS_DAMAGE_LOST;
+	return g->found.counts.unreachable == g->found.counts.checked ? CFS_DAMAGE_UNREACHABLE :
+									CFS_DAMAGE_NONE;
+}
+
+uint64_t cfs_recovery_garbage_deleted(const struct cfs_recovery *r)
+{
+	return r->garbage_deleted;
+}
+
+bool cfs_recovery_garbage_pending(const struct cfs_recovery *r)
+{
+	return r->meta && (cfs_sweep_busy(r->garbage_sweep) ||
+			   cfs_meta_sessions_ended(r->meta) != r->sessions_ended);
+}
+
+/* ---- life cycle ---- */
+
+void cfs_recovery_lead(struct cfs_recovery *r, struct cfs_meta *meta, struct cfs_map *map)
+{
+	CFS_ASSERT(!r->meta);
+	r->meta = meta;
+	r->map = cfs_map_get(map);
+	r->term++;
+	r->sessions_ended = r->repaired = r->blocked_ns = r->n_stray_targets = 0;
+	r->started_ns = recovery_now(r);
+	postpone_garbage(r);
+	r->routine_ns = r->garbage_ns;
+	follow_map(r);
+}
+
+void cfs_recovery_resign(struct cfs_recovery *r)
+{
+	if (!r || !r->meta)
+		return;
+	for_each_group(pg, r->map)
+	{
+		struct group *g = group_of(r, pg);
+
+		forget_findings(r, g);
+		*g = (struct group){ .scanning = g->scanning };
+	}
+	r->meta = NULL;
+	cfs_map_put(r->map);
+	r->map = NULL;
+}
+
+struct cfs_recovery *cfs_recovery_new(const struct cfs_recovery_params *p)
+{
+	struct cfs_recovery *r = calloc(1, sizeof(*r));
+	bool ok;
+
+	if (!r)
+		return NULL;
+	r->p = *p;
+	cfs_task_init(&r->task, p->tasks, p->clock, step);
+	r->group_sweep = cfs_sweep_new(r);
+	r->garbage_sweep = cfs_sweep_new(r);
+	ok = r->group_sweep && r->garbage_sweep;
+	for (unsigned i = 0; i < CFS_POOLS; i++) {
+		r->groups[i] = calloc(CFS_MAP_PGS_MAX, sizeof(struct group));
+		ok = ok && r->groups[i];
+	}
+	if (ok)
+		return r;
+	cfs_recovery_free(r);
+	return NULL;
+}
+
+void cfs_recovery_free(struct cfs_recovery *r)
+{
+	if (!r)
+		return;
+	cfs_recovery_resign(r);
+	cfs_task_close(&r->task);
+	cfs_sweep_free(r->group_sweep);
+	cfs_sweep_free(r->garbage_sweep);
+	for (unsigned i = 0; i < SCANS_MAX; i++)
+		cfs_scan_free(r->scans[i]);
+	for (unsigned i = 0; i < CFS_POOLS; i++)
+		free(r->groups[i]);
+	free(r);
+}

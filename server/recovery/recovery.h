@@ -1,0 +1,81 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * recovery.h - the leader makes the targets hold what the map and the metadata say.
+ *
+ * Objects are immutable, so recovery is a set difference. For a group that is dirty, suspect or on
+ * a target that is down, it
+ *
+ *   counts   compares the group's live objects with what each holder has,
+ *   repairs  has the targets pull what they lack, the least redundant groups first,
+ *   sweeps   lists the holders, and does the same for objects that may still be committed,
+ *   verifies compares once more, and then lets the map mark the group as clean.
+ *
+ * Only the map's dirty marks and moves are durable. A new leader resumes from them, and reads
+ * nothing of clean groups. Sweeps also delete what no file or group needs any more.
+ *
+ * Everything runs on the metadata reactor, in bounded steps of the task runner.
+ */
+#ifndef CFS_SERVER_RECOVERY_RECOVERY_H
+#define CFS_SERVER_RECOVERY_RECOVERY_H
+
+#include "placement/map.h"
+#include "server/reactor/peer.h"
+#include "server/reactor/task.h"
+
+struct cfs_meta;
+struct cfs_recovery;
+
+struct cfs_recovery_params {
+	struct cfs_clock *clock;
+	struct cfs_peers *peers;
+	struct cfs_tasks *tasks;
+	uint32_t lease_ms;
+};
+
+/* NULL if out of memory. */
+struct cfs_recovery *cfs_recovery_new(const struct cfs_recovery_params *p);
+/* After the peers have been closed. Accepts NULL. */
+void cfs_recovery_free(struct cfs_recovery *r);
+
+/* Starts from @map's dirty groups. */
+void cfs_recovery_lead(struct cfs_recovery *r, struct cfs_meta *meta, struct cfs_map *map);
+/* This server no longer leads, or stops. Accepts NULL. */
+void cfs_recovery_resign(struct cfs_recovery *r);
+/* Every map that is applied. */
+void cfs_recovery_set_map(struct cfs_recovery *r, struct cfs_map *map);
+/* A target may have lost replicas, in the groups of this mask (see cfs_target_report). */
+void cfs_recovery_suspect(struct cfs_recovery *r, uint32_t target, uint64_t groups);
+
+enum cfs_group_verdict { CFS_GROUP_AS_IT_IS, CFS_GROUP_IS_CLEAN, CFS_GROUP_IS_DIRTY };
+/* What @next, a successor of the current map, should say of a group. */
+enum cfs_group_verdict cfs_recovery_verdict(const struct cfs_recovery *r,
+					    const struct cfs_map *next, uint32_t pg);
+/* Whether the group is known to have every replica on the targets that are up. */
+bool cfs_recovery_is_intact(const struct cfs_recovery *r, uint32_t pg);
+
+struct cfs_replica_counts {
+	uint64_t checked, degraded, unreachable, lost; /* objects */
+	uint64_t down, missing, corrupt; /* replicas or fragments of those */
+	uint64_t repairable; /* replicas that can be pulled, also of objects that only move */
+};
+
+struct cfs_census {
+	struct cfs_replica_counts counts;
+	bool counting; /* the counts are out of date */
+	uint32_t dirty_groups;
+	uint64_t repaired, elapsed_ns; /* of the current recovery */
+	uint64_t damage_version; /* changes with the set of lost and unreachable objects */
+	bool blocked; /* a target has no space for its backfill: */
+	uint32_t blocked_target;
+};
+void cfs_recovery_census(const struct cfs_recovery *r, struct cfs_census *ret);
+
+enum cfs_object_damage { CFS_DAMAGE_NONE, CFS_DAMAGE_UNREACHABLE, CFS_DAMAGE_LOST };
+/* It knows CFS_DAMAGED_PER_GROUP objects of a group, and groups that are damaged as a whole. */
+#define CFS_DAMAGED_PER_GROUP 64u
+enum cfs_object_damage cfs_recovery_damage(const struct cfs_recovery *r, const struct cfs_oid *oid);
+
+uint64_t cfs_recovery_garbage_deleted(const struct cfs_recovery *r);
+bool cfs_recovery_garbage_pending(const struct cfs_recovery *r);
+
+#endif

@@ -1,0 +1,157 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * recovery_i.h - what the files of the recovery share.
+ *
+ *   recovery.c  the state of each group, and which is worked on next
+ *   scan.c      walks the live objects of one group
+ *   sweep.c     walks the stored objects of targets
+ *   audit.c     for both: probes the holders of a batch, and has them pull what they lack
+ */
+#ifndef CFS_SERVER_RECOVERY_RECOVERY_I_H
+#define CFS_SERVER_RECOVERY_RECOVERY_I_H
+
+#include "server/meta/meta.h"
+#include "server/meta/objects.h"
+#include "server/recovery/recovery.h"
+
+#define AUDIT_BATCH 256u
+#define AUDIT_PULLS 4u /* in flight for one batch */
+#define SCANS_MIN 4u /* in parallel; one for each target in between */
+#define SCANS_MAX 64u
+#define RECOVERY_RETRY_NS (100 * CFS_NSEC_PER_MSEC)
+
+struct damaged {
+	unsigned count;
+	struct damaged_object {
+		struct cfs_oid oid;
+		enum cfs_object_damage damage;
+	} objects[CFS_DAMAGED_PER_GROUP];
+};
+
+/* What the audits of a group have found, less what they have repaired. */
+struct findings {
+	struct cfs_replica_counts counts;
+	uint64_t gaps; /* replicas that the group's own targets lack */
+	uint32_t margin; /* further failures that the least redundant repairable object survives */
+};
+
+struct group {
+	uint64_t signature; /* of its holders and their states */
+	uint64_t epoch, changed_ns; /* when that last changed */
+	uint64_t version; /* a change outdates work under way */
+	bool suspect, uncounted, scanning;
+	bool sweeping, swept, verified;
+	bool unverified; /* swept, and not scanned since */
+	uint64_t retry_ns, recheck_ns;
+	struct findings found;
+	struct damaged *damaged; /* NULL: none */
+};
+
+struct audit_item {
+	struct cfs_oid oid; /* as in extents */
+	uint32_t len; /* as stored */
+	bool staged;
+	uint8_t states[CFS_MAP_HOLDERS_MAX]; /* enum cfs_replica_state, by holder */
+};
+
+struct audit {
+	struct cfs_recovery *recovery;
+	uint32_t pg;
+	uint64_t version;
+	bool repair; /* cleared when a target is full */
+	unsigned count;
+	struct audit_item items[AUDIT_BATCH];
+	/* @ok: every holder that is up has answered; `group` and the items' states are then valid */
+	void (*done)(struct audit *a, bool ok);
+	struct cfs_placement group;
+	/* private */
+	struct cfs_task task;
+	unsigned pending, next_item, next_slot;
+	bool failed;
+	struct probe {
+		struct audit *audit;
+		struct cfs_peer_call call;
+		struct {
+			struct cfs_obj_delete_req head;
+			struct cfs_oid oids[AUDIT_BATCH];
+		} body;
+	} probes[CFS_MAP_HOLDERS_MAX];
+	struct pull {
+		struct audit *audit;
+		enum { PULL_IDLE, PULL_WAITING, PULL_CALLING } state;
+		unsigned item, slot, tries;
+		struct cfs_peer_call call;
+		struct cfs_obj_write_req body;
+	} pulls[AUDIT_PULLS];
+};
+
+struct scan;
+struct sweep;
+
+struct cfs_recovery {
+	struct cfs_recovery_params p;
+	struct cfs_meta *meta; /* NULL: not the leader */
+	struct cfs_map *map;
+	struct cfs_task task;
+	uint64_t term, versions; /* both only count up */
+	uint64_t next_tick_ns;
+	struct group *groups[CFS_POOLS]; /* CFS_MAP_PGS_MAX each */
+	struct scan *scans[SCANS_MAX];
+	struct sweep *group_sweep, *garbage_sweep;
+	/* garbage collection */
+	uint32_t stray_targets[CFS_MAP_TARGETS_MAX], n_stray_targets; /* ids */
+	uint64_t strays_ns, garbage_ns, routine_ns; /* the earliest start of each kind of sweep */
+	uint64_t sessions_ended, garbage_deleted;
+	/* progress */
+	uint64_t repaired, started_ns, damage_version;
+	uint64_t blocked_ns;
+	uint32_t blocked_target;
+};
+
+static inline uint64_t recovery_now(const struct cfs_recovery *r)
+{
+	return cfs_clock_boot_ns(r->p.clock);
+}
+
+static inline struct group *group_of(const struct cfs_recovery *r, uint32_t pg)
+{
+	return &r->groups[cfs_pg_pool(pg)][cfs_pg_index(pg)];
+}
+
+/* The first group of the map from @pg on, or CFS_PG_END. */
+#define CFS_PG_END ((uint32_t)CFS_POOLS << CFS_PG_POOL_SHIFT)
+uint32_t cfs_recovery_next_group(const struct cfs_map *map, uint32_t pg);
+#define for_each_group(pg, map)                                                 \
+	for (uint32_t pg = cfs_recovery_next_group(map, 0); (pg) != CFS_PG_END; \
+	     (pg) = cfs_recovery_next_group(map, (pg) + 1))
+
+/* recovery.c */
+void cfs_recovery_kick(struct cfs_recovery *r);
+/* The target may hold objects that it should not. */
+void cfs_recovery_note_strays(struct cfs_recovery *r, uint32_t target);
+
+/* audit.c */
+void cfs_audit_init(struct audit *a, struct cfs_recovery *r,
+		    void (*done)(struct audit *a, bool ok));
+/* Audits items[0, count) of `pg`. done() is called later. */
+void cfs_audit_start(struct audit *a);
+bool cfs_audit_is_current(const struct audit *a);
+/* How many different replicas or fragments are good, and how many more may be on down targets. */
+uint32_t cfs_audit_good(const struct audit *a, const struct audit_item *item, uint32_t *ret_hidden);
+/* How many of the group's own targets are up and have no good one. */
+uint32_t cfs_audit_gaps(const struct audit *a, const struct audit_item *item);
+
+/* scan.c: NULL if out of memory */
+struct scan *cfs_scan_new(struct cfs_recovery *r);
+void cfs_scan_free(struct scan *s);
+bool cfs_scan_busy(const struct scan *s);
+void cfs_scan_start(struct scan *s, uint32_t pg);
+
+/* sweep.c */
+struct sweep *cfs_sweep_new(struct cfs_recovery *r);
+void cfs_sweep_free(struct sweep *s);
+bool cfs_sweep_busy(const struct sweep *s);
+/* Lists the targets. With @for_groups, the groups that are `sweeping` become `swept`. */
+void cfs_sweep_start(struct sweep *s, const uint32_t *targets, uint32_t count, bool for_groups);
+
+#endif

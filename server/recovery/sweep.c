@@ -1,0 +1,308 @@
+// SPDX-License-Identifier: MIT
+/*
+ * sweep.c - lists what targets store, a page at a time, and looks each object up in the metadata.
+ *
+ * Garbage is deleted: what a session wrote and never committed before it ended. So are strays,
+ * whose group has moved elsewhere and is clean. Objects that may still be committed are in no
+ * table, so only a sweep can give them their missing replicas.
+ */
+#include "server/recovery/recovery_i.h"
+
+#include "base/log.h"
+#include "rpc/codec.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define PAGE 256u
+#define TRIES_MAX 50u /* for one page */
+
+struct sweep {
+	struct audit audit;
+	struct cfs_task task;
+	bool busy, for_groups;
+	uint64_t term, epoch;
+	uint32_t targets[CFS_MAP_TARGETS_MAX], n_targets, at;
+	uint64_t cursor, next_cursor, garbage;
+	unsigned tries;
+	struct cfs_peer_call call;
+	struct cfs_obj_list_req list;
+	struct {
+		struct cfs_obj_delete_req head;
+		struct cfs_oid oids[PAGE];
+	} doomed;
+	unsigned n_garbage; /* of those */
+	struct cfs_obj_list_entry pending[PAGE];
+	unsigned n_pending;
+};
+
+static struct cfs_recovery *recovery_of(const struct sweep *s)
+{
+	return s->audit.recovery;
+}
+
+static bool is_current(const struct sweep *s)
+{
+	return recovery_of(s)->meta && recovery_of(s)->term == s->term;
+}
+
+static bool is_holder(const struct cfs_placement *group, uint32_t target,
+		      const struct cfs_oid *stored)
+{
+	for (uint32_t i = 0; i < group->n_holders; i++)
+		if (group->holders[i].target == target &&
+		    (!stored || cfs_holder_keeps(&group->holders[i], stored)))
+			return true;
+	return false;
+}
+
+static void next_target(struct sweep *s)
+{
+	if (s->garbage)
+		cfs_info("deleted %" PRIu64 " objects on target %" PRIu32
+			 " that dead clients never committed",
+			 s->garbage, s->targets[s->at]);
+	s->at++;
+	s->cursor = s->garbage = s->tries = 0;
+	cfs_task_run(&s->task, 0, 0);
+}
+
+/* Its groups stay unswept, and its garbage waits for a later sweep. */
+static void skip_target(struct sweep *s)
+{
+	struct cfs_recovery *r = recovery_of(s);
+	struct cfs_placement group;
+
+	if (s->for_groups)
+		for_each_group(pg, r->map) if (cfs_map_locate(r->map, pg, &group) &&
+					       is_holder(&group, s->targets[s->at], NULL))
+			group_of(r, pg)
+				->sweeping = false;
+	cfs_recovery_note_strays(r, s->targets[s->at]);
+	next_target(s);
+}
+
+static void retry_page(struct sweep *s)
+{
+	if (is_current(s) && ++s->tries == TRIES_MAX)
+		skip_target(s);
+	else
+		cfs_task_run(&s->task, RECOVERY_RETRY_NS, 0);
+}
+
+static void call_target(struct sweep *s)
+{
+	const struct cfs_recovery *r = recovery_of(s);
+	const struct cfs_target *t = cfs_map_target(r->map, s->targets[s->at]);
+
+	if (!t || !t->up)
+		skip_target(s);
+	else if (cfs_peer_call(r->p.peers, r->map->nodes[t->node].addr, &s->call))
+		retry_page(s);
+}
+
+/* Audits the next pending object of the page, or goes on to the next page. */
+static void next_pending(struct sweep *s)
+{
+	struct audit *a = &s->audit;
+	const struct cfs_obj_list_entry *entry;
+
+	if (!s->n_pending || !is_current(s)) {
+		s->tries = 0;
+		s->cursor = s->next_cursor;
+		if (s->cursor)
+			cfs_task_run(&s->task, 0, PAGE * CFS_TASKS_ENTRY_COST);
+		else
+			next_target(s);
+		return;
+	}
+	entry = &s->pending[--s->n_pending];
+	a->pg = cfs_oid_pg(&entry->oid);
+	a->version = group_of(recovery_of(s), a->pg)->version;
+	a->repair = true;
+	a->count = 1;
+	a->items[0] = (struct audit_item){ .oid = cfs_oid_object(&entry->oid),
+					   .len = cfs_le32_to_cpu(entry->len) };
+	cfs_audit_start(a);
+}
+
+/* An object that cannot be rebuilt was never written completely, and will not be committed. */
+static void audited(struct audit *a, bool ok)
+{
+	struct sweep *s = cfs_container_of(a, struct sweep, audit);
+	uint32_t hidden;
+
+	if (!ok ||
+	    (cfs_audit_gaps(a, a->items) && cfs_audit_good(a, a->items, &hidden) >= a->group.data))
+		group_of(a->recovery, a->pg)->sweeping = false;
+	next_pending(s);
+}
+
+static void deleted(struct cfs_peer_call *call, int err, struct cfs_msg *reply)
+{
+	struct sweep *s = cfs_container_of(call, struct sweep, call);
+
+	if (err || reply->hdr.status) {
+		retry_page(s);
+		return;
+	}
+	s->garbage += s->n_garbage;
+	recovery_of(s)->garbage_deleted += s->n_garbage;
+	next_pending(s);
+}
+
+static void doom(struct sweep *s, const struct cfs_oid *stored)
+{
+	const uint32_t n = cfs_le32_to_cpu(s->doomed.head.n);
+
+	s->doomed.oids[n] = *stored;
+	s->doomed.head.n = cfs_cpu_to_le32(n + 1);
+}
+
+static void classify(struct sweep *s, const struct cfs_obj_list_entry *entry)
+{
+	struct cfs_recovery *r = recovery_of(s);
+	const struct cfs_oid oid = cfs_oid_object(&entry->oid);
+	const uint32_t pg = cfs_oid_pg(&oid), target = s->targets[s->at];
+	const enum cfs_object_state state = cfs_meta_object_state(r->meta, &oid);
+	struct cfs_placement group;
+
+	if (state == CFS_OBJECT_GARBAGE) {
+		doom(s, &entry->oid);
+		s->n_garbage++;
+	} else if (!cfs_map_locate(r->map, pg, &group)) {
+		return;
+	} else if (is_holder(&group, target, &entry->oid)) {
+		if (state == CFS_OBJECT_PENDING && s->for_groups && group_of(r, pg)->sweeping)
+			s->pending[s->n_pending++] = *entry;
+	} else if (!group.dirty && cfs_recovery_is_intact(r, pg)) {
+		doom(s, &entry->oid);
+	} else {
+		cfs_recovery_note_strays(r, target);
+	}
+}
+
+static int take_page(struct sweep *s, const struct cfs_msg *reply)
+{
+	struct cfs_obj_list_rep rep;
+	struct cfs_cursor c;
+	const void *entries;
+
+	cfs_cursor_init(&c, reply->body, cfs_le32_to_cpu(reply->hdr.body_len));
+	cfs_take_struct(&c, &rep);
+	entries = cfs_take_array(&c, cfs_le32_to_cpu(rep.n), sizeof(struct cfs_obj_list_entry),
+				 "objects");
+	if (reply->hdr.status || cfs_cursor_end(&c) || cfs_le32_to_cpu(rep.n) > PAGE)
+		return -EPROTO;
+	s->next_cursor = cfs_le64_to_cpu(rep.cursor);
+	s->doomed.head = (struct cfs_obj_delete_req){ .target = s->list.target };
+	s->n_garbage = s->n_pending = 0;
+	for (uint32_t i = 0; i < cfs_le32_to_cpu(rep.n); i++) {
+		struct cfs_obj_list_entry entry;
+
+		cfs_copy_elem(&entry, entries, i);
+		if (entry.oid.owner != CFS_OID_OWNER_META)
+			classify(s, &entry);
+	}
+	return 0;
+}
+
+static void listed(struct cfs_peer_call *call, int err, struct cfs_msg *reply)
+{
+	struct sweep *s = cfs_container_of(call, struct sweep, call);
+
+	if (err || !is_current(s) || take_page(s, reply)) {
+		retry_page(s);
+	} else if (!s->doomed.head.n) {
+		next_pending(s);
+	} else {
+		/* The target refuses this if a newer map may have given it the group back. */
+		s->call = (struct cfs_peer_call){
+			.opcode = CFS_OP_OBJ_DELETE,
+			.map_epoch = recovery_of(s)->map->epoch,
+			.body = &s->doomed,
+			.body_len = (uint32_t)(sizeof(s->doomed.head) +
+					       cfs_le32_to_cpu(s->doomed.head.n) *
+						       sizeof(struct cfs_oid)),
+			.done = deleted
+		};
+		call_target(s);
+	}
+}
+
+static void finish(struct sweep *s)
+{
+	struct cfs_recovery *r = recovery_of(s);
+
+	s->busy = false;
+	if (!s->for_groups || !is_current(s))
+		return;
+	for_each_group(pg, r->map)
+	{
+		struct group *g = group_of(r, pg);
+
+		if (g->sweeping)
+			g->swept = g->unverified = true;
+		g->sweeping = false;
+	}
+	cfs_recovery_kick(r);
+}
+
+static void step(struct cfs_task *task)
+{
+	struct sweep *s = cfs_container_of(task, struct sweep, task);
+
+	if (s->at == s->n_targets || !is_current(s)) {
+		finish(s);
+		return;
+	}
+	s->list = (struct cfs_obj_list_req){ .target = cfs_cpu_to_le32(s->targets[s->at]),
+					     .max = cfs_cpu_to_le32(PAGE),
+					     .cursor = cfs_cpu_to_le64(s->cursor) };
+	s->call = (struct cfs_peer_call){ .opcode = CFS_OP_OBJ_LIST,
+					  .map_epoch = s->epoch,
+					  .body = &s->list,
+					  .body_len = sizeof(s->list),
+					  .done = listed };
+	call_target(s);
+}
+
+void cfs_sweep_start(struct sweep *s, const uint32_t *targets, uint32_t count, bool for_groups)
+{
+	s->busy = true;
+	s->for_groups = for_groups;
+	s->term = recovery_of(s)->term;
+	s->epoch = recovery_of(s)->map->epoch;
+	memcpy(s->targets, targets, count * sizeof(*targets));
+	s->n_targets = count;
+	s->at = s->tries = 0;
+	s->cursor = s->garbage = 0;
+	cfs_task_run(&s->task, 0, 0);
+}
+
+bool cfs_sweep_busy(const struct sweep *s)
+{
+	return s->busy;
+}
+
+struct sweep *cfs_sweep_new(struct cfs_recovery *r)
+{
+	struct sweep *s = calloc(1, sizeof(*s));
+
+	if (s) {
+		cfs_audit_init(&s->audit, r, audited);
+		cfs_task_init(&s->task, r->p.tasks, r->p.clock, step);
+	}
+	return s;
+}
+
+void cfs_sweep_free(struct sweep *s)
+{
+	if (!s)
+		return;
+	cfs_task_close(&s->task);
+	cfs_task_close(&s->audit.task);
+	free(s);
+}

@@ -1,0 +1,316 @@
+// SPDX-License-Identifier: MIT
+/* request.c - see request.h. */
+#include "server/target/service_i.h"
+
+#include "rpc/codec.h"
+
+#include <errno.h>
+#include <string.h>
+
+#define REPAIR_SPARE_PART 32u /* of a target, which backfill leaves to clients */
+
+int cfs_status_errno(uint32_t status)
+{
+	switch (status) {
+	case CFS_E_NOOBJECT:
+		return -ENOENT;
+	case CFS_E_CORRUPT:
+		return -EBADMSG;
+	case CFS_E_MAPEPOCH:
+		return -ESTALE;
+	case CFS_E_GRACE:
+		return -EAGAIN;
+	default:
+		return status < CFS_E_BADSESSION ? -(int)status : -EIO;
+	}
+}
+
+static struct cfs_request *request_of(struct cfs_mail *mail)
+{
+	return cfs_container_of(mail, struct cfs_request, mail);
+}
+
+static void send_to(struct cfs_reactor *to, struct cfs_request *r,
+		    void (*fn)(struct cfs_mail *mail))
+{
+	r->mail.fn = fn;
+	if (r->origin == r->executor)
+		fn(&r->mail);
+	else
+		cfs_clock_post(to->clock, &r->mail);
+}
+
+/* ---- on the executing reactor ---- */
+
+static void returned(struct cfs_mail *mail);
+
+void cfs_request_finish(struct cfs_request *r, uint32_t status)
+{
+	r->status = status;
+	send_to(r->origin, r, returned);
+}
+
+static void store_done(struct cfs_request *r, int err)
+{
+	const struct cfs_local_target *t = r->target;
+	const struct cfs_service_params *p = &t->service->p;
+
+	if (err && t->dev->stat.gone && cfs_reactor_is_main(t->home) &&
+	    p->hooks->device_gone(p->arg, t->id))
+		cfs_request_finish(r, CFS_REQUEST_UNANSWERED);
+	else
+		cfs_request_finish(r, err == -ENOENT  ? CFS_E_NOOBJECT :
+				      err == -EBADMSG ? CFS_E_CORRUPT :
+							(uint32_t)-err);
+}
+
+static void change_done(struct cfs_request *r, int err)
+{
+	cfs_list_del(&r->change_link);
+	if (!cfs_reactor_is_main(r->executor))
+		cfs_target_publish(r->target);
+	store_done(r, err);
+}
+
+/* Whether the map gives this target the slot that @stored belongs to. */
+static bool has_slot(const struct cfs_map *map, uint32_t target, const struct cfs_oid *stored)
+{
+	struct cfs_placement group;
+
+	if (!cfs_map_locate(map, cfs_oid_pg(stored), &group))
+		return true; /* No reader finds it, and it is collected with its session's garbage. */
+	for (uint32_t slot = 0; slot < group.width; slot++)
+		if (group.holders[slot].target == target &&
+		    cfs_holder_keeps(&group.holders[slot], stored))
+			return true;
+	return false;
+}
+
+/* Fences writes and deletions that were planned on an older map. False: it has been refused. */
+static bool admit_change(struct cfs_request *r)
+{
+	const struct cfs_map *map = cfs_reactor_map(r->executor);
+	const uint64_t epoch = map ? map->epoch : 0;
+
+	if (r->epoch && r->epoch < epoch) {
+		cfs_request_finish(r, CFS_E_MAPEPOCH);
+		return false;
+	}
+	if (r->type != CFS_REQUEST_DELETE && map && r->epoch <= epoch &&
+	    !has_slot(map, r->target->id, &r->write.oid)) {
+		cfs_request_finish(r, ENODEV); /* A client then takes another group. */
+		return false;
+	}
+	r->admitted_epoch = cfs_max(epoch, r->epoch);
+	cfs_list_add_tail(&r->target->changes, &r->change_link);
+	return true;
+}
+
+/* Whether no change by a map older than the request's can still reach the store. */
+static bool is_settled(const struct cfs_request *r)
+{
+	const struct cfs_map *map = cfs_reactor_map(r->executor);
+	struct cfs_list *pos;
+
+	if ((map ? map->epoch : 0) < r->epoch)
+		return false;
+	cfs_list_for_each(pos, &r->target->changes)
+		if (cfs_list_entry(pos, struct cfs_request, change_link)->admitted_epoch < r->epoch)
+			return false;
+	return true;
+}
+
+static void written(struct cfs_store_write *w, int err)
+{
+	change_done(cfs_container_of(w, struct cfs_request, write), err);
+}
+
+static void start_write(struct cfs_request *r)
+{
+	r->write.done = written;
+	cfs_store_write(r->target->store, &r->write);
+}
+
+static void deleted(struct cfs_store_delete *d, int err)
+{
+	struct cfs_request *r = cfs_container_of(d, struct cfs_request, deletion);
+
+	cfs_damage_prune(r->target);
+	if (r->type == CFS_REQUEST_REPAIR && !err) {
+		r->batch.count = 1;
+		start_write(r);
+	} else {
+		change_done(r, err);
+	}
+}
+
+static void start_delete(struct cfs_request *r, const struct cfs_oid *oids, uint32_t count)
+{
+	r->deletion = (struct cfs_store_delete){ .oids = oids, .n = count, .done = deleted };
+	cfs_store_delete(r->target->store, &r->deletion);
+}
+
+/* batch.count becomes the number of corrupt replicas that it has replaced. */
+static void start_repair(struct cfs_request *r)
+{
+	struct cfs_store_stat stat;
+
+	r->batch.count = 0;
+	cfs_store_stat(r->target->store, &stat);
+	if (cfs_damage_has(&r->target->damage, &r->write.oid))
+		start_delete(r, &r->write.oid, 1);
+	else if (stat.free_bytes < stat.total_bytes / REPAIR_SPARE_PART)
+		change_done(r, -ENOSPC);
+	else
+		start_write(r);
+}
+
+static void read_done(struct cfs_store_read *rd, int err)
+{
+	store_done(cfs_container_of(rd, struct cfs_request, read), err);
+}
+
+static uint32_t inspect(struct cfs_request *r)
+{
+	const struct cfs_local_target *t = r->target;
+	int got;
+
+	if (t->dev->stat.gone)
+		return ENODEV;
+	if (!is_settled(r))
+		return EAGAIN;
+	if (r->type == CFS_REQUEST_LIST) {
+		got = cfs_store_list(t->store, &r->batch.cursor, r->batch.oids, r->batch.lens,
+				     r->batch.count);
+		r->batch.count = got > 0 ? (uint32_t)got : 0;
+		r->batch.cursor = got > 0 ? r->batch.cursor : 0;
+		return got < 0 ? (uint32_t)-got : 0;
+	}
+	for (uint32_t i = 0; i < r->batch.count; i++)
+		r->batch.states[i] =
+			!cfs_store_has(t->store, &r->batch.oids[i])   ? CFS_REPLICA_MISSING :
+			cfs_damage_has(&t->damage, &r->batch.oids[i]) ? CFS_REPLICA_CORRUPT :
+									CFS_REPLICA_GOOD;
+	return 0;
+}
+
+static void staged_done(struct cfs_staged_query *query, int err, const uint8_t *data, uint32_t len)
+{
+	struct cfs_request *r = cfs_container_of(query, struct cfs_request, staged.query);
+
+	r->staged.len = len;
+	if (!err)
+		memcpy(r->staged.data, data, len);
+	cfs_request_finish(r, !err ? 0 : err == -ENOENT ? CFS_E_NOOBJECT : CFS_E_GRACE);
+}
+
+static void execute(struct cfs_mail *mail)
+{
+	struct cfs_request *r = request_of(mail);
+	const struct cfs_service_params *p = &r->executor->service->p;
+
+	if (r->executor->closed) {
+		cfs_request_finish(r, CFS_REQUEST_UNANSWERED);
+		return;
+	}
+	switch (r->type) {
+	case CFS_REQUEST_WRITE:
+		if (admit_change(r))
+			start_write(r);
+		break;
+	case CFS_REQUEST_REPAIR:
+		if (admit_change(r))
+			start_repair(r);
+		break;
+	case CFS_REQUEST_DELETE:
+		if (admit_change(r))
+			start_delete(r, r->batch.oids, r->batch.count);
+		break;
+	case CFS_REQUEST_READ:
+		r->read.done = read_done;
+		cfs_store_read(r->target->store, &r->read);
+		break;
+	case CFS_REQUEST_LIST:
+	case CFS_REQUEST_PROBE:
+		cfs_request_finish(r, inspect(r));
+		break;
+	case CFS_REQUEST_PULL:
+		cfs_pull_execute(r);
+		break;
+	case CFS_REQUEST_STAGED:
+		r->staged.query.done = staged_done;
+		p->hooks->read_staged(p->arg, &r->staged.query);
+		break;
+	}
+}
+
+static void release_done(struct cfs_mail *mail)
+{
+	request_of(mail)->released(request_of(mail));
+}
+
+static void release_buffer(struct cfs_mail *mail)
+{
+	struct cfs_request *r = request_of(mail);
+
+	cfs_store_read_release(r->target->store, &r->read);
+	send_to(r->origin, r, release_done);
+}
+
+/* ---- on the submitting reactor ---- */
+
+void cfs_request_release(struct cfs_request *r, void (*released)(struct cfs_request *r))
+{
+	r->released = released;
+	send_to(r->executor, r, release_buffer);
+}
+
+/* The store has to find the corruption itself, to log and record it. */
+static void read_again(struct cfs_request *r)
+{
+	r->read = (struct cfs_store_read){ .oid = r->read.oid,
+					   .off = r->read.off,
+					   .len = r->read.len };
+	send_to(r->executor, r, execute);
+}
+
+static void returned(struct cfs_mail *mail)
+{
+	struct cfs_request *r = request_of(mail);
+
+	if (r->type == CFS_REQUEST_READ && !r->status && r->read.unverified &&
+	    cfs_payload_verify(r->read.data, r->read.ret_len, r->read.crcs) >= 0)
+		cfs_request_release(r, read_again);
+	else
+		r->done(r);
+}
+
+static struct cfs_reactor *executor_of(struct cfs_reactor *origin, const struct cfs_request *r)
+{
+	if (r->type == CFS_REQUEST_STAGED)
+		return origin->service->reactors;
+	if (r->type == CFS_REQUEST_PULL)
+		return cfs_target_worker(r->target);
+	return r->target->home;
+}
+
+void cfs_request_submit(struct cfs_reactor *origin, struct cfs_request *r)
+{
+	bool verify_here;
+
+	r->origin = origin;
+	r->executor = executor_of(origin, r);
+	verify_here = r->executor != origin && cfs_reactor_is_main(r->executor);
+	if (r->type == CFS_REQUEST_READ)
+		r->read.unverified = verify_here;
+	if (r->type == CFS_REQUEST_WRITE || r->type == CFS_REQUEST_REPAIR) {
+		r->write.verified = verify_here;
+		if (verify_here &&
+		    cfs_payload_verify(r->write.data, r->write.len, r->write.crcs) >= 0) {
+			r->status = CFS_E_CORRUPT;
+			r->done(r);
+			return;
+		}
+	}
+	send_to(r->executor, r, execute);
+}

@@ -1,0 +1,130 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * scrub.c - reads every object of a target once in `scrub_ms`, at an even pace. The store records
+ * what is corrupt (damage.c), and the leader has it repaired. The first pass starts at a random
+ * place, so that a server that restarts often still covers everything.
+ */
+#include "server/target/service_i.h"
+
+#include "base/hash.h"
+
+#include <errno.h>
+
+#define BATCH 256u
+#define IDLE_NS (60 * CFS_NSEC_PER_SEC)
+#define PAUSE_MIN_NS CFS_NSEC_PER_MSEC
+
+struct cfs_scrub {
+	struct cfs_job job;
+	struct cfs_local_target *target;
+	struct cfs_task task;
+	struct cfs_request request;
+	bool requesting;
+	uint64_t cursor, live_bytes;
+	struct cfs_oid oids[BATCH];
+	uint32_t lens[BATCH], count, at;
+};
+
+static uint64_t period_ns(const struct cfs_scrub *s)
+{
+	return s->target->service->p.scrub_ms * CFS_NSEC_PER_MSEC;
+}
+
+static uint64_t idle_ns(const struct cfs_scrub *s)
+{
+	return cfs_min(IDLE_NS, period_ns(s) / 16);
+}
+
+static void go_on(struct cfs_scrub *s, uint64_t delay_ns)
+{
+	s->requesting = false;
+	if (s->task.closed)
+		cfs_job_free(&s->job);
+	else
+		cfs_task_run(&s->task, delay_ns, s->at < s->count ? s->lens[s->at] : 0);
+}
+
+static void next_object(struct cfs_request *r)
+{
+	struct cfs_scrub *s = cfs_container_of(r, struct cfs_scrub, request);
+	const uint64_t len = s->lens[s->at++];
+	const double share = (double)len / (double)cfs_max(s->live_bytes, len);
+
+	go_on(s, cfs_max((uint64_t)((double)period_ns(s) * share), PAUSE_MIN_NS));
+}
+
+static void read_done(struct cfs_request *r)
+{
+	if (r->status) {
+		cfs_reactor_count(r->origin, CFS_COUNT_SCRUB_DAMAGED,
+				  r->status == CFS_E_CORRUPT || r->status == EIO);
+		next_object(r);
+		return;
+	}
+	cfs_reactor_count(r->origin, CFS_COUNT_SCRUBBED, 1);
+	cfs_reactor_count(r->origin, CFS_COUNT_SCRUBBED_BYTES, r->read.ret_len);
+	cfs_request_release(r, next_object);
+}
+
+static void listed(struct cfs_request *r)
+{
+	struct cfs_scrub *s = cfs_container_of(r, struct cfs_scrub, request);
+	struct cfs_target_status status;
+
+	cfs_target_snapshot(s->target, &status);
+	s->live_bytes = status.store.live_bytes;
+	s->at = 0;
+	s->count = r->status ? 0 : r->batch.count;
+	s->cursor = r->status ? 0 : r->batch.cursor;
+	if (!s->cursor)
+		atomic_fetch_add(&s->target->scrub_passes, 1);
+	go_on(s, s->count ? 0 : idle_ns(s));
+}
+
+static void step(struct cfs_task *task)
+{
+	struct cfs_scrub *s = cfs_container_of(task, struct cfs_scrub, task);
+
+	if (s->at < s->count)
+		s->request = (struct cfs_request){ .type = CFS_REQUEST_READ,
+						   .done = read_done,
+						   .read = { .oid = s->oids[s->at],
+							     .len = s->lens[s->at] } };
+	else
+		s->request = (struct cfs_request){ .type = CFS_REQUEST_LIST,
+						   .done = listed,
+						   .batch = { .oids = s->oids,
+							      .lens = s->lens,
+							      .count = BATCH,
+							      .cursor = s->cursor } };
+	s->request.target = s->target;
+	s->requesting = true;
+	cfs_request_submit(s->job.reactor, &s->request);
+}
+
+int cfs_scrub_start(struct cfs_local_target *t)
+{
+	struct cfs_reactor *r = cfs_target_worker(t);
+	struct cfs_scrub *s = cfs_job_new(r, sizeof(*s), NULL);
+
+	if (!s)
+		return -ENOMEM;
+	t->scrub = s;
+	s->target = t;
+	s->cursor = cfs_hash_u64(cfs_clock_real_ns(r->clock));
+	cfs_task_init(&s->task, t->service->p.tasks, r->clock, step);
+	cfs_task_run(&s->task, idle_ns(s), 0);
+	return 0;
+}
+
+void cfs_scrub_close(struct cfs_local_target *t)
+{
+	struct cfs_scrub *s = t->scrub;
+
+	if (!s)
+		return;
+	t->scrub = NULL;
+	cfs_task_close(&s->task);
+	if (!s->requesting)
+		cfs_job_free(&s->job);
+}

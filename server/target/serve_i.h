@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: MIT */
+/* serve_i.h - one OBJ_* message while it is served. */
+#ifndef CFS_SERVER_TARGET_SERVE_I_H
+#define CFS_SERVER_TARGET_SERVE_I_H
+
+#include "rpc/codec.h"
+#include "server/target/fetch.h"
+#include "server/target/serve.h"
+#include "server/target/service_i.h"
+
+struct object_op {
+	struct cfs_job job;
+	struct cfs_caller *caller;
+	struct cfs_msg_hdr hdr;
+	struct cfs_local_target *target; /* NULL only for CFS_OBJ_READ_STAGED */
+	struct cfs_request request;
+	struct cfs_msg *msg; /* of a write */
+	uint32_t crcs[CFS_OBJECT_CRCS];
+	uint8_t *buffer; /* a batch's arrays, or a staged object */
+	/* of a read */
+	struct cfs_obj_read_req read;
+	uint32_t read_flags;
+	uint32_t miss_status; /* the answer if the store lacks the object; 0: look elsewhere first */
+	struct read_through {
+		struct object_op *op;
+		bool stale_map; /* the reader's may have a move that ours lacks */
+		struct cfs_fetch fetch;
+	} * through;
+};
+
+/* Replies with a status and no body, and frees the operation. */
+void cfs_object_op_end(struct object_op *op, uint32_t status);
+/* serve_read.c: 0 if it has started, or the status to end with */
+uint32_t cfs_serve_read(struct object_op *op, struct cfs_cursor *c);
+/* serve.c: sets op->target, or returns why it is not here */
+uint32_t cfs_object_op_target(struct object_op *op, cfs_le32 id);
+
+#endif

@@ -1,0 +1,215 @@
+// SPDX-License-Identifier: MIT
+/*
+ * serve_read.c - OBJ_READ. If the store lacks the object, it is looked for on the group's previous
+ * holders and then among the staged objects. The store is read once more at the end, because a
+ * backfill or a destage may have moved the object there meanwhile.
+ */
+#include "server/target/serve_i.h"
+
+#include "base/crc32c.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+#define READ_FLAGS (CFS_OBJ_READ_EXACT | CFS_OBJ_READ_STAGED | CFS_OBJ_READ_DIRECT)
+
+/* Whole checksum blocks of an object. */
+struct blocks {
+	const uint8_t *data;
+	const uint32_t *crcs;
+	uint32_t off, len, obj_len;
+};
+
+static struct object_op *op_of(struct cfs_request *r)
+{
+	return cfs_container_of(r, struct object_op, request);
+}
+
+/* Checksums of [off, end). Whole blocks keep the ones that the writer computed. */
+static void put_crcs(struct cfs_builder *b, const struct blocks *blocks, uint32_t off, uint32_t end)
+{
+	for (uint32_t i = 0; i < cfs_crc_blocks(blocks->len); i++) {
+		const uint32_t block = blocks->off + i * CFS_CRC_BLOCK;
+		const uint32_t block_end = cfs_min(block + CFS_CRC_BLOCK, blocks->obj_len);
+		const uint32_t from = cfs_max(block, off), to = cfs_min(block_end, end);
+		const cfs_le32 crc = cfs_cpu_to_le32(
+			from == block && to == block_end ?
+				blocks->crcs[i] :
+				cfs_crc32c(0, blocks->data + (from - blocks->off), to - from));
+
+		cfs_put_struct(b, &crc);
+	}
+}
+
+static void reply(struct object_op *op, const struct blocks *blocks, void (*sent)(void *op))
+{
+	const bool exact = op->read_flags & CFS_OBJ_READ_EXACT;
+	const uint32_t off = exact ? cfs_le32_to_cpu(op->read.off) : blocks->off;
+	const uint32_t len =
+		exact ? cfs_min(cfs_le32_to_cpu(op->read.len), blocks->obj_len - off) : blocks->len;
+	const struct cfs_obj_read_rep rep = { .obj_len = cfs_cpu_to_le32(blocks->obj_len),
+					      .off = cfs_cpu_to_le32(off),
+					      .len = cfs_cpu_to_le32(len) };
+	uint8_t body[sizeof(rep) + CFS_OBJECT_CRCS * sizeof(cfs_le32)];
+	struct cfs_send send = { .body = body,
+				 .payload = blocks->data + (off - blocks->off),
+				 .payload_len = len,
+				 .payload_done = sent,
+				 .payload_arg = op };
+	struct cfs_builder b;
+
+	cfs_builder_init(&b, body, sizeof(body));
+	cfs_put_struct(&b, &rep);
+	put_crcs(&b, blocks, off, off + len);
+	CFS_ASSERT(cfs_builder_ok(&b) == 0);
+	send.body_len = (uint32_t)b.len;
+	cfs_reactor_count(op->job.reactor, CFS_COUNT_BYTES_OUT, len);
+	cfs_hdr_init_reply(&send.hdr, &op->hdr, 0);
+	cfs_caller_send(op->caller, &send);
+}
+
+static void own_buffer_sent(void *op)
+{
+	cfs_job_free(&((struct object_op *)op)->job);
+}
+
+static void store_buffer_released(struct cfs_request *r)
+{
+	cfs_job_free(&op_of(r)->job);
+}
+
+static void store_buffer_sent(void *op)
+{
+	cfs_request_release(&((struct object_op *)op)->request, store_buffer_released);
+}
+
+static void read_store(struct object_op *op);
+
+static void staged_done(struct cfs_request *r)
+{
+	struct object_op *op = op_of(r);
+	const struct blocks blocks = { op->buffer, op->crcs, 0, r->staged.len, r->staged.len };
+
+	if (r->status && op->target) {
+		/* Clients repeat the request after GRACE; after NOOBJECT they report a loss. */
+		op->miss_status = op->miss_status == CFS_E_GRACE ? CFS_E_GRACE : r->status;
+		read_store(op);
+	} else if (r->status || cfs_le32_to_cpu(op->read.off) >= blocks.len) {
+		cfs_object_op_end(op, r->status ? r->status : EINVAL);
+	} else {
+		op->crcs[0] = cfs_crc32c(0, blocks.data, blocks.len);
+		reply(op, &blocks, own_buffer_sent);
+	}
+}
+
+static void read_staged(struct object_op *op)
+{
+	op->buffer = malloc(CFS_STAGE_MAX);
+	if (!op->buffer) {
+		cfs_object_op_end(op, ENOMEM);
+		return;
+	}
+	op->request = (struct cfs_request){ .type = CFS_REQUEST_STAGED,
+					    .done = staged_done,
+					    .staged = { .query = { .oid = op->read.oid,
+								   .ask_leader = op->target },
+							.data = op->buffer } };
+	cfs_request_submit(op->job.reactor, &op->request);
+}
+
+static bool is_transient(int err)
+{
+	return err && err != -ENOENT && err != -EBADMSG && err != -EINVAL && err != -EIO;
+}
+
+static void previous_done(struct cfs_fetch *f, int err)
+{
+	struct object_op *op = cfs_container_of(f, struct read_through, fetch)->op;
+	const struct blocks blocks = { f->data, f->crcs, f->ret_off, f->ret_len, f->obj_len };
+
+	if (!err && f->off < f->obj_len) {
+		reply(op, &blocks, own_buffer_sent);
+		return;
+	}
+	op->miss_status =
+		op->through->stale_map || is_transient(err) ? CFS_E_GRACE : CFS_E_NOOBJECT;
+	if (cfs_pg_pool(cfs_oid_pg(&op->read.oid)) == CFS_POOL_REPLICATED && f->off < CFS_STAGE_MAX)
+		read_staged(op);
+	else
+		read_store(op);
+}
+
+static void read_previous(struct object_op *op)
+{
+	op->through = malloc(sizeof(*op->through));
+	if (!op->through) {
+		cfs_object_op_end(op, ENOMEM);
+		return;
+	}
+	op->through->op = op;
+	op->through->stale_map =
+		cfs_le64_to_cpu(op->hdr.map_epoch) > atomic_load(&op->job.reactor->service->epoch);
+	op->through->fetch = (struct cfs_fetch){ .oid = op->read.oid,
+						 .off = cfs_le32_to_cpu(op->read.off),
+						 .len = cfs_le32_to_cpu(op->read.len),
+						 .except = op->target,
+						 .only_previous = true,
+						 .done = previous_done };
+	cfs_fetch(op->job.reactor, &op->through->fetch);
+}
+
+static void store_done(struct cfs_request *r)
+{
+	struct object_op *op = op_of(r);
+	const struct blocks blocks = { r->read.data, r->read.crcs, r->read.ret_off, r->read.ret_len,
+				       r->read.obj_len };
+
+	if (!r->status)
+		reply(op, &blocks, store_buffer_sent);
+	else if (r->status != CFS_E_NOOBJECT)
+		cfs_object_op_end(op, r->status);
+	else if (op->miss_status)
+		cfs_object_op_end(op, op->miss_status);
+	else
+		read_previous(op);
+}
+
+static void read_store(struct object_op *op)
+{
+	op->request = (struct cfs_request){ .type = CFS_REQUEST_READ,
+					    .target = op->target,
+					    .done = store_done,
+					    .read = { .oid = op->read.oid,
+						      .off = cfs_le32_to_cpu(op->read.off),
+						      .len = cfs_le32_to_cpu(op->read.len) } };
+	cfs_request_submit(op->job.reactor, &op->request);
+}
+
+uint32_t cfs_serve_read(struct object_op *op, struct cfs_cursor *c)
+{
+	struct cfs_obj_read_opts opts = { 0 };
+	uint32_t status = 0;
+
+	cfs_take_struct(c, &op->read);
+	if (c->left)
+		cfs_take_struct(c, &opts);
+	op->read_flags = cfs_le32_to_cpu(opts.flags);
+	if (cfs_cursor_end(c) || op->read_flags & ~READ_FLAGS)
+		return CFS_E_PROTO;
+	if (!(op->read_flags & CFS_OBJ_READ_STAGED))
+		status = cfs_object_op_target(op, op->read.target);
+	if (status)
+		return status;
+	if (!op->read.len ||
+	    (uint64_t)cfs_le32_to_cpu(op->read.off) + cfs_le32_to_cpu(op->read.len) >
+		    CFS_OBJECT_MAX)
+		return CFS_E_PROTO;
+	if (op->read_flags & CFS_OBJ_READ_DIRECT || op->read.oid.owner == CFS_OID_OWNER_META)
+		op->miss_status = CFS_E_NOOBJECT;
+	cfs_reactor_count(op->job.reactor, CFS_COUNT_READS, 1);
+	if (op->target)
+		read_store(op);
+	else
+		read_staged(op);
+	return 0;
+}

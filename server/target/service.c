@@ -1,0 +1,457 @@
+// SPDX-License-Identifier: MIT
+/* service.c - the target service's reactors and life cycle; see service.h. */
+#include "server/target/service_i.h"
+
+#include "base/log.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <semaphore.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define ROOM_POLL_NS (250 * CFS_NSEC_PER_MSEC)
+#define NEARLY_FULL_PART 16u
+
+/* ---- reactors ---- */
+
+struct cfs_clock *cfs_reactor_clock(const struct cfs_reactor *r)
+{
+	return r->clock;
+}
+
+struct cfs_peers *cfs_reactor_peers(const struct cfs_reactor *r)
+{
+	return r->peers;
+}
+
+struct cfs_reactor *cfs_service_main(struct cfs_service *s)
+{
+	return s->reactors;
+}
+
+struct cfs_reactor *cfs_service_next_worker(struct cfs_service *s)
+{
+	return s->p.n_data ? &s->reactors[1 + s->next_reactor++ % s->p.n_data] : s->reactors;
+}
+
+struct cfs_reactor *cfs_target_worker(const struct cfs_local_target *t)
+{
+	return cfs_reactor_is_main(t->home) ? &t->service->reactors[t->service->p.n_data] : t->home;
+}
+
+struct cfs_local_target *cfs_reactor_target(const struct cfs_reactor *r, uint32_t id)
+{
+	for (unsigned i = 0; i < r->service->n_targets; i++)
+		if (r->service->targets[i]->id == id)
+			return r->service->targets[i];
+	return NULL;
+}
+
+void cfs_service_set_map(struct cfs_service *s, struct cfs_map *map)
+{
+	pthread_mutex_lock(&s->map_lock);
+	cfs_map_put(s->map);
+	s->map = cfs_map_get(map);
+	atomic_store(&s->epoch, map->epoch);
+	pthread_mutex_unlock(&s->map_lock);
+}
+
+struct cfs_map *cfs_reactor_map(struct cfs_reactor *r)
+{
+	struct cfs_service *s = r->service;
+
+	if (atomic_load(&s->epoch) != (r->map ? r->map->epoch : 0)) {
+		cfs_map_put(r->map);
+		pthread_mutex_lock(&s->map_lock);
+		r->map = cfs_map_get(s->map);
+		pthread_mutex_unlock(&s->map_lock);
+	}
+	return r->map;
+}
+
+void *cfs_job_new(struct cfs_reactor *r, size_t size, void (*release)(struct cfs_job *job))
+{
+	struct cfs_job *job = calloc(1, size);
+
+	if (job) {
+		job->reactor = r;
+		job->release = release;
+		cfs_list_add_tail(&r->jobs, &job->link);
+	}
+	return job;
+}
+
+void cfs_job_free(struct cfs_job *job)
+{
+	cfs_list_del(&job->link);
+	if (job->release)
+		job->release(job);
+	free(job);
+}
+
+/* A step of starting or stopping, which the main reactor waits for. */
+struct step {
+	struct cfs_mail mail;
+	void (*fn)(struct step *step);
+	struct cfs_reactor *reactor;
+	struct cfs_local_target *target;
+	sem_t done;
+	int rc;
+	const char *busy;
+	char why[256];
+};
+
+static void run_step(struct cfs_mail *mail)
+{
+	struct step *step = cfs_container_of(mail, struct step, mail);
+
+	step->fn(step);
+	sem_post(&step->done);
+}
+
+static void run_on(struct cfs_reactor *r, struct step *step)
+{
+	step->reactor = r;
+	if (r->clock == r->service->reactors->clock) {
+		step->fn(step);
+		return;
+	}
+	sem_init(&step->done, 0, 0);
+	step->mail.fn = run_step;
+	cfs_clock_post(r->clock, &step->mail);
+	while (sem_wait(&step->done))
+		;
+	sem_destroy(&step->done);
+}
+
+/* Runs @fn on the data reactors and then on the main one, or until it finds one busy. */
+static const char *run_everywhere(struct cfs_service *s, void (*fn)(struct step *step))
+{
+	struct step step = { .fn = fn };
+
+	for (unsigned i = s->n_reactors; i-- > 0 && !step.busy;)
+		run_on(&s->reactors[i], &step);
+	return step.busy;
+}
+
+/* ---- starting ---- */
+
+struct cfs_service *cfs_service_new(const struct cfs_service_params *p)
+{
+	struct cfs_service *s = calloc(1, sizeof(*s));
+
+	if (!s)
+		return NULL;
+	CFS_ASSERT(p->n_data <= CFS_DATA_REACTORS_MAX && p->n_targets <= CFS_NODE_TARGETS_MAX);
+	s->p = *p;
+	pthread_mutex_init(&s->map_lock, NULL);
+	while (s->n_reactors <= p->n_data) {
+		const struct cfs_reactor_seams *seams =
+			s->n_reactors ? &p->data[s->n_reactors - 1] : &p->main;
+		struct cfs_reactor *r = &s->reactors[s->n_reactors++];
+
+		r->service = s;
+		r->clock = seams->clock;
+		r->net = seams->net;
+		cfs_list_init(&r->jobs);
+		cfs_list_init(&r->conns);
+		r->opstat = cfs_server_opstat_new();
+		if (!r->opstat) {
+			cfs_service_free(s);
+			return NULL;
+		}
+	}
+	return s;
+}
+
+static void open_store(struct step *step)
+{
+	step->rc = cfs_target_open(step->target, step->why, sizeof(step->why));
+}
+
+/* A failed drive or superblock need not stop the other targets. Other errors are the user's. */
+static bool is_broken(const struct cfs_service *s, int rc)
+{
+	return s->p.n_targets > 1 &&
+	       (rc == -EUCLEAN || rc == -EIO || rc == -ENODEV || rc == -ENXIO);
+}
+
+static int insert_target(struct cfs_service *s, struct cfs_local_target *t, char *errbuf,
+			 size_t errlen)
+{
+	struct cfs_target_status status;
+	unsigned at = s->n_targets++;
+
+	cfs_target_snapshot(t, &status);
+	if (!at)
+		memcpy(s->cluster, status.store.cluster, sizeof(s->cluster));
+	for (; at && s->targets[at - 1]->id > t->id; at--)
+		s->targets[at] = s->targets[at - 1];
+	s->targets[at] = t;
+	if (memcmp(s->cluster, status.store.cluster, sizeof(s->cluster)) != 0) {
+		snprintf(errbuf, errlen, "%s belongs to another cluster than %s", t->path,
+			 s->targets[at == 0]->path);
+		return -EMEDIUMTYPE;
+	}
+	if (at && s->targets[at - 1]->id == t->id) {
+		snprintf(errbuf, errlen, "%s and %s both are target %" PRIu32,
+			 s->targets[at - 1]->path, t->path, t->id);
+		return -EEXIST;
+	}
+	return 0;
+}
+
+static int open_target(struct cfs_service *s, const struct cfs_node_target *config, char *errbuf,
+		       size_t errlen)
+{
+	struct cfs_local_target *t = calloc(1, sizeof(*t));
+	struct step step = { .fn = open_store, .target = t, .rc = -ENODEV };
+
+	if (!t)
+		return -ENOMEM;
+	t->service = s;
+	t->home = &s->reactors[config->reactor];
+	t->path = config->path;
+	t->dev = config->dev;
+	pthread_mutex_init(&t->status_lock, NULL);
+	if (t->dev)
+		run_on(t->home, &step);
+	if (!step.rc)
+		return insert_target(s, t, errbuf, errlen);
+	pthread_mutex_destroy(&t->status_lock);
+	free(t);
+	if (!step.why[0])
+		snprintf(step.why, sizeof(step.why), "%s", strerror(-step.rc));
+	if (is_broken(s, step.rc)) {
+		if (config->dev)
+			cfs_err("target %s is not used until the next start: %s", config->path,
+				step.why);
+		s->n_absent++;
+		s->absent = config->path;
+		return 0;
+	}
+	if (step.rc == -EMEDIUMTYPE)
+		snprintf(errbuf, errlen,
+			 "%s is not a ClaudeFS target: run 'claudefs format %s' to make it one",
+			 config->path, config->path);
+	else
+		snprintf(errbuf, errlen, "%s: %s", config->path, step.why);
+	return step.rc;
+}
+
+int cfs_service_open(struct cfs_service *s, char *errbuf, size_t errlen)
+{
+	int rc = 0;
+
+	for (unsigned i = 0; i < s->p.n_targets && !rc; i++)
+		rc = open_target(s, &s->p.targets[i], errbuf, errlen);
+	for (unsigned i = 0; i < s->n_reactors && !rc; i++) {
+		struct cfs_reactor *r = &s->reactors[i];
+		struct cfs_peers_params peers = { .clock = r->clock,
+						  .net = r->net,
+						  .local_net = i ? NULL : s->p.local_net,
+						  .local_addr = s->p.advertise,
+						  .local_listen = s->p.local_listen,
+						  .data = true };
+
+		memcpy(peers.cluster, s->cluster, sizeof(peers.cluster));
+		rc = cfs_peers_create(&peers, &r->peers);
+	}
+	return rc;
+}
+
+/* A store on a data reactor cannot ask the metadata whether deletions are about to free space. */
+static void poll_room(struct cfs_timer *timer)
+{
+	struct cfs_service *s = cfs_container_of(timer, struct cfs_service, room_timer);
+	bool any = false, nearly_full = false;
+
+	for (unsigned i = 0; i < s->n_targets; i++) {
+		struct cfs_target_status status;
+
+		if (cfs_reactor_is_main(s->targets[i]->home))
+			continue;
+		cfs_target_snapshot(s->targets[i], &status);
+		any = true;
+		nearly_full |=
+			status.store.free_bytes < status.store.total_bytes / NEARLY_FULL_PART;
+	}
+	atomic_store(&s->room_coming, !nearly_full || s->p.hooks->room_coming(s->p.arg));
+	if (any)
+		cfs_timer_set(s->p.main.clock, timer,
+			      cfs_clock_boot_ns(s->p.main.clock) + ROOM_POLL_NS);
+}
+
+static void start_scrubs(struct step *step)
+{
+	const struct cfs_service *s = step->reactor->service;
+
+	for (unsigned i = 0; s->p.scrub_ms && i < s->n_targets; i++)
+		if (cfs_target_worker(s->targets[i]) == step->reactor &&
+		    cfs_scrub_start(s->targets[i]))
+			cfs_err("target %s is not scrubbed: out of memory", s->targets[i]->path);
+}
+
+void cfs_service_start(struct cfs_service *s)
+{
+	run_everywhere(s, start_scrubs);
+	s->room_timer.fn = poll_room;
+	poll_room(&s->room_timer);
+}
+
+/* ---- stopping ---- */
+
+static void close_reactor(struct step *step)
+{
+	struct cfs_reactor *r = step->reactor;
+
+	r->closed = true;
+	cfs_data_conns_close(r);
+	for (unsigned i = 0; i < r->service->n_targets; i++)
+		if (cfs_target_worker(r->service->targets[i]) == r)
+			cfs_scrub_close(r->service->targets[i]);
+	if (r->peers)
+		cfs_peers_close(r->peers);
+}
+
+void cfs_service_close(struct cfs_service *s)
+{
+	cfs_timer_cancel(s->p.main.clock, &s->room_timer);
+	run_everywhere(s, close_reactor);
+}
+
+static void check_busy(struct step *step)
+{
+	const struct cfs_reactor *r = step->reactor;
+
+	if (!cfs_list_empty(&r->conns) || (r->peers && cfs_peers_busy(r->peers)))
+		step->busy = "data connections are closing";
+	else if (!cfs_list_empty(&r->jobs))
+		step->busy = "object requests are under way";
+	for (unsigned i = 0; i < r->service->n_targets; i++)
+		if (r->service->targets[i]->home == r && r->service->targets[i]->stopping)
+			step->busy = "the targets are finishing";
+}
+
+const char *cfs_service_busy(struct cfs_service *s)
+{
+	return run_everywhere(s, check_busy);
+}
+
+static void stop_stores(struct step *step)
+{
+	const struct cfs_service *s = step->reactor->service;
+
+	for (unsigned i = 0; i < s->n_targets; i++)
+		if (s->targets[i]->home == step->reactor)
+			cfs_target_stop(s->targets[i]);
+}
+
+void cfs_service_stop_stores(struct cfs_service *s)
+{
+	run_everywhere(s, stop_stores);
+}
+
+void cfs_service_abandon(struct cfs_service *s)
+{
+	for (struct cfs_reactor *r = s->reactors; r < s->reactors + s->n_reactors; r++) {
+		struct cfs_list *pos, *next;
+
+		cfs_list_for_each_safe(pos, next, &r->jobs)
+			cfs_job_free(cfs_list_entry(pos, struct cfs_job, link));
+	}
+	for (unsigned i = 0; i < s->n_targets; i++)
+		s->targets[i]->stopping = s->targets[i]->stopped = false;
+}
+
+static void free_reactor(struct step *step)
+{
+	struct cfs_reactor *r = step->reactor;
+
+	for (unsigned i = 0; i < r->service->n_targets; i++)
+		if (r->service->targets[i]->home == r)
+			cfs_target_close(r->service->targets[i]);
+	cfs_peers_destroy(r->peers);
+	cfs_map_put(r->map);
+	cfs_server_opstat_free(r->opstat);
+}
+
+void cfs_service_free(struct cfs_service *s)
+{
+	if (!s)
+		return;
+	run_everywhere(s, free_reactor);
+	for (unsigned i = 0; i < s->n_targets; i++) {
+		pthread_mutex_destroy(&s->targets[i]->status_lock);
+		free(s->targets[i]);
+	}
+	cfs_map_put(s->map);
+	pthread_mutex_destroy(&s->map_lock);
+	free(s);
+}
+
+/* ---- status ---- */
+
+const uint8_t *cfs_service_cluster(const struct cfs_service *s)
+{
+	return s->cluster;
+}
+
+unsigned cfs_service_n_targets(const struct cfs_service *s)
+{
+	return s->n_targets;
+}
+
+void cfs_service_status(struct cfs_service *s, unsigned index, struct cfs_target_status *ret)
+{
+	if (cfs_reactor_is_main(s->targets[index]->home))
+		cfs_target_publish(s->targets[index]);
+	cfs_target_snapshot(s->targets[index], ret);
+}
+
+struct cfs_store *cfs_service_store(struct cfs_service *s, unsigned index)
+{
+	return index < s->n_targets && cfs_reactor_is_main(s->targets[index]->home) ?
+		       s->targets[index]->store :
+		       NULL;
+}
+
+unsigned cfs_service_absent(const struct cfs_service *s, const char **ret_path)
+{
+	*ret_path = s->absent;
+	return s->n_absent;
+}
+
+uint64_t cfs_service_count(const struct cfs_service *s, enum cfs_service_counter counter)
+{
+	uint64_t sum = 0;
+
+	for (unsigned i = 0; i < s->n_reactors; i++)
+		sum += s->reactors[i].counters[counter];
+	return sum;
+}
+
+uint64_t cfs_service_scrub_passes(const struct cfs_service *s)
+{
+	uint64_t passes = UINT64_MAX;
+
+	for (unsigned i = 0; i < s->n_targets; i++)
+		passes = cfs_min(passes, (uint64_t)atomic_load(&s->targets[i]->scrub_passes));
+	return s->n_targets ? passes : 0;
+}
+
+struct cfs_server_opstat *cfs_service_main_opstat(struct cfs_service *s)
+{
+	return s->reactors->opstat;
+}
+
+struct json_t *cfs_service_opstat_json(const struct cfs_service *s)
+{
+	struct cfs_server_opstat *stats[1 + CFS_DATA_REACTORS_MAX];
+
+	for (unsigned i = 0; i < s->n_reactors; i++)
+		stats[i] = s->reactors[i].opstat;
+	return cfs_server_opstat_json(stats, s->n_reactors);
+}

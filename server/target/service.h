@@ -1,0 +1,138 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * service.h - the target service: a node's stores, and the reactors that serve objects from them.
+ *
+ * The *main* reactor accepts connections and, on a metadata server, runs Raft. *Data* reactors take
+ * over data connections and do the bulk work: socket copies, TLS, checksums, scrub and backfill.
+ * Each store has one reactor as its home, and other reactors reach it by mail (request.h). The store
+ * with the journal stays on the main reactor, because journal and objects share its segments.
+ *
+ * The service knows the cluster map, and nothing of the metadata. Unless a function says otherwise,
+ * it is called on the main reactor.
+ */
+#ifndef CFS_SERVER_TARGET_SERVICE_H
+#define CFS_SERVER_TARGET_SERVICE_H
+
+#include "net/net.h"
+#include "placement/map.h"
+#include "server/reactor/peer.h"
+#include "server/reactor/task.h"
+#include "server/store/store.h"
+
+#define CFS_NODE_TARGETS_MAX 16u
+#define CFS_DATA_REACTORS_MAX 16u
+
+struct cfs_service;
+struct cfs_reactor;
+struct cfs_server_opstat;
+struct json_t;
+
+/* A running thread, or in the simulator the main reactor's own clock and net. */
+struct cfs_reactor_seams {
+	struct cfs_clock *clock;
+	struct cfs_net *net;
+};
+
+struct cfs_node_target {
+	struct cfs_dev *dev; /* borrowed; NULL: the device is missing */
+	const char *path;
+	unsigned reactor; /* that the device was opened on: 0 main, or 1 + an index into `data` */
+};
+
+/* Asks the metadata for an object that is still staged there. The caller's memory until done(). */
+struct cfs_staged_query {
+	struct cfs_oid oid;
+	bool ask_leader; /* if the local state lacks it */
+	/* @err: 0, with @data borrowed for the call; -ENOENT: not staged; -EAGAIN: no leader answered */
+	void (*done)(struct cfs_staged_query *query, int err, const uint8_t *data, uint32_t len);
+};
+
+/* All are called on the main reactor. The last three concern only stores that live there. */
+struct cfs_service_hooks {
+	void (*read_staged)(void *arg, struct cfs_staged_query *query);
+	bool (*room_coming)(void *arg); /* as in cfs_store_params */
+	void (*zones_lost)(void *arg);
+	void (*checkpoint_damaged)(void *arg, const struct cfs_oid *oid);
+	/* A request failed because the device is gone. True if that ends the node. */
+	bool (*device_gone)(void *arg, uint32_t target);
+};
+
+struct cfs_service_params {
+	struct cfs_reactor_seams main;
+	const struct cfs_reactor_seams *data;
+	unsigned n_data; /* 0: the main reactor does everything */
+	struct cfs_net *local_net; /* these three: as in cfs_peers_params */
+	const char *advertise, *local_listen;
+	const struct cfs_node_target *targets;
+	unsigned n_targets;
+	struct cfs_tasks *tasks;
+	uint64_t scrub_ms;
+	const struct cfs_service_hooks *hooks;
+	void *arg;
+};
+
+/* NULL if out of memory. */
+struct cfs_service *cfs_service_new(const struct cfs_service_params *p);
+/* Opens the stores, blocking. A broken one of several is left out. 0, or -errno and one line. */
+int cfs_service_open(struct cfs_service *s, char *errbuf, size_t errlen);
+void cfs_service_start(struct cfs_service *s);
+
+/* Stopping: close, poll until not busy, stop the stores, poll again, free. */
+void cfs_service_close(struct cfs_service *s);
+/* Static text, or NULL. Blocks for a turn of each data reactor. */
+const char *cfs_service_busy(struct cfs_service *s);
+void cfs_service_stop_stores(struct cfs_service *s);
+/* After close, when the simulated machine is gone: drops everything in flight. */
+void cfs_service_abandon(struct cfs_service *s);
+void cfs_service_free(struct cfs_service *s);
+
+void cfs_service_set_map(struct cfs_service *s, struct cfs_map *map);
+
+struct cfs_reactor *cfs_service_main(struct cfs_service *s);
+const uint8_t *cfs_service_cluster(const struct cfs_service *s);
+
+/* ---- the open targets, in the order of their ids ---- */
+
+struct cfs_target_status {
+	uint32_t id;
+	const char *path;
+	const struct cfs_dev *dev; /* only `ops` and `info` may be read on the main reactor */
+	struct cfs_dev_stat dev_stat;
+	struct cfs_store_stat store;
+	uint64_t damage, damaged_groups; /* as in cfs_target_report */
+	bool untracked;
+};
+
+unsigned cfs_service_n_targets(const struct cfs_service *s);
+/* For a store on a data reactor, as of its last completed change or 250 ms ago. */
+void cfs_service_status(struct cfs_service *s, unsigned index, struct cfs_target_status *ret);
+/* NULL unless the store lives on the main reactor. */
+struct cfs_store *cfs_service_store(struct cfs_service *s, unsigned index);
+/* How many configured targets are not open, and the path of the last of them. */
+unsigned cfs_service_absent(const struct cfs_service *s, const char **ret_path);
+
+/* ---- statistics ---- */
+
+enum cfs_service_counter {
+	CFS_COUNT_CONNECTIONS, /* these three: on data reactors */
+	CFS_COUNT_REQUESTS,
+	CFS_COUNT_REFUSED,
+	CFS_COUNT_UNDER_WAY,
+	CFS_COUNT_WRITES,
+	CFS_COUNT_READS,
+	CFS_COUNT_BYTES_IN,
+	CFS_COUNT_BYTES_OUT,
+	CFS_COUNT_BACKFILLED,
+	CFS_COUNT_BACKFILLED_BYTES,
+	CFS_COUNT_MENDED,
+	CFS_COUNT_SCRUBBED,
+	CFS_COUNT_SCRUBBED_BYTES,
+	CFS_COUNT_SCRUB_DAMAGED,
+	CFS_COUNTERS
+};
+uint64_t cfs_service_count(const struct cfs_service *s, enum cfs_service_counter counter);
+uint64_t cfs_service_scrub_passes(const struct cfs_service *s);
+struct cfs_server_opstat *cfs_service_main_opstat(struct cfs_service *s);
+struct json_t *cfs_service_opstat_json(const struct cfs_service *s);
+
+#endif

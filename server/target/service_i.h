@@ -1,0 +1,126 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * service_i.h - what the files of the target service share.
+ *
+ *   service.c    reactors and their life cycle
+ *   target.c     opening a store, and publishing its status
+ *   damage.c     a store's corrupt replicas
+ *   request.c    operations on a store, from any reactor
+ *   serve.c      OBJ_* messages; serve_read.c OBJ_READ
+ *   data_conn.c  connections on data reactors
+ *   fetch.c      reading from any holder; pull.c backfill and repair; scrub.c
+ */
+#ifndef CFS_SERVER_TARGET_SERVICE_I_H
+#define CFS_SERVER_TARGET_SERVICE_I_H
+
+#include "server/reactor/opstat.h"
+#include "server/target/request.h"
+
+#include <pthread.h>
+#include <stdatomic.h>
+
+#define CFS_CORRUPT_MAX 1024u
+
+/* Only its own thread writes to it. */
+struct cfs_reactor {
+	struct cfs_service *service;
+	struct cfs_clock *clock;
+	struct cfs_net *net;
+	struct cfs_peers *peers; /* data connections to other nodes */
+	struct cfs_map *map; /* see cfs_reactor_map() */
+	struct cfs_list jobs, conns;
+	unsigned n_pulls;
+	bool closed;
+	struct cfs_server_opstat *opstat;
+	_Atomic uint64_t counters[CFS_COUNTERS];
+};
+
+struct cfs_damage {
+	uint64_t generation; /* 0: none was found */
+	unsigned untracked_passes; /* of the scrub, until all that did not fit was found again */
+	unsigned n_corrupt;
+	struct cfs_oid corrupt[CFS_CORRUPT_MAX];
+};
+
+struct cfs_local_target {
+	struct cfs_service *service;
+	struct cfs_reactor *home;
+	uint32_t id;
+	const char *path;
+	struct cfs_dev *dev;
+	/* home's */
+	struct cfs_store *store;
+	struct cfs_list changes; /* cfs_request.change_link: writes and deletions in flight */
+	struct cfs_damage damage;
+	struct cfs_timer publish;
+	uint64_t passes_seen;
+	bool was_suspect, stopping, stopped;
+	/* any thread's */
+	struct cfs_scrub *scrub;
+	_Atomic uint64_t scrub_passes;
+	pthread_mutex_t status_lock;
+	struct cfs_target_status status;
+};
+
+struct cfs_service {
+	struct cfs_service_params p;
+	uint8_t cluster[16];
+	unsigned n_reactors, next_reactor;
+	struct cfs_reactor reactors[1 + CFS_DATA_REACTORS_MAX]; /* the first is the main one */
+	unsigned n_targets, n_absent;
+	struct cfs_local_target *targets[CFS_NODE_TARGETS_MAX];
+	const char *absent;
+	struct cfs_timer room_timer;
+	/* published by the main reactor */
+	pthread_mutex_t map_lock;
+	struct cfs_map *map;
+	_Atomic uint64_t epoch;
+	_Atomic bool room_coming;
+};
+
+static inline bool cfs_reactor_is_main(const struct cfs_reactor *r)
+{
+	return r == r->service->reactors;
+}
+
+static inline void cfs_reactor_count(struct cfs_reactor *r, enum cfs_service_counter counter,
+				     int64_t by)
+{
+	atomic_fetch_add_explicit(&r->counters[counter], (uint64_t)by, memory_order_relaxed);
+}
+
+/* service.c */
+/* A data reactor if there is one, each in turn. Main reactor only. */
+struct cfs_reactor *cfs_service_next_worker(struct cfs_service *s);
+/* Where the bulk work for a target runs. */
+struct cfs_reactor *cfs_target_worker(const struct cfs_local_target *t);
+
+/* target.c: at home, except for cfs_target_snapshot() */
+int cfs_target_open(struct cfs_local_target *t, char *errbuf, size_t errlen);
+void cfs_target_publish(struct cfs_local_target *t);
+void cfs_target_snapshot(struct cfs_local_target *t, struct cfs_target_status *ret);
+void cfs_target_stop(struct cfs_local_target *t);
+void cfs_target_close(struct cfs_local_target *t);
+
+/* damage.c: at home */
+void cfs_damage_touch(struct cfs_local_target *t);
+void cfs_damage_add(struct cfs_local_target *t, const struct cfs_oid *oid);
+bool cfs_damage_has(const struct cfs_damage *damage, const struct cfs_oid *oid);
+/* Forgets replicas that the store no longer has. */
+void cfs_damage_prune(struct cfs_local_target *t);
+uint64_t cfs_damage_groups(const struct cfs_damage *damage);
+
+/* request.c: completes a request, on the reactor that executes it */
+void cfs_request_finish(struct cfs_request *r, uint32_t status);
+
+/* pull.c */
+void cfs_pull_execute(struct cfs_request *request);
+
+/* data_conn.c */
+void cfs_data_conns_close(struct cfs_reactor *r);
+
+/* scrub.c: on the target's worker */
+int cfs_scrub_start(struct cfs_local_target *t);
+void cfs_scrub_close(struct cfs_local_target *t);
+
+#endif

@@ -1,0 +1,120 @@
+// SPDX-License-Identifier: MIT
+/* target.c - one store on its home reactor: opening, its callbacks, and its published status. */
+#include "server/target/service_i.h"
+
+#define PUBLISH_NS (250 * CFS_NSEC_PER_MSEC)
+
+void cfs_target_publish(struct cfs_local_target *t)
+{
+	struct cfs_target_status status = { .path = t->path,
+					    .dev = t->dev,
+					    .dev_stat = t->dev->stat };
+	const uint64_t passes = atomic_load(&t->scrub_passes);
+
+	cfs_store_stat(t->store, &status.store);
+	if (status.store.suspect && !t->was_suspect)
+		cfs_damage_touch(t);
+	t->was_suspect = status.store.suspect;
+	if (passes != t->passes_seen && t->damage.untracked_passes)
+		t->damage.untracked_passes--;
+	t->passes_seen = passes;
+	status.id = status.store.target_id;
+	status.damage = t->damage.generation;
+	status.damaged_groups = status.store.suspect ? UINT64_MAX : cfs_damage_groups(&t->damage);
+	status.untracked = t->damage.untracked_passes;
+	pthread_mutex_lock(&t->status_lock);
+	t->status = status;
+	pthread_mutex_unlock(&t->status_lock);
+}
+
+void cfs_target_snapshot(struct cfs_local_target *t, struct cfs_target_status *ret)
+{
+	pthread_mutex_lock(&t->status_lock);
+	*ret = t->status;
+	pthread_mutex_unlock(&t->status_lock);
+}
+
+/* The main reactor reads its own stores directly. */
+static void publish_regularly(struct cfs_timer *timer)
+{
+	struct cfs_local_target *t = cfs_container_of(timer, struct cfs_local_target, publish);
+
+	cfs_target_publish(t);
+	if (!cfs_reactor_is_main(t->home))
+		cfs_timer_set(t->home->clock, timer,
+			      cfs_clock_boot_ns(t->home->clock) + PUBLISH_NS);
+}
+
+static void on_lost(void *arg)
+{
+	struct cfs_local_target *t = arg;
+
+	cfs_damage_touch(t);
+	if (cfs_reactor_is_main(t->home))
+		t->service->p.hooks->zones_lost(t->service->p.arg);
+}
+
+static void on_damaged(void *arg, const struct cfs_store *store, const struct cfs_oid *oid)
+{
+	struct cfs_local_target *t = arg;
+
+	(void)store;
+	if (t->dev->stat.gone)
+		return;
+	if (cfs_le64_to_cpu(oid->owner) != CFS_OID_OWNER_META) {
+		cfs_damage_add(t, oid);
+		cfs_target_publish(t);
+	} else if (cfs_reactor_is_main(t->home)) {
+		t->service->p.hooks->checkpoint_damaged(t->service->p.arg, oid);
+	}
+}
+
+static bool room_coming(void *arg)
+{
+	struct cfs_local_target *t = arg;
+
+	if (cfs_reactor_is_main(t->home))
+		return t->service->p.hooks->room_coming(t->service->p.arg);
+	return atomic_load(&t->service->room_coming);
+}
+
+int cfs_target_open(struct cfs_local_target *t, char *errbuf, size_t errlen)
+{
+	const struct cfs_store_params params = { .dev = t->dev,
+						 .clock = t->home->clock,
+						 .lost = on_lost,
+						 .damaged = on_damaged,
+						 .room_coming = room_coming,
+						 .arg = t,
+						 .shares_thread = cfs_reactor_is_main(t->home) &&
+								  t->service->p.n_data };
+	const int rc = cfs_store_open(&params, &t->store, errbuf, errlen);
+
+	if (rc)
+		return rc;
+	cfs_list_init(&t->changes);
+	t->publish.fn = publish_regularly;
+	publish_regularly(&t->publish);
+	t->id = t->status.id;
+	return 0;
+}
+
+static void store_stopped(void *arg)
+{
+	struct cfs_local_target *t = arg;
+
+	t->stopping = false;
+	t->stopped = true;
+}
+
+void cfs_target_stop(struct cfs_local_target *t)
+{
+	t->stopping = true;
+	cfs_store_stop(t->store, store_stopped, t);
+}
+
+void cfs_target_close(struct cfs_local_target *t)
+{
+	cfs_timer_cancel(t->home->clock, &t->publish);
+	cfs_store_close(t->store, t->stopped);
+}

@@ -1,0 +1,143 @@
+// SPDX-License-Identifier: MIT
+/* admin_call.c - see admin_call.h. */
+#include "admin_call.h"
+
+#include "base/boottime.h"
+#include "cmd.h"
+
+#include <errno.h>
+#include <jansson.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#define PATIENCE_NS (30 * CFS_NSEC_PER_SEC)
+#define PAUSE_US 200000u
+
+/* Return: 0, a status with the reason in @reply, -ETIME, or an error of @server. */
+static int call_leader(const char *server, const struct cfs_member_req *req, char *reply)
+{
+	const uint64_t end_ns = cfs_boot_ns() + PATIENCE_NS;
+	char leader[sizeof(req->addr)] = "";
+
+	for (;;) {
+		uint32_t len = 0;
+		const int rc = cmd_call_server(*leader ? leader : server, CFS_OP_MEMBER, req,
+					       sizeof(*req), reply, CFS_BODY_MAX, &len);
+		const bool redirected = rc == CFS_E_NOTLEADER && len && !*leader;
+
+		reply[rc < 0 ? 0 : len] = 0;
+		if (rc < 0 ? !*leader : rc != EAGAIN && rc != CFS_E_NOTLEADER)
+			return rc;
+		if (cfs_boot_ns() > end_ns)
+			return -ETIME;
+		if (rc != EAGAIN)
+			snprintf(leader, sizeof(leader), "%.*s", (int)sizeof(leader) - 1, reply);
+		if (!redirected)
+			usleep(PAUSE_US);
+	}
+}
+
+int cmd_admin_call(const char *verb, const char *server, const struct cfs_member_req *req,
+		   const char *refusal, json_t **ret_reply)
+{
+	char *reply = malloc(CFS_BODY_MAX + 1);
+	int rc = reply ? call_leader(server, req, reply) : -ENOMEM;
+
+	if (!rc && ret_reply) {
+		*ret_reply = json_loads(reply, 0, NULL);
+		rc = *ret_reply ? 0 : -EPROTO;
+	}
+	if (rc == -ETIME)
+		cmd_fail(
+			CMD_FAIL, verb,
+			"%sno result within 30 s: is a majority of the servers up? Repeat the command to go on",
+			refusal);
+	else if (rc < 0)
+		cmd_fail_server(verb, server, rc);
+	else if (rc)
+		cmd_fail(CMD_FAIL, verb, "%s%s", refusal,
+			 *reply ? reply : "the server refuses the request");
+	free(reply);
+	return rc ? CMD_FAIL : CMD_OK;
+}
+
+static const char *parse_id(const char *text, struct cfs_member_req *req)
+{
+	char *end;
+	const unsigned long long id = strtoull(text, &end, 10);
+
+	req->member = cfs_cpu_to_le64(id + 1);
+	return *text >= '0' && *text <= '9' && id <= UINT32_MAX ? end : NULL;
+}
+
+bool cmd_admin_parse_id(const char *text, struct cfs_member_req *req)
+{
+	const char *end = parse_id(text, req);
+
+	return end && !*end;
+}
+
+bool cmd_admin_parse_server(const char *text, struct cfs_member_req *req)
+{
+	const char *at = strchr(text, '@'), *addr = at ? at + 1 : text;
+
+	req->member = 0;
+	if ((at && parse_id(text, req) != at) || !strchr(addr, ':') ||
+	    strlen(addr) >= sizeof(req->addr))
+		return false;
+	snprintf(req->addr, sizeof(req->addr), "%s", addr);
+	return true;
+}
+
+static const char *cell_text(const struct cmd_column *column, const json_t *value, char *buf,
+			     size_t size)
+{
+	if (!value)
+		return "-";
+	switch (column->kind) {
+	case CMD_COLUMN_TEXT:
+		return json_string_length(value) ? json_string_value(value) : "-";
+	case CMD_COLUMN_NUMBER:
+		snprintf(buf, size, "%lld", json_integer_value(value));
+		return buf;
+	case CMD_COLUMN_BYTES:
+		return cmd_human((uint64_t)json_integer_value(value), buf, size);
+	default:
+		return json_is_true(value) ? "up" : "down";
+	}
+}
+
+/* @row NULL: the titles */
+static void print_row(const struct cmd_column *columns, const json_t *row)
+{
+	for (const struct cmd_column *column = columns; column->title; column++) {
+		char buf[32];
+
+		printf("%-*s%c", column->width,
+		       row ? cell_text(column, json_object_get(row, column->key), buf,
+				       sizeof(buf)) :
+			     column->title,
+		       column[1].title ? ' ' : '\n');
+	}
+}
+
+int cmd_admin_list(const char *verb, const char *server, enum cfs_member_action action,
+		   const struct cmd_column *columns, bool json)
+{
+	const struct cfs_member_req req = { .action = cfs_cpu_to_le32(action) };
+	json_t *rows = NULL;
+
+	if (cmd_admin_call(verb, server, &req, "", &rows))
+		return CMD_FAIL;
+	if (json) {
+		json_dumpf(rows, stdout, JSON_INDENT(1));
+		putchar('\n');
+	} else {
+		print_row(columns, NULL);
+		for (size_t i = 0; i < json_array_size(rows); i++)
+			print_row(columns, json_array_get(rows, i));
+	}
+	json_decref(rows);
+	return CMD_OK;
+}

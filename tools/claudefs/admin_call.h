@@ -1,0 +1,36 @@
+/* SPDX-License-Identifier: MIT */
+/* admin_call.h - MEMBER requests, for the commands that list or change a cluster. */
+#ifndef CFS_TOOLS_ADMIN_CALL_H
+#define CFS_TOOLS_ADMIN_CALL_H
+
+#include <claudefs/wire.h>
+#include <stdbool.h>
+
+#define CMD_DEFAULT_SERVER "127.0.0.1:9510"
+
+struct json_t;
+
+/**
+ * cmd_admin_call() - repeats a request to the leader, found through @server, for up to 30 s.
+ * @refusal: put before the server's reason, or ""
+ * @ret_reply: NULL, or for a list the JSON array, which the caller owns
+ * Return: an exit code, after a message.
+ */
+int cmd_admin_call(const char *verb, const char *server, const struct cfs_member_req *req,
+		   const char *refusal, struct json_t **ret_reply);
+
+/* Both set req->member. The second takes [ID@]HOST:PORT, and sets req->addr too. */
+bool cmd_admin_parse_id(const char *text, struct cfs_member_req *req);
+bool cmd_admin_parse_server(const char *text, struct cfs_member_req *req);
+
+enum cmd_column_kind { CMD_COLUMN_TEXT, CMD_COLUMN_NUMBER, CMD_COLUMN_BYTES, CMD_COLUMN_UP };
+struct cmd_column {
+	const char *title, *key; /* title NULL: the end */
+	enum cmd_column_kind kind;
+	int width;
+};
+/* Fetches a list and prints it. Return: an exit code. */
+int cmd_admin_list(const char *verb, const char *server, enum cfs_member_action action,
+		   const struct cmd_column *columns, bool json);
+
+#endif

@@ -1,0 +1,408 @@
+// SPDX-License-Identifier: MIT
+/* map_codec.c - both encodings of the cluster map; see claudefs/wire_map.h. */
+#include "placement/map.h"
+
+#include "base/base.h"
+#include "rpc/codec.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+_Static_assert(sizeof(struct cfs_map_head) + CFS_MAP_NODES_MAX * sizeof(struct cfs_map_node_rec) +
+			       CFS_MAP_TARGETS_MAX * sizeof(struct cfs_map_target_rec) +
+			       CFS_MAP_PGS_MAX * (CFS_MAP_REPLICAS_MAX * sizeof(cfs_le16) + 1) +
+			       CFS_MAP_EC_PGS_MAX * ((3 + 6 + 11) * sizeof(cfs_le16) + 1) +
+			       CFS_MAP_MOVES_MAX * sizeof(struct cfs_map_move_rec) <=
+		       CFS_BODY_MAX,
+	       "the largest map fits a message");
+
+/* ---- encoding ---- */
+
+/*
+ * Clients of version 1 write to every target of a group. In a group that takes degraded writes, a
+ * target that is up therefore stands in for each that is down. Storing an object twice is harmless.
+ */
+static void put_acting_row(const struct cfs_map *map, uint32_t pg, struct cfs_builder *b)
+{
+	const bool degraded = cfs_map_access(map, pg) == CFS_GROUP_DEGRADED;
+	struct cfs_placement p;
+
+	CFS_ASSERT(cfs_map_locate(map, pg, &p));
+	for (uint32_t slot = 0; slot < p.width; slot++) {
+		uint32_t acting = slot;
+		cfs_le32 id;
+
+		while (degraded && !p.holders[acting].up)
+			acting = acting + 1 < p.width ? acting + 1 : 0;
+		id = cfs_cpu_to_le32(p.holders[acting].target);
+		cfs_put_struct(b, &id);
+	}
+}
+
+static void encode_v1(const struct cfs_map *map, struct cfs_builder *b)
+{
+	const struct cfs_map_pool *pool = &map->pools[CFS_POOL_REPLICATED];
+	const struct cfs_map_rep rep = { .epoch = cfs_cpu_to_le64(map->epoch),
+					 .n_targets = cfs_cpu_to_le32(map->n_targets),
+					 .n_pgs = cfs_cpu_to_le32(pool->n_pgs),
+					 .replicas = cfs_cpu_to_le32(pool->width),
+					 .shards = cfs_cpu_to_le32(map->shards) };
+
+	cfs_put_struct(b, &rep);
+	for (uint32_t i = 0; i < map->n_targets; i++) {
+		struct cfs_map_target rec = {
+			.id = cfs_cpu_to_le32(map->targets[i].id),
+			.state = cfs_cpu_to_le32(map->targets[i].up ? CFS_TARGET_UP : 0),
+		};
+
+		memcpy(rec.addr, cfs_map_addr(map, i), sizeof(rec.addr));
+		cfs_put_struct(b, &rec);
+	}
+	for (uint32_t pg = 0; pg < pool->n_pgs; pg++)
+		put_acting_row(map, pg, b);
+}
+
+static void put_node(const struct cfs_map_node *node, struct cfs_builder *b)
+{
+	struct cfs_map_node_rec rec = {
+		.id = cfs_cpu_to_le32(node->id),
+		.flags = cfs_cpu_to_le32((node->metadata ? CFS_MAP_NODE_METADATA : 0) |
+					 (node->leaving ? CFS_MAP_NODE_LEAVING : 0)),
+	};
+
+	memcpy(rec.addr, node->addr, strlen(node->addr));
+	memcpy(rec.rack, node->rack, strlen(node->rack));
+	cfs_put_struct(b, &rec);
+}
+
+static void put_target(const struct cfs_target *t, struct cfs_builder *b)
+{
+	const struct cfs_map_target_rec rec = {
+		.incarnation = cfs_cpu_to_le64(t->incarnation),
+		.id = cfs_cpu_to_le32(t->id),
+		.weight = cfs_cpu_to_le32(t->weight),
+		.node = cfs_cpu_to_le16((uint16_t)t->node),
+		.state = (uint8_t)t->state,
+		.flags = (t->up ? CFS_MAP_TARGET_UP : 0) |
+			 (t->fixed_weight ? CFS_MAP_TARGET_FIXED_WEIGHT : 0),
+	};
+
+	cfs_put_struct(b, &rec);
+}
+
+static void put_pool(const struct cfs_map_pool *pool, struct cfs_builder *b)
+{
+	for (uint32_t i = 0; i < pool->n_pgs * pool->width; i++) {
+		const cfs_le16 index = cfs_cpu_to_le16(pool->rows[i]);
+
+		cfs_put_struct(b, &index);
+	}
+	for (uint32_t first = 0; first < pool->n_pgs; first += 8) {
+		uint8_t bits = 0;
+
+		for (uint32_t i = first; i < first + 8 && i < pool->n_pgs; i++)
+			bits |= (uint8_t)(pool->dirty[i] << i % 8);
+		cfs_put_struct(b, &bits);
+	}
+}
+
+static void encode_v2(const struct cfs_map *map, struct cfs_builder *b)
+{
+	struct cfs_map_head head = { .epoch = cfs_cpu_to_le64(map->epoch),
+				     .version = cfs_cpu_to_le32(CFS_MAP_VERSION),
+				     .flags = cfs_cpu_to_le32(map->erasure ? CFS_MAP_ERASURE : 0),
+				     .shards = cfs_cpu_to_le32(map->shards),
+				     .n_nodes = cfs_cpu_to_le32(map->n_nodes),
+				     .n_targets = cfs_cpu_to_le32(map->n_targets),
+				     .n_moves = cfs_cpu_to_le32(map->n_moves),
+				     .n_pools = cfs_cpu_to_le32(CFS_POOLS) };
+
+	for (unsigned i = 0; i < CFS_POOLS; i++) {
+		head.pools[i].n_pgs = cfs_cpu_to_le32(map->pools[i].n_pgs);
+		head.pools[i].width = cfs_cpu_to_le32(map->pools[i].width);
+	}
+	cfs_put_struct(b, &head);
+	for (uint32_t i = 0; i < map->n_nodes; i++)
+		put_node(&map->nodes[i], b);
+	for (uint32_t i = 0; i < map->n_targets; i++)
+		put_target(&map->targets[i], b);
+	for (unsigned i = 0; i < CFS_POOLS; i++)
+		put_pool(&map->pools[i], b);
+	for (uint32_t i = 0; i < map->n_moves; i++) {
+		const struct cfs_map_move_rec rec = { cfs_cpu_to_le16(map->moves[i].pg),
+						      cfs_cpu_to_le16(map->moves[i].slot),
+						      cfs_cpu_to_le16(map->moves[i].target) };
+
+		cfs_put_struct(b, &rec);
+	}
+}
+
+uint32_t cfs_map_encode(const struct cfs_map *map, enum cfs_map_format format, void *buf)
+{
+	struct cfs_builder b;
+
+	cfs_builder_init(&b, buf, CFS_BODY_MAX);
+	if (format == CFS_MAP_V1)
+		encode_v1(map, &b);
+	else
+		encode_v2(map, &b);
+	CFS_ASSERT(cfs_builder_ok(&b) == 0);
+	return (uint32_t)b.len;
+}
+
+/* ---- decoding: each function reports a malformed field through the cursor ---- */
+
+static void require(struct cfs_cursor *c, bool holds, const char *what)
+{
+	if (!holds)
+		cfs_cursor_fail(c, what);
+}
+
+static bool pool_shape_valid(const struct cfs_map_pool *pool, enum cfs_pool_id id)
+{
+	const struct cfs_code code = cfs_pool_code(id);
+
+	if (id == CFS_POOL_REPLICATED)
+		return pool->n_pgs && pool->n_pgs <= CFS_MAP_PGS_MAX && pool->width &&
+		       pool->width <= CFS_MAP_REPLICAS_MAX;
+	return pool->n_pgs <= CFS_MAP_EC_PGS_MAX &&
+	       pool->width == (pool->n_pgs ? code.data + code.parity : 0);
+}
+
+/* Checks the counts and allocates the tables. Return: 0, -EPROTO or -ENOMEM. */
+static int allocate(struct cfs_map *map, struct cfs_cursor *c)
+{
+	bool ok;
+
+	require(c, map->epoch && map->shards, "epoch or shards");
+	require(c, map->n_targets && map->n_targets <= CFS_MAP_TARGETS_MAX, "number of targets");
+	require(c, map->n_nodes && map->n_nodes <= CFS_MAP_NODES_MAX, "number of nodes");
+	require(c, map->n_moves <= CFS_MAP_MOVES_MAX, "number of moves");
+	for (enum cfs_pool_id id = 0; id < CFS_POOLS; id++)
+		require(c, pool_shape_valid(&map->pools[id], id), "number of groups or replicas");
+	if (c->err)
+		return -EPROTO;
+	map->nodes = calloc(map->n_nodes + 1, sizeof(*map->nodes));
+	map->targets = calloc(map->n_targets + 1, sizeof(*map->targets));
+	map->moves = calloc(map->n_moves + 1, sizeof(*map->moves));
+	ok = map->nodes && map->targets && map->moves;
+	for (struct cfs_map_pool *pool = map->pools; pool < map->pools + CFS_POOLS; pool++) {
+		pool->rows = calloc((size_t)pool->n_pgs * pool->width + 1, sizeof(*pool->rows));
+		pool->dirty = calloc(pool->n_pgs + 1, sizeof(*pool->dirty));
+		ok = ok && pool->rows && pool->dirty;
+	}
+	return ok ? 0 : -ENOMEM;
+}
+
+static bool addr_valid(const char addr[CFS_ADDR_BYTES])
+{
+	return addr[0] && memchr(addr, 0, CFS_ADDR_BYTES);
+}
+
+/* Version 1 has no nodes: the targets at one address are one, with the lowest of their ids. */
+static void take_target_v1(struct cfs_map *map, struct cfs_target *t, struct cfs_cursor *c)
+{
+	struct cfs_map_target rec;
+	struct cfs_map_node *node = map->nodes;
+
+	cfs_take_struct(c, &rec);
+	require(c, addr_valid(rec.addr), "address of a target");
+	require(c, cfs_le32_to_cpu(rec.state) <= (CFS_TARGET_UP | CFS_TARGET_LEAVING),
+		"state of a target");
+	if (c->err)
+		return;
+	t->id = cfs_le32_to_cpu(rec.id);
+	t->up = cfs_le32_to_cpu(rec.state) & CFS_TARGET_UP;
+	while (node < map->nodes + map->n_nodes && strcmp(node->addr, rec.addr) != 0)
+		node++;
+	if (node == map->nodes + map->n_nodes) {
+		*node = (struct cfs_map_node){ .id = t->id, .metadata = true };
+		memcpy(node->addr, rec.addr, strlen(rec.addr));
+		map->n_nodes++;
+	}
+	node->id = cfs_min(node->id, t->id);
+	t->node = (uint32_t)(node - map->nodes);
+	if (cfs_le32_to_cpu(rec.state) & CFS_TARGET_LEAVING) {
+		t->state = CFS_TARGET_REMOVED;
+		node->leaving = true;
+	}
+}
+
+static int decode_v1(struct cfs_map *map, struct cfs_cursor *c)
+{
+	struct cfs_map_pool *pool = &map->pools[CFS_POOL_REPLICATED];
+	struct cfs_map_rep rep;
+	int rc;
+
+	cfs_take_struct(c, &rep);
+	map->legacy = true;
+	map->epoch = cfs_le64_to_cpu(rep.epoch);
+	map->shards = cfs_le32_to_cpu(rep.shards);
+	map->n_nodes = map->n_targets = cfs_le32_to_cpu(rep.n_targets);
+	pool->n_pgs = cfs_le32_to_cpu(rep.n_pgs);
+	pool->width = cfs_le32_to_cpu(rep.replicas);
+	rc = allocate(map, c);
+	if (rc)
+		return rc;
+	map->n_nodes = 0;
+	for (uint32_t i = 0; i < map->n_targets; i++)
+		take_target_v1(map, &map->targets[i], c);
+	for (uint32_t i = 0; i < pool->n_pgs * pool->width && !c->err; i++) {
+		const struct cfs_target *t;
+		cfs_le32 id;
+
+		cfs_take_struct(c, &id);
+		t = cfs_map_target(map, cfs_le32_to_cpu(id));
+		require(c, t, "group on a target that is not there");
+		pool->rows[i] = t ? (uint16_t)(t - map->targets) : 0;
+		pool->dirty[i / pool->width] = true;
+	}
+	return 0;
+}
+
+static void take_node(struct cfs_map_node *node, struct cfs_cursor *c)
+{
+	struct cfs_map_node_rec rec;
+	uint32_t flags;
+
+	cfs_take_struct(c, &rec);
+	flags = cfs_le32_to_cpu(rec.flags);
+	require(c, addr_valid(rec.addr), "address of a node");
+	require(c, cfs_rack_valid(rec.rack), "rack of a node");
+	require(c, flags <= (CFS_MAP_NODE_METADATA | CFS_MAP_NODE_LEAVING), "flags of a node");
+	if (c->err)
+		return;
+	node->id = cfs_le32_to_cpu(rec.id);
+	node->metadata = flags & CFS_MAP_NODE_METADATA;
+	node->leaving = flags & CFS_MAP_NODE_LEAVING;
+	memcpy(node->addr, rec.addr, strlen(rec.addr));
+	memcpy(node->rack, rec.rack, strlen(rec.rack));
+}
+
+static void take_target(const struct cfs_map *map, struct cfs_target *t, struct cfs_cursor *c)
+{
+	struct cfs_map_target_rec rec;
+
+	cfs_take_struct(c, &rec);
+	require(c, cfs_le16_to_cpu(rec.node) < map->n_nodes, "node of a target");
+	require(c,
+		rec.state < CFS_TARGET_STATES &&
+			rec.flags <= (CFS_MAP_TARGET_UP | CFS_MAP_TARGET_FIXED_WEIGHT),
+		"state of a target");
+	*t = (struct cfs_target){ .id = cfs_le32_to_cpu(rec.id),
+				  .node = cfs_le16_to_cpu(rec.node),
+				  .weight = cfs_le32_to_cpu(rec.weight),
+				  .incarnation = cfs_le64_to_cpu(rec.incarnation),
+				  .state = (enum cfs_target_state)rec.state,
+				  .up = rec.flags & CFS_MAP_TARGET_UP,
+				  .fixed_weight = rec.flags & CFS_MAP_TARGET_FIXED_WEIGHT };
+}
+
+static void take_pool(const struct cfs_map *map, struct cfs_map_pool *pool, struct cfs_cursor *c)
+{
+	const uint8_t *bits;
+
+	for (uint32_t i = 0; i < pool->n_pgs * pool->width; i++) {
+		cfs_le16 index;
+
+		cfs_take_struct(c, &index);
+		pool->rows[i] = cfs_le16_to_cpu(index);
+		require(c, pool->rows[i] < map->n_targets, "group on a target that is not there");
+	}
+	bits = cfs_take(c, (pool->n_pgs + 7) / 8, "dirty groups");
+	for (uint32_t i = 0; bits && i < pool->n_pgs; i++)
+		pool->dirty[i] = bits[i / 8] >> i % 8 & 1;
+}
+
+static void take_move(struct cfs_map *map, uint32_t i, struct cfs_cursor *c)
+{
+	struct cfs_move *move = &map->moves[i];
+	const struct cfs_map_pool *pool;
+	struct cfs_map_move_rec rec;
+
+	cfs_take_struct(c, &rec);
+	*move = (struct cfs_move){ cfs_le16_to_cpu(rec.pg), cfs_le16_to_cpu(rec.slot),
+				   cfs_le16_to_cpu(rec.target) };
+	pool = cfs_pg_pool(move->pg) < CFS_POOLS ? &map->pools[cfs_pg_pool(move->pg)] : NULL;
+	require(c,
+		pool && cfs_pg_index(move->pg) < pool->n_pgs &&
+			pool->dirty[cfs_pg_index(move->pg)] && move->slot < pool->width &&
+			move->target < map->n_targets,
+		"a move");
+	require(c, !i || map->moves[i - 1].pg <= move->pg, "order of the moves");
+	require(c, i < CFS_MAP_PREVIOUS_MAX || map->moves[i - CFS_MAP_PREVIOUS_MAX].pg != move->pg,
+		"number of moves of a group");
+}
+
+static int decode_v2(struct cfs_map *map, struct cfs_cursor *c)
+{
+	struct cfs_map_head head;
+	int rc;
+
+	cfs_take_struct(c, &head);
+	require(c,
+		cfs_le32_to_cpu(head.version) == CFS_MAP_VERSION &&
+			cfs_le32_to_cpu(head.n_pools) == CFS_POOLS &&
+			cfs_le32_to_cpu(head.flags) <= CFS_MAP_ERASURE,
+		"version");
+	map->epoch = cfs_le64_to_cpu(head.epoch);
+	map->erasure = cfs_le32_to_cpu(head.flags) & CFS_MAP_ERASURE;
+	map->shards = cfs_le32_to_cpu(head.shards);
+	map->n_nodes = cfs_le32_to_cpu(head.n_nodes);
+	map->n_targets = cfs_le32_to_cpu(head.n_targets);
+	map->n_moves = cfs_le32_to_cpu(head.n_moves);
+	for (unsigned i = 0; i < CFS_POOLS; i++) {
+		map->pools[i].n_pgs = cfs_le32_to_cpu(head.pools[i].n_pgs);
+		map->pools[i].width = cfs_le32_to_cpu(head.pools[i].width);
+	}
+	rc = allocate(map, c);
+	if (rc)
+		return rc;
+	for (uint32_t i = 0; i < map->n_nodes; i++)
+		take_node(&map->nodes[i], c);
+	for (uint32_t i = 0; i < map->n_targets; i++)
+		take_target(map, &map->targets[i], c);
+	for (unsigned i = 0; i < CFS_POOLS; i++)
+		take_pool(map, &map->pools[i], c);
+	for (uint32_t i = 0; i < map->n_moves; i++)
+		take_move(map, i, c);
+	return 0;
+}
+
+static void check_unique(const struct cfs_map *map, struct cfs_cursor *c)
+{
+	for (uint32_t i = 0; i < map->n_targets; i++)
+		require(c, cfs_map_target(map, map->targets[i].id) == &map->targets[i],
+			"target named twice");
+	for (uint32_t i = 0; i < map->n_nodes; i++)
+		require(c, cfs_map_node(map, map->nodes[i].id) == &map->nodes[i],
+			"node named twice");
+}
+
+int cfs_map_decode(const void *buf, size_t len, struct cfs_map **ret_map, const char **ret_why)
+{
+	const bool v2 = len >= sizeof(struct cfs_map_head) &&
+			!cfs_get_le32((const uint8_t *)buf + offsetof(struct cfs_map_head, zero));
+	struct cfs_map *map = calloc(1, sizeof(*map));
+	struct cfs_cursor c;
+	int rc;
+
+	if (!map)
+		return -ENOMEM;
+	map->refs = 1;
+	cfs_cursor_init(&c, buf, len);
+	rc = v2 ? decode_v2(map, &c) : decode_v1(map, &c);
+	if (!rc) {
+		check_unique(map, &c);
+		rc = cfs_cursor_end(&c);
+	}
+	if (rc) {
+		*ret_why = c.err ? c.err : "out of memory";
+		cfs_map_put(map);
+		return rc;
+	}
+	cfs_map_summarize(map);
+	*ret_map = map;
+	return 0;
+}
