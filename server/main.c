@@ -17,6 +17,7 @@
 #include "sched/sched.h"
 #include "server/cluster/config.h"
 #include "server/cluster/node.h"
+#include "server/meta/numa.h"
 #include "server/cluster/raft_log.h"
 #include "server/data_threads.h"
 #include "server/metrics.h"
@@ -246,6 +247,8 @@ static int start(struct server *s)
 	if (rc)
 		return rc;
 	p.n_data = cfs_data_threads_seams(s->threads, &p.data);
+	if (s->config.meta_numa_node >= 0 && cfs_meta_bind_node(s->config.meta_numa_node, s->why, sizeof(s->why)))
+		return cfs_process_complain(&s->process, "%s", s->why);
 	p.sched = s->sched;
 	p.loop = s->loop;
 	p.creds = s->creds;

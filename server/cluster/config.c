@@ -24,6 +24,7 @@
 #define DEFAULT_STATE_DIR	"/var/lib/claudefs"
 #define LEASE_MIN_MS		1000u
 #define LEASE_MAX_MS		300000u
+#define NUMA_NODE_MAX		1023u
 #define SCRUB_HOURS		168u		/* a week */
 #define SCRUB_MAX_HOURS		8784u
 #define DOWN_OUT_SECONDS	600u
@@ -44,6 +45,7 @@ int cfs_config_init(struct cfs_config *c)
 	c->scrub_hours = SCRUB_HOURS;
 	c->data_threads = -1;
 	c->down_out_seconds = DOWN_OUT_SECONDS;
+	c->meta_numa_node = -1;
 	return c->state_dir ? 0 : -ENOMEM;
 }
 
@@ -307,6 +309,12 @@ static const char *set(struct cfs_config *c, const char *key, const char *value)
 		why = set_number(&v, value, 0, CFS_DATA_REACTORS_MAX, false);
 		if (!why)
 			c->data_threads = (int)v;
+		return why;
+	}
+	if (!strcmp(key, "meta_numa_node")) {
+		why = set_number(&v, value, 0, NUMA_NODE_MAX, false);
+		if (!why)
+			c->meta_numa_node = (int)v;
 		return why;
 	}
 	if (!strcmp(key, "scrub_hours")) {

@@ -36,6 +36,7 @@ struct cfs_config {
 	uint64_t background_rate;
 	uint32_t down_out_seconds;
 	bool erasure;
+	int meta_numa_node;	/* -1: none */
 	/* the servers of the cluster, by their first targets' numbers plus one; 0: this one is alone */
 	struct {
 		uint64_t id;

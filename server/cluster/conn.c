@@ -55,7 +55,6 @@ static void on_open(struct cfs_conn *conn)
 	}
 	nc->n = n;
 	nc->caller.conn = conn;
-	nc->conn = conn; /*SHIM*/
 	nc->caller.reactor = cfs_service_main(n->service);
 	nc->caller.refs = 1;
 	nc->caller.free = free_conn;

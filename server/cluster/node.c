@@ -92,7 +92,7 @@ static void checkpoint_damaged(void *arg, const struct cfs_oid *oid)
 	if (n->phase != NODE_SERVING || !n->raft)
 		return;
 	cfs_warn("a part of the checkpoint on %s is damaged: taking another one", n->journal_target.path);
-	(void)oid; /*SHIM*/
+	cfs_ckpt_damaged(n->ckpt, oid);
 	cfs_node_checkpoint(n);
 }
 

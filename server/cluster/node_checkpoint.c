@@ -73,7 +73,8 @@ void cfs_node_keep_room(struct cfs_node *n, uint64_t db_bytes)
 	uint64_t both = last + db_bytes + db_bytes / 8;
 
 	/* Sharing is not counted on. Each chunk has a header block, and each checkpoint an index. */
-	cfs_store_keep_room(n->targets[0].store, both + both / 48 + 4ULL * CFS_CKPT_CHUNK_MIN);
+	cfs_store_keep_room(n->journal_target.store,
+			    both + both / 48 + 4ULL * CFS_CKPT_CHUNK_MIN);
 }
 
 void cfs_node_pace_checkpoints(struct cfs_node *n)
@@ -125,10 +126,6 @@ void cfs_node_on_install(void *arg, uint64_t index, const char *from, const void
 		ckpt_fetched(n, -EBADMSG, NULL);
 		return;
 	}
-	if (!cfs_node_garbage_hold(n, true)) { /* the state that it reads is about to go */
-		ckpt_fetched(n, -EBUSY, NULL);
-		return;
-	}
 	n->restore_bytes = cfs_le64_to_cpu(m.total);
 	cfs_ckpt_restore(n->ckpt, &m, from, cfs_node_fetch, ckpt_fetched);
 }
@@ -138,7 +135,6 @@ void cfs_node_on_install_aborted(void *arg)
 	struct cfs_node *n = arg;
 
 	cfs_ckpt_discard(n->ckpt);
-	cfs_node_garbage_hold(n, false);
 }
 
 int cfs_node_open_meta(struct cfs_node *n, char *errbuf, size_t errlen)
@@ -173,7 +169,7 @@ int cfs_node_on_installed(void *arg)
 		if (nc->in_shard) {
 			cfs_shard_conn_close(n->shard, &nc->shim);
 			nc->in_shard = false;
-			cfs_conn_close(nc->conn);
+			cfs_caller_close(&nc->caller);
 		}
 	}
 	cfs_shard_destroy(n->shard);
@@ -187,8 +183,6 @@ int cfs_node_on_installed(void *arg)
 		rc = cfs_node_make_shard(n);
 	if (!rc)
 		rc = cfs_node_load_map(n);
-	cfs_node_garbage_hold(n, false);
-	cfs_node_refill_again(n); /* we have not seen what was committed meanwhile */
 	if (rc)
 		cfs_err("cannot take over the leader's state: %s", err[0] ? err : strerror(-rc));
 	return rc;

@@ -50,7 +50,6 @@ struct node_conn {
 	struct cfs_list link;
 	struct cfs_node *n;
 	struct cfs_caller caller;
-	struct cfs_conn *conn; /*SHIM*/
 	struct cfs_conn shim;
 	bool ready, in_shard;
 	uint32_t role;
@@ -97,8 +96,7 @@ struct cfs_node {
 	uint8_t *scratch;		/* CFS_BODY_MAX, for replies */
 	/* the metadata replica; all zero on a storage node */
 	int state_fd;			/* holds the lock of state_dir */
-	struct node_target targets[1]; /*SHIM*/
-#define journal_target targets[0] /*SHIM*/
+	struct node_target journal_target;
 	struct cfs_journal *journal;
 	struct cfs_raft_log *raft;
 	struct cfs_ckpt *ckpt;
@@ -122,8 +120,6 @@ struct cfs_node {
 	struct cfs_destage *destage;
 	struct cfs_health *health;
 };
-static inline bool cfs_node_garbage_hold(struct cfs_node *n, bool hold) { (void)n, (void)hold; return true; } /*SHIM*/
-static inline void cfs_node_refill_again(struct cfs_node *n) { (void)n; } /*SHIM*/
 
 /* node.c */
 void cfs_node_fail(struct cfs_node *n, int err, const char *why);

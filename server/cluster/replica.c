@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT
 /* replica.c - the life of a node's metadata replica: journal, state, Raft, and its leader's jobs. */
 #include "server/cluster/node_i.h"
+#include "server/meta/image.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -270,7 +271,7 @@ static int empty_state(struct cfs_node *n)
 {
 	int rc;
 
-	cfs_meta_close(n->meta);
+	cfs_meta_close_unsealed(n->meta);
 	n->meta = NULL;
 	rc = cfs_meta_discard(n->shard_dir);
 	return rc ? rc : cfs_node_open_meta(n, n->why, sizeof(n->why));
@@ -312,7 +313,7 @@ void cfs_replica_start(struct cfs_node *n)
 	cfs_info("restoring shard 0 from its checkpoint at log index %" PRIu64
 		 " (the state in %s is at %" PRIu64 ")",
 		 snap, n->shard_dir, cfs_meta_applied(n->meta));
-	cfs_meta_close(n->meta);
+	cfs_meta_close_unsealed(n->meta);
 	n->meta = NULL;
 	n->restoring = true;
 	n->restore_ns = now(n);

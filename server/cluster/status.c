@@ -4,6 +4,7 @@
  * say.
  */
 #include "server/cluster/node_i.h"
+#include "server/meta/numa.h"
 #include "server/meta/staged.h"
 
 #include <jansson.h>
@@ -71,6 +72,16 @@ static json_t *ring_json(const struct cfs_node *n)
 	return json_pack("{s:I, s:I, s:I, s:I, s:I, s:I, s:I}", "entries", I(st.sq_entries), "completions", I(st.cq_entries), "grown",
 			 I(st.grown), "shrunk", I(st.shrunk), "entries_full", I(st.sq_full), "completions_full", I(st.cq_full),
 			 "registered_bytes", I(st.mem_bytes));
+}
+
+/* the NUMA node that has most of the state's resident pages, and its share; null: unknown */
+static void add_placement(json_t *node, const struct cfs_node *n)
+{
+	struct cfs_meta_placement p;
+	bool known = n->meta && !cfs_meta_placement(n->shard_dir, &p) && p.resident;
+
+	json_object_set_new(node, "meta_numa_node", known ? json_integer(p.node) : json_null());
+	json_object_set_new(node, "meta_numa_percent", known ? json_integer(100 * p.on_node / p.resident) : json_null());
 }
 
 static json_t *raft_json(struct cfs_node *n)
@@ -226,6 +237,7 @@ char *cfs_node_status(struct cfs_node *n)
 
 	json_object_set_new(node, "scheduler", text_json(cfs_sched_text(n->p.sched)));
 	json_object_set_new(node, "ring", ring_json(n));
+	add_placement(node, n);
 	json_object_set_new(node, "role", json_string(n->p.storage ? "storage" : "metadata"));
 	json_object_set_new(node, "data_threads", json_integer(n->p.n_data));
 	if (n->p.storage)

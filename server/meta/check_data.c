@@ -601,29 +601,3 @@ int cfs_meta_walk_extents(struct cfs_meta *m,
 	}
 	return rc == ENOENT ? 0 : rc;
 }
-
-int cfs_meta_extents_from(struct cfs_meta *m, struct cfs_extent_pos *pos, struct cfs_extent *ret, unsigned max)
-{
-	struct cfs_ext_rec rec;
-	MDB_val key, v;
-	struct cfs_key k;
-	struct cfs_tx *t;
-	unsigned n = 0;
-	int rc;
-
-	rc = cfs_ms_state_rd(m, &t);
-	if (rc)
-		return rc;
-	cfs_key_u64x2(&k, CFS_KEY_EXTENT, pos->map, pos->off);
-	rc = cfs_ms_db_seek(t, &k, 1, &key, &v);
-	for (; !rc && n < max; rc = cfs_ms_db_next(t, &k, 1, &key, &v)) {
-		if (key.mv_size != 17 || v.mv_size != sizeof(rec))
-			return -EUCLEAN;
-		memcpy(&rec, v.mv_data, sizeof(rec));
-		pos->map = cfs_key_get_u64(key.mv_data, 1);
-		pos->off = cfs_key_get_u64(key.mv_data, 9) + 1;
-		ret[n++] = (struct cfs_extent){ .oid = rec.oid, .len = rec.len, .obj_off = rec.obj_off, .obj_len = rec.obj_len,
-						.flags = rec.flags };
-	}
-	return rc && rc != ENOENT ? rc : (int)n;
-}

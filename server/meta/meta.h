@@ -58,6 +58,7 @@ int cfs_meta_checkpoint(struct cfs_meta *m, int fd);
 #define CFS_LOG_VERSION_SPACE 4u
 #define CFS_LOG_VERSION_IMMUTABLE 5u
 #define CFS_LOG_VERSION_OBJECTS 6u
+#define CFS_LOG_VERSION_LAYOUT 6u
 #define CFS_LOG_BATCH_MAX 256u		/* requests in one entry */
 #define CFS_LOG_ENTRY_MAX (1u << 20)	/* bytes of one entry */
 struct cfs_log_hdr {		/* followed by n records, each padded to 8 bytes */
@@ -146,9 +147,6 @@ _Static_assert(sizeof(struct cfs_worn) == 16, "cfs_worn");
 int cfs_meta_apply(struct cfs_meta *m, uint64_t index, const void *entry, size_t len,
 		   void (*sink)(void *arg, unsigned rec, uint32_t status, const void *body, uint32_t body_len),
 		   void *arg);
-
-/* the objects, but for staged ones, that COMMIT and RELOCATE in an entry that was applied bring into files, whether or not these could have them; one may come several times */
-void cfs_meta_entry_objects(const void *entry, size_t len, void (*cb)(void *arg, const struct cfs_oid *oid), void *arg);
 
 /*
  * on: entries share LMDB transactions, sinks are called before the commit; what reads the state on this thread sees all that
@@ -271,25 +269,9 @@ int cfs_meta_walk_extents(struct cfs_meta *m, int (*cb)(void *arg, uint64_t ino,
  * takes its time. 0, -ENOENT (it has no name), -ENAMETOOLONG, or -errno
  */
 int cfs_meta_path(struct cfs_meta *m, uint64_t ino, char *path, size_t len);
-/*
- * Which objects belong to no file and never will: written by a session that had ended, before it committed them, by the time that `make`
- * was called. That reads every extent, on any thread, so not on one that serves. A few that belong to nothing may be overlooked,
- * others with another seed.
- */
-struct cfs_meta_used;
-int cfs_meta_used_make(struct cfs_meta *m, uint64_t seed, struct cfs_meta_used **ret_used);
-bool cfs_meta_used_garbage(const struct cfs_meta_used *u, const struct cfs_oid *oid);
-void cfs_meta_used_free(struct cfs_meta_used *u);
 
 /* may this object still be committed? O(1): false if the session that wrote it has ended, or there is another mover */
 bool cfs_meta_may_commit(struct cfs_meta *m, const struct cfs_oid *oid);
-
-/* all extents of all files and of those that are gone but not purged, some at a time. From the first on: a position of zeros */
-struct cfs_extent_pos {
-	uint64_t map, off;
-};
-/* how many, 0: there are no more; or -errno. Moves the position behind them. file_off is not set */
-int cfs_meta_extents_from(struct cfs_meta *m, struct cfs_extent_pos *pos, struct cfs_extent *ret, unsigned max);
 
 /* files that are due for a look, from this inode number on: how many, or -errno */
 int cfs_meta_worn(struct cfs_meta *m, uint64_t from, struct cfs_worn *ret, unsigned max);

@@ -12,8 +12,6 @@
 	(CFS_SA_MODE | CFS_SA_UID | CFS_SA_GID | CFS_SA_SIZE | CFS_SA_ATIME | CFS_SA_MTIME | \
 	 CFS_SA_CTIME | CFS_SA_ATIME_NOW | CFS_SA_MTIME_NOW | CFS_SA_KILLPRIV)
 
-#define LOG_VERSION_LAYOUT 6u
-
 static void attr_reply(struct cfs_tx *t, const struct cfs_inode *in)
 {
 	struct cfs_attr_rep rep = { .valid = 0 };
@@ -114,7 +112,7 @@ static int set_immutable(struct cfs_tx *t, struct cfs_inode *in, bool immutable)
 
 static int set_layout(struct cfs_tx *t, struct cfs_inode *in, uint32_t pool)
 {
-	if (t->version < LOG_VERSION_LAYOUT || pool >= CFS_POOLS ||
+	if (t->version < CFS_LOG_VERSION_LAYOUT || pool >= CFS_POOLS ||
 	    (!S_ISREG(in->mode) && !S_ISDIR(in->mode)))
 		return EINVAL;
 	if (cfs_ms_inode_may_change(in))

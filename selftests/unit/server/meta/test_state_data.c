@@ -7,6 +7,7 @@
  * rules for inline data.
  */
 #include "selftests/unit/server/meta/state_test.h"
+#include "server/meta/objects.h"
 
 #include "base/rng.h"
 #include "server/meta/meta_i.h"
@@ -744,8 +745,13 @@ static void test_model(void **arg)
 	}
 }
 
+static bool is_garbage(struct cfs_meta *m, const struct cfs_oid *oid)
+{
+	return cfs_meta_object_state(m, oid) == CFS_OBJECT_GARBAGE;
+}
+
 struct count_garbage {
-	const struct cfs_meta_used *used;
+	struct cfs_meta *m;
 	unsigned *n;
 };
 
@@ -754,7 +760,7 @@ static int count_garbage(void *arg, uint64_t ino, const struct cfs_extent *e)
 	const struct count_garbage *c = arg;
 
 	(void)ino;
-	*c->n += cfs_meta_used_garbage(c->used, &e->oid);
+	*c->n += is_garbage(c->m, &e->oid);
 	return 0;
 }
 
@@ -765,7 +771,6 @@ static void test_garbage(void **arg)
 	struct cfs_oid oids[8];
 	uint64_t f, g, before, old;
 	struct cfs_dead d[4];
-	struct cfs_meta_used *used;
 	unsigned n;
 
 	(void)arg;
@@ -783,36 +788,28 @@ static void test_garbage(void **arg)
 	oids[6].owner = cfs_cpu_to_le64(old + 100);		/* not born yet: this replica may lag */
 	oids[7].owner = cfs_cpu_to_le64(CFS_OID_OWNER_META);
 	before = cfs_meta_sessions_ended(s.m);
-	assert_int_equal(cfs_meta_used_make(s.m, before, &used), 0);
 	for (unsigned i = 0; i < 8; i++)			/* it lives: what it wrote may yet be committed */
-		assert_false(cfs_meta_used_garbage(used, &oids[i]));
+		assert_false(is_garbage(s.m, &oids[i]));
 
 	s.session = state_session(&s, "second");
 	assert_int_equal(cfs_meta_sessions_ended(s.m), before);
 	assert_int_equal(state_apply(&s, CFS_LOG_FENCE, old, CFS_SLOT_NONE, 0, NULL, 0), 0);
 	assert_true(cfs_meta_sessions_ended(s.m) > before);
-	for (unsigned i = 0; i < 8; i++)			/* it has ended since: that says nothing of what it committed last */
-		assert_false(cfs_meta_used_garbage(used, &oids[i]));
-	cfs_meta_used_free(used);
-	assert_int_equal(cfs_meta_used_make(s.m, before, &used), 0);
 	for (unsigned i = 0; i < 8; i++)
-		assert_int_equal(cfs_meta_used_garbage(used, &oids[i]), i >= 3 && i < 6);
-	cfs_meta_used_free(used);
+		assert_int_equal(is_garbage(s.m, &oids[i]), i >= 3 && i < 6);
 	memset(s.seq, 0, sizeof(s.seq));
-	/* very many files: none of their objects is taken for garbage, and nearly all garbage for it */
+	/* very many files: none of their objects is taken for garbage, and all garbage for it */
 	many(&s, f, 1000, 6000);
 	many(&s, f, 7000, 6000);
 	old = s.session;
 	s.session = state_session(&s, "third");
 	assert_int_equal(state_apply(&s, CFS_LOG_FENCE, old, CFS_SLOT_NONE, 0, NULL, 0), 0);
-	assert_int_equal(cfs_meta_used_make(s.m, 1, &used), 0);
 	n = 0;
-	assert_int_equal(cfs_meta_walk_extents(s.m, count_garbage, &(struct count_garbage){ used, &n }), 0);
+	assert_int_equal(cfs_meta_walk_extents(s.m, count_garbage, &(struct count_garbage){ s.m, &n }), 0);
 	assert_int_equal(n, 0);
 	for (unsigned i = 0; i < 100000; i++)
-		n += cfs_meta_used_garbage(used, &(struct cfs_oid){ cfs_cpu_to_le64(old), cfs_cpu_to_le64(1000000 + i) });
-	assert_in_range(n, 99500, 100000);
-	cfs_meta_used_free(used);
+		n += is_garbage(s.m, &(struct cfs_oid){ cfs_cpu_to_le64(old), cfs_cpu_to_le64(1000000 + i) });
+	assert_int_equal(n, 100000);
 	state_stop(&s);
 }
 

@@ -8,6 +8,7 @@
  * stays so when more is written over while it is looked at.
  */
 #include "selftests/unit/server/meta/state_test.h"
+#include "server/meta/objects.h"
 
 #include "base/rng.h"
 #include "server/meta/meta_i.h"
@@ -194,13 +195,7 @@ static bool is_used(struct state *s, const struct cfs_oid *oid)
 
 static bool is_garbage(struct state *s, const struct cfs_oid *oid)
 {
-	struct cfs_meta_used *u;
-	bool ret;
-
-	assert_int_equal(cfs_meta_used_make(s->m, 1, &u), 0);
-	ret = cfs_meta_used_garbage(u, oid);
-	cfs_meta_used_free(u);
-	return ret;
+	return cfs_meta_object_state(s->m, oid) == CFS_OBJECT_GARBAGE;
 }
 
 static void begin(struct state *s, uint64_t seed)
