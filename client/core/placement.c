@@ -309,6 +309,19 @@ bool cfs_client_locate(struct cfs_client *c, const struct cfs_oid *oid, struct c
 	return locate(c, oid, ret) || (!cfs_client_map_refresh(c) && locate(c, oid, ret));
 }
 
+void cfs_client_need_pool(struct cfs_client *c, enum cfs_pool_id pool)
+{
+	bool known;
+
+	if (pool == CFS_POOL_REPLICATED)
+		return;
+	pthread_rwlock_rdlock(&c->map_lock);
+	known = c->map && c->map->placement->pools[pool].n_pgs;
+	pthread_rwlock_unlock(&c->map_lock);
+	if (!known)
+		(void)cfs_client_map_refresh(c);
+}
+
 bool cfs_client_pool_possible(struct cfs_client *c, enum cfs_pool_id pool)
 {
 	bool possible;

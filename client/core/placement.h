@@ -22,6 +22,8 @@ static inline bool cfs_location_writes(const struct cfs_location *at, uint32_t s
 bool cfs_client_locate(struct cfs_client *c, const struct cfs_oid *oid, struct cfs_location *ret);
 /* An id for a new object. False if the pool has no writable group. */
 bool cfs_client_new_oid_in(struct cfs_client *c, enum cfs_pool_id pool, struct cfs_oid *ret_oid);
+/* Fetches the map if it lacks this coded pool, which the first layout that named it has created. */
+void cfs_client_need_pool(struct cfs_client *c, enum cfs_pool_id pool);
 /* Fetches the map; see cfs_map_pool_possible(). */
 bool cfs_client_pool_possible(struct cfs_client *c, enum cfs_pool_id pool);
 

@@ -226,6 +226,7 @@ void cfs_data_idle(struct cfs_client *c, uint32_t idle_ms);
 struct cfs_data_stat {
 	uint64_t cached_bytes, dirty_bytes, inodes, reads_cache, reads_net, bytes_read_net, bytes_written_net;
 	uint64_t bytes_sent_in_place;	/* of the last: straight from a cache file */
+	uint64_t reads_degraded;	/* ranges of fragments that were rebuilt from others */
 	uint64_t bytes_kept;		/* cached bytes that were still right when a lease came back */
 	uint64_t bytes_restored;	/* found in the cache directory at mount */
 	uint64_t flushes, commits, commit_items, writes_through;

@@ -4,6 +4,9 @@
  * those that fsync or give a lease up. Locks: none held across requests; a job (data_job.c) owns its inode.
  */
 #include "client/data/data_stage.h"
+#include "client/data/object_write.h"
+
+#include "client/core/placement.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -31,6 +34,8 @@ static void commit_behind(struct cfs_data_objects *o, struct cfs_data_job *j)
 /* objects of everything that does not travel inline, with COMMITs in between where a file is large */
 static void write_objects(struct cfs_data_objects *o, struct cfs_data_ctx *g, struct cfs_data_job *jobs, unsigned n)
 {
+	for (unsigned i = 0; i < n; i++)	/* no map can be fetched once objects are in flight */
+		cfs_client_need_pool(g->c, cfs_object_pool(jobs[i].pool, jobs[i].flight.bytes));
 	for (unsigned i = 0; i < n;) {
 		struct cfs_data_job *j = &jobs[i];
 		struct cfs_data_commit *ci = &j->ci;

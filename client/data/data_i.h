@@ -9,6 +9,7 @@
  *   write-back on demand  gate_window, data_admit, data_cache, data_sync, backing_collect, backing_refresh
  *   write-back            data_flush, data_stage, data_job; reading: data_read
  *   requests              data_objects, data_commit, data_fetch, data_lease
+ *   replicas, fragments   object_write, coded_read, range_read
  *   loss and eviction     data_recover, data_drop, data_saved
  *   the kernel's side     gate_take, backing_take, data_append, data_order, data_inval
  *   inode state           data_dirty, data, data_space, data_old, data_content, data_base
@@ -47,7 +48,7 @@
 #define CFS_DATA_INVAL_MIN	2u		/* threads that notify the kernel */
 #define CFS_DATA_INVAL_MAX	64u
 #define CFS_DATA_REREAD_MAX	1024u	/* ranges; beyond: everything */
-#define CFS_DATA_BUFS		20u		/* write-back buffers of CFS_OBJECT_MAX */
+#define CFS_DATA_BUFS		20u		/* write-back buffers of CFS_OBJECT_MAX, and scratch for parity */
 #define CFS_DATA_ERR_SEQ_MASK	0x7fffffffu	/* of an open file's `seen`; the top bit: only fsync reports that loss */
 #define CFS_DATA_OPEN_REP_MAX	(sizeof(struct cfs_open_rep) + CFS_INLINE_MAX + \
 				 CFS_DATA_EXTENTS_ASK * sizeof(struct cfs_extent))
@@ -626,6 +627,7 @@ struct cfs_data_job {
 	struct cfs_rangeset flight;	/* taken from d->dirty, not yet committed */
 	uint64_t size;			/* at the time of the snapshot, as the times and */
 	struct cfs_time mtime, ctime;
+	enum cfs_pool_id pool;		/* the layout, at the same time */
 	bool kill;
 	bool stream;			/* what is long does not stay in the cache */
 	uint64_t taken;			/* bytes, from the dirty ones */
@@ -688,9 +690,8 @@ uint32_t cfs_data_objects_ready(struct cfs_data_objects *o, struct cfs_data_job 
 /* write them to all their targets; jobs get extents or rc. Then the next round */
 void cfs_data_objects_write(struct cfs_data_objects *o);
 /* one object from memory, to all its targets; the extent lacks file_off. 0 or -errno */
-int cfs_data_object_put(struct cfs_data_ctx *g, uint64_t ino, const void *buf, uint32_t len, struct cfs_extent *ret_ext);
-/* take back an object that was written and will not be committed */
-void cfs_data_objects_drop(struct cfs_data_ctx *g, const struct cfs_oid *oid);
+int cfs_data_object_put(struct cfs_data_ctx *g, uint64_t ino, enum cfs_pool_id layout, const void *buf, uint32_t len,
+			struct cfs_extent *ret_ext);
 
 /* data_flusher.c, data_drop.c */
 int cfs_data_flusher_start(struct cfs_data_ctx *g);

@@ -8,6 +8,7 @@
  * new inline data, or by objects that cover at least as much.
  */
 #include "client/data/backing.h"
+#include "client/data/object_write.h"
 
 #include "base/log.h"
 
@@ -112,6 +113,7 @@ bool cfs_data_job_take(struct cfs_data *d, bool stream, struct cfs_data_job *j, 
 	j->size = d->size;
 	j->mtime = d->mtime;
 	j->ctime = d->ctime;
+	j->pool = d->pool;
 	d->flight = &j->flight;
 	j->kill = d->kill_pending;
 	d->streaming = false;
@@ -309,7 +311,7 @@ static void take_back(struct cfs_data_ctx *g, const struct cfs_extent *ext, uint
 {
 	for (uint32_t i = 0; i < n; i++)	/* pieces of one object are neighbours */
 		if (!i || memcmp(&ext[i].oid, &ext[i - 1].oid, sizeof(ext[i].oid)))
-			cfs_data_objects_drop(g, &ext[i].oid);
+			cfs_object_delete(g->c, &ext[i].oid);
 }
 
 void cfs_data_job_part_begin(struct cfs_data_job *j, uint32_t n_ext, uint64_t end)

@@ -40,6 +40,7 @@ void cfs_data_told_contended(struct cfs_data *d, bool contended, const struct cf
 	d->through_ms = contended ? cfs_data_now_ms() + THROUGH_MS : 0;
 	d->through_inline = cfs_le32_to_cpu(attr->flags) & CFS_IF_INLINE;
 	d->through_empty = !attr->size && !attr->alloc;
+	cfs_data_note_layout(d, attr);
 }
 
 /* ---- replies of OPEN and EXTENTS ------------------------------------------------------ */

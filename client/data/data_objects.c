@@ -9,13 +9,14 @@
  * objects; short scattered ranges of a file are packed together, an extent each. An object that cannot be written to
  * all its targets is written again under another name to another placement group; the rest of it is garbage, which servers find.
  * A long piece is sent straight from the cache file. If that fails, as when it is overwritten on the way, it is read into its buffer.
+ * object_write.c makes the requests, and the fragments of a coded object, for which each buffer has a scratch area behind it.
  * A round belongs to one thread; the buffers come from a bounded pool.
  */
 #include "client/data/backing.h"
+#include "client/data/object_write.h"
 
-#include "base/crc32c.h"
 #include "base/log.h"
-#include "net/direct.h"
+#include "client/core/placement.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -28,6 +29,7 @@
 #define CALLS_MAX	CFS_FLIGHT_MAX
 #define PIECES_MAX	CFS_DATA_COMMIT_EXTENTS
 #define ATTEMPTS_MAX	8u		/* placement groups tried for an object */
+#define CODED_ATTEMPTS	6u		/* of those; then it is replicated, which needs fewer targets */
 #define SMALL_PIECE	(1u << 20)	/* packed together */
 #define ALIGN		4096u
 
@@ -42,17 +44,14 @@ struct object {
 	uint64_t ino;
 	unsigned char *data;
 	uint32_t len;
-	struct cfs_file_range file;	/* len is not 0: the bytes are there, pinned, and not at data */
+	struct cfs_file_range file;	/* len is not 0: the bytes are there, pinned, and at data only if it is coded */
+	enum cfs_pool_id layout;
+	unsigned char *scratch;
 	uint32_t first, n;	/* pieces */
 	int rc;			/* -EAGAIN: not yet written */
 	uint32_t buf;		/* data is in the buffer of this number */
 	int first_call;		/* -1: not sent yet, or written and done with */
-	struct cfs_obj_write_req req[CFS_DATA_REPLICAS_MAX];
-	struct iovec body[CFS_DATA_REPLICAS_MAX][2];
-	uint32_t targets[CFS_DATA_REPLICAS_MAX];
-	unsigned n_targets;
-	struct cfs_oid oid;
-	cfs_le32 crcs[CFS_OBJECT_CRCS];
+	struct cfs_object_write write;
 };
 
 struct cfs_data_objects {
@@ -83,7 +82,7 @@ static unsigned char *buf_get(struct cfs_data_ctx *g, bool wait)
 	if (g->n_bufs) {
 		buf = g->bufs[--g->n_bufs];
 	} else if (g->n_bufs_made < CFS_DATA_BUFS) {
-		buf = aligned_alloc(ALIGN, CFS_OBJECT_MAX);
+		buf = aligned_alloc(ALIGN, CFS_OBJECT_MAX + cfs_object_scratch_len(CFS_OBJECT_MAX));
 		if (buf)
 			g->n_bufs_made++;
 	}
@@ -133,21 +132,15 @@ void cfs_data_objects_free(struct cfs_data_objects *o)
 }
 
 /* ---- sending ------------------------------------------------------------------------------- */
-static void checksum(struct object *obj)
-{
-	for (uint32_t off = 0; off < obj->len; off += CFS_CRC_BLOCK)
-		obj->crcs[off / CFS_CRC_BLOCK] = cfs_cpu_to_le32(
-			cfs_crc32c(0, obj->data + off, cfs_min(CFS_CRC_BLOCK, obj->len - off)));
-}
-
 /* fills a new object with one piece, which stays in the cache file. False: it has to be read */
 static bool leave_in_file(struct object *obj, uint32_t len, uint64_t off)
 {
 	struct cfs_file_range file = { .fd = cfs_data_job_pin(obj->job, len, off), .len = len, .off = off };
+	bool coded = cfs_object_pool(obj->layout, len) != CFS_POOL_REPLICATED;
 
 	if (file.fd < 0)
 		return false;
-	if (obj->job->d->g->p.file_crcs(&file, obj->crcs)) {
+	if (coded ? cfs_data_job_read(obj->job, obj->data, len, off) : obj->job->d->g->p.file_crcs(&file, obj->write.crcs)) {
 		cfs_data_job_unpin(obj->job);
 		return false;
 	}
@@ -164,30 +157,17 @@ static void load_from_file(struct object *obj)
 	obj->file.len = 0;
 	if (rc)
 		obj->rc = rc;
-	else
-		checksum(obj);
 }
 
 /* a name and the calls that write it everywhere; how many calls */
-static unsigned prepare(struct cfs_data_ctx *g, struct object *obj, struct cfs_call *calls, uint32_t *targets)
+static unsigned prepare(struct cfs_data_ctx *g, struct object *obj, unsigned attempt, struct cfs_call *calls, uint32_t *targets)
 {
-	uint32_t n_crcs = (obj->len + CFS_CRC_BLOCK - 1) / CFS_CRC_BLOCK;
+	const struct cfs_object_source src = {
+		.data = obj->data, .len = obj->len, .file = obj->file, .scratch = obj->scratch,
+		.pool = attempt < CODED_ATTEMPTS ? cfs_object_pool(obj->layout, obj->len) : CFS_POOL_REPLICATED,
+	};
 
-	obj->oid = cfs_client_new_oid(g->c);
-	obj->n_targets = cfs_client_pg_targets(g->c, &obj->oid, obj->targets, CFS_DATA_REPLICAS_MAX);
-	for (unsigned i = 0; i < obj->n_targets; i++) {
-		obj->req[i] = (struct cfs_obj_write_req){
-			.oid = obj->oid, .target = cfs_cpu_to_le32(obj->targets[i]), .len = cfs_cpu_to_le32(obj->len),
-		};
-		obj->body[i][0] = (struct iovec){ &obj->req[i], sizeof(obj->req[i]) };
-		obj->body[i][1] = (struct iovec){ obj->crcs, n_crcs * sizeof(cfs_le32) };
-		calls[i] = (struct cfs_call){
-			.opcode = CFS_OP_OBJ_WRITE, .body = obj->body[i], .n_body = 2, .payload = obj->data,
-			.payload_len = obj->len, .payload_file = obj->file.len ? &obj->file : NULL,
-		};
-		targets[i] = obj->targets[i];
-	}
-	return obj->n_targets;
+	return cfs_object_write_prepare(g->c, &obj->write, &src, calls, targets);
 }
 
 /* objects before `end` are complete: off with them */
@@ -195,16 +175,14 @@ static void send_ready(struct cfs_data_objects *o, unsigned end)
 {
 	for (; o->n_ready < end; o->n_ready++) {
 		struct object *obj = &o->objects[o->n_ready];
-		uint32_t targets[CFS_DATA_REPLICAS_MAX];
+		uint32_t targets[CFS_OBJECT_CALLS_MAX];
 		unsigned n;
 
-		if (!obj->file.len)
-			checksum(obj);
 		obj->first_call = -1;
-		if (o->n_calls + CFS_DATA_REPLICAS_MAX > CALLS_MAX)
+		if (o->n_calls + cfs_object_calls_max(obj->layout) > CALLS_MAX)
 			continue;
 		obj->first_call = (int)o->n_calls;
-		n = prepare(o->g, obj, o->calls + o->n_calls, targets);
+		n = prepare(o->g, obj, 0, o->calls + o->n_calls, targets);
 		for (unsigned i = 0; i < n; i++)
 			cfs_flight_send(&o->flight, targets[i]);
 		o->n_calls += n;
@@ -212,49 +190,37 @@ static void send_ready(struct cfs_data_objects *o, unsigned end)
 }
 
 /* ---- what became of it ----------------------------------------------------------------------- */
-/* A request that is repeated under a newer map may miss a target that the group has gained. */
-static bool reached_all(struct cfs_data_ctx *g, const struct object *obj)
-{
-	uint32_t targets[CFS_DATA_REPLICAS_MAX];
-	unsigned n = cfs_client_pg_targets(g->c, &obj->oid, targets, CFS_DATA_REPLICAS_MAX), found = 0;
-
-	for (unsigned i = 0; i < n; i++)
-		for (unsigned k = 0; k < obj->n_targets; k++)
-			found += obj->targets[k] == targets[i];
-	return found >= n;
-}
-
 /* what became of an object's copies. `last`: it will not be tried again */
 static void judge(struct cfs_data_ctx *g, struct object *obj, const int *rc, bool last)
 {
-	int bad = obj->n_targets ? 0 : EIO;
+	int bad = obj->write.n_calls ? 0 : EIO;
 	uint32_t target = 0;
 	bool changed = false;
 
-	for (unsigned i = 0; i < obj->n_targets && !cfs_given_up(bad); i++)
+	for (unsigned i = 0; i < obj->write.n_calls && !cfs_given_up(bad); i++)
 		if (obj->file.len && (rc[i] == CFS_E_CORRUPT || rc[i] == -ENODATA)) {
 			changed = true;		/* no fault of the target */
 		} else if (rc[i]) {
 			bad = rc[i];
-			target = obj->targets[i];
+			target = obj->write.stored[i].target;
 			if (bad != CFS_E_BADSESSION && bad != -EINTR)
 				cfs_client_avoid_target(g->c, target);
 		}
 	last |= cfs_given_up(bad);
-	if (!bad && (changed || (!last && !reached_all(g, obj))))
+	if (!bad && (changed || (!last && !cfs_object_write_reached_all(g->c, &obj->write))))
 		return;
 	if (!bad) {
 		obj->rc = 0;
-		stat_add(g, bytes_sent_in_place, (uint64_t)obj->file.len * obj->n_targets);
-		stat_add(g, bytes_written_net, (uint64_t)obj->len * obj->n_targets);
+		stat_add(g, bytes_sent_in_place, obj->write.bytes_in_place);
+		stat_add(g, bytes_written_net, obj->write.bytes);
 		return;
 	}
 	obj->rc = bad == CFS_E_BADSESSION ? -EIO : last ? cfs_data_errno(bad) : -EAGAIN;
-	if (!obj->n_targets)
+	if (!obj->write.n_calls)
 		cfs_warn("inode %" PRIx64 ": no targets to write to are known", obj->ino);
 	else if (bad != CFS_E_BADSESSION)	/* the session's thread reports the eviction */
 		cfs_warn("inode %" PRIx64 ": object %" PRIx64 ".%" PRIx64 " cannot be written to target %u: error %d%s",
-			 obj->ino, cfs_le64_to_cpu(obj->oid.owner), cfs_le64_to_cpu(obj->oid.seq), target, bad,
+			 obj->ino, cfs_le64_to_cpu(obj->write.oid.owner), cfs_le64_to_cpu(obj->write.oid.seq), target, bad,
 			 last ? "" : "; trying another placement group");
 }
 
@@ -265,9 +231,9 @@ static bool recycle(struct cfs_data_objects *o)
 		struct object *obj = &o->objects[o->n_written];
 		int bad = 0;
 
-		if (obj->first_call < 0 || !obj->n_targets)
+		if (obj->first_call < 0 || !obj->write.n_calls)
 			return false;
-		for (unsigned i = 0; i < obj->n_targets; i++)
+		for (unsigned i = 0; i < obj->write.n_calls; i++)
 			bad |= cfs_flight_wait(&o->flight, (unsigned)obj->first_call + i);
 		if (bad)
 			return false;	/* the end of the round sees to it, and needs its bytes */
@@ -377,7 +343,8 @@ static struct object *object_for(struct cfs_data_objects *o, struct cfs_data_job
 	    o->used + len <= CFS_OBJECT_MAX)
 		return last;
 	/* a long round ends rather than go on with objects that are not sent at once */
-	if (o->n_objects == OBJECTS_MAX || (o->n_settled && o->n_calls + 2 * CFS_DATA_REPLICAS_MAX > CALLS_MAX))
+	if (o->n_objects == OBJECTS_MAX || ((o->n_settled || cfs_object_pool(j->pool, len) != CFS_POOL_REPLICATED) &&
+					    o->n_calls + 2 * cfs_object_calls_max(j->pool) > CALLS_MAX))
 		return NULL;
 	send_ready(o, o->n_objects);
 	data = room(o, len);
@@ -387,6 +354,8 @@ static struct object *object_for(struct cfs_data_objects *o, struct cfs_data_job
 	last->job = j;
 	last->ino = j->d->ino;
 	last->data = data;
+	last->layout = j->pool;
+	last->scratch = data - o->used + CFS_OBJECT_MAX + cfs_object_scratch_len(o->used);
 	last->buf = o->end_buf - 1;
 	last->len = last->file.len = 0;
 	last->first = o->n_pieces;
@@ -464,9 +433,9 @@ static bool write_once(struct cfs_data_objects *o, unsigned attempt)
 		unsigned first = i, n = 0, at = 0;
 		int rc[CALLS_MAX];
 
-		for (; i < o->n_objects && n + CFS_DATA_REPLICAS_MAX <= CALLS_MAX; i++)
+		for (; i < o->n_objects && n + cfs_object_calls_max(o->objects[i].layout) <= CALLS_MAX; i++)
 			if (o->objects[i].rc == -EAGAIN)
-				n += prepare(o->g, &o->objects[i], calls + n, targets + n);
+				n += prepare(o->g, &o->objects[i], attempt, calls + n, targets + n);
 		if (n == 1)
 			rc[0] = cfs_call_target(o->g->c, targets[0], &calls[0]);
 		else if (n)
@@ -477,7 +446,7 @@ static bool write_once(struct cfs_data_objects *o, unsigned attempt)
 			if (obj->rc != -EAGAIN)
 				continue;
 			judge(o->g, obj, rc + at, attempt + 1 == ATTEMPTS_MAX);
-			at += obj->n_targets;
+			at += obj->write.n_calls;
 			left |= obj->rc == -EAGAIN;
 		}
 	}
@@ -502,7 +471,7 @@ static int add_extents(const struct cfs_data_objects *o, const struct object *ob
 
 		j->ext[at + i] = (struct cfs_extent){
 			.file_off = cfs_cpu_to_le64(p->off), .len = cfs_cpu_to_le32(p->len),
-			.obj_off = cfs_cpu_to_le32(p->obj_off), .oid = obj->oid, .obj_len = cfs_cpu_to_le32(obj->len),
+			.obj_off = cfs_cpu_to_le32(p->obj_off), .oid = obj->write.oid, .obj_len = cfs_cpu_to_le32(obj->len),
 		};
 	}
 	return 0;
@@ -531,34 +500,23 @@ uint32_t cfs_data_objects_ready(struct cfs_data_objects *o, struct cfs_data_job 
 	return n;
 }
 
-void cfs_data_objects_drop(struct cfs_data_ctx *g, const struct cfs_oid *oid)
+int cfs_data_object_put(struct cfs_data_ctx *g, uint64_t ino, enum cfs_pool_id layout, const void *buf, uint32_t len,
+			struct cfs_extent *ret_ext)
 {
-	uint32_t targets[CFS_DATA_REPLICAS_MAX];
-	unsigned n = cfs_client_pg_targets(g->c, oid, targets, CFS_DATA_REPLICAS_MAX);
-
-	for (unsigned i = 0; i < n; i++) {
-		struct cfs_obj_delete_req req = { .target = cfs_cpu_to_le32(targets[i]), .n = cfs_cpu_to_le32(1) };
-		struct iovec body[2] = { { &req, sizeof(req) }, { (void *)(uintptr_t)oid, sizeof(*oid) } };
-		struct cfs_call call = { .opcode = CFS_OP_OBJ_DELETE, .body = body, .n_body = 2 };
-
-		/* if it cannot be deleted now it stays as garbage that fsck finds */
-		(void)cfs_call_target(g->c, targets[i], &call);
-	}
-}
-
-int cfs_data_object_put(struct cfs_data_ctx *g, uint64_t ino, const void *buf, uint32_t len, struct cfs_extent *ret_ext)
-{
-	struct object *obj = malloc(sizeof(*obj));
-	struct cfs_call calls[CFS_DATA_REPLICAS_MAX];
-	uint32_t targets[CFS_DATA_REPLICAS_MAX];
-	int rc[CFS_DATA_REPLICAS_MAX], err;
+	bool coded = cfs_object_pool(layout, len) != CFS_POOL_REPLICATED;
+	struct object *obj = malloc(sizeof(*obj) + (coded ? cfs_object_scratch_len(len) : 0));
+	struct cfs_call calls[CFS_OBJECT_CALLS_MAX];
+	uint32_t targets[CFS_OBJECT_CALLS_MAX];
+	int rc[CFS_OBJECT_CALLS_MAX], err;
 
 	if (!obj)
 		return -ENOMEM;
-	*obj = (struct object){ .ino = ino, .data = (unsigned char *)(uintptr_t)buf, .len = len, .rc = -EAGAIN };
-	checksum(obj);
+	*obj = (struct object){ .ino = ino, .data = (unsigned char *)(uintptr_t)buf, .len = len, .rc = -EAGAIN,
+				.layout = layout, .scratch = (unsigned char *)(obj + 1) };
+	if (coded)
+		cfs_client_need_pool(g->c, layout);
 	for (unsigned attempt = 0; obj->rc == -EAGAIN; attempt++) {
-		unsigned n = prepare(g, obj, calls, targets);
+		unsigned n = prepare(g, obj, attempt, calls, targets);
 
 		if (attempt)
 			pause_after(attempt - 1);
@@ -568,7 +526,7 @@ int cfs_data_object_put(struct cfs_data_ctx *g, uint64_t ino, const void *buf, u
 			cfs_call_targets(g->c, targets, calls, rc, n);
 		judge(g, obj, rc, attempt + 1 == ATTEMPTS_MAX);
 	}
-	*ret_ext = (struct cfs_extent){ .len = cfs_cpu_to_le32(len), .oid = obj->oid, .obj_len = cfs_cpu_to_le32(len) };
+	*ret_ext = (struct cfs_extent){ .len = cfs_cpu_to_le32(len), .oid = obj->write.oid, .obj_len = cfs_cpu_to_le32(len) };
 	err = obj->rc;
 	free(obj);
 	return err;
@@ -609,7 +567,7 @@ void cfs_data_objects_write(struct cfs_data_objects *o)
 			if (!j->rc)
 				at += o->objects[i].n;
 			else if (!o->objects[i].rc)
-				cfs_data_objects_drop(o->g, &o->objects[i].oid);
+				cfs_object_delete(o->g->c, &o->objects[i].write.oid);
 		}
 		if (j->rc)
 			j->n_ext = at;

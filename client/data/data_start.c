@@ -223,6 +223,7 @@ void cfs_data_stat(struct cfs_client *c, struct cfs_data_stat *ret)
 #define COPY(f) (ret->f = __atomic_load_n(&g->stat.f, __ATOMIC_RELAXED))
 	COPY(reads_cache);
 	COPY(reads_net);
+	COPY(reads_degraded);
 	COPY(bytes_read_net);
 	COPY(bytes_kept);
 	COPY(bytes_restored);

@@ -13,6 +13,7 @@
  *   written through -> EXCL         the leader gave it all the same
  */
 #include "client/data/data_i.h"
+#include "client/data/object_write.h"
 
 #include "base/log.h"
 
@@ -114,10 +115,11 @@ static int patch(struct cfs_data *d, const void *buf, uint32_t len, uint64_t off
 }
 
 /* 0, -EINVAL: the file has bytes in its inode that this does not replace; or -errno */
-static int object(struct cfs_data *d, const void *buf, uint32_t len, uint64_t off, uint32_t flags, struct cfs_data_commit *ci)
+static int object(struct cfs_data *d, enum cfs_pool_id layout, const void *buf, uint32_t len, uint64_t off, uint32_t flags,
+		  struct cfs_data_commit *ci)
 {
 	struct cfs_extent ext;
-	int rc = cfs_data_object_put(d->g, d->ino, buf, len, &ext);
+	int rc = cfs_data_object_put(d->g, d->ino, layout, buf, len, &ext);
 
 	if (rc)
 		return rc;
@@ -129,20 +131,20 @@ static int object(struct cfs_data *d, const void *buf, uint32_t len, uint64_t of
 	ci->ext = NULL;
 	/* the server's words; after others it may have happened all the same */
 	if (refused(ci->rc) || ci->rc == -ENOSPC || ci->rc == -ENOENT || ci->rc == -ESTALE || ci->rc == -EFBIG)
-		cfs_data_objects_drop(d->g, &ext.oid);
+		cfs_object_delete(d->g->c, &ext.oid);
 	return ci->rc;
 }
 
 /* without the lock */
-static int write_through(struct cfs_data *d, bool inl, bool empty, const void *buf, uint32_t len, uint64_t off, uint32_t flags,
-			 struct cfs_data_commit *ci)
+static int write_through(struct cfs_data *d, bool inl, bool empty, enum cfs_pool_id layout, const void *buf, uint32_t len,
+			 uint64_t off, uint32_t flags, struct cfs_data_commit *ci)
 {
 	int rc = -EMSGSIZE;
 
 	if (len <= CFS_INLINE_MAX && (inl || (empty && len <= PATCH_MAX)))
 		rc = patch(d, buf, len, off, flags, ci);
 	if (rc == -EMSGSIZE)
-		rc = object(d, buf, len, off, flags, ci);
+		rc = object(d, layout, buf, len, off, flags, ci);
 	return rc;
 }
 
@@ -152,6 +154,7 @@ int cfs_data_through(struct cfs_data *d, const void *buf, uint64_t size, uint64_
 	bool holds = cfs_data_holds_page(d, off, off + size, how);
 	uint32_t flags = (append ? CFS_CI_APPEND : 0) | (how & CFS_DATA_KILLPRIV ? CFS_CI_KILLPRIV : 0);
 	struct cfs_data_commit ci = { .rc = 0 };
+	enum cfs_pool_id layout;
 	int rc;
 
 	CFS_ASSERT(size && size <= CFS_OBJECT_MAX && !(how & CFS_DATA_MAPPED));
@@ -164,8 +167,9 @@ int cfs_data_through(struct cfs_data *d, const void *buf, uint64_t size, uint64_
 	d->n_through++;
 	inl = d->through_inline;
 	empty = d->through_empty;
+	layout = d->pool;
 	pthread_mutex_unlock(&d->lock);
-	rc = write_through(d, inl, empty, buf, (uint32_t)size, off, flags, &ci);
+	rc = write_through(d, inl, empty, layout, buf, (uint32_t)size, off, flags, &ci);
 	if (!rc)	/* what was asked before may not know of it */
 		cfs_client_changed(d->g->c, d->ino);
 	pthread_mutex_lock(&d->lock);

@@ -5,7 +5,7 @@
  * It knows files (inline bytes or extents), objects on FAKE_TARGETS targets, and the file leases of several clients, whose
  * cfs_data_break() it calls on the requester's thread. It holds on to what the data path must never do: a COMMIT
  * without the exclusive lease, extents whose objects are not on all their targets, or that leave inline bytes
- * uncovered. Faults are injected by fields of struct fake.
+ * uncovered. Fragments are objects of their own, on FAKE_ALL_TARGETS targets. Faults are injected by fields of struct fake.
  */
 #ifndef FAKE_SERVER_H
 #define FAKE_SERVER_H
@@ -15,6 +15,7 @@
 #include "base/hash.h"
 #include "client/data/data.h"
 #include "client/core/grant.h"
+#include "client/core/placement.h"
 #include "client/core/rpc.h"
 
 #include <limits.h>
@@ -39,6 +40,7 @@ static inline void test_dir(char *buf, size_t len, const char *what, unsigned id
 #define FAKE_FILES	20100
 #define FAKE_EXTENTS	65536
 #define FAKE_TARGETS	3
+#define FAKE_ALL_TARGETS 12
 #define FAKE_REPLICAS	2
 #define FAKE_PGS	12
 #define FAKE_FATAL(...) do { fprintf(stderr, "fake server: " __VA_ARGS__); fputc('\n', stderr); abort(); } while (0)
@@ -56,6 +58,7 @@ struct fake_file {
 	bool busy;			/* an OPEN or SETATTR has the key */
 	uint64_t broken_gen[FAKE_CLIENTS];
 	unsigned killed;		/* COMMITs with KILLPRIV */
+	enum cfs_pool_id layout;
 	bool contended;			/* who can is told to write through */
 };
 
@@ -64,7 +67,7 @@ struct fake_object {
 	struct cfs_oid oid;
 	uint32_t len;
 	unsigned char *data;
-	bool on[FAKE_TARGETS], rotten[FAKE_TARGETS];
+	bool on[FAKE_ALL_TARGETS], rotten[FAKE_ALL_TARGETS];
 };
 
 struct cfs_client {
@@ -85,7 +88,12 @@ static struct fake {
 	/* faults */
 	void (*before_reply)(void);	/* called once, after a request with late_opcode has been applied */
 	uint16_t late_opcode;
-	bool target_down[FAKE_TARGETS];
+	bool target_down[FAKE_ALL_TARGETS];
+	bool map_down[FAKE_ALL_TARGETS];	/* the map says so */
+	unsigned n_asked[FAKE_ALL_TARGETS];	/* requests of any kind */
+	unsigned shift;			/* coded slots have moved on by so many targets; the first ones are previous holders */
+	bool pools_unknown;		/* until the map is fetched */
+	bool pools_unwritable;
 	int target_status;		/* of every request to one; 0: what comes of it */
 	unsigned write_fails_pct, refuse_pct, delay_us;
 	unsigned read_ms;		/* that each read of an object takes */
@@ -146,6 +154,49 @@ static inline struct fake_object *fake_find(const struct cfs_oid *oid)
 	return o;
 }
 
+bool cfs_client_locate(struct cfs_client *c, const struct cfs_oid *oid, struct cfs_location *ret)
+{
+	const enum cfs_pool_id pool = cfs_pg_pool(cfs_oid_pg(oid));
+	const struct cfs_code code = cfs_pool_code(pool);
+	const bool coded = pool != CFS_POOL_REPLICATED;
+	const uint32_t width = coded ? code.data + code.parity : FAKE_REPLICAS;
+
+	(void)c;
+	CFS_ASSERT(width);
+	*ret = (struct cfs_location){
+		.group = { .pool = pool, .width = width, .data = code.data, .n_holders = coded && fake.shift ? 2 * width : width },
+		.access = CFS_GROUP_COMPLETE,
+	};
+	for (uint32_t i = 0; i < ret->group.n_holders; i++) {
+		uint32_t target = cfs_pg_index(cfs_oid_pg(oid)) + i % width + (coded && i < width ? fake.shift : 0);
+
+		target %= coded ? FAKE_ALL_TARGETS : FAKE_TARGETS;
+		ret->group.holders[i] = (struct cfs_holder){ .target = target, .slot = (uint8_t)(i % width), .up = !fake.map_down[target] };
+		if (i < width && fake.map_down[target])
+			ret->access = CFS_GROUP_DEGRADED;
+	}
+	return true;
+}
+
+/* every replica or fragment is where the map wants it */
+static inline void fake_check_stored(const struct cfs_extent *e)
+{
+	struct cfs_location at;
+
+	cfs_client_locate(NULL, &e->oid, &at);
+	for (uint32_t slot = 0; slot < at.group.width; slot++) {
+		const struct cfs_oid oid = cfs_oid_stored(&e->oid, slot);
+		const struct fake_object *o = fake_find(&oid);
+
+		if (!cfs_location_writes(&at, slot))
+			continue;
+		if (!o || !o->on[at.group.holders[slot].target])
+			FAKE_FATAL("extent without its object");
+		if (o->len != cfs_stored_len(&e->oid, e->obj_len) || e->obj_off + e->len > e->obj_len)
+			FAKE_FATAL("extent beyond its object");
+	}
+}
+
 static inline void fake_attr(uint64_t ino, struct cfs_attr *a)
 {
 	struct fake_file *f = fake_file(ino);
@@ -157,7 +208,7 @@ static inline void fake_attr(uint64_t ino, struct cfs_attr *a)
 	a->mtime = a->ctime = f->mtime;
 	a->mode = 0100644;
 	a->nlink = 1;
-	a->flags = f->inline_len ? CFS_IF_INLINE : 0;
+	a->flags = (f->inline_len ? CFS_IF_INLINE : 0) | (uint32_t)f->layout << CFS_IF_LAYOUT_SHIFT;
 	a->alloc = f->inline_len;
 	for (unsigned i = 0; i < f->n_ext; i++)
 		a->alloc += f->ext[i].len;
@@ -341,8 +392,7 @@ static inline int fake_commit_through(struct cfs_client *c, const struct cfs_com
 	} else {
 		e = ext[0];
 		e.file_off = *ret_off;
-		if (!fake_find(&e.oid))
-			FAKE_FATAL("extent without its object");
+		fake_check_stored(&e);
 		if (f->inline_len && (e.file_off || e.len < f->inline_len))
 			rc = EINVAL;
 		if (!rc) {
@@ -384,14 +434,7 @@ static inline int fake_commit_one(struct cfs_client *c, const struct cfs_commit_
 		uint64_t covered = 0;
 
 		for (unsigned i = 0; i < it->n_extents; i++) {
-			struct fake_object *o = fake_find(&ext[i].oid);
-			unsigned pg = (unsigned)(ext[i].oid.seq >> CFS_OID_PG_SHIFT);
-
-			for (unsigned k = 0; k < FAKE_REPLICAS; k++)
-				if (!o || !o->on[(pg + k) % FAKE_TARGETS])
-					FAKE_FATAL("extent without its object");
-			if (o->len != ext[i].obj_len || ext[i].obj_off + ext[i].len > o->len)
-				FAKE_FATAL("extent beyond its object");
+			fake_check_stored(&ext[i]);
 			if (ext[i].file_off == covered)
 				covered += ext[i].len;
 			if (ext[i].file_off / CFS_OBJECT_MAX != (ext[i].file_off + ext[i].len - 1) / CFS_OBJECT_MAX)
@@ -625,7 +668,7 @@ int cfs_call_target(struct cfs_client *c, uint32_t target, struct cfs_call *call
 {
 	int rc;
 
-	if (target >= FAKE_TARGETS)
+	if (target >= FAKE_ALL_TARGETS)
 		FAKE_FATAL("target %u", target);
 	fake_delay();
 	if (call->opcode == CFS_OP_OBJ_WRITE) {
@@ -641,6 +684,7 @@ int cfs_call_target(struct cfs_client *c, uint32_t target, struct cfs_call *call
 	if (__atomic_load_n(&c->dead, __ATOMIC_RELAXED))
 		return CFS_E_BADSESSION;
 	pthread_mutex_lock(&fake.lock);
+	fake.n_asked[target]++;
 	if (fake.target_status) {
 		fake.n_refused++;
 		rc = fake.target_status;
@@ -656,7 +700,7 @@ int cfs_call_target(struct cfs_client *c, uint32_t target, struct cfs_call *call
 
 int cfs_call_targets(struct cfs_client *c, const uint32_t *targets, struct cfs_call *calls, int *rc, unsigned n)
 {
-	if (n > 16)
+	if (n > CFS_FLIGHT_MAX)
 		FAKE_FATAL("%u calls at once", n);
 	for (unsigned i = 0; i < n; i++)
 		rc[i] = cfs_call_target(c, targets[i], &calls[i]);
@@ -691,8 +735,8 @@ void cfs_flight_finish(struct cfs_flight *f)
 
 bool cfs_client_target_good(struct cfs_client *c, uint32_t target)
 {
-	(void)c, (void)target;
-	return true;
+	(void)c;
+	return !fake.map_down[target];
 }
 
 void cfs_client_avoid_target(struct cfs_client *c, uint32_t target)
@@ -706,6 +750,20 @@ struct cfs_oid cfs_client_new_oid(struct cfs_client *c)
 	uint64_t seq = __atomic_add_fetch(&fake.oid_seq, 1, __ATOMIC_RELAXED);
 
 	return (struct cfs_oid){ .owner = c->id + 1, .seq = seq % FAKE_PGS << CFS_OID_PG_SHIFT | seq };
+}
+
+bool cfs_client_new_oid_in(struct cfs_client *c, enum cfs_pool_id pool, struct cfs_oid *ret_oid)
+{
+	*ret_oid = cfs_client_new_oid(c);
+	ret_oid->seq |= (uint64_t)cfs_pg_make(pool, 0) << CFS_OID_PG_SHIFT;
+	return !fake.pools_unknown && !fake.pools_unwritable;
+}
+
+void cfs_client_need_pool(struct cfs_client *c, enum cfs_pool_id pool)
+{
+	(void)c;
+	if (pool != CFS_POOL_REPLICATED)
+		fake.pools_unknown = false;
 }
 
 unsigned cfs_client_pg_targets(struct cfs_client *c, const struct cfs_oid *oid, uint32_t *targets, unsigned max)

@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: MIT */
+/* coded_read.h - reads ranges of erasure-coded objects; see docs/erasure.md. Any thread. */
+#ifndef CFS_CLIENT_DATA_CODED_READ_H
+#define CFS_CLIENT_DATA_CODED_READ_H
+
+#include "client/data/data_i.h"
+
+/**
+ * cfs_coded_read() - fetch the range blk_off, blk_len of each object into `bounce`, or else `dst`.
+ * @n: at most CFS_DATA_FETCH_MAX
+ *
+ * Sets each `rc`, as cfs_data_fetch() does. Allocates at most the fragments of one object.
+ */
+void cfs_coded_read(struct cfs_data_ctx *g, uint64_t ino, struct cfs_data_fetch *const *fetches,
+		    unsigned n);
+
+#endif

@@ -1,0 +1,50 @@
+/* SPDX-License-Identifier: MIT */
+/* range_read.h - one OBJ_READ of a replica or fragment, and the check of its reply. Any thread. */
+#ifndef CFS_CLIENT_DATA_RANGE_READ_H
+#define CFS_CLIENT_DATA_RANGE_READ_H
+
+#include "client/data/data_i.h"
+
+struct cfs_stored_range {
+	struct cfs_oid oid;
+	uint32_t stored_len; /* of the whole replica or fragment */
+	uint32_t off, len;
+};
+
+/* The buffers of one call. */
+struct cfs_range_read {
+	struct cfs_stored_range range;
+	uint32_t target;
+	struct {
+		struct cfs_obj_read_req req;
+		struct cfs_obj_read_opts opts; /* sent only for a partial range */
+	} req;
+	struct iovec body;
+	struct {
+		struct cfs_obj_read_rep rep;
+		cfs_le32 crcs[CFS_OBJECT_CRCS + 1];
+	} rep;
+};
+
+/* Whether it begins or ends inside a checksum block, which needs CFS_FEAT_EXACT_READ. */
+static inline bool cfs_range_is_partial(struct cfs_stored_range range)
+{
+	const uint32_t end = range.off + range.len;
+
+	return range.off % CFS_CRC_BLOCK || (end % CFS_CRC_BLOCK && end != range.stored_len);
+}
+
+struct cfs_call cfs_range_read_call(struct cfs_range_read *rd, struct cfs_stored_range range,
+				    uint32_t target, void *dst);
+
+/**
+ * cfs_range_read_finish() - verify and count the reply, or log the failure.
+ * @rc: the result of @call
+ *
+ * A target that did not answer is avoided from now on.
+ * Return: @rc, or CFS_E_CORRUPT if the reply is wrong.
+ */
+int cfs_range_read_finish(struct cfs_data_ctx *g, uint64_t ino, const struct cfs_range_read *rd,
+			  const struct cfs_call *call, int rc);
+
+#endif
