@@ -9,8 +9,15 @@
 . "$T_TOP/selftests/lib/cluster.sh"
 # shellcheck source=selftests/lib/nowsync.sh
 . "$T_TOP/selftests/lib/nowsync.sh"
+# shellcheck source=selftests/lib/servers.sh
+. "$T_TOP/selftests/lib/servers.sh"
+# shellcheck source=selftests/lib/coded.sh
+. "$T_TOP/selftests/lib/coded.sh"
 
-cluster_start
+coded_begin ""
+coded_grow 6
+try "two replicas" claudefs member copies 2 "$CLUSTER_ADDR"
+try "erasure is enabled" claudefs cluster enable erasure "$CLUSTER_ADDR"
 cluster_mount a nowsync
 cluster_mount b
 cluster_mount r ro
@@ -36,11 +43,12 @@ mv a/d/sub/file a/moved
 is "$(claudefs layout get --json b/moved)" '{"schema":1,"layout":"4+2","data":4,"parity":2}' "rename keeps it"
 exec 3>>a/moved
 echo dirty >&3
-try "set on a file that another mount writes" set_layout b/moved 8+3
+try "set on a file that another mount writes" set_layout b/moved 2+1
 exec 3>&-
-is "$(layouts a/moved) $(xargs <b/moved)" "8+3 new dirty" "the writer sees it and loses nothing"
+is "$(layouts a/moved) $(xargs <b/moved)" "2+1 new dirty" "the writer sees it and loses nothing"
 
 like "$(set_layout a/d 5+1)" "not a layout" "an unknown layout"
+like "$(set_layout a/d 8+3)" "needs 11 nodes" "a layout that is too wide"
 like "$(set_layout r/d 2+1)" "Read-only" "a read-only mount"
 like "$(set_layout "$T_DIR" 2+1)" "not on a ClaudeFS mount" "another file system"
 mkfifo a/fifo
@@ -49,12 +57,13 @@ if [ "$(id -u)" = 0 ]; then
 	chown 7 b/d/old
 	like "$(setpriv --bounding-set -fowner claudefs layout set b/d/old 2+1 2>&1)" "only the owner" "another user's file"
 	chattr +i b/moved
-	like "$(set_layout b/moved 2+1)" "immutable" "an immutable file"
+	like "$(set_layout b/moved 4+2)" "immutable" "an immutable file"
 	chattr -i b/moved
 fi
-kill -KILL "$(cluster_pid server)"
-cluster_reap server 137
-cluster_restart
-is "$(layouts b/d b/moved b/d/held/file)" "4+2 8+3 2+1" "layouts survive a restart"
+cluster_kill9 server1
+server_start 1
+is "$(layouts b/d b/moved b/d/held/file)" "4+2 2+1 2+1" "layouts survive a restart"
+for name in a b r; do cluster_umount $name; done
+servers_stop
 cluster_end
 done_testing

@@ -193,9 +193,10 @@ static void test_layout(struct claudefs *fs)
 	EXPECT(claudefs_close(create_file(fs, "layout", &ino)), 0);
 	EXPECT(claudefs_set_layout(fs, &other, ino, CLAUDEFS_LAYOUT_REPLICATED), -EPERM);
 	EXPECT(claudefs_set_layout(fs, &root, ino, CLAUDEFS_LAYOUT_EC_8_3 + 1), -EINVAL);
+	EXPECT(claudefs_set_layout(fs, &root, ino, CLAUDEFS_LAYOUT_EC_2_1), -EOPNOTSUPP);
 	EXPECT(claudefs_set_layout(fs, &root, ino, CLAUDEFS_LAYOUT_REPLICATED), 0);
 	EXPECT(claudefs_get_layout(fs, &other, ino), CLAUDEFS_LAYOUT_REPLICATED);
-	end_test("anyone reads a layout, and only the owner sets it");
+	end_test("anyone reads a layout, only the owner sets it, and a code needs its nodes");
 }
 
 void test_names(struct claudefs *fs)
