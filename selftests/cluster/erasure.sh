@@ -133,7 +133,9 @@ reads_back 2+1 "2+1 after its fragments have moved to new nodes"
 empty
 exercise 4 2
 cluster_mount c cache=cto
-MOUNT=c stores "a file of a cto mount" 150 4+2/cto $((8 * MIB))
+before=$(stored)
+MOUNT=c try "a cto mount writes" put 4+2/cto 0 $((8 * MIB))
+try "its file takes less than three replicas would" stored_below $((before + 24 * MIB))
 cluster_umount c
 lose 2
 stores "a degraded write" 125 4+2/degraded $((16 * MIB))
