@@ -149,9 +149,13 @@ static void find_sources(struct cfs_fetch *f, const struct cfs_placement *group)
 		const struct cfs_local_target *local =
 			cfs_reactor_target(f->reactor, holder->target);
 
-		if (!holder->up || (f->only_previous && i < group->width) ||
-		    (local && local == f->except) || !cfs_holder_keeps(holder, &f->oid))
+		if ((f->only_previous && i < group->width) || (local && local == f->except) ||
+		    !cfs_holder_keeps(holder, &f->oid))
 			continue;
+		if (!holder->up) {
+			f->err = -ENODEV;
+			continue;
+		}
 		f->sources[f->n_sources++] = local ? f->sources[0] : holder->target;
 		if (local)
 			f->sources[0] = holder->target;

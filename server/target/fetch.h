@@ -11,7 +11,7 @@ struct cfs_fetch {
 	uint32_t off, len;
 	const struct cfs_local_target *except; /* a holder that is not asked, or NULL */
 	bool only_previous;
-	/* @err: 0; -ENOENT: no holder that is up has it; otherwise the last failure */
+	/* @err: 0; -ENOENT: no holder has it; -ENODEV: one is down; otherwise the last failure */
 	void (*done)(struct cfs_fetch *f, int err);
 	/* Results: the whole checksum blocks of the range, verified. The caller frees `data`. */
 	uint8_t *data; /* aligned, and padded with zeros to a disk block */

@@ -92,7 +92,8 @@ static void staged_done(struct cfs_request *r)
 
 	if (r->status && op->target) {
 		/* Clients repeat the request after GRACE; after NOOBJECT they report a loss. */
-		op->miss_status = op->miss_status == CFS_E_GRACE ? CFS_E_GRACE : r->status;
+		if (r->status != CFS_E_NOOBJECT)
+			op->miss_status = r->status;
 		read_store(op);
 	} else if (r->status || cfs_le32_to_cpu(op->read.off) >= blocks.len) {
 		cfs_object_op_end(op, r->status ? r->status : EINVAL);
@@ -117,9 +118,14 @@ static void read_staged(struct object_op *op)
 	cfs_request_submit(op->job.reactor, &op->request);
 }
 
-static bool is_transient(int err)
+/* A previous holder that is down may have the object, so it must not be reported as missing. */
+static uint32_t miss_status(int err)
 {
-	return err && err != -ENOENT && err != -EBADMSG && err != -EINVAL && err != -EIO;
+	if (err == -ENODEV)
+		return ENODEV;
+	if (err && err != -ENOENT && err != -EBADMSG && err != -EINVAL && err != -EIO)
+		return CFS_E_GRACE;
+	return CFS_E_NOOBJECT;
 }
 
 static void previous_done(struct cfs_fetch *f, int err)
@@ -131,8 +137,7 @@ static void previous_done(struct cfs_fetch *f, int err)
 		reply(op, &blocks, own_buffer_sent);
 		return;
 	}
-	op->miss_status =
-		op->through->stale_map || is_transient(err) ? CFS_E_GRACE : CFS_E_NOOBJECT;
+	op->miss_status = op->through->stale_map ? CFS_E_GRACE : miss_status(err);
 	if (cfs_pg_pool(cfs_oid_pg(&op->read.oid)) == CFS_POOL_REPLICATED && f->off < CFS_STAGE_MAX)
 		read_staged(op);
 	else
