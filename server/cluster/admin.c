@@ -81,13 +81,15 @@ static bool data_fits(const struct admin *a)
 {
 	const struct cfs_survey *survey = cfs_membership_survey(a->node->membership);
 	uint64_t used = 0, total = 0;
+	bool in_use[CFS_MAP_TARGETS_MAX];
 
+	cfs_map_find_used(a->map, in_use);
 	for (uint32_t i = 0; i < a->map->n_targets; i++) {
 		const struct cfs_target_report *t = survey->targets[i];
 
 		if (!t)
 			continue;
-		if (cfs_map_uses(a->map, i))
+		if (in_use[i])
 			used += cfs_le64_to_cpu(t->total_bytes) -
 				cfs_min(cfs_le64_to_cpu(t->free_bytes),
 					cfs_le64_to_cpu(t->total_bytes));

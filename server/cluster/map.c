@@ -121,6 +121,16 @@ uint32_t cfs_map_uses(const struct cfs_map *map, uint32_t index)
 	return uses;
 }
 
+void cfs_map_find_used(const struct cfs_map *map, bool used[CFS_MAP_TARGETS_MAX])
+{
+	memset(used, 0, map->n_targets * sizeof(*used));
+	for (const struct cfs_map_pool *pool = map->pools; pool < map->pools + CFS_POOLS; pool++)
+		for (uint32_t i = 0; i < pool->n_pgs * pool->width; i++)
+			used[pool->rows[i]] = true;
+	for (uint32_t i = 0; i < map->n_moves; i++)
+		used[map->moves[i].target] = true;
+}
+
 void cfs_map_dirty_target(struct cfs_map *map, uint32_t index)
 {
 	for (struct cfs_map_pool *pool = map->pools; pool < map->pools + CFS_POOLS; pool++)
@@ -181,12 +191,28 @@ static int add_move(struct cfs_map *map, struct cfs_move move)
 	return 0;
 }
 
+/*
+ * A group becomes clean only with all its targets up, so a full list of previous holders must not
+ * tie it to one that is down. That one is forgotten if the targets that are up can be read.
+ */
+static bool must_forget(const struct cfs_map *map, uint32_t pg, const struct cfs_target *from)
+{
+	struct cfs_placement group;
+	uint32_t slots_up = 0;
+
+	CFS_ASSERT(cfs_map_locate(map, pg, &group));
+	for (uint32_t i = 0; i < group.n_holders; i++)
+		slots_up |= (uint32_t)group.holders[i].up << group.holders[i].slot;
+	return !from->up && group.n_holders - group.width == CFS_MAP_PREVIOUS_MAX &&
+	       (uint32_t)__builtin_popcount(slots_up) >= group.data;
+}
+
 int cfs_map_move(struct cfs_map *map, uint32_t pg, uint32_t slot, uint32_t to_index)
 {
 	struct cfs_map_pool *pool = &map->pools[cfs_pg_pool(pg)];
 	uint16_t *entry = &pool->rows[cfs_pg_index(pg) * pool->width + slot];
 
-	if (map->targets[*entry].state != CFS_TARGET_LOST) {
+	if (map->targets[*entry].state != CFS_TARGET_LOST && !must_forget(map, pg, &map->targets[*entry])) {
 		const int rc = add_move(map, (struct cfs_move){ (uint16_t)pg, (uint16_t)slot, *entry });
 
 		if (rc)

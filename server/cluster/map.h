@@ -21,6 +21,8 @@ void cfs_map_drop_node(struct cfs_map *map, uint32_t index);
 
 /* How many slots and moves name the target. */
 uint32_t cfs_map_uses(const struct cfs_map *map, uint32_t index);
+/* The same for all targets in one pass: whether any does. */
+void cfs_map_find_used(const struct cfs_map *map, bool used[CFS_MAP_TARGETS_MAX]);
 /* Marks every group with a slot on the target as dirty. */
 void cfs_map_dirty_target(struct cfs_map *map, uint32_t index);
 /* Forgets the target as a previous holder. */
@@ -29,7 +31,8 @@ void cfs_map_forget_moves(struct cfs_map *map, uint32_t index);
 bool cfs_map_allow_degraded(struct cfs_map *map);
 
 /*
- * Gives a slot to another target. The old one becomes a previous holder, unless it is lost.
+ * Gives a slot to another target. The old one becomes a previous holder, unless it is lost, or
+ * down while the group has CFS_MAP_PREVIOUS_MAX of them.
  * Return: 0, -ENOSPC if there are too many moves, or -ENOMEM.
  */
 int cfs_map_move(struct cfs_map *map, uint32_t pg, uint32_t slot, uint32_t to_index);

@@ -13,6 +13,7 @@
 #define FIRST_PGS_PER_TARGET 64u
 #define PGS_PER_TARGET_MIN 16u /* below that, a pool's groups double */
 #define BALANCE_MOVES_MAX 256u /* outstanding; leaves most of the table to rebuilds */
+#define STEP_CANDIDATES (1u << 20) /* targets that the evacuations of one step may consider */
 #define NONE UINT32_MAX
 
 /* The state of one pool while it is planned. Arrays are indexed like the map's tables. */
@@ -24,7 +25,10 @@ struct plan {
 	uint16_t rack[CFS_MAP_NODES_MAX]; /* the index of the rack's first node */
 	uint32_t load[CFS_MAP_TARGETS_MAX]; /* slots */
 	double share[CFS_MAP_TARGETS_MAX]; /* the ideal load */
-	bool changed;
+	/* The usable targets, rack after rack. Those of a rack end at rack_end[rack]. */
+	uint16_t by_rack[CFS_MAP_TARGETS_MAX], rack_end[CFS_MAP_NODES_MAX];
+	uint32_t n_usable, evacuations_left;
+	bool changed, has_grown;
 };
 
 static bool is_wanted(const struct cfs_target *t)
@@ -61,6 +65,25 @@ static void find_racks(struct plan *p)
 			first++;
 		p->rack[i] = (uint16_t)first;
 	}
+}
+
+static void order_by_rack(struct plan *p)
+{
+	const struct cfs_map *map = p->map;
+
+	memset(p->rack_end, 0, sizeof(p->rack_end));
+	for (uint32_t i = 0; i < map->n_targets; i++)
+		p->rack_end[p->rack[map->targets[i].node]] += is_usable(&map->targets[i]);
+	p->n_usable = 0;
+	for (uint32_t rack = 0; rack < map->n_nodes; rack++) {
+		const uint32_t count = p->rack_end[rack];
+
+		p->rack_end[rack] = (uint16_t)p->n_usable;
+		p->n_usable += count;
+	}
+	for (uint32_t i = 0; i < map->n_targets; i++)
+		if (is_usable(&map->targets[i]))
+			p->by_rack[p->rack_end[p->rack[map->targets[i].node]]++] = (uint16_t)i;
 }
 
 /* The least limit with which a group still finds its nodes. */
@@ -106,23 +129,32 @@ static double excess(const struct plan *p, uint32_t target)
 	return p->load[target] - p->share[target];
 }
 
+enum fit { FIT_OK, FIT_NODE_TAKEN, FIT_RACK_FULL };
+
 /* Whether @target suits @slot, beside the other slots below @filled. */
-static bool fits(const struct plan *p, const uint16_t *row, uint32_t filled, uint32_t slot,
-		 uint32_t target)
+static enum fit fit(const struct plan *p, const uint16_t *row, uint32_t filled, uint32_t slot,
+		    uint32_t target)
 {
 	const uint32_t node = p->map->targets[target].node;
 	uint32_t in_rack = 1;
+	bool taken = false;
 
 	for (uint32_t i = 0; i < filled; i++) {
 		const uint32_t other = p->map->targets[row[i]].node;
 
 		if (i == slot)
 			continue;
-		if (other == node)
-			return false;
+		taken |= other == node;
 		in_rack += p->rack[other] == p->rack[node];
 	}
-	return in_rack <= p->rack_limit;
+	return in_rack > p->rack_limit ? FIT_RACK_FULL : taken ? FIT_NODE_TAKEN : FIT_OK;
+}
+
+/* The position in by_rack to try after @at, whose target fits like this. */
+static uint32_t next_candidate(const struct plan *p, uint32_t at, enum fit how)
+{
+	return how == FIT_RACK_FULL ? p->rack_end[p->rack[p->map->targets[p->by_rack[at]].node]] :
+				      at + 1;
 }
 
 /*
@@ -135,18 +167,19 @@ static uint32_t choose(const struct plan *p, uint32_t index, const uint16_t *row
 	double best_fill = INFINITY;
 	uint32_t best = NONE;
 
-	for (uint32_t i = 0; i < p->map->n_targets; i++) {
+	for (uint32_t at = 0; at < p->n_usable;) {
+		const uint32_t i = p->by_rack[at];
 		const struct cfs_target *t = &p->map->targets[i];
 		const uint64_t key = (uint64_t)t->id << 32 | cfs_pg_make(p->id, index) << 4 | slot;
-		double fill;
+		const double fill =
+			(p->load[i] + (double)(cfs_hash_u64(key) % 1024) / 1024) / t->weight;
+		const enum fit how = fill < best_fill ? fit(p, row, filled, slot, i) : FIT_OK;
 
-		if (!is_usable(t))
-			continue;
-		fill = (p->load[i] + (double)(cfs_hash_u64(key) % 1024) / 1024) / t->weight;
-		if (fill < best_fill && fits(p, row, filled, slot, i)) {
+		if (fill < best_fill && how == FIT_OK) {
 			best_fill = fill;
 			best = i;
 		}
+		at = next_candidate(p, at, how);
 	}
 	return best;
 }
@@ -217,9 +250,10 @@ static int add_groups(struct plan *p)
 	int rc;
 
 	if (n_pgs >= cfs_min(PGS_PER_TARGET_MIN * targets, most_groups(p->id)) || p->map->n_moves ||
-	    targets < count_targets(p->map, is_wanted))
+	    targets < count_targets(p->map, is_wanted) || p->has_grown)
 		return 0;
 	rc = extend(p, cfs_min(2 * n_pgs, most_groups(p->id)), p->pool->width);
+	p->has_grown = !rc;
 	return rc == -ENOSPC ? 0 : rc;
 }
 
@@ -258,14 +292,16 @@ static int evacuate(struct plan *p, uint32_t index)
 	const uint16_t *row = p->pool->rows + (size_t)index * width;
 	int rc = 0;
 
-	for (uint32_t slot = 0; slot < width && !rc; slot++) {
+	for (uint32_t slot = 0; slot < width && p->evacuations_left && !rc; slot++) {
 		const struct cfs_target *from = &p->map->targets[row[slot]];
 		struct cfs_placement group;
 		uint32_t to;
 
 		if (is_wanted(from) &&
-		    (fits(p, row, width, slot, row[slot]) || !is_settled(p, index) ||
+		    (fit(p, row, width, slot, row[slot]) == FIT_OK || !is_settled(p, index) ||
 		     p->map->n_moves >= BALANCE_MOVES_MAX))
+			continue;
+		if (p->map->n_moves == CFS_MAP_MOVES_MAX && from->state != CFS_TARGET_LOST)
 			continue;
 		CFS_ASSERT(cfs_map_locate(p->map, cfs_pg_make(p->id, index), &group));
 		if (holders_up(&group) < group.data && from->state != CFS_TARGET_LOST)
@@ -273,6 +309,7 @@ static int evacuate(struct plan *p, uint32_t index)
 		to = choose(p, index, row, width, slot);
 		if (to != NONE)
 			rc = move(p, index, slot, to);
+		p->evacuations_left -= row[slot] == to;
 	}
 	return rc;
 }
@@ -283,12 +320,17 @@ static uint32_t relief(const struct plan *p, const uint16_t *row, uint32_t slot)
 	double best_excess = excess(p, row[slot]) - 1.001 - p->share[row[slot]] / 64;
 	uint32_t best = NONE;
 
-	for (uint32_t i = 0; i < p->map->n_targets; i++)
-		if (is_usable(&p->map->targets[i]) && excess(p, i) < best_excess &&
-		    fits(p, row, p->pool->width, slot, i)) {
+	for (uint32_t at = 0; at < p->n_usable;) {
+		const uint32_t i = p->by_rack[at];
+		const bool better = excess(p, i) < best_excess;
+		const enum fit how = better ? fit(p, row, p->pool->width, slot, i) : FIT_OK;
+
+		if (better && how == FIT_OK) {
 			best_excess = excess(p, i);
 			best = i;
 		}
+		at = next_candidate(p, at, how);
+	}
 	return best;
 }
 
@@ -301,16 +343,17 @@ static int relieve(struct plan *p, uint32_t from)
 	const uint32_t n_pgs = p->pool->n_pgs, width = p->pool->width;
 	const uint64_t start =
 		cfs_hash_u64((uint64_t)p->map->targets[from].id << 32 | p->load[from]);
+	const uint32_t slots = n_pgs * width, first = (uint32_t)(start % n_pgs) * width;
 	int rc = 0;
 
-	for (uint32_t i = 0; i < n_pgs * width; i++) {
-		const uint32_t at =
-			(uint32_t)((start % n_pgs * width + i) % ((uint64_t)n_pgs * width));
-		const uint32_t index = at / width, slot = at % width;
-		uint32_t to;
+	for (uint32_t i = 0; i < slots; i++) {
+		const uint32_t at = first + i < slots ? first + i : first + i - slots;
+		uint32_t index, slot, to;
 
 		if (p->pool->rows[at] != from)
 			continue;
+		index = at / width;
+		slot = at % width;
 		to = relief(p, p->pool->rows + (size_t)index * width, slot);
 		if (to == NONE)
 			continue;
@@ -361,7 +404,7 @@ static int improve_pool(struct plan *p, enum cfs_pool_id id, bool balance)
 	survey(p, id, p->map->pools[id].width);
 	for (uint32_t i = 0; i < p->pool->n_pgs && !rc; i++)
 		rc = evacuate(p, i);
-	if (!rc && balance)
+	if (!rc && balance && p->evacuations_left)
 		rc = rebalance(p);
 	return rc ? rc : add_groups(p);
 }
@@ -372,8 +415,10 @@ static struct plan *plan_new(struct cfs_map *map)
 
 	if (p) {
 		p->map = map;
-		p->changed = false;
+		p->changed = p->has_grown = false;
+		p->evacuations_left = STEP_CANDIDATES / cfs_max(map->n_targets, 1u);
 		find_racks(p);
+		order_by_rack(p);
 	}
 	return p;
 }

@@ -14,8 +14,8 @@
  * cfs_plan() - one step towards the best placement.
  * @balance: also move data that is safe where it is, to even out the load
  *
- * Adds groups as the cluster grows, and moves slots off targets that are not in. Only a bounded number of
- * groups move for balance at a time, so call it again when groups have become clean.
+ * Adds groups as the cluster grows, and moves slots off targets that are not in. A step's work
+ * and the moves outstanding are bounded, so call it again until it changes nothing.
  *
  * Return: 1 if the map has changed, 0, or -ENOMEM.
  */

@@ -224,6 +224,50 @@ static void a_single_server_grows(void **state)
 	cfs_map_put(map);
 }
 
+static void many_moves_do_not_tie_a_group_to_a_dead_target(void **state)
+{
+	struct cfs_map *map = cluster(24, 3, 0);
+	const uint32_t pg = cfs_pg_make(CFS_POOL_EC_8_3, 0);
+	const uint16_t *row;
+
+	(void)state;
+	assert_int_equal(cfs_plan_pool(map, CFS_POOL_EC_8_3), 0);
+	for (uint32_t i = 0; i <= CFS_MAP_PREVIOUS_MAX; i++) {
+		row = map->pools[CFS_POOL_EC_8_3].rows;
+		if (i < CFS_MAP_PREVIOUS_MAX) {
+			map->targets[row[0]].state = CFS_TARGET_DRAINED;
+		} else {
+			map->targets[row[1]].state = CFS_TARGET_OUT;
+			map->targets[row[1]].up = false;
+			add_node(map, 1000, -1);
+		}
+		assert_int_equal(cfs_plan(map, false), 1);
+		for (uint32_t k = map->n_moves; k-- > 0;)
+			if (k < map->n_moves && map->moves[k].pg != pg)
+				cfs_map_clean(map, map->moves[k].pg);
+	}
+	assert_int_equal(map->n_moves, CFS_MAP_PREVIOUS_MAX);
+	assert_int_equal(cfs_map_group_up(map, pg), 11);
+	cfs_map_put(decoded(map, CFS_MAP_V2));
+	cfs_map_put(map);
+}
+
+static void a_large_evacuation_takes_bounded_steps(void **state)
+{
+	struct cfs_map *map = cluster(CFS_MAP_NODES_MAX, 3, 32);
+
+	(void)state;
+	for (uint32_t i = 0; i < map->n_targets / 4; i++)
+		map->targets[i].state = CFS_TARGET_DRAINED;
+	assert_int_equal(cfs_plan(map, true), 1);
+	assert_int_equal(map->n_moves, 1024);
+	assert_int_equal(cfs_plan(map, true), 1);
+	for (uint32_t i = 0; i < map->pools[0].n_pgs * 3; i++)
+		assert_int_equal(map->targets[map->pools[0].rows[i]].state, CFS_TARGET_IN);
+	assert_spread(map, CFS_POOL_REPLICATED, 1);
+	cfs_map_put(map);
+}
+
 static void the_largest_cluster_fits_a_message(void **state)
 {
 	struct cfs_map *map = cluster(CFS_MAP_NODES_MAX, 3, 32);
@@ -231,6 +275,7 @@ static void the_largest_cluster_fits_a_message(void **state)
 	(void)state;
 	assert_int_equal(cfs_plan_pool(map, CFS_POOL_EC_8_3), 0);
 	assert_int_equal(cfs_map_add_node(map, &(struct cfs_map_node){ .id = 5000 }), -ENOSPC);
+	assert_int_equal(cfs_plan(map, false), 1);
 	assert_int_equal(cfs_plan(map, false), 1);
 	assert_int_equal(map->pools[0].n_pgs, CFS_MAP_PGS_MAX);
 	assert_in_range(cfs_map_encode(map, CFS_MAP_V2, bytes), 150000, 170000);
@@ -248,6 +293,8 @@ int main(void)
 		cmocka_unit_test(the_only_replica_stays_until_it_is_given_up),
 		cmocka_unit_test(degraded_writes_only_without_a_complete_group),
 		cmocka_unit_test(a_single_server_grows),
+		cmocka_unit_test(many_moves_do_not_tie_a_group_to_a_dead_target),
+		cmocka_unit_test(a_large_evacuation_takes_bounded_steps),
 		cmocka_unit_test(the_largest_cluster_fits_a_message),
 	};
 
