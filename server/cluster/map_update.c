@@ -6,6 +6,7 @@
  * After `down_out_seconds` it is out, and the planner gives its groups to others.
  */
 #include "server/cluster/members_i.h"
+#include "server/cluster/target_index.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -18,6 +19,7 @@ struct update {
 	struct cfs_membership *ms;
 	struct cfs_map *map;
 	struct cfs_survey survey;
+	struct cfs_target_index index;
 	uint64_t now_ns;
 	bool changed;
 };
@@ -102,7 +104,9 @@ static int admit_members(struct update *u)
 /* A target that its node no longer has may have been moved to this one. */
 static int take_target(struct update *u, uint32_t node, const struct cfs_target_report *report)
 {
-	const struct cfs_target *known = cfs_map_target(u->map, cfs_le32_to_cpu(report->id));
+	const uint32_t id = cfs_le32_to_cpu(report->id);
+	const struct cfs_target *indexed = cfs_target_index_find(&u->index, id);
+	const struct cfs_target *known = indexed ? indexed : cfs_map_target(u->map, id);
 	const uint32_t index = known ? (uint32_t)(known - u->map->targets) : 0;
 	int rc;
 
@@ -174,12 +178,17 @@ static void follow_device(struct update *u, uint32_t index, const struct cfs_tar
 	}
 }
 
-static uint64_t down_since(const struct update *u, uint32_t id)
+/* For each target, when this leader first saw it down; otherwise the present. */
+static void find_down_times(const struct update *u, uint64_t *since_ns)
 {
-	for (uint32_t i = 0; i < u->ms->n_down; i++)
-		if (u->ms->down[i].id == id)
-			return u->ms->down[i].since_ns;
-	return u->now_ns;
+	for (uint32_t i = 0; i < u->map->n_targets; i++)
+		since_ns[i] = u->now_ns;
+	for (uint32_t i = 0; i < u->ms->n_down; i++) {
+		const struct cfs_target *t = cfs_target_index_find(&u->index, u->ms->down[i].id);
+
+		if (t)
+			since_ns[t - u->map->targets] = u->ms->down[i].since_ns;
+	}
 }
 
 static void follow_target(struct update *u, uint32_t index)
@@ -208,17 +217,18 @@ static void follow_target(struct update *u, uint32_t index)
 			t->id);
 }
 
-/* The time counts from when this leader first saw the target down. */
 static void mark_out(struct update *u)
 {
 	const uint64_t limit_ns = u->ms->node->p.down_out_ms * CFS_NSEC_PER_MSEC;
-	struct cfs_down_target down[CFS_MAP_TARGETS_MAX];
+	struct cfs_down_target *down = u->ms->down;
+	uint64_t since_ns[CFS_MAP_TARGETS_MAX];
 	uint32_t n_down = 0;
 
+	find_down_times(u, since_ns);
 	for (struct cfs_target *t = u->map->targets; t < u->map->targets + u->map->n_targets; t++) {
 		if (t->up || t->state != CFS_TARGET_IN)
 			continue;
-		down[n_down] = (struct cfs_down_target){ t->id, down_since(u, t->id) };
+		down[n_down] = (struct cfs_down_target){ t->id, since_ns[t - u->map->targets] };
 		if (u->now_ns - down[n_down++].since_ns < limit_ns || !limit_ns)
 			continue;
 		cfs_warn("target %" PRIu32
@@ -227,7 +237,6 @@ static void mark_out(struct update *u)
 		t->state = CFS_TARGET_OUT;
 		u->changed = true;
 	}
-	memcpy(u->ms->down, down, n_down * sizeof(down[0]));
 	u->ms->n_down = n_down;
 }
 
@@ -291,6 +300,7 @@ int cfs_map_update(struct cfs_membership *ms, struct cfs_map *map)
 	int rc = admit_members(&u);
 
 	cfs_roster_survey(&ms->roster, map, &u.survey);
+	cfs_target_index_init(&u.index, map);
 	for (uint32_t i = 0; i < map->n_nodes && !rc; i++)
 		rc = follow_node(&u, i);
 	if (rc)

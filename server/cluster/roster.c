@@ -3,6 +3,7 @@
 #include "server/cluster/roster.h"
 
 #include "rpc/codec.h"
+#include "server/cluster/target_index.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -46,12 +47,29 @@ void cfs_roster_clear(struct cfs_roster *roster)
 		free(roster->entries[--roster->count]);
 }
 
+/* Where the entry with this address is, or belongs. */
+static unsigned position(const struct cfs_roster *roster, const char *addr)
+{
+	unsigned low = 0, high = roster->count;
+
+	while (low < high) {
+		const unsigned middle = (low + high) / 2;
+
+		if (strcmp(roster->entries[middle]->report.head.addr, addr) < 0)
+			low = middle + 1;
+		else
+			high = middle;
+	}
+	return low;
+}
+
 struct cfs_roster_entry *cfs_roster_find(const struct cfs_roster *roster, const char *addr)
 {
-	for (unsigned i = 0; i < roster->count; i++)
-		if (!strcmp(roster->entries[i]->report.head.addr, addr))
-			return roster->entries[i];
-	return NULL;
+	const unsigned at = position(roster, addr);
+
+	return at < roster->count && !strcmp(roster->entries[at]->report.head.addr, addr) ?
+		       roster->entries[at] :
+		       NULL;
 }
 
 static bool is_fresh(const struct cfs_roster *roster, const struct cfs_roster_entry *entry)
@@ -59,21 +77,35 @@ static bool is_fresh(const struct cfs_roster *roster, const struct cfs_roster_en
 	return entry && cfs_clock_boot_ns(roster->clock) < entry->heard_ns + CFS_NODE_DOWN_NS;
 }
 
-/* A full roster reuses the entry that has been silent longest. NULL if none is silent. */
-static struct cfs_roster_entry *new_entry(struct cfs_roster *roster)
+/* Takes the entry that has been silent longest out of the roster. NULL if none is silent. */
+static struct cfs_roster_entry *evict(struct cfs_roster *roster)
 {
-	struct cfs_roster_entry *entry = NULL;
+	struct cfs_roster_entry *entry;
+	unsigned oldest = 0;
 
-	if (roster->count < CFS_ROSTER_MAX) {
-		entry = calloc(1, sizeof(*entry));
-		if (entry)
-			roster->entries[roster->count++] = entry;
-		return entry;
-	}
-	for (unsigned i = 0; i < roster->count; i++)
-		if (!entry || roster->entries[i]->heard_ns < entry->heard_ns)
-			entry = roster->entries[i];
-	return is_fresh(roster, entry) ? NULL : memset(entry, 0, sizeof(*entry));
+	for (unsigned i = 1; i < roster->count; i++)
+		if (roster->entries[i]->heard_ns < roster->entries[oldest]->heard_ns)
+			oldest = i;
+	entry = roster->entries[oldest];
+	if (is_fresh(roster, entry))
+		return NULL;
+	for (roster->count--; oldest < roster->count; oldest++)
+		roster->entries[oldest] = roster->entries[oldest + 1];
+	return memset(entry, 0, sizeof(*entry));
+}
+
+static struct cfs_roster_entry *new_entry(struct cfs_roster *roster, const char *addr)
+{
+	struct cfs_roster_entry *entry =
+		roster->count < CFS_ROSTER_MAX ? calloc(1, sizeof(*entry)) : evict(roster);
+	const unsigned at = position(roster, addr);
+
+	if (!entry)
+		return NULL;
+	for (unsigned i = roster->count++; i > at; i--)
+		roster->entries[i] = roster->entries[i - 1];
+	roster->entries[at] = entry;
+	return entry;
 }
 
 static bool differs(const struct cfs_report *a, const struct cfs_report *b)
@@ -94,7 +126,7 @@ bool cfs_roster_note(struct cfs_roster *roster, const struct cfs_report *report)
 	const bool news = !is_fresh(roster, entry) || differs(&entry->report, report);
 
 	if (!entry)
-		entry = new_entry(roster);
+		entry = new_entry(roster, report->head.addr);
 	if (!entry)
 		return false;
 	memcpy(&entry->report, report, cfs_report_bytes(report));
@@ -133,13 +165,14 @@ static bool speaks_for(const struct cfs_report *report, const struct cfs_map_nod
 }
 
 /* The index of the node that the report speaks for, preferring one at its address; or -1. */
-static int node_of(const struct cfs_map *map, const struct cfs_report *report)
+static int node_of(const struct cfs_target_index *index, const struct cfs_report *report)
 {
+	const struct cfs_map *map = index->map;
 	int found = -1;
 
 	for (uint32_t i = 0; i < cfs_report_targets(report); i++) {
 		const struct cfs_target *t =
-			cfs_map_target(map, cfs_le32_to_cpu(report->targets[i].id));
+			cfs_target_index_find(index, cfs_le32_to_cpu(report->targets[i].id));
 
 		if (!t || !speaks_for(report, &map->nodes[t->node], t->id))
 			continue;
@@ -164,11 +197,14 @@ static unsigned rank(const struct cfs_roster *roster, const struct cfs_roster_en
 void cfs_roster_survey(const struct cfs_roster *roster, const struct cfs_map *map,
 		       struct cfs_survey *ret)
 {
+	struct cfs_target_index index;
+
+	cfs_target_index_init(&index, map);
 	for (uint32_t i = 0; i < map->n_nodes; i++)
 		ret->nodes[i] = NULL;
 	for (unsigned i = 0; i < roster->count; i++) {
 		struct cfs_roster_entry *entry = roster->entries[i];
-		const int at = node_of(map, &entry->report);
+		const int at = node_of(&index, &entry->report);
 
 		if (at >= 0 &&
 		    rank(roster, entry, &map->nodes[at]) >

@@ -29,7 +29,7 @@ struct cfs_roster {
 	struct cfs_clock *clock;
 	uint64_t patient_until_ns; /* silence means nothing: we have just started, or were stalled */
 	unsigned count;
-	struct cfs_roster_entry *entries[CFS_ROSTER_MAX];
+	struct cfs_roster_entry *entries[CFS_ROSTER_MAX]; /* ordered by address */
 };
 
 /* What the reports say of a map's nodes and targets, by index. NULL: nothing. */

@@ -129,7 +129,7 @@ void cfs_recovery_set_map(struct cfs_recovery *r, struct cfs_map *map)
 
 void cfs_recovery_suspect(struct cfs_recovery *r, uint32_t target, uint64_t groups)
 {
-	if (!r->meta)
+	if (!r->meta || !groups)
 		return;
 	for_each_group(pg, r->map)
 	{
