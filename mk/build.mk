@@ -39,6 +39,7 @@ SRC_client := $(filter-out client/main.c $(SRC_lib),$(call find_c,client))
 SRC_test := $(call find_c,selftests/lib)
 SRC_cli := $(call find_c,tools/claudefs)
 SRC_sim := $(call find_c,selftests/sim)
+SRC_fleet := $(call find_c,selftests/fleet)
 SRC_unit := $(call find_c,selftests/unit)
 SRC_progs := $(call find_c,selftests/progs)
 SRC_fuzz := $(call find_c,selftests/fuzz)
@@ -59,9 +60,10 @@ BENCHES := $(patsubst tools/bench/%.c,$(O)/bin/%,$(SRC_bench))
 UNITS := $(patsubst %.c,$(O)/%,$(SRC_unit))
 PROGS := $(patsubst %.c,$(O)/%,$(SRC_progs))
 SIM := $(if $(SRC_sim),$(O)/selftests/sim/sim)
+FLEET := $(if $(SRC_fleet),$(O)/selftests/fleet/fleet)
 FUZZERS := $(patsubst %.c,$(O)/%,$(SRC_fuzz))
 MANPAGES := $(patsubst docs/man/%.scd,$(B)/man/%,$(wildcard docs/man/*.scd))
-TEST_PROGRAMS := $(UNITS) $(PROGS) $(SIM)
+TEST_PROGRAMS := $(UNITS) $(PROGS) $(SIM) $(FLEET)
 ifeq ($(VARIANT),fuzz) # here main() is libFuzzer's, and only its targets make sense
 PROGRAMS :=
 BENCHES :=
@@ -73,7 +75,7 @@ Q := $(if $(V),,@)
 say = $(if $(V),,@printf '  %-5s %s\n' $(1) $(2))
 link = $(Q)mkdir -p $(@D) && $(CC) $(CFLAGS_ALL) $(LDFLAGS_ALL) $(filter %.o,$^) $(filter $(O)/%.a,$^) $(1) $(LDLIBS_ALL) -o $@
 
-OBJECTS := $(call obj,$(SRC_user) $(SRC_server) $(SRC_client) $(SRC_test) $(SRC_cli) $(SRC_sim) $(SRC_unit) \
+OBJECTS := $(call obj,$(SRC_user) $(SRC_server) $(SRC_client) $(SRC_test) $(SRC_cli) $(SRC_sim) $(SRC_fleet) $(SRC_unit) \
 	$(SRC_progs) $(SRC_fuzz) $(SRC_bench) $(SRC_main) $(SRC_lib) $(SRC_examples))
 -include $(OBJECTS:.o=.d)
 

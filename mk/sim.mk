@@ -1,2 +1,7 @@
 # sim.mk: the simulator listens in on every log entry that a replica applies, and sets a limit of its state (selftests/sim/witness.c).
 $(SIM): LDFLAGS_ALL += -Wl,--wrap=cfs_meta_apply,--wrap=cfs_meta_open
+
+# The fleet simulator notices when a corrupt replica is written anew (selftests/fleet/truth.c).
+$(FLEET): $(call obj,$(SRC_fleet)) $(LIBS)
+	$(call say,LD,$@)
+	$(call link,-Xlinker --wrap=cfs_store_write)

@@ -109,6 +109,9 @@ void cfs_sim_net_isolate(struct cfs_sim_node *node, bool on);
 void cfs_sim_net_refuse(struct cfs_sim_node *node, bool on);
 /* added to every message to and from the node */
 void cfs_sim_net_lag(struct cfs_sim_node *node, uint64_t extra_ns);
+/* Shows @tap every message that a living node sends. It must not send any itself. NULL: none. */
+typedef void cfs_sim_tap_fn(const struct cfs_sim_node *from, const struct cfs_send *send);
+void cfs_sim_net_tap(struct cfs_sim *sim, cfs_sim_tap_fn *tap);
 
 /* ---- disks -------------------------------------------------------------------------------------------- */
 

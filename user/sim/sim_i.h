@@ -65,6 +65,7 @@ struct cfs_sim {
 	bool in_step;
 	uint64_t part_gen[CFS_SIM_NODES_MAX][CFS_SIM_NODES_MAX];	/* 0: they see each other */
 	uint64_t next_gen;
+	cfs_sim_tap_fn *tap;
 	struct cfs_list lives;
 };
 

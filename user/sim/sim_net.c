@@ -361,6 +361,8 @@ static int sim_send(struct cfs_conn *conn, const struct cfs_send *send)
 		return -EPIPE;
 	if ((to ? to->queued : c->queued) >= CFS_NET_QUEUE_MSGS)
 		return -ENOBUFS;
+	if (sim->tap)
+		sim->tap(l->node, send);
 	p = sim_alloc(sizeof(*p) + send->body_len);
 	if (send->body_len)
 		memcpy(p->body, send->body, send->body_len);
@@ -613,4 +615,9 @@ void cfs_sim_net_refuse(struct cfs_sim_node *node, bool on)
 void cfs_sim_net_lag(struct cfs_sim_node *node, uint64_t extra_ns)
 {
 	node->lag_ns = extra_ns;
+}
+
+void cfs_sim_net_tap(struct cfs_sim *sim, cfs_sim_tap_fn *tap)
+{
+	sim->tap = tap;
 }

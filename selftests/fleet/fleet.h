@@ -1,0 +1,287 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * fleet.h - the fleet simulator: placement and recovery on 3 to 50 nodes (docs/simulation.md).
+ *
+ *   world.c      creates a cluster and advances time
+ *   server.c     a node's disks, start and crash
+ *   client.c     connections, session and map of a client; work.c its operations
+ *   truth.c      which replicas really exist, and what harm they allow
+ *   faults.c     seeded failures; admin.c seeded administration
+ *   watch.c      checks that hold at all times; settle.c those that hold at the end
+ *   scenarios.c  the course of a seed, and directed tests; measure.c costs by cluster size
+ */
+#ifndef CFS_SELFTESTS_FLEET_FLEET_H
+#define CFS_SELFTESTS_FLEET_FLEET_H
+
+#include "server/cluster/node_i.h"
+#include "sim/sim.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define MS CFS_NSEC_PER_MSEC
+#define SECOND CFS_NSEC_PER_SEC
+#define NODES_MAX 50u
+#define SPARES 3u /* nodes that can be added */
+#define SERVERS_MAX (NODES_MAX + SPARES)
+#define METADATA_MAX 5u
+#define DISKS_MAX 2u
+#define DISK_ID_STEP 64u /* a target's id is its server's index plus this for each earlier disk */
+#define CLIENTS 4u
+#define OBJECTS_MAX 16384u
+#define OBJECT_BYTES_MAX (40u << 10)
+#define FILES_MAX 2048u /* of a client */
+#define ROTS_MAX 64u
+#define LEASE_MS 2000u
+#define OPCODES 128u
+
+struct server {
+	unsigned index, n_disks;
+	char addr[16], rack[8], dir[40];
+	struct cfs_sim_node *machine;
+	struct cfs_sim_disk *disks[DISKS_MAX];
+	uint64_t disk_bytes[DISKS_MAX];
+	struct cfs_node_target targets[DISKS_MAX];
+	struct cfs_reactor_seams data;
+	struct cfs_node *node; /* NULL: stopped */
+	bool serving, isolated;
+	bool lost; /* with its disks */
+	bool leaving, removed;
+	uint64_t back_ns; /* when its crash or partition ends; 0: there is none */
+};
+
+enum object_state {
+	OBJECT_WRITING,
+	OBJECT_WRITTEN,
+	OBJECT_LIVE, /* its commit was acknowledged */
+	OBJECT_UNSURE, /* a request that decides its fate has no answer */
+	OBJECT_DEAD,
+};
+
+struct object {
+	struct cfs_oid oid;
+	uint32_t len;
+	enum object_state state;
+	uint32_t unsent; /* while it is written: a bit for each slot that is still to come */
+	bool in_file; /* by the leader's extents, at the end */
+	uint64_t lacking_ns; /* since when it lacks a replica; 0: it has all */
+};
+
+struct file {
+	uint64_t ino; /* 0: none */
+	uint32_t name, len;
+	enum cfs_pool_id pool;
+	struct object *object; /* its whole content, or NULL */
+};
+
+struct client;
+/* @reply is NULL if the server has not answered. */
+typedef void reply_fn(struct client *c, uint32_t status, const struct cfs_msg *reply);
+
+struct link {
+	struct client *client;
+	struct cfs_conn *conn;
+	bool ready;
+};
+
+struct client {
+	unsigned index;
+	bool legacy; /* behaves like the released client */
+	struct cfs_sim_node *machine;
+	struct link worker, callback, data[SERVERS_MAX];
+	unsigned leader;
+	uint64_t session, seq, tag, leader_epoch, beat_ns, beat_tag, heard_epoch;
+	struct cfs_map *map;
+	struct call {
+		reply_fn *done; /* NULL: idle */
+		struct link *link;
+		struct cfs_msg_hdr hdr;
+		uint8_t body[160];
+		uint32_t body_len, payload_len;
+		const uint8_t *payload;
+		uint64_t sent_ns; /* 0: to be sent */
+	} call;
+	void (*next)(struct client *c); /* the step after a pause or a new map */
+	uint64_t wake_ns;
+	/* the operation under way */
+	struct file files[FILES_MAX], *file;
+	uint32_t names, oid_seq;
+	struct object *object;
+	struct cfs_placement group;
+	uint32_t at, have, have_slots[CFS_EC_WIDTH_MAX];
+	bool transient, mutating;
+	uint64_t began_ns;
+	uint8_t fragments[CFS_EC_WIDTH_MAX][OBJECT_BYTES_MAX];
+};
+
+enum workload {
+	WORK_NONE,
+	WORK_MIXED,
+	WORK_FILL, /* one file of the same size in each replicated group, written and read */
+};
+
+struct shape {
+	unsigned nodes, metadata, copies, racks;
+	bool uniform; /* one disk each, all of one size */
+};
+
+struct rot {
+	uint32_t target;
+	struct cfs_oid stored;
+};
+
+struct command {
+	enum cfs_member_action action; /* 0: none */
+	uint32_t id, value;
+	bool with_addr;
+};
+
+struct world {
+	uint64_t seed;
+	struct shape shape;
+	struct cfs_sim *sim;
+	bool failed, stormy;
+	bool outage; /* more is down than the redundancy covers, though nothing is destroyed */
+	uint64_t down_out_ms, background_rate, harmed_ns;
+	struct cfs_raft_member members[METADATA_MAX];
+	const char *join[METADATA_MAX];
+	unsigned n_servers, n_objects, n_rots, filled;
+	struct server servers[SERVERS_MAX];
+	struct client clients[CLIENTS];
+	struct object objects[OBJECTS_MAX];
+	struct rot rots[ROTS_MAX];
+	struct cfs_map *map; /* the newest that any node has */
+	enum workload workload;
+	struct command command;
+	void (*on_pull)(uint32_t pg);
+	struct counts {
+		uint64_t commits, reads, degraded_reads, faults, commands, approved_stops;
+		uint64_t messages, client_requests, requests[OPCODES];
+	} counts;
+};
+
+extern struct world *world;
+extern bool tracing;
+
+static inline uint64_t now(void)
+{
+	return cfs_sim_now(world->sim);
+}
+
+static inline uint32_t pick(uint32_t n)
+{
+	return (uint32_t)cfs_sim_below(world->sim, n);
+}
+
+static inline struct server *server_of(uint32_t target)
+{
+	return &world->servers[target % DISK_ID_STEP];
+}
+
+static inline bool is_metadata(const struct server *s)
+{
+	return s->index < world->shape.metadata;
+}
+
+static inline bool is_reachable(const struct server *s)
+{
+	return s->node && s->serving && !s->isolated;
+}
+
+#define for_each_server(s) \
+	for (struct server * (s) = world->servers; (s) < world->servers + world->n_servers; (s)++)
+#define for_each_object(o) \
+	for (struct object * (o) = world->objects; (o) < world->objects + world->n_objects; (o)++)
+#define OID_FORMAT "%" PRIx64 ".%" PRIx64
+#define OID_ARGS(oid) cfs_le64_to_cpu((oid).owner), cfs_le64_to_cpu((oid).seq)
+
+/* world.c */
+void fail(const char *format, ...) CFS_PRINTF(1, 2);
+void trace(const char *format, ...) CFS_PRINTF(1, 2);
+/* Starts the nodes, and adds them to the map. */
+void world_begin(uint64_t seed, const struct shape *shape);
+/* True unless a check has failed. */
+bool world_end(void);
+void run_for(uint64_t ns);
+/* False after @limit_ns, or if a check has failed. */
+bool run_until(bool (*condition)(void), uint64_t limit_ns);
+/* NULL unless a reachable server leads. */
+struct server *leader(void);
+void follow_map(void);
+
+/* server.c */
+struct server *server_create(void);
+void server_add_disk(struct server *s);
+void server_format(struct server *s, unsigned disk);
+void server_start(struct server *s);
+void server_crash(struct server *s, enum cfs_sim_crash how);
+void server_destroy(struct server *s);
+/* NULL unless the target's node is running. */
+struct cfs_store *store_of(uint32_t target);
+
+/* client.c */
+void client_start(struct client *c, unsigned index);
+/* Forgets session and connections without a word, as a crash does. */
+void client_reset(struct client *c);
+void client_pause(struct client *c, uint64_t ns, void (*next)(struct client *c));
+void client_fetch_map(struct client *c, void (*next)(struct client *c));
+/* Repeated until a leader answers, or the session is lost. */
+void call_leader(struct client *c, enum cfs_opcode opcode, const void *body, size_t len,
+		 reply_fn *done);
+/* Sent once. The payload is that of c->call. */
+void call_target(struct client *c, uint32_t target, enum cfs_opcode opcode, const void *body,
+		 size_t len, reply_fn *done);
+
+/* work.c */
+void work_next(struct client *c);
+void work_abandon(struct client *c);
+
+/* truth.c */
+/* Writes what the holder of @slot must store, and returns its length. */
+uint32_t truth_bytes(const struct object *o, uint32_t slot, uint8_t out[OBJECT_BYTES_MAX]);
+struct object *truth_find(const struct cfs_oid *oid);
+struct harm {
+	const struct server *server; /* all of it, or NULL */
+	const struct rot *rot; /* or one replica */
+	bool ignore_rot;
+};
+/* Different good replicas or fragments on reachable holders, after @harm. */
+uint32_t truth_good(const struct object *o, const struct harm *harm);
+/* An object that @harm would make unreadable, or NULL. */
+const struct object *truth_victim(const struct harm *harm, bool only_live);
+bool truth_keeps_quorum(const struct server *without);
+void truth_forget_rot(uint32_t target);
+
+/* faults.c */
+void faults_start(void);
+void faults_end(void);
+void fault_stop(struct server *s, enum cfs_sim_crash how);
+
+/* admin.c */
+void admin_start(void);
+/* Repeats the command until it is done, and fails if it is refused. */
+void admin_run(struct command command);
+
+/* watch.c */
+void watch_start(void);
+bool says_healthy(const struct server *s);
+
+/* settle.c */
+/* Runs until redundancy and placement are right and, with @no_leaks, nothing else is stored. */
+void settle(bool no_leaks);
+void verify_stored_bytes(void);
+
+/* scenarios.c */
+/* @nodes 0: the seed chooses. */
+void scenario_storm(uint64_t seed, unsigned nodes);
+void scenario_repair_order(uint64_t seed);
+void scenario_quiet_restart(uint64_t seed);
+void fill_groups(void);
+
+/* measure.c */
+bool measure_costs(bool report);
+
+#endif

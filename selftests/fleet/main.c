@@ -1,0 +1,126 @@
+// SPDX-License-Identifier: MIT
+/* main.c - the fleet simulator's options, and its results as TAP; see fleet.h. */
+#include "fleet.h"
+
+#include <getopt.h>
+
+static const char usage[] =
+	"usage: fleet [options]\n"
+	"  --start N    the first seed (1)\n"
+	"  --seeds N    how many seeds to run with faults (1, or 0 with the last three options)\n"
+	"  --nodes N    3 to 50 nodes; by default the seed chooses\n"
+	"  --replay     run each seed twice, and compare the events\n"
+	"  --trace      print every event, and the servers' logs\n"
+	"  --directed   test the order of repairs, and that restarts cause no probes\n"
+	"  --costs      test that costs do not grow from 5 to 50 nodes\n"
+	"  --report     the same, and print them\n";
+
+struct options {
+	uint64_t start, seeds, nodes;
+	bool replay, directed, costs, report;
+};
+
+static unsigned tests, failures;
+
+static void result(bool ok, const char *text)
+{
+	failures += !ok;
+	printf("%s %u - %s\n", ok ? "ok" : "not ok", ++tests, text);
+	fflush(stdout);
+}
+
+static void run_seed(uint64_t seed, const struct options *o)
+{
+	char text[256];
+	uint64_t hash;
+
+	scenario_storm(seed, (unsigned)o->nodes);
+	hash = cfs_sim_trace(world->sim);
+	snprintf(text, sizeof(text),
+		 "seed %" PRIu64 ": %u nodes, %u copies, %" PRIu64 " commits, %" PRIu64
+		 " reads (%" PRIu64 " degraded), %" PRIu64 " faults, %" PRIu64 " commands, %" PRIu64
+		 " approved stops, %" PRIu64 " pulls",
+		 seed, world->shape.nodes, world->shape.copies, world->counts.commits,
+		 world->counts.reads, world->counts.degraded_reads, world->counts.faults,
+		 world->counts.commands, world->counts.approved_stops,
+		 world->counts.requests[CFS_OP_OBJ_PULL]);
+	if (world->failed)
+		printf("# to replay: fleet --trace --start %" PRIu64 " --nodes %u\n", seed,
+		       world->shape.nodes);
+	result(world_end(), text);
+	if (!o->replay)
+		return;
+	scenario_storm(seed, (unsigned)o->nodes);
+	result(hash == cfs_sim_trace(world->sim), "it replays exactly");
+	world_end();
+}
+
+static bool parse_number(const char *text, uint64_t min, uint64_t max, uint64_t *ret)
+{
+	char *end;
+
+	errno = 0;
+	*ret = strtoull(text, &end, 10);
+	if (*text >= '0' && *text <= '9' && !*end && !errno && *ret >= min && *ret <= max)
+		return true;
+	fprintf(stderr, "fleet: '%s' is not a number from %" PRIu64 " to %" PRIu64 "\n", text, min,
+		max);
+	return false;
+}
+
+static bool parse_options(int argc, char **argv, struct options *o)
+{
+	static const struct option options[] = { { "start", required_argument, NULL, 's' },
+						 { "seeds", required_argument, NULL, 'n' },
+						 { "nodes", required_argument, NULL, 'N' },
+						 { "replay", no_argument, NULL, 'p' },
+						 { "trace", no_argument, NULL, 't' },
+						 { "directed", no_argument, NULL, 'd' },
+						 { "costs", no_argument, NULL, 'c' },
+						 { "report", no_argument, NULL, 'r' },
+						 { "help", no_argument, NULL, 'h' },
+						 { 0 } };
+	int c;
+
+	while ((c = getopt_long(argc, argv, "h", options, NULL)) != -1) {
+		if (c == 'h') {
+			fputs(usage, stdout);
+			exit(0);
+		}
+		if (c == '?' || (c == 's' && !parse_number(optarg, 0, UINT64_MAX, &o->start)) ||
+		    (c == 'n' && !parse_number(optarg, 1, UINT32_MAX, &o->seeds)) ||
+		    (c == 'N' && !parse_number(optarg, 3, NODES_MAX, &o->nodes)))
+			return false;
+		o->replay |= c == 'p';
+		o->directed |= c == 'd';
+		o->costs |= c == 'c' || c == 'r';
+		o->report |= c == 'r';
+		tracing |= c == 't';
+	}
+	if (optind < argc)
+		fprintf(stderr, "fleet: unexpected argument '%s'; see --help\n", argv[optind]);
+	return optind == argc;
+}
+
+int main(int argc, char **argv)
+{
+	struct options o = { .start = 1 };
+
+	if (!parse_options(argc, argv, &o))
+		return 2;
+	if (!o.seeds && !o.directed && !o.costs)
+		o.seeds = 1;
+	cfs_log_init("fleet", tracing ? NULL : "/dev/null", CFS_LOG_INFO);
+	for (uint64_t i = 0; i < o.seeds; i++)
+		run_seed(o.start + i, &o);
+	if (o.directed) {
+		scenario_repair_order(o.start);
+		result(world_end(), "the least redundant groups are repaired first");
+		scenario_quiet_restart(o.start);
+		result(world_end(), "an election or a restart causes no probe");
+	}
+	if (o.costs)
+		result(measure_costs(o.report), "costs do not grow with the cluster");
+	printf("1..%u\n", tests);
+	return failures != 0;
+}

@@ -1,0 +1,147 @@
+// SPDX-License-Identifier: MIT
+/* scenarios.c - the course of a seed, and the directed tests. The caller ends each one's world. */
+#include "fleet.h"
+
+#include "base/rng.h"
+
+static struct shape choose_shape(uint64_t seed, unsigned nodes)
+{
+	static const unsigned sizes[] = { 3, 5, 5, 6, 7, 8, 9, 12, 13, 16, 24 };
+	static const unsigned copies[] = { 1, 2, 2, 2, 3, 3, 3 };
+	struct shape shape;
+	struct cfs_rng rng;
+
+	cfs_rng_seed(&rng, seed);
+	shape = (struct shape){ .nodes = sizes[cfs_rng_below(&rng, CFS_ARRAY_SIZE(sizes))] };
+	shape.nodes = nodes ? nodes : shape.nodes;
+	shape.copies = copies[cfs_rng_below(&rng, CFS_ARRAY_SIZE(copies))];
+	shape.metadata = cfs_rng_below(&rng, 4) || shape.nodes < 5 ? 3 : 5;
+	shape.racks = cfs_rng_below(&rng, 2) ? 2 + (unsigned)cfs_rng_below(&rng, 5) : 0;
+	return shape;
+}
+
+static bool clients_rest(void)
+{
+	for (const struct client *c = world->clients; c < world->clients + CLIENTS; c++)
+		if (c->file || c->object)
+			return false;
+	return true;
+}
+
+static void dismiss_clients(void)
+{
+	world->workload = WORK_NONE;
+	if (!run_until(clients_rest, 120 * SECOND))
+		fail("a client does not finish");
+	for (unsigned i = 0; i < CLIENTS; i++)
+		client_reset(&world->clients[i]);
+}
+
+void scenario_storm(uint64_t seed, unsigned nodes)
+{
+	const struct shape shape = choose_shape(seed, nodes);
+
+	world_begin(seed, &shape);
+	if (world->failed)
+		return;
+	world->workload = WORK_MIXED;
+	run_for(3 * SECOND);
+	faults_start();
+	admin_start();
+	run_for((20 + pick(40)) * SECOND);
+	faults_end();
+	run_for(3 * SECOND);
+	dismiss_clients();
+	settle(true);
+	verify_stored_bytes();
+}
+
+static bool is_filled(void)
+{
+	return world->counts.reads == world->map->pools[CFS_POOL_REPLICATED].n_pgs;
+}
+
+void fill_groups(void)
+{
+	world->workload = WORK_FILL;
+	if (!run_until(is_filled, 120 * SECOND))
+		fail("the clients do not fill the groups");
+	dismiss_clients();
+}
+
+static struct {
+	bool critical[CFS_MAP_PGS_MAX], begun[CFS_MAP_PGS_MAX];
+	unsigned waiting, overtaken, others;
+} order;
+
+static void note_pull(uint32_t pg)
+{
+	if (order.begun[pg])
+		return;
+	order.begun[pg] = true;
+	order.waiting -= order.critical[pg];
+	order.others += !order.critical[pg];
+	order.overtaken += !order.critical[pg] && order.waiting;
+}
+
+/* Two disks are replaced at once, which leaves some groups with one replica and others with two. */
+void scenario_repair_order(uint64_t seed)
+{
+	const struct shape shape = { .nodes = 6, .metadata = 3, .copies = 3, .uniform = true };
+
+	world_begin(seed, &shape);
+	fill_groups();
+	if (world->failed)
+		return;
+	for_each_server(s) server_crash(s, CFS_SIM_KILL);
+	world->outage = true;
+	server_format(&world->servers[4], 0);
+	server_format(&world->servers[5], 0);
+	memset(&order, 0, sizeof(order));
+	for (uint32_t pg = 0; pg < world->map->pools[CFS_POOL_REPLICATED].n_pgs; pg++) {
+		struct cfs_placement group;
+		unsigned replaced = 0;
+
+		CFS_ASSERT(cfs_map_locate(world->map, pg, &group));
+		for (uint32_t slot = 0; slot < group.width; slot++)
+			replaced += group.holders[slot].target >= 4;
+		order.critical[pg] = replaced == 2;
+		order.waiting += order.critical[pg];
+	}
+	CFS_ASSERT(order.waiting > 2 * shape.nodes);
+	world->on_pull = note_pull;
+	for_each_server(s) server_start(s);
+	settle(false);
+	/* One scan runs for each target, and those that run together may pass each other. */
+	if (order.waiting || order.overtaken > 2 * shape.nodes || order.others < 4 * shape.nodes)
+		fail("%u of %u groups were repaired before less redundant ones", order.overtaken,
+		     order.others);
+}
+
+void scenario_quiet_restart(uint64_t seed)
+{
+	const struct shape shape = { .nodes = 5, .metadata = 3, .copies = 2, .uniform = true };
+	struct server *first;
+	uint64_t probes;
+
+	world_begin(seed, &shape);
+	fill_groups();
+	run_for(30 * SECOND); /* Groups that have moved are checked once more for late writes. */
+	first = leader();
+	if (world->failed || !first) {
+		fail("nobody leads");
+		return;
+	}
+	probes = world->counts.requests[CFS_OP_OBJ_PROBE];
+	server_crash(first, CFS_SIM_KILL);
+	server_start(first);
+	run_for(15 * SECOND);
+	world->outage = true;
+	for_each_server(s) server_crash(s, CFS_SIM_KILL);
+	for_each_server(s) server_start(s);
+	run_for(30 * SECOND);
+	settle(false);
+	if (world->counts.requests[CFS_OP_OBJ_PROBE] != probes)
+		fail("an election and a restart cause %" PRIu64 " probes",
+		     world->counts.requests[CFS_OP_OBJ_PROBE] - probes);
+}

@@ -1,0 +1,172 @@
+// SPDX-License-Identifier: MIT
+/* server.c - a simulated node's disks, its start and its crash. */
+#include "fleet.h"
+
+#include "server/target/service_i.h"
+
+#include <unistd.h>
+
+#define DISK_BYTES (64u << 20)
+#define SCRUB_MS 10000u
+
+void server_format(struct server *s, unsigned disk)
+{
+	struct cfs_format_params params = { .cluster = "fleet",
+					    .target_id = s->index + disk * DISK_ID_STEP,
+					    .label_time_ns = now() + 1,
+					    .segment_bytes = 1u << 20 };
+	struct cfs_dev *dev;
+	char why[256];
+
+	if (!cfs_sim_node_alive(s->machine))
+		cfs_sim_node_restart(s->machine);
+	CFS_ASSERT(!cfs_sim_disk_open(s->disks[disk], &dev));
+	if (cfs_store_format(dev, &params, why, sizeof(why)))
+		fail("cannot format: %s", why);
+	cfs_dev_close(dev);
+	truth_forget_rot(params.target_id);
+}
+
+void server_add_disk(struct server *s)
+{
+	const unsigned disk = s->n_disks++;
+
+	s->disk_bytes[disk] = DISK_BYTES + (world->shape.uniform ? 0 : pick(3) * DISK_BYTES / 2);
+	CFS_ASSERT(!cfs_sim_disk_create(s->machine, s->disk_bytes[disk], 4096, &s->disks[disk]));
+	server_format(s, disk);
+}
+
+struct server *server_create(void)
+{
+	struct server *s = &world->servers[world->n_servers];
+
+	s->index = world->n_servers++;
+	snprintf(s->addr, sizeof(s->addr), "s%u:1", s->index);
+	if (world->shape.racks)
+		snprintf(s->rack, sizeof(s->rack), "r%hhu", (uint8_t)pick(world->shape.racks));
+	CFS_ASSERT(!cfs_sim_node_create(world->sim, s->addr, &s->machine));
+	for_each_server(other)
+	{
+		if (other->isolated)
+			cfs_sim_net_partition(s->machine, other->machine, true);
+	}
+	if (is_metadata(s)) {
+		strcpy(s->dir, "/dev/shm/claudefs-fleet.XXXXXX");
+		CFS_ASSERT(mkdtemp(s->dir));
+		world->members[s->index] =
+			(struct cfs_raft_member){ .id = s->index + 1, .address = s->addr };
+		world->join[s->index] = s->addr;
+	}
+	server_add_disk(s);
+	if (!world->shape.uniform && !pick(4))
+		server_add_disk(s);
+	return s;
+}
+
+static void on_failed(void *arg, int err, const char *why)
+{
+	const struct server *s = arg;
+
+	if (cfs_sim_node_alive(s->machine))
+		fail("node %u gives up: %s (%d)", s->index, why, err);
+}
+
+static void on_started(void *arg, int err, const char *why)
+{
+	struct server *s = arg;
+
+	if (err)
+		on_failed(s, err, why);
+	s->serving = !err;
+}
+
+void server_start(struct server *s)
+{
+	struct cfs_node_params p = { .data = &s->data,
+				     .n_data = (world->seed + s->index) % 8 != 7,
+				     .storage = !is_metadata(s),
+				     .rack = s->rack,
+				     .listen = s->addr,
+				     .state_dir = s->dir,
+				     .targets = s->targets,
+				     .n_targets = s->n_disks,
+				     .members = world->members,
+				     .n_members = is_metadata(s) ? world->shape.metadata : 0,
+				     .join = world->join,
+				     .n_join = is_metadata(s) ? 0 : world->shape.metadata,
+				     .copies = world->shape.copies,
+				     .erasure = true,
+				     .down_out_ms = world->down_out_ms,
+				     .background_rate = world->background_rate,
+				     .lease_ms = LEASE_MS,
+				     .scrub_ms = world->shape.uniform ? 0 : SCRUB_MS,
+				     .no_compact = true,
+				     .started = on_started,
+				     .failed = on_failed,
+				     .arg = s };
+
+	if (s->node || s->lost || s->removed)
+		return;
+	trace("node %u starts", s->index);
+	if (!cfs_sim_node_alive(s->machine))
+		cfs_sim_node_restart(s->machine);
+	for (unsigned i = 0; i < s->n_disks; i++) {
+		s->targets[i] = (struct cfs_node_target){ .path = s->addr,
+							  .reactor = p.n_data && (i || p.storage) };
+		CFS_ASSERT(!cfs_sim_disk_open(s->disks[i], &s->targets[i].dev));
+	}
+	p.clock = cfs_sim_node_clock(s->machine);
+	p.net = cfs_sim_node_net(s->machine);
+	s->data = (struct cfs_reactor_seams){ p.clock, p.net };
+	CFS_ASSERT(!cfs_node_create(&p, &s->node));
+}
+
+static void on_stopped(void *arg)
+{
+	(void)arg;
+}
+
+static void discard_state(const struct server *s)
+{
+	char shard[sizeof(s->dir) + 8];
+
+	snprintf(shard, sizeof(shard), "%s/shard0", s->dir);
+	cfs_meta_discard(shard);
+	rmdir(shard);
+}
+
+void server_crash(struct server *s, enum cfs_sim_crash how)
+{
+	if (s->node) {
+		trace("node %u %s", s->index, how == CFS_SIM_POWER ? "loses power" : "is killed");
+		follow_map();
+		cfs_sim_node_crash(s->machine, how);
+		cfs_node_stop(s->node, on_stopped);
+		cfs_sim_node_unwind(s->machine);
+		cfs_node_abandon(s->node);
+		for (unsigned i = 0; i < s->n_disks; i++)
+			cfs_dev_close(s->targets[i].dev);
+	}
+	s->node = NULL;
+	s->serving = false;
+	if (how == CFS_SIM_POWER && is_metadata(s))
+		discard_state(s);
+}
+
+void server_destroy(struct server *s)
+{
+	server_crash(s, CFS_SIM_KILL);
+	if (is_metadata(s)) {
+		discard_state(s);
+		rmdir(s->dir);
+	}
+}
+
+struct cfs_store *store_of(uint32_t target)
+{
+	const struct server *s = server_of(target);
+	const struct cfs_local_target *t =
+		s->serving ? cfs_reactor_target(cfs_service_main(s->node->service), target) : NULL;
+
+	return t ? t->store : NULL;
+}

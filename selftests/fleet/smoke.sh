@@ -1,0 +1,9 @@
+#!/bin/bash
+# The fleet simulator: a small cluster under faults, and the directed tests.
+# lane: gate
+# parallel: yes
+# shellcheck source=selftests/lib/tap.sh
+. "$T_TOP/selftests/lib/tap.sh"
+
+tap_from "$T_PROGS/../fleet/fleet" --start 2 --seeds 1 --directed
+done_testing

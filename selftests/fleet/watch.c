@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: MIT
+/* watch.c - at all times, acknowledged data exists and the health report does not overstate. */
+#include "fleet.h"
+
+#include <jansson.h>
+
+#define WATCH_NS (250 * MS)
+/* A node is down after 1.5 s of silence, and a follower passes a report on for 4 s. */
+#define HEALTH_STALE_NS (6 * SECOND)
+
+bool says_healthy(const struct server *s)
+{
+	json_t *report = s->serving && is_metadata(s) ? cfs_health_json(s->node->health) : NULL;
+	const char *state = json_string_value(json_object_get(report, "state"));
+	const bool healthy = state && !strcmp(state, "healthy");
+
+	json_decref(report);
+	return healthy;
+}
+
+/* True if the object has lacked a replica for longer than a report may be stale. */
+static bool check_object(struct object *o)
+{
+	const enum cfs_pool_id pool = cfs_pg_pool(cfs_oid_pg(&o->oid));
+	const uint32_t stored = truth_good(o, &(struct harm){ .ignore_rot = true });
+	const uint32_t good = world->n_rots ? truth_good(o, &(struct harm){ 0 }) : stored;
+
+	if (good < cfs_pool_code(pool).data && !world->outage)
+		fail("object " OID_FORMAT " has only %u good replicas", OID_ARGS(o->oid), good);
+	if (stored >= world->map->pools[pool].width)
+		o->lacking_ns = 0;
+	else if (!o->lacking_ns)
+		o->lacking_ns = now();
+	return o->lacking_ns && now() > o->lacking_ns + HEALTH_STALE_NS;
+}
+
+static void watch(void *arg)
+{
+	const struct object *overdue = NULL;
+
+	cfs_sim_at(world->sim, now() + (world->shape.uniform ? 8 : 1) * WATCH_NS, watch, arg);
+	follow_map();
+	for_each_object(o)
+	{
+		if (o->state == OBJECT_LIVE && check_object(o))
+			overdue = o;
+	}
+	for_each_server(s)
+	{
+		if (overdue && says_healthy(s))
+			fail("node %u reports healthy, but " OID_FORMAT " lacks a replica",
+			     s->index, OID_ARGS(overdue->oid));
+	}
+}
+
+void watch_start(void)
+{
+	watch(NULL);
+}
