@@ -12,6 +12,7 @@ static void schedule_return(struct server *s)
 
 void fault_stop(struct server *s, enum cfs_sim_crash how)
 {
+	watch_now();
 	server_crash(s, how);
 	schedule_return(s);
 	world->harmed_ns = now();
@@ -39,6 +40,7 @@ static void isolate(struct server *s)
 	const bool clients_too = pick(2);
 
 	trace("node %u is cut off from the servers%s", s->index, clients_too ? " and clients" : "");
+	watch_now();
 	cfs_sim_net_isolate(s->machine, true);
 	for (unsigned i = 0; i < CLIENTS && !clients_too; i++)
 		cfs_sim_net_partition(s->machine, world->clients[i].machine, false);

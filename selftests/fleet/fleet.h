@@ -267,6 +267,8 @@ void admin_run(struct command command);
 
 /* watch.c */
 void watch_start(void);
+/* Before a fault, so that two shortages with a repair in between do not count as one. */
+void watch_now(void);
 bool says_healthy(const struct server *s);
 
 /* settle.c */

@@ -34,11 +34,10 @@ static bool check_object(struct object *o)
 	return o->lacking_ns && now() > o->lacking_ns + HEALTH_STALE_NS;
 }
 
-static void watch(void *arg)
+void watch_now(void)
 {
 	const struct object *overdue = NULL;
 
-	cfs_sim_at(world->sim, now() + (world->shape.uniform ? 8 : 1) * WATCH_NS, watch, arg);
 	follow_map();
 	for_each_object(o)
 	{
@@ -51,6 +50,12 @@ static void watch(void *arg)
 			fail("node %u reports healthy, but " OID_FORMAT " lacks a replica",
 			     s->index, OID_ARGS(overdue->oid));
 	}
+}
+
+static void watch(void *arg)
+{
+	cfs_sim_at(world->sim, now() + (world->shape.uniform ? 8 : 1) * WATCH_NS, watch, arg);
+	watch_now();
 }
 
 void watch_start(void)
