@@ -121,7 +121,7 @@ bool truth_keeps_quorum(const struct server *without)
 		if (!is_metadata(s) || !is_reachable(s) || s == without)
 			continue;
 		cfs_raft_log_stat(s->node->raft, &raft);
-		voters += !raft.rejoining && s->node->map;
+		voters += !raft.rejoining && raft.last;
 	}
 	return voters > world->shape.metadata / 2;
 }
