@@ -343,7 +343,8 @@ static int relieve(struct plan *p, uint32_t from)
 	const uint32_t n_pgs = p->pool->n_pgs, width = p->pool->width;
 	const uint64_t start =
 		cfs_hash_u64((uint64_t)p->map->targets[from].id << 32 | p->load[from]);
-	const uint32_t slots = n_pgs * width, first = (uint32_t)(start % n_pgs) * width;
+	const uint32_t slots = n_pgs * width,
+		       first = (uint32_t)(start % cfs_max(n_pgs, 1u)) * width;
 	int rc = 0;
 
 	for (uint32_t i = 0; i < slots; i++) {

@@ -187,9 +187,10 @@ static int node_of(const struct cfs_target_index *index, const struct cfs_report
 static unsigned rank(const struct cfs_roster *roster, const struct cfs_roster_entry *entry,
 		     const struct cfs_map_node *node)
 {
+	const bool same_addr = !strcmp(entry->report.head.addr, node->addr);
 	const bool up = cfs_roster_node_live(roster, entry) == CFS_LIVE_UP;
 
-	if (!strcmp(entry->report.head.addr, node->addr))
+	if (same_addr)
 		return up ? 3 : 1;
 	return up ? 2 : 0;
 }
