@@ -200,7 +200,7 @@ static int ok_to_stop(const struct admin *a)
 	if (node->metadata && !cfs_members_quorum_without(a->node->members, (uint64_t)node->id + 1))
 		return REFUSE(a, EPERM, "the others would have no quorum");
 	cfs_recovery_census(a->node->recovery, &census);
-	if (census.counting || cfs_membership_is_ahead(ms))
+	if (census.uncounted || cfs_membership_is_ahead(ms))
 		return EAGAIN;
 	if (cfs_roster_node_live(&ms->roster, survey->nodes[node - a->map->nodes]) == CFS_LIVE_DOWN)
 		return 0;
@@ -282,11 +282,12 @@ static int drain_node(const struct admin *a)
 static int remove_node(const struct admin *a)
 {
 	struct cfs_map_node *node = named_node(a);
+	const struct cfs_target *t = named_target(a);
 	int status = 0;
 
-	if (!node && named_target(a))
+	if (!node && t)
 		return REFUSE(a, EINVAL, "%" PRIu32 " is a target of node %" PRIu32, a->id,
-			      a->map->nodes[named_target(a)->node].id);
+			      a->map->nodes[t->node].id);
 	if (!node)
 		return cfs_members_remove_unmapped(a->node->members, (uint64_t)a->id + 1, a->why);
 	if (node->metadata && !node->leaving)

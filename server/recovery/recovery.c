@@ -68,6 +68,14 @@ static uint64_t late_write_ns(const struct cfs_recovery *r)
 	return (uint64_t)LATE_WRITE_LEASES * r->p.lease_ms * CFS_NSEC_PER_MSEC;
 }
 
+static bool has_only_moved(const struct cfs_placement *group)
+{
+	for (uint32_t i = 0; i < group->n_holders; i++)
+		if (!group->holders[i].up)
+			return false;
+	return group->n_holders > group->width;
+}
+
 static void follow_map(struct cfs_recovery *r)
 {
 	const uint64_t now = recovery_now(r);
@@ -84,6 +92,8 @@ static void follow_map(struct cfs_recovery *r)
 			g->recheck_ns = now + late_write_ns(r);
 		else if (!g->recheck_ns)
 			g->recheck_ns = now + DAY_NS / 24 + cfs_hash_u64(now + pg) % DAY_NS;
+		g->exposed = group.dirty && !(g->was_whole && has_only_moved(&group));
+		g->was_whole = !group.dirty;
 		g->signature = signature(r->map, &group);
 		g->epoch = r->map->epoch;
 		g->changed_ns = now;
@@ -352,11 +362,21 @@ void cfs_recovery_kick(struct cfs_recovery *r)
 
 /* ---- results ---- */
 
+/* The group looks complete, but an object that lacks replicas may have been committed since. */
+static bool awaits_sweep(const struct cfs_recovery *r, uint32_t pg)
+{
+	const struct group *g = group_of(r, pg);
+
+	return g->exposed && !g->verified && !g->found.gaps &&
+	       cfs_map_group_up(r->map, pg) == r->map->pools[cfs_pg_pool(pg)].width;
+}
+
 void cfs_recovery_census(const struct cfs_recovery *r, struct cfs_census *ret)
 {
 	const uint64_t now = recovery_now(r);
 
 	*ret = (struct cfs_census){ .counting = !r->meta,
+				    .uncounted = !r->meta,
 				    .repaired = r->repaired,
 				    .elapsed_ns = now - r->started_ns,
 				    .damage_version = r->damage_version,
@@ -368,7 +388,8 @@ void cfs_recovery_census(const struct cfs_recovery *r, struct cfs_census *ret)
 	{
 		const struct group *g = group_of(r, pg);
 
-		ret->counting |= g->uncounted;
+		ret->uncounted |= g->uncounted;
+		ret->counting |= g->uncounted || awaits_sweep(r, pg);
 		ret->dirty_groups += r->map->pools[cfs_pg_pool(pg)].dirty[cfs_pg_index(pg)];
 		ret->counts.degraded += g->found.counts.degraded;
 		ret->counts.unreachable += g->found.counts.unreachable;

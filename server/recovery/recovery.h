@@ -61,7 +61,8 @@ struct cfs_replica_counts {
 
 struct cfs_census {
 	struct cfs_replica_counts counts;
-	bool counting; /* the counts are out of date */
+	bool uncounted; /* the counts are out of date */
+	bool counting; /* that, or they may miss objects that were committed late */
 	uint32_t dirty_groups;
 	uint64_t repaired, elapsed_ns; /* of the current recovery */
 	uint64_t damage_version; /* changes with the set of lost and unreachable objects */

@@ -41,6 +41,8 @@ struct group {
 	uint64_t version; /* a change outdates work under way */
 	bool suspect, uncounted, scanning;
 	bool sweeping, swept, verified;
+	bool was_whole; /* not dirty in the last map that changed it */
+	bool exposed; /* dirty, and not only by a move: uncommitted objects may lack replicas */
 	bool unverified; /* swept, and not scanned since */
 	uint64_t retry_ns, recheck_ns;
 	struct findings found;
