@@ -111,12 +111,26 @@ void cfs_recovery_note_strays(struct cfs_recovery *r, uint32_t target)
 		r->stray_targets[r->n_stray_targets++] = target;
 }
 
+/* One map may both clean a group and move it again, so its dirty mark does not tell. */
+static bool has_ended(const struct cfs_move *move, const struct cfs_map *old,
+		      const struct cfs_map *map)
+{
+	struct cfs_placement group;
+
+	CFS_ASSERT(cfs_map_locate(map, move->pg, &group));
+	for (uint32_t i = 0; i < group.n_holders; i++)
+		if (group.holders[i].target == old->targets[move->target].id &&
+		    group.holders[i].slot == move->slot)
+			return false;
+	return true;
+}
+
 /* A target has strays once a move from it has ended, and may have missed a sweep while it was down. */
 static void find_strays(struct cfs_recovery *r, const struct cfs_map *old,
 			const struct cfs_map *map)
 {
 	for (const struct cfs_move *move = old->moves; move < old->moves + old->n_moves; move++)
-		if (!map->pools[cfs_pg_pool(move->pg)].dirty[cfs_pg_index(move->pg)])
+		if (has_ended(move, old, map))
 			cfs_recovery_note_strays(r, old->targets[move->target].id);
 	for (const struct cfs_target *was = old->targets; was < old->targets + old->n_targets;
 	     was++) {
