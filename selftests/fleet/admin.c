@@ -75,8 +75,11 @@ static struct command choose_command(void)
 /* The leader cannot answer for rot or failures that it has had no time to notice. */
 static void stop_approved(struct server *s)
 {
+	const struct cfs_target *t = cfs_map_target(world->map, s->index);
 	const struct object *victim;
 
+	if (!t || !t->up) /* Nobody reads from it anyway. */
+		return;
 	if (!is_reachable(s) || world->outage || now() < world->harmed_ns + NOTICE_NS)
 		return;
 	victim = truth_victim(&(struct harm){ .server = s, .ignore_rot = true }, true);

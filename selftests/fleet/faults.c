@@ -34,11 +34,15 @@ static void bring_back(struct server *s)
 	server_start(s);
 }
 
-/* Clients that still reach a node can write to it by an outdated map. */
+/*
+ * Clients that still reach a node can write to it by an outdated map. With two such nodes, a new
+ * object could lack more than its redundancy.
+ */
 static void isolate(struct server *s)
 {
-	const bool clients_too = pick(2);
+	bool clients_too = pick(2);
 
+	for_each_server(other) clients_too |= other->isolated;
 	trace("node %u is cut off from the servers%s", s->index, clients_too ? " and clients" : "");
 	watch_now();
 	cfs_sim_net_isolate(s->machine, true);
