@@ -342,6 +342,10 @@ static void object_read(struct client_s *c, unsigned t, struct cfs_msg *msg)
 		return;
 	}
 	staged_read_answered(o, W->n_servers > 1 ? th->r.via - DATA : 0, status);
+	if (status == ENODEV && W->n_servers > 1) { /* its previous holder is down */
+		read_next(c, t);
+		return;
+	}
 	/* another copy is asked, sooner or later; one that rotted may just be made anew */
 	if (status == CFS_E_NOOBJECT && is_in_file(th->ino, &x->oid) &&
 	    (a_disk_was_lost() || W->leaver || (W->n_servers > 1 && o->rotten))) {
