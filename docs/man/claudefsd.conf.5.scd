@@ -38,6 +38,13 @@ Quote the whole name, or rename the file.
 	need a certificate from an authority in ca.crt (docs/security.md). SIGHUP reloads the files.
 	Default: none; nothing is authenticated or encrypted.
 
+*role* = metadata | storage
+	A storage node holds file data but no metadata, and needs *join*. Default: metadata.
+
+*rack* = _NAME_
+	The node's failure domain: 1 to 23 letters, digits, dots, dashes or underscores. The replicas
+	of an object are spread over as many racks as possible. Default: none.
+
 *state_dir* = _DIRECTORY_
 	The directory for the working copy of the metadata. Default: /var/lib/claudefs.
 
@@ -57,6 +64,18 @@ Quote the whole name, or rename the file.
 *sched* = auto | ext | off
 	The server's sched_ext scheduler; see *claudefsd*(8). Default: auto.
 
+*data_threads* = _NUMBER_
+	The number of threads that serve file data, from 0 to 16. With 0 the metadata thread does
+	it. Default: one for each target, but fewer than the CPUs, and at least one.
+
+*meta_numa_node* = _NUMBER_
+	Keep the metadata in the memory of this NUMA node, which may be CXL memory without CPUs
+	(docs/metadata.md). Default: none.
+
+*background_rate* = _SIZE_
+	The bytes per second that backfill, scrub and compaction may process together, from 4M to
+	1024G. It is eight times as much while no client uses the node. Default: 128M.
+
 *lease_ms* = _NUMBER_
 	The lease time in milliseconds, from 1000 to 300000: how long a client may use its cache
 	without hearing from the server. A client that is silent for longer is evicted if it blocks
@@ -75,9 +94,9 @@ Quote the whole name, or rename the file.
 	objects. This costs background writes; see docs/store.md. Default: on.
 
 *balance* = on | off
-	When one target is fuller than another by a tenth of its size, as after adding a drive or
-	server, move data in the background until usage is about even. Objects shared by several
-	files are not moved. Default: on.
+	Move data in the background until each target's share follows its weight, as after adding a
+	drive or node. The leader's setting applies. Rebuilding and draining continue when it is off.
+	Default: on.
 
 *scrub_hours* = _N_
 	Verify the checksums of every object once in _N_ hours, from 0 (never) to 8784. Corrupt
@@ -89,9 +108,10 @@ Quote the whole name, or rename the file.
 This section configures a cluster of several servers (docs/cluster.md). Without it, the server
 starts a single-server cluster.
 
-The keys apply only while the server's first target is empty. After that, the membership and the
-replica count are part of the cluster's metadata, and *claudefs member* changes them. Keep *join* or
-*members* in the file anyway: if the target is lost, its replacement uses them to find the cluster.
+Except for *down_out_seconds*, the keys apply only while the server's first target is empty. After
+that they are part of the cluster's metadata, and *claudefs node*, *member* and *cluster enable*
+change them. Keep *join* or *members* in the file anyway: a storage node needs them at every start,
+and so does a server whose first target was replaced.
 
 *members* = _TARGET_@_HOST:PORT_ ...
 	The three, five or seven initial servers; the list must be the same on all of them. _TARGET_
@@ -99,12 +119,19 @@ replica count are part of the cluster's metadata, and *claudefs member* changes 
 	*advertise* address.
 
 *copies* = _NUMBER_
-	The number of replicas of each object, at most one less than the number of servers.
-	Default: 2.
+	The number of replicas of each object, at most the number of *members*. Default: 2.
 
 *join* = _HOST:PORT_ ...
 	Servers of an existing cluster, instead of *members* and *copies*. This server contacts them
-	and waits until *claudefs member add* admits it.
+	and waits until *claudefs node add* admits it.
+
+*down_out_seconds* = _NUMBER_
+	How long a target may be down before its data is rebuilt on others, from 0 to 2592000
+	(30 days). The leader's setting applies. Default: 600.
+
+*erasure* = on | off
+	Allow erasure-coded layouts (docs/erasure.md), which older clients cannot read. Default: off;
+	*claudefs cluster init* turns it on.
 
 # [target.N]
 

@@ -35,7 +35,7 @@ for ((round = 1; round <= kills; round++)); do
 done
 collected() { [ "$(cluster_status 's["shard"]["sessions"], s["garbage_pending"]')" = "2 False" ]; }
 try "garbage collection finishes" wait_for 120 collected
-diag "$("$T_BIN/claudefs" status --json "$CLUSTER_ADDR" | grep -o "\"garbage_deleted\": *[0-9]*")"
+diag "$("$T_BIN/claudefs" status --json "$CLUSTER_ADDR" | grep -o "\"scrubbed_objects\": *[0-9]*")"
 load_final
 garbage=$("$T_BIN/claudefs" fsck --json --config "$T_DIR/claudefsd.conf" | grep -o '"unreferenced_objects": *[0-9]*')
 is "${garbage##*[: ]}" 0 "the server has deleted all that dead clients never committed"

@@ -120,7 +120,7 @@ static json_t *shard_json(struct cfs_node *n)
 		"asks_sent", I(s.asks_sent), "fenced", I(s.fenced), "replays", I(s.replays),
 		"waits", I(s.waits), "lock_waiters", I(s.lock_waiters), "inodes", I(m.inodes),
 		"dirs", I(m.dirs), "extents", I(m.extents), "data_bytes", I(m.data_bytes),
-		"dead_objects", I(m.dead_objects), "garbage_deleted",
+		"dead_objects", I(m.dead_objects), "scrubbed_objects",
 		I(cfs_recovery_garbage_deleted(n->recovery)), "orphans", I(m.orphans), "db_bytes",
 		I(m.db_bytes));
 }

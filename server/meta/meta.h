@@ -270,9 +270,6 @@ int cfs_meta_walk_extents(struct cfs_meta *m, int (*cb)(void *arg, uint64_t ino,
  */
 int cfs_meta_path(struct cfs_meta *m, uint64_t ino, char *path, size_t len);
 
-/* may this object still be committed? O(1): false if the session that wrote it has ended, or there is another mover */
-bool cfs_meta_may_commit(struct cfs_meta *m, const struct cfs_oid *oid);
-
 /* files that are due for a look, from this inode number on: how many, or -errno */
 int cfs_meta_worn(struct cfs_meta *m, uint64_t from, struct cfs_worn *ret, unsigned max);
 /* the owner that CFS_LOG_MOVER took last; 0: none yet */

@@ -160,7 +160,7 @@ int cfs_meta_objects_after(struct cfs_meta *m, uint32_t pg, struct cfs_oid *curs
 	return n;
 }
 
-/* Unlike !cfs_meta_may_commit(), this is false after a read error. */
+/* False after a read error. */
 static bool owner_has_ended(struct cfs_tx *t, uint64_t owner)
 {
 	struct cfs_session_rec session;
@@ -192,4 +192,9 @@ enum cfs_object_state cfs_meta_object_state(struct cfs_meta *m, const struct cfs
 	    owner_has_ended(t, cfs_le64_to_cpu(oid->owner)))
 		return CFS_OBJECT_GARBAGE;
 	return CFS_OBJECT_PENDING;
+}
+
+uint64_t cfs_meta_sessions_ended(struct cfs_meta *m)
+{
+	return m->st.next_session - m->st.sessions;
 }

@@ -17,7 +17,7 @@
  *
  * The objects that a leader writes itself are named by a number like a session's: the mover's. Each
  * leader takes a new one, and only objects of the newest come into files. So what an earlier one
- * wrote and did not bring into a file never will be there, and is garbage (garbage.c). An object
+ * wrote and did not bring into a file never will be there, and is garbage (objects.h). An object
  * comes with one RELOCATE, as dead.c wants it.
  */
 #include "server/meta/meta_i.h"

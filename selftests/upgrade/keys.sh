@@ -1,0 +1,61 @@
+#!/bin/bash
+# Every JSON key and metric of the released commit still exists, on a server and on a mount.
+# lane: long
+# timeout: 900
+# parallel: yes
+# shellcheck source=selftests/lib/tap.sh
+. "$T_TOP/selftests/lib/tap.sh"
+# shellcheck source=selftests/lib/cluster.sh
+. "$T_TOP/selftests/lib/cluster.sh"
+# shellcheck source=selftests/lib/servers.sh
+. "$T_TOP/selftests/lib/servers.sh"
+# shellcheck source=selftests/lib/health.sh
+. "$T_TOP/selftests/lib/health.sh"
+# shellcheck source=selftests/upgrade/lib.sh
+. "$T_TOP/selftests/upgrade/lib.sh"
+upgrade_begin
+servers_begin
+
+# Tables by operation list only the operations that were used.
+json_keys() { # LABEL ARGUMENT...: of claudefs
+	"$T_BIN/claudefs" "${@:2}" --json | python3 -c 'import json, sys
+def walk(path, value):
+    print(path)
+    if isinstance(value, dict):
+        for key, item in value.items():
+            walk(path + "." + ("*" if path.endswith("ops") else key), item)
+    elif isinstance(value, list):
+        for item in value:
+            walk(path + "[]", item)
+walk(sys.argv[1], json.load(sys.stdin))' "$1"
+}
+
+survey() { # FILE
+	local i leader
+	SERVERS=()
+	for i in 1 2 3; do
+		server_make $i 'members = 1@127.0.0.1:9511 2@127.0.0.1:9512 3@127.0.0.1:9513' "metrics_port = 961$i"
+	done
+	wait_for 60 servers_led && wait_for 30 servers_up || return
+	leader=$(servers_leader)
+	cluster_mount a
+	health_write_files 2
+	{
+		json_keys server status "127.0.0.1:951$leader"
+		json_keys mount status "$T_DIR/a"
+		json_keys tier tier "$T_DIR/a"
+		health_metrics "$leader" | grep '^# TYPE'
+	} | sort -u >"$1"
+	cluster_umount a
+	servers_stop
+	rm -r state[123] [123].img
+}
+
+released survey old
+survey new
+for key in '^server.shard.inodes$' '^mount\.' '^tier' '^# TYPE claudefs_server_serving'; do
+	try "the release has $key" grep -q "$key" old
+done
+is "$(comm -23 old new)" "" "nothing is missing in this build"
+cluster_end
+done_testing
