@@ -2,6 +2,7 @@
 # lint.sh [--list] (`make lint`): clang-format, clang-tidy and shellcheck on the files added since
 # the released commit, untracked ones included. A released file is exempt, also after a move.
 # Runs at the top of a checkout. LINT_CFLAGS and LINT_BPF_FLAGS hold the compiler flags.
+# LINT_NODES bounds the paths that clang-tidy's static analyzer explores in each function.
 set -euo pipefail
 # shellcheck source=scripts/release.sh
 . "$(dirname "$0")/release.sh"
@@ -30,6 +31,7 @@ new_files() {
 tidy() { # FLAGS FILE...
 	local flags filter
 	read -ra flags <<<"$1"
+	[ -z "${LINT_NODES-}" ] || flags+=(-Xclang -analyzer-config -Xclang "max-nodes=$LINT_NODES")
 	shift
 	[ $# -gt 0 ] || return 0
 	filter=$(IFS='|' && echo "(^|/)(${headers[*]:-none})\$")

@@ -1,13 +1,14 @@
 #!/bin/bash
 # `make lint` passes. Each linter rejects a bad new file; released files are exempt, also when moved.
-# lane: gate
-# timeout: 900
+# lane: gate,long
+# timeout: 1800
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 # shellcheck source=scripts/release.sh
 . "$T_TOP/scripts/release.sh"
 
+! in_gate || export LINT_NODES=15000 # a fifteenth of the default
 if release_in_history "$T_TOP"; then
 	try "make lint" env -u MAKEFLAGS -u MAKELEVEL make -s -C "$T_TOP" lint
 else
@@ -47,6 +48,7 @@ try "clean new files pass" lint
 
 rejects clang-format bad.h 'int   x ;\n'
 rejects clang-tidy bad.c 'int get(int *p)\n{\n\treturn *p;\n}\n'
+rejects clang-tidy bad.c 'int get(void)\n{\n\tconst int *p = 0;\n\n\treturn *p;\n}\n'
 rejects shellcheck bad.sh '#!/bin/sh\ncd somewhere\n'
 rejects shellcheck no-suffix '#!/bin/bash\ncd somewhere\n'
 echo '#include "bad.h"' >user.c

@@ -73,8 +73,7 @@ void cfs_node_keep_room(struct cfs_node *n, uint64_t db_bytes)
 	uint64_t both = last + db_bytes + db_bytes / 8;
 
 	/* Sharing is not counted on. Each chunk has a header block, and each checkpoint an index. */
-	cfs_store_keep_room(n->journal_target.store,
-			    both + both / 48 + 4ULL * CFS_CKPT_CHUNK_MIN);
+	cfs_store_keep_room(n->journal_target.store, both + both / 48 + 4ULL * CFS_CKPT_CHUNK_MIN);
 }
 
 void cfs_node_pace_checkpoints(struct cfs_node *n)
