@@ -55,6 +55,7 @@ static const struct cfs_prom_row rows[] = {
 	GAUGE("data.dirty_bytes", "data_dirty_bytes", "Of it, written and not yet at the server."),
 	COUNTER("data.reads_cache", "data_reads_cached_total", "Reads answered from the local cache."),
 	COUNTER("data.reads_net", "data_reads_fetched_total", "Reads that needed a server."),
+	COUNTER("data.reads_degraded", "data_reads_degraded_total", "Ranges of fragments that were rebuilt from other fragments."),
 	COUNTER("data.read_net_bytes", "data_fetched_bytes_total", "File data fetched from servers."),
 	COUNTER("data.written_net_bytes", "data_flushed_bytes_total", "File data sent to servers."),
 	GAUGE("data.cache_disk_bytes", "data_cache_disk_bytes", "Disk space used by the cache files."),

@@ -77,6 +77,7 @@ static json_t *data_state(struct cfs_client *c)
 	put(o, "dirty_bytes", st.dirty_bytes);
 	put(o, "reads_cache", st.reads_cache);
 	put(o, "reads_net", st.reads_net);
+	put(o, "reads_degraded", st.reads_degraded);
 	put(o, "read_net_bytes", st.bytes_read_net);
 	put(o, "kept_bytes", st.bytes_kept);
 	put(o, "restored_bytes", st.bytes_restored);

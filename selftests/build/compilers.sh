@@ -9,5 +9,6 @@
 cd "$T_TOP" || exit 1
 unset MAKEFLAGS MFLAGS MAKELEVEL
 try "gcc" make VARIANT=release CC=gcc everything
-try "clang" make VARIANT=release CC=clang everything
+# Unlike those of gcc, the warnings of clang do not depend on the optimizer.
+try "clang" make VARIANT=release CC=clang CFLAGS=-O0 O="${T_BIN%/release/bin}/clang-O0" everything
 done_testing

@@ -108,7 +108,7 @@ exercise() { # DATA PARITY: makes the directory DATA+PARITY
 refusal() { claudefs layout set a "$1" 2>&1 && echo accepted; }
 
 mkdir want
-coded_begin "down_out_seconds = 0"
+coded_begin "down_out_seconds = 0" "compact = off" # its objects would count as those of new files
 coded_grow 3
 try "three replicas" claudefs member copies 3 "$CLUSTER_ADDR"
 cluster_mount a
@@ -133,9 +133,7 @@ reads_back 2+1 "2+1 after its fragments have moved to new nodes"
 empty
 exercise 4 2
 cluster_mount c cache=cto
-before=$(stored)
-MOUNT=c try "a cto mount writes" put 4+2/cto 0 $((8 * MIB))
-try "its file takes less than three replicas would" stored_below $((before + 24 * MIB))
+MOUNT=c stores "a file of a cto mount" 150 4+2/cto $((8 * MIB))
 cluster_umount c
 lose 2
 stores "a degraded write" 125 4+2/degraded $((16 * MIB))
@@ -181,16 +179,6 @@ regain 6 7 8
 try "the drain ends" claudefs node add 6 "$CLUSTER_ADDR"
 empty
 
-mkdir {a,want}/4+2
-claudefs layout set a/4+2 4+2
-try "a file of 16 MiB is overwritten four times in pieces" "$T_PROGS/rewrite" a/4+2/f want/4+2/f 16 64 1
-try "compaction leaves less than three replicas would take" wait_for 180 stored_below $((48 * MIB))
-try "it has made objects" test "$(cluster_status 's["compact"]["objects"]')" -gt 0
-lose 2 3
-reads_back 4+2 "the compacted file without two nodes"
-regain 2 3
-empty
-
 # ---- 8+3 ----
 coded_grow 11
 exercise 8 3
@@ -201,6 +189,20 @@ for i in 9 10; do try "node $i catches up" wait_for 60 refilled $i $((2 * MIB));
 lose 3 4 11
 reads_back 8+3/large "8+3 without three nodes" # small objects have only their three replicas
 regain 3 4 11
+empty
+
+# ---- compaction ----
+servers_stop 1
+sed -i /^compact/d 1.conf
+regain 1
+mkdir {a,want}/4+2
+claudefs layout set a/4+2 4+2
+try "a file of 16 MiB is overwritten four times in pieces" "$T_PROGS/rewrite" a/4+2/f want/4+2/f 16 64 1
+try "compaction leaves less than three replicas would take" wait_for 180 stored_below $((48 * MIB))
+try "it has made objects" test "$(cluster_status 's["compact"]["objects"]')" -gt 0
+lose 2 3
+reads_back 4+2 "the compacted file without two nodes"
+regain 2 3
 
 cluster_umount a
 servers_stop

@@ -4,9 +4,9 @@
 
 CLUSTER_ADDR=127.0.0.1:9511
 
-coded_begin() { # CLUSTER-LINES: node 1
+coded_begin() { # CLUSTER-LINES [SERVER-LINES]: node 1
 	servers_begin
-	SERVER_SIZE=${SERVER_SIZE:-1G} server_make 1 "$1" "lease_ms = 2000"
+	SERVER_SIZE=${SERVER_SIZE:-1G} server_make 1 "$1" $'lease_ms = 2000\n'"${2-}"
 	wait_for 30 servers_led || cluster_problem "node 1 does not lead"
 }
 

@@ -89,7 +89,7 @@ static uint32_t answer(struct node *n, uint16_t opcode, void *body, uint32_t *re
 
 static void on_msg(struct cfs_conn *conn, struct cfs_msg *msg)
 {
-	uint64_t body[16];
+	uint64_t body[64];
 	struct cfs_send s = { .body = body };
 
 	cfs_hdr_init_reply(&s.hdr, &msg->hdr,
