@@ -1,7 +1,8 @@
 # sim.mk: the simulator listens in on every log entry that a replica applies, and sets a limit of its state (selftests/sim/witness.c).
 $(SIM): LDFLAGS_ALL += -Wl,--wrap=cfs_meta_apply,--wrap=cfs_meta_open
 
-# The fleet simulator notices when a corrupt replica is written anew (selftests/fleet/truth.c).
+# The fleet simulator notices when a corrupt replica is written anew (selftests/fleet/truth.c),
+# and when a request reaches the shard (collision.c).
 $(FLEET): $(call obj,$(SRC_fleet)) $(LIBS)
 	$(call say,LD,$@)
-	$(call link,-Xlinker --wrap=cfs_store_write)
+	$(call link,-Xlinker --wrap=cfs_store_write -Xlinker --wrap=cfs_shard_msg)

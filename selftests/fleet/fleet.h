@@ -283,6 +283,9 @@ void scenario_repair_order(uint64_t seed);
 void scenario_quiet_restart(uint64_t seed);
 void fill_groups(void);
 
+/* collision.c */
+void scenario_collision(uint64_t seed);
+
 /* measure.c */
 bool measure_costs(bool report);
 

@@ -118,6 +118,8 @@ int main(int argc, char **argv)
 		result(world_end(), "the least redundant groups are repaired first");
 		scenario_quiet_restart(o.start);
 		result(world_end(), "an election or a restart causes no probe");
+		scenario_collision(o.start);
+		result(world_end(), "a map's log entry is not taken for a client's");
 	}
 	if (o.costs)
 		result(measure_costs(o.report), "costs do not grow with the cluster");

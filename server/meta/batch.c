@@ -128,6 +128,17 @@ static void sink(void *arg, unsigned rec, uint32_t status, const void *body, uin
 		a->rc = rc;
 }
 
+/* The node logs cluster maps by itself, so one may have the same time stamp as a batch. */
+static bool is_map(const void *entry, size_t len)
+{
+	struct cfs_log_rec rec;
+
+	if (len < sizeof(struct cfs_log_hdr) + sizeof(rec))
+		return false;
+	memcpy(&rec, (const uint8_t *)entry + sizeof(struct cfs_log_hdr), sizeof(rec));
+	return cfs_le16_to_cpu(rec.opcode) == CFS_LOG_MAP;
+}
+
 /* an entry is committed: apply it, and finish our requests if it is ours */
 int batch_apply(struct cfs_shard *s, uint64_t index, const void *entry, size_t len)
 {
@@ -140,7 +151,7 @@ int batch_apply(struct cfs_shard *s, uint64_t index, const void *entry, size_t l
 	if (len < sizeof(hdr))
 		return -EBADMSG;
 	memcpy(&hdr, entry, sizeof(hdr));
-	if (e && e->n == cfs_le16_to_cpu(hdr.n) && !memcmp(&e->time, &hdr.time, sizeof(e->time)))
+	if (e && e->n == cfs_le16_to_cpu(hdr.n) && !memcmp(&e->time, &hdr.time, sizeof(e->time)) && !is_map(entry, len))
 		a.e = e;
 	ns = cfs_le64_to_cpu(hdr.time.sec) * CFS_NSEC_PER_SEC + cfs_le32_to_cpu(hdr.time.nsec);
 	s->last_ns = cfs_max(s->last_ns, ns);
