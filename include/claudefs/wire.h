@@ -216,7 +216,8 @@ struct cfs_targets_msg {	/* followed by n targets, then by n_members */
 	uint8_t  voters;	/* in that list */
 	uint8_t  role, yours;	/* the sender's and the receiver's part in it: 0 none, 1 learner, 2 voter */
 	uint8_t  n_members;	/* <= CFS_MEMBERS_LISTED_MAX; to one that is in no list: who is */
-	uint8_t  pad[4];
+	uint8_t  empty_voters;	/* other than the receiver, that have lost their logs; 0 unless all voters are up */
+	uint8_t  pad[3];
 	char addr[56];		/* where the sender answers, NUL-terminated */
 };
 _Static_assert(sizeof(struct cfs_targets_msg) == 104, "cfs_targets_msg");

@@ -84,7 +84,7 @@ static void rot(void)
 	world->rots[world->n_rots++] = rot;
 }
 
-/* A metadata server with an empty disk rejoins only if all the others have their logs. */
+/* A metadata server with an empty disk rejoins only while all the others are up. */
 static bool blocks_rejoin(const struct server *s)
 {
 	for_each_server(other)

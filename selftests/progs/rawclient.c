@@ -564,7 +564,7 @@ static void objects_refused(void)
 	data[5000] = 0;
 	is(call(CFS_OP_OBJ_READ, &exact, sizeof(exact), NULL, 0), 0, "an exact range");
 	is((int)payload_len, sizeof(data) - 8000, "ends with the object");
-	exact.opts.flags = cfs_cpu_to_le32(CFS_OBJ_READ_STAGED << 1);
+	exact.opts.flags = cfs_cpu_to_le32(1u << 31);
 	is(call(CFS_OP_OBJ_READ, &exact, sizeof(exact), NULL, 0), CFS_E_PROTO, "an unknown read flag");
 	map_epoch--;
 	is(map_epoch ? call(CFS_OP_OBJ_READ, &rd, sizeof(rd), NULL, 0) == CFS_E_MAPEPOCH : 1, 1,

@@ -15,6 +15,7 @@
 . "$T_TOP/selftests/upgrade/lib.sh"
 upgrade_begin
 servers_begin
+CLUSTER_ADDR=127.0.0.1:9511,127.0.0.1:9512,127.0.0.1:9513
 
 # Tables by operation list only the operations that were used.
 json_keys() { # LABEL ARGUMENT...: of claudefs

@@ -161,6 +161,7 @@ static int groups_allow_stop(const struct admin *a, const struct cfs_map_node *n
 		pool != CFS_POOL_REPLICATED; /* erasure-coded writes fall back to replicas */
 
 	for (uint32_t i = 0; i < a->map->pools[pool].n_pgs; i++) {
+		const bool intact = cfs_recovery_is_intact(a->node->recovery, cfs_pg_make(pool, i));
 		struct cfs_placement group;
 		uint32_t others = 0;
 		bool holds = false;
@@ -176,8 +177,10 @@ static int groups_allow_stop(const struct admin *a, const struct cfs_map_node *n
 		writable |= others >= cfs_map_write_quorum(a->map, pool);
 		if (holds && others < group.data)
 			return REFUSE(a, EPERM, "it has the last available replica of some data");
-		if (holds && (group.dirty ||
-			      !cfs_recovery_is_intact(a->node->recovery, cfs_pg_make(pool, i))))
+		if (holds && group.dirty && intact && group.n_holders == group.width &&
+		    others + 1 == group.width)
+			return EAGAIN; /* nothing is missing, and the map is about to say so */
+		if (holds && (group.dirty || !intact))
 			return REFUSE(
 				a, EPERM,
 				"some of its data is being recovered or moved; see claudefs health");

@@ -51,7 +51,7 @@
 #define WAITING_MAX	1024u
 #define START_NS	CFS_NSEC_PER_SEC	/* to the first look */
 #define EVERY_NS	(10 * CFS_NSEC_PER_SEC)	/* between rounds */
-#define HURRY_NS	CFS_NSEC_PER_SEC	/* the same when there is little room */
+#define HURRY_NS	CFS_NSEC_PER_SEC	/* the same when there is little room, or the last one moved data */
 #define RETRY_NS	(60 * CFS_NSEC_PER_SEC)	/* after one that came to nothing */
 #define REST_NS		(300 * CFS_NSEC_PER_SEC)	/* no change for so long: pieces are joined */
 #define SCAN_PAUSE_NS	CFS_NSEC_PER_MSEC
@@ -171,7 +171,7 @@ static void round_over(struct node_compact *c)
 	tell_looked(c);
 	c->stuck = c->failed || (c->short_of_room && !c->moved);
 	pause_ns = c->stuck	? cfs_max(RETRY_NS, every_ns(c)) :
-		   c->hurry	? cfs_min(HURRY_NS, every_ns(c)) :
+		   c->hurry || c->moved ? cfs_min(HURRY_NS, every_ns(c)) :
 				  every_ns(c);
 	later(c, pause_ns);
 	c->failed = c->short_of_room = c->moved = false;

@@ -159,6 +159,8 @@ static bool others_decide(const struct node_members *ms, uint64_t own_term, enum
 		return true;
 	}
 	*ret_how = NODE_REJOINS;
+	if (agree > newest->voters / 2u)	/* a voter that has lost its log too remembers no term */
+		agree += newest->empty_voters;
 	return agree + (newest->says_ours == CFS_RAFT_VOTER) >= newest->voters;
 }
 
@@ -196,6 +198,20 @@ void cfs_node_members_meet(struct cfs_node *n, void (*met)(struct cfs_node *n, e
 
 /* ---- telling and hearing --------------------------------------------------------------------------- */
 
+static uint8_t empty_voters(const struct node_members *ms, const struct member *except)
+{
+	uint8_t count = 0;
+
+	for (const struct member *m = ms->m + 1; m < ms->m + ms->count; m++) {
+		if (m == except || m->role != CFS_RAFT_VOTER)
+			continue;
+		if (!cfs_member_is_here(ms, m))
+			return 0;
+		count += !m->list;
+	}
+	return count;
+}
+
 static void tell(const struct node_members *ms, const struct member *to, const struct cfs_raft_stat *st)
 {
 	const struct member *self = &ms->m[0];
@@ -207,6 +223,7 @@ static void tell(const struct node_members *ms, const struct member *to, const s
 		.list = cfs_cpu_to_le64(ms->list),
 		.role = (uint8_t)self->role,
 		.yours = (uint8_t)to->role,
+		.empty_voters = empty_voters(ms, to),
 	};
 	uint8_t body[sizeof(msg) +
 		     CFS_MEMBERS_LISTED_MAX * sizeof(struct cfs_member_info)];
@@ -323,6 +340,7 @@ int cfs_node_members_heard(struct cfs_node *n, const struct cfs_msg *msg)
 	m->term = cfs_le64_to_cpu(req.term);
 	m->list = cfs_le64_to_cpu(req.list);
 	m->voters = req.voters;
+	m->empty_voters = req.empty_voters;
 	m->says_role = req.role;
 	m->says_ours = req.yours;
 	m->heard_ns = now(ms);

@@ -23,7 +23,7 @@ struct member {
 	char said[CFS_RAFT_ADDR_MAX + 1]; /* its address */
 	uint64_t term, list;
 	uint32_t flags;
-	uint8_t voters, says_role, says_ours;
+	uint8_t voters, empty_voters, says_role, says_ours;
 };
 
 struct node_members {

@@ -14,6 +14,7 @@
 #define PGS_PER_TARGET_MIN 16u /* below that, a pool's groups double */
 #define BALANCE_MOVES_MAX 256u /* outstanding; leaves most of the table to rebuilds */
 #define STEP_CANDIDATES (1u << 20) /* targets that the evacuations of one step may consider */
+#define BALANCE_SLACK (1 + 1.0 / 64) /* a smaller imbalance is not worth a move */
 #define NONE UINT32_MAX
 
 /* The state of one pool while it is planned. Arrays are indexed like the map's tables. */
@@ -124,9 +125,19 @@ static void survey(struct plan *p, enum cfs_pool_id id, uint32_t width)
 				      0;
 }
 
-static double excess(const struct plan *p, uint32_t target)
+/*
+ * The load relative to the share, halfway through a change by one slot. A move from a higher value
+ * to a lower one lowers the sum of load^2 / share, so rebalancing ends. Where racks keep targets
+ * from reaching their shares, it still divides a rack's slots by weight.
+ */
+static double fill_losing(const struct plan *p, uint32_t target)
 {
-	return p->load[target] - p->share[target];
+	return (p->load[target] - 0.5) / p->share[target];
+}
+
+static double fill_gaining(const struct plan *p, uint32_t target)
+{
+	return (p->load[target] + 0.5) / p->share[target] * BALANCE_SLACK;
 }
 
 enum fit { FIT_OK, FIT_NODE_TAKEN, FIT_RACK_FULL };
@@ -317,16 +328,16 @@ static int evacuate(struct plan *p, uint32_t index)
 /* The fitting target that is furthest below its share, if a move there improves the balance. */
 static uint32_t relief(const struct plan *p, const uint16_t *row, uint32_t slot)
 {
-	double best_excess = excess(p, row[slot]) - 1.001 - p->share[row[slot]] / 64;
+	double best_fill = fill_losing(p, row[slot]);
 	uint32_t best = NONE;
 
 	for (uint32_t at = 0; at < p->n_usable;) {
 		const uint32_t i = p->by_rack[at];
-		const bool better = excess(p, i) < best_excess;
+		const bool better = fill_gaining(p, i) < best_fill;
 		const enum fit how = better ? fit(p, row, p->pool->width, slot, i) : FIT_OK;
 
 		if (better && how == FIT_OK) {
-			best_excess = excess(p, i);
+			best_fill = fill_gaining(p, i);
 			best = i;
 		}
 		at = next_candidate(p, at, how);
@@ -378,7 +389,7 @@ static int rebalance(struct plan *p)
 		if (is_wanted(&p->map->targets[i]) && !p->map->targets[i].weight)
 			return 0; /* it has not reported since an upgrade */
 		if (is_usable(&p->map->targets[i]))
-			least = fmin(least, excess(p, i));
+			least = fmin(least, fill_gaining(p, i));
 	}
 	while (p->map->n_moves < BALANCE_MOVES_MAX) {
 		uint32_t from = NONE;
@@ -386,9 +397,9 @@ static int rebalance(struct plan *p)
 
 		for (uint32_t i = 0; i < p->map->n_targets; i++)
 			if (!finished[i] && is_usable(&p->map->targets[i]) &&
-			    (from == NONE || excess(p, i) > excess(p, from)))
+			    (from == NONE || fill_losing(p, i) > fill_losing(p, from)))
 				from = i;
-		if (from == NONE || excess(p, from) <= least + 1)
+		if (from == NONE || fill_losing(p, from) <= least)
 			break;
 		rc = relieve(p, from);
 		if (rc < 0)

@@ -145,6 +145,18 @@ static void racks_are_failure_domains(void **state)
 	cfs_map_put(late);
 }
 
+static void weights_divide_a_rack(void **state)
+{
+	struct cfs_map *map = cluster(6, 2, 2);
+
+	(void)state;
+	map->targets[1].weight = 250; /* the rack still has one slot of each of the 384 groups */
+	converge(map);
+	assert_in_range(cfs_map_uses(map, 1), 384 / 9 - 1, 384 / 9 + 2);
+	assert_spread(map, CFS_POOL_REPLICATED, 1);
+	cfs_map_put(map);
+}
+
 static void a_lost_target_is_rebuilt_on_many(void **state)
 {
 	struct cfs_map *map = cluster(10, 2, 0);
@@ -289,6 +301,7 @@ int main(void)
 		cmocka_unit_test(a_new_node_takes_its_share_and_no_more),
 		cmocka_unit_test(load_follows_weight),
 		cmocka_unit_test(racks_are_failure_domains),
+		cmocka_unit_test(weights_divide_a_rack),
 		cmocka_unit_test(a_lost_target_is_rebuilt_on_many),
 		cmocka_unit_test(the_only_replica_stays_until_it_is_given_up),
 		cmocka_unit_test(degraded_writes_only_without_a_complete_group),
