@@ -36,7 +36,7 @@ include mk/build.mk
 include mk/install.mk
 include $(filter-out mk/build.mk mk/install.mk,$(wildcard mk/*.mk))
 
-.PHONY: all everything deps up down check-build check-includes bench bench-scale bench-cluster sim fuzz install clean distclean help
+.PHONY: all everything deps up down check-build check-includes bench bench-scale sim fuzz install clean distclean help
 
 all: $(PROGRAMS) $(BENCHES) $(MANPAGES)		## programs and manual pages (the default)
 
@@ -65,9 +65,6 @@ bench: all					## benchmarks: tools/bench/run.sh ARGS=...
 
 bench-scale: all				## memory and start-up time with a million files: ARGS="-n 100000"
 	@T_BIN=$(O)/bin tools/bench/scale.sh $(ARGS)
-
-bench-cluster: all				## what several servers cost, beside one: ARGS="-r 5"; what TLS costs: ARGS=-s
-	@T_BIN=$(O)/bin tools/bench/cluster.sh $(ARGS)
 
 bench-kernel: all				## what the tiers give: tools/bench/kernel.sh ARGS=...
 	@T_BIN=$(O)/bin tools/bench/kernel.sh $(ARGS)

@@ -6,3 +6,7 @@ bench-peers: all				## ClaudeFS beside ext4, bindfs, MooseFS and CephFS: ARGS=--
 .PHONY: bench-passthrough
 bench-passthrough: all				## cache=cto beside the cache's file system: ARGS="MIB ROUNDS"
 	@T_BIN=$(abspath $(O)/bin) tools/bench/named.sh $(ARGS)
+
+.PHONY: bench-cluster
+bench-cluster: all $(O)/selftests/fleet/fleet	## a cluster against its targets: ARGS=--help
+	@T_BIN=$(abspath $(O)/bin) tools/bench/cluster_targets.sh $(ARGS)

@@ -1,5 +1,6 @@
-# cephfs.sh: CephFS with one monitor, one metadata server and one BlueStore OSD, through ceph-fuse.
-# There is no replication and no authentication. No manager runs, because no request involves it.
+# cephfs.sh: CephFS with one monitor, one metadata server and BlueStore, through ceph-fuse.
+# $cephfs_osds and $cephfs_replicas default to 1. There is no authentication. No manager runs,
+# because no request involves it.
 # shellcheck shell=bash disable=SC2154 # measure.sh sets the variables
 
 cephfs_configure() { # FSID
@@ -22,8 +23,8 @@ cephfs_configure() { # FSID
 		mon_data_avail_crit = 1
 		mon_allow_pool_size_one = true
 		mds_data = $state
-		osd_data = $state/data
-		osd_pool_default_size = 1
+		osd_data = $state/data/\$id
+		osd_pool_default_size = ${cephfs_replicas:-1}
 		osd_pool_default_pg_autoscale_mode = off
 		osd_crush_chooseleaf_type = 0
 		bluestore_block_size = $(($(image_mib) << 20))
@@ -35,16 +36,19 @@ cephfs_admin() { run ceph --connect-timeout 60 "$@"; }
 cephfs_is_active() { cephfs_admin mds stat && grep -q up:active "$work/output"; }
 
 cephfs_start() {
-	local fsid osd_uuid
+	local fsid osd_uuid id
 	export CEPH_CONF=$state/ceph.conf
-	fsid=$(</proc/sys/kernel/random/uuid) osd_uuid=$(</proc/sys/kernel/random/uuid)
+	fsid=$(</proc/sys/kernel/random/uuid)
 	cephfs_configure "$fsid"
 	run monmaptool --create --fsid "$fsid" --addv a "v2:$address:3300" "$state/monmap" &&
 		run ceph-mon -i a --mkfs --monmap "$state/monmap" || return
 	start_daemon ceph-mon -f -i a
-	cephfs_admin osd new "$osd_uuid" &&
-		run ceph-osd -i 0 --mkfs --osd-uuid "$osd_uuid" || return
-	start_daemon ceph-osd -f -i 0
+	for ((id = 0; id < ${cephfs_osds:-1}; id++)); do
+		osd_uuid=$(</proc/sys/kernel/random/uuid)
+		mkdir "$state/data/$id" && cephfs_admin osd new "$osd_uuid" &&
+			run ceph-osd -i $id --mkfs --osd-uuid "$osd_uuid" || return
+		start_daemon ceph-osd -f -i $id
+	done
 	start_daemon ceph-mds -f -i a
 	cephfs_admin osd pool create metadata 16 && cephfs_admin osd pool create data 16 &&
 		cephfs_admin fs new bench metadata data && wait_until 120 cephfs_is_active || return

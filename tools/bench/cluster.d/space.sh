@@ -1,0 +1,40 @@
+#!/bin/bash
+# space.sh: one file is overwritten at random on three servers with two replicas. Reports the most
+# space that df showed as used in the steady state,
+# and whether a file that fills 69 % of the cluster meets ENOSPC.
+# shellcheck source=tools/bench/cluster.d/lib.sh
+. "$T_TOP/tools/bench/cluster.d/lib.sh"
+
+df_mib() { df -m --output="$1" a | awk 'NR == 2 { print $1 }'; } # FIELD
+
+overwrite() { # MIB: sets peak and written, in MiB, and errors
+	local pid used
+	peak=0
+	dd if=/dev/zero of=a/file bs=1M count="$1" conv=fsync status=none || exit 1
+	fio --name=overwrite --filename=a/file --size="$1m" --rw=randwrite --bs=64k --fsync=16 \
+		--norandommap --time_based --runtime=45 --continue_on_error=all --output-format=json >fio.json &
+	pid=$!
+	sleep 15 # until compaction has begun
+	until tap_gone $pid; do
+		used=$(df_mib used)
+		peak=$((used > peak ? used : peak))
+		sleep 0.5
+	done
+	wait $pid
+	read -r written errors < <(python3 -c 'import json, sys
+text = open("fio.json").read()
+job = json.loads(text[text.index("{"):])["jobs"][0]
+print(job["write"]["io_bytes"] >> 20, job["total_err"])') || exit 1
+}
+
+SERVER_SIZE=1G
+nodes_three 'copies = 2'
+cluster_mount a
+size=$(df_mib size)
+overwrite 300
+row "space: peak of $peak MiB to 300 live, $written overwritten" "$peak" 300 '<=' 2
+overwrite $((size * 69 / 100))
+row "errors at 69 % of $size MiB, $written overwritten" "$errors" 1 '<=' 0
+cluster_umount a
+servers_stop
+done_testing
