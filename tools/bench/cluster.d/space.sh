@@ -1,6 +1,6 @@
 #!/bin/bash
 # space.sh: one file is overwritten at random on three servers with two replicas. Reports the most
-# space that df showed as used in the steady state,
+# space that df showed as used,
 # and whether a file that fills 69 % of the cluster meets ENOSPC.
 # shellcheck source=tools/bench/cluster.d/lib.sh
 . "$T_TOP/tools/bench/cluster.d/lib.sh"
@@ -14,7 +14,6 @@ overwrite() { # MIB: sets peak and written, in MiB, and errors
 	fio --name=overwrite --filename=a/file --size="$1m" --rw=randwrite --bs=64k --fsync=16 \
 		--norandommap --time_based --runtime=45 --continue_on_error=all --output-format=json >fio.json &
 	pid=$!
-	sleep 15 # until compaction has begun
 	until tap_gone $pid; do
 		used=$(df_mib used)
 		peak=$((used > peak ? used : peak))
