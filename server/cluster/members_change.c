@@ -183,6 +183,9 @@ int cfs_members_add(struct node_members *ms, uint64_t id, const char *addr, char
 		return SAY(EBUSY, "%s is being removed", m->addr);
 	if (m && m->role && strcmp(m->addr, addr))
 		return SAY(EEXIST, "the server with target %" PRIu64 " is %s", id - 1, m->addr);
+	if (m && m->role && cfs_member_is_here(ms, m) &&
+	    !cfs_map_node(ms->n->map, (uint32_t)(id - 1)))
+		return EAGAIN; /* the next command may count on its targets */
 	if (m && m->role) /* committed? */
 		return status_of(cfs_raft_log_change(ms->n->raft, id, addr, m->role), why);
 	if (members >= CFS_NODE_MEMBERS_MAX)
