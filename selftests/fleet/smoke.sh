@@ -6,4 +6,5 @@
 . "$T_TOP/selftests/lib/tap.sh"
 
 tap_from "$T_PROGS/../fleet/fleet" --start 2 --seeds 1 --directed
+tap_from "$T_PROGS/../fleet/fleet" --start 13 --seeds 1 # rot on a target that has just been filled
 done_testing

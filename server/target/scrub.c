@@ -20,7 +20,7 @@ struct cfs_scrub {
 	struct cfs_task task;
 	struct cfs_request request;
 	bool requesting;
-	uint64_t cursor, live_bytes;
+	uint64_t cursor, batch_bytes;
 	struct cfs_oid oids[BATCH];
 	uint32_t lens[BATCH], count, at;
 };
@@ -48,8 +48,12 @@ static void next_object(struct cfs_request *r)
 {
 	struct cfs_scrub *s = cfs_container_of(r, struct cfs_scrub, request);
 	const uint64_t len = s->lens[s->at++];
-	const double share = (double)len / (double)cfs_max(s->live_bytes, len);
+	struct cfs_target_status status;
+	double share;
 
+	/* The status may predate the batch, which must never take longer than a period. */
+	cfs_target_snapshot(s->target, &status);
+	share = (double)len / (double)cfs_max(status.store.live_bytes, s->batch_bytes);
 	go_on(s, cfs_max((uint64_t)((double)period_ns(s) * share), PAUSE_MIN_NS));
 }
 
@@ -69,13 +73,13 @@ static void read_done(struct cfs_request *r)
 static void listed(struct cfs_request *r)
 {
 	struct cfs_scrub *s = cfs_container_of(r, struct cfs_scrub, request);
-	struct cfs_target_status status;
 
-	cfs_target_snapshot(s->target, &status);
-	s->live_bytes = status.store.live_bytes;
 	s->at = 0;
 	s->count = r->status ? 0 : r->batch.count;
 	s->cursor = r->status ? 0 : r->batch.cursor;
+	s->batch_bytes = 1;
+	for (uint32_t i = 0; i < s->count; i++)
+		s->batch_bytes += s->lens[i];
 	if (!s->cursor)
 		atomic_fetch_add(&s->target->scrub_passes, 1);
 	go_on(s, s->count ? 0 : idle_ns(s));
