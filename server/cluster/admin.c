@@ -284,13 +284,14 @@ static int drain_node(const struct admin *a)
 
 static int remove_node(const struct admin *a)
 {
-	struct cfs_map_node *node = named_node(a);
-	const struct cfs_target *t = named_target(a);
+	const struct cfs_target *t = cfs_map_target(a->map, a->id);
+	struct cfs_map_node *node;
 	int status = 0;
 
-	if (!node && t)
+	if (t && !cfs_map_node(a->map, a->id))
 		return REFUSE(a, EINVAL, "%" PRIu32 " is a target of node %" PRIu32, a->id,
 			      a->map->nodes[t->node].id);
+	node = named_node(a);
 	if (!node)
 		return cfs_members_remove_unmapped(a->node->members, (uint64_t)a->id + 1, a->why);
 	if (node->metadata && !node->leaving)
