@@ -173,7 +173,7 @@ static int open_state_dir(struct server *s)
 
 static int start_threads(struct server *s)
 {
-	const struct cfs_data_threads_params p = { .count = s->config.data_threads, .keep_first = !s->config.storage, .creds = s->creds,
+	const struct cfs_data_threads_params p = { .count = s->config.data_threads, .keep_first = !s->config.storage, .link = s->config.link,
 						   .sched = s->sched, .targets = s->targets, .dev_flags = s->dev_flags, .n_targets = s->n_targets };
 	int rc = cfs_data_threads_start(&p, &s->threads, s->why, sizeof(s->why));
 
@@ -235,7 +235,7 @@ static int start(struct server *s)
 	if (rc)
 		return rc;
 	held_ns = cfs_clock_boot_ns(s->clock);
-	rc = cfs_net_tcp_create(s->loop, s->creds, &s->net);
+	rc = cfs_net_tcp_create(s->loop, &s->config.link, &s->net);
 	if (!rc)
 		rc = cfs_net_loopback_create(s->loop, &s->local_net);
 	if (rc)
@@ -464,6 +464,7 @@ int main(int argc, char **argv)
 		rc = cfs_process_complain(p, "%s", s.why);
 		goto out;
 	}
+	s.config.link.creds = s.creds;
 	if (o.check) {
 		puts("the configuration is right");
 		rc = 0;

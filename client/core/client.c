@@ -230,13 +230,13 @@ int cfs_client_node(struct cfs_client *c, const char *addr)
 	return found;
 }
 
-struct cfs_creds *cfs_client_creds(struct cfs_client *c)
+const struct cfs_link_opts *cfs_client_link(struct cfs_client *c)
 {
 	char why[CFS_CREDS_WHY_MAX];
 
-	if (c->o.creds && cfs_creds_reload(c->o.creds, why) < 0)
+	if (c->o.link.creds && cfs_creds_reload(c->o.link.creds, why) < 0)
 		cfs_warn("going on with the old credentials: %s", why);
-	return c->o.creds;
+	return &c->o.link;
 }
 
 uint32_t cfs_client_entry_max_ms(const struct cfs_client *c)

@@ -56,7 +56,7 @@ struct cfs_client_opts {
 	const char *const *servers;	/* host:port */
 	unsigned n_servers;
 	const char *name;		/* of the session, for people */
-	struct cfs_creds *creds;	/* borrowed; NULL: in the clear */
+	struct cfs_link_opts link;
 	bool softerr;
 	uint32_t timeo_ms;
 	bool no_through;
@@ -184,8 +184,8 @@ int cfs_client_new(const struct cfs_client_opts *o, struct cfs_bpf_gate *gate, s
 void cfs_client_free(struct cfs_client *c);
 /* index of the node with this address, added if new; -ENOSPC */
 int cfs_client_node(struct cfs_client *c, const char *addr);
-/* the credentials as they are in their directory now, so that renewed ones need no new mount; NULL: none */
-struct cfs_creds *cfs_client_creds(struct cfs_client *c);
+/* with the credentials as they are in their directory now, so that renewed ones need no new mount */
+const struct cfs_link_opts *cfs_client_link(struct cfs_client *c);
 
 static inline enum cfs_session_state cfs_client_state(struct cfs_client *c)
 {

@@ -102,7 +102,7 @@ int cfs_conns_open(struct cfs_thread *t, uint32_t node, enum cfs_conn_kind kind,
 		return -ETIMEDOUT;
 	left_ms = (by_ns - fresh.used_ns) / CFS_NSEC_PER_MSEC + 1;
 	slot = free_slot(t, fresh.used_ns);
-	rc = cfs_rpc_connect(c->nodes.addr[node], cfs_client_creds(c),
+	rc = cfs_rpc_connect(c->nodes.addr[node], cfs_client_link(c),
 			     (uint32_t)cfs_min(CONNECT_MS, left_ms), &fresh.conn);
 	if (rc)
 		return rc;

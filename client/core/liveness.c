@@ -49,7 +49,7 @@ static bool misses_hello(struct cfs_client *c, uint32_t node)
 	uint64_t by_ns = cfs_boot_ns() + PROBE_MS * CFS_NSEC_PER_MSEC;
 	struct cfs_rpc_conn *conn = NULL;
 	struct cfs_hello_rep rep;
-	int rc = cfs_rpc_connect(c->nodes.addr[node], c->o.creds, PROBE_MS, &conn);
+	int rc = cfs_rpc_connect(c->nodes.addr[node], &c->o.link, PROBE_MS, &conn);
 
 	if (!rc)
 		rc = cfs_rpc_hello(conn, CFS_ROLE_WORKER, 0, NULL, &rep, -1, by_ns);

@@ -155,7 +155,7 @@ static int connect_callback(struct cfs_session *s)
 	int rc;
 
 	s->node = leader;
-	rc = cfs_rpc_connect(c->nodes.addr[leader], cfs_client_creds(c),
+	rc = cfs_rpc_connect(c->nodes.addr[leader], cfs_client_link(c),
 			     cfs_node_patience_ms(c, leader, CONNECT_MS), &s->conn);
 	if (!rc)
 		rc = cfs_rpc_hello(s->conn, CFS_ROLE_CALLBACK, cfs_client_session(c), c->cluster, &rep, -1,

@@ -53,7 +53,7 @@ int cfs_session_open_at(struct cfs_client *c, uint32_t node)
 		c->sess->nonce_set = true;
 	}
 	sent_ns = cfs_boot_ns();
-	rc = cfs_rpc_connect(c->nodes.addr[node], cfs_client_creds(c), CONNECT_MS, &conn);
+	rc = cfs_rpc_connect(c->nodes.addr[node], cfs_client_link(c), CONNECT_MS, &conn);
 	if (rc)
 		return rc;
 	rc = cfs_rpc_hello(conn, CFS_ROLE_WORKER, 0, memcmp(c->cluster, any, 16) ? c->cluster : NULL, &hello, -1,

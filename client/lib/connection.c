@@ -130,7 +130,7 @@ static int create_client(struct claudefs *fs, const struct claudefs_config *conf
 		return rc;
 	gethostname(host, sizeof(host) - 1);
 	snprintf(name, sizeof(name), "%s:%.160s[%u]", host, program_invocation_short_name, fs->pid);
-	opts.creds = fs->creds;
+	opts.link.creds = fs->creds;
 	return cfs_fs_assemble(&opts, &params, &fs->c);
 }
 

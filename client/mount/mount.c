@@ -168,7 +168,8 @@ static int make_client(struct mounted *m)
 	rc = open_creds(m);
 	if (rc)
 		return rc;
-	co.creds = m->creds;
+	co.link = o->link;
+	co.link.creds = m->creds;
 	rc = cfs_client_create(&co, &m->c);
 	if (rc)
 		return fail(m, rc, "out of memory");

@@ -6,6 +6,7 @@
 #ifndef CFS_CLIENT_MOUNT_H
 #define CFS_CLIENT_MOUNT_H
 
+#include "net/link.h"
 #include "client/core/tier.h"
 
 #include <limits.h>
@@ -27,6 +28,7 @@ struct cfs_mount_opts {
 	char mountpoint[PATH_MAX];
 	char cachedir[PATH_MAX];	/* empty: a directory of our own below /var/cache/claudefs, or $TMPDIR */
 	char tls[PATH_MAX];		/* directory of credentials (tls/creds.h); empty: in the clear */
+	struct cfs_link_opts link;	/* without credentials */
 	char logfile[PATH_MAX];		/* empty: stderr in the foreground, else below the run directory */
 	uint64_t cache_bytes, dirty_bytes, cache_entries;
 	uint32_t timeo_s;		/* softerr: calls fail with ETIMEDOUT after this */

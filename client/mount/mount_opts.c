@@ -19,7 +19,7 @@
 
 #define ESCAPED_MAX	80u	/* longer mount points are known by a hash */
 
-enum opt_kind { O_FLAG, O_FLAG_OFF, O_TIER_FLAG, O_SIZE, O_COUNT, O_PATH, O_CACHE, O_LOCAL_LOCK, O_TIER };
+enum opt_kind { O_FLAG, O_FLAG_OFF, O_TIER_FLAG, O_SIZE, O_COUNT, O_PATH, O_CACHE, O_LOCAL_LOCK, O_TRANSPORT, O_TIER };
 
 static const char *const tier_wants[] = { [CFS_TIER_WANT_AUTO] = "auto", [CFS_TIER_WANT_ON] = "on",
 					  [CFS_TIER_WANT_OFF] = "off", NULL };
@@ -30,6 +30,7 @@ static const char *const *const words[] = {
 					   [CFS_CACHE_CTO] = "cto", NULL },
 	[O_LOCAL_LOCK] = (const char *const[]){ "none", [CFS_LOCAL_FLOCK] = "flock", [CFS_LOCAL_POSIX] = "posix",
 						[CFS_LOCAL_FLOCK | CFS_LOCAL_POSIX] = "all", NULL },
+	[O_TRANSPORT] = cfs_transport_names,
 	[O_TIER] = tier_wants, [O_TIER_FLAG] = tier_wants,
 };
 
@@ -69,6 +70,13 @@ static const struct opt {
 	{ "keep_cache", O_FLAG_OFF, AT(no_keep_cache), 0, 0 },
 	{ "nokeep_cache", O_FLAG, AT(no_keep_cache), 0, 0 },
 	{ "tls", O_PATH, AT(tls), 0, 0 },
+	{ "transport", O_TRANSPORT, AT(link.transport), 0, 0 },
+	{ "ktls", O_FLAG_OFF, AT(link.no_ktls), 0, 0 },
+	{ "noktls", O_FLAG, AT(link.no_ktls), 0, 0 },
+	{ "zerocopy", O_FLAG_OFF, AT(link.no_zero_copy), 0, 0 },
+	{ "nozerocopy", O_FLAG, AT(link.no_zero_copy), 0, 0 },
+	{ "mptcp", O_FLAG, AT(link.mptcp), 0, 0 },
+	{ "nomptcp", O_FLAG_OFF, AT(link.mptcp), 0, 0 },
 	{ "log", O_PATH, AT(logfile), 0, 0 },
 	{ "cachesize", O_SIZE, AT(cache_bytes), 1 << 20, 1ull << 50 },
 	{ "dirtysize", O_SIZE, AT(dirty_bytes), 1 << 20, 1ull << 50 },
@@ -195,6 +203,7 @@ static int set_opt(struct cfs_mount_opts *o, const struct opt *opt, const char *
 		break;
 	case O_CACHE:
 	case O_LOCAL_LOCK:
+	case O_TRANSPORT:
 	case O_TIER:
 	case O_TIER_FLAG:
 		rc = parse_word(value ? value : "on", words[opt->kind], field);

@@ -216,7 +216,7 @@ json_t *cfs_report(struct cfs_client *c, const struct cfs_mount_opts *mo)
 	json_object_set_new(o, "servers", servers);
 	json_object_set_new(o, "leader", json_string(c->nodes.addr[__atomic_load_n(&c->nodes.leader, __ATOMIC_RELAXED)]));
 	json_object_set_new(o, "state", json_string(states[cfs_client_state(c)]));
-	json_object_set_new(o, "tls", cfs_creds_json(cfs_client_creds(c)));
+	json_object_set_new(o, "tls", cfs_creds_json(cfs_client_link(c)->creds));
 	put(o, "session", cfs_client_session(c));
 	put(o, "leader_epoch", __atomic_load_n(&c->leader_epoch, __ATOMIC_RELAXED));
 	put(o, "map_epoch", cfs_client_map_epoch(c));

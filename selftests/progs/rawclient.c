@@ -647,7 +647,7 @@ static void cmd_peer(const char *dir)
 	if (cfs_creds_open(dir, CFS_CERT_CLIENT, why, &creds))
 		die("%s", why);
 	for (unsigned i = 0; i < CFS_ARRAY_SIZE(roles); i++) {
-		if (rc || cfs_rpc_connect(addr, creds, 5000, &conn))
+		if (rc || cfs_rpc_connect(addr, &(struct cfs_link_opts){ .creds = creds }, 5000, &conn))
 			die("connect");
 		rc = cfs_rpc_hello(conn, roles[i], 0, hello.cluster, &hello, -1, cfs_boot_ns() + WAIT_NS);
 		cfs_rpc_close(conn);

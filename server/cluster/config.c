@@ -257,6 +257,51 @@ static const char *set_several(struct cfs_config *c, const char *value, const ch
 	return why;
 }
 
+/* the index of `value` in a list that ends with NULL, or -1 */
+static int word_index(const char *const *words, const char *value)
+{
+	for (int i = 0; words[i]; i++)
+		if (!strcasecmp(value, words[i]))
+			return i;
+	return -1;
+}
+
+static const char *set_link(struct cfs_link_opts *link, const char *key, const char *value)
+{
+	const char *why = "unknown key";
+	bool off = !link->mptcp;
+	uint64_t v = 0;
+	int index;
+
+	if (!strcmp(key, "ktls"))
+		return set_switch(&link->no_ktls, value);
+	if (!strcmp(key, "zerocopy"))
+		return set_switch(&link->no_zero_copy, value);
+	if (!strcmp(key, "transport")) {
+		index = word_index(cfs_transport_names, value);
+		if (index < 0)
+			return "it must be auto, tcp or rdma";
+		link->transport = (enum cfs_transport_choice)index;
+		return NULL;
+	}
+	if (!strcmp(key, "tls_migration")) {
+		index = word_index(cfs_tls_migration_names, value);
+		if (index < 0)
+			return "it must be off, accept or connect";
+		link->migration = (enum cfs_tls_migration)index;
+		return NULL;
+	}
+	if (!strcmp(key, "mptcp")) {
+		why = set_switch(&off, value);
+		link->mptcp = !off;
+	}
+	if (!strcmp(key, "busy_poll_us")) {
+		why = set_number(&v, value, 0, CFS_BUSY_POLL_MAX_US, false);
+		link->busy_poll_us = (uint32_t)v;
+	}
+	return why;
+}
+
 static const char *set(struct cfs_config *c, const char *key, const char *value)
 {
 	const char *why;
@@ -323,7 +368,7 @@ static const char *set(struct cfs_config *c, const char *key, const char *value)
 			c->scrub_hours = (uint32_t)v;
 		return why;
 	}
-	return "unknown key";
+	return set_link(&c->link, key, value);
 }
 
 int cfs_config_set(struct cfs_config *c, const char *key, const char *value, const char **ret_why)

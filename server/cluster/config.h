@@ -21,6 +21,7 @@ struct cfs_config {
 	char *advertise;	/* NULL: made from listen */
 	char *state_dir;
 	char *tls;		/* directory of credentials (tls/creds.h); NULL: in the clear */
+	struct cfs_link_opts link;	/* the caller opens `tls` and sets the credentials */
 	char *pid_file;		/* NULL: none */
 	char *log_file;		/* NULL: stderr */
 	enum cfs_log_level log_level;

@@ -155,7 +155,7 @@ static void *server(void *arg)
 
 	(void)arg;
 	if (!rc)
-		rc = cfs_net_tcp_create(loop, creds, &net);
+		rc = cfs_net_tcp_create(loop, &(struct cfs_link_opts){ .creds = creds }, &net);
 	if (!rc)
 		rc = net->ops->listen(net, "127.0.0.1:0", &handler, NULL);
 	if (rc)
@@ -182,7 +182,7 @@ static void bench_rpc(const char *name, uint16_t opcode, unsigned depth, uint32_
 		die("memory", ENOMEM);
 	r.payload = payload;
 	r.payload_max = CFS_PAYLOAD_MAX;
-	rc = cfs_rpc_connect(addr, creds, 0, &c);
+	rc = cfs_rpc_connect(addr, &(struct cfs_link_opts){ .creds = creds }, 0, &c);
 	if (rc)
 		die("connect", rc);
 	start = now = cfs_boot_ns();
@@ -220,7 +220,7 @@ static void bench_connect(void)
 		int rc;
 
 		cfs_hdr_init(&hdr, CFS_OP_LOOKUP);
-		rc = cfs_rpc_connect(addr, creds, 0, &c) ?: cfs_rpc_call(c, &hdr, NULL, 0, NULL, 0, &r, -1, CFS_RPC_NO_DEADLINE);
+		rc = cfs_rpc_connect(addr, &(struct cfs_link_opts){ .creds = creds }, 0, &c) ?: cfs_rpc_call(c, &hdr, NULL, 0, NULL, 0, &r, -1, CFS_RPC_NO_DEADLINE);
 		if (rc)
 			die("connect", rc);
 		cfs_rpc_close(c);

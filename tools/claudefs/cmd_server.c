@@ -46,7 +46,10 @@ int cmd_call_server(const char *addr, uint16_t opcode, const void *req, uint32_t
 	r.body = buf;
 	rc = cfs_addr_full(addr, full, sizeof(full));
 	if (!rc)
-		rc = cfs_rpc_connect(full, creds, TIMEOUT_MS, &conn);
+		rc = cfs_rpc_connect(full,
+				     &(struct cfs_link_opts){ .creds = creds,
+							      .transport = CFS_TRANSPORT_TCP },
+				     TIMEOUT_MS, &conn);
 	if (rc)
 		return rc;
 	rc = cfs_rpc_hello(conn, CFS_ROLE_ADMIN, 0, NULL, &hello, -1, deadline);

@@ -25,6 +25,11 @@ const struct cfs_identity *cfs_channel_peer(const struct cfs_channel *ch)
 	return ch->tls ? cfs_tls_peer(ch->tls) : NULL;
 }
 
+struct cfs_link_info cfs_channel_describe(const struct cfs_channel *ch)
+{
+	return (struct cfs_link_info){ .cipher = ch->tls ? cfs_tls_cipher(ch->tls) : NULL };
+}
+
 int cfs_channel_recheck(struct cfs_channel *ch)
 {
 	return ch->tls ? cfs_tls_recheck(ch->tls) : 0;

@@ -67,6 +67,8 @@ static inline bool cfs_channel_is_staged(const struct cfs_channel *ch)
 
 /* The peer's identity, proved once the channel is ready. NULL for plaintext. */
 const struct cfs_identity *cfs_channel_peer(const struct cfs_channel *ch);
+/* Sets the cipher and the TLS offloads; the driver adds the rest. */
+struct cfs_link_info cfs_channel_describe(const struct cfs_channel *ch);
 /* As cfs_tls_recheck(); 0 for plaintext. */
 int cfs_channel_recheck(struct cfs_channel *ch);
 

@@ -127,7 +127,7 @@ static int alloc_buffers(struct cfs_direct *d)
 	return d->rx && (d->staging || !staged) ? 0 : -ENOMEM;
 }
 
-int cfs_direct_connect(struct cfs_direct *d, const char *addr, struct cfs_creds *creds,
+int cfs_direct_connect(struct cfs_direct *d, const char *addr, const struct cfs_link_opts *link,
 		       uint32_t timeout_ms)
 {
 	int fd = connect_any(addr, timeout_ms), rc;
@@ -135,7 +135,7 @@ int cfs_direct_connect(struct cfs_direct *d, const char *addr, struct cfs_creds 
 	if (fd < 0)
 		return fd;
 	*d = (struct cfs_direct){ .fd = fd };
-	rc = cfs_channel_init(&d->channel, creds, CFS_CHANNEL_CONNECTING, NULL);
+	rc = cfs_channel_init(&d->channel, link ? link->creds : NULL, CFS_CHANNEL_CONNECTING, NULL);
 	if (!rc)
 		rc = alloc_buffers(d);
 	if (rc)
@@ -149,6 +149,11 @@ void cfs_direct_close(struct cfs_direct *d)
 	free(d->staging);
 	free(d->rx);
 	close(d->fd);
+}
+
+struct cfs_link_info cfs_direct_describe(const struct cfs_direct *d)
+{
+	return cfs_channel_describe(&d->channel);
 }
 
 /* ---- bytes ---- */

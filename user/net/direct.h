@@ -50,14 +50,16 @@ struct cfs_direct_wait {
 
 /**
  * cfs_direct_connect() - connect to the first address of @addr that answers.
- * @creds: borrowed until cfs_direct_close(); NULL for plaintext. The first send does the handshake.
+ * @link: NULL for the defaults. Its credentials are borrowed until cfs_direct_close(), and the first
+ *        send does the handshake.
  * @timeout_ms: for all addresses together, without the resolver
  * Return: 0; -EINVAL malformed address; -EHOSTUNREACH unknown name; -ENOMEM; errors of connect(2).
  * After an error there is nothing to close.
  */
-int cfs_direct_connect(struct cfs_direct *d, const char *addr, struct cfs_creds *creds,
+int cfs_direct_connect(struct cfs_direct *d, const char *addr, const struct cfs_link_opts *link,
 		       uint32_t timeout_ms);
 void cfs_direct_close(struct cfs_direct *d);
+struct cfs_link_info cfs_direct_describe(const struct cfs_direct *d);
 
 /**
  * cfs_direct_send() - seal @hdr, and return once the socket has taken the whole message.

@@ -13,9 +13,10 @@
 #include <claudefs/wire.h>
 #include <stdint.h>
 
+#include "net/link.h"
+
 struct cfs_net;
 struct cfs_conn;
-struct cfs_creds;
 struct cfs_detached;
 struct cfs_identity;
 struct cfs_loop;
@@ -88,6 +89,8 @@ struct cfs_net_ops {
 	 */
 	int (*adopt)(struct cfs_net *net, struct cfs_detached *d, const struct cfs_conn_handler *handler,
 		     void *user, struct cfs_conn **ret_conn);
+	/* NULL in nets whose connections do not leave the process */
+	struct cfs_link_info (*describe)(const struct cfs_conn *conn);
 };
 #define CFS_NET_OPS_VERSION 1u
 
@@ -129,14 +132,14 @@ void cfs_msg_free(struct cfs_msg *msg);
 /**
  * cfs_net_tcp_create() - TCP over a loop's ring. TCP_NODELAY, keepalive, bounded queues.
  *
- * With @creds (borrowed until close()) every connection, in or out, is TLS, and may end with a CFS_TLS_E_* (tls/creds.h); also
- * later, when the peer's certificate expires or is revoked. NULL: none is.
+ * @link is copied; NULL gives the defaults. With its credentials (borrowed until close()) every connection, in or out, is TLS, and may end with a CFS_TLS_E_* (tls/creds.h); also
+ * later, when the peer's certificate expires or is revoked.
  *
  * Addresses are "host:port" or "[v6]:port"; names are resolved on a helper thread. conn_close() sends what
  * is queued first, for a second at most. A message that stalls half received for 30 s closes its connection. close()
  * turns the loop until all is gone, so it must not be called from a callback.
  */
-int cfs_net_tcp_create(struct cfs_loop *loop, struct cfs_creds *creds, struct cfs_net **ret_net);
+int cfs_net_tcp_create(struct cfs_loop *loop, const struct cfs_link_opts *link, struct cfs_net **ret_net);
 /* the port of the net's latest listener, for who listened on port 0; 0: there is none */
 uint16_t cfs_net_tcp_port(struct cfs_net *net);
 /** cfs_net_loopback_create() - listen and connect within one thread, for a node's own services. */

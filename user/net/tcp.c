@@ -259,7 +259,7 @@ static void accepted(struct tcp_listener *l, int fd)
 		close(fd);	/* gone again */
 		return;
 	}
-	if (tcp_conn_new(t, t->creds, CFS_CHANNEL_ACCEPTING, l->handler, l->user, &c)) {
+	if (tcp_conn_new(t, t->link.creds, CFS_CHANNEL_ACCEPTING, l->handler, l->user, &c)) {
 		t->refused++;
 		close(fd);
 		return;
@@ -405,7 +405,7 @@ static int tcp_connect(struct cfs_net *net, const char *addr, const struct cfs_c
 	n = cfs_addr_parse(addr, true, numeric, 1);
 	if ((n < 0 && n != -ENOENT) || strlen(addr) >= sizeof(c->conn.peer))
 		return n == -EAGAIN ? n : -EINVAL;
-	rc = tcp_conn_new(t, t->creds, CFS_CHANNEL_CONNECTING, handler, user, &c);
+	rc = tcp_conn_new(t, t->link.creds, CFS_CHANNEL_CONNECTING, handler, user, &c);
 	if (rc)
 		return rc;
 	strcpy(c->conn.peer, addr);
@@ -562,6 +562,15 @@ static void tcp_net_close(struct cfs_net *net)
 	net_free(t);
 }
 
+static struct cfs_link_info tcp_describe(const struct cfs_conn *conn)
+{
+	const struct tcp_conn *c = cfs_container_of(conn, const struct tcp_conn, conn);
+	struct cfs_link_info info = cfs_channel_describe(&c->channel);
+
+	info.zero_copy = c->tx_zc && !cfs_channel_is_staged(&c->channel);
+	return info;
+}
+
 static const struct cfs_net_ops tcp_ops = {
 	.name = "tcp",
 	.version = CFS_NET_OPS_VERSION,
@@ -572,9 +581,10 @@ static const struct cfs_net_ops tcp_ops = {
 	.close = tcp_net_close,
 	.detach = tcp_move_detach,
 	.adopt = tcp_move_adopt,
+	.describe = tcp_describe,
 };
 
-int tcp_net_create(struct cfs_loop *loop, struct cfs_creds *creds, uint64_t payload_bytes, bool provided_buffers,
+int tcp_net_create(struct cfs_loop *loop, const struct cfs_link_opts *link, uint64_t payload_bytes, bool provided_buffers,
 		   struct cfs_net **ret_net)
 {
 	struct tcp_net *t = calloc(1, sizeof(*t));
@@ -584,7 +594,8 @@ int tcp_net_create(struct cfs_loop *loop, struct cfs_creds *creds, uint64_t payl
 		return -ENOMEM;
 	t->net.ops = &tcp_ops;
 	t->loop = loop;
-	t->creds = creds;
+	if (link)
+		t->link = *link;
 	cfs_list_init(&t->conns);
 	cfs_list_init(&t->listeners);
 	cfs_list_init(&t->dirty);
@@ -598,7 +609,7 @@ int tcp_net_create(struct cfs_loop *loop, struct cfs_creds *creds, uint64_t payl
 	t->hook.last = true;
 	probe(t);
 	rc = cfs_pool_create(payload_bytes, &t->pool);
-	if (!rc && provided_buffers && !creds)
+	if (!rc && provided_buffers && !t->link.creds)
 		rc = tcp_rx_net_init(t);
 	if (rc) {
 		net_free(t);
@@ -610,7 +621,7 @@ int tcp_net_create(struct cfs_loop *loop, struct cfs_creds *creds, uint64_t payl
 	return 0;
 }
 
-int cfs_net_tcp_create(struct cfs_loop *loop, struct cfs_creds *creds, struct cfs_net **ret_net)
+int cfs_net_tcp_create(struct cfs_loop *loop, const struct cfs_link_opts *link, struct cfs_net **ret_net)
 {
-	return tcp_net_create(loop, creds, CFS_NET_PAYLOAD_BYTES, true, ret_net);
+	return tcp_net_create(loop, link, CFS_NET_PAYLOAD_BYTES, true, ret_net);
 }

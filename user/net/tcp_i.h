@@ -138,7 +138,7 @@ struct tcp_net {
 	struct cfs_net net;
 	struct cfs_loop *loop;
 	struct cfs_pool *pool;
-	struct cfs_creds *creds;
+	struct cfs_link_opts link;
 	struct cfs_list conns, listeners, dirty, starved, nobufs, shaking, ending;
 	struct cfs_loop_hook hook;
 	struct cfs_timer timer;
@@ -173,7 +173,7 @@ static inline bool tcp_conn_ready(const struct tcp_conn *c)
 
 /* tcp.c */
 /* cfs_net_tcp_create() with a choice: a small pool, a kernel without provided buffers (tests) */
-int tcp_net_create(struct cfs_loop *loop, struct cfs_creds *creds, uint64_t payload_bytes, bool provided_buffers,
+int tcp_net_create(struct cfs_loop *loop, const struct cfs_link_opts *link, uint64_t payload_bytes, bool provided_buffers,
 		   struct cfs_net **ret_net);
 void tcp_conn_fail(struct tcp_conn *c, int err);		/* broken: on_close(err) follows */
 void tcp_conn_alert(struct tcp_conn *c, int err);		/* the same, but the channel's pending alert is sent */

@@ -83,7 +83,7 @@ int tcp_move_adopt(struct cfs_net *net, struct cfs_detached *d,
 
 	if (t->closing)
 		rc = -EPIPE;
-	else if (!t->creds != !d->tls)
+	else if (!t->link.creds != !d->tls)
 		rc = -EINVAL;
 	else
 		rc = tcp_conn_new(t, NULL, CFS_CHANNEL_ACCEPTING, handler, user, &c);

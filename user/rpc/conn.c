@@ -20,10 +20,10 @@ struct cfs_rpc_conn {
 	char peer[CFS_ADDR_MAX];
 };
 
-int cfs_rpc_connect(const char *addr, struct cfs_creds *creds, uint32_t timeout_ms, struct cfs_rpc_conn **ret_conn)
+int cfs_rpc_connect(const char *addr, const struct cfs_link_opts *link, uint32_t timeout_ms, struct cfs_rpc_conn **ret_conn)
 {
 	struct cfs_rpc_conn *conn = malloc(sizeof(*conn));
-	int rc = conn ? cfs_direct_connect(&conn->direct, addr, creds, timeout_ms ?: CONNECT_DEFAULT_MS) : -ENOMEM;
+	int rc = conn ? cfs_direct_connect(&conn->direct, addr, link, timeout_ms ?: CONNECT_DEFAULT_MS) : -ENOMEM;
 
 	if (rc) {
 		free(conn);
@@ -49,6 +49,11 @@ bool cfs_rpc_broken(const struct cfs_rpc_conn *conn)
 const char *cfs_rpc_peer(const struct cfs_rpc_conn *conn)
 {
 	return conn->peer;
+}
+
+struct cfs_link_info cfs_rpc_describe(const struct cfs_rpc_conn *conn)
+{
+	return cfs_direct_describe(&conn->direct);
 }
 
 void cfs_rpc_watch(struct cfs_rpc_conn *conn, struct cfs_direct_watch *watch)

@@ -17,8 +17,8 @@
 #include <sys/uio.h>
 
 #include "base/boottime.h"
+#include "net/link.h"
 
-struct cfs_creds;
 struct cfs_rpc_conn;
 
 #define CFS_RPC_IOV_MAX		60u		/* parts of one body */
@@ -27,17 +27,18 @@ struct cfs_rpc_conn;
 /**
  * cfs_rpc_connect() - connect; no HELLO yet.
  * @addr: "host:port" or "[v6]:port"
- * @creds: for TLS, borrowed until it is closed; NULL: in the clear. The handshake is part of the first send, and that and any later
+ * @link: NULL: the defaults. Its credentials are borrowed until it is closed. The handshake is part of the first send, and that and any later
  *         call may fail with a CFS_TLS_E_* (tls/creds.h)
  * @timeout_ms: for the whole of it but the resolver, over all addresses of the name; 0: 10 s
  * Return: 0; -ETIMEDOUT, -ECONNREFUSED, ...; -EINVAL malformed address; -EHOSTUNREACH unknown name.
  */
-int cfs_rpc_connect(const char *addr, struct cfs_creds *creds, uint32_t timeout_ms, struct cfs_rpc_conn **ret_conn);
+int cfs_rpc_connect(const char *addr, const struct cfs_link_opts *link, uint32_t timeout_ms, struct cfs_rpc_conn **ret_conn);
 /** cfs_rpc_close() - NULL is fine. */
 void cfs_rpc_close(struct cfs_rpc_conn *conn);
 /* has the connection broken? Then every call returns the error that broke it */
 bool cfs_rpc_broken(const struct cfs_rpc_conn *conn);
 const char *cfs_rpc_peer(const struct cfs_rpc_conn *conn);
+struct cfs_link_info cfs_rpc_describe(const struct cfs_rpc_conn *conn);
 /* from now on all waits are under @watch (net/direct.h), which is borrowed; NULL: none */
 struct cfs_direct_watch;
 void cfs_rpc_watch(struct cfs_rpc_conn *conn, struct cfs_direct_watch *watch);

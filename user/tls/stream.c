@@ -193,6 +193,11 @@ const struct cfs_identity *cfs_tls_peer(const struct cfs_tls *tls)
 	return &tls->peer;
 }
 
+const char *cfs_tls_cipher(const struct cfs_tls *tls)
+{
+	return tls->shaken ? gnutls_cipher_get_name(gnutls_cipher_get(tls->session)) : NULL;
+}
+
 int cfs_tls_recheck(struct cfs_tls *tls)
 {
 	struct tls_keys *keys = cfs_keys_get(tls->creds);

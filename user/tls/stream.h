@@ -37,6 +37,8 @@ void cfs_tls_destroy(struct cfs_tls *tls);
 bool cfs_tls_ready(const struct cfs_tls *tls);
 /* the other end. Proved where cfs_tls_ready(); otherwise what it has claimed, if anything, for messages */
 const struct cfs_identity *cfs_tls_peer(const struct cfs_tls *tls);
+/* static text; NULL during the handshake */
+const char *cfs_tls_cipher(const struct cfs_tls *tls);
 
 /**
  * cfs_tls_peek() - the next plaintext; on the way there, the handshake.

@@ -164,7 +164,7 @@ static int setup(void **state, enum mode mode, uint64_t pool_bytes)
 	if (mode == LOOPBACK)
 		assert_int_equal(cfs_net_loopback_create(f->loop, &f->net), 0);
 	else
-		assert_int_equal(tcp_net_create(f->loop, f->pki ? f->pki->server : NULL, pool_bytes, mode != OWN, &f->net), 0);
+		assert_int_equal(tcp_net_create(f->loop, &(struct cfs_link_opts){ .creds = f->pki ? f->pki->server : NULL }, pool_bytes, mode != OWN, &f->net), 0);
 	if (mode == SINGLE)
 		cfs_container_of(f->net, struct tcp_net, net)->multi_recv = false;
 	if (mode == ZC || mode == TLS_ZC)
@@ -542,7 +542,7 @@ static void test_tls_revoked(void **state)
 	struct end server = { .echo = true }, client = { .sent = 1 };
 	struct cfs_net *other;
 
-	assert_int_equal(cfs_net_tcp_create(f->loop, f->pki->client, &other), 0);
+	assert_int_equal(cfs_net_tcp_create(f->loop, &(struct cfs_link_opts){ .creds = f->pki->client }, &other), 0);
 	connect_nets(other, f->net, &client, &server);
 	TURN_UNTIL(f, client.received == 1);
 	assert_int_equal(server.conn->who->role, CFS_CERT_CLIENT);
@@ -641,7 +641,7 @@ static void *adopt_and_echo(void *arg)
 	struct cfs_net *net;
 
 	assert_int_equal(cfs_loop_create(64, &loop), 0);
-	assert_int_equal(cfs_net_tcp_create(loop, m->creds, &net), 0);
+	assert_int_equal(cfs_net_tcp_create(loop, &(struct cfs_link_opts){ .creds = m->creds }, &net), 0);
 	assert_int_equal(net->ops->adopt(net, m->d, &handler, m, &m->end.conn), 0);
 	assert_string_equal(m->end.conn->peer, m->peer);
 	assert_int_equal(m->end.conn->who && m->end.conn->who->name[0], m->has_who);

@@ -112,7 +112,7 @@ static void *server_thread(void *arg)
 	struct cfs_net *net;
 
 	assert_int_equal(cfs_loop_create(64, &sv->loop), 0);
-	assert_int_equal(cfs_net_tcp_create(sv->loop, pki ? pki->server : NULL, &net), 0);
+	assert_int_equal(cfs_net_tcp_create(sv->loop, &(struct cfs_link_opts){ .creds = pki ? pki->server : NULL }, &net), 0);
 	assert_int_equal(net->ops->listen(net, "127.0.0.1:0", &handler, sv), 0);
 	sv->port = cfs_net_tcp_port(net);
 	pthread_barrier_wait(&sv->ready);
@@ -156,7 +156,7 @@ static int setup(void **state)
 {
 	struct cfs_rpc_conn *c;
 
-	assert_int_equal(cfs_rpc_connect(server_addr, pki ? pki->client : NULL, 0, &c), 0);
+	assert_int_equal(cfs_rpc_connect(server_addr, &(struct cfs_link_opts){ .creds = pki ? pki->client : NULL }, 0, &c), 0);
 	*state = c;
 	return 0;
 }
