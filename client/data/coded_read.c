@@ -119,6 +119,7 @@ static void queue(struct reader *r, struct object *obj, struct part *part, uint3
 		.stored_len = obj->fragment_len,
 		.off = part->off,
 		.len = part->len,
+		.pos = cfs_range_file_pos(r->g, r->ino, obj->fetch),
 	};
 	const unsigned i = r->n_queued++;
 

@@ -57,7 +57,7 @@ static void order(struct cfs_data_ctx *g, const struct cfs_data_fetch *f, struct
 
 static struct cfs_stored_range range_of(const struct cfs_data_fetch *f)
 {
-	return (struct cfs_stored_range){ f->ext.oid, f->ext.obj_len, f->blk_off, f->blk_len };
+	return (struct cfs_stored_range){ .oid = f->ext.oid, .stored_len = f->ext.obj_len, .off = f->blk_off, .len = f->blk_len };
 }
 
 static bool is_coded(const struct cfs_data_fetch *f)
@@ -136,10 +136,14 @@ static bool round_trip(struct cfs_data_ctx *g, uint64_t ino, struct cfs_data_fet
 	unsigned m = 0;
 
 	for (unsigned i = 0; i < n; i++) {
+		struct cfs_stored_range range;
+
 		if (f[i].rc != -EIO || t[i].tried == t[i].n_targets)
 			continue;
 		targets[m] = t[i].targets[t[i].tried++];
-		calls[m] = cfs_range_read_call(&t[i].read, range_of(&f[i]), targets[m], where(&f[i]));
+		range = range_of(&f[i]);
+		range.pos = cfs_range_file_pos(g, ino, &f[i]);
+		calls[m] = cfs_range_read_call(&t[i].read, range, targets[m], where(&f[i]));
 		which[m++] = (int)i;
 	}
 	if (!m)

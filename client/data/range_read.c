@@ -4,12 +4,25 @@
 
 #include "base/crc32c.h"
 #include "base/log.h"
+#include "client/core/client.h"
 
 #include <inttypes.h>
+
+struct cfs_file_pos cfs_range_file_pos(const struct cfs_data_ctx *g, uint64_t ino,
+				       const struct cfs_data_fetch *f)
+{
+	if (!g->c->o.link.creds)
+		return (struct cfs_file_pos){ 0 };
+	return (struct cfs_file_pos){ cfs_cpu_to_le64(ino),
+				      cfs_cpu_to_le64(f->ext.off + f->obj_off - f->ext.obj_off) };
+}
 
 struct cfs_call cfs_range_read_call(struct cfs_range_read *rd, struct cfs_stored_range range,
 				    uint32_t target, void *dst)
 {
+	const uint32_t flags = (cfs_range_is_partial(range) ? CFS_OBJ_READ_EXACT : 0) |
+			       (range.pos.ino ? CFS_OBJ_READ_FILE : 0);
+
 	rd->range = range;
 	rd->target = target;
 	rd->req.req = (struct cfs_obj_read_req){
@@ -18,9 +31,11 @@ struct cfs_call cfs_range_read_call(struct cfs_range_read *rd, struct cfs_stored
 		.off = cfs_cpu_to_le32(range.off),
 		.len = cfs_cpu_to_le32(range.len),
 	};
-	rd->req.opts = (struct cfs_obj_read_opts){ .flags = cfs_cpu_to_le32(CFS_OBJ_READ_EXACT) };
-	rd->body = (struct iovec){ &rd->req, cfs_range_is_partial(range) ? sizeof(rd->req) :
-									   sizeof(rd->req.req) };
+	rd->req.opts = (struct cfs_obj_read_opts){ .flags = cfs_cpu_to_le32(flags) };
+	rd->req.pos = range.pos;
+	rd->body =
+		(struct iovec){ &rd->req, sizeof(rd->req.req) + (flags ? sizeof(rd->req.opts) : 0) +
+						  (range.pos.ino ? sizeof(rd->req.pos) : 0) };
 	return (struct cfs_call){
 		.opcode = CFS_OP_OBJ_READ,
 		.body = &rd->body,

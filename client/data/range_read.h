@@ -9,6 +9,7 @@ struct cfs_stored_range {
 	struct cfs_oid oid;
 	uint32_t stored_len; /* of the whole replica or fragment */
 	uint32_t off, len;
+	struct cfs_file_pos pos; /* see cfs_range_file_pos() */
 };
 
 /* The buffers of one call. */
@@ -17,7 +18,8 @@ struct cfs_range_read {
 	uint32_t target;
 	struct {
 		struct cfs_obj_read_req req;
-		struct cfs_obj_read_opts opts; /* sent only for a partial range */
+		struct cfs_obj_read_opts opts; /* sent only if it has a flag */
+		struct cfs_file_pos pos;
 	} req;
 	struct iovec body;
 	struct {
@@ -33,6 +35,10 @@ static inline bool cfs_range_is_partial(struct cfs_stored_range range)
 
 	return range.off % CFS_CRC_BLOCK || (end % CFS_CRC_BLOCK && end != range.stored_len);
 }
+
+/* With TLS, the byte that entitles the client to the object (CFS_OBJ_READ_FILE). Otherwise zero. */
+struct cfs_file_pos cfs_range_file_pos(const struct cfs_data_ctx *g, uint64_t ino,
+				       const struct cfs_data_fetch *f);
 
 struct cfs_call cfs_range_read_call(struct cfs_range_read *rd, struct cfs_stored_range range,
 				    uint32_t target, void *dst);

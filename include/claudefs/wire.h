@@ -18,7 +18,7 @@
  *    client, and BREAK and ASK requests from the server, which the client answers.
  *  - ADMIN connections ask for status; PEER connections carry Raft.
  * Where servers have credentials all of this is inside TLS 1.3, from the first byte on, and a
- * HELLO or MEMBER that the sender's certificate is not good for is EACCES (docs/security.md).
+ * request is subject to the role and the restrictions of its sender's certificate (docs/security.md).
  *
  * Exactly once. Every mutating request carries (session, slot, seq). A slot has at most one
  * request outstanding; seq grows by one with each new request of the slot, starting from
@@ -137,6 +137,7 @@ enum cfs_opcode {
 	CFS_OP_TARGETS = 113,	/* body: struct cfs_targets_msg */
 	CFS_OP_HEALTH_REPORT = 115,	/* reply: JSON text, or CFS_E_NOTLEADER */
 	CFS_OP_NODE_REPORT = 116,	/* wire_map.h */
+	CFS_OP_ACCESS = 117,	/* wire_access.h */
 };
 #define cfs_op_mutates(op) ((op) == CFS_OP_SESSION_OPEN || (op) == CFS_OP_SESSION_CLOSE || \
 			    ((op) >= CFS_OP_SETATTR && (op) <= CFS_OP_INTENTS))
@@ -736,6 +737,9 @@ _Static_assert(sizeof(struct cfs_obj_read_req) == 32, "cfs_obj_read_req");
  *
  * A target that lacks an object asks the group's previous holders too, unless CFS_OBJ_READ_DIRECT
  * confines the request to its own store.
+ *
+ * With CFS_OBJ_READ_FILE a struct cfs_file_pos follows. A client that may not read every file must
+ * name a byte that is stored in the object, unless its session wrote that: else CFS_E_NOOBJECT.
  */
 struct cfs_obj_read_opts {
 	cfs_le32 flags;		/* CFS_OBJ_READ_*; an unknown one is CFS_E_PROTO */
@@ -745,6 +749,10 @@ _Static_assert(sizeof(struct cfs_obj_read_opts) == 8, "cfs_obj_read_opts");
 #define CFS_OBJ_READ_EXACT	1u
 #define CFS_OBJ_READ_STAGED	2u
 #define CFS_OBJ_READ_DIRECT	4u
+#define CFS_OBJ_READ_FILE	8u
+struct cfs_file_pos {
+	cfs_le64 ino, off;
+};
 struct cfs_obj_read_rep {	/* followed by crc32c of each block of the payload */
 	cfs_le32 obj_len;	/* whole object */
 	cfs_le32 off;		/* of the payload's first byte: the asked one, rounded down to 64 KiB */

@@ -207,11 +207,17 @@ void client_connect(struct client *c, uint32_t role)
 
 	client_disconnect(c, role);
 	*conn = fake_conn_new(c->name);
+	(*conn)->conn.who = c->who;
 	cfs_shard_conn_open(c->w->shard, &(*conn)->conn, c->id, role);
 	world_settle(c->w);
 }
 
 struct client *client_new(struct world *w, const char *name)
+{
+	return client_new_as(w, name, NULL);
+}
+
+struct client *client_new_as(struct world *w, const char *name, const struct cfs_identity *who)
 {
 	uint8_t body[sizeof(struct cfs_session_open_req) + 16];
 	struct cfs_session_open_req req = { .slots = cfs_cpu_to_le32(WORLD_SLOTS) };
@@ -222,6 +228,7 @@ struct client *client_new(struct world *w, const char *name)
 	assert_non_null(c);
 	assert_true(len < sizeof(c->name));
 	c->w = w;
+	c->who = who;
 	for (unsigned i = 0;; i++) {
 		assert_true(i < CFS_ARRAY_SIZE(w->clients));
 		if (!w->clients[i]) {

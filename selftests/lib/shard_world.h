@@ -32,6 +32,7 @@ struct client {
 	uint64_t seq[WORLD_SLOTS]; /* last one used */
 	uint64_t tag;
 	char name[16];
+	const struct cfs_identity *who; /* of its next connections */
 };
 
 struct world *world_new(void);
@@ -41,6 +42,7 @@ void world_new_leader(struct world *w);
 void world_settle(struct world *w); /* commit all, unless manual */
 
 struct client *client_new(struct world *w, const char *name);
+struct client *client_new_as(struct world *w, const char *name, const struct cfs_identity *who);
 void client_free(struct client *c);
 void client_connect(struct client *c, uint32_t role); /* a new connection, the old one closed */
 void client_disconnect(struct client *c, uint32_t role);

@@ -14,6 +14,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "server/cluster/access_check.h"
 #include "tls/creds.h"
 
 static bool is_shard_op(uint16_t op)
@@ -27,6 +28,13 @@ static bool is_shard_op(uint16_t op)
 static bool may(const struct node_conn *nc, enum cfs_cert_role role)
 {
 	return !nc->caller.conn->who || nc->caller.conn->who->role >= role;
+}
+
+static const struct cfs_rights *rights_of(const struct node_conn *nc)
+{
+	static const struct cfs_rights all;
+
+	return nc->caller.conn->who ? &nc->caller.conn->who->rights : &all;
 }
 
 /* ---- life ------------------------------------------------------------------------------------ */
@@ -146,12 +154,15 @@ void cfs_node_conns_init(struct cfs_node *n)
 
 /* ---- HELLO ----------------------------------------------------------------------------------- */
 
-static struct cfs_hello_rep hello_reply(const struct cfs_node *n)
+static struct cfs_hello_rep hello_reply(const struct node_conn *nc)
 {
+	const struct cfs_rights *rights = rights_of(nc);
+	const uint64_t withheld = rights->read_only || rights->root_squash ? CFS_FEAT_DELEGATE : 0;
+	const struct cfs_node *n = nc->n;
 	struct cfs_hello_rep rep = {
 		.version = cfs_cpu_to_le32(CFS_WIRE_VERSION),
 		.lease_ms = cfs_cpu_to_le32(n->p.lease_ms),
-		.features = cfs_cpu_to_le64(CFS_FEAT_ALL),
+		.features = cfs_cpu_to_le64(CFS_FEAT_ALL & ~withheld),
 		.leader_epoch = cfs_cpu_to_le64(n->shard ? cfs_shard_leader_epoch(n->shard) : 0),
 		.body_max = cfs_cpu_to_le32(CFS_BODY_MAX),
 		.payload_max = cfs_cpu_to_le32(CFS_PAYLOAD_MAX),
@@ -171,6 +182,7 @@ static bool hand_over(struct node_conn *nc, const struct cfs_msg *msg, uint32_t 
 		return false;
 	nc->role = role;
 	nc->hello_req = msg->hdr;
+	nc->hello_rep = hello_reply(nc);
 	conn->net->ops->detach(conn);
 	return true;
 }
@@ -178,9 +190,8 @@ static bool hand_over(struct node_conn *nc, const struct cfs_msg *msg, uint32_t 
 static void on_detach(struct cfs_conn *conn, struct cfs_detached *detached)
 {
 	const struct node_conn *nc = conn->user;
-	const struct cfs_hello_rep rep = hello_reply(nc->n);
 
-	cfs_service_adopt(nc->n->service, detached, nc->role == CFS_ROLE_PEER, &nc->hello_req, &rep);
+	cfs_service_adopt(nc->n->service, detached, nc->role == CFS_ROLE_PEER, &nc->hello_req, &nc->hello_rep);
 	on_close(conn, 0);
 }
 
@@ -202,7 +213,7 @@ static void on_hello(struct node_conn *nc, const struct cfs_msg *msg)
 		return;
 	}
 	role = cfs_le32_to_cpu(req.role);
-	rep = hello_reply(n);
+	rep = hello_reply(nc);
 	if (cfs_le32_to_cpu(req.version_min) > CFS_WIRE_VERSION ||
 	    cfs_le32_to_cpu(req.version_max) < CFS_WIRE_VERSION)
 		status = CFS_E_VERSION;
@@ -235,6 +246,7 @@ static void on_hello(struct node_conn *nc, const struct cfs_msg *msg)
 	nc->ready = true;
 	nc->role = role;
 	nc->session = session;
+	nc->shim.who = nc->caller.conn->who;
 	nc->caller.is_server = role == CFS_ROLE_PEER;
 	if (n->shard && (role == CFS_ROLE_WORKER || role == CFS_ROLE_CALLBACK)) {
 		cfs_shard_conn_open(n->shard, &nc->shim, session, role);
@@ -273,7 +285,7 @@ static void to_shard(struct node_conn *nc, struct cfs_msg *msg, uint16_t op)
 	struct cfs_node *n = nc->n;
 	struct node_read *r;
 
-	if (!n->shard || (op == CFS_OP_SETATTR && awaits_pool(n, msg))) {
+	if (!n->shard || (op == CFS_OP_SETATTR && !rights_of(nc)->read_only && awaits_pool(n, msg))) {
 		cfs_caller_reply(&nc->caller, &msg->hdr, n->shard ? CFS_E_GRACE : CFS_E_NOTLEADER, NULL, 0);
 		return;
 	}
@@ -407,7 +419,7 @@ static bool allowed(const struct node_conn *nc, uint16_t op)
 		return op == CFS_OP_STATUS || op == CFS_OP_MAP || op == CFS_OP_MEMBER;
 	case CFS_ROLE_PEER:
 		return cfs_is_object_op(op) || op == CFS_OP_MAP ||
-		       (nc->n->raft && (op == CFS_OP_NODE_REPORT || op == CFS_OP_HEALTH_REPORT));
+		       (nc->n->raft && (op == CFS_OP_NODE_REPORT || op == CFS_OP_HEALTH_REPORT || op == CFS_OP_ACCESS));
 	}
 	return false;
 }
@@ -455,6 +467,10 @@ static void on_msg(struct cfs_conn *conn, struct cfs_msg *msg)
 		to_shard(nc, msg, op);
 	} else if (cfs_is_object_op(op)) {
 		on_object(nc, msg, op);
+	} else if ((op == CFS_OP_STATUS || op == CFS_OP_MEMBER) && rights_of(nc)->dir[0]) {
+		cfs_caller_reply(&nc->caller, &msg->hdr, EACCES, NULL, 0);	/* they name other clients and files */
+	} else if (op == CFS_OP_ACCESS) {
+		cfs_access_serve(nc->n, &nc->caller, msg);
 	} else if (op == CFS_OP_STATUS) {
 		on_status(nc, msg);
 	} else if (op == CFS_OP_MEMBER) {

@@ -2,6 +2,7 @@
 /* node.c - a node's life: its parts are made, started and stopped; see node.h and node_i.h. */
 #include "server/cluster/node_i.h"
 
+#include "server/cluster/access_check.h"
 #include "server/cluster/staged_read.h"
 
 #include <errno.h>
@@ -109,6 +110,7 @@ static bool device_gone(void *arg, uint32_t target)
 
 static const struct cfs_service_hooks service_hooks = {
 	.read_staged = cfs_staged_read,
+	.check_access = cfs_access_check,
 	.room_coming = room_coming,
 	.zones_lost = zones_lost,
 	.checkpoint_damaged = checkpoint_damaged,

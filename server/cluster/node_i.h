@@ -56,6 +56,7 @@ struct node_conn {
 	uint64_t session;
 	struct cfs_timer hello;
 	struct cfs_msg_hdr hello_req;	/* while it moves to a data reactor */
+	struct cfs_hello_rep hello_rep;
 	struct cfs_list reads; /* node_read.link: wait for the leadership to be confirmed */
 };
 

@@ -21,7 +21,7 @@ struct rec {
 /* ---- the format ----------------------------------------------------------------- */
 static bool opcode_known(uint16_t op)
 {
-	return cfs_op_mutates(op) || (op >= CFS_LOG_FENCE && op <= CFS_LOG_INDEX);
+	return cfs_op_mutates(op) || (op >= CFS_LOG_FENCE && op <= CFS_LOG_LINK);
 }
 
 /* the record at *pos, which moves behind it; false if it is malformed */
@@ -135,6 +135,8 @@ static int run_slotless(struct cfs_tx *t, const struct rec *r, bool *ret_done)
 		return cfs_ms_op_destaged(t, r->body, r->body_len);
 	case CFS_LOG_INDEX:
 		return cfs_ms_op_index(t, r->body_len);
+	case CFS_LOG_LINK:
+		return cfs_ms_op_record_link(t, r->body, r->body_len);
 	case CFS_LOG_LOOKED:
 		return cfs_ms_op_looked(t, r->body, r->body_len);
 	}

@@ -178,6 +178,8 @@ static int walk_entries(struct cfs_ck *c)
 		dir->subdirs += S_ISDIR(ino->in.mode);
 		ino->links++;
 		ino->link_dir = e.dir;
+		if (!ino->in.parent && !S_ISDIR(ino->in.mode) && cfs_ck_link_seen(c, e.d.ino, e.dir))
+			return -ENOMEM;
 		if ((ino->in.mode & S_IFMT) != e.d.mode) {
 			cfs_ck_say(c,
 				   "directory %#lx, entry \"%.*s\": type %#o, inode %#lx has %#o",
@@ -407,6 +409,8 @@ static int run(struct cfs_ck *c)
 	if (!rc)
 		rc = walk_entries(c);
 	if (!rc)
+		rc = cfs_ck_links(c);
+	if (!rc)
 		rc = cfs_ck_sessions(c);
 	if (!rc)
 		rc = cfs_ck_data(c);
@@ -460,6 +464,7 @@ static int pass(struct cfs_meta *m, bool repair, void (*cb)(void *arg, const cha
 	free(c.inodes);
 	free(c.maps);
 	free(c.objs);
+	free(c.links);
 	return rc ? rc : c.found;
 }
 

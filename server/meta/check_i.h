@@ -33,6 +33,10 @@ struct cfs_ck_obj {
 	bool lens_differ;	/* its client gave several */
 };
 
+struct cfs_ck_link {		/* one name of a file without `parent` */
+	uint64_t ino, dir;
+};
+
 struct cfs_ck {
 	struct cfs_tx *t;
 	bool repair;
@@ -45,6 +49,8 @@ struct cfs_ck {
 	size_t n_maps, cap_maps;
 	struct cfs_ck_obj *objs;	/* open addressing; count 0: free */
 	size_t n_objs, cap_objs;	/* cap is a power of two */
+	struct cfs_ck_link *links;
+	size_t n_links, cap_links;
 	struct cfs_state seen;		/* the counters as they should be */
 };
 
@@ -66,6 +72,8 @@ void *cfs_ck_grow(void *array, size_t n, size_t *cap,
 int cfs_ck_data(struct cfs_ck *c);	/* extents, references, inline bytes, xattrs */
 const struct cfs_ck_obj *cfs_ck_object(struct cfs_ck *c, const struct cfs_oid *oid); /* NULL: no extent has it */
 int cfs_ck_objects(struct cfs_ck *c);	/* the object table; after cfs_ck_data() */
+int cfs_ck_link_seen(struct cfs_ck *c, uint64_t ino, uint64_t dir);
+int cfs_ck_links(struct cfs_ck *c);	/* after all names were seen */
 int cfs_ck_sessions(struct cfs_ck *c);	/* sessions, slots, locks, orphan indexes */
 
 #endif

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * keys.h - the durable format of a shard's state: one LMDB tree, version 7.
+ * keys.h - the durable format of a shard's state: one LMDB tree, version 8.
  *
  * A key is one type byte and then big-endian integers (so that memcmp order is numeric order),
  * with a name at the end where one belongs to it. A value is one of the little-endian records
@@ -19,6 +19,7 @@
  * XATTR    ino, name                             value
  * EXTENT   map, file offset                      cfs_ext_rec
  * DENTRY   directory, cookie                     cfs_dent_rec, name
+ * LINK     ino, directory                        le64, from 1 to the number of names that an inode without `parent` has there
  * SESSION  session                               cfs_session_rec, name
  * SLOT     session, slot (32 bits)               cfs_slot_rec, reply body
  * RANGE    session                               cfs_reserve_rep: the inode numbers that it may still use
@@ -53,7 +54,7 @@
  *
  * Version 1 had neither cfs_purge_rec nor sessions at PURGE, version 2 neither MOVER nor WORN, and 0 as an inode's `worn`, version 3
  * no lock leases, version 4 no RESERVED, CFS_EXT_RESERVED, CFS_IF_BLOCKS or CFS_IF_PREALLOC, version 5 no
- * RANGE, STAGED or CFS_IF_IMMUTABLE, version 6 no OBJECTS, OBJECT or CFS_IF_LAYOUT_MASK. They are read as they are.
+ * RANGE, STAGED or CFS_IF_IMMUTABLE, version 6 no OBJECTS, OBJECT or CFS_IF_LAYOUT_MASK, version 7 no LINK. They are read as they are.
  */
 #ifndef CFS_SERVER_META_KEYS_H
 #define CFS_SERVER_META_KEYS_H
@@ -63,7 +64,7 @@
 #include <string.h>
 
 #define CFS_STATE_MAGIC		0x54454d43u	/* "CMET" */
-#define CFS_STATE_VERSION	7u
+#define CFS_STATE_VERSION	8u
 
 enum cfs_key_type {
 	CFS_KEY_STATE = 0x00,
@@ -76,6 +77,7 @@ enum cfs_key_type {
 	CFS_KEY_XATTR = 0x12,
 	CFS_KEY_EXTENT = 0x13,
 	CFS_KEY_DENTRY = 0x20,
+	CFS_KEY_LINK = 0x21,
 	CFS_KEY_SESSION = 0x30,
 	CFS_KEY_SLOT = 0x31,
 	CFS_KEY_NONCE = 0x32,
@@ -138,7 +140,7 @@ struct cfs_dent_rec {			/* followed by the name */
 #define CFS_DENT_REC_LEN	10u	/* without the struct's padding */
 
 struct cfs_session_rec {		/* followed by the name */
-	uint8_t  nonce[16];
+	uint8_t  nonce[16];		/* with TLS it begins with the le64 principal (tls/rights.h) */
 	cfs_le32 slots;
 	cfs_le32 name_len;
 };

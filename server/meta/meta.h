@@ -47,18 +47,20 @@ bool cfs_meta_room(struct cfs_meta *m);
 int cfs_meta_checkpoint(struct cfs_meta *m, int fd);
 
 /*
- * ---- log entries (durable format, version 6; golden vectors in selftests) ----------------
+ * ---- log entries (durable format, version 7; golden vectors in selftests) ----------------
  * Version 1 has the same bytes, but an entry of it frees all that it is about, however much. Version 2 had no lock leases.
  * Entries before version 4 reserve no space, create no CFS_IF_BLOCKS files and do not advance cfs_data_version().
  * Before version 5 a SETATTR of the immutable flag fails with EINVAL, and there are no RESERVE or INTENTS records
  * and no staged objects. Version 6 adds CFS_SA_LAYOUT and CFS_LOG_INDEX; its first entry starts the object table.
+ * Version 7 adds CFS_LOG_LINK, and records the directories of hard links.
  */
 #define CFS_LOG_MAGIC	0x474f4c43u	/* "CLOG" */
-#define CFS_LOG_VERSION	6u
+#define CFS_LOG_VERSION	7u
 #define CFS_LOG_VERSION_SPACE 4u
 #define CFS_LOG_VERSION_IMMUTABLE 5u
 #define CFS_LOG_VERSION_OBJECTS 6u
 #define CFS_LOG_VERSION_LAYOUT 6u
+#define CFS_LOG_VERSION_LINKS 7u
 #define CFS_LOG_BATCH_MAX 256u		/* requests in one entry */
 #define CFS_LOG_ENTRY_MAX (1u << 20)	/* bytes of one entry */
 struct cfs_log_hdr {		/* followed by n records, each padded to 8 bytes */
@@ -102,6 +104,7 @@ _Static_assert(sizeof(struct cfs_log_rec) == 32, "cfs_log_rec");
 #define CFS_LOG_LOOKED		0x1008u
 #define CFS_LOG_DESTAGED	0x1009u	/* body: cfs_oid[]: all targets of these staged objects have them */
 #define CFS_LOG_INDEX		0x100au	/* no body: one step of building the object table of an older state */
+#define CFS_LOG_LINK		0x100bu	/* body as of LOOKUP: record this hard link, which is older than version 7 */
 #define CFS_RELOCATE_MAX	1024u	/* pieces of one object */
 struct cfs_relocate {		/* followed by n pieces, in the order of the file and of the object, which has nothing else */
 	cfs_le64 ino;
@@ -186,6 +189,8 @@ int cfs_meta_slot(struct cfs_meta *m, uint64_t session, uint32_t slot, uint64_t 
 /* all sessions, in order; 0 or the callback's non-zero */
 int cfs_meta_sessions(struct cfs_meta *m, int (*cb)(void *arg, uint64_t session, uint32_t slots, const char *name), void *arg);
 bool cfs_meta_session_exists(struct cfs_meta *m, uint64_t session);
+/* the first half of its nonce; 0: there is no such session */
+uint64_t cfs_meta_session_principal(struct cfs_meta *m, uint64_t session);
 /* has it sent RESERVE, which a client does before its first intent? */
 bool cfs_meta_session_defers(struct cfs_meta *m, uint64_t session);
 

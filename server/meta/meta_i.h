@@ -251,6 +251,11 @@ struct cfs_dent_view {		/* an entry where LMDB has it */
 int cfs_ms_dent_decode(const MDB_val *k, const MDB_val *v,
 		       struct cfs_dent_view *ret); /* 0, -EUCLEAN */
 
+/* ---- links.c: both do nothing for an inode that has a `parent` ------------------ */
+int cfs_ms_link_add(struct cfs_tx *t, const struct cfs_inode *in, uint64_t dir);	/* it has a new name there */
+int cfs_ms_link_del(struct cfs_tx *t, const struct cfs_inode *in, uint64_t dir);	/* it is about to lose one */
+int cfs_ms_op_record_link(struct cfs_tx *t, const uint8_t *body, uint32_t len);
+
 /* ---- xattr.c, acl.c: ACLs in the form of system.posix_acl_*, version 2 ---------- */
 #define CFS_XATTR_ACL_ACCESS	"system.posix_acl_access"
 #define CFS_XATTR_ACL_DEFAULT	"system.posix_acl_default"

@@ -231,6 +231,7 @@ int cfs_ms_op_link(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 	struct cfs_dent d;
 	const char *name;
 	uint32_t name_len;
+	uint64_t only_dir;
 	int rc;
 
 	rc = cfs_ms_req_link(body, len, &req, &name);
@@ -261,7 +262,13 @@ int cfs_ms_op_link(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 		rc = cfs_ms_inode_unorphan(t, in.ino);
 	if (rc)
 		return rc;
+	only_dir = in.nlink ? in.parent : 0;
 	in.parent = in.nlink ? 0 : dir.ino;
+	rc = cfs_ms_link_add(t, &in, dir.ino);
+	if (!rc && only_dir)
+		rc = cfs_ms_link_add(t, &in, only_dir);
+	if (rc)
+		return rc;
 	in.nlink++;
 	cfs_ms_inode_touch(t, &in);
 	dir.size++;
@@ -280,7 +287,11 @@ int cfs_ms_op_link(struct cfs_tx *t, const uint8_t *body, uint32_t len)
  */
 static int lose_name(struct cfs_tx *t, struct cfs_inode *dir, struct cfs_inode *in, bool *ret_mine)
 {
+	const int rc = cfs_ms_link_del(t, in, dir->ino);
+
 	*ret_mine = false;
+	if (rc)
+		return rc;
 	if (S_ISDIR(in->mode)) {
 		in->nlink = 0;
 		dir->nlink--;
@@ -402,9 +413,11 @@ static int rename_check(struct cfs_tx *t, struct rename *r)
 }
 
 /* `in` is in `to` now, and no longer in `from` */
-static void moved(struct cfs_tx *t, struct cfs_inode *in, struct cfs_inode *from,
-		  struct cfs_inode *to)
+static int moved(struct cfs_tx *t, struct cfs_inode *in, struct cfs_inode *from,
+		 struct cfs_inode *to)
 {
+	const int rc = cfs_ms_link_del(t, in, from->ino);
+
 	if (S_ISDIR(in->mode)) {
 		from->nlink--;
 		to->nlink++;
@@ -413,6 +426,7 @@ static void moved(struct cfs_tx *t, struct cfs_inode *in, struct cfs_inode *from
 		in->parent = to->ino;
 	}
 	cfs_ms_inode_touch(t, in);
+	return rc ? rc : cfs_ms_link_add(t, in, to->ino);
 }
 
 /* RENAME_WHITEOUT leaves a character device 0:0 under the old name: what overlay file systems take for "removed" */
@@ -441,7 +455,8 @@ static int rename_write(struct cfs_tx *t, struct rename *r, const char *new_name
 	if (r->flags & RENAME_EXCHANGE) {
 		d = (struct cfs_dent){ r->da.cookie, r->b.ino, r->b.mode };
 		rc = cfs_ms_dent_put(t, r->od.ino, &d, old_name, old_len);
-		moved(t, &r->b, r->nd, &r->od);
+		if (!rc)
+			rc = moved(t, &r->b, r->nd, &r->od);
 		if (!rc)
 			rc = cfs_ms_inode_put(t, &r->b);
 	} else {
@@ -458,7 +473,8 @@ static int rename_write(struct cfs_tx *t, struct rename *r, const char *new_name
 		return rc;
 	d = (struct cfs_dent){ r->db.cookie, r->a.ino, r->a.mode };
 	rc = cfs_ms_dent_put(t, r->nd->ino, &d, new_name, new_len);
-	moved(t, &r->a, &r->od, r->nd);
+	if (!rc)
+		rc = moved(t, &r->a, &r->od, r->nd);
 	cfs_ms_inode_touch_data(t, &r->od);
 	if (r->nd != &r->od)
 		cfs_ms_inode_touch_data(t, r->nd);

@@ -288,6 +288,14 @@ bool cfs_meta_session_exists(struct cfs_meta *m, uint64_t session)
 	return !cfs_ms_state_rd(m, &t) && !cfs_ms_session_get(t, session, &s);
 }
 
+uint64_t cfs_meta_session_principal(struct cfs_meta *m, uint64_t session)
+{
+	struct cfs_session_rec s;
+	struct cfs_tx *t;
+
+	return cfs_ms_state_rd(m, &t) || cfs_ms_session_get(t, session, &s) ? 0 : cfs_get_le64(s.nonce);
+}
+
 int cfs_meta_sessions(struct cfs_meta *m,
 		      int (*cb)(void *arg, uint64_t session, uint32_t slots, const char *name),
 		      void *arg)

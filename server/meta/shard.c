@@ -4,7 +4,7 @@
  * to their end. Also the life of a request object, and what is not about requests: leadership, connections,
  * the timer, dead objects, numbers for people. Owner of struct cfs_shard; one thread.
  */
-#include "server/meta/shard_i.h"
+#include "server/meta/shard_access.h"
 
 #include "placement/map.h"
 #include "server/meta/objects.h"
@@ -534,7 +534,7 @@ void cfs_shard_conn_open(struct cfs_shard *s, struct cfs_conn *conn, uint64_t se
 	cfs_list_init(&c->sess_link);
 	cfs_list_add_tail(&s->conn_list, &c->link);
 	cfs_htable_add(&s->conns, &c->node, cfs_hash_u64((uintptr_t)conn));
-	sess = session ? sess_find(s, session) : NULL;
+	sess = access_session(s, c, session);
 	if (sess)
 		sess_bind(s, sess, c);
 }
@@ -576,15 +576,16 @@ static struct shard_sess *msg_session(struct cfs_shard *s, struct shard_conn *c,
 	struct shard_sess *sess;
 
 	if (!c->sess && id) {
-		sess = sess_find(s, id);
+		sess = access_session(s, c, id);
 		if (sess)
 			sess_bind(s, sess, c);
 	}
 	return c->sess && c->sess->id == id && !c->sess->fencing ? c->sess : NULL;
 }
 
-static void request(struct cfs_shard *s, struct shard_conn *c, struct cfs_msg *msg)
+static void request(struct cfs_shard *s, struct shard_conn *c, const struct cfs_msg *received)
 {
+	struct cfs_msg admitted = *received, *msg = &admitted;
 	uint16_t opcode = cfs_le16_to_cpu(msg->hdr.opcode);
 	uint32_t status = 0;
 
@@ -601,6 +602,11 @@ static void request(struct cfs_shard *s, struct shard_conn *c, struct cfs_msg *m
 		return;
 	}
 	s->st.requests++;
+	status = access_admit(s, c, msg);
+	if (status && !cfs_op_mutates(opcode)) {
+		shard_reply_hdr(s, c, &msg->hdr, status, NULL, 0);
+		return;
+	}
 	switch (opcode) {
 	case CFS_OP_HEARTBEAT:
 		sess_heartbeat(s, c, msg);
@@ -622,7 +628,7 @@ static void request(struct cfs_shard *s, struct shard_conn *c, struct cfs_msg *m
 		break;
 	}
 	if (cfs_op_mutates(opcode))
-		op_mutation(s, c, msg);
+		op_mutation(s, c, msg, status);
 	else if (opcode >= CFS_OP_LOOKUP && opcode <= CFS_OP_GETLK)
 		read_op(s, c, msg);
 	else
@@ -678,9 +684,10 @@ int cfs_shard_create(const struct cfs_shard_params *p, struct cfs_shard **ret_sh
 			goto fail;
 	}
 	s->batch_buf = malloc(CFS_LOG_ENTRY_MAX);
+	s->in = aligned_alloc(8, CFS_BODY_MAX);
 	s->out = aligned_alloc(8, CFS_BODY_MAX);
 	s->cb_out = aligned_alloc(8, CFS_BODY_MAX);
-	if (!s->batch_buf || !s->out || !s->cb_out)
+	if (!s->batch_buf || !s->in || !s->out || !s->cb_out)
 		goto fail;
 	rc = cfs_leases_init(&s->leases, CFS_LEASES_MAX);
 	if (rc)
@@ -711,6 +718,7 @@ void cfs_shard_destroy(struct cfs_shard *s)
 	cfs_slab_free(&s->op_pool);
 	cfs_slab_free(&s->key_pool);
 	free(s->batch_buf);
+	free(s->in);
 	free(s->out);
 	free(s->cb_out);
 	free(s);

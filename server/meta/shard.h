@@ -7,6 +7,8 @@
 #ifndef CFS_SERVER_META_SHARD_H
 #define CFS_SERVER_META_SHARD_H
 
+#include <claudefs/wire_access.h>
+
 #include "base/clock.h"
 #include "net/net.h"
 #include "server/meta/meta.h"
@@ -60,6 +62,9 @@ uint64_t cfs_shard_leader_epoch(struct cfs_shard *s);	/* 0: it does not lead */
 
 /* does the leader know that there is no such session? False while it is not one, or does not know everything yet */
 bool cfs_shard_session_gone(struct cfs_shard *s, uint64_t session);
+
+/* the status of the reply to ACCESS */
+uint32_t cfs_shard_access(struct cfs_shard *s, const struct cfs_access_req *req);
 
 /*
  * A committed entry, on every replica, in order: applies it to the state and, on the leader that

@@ -4,15 +4,22 @@
 
 void commit_first(struct shard_commit *c, const struct shard_op *op)
 {
+	commit_first_of(c, op->body, op->len);
+}
+
+void commit_first_of(struct shard_commit *c, const uint8_t *body, uint32_t len)
+{
 	struct cfs_commit_req req = { .n = 0 };
 
-	cfs_cursor_init(&c->cur, op->body, op->len);
+	c->len = len;
+	cfs_cursor_init(&c->cur, body, len);
 	cfs_take_struct(&c->cur, &req);
 	c->left = cfs_le32_to_cpu(req.n);
 }
 
 bool commit_next(struct shard_commit *c)
 {
+	c->at = c->len - (uint32_t)c->cur.left;
 	if (!c->left || !cfs_take_struct(&c->cur, &c->item))
 		return false;
 	c->left--;

@@ -7,7 +7,7 @@
  * it takes any key. INTENTS therefore needs neither keys nor recalls, and never waits for a client.
  */
 #include "server/meta/intent.h"
-#include "server/meta/shard_i.h"
+#include "server/meta/shard_access.h"
 
 #include <sys/stat.h>
 
@@ -182,11 +182,13 @@ static bool is_delegated(const struct admission *a, uint64_t dir)
 {
 	const struct cfs_lease *l = cfs_lease_get(&a->s->leases, &a->sess->leases, dir);
 
-	if (l && l->mode == CFS_LEASE_EXCL && l->obj->dir)
-		return true;
 	for (unsigned i = a->n_made; i--;)
 		if (a->made[i] == dir)
 			return true;
+	if (!confine_covers(a->s, a->sess, dir))
+		return false;
+	if (l && l->mode == CFS_LEASE_EXCL && l->obj->dir)
+		return true;
 	/* A client sends its intents to a new leader before it reclaims its leases. */
 	return a->s->grace && !a->sess->reclaimed && is_directory(a->s, dir) &&
 	       take_exclusive(a->s, a->sess, dir, true);

@@ -8,7 +8,7 @@
  * freely: the recalls of a mutation under way need not reach who becomes a holder meanwhile, because
  * what they are about is marked by keys, and gets no bit until they are released.
  */
-#include "server/meta/shard_i.h"
+#include "server/meta/shard_access.h"
 
 #include <claudefs/wire_intent.h>
 #include <sys/stat.h>
@@ -20,7 +20,7 @@ static struct cfs_lease *hold_shared(struct cfs_shard *s, struct shard_sess *ses
 
 	if (cfs_lease_storm(obj, s->now_ns) || (obj && obj->excl && obj->excl != l))
 		return NULL;
-	if (l && l->breaking)
+	if (l ? l->breaking : !confine_covers(s, sess, ino)) /* recalls tell names */
 		return NULL;
 	/* replies are right without it; the last records are for who opens files */
 	if (!l && s->leases.leases.n >= s->leases.max - s->leases.max / 8)
@@ -110,7 +110,7 @@ static void reply_mknode(struct cfs_shard *s, struct shard_op *op, bool replay, 
 		/* who created it has it open, even if this leader learns of it only now */
 		struct cfs_attr now;
 
-		if (lease && !cfs_meta_getattr(s->p.meta, ino, &now))
+		if (lease && !cfs_meta_getattr(s->p.meta, ino, &now) && confine_covers(s, op->sess, ino))
 			cfs_lease_grant(&s->leases, &op->sess->leases, ino, false, CFS_LEASE_NONE, true);
 	} else {
 		/* nobody else has ever heard of this inode; but somebody may have guessed its number */

@@ -13,6 +13,7 @@
  *   shard_space.c    space grants, and which requests are refused for lack of space
  *   shard_commit.c   the items of a COMMIT
  *   shard_delegate.c directory delegations
+ *   shard_access.h   authorisation
  *   lockwait.c       blocking locks
  *   batch.c          log entries
  *
@@ -26,6 +27,7 @@
 #include "rpc/codec.h"
 #include "server/meta/lease.h"
 #include "server/meta/shard.h"
+#include "tls/rights.h"
 
 /* bounds */
 #define SHARD_OPS_MAX	     65536u	    /* requests in progress */
@@ -97,6 +99,7 @@ struct shard_sess {
 	bool lock_refused;	/* since its last heartbeat: somebody was, because of one of its locks */
 	bool fencing;		/* the entry that closes it is on its way: nothing is renewed any more */
 	char *name;
+	struct cfs_rights rights; /* known once a connection is bound */
 	struct shard_slot slots[];
 };
 
@@ -257,6 +260,7 @@ struct cfs_shard {
 
 	struct cfs_lock_holder lock_chain[SHARD_LOCK_CHAIN_MAX];
 	struct cfs_footprint fp;
+	uint8_t *in;	 /* CFS_BODY_MAX: request as rewritten by access_admit() */
 	uint8_t *out;	 /* CFS_BODY_MAX: reply being built */
 	uint8_t *cb_out; /* CFS_BODY_MAX: callback being built */
 	struct cfs_shard_stat st;
@@ -309,10 +313,12 @@ struct shard_commit {
 	struct cfs_cursor cur;
 	uint32_t left;
 	struct cfs_commit_item item;
+	uint32_t len, at; /* of the body; where the item is in it */
 	const uint8_t *extents; /* unaligned */
 	struct cfs_commit_writeback writeback;
 };
 void commit_first(struct shard_commit *c, const struct shard_op *op);
+void commit_first_of(struct shard_commit *c, const uint8_t *body, uint32_t len);
 bool commit_next(struct shard_commit *c); /* false: the end, or a malformed body */
 /* would this write-back overwrite what others wrote after its lease had lapsed in a failover? */
 bool commit_is_stale(struct cfs_shard *s, const struct shard_op *op);
@@ -367,7 +373,8 @@ void break_alive(struct cfs_shard *s, struct shard_sess *sess);
 int op_add_holder(struct shard_op *op, uint64_t session);
 
 /* shard_op.c */
-void op_mutation(struct cfs_shard *s, struct shard_conn *c, struct cfs_msg *msg);
+/* refusal: if not 0, the answer unless the request is a repetition */
+void op_mutation(struct cfs_shard *s, struct shard_conn *c, struct cfs_msg *msg, uint32_t refusal);
 void op_start(struct cfs_shard *s, struct shard_op *op);
 void op_log(struct cfs_shard *s, struct shard_op *op);
 void op_fail(struct cfs_shard *s, struct shard_op *op, uint32_t status);

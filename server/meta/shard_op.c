@@ -3,7 +3,7 @@
  * shard_op.c - the way of a mutating request: replay, footprint and keys, recalls, log, reply.
  * The numbers are those of docs/leases.md, "A mutation, step by step".
  */
-#include "server/meta/shard_i.h"
+#include "server/meta/shard_access.h"
 
 #include <errno.h>
 
@@ -58,7 +58,7 @@ static bool slot_begin(struct cfs_shard *s, struct shard_conn *c, const struct c
 	return false;
 }
 
-void op_mutation(struct cfs_shard *s, struct shard_conn *c, struct cfs_msg *msg)
+void op_mutation(struct cfs_shard *s, struct shard_conn *c, struct cfs_msg *msg, uint32_t refusal)
 {
 	uint16_t opcode = cfs_le16_to_cpu(msg->hdr.opcode);
 	bool slotted = opcode != CFS_OP_SESSION_OPEN && opcode != CFS_OP_SESSION_CLOSE;
@@ -75,6 +75,10 @@ void op_mutation(struct cfs_shard *s, struct shard_conn *c, struct cfs_msg *msg)
 		c->sess->slots[op->slot].op = op;
 	} else {
 		op->hdr.slot = cfs_cpu_to_le32(CFS_SLOT_NONE);
+	}
+	if (refusal) {
+		op_fail(s, op, refusal);
+		return;
 	}
 	if (opcode == CFS_OP_COMMIT)
 		break_alive(s, c->sess);
@@ -245,7 +249,7 @@ static int session_opened(struct cfs_shard *s, struct shard_op *op, const void *
 	if (rc)
 		return rc;
 	sess->reclaimed = sess->leases_known = true;
-	if (op->conn && !op->conn->sess)
+	if (op->conn && !op->conn->sess && access_session(s, op->conn, sess->id))
 		sess_bind(s, sess, op->conn);
 	return 0;
 }

@@ -3,7 +3,7 @@
  * shard_read.c - requests that change no state: answered at once from what is applied, but for OPEN,
  * which waits its turn and for recalls, and GETATTR, which asks who holds the file exclusively.
  */
-#include "server/meta/shard_i.h"
+#include "server/meta/shard_access.h"
 
 #include <sys/stat.h>
 
@@ -448,6 +448,10 @@ void read_op(struct cfs_shard *s, struct shard_conn *c, struct cfs_msg *msg)
 			       &len);
 	if (!status && opcode == CFS_OP_LOOKUP && delegate_delay_read(s, c, msg, cfs_get_le64(s->out)))
 		return;
+	if (!status && confine_record_links(s, c->sess, msg)) {
+		shard_reply_hdr(s, c, &msg->hdr, CFS_E_GRACE, NULL, 0);
+		return;
+	}
 	if (opcode == CFS_OP_LOOKUP)
 		len = patch_lookup(s, c->sess, msg, status, len);
 	if (!status && opcode == CFS_OP_READDIR)

@@ -8,7 +8,7 @@
  * let go comes too. Nothing else ends a lease: a session is fenced only after its deadline, when its
  * client has dropped everything by itself.
  */
-#include "server/meta/shard_i.h"
+#include "server/meta/shard_access.h"
 
 #include <sys/stat.h>
 
@@ -141,7 +141,7 @@ int sess_load_all(struct cfs_shard *s)
 		return rc;
 	cfs_list_for_each(pos, &s->conn_list) {
 		struct shard_conn *c = cfs_list_entry(pos, struct shard_conn, link);
-		struct shard_sess *sess = c->session ? sess_find(s, c->session) : NULL;
+		struct shard_sess *sess = access_session(s, c, c->session);
 
 		if (sess && !c->sess)
 			sess_bind(s, sess, c);
@@ -310,9 +310,14 @@ static unsigned reclaim(struct cfs_shard *s, struct shard_sess *sess, uint64_t i
 	struct cfs_attr attr;
 	struct cfs_list *pos;
 	bool dir;
+	int most;
 
 	if (cfs_meta_getattr(s->p.meta, ino, &attr))
 		return CFS_LEASE_NONE;
+	most = access_lease_max(s, sess, &attr);
+	if (most < 0)
+		return CFS_LEASE_NONE;
+	mode = cfs_min(mode, (unsigned)most);
 	dir = S_ISDIR(cfs_le32_to_cpu(attr.mode));
 	if (dir && mode > CFS_LEASE_SHARED)
 		mode = CFS_LEASE_SHARED;
@@ -367,7 +372,7 @@ void sess_reclaim(struct cfs_shard *s, struct shard_conn *c, const struct cfs_ms
 	items = take_list(s, c, msg, &list, &n);
 	if (!items)
 		return;
-	cfs_builder_init(&body, s->out, CFS_BODY_MAX);
+	cfs_builder_init(&body, s->cb_out, CFS_BODY_MAX);
 	cfs_put_struct(&body, &list);
 	for (uint32_t i = 0; i < n; i++) {
 		cfs_copy_elem(&item, items, i);
@@ -376,13 +381,13 @@ void sess_reclaim(struct cfs_shard *s, struct shard_conn *c, const struct cfs_ms
 		cfs_put_struct(&body, &item);
 	}
 	CFS_ASSERT(!cfs_builder_ok(&body));
-	if (cfs_le32_to_cpu(list.flags) & CFS_RECLAIM_GRANT)
+	if (cfs_le32_to_cpu(list.flags) & CFS_RECLAIM_GRANT && !c->sess->rights.read_only)
 		space_set_grant(s, c->sess, cfs_get_le64((const uint8_t *)items + n * sizeof(item)));
 	if (cfs_le32_to_cpu(list.flags) & CFS_RECLAIM_LAST) {
 		c->sess->reclaimed = true;
 		c->sess->leases_known |= s->grace;
 	}
-	shard_reply_hdr(s, c, &msg->hdr, 0, s->out, (uint32_t)body.len);
+	shard_reply_hdr(s, c, &msg->hdr, 0, s->cb_out, (uint32_t)body.len);
 	sess_end_grace_if_complete(s);
 }
 

@@ -204,6 +204,11 @@ static void staged_done(struct cfs_staged_query *query, int err, const uint8_t *
 	cfs_request_finish(r, !err ? 0 : err == -ENOENT ? CFS_E_NOOBJECT : CFS_E_GRACE);
 }
 
+static void access_done(struct cfs_access_query *query, uint32_t status)
+{
+	cfs_request_finish(cfs_container_of(query, struct cfs_request, access), status);
+}
+
 static void execute(struct cfs_mail *mail)
 {
 	struct cfs_request *r = request_of(mail);
@@ -236,6 +241,10 @@ static void execute(struct cfs_mail *mail)
 		break;
 	case CFS_REQUEST_PULL:
 		cfs_pull_execute(r);
+		break;
+	case CFS_REQUEST_ACCESS:
+		r->access.done = access_done;
+		p->hooks->check_access(p->arg, &r->access);
 		break;
 	case CFS_REQUEST_STAGED:
 		r->staged.query.done = staged_done;
@@ -287,7 +296,7 @@ static void returned(struct cfs_mail *mail)
 
 static struct cfs_reactor *executor_of(struct cfs_reactor *origin, const struct cfs_request *r)
 {
-	if (r->type == CFS_REQUEST_STAGED)
+	if (r->type == CFS_REQUEST_STAGED || r->type == CFS_REQUEST_ACCESS)
 		return origin->service->reactors;
 	if (r->type == CFS_REQUEST_PULL)
 		return cfs_target_worker(r->target);

@@ -39,6 +39,7 @@ enum cfs_request_type {
 	CFS_REQUEST_PROBE, /* `batch`: oids, count; states is filled in */
 	CFS_REQUEST_PULL, /* `write`: oid, len */
 	CFS_REQUEST_STAGED, /* `staged`; needs no target */
+	CFS_REQUEST_ACCESS, /* `access`; needs no target */
 };
 
 /* The status of a request that must not be answered, because the node stops. */
@@ -59,6 +60,7 @@ struct cfs_request {
 			uint8_t *data; /* the caller's CFS_STAGE_MAX bytes */
 			uint32_t len;
 		} staged;
+		struct cfs_access_query access;
 	};
 	struct {
 		struct cfs_oid *oids;

@@ -72,7 +72,8 @@ static void reply_status(struct cfs_request *r)
 
 static bool may_change(const struct object_op *op, const struct cfs_oid *oid)
 {
-	return op->caller->is_server || oid->owner == op->hdr.session;
+	return op->caller->is_server ||
+	       (oid->owner != CFS_OID_OWNER_META && oid->owner == op->hdr.session);
 }
 
 /* OBJ_WRITE, or OBJ_PULL, which has no checksums and no payload. */
@@ -101,7 +102,8 @@ static uint32_t serve_write(struct object_op *op, struct cfs_msg *msg, struct cf
 		return submit(op, CFS_REQUEST_PULL, reply_status);
 	for (uint32_t i = 0; i < write->n_crcs; i++)
 		op->crcs[i] = cfs_get_le32(crcs + i * sizeof(cfs_le32));
-	op->msg = cfs_msg_take(msg);
+	if (!op->msg)
+		op->msg = cfs_msg_take(msg);
 	if (!op->msg)
 		return ENOMEM;
 	write->data = op->msg->payload;
@@ -227,10 +229,17 @@ static uint32_t start(struct object_op *op, struct cfs_msg *msg)
 	}
 }
 
+void cfs_object_op_start(struct object_op *op, struct cfs_msg *msg)
+{
+	const uint32_t status = start(op, msg);
+
+	if (status)
+		cfs_object_op_end(op, status);
+}
+
 void cfs_serve_object(struct cfs_caller *c, struct cfs_msg *msg)
 {
 	struct object_op *op = cfs_job_new(c->reactor, sizeof(*op), release);
-	uint32_t status;
 
 	if (!op) {
 		cfs_caller_reply(c, &msg->hdr, ENOMEM, NULL, 0);
@@ -240,7 +249,5 @@ void cfs_serve_object(struct cfs_caller *c, struct cfs_msg *msg)
 	op->caller = c;
 	op->hdr = msg->hdr;
 	cfs_reactor_count(c->reactor, CFS_COUNT_UNDER_WAY, 1);
-	status = start(op, msg);
-	if (status)
-		cfs_object_op_end(op, status);
+	cfs_object_op_authorise(op, msg);
 }

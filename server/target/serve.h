@@ -9,6 +9,8 @@
 #include "server/reactor/opstat.h"
 #include "server/target/request.h"
 
+#define CFS_CALLER_READABLE 16u
+
 /* An accepted connection, embedded by its owner. It outlives the socket while requests refer to it. */
 struct cfs_caller {
 	struct cfs_reactor *reactor;
@@ -17,6 +19,9 @@ struct cfs_caller {
 	unsigned refs;
 	uint32_t in_flight;
 	struct cfs_op_starts starts;
+	/* what the metadata has confirmed for the connection's certificate */
+	uint64_t session;
+	struct cfs_oid readable[CFS_CALLER_READABLE];
 	void (*free)(struct cfs_caller *caller);
 };
 

@@ -14,7 +14,7 @@ struct object_op {
 	struct cfs_msg_hdr hdr;
 	struct cfs_local_target *target; /* NULL only for CFS_OBJ_READ_STAGED */
 	struct cfs_request request;
-	struct cfs_msg *msg; /* of a write */
+	struct cfs_msg *msg; /* of a write, or while access is checked */
 	uint32_t crcs[CFS_OBJECT_CRCS];
 	uint8_t *buffer; /* a batch's arrays, or a staged object */
 	/* of a read */
@@ -30,6 +30,17 @@ struct object_op {
 
 /* Replies with a status and no body, and frees the operation. */
 void cfs_object_op_end(struct object_op *op, uint32_t status);
+/* serve.c: serves an authorised message, or ends the operation */
+void cfs_object_op_start(struct object_op *op, struct cfs_msg *msg);
+/* serve_access.c: continues with one of the two functions above, perhaps later */
+void cfs_object_op_authorise(struct object_op *op, struct cfs_msg *msg);
+/* serve_read.c: false if the body is malformed. Absent parts are zero. */
+struct object_read {
+	struct cfs_obj_read_req req;
+	struct cfs_obj_read_opts opts;
+	struct cfs_file_pos pos;
+};
+bool cfs_object_read_decode(struct cfs_cursor *c, struct object_read *ret_read);
 /* serve_read.c: 0 if it has started, or the status to end with */
 uint32_t cfs_serve_read(struct object_op *op, struct cfs_cursor *c);
 /* serve.c: sets op->target, or returns why it is not here */

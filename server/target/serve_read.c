@@ -11,7 +11,8 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#define READ_FLAGS (CFS_OBJ_READ_EXACT | CFS_OBJ_READ_STAGED | CFS_OBJ_READ_DIRECT)
+#define READ_FLAGS \
+	(CFS_OBJ_READ_EXACT | CFS_OBJ_READ_STAGED | CFS_OBJ_READ_DIRECT | CFS_OBJ_READ_FILE)
 
 /* Whole checksum blocks of an object. */
 struct blocks {
@@ -190,17 +191,26 @@ static void read_store(struct object_op *op)
 	cfs_request_submit(op->job.reactor, &op->request);
 }
 
+bool cfs_object_read_decode(struct cfs_cursor *c, struct object_read *ret_read)
+{
+	*ret_read = (struct object_read){ 0 };
+	cfs_take_struct(c, &ret_read->req);
+	if (c->left)
+		cfs_take_struct(c, &ret_read->opts);
+	if (cfs_le32_to_cpu(ret_read->opts.flags) & CFS_OBJ_READ_FILE)
+		cfs_take_struct(c, &ret_read->pos);
+	return !cfs_cursor_end(c) && !(cfs_le32_to_cpu(ret_read->opts.flags) & ~READ_FLAGS);
+}
+
 uint32_t cfs_serve_read(struct object_op *op, struct cfs_cursor *c)
 {
-	struct cfs_obj_read_opts opts = { 0 };
+	struct object_read read;
 	uint32_t status = 0;
 
-	cfs_take_struct(c, &op->read);
-	if (c->left)
-		cfs_take_struct(c, &opts);
-	op->read_flags = cfs_le32_to_cpu(opts.flags);
-	if (cfs_cursor_end(c) || op->read_flags & ~READ_FLAGS)
+	if (!cfs_object_read_decode(c, &read))
 		return CFS_E_PROTO;
+	op->read = read.req;
+	op->read_flags = cfs_le32_to_cpu(read.opts.flags);
 	if (!(op->read_flags & CFS_OBJ_READ_STAGED))
 		status = cfs_object_op_target(op, op->read.target);
 	if (status)

@@ -13,6 +13,8 @@
 #ifndef CFS_SERVER_TARGET_SERVICE_H
 #define CFS_SERVER_TARGET_SERVICE_H
 
+#include <claudefs/wire_access.h>
+
 #include "net/net.h"
 #include "placement/map.h"
 #include "server/reactor/peer.h"
@@ -47,9 +49,16 @@ struct cfs_staged_query {
 	void (*done)(struct cfs_staged_query *query, int err, const uint8_t *data, uint32_t len);
 };
 
+/* Asks the metadata about a client's request. The caller's memory until done(). */
+struct cfs_access_query {
+	struct cfs_access_req req;
+	void (*done)(struct cfs_access_query *query, uint32_t status);
+};
+
 /* All are called on the main reactor. The last three concern only stores that live there. */
 struct cfs_service_hooks {
 	void (*read_staged)(void *arg, struct cfs_staged_query *query);
+	void (*check_access)(void *arg, struct cfs_access_query *query);
 	bool (*room_coming)(void *arg); /* as in cfs_store_params */
 	void (*zones_lost)(void *arg);
 	void (*checkpoint_damaged)(void *arg, const struct cfs_oid *oid);

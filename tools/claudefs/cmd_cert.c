@@ -18,6 +18,7 @@ struct job {
 	char **args; /* the authority's directory, and what follows it */
 	long days; /* 0: as usual */
 	bool json;
+	struct cfs_rights rights;
 	struct cfs_ca *ca;
 	char why[CFS_CREDS_WHY_MAX];
 };
@@ -25,14 +26,19 @@ struct job {
 static void usage(FILE *f)
 {
 	fputs("Usage: claudefs cert init [--days N] CA\n"
-	      "       claudefs cert issue [--days N] CA server|admin|client NAME DIR\n"
+	      "       claudefs cert issue [--days N] CA server|admin NAME DIR\n"
+	      "       claudefs cert issue [--days N] [RESTRICTION...] CA client NAME DIR\n"
 	      "       claudefs cert revoke CA NAME\n"
 	      "       claudefs cert ls [--json] CA\n"
-	      "The certificate authority of one cluster, in the directory CA; who can read that can let anybody in.\n"
-	      "  init    make it, for 20 years or N days\n"
-	      "  issue   credentials in DIR, for 3 years or N days: what the option tls of a server, mount or command wants\n"
-	      "  revoke  all that NAME has got so far; it counts where the new CA/ca.crl has been put\n"
-	      "  ls      all that were issued\n",
+	      "Runs a cluster's certificate authority in the directory CA. Keep that directory secret.\n"
+	      "  init    create it, valid for 20 years or N days\n"
+	      "  issue   write credentials for the tls option to DIR, valid for 3 years or N days\n"
+	      "  revoke  revoke every certificate of NAME; then copy CA/ca.crl to the servers\n"
+	      "  ls      list the issued certificates\n"
+	      "Restrictions, which the servers enforce:\n"
+	      "  --read-only     no changes\n"
+	      "  --root-squash   no requests as user or group 0\n"
+	      "  --confine PATH  only the files below this directory of the file system\n",
 	      f);
 }
 
@@ -63,11 +69,14 @@ static bool is_name(const char *text)
 static int issue(struct job *j)
 {
 	struct cfs_identity who = { .role = cfs_cert_role_parse(j->args[1]),
-				    .expires = expiry(j, ISSUE_DAYS) };
+				    .expires = expiry(j, ISSUE_DAYS),
+				    .rights = j->rights };
 
 	if (!who.role)
 		return cmd_fail(CMD_USAGE, "cert", "role '%s': must be server, admin or client",
 				j->args[1]);
+	if (who.role != CFS_CERT_CLIENT && cfs_rights_restrict(&who.rights))
+		return cmd_fail(CMD_USAGE, "cert", "only a client certificate can be restricted");
 	if (!is_name(j->args[2]))
 		return cmd_fail(CMD_USAGE, "cert",
 				"name '%s': must be 1 to %u letters, digits and .-_@", j->args[2],
@@ -105,8 +114,11 @@ static int list(struct job *j)
 			json_array_append_new(all, cfs_identity_json(&who));
 			json_object_set_new(json_array_get(all, i), "state", json_string(state));
 		} else {
-			printf("%-7s %-11s %-8s %s\n", cfs_cert_role_name(who.role),
-			       cmd_date(who.expires, date), state, who.name);
+			printf("%-7s %-11s %-8s %s%s%s%s%s\n", cfs_cert_role_name(who.role),
+			       cmd_date(who.expires, date), state, who.name,
+			       who.rights.read_only ? " read-only" : "",
+			       who.rights.root_squash ? " root-squash" : "",
+			       who.rights.dir[0] ? " " : "", who.rights.dir);
 		}
 	}
 	if (j->json) {
@@ -135,7 +147,7 @@ static int run(struct job *j, const char *what, int n_args)
 		int rc;
 
 		if (n_args != a->n_args || strcmp(what, a->name) || (j->days && !a->days) ||
-		    (j->json && !a->json))
+		    (j->json && !a->json) || (cfs_rights_restrict(&j->rights) && a->run != issue))
 			continue;
 		rc = a->run != init && cfs_ca_open(j->args[0], j->why, &j->ca) ? failed(j) :
 										 a->run(j);
@@ -146,11 +158,26 @@ static int run(struct job *j, const char *what, int n_args)
 	return CMD_USAGE;
 }
 
+static bool confine(struct cfs_rights *rights, const char *dir)
+{
+	size_t len = strlen(dir);
+
+	while (len && dir[len - 1] == '/')
+		len--;
+	if (len > CFS_RIGHTS_DIR_MAX)
+		return false;
+	*(char *)mempcpy(rights->dir, dir, len) = 0;
+	return cfs_rights_dir_valid(rights->dir);
+}
+
 int cmd_cert(int argc, char **argv)
 {
 	static const struct option opts[] = {
 		{ "days", required_argument, NULL, 'd' },
 		{ "json", no_argument, NULL, 'j' },
+		{ "read-only", no_argument, NULL, 'r' },
+		{ "root-squash", no_argument, NULL, 's' },
+		{ "confine", required_argument, NULL, 'c' },
 		{ "help", no_argument, NULL, 'h' },
 		{ 0 },
 	};
@@ -168,6 +195,19 @@ int cmd_cert(int argc, char **argv)
 			break;
 		case 'j':
 			j.json = true;
+			break;
+		case 'r':
+			j.rights.read_only = true;
+			break;
+		case 's':
+			j.rights.root_squash = true;
+			break;
+		case 'c':
+			if (j.rights.dir[0] || !confine(&j.rights, optarg))
+				return cmd_fail(
+					CMD_USAGE, "cert",
+					"--confine takes one absolute path other than /, of at most %u letters, digits and /.-_@",
+					CFS_RIGHTS_DIR_MAX);
 			break;
 		case 'h':
 			usage(stdout);

@@ -9,6 +9,7 @@
 #include "client/mount/fuseblk.h"
 #include "client/mount/kernel_mount.h"
 #include "client/mount/mount.h"
+#include "client/mount/mount_rights.h"
 
 #include <errno.h>
 #include <getopt.h>
@@ -141,6 +142,10 @@ static int run(int argc, char **argv, bool helper)
 	}
 	if (cfs_mount_parse_source(o, argv[optind], err, sizeof(err))) {
 		rc = cmd_fail(MOUNT_USAGE, "mount", "%s", err);
+		goto out;
+	}
+	if (cfs_mount_fit_rights(o, err, sizeof(err))) {
+		rc = cmd_fail(MOUNT_FAIL, "mount", "%s", err);
 		goto out;
 	}
 	if (cfs_mount_goes_on()) {	/* looking there would wait for us */

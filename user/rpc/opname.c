@@ -8,7 +8,7 @@
 #include <stdio.h>
 
 static const char *const names[] = {
-	[CFS_OP_NODE_REPORT] = "node_report", [CFS_OP_HEALTH_REPORT] = "health_report",
+	[CFS_OP_NODE_REPORT] = "node_report", [CFS_OP_HEALTH_REPORT] = "health_report", [CFS_OP_ACCESS] = "access",
 	[CFS_OP_HELLO] = "hello", [CFS_OP_STATUS] = "status", [CFS_OP_MAP] = "map", [CFS_OP_MEMBER] = "member", [CFS_OP_SESSION_OPEN] = "session_open",
 	[CFS_OP_SESSION_CLOSE] = "session_close", [CFS_OP_HEARTBEAT] = "heartbeat", [CFS_OP_RECLAIM] = "reclaim",
 	[CFS_OP_LEASE_RETURN] = "lease_return", [CFS_OP_LOOKUP] = "lookup", [CFS_OP_GETATTR] = "getattr",

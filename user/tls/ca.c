@@ -95,11 +95,8 @@ static int make_authority(struct pair *p, time_t expires)
 
 static int make_leaf(struct pair *p, const struct pair *issuer, const struct cfs_identity *who)
 {
-	char unit[CFS_CERT_NAME_MAX + 1];
-
-	snprintf(unit, sizeof(unit), TLS_ROLE_PREFIX "%s", cfs_cert_role_name(who->role));
 	return pair_begin(p, issuer, who->name, cfs_min(who->expires, gnutls_x509_crt_get_expiration_time(issuer->crt))) ?:
-		       set_subject(p->crt, GNUTLS_OID_X520_ORGANIZATIONAL_UNIT_NAME, unit) ?:
+		       cfs_cert_set_units(p->crt, who)					   ?:
 		       gnutls_x509_crt_set_basic_constraints(p->crt, 0, -1)		   ?:
 		       gnutls_x509_crt_set_key_usage(p->crt, GNUTLS_KEY_DIGITAL_SIGNATURE) ?:
 		       gnutls_x509_crt_sign2(p->crt, issuer->crt, issuer->key, DIGEST, 0);

@@ -42,7 +42,7 @@ static const char *error_text(int err)
 	case CFS_TLS_E_REVOKED:
 		return "its certificate is revoked";
 	case CFS_TLS_E_ROLE:
-		return "its certificate is not for this role";
+		return "its certificate is not for this role, or has a claudefs- unit that is not valid";
 	case CFS_TLS_E_BROKEN:
 		return "what it sent is not TLS 1.3, or was changed on the way";
 	}
@@ -79,35 +79,6 @@ enum cfs_cert_role cfs_cert_role_parse(const char *name)
 }
 
 /* ---- certificates ------------------------------------------------------------------------------ */
-
-/* a stranger's text, fit for a log; false: there is none, or it is too long */
-static bool subject_part(gnutls_x509_crt_t crt, const char *oid, unsigned index,
-			 char text[CFS_CERT_NAME_MAX + 1])
-{
-	size_t len = CFS_CERT_NAME_MAX + 1;
-
-	if (gnutls_x509_crt_get_dn_by_oid(crt, oid, index, 0, text, &len) ||
-	    len > CFS_CERT_NAME_MAX)
-		len = 0;
-	for (size_t i = 0; i < len; i++)
-		if (text[i] < ' ' || text[i] > '~')
-			text[i] = '?';
-	text[len] = 0;
-	return len;
-}
-
-struct cfs_identity cfs_cert_identity(gnutls_x509_crt_t crt)
-{
-	struct cfs_identity who = { .expires = gnutls_x509_crt_get_expiration_time(crt) };
-	char unit[CFS_CERT_NAME_MAX + 1];
-
-	subject_part(crt, GNUTLS_OID_X520_COMMON_NAME, 0, who.name);
-	for (unsigned i = 0; i < TLS_UNITS_MAX && !who.role; i++)
-		if (subject_part(crt, GNUTLS_OID_X520_ORGANIZATIONAL_UNIT_NAME, i, unit) &&
-		    !strncmp(unit, TLS_ROLE_PREFIX, strlen(TLS_ROLE_PREFIX)))
-			who.role = cfs_cert_role_parse(unit + strlen(TLS_ROLE_PREFIX));
-	return who;
-}
 
 static int verdict(unsigned status)
 {
@@ -335,8 +306,21 @@ void cfs_creds_close(struct cfs_creds *creds)
 
 json_t *cfs_identity_json(const struct cfs_identity *who)
 {
-	return json_pack("{s:s, s:s, s:I}", "name", who->name, "role",
-			 cfs_cert_role_name(who->role), "expires", (json_int_t)who->expires);
+	const struct cfs_rights *rights = &who->rights;
+
+	return json_pack("{s:s, s:s, s:I, s:b, s:b, s:s}", "name", who->name, "role",
+			 cfs_cert_role_name(who->role), "expires", (json_int_t)who->expires,
+			 "read_only", rights->read_only, "root_squash", rights->root_squash,
+			 "directory", rights->dir[0] ? rights->dir : "/");
+}
+
+struct cfs_identity cfs_creds_identity(struct cfs_creds *creds)
+{
+	struct tls_keys *keys = cfs_keys_get(creds);
+	const struct cfs_identity self = keys->self;
+
+	cfs_keys_put(keys);
+	return self;
 }
 
 json_t *cfs_creds_json(struct cfs_creds *creds)

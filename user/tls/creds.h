@@ -17,6 +17,7 @@
 #include <time.h>
 
 #include "base/base.h"
+#include "tls/rights.h"
 
 struct cfs_creds;
 struct json_t;
@@ -36,6 +37,7 @@ struct cfs_identity {
 	enum cfs_cert_role role;
 	time_t expires;
 	char name[CFS_CERT_NAME_MAX + 1]; /* printable ASCII */
+	struct cfs_rights rights;
 };
 
 /* Why there is no connection, where TLS is the reason; negative, as other errors. Sockets have none of these numbers. */
@@ -76,7 +78,9 @@ void cfs_creds_close(struct cfs_creds *creds);
  * Return: 1; 0: nothing has changed; or as cfs_creds_open(), and what was there before stays.
  */
 int cfs_creds_reload(struct cfs_creds *creds, char why[CFS_CREDS_WHY_MAX]);
-/* for status documents: name, role and expires (seconds since 1970) */
+/* of our own certificate, as last loaded */
+struct cfs_identity cfs_creds_identity(struct cfs_creds *creds);
+/* for status documents: name, role, expires (seconds since 1970), read_only, root_squash, directory */
 struct json_t *cfs_identity_json(const struct cfs_identity *who);
 /* the same of our certificate; null where @creds is NULL */
 struct json_t *cfs_creds_json(struct cfs_creds *creds);

@@ -15,8 +15,6 @@
 #define TLS_FILE_CRL "ca.crl"
 #define TLS_FILE_CERT "tls.crt"
 #define TLS_FILE_KEY "tls.key"
-#define TLS_ROLE_PREFIX "claudefs-" /* of the OU */
-#define TLS_UNITS_MAX 8u /* OUs of a subject that are looked at */
 #define TLS_CHAIN_MAX 4u /* certificates that one end shows */
 
 /* ---- pem.c: files. Failures are -errno, with a line in `why` ---- */
@@ -53,7 +51,11 @@ void cfs_keys_put(struct tls_keys *keys);
 /* is this chain (DER) good now, for at least @role? 0 or -CFS_TLS_E_*; @who is set in either case, as far as it can be read */
 int cfs_keys_verify(const struct tls_keys *keys, const gnutls_datum_t *chain, unsigned n,
 		    enum cfs_cert_role role, struct cfs_identity *who);
-/* what a certificate claims */
+
+/* ---- subject.c ---- */
+/* What a certificate claims. The role is CFS_CERT_NONE unless all of that is understood. */
 struct cfs_identity cfs_cert_identity(gnutls_x509_crt_t crt);
+/* Adds the role and the restrictions to the subject. Returns a GnuTLS code. */
+int cfs_cert_set_units(gnutls_x509_crt_t crt, const struct cfs_identity *who);
 
 #endif

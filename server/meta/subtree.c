@@ -1,0 +1,110 @@
+// SPDX-License-Identifier: MIT
+/* subtree.c - see subtree.h. */
+#include "server/meta/subtree.h"
+
+#include "server/meta/meta_i.h"
+
+/* Follows *path until it ends or reaches @stop. Returns that directory, or 0. */
+static uint64_t descend(struct cfs_meta *meta, const char **path, uint64_t stop)
+{
+	uint64_t dir = CFS_INO_ROOT;
+	struct cfs_tx *t;
+
+	if (cfs_ms_state_rd(meta, &t))
+		return 0;
+	while (**path == '/' && dir != stop) {
+		const char *name = *path + 1;
+		const size_t len = strcspn(name, "/");
+		struct cfs_dent entry;
+
+		if (cfs_ms_dent_find(t, dir, name, (uint32_t)len, &entry) || !S_ISDIR(entry.mode))
+			return 0;
+		dir = entry.ino;
+		*path = name + len;
+	}
+	return dir;
+}
+
+struct cfs_subtree cfs_subtree_open(struct cfs_meta *meta, const char *path)
+{
+	const char *rest = path;
+	const uint64_t top = descend(meta, &rest, 0);
+
+	return (struct cfs_subtree){ .meta = meta, .path = path, .top = top, .last_inside = top };
+}
+
+const char *cfs_subtree_path_from(const struct cfs_subtree *tree, uint64_t ino)
+{
+	const char *rest = tree->path;
+
+	return descend(tree->meta, &rest, ino) && *rest ? rest + 1 : NULL;
+}
+
+static bool contains_dir(struct cfs_tx *t, struct cfs_subtree *tree, uint64_t dir, uint32_t *steps)
+{
+	struct cfs_inode in;
+
+	for (uint64_t at = dir; at != tree->top && at != tree->last_inside; at = in.parent) {
+		if (at == CFS_INO_ROOT || !*steps || cfs_ms_inode_get(t, at, &in) || !in.nlink)
+			return false;
+		--*steps;
+	}
+	tree->last_inside = dir;
+	return true;
+}
+
+static bool contains_link(struct cfs_tx *t, struct cfs_subtree *tree, uint64_t ino, uint32_t *steps)
+{
+	struct cfs_key from;
+	MDB_val key, value;
+
+	for (uint64_t dir = 0; *steps; dir++) {
+		cfs_key_u64x2(&from, CFS_KEY_LINK, ino, dir);
+		if (cfs_ms_db_seek(t, &from, 9, &key, &value) || key.mv_size != from.len)
+			return false;
+		--*steps;
+		dir = cfs_key_get_u64(key.mv_data, 9);
+		if (contains_dir(t, tree, dir, steps))
+			return true;
+	}
+	return false;
+}
+
+bool cfs_subtree_contains(struct cfs_subtree *tree, uint64_t ino)
+{
+	uint32_t steps = CFS_SUBTREE_STEPS_MAX;
+	struct cfs_inode in;
+	struct cfs_tx *t;
+
+	if (!tree->top || cfs_ms_state_rd(tree->meta, &t) || cfs_ms_inode_get(t, ino, &in) ||
+	    !in.nlink)
+		return false;
+	if (S_ISDIR(in.mode))
+		return contains_dir(t, tree, ino, &steps);
+	return in.parent ? contains_dir(t, tree, in.parent, &steps) :
+			   contains_link(t, tree, ino, &steps);
+}
+
+static int get_pair(struct cfs_meta *meta, enum cfs_key_type type, uint64_t ino, uint64_t other)
+{
+	struct cfs_tx *t;
+	struct cfs_key k;
+	MDB_val value;
+	const int rc = cfs_ms_state_rd(meta, &t);
+
+	cfs_key_u64x2(&k, type, ino, other);
+	return rc ? rc : cfs_ms_db_get(t, &k, &value);
+}
+
+bool cfs_meta_link_unrecorded(struct cfs_meta *meta, uint64_t ino, uint64_t dir)
+{
+	struct cfs_attr attr;
+
+	return !cfs_meta_getattr(meta, ino, &attr) && !attr.parent &&
+	       get_pair(meta, CFS_KEY_LINK, ino, dir) == ENOENT;
+}
+
+bool cfs_meta_holds_orphan(struct cfs_meta *meta, uint64_t session, uint64_t ino)
+{
+	return !get_pair(meta, CFS_KEY_ORPHAN, ino, session);
+}
