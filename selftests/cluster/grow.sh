@@ -41,6 +41,17 @@ is "$(member copies 2 127.0.0.1:9513)" "" "each object is to have two copies"
 try "all have a vote, and their copies" wait_for 60 parts_are 2 "1:voter+ 2:voter+ 3:voter+"
 like "$(member remove 1 127.0.0.1:9511)" "add another first" "two would not be enough"
 
+"$T_BIN/claudefs" format --size 1G --cluster "$SERVERS_UUID" --target-id 2 "$T_DIR/clash.img" >/dev/null
+"$T_BIN/claudefs" format --size 1G --cluster "$SERVERS_UUID" --target-id 0 "$T_DIR/first.img" >/dev/null
+printf '[server]\nlisten = 127.0.0.1:9515\nstate_dir = %s/state5\n[cluster]\njoin = 127.0.0.1:9511\n[target.0]\npath = %s/first.img\n[target.1]\npath = %s/clash.img\n' \
+	"$T_DIR" "$T_DIR" "$T_DIR" >"$T_DIR/5.conf"
+SERVERS+=(5)
+server_start 5
+clashes() { member add 0@127.0.0.1:9515 127.0.0.1:9511 | grep -q 'target 2 .* has the id of another target'; }
+try "a server whose second target has another's id is refused" wait_for 20 clashes
+cluster_kill9 server5 137
+unset 'SERVERS[-1]'
+
 make_server 4 "join = 127.0.0.1:9511,127.0.0.1:9512"
 try "a fourth one is added" wait_for 20 member add 4@127.0.0.1:9514 127.0.0.1:9512
 is "$(member remove 1 127.0.0.1:9512)" "" "the first one is to go"

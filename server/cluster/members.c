@@ -225,7 +225,8 @@ static void tell(const struct node_members *ms, const struct member *to, const s
 		.yours = (uint8_t)to->role,
 		.empty_voters = empty_voters(ms, to),
 	};
-	uint8_t body[sizeof(msg) +
+	const unsigned n_targets = self->role ? 0 : cfs_service_n_targets(ms->n->service);
+	uint8_t body[sizeof(msg) + CFS_MEMBER_TARGETS_MAX * sizeof(struct cfs_target_info) +
 		     CFS_MEMBERS_LISTED_MAX * sizeof(struct cfs_member_info)];
 	struct cfs_member_info members[CFS_MEMBERS_LISTED_MAX] = { 0 };
 	struct cfs_builder b;
@@ -239,7 +240,14 @@ static void tell(const struct node_members *ms, const struct member *to, const s
 	}
 	strcpy(msg.addr, self->said);
 	cfs_builder_init(&b, body, sizeof(body));
+	msg.n = cfs_cpu_to_le32(n_targets);
 	cfs_put_struct(&b, &msg);
+	for (unsigned i = 0; i < n_targets; i++) {
+		struct cfs_target_status target;
+
+		cfs_service_status(ms->n->service, i, &target);
+		cfs_put_struct(&b, &(struct cfs_target_info){ .id = cfs_cpu_to_le32(target.id) });
+	}
 	cfs_put(&b, members, msg.n_members * sizeof(members[0]), "members");
 	CFS_ASSERT(cfs_builder_ok(&b) == 0);
 	cfs_peer_post(ms->n->peers, to->said[0] && !to->role ? to->said : to->addr, CFS_OP_TARGETS, body, (uint32_t)b.len, NULL, 0);
@@ -317,6 +325,7 @@ int cfs_node_members_heard(struct cfs_node *n, const struct cfs_msg *msg)
 	struct node_members *ms = n->members;
 	struct cfs_targets_msg req;
 	struct cfs_cursor c;
+	const uint8_t *targets;
 	const void *others;
 	struct member *m;
 	uint32_t count;
@@ -328,7 +337,7 @@ int cfs_node_members_heard(struct cfs_node *n, const struct cfs_msg *msg)
 		cfs_cursor_fail(&c, "number of targets");
 	if (!c.err && (!req.member || !is_address(req.addr)))
 		cfs_cursor_fail(&c, "name of the server");
-	cfs_take_array(&c, count, sizeof(struct cfs_target_info), "targets");
+	targets = cfs_take_array(&c, count, sizeof(struct cfs_target_info), "targets");
 	others = cfs_take_array(&c, req.n_members, sizeof(struct cfs_member_info), "members");
 	if (cfs_cursor_end(&c))
 		return -EPROTO;
@@ -344,6 +353,9 @@ int cfs_node_members_heard(struct cfs_node *n, const struct cfs_msg *msg)
 	m->says_role = req.role;
 	m->says_ours = req.yours;
 	m->heard_ns = now(ms);
+	m->n_targets = count;
+	for (uint32_t i = 0; i < count; i++)
+		m->targets[i] = cfs_get_le32(targets + i * sizeof(struct cfs_target_info));
 	note_others(ms, others, req.n_members);
 	note_removal(ms, m);
 	if (n->phase == NODE_SERVING)

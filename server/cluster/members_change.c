@@ -204,6 +204,13 @@ int cfs_members_add(struct node_members *ms, uint64_t id, const char *addr, char
 			   "target %" PRIu64
 			   " of %s has been in use: format it anew, with a number that is free",
 			   id - 1, addr);
+	for (uint32_t i = 0; i < m->n_targets; i++)
+		if (cfs_map_target(ms->n->map, m->targets[i]))
+			return SAY(
+				EEXIST,
+				"target %" PRIu32
+				" of %s has the id of another target: format it anew, with a number that is free",
+				m->targets[i], addr);
 	if (!m->list && !(m->flags & CFS_TARGETS_WAITS))
 		return EAGAIN; /* it is still asking around */
 	return status_of(cfs_raft_log_change(ms->n->raft, id, addr, CFS_RAFT_LEARNER), why);

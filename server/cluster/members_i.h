@@ -24,6 +24,7 @@ struct member {
 	uint64_t term, list;
 	uint32_t flags;
 	uint8_t voters, empty_voters, says_role, says_ours;
+	uint32_t n_targets, targets[CFS_MEMBER_TARGETS_MAX]; /* ids, while it is a stranger */
 };
 
 struct node_members {
