@@ -1,8 +1,8 @@
 #!/bin/bash
 # metadata_scale.sh [-n FILES] [-c CLIENTS]: the metadata targets for 10 million files and 1,000 clients.
 #
-# Fills one server through a nowsync mount, and measures create and lookup rates at FILES / 10 and at
-# FILES. Lookups come from a fresh mount, in random order over the newest tenth.
+# Fills one server, the first and last tenth through a mount, and measures create and lookup rates at
+# FILES / 10 and at FILES. Lookups come from a fresh mount, in random order over the newest tenth.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 files=10000000 clients=1000 threads=8
@@ -91,8 +91,9 @@ holders=()
 fill first $((files / 10))
 measure first
 small_create=$create small_lookup=$lookup
-for i in {2..10}; do fill "tenth$i" $((files / 10)); done
-measure tenth10
+"$bin/populate" "$addr" middle $((files * 8 / 10))
+fill last $((files / 10))
+measure last
 row "create, $create/s at $files files to $small_create/s" "$create / $small_create" '>=' 0.7
 row "lookup, $lookup/s at $files files to $small_lookup/s" "$lookup / $small_lookup" '>=' 0.7
 
