@@ -32,3 +32,5 @@ tests-build:
 lint: $(SKELETONS)				## clang-format, clang-tidy and shellcheck on files added since the release
 	@hash git clang-format clang-tidy shellcheck 2>/dev/null || scripts/deps.sh test
 	@LINT_CFLAGS='-std=gnu11 $(CPPFLAGS_ALL)' LINT_BPF_FLAGS='$(BPF_FLAGS)' scripts/lint.sh
+
+$(O)/selftests/fuzz/fuzz_access: LDLIBS_ALL += -lcmocka

@@ -45,6 +45,21 @@ def staged_steps():
     yield b"".join(steps[:2])
     yield b"".join(steps)
 
+def fuzz_access():
+    """LOOKUP, OPEN, MKNODE, LINK, RENAME, COMMIT and COPY that reach outside; then RECLAIM from a new leader"""
+    steps = ((32, struct.pack("<QII", 3, 1, 1) + b"f"), (39, struct.pack("<QIIQII", 4, 2, 1, 0, 8, 0)),
+             (65, struct.pack("<Q16x6I", 2, 0o100644, 0, 1, 1, 0, 0) + b"g"),
+             (66, struct.pack("<QQII", 4, 2, 1, 0) + b"l"), (68, struct.pack("<QQQ3I4x", 3, 2, 0, 1, 1, 0) + b"fr"),
+             (70, struct.pack("<IIQQ16x4I", 1, 0, 4, 1, 1, 1, 0, 0) + b"x"),
+             (72, struct.pack("<5QII", 4, 0, 5, 0, 19, 0, 0)), (0, b""), (11, struct.pack("<IIQBB6x", 1, 1, 4, 2, 1)))
+    body = b"".join(bytes((op, len(b))) + b for op, b in steps + steps[:7])
+    yield from (b"\0" + body, b"\1" + body)
+
+def fuzz_subject():
+    yield b"Physics\nclaudefs-client\nclaudefs-read-only\nclaudefs-root-squash\nclaudefs-dir:/a/b"
+    yield b"claudefs-client\nclaudefs-read-only\0"
+    yield b"claudefs-server\nclaudefs-dir:/a/../b"
+
 def fuzz_disk():
     """the superblock at its place; then each structure over some other one's, with right checksums"""
     blocks = re.split(r"^\[.*\]\n", next(GOLDEN.glob("disk_v*.txt")).read_text(), flags=re.M)[1:]

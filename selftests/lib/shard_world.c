@@ -85,6 +85,9 @@ void world_settle(struct world *w)
 
 void world_free(struct world *w)
 {
+	for (unsigned i = 0; i < CFS_ARRAY_SIZE(w->clients); i++)
+		if (w->clients[i])
+			client_free(w->clients[i]);
 	cfs_shard_destroy(w->shard);
 	fake_log_drop(&w->log);
 	cfs_meta_close(w->meta);

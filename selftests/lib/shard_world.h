@@ -36,7 +36,7 @@ struct client {
 };
 
 struct world *world_new(void);
-void world_free(struct world *w);
+void world_free(struct world *w); /* with the clients that are left */
 /* the leader steps down and another one, with the same state and no leases, takes over; connections stay */
 void world_new_leader(struct world *w);
 void world_settle(struct world *w); /* commit all, unless manual */

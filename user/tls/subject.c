@@ -81,6 +81,8 @@ static bool take_units(struct cfs_identity *who, gnutls_x509_crt_t crt)
 
 		if (code)
 			return code == GNUTLS_E_REQUESTED_DATA_NOT_AVAILABLE;
+		if (unit[0] == '#') /* GnuTLS gives what it cannot decode in hexadecimal */
+			return false;
 		if (!strncasecmp(unit, UNIT_PREFIX, strlen(UNIT_PREFIX)) &&
 		    !take_unit(who, unit + strlen(UNIT_PREFIX)))
 			return false;
