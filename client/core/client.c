@@ -26,6 +26,7 @@ int cfs_client_new(const struct cfs_client_opts *o, struct cfs_bpf_gate *gate, s
 	c->o = *o;
 	snprintf(c->name, sizeof(c->name), "%s", o->name ? o->name : "client");
 	pthread_mutex_init(&c->nodes.lock, NULL);
+	cfs_link_table_init(&c->nodes.links);
 	pthread_mutex_init(&c->lock, NULL);
 	pthread_mutex_init(&c->breaks_lock, NULL);
 	pthread_mutex_init(&c->threads.places_lock, NULL);
@@ -60,6 +61,7 @@ void cfs_client_free(struct cfs_client *c)
 	pthread_cond_destroy(&c->cond);
 	pthread_cond_destroy(&c->threads.places_left);
 	pthread_rwlock_destroy(&c->map_lock);
+	cfs_link_table_destroy(&c->nodes.links);
 	free(c);
 }
 

@@ -23,6 +23,7 @@
 #include "client/core/thread.h"
 #include "client/core/tier.h"
 #include "client/core/upward.h"
+#include "net/link_table.h"
 #include "rpc/codec.h"
 #include "rpc/conn.h"
 #include "tls/creds.h"
@@ -95,6 +96,7 @@ struct cfs_pass_stats {
 struct cfs_nodes {
 	char addr[CFS_NODES_MAX][256];	/* only ever added to */
 	struct cfs_liveness liveness[CFS_NODES_MAX];
+	struct cfs_link_table links;
 	uint32_t n_conns;		/* atomic: open in all threads */
 	uint32_t n;			/* atomic */
 	uint32_t n_servers;		/* addr[0 .. n_servers-1] are the options' servers */

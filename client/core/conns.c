@@ -14,10 +14,18 @@
 _Static_assert(CFS_THREAD_CONNS > CFS_FLIGHT_MAX + 1,
 	       "a flight and the leader leave a slot to evict");
 
+struct cfs_link_entry *cfs_conns_publish(struct cfs_client *c, const struct cfs_rpc_conn *conn,
+					 const char *use)
+{
+	return cfs_link_table_add(&c->nodes.links, cfs_link_desc(cfs_rpc_describe(conn), use,
+								 cfs_rpc_peer(conn), NULL));
+}
+
 void cfs_node_conn_close(struct cfs_node_conn *nc)
 {
 	if (!nc->conn)
 		return;
+	cfs_link_entry_free(nc->entry);
 	cfs_rpc_close(nc->conn);
 	__atomic_sub_fetch(&nc->c->nodes.n_conns, 1, __ATOMIC_RELAXED);
 	*nc = (struct cfs_node_conn){ 0 };
@@ -31,8 +39,11 @@ struct cfs_node_conn *cfs_conns_find(struct cfs_thread *t, uint32_t node, enum c
 	for (struct cfs_node_conn *nc = t->nodes; nc < t->nodes + t->n_slots; nc++) {
 		if (!nc->conn || nc->node != node || nc->kind != kind)
 			continue;
-		if (!cfs_rpc_broken(nc->conn) && nc->session == session && nc->gen == gen)
+		if (!cfs_rpc_broken(nc->conn) && nc->session == session && nc->gen == gen) {
+			if (cfs_link_entry_due(nc->entry))
+				cfs_link_entry_update(nc->entry, cfs_rpc_describe(nc->conn));
 			return nc;
+		}
 		/* The flight still collects its replies from an outdated connection. */
 		if (!nc->in_flight)
 			cfs_node_conn_close(nc);
@@ -116,6 +127,7 @@ int cfs_conns_open(struct cfs_thread *t, uint32_t node, enum cfs_conn_kind kind,
 	cfs_node_answered(c, node);
 	__atomic_add_fetch(&c->nodes.n_conns, 1, __ATOMIC_RELAXED);
 	fresh.credits = cfs_max(1u, cfs_le32_to_cpu(rep.credits));
+	fresh.entry = cfs_conns_publish(c, fresh.conn, kind == CFS_CONN_DATA ? "data" : "control");
 	*slot = fresh;
 	*ret_nc = slot;
 	return 0;

@@ -18,4 +18,8 @@ struct cfs_node_conn *cfs_conns_find(struct cfs_thread *t, uint32_t node, enum c
 int cfs_conns_open(struct cfs_thread *t, uint32_t node, enum cfs_conn_kind kind, uint64_t session,
 		   uint64_t by_ns, struct cfs_node_conn **ret_nc);
 
+/* Lists a connection that has said HELLO in the client's status, until cfs_link_entry_free(). */
+struct cfs_link_entry *cfs_conns_publish(struct cfs_client *c, const struct cfs_rpc_conn *conn,
+					 const char *use);
+
 #endif

@@ -10,6 +10,7 @@
 #include "client/core/session_i.h"
 
 #include "base/log.h"
+#include "client/core/conns.h"
 #include "client/core/interrupt.h"
 
 #include <errno.h>
@@ -128,6 +129,8 @@ int cfs_client_await_session(struct cfs_client *c)
 /* ---- the callback connection ------------------------------------------------------------------ */
 static void drop_conn(struct cfs_session *s)
 {
+	cfs_link_entry_free(s->entry);
+	s->entry = NULL;
 	cfs_rpc_close(s->conn);
 	s->conn = NULL;
 	s->ping_tag = 0;
@@ -163,6 +166,7 @@ static int connect_callback(struct cfs_session *s)
 	if (!rc) {
 		cfs_node_answered(c, leader);
 		__atomic_store_n(&c->features, cfs_le64_to_cpu(rep.features), __ATOMIC_RELAXED);
+		s->entry = cfs_conns_publish(c, s->conn, "callback");
 		s->conn_gen++;
 		s->ping_tag = 0;
 		s->next_ping_ns = 0;
@@ -229,6 +233,7 @@ static void pong(struct cfs_session *s, const struct cfs_rpc_reply *r)
 
 	s->ping_tag = 0;
 	cfs_node_answered(c, s->node);
+	cfs_link_entry_update(s->entry, cfs_rpc_describe(s->conn));
 	if (status == CFS_E_BADSESSION) {
 		cfs_session_report_lost(c, cfs_client_session(c));
 		return;

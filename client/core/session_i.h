@@ -39,6 +39,7 @@ struct cfs_session {
 	bool nonce_set;
 	/* the session thread's own */
 	struct cfs_rpc_conn *conn;
+	struct cfs_link_entry *entry;
 	uint32_t node;			/* whose it is */
 	uint64_t conn_gen;		/* counts callback connections */
 	uint64_t tag, ping_tag;		/* ping_tag 0: none outstanding */

@@ -23,6 +23,7 @@
 struct cfs_chan;
 struct cfs_client;
 struct cfs_fh;
+struct cfs_link_entry;
 struct cfs_rpc_conn;
 
 enum cfs_conn_kind {
@@ -32,6 +33,7 @@ enum cfs_conn_kind {
 
 struct cfs_node_conn {
 	struct cfs_rpc_conn *conn;	/* NULL: the slot is free */
+	struct cfs_link_entry *entry;
 	struct cfs_client *c;
 	uint32_t node;
 	enum cfs_conn_kind kind;

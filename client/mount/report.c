@@ -19,6 +19,7 @@
 #include <jansson.h>
 #include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 static void put(json_t *o, const char *key, uint64_t v)
@@ -202,6 +203,17 @@ static json_t *nowsync_state(const struct cfs_client *c)
 	return o;
 }
 
+static void add_links(struct cfs_client *c, json_t *doc)
+{
+	struct cfs_link_census *census = calloc(1, sizeof(*census));
+
+	if (!census)
+		return;
+	cfs_link_table_visit(&c->nodes.links, cfs_link_census_add, census);
+	cfs_link_census_json(census, doc);
+	free(census);
+}
+
 json_t *cfs_report(struct cfs_client *c, const struct cfs_mount_opts *mo)
 {
 	static const char *const states[] = { "opening", "live", "lost", "closed" };
@@ -247,5 +259,6 @@ json_t *cfs_report(struct cfs_client *c, const struct cfs_mount_opts *mo)
 	json_object_set_new(o, "syncfs", syncfs_state(c, mo));
 	json_object_set_new(o, "options", cfs_mount_client_options(mo, false));
 	json_object_set_new(o, "bpf", bpf_state(c, mo));
+	add_links(c, o);
 	return o;
 }

@@ -10,6 +10,7 @@
 #include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "ring/loop.h"
 #include "sched/sched.h"
@@ -229,6 +230,31 @@ static void add_metadata(struct cfs_node *n, json_t *root)
 	json_object_set_new(root, "health", cfs_health_json(n->health));
 }
 
+static void add_links(const struct cfs_node *n, json_t *root)
+{
+	struct cfs_link_census *census = calloc(1, sizeof(*census));
+
+	if (!census)
+		return;
+	cfs_node_visit_links(n, cfs_link_census_add, census);
+	cfs_link_census_json(census, root);
+	free(census);
+}
+
+/* long lists of damaged files and absent targets can leave no room for that of the connections */
+static char *dump_within_reply(json_t *root)
+{
+	json_t *links = json_object_get(root, "links"), *omitted = json_object_get(root, "links_omitted");
+	char *text = json_dumps(root, JSON_INDENT(1));
+
+	if (!text || strlen(text) <= CFS_BODY_MAX)
+		return text;
+	free(text);
+	json_integer_set(omitted, json_integer_value(omitted) + I(json_array_size(links)));
+	json_array_clear(links);
+	return json_dumps(root, JSON_INDENT(1));
+}
+
 char *cfs_node_status(struct cfs_node *n)
 {
 	json_t *targets = json_array(), *objects, *root;
@@ -265,9 +291,10 @@ char *cfs_node_status(struct cfs_node *n)
 	json_object_set_new(root, "refilled_objects", json_integer(COUNT(n, BACKFILLED)));
 	json_object_set_new(root, "refilled_bytes", json_integer(COUNT(n, BACKFILLED_BYTES)));
 	json_object_set_new(root, "scrub", scrub_json(n));
+	add_links(n, root);
 	if (n->raft)
 		add_metadata(n, root);
-	text = root ? json_dumps(root, JSON_INDENT(1)) : NULL;
+	text = root ? dump_within_reply(root) : NULL;
 	json_decref(root);
 	return text;
 }

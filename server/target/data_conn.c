@@ -8,6 +8,7 @@
 struct data_conn {
 	struct cfs_caller caller;
 	struct cfs_list link;
+	struct cfs_link_entry *entry;
 	struct cfs_mail mail;
 	struct cfs_detached *detached;
 	struct cfs_msg_hdr hello;
@@ -25,6 +26,8 @@ static void on_msg(struct cfs_conn *conn, struct cfs_msg *msg)
 
 	if (dc->caller.closing)
 		return;
+	if (cfs_link_entry_due(dc->entry))
+		cfs_link_entry_update(dc->entry, conn->net->ops->describe(conn));
 	if (msg->hdr.flags & CFS_MSG_REPLY)
 		cfs_caller_refuse(&dc->caller, "a reply to nothing");
 	else if (!cfs_caller_admit(&dc->caller, &msg->hdr))
@@ -41,11 +44,22 @@ static void on_close(struct cfs_conn *conn, int err)
 
 	cfs_caller_ended(&dc->caller, err);
 	cfs_list_del(&dc->link);
+	cfs_link_entry_free(dc->entry);
 	cfs_reactor_count(dc->caller.reactor, CFS_COUNT_CONNECTIONS, -1);
 	cfs_caller_put(&dc->caller);
 }
 
 static const struct cfs_conn_handler handler = { .on_msg = on_msg, .on_close = on_close };
+
+static void publish(struct data_conn *dc)
+{
+	const struct cfs_conn *conn = dc->caller.conn;
+
+	if (conn->net->ops->describe)
+		dc->entry = cfs_link_table_add(&dc->caller.reactor->service->links,
+					       cfs_link_desc(conn->net->ops->describe(conn), "data",
+							     conn->peer, conn->who));
+}
 
 static void arrived(struct cfs_mail *mail)
 {
@@ -57,6 +71,7 @@ static void arrived(struct cfs_mail *mail)
 		return;
 	}
 	cfs_list_add_tail(&r->conns, &dc->link);
+	publish(dc);
 	cfs_reactor_count(r, CFS_COUNT_CONNECTIONS, 1);
 	cfs_caller_reply(&dc->caller, &dc->hello, 0, &dc->rep, sizeof(dc->rep));
 }

@@ -147,6 +147,7 @@ struct cfs_service *cfs_service_new(const struct cfs_service_params *p)
 	CFS_ASSERT(p->n_data <= CFS_DATA_REACTORS_MAX && p->n_targets <= CFS_NODE_TARGETS_MAX);
 	s->p = *p;
 	pthread_mutex_init(&s->map_lock, NULL);
+	cfs_link_table_init(&s->links);
 	while (s->n_reactors <= p->n_data) {
 		const struct cfs_reactor_seams *seams =
 			s->n_reactors ? &p->data[s->n_reactors - 1] : &p->main;
@@ -389,6 +390,7 @@ void cfs_service_free(struct cfs_service *s)
 	}
 	cfs_map_put(s->map);
 	pthread_mutex_destroy(&s->map_lock);
+	cfs_link_table_destroy(&s->links);
 	free(s);
 }
 
@@ -431,6 +433,11 @@ uint64_t cfs_service_count(const struct cfs_service *s, enum cfs_service_counter
 	for (unsigned i = 0; i < s->n_reactors; i++)
 		sum += s->reactors[i].counters[counter];
 	return sum;
+}
+
+struct cfs_link_table *cfs_service_links(struct cfs_service *s)
+{
+	return &s->links;
 }
 
 uint64_t cfs_service_scrub_passes(const struct cfs_service *s)

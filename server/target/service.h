@@ -15,6 +15,7 @@
 
 #include <claudefs/wire_access.h>
 
+#include "net/link_table.h"
 #include "net/net.h"
 #include "placement/map.h"
 #include "server/reactor/peer.h"
@@ -140,6 +141,8 @@ enum cfs_service_counter {
 	CFS_COUNTERS
 };
 uint64_t cfs_service_count(const struct cfs_service *s, enum cfs_service_counter counter);
+/* The incoming connections of the data reactors. */
+struct cfs_link_table *cfs_service_links(struct cfs_service *s);
 uint64_t cfs_service_scrub_passes(const struct cfs_service *s);
 struct cfs_server_opstat *cfs_service_main_opstat(struct cfs_service *s);
 struct json_t *cfs_service_opstat_json(const struct cfs_service *s);

@@ -71,6 +71,7 @@ struct cfs_service {
 	struct cfs_local_target *targets[CFS_NODE_TARGETS_MAX];
 	const char *absent;
 	struct cfs_timer room_timer;
+	struct cfs_link_table links;
 	/* published by the main reactor */
 	pthread_mutex_t map_lock;
 	struct cfs_map *map;

@@ -4,6 +4,7 @@
  * control socket) for its state, one JSON document, and prints it: as it came, whole for people, or in short.
  */
 #include "cmd.h"
+#include "status_links.h"
 #include "status_summary.h"
 
 #include "claudefs/wire.h"
@@ -19,11 +20,12 @@
 
 static void usage(FILE *f)
 {
-	fputs("Usage: claudefs status [--all | --json] [--tls DIR] [HOST:PORT | MOUNTPOINT]\n"
+	fputs("Usage: claudefs status [--all | --json | --links] [--tls DIR] [HOST:PORT | MOUNTPOINT]\n"
 	      "The state of a server (default 127.0.0.1:9510) or of a mount on this machine, in some lines; those with a\n"
 	      "\"!\" tell what is not as it should be.\n"
 	      "  --all   everything that it knows of itself\n"
 	      "  --json  the same for programs\n"
+	      "  --links each connection with its transport, cipher and offload (at most 256)\n"
 	      "  --tls   credentials, for a server that wants them (default: $CLAUDEFS_TLS)\n"
 	      "Exits 0 when it answers, 1 when it does not.\n", f);
 }
@@ -74,11 +76,11 @@ int cmd_status(int argc, char **argv)
 {
 	static const struct option opts[] = {
 		{ "all", no_argument, NULL, 'a' }, { "json", no_argument, NULL, 'j' }, { "tls", required_argument, NULL, 't' },
-		{ "help", no_argument, NULL, 'h' }, { 0 },
+		{ "links", no_argument, NULL, 'l' }, { "help", no_argument, NULL, 'h' }, { 0 },
 	};
 	const char *target = "127.0.0.1:9510", *tls = NULL;
 	char *buf = NULL;
-	bool json = false, all = false, is_dir;
+	bool json = false, all = false, links = false, is_dir;
 	uint32_t len = 0;
 	json_error_t jerr;
 	struct stat st;
@@ -89,6 +91,7 @@ int cmd_status(int argc, char **argv)
 		switch (c) {
 		case 'a': all = true; break;
 		case 'j': json = true; break;
+		case 'l': links = true; break;
 		case 't': tls = optarg; break;
 		case 'h': usage(stdout); return CMD_OK;
 		default: usage(stderr); return CMD_USAGE;
@@ -128,6 +131,8 @@ int cmd_status(int argc, char **argv)
 		puts(buf);
 	else if (all)
 		cmd_print_value(NULL, root, 0);
+	else if (links)
+		status_print_links(root);
 	else if (is_dir)
 		status_print_mount(root);
 	else

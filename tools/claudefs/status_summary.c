@@ -5,6 +5,7 @@
  */
 #include "cmd.h"
 #include "health_print.h"
+#include "status_links.h"
 #include "status_summary.h"
 
 #include <jansson.h>
@@ -132,6 +133,7 @@ void status_print_server(const char *addr, json_t *root)
 	printf("contents  %lld files and directories, %s of data\n", (long long)inodes, size(data, a));
 	printf("mounts    %lld\n", (long long)sessions);
 	print_tls(root);
+	status_print_link_counts(root);
 	json_array_foreach(targets, i, t)
 		print_target(t);
 	if (grace)
@@ -201,6 +203,7 @@ void status_print_mount(json_t *root)
 		       tier_counter(root, "nowsync", "operations"), tier_counter(root, "nowsync", "pending"),
 		       tier_counter(root, "nowsync", "lost"), tier_counter(root, "nowsync", "recalls"));
 	print_tls(root);
+	status_print_link_counts(root);
 	json_object_foreach(tiers, key, t) {
 		const char *is = "?", *why = "";
 
