@@ -35,6 +35,13 @@ static const char *error_text(int err)
 		return "it takes no part in a TLS handshake: it lacks the option tls, or is going down";
 	case CFS_TLS_E_REFUSED:
 		return "it does not accept our certificate, and says why in its log";
+	case CFS_TLS_E_OWN_UNTRUSTED:
+		return "it does not accept our certificate: no authority in its " TLS_FILE_CA
+		       " vouches for it";
+	case CFS_TLS_E_OWN_EXPIRED:
+		return "it does not accept our certificate: it has expired, or is not valid yet";
+	case CFS_TLS_E_OWN_REVOKED:
+		return "it does not accept our certificate: it is revoked";
 	case CFS_TLS_E_UNTRUSTED:
 		return "it has no sound certificate of an authority in " TLS_FILE_CA;
 	case CFS_TLS_E_EXPIRED:
@@ -52,6 +59,41 @@ static const char *error_text(int err)
 bool cfs_tls_is_error(int err)
 {
 	return error_text(err);
+}
+
+/* RFC 8446 6.2 */
+static const struct {
+	gnutls_alert_description_t alert;
+	enum cfs_tls_error sent_for, received_as;
+} alerts[] = {
+	{ GNUTLS_A_UNKNOWN_CA, CFS_TLS_E_UNTRUSTED, CFS_TLS_E_OWN_UNTRUSTED },
+	{ GNUTLS_A_CERTIFICATE_EXPIRED, CFS_TLS_E_EXPIRED, CFS_TLS_E_OWN_EXPIRED },
+	{ GNUTLS_A_CERTIFICATE_REVOKED, CFS_TLS_E_REVOKED, CFS_TLS_E_OWN_REVOKED },
+	{ GNUTLS_A_BAD_CERTIFICATE, CFS_TLS_E_ROLE, CFS_TLS_E_REFUSED },
+};
+
+gnutls_alert_description_t cfs_tls_alert_for(int err)
+{
+	for (size_t i = 0; i < CFS_ARRAY_SIZE(alerts); i++)
+		if (-err == (int)alerts[i].sent_for)
+			return alerts[i].alert;
+	return GNUTLS_A_BAD_CERTIFICATE;
+}
+
+int cfs_tls_alert_error(gnutls_alert_description_t alert)
+{
+	for (size_t i = 0; i < CFS_ARRAY_SIZE(alerts); i++)
+		if (alert == alerts[i].alert)
+			return -(int)alerts[i].received_as;
+	return -CFS_TLS_E_BROKEN;
+}
+
+bool cfs_tls_is_refusal(int err)
+{
+	for (size_t i = 0; i < CFS_ARRAY_SIZE(alerts); i++)
+		if (-err == (int)alerts[i].received_as)
+			return true;
+	return false;
 }
 
 const char *cfs_tls_strerror(int err)
@@ -199,6 +241,25 @@ static int add_own(struct tls_keys *keys, const char *dir, const gnutls_datum_t 
 	return rc;
 }
 
+/* of the certificates in @pem after the first @skip; @so_far if none is earlier */
+static time_t first_expiry(const gnutls_datum_t *pem, unsigned skip, time_t so_far)
+{
+	gnutls_x509_crt_t *crts;
+	unsigned n;
+
+	if (gnutls_x509_crt_list_import2(&crts, &n, pem, GNUTLS_X509_FMT_PEM, 0) < 0)
+		return so_far;
+	for (unsigned i = 0; i < n; i++) {
+		const time_t expires = gnutls_x509_crt_get_expiration_time(crts[i]);
+
+		if (i >= skip && (!so_far || expires < so_far))
+			so_far = expires;
+		gnutls_x509_crt_deinit(crts[i]);
+	}
+	gnutls_free(crts);
+	return so_far;
+}
+
 static int keys_fill(struct tls_keys *keys, const struct cfs_creds *creds,
 		     const gnutls_datum_t *pem, char *why)
 {
@@ -221,6 +282,7 @@ static int keys_fill(struct tls_keys *keys, const struct cfs_creds *creds,
 	rc = add_own(keys, dir, pem, why);
 	if (rc)
 		return rc;
+	keys->authority_expires = first_expiry(&pem[CERT], 1, first_expiry(&pem[CA], 0, 0));
 	while (n < CFS_ARRAY_SIZE(chain) &&
 	       !gnutls_certificate_get_crt_raw(keys->own, 0, n, &chain[n]))
 		n++;
@@ -321,6 +383,15 @@ struct cfs_identity cfs_creds_identity(struct cfs_creds *creds)
 
 	cfs_keys_put(keys);
 	return self;
+}
+
+time_t cfs_creds_authority_expires(struct cfs_creds *creds)
+{
+	struct tls_keys *keys = cfs_keys_get(creds);
+	const time_t expires = keys->authority_expires;
+
+	cfs_keys_put(keys);
+	return expires;
 }
 
 json_t *cfs_creds_json(struct cfs_creds *creds)

@@ -44,7 +44,11 @@ struct cfs_identity {
 enum cfs_tls_error {
 	CFS_TLS_E_REQUIRED = ENOKEY, /* the other end speaks TLS, and we do not */
 	CFS_TLS_E_ABSENT = ENOPKG, /* the other way round */
-	CFS_TLS_E_REFUSED = EKEYREJECTED, /* our certificate, by the other end */
+	CFS_TLS_E_REFUSED =
+		EKEYREJECTED, /* our certificate, by the other end; the next three say why */
+	CFS_TLS_E_OWN_UNTRUSTED = ENOANO,
+	CFS_TLS_E_OWN_EXPIRED = EBADSLT,
+	CFS_TLS_E_OWN_REVOKED = EXFULL,
 	CFS_TLS_E_UNTRUSTED = EBADE, /* its certificate, by us; and the three that follow */
 	CFS_TLS_E_EXPIRED = EKEYEXPIRED,
 	CFS_TLS_E_REVOKED = EKEYREVOKED,
@@ -55,6 +59,8 @@ enum cfs_tls_error {
 
 /* is @err (negative) one of these? */
 bool cfs_tls_is_error(int err);
+/* whether the other end has refused our certificate, for any reason */
+bool cfs_tls_is_refusal(int err);
 /* static text for any negative @err of a connection; "it" is the other end */
 const char *cfs_tls_strerror(int err);
 
@@ -80,6 +86,8 @@ void cfs_creds_close(struct cfs_creds *creds);
 int cfs_creds_reload(struct cfs_creds *creds, char why[CFS_CREDS_WHY_MAX]);
 /* of our own certificate, as last loaded */
 struct cfs_identity cfs_creds_identity(struct cfs_creds *creds);
+/* when the first of the authorities in ca.crt and the intermediates in tls.crt expires */
+time_t cfs_creds_authority_expires(struct cfs_creds *creds);
 /* for status documents: name, role, expires (seconds since 1970), read_only, root_squash, directory */
 struct json_t *cfs_identity_json(const struct cfs_identity *who);
 /* the same of our certificate; null where @creds is NULL */

@@ -44,6 +44,7 @@ struct tls_keys {
 	gnutls_x509_trust_list_t trust;
 	gnutls_priority_t priority;
 	struct cfs_identity self;
+	time_t authority_expires;
 };
 
 struct tls_keys *cfs_keys_get(struct cfs_creds *creds); /* the newest */
@@ -51,6 +52,10 @@ void cfs_keys_put(struct tls_keys *keys);
 /* is this chain (DER) good now, for at least @role? 0 or -CFS_TLS_E_*; @who is set in either case, as far as it can be read */
 int cfs_keys_verify(const struct tls_keys *keys, const gnutls_datum_t *chain, unsigned n,
 		    enum cfs_cert_role role, struct cfs_identity *who);
+
+/* The alert that reports a failure of cfs_keys_verify(), and the error that a fatal alert means. */
+gnutls_alert_description_t cfs_tls_alert_for(int err);
+int cfs_tls_alert_error(gnutls_alert_description_t alert);
 
 /* ---- subject.c ---- */
 /* What a certificate claims. The role is CFS_CERT_NONE unless all of that is understood. */
