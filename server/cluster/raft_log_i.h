@@ -81,6 +81,7 @@ struct cfs_raft_log {
 	uint64_t resign_until_ns;		/* end of the last attempt to resign in this term; 0: none */
 	struct raft_contact contacts[CFS_RAFT_SERVERS_MAX];
 	unsigned n_contacts;
+	bool refusing_term;			/* the message being answered is a former leader's */
 	uint64_t echo_stamp;			/* of the last append entries received */
 	uint64_t leader_ns;			/* when a leader was last heard */
 	uint64_t vote_not_before_ns;		/* after a restart */

@@ -102,8 +102,14 @@ static void send_result(struct cfs_raft_log *l, struct raft_message *m)
 {
 	struct raft_append_entries_result *r = &m->append_entries_result;
 
-	/* libraft does not set it when it refuses a leader of an earlier term */
-	r->last_log_index = cfs_min(r->last_log_index, (raft_index)cfs_max(cfs_raft_log_last(l), l->snap_index));
+	/*
+	 * libraft leaves the index unset when it refuses a leader of an earlier term, and may report
+	 * success. That sender may lead in our term when this arrives, and would count it as a match.
+	 */
+	if (l->refusing_term) {
+		r->last_log_index = cfs_max(cfs_raft_log_last(l), l->snap_index);
+		r->rejected = r->last_log_index + 1;
+	}
 	send_one(l, m, l->echo_stamp);
 }
 
@@ -123,6 +129,7 @@ void cfs_raft_send(struct cfs_raft_log *l, struct raft_message *messages, unsign
 		else
 			send_one(l, m, 0);
 	}
+	l->refusing_term = false;
 }
 
 /* ---- in -------------------------------------------------------------------------------------- */
@@ -260,7 +267,10 @@ int cfs_raft_log_receive(struct cfs_raft_log *l, const void *body, uint32_t body
 	if (in.m.type == RAFT_APPEND_ENTRIES || in.m.type == RAFT_INSTALL_SNAPSHOT)
 		l->leader_ns = cfs_clock_boot_ns(l->clock);
 	ev.receive.message = &in.m;
+	l->refusing_term = (in.m.type == RAFT_APPEND_ENTRIES || in.m.type == RAFT_INSTALL_SNAPSHOT) &&
+			   message_term(&in.m) < l->term;
 	rc = in.m.type == RAFT_REQUEST_VOTE ? cfs_raft_step_vote(l, &ev) : cfs_raft_step(l, &ev);
+	l->refusing_term = false;
 	raft_free(entries);	/* the array; their batch is libraft's or ours by now */
 	if (rc == -EBADMSG)
 		*ret_why = "refused by libraft";

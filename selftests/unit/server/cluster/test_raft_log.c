@@ -882,6 +882,36 @@ static void three_replicate(void **state)
 		same_state(&m[i], next);
 }
 
+/* the answer to a former leader claims no entry, and has no byte that libraft left unset */
+static void refusal_claims_nothing(void **state)
+{
+	struct raft_message late = { .type = RAFT_APPEND_ENTRIES, .append_entries = { .version = 0, .term = 1 } };
+	struct member *lead, *to;
+	struct cfs_raft_out out;
+	struct cfs_raft_in in;
+	const char *why = "?";
+
+	(void)state;
+	three_start();
+	lead = wait_leader(5000);
+	propose_all(lead, 0, 10);
+	ticks(500);
+	drop_packets();
+	to = &m[lead->id % 3 + 1];
+	late.server_id = to->id;
+	late.server_address = to->addr;
+	assert_int_equal(cfs_raft_encode(&late, 7, lead->id, lead->addr, 0, &out), 0);
+	assert_int_equal(cfs_raft_log_receive(to->l, out.body, out.body_len, NULL, 0, &why), 0);
+	assert_int_equal(cfs_raft_decode(net_first->out.body, net_first->out.body_len, NULL, 0, &in, &why), 0);
+	assert_int_equal(in.m.append_entries_result.term, lead->lead_term);
+	assert_int_equal(in.m.append_entries_result.last_log_index, cfs_raft_log_last(to->l));
+	assert_int_equal(in.m.append_entries_result.rejected, cfs_raft_log_last(to->l) + 1);
+	ticks(100);
+	propose_all(lead, 10, 20);
+	ticks(500);
+	same_state(to, lead);
+}
+
 /* what the others have committed is applied before the own journal has it: a checkpoint waits for the journal */
 static void three_slow_journal(void **state)
 {
@@ -1613,6 +1643,7 @@ int main(void)
 		cmocka_unit_test_setup_teardown(three_install, setup, teardown),
 		cmocka_unit_test_setup_teardown(slow_fetch, setup, teardown),
 		cmocka_unit_test_setup_teardown(checkpoint_before_leader, setup, teardown),
+		cmocka_unit_test_setup_teardown(refusal_claims_nothing, setup, teardown),
 		cmocka_unit_test_setup_teardown(three_reads, setup, teardown),
 		cmocka_unit_test_setup_teardown(restart_keeps_lease, setup, teardown),
 		cmocka_unit_test_setup_teardown(full_leader_resigns, setup, teardown),
