@@ -189,9 +189,6 @@ void cfs_node_conns_close(struct cfs_node *n);
 /* takes `value`; NULL, or one that is too long, is answered with ENOMEM */
 void cfs_node_reply_json(struct cfs_caller *caller, const struct cfs_msg_hdr *req, struct json_t *value);
 
-/* node_links.c: those that have said HELLO, except within this process */
-void cfs_node_visit_links(const struct cfs_node *n, cfs_link_visit_fn *visit, void *arg);
-
 /* compact.c */
 int cfs_node_compact_init(struct cfs_node *n);
 void cfs_node_compact_start(struct cfs_node *n);	/* the state is there */

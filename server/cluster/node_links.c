@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: MIT
-/* node_links.c - the incoming connections of a node, on all its reactors. */
+/* node_links.c - see node_links.h. */
+#include "server/cluster/node_links.h"
+
 #include "server/cluster/node_i.h"
 
 static const char *use_of(const struct node_conn *nc)

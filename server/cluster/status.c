@@ -4,6 +4,7 @@
  * say.
  */
 #include "server/cluster/node_i.h"
+#include "server/cluster/node_links.h"
 #include "server/meta/numa.h"
 #include "server/meta/staged.h"
 
