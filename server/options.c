@@ -100,6 +100,9 @@ static int read_all(struct cfs_process *p, int argc, char **argv, struct cfs_con
 	}
 	if (cfs_config_check(config, err, sizeof(err)))
 		return cfs_process_complain(p, "%s", err);
+	if (cfs_config_is_exposed(config))
+		fprintf(stderr, "claudefsd: warning: listen = %s without tls: anyone who can connect has full access\n",
+			config->listen);
 	return -1;
 }
 

@@ -34,6 +34,11 @@ conf '[server]' 'lease_ms = soon' '[target.0]' 'path = /x'
 refused 1 "c\.conf:2: .*lease_ms.*number" "a bad value" --config "$T_DIR/c.conf" --check-config
 conf '[server]' 'listen = 127.0.0.1:9510' '[target.0]' 'path = /x'
 try "--check-config accepts a right one" "$T_BIN/claudefsd" --config "$T_DIR/c.conf" --check-config
+is "$("$T_BIN/claudefsd" --config "$T_DIR/c.conf" --check-config 2>&1 >/dev/null)" "" "and does not warn on loopback"
+out=$("$T_BIN/claudefsd" --config "$T_DIR/c.conf" --listen '*:9510' --check-config 2>"$T_DIR/stderr")
+is "$? $(grep -c 'warning: .*without tls' "$T_DIR/stderr") $out" "0 1 the configuration is right" "beyond loopback it warns"
+conf '[server]' 'tls_migration = accept' '[target.0]' 'path = /x'
+refused 1 'tls_migration = accept needs tls' "a migration without credentials" --config "$T_DIR/c.conf" --check-config
 try "the example is right" "$T_BIN/claudefsd" --config "$T_TOP/docs/claudefsd.conf.example" --check-config
 
 args=(--listen 127.0.0.1:9611 --state-dir "$T_DIR/state")
@@ -49,8 +54,9 @@ if ! format "$T_DIR/a.img" || ! format "$T_DIR/b.img"; then
 	exit 1
 fi
 refused 1 'belongs to another cluster' "targets of two clusters" "${args[@]}" --target "$T_DIR/a.img" --target "$T_DIR/b.img"
-refused 1 'cannot listen on 203\.0\.113\.1:9611' "an address of another machine" --listen 203.0.113.1:9611 \
-	--state-dir "$T_DIR/state" --target "$T_DIR/a.img"
+out=$(timeout 20 "$T_BIN/claudefsd" --listen 203.0.113.1:9611 --state-dir "$T_DIR/state" --target "$T_DIR/a.img" 2>&1)
+like "$? $out" $'^1 claudefsd: warning: [^\n]*without tls[^\n]*\nclaudefsd: cannot listen on 203.0.113.1:9611[^\n]*$' \
+	"an address of another machine, after the warning about plaintext"
 cp --sparse=always "$T_DIR/a.img" "$T_DIR/bad.img"
 dd if=/dev/urandom of="$T_DIR/bad.img" bs=64K count=16 conv=notrunc status=none
 refused 1 'bad\.img' "a damaged superblock" "${args[@]}" --target "$T_DIR/bad.img"

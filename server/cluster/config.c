@@ -503,6 +503,22 @@ static bool is_wildcard(const char *host)
 	return !strcmp(host, "0.0.0.0") || !strcmp(host, "::") || !strcmp(host, "*");
 }
 
+bool cfs_config_is_exposed(const struct cfs_config *c)
+{
+	struct in6_addr v6;
+	struct in_addr v4;
+	char host[64];
+
+	if (c->tls)
+		return false;
+	host_of(c->listen, host, sizeof(host));
+	if (inet_aton(host, &v4))
+		return ntohl(v4.s_addr) >> IN_CLASSA_NSHIFT != IN_LOOPBACKNET;
+	if (inet_pton(AF_INET6, host, &v6) == 1)
+		return !IN6_IS_ADDR_LOOPBACK(&v6) && !(IN6_IS_ADDR_V4MAPPED(&v6) && v6.s6_addr[12] == IN_LOOPBACKNET);
+	return strcasecmp(host, "localhost") != 0;
+}
+
 /* the first address of this machine that others may reach, or loopback */
 static void own_address(char *buf, size_t len)
 {
@@ -567,6 +583,11 @@ int cfs_config_check(struct cfs_config *c, char *errbuf, size_t errlen)
 		return -EINVAL;
 	}
 
+	if (c->link.migration != CFS_TLS_MIGRATION_OFF && !c->tls) {
+		snprintf(errbuf, errlen, "tls_migration = %s needs tls, the directory of this server's credentials",
+			 cfs_tls_migration_names[c->link.migration]);
+		return -EINVAL;
+	}
 	if (!c->n_targets) {
 		snprintf(errbuf, errlen,
 			 "no target: give --target PATH, or path in a [target.0] section");

@@ -66,5 +66,7 @@ int cfs_config_read(struct cfs_config *c, const char *path, char *errbuf, size_t
 int cfs_config_set(struct cfs_config *c, const char *key, const char *value, const char **ret_why);
 /* is it complete? And fills in `advertise` and `copies`. 0, or -EINVAL with one line in errbuf */
 int cfs_config_check(struct cfs_config *c, char *errbuf, size_t errlen);
+/* does it listen beyond loopback without TLS? Names are not resolved: only "localhost" is loopback */
+bool cfs_config_is_exposed(const struct cfs_config *c);
 
 #endif

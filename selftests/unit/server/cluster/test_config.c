@@ -329,12 +329,72 @@ static void options_win(void **state)
 	cfs_config_free(&c);
 }
 
+static void network_keys(void **state)
+{
+	static const char *const bad[][2] = {
+		{ "transport = udp", "auto, tcp or rdma" },
+		{ "ktls = maybe", "on or off" },
+		{ "zerocopy =", "on or off" },
+		{ "mptcp = 2", "on or off" },
+		{ "busy_poll_us = 1001", "from 0 to 1000" },
+		{ "busy_poll_us = -1", "a number" },
+		{ "tls_migration = on", "off, accept or connect" },
+	};
+	struct cfs_config c;
+	const char *why;
+	char text[64];
+
+	(void)state;
+	assert_int_equal(read_text(&c, "[server]\ntransport = RDMA\nktls = off\nzerocopy = off\nmptcp = on\n"
+				       "busy_poll_us = 1000\ntls_migration = connect\n[target.0]\npath = /a\n"), 0);
+	assert_int_equal(c.link.transport, CFS_TRANSPORT_RDMA);
+	assert_true(c.link.no_ktls && c.link.no_zero_copy && c.link.mptcp);
+	assert_int_equal(c.link.busy_poll_us, 1000);
+	assert_int_equal(c.link.migration, CFS_TLS_MIGRATION_CONNECT);
+	assert_int_equal(cfs_config_check(&c, err, sizeof(err)), -EINVAL);
+	assert_non_null(strstr(err, "tls_migration = connect needs tls"));
+	assert_int_equal(cfs_config_set(&c, "tls", "/t", &why), 0);
+	assert_int_equal(cfs_config_check(&c, err, sizeof(err)), 0);
+	cfs_config_free(&c);
+	for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
+		snprintf(text, sizeof(text), "[server]\n%s\n", bad[i][0]);
+		assert_int_equal(read_text(&c, text), -EINVAL);
+		assert_non_null(strstr(err, bad[i][1]));
+		cfs_config_free(&c);
+	}
+}
+
+static void exposure(void **state)
+{
+	static const struct {
+		const char *listen;
+		bool exposed;
+	} cases[] = {
+		{ "127.0.0.1:1", false }, { "127.9.0.1:1", false }, { "[::1]:1", false }, { "localhost:1", false },
+		{ "[::ffff:127.0.0.1]:1", false }, { "0.0.0.0:1", true }, { "*:1", true }, { "[::]:1", true },
+		{ "192.0.2.1:1", true }, { "127.example:1", true },
+	};
+	struct cfs_config c;
+	const char *why;
+
+	(void)state;
+	assert_int_equal(cfs_config_init(&c), 0);
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		assert_int_equal(cfs_config_set(&c, "listen", cases[i].listen, &why), 0);
+		assert_int_equal(cfs_config_is_exposed(&c), cases[i].exposed);
+	}
+	assert_int_equal(cfs_config_set(&c, "tls", "/t", &why), 0);
+	assert_false(cfs_config_is_exposed(&c));
+	cfs_config_free(&c);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(all_keys), cmocka_unit_test(defaults), cmocka_unit_test(members), cmocka_unit_test(joins),
 		cmocka_unit_test(path_forms), cmocka_unit_test(list_forms), cmocka_unit_test(refused),
-		cmocka_unit_test(polling), cmocka_unit_test(options_win),
+		cmocka_unit_test(polling), cmocka_unit_test(options_win), cmocka_unit_test(network_keys),
+		cmocka_unit_test(exposure),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
