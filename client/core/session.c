@@ -150,15 +150,23 @@ static void go_on(struct cfs_session *s)
 	cfs_client_next_leader(s->c, s->node);
 }
 
+/* 0: there is no TLS */
+static time_t cert_expires(const struct cfs_client *c)
+{
+	return c->o.link.creds ? cfs_creds_identity(c->o.link.creds).expires : 0;
+}
+
 static int connect_callback(struct cfs_session *s)
 {
 	struct cfs_client *c = s->c;
 	uint32_t leader = __atomic_load_n(&c->nodes.leader, __ATOMIC_ACQUIRE);
+	const struct cfs_link_opts *link = cfs_client_link(c);
 	struct cfs_hello_rep rep;
 	int rc;
 
 	s->node = leader;
-	rc = cfs_rpc_connect(c->nodes.addr[leader], cfs_client_link(c),
+	s->cert_expires = cert_expires(c);
+	rc = cfs_rpc_connect(c->nodes.addr[leader], link,
 			     cfs_node_patience_ms(c, leader, CONNECT_MS), &s->conn);
 	if (!rc)
 		rc = cfs_rpc_hello(s->conn, CFS_ROLE_CALLBACK, cfs_client_session(c), c->cluster, &rep, -1,
@@ -197,6 +205,8 @@ static void chores(struct cfs_client *c, void *arg)
 	struct cfs_session *s = arg;
 
 	c->up->chores(c);
+	if (c->o.link.creds && cert_expires(c) < time(NULL) + CFS_CERT_RENEW_S)
+		cfs_client_link(c);	/* looks for a renewed certificate */
 	__atomic_store_n(&s->chores_running, false, __ATOMIC_RELEASE);
 }
 
@@ -484,6 +494,9 @@ static void turn(struct cfs_session *s)
 	if (c->up->callbacks_pending(c))
 		silent_ns = ms_ns(c->lease_ms);
 	rc = send_answers(s);
+	/* the leader reports a client's expiry by this connection: show it a renewed certificate */
+	if (!rc && !s->ping_tag && s->cert_expires != cert_expires(c) && !c->up->callbacks_pending(c))
+		rc = -ECONNRESET;
 	if (!rc && !s->ping_tag && now >= ping_due_ns(s))
 		rc = ping(s);
 	if (!rc && s->ping_tag && cfs_boot_ns() - s->ping_sent_ns >= silent_ns) {

@@ -40,6 +40,7 @@ struct cfs_session {
 	/* the session thread's own */
 	struct cfs_rpc_conn *conn;
 	struct cfs_link_entry *entry;
+	time_t cert_expires;		/* of the certificate that it was opened with */
 	uint32_t node;			/* whose it is */
 	uint64_t conn_gen;		/* counts callback connections */
 	uint64_t tag, ping_tag;		/* ping_tag 0: none outstanding */

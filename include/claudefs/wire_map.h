@@ -72,11 +72,13 @@ struct cfs_node_report { /* followed by n_targets struct cfs_target_report */
 	cfs_le32 n_targets;
 	char addr[CFS_ADDR_BYTES];
 	char rack[CFS_RACK_BYTES];
+	cfs_le64 cert_expires, authority_expires; /* seconds since 1970; 0: no TLS */
 };
-_Static_assert(sizeof(struct cfs_node_report) == 96, "cfs_node_report");
+_Static_assert(sizeof(struct cfs_node_report) == 112, "cfs_node_report");
 #define CFS_REPORT_STORAGE 1u /* it has no metadata */
 #define CFS_REPORT_REJOINING 2u /* it replaces a lost disk and has no vote yet */
 #define CFS_REPORT_STOPPING 4u
+#define CFS_REPORT_TLS_MIGRATION 8u /* it accepts plaintext as well as TLS */
 
 struct cfs_target_report {
 	cfs_le32 id;

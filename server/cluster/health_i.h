@@ -4,7 +4,7 @@
  *
  *   health.c         life cycle, quorum, and a follower's copy of the report
  *   health_files.c   the leader's search for the files that own damaged objects
- *   health_report.c  the report
+ *   health_report.c  the report; health_warnings.c its warnings
  */
 #ifndef CFS_SERVER_CLUSTER_HEALTH_I_H
 #define CFS_SERVER_CLUSTER_HEALTH_I_H
@@ -55,6 +55,9 @@ struct cfs_health {
 void cfs_health_search_init(struct cfs_health *h);
 /* Starts a search if the damage has changed since the last one. True while its result is outdated. */
 bool cfs_health_search_update(struct cfs_health *h, const struct cfs_census *census);
+
+/* health_warnings.c: an array of lines, from the current survey */
+struct json_t *cfs_health_warnings(const struct cfs_health *h);
 
 /* health_report.c */
 struct json_t *cfs_health_leader_report(struct cfs_health *h);

@@ -240,6 +240,7 @@ json_t *cfs_health_leader_report(struct cfs_health *h)
 		add_problem(&verdict, UNKNOWN, "the leader has not finished counting replicas");
 	json_object_set_new(report, "state", json_string(states[verdict.severity]));
 	json_object_set_new(report, "problems", verdict.problems);
+	json_object_set_new(report, "warnings", cfs_health_warnings(h));
 	return report;
 }
 

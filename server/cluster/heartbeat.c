@@ -3,6 +3,7 @@
 #include "server/cluster/heartbeat.h"
 
 #include "server/cluster/members_i.h"
+#include "tls/creds.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -67,6 +68,12 @@ bool cfs_heartbeat_report(const struct cfs_heartbeat *h, struct cfs_report *ret)
 					 (h->stopping ? CFS_REPORT_STOPPING : 0)),
 		.n_targets = cfs_cpu_to_le32(cfs_service_n_targets(n->service)),
 	};
+	if (n->p.creds) {
+		ret->head.cert_expires =
+			cfs_cpu_to_le64((uint64_t)cfs_creds_identity(n->p.creds).expires);
+		ret->head.authority_expires =
+			cfs_cpu_to_le64((uint64_t)cfs_creds_authority_expires(n->p.creds));
+	}
 	snprintf(ret->head.addr, sizeof(ret->head.addr), "%s", n->advertise);
 	snprintf(ret->head.rack, sizeof(ret->head.rack), "%s", n->p.rack ? n->p.rack : "");
 	for (unsigned i = 0; i < cfs_report_targets(ret); i++) {

@@ -78,6 +78,7 @@ static void print_files(const json_t *report)
 void health_print(json_t *report)
 {
 	const json_t *problems = json_object_get(report, "problems");
+	const json_t *warnings = json_object_get(report, "warnings");
 
 	if (!report)
 		return;
@@ -87,4 +88,6 @@ void health_print(json_t *report)
 	for (size_t i = 0; i < json_array_size(problems); i++)
 		print_line("! ", json_array_get(problems, i));
 	print_files(report);
+	for (size_t i = 0; i < json_array_size(warnings); i++)
+		print_line("warning   ", json_array_get(warnings, i));
 }

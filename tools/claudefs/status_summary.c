@@ -7,11 +7,10 @@
 #include "health_print.h"
 #include "status_links.h"
 #include "status_summary.h"
+#include "tls/creds.h"
 
 #include <jansson.h>
 #include <string.h>
-
-#define RENEW_S (30 * 86400)	/* before a certificate expires */
 
 static const char *size(json_int_t bytes, char buf[32])
 {
@@ -43,7 +42,7 @@ static void print_tls(json_t *root)
 		return;
 	}
 	printf("tls       as %s %s, until %s\n", role, name, cmd_date(expires, date));
-	if (expires < time(NULL) + RENEW_S)
+	if (expires < time(NULL) + CFS_CERT_RENEW_S)
 		puts("! its certificate has less than 30 days left, and its connections end with it: renew it (claudefs cert issue)");
 }
 

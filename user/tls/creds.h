@@ -31,6 +31,8 @@ enum cfs_cert_role {
 };
 
 #define CFS_CERT_NAME_MAX 64u /* bytes: ub-common-name of RFC 5280 */
+#define CFS_CERT_RENEW_S \
+	((time_t)30 * 86400) /* before its expiry, a certificate is due for renewal */
 #define CFS_CREDS_WHY_MAX 512u /* room for a line that says what is wrong */
 
 struct cfs_identity {

@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: MIT
+/* health_warnings.c - what needs attention but is no fault yet: expiry, and a TLS migration. */
+#include "server/cluster/health_i.h"
+
+#include <jansson.h>
+
+#define LISTED_MAX 16u /* nodes, and clients, that get a line each */
+
+struct expiring {
+	json_t *lines;
+	time_t now;
+	unsigned count;
+};
+
+/* @expires 0: there is no such certificate. */
+static void check_expiry(struct expiring *e, const char *what, const char *name, time_t expires)
+{
+	char date[32];
+	struct tm tm;
+
+	if (!expires || expires > e->now + CFS_CERT_RENEW_S || !gmtime_r(&expires, &tm) ||
+	    !strftime(date, sizeof(date), "%F %R UTC", &tm) || e->count++ >= LISTED_MAX)
+		return;
+	json_array_append_new(e->lines,
+			      json_sprintf("%s %s %s on %s", what, name,
+					   expires < e->now ? "expired" : "expires", date));
+}
+
+static void end_list(struct expiring *e, const char *holders)
+{
+	if (e->count > LISTED_MAX)
+		json_array_append_new(
+			e->lines,
+			json_sprintf("the certificates of %u more %s expire within 30 days",
+				     e->count - LISTED_MAX, holders));
+	e->count = 0;
+}
+
+static void check_nodes(const struct cfs_node *n, struct expiring *e)
+{
+	const char *authority_at = NULL, *migrating_at = NULL;
+	time_t first_authority = 0;
+	unsigned migrating = 0;
+
+	for (uint32_t i = 0; i < n->map->n_nodes; i++) {
+		const struct cfs_roster_entry *entry = n->membership->survey.nodes[i];
+		const char *addr = n->map->nodes[i].addr;
+		time_t authority;
+
+		if (!entry)
+			continue;
+		check_expiry(e, "the certificate of server", addr,
+			     (time_t)cfs_le64_to_cpu(entry->report.head.cert_expires));
+		authority = (time_t)cfs_le64_to_cpu(entry->report.head.authority_expires);
+		if (authority && (!first_authority || authority < first_authority)) {
+			first_authority = authority;
+			authority_at = addr;
+		}
+		if (cfs_report_has(&entry->report, CFS_REPORT_TLS_MIGRATION) && !migrating++)
+			migrating_at = addr;
+	}
+	end_list(e, "servers");
+	check_expiry(e, "a CA certificate of server", authority_at, first_authority);
+	end_list(e, "authorities");
+	if (migrating)
+		json_array_append_new(
+			e->lines,
+			json_sprintf(
+				"plaintext is accepted: tls_migration is set on %u server(s), including %s",
+				migrating, migrating_at));
+}
+
+/* Each session has one callback connection, to the leader, and reopens it after a renewal. */
+static void check_clients(const struct cfs_node *n, struct expiring *e)
+{
+	struct cfs_list *pos;
+
+	cfs_list_for_each(pos, &n->conns) {
+		const struct node_conn *nc = cfs_list_entry(pos, struct node_conn, link);
+		const struct cfs_identity *who = nc->caller.conn ? nc->caller.conn->who : NULL;
+
+		if (who && nc->role == CFS_ROLE_CALLBACK)
+			check_expiry(e, "the certificate of client", who->name, who->expires);
+	}
+	end_list(e, "clients");
+}
+
+json_t *cfs_health_warnings(const struct cfs_health *h)
+{
+	struct expiring e = { .lines = json_array(), .now = time(NULL) };
+
+	check_nodes(h->node, &e);
+	check_clients(h->node, &e);
+	return e.lines;
+}
