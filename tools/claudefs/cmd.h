@@ -54,6 +54,8 @@ int cmd_ask_mount(const char *dir, const char *line, char *buf, uint32_t max, ui
 int cmd_use_tls(const char *verb, const char *dir);
 /* says why there was no answer; returns CMD_FAIL */
 int cmd_fail_server(const char *verb, const char *addr, int err);
+#define CMD_E_CONFINED 4096	/* an error of a server, negated as the others; above every errno */
+const char *cmd_server_strerror(int err);
 /* one request to the server at HOST:PORT on an ADMIN connection. 0 or its status, with a body in either case; or -errno */
 int cmd_call_server(const char *addr, uint16_t opcode, const void *req, uint32_t req_len, char *buf, uint32_t max, uint32_t *ret_len);
 /* the STATUS document of the server at HOST:PORT. 0 or -errno */

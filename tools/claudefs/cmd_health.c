@@ -4,7 +4,6 @@
 #include "health_print.h"
 
 #include "claudefs/wire.h"
-#include "tls/creds.h"
 
 #include <errno.h>
 #include <getopt.h>
@@ -62,7 +61,7 @@ static json_t *fetch_report(const char *addr)
 	}
 	report = json_incref(json_object_get(status, "health"));
 	if (!status)
-		report = bare_report("unavailable", addr, cfs_tls_strerror(rc));
+		report = bare_report("unavailable", addr, cmd_server_strerror(rc));
 	else if (!report)
 		report = bare_report("unknown", addr, "the server is too old to report its health");
 	json_decref(status);

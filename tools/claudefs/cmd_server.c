@@ -60,6 +60,8 @@ int cmd_call_server(const char *addr, uint16_t opcode, const void *req, uint32_t
 	if (!rc) {
 		rc = (int)cfs_le32_to_cpu(r.hdr.status);
 		*ret_len = r.body_len;
+		if (rc == EACCES && !r.body_len) /* other refusals carry their reason */
+			rc = -CMD_E_CONFINED;
 	}
 	cfs_rpc_close(conn);
 	return rc;
@@ -72,8 +74,16 @@ int cmd_ask_server(const char *addr, char *buf, uint32_t max, uint32_t *ret_len)
 	return rc > 0 ? -EPROTO : rc;
 }
 
+const char *cmd_server_strerror(int err)
+{
+	if (err == -CMD_E_CONFINED)
+		return "a certificate that is confined to a directory may not query the servers: "
+		       "ask the mount (claudefs status MOUNTPOINT), or use other credentials";
+	return cfs_tls_strerror(err);
+}
+
 int cmd_fail_server(const char *verb, const char *addr, int err)
 {
-	return cmd_fail(CMD_FAIL, verb, "%s: %s%s", addr, cfs_tls_strerror(err),
+	return cmd_fail(CMD_FAIL, verb, "%s: %s%s", addr, cmd_server_strerror(err),
 			err == -ECONNREFUSED ? ": is claudefsd running?" : "");
 }
