@@ -82,6 +82,27 @@ static int import_config(struct claudefs *fs, struct claudefs_config *config,
 	return 0;
 }
 
+static int import_link(const struct claudefs_config *config, struct cfs_link_opts *link,
+		       struct message *why)
+{
+	static const enum cfs_transport_choice transports[] = {
+		[CLAUDEFS_TRANSPORT_AUTO] = CFS_TRANSPORT_AUTO,
+		[CLAUDEFS_TRANSPORT_TCP] = CFS_TRANSPORT_TCP,
+		[CLAUDEFS_TRANSPORT_RDMA] = CFS_TRANSPORT_RDMA,
+	};
+
+	if (config->transport >= CFS_ARRAY_SIZE(transports))
+		return fail(why, -EINVAL, "transport must be a CLAUDEFS_TRANSPORT_* value");
+	if (config->net_flags &
+	    ~(CLAUDEFS_NET_NO_KTLS | CLAUDEFS_NET_NO_ZEROCOPY | CLAUDEFS_NET_MPTCP))
+		return fail(why, -EINVAL, "net_flags has a flag that this libclaudefs lacks");
+	link->transport = transports[config->transport];
+	link->no_ktls = config->net_flags & CLAUDEFS_NET_NO_KTLS;
+	link->no_zero_copy = config->net_flags & CLAUDEFS_NET_NO_ZEROCOPY;
+	link->mptcp = config->net_flags & CLAUDEFS_NET_MPTCP;
+	return 0;
+}
+
 /* Returns the number of servers. */
 static int parse_servers(struct claudefs *fs, const char *list, struct message *why)
 {
@@ -120,8 +141,10 @@ static int create_client(struct claudefs *fs, const struct claudefs_config *conf
 		.umount_timeo_ms = config->disconnect_ms ? config->disconnect_ms : DISCONNECT_MS,
 		.cache_entries = config->cache_entries,
 	};
-	int rc = n_servers < 0 ? n_servers : cfs_acl_cache_create(&fs->acls);
+	int rc = n_servers < 0 ? n_servers : import_link(config, &opts.link, why);
 
+	if (!rc)
+		rc = cfs_acl_cache_create(&fs->acls);
 	if (!rc && fs->upcalls.store)
 		rc = cfs_stored_create(config->cache_entries, &fs->stored);
 	if (!rc && config->tls_dir)
@@ -243,7 +266,7 @@ int claudefs_connect(const struct claudefs_config *given, char *error, size_t er
 		rc = start_data(fs, &config, &why);
 	if (rc) {
 		destroy(fs);
-		return report(rc, &why, error, error_size);
+		return report(cfs_tls_is_refusal(rc) ? -EKEYREJECTED : rc, &why, error, error_size);
 	}
 	cfs_thread_drop(fs->c); /* this thread may end, or outlive the connection */
 	*ret_fs = fs;

@@ -115,6 +115,16 @@ struct claudefs_upcalls {
 
 /* ---- connections ---- */
 
+enum claudefs_transport {
+	CLAUDEFS_TRANSPORT_AUTO = 0, /* RDMA where it works, unless TLS is on */
+	CLAUDEFS_TRANSPORT_TCP = 1,
+	CLAUDEFS_TRANSPORT_RDMA = 2 /* RDMA where it works, even with TLS: it is not encrypted */
+};
+
+#define CLAUDEFS_NET_NO_KTLS 1u /* encrypt in user space */
+#define CLAUDEFS_NET_NO_ZEROCOPY 2u
+#define CLAUDEFS_NET_MPTCP 4u /* falls back to TCP */
+
 struct claudefs_config {
 	uint32_t struct_size;
 	uint32_t timeout_ms; /* calls fail when no server answers for so long. 0: they wait */
@@ -129,11 +139,14 @@ struct claudefs_config {
 	uint32_t writeback_ms; /* age at which dirty data is written back. 0: 5000, or at close */
 	uint32_t disconnect_ms; /* how long a disconnect waits without progress. 0: 30000 */
 	const struct claudefs_upcalls *upcalls; /* copied. May be NULL */
+	uint32_t transport; /* enum claudefs_transport */
+	uint32_t net_flags; /* CLAUDEFS_NET_* */
 };
 
 /*
  * Opens a session. A process may have 16 connections. On failure @error, which may be NULL, gets
- * one line of at most @error_size bytes that says why.
+ * one line of at most @error_size bytes that says why. -EKEYREJECTED: the server refuses the
+ * certificate in tls_dir.
  */
 int claudefs_connect(const struct claudefs_config *config, char *error, size_t error_size,
 		     struct claudefs **ret_fs);

@@ -32,6 +32,17 @@ static void test_bad_configs(void)
 	config.cache_bytes = 1;
 	expect_refusal(config, -EINVAL, "cache_bytes");
 	config = base_config;
+	config.transport = CLAUDEFS_TRANSPORT_RDMA + 1;
+	expect_refusal(config, -EINVAL, "transport");
+	config.transport = CLAUDEFS_TRANSPORT_TCP;
+	config.net_flags = CLAUDEFS_NET_MPTCP << 1;
+	expect_refusal(config, -EINVAL, "net_flags");
+	config.struct_size = offsetof(struct claudefs_config, transport); /* an older program */
+	EXPECT(claudefs_disconnect(connect_with(&config), NULL, 0), 0);
+	config.struct_size = sizeof(config);
+	config.net_flags = CLAUDEFS_NET_NO_KTLS | CLAUDEFS_NET_NO_ZEROCOPY | CLAUDEFS_NET_MPTCP;
+	EXPECT(claudefs_disconnect(connect_with(&config), NULL, 0), 0);
+	config = base_config;
 	config.tls_dir = "/nonexistent";
 	expect_refusal(config, -ENOENT, "/nonexistent");
 	config = base_config;
