@@ -1,5 +1,5 @@
 #!/bin/bash
-# `claudefs status` describes the connections of a server and of a mount, within its bound.
+# `claudefs status` describes the connections of a server and of a mount, and `doctor` the network.
 # lane: long
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
@@ -29,5 +29,9 @@ like "$(claudefs status)" "links +[0-9]+ tcp, (AES|CHACHA)" "the summary has cou
 like "$(claudefs status --links)" "127.0.0.1:[0-9]+ +data +client +client +tcp" "--links has a table"
 cluster_umount a
 try "closed connections leave the list" wait_for 20 only_admin
+doctor=$(claudefs doctor)
+is "$(awk 'length > 100' <<<"$doctor")" "" "doctor stays within 100 columns"
+is "$(grep -cE '^(rdma|ktls|mptcp|zero-copy (send|receive)|napi busy polling|device-memory tcp) ' <<<"$doctor")" 7 \
+	"and reports the network's features"
 cluster_end
 done_testing

@@ -21,10 +21,14 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
+#include "net/probe.h"
 #include "sched/sched.h"
 
-#define TEXT_MAX 160
+#define TEXT_MAX 224
 #define LINES_MAX 24
+#define FEATURE_COLUMNS 19	/* with USED and the gaps, the three make 100 */
+#define KERNEL_COLUMNS 26
+#define NOTE_COLUMNS 45
 #define HAS_EXPIRE_ONLY (1ull << 35)	/* FUSE_HAS_EXPIRE_ONLY, which Debian 12's headers lack */
 
 struct line {
@@ -49,18 +53,6 @@ static struct line *add(struct report *r, const char *feature, bool used, const 
 	l->used = used ? "yes" : "no";
 	snprintf(l->note, sizeof(l->note), "%s", note);
 	return l;
-}
-
-static bool read_word(const char *path, char *buf, size_t len)
-{
-	FILE *f = fopen(path, "re");
-	bool ok = f && fgets(buf, (int)len, f);
-
-	if (f)
-		fclose(f);
-	if (ok)
-		buf[strcspn(buf, "\n")] = 0;
-	return ok;
 }
 
 static bool dir_has(const char *path, const char *prefix)
@@ -171,12 +163,52 @@ static void check_rest(struct report *r)
 	have = dir_has("/dev", "ng");
 	l = add(r, "nvme passthrough", have, "NVMe drives by commands of our own: claudefs device ls");
 	snprintf(l->kernel, TEXT_MAX, "%s", have ? "generic devices present" : "no /dev/ng*");
-	have = dir_has("/sys/class/infiniband", "");
-	l = add(r, "rdma", false, "not built yet: TCP");
-	snprintf(l->kernel, TEXT_MAX, "%s", have ? "devices present" : "no devices");
-	have = read_word("/proc/sys/net/ipv4/tcp_available_ulp", word, sizeof(word)) && strstr(word, "tls");
-	l = add(r, "ktls", false, "not built yet: with the option tls, GnuTLS encrypts");
-	snprintf(l->kernel, TEXT_MAX, "%s", have ? "yes" : "no");
+}
+
+/* the names of the RDMA devices, as many as fit; false: there is none */
+static bool rdma_devices(char names[TEXT_MAX])
+{
+	DIR *d = opendir("/sys/class/infiniband");
+	struct dirent *e;
+	size_t len = 0;
+
+	while (d && (e = readdir(d)) && len + strlen(e->d_name) + 2 <= TEXT_MAX)
+		if (e->d_name[0] != '.')
+			len = (size_t)(stpcpy(stpcpy(names + len, len ? " " : ""), e->d_name) - names);
+	if (d)
+		closedir(d);
+	return len;
+}
+
+static void check_network(struct report *r)
+{
+	static const struct {
+		const char *feature;
+		const char *gives;	/* NULL: ClaudeFS does not use it */
+		const char *instead;
+	} uses[CFS_NET_FEATURES] = {
+		[CFS_NET_KTLS] = { "ktls", "with the option tls, the kernel encrypts", "GnuTLS encrypts" },
+		[CFS_NET_MPTCP] = { "mptcp", "with mptcp = on, and -o mptcp", "plain TCP" },
+		[CFS_NET_SEND_ZC] = { "zero-copy send", "large payloads on plaintext connections", "payloads are copied" },
+		[CFS_NET_NAPI] = { "napi busy polling", "on a server with busy_poll_us = N", "servers wait for interrupts" },
+		[CFS_NET_ZERO_COPY_RECEIVE] = { "zero-copy receive", NULL, "reported only" },
+		[CFS_NET_DEVMEM_TCP] = { "device-memory tcp", NULL, "reported only" },
+	};
+	char devices[TEXT_MAX] = "no devices";
+	bool have = rdma_devices(devices);
+	struct line *l = add(r, "rdma", have, have ? "by default; with TLS only if transport is rdma" :
+			     "TCP; soft-RoCE can emulate a device (rdma link add rxe0 type rxe netdev DEVICE)");
+
+	snprintf(l->kernel, TEXT_MAX, "%s", devices);
+	for (enum cfs_net_feature i = 0; i < CFS_NET_FEATURES; i++) {
+		const struct cfs_net_probe p = cfs_net_probe(i);
+		const bool used = p.available && uses[i].gives;
+
+		l = add(r, uses[i].feature, used, "");
+		snprintf(l->kernel, TEXT_MAX, "%s", p.available ? "yes" : "no");
+		snprintf(l->note, TEXT_MAX, "%s%s%s%s", used ? uses[i].gives : uses[i].instead, p.detail[0] ? ": " : "", p.detail,
+			 strstr(p.detail, "net.mptcp.enabled is") ? " (sysctl net.mptcp.enabled=1)" : "");
+	}
 }
 
 static int print_json(const struct report *r, const char *release)
@@ -197,21 +229,38 @@ static int print_json(const struct report *r, const char *release)
 	return 0;
 }
 
+/* how much of a cell's text goes on this line; a command in parentheses starts a new one */
+static int cut(const char *text, size_t width)
+{
+	const char *blank;
+
+	if (strlen(text) <= width)
+		return (int)strlen(text);
+	blank = memmem(text, width + 1, " (", 2) ?: memrchr(text, ' ', width + 1);
+	return blank ? (int)(blank - text) : (int)width;
+}
+
+static void print_row(const char *feature, const char *kernel, const char *used, const char *note)
+{
+	do {
+		const int kernel_len = cut(kernel, KERNEL_COLUMNS), note_len = cut(note, NOTE_COLUMNS);
+
+		printf("%-*s  %-*.*s", FEATURE_COLUMNS, feature, note_len ? KERNEL_COLUMNS : 0, kernel_len, kernel);
+		if (note_len)
+			printf("  %-4s  %.*s", used, note_len, note);
+		putchar('\n');
+		kernel += kernel_len + strspn(kernel + kernel_len, " ");
+		note += note_len + strspn(note + note_len, " ");
+		feature = used = "";
+	} while (*kernel || *note);
+}
+
 static void print_table(const struct report *r, const char *release)
 {
-	static const char *const head[] = { "FEATURE", "KERNEL SAYS" };
-	int feature = (int)strlen(head[0]), kernel = (int)strlen(head[1]);
-
-	for (unsigned i = 0; i < r->n; i++) {
-		feature = cfs_max(feature, (int)strlen(r->lines[i].feature));
-		kernel = cfs_max(kernel, (int)strlen(r->lines[i].kernel));
-	}
-	printf("kernel %s\n%-*s  %-*s  USED  NOTE\n", release, feature, head[0], kernel, head[1]);
-	for (unsigned i = 0; i < r->n; i++) {
-		const struct line *l = &r->lines[i];
-
-		printf("%-*s  %-*s  %-4s  %s\n", feature, l->feature, kernel, l->kernel, l->used, l->note);
-	}
+	printf("kernel %s\n", release);
+	print_row("FEATURE", "KERNEL SAYS", "USED", "NOTE");
+	for (const struct line *l = r->lines; l < r->lines + r->n; l++)
+		print_row(l->feature, l->kernel, l->used, l->note);
 }
 
 int cmd_doctor(int argc, char **argv)
@@ -239,6 +288,7 @@ int cmd_doctor(int argc, char **argv)
 	check_observe(&r);
 	check_io_uring(&r);
 	check_rest(&r);
+	check_network(&r);
 	for (unsigned i = 0; i < r.n; i++)
 		if (r.lines[i].required && r.lines[i].used[0] != 'y')
 			rc = CMD_FAIL;
