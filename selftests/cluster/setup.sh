@@ -1,6 +1,6 @@
 #!/bin/bash
 # `claudefs cluster init` and `join` set up servers that start, serve a mount and form a cluster.
-# Bad input is refused in one line, and leaves nothing behind.
+# Bad input is refused in one line, and leaves nothing behind. setup_tls.sh covers the default, TLS.
 # lane: long
 # timeout: 180
 # parallel: yes
@@ -15,8 +15,10 @@ servers_begin
 cd "$T_DIR" || exit 1
 CLUSTER_ADDR=127.0.0.1:9511
 setup() { # VERB SERVER ARG...
+	local tls=()
+	if [ "${T_TLS-}" ]; then tls=(--tls tls/server); elif [ "$1" = init ]; then tls=(--no-tls); fi
 	claudefs cluster "$1" --listen "127.0.0.1:951$2" --config "$2.conf" --state-dir "state$2" \
-		--size 1G ${T_TLS:+--tls tls/server} "${@:3}" 2>&1
+		--size 1G "${tls[@]}" "${@:3}" 2>&1
 }
 start() { SERVERS+=("$1") && server_start "$1"; }
 refused() { # MESSAGE ARG...
@@ -59,7 +61,7 @@ servers_stop
 SERVERS=()
 mkdir m4 m5 m6
 out=$(cd m4 && claudefs cluster init --listen 127.0.0.1:9514 --config conf --state-dir state \
-	--size 1G --members 127.0.0.1:9514,127.0.0.1:9515,127.0.0.1:9516 --copies 2 "it's.img")
+	--size 1G --no-tls --members 127.0.0.1:9514,127.0.0.1:9515,127.0.0.1:9516 --copies 2 "it's.img")
 for i in 4 5 6; do
 	[ $i = 4 ] || try "the command for server $i" env -C m$i bash -c "$(grep -e "--listen 127.0.0.1:951$i" <<<"$out")"
 	cp m$i/conf $i.conf

@@ -5,6 +5,7 @@
 #include "cmd.h"
 #include "new_target.h"
 #include "placement/map.h"
+#include "setup_tls.h"
 
 #include <errno.h>
 #include <jansson.h>
@@ -65,7 +66,19 @@ static int take_targets(struct cmd_setup *s, char *const *targets, unsigned n)
 
 /* ---- init ---- */
 
-static void print_init(const struct cmd_cluster_args *args, const char *member)
+/* Prints the command that writes credentials to @ret_dir. */
+static void print_issue(const struct cmd_new_tls *tls, const char *role, unsigned number,
+			char ret_dir[PATH_MAX])
+{
+	snprintf(ret_dir, PATH_MAX, "%s/%.8s%u", tls->base, role, number);
+	fputs("  claudefs cert issue", stdout);
+	print_word(tls->dirs[CMD_TLS_CA]);
+	printf(" %s %s%u", role, role, number);
+	print_word(ret_dir);
+	putchar('\n');
+}
+
+static void print_init(const struct cmd_cluster_args *args, const char *member, const char *tls)
 {
 	const struct cmd_setup *s = &args->setup;
 	char uuid[37], list[CFS_NODE_MEMBERS_MAX * CMD_ADDRESS_BYTES];
@@ -82,13 +95,95 @@ static void print_init(const struct cmd_cluster_args *args, const char *member)
 		printf(" --copies %u", s->copies);
 	print_option("--config", strcmp(s->config, CMD_DEFAULT_CONFIG) == 0 ? NULL : s->config);
 	print_option("--state-dir", s->state_dir);
-	print_option("--tls", s->tls);
+	print_option("--tls", tls);
+	if (!tls)
+		print_word("--no-tls");
 	print_option("--size", args->size_text);
 	if (s->rack)
 		fputs(" --rack RACK", stdout);
 	for (unsigned i = 0; i < s->n_targets; i++)
 		print_word(s->targets[i]);
 	putchar('\n');
+}
+
+static void print_founders(const struct cmd_cluster_args *args, unsigned position)
+{
+	const struct cmd_setup *s = &args->setup;
+	char dirs[CFS_NODE_MEMBERS_MAX][PATH_MAX];
+
+	if (s->new_tls)
+		puts("Issue the other servers' credentials, and copy each directory to the same path there:");
+	for (unsigned i = 0; s->new_tls && i < s->n_members; i++)
+		if (i != position)
+			print_issue(s->new_tls, "server", i + 1, dirs[i]);
+	puts("Set up and start each other server, with its own targets:");
+	for (unsigned i = 0; i < s->n_members; i++)
+		if (i != position)
+			print_init(args, s->members[i], s->new_tls ? dirs[i] : s->tls);
+}
+
+static void print_mount(const struct cmd_setup *s, const char *address)
+{
+	char dir[PATH_MAX], option[PATH_MAX + 8];
+
+	if (s->new_tls) {
+		puts("Mount the file system; for another machine, copy the credentials there:");
+		print_issue(s->new_tls, "client", 1, dir);
+	} else {
+		puts(s->tls ?
+			     "Mount the file system; other machines need client credentials instead:" :
+			     "Mount the file system:");
+	}
+	fputs("  claudefs mount", stdout);
+	if (s->tls) {
+		snprintf(option, sizeof(option), "tls=%s", s->new_tls ? dir : s->tls);
+		print_option("-o", option);
+	}
+	print_word(address);
+	puts(" /mnt");
+}
+
+static void print_administration(const struct cmd_setup *s, const char *address)
+{
+	char dir[PATH_MAX];
+
+	fputs("Check the cluster:\n  claudefs health", stdout);
+	print_option("--tls", s->new_tls ? s->new_tls->dirs[CMD_TLS_ADMIN] : s->tls);
+	print_word(address);
+	if (s->new_tls) {
+		puts("\nTo add a server later, issue its credentials, copy them, and run the join there:");
+		print_issue(s->new_tls, "server", cfs_max(s->n_members, 1u) + 1, dir);
+	} else {
+		puts("\nTo add a server later, run there:");
+	}
+	fputs("  claudefs cluster join --listen HOST:PORT", stdout);
+	print_option("--tls", s->new_tls ? dir : s->tls);
+	print_word(address);
+	puts(" TARGET");
+}
+
+/* Afterwards `tls` is absolute, as a mount needs it, or NULL. */
+static int choose_tls(struct cmd_cluster_args *args, unsigned position)
+{
+	static struct cmd_new_tls new_tls;
+	static char absolute[PATH_MAX];
+	struct cmd_setup *s = &args->setup;
+	const char *given = s->tls;
+
+	if (args->no_tls)
+		return given ? cmd_fail(CMD_USAGE, VERB, "--tls and --no-tls exclude each other") :
+			       CMD_OK;
+	if (given) {
+		s->tls = absolute;
+		return cmd_setup_absolute(given, absolute, sizeof(absolute));
+	}
+	if (args->has_cluster)
+		return cmd_fail(
+			CMD_USAGE, VERB,
+			"--cluster needs --tls DIR, with credentials from the cluster's authority, or --no-tls");
+	s->new_tls = &new_tls;
+	s->tls = new_tls.dirs[CMD_TLS_SERVER];
+	return cmd_new_tls_plan(&new_tls, s->config, position);
 }
 
 static int find_position(const struct cmd_setup *s, unsigned *ret_position)
@@ -121,6 +216,8 @@ int cmd_cluster_init(struct cmd_cluster_args *args)
 		rc = find_position(s, &position);
 	else if (!rc && (s->copies || args->has_cluster))
 		rc = cmd_fail(CMD_USAGE, VERB, "--copies and --cluster need --members");
+	if (!rc)
+		rc = choose_tls(args, position);
 	if (!rc && !args->has_cluster)
 		rc = cmd_new_uuid(VERB, s->cluster);
 	s->first_id = cmd_setup_first_id(position);
@@ -128,17 +225,16 @@ int cmd_cluster_init(struct cmd_cluster_args *args)
 		rc = cmd_setup_server(s, address);
 	if (rc)
 		return rc;
+	if (s->new_tls)
+		printf("Certificate authority (keep it secret): %s\nThis server's credentials: %s\n"
+		       "An admin's credentials, for --tls or $CLAUDEFS_TLS: %s\n",
+		       s->new_tls->dirs[CMD_TLS_CA], s->tls, s->new_tls->dirs[CMD_TLS_ADMIN]);
 	print_start(s);
-	if (s->n_members && !args->has_cluster) {
-		puts("Set up and start each other server, with its own targets:");
-		for (unsigned i = 0; i < s->n_members; i++)
-			if (i != position)
-				print_init(args, s->members[i]);
-	}
-	fputs("Mount the file system:\n  claudefs mount", stdout);
-	print_option("-o", s->tls ? "tls=CLIENT_CREDENTIALS" : NULL);
-	print_word(address);
-	puts(" /mnt");
+	if (s->n_members && !args->has_cluster)
+		print_founders(args, position);
+	print_mount(s, address);
+	if (!args->has_cluster)
+		print_administration(s, address);
 	return CMD_OK;
 }
 
@@ -250,7 +346,7 @@ int cmd_cluster_join(struct cmd_cluster_args *args)
 		return rc;
 	print_start(s);
 	fputs("Add it to the cluster:\n  claudefs node add", stdout);
-	print_option("--tls", s->tls ? "ADMIN_CREDENTIALS" : NULL);
+	print_option("--tls", s->tls); /* a server's certificate includes an admin's rights */
 	print_word(address);
 	print_word(s->join);
 	putchar('\n');

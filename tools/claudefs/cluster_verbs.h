@@ -11,7 +11,7 @@
 struct cmd_cluster_args {
 	struct cmd_setup setup;
 	const char *size_text;
-	bool has_cluster, has_first_id;
+	bool has_cluster, has_first_id, no_tls;
 	char *const *operands; /* those after the verb */
 	unsigned n_operands;
 };

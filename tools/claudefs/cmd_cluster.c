@@ -15,21 +15,14 @@
 #define NAME_CHARS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
 
 static const struct option options[] = {
-	{ "listen", required_argument, NULL, 'l' },
-	{ "advertise", required_argument, NULL, 'a' },
-	{ "config", required_argument, NULL, 'c' },
-	{ "state-dir", required_argument, NULL, 'd' },
-	{ "size", required_argument, NULL, 's' },
-	{ "rack", required_argument, NULL, 'r' },
-	{ "tls", required_argument, NULL, 't' },
-	{ "force", no_argument, NULL, 'f' },
-	{ "members", required_argument, NULL, 'm' },
-	{ "copies", required_argument, NULL, 'n' },
-	{ "cluster", required_argument, NULL, 'u' },
-	{ "storage", no_argument, NULL, 'o' },
-	{ "first-id", required_argument, NULL, 'i' },
-	{ "help", no_argument, NULL, 'h' },
-	{ 0 },
+	{ "listen", required_argument, NULL, 'l' }, { "advertise", required_argument, NULL, 'a' },
+	{ "config", required_argument, NULL, 'c' }, { "state-dir", required_argument, NULL, 'd' },
+	{ "size", required_argument, NULL, 's' },   { "rack", required_argument, NULL, 'r' },
+	{ "tls", required_argument, NULL, 't' },    { "no-tls", no_argument, NULL, 'p' },
+	{ "force", no_argument, NULL, 'f' },	    { "members", required_argument, NULL, 'm' },
+	{ "copies", required_argument, NULL, 'n' }, { "cluster", required_argument, NULL, 'u' },
+	{ "storage", no_argument, NULL, 'o' },	    { "first-id", required_argument, NULL, 'i' },
+	{ "help", no_argument, NULL, 'h' },	    { 0 },
 };
 
 static int enable(struct cmd_cluster_args *args)
@@ -50,7 +43,7 @@ static const struct verb {
 	const char *options; /* the letters, from the table above, of those that it takes */
 	unsigned operands_min, operands_max;
 } verbs[] = {
-	{ "init", cmd_cluster_init, "lacdsrtfmnu", 1, UINT_MAX },
+	{ "init", cmd_cluster_init, "lacdsrtpfmnu", 1, UINT_MAX },
 	{ "join", cmd_cluster_join, "lacdsrtfoi", 2, UINT_MAX },
 	{ "enable", enable, "t", 1, 2 },
 };
@@ -71,7 +64,8 @@ static int usage(int code)
 	      "  --rack NAME              the server's failure domain\n"
 	      "  --tls DIR                the server's credentials (claudefs cert issue)\n"
 	      "  --force                  overwrite the configuration and what the targets hold\n"
-	      "init:\n"
+	      "init, which without --tls creates ca/, tls/ and admin/ beside the configuration:\n"
+	      "  --no-tls                 no TLS: anyone who can connect has full access\n"
 	      "  --members HOST:PORT,...  the 3, 5 or 7 founding servers, this one included\n"
 	      "  --copies N               replicas of each object (default 2)\n"
 	      "  --cluster UUID           as printed on the first server\n"
@@ -162,6 +156,9 @@ static int parse_option(struct cmd_cluster_args *args, int option, char *value)
 		return CMD_OK;
 	case 'f':
 		s->force = true;
+		return CMD_OK;
+	case 'p':
+		args->no_tls = true;
 		return CMD_OK;
 	case 'm':
 		return parse_members(s, value);

@@ -7,6 +7,7 @@
 
 #include "cmd.h"
 #include "new_target.h"
+#include "setup_tls.h"
 #include "tls/creds.h"
 
 #include <ctype.h>
@@ -36,21 +37,28 @@ static int put_path(FILE *file, const char *key, const char *path)
 	return CMD_OK;
 }
 
+int cmd_setup_absolute(const char *path, char *ret, size_t size)
+{
+	char cwd[PATH_MAX] = "";
+
+	if ((path[0] != '/' && !getcwd(cwd, sizeof(cwd))) ||
+	    (size_t)snprintf(ret, size, "%s%s%s", cwd, *cwd ? "/" : "", path) >= size)
+		return cmd_fail(CMD_FAIL, VERB, "%s: cannot make the path absolute", path);
+	return CMD_OK;
+}
+
 /* The server runs in another working directory. @dir need not exist yet. */
 static int put_directory(FILE *file, const char *key, const char *dir)
 {
-	char cwd[PATH_MAX], absolute[PATH_MAX];
+	char absolute[PATH_MAX];
 	struct stat st;
 
 	if (!dir)
 		return CMD_OK;
 	if (!stat(dir, &st) && !S_ISDIR(st.st_mode))
 		return cmd_fail(CMD_FAIL, VERB, "%s: not a directory", dir);
-	if (dir[0] == '/')
-		return put_path(file, key, dir);
-	if (!getcwd(cwd, sizeof(cwd)) ||
-	    (size_t)snprintf(absolute, sizeof(absolute), "%s/%s", cwd, dir) >= sizeof(absolute))
-		return cmd_fail(CMD_FAIL, VERB, "%s: cannot make the path absolute", dir);
+	if (cmd_setup_absolute(dir, absolute, sizeof(absolute)))
+		return CMD_FAIL;
 	return put_path(file, key, absolute);
 }
 
@@ -163,10 +171,14 @@ static int configure_and_format(const struct cmd_setup *s, struct cmd_target *ta
 	fclose(file);
 	if (!rc)
 		rc = check_draft(draft, ret_address);
+	if (!rc && s->new_tls)
+		rc = cmd_new_tls_create(s->new_tls, s->force);
 	for (unsigned i = 0; !rc && i < s->n_targets; i++)
 		rc = cmd_target_format(&targets[i], s->cluster, s->first_id + i);
 	if (!rc)
 		rc = publish(s, draft);
+	if (rc && s->new_tls)
+		cmd_new_tls_undo(s->new_tls);
 	unlink(draft);
 	return rc;
 }
@@ -207,7 +219,7 @@ static int check_files(const struct cmd_setup *s)
 			return cmd_fail(CMD_FAIL, VERB, "%s exists: --force overwrites it",
 					s->config);
 	}
-	if (s->tls && cfs_creds_open(s->tls, CFS_CERT_SERVER, why, &creds))
+	if (s->tls && !s->new_tls && cfs_creds_open(s->tls, CFS_CERT_SERVER, why, &creds))
 		return cmd_fail(CMD_FAIL, VERB, "%s", why);
 	cfs_creds_close(creds);
 	return CMD_OK;

@@ -7,9 +7,12 @@
 
 #define CMD_ADDRESS_BYTES 64u
 
+struct cmd_new_tls;
+
 /* Optional strings are NULL if absent, and numbers 0. */
 struct cmd_setup {
 	const char *config, *listen, *advertise, *state_dir, *rack, *tls;
+	struct cmd_new_tls *new_tls; /* creates `tls`; NULL: that exists, or there is none */
 	const char *join; /* NULL: a new cluster */
 	const char *members[CFS_NODE_MEMBERS_MAX];
 	char *const *targets;
@@ -31,5 +34,8 @@ static inline uint32_t cmd_setup_first_id(unsigned position)
  * @ret_address is where others reach the server. Returns an exit code, after a message.
  */
 int cmd_setup_server(const struct cmd_setup *setup, char ret_address[CMD_ADDRESS_BYTES]);
+
+/* @path need not exist. Returns an exit code, after a message. */
+int cmd_setup_absolute(const char *path, char *ret, size_t size);
 
 #endif
