@@ -23,6 +23,7 @@ cluster_configure() { # NODE UUID MEMBERS
 		state_dir = $dir/state
 		pid_file = $dir/claudefsd.pid
 		log_file = $dir/claudefsd.log
+		$(tls_key "server$1")
 
 		[cluster]
 		members =$3

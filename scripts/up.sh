@@ -3,12 +3,14 @@
 # Formats the store the first time only, so data survives `make down`. A no-op when all is up.
 # PORT=9510, UP=build/up (store, configuration, logs), MNT=mnt and BIN=build/release/bin can be set.
 # NODES=n starts a cluster of n servers instead (up-cluster.sh).
+# TLS=1 creates an authority in $UP/tls, and uses mutual TLS until TLS=0 is given (up-tls.sh).
 # ACCEL=1 also turns on every fast path that this kernel allows, and reports each (accel.sh).
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/up-common.sh
 . scripts/accel.sh
 . scripts/up-cluster.sh
+. scripts/up-tls.sh
 
 holder_of_port() { # "name (pid N)" of who listens there
 	local inode fd
@@ -44,7 +46,7 @@ start_server() { # DIR
 		die "claudefsd did not start: $(tail -qn 1 "$1/start.log" "$1/claudefsd.log" 2>/dev/null | grep . | tail -n 1)"
 }
 mount_with() { # MORE-OPTIONS
-	timeout 60 "$BIN/claudefs" mount "${servers:-127.0.0.1:$PORT}" "$MNT" -o "cachedir=$UP/cache,cache=cto$1" \
+	timeout 60 "$BIN/claudefs" mount "${servers:-127.0.0.1:$PORT}" "$MNT" -o "cachedir=$UP/cache,cache=cto$TLS_OPTION$1" \
 		>"$UP/mount.log" 2>&1 </dev/null
 }
 
@@ -56,6 +58,7 @@ done
 cluster_size
 mkdir -p "$UP/state" "$UP/cache"
 store=$UP/store.img
+tls_prepare
 
 servers=
 if [ "$NODES" != 1 ]; then
@@ -71,6 +74,7 @@ else
 		state_dir = $UP/state
 		pid_file = $UP/claudefsd.pid
 		log_file = $UP/claudefsd.log
+		$(tls_key server1)
 
 		[target.0]
 		path = $store
@@ -101,5 +105,9 @@ address=
 echo "${already}mounted at ${MNT#"$PWD/"}"
 "$BIN/claudefs" status "$MNT" | sed -nE 's/^cache +(.*)/cache:      \1 (the default of mount is strict)/p'
 [ "$ACCEL" = 0 ] || accel_report
+if [ "$TLS" = 1 ]; then
+	tls_report
+	address=" --tls ${UP#"$PWD/"}/tls/admin$address"
+fi
 echo "state:      ${BIN#"$PWD/"}/claudefs status$address"
 echo "stop:       make down"

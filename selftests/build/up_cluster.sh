@@ -1,5 +1,5 @@
 #!/bin/bash
-# `make up NODES=3` starts a cluster, restarts what is missing, and keeps its data.
+# `make up NODES=3` starts a cluster, restarts what is missing, and keeps its data; also with TLS=1.
 # lane: long
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
@@ -29,5 +29,14 @@ like "$(down)" "^down" "all stop"
 is "$(pgrep -c claudefs)" 0 "no process is left"
 like "$(up)" "^mounted at" "the cluster starts again without NODES"
 try "with the file" cmp data mnt/data
+like "$(TLS=1 up)" "run make down first" "TLS cannot be switched on while it runs"
 like "$(down)" "^down" "and stops"
+
+like "$(TLS=1 up)" "tls: +tcp, (AES|CHACHA)" "TLS=1 starts it with TLS"
+try "with the file" cmp data mnt/data
+like "$(healthy 2>&1)" "speaks only TLS" "and refuses plaintext"
+like "$(up)" "^already up.*status --tls" "the choice is remembered"
+like "$(down)" "^down" "and it stops"
+like "$(UP=$T_DIR/one TLS=1 up)" "tls: +tcp, (AES|CHACHA)" "TLS=1 works with one server"
+like "$(UP=$T_DIR/one down)" "^down" "which stops"
 done_testing
