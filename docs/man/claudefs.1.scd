@@ -6,7 +6,7 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 
 # SYNOPSIS
 
-*claudefs* cluster init --listen _HOST:PORT_ [--members _HOST:PORT_,... [--copies _N_] [--cluster _UUID_]] [--advertise _HOST:PORT_] [--config _FILE_] [--state-dir _DIR_] [--size _SIZE_] [--rack _NAME_] [--tls _DIR_] [--force] _TARGET_...++
+*claudefs* cluster init --listen _HOST:PORT_ [--members _HOST:PORT_,... [--copies _N_] [--cluster _UUID_]] [--advertise _HOST:PORT_] [--config _FILE_] [--state-dir _DIR_] [--size _SIZE_] [--rack _NAME_] [--tls _DIR_ | --no-tls] [--force] _TARGET_...++
 *claudefs* cluster join --listen _HOST:PORT_ [--storage] [--first-id _N_] [_OPTION_]... _SERVER_ _TARGET_...++
 *claudefs* cluster enable erasure [--tls _DIR_] [_SERVER_]++
 *claudefs* format [--size _SIZE_] [--force] [--yes] [--cluster _UUID_] [--target-id _N_] [--json] _PATH_++
@@ -18,7 +18,7 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 *claudefs* warmup [--jobs _N_] [--json] _PATH_...++
 *claudefs* layout get [--json] _PATH_++
 *claudefs* layout set _PATH_ replicated|2+1|4+2|8+3++
-*claudefs* status [--all | --json] [--tls _DIR_] [_HOST:PORT_ | _MOUNTPOINT_]++
+*claudefs* status [--all | --json | --links] [--tls _DIR_] [_HOST:PORT_ | _MOUNTPOINT_]++
 *claudefs* health [--json] [--tls _DIR_] [_HOST:PORT_]++
 *claudefs* member ls [--json] [--tls _DIR_] [_HOST:PORT_]++
 *claudefs* member add [--tls _DIR_] _TARGET_@_HOST:PORT_ [_HOST:PORT_]++
@@ -33,7 +33,8 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 *claudefs* target remove [--force] _ID_ [_SERVER_]++
 *claudefs* target weight _ID_ _SIZE_|auto [_SERVER_]++
 *claudefs* cert init [--days _N_] _CA_++
-*claudefs* cert issue [--days _N_] _CA_ server|admin|client _NAME_ _DIR_++
+*claudefs* cert issue [--days _N_] _CA_ server|admin _NAME_ _DIR_++
+*claudefs* cert issue [--days _N_] [--read-only] [--root-squash] [--confine _PATH_] _CA_ client _NAME_ _DIR_++
 *claudefs* cert revoke _CA_ _NAME_++
 *claudefs* cert ls [--json] _CA_++
 *claudefs* tier [--json] _MOUNTPOINT_ [_NAME_ on|off]++
@@ -51,9 +52,15 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 	It starts nothing. *--listen*, *--advertise*, *--state-dir*, *--rack* and *--tls* set the
 	keys of those names in *claudefsd.conf*(5), so *--tls* takes the server's credentials.
 
+	Without *--tls*, it creates three directories beside _FILE_: the cluster's certificate
+	authority in ca, this server's credentials in tls, and an admin's in admin. If ca exists,
+	*--force* keeps it and issues new credentials from it. *--no-tls* sets up a plaintext server,
+	to which anyone who can connect has full access.
+
 	*--members* lists the 3, 5 or 7 founding servers, this one included, and *--copies* sets the
 	number of replicas (default 2). The command prints what to run on each of the others, with
-	*--cluster* _UUID_. Target IDs start at 0 on the first member, 16 on the second, and so on.
+	*--cluster* _UUID_ and either *--tls* or *--no-tls*.
+	Target IDs start at 0 on the first member, 16 on the second, and so on.
 
 	An existing configuration or a target that holds data needs *--force*. Everything is checked
 	before a target is written, and a failure removes the files and labels that the command
@@ -62,7 +69,7 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 *cluster join* _SERVER_ _TARGET_...
 	Sets up this server for the running cluster of _SERVER_, and prints the command that admits
 	it. *--storage* makes it a storage node, which holds data but no metadata. The other options
-	are those of *cluster init*.
+	are those of *cluster init*, but *join* creates no credentials: a TLS cluster needs *--tls*.
 
 	Target IDs start at the next multiple of 16 above those in the cluster. Choose another start
 	with *--first-id* when you set up several servers before starting them, or when the server
@@ -136,6 +143,10 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 	use of its fast paths, and _opens_ the opens of each data path. For a server,
 	_garbage\_pending_ is true until the uncommitted objects of ended sessions have been deleted.
 
+	The lines _links_ count the connections by transport, cipher and offload: a server's incoming
+	ones, or a mount's to its servers. *--links* lists up to 256 of them. A certificate that is
+	confined to a directory cannot query a server, only its own mount.
+
 *health*
 	Reports the health of the cluster that the server belongs to (default 127.0.0.1:9510): down
 	and lagging servers, degraded, unreachable and lost objects, up to 32 damaged files, and the
@@ -143,6 +154,9 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 	cluster is healthy, and 1 if it is degraded or its state is not yet known. Exits 2 if there
 	is no quorum, data is unreachable or lost, or the server does not answer. See
 	docs/cluster.md.
+
+	It warns 30 days before the certificate of a node, a CA or a mounted client expires, and while
+	a server has *tls_migration* set. Warnings do not change the exit status.
 
 *node* *ls* | *add* _HOST:PORT_ | *drain* _ID_ | *remove* _ID_ | *ok-to-stop* _ID_
 	Lists or changes the nodes of a cluster. _SERVER_ is the address of any of them (default
@@ -178,6 +192,10 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 	_CA_/ca.crl, which takes effect on the machines it is copied to. *ls* lists all issued
 	certificates. See docs/security.md.
 
+	The servers enforce a client certificate's restrictions. *--read-only* refuses all changes,
+	*--root-squash* refuses requests as user or group 0, and *--confine* limits the client to the
+	files below _PATH_, an absolute path within the file system.
+
 *tier* _MOUNTPOINT_
 	Shows the fast paths that a mount uses, or switches *uring*, *passthrough* or *bpf* on or
 	off on a live mount. Restricted to root and the mount's owner. See docs/tiers.md.
@@ -206,7 +224,8 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 
 *doctor*
 	Probes the running kernel and lists its features, which of them are used, and why the others
-	are not. Exits 1 if a required feature is missing.
+	are not. This includes RDMA devices, kTLS, MPTCP, zero-copy send and receive, busy polling and
+	device-memory TCP. Exits 1 if a required feature is missing.
 
 *fsck*
 	Checks a stopped server: the consistency of the metadata, the checksums of every object, and

@@ -26,7 +26,8 @@ Quote the whole name, or rename the file.
 
 *listen* = _HOST:PORT_
 	The address to listen on: [_V6_]:_PORT_ for IPv6, \*:_PORT_ for all IPv4 and IPv6 addresses.
-	Without *tls*, anyone who can reach the address has full access. Default: 127.0.0.1:9510.
+	Without *tls*, anyone who can reach the address has full access, and the server warns at
+	startup unless it is a loopback address. Default: 127.0.0.1:9510.
 
 *advertise* = _HOST:PORT_
 	The address that clients and other servers connect to, at most 55 bytes. Default: that of
@@ -37,6 +38,32 @@ Quote the whole name, or rename the file.
 	optionally, ca.crl. All connections then use TLS 1.3, and mounts, commands and other servers
 	need a certificate from an authority in ca.crt (docs/security.md). SIGHUP reloads the files.
 	Default: none; nothing is authenticated or encrypted.
+
+*tls_migration* = off | accept | connect
+	Moves a running plaintext cluster to TLS, one server at a time. It needs *tls*. With *accept*
+	and *connect* the server takes both plaintext and TLS connections; it reaches other servers in
+	plaintext with *accept*, and with TLS with *connect*. Restart all servers with *accept*, then
+	all with *connect*, give the clients their credentials, and remove the key. Until then
+	plaintext clients have full access, and *claudefs health* warns. Default: off.
+
+*transport* = auto | tcp | rdma
+	With *auto*, connections use RDMA where it works, unless *tls* is set. With *rdma* they use
+	it even then, although RDMA payloads are not encrypted. Both fall back to TCP. See
+	docs/rdma.md. Default: auto.
+
+*ktls* = on | off
+	Let the kernel encrypt TLS connections where it can. Otherwise GnuTLS does. Default: on.
+
+*zerocopy* = on | off
+	Send large payloads without copying them, where the connection allows it. Default: on.
+
+*mptcp* = on | off
+	Use Multipath TCP, and plain TCP with peers that lack it. MPTCP connections cannot use kTLS.
+	See docs/network.md. Default: off.
+
+*busy_poll_us* = _NUMBER_
+	Poll the network device for up to this many microseconds before sleeping, from 0 to 1000.
+	This trades CPU time for latency, and needs Linux 6.9. Default: 0, no polling.
 
 *role* = metadata | storage
 	A storage node holds file data but no metadata, and needs *join*. Default: metadata.

@@ -99,6 +99,21 @@ defaults to 9510. With _SUBDIR_, only that directory is mounted (root only). In 
 	docs/security.md). They are reread for each new connection, so renewal needs no remount. A
 	server that refuses them is treated as down.
 
+*transport=*auto|tcp|rdma
+	With *auto* (default), connections use RDMA where it works, unless *tls* is set. With *rdma*
+	they use it even then, although RDMA payloads are not encrypted. Both fall back to TCP. See
+	docs/rdma.md.
+
+*ktls*, *noktls*
+	Whether the kernel encrypts TLS connections where it can (default). Otherwise GnuTLS does.
+
+*zerocopy*, *nozerocopy*
+	Whether large payloads are sent without a copy where the connection allows it (default).
+
+*mptcp*, *nomptcp*
+	Whether to use Multipath TCP, and plain TCP with servers that lack it. Default: off. See
+	docs/network.md. *claudefs status --links* shows what each connection uses.
+
 *hard*, *softerr*
 	The behavior when no server responds. With *hard* (default), calls wait indefinitely, but
 	SIGKILL and other signals interrupt them after two seconds. With *softerr*, calls fail with

@@ -27,13 +27,15 @@ _claudefs_mount_options()
 	if [[ $cur = *,* ]]; then done=${cur%,*}, cur=${cur##*,} name=''; fi
 	case ${name##*,} in
 	cache) _claudefs_words "$cur" 'strict cto none' ;;
+	transport) _claudefs_words "$cur" 'auto tcp rdma' ;;
 	local_lock) _claudefs_words "$cur" 'none flock posix all' ;;
 	uring | passthrough | bpf | persist | syncfs) _claudefs_words "$cur" 'auto on off' ;;
 	cachedir | log | tls) _claudefs_files "$cur" ;;
 	'') mapfile -t COMPREPLY < <(compgen -P "$done" -W 'ro rw nosuid suid nodev dev noexec exec sync async dirsync allow_other
 		nosymfollow symfollow remount syncfs= flush_on_close noflush_on_close wsync nowsync umount_timeo= writeback_delay=
 		cachedir= keep_cache nokeep_cache cachesize= dirtysize= cache_entries= hard softerr timeo= cache= local_lock= through nothrough locklease nolocklease uring= passthrough= pass_min=
-		pass_max= bpf= bpf_mem= metrics= persist persist_deaths= workers_max= tls= log= debug' -- "$cur") ;;
+		pass_max= bpf= bpf_mem= metrics= persist persist_deaths= workers_max= tls= log= debug
+		transport= ktls noktls zerocopy nozerocopy mptcp nomptcp' -- "$cur") ;;
 	esac
 }
 
@@ -53,17 +55,17 @@ _claudefs()
 	--tls | --state-dir) _claudefs_dirs "$cur"; return ;;
 	--listen | --advertise | --members | --copies | --rack | --first-id) return ;;
 	cluster) [[ $cur = -* ]] || { _claudefs_words "$cur" 'init join enable'; return; } ;;
-	--days | --jobs | --size | --cluster | --target-id | --seconds | --interval | --count) return ;;
+	--confine | --days | --jobs | --size | --cluster | --target-id | --seconds | --interval | --count) return ;;
 	device) _claudefs_words "$cur" 'ls bench --help'; return ;;
 	layout) _claudefs_words "$cur" 'get set --json --help'; return ;;
 	node) [[ $cur = -* ]] || { _claudefs_words "$cur" 'ls add drain remove ok-to-stop'; return; } ;;
 	target) [[ $cur = -* ]] || { _claudefs_words "$cur" 'ls add drain remove weight'; return; } ;;
 	enable) _claudefs_words "$cur" 'erasure'; return ;;
 	member) _claudefs_words "$cur" 'ls add remove copies --json --tls --help'; return ;;
-	cert) _claudefs_words "$cur" 'init issue revoke ls --days --json --help'; return ;;
+	cert) _claudefs_words "$cur" 'init issue revoke ls --days --read-only --root-squash --confine --json --help'; return ;;
 	esac
 	case $verb:$cur in
-	cluster:-*) _claudefs_words "$cur" '--listen --advertise --config --state-dir --size --rack --tls --force --members --copies
+	cluster:-*) _claudefs_words "$cur" '--listen --advertise --config --state-dir --size --rack --tls --no-tls --force --members --copies
 		--cluster --storage --first-id --help' ;;
 	format:-*) _claudefs_words "$cur" '--size --force --yes --cluster --target-id --json --help' ;;
 	device:-*)
@@ -74,11 +76,11 @@ _claudefs()
 		fi ;;
 	umount:-*) _claudefs_words "$cur" '-f -l --help' ;;
 	mount:-*) _claudefs_words "$cur" '-o -f -s --help' ;;
-	status:-*) _claudefs_words "$cur" '--all --json --tls --help' ;;
+	status:-*) _claudefs_words "$cur" '--all --json --links --tls --help' ;;
 	health:-*) _claudefs_words "$cur" '--json --tls --help' ;;
 	node:-* | target:-*) _claudefs_words "$cur" '--json --force --tls --help' ;;
 	member:-*) _claudefs_words "$cur" '--json --tls --help' ;;
-	cert:-*) _claudefs_words "$cur" '--days --json --help' ;;
+	cert:-*) _claudefs_words "$cur" '--days --read-only --root-squash --confine --json --help' ;;
 	doctor:-* | tier:-* | layout:-*) _claudefs_words "$cur" '--json --help' ;;
 	upgrade:-* | sync:-*) _claudefs_words "$cur" '--help' ;;
 	warmup:-*) _claudefs_words "$cur" '--jobs --json --help' ;;
