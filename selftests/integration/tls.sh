@@ -95,7 +95,7 @@ is "$(for who in node1 root s1; do "$T_PROGS/rawclient" "$CLUSTER_ADDR" peer $wh
 	"only a server is taken for one"
 x509() { openssl req -x509 -nodes -days 2 -subj "$1" -keyout "$2.key" -out "$2.crt" "${@:3}" 2>>openssl.log; } # SUBJECT FILE OPTION...
 x509 /CN=forged/OU=claudefs-server forged -newkey ed25519 -CA node1/tls.crt -CAkey node1/tls.key
-like "$(s_client -cert forged.crt -key forged.key -cert_chain node1/tls.crt)" "alert bad certificate" "a client cannot issue certificates"
+like "$(s_client -cert forged.crt -key forged.key -cert_chain node1/tls.crt)" "alert unknown ca" "a client cannot issue certificates"
 logged "... and the log names who tried" '\(forged\): it has no sound certificate'
 
 # ---- of another authority, with one in between
@@ -105,7 +105,7 @@ x509 /CN=between between -newkey rsa:2048 -CA top.crt -CAkey top.key
 x509 /O=Example/OU=Physics/OU=claudefs-client/CN=guest guest/tls -newkey ec -pkeyopt ec_paramgen_curve:P-256 -CA between.crt -CAkey between.key
 cat between.crt >>guest/tls.crt
 cat top.crt ca/ca.crt >guest/ca.crt
-refused "another authority's client is refused" "does not accept our certificate" claudefs status --tls guest
+refused "another authority's client is refused" "does not accept our certificate: no authority" claudefs status --tls guest
 cat top.crt >>s1/ca.crt
 reload
 try "... until the server trusts that, too" claudefs status --tls guest
@@ -121,7 +121,7 @@ try "a mount's are revoked" claudefs cert revoke ca node2
 cp ca/ca.crl s1/
 reload
 logged "the server ends its connections" '\(node2\): its certificate is revoked'
-logged "... and the mount's log says why it waits" "does not accept our certificate" client-b.log
+logged "... and the mount's log says why it waits" "does not accept our certificate: it is revoked" client-b.log
 fails "it changes nothing any more" mkdir b/revoked
 try "the other one goes on" mkdir a/revoked
 claudefs cert issue ca client node2 node2

@@ -108,9 +108,7 @@ static int error_of(struct cfs_tls *tls, int code)
 	case GNUTLS_E_CERTIFICATE_REQUIRED:
 		return -CFS_TLS_E_UNTRUSTED;
 	case GNUTLS_E_FATAL_ALERT_RECEIVED:
-		return gnutls_alert_get(tls->session) == GNUTLS_A_BAD_CERTIFICATE ?
-			       -CFS_TLS_E_REFUSED :
-			       -CFS_TLS_E_BROKEN;
+		return cfs_tls_alert_error(gnutls_alert_get(tls->session));
 	}
 	return -CFS_TLS_E_BROKEN;
 }
@@ -120,7 +118,9 @@ static int fail(struct cfs_tls *tls, int code)
 {
 	if (!tls->err)
 		tls->err = error_of(tls, code);
-	if (code != GNUTLS_E_FATAL_ALERT_RECEIVED)
+	if (code == GNUTLS_E_CERTIFICATE_ERROR)
+		gnutls_alert_send(tls->session, GNUTLS_AL_FATAL, cfs_tls_alert_for(tls->err));
+	else if (code != GNUTLS_E_FATAL_ALERT_RECEIVED)
 		gnutls_alert_send_appropriate(tls->session, code);
 	return tls->err;
 }

@@ -168,14 +168,14 @@ static void test_other_authority(void **state)
 {
 	struct pki *pki = *state, *other = pki_create();
 
-	expect(other->client, pki->server, CFS_TLS_E_UNTRUSTED, CFS_TLS_E_REFUSED);
+	expect(other->client, pki->server, CFS_TLS_E_UNTRUSTED, CFS_TLS_E_OWN_UNTRUSTED);
 	pki_copy(pki_path(pki, "ca.crt"), pki_path(other, "client/ca.crt"), "a");
 	assert_int_equal(cfs_creds_reload(other->client, pki->why), 1);
-	expect(other->client, pki->server, CFS_TLS_E_REFUSED, CFS_TLS_E_UNTRUSTED);
+	expect(other->client, pki->server, CFS_TLS_E_OWN_UNTRUSTED, CFS_TLS_E_UNTRUSTED);
 	/* to show one's own authority along does not help */
 	pki_copy(pki_path(other, "ca.crt"), pki_path(other, "client/tls.crt"), "a");
 	assert_int_equal(cfs_creds_reload(other->client, pki->why), 1);
-	expect(other->client, pki->server, CFS_TLS_E_REFUSED, CFS_TLS_E_UNTRUSTED);
+	expect(other->client, pki->server, CFS_TLS_E_OWN_UNTRUSTED, CFS_TLS_E_UNTRUSTED);
 	/* two, as while one takes the other's place, each with its list */
 	pki_copy(pki_path(other, "ca.crt"), pki_path(pki, "server/ca.crt"), "a");
 	assert_int_equal(cfs_creds_reload(pki->server, pki->why), 1);
@@ -183,7 +183,7 @@ static void test_other_authority(void **state)
 	pki_revoke(other, "client");
 	pki_copy(pki_path(other, "ca.crl"), pki_path(pki, "server/ca.crl"), "a");
 	assert_int_equal(cfs_creds_reload(pki->server, pki->why), 1);
-	expect(other->client, pki->server, CFS_TLS_E_REFUSED, CFS_TLS_E_REVOKED);
+	expect(other->client, pki->server, CFS_TLS_E_OWN_REVOKED, CFS_TLS_E_REVOKED);
 	expect(pki->client, pki->server, 0, 0);
 	pki_destroy(other);
 }
@@ -211,10 +211,10 @@ static void test_revoked(void **state)
 	l.bytes = 100;
 	settle(&l);
 	assert_int_equal(l.server.got, 0);
-	assert_int_equal(l.client.err, -CFS_TLS_E_REFUSED);
+	assert_int_equal(l.client.err, -CFS_TLS_E_OWN_REVOKED);
 	hang_up(&l);
 	pki_revoke(pki, "another"); /* the next list has it, too */
-	expect(pki->client, pki->server, CFS_TLS_E_REFUSED, CFS_TLS_E_REVOKED);
+	expect(pki->client, pki->server, CFS_TLS_E_OWN_REVOKED, CFS_TLS_E_REVOKED);
 	pki_issue(pki, CFS_CERT_CLIENT, "client", CFS_DAY_S);
 	assert_int_equal(cfs_creds_reload(pki->client, pki->why), 1);
 	expect(pki->client, pki->server, 0, 0);
@@ -243,7 +243,7 @@ static void test_expired(void **state)
 	ahead_s += 3601;
 	assert_int_equal(cfs_tls_recheck(l.server.tls), -CFS_TLS_E_EXPIRED);
 	hang_up(&l);
-	expect(pki->client, pki->server, CFS_TLS_E_REFUSED, CFS_TLS_E_EXPIRED);
+	expect(pki->client, pki->server, CFS_TLS_E_OWN_EXPIRED, CFS_TLS_E_EXPIRED);
 }
 
 static void refused(struct pki *pki, int err, const char *said)
