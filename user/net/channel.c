@@ -9,8 +9,25 @@ int cfs_channel_init(struct cfs_channel *ch, struct cfs_creds *creds, enum cfs_c
 {
 	ch->tls = NULL;
 	ch->held = 0;
+	ch->undecided = ch->may_offload = false;
 	cfs_frame_init(&ch->frame, pool);
 	return creds ? cfs_tls_create(creds, side == CFS_CHANNEL_ACCEPTING, &ch->tls) : 0;
+}
+
+int cfs_channel_init_link(struct cfs_channel *ch, const struct cfs_link_opts *link,
+			  enum cfs_channel_side side, struct cfs_pool *pool)
+{
+	const bool accepting = side == CFS_CHANNEL_ACCEPTING;
+	const bool plaintext = !link || (!accepting && link->migration == CFS_TLS_MIGRATION_ACCEPT);
+	const int rc = cfs_channel_init(ch, plaintext ? NULL : link->creds, side, pool);
+
+	if (rc || plaintext || !ch->tls)
+		return rc;
+	ch->undecided = accepting && link->migration != CFS_TLS_MIGRATION_OFF;
+	ch->may_offload = !link->no_ktls;
+	if (link->key_records)
+		cfs_tls_limit_key(ch->tls, link->key_records);
+	return 0;
 }
 
 void cfs_channel_fini(struct cfs_channel *ch)
@@ -27,7 +44,21 @@ const struct cfs_identity *cfs_channel_peer(const struct cfs_channel *ch)
 
 struct cfs_link_info cfs_channel_describe(const struct cfs_channel *ch)
 {
-	return (struct cfs_link_info){ .cipher = ch->tls ? cfs_tls_cipher(ch->tls) : NULL };
+	return (struct cfs_link_info){
+		.cipher = ch->tls ? cfs_tls_cipher(ch->tls) : NULL,
+		.ktls_send = cfs_channel_offloaded(ch, CFS_TLS_SEND),
+		.ktls_receive = cfs_channel_offloaded(ch, CFS_TLS_RECEIVE),
+	};
+}
+
+uint32_t cfs_channel_claim(const struct cfs_channel *ch)
+{
+	const struct cfs_frame *f = &ch->frame;
+
+	if (f->state == CFS_FRAME_HDR)
+		return 0;
+	return (f->body_len > CFS_FRAME_BODY_INLINE ? f->body_len : 0) +
+	       (f->payload_len ? CFS_PAYLOAD_MAX : 0);
 }
 
 int cfs_channel_recheck(struct cfs_channel *ch)
@@ -53,12 +84,15 @@ static int feed_plaintext(struct cfs_channel *ch, const uint8_t *wire, uint32_t 
 static int feed_records(struct cfs_channel *ch, const uint8_t *wire, uint32_t *at, uint32_t len)
 {
 	/* The first round has no bytes: the frame may have waited for nothing but a buffer. */
+	struct iovec place = { NULL, 0 };
 	const uint8_t *plain = wire;
 	ssize_t n = 0;
 
 	do {
-		size_t used;
-		int rc = cfs_frame_feed(&ch->frame, plain, (size_t)n, &used);
+		size_t used = (size_t)n;
+		int rc = n && plain == place.iov_base ?
+				 cfs_frame_direct_done(&ch->frame, used) :
+				 cfs_frame_feed(&ch->frame, plain, (size_t)n, &used);
 
 		if (rc == CFS_FRAME_MESSAGE)
 			ch->held = used;
@@ -66,14 +100,22 @@ static int feed_records(struct cfs_channel *ch, const uint8_t *wire, uint32_t *a
 			cfs_tls_consume(ch->tls, used);
 		if (rc != CFS_FRAME_MORE)
 			return rc;
-		n = cfs_tls_peek(ch->tls, wire, at, len, &plain);
+		place.iov_base = NULL;
+		place.iov_len = cfs_frame_direct(&ch->frame, &place.iov_base);
+		n = cfs_tls_peek_into(ch->tls, wire, at, len, place, &plain);
 	} while (n > 0);
 	return (int)n;
 }
 
 int cfs_channel_feed(struct cfs_channel *ch, const uint8_t *wire, uint32_t *at, uint32_t len)
 {
-	return ch->tls ? feed_records(ch, wire, at, len) : feed_plaintext(ch, wire, at, len);
+	if (ch->undecided && *at < len) {
+		ch->undecided = false;
+		if (wire[*at] == (uint8_t)CFS_WIRE_MAGIC)
+			cfs_tls_destroy(cfs_channel_swap_tls(ch, NULL));
+	}
+	return cfs_channel_decrypts(ch) ? feed_records(ch, wire, at, len) :
+					  feed_plaintext(ch, wire, at, len);
 }
 
 void cfs_channel_next(struct cfs_channel *ch)

@@ -4,7 +4,7 @@
  *
  * A channel does framing, verification and TLS, and neither I/O nor waiting. A driver moves bytes
  * between it and a socket (socket.h). There are two: the reactor (tcp.c) and the calling thread
- * (direct.c). A driver knows nothing of the encoding. It asks whether bytes may travel in place,
+ * (direct.c). Only kTLS uses the socket here. A driver asks whether bytes may travel in place,
  * with cfs_channel_direct() and cfs_channel_is_staged(), and otherwise passes them through a buffer.
  *
  * The driver embeds the struct and leaves its members alone. One thread at a time.
@@ -16,6 +16,7 @@
 #include <sys/uio.h>
 
 #include "net/frame.h"
+#include "net/link.h"
 #include "tls/stream.h"
 
 /* The most message bytes that one cfs_channel_encode() takes, and a good size for one receive. */
@@ -26,6 +27,8 @@
 struct cfs_channel {
 	struct cfs_tls *tls; /* NULL: plaintext */
 	size_t held; /* decrypted bytes that the current message may point into */
+	bool undecided; /* the first byte will tell TLS from plaintext */
+	bool may_offload;
 	struct cfs_frame frame;
 };
 
@@ -42,6 +45,9 @@ enum cfs_channel_side {
  */
 int cfs_channel_init(struct cfs_channel *ch, struct cfs_creds *creds, enum cfs_channel_side side,
 		     struct cfs_pool *pool);
+/* The same with the credentials, `tls_migration` and `ktls` of @link, which may be NULL. */
+int cfs_channel_init_link(struct cfs_channel *ch, const struct cfs_link_opts *link,
+			  enum cfs_channel_side side, struct cfs_pool *pool);
 void cfs_channel_fini(struct cfs_channel *ch);
 
 /* Between messages: continue with another TLS session, or none. The caller owns the one returned. */
@@ -59,13 +65,50 @@ static inline bool cfs_channel_ready(const struct cfs_channel *ch)
 	return !ch->tls || cfs_tls_ready(ch->tls);
 }
 
-/* Do all wire bytes pass through the driver's buffers, in both directions? */
-static inline bool cfs_channel_is_staged(const struct cfs_channel *ch)
+/* Does the kernel do TLS in this direction? It then refuses MSG_WAITALL and zero-copy sends. */
+static inline bool cfs_channel_offloaded(const struct cfs_channel *ch,
+					 enum cfs_tls_direction direction)
 {
-	return ch->tls;
+	return ch->tls && cfs_tls_offloaded(ch->tls, direction);
 }
 
-/* The peer's identity, proved once the channel is ready. NULL for plaintext. */
+/* Must messages be sent through cfs_channel_encode()? */
+static inline bool cfs_channel_is_staged(const struct cfs_channel *ch)
+{
+	return ch->tls && !cfs_tls_offloaded(ch->tls, CFS_TLS_SEND);
+}
+
+/* Must all received bytes go through cfs_channel_feed()? */
+static inline bool cfs_channel_decrypts(const struct cfs_channel *ch)
+{
+	return ch->tls && !cfs_tls_offloaded(ch->tls, CFS_TLS_RECEIVE);
+}
+
+/* The driver calls this whenever it is idle in @direction, as cfs_tls_offload() defines that. */
+static inline void cfs_channel_offload(struct cfs_channel *ch, int fd,
+				       enum cfs_tls_direction direction)
+{
+	if (ch->tls && ch->may_offload)
+		cfs_tls_offload(ch->tls, fd, direction);
+}
+
+/* Before each message or batch, with no send in progress. 0 or a final error. */
+static inline int cfs_channel_before_send(struct cfs_channel *ch)
+{
+	return cfs_channel_offloaded(ch, CFS_TLS_SEND) ? cfs_tls_before_send(ch->tls) : 0;
+}
+
+/* A receive failed with @err. Returns 0 to receive again, or the final error. */
+static inline int cfs_channel_receive_failed(struct cfs_channel *ch, int err)
+{
+	return cfs_channel_offloaded(ch, CFS_TLS_RECEIVE) ? cfs_tls_receive_failed(ch->tls, err) :
+							    err;
+}
+
+/*
+ * The peer's identity, proved once the channel is ready. NULL for plaintext. During a migration it
+ * becomes NULL in the first cfs_channel_feed() of a plaintext peer.
+ */
 const struct cfs_identity *cfs_channel_peer(const struct cfs_channel *ch);
 /* Sets the cipher and the TLS offloads; the driver adds the rest. */
 struct cfs_link_info cfs_channel_describe(const struct cfs_channel *ch);
@@ -89,7 +132,7 @@ int cfs_channel_feed(struct cfs_channel *ch, const uint8_t *wire, uint32_t *at, 
 /* Where the next wire bytes can be received in place. Returns how many; 0: feed them instead. */
 static inline size_t cfs_channel_direct(struct cfs_channel *ch, void **ret_place)
 {
-	return cfs_channel_is_staged(ch) ? 0 : cfs_frame_direct(&ch->frame, ret_place);
+	return cfs_channel_decrypts(ch) ? 0 : cfs_frame_direct(&ch->frame, ret_place);
 }
 
 /* @bytes have been received at that place. Returns as cfs_channel_feed(). */
@@ -130,6 +173,9 @@ static inline size_t cfs_channel_payload_left(const struct cfs_channel *ch)
 	return ch->frame.state == CFS_FRAME_PAYLOAD ? ch->frame.payload_len - ch->frame.have : 0;
 }
 
+/* The most memory that the incomplete message can hold outside the channel. */
+uint32_t cfs_channel_claim(const struct cfs_channel *ch);
+
 /* After an error: static text that names the defect of a message, or NULL if that was not it. */
 static inline const char *cfs_channel_why(const struct cfs_channel *ch)
 {
@@ -150,8 +196,8 @@ size_t cfs_channel_staging(const struct cfs_channel *ch, size_t bytes);
 /**
  * cfs_channel_encode() - the next wire bytes of a staged channel: pending output, then one slice.
  * @parts, @at, @len: bytes [*at, len) of @parts are unsent, none unless ready; *at advances
- * @wire, @wire_max: at least cfs_channel_staging(), or CFS_CHANNEL_STAGING_BYTES. In the second
- *                   case output may remain pending.
+ * @wire, @wire_max: at least cfs_channel_staging(), or CFS_CHANNEL_STAGING_BYTES. What does
+ *                   not fit remains pending.
  * Return: the bytes at @wire, -ENOMEM or -CFS_TLS_E_BROKEN.
  */
 ssize_t cfs_channel_encode(struct cfs_channel *ch, const struct iovec *parts, size_t *at,

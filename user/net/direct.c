@@ -19,6 +19,9 @@
 #include "net/socket.h"
 
 #define RX_BYTES (32u << 10)
+#define ZEROCOPY_MIN (512u << 10)
+/* Copied, so that the link stays busy during the wait and no delayed ACK prolongs it. */
+#define ZEROCOPY_TAIL (128u << 10)
 #define STALL_NS (2 * CFS_NSEC_PER_SEC) /* of silence inside a message until interrupts count */
 #define POLL_MAX_NS CFS_NSEC_PER_SEC /* ppoll's clock stops during suspend; deadlines do not */
 
@@ -89,9 +92,9 @@ static int await_connection(int fd, uint64_t deadline_ns)
 	return getsockopt(fd, SOL_SOCKET, SO_ERROR, &err, &len) ? -errno : -err;
 }
 
-static int connect_one(const struct cfs_addr *addr, uint64_t deadline_ns)
+static int connect_one(const struct cfs_addr *addr, bool mptcp, uint64_t deadline_ns)
 {
-	int fd = cfs_socket_open(addr, SOCK_NONBLOCK), rc = 0;
+	int fd = cfs_socket_open(addr, SOCK_NONBLOCK, mptcp), rc = 0;
 
 	if (fd < 0)
 		return fd;
@@ -104,7 +107,7 @@ static int connect_one(const struct cfs_addr *addr, uint64_t deadline_ns)
 	return rc ? rc : fd;
 }
 
-static int connect_any(const char *text, uint32_t timeout_ms)
+static int connect_any(const char *text, bool mptcp, uint32_t timeout_ms)
 {
 	struct cfs_addr addrs[CFS_ADDRS_MAX];
 	int n = cfs_addr_parse(text, false, addrs, CFS_ADDRS_MAX);
@@ -112,7 +115,7 @@ static int connect_any(const char *text, uint32_t timeout_ms)
 	uint64_t deadline_ns = cfs_boot_ns() + timeout_ms * CFS_NSEC_PER_MSEC;
 
 	for (int i = 0; i < n && fd < 0; i++)
-		fd = connect_one(&addrs[i], deadline_ns);
+		fd = connect_one(&addrs[i], mptcp, deadline_ns);
 	return fd;
 }
 
@@ -130,16 +133,19 @@ static int alloc_buffers(struct cfs_direct *d)
 int cfs_direct_connect(struct cfs_direct *d, const char *addr, const struct cfs_link_opts *link,
 		       uint32_t timeout_ms)
 {
-	int fd = connect_any(addr, timeout_ms), rc;
+	int fd = connect_any(addr, link && link->mptcp, timeout_ms), rc;
 
 	if (fd < 0)
 		return fd;
 	*d = (struct cfs_direct){ .fd = fd };
-	rc = cfs_channel_init(&d->channel, link ? link->creds : NULL, CFS_CHANNEL_CONNECTING, NULL);
+	rc = cfs_channel_init_link(&d->channel, link, CFS_CHANNEL_CONNECTING, NULL);
 	if (!rc)
 		rc = alloc_buffers(d);
 	if (rc)
 		cfs_direct_close(d);
+	else if (!cfs_channel_peer(&d->channel) && !(link && link->no_zero_copy) &&
+		 !cfs_socket_is_local(fd) && cfs_socket_is_tcp(fd))
+		cfs_zerocopy_start(&d->zerocopy, fd);
 	return rc;
 }
 
@@ -153,31 +159,70 @@ void cfs_direct_close(struct cfs_direct *d)
 
 struct cfs_link_info cfs_direct_describe(const struct cfs_direct *d)
 {
-	return cfs_channel_describe(&d->channel);
+	struct cfs_link_info info = cfs_channel_describe(&d->channel);
+
+	info.kind = cfs_socket_is_multipath(d->fd) ? CFS_LINK_MPTCP : CFS_LINK_TCP;
+	info.zero_copy = d->zerocopy.on;
+	return info;
 }
 
 /* ---- bytes ---- */
 
-/* Sends all @bytes of @iov, which it modifies. */
-static int send_all(struct cfs_direct *d, struct iovec *iov, unsigned n_iov, size_t bytes,
-		    uint64_t deadline_ns)
+/* Sends all @bytes of @iov, which it modifies. @flags: 0 or MSG_ZEROCOPY. */
+static int send_with(struct cfs_direct *d, struct iovec *iov, unsigned n_iov, size_t bytes,
+		     int flags, uint64_t deadline_ns)
 {
 	for (unsigned first = 0; bytes;) {
 		struct msghdr msg = { .msg_iov = iov + first, .msg_iovlen = n_iov - first };
-		ssize_t n = sendmsg(d->fd, &msg, MSG_NOSIGNAL | MSG_DONTWAIT);
+		ssize_t n = sendmsg(d->fd, &msg, flags | MSG_NOSIGNAL | MSG_DONTWAIT);
 		int rc = 0;
 
 		if (n >= 0) {
 			bytes -= (size_t)n;
 			first += cfs_iov_advance(iov + first, (size_t)n);
+			d->zerocopy.outstanding += flags != 0;
+		} else if (errno == EAGAIN) {
+			cfs_zerocopy_reap(&d->zerocopy, d->fd); /* or the wait would end at once */
+			rc = wait_watched(d, POLLOUT, -1, deadline_ns);
+		} else if (flags && (errno == ENOBUFS || errno == EFAULT)) {
+			flags = 0; /* the pages cannot be pinned */
 		} else if (errno != EINTR) {
-			rc = errno == EAGAIN ? wait_watched(d, POLLOUT, -1, deadline_ns) : -errno;
+			rc = -errno;
 		}
 		if (rc)
 			return cfs_direct_break(d, rc);
 	}
 	d->sent = true;
 	return 0;
+}
+
+static int send_all(struct cfs_direct *d, struct iovec *iov, unsigned n_iov, size_t bytes,
+		    uint64_t deadline_ns)
+{
+	return send_with(d, iov, n_iov, bytes, 0, deadline_ns);
+}
+
+/* As send_all(). The last part is a payload of at least ZEROCOPY_MIN bytes. */
+static int send_zerocopy(struct cfs_direct *d, struct iovec *iov, unsigned n_iov, size_t bytes,
+			 uint64_t deadline_ns)
+{
+	struct iovec *payload = &iov[n_iov - 1], tail;
+	int rc;
+
+	payload->iov_len -= ZEROCOPY_TAIL;
+	tail = (struct iovec){ (uint8_t *)payload->iov_base + payload->iov_len, ZEROCOPY_TAIL };
+	rc = send_with(d, iov, n_iov, bytes - ZEROCOPY_TAIL, MSG_ZEROCOPY, deadline_ns);
+	if (!rc)
+		rc = send_all(d, &tail, 1, ZEROCOPY_TAIL, deadline_ns);
+	while (!rc && d->zerocopy.outstanding) {
+		rc = wait_watched(d, 0, -1, deadline_ns); /* for POLLERR */
+		if (!rc && !cfs_zerocopy_reap(&d->zerocopy, d->fd))
+			rc = -ECONNRESET;
+	}
+	if (!rc)
+		return 0;
+	cfs_zerocopy_abort(d->fd);
+	return cfs_direct_break(d, rc);
 }
 
 /* Sends the channel's pending output and @bytes of @parts through the staging buffer. */
@@ -225,7 +270,10 @@ static int await_input(struct cfs_direct *d, const struct cfs_direct_wait *wait)
 static ssize_t recv_some(struct cfs_direct *d, struct msghdr *msg,
 			 const struct cfs_direct_wait *wait)
 {
-	int rc = d->sent ? await_input(d, wait) : 0;
+	/* kTLS does not signal a key update that followed the data last received. */
+	int rc = d->sent && !cfs_channel_offloaded(&d->channel, CFS_TLS_RECEIVE) ?
+			 await_input(d, wait) :
+			 0;
 
 	d->sent = false;
 	while (!rc) {
@@ -235,8 +283,10 @@ static ssize_t recv_some(struct cfs_direct *d, struct msghdr *msg,
 			return n;
 		if (n == 0)
 			rc = cfs_direct_break(d, is_inside(d) ? -ECONNRESET : -EPIPE);
+		else if (errno == EAGAIN)
+			rc = await_input(d, wait);
 		else if (errno != EINTR)
-			rc = errno == EAGAIN ? await_input(d, wait) : cfs_direct_break(d, -errno);
+			rc = cfs_direct_break(d, cfs_channel_receive_failed(&d->channel, -errno));
 	}
 	return rc;
 }
@@ -262,11 +312,15 @@ static int feed(struct cfs_direct *d)
 static int receive(struct cfs_direct *d, const struct cfs_direct_wait *wait)
 {
 	struct iovec iov[2] = { { NULL, 0 }, { d->rx, d->rx_size } };
-	size_t in_place = cfs_channel_direct(&d->channel, &iov[0].iov_base);
-	struct msghdr msg = { .msg_iov = in_place ? iov : iov + 1, .msg_iovlen = in_place ? 2 : 1 };
 	int event = CFS_FRAME_MORE;
+	struct msghdr msg;
+	size_t in_place;
 	ssize_t n;
 
+	cfs_channel_offload(&d->channel, d->fd, CFS_TLS_RECEIVE);
+	in_place = cfs_channel_direct(&d->channel, &iov[0].iov_base);
+	msg = (struct msghdr){ .msg_iov = in_place ? iov : iov + 1,
+			       .msg_iovlen = in_place ? 2 : 1 };
 	iov[0].iov_len = in_place;
 	n = recv_some(d, &msg, wait);
 	if (n < 0)
@@ -341,7 +395,7 @@ int cfs_direct_send(struct cfs_direct *d, struct cfs_msg_hdr *hdr, const struct 
 		    uint64_t deadline_ns)
 {
 	struct message m;
-	const int rc = begin_message(d, &m, hdr, body, n_body, payload_len);
+	int rc = begin_message(d, &m, hdr, body, n_body, payload_len);
 
 	if (rc)
 		return rc;
@@ -350,8 +404,16 @@ int cfs_direct_send(struct cfs_direct *d, struct cfs_msg_hdr *hdr, const struct 
 	m.bytes += payload_len;
 	if (handshake(d, deadline_ns))
 		return d->err;
-	if (cfs_channel_is_staged(&d->channel))
-		return send_staged(d, m.parts, m.bytes, deadline_ns);
+	if (cfs_channel_is_staged(&d->channel)) {
+		rc = send_staged(d, m.parts, m.bytes, deadline_ns);
+		if (!rc)
+			cfs_channel_offload(&d->channel, d->fd, CFS_TLS_SEND);
+		return rc;
+	}
+	if (cfs_direct_break(d, cfs_channel_before_send(&d->channel)))
+		return d->err;
+	if (d->zerocopy.on && payload_len >= ZEROCOPY_MIN)
+		return send_zerocopy(d, m.parts, m.n_parts, m.bytes, deadline_ns);
 	return send_all(d, m.parts, m.n_parts, m.bytes, deadline_ns);
 }
 
@@ -364,7 +426,7 @@ int cfs_direct_send_file(struct cfs_direct *d, struct cfs_msg_hdr *hdr, const st
 	struct message m;
 	int rc;
 
-	if (cfs_channel_is_staged(&d->channel))
+	if (cfs_channel_peer(&d->channel))
 		return -EOPNOTSUPP;
 	rc = begin_message(d, &m, hdr, body, n_body, payload->len);
 	if (rc)

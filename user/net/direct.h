@@ -12,6 +12,7 @@
 #define CFS_NET_DIRECT_H
 
 #include "net/channel.h"
+#include "net/zerocopy.h"
 
 #define CFS_DIRECT_PARTS_MAX 60u /* of one body */
 #define CFS_DIRECT_NO_DEADLINE UINT64_MAX
@@ -36,6 +37,7 @@ struct cfs_direct {
 	uint32_t rx_at, rx_len, rx_size; /* rx[rx_at, rx_len) is received and not yet fed */
 	uint8_t *rx;
 	uint8_t *staging; /* CFS_CHANNEL_STAGING_BYTES, if the channel is staged */
+	struct cfs_zerocopy zerocopy;
 	struct cfs_channel channel;
 };
 
@@ -63,6 +65,10 @@ struct cfs_link_info cfs_direct_describe(const struct cfs_direct *d);
 
 /**
  * cfs_direct_send() - seal @hdr, and return once the socket has taken the whole message.
+ *
+ * A large payload may be sent without a copy. The call then waits until the peer has acknowledged
+ * those pages, so the caller can reuse them in either case.
+ *
  * Return: 0; -EMSGSIZE, and nothing was sent; any other error breaks the connection.
  */
 int cfs_direct_send(struct cfs_direct *d, struct cfs_msg_hdr *hdr, const struct iovec *body,

@@ -6,9 +6,13 @@
 #include <errno.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <linux/mptcp.h>
+#include <linux/sockios.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <unistd.h>
+#include <xxhash.h>
 
 #include "base/base.h"
 
@@ -18,14 +22,17 @@
 #define KEEPALIVE_PROBES 4
 #define USER_TIMEOUT_MS 30000u
 
-int cfs_socket_open(const struct cfs_addr *addr, int flags)
+int cfs_socket_open(const struct cfs_addr *addr, int flags, bool mptcp)
 {
-	int fd = socket(addr->ss.ss_family, SOCK_STREAM | SOCK_CLOEXEC | flags, 0);
+	const int type = SOCK_STREAM | SOCK_CLOEXEC | flags;
+	int fd = mptcp ? socket(addr->ss.ss_family, type, IPPROTO_MPTCP) : -1;
 
+	if (fd < 0)
+		fd = socket(addr->ss.ss_family, type, 0);
 	return fd < 0 ? -errno : fd;
 }
 
-static int listen_on(const struct cfs_addr *a, bool dual_stack, uint16_t *ret_port)
+static int listen_on(const struct cfs_addr *a, bool dual_stack, bool mptcp, uint16_t *ret_port)
 {
 	union {
 		struct sockaddr any;
@@ -36,7 +43,7 @@ static int listen_on(const struct cfs_addr *a, bool dual_stack, uint16_t *ret_po
 	const int one = 1, zero = 0;
 	int fd, rc;
 
-	fd = cfs_socket_open(a, 0);
+	fd = cfs_socket_open(a, 0, mptcp);
 	if (fd < 0)
 		return fd;
 	if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof(one)) ||
@@ -52,7 +59,7 @@ static int listen_on(const struct cfs_addr *a, bool dual_stack, uint16_t *ret_po
 }
 
 /* "*" is handled here because glibc resolves it to loopback. */
-int cfs_socket_listen(const char *addr, uint16_t *ret_port)
+int cfs_socket_listen(const char *addr, bool mptcp, uint16_t *ret_port)
 {
 	bool everywhere = !strncmp(addr, "*:", 2);
 	char any[CFS_ADDR_MAX];
@@ -63,13 +70,13 @@ int cfs_socket_listen(const char *addr, uint16_t *ret_port)
 		snprintf(any, sizeof(any), "[::]%s", addr + 1);
 		rc = cfs_addr_parse(any, true, &a, 1);
 		if (rc > 0)
-			rc = listen_on(&a, true, ret_port);
+			rc = listen_on(&a, true, mptcp, ret_port);
 		if (rc != -EAFNOSUPPORT)
 			return rc;
 		snprintf(any, sizeof(any), "0.0.0.0%s", addr + 1);
 	}
 	rc = cfs_addr_parse(everywhere ? any : addr, false, &a, 1);
-	return rc < 0 ? rc : listen_on(&a, false, ret_port);
+	return rc < 0 ? rc : listen_on(&a, false, mptcp, ret_port);
 }
 
 bool cfs_socket_is_local(int fd)
@@ -106,9 +113,45 @@ int cfs_socket_tune(int fd)
 		{ IPPROTO_TCP, TCP_USER_TIMEOUT, USER_TIMEOUT_MS },
 	};
 
+	/* MPTCP lacks some of them, depending on the kernel. */
 	for (unsigned i = 0; i < CFS_ARRAY_SIZE(options); i++)
 		if (setsockopt(fd, options[i].level, options[i].name, &options[i].value,
-			       sizeof(options[i].value)))
+			       sizeof(options[i].value)) &&
+		    errno != EOPNOTSUPP && errno != ENOPROTOOPT)
 			return -errno;
 	return 0;
+}
+
+bool cfs_socket_is_tcp(int fd)
+{
+	int protocol = 0;
+	socklen_t len = sizeof(protocol);
+
+	return !getsockopt(fd, SOL_SOCKET, SO_PROTOCOL, &protocol, &len) && protocol == IPPROTO_TCP;
+}
+
+bool cfs_socket_is_multipath(int fd)
+{
+	struct mptcp_info info = { 0 };
+	socklen_t len = sizeof(info);
+
+	return !getsockopt(fd, SOL_MPTCP, MPTCP_INFO, &info, &len) &&
+	       !(info.mptcpi_flags & MPTCP_INFO_FLAG_FALLBACK);
+}
+
+uint64_t cfs_socket_hash_host(const struct sockaddr_storage *addr, uint64_t seed)
+{
+	const struct in6_addr *v6 = &((const struct sockaddr_in6 *)addr)->sin6_addr;
+
+	if (addr->ss_family != AF_INET6)
+		return XXH64(&((const struct sockaddr_in *)addr)->sin_addr, sizeof(struct in_addr),
+			     seed);
+	return XXH64(v6, IN6_IS_ADDR_V4MAPPED(v6) ? sizeof(*v6) : sizeof(*v6) / 2, seed);
+}
+
+unsigned cfs_socket_unsent(int fd)
+{
+	int bytes = 0;
+
+	return ioctl(fd, SIOCOUTQNSD, &bytes) ? 0 : (unsigned)bytes;
 }

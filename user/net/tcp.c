@@ -61,7 +61,7 @@ static void tcp_conn_close(struct cfs_conn *conn)
 	if (c->closing)
 		return;
 	c->closing = true;
-	c->draining = tcp_conn_ready(c) && !tcp_tx_idle(c);
+	c->draining = tcp_conn_ready(c) && !tcp_tx_drained(c);
 	c->since_tick = c->t->ticks;
 	tcp_end_later(c);
 }
@@ -102,7 +102,7 @@ void tcp_conn_settle(struct tcp_conn *c)
 		tcp_move_settle(c);
 	if (!c->closing)
 		return;
-	if (c->draining && !tcp_tx_idle(c) && c->t->ticks - c->since_tick <= TCP_DRAIN_TICKS)
+	if (c->draining && !tcp_tx_drained(c) && c->t->ticks - c->since_tick <= TCP_DRAIN_TICKS)
 		return;
 	c->draining = false;
 	if (!c->shut)
@@ -136,6 +136,7 @@ static void conn_end(struct tcp_conn *c)
 
 	CFS_ASSERT(!c->ops && !c->tx && !c->txq && cfs_list_empty(&c->dirty_link));
 	tcp_rx_fini(c);
+	tcp_admit_forget(c);
 	cfs_list_del(&c->link);
 	t->n_conns--;
 	if (!c->detaching || !tcp_move_hand_over(c)) {
@@ -184,12 +185,12 @@ static void tick_arm(struct tcp_net *t)
 		cfs_timer_set(clock, &t->timer, cfs_clock_boot_ns(clock) + TCP_TICK_NS);
 }
 
-int tcp_conn_new(struct tcp_net *t, struct cfs_creds *creds, enum cfs_channel_side side,
+int tcp_conn_new(struct tcp_net *t, const struct cfs_link_opts *link, enum cfs_channel_side side,
 		 const struct cfs_conn_handler *handler, void *user, struct tcp_conn **ret_c)
 {
 	struct tcp_conn *c;
 
-	if (t->n_conns >= CFS_NET_CONNS_MAX)
+	if (tcp_admit_is_full(t))
 		return -EMFILE;
 	c = calloc(1, sizeof(*c));
 	if (!c)
@@ -201,8 +202,9 @@ int tcp_conn_new(struct tcp_net *t, struct cfs_creds *creds, enum cfs_channel_si
 	c->fd = -1;
 	c->since_tick = c->rx_tick = t->ticks;
 	cfs_list_init(&c->end_link);
+	cfs_list_init(&c->stranger_link);
 	tcp_tx_init(c);
-	if (cfs_channel_init(&c->channel, creds, side, t->pool) || tcp_rx_init(c)) {
+	if (cfs_channel_init_link(&c->channel, link, side, t->pool) || tcp_rx_init(c)) {
 		conn_free(c);
 		return -ENOMEM;
 	}
@@ -222,7 +224,8 @@ void tcp_conn_start(struct tcp_conn *c)
 	if (rc)		/* the peer may be gone already: receiving tells */
 		cfs_debug("net: socket options for %s: %s", c->conn.peer, strerror(-rc));
 	c->connected = true;
-	c->tx_zc = c->t->send_zc && (c->t->zc_local || !cfs_socket_is_local(c->fd));
+	c->tx_zc = c->t->send_zc && (c->t->zc_local || !cfs_socket_is_local(c->fd)) &&
+		   cfs_socket_is_tcp(c->fd);
 	c->rx_tick = c->t->ticks;
 	tcp_rx_arm(c);
 }
@@ -259,13 +262,14 @@ static void accepted(struct tcp_listener *l, int fd)
 		close(fd);	/* gone again */
 		return;
 	}
-	if (tcp_conn_new(t, t->link.creds, CFS_CHANNEL_ACCEPTING, l->handler, l->user, &c)) {
+	if (tcp_conn_new(t, &t->link, CFS_CHANNEL_ACCEPTING, l->handler, l->user, &c)) {
 		t->refused++;
 		close(fd);
 		return;
 	}
 	cfs_addr_format((struct sockaddr *)&ss, c->conn.peer, sizeof(c->conn.peer));
 	c->fd = fd;
+	tcp_admit_arrived(c, &ss);
 	tcp_conn_start(c);
 	if (l->handler->on_open)
 		l->handler->on_open(&c->conn);
@@ -307,7 +311,7 @@ static int tcp_listen(struct cfs_net *net, const char *addr, const struct cfs_co
 	l = calloc(1, sizeof(*l));
 	if (!l)
 		return -ENOMEM;
-	rc = l->fd = cfs_socket_listen(addr, &l->port);
+	rc = l->fd = cfs_socket_listen(addr, t->link.mptcp, &l->port);
 	if (rc < 0) {
 		free(l);
 		return rc;
@@ -339,7 +343,7 @@ static void connect_next(struct tcp_conn *c, int err)
 		const struct cfs_addr *a = &c->addrs[c->addr_at];
 		struct io_uring_sqe *sqe;
 
-		c->fd = cfs_socket_open(a, 0);
+		c->fd = cfs_socket_open(a, 0, c->t->link.mptcp);
 		if (c->fd < 0) {
 			err = c->fd;
 			c->addr_at++;
@@ -405,7 +409,7 @@ static int tcp_connect(struct cfs_net *net, const char *addr, const struct cfs_c
 	n = cfs_addr_parse(addr, true, numeric, 1);
 	if ((n < 0 && n != -ENOENT) || strlen(addr) >= sizeof(c->conn.peer))
 		return n == -EAGAIN ? n : -EINVAL;
-	rc = tcp_conn_new(t, t->link.creds, CFS_CHANNEL_CONNECTING, handler, user, &c);
+	rc = tcp_conn_new(t, &t->link, CFS_CHANNEL_CONNECTING, handler, user, &c);
 	if (rc)
 		return rc;
 	strcpy(c->conn.peer, addr);
@@ -471,6 +475,7 @@ static void tcp_tick(struct cfs_timer *timer)
 	unsigned rechecks = 0;
 
 	t->ticks++;
+	tcp_admit_tick(t);
 	cfs_list_for_each(pos, &t->conns) {
 		struct tcp_conn *c = cfs_list_entry(pos, struct tcp_conn, link);
 
@@ -516,6 +521,7 @@ static void probe(struct tcp_net *t)
 
 	t->send_zc = p && io_uring_opcode_supported(p, IORING_OP_SENDMSG_ZC);
 	t->send_quick = t->send_zc;	/* since the same kernel (6.1) a failed send tells how far it came */
+	t->send_zc &= !t->link.no_zero_copy;
 	t->multi_accept = true;		/* until the kernel says no */
 	io_uring_free_probe(p);
 }
@@ -523,6 +529,7 @@ static void probe(struct tcp_net *t)
 static void net_free(struct tcp_net *t)
 {
 	cfs_timer_cancel(cfs_loop_clock(t->loop), &t->timer);
+	cfs_busy_poll_fini(&t->busy_poll);
 	tcp_rx_net_fini(t);
 	tcp_tx_net_fini(t);
 	if (t->pool) {
@@ -567,7 +574,9 @@ static struct cfs_link_info tcp_describe(const struct cfs_conn *conn)
 	const struct tcp_conn *c = cfs_container_of(conn, const struct tcp_conn, conn);
 	struct cfs_link_info info = cfs_channel_describe(&c->channel);
 
-	info.zero_copy = c->tx_zc && !cfs_channel_is_staged(&c->channel);
+	info.zero_copy = c->tx_zc && !cfs_channel_peer(&c->channel);
+	if (c->t->link.mptcp && c->connected && cfs_socket_is_multipath(c->fd))
+		info.kind = CFS_LINK_MPTCP;
 	return info;
 }
 
@@ -608,6 +617,8 @@ int tcp_net_create(struct cfs_loop *loop, const struct cfs_link_opts *link, uint
 	t->hook.fn = tcp_hook;
 	t->hook.last = true;
 	probe(t);
+	tcp_admit_init(t);
+	cfs_busy_poll_init(&t->busy_poll, loop, t->link.busy_poll_us);
 	rc = cfs_pool_create(payload_bytes, &t->pool);
 	if (!rc && provided_buffers && !t->link.creds)
 		rc = tcp_rx_net_init(t);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * tcp_i.h - private to tcp.c (life of nets and connections), tcp_rx.c (receiving), tcp_tx.c (sending) and
- * tcp_move.c (changing nets). Together they are the reactor's driver of a channel (channel.h).
+ * tcp_i.h - private to tcp.c (life of nets and connections), tcp_rx.c (receiving), tcp_tx.c (sending),
+ * tcp_admit.c (strangers) and tcp_move.c (changing nets). Together they are the reactor's driver of a channel (channel.h).
  *
  * All of it belongs to the loop's thread. A connection counts its requests in the ring (`ops`); it ends in
  * steps (tcp_conn_settle): what is queued is sent; shutdown() of the socket makes all requests complete; when also
@@ -18,6 +18,7 @@
 #include "base/addr.h"
 #include "net/channel.h"
 #include "net/net.h"
+#include "ring/busy_poll.h"
 #include "ring/loop.h"
 
 #define TCP_TICK_NS		CFS_NSEC_PER_SEC
@@ -29,6 +30,9 @@
 #define TCP_SHAKES_A_TURN	2u
 #define TCP_RECHECKS_A_TICK	128u
 #define TCP_BULK_MIN		(16u << 10)	/* payloads from here on: zero-copy send, direct receive */
+#define TCP_STRANGERS_MAX	1024u
+#define TCP_STRANGER_BYTES	(32u << 20)	/* that the first messages of all strangers may hold */
+#define TCP_SOURCES		1024u		/* buckets of strangers' addresses */
 
 struct tcp_net;
 struct tcp_conn;
@@ -56,6 +60,7 @@ struct tx_batch {
 	uint64_t left;			/* bytes not yet sent */
 	uint32_t notifs;		/* zero-copy notifications outstanding */
 	bool zc, complete;
+	int fixed;			/* the registered buffer that holds the last part, or -1 */
 	bool quick;			/* sent in silence: in t->quick until cfs_loop_taken(mark) */
 	uint32_t mark;
 	struct cfs_list quick_link;
@@ -105,6 +110,12 @@ struct tcp_conn {
 	bool tx_zc;			/* peer is elsewhere, kernel can */
 	struct cfs_list dirty_link;
 
+	/* accepted, and not yet admitted */
+	bool stranger;
+	uint16_t source;
+	uint32_t stranger_bytes;
+	struct cfs_list stranger_link;	/* in t->strangers.waiting, until admitted or turned away */
+
 	/* connecting */
 	struct cfs_ring_op connect_op;
 	struct cfs_addr *addrs;
@@ -134,6 +145,15 @@ struct rx_chunk {
 	uint32_t at, len;		/* bytes of the buffer not yet parsed */
 };
 
+struct tcp_strangers {
+	struct cfs_list waiting;	/* oldest first */
+	uint32_t n;			/* includes those that were turned away and have not ended yet */
+	uint32_t n_waiting, max, bytes;
+	uint32_t turned_away;		/* since the last log line */
+	uint64_t seed;
+	uint16_t of_source[TCP_SOURCES];
+};
+
 struct tcp_net {
 	struct cfs_net net;
 	struct cfs_loop *loop;
@@ -148,6 +168,9 @@ struct tcp_net {
 	bool zc_local;			/* zero-copy to ourselves too, where it gains nothing (tests) */
 	struct cfs_list quick;		/* batches whose success is silent */
 	uint32_t refused;		/* connections over the limit, since the last log line */
+	struct tcp_strangers strangers;
+	struct cfs_busy_poll busy_poll;
+	uint64_t fixed_sends;		/* from registered buffers */
 
 	struct io_uring_buf_ring *bufs;	/* NULL: not supported */
 	uint8_t *buf_mem;
@@ -157,6 +180,7 @@ struct tcp_net {
 
 	struct tx_batch *free_batches;
 	struct tx_msg *free_msgs;
+	struct tx_msg *spare_slice;	/* one staging buffer, kept warm */
 	uint32_t n_free_batches, n_free_msgs;
 };
 
@@ -180,9 +204,19 @@ void tcp_conn_alert(struct tcp_conn *c, int err);		/* the same, but the channel'
 void tcp_conn_settle(struct tcp_conn *c);			/* one step on its way out, if it is on it */
 void tcp_wake_later(struct tcp_net *t);
 void tcp_end_later(struct tcp_conn *c);				/* settle it on the next turn */
-int tcp_conn_new(struct tcp_net *t, struct cfs_creds *creds, enum cfs_channel_side side,
+int tcp_conn_new(struct tcp_net *t, const struct cfs_link_opts *link, enum cfs_channel_side side,
 		 const struct cfs_conn_handler *handler, void *user, struct tcp_conn **ret_c);
 void tcp_conn_start(struct tcp_conn *c);			/* its socket is connected */
+
+/* tcp_admit.c */
+void tcp_admit_init(struct tcp_net *t);
+bool tcp_admit_is_full(const struct tcp_net *t);
+void tcp_admit_arrived(struct tcp_conn *c, const struct sockaddr_storage *from);
+void tcp_admit_progress(struct tcp_conn *c);	/* a stranger's bytes have been parsed; may fail it */
+void tcp_admit(struct tcp_conn *c);		/* a stranger has proved itself; fails it if the net is full */
+void tcp_admit_forget(struct tcp_conn *c);
+bool tcp_admit_goes_first(const struct tcp_conn *c);	/* in the queue of handshakes */
+void tcp_admit_tick(struct tcp_net *t);
 
 /* tcp_move.c */
 void tcp_move_detach(struct cfs_conn *conn);
@@ -208,6 +242,8 @@ void tcp_tx_flush(struct tcp_conn *c);		/* start sending what is queued */
 void tcp_tx_dirty(struct tcp_conn *c);		/* flush at the end of this turn */
 void tcp_tx_reap_quick(struct tcp_net *t);	/* those of earlier turns that have succeeded */
 bool tcp_tx_idle(const struct tcp_conn *c);
+bool tcp_tx_drained(const struct tcp_conn *c);	/* idle, and a shutdown would lose nothing */
+void tcp_tx_offload(struct tcp_conn *c);	/* to kTLS, if this is a moment for it */
 void tcp_tx_drop(struct tcp_conn *c);		/* what is queued will not be sent */
 void tcp_tx_net_fini(struct tcp_net *t);
 

@@ -83,7 +83,7 @@ int tcp_move_adopt(struct cfs_net *net, struct cfs_detached *d,
 
 	if (t->closing)
 		rc = -EPIPE;
-	else if (!t->link.creds != !d->tls)
+	else if (d->tls ? !t->link.creds : t->link.creds && !t->link.migration)
 		rc = -EINVAL;
 	else
 		rc = tcp_conn_new(t, NULL, CFS_CHANNEL_ACCEPTING, handler, user, &c);
@@ -93,6 +93,7 @@ int tcp_move_adopt(struct cfs_net *net, struct cfs_detached *d,
 	}
 	c->fd = d->fd;
 	cfs_channel_swap_tls(&c->channel, d->tls);
+	c->channel.may_offload = !t->link.no_ktls;
 	c->conn.who = cfs_channel_peer(&c->channel);
 	memcpy(c->conn.peer, d->peer, sizeof(d->peer));
 	free(d);

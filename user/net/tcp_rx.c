@@ -7,7 +7,7 @@
  * bulk keeps coming the connection stays with single receives, short ones for the headers, so that little
  * of a payload is copied. Who finds no payload buffer stops receiving: TCP then stops the peer.
  *
- * With TLS nothing can go straight to its place, and each connection receives into a buffer of its own, a large one while bulk comes. With
+ * With TLS in user space nothing is received in place. With any TLS, each connection receives into a buffer of its own, a large one while bulk comes. With
  * shared ones, those who wait for a payload buffer could hold all that the others need to finish theirs.
  */
 #include <errno.h>
@@ -155,17 +155,22 @@ void tcp_rx_arm(struct tcp_conn *c)
 	if (c->rx != RX_NONE || c->rx_cancelling || c->closing || !c->connected || c->starved ||
 	    c->detaching || !cfs_list_empty(&c->wait_link))
 		return;
+	cfs_channel_offload(&c->channel, c->fd, CFS_TLS_RECEIVE);
+	tcp_tx_offload(c);
 	sqe = cfs_loop_sqe(t->loop);
 	n = cfs_channel_direct(&c->channel, &place);
-	if (cfs_channel_is_staged(&c->channel)) {
+	if (cfs_channel_decrypts(&c->channel)) {
 		bool bulk = c->rx_bulk || cfs_channel_payload_left(&c->channel) >= TCP_BULK_MIN;
 
 		c->rx = RX_SINGLE;
 		own_resize(c, bulk ? CFS_CHANNEL_SLICE_BYTES : RX_BUF_BYTES);
 		io_uring_prep_recv(sqe, c->fd, c->own_buf, c->own_size, 0);
 	} else if (n >= TCP_BULK_MIN) {
+		/* kTLS does not signal a key update that follows data: only a new receive finds it */
+		int flags = cfs_channel_offloaded(&c->channel, CFS_TLS_RECEIVE) ? 0 : MSG_WAITALL;
+
 		c->rx = RX_DIRECT;
-		io_uring_prep_recv(sqe, c->fd, place, cfs_min(n, (size_t)RX_DIRECT_MAX), MSG_WAITALL);
+		io_uring_prep_recv(sqe, c->fd, place, cfs_min(n, (size_t)RX_DIRECT_MAX), flags);
 	} else if (!t->bufs) {
 		c->rx = RX_SINGLE;
 		io_uring_prep_recv(sqe, c->fd, c->own_buf, c->rx_bulk ? RX_BULK_HEADER : RX_BUF_BYTES, 0);
@@ -196,9 +201,11 @@ static void deliver(struct tcp_conn *c)
 	} else if (c->rx_bulk && ++c->rx_small >= RX_BULK_QUIET) {
 		c->rx_bulk = false;
 	}
+	if (c->stranger)
+		tcp_admit(c);
 	if (c->detaching)
 		tcp_conn_fail(c, -EPROTO);
-	else
+	else if (!c->closing)
 		c->conn.handler->on_msg(&c->conn, msg);
 	cfs_channel_next(&c->channel);
 }
@@ -209,10 +216,19 @@ static void rx_bad(struct tcp_conn *c, int err)
 
 	if (why)
 		cfs_warn("net: closing connection with %s: bad message: %s", c->conn.peer, why);
-	if (!why && cfs_channel_is_staged(&c->channel))
+	if (!why && cfs_channel_peer(&c->channel))
 		tcp_conn_alert(c, err);
 	else
 		tcp_conn_fail(c, err);
+}
+
+static int rx_feed(struct tcp_conn *c, const uint8_t *buf, uint32_t *at, uint32_t len)
+{
+	int rc = cfs_channel_feed(&c->channel, buf, at, len);
+
+	if (c->stranger)	/* during a migration it may have turned out to be plaintext */
+		c->conn.who = cfs_channel_peer(&c->channel);
+	return rc;
 }
 
 /* parse buf[at, len); returns true when all was consumed or the connection is closing */
@@ -220,12 +236,14 @@ static bool rx_parse(struct tcp_conn *c, const uint8_t *buf, uint32_t *at, uint3
 {
 	int rc = CFS_FRAME_MORE;
 
-	while (!c->closing && (rc = cfs_channel_feed(&c->channel, buf, at, len)) == CFS_FRAME_MESSAGE)
+	while (!c->closing && (rc = rx_feed(c, buf, at, len)) == CFS_FRAME_MESSAGE)
 		deliver(c);
 	if (rc == -EAGAIN)
 		c->starved = true;
 	else if (rc < 0)
 		rx_bad(c, rc);
+	if (c->stranger && !c->closing)
+		tcp_admit_progress(c);
 	if (!c->closing)
 		tcp_tx_dirty(c);	/* the handshake's next step, or what has waited for its end */
 	return rc != -EAGAIN;
@@ -361,6 +379,12 @@ static void rx_failed(struct tcp_conn *c, enum rx_kind was, int32_t res)
 		c->t->multi_recv = false;	/* before 6.0 */
 		return;
 	}
+	if (res < 0 && !c->closing && cfs_channel_offloaded(&c->channel, CFS_TLS_RECEIVE)) {
+		res = cfs_channel_receive_failed(&c->channel, res);
+		if (res)
+			tcp_conn_fail(c, res);
+		return;
+	}
 	if (res == 0 && cfs_channel_partial(&c->channel) && !c->closing)
 		cfs_info("net: %s closed the connection in the middle of a message", c->conn.peer);
 	/* an orderly end has nothing left half done, in either direction */
@@ -380,6 +404,7 @@ static void rx_done(struct cfs_ring_op *op, int32_t res, uint32_t flags)
 		c->ops--;
 	}
 	c->rx_tick = c->t->ticks;
+	cfs_busy_poll_event(&c->t->busy_poll);
 	if (res <= 0) {
 		if (flags & IORING_CQE_F_BUFFER)
 			buf_return(c->t, (uint16_t)(flags >> IORING_CQE_BUFFER_SHIFT));
@@ -396,7 +421,10 @@ static void rx_done(struct cfs_ring_op *op, int32_t res, uint32_t flags)
 		if (tcp_conn_ready(c) || c->closing) {
 			rx_own(c);
 		} else {
-			cfs_list_add_tail(&c->t->shaking, &c->wait_link);
+			if (tcp_admit_goes_first(c))
+				cfs_list_add_head(&c->t->shaking, &c->wait_link);
+			else
+				cfs_list_add_tail(&c->t->shaking, &c->wait_link);
 			tcp_wake_later(c->t);
 		}
 	}

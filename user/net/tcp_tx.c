@@ -8,7 +8,10 @@
  * next request is not cut short by the completion of the last reply: one io_uring_enter() a round trip. What does
  * not fit into the socket's buffer comes back as a completion and goes on as an ordinary send.
  *
- * With TLS a batch is one slice of the queue, encrypted into a buffer of its own; a long message takes several.
+ * With TLS in user space a batch is one slice of the queue, encrypted into a buffer of its own; a long message takes several.
+ * kTLS refuses MSG_WAITALL, without which a short send would pass for a success: its sends are never quick.
+ *
+ * A zero-copy send from a registered buffer can take nothing else along, so such a payload ends its batch and goes by itself.
  */
 #include <errno.h>
 #include <stdlib.h>
@@ -16,12 +19,14 @@
 
 #include "net/header.h"
 #include "net/iov.h"
+#include "net/socket.h"
 #include "net/tcp_i.h"
 
 #define TX_INLINE	(sizeof(struct cfs_msg_hdr) + 448u)	/* of messages that are recycled */
 #define TX_QUICK_BYTES	(32u << 10)
 #define TX_FREE_MAX	4096u
 #define TX_BATCH_BYTES	(16u << 20)	/* of one sendmsg, but for its last message */
+#define TX_FIXED_MIN	(128u << 10)	/* payloads for which not pinning pages outweighs a send of their own */
 #define TX_NOTIFS_MAX	16u		/* batches of a connection that the kernel still refers to */
 
 /* ---- memory ------------------------------------------------------------------------------------ */
@@ -34,6 +39,11 @@ static struct tx_msg *msg_alloc(struct tcp_net *t, uint32_t len)
 	if (cap == TX_INLINE && m) {
 		t->free_msgs = m->next;
 		t->n_free_msgs--;
+		return m;
+	}
+	if (cap == CFS_CHANNEL_STAGING_BYTES && t->spare_slice) {
+		m = t->spare_slice;
+		t->spare_slice = NULL;
 		return m;
 	}
 	m = malloc(sizeof(*m) + cap);
@@ -54,6 +64,8 @@ static void msgs_release(struct tcp_net *t, struct tx_msg *m)
 			m->next = t->free_msgs;
 			t->free_msgs = m;
 			t->n_free_msgs++;
+		} else if (m->cap == CFS_CHANNEL_STAGING_BYTES && !t->spare_slice) {
+			t->spare_slice = m;
 		} else {
 			free(m);
 		}
@@ -89,6 +101,7 @@ void tcp_tx_net_fini(struct tcp_net *t)
 	struct tx_msg *m;
 	struct tx_batch *b;
 
+	free(t->spare_slice);
 	while ((m = t->free_msgs)) {
 		t->free_msgs = m->next;
 		free(m);
@@ -158,6 +171,18 @@ bool tcp_tx_idle(const struct tcp_conn *c)
 	return !c->tx && !c->txq && !cfs_channel_pending(&c->channel);
 }
 
+bool tcp_tx_drained(const struct tcp_conn *c)
+{
+	/* kTLS may hold the end of a record that TCP had no room for */
+	return tcp_tx_idle(c) && !(cfs_channel_offloaded(&c->channel, CFS_TLS_SEND) && cfs_socket_unsent(c->fd));
+}
+
+void tcp_tx_offload(struct tcp_conn *c)
+{
+	if (!c->tx && !c->tx_sealed)
+		cfs_channel_offload(&c->channel, c->fd, CFS_TLS_SEND);
+}
+
 void tcp_tx_drop(struct tcp_conn *c)
 {
 	struct tx_msg *m = c->txq;
@@ -180,6 +205,11 @@ static uint32_t msg_bytes(const struct tx_msg *m)
 	return m->len + m->payload_len;
 }
 
+static bool may_zero_copy(const struct tcp_conn *c)
+{
+	return c->tx_zc && c->notifs < TX_NOTIFS_MAX && !cfs_channel_peer(&c->channel);
+}
+
 /* messages from the queue's head into the iovec, as many as fit, until they are `enough` bytes; returns their longest payload */
 static uint32_t batch_gather(const struct tcp_conn *c, struct tx_batch *b, uint64_t enough)
 {
@@ -189,8 +219,12 @@ static uint32_t batch_gather(const struct tcp_conn *c, struct tx_batch *b, uint6
 		b->iov[b->iov_n++] = (struct iovec){ m->bytes, m->len };
 		if (m->payload_len)
 			b->iov[b->iov_n++] = (struct iovec){ (void *)(uintptr_t)m->payload, m->payload_len };
+		if (m->payload_len >= TX_FIXED_MIN && longest < TCP_BULK_MIN && may_zero_copy(c))
+			b->fixed = cfs_loop_mem_find(c->t->loop, m->payload, m->payload_len);
 		longest = cfs_max(longest, m->payload_len);
 		b->left += msg_bytes(m);
+		if (b->fixed >= 0)
+			break;
 	}
 	return longest;
 }
@@ -241,6 +275,7 @@ static int batch_fill(struct tcp_conn *c, struct tx_batch *b)
 	uint32_t payload = 0;
 	int rc = 0;
 
+	b->fixed = -1;
 	b->msgs = NULL;
 	b->left = b->iov_at = b->iov_n = 0;
 	if (tcp_conn_ready(c))
@@ -249,10 +284,10 @@ static int batch_fill(struct tcp_conn *c, struct tx_batch *b)
 		rc = batch_seal(c, b);
 	else
 		queue_take(c, b->left, &b->msgs);
-	b->zc = payload >= TCP_BULK_MIN && c->tx_zc && c->notifs < TX_NOTIFS_MAX;
+	b->zc = payload >= TCP_BULK_MIN && may_zero_copy(c);
 	/* what comes next, also the end, needs a completion to wake the loop */
 	b->quick = !payload && !tx_more(c) && !c->closing && !c->detaching && c->t->send_quick &&
-		   b->left <= TX_QUICK_BYTES;
+		   b->left <= TX_QUICK_BYTES && !cfs_channel_offloaded(&c->channel, CFS_TLS_SEND);
 	return rc;
 }
 
@@ -260,19 +295,28 @@ static void batch_start(struct tcp_conn *c, struct tx_batch *b)
 {
 	struct io_uring_sqe *sqe = cfs_loop_sqe(c->t->loop);
 	const struct iovec *iov = &b->iov[b->iov_at];
-	int flags = MSG_NOSIGNAL | MSG_WAITALL;	/* the kernel goes on after a short send */
+	unsigned parts = b->iov_n - b->iov_at;
+	bool fixed = b->zc && b->fixed >= 0;
+	int flags = MSG_NOSIGNAL;
 
+	if (!cfs_channel_offloaded(&c->channel, CFS_TLS_SEND))
+		flags |= MSG_WAITALL;	/* the kernel goes on after a short send */
 	if (b->quick)
 		flags |= MSG_DONTWAIT;
 
-	if (b->iov_n - b->iov_at == 1 && !b->zc) {
+	if (parts == 1 && fixed) {
+		io_uring_prep_send_zc_fixed(sqe, c->fd, iov->iov_base, iov->iov_len, flags, 0, (unsigned)b->fixed);
+		c->t->fixed_sends++;
+	} else if (parts == 1 && !b->zc) {
 		io_uring_prep_send(sqe, c->fd, iov->iov_base, iov->iov_len, flags);
 	} else {
 		b->msghdr = (struct msghdr){
 			.msg_iov = &b->iov[b->iov_at],
-			.msg_iovlen = b->iov_n - b->iov_at,
+			.msg_iovlen = parts - fixed,
 		};
-		if (b->zc)
+		if (fixed)
+			io_uring_prep_sendmsg(sqe, c->fd, &b->msghdr, (unsigned)flags | MSG_MORE);
+		else if (b->zc)
 			io_uring_prep_sendmsg_zc(sqe, c->fd, &b->msghdr, (unsigned)flags);
 		else
 			io_uring_prep_sendmsg(sqe, c->fd, &b->msghdr, (unsigned)flags);
@@ -318,8 +362,11 @@ void tcp_tx_flush(struct tcp_conn *c)
 
 	if (c->tx || !tx_more(c))
 		return;
-	b = batch_alloc(c->t);
-	rc = b ? batch_fill(c, b) : -ENOMEM;
+	tcp_tx_offload(c);
+	rc = cfs_channel_before_send(&c->channel);
+	b = rc ? NULL : batch_alloc(c->t);
+	if (!rc)
+		rc = b ? batch_fill(c, b) : -ENOMEM;
 	if (rc) {
 		if (b)
 			batch_release(c->t, b);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * stream.c - see stream.h. GnuTLS pulls from and pushes to the caller's memory, which it has for the time of one call. A push never has
- * to wait, so that no call is to be repeated. GnuTLS changes keys by itself before they wear out (RFC 8446 5.5).
+ * stream.c - see stream.h. GnuTLS does the handshake, and traffic.c everything after it. GnuTLS
+ * pulls from and pushes to memory, and a push never waits, so no call has to be repeated.
  */
 #include "tls/stream.h"
 
@@ -9,9 +9,9 @@
 #include <string.h>
 
 #include "tls/tls_i.h"
+#include "tls/traffic.h"
 
 #define HANDSHAKE_MAX_BYTES (32u << 10) /* that a stranger can have us keep */
-#define PENDING_MAX_BYTES (64u << 10)
 
 struct cfs_tls {
 	gnutls_session_t session;
@@ -22,15 +22,9 @@ struct cfs_tls {
 	struct cfs_identity peer;
 	uint64_t verified_by; /* hash of those keys */
 
-	const uint8_t *in; /* during cfs_tls_peek() */
-	size_t in_left;
-	gnutls_packet_t packet; /* the latest record, */
-	gnutls_datum_t plain; /* and what is not consumed of it */
-
-	uint8_t *out; /* during cfs_tls_seal() */
-	size_t out_left;
-	uint8_t *pending;
-	size_t n_pending;
+	struct cfs_tls_input in; /* during cfs_tls_peek() */
+	struct cfs_tls_input plain; /* what is not consumed of the latest record */
+	struct cfs_traffic traffic;
 };
 
 /* ---- what GnuTLS calls ------------------------------------------------------------------------- */
@@ -39,45 +33,42 @@ static ssize_t pull(gnutls_transport_ptr_t arg, void *buf, size_t len)
 {
 	struct cfs_tls *tls = arg;
 
-	if (!tls->in_left) {
+	if (!tls->in.left) {
 		gnutls_transport_set_errno(tls->session, EAGAIN);
 		return -1;
 	}
-	len = cfs_min(len, tls->in_left);
-	memcpy(buf, tls->in, len);
-	tls->in += len;
-	tls->in_left -= len;
+	len = cfs_min(len, tls->in.left);
+	memcpy(buf, tls->in.at, len);
+	tls->in.at += len;
+	tls->in.left -= len;
 	return (ssize_t)len;
-}
-
-/* as much as there is room for at the caller's */
-static size_t put_out(struct cfs_tls *tls, const void *buf, size_t len)
-{
-	len = cfs_min(len, tls->out_left);
-	if (len) {
-		tls->out = mempcpy(tls->out, buf, len);
-		tls->out_left -= len;
-	}
-	return len;
 }
 
 static ssize_t push(gnutls_transport_ptr_t arg, const void *buf, size_t len)
 {
 	struct cfs_tls *tls = arg;
-	size_t done = put_out(tls, buf, len), total = tls->n_pending + len - done;
-	uint8_t *grown;
 
-	if (done == len)
+	if (!cfs_output_put(&tls->traffic.out, buf, len))
 		return (ssize_t)len;
-	grown = total <= PENDING_MAX_BYTES ? realloc(tls->pending, total) : NULL;
-	if (!grown) {
-		gnutls_transport_set_errno(tls->session, ENOMEM);
-		return -1;
-	}
-	memcpy(grown + tls->n_pending, (const uint8_t *)buf + done, len - done);
-	tls->pending = grown;
-	tls->n_pending = total;
-	return (ssize_t)len;
+	gnutls_transport_set_errno(tls->session, ENOMEM);
+	return -1;
+}
+
+/* The key log is the only way to the traffic secrets, from which later keys are derived. */
+static int keep_secret(gnutls_session_t session, const char *label, const gnutls_datum_t *secret)
+{
+	struct cfs_tls *tls = gnutls_transport_get_ptr(session);
+	const bool of_server = !strcmp(label, "SERVER_TRAFFIC_SECRET_0");
+	struct cfs_record_key *k =
+		&tls->traffic.key[of_server == tls->accepting ? CFS_TLS_SEND : CFS_TLS_RECEIVE];
+
+	if (!of_server && strcmp(label, "CLIENT_TRAFFIC_SECRET_0") != 0)
+		return 0;
+	if (secret->size > sizeof(k->secret))
+		return GNUTLS_E_INTERNAL_ERROR;
+	memcpy(k->secret, secret->data, secret->size);
+	k->secret_len = secret->size;
+	return 0;
 }
 
 /* by the newest keys: what was revoked since the handshake began counts */
@@ -125,12 +116,45 @@ static int fail(struct cfs_tls *tls, int code)
 	return tls->err;
 }
 
+/* Passes on a result of traffic.c. An error is final. */
+static int checked(struct cfs_tls *tls, int rc)
+{
+	if (rc && !tls->err) {
+		tls->err = rc;
+		if (tls->traffic.alert)
+			cfs_traffic_alert(&tls->traffic,
+					  (gnutls_alert_description_t)tls->traffic.alert);
+	}
+	return tls->err;
+}
+
+/* From here on GnuTLS must not send or receive. */
+static int take_over(struct cfs_tls *tls, enum cfs_tls_direction direction)
+{
+	struct cfs_record_key *k = &tls->traffic.key[direction];
+	uint8_t seq[sizeof(k->seq)];
+	int code = gnutls_record_get_state(tls->session, direction == CFS_TLS_RECEIVE, NULL, NULL,
+					   NULL, seq);
+
+	if (code)
+		return code;
+	code = cfs_record_key_start(k, gnutls_cipher_get(tls->session),
+				    (gnutls_mac_algorithm_t)gnutls_prf_hash_get(tls->session));
+	for (unsigned i = 0; i < sizeof(seq); i++)
+		k->seq = k->seq << 8 | seq[i];
+	return code;
+}
+
 static void shake(struct cfs_tls *tls)
 {
 	int code = gnutls_handshake(tls->session);
 
 	if (!code && !tls->verified)
 		code = GNUTLS_E_NO_CERTIFICATE_FOUND;
+	if (!code)
+		code = take_over(tls, CFS_TLS_SEND);
+	if (!code)
+		code = take_over(tls, CFS_TLS_RECEIVE);
 	if (code && code != GNUTLS_E_AGAIN)
 		fail(tls, code);
 	tls->shaken = !code;
@@ -149,13 +173,15 @@ int cfs_tls_create(struct cfs_creds *creds, bool accepting, struct cfs_tls **ret
 	*tls = (struct cfs_tls){ .session = session,
 				 .creds = creds,
 				 .keys = cfs_keys_get(creds),
-				 .accepting = accepting };
+				 .accepting = accepting,
+				 .traffic.key_records = CFS_TLS_KEY_RECORDS };
 	if (gnutls_priority_set(session, tls->keys->priority) ||
 	    gnutls_credentials_set(session, GNUTLS_CRD_CERTIFICATE, tls->keys->own))
 		goto err;
 	gnutls_transport_set_ptr(session, tls);
 	gnutls_transport_set_pull_function(session, pull);
 	gnutls_transport_set_push_function(session, push);
+	gnutls_session_set_keylog_function(session, keep_secret);
 	gnutls_session_set_verify_function(session, verify);
 	gnutls_handshake_set_timeout(session, 0); /* time is the caller's business */
 	gnutls_handshake_set_max_packet_length(session, HANDSHAKE_MAX_BYTES);
@@ -176,11 +202,16 @@ void cfs_tls_destroy(struct cfs_tls *tls)
 {
 	if (!tls)
 		return;
-	gnutls_packet_deinit(tls->packet);
 	gnutls_deinit(tls->session);
 	cfs_keys_put(tls->keys);
-	free(tls->pending);
+	cfs_traffic_fini(&tls->traffic);
 	free(tls);
+}
+
+void cfs_tls_limit_key(struct cfs_tls *tls, uint32_t records)
+{
+	CFS_ASSERT(records && records <= CFS_TLS_KEY_RECORDS);
+	tls->traffic.key_records = records;
 }
 
 bool cfs_tls_ready(const struct cfs_tls *tls)
@@ -202,118 +233,104 @@ int cfs_tls_recheck(struct cfs_tls *tls)
 {
 	struct tls_keys *keys = cfs_keys_get(tls->creds);
 	bool due = keys->hash != tls->verified_by || time(NULL) > tls->peer.expires;
-	int code;
 
 	cfs_keys_put(keys);
 	if (!due || !cfs_tls_ready(tls))
 		return 0;
-	code = verify(tls->session);
-	return code ? fail(tls, code) : 1;
+	if (!verify(tls->session))
+		return 1;
+	cfs_traffic_alert(&tls->traffic, cfs_tls_alert_for(tls->err));
+	return tls->err;
 }
 
 /* ---- receiving --------------------------------------------------------------------------------- */
 
-static void open_record(struct cfs_tls *tls)
+static void open_record(struct cfs_tls *tls, struct iovec place)
 {
-	ssize_t n = gnutls_record_recv_packet(tls->session, &tls->packet);
+	const ssize_t n = cfs_traffic_open(&tls->traffic, &tls->in, place, &tls->plain.at);
 
-	if (n > 0)
-		gnutls_packet_get(tls->packet, &tls->plain, NULL);
-	else if (n == 0)
-		tls->err = -EPIPE;
-	else if (n != GNUTLS_E_AGAIN)
-		fail(tls, (int)n);
+	if (n < 0)
+		checked(tls, (int)n);
+	else
+		tls->plain.left = (size_t)n;
+}
+
+ssize_t cfs_tls_peek_into(struct cfs_tls *tls, const uint8_t *wire, uint32_t *at, uint32_t len,
+			  struct iovec place, const uint8_t **ret_plain)
+{
+	tls->in = (struct cfs_tls_input){ wire + *at, len - *at };
+	if (!tls->heard && tls->in.left >= 2 && !cfs_tls_begins(tls->in.at, tls->in.left)) {
+		tls->err = -CFS_TLS_E_ABSENT;
+		fail(tls, GNUTLS_E_UNEXPECTED_PACKET);
+	}
+	tls->heard |= tls->in.left > 0;
+	/* GnuTLS pulls no further than to the end of the handshake's last record. */
+	while (!tls->err && !tls->plain.left && tls->in.left) {
+		if (tls->shaken)
+			open_record(tls, place);
+		else
+			shake(tls);
+	}
+	*at = len - (uint32_t)tls->in.left;
+	tls->in.left = 0;
+	if (tls->err)
+		return tls->err;
+	*ret_plain = tls->plain.at;
+	return (ssize_t)tls->plain.left;
 }
 
 ssize_t cfs_tls_peek(struct cfs_tls *tls, const uint8_t *wire, uint32_t *at, uint32_t len,
 		     const uint8_t **ret_plain)
 {
-	tls->in = wire + *at;
-	tls->in_left = len - *at;
-	if (!tls->heard && tls->in_left >= 2 && !cfs_tls_begins(tls->in, tls->in_left)) {
-		tls->err = -CFS_TLS_E_ABSENT;
-		fail(tls, GNUTLS_E_UNEXPECTED_PACKET);
-	}
-	tls->heard |= tls->in_left > 0;
-	/* GnuTLS pulls no further than to the end of a record; after one of its own, such as new keys, it wants to be called again */
-	while (!tls->err && !tls->plain.size && tls->in_left) {
-		if (tls->shaken)
-			open_record(tls);
-		else
-			shake(tls);
-	}
-	*at = len - (uint32_t)tls->in_left;
-	tls->in_left = 0;
-	if (tls->err)
-		return tls->err;
-	*ret_plain = tls->plain.data;
-	return tls->plain.size;
+	return cfs_tls_peek_into(tls, wire, at, len, (struct iovec){ NULL, 0 }, ret_plain);
 }
 
 void cfs_tls_consume(struct cfs_tls *tls, size_t bytes)
 {
-	CFS_ASSERT(tls->packet && bytes <= tls->plain.size);
-	tls->plain.data += bytes;
-	tls->plain.size -= (unsigned)bytes;
-	if (!tls->plain.size) {
-		gnutls_packet_deinit(tls->packet);
-		tls->packet = NULL;
-	}
+	CFS_ASSERT(bytes <= tls->plain.left);
+	tls->plain.at += bytes;
+	tls->plain.left -= bytes;
 }
 
 /* ---- sending ----------------------------------------------------------------------------------- */
 
 size_t cfs_tls_pending(const struct cfs_tls *tls)
 {
-	return tls->n_pending;
-}
-
-static void put_pending(struct cfs_tls *tls)
-{
-	size_t done = put_out(tls, tls->pending, tls->n_pending);
-
-	tls->n_pending -= done;
-	if (tls->n_pending) {
-		memmove(tls->pending, tls->pending + done, tls->n_pending);
-	} else {
-		free(tls->pending);
-		tls->pending = NULL;
-	}
-}
-
-/* `bytes` from `from` on in one piece: where they are, or gathered in `room`, so that small messages share a record */
-static const uint8_t *in_one_piece(const struct iovec *part, size_t from, size_t bytes,
-				   uint8_t *room)
-{
-	for (; from >= part->iov_len; part++)
-		from -= part->iov_len;
-	if (part->iov_len - from >= bytes)
-		return (const uint8_t *)part->iov_base + from;
-	for (size_t have = 0, n; have < bytes; have += n, part++, from = 0) {
-		n = cfs_min(part->iov_len - from, bytes - have);
-		memcpy(room + have, (const uint8_t *)part->iov_base + from, n);
-	}
-	return room;
+	return tls->traffic.out.n_pending;
 }
 
 ssize_t cfs_tls_seal(struct cfs_tls *tls, const struct iovec *plain, size_t from, size_t bytes,
 		     uint8_t *wire, size_t wire_max)
 {
-	uint8_t room[CFS_TLS_RECORD_BYTES];
-	ssize_t n = 0;
+	struct cfs_tls_output *out = &tls->traffic.out;
+	int rc;
 
-	CFS_ASSERT(!bytes || cfs_tls_ready(tls));
-	tls->out = wire;
-	tls->out_left = wire_max;
-	put_pending(tls);
-	for (size_t done = 0; done < bytes; done += (size_t)n) {
-		size_t len = cfs_min(bytes - done, sizeof(room));
+	CFS_ASSERT(!bytes || (cfs_tls_ready(tls) && !cfs_tls_offloaded(tls, CFS_TLS_SEND)));
+	cfs_output_begin(out, wire, wire_max);
+	rc = cfs_traffic_seal(&tls->traffic, plain, from, bytes);
+	out->room = 0;
+	return rc ? checked(tls, rc) : out->at - wire;
+}
 
-		n = gnutls_record_send(tls->session, in_one_piece(plain, from + done, len, room),
-				       len);
-		if (n < 0)
-			break;
-	}
-	tls->out_left = 0;
-	return n < 0 ? fail(tls, (int)n) : tls->out - wire;
+/* ---- kTLS -------------------------------------------------------------------------------------- */
+
+void cfs_tls_offload(struct cfs_tls *tls, int fd, enum cfs_tls_direction direction)
+{
+	if (cfs_tls_ready(tls) && (direction == CFS_TLS_SEND || !tls->plain.left))
+		cfs_traffic_offload(&tls->traffic, fd, direction);
+}
+
+bool cfs_tls_offloaded(const struct cfs_tls *tls, enum cfs_tls_direction direction)
+{
+	return tls->traffic.place[direction] == CFS_TRAFFIC_KERNEL;
+}
+
+int cfs_tls_before_send(struct cfs_tls *tls)
+{
+	return tls->err ? tls->err : checked(tls, cfs_traffic_before_send(&tls->traffic));
+}
+
+int cfs_tls_receive_failed(struct cfs_tls *tls, int err)
+{
+	return tls->err ? tls->err : checked(tls, cfs_traffic_receive_failed(&tls->traffic, err));
 }

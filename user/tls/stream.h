@@ -18,6 +18,14 @@
 
 struct cfs_tls;
 
+enum cfs_tls_direction {
+	CFS_TLS_SEND,
+	CFS_TLS_RECEIVE,
+	CFS_TLS_DIRECTIONS,
+};
+
+#define CFS_TLS_KEY_RECORDS (1u << 23) /* sent with one key before it is replaced */
+#define CFS_TLS_PARTS_MAX 64u /* of the plaintext of one cfs_tls_seal() */
 #define CFS_TLS_RECORD_BYTES (16u << 10) /* of plaintext in one record, at most */
 #define CFS_TLS_SLICE_BYTES \
 	(128u << 10) /* for one system call: enough to pay for it, and still in the CPU's cache */
@@ -32,6 +40,9 @@ struct cfs_tls;
 int cfs_tls_create(struct cfs_creds *creds, bool accepting, struct cfs_tls **ret_tls);
 /* NULL is fine */
 void cfs_tls_destroy(struct cfs_tls *tls);
+
+/* Replace the sending key after fewer records than CFS_TLS_KEY_RECORDS. */
+void cfs_tls_limit_key(struct cfs_tls *tls, uint32_t records);
 
 /* is the handshake over, and has nothing failed since? */
 bool cfs_tls_ready(const struct cfs_tls *tls);
@@ -49,6 +60,9 @@ const char *cfs_tls_cipher(const struct cfs_tls *tls);
  */
 ssize_t cfs_tls_peek(struct cfs_tls *tls, const uint8_t *wire, uint32_t *at, uint32_t len,
 		     const uint8_t **ret_plain);
+/* The same, but a record that fits is decrypted straight to @place, which *ret_plain then equals. */
+ssize_t cfs_tls_peek_into(struct cfs_tls *tls, const uint8_t *wire, uint32_t *at, uint32_t len,
+			  struct iovec place, const uint8_t **ret_plain);
 void cfs_tls_consume(struct cfs_tls *tls, size_t bytes);
 
 /* bytes that wait to be sent, plaintext or not: the handshake, an alert, what did not fit */
@@ -67,6 +81,20 @@ ssize_t cfs_tls_seal(struct cfs_tls *tls, const struct iovec *plain, size_t from
  * Return: 0: no need; 1: it is still good, and that took a signature's time; -CFS_TLS_E_*, with an alert pending.
  */
 int cfs_tls_recheck(struct cfs_tls *tls);
+
+/* ---- kTLS: in an offloaded direction the socket carries plaintext, without peek or seal ---- */
+
+/**
+ * cfs_tls_offload() - hand one direction to the kernel, if it can take it and a record has just ended.
+ * @fd: borrowed from now on. Everything sealed has been written to it, or everything read from it
+ *      has been peeked at, and no such operation is in progress.
+ */
+void cfs_tls_offload(struct cfs_tls *tls, int fd, enum cfs_tls_direction direction);
+bool cfs_tls_offloaded(const struct cfs_tls *tls, enum cfs_tls_direction direction);
+/* Before each offloaded send of up to 32 MiB: replaces a worn key. 0 or a final error. */
+int cfs_tls_before_send(struct cfs_tls *tls);
+/* An offloaded receive failed with @err. 0: it was a key update, receive again; or a final error. */
+int cfs_tls_receive_failed(struct cfs_tls *tls, int err);
 
 /* do these first bytes of a connection look like a handshake or an alert? For who expected something else */
 static inline bool cfs_tls_begins(const void *wire, size_t len)

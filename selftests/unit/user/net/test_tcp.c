@@ -625,7 +625,7 @@ static void begin_move(struct fixture *f, struct move *m, struct end *client, un
 {
 	static const struct cfs_conn_handler moving = { on_open, on_msg_detach, on_close, on_detach };
 
-	m->creds = cfs_container_of(f->net, struct tcp_net, net)->creds;
+	m->creds = cfs_container_of(f->net, struct tcp_net, net)->link.creds;
 	assert_int_equal(f->net->ops->listen(f->net, "127.0.0.1:0", &moving, m), 0);
 	snprintf(f->addr, sizeof(f->addr), "127.0.0.1:%u", cfs_net_tcp_port(f->net));
 	assert_int_equal(f->net->ops->connect(f->net, f->addr, &handler, client, &client->conn), 0);

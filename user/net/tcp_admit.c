@@ -1,0 +1,144 @@
+// SPDX-License-Identifier: MIT
+/*
+ * tcp_admit.c - bounds strangers: accepted connections that have not finished their handshake or,
+ * in plaintext, their first message. See tcp_i.h.
+ *
+ * Strangers do not count towards CFS_NET_CONNS_MAX. When there are too many, a new one displaces
+ * the oldest of the source that has the most, so a flood displaces its own connections.
+ */
+#include <errno.h>
+#include <sys/resource.h>
+
+#include "base/log.h"
+#include "net/socket.h"
+#include "net/tcp_i.h"
+
+#define FEW_STRANGERS 8u /* of a source whose handshakes go first */
+
+void tcp_admit_init(struct tcp_net *t)
+{
+	struct tcp_strangers *s = &t->strangers;
+	struct cfs_clock *clock = cfs_loop_clock(t->loop);
+	struct rlimit files;
+
+	cfs_list_init(&s->waiting);
+	s->seed = clock->ops->random(clock);
+	s->max = TCP_STRANGERS_MAX;
+	if (!getrlimit(RLIMIT_NOFILE, &files) && files.rlim_cur / 4 < s->max)
+		s->max = (uint32_t)files.rlim_cur / 4 + 1;
+}
+
+static bool is_waiting(const struct tcp_conn *c)
+{
+	return !cfs_list_empty(&c->stranger_link);
+}
+
+static void stop_waiting(struct tcp_conn *c)
+{
+	struct tcp_strangers *s = &c->t->strangers;
+
+	if (!is_waiting(c))
+		return;
+	cfs_list_del(&c->stranger_link);
+	s->n_waiting--;
+	s->of_source[c->source]--;
+	s->bytes -= c->stranger_bytes;
+}
+
+static void turn_away(struct tcp_conn *c)
+{
+	c->t->strangers.turned_away++;
+	stop_waiting(c);
+	tcp_conn_fail(c, -ECONNRESET);
+}
+
+static void displace_one(struct tcp_strangers *s)
+{
+	struct cfs_list *pos;
+	uint16_t most = 0;
+
+	for (unsigned i = 0; i < TCP_SOURCES; i++)
+		most = cfs_max(most, s->of_source[i]);
+	cfs_list_for_each(pos, &s->waiting) {
+		struct tcp_conn *c = cfs_list_entry(pos, struct tcp_conn, stranger_link);
+
+		if (s->of_source[c->source] == most) {
+			turn_away(c);
+			return;
+		}
+	}
+}
+
+void tcp_admit_arrived(struct tcp_conn *c, const struct sockaddr_storage *from)
+{
+	struct tcp_strangers *s = &c->t->strangers;
+
+	if (s->n_waiting >= s->max)
+		displace_one(s);
+	c->stranger = true;
+	c->source = (uint16_t)(cfs_socket_hash_host(from, s->seed) % TCP_SOURCES);
+	cfs_list_add_tail(&s->waiting, &c->stranger_link);
+	s->n++;
+	s->n_waiting++;
+	s->of_source[c->source]++;
+}
+
+void tcp_admit_forget(struct tcp_conn *c)
+{
+	stop_waiting(c);
+	c->t->strangers.n -= c->stranger;
+	c->stranger = false;
+}
+
+bool tcp_admit_is_full(const struct tcp_net *t)
+{
+	return t->n_conns - t->strangers.n >= CFS_NET_CONNS_MAX;
+}
+
+void tcp_admit(struct tcp_conn *c)
+{
+	if (!tcp_admit_is_full(c->t)) {
+		tcp_admit_forget(c);
+		return;
+	}
+	c->t->refused++;
+	tcp_conn_fail(c, -ECONNRESET);
+}
+
+void tcp_admit_progress(struct tcp_conn *c)
+{
+	struct tcp_strangers *s = &c->t->strangers;
+
+	if (cfs_channel_peer(&c->channel) && cfs_channel_ready(&c->channel)) {
+		tcp_admit(c);
+	} else if (!c->stranger_bytes) {
+		c->stranger_bytes = cfs_channel_claim(&c->channel);
+		s->bytes += c->stranger_bytes;
+		if (s->bytes > TCP_STRANGER_BYTES)
+			turn_away(c);
+	}
+}
+
+bool tcp_admit_goes_first(const struct tcp_conn *c)
+{
+	return !c->stranger || c->t->strangers.of_source[c->source] <= FEW_STRANGERS;
+}
+
+void tcp_admit_tick(struct tcp_net *t)
+{
+	struct tcp_strangers *s = &t->strangers;
+
+	while (s->n_waiting) {
+		struct tcp_conn *oldest =
+			cfs_list_first(&s->waiting, struct tcp_conn, stranger_link);
+
+		if (t->ticks - oldest->since_tick <= TCP_CONNECT_TICKS)
+			break;
+		turn_away(oldest);
+	}
+	if (s->turned_away)
+		cfs_warn(
+			"net: closed %u unauthenticated connections: too many, too large or too slow",
+			s->turned_away);
+	s->turned_away = 0;
+}
