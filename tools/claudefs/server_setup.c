@@ -50,7 +50,7 @@ int cmd_setup_absolute(const char *path, char *ret, size_t size)
 /* The server runs in another working directory. @dir need not exist yet. */
 static int put_directory(FILE *file, const char *key, const char *dir)
 {
-	char absolute[PATH_MAX];
+	char absolute[PATH_MAX] = "";
 	struct stat st;
 
 	if (!dir)
