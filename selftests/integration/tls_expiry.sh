@@ -81,6 +81,15 @@ claudefs cert issue other client stranger stranger
 claudefs cert issue --confine /tenant tls client tenant tenant
 told "plaintext" "" ENOKEY "speaks only TLS"
 told "another CA" stranger EBADE "no sound certificate of an authority in ca.crt"
+cat tls/ca.crt >>stranger/ca.crt
+told "a CA that only the server lacks" stranger EKEYREJECTED "no authority in its ca.crt"
+claudefs cert issue tls client revoked revoked
+claudefs cert revoke tls revoked
+cp tls/ca.crl tls/server/
+kill -HUP "$(cluster_pid server)"
+is_refused() { ! claudefs status --tls revoked; }
+wait_for 20 is_refused
+told "revoked" revoked EKEYREJECTED "our certificate: it is revoked"
 told "expired" expired EKEYEXPIRED "tls.crt: its certificate has expired"
 like "$(claudefs status --tls tenant 2>&1)" "confined to a directory.*status MOUNTPOINT" "confined: status"
 like "$(claudefs node ls --tls tenant 2>&1)" "confined to a directory" "confined: node ls"
