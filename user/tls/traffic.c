@@ -233,7 +233,7 @@ ssize_t cfs_traffic_open(struct cfs_traffic *t, struct cfs_tls_input *in, struct
 
 int cfs_traffic_receive_failed(struct cfs_traffic *t, int err)
 {
-	uint8_t content[8], type = 0;
+	uint8_t content[8] = { 0 }, type = 0;
 	ssize_t n = err;
 
 	/* The kernel holds a control record back until it is asked for with its type. */

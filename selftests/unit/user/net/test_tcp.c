@@ -164,7 +164,7 @@ static int setup(void **state, enum mode mode, uint64_t pool_bytes)
 	if (mode == LOOPBACK)
 		assert_int_equal(cfs_net_loopback_create(f->loop, &f->net), 0);
 	else
-		assert_int_equal(tcp_net_create(f->loop, &(struct cfs_link_opts){ .creds = f->pki ? f->pki->server : NULL }, pool_bytes, mode != OWN, &f->net), 0);
+		assert_int_equal(tcp_net_create(f->loop, &(struct cfs_link_opts){ .creds = f->pki ? f->pki->server : NULL, .key_records = mode == TLS_ZC ? 5 : 0 }, pool_bytes, mode != OWN, &f->net), 0);
 	if (mode == SINGLE)
 		cfs_container_of(f->net, struct tcp_net, net)->multi_recv = false;
 	if (mode == ZC || mode == TLS_ZC)
@@ -233,6 +233,17 @@ static void test_echo(void **state)
 	TURN_UNTIL(f, client.closed && server.closed);
 	assert_int_equal(client.close_err, 0);
 	assert_int_equal(server.close_err, 0);
+}
+
+static void test_registered_payloads(void **state)
+{
+	struct fixture *f = *state;
+	struct tcp_net *t = cfs_container_of(f->net, struct tcp_net, net);
+
+	if (!t->send_zc || cfs_loop_mem_add(f->loop, bulk, 2 << 20))	/* the longest payloads reach beyond it */
+		skip();
+	test_echo(state);
+	assert_true(t->fixed_sends > 0);
 }
 
 /* small messages one at a time, and in bursts */
@@ -716,6 +727,7 @@ int main(void)
 #define ON_ALL(t) ON_TCP(t), T(t, tls), T(t, tls_zc), T(t, loopback)
 	const struct CMUnitTest tests[] = {
 		ON_ALL(test_echo),
+		T(test_registered_payloads, zc),
 		ON_ALL(test_small),
 		ON_ALL(test_close_sends_the_queue),
 		ON_ALL(test_bounded_queue),

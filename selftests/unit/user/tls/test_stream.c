@@ -281,7 +281,7 @@ static void test_wrong_files(void **state)
 	pki_destroy(other);
 }
 
-/* GnuTLS takes new keys after 2^24 records, which a busy connection has within an hour */
+/* keys are replaced after 2^23 records, which a busy connection has within an hour */
 static void test_many_records(void **state)
 {
 	unsigned n = atoi(getenv("T_LONG") ?: "0") ? (1u << 24) + 1000 : 1000;

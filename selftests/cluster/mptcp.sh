@@ -1,0 +1,54 @@
+#!/bin/bash
+# A mount reaches three servers over two links with MPTCP. Either link is cut while fio writes and
+# verifies: there is no error, and every connection survives.
+# lane: long
+# timeout: 300
+# parallel: yes
+# shellcheck source=selftests/lib/tap.sh
+. "$T_TOP/selftests/lib/tap.sh"
+# shellcheck source=selftests/lib/cluster.sh
+. "$T_TOP/selftests/lib/cluster.sh"
+# shellcheck source=selftests/lib/servers.sh
+. "$T_TOP/selftests/lib/servers.sh"
+# shellcheck source=selftests/lib/two_links.sh
+. "$T_TOP/selftests/lib/two_links.sh"
+command -v fio >/dev/null || skip_all "no fio"
+
+# The inodes of the mount's MPTCP sockets.
+sockets() { ss -HMne state established | grep -o 'ino:[0-9]*' | sort; }
+sent() { ip -j -s link show "link$1" | python3 -c 'import json, sys; print(json.load(sys.stdin)[0]["stats64"]["tx"]["bytes"])'; }
+has_sent() { [ "$(sent "$1")" -ge "$2" ]; }
+carries() { wait_for 60 has_sent "$1" $(($(sent "$1") + (16 << 20))); } # LINK
+verify_until_stopped() { # MOUNT
+	until [ -e "stop-$1" ]; do
+		fio --name="$1" --directory="$1" --size=16m --rw=randwrite --bs=256k --direct=1 --end_fsync=1 \
+			--verify=crc32c --verify_fatal=1 --verify_dump=0 --output="fio-$1" || return
+	done
+}
+
+links_begin
+for link in 1 2; do # a limit makes the scheduler use both
+	tc qdisc add dev link$link root tbf rate 200mbit burst 256k latency 20ms
+done
+links_servers 3 "mptcp = on"
+for link in 1 2; do
+	cluster_mount m$link mptcp
+	verify_until_stopped m$link &
+	writer=$!
+	try "link 1 carries data" carries 1
+	try "link 2 carries data" carries 2
+	sockets >before
+	try "the mount has MPTCP connections" test -s before
+	links_cut $link
+	try "link $link is cut, and the other carries on" carries $((3 - link))
+	sleep 5
+	touch stop-m$link
+	wait $writer
+	is $? 0 "... fio verifies all it wrote"
+	is "$(sockets | comm -13 - before)" "" "... and no connection was lost"
+	links_mend $link
+	cluster_umount m$link
+done
+servers_stop
+cluster_end
+done_testing

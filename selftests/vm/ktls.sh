@@ -1,0 +1,15 @@
+#!/bin/bash
+# kTLS, which the host's kernel may lack: see guest/ktls.sh.
+# lane: vm
+# timeout: 900
+# net: host
+# parallel: yes
+# shellcheck source=selftests/lib/tap.sh
+. "$T_TOP/selftests/lib/tap.sh"
+# shellcheck source=selftests/lib/cluster.sh
+. "$T_TOP/selftests/lib/cluster.sh"
+# shellcheck source=selftests/lib/vm.sh
+. "$T_TOP/selftests/lib/vm.sh"
+vm_need 7
+vm_tap --timeout 800 --cpus 1 --disk "$T_DIR/scratch,size=8G,cache=unsafe" -- "$T_TOP/selftests/vm/guest/ktls.sh"
+done_testing
