@@ -1,0 +1,25 @@
+#!/bin/bash
+# tcp.sh: 1 MiB messages over one loopback connection take turns with one iperf3 stream.
+# shellcheck source=tools/bench/cluster.d/lib.sh
+. "$T_TOP/tools/bench/cluster.d/lib.sh"
+
+stream_rate() {
+	iperf3 -c 127.0.0.1 -t 2 -l 1M -J |
+		python3 -c 'import json, sys; print(json.load(sys.stdin)["end"]["sum_received"]["bits_per_second"] / 2**23)'
+}
+listening() { ss -Hltn 'sport = 5201' | grep -q .; }
+
+command -v iperf3 || { echo "iperf3 is not installed"; exit 1; }
+ip link set lo up
+iperf3 -s -B 127.0.0.1 &
+cleanup stop_pid $!
+wait_for 10 listening || exit 1
+for _ in $(seq "$ROUNDS"); do
+	stream_rate >>iperf && "$T_BIN/net_echo" -t 1500 >out || exit 1
+	awk '/^bulk/ { print $(NF - 1) >>$2 }' out
+done
+for way in to from; do
+	row "1 MiB messages $way the server: $(median $way) MiB/s, iperf3 $(median iperf)" \
+		"$(median $way)" "$(median iperf)" '>=' 0.9
+done
+done_testing
