@@ -48,8 +48,9 @@ server_start() { # SERVER
 server_status() { CLUSTER_ADDR=$LINKS_SERVER:951$1 cluster_status "$2" 2>/dev/null; } # SERVER EXPRESSION
 
 links_servers() {
-	local i members='' addresses=''
+	local i cluster='' members='' addresses=''
 	for i in $(seq "$1"); do members+=" $i@$LINKS_SERVER:951$i" addresses+=,$LINKS_SERVER:951$i; done
+	[ "$1" = 1 ] || cluster=$'[cluster]\ncopies = 2\n'"members =$members"
 	for i in $(seq "$1"); do
 		SERVERS+=("$i")
 		server_format "$i"
@@ -59,9 +60,7 @@ links_servers() {
 			advertise = $LINKS_SERVER:951$i
 			state_dir = $T_DIR/state$i
 			$2
-			[cluster]
-			members =$members
-			copies = $(($1 > 1 ? 2 : 1))
+			$cluster
 			[target.0]
 			path = $T_DIR/$i.img
 		END
@@ -69,5 +68,6 @@ links_servers() {
 	done
 	# shellcheck disable=SC2034 # cluster.sh reads it
 	CLUSTER_ADDR=${addresses#,}
-	try "the servers are up" wait_for 60 servers_up
+	try "the first server starts" wait_for 30 grep -q ' serving on ' "$T_DIR/claudefsd1.log"
+	[ "$1" = 1 ] || try "the servers find each other" wait_for 60 servers_up
 }
