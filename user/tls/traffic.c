@@ -9,7 +9,6 @@
 #include "tls/tls_i.h"
 
 #define PENDING_MAX_BYTES (64u << 10)
-#define OPENED_BYTES (CFS_TLS_RECORD_BYTES + 8)
 #define KEY_UPDATE 24u /* HandshakeType */
 /* RFC 8446 5.5 allows 2^24.5. A key that could not be replaced by then ends the connection. */
 #define KEY_RECORDS_MAX (1u << 24)
@@ -21,7 +20,8 @@ void cfs_traffic_fini(struct cfs_traffic *t)
 	cfs_record_key_wipe(&t->key[CFS_TLS_SEND]);
 	cfs_record_key_wipe(&t->key[CFS_TLS_RECEIVE]);
 	free(t->out.pending);
-	free(t->buffers);
+	free(t->opened);
+	free(t->pieces);
 }
 
 static int broken(struct cfs_traffic *t, gnutls_alert_description_t alert)
@@ -178,7 +178,7 @@ static bool gather(struct cfs_traffic *t, struct cfs_tls_input *in, size_t want)
 {
 	const size_t n = t->gathered < want ? cfs_min(want - t->gathered, in->left) : 0;
 
-	memcpy(t->buffers + OPENED_BYTES + t->gathered, in->at, n);
+	memcpy(t->pieces + t->gathered, in->at, n);
 	t->gathered += n;
 	in->at += n;
 	in->left -= n;
@@ -197,7 +197,7 @@ static ssize_t next_record(struct cfs_traffic *t, struct cfs_tls_input *in,
 		in->left -= size;
 		return (ssize_t)size;
 	}
-	*ret_record = t->buffers + OPENED_BYTES;
+	*ret_record = t->pieces;
 	if (!gather(t, in, CFS_RECORD_HEADER))
 		return 0;
 	size = cfs_record_size(*ret_record);
@@ -216,14 +216,16 @@ ssize_t cfs_traffic_open(struct cfs_traffic *t, struct cfs_tls_input *in, struct
 	uint8_t *plain, type;
 	ssize_t n;
 
-	if (!t->buffers)
-		t->buffers = malloc(OPENED_BYTES + CFS_RECORD_WIRE_MAX);
-	if (!t->buffers)
+	if (!t->opened) {
+		t->opened = malloc(cfs_record_room(CFS_RECORD_WIRE_MAX));
+		t->pieces = malloc(CFS_RECORD_WIRE_MAX);
+	}
+	if (!t->opened || !t->pieces)
 		return -ENOMEM;
 	n = next_record(t, in, &record);
 	if (n <= 0)
 		return n;
-	plain = cfs_record_room((size_t)n) <= place.iov_len ? place.iov_base : t->buffers;
+	plain = cfs_record_room((size_t)n) <= place.iov_len ? place.iov_base : t->opened;
 	n = cfs_record_open(&t->key[CFS_TLS_RECEIVE], record, (size_t)n, plain, &type);
 	if (n < 0)
 		return broken(t, GNUTLS_A_BAD_RECORD_MAC);

@@ -43,7 +43,8 @@ struct cfs_traffic {
 	bool update_due;
 	int alert; /* to be sent for the error that was returned; 0: none */
 	struct cfs_tls_output out;
-	uint8_t *buffers; /* one opened record, then one that arrives in pieces */
+	uint8_t *opened; /* the plaintext of one record */
+	uint8_t *pieces; /* `gathered` bytes of an incomplete record */
 	size_t gathered;
 };
 
