@@ -556,6 +556,8 @@ static int check_members(struct cfs_config *c, char *errbuf, size_t errlen)
 	errbuf[0] = 0;
 	if (c->n_join)
 		snprintf(errbuf, errlen, "[cluster] join: who joins a cluster gets its members and copies from there: leave them out");
+	else if (!n)
+		snprintf(errbuf, errlen, "[cluster] copies needs members; for a running cluster use: claudefs member copies %" PRIu32, c->copies);
 	else if (n < 3 || n % 2 == 0)
 		snprintf(errbuf, errlen, "[cluster] members: %u are named; it takes 3, 5 or 7, so that a majority is left when one is away", n);
 	else if (c->copies > n)
