@@ -97,7 +97,7 @@ static void members(void **state)
 		{ "members = 0@a:1 4@b:1 5@c:1 6@d:1\n", "3, 5 or 7" },
 		{ "members = 0@a:1 4@b:1 5@c:1\ncopies = 4\n", "at most 3" },
 		{ "members = 0@a:2 4@b:1 5@c:1\n", "none of them is this server" },
-		{ "copies = 2\n", "3, 5 or 7" },
+		{ "copies = 2\n", "claudefs member copies 2" },
 		{ "join = b:1\ncopies = 2\n", "leave them out" },
 	};
 	char text[256];
