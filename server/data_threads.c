@@ -51,7 +51,7 @@ static int open_thread(struct thread *t)
 	t->failed = "a data thread's io_uring";
 	rc = cfs_dev_loop_create(RING_ENTRIES, paths, p->n_targets, &t->loop);
 	if (!rc)
-		rc = cfs_net_tcp_create(t->loop, &p->link, &t->net);
+		rc = cfs_net_create(t->loop, &p->link, &t->net);
 	for (unsigned i = 0; i < p->n_targets && !rc; i++)
 		if (paths[i]) {
 			t->failed = paths[i];

@@ -235,7 +235,7 @@ static int start(struct server *s)
 	if (rc)
 		return rc;
 	held_ns = cfs_clock_boot_ns(s->clock);
-	rc = cfs_net_tcp_create(s->loop, &s->config.link, &s->net);
+	rc = cfs_net_create(s->loop, &s->config.link, &s->net);
 	if (!rc)
 		rc = cfs_net_loopback_create(s->loop, &s->local_net);
 	if (rc)

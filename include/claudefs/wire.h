@@ -138,6 +138,7 @@ enum cfs_opcode {
 	CFS_OP_HEALTH_REPORT = 115,	/* reply: JSON text, or CFS_E_NOTLEADER */
 	CFS_OP_NODE_REPORT = 116,	/* wire_map.h */
 	CFS_OP_ACCESS = 117,	/* wire_access.h */
+	/* 120 and 121 belong to the transport: wire_rdma.h */
 };
 #define cfs_op_mutates(op) ((op) == CFS_OP_SESSION_OPEN || (op) == CFS_OP_SESSION_CLOSE || \
 			    ((op) >= CFS_OP_SETATTR && (op) <= CFS_OP_INTENTS))
@@ -153,6 +154,7 @@ enum cfs_role { CFS_ROLE_WORKER = 1, CFS_ROLE_CALLBACK = 2, CFS_ROLE_ADMIN = 3, 
 #define CFS_FEAT_DELEGATE	32ull	/* wire_intent.h, CFS_BRK_DELEGATION */
 #define CFS_FEAT_STAGE		64ull	/* CFS_CI_STAGE */
 #define CFS_FEAT_POOLS		128ull	/* wire_map.h, CFS_SA_LAYOUT */
+#define CFS_FEAT_RDMA		256ull	/* wire_rdma.h; added by the transport, so not in CFS_FEAT_ALL */
 #define CFS_FEAT_ALL		(CFS_FEAT_THROUGH | CFS_FEAT_LOCK_LEASE | CFS_FEAT_WRITEBACK | \
 				 CFS_FEAT_EXACT_READ | CFS_FEAT_IMMUTABLE | CFS_FEAT_DELEGATE | \
 				 CFS_FEAT_STAGE | CFS_FEAT_POOLS)

@@ -14,6 +14,7 @@
 
 #include "base/crc32c.h"
 #include "base/log.h"
+#include "net/rdma_mem.h"
 #include "server/store/store_i.h"
 
 struct cfs_rbuf {
@@ -64,6 +65,7 @@ void cfs_read_exit(struct cfs_store *st)
 			struct cfs_rbuf *rb = cfs_list_first(&c->free, struct cfs_rbuf, node);
 
 			cfs_list_del(&rb->node);
+			cfs_rdma_mem_del(rb->buf);
 			cfs_dev_mem_del(st->dev, rb->buf);
 			free(rb->buf);
 			free(rb);
@@ -167,6 +169,7 @@ static struct cfs_rbuf *rbuf_take(struct cfs_store *st, struct cfs_rclass *c)
 		return NULL;
 	}
 	cfs_dev_mem_add(st->dev, rb->buf, BLK + c->size);
+	cfs_rdma_mem_add(rb->buf, BLK + c->size);
 	cfs_list_init(&rb->node);
 	rb->cls = c;
 	c->n++;

@@ -25,6 +25,7 @@ struct cfs_pool {
 	struct cfs_pbuf *free[N_CLASSES];
 	void (*waiter)(void *arg);
 	void *waiter_arg;
+	struct cfs_pool_registrar registrar;
 };
 
 int cfs_pool_create(uint64_t max_bytes, struct cfs_pool **ret_pool)
@@ -46,8 +47,15 @@ void cfs_pool_set_waiter(struct cfs_pool *pool, void (*fn)(void *arg), void *arg
 	pool->waiter_arg = arg;
 }
 
+void cfs_pool_set_registrar(struct cfs_pool *pool, struct cfs_pool_registrar registrar)
+{
+	pool->registrar = registrar;
+}
+
 static void pbuf_free(struct cfs_pbuf *buf)
 {
+	if (buf->pool->registrar.del)
+		buf->pool->registrar.del(buf->pool->registrar.loop, buf->data);
 	buf->pool->bytes -= class_bytes[buf->size_class];
 	free(buf->data);
 	free(buf);
@@ -69,6 +77,8 @@ static struct cfs_pbuf *pbuf_alloc(struct cfs_pool *pool, uint32_t size_class)
 	}
 	if (size >= HUGE_PAGE)
 		madvise(buf->data, size, MADV_HUGEPAGE);	/* two faults instead of a thousand */
+	if (pool->registrar.add)
+		pool->registrar.add(pool->registrar.loop, buf->data, size);
 	pool->bytes += size;
 	return buf;
 }

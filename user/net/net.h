@@ -3,7 +3,7 @@
  * net.h - the network seam: whole ClaudeFS messages over connections.
  *
  * Implementations: `tcp` (io_uring, ring/), `loopback` (two ends in one thread), the
- * simulator's network (sim/), later `rdma`. Events come on the thread that owns the net,
+ * simulator's network (sim/), `rdma` (wraps `tcp`). Events come on the thread that owns the net,
  * never inside send() or close(). A connection delivers messages in order, whole and with
  * verified header and body checksums, or it closes: there is no third outcome.
  */
@@ -142,6 +142,13 @@ void cfs_msg_free(struct cfs_msg *msg);
 int cfs_net_tcp_create(struct cfs_loop *loop, const struct cfs_link_opts *link, struct cfs_net **ret_net);
 /* the port of the net's latest listener, for who listened on port 0; 0: there is none */
 uint16_t cfs_net_tcp_port(struct cfs_net *net);
+/* the socket of one of its connections, for asking its addresses; -1: it has none */
+int cfs_net_tcp_fd(struct cfs_conn *conn);
+/**
+ * cfs_net_create() - a server's net: cfs_net_tcp_create(), whose connections move to RDMA after HELLO if @link and the
+ * host allow it (docs/rdma.md). The loop must outlive every message taken from it.
+ */
+int cfs_net_create(struct cfs_loop *loop, const struct cfs_link_opts *link, struct cfs_net **ret_net);
 /** cfs_net_loopback_create() - listen and connect within one thread, for a node's own services. */
 int cfs_net_loopback_create(struct cfs_loop *loop, struct cfs_net **ret_net);
 

@@ -8,6 +8,8 @@
 #ifndef CFS_NET_POOL_H
 #define CFS_NET_POOL_H
 
+#include <stddef.h>
+
 #include "net/net.h"
 
 struct cfs_pool;
@@ -28,6 +30,14 @@ struct cfs_pbuf {
 int cfs_pool_create(uint64_t max_bytes, struct cfs_pool **ret_pool);
 /* called when a buffer comes back after a refusal; NULL fn: nobody listens any more */
 void cfs_pool_set_waiter(struct cfs_pool *pool, void (*fn)(void *arg), void *arg);
+/* told of each buffer's memory after it is allocated and before it is freed; `loop` must outlive every buffer */
+struct cfs_pool_registrar {
+	struct cfs_loop *loop;
+	void (*add)(struct cfs_loop *loop, void *base, size_t len);
+	void (*del)(struct cfs_loop *loop, void *base);
+};
+/* before the first cfs_pool_take() */
+void cfs_pool_set_registrar(struct cfs_pool *pool, struct cfs_pool_registrar registrar);
 /* a buffer for `len` <= CFS_PAYLOAD_MAX bytes; NULL when the bound is reached: wait for the waiter's call */
 struct cfs_pbuf *cfs_pool_take(struct cfs_pool *pool, uint32_t len);
 void cfs_pool_give(struct cfs_pbuf *buf);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* conn.c - see conn.h. Requests and replies over a directly driven channel (net/direct.h). */
+/* conn.c - see conn.h. Requests and replies over a directly driven channel (net/direct.h) or RDMA link (net/rdma_direct.h). */
 #include "rpc/conn.h"
 
 #include <errno.h>
@@ -7,7 +7,8 @@
 #include <stdlib.h>
 
 #include "base/addr.h"
-#include "net/direct.h"
+#include "net/rdma_direct.h"
+#include "net/rdma_policy.h"
 #include "rpc/codec.h"
 
 #define CONNECT_DEFAULT_MS	10000u
@@ -17,6 +18,8 @@ _Static_assert(CFS_RPC_IOV_MAX == CFS_DIRECT_PARTS_MAX && CFS_RPC_NO_DEADLINE ==
 
 struct cfs_rpc_conn {
 	struct cfs_direct direct;
+	struct cfs_rdma_direct rdma;
+	bool may_use_rdma;
 	char peer[CFS_ADDR_MAX];
 };
 
@@ -29,6 +32,8 @@ int cfs_rpc_connect(const char *addr, const struct cfs_link_opts *link, uint32_t
 		free(conn);
 		return rc;
 	}
+	conn->rdma = (struct cfs_rdma_direct){ .anchor = &conn->direct };
+	conn->may_use_rdma = cfs_rdma_allowed(link);
 	snprintf(conn->peer, sizeof(conn->peer), "%s", addr);
 	*ret_conn = conn;
 	return 0;
@@ -36,8 +41,10 @@ int cfs_rpc_connect(const char *addr, const struct cfs_link_opts *link, uint32_t
 
 void cfs_rpc_close(struct cfs_rpc_conn *conn)
 {
-	if (conn)
-		cfs_direct_close(&conn->direct);
+	if (!conn)
+		return;
+	cfs_rdma_direct_close(&conn->rdma);
+	cfs_direct_close(&conn->direct);
 	free(conn);
 }
 
@@ -53,7 +60,7 @@ const char *cfs_rpc_peer(const struct cfs_rpc_conn *conn)
 
 struct cfs_link_info cfs_rpc_describe(const struct cfs_rpc_conn *conn)
 {
-	return cfs_direct_describe(&conn->direct);
+	return cfs_rdma_direct_describe(&conn->rdma);
 }
 
 void cfs_rpc_watch(struct cfs_rpc_conn *conn, struct cfs_direct_watch *watch)
@@ -61,23 +68,35 @@ void cfs_rpc_watch(struct cfs_rpc_conn *conn, struct cfs_direct_watch *watch)
 	conn->direct.watch = watch;
 }
 
+void cfs_rpc_lend(struct cfs_rpc_conn *conn, void *rep_payload, uint32_t rep_payload_max)
+{
+	conn->rdma.lent = true;
+	conn->rdma.sink = (struct iovec){ rep_payload, rep_payload_max };
+}
+
 int cfs_rpc_send(struct cfs_rpc_conn *conn, struct cfs_msg_hdr *hdr, const struct iovec *body,
 		 unsigned n_body, const void *payload, uint32_t payload_len, uint64_t deadline_boot_ns)
 {
-	return cfs_direct_send(&conn->direct, hdr, body, n_body, payload, payload_len, deadline_boot_ns);
+	const int rc = cfs_rdma_direct_send(&conn->rdma, hdr, body, n_body, payload, payload_len, deadline_boot_ns);
+
+	conn->rdma.lent = false;
+	return rc;
 }
 
 int cfs_rpc_send_file(struct cfs_rpc_conn *conn, struct cfs_msg_hdr *hdr, const struct iovec *body,
 		      unsigned n_body, const struct cfs_file_range *payload, uint64_t deadline_boot_ns)
 {
-	return cfs_direct_send_file(&conn->direct, hdr, body, n_body, payload, deadline_boot_ns);
+	const int rc = cfs_rdma_direct_send_file(&conn->rdma, hdr, body, n_body, payload, deadline_boot_ns);
+
+	conn->rdma.lent = false;
+	return rc;
 }
 
 int cfs_rpc_recv(struct cfs_rpc_conn *conn, struct cfs_rpc_reply *r, int interrupt_fd,
 		 uint64_t deadline_boot_ns)
 {
 	const struct cfs_direct_wait wait = { .deadline_ns = deadline_boot_ns, .interrupt_fd = interrupt_fd };
-	int rc = cfs_direct_recv_header(&conn->direct, &wait, &r->hdr);
+	int rc = cfs_rdma_direct_recv_header(&conn->rdma, &wait, &r->hdr);
 
 	if (rc)
 		return rc;
@@ -86,9 +105,9 @@ int cfs_rpc_recv(struct cfs_rpc_conn *conn, struct cfs_rpc_reply *r, int interru
 		r->pick(r);
 	r->body_len = r->payload_len = 0;
 	if (r->drop)
-		return cfs_direct_discard_rest(&conn->direct, &wait);
-	rc = cfs_direct_recv_rest(&conn->direct, &wait, (struct iovec){ r->body, r->body_max },
-				  (struct iovec){ r->payload, r->payload_max });
+		return cfs_rdma_direct_discard_rest(&conn->rdma, &wait);
+	rc = cfs_rdma_direct_recv_rest(&conn->rdma, &wait, (struct iovec){ r->body, r->body_max },
+				       (struct iovec){ r->payload, r->payload_max });
 	if (rc)
 		return rc;
 	r->body_len = cfs_le32_to_cpu(r->hdr.body_len);
@@ -170,9 +189,16 @@ int cfs_rpc_hello_with(struct cfs_rpc_conn *conn, const struct cfs_rpc_hello *he
 		return rc;
 	status = cfs_le32_to_cpu(r.hdr.status);
 	if (r.body_len != sizeof(rep))
-		return status && !r.body_len ? (int)status : cfs_direct_break(&conn->direct, -EPROTO);
+		return status && !r.body_len ? (int)status : cfs_rdma_direct_break(&conn->rdma, -EPROTO);
 	if (cfs_le32_to_cpu(rep.version) != CFS_WIRE_VERSION)
 		return CFS_E_VERSION;
+	/*
+	 * Leases must not depend on a second link, and a connection without a session is too short to gain. That one
+	 * still loads the libraries, before any request with a deadline would have to.
+	 */
+	if (!status && conn->may_use_rdma && hello->role == CFS_ROLE_WORKER && cfs_le64_to_cpu(rep.features) & CFS_FEAT_RDMA &&
+	    cfs_rdma_present() && hello->session)
+		cfs_rdma_direct_enable(&conn->rdma);
 	*ret_rep = rep;
 	return (int)status;
 }

@@ -5,7 +5,7 @@
  * One thread at a time owns a connection. Several requests may be in flight; replies come in any
  * order and are told apart by tag; on a callback connection requests of the server come the same
  * way. Every message is verified (magic, version, lengths, header and body checksum) before it is
- * handed out. No allocation after connect, but by TLS: bodies and payloads land in the caller's buffers. This
+ * handed out. No allocation after connect, but by TLS and RDMA: bodies and payloads land in the caller's buffers. This
  * layer knows nothing of sessions, slots or retries: client/core/rpc.h does.
  */
 #ifndef CFS_RPC_CONN_H
@@ -42,6 +42,14 @@ struct cfs_link_info cfs_rpc_describe(const struct cfs_rpc_conn *conn);
 /* from now on all waits are under @watch (net/direct.h), which is borrowed; NULL: none */
 struct cfs_direct_watch;
 void cfs_rpc_watch(struct cfs_rpc_conn *conn, struct cfs_direct_watch *watch);
+
+/**
+ * cfs_rpc_lend() - promise that the next request's payload, and the buffer for its reply's payload, stay valid until
+ * that reply is received or the connection is broken or closed. Its tag must be unique among those in flight.
+ *
+ * Over RDMA, the send then does not wait for the server to read, nor the server for the caller to receive.
+ */
+void cfs_rpc_lend(struct cfs_rpc_conn *conn, void *rep_payload, uint32_t rep_payload_max);
 
 /**
  * cfs_rpc_send() - send one message: writev of header, body and payload.

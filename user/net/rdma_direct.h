@@ -1,0 +1,56 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * rdma_direct.h - moves a directly driven connection (direct.h) to RDMA, and drives it there.
+ *
+ * The functions stand in for those of direct.h, with the same results, and use the TCP connection
+ * until a link is up. No call waits for that: each send advances the attempt by a step. A link that
+ * fails breaks the connection, and no key is valid once a call has reported that.
+ */
+#ifndef CFS_NET_RDMA_DIRECT_H
+#define CFS_NET_RDMA_DIRECT_H
+
+#include "net/direct.h"
+#include "net/rdma_link.h"
+
+enum cfs_rdma_phase {
+	CFS_RDMA_OFF,
+	CFS_RDMA_IDLE, /* may ask for an offer */
+	CFS_RDMA_ASKED,
+	CFS_RDMA_CONNECTING,
+	CFS_RDMA_SWITCHING, /* sends over RDMA, and still receives over TCP */
+	CFS_RDMA_ON,
+};
+
+/* The owner embeds this struct, zeroed but for `anchor`. */
+struct cfs_rdma_direct {
+	struct cfs_direct *anchor;
+	enum cfs_rdma_phase phase;
+	struct cfs_rdma_link *link;
+	struct cfs_addr host;
+	uint64_t not_before_ns;
+	int hangup; /* reported when everything before it has been received */
+	struct cfs_msg_hdr hdr; /* of the message being received */
+	bool lent; /* the next request's buffers: see cfs_rpc_lend() */
+	struct iovec sink;
+};
+
+/* The server has announced CFS_FEAT_RDMA, and this end allows RDMA and has it. */
+void cfs_rdma_direct_enable(struct cfs_rdma_direct *r);
+/* Leaves the anchor open. */
+void cfs_rdma_direct_close(struct cfs_rdma_direct *r);
+struct cfs_link_info cfs_rdma_direct_describe(const struct cfs_rdma_direct *r);
+int cfs_rdma_direct_break(struct cfs_rdma_direct *r, int err);
+
+int cfs_rdma_direct_send(struct cfs_rdma_direct *r, struct cfs_msg_hdr *hdr,
+			 const struct iovec *body, unsigned n_body, const void *payload,
+			 uint32_t payload_len, uint64_t deadline_ns);
+int cfs_rdma_direct_send_file(struct cfs_rdma_direct *r, struct cfs_msg_hdr *hdr,
+			      const struct iovec *body, unsigned n_body,
+			      const struct cfs_file_range *payload, uint64_t deadline_ns);
+int cfs_rdma_direct_recv_header(struct cfs_rdma_direct *r, const struct cfs_direct_wait *wait,
+				struct cfs_msg_hdr *ret_hdr);
+int cfs_rdma_direct_recv_rest(struct cfs_rdma_direct *r, const struct cfs_direct_wait *wait,
+			      struct iovec body, struct iovec payload);
+int cfs_rdma_direct_discard_rest(struct cfs_rdma_direct *r, const struct cfs_direct_wait *wait);
+
+#endif

@@ -1,0 +1,130 @@
+// SPDX-License-Identifier: MIT
+/* rdma_policy.c - see rdma_policy.h. */
+#include "net/rdma_policy.h"
+
+#include <netinet/in.h>
+#include <pthread.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/base.h"
+#include "net/rdma_verbs.h"
+
+#define HOSTS_MAX 256u /* beyond this, the pause that ends first is forgotten */
+
+struct pause {
+	struct cfs_addr host;
+	uint64_t until_ns;
+	uint32_t seconds;
+};
+
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+static struct pause pauses[HOSTS_MAX];
+static unsigned n_pauses;
+
+bool cfs_rdma_allowed(const struct cfs_link_opts *link)
+{
+	return !link || link->transport == CFS_TRANSPORT_RDMA ||
+	       (link->transport == CFS_TRANSPORT_AUTO && !link->creds);
+}
+
+bool cfs_rdma_present(void)
+{
+	return !access("/dev/infiniband/rdma_cm", R_OK | W_OK) && cfs_verbs_load();
+}
+
+static bool host_of(const struct sockaddr_storage *end, struct cfs_addr *ret_host)
+{
+	struct sockaddr_in v4 = { .sin_family = AF_INET };
+	struct sockaddr_in6 v6;
+
+	memset(ret_host, 0, sizeof(*ret_host));
+	memcpy(&v6, end, sizeof(v6));
+	if (end->ss_family == AF_INET) {
+		memcpy(&v4, end, sizeof(v4));
+		v4.sin_port = 0;
+	} else if (IN6_IS_ADDR_V4MAPPED(&v6.sin6_addr)) {
+		memcpy(&v4.sin_addr, &v6.sin6_addr.s6_addr[12], sizeof(v4.sin_addr));
+	} else {
+		v6.sin6_port = 0;
+		v6.sin6_flowinfo = 0;
+		ret_host->len = sizeof(v6);
+		memcpy(&ret_host->ss, &v6, sizeof(v6));
+		return !IN6_IS_ADDR_LOOPBACK(&v6.sin6_addr);
+	}
+	ret_host->len = sizeof(v4);
+	memcpy(&ret_host->ss, &v4, sizeof(v4));
+	return ntohl(v4.sin_addr.s_addr) >> IN_CLASSA_NSHIFT != IN_LOOPBACKNET;
+}
+
+bool cfs_rdma_local_host(int fd, struct cfs_addr *ret_host)
+{
+	struct sockaddr_storage end = { 0 };
+	socklen_t len = sizeof(end);
+
+	return !getsockname(fd, (struct sockaddr *)&end, &len) && host_of(&end, ret_host);
+}
+
+bool cfs_rdma_peer_host(int fd, struct cfs_addr *ret_host)
+{
+	struct sockaddr_storage end = { 0 };
+	socklen_t len = sizeof(end);
+
+	return !getpeername(fd, (struct sockaddr *)&end, &len) && host_of(&end, ret_host);
+}
+
+bool cfs_rdma_same_host(const struct cfs_addr *a, const struct cfs_addr *b)
+{
+	return a->len == b->len && !memcmp(&a->ss, &b->ss, a->len);
+}
+
+static struct pause *find(const struct cfs_addr *host)
+{
+	for (struct pause *p = pauses; p < pauses + n_pauses; p++)
+		if (cfs_rdma_same_host(&p->host, host))
+			return p;
+	return NULL;
+}
+
+static struct pause *add(const struct cfs_addr *host)
+{
+	struct pause *slot = pauses;
+
+	if (n_pauses < HOSTS_MAX)
+		slot += n_pauses++;
+	else
+		for (struct pause *p = pauses; p < pauses + n_pauses; p++)
+			slot = p->until_ns < slot->until_ns ? p : slot;
+	*slot = (struct pause){ .host = *host };
+	return slot;
+}
+
+void cfs_rdma_note_failure(const struct cfs_addr *host, uint64_t now_ns)
+{
+	struct pause *p;
+
+	pthread_mutex_lock(&lock);
+	p = find(host) ?: add(host);
+	/* Failures during a pause are other connections that notice the same fault. */
+	if (now_ns >= p->until_ns) {
+		if (!p->seconds ||
+		    now_ns - p->until_ns > CFS_RDMA_PAUSE_FORGET_S * CFS_NSEC_PER_SEC)
+			p->seconds = CFS_RDMA_PAUSE_MIN_S;
+		else
+			p->seconds = cfs_min(2 * p->seconds, CFS_RDMA_PAUSE_MAX_S);
+		p->until_ns = now_ns + p->seconds * CFS_NSEC_PER_SEC;
+	}
+	pthread_mutex_unlock(&lock);
+}
+
+uint64_t cfs_rdma_paused_until(const struct cfs_addr *host)
+{
+	const struct pause *p;
+	uint64_t until_ns;
+
+	pthread_mutex_lock(&lock);
+	p = find(host);
+	until_ns = p ? p->until_ns : 0;
+	pthread_mutex_unlock(&lock);
+	return until_ns;
+}

@@ -1,0 +1,32 @@
+/* SPDX-License-Identifier: MIT */
+/* rdma_policy.h - whether RDMA is used, with whom, and when it is tried again. Any thread. */
+#ifndef CFS_NET_RDMA_POLICY_H
+#define CFS_NET_RDMA_POLICY_H
+
+#include <stdint.h>
+
+#include "base/addr.h"
+#include "net/link.h"
+
+#define CFS_RDMA_PAUSE_MIN_S 1u
+#define CFS_RDMA_PAUSE_MAX_S 30u
+#define CFS_RDMA_PAUSE_FORGET_S 300u
+
+/* Do the options allow RDMA? NULL stands for the defaults. */
+bool cfs_rdma_allowed(const struct cfs_link_opts *link);
+/* Has this process the kernel's rdma_cm and the libraries? Without the first, one system call. */
+bool cfs_rdma_present(void);
+
+/* An end of a TCP socket as an address for rdma_cm, with port 0. False for loopback addresses. */
+bool cfs_rdma_local_host(int fd, struct cfs_addr *ret_host);
+bool cfs_rdma_peer_host(int fd, struct cfs_addr *ret_host);
+bool cfs_rdma_same_host(const struct cfs_addr *a, const struct cfs_addr *b);
+
+/*
+ * After a failure, no connection of this process tries RDMA with that host for a pause. The pause
+ * doubles with each failure, unless the last one ended CFS_RDMA_PAUSE_FORGET_S ago.
+ */
+void cfs_rdma_note_failure(const struct cfs_addr *host, uint64_t now_ns);
+uint64_t cfs_rdma_paused_until(const struct cfs_addr *host);
+
+#endif
