@@ -89,6 +89,17 @@ def fuzz_record():
     yield b"\x03" + b"\x17\x05hello" + b"\x16\x05\x18\0\0\x01\x01" + b"\x17\x02ok" + b"\x15\x02\x02\x2a"
     yield b"\xff" + b"\0\x16" + b"\x17\x03\x03\0\x11" + bytes(17)
 
+def fuzz_rdma():
+    """a FIRST frame in each mode, the other frames, and an offer"""
+    def region(size):
+        return struct.pack("<QII", 4096, size, 7)
+    for mode in range(5):
+        regions = region(4 if mode in (1, 2) else 0) + region(9000 if mode == 2 else 0)
+        yield struct.pack("<BBHI", 1, mode, 3, 0) + regions + frame(b"body", b"data")[:72 if mode == 0 else 68]
+    for kind, rest in ((2, b"more"), (3, b""), (4, b""), (5, region(9000)), (6, b"")):
+        yield struct.pack("<BBHI", kind, 0, 1, 0) + rest
+    yield struct.pack("<16sII", b"\1", 40000, 0)
+
 def raft_wire():
     """the golden vector of a vote stands in its unit test, as C: numbers and characters"""
     test = (GOLDEN.parent / "unit/server/cluster/test_raft_wire.c").read_text()

@@ -1,0 +1,154 @@
+#!/bin/bash
+# rdma.sh PART...: runs in the guest: servers and mounts over soft-RoCE. Speaks TAP.
+# shellcheck source=selftests/lib/vm_guest.sh
+. "$T_TOP/selftests/lib/vm_guest.sh"
+# shellcheck source=selftests/lib/rdma_guest.sh
+. "$T_TOP/selftests/lib/rdma_guest.sh"
+guest_modules fuse && guest_scratch scratch /mnt && rdma_start && cd /mnt || exit 1
+export T_DIR=/mnt T_ISOLATED='' T_SLOW=6 T_START_SECONDS=120
+# shellcheck source=selftests/lib/tap.sh
+. "$T_TOP/selftests/lib/tap.sh"
+# shellcheck source=selftests/lib/cluster.sh
+. "$T_TOP/selftests/lib/cluster.sh"
+# shellcheck source=selftests/lib/servers.sh
+. "$T_TOP/selftests/lib/servers.sh"
+CLUSTER_ADDR=$RDMA_HOST:9510
+MIB=8
+
+begin() { T_DIR=/mnt/$1 && mkdir "$T_DIR" && cd "$T_DIR" || exit 1; }
+on_rdma() { "$T_BIN/claudefs" status --json "$1" | grep -q '"transport": *"rdma"'; }
+off_rdma() { ! on_rdma "$1"; }
+verify() {
+	fio --eta=never --name=f --directory=a --size=${MIB}M --bs=1M --direct=1 --rw=write \
+		--verify=crc32c --end_fsync=1
+}
+# Each thread of a mount has its own connections, and each of those starts on TCP.
+moves_one_sided() { # MIB COMMAND...
+	rdma_mark
+	"${@:2}" || exit 1
+	echo "$(rdma_one_sided_mib) MiB one-sided, $(rdma_tcp_mib) MiB over TCP"
+	[ "$(rdma_one_sided_mib)" -ge "$1" ] && [ "$(rdma_tcp_mib)" = 0 ]
+}
+write_file() { dd if=/mnt/data of=a/file bs=1M conv=fsync status=none; }
+read_file() { dd if=b/file bs=1M iflag=direct status=none | cmp - /mnt/data; }
+rewrite_and_read() { write_file && read_file; }
+stays_on_tcp() { # WHAT
+	rdma_mark
+	try "$1: data is written" eval 'write_file && write_file'
+	is "$(rdma_counter sent_pkts)" "$rdma_packets" "$1: no RDMA packet is sent"
+}
+no_warnings() { is "$(grep -hE "(warning|error): " ./*.log | grep -E "rdma|connection")" "" "no link is warned of"; }
+
+part_link() { tap_from env CMOCKA_MESSAGE_OUTPUT=TAP "$T_PROGS/rdma_link" "$RDMA_HOST"; }
+
+part_mount() {
+	local suite
+	cluster_start 1G
+	cluster_mount a
+	for suite in names attrs data open locks xattr; do
+		mkdir "a/$suite"
+		tap_from "$T_PROGS/posix_$suite" "$T_DIR/a/$suite"
+	done
+	try "the mount reports RDMA" on_rdma "$T_DIR/a"
+	try "the server reports RDMA" on_rdma "$CLUSTER_ADDR"
+	try "fio verifies" verify
+	try "writes are one-sided" wait_for 20 moves_one_sided $MIB write_file
+	cluster_mount b
+	try "so are reads" wait_for 20 moves_one_sided $((2 * MIB)) rewrite_and_read
+	cluster_umount a
+	cluster_mount a transport=tcp
+	cluster_umount b
+	stays_on_tcp "transport=tcp"
+	cluster_end
+	no_warnings
+}
+
+part_tls() {
+	local -x T_TLS=1 CLAUDEFS_TLS
+	cluster_start 1G
+	cluster_mount a transport=rdma
+	stays_on_tcp "TLS, transport=rdma on the client only"
+	cluster_umount a
+	cluster_stop
+	sed -i 's/^\[server\]/&\ntransport = rdma/' claudefsd.conf
+	cluster_restart
+	cluster_mount a
+	stays_on_tcp "TLS, transport=rdma on the server only"
+	cluster_umount a
+	cluster_mount a transport=rdma
+	try "TLS, transport=rdma on both" wait_for 20 moves_one_sided $MIB write_file
+	"$T_BIN/claudefs" cert revoke tls client >/dev/null && cp tls/ca.crl tls/server/
+	kill -HUP "$(cluster_pid server)"
+	try "revocation ends the links" wait_for 20 off_rdma "$CLUSTER_ADDR"
+	cluster_kill9 a
+	cluster_end
+}
+
+start_server() { # NUMBER
+	SERVERS+=("$1")
+	SERVER_SIZE=1G server_format "$1"
+	cat >"$1.conf" <<-END
+		[server]
+		listen = $RDMA_HOST:951$1
+		state_dir = $T_DIR/state$1
+		[cluster]
+		members = 1@$RDMA_HOST:9511 2@$RDMA_HOST:9512 3@$RDMA_HOST:9513
+		copies = 2
+		[target.0]
+		path = $T_DIR/$1.img
+	END
+	server_start "$1"
+}
+healthy() { "$T_BIN/claudefs" health "$RDMA_HOST:9511" >/dev/null 2>&1; }
+all_servers() { "$1" "$RDMA_HOST:9511" && "$1" "$RDMA_HOST:9512" && "$1" "$RDMA_HOST:9513"; }
+has_moved() { [ "$(rdma_one_sided_mib)" -ge "$1" ]; }
+verify_until() { while [ ! -e "$1" ]; do verify || return; done; }
+
+part_cluster() {
+	local CLUSTER_ADDR=$RDMA_HOST:9511,$RDMA_HOST:9512,$RDMA_HOST:9513 i load
+	servers_begin
+	for i in 1 2 3; do start_server $i; done
+	try "three servers are healthy" wait_for 60 healthy
+	try "they use RDMA between them" wait_for 20 all_servers on_rdma
+	cluster_mount a
+	try "both copies are written one-sided" wait_for 20 moves_one_sided $((2 * MIB)) write_file
+
+	verify_until mended >fio.out 2>&1 &
+	load=$!
+	rdma_mark
+	try "fio runs over RDMA" wait_for 30 has_moved $MIB
+	rdma_cut
+	try "with the link cut, data is written" write_file
+	rdma_mark
+	try "and written again" write_file
+	try "over TCP" test "$(rdma_tcp_mib)" -ge $((2 * MIB))
+	rdma_mend
+	rdma_mark
+	try "RDMA returns under load" wait_for 60 has_moved $MIB
+	touch mended
+	wait $load
+	is $? 0 "fio saw no error" || diag "$(tail fio.out)"
+	try "it returns between the servers too" wait_for 60 all_servers on_rdma
+	cluster_umount a
+
+	servers_stop 3
+	rm -r 3.img state3
+	rdma_mark
+	SERVER_SIZE=1G server_format 3
+	server_start 3
+	try "a replaced disk is filled one-sided" wait_for 60 has_moved 1
+	try "the cluster is healthy again" wait_for 60 healthy
+	servers_stop 1
+	cluster_mount b
+	try "the data is intact" read_file
+	cluster_umount b
+	servers_stop 2 3
+	cluster_end
+}
+
+head -c ${MIB}M /dev/urandom >data
+for part; do
+	begin "$part"
+	"part_$part"
+done
+done_testing
