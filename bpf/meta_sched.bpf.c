@@ -4,8 +4,8 @@
  * before completions of I/O before bulk work. user/sched/sched.c loads it and gives threads their classes.
  *
  * One queue per class, first come first served, shared by all CPUs. A CPU that looks for work takes from the first class that has some;
- * but a class that has waited for starve_ns goes first, and the thread that then runs keeps its CPU for its whole slice, so
- * nobody starves: of each starve_ns + slice_ns[BULK], bulk work gets at least one slice of one CPU. A metadata thread that
+ * but a class that has waited for starve_ns goes first, and the thread that then runs keeps its CPU for its whole slice against
+ * those that kept it waiting, so nobody starves. A metadata thread that
  * becomes ready takes an idle CPU, or one from a lower class at once.
  *
  * The kernel runs threads of sched_ext only on CPUs that no thread of the default class wants. Where other programs take all CPUs that is worse
@@ -34,6 +34,15 @@ struct cpumask {
 struct task_struct {
 	unsigned int flags;
 	const struct cpumask *cpus_ptr;
+	int pid;
+	void *worker_private;
+};
+/* io_uring/io-wq.c */
+struct io_wq {
+	struct task_struct *task;
+};
+struct io_worker {
+	struct io_wq *wq;
 };
 enum scx_exit_kind { SCX_EXIT_NONE };
 struct scx_exit_info {
@@ -67,6 +76,8 @@ extern __s32 scx_bpf_task_cpu(const struct task_struct *p) __ksym;
 extern __u32 scx_bpf_nr_cpu_ids(void) __ksym;
 extern void scx_bpf_exit_bstr(__s64 exit_code, char *fmt, unsigned long long *data, __u32 data__sz) __ksym;
 extern _Bool bpf_cpumask_test_cpu(__u32 cpu, const struct cpumask *cpumask) __ksym;
+extern struct task_struct *bpf_task_from_pid(__s32 pid) __ksym;
+extern void bpf_task_release(struct task_struct *p) __ksym;
 
 struct thread {
 	__u32 class;
@@ -104,10 +115,13 @@ struct {
 	__type(value, struct cfs_sched_ended);
 } ended SEC(".maps");
 
+/* A thread that starved is shielded from the classes that were in its way. */
+enum keep { KEEP_NOT, KEEP_FROM_IO, KEEP_FROM_ALL };
+
 /* what a CPU runs of ours, and whether it may be taken away */
 struct cpu {
 	__u32 class;		/* + 1; 0: nothing of ours */
-	__u32 keep;		/* served because it starved */
+	__u32 keep;		/* enum keep */
 };
 struct {
 	__uint(type, BPF_MAP_TYPE_ARRAY);
@@ -128,13 +142,29 @@ static struct cpu *cpu_of(__u32 id)
 	return bpf_map_lookup_elem(&cpus, &id);
 }
 
+/* A worker of a metadata thread's ring writes the journal, which must not queue behind bulk data. */
+static __u32 class_of_worker(struct task_struct *p)
+{
+	struct io_worker *worker = BPF_CORE_READ(p, worker_private);
+	struct task_struct *owner = bpf_task_from_pid(BPF_CORE_READ(worker, wq, task, pid));
+	struct thread *t;
+	__u32 class;
+
+	if (!owner)
+		return CFS_SCHED_IO;
+	t = thread_of(owner);
+	class = t && t->class == CFS_SCHED_META ? CFS_SCHED_META : CFS_SCHED_IO;
+	bpf_task_release(owner);
+	return class;
+}
+
 static __u32 class_of(struct task_struct *p)
 {
 	struct thread *t = thread_of(p);
 
 	if (t && t->class < CFS_SCHED_CLASSES)
 		return t->class;
-	return p->flags & PF_IO_WORKER ? CFS_SCHED_IO : CFS_SCHED_BULK;
+	return p->flags & PF_IO_WORKER ? class_of_worker(p) : CFS_SCHED_BULK;
 }
 
 static struct cfs_sched_tunables *tuned(void)
@@ -164,7 +194,8 @@ static __s32 cpu_to_take(struct task_struct *p, __u32 class)
 		__u32 cpu = (first + (__u32)i) % n;
 
 		c = cpu_of(cpu);
-		if (!c || c->keep || c->class <= best_class || !bpf_cpumask_test_cpu(cpu, p->cpus_ptr))
+		if (!c || c->keep == KEEP_FROM_ALL || (c->keep && class != CFS_SCHED_META) ||
+		    c->class <= best_class || !bpf_cpumask_test_cpu(cpu, p->cpus_ptr))
 			continue;
 		best = (__s32)cpu;
 		best_class = c->class;
@@ -221,7 +252,7 @@ void BPF_PROG(meta_dispatch, __s32 cpu, struct task_struct *prev)
 	for (class = CFS_SCHED_BULK; starve && class > CFS_SCHED_META; class--) {
 		if (!scx_bpf_dsq_nr_queued(DSQ(class)) || now < since[class] + starve || !serve(class))
 			continue;
-		c->keep = 1;
+		c->keep = scx_bpf_dsq_nr_queued(DSQ(CFS_SCHED_META)) ? KEEP_FROM_ALL : KEEP_FROM_IO;
 		s = stats_of(class);
 		if (s)
 			s->starved++;
