@@ -50,8 +50,7 @@ isolated() { # PART: its results arrive on descriptor 3
 }
 
 in_vm() {
-	selftests/vm/machine/boot.sh --icount --timeout 1500 --disk "$work/scratch,size=8G" \
-		-- tools/bench/cluster.d/sched_guest.sh
+	selftests/vm/machine/boot.sh --icount --timeout 900 -- tools/bench/cluster.d/sched_guest.sh
 }
 
 echo "$(nproc) CPUs, Linux $(uname -r), load $(cut -d' ' -f1 /proc/loadavg), $(date -u +%F)"
