@@ -1,5 +1,5 @@
 #!/bin/bash
-# RDMA over soft-RoCE: the transport alone, the POSIX suite and fio on a mount, and TLS.
+# RDMA over soft-RoCE: the transport alone, fio on a mount, and TLS.
 # lane: vm
 # timeout: 900
 # parallel: yes

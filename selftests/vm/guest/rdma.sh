@@ -18,6 +18,8 @@ MIB=8
 begin() { T_DIR=/mnt/$1 && mkdir "$T_DIR" && cd "$T_DIR" || exit 1; }
 on_rdma() { "$T_BIN/claudefs" status --json "$1" | grep -q '"transport": *"rdma"'; }
 off_rdma() { ! on_rdma "$1"; }
+# A mount refreshes the description of a connection when it uses it.
+mount_on_rdma() { rmdir "$(mktemp -d -p a)" && on_rdma "$T_DIR/a"; }
 verify() {
 	fio --eta=never --name=f --directory=a --size=${MIB}M --bs=1M --direct=1 --rw=write \
 		--verify=crc32c --end_fsync=1
@@ -41,7 +43,7 @@ no_warnings() { is "$(grep -hE "(warning|error): " ./*.log | grep -E "rdma|conne
 
 part_link() { tap_from env CMOCKA_MESSAGE_OUTPUT=TAP "$T_PROGS/rdma_link" "$RDMA_HOST"; }
 
-part_mount() {
+part_posix() {
 	local suite
 	cluster_start 1G
 	cluster_mount a
@@ -49,10 +51,17 @@ part_mount() {
 		mkdir "a/$suite"
 		tap_from "$T_PROGS/posix_$suite" "$T_DIR/a/$suite"
 	done
-	try "the mount reports RDMA" on_rdma "$T_DIR/a"
-	try "the server reports RDMA" on_rdma "$CLUSTER_ADDR"
+	try "the mount is on RDMA" wait_for 20 mount_on_rdma
+	cluster_end
+}
+
+part_mount() {
+	cluster_start 1G
+	cluster_mount a
 	try "fio verifies" verify
 	try "writes are one-sided" wait_for 20 moves_one_sided $MIB write_file
+	try "the mount reports RDMA" wait_for 20 mount_on_rdma
+	try "the server reports RDMA" wait_for 20 on_rdma "$CLUSTER_ADDR"
 	cluster_mount b
 	try "so are reads" wait_for 20 moves_one_sided $((2 * MIB)) rewrite_and_read
 	cluster_umount a
