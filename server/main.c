@@ -252,6 +252,7 @@ static int start(struct server *s)
 	p.sched = s->sched;
 	p.loop = s->loop;
 	p.creds = s->creds;
+	p.tls_migration = s->config.link.migration != CFS_TLS_MIGRATION_OFF;
 	p.clock = s->clock;
 	p.net = s->net;
 	p.local_net = s->local_net;

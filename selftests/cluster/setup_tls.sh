@@ -76,5 +76,9 @@ cat old-ca/ca.crt >>m1/server4/ca.crt
 kill -HUP "$(cluster_pid server4)"
 try "a renewal ends that warning, and an expiring CA has its own" \
 	wait_for 30 warns 3 "^a CA certificate of server 127.0.0.1:9514 expires on [-0-9: ]*UTC$"
+servers_stop 4
+sed -i '/^listen/a tls_migration = connect' 4.conf
+server_start 4
+try "a migrating node has a warning" wait_for 30 warns 2 "plaintext is accepted: .* including 127.0.0.1:9514"
 servers_stop
 done_testing

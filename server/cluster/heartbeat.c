@@ -65,6 +65,7 @@ bool cfs_heartbeat_report(const struct cfs_heartbeat *h, struct cfs_report *ret)
 		.applied = cfs_cpu_to_le64(raft.applied),
 		.flags = cfs_cpu_to_le32((n->p.storage ? CFS_REPORT_STORAGE : 0) |
 					 (raft.rejoining ? CFS_REPORT_REJOINING : 0) |
+					 (n->p.tls_migration ? CFS_REPORT_TLS_MIGRATION : 0) |
 					 (h->stopping ? CFS_REPORT_STOPPING : 0)),
 		.n_targets = cfs_cpu_to_le32(cfs_service_n_targets(n->service)),
 	};

@@ -55,6 +55,7 @@ struct cfs_node_params {
 	const struct cfs_sched *sched;
 	const struct cfs_loop *loop;
 	struct cfs_creds *creds;
+	bool tls_migration;
 	uint64_t checkpoint_bytes;	/* most log between two checkpoints; 0: by the size of the state alone */
 	uint64_t scrub_ms;		/* all objects are read once in that time, to find rot; 0: never */
 	bool no_compact;		/* leave files that are written over in small pieces as they are */
