@@ -174,6 +174,7 @@ static void launch(struct cfs_flight *f, unsigned i)
 	nc->used_ns = cfs_boot_ns();
 	w = (struct flight_watch){ { flight_quiet }, f, nc };
 	cfs_rpc_watch(nc->conn, &w.watch);
+	cfs_rpc_lend(nc->conn, call->rep_payload, call->rep_payload_max);
 	if (call->payload_file)
 		rc = cfs_rpc_send_file(nc->conn, &hdr, call->body, call->n_body, call->payload_file, f->deadline);
 	else

@@ -50,10 +50,10 @@ struct cfs_link_entry *cfs_link_table_add(struct cfs_link_table *table, struct c
 void cfs_link_entry_free(struct cfs_link_entry *entry);
 void cfs_link_entry_update(struct cfs_link_entry *entry, struct cfs_link_info info);
 
-/* Counts a use. Offloads can change, so an update is due after the first and every 64th use. */
+/* Counts a use. The transport and offloads change, mostly early: due on 16 uses, then every 64th. */
 static inline bool cfs_link_entry_due(struct cfs_link_entry *entry)
 {
-	return entry && entry->uses++ % 64 == 0;
+	return entry && (entry->uses++ < 16 || entry->uses % 64 == 0);
 }
 
 typedef void cfs_link_visit_fn(void *arg, const struct cfs_link_desc *desc);
