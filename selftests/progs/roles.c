@@ -143,7 +143,7 @@ static cfs_le64 make(struct peer *p, cfs_le64 dir, const char *name, uint32_t mo
 	const uint32_t target_len = S_ISLNK(mode) ? 1 : 0;
 
 	must(p, REQUEST(CFS_OP_MKNODE, struct cfs_mknode_req, name, .dir = dir,
-			.cred = { made.uid, made.uid }, .mode = LE32(mode),
+			.cred = { .uid = made.uid, .gid = made.uid }, .mode = LE32(mode),
 			.name_len = LE32((uint32_t)strlen(name) - target_len),
 			.target_len = LE32(target_len)));
 	return LE64(cfs_get_le64(reply));
