@@ -127,10 +127,11 @@ part_cluster() {
 	rdma_mark
 	try "fio runs over RDMA" wait_for 30 has_moved $MIB
 	rdma_cut
-	try "with the link cut, data is written" write_file
+	try "with the link down, data is written" write_file
 	rdma_mark
 	try "and written again" write_file
 	try "over TCP" test "$(rdma_tcp_mib)" -ge $((2 * MIB))
+	is "$(rdma_counter rdma_recvs)" "$rdma_received" "nothing arrives over RDMA"
 	rdma_mend
 	rdma_mark
 	try "RDMA returns under load" wait_for 60 has_moved $MIB
@@ -138,6 +139,7 @@ part_cluster() {
 	wait $load
 	is $? 0 "fio saw no error" || diag "$(tail fio.out)"
 	try "it returns between the servers too" wait_for 60 all_servers on_rdma
+	for i in 1 2 3 4 5 6; do cp /mnt/data a/more$i; done # a backfill starts on TCP
 	cluster_umount a
 
 	servers_stop 3
