@@ -8,16 +8,28 @@ rdma_start() {
 		ip link add roce0 mtu 9000 type dummy && ip addr add "$RDMA_HOST/24" dev roce0 &&
 		ip link set roce0 up && rdma link add rxe0 type rxe netdev roce0
 }
-# TCP to a local address goes over loopback, and is affected by neither.
-rdma_cut() { ip link set roce0 down; }
-rdma_mend() { ip link set roce0 up; }
+
+# Instead of rdma_start: a second host, the network namespace "far", at the end of a veth pair.
+RDMA_FAR=10.78.0.2
+rdma_start_pair() {
+	guest_modules veth rdma_rxe rdma_ucm sch_ingress cls_u32 act_gact && ip netns add far &&
+		ip link add roce0 mtu 9000 type veth peer name roce1 mtu 9000 netns far &&
+		ip addr add "$RDMA_HOST/24" dev roce0 && ip link set roce0 up &&
+		ip -n far addr add "$RDMA_FAR/24" dev roce1 && ip -n far link set roce1 up &&
+		ip -n far link set lo up && rdma link add rxe0 type rxe netdev roce0 &&
+		nsenter --net=/run/netns/far rdma link add rxe1 type rxe netdev roce1
+}
+# Silently drops RoCE, which is UDP, on its way from "far". TCP is not affected.
+rdma_cut() {
+	tc qdisc add dev roce0 ingress &&
+		tc filter add dev roce0 ingress protocol ip u32 match ip protocol 17 0xff action drop
+}
+rdma_mend() { tc qdisc del dev roce0 ingress; }
 
 rdma_counter() { cat "/sys/class/infiniband/rxe0/ports/1/hw_counters/$1"; }
 rdma_mark() {
 	echo 0 >/sys/class/infiniband/rxe0/ports/1/hw_counters/lifespan
 	rdma_packets=$(rdma_counter sent_pkts) rdma_sends=$(rdma_counter rdma_sends)
-	# shellcheck disable=SC2034 # for the cases
-	rdma_received=$(rdma_counter rdma_recvs)
 	rdma_tcp=$(</sys/class/net/lo/statistics/tx_bytes)
 }
 # Since rdma_mark, in MiB. A packet holds at most 4 KiB. A SEND is one packet and its

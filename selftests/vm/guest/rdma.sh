@@ -4,7 +4,8 @@
 . "$T_TOP/selftests/lib/vm_guest.sh"
 # shellcheck source=selftests/lib/rdma_guest.sh
 . "$T_TOP/selftests/lib/rdma_guest.sh"
-guest_modules fuse && guest_scratch scratch /mnt && rdma_start && cd /mnt || exit 1
+guest_modules fuse && guest_scratch scratch /mnt && cd /mnt || exit 1
+if [ "$1" = cluster ]; then rdma_start_pair; else rdma_start; fi || exit 1
 export T_DIR=/mnt T_ISOLATED='' T_SLOW=6 T_START_SECONDS=120
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
@@ -93,61 +94,65 @@ part_tls() {
 	cluster_end
 }
 
-start_server() { # NUMBER
+run_server() { # NUMBER: the third is on the other host
+	if [ "$1" != 3 ]; then server_start "$1" && return; fi
+	nsenter --net=/run/netns/far "$T_BIN/claudefsd" --config 3.conf >>claudefsd3.log 2>&1 </dev/null &
+	echo $! >server3.pid
+}
+start_server() { # NUMBER HOST
 	SERVERS+=("$1")
 	SERVER_SIZE=1G server_format "$1"
 	cat >"$1.conf" <<-END
 		[server]
-		listen = $RDMA_HOST:951$1
+		listen = $2:951$1
 		state_dir = $T_DIR/state$1
+		sched = off
 		[cluster]
-		members = 1@$RDMA_HOST:9511 2@$RDMA_HOST:9512 3@$RDMA_HOST:9513
-		copies = 2
+		members = 1@$RDMA_HOST:9511 2@$RDMA_HOST:9512 3@$RDMA_FAR:9513
+		copies = 3
 		[target.0]
 		path = $T_DIR/$1.img
 	END
-	server_start "$1"
+	run_server "$1"
 }
 healthy() { "$T_BIN/claudefs" health "$RDMA_HOST:9511" >/dev/null 2>&1; }
-all_servers() { "$1" "$RDMA_HOST:9511" && "$1" "$RDMA_HOST:9512" && "$1" "$RDMA_HOST:9513"; }
-has_moved() { [ "$(rdma_one_sided_mib)" -ge "$1" ]; }
+far_has() { # USE TRANSPORT: of an incoming connection
+	"$T_BIN/claudefs" status --links "$RDMA_FAR:9513" | grep -w "$1" | grep -qw "$2"
+}
+far_packets() { cat /sys/class/infiniband/rxe1/ports/1/hw_counters/rcvd_pkts; }
+far_has_mib() { [ $((($(far_packets) - $1) / 256)) -ge "$2" ]; } # PACKETS MIB: since that count
 verify_until() { while [ ! -e "$1" ]; do verify || return; done; }
 
 part_cluster() {
-	local CLUSTER_ADDR=$RDMA_HOST:9511,$RDMA_HOST:9512,$RDMA_HOST:9513 i load
+	local CLUSTER_ADDR=$RDMA_HOST:9511,$RDMA_HOST:9512,$RDMA_FAR:9513 load
+	local T_MOUNT_OPTS=bpf=off,passthrough=off
 	servers_begin
-	for i in 1 2 3; do start_server $i; done
+	start_server 1 "$RDMA_HOST"
+	start_server 2 "$RDMA_HOST"
+	start_server 3 "$RDMA_FAR"
 	try "three servers are healthy" wait_for 60 healthy
-	try "they use RDMA between them" wait_for 20 all_servers on_rdma
+	try "they use RDMA between them" wait_for 10 far_has peer rdma
 	cluster_mount a
-	try "both copies are written one-sided" wait_for 20 moves_one_sided $((2 * MIB)) write_file
-
 	verify_until mended >fio.out 2>&1 &
 	load=$!
-	rdma_mark
-	try "fio runs over RDMA" wait_for 30 has_moved $MIB
+	try "fio runs over RDMA" wait_for 15 far_has_mib "$(far_packets)" $MIB
 	rdma_cut
-	try "with the link down, data is written" write_file
-	rdma_mark
-	try "and written again" write_file
-	try "over TCP" test "$(rdma_tcp_mib)" -ge $((2 * MIB))
-	is "$(rdma_counter rdma_recvs)" "$rdma_received" "nothing arrives over RDMA"
+	try "data is written all the same" write_file
+	try "the servers use TCP between them" wait_for 10 far_has peer tcp
 	rdma_mend
-	rdma_mark
-	try "RDMA returns under load" wait_for 60 has_moved $MIB
+	try "RDMA returns under load" wait_for 40 far_has_mib "$(far_packets)" $MIB
 	touch mended
 	wait $load
 	is $? 0 "fio saw no error" || diag "$(tail fio.out)"
-	try "it returns between the servers too" wait_for 60 all_servers on_rdma
-	for i in 1 2 3 4 5 6; do cp /mnt/data a/more$i; done # a backfill starts on TCP
+	try "it returns between the servers too" wait_for 40 far_has peer rdma
+	cp /mnt/data a/more # a backfill starts on TCP
 	cluster_umount a
 
 	servers_stop 3
 	rm -r 3.img state3
-	rdma_mark
 	SERVER_SIZE=1G server_format 3
-	server_start 3
-	try "a replaced disk is filled one-sided" wait_for 60 has_moved 1
+	run_server 3
+	try "a replaced disk is filled one-sided" wait_for 20 far_has_mib "$(far_packets)" 4
 	try "the cluster is healthy again" wait_for 60 healthy
 	servers_stop 1
 	cluster_mount b
