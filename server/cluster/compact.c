@@ -50,8 +50,8 @@
 #define LOOKED_MAX	64u
 #define WAITING_MAX	1024u
 #define START_NS	CFS_NSEC_PER_SEC	/* to the first look */
-#define EVERY_NS	(2 * CFS_NSEC_PER_SEC)	/* between rounds */
-#define HURRY_NS	CFS_NSEC_PER_SEC	/* the same when there is little room, or the last one moved data */
+#define EVERY_NS	CFS_NSEC_PER_SEC	/* between rounds */
+#define HURRY_NS	(CFS_NSEC_PER_SEC / 5)	/* the same when there is little room, or the last one moved data */
 #define RETRY_NS	(60 * CFS_NSEC_PER_SEC)	/* after one that came to nothing */
 #define REST_NS		(300 * CFS_NSEC_PER_SEC)	/* no change for so long: pieces are joined */
 #define SCAN_PAUSE_NS	CFS_NSEC_PER_MSEC
