@@ -19,7 +19,7 @@
 
 #define RX_BULK_HEADER	4096u		/* bytes asked for while bulk is expected behind a header */
 #define RX_BULK_QUIET	16u		/* messages without bulk after which multishot returns */
-#define RX_DIRECT_MAX	(1u << 20)	/* bytes of one receive: progress is seen in between */
+#define RX_DIRECT_MAX	(128u << 10)	/* bytes of one receive: 1 MiB was a third slower on loopback */
 
 /* ---- provided buffers ---------------------------------------------------------------------------- */
 
