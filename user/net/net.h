@@ -85,7 +85,7 @@ struct cfs_net_ops {
 	/*
 	 * Continue a detached connection, with its `peer` and `who`, on this net's thread. Always consumes
 	 * @d. There is no on_open(), and sending works at once. 0, -EPIPE, -EMFILE, -ENOMEM, or -EINVAL
-	 * if only one of the nets has credentials. Those of the first net stay borrowed.
+	 * if this net would not have accepted it. The first net's credentials stay borrowed.
 	 */
 	int (*adopt)(struct cfs_net *net, struct cfs_detached *d, const struct cfs_conn_handler *handler,
 		     void *user, struct cfs_conn **ret_conn);
