@@ -14,7 +14,7 @@ WARN := -Wall -Wextra -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wvla -W
 CPPFLAGS_ALL = -D_GNU_SOURCE= -D_FILE_OFFSET_BITS=64 -I. -Iinclude -Iuser $(DEPS_CFLAGS) $(CPPFLAGS)
 CFLAGS_ALL = -std=gnu11 $(WARN) -g -fPIC -fno-semantic-interposition -fno-omit-frame-pointer -pthread $(FLAGS_$(VARIANT)) $(CFLAGS)
 LDFLAGS_ALL = -pthread $(filter -fsanitize=%,$(FLAGS_$(VARIANT))) -Wl,--as-needed $(LDFLAGS)
-LDLIBS_ALL = $(DEPS_LIBS) -llmdb -lisal -lxxhash -linih -ljansson -lgnutls -lnuma -lnvme -lblkid -lelf -lz -ldl -lm $(LDLIBS)
+LDLIBS_ALL = $(DEPS_LIBS) -llmdb -lisal -lxxhash -linih -ljansson -lgnutls -lcurl -lexpat -lnuma -lnvme -lblkid -lelf -lz -ldl -lm $(LDLIBS)
 
 FLAGS_release := -O2
 FLAGS_asan := -O1 -fsanitize=address,undefined -fno-sanitize-recover=all

@@ -14,7 +14,7 @@ export LC_ALL=C DEBIAN_FRONTEND=noninteractive PATH=$PATH:/usr/sbin:/sbin
 packages=(gcc make clang libclang-rt-dev libc6-dev linux-libc-dev meson ninja-build pkg-config dpkg-dev
 	ca-certificates liblmdb-dev libisal-dev libcmocka-dev libinih-dev libjansson-dev libxxhash-dev libnuma-dev
 	libelf-dev zlib1g-dev libattr1-dev libacl1-dev libnvme-dev libblkid-dev libgnutls28-dev acl attr scdoc fuse3
-	libibverbs-dev librdmacm-dev ibverbs-providers)
+	libibverbs-dev librdmacm-dev ibverbs-providers libcurl4-gnutls-dev libexpat1-dev)
 optional=(clang-19 bpftool)             # BPF programs want them; absent on other releases
 test_packages=(sqlite3 postgresql rsync fio stress-ng git tar util-linux procps iproute2 e2fsprogs xfsprogs btrfs-progs attr dmsetup
 	python3 openssl iperf3 perftest clang-format clang-tidy shellcheck)

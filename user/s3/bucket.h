@@ -1,0 +1,107 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * bucket.h - the object store interface: the only way that server logic reaches S3.
+ *
+ * Implementations: libcurl on a reactor of its own (s3/client.h), and the simulator's.
+ */
+#ifndef CFS_S3_BUCKET_H
+#define CFS_S3_BUCKET_H
+
+#include "base/clock.h"
+
+#include <stddef.h>
+#include <sys/uio.h>
+
+#define CFS_BUCKET_KEY_MAX 96u /* with the NUL; below the configured prefix */
+#define CFS_BUCKET_LIST_MAX 1000u
+#define CFS_BUCKET_WHY_MAX 200u
+
+enum cfs_bucket_verb {
+	CFS_BUCKET_PUT,
+	CFS_BUCKET_GET,
+	CFS_BUCKET_DELETE, /* succeeds if the key is missing */
+	CFS_BUCKET_LIST,
+	CFS_BUCKET_VERBS,
+};
+
+struct cfs_bucket_entry {
+	char key[CFS_BUCKET_KEY_MAX];
+	uint64_t size;
+};
+
+/* Owned by the caller, with everything that it points to, until done() has been called. */
+struct cfs_bucket_req {
+	enum cfs_bucket_verb verb;
+	/* Letters, digits and "-._/". LIST: the prefix of the keys, which may be empty. */
+	char key[CFS_BUCKET_KEY_MAX];
+	union {
+		/* The store verifies a digest of the body before it acknowledges. */
+		struct {
+			const struct iovec *iov;
+			unsigned iovcnt;
+			/* -EEXIST if the key exists, also if an attempt of this request stored it */
+			bool exclusive;
+		} put;
+		struct {
+			uint8_t *buf;
+			uint64_t offset;
+			size_t len; /* above 0 */
+			size_t got; /* result: less than len only where the object ends */
+			uint64_t size; /* result: of the whole object */
+		} get;
+		/* In byte order. Keys that this interface could not have written are skipped. */
+		struct {
+			char after[CFS_BUCKET_KEY_MAX]; /* empty: from the start */
+			struct cfs_bucket_entry *entries;
+			unsigned max; /* 1 to CFS_BUCKET_LIST_MAX */
+			unsigned count; /* result: at least 1 if `more` */
+			bool more; /* result */
+		} list;
+	};
+	/* Failures that may pass are retried with backoff for this long. 0: one attempt. */
+	uint32_t retry_ms;
+	/* An application waits for it: it is not queued behind other requests. */
+	bool urgent;
+	struct cfs_clock *reply_to;
+	/* Runs on the thread of reply_to, never inside submit(). */
+	void (*done)(struct cfs_bucket_req *req);
+	/*
+	 * Result: 0; -ENOENT, no such key (not: no such bucket); -EEXIST; -ERANGE, the object ends
+	 * at or before the offset; -EACCES, wrong credentials, region or clock; -ENXIO, no such
+	 * bucket; -ECANCELED; -EIO, anything else. A failed PUT or DELETE may have taken effect.
+	 */
+	int rc;
+	char why[CFS_BUCKET_WHY_MAX]; /* with rc: one line of printable text, without credentials */
+
+	/* private to the implementation */
+	struct cfs_mail mail;
+	struct cfs_bucket *bucket;
+};
+
+struct cfs_bucket_stat {
+	uint64_t requests[CFS_BUCKET_VERBS]; /* attempts */
+	uint64_t failures; /* attempts that failed, except with -ENOENT, -EEXIST or -ERANGE */
+	uint64_t bytes_sent, bytes_received; /* of objects */
+};
+
+struct cfs_bucket;
+
+/* All may be called from any thread. */
+struct cfs_bucket_ops {
+	/* Callers bound the number of their requests. */
+	void (*submit)(struct cfs_bucket *bucket, struct cfs_bucket_req *req);
+	/* Ends all requests, and all later ones, promptly with -ECANCELED. */
+	void (*shutdown)(struct cfs_bucket *bucket);
+	void (*stat)(const struct cfs_bucket *bucket, struct cfs_bucket_stat *ret_stat);
+};
+
+struct cfs_bucket {
+	const struct cfs_bucket_ops *ops;
+};
+
+static inline void cfs_bucket_submit(struct cfs_bucket *bucket, struct cfs_bucket_req *req)
+{
+	bucket->ops->submit(bucket, req);
+}
+
+#endif
