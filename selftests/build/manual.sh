@@ -54,7 +54,8 @@ options=$(long_options server/options.c)
 is "$(missing "$(page claudefsd.8)" $options)" "" "claudefsd(8): every option"
 is "$(missing "$("$T_BIN/claudefsd" --help)" $options)" "" "claudefsd --help: every option"
 is "$(offers _claudefsd claudefsd --)" "$options" "completion of claudefsd: every option and no other"
-mapfile -t keys < <(grep -oE 'strcmp\((key|name), "[a-z_]+"' server/cluster/config.c | cut -d'"' -f2)
+mapfile -t keys < <(grep -ohE 'strcmp\((key|name), "[a-z_]+"' server/cluster/config{,_link}.c |
+	cut -d'"' -f2)
 [ ${#keys[@]} -gt 8 ] && ok "the configuration's keys are found" || not_ok "the configuration's keys are found" "${keys[*]}"
 is "$(missing "$(page claudefsd.conf.5)" "${keys[@]}")" "" "claudefsd.conf(5): every key"
 done_testing

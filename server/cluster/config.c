@@ -16,9 +16,10 @@
 #include <sys/stat.h>
 
 #include "base/base.h"
-#include "base/size.h"
 #include "dev/nvme.h"
 #include "server/cluster/config_file.h"
+#include "server/cluster/config_link.h"
+#include "server/cluster/config_value.h"
 #include "server/cluster/raft_wire.h"
 
 #define DEFAULT_STATE_DIR	"/var/lib/claudefs"
@@ -122,24 +123,6 @@ static const char *set_addr(char **dst, const char *value)
 	return set_text(dst, value);
 }
 
-/* a number, or where `size` anything that cfs_size_parse() takes */
-static const char *set_number(uint64_t *dst, const char *value, uint64_t min, uint64_t max,
-			      bool size)
-{
-	static char why[96];
-	uint64_t v = 0;
-	int rc = cfs_size_parse(value, &v);
-
-	if (rc == -EINVAL || (!size && value[strspn(value, "0123456789")]))
-		return size ? "a size such as 16M or 1.5GiB is needed" : "a number is needed";
-	if (rc || v > max || v < min) {
-		snprintf(why, sizeof(why), "it must be from %" PRIu64 " to %" PRIu64, min, max);
-		return why;
-	}
-	*dst = v;
-	return NULL;
-}
-
 static const char *set_level(enum cfs_log_level *dst, const char *value)
 {
 	static const struct {
@@ -158,15 +141,6 @@ static const char *set_level(enum cfs_log_level *dst, const char *value)
 			return NULL;
 		}
 	return "it must be error, warning, info or debug";
-}
-
-/* on or off, of what is on by default */
-static const char *set_switch(bool *ret_off, const char *value)
-{
-	if (strcasecmp(value, "on") && strcasecmp(value, "off"))
-		return "it must be on or off";
-	*ret_off = !strcasecmp(value, "off");
-	return NULL;
 }
 
 static const char *add_target(struct cfs_config *c, unsigned at, const char *value)
@@ -219,7 +193,7 @@ static const char *add_member(struct cfs_config *c, char *text)
 	if (c->n_members == CFS_NODE_MEMBERS_MAX)
 		return "there can be 7 members at most";
 	*at = 0;
-	why = set_number(&target, text, 0, UINT32_MAX, false);
+	why = cfs_config_number(&target, text, 0, UINT32_MAX, false);
 	if (!why)
 		why = set_addr(&addr, at + 1);
 	for (unsigned i = 0; i < c->n_members && !why; i++)
@@ -257,51 +231,6 @@ static const char *set_several(struct cfs_config *c, const char *value, const ch
 	return why;
 }
 
-/* the index of `value` in a list that ends with NULL, or -1 */
-static int word_index(const char *const *words, const char *value)
-{
-	for (int i = 0; words[i]; i++)
-		if (!strcasecmp(value, words[i]))
-			return i;
-	return -1;
-}
-
-static const char *set_link(struct cfs_link_opts *link, const char *key, const char *value)
-{
-	const char *why = "unknown key";
-	bool off = !link->mptcp;
-	uint64_t v = 0;
-	int index;
-
-	if (!strcmp(key, "ktls"))
-		return set_switch(&link->no_ktls, value);
-	if (!strcmp(key, "zerocopy"))
-		return set_switch(&link->no_zero_copy, value);
-	if (!strcmp(key, "transport")) {
-		index = word_index(cfs_transport_names, value);
-		if (index < 0)
-			return "it must be auto, tcp or rdma";
-		link->transport = (enum cfs_transport_choice)index;
-		return NULL;
-	}
-	if (!strcmp(key, "tls_migration")) {
-		index = word_index(cfs_tls_migration_names, value);
-		if (index < 0)
-			return "it must be off, accept or connect";
-		link->migration = (enum cfs_tls_migration)index;
-		return NULL;
-	}
-	if (!strcmp(key, "mptcp")) {
-		why = set_switch(&off, value);
-		link->mptcp = !off;
-	}
-	if (!strcmp(key, "busy_poll_us")) {
-		why = set_number(&v, value, 0, CFS_BUSY_POLL_MAX_US, false);
-		link->busy_poll_us = (uint32_t)v;
-	}
-	return why;
-}
-
 static const char *set(struct cfs_config *c, const char *key, const char *value)
 {
 	const char *why;
@@ -322,7 +251,7 @@ static const char *set(struct cfs_config *c, const char *key, const char *value)
 	if (!strcmp(key, "log_level"))
 		return set_level(&c->log_level, value);
 	if (!strcmp(key, "metrics_port")) {
-		why = set_number(&v, value, 1, 65535, false);
+		why = cfs_config_number(&v, value, 1, 65535, false);
 		if (!why)
 			c->metrics_port = (uint16_t)v;
 		return why;
@@ -330,14 +259,14 @@ static const char *set(struct cfs_config *c, const char *key, const char *value)
 	if (!strcmp(key, "sched"))
 		return cfs_sched_mode_parse(value, &c->sched) ? NULL : "not auto, ext or off";
 	if (!strcmp(key, "compact"))
-		return set_switch(&c->no_compact, value);
+		return cfs_config_switch(&c->no_compact, value);
 	if (!strcmp(key, "balance"))
-		return set_switch(&c->no_balance, value);
+		return cfs_config_switch(&c->no_balance, value);
 	if (!strcmp(key, "checkpoint_bytes"))
-		return set_number(&c->checkpoint_bytes, value, CHECKPOINT_MIN_BYTES,
-				  CHECKPOINT_MAX_BYTES, true);
+		return cfs_config_number(&c->checkpoint_bytes, value, CHECKPOINT_MIN_BYTES,
+					 CHECKPOINT_MAX_BYTES, true);
 	if (!strcmp(key, "lease_ms")) {
-		why = set_number(&v, value, LEASE_MIN_MS, LEASE_MAX_MS, false);
+		why = cfs_config_number(&v, value, LEASE_MIN_MS, LEASE_MAX_MS, false);
 		if (!why)
 			c->lease_ms = (uint32_t)v;
 		return why;
@@ -349,26 +278,26 @@ static const char *set(struct cfs_config *c, const char *key, const char *value)
 	if (!strcmp(key, "rack"))
 		return *value && cfs_rack_valid(value) ? set_text(&c->rack, value) : "a rack's name has 1 to 23 letters, digits, dots, dashes or underscores";
 	if (!strcmp(key, "background_rate"))
-		return set_number(&c->background_rate, value, RATE_MIN, RATE_MAX, true);
+		return cfs_config_number(&c->background_rate, value, RATE_MIN, RATE_MAX, true);
 	if (!strcmp(key, "data_threads")) {
-		why = set_number(&v, value, 0, CFS_DATA_REACTORS_MAX, false);
+		why = cfs_config_number(&v, value, 0, CFS_DATA_REACTORS_MAX, false);
 		if (!why)
 			c->data_threads = (int)v;
 		return why;
 	}
 	if (!strcmp(key, "meta_numa_node")) {
-		why = set_number(&v, value, 0, NUMA_NODE_MAX, false);
+		why = cfs_config_number(&v, value, 0, NUMA_NODE_MAX, false);
 		if (!why)
 			c->meta_numa_node = (int)v;
 		return why;
 	}
 	if (!strcmp(key, "scrub_hours")) {
-		why = set_number(&v, value, 0, SCRUB_MAX_HOURS, false);
+		why = cfs_config_number(&v, value, 0, SCRUB_MAX_HOURS, false);
 		if (!why)
 			c->scrub_hours = (uint32_t)v;
 		return why;
 	}
-	return set_link(&c->link, key, value);
+	return cfs_config_link_set(&c->link, key, value);
 }
 
 int cfs_config_set(struct cfs_config *c, const char *key, const char *value, const char **ret_why)
@@ -403,17 +332,17 @@ static const char *set_cluster(struct cfs_config *c, const char *key, const char
 	if (!strcmp(key, "join"))
 		return set_several(c, value, add_join);
 	if (!strcmp(key, "copies")) {
-		why = set_number(&v, value, 1, CFS_NODE_MEMBERS_MAX, false);
+		why = cfs_config_number(&v, value, 1, CFS_NODE_MEMBERS_MAX, false);
 		c->copies = (uint32_t)v;
 	}
 	if (!strcmp(key, "down_out_seconds")) {
-		why = set_number(&v, value, 0, DOWN_OUT_MAX_SECONDS, false);
+		why = cfs_config_number(&v, value, 0, DOWN_OUT_MAX_SECONDS, false);
 		c->down_out_seconds = (uint32_t)v;
 	}
 	if (!strcmp(key, "erasure")) {
 		bool off = true;
 
-		why = set_switch(&off, value);
+		why = cfs_config_switch(&off, value);
 		c->erasure = !off;
 	}
 	return why;
@@ -585,11 +514,8 @@ int cfs_config_check(struct cfs_config *c, char *errbuf, size_t errlen)
 		return -EINVAL;
 	}
 
-	if (c->link.migration != CFS_TLS_MIGRATION_OFF && !c->tls) {
-		snprintf(errbuf, errlen, "tls_migration = %s needs tls, the directory of this server's credentials",
-			 cfs_tls_migration_names[c->link.migration]);
+	if (cfs_config_link_check(&c->link, c->tls != NULL, errbuf, errlen))
 		return -EINVAL;
-	}
 	if (!c->n_targets) {
 		snprintf(errbuf, errlen,
 			 "no target: give --target PATH, or path in a [target.0] section");

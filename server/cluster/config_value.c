@@ -1,0 +1,36 @@
+// SPDX-License-Identifier: MIT
+/* config_value.c - see config_value.h. */
+#include "server/cluster/config_value.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <strings.h>
+
+#include "base/size.h"
+
+const char *cfs_config_number(uint64_t *dst, const char *value, uint64_t min, uint64_t max,
+			      bool size)
+{
+	static char why[96];
+	uint64_t v = 0;
+	int rc = cfs_size_parse(value, &v);
+
+	if (rc == -EINVAL || (!size && value[strspn(value, "0123456789")]))
+		return size ? "a size such as 16M or 1.5GiB is needed" : "a number is needed";
+	if (rc || v > max || v < min) {
+		snprintf(why, sizeof(why), "it must be from %" PRIu64 " to %" PRIu64, min, max);
+		return why;
+	}
+	*dst = v;
+	return NULL;
+}
+
+const char *cfs_config_switch(bool *ret_off, const char *value)
+{
+	if (strcasecmp(value, "on") && strcasecmp(value, "off"))
+		return "it must be on or off";
+	*ret_off = !strcasecmp(value, "off");
+	return NULL;
+}

@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: MIT */
+/* config_value.h - parsers for configuration values. Each returns NULL, or what is wrong. */
+#ifndef CFS_SERVER_CLUSTER_CONFIG_VALUE_H
+#define CFS_SERVER_CLUSTER_CONFIG_VALUE_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+/* A number from @min to @max. With @size, anything that cfs_size_parse() accepts. */
+const char *cfs_config_number(uint64_t *dst, const char *value, uint64_t min, uint64_t max,
+			      bool size);
+/* "on" or "off". */
+const char *cfs_config_switch(bool *ret_off, const char *value);
+
+#endif
