@@ -28,7 +28,8 @@ static bool is_tracked(const struct cfs_tx *t, const struct cfs_inode *in)
 	return !in->parent && !S_ISDIR(in->mode) && t->version >= CFS_LOG_VERSION_LINKS;
 }
 
-int cfs_ms_link_add(struct cfs_tx *t, const struct cfs_inode *in, uint64_t dir)
+/* Removing a name that was never counted changes nothing. */
+static int count_change(struct cfs_tx *t, const struct cfs_inode *in, uint64_t dir, bool add)
 {
 	struct cfs_key k;
 	uint64_t count;
@@ -38,20 +39,19 @@ int cfs_ms_link_add(struct cfs_tx *t, const struct cfs_inode *in, uint64_t dir)
 		return 0;
 	cfs_key_u64x2(&k, CFS_KEY_LINK, in->ino, dir);
 	rc = count_get(t, &k, &count);
-	return rc ? rc : count_put(t, &k, count + 1);
+	if (rc || (!add && !count))
+		return rc;
+	return count_put(t, &k, add ? count + 1 : count - 1);
+}
+
+int cfs_ms_link_add(struct cfs_tx *t, const struct cfs_inode *in, uint64_t dir)
+{
+	return count_change(t, in, dir, true);
 }
 
 int cfs_ms_link_del(struct cfs_tx *t, const struct cfs_inode *in, uint64_t dir)
 {
-	struct cfs_key k;
-	uint64_t count;
-	int rc;
-
-	if (!is_tracked(t, in))
-		return 0;
-	cfs_key_u64x2(&k, CFS_KEY_LINK, in->ino, dir);
-	rc = count_get(t, &k, &count);
-	return rc || !count ? rc : count_put(t, &k, count - 1);
+	return count_change(t, in, dir, false);
 }
 
 int cfs_ms_op_record_link(struct cfs_tx *t, const uint8_t *body, uint32_t len)
