@@ -7,7 +7,7 @@ EXAMPLES := $(patsubst %.c,$(O)/%,$(SRC_examples))
 
 # With -z defs, the link fails if client/fs comes to need a library that is not listed here. Clang
 # leaves the sanitizer runtime to the program, so its symbols must stay undefined.
-SHARED_LDLIBS := -lisal -lxxhash -ljansson -lgnutls
+SHARED_LDLIBS := build/deps/lib/liburing.a -lisal -lxxhash -ljansson -lgnutls
 SHARED_LDFLAGS := -shared -Wl,-soname,$(SONAME),--version-script=$(LIB_MAP),--gc-sections,-z,relro,-z,now \
 	$(if $(and $(findstring clang,$(CC)),$(filter-out release,$(VARIANT))),,-z defs) \
 	-Wl,--wrap=pthread_create,--wrap=cfs_assert_fail

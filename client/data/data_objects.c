@@ -17,6 +17,7 @@
 
 #include "base/log.h"
 #include "client/core/placement.h"
+#include "net/send_buffer.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -82,7 +83,7 @@ static unsigned char *buf_get(struct cfs_data_ctx *g, bool wait)
 	if (g->n_bufs) {
 		buf = g->bufs[--g->n_bufs];
 	} else if (g->n_bufs_made < CFS_DATA_BUFS) {
-		buf = aligned_alloc(ALIGN, CFS_OBJECT_MAX + cfs_object_scratch_len(CFS_OBJECT_MAX));
+		buf = cfs_send_buffer_alloc(CFS_OBJECT_MAX + cfs_object_scratch_len(CFS_OBJECT_MAX));
 		if (buf)
 			g->n_bufs_made++;
 	}

@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "client/data/data_saved.h"
+#include "net/send_buffer.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -19,7 +20,7 @@ static void ctx_free(struct cfs_data_ctx *g)
 		pthread_mutex_destroy(&g->shards[i].lock);
 	}
 	for (unsigned i = 0; i < g->n_bufs; i++)
-		free(g->bufs[i]);
+		cfs_send_buffer_free(g->bufs[i]);
 	pthread_mutex_destroy(&g->list_lock);
 	pthread_cond_destroy(&g->flush_cond);
 	pthread_cond_destroy(&g->throttle_cond);

@@ -16,6 +16,7 @@
 #include "base/boottime.h"
 #include "net/header.h"
 #include "net/iov.h"
+#include "net/send_buffer.h"
 #include "net/socket.h"
 
 #define RX_BYTES (32u << 10)
@@ -163,6 +164,7 @@ struct cfs_link_info cfs_direct_describe(const struct cfs_direct *d)
 
 	info.kind = cfs_socket_is_multipath(d->fd) ? CFS_LINK_MPTCP : CFS_LINK_TCP;
 	info.zero_copy = d->zerocopy.on;
+	info.registered_buffers = d->zerocopy.on && d->zerocopy.registered;
 	return info;
 }
 
@@ -202,27 +204,84 @@ static int send_all(struct cfs_direct *d, struct iovec *iov, unsigned n_iov, siz
 	return send_with(d, iov, n_iov, bytes, 0, deadline_ns);
 }
 
-/* As send_all(). The last part is a payload of at least ZEROCOPY_MIN bytes. */
-static int send_zerocopy(struct cfs_direct *d, struct iovec *iov, unsigned n_iov, size_t bytes,
-			 uint64_t deadline_ns)
+static int await_error_queue(struct cfs_direct *d, uint64_t deadline_ns)
 {
-	struct iovec *payload = &iov[n_iov - 1], tail;
-	int rc;
+	int rc = 0;
 
-	payload->iov_len -= ZEROCOPY_TAIL;
-	tail = (struct iovec){ (uint8_t *)payload->iov_base + payload->iov_len, ZEROCOPY_TAIL };
-	rc = send_with(d, iov, n_iov, bytes - ZEROCOPY_TAIL, MSG_ZEROCOPY, deadline_ns);
-	if (!rc)
-		rc = send_all(d, &tail, 1, ZEROCOPY_TAIL, deadline_ns);
 	while (!rc && d->zerocopy.outstanding) {
 		rc = wait_watched(d, 0, -1, deadline_ns); /* for POLLERR */
 		if (!rc && !cfs_zerocopy_reap(&d->zerocopy, d->fd))
 			rc = -ECONNRESET;
 	}
+	return rc;
+}
+
+/* Advances @rest. Whatever the kernel refuses to send in this way remains there. */
+static int send_registered(struct cfs_direct *d, struct cfs_send_buffer *buffer, struct iovec *rest,
+			   uint64_t deadline_ns)
+{
+	int rc = 0;
+
+	while (!rc && rest->iov_len) {
+		const ssize_t n =
+			cfs_send_buffer_send(buffer, d->fd, rest->iov_base, rest->iov_len);
+
+		if (n == -EOPNOTSUPP)
+			break;
+		if (n >= 0)
+			*rest = (struct iovec){ (uint8_t *)rest->iov_base + n,
+						rest->iov_len - (size_t)n };
+		else if (n == -EAGAIN)
+			rc = wait_watched(d, POLLOUT, -1, deadline_ns);
+		else if (n != -EINTR)
+			rc = (int)n;
+	}
+	return rc;
+}
+
+/* The buffer's ring takes the place of an interrupt, so any event of the socket is its end. */
+static int await_ring(struct cfs_direct *d, struct cfs_send_buffer *buffer, uint64_t deadline_ns)
+{
+	for (int ring_fd; (ring_fd = cfs_send_buffer_reap(buffer)) >= 0;) {
+		const int rc = wait_watched(d, 0, ring_fd, deadline_ns);
+
+		if (rc != -EINTR || d->err)
+			return rc ?: -ECONNRESET;
+	}
+	return 0;
+}
+
+/* As send_all(). The last part is a payload of at least ZEROCOPY_MIN bytes. */
+static int send_zerocopy(struct cfs_direct *d, struct iovec *iov, unsigned n_iov, size_t bytes,
+			 uint64_t deadline_ns)
+{
+	struct iovec *payload = &iov[n_iov - 1], tail;
+	struct cfs_send_buffer *buffer;
+	int rc;
+
+	payload->iov_len -= ZEROCOPY_TAIL;
+	bytes -= ZEROCOPY_TAIL;
+	tail = (struct iovec){ (uint8_t *)payload->iov_base + payload->iov_len, ZEROCOPY_TAIL };
+	buffer = cfs_send_buffer_prepare(payload->iov_base, payload->iov_len);
+	if (buffer) {
+		rc = send_all(d, iov, n_iov - 1, bytes - payload->iov_len, deadline_ns);
+		if (!rc)
+			rc = send_registered(d, buffer, payload, deadline_ns);
+		tail = (struct iovec){ payload->iov_base, payload->iov_len + ZEROCOPY_TAIL };
+	} else {
+		rc = send_with(d, iov, n_iov, bytes, MSG_ZEROCOPY, deadline_ns);
+	}
+	d->zerocopy.registered = buffer && !payload->iov_len;
 	if (!rc)
-		return 0;
-	cfs_zerocopy_abort(d->fd);
-	return cfs_direct_break(d, rc);
+		rc = send_all(d, &tail, 1, tail.iov_len, deadline_ns);
+	if (!rc)
+		rc = buffer ? await_ring(d, buffer, deadline_ns) :
+			      await_error_queue(d, deadline_ns);
+	if (rc)
+		cfs_zerocopy_abort(d->fd);
+	if (buffer && cfs_send_buffer_finish(buffer))
+		d->zerocopy.on = false;
+	return rc ? cfs_direct_break(d, rc) : 0;
 }
 
 /* Sends the channel's pending output and @bytes of @parts through the staging buffer. */

@@ -67,7 +67,8 @@ struct cfs_link_info cfs_direct_describe(const struct cfs_direct *d);
  * cfs_direct_send() - seal @hdr, and return once the socket has taken the whole message.
  *
  * A large payload may be sent without a copy. The call then waits until the peer has acknowledged
- * those pages, so the caller can reuse them in either case.
+ * those pages, so the caller can reuse them in either case. Buffers from send_buffer.h are
+ * cheapest to send.
  *
  * Return: 0; -EMSGSIZE, and nothing was sent; any other error breaks the connection.
  */

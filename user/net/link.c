@@ -33,6 +33,8 @@ json_t *cfs_link_info_json(const struct cfs_link_info *info)
 		json_array_append_new(offload, json_string("ktls_receive"));
 	if (info->zero_copy)
 		json_array_append_new(offload, json_string("zero_copy"));
+	if (info->registered_buffers)
+		json_array_append_new(offload, json_string("registered_buffers"));
 	return json_pack("{s:s, s:s?, s:o}", "transport", kinds[info->kind], "cipher", info->cipher,
 			 "offload", offload);
 }

@@ -51,6 +51,7 @@ struct cfs_link_info {
 	const char *cipher; /* static text; NULL: not encrypted */
 	bool ktls_send, ktls_receive;
 	bool zero_copy; /* payloads are sent without a copy */
+	bool registered_buffers; /* of a client: from pages that are pinned once */
 };
 
 /* An object with `transport`, `cipher` (or null) and `offload`, an array of names. */

@@ -59,6 +59,7 @@ static bool same_kind(const struct cfs_link_info *a, const struct cfs_link_info 
 {
 	return a->kind == b->kind && a->ktls_send == b->ktls_send &&
 	       a->ktls_receive == b->ktls_receive && a->zero_copy == b->zero_copy &&
+	       a->registered_buffers == b->registered_buffers &&
 	       !strcmp(a->cipher ? a->cipher : "", b->cipher ? b->cipher : "");
 }
 

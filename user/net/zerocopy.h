@@ -11,6 +11,7 @@
 
 struct cfs_zerocopy {
 	bool on; /* cleared once the kernel reports that it copied after all */
+	bool registered; /* the last payload left by SEND_ZC instead: see send_buffer.h */
 	uint32_t outstanding; /* sendmsg() calls whose pages it still refers to */
 };
 
