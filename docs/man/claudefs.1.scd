@@ -144,8 +144,9 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 	_garbage\_pending_ is true until the uncommitted objects of ended sessions have been deleted.
 
 	The lines _links_ count the connections by transport, cipher and offload: a server's incoming
-	ones, or a mount's to its servers. *--links* lists up to 256 of them. A certificate that is
-	confined to a directory cannot query a server, only its own mount.
+	ones, or a mount's to its servers. *--links* lists up to 256 of them, each with the reason
+	why it does not use RDMA. A certificate that is confined to a directory cannot query a
+	server, only its own mount.
 
 *health*
 	Reports the health of the cluster that the server belongs to (default 127.0.0.1:9510): down

@@ -364,7 +364,7 @@ int main(int argc, char **argv)
 	pthread_t server;
 	int failed;
 
-	if (argc != 2 || !cfs_rdma_present()) {
+	if (argc != 2 || cfs_rdma_missing()) {
 		fputs("usage: rdma_link HOST, on a machine with RDMA\n", stderr);
 		return 2;
 	}

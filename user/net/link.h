@@ -6,6 +6,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "net/rdma_reason.h"
+
 struct cfs_creds;
 struct json_t;
 
@@ -52,6 +54,7 @@ struct cfs_link_info {
 	bool ktls_send, ktls_receive;
 	bool zero_copy; /* payloads are sent without a copy */
 	bool registered_buffers; /* of a client: from pages that are pinned once */
+	enum cfs_no_rdma no_rdma;
 };
 
 /* An object with `transport`, `cipher` (or null) and `offload`, an array of names. */

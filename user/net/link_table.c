@@ -65,7 +65,8 @@ static bool same_kind(const struct cfs_link_info *a, const struct cfs_link_info 
 
 void cfs_link_entry_update(struct cfs_link_entry *entry, struct cfs_link_info info)
 {
-	if (!entry || same_kind(&entry->desc.info, &info))
+	if (!entry ||
+	    (same_kind(&entry->desc.info, &info) && entry->desc.info.no_rdma == info.no_rdma))
 		return;
 	pthread_mutex_lock(&entry->table->lock);
 	entry->desc.info = info;
@@ -105,6 +106,11 @@ static json_t *desc_json(const struct cfs_link_desc *desc)
 
 	json_object_set_new(link, "peer", json_string(desc->peer));
 	json_object_set_new(link, "use", json_string(desc->use));
+	if (desc->info.no_rdma)
+		json_object_set_new(link, "no_rdma",
+				    json_pack("{s:s, s:s}", "reason",
+					      cfs_no_rdma_name(desc->info.no_rdma), "text",
+					      cfs_no_rdma_text(desc->info.no_rdma)));
 	if (desc->role != CFS_CERT_NONE) {
 		json_object_set_new(link, "role", json_string(cfs_cert_role_name(desc->role)));
 		json_object_set_new(link, "name", json_string(desc->name));

@@ -144,6 +144,8 @@ int cfs_net_tcp_create(struct cfs_loop *loop, const struct cfs_link_opts *link, 
 uint16_t cfs_net_tcp_port(struct cfs_net *net);
 /* the socket of one of its connections, for asking its addresses; -1: it has none */
 int cfs_net_tcp_fd(struct cfs_conn *conn);
+/* What describe() gives as the reason for not using RDMA. */
+void cfs_net_tcp_set_no_rdma(struct cfs_net *net, enum cfs_no_rdma reason);
 /**
  * cfs_net_create() - a server's net: cfs_net_tcp_create(), whose connections move to RDMA after HELLO if @link and the
  * host allow it (docs/rdma.md). The loop must outlive every message taken from it.

@@ -16,10 +16,43 @@
 #define STALL_NS (2 * CFS_NSEC_PER_SEC) /* inside a message, until interrupts count */
 #define POLL_MAX_NS CFS_NSEC_PER_SEC /* ppoll's clock stops during suspend; deadlines do not */
 
-void cfs_rdma_direct_enable(struct cfs_rdma_direct *r)
+void cfs_rdma_direct_init(struct cfs_rdma_direct *r, struct cfs_direct *anchor,
+			  const struct cfs_link_opts *link)
 {
-	if (r->phase == CFS_RDMA_OFF && cfs_rdma_peer_host(r->anchor->fd, &r->host))
+	*r = (struct cfs_rdma_direct){ .anchor = anchor,
+				       .forbidden = cfs_rdma_forbidden(link),
+				       .obstacle = CFS_NO_RDMA_USE,
+				       .requested = link && link->transport == CFS_TRANSPORT_RDMA };
+}
+
+/* The libraries are loaded last, and only if they are of use. */
+static enum cfs_no_rdma find_obstacle(struct cfs_rdma_direct *r, bool offered)
+{
+	if (!cfs_rdma_peer_host(r->anchor->fd, &r->host))
+		return CFS_NO_RDMA_LOOPBACK;
+	if (!offered)
+		return cfs_rdma_has_module() ? CFS_NO_RDMA_NOT_OFFERED : CFS_NO_RDMA_MODULE;
+	return cfs_rdma_missing();
+}
+
+/*
+ * A connection without a session is too short to gain. It still loads the libraries, before any
+ * request with a deadline would have to.
+ */
+void cfs_rdma_direct_enable(struct cfs_rdma_direct *r, struct cfs_rdma_welcome welcome)
+{
+	enum cfs_no_rdma obstacle;
+
+	if (r->phase != CFS_RDMA_OFF || r->forbidden)
+		return;
+	obstacle = find_obstacle(r, welcome.offered);
+	if (!welcome.has_session)
+		return;
+	r->obstacle = obstacle;
+	if (!obstacle)
 		r->phase = CFS_RDMA_IDLE;
+	else if (r->requested)
+		cfs_rdma_note_outcome(&r->host, CFS_RDMA_CONNECTOR, obstacle);
 }
 
 void cfs_rdma_direct_close(struct cfs_rdma_direct *r)
@@ -31,13 +64,27 @@ void cfs_rdma_direct_close(struct cfs_rdma_direct *r)
 
 struct cfs_link_info cfs_rdma_direct_describe(const struct cfs_rdma_direct *r)
 {
-	return r->phase >= CFS_RDMA_SWITCHING ? CFS_RDMA_LINK_INFO : cfs_direct_describe(r->anchor);
+	struct cfs_link_info info;
+
+	if (r->phase >= CFS_RDMA_SWITCHING)
+		return CFS_RDMA_LINK_INFO;
+	info = cfs_direct_describe(r->anchor);
+	info.no_rdma = r->forbidden	   ?:
+			       r->obstacle ?:
+					     cfs_rdma_last_outcome(&r->host, CFS_RDMA_CONNECTOR);
+	return info;
+}
+
+static void note_failure(const struct cfs_rdma_direct *r, enum cfs_no_rdma reason)
+{
+	cfs_rdma_note_failure(&r->host, cfs_boot_ns());
+	cfs_rdma_note_outcome(&r->host, CFS_RDMA_CONNECTOR, reason);
 }
 
 int cfs_rdma_direct_break(struct cfs_rdma_direct *r, int err)
 {
 	if (r->phase >= CFS_RDMA_SWITCHING && err != -EINTR)
-		cfs_rdma_note_failure(&r->host, cfs_boot_ns());
+		note_failure(r, CFS_NO_RDMA_LOST);
 	cfs_rdma_direct_close(r);
 	return cfs_direct_break(r->anchor, err);
 }
@@ -52,10 +99,10 @@ static int checked(struct cfs_rdma_direct *r, int rc)
 
 /* ---- moving to RDMA ---- */
 
-static void give_up(struct cfs_rdma_direct *r)
+static void give_up(struct cfs_rdma_direct *r, enum cfs_no_rdma reason)
 {
 	cfs_rdma_direct_close(r);
-	cfs_rdma_note_failure(&r->host, cfs_boot_ns());
+	note_failure(r, reason);
 	r->phase = CFS_RDMA_IDLE;
 }
 
@@ -80,7 +127,7 @@ static void advance(struct cfs_rdma_direct *r, uint64_t deadline_ns)
 			request(r, CFS_OP_RDMA_OFFER, CFS_RDMA_ASKED, deadline_ns);
 	} else if (r->phase == CFS_RDMA_CONNECTING) {
 		if (cfs_rdma_link_manage(r->link))
-			give_up(r);
+			give_up(r, cfs_rdma_link_failure(r->link));
 		else if (cfs_rdma_link_established(r->link))
 			request(r, CFS_OP_RDMA_SWITCH, CFS_RDMA_SWITCHING, deadline_ns);
 	}
@@ -97,18 +144,21 @@ static bool is_awaited_reply(const struct cfs_rdma_direct *r, const struct cfs_m
 static int take_reply(struct cfs_rdma_direct *r, const struct cfs_direct_wait *wait,
 		      const struct cfs_msg_hdr *hdr)
 {
-	struct cfs_rdma_offer body, offer;
+	struct cfs_rdma_offer body;
+	enum cfs_no_rdma reason;
 	const int rc = cfs_direct_recv_rest(r->anchor, wait, (struct iovec){ &body, sizeof(body) },
 					    (struct iovec){ 0 });
 
 	if (rc)
 		return rc;
-	if (r->phase == CFS_RDMA_SWITCHING)
+	if (r->phase == CFS_RDMA_SWITCHING) {
 		r->phase = CFS_RDMA_ON;
-	else if (hdr->status ||
-		 cfs_rdma_offer_decode(&body, cfs_le32_to_cpu(hdr->body_len), &offer) ||
-		 cfs_rdma_link_connect(&r->host, &offer, &r->link))
-		give_up(r);
+		cfs_rdma_note_outcome(&r->host, CFS_RDMA_CONNECTOR, CFS_NO_RDMA_NONE);
+		return 0;
+	}
+	reason = cfs_rdma_link_take_offer(&r->host, hdr, &body, &r->link);
+	if (reason)
+		give_up(r, reason);
 	else
 		r->phase = CFS_RDMA_CONNECTING;
 	return 0;

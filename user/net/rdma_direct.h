@@ -21,21 +21,33 @@ enum cfs_rdma_phase {
 	CFS_RDMA_ON,
 };
 
-/* The owner embeds this struct, zeroed but for `anchor`. */
+/* The owner embeds this struct. */
 struct cfs_rdma_direct {
 	struct cfs_direct *anchor;
 	enum cfs_rdma_phase phase;
 	struct cfs_rdma_link *link;
 	struct cfs_addr host;
 	uint64_t not_before_ns;
+	enum cfs_no_rdma forbidden; /* by the options */
+	enum cfs_no_rdma obstacle; /* why the phase is CFS_RDMA_OFF */
+	bool requested; /* transport=rdma: obstacles are logged */
 	int hangup; /* reported when everything before it has been received */
 	struct cfs_msg_hdr hdr; /* of the message being received */
 	bool lent; /* the next request's buffers: see cfs_rpc_lend() */
 	struct iovec sink;
 };
 
-/* The server has announced CFS_FEAT_RDMA, and this end allows RDMA and has it. */
-void cfs_rdma_direct_enable(struct cfs_rdma_direct *r);
+/* What the accepted HELLO of a worker's connection has shown. */
+struct cfs_rdma_welcome {
+	bool offered; /* CFS_FEAT_RDMA */
+	bool has_session;
+};
+
+/* @link may be NULL. */
+void cfs_rdma_direct_init(struct cfs_rdma_direct *r, struct cfs_direct *anchor,
+			  const struct cfs_link_opts *link);
+/* Lets the next sends try RDMA, unless something rules that out. */
+void cfs_rdma_direct_enable(struct cfs_rdma_direct *r, struct cfs_rdma_welcome welcome);
 /* Leaves the anchor open. */
 void cfs_rdma_direct_close(struct cfs_rdma_direct *r);
 struct cfs_link_info cfs_rdma_direct_describe(const struct cfs_rdma_direct *r);

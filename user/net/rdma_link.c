@@ -123,6 +123,25 @@ int cfs_rdma_link_connect(const struct cfs_addr *host, const struct cfs_rdma_off
 	return 0;
 }
 
+enum cfs_no_rdma cfs_rdma_link_take_offer(const struct cfs_addr *host,
+					  const struct cfs_msg_hdr *hdr, const void *body,
+					  struct cfs_rdma_link **ret_link)
+{
+	struct cfs_rdma_offer offer;
+	int rc;
+
+	if (cfs_le32_to_cpu(hdr->status) == ENODEV)
+		return CFS_NO_RDMA_PEER_DEVICE;
+	if (hdr->status)
+		return CFS_NO_RDMA_REJECTED;
+	rc = cfs_rdma_offer_decode(body, cfs_le32_to_cpu(hdr->body_len), &offer) ?:
+		     cfs_rdma_link_connect(host, &offer, ret_link);
+	if (!rc)
+		return CFS_NO_RDMA_NONE;
+	cfs_debug("rdma: cannot connect: %s", strerror(-rc));
+	return cfs_no_rdma_from_error(rc);
+}
+
 int cfs_rdma_link_accept(struct rdma_cm_id *id, struct cfs_rdma_link **ret_link)
 {
 	struct cfs_rdma_link *link = link_new(CFS_RDMA_ACCEPTOR);
@@ -174,12 +193,17 @@ bool cfs_rdma_link_established(const struct cfs_rdma_link *link)
 	return link->established;
 }
 
+enum cfs_no_rdma cfs_rdma_link_failure(const struct cfs_rdma_link *link)
+{
+	return cfs_no_rdma_from_error(link->manager_err);
+}
+
 int cfs_rdma_link_manager_fd(const struct cfs_rdma_link *link)
 {
 	return link->manager->fd;
 }
 
-static int on_event(struct cfs_rdma_link *link, enum rdma_cm_event_type type)
+static int on_event(struct cfs_rdma_link *link, enum rdma_cm_event_type type, int status)
 {
 	switch (type) {
 	case RDMA_CM_EVENT_ADDR_RESOLVED:
@@ -189,6 +213,13 @@ static int on_event(struct cfs_rdma_link *link, enum rdma_cm_event_type type)
 	case RDMA_CM_EVENT_ESTABLISHED:
 		link->established = true;
 		return 0;
+	case RDMA_CM_EVENT_ADDR_ERROR:
+		return status < 0 ? status : -EHOSTUNREACH;
+	case RDMA_CM_EVENT_ROUTE_ERROR:
+	case RDMA_CM_EVENT_UNREACHABLE:
+		return -EHOSTUNREACH;
+	case RDMA_CM_EVENT_REJECTED:
+		return -ECONNREFUSED;
 	default:
 		return -ECONNRESET;
 	}
@@ -200,12 +231,14 @@ int cfs_rdma_link_manage(struct cfs_rdma_link *link)
 
 	while (!cfs_verbs.rdma_get_cm_event(link->manager, &event)) {
 		const enum rdma_cm_event_type type = event->event;
+		const int status = event->status;
 		int rc;
 
 		cfs_verbs.rdma_ack_cm_event(event);
-		rc = on_event(link, type);
+		rc = on_event(link, type, status);
 		if (rc) {
 			cfs_debug("rdma: %s: %s", cfs_verbs.rdma_event_str(type), strerror(-rc));
+			link->manager_err = rc;
 			return -ECONNRESET;
 		}
 	}

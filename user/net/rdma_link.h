@@ -26,11 +26,17 @@ struct rdma_cm_id;
 /* Starts connecting. Returns 0 or -errno. rdma_cm's own timeouts bound the attempt. */
 int cfs_rdma_link_connect(const struct cfs_addr *host, const struct cfs_rdma_offer *offer,
 			  struct cfs_rdma_link **ret_link);
+/* The same from the reply to CFS_OP_RDMA_OFFER. Returns CFS_NO_RDMA_NONE if it has started. */
+enum cfs_no_rdma cfs_rdma_link_take_offer(const struct cfs_addr *host,
+					  const struct cfs_msg_hdr *hdr, const void *body,
+					  struct cfs_rdma_link **ret_link);
 /* Accepts a request whose event has been acknowledged. Always consumes @id. 0 or -errno. */
 int cfs_rdma_link_accept(struct rdma_cm_id *id, struct cfs_rdma_link **ret_link);
 /* Invalidates every key, then calls done() of all messages that are left. NULL is fine. */
 void cfs_rdma_link_destroy(struct cfs_rdma_link *link);
 bool cfs_rdma_link_established(const struct cfs_rdma_link *link);
+/* After cfs_rdma_link_manage() has failed an attempt. */
+enum cfs_no_rdma cfs_rdma_link_failure(const struct cfs_rdma_link *link);
 
 /* When this is readable, call cfs_rdma_link_manage(). */
 int cfs_rdma_link_manager_fd(const struct cfs_rdma_link *link);

@@ -89,6 +89,7 @@ struct rdma_rx {
 struct cfs_rdma_link {
 	enum cfs_rdma_side side;
 	int err;
+	int manager_err; /* in more detail than cfs_rdma_link_manage() returns */
 	bool established, armed;
 	struct cfs_rdma_token token;
 	struct rdma_event_channel *manager;

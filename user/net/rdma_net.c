@@ -188,9 +188,11 @@ void rdma_conn_end(struct rdma_conn *c, int err)
 {
 	if (err && !c->closing) {
 		c->err = err;
-		if (c->side == CFS_RDMA_CONNECTOR && c->phase >= CFS_RDMA_SWITCHING)
+		if (c->side == CFS_RDMA_CONNECTOR && c->phase >= CFS_RDMA_SWITCHING) {
 			cfs_rdma_note_failure(&c->host,
 					      cfs_clock_boot_ns(cfs_loop_clock(c->n->loop)));
+			cfs_rdma_note_outcome(&c->peer, c->side, CFS_NO_RDMA_LOST);
+		}
 	}
 	c->closing = true;
 	rdma_link_drop(c);
@@ -345,10 +347,17 @@ static void conn_detach(struct cfs_conn *conn)
 static struct cfs_link_info conn_describe(const struct cfs_conn *conn)
 {
 	const struct rdma_conn *c = cfs_container_of(conn, const struct rdma_conn, conn);
+	struct cfs_link_info info = { 0 };
 
 	if (c->phase >= CFS_RDMA_SWITCHING)
 		return CFS_RDMA_LINK_INFO;
-	return c->anchor ? c->anchor->net->ops->describe(c->anchor) : (struct cfs_link_info){ 0 };
+	if (c->anchor)
+		info = c->anchor->net->ops->describe(c->anchor);
+	info.no_rdma =
+		c->phase == CFS_RDMA_OFF ? c->obstacle : cfs_rdma_last_outcome(&c->peer, c->side);
+	if (!info.no_rdma && c->side == CFS_RDMA_ACCEPTOR && c->phase == CFS_RDMA_IDLE)
+		info.no_rdma = CFS_NO_RDMA_NOT_ASKED;
+	return info;
 }
 
 static void net_free(struct rdma_net *n)
@@ -434,16 +443,25 @@ static void buffer_removed(struct cfs_loop *loop, void *base)
 int cfs_net_create(struct cfs_loop *loop, const struct cfs_link_opts *link,
 		   struct cfs_net **ret_net)
 {
+	const enum cfs_no_rdma obstacle = cfs_rdma_forbidden(link) ?: cfs_rdma_missing();
+	const bool requested = link && link->transport == CFS_TRANSPORT_RDMA;
 	struct rdma_net *n;
 	int rc;
 
-	if (!cfs_rdma_allowed(link) || !cfs_rdma_present())
-		return cfs_net_tcp_create(loop, link, ret_net);
+	if (obstacle) {
+		if (requested)
+			cfs_rdma_note_outcome(&(struct cfs_addr){ 0 }, CFS_RDMA_ACCEPTOR, obstacle);
+		rc = cfs_net_tcp_create(loop, link, ret_net);
+		if (!rc)
+			cfs_net_tcp_set_no_rdma(*ret_net, obstacle);
+		return rc;
+	}
 	n = calloc(1, sizeof(*n));
 	if (!n)
 		return -ENOMEM;
 	n->net.ops = &rdma_ops;
 	n->loop = loop;
+	n->requested = requested;
 	n->poll_op.done = polled;
 	n->timer.fn = tick;
 	cfs_list_init(&n->conns);

@@ -38,6 +38,7 @@ struct rdma_net {
 	struct cfs_ring_op poll_op;
 	struct cfs_timer timer;
 	bool polling, wake_posted, closing;
+	bool requested; /* transport=rdma: obstacles are logged */
 	struct rdma_listener listeners[RDMA_LISTENERS_MAX];
 };
 
@@ -49,6 +50,8 @@ struct rdma_conn {
 	enum cfs_rdma_side side;
 	enum cfs_rdma_phase phase; /* an acceptor is ASKED while its token is valid */
 	struct cfs_addr host; /* the acceptor's */
+	struct cfs_addr peer; /* set with `host` */
+	enum cfs_no_rdma obstacle; /* why the phase is CFS_RDMA_OFF */
 	struct cfs_rdma_token token;
 	struct cfs_rdma_link *rdma;
 	struct rdma_watch manager_watch, completion_watch;

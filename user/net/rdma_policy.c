@@ -2,35 +2,48 @@
 /* rdma_policy.c - see rdma_policy.h. */
 #include "net/rdma_policy.h"
 
+#include <netdb.h>
 #include <netinet/in.h>
 #include <pthread.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "base/base.h"
+#include "base/log.h"
 #include "net/rdma_verbs.h"
 
-#define HOSTS_MAX 256u /* beyond this, the pause that ends first is forgotten */
+#define HOSTS_MAX 256u /* beyond this, the one whose pause ends first is forgotten */
 
-struct pause {
+struct host {
 	struct cfs_addr host;
 	uint64_t until_ns;
 	uint32_t seconds;
+	enum cfs_no_rdma outcome[CFS_RDMA_ACCEPTOR + 1];
 };
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-static struct pause pauses[HOSTS_MAX];
-static unsigned n_pauses;
+static struct host hosts[HOSTS_MAX];
+static unsigned n_hosts;
 
-bool cfs_rdma_allowed(const struct cfs_link_opts *link)
+enum cfs_no_rdma cfs_rdma_forbidden(const struct cfs_link_opts *link)
 {
-	return !link || link->transport == CFS_TRANSPORT_RDMA ||
-	       (link->transport == CFS_TRANSPORT_AUTO && !link->creds);
+	if (!link || link->transport == CFS_TRANSPORT_RDMA)
+		return CFS_NO_RDMA_NONE;
+	if (link->transport == CFS_TRANSPORT_TCP)
+		return CFS_NO_RDMA_TRANSPORT;
+	return link->creds ? CFS_NO_RDMA_TLS : CFS_NO_RDMA_NONE;
 }
 
-bool cfs_rdma_present(void)
+bool cfs_rdma_has_module(void)
 {
-	return !access("/dev/infiniband/rdma_cm", R_OK | W_OK) && cfs_verbs_load();
+	return !access("/dev/infiniband/rdma_cm", R_OK | W_OK);
+}
+
+enum cfs_no_rdma cfs_rdma_missing(void)
+{
+	if (!cfs_rdma_has_module())
+		return CFS_NO_RDMA_MODULE;
+	return cfs_verbs_load() ? CFS_NO_RDMA_NONE : CFS_NO_RDMA_LIBRARY;
 }
 
 static bool host_of(const struct sockaddr_storage *end, struct cfs_addr *ret_host)
@@ -78,30 +91,30 @@ bool cfs_rdma_same_host(const struct cfs_addr *a, const struct cfs_addr *b)
 	return a->len == b->len && !memcmp(&a->ss, &b->ss, a->len);
 }
 
-static struct pause *find(const struct cfs_addr *host)
+static struct host *find(const struct cfs_addr *host)
 {
-	for (struct pause *p = pauses; p < pauses + n_pauses; p++)
+	for (struct host *p = hosts; p < hosts + n_hosts; p++)
 		if (cfs_rdma_same_host(&p->host, host))
 			return p;
 	return NULL;
 }
 
-static struct pause *add(const struct cfs_addr *host)
+static struct host *add(const struct cfs_addr *host)
 {
-	struct pause *slot = pauses;
+	struct host *slot = hosts;
 
-	if (n_pauses < HOSTS_MAX)
-		slot += n_pauses++;
+	if (n_hosts < HOSTS_MAX)
+		slot += n_hosts++;
 	else
-		for (struct pause *p = pauses; p < pauses + n_pauses; p++)
+		for (struct host *p = hosts; p < hosts + n_hosts; p++)
 			slot = p->until_ns < slot->until_ns ? p : slot;
-	*slot = (struct pause){ .host = *host };
+	*slot = (struct host){ .host = *host };
 	return slot;
 }
 
 void cfs_rdma_note_failure(const struct cfs_addr *host, uint64_t now_ns)
 {
-	struct pause *p;
+	struct host *p;
 
 	pthread_mutex_lock(&lock);
 	p = find(host) ?: add(host);
@@ -119,7 +132,7 @@ void cfs_rdma_note_failure(const struct cfs_addr *host, uint64_t now_ns)
 
 uint64_t cfs_rdma_paused_until(const struct cfs_addr *host)
 {
-	const struct pause *p;
+	const struct host *p;
 	uint64_t until_ns;
 
 	pthread_mutex_lock(&lock);
@@ -127,4 +140,48 @@ uint64_t cfs_rdma_paused_until(const struct cfs_addr *host)
 	until_ns = p ? p->until_ns : 0;
 	pthread_mutex_unlock(&lock);
 	return until_ns;
+}
+
+static void log_outcome(const struct cfs_addr *peer, enum cfs_rdma_side side,
+			enum cfs_no_rdma reason)
+{
+	const char *direction = side == CFS_RDMA_CONNECTOR ? "to" : "from";
+	char name[NI_MAXHOST] = "any host";
+
+	if (peer->len)
+		(void)getnameinfo((const struct sockaddr *)&peer->ss, peer->len, name, sizeof(name),
+				  NULL, 0, NI_NUMERICHOST);
+	if (reason)
+		cfs_warn("rdma: connections %s %s use TCP: %s", direction, name,
+			 cfs_no_rdma_text(reason));
+	else
+		cfs_info("rdma: connections %s %s use RDMA now", direction, name);
+}
+
+void cfs_rdma_note_outcome(const struct cfs_addr *peer, enum cfs_rdma_side side,
+			   enum cfs_no_rdma reason)
+{
+	struct host *p;
+	bool changed;
+
+	pthread_mutex_lock(&lock);
+	p = find(peer);
+	changed = reason != (p ? p->outcome[side] : CFS_NO_RDMA_NONE);
+	if (changed)
+		(p ?: add(peer))->outcome[side] = reason;
+	pthread_mutex_unlock(&lock);
+	if (changed)
+		log_outcome(peer, side, reason);
+}
+
+enum cfs_no_rdma cfs_rdma_last_outcome(const struct cfs_addr *peer, enum cfs_rdma_side side)
+{
+	const struct host *p;
+	enum cfs_no_rdma reason;
+
+	pthread_mutex_lock(&lock);
+	p = find(peer);
+	reason = p ? p->outcome[side] : CFS_NO_RDMA_NONE;
+	pthread_mutex_unlock(&lock);
+	return reason;
 }

@@ -7,15 +7,18 @@
 
 #include "base/addr.h"
 #include "net/link.h"
+#include "net/rdma_wire.h"
 
 #define CFS_RDMA_PAUSE_MIN_S 1u
 #define CFS_RDMA_PAUSE_MAX_S 30u
 #define CFS_RDMA_PAUSE_FORGET_S 300u
 
-/* Do the options allow RDMA? NULL stands for the defaults. */
-bool cfs_rdma_allowed(const struct cfs_link_opts *link);
-/* Has this process the kernel's rdma_cm and the libraries? Without the first, one system call. */
-bool cfs_rdma_present(void);
+/* What in the options rules out RDMA, if anything. NULL stands for the defaults. */
+enum cfs_no_rdma cfs_rdma_forbidden(const struct cfs_link_opts *link);
+/* Has this process the kernel's rdma_cm? One system call. */
+bool cfs_rdma_has_module(void);
+/* What this process lacks, if anything. Loads the libraries if it has the module. */
+enum cfs_no_rdma cfs_rdma_missing(void);
 
 /* An end of a TCP socket as an address for rdma_cm, with port 0. False for loopback addresses. */
 bool cfs_rdma_local_host(int fd, struct cfs_addr *ret_host);
@@ -28,5 +31,13 @@ bool cfs_rdma_same_host(const struct cfs_addr *a, const struct cfs_addr *b);
  */
 void cfs_rdma_note_failure(const struct cfs_addr *host, uint64_t now_ns);
 uint64_t cfs_rdma_paused_until(const struct cfs_addr *host);
+
+/*
+ * The outcome of the last attempt with @peer, in which this process was @side. A change is logged.
+ * A @peer with len 0 stands for all.
+ */
+void cfs_rdma_note_outcome(const struct cfs_addr *peer, enum cfs_rdma_side side,
+			   enum cfs_no_rdma reason);
+enum cfs_no_rdma cfs_rdma_last_outcome(const struct cfs_addr *peer, enum cfs_rdma_side side);
 
 #endif

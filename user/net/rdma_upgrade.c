@@ -55,12 +55,13 @@ void rdma_link_drop(struct rdma_conn *c)
 	cfs_rdma_link_destroy(link);
 }
 
-static void give_up(struct rdma_conn *c)
+static void give_up(struct rdma_conn *c, enum cfs_no_rdma reason)
 {
 	rdma_link_drop(c);
 	c->phase = CFS_RDMA_IDLE;
 	if (c->side == CFS_RDMA_CONNECTOR)
 		cfs_rdma_note_failure(&c->host, now_ns(c));
+	cfs_rdma_note_outcome(&c->peer, c->side, reason);
 }
 
 static void on_completion(struct rdma_watch *watch)
@@ -102,7 +103,7 @@ static void on_manager(struct rdma_watch *watch)
 		c->hangup = rc;
 		rdma_pump(c);
 	} else if (rc) {
-		give_up(c);
+		give_up(c, cfs_rdma_link_failure(c->rdma));
 	} else if (c->side == CFS_RDMA_CONNECTOR && !c->closing &&
 		   cfs_rdma_link_established(c->rdma)) {
 		cfs_hdr_init(&send.hdr, CFS_OP_RDMA_SWITCH);
@@ -119,7 +120,7 @@ static void link_started(struct rdma_conn *c, int rc)
 		rc = rdma_watch_add(c->n, cfs_rdma_link_manager_fd(c->rdma), &c->manager_watch);
 	if (rc) {
 		cfs_debug("rdma: no link with %s: %s", c->conn.peer, strerror(-rc));
-		give_up(c);
+		give_up(c, cfs_no_rdma_from_error(rc));
 	}
 }
 
@@ -216,13 +217,16 @@ static void make_offer(struct rdma_conn *c, const struct cfs_msg_hdr *req)
 	struct cfs_rdma_offer offer = { 0 };
 	struct cfs_send send = { .body = &offer };
 
-	give_up(c); /* an earlier attempt */
+	rdma_link_drop(c); /* an earlier attempt */
+	c->phase = CFS_RDMA_IDLE;
 	l = listener_at(c->n, &c->host);
 	if (l && getrandom(&c->token, sizeof(c->token), 0) == sizeof(c->token)) {
 		offer.token = c->token;
 		offer.port = cfs_cpu_to_le32(be16toh(cfs_verbs.rdma_get_src_port(l->id)));
 		send.body_len = sizeof(offer);
 		c->phase = CFS_RDMA_ASKED;
+	} else {
+		give_up(c, l ? CFS_NO_RDMA_SETUP : CFS_NO_RDMA_DEVICE);
 	}
 	cfs_hdr_init_reply(&send.hdr, req, send.body_len ? 0 : ENODEV);
 	send_on_anchor(c, &send);
@@ -239,6 +243,7 @@ static bool acceptor_receive(struct rdma_conn *c, const struct cfs_msg *msg, uin
 		make_offer(c, &msg->hdr);
 	} else if (c->phase == CFS_RDMA_CONNECTING) {
 		cfs_hdr_init_reply(&send.hdr, &msg->hdr, 0);
+		cfs_rdma_note_outcome(&c->peer, c->side, CFS_NO_RDMA_NONE);
 		switch_over(c, &send, CFS_RDMA_ON);
 	} else {
 		rdma_conn_end(c, -ECONNRESET); /* the link has failed meanwhile */
@@ -259,9 +264,13 @@ int rdma_upgrade_send(struct rdma_conn *c, const struct cfs_send *send)
 	struct cfs_send welcome;
 
 	if (c->side != CFS_RDMA_ACCEPTOR || c->phase != CFS_RDMA_OFF ||
-	    !is_welcome(&send->hdr, send->body_len) ||
-	    !cfs_rdma_local_host(cfs_net_tcp_fd(c->anchor), &c->host))
+	    !is_welcome(&send->hdr, send->body_len))
 		return cfs_conn_send(c->anchor, send);
+	if (!cfs_rdma_local_host(cfs_net_tcp_fd(c->anchor), &c->host)) {
+		c->obstacle = CFS_NO_RDMA_LOOPBACK;
+		return cfs_conn_send(c->anchor, send);
+	}
+	(void)cfs_rdma_peer_host(cfs_net_tcp_fd(c->anchor), &c->peer);
 	memcpy(&rep, send->body, sizeof(rep));
 	rep.features |= cfs_cpu_to_le64(CFS_FEAT_RDMA);
 	welcome = *send;
@@ -279,30 +288,41 @@ void rdma_upgrade_try(struct rdma_conn *c)
 		request(c, CFS_OP_RDMA_OFFER, CFS_RDMA_ASKED);
 }
 
+static void welcomed(struct rdma_conn *c, const struct cfs_hello_rep *welcome)
+{
+	if (!cfs_rdma_peer_host(cfs_net_tcp_fd(c->anchor), &c->host))
+		c->obstacle = CFS_NO_RDMA_LOOPBACK;
+	else if (!(cfs_le64_to_cpu(welcome->features) & CFS_FEAT_RDMA))
+		c->obstacle = CFS_NO_RDMA_NOT_OFFERED;
+	c->peer = c->host;
+	if (!c->obstacle) {
+		c->phase = CFS_RDMA_IDLE;
+		rdma_upgrade_try(c);
+	} else if (c->n->requested) {
+		cfs_rdma_note_outcome(&c->peer, c->side, c->obstacle);
+	}
+}
+
 static bool connector_receive(struct rdma_conn *c, const struct cfs_msg *msg, uint16_t opcode)
 {
-	const uint32_t body_len = cfs_le32_to_cpu(msg->hdr.body_len);
-	const struct cfs_hello_rep *welcome = msg->body;
-	struct cfs_rdma_offer offer;
-
 	if (c->phase == CFS_RDMA_ASKED && opcode == CFS_OP_RDMA_OFFER) {
-		if (msg->hdr.status || cfs_rdma_offer_decode(msg->body, body_len, &offer))
-			give_up(c);
+		const enum cfs_no_rdma reason =
+			cfs_rdma_link_take_offer(&c->host, &msg->hdr, msg->body, &c->rdma);
+
+		if (reason)
+			give_up(c, reason);
 		else
-			link_started(c, cfs_rdma_link_connect(&c->host, &offer, &c->rdma));
+			link_started(c, 0);
 		return true;
 	}
 	if (c->phase == CFS_RDMA_SWITCHING && opcode == CFS_OP_RDMA_SWITCH) {
 		c->phase = CFS_RDMA_ON;
+		cfs_rdma_note_outcome(&c->peer, c->side, CFS_NO_RDMA_NONE);
 		rdma_conn_dirty(c);
 		return true;
 	}
-	if (c->phase == CFS_RDMA_OFF && is_welcome(&msg->hdr, body_len) &&
-	    cfs_le64_to_cpu(welcome->features) & CFS_FEAT_RDMA &&
-	    cfs_rdma_peer_host(cfs_net_tcp_fd(c->anchor), &c->host)) {
-		c->phase = CFS_RDMA_IDLE;
-		rdma_upgrade_try(c);
-	}
+	if (c->phase == CFS_RDMA_OFF && is_welcome(&msg->hdr, cfs_le32_to_cpu(msg->hdr.body_len)))
+		welcomed(c, msg->body);
 	return false;
 }
 

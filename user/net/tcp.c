@@ -575,6 +575,7 @@ static struct cfs_link_info tcp_describe(const struct cfs_conn *conn)
 	struct cfs_link_info info = cfs_channel_describe(&c->channel);
 
 	info.zero_copy = c->tx_zc && !cfs_channel_peer(&c->channel);
+	info.no_rdma = c->t->no_rdma;
 	if (c->t->link.mptcp && c->connected && cfs_socket_is_multipath(c->fd))
 		info.kind = CFS_LINK_MPTCP;
 	return info;

@@ -159,6 +159,7 @@ struct tcp_net {
 	struct cfs_loop *loop;
 	struct cfs_pool *pool;
 	struct cfs_link_opts link;
+	enum cfs_no_rdma no_rdma;
 	struct cfs_list conns, listeners, dirty, starved, nobufs, shaking, ending;
 	struct cfs_loop_hook hook;
 	struct cfs_timer timer;

@@ -8,7 +8,6 @@
 
 #include "base/addr.h"
 #include "net/rdma_direct.h"
-#include "net/rdma_policy.h"
 #include "rpc/codec.h"
 
 #define CONNECT_DEFAULT_MS	10000u
@@ -19,7 +18,6 @@ _Static_assert(CFS_RPC_IOV_MAX == CFS_DIRECT_PARTS_MAX && CFS_RPC_NO_DEADLINE ==
 struct cfs_rpc_conn {
 	struct cfs_direct direct;
 	struct cfs_rdma_direct rdma;
-	bool may_use_rdma;
 	char peer[CFS_ADDR_MAX];
 };
 
@@ -32,8 +30,7 @@ int cfs_rpc_connect(const char *addr, const struct cfs_link_opts *link, uint32_t
 		free(conn);
 		return rc;
 	}
-	conn->rdma = (struct cfs_rdma_direct){ .anchor = &conn->direct };
-	conn->may_use_rdma = cfs_rdma_allowed(link);
+	cfs_rdma_direct_init(&conn->rdma, &conn->direct, link);
 	snprintf(conn->peer, sizeof(conn->peer), "%s", addr);
 	*ret_conn = conn;
 	return 0;
@@ -192,13 +189,10 @@ int cfs_rpc_hello_with(struct cfs_rpc_conn *conn, const struct cfs_rpc_hello *he
 		return status && !r.body_len ? (int)status : cfs_rdma_direct_break(&conn->rdma, -EPROTO);
 	if (cfs_le32_to_cpu(rep.version) != CFS_WIRE_VERSION)
 		return CFS_E_VERSION;
-	/*
-	 * Leases must not depend on a second link, and a connection without a session is too short to gain. That one
-	 * still loads the libraries, before any request with a deadline would have to.
-	 */
-	if (!status && conn->may_use_rdma && hello->role == CFS_ROLE_WORKER && cfs_le64_to_cpu(rep.features) & CFS_FEAT_RDMA &&
-	    cfs_rdma_present() && hello->session)
-		cfs_rdma_direct_enable(&conn->rdma);
+	/* Leases must not depend on a second link. */
+	if (!status && hello->role == CFS_ROLE_WORKER)
+		cfs_rdma_direct_enable(&conn->rdma, (struct cfs_rdma_welcome){ .offered = cfs_le64_to_cpu(rep.features) & CFS_FEAT_RDMA,
+									       .has_session = hello->session });
 	*ret_rep = rep;
 	return (int)status;
 }

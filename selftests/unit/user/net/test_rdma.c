@@ -8,9 +8,15 @@
 
 #include <cmocka.h>
 #include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
 
 #include "base/base.h"
+#include "base/log.h"
 #include "net/header.h"
+#include "net/rdma_link.h"
 #include "net/rdma_policy.h"
 #include "net/rdma_wire.h"
 
@@ -18,13 +24,13 @@ static void tls_needs_an_explicit_choice(void **state)
 {
 	struct cfs_link_opts link = { 0 };
 
-	assert_true(cfs_rdma_allowed(NULL) && cfs_rdma_allowed(&link));
+	assert_false(cfs_rdma_forbidden(NULL) || cfs_rdma_forbidden(&link));
 	link.transport = CFS_TRANSPORT_TCP;
-	assert_false(cfs_rdma_allowed(&link));
+	assert_int_equal(cfs_rdma_forbidden(&link), CFS_NO_RDMA_TRANSPORT);
 	link = (struct cfs_link_opts){ .creds = (struct cfs_creds *)state };
-	assert_false(cfs_rdma_allowed(&link));
+	assert_int_equal(cfs_rdma_forbidden(&link), CFS_NO_RDMA_TLS);
 	link.transport = CFS_TRANSPORT_RDMA;
-	assert_true(cfs_rdma_allowed(&link));
+	assert_false(cfs_rdma_forbidden(&link));
 }
 
 static void pauses_double_and_are_forgotten(void **state)
@@ -46,6 +52,52 @@ static void pauses_double_and_are_forgotten(void **state)
 	now += (CFS_RDMA_PAUSE_FORGET_S + 1) * CFS_NSEC_PER_SEC;
 	cfs_rdma_note_failure(&host, now);
 	assert_int_equal(cfs_rdma_paused_until(&host), now + CFS_NSEC_PER_SEC);
+}
+
+static void expect_line(FILE *log, const char *part)
+{
+	char line[256];
+
+	assert_non_null(fgets(line, sizeof(line), log));
+	assert_non_null(strstr(line, part));
+}
+
+static void a_reason_is_logged_when_it_changes(void **state)
+{
+	static const enum cfs_no_rdma outcomes[] = { CFS_NO_RDMA_NONE,	 CFS_NO_RDMA_MEMORY,
+						     CFS_NO_RDMA_MEMORY, CFS_NO_RDMA_LOST,
+						     CFS_NO_RDMA_NONE,	 CFS_NO_RDMA_NONE };
+	char path[] = "rdma-XXXXXX";
+	FILE *log = fdopen(mkstemp(path), "r");
+	struct cfs_addr host;
+
+	(void)state;
+	assert_non_null(log);
+	assert_int_equal(cfs_log_init("test", path, CFS_LOG_INFO), 0);
+	unlink(path);
+	assert_int_equal(cfs_addr_parse("192.0.2.3:1", true, &host, 1), 1);
+	for (unsigned i = 0; i < CFS_ARRAY_SIZE(outcomes); i++) {
+		cfs_rdma_note_outcome(&host, CFS_RDMA_ACCEPTOR, CFS_NO_RDMA_DEVICE);
+		cfs_rdma_note_outcome(&host, CFS_RDMA_CONNECTOR, outcomes[i]);
+		assert_int_equal(cfs_rdma_last_outcome(&host, CFS_RDMA_CONNECTOR), outcomes[i]);
+	}
+	expect_line(log, "from 192.0.2.3 use TCP: no RDMA device");
+	expect_line(log, "to 192.0.2.3 use TCP: memory cannot be registered");
+	expect_line(log, "to 192.0.2.3 use TCP: an RDMA connection broke");
+	expect_line(log, "to 192.0.2.3 use RDMA now");
+	assert_int_equal(fgetc(log), EOF);
+	fclose(log);
+}
+
+static void an_unusable_offer_has_a_reason(void **state)
+{
+	struct cfs_msg_hdr hdr = { .status = cfs_cpu_to_le32(ENODEV) };
+	const struct cfs_addr host = { 0 };
+
+	(void)state;
+	assert_int_equal(cfs_rdma_link_take_offer(&host, &hdr, "", NULL), CFS_NO_RDMA_PEER_DEVICE);
+	hdr.status = 0;
+	assert_int_equal(cfs_rdma_link_take_offer(&host, &hdr, "", NULL), CFS_NO_RDMA_SETUP);
 }
 
 /* Of a message with a payload of 9000 bytes. */
@@ -82,6 +134,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(tls_needs_an_explicit_choice),
 		cmocka_unit_test(pauses_double_and_are_forgotten),
+		cmocka_unit_test(a_reason_is_logged_when_it_changes),
+		cmocka_unit_test(an_unusable_offer_has_a_reason),
 		cmocka_unit_test(only_a_connector_names_memory),
 	};
 
