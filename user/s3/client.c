@@ -1,0 +1,538 @@
+// SPDX-License-Identifier: MIT
+/*
+ * client.c - see client.h. Queues requests, bounds their connections and retries them.
+ *
+ * A request becomes a job, which is hashed, waits for a connection, runs, and after a transient
+ * failure backs off and waits again. Other threads only post mail and access the atomic fields.
+ */
+#include "s3/client.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <gnutls/crypto.h>
+#include <pthread.h>
+#include <signal.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/escape.h"
+#include "base/list.h"
+#include "s3/failure.h"
+#include "s3/multi.h"
+#include "s3/names.h"
+#include "s3/transfer.h"
+
+#define RING_ENTRIES 256u
+#define BACKOFF_MIN_NS (50 * CFS_NSEC_PER_MSEC)
+#define BACKOFF_MAX_NS (5 * CFS_NSEC_PER_SEC)
+#define REFRESH_NS CFS_NSEC_PER_SEC /* between reads of the credentials file */
+#define HASH_INLINE_BYTES (64 * CFS_KIB) /* larger bodies are hashed off the reactor */
+#define HASH_STEP_BYTES CFS_MIB /* between checks for a shutdown */
+#define HASH_JOBS 2u /* the reactor's helper threads */
+
+enum lane { LANE_URGENT, LANE_BULK, LANES };
+
+struct client {
+	struct cfs_bucket bucket;
+	struct cfs_s3_options options;
+	struct cfs_s3_credentials credentials;
+	uint64_t refreshed_ns;
+
+	pthread_t thread;
+	pthread_mutex_t lock; /* for the start and the end of the thread */
+	pthread_cond_t started;
+	pid_t tid; /* 0 until start_rc is valid */
+	int start_rc;
+	struct cfs_loop *loop;
+	struct cfs_clock *clock;
+	struct cfs_s3_multi multi;
+
+	struct cfs_list unhashed, waiting[LANES], running, backing_off;
+	unsigned n_jobs, n_hashing, n_running[LANES];
+	struct cfs_mail shutdown_mail, close_mail;
+	bool closing;
+
+	atomic_bool shut_down;
+	_Atomic uint64_t requests[CFS_BUCKET_VERBS], failures, bytes_sent, bytes_received;
+};
+
+struct job {
+	struct cfs_list link;
+	struct client *client;
+	struct cfs_s3_transfer transfer;
+	enum lane lane;
+	uint32_t generation; /* of the credentials in the last attempt */
+	uint64_t deadline_ns, backoff_ns;
+	struct cfs_timer timer;
+};
+
+static struct client *client_of(const struct cfs_bucket *bucket)
+{
+	return cfs_container_of(bucket, struct client, bucket);
+}
+
+static void deliver_reply(struct cfs_mail *mail)
+{
+	struct cfs_bucket_req *req = cfs_container_of(mail, struct cfs_bucket_req, mail);
+
+	req->done(req);
+}
+
+static void post_reply(struct cfs_bucket_req *req)
+{
+	if (!req->rc)
+		req->why[0] = 0;
+	req->mail.fn = deliver_reply;
+	cfs_clock_post(req->reply_to, &req->mail);
+}
+
+static void complete(struct job *job)
+{
+	struct cfs_bucket_req *req = job->transfer.req;
+
+	cfs_list_del(&job->link);
+	cfs_timer_cancel(job->client->clock, &job->timer);
+	cfs_s3_transfer_fini(&job->transfer);
+	job->client->n_jobs--;
+	free(job);
+	post_reply(req);
+}
+
+static void cancel(struct job *job)
+{
+	cfs_s3_fail(job->transfer.req, -ECANCELED, "the S3 client is shutting down");
+	complete(job);
+}
+
+static struct job *take_first(struct cfs_list *list)
+{
+	struct job *job = cfs_list_first(list, struct job, link);
+
+	cfs_list_del(&job->link);
+	return job;
+}
+
+static void refresh_credentials(struct client *c)
+{
+	cfs_s3_credentials_refresh(&c->credentials);
+	c->refreshed_ns = cfs_clock_boot_ns(c->clock);
+}
+
+static void start_attempt(struct client *c, struct job *job)
+{
+	struct cfs_s3_transfer *t = &job->transfer;
+
+	if (cfs_clock_boot_ns(c->clock) - c->refreshed_ns >= REFRESH_NS)
+		refresh_credentials(c);
+	job->generation = c->credentials.generation;
+	c->requests[t->req->verb]++;
+	if (cfs_s3_transfer_start(t, &c->credentials.keys)) {
+		curl_easy_setopt(t->attempt.easy, CURLOPT_PRIVATE, job);
+		if (!curl_multi_add_handle(c->multi.curl, t->attempt.easy)) {
+			c->n_running[job->lane]++;
+			cfs_list_add_tail(&c->running, &job->link);
+			return;
+		}
+		cfs_s3_fail(t->req, -EIO, "libcurl cannot start the request");
+	}
+	c->failures++;
+	complete(job);
+}
+
+/* A quarter of the connections is reserved for urgent requests, and one for the others. */
+static bool has_connection(const struct client *c, enum lane lane)
+{
+	const unsigned total = c->options.connections;
+	const unsigned reserved = lane == LANE_BULK ? (total + 3) / 4 : 1;
+
+	return c->n_running[LANE_URGENT] + c->n_running[LANE_BULK] < total &&
+	       c->n_running[lane] < total - reserved;
+}
+
+/*
+ * The store verifies this hash, and the signature covers it. With the CPU's SHA extensions it costs
+ * less than Content-MD5, and older stores ignore the CRC headers. A failure leaves it empty.
+ */
+static void hash_body(void *arg)
+{
+	struct job *job = arg;
+	const struct cfs_bucket_req *req = job->transfer.req;
+	const unsigned parts = req->verb == CFS_BUCKET_PUT ? req->put.iovcnt : 0;
+	uint8_t digest[(CFS_S3_DIGEST_SIZE - 1) / 2];
+	gnutls_hash_hd_t hash;
+	int rc = gnutls_hash_init(&hash, GNUTLS_DIG_SHA256);
+
+	if (rc)
+		return;
+	for (unsigned i = 0; i < parts; i++) {
+		const struct iovec *part = &req->put.iov[i];
+
+		for (size_t at = 0; at < part->iov_len && !rc; at += HASH_STEP_BYTES)
+			rc = job->client->shut_down ?
+				     -ECANCELED :
+				     gnutls_hash(hash, (const uint8_t *)part->iov_base + at,
+						 cfs_min(part->iov_len - at, HASH_STEP_BYTES));
+	}
+	gnutls_hash_deinit(hash, digest);
+	for (size_t i = 0; i < sizeof(digest) && !rc; i++)
+		snprintf(job->transfer.digest + 2 * i, 3, "%02x", digest[i]);
+}
+
+static void enqueue(struct job *job)
+{
+	if (job->client->shut_down) {
+		cancel(job);
+	} else if (!job->transfer.digest[0]) {
+		cfs_s3_fail(job->transfer.req, -EIO, "cannot compute the body's SHA-256");
+		complete(job);
+	} else {
+		cfs_list_add_tail(&job->client->waiting[job->lane], &job->link);
+	}
+}
+
+static void on_hashed(void *arg);
+
+static void dispatch(struct client *c)
+{
+	if (c->shut_down)
+		return;
+	while (c->n_hashing < HASH_JOBS && !cfs_list_empty(&c->unhashed)) {
+		struct job *job = take_first(&c->unhashed);
+
+		if (c->clock->ops->offload(c->clock, hash_body, on_hashed, job))
+			enqueue(job);
+		else
+			c->n_hashing++;
+	}
+	for (enum lane lane = 0; lane < LANES; lane++)
+		while (has_connection(c, lane) && !cfs_list_empty(&c->waiting[lane]))
+			start_attempt(c, take_first(&c->waiting[lane]));
+}
+
+static void on_hashed(void *arg)
+{
+	struct job *job = arg;
+	struct client *c = job->client;
+
+	c->n_hashing--;
+	enqueue(job);
+	dispatch(c);
+}
+
+static void on_backoff_end(struct cfs_timer *timer)
+{
+	struct job *job = cfs_container_of(timer, struct job, timer);
+	struct client *c = job->client;
+
+	cfs_list_del(&job->link);
+	enqueue(job);
+	dispatch(c);
+}
+
+static void retry_or_complete(struct client *c, struct job *job)
+{
+	const uint64_t now_ns = cfs_clock_boot_ns(c->clock), half_ns = job->backoff_ns / 2;
+	const uint64_t retry_ns = now_ns + half_ns + c->clock->ops->random(c->clock) % half_ns;
+
+	if (now_ns >= job->deadline_ns) {
+		complete(job);
+		return;
+	}
+	job->backoff_ns = cfs_min(2 * job->backoff_ns, BACKOFF_MAX_NS);
+	cfs_list_add_tail(&c->backing_off, &job->link);
+	cfs_timer_set(c->clock, &job->timer, cfs_min(retry_ns, job->deadline_ns));
+}
+
+static void count_attempt(struct client *c, const struct cfs_bucket_req *req)
+{
+	if (req->rc && req->rc != -ENOENT && req->rc != -EEXIST && req->rc != -ERANGE)
+		c->failures++;
+	if (!req->rc)
+		c->bytes_sent += cfs_s3_body_size(req);
+	if (!req->rc && req->verb == CFS_BUCKET_GET)
+		c->bytes_received += req->get.got;
+}
+
+static void stop_attempt(struct client *c, struct job *job)
+{
+	curl_multi_remove_handle(c->multi.curl, job->transfer.attempt.easy);
+	cfs_s3_transfer_stop(&job->transfer);
+	cfs_list_del(&job->link);
+	c->n_running[job->lane]--;
+}
+
+static void on_finished(CURL *easy, CURLcode result)
+{
+	enum cfs_s3_verdict verdict;
+	struct client *c;
+	struct job *job;
+	char *private;
+
+	curl_easy_getinfo(easy, CURLINFO_PRIVATE, &private);
+	job = (struct job *)private;
+	c = job->client;
+	verdict = cfs_s3_transfer_judge(&job->transfer, result);
+	count_attempt(c, job->transfer.req);
+	stop_attempt(c, job);
+	if (job->transfer.req->rc == -EACCES) {
+		refresh_credentials(c);
+		if (job->generation != c->credentials.generation)
+			verdict = CFS_S3_TRANSIENT;
+	}
+	if (verdict == CFS_S3_NEXT_PAGE)
+		enqueue(job);
+	else if (verdict == CFS_S3_TRANSIENT)
+		retry_or_complete(c, job);
+	else
+		complete(job);
+	dispatch(c);
+}
+
+static bool is_key_start(const char *text)
+{
+	return !*text || cfs_s3_name_valid(text, CFS_BUCKET_KEY_MAX, "-._/");
+}
+
+/* Keys may come from a damaged bucket or disk, and an empty one would address the bucket itself. */
+static bool request_valid(const struct cfs_bucket_req *req)
+{
+	if (req->verb == CFS_BUCKET_LIST)
+		return is_key_start(req->key) && is_key_start(req->list.after) && req->list.max &&
+		       req->list.max <= CFS_BUCKET_LIST_MAX;
+	if (req->verb == CFS_BUCKET_GET && (!req->get.len || req->get.len > INT64_MAX ||
+					    req->get.offset > INT64_MAX - req->get.len))
+		return false;
+	return req->verb < CFS_BUCKET_VERBS && cfs_s3_key_valid(req->key, sizeof(req->key));
+}
+
+static void on_submitted(struct cfs_mail *mail)
+{
+	struct cfs_bucket_req *req = cfs_container_of(mail, struct cfs_bucket_req, mail);
+	struct client *c = client_of(req->bucket);
+	const bool valid = request_valid(req);
+	struct job *job = valid ? malloc(sizeof(*job)) : NULL;
+
+	if (!job) {
+		cfs_s3_fail(req, -EIO, valid ? "out of memory" : "invalid key or range");
+		post_reply(req);
+		return;
+	}
+	*job = (struct job){
+		.link = CFS_LIST_INIT(job->link),
+		.client = c,
+		.transfer = { .options = &c->options, .req = req },
+		.lane = req->urgent ? LANE_URGENT : LANE_BULK,
+		.deadline_ns = cfs_clock_boot_ns(c->clock) + req->retry_ms * CFS_NSEC_PER_MSEC,
+		.backoff_ns = BACKOFF_MIN_NS,
+		.timer.fn = on_backoff_end,
+	};
+	c->n_jobs++;
+	if (c->shut_down) {
+		cancel(job);
+	} else if (cfs_s3_body_size(req) <= HASH_INLINE_BYTES) {
+		hash_body(job);
+		enqueue(job);
+	} else if (req->urgent) {
+		cfs_list_add_head(&c->unhashed, &job->link);
+	} else {
+		cfs_list_add_tail(&c->unhashed, &job->link);
+	}
+	dispatch(c);
+}
+
+/* Jobs that are being hashed are cancelled when their helper thread has let go of the body. */
+static void on_shutdown(struct cfs_mail *mail)
+{
+	struct client *c = cfs_container_of(mail, struct client, shutdown_mail);
+	struct cfs_list *const lists[] = { &c->running, &c->unhashed, &c->waiting[LANE_URGENT],
+					   &c->waiting[LANE_BULK], &c->backing_off };
+
+	for (size_t i = 0; i < CFS_ARRAY_SIZE(lists); i++) {
+		struct cfs_list *link, *next;
+
+		cfs_list_for_each_safe(link, next, lists[i]) {
+			struct job *job = cfs_list_entry(link, struct job, link);
+
+			if (lists[i] == &c->running)
+				stop_attempt(c, job);
+			cancel(job);
+		}
+	}
+}
+
+static void on_close(struct cfs_mail *mail)
+{
+	cfs_container_of(mail, struct client, close_mail)->closing = true;
+}
+
+static void client_submit(struct cfs_bucket *bucket, struct cfs_bucket_req *req)
+{
+	req->bucket = bucket;
+	req->mail.fn = on_submitted;
+	cfs_clock_post(client_of(bucket)->clock, &req->mail);
+}
+
+static void client_shutdown(struct cfs_bucket *bucket)
+{
+	struct client *c = client_of(bucket);
+
+	if (!atomic_exchange(&c->shut_down, true))
+		cfs_clock_post(c->clock, &c->shutdown_mail);
+}
+
+static void client_stat(const struct cfs_bucket *bucket, struct cfs_bucket_stat *ret_stat)
+{
+	const struct client *c = client_of(bucket);
+
+	for (enum cfs_bucket_verb verb = 0; verb < CFS_BUCKET_VERBS; verb++)
+		ret_stat->requests[verb] = c->requests[verb];
+	ret_stat->failures = c->failures;
+	ret_stat->bytes_sent = c->bytes_sent;
+	ret_stat->bytes_received = c->bytes_received;
+}
+
+static const struct cfs_bucket_ops client_ops = {
+	.submit = client_submit,
+	.shutdown = client_shutdown,
+	.stat = client_stat,
+};
+
+static void *run_reactor(void *arg)
+{
+	struct client *c = arg;
+	int rc = cfs_loop_create(RING_ENTRIES, &c->loop);
+
+	pthread_setname_np(pthread_self(), "cfs-s3");
+	if (!rc) {
+		c->clock = cfs_loop_clock(c->loop);
+		rc = cfs_s3_multi_init(&c->multi, c->loop, c->options.connections, on_finished);
+	}
+	pthread_mutex_lock(&c->lock);
+	c->start_rc = rc;
+	c->tid = gettid();
+	pthread_cond_signal(&c->started);
+	pthread_mutex_unlock(&c->lock);
+
+	if (!rc) {
+		while (!rc && (!c->closing || c->n_jobs))
+			rc = cfs_loop_turn(c->loop, UINT64_MAX);
+		CFS_ASSERT(!rc);
+		cfs_s3_multi_fini(&c->multi);
+	}
+	/* cfs_s3_client_close() may still be waking the loop. */
+	pthread_mutex_lock(&c->lock);
+	cfs_loop_destroy(c->loop);
+	pthread_mutex_unlock(&c->lock);
+	return NULL;
+}
+
+/* The thread blocks all signals, SIGPIPE included. */
+static int start_reactor(struct client *c)
+{
+	sigset_t all, old;
+	int rc;
+
+	sigfillset(&all);
+	pthread_sigmask(SIG_SETMASK, &all, &old);
+	rc = -pthread_create(&c->thread, NULL, run_reactor, c);
+	pthread_sigmask(SIG_SETMASK, &old, NULL);
+	if (rc)
+		return rc;
+	pthread_mutex_lock(&c->lock);
+	while (!c->tid)
+		pthread_cond_wait(&c->started, &c->lock);
+	pthread_mutex_unlock(&c->lock);
+	if (c->start_rc)
+		pthread_join(c->thread, NULL);
+	return c->start_rc;
+}
+
+static int check_ca_file(const char *path, char *err, size_t errlen)
+{
+	char shown[160];
+	int rc;
+
+	if (!*path || !faccessat(AT_FDCWD, path, R_OK, AT_EACCESS))
+		return 0;
+	rc = -errno;
+	snprintf(err, errlen, "cannot read ca_file %s: %s", cfs_escape(path, shown, sizeof(shown)),
+		 strerror(-rc));
+	return rc;
+}
+
+/* Never undone: the thread of an abandoned name lookup may outlive its client. */
+static void init_libcurl(void)
+{
+	curl_global_init(CURL_GLOBAL_DEFAULT);
+}
+
+static void free_client(struct client *c)
+{
+	explicit_bzero(&c->credentials, sizeof(c->credentials));
+	pthread_cond_destroy(&c->started);
+	pthread_mutex_destroy(&c->lock);
+	free(c);
+}
+
+int cfs_s3_client_open(const struct cfs_s3_options *options, struct cfs_bucket **ret_bucket,
+		       char *err, size_t errlen)
+{
+	static pthread_once_t once = PTHREAD_ONCE_INIT;
+	struct client *c = calloc(1, sizeof(*c));
+	int rc;
+
+	if (!c) {
+		snprintf(err, errlen, "out of memory");
+		return -ENOMEM;
+	}
+	pthread_once(&once, init_libcurl);
+	c->bucket.ops = &client_ops;
+	c->options = *options;
+	c->shutdown_mail.fn = on_shutdown;
+	c->close_mail.fn = on_close;
+	pthread_mutex_init(&c->lock, NULL);
+	pthread_cond_init(&c->started, NULL);
+	cfs_list_init(&c->unhashed);
+	cfs_list_init(&c->waiting[LANE_URGENT]);
+	cfs_list_init(&c->waiting[LANE_BULK]);
+	cfs_list_init(&c->running);
+	cfs_list_init(&c->backing_off);
+
+	rc = cfs_s3_options_check(&c->options, err, errlen);
+	rc = rc ?: check_ca_file(c->options.ca_file, err, errlen);
+	rc = rc ?: cfs_s3_credentials_load(&c->credentials, &c->options, err, errlen);
+	if (!rc) {
+		rc = start_reactor(c);
+		if (rc)
+			snprintf(err, errlen, "cannot start the S3 client's io_uring reactor: %s",
+				 strerror(-rc));
+	}
+	if (rc)
+		free_client(c);
+	else
+		*ret_bucket = &c->bucket;
+	return rc;
+}
+
+void cfs_s3_client_close(struct cfs_bucket *bucket)
+{
+	struct client *c;
+
+	if (!bucket)
+		return;
+	c = client_of(bucket);
+	client_shutdown(bucket);
+	pthread_mutex_lock(&c->lock);
+	cfs_clock_post(c->clock, &c->close_mail);
+	pthread_mutex_unlock(&c->lock);
+	pthread_join(c->thread, NULL);
+	free_client(c);
+}
+
+pid_t cfs_s3_client_tid(const struct cfs_bucket *bucket)
+{
+	return client_of(bucket)->tid;
+}

@@ -1,0 +1,121 @@
+// SPDX-License-Identifier: MIT
+/* failure.c - see failure.h. The codes are those of the S3 API reference. */
+#include "s3/failure.h"
+
+#include <errno.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/base.h"
+
+#define SKEW_MAX_S 900 /* what Signature Version 4 tolerates */
+
+void cfs_s3_fail(struct cfs_bucket_req *req, int rc, const char *format, ...)
+{
+	va_list args;
+
+	req->rc = rc;
+	va_start(args, format);
+	vsnprintf(req->why, sizeof(req->why), format, args);
+	va_end(args);
+	for (char *c = req->why; *c; c++)
+		if (*c < ' ' || *c > '~')
+			*c = '?';
+}
+
+static bool is(const struct cfs_s3_failure *f, const char *code)
+{
+	return !strcmp(f->error.code, code);
+}
+
+static bool is_transient(const struct cfs_s3_failure *f)
+{
+	if (f->status == 200 || f->status == 408 || f->status == 409 || f->status == 429)
+		return true;
+	if (f->status >= 500)
+		return f->status != 501;
+	/* The body was delayed or damaged on its way. */
+	return is(f, "RequestTimeout") || is(f, "IncompleteBody") || is(f, "BadDigest") ||
+	       is(f, "XAmzContentSHA256Mismatch");
+}
+
+static const char *wrong_credential(const struct cfs_s3_failure *f)
+{
+	if (is(f, "InvalidAccessKeyId"))
+		return "the store does not know the access key";
+	if (is(f, "SignatureDoesNotMatch"))
+		return "the secret key is wrong";
+	if (is(f, "ExpiredToken") || is(f, "TokenRefreshRequired"))
+		return "the session token has expired";
+	if (is(f, "InvalidToken") || is(f, "InvalidTokenId"))
+		return "the session token is wrong";
+	return NULL;
+}
+
+/* Returns false if the failure is not about credentials, region or clock. */
+static bool explain_denial(const struct cfs_s3_failure *f, const struct cfs_s3_options *o,
+			   const char *reply, struct cfs_bucket_req *req)
+{
+	const bool denied = f->status == 401 || f->status == 403;
+	const bool misplaced = f->status == 301 || is(f, "AuthorizationHeaderMalformed") ||
+			       is(f, "InvalidRegion") ||
+			       is(f, "IllegalLocationConstraintException");
+	const long long skew_s = llabs(f->clock_ahead_s);
+
+	if (wrong_credential(f))
+		cfs_s3_fail(req, -EACCES, "%s (%s)", wrong_credential(f), reply);
+	else if (skew_s > SKEW_MAX_S && denied)
+		cfs_s3_fail(req, -EACCES, "this machine's clock is %lld s %s the store's (%s)",
+			    skew_s, f->clock_ahead_s > 0 ? "ahead of" : "behind", reply);
+	else if (is(f, "RequestTimeTooSkewed"))
+		cfs_s3_fail(req, -EACCES, "this machine's clock differs from the store's (%s)",
+			    reply);
+	else if ((misplaced || f->status == 307) && f->error.region[0] &&
+		 strcmp(f->error.region, o->region))
+		cfs_s3_fail(req, -EACCES, "the bucket is in region %s, not %s (%s)",
+			    f->error.region, o->region, reply);
+	else if (misplaced)
+		cfs_s3_fail(req, -EACCES, "region %s or the endpoint is wrong for the bucket (%s)",
+			    o->region, reply);
+	else if (denied && !is(f, "InvalidObjectState") && !is(f, "QuotaExceeded"))
+		cfs_s3_fail(req, -EACCES, "the credentials have no such access to bucket %s (%s)",
+			    o->bucket, reply);
+	else
+		return false;
+	return true;
+}
+
+bool cfs_s3_explain_failure(const struct cfs_s3_failure *f, const struct cfs_s3_options *options,
+			    struct cfs_bucket_req *req)
+{
+	char reply[sizeof(f->error.code) + 32];
+
+	snprintf(reply, sizeof(reply), "HTTP %ld%s%s", f->status, f->error.code[0] ? " " : "",
+		 f->error.code);
+	if (is_transient(f)) {
+		cfs_s3_fail(req, -EIO, "the store replied %s", reply);
+		return true;
+	}
+	if (explain_denial(f, options, reply, req))
+		return false;
+	/* A bare 404 may be a proxy's, and does not prove that an object is gone. */
+	if (is(f, "NoSuchBucket"))
+		cfs_s3_fail(req, -ENXIO, "bucket %s does not exist (%s)", options->bucket, reply);
+	else if (is(f, "NoSuchKey") && req->verb == CFS_BUCKET_DELETE)
+		req->rc = 0;
+	else if (is(f, "NoSuchKey") && req->verb == CFS_BUCKET_GET)
+		cfs_s3_fail(req, -ENOENT, "the object does not exist (%s)", reply);
+	else if (f->status == 412 && req->verb == CFS_BUCKET_PUT && req->put.exclusive)
+		cfs_s3_fail(req, -EEXIST, "the object exists (%s)", reply);
+	else if (f->status == 416 && req->verb == CFS_BUCKET_GET)
+		cfs_s3_fail(req, -ERANGE, "the object ends before the range (%s)", reply);
+	else if (is(f, "InvalidObjectState"))
+		cfs_s3_fail(req, -EIO, "the object is archived (%s)", reply);
+	else if (f->status / 100 == 3)
+		cfs_s3_fail(req, -EIO, "the endpoint redirects to another one (%s)", reply);
+	else
+		cfs_s3_fail(req, -EIO, "the store replied %s", reply);
+	return false;
+}

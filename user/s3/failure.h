@@ -1,0 +1,22 @@
+/* SPDX-License-Identifier: MIT */
+/* failure.h - what a store's error reply means for a request, and for the administrator. */
+#ifndef CFS_S3_FAILURE_H
+#define CFS_S3_FAILURE_H
+
+#include "s3/reply.h"
+
+struct cfs_s3_failure {
+	long status; /* HTTP; 200 with an error document is a failure too */
+	struct cfs_s3_error error; /* empty if the body was something else */
+	int64_t clock_ahead_s; /* of the store's Date header; 0 without one */
+};
+
+/* Sets req->rc and req->why. Returns true if another attempt may succeed. */
+bool cfs_s3_explain_failure(const struct cfs_s3_failure *failure,
+			    const struct cfs_s3_options *options, struct cfs_bucket_req *req);
+
+/* Sets req->rc and req->why. */
+__attribute__((format(printf, 3, 4))) void cfs_s3_fail(struct cfs_bucket_req *req, int rc,
+						       const char *format, ...);
+
+#endif

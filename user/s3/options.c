@@ -1,0 +1,243 @@
+// SPDX-License-Identifier: MIT
+/* options.c - see options.h. Each setter returns NULL, or what the value must be. */
+#include "s3/options.h"
+
+#include <arpa/inet.h>
+#include <curl/curl.h>
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/base.h"
+#include "s3/names.h"
+
+#define DEFAULT_REGION "us-east-1"
+#define DEFAULT_CONNECTIONS 32u
+#define DEFAULT_TIMEOUT_S 30u
+
+static bool has_part(CURLU *url, CURLUPart part)
+{
+	char *text = NULL;
+	const bool found = !curl_url_get(url, part, &text, 0);
+
+	curl_free(text);
+	return found;
+}
+
+static const char *set_endpoint(struct cfs_s3_options *o, const char *value)
+{
+	const char *why = "must be http://HOST[:PORT] or https://HOST[:PORT]";
+	const bool https = !strncmp(value, "https://", strlen("https://"));
+	char *host = NULL, *port = NULL, *path = NULL;
+	CURLU *url = curl_url();
+
+	if (!url || (!https && strncmp(value, "http://", strlen("http://"))) ||
+	    curl_url_set(url, CURLUPART_URL, value, 0) ||
+	    curl_url_get(url, CURLUPART_HOST, &host, 0) ||
+	    curl_url_get(url, CURLUPART_PATH, &path, 0))
+		goto out;
+	(void)curl_url_get(url, CURLUPART_PORT, &port, CURLU_NO_DEFAULT_PORT);
+	if (has_part(url, CURLUPART_USER) || has_part(url, CURLUPART_PASSWORD)) {
+		why = "must not contain credentials";
+	} else if (strcmp(path, "/") || strpbrk(value, "?#")) {
+		why = "must not have a path or query: set bucket and prefix instead";
+	} else if (cfs_s3_name_valid(host, 254, "-._[:]") && !has_part(url, CURLUPART_ZONEID) &&
+		   (!port || strcmp(port, "0"))) {
+		snprintf(o->endpoint, sizeof(o->endpoint), "http%s://%s%s%s", https ? "s" : "",
+			 host, port ? ":" : "", port ?: "");
+		why = NULL;
+	}
+out:
+	curl_free(host);
+	curl_free(port);
+	curl_free(path);
+	curl_url_cleanup(url);
+	return why;
+}
+
+static const char *set_bucket(struct cfs_s3_options *o, const char *value)
+{
+	const size_t len = strlen(value);
+
+	if (len < 3 || !cfs_s3_name_valid(value, sizeof(o->bucket), "-._") ||
+	    strchr("-._", value[0]) || strchr("-._", value[len - 1]) || strstr(value, ".."))
+		return "must be 3 to 63 letters, digits and \"-._\", with a letter or digit at each end";
+	memcpy(o->bucket, value, len + 1);
+	return NULL;
+}
+
+static const char *set_prefix(struct cfs_s3_options *o, const char *value)
+{
+	char path[CFS_S3_PREFIX_MAX - 1];
+	size_t len;
+
+	value += *value == '/';
+	len = strlen(value);
+	if (!len) {
+		o->prefix[0] = 0;
+		return NULL;
+	}
+	len -= value[len - 1] == '/';
+	if (len >= sizeof(path))
+		return "must have at most 254 characters";
+	snprintf(path, sizeof(path), "%.*s", (int)len, value);
+	if (!cfs_s3_key_valid(path, sizeof(path)))
+		return "must be letters, digits and \"-._/\", without an empty, \".\" or \"..\" component";
+	snprintf(o->prefix, sizeof(o->prefix), "%s/", path);
+	return NULL;
+}
+
+static const char *set_region(struct cfs_s3_options *o, const char *value)
+{
+	if (!cfs_s3_name_valid(value, sizeof(o->region), "-._"))
+		return "must be 1 to 63 letters, digits and \"-._\"";
+	snprintf(o->region, sizeof(o->region), "%s", value);
+	return NULL;
+}
+
+static const char *set_addressing(struct cfs_s3_options *o, const char *value)
+{
+	if (!strcmp(value, "auto"))
+		o->addressing = CFS_S3_ADDRESSING_AUTO;
+	else if (!strcmp(value, "path"))
+		o->addressing = CFS_S3_ADDRESSING_PATH;
+	else if (!strcmp(value, "virtual"))
+		o->addressing = CFS_S3_ADDRESSING_VIRTUAL;
+	else
+		return "must be auto, path or virtual";
+	return NULL;
+}
+
+static const char *set_path(char path[PATH_MAX], const char *value)
+{
+	if (*value != '/' || strlen(value) >= PATH_MAX)
+		return "must be an absolute path";
+	snprintf(path, PATH_MAX, "%s", value);
+	return NULL;
+}
+
+static const char *set_ca_file(struct cfs_s3_options *o, const char *value)
+{
+	return set_path(o->ca_file, value);
+}
+
+static const char *set_credentials_file(struct cfs_s3_options *o, const char *value)
+{
+	return set_path(o->credentials_file, value);
+}
+
+static const char *set_profile(struct cfs_s3_options *o, const char *value)
+{
+	if (!cfs_s3_name_valid(value, sizeof(o->profile), "-._@+"))
+		return "must be 1 to 48 letters, digits and \"-._@+\"";
+	snprintf(o->profile, sizeof(o->profile), "%s", value);
+	return NULL;
+}
+
+static bool parse_number(const char *text, uint32_t min, uint32_t max, uint32_t *ret_number)
+{
+	const unsigned long number = strtoul(text, NULL, 10);
+
+	if (text[strspn(text, "0123456789")] || number < min || number > max)
+		return false;
+	*ret_number = (uint32_t)number;
+	return true;
+}
+
+static const char *set_connections(struct cfs_s3_options *o, const char *value)
+{
+	return parse_number(value, 2, 256, &o->connections) ? NULL :
+							      "must be a number from 2 to 256";
+}
+
+static const char *set_timeout(struct cfs_s3_options *o, const char *value)
+{
+	return parse_number(value, 1, 3600, &o->timeout_s) ?
+		       NULL :
+		       "must be a number of seconds from 1 to 3600";
+}
+
+int cfs_s3_options_set(struct cfs_s3_options *options, const char *key, const char *value,
+		       char *err, size_t errlen)
+{
+	static const struct {
+		const char *key;
+		const char *(*set)(struct cfs_s3_options *o, const char *value);
+	} setters[] = {
+		{ "endpoint", set_endpoint },
+		{ "bucket", set_bucket },
+		{ "prefix", set_prefix },
+		{ "region", set_region },
+		{ "addressing", set_addressing },
+		{ "ca_file", set_ca_file },
+		{ "credentials_file", set_credentials_file },
+		{ "profile", set_profile },
+		{ "connections", set_connections },
+		{ "timeout", set_timeout },
+	};
+
+	for (size_t i = 0; i < CFS_ARRAY_SIZE(setters); i++) {
+		const char *why;
+
+		if (strcmp(key, setters[i].key))
+			continue;
+		why = setters[i].set(options, value);
+		if (!why)
+			return 0;
+		snprintf(err, errlen, "%s %s", key, why);
+		return -EINVAL;
+	}
+	snprintf(err, errlen, "unknown key");
+	return -ENOENT;
+}
+
+static const char *resolve_addressing(struct cfs_s3_options *o)
+{
+	static const char aws[] = ".amazonaws.com";
+	const char *authority = strstr(o->endpoint, "://") + strlen("://");
+	const bool is_dns_name =
+		!o->bucket[strspn(o->bucket, "abcdefghijklmnopqrstuvwxyz0123456789-.")];
+	const size_t len = strcspn(authority, ":");
+	char host[CFS_S3_ENDPOINT_MAX];
+	struct in_addr address;
+
+	snprintf(host, sizeof(host), "%.*s", (int)len, authority);
+	if (o->addressing == CFS_S3_ADDRESSING_AUTO) {
+		const bool is_aws = len > strlen(aws) && !strcasecmp(host + len - strlen(aws), aws);
+
+		/* A wildcard certificate does not cover a bucket name with dots. */
+		o->addressing = is_aws && is_dns_name && !strchr(o->bucket, '.') ?
+					CFS_S3_ADDRESSING_VIRTUAL :
+					CFS_S3_ADDRESSING_PATH;
+	}
+	if (o->addressing == CFS_S3_ADDRESSING_PATH)
+		return NULL;
+	if (*host == '[' || inet_pton(AF_INET, host, &address) == 1)
+		return "addressing = virtual needs a host name in endpoint, not an IP address";
+	return is_dns_name ? NULL :
+			     "addressing = virtual needs a bucket name without capitals and \"_\"";
+}
+
+int cfs_s3_options_check(struct cfs_s3_options *options, char *err, size_t errlen)
+{
+	const char *why;
+
+	if (!options->endpoint[0])
+		why = "endpoint is not set";
+	else if (!options->bucket[0])
+		why = "bucket is not set";
+	else if (options->ca_file[0] && strncmp(options->endpoint, "https:", strlen("https:")))
+		why = "ca_file needs an https:// endpoint";
+	else
+		why = resolve_addressing(options);
+	if (why) {
+		snprintf(err, errlen, "%s", why);
+		return -EINVAL;
+	}
+	if (!options->region[0])
+		snprintf(options->region, sizeof(options->region), DEFAULT_REGION);
+	options->connections = options->connections ?: DEFAULT_CONNECTIONS;
+	options->timeout_s = options->timeout_s ?: DEFAULT_TIMEOUT_S;
+	return 0;
+}

@@ -1,0 +1,406 @@
+// SPDX-License-Identifier: MIT
+/*
+ * transfer.c - see transfer.h.
+ *
+ * libcurl 7.88 signs the query as it is given and every header that is set. The query is therefore
+ * sorted and encoded here, the payload hash is always supplied, and no header is suppressed.
+ */
+#include "s3/transfer.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "base/base.h"
+#include "s3/failure.h"
+#include "s3/names.h"
+
+#define BUFFER_BYTES (512L * 1024) /* libcurl's, for each direction */
+#define STALL_BYTES_PER_S 1024L
+#define DOCUMENT_MAX_BYTES (8 * CFS_MIB) /* 1000 keys of 1024 bytes, URL-encoded, take 4 MiB */
+#define PAGES_MAX 1000u /* without a usable key, in one request */
+#define URL_MAX (3 * CFS_S3_TOKEN_MAX + 4096)
+
+uint64_t cfs_s3_body_size(const struct cfs_bucket_req *req)
+{
+	uint64_t size = 0;
+
+	for (unsigned i = 0; req->verb == CFS_BUCKET_PUT && i < req->put.iovcnt; i++)
+		size += req->put.iov[i].iov_len;
+	return size;
+}
+
+static size_t on_send(char *buf, size_t size, size_t count, void *arg)
+{
+	struct cfs_s3_transfer *t = arg;
+	struct cfs_s3_attempt *a = &t->attempt;
+	size_t done = 0;
+
+	while (done < size * count && a->part < t->req->put.iovcnt) {
+		const struct iovec *part = &t->req->put.iov[a->part];
+		const size_t n = cfs_min(size * count - done, part->iov_len - a->part_offset);
+
+		if (n)
+			memcpy(buf + done, (const char *)part->iov_base + a->part_offset, n);
+		done += n;
+		a->part_offset += n;
+		if (a->part_offset == part->iov_len) {
+			a->part++;
+			a->part_offset = 0;
+		}
+	}
+	return done;
+}
+
+/* libcurl sends a request again by itself if a reused connection turns out to be closed. */
+static int on_rewind(void *arg, curl_off_t offset, int origin)
+{
+	struct cfs_s3_transfer *t = arg;
+
+	if (offset || origin != SEEK_SET)
+		return CURL_SEEKFUNC_CANTSEEK;
+	t->attempt.part = 0;
+	t->attempt.part_offset = 0;
+	return CURL_SEEKFUNC_OK;
+}
+
+static const char *reply_header(const struct cfs_s3_attempt *a, const char *name)
+{
+	struct curl_header *header;
+
+	return curl_easy_header(a->easy, name, 0, CURLH_HEADER, -1, &header) ? NULL : header->value;
+}
+
+static long reply_status(const struct cfs_s3_attempt *a)
+{
+	long status = 0;
+
+	curl_easy_getinfo(a->easy, CURLINFO_RESPONSE_CODE, &status);
+	return status;
+}
+
+/* Returns NULL if the reply carries the requested range, and otherwise what is wrong. */
+static const char *locate_range(struct cfs_s3_attempt *a, struct cfs_bucket_req *req)
+{
+	struct cfs_s3_range range = { 0 };
+
+	if (reply_status(a) == 206) {
+		if (!cfs_s3_decode_range(reply_header(a, "Content-Range") ?: "", &range))
+			return "no valid Content-Range";
+		if (range.offset != req->get.offset ||
+		    range.len != cfs_min((uint64_t)req->get.len, range.object_size - range.offset))
+			return "not the requested range";
+	} else {
+		curl_off_t length = -1;
+
+		curl_easy_getinfo(a->easy, CURLINFO_CONTENT_LENGTH_DOWNLOAD_T, &length);
+		if (length < 0)
+			return "no Content-Length";
+		range.object_size = (uint64_t)length;
+	}
+	req->get.size = range.object_size;
+	a->skip = req->get.offset - range.offset;
+	if (req->get.offset < range.object_size)
+		a->expected = cfs_min((uint64_t)req->get.len, range.object_size - req->get.offset);
+	return NULL;
+}
+
+/* A store may ignore Range and send the whole object. Only the ETag tells that from an error. */
+static void choose_sink(struct cfs_s3_transfer *t)
+{
+	struct cfs_s3_attempt *a = &t->attempt;
+	const long status = reply_status(a);
+
+	a->sink = CFS_S3_SINK_DOCUMENT;
+	if (t->req->verb == CFS_BUCKET_GET &&
+	    (status == 206 || (status == 200 && reply_header(a, "ETag")))) {
+		a->sink = CFS_S3_SINK_OBJECT;
+		a->defect = locate_range(a, t->req);
+	}
+}
+
+/* Returns false to end the transfer, because the rest lies beyond the range. */
+static bool receive_object(struct cfs_s3_transfer *t, const char *data, size_t len)
+{
+	struct cfs_s3_attempt *a = &t->attempt;
+	struct cfs_bucket_req *req = t->req;
+	const size_t skipped = cfs_min((uint64_t)len, a->skip);
+	const size_t n = cfs_min(len - skipped, a->expected - req->get.got);
+
+	memcpy(req->get.buf + req->get.got, data + skipped, n);
+	a->skip -= skipped;
+	req->get.got += n;
+	if (skipped + n < len && reply_status(a) == 206)
+		a->defect = "more data than Content-Range announces";
+	return a->expected && skipped + n == len;
+}
+
+static bool receive_document(struct cfs_s3_attempt *a, const char *data, size_t len)
+{
+	const size_t total = a->document_len + len;
+
+	if (total > DOCUMENT_MAX_BYTES) {
+		a->defect = "document too large";
+		return false;
+	}
+	if (total > a->document_capacity) {
+		const size_t capacity = cfs_min(2 * total, (size_t)DOCUMENT_MAX_BYTES);
+		char *grown = realloc(a->document, capacity);
+
+		if (!grown) {
+			a->defect = "out of memory";
+			return false;
+		}
+		a->document = grown;
+		a->document_capacity = capacity;
+	}
+	memcpy(a->document + a->document_len, data, len);
+	a->document_len = total;
+	return true;
+}
+
+static size_t on_receive(char *data, size_t size, size_t count, void *arg)
+{
+	struct cfs_s3_transfer *t = arg;
+	struct cfs_s3_attempt *a = &t->attempt;
+	const size_t len = size * count;
+
+	if (a->sink == CFS_S3_SINK_UNKNOWN)
+		choose_sink(t);
+	if (!len || a->defect)
+		return 0;
+	if (a->sink == CFS_S3_SINK_OBJECT)
+		return receive_object(t, data, len) ? len : 0;
+	return receive_document(a, data, len) ? len : 0;
+}
+
+/* The slash is the only character of a key that a query must encode. */
+static char *append_encoded(char *at, const char *text)
+{
+	for (; *text; text++)
+		at = *text == '/' ? stpcpy(at, "%2F") : mempcpy(at, text, 1);
+	*at = 0;
+	return at;
+}
+
+static void append_list_query(const struct cfs_s3_transfer *t, char *at)
+{
+	const struct cfs_bucket_req *req = t->req;
+
+	at = stpcpy(at, "?");
+	if (t->page_token)
+		at += sprintf(at, "continuation-token=%s&", t->page_token);
+	at += sprintf(at, "encoding-type=url&list-type=2&max-keys=%u",
+		      t->page_token ? CFS_BUCKET_LIST_MAX : req->list.max);
+	if (t->options->prefix[0] || req->key[0])
+		at = append_encoded(append_encoded(stpcpy(at, "&prefix="), t->options->prefix),
+				    req->key);
+	if (req->list.after[0] && !t->page_token)
+		append_encoded(append_encoded(stpcpy(at, "&start-after="), t->options->prefix),
+			       req->list.after);
+}
+
+static void build_url(const struct cfs_s3_transfer *t, char url[URL_MAX])
+{
+	const struct cfs_s3_options *o = t->options;
+	const char *host = strstr(o->endpoint, "://") + strlen("://");
+	const bool is_list = t->req->verb == CFS_BUCKET_LIST;
+	char *at = url;
+
+	if (o->addressing == CFS_S3_ADDRESSING_VIRTUAL)
+		at += sprintf(at, "%.*s%s.%s/", (int)(host - o->endpoint), o->endpoint, o->bucket,
+			      host);
+	else
+		at += sprintf(at, "%s/%s%s", o->endpoint, o->bucket, is_list ? "" : "/");
+	if (is_list)
+		append_list_query(t, at);
+	else
+		sprintf(at, "%s%s", o->prefix, t->req->key);
+}
+
+static bool add_header(struct cfs_s3_attempt *a, const char *name, const char *value)
+{
+	struct curl_slist *headers;
+	char *line;
+
+	if (asprintf(&line, "%s: %s", name, value) < 0)
+		return false;
+	headers = curl_slist_append(a->headers, line);
+	free(line);
+	if (headers)
+		a->headers = headers;
+	return headers;
+}
+
+#define SET(option, value) (curl_easy_setopt(a->easy, CURLOPT_##option, value) == CURLE_OK)
+
+static bool set_connection(struct cfs_s3_attempt *a, const struct cfs_s3_options *o)
+{
+	if (o->ca_file[0] && !(SET(CAINFO, o->ca_file) && SET(CAPATH, NULL)))
+		return false;
+	/* QUICK_EXIT: a cancelled transfer does not wait for its name lookup. */
+	return SET(HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1) && SET(NOSIGNAL, 1L) &&
+	       SET(SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2) && SET(QUICK_EXIT, 1L) &&
+	       SET(TCP_KEEPALIVE, 1L) && SET(CONNECTTIMEOUT, (long)o->timeout_s) &&
+	       SET(LOW_SPEED_LIMIT, STALL_BYTES_PER_S) && SET(LOW_SPEED_TIME, (long)o->timeout_s) &&
+	       SET(BUFFERSIZE, BUFFER_BYTES) && SET(UPLOAD_BUFFERSIZE, BUFFER_BYTES) &&
+	       SET(USERAGENT, "claudefs") && SET(ERRORBUFFER, a->curl_error);
+}
+
+static bool set_signature(struct cfs_s3_transfer *t, const struct cfs_s3_keys *keys)
+{
+	struct cfs_s3_attempt *a = &t->attempt;
+	char provider[CFS_S3_REGION_MAX + 16];
+
+	snprintf(provider, sizeof(provider), "aws:amz:%s:s3", t->options->region);
+	return SET(AWS_SIGV4, provider) && SET(USERNAME, keys->access_key) &&
+	       SET(PASSWORD, keys->secret) && add_header(a, "x-amz-content-sha256", t->digest) &&
+	       (!keys->token[0] || add_header(a, "x-amz-security-token", keys->token));
+}
+
+static bool set_verb(struct cfs_s3_transfer *t)
+{
+	struct cfs_s3_attempt *a = &t->attempt;
+	struct cfs_bucket_req *req = t->req;
+	char range[48];
+
+	switch (req->verb) {
+	case CFS_BUCKET_PUT:
+		return SET(UPLOAD, 1L) &&
+		       SET(INFILESIZE_LARGE, (curl_off_t)cfs_s3_body_size(req)) &&
+		       SET(READFUNCTION, on_send) && SET(READDATA, t) &&
+		       SET(SEEKFUNCTION, on_rewind) && SET(SEEKDATA, t) &&
+		       (!req->put.exclusive || add_header(a, "if-none-match", "*"));
+	case CFS_BUCKET_GET:
+		req->get.got = 0;
+		snprintf(range, sizeof(range), "%" PRIu64 "-%" PRIu64, req->get.offset,
+			 req->get.offset + req->get.len - 1);
+		return SET(RANGE, range);
+	case CFS_BUCKET_DELETE:
+		return SET(CUSTOMREQUEST, "DELETE");
+	default:
+		return true;
+	}
+}
+
+bool cfs_s3_transfer_start(struct cfs_s3_transfer *t, const struct cfs_s3_keys *keys)
+{
+	struct cfs_s3_attempt *a = &t->attempt;
+	char url[URL_MAX];
+
+	build_url(t, url);
+	a->easy = curl_easy_init();
+	if (a->easy && SET(URL, url) && set_connection(a, t->options) && set_signature(t, keys) &&
+	    set_verb(t) && SET(HTTPHEADER, a->headers) && SET(WRITEFUNCTION, on_receive) &&
+	    SET(WRITEDATA, t))
+		return true;
+	cfs_s3_fail(t->req, -EIO, "libcurl cannot set up the request");
+	return false;
+}
+
+static enum cfs_s3_verdict refuse_reply(struct cfs_s3_transfer *t, const char *defect)
+{
+	cfs_s3_fail(t->req, -EIO, "invalid reply from %s: %s (HTTP %ld)", t->options->endpoint,
+		    defect, reply_status(&t->attempt));
+	return CFS_S3_TRANSIENT;
+}
+
+static enum cfs_s3_verdict judge_curl_error(struct cfs_s3_transfer *t, CURLcode result)
+{
+	const char *text = t->attempt.curl_error;
+
+	cfs_s3_fail(t->req, -EIO, "%s: %s", t->options->endpoint,
+		    *text ? text : curl_easy_strerror(result));
+	return result == CURLE_PEER_FAILED_VERIFICATION || result == CURLE_SSL_CACERT_BADFILE ?
+		       CFS_S3_FINAL :
+		       CFS_S3_TRANSIENT;
+}
+
+static enum cfs_s3_verdict judge_object(struct cfs_s3_transfer *t, CURLcode result)
+{
+	if (t->req->get.got < t->attempt.expected)
+		return result ? judge_curl_error(t, result) : refuse_reply(t, "truncated body");
+	if (!t->attempt.expected)
+		cfs_s3_fail(t->req, -ERANGE, "the object ends before the range");
+	return CFS_S3_FINAL;
+}
+
+static enum cfs_s3_verdict judge_listing(struct cfs_s3_transfer *t)
+{
+	const struct cfs_s3_attempt *a = &t->attempt;
+	char token[CFS_S3_TOKEN_MAX];
+	const char *defect = cfs_s3_decode_listing(a->document, a->document_len, t->options->prefix,
+						   t->req, token);
+
+	if (defect)
+		return refuse_reply(t, defect);
+	if (t->req->list.count || !t->req->list.more)
+		return CFS_S3_FINAL;
+	curl_free(t->page_token);
+	t->page_token = curl_easy_escape(a->easy, token, 0);
+	if (!t->page_token)
+		return refuse_reply(t, "out of memory");
+	if (++t->n_pages < PAGES_MAX)
+		return CFS_S3_NEXT_PAGE;
+	cfs_s3_fail(t->req, -EIO, "%u pages of the listing held no usable key", PAGES_MAX);
+	return CFS_S3_FINAL;
+}
+
+static enum cfs_s3_verdict judge_failure(struct cfs_s3_transfer *t, struct cfs_s3_failure *f)
+{
+	const char *text = reply_header(&t->attempt, "Date");
+	const time_t date = text ? curl_getdate(text, NULL) : -1;
+
+	if (date > 0)
+		f->clock_ahead_s = time(NULL) - date;
+	text = reply_header(&t->attempt, "x-amz-bucket-region");
+	if (text && cfs_s3_name_valid(text, sizeof(f->error.region), "-._"))
+		snprintf(f->error.region, sizeof(f->error.region), "%s", text);
+	return cfs_s3_explain_failure(f, t->options, t->req) ? CFS_S3_TRANSIENT : CFS_S3_FINAL;
+}
+
+enum cfs_s3_verdict cfs_s3_transfer_judge(struct cfs_s3_transfer *t, CURLcode result)
+{
+	struct cfs_s3_attempt *a = &t->attempt;
+	struct cfs_s3_failure failure = { .status = reply_status(a) };
+	const enum cfs_bucket_verb verb = t->req->verb;
+
+	t->req->rc = 0;
+	if (a->sink == CFS_S3_SINK_UNKNOWN && !result)
+		choose_sink(t);
+	if (a->defect)
+		return refuse_reply(t, a->defect);
+	if (a->sink == CFS_S3_SINK_OBJECT)
+		return judge_object(t, result);
+	/* A store that refuses an upload may close the connection, but its reason counts. */
+	if (cfs_s3_decode_error(a->document, a->document_len, &failure.error))
+		return judge_failure(t, &failure);
+	if (result)
+		return judge_curl_error(t, result);
+	if (failure.status / 100 != 2)
+		return judge_failure(t, &failure);
+	if (verb == CFS_BUCKET_LIST)
+		return judge_listing(t);
+	if (verb != CFS_BUCKET_DELETE && !reply_header(a, "ETag"))
+		return refuse_reply(t, "no ETag");
+	if (verb == CFS_BUCKET_GET || a->document_len)
+		return refuse_reply(t, "unexpected body");
+	return CFS_S3_FINAL;
+}
+
+void cfs_s3_transfer_stop(struct cfs_s3_transfer *t)
+{
+	curl_easy_cleanup(t->attempt.easy);
+	curl_slist_free_all(t->attempt.headers);
+	free(t->attempt.document);
+	t->attempt = (struct cfs_s3_attempt){ 0 };
+}
+
+void cfs_s3_transfer_fini(struct cfs_s3_transfer *t)
+{
+	cfs_s3_transfer_stop(t);
+	curl_free(t->page_token);
+}
