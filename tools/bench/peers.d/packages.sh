@@ -20,22 +20,11 @@ missing_packages() { # SYSTEM: prints them on one line
 	echo "${missing[*]}"
 }
 
-# As in scripts/deps.sh, a temporary policy-rc.d keeps the packages from starting services.
-install_packages() ( # SYSTEM
-	policy=/usr/sbin/policy-rc.d
+# shellcheck source=scripts/packages.sh
+. "$(dirname "${BASH_SOURCE[0]}")/../../../scripts/packages.sh"
+
+install_packages() { # SYSTEM
+	local packages
 	read -ra packages <<<"$(missing_packages "$1")"
-	[ ${#packages[@]} -gt 0 ] || exit 0
-	if [ ! -e $policy ]; then
-		trap 'rm -f $policy' EXIT
-		printf '#!/bin/sh\nexit 101\n' >$policy
-		chmod +x $policy
-	fi
-	verdict=0
-	$policy "${packages[0]}" start || verdict=$?
-	[ $verdict = 101 ] || die "$policy lets services start: install ${packages[*]} manually"
-	say "installing ${packages[*]}"
-	apt=(env DEBIAN_FRONTEND=noninteractive apt-get -qq -o DPkg::Lock::Timeout=600)
-	"${apt[@]}" update >&2 || say "apt-get update failed; using the existing package lists"
-	"${apt[@]}" install -y --no-install-recommends --no-remove "${packages[@]}" \
-		</dev/null >/dev/null || die "cannot install ${packages[*]}"
-)
+	install_without_services "${packages[@]}"
+}
