@@ -80,7 +80,8 @@ static bool explain_denial(const struct cfs_s3_failure *f, const struct cfs_s3_o
 		cfs_s3_fail(req, -EACCES, "region %s or the endpoint is wrong for the bucket (%s)",
 			    o->region, reply);
 	else if (denied && !is(f, "InvalidObjectState") && !is(f, "QuotaExceeded"))
-		cfs_s3_fail(req, -EACCES, "the credentials have no such access to bucket %s (%s)",
+		cfs_s3_fail(req, -EACCES,
+			    "the credentials are wrong or lack permission for bucket %s (%s)",
 			    o->bucket, reply);
 	else
 		return false;
