@@ -17,7 +17,7 @@ packages=(gcc make clang libclang-rt-dev libc6-dev linux-libc-dev meson ninja-bu
 	libibverbs-dev librdmacm-dev ibverbs-providers libcurl4-gnutls-dev libexpat1-dev)
 optional=(clang-19 bpftool)             # BPF programs want them; absent on other releases
 test_packages=(sqlite3 postgresql rsync fio stress-ng git tar util-linux procps iproute2 e2fsprogs xfsprogs btrfs-progs attr dmsetup
-	python3 openssl iperf3 perftest clang-format clang-tidy shellcheck)
+	python3 openssl curl iperf3 perftest clang-format clang-tidy shellcheck)
 
 dl=$PWD/build/dl prefix=$PWD/build/deps
 stamp=$prefix/stamp-packages

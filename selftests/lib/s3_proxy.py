@@ -1,0 +1,244 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: MIT
+"""s3_proxy.py DIR [UPSTREAM_PORT]: a fault-injecting proxy for an S3 server on 127.0.0.1.
+
+Without an upstream it serves s3_store.py from DIR. It writes "PROXY_PORT DIRECT_PORT" to DIR/ports
+and reuses those ports if DIR/ports.old has them. The direct port has no faults and no log.
+Bodies are buffered whole. Each request appends "VERB KEY [FAULT...]" to DIR/requests on arrival.
+POST /_fault adds a fault and POST /_clear removes all; s3.sh describes them.
+"""
+import dataclasses
+import email.utils
+import functools
+import http.client
+import http.server
+import pathlib
+import re
+import select
+import socketserver
+import sys
+import threading
+import time
+import urllib.parse
+from collections.abc import Callable
+
+from s3_store import Reply, Request, Store, document, element, error
+
+Backend = Callable[[Request], Reply]
+KINDS = {"slowdown", "error", "error200", "redirect", "skew", "outage", "hang", "hold", "latency",
+         "corrupt_upload", "ignore_range", "lost", "hang_reply", "truncate", "broken_xml",
+         "wrong_range", "short_pages"}
+HOP_HEADERS = {"connection", "content-length", "transfer-encoding", "expect"}
+
+
+@dataclasses.dataclass
+class Fault:
+    kind: str
+    verb: str = ".*"
+    key: str = ""
+    skip: int = 0
+    count: int = -1
+    ms: int = 30
+    keys: int = 2
+    seconds: int = 3600
+    status: int = 500
+    code: str = "InternalError"
+    region: str = "eu-west-1"
+    cleared: threading.Event = dataclasses.field(default_factory=threading.Event)
+
+    @classmethod
+    def parse(cls, text: str) -> "Fault":
+        kind, *settings = text.splitlines()
+        if kind not in KINDS:
+            raise ValueError(f"unknown fault {kind}")
+        fault = cls(kind)
+        for setting in settings:
+            name, value = setting.split("=", 1)
+            setattr(fault, name, type(getattr(fault, name))(value))
+        re.compile(fault.verb), re.compile(fault.key)
+        return fault
+
+    def strikes(self, verb: str, key: str) -> bool:
+        if not self.count or not re.fullmatch(self.verb, verb) or not re.search(self.key, key):
+            return False
+        if self.skip:
+            self.skip -= 1
+            return False
+        self.count -= 1
+        return True
+
+
+class Injector:
+    def __init__(self, log: pathlib.Path) -> None:
+        self.log = log
+        self.lock = threading.Lock()
+        self.faults: list[Fault] = []
+
+    def control(self, request: Request) -> Reply:
+        with self.lock:
+            if request.path == "/_clear":
+                while self.faults:
+                    self.faults.pop().cleared.set()
+                return Reply(200)
+            try:
+                self.faults.append(Fault.parse(request.body.decode()))
+            except (ValueError, AttributeError, TypeError, re.error) as problem:
+                return Reply(400, f"{problem}\n".encode())
+            return Reply(200)
+
+    def faults_for(self, request: Request) -> dict[str, Fault]:
+        key = request.key or request.query.get("prefix", "")
+        with self.lock, self.log.open("a") as log:
+            faults = {f.kind: f for f in self.faults if f.strikes(request.verb, key)}
+            print(request.verb, urllib.parse.quote(key), *faults, file=log)
+        return faults
+
+
+def forward(port: int, request: Request) -> Reply:
+    upstream = http.client.HTTPConnection("127.0.0.1", port, timeout=600)
+    try:
+        upstream.request(request.method, request.target, request.body or None,
+                         {k: v for k, v in request.headers.items() if k.lower() not in HOP_HEADERS})
+        response = upstream.getresponse()
+        return Reply(response.status, response.read(),
+                     {k: v for k, v in response.getheaders() if k.lower() not in HOP_HEADERS})
+    finally:
+        upstream.close()
+
+
+def substitute(faults: dict[str, Fault]) -> Reply | None:
+    """The reply of a fault that keeps the request from the store."""
+    if "slowdown" in faults:
+        return error(503, "SlowDown")
+    if "error200" in faults:
+        return error(200, "InternalError")
+    if fault := faults.get("error"):
+        return error(fault.status, fault.code) if fault.code else Reply(fault.status)
+    if fault := faults.get("redirect"):
+        reply = error(301, "PermanentRedirect")
+        reply.headers = {"Location": "/redirected/key", "x-amz-bucket-region": fault.region}
+        return reply
+    if fault := faults.get("skew"):
+        reply = error(403, "RequestTimeTooSkewed")
+        reply.headers["Date"] = email.utils.formatdate(time.time() + fault.seconds, usegmt=True)
+        return reply
+    return None
+
+
+def shorten_page(body: bytes, limit: int) -> bytes:
+    """Edits the reply, because max-keys is signed."""
+    entries = re.findall(r"<Contents>.*?</Contents>", body.decode(), re.S)
+    if len(entries) <= limit:
+        return body
+    last_key = urllib.parse.unquote(entries[limit - 1].split("<Key>")[1].split("</Key>")[0])
+    encoding = element("EncodingType", "url") if b"<EncodingType>" in body else ""
+    return document("ListBucketResult", element("IsTruncated", "true") + encoding +
+                    element("NextContinuationToken", last_key) + "".join(entries[:limit]))
+
+
+def damage(request: Request, reply: Reply, faults: dict[str, Fault]) -> None:
+    if request.verb == "LIST" and "short_pages" in faults:
+        reply.body = shorten_page(reply.body, faults["short_pages"].keys)
+    if request.verb == "LIST" and "broken_xml" in faults:
+        reply.body = reply.body[:-10]
+    if reply.status == 206 and "wrong_range" in faults:
+        first, last, size = map(int, re.findall(r"\d+", reply.headers["Content-Range"]))
+        reply.headers["Content-Range"] = f"bytes {first + 1}-{last + 1}/{size + 1}"
+        reply.body = bytes(len(reply.body))
+
+
+class Server(socketserver.ThreadingTCPServer):
+    allow_reuse_address = daemon_threads = True
+    request_queue_size = 512
+
+    def __init__(self, port: int, backend: Backend, injector: Injector | None) -> None:
+        super().__init__(("127.0.0.1", port), Handler)
+        self.backend, self.injector = backend, injector
+
+
+class Handler(http.server.BaseHTTPRequestHandler):
+    protocol_version = "HTTP/1.1"
+    disable_nagle_algorithm = True
+    server: Server
+
+    def handle(self) -> None:
+        try:
+            super().handle()
+        except (ConnectionError, http.client.HTTPException):
+            pass  # the client or the upstream went away
+
+    def hang(self, fault: Fault) -> None:
+        closed = select.poll()
+        closed.register(self.connection, select.POLLRDHUP)
+        while not fault.cleared.is_set() and not closed.poll(20):
+            pass
+
+    def exchange(self, request: Request, faults: dict[str, Fault]) -> Reply | None:
+        """Returns None to close the connection without a reply."""
+        if fault := faults.get("latency"):
+            time.sleep(fault.ms / 1000)
+        if fault := faults.get("hold"):
+            fault.cleared.wait()
+        if fault := faults.get("hang"):
+            self.hang(fault)
+        if "hang" in faults or "outage" in faults:
+            return None
+        if reply := substitute(faults):
+            return reply
+        if "corrupt_upload" in faults and request.body:
+            request.body = request.body[:-1] + bytes([request.body[-1] ^ 1])
+        if "ignore_range" in faults:
+            del request.headers["range"]
+        reply = self.server.backend(request)
+        if fault := faults.get("hang_reply"):
+            self.hang(fault)
+        if "hang_reply" in faults or "lost" in faults:
+            return None
+        damage(request, reply, faults)
+        return reply
+
+    def send(self, reply: Reply, truncate: bool) -> None:
+        length = len(reply.body) or int(truncate)
+        self.send_response_only(reply.status)
+        for header in {"Date": self.date_time_string(), **reply.headers}.items():
+            self.send_header(*header)
+        self.send_header("Content-Length", str(length))
+        self.end_headers()
+        self.wfile.write(reply.body[:length // 2] if truncate else reply.body)
+
+    def serve(self) -> None:
+        length = int(self.headers.get("content-length", 0))
+        request = Request(self.command, self.path, self.headers, self.rfile.read(length))
+        injector = self.server.injector
+        if len(request.body) < length:
+            self.close_connection = True
+        elif injector and request.path in ("/_fault", "/_clear"):
+            self.send(injector.control(request), False)
+        else:
+            faults = injector.faults_for(request) if injector else {}
+            reply = self.exchange(request, faults)
+            if reply:
+                self.send(reply, "truncate" in faults)
+            self.close_connection |= not reply or "truncate" in faults
+
+    do_GET = do_PUT = do_POST = do_DELETE = do_HEAD = serve
+
+
+def main(directory: pathlib.Path, upstream_port: int) -> None:
+    old = directory / "ports.old"
+    ports = [int(port) for port in old.read_text().split()] if old.exists() else [0, 0]
+    backend = functools.partial(forward, upstream_port) if upstream_port else Store(directory)
+    proxy = Server(ports[0], backend, Injector(directory / "requests"))
+    direct_port = upstream_port
+    if not upstream_port:
+        direct = Server(ports[1], backend, None)
+        direct_port = direct.server_address[1]
+        threading.Thread(target=direct.serve_forever, daemon=True).start()
+    (directory / "ports").write_text(f"{proxy.server_address[1]} {direct_port}\n")
+    proxy.serve_forever()
+
+
+if __name__ == "__main__":
+    if len(sys.argv) not in (2, 3):
+        sys.exit(__doc__)
+    main(pathlib.Path(sys.argv[1]), int(sys.argv[2]) if len(sys.argv) == 3 else 0)
