@@ -66,6 +66,9 @@ upgrade_write() {
 	released cluster_mount old
 	try "$1: the release stores every kind of file" populate "$T_DIR/old/data"
 	cluster_sync old
+	# The released client may cache an outdated ctime of a hard link; the reference is what is stored.
+	cluster_umount old
+	released cluster_mount old
 	manifest old >"$T_DIR/written" || not_ok "$1: the release reads its own data"
 	try "$1: it has written a checkpoint" wait_for 60 has_checkpoint
 	load_rounds=()
