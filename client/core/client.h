@@ -77,7 +77,7 @@ struct cfs_client_counters {
 	uint64_t rpc[CFS_RPC_OPS_MAX];
 	uint64_t dc_lookup, dc_negative, dc_getattr, dc_setattr, dc_xattr;	/* answered without a request */
 	uint64_t breaks, break_items, asks, reconnects, retries, parked, sessions_lost, reclaims;
-	uint64_t forsaken;
+	uint64_t forsaken, connections_lost;
 	uint64_t intents, intents_lost, delegation_recalls;
 	uint64_t opens_cached, opens_direct, opens_passthrough;	/* of regular files, by data path */
 	uint64_t inval_entry, inval_inode, inc_epoch, inval_late, grown;
@@ -269,7 +269,10 @@ bool cfs_pause_ms(struct cfs_thread *t, uint32_t ms);
 /* the thread's control connection to a node, with HELLO said for `session`, by then (boot time); 0, CFS_E_*, or -errno */
 int cfs_node_conn(struct cfs_client *c, struct cfs_thread *t, uint32_t node, uint64_t session, uint64_t by_ns,
 		  struct cfs_node_conn **ret_nc);
+/* It broke or is abandoned, and counts as lost. */
 void cfs_node_conn_close(struct cfs_node_conn *nc);
+/* It is no longer needed. */
+void cfs_node_conn_retire(struct cfs_node_conn *nc);
 /* that node does not lead: try the next one that may */
 void cfs_client_next_leader(struct cfs_client *c, uint32_t failed);
 /* fetch the cluster map if it is newer than what we have. 0 or as cfs_call() */

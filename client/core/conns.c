@@ -21,7 +21,7 @@ struct cfs_link_entry *cfs_conns_publish(struct cfs_client *c, const struct cfs_
 								 cfs_rpc_peer(conn), NULL));
 }
 
-void cfs_node_conn_close(struct cfs_node_conn *nc)
+void cfs_node_conn_retire(struct cfs_node_conn *nc)
 {
 	if (!nc->conn)
 		return;
@@ -29,6 +29,13 @@ void cfs_node_conn_close(struct cfs_node_conn *nc)
 	cfs_rpc_close(nc->conn);
 	__atomic_sub_fetch(&nc->c->nodes.n_conns, 1, __ATOMIC_RELAXED);
 	*nc = (struct cfs_node_conn){ 0 };
+}
+
+void cfs_node_conn_close(struct cfs_node_conn *nc)
+{
+	if (nc->conn)
+		cfs_count(nc->c, connections_lost);
+	cfs_node_conn_retire(nc);
 }
 
 struct cfs_node_conn *cfs_conns_find(struct cfs_thread *t, uint32_t node, enum cfs_conn_kind kind,
@@ -69,14 +76,14 @@ static struct cfs_node_conn *free_slot(struct cfs_thread *t, uint64_t now_ns)
 		    (nc->conn && nc->node == leader && nc->kind == CFS_CONN_CONTROL))
 			continue;
 		if (now_ns - nc->used_ns > IDLE_NS)
-			cfs_node_conn_close(nc);
+			cfs_node_conn_retire(nc);
 		if (!nc->conn && !slot)
 			slot = nc;
 		if (nc->conn && (!oldest || nc->used_ns < oldest->used_ns))
 			oldest = nc;
 	}
 	if (oldest && (!slot || short_of_descriptors(t->c))) {
-		cfs_node_conn_close(oldest);
+		cfs_node_conn_retire(oldest);
 		slot = oldest;
 	}
 	CFS_ASSERT(slot);

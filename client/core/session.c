@@ -129,6 +129,8 @@ int cfs_client_await_session(struct cfs_client *c)
 /* ---- the callback connection ------------------------------------------------------------------ */
 static void drop_conn(struct cfs_session *s)
 {
+	if (s->entry)
+		cfs_count(s->c, connections_lost);
 	cfs_link_entry_free(s->entry);
 	s->entry = NULL;
 	cfs_rpc_close(s->conn);

@@ -35,6 +35,7 @@ static const struct cfs_prom_row rows[] = {
 	GAUGE("workers_idle", "workers_idle", "Threads that wait for requests."),
 	COUNTER("requests.*", "rpc_requests_total", "Requests to servers.", .labels = "op"),
 	COUNTER("connects", "rpc_connects_total", "Connections made to servers."),
+	COUNTER("connections_lost", "rpc_connections_lost_total", "Connections that broke or were abandoned."),
 	COUNTER("retries", "rpc_retries_total", "Requests sent again."),
 	COUNTER("sessions_lost", "sessions_lost_total", "Sessions that the server closed: what was cached was dropped."),
 	GAUGE("cache.directories", "cache_directories", "Directories under a lease."),

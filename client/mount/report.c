@@ -245,6 +245,7 @@ json_t *cfs_report(struct cfs_client *c, const struct cfs_mount_opts *mo)
 	json_object_set_new(o, "fuse", counters(c->n.fuse, cfs_opstat_name, CFS_FUSE_OPS_MAX));
 	json_object_set_new(o, "requests", counters(c->n.rpc, cfs_op_name, CFS_RPC_OPS_MAX));
 	put(o, "connects", load(&c->n.reconnects));
+	put(o, "connections_lost", load(&c->n.connections_lost));
 	put(o, "retries", load(&c->n.retries));
 	put(o, "parked", load(&c->n.parked));
 	put(o, "forsaken", load(&c->n.forsaken));
