@@ -14,8 +14,9 @@
 . "$T_TOP/selftests/lib/two_links.sh"
 command -v fio >/dev/null || skip_all "no fio"
 
-# The inodes of the mount's MPTCP sockets.
-sockets() { ss -HMne state established | grep -o 'ino:[0-9]*' | sort; }
+# Sockets also end without a fault: with their thread, when idle, and after a probe.
+lost() { CLUSTER_ADDR=$T_DIR/$1 cluster_status 's["connections_lost"]'; } # MOUNT
+has_lost() { [ "$(lost "$1")" -gt 0 ]; }
 sent() { ip -j -s link show "link$1" | python3 -c 'import json, sys; print(json.load(sys.stdin)[0]["stats64"]["tx"]["bytes"])'; }
 has_sent() { [ "$(sent "$1")" -ge "$2" ]; }
 carries() { wait_for 60 has_sent "$1" $(($(sent "$1") + (16 << 20))); } # LINK
@@ -37,15 +38,20 @@ for link in 1 2; do
 	writer=$!
 	try "link 1 carries data" carries 1
 	try "link 2 carries data" carries 2
-	sockets >before
-	try "the mount has MPTCP connections" test -s before
+	try "the mount has MPTCP connections" test -n "$(ss -HMn state established)"
+	[ $link = 2 ] || cluster_mount tcp nomptcp
+	before=$(lost m$link)
 	links_cut $link
 	try "link $link is cut, and the other carries on" carries $((3 - link))
 	sleep 5
 	touch stop-m$link
 	wait $writer
 	is $? 0 "... fio verifies all it wrote"
-	is "$(sockets | comm -13 - before)" "" "... and no connection was lost"
+	is "$(lost m$link)" "$before" "... and no connection was lost" || diag "$(cat client-m$link.log)"
+	if [ $link = 1 ]; then
+		try "... whereas a mount without MPTCP lost one" wait_for 30 has_lost tcp
+		cluster_umount tcp
+	fi
 	links_mend $link
 	cluster_umount m$link
 done
