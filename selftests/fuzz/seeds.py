@@ -55,6 +55,14 @@ def fuzz_access():
     body = b"".join(bytes((op, len(b))) + b for op, b in steps + steps[:7])
     yield from (b"\0" + body, b"\1" + body)
 
+def fuzz_s3_reply():
+    entries = b"".join(b"<Contents><Key>%s</Key><Size>64</Size></Contents>" % key
+                       for key in (b"p/b2", b"p%2Fb3", b"p/b4%20", b"p/b5", b"p/b6"))
+    for rest in (b"<EncodingType>url</EncodingType>", b"<NextContinuationToken>t</NextContinuationToken>"):
+        yield b"<ListBucketResult><IsTruncated>true</IsTruncated>" + entries + rest + b"</ListBucketResult>"
+    yield b'<?xml version="1.0"?><Error><Code>SlowDown</Code><Region>eu-west-1</Region></Error>'
+    yield b"bytes 5-9/10"
+
 def fuzz_subject():
     yield b"Physics\nclaudefs-client\nclaudefs-read-only\nclaudefs-root-squash\nclaudefs-dir:/a/b"
     yield b"claudefs-client\nclaudefs-read-only\0"

@@ -57,8 +57,14 @@ is "$S3_ENDPOINT" "$proxy" "the endpoint survives a restart"
 client_open
 expect_range blob blob 0 $((64 << 20)) "and so does the data"
 
+role() { radosgw-admin -c "$s3_dir/ceph.conf" "$@" --role-name=tier >>admin.log; }
+allow() { echo "{\"Version\":\"2012-10-17\",\"Statement\":[{\"Effect\":\"Allow\",$1}]}"; }
+role role create --assume-role-policy-doc="$(allow \
+	'"Principal":{"AWS":["arn:aws:iam:::user/test"]},"Action":["sts:AssumeRole"]')"
+role role-policy put --policy-name=all --policy-doc="$(allow '"Action":["s3:*"],"Resource":"arn:aws:s3:::*"')"
 session=$(curl -q -fsS --aws-sigv4 "aws:amz:$S3_REGION:sts" -u "$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY" \
-	-d 'Action=GetSessionToken&DurationSeconds=900&Version=2011-06-15' "$S3_DIRECT/")
+	-H 'Content-Type: application/x-www-form-urlencoded' "$S3_DIRECT/" \
+	-d 'Action=AssumeRole&RoleArn=arn:aws:iam:::role/tier&RoleSessionName=test&Version=2011-06-15')
 field() { sed -n "s|.*<$1>\(.*\)</$1>.*|\1|p" <<<"$session"; }
 with_session() { # TOKEN COMMAND...
 	AWS_ACCESS_KEY_ID=$(field AccessKeyId) AWS_SECRET_ACCESS_KEY=$(field SecretAccessKey) \
