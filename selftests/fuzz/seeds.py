@@ -46,14 +46,38 @@ def staged_steps():
     yield b"".join(steps)
 
 def fuzz_access():
-    """LOOKUP, OPEN, MKNODE, LINK, RENAME, COMMIT and COPY that reach outside; then RECLAIM from a new leader"""
-    steps = ((32, struct.pack("<QII", 3, 1, 1) + b"f"), (39, struct.pack("<QIIQII", 4, 2, 1, 0, 8, 0)),
-             (65, struct.pack("<Q16x6I", 2, 0o100644, 0, 1, 1, 0, 0) + b"g"),
-             (66, struct.pack("<QQII", 4, 2, 1, 0) + b"l"), (68, struct.pack("<QQQ3I4x", 3, 2, 0, 1, 1, 0) + b"fr"),
-             (70, struct.pack("<IIQQ16x4I", 1, 0, 4, 1, 1, 1, 0, 0) + b"x"),
-             (72, struct.pack("<5QII", 4, 0, 5, 0, 19, 0, 0)), (0, b""), (11, struct.pack("<IIQBB6x", 1, 1, 4, 2, 1)))
-    body = b"".join(bytes((op, len(b))) + b for op, b in steps + steps[:7])
-    yield from (b"\0" + body, b"\1" + body)
+    """for each client: every kind of request that it may not make, alone; then many after a RECLAIM"""
+    root, inside, out, out_file, in_file = range(1, 6)
+    steps = [
+        (32, struct.pack("<QII", out, 1, 0) + b"f"),  # LOOKUP
+        (33, struct.pack("<Q", out_file)),  # GETATTR
+        (34, struct.pack("<QQII", out, 0, 4096, 0)),  # READDIR
+        (36, struct.pack("<QI4x", out_file, 6) + b"user.x"),  # GETXATTR
+        (37, struct.pack("<Q", out_file)),  # LISTXATTR
+        *((39, struct.pack("<QIIQI4x", out_file, want, 1, 0, 8)) for want in (1, 2)),  # OPEN
+        (40, struct.pack("<QQI4x", out_file, 0, 8)),  # EXTENTS
+        (41, struct.pack("<QQI4x", out_file, 0, 3)),  # SEEK
+        *((64, struct.pack("<Q56x4I", ino, 0o777, 0, 0, valid))  # SETATTR of mode and of size
+          for ino, valid in ((out_file, 1), (out_file, 8), (in_file, 1))),
+        *((65, struct.pack("<Q16x6I", parent, mode, 0, 0, 1, 0, 0) + b"n")  # MKNODE
+          for parent, mode in ((root, 0o100644), (out, 0o100644), (inside, 0o60644), (inside, 0o100644))),
+        *((66, struct.pack("<QQI4x", ino, parent, 1) + b"l")  # LINK
+          for ino, parent in ((out_file, inside), (in_file, out))),
+        (67, struct.pack("<QQI4x", out, 0, 1) + b"f"),  # UNLINK
+        *((68, struct.pack("<QQQ3I4x", old, new, 0, 1, 1, 0) + names)  # RENAME
+          for old, new, names in ((out, inside, b"fr"), (inside, out, b"gr"))),
+        (69, struct.pack("<Q4I", out_file, 6, 1, 0, 0) + b"user.yv"),  # SETXATTR
+        (70, struct.pack("<IIQQ16x4I", 1, 0, out_file, 1, 1, 1, 0, 0) + b"x"),  # COMMIT
+        (71, struct.pack("<QQQII", out_file, 0, 4, 3, 0)),  # FALLOCATE
+        *((72, struct.pack("<5Q8x", src, 0, dst, 0, 6))  # COPY
+          for src, dst in ((out_file, in_file), (in_file, out_file))),
+        (73, struct.pack("<4QI4B", out_file, 1, 0, 9, 1, 1, 2, 0, 0)),  # LOCK
+    ]
+    requests = [bytes((op, len(body))) + body for op, body in steps]
+    reclaim = b"\0\0" + bytes((11, 24)) + struct.pack("<IIQBB6x", 1, 1, out_file, 2, 1)  # from a new leader
+    for client in (b"\0", b"\1", b"\2"):
+        yield from (client + request for request in requests)
+        yield client + reclaim + b"".join(requests[:20])
 
 def fuzz_s3_reply():
     entries = b"".join(b"<Contents><Key>%s</Key><Size>64</Size></Contents>" % key
