@@ -29,7 +29,7 @@ no_deps := help clean distclean down check-includes kmod install-dkms
 ifneq ($(filter-out $(no_deps),$(or $(MAKECMDGOALS),all)),)
 include build/deps/deps.mk
 build/deps/deps.mk: scripts/deps.sh scripts/deps.versions
-	scripts/deps.sh
+	scripts/deps.sh $(if $(filter test,$(MAKECMDGOALS)),gate)
 endif
 
 include mk/build.mk

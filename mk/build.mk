@@ -14,10 +14,12 @@ WARN := -Wall -Wextra -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wvla -W
 CPPFLAGS_ALL = -D_GNU_SOURCE= -D_FILE_OFFSET_BITS=64 -I. -Iinclude -Iuser $(DEPS_CFLAGS) $(CPPFLAGS)
 CFLAGS_ALL = -std=gnu11 $(WARN) -g -fPIC -fno-semantic-interposition -fno-omit-frame-pointer -pthread $(FLAGS_$(VARIANT)) $(CFLAGS)
 LDFLAGS_ALL = -pthread $(filter -fsanitize=%,$(FLAGS_$(VARIANT))) -Wl,--as-needed $(LDFLAGS)
+FAST_LINKER := $(if $(shell command -v ld.gold),-fuse-ld=gold)
 LDLIBS_ALL = $(DEPS_LIBS) -llmdb -lisal -lxxhash -linih -ljansson -lgnutls -lcurl -lexpat -lnuma -lnvme -lblkid -lelf -lz -ldl -lm $(LDLIBS)
 
 FLAGS_release := -O2
-FLAGS_asan := -O1 -fsanitize=address,undefined -fno-sanitize-recover=all
+# -g1 keeps the line numbers of reports. For a debugger, build with CFLAGS=-g2.
+FLAGS_asan := -O1 -g1 -fsanitize=address,undefined -fno-sanitize-recover=all
 FLAGS_tsan := -O1 -fsanitize=thread
 FLAGS_fuzz := -O1 -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=all
 ifeq ($(FLAGS_$(VARIANT)),)
@@ -64,6 +66,11 @@ FLEET := $(if $(SRC_fleet),$(O)/selftests/fleet/fleet)
 FUZZERS := $(patsubst %.c,$(O)/%,$(SRC_fuzz))
 MANPAGES := $(patsubst docs/man/%.scd,$(B)/man/%,$(wildcard docs/man/*.scd))
 TEST_PROGRAMS := $(UNITS) $(PROGS) $(SIM) $(FLEET)
+LIBFUZZER := -fsanitize=fuzzer
+ifeq ($(VARIANT),asan) # without coverage, the fuzz targets can only replay inputs
+TEST_PROGRAMS += $(FUZZERS)
+LIBFUZZER = $(shell clang -print-file-name=libclang_rt.fuzzer-$$(uname -m).a) -l:libstdc++.so.6
+endif
 ifeq ($(VARIANT),fuzz) # here main() is libFuzzer's, and only its targets make sense
 PROGRAMS :=
 BENCHES :=
@@ -114,13 +121,13 @@ $(BENCHES): $(O)/bin/%: $(O)/obj/tools/bench/%.o $(LIB_client) $(LIB_user)
 	$(call link)
 $(UNITS) $(PROGS): $(O)/%: $(O)/obj/%.o $(LIBS)
 	$(call say,LD,$@)
-	$(call link,-lcmocka -lacl)
+	$(call link,$(FAST_LINKER) -lcmocka -lacl)
 $(SIM): $(call obj,$(SRC_sim)) $(LIBS)
 	$(call say,LD,$@)
 	$(call link,-lcmocka)
 $(FUZZERS): $(O)/%: $(O)/obj/%.o $(LIBS)
 	$(call say,LD,$@)
-	$(call link,-fsanitize=fuzzer)
+	$(call link,$(LIBFUZZER))
 
 $(B)/man/%: docs/man/%.scd
 	$(call say,MAN,$@)

@@ -1,17 +1,17 @@
 # test.mk: the three test lanes and the linters; see docs/testing.md.
-.PHONY: test test-vm test-long test-tiers tests-build lint
+.PHONY: test test-vm test-long test-tiers tests-build gate-programs check-clang lint
 
 TEST_VARIANTS := release asan fuzz tsan
 
-# $(call run_tests,VARIANTS,OPTIONS): the last line is always "N passed, N failed, N skipped".
+# $(call run_tests,BUILDS,OPTIONS[,PACKAGES]): the last line is always "N passed, N failed, N skipped".
 define run_tests
-	+@scripts/deps.sh test && $(MAKE) --no-print-directory tests-build TEST_VARIANTS='$(1)' || \
+	+@scripts/deps.sh $(or $(3),test) && $(MAKE) --no-print-directory tests-build TEST_VARIANTS='$(1)' || \
 		{ echo "the build failed"; echo "0 passed, 1 failed, 0 skipped"; exit 1; }
 	@selftests/run.sh $(2) $(if $(T),'$(T)')
 endef
 
 test:						## the test gate; T=pattern runs the matching cases of any lane
-	$(call run_tests,release asan fuzz $(if $(T),tsan),$(if $(T),,--lane gate))
+	$(call run_tests,$(if $(T),$(TEST_VARIANTS),gate asan),$(if $(T),,--lane gate),$(if $(T),,gate))
 
 test-vm:					## the tests that boot a virtual machine
 	$(call run_tests,release asan,--lane vm)
@@ -22,15 +22,24 @@ test-long:					## fresh seeds, fuzzing, TSan, kill loops, packages, upgrade
 test-tiers:					## the POSIX, model, coherence, kill and crash suites in every tier, at full length
 	@T_LONG=1 $(MAKE) --no-print-directory test T='@|^vm/(tiers|bpf)|^tiers/'
 
-build_release := CC=gcc everything
-build_asan := CC=gcc everything
-build_fuzz := everything
-build_tsan := all
+build_gate := VARIANT=release CC=gcc gate-programs
+build_release := VARIANT=release CC=gcc everything
+build_asan := VARIANT=asan CC=gcc everything
+build_fuzz := VARIANT=fuzz everything
+build_tsan := VARIANT=tsan all
 tests-build:
-	@$(foreach v,$(TEST_VARIANTS),$(MAKE) --no-print-directory VARIANT=$(v) $(build_$(v)) &&) true
+	@$(foreach v,$(TEST_VARIANTS),$(MAKE) --no-print-directory $(build_$(v)) &&) true
+
+# The gate runs the unit tests of the asan variant only.
+gate-programs: all $(LIBS) $(filter-out $(UNITS),$(TEST_PROGRAMS))
+
+# Unlike those of gcc, the warnings of clang do not depend on code generation.
+check-clang: $(SKELETONS)			## every source passes clang without a warning; builds nothing
+	@printf '%s\n' $(OBJECTS:$(O)/obj/%.o=%.c) | xargs -n 16 -P "$$(nproc)" \
+		clang -fsyntax-only $(CPPFLAGS_ALL) $(CFLAGS_ALL)
 
 lint: $(SKELETONS)				## clang-format, clang-tidy and shellcheck on files added since the release
-	@hash git clang-format clang-tidy shellcheck 2>/dev/null || scripts/deps.sh test
+	@hash git clang-format clang-tidy shellcheck 2>/dev/null || scripts/deps.sh gate
 	@LINT_CFLAGS='-std=gnu11 $(CPPFLAGS_ALL)' LINT_BPF_FLAGS='$(BPF_FLAGS)' scripts/lint.sh
 
 $(O)/selftests/fuzz/fuzz_access: LDLIBS_ALL += -lcmocka

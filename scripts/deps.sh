@@ -1,5 +1,5 @@
 #!/bin/bash
-# deps.sh [test]: brings a fresh Debian 12 to where ClaudeFS builds (and, with "test", where its tests run).
+# deps.sh [gate|test]: brings a fresh Debian 12 to where ClaudeFS builds, and where the gate or all tests run.
 #
 # What the distribution has and is new enough comes from its packages. liburing, libfuse, libbpf and raft
 # do not, so they are built as static libraries, from Debian *source* packages of newer suites, into
@@ -16,15 +16,17 @@ packages=(gcc make clang libclang-rt-dev libc6-dev linux-libc-dev meson ninja-bu
 	libelf-dev zlib1g-dev libattr1-dev libacl1-dev libnvme-dev libblkid-dev libgnutls28-dev acl attr scdoc fuse3
 	libibverbs-dev librdmacm-dev ibverbs-providers libcurl4-gnutls-dev libexpat1-dev)
 optional=(clang-19 bpftool)             # BPF programs want them; absent on other releases
-test_packages=(sqlite3 postgresql rsync fio stress-ng git tar util-linux procps iproute2 e2fsprogs xfsprogs btrfs-progs attr dmsetup
-	python3 openssl curl iperf3 perftest clang-format clang-tidy shellcheck)
+gate_packages=(sqlite3 rsync fio git tar util-linux procps iproute2 e2fsprogs attr python3 openssl curl
+	clang-format clang-tidy shellcheck)
+test_packages=(postgresql stress-ng xfsprogs btrfs-progs dmsetup iperf3 perftest) # the other lanes
 
 dl=$PWD/build/dl prefix=$PWD/build/deps
 stamp=$prefix/stamp-packages
 case ${1-} in
 '') ;;
-test) packages+=("${test_packages[@]}") stamp=$prefix/stamp-packages-test ;;
-*) echo "usage: scripts/deps.sh [test]" >&2; exit 2 ;;
+gate) packages+=("${gate_packages[@]}") stamp=$prefix/stamp-packages-gate ;;
+test) packages+=("${gate_packages[@]}" "${test_packages[@]}") stamp=$prefix/stamp-packages-test ;;
+*) echo "usage: scripts/deps.sh [gate|test]" >&2; exit 2 ;;
 esac
 hash=$(sha256sum <scripts/deps.sh)
 libs_hash=$(sed -n '/^# ---- static libraries/,$p' scripts/deps.sh | cat - scripts/deps.versions | sha256sum)

@@ -6,12 +6,13 @@
 #   selftests/DIR/X.sh        any executable script (DIR is not lib): name DIR/X
 #   selftests/unit/**/X.c     the cmocka program of the asan build:   name unit/.../X
 #   selftests/sim/*.c         the simulator of the asan build:        name sim/sim
-#   selftests/fuzz/X.c        a libFuzzer target, run by lib/fuzz.sh:  name fuzz/X
+#   selftests/fuzz/X.c        a libFuzzer target, run by lib/fuzz.sh:  name fuzz/X (the asan build; in the long lane the fuzz build)
 # Lines such as "# timeout: 900" in the first twelve of a case's source change how it runs:
 #   lane: gate, vm, long, or a list such as gate,long (required; without --lane a case runs as in its first lane)
 #   guest: yes (needs the VM's kernel: in the vm lane it is run there, by vm/cases)
 #   timeout: SECONDS (300)   parallel: yes (beside others)   variant: asan (which build's programs, release)
 #   parallel: idle (mostly waits for timers: such cases run one after the other beside the first ones, and are none of the JOBS)
+#   parallel: background (only computes: as idle, but in a queue of their own and at the lowest priority)
 #   net: host (stay in the machine's network namespace)
 #   tiers: yes (also runs once for each tier in T_TIERS, as NAME@TIER with T_TIER=TIER, see lib/cluster.sh; by default none,
 #      with T_LONG=1 "plain uring passthrough"; the rest is for vm/tiers)
@@ -85,6 +86,10 @@ inside() { # LIMIT WORK COMMAND...: runs it; WORK.rc and WORK.left say how it we
 	[ -z "$T_ISOLATED" ] || mount -t bpf bpf /sys/fs/bpf 2>/dev/null # one of our own, where there is one at all
 	before=$(fuse_mounts) pins=$(bpf_pins)
 	cd "$T_DIR" || exit 1
+	if [ "$T_PARALLEL" = background ]; then # with autogroups, the session's priority is what counts
+		renice -n 19 -p $$ >/dev/null
+		[ ! -w /proc/self/autogroup ] || echo 19 >/proc/self/autogroup
+	fi
 	ulimit -c 1000000
 	timeout -k 10 "$limit" "$@" </dev/null
 	rc=$?
@@ -206,15 +211,16 @@ start() { # NAME SOURCE COMMAND...: run_case, alone or beside others
 	how=$(tag "$2" parallel)
 	[[ $2 != *.c ]] || how=yes
 	[ "$JOBS" != 1 ] || how=
-	case $how in idle) ;; yes) wait_below "$JOBS" ;; *) how='' && wait_all ;; esac
+	case $how in idle | background) ;; yes) wait_below "$JOBS" ;; *) how='' && wait_all ;; esac
 	set -m # a process group of its own, for stop_all
 	(
 		trap - EXIT INT TERM HUP
-		[ "$how" != idle ] || { exec 7>"$work/idle.lock" && flock 7; }
+		export T_PARALLEL=$how
+		case $how in idle | background) exec 7>"$work/$how.lock" && flock 7 ;; esac
 		run_case "$@"
 	) &
 	set +m
-	if [ "$how" = idle ]; then idling[$!]=$1; else running[$!]=$1; fi
+	case $how in idle | background) idling[$!]=$1 ;; *) running[$!]=$1 ;; esac
 	[ "$how" ] || wait_all
 }
 start_script() { # SOURCE
@@ -242,7 +248,7 @@ beside=() alone=()
 for f in selftests/*/*.sh; do
 	[[ -e $f && $f != selftests/lib/* ]] || continue
 	if [ ! -x "$f" ] && ! head -c 2 "$f" | grep -q '^#!'; then continue; fi # a helper that others source
-	case $(tag "$f" parallel) in idle) start_script "$f" ;; yes) beside+=("$f") ;; *) alone+=("$f") ;; esac
+	case $(tag "$f" parallel) in idle | background) start_script "$f" ;; yes) beside+=("$f") ;; *) alone+=("$f") ;; esac
 done
 mapfile -t sources < <(find selftests/unit -name '*.c' 2>/dev/null | sort)
 for f in "${sources[@]}"; do
@@ -250,10 +256,11 @@ for f in "${sources[@]}"; do
 	start "${name%.c}" "$f" "$B/asan/${f%.c}"
 done
 [ ! -e selftests/sim/main.c ] || start sim/sim selftests/sim/main.c "$B/asan/selftests/sim/sim"
+if [ "$lane" = long ]; then fuzzers=$B/fuzz; else fuzzers=$B/asan; fi
 for f in selftests/fuzz/*.c; do
 	[ -e "$f" ] || continue
 	name=$(basename "$f" .c)
-	start "fuzz/$name" "$f" "$T_TOP/selftests/lib/fuzz.sh" "$B/fuzz/selftests/fuzz/$name"
+	start "fuzz/$name" "$f" "$T_TOP/selftests/lib/fuzz.sh" "$fuzzers/selftests/fuzz/$name"
 done
 # who may take long begins first, so that nobody is left to run alone at the end
 mapfile -t beside < <(for f in "${beside[@]}"; do

@@ -1,14 +1,18 @@
 #!/bin/bash
-# Every program and test program compiles and links without a warning, with gcc and with clang.
-# lane: gate
-# parallel: yes
+# Every source compiles without a warning, with gcc and with clang. The long lane also optimizes and
+# links all of them with both.
+# lane: gate,long
+# parallel: background
 # timeout: 1800
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 
 cd "$T_TOP" || exit 1
 unset MAKEFLAGS MFLAGS MAKELEVEL
-try "gcc" make VARIANT=release CC=gcc everything
-# Unlike those of gcc, the warnings of clang do not depend on the optimizer.
-try "clang" make VARIANT=release CC=clang CFLAGS=-O0 O="${T_BIN%/release/bin}/clang-O0" everything
+if in_gate; then
+	try "gcc" make tests-build TEST_VARIANTS='gate asan'
+	try "clang" make check-clang
+else
+	try "gcc and clang" make check-build
+fi
 done_testing

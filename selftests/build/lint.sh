@@ -2,7 +2,7 @@
 # `make lint` passes. Each linter rejects a bad new file; released files are exempt, also when moved.
 # lane: gate,long
 # timeout: 1800
-# parallel: yes
+# parallel: background
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 # shellcheck source=scripts/release.sh

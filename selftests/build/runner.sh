@@ -25,6 +25,8 @@ expect() { # LAST-LINE REGEX WHAT: what the runner says about the tree's case
 
 fresh good 'echo 1..3; echo ok 1 - a; echo "ok 2 # SKIP no such device"; echo "not ok 3 # SKIP as cmocka says it"'
 expect "1 passed, 0 failed, 2 skipped rc=0" "SKIP no such device" "good"
+fresh low '# parallel: background' 'echo 1..1; [ "$(nice)" = 19 ] && echo ok 1'
+JOBS=2 expect "1 passed, 0 failed, 0 skipped rc=0" "" "a background case is waited for, and has the lowest priority"
 fresh all_skipped 'echo "1..0 # SKIP no kernel"'
 expect "0 passed, 0 failed, 1 skipped rc=1" "no kernel" "a run in which nothing passed is no success"
 fresh bad 'echo 1..2; echo ok 1; echo not ok 2 - sum; exit 1'
