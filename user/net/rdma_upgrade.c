@@ -55,13 +55,21 @@ void rdma_link_drop(struct rdma_conn *c)
 	cfs_rdma_link_destroy(link);
 }
 
+/* An acceptor cannot tell other failures from a peer that closes during the attempt. */
+static bool is_local(enum cfs_no_rdma reason)
+{
+	return reason == CFS_NO_RDMA_DEVICE || reason == CFS_NO_RDMA_IWARP ||
+	       reason == CFS_NO_RDMA_MEMORY;
+}
+
 static void give_up(struct rdma_conn *c, enum cfs_no_rdma reason)
 {
 	rdma_link_drop(c);
 	c->phase = CFS_RDMA_IDLE;
 	if (c->side == CFS_RDMA_CONNECTOR)
 		cfs_rdma_note_failure(&c->host, now_ns(c));
-	cfs_rdma_note_outcome(&c->peer, c->side, reason);
+	if (c->side == CFS_RDMA_CONNECTOR || is_local(reason))
+		cfs_rdma_note_outcome(&c->peer, c->side, reason);
 }
 
 static void on_completion(struct rdma_watch *watch)
