@@ -14,6 +14,7 @@
 #include "base/log.h"
 #include "base/manager.h"
 #include "ring/loop.h"
+#include "s3/client.h"
 #include "sched/sched.h"
 #include "server/cluster/config.h"
 #include "server/cluster/node.h"
@@ -40,6 +41,7 @@ struct server {
 	struct cfs_clock *clock;
 	struct cfs_net *net, *local_net;
 	struct cfs_data_threads *threads;
+	struct cfs_bucket *bucket;
 	struct cfs_node_target targets[CFS_NODE_TARGETS_MAX];
 	unsigned n_targets;
 	uint32_t dev_flags[CFS_NODE_TARGETS_MAX];
@@ -180,6 +182,20 @@ static int start_threads(struct server *s)
 	return rc ? cfs_process_complain(&s->process, "%s", s->why) : 0;
 }
 
+static int open_bucket(struct server *s)
+{
+	int rc;
+
+	if (!s->config.s3.enabled || s->config.storage)
+		return 0;
+	if (cfs_s3_client_open(&s->config.s3.store, &s->bucket, s->why, sizeof(s->why)))
+		return cfs_process_complain(&s->process, "[s3] %s", s->why);
+	rc = s->sched ? cfs_sched_thread(s->sched, cfs_s3_client_tid(s->bucket), CFS_SCHED_BULK) : 0;
+	if (rc)
+		cfs_warn("the scheduler does not take the S3 thread: %s", strerror(-rc));
+	return 0;
+}
+
 /* who waits for a server wants to know for what it waited */
 static void tell_slow_start(const struct server *s, uint64_t begun_ns, uint64_t held_ns)
 {
@@ -244,6 +260,8 @@ static int start(struct server *s)
 	if (rc)
 		return cfs_process_complain(&s->process, "no scheduler: %s", rc == -ENOMEM ? strerror(ENOMEM) : s->why);
 	rc = start_threads(s);
+	if (!rc)
+		rc = open_bucket(s);
 	if (rc)
 		return rc;
 	p.n_data = cfs_data_threads_seams(s->threads, &p.data);
@@ -252,6 +270,8 @@ static int start(struct server *s)
 	p.sched = s->sched;
 	p.loop = s->loop;
 	p.creds = s->creds;
+	p.bucket = s->bucket;
+	p.s3 = s->config.s3.policy;
 	p.tls_migration = s->config.link.migration != CFS_TLS_MIGRATION_OFF;
 	p.clock = s->clock;
 	p.net = s->net;
@@ -408,6 +428,8 @@ static void stop(struct server *s)
 	if (s->local_net)
 		s->local_net->ops->close(s->local_net);
 	cfs_node_destroy(s->node);
+	cfs_s3_client_close(s->bucket);
+	s->bucket = NULL;
 	cfs_data_threads_stop(s->threads);
 	s->threads = NULL;
 	for (unsigned i = 0; i < s->n_targets; i++)

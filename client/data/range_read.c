@@ -11,7 +11,7 @@
 struct cfs_file_pos cfs_range_file_pos(const struct cfs_data_ctx *g, uint64_t ino,
 				       const struct cfs_data_fetch *f)
 {
-	if (!g->c->o.link.creds)
+	if (!g->c->o.link.creds && !(cfs_client_features(g->c) & CFS_FEAT_S3))
 		return (struct cfs_file_pos){ 0 };
 	return (struct cfs_file_pos){ cfs_cpu_to_le64(ino),
 				      cfs_cpu_to_le64(f->ext.off + f->obj_off - f->ext.obj_off) };

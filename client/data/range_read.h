@@ -36,7 +36,7 @@ static inline bool cfs_range_is_partial(struct cfs_stored_range range)
 	return range.off % CFS_CRC_BLOCK || (end % CFS_CRC_BLOCK && end != range.stored_len);
 }
 
-/* With TLS, the byte that entitles the client to the object (CFS_OBJ_READ_FILE). Otherwise zero. */
+/* For CFS_OBJ_READ_FILE: with TLS it entitles the client, with S3 it guides read-ahead. Or zero. */
 struct cfs_file_pos cfs_range_file_pos(const struct cfs_data_ctx *g, uint64_t ino,
 				       const struct cfs_data_fetch *f);
 

@@ -75,7 +75,7 @@ struct cfs_oid {
 };
 _Static_assert(sizeof(struct cfs_oid) == 16, "cfs_oid");
 #define CFS_OID_PG_SHIFT	48
-/* The top four bits of a placement group are its pool. 15 is reserved for S3. */
+/* The top four bits of a placement group are its pool. An object keeps its group in S3. */
 #define CFS_PG_POOL_SHIFT	12
 enum cfs_pool_id { CFS_POOL_REPLICATED, CFS_POOL_EC_2_1, CFS_POOL_EC_4_2, CFS_POOL_EC_8_3, CFS_POOLS };
 /* In an erasure-coded pool, fragment i is stored with i + 1 in these four bits of `seq`; extents have 0. */
@@ -125,6 +125,7 @@ _Static_assert(sizeof(struct cfs_attr) == 144, "cfs_attr");
 #define CFS_IF_BLOCKS		16u	/* `alloc` counts every CFS_ALLOC_BLOCK that holds data, else bytes */
 #define CFS_IF_PREALLOC		32u	/* may have unwritten extents beyond its size */
 #define CFS_IF_IMMUTABLE	64u	/* chattr +i: the server refuses every change but that of this flag */
+#define CFS_IF_PINNED		128u	/* its data stays on flash; inherited. No lease covers this flag */
 #define CFS_IF_LAYOUT_SHIFT	8
 #define CFS_IF_LAYOUT_MASK	(15u << CFS_IF_LAYOUT_SHIFT)	/* enum cfs_pool_id of new data; inherited */
 

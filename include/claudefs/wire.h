@@ -89,6 +89,7 @@ enum cfs_opcode {
 	CFS_OP_STATUS = 2,	/* ADMIN; reply body: JSON text */
 	CFS_OP_MAP = 3,		/* reply: struct cfs_map_rep, or see wire_map.h */
 	CFS_OP_MEMBER = 4,	/* ADMIN; reply body: text, also where the status is not 0 */
+	CFS_OP_S3 = 5,		/* ADMIN; wire_s3.h */
 	/* sessions */
 	CFS_OP_SESSION_OPEN = 8,	/* logged */
 	CFS_OP_SESSION_CLOSE = 9,	/* logged */
@@ -132,6 +133,7 @@ enum cfs_opcode {
 	CFS_OP_OBJ_LIST = 99,
 	CFS_OP_OBJ_PROBE = 100,	/* these two: wire_map.h */
 	CFS_OP_OBJ_PULL = 101,
+	CFS_OP_OBJ_HEAT = 102,	/* wire_s3.h */
 	/* between nodes */
 	CFS_OP_RAFT = 112,	/* body: one encoded raft message */
 	CFS_OP_TARGETS = 113,	/* body: struct cfs_targets_msg */
@@ -155,6 +157,7 @@ enum cfs_role { CFS_ROLE_WORKER = 1, CFS_ROLE_CALLBACK = 2, CFS_ROLE_ADMIN = 3, 
 #define CFS_FEAT_STAGE		64ull	/* CFS_CI_STAGE */
 #define CFS_FEAT_POOLS		128ull	/* wire_map.h, CFS_SA_LAYOUT */
 #define CFS_FEAT_RDMA		256ull	/* wire_rdma.h; added by the transport, so not in CFS_FEAT_ALL */
+#define CFS_FEAT_S3		512ull	/* send CFS_OBJ_READ_FILE, for read-ahead; only with a bucket, so not in CFS_FEAT_ALL */
 #define CFS_FEAT_ALL		(CFS_FEAT_THROUGH | CFS_FEAT_LOCK_LEASE | CFS_FEAT_WRITEBACK | \
 				 CFS_FEAT_EXACT_READ | CFS_FEAT_IMMUTABLE | CFS_FEAT_DELEGATE | \
 				 CFS_FEAT_STAGE | CFS_FEAT_POOLS)
@@ -738,7 +741,7 @@ _Static_assert(sizeof(struct cfs_obj_read_req) == 32, "cfs_obj_read_req");
  * A follower that lacks an object asks the leader in this way, since its own state may lag.
  *
  * A target that lacks an object asks the group's previous holders too, unless CFS_OBJ_READ_DIRECT
- * confines the request to its own store.
+ * confines the request to its own store. After those it tries the S3 tier (wire_s3.h).
  *
  * With CFS_OBJ_READ_FILE a struct cfs_file_pos follows. A client that may not read every file must
  * name a byte that is stored in the object, unless its session wrote that: else CFS_E_NOOBJECT.

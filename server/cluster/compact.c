@@ -41,8 +41,9 @@
 #include <string.h>
 
 #include "base/hash.h"
-#include "server/cluster/copies.h"
+#include "server/meta/staged.h"
 #include "server/store/codec.h"
+#include "server/target/copies.h"
 
 #define TABLE_MIN	1024u			/* places: a power of two; half of them are used */
 #define TABLE_MAX	262144u
@@ -611,6 +612,8 @@ static void read_some(struct node_compact *c)
 {
 	const struct piece *first = nth(c, c->read);
 	uint32_t end = first->obj_off + first->len;
+	struct cfs_tier_object object;
+	struct cfs_staged staged;
 
 	for (c->span = 1; c->read + c->span < c->n_pieces; c->span++) {
 		const struct piece *p = nth(c, c->read + c->span);
@@ -627,7 +630,11 @@ static void read_some(struct node_compact *c)
 					.len = end - first->obj_off,
 					.done = read_done };
 	c->io = true;
-	cfs_copy_read(c->n, &c->rd);
+	c->rd.evicted = !cfs_meta_tier_object(c->n->meta, &first->oid, &object) && cfs_is_evicted(object.residence);
+	if (!cfs_meta_staged_get(c->n->meta, &first->oid, &staged) && staged.len == c->rd.obj_len && end <= staged.len)
+		read_done(&c->rd, 0, staged.data + c->rd.off);
+	else
+		cfs_copy_read(cfs_service_main(c->n->service), &c->rd);
 }
 
 /* ---- writing, and the log ---------------------------------------------------- */
@@ -764,7 +771,7 @@ static void write_it(struct node_compact *c)
 	c->wr.done = written;
 	c->wr.user = c;
 	c->io = true;
-	cfs_copy_write(c->n, &c->wr);
+	cfs_copy_write(cfs_service_main(c->n->service), &c->wr);
 }
 
 /* from inside the shard: only noted */

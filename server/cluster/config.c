@@ -394,6 +394,8 @@ static const char *on_entry(void *user, const struct cfs_config_entry *e)
 		why = set(r->c, name, value);
 	else if (!strcmp(section, "cluster"))
 		why = set_cluster(r->c, name, value);
+	else if (!strcmp(section, "s3"))
+		why = cfs_config_s3_set(&r->c->s3, name, value);
 	else if (sscanf(section, "target.%u%c", &target, &end) != 1 ||
 		 target >= CFS_NODE_TARGETS_MAX)
 		why = section[0] ? "unknown section" : "before the first [section]";
@@ -514,7 +516,7 @@ int cfs_config_check(struct cfs_config *c, char *errbuf, size_t errlen)
 		return -EINVAL;
 	}
 
-	if (cfs_config_link_check(&c->link, c->tls != NULL, errbuf, errlen))
+	if (cfs_config_link_check(&c->link, c->tls != NULL, errbuf, errlen) || cfs_config_s3_check(&c->s3, errbuf, errlen))
 		return -EINVAL;
 	if (!c->n_targets) {
 		snprintf(errbuf, errlen,

@@ -14,6 +14,7 @@
 
 #include "base/log.h"
 #include "sched/sched.h"
+#include "server/cluster/config_s3.h"
 #include "server/cluster/node.h"
 
 struct cfs_config {
@@ -37,6 +38,7 @@ struct cfs_config {
 	uint64_t background_rate;
 	uint32_t down_out_seconds;
 	bool erasure;
+	struct cfs_config_s3 s3;	/* a storage node ignores it */
 	int meta_numa_node;	/* -1: none */
 	/* the servers of the cluster, by their first targets' numbers plus one; 0: this one is alone */
 	struct {

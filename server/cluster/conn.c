@@ -15,6 +15,7 @@
 #include <string.h>
 
 #include "server/cluster/access_check.h"
+#include "server/cluster/node_s3.h"
 #include "tls/creds.h"
 
 static bool is_shard_op(uint16_t op)
@@ -162,7 +163,7 @@ static struct cfs_hello_rep hello_reply(const struct node_conn *nc)
 	struct cfs_hello_rep rep = {
 		.version = cfs_cpu_to_le32(CFS_WIRE_VERSION),
 		.lease_ms = cfs_cpu_to_le32(n->p.lease_ms),
-		.features = cfs_cpu_to_le64(CFS_FEAT_ALL & ~withheld),
+		.features = cfs_cpu_to_le64((CFS_FEAT_ALL & ~withheld) | (n->tier ? CFS_FEAT_S3 : 0)),
 		.leader_epoch = cfs_cpu_to_le64(n->shard ? cfs_shard_leader_epoch(n->shard) : 0),
 		.body_max = cfs_cpu_to_le32(CFS_BODY_MAX),
 		.payload_max = cfs_cpu_to_le32(CFS_PAYLOAD_MAX),
@@ -416,7 +417,7 @@ static bool allowed(const struct node_conn *nc, uint16_t op)
 	case CFS_ROLE_CALLBACK:
 		return is_shard_op(op) || op == CFS_OP_MAP;
 	case CFS_ROLE_ADMIN:
-		return op == CFS_OP_STATUS || op == CFS_OP_MAP || op == CFS_OP_MEMBER;
+		return op == CFS_OP_STATUS || op == CFS_OP_MAP || op == CFS_OP_MEMBER || op == CFS_OP_S3;
 	case CFS_ROLE_PEER:
 		return cfs_is_object_op(op) || op == CFS_OP_MAP ||
 		       (nc->n->raft && (op == CFS_OP_NODE_REPORT || op == CFS_OP_HEALTH_REPORT || op == CFS_OP_ACCESS));
@@ -467,7 +468,7 @@ static void on_msg(struct cfs_conn *conn, struct cfs_msg *msg)
 		to_shard(nc, msg, op);
 	} else if (cfs_is_object_op(op)) {
 		on_object(nc, msg, op);
-	} else if ((op == CFS_OP_STATUS || op == CFS_OP_MEMBER) && rights_of(nc)->dir[0]) {
+	} else if ((op == CFS_OP_STATUS || op == CFS_OP_MEMBER || op == CFS_OP_S3) && rights_of(nc)->dir[0]) {
 		cfs_caller_reply(&nc->caller, &msg->hdr, EACCES, NULL, 0);	/* they name other clients and files */
 	} else if (op == CFS_OP_ACCESS) {
 		cfs_access_serve(nc->n, &nc->caller, msg);
@@ -475,6 +476,8 @@ static void on_msg(struct cfs_conn *conn, struct cfs_msg *msg)
 		on_status(nc, msg);
 	} else if (op == CFS_OP_MEMBER) {
 		on_member(nc, msg);
+	} else if (op == CFS_OP_S3) {
+		cfs_node_s3_command(nc->n, &nc->caller, msg, may(nc, CFS_CERT_ADMIN));
 	} else if (op == CFS_OP_NODE_REPORT) {
 		on_node_report(nc, msg);
 	} else if (op == CFS_OP_HEALTH_REPORT) {

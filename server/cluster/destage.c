@@ -2,9 +2,9 @@
 /* destage.c - see destage.h. */
 #include "server/cluster/destage.h"
 
-#include "server/cluster/copies.h"
 #include "server/cluster/node_i.h"
 #include "server/meta/staged.h"
+#include "server/target/copies.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -95,7 +95,7 @@ static bool write_batch(struct cfs_destage *d)
 						  .done = object_written,
 						  .user = d };
 		d->pending++;
-		cfs_copy_write(n, write);
+		cfs_copy_write(cfs_service_main(n->service), write);
 	}
 	d->pass_over = taken < BATCH_MAX && remote < REMOTE_MAX;
 	if (taken)

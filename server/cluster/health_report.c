@@ -217,6 +217,35 @@ static void add_census(const struct cfs_census *census, struct verdict *verdict,
 	json_object_set_new(report, "recovery", recovery_json(census));
 }
 
+static void add_s3(const struct cfs_node *n, struct verdict *verdict, json_t *report)
+{
+	struct cfs_tier_problem problems[CFS_TIER_PROBLEMS_MAX];
+	json_t *tier;
+
+	if (!n->tier) {
+		if (cfs_meta_tier(n->meta)->blob_bytes)
+			add_problem(verdict, UNAVAILABLE,
+				    "there is data in S3, but server %s has no [s3] section",
+				    n->advertise);
+		return;
+	}
+	for (unsigned i = 0, count = cfs_tier_problems(n->tier, problems); i < count; i++)
+		if (problems[i].severity == CFS_TIER_WARNING)
+			json_array_append_new(json_object_get(report, "warnings"),
+					      json_string(problems[i].text));
+		else
+			add_problem(verdict,
+				    problems[i].severity == CFS_TIER_DEGRADED ? DEGRADED :
+										DATA_LOST,
+				    "%s", problems[i].text);
+	tier = cfs_tier_json(n->tier, n->meta);
+	json_object_set_new(report, "s3",
+			    json_pack("{s:O, s:O, s:O}", "mode", json_object_get(tier, "mode"),
+				      "backlog_bytes", json_object_get(tier, "backlog_bytes"),
+				      "recovery_point", json_object_get(tier, "recovery_point")));
+	json_decref(tier);
+}
+
 json_t *cfs_health_leader_report(struct cfs_health *h)
 {
 	static const char *const states[] = { "healthy", "unknown", "degraded", "unavailable",
@@ -238,9 +267,10 @@ json_t *cfs_health_leader_report(struct cfs_health *h)
 	json_object_set_new(report, "files", files_json(&h->search.last));
 	if (counting)
 		add_problem(&verdict, UNKNOWN, "the leader has not finished counting replicas");
+	json_object_set_new(report, "warnings", cfs_health_warnings(h));
+	add_s3(h->node, &verdict, report);
 	json_object_set_new(report, "state", json_string(states[verdict.severity]));
 	json_object_set_new(report, "problems", verdict.problems);
-	json_object_set_new(report, "warnings", cfs_health_warnings(h));
 	return report;
 }
 

@@ -90,7 +90,10 @@ static int improve(struct cfs_membership *ms, struct cfs_map *map)
 	if (changed < 0)
 		return changed;
 	if (!n->map) {
-		rc = cfs_plan_pool(map, CFS_POOL_REPLICATED);
+		const uint32_t restored = (uint32_t)cfs_meta_tier(n->meta)->min_groups;
+
+		rc = restored ? cfs_plan_restored_pool(map, restored) :
+				cfs_plan_pool(map, CFS_POOL_REPLICATED);
 		return rc == -ENOSPC ? -EAGAIN : rc ? rc : 1;
 	}
 	changed |= n->map->legacy;

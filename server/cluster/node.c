@@ -3,7 +3,9 @@
 #include "server/cluster/node_i.h"
 
 #include "server/cluster/access_check.h"
+#include "server/cluster/node_s3.h"
 #include "server/cluster/staged_read.h"
+#include "server/s3/recall.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -109,6 +111,7 @@ static bool device_gone(void *arg, uint32_t target)
 }
 
 static const struct cfs_service_hooks service_hooks = {
+	.recall = cfs_node_s3_recall,
 	.read_staged = cfs_staged_read,
 	.check_access = cfs_access_check,
 	.room_coming = room_coming,
@@ -172,7 +175,8 @@ static int open_service(struct cfs_node *n)
 		return -ENODEV;
 	}
 	memcpy(n->cluster, cfs_service_cluster(n->service), sizeof(n->cluster));
-	return cfs_node_make_peers(n, false, &n->peers);
+	rc = cfs_node_make_peers(n, false, &n->peers);
+	return rc ? rc : cfs_node_s3_open(n);
 }
 
 /* everything that blocks happens here, before anybody is served */
@@ -297,6 +301,7 @@ void cfs_node_destroy(struct cfs_node *n)
 	cfs_heartbeat_free(n->heartbeat);
 	cfs_peers_destroy(n->peers);
 	cfs_service_free(n->service);
+	cfs_recall_free(n->recall);
 	if (n->state_fd >= 0)
 		close(n->state_fd);
 	cfs_map_put(n->map);

@@ -14,8 +14,10 @@
 
 #include "base/clock.h"
 #include "dev/dev.h"
+#include "server/s3/policy.h"
 #include "server/target/service.h"
 
+struct cfs_bucket;
 struct cfs_node;
 struct cfs_raft_member;
 struct cfs_sched;
@@ -50,6 +52,8 @@ struct cfs_node_params {
 	bool erasure;			/* enable erasure coding */
 	uint64_t down_out_ms;		/* a target that is down for so long is rebuilt elsewhere; 0: never */
 	uint64_t background_rate;	/* bytes per second; 0: CFS_TASKS_RATE_DEFAULT */
+	struct cfs_bucket *bucket;	/* of a metadata server, or NULL. Borrowed until destroy; a stop shuts it down */
+	struct cfs_s3_policy s3;
 	uint32_t lease_ms;		/* 0: CFS_NODE_LEASE_MS */
 	/* for STATUS only; NULL: none */
 	const struct cfs_sched *sched;

@@ -12,6 +12,7 @@
  *   compact.c     moving what is left of objects that are mostly dead
  *   destage.c     objects that came inside a COMMIT go to their targets
  *   status.c      STATUS
+ *   node_s3.c     the S3 tier
  *
  * The target service (server/target) and recovery (server/recovery) know nothing of a node.
  */
@@ -30,6 +31,7 @@
 #include "server/cluster/node.h"
 #include "server/cluster/raft_log.h"
 #include "server/recovery/recovery.h"
+#include "server/s3/tier.h"
 #include "server/target/serve.h"
 
 #define NODE_LOCAL_ADDR		"node"		/* on the loopback net */
@@ -89,6 +91,7 @@ struct cfs_node {
 	struct cfs_service *service;
 	struct cfs_peers *peers;	/* Raft and other control messages */
 	struct cfs_heartbeat *heartbeat;
+	struct cfs_recall *recall;
 	struct cfs_map *map;		/* NULL: none yet */
 	struct cfs_list conns;
 	unsigned n_conns;
@@ -120,6 +123,7 @@ struct cfs_node {
 	struct node_compact *compact;
 	struct cfs_destage *destage;
 	struct cfs_health *health;
+	struct cfs_tier *tier;		/* NULL: no bucket is configured */
 };
 
 /* node.c */

@@ -14,6 +14,7 @@
 #include "base/file.h"
 #include "server/cluster/capacity.h"
 #include "server/cluster/node_checkpoint.h"
+#include "server/cluster/node_s3.h"
 
 #define FULL_PROBE_NS	(200 * CFS_NSEC_PER_MSEC)
 #define FULL_WARN_NS	(60 * CFS_NSEC_PER_SEC)
@@ -110,6 +111,8 @@ static void lead(struct cfs_node *n)
 	cfs_info("leading shard 0 in term %" PRIu64, n->raft_term);
 	cfs_recovery_lead(n->recovery, n->meta, n->map);
 	cfs_shard_become_leader(n->shard, n->raft_term);
+	if (n->tier)
+		cfs_tier_lead(n->tier, n->meta, n->shard);
 }
 
 void cfs_node_look_at_map(struct cfs_node *n)
@@ -148,6 +151,7 @@ static int on_apply(void *arg, uint64_t index, const void *entry, size_t len)
 			rc = cfs_node_load_map(n);
 	}
 	cfs_destage_kick(n->destage);
+	cfs_node_s3_applied(n);
 	if (n->membership->proposed_index && index >= n->membership->proposed_index) {
 		n->membership->proposed_index = 0;
 		if (!rc)
@@ -190,6 +194,7 @@ static void on_leader(void *arg, bool leading, uint64_t term)
 	} else if (cfs_shard_is_leader(n->shard)) {
 		cfs_warn("no longer leading shard 0");
 		cfs_recovery_resign(n->recovery);
+		cfs_tier_resign(n->tier);
 		cfs_shard_lost_leadership(n->shard);
 	}
 }
@@ -252,6 +257,24 @@ static void space(void *arg, uint64_t *ret_total, uint64_t *ret_free)
 	*ret_free = map ? cfs_min(free_bytes / cfs_map_replicas(map), cfs_node_capacity(map, survey)) : 0;
 }
 
+static void proposed(void *arg, uint16_t opcode, uint32_t status)
+{
+	struct cfs_node *n = arg;
+
+	if (opcode == CFS_LOG_TIER)
+		cfs_tier_applied(n->tier, status);
+	else
+		cfs_node_proposed(n, opcode, status);
+}
+
+static bool making_room(void *arg)
+{
+	struct cfs_node *n = arg;
+	bool evicting = cfs_tier_making_room(n->tier);
+
+	return cfs_node_making_room(n) || evicting;
+}
+
 int cfs_node_make_shard(struct cfs_node *n)
 {
 	struct cfs_shard_params p = {
@@ -263,8 +286,8 @@ int cfs_node_make_shard(struct cfs_node *n)
 		.grace_dead_ms = GRACE_DEAD_MS,
 		.space = space,
 		.delete_objects = cfs_node_delete_objects,
-		.proposed = cfs_node_proposed,
-		.making_room = cfs_node_making_room,
+		.proposed = proposed,
+		.making_room = making_room,
 		.arg = n,
 	};
 

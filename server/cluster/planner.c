@@ -450,7 +450,7 @@ int cfs_plan(struct cfs_map *map, bool balance)
 	return rc;
 }
 
-int cfs_plan_pool(struct cfs_map *map, enum cfs_pool_id pool)
+static int plan_pool(struct cfs_map *map, enum cfs_pool_id pool, uint32_t least_pgs)
 {
 	const struct cfs_code code = cfs_pool_code(pool);
 	const uint32_t width =
@@ -465,10 +465,20 @@ int cfs_plan_pool(struct cfs_map *map, enum cfs_pool_id pool)
 	if (!p)
 		return -ENOMEM;
 	survey(p, pool, width);
-	rc = n_pgs ? extend(p, n_pgs, width) : -ENOSPC;
+	rc = n_pgs ? extend(p, cfs_max(n_pgs, least_pgs), width) : -ENOSPC;
 	free(p);
 	cfs_map_summarize(map);
 	return rc;
+}
+
+int cfs_plan_pool(struct cfs_map *map, enum cfs_pool_id pool)
+{
+	return plan_pool(map, pool, 0);
+}
+
+int cfs_plan_restored_pool(struct cfs_map *map, uint32_t n_pgs)
+{
+	return plan_pool(map, CFS_POOL_REPLICATED, cfs_min(n_pgs, CFS_MAP_PGS_MAX));
 }
 
 int cfs_plan_replicas(struct cfs_map *map, uint32_t replicas)

@@ -23,6 +23,8 @@ int cfs_plan(struct cfs_map *map, bool balance);
 
 /* These two return 0, -ENOSPC if too few nodes are up, or -ENOMEM. The first creates a pool. */
 int cfs_plan_pool(struct cfs_map *map, enum cfs_pool_id pool);
+/* The same for the replicated pool of a restored file system, whose objects name so many groups. */
+int cfs_plan_restored_pool(struct cfs_map *map, uint32_t n_pgs);
 int cfs_plan_replicas(struct cfs_map *map, uint32_t replicas);
 
 /* How many nodes have a target that is in. */

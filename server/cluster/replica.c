@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT
 /* replica.c - the life of a node's metadata replica: journal, state, Raft, and its leader's jobs. */
 #include "server/cluster/node_i.h"
+#include "server/cluster/node_s3.h"
 #include "server/meta/image.h"
 
 #include <errno.h>
@@ -207,7 +208,7 @@ static void start_serving(struct cfs_node *n)
 		cfs_node_fail(n, -EUCLEAN, n->why);
 		return;
 	}
-	rc = cfs_node_load_map(n);
+	rc = cfs_node_s3_can_start(n) ? cfs_node_load_map(n) : -EINVAL;
 	if (!rc)
 		rc = cfs_node_make_shard(n);
 	if (!rc)
@@ -327,6 +328,9 @@ void cfs_replica_stop(struct cfs_node *n)
 	if (cfs_node_is_leader(n))
 		cfs_shard_lost_leadership(n->shard);
 	cfs_recovery_resign(n->recovery);
+	cfs_tier_resign(n->tier);
+	if (n->p.bucket)
+		n->p.bucket->ops->shutdown(n->p.bucket);
 	cfs_node_members_stop(n);
 	if (n->raft)
 		cfs_raft_log_stop(n->raft);
@@ -354,6 +358,8 @@ const char *cfs_replica_busy(const struct cfs_node *n)
 		return "deletions are under way";
 	if (cfs_node_compact_busy(n))
 		return "an object is being moved";
+	if (cfs_tier_busy(n->tier))
+		return "requests to S3 are under way";
 	return cfs_destage_busy(n->destage) ? "staged objects are being written" : NULL;
 }
 
@@ -366,6 +372,7 @@ void cfs_replica_abandon(struct cfs_node *n)
 	if (n->compact)
 		cfs_node_compact_abandon(n);
 	cfs_destage_abandon(n->destage);
+	cfs_tier_abandon(n->tier);
 	if (n->meta)
 		cfs_meta_lose(n->meta);
 }
@@ -380,6 +387,7 @@ void cfs_replica_free(struct cfs_node *n)
 	if (n->compact)
 		cfs_node_compact_free(n);
 	cfs_destage_free(n->destage);
+	cfs_tier_free(n->tier);
 	cfs_health_free(n->health);
 	cfs_recovery_free(n->recovery);
 	cfs_peers_destroy(n->recovery_peers);

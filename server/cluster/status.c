@@ -229,6 +229,8 @@ static void add_metadata(struct cfs_node *n, json_t *root)
 	json_object_set_new(root, "garbage_pending", json_boolean(cfs_recovery_garbage_pending(n->recovery)));
 	json_object_set_new(root, "compact", cfs_node_compact_json(n));
 	json_object_set_new(root, "health", cfs_health_json(n->health));
+	if (n->tier && n->meta)
+		json_object_set_new(root, "s3", cfs_tier_json(n->tier, n->meta));
 }
 
 static void add_links(const struct cfs_node *n, json_t *root)

@@ -7,7 +7,7 @@
  * the leader's mistake or rot: it is refused before anything is touched, and the replica stops. A
  * malformed request inside a sound entry fails by itself.
  */
-#include "server/meta/objects_i.h"
+#include "server/meta/tier_i.h"
 
 #include <stdlib.h>
 
@@ -21,7 +21,7 @@ struct rec {
 /* ---- the format ----------------------------------------------------------------- */
 static bool opcode_known(uint16_t op)
 {
-	return cfs_op_mutates(op) || (op >= CFS_LOG_FENCE && op <= CFS_LOG_LINK);
+	return cfs_op_mutates(op) || (op >= CFS_LOG_FENCE && op <= CFS_LOG_TIER);
 }
 
 /* the record at *pos, which moves behind it; false if it is malformed */
@@ -137,6 +137,8 @@ static int run_slotless(struct cfs_tx *t, const struct rec *r, bool *ret_done)
 		return cfs_ms_op_index(t, r->body_len);
 	case CFS_LOG_LINK:
 		return cfs_ms_op_record_link(t, r->body, r->body_len);
+	case CFS_LOG_TIER:
+		return cfs_ms_op_tier(t, r->body, r->body_len);
 	case CFS_LOG_LOOKED:
 		return cfs_ms_op_looked(t, r->body, r->body_len);
 	}
@@ -212,6 +214,8 @@ static int run_in_slot(struct cfs_tx *t, const struct rec *r, uint8_t *slot_buf)
 	status = settle(t, run_op(t, r), writes);
 	if (status < 0 || stays_open(r, status))
 		return status;
+	if (!status && r->opcode != CFS_OP_LOCK && cfs_ms_tier_on(t))
+		t->m->st.tier.changed_index = t->index;
 	s.seq = cfs_cpu_to_le64(r->seq);
 	s.status = cfs_cpu_to_le32((uint32_t)status);
 	s.body_len = cfs_cpu_to_le32(t->rep_len);

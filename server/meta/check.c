@@ -345,7 +345,7 @@ static void judge_data(struct cfs_ck *c, struct cfs_ck_inode *p)
 	expect32(c, p, "xattrs", &p->in.n_xattrs, p->n_xattrs);
 	expect32(c, p, "xattr list", &p->in.xattr_list_len, p->xattr_list_len);
 	expect32(c, p, "flags", &p->in.flags, p->xattr_flags | (p->n_xattrs ? CFS_IF_XATTR : 0) |
-		 (p->in.inline_len ? CFS_IF_INLINE : 0) | (p->in.flags & (CFS_IF_BLOCKS | CFS_IF_PREALLOC | CFS_IF_IMMUTABLE | CFS_IF_LAYOUT_MASK)));
+		 (p->in.inline_len ? CFS_IF_INLINE : 0) | (p->in.flags & (CFS_IF_BLOCKS | CFS_IF_PREALLOC | CFS_IF_IMMUTABLE | CFS_IF_PINNED | CFS_IF_LAYOUT_MASK)));
 	if (S_ISLNK(p->in.mode))
 		expect(c, p, "symlink length", &p->in.size, p->inline_bytes);
 	if (p->in.size > CFS_FILE_SIZE_MAX)
@@ -416,6 +416,8 @@ static int run(struct cfs_ck *c)
 		rc = cfs_ck_data(c);
 	if (!rc)
 		rc = cfs_ck_objects(c);
+	if (!rc)
+		rc = cfs_ck_tier(c);
 	if (!rc)
 		rc = judge(c);
 	if (rc)

@@ -88,7 +88,7 @@ static struct cfs_ck_obj *obj_place(struct cfs_ck *c, const struct cfs_oid *oid)
 	return &c->objs[h & (c->cap_objs - 1)];
 }
 
-static int obj_count(struct cfs_ck *c, const struct cfs_oid *oid, uint32_t len)
+static int obj_count(struct cfs_ck *c, const struct cfs_oid *oid, uint32_t len, bool pinned)
 {
 	struct cfs_ck_obj *p, *old = c->objs;
 	size_t old_cap = c->cap_objs;
@@ -113,6 +113,7 @@ static int obj_count(struct cfs_ck *c, const struct cfs_oid *oid, uint32_t len)
 		c->n_objs++;
 	}
 	p->lens_differ |= p->len != len;
+	p->pins += pinned;
 	return 0;
 }
 
@@ -193,7 +194,7 @@ static int walk_extents(struct cfs_ck *c)
 		}
 		prev_end = e.off + e.len;
 		if (!(e.flags & CFS_EXT_UNWRITTEN))
-			rc = obj_count(c, &e.oid, e.obj_len);
+			rc = obj_count(c, &e.oid, e.obj_len, e.pinned);
 		if (rc)
 			return rc;
 	}
@@ -266,7 +267,7 @@ static int walk_dead(struct cfs_ck *c)
 		if (cfs_key_get_u64(it.key.mv_data, 1) >= c->t->m->st.next_dead)
 			cfs_ck_say(c, "dead object key %#lx: beyond the counter",
 				   (unsigned long)cfs_key_get_u64(it.key.mv_data, 1));
-		if (obj_counted(c, &r.oid)) {
+		if (obj_counted(c, &r.oid) && !cfs_died_evicted(&r.died)) {
 			cfs_ck_say(c, "object %lx.%lx: dead, but a file has it",
 				   (unsigned long)cfs_le64_to_cpu(r.oid.owner),
 				   (unsigned long)cfs_le64_to_cpu(r.oid.seq));

@@ -29,6 +29,7 @@ struct cfs_ck_map { /* extents under a map number: of an inode, or of PURGE (ino
 struct cfs_ck_obj {
 	struct cfs_oid oid;
 	uint64_t count;
+	uint64_t pins;
 	uint32_t len;		/* as its first extent says */
 	bool lens_differ;	/* its client gave several */
 };
@@ -72,6 +73,7 @@ void *cfs_ck_grow(void *array, size_t n, size_t *cap,
 int cfs_ck_data(struct cfs_ck *c);	/* extents, references, inline bytes, xattrs */
 const struct cfs_ck_obj *cfs_ck_object(struct cfs_ck *c, const struct cfs_oid *oid); /* NULL: no extent has it */
 int cfs_ck_objects(struct cfs_ck *c);	/* the object table; after cfs_ck_data() */
+int cfs_ck_tier(struct cfs_ck *c);	/* after cfs_ck_objects() */
 int cfs_ck_link_seen(struct cfs_ck *c, uint64_t ino, uint64_t dir);
 int cfs_ck_links(struct cfs_ck *c);	/* after all names were seen */
 int cfs_ck_sessions(struct cfs_ck *c);	/* sessions, slots, locks, orphan indexes */

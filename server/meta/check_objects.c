@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: MIT
 /* check_objects.c - compares the object table with the extents and the dead list. */
 #include "server/meta/check_i.h"
-#include "server/meta/objects_i.h"
+#include "server/meta/tier_i.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -36,7 +36,8 @@ static int load_dead(struct cfs_ck *c, struct dead_set *dead)
 			return -ENOMEM;
 		memcpy(&rec, it.v.mv_data, sizeof(rec)); /* cfs_ck_data() has checked the size */
 		dead->oids = oids;
-		oids[dead->n++] = rec.oid;
+		if (!cfs_died_evicted(&rec.died))
+			oids[dead->n++] = rec.oid;
 	}
 	if (dead->n)
 		qsort(dead->oids, dead->n, sizeof(*dead->oids), oid_cmp);
@@ -44,18 +45,19 @@ static int load_dead(struct cfs_ck *c, struct dead_set *dead)
 }
 
 static const char *entry_fault(struct cfs_ck *c, const struct dead_set *dead,
-			       const struct cfs_object_entry *e)
+			       const struct cfs_tier_object *e)
 {
 	const struct cfs_ck_obj *used = cfs_ck_object(c, &e->oid);
 
-	if (used && e->dead)
+	if (used && !e->len)
 		return "dead in the object table, but a file has it";
 	if (used)
 		return used->len == e->len || used->lens_differ ?
 			       NULL :
 			       "wrong length in the object table";
-	if (!e->dead)
-		return "live in the object table, but no file has it";
+	if (e->len)
+		return e->queue == CFS_QUEUE_HELD ? NULL :
+						    "live in the object table, but no file has it";
 	if (!dead->n || !bsearch(&e->oid, dead->oids, dead->n, sizeof(e->oid), oid_cmp))
 		return "dead in the object table, but not on the dead list";
 	return NULL;
@@ -65,7 +67,7 @@ static const char *entry_fault(struct cfs_ck *c, const struct dead_set *dead,
 static int walk_table(struct cfs_ck *c, const struct dead_set *dead)
 {
 	uint64_t *counter = &c->t->m->st.objects.live, live = 0;
-	struct cfs_object_entry e;
+	struct cfs_tier_object e;
 	struct cfs_ck_iter it;
 	int rc;
 
@@ -78,9 +80,11 @@ static int walk_table(struct cfs_ck *c, const struct dead_set *dead)
 			cfs_ck_say(c, "an entry of the object table is damaged");
 		else if (fault)
 			say(c, &e.oid, fault);
-		if (!damaged && !e.dead && !(fault && c->repair))
+		if (!damaged && e.len && !(fault && c->repair))
 			live++;
-		rc = damaged || fault ? cfs_ck_iter_del(c, &it) : 0;
+		rc = fault && c->repair ? cfs_ms_tier_forget(c->t, &e) : 0;
+		if (!rc && (damaged || fault))
+			rc = cfs_ck_iter_del(c, &it);
 		if (rc)
 			return rc;
 	}
@@ -97,7 +101,7 @@ static int walk_table(struct cfs_ck *c, const struct dead_set *dead)
 /* @len is 0 for a dead object. */
 static int expect_entry(struct cfs_ck *c, const struct cfs_oid *oid, uint32_t len)
 {
-	struct cfs_object_entry e;
+	struct cfs_tier_object e;
 	int rc = cfs_ms_object_get(c->t, oid, &e);
 
 	if (rc != ENOENT)

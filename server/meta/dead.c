@@ -10,7 +10,7 @@
  * list with the time; the leader has the targets delete it after a grace period, and says so with
  * CFS_LOG_DEAD_DONE.
  */
-#include "server/meta/objects_i.h"
+#include "server/meta/tier_i.h"
 
 #include "base/hash.h"
 
@@ -21,18 +21,32 @@ void cfs_ms_ref_reset(struct cfs_meta *m)
 	m->refs.n = 0;
 }
 
+static int add_dead(struct cfs_tx *t, const struct cfs_dead_rec *r)
+{
+	struct cfs_key k;
+
+	cfs_key_u64(&k, CFS_KEY_DEAD, t->m->st.next_dead++);
+	t->m->st.dead_objects++;
+	return cfs_ms_db_put(t, &k, r, sizeof(*r));
+}
+
 int cfs_ms_object_dead(struct cfs_tx *t, const struct cfs_oid *oid)
 {
 	struct cfs_dead_rec r = { .oid = *oid };
-	struct cfs_key k;
-	int rc = cfs_ms_object_set_dead(t, oid);
+	bool held;
+	int rc = cfs_ms_tier_hold(t, oid, &held);
 
-	if (rc)
+	if (!rc && !held)
+		rc = cfs_ms_object_set_dead(t, oid);
+	if (rc || held)
 		return rc;
 	cfs_ts_put(&r.died, t->now);
-	cfs_key_u64(&k, CFS_KEY_DEAD, t->m->st.next_dead++);
-	t->m->st.dead_objects++;
-	return cfs_ms_db_put(t, &k, &r, sizeof(r));
+	return add_dead(t, &r);
+}
+
+int cfs_ms_copies_dead(struct cfs_tx *t, const struct cfs_oid *oid)
+{
+	return add_dead(t, &(struct cfs_dead_rec){ .oid = *oid, .died.pad = cfs_cpu_to_le32(CFS_DIED_EVICTED) });
 }
 
 static int flush_one(struct cfs_tx *t, const struct cfs_oid *oid, int64_t delta, bool live)
@@ -237,7 +251,7 @@ int cfs_ms_op_dead_done(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 		if (rc == ENOENT)	/* told twice */
 			continue;
 		if (!rc)
-			rc = cfs_ms_object_deleted(t, &r.oid);
+			rc = cfs_died_evicted(&r.died) ? cfs_ms_tier_evicted(t, &r.oid) : cfs_ms_object_deleted(t, &r.oid);
 		if (!rc)
 			rc = cfs_ms_db_del(t, &k);
 		if (rc)

@@ -6,7 +6,7 @@
  * A file has inline bytes or extents, never both. Either way what they do not cover reads as
  * zeros up to the size: a hole costs nothing. See meta_i.h.
  */
-#include "server/meta/objects_i.h"
+#include "server/meta/tier_i.h"
 
 #define CUT_BATCH	64u
 
@@ -23,7 +23,8 @@ int cfs_ms_ext_decode(const MDB_val *k, const MDB_val *v, struct cfs_ext *ret)
 		.obj_off = cfs_le32_to_cpu(r.obj_off),
 		.oid = r.oid,
 		.obj_len = cfs_le32_to_cpu(r.obj_len),
-		.flags = cfs_le32_to_cpu(r.flags),
+		.flags = cfs_le32_to_cpu(r.flags) & ~CFS_EXT_REC_PINNED,
+		.pinned = cfs_le32_to_cpu(r.flags) & CFS_EXT_REC_PINNED,
 	};
 	return ret->len ? 0 : -EUCLEAN;
 }
@@ -40,7 +41,7 @@ static int put(struct cfs_tx *t, uint64_t map, const struct cfs_ext *e)
 		.obj_off = cfs_cpu_to_le32(e->obj_off),
 		.oid = e->oid,
 		.obj_len = cfs_cpu_to_le32(e->obj_len),
-		.flags = cfs_cpu_to_le32(e->flags),
+		.flags = cfs_cpu_to_le32(e->flags | (e->pinned ? CFS_EXT_REC_PINNED : 0)),
 	};
 	int rc = cfs_ms_objects_indexing(t) ? index_object(t, e) : 0; /* it may evade the scan */
 	struct cfs_key k;
@@ -59,7 +60,21 @@ static int del(struct cfs_tx *t, uint64_t map, uint64_t off)
 
 static int ref(struct cfs_tx *t, const struct cfs_ext *e, int delta, bool live)
 {
-	return e->flags & CFS_EXT_UNWRITTEN ? 0 : cfs_ms_ref_note(t, &e->oid, delta, live);
+	int rc = e->pinned && delta ? cfs_ms_tier_pin(t, &e->oid, delta) : 0;
+
+	return rc || e->flags & CFS_EXT_UNWRITTEN ? rc : cfs_ms_ref_note(t, &e->oid, delta, live);
+}
+
+int cfs_ms_ext_pin(struct cfs_tx *t, const struct cfs_inode *in, const struct cfs_ext *e, bool pinned)
+{
+	struct cfs_ext changed = *e;
+	int rc;
+
+	if (e->pinned == pinned || e->flags & CFS_EXT_UNWRITTEN)
+		return 0;
+	changed.pinned = pinned;
+	rc = cfs_ms_tier_pin(t, &e->oid, pinned ? 1 : -1);
+	return rc ? rc : put(t, in->map, &changed);
 }
 
 int cfs_ms_ext_collect(struct cfs_tx *t, uint64_t map, uint64_t off, uint64_t end,
@@ -173,13 +188,15 @@ int cfs_ms_ext_cut(struct cfs_tx *t, struct cfs_inode *in, uint64_t off, uint64_
 	return rc;
 }
 
-int cfs_ms_ext_insert(struct cfs_tx *t, struct cfs_inode *in, const struct cfs_ext *e, bool live)
+int cfs_ms_ext_insert(struct cfs_tx *t, struct cfs_inode *in, const struct cfs_ext *ext, bool live)
 {
-	int rc = ref(t, e, 1, live);
+	struct cfs_ext own = *ext, *e = &own;
+	int rc = live ? 0 : index_object(t, e);
 	uint64_t bytes;
 
-	if (!rc && !live)
-		rc = index_object(t, e);
+	own.pinned = in->flags & CFS_IF_PINNED && !(e->flags & CFS_EXT_UNWRITTEN);
+	if (!rc)
+		rc = ref(t, e, 1, live);
 	if (!rc)
 		rc = cfs_ms_reserved_add(t, e, e->len);
 	if (!rc)

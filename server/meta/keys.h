@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * keys.h - the durable format of a shard's state: one LMDB tree, version 8.
+ * keys.h - the durable format of a shard's state: one LMDB tree, version 9.
  *
  * A key is one type byte and then big-endian integers (so that memcmp order is numeric order),
  * with a name at the end where one belongs to it. A value is one of the little-endian records
@@ -14,6 +14,7 @@
  * MOVER    -                                     le64 owner of the objects that the leader writes itself
  * RESERVED -                                     le64 bytes of all CFS_EXT_RESERVED extents; absent: 0
  * OBJECTS  -                                     cfs_objects_rec; absent: no log entry has started the object table
+ * TIER     -                                     cfs_tier_state (tier.h); absent: there is no S3 tier
  * INODE    ino                                   cfs_inode_rec
  * INLINE   ino                                   bytes of a small file, or a symlink's target
  * XATTR    ino, name                             value
@@ -38,7 +39,12 @@
  * WORN     ino                                   le64 raft index of the entry that said so: the file's objects hold much more
  *                                                than its bytes. The inode may be gone
  * STAGED   owner, seq                            bytes of an object that its targets may not have yet
- * OBJECT   group (16 bits), owner, seq           cfs_object_rec: the object table (objects.h)
+ * OBJECT   group (16 bits), owner, seq           cfs_object_rec: the object table (objects.h); or, of a live object
+ *                                                that the S3 tier tracks, cfs_tier_object_rec
+ * QUEUE    queue (8), ticket                     cfs_queue_rec
+ * BLOB     blob                                  cfs_blob_rec
+ * MEMBER   blob, offset (32)                     cfs_oid of a live object there
+ * BLOB_LIST list (8), blob                       nothing
  *
  * Extents hang on a map number and not on the inode number, so that a huge file is truncated by
  * giving it a new map and leaving the old one to PURGE. A file's first map number is its inode
@@ -54,7 +60,8 @@
  *
  * Version 1 had neither cfs_purge_rec nor sessions at PURGE, version 2 neither MOVER nor WORN, and 0 as an inode's `worn`, version 3
  * no lock leases, version 4 no RESERVED, CFS_EXT_RESERVED, CFS_IF_BLOCKS or CFS_IF_PREALLOC, version 5 no
- * RANGE, STAGED or CFS_IF_IMMUTABLE, version 6 no OBJECTS, OBJECT or CFS_IF_LAYOUT_MASK, version 7 no LINK. They are read as they are.
+ * RANGE, STAGED or CFS_IF_IMMUTABLE, version 6 no OBJECTS, OBJECT or CFS_IF_LAYOUT_MASK, version 7 no LINK,
+ * version 8 nothing of the S3 tier. They are read as they are.
  */
 #ifndef CFS_SERVER_META_KEYS_H
 #define CFS_SERVER_META_KEYS_H
@@ -64,7 +71,7 @@
 #include <string.h>
 
 #define CFS_STATE_MAGIC		0x54454d43u	/* "CMET" */
-#define CFS_STATE_VERSION	8u
+#define CFS_STATE_VERSION	9u
 
 enum cfs_key_type {
 	CFS_KEY_STATE = 0x00,
@@ -72,6 +79,7 @@ enum cfs_key_type {
 	CFS_KEY_MOVER = 0x02,
 	CFS_KEY_RESERVED = 0x03,
 	CFS_KEY_OBJECTS = 0x04,
+	CFS_KEY_TIER = 0x05,
 	CFS_KEY_INODE = 0x10,
 	CFS_KEY_INLINE = 0x11,
 	CFS_KEY_XATTR = 0x12,
@@ -92,6 +100,10 @@ enum cfs_key_type {
 	CFS_KEY_WORN = 0x63,
 	CFS_KEY_STAGED = 0x64,
 	CFS_KEY_OBJECT = 0x65,
+	CFS_KEY_QUEUE = 0x66,
+	CFS_KEY_BLOB = 0x67,
+	CFS_KEY_MEMBER = 0x68,
+	CFS_KEY_BLOB_LIST = 0x69,
 };
 
 struct cfs_state_rec {
@@ -131,6 +143,7 @@ struct cfs_ext_rec {
 	cfs_le32 flags;			/* CFS_EXT_* */
 };
 _Static_assert(sizeof(struct cfs_ext_rec) == 32, "cfs_ext_rec");
+#define CFS_EXT_REC_PINNED	(1u << 31)	/* in `flags`: it counts among its object's pins */
 
 struct cfs_dent_rec {			/* followed by the name */
 	cfs_le64 ino;
@@ -176,6 +189,26 @@ _Static_assert(sizeof(struct cfs_purge_rec) == 24, "cfs_purge_rec");
 struct cfs_object_rec {
 	cfs_le32 len;			/* 0: it is on the dead list */
 };
+
+struct cfs_tier_object_rec {		/* the fields of cfs_tier_object */
+	cfs_le32 len;
+	uint8_t  residence, queue, pad[2];
+	cfs_le32 pins, offset;
+	cfs_le64 ticket, blob;
+};
+_Static_assert(sizeof(struct cfs_tier_object_rec) == 32, "cfs_tier_object_rec");
+
+struct cfs_queue_rec {
+	struct cfs_oid oid;
+	cfs_le64 since_ms;
+};
+_Static_assert(sizeof(struct cfs_queue_rec) == 24, "cfs_queue_rec");
+
+struct cfs_blob_rec {			/* the fields of cfs_blob */
+	cfs_le32 size, payload, live, list;
+	cfs_le64 since_index, since_ms;
+};
+_Static_assert(sizeof(struct cfs_blob_rec) == 32, "cfs_blob_rec");
 
 enum cfs_objects_phase {
 	CFS_OBJECTS_ABSENT = 0,
@@ -313,6 +346,20 @@ static inline void cfs_key_object_in(struct cfs_key *k, uint16_t pg, const struc
 static inline void cfs_key_object(struct cfs_key *k, const struct cfs_oid *oid)
 {
 	cfs_key_object_in(k, (uint16_t)(cfs_le64_to_cpu(oid->seq) >> CFS_OID_PG_SHIFT), oid);
+}
+
+#define CFS_KEY_LIST_LEN	2u
+static inline void cfs_key_listed(struct cfs_key *k, enum cfs_key_type type, unsigned list, uint64_t position)
+{
+	cfs_key_init(k, type);
+	cfs_key_add_u8(k, (uint8_t)list);
+	cfs_key_add_u64(k, position);
+}
+
+static inline void cfs_key_member(struct cfs_key *k, uint64_t blob, uint32_t offset)
+{
+	cfs_key_u64(k, CFS_KEY_MEMBER, blob);
+	cfs_key_add_u32(k, offset);
 }
 
 #define CFS_COOKIE_MIN		3u

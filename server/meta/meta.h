@@ -47,15 +47,15 @@ bool cfs_meta_room(struct cfs_meta *m);
 int cfs_meta_checkpoint(struct cfs_meta *m, int fd);
 
 /*
- * ---- log entries (durable format, version 7; golden vectors in selftests) ----------------
+ * ---- log entries (durable format, version 8; golden vectors in selftests) ----------------
  * Version 1 has the same bytes, but an entry of it frees all that it is about, however much. Version 2 had no lock leases.
  * Entries before version 4 reserve no space, create no CFS_IF_BLOCKS files and do not advance cfs_data_version().
  * Before version 5 a SETATTR of the immutable flag fails with EINVAL, and there are no RESERVE or INTENTS records
  * and no staged objects. Version 6 adds CFS_SA_LAYOUT and CFS_LOG_INDEX; its first entry starts the object table.
- * Version 7 adds CFS_LOG_LINK, and records the directories of hard links.
+ * Version 7 adds CFS_LOG_LINK, and records the directories of hard links. Version 8 adds CFS_LOG_TIER.
  */
 #define CFS_LOG_MAGIC	0x474f4c43u	/* "CLOG" */
-#define CFS_LOG_VERSION	7u
+#define CFS_LOG_VERSION	8u
 #define CFS_LOG_VERSION_SPACE 4u
 #define CFS_LOG_VERSION_IMMUTABLE 5u
 #define CFS_LOG_VERSION_OBJECTS 6u
@@ -105,6 +105,7 @@ _Static_assert(sizeof(struct cfs_log_rec) == 32, "cfs_log_rec");
 #define CFS_LOG_DESTAGED	0x1009u	/* body: cfs_oid[]: all targets of these staged objects have them */
 #define CFS_LOG_INDEX		0x100au	/* no body: one step of building the object table of an older state */
 #define CFS_LOG_LINK		0x100bu	/* body as of LOOKUP: record this hard link, which is older than version 7 */
+#define CFS_LOG_TIER		0x100cu	/* body: see tier.h */
 #define CFS_RELOCATE_MAX	1024u	/* pieces of one object */
 struct cfs_relocate {		/* followed by n pieces, in the order of the file and of the object, which has nothing else */
 	cfs_le64 ino;
@@ -232,6 +233,11 @@ struct cfs_dead {
 	struct cfs_oid oid;
 	struct cfs_time died;
 };
+#define CFS_DIED_EVICTED 1u	/* in died.pad, with time 0: only the flash copies go, and the object may be live */
+static inline bool cfs_died_evicted(const struct cfs_time *died)
+{
+	return cfs_le32_to_cpu(died->pad) == CFS_DIED_EVICTED;
+}
 int cfs_meta_dead(struct cfs_meta *m, uint64_t from, const struct cfs_time *before, struct cfs_dead *ret,
 		  unsigned max);
 

@@ -14,7 +14,7 @@
 #include "base/base.h"
 #include "rpc/codec.h"
 #include "server/meta/keys.h"
-#include "server/meta/meta.h"
+#include "server/meta/tier.h"
 
 #include <errno.h>
 #include <lmdb.h>
@@ -46,6 +46,7 @@ struct cfs_state {
 	uint64_t reserved;		/* has a key of its own */
 	uint32_t staged;		/* counted when the state is opened */
 	struct cfs_objects_state objects;
+	struct cfs_tier_state tier;
 };
 
 struct cfs_inode {
@@ -62,6 +63,7 @@ struct cfs_ext {		/* an extent in host order */
 	uint32_t len, obj_off;
 	struct cfs_oid oid;
 	uint32_t obj_len, flags;
+	bool pinned;	/* cfs_ms_ext_insert() takes it from the inode */
 };
 
 /* changes of object reference counts that a request has made but not written yet (dead.c) */
@@ -306,6 +308,7 @@ int cfs_ms_ext_read(struct cfs_tx *t, const struct cfs_inode *in, uint64_t off, 
 /* frees up to max extents of a map that no inode has; *ret_n freed */
 int cfs_ms_ext_free_map(struct cfs_tx *t, uint64_t map, unsigned max, unsigned *ret_n);
 int cfs_ms_ext_decode(const MDB_val *k, const MDB_val *v, struct cfs_ext *ret);	/* 0, -EUCLEAN */
+int cfs_ms_ext_pin(struct cfs_tx *t, const struct cfs_inode *in, const struct cfs_ext *e, bool pinned);
 /* inline bytes: all of them, or none (len 0) */
 int cfs_ms_inline_set(struct cfs_tx *t, struct cfs_inode *in, const void *data, uint32_t len);
 int cfs_ms_inline_get(struct cfs_tx *t, const struct cfs_inode *in,
@@ -334,6 +337,7 @@ int cfs_ms_ref_note(struct cfs_tx *t, const struct cfs_oid *oid, int delta, bool
 void cfs_ms_ref_reset(struct cfs_meta *m);
 int cfs_ms_ref_flush(struct cfs_tx *t);	/* at the end of each record */
 int cfs_ms_object_dead(struct cfs_tx *t, const struct cfs_oid *oid);	/* nothing refers to it */
+int cfs_ms_copies_dead(struct cfs_tx *t, const struct cfs_oid *oid);	/* see CFS_DIED_EVICTED */
 int cfs_ms_purge_add(struct cfs_tx *t, uint64_t map);	/* all of it, also if PURGE had a part */
 int cfs_ms_purge_del(struct cfs_tx *t, uint64_t map);	/* if it is there */
 int cfs_ms_purge_get(const MDB_val *v, struct cfs_purge_rec *ret);	/* 0; ENOENT: the whole map; -EUCLEAN */

@@ -1,56 +1,67 @@
 // SPDX-License-Identifier: MIT
 /* objects.c - entries of the object table, and queries. See objects.h. */
-#include "server/meta/objects_i.h"
+#include "server/meta/tier_i.h"
 
 #define FRAGMENT_MASK (15ULL << CFS_OID_FRAGMENT_SHIFT)
 
-int cfs_ms_object_decode(const MDB_val *key, const MDB_val *v, struct cfs_object_entry *ret)
+int cfs_ms_object_decode(const MDB_val *key, const MDB_val *v, struct cfs_tier_object *ret)
 {
-	struct cfs_object_rec rec;
+	struct cfs_tier_object_rec rec = { .residence = CFS_UNTRACKED };
 	struct cfs_key k;
 
-	if (key->mv_size != CFS_KEY_OBJECT_LEN || v->mv_size != sizeof(rec))
+	if (key->mv_size != CFS_KEY_OBJECT_LEN ||
+	    (v->mv_size != sizeof(rec) && v->mv_size != sizeof(struct cfs_object_rec)))
 		return -EUCLEAN;
-	memcpy(&rec, v->mv_data, sizeof(rec));
-	ret->oid.owner = cfs_cpu_to_le64(cfs_key_get_u64(key->mv_data, CFS_KEY_OBJECT_PG_LEN));
-	ret->oid.seq = cfs_cpu_to_le64(cfs_key_get_u64(key->mv_data, CFS_KEY_OBJECT_PG_LEN + 8));
-	ret->len = cfs_le32_to_cpu(rec.len);
-	ret->dead = !ret->len;
+	memcpy(&rec, v->mv_data, v->mv_size);
+	if (rec.residence >= CFS_RESIDENCES || rec.queue >= CFS_QUEUES)
+		return -EUCLEAN;
+	*ret = (struct cfs_tier_object){
+		.oid = { cfs_cpu_to_le64(cfs_key_get_u64(key->mv_data, CFS_KEY_OBJECT_PG_LEN)),
+			 cfs_cpu_to_le64(cfs_key_get_u64(key->mv_data, CFS_KEY_OBJECT_PG_LEN + 8)) },
+		.len = cfs_le32_to_cpu(rec.len),
+		.residence = (enum cfs_residence)rec.residence,
+		.queue = (enum cfs_tier_queue)rec.queue,
+		.pins = cfs_le32_to_cpu(rec.pins),
+		.ticket = cfs_le64_to_cpu(rec.ticket),
+		.blob = cfs_le64_to_cpu(rec.blob),
+		.offset = cfs_le32_to_cpu(rec.offset),
+	};
 	cfs_key_object(&k, &ret->oid);
 	return memcmp(k.b, key->mv_data, k.len) ? -EUCLEAN : 0;
 }
 
-int cfs_ms_object_get(struct cfs_tx *t, const struct cfs_oid *oid, struct cfs_object_entry *ret)
+int cfs_ms_object_get(struct cfs_tx *t, const struct cfs_oid *oid, struct cfs_tier_object *ret)
 {
-	struct cfs_object_rec rec;
 	struct cfs_key k;
+	MDB_val v;
 	int rc;
 
 	cfs_key_object(&k, oid);
-	rc = cfs_ms_db_get_fixed(t, &k, &rec, sizeof(rec));
-	if (!rc)
-		*ret = (struct cfs_object_entry){ *oid, cfs_le32_to_cpu(rec.len), !rec.len };
-	return rc;
+	rc = cfs_ms_db_get(t, &k, &v);
+	return rc ? rc : cfs_ms_object_decode(&(MDB_val){ k.len, k.b }, &v, ret);
 }
 
 static int set(struct cfs_tx *t, const struct cfs_oid *oid, uint32_t len)
 {
 	const struct cfs_object_rec rec = { .len = cfs_cpu_to_le32(len) };
-	struct cfs_object_entry old;
+	struct cfs_tier_object old;
 	struct cfs_key k;
 	int rc;
 
 	if (!cfs_ms_objects_kept(t))
 		return 0;
 	rc = cfs_ms_object_get(t, oid, &old);
-	if (rc < 0 || (!rc && old.dead == !len))
+	if (rc < 0 || (!rc && !old.len == !len))
 		return rc;
 	if (len)
 		t->m->st.objects.live++;
 	else if (!rc)
 		t->m->st.objects.live--;
+	if (len && cfs_ms_tier_on(t))
+		return cfs_ms_tier_adopt(t, &(struct cfs_tier_object){ .oid = *oid, .len = len });
+	rc = rc ? 0 : cfs_ms_tier_forget(t, &old);
 	cfs_key_object(&k, oid);
-	return cfs_ms_db_put(t, &k, &rec, sizeof(rec));
+	return rc ? rc : cfs_ms_db_put(t, &k, &rec, sizeof(rec));
 }
 
 int cfs_ms_object_set_live(struct cfs_tx *t, const struct cfs_oid *oid, uint32_t len)
@@ -65,11 +76,11 @@ int cfs_ms_object_set_dead(struct cfs_tx *t, const struct cfs_oid *oid)
 
 int cfs_ms_object_deleted(struct cfs_tx *t, const struct cfs_oid *oid)
 {
-	struct cfs_object_entry e;
+	struct cfs_tier_object e;
 	struct cfs_key k;
 	int rc = cfs_ms_object_get(t, oid, &e);
 
-	if (rc || !e.dead)
+	if (rc || e.len)
 		return rc == ENOENT ? 0 : rc;
 	cfs_key_object(&k, oid);
 	return cfs_ms_db_del(t, &k);
@@ -129,7 +140,7 @@ int cfs_meta_objects_after(struct cfs_meta *m, uint32_t pg, struct cfs_oid *curs
 			   struct cfs_object *ret, unsigned max, bool *ret_end)
 {
 	struct cfs_oid last = *cursor;
-	struct cfs_object_entry e;
+	struct cfs_tier_object e;
 	struct cfs_key k;
 	struct cfs_tx *t;
 	MDB_val key, v;
@@ -149,7 +160,7 @@ int cfs_meta_objects_after(struct cfs_meta *m, uint32_t pg, struct cfs_oid *curs
 		if (rc)
 			break;
 		last = e.oid;
-		if (!e.dead)
+		if (e.len && !cfs_is_evicted(e.residence))
 			ret[n++] = (struct cfs_object){ e.oid, e.len };
 		rc = cfs_ms_db_next(t, &k, CFS_KEY_OBJECT_PG_LEN, &key, &v);
 	}
@@ -177,7 +188,7 @@ enum cfs_object_state cfs_meta_object_state(struct cfs_meta *m, const struct cfs
 {
 	const uint64_t seq = cfs_le64_to_cpu(oid->seq);
 	const struct cfs_oid whole = { oid->owner, cfs_cpu_to_le64(seq & ~FRAGMENT_MASK) };
-	struct cfs_object_entry e;
+	struct cfs_tier_object e;
 	struct cfs_tx *t;
 	int rc;
 
@@ -186,8 +197,10 @@ enum cfs_object_state cfs_meta_object_state(struct cfs_meta *m, const struct cfs
 	rc = cfs_ms_object_get(t, oid, &e);
 	if (rc == ENOENT && seq & FRAGMENT_MASK && seq >> (CFS_OID_PG_SHIFT + CFS_PG_POOL_SHIFT))
 		rc = cfs_ms_object_get(t, &whole, &e);
+	if (!rc && e.residence == CFS_EVICTED) /* a promotion writes copies before it is logged */
+		return e.queue == CFS_QUEUE_PROMOTE ? CFS_OBJECT_DEAD : CFS_OBJECT_EVICTED;
 	if (!rc)
-		return e.dead ? CFS_OBJECT_DEAD : CFS_OBJECT_LIVE;
+		return !e.len || e.residence == CFS_EVICTING ? CFS_OBJECT_DEAD : CFS_OBJECT_LIVE;
 	if (rc == ENOENT && cfs_meta_objects_ready(m) &&
 	    owner_has_ended(t, cfs_le64_to_cpu(oid->owner)))
 		return CFS_OBJECT_GARBAGE;

@@ -17,8 +17,9 @@ struct cfs_object {
 };
 
 enum cfs_object_state {
-	CFS_OBJECT_LIVE, /* an extent refers to it */
-	CFS_OBJECT_DEAD, /* on the dead list, from which the leader deletes it */
+	CFS_OBJECT_LIVE, /* an extent refers to it, and it belongs on flash */
+	CFS_OBJECT_EVICTED, /* it is in S3, and any copy on flash is left over */
+	CFS_OBJECT_DEAD, /* the leader sees to its copies: it deletes or promotes it */
 	CFS_OBJECT_PENDING, /* not in the table, but it must be kept */
 	CFS_OBJECT_GARBAGE, /* no file has it, and none ever will */
 };
@@ -30,7 +31,7 @@ enum cfs_object_state {
 bool cfs_meta_objects_ready(struct cfs_meta *m);
 
 /**
- * cfs_meta_objects_after() - list the next live objects of placement group @pg.
+ * cfs_meta_objects_after() - list the next CFS_OBJECT_LIVE objects of placement group @pg.
  * @cursor: zeros for the start; advanced past the entries that were examined
  * @max: the most entries to examine, and the size of @ret
  * @ret_end: the group has no further entry. A count of 0 alone does not mean that.

@@ -6,12 +6,6 @@
 #include "server/meta/meta_i.h"
 #include "server/meta/objects.h"
 
-struct cfs_object_entry {
-	struct cfs_oid oid;
-	uint32_t len; /* 0 if dead */
-	bool dead;
-};
-
 static inline bool cfs_ms_objects_kept(const struct cfs_tx *t)
 {
 	return t->m->st.objects.phase != CFS_OBJECTS_ABSENT;
@@ -22,9 +16,12 @@ static inline bool cfs_ms_objects_indexing(const struct cfs_tx *t)
 	return cfs_ms_objects_kept(t) && t->m->st.objects.phase != CFS_OBJECTS_READY;
 }
 
-/* objects.c. The functions that change an entry do nothing while the state has no table. */
-int cfs_ms_object_decode(const MDB_val *key, const MDB_val *v, struct cfs_object_entry *ret);
-int cfs_ms_object_get(struct cfs_tx *t, const struct cfs_oid *oid, struct cfs_object_entry *ret);
+/*
+ * objects.c. The entry of a dead object has len 0. The functions that change an entry do nothing
+ * while the state has no table.
+ */
+int cfs_ms_object_decode(const MDB_val *key, const MDB_val *v, struct cfs_tier_object *ret);
+int cfs_ms_object_get(struct cfs_tx *t, const struct cfs_oid *oid, struct cfs_tier_object *ret);
 int cfs_ms_object_set_live(struct cfs_tx *t, const struct cfs_oid *oid, uint32_t len);
 int cfs_ms_object_set_dead(struct cfs_tx *t, const struct cfs_oid *oid);
 /* Removes the entry if it is dead. */

@@ -110,7 +110,7 @@ static int add_inode(struct cfs_tx *t, const struct cfs_inode *dir, struct cfs_i
 	if (S_ISREG(in->mode) && t->version >= CFS_LOG_VERSION_SPACE)
 		in->flags |= CFS_IF_BLOCKS;
 	if (S_ISREG(in->mode) || S_ISDIR(in->mode))
-		in->flags |= dir->flags & CFS_IF_LAYOUT_MASK;
+		in->flags |= dir->flags & (CFS_IF_LAYOUT_MASK | CFS_IF_PINNED);
 	in->atime = in->mtime = in->ctime = in->btime = t->now;
 	rc = inherit(t, dir, in, umask_bits, &acl_len, &default_len);
 	if (!rc && !in->ino)

@@ -397,7 +397,7 @@ int cfs_shard_propose(struct cfs_shard *s, uint16_t opcode, const void *body, si
 {
 	int rc;
 
-	CFS_ASSERT(opcode >= CFS_LOG_MOVER && opcode <= CFS_LOG_DESTAGED && len <= CFS_BODY_MAX);
+	CFS_ASSERT(((opcode >= CFS_LOG_MOVER && opcode <= CFS_LOG_DESTAGED) || opcode == CFS_LOG_TIER) && len <= CFS_BODY_MAX);
 	if (!s->leader || !s->ready)
 		return -ENOTCONN;
 	s->now_ns = cfs_clock_boot_ns(s->p.clock);
@@ -450,17 +450,27 @@ static void sweep_dead(struct cfs_shard *s)
 
 bool cfs_shard_room_coming(struct cfs_shard *s)
 {
-	uint64_t soon_ns;
-
 	if (!s->p.delete_objects ||
 	    (!(s->p.making_room && s->p.making_room(s->p.arg)) && !cfs_meta_dying(s->p.meta)))
 		return false;
+	cfs_shard_delete_soon(s);
+	return true;
+}
+
+void cfs_shard_room_progress(struct cfs_shard *s)
+{
+	s->space.freed_ns = cfs_clock_boot_ns(s->p.clock);
+}
+
+void cfs_shard_delete_soon(struct cfs_shard *s)
+{
+	uint64_t soon_ns;
+
 	s->now_ns = s->wanted_ns = cfs_clock_boot_ns(s->p.clock);
 	/* the next round, if none is under way: that one is given longer */
 	soon_ns = s->now_ns + SHARD_DEAD_EVERY_MS * CFS_NSEC_PER_MSEC;
 	if (s->dead_next_ns <= soon_ns)
 		s->dead_next_ns = cfs_min(s->dead_next_ns, s->now_ns);
-	return true;
 }
 
 void cfs_shard_dead_done(struct cfs_shard *s, const uint64_t *keys, unsigned n)

@@ -86,11 +86,14 @@ void cfs_shard_msg(struct cfs_shard *s, struct cfs_conn *conn, struct cfs_msg *m
  * without the time of grace.
  */
 bool cfs_shard_room_coming(struct cfs_shard *s);
+void cfs_shard_delete_soon(struct cfs_shard *s);	/* the same haste, although nobody waits */
+/* Slow work that will free space is advancing: who waits for space goes on waiting, within cfs_patience() */
+void cfs_shard_room_progress(struct cfs_shard *s);
 /* the targets have deleted these, of those they were told to: cfs_dead.key. The others are tried again later */
 void cfs_shard_dead_done(struct cfs_shard *s, const uint64_t *keys, unsigned n);
 
 /*
- * Log one of CFS_LOG_MOVER, RELOCATE or LOOKED; then there is a call of proposed(), unless leadership is lost before. 0, -ENOTCONN not
+ * Log one of CFS_LOG_MOVER, RELOCATE, LOOKED or TIER; then there is a call of proposed(), unless leadership is lost before. 0, -ENOTCONN not
  * (yet) the leader, -ENOMEM. CFS_LOG_DESTAGED can be logged, too, and has no such call.
  */
 int cfs_shard_propose(struct cfs_shard *s, uint16_t opcode, const void *body, size_t len);

@@ -338,6 +338,7 @@ int op_applied(struct cfs_shard *s, struct shard_op *op, uint32_t status, const 
 	case CFS_LOG_MOVER:
 	case CFS_LOG_RELOCATE:
 	case CFS_LOG_LOOKED:
+	case CFS_LOG_TIER:
 		if (s->p.proposed)
 			s->p.proposed(s->p.arg, opcode, status);
 		break;

@@ -4,6 +4,7 @@
  * which waits its turn and for recalls, and GETATTR, which asks who holds the file exclusively.
  */
 #include "server/meta/shard_access.h"
+#include "server/meta/tier.h"
 
 #include <sys/stat.h>
 
@@ -101,6 +102,7 @@ static void patch_statfs(struct cfs_shard *s)
 	if (!s->p.space)
 		return;
 	cfs_shard_space(s, &total, &free_bytes);
+	total += cfs_meta_tier(s->p.meta)->residences[CFS_EVICTED].bytes;	/* df counts them as used */
 	rep->total_bytes = cfs_cpu_to_le64(total);
 	rep->free_bytes = cfs_cpu_to_le64(free_bytes);
 }

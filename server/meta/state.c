@@ -7,7 +7,7 @@
  * commit; losing the machine does not, and the `live` file tells. One thread;
  * cfs_meta_checkpoint() from any.
  */
-#include "server/meta/objects_i.h"
+#include "server/meta/tier_i.h"
 
 #include "base/hash.h"
 #include "server/meta/image.h"
@@ -162,6 +162,8 @@ int cfs_ms_state_commit(struct cfs_meta *m, struct cfs_tx *t)
 	rc = cfs_ms_db_put(t, &k, &rec, sizeof(rec));
 	if (!rc)
 		rc = cfs_ms_objects_store(t);
+	if (!rc)
+		rc = cfs_ms_tier_store(t);
 	if (rc) {
 		cfs_ms_state_abort(m, t);
 		return rc;
@@ -292,6 +294,8 @@ static int load(struct cfs_meta *m, char *errbuf, size_t errlen)
 		rc = cfs_ms_staged_load(&t);
 	if (!rc)
 		rc = cfs_ms_objects_load(&t);
+	if (!rc)
+		rc = cfs_ms_tier_load(&t);
 	cfs_ms_state_abort(m, &t);
 	if (rc) {
 		snprintf(errbuf, errlen, "%s: the state record is damaged (%s)", m->path,

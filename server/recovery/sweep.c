@@ -172,6 +172,8 @@ static void classify(struct sweep *s, const struct cfs_obj_list_entry *entry)
 	if (state == CFS_OBJECT_GARBAGE) {
 		doom(s, &entry->oid);
 		s->n_garbage++;
+	} else if (state == CFS_OBJECT_EVICTED) {
+		doom(s, &entry->oid);
 	} else if (!cfs_map_locate(r->map, pg, &group)) {
 		return;
 	} else if (is_holder(&group, target, &entry->oid)) {

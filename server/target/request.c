@@ -25,6 +25,11 @@ int cfs_status_errno(uint32_t status)
 	}
 }
 
+static uint32_t errno_status(int err)
+{
+	return err == -ENOENT ? CFS_E_NOOBJECT : err == -EBADMSG ? CFS_E_CORRUPT : (uint32_t)-err;
+}
+
 static struct cfs_request *request_of(struct cfs_mail *mail)
 {
 	return cfs_container_of(mail, struct cfs_request, mail);
@@ -59,9 +64,7 @@ static void store_done(struct cfs_request *r, int err)
 	    p->hooks->device_gone(p->arg, t->id))
 		cfs_request_finish(r, CFS_REQUEST_UNANSWERED);
 	else
-		cfs_request_finish(r, err == -ENOENT  ? CFS_E_NOOBJECT :
-				      err == -EBADMSG ? CFS_E_CORRUPT :
-							(uint32_t)-err);
+		cfs_request_finish(r, errno_status(err));
 }
 
 static void change_done(struct cfs_request *r, int err)
@@ -209,6 +212,12 @@ static void access_done(struct cfs_access_query *query, uint32_t status)
 	cfs_request_finish(cfs_container_of(query, struct cfs_request, access), status);
 }
 
+static void recall_done(struct cfs_recall_query *query, int err)
+{
+	cfs_request_finish(cfs_container_of(query, struct cfs_request, recall),
+			   err == -EAGAIN ? CFS_E_GRACE : errno_status(err));
+}
+
 static void execute(struct cfs_mail *mail)
 {
 	struct cfs_request *r = request_of(mail);
@@ -245,6 +254,10 @@ static void execute(struct cfs_mail *mail)
 	case CFS_REQUEST_ACCESS:
 		r->access.done = access_done;
 		p->hooks->check_access(p->arg, &r->access);
+		break;
+	case CFS_REQUEST_RECALL:
+		r->recall.done = recall_done;
+		p->hooks->recall(p->arg, &r->recall);
 		break;
 	case CFS_REQUEST_STAGED:
 		r->staged.query.done = staged_done;
@@ -298,6 +311,8 @@ static struct cfs_reactor *executor_of(struct cfs_reactor *origin, const struct 
 {
 	if (r->type == CFS_REQUEST_STAGED || r->type == CFS_REQUEST_ACCESS)
 		return origin->service->reactors;
+	if (r->type == CFS_REQUEST_RECALL)
+		return cfs_service_bulk(origin->service);
 	if (r->type == CFS_REQUEST_PULL)
 		return cfs_target_worker(r->target);
 	return r->target->home;

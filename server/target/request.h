@@ -40,6 +40,7 @@ enum cfs_request_type {
 	CFS_REQUEST_PULL, /* `write`: oid, len */
 	CFS_REQUEST_STAGED, /* `staged`; needs no target */
 	CFS_REQUEST_ACCESS, /* `access`; needs no target */
+	CFS_REQUEST_RECALL, /* `recall`; needs no target */
 };
 
 /* The status of a request that must not be answered, because the node stops. */
@@ -61,6 +62,7 @@ struct cfs_request {
 			uint32_t len;
 		} staged;
 		struct cfs_access_query access;
+		struct cfs_recall_query recall;
 	};
 	struct {
 		struct cfs_oid *oids;

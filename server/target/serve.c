@@ -22,6 +22,8 @@ static void release(struct cfs_job *job)
 
 	cfs_msg_free(op->msg);
 	free(op->buffer);
+	if (op->request.type == CFS_REQUEST_RECALL)
+		free(op->request.recall.data);
 	if (op->through)
 		free(op->through->fetch.data);
 	free(op->through);
@@ -198,6 +200,25 @@ static uint32_t serve_list(struct object_op *op, struct cfs_cursor *c)
 	return submit(op, CFS_REQUEST_LIST, listed);
 }
 
+static uint32_t serve_heat(struct object_op *op, struct cfs_cursor *c)
+{
+	const struct cfs_reactor *r = op->job.reactor;
+	const uint64_t now_ns = cfs_clock_boot_ns(r->clock);
+	const size_t count = cfs_min(c->left / sizeof(struct cfs_oid), (size_t)CFS_OBJ_HEAT_MAX);
+	cfs_le64 ages[CFS_OBJ_HEAT_MAX];
+
+	for (size_t i = 0; i < count; i++) {
+		struct cfs_oid oid;
+
+		cfs_take_struct(c, &oid);
+		ages[i] = cfs_cpu_to_le64(cfs_heat_age_ms(r->service->heat, &oid, now_ns));
+	}
+	if (cfs_cursor_end(c))
+		return CFS_E_PROTO;
+	end_with(op, 0, ages, count * sizeof(ages[0]));
+	return 0;
+}
+
 /* 0 if the operation has started, and may be gone; otherwise the status to end it with. */
 static uint32_t start(struct object_op *op, struct cfs_msg *msg)
 {
@@ -222,6 +243,8 @@ static uint32_t start(struct object_op *op, struct cfs_msg *msg)
 	case CFS_OP_OBJ_WRITE:
 	case CFS_OP_OBJ_PULL:
 		return serve_write(op, msg, &c, opcode == CFS_OP_OBJ_PULL);
+	case CFS_OP_OBJ_HEAT:
+		return serve_heat(op, &c);
 	case CFS_OP_OBJ_LIST:
 		return serve_list(op, &c);
 	default:

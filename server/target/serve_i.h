@@ -12,7 +12,7 @@ struct object_op {
 	struct cfs_job job;
 	struct cfs_caller *caller;
 	struct cfs_msg_hdr hdr;
-	struct cfs_local_target *target; /* NULL only for CFS_OBJ_READ_STAGED */
+	struct cfs_local_target *target; /* NULL for a read of a staged object or a blob */
 	struct cfs_request request;
 	struct cfs_msg *msg; /* of a write, or while access is checked */
 	uint32_t crcs[CFS_OBJECT_CRCS];
@@ -20,6 +20,7 @@ struct object_op {
 	/* of a read */
 	struct cfs_obj_read_req read;
 	uint32_t read_flags;
+	struct cfs_file_pos pos;
 	uint32_t miss_status; /* the answer if the store lacks the object; 0: look elsewhere first */
 	struct read_through {
 		struct object_op *op;

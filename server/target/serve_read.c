@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: MIT
 /*
  * serve_read.c - OBJ_READ. If the store lacks the object, it is looked for on the group's previous
- * holders and then among the staged objects. The store is read once more at the end, because a
- * backfill or a destage may have moved the object there meanwhile.
+ * holders and then among the staged objects. The store is read once more after that, because a
+ * backfill or a destage may have moved the object there meanwhile. The S3 tier comes last.
  */
 #include "server/target/serve_i.h"
 
@@ -11,8 +11,10 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#define READ_FLAGS \
-	(CFS_OBJ_READ_EXACT | CFS_OBJ_READ_STAGED | CFS_OBJ_READ_DIRECT | CFS_OBJ_READ_FILE)
+#define BLOB_FLAGS (CFS_OBJ_READ_BLOB | CFS_OBJ_READ_LEADER | CFS_OBJ_READ_HOT)
+#define READ_FLAGS                                                                            \
+	(CFS_OBJ_READ_EXACT | CFS_OBJ_READ_STAGED | CFS_OBJ_READ_DIRECT | CFS_OBJ_READ_FILE | \
+	 BLOB_FLAGS)
 
 /* Whole checksum blocks of an object. */
 struct blocks {
@@ -164,20 +166,65 @@ static void read_previous(struct object_op *op)
 	cfs_fetch(op->job.reactor, &op->through->fetch);
 }
 
+static void blob_done(struct cfs_request *r)
+{
+	struct object_op *op = op_of(r);
+	const struct cfs_recall_query *q = &r->recall;
+	const struct blocks blocks = { q->data, op->crcs, q->ret_off, q->ret_len, q->obj_len };
+
+	if (r->status) {
+		cfs_object_op_end(op,
+				  op->miss_status == CFS_E_NOOBJECT ? r->status : op->miss_status);
+		return;
+	}
+	cfs_payload_crcs(blocks.data, blocks.len, op->crcs);
+	reply(op, &blocks, own_buffer_sent);
+}
+
+static void read_blob(struct object_op *op, uint32_t miss_status)
+{
+	if (op->read_flags & CFS_OBJ_READ_DIRECT || op->read.oid.owner == CFS_OID_OWNER_META) {
+		cfs_object_op_end(op, miss_status);
+		return;
+	}
+	op->miss_status = miss_status;
+	op->request = (struct cfs_request){ .type = CFS_REQUEST_RECALL,
+					    .done = blob_done,
+					    .recall = { .oid = op->read.oid,
+							.off = cfs_le32_to_cpu(op->read.off),
+							.len = cfs_le32_to_cpu(op->read.len),
+							.pos = op->pos,
+							.flags = op->read_flags & BLOB_FLAGS } };
+	cfs_request_submit(op->job.reactor, &op->request);
+}
+
+static void note_heat(const struct object_op *op)
+{
+	const struct cfs_reactor *r = op->job.reactor;
+	const struct cfs_oid oid = cfs_oid_object(&op->read.oid);
+
+	if (!op->caller->is_server)
+		cfs_heat_note(r->service->heat, &oid, cfs_clock_boot_ns(r->clock));
+}
+
 static void store_done(struct cfs_request *r)
 {
 	struct object_op *op = op_of(r);
 	const struct blocks blocks = { r->read.data, r->read.crcs, r->read.ret_off, r->read.ret_len,
 				       r->read.obj_len };
 
-	if (!r->status)
+	if (!r->status) {
+		note_heat(op);
 		reply(op, &blocks, store_buffer_sent);
-	else if (r->status != CFS_E_NOOBJECT)
+	} else if (r->status == CFS_E_CORRUPT) {
+		read_blob(op, r->status);
+	} else if (r->status != CFS_E_NOOBJECT) {
 		cfs_object_op_end(op, r->status);
-	else if (op->miss_status)
-		cfs_object_op_end(op, op->miss_status);
-	else
+	} else if (op->miss_status) {
+		read_blob(op, op->miss_status);
+	} else {
 		read_previous(op);
+	}
 }
 
 static void read_store(struct object_op *op)
@@ -211,7 +258,10 @@ uint32_t cfs_serve_read(struct object_op *op, struct cfs_cursor *c)
 		return CFS_E_PROTO;
 	op->read = read.req;
 	op->read_flags = cfs_le32_to_cpu(read.opts.flags);
-	if (!(op->read_flags & CFS_OBJ_READ_STAGED))
+	op->pos = read.pos;
+	if (op->read_flags & BLOB_FLAGS && !op->caller->is_server)
+		return CFS_E_PROTO;
+	if (!(op->read_flags & (CFS_OBJ_READ_STAGED | CFS_OBJ_READ_BLOB)))
 		status = cfs_object_op_target(op, op->read.target);
 	if (status)
 		return status;
@@ -224,6 +274,8 @@ uint32_t cfs_serve_read(struct object_op *op, struct cfs_cursor *c)
 	cfs_reactor_count(op->job.reactor, CFS_COUNT_READS, 1);
 	if (op->target)
 		read_store(op);
+	else if (op->read_flags & CFS_OBJ_READ_BLOB)
+		read_blob(op, CFS_E_NOOBJECT);
 	else
 		read_staged(op);
 	return 0;

@@ -31,6 +31,11 @@ struct cfs_reactor *cfs_service_main(struct cfs_service *s)
 	return s->reactors;
 }
 
+struct cfs_reactor *cfs_service_bulk(struct cfs_service *s)
+{
+	return &s->reactors[s->p.n_data];
+}
+
 struct cfs_reactor *cfs_service_next_worker(struct cfs_service *s)
 {
 	return s->p.n_data ? &s->reactors[1 + s->next_reactor++ % s->p.n_data] : s->reactors;
@@ -38,7 +43,7 @@ struct cfs_reactor *cfs_service_next_worker(struct cfs_service *s)
 
 struct cfs_reactor *cfs_target_worker(const struct cfs_local_target *t)
 {
-	return cfs_reactor_is_main(t->home) ? &t->service->reactors[t->service->p.n_data] : t->home;
+	return cfs_reactor_is_main(t->home) ? cfs_service_bulk(t->service) : t->home;
 }
 
 struct cfs_local_target *cfs_reactor_target(const struct cfs_reactor *r, uint32_t id)
@@ -148,6 +153,7 @@ struct cfs_service *cfs_service_new(const struct cfs_service_params *p)
 	s->p = *p;
 	pthread_mutex_init(&s->map_lock, NULL);
 	cfs_link_table_init(&s->links);
+	s->heat = cfs_heat_new();
 	while (s->n_reactors <= p->n_data) {
 		const struct cfs_reactor_seams *seams =
 			s->n_reactors ? &p->data[s->n_reactors - 1] : &p->main;
@@ -159,7 +165,7 @@ struct cfs_service *cfs_service_new(const struct cfs_service_params *p)
 		cfs_list_init(&r->jobs);
 		cfs_list_init(&r->conns);
 		r->opstat = cfs_server_opstat_new();
-		if (!r->opstat) {
+		if (!r->opstat || !s->heat) {
 			cfs_service_free(s);
 			return NULL;
 		}
@@ -391,6 +397,7 @@ void cfs_service_free(struct cfs_service *s)
 	cfs_map_put(s->map);
 	pthread_mutex_destroy(&s->map_lock);
 	cfs_link_table_destroy(&s->links);
+	free(s->heat);
 	free(s);
 }
 

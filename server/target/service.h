@@ -56,8 +56,23 @@ struct cfs_access_query {
 	void (*done)(struct cfs_access_query *query, uint32_t status);
 };
 
-/* All are called on the main reactor. The last three concern only stores that live there. */
+/* Asks the S3 tier for a range that is not on flash. The caller's memory until done(). */
+struct cfs_recall_query {
+	struct cfs_oid oid; /* of an object or a fragment */
+	uint32_t off, len;
+	struct cfs_file_pos pos; /* ino 0: unknown */
+	uint32_t flags; /* CFS_OBJ_READ_BLOB, _LEADER and _HOT, as received */
+	bool background; /* no client reads it */
+	/* @err: 0; -ENOENT: it is in no blob; -EAGAIN: ask again; -EBADMSG; or another -errno */
+	void (*done)(struct cfs_recall_query *query, int err);
+	/* Results: the whole checksum blocks of the range, verified. The caller frees `data`. */
+	uint8_t *data;
+	uint32_t ret_off, ret_len, obj_len;
+};
+
+/* All but the first are called on the main reactor. The last three concern its stores. */
 struct cfs_service_hooks {
+	void (*recall)(void *arg, struct cfs_recall_query *query); /* on cfs_service_bulk() */
 	void (*read_staged)(void *arg, struct cfs_staged_query *query);
 	void (*check_access)(void *arg, struct cfs_access_query *query);
 	bool (*room_coming)(void *arg); /* as in cfs_store_params */
@@ -99,6 +114,8 @@ void cfs_service_free(struct cfs_service *s);
 void cfs_service_set_map(struct cfs_service *s, struct cfs_map *map);
 
 struct cfs_reactor *cfs_service_main(struct cfs_service *s);
+/* For bulk work that belongs to no target: a data reactor, if there is one. */
+struct cfs_reactor *cfs_service_bulk(struct cfs_service *s);
 const uint8_t *cfs_service_cluster(const struct cfs_service *s);
 
 /* ---- the open targets, in the order of their ids ---- */

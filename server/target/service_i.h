@@ -14,6 +14,7 @@
 #define CFS_SERVER_TARGET_SERVICE_I_H
 
 #include "server/reactor/opstat.h"
+#include "server/target/heat.h"
 #include "server/target/request.h"
 
 #include <pthread.h>
@@ -72,6 +73,7 @@ struct cfs_service {
 	const char *absent;
 	struct cfs_timer room_timer;
 	struct cfs_link_table links;
+	struct cfs_heat *heat;
 	/* published by the main reactor */
 	pthread_mutex_t map_lock;
 	struct cfs_map *map;

@@ -2,6 +2,8 @@
 /* admin_call.c - see admin_call.h. */
 #include "admin_call.h"
 
+#include <claudefs/wire_map.h>
+
 #include "base/boottime.h"
 #include "cmd.h"
 
@@ -15,31 +17,31 @@
 #define PAUSE_US 200000u
 
 /* Return: 0, a status with the reason in @reply, -ETIME, or an error of @server. */
-static int call_leader(const char *server, const struct cfs_member_req *req, char *reply)
+static int call_leader(const char *server, const struct cmd_request *req, char *reply)
 {
 	const uint64_t end_ns = cfs_boot_ns() + PATIENCE_NS;
-	char leader[sizeof(req->addr)] = "";
+	char leader[CFS_ADDR_BYTES] = "";
 
 	for (;;) {
 		uint32_t len = 0;
-		const int rc = cmd_call_server(*leader ? leader : server, CFS_OP_MEMBER, req,
-					       sizeof(*req), reply, CFS_BODY_MAX, &len);
+		const int rc = cmd_call_server(*leader ? leader : server, req->opcode, req->body,
+					       (uint32_t)req->len, reply, CFS_BODY_MAX, &len);
 		const bool redirected = rc == CFS_E_NOTLEADER && len && !*leader;
 
 		reply[rc < 0 ? 0 : len] = 0;
-		if (rc < 0 ? !*leader : rc != EAGAIN && rc != CFS_E_NOTLEADER)
+		if (rc < 0 ? !*leader : rc != EAGAIN && rc != CFS_E_GRACE && rc != CFS_E_NOTLEADER)
 			return rc;
 		if (cfs_boot_ns() > end_ns)
-			return -ETIME;
-		if (rc != EAGAIN)
+			return rc == EAGAIN && req->opcode == CFS_OP_S3 ? rc : -ETIME;
+		if (rc != EAGAIN && rc != CFS_E_GRACE)
 			snprintf(leader, sizeof(leader), "%.*s", (int)sizeof(leader) - 1, reply);
 		if (!redirected)
-			usleep(PAUSE_US);
+			usleep(rc == CFS_E_GRACE ? PAUSE_US / 10 : PAUSE_US);
 	}
 }
 
-int cmd_admin_call(const char *verb, const char *server, const struct cfs_member_req *req,
-		   const char *refusal, json_t **ret_reply)
+int cmd_leader_call(const char *verb, const char *server, const struct cmd_request *req,
+		    const char *refusal, json_t **ret_reply)
 {
 	char *reply = malloc(CFS_BODY_MAX + 1);
 	int rc = reply ? call_leader(server, req, reply) : -ENOMEM;
@@ -60,6 +62,14 @@ int cmd_admin_call(const char *verb, const char *server, const struct cfs_member
 			 *reply ? reply : "the server refuses the request");
 	free(reply);
 	return rc ? CMD_FAIL : CMD_OK;
+}
+
+int cmd_admin_call(const char *verb, const char *server, const struct cfs_member_req *req,
+		   const char *refusal, json_t **ret_reply)
+{
+	const struct cmd_request request = { CFS_OP_MEMBER, req, sizeof(*req) };
+
+	return cmd_leader_call(verb, server, &request, refusal, ret_reply);
 }
 
 static const char *parse_id(const char *text, struct cfs_member_req *req)

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: MIT */
-/* admin_call.h - MEMBER requests, for the commands that list or change a cluster. */
+/* admin_call.h - requests to the leader, for the commands that list or change a cluster. */
 #ifndef CFS_TOOLS_ADMIN_CALL_H
 #define CFS_TOOLS_ADMIN_CALL_H
 
 #include <claudefs/wire.h>
 #include <stdbool.h>
+#include <stddef.h>
 
 #define CMD_DEFAULT_SERVER "127.0.0.1:9510"
 
@@ -18,6 +19,15 @@ struct json_t;
  */
 int cmd_admin_call(const char *verb, const char *server, const struct cfs_member_req *req,
 		   const char *refusal, struct json_t **ret_reply);
+
+/* The same for any ADMIN request whose refusals are text. */
+struct cmd_request {
+	enum cfs_opcode opcode;
+	const void *body;
+	size_t len;
+};
+int cmd_leader_call(const char *verb, const char *server, const struct cmd_request *req,
+		    const char *refusal, struct json_t **ret_reply);
 
 /* Both set req->member. The second takes [ID@]HOST:PORT, and sets req->addr too. */
 bool cmd_admin_parse_id(const char *text, struct cfs_member_req *req);

@@ -36,6 +36,7 @@ int cmd_node(int argc, char **argv);
 int cmd_target(int argc, char **argv);
 int cmd_layout(int argc, char **argv);
 int cmd_cert(int argc, char **argv);
+int cmd_s3(int argc, char **argv);
 
 /* "claudefs VERB: message" on stderr, one line; returns `code` */
 int cmd_fail(int code, const char *verb, const char *fmt, ...) CFS_PRINTF(3, 4);
@@ -69,6 +70,8 @@ void cmd_print_value(const char *key, struct json_t *v, int depth);
 struct json_t *cmd_read_reply(int fd);
 /* cmd_ask_mount() with the reply parsed. -ETIMEDOUT: the client sent none */
 int cmd_query_mount(const char *dir, const char *line, struct json_t **ret_reply);
+/* syncfs(2) of the mount that has the directory, durable on every kernel. 0 or an errno; ENOTTY: another file system */
+int cmd_sync_mount(const char *dir);
 /* The -N option of mount(8) and umount(8): joins a mount namespace, given as a file. False after a message */
 bool cmd_enter_namespace(const char *verb, const char *path);
 

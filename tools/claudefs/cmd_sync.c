@@ -13,8 +13,7 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
-/* 0 or an errno. ENOTTY: another file system */
-static int sync_mount(const char *dir)
+int cmd_sync_mount(const char *dir)
 {
 	const int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	struct statfs fs;
@@ -45,7 +44,7 @@ int cmd_sync(int argc, char **argv)
 		      option == 'h' ? stdout : stderr);
 		return option == 'h' ? CMD_OK : CMD_USAGE;
 	}
-	err = sync_mount(dir);
+	err = cmd_sync_mount(dir);
 	if (!err)
 		return CMD_OK;
 	if (err == ENOTTY)

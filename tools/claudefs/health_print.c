@@ -12,7 +12,7 @@ static long long number(const json_t *object, const char *key)
 }
 
 /* The server escapes paths. This keeps any other control character from the terminal. */
-static void print_line(const char *prefix, const json_t *string)
+void health_print_line(const char *prefix, const json_t *string)
 {
 	const char *text = json_string_value(string);
 
@@ -67,12 +67,26 @@ static void print_files(const json_t *report)
 			state && !strcmp(state, "lost") ? "! lost: " : "! unreachable: ";
 
 		if (json_is_string(path))
-			print_line(prefix, path);
+			health_print_line(prefix, path);
 		else
 			printf("%sinode %lld\n", prefix, number(file, "inode"));
 	}
 	if (unlisted > 0)
 		printf("! damaged files that are not listed: %lld\n", unlisted);
+}
+
+void health_print_recovery_point(const char *prefix, const json_t *s3)
+{
+	const json_t *point = json_object_get(s3, "recovery_point");
+	const char *mode = json_string_value(json_object_get(s3, "mode"));
+
+	if (json_is_object(point))
+		printf("%sthe recovery point is %lld s old%s\n", prefix,
+		       number(point, "age_seconds"),
+		       json_is_true(json_object_get(point, "current")) ? ", and has all changes" :
+									 "");
+	else if (mode && !strcmp(mode, "cache"))
+		printf("%sthere is no recovery point yet\n", prefix);
 }
 
 void health_print(json_t *report)
@@ -82,12 +96,13 @@ void health_print(json_t *report)
 
 	if (!report)
 		return;
-	print_line("health    ", json_object_get(report, "state"));
+	health_print_line("health    ", json_object_get(report, "state"));
 	print_counts(report);
 	print_recovery(json_object_get(report, "recovery"));
+	health_print_recovery_point("s3        ", json_object_get(report, "s3"));
 	for (size_t i = 0; i < json_array_size(problems); i++)
-		print_line("! ", json_array_get(problems, i));
+		health_print_line("! ", json_array_get(problems, i));
 	print_files(report);
 	for (size_t i = 0; i < json_array_size(warnings); i++)
-		print_line("warning   ", json_array_get(warnings, i));
+		health_print_line("warning   ", json_array_get(warnings, i));
 }

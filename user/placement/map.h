@@ -14,6 +14,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+#include "base/hash.h"
 #include "placement/erasure.h"
 
 #define CFS_MAP_TARGETS_MAX 1024u
@@ -114,11 +115,21 @@ static inline uint32_t cfs_oid_pg(const struct cfs_oid *oid)
 	return (uint32_t)(cfs_le64_to_cpu(oid->seq) >> CFS_OID_PG_SHIFT);
 }
 
+static inline uint64_t cfs_oid_hash(const struct cfs_oid *oid)
+{
+	return cfs_hash_u64(cfs_hash_u64(cfs_le64_to_cpu(oid->owner)) ^ cfs_le64_to_cpu(oid->seq));
+}
+
 /* The id and length under which the holder of @slot stores its replica or fragment. */
 struct cfs_oid cfs_oid_stored(const struct cfs_oid *object, uint32_t slot);
 uint32_t cfs_stored_len(const struct cfs_oid *object, uint32_t obj_len);
 /* The inverse: the id that extents use. */
 struct cfs_oid cfs_oid_object(const struct cfs_oid *stored);
+/* Of a fragment's id. */
+static inline uint32_t cfs_oid_slot(const struct cfs_oid *fragment)
+{
+	return (uint32_t)(cfs_le64_to_cpu(fragment->seq) >> CFS_OID_FRAGMENT_SHIFT & 15) - 1;
+}
 
 struct cfs_holder {
 	uint32_t target; /* id */

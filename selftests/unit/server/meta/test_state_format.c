@@ -88,9 +88,9 @@ static void test_log_entry(void **arg)
 	memcpy(e.buf + offsetof(struct cfs_log_hdr, time) + offsetof(struct cfs_time, nsec), &seven.nsec, 4);
 	entry_add(&e, CFS_OP_SESSION_OPEN, 0, CFS_SLOT_NONE, 0, &so, sizeof(so.req) + 3, NULL, 0);
 	entry_add(&e, CFS_OP_UNLINK, 1000, 2, 5, &ul, sizeof(ul.req) + 2, (uint64_t[]){ 1001 }, 1);
-	expect(e.buf, e.len, ENTRY("0700"));
+	expect(e.buf, e.len, ENTRY("0800"));
 	for (unsigned version = 1; version <= CFS_LOG_VERSION; version++) {
-		static const char *const golden[CFS_LOG_VERSION] = { ENTRY("0100"), ENTRY("0200"), ENTRY("0300"), ENTRY("0400"), ENTRY("0500"), ENTRY("0600"), ENTRY("0700") };
+		static const char *const golden[CFS_LOG_VERSION] = { ENTRY("0100"), ENTRY("0200"), ENTRY("0300"), ENTRY("0400"), ENTRY("0500"), ENTRY("0600"), ENTRY("0700"), ENTRY("0800") };
 
 		from_hex(golden[version - 1], buf, &len);
 		state_start(&s);
@@ -225,7 +225,7 @@ static void test_state_digest(void **arg)
 	assert_int_equal(state_truncate(&s, f, 4104), 0);
 	assert_int_equal(state_commit_inline(&s, state_file(&s, d, "small"), "bytes", 5), 0);
 	assert_int_equal(cfs_meta_digest(s.m, &digest), 0);
-	assert_int_equal(digest, 0xcf6b1e00c2995334);
+	assert_int_equal(digest, 0x86bc04ad54ff3942);
 	state_stop(&s);
 }
 
@@ -257,7 +257,7 @@ static void test_versions(void **arg)
 		cfs_meta_close(s.m);
 		if (version > CFS_STATE_VERSION) {
 			assert_int_equal(cfs_meta_open(&p, &s.m, err, sizeof(err)), -EPROTONOSUPPORT);
-			assert_non_null(strstr(err, "format version 9, this program knows 8"));
+			assert_non_null(strstr(err, "format version 10, this program knows 9"));
 			break;
 		}
 		s.m = state_open_at(s.dir, 1 << 20);

@@ -3,22 +3,23 @@
  * copies.h - whole objects for the leader's own work, in any pool: read from good holders, and
  * written to a group. A request is the caller's memory until done(), which may come at once.
  */
-#ifndef CFS_SERVER_CLUSTER_COPIES_H
-#define CFS_SERVER_CLUSTER_COPIES_H
+#ifndef CFS_SERVER_TARGET_COPIES_H
+#define CFS_SERVER_TARGET_COPIES_H
 
 #include <claudefs/types.h>
 #include <stdbool.h>
 
-struct cfs_node;
+struct cfs_reactor;
 
 struct cfs_copy_read {
 	struct cfs_oid oid;
 	uint32_t obj_len, off, len;
+	bool evicted; /* it is read from the S3 tier */
 	/* @err: as for cfs_fetch. @data: the range, verified, and borrowed for the call */
 	void (*done)(struct cfs_copy_read *r, int err, const uint8_t *data);
 };
 /* Reads only the data fragments of an erasure-coded object, and so fails until they are rebuilt. */
-void cfs_copy_read(struct cfs_node *n, struct cfs_copy_read *r);
+void cfs_copy_read(struct cfs_reactor *reactor, struct cfs_copy_read *r);
 
 struct cfs_copy_write {
 	struct cfs_oid oid;
@@ -30,6 +31,6 @@ struct cfs_copy_write {
 	bool some; /* after an error: there may be replicas all the same */
 };
 /* The data is copied at once. */
-void cfs_copy_write(struct cfs_node *n, struct cfs_copy_write *w);
+void cfs_copy_write(struct cfs_reactor *reactor, struct cfs_copy_write *w);
 
 #endif

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /* copies.c - see copies.h. */
-#include "server/cluster/copies.h"
+#include "server/target/copies.h"
 
-#include "server/cluster/node_i.h"
-#include "server/meta/staged.h"
+#include "rpc/codec.h"
 #include "server/target/fetch.h"
 
 #include <errno.h>
@@ -18,13 +17,24 @@ struct read_job {
 	struct cfs_job job;
 	struct cfs_copy_read *asked;
 	struct cfs_fetch fetch;
+	struct cfs_request recall;
 	uint32_t have;
-	uint8_t data[];
+	uint8_t *joined; /* of a range in several fragments */
 };
 
 static void release_read(struct cfs_job *job)
 {
-	free(cfs_container_of(job, struct read_job, job)->fetch.data);
+	struct read_job *j = cfs_container_of(job, struct read_job, job);
+
+	free(j->fetch.data);
+	free(j->recall.recall.data);
+	free(j->joined);
+}
+
+static void end_read(struct read_job *j, int err, const uint8_t *data)
+{
+	j->asked->done(j->asked, err, data);
+	cfs_job_free(&j->job);
 }
 
 static void read_piece(struct read_job *j);
@@ -35,18 +45,24 @@ static void piece_done(struct cfs_fetch *f, int err)
 
 	if (!err && f->off + f->len > f->ret_off + f->ret_len)
 		err = -ERANGE;
-	if (!err) {
-		memcpy(j->data + j->have, f->data + (f->off - f->ret_off), f->len);
-		j->have += f->len;
-	}
-	free(f->data);
-	f->data = NULL;
-	if (!err && j->have < j->asked->len) {
-		read_piece(j);
+	if (err || f->len == j->asked->len) {
+		end_read(j, err, err ? NULL : f->data + (f->off - f->ret_off));
 		return;
 	}
-	j->asked->done(j->asked, err, j->data);
-	cfs_job_free(&j->job);
+	if (!j->joined)
+		j->joined = malloc(j->asked->len);
+	if (!j->joined) {
+		end_read(j, -ENOMEM, NULL);
+		return;
+	}
+	memcpy(j->joined + j->have, f->data + (f->off - f->ret_off), f->len);
+	j->have += f->len;
+	free(f->data);
+	f->data = NULL;
+	if (j->have < j->asked->len)
+		read_piece(j);
+	else
+		end_read(j, 0, j->joined);
 }
 
 static void read_piece(struct read_job *j)
@@ -62,26 +78,41 @@ static void read_piece(struct read_job *j)
 	cfs_fetch(j->job.reactor, &j->fetch);
 }
 
-void cfs_copy_read(struct cfs_node *n, struct cfs_copy_read *r)
+static void recalled(struct cfs_request *r)
 {
-	struct cfs_staged staged;
+	struct read_job *j = cfs_container_of(r, struct read_job, recall);
+	const struct cfs_recall_query *q = &r->recall;
+
+	if (r->status || q->obj_len != j->asked->obj_len)
+		end_read(j, r->status ? cfs_status_errno(r->status) : -ERANGE, NULL);
+	else
+		end_read(j, 0, q->data + (q->off - q->ret_off));
+}
+
+void cfs_copy_read(struct cfs_reactor *reactor, struct cfs_copy_read *r)
+{
 	struct read_job *j;
 
 	if (!r->len || (uint64_t)r->off + r->len > r->obj_len) {
 		r->done(r, -ERANGE, NULL);
 		return;
 	}
-	if (!cfs_meta_staged_get(n->meta, &r->oid, &staged) && staged.len == r->obj_len) {
-		r->done(r, 0, staged.data + r->off);
-		return;
-	}
-	j = cfs_job_new(cfs_service_main(n->service), sizeof(*j) + r->len, release_read);
+	j = cfs_job_new(reactor, sizeof(*j), release_read);
 	if (!j) {
 		r->done(r, -ENOMEM, NULL);
 		return;
 	}
 	j->asked = r;
-	read_piece(j);
+	if (!r->evicted) {
+		read_piece(j);
+		return;
+	}
+	j->recall = (struct cfs_request){
+		.type = CFS_REQUEST_RECALL,
+		.done = recalled,
+		.recall = { .oid = r->oid, .off = r->off, .len = r->len, .background = true }
+	};
+	cfs_request_submit(reactor, &j->recall);
 }
 
 /* ---- writing ---- */
@@ -238,12 +269,11 @@ static int encode(struct write_job *j, enum cfs_pool_id pool)
 	return 0;
 }
 
-void cfs_copy_write(struct cfs_node *n, struct cfs_copy_write *w)
+void cfs_copy_write(struct cfs_reactor *reactor, struct cfs_copy_write *w)
 {
 	const enum cfs_pool_id pool = cfs_pg_pool(cfs_oid_pg(&w->oid));
-	struct write_job *j =
-		cfs_job_new(cfs_service_main(n->service),
-			    sizeof(*j) + CFS_EC_WIDTH_MAX * sizeof(j->parts[0]), release_write);
+	struct write_job *j = cfs_job_new(
+		reactor, sizeof(*j) + CFS_EC_WIDTH_MAX * sizeof(j->parts[0]), release_write);
 
 	CFS_ASSERT(pool < CFS_POOLS && w->len && w->len <= CFS_OBJECT_MAX);
 	w->some = false;

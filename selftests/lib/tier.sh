@@ -1,0 +1,57 @@
+# shellcheck shell=bash
+# tier.sh - helpers for cases of the S3 tier. Source it after cluster.sh and s3.sh.
+#
+# The gate runs them against the fake store, and the long lane against radosgw.
+
+tier_store() { if in_gate; then s3_start fake; else s3_start; fi; }
+tier_section() { # [LINE...]: prints an [s3] section with small blobs and short delays
+	printf '\n[s3]\n'
+	printf '%s\n' "$@" "endpoint = $S3_ENDPOINT" "bucket = $S3_BUCKET" "region = $S3_REGION" \
+		"prefix = fs" "blob_size = 16M" "upload_seconds = 1" | awk '!seen[$1]++'
+}
+tier_configure() { # CONFIGURATION [LINE...]: replaces its [s3] section, which comes last
+	sed -i '/^\[s3\]$/,$d' "$1"
+	tier_section "${@:2}" >>"$1"
+}
+tier_restart() { # [LINE...]: of the single server, with these settings
+	cluster_stop
+	tier_configure "$T_DIR/claudefsd.conf" "$@"
+	cluster_restart
+}
+tier_start() { # FLASH [LINE...]: the store and one server, listening on a free address
+	[ "$T_ISOLATED" != net ] || ip link set lo up
+	tier_store
+	cluster_start "$1"
+	tier_restart "${@:2}"
+}
+
+tier() { "$T_BIN/claudefs" s3 "$@"; }
+tier_json() { # EXPRESSION COMMAND...: a Python expression over the JSON output `s`
+	"${@:2}" --json | python3 -c "import json, sys; s = json.load(sys.stdin); M = 2**20; print($1)"
+}
+tier_value() { tier_json "$1" tier status "${TIER_SERVER:-${CLUSTER_ADDR%%,*}}"; } # EXPRESSION
+tier_where() { tier_json "$1" tier where "${@:2}"; } # EXPRESSION PATH...
+tier_holds() { [ "$(tier_value "$1" 2>/dev/null)" = True ]; }
+tier_expect() { # WHAT EXPRESSION: becomes true of the status
+	if wait_for 90 tier_holds "$2"; then ok "$1"; else not_ok "$1" "$(tier_value s)"; fi
+}
+tier_health() { "$T_BIN/claudefs" health "${TIER_SERVER:-${CLUSTER_ADDR%%,*}}" || true; }
+tier_health_says() { [[ $(tier_health) =~ $1 ]]; }
+tier_expect_health() { # WHAT REGEX
+	if wait_for 90 tier_health_says "$2"; then ok "$1"; else not_ok "$1" "$(tier_health)"; fi
+}
+tier_blobs() { s3_ls fs/blobs/ | cut -d' ' -f1; }
+
+# The content of a file follows from its base name and size, so nothing is kept to compare with.
+tier_bytes() { # NAME BYTES
+	openssl enc -aes-128-ctr -K "$(md5sum <<<"${1##*/}" | cut -c1-32)" -iv "$(printf %032d 0)" \
+		</dev/zero 2>/dev/null | head -c "$2"
+}
+tier_write() { # PATH MIB
+	dd of="$1" bs=1M iflag=fullblock conv=fsync status=none < <(tier_bytes "$1" $(($2 << 20)))
+}
+tier_verify() { cmp "$1" <(tier_bytes "$1" $(($2 << 20))); } # PATH MIB
+tier_remount() { # NAME: with empty caches
+	cluster_umount "$1"
+	cluster_mount "$1"
+}

@@ -1,0 +1,22 @@
+/* SPDX-License-Identifier: MIT */
+/* node_s3.h - connects the S3 tier (server/s3) to a node's state, leadership and connections. */
+#ifndef CFS_SERVER_CLUSTER_NODE_S3_H
+#define CFS_SERVER_CLUSTER_NODE_S3_H
+
+#include "server/target/serve.h"
+
+struct cfs_node;
+
+/* After the service is open: every node can pass reads on. 0 or -ENOMEM. */
+int cfs_node_s3_open(struct cfs_node *n);
+/* The service's hook. */
+void cfs_node_s3_recall(void *node, struct cfs_recall_query *query);
+/* False, with n->why, if the state has data in a bucket and this server has none configured. */
+bool cfs_node_s3_can_start(struct cfs_node *n);
+/* After each entry. */
+void cfs_node_s3_applied(struct cfs_node *n);
+/* CFS_OP_S3. With @is_admin false, only the actions that change nothing. */
+void cfs_node_s3_command(struct cfs_node *n, struct cfs_caller *caller, const struct cfs_msg *msg,
+			 bool is_admin);
+
+#endif

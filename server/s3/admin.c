@@ -1,0 +1,179 @@
+// SPDX-License-Identifier: MIT
+/* admin.c - answers CFS_OP_S3; see wire_s3.h. */
+#include "server/s3/tier_i.h"
+
+#include <claudefs/wire_s3.h>
+
+#include "rpc/codec.h"
+
+#include <jansson.h>
+#include <sys/stat.h>
+
+#define RECORDS_MAX 4u /* outstanding, beyond which a command has to come again */
+
+_Static_assert(CFS_S3_INODES_MAX <= CFS_TIER_STEP, "a request fits a record");
+
+static json_t *flush(struct cfs_tier *t, const struct cfs_s3_req *req)
+{
+	const struct cfs_tier_state *s = tier_state(t);
+	const uint64_t ticket = req->ticket ? cfs_le64_to_cpu(req->ticket) : s->next_ticket;
+	const uint64_t index = req->ticket ? cfs_le64_to_cpu(req->index) : s->changed_index;
+	const bool covered = t->p.policy.mode != CFS_S3_CACHE || s->points[0].index >= index;
+
+	t->term.flushes += !req->ticket;
+	t->term.flush_ticket = cfs_max(t->term.flush_ticket, cfs_min(ticket, s->next_ticket));
+	t->term.point_index = cfs_max(t->term.point_index, cfs_min(index, s->changed_index));
+	return json_pack("{s:I, s:I, s:b, s:I}", "ticket", (json_int_t)ticket, "index",
+			 (json_int_t)index, "done", covered && cfs_tier_first_local(t) >= ticket,
+			 "pending_bytes", (json_int_t)s->residences[CFS_LOCAL].bytes);
+}
+
+/* A request about files. It ends after CFS_TIER_STEP extents. */
+struct survey {
+	enum cfs_s3_action action;
+	unsigned extents_left, n_demoted, n_ranges;
+	uint64_t bytes[CFS_RESIDENCES], pinned_bytes, pending_bytes, pending;
+	struct cfs_tier_extent extents[CFS_TIER_STEP];
+	struct cfs_oid demoted[CFS_TIER_STEP];
+	struct cfs_tier_range ranges[CFS_TIER_STEP];
+};
+
+/* Return: whether its pin has to change. */
+static bool survey_extent(struct survey *s, const struct cfs_tier_extent *e)
+{
+	const struct cfs_tier_object *o = &e->object;
+	const bool repin = s->action >= CFS_S3_PIN && e->pinned != (s->action == CFS_S3_PIN);
+	bool pending = repin;
+
+	s->bytes[o->residence == CFS_UNTRACKED ? CFS_LOCAL : o->residence] += e->len;
+	s->pinned_bytes += o->pins ? e->len : 0;
+	if (s->action == CFS_S3_PIN)
+		pending |= cfs_is_evicted(o->residence);
+	if (s->action == CFS_S3_EVICT && !o->pins && !cfs_is_evicted(o->residence)) {
+		pending = true;
+		if (o->queue != CFS_QUEUE_LEAVING)
+			s->demoted[s->n_demoted++] = o->oid;
+	}
+	s->pending += pending;
+	s->pending_bytes += pending ? e->len : 0;
+	return repin;
+}
+
+/* Return: 1 if it has reached the file's end; 0 with *off moved on; or -errno. */
+static int survey_file(struct survey *s, struct cfs_meta *meta, uint64_t ino, uint64_t *off)
+{
+	const struct cfs_tier_range range = { cfs_cpu_to_le64(ino), cfs_cpu_to_le64(*off) };
+	const int got = cfs_meta_tier_extents(meta, ino, *off, s->extents, s->extents_left);
+	struct cfs_attr attr;
+	bool repin;
+
+	if (got < 0 || cfs_meta_getattr(meta, ino, &attr))
+		return got < 0 && got != -ENOENT ? got : 1;
+	repin = s->action >= CFS_S3_PIN &&
+		!(cfs_le32_to_cpu(attr.flags) & CFS_IF_PINNED) == (s->action == CFS_S3_PIN) &&
+		(S_ISREG(cfs_le32_to_cpu(attr.mode)) || S_ISDIR(cfs_le32_to_cpu(attr.mode)));
+	s->pending += repin;
+	for (const struct cfs_tier_extent *e = s->extents; e < s->extents + got; e++) {
+		repin |= e->object.len && survey_extent(s, e);
+		*off = e->off + e->len;
+	}
+	if (repin)
+		s->ranges[s->n_ranges++] = range;
+	s->extents_left -= (unsigned)got;
+	return s->extents_left > 0;
+}
+
+static void start_work(struct cfs_tier *t, const struct survey *s)
+{
+	if (s->n_ranges)
+		cfs_tier_log(t, &(struct tier_record){
+					s->action == CFS_S3_PIN ? CFS_TIER_PIN : CFS_TIER_UNPIN,
+					.items = s->ranges,
+					.item_bytes = s->n_ranges * sizeof(s->ranges[0]) });
+	if (s->action == CFS_S3_EVICT) {
+		cfs_tier_log_objects(t, CFS_TIER_DEMOTE, s->demoted, s->n_demoted);
+		t->term.hurry_until_ns = tier_now(t) + TIER_SECOND;
+	}
+	if (s->action != CFS_S3_WHERE && s->bytes[CFS_EVICTING])
+		cfs_shard_delete_soon(t->shard);
+}
+
+static uint32_t on_files(struct cfs_tier *t, const struct cfs_s3_req *req, const uint8_t *inodes,
+			 uint32_t count, json_t **ret_reply)
+{
+	struct survey *s = calloc(1, sizeof(*s));
+	uint64_t off = cfs_le64_to_cpu(req->off);
+	uint32_t done = 0;
+	int rc = 1;
+
+	if (!s)
+		return ENOMEM;
+	s->action = (enum cfs_s3_action)cfs_le32_to_cpu(req->action);
+	s->extents_left = CFS_TIER_STEP;
+	for (; done < count; done++, off = 0) {
+		rc = survey_file(s, t->meta, cfs_get_le64(inodes + done * sizeof(cfs_le64)), &off);
+		if (rc != 1)
+			break;
+	}
+	if (rc >= 0) {
+		start_work(t, s);
+		*ret_reply = json_pack(
+			"{s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I}", "inodes", (json_int_t)done,
+			"off", (json_int_t)off, "pending", (json_int_t)s->pending, "pending_bytes",
+			(json_int_t)s->pending_bytes, "flash_only_bytes",
+			(json_int_t)s->bytes[CFS_LOCAL], "cached_bytes",
+			(json_int_t)s->bytes[CFS_CACHED], "evicted_bytes",
+			(json_int_t)s->bytes[CFS_EVICTING] + (json_int_t)s->bytes[CFS_EVICTED],
+			"pinned_bytes", (json_int_t)s->pinned_bytes);
+	}
+	free(s);
+	return rc < 0 ? EIO : 0;
+}
+
+/* 0 if the action can start now. */
+static uint32_t obstacle(struct cfs_tier *t, enum cfs_s3_action action, const char **ret_why)
+{
+	const struct tier_failure *failure = cfs_tier_failure(t);
+	const bool needs_store = action != CFS_S3_WHERE && action != CFS_S3_UNPIN;
+
+	if (t->stale)
+		return CFS_E_GRACE;
+	if (needs_store && (t->term.refusal[0] || failure)) {
+		*ret_why = t->term.refusal[0] ? t->term.refusal : failure->why;
+		return t->term.refusal[0] ? EPERM : EAGAIN;
+	}
+	if (!t->term.last_id || tier_state(t)->adopting ||
+	    t->term.logged - t->term.applied > RECORDS_MAX ||
+	    (action == CFS_S3_EVICT && !cfs_claim_is_fresh(t)))
+		return CFS_E_GRACE;
+	return 0;
+}
+
+uint32_t cfs_tier_command(struct cfs_tier *t, const uint8_t *body, uint32_t len, json_t **ret_reply,
+			  const char **ret_why)
+{
+	struct cfs_s3_req req;
+	uint32_t action, count, status;
+
+	if (len < sizeof(req) || (len - sizeof(req)) % sizeof(cfs_le64))
+		return CFS_E_PROTO;
+	memcpy(&req, body, sizeof(req));
+	action = cfs_le32_to_cpu(req.action);
+	count = (uint32_t)((len - sizeof(req)) / sizeof(cfs_le64));
+	if (action < CFS_S3_STATUS || action > CFS_S3_UNPIN || count > CFS_S3_INODES_MAX)
+		return CFS_E_PROTO;
+	if (!t->meta)
+		return CFS_E_NOTLEADER;
+	if (action == CFS_S3_STATUS) {
+		*ret_reply = cfs_tier_json(t, t->meta);
+		return 0;
+	}
+	status = obstacle(t, (enum cfs_s3_action)action, ret_why);
+	if (status)
+		return status;
+	cfs_tier_kick(t);
+	if (action != CFS_S3_FLUSH)
+		return on_files(t, &req, body + sizeof(req), count, ret_reply);
+	*ret_reply = flush(t, &req);
+	return 0;
+}

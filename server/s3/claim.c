@@ -1,0 +1,118 @@
+// SPDX-License-Identifier: MIT
+/*
+ * claim.c - claims the prefix with a conditional PUT, and keeps checking that it is still ours.
+ *
+ * A restore gives the prefix to a new cluster, and the old one must then stop writing and deleting.
+ * A cluster that has stored something never claims again: an empty prefix is the wrong one.
+ */
+#include "server/s3/tier_i.h"
+
+#include <stdio.h>
+
+#define CHECK_NS (30 * TIER_SECOND)
+#define FRESH_NS (2 * TIER_SECOND)
+#define RETRY_NS TIER_SECOND
+#define REFUSED_RETRY_NS (5 * TIER_SECOND)
+
+struct claim {
+	struct tier_job job;
+	struct tier_call call;
+	bool asked;
+	uint64_t asked_ns;
+	char text[CFS_S3_OWNER_BYTES + 1];
+};
+
+bool cfs_claim_is_fresh(struct cfs_tier *t)
+{
+	if (t->term.owner && tier_within(t, t->term.owner_seen_ns, FRESH_NS))
+		return true;
+	if (t->term.owner_wanted_ns <= t->term.owner_seen_ns) {
+		t->term.owner_wanted_ns = tier_now(t);
+		cfs_tier_kick(t);
+	}
+	return false;
+}
+
+static void submit(struct claim *c)
+{
+	strcpy(c->call.req.key, CFS_S3_OWNER_KEY);
+	c->call.req.urgent = true;
+	c->asked = true;
+	c->asked_ns = tier_now(c->job.tier);
+	cfs_tier_call(c->job.tier, &c->call);
+}
+
+static void read_owner(struct claim *c)
+{
+	c->call.req = (struct cfs_bucket_req){
+		.verb = CFS_BUCKET_GET, .get = { .buf = (uint8_t *)c->text, .len = sizeof(c->text) }
+	};
+	submit(c);
+}
+
+static void write_owner(struct claim *c)
+{
+	cfs_s3_owner_text(c->text, cfs_service_cluster(c->job.tier->p.service));
+	cfs_tier_prepare_put(&c->call, c->text, CFS_S3_OWNER_BYTES);
+	c->call.req.put.exclusive = true;
+	submit(c);
+}
+
+static void refuse(struct cfs_tier *t, const char *why)
+{
+	if (strcmp(t->term.refusal, why) != 0)
+		cfs_err("S3: %s", why);
+	snprintf(t->term.refusal, sizeof(t->term.refusal), "%s", why);
+	t->term.owner = false;
+}
+
+static void judge(struct claim *c)
+{
+	const struct cfs_bucket_req *req = &c->call.req;
+	struct cfs_tier *t = c->job.tier;
+	char why[CFS_BUCKET_WHY_MAX];
+
+	if (req->verb == CFS_BUCKET_PUT) {
+		if (!req->rc || req->rc == -EEXIST)
+			read_owner(c);
+	} else if (req->rc == -ENOENT) {
+		if (tier_state(t)->blob_bytes)
+			refuse(t, "the prefix has no owner, so this cluster's blobs are elsewhere: "
+				  "check endpoint, bucket and prefix");
+		else
+			write_owner(c);
+	} else if (req->rc && req->rc != -ERANGE) {
+		return;
+	} else if (cfs_s3_owner_is(req->get.buf, req->rc ? 0 : req->get.size,
+				   cfs_service_cluster(t->p.service), why)) {
+		t->term.owner = true;
+		t->term.owner_seen_ns = tier_now(t);
+		t->term.refusal[0] = 0;
+	} else {
+		refuse(t, why);
+	}
+}
+
+static uint64_t interval_ns(const struct cfs_tier *t)
+{
+	if (t->term.refusal[0])
+		return REFUSED_RETRY_NS;
+	if (!t->term.owner || t->term.failures[CFS_BUCKET_GET].since_ns ||
+	    t->term.owner_wanted_ns > t->term.owner_seen_ns)
+		return RETRY_NS;
+	return CHECK_NS;
+}
+
+static void step(struct tier_job *job)
+{
+	struct claim *c = cfs_container_of(job, struct claim, job);
+
+	if (c->asked && !c->call.busy) {
+		c->asked = false;
+		judge(c);
+	}
+	if (!c->asked && !tier_within(job->tier, c->asked_ns, interval_ns(job->tier)))
+		read_owner(c);
+}
+
+const struct tier_job_type cfs_claim_job = { .size = sizeof(struct claim), .step = step };

@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: MIT
+/* names.c - see names.h. */
+#include "server/s3/names.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+void cfs_s3_owner_text(char text[CFS_S3_OWNER_BYTES + 1], const uint8_t cluster[16])
+{
+	for (unsigned i = 0; i < 16; i++)
+		text += sprintf(text, "%s%02x", i >= 4 && i <= 10 && i % 2 == 0 ? "-" : "",
+				cluster[i]);
+	memcpy(text, "\n", 2);
+}
+
+bool cfs_s3_owner_is(const uint8_t *content, uint64_t size, const uint8_t cluster[16],
+		     char why[CFS_BUCKET_WHY_MAX])
+{
+	char ours[CFS_S3_OWNER_BYTES + 1], theirs[CFS_S3_OWNER_BYTES + 1] = "";
+
+	cfs_s3_owner_text(ours, cluster);
+	if (size == CFS_S3_OWNER_BYTES)
+		memcpy(theirs, content, CFS_S3_OWNER_BYTES);
+	if (strcmp(ours, theirs) == 0)
+		return true;
+	if (strspn(theirs, "0123456789abcdef-") == CFS_S3_OWNER_BYTES - 1)
+		snprintf(why, CFS_BUCKET_WHY_MAX, "the prefix belongs to another cluster, %.36s",
+			 theirs);
+	else
+		snprintf(why, CFS_BUCKET_WHY_MAX,
+			 "the prefix has an '%s' key that names no cluster", CFS_S3_OWNER_KEY);
+	return false;
+}
+
+const char *cfs_s3_prefix(enum cfs_s3_kind kind)
+{
+	return kind == CFS_S3_BLOB ? "blobs/" : kind == CFS_S3_STATE ? "state/" : "points/";
+}
+
+void cfs_s3_key(char key[CFS_BUCKET_KEY_MAX], enum cfs_s3_kind kind, uint64_t id, uint32_t part)
+{
+	if (kind == CFS_S3_STATE)
+		snprintf(key, CFS_BUCKET_KEY_MAX, "%s%016" PRIx64 "-%08" PRIx32,
+			 cfs_s3_prefix(kind), id, part);
+	else
+		snprintf(key, CFS_BUCKET_KEY_MAX, "%s%016" PRIx64, cfs_s3_prefix(kind), id);
+}
+
+uint64_t cfs_s3_key_id(const char *key, enum cfs_s3_kind kind)
+{
+	const size_t skip = strlen(cfs_s3_prefix(kind));
+	char again[CFS_BUCKET_KEY_MAX], *end;
+	uint64_t id;
+
+	if (strlen(key) <= skip)
+		return 0;
+	id = strtoull(key + skip, &end, 16);
+	cfs_s3_key(again, kind, id, *end ? (uint32_t)strtoul(end + 1, NULL, 16) : 0);
+	return strcmp(key, again) == 0 ? id : 0;
+}

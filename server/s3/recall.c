@@ -1,0 +1,359 @@
+// SPDX-License-Identifier: MIT
+/* recall.c - see recall.h. */
+#include "server/s3/recall.h"
+
+#include <claudefs/wire_s3.h>
+
+#include "server/s3/chunks.h"
+#include "server/s3/pattern.h"
+#include "server/store/codec.h"
+#include "server/target/fetch.h"
+
+#include <errno.h>
+#include <stdatomic.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define AHEAD_EXTENTS 128u
+#define AHEAD_BYTES_MAX (128 * CFS_MIB)
+#define BLOBS_TRIED_MAX 4u /* a repack may move the object during a read */
+
+struct cfs_recall {
+	struct cfs_recall_params p;
+	struct cfs_chunks *chunks;
+	struct cfs_pattern *pattern;
+	_Atomic bool enabled;
+};
+
+struct cfs_recall *cfs_recall_new(const struct cfs_recall_params *p)
+{
+	struct cfs_recall *recall = calloc(1, sizeof(*recall));
+
+	if (!recall)
+		return NULL;
+	recall->p = *p;
+	if (!p->bucket)
+		return recall;
+	recall->enabled = true;
+	recall->chunks = cfs_chunks_new(p->reactor, p->bucket, p->cache_bytes);
+	recall->pattern = cfs_pattern_new(cfs_min(p->cache_bytes / 2, (uint64_t)AHEAD_BYTES_MAX));
+	if (recall->chunks && recall->pattern)
+		return recall;
+	cfs_recall_free(recall);
+	return NULL;
+}
+
+void cfs_recall_free(struct cfs_recall *recall)
+{
+	if (!recall)
+		return;
+	cfs_chunks_free(recall->chunks);
+	free(recall->pattern);
+	free(recall);
+}
+
+void cfs_recall_enable(struct cfs_recall *recall)
+{
+	atomic_store_explicit(&recall->enabled, true, memory_order_relaxed);
+}
+
+static void post(struct cfs_clock *to, struct cfs_mail *mail, void (*fn)(struct cfs_mail *mail))
+{
+	mail->fn = fn;
+	cfs_clock_post(to, mail);
+}
+
+/* ---- read-ahead ---- */
+
+struct ahead_job {
+	struct cfs_job job;
+	struct cfs_recall *recall;
+	struct cfs_mail mail;
+	uint64_t ino, from, to;
+	int count;
+	struct cfs_tier_extent extents[AHEAD_EXTENTS];
+};
+
+static void fetch_ahead(struct cfs_mail *mail)
+{
+	struct ahead_job *j = cfs_container_of(mail, struct ahead_job, mail);
+
+	for (int i = 0; i < j->count && j->extents[i].off < j->to; i++)
+		if (j->extents[i].off >= j->from && cfs_is_evicted(j->extents[i].object.residence))
+			cfs_chunks_prefetch(j->recall->chunks, &j->extents[i].object);
+	cfs_job_free(&j->job);
+}
+
+static void look_ahead(struct cfs_mail *mail)
+{
+	struct ahead_job *j = cfs_container_of(mail, struct ahead_job, mail);
+	const struct cfs_recall_params *p = &j->recall->p;
+	struct cfs_meta *meta = p->state(p->arg);
+
+	if (meta)
+		j->count = cfs_meta_tier_extents(meta, j->ino, j->from, j->extents, AHEAD_EXTENTS);
+	post(cfs_reactor_clock(p->reactor), mail, fetch_ahead);
+}
+
+static void read_ahead(struct cfs_recall *recall, uint64_t ino, const struct cfs_ahead *ahead)
+{
+	struct ahead_job *j =
+		ahead->from < ahead->to ? cfs_job_new(recall->p.reactor, sizeof(*j), NULL) : NULL;
+
+	if (!j)
+		return;
+	j->recall = recall;
+	j->ino = ino;
+	j->from = ahead->from;
+	j->to = ahead->to;
+	post(recall->p.main_clock, &j->mail, look_ahead);
+}
+
+/* ---- one read ---- */
+
+struct read_job {
+	struct cfs_job job;
+	struct cfs_recall *recall;
+	struct cfs_recall_query *query;
+	struct cfs_access access;
+	struct cfs_mail mail;
+	struct cfs_locate locate;
+	int located;
+	unsigned blobs_tried;
+	struct cfs_chunk_read read;
+	struct cfs_peer_call call;
+	struct {
+		struct cfs_obj_read_req read;
+		struct cfs_obj_read_opts opts;
+		struct cfs_file_pos pos;
+	} body;
+};
+
+static void finish(struct read_job *j, int err)
+{
+	j->query->done(j->query, err);
+	cfs_job_free(&j->job);
+}
+
+static int make_result(struct cfs_recall_query *q, uint32_t obj_len)
+{
+	if (q->off >= obj_len || obj_len > CFS_OBJECT_MAX)
+		return -EINVAL;
+	q->obj_len = obj_len;
+	q->ret_off = (uint32_t)cfs_align_down(q->off, CFS_CRC_BLOCK);
+	q->ret_len = cfs_min((uint32_t)cfs_align_up(q->off + q->len, CFS_CRC_BLOCK), obj_len) -
+		     q->ret_off;
+	free(q->data);
+	q->data = malloc(q->ret_len);
+	return q->data ? 0 : -ENOMEM;
+}
+
+static void read_here(struct read_job *j);
+static void locate(struct read_job *j);
+
+static int take_reply(struct cfs_recall_query *q, const struct cfs_msg *reply)
+{
+	uint32_t crcs[CFS_OBJECT_CRCS];
+	struct cfs_obj_read_rep rep;
+	int rc = cfs_object_reply(reply, &rep, crcs);
+
+	if (!rc)
+		rc = make_result(q, cfs_le32_to_cpu(rep.obj_len));
+	if (rc)
+		return rc;
+	if (cfs_le32_to_cpu(rep.off) != q->ret_off || cfs_le32_to_cpu(rep.len) != q->ret_len)
+		return -EPROTO;
+	memcpy(q->data, reply->payload, q->ret_len);
+	return 0;
+}
+
+static void passed_on(struct cfs_peer_call *call, int err, struct cfs_msg *reply)
+{
+	struct read_job *j = cfs_container_of(call, struct read_job, call);
+
+	if (!err)
+		finish(j, take_reply(j->query, reply));
+	else if (cfs_le32_to_cpu(j->body.opts.flags) & CFS_OBJ_READ_LEADER)
+		finish(j, -EAGAIN);
+	else
+		read_here(j);
+}
+
+static void pass_on(struct read_job *j, const char *addr, uint32_t flags)
+{
+	const struct cfs_recall_query *q = j->query;
+	int rc;
+
+	j->body.read = (struct cfs_obj_read_req){ .oid = q->oid,
+						  .off = cfs_cpu_to_le32(q->off),
+						  .len = cfs_cpu_to_le32(q->len) };
+	j->body.opts.flags = cfs_cpu_to_le32(CFS_OBJ_READ_BLOB | CFS_OBJ_READ_FILE | flags);
+	j->body.pos = q->pos;
+	j->call = (struct cfs_peer_call){ .opcode = CFS_OP_OBJ_READ,
+					  .body = &j->body,
+					  .body_len = sizeof(j->body),
+					  .done = passed_on };
+	rc = cfs_peer_call(cfs_reactor_peers(j->job.reactor), addr, &j->call);
+	if (rc)
+		passed_on(&j->call, rc, NULL);
+}
+
+static void chunk_read(struct cfs_chunk_read *read, int err)
+{
+	struct read_job *j = cfs_container_of(read, struct read_job, read);
+	struct cfs_access done = j->access;
+
+	if (err == -EBADMSG && ++j->blobs_tried < BLOBS_TRIED_MAX) {
+		j->locate.bad_blob = read->object.blob;
+		locate(j);
+		return;
+	}
+	if (done.off + done.len >= j->query->obj_len)
+		done.len = CFS_OBJECT_MAX - done.off; /* its last page may be short */
+	if (!err && !j->query->background)
+		cfs_pattern_note(j->recall->pattern, &done);
+	finish(j, err);
+}
+
+/* A data fragment is a range of the object, padded with zeros. */
+static void read_object(struct read_job *j, const struct cfs_tier_object *object)
+{
+	struct cfs_recall_query *q = j->query;
+	const bool whole = cfs_oid_eq(&q->oid, &object->oid);
+	const uint32_t stored_len = whole ? object->len : cfs_stored_len(&q->oid, object->len);
+	const uint32_t start = whole ? 0 : cfs_oid_slot(&q->oid) * stored_len;
+	const int rc = make_result(q, stored_len);
+
+	if (rc) {
+		finish(j, rc);
+		return;
+	}
+	j->read.object = *object;
+	j->read.off = cfs_min(start + q->ret_off, object->len);
+	j->read.len = cfs_min(q->ret_len, object->len - j->read.off);
+	j->read.to = q->data;
+	j->read.done = chunk_read;
+	memset(q->data + j->read.len, 0, q->ret_len - j->read.len);
+	if (j->read.len)
+		cfs_chunks_read(j->recall->chunks, &j->read);
+	else
+		finish(j, 0);
+}
+
+static void on_located(struct cfs_mail *mail)
+{
+	struct read_job *j = cfs_container_of(mail, struct read_job, mail);
+
+	if (!j->located)
+		read_object(j, &j->locate.object);
+	else if (j->located != -EREMOTE)
+		finish(j, j->located);
+	else if (j->query->flags & CFS_OBJ_READ_LEADER)
+		finish(j, -EAGAIN);
+	else
+		pass_on(j, j->locate.leader,
+			CFS_OBJ_READ_LEADER | (j->locate.hot ? CFS_OBJ_READ_HOT : 0));
+}
+
+static void located(struct cfs_locate *answer, int err)
+{
+	struct read_job *j = cfs_container_of(answer, struct read_job, locate);
+
+	j->located = err;
+	post(cfs_reactor_clock(j->job.reactor), &j->mail, on_located);
+}
+
+static void ask_main(struct cfs_mail *mail)
+{
+	struct read_job *j = cfs_container_of(mail, struct read_job, mail);
+
+	j->recall->p.locate(j->recall->p.arg, &j->locate);
+}
+
+static void locate(struct read_job *j)
+{
+	j->locate.done = located;
+	post(j->recall->p.main_clock, &j->mail, ask_main);
+}
+
+static void read_here(struct read_job *j)
+{
+	struct cfs_recall *recall = j->recall;
+	struct cfs_tier_object object;
+
+	if (recall->chunks && !j->query->background) {
+		struct cfs_ahead ahead = { .sequential = true };
+
+		j->locate.hot = j->query->flags & CFS_OBJ_READ_HOT ||
+				cfs_pattern_repeats(recall->pattern, &j->access);
+		if (!j->locate.hot || j->query->flags & CFS_OBJ_READ_LEADER)
+			ahead = cfs_pattern_follow(recall->pattern, &j->access);
+		j->read.whole = ahead.sequential;
+		read_ahead(recall, j->access.ino, &ahead);
+	}
+	if (recall->chunks && !j->locate.hot &&
+	    cfs_chunks_locate(recall->chunks, &j->locate.oid, &object))
+		read_object(j, &object);
+	else
+		locate(j);
+}
+
+/* Rendezvous hashing over the metadata servers that are up. NULL if there is none. */
+static const char *reader_of(const struct cfs_map *map, uint64_t key)
+{
+	const char *addr = NULL;
+	uint64_t best = 0;
+
+	for (uint32_t i = 0; map && i < map->n_targets; i++) {
+		const struct cfs_map_node *node = &map->nodes[map->targets[i].node];
+		const uint64_t score = cfs_hash_u64(cfs_hash_u64(key) + node->id);
+
+		if (node->metadata && map->targets[i].up && score >= best) {
+			best = score;
+			addr = node->addr;
+		}
+	}
+	return addr;
+}
+
+static bool is_parity(const struct cfs_oid *stored, const struct cfs_oid *object)
+{
+	return !cfs_oid_eq(stored, object) &&
+	       cfs_oid_slot(stored) >= cfs_pool_code(cfs_pg_pool(cfs_oid_pg(stored))).data;
+}
+
+void cfs_recall_read(struct cfs_recall *recall, struct cfs_recall_query *query)
+{
+	const struct cfs_oid oid = cfs_oid_object(&query->oid);
+	const uint64_t ino = cfs_le64_to_cpu(query->pos.ino);
+	const char *reader = NULL;
+	struct read_job *j;
+
+	if (!atomic_load_explicit(&recall->enabled, memory_order_relaxed) ||
+	    cfs_pg_pool(cfs_oid_pg(&oid)) >= CFS_POOLS || is_parity(&query->oid, &oid)) {
+		query->done(query, -ENOENT);
+		return;
+	}
+	j = cfs_job_new(recall->p.reactor, sizeof(*j), NULL);
+	if (!j) {
+		query->done(query, -ENOMEM);
+		return;
+	}
+	j->recall = recall;
+	j->query = query;
+	j->locate.oid = oid;
+	j->access = (struct cfs_access){ .oid = query->oid,
+					 .off = query->off,
+					 .len = query->len,
+					 .ino = ino,
+					 .file_off = cfs_le64_to_cpu(query->pos.off),
+					 .now_ns = cfs_clock_boot_ns(
+						 cfs_reactor_clock(recall->p.reactor)) };
+	if (!query->flags && !query->background)
+		reader = reader_of(cfs_reactor_map(recall->p.reactor),
+				   ino ? ino : cfs_oid_hash(&oid));
+	if (reader && strcmp(reader, recall->p.address) != 0)
+		pass_on(j, reader, 0);
+	else
+		read_here(j);
+}

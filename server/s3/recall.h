@@ -1,0 +1,50 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * recall.h - reads of objects that are not on flash. Runs on the node's bulk reactor.
+ *
+ * Any node may be asked, because clients go to an object's targets. It passes the read on to the
+ * metadata server that the file's inode number selects, so that one cache and one read-ahead window
+ * serve all replicas and fragments. That server looks the blob up in its own state. It passes the
+ * read on to the leader if its state may be out of date, or if the object is worth promoting.
+ */
+#ifndef CFS_SERVER_S3_RECALL_H
+#define CFS_SERVER_S3_RECALL_H
+
+#include "s3/bucket.h"
+#include "server/meta/tier.h"
+#include "server/target/request.h"
+
+struct cfs_recall;
+
+/* A question for the main reactor. The caller's memory until done(). */
+struct cfs_locate {
+	struct cfs_oid oid;
+	bool hot;
+	uint64_t bad_blob; /* it was looked for there in vain, or 0 */
+	/* @err: 0 with `object`; -EREMOTE with `leader`; or as for cfs_recall_query */
+	void (*done)(struct cfs_locate *locate, int err);
+	struct cfs_tier_object object;
+	char leader[CFS_ADDR_BYTES];
+};
+
+struct cfs_recall_params {
+	struct cfs_reactor *reactor;
+	struct cfs_clock *main_clock;
+	struct cfs_bucket *bucket; /* NULL: this node only passes reads on */
+	uint64_t cache_bytes;
+	const char *address; /* of this node */
+	/* Both are called on the main reactor. state() may return NULL. */
+	void (*locate)(void *arg, struct cfs_locate *locate);
+	struct cfs_meta *(*state)(void *arg);
+	void *arg;
+};
+
+/* NULL if out of memory. */
+struct cfs_recall *cfs_recall_new(const struct cfs_recall_params *p);
+/* When the reactor has no jobs left. Accepts NULL. */
+void cfs_recall_free(struct cfs_recall *recall);
+/* Any thread. Until then a node without a bucket finds nothing, and asks nobody. */
+void cfs_recall_enable(struct cfs_recall *recall);
+void cfs_recall_read(struct cfs_recall *recall, struct cfs_recall_query *query);
+
+#endif

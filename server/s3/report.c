@@ -1,0 +1,159 @@
+// SPDX-License-Identifier: MIT
+/* report.c - the tier in STATUS and in the health report. */
+#include "server/s3/tier_i.h"
+
+#include <jansson.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+#define LATE_POINT_INTERVALS 3u
+#define LATE_POINT_MIN_S 60u
+#define UNREADABLE_NS (120 * TIER_SECOND)
+
+static void put(json_t *object, const char *key, uint64_t value)
+{
+	json_object_set_new(object, key, json_integer((json_int_t)value));
+}
+
+static const char *error_of(const struct cfs_tier *t)
+{
+	const struct tier_failure *failure = cfs_tier_failure(t);
+
+	if (!t->meta || t->stale)
+		return NULL;
+	return t->term.refusal[0] ? t->term.refusal : failure ? failure->why : NULL;
+}
+
+static json_t *point_json(const struct cfs_tier *t, const struct cfs_tier_state *s)
+{
+	const struct cfs_recovery_point *point = s->points;
+
+	if (!point->id)
+		return json_null();
+	return json_pack("{s:o, s:I, s:I, s:b}", "id", json_sprintf("%016" PRIx64, point->id),
+			 "time", (json_int_t)(point->time_ms / 1000), "age_seconds",
+			 (json_int_t)(tier_age_ms(t, point->time_ms) / 1000), "current",
+			 s->changed_index <= point->index);
+}
+
+static json_t *blobs_json(const struct cfs_tier_state *s)
+{
+	json_t *blobs = json_object();
+	uint64_t count = 0;
+
+	for (enum cfs_blob_list list = 0; list < CFS_BLOB_LISTS; list++)
+		count += s->blobs[list];
+	put(blobs, "count", count);
+	put(blobs, "bytes", s->blob_bytes);
+	put(blobs, "sparse", s->blobs[CFS_BLOBS_SPARSE]);
+	put(blobs, "dead", s->blobs[CFS_BLOBS_DEAD]);
+	put(blobs, "damaged", s->blobs[CFS_BLOBS_DAMAGED]);
+	return blobs;
+}
+
+/* Of this server, since it started. */
+static json_t *activity_json(const struct cfs_tier *t)
+{
+	static const char *const verbs[CFS_BUCKET_VERBS] = { "put", "get", "delete", "list" };
+	json_t *activity = json_object(), *requests = json_object();
+	struct cfs_bucket_stat stat;
+
+	t->p.bucket->ops->stat(t->p.bucket, &stat);
+	for (enum cfs_bucket_verb verb = 0; verb < CFS_BUCKET_VERBS; verb++)
+		put(requests, verbs[verb], stat.requests[verb]);
+	json_object_set_new(activity, "requests", requests);
+	put(activity, "failed_requests", stat.failures);
+	put(activity, "sent_bytes", stat.bytes_sent);
+	put(activity, "received_bytes", stat.bytes_received);
+	put(activity, "uploaded_blobs", t->counters.uploaded_blobs);
+	put(activity, "uploaded_bytes", t->counters.uploaded_bytes);
+	put(activity, "repacked_bytes", t->counters.repacked_bytes);
+	put(activity, "promoted_bytes", t->counters.promoted_bytes);
+	put(activity, "deleted_blobs", t->counters.deleted_blobs);
+	put(activity, "deleted_orphans", t->counters.deleted_orphans);
+	put(activity, "unreadable_objects", t->counters.unreadable_objects);
+	put(activity, "recovery_points", t->counters.recovery_points);
+	return activity;
+}
+
+static const struct cfs_tier_usage *backlog_of(const struct cfs_tier *t,
+					       const struct cfs_tier_state *s)
+{
+	return t->p.policy.mode == CFS_S3_CACHE ? &s->residences[CFS_LOCAL] :
+						  &s->queues[CFS_QUEUE_LEAVING];
+}
+
+json_t *cfs_tier_json(const struct cfs_tier *t, const struct cfs_meta *meta)
+{
+	const struct cfs_tier_state *s = cfs_meta_tier(meta);
+	const char *error = error_of(t);
+	const char *state = !t->meta			    ? "standby" :
+			    error			    ? "failing" :
+			    t->term.last_id && !s->adopting ? "active" :
+							      "starting";
+	json_t *tier = json_pack("{s:s, s:s, s:s?}", "mode", cfs_s3_mode_name(t->p.policy.mode),
+				 "state", state, "error", error);
+
+	put(tier, "backlog_objects", backlog_of(t, s)->objects);
+	put(tier, "backlog_bytes", backlog_of(t, s)->bytes);
+	put(tier, "flash_only_bytes", s->residences[CFS_LOCAL].bytes);
+	put(tier, "cached_bytes", s->residences[CFS_CACHED].bytes);
+	put(tier, "evicting_bytes", s->residences[CFS_EVICTING].bytes);
+	put(tier, "evicted_bytes", s->residences[CFS_EVICTED].bytes);
+	put(tier, "promoting_bytes", s->queues[CFS_QUEUE_PROMOTE].bytes);
+	put(tier, "pinned_bytes", s->pinned.bytes);
+	json_object_set_new(tier, "blobs", blobs_json(s));
+	json_object_set_new(tier, "recovery_point", point_json(t, s));
+	json_object_set_new(tier, "activity", activity_json(t));
+	return tier;
+}
+
+static CFS_PRINTF(3, 4) void describe(struct cfs_tier_problem *problem,
+				      enum cfs_tier_severity severity, const char *format, ...)
+{
+	va_list args;
+
+	problem->severity = severity;
+	va_start(args, format);
+	vsnprintf(problem->text, sizeof(problem->text), format, args);
+	va_end(args);
+}
+
+static bool point_is_late(const struct cfs_tier *t)
+{
+	const uint64_t limit_s = cfs_max(t->p.policy.checkpoint_seconds * LATE_POINT_INTERVALS,
+					 (uint64_t)LATE_POINT_MIN_S);
+
+	return t->term.point_due_ns && !tier_within(t, t->term.point_due_ns, limit_s * TIER_SECOND);
+}
+
+unsigned cfs_tier_problems(const struct cfs_tier *t,
+			   struct cfs_tier_problem ret[CFS_TIER_PROBLEMS_MAX])
+{
+	const struct cfs_tier_state *s;
+	struct tier_space space;
+	unsigned n = 0;
+
+	if (!t->meta || t->stale)
+		return 0;
+	s = tier_state(t);
+	space = cfs_tier_space(t);
+	if (error_of(t))
+		describe(&ret[n++], CFS_TIER_DEGRADED,
+			 "S3 is unavailable: %s; evicted data cannot be read, %" PRIu64
+			 " MiB wait for upload, and writes fail when flash is full (%" PRIu64
+			 " %%)",
+			 error_of(t), backlog_of(t, s)->bytes >> 20,
+			 space.used * 100 / cfs_max(space.total, (uint64_t)1));
+	if (s->blobs[CFS_BLOBS_DAMAGED])
+		describe(&ret[n++], CFS_TIER_DATA_LOST, "missing or corrupt blobs in S3: %" PRIu64,
+			 s->blobs[CFS_BLOBS_DAMAGED]);
+	if (tier_within(t, t->term.unreadable_ns, UNREADABLE_NS) && backlog_of(t, s)->objects)
+		describe(&ret[n++], CFS_TIER_WARNING,
+			 "some objects could not be read from flash for their upload to S3");
+	if (point_is_late(t))
+		describe(&ret[n++], CFS_TIER_WARNING,
+			 "changes have been waiting for a recovery point in S3 for %" PRIu64 " s",
+			 (uint64_t)((tier_now(t) - t->term.point_due_ns) / TIER_SECOND));
+	return n;
+}

@@ -1,0 +1,310 @@
+// SPDX-License-Identifier: MIT
+/* tier.c - runs the leader's jobs, and gives them the log and the bucket; see tier_i.h. */
+#include "server/s3/tier_i.h"
+
+#include "server/meta/objects.h"
+
+#define STEP_NS (250 * CFS_NSEC_PER_MSEC)
+#define RETRY_MS 3000u /* short, so that an outage shows; the jobs repeat their requests */
+
+static const struct tier_job_type *const job_types[TIER_JOBS] = {
+	[TIER_CLAIM] = &cfs_claim_job,	   [TIER_POINT] = &cfs_point_job,
+	[TIER_EVICT] = &cfs_evict_job,	   [TIER_UPLOAD] = &cfs_upload_job,
+	[TIER_PROMOTE] = &cfs_promote_job, [TIER_COLLECT] = &cfs_collect_job,
+};
+
+void cfs_tier_kick(struct cfs_tier *t)
+{
+	cfs_timer_set(t->p.clock, &t->timer, tier_now(t));
+}
+
+void cfs_tier_begin(struct cfs_tier *t)
+{
+	t->in_flight++;
+}
+
+void cfs_tier_end(struct cfs_tier *t)
+{
+	t->in_flight--;
+	cfs_tier_kick(t);
+}
+
+/* ---- the log ---- */
+
+uint64_t cfs_tier_log(struct cfs_tier *t, const struct tier_record *record)
+{
+	struct cfs_tier_log *body = malloc(sizeof(*body) + record->item_bytes);
+	int rc;
+
+	if (!body)
+		return 0;
+	*body = (struct cfs_tier_log){ .action = cfs_cpu_to_le32(record->action),
+				       .id = cfs_cpu_to_le64(record->id),
+				       .value = cfs_cpu_to_le64(record->value),
+				       .time_ms = cfs_cpu_to_le64(record->time_ms) };
+	if (record->item_bytes)
+		memcpy(body + 1, record->items, record->item_bytes);
+	rc = cfs_shard_propose(t->shard, CFS_LOG_TIER, body, sizeof(*body) + record->item_bytes);
+	free(body);
+	return rc ? 0 : ++t->term.logged;
+}
+
+uint64_t cfs_tier_log_objects(struct cfs_tier *t, enum cfs_tier_action action,
+			      const struct cfs_oid *oids, unsigned count)
+{
+	const struct tier_record record = { action, .items = oids,
+					    .item_bytes = count * sizeof(*oids) };
+
+	return count ? cfs_tier_log(t, &record) : 0;
+}
+
+void cfs_tier_applied(struct cfs_tier *t, uint32_t status)
+{
+	if (status)
+		cfs_err("S3: the state refuses a record: error %" PRIu32, status);
+	t->term.applied++;
+	cfs_tier_kick(t);
+}
+
+/* Findings come again with the next read, so they are dropped while the log is behind. */
+static bool takes_findings(const struct cfs_tier *t)
+{
+	return t->meta && !t->stale && t->term.last_id && t->term.logged - t->term.applied < 64;
+}
+
+void cfs_tier_want(struct cfs_tier *t, const struct cfs_tier_object *object)
+{
+	if (takes_findings(t) && object->residence == CFS_EVICTED &&
+	    object->queue == CFS_QUEUE_NONE)
+		cfs_tier_log_objects(t, CFS_TIER_WANT, &object->oid, 1);
+}
+
+void cfs_tier_bad_blob(struct cfs_tier *t, uint64_t id)
+{
+	const cfs_le64 item = cfs_cpu_to_le64(id);
+	struct cfs_blob blob;
+
+	if (!takes_findings(t) || !t->term.owner || cfs_meta_blob(t->meta, id, &blob) ||
+	    blob.list >= CFS_BLOBS_DAMAGED)
+		return;
+	cfs_err("S3: blob %016" PRIx64 " is missing or corrupt", id);
+	cfs_tier_log(t, &(struct tier_record){ CFS_TIER_DAMAGED, .items = &item,
+					       .item_bytes = sizeof(item) });
+}
+
+/* ---- the bucket ---- */
+
+static void call_done(struct cfs_bucket_req *req)
+{
+	struct tier_call *call = cfs_container_of(req, struct tier_call, req);
+	struct cfs_tier *t = call->tier;
+	struct tier_failure *failure = &t->term.failures[req->verb];
+	const bool was_failing = cfs_tier_failure(t);
+
+	if (req->rc == -EIO || req->rc == -EACCES || req->rc == -ENXIO) {
+		failure->since_ns = failure->since_ns ? failure->since_ns : tier_now(t);
+		memcpy(failure->why, req->why, sizeof(failure->why));
+		if (!was_failing)
+			cfs_warn("S3: %s", req->why);
+	} else if (req->rc != -ECANCELED) {
+		failure->since_ns = 0;
+		if (was_failing && !cfs_tier_failure(t))
+			cfs_info("S3: the store works again");
+	}
+	call->busy = false;
+	cfs_tier_end(t);
+}
+
+void cfs_tier_call(struct cfs_tier *t, struct tier_call *call)
+{
+	call->tier = t;
+	call->busy = true;
+	call->req.retry_ms = RETRY_MS;
+	call->req.reply_to = t->p.clock;
+	call->req.done = call_done;
+	cfs_tier_begin(t);
+	cfs_bucket_submit(t->p.bucket, &call->req);
+}
+
+void cfs_tier_prepare_put(struct tier_call *call, void *bytes, size_t len)
+{
+	call->body = (struct iovec){ bytes, len };
+	call->req = (struct cfs_bucket_req){ .verb = CFS_BUCKET_PUT,
+					     .put = { .iov = &call->body, .iovcnt = 1 } };
+}
+
+const struct tier_failure *cfs_tier_failure(const struct cfs_tier *t)
+{
+	for (enum cfs_bucket_verb verb = 0; verb < CFS_BUCKET_VERBS; verb++)
+		if (t->term.failures[verb].since_ns)
+			return &t->term.failures[verb];
+	return NULL;
+}
+
+/* ---- flash ---- */
+
+struct tier_space cfs_tier_space(const struct cfs_tier *t)
+{
+	uint64_t total, free_bytes;
+
+	cfs_shard_space(t->shard, &total, &free_bytes);
+	return (struct tier_space){ total - cfs_min(total, free_bytes), total };
+}
+
+uint64_t cfs_tier_first_local(const struct cfs_tier *t)
+{
+	uint64_t first = UINT64_MAX;
+
+	for (enum cfs_tier_queue queue = CFS_QUEUE_LOCAL; queue <= CFS_QUEUE_HELD; queue++) {
+		struct cfs_tier_queued head;
+		const int got = cfs_meta_tier_queue(t->meta, queue, 0, &head, 1);
+
+		if (got)
+			first = cfs_min(first, got < 0 ? 0 : head.object.ticket);
+	}
+	return first;
+}
+
+bool cfs_tier_making_room(struct cfs_tier *t)
+{
+	const struct cfs_tier_state *s;
+
+	if (!t || !t->meta || t->term.refusal[0])
+		return false;
+	s = tier_state(t);
+	if (!tier_within(t, t->term.starved_ns, STEP_NS))
+		cfs_tier_kick(t);
+	t->term.starved_ns = tier_now(t);
+	return s->residences[CFS_LOCAL].bytes + s->residences[CFS_CACHED].bytes > s->pinned.bytes ||
+	       s->queues[CFS_QUEUE_CACHED].objects || s->queues[CFS_QUEUE_LEAVING].objects;
+}
+
+/* ---- terms ---- */
+
+static void free_jobs(struct cfs_tier *t)
+{
+	for (enum tier_job_id id = 0; id < TIER_JOBS; id++) {
+		if (t->jobs[id] && job_types[id]->release)
+			job_types[id]->release(t->jobs[id]);
+		free(t->jobs[id]);
+		t->jobs[id] = NULL;
+	}
+	t->term = (struct tier_term){ .owner = false };
+	t->stale = false;
+}
+
+static bool make_jobs(struct cfs_tier *t)
+{
+	for (enum tier_job_id id = 0; id < TIER_JOBS; id++) {
+		if (!t->jobs[id])
+			t->jobs[id] = calloc(1, job_types[id]->size);
+		if (!t->jobs[id])
+			return false;
+		t->jobs[id]->tier = t;
+	}
+	return true;
+}
+
+/* The first epoch waits for the claim, so that a wrong configuration leaves the state unbound. */
+static bool begin_epoch(struct cfs_tier *t)
+{
+	struct tier_term *term = &t->term;
+
+	if (!term->lead_record && (term->owner || tier_state(t)->epoch) &&
+	    cfs_meta_objects_ready(t->meta))
+		term->lead_record =
+			cfs_tier_log(t, &(struct tier_record){ .action = CFS_TIER_LEAD });
+	if (!term->last_id && term->lead_record && tier_is_applied(t, term->lead_record))
+		term->last_id = tier_state(t)->epoch << CFS_TIER_EPOCH_SHIFT;
+	return term->last_id;
+}
+
+/* Work on the state alone, which goes on while the bucket is away. */
+static void do_chores(struct cfs_tier *t)
+{
+	const struct cfs_tier_state *s = tier_state(t);
+	struct tier_record record = { .action = CFS_TIER_ADOPT };
+
+	if (!tier_is_applied(t, t->term.chore_record))
+		return;
+	if (s->queues[CFS_QUEUE_HELD].objects && !s->hold)
+		record.action = CFS_TIER_RELEASE;
+	else if (t->p.policy.mode == CFS_S3_TIERED &&
+		 (s->points[0].id || s->points[CFS_RECOVERY_POINTS - 1].id))
+		record.action = CFS_TIER_POINT; /* an empty one displaces those of cache mode */
+	else if (!s->adopting)
+		return;
+	t->term.chore_record = cfs_tier_log(t, &record);
+}
+
+static void step(struct cfs_timer *timer)
+{
+	struct cfs_tier *t = cfs_container_of(timer, struct cfs_tier, timer);
+
+	if (t->stale && !t->in_flight)
+		free_jobs(t);
+	if (!t->meta)
+		return;
+	cfs_timer_set(t->p.clock, timer, tier_now(t) + STEP_NS);
+	if (t->stale || !make_jobs(t))
+		return;
+	cfs_claim_job.step(t->jobs[TIER_CLAIM]);
+	if (!begin_epoch(t))
+		return;
+	do_chores(t);
+	for (enum tier_job_id id = TIER_CLAIM + 1; id < TIER_JOBS; id++)
+		if (t->term.owner || id == TIER_POINT)
+			job_types[id]->step(t->jobs[id]);
+}
+
+struct cfs_tier *cfs_tier_new(const struct cfs_tier_params *p)
+{
+	struct cfs_tier *t = calloc(1, sizeof(*t));
+
+	if (t) {
+		t->p = *p;
+		t->timer.fn = step;
+	}
+	return t;
+}
+
+void cfs_tier_lead(struct cfs_tier *t, struct cfs_meta *meta, struct cfs_shard *shard)
+{
+	t->meta = meta;
+	t->shard = shard;
+	cfs_tier_kick(t);
+}
+
+void cfs_tier_resign(struct cfs_tier *t)
+{
+	if (!t || !t->meta)
+		return;
+	for (enum tier_job_id id = 0; id < TIER_JOBS; id++)
+		if (t->jobs[id] && job_types[id]->resign)
+			job_types[id]->resign(t->jobs[id]);
+	t->meta = NULL;
+	t->shard = NULL;
+	t->stale = true;
+	cfs_tier_kick(t);
+}
+
+bool cfs_tier_busy(const struct cfs_tier *t)
+{
+	return t && t->in_flight;
+}
+
+void cfs_tier_abandon(struct cfs_tier *t)
+{
+	if (t)
+		t->in_flight = 0;
+}
+
+void cfs_tier_free(struct cfs_tier *t)
+{
+	if (!t)
+		return;
+	CFS_ASSERT(!t->in_flight && !t->meta);
+	cfs_timer_cancel(t->p.clock, &t->timer);
+	free_jobs(t);
+	free(t);
+}

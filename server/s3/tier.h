@@ -1,0 +1,66 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * tier.h - the leader moves data between flash and the bucket. docs/s3.md describes the policy.
+ *
+ * All progress is in the replicated state (server/meta/tier.h), so a new leader resumes from there.
+ * Decisions run on the metadata reactor in bounded steps; bulk data passes through the bulk reactor
+ * and the bucket's own thread.
+ */
+#ifndef CFS_SERVER_S3_TIER_H
+#define CFS_SERVER_S3_TIER_H
+
+#include "s3/bucket.h"
+#include "server/meta/shard.h"
+#include "server/meta/tier.h"
+#include "server/s3/policy.h"
+#include "server/target/service.h"
+
+struct cfs_tier;
+struct json_t;
+
+struct cfs_tier_params {
+	struct cfs_clock *clock;
+	struct cfs_service *service;
+	struct cfs_peers *peers;
+	struct cfs_bucket *bucket;
+	struct cfs_s3_policy policy;
+};
+
+/* NULL if out of memory. */
+struct cfs_tier *cfs_tier_new(const struct cfs_tier_params *p);
+/* Both stay valid until cfs_tier_resign(). */
+void cfs_tier_lead(struct cfs_tier *t, struct cfs_meta *meta, struct cfs_shard *shard);
+
+/* These accept NULL. To stop: resign, shut the bucket down, poll until not busy, free. */
+void cfs_tier_resign(struct cfs_tier *t);
+bool cfs_tier_busy(const struct cfs_tier *t);
+/* The simulated machine is gone: nothing in flight will end. */
+void cfs_tier_abandon(struct cfs_tier *t);
+void cfs_tier_free(struct cfs_tier *t);
+/* A writer finds no space. True if the tier has data that it can move off flash. */
+bool cfs_tier_making_room(struct cfs_tier *t);
+
+/* The oldest outstanding CFS_LOG_TIER record has been applied. */
+void cfs_tier_applied(struct cfs_tier *t, uint32_t status);
+/* Findings of reads. */
+void cfs_tier_want(struct cfs_tier *t, const struct cfs_tier_object *object);
+void cfs_tier_bad_blob(struct cfs_tier *t, uint64_t id);
+
+/* CFS_OP_S3 (admin.c). Return: 0 with *ret_reply, or the status and perhaps a line in *ret_why. */
+uint32_t cfs_tier_command(struct cfs_tier *t, const uint8_t *body, uint32_t len,
+			  struct json_t **ret_reply, const char **ret_why);
+
+/* report.c. Every metadata server has the figures of @meta; only the leader knows of errors. */
+struct json_t *cfs_tier_json(const struct cfs_tier *t, const struct cfs_meta *meta);
+
+enum cfs_tier_severity { CFS_TIER_WARNING, CFS_TIER_DEGRADED, CFS_TIER_DATA_LOST };
+struct cfs_tier_problem {
+	enum cfs_tier_severity severity;
+	char text[CFS_BUCKET_WHY_MAX + 160];
+};
+#define CFS_TIER_PROBLEMS_MAX 4u
+/* On the leader. Returns how many. */
+unsigned cfs_tier_problems(const struct cfs_tier *t,
+			   struct cfs_tier_problem ret[CFS_TIER_PROBLEMS_MAX]);
+
+#endif

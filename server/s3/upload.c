@@ -1,0 +1,471 @@
+// SPDX-License-Identifier: MIT
+/*
+ * upload.c - chooses objects for a blob, has it packed, stores it, and commits it to the state.
+ *
+ * Objects come from the upload queues in the order of their commits, or else from sparse or damaged
+ * blobs. One blob is packed at a time, while the others are on their way.
+ */
+#include "server/s3/tier_i.h"
+
+#include "server/meta/staged.h"
+#include "server/s3/pack.h"
+
+#define BATCH 128u
+#define RETRY_NS TIER_SECOND
+#define REPACK_PAUSE_NS TIER_SECOND
+#define SALVAGE_PAUSE_NS (600 * TIER_SECOND)
+#define IDLE_NS (5 * TIER_SECOND) /* after which a slot's buffer is freed */
+
+enum slot_phase { SLOT_FREE, SLOT_PACKING, SLOT_PACKED, SLOT_STORING, SLOT_PAUSED, SLOT_LOGGING };
+
+struct slot {
+	struct uploader *uploader;
+	enum slot_phase phase;
+	uint64_t since_ns, record;
+	bool repacks;
+	uint32_t payload;
+	struct cfs_pack pack;
+	struct tier_call call;
+	struct cfs_pack_item items[CFS_BLOB_OBJECTS_MAX];
+	uint64_t tickets[CFS_BLOB_OBJECTS_MAX]; /* of the items, sorted */
+};
+
+struct uploader {
+	struct tier_job job;
+	struct slot *slots[CFS_S3_UPLOADS_MAX];
+	uint64_t planned_ticket; /* the last plan has considered all below it */
+	uint64_t plan_after_ns, repack_after_ns, salvage_after_ns;
+	uint64_t next_sparse, next_damaged, damaged_seen, flushes_seen;
+};
+
+static struct uploader *uploader_of(const struct cfs_tier *t)
+{
+	return cfs_container_of(t->jobs[TIER_UPLOAD], struct uploader, job);
+}
+
+/* What is on its way. */
+struct load {
+	struct cfs_tier_usage new_data;
+	uint64_t first_id;
+	unsigned slots;
+	bool packing, repacking;
+};
+
+static struct load load_of(const struct uploader *u)
+{
+	struct load load = { .first_id = u->job.tier->term.last_id + 1 };
+
+	for (unsigned i = 0; i < CFS_S3_UPLOADS_MAX && u->slots[i]; i++) {
+		const struct slot *s = u->slots[i];
+
+		if (s->phase == SLOT_FREE)
+			continue;
+		load.slots++;
+		load.first_id = cfs_min(load.first_id, s->pack.id);
+		load.packing |= s->phase == SLOT_PACKING;
+		load.repacking |= s->repacks;
+		load.new_data.objects += s->repacks ? 0 : s->pack.count;
+		load.new_data.bytes += s->repacks ? 0 : s->payload;
+	}
+	return load;
+}
+
+uint64_t cfs_upload_first_open(const struct cfs_tier *t)
+{
+	return load_of(uploader_of(t)).first_id;
+}
+
+bool cfs_upload_is_open(const struct cfs_tier *t, uint64_t id)
+{
+	const struct uploader *u = uploader_of(t);
+
+	for (unsigned i = 0; i < CFS_S3_UPLOADS_MAX && u->slots[i]; i++)
+		if (u->slots[i]->phase != SLOT_FREE && u->slots[i]->pack.id == id)
+			return true;
+	return false;
+}
+
+/* ---- choosing objects ---- */
+
+static int compare_tickets(const void *a, const void *b)
+{
+	const uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
+
+	return (x > y) - (x < y);
+}
+
+static bool is_on_its_way(const struct uploader *u, uint64_t ticket)
+{
+	for (unsigned i = 0; i < CFS_S3_UPLOADS_MAX && u->slots[i]; i++) {
+		const struct slot *s = u->slots[i];
+
+		if (s->phase != SLOT_FREE &&
+		    bsearch(&ticket, s->tickets, s->pack.count, sizeof(ticket), compare_tickets))
+			return true;
+	}
+	return false;
+}
+
+/* False: the blob is full. */
+static bool add_item(struct slot *s, const struct cfs_tier_object *o)
+{
+	if (s->pack.count == CFS_BLOB_OBJECTS_MAX ||
+	    s->payload + o->len > s->uploader->job.tier->p.policy.blob_bytes)
+		return false;
+	s->tickets[s->pack.count] = o->ticket;
+	s->items[s->pack.count++].object = *o;
+	s->payload += o->len;
+	return true;
+}
+
+/* Objects with this ticket or a higher one are not uploaded from the queue. */
+static uint64_t ticket_limit(const struct cfs_tier *t, enum cfs_tier_queue queue)
+{
+	if (queue == CFS_QUEUE_HELD)
+		return tier_state(t)->hold;
+	if (queue == CFS_QUEUE_LOCAL && t->p.policy.mode == CFS_S3_TIERED)
+		return t->term.flush_ticket;
+	return UINT64_MAX;
+}
+
+/* Return: the ticket of the first object that did not fit, or UINT64_MAX. */
+static uint64_t plan_queue(struct slot *s, enum cfs_tier_queue queue)
+{
+	const struct cfs_tier *t = s->uploader->job.tier;
+	struct cfs_tier_queued batch[BATCH];
+	uint64_t from = 0;
+	int got;
+
+	while ((got = cfs_meta_tier_queue(t->meta, queue, from, batch, BATCH)) > 0) {
+		for (const struct cfs_tier_queued *q = batch; q < batch + got; q++) {
+			if (q->object.ticket >= ticket_limit(t, queue))
+				return UINT64_MAX;
+			if (!is_on_its_way(s->uploader, q->object.ticket) &&
+			    !cfs_meta_is_staged(t->meta, &q->object.oid) &&
+			    !add_item(s, &q->object))
+				return q->object.ticket;
+		}
+		from = batch[got - 1].object.ticket + 1;
+	}
+	return UINT64_MAX;
+}
+
+static void plan_new_data(struct slot *s)
+{
+	struct uploader *u = s->uploader;
+
+	u->planned_ticket = tier_state(u->job.tier)->next_ticket;
+	for (enum cfs_tier_queue queue = CFS_QUEUE_HELD; queue >= CFS_QUEUE_LOCAL; queue--)
+		u->planned_ticket = cfs_min(u->planned_ticket, plan_queue(s, queue));
+	if (!s->pack.count)
+		u->plan_after_ns = tier_now(u->job.tier) + RETRY_NS / 10;
+}
+
+static bool has_waited(const struct cfs_tier *t, uint64_t since_ms)
+{
+	return tier_age_ms(t, since_ms) >= t->p.policy.upload_seconds * 1000;
+}
+
+static bool head_is_due(const struct cfs_tier *t, enum cfs_tier_queue queue, uint64_t awaited)
+{
+	struct cfs_tier_queued head;
+
+	return cfs_meta_tier_queue(t->meta, queue, 0, &head, 1) == 1 &&
+	       head.object.ticket < ticket_limit(t, queue) &&
+	       (head.object.ticket < awaited || has_waited(t, head.since_ms) ||
+		tier_now(t) < t->term.hurry_until_ns);
+}
+
+/* A partial blob goes only if somebody waits for it, or when it is old and nothing else goes. */
+static bool new_data_is_due(const struct uploader *u, const struct load *load)
+{
+	const struct cfs_tier *t = u->job.tier;
+	const struct cfs_tier_state *state = tier_state(t);
+	const uint64_t awaited =
+		cfs_max(t->term.flush_ticket, state->hold == UINT64_MAX ? 0 : state->hold);
+	const struct cfs_tier_usage *queued = t->p.policy.mode == CFS_S3_CACHE ?
+						      &state->residences[CFS_LOCAL] :
+						      &state->queues[CFS_QUEUE_LEAVING];
+	bool due = false;
+
+	if (tier_now(t) < u->plan_after_ns)
+		return false;
+	if (queued->bytes >= load->new_data.bytes + t->p.policy.blob_bytes ||
+	    queued->objects >= load->new_data.objects + CFS_BLOB_OBJECTS_MAX ||
+	    u->planned_ticket < awaited)
+		return true;
+	for (enum cfs_tier_queue queue = CFS_QUEUE_LOCAL; queue <= CFS_QUEUE_HELD; queue++)
+		due |= !load->new_data.objects && head_is_due(t, queue, awaited);
+	return due;
+}
+
+/* False: not all of its objects fit. */
+static bool plan_blob(struct slot *s, uint64_t id)
+{
+	struct cfs_tier_object batch[BATCH];
+	uint32_t from = 0;
+	int got;
+
+	while ((got = cfs_meta_blob_objects(s->uploader->job.tier->meta, id, from, batch, BATCH)) >
+	       0) {
+		for (int i = 0; i < got; i++)
+			if (!add_item(s, &batch[i]))
+				return false;
+		from = batch[got - 1].offset + 1;
+	}
+	return true;
+}
+
+/* A blob that has just become sparse may be about to die, so it waits too. *@next 0: list done. */
+static void plan_list(struct slot *s, enum cfs_blob_list list, uint64_t *next)
+{
+	const struct cfs_tier *t = s->uploader->job.tier;
+	struct cfs_blob blobs[BATCH];
+	const int got = cfs_meta_blobs_in(t->meta, list, *next, blobs, BATCH);
+
+	for (int i = 0; i < got; i++) {
+		const bool alone = !s->pack.count;
+
+		if (list == CFS_BLOBS_SPARSE && !has_waited(t, blobs[i].since_ms))
+			continue;
+		if ((!alone && s->payload + blobs[i].live > t->p.policy.blob_bytes) ||
+		    !plan_blob(s, blobs[i].id)) {
+			*next = blobs[i].id + alone;
+			return;
+		}
+	}
+	*next = got == BATCH ? blobs[got - 1].id + 1 : 0;
+}
+
+static bool salvage_is_due(struct uploader *u)
+{
+	const struct cfs_tier *t = u->job.tier;
+	const uint64_t damaged = tier_state(t)->blobs[CFS_BLOBS_DAMAGED];
+
+	if (damaged > u->damaged_seen || u->flushes_seen != t->term.flushes)
+		u->salvage_after_ns = 0;
+	u->damaged_seen = damaged;
+	u->flushes_seen = t->term.flushes;
+	return damaged && (u->next_damaged || tier_now(t) >= u->salvage_after_ns);
+}
+
+static void plan_repack(struct slot *s, bool salvage)
+{
+	struct uploader *u = s->uploader;
+
+	if (salvage) {
+		u->salvage_after_ns = tier_now(u->job.tier) + SALVAGE_PAUSE_NS;
+		plan_list(s, CFS_BLOBS_DAMAGED, &u->next_damaged);
+		return;
+	}
+	plan_list(s, CFS_BLOBS_SPARSE, &u->next_sparse);
+	if (!u->next_sparse)
+		u->repack_after_ns = tier_now(u->job.tier) + REPACK_PAUSE_NS;
+}
+
+/* ---- one blob ---- */
+
+static void enter(struct slot *s, enum slot_phase phase)
+{
+	s->phase = phase;
+	s->since_ns = tier_now(s->uploader->job.tier);
+}
+
+static void packed(struct cfs_pack *pack)
+{
+	struct slot *s = cfs_container_of(pack, struct slot, pack);
+
+	enter(s, SLOT_PACKED);
+	cfs_tier_end(s->uploader->job.tier);
+}
+
+static void start_packing(struct slot *s)
+{
+	struct cfs_tier *t = s->uploader->job.tier;
+
+	if (!s->pack.bytes)
+		s->pack.bytes = malloc(cfs_blob_bytes_max((uint32_t)t->p.policy.blob_bytes));
+	if (!s->pack.bytes)
+		return;
+	qsort(s->tickets, s->pack.count, sizeof(s->tickets[0]), compare_tickets);
+	s->pack.id = ++t->term.last_id;
+	enter(s, SLOT_PACKING);
+	cfs_tier_begin(t);
+	cfs_pack_start(&s->pack);
+}
+
+/* A new object that cannot be read goes to the end of its queue, so that it delays no other. */
+static void note_unreadable(struct slot *s, const struct cfs_pack_item *item,
+			    struct cfs_oid *requeued, unsigned *n_requeued)
+{
+	struct cfs_tier *t = s->uploader->job.tier;
+	struct cfs_tier_object now;
+
+	if (cfs_meta_tier_object(t->meta, &item->object.oid, &now) || now.blob != item->object.blob)
+		return;
+	if (item->result == CFS_PACK_BAD_BLOB)
+		cfs_tier_bad_blob(t, now.blob);
+	if (now.residence != CFS_LOCAL)
+		return;
+	t->counters.unreadable_objects++;
+	t->term.unreadable_ns = tier_now(t);
+	t->term.point_blocked |= now.ticket < tier_state(t)->hold;
+	s->uploader->plan_after_ns = tier_now(t) + RETRY_NS;
+	if (*n_requeued < CFS_TIER_STEP)
+		requeued[(*n_requeued)++] = now.oid;
+}
+
+/* Return: whether the blob has any object. */
+static bool review(struct slot *s)
+{
+	struct cfs_oid requeued[CFS_TIER_STEP];
+	unsigned n_requeued = 0;
+	bool any = false;
+
+	for (const struct cfs_pack_item *item = s->items; item < s->items + s->pack.count; item++)
+		if (item->result == CFS_PACK_OK)
+			any = true;
+		else
+			note_unreadable(s, item, requeued, &n_requeued);
+	cfs_tier_log_objects(s->uploader->job.tier, CFS_TIER_TOUCH, requeued, n_requeued);
+	return any;
+}
+
+static void store(struct slot *s)
+{
+	cfs_tier_prepare_put(&s->call, s->pack.bytes, s->pack.size);
+	cfs_s3_key(s->call.req.key, CFS_S3_BLOB, s->pack.id, 0);
+	enter(s, SLOT_STORING);
+	cfs_tier_call(s->uploader->job.tier, &s->call);
+}
+
+static void commit(struct slot *s)
+{
+	struct cfs_tier_placed *placed = calloc(s->pack.count, sizeof(*placed));
+	struct tier_record record = { CFS_TIER_BLOB, s->pack.id, s->pack.size, .items = placed };
+	struct cfs_tier *t = s->uploader->job.tier;
+	uint32_t n = 0;
+
+	if (!placed)
+		return;
+	for (const struct cfs_pack_item *item = s->items; item < s->items + s->pack.count; item++)
+		if (item->result == CFS_PACK_OK)
+			placed[n++] =
+				(struct cfs_tier_placed){ .oid = item->object.oid,
+							  .offset = cfs_cpu_to_le32(item->offset) };
+	record.item_bytes = n * sizeof(*placed);
+	s->record = cfs_tier_log(t, &record);
+	free(placed);
+	if (!s->record)
+		return;
+	enter(s, SLOT_LOGGING);
+	t->counters.uploaded_blobs++;
+	*(s->repacks ? &t->counters.repacked_bytes : &t->counters.uploaded_bytes) += s->payload;
+}
+
+static void step_slot(struct slot *s)
+{
+	struct cfs_tier *t = s->uploader->job.tier;
+
+	switch (s->phase) {
+	case SLOT_FREE:
+		if (tier_within(t, s->since_ns, IDLE_NS))
+			break;
+		free(s->pack.bytes);
+		s->pack.bytes = NULL;
+		break;
+	case SLOT_PACKING:
+		break;
+	case SLOT_PACKED:
+		if (review(s))
+			store(s);
+		else
+			enter(s, SLOT_FREE);
+		break;
+	case SLOT_STORING:
+		if (s->call.busy && !cfs_tier_failure(t))
+			cfs_shard_room_progress(t->shard);
+		else if (!s->call.busy && s->call.req.rc)
+			enter(s, SLOT_PAUSED);
+		else if (!s->call.busy)
+			commit(s);
+		break;
+	case SLOT_PAUSED:
+		if (!tier_within(t, s->since_ns, RETRY_NS))
+			store(s);
+		break;
+	case SLOT_LOGGING:
+		if (!tier_is_applied(t, s->record))
+			break;
+		enter(s, SLOT_FREE);
+		if (tier_state(t)->residences[CFS_EVICTING].objects)
+			cfs_shard_delete_soon(t->shard);
+	}
+}
+
+/* NULL if all are in use. */
+static struct slot *take_slot(struct uploader *u)
+{
+	const struct cfs_tier *t = u->job.tier;
+
+	for (unsigned i = 0; i < cfs_s3_uploads(&t->p.policy); i++) {
+		struct slot *s = u->slots[i] ? u->slots[i] : calloc(1, sizeof(*s));
+
+		u->slots[i] = s;
+		if (!s)
+			break;
+		if (s->phase != SLOT_FREE)
+			continue;
+		s->uploader = u;
+		s->payload = 0;
+		s->pack = (struct cfs_pack){ .reactor = cfs_service_bulk(t->p.service),
+					     .bucket = t->p.bucket,
+					     .cluster = cfs_service_cluster(t->p.service),
+					     .items = s->items,
+					     .bytes = s->pack.bytes,
+					     .reply_to = t->p.clock,
+					     .done = packed };
+		return s;
+	}
+	return NULL;
+}
+
+static void step(struct tier_job *job)
+{
+	struct uploader *u = cfs_container_of(job, struct uploader, job);
+	const struct cfs_tier *t = job->tier;
+	struct load load;
+	struct slot *s;
+
+	for (unsigned i = 0; i < CFS_S3_UPLOADS_MAX && u->slots[i]; i++)
+		step_slot(u->slots[i]);
+	load = load_of(u);
+	s = load.packing || (load.slots && cfs_tier_failure(t)) ? NULL : take_slot(u);
+	if (!s)
+		return;
+	if (new_data_is_due(u, &load))
+		plan_new_data(s);
+	s->repacks = !s->pack.count;
+	if (s->repacks && !load.repacking && !cfs_tier_failure(t)) {
+		const bool salvage = salvage_is_due(u);
+
+		if (salvage || tier_now(t) >= u->repack_after_ns)
+			plan_repack(s, salvage);
+	}
+	if (s->pack.count)
+		start_packing(s);
+}
+
+static void release(struct tier_job *job)
+{
+	struct uploader *u = cfs_container_of(job, struct uploader, job);
+
+	for (unsigned i = 0; i < CFS_S3_UPLOADS_MAX && u->slots[i]; i++) {
+		free(u->slots[i]->pack.bytes);
+		free(u->slots[i]);
+	}
+}
+
+const struct tier_job_type cfs_upload_job = { .size = sizeof(struct uploader),
+					      .step = step,
+					      .release = release };

@@ -1,0 +1,158 @@
+// SPDX-License-Identifier: MIT
+/* cmd_s3.c - `claudefs s3`: its arguments, status and flush. */
+#include "s3_verbs.h"
+
+#include "admin_call.h"
+#include "cmd.h"
+#include "health_print.h"
+
+#include <getopt.h>
+#include <inttypes.h>
+#include <string.h>
+#include <unistd.h>
+
+static int usage(int code)
+{
+	fputs("Usage: claudefs s3 status|flush [OPTION]... [HOST:PORT|MOUNT]\n"
+	      "       claudefs s3 where|evict|pin|unpin [OPTION]... PATH...\n"
+	      "  status   backlog, blobs, errors and the age of the recovery point\n"
+	      "  flush    upload all data; in cache mode, also make a recovery point\n"
+	      "  where    how much of these files and trees is on flash, and in S3\n"
+	      "  evict    move them off flash, except for what is pinned\n"
+	      "  pin      bring them to flash and keep them there; new files inherit the pin\n"
+	      "  unpin    let them be evicted again\n"
+	      "  --json   print the result as JSON\n"
+	      "  --tls    admin credentials (default: $CLAUDEFS_TLS)\n"
+	      "Commands wait until the work is done, and give up after 120 s without progress.\n",
+	      code == CMD_OK ? stdout : stderr);
+	return code;
+}
+
+static void print_bytes(const char *title, const json_t *object, const char *key, const char *rest)
+{
+	char text[32];
+
+	printf("%-9s %s%s\n", title, cmd_human(s3_number(object, key), text, sizeof(text)), rest);
+}
+
+static void print_status(const json_t *status)
+{
+	const json_t *blobs = json_object_get(status, "blobs");
+	const json_t *activity = json_object_get(status, "activity");
+	const json_t *requests = json_object_get(activity, "requests");
+	char text[128];
+
+	health_print_line("mode      ", json_object_get(status, "mode"));
+	health_print_line("state     ", json_object_get(status, "state"));
+	if (json_is_string(json_object_get(status, "error")))
+		health_print_line("! ", json_object_get(status, "error"));
+	print_bytes("backlog", status, "backlog_bytes", "");
+	print_bytes("data", status, "flash_only_bytes", " only on flash");
+	print_bytes("", status, "cached_bytes", " on flash and in S3");
+	print_bytes("", status, "evicted_bytes", " only in S3");
+	if (s3_number(status, "evicting_bytes"))
+		print_bytes("", status, "evicting_bytes", " being deleted from flash");
+	print_bytes("pinned", status, "pinned_bytes", "");
+	snprintf(text, sizeof(text),
+		 " in %" PRIu64 " blobs: %" PRIu64 " sparse, %" PRIu64 " dead, %" PRIu64 " damaged",
+		 s3_number(blobs, "count"), s3_number(blobs, "sparse"), s3_number(blobs, "dead"),
+		 s3_number(blobs, "damaged"));
+	print_bytes("bucket", blobs, "bytes", text);
+	printf("requests  %" PRIu64 " PUT, %" PRIu64 " GET, %" PRIu64 " DELETE, %" PRIu64
+	       " LIST; %" PRIu64 " failed\n",
+	       s3_number(requests, "put"), s3_number(requests, "get"),
+	       s3_number(requests, "delete"), s3_number(requests, "list"),
+	       s3_number(activity, "failed_requests"));
+	health_print_recovery_point("restore   ", status);
+}
+
+static int show_status(const struct s3_cluster *cluster, bool json)
+{
+	const struct cfs_s3_req req = { .action = cfs_cpu_to_le32(CFS_S3_STATUS) };
+	json_t *status = NULL;
+
+	if (s3_call(cluster, &req, sizeof(req), &status))
+		return CMD_FAIL;
+	if (json) {
+		json_object_set_new(status, "schema", json_integer(1));
+		json_dumpf(status, stdout, JSON_INDENT(1));
+		putchar('\n');
+	} else {
+		print_status(status);
+	}
+	json_decref(status);
+	return CMD_OK;
+}
+
+static int flush(const struct s3_cluster *cluster)
+{
+	struct cfs_s3_req req = { .action = cfs_cpu_to_le32(CFS_S3_FLUSH) };
+	struct s3_progress progress = { 0 };
+	bool done = false, moving = true;
+	int rc = s3_sync(cluster);
+
+	while (!rc && !done && moving) {
+		json_t *reply = NULL;
+
+		if (req.ticket)
+			usleep(S3_POLL_US / 4);
+		rc = s3_call(cluster, &req, sizeof(req), &reply);
+		req.ticket = cfs_cpu_to_le64(s3_number(reply, "ticket"));
+		req.index = cfs_cpu_to_le64(s3_number(reply, "index"));
+		done = json_is_true(json_object_get(reply, "done"));
+		moving = rc || s3_progress(&progress, s3_number(reply, "pending_bytes"));
+		json_decref(reply);
+	}
+	s3_progress_end(&progress);
+	if (!rc && !done)
+		rc = cmd_fail(CMD_FAIL, "s3", "no progress for %u s: see claudefs health",
+			      S3_STALL_SECONDS);
+	return rc;
+}
+
+static int run(enum cfs_s3_action action, char *const *args, int n_args, bool json)
+{
+	struct s3_cluster cluster;
+
+	if (action >= CFS_S3_WHERE)
+		return n_args ? s3_files(action, args, json) : usage(CMD_USAGE);
+	if (n_args > 1)
+		return usage(CMD_USAGE);
+	if (s3_find_cluster(n_args ? args[0] : CMD_DEFAULT_SERVER, &cluster) ||
+	    (action == CFS_S3_FLUSH && flush(&cluster)))
+		return CMD_FAIL;
+	return action == CFS_S3_STATUS || json ? show_status(&cluster, json) : CMD_OK;
+}
+
+int cmd_s3(int argc, char **argv)
+{
+	static const char *const actions[] = {
+		[CFS_S3_STATUS] = "status", [CFS_S3_FLUSH] = "flush", [CFS_S3_WHERE] = "where",
+		[CFS_S3_EVICT] = "evict",   [CFS_S3_PIN] = "pin",     [CFS_S3_UNPIN] = "unpin",
+	};
+	static const struct option options[] = {
+		{ "json", no_argument, NULL, 'j' },
+		{ "tls", required_argument, NULL, 't' },
+		{ "help", no_argument, NULL, 'h' },
+		{ 0 },
+	};
+	const char *tls = NULL;
+	bool json = false;
+	int option;
+
+	while ((option = getopt_long(argc, argv, "h", options, NULL)) != -1) {
+		if (option == 'j')
+			json = true;
+		else if (option == 't')
+			tls = optarg;
+		else
+			return usage(option == 'h' ? CMD_OK : CMD_USAGE);
+	}
+	for (enum cfs_s3_action action = CFS_S3_STATUS; optind < argc && action <= CFS_S3_UNPIN;
+	     action++)
+		if (strcmp(argv[optind], actions[action]) == 0)
+			return cmd_use_tls("s3", tls) ?
+				       CMD_FAIL :
+				       run(action, argv + optind + 1, argc - optind - 1, json);
+	return usage(CMD_USAGE);
+}

@@ -1,0 +1,44 @@
+/* SPDX-License-Identifier: MIT */
+/* s3_verbs.h - what the parts of `claudefs s3` share. Functions return exit codes. */
+#ifndef CFS_TOOLS_S3_VERBS_H
+#define CFS_TOOLS_S3_VERBS_H
+
+#include <claudefs/wire_s3.h>
+#include <jansson.h>
+#include <limits.h>
+#include <stdbool.h>
+#include <sys/types.h>
+
+#define S3_STALL_SECONDS 120u /* without progress, after which a command gives up */
+#define S3_POLL_US 100000u
+
+struct s3_cluster {
+	char server[272];
+	char mount[PATH_MAX]; /* empty if it was named by a server */
+	dev_t device;
+};
+
+/* s3_cluster.c: finds a server that answers, by HOST:PORT or by a path in a mount. */
+int s3_find_cluster(const char *name, struct s3_cluster *ret);
+/* Makes what was written to the mount durable, if there is a mount. */
+int s3_sync(const struct s3_cluster *cluster);
+int s3_call(const struct s3_cluster *cluster, const struct cfs_s3_req *req, size_t len,
+	    json_t **ret_reply);
+
+/* Draws a bar on a terminal while `pending` falls. */
+struct s3_progress {
+	uint64_t start_ns, moved_ns, total, pending;
+};
+/* False once nothing has changed for S3_STALL_SECONDS. */
+bool s3_progress(struct s3_progress *p, uint64_t pending_bytes);
+void s3_progress_end(const struct s3_progress *p);
+
+static inline uint64_t s3_number(const json_t *object, const char *key)
+{
+	return (uint64_t)json_integer_value(json_object_get(object, key));
+}
+
+/* s3_files.c: CFS_S3_WHERE and the actions after it, on files and trees up to a NULL. */
+int s3_files(enum cfs_s3_action action, char *const *paths, bool json);
+
+#endif
