@@ -1,7 +1,7 @@
 #!/bin/bash
-# kTLS, which the host's kernel may lack: see guest/ktls.sh.
+# kTLS, which the host's kernel may lack: see guest/ktls.sh, and guest/ktls_rekey.sh for older kernels.
 # lane: vm
-# timeout: 900
+# timeout: 2100
 # net: host
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
@@ -10,6 +10,10 @@
 . "$T_TOP/selftests/lib/cluster.sh"
 # shellcheck source=selftests/lib/vm.sh
 . "$T_TOP/selftests/lib/vm.sh"
-vm_need 7
+vm_need 7 6.12 6.1
 vm_tap --timeout 800 --cpus 1 --disk "$T_DIR/scratch,size=8G,cache=unsafe" -- "$T_TOP/selftests/vm/guest/ktls.sh"
+for kernel in 6.12 6.1; do
+	vm_tap --kernel $kernel --timeout 600 --cpus 1 --disk "$T_DIR/scratch,size=8G,cache=unsafe" -- \
+		"$T_TOP/selftests/vm/guest/ktls_rekey.sh"
+done
 done_testing

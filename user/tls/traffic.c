@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/log.h"
 #include "tls/ktls.h"
 #include "tls/tls_i.h"
 
@@ -34,11 +35,13 @@ static int update_key(struct cfs_traffic *t, enum cfs_tls_direction direction)
 {
 	if (cfs_record_key_update(&t->key[direction]))
 		return -ENOMEM;
-	/* A kernel that cannot replace a key costs a reconnect, as a network fault would. */
-	if (t->place[direction] == CFS_TRAFFIC_KERNEL &&
-	    cfs_ktls_set_key(t->fd, direction, &t->key[direction]))
-		return -ECONNRESET;
-	return 0;
+	if (t->place[direction] != CFS_TRAFFIC_KERNEL ||
+	    !cfs_ktls_set_key(t->fd, direction, &t->key[direction]))
+		return 0;
+	/* That costs a reconnect, as a network fault would. */
+	cfs_info("kTLS cannot replace the %s key (needs Linux 6.14): closing the connection",
+		 direction == CFS_TLS_SEND ? "sending" : "receiving");
+	return -ECONNRESET;
 }
 
 /* ---- sending ---- */
