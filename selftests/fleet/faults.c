@@ -168,11 +168,12 @@ static void end_due_faults(void *arg)
 	cfs_sim_at(world->sim, now() + 50 * MS, end_due_faults, arg);
 }
 
-void faults_start(void)
+void faults_start(bool random)
 {
 	world->stormy = true;
 	end_due_faults(NULL);
-	inject(NULL);
+	if (random)
+		inject(NULL);
 }
 
 void faults_end(void)

@@ -9,6 +9,7 @@
  *   faults.c     seeded failures; admin.c seeded administration
  *   watch.c      checks that hold at all times; settle.c those that hold at the end
  *   scenarios.c  the course of a seed, and directed tests; measure.c costs by cluster size
+ *   bucket.h     the S3 tier
  */
 #ifndef CFS_SELFTESTS_FLEET_FLEET_H
 #define CFS_SELFTESTS_FLEET_FLEET_H
@@ -68,6 +69,8 @@ struct object {
 	uint32_t unsent; /* while it is written: a bit for each slot that is still to come */
 	bool in_file; /* by the leader's extents, at the end */
 	uint64_t lacking_ns; /* since when it lacks a replica; 0: it has all */
+	uint64_t blob; /* these two: as the leader last had it */
+	bool evicted;
 };
 
 struct file {
@@ -126,6 +129,7 @@ enum workload {
 struct shape {
 	unsigned nodes, metadata, copies, racks;
 	bool uniform; /* one disk each, all of one size */
+	const struct cfs_s3_policy *s3; /* NULL: no S3 tier */
 };
 
 struct rot {
@@ -157,6 +161,8 @@ struct world {
 	enum workload workload;
 	struct command command;
 	void (*on_pull)(uint32_t pg);
+	void (*on_request)(const struct cfs_sim_node *from, uint16_t opcode);
+	struct bucket *bucket;
 	struct counts {
 		uint64_t commits, reads, degraded_reads, faults, commands, approved_stops;
 		uint64_t messages, client_requests, requests[OPCODES];
@@ -256,7 +262,8 @@ bool truth_keeps_quorum(const struct server *without);
 void truth_forget_rot(uint32_t target);
 
 /* faults.c */
-void faults_start(void);
+/* Without @random, it only brings back the nodes that others stop. */
+void faults_start(bool random);
 void faults_end(void);
 void fault_stop(struct server *s, enum cfs_sim_crash how);
 
@@ -282,6 +289,7 @@ void scenario_storm(uint64_t seed, unsigned nodes);
 void scenario_repair_order(uint64_t seed);
 void scenario_quiet_restart(uint64_t seed);
 void fill_groups(void);
+void dismiss_clients(void);
 
 /* collision.c */
 void scenario_collision(uint64_t seed);

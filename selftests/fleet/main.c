@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* main.c - the fleet simulator's options, and its results as TAP; see fleet.h. */
-#include "fleet.h"
+#include "bucket.h"
 
 #include <getopt.h>
 
@@ -9,6 +9,7 @@ static const char usage[] =
 	"  --start N    the first seed (1)\n"
 	"  --seeds N    how many seeds to run with faults (1, or 0 with the last three options)\n"
 	"  --nodes N    3 to 50 nodes; by default the seed chooses\n"
+	"  --s3         with an S3 tier; from 24 seeds on, each of its steps must see a crash\n"
 	"  --replay     run each seed twice, and compare the events\n"
 	"  --trace      print every event, and the servers' logs\n"
 	"  --directed   test the order of repairs, and that restarts cause no probes\n"
@@ -17,7 +18,7 @@ static const char usage[] =
 
 struct options {
 	uint64_t start, seeds, nodes;
-	bool replay, directed, costs, report;
+	bool s3, replay, directed, costs, report;
 };
 
 static unsigned tests, failures;
@@ -31,26 +32,27 @@ static void result(bool ok, const char *text)
 
 static void run_seed(uint64_t seed, const struct options *o)
 {
-	char text[256];
+	void (*const storm)(uint64_t, unsigned) = o->s3 ? scenario_bucket_storm : scenario_storm;
+	char text[384];
 	uint64_t hash;
 
-	scenario_storm(seed, (unsigned)o->nodes);
+	storm(seed, (unsigned)o->nodes);
 	hash = cfs_sim_trace(world->sim);
 	snprintf(text, sizeof(text),
 		 "seed %" PRIu64 ": %u nodes, %u copies, %" PRIu64 " commits, %" PRIu64
 		 " reads (%" PRIu64 " degraded), %" PRIu64 " faults, %" PRIu64 " commands, %" PRIu64
-		 " approved stops, %" PRIu64 " pulls",
+		 " approved stops, %" PRIu64 " pulls%s",
 		 seed, world->shape.nodes, world->shape.copies, world->counts.commits,
 		 world->counts.reads, world->counts.degraded_reads, world->counts.faults,
 		 world->counts.commands, world->counts.approved_stops,
-		 world->counts.requests[CFS_OP_OBJ_PULL]);
+		 world->counts.requests[CFS_OP_OBJ_PULL], o->s3 ? bucket_storm_summary() : "");
 	if (world->failed)
-		printf("# to replay: fleet --trace --start %" PRIu64 " --nodes %u\n", seed,
-		       world->shape.nodes);
+		printf("# to replay: fleet --trace --start %" PRIu64 " --nodes %u%s\n", seed,
+		       world->shape.nodes, o->s3 ? " --s3" : "");
 	result(world_end(), text);
 	if (!o->replay)
 		return;
-	scenario_storm(seed, (unsigned)o->nodes);
+	storm(seed, (unsigned)o->nodes);
 	result(hash == cfs_sim_trace(world->sim), "it replays exactly");
 	world_end();
 }
@@ -73,6 +75,7 @@ static bool parse_options(int argc, char **argv, struct options *o)
 	static const struct option options[] = { { "start", required_argument, NULL, 's' },
 						 { "seeds", required_argument, NULL, 'n' },
 						 { "nodes", required_argument, NULL, 'N' },
+						 { "s3", no_argument, NULL, '3' },
 						 { "replay", no_argument, NULL, 'p' },
 						 { "trace", no_argument, NULL, 't' },
 						 { "directed", no_argument, NULL, 'd' },
@@ -91,6 +94,7 @@ static bool parse_options(int argc, char **argv, struct options *o)
 		    (c == 'n' && !parse_number(optarg, 1, UINT32_MAX, &o->seeds)) ||
 		    (c == 'N' && !parse_number(optarg, 3, NODES_MAX, &o->nodes)))
 			return false;
+		o->s3 |= c == '3';
 		o->replay |= c == 'p';
 		o->directed |= c == 'd';
 		o->costs |= c == 'c' || c == 'r';
@@ -113,6 +117,13 @@ int main(int argc, char **argv)
 	cfs_log_init("fleet", tracing ? NULL : "/dev/null", CFS_LOG_INFO);
 	for (uint64_t i = 0; i < o.seeds; i++)
 		run_seed(o.start + i, &o);
+	if (o.s3 && o.seeds >= 24) {
+		const char *missed = bucket_storm_missed_step();
+
+		if (missed)
+			printf("# no crash during: %s\n", missed);
+		result(!missed, "a server has crashed at each stage of each step");
+	}
 	if (o.directed) {
 		scenario_repair_order(o.start);
 		result(world_end(), "the least redundant groups are repaired first");

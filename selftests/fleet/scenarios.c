@@ -28,7 +28,7 @@ static bool clients_rest(void)
 	return true;
 }
 
-static void dismiss_clients(void)
+void dismiss_clients(void)
 {
 	world->workload = WORK_NONE;
 	if (!run_until(clients_rest, 120 * SECOND))
@@ -46,7 +46,7 @@ void scenario_storm(uint64_t seed, unsigned nodes)
 		return;
 	world->workload = WORK_MIXED;
 	run_for(3 * SECOND);
-	faults_start();
+	faults_start(true);
 	admin_start();
 	run_for((20 + pick(40)) * SECOND);
 	faults_end();

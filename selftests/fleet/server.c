@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* server.c - a simulated node's disks, its start and its crash. */
-#include "fleet.h"
+#include "bucket.h"
 
 #include "server/target/service_i.h"
 
@@ -114,6 +114,10 @@ void server_start(struct server *s)
 		s->targets[i] = (struct cfs_node_target){ .path = s->addr,
 							  .reactor = p.n_data && (i || p.storage) };
 		CFS_ASSERT(!cfs_sim_disk_open(s->disks[i], &s->targets[i].dev));
+	}
+	if (world->bucket && is_metadata(s)) {
+		p.bucket = bucket_for(s);
+		p.s3 = world->bucket->policy;
 	}
 	p.clock = cfs_sim_node_clock(s->machine);
 	p.net = cfs_sim_node_net(s->machine);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* settle.c - without further faults, the stores end up holding exactly what map and files need. */
-#include "fleet.h"
+#include "bucket.h"
 
 #include "server/cluster/planner.h"
 
@@ -123,7 +123,8 @@ static bool is_needed(uint32_t target, const struct cfs_oid *stored)
 	const struct object *o = truth_find(&oid);
 	struct cfs_placement group;
 
-	if (!o || o->state != OBJECT_LIVE || !cfs_map_locate(world->map, cfs_oid_pg(&oid), &group))
+	if (!o || o->state != OBJECT_LIVE || o->evicted ||
+	    !cfs_map_locate(world->map, cfs_oid_pg(&oid), &group))
 		return stored->owner == CFS_OID_OWNER_META;
 	for (uint32_t slot = 0; slot < group.width; slot++)
 		if (group.holders[slot].target == target)
@@ -160,7 +161,7 @@ static bool is_redundant(void)
 		return NOT_YET("the planner does not come to rest");
 	for_each_object(o)
 	{
-		if (o->state == OBJECT_LIVE &&
+		if (o->state == OBJECT_LIVE && !o->evicted &&
 		    truth_good(o, &(struct harm){ 0 }) <
 			    world->map->pools[cfs_pg_pool(cfs_oid_pg(&o->oid))].width)
 			return NOT_YET("object " OID_FORMAT " lacks a replica", OID_ARGS(o->oid));
@@ -180,6 +181,7 @@ static bool has_no_sessions(void)
 
 static bool is_exact(void)
 {
+	bucket_watch();
 	for (uint32_t i = 0; i < world->map->n_targets; i++)
 		if (!has_no_leak(world->map->targets[i].id))
 			return false;
@@ -233,7 +235,7 @@ void verify_stored_bytes(void)
 	{
 		struct cfs_placement group;
 
-		if (world->failed || o->state != OBJECT_LIVE)
+		if (world->failed || o->state != OBJECT_LIVE || o->evicted)
 			continue;
 		CFS_ASSERT(cfs_map_locate(world->map, cfs_oid_pg(&o->oid), &group));
 		for (uint32_t slot = 0; slot < group.width; slot++)

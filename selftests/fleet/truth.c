@@ -73,6 +73,8 @@ static bool is_good(const struct object *o, const struct cfs_holder *h, const st
 	if (!is_reachable(s) || s == harm->server || !store_of(h->target) ||
 	    (harm->rot && is_replica(harm->rot, h->target, &stored)))
 		return false;
+	if (o->blob && harm->server) /* any holder reads it through */
+		return true;
 	for (unsigned i = 0; i < world->n_rots && !harm->ignore_rot; i++)
 		if (is_replica(&world->rots[i], h->target, &stored))
 			return false;
@@ -99,7 +101,8 @@ const struct object *truth_victim(const struct harm *harm, bool only_live)
 		const uint32_t needed = cfs_pool_code(cfs_pg_pool(cfs_oid_pg(&o->oid))).data;
 		uint32_t left;
 
-		if (only_live ? o->state != OBJECT_LIVE : o->state == OBJECT_DEAD)
+		if ((only_live ? o->state != OBJECT_LIVE : o->state == OBJECT_DEAD) ||
+		    (o->blob && harm->rot))
 			continue;
 		left = truth_good(o, harm);
 		if (left + (uint32_t)__builtin_popcount(o->unsent) < needed &&

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* watch.c - at all times, acknowledged data exists and the health report does not overstate. */
-#include "fleet.h"
+#include "bucket.h"
 
 #include <jansson.h>
 
@@ -39,9 +39,10 @@ void watch_now(void)
 	const struct object *overdue = NULL;
 
 	follow_map();
+	bucket_watch();
 	for_each_object(o)
 	{
-		if (o->state == OBJECT_LIVE && check_object(o))
+		if (o->state == OBJECT_LIVE && !o->blob && check_object(o))
 			overdue = o;
 	}
 	for_each_server(s)

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* world.c - creates a simulated cluster, advances its time, and counts its messages. */
-#include "fleet.h"
+#include "bucket.h"
 
 #include <stdarg.h>
 
@@ -91,6 +91,8 @@ static void count_message(const struct cfs_sim_node *from, const struct cfs_send
 	world->counts.requests[opcode % OPCODES]++;
 	world->counts.client_requests += cfs_sim_node_name(from)[0] == 'c' &&
 					 opcode != CFS_OP_HEARTBEAT && opcode != CFS_OP_HELLO;
+	if (world->on_request)
+		world->on_request(from, opcode);
 	if (opcode == CFS_OP_OBJ_PULL && world->on_pull) {
 		memcpy(&pull, send->body, sizeof(pull));
 		world->on_pull(cfs_oid_pg(&pull.oid));
@@ -103,6 +105,7 @@ void world_begin(uint64_t seed, const struct shape *shape)
 	CFS_ASSERT(world && !cfs_sim_create(seed, NULL, &world->sim));
 	world->seed = seed;
 	world->shape = *shape;
+	world->bucket = shape->s3 ? bucket_new(shape->s3) : NULL;
 	world->down_out_ms = 2000 + pick(4000);
 	/* A low rate keeps recoveries going until the next event. */
 	world->background_rate = shape->uniform || pick(2) ? 0 : 256u << (10 + pick(4));
@@ -128,6 +131,7 @@ bool world_end(void)
 		client_reset(&world->clients[i]);
 	for_each_server(s) server_destroy(s);
 	cfs_sim_destroy(world->sim);
+	bucket_free(world->bucket);
 	cfs_map_put(world->map);
 	free(world);
 	world = NULL;

@@ -1,7 +1,13 @@
 # shellcheck shell=bash
 # tier.sh - helpers for cases of the S3 tier. Source it after cluster.sh and s3.sh.
 #
-# The gate runs them against the fake store, and the long lane against radosgw.
+# The gate runs them against the fake store, and the long lane against radosgw. A long case says
+# "net: host" so that radosgw can be installed, and then starts over in a network of its own.
+if [ "$T_ISOLATED" ] && [ "$T_ISOLATED" != net ]; then
+	in_gate || "$T_TOP/scripts/s3-server.sh" install || exit
+	T_ISOLATED=net exec unshare --net "$0"
+fi
+[ -z "$T_ISOLATED" ] || ip link set lo up
 
 tier_store() { if in_gate; then s3_start fake; else s3_start; fi; }
 tier_section() { # [LINE...]: prints an [s3] section with small blobs and short delays
@@ -18,8 +24,7 @@ tier_restart() { # [LINE...]: of the single server, with these settings
 	tier_configure "$T_DIR/claudefsd.conf" "$@"
 	cluster_restart
 }
-tier_start() { # FLASH [LINE...]: the store and one server, listening on a free address
-	[ "$T_ISOLATED" != net ] || ip link set lo up
+tier_start() { # FLASH [LINE...]: the store and one server
 	tier_store
 	cluster_start "$1"
 	tier_restart "${@:2}"

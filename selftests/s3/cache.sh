@@ -1,14 +1,15 @@
 #!/bin/bash
 # Cache mode: four times the flash capacity, a restart, and the return of all space.
-# lane: gate,long
+# lane: long
 # parallel: yes
-# timeout: 600
+# timeout: 900
+# net: host
 . "$T_TOP/selftests/lib/tap.sh"
 . "$T_TOP/selftests/lib/cluster.sh"
 . "$T_TOP/selftests/lib/s3.sh"
 . "$T_TOP/selftests/lib/tier.sh"
 
-if in_gate; then flash=256; else flash=512; fi
+flash=$(long 256 2048)
 each=$((flash / 2))
 tier_start "${flash}M" "checkpoint_seconds = 1"
 cluster_mount a

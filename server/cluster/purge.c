@@ -6,7 +6,7 @@
  *
  * A round of deletions is reported to the shard when every target has answered: those objects that all of their
  * targets have deleted. The shard offers the others again. Previous holders are told, too, but nobody waits for them: a sweep
- * finds what they keep.
+ * finds what they keep. Nor does an eviction wait for any target, since flash would fill up meanwhile.
  */
 #include "server/cluster/node_i.h"
 #include "server/meta/staged.h"
@@ -73,6 +73,15 @@ void cfs_node_purge_free(struct cfs_node *n)
 
 /* ---- deleting -------------------------------------------------------------------------------- */
 
+static void leave_to_sweep(struct cfs_node *n, const struct cfs_oid *oid)
+{
+	struct cfs_placement group;
+
+	if (cfs_map_locate(n->map, cfs_oid_pg(oid), &group))
+		for (uint32_t i = 0; i < group.n_holders; i++)
+			cfs_recovery_note_strays(n->recovery, group.holders[i].target);
+}
+
 static void round_put(struct round *r)
 {
 	uint64_t keys[CFS_OBJ_LIST_MAX];
@@ -82,9 +91,15 @@ static void round_put(struct round *r)
 	if (--r->pending)
 		return;
 	n->purge->rounds--;
-	for (unsigned i = 0; i < r->count && r->map == n->map; i++)	/* else others may have copies now */
-		if (!r->objects[i].failed)
-			keys[done++] = r->objects[i].dead.key;
+	for (unsigned i = 0; i < r->count; i++) {
+		const struct cfs_dead *dead = &r->objects[i].dead;
+		bool gone = !r->objects[i].failed && r->map == n->map;	/* else others may have copies now */
+
+		if (!gone && cfs_died_evicted(&dead->died))
+			leave_to_sweep(n, &dead->oid);
+		if (gone || cfs_died_evicted(&dead->died))
+			keys[done++] = dead->key;
+	}
 	if (!n->purge->closed && n->shard)
 		cfs_shard_dead_done(n->shard, keys, done);
 	cfs_map_put(r->map);

@@ -78,11 +78,18 @@ static int open_state(struct cfs_node *n, char *errbuf, size_t errlen)
 	return rc;
 }
 
+static bool rescue(void *node, const struct cfs_oid *oid)
+{
+	return cfs_tier_rescue(((struct cfs_node *)node)->tier, oid);
+}
+
 static int create_jobs(struct cfs_node *n)
 {
 	struct cfs_recovery_params recovery = { .clock = n->p.clock,
 						.tasks = &n->tasks,
-						.lease_ms = n->p.lease_ms };
+						.lease_ms = n->p.lease_ms,
+						.rescue = rescue,
+						.arg = n };
 	int rc = cfs_node_members_init(n, n->why, sizeof(n->why));
 
 	if (!rc)

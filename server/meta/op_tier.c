@@ -182,6 +182,11 @@ static int want(struct cfs_tx *t, const struct cfs_tier_object *old)
 	return cfs_ms_tier_update(t, old, &o);
 }
 
+static int lose(struct cfs_tx *t, const struct cfs_tier_object *o)
+{
+	return o->residence == CFS_CACHED ? evict(t, o) : 0;
+}
+
 static int each_object(struct cfs_tx *t, const struct record *r,
 		       int (*fn)(struct cfs_tx *t, const struct cfs_tier_object *o))
 {
@@ -213,6 +218,11 @@ static int demote_all(struct cfs_tx *t, const struct record *r)
 static int want_all(struct cfs_tx *t, const struct record *r)
 {
 	return each_object(t, r, want);
+}
+
+static int lose_all(struct cfs_tx *t, const struct record *r)
+{
+	return each_object(t, r, lose);
 }
 
 /* Copies that were written while a deletion was under way are deleted once more. */
@@ -367,6 +377,7 @@ static const struct {
 	[CFS_TIER_POINT] = { add_point, 1, 0 },
 	[CFS_TIER_DAMAGED] = { damaged, sizeof(cfs_le64), CFS_TIER_STEP },
 	[CFS_TIER_DELETED] = { deleted, sizeof(cfs_le64), CFS_TIER_STEP },
+	[CFS_TIER_LOST] = { lose_all, sizeof(struct cfs_oid), CFS_TIER_STEP },
 };
 
 int cfs_ms_op_tier(struct cfs_tx *t, const uint8_t *body, uint32_t len)

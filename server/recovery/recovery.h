@@ -30,6 +30,9 @@ struct cfs_recovery_params {
 	struct cfs_peers *peers;
 	struct cfs_tasks *tasks;
 	uint32_t lease_ms;
+	/* No target has this object. True if it can do without them. */
+	bool (*rescue)(void *arg, const struct cfs_oid *oid);
+	void *arg;
 };
 
 /* NULL if out of memory. */
@@ -45,6 +48,8 @@ void cfs_recovery_resign(struct cfs_recovery *r);
 void cfs_recovery_set_map(struct cfs_recovery *r, struct cfs_map *map);
 /* A target may have lost replicas, in the groups of this mask (see cfs_target_report). */
 void cfs_recovery_suspect(struct cfs_recovery *r, uint32_t target, uint64_t groups);
+/* The target may hold objects that it should not. */
+void cfs_recovery_note_strays(struct cfs_recovery *r, uint32_t target);
 
 enum cfs_group_verdict { CFS_GROUP_AS_IT_IS, CFS_GROUP_IS_CLEAN, CFS_GROUP_IS_DIRTY };
 /* What @next, a successor of the current map, should say of a group. */

@@ -129,8 +129,6 @@ uint32_t cfs_recovery_next_group(const struct cfs_map *map, uint32_t pg);
 
 /* recovery.c */
 void cfs_recovery_kick(struct cfs_recovery *r);
-/* The target may hold objects that it should not. */
-void cfs_recovery_note_strays(struct cfs_recovery *r, uint32_t target);
 
 /* audit.c */
 void cfs_audit_init(struct audit *a, struct cfs_recovery *r,

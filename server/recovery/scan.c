@@ -79,6 +79,8 @@ static void count_item(struct scan *s, const struct audit_item *item)
 	} else if (good + hidden >= a->group.data) {
 		counts->unreachable++;
 		note_damaged(&s->damaged, &item->oid, CFS_DAMAGE_UNREACHABLE);
+	} else if (a->recovery->p.rescue(a->recovery->p.arg, &item->oid)) {
+		counts->degraded++;
 	} else {
 		counts->lost++;
 		note_damaged(&s->damaged, &item->oid, CFS_DAMAGE_LOST);

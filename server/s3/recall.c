@@ -121,6 +121,7 @@ struct read_job {
 	int located;
 	unsigned blobs_tried;
 	struct cfs_chunk_read read;
+	uint8_t *fragments; /* all of them, if a parity fragment is asked for */
 	struct cfs_peer_call call;
 	struct {
 		struct cfs_obj_read_req read;
@@ -128,6 +129,11 @@ struct read_job {
 		struct cfs_file_pos pos;
 	} body;
 };
+
+static void release_read(struct cfs_job *job)
+{
+	free(cfs_container_of(job, struct read_job, job)->fragments);
+}
 
 static void finish(struct read_job *j, int err)
 {
@@ -198,6 +204,18 @@ static void pass_on(struct read_job *j, const char *addr, uint32_t flags)
 		passed_on(&j->call, rc, NULL);
 }
 
+static void compute_parity(const struct read_job *j, enum cfs_pool_id pool)
+{
+	const struct cfs_recall_query *q = j->query;
+	uint8_t *ranges[CFS_EC_WIDTH_MAX];
+
+	for (uint32_t i = 0; i < cfs_pool_code(pool).data + cfs_pool_code(pool).parity; i++)
+		ranges[i] = j->fragments + (size_t)i * q->obj_len + q->ret_off;
+	ranges[cfs_oid_slot(&q->oid)] = q->data;
+	cfs_ec_encode(pool, q->ret_len, (const uint8_t *const *)ranges,
+		      ranges + cfs_pool_code(pool).data);
+}
+
 static void chunk_read(struct cfs_chunk_read *read, int err)
 {
 	struct read_job *j = cfs_container_of(read, struct read_job, read);
@@ -208,6 +226,8 @@ static void chunk_read(struct cfs_chunk_read *read, int err)
 		locate(j);
 		return;
 	}
+	if (!err && j->fragments)
+		compute_parity(j, cfs_pg_pool(cfs_oid_pg(&read->object.oid)));
 	if (done.off + done.len >= j->query->obj_len)
 		done.len = CFS_OBJECT_MAX - done.off; /* its last page may be short */
 	if (!err && !j->query->background)
@@ -215,29 +235,42 @@ static void chunk_read(struct cfs_chunk_read *read, int err)
 	finish(j, err);
 }
 
-/* A data fragment is a range of the object, padded with zeros. */
-static void read_object(struct read_job *j, const struct cfs_tier_object *object)
+/* A data fragment is a range of the object, padded with zeros. Parity takes the whole object. */
+static int aim_read(struct read_job *j, const struct cfs_tier_object *object)
 {
+	const struct cfs_code code = cfs_pool_code(cfs_pg_pool(cfs_oid_pg(&object->oid)));
 	struct cfs_recall_query *q = j->query;
 	const bool whole = cfs_oid_eq(&q->oid, &object->oid);
 	const uint32_t stored_len = whole ? object->len : cfs_stored_len(&q->oid, object->len);
-	const uint32_t start = whole ? 0 : cfs_oid_slot(&q->oid) * stored_len;
-	const int rc = make_result(q, stored_len);
+	const uint32_t slot = whole ? 0 : cfs_oid_slot(&q->oid);
+	const int rc = slot < code.data + code.parity ? make_result(q, stored_len) : -ENOENT;
 
-	if (rc) {
-		finish(j, rc);
-		return;
+	if (rc)
+		return rc;
+	if (slot < code.data) {
+		j->read.off = cfs_min(slot * stored_len + q->ret_off, object->len);
+		j->read.len = cfs_min(q->ret_len, object->len - j->read.off);
+		j->read.to = q->data;
+		memset(q->data + j->read.len, 0, q->ret_len - j->read.len);
+		return 0;
 	}
+	if (!j->fragments)
+		j->fragments = calloc(code.data + code.parity, stored_len);
+	j->read.len = object->len;
+	j->read.to = j->fragments;
+	return j->fragments ? 0 : -ENOMEM;
+}
+
+static void read_object(struct read_job *j, const struct cfs_tier_object *object)
+{
+	const int rc = aim_read(j, object);
+
 	j->read.object = *object;
-	j->read.off = cfs_min(start + q->ret_off, object->len);
-	j->read.len = cfs_min(q->ret_len, object->len - j->read.off);
-	j->read.to = q->data;
 	j->read.done = chunk_read;
-	memset(q->data + j->read.len, 0, q->ret_len - j->read.len);
-	if (j->read.len)
+	if (!rc && j->read.len)
 		cfs_chunks_read(j->recall->chunks, &j->read);
 	else
-		finish(j, 0);
+		finish(j, rc);
 }
 
 static void on_located(struct cfs_mail *mail)
@@ -316,12 +349,6 @@ static const char *reader_of(const struct cfs_map *map, uint64_t key)
 	return addr;
 }
 
-static bool is_parity(const struct cfs_oid *stored, const struct cfs_oid *object)
-{
-	return !cfs_oid_eq(stored, object) &&
-	       cfs_oid_slot(stored) >= cfs_pool_code(cfs_pg_pool(cfs_oid_pg(stored))).data;
-}
-
 void cfs_recall_read(struct cfs_recall *recall, struct cfs_recall_query *query)
 {
 	const struct cfs_oid oid = cfs_oid_object(&query->oid);
@@ -330,11 +357,11 @@ void cfs_recall_read(struct cfs_recall *recall, struct cfs_recall_query *query)
 	struct read_job *j;
 
 	if (!atomic_load_explicit(&recall->enabled, memory_order_relaxed) ||
-	    cfs_pg_pool(cfs_oid_pg(&oid)) >= CFS_POOLS || is_parity(&query->oid, &oid)) {
+	    cfs_pg_pool(cfs_oid_pg(&oid)) >= CFS_POOLS) {
 		query->done(query, -ENOENT);
 		return;
 	}
-	j = cfs_job_new(recall->p.reactor, sizeof(*j), NULL);
+	j = cfs_job_new(recall->p.reactor, sizeof(*j), release_read);
 	if (!j) {
 		query->done(query, -ENOMEM);
 		return;

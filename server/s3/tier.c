@@ -92,6 +92,25 @@ void cfs_tier_bad_blob(struct cfs_tier *t, uint64_t id)
 					       .item_bytes = sizeof(item) });
 }
 
+static void log_lost(struct cfs_tier *t)
+{
+	if (takes_findings(t))
+		cfs_tier_log_objects(t, CFS_TIER_LOST, t->term.lost, t->term.n_lost);
+	t->term.n_lost = 0;
+}
+
+bool cfs_tier_rescue(struct cfs_tier *t, const struct cfs_oid *oid)
+{
+	struct cfs_tier_object object;
+
+	if (!t || !t->meta || cfs_meta_tier_object(t->meta, oid, &object) || !object.blob)
+		return false;
+	if (t->term.n_lost == CFS_TIER_STEP)
+		log_lost(t);
+	t->term.lost[t->term.n_lost++] = *oid;
+	return true;
+}
+
 /* ---- the bucket ---- */
 
 static void call_done(struct cfs_bucket_req *req)
@@ -252,6 +271,7 @@ static void step(struct cfs_timer *timer)
 	if (!begin_epoch(t))
 		return;
 	do_chores(t);
+	log_lost(t);
 	for (enum tier_job_id id = TIER_CLAIM + 1; id < TIER_JOBS; id++)
 		if (t->term.owner || id == TIER_POINT)
 			job_types[id]->step(t->jobs[id]);

@@ -45,6 +45,8 @@ void cfs_tier_applied(struct cfs_tier *t, uint32_t status);
 /* Findings of reads. */
 void cfs_tier_want(struct cfs_tier *t, const struct cfs_tier_object *object);
 void cfs_tier_bad_blob(struct cfs_tier *t, uint64_t id);
+/* A finding of recovery. True if the object is in a blob, which then serves it. Accepts NULL. */
+bool cfs_tier_rescue(struct cfs_tier *t, const struct cfs_oid *oid);
 
 /* CFS_OP_S3 (admin.c). Return: 0 with *ret_reply, or the status and perhaps a line in *ret_why. */
 uint32_t cfs_tier_command(struct cfs_tier *t, const uint8_t *body, uint32_t len,

@@ -72,6 +72,8 @@ struct cfs_tier {
 			uint64_t since_ns; /* 0: the last request of this verb succeeded */
 			char why[CFS_BUCKET_WHY_MAX];
 		} failures[CFS_BUCKET_VERBS];
+		struct cfs_oid lost[CFS_TIER_STEP];
+		unsigned n_lost;
 		/* what jobs and commands ask of each other */
 		uint64_t starved_ns; /* when a writer last found no space */
 		uint64_t hurry_until_ns; /* partial blobs need not wait */

@@ -20,7 +20,19 @@ struct read_job {
 	struct cfs_request recall;
 	uint32_t have;
 	uint8_t *joined; /* of a range in several fragments */
+	struct rebuild { /* of the piece at `have`, from the same range of other fragments */
+		int err; /* of its own fragment; 0: none is under way */
+		uint32_t slot, next, count, slots[CFS_EC_WIDTH_MAX];
+		uint8_t *ranges[CFS_EC_WIDTH_MAX];
+	} rebuild;
 };
+
+static void end_rebuild(struct rebuild *rebuild)
+{
+	for (uint32_t i = 0; i < rebuild->count; i++)
+		free(rebuild->ranges[i]);
+	*rebuild = (struct rebuild){ .err = 0 };
+}
 
 static void release_read(struct cfs_job *job)
 {
@@ -29,6 +41,7 @@ static void release_read(struct cfs_job *job)
 	free(j->fetch.data);
 	free(j->recall.recall.data);
 	free(j->joined);
+	end_rebuild(&j->rebuild);
 }
 
 static void end_read(struct read_job *j, int err, const uint8_t *data)
@@ -37,45 +50,82 @@ static void end_read(struct read_job *j, int err, const uint8_t *data)
 	cfs_job_free(&j->job);
 }
 
-static void read_piece(struct read_job *j);
+static void fetched(struct cfs_fetch *f, int err);
 
-static void piece_done(struct cfs_fetch *f, int err)
+static void fetch_slot(struct read_job *j, uint32_t slot, uint32_t off, uint32_t len)
+{
+	free(j->fetch.data);
+	j->fetch = (struct cfs_fetch){
+		.oid = cfs_oid_stored(&j->asked->oid, slot), .off = off, .len = len, .done = fetched
+	};
+	cfs_fetch(j->job.reactor, &j->fetch);
+}
+
+static void next_piece(struct read_job *j)
+{
+	const struct cfs_copy_read *r = j->asked;
+	const uint32_t stored_len = cfs_stored_len(&r->oid, r->obj_len), at = r->off + j->have;
+
+	if (j->have == r->len) {
+		end_read(j, 0, j->joined);
+		return;
+	}
+	end_rebuild(&j->rebuild);
+	j->rebuild.slot = at / stored_len;
+	fetch_slot(j, at / stored_len, at % stored_len,
+		   cfs_min(r->len - j->have, stored_len - at % stored_len));
+}
+
+static void go_on_rebuilding(struct read_job *j)
+{
+	const enum cfs_pool_id pool = cfs_pg_pool(cfs_oid_pg(&j->asked->oid));
+	const struct cfs_code code = cfs_pool_code(pool);
+	struct rebuild *rebuild = &j->rebuild;
+	const uint8_t *sources[CFS_EC_WIDTH_MAX];
+
+	rebuild->next += rebuild->next == rebuild->slot;
+	if (rebuild->count == code.data) {
+		for (uint32_t i = 0; i < code.data; i++)
+			sources[i] = rebuild->ranges[i] + j->fetch.off % CFS_CRC_BLOCK;
+		cfs_ec_rebuild(pool, j->fetch.len, rebuild->slots, sources, rebuild->slot,
+			       j->joined + j->have);
+		j->have += j->fetch.len;
+		next_piece(j);
+	} else if (code.parity && rebuild->next < code.data + code.parity) {
+		fetch_slot(j, rebuild->next++, j->fetch.off, j->fetch.len);
+	} else {
+		end_read(j, rebuild->err, NULL);
+	}
+}
+
+static void fetched(struct cfs_fetch *f, int err)
 {
 	struct read_job *j = cfs_container_of(f, struct read_job, fetch);
+	struct rebuild *rebuild = &j->rebuild;
 
 	if (!err && f->off + f->len > f->ret_off + f->ret_len)
 		err = -ERANGE;
-	if (err || f->len == j->asked->len) {
-		end_read(j, err, err ? NULL : f->data + (f->off - f->ret_off));
+	if (!err && !rebuild->err && f->len == j->asked->len) {
+		end_read(j, 0, f->data + (f->off - f->ret_off));
 		return;
 	}
 	if (!j->joined)
 		j->joined = malloc(j->asked->len);
 	if (!j->joined) {
 		end_read(j, -ENOMEM, NULL);
-		return;
+	} else if (!err && !rebuild->err) {
+		memcpy(j->joined + j->have, f->data + (f->off - f->ret_off), f->len);
+		j->have += f->len;
+		next_piece(j);
+	} else if (!err) {
+		rebuild->slots[rebuild->count] = rebuild->next - 1;
+		rebuild->ranges[rebuild->count++] = f->data;
+		f->data = NULL;
+		go_on_rebuilding(j);
+	} else {
+		rebuild->err = rebuild->err ? rebuild->err : err;
+		go_on_rebuilding(j);
 	}
-	memcpy(j->joined + j->have, f->data + (f->off - f->ret_off), f->len);
-	j->have += f->len;
-	free(f->data);
-	f->data = NULL;
-	if (j->have < j->asked->len)
-		read_piece(j);
-	else
-		end_read(j, 0, j->joined);
-}
-
-static void read_piece(struct read_job *j)
-{
-	const struct cfs_copy_read *r = j->asked;
-	const uint32_t stored_len = cfs_stored_len(&r->oid, r->obj_len), at = r->off + j->have;
-
-	j->fetch =
-		(struct cfs_fetch){ .oid = cfs_oid_stored(&r->oid, at / stored_len),
-				    .off = at % stored_len,
-				    .len = cfs_min(r->len - j->have, stored_len - at % stored_len),
-				    .done = piece_done };
-	cfs_fetch(j->job.reactor, &j->fetch);
 }
 
 static void recalled(struct cfs_request *r)
@@ -93,7 +143,8 @@ void cfs_copy_read(struct cfs_reactor *reactor, struct cfs_copy_read *r)
 {
 	struct read_job *j;
 
-	if (!r->len || (uint64_t)r->off + r->len > r->obj_len) {
+	if (!r->len || (uint64_t)r->off + r->len > r->obj_len ||
+	    cfs_pg_pool(cfs_oid_pg(&r->oid)) >= CFS_POOLS) {
 		r->done(r, -ERANGE, NULL);
 		return;
 	}
@@ -104,7 +155,7 @@ void cfs_copy_read(struct cfs_reactor *reactor, struct cfs_copy_read *r)
 	}
 	j->asked = r;
 	if (!r->evicted) {
-		read_piece(j);
+		next_piece(j);
 		return;
 	}
 	j->recall = (struct cfs_request){

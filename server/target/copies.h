@@ -18,7 +18,7 @@ struct cfs_copy_read {
 	/* @err: as for cfs_fetch. @data: the range, verified, and borrowed for the call */
 	void (*done)(struct cfs_copy_read *r, int err, const uint8_t *data);
 };
-/* Reads only the data fragments of an erasure-coded object, and so fails until they are rebuilt. */
+/* A data fragment that cannot be read is computed from the others. */
 void cfs_copy_read(struct cfs_reactor *reactor, struct cfs_copy_read *r);
 
 struct cfs_copy_write {

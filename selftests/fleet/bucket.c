@@ -1,0 +1,236 @@
+// SPDX-License-Identifier: MIT
+/* bucket.c - the simulated object store; see bucket.h. */
+#include "bucket.h"
+
+struct request {
+	struct cfs_list link;
+	struct server *server;
+	struct cfs_bucket_req *req; /* NULL: its sender has stopped */
+	enum cfs_bucket_verb verb;
+	bool exclusive;
+	struct stored body;
+};
+
+static unsigned lower_bound(const char *key)
+{
+	const struct bucket *b = world->bucket;
+	unsigned at = 0;
+
+	while (at < b->n_keys && strcmp(b->keys[at].key, key) < 0)
+		at++;
+	return at;
+}
+
+static struct stored *find(const char *key)
+{
+	struct stored *s = &world->bucket->keys[lower_bound(key)];
+
+	return s < world->bucket->keys + world->bucket->n_keys && !strcmp(s->key, key) ? s : NULL;
+}
+
+const struct stored *bucket_find(enum cfs_s3_kind kind, uint64_t id, uint32_t part)
+{
+	char key[CFS_BUCKET_KEY_MAX];
+
+	cfs_s3_key(key, kind, id, part);
+	return find(key);
+}
+
+static int erase(const char *key)
+{
+	struct bucket *b = world->bucket;
+	struct stored *s = find(key);
+
+	if (s) {
+		free(s->bytes);
+		memmove(s, s + 1, (size_t)(b->keys + --b->n_keys - s) * sizeof(*s));
+	}
+	return 0;
+}
+
+static int put(struct request *r)
+{
+	struct bucket *b = world->bucket;
+	struct stored *s;
+
+	if (r->exclusive && find(r->body.key))
+		return -EEXIST;
+	erase(r->body.key);
+	CFS_ASSERT(b->n_keys < KEYS_MAX - 1);
+	s = &b->keys[lower_bound(r->body.key)];
+	memmove(s + 1, s, (size_t)(b->keys + b->n_keys++ - s) * sizeof(*s));
+	*s = r->body;
+	r->body.bytes = NULL;
+	return 0;
+}
+
+static int get(struct cfs_bucket_req *req)
+{
+	const struct stored *s = find(req->key);
+
+	if (!s || req->get.offset >= s->len)
+		return s ? -ERANGE : -ENOENT;
+	world->bucket->gets++;
+	req->get.size = s->len;
+	req->get.got = cfs_min(req->get.len, s->len - req->get.offset);
+	memcpy(req->get.buf, s->bytes + req->get.offset, req->get.got);
+	return 0;
+}
+
+static int list(struct cfs_bucket_req *req)
+{
+	const struct bucket *b = world->bucket;
+	const unsigned max = 1 + pick(pick(2) ? 3 : req->list.max);
+
+	req->list.count = 0;
+	req->list.more = false;
+	for (const struct stored *s = b->keys; s < b->keys + b->n_keys && !req->list.more; s++) {
+		struct cfs_bucket_entry *entry = &req->list.entries[req->list.count];
+
+		if (strncmp(s->key, req->key, strlen(req->key)) != 0 ||
+		    strcmp(s->key, req->list.after) <= 0)
+			continue;
+		req->list.more = req->list.count == max;
+		if (req->list.more)
+			break;
+		memcpy(entry->key, s->key, sizeof(entry->key));
+		entry->size = s->len;
+		req->list.count++;
+	}
+	return 0;
+}
+
+static void drop(struct request *r)
+{
+	cfs_list_del(&r->link);
+	free(r->body.bytes);
+	free(r);
+}
+
+static void reached(const struct request *r, enum request_stage stage)
+{
+	if (r->req && world->bucket->on_stage)
+		world->bucket->on_stage(r->server, r->verb, r->body.key, stage);
+}
+
+static void deliver(struct cfs_mail *mail)
+{
+	struct cfs_bucket_req *req = cfs_container_of(mail, struct cfs_bucket_req, mail);
+
+	req->done(req);
+}
+
+static void answer(void *arg)
+{
+	struct request *r = arg;
+
+	if (r->req) {
+		r->req->mail.fn = deliver;
+		cfs_clock_post(r->req->reply_to, &r->req->mail);
+	}
+	reached(r, REQUEST_ANSWERED);
+	drop(r);
+}
+
+static uint64_t delay_ns(void)
+{
+	return (1 + pick(world->stormy && !pick(50) ? 4000 : 30)) * MS;
+}
+
+static int execute(struct request *r)
+{
+	trace("the bucket gets verb %u for %s from node %u", r->verb, r->body.key,
+	      r->server->index);
+	if (r->verb == CFS_BUCKET_PUT)
+		return put(r);
+	if (r->verb == CFS_BUCKET_DELETE)
+		return erase(r->body.key);
+	return !r->req ? 0 : r->verb == CFS_BUCKET_GET ? get(r->req) : list(r->req);
+}
+
+/* A request that fails may have taken effect. */
+static void arrive(void *arg)
+{
+	const bool fails = now() < world->bucket->outage_until_ns || (world->stormy && !pick(40));
+	struct request *r = arg;
+	const int rc = !fails || !pick(3) ? execute(r) : 0;
+
+	if (r->req) {
+		r->req->rc = fails ? -EIO : rc;
+		strcpy(r->req->why, "a simulated failure");
+	}
+	cfs_sim_at(world->sim, now() + delay_ns(), answer, r);
+	reached(r, REQUEST_DONE);
+}
+
+static void submit(struct cfs_bucket *bucket, struct cfs_bucket_req *req)
+{
+	struct server *s = cfs_container_of(bucket, struct access, bucket)->server;
+	struct request *r;
+
+	if (!cfs_sim_node_alive(s->machine))
+		return;
+	r = calloc(1, sizeof(*r));
+	CFS_ASSERT(r);
+	*r = (struct request){ .server = s, .req = req, .verb = req->verb };
+	memcpy(r->body.key, req->key, sizeof(req->key));
+	if (req->verb == CFS_BUCKET_PUT) {
+		r->exclusive = req->put.exclusive;
+		r->body.len = req->put.iov->iov_len;
+		r->body.bytes = malloc(r->body.len);
+		CFS_ASSERT(req->put.iovcnt == 1 && r->body.bytes);
+		memcpy(r->body.bytes, req->put.iov->iov_base, r->body.len);
+	}
+	cfs_list_add_tail(&world->bucket->requests, &r->link);
+	cfs_sim_at(world->sim, now() + delay_ns(), arrive, r);
+	reached(r, REQUEST_SENT);
+}
+
+/* Simulated servers stop only by crashing, so nobody is left to tell. */
+static void shut_down(struct cfs_bucket *bucket)
+{
+	const struct server *s = cfs_container_of(bucket, struct access, bucket)->server;
+	struct cfs_list *pos;
+
+	cfs_list_for_each(pos, &world->bucket->requests)
+		if (cfs_list_entry(pos, struct request, link)->server == s)
+			cfs_list_entry(pos, struct request, link)->req = NULL;
+}
+
+static void read_stat(const struct cfs_bucket *bucket, struct cfs_bucket_stat *ret_stat)
+{
+	(void)bucket;
+	*ret_stat = (struct cfs_bucket_stat){ .requests[CFS_BUCKET_GET] = world->bucket->gets };
+}
+
+struct cfs_bucket *bucket_for(struct server *s)
+{
+	static const struct cfs_bucket_ops ops = { submit, shut_down, read_stat };
+	struct access *access = &world->bucket->access[s->index];
+
+	*access = (struct access){ { &ops }, s };
+	return &access->bucket;
+}
+
+struct bucket *bucket_new(const struct cfs_s3_policy *policy)
+{
+	struct bucket *b = calloc(1, sizeof(*b));
+
+	CFS_ASSERT(b);
+	b->policy = *policy;
+	cfs_list_init(&b->requests);
+	return b;
+}
+
+void bucket_free(struct bucket *b)
+{
+	struct cfs_list *pos, *next;
+
+	if (!b)
+		return;
+	cfs_list_for_each_safe(pos, next, &b->requests)
+		drop(cfs_list_entry(pos, struct request, link));
+	for (unsigned i = 0; i < b->n_keys; i++)
+		free(b->keys[i].bytes);
+	free(b);
+}

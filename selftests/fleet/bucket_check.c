@@ -1,0 +1,214 @@
+// SPDX-License-Identifier: MIT
+/* bucket_check.c - compares the leader's state and recovery points with the bucket. */
+#include "bucket.h"
+
+#include "server/s3/blob.h"
+#include "server/s3/manifest.h"
+#include "server/store/codec.h"
+
+#include <unistd.h>
+
+#define ANY_TAIL_BLOB UINT64_MAX
+
+static bool has_bytes(const struct stored *blob, uint32_t offset, const struct object *o)
+{
+	static uint8_t got[OBJECT_BYTES_MAX], want[OBJECT_BYTES_MAX];
+	const struct cfs_blob_span span = { o->oid, o->len, 0, blob->bytes + offset,
+					    blob->len - offset };
+	uint32_t at = 0;
+
+	if (offset > blob->len || cfs_blob_get_range(&span, 0, o->len, got))
+		return false;
+	for (uint32_t slot = 0; at < o->len; slot++) {
+		const uint32_t len = cfs_min(truth_bytes(o, slot, want), o->len - at);
+
+		if (memcmp(got + at, want, len) != 0)
+			return false;
+		at += len;
+	}
+	return true;
+}
+
+static bool lists(const struct stored *blob, uint64_t id, const struct object *o)
+{
+	const int count = cfs_blob_check_index(blob->bytes, blob->len, id, blob->len);
+
+	for (int i = 0; i < count; i++) {
+		const struct cfs_blob_entry entry = cfs_blob_get_entry(blob->bytes, (uint32_t)i);
+
+		if (cfs_oid_eq(&entry.oid, &o->oid) && entry.len)
+			return true;
+	}
+	return false;
+}
+
+/* ---- recovery points ---- */
+
+static bool tail_has(const struct point_needs *point, const struct object *o)
+{
+	const struct bucket *b = world->bucket;
+
+	for (const struct stored *s = b->keys; s < b->keys + b->n_keys; s++) {
+		const uint64_t id = cfs_s3_key_id(s->key, CFS_S3_BLOB);
+
+		if (id >= point->first_blob && id <= point->last_blob && lists(s, id, o))
+			return true;
+	}
+	return false;
+}
+
+struct image {
+	struct cfs_meta *meta;
+	struct point_needs *needs;
+};
+
+static int note_need(void *arg, uint64_t ino, const struct cfs_extent *extent)
+{
+	const struct object *o = truth_find(&extent->oid);
+	const struct image *image = arg;
+	struct cfs_tier_object where;
+
+	if (!o || cfs_meta_tier_object(image->meta, &extent->oid, &where))
+		fail("inode %" PRIu64 " of a recovery point has an unknown object", ino);
+	else
+		image->needs->blobs[o - world->objects] = where.blob ? where.blob : ANY_TAIL_BLOB;
+	return 0;
+}
+
+static bool write_image(const struct cfs_manifest *m, const char *dir)
+{
+	char path[80];
+	bool ok = true;
+	FILE *file;
+
+	snprintf(path, sizeof(path), "%s/data.mdb", dir);
+	file = fopen(path, "we");
+	CFS_ASSERT(file);
+	for (uint32_t i = 0; ok && i < cfs_manifest_parts(m); i++) {
+		const struct stored *part = bucket_find(CFS_S3_STATE, cfs_le64_to_cpu(m->id), i);
+
+		ok = part && cfs_manifest_hash(part->bytes, part->len) == m->hashes[i] &&
+		     fwrite(part->bytes, part->len, 1, file) == 1;
+	}
+	return !fclose(file) && ok;
+}
+
+static void read_point(struct point_needs *needs, uint64_t id)
+{
+	const struct stored *stored = bucket_find(CFS_S3_MANIFEST, id, 0);
+	const struct cfs_manifest *m = stored ? (const void *)stored->bytes : NULL;
+	char dir[] = "/dev/shm/claudefs-fleet.XXXXXX", why[256] = "a part is missing or corrupt";
+	struct cfs_meta_params params = { .path = dir };
+	struct image image = { .needs = needs };
+
+	if (!m || cfs_manifest_check(m, stored->len, id)) {
+		fail("recovery point %" PRIx64 " has no manifest", id);
+		return;
+	}
+	memset(needs, 0, sizeof(*needs));
+	needs->id = id;
+	needs->first_blob = cfs_le64_to_cpu(m->first_blob);
+	needs->last_blob = cfs_le64_to_cpu(m->last_blob);
+	memcpy(params.cluster, m->cluster, sizeof(params.cluster));
+	CFS_ASSERT(mkdtemp(dir));
+	if (write_image(m, dir) && !cfs_meta_open(&params, &image.meta, why, sizeof(why)))
+		cfs_meta_walk_extents(image.meta, note_need, &image);
+	else
+		fail("recovery point %" PRIx64 ": %s", id, why);
+	cfs_meta_close(image.meta);
+	cfs_meta_discard(dir);
+	rmdir(dir);
+	world->bucket->points_checked++;
+}
+
+static void check_point(struct point_needs *needs, uint64_t id)
+{
+	if (needs->id != id)
+		read_point(needs, id);
+	if (!bucket_find(CFS_S3_MANIFEST, id, 0) || !bucket_find(CFS_S3_STATE, id, 0))
+		fail("recovery point %" PRIx64 " has been deleted", id);
+	for_each_object(o)
+	{
+		const uint64_t blob = needs->blobs[o - world->objects];
+
+		if (blob == ANY_TAIL_BLOB ? !tail_has(needs, o) :
+					    blob && !bucket_find(CFS_S3_BLOB, blob, 0))
+			fail("recovery point %" PRIx64 " lacks " OID_FORMAT, id, OID_ARGS(o->oid));
+	}
+}
+
+/* ---- the state ---- */
+
+/* A leader that has been replaced without knowing it has an old state. */
+static struct cfs_meta *newest_state(void)
+{
+	const struct server *s = leader();
+
+	return s && cfs_raft_log_lease(s->node->raft) ? s->node->meta : NULL;
+}
+
+static void check_object(struct cfs_meta *meta, struct object *o)
+{
+	struct cfs_tier_object where;
+	const struct stored *blob;
+
+	if (cfs_meta_tier_object(meta, &o->oid, &where))
+		return;
+	o->evicted = cfs_is_evicted(where.residence);
+	blob = where.blob ? bucket_find(CFS_S3_BLOB, where.blob, 0) : NULL;
+	if ((where.blob || o->blob || o->evicted) &&
+	    (!blob || (o->blob != where.blob && !has_bytes(blob, where.offset, o))))
+		fail("blob %" PRIx64 " lacks " OID_FORMAT, where.blob, OID_ARGS(o->oid));
+	o->blob = where.blob;
+}
+
+void bucket_watch(void)
+{
+	struct cfs_meta *meta = world->bucket ? newest_state() : NULL;
+	const struct cfs_tier_state *state = meta ? cfs_meta_tier(meta) : NULL;
+
+	if (!meta)
+		return;
+	for_each_object(o)
+	{
+		if (o->state != OBJECT_DEAD)
+			check_object(meta, o);
+	}
+	if (state->blobs[CFS_BLOBS_DAMAGED])
+		fail("a blob is taken for damaged");
+	for (unsigned i = 0; i < CFS_RECOVERY_POINTS; i++)
+		if (state->points[i].id)
+			check_point(&world->bucket->points[i], state->points[i].id);
+}
+
+static void on_finding(void *arg, const char *finding)
+{
+	(void)arg;
+	fail("the state is inconsistent: %s", finding);
+}
+
+const char *bucket_obstacle(void)
+{
+	struct cfs_meta *meta = newest_state();
+	const struct cfs_tier_state *s = meta ? cfs_meta_tier(meta) : NULL;
+	uint64_t keys;
+
+	if (!s)
+		return "nobody leads";
+	bucket_watch();
+	cfs_meta_check(meta, false, on_finding, NULL);
+	if (s->residences[CFS_LOCAL].objects || s->hold)
+		return "objects wait for upload";
+	if (s->residences[CFS_EVICTING].objects)
+		return "objects wait for deletion from flash";
+	if (s->queues[CFS_QUEUE_PROMOTE].objects)
+		return "objects wait for promotion";
+	if (s->blobs[CFS_BLOBS_DEAD] || s->blobs[CFS_BLOBS_SPARSE])
+		return "blobs are dead or sparse";
+	if (world->bucket->policy.mode == CFS_S3_CACHE && s->points[0].index < s->changed_index)
+		return "the recovery point is old";
+	keys = 1 + s->blobs[CFS_BLOBS_FULL];
+	for (unsigned i = 0; i < CFS_RECOVERY_POINTS; i++)
+		keys += s->points[i].id ? 2 : 0;
+	return world->bucket->n_keys == keys ? NULL : "the bucket has orphans";
+}
