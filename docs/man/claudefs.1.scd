@@ -165,9 +165,9 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 
 	*add* admits a node that was started with *join* in its configuration. *drain* moves a
 	node's data to the others, and *add* _ID_ undoes that. *remove* drains it and then forgets
-	it. Keep it running until *ls* no longer lists it; if it is down, the other replicas are
-	used. A change that would endanger the quorum or the last replica is refused. *--force*
-	gives up the data that only a node that is down has.
+	it. Keep it running until *ls* omits it or shows it as _waiting_; if it is down, the other
+	replicas are used. A change that would endanger the quorum or the last replica is refused.
+	*--force* abandons data whose only replicas are on a down node.
 
 	Changes are idempotent, print nothing on success, and return before the data has moved.
 	*ok-to-stop* exits 0 if all data stays available without that node, and otherwise 1 with the
