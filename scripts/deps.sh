@@ -17,7 +17,7 @@ packages=(gcc make clang libclang-rt-dev libc6-dev linux-libc-dev meson ninja-bu
 	libibverbs-dev librdmacm-dev ibverbs-providers libcurl4-gnutls-dev libexpat1-dev)
 optional=(clang-19 bpftool)             # BPF programs want them; absent on other releases
 gate_packages=(sqlite3 rsync fio git tar util-linux procps iproute2 e2fsprogs attr python3 openssl curl
-	clang-format clang-tidy shellcheck)
+	clang-format clang-tidy shellcheck python3-markdown-it)
 test_packages=(postgresql stress-ng xfsprogs btrfs-progs dmsetup iperf3 perftest) # the other lanes
 
 dl=$PWD/build/dl prefix=$PWD/build/deps
