@@ -15,6 +15,7 @@
 #include "base/manager.h"
 #include "ring/loop.h"
 #include "s3/client.h"
+#include "server/cluster/config_probe.h"
 #include "sched/sched.h"
 #include "server/cluster/config.h"
 #include "server/cluster/node.h"
@@ -186,7 +187,7 @@ static int open_bucket(struct server *s)
 {
 	int rc;
 
-	if (!s->config.s3.enabled || s->config.storage)
+	if (!cfs_config_uses_s3(&s->config))
 		return 0;
 	if (cfs_s3_client_open(&s->config.s3.store, &s->bucket, s->why, sizeof(s->why)))
 		return cfs_process_complain(&s->process, "[s3] %s", s->why);
@@ -488,6 +489,10 @@ int main(int argc, char **argv)
 		goto out;
 	}
 	s.config.link.creds = s.creds;
+	if (o.check && cfs_config_uses_s3(&s.config) && cfs_config_probe_s3(&s.config, s.why, sizeof(s.why))) {
+		rc = cfs_process_complain(p, "[s3] %s", s.why);
+		goto out;
+	}
 	if (o.check) {
 		puts("the configuration is right");
 		rc = 0;

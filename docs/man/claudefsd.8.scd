@@ -69,7 +69,10 @@ about twice the size of the metadata.
 	prints a one-line error and exits 1.
 
 *--check-config*
-	Validate the configuration and exit.
+	Validate the configuration and exit. With an [s3] section, also write, read and delete a
+	small object under the prefix, and name a wrong key, secret, bucket, region or clock, a store
+	that ignores conditional writes, or a prefix that belongs to another cluster. The server may
+	be running.
 
 *-h*, *--help*; *-V*, *--version*
 	Print the usage or the version, and exit.

@@ -31,6 +31,7 @@
 #     hold                once the fault is cleared, even if the client has gone
 #     corrupt_upload      with one bit of the body changed
 #     ignore_range        without Range
+#     ignore_condition    a PUT that fails its condition is acknowledged
 #     lost, hang_reply    and then as with outage and hang
 #     truncate            the connection is closed in the middle of the reply's body
 #     wrong_range         the reply has another range

@@ -27,7 +27,7 @@ from s3_store import Reply, Request, Store, document, element, error
 Backend = Callable[[Request], Reply]
 KINDS = {"slowdown", "error", "error200", "redirect", "skew", "outage", "hang", "hold", "latency",
          "corrupt_upload", "ignore_range", "lost", "hang_reply", "truncate", "broken_xml",
-         "wrong_range", "short_pages"}
+         "wrong_range", "short_pages", "ignore_condition"}
 HOP_HEADERS = {"connection", "content-length", "transfer-encoding", "expect"}
 
 
@@ -190,6 +190,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
         if "ignore_range" in faults:
             del request.headers["range"]
         reply = self.server.backend(request)
+        if "ignore_condition" in faults and reply.status == 412:
+            reply = Reply(200, headers={"ETag": '"0"'})
         if fault := faults.get("hang_reply"):
             self.hang(fault)
         if "hang_reply" in faults or "lost" in faults:

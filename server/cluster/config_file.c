@@ -152,6 +152,18 @@ static void fold_name(char folded[NAME_MAX_BYTES], const char *name)
 	folded[trimmed_len(folded, len)] = 0;
 }
 
+/* Credentials get pasted into [s3] under any key, into a URL, or into the wrong section. */
+static bool may_be_secret(const struct cfs_config_entry *entry)
+{
+	static const char *const words[] = { "secret", "key", "token", "pass" };
+	bool secret = !strcmp(entry->section, "s3") ||
+		      (strstr(entry->value, "://") && strchr(entry->value, '@'));
+
+	for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++)
+		secret |= strstr(entry->key, words[i]) != NULL;
+	return secret;
+}
+
 static int on_entry(void *user, const char *section, const char *key, const char *truncated_value)
 {
 	struct parser *p = user;
@@ -176,8 +188,11 @@ static int on_entry(void *user, const char *section, const char *key, const char
 	if (!why)
 		return 1;
 	p->error_line = entry.line;
-	snprintf(p->error, sizeof(p->error), "[%.30s] %.30s = %.60s: %s", section, key, p->value,
-		 why);
+	if (may_be_secret(&entry))
+		snprintf(p->error, sizeof(p->error), "[%.30s] %.30s: %s", section, key, why);
+	else
+		snprintf(p->error, sizeof(p->error), "[%.30s] %.30s = %.60s: %s", section, key,
+			 p->value, why);
 	return 0;
 }
 

@@ -50,7 +50,9 @@ const char *cfs_config_s3_set(struct cfs_config_s3 *s3, const char *key, const c
 			return cfs_config_number(numbers[i].value, value, numbers[i].min,
 						 numbers[i].max, numbers[i].is_size);
 	rc = cfs_s3_options_set(&s3->store, key, value, s3->why, sizeof(s3->why));
-	return rc == -ENOENT ? "unknown key" : rc ? s3->why : NULL;
+	if (rc == -ENOENT)
+		return "unknown key; credentials belong in the AWS_* variables or in credentials_file";
+	return rc ? s3->why : NULL;
 }
 
 int cfs_config_s3_check(struct cfs_config_s3 *s3, char *errbuf, size_t errlen)

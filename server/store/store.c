@@ -136,6 +136,22 @@ int cfs_store_identify(struct cfs_dev *dev, uint32_t *ret_target_id)
 	return rc;
 }
 
+int cfs_store_cluster_at(const char *path, uint8_t ret_cluster[16])
+{
+	struct cfs_dev *dev = NULL;
+	struct cfs_disk_super sb;
+	struct cfs_root root;
+	char ignored[128];
+	int rc = cfs_dev_open(NULL, path, CFS_DEV_F_READONLY, &dev);
+
+	if (!rc)
+		rc = cfs_super_load(&root, dev, &sb, ignored, sizeof(ignored));
+	if (!rc)
+		memcpy(ret_cluster, sb.cluster, sizeof(sb.cluster));
+	cfs_dev_close(dev);
+	return rc;
+}
+
 int cfs_store_open(const struct cfs_store_params *p, struct cfs_store **ret_store, char *errbuf,
 		   size_t errlen)
 {

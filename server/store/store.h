@@ -62,6 +62,8 @@ int cfs_store_format(struct cfs_dev *dev, const struct cfs_format_params *p, cha
  * device needs no loop. Return: as cfs_store_open().
  */
 int cfs_store_identify(struct cfs_dev *dev, uint32_t *ret_target_id);
+/* The same for the cluster of the target at @path, which a server may be using. */
+int cfs_store_cluster_at(const char *path, uint8_t ret_cluster[16]);
 
 /**
  * cfs_store_open() - read superblock, segment summaries and index checkpoint; blocking (start-up).

@@ -2,6 +2,7 @@
 /* cmd.c - small helpers of the verbs: messages, sizes, uuids. */
 #include "cmd.h"
 
+#include <jansson.h>
 #include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -83,4 +84,18 @@ void cmd_print_uuid(char out[37], const uint8_t u[16])
 	snprintf(out, 37, "%02x%02x%02x%02x-%02x%02x-%02x%02x-%02x%02x-%02x%02x%02x%02x%02x%02x",
 		 u[0], u[1], u[2], u[3], u[4], u[5], u[6], u[7], u[8], u[9], u[10], u[11], u[12],
 		 u[13], u[14], u[15]);
+}
+
+void cmd_make_printable(char *text)
+{
+	json_t *utf8;
+
+	for (char *p = text; *p; p++)
+		if (iscntrl((unsigned char)*p))
+			*p = '?';
+	utf8 = json_string(text);
+	for (char *p = text; *p && !utf8; p++)
+		if (!isascii((unsigned char)*p))
+			*p = '?';
+	json_decref(utf8);
 }

@@ -41,6 +41,8 @@ int cmd_s3(int argc, char **argv);
 /* "claudefs VERB: message" on stderr, one line; returns `code` */
 int cmd_fail(int code, const char *verb, const char *fmt, ...) CFS_PRINTF(3, 4);
 
+/* names may hold anything; a line, and JSON, may not */
+void cmd_make_printable(char *text);
 /* bytes for people: "1.2 GiB" */
 const char *cmd_human(uint64_t bytes, char *buf, size_t len);
 /* seconds since 1970 for people: "2027-03-01", in UTC */

@@ -23,9 +23,11 @@
 
 #include "net/probe.h"
 #include "sched/sched.h"
+#include "server/cluster/config_probe.h"
 
 #define TEXT_MAX 224
-#define LINES_MAX 24
+#define LINES_MAX 25
+#define DEFAULT_CONFIG "/etc/claudefs/claudefsd.conf"
 #define FEATURE_COLUMNS 19	/* with USED and the gaps, the three make 100 */
 #define KERNEL_COLUMNS 26
 #define NOTE_COLUMNS 45
@@ -211,6 +213,29 @@ static void check_network(struct report *r)
 	}
 }
 
+/* The reason of a failure also goes to stderr, in one line. A default file that cannot be read is skipped. */
+static void check_s3(struct report *r, const char *path)
+{
+	struct cfs_config config;
+	char why[512] = "out of memory";
+	int rc = cfs_config_init(&config);
+
+	if (!rc)
+		rc = cfs_config_read(&config, path ?: DEFAULT_CONFIG, why, sizeof(why));
+	if (cfs_config_uses_s3(&config) || (rc && path)) {
+		struct line *l;
+
+		rc = rc ?: cfs_config_check(&config, why, sizeof(why)) ?: cfs_config_probe_s3(&config, why, sizeof(why));
+		l = add(r, "s3", !rc, rc ? why : "the bucket works, and the prefix is free or this cluster's");
+		l->required = true;
+		snprintf(l->kernel, TEXT_MAX, "not involved");
+		cmd_make_printable(l->note);
+		if (rc)
+			cmd_fail(CMD_FAIL, "doctor", "s3: %s", why);
+	}
+	cfs_config_free(&config);
+}
+
 static int print_json(const struct report *r, const char *release)
 {
 	json_t *list = json_array(), *root = json_pack("{s:i, s:s, s:o}", "schema", 1, "kernel", release,
@@ -266,20 +291,27 @@ static void print_table(const struct report *r, const char *release)
 int cmd_doctor(int argc, char **argv)
 {
 	static const struct option opts[] = {
+		{ "config", required_argument, NULL, 'c' },
 		{ "json", no_argument, NULL, 'j' }, { "help", no_argument, NULL, 'h' }, { 0 },
 	};
 	struct report r = { .n = 0 };
+	const char *config = NULL;
 	struct utsname un;
 	bool json = false;
 	int c, rc = CMD_OK;
 
 	while ((c = getopt_long(argc, argv, "h", opts, NULL)) != -1) {
+		if (c == 'c') {
+			config = optarg;
+			continue;
+		}
 		if (c == 'j') {
 			json = true;
 			continue;
 		}
-		fputs("Usage: claudefs doctor [--json]\nWhat this machine offers, what is used, and why not. "
-		      "Exits 1 if something needed is missing.\n", c == 'h' ? stdout : stderr);
+		fputs("Usage: claudefs doctor [--config FILE] [--json]\nWhat this machine offers, what is used, and why not. "
+		      "Exits 1 if something needed is missing.\n"
+		      "  --config FILE  also try its [s3] section (default: " DEFAULT_CONFIG ")\n", c == 'h' ? stdout : stderr);
 		return c == 'h' ? CMD_OK : CMD_USAGE;
 	}
 	uname(&un);
@@ -289,6 +321,7 @@ int cmd_doctor(int argc, char **argv)
 	check_io_uring(&r);
 	check_rest(&r);
 	check_network(&r);
+	check_s3(&r, config);
 	for (unsigned i = 0; i < r.n; i++)
 		if (r.lines[i].required && r.lines[i].used[0] != 'y')
 			rc = CMD_FAIL;
