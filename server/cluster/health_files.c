@@ -60,7 +60,9 @@ static int walk_extents(const struct cfs_node *n, struct health_search *s)
 
 			s->off = cfs_le64_to_cpu(extents[i].file_off) +
 				 cfs_le32_to_cpu(extents[i].len);
-			if (damage && !(cfs_le32_to_cpu(extents[i].flags) & CFS_EXT_UNWRITTEN))
+			if (cfs_meta_extent_is_lost(n->meta, &extents[i]))
+				note_file(s, true);
+			else if (damage && !(cfs_le32_to_cpu(extents[i].flags) & CFS_EXT_UNWRITTEN))
 				note_file(s, damage == CFS_DAMAGE_LOST);
 		}
 		if (got < (int)budget) {
@@ -110,21 +112,35 @@ static void step(struct cfs_task *task)
 		cfs_task_run(task, 0, BATCH * CFS_TASKS_ENTRY_COST);
 }
 
+/* 0 without damaged blobs. Changes with their number, and with the live bytes of the first ones. */
+static uint64_t blob_damage_version(struct cfs_meta *meta)
+{
+	uint64_t version = cfs_meta_tier(meta)->blobs[CFS_BLOBS_DAMAGED];
+	struct cfs_blob blobs[BATCH];
+	const int got = version ? cfs_meta_blobs_in(meta, CFS_BLOBS_DAMAGED, 0, blobs, BATCH) : 0;
+
+	for (int i = 0; i < got; i++)
+		version = cfs_hash_u64(cfs_hash_u64(version ^ blobs[i].id) ^ blobs[i].live);
+	return version;
+}
+
 bool cfs_health_search_update(struct cfs_health *h, const struct cfs_census *census)
 {
+	const uint64_t in_blobs = blob_damage_version(h->node->meta);
+	const uint64_t version = census->damage_version + in_blobs;
 	struct health_search *s = &h->search;
 
-	if (!census->counts.lost && !census->counts.unreachable) {
+	if (!census->counts.lost && !census->counts.unreachable && !in_blobs) {
 		s->last.count = s->last.n_listed = 0;
-		s->last.version = census->damage_version;
+		s->last.version = version;
 	}
-	if (s->last.version == census->damage_version)
+	if (s->last.version == version)
 		return false;
 	if (s->phase == SEARCH_IDLE && !census->counting) {
 		s->phase = SEARCH_EXTENTS;
 		s->ino = s->off = s->last_ino = s->named = s->name_steps = 0;
 		s->next.count = s->next.n_listed = 0;
-		s->next.version = census->damage_version;
+		s->next.version = version;
 		cfs_task_run(&s->task, 0, 0);
 	}
 	return true;

@@ -16,7 +16,7 @@
 #define HEALTH_FILES_MAX 32u /* damaged files that the report lists */
 
 struct health_files {
-	uint64_t version; /* the census's damage_version when the search began */
+	uint64_t version; /* of the damage on flash and in S3 when the search began */
 	uint64_t count;
 	unsigned n_listed;
 	struct health_file {

@@ -54,6 +54,7 @@ struct cfs_node_params {
 	uint64_t background_rate;	/* bytes per second; 0: CFS_TASKS_RATE_DEFAULT */
 	struct cfs_bucket *bucket;	/* of a metadata server, or NULL. Borrowed until destroy; a stop shuts it down */
 	struct cfs_s3_policy s3;
+	bool offline;			/* it serves nobody, so it needs no bucket even if it has data in S3 */
 	uint32_t lease_ms;		/* 0: CFS_NODE_LEASE_MS */
 	/* for STATUS only; NULL: none */
 	const struct cfs_sched *sched;

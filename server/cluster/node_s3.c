@@ -119,7 +119,7 @@ void cfs_node_s3_recall(void *node, struct cfs_recall_query *query)
 
 bool cfs_node_s3_can_start(struct cfs_node *n)
 {
-	if (n->tier || !cfs_meta_tier(n->meta)->blob_bytes)
+	if (n->tier || n->p.offline || !cfs_meta_tier(n->meta)->blob_bytes)
 		return true;
 	snprintf(n->why, sizeof(n->why),
 		 "the file system has data in S3, but the configuration has no [s3] section");

@@ -164,6 +164,8 @@ int cfs_meta_blob(struct cfs_meta *m, uint64_t id, struct cfs_blob *ret);
 int cfs_meta_blobs(struct cfs_meta *m, uint64_t from_id, struct cfs_blob *ret, unsigned max);
 int cfs_meta_blobs_in(struct cfs_meta *m, enum cfs_blob_list list, uint64_t from_id,
 		      struct cfs_blob *ret, unsigned max);
+/* Whether its only copy is in a damaged blob. */
+bool cfs_meta_extent_is_lost(struct cfs_meta *m, const struct cfs_extent *extent);
 /* The live objects of a blob, by offset. */
 int cfs_meta_blob_objects(struct cfs_meta *m, uint64_t id, uint32_t from_offset,
 			  struct cfs_tier_object *ret, unsigned max);

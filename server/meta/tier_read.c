@@ -29,6 +29,17 @@ int cfs_meta_blob(struct cfs_meta *m, uint64_t id, struct cfs_blob *ret)
 	return rc == ENOENT ? -ENOENT : rc;
 }
 
+bool cfs_meta_extent_is_lost(struct cfs_meta *m, const struct cfs_extent *extent)
+{
+	struct cfs_tier_object o;
+	struct cfs_blob blob;
+
+	return m->st.tier.blobs[CFS_BLOBS_DAMAGED] &&
+	       !(cfs_le32_to_cpu(extent->flags) & CFS_EXT_UNWRITTEN) &&
+	       !cfs_meta_tier_object(m, &extent->oid, &o) && cfs_is_evicted(o.residence) &&
+	       !cfs_meta_blob(m, o.blob, &blob) && blob.list == CFS_BLOBS_DAMAGED;
+}
+
 /* A scan of keys with a common prefix. decode() fills one element of the result. */
 struct scan {
 	struct cfs_key from;

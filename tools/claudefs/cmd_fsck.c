@@ -7,7 +7,8 @@
  *     the last log entry as every start does, and stopped;
  *  3. the metadata by itself;
  *  4. metadata against objects: every extent has its object, which can be read, and every object is an
- *     extent's, is on the list of the dead, or belongs to a checkpoint. Files are told by name.
+ *     extent's, is on the list of the dead, or belongs to a checkpoint. Files are told by name;
+ *  5. metadata against the blobs in S3 (fsck_s3.h).
  * One of several servers is not started: what the log's end is, only a majority of them knows. Its metadata is looked at as it was left, and
  * says which objects should be here. What is missing it gets from the others when it starts, what is too much it deletes by itself.
  * With --repair, wrong counts are set right and objects that nothing refers to are deleted. What is called fixed was
@@ -16,6 +17,7 @@
  */
 #include "cmd.h"
 #include "fsck_node.h"
+#include "fsck_s3.h"
 
 #include "server/cluster/config.h"
 #include "placement/map.h"
@@ -23,7 +25,6 @@
 #include "server/meta/staged.h"
 #include "server/store/store.h"
 
-#include <ctype.h>
 #include <errno.h>
 #include <getopt.h>
 #include <inttypes.h>
@@ -60,7 +61,7 @@ struct damaged {
 
 struct fsck {
 	struct cfs_config cfg;
-	bool repair, json;
+	bool repair, json, no_s3, read_s3;
 	uint64_t errors, fixed, notes, printed;
 	json_t *findings;
 	json_t *faults;		/* keys: what was wrong with the metadata, while it is not known what --repair made of it */
@@ -72,6 +73,7 @@ struct fsck {
 	struct cfs_meta *meta;
 	struct cfs_map *map;	/* NULL: this server is the only one */
 	uint64_t missing;	/* copies that should be here, of one of several servers */
+	uint64_t left_over;	/* extents whose object is evicted, but still here */
 	struct damaged *damaged;
 	size_t n_damaged, cap_damaged;
 	uint64_t named;		/* the inode whose path is in `name` */
@@ -82,21 +84,6 @@ struct fsck {
 	uint8_t cluster[16];
 };
 
-/* names may hold anything; a line, and JSON, may not */
-static void make_printable(char *text)
-{
-	json_t *utf8;
-
-	for (char *p = text; *p; p++)
-		if (iscntrl((unsigned char)*p))
-			*p = '?';
-	utf8 = json_string(text);
-	for (char *p = text; *p && !utf8; p++)
-		if (!isascii((unsigned char)*p))
-			*p = '?';
-	json_decref(utf8);
-}
-
 CFS_PRINTF(3, 4) static void finding(struct fsck *f, const char *kind, const char *fmt, ...)
 {
 	char text[PATH_MAX + 256];
@@ -105,7 +92,7 @@ CFS_PRINTF(3, 4) static void finding(struct fsck *f, const char *kind, const cha
 	va_start(ap, fmt);
 	vsnprintf(text, sizeof(text), fmt, ap);
 	va_end(ap);
-	make_printable(text);
+	cmd_make_printable(text);
 	if (!strcmp(kind, "error"))
 		f->errors++;
 	else if (!strcmp(kind, "fixed"))
@@ -289,6 +276,8 @@ static int on_extent(void *arg, uint64_t ino, const struct cfs_extent *e)
 	struct fsck *f = arg;
 	struct cfs_oid stored;
 	bool here = belongs_here(f, &e->oid, &stored);
+	struct cfs_tier_object tier = { .residence = CFS_UNTRACKED };
+	const char *elsewhere;
 	struct object *o;
 
 	f->extents++;
@@ -299,14 +288,19 @@ static int on_extent(void *arg, uint64_t ino, const struct cfs_extent *e)
 		o->used = true;
 	if (!o && cfs_meta_is_staged(f->meta, &e->oid))
 		return 0;
+	if (!cfs_meta_tier_object(f->meta, &e->oid, &tier) && cfs_is_evicted(tier.residence)) {
+		f->left_over += o != NULL;
+		return 0;
+	}
+	elsewhere = tier.blob ? "; S3 has a copy" : "";
 	if (need_damaged(f, &stored))
 		finding(f, "error", "%s, offset %" PRIu64 ": object %" PRIx64 ".%" PRIx64 " cannot be read%s", file_name(f, ino), off,
-			owner, seq, f->map && cfs_map_replicas(f->map) > 1 ? " here; other servers have copies" : "");
+			owner, seq, f->map && cfs_map_replicas(f->map) > 1 ? " here; other servers have copies" : elsewhere);
 	else if (!o && f->map)
 		f->missing += here;
 	else if (!o)
-		finding(f, "error", "%s, offset %" PRIu64 ": object %" PRIx64 ".%" PRIx64 " is on no target", file_name(f, ino), off,
-			owner, seq);
+		finding(f, "error", "%s, offset %" PRIu64 ": object %" PRIx64 ".%" PRIx64 " is on no target%s", file_name(f, ino), off,
+			owner, seq, elsewhere);
 	else if (o->len != len)
 		finding(f, "error", "%s, offset %" PRIu64 ": object %" PRIx64 ".%" PRIx64 " has %u bytes, the extent says %u",
 			file_name(f, ino), off, owner, seq, o->len, len);
@@ -327,6 +321,15 @@ static void mark_dead(struct fsck *f, struct cfs_meta *m)
 			o->used = true;
 	}
 	free(dead);
+}
+
+/* a recovery point may wait for the upload of an object that no file has any more */
+static void mark_held(struct fsck *f)
+{
+	struct cfs_tier_object tier;
+
+	for (struct object *o = f->objects; o < f->objects + f->n_objects; o++)
+		o->used = o->used || (!cfs_meta_tier_object(f->meta, &o->oid, &tier) && tier.queue == CFS_QUEUE_HELD);
 }
 
 static bool is_garbage(const struct object *o)
@@ -518,6 +521,31 @@ static int open_all(struct fsck *f, struct cfs_loop *loop)
 	return rc ? rc : open_meta(f);
 }
 
+static void on_s3_fault(void *arg, uint64_t ino, const char *text)
+{
+	struct fsck *f = arg;
+
+	finding(f, "error", "%s%s%s", ino ? file_name(f, ino) : "", ino ? ", " : "", text);
+}
+
+static int check_s3(struct fsck *f)
+{
+	const struct fsck_s3_params p = { .options = &f->cfg.s3.store, .meta = f->meta, .read_data = f->read_s3,
+					  .fault = on_s3_fault, .arg = f };
+	uint64_t errors = f->errors;
+	char err[512];
+
+	if (!cfs_meta_tier(f->meta)->blob_bytes || f->no_s3)
+		return 0;
+	if (!f->cfg.s3.enabled)
+		snprintf(err, sizeof(err), "the configuration has no [s3] section");
+	if (!f->cfg.s3.enabled || fsck_s3(&p, err, sizeof(err)))
+		return cmd_fail(FSCK_OPERATIONAL, "fsck", "cannot check the blobs in S3: %s; --no-s3 skips them", err);
+	if (f->map && f->errors > errors)
+		finding(f, "note", "if other servers have run since this one stopped, they may have deleted blobs that it still lists");
+	return 0;
+}
+
 static int check_state(struct fsck *f, struct cfs_loop *loop)
 {
 	int rc = 0;
@@ -538,7 +566,10 @@ static int check_state(struct fsck *f, struct cfs_loop *loop)
 	tell_damaged(f);
 	if (f->missing)
 		finding(f, "note", "%" PRIu64 " extents have no copy here that should be: the server gets them from others when it runs", f->missing);
+	if (f->left_over)
+		finding(f, "note", "%" PRIu64 " evicted extents still have a copy here: the server deletes it when it runs", f->left_over);
 	mark_dead(f, f->meta);
+	mark_held(f);
 	return f->map ? 0 : drop_garbage(f, loop);
 }
 
@@ -546,7 +577,7 @@ static int check_state(struct fsck *f, struct cfs_loop *loop)
 static int check_alone(struct fsck *f, struct cfs_loop *loop)
 {
 	char err[512] = "";
-	int rc;
+	int rc, s3_rc;
 
 	close_all(f, loop);
 	if (fsck_node_run(loop, &f->cfg, false, err, sizeof(err)))
@@ -554,11 +585,12 @@ static int check_alone(struct fsck *f, struct cfs_loop *loop)
 	rc = open_all(f, loop);
 	if (!rc)
 		rc = check_state(f, loop);
+	s3_rc = rc ? 0 : check_s3(f);
 	close_all(f, loop);
 	/* the log knows nothing of what was mended: a checkpoint makes it what a restart begins with */
 	if (!rc && f->mended && fsck_node_run(loop, &f->cfg, true, err, sizeof(err)))
 		rc = cmd_fail(FSCK_OPERATIONAL, "fsck", "repaired, but cannot take a checkpoint: %s", err);
-	return rc;
+	return rc ? rc : s3_rc;
 }
 
 /* 3 and 4 of one of several */
@@ -569,7 +601,7 @@ static int check_member(struct fsck *f, struct cfs_loop *loop)
 	if (f->repair)
 		return cmd_fail(FSCK_OPERATIONAL, "fsck",
 				"one of several servers cannot be repaired by itself: without %s/shard0 it makes its metadata anew", f->cfg.state_dir);
-	return check_state(f, loop);
+	return check_state(f, loop) ?: check_s3(f);
 }
 
 static int run(struct fsck *f)
@@ -592,9 +624,11 @@ static int run(struct fsck *f)
 
 static void usage(FILE *out)
 {
-	fputs("Usage: claudefs fsck [--repair] [--json] --config FILE\n"
+	fputs("Usage: claudefs fsck [--repair] [--no-s3|--read-s3] [--json] --config FILE\n"
 	      "Checks the data of a server that is not running; FILE is its claudefsd.conf.\n"
 	      "  --repair   mend what can be mended without guessing\n"
+	      "  --no-s3    do not check the blobs in S3\n"
+	      "  --read-s3  also download all data in S3 and verify its checksums\n"
 	      "Exits 0 clean, 1 errors corrected, 4 errors left, 8 operational error, 16 wrong use.\n", out);
 }
 
@@ -602,6 +636,7 @@ int cmd_fsck(int argc, char **argv)
 {
 	static const struct option opts[] = {
 		{ "config", required_argument, NULL, 'c' }, { "repair", no_argument, NULL, 'r' },
+		{ "no-s3", no_argument, NULL, 'n' }, { "read-s3", no_argument, NULL, 's' },
 		{ "json", no_argument, NULL, 'j' }, { "help", no_argument, NULL, 'h' }, { 0 },
 	};
 	struct fsck f = { .repair = false };
@@ -613,13 +648,15 @@ int cmd_fsck(int argc, char **argv)
 		switch (c) {
 		case 'c': config = optarg; break;
 		case 'r': f.repair = true; break;
+		case 'n': f.no_s3 = true; break;
+		case 's': f.read_s3 = true; break;
 		case 'j': f.json = true; break;
 		default:
 			usage(c == 'h' ? stdout : stderr);
 			return c == 'h' ? FSCK_OK : FSCK_USAGE;
 		}
 	}
-	if (!config || optind != argc) {
+	if (!config || optind != argc || (f.no_s3 && f.read_s3)) {
 		usage(stderr);
 		return FSCK_USAGE;
 	}

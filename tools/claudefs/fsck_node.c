@@ -123,7 +123,7 @@ int fsck_node_run(struct cfs_loop *loop, const struct cfs_config *cfg, bool chec
 	struct cfs_node_params p = {
 		.clock = cfs_loop_clock(loop), .listen = cfg->listen, .advertise = cfg->advertise,
 		.state_dir = cfg->state_dir, .targets = targets, .lease_ms = cfg->lease_ms,
-		.checkpoint_bytes = cfg->checkpoint_bytes, .no_compact = true, .no_balance = true, .started = on_started, .failed = on_failed, .arg = &r,
+		.checkpoint_bytes = cfg->checkpoint_bytes, .no_compact = true, .no_balance = true, .offline = true, .started = on_started, .failed = on_failed, .arg = &r,
 	};
 	int rc;
 
