@@ -35,6 +35,10 @@ for dir in "$UP" "$UP"/node[1-7]; do
 	rm -f "$dir/claudefsd.pid" "$dir/port"
 	did=1
 done
+if compgen -G "$UP/s3/*.pid" >/dev/null; then
+	scripts/s3-server.sh stop "$UP/s3"
+	did=1
+fi
 if [ -e "$ACCEL_CHANGES" ]; then
 	accel_restore
 	did=1

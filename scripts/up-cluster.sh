@@ -30,6 +30,7 @@ cluster_configure() { # NODE UUID MEMBERS
 
 		[target.0]
 		path = $dir/store.img
+		$(s3_section)
 	END
 }
 

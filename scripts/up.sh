@@ -4,12 +4,14 @@
 # PORT=9510, UP=build/up (store, configuration, logs), MNT=mnt and BIN=build/release/bin can be set.
 # NODES=n starts a cluster of n servers instead (up-cluster.sh).
 # TLS=1 creates an authority in $UP/tls, and uses mutual TLS until TLS=0 is given (up-tls.sh).
+# S3=1 also starts an S3 server in $UP/s3 and tiers the data to it, from then on (up-s3.sh).
 # ACCEL=1 also turns on every fast path that this kernel allows, and reports each (accel.sh).
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/up-common.sh
 . scripts/accel.sh
 . scripts/up-cluster.sh
+. scripts/up-s3.sh
 . scripts/up-tls.sh
 
 holder_of_port() { # "name (pid N)" of who listens there
@@ -59,6 +61,7 @@ cluster_size
 mkdir -p "$UP/state" "$UP/cache"
 store=$UP/store.img
 tls_prepare
+s3_prepare
 
 servers=
 if [ "$NODES" != 1 ]; then
@@ -78,6 +81,7 @@ else
 
 		[target.0]
 		path = $store
+		$(s3_section)
 	END
 	echo "$PORT" >"$UP/port"
 	start_server "$UP"
@@ -109,5 +113,6 @@ if [ "$TLS" = 1 ]; then
 	tls_report
 	address=" --tls ${UP#"$PWD/"}/tls/admin$address"
 fi
+[ "$S3" = 0 ] || s3_report
 echo "state:      ${BIN#"$PWD/"}/claudefs status$address"
 echo "stop:       make down"
