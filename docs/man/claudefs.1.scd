@@ -37,12 +37,15 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 *claudefs* cert issue [--days _N_] [--read-only] [--root-squash] [--confine _PATH_] _CA_ client _NAME_ _DIR_++
 *claudefs* cert revoke _CA_ _NAME_++
 *claudefs* cert ls [--json] _CA_++
+*claudefs* s3 status|flush [--json] [--tls _DIR_] [_HOST:PORT_ | _MOUNTPOINT_]++
+*claudefs* s3 where|evict|pin|unpin [--json] [--tls _DIR_] _PATH_...++
+*claudefs* s3 restore --config _FILE_ [--list] [--point _ID_] [--size _SIZE_] [--force] [--json] [--take-over]++
 *claudefs* tier [--json] _MOUNTPOINT_ [_NAME_ on|off]++
 *claudefs* upgrade _MOUNTPOINT_++
 *claudefs* top [--once] [--interval _SECONDS_] [--json] [--tls _DIR_] _MOUNTPOINT_|_HOST:PORT_++
 *claudefs* trace [--count _N_] [--json] _PATH_|_PID_++
-*claudefs* doctor [--json]++
-*claudefs* fsck [--repair] [--json] --config _FILE_
+*claudefs* doctor [--config _FILE_] [--json]++
+*claudefs* fsck [--repair] [--no-s3 | --read-s3] [--json] --config _FILE_
 
 # VERBS
 
@@ -197,6 +200,31 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 	*--root-squash* refuses requests as user or group 0, and *--confine* limits the client to the
 	files below _PATH_, an absolute path within the file system.
 
+*s3 status* | *flush*
+	*status* shows the S3 tier of a cluster (default 127.0.0.1:9510): the upload backlog, where
+	the data is, the blobs, errors, and the age of the recovery point. *flush* uploads all data
+	and, in cache mode, makes a recovery point. Given a mount, it syncs that first.
+
+*s3 where* | *evict* | *pin* | *unpin* _PATH_...
+	*where* shows how much of these files and trees is on flash, and in S3. *evict* moves them
+	off flash, except for what is pinned. *pin* brings them to flash and keeps them there; new
+	files inherit the pin of their directory. *unpin* lets them be evicted again. Like *flush*,
+	these wait until the work is done, and give up after 120 s without progress.
+
+*s3 restore*
+	Rebuilds the file system from the newest recovery point in its bucket, as a single server
+	with a new cluster UUID. _FILE_ is that server's configuration, with the old [s3] section
+	and without *members* or *join*. Only metadata is downloaded; file data stays in S3 until it
+	is read. *--list* lists the points, and *--point* chooses one. *--size* creates absent
+	targets as sparse files.
+
+	Without *--take-over*, it changes nothing, names the point, and exits 1. With it, the old
+	cluster loses the prefix, and the new one deletes what was stored after the point.
+
+	It refuses a target or state directory that is not empty, and a point whose blobs are
+	missing; it names the first 100 affected files. *--force* overrides both refusals. An
+	interrupted restore can be repeated.
+
 *tier* _MOUNTPOINT_
 	Shows the fast paths that a mount uses, or switches *uring*, *passthrough* or *bpf* on or
 	off on a live mount. Restricted to root and the mount's owner. See docs/tiers.md.
@@ -228,12 +256,19 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 	are not. This includes RDMA devices, kTLS, MPTCP, zero-copy send and receive, busy polling and
 	device-memory TCP. Exits 1 if a required feature is missing.
 
+	If _FILE_ (default /etc/claudefs/claudefsd.conf) has an [s3] section, it also tries the
+	bucket, as *claudefsd --check-config* does.
+
 *fsck*
 	Checks a stopped server: the consistency of the metadata, the checksums of every object, and
 	the references between the two in both directions. It names the files that have lost data.
 	*--repair* fixes unambiguous errors: wrong counts and unreferenced objects. In a cluster,
 	*fsck* checks one server and repairs nothing, because the other servers hold the missing
 	data. The target's lock prevents a check of a running server.
+
+	With data in S3, it also compares the presence, size and index of every blob with the
+	metadata. *--read-s3* downloads all live data as well and verifies its checksums. *--no-s3*
+	does not contact the store. *fsck* never changes the bucket.
 
 # ENVIRONMENT
 

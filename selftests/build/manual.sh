@@ -9,7 +9,7 @@
 cd "$T_TOP" || exit 1
 . tools/completion/claudefs.bash
 sorted() { tr -s ' \t\n' '\n' | sed '/^$/d' | sort -u | tr '\n' ' '; }
-long_options() { sed -n 's/{ "/\n{ "/gp' "$1" | sed -n 's/^{ "\([a-z-]*\)", [a-z]*_argument,.*/--\1/p' | sorted; }
+long_options() { sed -n 's/{ "/\n{ "/gp' "$1" | sed -n 's/^{ "\([a-z0-9-]*\)", [a-z]*_argument,.*/--\1/p' | sorted; }
 missing() { # TEXT WORD...: the words that it does not have
 	local text=$1 word
 	shift
@@ -23,13 +23,14 @@ offers() { # FUNCTION WORD...: what is offered at the last word
 page() { sed 's/\\_/_/g; s/[*]//g' "docs/man/$1.scd"; }
 
 man=$(page claudefs.1)
-mapfile -t verbs < <(sed -n 's/^\t{ "\([a-z]*\)", cmd_.*/\1/p' tools/claudefs/main.c)
+mapfile -t verbs < <(sed -n 's/^\t{ "\([a-z0-9]*\)", cmd_.*/\1/p' tools/claudefs/main.c)
 [ ${#verbs[@]} -gt 8 ] && ok "the table of verbs is found" || not_ok "the table of verbs is found" "${verbs[*]}"
 is "$(offers _claudefs claudefs '')" "$(sorted <<<"${verbs[*]} --help --version")" "completion offers each verb"
-for verb in "${verbs[@]}" "device ls" "device bench"; do
+for verb in "${verbs[@]}" "device ls" "device bench" "s3 restore"; do
 	case $verb in
 	device) continue ;; # it has verbs of its own
 	'device bench') source=device_bench.c ;;
+	's3 restore') source=s3_restore.c ;;
 	*) source=cmd_${verb%% *}.c ;;
 	esac
 	read -ra words <<<"$verb"

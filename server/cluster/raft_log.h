@@ -120,6 +120,12 @@ int cfs_raft_log_rejoin(struct cfs_raft_log *l, uint64_t term);
 int cfs_raft_log_join(struct cfs_raft_log *l, uint64_t term);
 
 /*
+ * In place of a start, on an empty journal: makes this checkpoint the snapshot, with this member as
+ * the only one. Return: -errno; or 0, and then checkpointed() or failed() follows, and nothing else.
+ */
+int cfs_raft_log_seed(struct cfs_raft_log *l, uint64_t index, const void *manifest, uint32_t len);
+
+/*
  * stop: no more events; poll cfs_raft_log_busy() until writes under way have come back, then
  * destroy
  */

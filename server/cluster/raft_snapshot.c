@@ -309,6 +309,45 @@ void cfs_raft_log_checkpoint_done(struct cfs_raft_log *l, int err, const void *m
 	cfs_raft_run(l);
 }
 
+/* ---- the first snapshot of a restored cluster ------------------------------------------------ */
+
+static void seed_written(struct cfs_journal_snapshot *s, int err)
+{
+	struct raft_job *job = cfs_container_of(s, struct raft_job, snap);
+	struct cfs_raft_log *l = job->l;
+
+	l->writing = false;
+	cfs_raft_job_free(job);
+	if (err)
+		l->user->failed(l->arg, err, "cannot write to the journal");
+	else
+		l->user->checkpointed(l->arg);
+}
+
+int cfs_raft_log_seed(struct cfs_raft_log *l, uint64_t index, const void *manifest, uint32_t len)
+{
+	struct raft_configuration conf;
+	struct raft_buffer buf = { 0 };
+	struct raft_job *job = NULL;
+	int rc;
+
+	CFS_ASSERT(!l->started && !l->snap_index && !l->elog.n);
+	rc = cfs_raft_save_vote(l, 1, 0);
+	if (rc)
+		return rc;
+	raft_configuration_init(&conf);
+	if (!raft_configuration_add(&conf, l->raft.id, l->address, RAFT_VOTER) &&
+	    !raft_configuration_encode(&conf, &buf))
+		job = snapshot_job(l, JOB_INSTALL, index, 1, index, &buf, manifest, len, seed_written);
+	raft_configuration_close(&conf);
+	raft_free(buf.base);
+	if (!job)
+		return -ENOMEM;
+	cfs_list_add_tail(&l->jobs, &job->link);
+	cfs_raft_run(l);
+	return 0;
+}
+
 /* ---- installing another member's ------------------------------------------------------------- */
 
 static void install_written(struct cfs_journal_snapshot *s, int err)

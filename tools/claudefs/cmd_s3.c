@@ -15,12 +15,14 @@ static int usage(int code)
 {
 	fputs("Usage: claudefs s3 status|flush [OPTION]... [HOST:PORT|MOUNT]\n"
 	      "       claudefs s3 where|evict|pin|unpin [OPTION]... PATH...\n"
+	      "       claudefs s3 restore --config FILE [OPTION]...\n"
 	      "  status   backlog, blobs, errors and the age of the recovery point\n"
 	      "  flush    upload all data; in cache mode, also make a recovery point\n"
 	      "  where    how much of these files and trees is on flash, and in S3\n"
 	      "  evict    move them off flash, except for what is pinned\n"
 	      "  pin      bring them to flash and keep them there; new files inherit the pin\n"
 	      "  unpin    let them be evicted again\n"
+	      "  restore  rebuild the file system from the bucket; see restore --help\n"
 	      "  --json   print the result as JSON\n"
 	      "  --tls    admin credentials (default: $CLAUDEFS_TLS)\n"
 	      "Commands wait until the work is done, and give up after 120 s without progress.\n",
@@ -140,6 +142,8 @@ int cmd_s3(int argc, char **argv)
 	bool json = false;
 	int option;
 
+	if (argc > 1 && strcmp(argv[1], "restore") == 0)
+		return s3_restore(argc - 1, argv + 1);
 	while ((option = getopt_long(argc, argv, "h", options, NULL)) != -1) {
 		if (option == 'j')
 			json = true;

@@ -45,7 +45,7 @@ _claudefs()
 
 	COMPREPLY=()
 	if [ "$COMP_CWORD" -eq 1 ]; then
-		_claudefs_words "$cur" 'cluster format device mount umount sync warmup layout status health member node target cert tier upgrade top trace doctor fsck --help --version'
+		_claudefs_words "$cur" 'cluster format device mount umount sync warmup layout status health member node target cert s3 tier upgrade top trace doctor fsck --help --version'
 		return
 	fi
 	if [ "$verb" = mount ] && _claudefs_after_o; then _claudefs_mount_options "$cur"; return; fi
@@ -55,11 +55,12 @@ _claudefs()
 	--tls | --state-dir) _claudefs_dirs "$cur"; return ;;
 	--listen | --advertise | --members | --copies | --rack | --first-id) return ;;
 	cluster) [[ $cur = -* ]] || { _claudefs_words "$cur" 'init join enable'; return; } ;;
-	--confine | --days | --jobs | --size | --cluster | --target-id | --seconds | --interval | --count) return ;;
+	--confine | --point | --days | --jobs | --size | --cluster | --target-id | --seconds | --interval | --count) return ;;
 	device) _claudefs_words "$cur" 'ls bench --help'; return ;;
 	layout) _claudefs_words "$cur" 'get set --json --help'; return ;;
 	node) [[ $cur = -* ]] || { _claudefs_words "$cur" 'ls add drain remove ok-to-stop'; return; } ;;
 	target) [[ $cur = -* ]] || { _claudefs_words "$cur" 'ls add drain remove weight'; return; } ;;
+	s3) [[ $cur = -* ]] || { _claudefs_words "$cur" 'status flush where evict pin unpin restore'; return; } ;;
 	enable) _claudefs_words "$cur" 'erasure'; return ;;
 	member) _claudefs_words "$cur" 'ls add remove copies --json --tls --help'; return ;;
 	cert) _claudefs_words "$cur" 'init issue revoke ls --days --read-only --root-squash --confine --json --help'; return ;;
@@ -81,14 +82,21 @@ _claudefs()
 	node:-* | target:-*) _claudefs_words "$cur" '--json --force --tls --help' ;;
 	member:-*) _claudefs_words "$cur" '--json --tls --help' ;;
 	cert:-*) _claudefs_words "$cur" '--days --read-only --root-squash --confine --json --help' ;;
-	doctor:-* | tier:-* | layout:-*) _claudefs_words "$cur" '--json --help' ;;
+	s3:-*)
+		if [ "${COMP_WORDS[2]-}" = restore ]; then
+			_claudefs_words "$cur" '--config --list --point --size --force --take-over --json --help'
+		else
+			_claudefs_words "$cur" '--json --tls --help'
+		fi ;;
+	doctor:-*) _claudefs_words "$cur" '--config --json --help' ;;
+	tier:-* | layout:-*) _claudefs_words "$cur" '--json --help' ;;
 	upgrade:-* | sync:-*) _claudefs_words "$cur" '--help' ;;
 	warmup:-*) _claudefs_words "$cur" '--jobs --json --help' ;;
 	top:-*) _claudefs_words "$cur" '--once --interval --json --tls --help' ;;
 	trace:-*) _claudefs_words "$cur" '--count --json --help' ;;
-	fsck:-*) _claudefs_words "$cur" '--config --repair --json --help' ;;
+	fsck:-*) _claudefs_words "$cur" '--config --repair --no-s3 --read-s3 --json --help' ;;
 	status:* | mount:* | umount:* | sync:* | tier:* | upgrade:* | top:* | cert:*) _claudefs_dirs "$cur" ;;
-	warmup:* | layout:* | trace:* | cluster:* | format:* | device:*) _claudefs_files "$cur" ;;
+	warmup:* | s3:* | layout:* | trace:* | cluster:* | format:* | device:*) _claudefs_files "$cur" ;;
 	esac
 }
 

@@ -1,0 +1,351 @@
+// SPDX-License-Identifier: MIT
+/* restore.c - see restore.h. All changes count as one log entry, the one after the image's last. */
+#include "server/meta/restore.h"
+
+#include "placement/map.h"
+#include "server/meta/tier_i.h"
+
+#define NAME_MASK ((1ULL << CFS_OID_PG_SHIFT) - 1)
+
+static int attempt(struct cfs_meta *m, int (*step)(struct cfs_tx *t, void *arg), void *arg)
+{
+	struct cfs_tx t;
+	int rc = cfs_ms_state_begin(m, &t);
+
+	if (rc)
+		return rc;
+	t.index = m->st.applied;
+	t.version = CFS_LOG_VERSION;
+	t.now = m->st.time;
+	t.may_free = t.may_drop = CFS_META_PURGE_MAX;
+	rc = step(&t, arg);
+	if (!rc)
+		rc = cfs_ms_ref_flush(&t);
+	if (!rc)
+		return cfs_ms_state_commit(m, &t);
+	cfs_ms_state_abort(m, &t);
+	return rc > 0 ? -EUCLEAN : rc;
+}
+
+/* @step is repeated if the map has to grow. */
+static int transact(struct cfs_meta *m, int (*step)(struct cfs_tx *t, void *arg), void *arg)
+{
+	const struct cfs_state before = m->st;
+	int rc;
+
+	while ((rc = attempt(m, step, arg)) == -CFS_EMAPFULL) {
+		m->st = before;
+		rc = cfs_ms_state_grow(m);
+		if (rc)
+			break;
+	}
+	return rc;
+}
+
+/* @v is valid until the first write. */
+typedef int visit_fn(struct cfs_tx *t, const struct cfs_key *k, const MDB_val *v);
+
+struct scan {
+	visit_fn *visit;
+	unsigned batch;
+	struct cfs_key from, next;
+	bool ended;
+};
+
+static int scan_batch(struct cfs_tx *t, void *arg)
+{
+	struct scan *s = arg;
+	int rc = 0;
+
+	s->next = s->from;
+	s->ended = false;
+	for (unsigned i = 0; !rc && i < s->batch; i++) {
+		MDB_val key, v;
+
+		rc = cfs_ms_db_seek(t, &s->next, 1, &key, &v);
+		s->ended = rc == ENOENT;
+		if (rc)
+			return s->ended ? 0 : rc;
+		if (key.mv_size >= CFS_KEY_MAX)
+			return -EUCLEAN;
+		s->next.len = 0;
+		cfs_key_add_bytes(&s->next, key.mv_data, key.mv_size);
+		rc = s->visit(t, &s->next, &v);
+		cfs_key_add_u8(&s->next, 0);
+	}
+	return rc;
+}
+
+static int for_each(struct cfs_meta *m, enum cfs_key_type type, unsigned batch, visit_fn *visit)
+{
+	struct scan s = { .visit = visit, .batch = batch };
+	int rc = 0;
+
+	for (cfs_key_init(&s.from, type); !rc && !s.ended; s.from = s.next)
+		rc = transact(m, scan_batch, &s);
+	return rc;
+}
+
+/* ---- what no file needs ---- */
+
+static int drop_map(struct cfs_tx *t, const struct cfs_key *k, const MDB_val *v)
+{
+	struct cfs_map *map;
+	const char *why;
+	const int rc = cfs_map_decode(v->mv_data, v->mv_size, &map, &why);
+
+	if (rc)
+		return rc;
+	t->m->st.tier.min_groups = map->pools[CFS_POOL_REPLICATED].n_pgs;
+	cfs_map_put(map);
+	return cfs_ms_db_del(t, k);
+}
+
+static int end_session(struct cfs_tx *t, const struct cfs_key *k, const MDB_val *v)
+{
+	(void)v;
+	t->session = cfs_key_get_u64(k->b, 1);
+	return cfs_ms_op_session_close(t);
+}
+
+static int purge(struct cfs_tx *t, void *arg)
+{
+	const int rc = cfs_ms_op_purge(t);
+
+	(void)arg;
+	return rc || t->writes ? rc : -EUCLEAN;
+}
+
+static int drop_if_held(struct cfs_tx *t, const struct cfs_key *k, const MDB_val *v)
+{
+	struct cfs_queue_rec rec;
+
+	if (v->mv_size != sizeof(rec))
+		return -EUCLEAN;
+	memcpy(&rec, v->mv_data, sizeof(rec));
+	return k->b[1] == CFS_QUEUE_HELD ? cfs_ms_object_dead(t, &rec.oid) : 0;
+}
+
+static int drop_dead(struct cfs_tx *t, const struct cfs_key *k, const MDB_val *v)
+{
+	const cfs_le64 key = cfs_cpu_to_le64(cfs_key_get_u64(k->b, 1));
+
+	(void)v;
+	return cfs_ms_op_dead_done(t, (const uint8_t *)&key, sizeof(key));
+}
+
+static int drop_staged(struct cfs_tx *t, const struct cfs_key *k, const MDB_val *v)
+{
+	(void)v;
+	t->m->st.staged--;
+	return cfs_ms_db_del(t, k);
+}
+
+int cfs_meta_restore_begin(struct cfs_meta *m, uint64_t epoch)
+{
+	struct cfs_tier_state *tier = &m->st.tier;
+	int rc;
+
+	if (!tier->epoch || tier->adopting || m->st.objects.phase != CFS_OBJECTS_READY)
+		return -EUCLEAN;
+	tier->epoch = cfs_max(tier->epoch + 1, epoch);
+	tier->changed_index = ++m->st.applied;
+	tier->hold = 0;
+	rc = for_each(m, CFS_KEY_MAP, 1, drop_map);
+	if (!rc)
+		rc = for_each(m, CFS_KEY_SESSION, 1, end_session);
+	while (!rc && m->st.purging)
+		rc = transact(m, purge, NULL);
+	if (!rc)
+		rc = for_each(m, CFS_KEY_QUEUE, CFS_TIER_STEP, drop_if_held);
+	if (!rc)
+		rc = for_each(m, CFS_KEY_DEAD, CFS_TIER_STEP, drop_dead);
+	if (!rc)
+		rc = for_each(m, CFS_KEY_STAGED, CFS_TIER_STEP, drop_staged);
+	return rc || tier->min_groups ? rc : -EUCLEAN;
+}
+
+/* ---- blobs ---- */
+
+static int place(struct cfs_tx *t, const struct cfs_tier_object *old, uint64_t blob,
+		 uint32_t offset)
+{
+	struct cfs_tier_object o = *old;
+	int rc;
+
+	o.blob = blob;
+	o.offset = offset;
+	rc = cfs_ms_tier_update(t, old, &o);
+	return rc ? rc : cfs_ms_tier_move(t, &o, CFS_EVICTED);
+}
+
+static int add_blob(struct cfs_tx *t, void *arg)
+{
+	const struct cfs_restore_blob *blob = arg;
+	uint32_t skipped = 0;
+	bool created = false;
+	int rc = 0;
+
+	for (uint32_t i = 0; !rc && i < blob->count; i++) {
+		const struct cfs_tier_placed *item = &blob->objects[i];
+		const uint32_t offset = cfs_le32_to_cpu(item->offset);
+		const uint32_t end =
+			i + 1 < blob->count ? cfs_le32_to_cpu(item[1].offset) : blob->size;
+		struct cfs_tier_object o;
+
+		rc = cfs_ms_tier_get(t, &item->oid, &o);
+		if (rc == ENOENT || (!rc && o.blob)) {
+			skipped += end - offset;
+			rc = 0;
+			continue;
+		}
+		if (!rc && !created)
+			rc = cfs_ms_blob_create(t, blob->id, blob->size);
+		created = true;
+		if (!rc)
+			rc = place(t, &o, blob->id, offset);
+	}
+	return rc || !created ? rc : cfs_ms_blob_filled(t, blob->id, skipped);
+}
+
+int cfs_meta_restore_blob(struct cfs_meta *m, const struct cfs_restore_blob *blob)
+{
+	struct cfs_restore_blob copy = *blob;
+
+	return transact(m, add_blob, &copy);
+}
+
+static int mark_damaged(struct cfs_tx *t, void *arg)
+{
+	return cfs_ms_blob_damaged(t, *(const uint64_t *)arg);
+}
+
+int cfs_meta_restore_damaged(struct cfs_meta *m, uint64_t blob)
+{
+	return transact(m, mark_damaged, &blob);
+}
+
+/* The ids are of the restore's epoch, in which no leader ever stores a blob. */
+static int place_lost_objects(struct cfs_meta *m)
+{
+	struct cfs_tier_queued lost[CFS_TIER_STEP];
+	struct cfs_tier_placed items[CFS_TIER_STEP];
+	struct cfs_restore_blob blob = { .id = m->st.tier.epoch << CFS_TIER_EPOCH_SHIFT,
+					 .objects = items };
+	int rc = 0;
+
+	while (!rc && m->st.tier.residences[CFS_LOCAL].objects) {
+		int got = cfs_meta_tier_queue(m, CFS_QUEUE_LOCAL, 0, lost, CFS_TIER_STEP);
+
+		if (!got)
+			got = cfs_meta_tier_queue(m, CFS_QUEUE_LEAVING, 0, lost, CFS_TIER_STEP);
+		if (got <= 0)
+			return got ? got : -EUCLEAN;
+		blob.id++;
+		blob.size = 0;
+		for (blob.count = 0; blob.count < (uint32_t)got; blob.count++) {
+			const struct cfs_tier_object *o = &lost[blob.count].object;
+
+			if (o->blob)
+				return -EUCLEAN;
+			items[blob.count] =
+				(struct cfs_tier_placed){ .oid = o->oid,
+							  .offset = cfs_cpu_to_le32(blob.size) };
+			blob.size += o->len;
+		}
+		rc = cfs_meta_restore_blob(m, &blob);
+		if (!rc)
+			rc = cfs_meta_restore_damaged(m, blob.id);
+	}
+	return rc;
+}
+
+/* ---- objects ---- */
+
+/* False if it is in the replicated pool already. */
+static bool make_replicated(const struct cfs_tx *t, struct cfs_oid *oid)
+{
+	const uint32_t pg = cfs_oid_pg(oid);
+	const uint64_t group = cfs_pg_index(pg) % t->m->st.tier.min_groups;
+
+	if (cfs_pg_pool(pg) == CFS_POOL_REPLICATED)
+		return false;
+	oid->seq = cfs_cpu_to_le64(group << CFS_OID_PG_SHIFT |
+				   (cfs_le64_to_cpu(oid->seq) & NAME_MASK));
+	return true;
+}
+
+static int rename_refs(struct cfs_tx *t, const struct cfs_oid *from, const struct cfs_oid *to)
+{
+	struct cfs_key k;
+	cfs_le64 count;
+	int rc;
+
+	cfs_key_ref(&k, from);
+	rc = cfs_ms_db_get_fixed(t, &k, &count, sizeof(count));
+	if (rc)
+		return rc == ENOENT ? 0 : rc;
+	rc = cfs_ms_db_del(t, &k);
+	cfs_key_ref(&k, to);
+	return rc ? rc : cfs_ms_db_put(t, &k, &count, sizeof(count));
+}
+
+/* The move that follows writes the new entry and its place in a queue. */
+static int rename_object(struct cfs_tx *t, const struct cfs_oid *from,
+			 const struct cfs_tier_object *o)
+{
+	struct cfs_tier_object other;
+	struct cfs_key k;
+	int rc = cfs_ms_object_get(t, &o->oid, &other);
+
+	if (rc != ENOENT)
+		return rc ? rc : -EEXIST;
+	cfs_key_object(&k, from);
+	rc = cfs_ms_db_del(t, &k);
+	cfs_key_member(&k, o->blob, o->offset);
+	if (!rc)
+		rc = cfs_ms_db_put(t, &k, &o->oid, sizeof(o->oid));
+	return rc ? rc : rename_refs(t, from, &o->oid);
+}
+
+static int evict_object(struct cfs_tx *t, const struct cfs_key *k, const MDB_val *v)
+{
+	struct cfs_key copy = *k;
+	struct cfs_tier_object o;
+	struct cfs_oid old;
+	int rc = cfs_ms_object_decode(&(MDB_val){ copy.len, copy.b }, v, &o);
+
+	if (rc || !o.len || !o.blob)
+		return -EUCLEAN;
+	old = o.oid;
+	if (make_replicated(t, &o.oid))
+		rc = rename_object(t, &old, &o);
+	return rc ? rc : cfs_ms_tier_move(t, &o, CFS_EVICTED);
+}
+
+static int rename_in_extent(struct cfs_tx *t, const struct cfs_key *k, const MDB_val *v)
+{
+	struct cfs_ext_rec rec;
+
+	if (v->mv_size != sizeof(rec))
+		return -EUCLEAN;
+	memcpy(&rec, v->mv_data, sizeof(rec));
+	if (cfs_le32_to_cpu(rec.flags) & CFS_EXT_UNWRITTEN || !make_replicated(t, &rec.oid))
+		return 0;
+	return cfs_ms_db_put(t, k, &rec, sizeof(rec));
+}
+
+int cfs_meta_restore_finish(struct cfs_meta *m, const struct cfs_recovery_point *point,
+			    const uint8_t cluster[16])
+{
+	int rc;
+
+	CFS_ASSERT(!memcmp(m->cluster, cluster, sizeof(m->name_seed)));
+	memcpy(m->cluster, cluster, sizeof(m->cluster));
+	memset(m->st.tier.points, 0, sizeof(m->st.tier.points));
+	m->st.tier.points[0] = *point;
+	rc = place_lost_objects(m);
+	if (!rc)
+		rc = for_each(m, CFS_KEY_OBJECT, CFS_TIER_STEP, evict_object);
+	return rc ? rc : for_each(m, CFS_KEY_EXTENT, CFS_META_PURGE_MAX, rename_in_extent);
+}

@@ -1,0 +1,270 @@
+// SPDX-License-Identifier: MIT
+/*
+ * restore_server.c - see restore_i.h. The work directory records the new cluster's UUID, so that a
+ * repeated restore recognizes the targets that an interrupted one has formatted.
+ */
+#include "restore_i.h"
+
+#include "fsck_node.h"
+#include "server/cluster/checkpoint.h"
+#include "server/cluster/raft_log.h"
+#include "server/meta/image.h"
+
+#include <dirent.h>
+#include <fcntl.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define WORK_DIR "restore"
+#define UUID_FILE "restore.uuid"
+#define SHARD_DIR "shard0"
+#define SEED_BYTES 8u /* of the UUID: they seed the hash of names */
+
+static int fail_directory(const struct restore *r, int error)
+{
+	return restore_fail("state directory %s: %s", r->config.state_dir, strerror(error));
+}
+
+static int check_empty(const struct restore *r)
+{
+	static const char *const harmless[] = { ".", "..", "lost+found", WORK_DIR, UUID_FILE };
+	DIR *dir = opendir(r->config.state_dir);
+	const struct dirent *entry;
+	bool empty = true;
+
+	if (!dir)
+		return fail_directory(r, errno);
+	while (empty && (entry = readdir(dir))) {
+		empty = false;
+		for (size_t i = 0; i < CFS_ARRAY_SIZE(harmless); i++)
+			empty |= strcmp(entry->d_name, harmless[i]) == 0;
+	}
+	closedir(dir);
+	return empty ? CMD_OK :
+		       restore_fail("state directory %s is not empty: --force replaces its state",
+				    r->config.state_dir);
+}
+
+static int lock_directory(struct restore *r)
+{
+	const char *path = r->config.state_dir;
+
+	if (strlen(path) + sizeof("/" WORK_DIR) > sizeof(r->work_dir))
+		return fail_directory(r, ENAMETOOLONG);
+	if (mkdir(path, 0700) && errno != EEXIST)
+		return fail_directory(r, errno);
+	r->state_fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	if (r->state_fd < 0)
+		return fail_directory(r, errno);
+	if (flock(r->state_fd, LOCK_EX | LOCK_NB))
+		return restore_fail("state directory %s is in use: stop the server first", path);
+	return r->force ? CMD_OK : check_empty(r);
+}
+
+static bool is_left_by_restore(const struct restore *r, const char *target)
+{
+	const int fd = openat(r->state_fd, UUID_FILE, O_RDONLY | O_CLOEXEC);
+	uint8_t recorded[16], found[16];
+	const bool left = fd >= 0 && read(fd, recorded, sizeof(recorded)) == sizeof(recorded) &&
+			  !cfs_store_cluster_at(target, found) &&
+			  memcmp(recorded, found, sizeof(found)) == 0;
+
+	if (fd >= 0)
+		close(fd);
+	return left;
+}
+
+static int open_targets(struct restore *r)
+{
+	int rc = CMD_OK;
+
+	for (unsigned i = 0; !rc && i < CFS_NODE_TARGETS_MAX; i++) {
+		const char *path = r->config.targets[i];
+		struct cmd_target *t = &r->targets[r->n_targets];
+
+		if (!path)
+			continue;
+		*t = (struct cmd_target){ .verb = RESTORE_VERB, .path = path };
+		r->n_targets++;
+		rc = cmd_target_open(t, cfs_dev_is_nvme(path) || !access(path, F_OK) ? 0 : r->size,
+				     r->force || is_left_by_restore(r, path));
+	}
+	return rc;
+}
+
+int restore_prepare_server(struct restore *r)
+{
+	int rc = lock_directory(r);
+
+	if (!rc)
+		rc = open_targets(r);
+	if (!rc)
+		rc = cmd_new_uuid(RESTORE_VERB, r->cluster);
+	if (rc)
+		return rc;
+	memcpy(r->cluster, r->manifest->cluster, SEED_BYTES);
+	snprintf(r->work_dir, sizeof(r->work_dir), "%s/" WORK_DIR, r->config.state_dir);
+	if (mkdir(r->work_dir, 0700) && errno != EEXIST)
+		return fail_directory(r, errno);
+	rc = cfs_meta_discard(r->work_dir);
+	return rc ? fail_directory(r, -rc) : CMD_OK;
+}
+
+/* ---- the checkpoint and the journal ---- */
+
+struct seeding {
+	struct cfs_loop *loop;
+	struct cfs_store *store;
+	struct cfs_ckpt_manifest manifest;
+	bool done;
+	int rc;
+	char why[256];
+};
+
+static void on_seeded(void *arg)
+{
+	((struct seeding *)arg)->done = true;
+}
+
+static void on_failed(void *arg, int err, const char *why)
+{
+	(void)why;
+	((struct seeding *)arg)->rc = err;
+	on_seeded(arg);
+}
+
+static void on_checkpoint(void *arg, int err, const struct cfs_ckpt_manifest *manifest)
+{
+	struct seeding *s = arg;
+
+	if (!err)
+		s->manifest = *manifest;
+	s->rc = err;
+	s->done = true;
+}
+
+/* Ends when the device has answered the writes. */
+static int await(struct seeding *s)
+{
+	while (!s->done)
+		cfs_loop_turn(s->loop, CFS_NSEC_PER_SEC);
+	s->done = false;
+	return s->rc;
+}
+
+static int store_checkpoint(const struct restore *r, struct seeding *s)
+{
+	struct cfs_ckpt_params params = {
+		.clock = cfs_loop_clock(s->loop), .store = s->store, .dir = r->work_dir, .arg = s
+	};
+	struct cfs_ckpt *ckpt;
+	int rc;
+
+	memcpy(params.cluster, r->cluster, sizeof(params.cluster));
+	rc = cfs_ckpt_create(&params, &ckpt);
+	if (rc)
+		return rc;
+	cfs_ckpt_take(ckpt, r->meta, on_checkpoint);
+	rc = await(s);
+	cfs_ckpt_cancel(ckpt);
+	while (cfs_ckpt_busy(ckpt))
+		cfs_loop_turn(s->loop, CFS_NSEC_PER_MSEC);
+	cfs_ckpt_destroy(ckpt);
+	return rc;
+}
+
+static int store_snapshot(const struct restore *r, struct seeding *s)
+{
+	static const struct cfs_raft_user user = { .checkpointed = on_seeded, .failed = on_failed };
+	struct cfs_raft_params params = { .clock = cfs_loop_clock(s->loop),
+					  .id = 1, /* that of target 0 */
+					  .address = r->config.advertise,
+					  .user = &user,
+					  .arg = s };
+	struct cfs_raft_log *log = NULL;
+	int rc = cfs_journal_open(s->store, 0, &params.journal, s->why, sizeof(s->why));
+
+	if (rc)
+		return rc;
+	s->why[0] = 0;
+	rc = cfs_raft_log_create(&params, &log, s->why, sizeof(s->why));
+	if (!rc)
+		rc = cfs_raft_log_seed(log, cfs_meta_applied(r->meta), &s->manifest,
+				       sizeof(s->manifest));
+	if (!rc)
+		rc = await(s);
+	cfs_raft_log_destroy(log);
+	cfs_journal_close(params.journal);
+	return rc;
+}
+
+static int seed_target(const struct restore *r, const struct cmd_target *t)
+{
+	const struct cfs_store_params params = { .dev = t->dev, .clock = cfs_loop_clock(t->loop) };
+	struct seeding s = { .loop = t->loop };
+	int rc = cfs_store_open(&params, &s.store, s.why, sizeof(s.why));
+
+	if (!rc) {
+		s.why[0] = 0;
+		rc = store_checkpoint(r, &s);
+		if (!rc)
+			rc = store_snapshot(r, &s);
+		fsck_close_store(s.loop, s.store);
+	}
+	return rc ? restore_fail("%s: cannot store the metadata: %s", t->path,
+				 s.why[0] ? s.why : strerror(-rc)) :
+		    CMD_OK;
+}
+
+static int record_cluster(const struct restore *r)
+{
+	const int fd = openat(r->state_fd, UUID_FILE, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+	const bool written = fd >= 0 &&
+			     write(fd, r->cluster, sizeof(r->cluster)) == sizeof(r->cluster) &&
+			     !fsync(fd) && !fsync(r->state_fd);
+	const int rc = written ? CMD_OK : fail_directory(r, errno);
+
+	if (fd >= 0)
+		close(fd);
+	return rc;
+}
+
+int restore_write_targets(struct restore *r)
+{
+	int rc = record_cluster(r);
+
+	for (unsigned i = 0; !rc && i < r->n_targets; i++)
+		rc = cmd_target_format(&r->targets[i], r->cluster, i);
+	return rc ? rc : seed_target(r, &r->targets[0]);
+}
+
+/* If the state is not installed, the server makes it from the checkpoint. */
+static int install_state(struct restore *r)
+{
+	char shard_dir[PATH_MAX];
+
+	cfs_meta_close(r->meta);
+	r->meta = NULL;
+	if (unlinkat(r->state_fd, UUID_FILE, 0) || fsync(r->state_fd))
+		return fail_directory(r, errno);
+	snprintf(shard_dir, sizeof(shard_dir), "%s/" SHARD_DIR, r->config.state_dir);
+	if (!cfs_meta_discard(shard_dir))
+		renameat(r->state_fd, WORK_DIR, r->state_fd, SHARD_DIR);
+	return CMD_OK;
+}
+
+int restore_finish_server(struct restore *r, int rc)
+{
+	if (!rc)
+		rc = install_state(r);
+	cfs_meta_close_unsealed(r->meta);
+	if (r->work_dir[0] && !cfs_meta_discard(r->work_dir))
+		rmdir(r->work_dir);
+	for (unsigned i = 0; i < r->n_targets; i++)
+		cmd_target_close(&r->targets[i], rc != CMD_OK);
+	if (r->state_fd >= 0)
+		close(r->state_fd);
+	return rc;
+}

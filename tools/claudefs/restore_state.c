@@ -1,0 +1,211 @@
+// SPDX-License-Identifier: MIT
+/* restore_state.c - see restore_i.h. */
+#include "restore_i.h"
+
+#include "server/meta/restore.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#define FILES_NAMED_MAX 100u
+/* The old cluster may elect further leaders before it loses the prefix. */
+#define EPOCH_MARGIN 1024u
+
+static int fail_state(const struct restore *r, int rc)
+{
+	return restore_fail("%s: cannot convert the metadata: %s", r->work_dir,
+			    rc == -EEXIST ? "two objects would get the same name" : strerror(-rc));
+}
+
+static uint64_t last_epoch(const struct s3_listing *listing)
+{
+	return listing->count ? listing->keys[listing->count - 1].id >> CFS_TIER_EPOCH_SHIFT : 0;
+}
+
+static int begin(struct restore *r)
+{
+	struct cfs_meta_params params = { .path = r->work_dir, .map_bytes = CFS_GIB };
+	struct s3_listing parts = { 0 };
+	uint64_t epoch;
+	char why[512];
+	int rc = s3_bucket_list(&r->bucket, CFS_S3_STATE, &parts);
+
+	if (!rc)
+		rc = s3_bucket_list(&r->bucket, CFS_S3_BLOB, &r->blobs);
+	epoch = cfs_max(last_epoch(&parts), last_epoch(&r->blobs)) + EPOCH_MARGIN;
+	epoch = cfs_max(epoch, last_epoch(&r->points) + EPOCH_MARGIN);
+	free(parts.keys);
+	if (rc)
+		return restore_fail("%s", r->bucket.why);
+	if (epoch > UINT32_MAX / 2)
+		return restore_fail("the prefix has a key whose id no cluster can have given");
+	memcpy(params.cluster, r->manifest->cluster, sizeof(params.cluster));
+	if (cfs_meta_open(&params, &r->meta, why, sizeof(why)))
+		return restore_fail("%s", why);
+	if (cfs_meta_applied(r->meta) != cfs_le64_to_cpu(r->manifest->index))
+		return restore_fail("the metadata of the recovery point contradicts its manifest");
+	rc = cfs_meta_restore_begin(r->meta, epoch);
+	return rc ? fail_state(r, rc) : CMD_OK;
+}
+
+/* An unusable blob is skipped: another one may have its objects. */
+static int adopt_blob(struct restore *r, const struct s3_listed *listed)
+{
+	struct cfs_tier_placed objects[CFS_BLOB_OBJECTS_MAX];
+	struct cfs_restore_blob blob = { .id = listed->id,
+					 .size = (uint32_t)listed->size,
+					 .objects = objects };
+	struct s3_blob_index index;
+	struct cfs_blob known;
+	int rc = cfs_meta_blob(r->meta, listed->id, &known);
+
+	if (rc != -ENOENT || listed->size > UINT32_MAX)
+		return rc && rc != -ENOENT ? fail_state(r, rc) : CMD_OK;
+	rc = s3_bucket_read_index(&r->bucket, listed, &index);
+	if (rc)
+		return s3_is_damage(rc) ? CMD_OK : restore_fail("%s", r->bucket.why);
+	for (uint32_t i = 0; i < index.count; i++) {
+		const struct cfs_blob_entry entry = cfs_blob_get_entry(index.bytes, i);
+
+		if (entry.len)
+			objects[blob.count++] = (struct cfs_tier_placed){ .oid = entry.oid,
+									  .offset = entry.offset };
+	}
+	rc = cfs_meta_restore_blob(r->meta, &blob);
+	return rc ? fail_state(r, rc) : CMD_OK;
+}
+
+/* Newest first: if an object was uploaded twice, the first upload is the uncommitted one. */
+static int adopt_blobs(struct restore *r)
+{
+	const struct cfs_tier_usage *local = &cfs_meta_tier(r->meta)->residences[CFS_LOCAL];
+	struct s3_progress progress = { 0 };
+	int rc = CMD_OK;
+
+	for (size_t i = r->blobs.count; !rc && local->objects && i-- > 0;) {
+		const struct s3_listed *listed = &r->blobs.keys[i];
+
+		if (listed->id < cfs_le64_to_cpu(r->manifest->first_blob) ||
+		    listed->id > cfs_le64_to_cpu(r->manifest->last_blob))
+			continue;
+		s3_progress(&progress, local->bytes);
+		rc = adopt_blob(r, listed);
+	}
+	s3_progress_end(&progress);
+	return rc;
+}
+
+/* Advances *id to the next blob that is in use, but not listed with its size. 1, 0 or -errno. */
+static int next_missing_blob(const struct restore *r, uint64_t *id)
+{
+	struct cfs_blob blob;
+	int got;
+
+	while ((got = cfs_meta_blobs(r->meta, *id + 1, &blob, 1)) == 1) {
+		const struct s3_listed *listed = s3_listing_find(&r->blobs, blob.id);
+
+		*id = blob.id;
+		if (blob.list < CFS_BLOBS_DAMAGED && (!listed || listed->size != blob.size))
+			break;
+	}
+	return got;
+}
+
+static int finish(struct restore *r)
+{
+	const struct cfs_recovery_point point = { cfs_le64_to_cpu(r->manifest->id),
+						  cfs_le64_to_cpu(r->manifest->index),
+						  cfs_le64_to_cpu(r->manifest->time_ms) };
+	uint64_t id = 0;
+	int rc = 0;
+
+	while (!rc && (rc = next_missing_blob(r, &id)) == 1)
+		rc = cfs_meta_restore_damaged(r->meta, id);
+	if (!rc)
+		rc = cfs_meta_restore_finish(r->meta, &point, r->cluster);
+	return rc ? fail_state(r, rc) : CMD_OK;
+}
+
+static void keep_first_finding(void *arg, const char *finding)
+{
+	char *first = arg;
+
+	if (!first[0])
+		snprintf(first, NAME_MAX, "%s", finding);
+}
+
+static int check(const struct restore *r)
+{
+	char first[NAME_MAX] = "";
+	const int rc = cfs_meta_check(r->meta, false, keep_first_finding, first);
+
+	if (rc <= 0)
+		return rc ? fail_state(r, rc) : CMD_OK;
+	cmd_make_printable(first);
+	restore_fail("the metadata has %d faults, such as: %s; %s", rc, first,
+		     r->force ? "run claudefs fsck --repair" : "--force restores it anyway");
+	return r->force ? CMD_OK : CMD_FAIL;
+}
+
+struct loss_search {
+	struct restore *restore;
+	uint64_t last_ino;
+};
+
+static int note_if_lost(void *arg, uint64_t ino, const struct cfs_extent *extent)
+{
+	struct loss_search *search = arg;
+	struct restore *r = search->restore;
+	char path[PATH_MAX];
+
+	if (!cfs_meta_extent_is_lost(r->meta, extent))
+		return 0;
+	r->lost_bytes += cfs_le32_to_cpu(extent->len);
+	if (search->last_ino == ino)
+		return 0;
+	search->last_ino = ino;
+	if (++r->lost_files > FILES_NAMED_MAX)
+		return 0;
+	if (cfs_meta_path(r->meta, ino, path, sizeof(path)))
+		snprintf(path, sizeof(path), "inode %" PRIu64, ino);
+	cmd_make_printable(path);
+	fprintf(stderr, "damaged: %s\n", path);
+	return 0;
+}
+
+static int report_losses(struct restore *r)
+{
+	struct loss_search search = { .restore = r };
+	char size[32];
+	int rc;
+
+	if (!cfs_meta_tier(r->meta)->blobs[CFS_BLOBS_DAMAGED])
+		return CMD_OK;
+	rc = cfs_meta_walk_extents(r->meta, note_if_lost, &search);
+	if (rc)
+		return fail_state(r, rc);
+	restore_fail("%s of %" PRIu64 " files are in missing or damaged blobs; %s",
+		     cmd_human(r->lost_bytes, size, sizeof(size)), r->lost_files,
+		     r->force ? "reading them fails" : "--force restores the rest");
+	return r->force ? CMD_OK : CMD_FAIL;
+}
+
+int restore_make_state(struct restore *r)
+{
+	return begin(r) || adopt_blobs(r) || finish(r) || check(r) ? CMD_FAIL : report_losses(r);
+}
+
+int restore_recheck_blobs(struct restore *r)
+{
+	uint64_t id = 0;
+	int rc;
+
+	if (s3_bucket_list(&r->bucket, CFS_S3_BLOB, &r->blobs))
+		return restore_fail("%s", r->bucket.why);
+	rc = next_missing_blob(r, &id);
+	if (rc <= 0)
+		return rc ? fail_state(r, rc) : CMD_OK;
+	return restore_fail("the old cluster has deleted blob " RESTORE_ID
+			    " meanwhile: stop it, and repeat the restore",
+			    id);
+}

@@ -1,0 +1,167 @@
+// SPDX-License-Identifier: MIT
+/*
+ * s3_restore.c - `claudefs s3 restore`: a single server from a recovery point; see restore_i.h.
+ *
+ * The prefix changes its owner only once the targets are complete. A server that was started on
+ * empty targets of the owning cluster would delete every blob as an orphan.
+ */
+#include "restore_i.h"
+
+#include "base/size.h"
+
+#include <getopt.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+static int usage(int code)
+{
+	fputs("Usage: claudefs s3 restore --config FILE [OPTION]... [--take-over]\n"
+	      "Rebuilds the file system from its bucket, as a single server on empty targets.\n"
+	      "  --config FILE  the new server's claudefsd.conf, with the old [s3] section\n"
+	      "  --take-over    restore, and take the prefix away from the old cluster;\n"
+	      "                 without it, only say what would be restored\n"
+	      "  --list         list the recovery points\n"
+	      "  --point ID     restore this one (default: the newest)\n"
+	      "  --size SIZE    create absent targets as sparse files of this size\n"
+	      "  --force        overwrite targets and state, and restore even if blobs are missing\n"
+	      "  --json         print the result as JSON\n",
+	      code == CMD_OK ? stdout : stderr);
+	return code;
+}
+
+static int take_prefix(struct restore *r)
+{
+	char text[CFS_S3_OWNER_BYTES + 1];
+	const struct iovec body = { text, CFS_S3_OWNER_BYTES };
+	struct cfs_bucket_req req = { .verb = CFS_BUCKET_PUT,
+				      .key = CFS_S3_OWNER_KEY,
+				      .put = { .iov = &body, .iovcnt = 1 } };
+
+	cfs_s3_owner_text(text, r->cluster);
+	return s3_bucket_call(&r->bucket, &req) ? restore_fail("%s", r->bucket.why) : CMD_OK;
+}
+
+static int restore(struct restore *r)
+{
+	int rc;
+
+	umask(077);
+	rc = restore_prepare_server(r);
+	if (!rc && (restore_download(r) || restore_make_state(r) || restore_write_targets(r) ||
+		    take_prefix(r) || restore_recheck_blobs(r)))
+		rc = CMD_FAIL;
+	return restore_finish_server(r, rc);
+}
+
+static void print_json(const struct restore *r, const char *uuid)
+{
+	json_t *root =
+		json_pack("{s:i, s:b, s:o, s:s?, s:I, s:I}", "schema", 1, "restored", r->take_over,
+			  "point", restore_point_json(r->manifest), "cluster",
+			  r->take_over ? uuid : NULL, "damaged_files", (json_int_t)r->lost_files,
+			  "damaged_bytes", (json_int_t)r->lost_bytes);
+
+	json_dumpf(root, stdout, JSON_INDENT(1));
+	putchar('\n');
+	json_decref(root);
+}
+
+static int print_result(const struct restore *r)
+{
+	const uint64_t id = cfs_le64_to_cpu(r->manifest->id);
+	char when[32], uuid[37];
+
+	cmd_print_uuid(uuid, r->take_over ? r->cluster : r->manifest->cluster);
+	if (r->json)
+		print_json(r, uuid);
+	else if (r->take_over)
+		printf("restored recovery point " RESTORE_ID " of %s as cluster %s\n"
+		       "start claudefsd with this configuration\n",
+		       id, restore_point_time(r->manifest, when), uuid);
+	else
+		printf("would restore recovery point " RESTORE_ID " of %s, from cluster %s\n", id,
+		       restore_point_time(r->manifest, when), uuid);
+	fflush(stdout);
+	return r->take_over ? CMD_OK :
+			      restore_fail("nothing was changed; with --take-over the old cluster "
+					   "loses the prefix, and later changes are deleted");
+}
+
+static int run(struct restore *r, const char *config)
+{
+	char why[512];
+	int rc;
+
+	if (cfs_config_read(&r->config, config, why, sizeof(why)) ||
+	    cfs_config_check(&r->config, why, sizeof(why)))
+		return restore_fail("%s", why);
+	if (!r->config.s3.enabled)
+		return restore_fail("%s has no [s3] section", config);
+	if (!r->list && (r->config.n_members || r->config.n_join || r->config.storage))
+		return restore_fail("%s has members or join, but a restore makes a single server: "
+				    "remove them, and add servers later with claudefs cluster join",
+				    config);
+	if (s3_bucket_open(&r->bucket, &r->config.s3.store) ||
+	    s3_bucket_list(&r->bucket, CFS_S3_MANIFEST, &r->points))
+		return restore_fail("%s", r->bucket.why);
+	if (!r->points.count)
+		return restore_fail("the prefix has no recovery point: check bucket and prefix; "
+				    "only mode = cache makes them");
+	if (r->list)
+		return restore_list_points(r);
+	rc = restore_choose_point(r);
+	if (!rc && r->take_over)
+		rc = restore(r);
+	return rc ? rc : print_result(r);
+}
+
+static bool parse_point(const char *text, uint64_t *ret_id)
+{
+	const size_t digits = strspn(text, "0123456789abcdefABCDEF");
+
+	*ret_id = digits <= 16 && !text[digits] ? strtoull(text, NULL, 16) : 0;
+	return *ret_id;
+}
+
+int s3_restore(int argc, char **argv)
+{
+	static const struct option options[] = {
+		{ "config", required_argument, NULL, 'c' },
+		{ "point", required_argument, NULL, 'p' },
+		{ "size", required_argument, NULL, 's' },
+		{ "list", no_argument, NULL, 'l' },
+		{ "force", no_argument, NULL, 'f' },
+		{ "json", no_argument, NULL, 'j' },
+		{ "take-over", no_argument, NULL, 'T' },
+		{ "help", no_argument, NULL, 'h' },
+		{ 0 },
+	};
+	struct restore r = { .state_fd = -1 };
+	const char *config = NULL;
+	int option, rc;
+
+	while ((option = getopt_long(argc, argv, "c:h", options, NULL)) != -1) {
+		if (option == 'h' || option == '?')
+			return usage(option == 'h' ? CMD_OK : CMD_USAGE);
+		if (option == 'p' && !parse_point(optarg, &r.point_id))
+			return cmd_fail(CMD_USAGE, RESTORE_VERB, "--point takes an id from --list");
+		if (option == 's' && (cfs_size_parse(optarg, &r.size) || r.size > INT64_MAX))
+			return cmd_fail(CMD_USAGE, RESTORE_VERB, "--size takes a size such as 8G");
+		config = option == 'c' ? optarg : config;
+		r.list |= option == 'l';
+		r.force |= option == 'f';
+		r.json |= option == 'j';
+		r.take_over |= option == 'T';
+	}
+	if (!config || optind != argc || (r.list && r.take_over))
+		return usage(CMD_USAGE);
+	cfs_log_init("claudefs " RESTORE_VERB, NULL, CFS_LOG_ERR);
+	rc = cfs_config_init(&r.config) ? restore_fail("out of memory") : run(&r, config);
+	s3_bucket_close(&r.bucket);
+	free(r.manifest);
+	free(r.points.keys);
+	free(r.blobs.keys);
+	cfs_config_free(&r.config);
+	return rc;
+}
