@@ -173,6 +173,7 @@ void scenario_bucket_storm(uint64_t seed, unsigned nodes)
 	faults_end();
 	run_for(3 * SECOND);
 	dismiss_clients();
+	settle(false);
 	if (!run_until(is_tidy, SETTLE_NS))
 		fail("the tier does not settle: %s", obstacle);
 	settle(true);

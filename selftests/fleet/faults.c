@@ -78,9 +78,9 @@ static void rot(void)
 	index = rot.target / DISK_ID_STEP;
 	disk = cfs_sim_disk_bytes(s->disks[index]);
 	end = disk + s->disk_bytes[index];
-	for (const uint8_t *at = disk; at < end; at += CFS_DISK_BLOCK)
-		if (!memcmp(at, bytes, ROT_BYTES))
-			cfs_sim_disk_rot(s->disks[index], (uint64_t)(at - disk), ROT_BYTES, 1);
+	/* The cleaner packs small objects at any offset. */
+	for (const uint8_t *at = disk; (at = memmem(at, (size_t)(end - at), bytes, ROT_BYTES));)
+		cfs_sim_disk_rot(s->disks[index], (uint64_t)(at - disk), ROT_BYTES, 1);
 	world->rots[world->n_rots++] = rot;
 }
 

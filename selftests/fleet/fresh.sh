@@ -10,5 +10,7 @@ simulate() { tap_from "$T_PROGS/../fleet/fleet" --start "$T_SEED" "$@"; }
 simulate --seeds "$(long 30 150)"
 simulate --seeds 2 --replay
 simulate --seeds "$(long 1 5)" --nodes 50
+simulate --s3 --seeds "$(long 60 300)"
+simulate --s3 --seeds 2 --replay
 simulate --directed --costs
 done_testing

@@ -9,7 +9,7 @@ static const char usage[] =
 	"  --start N    the first seed (1)\n"
 	"  --seeds N    how many seeds to run with faults (1, or 0 with the last three options)\n"
 	"  --nodes N    3 to 50 nodes; by default the seed chooses\n"
-	"  --s3         with an S3 tier; from 24 seeds on, each of its steps must see a crash\n"
+	"  --s3         with an S3 tier; from 60 seeds on, each of its steps must see a crash\n"
 	"  --replay     run each seed twice, and compare the events\n"
 	"  --trace      print every event, and the servers' logs\n"
 	"  --directed   test the order of repairs, and that restarts cause no probes\n"
@@ -117,7 +117,7 @@ int main(int argc, char **argv)
 	cfs_log_init("fleet", tracing ? NULL : "/dev/null", CFS_LOG_INFO);
 	for (uint64_t i = 0; i < o.seeds; i++)
 		run_seed(o.start + i, &o);
-	if (o.s3 && o.seeds >= 24) {
+	if (o.s3 && o.seeds >= 60) {
 		const char *missed = bucket_storm_missed_step();
 
 		if (missed)

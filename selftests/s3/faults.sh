@@ -54,7 +54,7 @@ cluster_mount b
 try "data that is only on flash is available" tier_verify b/local 8
 try "so is data that was uploaded" tier_verify b/cached 8
 like "$(timeout 120 cat b/fault1 2>&1 >/dev/null)" "Input/output error" "evicted data gives EIO in the end"
-like "$(tier flush b 2>&1)" "^claudefs s3: [A-Z]+ " "flush fails, and says why"
+like "$(tier flush b 2>&1)" "^claudefs s3: $S3_ENDPOINT: " "flush fails, and says why"
 s3_fault_clear
 tier_expect_health "the cluster recovers by itself" "health +healthy"
 try "writes work again" tier_write b/after 128

@@ -164,8 +164,6 @@ static int demote(struct cfs_tx *t, const struct cfs_tier_object *o)
 		if (rc)
 			return rc == ENOENT ? -EUCLEAN : rc;
 		return blob.list == CFS_BLOBS_DAMAGED ? touch(t, o) : evict(t, o);
-	case CFS_QUEUE_PROMOTE: /* a failed promotion may have left copies */
-		return evict(t, o);
 	default:
 		return 0;
 	}
@@ -184,7 +182,7 @@ static int want(struct cfs_tx *t, const struct cfs_tier_object *old)
 
 static int lose(struct cfs_tx *t, const struct cfs_tier_object *o)
 {
-	return o->residence == CFS_CACHED ? evict(t, o) : 0;
+	return o->residence == CFS_CACHED || o->residence == CFS_EVICTED ? evict(t, o) : 0;
 }
 
 static int each_object(struct cfs_tx *t, const struct record *r,

@@ -111,7 +111,7 @@ enum cfs_tier_action {
 	CFS_TIER_POINT, /* `id`, index `value`, `time_ms`: a new recovery point; ends the hold */
 	CFS_TIER_DAMAGED, /* le64[]: these blobs are missing or corrupt */
 	CFS_TIER_DELETED, /* le64[]: these dead blobs have left the bucket */
-	CFS_TIER_LOST, /* cfs_oid[]: flash has lost these CACHED objects; evicts pinned ones too */
+	CFS_TIER_LOST, /* cfs_oid[]: their flash copies are incomplete, and go even if pinned */
 };
 
 struct cfs_tier_log {

@@ -11,7 +11,7 @@ static uint64_t upload_bytes(const struct cfs_s3_policy *policy)
 
 unsigned cfs_s3_uploads(const struct cfs_s3_policy *policy)
 {
-	const uint64_t share = (policy->buffer_bytes - CFS_S3_FIXED_BYTES) / 5 * 3;
+	const uint64_t share = (policy->buffer_bytes - CFS_S3_FIXED_BYTES) / 10 * 7;
 
 	return (unsigned)cfs_min(cfs_max(share / upload_bytes(policy), (uint64_t)1),
 				 (uint64_t)CFS_S3_UPLOADS_MAX);

@@ -33,9 +33,9 @@ static inline const char *cfs_s3_mode_name(enum cfs_s3_mode mode)
 
 /*
  * buffer_bytes holds the blobs that are being uploaded, the cache of reads, and a fixed part:
- * objects on their way to or from flash, and one part of a recovery point.
+ * objects on their way to or from flash, one part of a recovery point, and libcurl's buffers.
  */
-#define CFS_S3_FIXED_BYTES (64 * CFS_MIB)
+#define CFS_S3_FIXED_BYTES (128 * CFS_MIB)
 #define CFS_S3_UPLOADS_MAX 16u
 #define CFS_S3_SPARE_BYTES_MIN (CFS_S3_FIXED_BYTES + 32 * CFS_MIB) /* beyond one blob */
 

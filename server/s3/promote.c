@@ -6,22 +6,28 @@
 #include "server/target/copies.h"
 
 #define LANES 4u
-#define PAUSE_NS TIER_SECOND
+#define PAUSE_MIN_NS (TIER_SECOND / 4) /* after a failure; it doubles until a success */
+#define PAUSE_MAX_NS (30 * TIER_SECOND)
 
 struct lane {
 	struct cfs_tier *tier;
 	enum { LANE_FREE, LANE_COPYING, LANE_COPIED, LANE_LOGGING } phase;
 	int err;
-	uint64_t record;
+	uint64_t record, map_epoch;
 	struct cfs_copy_read read;
 	struct cfs_copy_write write;
 };
 
 struct promoter {
 	struct tier_job job;
-	uint64_t next_ns;
+	uint64_t next_ns, pause_ns;
 	struct lane lanes[LANES];
 };
+
+static uint64_t map_epoch(const struct cfs_tier *t)
+{
+	return cfs_reactor_map(cfs_service_main(t->p.service))->epoch;
+}
 
 static void copied(struct lane *lane, int err)
 {
@@ -30,10 +36,10 @@ static void copied(struct lane *lane, int err)
 	cfs_tier_end(lane->tier);
 }
 
-/* A replica that exists is left from an earlier attempt, and has the same bytes. */
+/* EEXIST is a failure too: a leftover copy may be corrupt, and recovery would not look again. */
 static void written(struct cfs_copy_write *w, int err)
 {
-	copied(cfs_container_of(w, struct lane, write), err == -EEXIST ? 0 : err);
+	copied(cfs_container_of(w, struct lane, write), err);
 }
 
 static void was_read(struct cfs_copy_read *r, int err, const uint8_t *data)
@@ -44,6 +50,7 @@ static void was_read(struct cfs_copy_read *r, int err, const uint8_t *data)
 		copied(lane, err ? err : -ECANCELED);
 		return;
 	}
+	lane->map_epoch = map_epoch(lane->tier);
 	lane->write = (struct cfs_copy_write){
 		.oid = r->oid, .data = data, .len = r->len, .done = written
 	};
@@ -63,19 +70,26 @@ static void start(struct cfs_tier *t, struct lane *lane, const struct cfs_tier_o
 	cfs_copy_read(cfs_service_main(t->p.service), &lane->read);
 }
 
-/* DEMOTE gives up on a hot object, and sends a pinned one to the end of the queue. */
+/* After a failure, LOST deletes what was written. Only a pinned object is then queued again. */
 static void step_lane(struct promoter *p, struct lane *lane)
 {
 	struct cfs_tier *t = p->job.tier;
 
 	if (lane->phase == LANE_COPIED) {
-		lane->record = cfs_tier_log_objects(
-			t, lane->err ? CFS_TIER_DEMOTE : CFS_TIER_PROMOTED, &lane->read.oid, 1);
-		lane->phase = LANE_LOGGING;
+		if (!lane->err && lane->map_epoch != map_epoch(t))
+			lane->err = -ESTALE; /* the group may have moved */
 		if (lane->err)
-			p->next_ns = tier_now(t) + PAUSE_NS;
-		else
+			cfs_debug("S3: a promotion fails: %s", strerror(-lane->err));
+		lane->record = cfs_tier_log_objects(
+			t, lane->err ? CFS_TIER_LOST : CFS_TIER_PROMOTED, &lane->read.oid, 1);
+		lane->phase = LANE_LOGGING;
+		if (!lane->err) {
 			t->counters.promoted_bytes += lane->read.len;
+			p->pause_ns = 0;
+		} else if (tier_now(t) >= p->next_ns) {
+			p->pause_ns = cfs_min(2 * p->pause_ns + PAUSE_MIN_NS, PAUSE_MAX_NS);
+			p->next_ns = tier_now(t) + p->pause_ns;
+		}
 	}
 	if (lane->phase == LANE_LOGGING && tier_is_applied(t, lane->record))
 		lane->phase = LANE_FREE;
@@ -94,12 +108,13 @@ static struct lane *lane_for(struct promoter *p, const struct cfs_oid *oid)
 	return free_lane;
 }
 
-/* It may pass the high watermark, so that eviction starts, but leaves writers half of the rest. */
+/* It may pass the high watermark, so that eviction starts, but leaves room for writers. */
 static bool has_room(const struct cfs_tier *t)
 {
 	const struct tier_space space = cfs_tier_space(t);
 
-	return space.used < space.total / 200 * (100 + t->p.policy.high_percent) &&
+	return space.used < space.total / 200 *
+				    (100 + cfs_max(t->p.policy.high_percent, (uint64_t)80)) &&
 	       !tier_within(t, t->term.starved_ns, TIER_SECOND);
 }
 

@@ -2,10 +2,10 @@
 # net_targets.sh (`make bench-net`): measures the network against its targets. Each part but `rdma`
 # is a script in net.d, and runs in namespaces of its own.
 set -euo pipefail
-export LC_ALL=C PATH=$PATH:/usr/sbin:/sbin
 cd "$(dirname "$0")/../.."
-export T_TOP=$PWD T_BIN=${T_BIN:-$PWD/build/release/bin} ROUNDS=${ROUNDS:-3}
-all=(tcp tls mptcp rdma)
+name=net all=(tcp tls mptcp rdma)
+# shellcheck source=tools/bench/targets_lib.sh
+. tools/bench/targets_lib.sh
 
 usage() {
 	cat <<-END
@@ -19,31 +19,7 @@ usage() {
 	END
 }
 
-case ${1-} in -h | --help) usage && exit ;; esac
-[ $# != 0 ] || set -- "${all[@]}"
-for part; do
-	[[ $part != *' '* && " ${all[*]} " = *" $part "* ]] ||
-		{ echo "bench-net: unknown part '$part'; see --help" >&2; exit 2; }
-done
-[ "$(id -u)" = 0 ] || { echo "bench-net: needs root (namespaces)" >&2; exit 1; }
+run_part() { if [ "$1" = rdma ]; then tools/bench/rdma.sh; else isolated "$1"; fi; }
 
-work=$(mktemp -d "$PWD/build/bench.XXXXXX")
-trap '[ "${KEEP-}" ] || rm -rf --one-file-system "$work"' EXIT
-trap 'exit 130' INT TERM
-
-isolated() { # PART: its results arrive on descriptor 3
-	mkdir -p "$work/$1"
-	T_DIR=$work/$1 unshare -m -n -p -f --mount-proc --kill-child \
-		"tools/bench/net.d/$1.sh" 3>&1 >"$work/$1.log" 2>&1 || { tail -n 20 "$work/$1.log" >&2; return 1; }
-}
-
-echo "$(nproc) CPUs, Linux $(uname -r), load $(cut -d' ' -f1 /proc/loadavg), $(date -u +%F)"
-status=0
-for part; do
-	echo
-	case $part in
-	rdma) tools/bench/rdma.sh ;;
-	*) isolated "$part" ;;
-	esac || { echo "bench-net: $part failed" >&2; status=1; }
-done
-exit $status
+choose_parts "$@"
+run_parts run_part

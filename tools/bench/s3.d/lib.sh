@@ -1,0 +1,16 @@
+# lib.sh: starts radosgw for a part of s3_targets.sh.
+# shellcheck shell=bash
+# shellcheck source=tools/bench/cluster.d/lib.sh
+. "$T_TOP/tools/bench/cluster.d/lib.sh"
+# shellcheck source=selftests/lib/tier.sh
+. "$T_TOP/selftests/lib/tier.sh"
+MIB=${MIB:-1024}
+
+"$T_TOP/scripts/s3-server.sh" start "$T_DIR/s3" || exit 1
+cleanup "$T_TOP/scripts/s3-server.sh" stop "$T_DIR/s3"
+# shellcheck source=/dev/null
+. "$T_DIR/s3/env"
+
+defaults=("blob_size = 64M" "upload_seconds = 30")
+# In tiered mode nothing is uploaded until a flush, which can therefore be timed.
+hold_uploads() { tier_restart "mode = tiered" "${defaults[@]}"; }
