@@ -28,6 +28,5 @@ page.md:13: 101 columns
 failed" "the checker finds each kind of fault, and nothing else"
 
 cd "$T_TOP" || exit 1
-GLOBIGNORE=docs/simulation.md:docs/testing.md # each has a line that is still too long
 try "the documentation has none" "$check" ./*.md docs/*.md docs/man/*.scd
 done_testing
