@@ -123,6 +123,17 @@ void cfs_data_count_loss(struct cfs_client *c, int err)
 	pthread_mutex_unlock(&g->list_lock);
 }
 
+uint32_t cfs_data_loss_seq(struct cfs_client *c)
+{
+	struct cfs_data_ctx *g = cfs_data_ctx_of(c);
+	uint32_t seq;
+
+	pthread_mutex_lock(&g->list_lock);
+	seq = g->loss_seq;
+	pthread_mutex_unlock(&g->list_lock);
+	return seq;
+}
+
 int cfs_data_sync_all(struct cfs_client *c, uint32_t *seen)
 {
 	struct cfs_data_ctx *g = cfs_data_ctx_of(c);

@@ -20,6 +20,9 @@ int cfs_data_sync_all(struct cfs_client *c, uint32_t *seen);
 /* Makes cfs_data_sync_all() report a loss of something other than file data. @err: -errno */
 void cfs_data_count_loss(struct cfs_client *c, int err);
 
+/* The mount's current position in its sequence of losses. */
+uint32_t cfs_data_loss_seq(struct cfs_client *c);
+
 /* Let the flushers store what is dirty now. False after stall_ms without progress. */
 bool cfs_data_drain(struct cfs_client *c, uint32_t stall_ms);
 

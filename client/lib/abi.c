@@ -44,6 +44,7 @@ static struct claudefs_time export_time(const struct cfs_time *time)
 void cfs_abi_export_attr(const struct cfs_attr *attr, struct claudefs_attr *ret_attr)
 {
 	const uint32_t rdev = cfs_le32_to_cpu(attr->rdev);
+	const uint32_t flags = cfs_le32_to_cpu(attr->flags);
 
 	if (!ret_attr)
 		return;
@@ -63,8 +64,8 @@ void cfs_abi_export_attr(const struct cfs_attr *attr, struct claudefs_attr *ret_
 		.gid = cfs_le32_to_cpu(attr->gid),
 		.rdev_major = (rdev >> 8) & CFS_ABI_MAJOR_MAX,
 		.rdev_minor = (rdev & 0xff) | ((rdev >> 12) & 0xfff00),
-		.flags = cfs_le32_to_cpu(attr->flags) & CFS_IF_IMMUTABLE ? CLAUDEFS_ATTR_IMMUTABLE :
-									   0,
+		.flags = (flags & CFS_IF_IMMUTABLE ? CLAUDEFS_ATTR_IMMUTABLE : 0) |
+			 (flags & CFS_IF_ACL ? CLAUDEFS_ATTR_ACL : 0),
 		.io_size = CFS_IO_MAX,
 	};
 }

@@ -357,6 +357,12 @@ static int stop_data_in_time(struct claudefs *fs, struct message *why)
 	return rc;
 }
 
+void claudefs_get_info(struct claudefs *fs, struct claudefs_info *ret_info)
+{
+	*ret_info = (struct claudefs_info){ .loss_sequence = cfs_data_loss_seq(fs->c) };
+	memcpy(ret_info->cluster_id, fs->c->cluster, sizeof(ret_info->cluster_id));
+}
+
 int claudefs_disconnect(struct claudefs *fs, char *error, size_t error_size)
 {
 	struct message why = { .text = "" };

@@ -54,7 +54,10 @@ struct claudefs_time {
 	uint32_t reserved;
 };
 
-enum claudefs_attr_flag { CLAUDEFS_ATTR_IMMUTABLE = 1 /* chattr +i */ };
+enum claudefs_attr_flag {
+	CLAUDEFS_ATTR_IMMUTABLE = 1, /* chattr +i */
+	CLAUDEFS_ATTR_ACL = 2 /* it may have a POSIX ACL, so the mode does not decide access */
+};
 
 struct claudefs_attr {
 	uint64_t ino;
@@ -427,6 +430,20 @@ int claudefs_statfs(struct claudefs *fs, const struct claudefs_caller *caller,
 		    struct claudefs_usage *ret_usage);
 /* Makes all data written through @fs durable. Reports each lost write once per connection. */
 int claudefs_syncfs(struct claudefs *fs, const struct claudefs_caller *caller);
+
+struct claudefs_info {
+	uint8_t cluster_id[16]; /* the UUID of the file system */
+	/*
+	 * Changes whenever this connection discards data that it could not write back, before any
+	 * call reports that. A write is durable if an fsync succeeded after it, and the value is
+	 * still what it was before the write.
+	 */
+	uint64_t loss_sequence;
+	uint64_t reserved[13];
+};
+
+/* Makes no request. */
+void claudefs_get_info(struct claudefs *fs, struct claudefs_info *ret_info);
 
 #ifdef __cplusplus
 }
