@@ -54,6 +54,8 @@ while IFS= read -r file; do
 	[[ $file != *.[ch] ]] || formatted+=("$file")
 	case $file in
 	bpf/kmod/*.[ch]) ;; # these compile only inside a kernel build
+	client/nfs/preload/*.c) sources+=("$file") ;;
+	client/nfs/*.[ch]) ;; # these need Ganesha's headers: see `make lint-fsal`
 	*.bpf.c) bpf+=("$file") ;;
 	*.c) sources+=("$file") ;;
 	*.h) headers+=("$file") ;;

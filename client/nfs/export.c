@@ -1,0 +1,232 @@
+// SPDX-License-Identifier: MIT
+/* export.c - an EXPORT block: its configuration, and its connection to the cluster. */
+#include "client/nfs/fsal_i.h"
+
+#include "client/nfs/devices.h"
+
+#include <mdcache_ext.h>
+#include <sys/random.h>
+
+enum { TEXT_MAX = 4096, WRITEBACK_MS = 5000 };
+
+struct options {
+	char *servers, *tls_dir, *cache_dir, *data_servers;
+	uint64_t cache_bytes, dirty_bytes;
+};
+
+static struct config_item option_items[] = {
+	CONF_ITEM_NOOP("Name"),
+	CONF_MAND_STR("Servers", 1, TEXT_MAX, NULL, options, servers),
+	CONF_ITEM_STR("TLS_Dir", 1, TEXT_MAX, NULL, options, tls_dir),
+	CONF_ITEM_STR("Cache_Dir", 1, TEXT_MAX, NULL, options, cache_dir),
+	CONF_ITEM_UI64("Cache_Size", 0, UINT64_MAX, 0, options, cache_bytes),
+	CONF_ITEM_UI64("Dirty_Size", 0, UINT64_MAX, 0, options, dirty_bytes),
+	CONF_ITEM_STR("Data_Servers", 1, TEXT_MAX, NULL, options, data_servers),
+	CONFIG_EOL,
+};
+
+static struct config_block option_block = {
+	.dbus_interface_name = "org.ganesha.nfsd.config.fsal.claudefs-export%d",
+	.blk_desc = { .name = "FSAL",
+		      .type = CONFIG_BLOCK,
+		      .u.blk = { .init = noop_conf_init,
+				 .params = option_items,
+				 .commit = noop_conf_commit } },
+};
+
+static struct cfs_nfs_export *export_of(struct fsal_export *base)
+{
+	return container_of(base, struct cfs_nfs_export, base);
+}
+
+/* Ganesha looks up the export's root once the export is complete, and can take upcalls. */
+static fsal_status_t lookup_path(struct fsal_export *base, const char *path,
+				 struct fsal_obj_handle **ret_obj, struct fsal_attrlist *ret_attrs)
+{
+	const struct cfs_nfs_export *export = export_of(base);
+	struct claudefs_attr attr;
+	int rc = cfs_nfs_upcalls_start(export);
+
+	if (!rc)
+		rc = claudefs_walk(export->fs, &cfs_nfs_root, CLAUDEFS_ROOT_INO, path, 0, &attr);
+	if (!rc)
+		*ret_obj = cfs_nfs_object_create(&attr, ret_attrs);
+	return cfs_nfs_status(rc);
+}
+
+/* Runs at every PUTFH, also for objects that Ganesha knows, so a deleted file is stale at once. */
+static fsal_status_t wire_to_host(struct fsal_export *base, fsal_digesttype_t type,
+				  struct gsh_buffdesc *fh, int flags)
+{
+	struct claudefs_attr attr;
+
+	return cfs_nfs_status(cfs_nfs_resolve(export_of(base), fh, &attr));
+}
+
+static fsal_status_t host_to_key(struct fsal_export *base, struct gsh_buffdesc *fh)
+{
+	fh->len = MIN(fh->len, CFS_NFS_KEY_SIZE);
+	return cfs_nfs_status(0);
+}
+
+static fsal_status_t create_handle(struct fsal_export *base, struct gsh_buffdesc *fh,
+				   struct fsal_obj_handle **ret_obj,
+				   struct fsal_attrlist *ret_attrs)
+{
+	struct claudefs_attr attr;
+	const int rc = cfs_nfs_resolve(export_of(base), fh, &attr);
+
+	if (!rc)
+		*ret_obj = cfs_nfs_object_create(&attr, ret_attrs);
+	return cfs_nfs_status(rc);
+}
+
+static fsal_status_t get_usage(struct fsal_export *base, struct fsal_obj_handle *obj,
+			       fsal_dynamicfsinfo_t *ret_info)
+{
+	struct claudefs_usage usage;
+	const int rc = claudefs_statfs(export_of(base)->fs, &cfs_nfs_root, &usage);
+
+	if (!rc)
+		*ret_info = (fsal_dynamicfsinfo_t){ .total_bytes = usage.total_bytes,
+						    .free_bytes = usage.free_bytes,
+						    .avail_bytes = usage.available_bytes,
+						    .total_files = usage.total_inodes,
+						    .free_files = usage.free_inodes,
+						    .avail_files = usage.free_inodes,
+						    .maxread = CFS_NFS_IO_MAX,
+						    .maxwrite = CFS_NFS_IO_MAX,
+						    .time_delta = { .tv_nsec = 1 } };
+	return cfs_nfs_status(rc);
+}
+
+/* Ganesha's permission checks need ATTR_ACL even under Disable_ACL. Clients are not offered it. */
+static attrmask_t supported_attrs(struct fsal_export *base)
+{
+	return CFS_NFS_SUPPORTED_ATTRS | ATTR_ACL;
+}
+
+static void prepare_unexport(struct fsal_export *base)
+{
+	cfs_nfs_upcalls_stop(export_of(base)->upcalls);
+}
+
+static void destroy(struct cfs_nfs_export *export)
+{
+	char why[TEXT_MAX];
+
+	cfs_nfs_devices_destroy(export->devices);
+	if (claudefs_disconnect(export->fs, why, sizeof(why)))
+		LogCrit(COMPONENT_FSAL, "claudefs: %s", why);
+	cfs_nfs_upcalls_destroy(export->upcalls);
+	gsh_free(export->failures);
+	free_export_ops(&export->base);
+	gsh_free(export);
+}
+
+static void release(struct fsal_export *base)
+{
+	prepare_unexport(base);
+	fsal_detach_export(base->fsal, &base->exports);
+	destroy(export_of(base));
+}
+
+static void init_ops(struct export_ops *ops)
+{
+	ops->prepare_unexport = prepare_unexport;
+	ops->release = release;
+	ops->lookup_path = lookup_path;
+	ops->wire_to_host = wire_to_host;
+	ops->host_to_key = host_to_key;
+	ops->create_handle = create_handle;
+	ops->get_fs_dynamic_info = get_usage;
+	ops->fs_supported_attrs = supported_attrs;
+	ops->get_write_verifier = cfs_nfs_get_write_verifier;
+	cfs_nfs_state_ops(ops);
+	cfs_nfs_layout_export_ops(ops);
+}
+
+static int connect_cluster(struct cfs_nfs_export *export, const struct options *options)
+{
+	struct claudefs_upcalls callbacks;
+	const struct claudefs_config config = { .struct_size = sizeof(config),
+						.servers = options->servers,
+						.tls_dir = options->tls_dir,
+						.cache_dir = options->cache_dir,
+						.cache_bytes = options->cache_bytes,
+						.dirty_bytes = options->dirty_bytes,
+						/* The default would write back at each close. */
+						.writeback_ms = WRITEBACK_MS,
+						.upcalls = &callbacks };
+	struct claudefs_info info;
+	uint64_t halves[2];
+	char why[TEXT_MAX];
+	int rc;
+
+	export->upcalls = cfs_nfs_upcalls_create(&callbacks);
+	claudefs_set_log(CLAUDEFS_LOG_WARNING, NULL);
+	rc = claudefs_connect(&config, why, sizeof(why), &export->fs);
+	if (rc) {
+		LogCrit(COMPONENT_FSAL, "claudefs: %s", why);
+		return rc;
+	}
+	claudefs_get_info(export->fs, &info);
+	memcpy(halves, info.cluster_id, sizeof(halves));
+	export->fs_id = le64toh(halves[0] ^ halves[1]);
+	return 0;
+}
+
+static int refuse(int rc, const char *why)
+{
+	LogCrit(COMPONENT_FSAL, "claudefs: %s", why);
+	return rc;
+}
+
+static int start(struct cfs_nfs_export *export, const struct options *options)
+{
+	int rc = 0;
+
+	if (mdcache_param.dir.avl_chunk)
+		return refuse(-EINVAL, "set Dir_Chunk = 0 in the MDCACHE block: "
+				       "cached directories would hide changes by other clients");
+	if (getrandom(&export->instance, sizeof(export->instance), 0) < 0)
+		return refuse(-EIO, "getrandom(2) failed");
+	if (options->data_servers)
+		rc = cfs_nfs_devices_create(options->data_servers, &export->devices);
+	if (rc)
+		return refuse(rc, rc == -EINVAL ? "Data_Servers must list 1 to 64 different "
+						  "IPV4-ADDRESS[:PORT], separated by commas" :
+						  "cannot start a thread");
+	rc = connect_cluster(export, options);
+	if (rc)
+		return rc;
+	rc = cfs_nfs_data_server_add(export);
+	return rc ? refuse(rc, "a DS block or another export has the number of this Export_Id") : 0;
+}
+
+fsal_status_t cfs_nfs_create_export(struct fsal_module *module, void *parse_node,
+				    struct config_error_type *errors,
+				    const struct fsal_up_vector *up_ops)
+{
+	struct cfs_nfs_export *export = gsh_calloc(1, sizeof(*export));
+	struct options options = { .servers = NULL };
+	int rc = -EINVAL;
+
+	fsal_export_init(&export->base);
+	init_ops(&export->base.exp_ops);
+	export->base.fsal = module;
+	export->base.up_ops = up_ops;
+	if (!load_config_from_node(parse_node, &option_block, &options, true, errors))
+		rc = start(export, &options);
+	gsh_free(options.servers);
+	gsh_free(options.tls_dir);
+	gsh_free(options.cache_dir);
+	gsh_free(options.data_servers);
+	if (rc) {
+		destroy(export);
+		return fsalstat(ERR_FSAL_BAD_INIT, -rc);
+	}
+	fsal_attach_export(module, &export->base.exports);
+	op_ctx->fsal_export = &export->base;
+	return cfs_nfs_status(0);
+}

@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: MIT
+/* request.c - the credentials and the status of a request. */
+#include "client/nfs/fsal_i.h"
+
+const struct claudefs_caller cfs_nfs_root = { .struct_size = sizeof(cfs_nfs_root) };
+
+struct claudefs_caller cfs_nfs_caller(void)
+{
+	const struct user_cred *creds = &op_ctx->creds;
+
+	return (struct claudefs_caller){ .struct_size = sizeof(struct claudefs_caller),
+					 .uid = creds->caller_uid,
+					 .gid = creds->caller_gid,
+					 .n_groups = creds->caller_glen,
+					 .groups = creds->caller_garray };
+}
+
+fsal_status_t cfs_nfs_status(int64_t rc)
+{
+	const int err = rc < 0 ? (int)-rc : 0;
+
+	switch (err) {
+	case ELOOP:
+		return fsalstat(ERR_FSAL_SYMLINK, err);
+	case ENODATA:
+		return fsalstat(ERR_FSAL_NOXATTR, err);
+	case E2BIG:
+		return fsalstat(ERR_FSAL_XATTR2BIG, err);
+	case EBADMSG:
+		return fsalstat(ERR_FSAL_BADHANDLE, err);
+	default:
+		return fsalstat(posix2fsal_error(err), err);
+	}
+}
+
+int cfs_nfs_access(struct claudefs *fs, uint64_t ino, int mode)
+{
+	const struct claudefs_caller caller = cfs_nfs_caller();
+	const int rc = claudefs_access(fs, &caller, ino, mode);
+
+	return rc == -EACCES && mode == R_OK ? claudefs_access(fs, &caller, ino, X_OK) : rc;
+}
