@@ -18,8 +18,11 @@ for name in first second cached; do
 	try "$name gets a blob" tier flush a
 done
 try "two files are evicted" tier evict a/first a/second
-tier_expect "and leave flash" 's["evicted_bytes"] == 18 * M'
 cluster_umount a
+cluster_stop
+is "$(errors --repair)" "exit 0" "copies that await deletion are neither missing nor garbage"
+cluster_restart
+tier_expect "they leave flash" 's["evicted_bytes"] == 18 * M'
 cluster_stop
 mapfile -t blobs < <(tier_blobs)
 is ${#blobs[@]} 3 "there are three blobs"

@@ -163,8 +163,10 @@ try "a restore reaches its last step" wait_for 30 asked_for_prefix
 kill -KILL $interrupted
 wait $interrupted 2>/dev/null
 s3_fault_clear
+s3_fault short_pages
 is "$(tier_json 's["restored"], s["point"]["id"], s["damaged_files"]' restore 4 --take-over)" \
 	"True ${points[0]} 0" "it is repeated after a kill"
+s3_fault_clear
 like "$(restore 4 --take-over)" "is not empty" "but not after it has finished"
 
 rm -r state4
