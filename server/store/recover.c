@@ -300,15 +300,40 @@ static int take_record(struct opening *o, struct unsealed *u, const struct cfs_s
 	return rc;
 }
 
+/*
+ * A pack above the watermark that is not whole may be torn, or may have rotted after the cleaner freed its source. Its intact objects
+ * are kept in both cases. Returns how many, or -ENOMEM
+ */
+static int salvage_pack(struct opening *o, struct unsealed *u, const struct cfs_scan_rec *r)
+{
+	struct cfs_seg_id id = cfs_seg_ident(o->st, u->seg);
+	const struct cfs_disk_rec *rec = cfs_scan_rec(&o->sc, &id, r, r->blocks);
+	const struct cfs_disk_ent *ents;
+	int kept = 0;
+
+	o->st->suspect = true;
+	if (!rec || !cfs_pack_table_ok(rec))
+		return 0;
+	ents = cfs_rec_body(rec);
+	for (uint32_t i = 0; i < cfs_rec_ents(rec); i++) {
+		if (!cfs_ent_ok(o->st, &ents[i], u->seg) || !cfs_pack_holds(rec, &ents[i]))
+			continue;
+		if (unsealed_add(u, &ents[i]))
+			return -ENOMEM;
+		kept++;
+	}
+	return kept;
+}
+
 /* a record above the watermark: make it durable, or make it vanish */
-static int settle_record(struct opening *o, uint32_t seg, const struct cfs_scan_rec *r)
+static int settle_record(struct opening *o, uint32_t seg, const struct cfs_scan_rec *r, bool keep)
 {
 	struct cfs_store *st = o->st;
 	const void *p;
 
 	if (st->zoned)
 		return 0; /* all was flushed before, and what is torn ends its zone */
-	if (!r->ok) {
+	if (!keep) {
 		memset(o->block, 0, BLK);
 		return st->dev->ops->write_sync(st->dev, cfs_seg_off(st, seg, r->block), o->block,
 						BLK);
@@ -409,7 +434,7 @@ static int scan_rest(struct opening *o, struct unsealed *u, uint32_t from, bool 
 	for (uint32_t i = rc ? 0 : (uint32_t)first; i < list.n && !rc; i++) {
 		const struct cfs_scan_rec *r = &list.rec[i];
 		bool below = r->block < list.durable, acked = sealed || below || r->rotten;
-		bool gap = !r->type && !r->rotten;
+		bool gap = !r->type && !r->rotten, keep = r->ok;
 
 		/*
 		 * a summary that no footer names says nothing new, and the next is written in its
@@ -424,13 +449,18 @@ static int scan_rest(struct opening *o, struct unsealed *u, uint32_t from, bool 
 		if (gap || r->type == CFS_REC_SUMMARY)
 			continue;
 		u->fresh = false;	/* the summary does not cover this */
-		u->head = cfs_max(u->head, r->block + (r->ok ? r->blocks : 1));
-		if (r->ok || (acked && r->type))
+		if (r->ok || (acked && r->type)) {
 			rc = take_record(o, u, r);
-		else if (!acked)
+		} else if (!acked && r->type == CFS_REC_PACK) {
+			rc = salvage_pack(o, u, r);
+			keep = rc > 0;
+			rc = cfs_min(rc, 0);
+		} else if (!acked) {
 			rc = note_cut(o, u->seg, r);
+		}
+		u->head = cfs_max(u->head, r->block + (keep ? r->blocks : 1));
 		if (!acked && !rc)
-			rc = settle_record(o, u->seg, r);
+			rc = settle_record(o, u->seg, r, keep);
 	}
 	free(list.rec);
 	return rc;

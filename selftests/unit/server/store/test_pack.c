@@ -144,6 +144,34 @@ static uint8_t *bytes_of(struct world *w, uint64_t n)
 	       loc.sector * CFS_DISK_SECTOR;
 }
 
+/* No later record shows that the last pack was durable, so it looks torn. But its source is gone. */
+static void rot_in_last_pack(void)
+{
+	const uint32_t kept = 13, victim = kept - 1;
+	struct cfs_store_stat stat;
+	struct cfs_loc last;
+	uint32_t end;
+	struct world w;
+
+	start(&w);
+	for (uint32_t i = kept; i < N; i++)
+		assert_int_equal(del_obj(&w, i), 0);
+	squeeze(&w);
+	last = where(&w, victim);
+	end = last.block + cfs_blocks_of((last.sector + cfs_packed_sectors(last.len)) * CFS_DISK_SECTOR);
+	memset(cfs_crashdev_bytes(w.cd) + cfs_seg_off(w.st, last.seg, end), 0, (w.st->seg_blocks - end) * CFS_DISK_BLOCK);
+	bytes_of(&w, victim)[CFS_DISK_SECTOR] ^= 4;
+	for (int again = 0; again < 2; again++) {
+		world_kill(&w);
+		world_open(&w);
+		cfs_store_stat(w.st, &stat);
+		assert_true(again || stat.suspect);
+		for (uint32_t i = 0; i < kept; i++)
+			assert_int_equal(get_obj(&w, i, lens[i]) != 0, i == victim);
+	}
+	world_end(&w);
+}
+
 static void test_rot(void **state)
 {
 	struct cfs_loc first;
@@ -178,6 +206,8 @@ static void test_rot(void **state)
 		assert_int_equal(get_obj(&w, 7, lens[7]), 0);
 		world_end(&w);
 	}
+	if (world_kind != ZONED)
+		rot_in_last_pack();
 }
 
 int main(void)
