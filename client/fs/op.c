@@ -11,9 +11,18 @@
 /* ---- errors and requests ---- */
 int cfs_op_errno(int rc)
 {
-	if (rc < 0)
-		return -rc == ESHUTDOWN ? EIO : -rc;
-	return rc < 512 ? rc : EIO;
+	switch (-rc) {
+	case ESHUTDOWN: /* these are about a connection of ours, which the caller knows nothing of */
+	case EPIPE:
+	case ECONNRESET:
+	case ECONNREFUSED:
+	case ECONNABORTED:
+	case ENETUNREACH:
+	case EHOSTUNREACH:
+	case EHOSTDOWN:
+		return EIO;
+	}
+	return rc < 0 ? -rc : rc < 512 ? rc : EIO;
 }
 
 int cfs_op_errno_stale(int rc)
