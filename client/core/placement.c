@@ -253,6 +253,25 @@ bool cfs_client_target_good(struct cfs_client *c, uint32_t target)
 	return good;
 }
 
+bool cfs_client_any_target(struct cfs_client *c, uint64_t hash, uint32_t *ret_target)
+{
+	const uint64_t now_ns = cfs_boot_ns();
+	const struct cfs_map *map;
+	bool found = false;
+
+	pthread_rwlock_rdlock(&c->map_lock);
+	map = c->map ? c->map->placement : NULL;
+	for (uint32_t i = 0; map && i < map->n_targets && !found; i++) {
+		const struct cfs_target *t =
+			&map->targets[(hash % map->n_targets + i) % map->n_targets];
+
+		found = t->up && !is_avoided(c->map, t, now_ns);
+		*ret_target = t->id;
+	}
+	pthread_rwlock_unlock(&c->map_lock);
+	return found;
+}
+
 void cfs_client_avoid_target(struct cfs_client *c, uint32_t target)
 {
 	uint64_t until_ns = cfs_boot_ns() + AVOID_NS;

@@ -12,6 +12,7 @@
 #include "client/data/range_read.h"
 
 #include "base/log.h"
+#include "client/core/placement.h"
 #include "placement/map.h"
 
 #include <errno.h>
@@ -23,6 +24,7 @@ struct try {
 	uint32_t targets[CFS_DATA_REPLICAS_MAX];
 	unsigned n_targets, tried;
 	bool missing;			/* some target says that there is no such object */
+	bool stranger;			/* the target is none of its own, and knows only of S3 */
 	struct cfs_range_read read;
 };
 
@@ -92,7 +94,7 @@ static int prepare(struct cfs_data_ctx *g, struct cfs_data_fetch *f, struct try 
 	CFS_ASSERT(f->len && f->blk_off <= f->obj_off && (uint64_t)f->blk_off + f->blk_len <= f->ext.obj_len &&
 		   (uint64_t)f->obj_off + f->len <= (uint64_t)f->blk_off + f->blk_len);
 	t->n_targets = t->tried = 0;
-	t->missing = false;
+	t->missing = t->stranger = false;
 	f->rc = -EIO;
 	f->bounce = NULL;
 	if (cfs_range_is_partial(range_of(f)) && !(cfs_client_features(g->c) & CFS_FEAT_EXACT_READ)) {
@@ -124,7 +126,7 @@ static void judge(struct cfs_data_ctx *g, uint64_t ino, struct cfs_data_fetch *f
 	if (!rc || cfs_given_up(rc))
 		f->rc = rc;
 	else if (rc == CFS_E_NOOBJECT)
-		t->missing = true;
+		t->missing = !t->stranger;
 }
 
 /* ask one more copy of each that is not there yet; false: nothing left to ask */
@@ -157,6 +159,20 @@ static bool round_trip(struct cfs_data_ctx *g, uint64_t ino, struct cfs_data_fet
 	return true;
 }
 
+/* Any target can read an object from S3, so one that is there does not depend on its own. False: no need */
+static bool turn_to_others(struct cfs_data_ctx *g, const struct cfs_data_fetch *f, struct try *t, unsigned n)
+{
+	bool any = false;
+
+	for (unsigned i = 0; i < n && cfs_client_features(g->c) & CFS_FEAT_S3; i++)
+		if (f[i].rc == -EIO && !t[i].missing && cfs_client_any_target(g->c, cfs_oid_hash(&f[i].ext.oid), t[i].targets)) {
+			t[i].n_targets = 1;
+			t[i].tried = 0;
+			t[i].stranger = any = true;
+		}
+	return any;
+}
+
 void cfs_data_fetch(struct cfs_data_ctx *g, uint64_t ino, struct cfs_data_fetch *f, unsigned n)
 {
 	struct cfs_data_fetch *coded[CFS_DATA_FETCH_MAX];
@@ -171,6 +187,8 @@ void cfs_data_fetch(struct cfs_data_ctx *g, uint64_t ino, struct cfs_data_fetch 
 		cfs_coded_read(g, ino, coded, n_coded);
 	while (round_trip(g, ino, f, t, n))
 		;
+	if (turn_to_others(g, f, t, n))
+		round_trip(g, ino, f, t, n);
 	for (unsigned i = 0; i < n; i++) {
 		if (f[i].rc == -EIO && t[i].missing)
 			f[i].rc = -ESTALE;

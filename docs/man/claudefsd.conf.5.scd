@@ -189,6 +189,63 @@ N is from 0 to 15 and only distinguishes the sections. A target's ID is set by *
 	With *sqpoll* a kernel thread picks up requests without system calls. It keeps a CPU busy
 	until 0.1 s after the last request.
 
+# [s3]
+
+This section adds an S3 tier (docs/s3.md). It must be the same on all metadata servers; storage
+nodes ignore it. Credentials come from the *AWS_\** variables or an AWS credentials file.
+
+*endpoint* = http[s]://_HOST_[:_PORT_]
+	Required. HTTPS needs TLS 1.2 or newer and is always verified. Redirects are not followed.
+	*http_proxy*, *https_proxy* and *no_proxy* apply.
+
+*bucket* = _NAME_
+	Required. An existing bucket.
+
+*prefix* = _TEXT_
+	The start of all keys: up to 254 letters, digits and "-.\_/". A final slash is implied.
+
+*region* = _NAME_
+	The region in signatures. Default: us-east-1.
+
+*mode* = cache | tiered
+	Upload all data and keep recovery points, or upload only cold data. Default: cache.
+
+*upload_seconds* = _NUMBER_
+	How long data waits for a blob to fill, from 0 to 86400. Default: 30.
+
+*cold_seconds* = _NUMBER_
+	In tiered mode, how long data stays on flash without being read. Default: 604800 (7 days).
+
+*checkpoint_seconds* = _NUMBER_
+	In cache mode, the interval between recovery points. Default: 300.
+
+*high_percent*, *low_percent* = _NUMBER_
+	The use of flash at which eviction starts (at most 95), and stops. Defaults: 80 and 70.
+
+*blob_size* = _SIZE_
+	The data in one blob, from 4M to 64M. Default: 64M.
+
+*buffer_size* = _SIZE_
+	Memory for uploads and reads, at least *blob_size* plus 160M. Default: 512M.
+
+*addressing* = auto | path | virtual
+	*auto*, the default, puts the bucket into the host name if the endpoint is below
+	amazonaws.com and the bucket's name is one lower-case DNS label.
+
+*ca_file* = _PATH_
+	The absolute path of a PEM file with the only CAs to trust. Default: the system's.
+
+*credentials_file* = _PATH_, *profile* = _NAME_
+	The absolute path of an AWS credentials file, and its section. Either overrides the
+	environment.
+
+*connections* = _NUMBER_
+	Concurrent requests, from 2 to 256. Those beyond the default of 32 take up to 1 MiB each, in
+	addition to *buffer_size*.
+
+*timeout* = _NUMBER_
+	Seconds to connect, or to stay below 1 KiB/s, from 1 to 3600. Default: 30.
+
 # EXAMPLE
 
 ```

@@ -40,7 +40,7 @@ struct bucket {
 		uint64_t id, first_blob, last_blob;
 		uint64_t blobs[OBJECTS_MAX];
 	} points[CFS_RECOVERY_POINTS];
-	uint64_t gets, points_checked;
+	uint64_t applied, gets, points_checked;
 };
 
 /* bucket.c */

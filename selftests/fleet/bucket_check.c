@@ -139,12 +139,21 @@ static void check_point(struct point_needs *needs, uint64_t id)
 
 /* ---- the state ---- */
 
-/* A leader that has been replaced without knowing it has an old state. */
+/* NULL if no running server has applied as much as one has been seen to. */
 static struct cfs_meta *newest_state(void)
 {
-	const struct server *s = leader();
+	struct cfs_meta *newest = NULL;
 
-	return s && cfs_raft_log_lease(s->node->raft) ? s->node->meta : NULL;
+	for_each_server(s)
+	{
+		struct cfs_meta *meta = s->serving && !s->node->restoring ? s->node->meta : NULL;
+
+		if (meta && cfs_meta_applied(meta) >= world->bucket->applied) {
+			world->bucket->applied = cfs_meta_applied(meta);
+			newest = meta;
+		}
+	}
+	return newest;
 }
 
 static void check_object(struct cfs_meta *meta, struct object *o)

@@ -87,6 +87,10 @@ def fuzz_s3_reply():
     yield b'<?xml version="1.0"?><Error><Code>SlowDown</Code><Region>eu-west-1</Region></Error>'
     yield b"bytes 5-9/10"
 
+def fuzz_s3_format():
+    yield from (bytes.fromhex(path.read_text()) for path in GOLDEN.glob("s3-*.hex"))
+    yield b"state/0000000200000003-00000011"
+
 def fuzz_subject():
     yield b"Physics\nclaudefs-client\nclaudefs-read-only\nclaudefs-root-squash\nclaudefs-dir:/a/b"
     yield b"claudefs-client\nclaudefs-read-only\0"

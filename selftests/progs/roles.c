@@ -7,6 +7,7 @@
 #include "prog.h"
 
 #include <claudefs/wire_intent.h>
+#include <claudefs/wire_s3.h>
 
 #include "base/crc32c.h"
 #include "rpc/codec.h"
@@ -334,6 +335,10 @@ static void administration(struct peer *p)
 	show(p, "member:drain",
 	     REQUEST(CFS_OP_MEMBER, struct cfs_member_req, "", .member = LE64(99),
 		     .action = LE32(CFS_MEMBER_TARGET_DRAIN)));
+	show(p, "s3:status",
+	     REQUEST(CFS_OP_S3, struct cfs_s3_req, "", .action = LE32(CFS_S3_STATUS)));
+	show(p, "s3:evict",
+	     REQUEST(CFS_OP_S3, struct cfs_s3_req, "", .action = LE32(CFS_S3_EVICT)));
 }
 
 /* The remaining opcodes are for servers, or unused. No other kind of connection may have them. */

@@ -78,6 +78,14 @@ cluster_mount b
 tier_write b/file 4
 tier_expect_health "a second cluster cannot claim the prefix" "degraded.*belongs to another cluster"
 like "$(tier flush b 2>&1)" "^claudefs s3: the prefix belongs to another cluster" "flush says so"
+cluster_umount b
+cluster_stop
+
+# The first cluster's server, formatted anew with the same UUID.
+claudefs format --force --cluster "$(s3_get fs/owner)" store.img >/dev/null
+rm -r state
+cluster_restart
+tier_expect_health "an empty file system does not take over its old data" "degraded.*claudefs s3 restore"
 is "$(s3_ls)" "$keys" "the bucket is unchanged"
 cluster_end
 done_testing

@@ -30,7 +30,7 @@ struct cfs_recovery_params {
 	struct cfs_peers *peers;
 	struct cfs_tasks *tasks;
 	uint32_t lease_ms;
-	/* No target has this object. True if it can do without them. */
+	/* This object cannot be read from its targets. True if it can do without them. */
 	bool (*rescue)(void *arg, const struct cfs_oid *oid);
 	void *arg;
 };

@@ -76,11 +76,11 @@ static void count_item(struct scan *s, const struct audit_item *item)
 		counts->repairable += gaps;
 		if (gaps)
 			s->found.margin = cfs_min(s->found.margin, good - a->group.data);
+	} else if (a->recovery->p.rescue(a->recovery->p.arg, &item->oid)) {
+		counts->degraded++;
 	} else if (good + hidden >= a->group.data) {
 		counts->unreachable++;
 		note_damaged(&s->damaged, &item->oid, CFS_DAMAGE_UNREACHABLE);
-	} else if (a->recovery->p.rescue(a->recovery->p.arg, &item->oid)) {
-		counts->degraded++;
 	} else {
 		counts->lost++;
 		note_damaged(&s->damaged, &item->oid, CFS_DAMAGE_LOST);

@@ -3,7 +3,8 @@
  * claim.c - claims the prefix with a conditional PUT, and keeps checking that it is still ours.
  *
  * A restore gives the prefix to a new cluster, and the old one must then stop writing and deleting.
- * A cluster that has stored something never claims again: an empty prefix is the wrong one.
+ * A cluster that has stored something never claims again: an empty prefix is the wrong one. One
+ * that has not accepts only a prefix without data, which it would otherwise delete as orphans.
  */
 #include "server/s3/tier_i.h"
 
@@ -18,6 +19,8 @@ struct claim {
 	struct tier_job job;
 	struct tier_call call;
 	bool asked;
+	enum cfs_s3_kind empty_below; /* the prefix has no key of these kinds */
+	struct cfs_bucket_entry found;
 	uint64_t asked_ns;
 	char text[CFS_S3_OWNER_BYTES + 1];
 };
@@ -33,9 +36,9 @@ bool cfs_claim_is_fresh(struct cfs_tier *t)
 	return false;
 }
 
-static void submit(struct claim *c)
+static void submit(struct claim *c, const char *key)
 {
-	strcpy(c->call.req.key, CFS_S3_OWNER_KEY);
+	snprintf(c->call.req.key, sizeof(c->call.req.key), "%s", key);
 	c->call.req.urgent = true;
 	c->asked = true;
 	c->asked_ns = tier_now(c->job.tier);
@@ -47,7 +50,7 @@ static void read_owner(struct claim *c)
 	c->call.req = (struct cfs_bucket_req){
 		.verb = CFS_BUCKET_GET, .get = { .buf = (uint8_t *)c->text, .len = sizeof(c->text) }
 	};
-	submit(c);
+	submit(c, CFS_S3_OWNER_KEY);
 }
 
 static void write_owner(struct claim *c)
@@ -55,7 +58,18 @@ static void write_owner(struct claim *c)
 	cfs_s3_owner_text(c->text, cfs_service_cluster(c->job.tier->p.service));
 	cfs_tier_prepare_put(&c->call, c->text, CFS_S3_OWNER_BYTES);
 	c->call.req.put.exclusive = true;
-	submit(c);
+	submit(c, CFS_S3_OWNER_KEY);
+}
+
+/* False if it is known that the cluster may use the prefix. */
+static bool look_for_data(struct claim *c)
+{
+	if (tier_state(c->job.tier)->epoch || c->empty_below == CFS_S3_KINDS)
+		return false;
+	c->call.req = (struct cfs_bucket_req){ .verb = CFS_BUCKET_LIST,
+					       .list = { .entries = &c->found, .max = 1 } };
+	submit(c, cfs_s3_prefix(c->empty_below));
+	return true;
 }
 
 static void refuse(struct cfs_tier *t, const char *why)
@@ -72,19 +86,28 @@ static void judge(struct claim *c)
 	struct cfs_tier *t = c->job.tier;
 	char why[CFS_BUCKET_WHY_MAX];
 
-	if (req->verb == CFS_BUCKET_PUT) {
+	if (req->verb == CFS_BUCKET_LIST) {
+		c->empty_below += !req->rc && !req->list.count;
+		if (!req->rc && req->list.count)
+			refuse(t, "the prefix has data that this file system does not know: "
+				  "use another prefix, or claudefs s3 restore");
+		else if (!req->rc && !look_for_data(c))
+			read_owner(c);
+	} else if (req->verb == CFS_BUCKET_PUT) {
 		if (!req->rc || req->rc == -EEXIST)
 			read_owner(c);
 	} else if (req->rc == -ENOENT) {
 		if (tier_state(t)->blob_bytes)
 			refuse(t, "the prefix has no owner, so this cluster's blobs are elsewhere: "
 				  "check endpoint, bucket and prefix");
-		else
+		else if (!look_for_data(c))
 			write_owner(c);
 	} else if (req->rc && req->rc != -ERANGE) {
 		return;
 	} else if (cfs_s3_owner_is(req->get.buf, req->rc ? 0 : req->get.size,
 				   cfs_service_cluster(t->p.service), why)) {
+		if (look_for_data(c))
+			return;
 		t->term.owner = true;
 		t->term.owner_seen_ns = tier_now(t);
 		t->term.refusal[0] = 0;

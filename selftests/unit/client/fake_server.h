@@ -739,6 +739,14 @@ bool cfs_client_target_good(struct cfs_client *c, uint32_t target)
 	return !fake.map_down[target];
 }
 
+bool cfs_client_any_target(struct cfs_client *c, uint64_t hash, uint32_t *ret_target)
+{
+	(void)c;
+	(void)hash;
+	(void)ret_target;
+	return false;	/* there is no S3 tier */
+}
+
 void cfs_client_avoid_target(struct cfs_client *c, uint32_t target)
 {
 	(void)c;	/* names go round the targets */
