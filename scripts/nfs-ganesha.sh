@@ -16,6 +16,7 @@ set -euo pipefail
 export LC_ALL=C PATH=$PATH:/usr/sbin
 top=$(cd "$(dirname "$0")/.." && pwd)
 timeout_s=$((60 * ${T_SLOW:-1}))
+directory_delegations=/sys/module/nfsv4/parameters/directory_delegations
 
 say() { echo "nfs-ganesha: $*" >&2; }
 die() { say "$@"; exit 1; }
@@ -111,6 +112,9 @@ start() { # SERVERS PORT
 	! why=$(failure) || die "$why: see $log"
 	[[ $(ss -Hltn "sport = :$2") = *127.0.0.1* ]] || die "Ganesha ignores Bind_Addr: see $log"
 	trap - EXIT
+	# Ganesha rejects the request for a directory delegation in a way that Linux reports as an error.
+	modprobe -q nfsv4 2>/dev/null || true
+	! grep -qs Y $directory_delegations || say "before mounting, run: echo N >$directory_delegations"
 	echo "mount -t nfs -o vers=4.2,port=$2 127.0.0.1:/ MOUNTPOINT"
 }
 

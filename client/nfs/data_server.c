@@ -12,11 +12,12 @@
 #include <pnfs_utils.h>
 #include <stdatomic.h>
 
-enum { FAILURE_SLOTS = 256, FAILURE_MEMORY_S = 10 };
+enum { FAILURE_SLOTS = 256, FAILURE_MEMORY_S = 10, PINNED = 1 << 30 };
 
-/* Until when files are refused after a failed write. Files that share a slot are refused too. */
-struct cfs_nfs_failures {
-	_Atomic time_t until_s[FAILURE_SLOTS];
+struct cfs_nfs_data_server {
+	struct fsal_pnfs_ds *base;
+	/* Until when a file is refused after a failed write, along with others in its slot. */
+	_Atomic time_t refused_until_s[FAILURE_SLOTS];
 };
 
 struct ds_file {
@@ -51,16 +52,22 @@ static nfsstat4 to_nfs(int64_t rc)
 	}
 }
 
-static void release_server(struct fsal_pnfs_ds *const server)
+/* Ganesha 4.3 drops each request's reference to a data server twice, so the count is overridden. */
+static void pin(struct fsal_pnfs_ds *server)
 {
-	fsal_pnfs_ds_fini(server);
-	gsh_free(server);
+	atomic_store_int32_t(&server->ds_refcount, PINNED);
 }
 
 static nfsstat4 check_client(struct fsal_pnfs_ds *const server, struct svc_req *request)
 {
+	pin(server);
 	/* A DS block in the configuration has no export. */
 	return server->mds_export ? nfs4_export_check_access(request) : NFS4ERR_STALE;
+}
+
+static _Atomic time_t *refused_until_s(const struct cfs_nfs_export *export, uint64_t ino)
+{
+	return &export->data_server->refused_until_s[ino % FAILURE_SLOTS];
 }
 
 static nfsstat4 make_file(struct fsal_pnfs_ds *const server, const struct gsh_buffdesc *const wire,
@@ -75,7 +82,7 @@ static nfsstat4 make_file(struct fsal_pnfs_ds *const server, const struct gsh_bu
 		return to_nfs(rc);
 	if (!S_ISREG(attr.mode))
 		return NFS4ERR_WRONG_TYPE;
-	if (export->failures->until_s[attr.ino % FAILURE_SLOTS] > now_s())
+	if (*refused_until_s(export, attr.ino) > now_s())
 		return NFS4ERR_IO;
 	file = gsh_malloc(sizeof(*file));
 	*file = (struct ds_file){ .export = export, .ino = attr.ino, .owner = attr.uid };
@@ -143,7 +150,7 @@ static nfsstat4 write_file(struct fsal_ds_handle *const base, const stateid4 *st
 	int64_t n = denied ? denied : cfs_nfs_write(&io, buf, stable, &verifier);
 
 	if (n < 0 && !denied && !stable) {
-		export->failures->until_s[file->ino % FAILURE_SLOTS] = now_s() + FAILURE_MEMORY_S;
+		*refused_until_s(export, file->ino) = now_s() + FAILURE_MEMORY_S;
 		verifier = export->instance - 1; /* no COMMIT returns it */
 		n = size;
 	}
@@ -166,7 +173,7 @@ static nfsstat4 commit_file(struct fsal_ds_handle *const base, const offset4 off
 
 void cfs_nfs_data_server_ops(struct fsal_pnfs_ds_ops *ops)
 {
-	ops->ds_release = release_server;
+	ops->ds_release = fsal_pnfs_ds_fini;
 	ops->ds_permissions = check_client;
 	ops->make_ds_handle = make_file;
 	ops->dsh_release = release_file;
@@ -176,19 +183,27 @@ void cfs_nfs_data_server_ops(struct fsal_pnfs_ds_ops *ops)
 	ops->dsh_commit = commit_file;
 }
 
-/* Ganesha removes the server with the export. */
-int cfs_nfs_data_server_add(struct cfs_nfs_export *export)
+int cfs_nfs_data_server_create(struct cfs_nfs_export *export)
 {
 	struct fsal_module *module = export->base.fsal;
-	struct fsal_pnfs_ds *server = NULL;
+	struct fsal_pnfs_ds *base = NULL;
 
-	export->failures = gsh_calloc(1, sizeof(*export->failures));
-	module->m_ops.create_fsal_pnfs_ds(module, NULL, &server);
-	server->id_servers = op_ctx->ctx_export->export_id;
-	server->mds_export = op_ctx->ctx_export;
-	server->mds_fsal_export = &export->base;
-	if (pnfs_ds_insert(server))
-		return 0;
-	pnfs_ds_put(server);
-	return -EEXIST;
+	module->m_ops.create_fsal_pnfs_ds(module, NULL, &base);
+	base->id_servers = op_ctx->ctx_export->export_id;
+	base->mds_export = op_ctx->ctx_export;
+	base->mds_fsal_export = &export->base;
+	export->data_server = gsh_calloc(1, sizeof(*export->data_server));
+	export->data_server->base = base;
+	if (!pnfs_ds_insert(base))
+		return -EEXIST;
+	pin(base);
+	return 0;
+}
+
+/* Ganesha has unregistered it. A request may yet drop a reference, so base is never freed. */
+void cfs_nfs_data_server_destroy(struct cfs_nfs_data_server *server)
+{
+	if (server)
+		fsal_pnfs_ds_fini(server->base);
+	gsh_free(server);
 }

@@ -54,15 +54,6 @@ static fsal_status_t lookup_path(struct fsal_export *base, const char *path,
 	return cfs_nfs_status(rc);
 }
 
-/* Runs at every PUTFH, also for objects that Ganesha knows, so a deleted file is stale at once. */
-static fsal_status_t wire_to_host(struct fsal_export *base, fsal_digesttype_t type,
-				  struct gsh_buffdesc *fh, int flags)
-{
-	struct claudefs_attr attr;
-
-	return cfs_nfs_status(cfs_nfs_resolve(export_of(base), fh, &attr));
-}
-
 static fsal_status_t host_to_key(struct fsal_export *base, struct gsh_buffdesc *fh)
 {
 	fh->len = MIN(fh->len, CFS_NFS_KEY_SIZE);
@@ -119,7 +110,7 @@ static void destroy(struct cfs_nfs_export *export)
 	if (claudefs_disconnect(export->fs, why, sizeof(why)))
 		LogCrit(COMPONENT_FSAL, "claudefs: %s", why);
 	cfs_nfs_upcalls_destroy(export->upcalls);
-	gsh_free(export->failures);
+	cfs_nfs_data_server_destroy(export->data_server);
 	free_export_ops(&export->base);
 	gsh_free(export);
 }
@@ -136,7 +127,7 @@ static void init_ops(struct export_ops *ops)
 	ops->prepare_unexport = prepare_unexport;
 	ops->release = release;
 	ops->lookup_path = lookup_path;
-	ops->wire_to_host = wire_to_host;
+	ops->wire_to_host = cfs_nfs_wire_to_host;
 	ops->host_to_key = host_to_key;
 	ops->create_handle = create_handle;
 	ops->get_fs_dynamic_info = get_usage;
@@ -182,6 +173,19 @@ static int refuse(int rc, const char *why)
 	return rc;
 }
 
+/* Ganesha would notice only when it is too late for an orderly exit. */
+static int check_path(const struct cfs_nfs_export *export, const char *path)
+{
+	struct claudefs_attr attr;
+	int rc = claudefs_walk(export->fs, &cfs_nfs_root, CLAUDEFS_ROOT_INO, path, 0, &attr);
+
+	if (!rc && !S_ISDIR(attr.mode))
+		rc = -ENOTDIR;
+	if (rc)
+		LogCrit(COMPONENT_FSAL, "claudefs: cannot export %s: %s", path, strerror(-rc));
+	return rc;
+}
+
 static int start(struct cfs_nfs_export *export, const struct options *options)
 {
 	int rc = 0;
@@ -198,9 +202,11 @@ static int start(struct cfs_nfs_export *export, const struct options *options)
 						  "IPV4-ADDRESS[:PORT], separated by commas" :
 						  "cannot start a thread");
 	rc = connect_cluster(export, options);
+	if (!rc)
+		rc = check_path(export, CTX_FULLPATH(op_ctx));
 	if (rc)
 		return rc;
-	rc = cfs_nfs_data_server_add(export);
+	rc = cfs_nfs_data_server_create(export);
 	return rc ? refuse(rc, "a DS block or another export has the number of this Export_Id") : 0;
 }
 

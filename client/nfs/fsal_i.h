@@ -29,7 +29,7 @@ struct cfs_nfs_export {
 	uint64_t instance; /* random: the part of the write verifier that a restart changes */
 	struct cfs_nfs_upcalls *upcalls;
 	struct cfs_nfs_devices *devices; /* NULL: it hands out no layouts */
-	struct cfs_nfs_failures *failures;
+	struct cfs_nfs_data_server *data_server;
 };
 
 /* A file handle, in little-endian. Ganesha's cache key is the part before the generation. */
@@ -100,9 +100,11 @@ void cfs_nfs_init_object_ops(void);
 /* @ret_attrs may be NULL. */
 struct fsal_obj_handle *cfs_nfs_object_create(const struct claudefs_attr *attr,
 					      struct fsal_attrlist *ret_attrs);
-/* Finds the inode of a handle from the wire. -EBADMSG: malformed; -ESTALE: gone. */
+/* Finds the inode of a handle. -EBADMSG: malformed; -ESTALE: gone or foreign. */
 int cfs_nfs_resolve(const struct cfs_nfs_export *export, const struct gsh_buffdesc *wire,
 		    struct claudefs_attr *ret_attr);
+fsal_status_t cfs_nfs_wire_to_host(struct fsal_export *export, fsal_digesttype_t type,
+				   struct gsh_buffdesc *wire, int flags);
 
 /* ---- attr.c ---- */
 
@@ -154,10 +156,11 @@ int64_t cfs_nfs_write(const struct cfs_nfs_io *io, const void *buf, bool stable,
 int cfs_nfs_commit(struct cfs_nfs_export *export, uint64_t ino, uint64_t *ret_verifier);
 void cfs_nfs_get_write_verifier(struct fsal_export *export, struct gsh_buffdesc *ret_verifier);
 
-/* ---- name.c, lock.c, xattr.c, layout.c ---- */
+/* ---- name.c, lock.c, lock_holder.c, xattr.c, layout.c ---- */
 
 void cfs_nfs_name_ops(struct fsal_obj_ops *ops);
 void cfs_nfs_lock_ops(struct fsal_obj_ops *ops);
+void cfs_nfs_shorten_lock_holder(void);
 void cfs_nfs_xattr_ops(struct fsal_obj_ops *ops);
 void cfs_nfs_layout_ops(struct fsal_obj_ops *ops);
 void cfs_nfs_layout_export_ops(struct export_ops *ops);
@@ -167,7 +170,8 @@ void cfs_nfs_layout_module_ops(struct fsal_ops *ops);
 
 void cfs_nfs_data_server_ops(struct fsal_pnfs_ds_ops *ops);
 /* Serves the layouts of the export that is being created. -EEXIST: a DS block has its number. */
-int cfs_nfs_data_server_add(struct cfs_nfs_export *export);
+int cfs_nfs_data_server_create(struct cfs_nfs_export *export);
+void cfs_nfs_data_server_destroy(struct cfs_nfs_data_server *server);
 
 /* ---- upcall.c ---- */
 

@@ -33,7 +33,7 @@ static nfsstat4 layoutget(struct fsal_obj_handle *obj, XDR *body,
 	id.device_id4 = address.sin_addr.s_addr;
 	res->segment.offset = 0;
 	res->segment.length = NFS4_UINT64_MAX;
-	res->return_on_close = true;
+	/* Not returned on close: Linux would end its session with the data server each time. */
 	res->last_segment = true;
 	return FSAL_encode_file_layout(body, &id, STRIPE_UNIT, 0, 0, &server_number, 1, &fh);
 }

@@ -5,7 +5,7 @@
 #include <FSAL/fsal_init.h>
 
 _Static_assert(GANESHA_VERSION_MAJOR == 4 && FSAL_MAJOR_VERSION == 11,
-	       "io.c and data_server.c work around faults of Ganesha 4.3: review them");
+	       "review the workarounds in io.c, data_server.c and lock_holder.c");
 
 static struct fsal_module module = {
 	.fs_info = {
@@ -46,6 +46,7 @@ static MODULE_INIT void load(void)
 	module.m_ops.fsal_pnfs_ds_ops = cfs_nfs_data_server_ops;
 	cfs_nfs_layout_module_ops(&module.m_ops);
 	cfs_nfs_init_object_ops();
+	cfs_nfs_shorten_lock_holder();
 }
 
 static MODULE_FINI void unload(void)

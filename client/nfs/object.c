@@ -22,8 +22,9 @@ struct fsal_obj_handle *cfs_nfs_object_create(const struct claudefs_attr *attr,
 	return &object->base;
 }
 
-int cfs_nfs_resolve(const struct cfs_nfs_export *export, const struct gsh_buffdesc *wire,
-		    struct claudefs_attr *ret_attr)
+/* As cfs_nfs_resolve(), but -ENOENT if no inode has the number. */
+static int find(const struct cfs_nfs_export *export, const struct gsh_buffdesc *wire,
+		struct claudefs_attr *ret_attr)
 {
 	struct cfs_nfs_fh fh;
 	int rc;
@@ -34,7 +35,30 @@ int cfs_nfs_resolve(const struct cfs_nfs_export *export, const struct gsh_buffde
 	if (le64toh(fh.fs_id) != export->fs_id)
 		return -ESTALE;
 	rc = claudefs_getattr(export->fs, &cfs_nfs_root, le64toh(fh.ino), ret_attr);
-	return !rc && ret_attr->generation != le64toh(fh.generation) ? -ESTALE : rc;
+	if (rc)
+		return rc == -ESTALE ? -ENOENT : rc;
+	return ret_attr->generation == le64toh(fh.generation) ? 0 : -ESTALE;
+}
+
+int cfs_nfs_resolve(const struct cfs_nfs_export *export, const struct gsh_buffdesc *wire,
+		    struct claudefs_attr *ret_attr)
+{
+	const int rc = find(export, wire, ret_attr);
+
+	return rc == -ENOENT ? -ESTALE : rc;
+}
+
+/*
+ * Checks what Ganesha's key lacks. A deleted file passes, so that a client can still return its
+ * layout; any operation on the inode itself fails.
+ */
+fsal_status_t cfs_nfs_wire_to_host(struct fsal_export *export, fsal_digesttype_t type,
+				   struct gsh_buffdesc *wire, int flags)
+{
+	struct claudefs_attr attr;
+	const int rc = find(container_of(export, struct cfs_nfs_export, base), wire, &attr);
+
+	return cfs_nfs_status(rc == -ENOENT ? 0 : rc);
 }
 
 static void release(struct fsal_obj_handle *obj)

@@ -1,0 +1,21 @@
+#!/bin/bash
+# The NFS-Ganesha FSAL builds, passes clang-tidy, and has a package of its own.
+# lane: long
+# timeout: 900
+# net: host
+# shellcheck source=selftests/lib/tap.sh
+. "$T_TOP/selftests/lib/tap.sh"
+
+build=${T_BIN%/release/bin}
+run_make() { env -u MAKEFLAGS -u MAKELEVEL make -s -C "$T_TOP" B="$build" "$@"; }
+try "make fsal" run_make fsal || exit
+try "make lint-fsal" run_make lint-fsal
+try "make deb-fsal" run_make deb-fsal || exit
+main=$(echo "$build"/deb/claudefs_*.deb) package=$(echo "$build"/deb/nfs-ganesha-claudefs_*.deb)
+try "apt would install it" apt-get -s -o Debug::NoLocking=1 install "$main" "$package"
+is "$({ dpkg-deb -c "$main" && dpkg-deb -f "$main" Depends; } | grep -c ganesha)" 0 "the main package has nothing of Ganesha"
+dpkg-deb -x "$main" root && dpkg-deb -x "$package" root
+fsal=root/usr/lib/$(gcc -print-multiarch)/ganesha/libfsalclaudefs.so
+is "$(ldd -r "$fsal" 2>&1 | grep -E 'not found|undefined')" "" "the module finds its libraries and symbols"
+try "its copyright file names the LGPL" grep -q LGPL-3 root/usr/share/doc/nfs-ganesha-claudefs/copyright
+done_testing
