@@ -169,11 +169,9 @@ static void classify(struct sweep *s, const struct cfs_obj_list_entry *entry)
 	const enum cfs_object_state state = cfs_meta_object_state(r->meta, &oid);
 	struct cfs_placement group;
 
-	if (state == CFS_OBJECT_GARBAGE) {
+	if (state == CFS_OBJECT_GARBAGE || state == CFS_OBJECT_EVICTED) {
 		doom(s, &entry->oid);
-		s->n_garbage++;
-	} else if (state == CFS_OBJECT_EVICTED) {
-		doom(s, &entry->oid);
+		s->n_garbage += state == CFS_OBJECT_GARBAGE;
 	} else if (!cfs_map_locate(r->map, pg, &group)) {
 		return;
 	} else if (is_holder(&group, target, &entry->oid)) {

@@ -56,7 +56,7 @@ static void answered(struct cfs_peer_call *call, int err, struct cfs_msg *reply)
 	cfs_tier_end(e->job.tier);
 }
 
-static void add_question(struct evictor *e, uint32_t node, uint16_t place)
+static void add_question(struct evictor *e, uint32_t node, unsigned place)
 {
 	struct question *q = NULL;
 	struct cfs_list *pos;
@@ -74,7 +74,7 @@ static void add_question(struct evictor *e, uint32_t node, uint16_t place)
 	}
 	if (q->count && q->places[q->count - 1] == place)
 		return;
-	q->places[q->count] = place;
+	q->places[q->count] = (uint16_t)place;
 	q->oids[q->count++] = e->batch[place].object.oid;
 }
 
@@ -85,7 +85,7 @@ static void ask_nodes(struct evictor *e)
 	struct cfs_list *pos;
 
 	cfs_list_init(&e->questions);
-	for (uint16_t i = 0; i < e->count; i++) {
+	for (unsigned i = 0; i < e->count; i++) {
 		struct cfs_placement group;
 
 		e->read_ages_ms[i] = CFS_HEAT_NEVER;

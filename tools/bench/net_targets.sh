@@ -19,6 +19,7 @@ usage() {
 	END
 }
 
+# shellcheck disable=SC2317 # run_parts calls it
 run_part() { if [ "$1" = rdma ]; then tools/bench/rdma.sh; else isolated "$1"; fi; }
 
 choose_parts "$@"
