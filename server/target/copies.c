@@ -30,7 +30,7 @@ struct read_job {
 static void end_rebuild(struct rebuild *rebuild)
 {
 	for (uint32_t i = 0; i < rebuild->count; i++)
-		free(rebuild->ranges[i]);
+		cfs_page_buffer_free(rebuild->ranges[i]);
 	*rebuild = (struct rebuild){ .err = 0 };
 }
 
@@ -38,7 +38,7 @@ static void release_read(struct cfs_job *job)
 {
 	struct read_job *j = cfs_container_of(job, struct read_job, job);
 
-	free(j->fetch.data);
+	cfs_page_buffer_free(j->fetch.data);
 	free(j->recall.recall.data);
 	free(j->joined);
 	end_rebuild(&j->rebuild);
@@ -54,7 +54,7 @@ static void fetched(struct cfs_fetch *f, int err);
 
 static void fetch_slot(struct read_job *j, uint32_t slot, uint32_t off, uint32_t len)
 {
-	free(j->fetch.data);
+	cfs_page_buffer_free(j->fetch.data);
 	j->fetch = (struct cfs_fetch){
 		.oid = cfs_oid_stored(&j->asked->oid, slot), .off = off, .len = len, .done = fetched
 	};
@@ -189,7 +189,7 @@ struct write_job {
 
 static void release_write(struct cfs_job *job)
 {
-	free(cfs_container_of(job, struct write_job, job)->data);
+	cfs_page_buffer_free(cfs_container_of(job, struct write_job, job)->data);
 }
 
 static void write_parts(struct write_job *j);
@@ -306,7 +306,7 @@ static int encode(struct write_job *j, enum cfs_pool_id pool)
 	const uint8_t *data[CFS_EC_WIDTH_MAX];
 	uint8_t *parity[CFS_EC_WIDTH_MAX];
 
-	j->data = aligned_alloc(CFS_DISK_BLOCK, stride * (code.data + code.parity));
+	j->data = cfs_page_buffer_new(stride * (code.data + code.parity));
 	if (!j->data)
 		return -ENOMEM;
 	memcpy(j->data, j->asked->data, j->asked->len);

@@ -39,7 +39,7 @@ static int keep(struct cfs_fetch *f, const void *data, uint32_t off, uint32_t le
 	if (off != cfs_align_down(f->off, CFS_CRC_BLOCK) ||
 	    (uint64_t)off + len < cfs_min(f->off + f->len, obj_len))
 		return -EPROTO;
-	f->data = aligned_alloc(CFS_DISK_BLOCK, padded);
+	f->data = cfs_page_buffer_new(padded);
 	if (!f->data)
 		return -ENOMEM;
 	memcpy(f->data, data, len);

@@ -3,6 +3,7 @@
 #ifndef CFS_SERVER_TARGET_FETCH_H
 #define CFS_SERVER_TARGET_FETCH_H
 
+#include "base/page_buffer.h"
 #include "server/target/request.h"
 
 /* The caller's memory until done(), which may be called before cfs_fetch() returns. */
@@ -14,7 +15,7 @@ struct cfs_fetch {
 	/* @err: 0; -ENOENT: no holder has it; -ENODEV: one is down; otherwise the last failure */
 	void (*done)(struct cfs_fetch *f, int err);
 	/* Results: the whole checksum blocks of the range, verified. The caller frees `data`. */
-	uint8_t *data; /* aligned, and padded with zeros to a disk block */
+	uint8_t *data; /* a page buffer, padded with zeros to a disk block */
 	uint32_t ret_off, ret_len, obj_len;
 	uint32_t crcs[CFS_OBJECT_CRCS];
 	/* private */

@@ -36,9 +36,9 @@ static void release(struct cfs_job *job)
 	struct pull *p = cfs_container_of(job, struct pull, job);
 
 	cfs_task_close(&p->task);
-	free(p->copy.data);
+	cfs_page_buffer_free(p->copy.data);
 	for (unsigned i = 0; i < CFS_EC_WIDTH_MAX; i++)
-		free(p->sources[i].fetch.data);
+		cfs_page_buffer_free(p->sources[i].fetch.data);
 	job->reactor->n_pulls--;
 }
 
@@ -95,7 +95,7 @@ static void rebuild(struct pull *p)
 		have_index[n] = i;
 		have[n++] = p->sources[i].fetch.data;
 	}
-	p->copy.data = aligned_alloc(CFS_DISK_BLOCK, cfs_align_up(want->len, CFS_DISK_BLOCK));
+	p->copy.data = cfs_page_buffer_new(cfs_align_up(want->len, CFS_DISK_BLOCK));
 	if (!p->copy.data) {
 		finish(p, ENOMEM);
 		return;
@@ -109,7 +109,7 @@ static bool is_whole(struct cfs_fetch *f, int err, uint32_t len)
 {
 	if (!err && f->obj_len == len)
 		return true;
-	free(f->data);
+	cfs_page_buffer_free(f->data);
 	f->data = NULL;
 	return false;
 }

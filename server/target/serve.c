@@ -25,7 +25,7 @@ static void release(struct cfs_job *job)
 	if (op->request.type == CFS_REQUEST_RECALL)
 		free(op->request.recall.data);
 	if (op->through)
-		free(op->through->fetch.data);
+		cfs_page_buffer_free(op->through->fetch.data);
 	free(op->through);
 	cfs_reactor_count(job->reactor, CFS_COUNT_UNDER_WAY, -1);
 	cfs_caller_put(op->caller);

@@ -1,6 +1,7 @@
 #!/bin/bash
-# latency.sh: the p99 of durable creates, idle and during an upload. The store's daemons have
-# the lowest CPU priority, as they would normally run elsewhere. They share the journal's disk.
+# latency.sh: the p99 of durable creates, idle and during an upload. A store normally runs
+# elsewhere, so its daemons have the lowest CPU priority and keep their data in memory.
+STORE_IN_MEMORY=1
 # shellcheck source=tools/bench/s3.d/lib.sh
 . "$T_TOP/tools/bench/s3.d/lib.sh"
 
@@ -13,11 +14,11 @@ cluster_mount bulk
 cluster_mount meta
 favour meta
 for ((round = 0; round < ROUNDS; round++)); do
-	tier_write bulk/file "$MIB" && create_p99 2000 >>idle || exit 1
+	tier_write bulk/file "$MIB" && create_p99 1000 >>idle || exit 1
 	tier flush bulk &
 	flush=$!
 	sleep 0.3
-	create_p99 2000 >>busy || exit 1
+	create_p99 1000 >>busy || exit 1
 	! tap_gone $flush || { echo "the upload ended before the creates: raise MIB" >&2; exit 1; }
 	wait $flush && rm bulk/file && wait_for 120 tier_holds "s['blobs']['count'] == 0" || exit 1
 done

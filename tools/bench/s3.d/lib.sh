@@ -6,6 +6,7 @@
 . "$T_TOP/selftests/lib/tier.sh"
 MIB=${MIB:-1024}
 
+if [ "${STORE_IN_MEMORY-}" ]; then mkdir "$T_DIR/s3" && mount -t tmpfs tmpfs "$T_DIR/s3" || exit 1; fi
 "$T_TOP/scripts/s3-server.sh" start "$T_DIR/s3" || exit 1
 cleanup "$T_TOP/scripts/s3-server.sh" stop "$T_DIR/s3"
 # shellcheck source=/dev/null
