@@ -53,15 +53,15 @@ void cfs_blob_put_head(uint8_t *blob, uint64_t id, const uint8_t cluster[16], ui
 	memcpy(blob, &head, sizeof(head));
 }
 
-void cfs_blob_put_object(uint8_t *to, const struct cfs_oid *oid, const uint8_t *data, uint32_t len)
+void cfs_blob_put_blocks(uint8_t *to, const struct cfs_oid *oid, uint32_t off, const uint8_t *data,
+			 uint32_t len)
 {
-	for (uint32_t off = 0; off < len; off += CFS_CRC_BLOCK) {
-		const uint32_t n = cfs_min(CFS_CRC_BLOCK, len - off);
-		const cfs_le32 crc = cfs_cpu_to_le32(block_crc(oid, off, data + off, n));
+	to += cfs_blob_stored_bytes(off);
+	for (uint32_t at = 0; at < len; at += CFS_CRC_BLOCK) {
+		const uint32_t n = cfs_min(CFS_CRC_BLOCK, len - at);
+		const cfs_le32 crc = cfs_cpu_to_le32(block_crc(oid, off + at, data + at, n));
 
-		memcpy(to, data + off, n);
-		memcpy(to + n, &crc, sizeof(crc));
-		to += n + sizeof(crc);
+		to = mempcpy(mempcpy(to, data + at, n), &crc, sizeof(crc));
 	}
 }
 

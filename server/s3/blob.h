@@ -45,7 +45,9 @@ static inline uint32_t cfs_blob_bytes_max(uint32_t payload)
 void cfs_blob_put_entry(uint8_t *blob, uint32_t number, const struct cfs_blob_entry *entry);
 /* After the entries. */
 void cfs_blob_put_head(uint8_t *blob, uint64_t id, const uint8_t cluster[16], uint32_t count);
-void cfs_blob_put_object(uint8_t *to, const struct cfs_oid *oid, const uint8_t *data, uint32_t len);
+/* The object starts at @to. @data has its bytes from @off, the start of a block, to the end of one. */
+void cfs_blob_put_blocks(uint8_t *to, const struct cfs_oid *oid, uint32_t off, const uint8_t *data,
+			 uint32_t len);
 
 /**
  * cfs_blob_check_index() - check untrusted bytes from the start of blob @id, of @size bytes.

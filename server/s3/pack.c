@@ -9,6 +9,7 @@
 #include <string.h>
 
 #define LANES 4u
+#define GENTLE_BYTES (512u << 10) /* in flight from flash, unless it hurries */
 #define RETRY_MS 5000u
 
 struct lane {
@@ -21,7 +22,7 @@ struct lane {
 struct packer {
 	struct cfs_job job;
 	struct cfs_pack *pack;
-	uint32_t started, finished;
+	uint32_t started, finished, reading_bytes;
 	bool advancing, store_failed;
 	struct lane lanes[LANES];
 };
@@ -54,8 +55,17 @@ static void reply(struct cfs_pack *pack)
 
 static void advance(struct packer *p);
 
+/* Of one read from flash. */
+static uint32_t piece_bytes(const struct cfs_pack *pack, const struct cfs_tier_object *o)
+{
+	if (cfs_is_evicted(o->residence))
+		return 0;
+	return pack->hurry ? o->len : cfs_min(o->len, GENTLE_BYTES);
+}
+
 static void end_item(struct lane *lane, enum cfs_pack_result result)
 {
+	lane->packer->reading_bytes -= piece_bytes(lane->packer->pack, &lane->item->object);
 	lane->item->result = result;
 	lane->item = NULL;
 	lane->packer->finished++;
@@ -106,8 +116,24 @@ static void flash_read(struct cfs_copy_read *r, int err, const uint8_t *data)
 		read_blob(lane);
 		return;
 	}
-	cfs_blob_put_object(lane->packer->pack->bytes + lane->item->offset, &r->oid, data, r->len);
-	end_item(lane, CFS_PACK_OK);
+	cfs_blob_put_blocks(lane->packer->pack->bytes + lane->item->offset, &r->oid, r->off, data,
+			    r->len);
+	r->off += r->len;
+	r->len = cfs_min(r->len, r->obj_len - r->off);
+	if (r->len)
+		cfs_copy_read(lane->packer->job.reactor, r);
+	else
+		end_item(lane, CFS_PACK_OK);
+}
+
+static bool may_start(const struct packer *p)
+{
+	const struct cfs_pack *pack = p->pack;
+
+	return p->started < pack->count &&
+	       (pack->hurry ||
+		p->reading_bytes + piece_bytes(pack, &pack->items[p->started].object) <=
+			GENTLE_BYTES);
 }
 
 static void start_item(struct packer *p, struct lane *lane)
@@ -117,8 +143,9 @@ static void start_item(struct packer *p, struct lane *lane)
 	lane->packer = p;
 	lane->item = &p->pack->items[p->started++];
 	lane->from_flash = (struct cfs_copy_read){
-		.oid = o->oid, .obj_len = o->len, .len = o->len, .done = flash_read
+		.oid = o->oid, .obj_len = o->len, .len = piece_bytes(p->pack, o), .done = flash_read
 	};
+	p->reading_bytes += lane->from_flash.len;
 	if (cfs_is_evicted(o->residence))
 		read_blob(lane);
 	else
@@ -132,7 +159,7 @@ static void advance(struct packer *p)
 		return;
 	p->advancing = true;
 	for (struct lane *lane = p->lanes; lane < p->lanes + LANES; lane++)
-		while (!lane->item && p->started < p->pack->count)
+		while (!lane->item && may_start(p))
 			start_item(p, lane);
 	p->advancing = false;
 	if (p->finished < p->pack->count)

@@ -27,6 +27,7 @@ struct cfs_pack {
 	uint64_t id;
 	struct cfs_pack_item *items;
 	uint32_t count;
+	bool hurry; /* or else it reads so little at a time that the journal hardly waits for the drive */
 	uint8_t *bytes; /* has room for them */
 	uint32_t size; /* result */
 	struct cfs_clock *reply_to;

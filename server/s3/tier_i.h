@@ -76,7 +76,7 @@ struct cfs_tier {
 		unsigned n_lost;
 		/* what jobs and commands ask of each other */
 		uint64_t starved_ns; /* when a writer last found no space */
-		uint64_t hurry_until_ns; /* partial blobs need not wait */
+		uint64_t hurry_until_ns; /* flash is needed: upload partial blobs, at full speed */
 		uint64_t flush_ticket; /* objects below it are uploaded at once */
 		uint64_t flushes; /* each also looks at the bucket, and at damaged blobs */
 		uint64_t point_index; /* a recovery point is due until one has this index */

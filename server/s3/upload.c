@@ -289,6 +289,7 @@ static void start_packing(struct slot *s)
 		return;
 	qsort(s->tickets, s->pack.count, sizeof(s->tickets[0]), compare_tickets);
 	s->pack.id = ++t->term.last_id;
+	s->pack.hurry = tier_now(t) < t->term.hurry_until_ns;
 	enter(s, SLOT_PACKING);
 	cfs_tier_begin(t);
 	cfs_pack_start(&s->pack);

@@ -16,6 +16,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include "base/escape.h"
@@ -25,6 +26,7 @@
 #include "s3/names.h"
 #include "s3/transfer.h"
 
+#define NICENESS 10 /* transfers give way to metadata requests */
 #define RING_ENTRIES 256u
 #define BACKOFF_MIN_NS (50 * CFS_NSEC_PER_MSEC)
 #define BACKOFF_MAX_NS (5 * CFS_NSEC_PER_SEC)
@@ -406,6 +408,8 @@ static void *run_reactor(void *arg)
 	int rc = cfs_loop_create(RING_ENTRIES, &c->loop);
 
 	pthread_setname_np(pthread_self(), "cfs-s3");
+	/* On Linux this concerns only the thread, and the hashing threads that it starts. */
+	setpriority(PRIO_PROCESS, 0, getpriority(PRIO_PROCESS, 0) + NICENESS);
 	if (!rc) {
 		c->clock = cfs_loop_clock(c->loop);
 		rc = cfs_s3_multi_init(&c->multi, c->loop, c->options.connections, on_finished);

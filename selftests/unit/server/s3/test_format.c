@@ -50,7 +50,7 @@ static void test_blob(void **unused)
 	(void)unused;
 	for (uint32_t i = 0; i < 2; i++)
 		cfs_blob_put_entry(blob, i, &entries[i]);
-	cfs_blob_put_object(blob + 88, &entries[0].oid, (const uint8_t *)"hello", 5);
+	cfs_blob_put_blocks(blob + 88, &entries[0].oid, 0, (const uint8_t *)"hello", 5);
 	cfs_blob_put_head(blob, ID, cluster, 2);
 	expect_golden("s3-blob-v1", blob, sizeof(blob));
 
@@ -77,7 +77,9 @@ static void test_blocks(void **unused)
 	(void)unused;
 	for (uint32_t i = 0; i < LEN; i++)
 		data[i] = (uint8_t)i;
-	cfs_blob_put_object(stored, &span.oid, data, LEN);
+	cfs_blob_put_blocks(stored, &span.oid, 0, data, CFS_CRC_BLOCK);
+	cfs_blob_put_blocks(stored, &span.oid, CFS_CRC_BLOCK, data + CFS_CRC_BLOCK,
+			    LEN - CFS_CRC_BLOCK);
 	assert_int_equal(cfs_blob_get_range(&span, 7, LEN - 8, got), 0);
 	assert_memory_equal(got, data + 7, LEN - 8);
 
