@@ -10,6 +10,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/loop.h>
+#include <poll.h>
 #include <pthread.h>
 #include <sched.h>
 #include <stdio.h>
@@ -20,7 +21,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { MINOR_SYNCFS = 45 /* FUSE 7.45 is Linux 6.18 */, LOOP_TRIES = 64 };
+enum { MINOR_SYNCFS = 45 /* FUSE 7.45 is Linux 6.18 */, LOOP_TRIES = 64, BLOCKED_S = 1 };
 
 struct loop {
 	int fd;
@@ -171,7 +172,25 @@ static void *mount_thread(void *arg)
 	return NULL;
 }
 
-int cfs_fuseblk_mount(const struct cfs_mount_opts *o, char *why, size_t len, int *ret_fd)
+/* Joins the thread and returns true, unless mount(2) has sent INIT and then stays blocked. */
+static bool join_unless_blocked(pthread_t thread, int fuse_fd)
+{
+	struct pollfd request = { .fd = fuse_fd, .events = POLLIN };
+	struct timespec until;
+
+	if (access("/sys/fs/selinux/enforce", F_OK))
+		return !pthread_join(thread, NULL);
+	do {
+		clock_gettime(CLOCK_REALTIME, &until);
+		until.tv_sec += BLOCKED_S;
+		if (!pthread_timedjoin_np(thread, NULL, &until))
+			return true;
+	} while (poll(&request, 1, 0) != 1 || request.revents != POLLIN);
+	return false;
+}
+
+int cfs_fuseblk_mount(const struct cfs_mount_opts *o, const struct cfs_fuseblk_early *early,
+		      char *why, size_t len, int *ret_fd)
 {
 	struct attempt a = { .o = o };
 	int rc = prepare(&a.loop, why, len);
@@ -185,13 +204,18 @@ int cfs_fuseblk_mount(const struct cfs_mount_opts *o, char *why, size_t len, int
 		goto out;
 	}
 	rc = -pthread_create(&thread, NULL, mount_thread, &a);
-	if (!rc) {
+	if (rc || join_unless_blocked(thread, a.fuse_fd)) {
+		rc = rc ? rc : a.rc;
+		if (rc)
+			close(a.fuse_fd);
+	} else {
+		rc = early->serve(early->arg, a.fuse_fd);
+		if (rc)
+			close(a.fuse_fd); /* which ends mount(2) */
 		pthread_join(thread, NULL);
-		rc = a.rc;
+		rc = rc ? rc : a.rc;
 	}
-	if (rc)
-		close(a.fuse_fd);
-	else
+	if (!rc)
 		*ret_fd = a.fuse_fd;
 out:
 	close(a.loop.fd);

@@ -17,8 +17,18 @@ struct cfs_mount_opts;
 /* Whether this process can make a mount that receives SYNCFS. */
 int cfs_fuseblk_probe(char *why, size_t len);
 
+/*
+ * Under an SELinux policy that keeps labels in the file system, mount(2) itself asks for the root's
+ * label. serve() is then called to start answering on @fuse_fd, and owns it unless it fails.
+ */
+struct cfs_fuseblk_early {
+	int (*serve)(void *arg, int fuse_fd);
+	void *arg;
+};
+
 /* Makes one. @ret_fd: its /dev/fuse descriptor */
-int cfs_fuseblk_mount(const struct cfs_mount_opts *o, char *why, size_t len, int *ret_fd);
+int cfs_fuseblk_mount(const struct cfs_mount_opts *o, const struct cfs_fuseblk_early *early,
+		      char *why, size_t len, int *ret_fd);
 
 /*
  * How the mount table shows @source. That text must resolve to the device, so it loses trailing

@@ -367,16 +367,41 @@ static int new_session(struct mounted *m)
 	return 0;
 }
 
+static int start_transport(struct mounted *m, int fd)
+{
+	struct cfs_client *c = m->c;
+	const int rc = cfs_transport_create(c, fd, m->o->workers_max, &c->requests->transport);
+
+	return rc ? rc : cfs_transport_start(c->requests->transport);
+}
+
+/* With io_uring the kernel would hold its request until the rings exist, which is after mount(2) */
+static int serve_early(void *arg, int fd)
+{
+	struct mounted *m = arg;
+
+	if (m->o->uring == CFS_TIER_WANT_ON)
+		return fail(m, -EOPNOTSUPP, "option 'uring=on': the SELinux policy reads a label during the mount");
+	cfs_info("the SELinux policy reads a label during the mount: uring is off");
+	m->c->tiers.t[CFS_TIER_URING].want = CFS_TIER_WANT_OFF;
+	return start_transport(m, fd);
+}
+
 /* as fuseblk where that makes syncfs(2) durable. The /dev/fuse descriptor or -errno */
 static int attach(struct mounted *m)
 {
 	const struct cfs_mount_opts *o = m->o;
 	struct cfs_client *c = m->c;
+	const struct cfs_fuseblk_early early = { serve_early, m };
 	int fd = -1;
 
-	c->fs->has_syncfs = o->syncfs != CFS_TIER_WANT_OFF && !cfs_fuseblk_mount(o, c->mount->syncfs_why, sizeof(c->mount->syncfs_why), &fd);
+	c->fs->has_syncfs = o->syncfs != CFS_TIER_WANT_OFF && !cfs_fuseblk_mount(o, &early, c->mount->syncfs_why, sizeof(c->mount->syncfs_why), &fd);
 	if (c->fs->has_syncfs)
 		return fd;
+	if (m->err[0])
+		return -EIO;
+	if (c->requests->transport)
+		return fail(m, -EIO, "%s: %s", o->mountpoint, c->mount->syncfs_why);
 	if (o->syncfs == CFS_TIER_WANT_ON)
 		return fail(m, -EOPNOTSUPP, "option 'syncfs=on': %s", c->mount->syncfs_why);
 	if (o->syncfs == CFS_TIER_WANT_AUTO)
@@ -411,10 +436,8 @@ static int mount_fuse(struct mounted *m)
 		m->persist->fuse_fd = fd;
 	rc = cfs_mount_connection(o->mountpoint, &m->connection);
 	__atomic_store_n(&c->kernel->device, m->connection, __ATOMIC_RELEASE);
-	if (!rc)
-		rc = cfs_transport_create(c, fd, o->workers_max, &c->requests->transport);
-	if (!rc)
-		rc = cfs_transport_start(c->requests->transport);
+	if (!rc && !c->requests->transport)
+		rc = start_transport(m, fd);
 	if (rc)
 		return fail(m, rc, "cannot serve %s: %s", o->mountpoint, strerror(-rc));
 	return 0;
