@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #define INITIAL_USER_NS_INO 0xeffffffdu /* fixed since Linux 3.8 */
+#define PF_KTHREAD 0x00200000u /* in the flags of /proc/TID/stat */
 
 enum { TEXT_MAX = 256, GROUPS_TEXT_MAX = 16384, YIELDS = 4, PAUSE_US = 50 };
 
@@ -86,6 +87,19 @@ bool cfs_caller_has_open(uint32_t tid, unsigned fd, uint64_t ino)
 	snprintf(name, sizeof(name), "fdinfo/%u", fd);
 	snprintf(line, sizeof(line), "\nino:\t%llu\n", (unsigned long long)ino);
 	return read_proc(tid, name, text) && strstr(text, line);
+}
+
+bool cfs_caller_is_kernel(uint32_t tid)
+{
+	char text[TEXT_MAX];
+	const char *fields;
+	unsigned flags;
+
+	if (!tid || getpgid((pid_t)tid) || !read_proc(tid, "stat", text))
+		return false;
+	fields = strrchr(text, ')');
+	return fields && sscanf(fields, ") %*c %*d %*d %*d %*d %*d %u", &flags) == 1 &&
+	       (flags & PF_KTHREAD);
 }
 
 bool cfs_caller_capable(uint32_t tid, unsigned capability)

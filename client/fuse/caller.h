@@ -32,6 +32,12 @@ bool cfs_caller_read(uint32_t tid, unsigned long address, void *buf, size_t size
 /* Whether descriptor @fd of @tid refers to an inode with the number @ino. */
 bool cfs_caller_has_open(uint32_t tid, unsigned fd, uint64_t ino);
 
+/*
+ * Whether @tid is a kernel thread. One system call decides it for most other threads. proc(5) does
+ * not show the credentials with which a kernel thread acts for a user.
+ */
+bool cfs_caller_is_kernel(uint32_t tid);
+
 /* Whether @tid has @capability (CAP_*) in the initial user namespace. False if unknown. */
 bool cfs_caller_capable(uint32_t tid, unsigned capability);
 

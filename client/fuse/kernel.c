@@ -75,7 +75,9 @@ static void size_known(struct cfs_client *c, struct cfs_fh *fh, uint64_t size)
 
 static bool unprivileged(const struct cfs_op *op)
 {
-	return op->tid ? !cfs_caller_capable(op->tid, CAP_FSETID) : op->uid != 0;
+	if (!op->tid || cfs_caller_is_kernel(op->tid))
+		return op->uid != 0;
+	return !cfs_caller_capable(op->tid, CAP_FSETID);
 }
 
 static bool in_group(const struct cfs_op *op, uint32_t gid)

@@ -4,6 +4,7 @@
 #define CFS_CLIENT_KERNEL_H
 
 #include "client/fs/front.h"
+#include "client/fuse/knfsd.h"
 
 #define CFS_KERNEL_PAGES 16384u /* words of 64 inodes */
 
@@ -16,6 +17,7 @@ struct cfs_kernel {
 	struct cfs_holds *holds;
 	struct cfs_pins *pins;
 	struct cfs_write_order *write_order;
+	struct cfs_knfsd knfsd;
 	uint64_t pages[CFS_KERNEL_PAGES]; /* notify.c; atomic bits by inode hash: it ever had pages */
 
 	/* fuse_sync.c; atomic */

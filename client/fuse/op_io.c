@@ -44,6 +44,15 @@ static int64_t place_and_store(struct cfs_op *op, struct cfs_io *io)
 	return cfs_append_write(op, (struct cfs_write *)io);
 }
 
+/* The kernel sends FSYNC after a synchronous write, but not with FOPEN_DIRECT_IO: then @sync. */
+static int finish_write(struct cfs_op *op, struct cfs_fh *fh, bool sync)
+{
+	/* NFS clients resend what a dead daemon had cached, so even a persistent mount may cache. */
+	if (!sync && op->c->persist && cfs_knfsd_is_caller(op->tid))
+		return 0;
+	return cfs_fs_written(op, fh, sync);
+}
+
 static void op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size, off_t off,
 		     struct fuse_file_info *fi)
 {
@@ -79,8 +88,7 @@ static void op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t siz
 	if (w.direct)
 		cfs_write_order_leave(order, &w.turn);
 	if (n > 0) {
-		/* The kernel sends FSYNC after a synchronous write, but not with FOPEN_DIRECT_IO. */
-		const int err = cfs_fs_written(&op, fh, uncached && (fi->flags & O_DSYNC));
+		const int err = finish_write(&op, fh, uncached && (fi->flags & O_DSYNC));
 
 		n = err ? -err : n;
 	}
@@ -97,10 +105,13 @@ static void op_fsync(fuse_req_t req, fuse_ino_t ino, int datasync, struct fuse_f
 {
 	struct cfs_op op = cfs_fuse_begin(req);
 	struct cfs_fh *fh = cfs_fuse_file(&op, fi);
+	int err;
 
 	(void)ino, (void)datasync;
-	if (fh)
-		cfs_fuse_status(&op, cfs_fs_fsync(&op, fh));
+	if (!fh)
+		return;
+	err = fh->dir ? 0 : cfs_knfsd_admit_fsync(&op.c->kernel->knfsd, op.tid);
+	cfs_fuse_status(&op, err ? err : cfs_fs_fsync(&op, fh));
 }
 
 static void op_fallocate(fuse_req_t req, fuse_ino_t ino, int mode, off_t off, off_t len,

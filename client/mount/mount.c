@@ -20,6 +20,7 @@
 #include "client/core/path.h"
 #include "client/core/persist.h"
 #include "client/data/data.h"
+#include "client/data/data_sync.h"
 #include "client/data/file_crcs.h"
 #include "client/fs/parts.h"
 #include "client/fuse/fuse_fh.h"
@@ -751,6 +752,9 @@ static void leave(struct mounted *m)
 	cfs_metrics_stop(c->mount->metrics);
 	if (!cfs_transport_quiesce(c->requests->transport, LEAVE_MS))
 		cfs_warn("requests that take long are left to the next process");
+	/* Spares NFS clients' writes from depending on the next program (client/fuse/knfsd.h) */
+	if (!cfs_data_drain(c, LEAVE_MS))
+		cfs_warn("NFS clients have to resend data that could not be stored");
 	cfs_tiers_stop(c);
 	cfs_observe_stop(c);
 	cfs_info("left to the next process");

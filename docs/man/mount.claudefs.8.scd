@@ -145,8 +145,8 @@ defaults to 9510. With _SUBDIR_, only that directory is mounted (root only). In 
 	its processes. Default: off.
 
 	This needs Linux 6.16. On older kernels *on*, or *persist* alone, fails, and *auto* mounts
-	without it. Writes on a persistent mount are synchronous. *uring* and *passthrough* are off,
-	and setting either to *on* is an error.
+	without it. Writes on a persistent mount are synchronous, except those of the kernel's NFS
+	server. *uring* and *passthrough* are off, and setting either to *on* is an error.
 
 *persist_deaths=*_N_
 	The mount ends if its process dies more than _N_ times in a minute. Default: 5.
