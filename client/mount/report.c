@@ -203,6 +203,15 @@ static json_t *nowsync_state(const struct cfs_client *c)
 	return o;
 }
 
+static json_t *cluster_id(const struct cfs_client *c)
+{
+	char hex[2 * sizeof(c->cluster) + 1];
+
+	for (size_t i = 0; i < sizeof(c->cluster); i++)
+		snprintf(hex + 2 * i, 3, "%02x", c->cluster[i]);
+	return json_sprintf("%.8s-%.4s-%.4s-%.4s-%s", hex, hex + 8, hex + 12, hex + 16, hex + 20);
+}
+
 static void add_links(struct cfs_client *c, json_t *doc)
 {
 	struct cfs_link_census *census = calloc(1, sizeof(*census));
@@ -225,6 +234,7 @@ json_t *cfs_report(struct cfs_client *c, const struct cfs_mount_opts *mo)
 		json_array_append_new(servers, json_string(c->nodes.addr[i]));
 	json_object_set_new(o, "mountpoint", json_string(mo->mountpoint));
 	put(o, "pid", (uint64_t)getpid());
+	json_object_set_new(o, "cluster", cluster_id(c));
 	json_object_set_new(o, "servers", servers);
 	json_object_set_new(o, "leader", json_string(c->nodes.addr[__atomic_load_n(&c->nodes.leader, __ATOMIC_RELAXED)]));
 	json_object_set_new(o, "state", json_string(states[cfs_client_state(c)]));

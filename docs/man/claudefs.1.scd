@@ -40,6 +40,9 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 *claudefs* s3 status|flush [--json] [--tls _DIR_] [_HOST:PORT_ | _MOUNTPOINT_]++
 *claudefs* s3 where|evict|pin|unpin [--json] [--tls _DIR_] _PATH_...++
 *claudefs* s3 restore --config _FILE_ [--list] [--point _ID_] [--size _SIZE_] [--force] [--json] [--take-over]++
+*claudefs* nfs export [--read-only] [--no-root-squash] [--security-label] [--json] _DIR_ _CLIENT_...++
+*claudefs* nfs unexport [--json] _DIR_++
+*claudefs* nfs ls [--json]++
 *claudefs* tier [--json] _MOUNTPOINT_ [_NAME_ on|off]++
 *claudefs* upgrade _MOUNTPOINT_++
 *claudefs* top [--once] [--interval _SECONDS_] [--json] [--tls _DIR_] _MOUNTPOINT_|_HOST:PORT_++
@@ -224,6 +227,24 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 	It refuses a target or state directory that is not empty, and a point whose blobs are
 	missing; it names the first 100 affected files. *--force* overrides both refusals. An
 	interrupted restore can be repeated.
+
+*nfs export*
+	Exports the mount at _DIR_ through the kernel's NFS server, now and after a reboot, to at most
+	64 clients. A _CLIENT_ is a host, _ADDRESS_/_BITS_, a name pattern or @_NETGROUP_, as in
+	*exports*(5). Exporting _DIR_ again replaces its clients and options. Root is mapped to nobody
+	unless *--no-root-squash* is given. *--security-label* passes SELinux labels on. A mount with
+	*cache=cto*, *nowsync* or *local_lock* is refused.
+
+	The command writes /etc/exports.d/claudefs-_FSID_.exports and leaves other exports alone. It
+	sets fs.leases-enable to 0 for the whole host, also in /etc/sysctl.d/90-claudefs-nfs.conf,
+	because ClaudeFS cannot recall NFS delegations. See docs/nfs.md.
+
+*nfs unexport*
+	Removes the export and revokes its clients' open files and locks. The last one restores
+	fs.leases-enable.
+
+*nfs ls*
+	Lists the exports, each with what keeps clients from using it, if anything.
 
 *tier* _MOUNTPOINT_
 	Shows the fast paths that a mount uses, or switches *uring*, *passthrough* or *bpf* on or

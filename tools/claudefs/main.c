@@ -26,6 +26,7 @@ static const struct verb {
 	{ "warmup", cmd_warmup, "fetch files into a mount's cache" },
 	{ "layout", cmd_layout, "show or set how new data is stored: replicated or erasure-coded" },
 	{ "s3", cmd_s3, "show the S3 tier; flush, evict or pin data; restore from a bucket" },
+	{ "nfs", cmd_nfs, "export a mount through the kernel's NFS server" },
 	{ "status", cmd_status, "show the state of a server or of a mount" },
 	{ "health", cmd_health, "check a cluster: servers, replicas, damaged files, recovery" },
 	{ "doctor", cmd_doctor, "what this machine offers, what is used, and why not" },

@@ -45,7 +45,7 @@ _claudefs()
 
 	COMPREPLY=()
 	if [ "$COMP_CWORD" -eq 1 ]; then
-		_claudefs_words "$cur" 'cluster format device mount umount sync warmup layout status health member node target cert s3 tier upgrade top trace doctor fsck --help --version'
+		_claudefs_words "$cur" 'cluster format device mount umount sync warmup layout status health member node target cert s3 nfs tier upgrade top trace doctor fsck --help --version'
 		return
 	fi
 	if [ "$verb" = mount ] && _claudefs_after_o; then _claudefs_mount_options "$cur"; return; fi
@@ -61,6 +61,7 @@ _claudefs()
 	node) [[ $cur = -* ]] || { _claudefs_words "$cur" 'ls add drain remove ok-to-stop'; return; } ;;
 	target) [[ $cur = -* ]] || { _claudefs_words "$cur" 'ls add drain remove weight'; return; } ;;
 	s3) [[ $cur = -* ]] || { _claudefs_words "$cur" 'status flush where evict pin unpin restore'; return; } ;;
+	nfs) [[ $cur = -* ]] || { _claudefs_words "$cur" 'export unexport ls'; return; } ;;
 	enable) _claudefs_words "$cur" 'erasure'; return ;;
 	member) _claudefs_words "$cur" 'ls add remove copies --json --tls --help'; return ;;
 	cert) _claudefs_words "$cur" 'init issue revoke ls --days --read-only --root-squash --confine --json --help'; return ;;
@@ -88,6 +89,7 @@ _claudefs()
 		else
 			_claudefs_words "$cur" '--json --tls --help'
 		fi ;;
+	nfs:-*) _claudefs_words "$cur" '--read-only --no-root-squash --security-label --json --help' ;;
 	doctor:-*) _claudefs_words "$cur" '--config --json --help' ;;
 	tier:-* | layout:-*) _claudefs_words "$cur" '--json --help' ;;
 	upgrade:-* | sync:-*) _claudefs_words "$cur" '--help' ;;
@@ -95,7 +97,7 @@ _claudefs()
 	top:-*) _claudefs_words "$cur" '--once --interval --json --tls --help' ;;
 	trace:-*) _claudefs_words "$cur" '--count --json --help' ;;
 	fsck:-*) _claudefs_words "$cur" '--config --repair --no-s3 --read-s3 --json --help' ;;
-	status:* | mount:* | umount:* | sync:* | tier:* | upgrade:* | top:* | cert:*) _claudefs_dirs "$cur" ;;
+	status:* | mount:* | umount:* | sync:* | tier:* | upgrade:* | top:* | cert:* | nfs:*) _claudefs_dirs "$cur" ;;
 	warmup:* | s3:* | layout:* | trace:* | cluster:* | format:* | device:*) _claudefs_files "$cur" ;;
 	esac
 }
