@@ -5,6 +5,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/up-common.sh
 . scripts/accel.sh
+. scripts/up-nfs.sh
 
 users_of_mount() { # "name (pid N) ..." of who has a file or directory open below it
 	local l p
@@ -16,6 +17,10 @@ users_of_mount() { # "name (pid N) ..." of who has a file or directory open belo
 }
 
 did=
+if [ -e "$NFS_DIR/kind" ]; then
+	nfs_down
+	did=1
+fi
 if mounted; then
 	mapfile -t clients < <(client_pids)
 	device=$(mount_device)

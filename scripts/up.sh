@@ -5,12 +5,14 @@
 # NODES=n starts a cluster of n servers instead (up-cluster.sh).
 # TLS=1 creates an authority in $UP/tls, and uses mutual TLS until TLS=0 is given (up-tls.sh).
 # S3=1 also starts an S3 server in $UP/s3 and tiers the data to it, from then on (up-s3.sh).
+# NFS=1 also starts an NFS gateway on 127.0.0.1:$NFS_PORT (2049); NFS=knfsd|ganesha chooses it (up-nfs.sh).
 # ACCEL=1 also turns on every fast path that this kernel allows, and reports each (accel.sh).
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/up-common.sh
 . scripts/accel.sh
 . scripts/up-cluster.sh
+. scripts/up-nfs.sh
 . scripts/up-s3.sh
 . scripts/up-tls.sh
 
@@ -58,6 +60,7 @@ for program in claudefsd claudefs; do
 	[ -x "$BIN/$program" ] || die "$BIN/$program is missing: run make first"
 done
 cluster_size
+nfs_prepare
 mkdir -p "$UP/state" "$UP/cache"
 store=$UP/store.img
 tls_prepare
@@ -104,6 +107,7 @@ else
 		die "cannot mount $MNT: $(tail -n 1 "$UP/mount.log")"
 	mounted || die "claudefs mount succeeded, but nothing is mounted at $MNT"
 fi
+[ "$NFS" = 0 ] || nfs_up "${servers:-127.0.0.1:$PORT}"
 address=
 [ "$PORT" = 9510 ] || address=" 127.0.0.1:$PORT"
 echo "${already}mounted at ${MNT#"$PWD/"}"
@@ -114,5 +118,6 @@ if [ "$TLS" = 1 ]; then
 	address=" --tls ${UP#"$PWD/"}/tls/admin$address"
 fi
 [ "$S3" = 0 ] || s3_report
+[ "$NFS" = 0 ] || nfs_report
 echo "state:      ${BIN#"$PWD/"}/claudefs status$address"
 echo "stop:       make down"
