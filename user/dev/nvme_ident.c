@@ -195,6 +195,12 @@ static void decode_zones(const struct cfs_nvme_pages *p, struct cfs_nvme_ns *ns,
 		unusable(ns, "zones of %llu blocks make no sense", (unsigned long long)zsze);
 		return;
 	}
+	/*
+	 * Bit 0: a reset may change a zone's capacity. Bit 1: the drive may finish an active zone by
+	 * itself. The store expects neither, and Linux gives such a namespace no block device.
+	 */
+	if (p->zns_ns.zoc)
+		unusable(ns, "zone operation characteristics 0x%x are not supported", le16toh(p->zns_ns.zoc));
 	lim->zone_blocks = zsze;
 	lim->n_zones = (uint32_t)(blocks / zsze);
 	/* zero's based; all ones: no limit */

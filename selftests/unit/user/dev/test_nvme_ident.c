@@ -147,6 +147,13 @@ static void test_zones(void **state)
 	pages.zns_ctrl.zasl = 0;		/* as MDTS */
 	decode();
 	assert_int_equal(lim.append_bytes, 128 << 10);
+	for (uint16_t zoc = 1; zoc <= 2; zoc++) {	/* variable capacity, active excursions */
+		pages.zns_ns.zoc = htole16(zoc);
+		decode();
+		assert_false(ns.usable);
+		assert_non_null(strstr(ns.why, "zone operation characteristics"));
+	}
+	pages.zns_ns.zoc = 0;
 	pages.zns_ns.lbafe[1].zsze = 0;
 	decode();
 	assert_false(ns.usable);
