@@ -7,6 +7,7 @@ INCLUDEDIR ?= $(PREFIX)/include
 MOUNTDIR ?= /usr/sbin
 MANDIR ?= $(PREFIX)/share/man
 UNITDIR ?= $(PREFIX)/lib/systemd/system
+GENERATORDIR ?= $(UNITDIR)-generators
 SHAREDIR ?= $(PREFIX)/share
 
 # A remount or unmount finds its helper by the type in the mount table.
@@ -34,6 +35,7 @@ install: all				## into DESTDIR, below PREFIX=/usr/local
 	$(call put,$(SHAREDIR)/doc/claudefs,LICENSE $(wildcard LICENSES/*.txt README.md),644)
 	$(call put,$(SHAREDIR)/doc/claudefs/examples,$(wildcard docs/*.example) $(SRC_examples),644)
 	$(call put,$(SHAREDIR)/doc/claudefs,$(wildcard docs/*.md),644)
+	install -D -m 755 systemd/claudefs-generator.sh $(DESTDIR)$(GENERATORDIR)/claudefs-generator
 	$(if $(UNIT_FILES),install -d $(DESTDIR)$(UNITDIR))
 	$(foreach u,$(UNIT_FILES),sed 's|@BINDIR@|$(BINDIR)|g; s|@SBINDIR@|$(SBINDIR)|g' $(u) >$(DESTDIR)$(UNITDIR)/$(notdir $(u))$(newline))
 

@@ -244,6 +244,7 @@ static int start(struct server *s)
 					"");
 	signal_loop = s->loop;
 	s->clock = cfs_loop_clock(s->loop);
+	cfs_watchdog_starting(&s->watchdog, s->clock);
 	begun_ns = cfs_clock_boot_ns(s->clock);
 	rc = s->config.storage ? 0 : open_state_dir(s);
 	if (rc)
@@ -281,7 +282,6 @@ static int start(struct server *s)
 	rc = cfs_node_create(&p, &s->node);
 	if (rc)
 		return cfs_process_complain(&s->process, "cannot start: %s", strerror(-rc));
-	cfs_watchdog_start(&s->watchdog, s->clock);
 	s->sched_look.fn = on_sched_look;
 	on_sched_look(&s->sched_look);
 	while (!s->started && !s->failed && !want_stop) {
@@ -349,6 +349,7 @@ static int serve(struct server *s)
 	cfs_info("claudefsd %s serving on %s%s, scheduler %s", CFS_VERSION, s->config.listen, s->creds ? " with TLS" : "",
 		 cfs_sched_text(s->sched));
 	cfs_manager_notify("READY=1");
+	cfs_watchdog_start(&s->watchdog, s->clock);
 	cfs_process_serving(&s->process);
 	while (!want_stop && !s->failed && !s->again) {
 		rc = cfs_loop_run(s->loop);

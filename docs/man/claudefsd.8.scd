@@ -93,7 +93,12 @@ SIGKILL
 # SERVICE MANAGER
 
 Under *systemd*(1) with Type=notify, the server reports when it is ready and when it is stopping,
-and sends watchdog notifications if they are enabled.
+and sends watchdog notifications, if they are enabled, once it is ready. Until then it extends the
+start timeout by 10 minutes every 10 s, so it can wait for its peers until it is stopped. Only a
+start that blocks for 10 minutes times out.
+
+claudefsd.service reads environment variables, such as S3 credentials, from
+_/etc/claudefs/claudefsd.env_ if that file exists. The service cannot read home directories.
 
 # EXIT STATUS
 

@@ -29,6 +29,13 @@ for program in $programs; do
 	try "a unit starts $program, which is there" "$program" --help
 done
 
+if command -v systemd-escape >/dev/null; then
+	printf '%s 0 0\n' 'a:/ /mnt/a\040b-c claudefs ro,_netdev' 'a:/ /early claudefs ro' 'a:/ /nfs nfs _netdev' >fstab
+	try "the generator runs" env SYSTEMD_FSTAB=fstab /usr/local/lib/systemd/system-generators/claudefs-generator units
+	is "$(grep -rl '^After=.*claudefsd.service' units)" 'units/mnt-a\x20b\x2dc.mount.d/claudefs.conf' \
+		"it orders ClaudeFS network mounts after the server"
+fi
+
 mount -t tmpfs none /run # for utab
 cluster_start
 mkdir "$mnt" cache

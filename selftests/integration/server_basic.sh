@@ -147,7 +147,8 @@ try "SIGHUP opens the log anew" wait_for 5 grep -q 'opened anew' "$T_DIR/d.log"
 wait_for 5 grep -q WATCHDOG "$T_DIR/notify.log"
 try "SIGTERM ends it" stop_pid "$pid" 15
 wait "$notify"
-is "$(sort -u "$T_DIR/notify.log" | tr '\n' ' ')" "READY=1 STOPPING=1 WATCHDOG=1 " "the service manager was told"
+is "$(uniq "$T_DIR/notify.log" | tr '\n' ' ')" "EXTEND_TIMEOUT_USEC=600000000 READY=1 WATCHDOG=1 STOPPING=1 " \
+	"the service manager was told, and the watchdog starts after READY"
 fails "the pid file is gone" test -e "$T_DIR/d.pid"
 is "$(grep -c 'assertion failed' "$T_DIR/claudefsd.log" "$T_DIR/d.log" "$T_DIR/d.log.1" | awk -F: '{n += $2} END {print n}')" 0 \
 	"no assertion failed"

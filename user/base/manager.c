@@ -18,6 +18,8 @@
 #include "base/sendfd.h"
 
 #define LISTEN_FDS_START 3	/* sd_listen_fds(3) */
+#define EXTEND_EVERY_NS (10000 * CFS_NSEC_PER_MSEC)
+#define EXTEND_TIMEOUT "EXTEND_TIMEOUT_USEC=600000000"	/* TimeoutStartSec= of claudefsd.service */
 
 /* fd -1: none comes along */
 static int tell(const char *state, int fd)
@@ -111,11 +113,27 @@ static void on_watchdog(struct cfs_timer *t)
 	cfs_timer_set(w->clock, t, cfs_clock_boot_ns(w->clock) + w->ns);
 }
 
+static void on_starting(struct cfs_timer *t)
+{
+	struct cfs_watchdog *w = cfs_container_of(t, struct cfs_watchdog, timer);
+
+	cfs_manager_notify(EXTEND_TIMEOUT);
+	cfs_timer_set(w->clock, t, cfs_clock_boot_ns(w->clock) + EXTEND_EVERY_NS);
+}
+
+void cfs_watchdog_starting(struct cfs_watchdog *w, struct cfs_clock *clock)
+{
+	w->clock = clock;
+	w->timer.fn = on_starting;
+	on_starting(&w->timer);
+}
+
 void cfs_watchdog_start(struct cfs_watchdog *w, struct cfs_clock *clock)
 {
 	const char *usec = getenv("WATCHDOG_USEC"), *pid = getenv("WATCHDOG_PID");
 	uint64_t v = usec ? strtoull(usec, NULL, 10) : 0;
 
+	cfs_watchdog_stop(w);
 	if (!v || (pid && strtol(pid, NULL, 10) != (long)getpid()))
 		return;
 	w->clock = clock;
@@ -126,8 +144,9 @@ void cfs_watchdog_start(struct cfs_watchdog *w, struct cfs_clock *clock)
 
 void cfs_watchdog_stop(struct cfs_watchdog *w)
 {
-	if (w->ns)
+	if (w->clock)
 		cfs_timer_cancel(w->clock, &w->timer);
+	w->clock = NULL;
 }
 
 void cfs_watchdog_pat(const struct cfs_watchdog *w)

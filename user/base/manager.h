@@ -31,6 +31,11 @@ int cfs_manager_stored(const char *name);
 /* children are none of its business: call it in them, before they run anything else */
 void cfs_manager_forget(void);
 
+/*
+ * Until cfs_watchdog_start(): extends the start timeout for as long as the clock runs. WATCHDOG=1
+ * would arm the watchdog, which is too short for the blocking steps of a start.
+ */
+void cfs_watchdog_starting(struct cfs_watchdog *w, struct cfs_clock *clock);
 /* signs of life as often as the service manager's environment asks for */
 void cfs_watchdog_start(struct cfs_watchdog *w, struct cfs_clock *clock);
 void cfs_watchdog_stop(struct cfs_watchdog *w);
