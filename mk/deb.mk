@@ -1,4 +1,4 @@
-# deb.mk: `make deb`, a Debian package of what `make install` puts in place. One: the tools hold server and client code anyway
+# deb.mk: `make deb`, the Debian packages that debian/ describes.
 .PHONY: deb
-deb: all					## build/deb/claudefs_VERSION_ARCH.deb, for `apt install`
+deb: all					## Debian packages in build/deb, for `apt install`
 	+@scripts/deb.sh

@@ -33,7 +33,7 @@ Version: $(field Version)
 Architecture: $(field Architecture)
 Maintainer: $(field Maintainer)
 Installed-Size: $(du -sk --exclude=DEBIAN "$root" | cut -f1)
-Depends: claudefs (>= $(field Version)), nfs-ganesha (= $ganesha), libc6, libxxhash0
+Depends: libclaudefs1 (>= $(field Version)), nfs-ganesha (= $ganesha), libc6, libxxhash0
 Built-Using: nfs-ganesha (= $ganesha)
 Section: net
 Priority: optional

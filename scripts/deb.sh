@@ -1,51 +1,34 @@
 #!/bin/bash
-# deb.sh: packs what `make install` puts in place into B/deb/claudefs_VERSION_ARCH.deb, for the release of Debian it was built on:
-# what it depends on, dpkg-shlibdeps reads from the programs. DEB_MAINTAINER="NAME <ADDRESS>" says who answers for it.
+# deb.sh (`make deb`): builds the packages of debian/ into B/deb, for this release of Debian. It
+# works on a copy of debian/, so the checkout stays clean and its objects are reused.
+# DEB_MAINTAINER="NAME <ADDRESS>" replaces the maintainer.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-export LC_ALL=C
-B=${B:-build}
-deb=$(realpath -m "$B/deb") root=$deb/root
-rm -rf "$deb"
-mkdir -p "$deb/debian" "$root/DEBIAN"
+export LC_ALL=C CFS_SOURCE=$PWD
+say() { echo "deb: $*" >&2; }
+die() { say "$@" && exit 1; }
+. scripts/packages.sh
+
+hash dh dh_dkms 2>/dev/null || install_without_services debhelper dh-dkms
+deb=$(realpath -m "${B:-build}/deb")
 umask 022
-libdir=/usr/lib/$(gcc -print-multiarch)
-make --no-print-directory B="$B" DESTDIR="$root" PREFIX=/usr LIBDIR="$libdir" install >"$deb/install.log" ||
-	{ tail -n 5 "$deb/install.log" >&2; exit 1; }
+rm -rf "$deb"
+mkdir -p "$deb/source"
+cp -r debian "$deb/source"
 
-mapfile -t programs < <(find "$root/usr/bin" "$root/usr/sbin" "$root$libdir" -maxdepth 1 -type f)
-strip --strip-unneeded "${programs[@]}"
-find "$root/usr/share/man" -type f -exec gzip -9n {} +
-echo "Source: claudefs" >"$deb/debian/control" # dpkg-shlibdeps will not do without
-depends=$(cd "$deb" && dpkg-shlibdeps -O "${programs[@]}" 2>"$deb/shlibdeps.log" | sed -n 's/^shlibs:Depends=//p') || depends=
-[ "$depends" ] || { cat "$deb/shlibdeps.log" >&2; exit 1; }
-
-# grows with each commit, or apt would take a newer package for the one that is there
-version=$("$B/release/bin/claudefs" --version | cut -d' ' -f2)
-version+=$(git log -1 --format=+%cd --date=format:%Y%m%d%H%M%S 2>/dev/null || true)
-cat >"$root/DEBIAN/control" <<END
-Package: claudefs
-Version: $version
-Architecture: $(dpkg --print-architecture)
-Maintainer: ${DEB_MAINTAINER:-ClaudeFS <root@localhost>}
-Installed-Size: $(du -sk --exclude=DEBIAN "$root" | cut -f1)
-Depends: $depends
-Recommends: fuse3
-Section: admin
-Priority: optional
-Description: scale-out POSIX file system: server, client and tools
- claudefsd keeps metadata and file data on files, block devices or NVMe
- namespaces; claudefs formats, mounts, inspects and checks. libclaudefs gives
- programs access without a mount.
-END
-echo "libclaudefs 1 claudefs (>= $version)" >"$root/DEBIAN/shlibs"
-echo "activate-noawait ldconfig" >"$root/DEBIAN/triggers"
-cat >"$root/DEBIAN/postinst" <<'END'
-#!/bin/sh
-set -e
-[ ! -d /run/systemd/system ] || systemctl daemon-reload
-END
-chmod 755 "$root/DEBIAN/postinst"
-dpkg-deb --root-owner-group --build "$root" "$deb" >/dev/null
-rm -rf "$root" "$deb/debian"
+# The version grows with each commit, or apt would not upgrade.
+stamp=$(TZ=UTC git log -1 --format=%cd --date=format-local:%Y%m%d%H%M%S 2>/dev/null) || stamp=
+cd "$deb/source"
+sed -i "1s/)/$stamp)/" debian/changelog
+if [ "${DEB_MAINTAINER-}" ]; then
+	perl -pi -e 's/^(Maintainer:| --) .*>/$1 $ENV{DEB_MAINTAINER}/' debian/control debian/changelog
+fi
+# deps.sh has installed what the build needs.
+dpkg-buildpackage --build=binary --no-sign --no-pre-clean --no-check-builddeps >../build.log 2>&1 ||
+	{ tail -n 15 ../build.log >&2 && die "failed; see $deb/build.log"; }
+cd ..
+rm -rf source
+mkdir debug
+find . -maxdepth 1 -name '*-dbgsym_*' -exec mv -t debug {} +
+rm ./*.changes ./*.buildinfo
 ls "$deb"/*.deb

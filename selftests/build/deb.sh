@@ -1,27 +1,36 @@
 #!/bin/bash
-# `make deb` makes a package that apt would install here: what it depends on exists, everything is in its place, and its programs run.
+# The Debian packages pass lintian and replace the former single package. Installed from them, or
+# from a clone, a server starts and a mount works. Overlays keep all that away from the host.
 # lane: long
-# timeout: 400
+# timeout: 1500
+# net: host
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 
-command -v dpkg-shlibdeps >/dev/null || skip_all "no dpkg-dev"
-make_deb() { (unset MAKEFLAGS MFLAGS MAKELEVEL && make -C "$T_TOP" B="${T_BIN%/release/bin}" deb); }
-try "make deb" make_deb || exit
-file=$(echo "${T_BIN%/release/bin}"/deb/claudefs_*.deb)
-like "$(dpkg-deb -f "$file" Depends)" "libc6 .*liblmdb0" "it depends on what its programs are linked with"
-try "apt would install it" apt-get -s -o Debug::NoLocking=1 install "$file"
-names=$(dpkg-deb --contents "$file" | awk '{print $1, $2, substr($6, 2)}')
-for name in /usr/sbin/claudefsd /usr/bin/claudefs /usr/sbin/mount.claudefs /usr/sbin/{,u}mount.fuse{,blk}.claudefs \
-	/usr/lib/systemd/system/claudefsd.service /usr/share/man/man8/mount.claudefs.8.gz \
-	/usr/share/bash-completion/completions/claudefs.bash; do
-	grep -q " root/root $name\$" <<<"$names" && ok "it has $name" || not_ok "it has $name" "$names"
-done
-dpkg-deb -x "$file" root
-like "$(root/usr/bin/claudefs --version) $(root/usr/sbin/claudefsd --version)" "^claudefs .* claudefsd " "its programs run"
-is "$(grep -rl '/usr/local' root/usr/lib | wc -l)" 0 "its units start them"
-mkdir bin
-printf '#!/bin/sh\necho "no libx.so" >&2\nexit 2\n' >bin/dpkg-shlibdeps
-chmod +x bin/dpkg-shlibdeps
-like "$(PATH=$PWD/bin:$PATH make_deb 2>&1)" "no libx.so" "what keeps it from being made is said"
+command -v dpkg-buildpackage >/dev/null || skip_all "no dpkg-dev"
+[ "$T_ISOLATED" ] || skip_all "no mount namespace to install into"
+say() { diag "$@"; }
+die() { not_ok "$*" && exit 1; }
+# shellcheck source=scripts/packages.sh
+. "$T_TOP/scripts/packages.sh"
+command -v lintian >/dev/null || install_without_services lintian || exit
+
+unset MAKEFLAGS MFLAGS MAKELEVEL B
+build=${T_BIN%/release/bin}
+try "make deb" make -C "$T_TOP" B="$build" deb || exit
+mkdir debs && cp "$build"/deb/*.deb debs
+try "apt would install the packages" apt-get -s -o Debug::NoLocking=1 install ./debs/*.deb
+try "lintian finds no error" lintian --allow-root --fail-on error debs/*.deb
+like "$(dpkg-deb -c debs/claudefs-fuse-dkms_*)" 'usr/src/claudefs-fuse-1/dkms.conf' "DKMS gets its sources"
+like "$(dpkg-deb -I debs/claudefs-fuse-dkms_* postinst)" 'dkms/common.postinst' "and builds them"
+rm debs/claudefs-fuse-dkms_*
+
+installed() { unshare --mount --net "$T_TOP/selftests/lib/installed.sh" "$@"; }
+tap_from installed packages "$T_DIR/debs"
+
+try "git clone" git clone -q "file://$T_TOP" clone || exit
+mkdir clone/build && cp -a "$T_TOP/build/deps" clone/build && touch clone/build/deps/deps.mk
+try "dpkg-buildpackage works in the clone" env -C clone dpkg-buildpackage --build=binary --no-sign
+is "$(git -C clone status --short)" "" "and git ignores what it leaves"
+tap_from installed clone "$T_DIR/clone"
 done_testing

@@ -11,9 +11,9 @@ run_make() { env -u MAKEFLAGS -u MAKELEVEL make -s -C "$T_TOP" B="$build" "$@"; 
 try "make fsal" run_make fsal || exit
 try "make lint-fsal" run_make lint-fsal
 try "make deb-fsal" run_make deb-fsal || exit
-main=$(echo "$build"/deb/claudefs_*.deb) package=$(echo "$build"/deb/nfs-ganesha-claudefs_*.deb)
+main=$(echo "$build"/deb/libclaudefs1_*.deb) package=$(echo "$build"/deb/nfs-ganesha-claudefs_*.deb)
 try "apt would install it" apt-get -s -o Debug::NoLocking=1 install "$main" "$package"
-is "$({ dpkg-deb -c "$main" && dpkg-deb -f "$main" Depends; } | grep -c ganesha)" 0 "the main package has nothing of Ganesha"
+is "$({ dpkg-deb -c "$main" && dpkg-deb -f "$main" Depends; } | grep -c ganesha)" 0 "the library's package has nothing of Ganesha"
 dpkg-deb -x "$main" root && dpkg-deb -x "$package" root
 fsal=root/usr/lib/$(gcc -print-multiarch)/ganesha/libfsalclaudefs.so
 is "$(ldd -r "$fsal" 2>&1 | grep -E 'not found|undefined')" "" "the module finds its libraries and symbols"
