@@ -1,0 +1,54 @@
+#!/bin/bash
+# POSIX and coherence checks that an ordinary user runs on two mounts of their own. vm/oldest runs
+# this on Linux 6.1.
+# lane: long
+# timeout: 300
+# shellcheck source=selftests/lib/tap.sh
+. "$T_TOP/selftests/lib/tap.sh"
+# shellcheck source=selftests/lib/cluster.sh
+. "$T_TOP/selftests/lib/cluster.sh"
+
+cluster_real || skip_all "no process stands behind a bind mount"
+[ "$T_ISOLATED" ] || skip_all "no mount namespace"
+[ -u "$(command -v fusermount3)" ] || skip_all "fusermount3 is not set-uid"
+cluster_start
+cluster_mount setup
+chown nobody "$T_DIR/setup"
+cluster_umount setup
+
+# The user may be unable to reach the checkout, and /dev/fuse may not have its usual mode.
+home=/run/home
+mount -t tmpfs run /run || exit
+install -d -o nobody $home $home/{a,b}
+install "$T_BIN/claudefs" "$T_PROGS"/{coherence,posix_names,posix_open,posix_data,posix_locks} /run
+mknod -m 666 /run/fuse c 10 229 && mount --bind /run/fuse /dev/fuse
+as_user() {
+	env -C $home PATH=/run:/usr/bin XDG_RUNTIME_DIR=$home TMPDIR=$home \
+		setpriv --reuid nobody --regid nogroup --clear-groups "$@"
+}
+for dir in a b; do
+	try "the user mounts $dir" as_user claudefs mount -o cachesize=256M "$CLUSTER_ADDR" $dir || exit
+	cleanup umount -l $home/$dir
+done
+
+tap_from as_user coherence --rounds 4 $home/a $home/b create rename_ replace listing times xattrs \
+	small_file mapped append truncates removed_elsewhere
+tap_from as_user posix_names $home/a create_excl link_basic rename_exchange deep_path symlink_loop
+tap_from as_user posix_open $home/a unlinked_open tmpfile_basic fifo_works exec_works
+tap_from as_user posix_data $home/a append direct_io seek_data fallocate_punch copy_range mmap_shared
+tap_from as_user posix_locks $home/a conflicts ofd wait_signal
+
+mapped=$(as_user python3 -c '
+import errno, mmap, os
+fd = os.open("a/appended", os.O_RDWR | os.O_CREAT | os.O_APPEND)
+os.write(fd, b"mapped")
+try:
+    print(mmap.mmap(fd, 0)[:].decode())
+except OSError as error:
+    print(errno.errorcode[error.errno])')
+if printf '%s\n' 6.6 "$(uname -r)" | sort -VC; then expected=mapped; else expected=ENODEV; fi
+is "$mapped" $expected "MAP_SHARED of an O_APPEND descriptor: $expected on this kernel"
+
+for dir in a b; do try "the user unmounts $dir" as_user claudefs umount $dir; done
+cluster_end
+done_testing
