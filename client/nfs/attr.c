@@ -167,7 +167,7 @@ static fsal_status_t setattr(struct fsal_obj_handle *obj, bool bypass, struct st
 	if (attrs->valid_mask & ATTR_SIZE) {
 		/* Ganesha has checked that a state is open for writing. */
 		rc = state ? cfs_nfs_use_begin(cfs_nfs_fs(), obj->fileid, state, true, &use) :
-			     cfs_nfs_check_share(obj, NULL, FSAL_O_WRITE, bypass);
+			     cfs_nfs_check_stateless(obj, NULL, FSAL_O_WRITE, bypass);
 	}
 	if (!rc)
 		rc = apply(obj->fileid, use.file, attrs, attrs->valid_mask, NULL);

@@ -24,7 +24,6 @@ struct ds_file {
 	struct fsal_ds_handle base;
 	struct cfs_nfs_export *export;
 	uint64_t ino;
-	uint32_t owner;
 };
 
 static struct ds_file *file_of(struct fsal_ds_handle *base)
@@ -85,7 +84,7 @@ static nfsstat4 make_file(struct fsal_pnfs_ds *const server, const struct gsh_bu
 	if (*refused_until_s(export, attr.ino) > now_s())
 		return NFS4ERR_IO;
 	file = gsh_malloc(sizeof(*file));
-	*file = (struct ds_file){ .export = export, .ino = attr.ino, .owner = attr.uid };
+	*file = (struct ds_file){ .export = export, .ino = attr.ino };
 	*ret_file = &file->base;
 	return NFS4_OK;
 }
@@ -93,14 +92,6 @@ static nfsstat4 make_file(struct fsal_pnfs_ds *const server, const struct gsh_bu
 static void release_file(struct fsal_ds_handle *const base)
 {
 	gsh_free(file_of(base));
-}
-
-/* As on any NFS server, the owner passes: the file may have been opened before a chmod. */
-static int may_use(const struct ds_file *file, int mode)
-{
-	if (file->owner == op_ctx->creds.caller_uid)
-		return 0;
-	return cfs_nfs_access(file->export->fs, file->ino, mode);
 }
 
 static nfsstat4 read_file(struct fsal_ds_handle *const base, const stateid4 *stateid,
@@ -112,7 +103,7 @@ static nfsstat4 read_file(struct fsal_ds_handle *const base, const stateid4 *sta
 				       .ino = file->ino,
 				       .offset = offset,
 				       .size = MIN(size, CFS_NFS_IO_MAX) };
-	int64_t n = may_use(file, R_OK);
+	int64_t n = cfs_nfs_may_use(file->export->fs, file->ino, R_OK);
 
 	if (!n)
 		n = cfs_nfs_read(&io, buf, ret_eof);
@@ -145,7 +136,7 @@ static nfsstat4 write_file(struct fsal_ds_handle *const base, const stateid4 *st
 	};
 	const bool stable =
 		wanted != UNSTABLE4 || (op_ctx->export_perms.options & EXPORT_OPTION_COMMIT);
-	const int denied = may_use(file, W_OK);
+	const int denied = cfs_nfs_may_use(file->export->fs, file->ino, W_OK);
 	uint64_t verifier = 0;
 	int64_t n = denied ? denied : cfs_nfs_write(&io, buf, stable, &verifier);
 

@@ -87,6 +87,8 @@ struct claudefs_caller cfs_nfs_caller(void);
 fsal_status_t cfs_nfs_status(int64_t rc);
 /* access(2) by the rules of NFS: execute permission allows reading. */
 int cfs_nfs_access(struct claudefs *fs, uint64_t ino, int mode);
+/* The same for I/O, where the owner passes: the file may have been opened before a chmod. */
+int cfs_nfs_may_use(struct claudefs *fs, uint64_t ino, int mode);
 
 /* ---- export.c ---- */
 
@@ -134,9 +136,12 @@ void cfs_nfs_state_ops(struct export_ops *ops);
 int cfs_nfs_use_begin(struct claudefs *fs, uint64_t ino, struct state_t *state, bool write,
 		      struct cfs_nfs_use *ret_use);
 void cfs_nfs_use_end(struct cfs_nfs_use *use);
-/* -ETXTBSY if @flags, without a state, conflict with a share reservation. */
-int cfs_nfs_check_share(struct fsal_obj_handle *obj, const struct state_t *state,
-			fsal_openflags_t flags, bool bypass);
+/*
+ * Checks FSAL_O_READ or FSAL_O_WRITE access without a @state; with one it returns 0.
+ * -ETXTBSY: a share reservation denies it.
+ */
+int cfs_nfs_check_stateless(struct fsal_obj_handle *obj, const struct state_t *state,
+			    fsal_openflags_t flags, bool bypass);
 
 /* ---- io.c ---- */
 

@@ -52,8 +52,8 @@ static void replace_file(struct cfs_nfs_state *state, struct claudefs_file *file
 	claudefs_close(old);
 }
 
-int cfs_nfs_check_share(struct fsal_obj_handle *obj, const struct state_t *state,
-			fsal_openflags_t flags, bool bypass)
+int cfs_nfs_check_stateless(struct fsal_obj_handle *obj, const struct state_t *state,
+			    fsal_openflags_t flags, bool bypass)
 {
 	bool denied;
 
@@ -62,7 +62,10 @@ int cfs_nfs_check_share(struct fsal_obj_handle *obj, const struct state_t *state
 	pthread_rwlock_rdlock(&obj->obj_lock);
 	denied = FSAL_IS_ERROR(check_share_conflict(&cfs_nfs_object(obj)->share, flags, bypass));
 	pthread_rwlock_unlock(&obj->obj_lock);
-	return denied ? -ETXTBSY : 0;
+	if (denied)
+		return -ETXTBSY;
+	/* Ganesha lets the owner that it saw last pass, even after a chown by another client. */
+	return cfs_nfs_may_use(cfs_nfs_fs(), obj->fileid, flags == FSAL_O_READ ? R_OK : W_OK);
 }
 
 /* Replaces the state's share reservation. Only new flags can conflict. */

@@ -40,3 +40,11 @@ int cfs_nfs_access(struct claudefs *fs, uint64_t ino, int mode)
 
 	return rc == -EACCES && mode == R_OK ? claudefs_access(fs, &caller, ino, X_OK) : rc;
 }
+
+int cfs_nfs_may_use(struct claudefs *fs, uint64_t ino, int mode)
+{
+	struct claudefs_attr attr;
+	const int rc = claudefs_getattr(fs, &cfs_nfs_root, ino, &attr);
+
+	return rc || attr.uid == op_ctx->creds.caller_uid ? rc : cfs_nfs_access(fs, ino, mode);
+}

@@ -1,4 +1,5 @@
 """protocol.py: the checks of protocol.sh, in its directory. Speaks TAP."""
+import fcntl
 import os
 import signal
 import subprocess
@@ -101,6 +102,11 @@ def opens():
     mds.uid = 1001
     mds.open(handle, 1)
     same(status(mds.open, handle, 3), nfs41.ACCESS, "upgrading an open needs write permission")
+    taken = native("taken", "text", 0o600)
+    os.chown("a/taken", 1001, 1001)
+    mds.change(taken)
+    os.chown("a/taken", 1002, 1002)
+    same(status(mds.write, taken, b"x"), nfs41.ACCESS, "a former owner cannot write without an open")
     mds.uid = 0
     mds.open(handle, 1, 2, b"denier")
     same(status(mds.open, handle, 2, 0, b"writer"), nfs41.SHARE_DENIED, "a share reservation denies an open")
@@ -148,6 +154,14 @@ def data_server():
     same(status(server.commit, ds_handle), nfs41.IO, "and the client is sent to the metadata server")
 
 
+def lock_conflict():
+    handle = native("locked", "")
+    with open("a/locked", "w") as file:
+        fcntl.lockf(file, fcntl.LOCK_EX)
+        same(status(mds.test_lock, handle), nfs41.DENIED, "a native lock is seen")
+    same(eventually(lambda: status(mds.test_lock, handle) == 0), True, "until it is released")
+
+
 def layouts():
     files = [native(f"spread{i}", "") for i in range(32)]
 
@@ -166,6 +180,6 @@ def layouts():
 
 
 mds = Client(PORT["mds"])
-for check in layouts, data_server, opens, coherence, handles, verifiers:
+for check in layouts, data_server, opens, lock_conflict, coherence, handles, verifiers:
     check()
 print(f"1..{count}")

@@ -28,9 +28,9 @@ ganesha_kill9() {
 }
 ganesha_stop() {
 	local log=$T_DIR/$1/ganesha.log
-	if "$GANESHA" stop "$T_DIR/$1" && grep -q 'regular exit' "$log" && ! grep -q ':FSAL :CRIT' "$log"; then
+	if "$GANESHA" stop "$T_DIR/$1" && grep -q 'regular exit' "$log" && ! grep -qE ':FSAL :(CRIT|WARN)' "$log"; then
 		ok "gateway $1 ended well"
 	else
-		not_ok "gateway $1 ended well" "$(grep ':FSAL :CRIT' "$log"; tail -n 5 "$log")"
+		not_ok "gateway $1 ended well" "$(grep -E ':FSAL :(CRIT|WARN)' "$log"; tail -n 5 "$log")"
 	fi
 }

@@ -4,7 +4,7 @@ import socket
 import struct
 
 UNSTABLE, FILE_SYNC = 0, 2
-IO, ACCESS, STALE, LOCKED, SHARE_DENIED, LAYOUTUNAVAILABLE = 5, 13, 70, 10012, 10015, 10059
+IO, ACCESS, STALE, DENIED, LOCKED, SHARE_DENIED, LAYOUTUNAVAILABLE = 5, 13, 70, 10010, 10012, 10015, 10059
 ANONYMOUS = bytes(16)
 
 
@@ -127,6 +127,9 @@ class Client:
 
     def commit(self, handle):
         return self.on(handle, words(5) + hyper(0) + words(0)).take(8)
+
+    def test_lock(self, handle):
+        self.on(handle, words(13, 2) + hyper(0) + hyper(1) + self.id + opaque(b"locker"))
 
     def layout(self, handle):
         """Returns the data server's port and its handle of the file."""
