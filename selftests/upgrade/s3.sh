@@ -14,7 +14,7 @@ upgrade_begin
 s3_start fake
 released cluster_start 1G
 released cluster_mount a
-populate a
+populate a/data
 tier_write a/large 20
 cluster_sync a
 cluster_umount a
