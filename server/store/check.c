@@ -366,6 +366,13 @@ int cfs_store_check(struct cfs_dev *dev,
 		    void (*report)(void *arg, const struct cfs_store_finding *f), void *arg,
 		    struct cfs_store_checked *ret, char *errbuf, size_t errlen)
 {
+	return cfs_store_check_watched(dev, report, NULL, arg, ret, errbuf, errlen);
+}
+
+int cfs_store_check_watched(struct cfs_dev *dev, void (*report)(void *arg, const struct cfs_store_finding *f),
+			    void (*progress)(void *arg, uint64_t done_bytes, uint64_t total_bytes), void *arg,
+			    struct cfs_store_checked *ret, char *errbuf, size_t errlen)
+{
 	static const uint64_t offs[2] = { CFS_DISK_SB_OFF0, CFS_DISK_SB_OFF1 };
 	struct check *c = calloc(1, sizeof(*c));
 	uint8_t *buf = cfs_aligned_alloc(CFS_DISK_SEG_HDR_BLOCKS * BLK);
@@ -411,8 +418,11 @@ int cfs_store_check(struct cfs_dev *dev,
 		snprintf(errbuf, errlen, "the zones can not be listed: %s", strerror(-rc));
 		goto out;
 	}
-	for (uint32_t i = 0; i < st->n_segs; i++)
+	for (uint32_t i = 0; i < st->n_segs; i++) {
 		check_segment(c, i, buf);
+		if (progress)
+			progress(arg, (i + 1ull) * st->seg_blocks * BLK, (uint64_t)st->n_segs * st->seg_blocks * BLK);
+	}
 	if (st->zoned && cfs_zones_lost(st) != UINT32_MAX)
 		rc = check_journals(c);
 	if (rc) {

@@ -214,6 +214,10 @@ struct cfs_store_checked {
 int cfs_store_check(struct cfs_dev *dev,
 		    void (*report)(void *arg, const struct cfs_store_finding *f), void *arg,
 		    struct cfs_store_checked *ret, char *errbuf, size_t errlen);
+/* The same; progress() is called after each segment, with the bytes of the device that are behind it. */
+int cfs_store_check_watched(struct cfs_dev *dev, void (*report)(void *arg, const struct cfs_store_finding *f),
+			    void (*progress)(void *arg, uint64_t done_bytes, uint64_t total_bytes), void *arg,
+			    struct cfs_store_checked *ret, char *errbuf, size_t errlen);
 
 /* ---- the journal of one Raft group ------------------------------------------------------ */
 /*

@@ -18,6 +18,7 @@
 #include "cmd.h"
 #include "fsck_node.h"
 #include "fsck_s3.h"
+#include "progress.h"
 
 #include "server/cluster/config.h"
 #include "placement/map.h"
@@ -82,6 +83,7 @@ struct fsck {
 	size_t n_objects, cap_objects;
 	uint64_t extents, checked_bytes, garbage, garbage_bytes, told_ns;
 	uint8_t cluster[16];
+	struct progress bar;
 };
 
 CFS_PRINTF(3, 4) static void finding(struct fsck *f, const char *kind, const char *fmt, ...)
@@ -93,6 +95,7 @@ CFS_PRINTF(3, 4) static void finding(struct fsck *f, const char *kind, const cha
 	vsnprintf(text, sizeof(text), fmt, ap);
 	va_end(ap);
 	cmd_make_printable(text);
+	progress_hide(&f->bar);
 	if (!strcmp(kind, "error"))
 		f->errors++;
 	else if (!strcmp(kind, "fixed"))
@@ -142,6 +145,14 @@ static void on_store_finding(void *arg, const struct cfs_store_finding *s)
 		tell(arg, s, s->error, "");
 }
 
+static void on_store_progress(void *arg, uint64_t done_bytes, uint64_t total_bytes)
+{
+	struct fsck *f = arg;
+
+	if (!f->json)
+		progress_update(&f->bar, done_bytes, total_bytes);
+}
+
 static int check_targets(struct fsck *f, struct cfs_loop *loop)
 {
 	for (unsigned i = 0; i < CFS_NODE_TARGETS_MAX; i++) {
@@ -154,7 +165,9 @@ static int check_targets(struct fsck *f, struct cfs_loop *loop)
 			continue;
 		rc = cfs_dev_open(loop, f->cfg.targets[i], 0, &dev);
 		if (!rc)
-			rc = cfs_store_check(dev, on_store_finding, f, &c, err, sizeof(err));
+			rc = cfs_store_check_watched(dev, on_store_finding, on_store_progress, f, &c, err, sizeof(err));
+		progress_hide(&f->bar);
+		f->bar.start_ns = 0;
 		cfs_dev_close(dev);
 		if (rc)
 			return cmd_fail(FSCK_OPERATIONAL, "fsck", "%s: %s", f->cfg.targets[i],

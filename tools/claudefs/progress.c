@@ -2,9 +2,13 @@
 /* progress.c - see progress.h. The line fits in 80 columns. */
 #include "progress.h"
 
+#include "base/boottime.h"
 #include "cmd.h"
 
+#include <unistd.h>
+
 #define BAR_COLUMNS 24
+#define REDRAW_NS (100 * CFS_NSEC_PER_MSEC)
 
 void progress_draw(uint64_t done_bytes, uint64_t total_bytes, double seconds)
 {
@@ -23,4 +27,24 @@ void progress_draw(uint64_t done_bytes, uint64_t total_bytes, double seconds)
 void progress_erase(void)
 {
 	fputs("\r\033[K", stderr);
+}
+
+void progress_update(struct progress *p, uint64_t done_bytes, uint64_t total_bytes)
+{
+	const uint64_t now_ns = cfs_boot_ns();
+
+	if (!p->start_ns)
+		p->start_ns = now_ns;
+	if ((done_bytes < total_bytes && now_ns - p->drawn_ns < REDRAW_NS) ||
+	    !isatty(STDERR_FILENO))
+		return;
+	p->drawn_ns = now_ns;
+	progress_draw(done_bytes, total_bytes, (double)(now_ns - p->start_ns) / CFS_NSEC_PER_SEC);
+}
+
+void progress_hide(struct progress *p)
+{
+	if (p->drawn_ns)
+		progress_erase();
+	p->drawn_ns = 0;
 }

@@ -8,4 +8,12 @@
 void progress_draw(uint64_t done_bytes, uint64_t total_bytes, double seconds);
 void progress_erase(void);
 
+/* A bar that is redrawn at most ten times a second, and only on a terminal. Zeros: not started. */
+struct progress {
+	uint64_t start_ns, drawn_ns;
+};
+void progress_update(struct progress *p, uint64_t done_bytes, uint64_t total_bytes);
+/* Erases the bar before other output; the next update draws it again. */
+void progress_hide(struct progress *p);
+
 #endif
