@@ -83,10 +83,26 @@ static struct fuse_probe probe_fuse(void)
 	return p;
 }
 
+/* What enables a feature, by the reason for which it is missing. */
+static const char *remedy(const char *why)
+{
+	static const struct { const char *reason, *command; } remedies[] = {
+		{ "enable_uring=N", " (echo Y | tee /sys/module/fuse/parameters/enable_uring)" },
+		{ "claudefs_gate is not loaded", " (modprobe claudefs_gate)" },
+		{ "claudefs_fuse is not loaded", " (modprobe claudefs_fuse)" },
+	};
+
+	for (size_t i = 0; i < CFS_ARRAY_SIZE(remedies); i++)
+		if (strstr(why, remedies[i].reason))
+			return remedies[i].command;
+	return "";
+}
+
 static void check_fuse(struct report *r)
 {
 	struct fuse_probe p = probe_fuse();
-	struct line *l = add(r, "fuse", !p.err, p.err ? "needed to mount" : "the plain tier: every mount");
+	struct line *l = add(r, "fuse", !p.err, p.err == EPERM ? "needed to mount (sudo claudefs doctor)" :
+			     p.err ? "needed to mount (modprobe fuse)" : "the plain tier: every mount");
 	bool expires;
 
 	l->required = true;
@@ -108,7 +124,8 @@ static void check_fuse(struct report *r)
 		int rc = p.err ? -p.err : cfs_tier_probe(cfs_all_tiers[i], &p.env, why, sizeof(why));
 
 		snprintf(feature, sizeof(feature), "tier %s", cfs_tier_name(i));
-		l = add(r, feature, !rc, gives);
+		l = add(r, feature, !rc, "");
+		snprintf(l->note, TEXT_MAX, "%s%s", gives, remedy(why));
 		snprintf(l->kernel, TEXT_MAX, "%s", p.err ? "not known" : why[0] ? why : rc ? strerror(-rc) : "yes");
 	}
 }
@@ -147,7 +164,8 @@ static void check_io_uring(struct report *r)
 		plain = true;
 		io_uring_queue_exit(&ring);
 	}
-	l = add(r, "io_uring", !rc || plain, "the server's network and disk");
+	l = add(r, "io_uring", !rc || plain, rc == -EPERM && !plain ? "needed by the server (sysctl kernel.io_uring_disabled=0)" :
+		"the server's network and disk");
 	l->required = true;
 	snprintf(l->kernel, TEXT_MAX, "%s", !rc ? "yes, deferred task work" : plain ? "yes, older" : strerror(-rc));
 }
@@ -163,7 +181,8 @@ static void check_rest(struct report *r)
 	l = add(r, "sched_ext", have || at_work, have || at_work ? "claudefsd --sched: metadata goes before bulk work" : word);
 	snprintf(l->kernel, TEXT_MAX, "%s", at_work ? "yes, at work" : have ? "yes" : "no");
 	have = dir_has("/dev", "ng");
-	l = add(r, "nvme passthrough", have, "NVMe drives by commands of our own: claudefs device ls");
+	l = add(r, "nvme passthrough", have, have ? "NVMe drives by commands of our own: claudefs device ls" :
+		"needs an NVMe drive and its driver (modprobe nvme)");
 	snprintf(l->kernel, TEXT_MAX, "%s", have ? "generic devices present" : "no /dev/ng*");
 }
 
