@@ -34,6 +34,7 @@ install: all				## into DESTDIR, below PREFIX=/usr/local
 	$(call put,$(SHAREDIR)/fish/vendor_completions.d,$(wildcard tools/completion/*.fish),644)
 	$(call put,$(SHAREDIR)/doc/claudefs,LICENSE $(wildcard LICENSES/*.txt README.md),644)
 	$(call put,$(SHAREDIR)/doc/claudefs/examples,$(wildcard docs/*.example) $(SRC_examples),644)
+	$(call put,$(SHAREDIR)/doc/claudefs/examples,$(wildcard monitoring/alerts.yml monitoring/*.json),644)
 	$(call put,$(SHAREDIR)/doc/claudefs,$(wildcard docs/*.md),644)
 	install -D -m 755 systemd/claudefs-generator.sh $(DESTDIR)$(GENERATORDIR)/claudefs-generator
 	$(if $(UNIT_FILES),install -d $(DESTDIR)$(UNITDIR))

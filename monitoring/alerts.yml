@@ -1,0 +1,99 @@
+# Prometheus alert rules for ClaudeFS servers and mounts; see docs/monitoring.md.
+groups:
+  - name: claudefs
+    rules:
+      - alert: ClaudeFSExporterDown
+        expr: up{job=~"claudefs.*"} == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not answer scrapes."
+      - alert: ClaudeFSServerNotServing
+        expr: claudefs_server_serving == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has no quorum, or has not finished starting."
+      - alert: ClaudeFSUnavailable
+        expr: claudefs_health_unavailable == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Some data is unavailable. Run claudefs health."
+      - alert: ClaudeFSDataLost
+        expr: claudefs_health_objects{state="lost"} > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "Objects have no intact replica. claudefs health names the files."
+      - alert: ClaudeFSUnhealthy
+        expr: claudefs_health_ok == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The cluster is not healthy. Run claudefs health."
+      - alert: ClaudeFSTargetDown
+        expr: claudefs_target_up == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Target {{ $labels.target }} is down."
+      - alert: ClaudeFSChecksumErrors
+        expr: increase(claudefs_target_checksum_errors_total[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Target {{ $labels.target }} returned corrupt data."
+      - alert: ClaudeFSDeviceErrors
+        expr: increase(claudefs_target_device_errors_total[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "The device of target {{ $labels.target }} fails requests."
+      - alert: ClaudeFSLowSpace
+        expr: claudefs_space_free_bytes / claudefs_space_total_bytes < 0.1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Less than 10% of the space is free."
+      - alert: ClaudeFSLeaderChanges
+        expr: changes(claudefs_raft_term[15m]) > 3
+        labels: {severity: warning}
+        annotations:
+          summary: "The metadata servers hold repeated elections."
+      - alert: ClaudeFSCertificateExpires
+        expr: claudefs_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "The certificate of {{ $labels.instance }} expires within 14 days."
+      - alert: ClaudeFSS3Failing
+        expr: claudefs_s3_failing == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Requests to S3 fail. Run claudefs s3 status."
+      - alert: ClaudeFSS3Damaged
+        expr: claudefs_s3_damaged_blobs > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "Blobs in S3 are missing or corrupt. claudefs health names the files."
+      - alert: ClaudeFSS3RecoveryPointOld
+        expr: claudefs_s3_recovery_point_age_seconds > 6 * 3600
+          and claudefs_s3_recovery_point_current == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The bucket lacks changes, and its newest recovery point is over 6 hours old."
+      - alert: ClaudeFSMountDisconnected
+        expr: claudefs_session_live == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "The mount {{ $labels.mount }} has no session."
+      - alert: ClaudeFSMountEvicted
+        expr: increase(claudefs_sessions_lost_total[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "The mount {{ $labels.mount }} lost its session and its locks."
+      - alert: ClaudeFSDirtyDataLost
+        expr: increase(claudefs_data_files_lost_total[15m]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "The mount {{ $labels.mount }} could not write back dirty data."
