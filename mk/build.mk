@@ -15,7 +15,7 @@ CPPFLAGS_ALL = -D_GNU_SOURCE= -D_FILE_OFFSET_BITS=64 -I. -Iinclude -Iuser $(DEPS
 CFLAGS_ALL = -std=gnu11 $(WARN) -g -fPIC -fno-semantic-interposition -fno-omit-frame-pointer -pthread $(FLAGS_$(VARIANT)) $(CFLAGS)
 LDFLAGS_ALL = -pthread $(filter -fsanitize=%,$(FLAGS_$(VARIANT))) -Wl,--as-needed $(LDFLAGS)
 FAST_LINKER := $(if $(shell command -v ld.gold),-fuse-ld=gold)
-LDLIBS_ALL = $(DEPS_LIBS) -llmdb -lisal -lxxhash -linih -ljansson -lgnutls -lcurl -lexpat -lnuma -lnvme -lblkid -lelf -lz -ldl -lm $(LDLIBS)
+LDLIBS_ALL = $(DEPS_LIBS) -llmdb -lisal -lxxhash -linih -ljansson -lgnutls -lcurl -lexpat -lmicrohttpd -lnuma -lnvme -lblkid -lelf -lz -ldl -lm $(LDLIBS)
 
 FLAGS_release := -O2
 # -g1 keeps the line numbers of reports. For a debugger, build with CFLAGS=-g2.

@@ -14,11 +14,12 @@ export LC_ALL=C DEBIAN_FRONTEND=noninteractive PATH=$PATH:/usr/sbin:/sbin
 packages=(gcc make clang libclang-rt-dev libc6-dev linux-libc-dev meson ninja-build pkg-config dpkg-dev
 	ca-certificates liblmdb-dev libisal-dev libcmocka-dev libinih-dev libjansson-dev libxxhash-dev libnuma-dev
 	libelf-dev zlib1g-dev libattr1-dev libacl1-dev libnvme-dev libblkid-dev libgnutls28-dev acl attr scdoc fuse3
-	libibverbs-dev librdmacm-dev ibverbs-providers libcurl4-gnutls-dev libexpat1-dev)
+	libibverbs-dev librdmacm-dev ibverbs-providers libcurl4-gnutls-dev libexpat1-dev libmicrohttpd-dev)
 optional=(clang-19 bpftool)             # BPF programs want them; absent on other releases
 gate_packages=(sqlite3 rsync fio git tar util-linux procps iproute2 e2fsprogs attr python3 openssl curl
 	clang-format clang-tidy shellcheck python3-markdown-it)
-test_packages=(postgresql stress-ng xfsprogs btrfs-progs dmsetup iperf3 perftest) # the other lanes
+test_packages=(postgresql stress-ng xfsprogs btrfs-progs dmsetup iperf3 perftest prometheus chromium chromium-driver
+	python3-selenium) # the other lanes
 
 dl=$PWD/build/dl prefix=$PWD/build/deps
 stamp=$prefix/stamp-packages

@@ -22,6 +22,7 @@
 #include "server/meta/numa.h"
 #include "server/cluster/raft_log.h"
 #include "server/data_threads.h"
+#include "obs/http.h"
 #include "server/metrics.h"
 #include "server/options.h"
 #include "server/process.h"
@@ -298,9 +299,11 @@ static int start(struct server *s)
 		if (s->targets[i].dev && s->targets[i].dev == cfs_node_journal_dev(s->node))
 			s->journal = s->targets[i].path;
 	if (s->config.metrics_port) {
-		rc = cfs_server_metrics_start(s->config.metrics_port, s->loop, &s->metrics);
+		const char *address = s->config.metrics_address ?: CFS_HTTP_LOOPBACK;
+
+		rc = cfs_server_metrics_start(address, s->config.metrics_port, s->loop, &s->metrics);
 		if (rc)
-			return cfs_process_complain(&s->process, "cannot serve metrics on 127.0.0.1:%u: %s", s->config.metrics_port, strerror(-rc));
+			return cfs_process_complain(&s->process, "cannot serve metrics on %s:%u: %s", address, s->config.metrics_port, strerror(-rc));
 	}
 	s->watch = (struct cfs_watch){ .clock = s->clock, .targets = s->targets, .n_targets = s->n_targets,
 				       .back = on_back, .arg = s };

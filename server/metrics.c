@@ -8,12 +8,15 @@
 #include "obs/prom.h"
 #include "ring/loop.h"
 #include "server/cluster/node.h"
+#include "server/cluster/overview.h"
+#include "server/web/assets.h"
 #include "base/cond.h"
 
 #include <errno.h>
 #include <jansson.h>
 #include <pthread.h>
 #include <stdlib.h>
+#include <string.h>
 #include <time.h>
 
 #define WAIT_S 2	/* for the loop, which may be busy */
@@ -23,7 +26,8 @@ struct cfs_server_metrics {
 	struct cfs_http *http;
 	pthread_mutex_t lock;
 	pthread_cond_t done;
-	bool wanted, stopping;
+	char *(*wanted)(struct cfs_node *node);	/* makes the document that is waited for */
+	bool stopping;
 	char *status;			/* what the loop's thread made; taken by the page's */
 };
 
@@ -189,28 +193,51 @@ char *cfs_server_metrics_page(const char *status, size_t *ret_len)
 }
 
 /* on the page's thread */
-static char *page(void *arg, size_t *ret_len)
+static char *fetch(struct cfs_server_metrics *m, char *(*make)(struct cfs_node *node))
 {
-	struct cfs_server_metrics *m = arg;
-	char *status, *text = NULL;
+	char *status;
 	struct timespec until = cfs_cond_after(WAIT_S * 1000);
 	bool left = true;
 
 	pthread_mutex_lock(&m->lock);
-	m->wanted = true;
+	m->wanted = make;
 	if (!m->stopping)
 		cfs_loop_stop(m->loop); /* after wanted is set: whoever runs the loop looks at it when that returns */
 	while (!m->status && !m->stopping && left)
 		left = cfs_cond_wait(&m->done, &m->lock, &until);
-	m->wanted = false;
+	m->wanted = NULL;
 	status = m->status;
 	m->status = NULL;
 	pthread_mutex_unlock(&m->lock);
-	if (status)
-		text = cfs_server_metrics_page(status, ret_len);
+	return status;
+}
+
+static char *page(void *arg, size_t *ret_len)
+{
+	char *status = fetch(arg, cfs_node_status);
+	char *text = status ? cfs_server_metrics_page(status, ret_len) : NULL;
+
 	free(status);
 	return text;
 }
+
+static char *overview(void *arg, size_t *ret_len)
+{
+	char *text = fetch(arg, cfs_node_overview);
+
+	*ret_len = text ? strlen(text) : 0;
+	return text;
+}
+
+static const struct cfs_http_route routes[] = {
+	{ "/metrics", CFS_HTTP_PROMETHEUS, page, NULL },
+	{ "/", CFS_HTTP_PROMETHEUS, page, NULL },
+	{ "/status", "text/html; charset=utf-8", NULL, cfs_web_html },
+	{ "/status.css", "text/css; charset=utf-8", NULL, cfs_web_css },
+	{ "/status.js", "text/javascript; charset=utf-8", NULL, cfs_web_js },
+	{ "/status.json", "application/json", overview, NULL },
+	{ 0 },
+};
 
 void cfs_server_metrics_serve(struct cfs_server_metrics *m, struct cfs_node *node)
 {
@@ -218,13 +245,13 @@ void cfs_server_metrics_serve(struct cfs_server_metrics *m, struct cfs_node *nod
 		return;
 	pthread_mutex_lock(&m->lock);
 	if (m->wanted && !m->status) {
-		m->status = cfs_node_status(node);
+		m->status = m->wanted(node);
 		pthread_cond_signal(&m->done);
 	}
 	pthread_mutex_unlock(&m->lock);
 }
 
-int cfs_server_metrics_start(uint16_t port, struct cfs_loop *loop, struct cfs_server_metrics **ret_m)
+int cfs_server_metrics_start(const char *address, uint16_t port, struct cfs_loop *loop, struct cfs_server_metrics **ret_m)
 {
 	struct cfs_server_metrics *m = calloc(1, sizeof(*m));
 	int rc;
@@ -234,7 +261,7 @@ int cfs_server_metrics_start(uint16_t port, struct cfs_loop *loop, struct cfs_se
 	m->loop = loop;
 	pthread_mutex_init(&m->lock, NULL);
 	cfs_cond_init(&m->done);
-	rc = cfs_http_start(port, page, m, &m->http);
+	rc = cfs_http_start(address, port, routes, m, &m->http);
 	if (rc)
 		cfs_server_metrics_stop(m);
 	else

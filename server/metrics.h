@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * metrics.h - the server's metrics for Prometheus, on a port of the loopback interface (metrics_port in the configuration). Names
+ * metrics.h - the server's metrics for Prometheus and its status page (metrics_port in the configuration). Names
  * and meaning: docs/observability.md.
  *
  * The page is made on a thread of its own from the node's STATUS document, which only the loop's thread may make: the page's thread asks for
@@ -17,7 +17,7 @@ struct cfs_node;
 struct cfs_server_metrics;
 
 /* 0, or -errno of the port. The loop must be running, or about to */
-int cfs_server_metrics_start(uint16_t port, struct cfs_loop *loop, struct cfs_server_metrics **ret_m);
+int cfs_server_metrics_start(const char *address, uint16_t port, struct cfs_loop *loop, struct cfs_server_metrics **ret_m);
 /* on the loop's thread: hand out the document if it was asked for */
 void cfs_server_metrics_serve(struct cfs_server_metrics *m, struct cfs_node *node);
 /* before the node is stopped; NULL is fine */

@@ -96,6 +96,16 @@ static void evict_one(struct cfs_data *d)
 	pthread_mutex_unlock(&d->lock);
 }
 
+void cfs_data_uncache(struct cfs_client *c, uint64_t ino)
+{
+	struct cfs_data *d = cfs_data_find(c, ino);
+
+	if (!d)
+		return;
+	evict_one(d);
+	cfs_data_put(d);
+}
+
 void cfs_data_evict(struct cfs_data_ctx *g, uint64_t cached_goal, uint64_t mem_goal)
 {
 	struct cfs_data *v[64];

@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "client/core/client.h"
 #include "client/core/persist.h"
+#include "client/data/data.h"
 #include "client/mount/drain.h"
 #include "client/mount/holder.h"
 #include "client/mount/mount.h"
@@ -177,6 +178,16 @@ static json_t *do_await_exit(const struct request *r)
 	return report_at(r, CFS_DRAIN_EXIT);
 }
 
+static json_t *do_uncache(const struct request *r)
+{
+	if (r->argc != 2)
+		return error("usage: uncache INODE");
+	if (!r->owner)
+		return error("only root and the mount's owner may evict cached data");
+	cfs_data_uncache(r->k->c, strtoull(r->argv[1], NULL, 10));
+	return json_object();
+}
+
 static json_t *do_warmup(const struct request *r)
 {
 	int rc;
@@ -193,7 +204,8 @@ static const struct {
 	const char *name;
 	json_t *(*run)(const struct request *r);	/* NULL: the connection is not ours any more */
 } verbs[] = { { "status", do_status }, { "tier", do_tier }, { "upgrade", do_upgrade }, { "top", do_top }, { "trace", do_trace },
-	      { "unstored", do_unstored }, { "drain", do_drain }, { "await-exit", do_await_exit }, { "warmup", do_warmup } };
+	      { "unstored", do_unstored }, { "drain", do_drain }, { "await-exit", do_await_exit }, { "warmup", do_warmup },
+	      { "uncache", do_uncache } };
 
 static json_t *obey(struct cfs_control *k, int fd, char *line)
 {

@@ -10,6 +10,7 @@
  *   drain                 the same, after write-back has finished or stalled
  *   await-exit            the same, when the mount has ended
  *   warmup                the connection stays: ranges of files are fetched into the cache (warmup.h); for root and the owner
+ *   uncache INODE         evicts a file's clean data from the cache; for root and the owner
  *   top                   the connection stays: a line with a sample of counters, and one more for each line that comes (observe.h)
  *   trace PID INODE       the connection stays: a line for each request as it ends; 0 is any
  */

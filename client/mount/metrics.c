@@ -117,6 +117,12 @@ static char *page(void *arg, size_t *ret_len)
 	return cfs_metrics_page(m->c, m->o, ret_len);
 }
 
+static const struct cfs_http_route routes[] = {
+	{ "/metrics", CFS_HTTP_PROMETHEUS, page, NULL },
+	{ "/", CFS_HTTP_PROMETHEUS, page, NULL },
+	{ 0 },
+};
+
 int cfs_metrics_start(struct cfs_client *c, const struct cfs_mount_opts *o, struct cfs_metrics **ret_m)
 {
 	struct cfs_metrics *m = calloc(1, sizeof(*m));
@@ -126,7 +132,7 @@ int cfs_metrics_start(struct cfs_client *c, const struct cfs_mount_opts *o, stru
 		return -ENOMEM;
 	m->c = c;
 	m->o = o;
-	rc = cfs_http_start((uint16_t)o->metrics_port, page, m, &m->http);
+	rc = cfs_http_start(CFS_HTTP_LOOPBACK, (uint16_t)o->metrics_port, routes, m, &m->http);
 	if (rc)
 		free(m);
 	else

@@ -32,6 +32,8 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 *claudefs* target add|drain _ID_ [_SERVER_]++
 *claudefs* target remove [--force] _ID_ [_SERVER_]++
 *claudefs* target weight _ID_ _SIZE_|auto [_SERVER_]++
+*claudefs* client ls [--json] [--tls _DIR_] [_SERVER_]++
+*claudefs* client evict [--tls _DIR_] _ID_ [_SERVER_]++
 *claudefs* cert init [--days _N_] _CA_++
 *claudefs* cert issue [--days _N_] _CA_ server|admin _NAME_ _DIR_++
 *claudefs* cert issue [--days _N_] [--read-only] [--root-squash] [--confine _PATH_] _CA_ client _NAME_ _DIR_++
@@ -48,6 +50,7 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 *claudefs* top [--once] [--interval _SECONDS_] [--json] [--tls _DIR_] _MOUNTPOINT_|_HOST:PORT_++
 *claudefs* trace [--count _N_] [--json] _PATH_|_PID_++
 *claudefs* doctor [--config _FILE_] [--json]++
+*claudefs* bench [--seconds _N_] [--jobs _N_] [--size _SIZE_] [--json] _DIR_++
 *claudefs* fsck [--repair] [--no-s3 | --read-s3] [--json] --config _FILE_
 
 # VERBS
@@ -184,6 +187,10 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 	undoes *drain* or *remove*. A removed target stays listed until its server starts without it.
 	*weight* gives a target the share of data that one of _SIZE_ would get; *auto* is its size.
 
+*client* *ls* | *evict* _ID_
+	*ls* lists the clients' sessions. *evict* closes one, which releases its locks and leases
+	within one lease time; a running client then opens a new one. See docs/monitoring.md.
+
 *member* *ls* | *add* _ID_@_HOST:PORT_ | *remove* _ID_ | *copies* _N_
 	*ls* shows the metadata servers as the addressed one sees them, and needs no quorum. *add* and
 	*remove* are those of *node*. *copies* raises the number of replicas of each object.
@@ -280,12 +287,20 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 	If _FILE_ (default /etc/claudefs/claudefsd.conf) has an [s3] section, it also tries the
 	bucket, as *claudefsd --check-config* does.
 
+*bench* _DIR_
+	Measures writes, reads, fsync and metadata operations in a temporary directory below _DIR_,
+	for *--seconds* (default 60) with *--jobs* threads (1 to 64, default 4). It writes at most
+	*--size* (default 8G) and a quarter of the free space. *--json* prints _operations_, _bytes_,
+	_seconds_, _p50\_us_, _p99\_us_ and _fetched\_bytes_ for each workload. Exits 1 if an
+	operation fails or returns wrong data.
+
 *fsck*
 	Checks a stopped server: the consistency of the metadata, the checksums of every object, and
 	the references between the two in both directions. It names the files that have lost data.
 	*--repair* fixes unambiguous errors: wrong counts and unreferenced objects. In a cluster,
 	*fsck* checks one server and repairs nothing, because the other servers hold the missing
-	data. The target's lock prevents a check of a running server.
+	data. The target's lock prevents a check of a running server. On a terminal, a progress bar
+	follows the scan of each target.
 
 	With data in S3, it also compares the presence, size and index of every blob with the
 	metadata. *--read-s3* downloads all live data as well and verifies its checksums. *--no-s3*

@@ -47,7 +47,7 @@ about twice the size of the metadata.
 	error, warning, info (default) or debug.
 
 *--metrics-port* _PORT_
-	Serve Prometheus metrics on 127.0.0.1 at this port.
+	Serve Prometheus metrics and the status page on this port, by default on 127.0.0.1.
 
 *--sched* auto | ext | off
 	Run the server's threads under its own sched_ext scheduler (Linux 6.13 or newer), which

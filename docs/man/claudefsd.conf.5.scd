@@ -85,8 +85,11 @@ Quote the whole name, or rename the file.
 	Default: info.
 
 *metrics_port* = _NUMBER_
-	Serve Prometheus metrics at /metrics on 127.0.0.1 at this port (docs/observability.md).
-	Default: none.
+	Serve Prometheus metrics at /metrics and a status page at /status on this port
+	(docs/monitoring.md). Default: none.
+
+*metrics_address* = _ADDRESS_
+	The IP address for *metrics_port*, which has no authentication. Default: 127.0.0.1.
 
 *sched* = auto | ext | off
 	The server's sched_ext scheduler; see *claudefsd*(8). Default: auto.

@@ -124,7 +124,8 @@ defaults to 9510. With _SUBDIR_, only that directory is mounted (root only). In 
 
 *cache=strict*, *cache=cto*, *cache=none*
 	*strict* (default) caches under leases, so every client sees the latest state. *none* sends
-	every operation to the server.
+	every metadata operation to the server and bypasses the page cache; the client still caches
+	file data under leases.
 
 	*cto* lets the kernel read cached files and write new files by passthrough, without the
 	module claudefs_gate. Their data then has close-to-open consistency, as in *nfs*(5): an open

@@ -73,6 +73,8 @@ cat >expected <<-END
 	map                   ok      ok      ok      ok      ok      ok      ok      ok
 	member:list           ok      ok      ok      ok      ok      ok      EACCES  EACCES
 	member:drain          ENOENT  ENOENT  EACCES  EACCES  EACCES  EACCES  EACCES  EACCES
+	client:list           ok      ok      EACCES  EACCES  EACCES  EACCES  EACCES  EACCES
+	client:evict          ENOENT  ENOENT  EACCES  EACCES  EACCES  EACCES  EACCES  EACCES
 	s3:status             EOPNOTSUPP EOPNOTSUPP EOPNOTSUPP EOPNOTSUPP EOPNOTSUPP EOPNOTSUPP EACCES EACCES
 	s3:evict              EOPNOTSUPP EOPNOTSUPP EACCES EACCES EACCES EACCES EACCES  EACCES
 	other-opcodes         0       0       0       0       0       0       0       0

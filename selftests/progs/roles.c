@@ -335,6 +335,12 @@ static void administration(struct peer *p)
 	show(p, "member:drain",
 	     REQUEST(CFS_OP_MEMBER, struct cfs_member_req, "", .member = LE64(99),
 		     .action = LE32(CFS_MEMBER_TARGET_DRAIN)));
+	show(p, "client:list",
+	     REQUEST(CFS_OP_MEMBER, struct cfs_member_req, "",
+		     .action = LE32(CFS_MEMBER_CLIENT_LIST)));
+	show(p, "client:evict",
+	     REQUEST(CFS_OP_MEMBER, struct cfs_member_req, "",
+		     .action = LE32(CFS_MEMBER_CLIENT_EVICT)));
 	show(p, "s3:status",
 	     REQUEST(CFS_OP_S3, struct cfs_s3_req, "", .action = LE32(CFS_S3_STATUS)));
 	show(p, "s3:evict",

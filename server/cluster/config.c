@@ -58,6 +58,7 @@ void cfs_config_free(struct cfs_config *c)
 	free(c->tls);
 	free(c->rack);
 	free(c->pid_file);
+	free(c->metrics_address);
 	free(c->log_file);
 	for (unsigned i = 0; i < c->n_members; i++)
 		free(c->members[i].addr);
@@ -250,6 +251,8 @@ static const char *set(struct cfs_config *c, const char *key, const char *value)
 		return set_path(&c->log_file, value);
 	if (!strcmp(key, "log_level"))
 		return set_level(&c->log_level, value);
+	if (!strcmp(key, "metrics_address"))
+		return cfs_config_ip(value) ?: set_text(&c->metrics_address, value);
 	if (!strcmp(key, "metrics_port")) {
 		why = cfs_config_number(&v, value, 1, 65535, false);
 		if (!why)

@@ -2,6 +2,7 @@
 /* config_value.c - see config_value.h. */
 #include "server/cluster/config_value.h"
 
+#include <arpa/inet.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -33,4 +34,13 @@ const char *cfs_config_switch(bool *ret_off, const char *value)
 		return "it must be on or off";
 	*ret_off = !strcasecmp(value, "off");
 	return NULL;
+}
+
+const char *cfs_config_ip(const char *value)
+{
+	struct in6_addr addr;
+
+	if (inet_pton(AF_INET, value, &addr) == 1 || inet_pton(AF_INET6, value, &addr) == 1)
+		return NULL;
+	return "not an IP address, such as 0.0.0.0 or ::1";
 }

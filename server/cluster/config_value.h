@@ -9,6 +9,8 @@
 /* A number from @min to @max. With @size, anything that cfs_size_parse() accepts. */
 const char *cfs_config_number(uint64_t *dst, const char *value, uint64_t min, uint64_t max,
 			      bool size);
+/* A numeric IPv4 or IPv6 address. */
+const char *cfs_config_ip(const char *value);
 /* "on" or "off". */
 const char *cfs_config_switch(bool *ret_off, const char *value);
 

@@ -6,6 +6,7 @@
  * The node counts the requests that a connection has in flight, its own and the shard's: whoever
  * sends a reply does so as a cfs_caller or through the connection's shim.
  */
+#include "server/cluster/clients.h"
 #include "server/cluster/node_i.h"
 
 #include <errno.h>
@@ -402,6 +403,9 @@ static void on_member(struct node_conn *nc, const struct cfs_msg *msg)
 	} else if (!lists && action != CFS_MEMBER_OK_TO_STOP && !may(nc, CFS_CERT_ADMIN)) {
 		status = EACCES;
 		strcpy(why, "that takes the certificate of an admin or a server");
+	} else if (action == CFS_MEMBER_CLIENT_LIST || action == CFS_MEMBER_CLIENT_EVICT) {
+		cfs_node_clients_request(nc->n, &nc->caller, &msg->hdr, &req);
+		return;
 	} else {
 		status = cfs_node_member_change(nc->n, &req, why);
 	}

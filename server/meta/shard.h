@@ -110,9 +110,14 @@ struct cfs_shard_stat {
 void cfs_shard_stat(struct cfs_shard *s, struct cfs_shard_stat *ret);
 
 /**
- * cfs_shard_json() - the same for scripts and people, and each session (as many as fit): one JSON object, NUL-terminated.
+ * cfs_shard_json() - the same for scripts and people, and each session from @first_id on (as many as fit): one JSON object, NUL-terminated.
  * Return: its length, or -ENOSPC.
  */
-int cfs_shard_json(struct cfs_shard *s, char *buf, size_t len);
+int cfs_shard_json(struct cfs_shard *s, uint64_t first_id, char *buf, size_t len);
+
+/* Whether it leads, and has loaded the sessions of the state. */
+bool cfs_shard_knows_sessions(const struct cfs_shard *s);
+/* Stops renewing a session's leases, and closes it when they have expired. False: there is no such session. */
+bool cfs_shard_evict(struct cfs_shard *s, uint64_t session);
 
 #endif

@@ -97,6 +97,7 @@ struct shard_sess {
 	bool reclaimed;
 	bool leases_known;	/* it did not miss this leader's grace period */
 	bool lock_refused;	/* since its last heartbeat: somebody was, because of one of its locks */
+	bool evicting;		/* by the administrator: its heartbeats are not answered */
 	bool fencing;		/* the entry that closes it is on its way: nothing is renewed any more */
 	char *name;
 	struct cfs_rights rights; /* known once a connection is bound */

@@ -210,7 +210,7 @@ void sess_heartbeat(struct cfs_shard *s, struct shard_conn *c, const struct cfs_
 	/* a heartbeat that was delayed on a replaced connection reports an old grant */
 	bool grant = cfs_le32_to_cpu(msg->hdr.body_len) == sizeof(req) && (c == c->sess->cb || !c->sess->cb);
 
-	if (overdue(s, c->sess) || holds_up_grace(s, c->sess))
+	if (c->sess->evicting || overdue(s, c->sess) || holds_up_grace(s, c->sess))
 		return; /* silence: its deadline stands */
 	c->sess->deadline_ns = s->now_ns + s->lease_ns;
 	c->sess->lock_refused = false;
@@ -271,7 +271,9 @@ void sess_sweep(struct cfs_shard *s)
 		break_resend(s, sess, false);
 		if (s->now_ns < sess->deadline_ns + drift_ns)
 			continue;
-		if (waited_for(sess))
+		if (sess->evicting)
+			why = "was evicted by the administrator";
+		else if (waited_for(sess))
 			why = "did not answer a recall";
 		else if (sess->lock_refused || lock_awaited(s, sess))
 			why = "holds locks that others want";
@@ -286,6 +288,20 @@ void sess_sweep(struct cfs_shard *s)
 		cfs_info("shard %u: grace ends: not every session has come back", s->p.shard);
 		s->grace = false;
 	}
+}
+
+bool cfs_shard_knows_sessions(const struct cfs_shard *s)
+{
+	return s->leader && s->ready;
+}
+
+bool cfs_shard_evict(struct cfs_shard *s, uint64_t session)
+{
+	struct shard_sess *sess = sess_find(s, session);
+
+	if (sess)
+		sess->evicting = true;
+	return sess;
 }
 
 void sess_end_grace_if_complete(struct cfs_shard *s)

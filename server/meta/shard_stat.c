@@ -41,10 +41,10 @@ static void put_string(struct cfs_builder *b, const char *str)
 	for (; *str && !b->err; str++) {
 		unsigned char ch = (unsigned char)*str;
 
-		if (ch == '"' || ch == '\\')
-			put(b, "\\%c", ch);
-		else if (ch < 0x20 || ch >= 0x7f)
-			put(b, "\\u%04x", ch);
+		if (ch == '"')
+			put(b, "\\\"");
+		else if (ch < 0x20 || ch >= 0x7f || ch == '\\')
+			put(b, "\\\\x%02x", ch);
 		else
 			put(b, "%c", ch);
 	}
@@ -60,13 +60,16 @@ static void put_session(struct cfs_builder *b, const struct cfs_shard *s, const 
 		recalls++;
 	put(b, "{\"id\":%" PRIu64 ",\"name\":", sess->id);
 	put_string(b, sess->name);
+	put(b, ",\"address\":");
+	put_string(b, cfs_list_empty(&sess->conns) ? "" : cfs_list_first(&sess->conns, struct shard_conn, sess_link)->conn->peer);
+	put(b, ",\"state\":\"%s\"", sess->evicting || sess->fencing ? "evicting" : left_ns < 0 ? "expired" : "live");
 	put(b, ",\"connections\":%u,\"callback\":%s,\"requests\":%u,\"leases\":%" PRIu64 ",\"recalls\":%u,\"deadline_ms\":%"
 	       PRId64 ",\"fencing\":%s}",
 	    sess->n_conns, sess->cb ? "true" : "false", sess->n_ops, sess->leases.n, recalls,
 	    left_ns / (int64_t)CFS_NSEC_PER_MSEC, sess->fencing ? "true" : "false");
 }
 
-int cfs_shard_json(struct cfs_shard *s, char *buf, size_t len)
+int cfs_shard_json(struct cfs_shard *s, uint64_t first_id, char *buf, size_t len)
 {
 	const size_t tail = sizeof("],\"sessions_left_out\":18446744073709551615}");
 	struct cfs_shard_stat st;
@@ -100,11 +103,13 @@ int cfs_shard_json(struct cfs_shard *s, char *buf, size_t len)
 	if (b.err)
 		return -ENOSPC;
 	cfs_list_for_each(pos, &s->sess_list) {
+		const struct shard_sess *sess = cfs_list_entry(pos, struct shard_sess, link);
 		size_t before = b.len;
 
-		if (pos != s->sess_list.next)
-			put(&b, ",");
-		put_session(&b, s, cfs_list_entry(pos, struct shard_sess, link));
+		if (sess->id >= first_id) {
+			put(&b, "%s", buf[before - 1] == '[' ? "" : ",");
+			put_session(&b, s, sess);
+		}
 		if (b.err) {
 			b.len = before;
 			break;

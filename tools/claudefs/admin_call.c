@@ -132,6 +132,18 @@ static void print_row(const struct cmd_column *columns, const json_t *row)
 	}
 }
 
+void cmd_print_rows(const struct cmd_column *columns, const json_t *rows, bool json)
+{
+	if (json) {
+		json_dumpf(rows, stdout, JSON_INDENT(1));
+		putchar('\n');
+		return;
+	}
+	print_row(columns, NULL);
+	for (size_t i = 0; i < json_array_size(rows); i++)
+		print_row(columns, json_array_get(rows, i));
+}
+
 int cmd_admin_list(const char *verb, const char *server, enum cfs_member_action action,
 		   const struct cmd_column *columns, bool json)
 {
@@ -140,14 +152,7 @@ int cmd_admin_list(const char *verb, const char *server, enum cfs_member_action 
 
 	if (cmd_admin_call(verb, server, &req, "", &rows))
 		return CMD_FAIL;
-	if (json) {
-		json_dumpf(rows, stdout, JSON_INDENT(1));
-		putchar('\n');
-	} else {
-		print_row(columns, NULL);
-		for (size_t i = 0; i < json_array_size(rows); i++)
-			print_row(columns, json_array_get(rows, i));
-	}
+	cmd_print_rows(columns, rows, json);
 	json_decref(rows);
 	return CMD_OK;
 }

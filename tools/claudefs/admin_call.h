@@ -39,6 +39,7 @@ struct cmd_column {
 	enum cmd_column_kind kind;
 	int width;
 };
+void cmd_print_rows(const struct cmd_column *columns, const struct json_t *rows, bool json);
 /* Fetches a list and prints it. Return: an exit code. */
 int cmd_admin_list(const char *verb, const char *server, enum cfs_member_action action,
 		   const struct cmd_column *columns, bool json);

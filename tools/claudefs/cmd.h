@@ -38,6 +38,8 @@ int cmd_layout(int argc, char **argv);
 int cmd_cert(int argc, char **argv);
 int cmd_s3(int argc, char **argv);
 int cmd_nfs(int argc, char **argv);
+int cmd_client(int argc, char **argv);
+int cmd_bench(int argc, char **argv);
 
 /* "claudefs VERB: message" on stderr, one line; returns `code` */
 int cmd_fail(int code, const char *verb, const char *fmt, ...) CFS_PRINTF(3, 4);

@@ -33,11 +33,13 @@ static const struct verb {
 	{ "member", cmd_member, "list the metadata servers; raise the number of replicas" },
 	{ "node", cmd_node, "list, add, drain and remove nodes; ask whether one can stop" },
 	{ "target", cmd_target, "list, add, drain, remove and weight targets" },
+	{ "client", cmd_client, "list the clients of a cluster, or evict one" },
 	{ "cert", cmd_cert, "make, list and revoke the certificates of a cluster" },
 	{ "tier", cmd_tier, "show a mount's tiers, or switch one on or off" },
 	{ "upgrade", cmd_upgrade, "replace the process of a mount by the program installed now" },
 	{ "top", cmd_top, "what a mount is doing: operations, times, hit rates, hot files" },
 	{ "trace", cmd_trace, "print the requests of a mount, a file or a process as they happen" },
+	{ "bench", cmd_bench, "check a deployment: measure a directory for one minute" },
 	{ "fsck", cmd_fsck, "check a stopped server's data, metadata against objects" },
 };
 

@@ -45,7 +45,7 @@ _claudefs()
 
 	COMPREPLY=()
 	if [ "$COMP_CWORD" -eq 1 ]; then
-		_claudefs_words "$cur" 'cluster format device mount umount sync warmup layout status health member node target cert s3 nfs tier upgrade top trace doctor fsck --help --version'
+		_claudefs_words "$cur" 'cluster format device mount umount sync warmup layout status health member node target client cert s3 nfs tier upgrade top trace doctor bench fsck --help --version'
 		return
 	fi
 	if [ "$verb" = mount ] && _claudefs_after_o; then _claudefs_mount_options "$cur"; return; fi
@@ -62,6 +62,7 @@ _claudefs()
 	target) [[ $cur = -* ]] || { _claudefs_words "$cur" 'ls add drain remove weight'; return; } ;;
 	s3) [[ $cur = -* ]] || { _claudefs_words "$cur" 'status flush where evict pin unpin restore'; return; } ;;
 	nfs) [[ $cur = -* ]] || { _claudefs_words "$cur" 'export unexport ls'; return; } ;;
+	client) [[ $verb != client || $cur = -* ]] || { _claudefs_words "$cur" 'ls evict'; return; } ;;
 	enable) _claudefs_words "$cur" 'erasure'; return ;;
 	member) _claudefs_words "$cur" 'ls add remove copies --json --tls --help'; return ;;
 	cert) _claudefs_words "$cur" 'init issue revoke ls --days --read-only --root-squash --confine --json --help'; return ;;
@@ -81,7 +82,8 @@ _claudefs()
 	status:-*) _claudefs_words "$cur" '--all --json --links --tls --help' ;;
 	health:-*) _claudefs_words "$cur" '--json --tls --help' ;;
 	node:-* | target:-*) _claudefs_words "$cur" '--json --force --tls --help' ;;
-	member:-*) _claudefs_words "$cur" '--json --tls --help' ;;
+	bench:-*) _claudefs_words "$cur" '--seconds --jobs --size --json --help' ;;
+	member:-* | client:-*) _claudefs_words "$cur" '--json --tls --help' ;;
 	cert:-*) _claudefs_words "$cur" '--days --read-only --root-squash --confine --json --help' ;;
 	s3:-*)
 		if [ "${COMP_WORDS[2]-}" = restore ]; then
@@ -97,7 +99,7 @@ _claudefs()
 	top:-*) _claudefs_words "$cur" '--once --interval --json --tls --help' ;;
 	trace:-*) _claudefs_words "$cur" '--count --json --help' ;;
 	fsck:-*) _claudefs_words "$cur" '--config --repair --no-s3 --read-s3 --json --help' ;;
-	status:* | mount:* | umount:* | sync:* | tier:* | upgrade:* | top:* | cert:* | nfs:*) _claudefs_dirs "$cur" ;;
+	bench:* | status:* | mount:* | umount:* | sync:* | tier:* | upgrade:* | top:* | cert:* | nfs:*) _claudefs_dirs "$cur" ;;
 	warmup:* | s3:* | layout:* | trace:* | cluster:* | format:* | device:*) _claudefs_files "$cur" ;;
 	esac
 }

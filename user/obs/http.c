@@ -1,164 +1,127 @@
 // SPDX-License-Identifier: MIT
-/* http.c - see http.h. HTTP/1.0 as far as a collector or curl(1) needs it (RFC 1945): one request, one answer, close. */
+/* http.c - see http.h. */
 #include "obs/http.h"
 
-#include "base/base.h"
-#include "base/log.h"
+#include "base/addr.h"
 
 #include <errno.h>
-#include <netinet/in.h>
-#include <poll.h>
-#include <pthread.h>
+#include <microhttpd.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/eventfd.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
-#define REQUEST_BYTES	4096u
-#define WAIT_MS		2000	/* for the request, and for each part of the answer to go */
+#define CONNECTIONS_MAX	64u
+#define IDLE_S		5u
+#define REQUEST_BYTES	((size_t)32 << 10)
+#define POLICY		"default-src 'self'; frame-ancestors 'none'"
 
 struct cfs_http {
-	int fd, stop_fd;
-	pthread_t thread;
-	cfs_http_page_fn page;
+	struct MHD_Daemon *daemon;
+	const struct cfs_http_route *routes;
 	void *arg;
 };
 
-static void send_all(int fd, const char *data, size_t len)
+static enum MHD_Result reply(struct MHD_Connection *conn, unsigned status, const char *type, const char *body, size_t len)
 {
-	struct pollfd p = { .fd = fd, .events = POLLOUT };
+	struct MHD_Response *r = MHD_create_response_from_buffer(len, (void *)body, MHD_RESPMEM_MUST_COPY);
+	enum MHD_Result result = MHD_NO;
 
-	while (len && poll(&p, 1, WAIT_MS) > 0) {
-		ssize_t n = send(fd, data, len, MSG_NOSIGNAL | MSG_DONTWAIT);
-
-		if (n <= 0)
-			return;
-		data += n;
-		len -= (size_t)n;
-	}
+	if (!r)
+		return MHD_NO;
+	if (MHD_add_response_header(r, MHD_HTTP_HEADER_CONTENT_TYPE, type) &&
+	    MHD_add_response_header(r, MHD_HTTP_HEADER_CACHE_CONTROL, "no-store") &&
+	    MHD_add_response_header(r, "Content-Security-Policy", POLICY) &&
+	    MHD_add_response_header(r, "X-Content-Type-Options", "nosniff"))
+		result = MHD_queue_response(conn, status, r);
+	MHD_destroy_response(r);
+	return result;
 }
 
-static void answer(int fd, const char *status, const char *type, const char *body, size_t len)
-{
-	char head[256];
-	int n = snprintf(head, sizeof(head), "HTTP/1.0 %s\r\nContent-Type: %s\r\nContent-Length: %zu\r\nConnection: close\r\n\r\n",
-			 status, type, len);
-
-	send_all(fd, head, (size_t)n);
-	send_all(fd, body, len);
-}
-
-static void refuse(int fd, const char *status)
+static enum MHD_Result refuse(struct MHD_Connection *conn, unsigned status)
 {
 	char body[128];
-	int n = snprintf(body, sizeof(body), "%s\n", status);
+	const int len = snprintf(body, sizeof(body), "%u %s\n", status, MHD_get_reason_phrase_for(status));
 
-	answer(fd, status, "text/plain", body, (size_t)n);
+	return reply(conn, status, "text/plain", body, (size_t)len);
 }
 
-/* the header's end has come, or as much as fits, or time is up */
-static size_t read_request(int fd, char *buf, size_t room)
+/* A reply that is queued at the first call makes the library discard a request body, and close the connection. */
+static enum MHD_Result on_request(void *arg, struct MHD_Connection *conn, const char *path, const char *method,
+				  const char *version, const char *upload, size_t *upload_len, void **state)
 {
-	struct pollfd p = { .fd = fd, .events = POLLIN };
-	size_t at = 0;
-
-	buf[0] = 0;
-	while (at + 1 < room && !strstr(buf, "\r\n\r\n") && !strstr(buf, "\n\n") && poll(&p, 1, WAIT_MS) > 0) {
-		ssize_t n = recv(fd, buf + at, room - 1 - at, MSG_DONTWAIT);
-
-		if (n <= 0)
-			break;
-		at += (size_t)n;
-		buf[at] = 0;
-	}
-	return at;
-}
-
-static void serve(struct cfs_http *h, int fd)
-{
-	char buf[REQUEST_BYTES], method[16], path[128];
+	const struct cfs_http *h = arg;
+	const struct cfs_http_route *route = h->routes;
+	enum MHD_Result result;
 	size_t len = 0;
 	char *page;
 
-	if (!read_request(fd, buf, sizeof(buf)))
-		return;
-	if (sscanf(buf, "%15s %127s", method, path) != 2) {
-		refuse(fd, "400 Bad Request");
-	} else if (strcmp(method, "GET")) {
-		refuse(fd, "405 Method Not Allowed");
-	} else if (strcmp(path, "/metrics") && strcmp(path, "/")) {
-		refuse(fd, "404 Not Found");
-	} else {
-		page = h->page(h->arg, &len);
-		if (page)
-			answer(fd, "200 OK", "text/plain; version=0.0.4; charset=utf-8", page, len);
-		else
-			refuse(fd, "503 Service Unavailable");
-		free(page);
-	}
+	(void)version, (void)upload, (void)upload_len, (void)state;
+	if (strcmp(method, MHD_HTTP_METHOD_GET))
+		return refuse(conn, MHD_HTTP_METHOD_NOT_ALLOWED);
+	while (route->path && strcmp(route->path, path))
+		route++;
+	if (!route->path)
+		return refuse(conn, MHD_HTTP_NOT_FOUND);
+	if (!route->page)
+		return reply(conn, MHD_HTTP_OK, route->type, route->text, strlen(route->text));
+	page = route->page(h->arg, &len);
+	result = page ? reply(conn, MHD_HTTP_OK, route->type, page, len) : refuse(conn, MHD_HTTP_SERVICE_UNAVAILABLE);
+	free(page);
+	return result;
 }
 
-static void *http_main(void *arg)
+/* The library would not say why a port cannot be used. Return: the socket, or -errno */
+static int listen_on(const char *address, uint16_t port)
 {
-	struct cfs_http *h = arg;
+	const int one = 1;
+	char text[CFS_ADDR_MAX];
+	struct cfs_addr addr;
+	int fd, rc;
 
-	for (;;) {
-		struct pollfd p[2] = { { .fd = h->fd, .events = POLLIN }, { .fd = h->stop_fd, .events = POLLIN } };
-		int fd;
-
-		if (poll(p, 2, -1) < 0 && errno != EINTR)
-			break;
-		if (p[1].revents)
-			break;
-		fd = p[0].revents ? accept4(h->fd, NULL, NULL, SOCK_CLOEXEC) : -1;
-		if (fd < 0)
-			continue;
-		serve(h, fd);
-		close(fd);
-	}
-	return NULL;
-}
-
-int cfs_http_start(uint16_t port, cfs_http_page_fn page, void *arg, struct cfs_http **ret_h)
-{
-	struct sockaddr_in sa = { .sin_family = AF_INET, .sin_port = htons(port), .sin_addr = { htonl(INADDR_LOOPBACK) } };
-	struct cfs_http *h = calloc(1, sizeof(*h));
-	int one = 1, rc = 0;
-
-	if (!h)
-		return -ENOMEM;
-	h->page = page;
-	h->arg = arg;
-	h->fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-	h->stop_fd = eventfd(0, EFD_CLOEXEC);
-	if (h->fd < 0 || h->stop_fd < 0 || setsockopt(h->fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof(one)) ||
-	    bind(h->fd, (struct sockaddr *)&sa, sizeof(sa)) || listen(h->fd, 16))
-		rc = -errno;
-	if (!rc)
-		rc = -pthread_create(&h->thread, NULL, http_main, h);
-	if (!rc) {
-		*ret_h = h;
-		return 0;
-	}
-	if (h->fd >= 0)
-		close(h->fd);
-	if (h->stop_fd >= 0)
-		close(h->stop_fd);
-	free(h);
+	snprintf(text, sizeof(text), strchr(address, ':') ? "[%s]:%u" : "%s:%u", address, port);
+	rc = cfs_addr_parse(text, true, &addr, 1);
+	if (rc < 0)
+		return rc;
+	fd = socket(addr.ss.ss_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+	if (fd < 0)
+		return -errno;
+	if (!setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof(one)) &&
+	    !bind(fd, (struct sockaddr *)&addr.ss, addr.len) && !listen(fd, CONNECTIONS_MAX))
+		return fd;
+	rc = -errno;
+	close(fd);
 	return rc;
+}
+
+int cfs_http_start(const char *address, uint16_t port, const struct cfs_http_route *routes, void *arg,
+		   struct cfs_http **ret_h)
+{
+	struct cfs_http *h = calloc(1, sizeof(*h));
+	const int fd = h ? listen_on(address, port) : -ENOMEM;
+
+	if (fd < 0) {
+		free(h);
+		return fd;
+	}
+	h->routes = routes;
+	h->arg = arg;
+	h->daemon = MHD_start_daemon(MHD_USE_POLL_INTERNAL_THREAD | MHD_USE_ITC, 0, NULL, NULL, on_request, h,
+				     MHD_OPTION_LISTEN_SOCKET, fd, MHD_OPTION_CONNECTION_LIMIT, CONNECTIONS_MAX,
+				     MHD_OPTION_CONNECTION_TIMEOUT, IDLE_S, MHD_OPTION_CONNECTION_MEMORY_LIMIT,
+				     REQUEST_BYTES, MHD_OPTION_END);
+	if (!h->daemon) { /* the library may have closed the socket; the caller exits */
+		free(h);
+		return -ENOMEM;
+	}
+	*ret_h = h;
+	return 0;
 }
 
 void cfs_http_stop(struct cfs_http *h)
 {
-	uint64_t one = 1;
-
 	if (!h)
 		return;
-	CFS_ASSERT(write(h->stop_fd, &one, sizeof(one)) == sizeof(one));
-	pthread_join(h->thread, NULL);
-	close(h->fd);
-	close(h->stop_fd);
+	MHD_stop_daemon(h->daemon);
 	free(h);
 }

@@ -586,18 +586,26 @@ static void test_json(void **state)
 {
 	struct shard_test *t = *state;
 	char buf[4096];
-	int n = cfs_shard_json(t->w->shard, buf, sizeof(buf));
+	int n = cfs_shard_json(t->w->shard, 0, buf, sizeof(buf));
 
 	assert_int_equal(n, strlen(buf));
 	assert_non_null(strstr(buf, "\"name\":\"a\""));
 	assert_non_null(strstr(buf, "\"name\":\"c\""));
 	assert_non_null(strstr(buf, "\"sessions_left_out\":0}"));
 	/* too small for all: whole sessions are left out, and counted */
-	n = cfs_shard_json(t->w->shard, buf, (size_t)n - 20);
+	n = cfs_shard_json(t->w->shard, 0, buf, (size_t)n - 20);
 	assert_true(n > 0);
 	assert_null(strstr(buf, "\"sessions_left_out\":0}"));
 	assert_int_equal(buf[n - 1], '}');
-	assert_int_equal(cfs_shard_json(t->w->shard, buf, 100), -ENOSPC);
+	assert_int_equal(cfs_shard_json(t->w->shard, 0, buf, 100), -ENOSPC);
+	/* a later page starts at its id, and does not count the earlier sessions as left out */
+	assert_true(cfs_shard_json(t->w->shard, 0, buf, sizeof(buf)) > 0);
+	n = atoi(strstr(buf, "[{\"id\":") + strlen("[{\"id\":"));
+	assert_true(cfs_shard_json(t->w->shard, (uint64_t)n + 1, buf, sizeof(buf)) > 0);
+	assert_null(strstr(buf, "\"name\":\"a\""));
+	assert_non_null(strstr(buf, "\"sessions\":[{"));
+	assert_non_null(strstr(buf, "\"name\":\"c\""));
+	assert_non_null(strstr(buf, "\"sessions_left_out\":0}"));
 }
 
 /*

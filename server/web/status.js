@@ -1,0 +1,161 @@
+// SPDX-License-Identifier: MIT
+// The status page: polls status.json and draws it. Values reach the page only as textContent.
+"use strict";
+
+const PERIOD_MS = 2000;
+const TIMEOUT_MS = 5000;
+const SAMPLES = 150; // the width of a plot's viewBox
+
+const byId = (id) => document.getElementById(id);
+const setText = (id, text) => { byId(id).textContent = text; };
+const count = (n) => Math.round(n).toLocaleString("en");
+const duration = (ms) => (ms < 1000 ? `${ms.toFixed(2)} ms` : `${count(ms / 1000)} s`);
+
+function bytes(n) {
+  const units = ["B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"];
+  const power = n < 1024 ? 0 : Math.floor(Math.log2(n) / 10);
+  return `${(n / 1024 ** power).toFixed(power ? 1 : 0)} ${units[power]}`;
+}
+
+function element(tag, text) {
+  return Object.assign(document.createElement(tag), { textContent: text });
+}
+
+// A column is [title, key, optional function that formats the value].
+function showTable(id, columns, rows) {
+  const line = (tag, cells) => {
+    const tr = document.createElement("tr");
+    tr.append(...cells.map((text) => element(tag, text)));
+    return tr;
+  };
+  const cells = (row) => columns.map(([, key, format = String]) =>
+    ((row[key] ?? "") === "" ? "-" : format(row[key])));
+  byId(id).replaceChildren(line("th", columns.map(([title]) => title)),
+    ...rows.map((row) => line("td", cells(row))));
+}
+
+function showLists({ cluster, targets }) {
+  const state = ["State", "up", (up) => (up ? "up" : "down")];
+  const usage = [["Placement", "placement"], ["Size", "total_bytes", bytes], ["Free", "free_bytes", bytes]];
+  const leftOut = cluster?.clients?.sessions_left_out;
+
+  showTable("nodes", [["ID", "id"], ["Address", "address"], ["Role", "role"], ["Rack", "rack"], state, ...usage],
+    cluster?.nodes ?? []);
+  showTable("targets", [["ID", "id"], ["Node", "node"], state, ...usage],
+    cluster?.targets ?? targets.map((target) => ({ ...target, up: target.state === "up" })));
+  showTable("clients", [["ID", "id"], ["Name", "name"], ["Address", "address"], ["State", "state"],
+    ["Leases", "leases", count]], cluster?.clients?.sessions ?? []);
+  setText("more-clients", leftOut ? `${count(leftOut)} more: see claudefs client ls.` : "");
+}
+
+function showState(state) {
+  Object.assign(byId("health"), { textContent: state, className: state });
+}
+
+function showNotice(text) {
+  Object.assign(byId("notice"), { textContent: text, hidden: !text });
+}
+
+function showHealth({ node, raft, health, cluster }) {
+  const leader = raft?.leader_address || node.leader_address;
+  const lines = [...health?.problems ?? [], ...health?.warnings ?? []];
+
+  setText("server", `${node.address}, ${raft?.role ?? node.role}, cluster ${node.cluster}`);
+  showState(health?.state ?? node.state);
+  byId("problems").replaceChildren(...lines.map((text) => element("li", text)));
+  showNotice(cluster ? "" : `Only the leader${leader ? `, ${leader},` : ""} lists all nodes, targets and clients.`);
+}
+
+function showGauge(id, part, text) {
+  byId(`${id}-bar`).value = part || 0;
+  setText(id, text);
+}
+
+function showSummary({ space, health, s3, cluster }) {
+  const used = space ? space.total_bytes - space.free_bytes : 0;
+  const { done = 0, remaining, eta_ms: eta } = health?.recovery ?? {};
+
+  showGauge("capacity", used / space?.total_bytes,
+    space ? `${bytes(used)} used of ${bytes(space.total_bytes)}` : "unknown");
+  if (remaining) {
+    showGauge("recovery", done / (done + remaining),
+      `${count(remaining)} replicas left${eta ? `, about ${duration(eta)}` : ""}`);
+  } else {
+    showGauge("recovery", 0, health?.state === "healthy" || remaining === 0 ? "idle" : "unknown");
+  }
+  if (s3?.backlog_bytes === undefined) {
+    setText("s3", cluster ? "no S3 tier" : "unknown");
+  } else {
+    setText("s3", `${bytes(s3.backlog_bytes)} in ${count(s3.backlog_objects)} objects, ${s3.state}`);
+  }
+}
+
+class Plot {
+  constructor(id, names, format) {
+    this.root = byId(id);
+    this.root.append(byId("plot").content.cloneNode(true));
+    this.series = names.map((name) => ({ name, values: [] }));
+    this.format = format;
+  }
+
+  add(values) {
+    this.series.forEach((s, i) => { s.values = [...s.values, values[i]].slice(-SAMPLES); });
+    const top = Math.max(...this.series.flatMap((s) => s.values));
+
+    this.root.querySelector(".scale").textContent = `peak ${this.format(top)}`;
+    this.series.forEach((s, i) => {
+      const points = s.values.map((value, x) =>
+        `${SAMPLES + 1 - s.values.length + x},${99 - (top && 98 * value / top)}`);
+      this.root.querySelectorAll("polyline")[i].setAttribute("points", points.join(" "));
+      this.root.querySelectorAll("span")[i].textContent = `${s.name} ${this.format(values[i])}`;
+    });
+  }
+}
+
+const plots = {
+  throughput: new Plot("throughput", ["write", "read"], (n) => `${bytes(n)}/s`),
+  requests: new Plot("requests", ["data", "other"], count),
+  latency: new Plot("latency", ["data", "other"], duration),
+};
+
+function counters({ node, objects, ops }) {
+  const total = (data, key) => Object.entries(ops ?? {})
+    .filter(([name]) => name.startsWith("obj_") === data).reduce((sum, [, op]) => sum + op[key], 0);
+
+  return {
+    ms: node.uptime_ms,
+    bytes: [objects.received_bytes, objects.sent_bytes],
+    requests: [total(true, "count"), total(false, "count")],
+    ns: [total(true, "total_ns"), total(false, "total_ns")],
+  };
+}
+
+let previous = null;
+
+function showPlots(status) {
+  const [before, now] = [previous, counters(status)];
+
+  previous = now;
+  if (!before || now.ms <= before.ms) return; // the first sample, or a restart
+  const growth = (key) => now[key].map((value, i) => Math.max(0, value - before[key][i]));
+  const rate = (key) => growth(key).map((n) => 1000 * n / (now.ms - before.ms));
+
+  plots.throughput.add(rate("bytes"));
+  plots.requests.add(rate("requests"));
+  plots.latency.add(growth("requests").map((n, i) => n && growth("ns")[i] / n / 1e6));
+}
+
+async function refresh() {
+  try {
+    const reply = await fetch("status.json", { signal: AbortSignal.timeout(TIMEOUT_MS) });
+    if (!reply.ok) throw new Error(`HTTP ${reply.status}`);
+    const status = await reply.json();
+    for (const show of [showHealth, showSummary, showLists, showPlots]) show(status);
+  } catch (error) {
+    showState("no answer");
+    showNotice(`The values below are out of date: ${error.message}`);
+  }
+  setTimeout(refresh, PERIOD_MS);
+}
+
+refresh();

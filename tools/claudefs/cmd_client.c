@@ -1,0 +1,102 @@
+// SPDX-License-Identifier: MIT
+/* cmd_client.c - `claudefs client`: list the sessions of a cluster, and evict one. */
+#include "admin_call.h"
+#include "cmd.h"
+
+#include <getopt.h>
+#include <jansson.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define VERB "client"
+
+static const struct cmd_column columns[] = {
+	{ "id", "id", CMD_COLUMN_NUMBER, 8 },
+	{ "state", "state", CMD_COLUMN_TEXT, 9 },
+	{ "address", "address", CMD_COLUMN_TEXT, 22 },
+	{ "leases", "leases", CMD_COLUMN_NUMBER, 8 },
+	{ "recalls", "recalls", CMD_COLUMN_NUMBER, 8 },
+	{ "name", "name", CMD_COLUMN_TEXT, 0 },
+	{ 0 },
+};
+
+static int usage(int code)
+{
+	fputs("Usage: claudefs client ls [--json] [SERVER]\n"
+	      "       claudefs client evict ID [SERVER]\n"
+	      "The clients of the cluster that SERVER (default " CMD_DEFAULT_SERVER
+	      ") belongs to.\n"
+	      "  evict      close its session, which releases its locks and leases; takes up to one\n"
+	      "             lease time. A running client opens a new session\n"
+	      "  --tls DIR  an admin's credentials (default: $CLAUDEFS_TLS)\n",
+	      code == CMD_OK ? stdout : stderr);
+	return code;
+}
+
+static int list(const char *server, bool json)
+{
+	struct cfs_member_req req = { .action = cfs_cpu_to_le32(CFS_MEMBER_CLIENT_LIST) };
+	json_t *rows = json_array(), *page = NULL;
+	bool more = true;
+	int rc = CMD_OK;
+
+	while (more && !(rc = cmd_admin_call(VERB, server, &req, "", &page))) {
+		json_t *sessions = json_object_get(page, "sessions");
+		const json_t *last = json_array_get(sessions, json_array_size(sessions) - 1);
+
+		more = last && json_integer_value(json_object_get(page, "sessions_left_out"));
+		req.member = cfs_cpu_to_le64(
+			(uint64_t)json_integer_value(json_object_get(last, "id")) + 1);
+		json_array_extend(rows, sessions);
+		json_decref(page);
+	}
+	if (!rc)
+		cmd_print_rows(columns, rows, json);
+	json_decref(rows);
+	return rc;
+}
+
+static int evict(const char *server, const char *id)
+{
+	struct cfs_member_req req = { .action = cfs_cpu_to_le32(CFS_MEMBER_CLIENT_EVICT) };
+
+	if (!*id || id[strspn(id, "0123456789")])
+		return cmd_fail(CMD_USAGE, VERB, "an ID is a number from claudefs client ls");
+	req.member = cfs_cpu_to_le64(strtoull(id, NULL, 10));
+	if (cmd_admin_call(VERB, server, &req, "", NULL))
+		return CMD_FAIL;
+	req.value = cfs_cpu_to_le32(1);
+	return cmd_admin_call(VERB, server, &req, "", NULL);
+}
+
+int cmd_client(int argc, char **argv)
+{
+	static const struct option options[] = {
+		{ "json", no_argument, NULL, 'j' },
+		{ "tls", required_argument, NULL, 't' },
+		{ "help", no_argument, NULL, 'h' },
+		{ 0 },
+	};
+	const char *tls = NULL, *server;
+	bool json = false, evicts;
+	int option, operands;
+
+	while ((option = getopt_long(argc, argv, "h", options, NULL)) != -1) {
+		if (option == 'j')
+			json = true;
+		else if (option == 't')
+			tls = optarg;
+		else
+			return usage(option == 'h' ? CMD_OK : CMD_USAGE);
+	}
+	argc -= optind;
+	argv += optind;
+	evicts = argc && !strcmp(argv[0], "evict");
+	operands = evicts ? 2 : 1;
+	if (argc < operands || argc > operands + 1 || (evicts ? json : strcmp(argv[0], "ls") != 0))
+		return usage(CMD_USAGE);
+	server = argc > operands ? argv[operands] : CMD_DEFAULT_SERVER;
+	if (cmd_use_tls(VERB, tls))
+		return CMD_FAIL;
+	return evicts ? evict(server, argv[1]) : list(server, json);
+}
