@@ -25,16 +25,20 @@ static int32_t backing_id(const struct cfs_open *open)
 	return mode == CFS_IO_CLOSED ? cfs_data_gate_begin(data, open->flags, &open->attr) : 0;
 }
 
-static bool bypasses_pages(const struct cfs_client *c, const struct cfs_open *open)
+static bool bypasses_pages(const struct cfs_op *op, const struct cfs_open *open)
 {
-	if (c->o.cache_none)
+	if (op->c->o.cache_none)
 		return true;
 	/* Only a buffered write makes the kernel replace its cached set-id bits. */
 	if (cfs_privs_runs_setid(cfs_le32_to_cpu(open->attr.mode)))
 		return false;
-	/* The pages of a write-only, written-through file would be dropped at every write. */
-	return (open->flags & O_APPEND) ||
-	       ((open->flags & O_ACCMODE) == O_WRONLY && cfs_data_is_contended(open->fh->i->data));
+	if ((open->flags & O_APPEND) || (open->flags & O_ACCMODE) != O_WRONLY)
+		return open->flags & O_APPEND;
+	/*
+	 * The pages of a write-only, written-through file would be dropped at every write. An NFS
+	 * client has its own copy.
+	 */
+	return cfs_data_is_contended(open->fh->i->data) || cfs_knfsd_is_caller(op->tid);
 }
 
 static void count_open(struct cfs_client *c, enum cfs_iomode mode, int flags)
@@ -53,7 +57,7 @@ static void choose_path(struct cfs_op *op, const struct cfs_open *open, struct f
 {
 	struct cfs_client *c = op->c;
 	struct cfs_fh *fh = open->fh;
-	enum cfs_iomode mode = bypasses_pages(c, open) ? CFS_IO_DIRECT : CFS_IO_CACHED;
+	enum cfs_iomode mode = bypasses_pages(op, open) ? CFS_IO_DIRECT : CFS_IO_CACHED;
 	struct cfs_pst_fh record = { .ino = fh->i->ino,
 				     .flags = (uint32_t)fh->flags,
 				     .kind = CFS_PST_FILE };
