@@ -16,7 +16,6 @@ fi
 export UP=$T_DIR/up MNT=$T_DIR/mnt BIN=$T_BIN
 up() { "$T_TOP/scripts/up.sh" 2>&1; }
 down() { "$T_TOP/scripts/down.sh" 2>&1; }
-command -v nfs-cat >/dev/null || skip_all "no libnfs-utils"
 cleanup down
 
 like "$(NFS=yes up)" "must be 0, 1, knfsd or ganesha" "a wrong value is refused"
