@@ -1,6 +1,6 @@
 #!/bin/bash
-# POSIX and coherence checks that an ordinary user runs on two mounts of their own. vm/oldest runs
-# this on Linux 6.1.
+# POSIX and coherence checks that an ordinary user runs on two mounts of their own. vm/unprivileged
+# runs this on Linux 6.1.
 # lane: long
 # timeout: 300
 # shellcheck source=selftests/lib/tap.sh
