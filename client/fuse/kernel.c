@@ -82,7 +82,8 @@ static bool unprivileged(const struct cfs_op *op)
 
 static bool in_group(const struct cfs_op *op, uint32_t gid)
 {
-	return cfs_caller_in_group(op->tid, gid);
+	/* The groups of knfsd's users are unknown, and the set-gid bit in question grants nothing. */
+	return cfs_caller_is_kernel(op->tid) || cfs_caller_in_group(op->tid, gid);
 }
 
 static void lock_done(struct cfs_request *req, int err)
