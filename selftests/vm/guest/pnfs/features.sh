@@ -51,10 +51,14 @@ for m in p n; do
 	stop_pid "$holder"
 	try "$m: it ends with its process" wait_for 30 is_free $g
 
-	setfattr -n user.nfs -v 1 $f && setfattr -n user.native -v 2 $g
-	is "$(getfattr -d $f | xargs)" "# file: $f user.native=2 user.nfs=1" "$m: extended attributes are shared"
-	setfattr -x user.native $f
-	fails "$m: and can be removed" getfattr -n user.native $g
+	if [ "${NO_USER_XATTRS-}" ]; then
+		like "$(setfattr -n user.nfs -v 1 $f 2>&1)" "not supported" "$m: extended attributes are refused"
+	else
+		setfattr -n user.nfs -v 1 $f && setfattr -n user.native -v 2 $g
+		is "$(getfattr -d $f | xargs)" "# file: $f user.native=2 user.nfs=1" "$m: extended attributes are shared"
+		setfattr -x user.native $f
+		fails "$m: and can be removed" getfattr -n user.native $g
+	fi
 
 	f=$d/sparse g=$native/sparse
 	dd if=/dev/urandom of=$f bs=1M seek=4 count=4 status=none && truncate -s 16M $f

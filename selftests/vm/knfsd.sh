@@ -1,0 +1,17 @@
+#!/bin/bash
+# `claudefs nfs export` with the kernel's NFS server and client: NFS 4.2, programs, POSIX, failures.
+# T_PARTS="handles deaths" runs only those parts of guest/knfsd.sh.
+# lane: vm
+# timeout: 2700
+# parallel: yes
+# net: host
+# shellcheck source=selftests/lib/tap.sh
+. "$T_TOP/selftests/lib/tap.sh"
+# shellcheck source=selftests/lib/cluster.sh
+. "$T_TOP/selftests/lib/cluster.sh"
+# shellcheck source=selftests/lib/vm.sh
+. "$T_TOP/selftests/lib/vm.sh"
+vm_need 7 nfs
+vm_tap --cpus 1 --timeout 2400 --append lsm=selinux --disk "$T_DIR/scratch,size=8G" -- \
+	"$T_TOP/selftests/vm/guest/knfsd.sh" "$(readlink -f "${VM_CACHE:-$T_TOP/build/dl/vm}/nfs")"
+done_testing
