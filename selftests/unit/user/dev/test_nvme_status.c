@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: MIT
+/* lane: gate */
 /* test_nvme_status.c - the meaning of NVMe status codes, with libnvme's constants as reference. */
 #include "dev/nvme_i.h"
 
