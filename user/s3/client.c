@@ -114,6 +114,7 @@ static struct job *take_first(struct cfs_list *list)
 	struct job *job = cfs_list_first(list, struct job, link);
 
 	cfs_list_del(&job->link);
+	CFS_ASSERT(list->next != &job->link);
 	return job;
 }
 

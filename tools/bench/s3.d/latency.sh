@@ -8,13 +8,13 @@ STORE_IN_MEMORY=1
 for daemon in "$T_DIR"/s3/*.pid; do
 	for task in "/proc/$(cat "$daemon")"/task/*; do chrt -i -p 0 "${task##*/}"; done
 done
-cluster_start "$((MIB * 4))M"
+cluster_start "$((MIB * 12))M"
 hold_uploads
 cluster_mount bulk
 cluster_mount meta
 favour meta
 for ((round = 0; round < ROUNDS; round++)); do
-	tier_write bulk/file "$MIB" && create_p99 1000 >>idle || exit 1
+	tier_write bulk/file $((MIB * 3)) && create_p99 1000 >>idle || exit 1
 	tier flush bulk &
 	flush=$!
 	sleep 0.3
