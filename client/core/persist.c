@@ -267,6 +267,12 @@ uint32_t cfs_persist_entry_max_ms(const struct cfs_client *c)
 	return c->persist ? __atomic_load_n(&c->lease_ms, __ATOMIC_RELAXED) / CFS_PST_ENTRY_DIV : 0;
 }
 
+void cfs_persist_lease(struct cfs_persist *p, uint32_t lease_ms)
+{
+	if (p)
+		p->head->lease_ms = cfs_max(p->head->lease_ms, lease_ms);
+}
+
 void cfs_persist_session(struct cfs_persist *p, struct cfs_client *c, uint64_t session)
 {
 	struct cfs_pst_head *h;

@@ -70,5 +70,7 @@ void cfs_persist_init_done(struct cfs_persist *p, const void *in, size_t in_len,
 
 /* the session that was opened; 0 for the time in between. Slots are slots.c's */
 void cfs_persist_session(struct cfs_persist *p, struct cfs_client *c, uint64_t session);
+/* Records a new lease time if it is longer: a successor must outlast the kernel's timeouts. */
+void cfs_persist_lease(struct cfs_persist *p, uint32_t lease_ms);
 
 #endif

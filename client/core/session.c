@@ -12,6 +12,7 @@
 #include "base/log.h"
 #include "client/core/conns.h"
 #include "client/core/interrupt.h"
+#include "client/core/persist.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -158,6 +159,17 @@ static time_t cert_expires(const struct cfs_client *c)
 	return c->o.link.creds ? cfs_creds_identity(c->o.link.creds).expires : 0;
 }
 
+/* A server renews leases for its own lease time, which may differ from the previous server's. */
+static void adopt_lease(struct cfs_client *c, const struct cfs_hello_rep *hello)
+{
+	const uint32_t lease_ms = cfs_max(cfs_le32_to_cpu(hello->lease_ms), 100u);
+
+	if (__atomic_exchange_n(&c->lease_ms, lease_ms, __ATOMIC_SEQ_CST) == lease_ms)
+		return;
+	cfs_persist_lease(c->persist, lease_ms);
+	cfs_info("the lease time is now %u ms", lease_ms);
+}
+
 static int connect_callback(struct cfs_session *s)
 {
 	struct cfs_client *c = s->c;
@@ -175,6 +187,7 @@ static int connect_callback(struct cfs_session *s)
 				   cfs_boot_ns() + ms_ns(cfs_node_patience_ms(c, leader, IO_MS)));
 	if (!rc) {
 		cfs_node_answered(c, leader);
+		adopt_lease(c, &rep);
 		__atomic_store_n(&c->features, cfs_le64_to_cpu(rep.features), __ATOMIC_RELAXED);
 		s->entry = cfs_conns_publish(c, s->conn, "callback");
 		s->conn_gen++;

@@ -111,6 +111,10 @@ Quote the whole name, or rename the file.
 	without hearing from the server. A client that is silent for longer is evicted if it blocks
 	another client. Default: 10000.
 
+	Give all servers the same value. Clients adopt a new one when they reconnect; those of the
+	first release must be remounted. When you lower it, a client that is stopped or cut off at
+	that moment can use its cache until its previous lease ends.
+
 *checkpoint_bytes* = _SIZE_
 	The maximum amount of log between metadata checkpoints, from 1M to 16G. It bounds the log on
 	the target and the recovery time after a crash. Default: no limit.
