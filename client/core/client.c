@@ -115,6 +115,9 @@ uint64_t cfs_client_session(struct cfs_client *c)
 	return __atomic_load_n(&c->session, __ATOMIC_ACQUIRE);
 }
 
+/* A counter holds the running mutations in its low half, and the completed ones in its high half. */
+#define BUSY_COMPLETED (1u << 16)
+
 static uint32_t *busy_counter(struct cfs_client *c, uint64_t dir)
 {
 	return &c->gate->busy[cfs_bpf_hash(dir) % CFS_BPF_BUSY];
@@ -127,9 +130,13 @@ void cfs_busy_begin(struct cfs_client *c, uint64_t dir)
 
 bool cfs_busy_try(struct cfs_client *c, uint64_t dir)
 {
-	uint32_t idle = 0;
+	uint32_t *counter = busy_counter(c, dir);
+	uint32_t seen = __atomic_load_n(counter, __ATOMIC_SEQ_CST);
 
-	return __atomic_compare_exchange_n(busy_counter(c, dir), &idle, 1, false, __ATOMIC_SEQ_CST, __ATOMIC_SEQ_CST);
+	while (!(seen % BUSY_COMPLETED))
+		if (__atomic_compare_exchange_n(counter, &seen, seen + 1, false, __ATOMIC_SEQ_CST, __ATOMIC_SEQ_CST))
+			return true;
+	return false;
 }
 
 bool cfs_busy_shared(uint64_t a, uint64_t b)
@@ -151,10 +158,18 @@ void cfs_busy_end_later(struct cfs_client *c, uint64_t dir)
 	t->busy[t->n_busy++] = dir;
 }
 
+void cfs_busy_completed(struct cfs_thread *t)
+{
+	while (t->n_completed < t->n_busy)
+		__atomic_add_fetch(busy_counter(t->c, t->busy[t->n_completed++]), BUSY_COMPLETED - 1, __ATOMIC_SEQ_CST);
+}
+
 void cfs_busy_end_now(struct cfs_thread *t)
 {
-	while (t->n_busy)
+	while (t->n_busy > t->n_completed)
 		cfs_busy_end(t->c, t->busy[--t->n_busy]);
+	for (t->n_completed = 0; t->n_busy;)
+		__atomic_sub_fetch(busy_counter(t->c, t->busy[--t->n_busy]), BUSY_COMPLETED, __ATOMIC_SEQ_CST);
 }
 
 static uint64_t hint_key(uint64_t dir, const char *name, size_t len)

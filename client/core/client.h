@@ -240,6 +240,8 @@ bool cfs_busy_try(struct cfs_client *c, uint64_t dir);
 bool cfs_busy_shared(uint64_t a, uint64_t b);
 void cfs_busy_end(struct cfs_client *c, uint64_t dir);
 void cfs_busy_end_later(struct cfs_client *c, uint64_t dir);
+/* The cache shows this thread's mutations. Their marks remain, but cfs_busy_try() ignores them. */
+void cfs_busy_completed(struct cfs_thread *t);
 void cfs_busy_end_now(struct cfs_thread *t);
 bool cfs_busy(struct cfs_client *c, uint64_t dir);
 

@@ -65,6 +65,7 @@ struct cfs_thread {
 	unsigned n_held;		/* slots that are kept until it is, as it may come again (persist.h) */
 	struct cfs_slot held[CFS_SLOTS_HELD];
 	unsigned n_busy;		/* cfs_busy_end_later() */
+	unsigned n_completed;		/* the first of those: cfs_busy_completed() */
 	uint64_t busy[CFS_BUSY_LATER];
 	/* interrupt.c: numbers of requests; atomic */
 	uint64_t serves;		/* the present one, also when it is answered; 0: none */

@@ -33,10 +33,7 @@ static bool has_flag(const struct cfs_attr *attr, uint32_t flags)
 	return cfs_le32_to_cpu(attr->flags) & flags;
 }
 
-/*
- * Excludes this client's other mutations of @ino, whose results the cache may not show yet. The
- * caller's previous operation keeps its mark for a moment after its reply.
- */
+/* Excludes this client's other mutations of @ino, whose results the cache may not show yet. */
 static bool claim(struct attempt *a, uint64_t ino)
 {
 	for (unsigned i = 0; i < a->n_claimed; i++)

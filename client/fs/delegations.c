@@ -6,14 +6,35 @@
 #include "base/boottime.h"
 #include "base/hash.h"
 
-static size_t slot_of(uint64_t dir)
+#include <string.h>
+
+static size_t set_of(uint64_t dir)
 {
-	return cfs_hash_u64(dir) % CFS_DELEGATION_SLOTS;
+	return cfs_hash_u64(dir) % CFS_DELEGATION_SETS;
+}
+
+/* The place of @dir in @set, or else that of the oldest entry. */
+static size_t way_of(const struct cfs_delegation *set, uint64_t dir)
+{
+	size_t way = 0;
+
+	while (way < CFS_DELEGATION_WAYS - 1 && set[way].dir != dir)
+		way++;
+	return way;
+}
+
+static void put(struct cfs_delegations *table, uint64_t dir, uint64_t retry_ns)
+{
+	struct cfs_delegation *set = table->sets[set_of(dir)];
+
+	memmove(set + 1, set, way_of(set, dir) * sizeof(*set));
+	set[0] = (struct cfs_delegation){ dir, table->generation, retry_ns };
 }
 
 enum cfs_delegation_state cfs_delegation_state(const struct cfs_delegations *table, uint64_t dir)
 {
-	const struct cfs_delegation *d = &table->slots[slot_of(dir)];
+	const struct cfs_delegation *set = table->sets[set_of(dir)];
+	const struct cfs_delegation *d = &set[way_of(set, dir)];
 
 	if (d->dir != dir || d->generation != table->generation)
 		return CFS_DELEGATION_UNKNOWN;
@@ -24,14 +45,12 @@ enum cfs_delegation_state cfs_delegation_state(const struct cfs_delegations *tab
 
 void cfs_delegation_grant(struct cfs_delegations *table, uint64_t dir)
 {
-	table->slots[slot_of(dir)] = (struct cfs_delegation){ dir, table->generation, 0 };
+	put(table, dir, 0);
 }
 
 void cfs_delegation_deny(struct cfs_delegations *table, uint64_t dir, uint32_t ms)
 {
-	const uint64_t retry_ns = cfs_boot_ns() + ms * CFS_NSEC_PER_MSEC;
-
-	table->slots[slot_of(dir)] = (struct cfs_delegation){ dir, table->generation, retry_ns };
+	put(table, dir, cfs_boot_ns() + ms * CFS_NSEC_PER_MSEC);
 }
 
 void cfs_delegation_revoke(struct cfs_delegations *table, uint64_t dir, uint32_t ms)

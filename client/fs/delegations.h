@@ -2,8 +2,8 @@
 /*
  * delegations.h - which directories are delegated to this client. The owner serializes all calls.
  *
- * The table is direct-mapped. Forgetting a delegation is safe, because a recall flushes every intent
- * and the leader grants it again on request.
+ * The table is set-associative, and a full set forgets its oldest entry. That is safe, because a
+ * recall flushes every intent and the leader grants the delegation again on request.
  */
 #ifndef CFS_CLIENT_DELEGATIONS_H
 #define CFS_CLIENT_DELEGATIONS_H
@@ -11,7 +11,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-enum { CFS_DELEGATION_SLOTS = 16384 };
+enum { CFS_DELEGATION_SETS = 4096, CFS_DELEGATION_WAYS = 4 };
 
 struct cfs_delegations {
 	uint64_t generation; /* entries of another one are void */
@@ -19,12 +19,13 @@ struct cfs_delegations {
 	struct cfs_delegation {
 		uint64_t dir, generation;
 		uint64_t retry_ns; /* 0: held */
-	} slots[CFS_DELEGATION_SLOTS];
+	} sets[CFS_DELEGATION_SETS][CFS_DELEGATION_WAYS]; /* each with its newest entry first */
 };
 
 enum cfs_delegation_state { CFS_DELEGATION_UNKNOWN, CFS_DELEGATION_HELD, CFS_DELEGATION_DENIED };
 
 enum cfs_delegation_state cfs_delegation_state(const struct cfs_delegations *table, uint64_t dir);
+/* Also makes an entry the newest of its set. */
 void cfs_delegation_grant(struct cfs_delegations *table, uint64_t dir);
 /* It is not asked for during the next @ms. */
 void cfs_delegation_deny(struct cfs_delegations *table, uint64_t dir, uint32_t ms);

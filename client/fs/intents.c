@@ -491,6 +491,7 @@ bool cfs_intents_add(struct cfs_client *c, struct cfs_new_intent *intent)
 		intent->ino = x->range.next++;
 		intent->gen = x->range.gen;
 	}
+	cfs_delegation_grant(&x->delegations, intent->dirs[0]); /* in use, so not to be forgotten */
 	if (intent->makes_dir)
 		cfs_delegation_grant(&x->delegations, intent->ino);
 	r->head.ino = cfs_cpu_to_le64(intent->ino);

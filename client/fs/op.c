@@ -46,8 +46,10 @@ void cfs_op_unguard(struct cfs_op *op)
 
 void cfs_op_finish(struct cfs_op *op)
 {
-	if (op->guarded)
+	if (op->guarded) {
+		cfs_busy_completed(op->t);
 		return;
+	}
 	op->t->req = NULL;
 	cfs_busy_end_now(op->t);
 }

@@ -89,7 +89,7 @@ static inline struct cfs_op cfs_op_begin(struct cfs_client *c, struct cfs_reques
 
 void cfs_op_guard(struct cfs_op *op);
 void cfs_op_unguard(struct cfs_op *op);
-/* Before a result is delivered, unless the operation is guarded. */
+/* Before a result is delivered. */
 void cfs_op_finish(struct cfs_op *op);
 /* After it was delivered. Does not block. */
 void cfs_op_end(struct cfs_op *op);

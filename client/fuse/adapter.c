@@ -35,6 +35,7 @@ void cfs_fuse_entry(struct cfs_op *op, int err, const struct cfs_entry *entry)
 		return;
 	}
 	e = cfs_fuse_entry_param(op->c, entry);
+	cfs_op_finish(op);
 	fuse_reply_entry(cfs_fuse_req(op), &e);
 	cfs_op_end(op);
 }

@@ -49,6 +49,7 @@ static void reply_attr(struct cfs_op *op, const struct cfs_entry *entry)
 {
 	const struct stat st = cfs_fuse_stat(&entry->attr);
 
+	cfs_op_finish(op);
 	fuse_reply_attr(cfs_fuse_req(op), &st, entry->attr_timeout);
 	cfs_op_end(op);
 }

@@ -12,7 +12,7 @@ nowsync_listing() { # DIR: every attribute of everything in it
 	(cd "$1" && find . -printf '%p %i %y %m %n %U %G %s %A@ %T@ %C@ %l\n' | sort)
 }
 
-# Obtains the delegation and inode numbers, so that what follows needs no server.
+# Obtains the delegation, inode numbers and a space grant, so that what follows needs no server.
 nowsync_prepare() { # DIR
-	mkdir "$1" && mkdir "$1/first" && rmdir "$1/first" && sync "$1"
+	mkdir "$1" && echo >"$1/first" && rm "$1/first" && sync "$1"
 }

@@ -46,14 +46,26 @@ done
 found=$(find b/prefix -mindepth 2 -printf '%f\n' | sort -n)
 is "$found" "$(seq 0 $(($(wc -l <<<"$found") - 1)))" "a crash leaves a prefix"
 
+# Operations need a lease, which a stopped server does not renew: it must outlast them.
+restart_with_lease() { # MILLISECONDS
+	cluster_kill9 server
+	sed -i "s/^lease_ms = .*/lease_ms = $1/" claudefsd.conf
+	cluster_restart
+}
+has_long_lease() { claudefs status --json ./a | grep -Eq '"lease_left_ms": *[0-9]{6}'; }
+long_lease_from_now() {
+	restart_with_lease 300000
+	try "the client adopts a restarted server's lease time" wait_for 60 has_long_lease
+}
+
 cluster_mount a nowsync
+long_lease_from_now
 nowsync_prepare a/restart
 kill -STOP "$(cluster_pid server)"
 mkdir a/restart/{1..300}
 echo data >a/restart/300/file
 seen=$(stat -c '%i %z' a/restart/{1,300})
-cluster_kill9 server
-cluster_restart
+restart_with_lease 300000
 is "$(stat -c '%i %z' b/restart/{1,300})" "$seen" "pending operations survive a server crash"
 is "$(entries b/restart) $(cat b/restart/300/file)" '301 data' "with the data of new files"
 is "$(nowsync_count a lost)" 0 "none is counted as lost"
@@ -63,8 +75,7 @@ evict() { # DIR
 	kill -STOP "$(cluster_pid server)"
 	mkdir "a/$1/lost"
 	kill -STOP "$(cluster_pid a)"
-	cluster_kill9 server
-	cluster_restart
+	restart_with_lease 2000
 	mkdir "b/$1/lost" "b/$1/lost/theirs"
 	kill -CONT "$(cluster_pid a)"
 }
@@ -75,6 +86,7 @@ try "once" sync a/evicted
 like "$(claudefs sync a 2>&1)" 'Input/output error' "so does syncfs"
 is "$(nowsync_count a lost) $(ls a/evicted/lost)" '1 theirs' "the client then shows the server's state"
 
+long_lease_from_now
 nowsync_prepare a/unreported
 evict unreported
 like "$(claudefs umount a 2>&1; echo "status $?")" '1 directory operations not stored.*status [1-9]' \
