@@ -9,5 +9,5 @@ DKMS_SRC := /usr/src/claudefs-fuse-$(shell sed -n 's/^PACKAGE_VERSION="\(.*\)"/\
 install-dkms:					## the sources of those modules, for DKMS
 	install -d $(DESTDIR)$(DKMS_SRC)
 	install -m 644 bpf/kmod/claudefs_fuse.c bpf/kmod/claudefs_fuse.h bpf/kmod/claudefs_gate.c bpf/kmod/claudefs_gate.h \
-		bpf/kmod/layout.c bpf/kmod/Makefile bpf/kmod/dkms.conf $(DESTDIR)$(DKMS_SRC)
+		bpf/kmod/claudefs_nfsd.c bpf/kmod/layout.c bpf/kmod/Makefile bpf/kmod/dkms.conf $(DESTDIR)$(DKMS_SRC)
 	@echo "now: dkms install claudefs-fuse/$(notdir $(subst claudefs-fuse-,,$(DKMS_SRC)))"

@@ -1,12 +1,12 @@
 #!/bin/bash
 # kmod.sh [KERNEL]: builds bpf/kmod for each kernel in build/kmod/kernels, or this one, in the root that kmod-root.sh
-# makes: build/kmod/KERNEL/claudefs_fuse.ko and claudefs_gate.ko. SIGN_KEY= and SIGN_CERT=, PEM files, sign the modules. KMOD_OUT=DIR: DIR/KERNEL/... instead.
+# makes: build/kmod/KERNEL/claudefs_*.ko. SIGN_KEY= and SIGN_CERT=, PEM files, sign the modules. KMOD_OUT=DIR: DIR/KERNEL/... instead.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 want=${1-}
 scripts/kmod-root.sh ${want:+"$want"}
 root=$PWD/build/kmod/root
-sources=(bpf/kmod/claudefs_fuse.c bpf/kmod/claudefs_fuse.h bpf/kmod/claudefs_gate.c bpf/kmod/claudefs_gate.h bpf/kmod/layout.c bpf/kmod/Makefile)
+sources=(bpf/kmod/claudefs_fuse.c bpf/kmod/claudefs_fuse.h bpf/kmod/claudefs_gate.c bpf/kmod/claudefs_gate.h bpf/kmod/claudefs_nfsd.c bpf/kmod/layout.c bpf/kmod/Makefile)
 sum=$(cat "${sources[@]}" scripts/kmod.sh build/kmod/stamp ${SIGN_KEY:+"$SIGN_KEY" "$SIGN_CERT"} | sha256sum)
 exec 9>build/kmod/lock
 flock -w 900 9 || { echo "kmod: another build has held build/kmod/lock for 15 minutes: gave up" >&2; exit 1; }
@@ -33,10 +33,10 @@ while read -r kernel; do
 		echo "kmod: the modules for $kernel could not be built, see $out/log" >&2
 		exit 1
 	fi
-	cp "$root$src"/claudefs_{fuse,gate}.ko "$out/"
+	cp "$root$src"/claudefs_{fuse,gate,nfsd}.ko "$out/"
 	rm -rf "${root:?}$src"
 	echo "$sum" >"$out/stamp"
 	rm -rf "$final"
 	mv "$out" "$final"
-	echo "kmod: $final/claudefs_{fuse,gate}.ko" >&2
+	echo "kmod: $final/claudefs_{fuse,gate,nfsd}.ko" >&2
 done <build/kmod/kernels

@@ -1,11 +1,11 @@
 # SPDX-License-Identifier: GPL-2.0
-# The kernel modules claudefs_fuse and claudefs_gate. `make KDIR=...` where that kernel's compiler is at home; on Debian 12, for
+# The kernel modules; see README.md. `make KDIR=...` where that kernel's compiler is at home; on Debian 12, for
 # kernels of Debian 13: `make kmod` at the top, which brings a root with both. Needs bpftool and pahole.
 #   SIGN_KEY=, SIGN_CERT=   PEM files: the modules are signed with them (Secure Boot); DKMS signs by itself
 KDIR ?= /lib/modules/$(shell uname -r)/build
 BTF ?= $(firstword $(wildcard $(KDIR)/vmlinux) /sys/kernel/btf/vmlinux)
 
-obj-m := claudefs_fuse.o claudefs_gate.o
+obj-m := claudefs_fuse.o claudefs_gate.o claudefs_nfsd.o
 ccflags-y := -I$(src)
 
 # resolve_btfids and pahole look for vmlinux beside the headers, which is where Debian puts it

@@ -244,7 +244,8 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 
 	The command writes /etc/exports.d/claudefs-_FSID_.exports and leaves other exports alone. It
 	sets fs.leases-enable to 0 for the whole host, also in /etc/sysctl.d/90-claudefs-nfs.conf,
-	because ClaudeFS cannot recall NFS delegations. See docs/nfs.md.
+	because ClaudeFS cannot recall NFS delegations. It loads the kernel module claudefs_nfsd if that
+	is installed; without it, clients get no user xattrs. See docs/nfs.md.
 
 *nfs unexport*
 	Removes the export and revokes its clients' open files and locks. The last one restores

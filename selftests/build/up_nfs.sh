@@ -19,7 +19,8 @@ down() { "$T_TOP/scripts/down.sh" 2>&1; }
 cleanup down
 
 like "$(NFS=yes up)" "must be 0, 1, knfsd or ganesha" "a wrong value is refused"
-like "$(NFS=ganesha TLS=1 up)" "mounted at.*nfs: +mount -t nfs .*127.0.0.1:/ " "the mount command is printed"
+if grep -qw nfsd /proc/filesystems || modprobe -nq nfsd 2>/dev/null; then kind=ganesha; else kind=1; fi
+like "$(NFS=$kind TLS=1 up)" "mounted at.*nfs: +mount -t nfs .*127.0.0.1:/ .*# ganesha" "NFS=$kind prints the mount command"
 echo text >mnt/f
 is "$(nfs-cat 'nfs://127.0.0.1//f?version=4')" text "an NFS client reads the file system"
 like "$(NFS=1 up)" "^already up.*nfs: " "a second call changes nothing"

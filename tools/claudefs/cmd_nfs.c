@@ -61,11 +61,12 @@ static json_t *describe(const struct nfs_export *export)
 	cmd_make_printable(printable);
 	for (unsigned i = 0; i < export->n_clients; i++)
 		json_array_append_new(clients, json_string(export->clients[i]));
-	return json_pack("{s:o, s:s, s:o, s:b, s:b, s:b, s:b, s:s?}", "dir",
+	return json_pack("{s:o, s:s, s:o, s:b, s:b, s:b, s:b, s:b, s:s?}", "dir",
 			 dir ? dir : json_string(printable), "fsid", export->fsid, "clients",
 			 clients, "read_only", export->read_only, "root_squash",
 			 !export->no_root_squash, "security_label", export->security_label,
-			 "persistent", mount.persistent, "problem", problem);
+			 "persistent", mount.persistent, "user_xattrs", cmd_nfs_offers_xattrs(),
+			 "problem", problem);
 }
 
 static void print_text(const struct nfs_export *export)
@@ -83,6 +84,9 @@ static void print_text(const struct nfs_export *export)
 	printf("\n  options %s\n  state   %s\n", options, problem ? problem : "exported");
 	if (!problem && !mount.persistent)
 		puts("  note    without -o persist, NFS clients get errors if the mount's client dies");
+	if (!problem && !cmd_nfs_offers_xattrs())
+		puts("  note    no user xattrs: the kernel module " NFS_XATTR_MODULE
+		     " is not loaded");
 }
 
 static int print(const struct nfs_export *exports, size_t n, bool json)

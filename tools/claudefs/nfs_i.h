@@ -8,6 +8,8 @@
 
 #include "cmd.h"
 
+#define NFS_XATTR_MODULE "claudefs_nfsd"
+
 enum {
 	NFS_PATH_BYTES = 1024, /* nfs-utils' limit */
 	NFS_CLIENT_BYTES = 256,
@@ -44,7 +46,9 @@ bool cmd_nfs_is_active(const char *dir, bool exact);
 
 /* nfs_server.c: the host's NFS server. */
 
+/* Loads the kernel modules. That for user xattrs is optional. */
 int cmd_nfs_check_server(void);
+bool cmd_nfs_offers_xattrs(void);
 bool cmd_nfs_server_runs(void);
 int cmd_nfs_publish(const struct nfs_export *export);
 /* Removes the clients of @export that @kept lacks. @kept may be NULL. */

@@ -89,7 +89,14 @@ int cmd_nfs_check_server(void)
 	if (run((const char *const[]){ "exportfs", "-h", NULL }, said) == NOT_FOUND)
 		return cmd_fail(CMD_FAIL, "nfs",
 				"exportfs is not in PATH: install the package nfs-kernel-server");
+	if (!cmd_nfs_offers_xattrs())
+		run((const char *const[]){ "modprobe", NFS_XATTR_MODULE, NULL }, said);
 	return CMD_OK;
+}
+
+bool cmd_nfs_offers_xattrs(void)
+{
+	return !access("/sys/module/" NFS_XATTR_MODULE, F_OK);
 }
 
 bool cmd_nfs_server_runs(void)

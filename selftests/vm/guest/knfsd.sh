@@ -1,5 +1,5 @@
 #!/bin/bash
-# knfsd.sh UTILS: runs in the guest. Speaks TAP. Its parts are in knfsd/, or in pnfs/ if both gateways
+# knfsd.sh UTILS MODULE: runs in the guest. Speaks TAP. Its parts are in knfsd/, or in pnfs/ if both gateways
 # share them. They work on three views of the directory /data:
 #   a   a native mount
 #   p   NFS 4.2 from gp, a persistent mount of that directory; root is not squashed
@@ -11,7 +11,6 @@
 # shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 
-export NO_USER_XATTRS=1 # knfsd finds none on FUSE
 mount_data() { CLUSTER_ADDR=$CLUSTER_ADDR:/data cluster_mount "$@"; }
 # Without the client's caches of names and attributes, what is seen depends on the gateway alone.
 nfs_mount() { knfsd_mount "$T_DIR/$1" "$2" actimeo=0,lookupcache=none; }
@@ -32,8 +31,12 @@ like "$(claudefs nfs ls)" "the NFS server is not running" "ls names what is miss
 try "the NFS server starts" knfsd_setup
 cleanup umount -afl -t nfs4
 exportfs -i -o rw,no_subtree_check,no_root_squash "127.0.0.1:$T_DIR/other"
+like "$(claudefs nfs ls)" "no user xattrs: .* claudefs_nfsd" "ls names the missing module"
+# As if it were installed.
+mkdir -p /run/modprobe.d && echo "install claudefs_nfsd insmod $2" >/run/modprobe.d/claudefs.conf
 try "a second export, for several kinds of client" nfs export --no-root-squash gp 127.0.0.0/8 ::1 fd00::/64 '*.invalid'
 is "$(claudefs nfs ls | grep -c 'state *exported')" 2 "both are exported"
+like "$(claudefs nfs ls --json)" '"user_xattrs":true' "export has loaded the module"
 try "and mounted" nfs_mount gp p && nfs_mount gn/data n || exit 1
 
 for part in ${T_PARTS:-exports features copy permissions programs posix handles deaths up labels}; do
@@ -46,6 +49,7 @@ done
 try "unmounted" umount p n
 try "unexported" nfs unexport gp && nfs unexport gn
 is "$(cat /proc/sys/fs/leases-enable)" 1 "leases are on again"
+try "the module can be unloaded" rmmod claudefs_nfsd
 cluster_end
 knfsd_stop
 done_testing

@@ -28,7 +28,9 @@ signal.pause()" &
 }
 listing() { find "$1" -type f -printf '%i %f\n' | sort | cksum; }
 is_free() { [ "$(lock_state "$1" 0)" = free ]; }
+delegations_returned() { awk '$1 == "DELEGRETURN:" {n += $2} END {print n}' /proc/self/mountstats; }
 
+returned=$(delegations_returned)
 for m in p n; do
 	mkdir $m/$m
 	d=$m/$m native=a/$m
@@ -51,14 +53,10 @@ for m in p n; do
 	stop_pid "$holder"
 	try "$m: it ends with its process" wait_for 30 is_free $g
 
-	if [ "${NO_USER_XATTRS-}" ]; then
-		like "$(setfattr -n user.nfs -v 1 $f 2>&1)" "not supported" "$m: extended attributes are refused"
-	else
-		setfattr -n user.nfs -v 1 $f && setfattr -n user.native -v 2 $g
-		is "$(getfattr -d $f | xargs)" "# file: $f user.native=2 user.nfs=1" "$m: extended attributes are shared"
-		setfattr -x user.native $f
-		fails "$m: and can be removed" getfattr -n user.native $g
-	fi
+	setfattr -n user.nfs -v 1 $f && setfattr -n user.native -v 2 $g
+	is "$(getfattr -d $f | xargs)" "# file: $f user.native=2 user.nfs=1" "$m: extended attributes are shared"
+	setfattr -x user.native $f
+	fails "$m: and can be removed" getfattr -n user.native $g
 
 	f=$d/sparse g=$native/sparse
 	dd if=/dev/urandom of=$f bs=1M seek=4 count=4 status=none && truncate -s 16M $f
@@ -74,4 +72,4 @@ for m in p n; do
 	mkdir $native/many && (cd $native/many && touch a-name-that-takes-some-space-in-a-reply-{1..400})
 	is "$(listing $d/many)" "$(listing $native/many)" "$m: a listing of several replies is complete"
 done
-is "$(awk '$1 == "DELEGRETURN:" {n += $2} END {print n}' /proc/self/mountstats)" 0 "no delegation was returned"
+is "$(delegations_returned)" "$returned" "no delegation was returned"
