@@ -37,6 +37,13 @@ is "$(tier_value 's["blobs"]["damaged"]') $(s3_ls fs/blobs/readme)" "0 fs/blobs/
 	"no blob is missed, and a foreign key stays"
 s3_fault_clear
 
+s3_fault error verb=PUT key=points/ status=403 code=AccessDenied
+mkdir a/changed
+tier_expect_health "health says why there is no new recovery point" "recovery point in S3 failed: "
+s3_fault_clear
+tier flush a
+is "$(claudefs health "$CLUSTER_ADDR" | grep -c 'recovery point in S3 failed')" 0 "until one is stored"
+
 # ---- an outage ----
 tier_write a/cached 8
 tier flush a

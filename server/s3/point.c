@@ -16,6 +16,7 @@
 #include "server/s3/manifest.h"
 
 #include <pthread.h>
+#include <stdio.h>
 
 #define RETRY_NS (2 * TIER_SECOND)
 
@@ -77,6 +78,7 @@ static void give_up(struct point *p, const char *why)
 	struct cfs_tier *t = p->job.tier;
 
 	cfs_warn("S3: no recovery point for now: %s", why);
+	snprintf(t->term.point_error, sizeof(t->term.point_error), "%s", why);
 	p->record = log_hold(t, 0);
 	p->after_ns = tier_now(t) + RETRY_NS;
 	p->phase = POINT_ENDING;
@@ -201,6 +203,7 @@ static void commit(struct point *p)
 
 	p->record = cfs_tier_log(t, &record);
 	t->counters.recovery_points++;
+	t->term.point_error[0] = 0;
 	t->term.point_due_ns = 0;
 	t->term.blobs_wait = false;
 	p->phase = POINT_ENDING;

@@ -151,7 +151,15 @@ unsigned cfs_tier_problems(const struct cfs_tier *t,
 	if (tier_within(t, t->term.unreadable_ns, UNREADABLE_NS) && backlog_of(t, s)->objects)
 		describe(&ret[n++], CFS_TIER_WARNING,
 			 "some objects could not be read from flash for their upload to S3");
-	if (point_is_late(t))
+	if (t->term.refused)
+		describe(&ret[n++], CFS_TIER_WARNING,
+			 "the metadata has refused %" PRIu64
+			 " records of the S3 tier: run claudefs fsck, and report this",
+			 t->term.refused);
+	if (t->term.point_error[0] && t->term.point_due_ns)
+		describe(&ret[n++], CFS_TIER_WARNING, "the last recovery point in S3 failed: %s",
+			 t->term.point_error);
+	else if (point_is_late(t))
 		describe(&ret[n++], CFS_TIER_WARNING,
 			 "changes have been waiting for a recovery point in S3 for %" PRIu64 " s",
 			 (uint64_t)((tier_now(t) - t->term.point_due_ns) / TIER_SECOND));

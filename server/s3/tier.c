@@ -62,6 +62,7 @@ void cfs_tier_applied(struct cfs_tier *t, uint32_t status)
 {
 	if (status)
 		cfs_err("S3: the state refuses a record: error %" PRIu32, status);
+	t->term.refused += status != 0;
 	t->term.applied++;
 	cfs_tier_kick(t);
 }

@@ -60,7 +60,7 @@ struct cfs_tier_problem {
 	enum cfs_tier_severity severity;
 	char text[CFS_BUCKET_WHY_MAX + 160];
 };
-#define CFS_TIER_PROBLEMS_MAX 4u
+#define CFS_TIER_PROBLEMS_MAX 5u
 /* On the leader. Returns how many. */
 unsigned cfs_tier_problems(const struct cfs_tier *t,
 			   struct cfs_tier_problem ret[CFS_TIER_PROBLEMS_MAX]);

@@ -64,6 +64,7 @@ struct cfs_tier {
 	struct tier_term {
 		uint64_t logged, applied; /* records */
 		uint64_t lead_record, chore_record;
+		uint64_t refused; /* of those applied; each is a bug */
 		uint64_t last_id; /* 0 until this term's epoch has begun */
 		bool owner; /* of the prefix */
 		uint64_t owner_seen_ns, owner_wanted_ns;
@@ -82,6 +83,7 @@ struct cfs_tier {
 		uint64_t point_index; /* a recovery point is due until one has this index */
 		uint64_t open_point; /* the id of the one that is being made */
 		bool point_blocked; /* an object that it waits for cannot be read */
+		char point_error[CFS_BUCKET_WHY_MAX]; /* of the last attempt, if it failed */
 		bool blobs_wait; /* dead blobs are kept for old recovery points */
 		uint64_t point_due_ns; /* since when there are changes that none has */
 		uint64_t unreadable_ns; /* when an upload last left an object out */
