@@ -4,22 +4,13 @@ import os
 import signal
 import subprocess
 import sys
-import time
 from pathlib import Path
 
 import nfs41
 from nfs41 import Client
+from passthrough import check, done, eventually
 
 PORT = {"mds": 20490, "ds1": 20491, "ds2": 20492}
-count = 0
-
-
-def same(got, wanted, what):
-    global count
-    count += 1
-    print(f"{'ok' if got == wanted else 'not ok'} {count} - {what}", flush=True)
-    if got != wanted:
-        print(f"# got {got!r}, wanted {wanted!r}")
 
 
 def status(call, *arguments):
@@ -28,13 +19,6 @@ def status(call, *arguments):
         return 0
     except nfs41.Refused as refusal:
         return refusal.args[0]
-
-
-def eventually(condition):
-    deadline = time.monotonic() + 60 * int(os.environ.get("T_SLOW", "1"))
-    while not condition() and time.monotonic() < deadline:
-        time.sleep(0.05)
-    return condition()
 
 
 def send(gateway, number):
@@ -64,14 +48,14 @@ def content(name):
 
 def handles():
     handle = native("handle", "text")
-    same(Client(PORT["ds2"]).read(handle), b"text", "a handle works on another gateway")
+    check(Client(PORT["ds2"]).read(handle), b"text", "a handle works on another gateway")
     os.rename("a/handle", "a/renamed")
     other = restart("ds2")
-    same(other.read(handle), b"text", "and after a rename and a restart")
-    same(status(mds.read, handle[:21] + b"\xff" * 8 + handle[29:]), nfs41.STALE,
+    check(other.read(handle), b"text", "and after a rename and a restart")
+    check(status(mds.read, handle[:21] + b"\xff" * 8 + handle[29:]), nfs41.STALE,
          "one with another generation is stale")
     os.unlink("a/renamed")
-    same([status(mds.read, handle), status(other.change, handle)], [nfs41.STALE] * 2, "a deleted file is stale")
+    check([status(mds.read, handle), status(other.change, handle)], [nfs41.STALE] * 2, "a deleted file is stale")
 
 
 def coherence():
@@ -84,53 +68,53 @@ def coherence():
     for digit in b"45":
         mds.write(handle, bytes([digit]))
         changes.append(mds.change(handle))
-    same(len(set(changes)), 6, "each cached write alters the change attribute")
+    check(len(set(changes)), 6, "each cached write alters the change attribute")
     mds.commit(handle)
-    same(mds.change(handle), Client(PORT["ds1"]).change(handle), "gateways agree on it")
+    check(mds.change(handle), Client(PORT["ds1"]).change(handle), "gateways agree on it")
     os.mkdir("a/moved")
     os.mkdir("a/target")
     moved = mds.lookup("moved")
     mds.parent(moved)
     os.rename("a/moved", "a/target/moved")
-    same(eventually(lambda: mds.parent(moved) == mds.lookup("target")), True, "a moved directory has its new parent")
+    check(eventually(lambda: mds.parent(moved) == mds.lookup("target")), True, "a moved directory has its new parent")
     line = f"invalidated inode {os.stat('a/changing').st_ino}:"
-    same(eventually(lambda: line in Path("mds/ganesha.log").read_text()), True, "a recall becomes an upcall")
+    check(eventually(lambda: line in Path("mds/ganesha.log").read_text()), True, "a recall becomes an upcall")
 
 
 def opens():
     handle = native("shared", "text", 0o644)
     mds.uid = 1001
     mds.open(handle, 1)
-    same(status(mds.open, handle, 3), nfs41.ACCESS, "upgrading an open needs write permission")
+    check(status(mds.open, handle, 3), nfs41.ACCESS, "upgrading an open needs write permission")
     taken = native("taken", "text", 0o600)
     os.chown("a/taken", 1001, 1001)
     mds.change(taken)
     os.chown("a/taken", 1002, 1002)
-    same(status(mds.write, taken, b"x"), nfs41.ACCESS, "a former owner cannot write without an open")
+    check(status(mds.write, taken, b"x"), nfs41.ACCESS, "a former owner cannot write without an open")
     mds.uid = 0
     mds.open(handle, 1, 2, b"denier")
-    same(status(mds.open, handle, 2, 0, b"writer"), nfs41.SHARE_DENIED, "a share reservation denies an open")
-    same(status(mds.write, handle, b"x"), nfs41.LOCKED, "and a write without one")
+    check(status(mds.open, handle, 2, 0, b"writer"), nfs41.SHARE_DENIED, "a share reservation denies an open")
+    check(status(mds.write, handle, b"x"), nfs41.LOCKED, "and a write without one")
 
 
 def verifiers():
     handle = native("verified", "old")
     gateway = Client(PORT["ds1"])
     _, verifier = gateway.write(handle, b"new")
-    same(gateway.commit(handle), verifier, "a COMMIT confirms the verifier of the WRITE")
+    check(gateway.commit(handle), verifier, "a COMMIT confirms the verifier of the WRITE")
     gateway = restart("ds1")
-    same(content("verified"), "new", "the data survives the gateway")
-    same(gateway.commit(handle) != verifier, True, "a restart changes the verifier")
+    check(content("verified"), "new", "the data survives the gateway")
+    check(gateway.commit(handle) != verifier, True, "a restart changes the verifier")
     gateway.write(handle, b"NEW", nfs41.FILE_SYNC)
     gateway = restart("ds1")
-    same(content("verified"), "NEW", "a stable write survives it too")
+    check(content("verified"), "NEW", "a stable write survives it too")
     _, verifier = gateway.write(handle, b"lost")
     send("ds1", signal.SIGSTOP)
     native("verified", "native")
     send("ds1", signal.SIGCONT)
-    same(gateway.commit(handle) != verifier, True, "an eviction that loses data changes the verifier")
+    check(gateway.commit(handle) != verifier, True, "an eviction that loses data changes the verifier")
     _, verifier = gateway.write(handle, b"resent")
-    same((gateway.commit(handle), content("verified")), (verifier, "resent"), "the repeated write is committed")
+    check((gateway.commit(handle), content("verified")), (verifier, "resent"), "the repeated write is committed")
 
 
 def data_server():
@@ -139,27 +123,27 @@ def data_server():
     port, ds_handle = mds.layout(handle)
     server = Client(port)
     server.uid = 1002
-    same(status(server.read, ds_handle), nfs41.ACCESS, "a data server checks read permission")
+    check(status(server.read, ds_handle), nfs41.ACCESS, "a data server checks read permission")
     server.groups = [3000]
-    same(server.read(ds_handle), b"text", "with supplementary groups")
-    same((server.write(ds_handle, b"evil")[0], content("layout")), (0, "text"), "and write permission")
+    check(server.read(ds_handle), b"text", "with supplementary groups")
+    check((server.write(ds_handle, b"evil")[0], content("layout")), (0, "text"), "and write permission")
     server.uid, server.groups = 0, []
-    same(status(server.read, ds_handle), nfs41.ACCESS, "it squashes root")
+    check(status(server.read, ds_handle), nfs41.ACCESS, "it squashes root")
     server.uid = 1001
     _, verifier = server.write(ds_handle, b"mine")
-    same((server.commit(ds_handle), content("layout")), (verifier, "mine"), "the owner writes and commits")
-    same(server.write(ds_handle, b"x", nfs41.FILE_SYNC, 2**63)[0], 0, "a failed stable write has no count")
-    same(server.write(ds_handle, b"x", nfs41.UNSTABLE, 2**63)[1] != verifier, True,
+    check((server.commit(ds_handle), content("layout")), (verifier, "mine"), "the owner writes and commits")
+    check(server.write(ds_handle, b"x", nfs41.FILE_SYNC, 2**63)[0], 0, "a failed stable write has no count")
+    check(server.write(ds_handle, b"x", nfs41.UNSTABLE, 2**63)[1] != verifier, True,
          "a failed unstable write has a verifier that no COMMIT confirms")
-    same(status(server.commit, ds_handle), nfs41.IO, "and the client is sent to the metadata server")
+    check(status(server.commit, ds_handle), nfs41.IO, "and the client is sent to the metadata server")
 
 
 def lock_conflict():
     handle = native("locked", "")
     with open("a/locked", "w") as file:
         fcntl.lockf(file, fcntl.LOCK_EX)
-        same(status(mds.test_lock, handle), nfs41.DENIED, "a native lock is seen")
-    same(eventually(lambda: status(mds.test_lock, handle) == 0), True, "until it is released")
+        check(status(mds.test_lock, handle), nfs41.DENIED, "a native lock is seen")
+    check(eventually(lambda: status(mds.test_lock, handle) == 0), True, "until it is released")
 
 
 def layouts():
@@ -168,18 +152,18 @@ def layouts():
     def ports():
         return [mds.layout(handle)[0] for handle in files]
 
-    same(eventually(lambda: set(ports()) == {PORT["ds1"], PORT["ds2"]}), True, "layouts name both data servers")
+    check(eventually(lambda: set(ports()) == {PORT["ds1"], PORT["ds2"]}), True, "layouts name both data servers")
     before = ports()
     send("ds1", signal.SIGSTOP)
-    same(eventually(lambda: set(ports()) == {PORT["ds2"]}), True, "a server that hangs gets none")
+    check(eventually(lambda: set(ports()) == {PORT["ds2"]}), True, "a server that hangs gets none")
     send("ds2", signal.SIGSTOP)
-    same(eventually(lambda: status(mds.layout, files[0]) == nfs41.LAYOUTUNAVAILABLE), True, "without any, there are none")
+    check(eventually(lambda: status(mds.layout, files[0]) == nfs41.LAYOUTUNAVAILABLE), True, "without any, there are none")
     send("ds1", signal.SIGCONT)
     send("ds2", signal.SIGCONT)
-    same(eventually(lambda: status(ports) == 0 and ports() == before), True, "files return to their servers")
+    check(eventually(lambda: status(ports) == 0 and ports() == before), True, "files return to their servers")
 
 
 mds = Client(PORT["mds"])
 for check in layouts, data_server, opens, lock_conflict, coherence, handles, verifiers:
     check()
-print(f"1..{count}")
+done()
