@@ -421,8 +421,10 @@ static void hear_daemon(struct holder *h)
 			fd = -1;
 			learn_abort(h);
 			keep(h, KEPT_FUSE, h->fuse_fd);
-			cfs_manager_notify("READY=1");
 		}
+		break;
+	case CFS_HOLDER_MOUNTED:
+		cfs_manager_notify("READY=1");
 		break;
 	case CFS_HOLDER_THREAD:
 		watch_thread(&h->now, atoi(text));

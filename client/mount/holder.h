@@ -7,6 +7,7 @@
  *
  *   daemon -> holder   F  (with a descriptor) this is /dev/fuse: the file system is mounted
  *                      C  (with a descriptor) this is the cache directory, locked
+ *                      M  the mount is ready for use, with its subdirectory and control socket
  *                      T  number of a thread that does nothing, and so ends as soon as the process is killed
  *                      E  unmounted, or failed: I end, in my own time
  *                      U  start the program that is there now, in my place
@@ -26,6 +27,7 @@ struct cfs_mount_opts;
 
 #define CFS_HOLDER_FD		'F'
 #define CFS_HOLDER_CACHE	'C'
+#define CFS_HOLDER_MOUNTED	'M'
 #define CFS_HOLDER_THREAD	'T'
 #define CFS_HOLDER_END		'E'
 #define CFS_HOLDER_UPGRADE	'U'

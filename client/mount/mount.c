@@ -867,7 +867,9 @@ int cfs_mount_run(const struct cfs_mount_opts *o, int report, struct cfs_persist
 	} else {
 		if (!quiet)
 			cfs_info("%s is mounted at %s", o->servers[0], o->mountpoint);
-		if (o->foreground)
+		if (persist && !quiet)
+			cfs_holder_tell(persist->holder, CFS_HOLDER_MOUNTED, NULL, -1);
+		else if (o->foreground)
 			cfs_manager_notify("READY=1");
 		if (report >= 0) {
 			cfs_stdnull(STDERR_FILENO);

@@ -19,6 +19,9 @@ is_up() { [ "$(said 'hears READY=1')" -ge "$1" ]; }
 
 cluster_start
 mkdir "$T_DIR/a" "$T_DIR/cache-a"
+python3 "$T_TOP/selftests/persist/manager.py" "$T_DIR/notify-failed" "$T_BIN/claudefs" mount -f \
+	-o "persist,cachedir=$T_DIR/cache-a" "$CLUSTER_ADDR:/absent" "$T_DIR/a" >"$log" 2>failed.log
+like "$(said 'hears READY=1') $(<failed.log)" '^0 .*cannot mount the directory' "a mount that fails late is never reported ready"
 python3 "$T_TOP/selftests/persist/manager.py" "$T_DIR/notify" "$T_BIN/claudefs" mount -f \
 	-o "persist,persist_deaths=4000,cachedir=$T_DIR/cache-a" "$CLUSTER_ADDR" "$T_DIR/a" >"$log" 2>"$T_DIR/client-a.log" &
 manager=$!
