@@ -164,6 +164,6 @@ def layouts():
 
 
 mds = Client(PORT["mds"])
-for check in layouts, data_server, opens, lock_conflict, coherence, handles, verifiers:
-    check()
+for part in layouts, data_server, opens, lock_conflict, coherence, handles, verifiers:
+    part()
 done()
