@@ -1,7 +1,8 @@
 #!/bin/bash
-# The packages under the real systemd: boot, fstab, a shutdown with dirty data, and an upgrade.
+# The packages on a machine that boots systemd: an upgrade from the released package, fstab, an NFS
+# export, and a reboot with dirty data.
 # lane: vm
-# timeout: 1500
+# timeout: 2400
 # parallel: yes
 # net: host
 # shellcheck source=selftests/lib/tap.sh
@@ -10,7 +11,10 @@
 . "$T_TOP/selftests/lib/cluster.sh"
 # shellcheck source=selftests/lib/vm.sh
 . "$T_TOP/selftests/lib/vm.sh"
-vm_need 7
+# shellcheck source=selftests/upgrade/lib.sh
+. "$T_TOP/selftests/upgrade/lib.sh"
+vm_need 7 nfs
+upgrade_begin
 say() { diag "$@"; }
 die() { not_ok "$*" && exit 1; }
 # shellcheck source=scripts/packages.sh
@@ -19,7 +23,13 @@ command -v systemctl >/dev/null || install_without_services systemd || exit
 
 build=${T_BIN%/release/bin}
 try "make deb" env -u MAKEFLAGS -u MAKELEVEL make -C "$T_TOP" B="$build" deb || exit
-mkdir debs && cp "$build"/deb/claudefs-{client,server}_*.deb debs
-vm_tap --cpus 1 --timeout 900 --share "$T_DIR/debs" --disk "$T_DIR/scratch,size=8G" -- \
-	"$T_TOP/selftests/vm/guest/systemd.sh"
+touch -d @0 "$release_tree/scripts/deps.sh" # so that it does not rebuild our libraries
+try "make deb in the release" env -u MAKEFLAGS -u MAKELEVEL B=build "$release_tree/scripts/deb.sh" || exit
+mkdir -p debs/{old,new}
+cp "$release_tree"/build/deb/*.deb debs/old
+cp "$build"/deb/{claudefs,claudefs-client,claudefs-server,libclaudefs1}_*.deb debs/new
+for boot in first second; do
+	vm_tap --cpus 1 --timeout 900 --share "$T_DIR/debs" --disk "$T_DIR/root,size=8G" -- \
+		"$T_TOP/selftests/vm/guest/systemd.sh" $boot "$(readlink -f "${VM_CACHE:-$T_TOP/build/dl/vm}/nfs")" || break
+done
 done_testing

@@ -20,6 +20,7 @@
 # The guest's root is the host's, read only, below a tmpfs: what it writes is gone afterwards. There is no
 # network but its own loopback and --cable. SCRIPT finds $T_TOP, $T_BIN, $T_PROGS, any other T_* and $PATH as they are here, but
 # no $T_DIR. Its output is ours; the kernel's log goes to a file, its end is shown when the guest dies.
+# If SCRIPT succeeds and leaves /run/job/next-init, that becomes process 1, and must write "status=N" to /dev/hvc1.
 # Ends with: SCRIPT's status; 124 when time was up; 125 when the guest ended before SCRIPT did; 126 when the
 # machine's parts cannot be had; 143 when we got SIGTERM, which cuts the guest's power at once.
 # Environment: VM_ACCEL (tcg,thread=multi), VM_CPU (max, less what is slow), VM_CACHE (build/dl/vm).
@@ -28,7 +29,7 @@ here=$(cd "$(dirname "$0")" && pwd)
 top=$(cd "$here/../../.." && pwd)
 vm=${VM_CACHE:-$top/build/dl/vm}
 die() { echo "vm: $*" >&2; exit 126; }
-usage() { sed -n 2,28p "$0" >&2; exit 2; }
+usage() { sed -n 2,29p "$0" >&2; exit 2; }
 
 accel=${VM_ACCEL:-tcg,thread=multi}
 # The emulator does "rep movsb" a byte at a time: kernel and libc must not be told that it is fast. With --icount the code is to be a real CPU's.
