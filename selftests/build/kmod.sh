@@ -1,9 +1,9 @@
 #!/bin/bash
 # The kernel module as it is delivered: `make kmod` signs it, with a signature that openssl verifies and that a change of one byte breaks; a kernel
-# that insists on signatures tells it from an unsigned one, and a mount there says why and works; `make install-dkms` and DKMS of
+# that insists on signatures tells it from an unsigned one, and a mount there says why and works; the package claudefs-fuse-dkms and DKMS of
 # Debian 13 build, sign and install it.
 # lane: vm
-# timeout: 900
+# timeout: 1500
 # net: host
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
@@ -50,16 +50,16 @@ dkms_root() { # a root like the one that kernels' modules are built in, with dkm
 	mount -t overlay -o "lowerdir=$root,upperdir=$T_DIR/up,workdir=$T_DIR/work" overlay merged || return 1
 	cleanup umount -l "$T_DIR/merged"
 	dpkg-deb --fsys-tarfile dkms_*.deb | tar -x -C merged --keep-directory-symlink
-	make -s -C "$T_TOP" install-dkms DESTDIR="$T_DIR/merged"
+	env -u MAKEFLAGS -u MAKELEVEL make -s -C "$T_TOP" B="${T_BIN%/release/bin}" deb || return 1
+	dpkg-deb --fsys-tarfile "${T_BIN%/release/bin}"/deb/claudefs-fuse-dkms_*.deb | tar -x -C merged --keep-directory-symlink
+	dpkg-deb --control "${T_BIN%/release/bin}"/deb/claudefs-fuse-dkms_*.deb merged/package
 }
 in_root() {
 	unshare -m -p -f --kill-child --root="$T_DIR/merged" --mount-proc=/proc /usr/bin/env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/ LC_ALL=C \
 		timeout 600 "$@" </dev/null
 }
 if dkms_root >dkms.log 2>&1; then
-	version=$(sed -n 's/^PACKAGE_VERSION="\(.*\)"/\1/p' "$T_TOP/bpf/kmod/dkms.conf")
-	try "DKMS builds it" in_root dkms build "claudefs-fuse/$version" -k "$kernel"
-	try "and installs it" in_root dkms install "claudefs-fuse/$version" -k "$kernel"
+	try "the package's script has DKMS build and install it" in_root /package/postinst configure
 	ko=$(find "merged/usr/lib/modules/$kernel/updates" -name 'claudefs_fuse.ko*' 2>/dev/null)
 	like "$ko" 'updates/dkms/claudefs_fuse\.ko' "where modprobe finds it"
 	case $ko in
@@ -69,7 +69,8 @@ if dkms_root >dkms.log 2>&1; then
 	esac
 	try "signed with the machine's own key" python3 split.py dkms.ko content signature
 	in_root dkms status
-	try "and takes it away" in_root dkms remove "claudefs-fuse/$version" --all
+	try "and takes it away" in_root /package/prerm remove
+	is "$(find merged/usr/lib/modules -name 'claudefs_*')" "" "with all its modules"
 else
 	not_ok "DKMS of Debian 13 can be had" "$(tail -n 3 dkms.log)"
 fi
