@@ -6,6 +6,7 @@ STORE_IN_MEMORY=1
 . "$T_TOP/tools/bench/s3.d/lib.sh"
 
 for daemon in "$T_DIR"/s3/*.pid; do
+	[ ! -e /proc/self/autogroup ] || echo 19 >"/proc/$(cat "$daemon")/autogroup" # ranks sessions
 	for task in "/proc/$(cat "$daemon")"/task/*; do chrt -i -p 0 "${task##*/}"; done
 done
 cluster_start "$((MIB * 12))M"
