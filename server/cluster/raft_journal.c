@@ -20,6 +20,7 @@
 #define APPEND_ENTRIES_MAX	512u		/* entries in one device write */
 #define APPEND_BYTES_MAX	(4u << 20)	/* and their bytes, but for a single larger one */
 #define FULL_RETRY_NS		(200 * CFS_NSEC_PER_MSEC)
+#define OVERDRAW_NS		CFS_NSEC_PER_SEC	/* of being full, with no checkpoint in progress */
 
 /* ---- the queue ------------------------------------------------------------------------------- */
 
@@ -81,6 +82,18 @@ static void on_retry(struct cfs_timer *t)
 	cfs_raft_run(cfs_container_of(t, struct cfs_raft_log, retry));
 }
 
+/*
+ * No checkpoint is possible, or the last one has not helped. Without the journal nothing can be deleted, so it gets
+ * the next checkpoint's space. A member that cannot apply will need that space when it can again.
+ */
+static void overdraw_if_stuck(struct cfs_raft_log *l, uint64_t now)
+{
+	if (!l->stuck_ns || l->checkpointing || l->fetching || cfs_timer_armed(&l->apply_retry))
+		l->stuck_ns = now;
+	else if (now - l->stuck_ns >= OVERDRAW_NS)
+		cfs_journal_overdraw(l->journal);
+}
+
 /* no space: keep the job, try again, and ask for a checkpoint, which is what makes space */
 void cfs_raft_journal_full(struct cfs_raft_log *l)
 {
@@ -95,7 +108,10 @@ void cfs_raft_journal_full(struct cfs_raft_log *l)
 	}
 	l->retry.fn = on_retry;
 	cfs_timer_set(l->clock, &l->retry, now + FULL_RETRY_NS);
-	l->checkpoint_wanted = true;
+	cfs_journal_trim(l->journal);
+	overdraw_if_stuck(l, now);
+	/* One that is in progress will release what can be released. */
+	l->checkpoint_wanted |= !l->checkpointing;
 	cfs_raft_maybe_checkpoint(l);
 }
 
@@ -134,6 +150,7 @@ static void append_done(struct cfs_journal_append *a, int err)
 		return;
 	}
 	l->n_writes++;
+	l->stuck_ns = 0;
 	ev.persisted_entries.index = l->installing ? 0 : still_there(l, job);
 	cfs_raft_job_free(job);
 	cfs_raft_run(l);

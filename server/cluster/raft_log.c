@@ -252,7 +252,7 @@ int cfs_raft_step(struct cfs_raft_log *l, struct raft_event *ev)
 		return -ENOTCONN;
 	memset(&up, 0, sizeof(up));
 	ev->time = cfs_clock_boot_ns(l->clock) / CFS_NSEC_PER_MSEC;
-	ev->capacity = cfs_raft_has_space(l);
+	ev->capacity = cfs_raft_capacity(l);
 	rv = raft_step(&l->raft, ev, &up);
 	if (raft_current_term(&l->raft) != l->term || raft_voted_for(&l->raft) != l->vote) {
 		l->term = raft_current_term(&l->raft);

@@ -99,6 +99,11 @@ bool cfs_raft_log_only_voter(struct cfs_raft_log *l);
 /* from now on, checkpoints are taken after so much log, or so many bytes of journal, where each write takes whole blocks */
 void cfs_raft_log_checkpoint_every(struct cfs_raft_log *l, uint64_t bytes, uint64_t entries, uint64_t journal_bytes);
 
+/* The size that this member can take checkpoints of. Followers tell the leader. */
+void cfs_raft_log_set_state_limit(struct cfs_raft_log *l, uint64_t bytes);
+/* That, and on a leader the least among the voters; 0 if the quorum needs one whose state directory is full. */
+uint64_t cfs_raft_log_state_limit(const struct cfs_raft_log *l);
+
 /**
  * cfs_raft_log_start() - go.
  * @applied: what the state contains already: snapshot index <= applied <= last index

@@ -9,6 +9,7 @@
  *   raft_fetch.c     a leader's checkpoint, until it is on local storage
  *   raft_msg.c       messages, leases
  *   raft_resign.c    handing over leadership when the state directory is full
+ *   raft_space.c     how large the state may grow
  *   raft_members.c   who belongs to it, and changes of that
  */
 #ifndef CFS_SERVER_CLUSTER_RAFT_LOG_I_H
@@ -37,7 +38,7 @@ struct raft_job {
 struct raft_contact {
 	uint64_t id;
 	uint64_t stamp_ns;
-	bool has_space;
+	uint16_t capacity;	/* see raft_space.c */
 };
 
 struct cfs_raft_log {
@@ -97,6 +98,8 @@ struct cfs_raft_log {
 	struct cfs_timer apply_retry;		/* the state found no room */
 	uint64_t apply_logged_ns;
 	uint64_t full_logged_ns;
+	uint64_t stuck_ns;			/* 0: not full; else since when no checkpoint is relieving it */
+	uint16_t capacity;			/* see raft_space.c; 0: not set */
 
 	/* checkpoint being taken, fetched or installed; one at a time */
 	bool checkpointing, fetching, installing, checkpoint_wanted;
@@ -165,6 +168,9 @@ bool cfs_raft_lease_valid(struct cfs_raft_log *l);
 bool cfs_raft_has_space(struct cfs_raft_log *l);
 /* true: a handover is under way, and nothing may be proposed */
 bool cfs_raft_resign_if_due(struct cfs_raft_log *l);
+
+/* raft_space.c */
+uint16_t cfs_raft_capacity(struct cfs_raft_log *l);
 
 /* raft_members.c */
 /*

@@ -138,7 +138,7 @@ void cfs_raft_send(struct cfs_raft_log *l, struct raft_message *messages, unsign
  * a member has answered something we sent at `stamp`: it elected nobody until an election timeout
  * after that
  */
-static void note_contact(struct cfs_raft_log *l, uint64_t id, uint64_t stamp, bool has_space)
+static void note_contact(struct cfs_raft_log *l, uint64_t id, uint64_t stamp, uint16_t capacity)
 {
 	if (stamp > cfs_clock_boot_ns(l->clock))	/* not one of ours */
 		return;
@@ -147,11 +147,11 @@ static void note_contact(struct cfs_raft_log *l, uint64_t id, uint64_t stamp, bo
 			continue;
 		if (stamp > l->contacts[i].stamp_ns)
 			l->contacts[i].stamp_ns = stamp;
-		l->contacts[i].has_space = has_space;
+		l->contacts[i].capacity = capacity;
 		return;
 	}
 	if (l->n_contacts < CFS_RAFT_SERVERS_MAX)
-		l->contacts[l->n_contacts++] = (struct raft_contact){ .id = id, .stamp_ns = stamp, .has_space = has_space };
+		l->contacts[l->n_contacts++] = (struct raft_contact){ .id = id, .stamp_ns = stamp, .capacity = capacity };
 }
 
 bool cfs_raft_lease_valid(struct cfs_raft_log *l)

@@ -23,7 +23,7 @@ static bool reported_space(const struct cfs_raft_log *l, uint64_t id, uint64_t n
 {
 	for (unsigned i = 0; i < l->n_contacts; i++)
 		if (l->contacts[i].id == id)
-			return l->contacts[i].has_space &&
+			return l->contacts[i].capacity &&
 			       now_ns - l->contacts[i].stamp_ns <
 				       l->election_ms * CFS_NSEC_PER_MSEC;
 	return false;

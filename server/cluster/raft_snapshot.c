@@ -176,39 +176,56 @@ static struct raft_job *snapshot_job(struct cfs_raft_log *l, int kind, uint64_t 
 
 /* ---- taking a checkpoint --------------------------------------------------------------------- */
 
+/*
+ * The last applied command. A majority without this member may have committed entries that its full journal cannot
+ * take; the checkpoint is then named after the last command that the journal has, and contains more.
+ */
+static uint64_t checkpoint_index(struct cfs_raft_log *l)
+{
+	uint64_t index = l->command;
+
+	if (!l->stuck_ns || index <= l->raft.last_stored)
+		return index;
+	for (index = l->raft.last_stored; index > l->snap_index; index--)
+		if (cfs_elog_get(&l->elog, index)->type == RAFT_COMMAND)
+			return index;
+	return l->snap_index;
+}
+
 void cfs_raft_maybe_checkpoint(struct cfs_raft_log *l)
 {
-	struct cfs_elog_entry *e = cfs_elog_get(&l->elog, l->command);
-	bool anew = l->checkpoint_anew && l->snap_index && l->command == l->snap_index;
+	const uint64_t index = l->installing ? 0 : checkpoint_index(l);
+	struct cfs_elog_entry *e = cfs_elog_get(&l->elog, index);
+	bool anew = l->checkpoint_anew && l->snap_index && index == l->snap_index;
 	unsigned stretch = 1;
 
-	if (l->checkpointing || l->fetching || l->installing || !l->started || (!anew && (l->command <= l->snap_index || !e)) ||
-	    l->raft.configuration_committed_index > l->command)
+	if (l->checkpointing || l->fetching || l->installing || !l->started || (!anew && (index <= l->snap_index || !e)) ||
+	    l->raft.configuration_committed_index > index)
 		return;
 	/* a list of members that is in what the checkpoint contains must be the one that it names */
-	if (l->raft.configuration_uncommitted_index && l->raft.configuration_uncommitted_index <= l->command)
+	if (l->raft.configuration_uncommitted_index && l->raft.configuration_uncommitted_index <= index)
 		return;
 	/* a majority without us has committed what our journal has not got yet: it could not go on behind such a snapshot */
-	if (l->command > l->raft.last_stored)
+	if (index > l->raft.last_stored)
 		return;
 	/*
 	 * After a restart the state may be ahead of what is known to be committed. Wait for a leader to confirm the log that far,
 	 * unless the checkpoint was asked for: with full journals no leader can commit anything.
 	 */
-	if (l->command > l->committed && !l->checkpoint_wanted)
+	if (index > l->committed && !l->checkpoint_wanted)
 		return;
 	/* a new checkpoint deletes the one being fetched, and under steady load no fetch might ever finish */
 	if (l->offered_until_ns && cfs_clock_boot_ns(l->clock) < l->offered_until_ns)
 		stretch = OFFERED_STRETCH;
 	if (!l->checkpoint_wanted && l->log_bytes / stretch < l->checkpoint_bytes &&
 	    cfs_journal_bytes(l->journal) < l->checkpoint_journal &&
-	    (l->command - l->snap_index) / stretch < l->checkpoint_entries)
+	    (index - l->snap_index) / stretch < l->checkpoint_entries)
 		return;
 	if (cfs_clock_boot_ns(l->clock) < l->ckpt_not_before_ns)
 		return;
 	if (raft_configuration_encode(&l->raft.configuration_committed, &l->ckpt_conf))
 		return;
-	l->ckpt_index = l->command;
+	l->ckpt_index = index;
 	l->ckpt_term = anew ? l->snap_term : e->term;
 	l->ckpt_conf_index = l->raft.configuration_committed_index;
 	l->ckpt_bytes = l->log_bytes;

@@ -251,6 +251,7 @@ int cfs_journal_take_segment(struct cfs_journal *j, enum cfs_alloc who, uint64_t
 	st->segs[seg].owner = j->group;
 	st->segs[seg].first_seq = first_seq;
 	st->n_journal++;
+	j->overdraw = false;
 	if (first_seq < j->next_seq && j->n_segs > 1) { /* records of the one before move here */
 		j->segs[j->n_segs - 1].last_index = j->move_index;
 		j->segs[j->n_segs - 1].first_index = j->segs[j->n_segs - 2].first_index;
@@ -415,6 +416,7 @@ static int stage_append(struct cfs_journal *j, struct cfs_jreq *r)
 	struct cfs_journal_append *a = append_of(r);
 	const uint32_t max = j->rec_max - (uint32_t)sizeof(struct cfs_disk_rec);
 	const struct cfs_journal_entry trunc = { .index = r->trunc };
+	const enum cfs_alloc who = j->overdraw ? CFS_ALLOC_TOMB : CFS_ALLOC_JOURNAL;
 	bool again = r->kind == CFS_JK_AGAIN;
 	uint32_t body = r->trunc ? item_bytes(0) : 0, n = 0;
 	struct cfs_disk_rec *hdr;
@@ -428,13 +430,14 @@ static int stage_append(struct cfs_journal *j, struct cfs_jreq *r)
 
 		for (uint32_t i = 0; i < a->n; i++)
 			all += item_bytes(a->entries[i].len);
-		if (!space_for(j, CFS_ALLOC_JOURNAL, all))
+		if (!space_for(j, who, all))
 			return -ENOSPC;
 	}
 	while (r->pos + n < a->n && body + item_bytes(a->entries[r->pos + n].len) <= max)
 		body += item_bytes(a->entries[r->pos + n++].len);
 	CFS_ASSERT(n || again);
-	rc = begin_record(j, CFS_ALLOC_JOURNAL, body, &rec, &hdr);
+	/* The reservation may have grown since the first record, and half an append fails the journal. */
+	rc = begin_record(j, r->begun ? CFS_ALLOC_TOMB : who, body, &rec, &hdr);
 	if (rc)
 		return rc;
 	p = (uint8_t *)(hdr + 1);
@@ -615,4 +618,19 @@ static void release(struct cfs_journal *j)
 	if (!st->zoned)
 		st->segs[j->segs[0].seg].flags |= CFS_SF_FILLED;
 	cfs_seg_hdr_write(st, &j->hdr, j->segs[0].seg, j->to_pool ? CFS_SEG_POOL : CFS_SEG_FREE, released);
+}
+
+void cfs_journal_trim(struct cfs_journal *j)
+{
+	if (!j->have_snap || j->keep_from > j->snap_index)
+		return;
+	j->keep_from = j->snap_index + 1;
+	release(j);
+}
+
+void cfs_journal_overdraw(struct cfs_journal *j)
+{
+	release(j); /* a crash may have come between a snapshot and this */
+	cfs_clean_kick(j->st);
+	j->overdraw = !j->releasing && !cfs_clean_can_gain(j->st);
 }

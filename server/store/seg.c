@@ -106,18 +106,24 @@ void cfs_store_kick(struct cfs_store *st)
 
 /* ---- space ------------------------------------------------------------------------------ */
 
+static uint32_t ckpt_blocks_per_seg(const struct cfs_store *st)
+{
+	const uint32_t chunk = cfs_new_blocks(CFS_STORE_CHUNK_MAX);
+
+	return (st->seg_blocks - CFS_DISK_SEG_HDR_BLOCKS - 2) / chunk * chunk;
+}
+
 /* for what is still to be written of the next checkpoint, and the tombstones of the one before it */
 static uint32_t ckpt_segs(const struct cfs_store *st)
 {
 	uint64_t missing = st->ckpt_room > st->ckpt_live ? st->ckpt_room - st->ckpt_live : 0;
-	uint32_t object = cfs_new_blocks(st->obj_max), per_seg = (st->seg_blocks - CFS_DISK_SEG_HDR_BLOCKS - 2) / object * object;
 
-	return missing ? (uint32_t)((missing + CFS_TOMB_BYTES / BLK) / per_seg) + 1 : 0;
+	return missing ? (uint32_t)((missing + CFS_TOMB_BYTES / BLK) / ckpt_blocks_per_seg(st)) + 1 : 0;
 }
 
 uint32_t cfs_seg_reserved(const struct cfs_store *st)
 {
-	return st->reserve + ckpt_segs(st);
+	return st->reserve + ckpt_segs(st) + st->growth_segs;
 }
 
 void cfs_store_keep_room(struct cfs_store *st, uint64_t bytes)
@@ -128,6 +134,45 @@ void cfs_store_keep_room(struct cfs_store *st, uint64_t bytes)
 	st->ckpt_room = bytes ? bytes / BLK + bytes / st->obj_max + 4 : 0;
 	if (ckpt_segs(st) > before)
 		cfs_below_kick(st);
+}
+
+void cfs_store_keep_growth(struct cfs_store *st, uint64_t bytes)
+{
+	const uint32_t before = st->growth_segs;
+
+	st->growth_segs = (uint32_t)cfs_min(bytes / st->seg_bytes, (uint64_t)st->n_segs);
+	if (st->growth_segs > before)
+		cfs_below_kick(st);
+}
+
+/* Blocks that are free for checkpoints, or that the cleaner or the next checkpoint will free. */
+static uint64_t obtainable_blocks(const struct cfs_store *st)
+{
+	/* The journal uses up its pool only gradually. */
+	const uint64_t segs = cfs_below_free(st) + (st->below.busy && st->below.was_free) + st->n_journal +
+			      (st->n_pool || st->pool.busy);
+	uint64_t blocks = segs * st->seg_blocks + st->reclaim;
+
+	for (enum cfs_oseg_class cls = 0; cls < CFS_OS_CLASSES; cls++) {
+		blocks += cfs_oseg_dead(st, cls);
+		if (st->open[cls] && cls != CFS_OS_USER)
+			blocks += st->seg_blocks - st->open[cls]->head;
+	}
+	return blocks;
+}
+
+struct cfs_store_meta_space cfs_store_meta_space(const struct cfs_store *st)
+{
+	/* The reserve includes the journal's current segment here, so objects stop one earlier. */
+	const uint64_t kept = (uint64_t)st->reserve * st->seg_blocks + CFS_TOMB_BYTES / BLK;
+	const uint64_t blocks = cfs_max(obtainable_blocks(st), kept) - kept;
+
+	return (struct cfs_store_meta_space){
+		.room_max_bytes = (st->ckpt_live + blocks * ckpt_blocks_per_seg(st) / st->seg_blocks) * BLK,
+		.segment_bytes = st->seg_bytes,
+		.journal_bytes = (uint64_t)st->n_journal * st->seg_bytes,
+		.journal_free_bytes = (uint64_t)(st->n_pool + cfs_seg_available(st, CFS_ALLOC_JOURNAL)) * st->seg_bytes,
+	};
 }
 
 uint32_t cfs_seg_available(const struct cfs_store *st, enum cfs_alloc who)

@@ -138,6 +138,16 @@ void cfs_store_stat(struct cfs_store *store, struct cfs_store_stat *ret_stat);
  * free, out of reach of other objects and of journals. Any time: the caller's state grows. 0: nothing (so it begins).
  */
 void cfs_store_keep_room(struct cfs_store *store, uint64_t bytes);
+#define CFS_STORE_CHUNK_MAX (256u << 10)	/* of those objects; three fit the smallest segment */
+/* Keeps @bytes more from other objects, but not from journals, for that reservation to grow into. */
+void cfs_store_keep_growth(struct cfs_store *store, uint64_t bytes);
+
+struct cfs_store_meta_space {
+	uint64_t room_max_bytes;	/* the most that cfs_store_keep_room() can have, with a journal of one segment */
+	uint64_t segment_bytes;
+	uint64_t journal_bytes, journal_free_bytes;	/* segments that journals hold, and can still get */
+};
+struct cfs_store_meta_space cfs_store_meta_space(const struct cfs_store *store);
 
 /* ---- objects ---------------------------------------------------------------------------- */
 struct cfs_store_write {
@@ -282,6 +292,13 @@ void cfs_journal_snapshot(struct cfs_journal *j, struct cfs_journal_snapshot *s)
 /* the last durable one; 0, or -ENOENT. The manifest is borrowed until the next snapshot */
 int cfs_journal_last_snapshot(struct cfs_journal *j, uint64_t *ret_index, uint64_t *ret_term,
 			      const void **ret_manifest, uint32_t *ret_len);
+/* Drops the trailing entries of the last snapshot. */
+void cfs_journal_trim(struct cfs_journal *j);
+/*
+ * The last resort of a full journal that no checkpoint can relieve: its next segment may come from the space of
+ * cfs_store_keep_room(), unless the cleaner is about to free one.
+ */
+void cfs_journal_overdraw(struct cfs_journal *j);
 uint64_t cfs_journal_bytes(struct cfs_journal *j);	/* live, for the replay bound */
 
 #endif

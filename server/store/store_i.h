@@ -346,6 +346,7 @@ struct cfs_store {
 	uint64_t reclaim;	/* blocks that cleaning can give back: see seg_reclaim() */
 	uint64_t live, used;	/* blocks, over all data segments */
 	uint64_t ckpt_live, ckpt_room;	/* blocks of checkpoint objects; those that they are to have: cfs_store_keep_room() */
+	uint32_t growth_segs;	/* cfs_store_keep_growth() */
 	struct cfs_index *index;
 
 	struct cfs_oseg osegs[CFS_OSEGS];

@@ -106,8 +106,9 @@ struct cfs_journal {
 	uint32_t manifest_len;
 	struct cfs_journal_append *append;	/* under way */
 	struct cfs_journal_snapshot *snap;
+	bool full;				/* appends fail until there is a snapshot */
 	int fail;				/* what the next completion says */
-	unsigned writes;
+	unsigned writes, overdrafts;
 	uint64_t blocks;			/* written since the snapshot */
 	bool slow;				/* completes nothing by itself */
 	uint64_t lost_first, lost_last;		/* in zones that are offline */
@@ -155,6 +156,16 @@ void cfs_journal_append(struct cfs_journal *j, struct cfs_journal_append *a)
 	if (j->n || j->snap_index)
 		assert_int_equal(a->entries[0].index, cfs_max(j->n ? j->e[j->n - 1].index : 0, j->snap_index) + 1);
 	j->append = a;
+}
+
+void cfs_journal_trim(struct cfs_journal *j)
+{
+	(void)j;
+}
+
+void cfs_journal_overdraw(struct cfs_journal *j)
+{
+	j->overdrafts++;
 }
 
 bool cfs_journal_lost(const struct cfs_journal *j, uint64_t *ret_first, uint64_t *ret_last)
@@ -221,6 +232,8 @@ static bool j_pump(struct cfs_journal *j)
 
 	if (!a && !s)
 		return false;
+	if (a && j->full)
+		err = -ENOSPC;
 	j->append = NULL;
 	j->snap = NULL;
 	if (!err) {
@@ -257,6 +270,7 @@ static bool j_pump(struct cfs_journal *j)
 	}
 	if (s && !err) {
 		assert_true(s->index >= j->snap_index);
+		j->full = false;
 		if (s->index >= j->lost_last)
 			j->lost_first = j->lost_last = 0;
 		j->snap_index = s->index;
@@ -971,6 +985,52 @@ static void three_repair(void **state)
 		same_state(&m[i], lead);
 }
 
+/* The follower applies what the others commit, so its state is ahead of its journal. */
+static void follower_journal_full(void **state)
+{
+	struct member *lead, *f;
+
+	(void)state;
+	three_start();
+	lead = wait_leader(5000);
+	f = &m[lead->id % 3 + 1];
+	propose_all(lead, 0, 20);
+	ticks(300);
+	f->j.full = f->hold_checkpoint = true;
+	propose_all(lead, 20, 40);
+	ticks(3000);
+	assert_int_equal(f->checkpoints, 1);
+	assert_int_equal(f->j.overdrafts, 0);
+	f->hold_checkpoint = false;
+	give_checkpoint(f);
+	ticks(1000);
+	assert_int_equal(f->j.e[f->j.n - 1].index, cfs_raft_log_last(lead->l));
+	same_state(f, lead);
+}
+
+static void state_limit(void **state)
+{
+	struct member *lead, *f, *g;
+
+	(void)state;
+	three_start();
+	lead = wait_leader(5000);
+	f = &m[lead->id % 3 + 1];
+	g = &m[f->id % 3 + 1];
+	ticks(300);
+	assert_int_equal(cfs_raft_log_state_limit(lead->l), UINT64_MAX);
+	cfs_raft_log_set_state_limit(lead->l, 1ull << 45);
+	cfs_raft_log_set_state_limit(f->l, 1000000000);
+	ticks(300);
+	assert_in_range(cfs_raft_log_state_limit(lead->l), 999000000, 1000000000);
+	f->cut = true;
+	ticks(11000);
+	assert_int_equal(cfs_raft_log_state_limit(lead->l), 1ull << 45);
+	g->no_room = true;
+	ticks(300);
+	assert_int_equal(cfs_raft_log_state_limit(lead->l), 0);
+}
+
 static void three_install(void **state)
 {
 	struct member *lead, *late;
@@ -1640,6 +1700,8 @@ int main(void)
 		cmocka_unit_test_setup_teardown(three_replicate, setup, teardown),
 		cmocka_unit_test_setup_teardown(three_slow_journal, setup, teardown),
 		cmocka_unit_test_setup_teardown(three_repair, setup, teardown),
+		cmocka_unit_test_setup_teardown(follower_journal_full, setup, teardown),
+		cmocka_unit_test_setup_teardown(state_limit, setup, teardown),
 		cmocka_unit_test_setup_teardown(three_install, setup, teardown),
 		cmocka_unit_test_setup_teardown(slow_fetch, setup, teardown),
 		cmocka_unit_test_setup_teardown(checkpoint_before_leader, setup, teardown),

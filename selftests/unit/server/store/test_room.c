@@ -8,8 +8,8 @@
 #include "selftests/unit/server/store/world.h"
 
 #define MB	(1u << 20)
-#define STATE	12u	/* objects of a checkpoint */
-#define OBJECT	(MB / 2)
+#define STATE	24u	/* objects of a checkpoint */
+#define OBJECT	CFS_STORE_CHUNK_MAX
 
 /* ---- a shard's side of it ------------------------------------------------------------------- */
 
@@ -154,6 +154,31 @@ static void test_journal_fills(void **state)
 	world_end(&w);
 }
 
+/* The state has outgrown the target, so the reservation takes all that is free. */
+static void test_overdraft(void **state)
+{
+	struct cfs_journal *j;
+	uint64_t index = 0, held;
+	struct world w;
+
+	(void)state;
+	world_format(&w, 32 * MB, MB, 0);
+	cfs_crashdev_forget(w.cd);
+	world_open(&w);
+	j = open_journal(&w);
+	world_idle(&w, 3000);
+	cfs_store_keep_room(w.st, 64 * MB);
+	while (!append(&w, j, index + 1))
+		index++;
+	held = cfs_store_meta_space(w.st).journal_bytes;
+	cfs_journal_overdraw(j);
+	while (!append(&w, j, index + 1))
+		index++;
+	assert_int_equal(cfs_store_meta_space(w.st).journal_bytes, held + MB);
+	cfs_journal_close(j);
+	world_end(&w);
+}
+
 static void test_deletions(void **state)
 {
 	struct cfs_store_stat full, s;
@@ -182,6 +207,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_journal_fills),
+		cmocka_unit_test(test_overdraft),
 		cmocka_unit_test(test_deletions),
 	};
 	int failed = 0;
