@@ -266,6 +266,7 @@ enum cfs_member_action {
 	CFS_MEMBER_ENABLE_ERASURE = 12,
 	CFS_MEMBER_CLIENT_LIST = 13,	/* member: the first session id to list; reply: JSON text */
 	CFS_MEMBER_CLIENT_EVICT = 14,	/* member: the session id; value 1: EAGAIN until it is closed */
+	CFS_MEMBER_FINALIZE = 15,	/* raises the format level to the leader's highest */
 };
 
 /* ---- sessions ---------------------------------------------------------------- */

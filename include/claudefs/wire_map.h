@@ -65,6 +65,9 @@ _Static_assert(sizeof(struct cfs_map_move_rec) == 6, "cfs_map_move_rec");
 /*
  * NODE_REPORT, from every node to every metadata server, twice a second. The reply's header has the
  * map epoch, and its body the leader's address if that is known.
+ *
+ * struct cfs_node_facts and its notes follow the targets, and the reply is then a struct
+ * cfs_report_reply. A server of format level 1 answers CFS_E_PROTO, and gets the report without them.
  */
 struct cfs_node_report { /* followed by n_targets struct cfs_target_report */
 	cfs_le64 applied; /* log index */
@@ -91,6 +94,50 @@ struct cfs_target_report {
 _Static_assert(sizeof(struct cfs_target_report) == 48, "cfs_target_report");
 #define CFS_TARGET_REPORT_UP 1u
 #define CFS_TARGET_REPORT_UNTRACKED 2u /* more corrupt replicas than it can remember */
+#define CFS_TARGET_REPORT_FAILING 4u /* its writes fail */
+#define CFS_TARGET_REPORT_VERIFYING 8u /* it is rereading replicas that may be corrupt */
+
+/* A point in the history of the metadata that is known to be committed. All zero: none. */
+struct cfs_mark_rec {
+	cfs_le64 founded_ns; /* time of the file system's first log entry */
+	cfs_le64 index, time_ns; /* of a log entry, and the state's time after it */
+};
+_Static_assert(sizeof(struct cfs_mark_rec) == 24, "cfs_mark_rec");
+
+/* It may grow: a reader skips what it does not know, and takes what is absent as zero. */
+struct cfs_node_facts { /* followed by n_notes struct cfs_node_note */
+	cfs_le32 bytes; /* of this structure */
+	cfs_le16 level; /* the highest format level that the node can follow */
+	cfs_le16 n_notes;
+	struct cfs_mark_rec mark; /* the newest that its disks have */
+	cfs_le64 inventories[CFS_MEMBER_TARGETS_MAX]; /* of each target as it was opened; 0: none */
+};
+_Static_assert(sizeof(struct cfs_node_facts) == 160, "cfs_node_facts");
+
+enum cfs_note_severity { CFS_NOTE_WARNING, CFS_NOTE_UNKNOWN, CFS_NOTE_DEGRADED };
+struct cfs_node_note {
+	uint8_t severity; /* enum cfs_note_severity */
+	char text[255]; /* printable ASCII, NUL-terminated */
+};
+#define CFS_NODE_NOTES_MAX 8u
+
+enum cfs_verdict {
+	CFS_VERDICT_NONE, /* the server does not lead, or cannot tell yet */
+	CFS_VERDICT_ACCEPTED,
+	CFS_VERDICT_FOREIGN, /* the mark is of another file system with the same UUID */
+	CFS_VERDICT_DIVERGED, /* it is not in the leader's history */
+	CFS_VERDICT_DUPLICATE, /* another running node has the same disks */
+	CFS_VERDICT_OUTDATED, /* the node cannot follow the active format level */
+};
+struct cfs_report_reply {
+	char leader[CFS_ADDR_BYTES]; /* empty: not known */
+	cfs_le32 verdict; /* enum cfs_verdict */
+	cfs_le32 pad;
+	/* if accepted */
+	struct cfs_mark_rec mark;
+	cfs_le64 inventory; /* names the set of replicas that all targets hold now; 0: none */
+};
+_Static_assert(sizeof(struct cfs_report_reply) == 96, "cfs_report_reply");
 
 /*
  * OBJ_PROBE and OBJ_PULL are for servers. They, and OBJ_LIST, fail with EAGAIN until the target has

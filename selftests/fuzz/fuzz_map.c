@@ -33,7 +33,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	uint32_t len;
 
 	if (!cfs_report_decode(data, (uint32_t)size, &report))
-		CFS_ASSERT(cfs_report_bytes(&report) == size);
+		CFS_ASSERT(report.facts.bytes ? cfs_report_bytes(&report) < size :
+						cfs_report_bytes(&report) == size);
 	if (rc) {
 		CFS_ASSERT(rc == -EPROTO && why && !map);
 		return 0;

@@ -378,6 +378,38 @@ static int set_copies(const struct admin *a)
 	return propose(a);
 }
 
+static int finalize(const struct admin *a)
+{
+	struct cfs_membership *ms = a->node->membership;
+	const struct node_members *members = a->node->members;
+	const struct cfs_map_node *node;
+	int rc;
+
+	if (cfs_meta_level(a->node->meta) == CFS_LEVEL_MAX)
+		return 0;
+	cfs_membership_survey(ms);
+	for (const struct member *m = members->m; m < members->m + members->count; m++)
+		if (m->role && !cfs_map_node(a->map, (uint32_t)(m->id - 1)))
+			return REFUSE(a, EHOSTDOWN, "%s is still joining: start it or remove it",
+				      m->addr);
+	node = cfs_membership_below(ms, a->map, CFS_LEVEL_MAX);
+	if (!node) {
+		rc = cfs_membership_propose_at(ms, a->map, CFS_LEVEL_MAX);
+		return !rc || rc == -EAGAIN ? EAGAIN : REFUSE(a, -rc, "%s", strerror(-rc));
+	}
+	switch (cfs_roster_node_live(&ms->roster, cfs_roster_find(&ms->roster, node->addr))) {
+	case CFS_LIVE_UNKNOWN:
+		return EAGAIN;
+	case CFS_LIVE_DOWN:
+		return REFUSE(a, EHOSTDOWN, "node %" PRIu32 " (%s) is down: start it or remove it",
+			      node->id, node->addr);
+	default:
+		return REFUSE(a, EPERM,
+			      "node %" PRIu32 " (%s) runs an older release: upgrade it first",
+			      node->id, node->addr);
+	}
+}
+
 static int dispatch(const struct admin *a)
 {
 	const enum cfs_member_action action =
@@ -385,6 +417,8 @@ static int dispatch(const struct admin *a)
 
 	if (action == CFS_MEMBER_ADD)
 		return add_node(a);
+	if (action == CFS_MEMBER_FINALIZE)
+		return finalize(a);
 	if (action == CFS_MEMBER_COPIES)
 		return set_copies(a);
 	if (action == CFS_MEMBER_ENABLE_ERASURE) {

@@ -370,16 +370,18 @@ static void on_object(struct node_conn *nc, struct cfs_msg *msg, uint16_t op)
 
 static void on_node_report(struct node_conn *nc, const struct cfs_msg *msg)
 {
-	char leader[CFS_ADDR_BYTES];
+	struct cfs_report_reply reply = { .verdict = cfs_cpu_to_le32(CFS_VERDICT_NONE) };
 	struct cfs_node *n = nc->n;
+	struct cfs_report report;
 
-	if (cfs_membership_on_report(n->membership, msg->body, cfs_le32_to_cpu(msg->hdr.body_len))) {
+	if (cfs_report_decode(msg->body, cfs_le32_to_cpu(msg->hdr.body_len), &report)) {
 		cfs_caller_reply(&nc->caller, &msg->hdr, CFS_E_PROTO, NULL, 0);
 		return;
 	}
-	if (!cfs_node_leader_addr(n, leader) && n->raft_leads)
-		snprintf(leader, sizeof(leader), "%s", n->advertise);
-	cfs_caller_reply(&nc->caller, &msg->hdr, 0, leader, (uint32_t)strlen(leader));
+	cfs_membership_on_report(n->membership, &report, &reply);
+	if (!cfs_node_leader_addr(n, reply.leader) && n->raft_leads)
+		snprintf(reply.leader, sizeof(reply.leader), "%s", n->advertise);
+	cfs_caller_reply(&nc->caller, &msg->hdr, 0, &reply, (uint32_t)(report.facts.bytes ? sizeof(reply) : strlen(reply.leader)));
 }
 
 static void on_member(struct node_conn *nc, const struct cfs_msg *msg)

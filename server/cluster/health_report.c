@@ -98,6 +98,39 @@ static void add_servers(const struct cfs_health *h, struct verdict *verdict, jso
 	json_object_set_new(report, "servers_lagging", json_integer(servers.lagging));
 }
 
+static void add_notes(const struct cfs_health *h, struct verdict *verdict, json_t *warnings)
+{
+	const struct cfs_membership *ms = h->node->membership;
+	unsigned problems = 0, hints = 0;
+
+	for (uint32_t i = 0; i < h->node->map->n_nodes; i++) {
+		const struct cfs_roster_entry *entry = ms->survey.nodes[i];
+		const char *addr = h->node->map->nodes[i].addr;
+
+		if (cfs_roster_node_live(&ms->roster, entry) != CFS_LIVE_UP)
+			continue;
+		for (uint32_t k = 0; k < entry->report.notes.count; k++) {
+			const struct cfs_node_note *note = &entry->report.notes.items[k];
+
+			if (note->severity == CFS_NOTE_WARNING) {
+				if (hints++ < LISTED_MAX)
+					json_array_append_new(warnings,
+							      json_sprintf("server %s: %s", addr,
+									   note->text));
+				continue;
+			}
+			raise_to(verdict, note->severity == CFS_NOTE_UNKNOWN ? UNKNOWN : DEGRADED);
+			if (problems++ < LISTED_MAX)
+				add_problem(verdict, HEALTHY, "server %s: %s", addr, note->text);
+		}
+	}
+	if (cfs_meta_level(h->node->meta) < CFS_LEVEL_MAX &&
+	    !cfs_membership_below(h->node->membership, h->node->map, CFS_LEVEL_MAX))
+		json_array_append_new(
+			warnings,
+			json_string("all nodes are upgraded: run 'claudefs cluster finalize'"));
+}
+
 static void find_used_targets(const struct cfs_map *map, bool *used)
 {
 	for (const struct cfs_map_pool *pool = map->pools; pool < map->pools + CFS_POOLS; pool++)
@@ -255,6 +288,7 @@ json_t *cfs_health_leader_report(struct cfs_health *h)
 	json_t *report;
 	bool counting;
 
+	cfs_heartbeat_notes(h->node->heartbeat);
 	cfs_recovery_census(h->node->recovery, &census);
 	counting = cfs_health_search_update(h, &census);
 	counting |= cfs_membership_is_ahead(h->node->membership) || census.counting;
@@ -268,6 +302,7 @@ json_t *cfs_health_leader_report(struct cfs_health *h)
 	if (counting)
 		add_problem(&verdict, UNKNOWN, "the leader has not finished counting replicas");
 	json_object_set_new(report, "warnings", cfs_health_warnings(h));
+	add_notes(h, &verdict, json_object_get(report, "warnings"));
 	add_s3(h->node, &verdict, report);
 	json_object_set_new(report, "state", json_string(states[verdict.severity]));
 	json_object_set_new(report, "problems", verdict.problems);

@@ -18,7 +18,8 @@ struct receiver {
 	bool calling;
 	char addr[CFS_ADDR_BYTES];
 	struct cfs_peer_call call;
-	struct cfs_report report;
+	uint32_t flags, short_bytes; /* of the report; its length without the facts */
+	uint8_t body[sizeof(struct cfs_report)];
 };
 
 struct cfs_heartbeat {
@@ -26,6 +27,7 @@ struct cfs_heartbeat {
 	struct cfs_timer timer;
 	uint64_t reported_ns;
 	bool stopping, closed;
+	struct cfs_notes notes;
 	struct receiver receivers[RECEIVERS_MAX];
 	/* of a storage node */
 	char leader[CFS_ADDR_BYTES];
@@ -77,6 +79,9 @@ bool cfs_heartbeat_report(const struct cfs_heartbeat *h, struct cfs_report *ret)
 	}
 	snprintf(ret->head.addr, sizeof(ret->head.addr), "%s", n->advertise);
 	snprintf(ret->head.rack, sizeof(ret->head.rack), "%s", n->p.rack ? n->p.rack : "");
+	ret->facts = (struct cfs_node_facts){ .level = cfs_cpu_to_le16(CFS_LEVEL_MAX) };
+	ret->notes.count = h->notes.count;
+	memcpy(ret->notes.items, h->notes.items, h->notes.count * sizeof(h->notes.items[0]));
 	for (unsigned i = 0; i < cfs_report_targets(ret); i++) {
 		struct cfs_target_status status;
 
@@ -84,6 +89,12 @@ bool cfs_heartbeat_report(const struct cfs_heartbeat *h, struct cfs_report *ret)
 		ret->targets[i] = target_report(&status);
 	}
 	return !n->raft || cfs_raft_log_last(n->raft);
+}
+
+const struct cfs_notes *cfs_heartbeat_notes(struct cfs_heartbeat *h)
+{
+	cfs_node_notes(h->node, &h->notes);
+	return &h->notes;
 }
 
 const char *cfs_heartbeat_leader(const struct cfs_heartbeat *h)
@@ -107,19 +118,47 @@ static void map_fetched(struct cfs_peer_call *call, int err, struct cfs_msg *rep
 	cfs_map_put(map);
 }
 
+/* A server of format level 1 sends the leader's address alone. */
+static struct cfs_report_reply decode_reply(const struct receiver *to, const struct cfs_msg *msg)
+{
+	const size_t len = cfs_le32_to_cpu(msg->hdr.body_len);
+	struct cfs_report_reply reply = { .verdict = cfs_cpu_to_le32(CFS_VERDICT_NONE) };
+
+	if (len)
+		memcpy(&reply, msg->body,
+		       cfs_min(len, to->call.body_len > to->short_bytes ? sizeof(reply) :
+									  sizeof(reply.leader)));
+	reply.leader[sizeof(reply.leader) - 1] = 0;
+	return reply;
+}
+
+static void report_done(struct cfs_peer_call *call, int err, struct cfs_msg *reply);
+
+static void call_receiver(struct receiver *to, uint32_t len)
+{
+	to->call = (struct cfs_peer_call){
+		.opcode = CFS_OP_NODE_REPORT, .body = to->body, .body_len = len, .done = report_done
+	};
+	to->calling = !cfs_peer_call(to->heartbeat->node->peers, to->addr, &to->call);
+}
+
 static void report_done(struct cfs_peer_call *call, int err, struct cfs_msg *reply)
 {
 	struct receiver *to = cfs_container_of(call, struct receiver, call);
 	struct cfs_heartbeat *h = to->heartbeat;
 	const struct cfs_node *n = h->node;
-	uint32_t len;
+	struct cfs_report_reply answer;
 
 	to->calling = false;
-	if (err || reply->hdr.status || !n->p.storage || h->closed)
+	if (err || h->closed)
 		return;
-	len = cfs_le32_to_cpu(reply->hdr.body_len);
-	if (len && len < sizeof(h->leader)) {
-		snprintf(h->leader, sizeof(h->leader), "%.*s", (int)len, (const char *)reply->body);
+	if (cfs_le32_to_cpu(reply->hdr.status) == CFS_E_PROTO && call->body_len > to->short_bytes)
+		call_receiver(to, to->short_bytes);
+	if (reply->hdr.status || !n->p.storage)
+		return;
+	answer = decode_reply(to, reply);
+	if (answer.leader[0]) {
+		memcpy(h->leader, answer.leader, sizeof(h->leader));
 		h->leader_ns = now(h);
 	}
 	if (h->fetching || cfs_le64_to_cpu(reply->hdr.map_epoch) <= (n->map ? n->map->epoch : 0))
@@ -140,19 +179,16 @@ static void send_report(struct cfs_heartbeat *h, const char *addr, const struct 
 	for (struct receiver *to = h->receivers; to < h->receivers + RECEIVERS_MAX; to++) {
 		if (!to->calling)
 			idle = to;
-		else if (!strcmp(to->addr, addr) && to->report.head.flags == report->head.flags)
+		else if (!strcmp(to->addr, addr) && to->flags == cfs_le32_to_cpu(report->head.flags))
 			return;
 	}
 	if (!idle)
 		return;
 	idle->heartbeat = h;
 	snprintf(idle->addr, sizeof(idle->addr), "%s", addr);
-	memcpy(&idle->report, report, cfs_report_bytes(report));
-	idle->call = (struct cfs_peer_call){ .opcode = CFS_OP_NODE_REPORT,
-					     .body = &idle->report,
-					     .body_len = cfs_report_bytes(report),
-					     .done = report_done };
-	idle->calling = !cfs_peer_call(h->node->peers, addr, &idle->call);
+	idle->flags = cfs_le32_to_cpu(report->head.flags);
+	idle->short_bytes = cfs_report_bytes(report);
+	call_receiver(idle, cfs_report_encode(report, idle->body));
 }
 
 static void report_to_all(struct cfs_heartbeat *h)
@@ -161,6 +197,7 @@ static void report_to_all(struct cfs_heartbeat *h)
 	struct cfs_report report;
 
 	h->reported_ns = now(h);
+	cfs_heartbeat_notes(h);
 	if (!cfs_heartbeat_report(h, &report))
 		return;
 	if (!n->p.storage) {
@@ -194,7 +231,7 @@ bool cfs_heartbeat_retire(struct cfs_heartbeat *h)
 		report_to_all(h);
 	}
 	for (const struct receiver *to = h->receivers; to < h->receivers + RECEIVERS_MAX; to++)
-		if (to->calling && cfs_report_has(&to->report, CFS_REPORT_STOPPING))
+		if (to->calling && to->flags & CFS_REPORT_STOPPING)
 			return true;
 	return false;
 }

@@ -48,7 +48,30 @@ const struct cfs_survey *cfs_membership_survey(struct cfs_membership *ms)
 	return &ms->survey;
 }
 
+const struct cfs_map_node *cfs_membership_below(struct cfs_membership *ms,
+						const struct cfs_map *map, enum cfs_level level)
+{
+	for (const struct cfs_map_node *node = map->nodes; node < map->nodes + map->n_nodes;
+	     node++) {
+		const struct cfs_roster_entry *entry = cfs_roster_find(&ms->roster, node->addr);
+
+		if (cfs_roster_node_live(&ms->roster, entry) != CFS_LIVE_UP ||
+		    cfs_report_level(&entry->report) < level)
+			return node;
+	}
+	return NULL;
+}
+
+/* A new cluster starts at the highest level that all its founders can follow. */
 int cfs_membership_propose(struct cfs_membership *ms, struct cfs_map *map)
+{
+	const bool newest = !ms->node->map && !cfs_membership_below(ms, map, CFS_LEVEL_MAX);
+
+	return cfs_membership_propose_at(ms, map,
+					 newest ? CFS_LEVEL_MAX : cfs_meta_level(ms->node->meta));
+}
+
+int cfs_membership_propose_at(struct cfs_membership *ms, struct cfs_map *map, enum cfs_level level)
 {
 	int rc;
 
@@ -56,7 +79,7 @@ int cfs_membership_propose(struct cfs_membership *ms, struct cfs_map *map)
 		return -EAGAIN;
 	map->epoch++;
 	cfs_map_allow_degraded(map);
-	rc = cfs_node_propose_map(ms->node, map, &ms->proposed_index);
+	rc = cfs_node_propose_map(ms->node, map, level, &ms->proposed_index);
 	if (rc)
 		ms->proposed_index = 0;
 	return rc == -EBUSY || rc == -ENOTCONN ? -EAGAIN : rc;
@@ -197,18 +220,15 @@ bool cfs_membership_is_ahead(struct cfs_membership *ms)
 	return false;
 }
 
-int cfs_membership_on_report(struct cfs_membership *ms, const void *body, uint32_t len)
+void cfs_membership_on_report(struct cfs_membership *ms, const struct cfs_report *report,
+			      struct cfs_report_reply *reply)
 {
-	struct cfs_report report;
-
-	if (cfs_report_decode(body, len, &report))
-		return -EPROTO;
-	if (strcmp(report.head.addr, ms->node->advertise) != 0 &&
-	    cfs_roster_note(&ms->roster, &report)) {
+	(void)reply;
+	if (strcmp(report->head.addr, ms->node->advertise) != 0 &&
+	    cfs_roster_note(&ms->roster, report)) {
 		ms->surveyed_epoch = 0;
 		cfs_node_look_at_map(ms->node);
 	}
-	return 0;
 }
 
 void cfs_membership_reset(struct cfs_membership *ms)

@@ -38,8 +38,9 @@ void cfs_membership_free(struct cfs_membership *ms);
 
 /* Four times a second. */
 void cfs_membership_tick(struct cfs_membership *ms);
-/* Return: 0 or -EPROTO. */
-int cfs_membership_on_report(struct cfs_membership *ms, const void *body, uint32_t len);
+/* Fills in all of @reply but the leader's address. */
+void cfs_membership_on_report(struct cfs_membership *ms, const struct cfs_report *report,
+			      struct cfs_report_reply *reply);
 /* Of the node's current map, with this server's own report up to date. */
 const struct cfs_survey *cfs_membership_survey(struct cfs_membership *ms);
 /* Whether the reports tell of a failure, a return or damage that map and recovery have yet to take in. */
@@ -55,6 +56,11 @@ void cfs_membership_reset(struct cfs_membership *ms);
 int cfs_membership_update(struct cfs_membership *ms);
 /* Proposes an edited copy as the next epoch. Return: 0, -EAGAIN or another -errno. */
 int cfs_membership_propose(struct cfs_membership *ms, struct cfs_map *map);
+/* The same, in a log entry that raises the format level to @level. */
+int cfs_membership_propose_at(struct cfs_membership *ms, struct cfs_map *map, enum cfs_level level);
+/* A node of @map that is down or cannot follow @level, or NULL. */
+const struct cfs_map_node *cfs_membership_below(struct cfs_membership *ms,
+						const struct cfs_map *map, enum cfs_level level);
 /* Starts to create the pool if that is enabled and possible. True while the caller should wait. */
 bool cfs_membership_awaits_pool(struct cfs_membership *ms, enum cfs_pool_id pool);
 

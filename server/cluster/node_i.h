@@ -158,8 +158,8 @@ void cfs_node_pace_checkpoints(struct cfs_node *n);
 /* which objects the log's snapshot names; else why not: static text */
 const char *cfs_node_manifest(struct cfs_node *n, struct cfs_ckpt_manifest *ret);
 
-/* as cfs_raft_log_propose(); others use cfs_membership_propose() */
-int cfs_node_propose_map(struct cfs_node *n, const struct cfs_map *map, uint64_t *ret_index);
+/* as cfs_raft_log_propose(), in an entry of that level; others use cfs_membership_propose() */
+int cfs_node_propose_map(struct cfs_node *n, const struct cfs_map *map, enum cfs_level level, uint64_t *ret_index);
 /* a target's device comes, goes, or another server does: if this node leads, the map follows */
 void cfs_node_look_at_map(struct cfs_node *n);
 

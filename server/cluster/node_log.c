@@ -56,7 +56,7 @@ static bool is_sound(const void *bytes, size_t len)
 	return sound;
 }
 
-int cfs_node_propose_map(struct cfs_node *n, const struct cfs_map *map, uint64_t *ret_index)
+int cfs_node_propose_map(struct cfs_node *n, const struct cfs_map *map, enum cfs_level level, uint64_t *ret_index)
 {
 	size_t body = cfs_map_encode(map, CFS_MAP_V2, n->scratch);
 	size_t len =
@@ -76,7 +76,7 @@ int cfs_node_propose_map(struct cfs_node *n, const struct cfs_map *map, uint64_t
 	ns = cfs_max(ns, last + 1);
 	hdr = (struct cfs_log_hdr *)(void *)buf;
 	hdr->magic = cfs_cpu_to_le32(CFS_LOG_MAGIC);
-	hdr->version = cfs_cpu_to_le16(CFS_LOG_VERSION);
+	hdr->version = cfs_cpu_to_le16(cfs_level_log_version(level));
 	hdr->n = cfs_cpu_to_le16(1);
 	hdr->time.sec = cfs_cpu_to_le64(ns / CFS_NSEC_PER_SEC);
 	hdr->time.nsec = cfs_cpu_to_le32((uint32_t)(ns % CFS_NSEC_PER_SEC));

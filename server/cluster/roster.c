@@ -19,6 +19,47 @@ static bool addr_valid(const char addr[CFS_ADDR_BYTES])
 	return len && len < CFS_ADDR_BYTES && !addr[len];
 }
 
+uint32_t cfs_report_encode(const struct cfs_report *report, uint8_t out[sizeof(*report)])
+{
+	struct cfs_node_facts facts = report->facts;
+	struct cfs_builder b;
+
+	facts.bytes = cfs_cpu_to_le32(sizeof(facts));
+	facts.n_notes = cfs_cpu_to_le16((uint16_t)report->notes.count);
+	cfs_builder_init(&b, out, sizeof(*report));
+	cfs_put(&b, report, cfs_report_bytes(report), "report");
+	cfs_put_struct(&b, &facts);
+	cfs_put(&b, report->notes.items, report->notes.count * sizeof(struct cfs_node_note),
+		"notes");
+	CFS_ASSERT(cfs_builder_ok(&b) == 0);
+	return (uint32_t)b.len;
+}
+
+static void take_facts(struct cfs_cursor *c, struct cfs_report *ret)
+{
+	const uint8_t *rest;
+	uint32_t bytes;
+
+	cfs_take_copy(c, &ret->facts, offsetof(struct cfs_node_facts, mark), "facts");
+	bytes = cfs_le32_to_cpu(ret->facts.bytes);
+	if (c->err || bytes < offsetof(struct cfs_node_facts, mark) ||
+	    cfs_le16_to_cpu(ret->facts.n_notes) > CFS_NODE_NOTES_MAX) {
+		cfs_cursor_fail(c, "facts");
+		return;
+	}
+	rest = cfs_take_array(c, bytes - offsetof(struct cfs_node_facts, mark), 1, "facts");
+	if (c->err)
+		return;
+	memcpy((uint8_t *)&ret->facts + offsetof(struct cfs_node_facts, mark), rest,
+	       cfs_min((size_t)bytes, sizeof(ret->facts)) - offsetof(struct cfs_node_facts, mark));
+	ret->notes.count = cfs_le16_to_cpu(ret->facts.n_notes);
+	cfs_take_copy(c, ret->notes.items, ret->notes.count * sizeof(struct cfs_node_note),
+		      "notes");
+	for (uint32_t i = 0; i < ret->notes.count && !c->err; i++)
+		if (!cfs_note_valid(&ret->notes.items[i]))
+			cfs_cursor_fail(c, "note");
+}
+
 int cfs_report_decode(const void *body, uint32_t len, struct cfs_report *ret)
 {
 	struct cfs_cursor c;
@@ -30,6 +71,10 @@ int cfs_report_decode(const void *body, uint32_t len, struct cfs_report *ret)
 		return -EPROTO;
 	cfs_take_copy(&c, ret->targets, cfs_report_targets(ret) * sizeof(ret->targets[0]),
 		      "targets");
+	ret->facts = (struct cfs_node_facts){ 0 };
+	ret->notes.count = 0;
+	if (!c.err && c.left)
+		take_facts(&c, ret);
 	return cfs_cursor_end(&c);
 }
 
@@ -130,6 +175,10 @@ bool cfs_roster_note(struct cfs_roster *roster, const struct cfs_report *report)
 	if (!entry)
 		return false;
 	memcpy(&entry->report, report, cfs_report_bytes(report));
+	entry->report.facts = report->facts;
+	entry->report.notes.count = report->notes.count;
+	memcpy(entry->report.notes.items, report->notes.items,
+	       report->notes.count * sizeof(report->notes.items[0]));
 	entry->heard_ns = cfs_clock_boot_ns(roster->clock);
 	return news;
 }

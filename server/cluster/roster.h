@@ -9,6 +9,8 @@
 #include "base/base.h"
 #include "base/clock.h"
 #include "placement/map.h"
+#include "server/cluster/notes.h"
+#include "server/meta/level.h"
 
 #define CFS_REPORT_EVERY_NS (500 * CFS_NSEC_PER_MSEC)
 #define CFS_NODE_DOWN_NS (1500 * CFS_NSEC_PER_MSEC) /* without a report */
@@ -17,6 +19,8 @@
 struct cfs_report {
 	struct cfs_node_report head;
 	struct cfs_target_report targets[CFS_MEMBER_TARGETS_MAX];
+	struct cfs_node_facts facts; /* all zero from a node of format level 1 */
+	struct cfs_notes notes;
 };
 
 struct cfs_roster_entry {
@@ -50,12 +54,21 @@ static inline bool cfs_report_has(const struct cfs_report *report, uint32_t flag
 	return cfs_le32_to_cpu(report->head.flags) & flag;
 }
 
+static inline enum cfs_level cfs_report_level(const struct cfs_report *report)
+{
+	return report->facts.level ? (enum cfs_level)cfs_le16_to_cpu(report->facts.level) :
+				     CFS_LEVEL_1;
+}
+
+/* The length of its encoding up to the facts. */
 static inline uint32_t cfs_report_bytes(const struct cfs_report *report)
 {
 	return (uint32_t)(sizeof(report->head) +
 			  cfs_report_targets(report) * sizeof(report->targets[0]));
 }
 
+/* Return: the length. */
+uint32_t cfs_report_encode(const struct cfs_report *report, uint8_t out[sizeof(*report)]);
 /* Checks untrusted bytes. Return: 0 or -EPROTO. */
 int cfs_report_decode(const void *body, uint32_t len, struct cfs_report *ret);
 /* NULL if the report has no such target. */

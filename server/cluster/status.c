@@ -268,6 +268,8 @@ char *cfs_node_status(struct cfs_node *n)
 	json_object_set_new(node, "ring", ring_json(n));
 	add_placement(node, n);
 	json_object_set_new(node, "role", json_string(n->p.storage ? "storage" : "metadata"));
+	json_object_set_new(node, "format_level", n->meta ? json_integer(cfs_meta_level(n->meta)) : json_null());
+	json_object_set_new(node, "format_level_max", json_integer(CFS_LEVEL_MAX));
 	json_object_set_new(node, "data_threads", json_integer(n->p.n_data));
 	if (n->p.storage)
 		json_object_set_new(node, "leader_address", text_json(cfs_heartbeat_leader(n->heartbeat)));

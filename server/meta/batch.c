@@ -7,6 +7,7 @@
  * the one before, so that a slow journal never idles while a fast one gets large batches. Entries are known
  * by their time stamps, which grow strictly from entry to entry of a leader.
  */
+#include "server/meta/level.h"
 #include "server/meta/shard_i.h"
 
 /* append the record of `op` to the entry being built. false: there is no room left in it */
@@ -63,7 +64,7 @@ static int propose(struct cfs_shard *s)
 	uint64_t ns = cfs_max(cfs_clock_real_ns(s->p.clock), s->last_ns + 1);
 	struct cfs_log_hdr hdr = {
 		.magic = cfs_cpu_to_le32(CFS_LOG_MAGIC),
-		.version = cfs_cpu_to_le16(CFS_LOG_VERSION),
+		.version = cfs_cpu_to_le16(cfs_level_log_version(cfs_meta_level(s->p.meta))),
 		.n = cfs_cpu_to_le16((uint16_t)s->batch.n),
 		.time.sec = cfs_cpu_to_le64(ns / CFS_NSEC_PER_SEC),
 		.time.nsec = cfs_cpu_to_le32((uint32_t)(ns % CFS_NSEC_PER_SEC)),

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * keys.h - the durable format of a shard's state: one LMDB tree, version 9.
+ * keys.h - the durable format of a shard's state: one LMDB tree, version 10.
  *
  * A key is one type byte and then big-endian integers (so that memcmp order is numeric order),
  * with a name at the end where one belongs to it. A value is one of the little-endian records
@@ -61,7 +61,7 @@
  * Version 1 had neither cfs_purge_rec nor sessions at PURGE, version 2 neither MOVER nor WORN, and 0 as an inode's `worn`, version 3
  * no lock leases, version 4 no RESERVED, CFS_EXT_RESERVED, CFS_IF_BLOCKS or CFS_IF_PREALLOC, version 5 no
  * RANGE, STAGED or CFS_IF_IMMUTABLE, version 6 no OBJECTS, OBJECT or CFS_IF_LAYOUT_MASK, version 7 no LINK,
- * version 8 nothing of the S3 tier. They are read as they are.
+ * version 8 nothing of the S3 tier. They are read as they are. Version 9 is written at format level 1 (level.h).
  */
 #ifndef CFS_SERVER_META_KEYS_H
 #define CFS_SERVER_META_KEYS_H
@@ -71,7 +71,8 @@
 #include <string.h>
 
 #define CFS_STATE_MAGIC		0x54454d43u	/* "CMET" */
-#define CFS_STATE_VERSION	9u
+#define CFS_STATE_VERSION	10u
+#define CFS_STATE_VERSION_LEVEL_1 9u
 
 enum cfs_key_type {
 	CFS_KEY_STATE = 0x00,

@@ -14,6 +14,7 @@
 #include "base/base.h"
 #include "rpc/codec.h"
 #include "server/meta/keys.h"
+#include "server/meta/level.h"
 #include "server/meta/tier.h"
 
 #include <errno.h>
@@ -39,6 +40,7 @@ struct cfs_objects_state {		/* cfs_objects_rec in host order */
 };
 
 struct cfs_state {
+	enum cfs_level level;
 	uint64_t applied;
 	struct cfs_ts time;
 	uint64_t next_ino, next_session, next_dead;

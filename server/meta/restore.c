@@ -15,7 +15,7 @@ static int attempt(struct cfs_meta *m, int (*step)(struct cfs_tx *t, void *arg),
 	if (rc)
 		return rc;
 	t.index = m->st.applied;
-	t.version = CFS_LOG_VERSION;
+	t.version = cfs_level_log_version(m->st.level);
 	t.now = m->st.time;
 	t.may_free = t.may_drop = CFS_META_PURGE_MAX;
 	rc = step(&t, arg);

@@ -94,7 +94,7 @@ static void state_encode(const struct cfs_meta *m, struct cfs_state_rec *r)
 
 	memset(r, 0, sizeof(*r));
 	r->magic = cfs_cpu_to_le32(CFS_STATE_MAGIC);
-	r->version = cfs_cpu_to_le32(CFS_STATE_VERSION);
+	r->version = cfs_cpu_to_le32(s->level == CFS_LEVEL_1 ? CFS_STATE_VERSION_LEVEL_1 : CFS_STATE_VERSION);
 	memcpy(r->cluster, m->cluster, sizeof(r->cluster));
 	r->shard = cfs_cpu_to_le32(m->shard);
 	r->applied = cfs_cpu_to_le64(s->applied);
@@ -115,6 +115,7 @@ static void state_encode(const struct cfs_meta *m, struct cfs_state_rec *r)
 
 static void state_decode(struct cfs_state *s, const struct cfs_state_rec *r)
 {
+	s->level = cfs_le32_to_cpu(r->version) > CFS_STATE_VERSION_LEVEL_1 ? CFS_LEVEL_2 : CFS_LEVEL_1;
 	s->applied = cfs_le64_to_cpu(r->applied);
 	s->time = cfs_ts_get(&r->time);
 	s->next_ino = cfs_le64_to_cpu(r->next_ino);
@@ -256,7 +257,8 @@ static int fill_empty(struct cfs_meta *m, struct cfs_tx *t)
 		.mode = S_IFDIR | 0755, .nlink = 2,
 	};
 
-	m->st = (struct cfs_state){ .next_ino = CFS_INO_ROOT + 1,
+	m->st = (struct cfs_state){ .level = CFS_LEVEL_1,
+				    .next_ino = CFS_INO_ROOT + 1,
 				    .next_session = (uint64_t)m->shard << CFS_INO_SHARD_SHIFT | 1000,
 				    .next_dead = 1 };
 	if (m->shard)
@@ -478,6 +480,11 @@ int cfs_meta_checkpoint(struct cfs_meta *m, int fd)
 uint64_t cfs_meta_applied(struct cfs_meta *m)
 {
 	return m->st.applied;
+}
+
+enum cfs_level cfs_meta_level(const struct cfs_meta *m)
+{
+	return m->st.level;
 }
 
 uint64_t cfs_meta_purge_pending(struct cfs_meta *m)

@@ -37,6 +37,18 @@ static int enable(struct cmd_cluster_args *args)
 			      &req, "", NULL);
 }
 
+static int finalize(struct cmd_cluster_args *args)
+{
+	const struct cfs_member_req req = { .action = cfs_cpu_to_le32(CFS_MEMBER_FINALIZE) };
+
+	if (cmd_use_tls(VERB, args->setup.tls) ||
+	    cmd_admin_call(VERB, args->n_operands ? args->operands[0] : CMD_DEFAULT_SERVER, &req,
+			   "not finalized: ", NULL))
+		return CMD_FAIL;
+	puts("the cluster uses the current formats; older servers can no longer join it");
+	return CMD_OK;
+}
+
 static const struct verb {
 	const char *name;
 	int (*run)(struct cmd_cluster_args *args);
@@ -46,6 +58,7 @@ static const struct verb {
 	{ "init", cmd_cluster_init, "lacdsrtpfmnu", 1, UINT_MAX },
 	{ "join", cmd_cluster_join, "lacdsrtfoi", 2, UINT_MAX },
 	{ "enable", enable, "t", 1, 2 },
+	{ "finalize", finalize, "t", 0, 1 },
 };
 
 static int usage(int code)
@@ -53,9 +66,11 @@ static int usage(int code)
 	fputs("Usage: claudefs cluster init --listen HOST:PORT [OPTION]... TARGET...\n"
 	      "       claudefs cluster join --listen HOST:PORT [OPTION]... SERVER TARGET...\n"
 	      "       claudefs cluster enable erasure [--tls DIR] [SERVER]\n"
+	      "       claudefs cluster finalize [--tls DIR] [SERVER]\n"
 	      "Formats this server's targets and writes its configuration, for a new cluster (init)\n"
 	      "or for the running cluster of SERVER (join). Prints the next commands.\n"
 	      "enable allows erasure-coded layouts, which older clients cannot read.\n"
+	      "finalize ends an upgrade: newer formats are used, and there is no way back.\n"
 	      "  --listen HOST:PORT       the address to listen on\n"
 	      "  --advertise HOST:PORT    the address that others connect to, if different\n"
 	      "  --config FILE            default: " CMD_DEFAULT_CONFIG "\n"

@@ -88,9 +88,9 @@ static void test_log_entry(void **arg)
 	memcpy(e.buf + offsetof(struct cfs_log_hdr, time) + offsetof(struct cfs_time, nsec), &seven.nsec, 4);
 	entry_add(&e, CFS_OP_SESSION_OPEN, 0, CFS_SLOT_NONE, 0, &so, sizeof(so.req) + 3, NULL, 0);
 	entry_add(&e, CFS_OP_UNLINK, 1000, 2, 5, &ul, sizeof(ul.req) + 2, (uint64_t[]){ 1001 }, 1);
-	expect(e.buf, e.len, ENTRY("0800"));
+	expect(e.buf, e.len, ENTRY("0900"));
 	for (unsigned version = 1; version <= CFS_LOG_VERSION; version++) {
-		static const char *const golden[CFS_LOG_VERSION] = { ENTRY("0100"), ENTRY("0200"), ENTRY("0300"), ENTRY("0400"), ENTRY("0500"), ENTRY("0600"), ENTRY("0700"), ENTRY("0800") };
+		static const char *const golden[CFS_LOG_VERSION] = { ENTRY("0100"), ENTRY("0200"), ENTRY("0300"), ENTRY("0400"), ENTRY("0500"), ENTRY("0600"), ENTRY("0700"), ENTRY("0800"), ENTRY("0900") };
 
 		from_hex(golden[version - 1], buf, &len);
 		state_start(&s);
@@ -100,6 +100,10 @@ static void test_log_entry(void **arg)
 		n_sink = 0;
 		assert_int_equal(cfs_meta_apply(s.m, 1, buf, len, sink, NULL), 0);
 		assert_int_equal(n_sink, 2);
+		assert_int_equal(cfs_meta_level(s.m), version < 9 ? CFS_LEVEL_1 : CFS_LEVEL_2);
+		cfs_meta_close(s.m);
+		s.m = state_open_at(s.dir, 1 << 20);
+		assert_int_equal(cfs_meta_level(s.m), version < 9 ? CFS_LEVEL_1 : CFS_LEVEL_2);
 		state_stop(&s);
 	}
 }
@@ -204,13 +208,13 @@ static void test_records(void **arg)
 }
 
 /* ---- a whole state -------------------------------------------------------------- */
-static void test_state_digest(void **arg)
+static uint64_t digest_at(enum cfs_level level)
 {
 	struct cfs_lock_req lock = { .end = cfs_cpu_to_le64(INT64_MAX), .space = CFS_LOCK_POSIX, .kind = CFS_LOCK_READ };
 	struct state s;
 	uint64_t d, f, digest;
 
-	(void)arg;
+	state_log_version = cfs_level_log_version(level);
 	state_start(&s);
 	d = state_mkdir(&s, CFS_INO_ROOT, "dir");
 	f = state_file(&s, d, "file");
@@ -225,8 +229,16 @@ static void test_state_digest(void **arg)
 	assert_int_equal(state_truncate(&s, f, 4104), 0);
 	assert_int_equal(state_commit_inline(&s, state_file(&s, d, "small"), "bytes", 5), 0);
 	assert_int_equal(cfs_meta_digest(s.m, &digest), 0);
-	assert_int_equal(digest, 0x86bc04ad54ff3942);
 	state_stop(&s);
+	state_log_version = CFS_LOG_VERSION;
+	return digest;
+}
+
+static void test_state_digest(void **arg)
+{
+	(void)arg;
+	assert_int_equal(digest_at(CFS_LEVEL_1), 0x86bc04ad54ff3942);
+	assert_int_equal(digest_at(CFS_LEVEL_2), 0x25e76de50fb264eb);
 }
 
 /* what an older program left is taken over as it is; what a later one left is refused */
@@ -257,7 +269,7 @@ static void test_versions(void **arg)
 		cfs_meta_close(s.m);
 		if (version > CFS_STATE_VERSION) {
 			assert_int_equal(cfs_meta_open(&p, &s.m, err, sizeof(err)), -EPROTONOSUPPORT);
-			assert_non_null(strstr(err, "format version 10, this program knows 9"));
+			assert_non_null(strstr(err, "format version 11, this program knows 10"));
 			break;
 		}
 		s.m = state_open_at(s.dir, 1 << 20);
