@@ -28,13 +28,14 @@ enum cfs_s3_action {
 	CFS_S3_EVICT,
 	CFS_S3_PIN,
 	CFS_S3_UNPIN,
+	CFS_S3_TAKE_OVER, /* without inodes: this state is the current one for the prefix */
 };
 
 #define CFS_S3_INODES_MAX 512u
 struct cfs_s3_req { /* followed by le64 inode numbers */
 	cfs_le32 action, pad;
 	cfs_le64 off; /* in the first inode: where the previous reply stopped */
-	cfs_le64 ticket, index; /* FLUSH: 0, and then those of the first reply */
+	cfs_le64 ticket, index; /* FLUSH, TAKE_OVER: 0, and then those of the first reply */
 };
 _Static_assert(sizeof(struct cfs_s3_req) == 32, "cfs_s3_req");
 

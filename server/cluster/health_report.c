@@ -252,6 +252,9 @@ static void add_census(const struct cfs_census *census, struct verdict *verdict,
 
 static void add_s3(const struct cfs_node *n, struct verdict *verdict, json_t *report)
 {
+	static const enum severity severities[] = { [CFS_TIER_UNKNOWN] = UNKNOWN,
+						    [CFS_TIER_DEGRADED] = DEGRADED,
+						    [CFS_TIER_DATA_LOST] = DATA_LOST };
 	struct cfs_tier_problem problems[CFS_TIER_PROBLEMS_MAX];
 	json_t *tier;
 
@@ -267,10 +270,8 @@ static void add_s3(const struct cfs_node *n, struct verdict *verdict, json_t *re
 			json_array_append_new(json_object_get(report, "warnings"),
 					      json_string(problems[i].text));
 		else
-			add_problem(verdict,
-				    problems[i].severity == CFS_TIER_DEGRADED ? DEGRADED :
-										DATA_LOST,
-				    "%s", problems[i].text);
+			add_problem(verdict, severities[problems[i].severity], "%s",
+				    problems[i].text);
 	tier = cfs_tier_json(n->tier, n->meta);
 	json_object_set_new(report, "s3",
 			    json_pack("{s:O, s:O, s:O}", "mode", json_object_get(tier, "mode"),

@@ -24,6 +24,7 @@ struct cfs_tier_params {
 	struct cfs_peers *peers;
 	struct cfs_bucket *bucket;
 	struct cfs_s3_policy policy;
+	const char *address; /* of this server; borrowed */
 };
 
 /* NULL if out of memory. */
@@ -55,14 +56,26 @@ uint32_t cfs_tier_command(struct cfs_tier *t, const uint8_t *body, uint32_t len,
 /* report.c. Every metadata server has the figures of @meta; only the leader knows of errors. */
 struct json_t *cfs_tier_json(const struct cfs_tier *t, const struct cfs_meta *meta);
 
-enum cfs_tier_severity { CFS_TIER_WARNING, CFS_TIER_DEGRADED, CFS_TIER_DATA_LOST };
+enum cfs_tier_severity {
+	CFS_TIER_WARNING,
+	CFS_TIER_UNKNOWN,
+	CFS_TIER_DEGRADED,
+	CFS_TIER_DATA_LOST
+};
 struct cfs_tier_problem {
 	enum cfs_tier_severity severity;
-	char text[CFS_BUCKET_WHY_MAX + 160];
+	char text[512];
 };
-#define CFS_TIER_PROBLEMS_MAX 5u
+#define CFS_TIER_PROBLEMS_MAX 8u
 /* On the leader. Returns how many. */
 unsigned cfs_tier_problems(const struct cfs_tier *t,
 			   struct cfs_tier_problem ret[CFS_TIER_PROBLEMS_MAX]);
+
+/*
+ * probe.c. A metadata server that does not lead calls it at least once a second, which drives the
+ * checks of its own access to the bucket. True with *ret unless they have recently succeeded.
+ */
+bool cfs_tier_standby_problem(struct cfs_tier *t, struct cfs_meta *meta,
+			      struct cfs_tier_problem *ret);
 
 #endif

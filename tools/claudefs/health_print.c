@@ -79,12 +79,16 @@ void health_print_recovery_point(const char *prefix, const json_t *s3)
 {
 	const json_t *point = json_object_get(s3, "recovery_point");
 	const char *mode = json_string_value(json_object_get(s3, "mode"));
+	const json_t *complete = json_object_get(point, "complete");
+	const char *remark = json_is_false(complete) ? ", and is incomplete" :
+			     json_is_null(complete)  ? ", and not checked in the bucket" :
+			     json_is_true(json_object_get(point, "current")) ?
+						      ", and has all changes" :
+						      "";
 
 	if (json_is_object(point))
 		printf("%sthe recovery point is %lld s old%s\n", prefix,
-		       number(point, "age_seconds"),
-		       json_is_true(json_object_get(point, "current")) ? ", and has all changes" :
-									 "");
+		       number(point, "age_seconds"), remark);
 	else if (mode && !strcmp(mode, "cache"))
 		printf("%sthere is no recovery point yet\n", prefix);
 }
