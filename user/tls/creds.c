@@ -126,8 +126,6 @@ static int verdict(unsigned status)
 {
 	const unsigned times = GNUTLS_CERT_EXPIRED | GNUTLS_CERT_NOT_ACTIVATED;
 
-	if (status & GNUTLS_CERT_REVOKED)
-		return -CFS_TLS_E_REVOKED;
 	if (status & times && !(status & GNUTLS_CERT_SIGNER_NOT_FOUND))
 		return -CFS_TLS_E_EXPIRED;
 	return status ? -CFS_TLS_E_UNTRUSTED : 0;
@@ -150,6 +148,10 @@ int cfs_keys_verify(const struct tls_keys *keys, const gnutls_datum_t *chain, un
 	*who = cfs_cert_identity(crts[0]);
 	if (!gnutls_x509_trust_list_verify_crt(keys->trust, crts, n, VERIFY_FLAGS, &status, NULL))
 		rc = verdict(status);
+	for (unsigned i = 0; i < n; i++)
+		if (cfs_revocation_names(keys->revocation, crts[i]) ||
+		    (rc && cfs_revocation_names_issuer(keys->revocation, crts[i])))
+			rc = -CFS_TLS_E_REVOKED;
 	if (!rc && who->role < role)
 		rc = -CFS_TLS_E_ROLE;
 out:
@@ -181,28 +183,10 @@ void cfs_keys_put(struct tls_keys *keys)
 		return;
 	if (keys->own)
 		gnutls_certificate_free_credentials(keys->own);
-	gnutls_x509_trust_list_deinit(keys->trust, 1);
+	gnutls_x509_trust_list_deinit(keys->trust, 0);
+	cfs_revocation_free(keys->revocation);
 	gnutls_priority_deinit(keys->priority);
 	free(keys);
-}
-
-/* all of them or an error: a list that is left out in silence would let in whom it names */
-static bool add_crls(struct tls_keys *keys, const gnutls_datum_t *pem)
-{
-	gnutls_x509_crl_t *crls;
-	unsigned n, added = 0;
-
-	if (gnutls_x509_crl_list_import2(&crls, &n, pem, GNUTLS_X509_FMT_PEM, 0) < 0)
-		return false;
-	for (unsigned i = 0; i < n; i++) {
-		if (gnutls_x509_trust_list_add_crls(keys->trust, &crls[i], 1, GNUTLS_TL_VERIFY_CRL,
-						    0) == 1)
-			added++;
-		else
-			gnutls_x509_crl_deinit(crls[i]);
-	}
-	gnutls_free(crls);
-	return n && added == n;
 }
 
 /* GnuTLS 3.7 takes any Ed25519 key for any such certificate; and while they are renewed, one of the two files is the newer */
@@ -272,13 +256,11 @@ static int keys_fill(struct tls_keys *keys, const struct cfs_creds *creds,
 	    gnutls_x509_trust_list_init(&keys->trust, 0) ||
 	    gnutls_priority_init(&keys->priority, PRIORITY, NULL))
 		return cfs_pem_fail(why, -EINVAL, dir, "", "GnuTLS cannot be set up for TLS 1.3");
-	if (gnutls_x509_trust_list_add_trust_mem(keys->trust, &pem[CA], NULL, GNUTLS_X509_FMT_PEM,
-						 0, 0) <= 0)
-		return cfs_pem_fail(why, -EINVAL, dir, TLS_FILE_CA, "no certificate in PEM");
-	if (pem[CRL].data && !add_crls(keys, &pem[CRL]))
-		return cfs_pem_fail(
-			why, -EINVAL, dir, TLS_FILE_CRL,
-			"not a current revocation list of an authority in " TLS_FILE_CA);
+	rc = cfs_revocation_load(&(struct tls_authority_files){ dir, &pem[CA], &pem[CRL] },
+				 keys->trust, why, &keys->revocation);
+	if (rc)
+		return rc;
+	keys->crl_term = cfs_revocation_term(keys->revocation);
 	rc = add_own(keys, dir, pem, why);
 	if (rc)
 		return rc;
@@ -392,6 +374,15 @@ time_t cfs_creds_authority_expires(struct cfs_creds *creds)
 
 	cfs_keys_put(keys);
 	return expires;
+}
+
+struct cfs_crl_term cfs_creds_crl_term(struct cfs_creds *creds)
+{
+	struct tls_keys *keys = cfs_keys_get(creds);
+	const struct cfs_crl_term term = keys->crl_term;
+
+	cfs_keys_put(keys);
+	return term;
 }
 
 json_t *cfs_creds_json(struct cfs_creds *creds)

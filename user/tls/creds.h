@@ -90,6 +90,12 @@ int cfs_creds_reload(struct cfs_creds *creds, char why[CFS_CREDS_WHY_MAX]);
 struct cfs_identity cfs_creds_identity(struct cfs_creds *creds);
 /* when the first of the authorities in ca.crt and the intermediates in tls.crt expires */
 time_t cfs_creds_authority_expires(struct cfs_creds *creds);
+/* The earliest times over all authorities with a list in ca.crl; 0: no list lapses. */
+struct cfs_crl_term {
+	time_t renew; /* a newer list is due */
+	time_t lapses; /* nextUpdate; the list stays in force afterwards */
+};
+struct cfs_crl_term cfs_creds_crl_term(struct cfs_creds *creds);
 /* for status documents: name, role, expires (seconds since 1970), read_only, root_squash, directory */
 struct json_t *cfs_identity_json(const struct cfs_identity *who);
 /* the same of our certificate; null where @creds is NULL */

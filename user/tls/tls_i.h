@@ -35,6 +35,22 @@ int cfs_pem_write(const char *dir, const char *name, bool secret, const gnutls_d
 /* wipes it first; also for what GnuTLS has exported, and for an empty one */
 void cfs_pem_free(gnutls_datum_t *pem);
 
+/* ---- revocation.c ---- */
+struct tls_revocation;
+struct tls_authority_files {
+	const char *dir;
+	const gnutls_datum_t *authorities, *lists; /* PEM; lists->data NULL: there is no ca.crl */
+};
+/* Adds the authorities that are not revoked to @trust, which borrows them. -errno with @why. */
+int cfs_revocation_load(const struct tls_authority_files *files, gnutls_x509_trust_list_t trust,
+			char why[CFS_CREDS_WHY_MAX], struct tls_revocation **ret_revocation);
+/* Accepts NULL. */
+void cfs_revocation_free(struct tls_revocation *r);
+/* Whether the certificate is revoked; whether its issuer is a revoked authority in ca.crt. */
+bool cfs_revocation_names(const struct tls_revocation *r, gnutls_x509_crt_t crt);
+bool cfs_revocation_names_issuer(const struct tls_revocation *r, gnutls_x509_crt_t crt);
+struct cfs_crl_term cfs_revocation_term(const struct tls_revocation *r);
+
 /* ---- creds.c ---- */
 /* one reading of the directory: never changes, and lives as long as a stream that began with it */
 struct tls_keys {
@@ -42,6 +58,8 @@ struct tls_keys {
 	uint64_t hash; /* of the files */
 	gnutls_certificate_credentials_t own;
 	gnutls_x509_trust_list_t trust;
+	struct tls_revocation *revocation;
+	struct cfs_crl_term crl_term;
 	gnutls_priority_t priority;
 	struct cfs_identity self;
 	time_t authority_expires;
