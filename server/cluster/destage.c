@@ -3,17 +3,20 @@
 #include "server/cluster/destage.h"
 
 #include "server/cluster/node_i.h"
+#include "server/cluster/notes.h"
 #include "server/meta/staged.h"
 #include "server/target/copies.h"
 
 #include <errno.h>
 #include <stdlib.h>
+#include <string.h>
 
 #define BATCH_MAX 128u
 #define REMOTE_MAX (CFS_PEER_CALLS_MAX / 2) /* objects of a batch with a replica elsewhere */
 #define COLLECT_NS (50 * CFS_NSEC_PER_MSEC)
 #define APPLY_POLL_NS CFS_NSEC_PER_MSEC
 #define RETRY_NS CFS_NSEC_PER_SEC
+#define REPORTED_PASSES 2u /* one may fail just because the map has changed */
 
 struct cfs_destage {
 	struct cfs_node *n;
@@ -21,7 +24,9 @@ struct cfs_destage {
 	bool closed;
 	struct cfs_oid cursor; /* the last object that this pass has taken */
 	bool pass_over; /* the last batch took all that was staged */
-	bool failed; /* some object of this pass stays staged */
+	int err; /* why some object of this pass stays staged */
+	int reported_err; /* of the last pass that failed */
+	unsigned failed_passes; /* in a row, up to REPORTED_PASSES */
 	struct cfs_copy_write batch[BATCH_MAX];
 	unsigned pending;
 	struct cfs_oid written[BATCH_MAX];
@@ -56,7 +61,7 @@ static void object_written(struct cfs_copy_write *w, int err)
 	if (!err || err == -EEXIST)
 		d->written[d->n_written++] = w->oid;
 	else
-		d->failed = true;
+		d->err = err;
 	batch_put(d);
 }
 
@@ -114,9 +119,11 @@ static bool log_written(struct cfs_destage *d)
 	struct cfs_node *n = d->n;
 
 	if (d->n_written && !d->logged_term) {
-		if (cfs_shard_propose(n->shard, CFS_LOG_DESTAGED, d->written,
-				      d->n_written * sizeof(d->written[0])))
-			d->failed = true;
+		const int rc = cfs_shard_propose(n->shard, CFS_LOG_DESTAGED, d->written,
+						 d->n_written * sizeof(d->written[0]));
+
+		if (rc)
+			d->err = rc;
 		else
 			d->logged_term = n->raft_term;
 	}
@@ -127,6 +134,30 @@ static bool log_written(struct cfs_destage *d)
 	return true;
 }
 
+static void end_pass(struct cfs_destage *d)
+{
+	if (!d->err && d->failed_passes == REPORTED_PASSES)
+		cfs_info("staged objects reach their targets again");
+	if (!d->err)
+		d->failed_passes = 0;
+	else if (d->failed_passes < REPORTED_PASSES && ++d->failed_passes == REPORTED_PASSES)
+		cfs_warn("cannot write staged objects to their targets: %s; retrying every second",
+			 strerror(-d->err));
+	d->reported_err = d->err;
+	d->err = 0;
+	d->cursor = (struct cfs_oid){ 0 };
+	d->pass_over = false;
+}
+
+void cfs_destage_notes(const struct cfs_destage *d, struct cfs_notes *notes)
+{
+	if (d && d->failed_passes == REPORTED_PASSES && leads(d->n))
+		cfs_notes_add(notes, CFS_NOTE_DEGRADED,
+			      "cannot write staged objects to their targets: %s; "
+			      "they stay readable in the metadata",
+			      strerror(-d->reported_err));
+}
+
 static void step(struct cfs_timer *timer)
 {
 	struct cfs_destage *d = cfs_container_of(timer, struct cfs_destage, timer);
@@ -134,6 +165,7 @@ static void step(struct cfs_timer *timer)
 	if (!leads(d->n)) {
 		d->n_written = 0;
 		d->logged_term = 0;
+		d->failed_passes = 0;
 		return;
 	}
 	if (!log_written(d)) {
@@ -143,9 +175,8 @@ static void step(struct cfs_timer *timer)
 	if (!d->pass_over && write_batch(d))
 		return;
 	if (cfs_meta_staged_count(d->n->meta))
-		later(d, d->failed ? RETRY_NS : COLLECT_NS);
-	d->cursor = (struct cfs_oid){ 0 };
-	d->failed = d->pass_over = false;
+		later(d, d->err ? RETRY_NS : COLLECT_NS);
+	end_pass(d);
 }
 
 void cfs_destage_kick(struct cfs_destage *d)

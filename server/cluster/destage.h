@@ -4,7 +4,7 @@
  *
  * It collects them for a moment, so that a target stores many with one device write, and then logs
  * CFS_LOG_DESTAGED. An object that some target refuses stays staged, and so readable and durable,
- * and is tried again every second.
+ * and is tried again every second. From the second failure on, the log and health report it.
  */
 #ifndef CFS_SERVER_CLUSTER_DESTAGE_H
 #define CFS_SERVER_CLUSTER_DESTAGE_H
@@ -13,6 +13,7 @@
 
 struct cfs_node;
 struct cfs_destage;
+struct cfs_notes;
 
 /* NULL: out of memory */
 struct cfs_destage *cfs_destage_new(struct cfs_node *n);
@@ -20,6 +21,7 @@ struct cfs_destage *cfs_destage_new(struct cfs_node *n);
 void cfs_destage_kick(struct cfs_destage *d);
 
 /* These accept NULL. After close nothing new begins; free once it is not busy, or abandoned. */
+void cfs_destage_notes(const struct cfs_destage *d, struct cfs_notes *notes);
 void cfs_destage_close(struct cfs_destage *d);
 bool cfs_destage_busy(const struct cfs_destage *d);
 void cfs_destage_abandon(struct cfs_destage *d);
