@@ -13,6 +13,8 @@
 
 #include "server/s3/names.h"
 
+#include <claudefs/wire_s3.h>
+
 #define KEYS_MAX 4096u
 
 struct stored {
@@ -40,6 +42,13 @@ struct bucket {
 		uint64_t id, first_blob, last_blob;
 		uint64_t blobs[OBJECTS_MAX];
 	} points[CFS_RECOVERY_POINTS];
+	struct file_command {
+		struct {
+			struct cfs_s3_req head;
+			cfs_le64 inodes[8];
+		} req;
+		unsigned tries; /* that are left; 0: idle */
+	} command;
 	uint64_t applied, gets, points_checked;
 };
 
@@ -57,6 +66,8 @@ void bucket_watch(void);
 const char *bucket_obstacle(void);
 
 /* bucket_storm.c */
+/* Starts the action on some files, unless the last one is still being sent. */
+void bucket_command(enum cfs_s3_action action);
 void scenario_bucket_storm(uint64_t seed, unsigned nodes);
 /* A line about the last one. */
 const char *bucket_storm_summary(void);

@@ -216,8 +216,8 @@ const char *bucket_obstacle(void)
 		return "blobs are dead or sparse";
 	if (world->bucket->policy.mode == CFS_S3_CACHE && s->points[0].index < s->changed_index)
 		return "the recovery point is old";
-	keys = 1 + s->blobs[CFS_BLOBS_FULL];
+	keys = 2 + s->blobs[CFS_BLOBS_FULL]; /* with the owner and one token */
 	for (unsigned i = 0; i < CFS_RECOVERY_POINTS; i++)
-		keys += s->points[i].id ? 2 : 0;
+		keys += s->points[i].id && (!i || s->points[i].id != s->points[0].id) ? 2 : 0;
 	return world->bucket->n_keys == keys ? NULL : "the bucket has orphans";
 }

@@ -2,10 +2,9 @@
 /* bucket_storm.c - the usual faults on a cluster with an S3 tier, and faults of the tier's own. */
 #include "bucket.h"
 
-#include <claudefs/wire_s3.h>
-
 #include <jansson.h>
 
+#define COMMAND_TRIES 25u
 #define SETTLE_NS (200 * SECOND)
 
 /* Each has the stages of a request, which for a message are delays after it is sent. */
@@ -102,21 +101,36 @@ static void on_request(const struct cfs_sim_node *from, uint16_t opcode)
 		at_step(s, STEP_PROMOTION_WRITE, aim.stage, delay_ns);
 }
 
-static void command(enum cfs_s3_action action)
+/* As the tool does, it asks again while the leader checks the bucket. */
+static void send_command(void *arg)
 {
-	struct {
-		struct cfs_s3_req head;
-		cfs_le64 inodes[8];
-	} req = { .head.action = cfs_cpu_to_le32(action) };
+	struct file_command *c = &world->bucket->command;
 	const struct server *s = leader();
 	json_t *reply = NULL;
 	const char *why;
 
-	for (unsigned i = 0; i < CFS_ARRAY_SIZE(req.inodes); i++)
-		req.inodes[i] = cfs_cpu_to_le64(world->clients[pick(CLIENTS)].files[pick(48)].ino);
-	if (s)
-		cfs_tier_command(s->node->tier, (const uint8_t *)&req, sizeof(req), &reply, &why);
+	if (s &&
+	    cfs_tier_command(s->node->tier, (const uint8_t *)&c->req, sizeof(c->req), &reply,
+			     &why) == CFS_E_GRACE &&
+	    --c->tries)
+		cfs_sim_at(world->sim, now() + 20 * MS, send_command, arg);
+	else
+		c->tries = 0;
 	json_decref(reply);
+}
+
+void bucket_command(enum cfs_s3_action action)
+{
+	struct file_command *c = &world->bucket->command;
+
+	if (c->tries)
+		return;
+	c->tries = COMMAND_TRIES;
+	c->req.head.action = cfs_cpu_to_le32(action);
+	for (unsigned i = 0; i < CFS_ARRAY_SIZE(c->req.inodes); i++)
+		c->req.inodes[i] =
+			cfs_cpu_to_le64(world->clients[pick(CLIENTS)].files[pick(48)].ino);
+	send_command(NULL);
 }
 
 static void disturb(void *arg)
@@ -127,7 +141,7 @@ static void disturb(void *arg)
 	if (!world->stormy)
 		return;
 	cfs_sim_at(world->sim, now() + (1 + pick(300)) * MS, disturb, arg);
-	command(pick(30) ? actions[pick(CFS_ARRAY_SIZE(actions))] : CFS_S3_FLUSH);
+	bucket_command(pick(30) ? actions[pick(CFS_ARRAY_SIZE(actions))] : CFS_S3_FLUSH);
 	if (!pick(150))
 		world->bucket->outage_until_ns = now() + pick(8000) * MS;
 	if (now() > aim.until_ns && !aim.victim)
@@ -138,7 +152,7 @@ static bool is_tidy(void)
 {
 	obstacle = bucket_obstacle();
 	if (obstacle && !pick(8))
-		command(CFS_S3_FLUSH);
+		bucket_command(CFS_S3_FLUSH);
 	return !obstacle;
 }
 

@@ -100,7 +100,8 @@ int cfs_node_s3_open(struct cfs_node *n)
 					      .service = n->service,
 					      .peers = n->peers,
 					      .bucket = n->p.bucket,
-					      .policy = n->p.s3 };
+					      .policy = n->p.s3,
+					      .address = n->advertise };
 
 	CFS_ASSERT(!n->p.storage || !n->p.bucket);
 	n->recall = cfs_recall_new(&recall);
@@ -130,6 +131,26 @@ void cfs_node_s3_applied(struct cfs_node *n)
 {
 	if (cfs_meta_tier(n->meta)->epoch)
 		cfs_recall_enable(n->recall);
+}
+
+void cfs_node_s3_notes(struct cfs_node *n, struct cfs_notes *notes)
+{
+	char leader[CFS_ADDR_BYTES];
+	struct cfs_tier_problem problem;
+	struct cfs_meta *meta = usable_state(n);
+
+	if (n->p.storage || n->raft_leads)
+		return;
+	if (!n->tier && meta && cfs_meta_tier(meta)->blob_bytes)
+		cfs_notes_add(notes, CFS_NOTE_DEGRADED,
+			      "there is data in S3, but its configuration has no [s3] section");
+	if (n->tier &&
+	    cfs_tier_standby_problem(n->tier, meta && cfs_node_leader_addr(n, leader) ? meta : NULL,
+				     &problem))
+		cfs_notes_add(notes,
+			      problem.severity == CFS_TIER_UNKNOWN ? CFS_NOTE_UNKNOWN :
+								     CFS_NOTE_DEGRADED,
+			      "%s", problem.text);
 }
 
 static bool only_reads(const struct cfs_msg *msg)

@@ -6,6 +6,7 @@
 #include "server/target/serve.h"
 
 struct cfs_node;
+struct cfs_notes;
 
 /* After the service is open: every node can pass reads on. 0 or -ENOMEM. */
 int cfs_node_s3_open(struct cfs_node *n);
@@ -18,5 +19,7 @@ void cfs_node_s3_applied(struct cfs_node *n);
 /* CFS_OP_S3. With @is_admin false, only the actions that change nothing. */
 void cfs_node_s3_command(struct cfs_node *n, struct cfs_caller *caller, const struct cfs_msg *msg,
 			 bool is_admin);
+/* Whether the bucket works from a server that does not lead. The leader reports for itself. */
+void cfs_node_s3_notes(struct cfs_node *n, struct cfs_notes *notes);
 
 #endif

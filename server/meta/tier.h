@@ -161,6 +161,8 @@ int cfs_meta_tier_extents(struct cfs_meta *m, uint64_t ino, uint64_t off,
 
 /* 0, -ENOENT or -errno */
 int cfs_meta_blob(struct cfs_meta *m, uint64_t id, struct cfs_blob *ret);
+/* The one with the highest id: 0, -ENOENT or -errno */
+int cfs_meta_newest_blob(struct cfs_meta *m, struct cfs_blob *ret);
 int cfs_meta_blobs(struct cfs_meta *m, uint64_t from_id, struct cfs_blob *ret, unsigned max);
 int cfs_meta_blobs_in(struct cfs_meta *m, enum cfs_blob_list list, uint64_t from_id,
 		      struct cfs_blob *ret, unsigned max);

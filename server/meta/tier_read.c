@@ -103,6 +103,30 @@ int cfs_meta_blobs(struct cfs_meta *m, uint64_t from_id, struct cfs_blob *ret, u
 	return run_scan(m, &s, ret, max);
 }
 
+/* A binary search, because scans only run forwards. */
+int cfs_meta_newest_blob(struct cfs_meta *m, struct cfs_blob *ret)
+{
+	struct cfs_blob newest = { 0 };
+	int got = cfs_meta_blobs(m, 0, &newest, 1);
+
+	if (got <= 0)
+		return got ? got : -ENOENT;
+	for (uint64_t limit = UINT64_MAX; newest.id < limit;) {
+		const uint64_t middle = limit - (limit - newest.id) / 2;
+		struct cfs_blob blob = { 0 };
+
+		got = cfs_meta_blobs(m, middle, &blob, 1);
+		if (got < 0)
+			return got;
+		if (got)
+			newest = blob;
+		else
+			limit = middle - 1;
+	}
+	*ret = newest;
+	return 0;
+}
+
 static int decode_listed(struct cfs_tx *t, const MDB_val *key, const MDB_val *v, void *element)
 {
 	(void)v;

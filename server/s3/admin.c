@@ -13,6 +13,13 @@
 
 _Static_assert(CFS_S3_INODES_MAX <= CFS_TIER_STEP, "a request fits a record");
 
+/* Whether the bucket has been listed since the last flush began, and what it lacks is repaired. */
+static bool is_checked(const struct cfs_tier *t)
+{
+	return t->term.audited_ns && t->term.audits_done == t->term.audits_wanted &&
+	       !cfs_upload_is_salvaging(t) && !tier_point_is_broken(t);
+}
+
 static json_t *flush(struct cfs_tier *t, const struct cfs_s3_req *req)
 {
 	const struct cfs_tier_state *s = tier_state(t);
@@ -21,39 +28,86 @@ static json_t *flush(struct cfs_tier *t, const struct cfs_s3_req *req)
 	const bool covered = t->p.policy.mode != CFS_S3_CACHE || s->points[0].index >= index;
 
 	t->term.flushes += !req->ticket;
+	t->term.audits_wanted += !req->ticket;
 	t->term.flush_ticket = cfs_max(t->term.flush_ticket, cfs_min(ticket, s->next_ticket));
 	t->term.point_index = cfs_max(t->term.point_index, cfs_min(index, s->changed_index));
-	return json_pack("{s:I, s:I, s:b, s:I}", "ticket", (json_int_t)ticket, "index",
-			 (json_int_t)index, "done", covered && cfs_tier_first_local(t) >= ticket,
-			 "pending_bytes", (json_int_t)s->residences[CFS_LOCAL].bytes);
+	return json_pack("{s:I, s:I, s:b, s:I, s:I}", "ticket", (json_int_t)ticket, "index",
+			 (json_int_t)index, "done",
+			 covered && cfs_tier_first_local(t) >= ticket && is_checked(t) &&
+				 cfs_fence_is_current(t),
+			 "pending_bytes", (json_int_t)s->residences[CFS_LOCAL].bytes,
+			 "damaged_blobs", (json_int_t)s->blobs[CFS_BLOBS_DAMAGED]);
+}
+
+/* The first request replaces the term's jobs, so that a new epoch can begin. */
+static uint32_t take_over(struct cfs_tier *t, const struct cfs_s3_req *req, json_t **ret_reply,
+			  const char **ret_why)
+{
+	const struct tier_failure *outage = cfs_tier_outage(t);
+
+	if (t->stale || t->term.restart)
+		return CFS_E_GRACE;
+	if (tier_refusal(t) && (req->ticket || (t->term.refusal[0] && t->term.refusal_is_final))) {
+		*ret_why = tier_refusal(t);
+		return EPERM;
+	}
+	if (outage && req->ticket) {
+		*ret_why = outage->why;
+		return EAGAIN;
+	}
+	if (!req->ticket) {
+		cfs_warn("S3: an administrator declares this metadata the current one");
+		t->taking_over = t->term.restart = true;
+		cfs_tier_kick(t);
+	}
+	*ret_reply = json_pack("{s:i, s:b, s:I}", "ticket", 1, "done",
+			       !t->taking_over && t->term.audited_ns, "damaged_blobs",
+			       (json_int_t)tier_state(t)->blobs[CFS_BLOBS_DAMAGED]);
+	return 0;
 }
 
 /* A request about files. It ends after CFS_TIER_STEP extents. */
 struct survey {
 	enum cfs_s3_action action;
-	unsigned extents_left, n_demoted, n_ranges;
+	unsigned extents_left, n_demoted, n_ranges, n_uploaded;
 	uint64_t bytes[CFS_RESIDENCES], pinned_bytes, pending_bytes, pending;
+	uint64_t damaged_bytes, unverified_bytes;
+	struct uploaded {
+		struct cfs_tier_object object;
+		uint32_t len;
+		bool leaves; /* flash, once its blob is verified */
+	} uploaded[CFS_TIER_STEP];
 	struct cfs_tier_extent extents[CFS_TIER_STEP];
 	struct cfs_oid demoted[CFS_TIER_STEP];
 	struct cfs_tier_range ranges[CFS_TIER_STEP];
 };
 
+static bool is_damaged(struct cfs_meta *meta, const struct cfs_tier_object *o)
+{
+	struct cfs_blob blob;
+
+	return !cfs_meta_blob(meta, o->blob, &blob) && blob.list == CFS_BLOBS_DAMAGED;
+}
+
 /* Return: whether its pin has to change. */
-static bool survey_extent(struct survey *s, const struct cfs_tier_extent *e)
+static bool survey_extent(struct survey *s, struct cfs_meta *meta, const struct cfs_tier_extent *e)
 {
 	const struct cfs_tier_object *o = &e->object;
 	const bool repin = s->action >= CFS_S3_PIN && e->pinned != (s->action == CFS_S3_PIN);
-	bool pending = repin;
+	bool pending = repin, leaves = false;
 
 	s->bytes[o->residence == CFS_UNTRACKED ? CFS_LOCAL : o->residence] += e->len;
 	s->pinned_bytes += o->pins ? e->len : 0;
 	if (s->action == CFS_S3_PIN)
-		pending |= cfs_is_evicted(o->residence);
+		pending |= cfs_is_evicted(o->residence) && !is_damaged(meta, o);
 	if (s->action == CFS_S3_EVICT && !o->pins && !cfs_is_evicted(o->residence)) {
 		pending = true;
-		if (o->queue != CFS_QUEUE_LEAVING)
+		leaves = o->blob;
+		if (!leaves && o->queue != CFS_QUEUE_LEAVING)
 			s->demoted[s->n_demoted++] = o->oid;
 	}
+	if (o->blob)
+		s->uploaded[s->n_uploaded++] = (struct uploaded){ *o, e->len, leaves };
 	s->pending += pending;
 	s->pending_bytes += pending ? e->len : 0;
 	return repin;
@@ -74,13 +128,55 @@ static int survey_file(struct survey *s, struct cfs_meta *meta, uint64_t ino, ui
 		(S_ISREG(cfs_le32_to_cpu(attr.mode)) || S_ISDIR(cfs_le32_to_cpu(attr.mode)));
 	s->pending += repin;
 	for (const struct cfs_tier_extent *e = s->extents; e < s->extents + got; e++) {
-		repin |= e->object.len && survey_extent(s, e);
+		repin |= e->object.len && survey_extent(s, meta, e);
 		*off = e->off + e->len;
 	}
 	if (repin)
 		s->ranges[s->n_ranges++] = range;
 	s->extents_left -= (unsigned)got;
 	return s->extents_left > 0;
+}
+
+/* While work is pending the command asks again, so only blobs that eviction needs are checked. */
+static enum blob_verdict verdict_of(struct cfs_tier *t, const struct survey *s,
+				    const struct uploaded *u)
+{
+	if (is_damaged(t->meta, &u->object))
+		return BLOB_DAMAGED;
+	if (s->pending && !u->leaves)
+		return BLOB_PRESENT;
+	return cfs_tier_outage(t) ? BLOB_UNREACHABLE : cfs_verify_blob(t, u->object.blob);
+}
+
+static void apply_verdict(struct survey *s, const struct uploaded *u, enum blob_verdict verdict)
+{
+	const enum cfs_residence residence = u->object.residence;
+
+	if (verdict == BLOB_PRESENT && u->leaves)
+		s->demoted[s->n_demoted++] = u->object.oid;
+	if (verdict == BLOB_UNREACHABLE)
+		s->unverified_bytes += u->len;
+	if (verdict != BLOB_DAMAGED)
+		return;
+	s->bytes[residence] -= u->len;
+	*(cfs_is_evicted(residence) ? &s->damaged_bytes : &s->bytes[CFS_LOCAL]) += u->len;
+}
+
+/* False while a verdict is outstanding. */
+static bool verify_blobs(struct cfs_tier *t, struct survey *s)
+{
+	const struct uploaded *const end = s->uploaded + s->n_uploaded;
+	bool complete = true;
+
+	for (const struct uploaded *u = s->uploaded; u < end; u++) {
+		const enum blob_verdict verdict = verdict_of(t, s, u);
+
+		complete &= verdict != BLOB_PENDING;
+		apply_verdict(s, u, verdict);
+	}
+	for (const struct uploaded *u = s->uploaded; complete && u < end; u++)
+		cfs_verify_forget(t, u->object.blob);
+	return complete;
 }
 
 static void start_work(struct cfs_tier *t, const struct survey *s)
@@ -103,7 +199,7 @@ static uint32_t on_files(struct cfs_tier *t, const struct cfs_s3_req *req, const
 {
 	struct survey *s = calloc(1, sizeof(*s));
 	uint64_t off = cfs_le64_to_cpu(req->off);
-	uint32_t done = 0;
+	uint32_t done = 0, status;
 	int rc = 1;
 
 	if (!s)
@@ -115,34 +211,39 @@ static uint32_t on_files(struct cfs_tier *t, const struct cfs_s3_req *req, const
 		if (rc != 1)
 			break;
 	}
-	if (rc >= 0) {
+	status = rc < 0 ? EIO : verify_blobs(t, s) ? 0 : CFS_E_GRACE;
+	if (!status) {
 		start_work(t, s);
 		*ret_reply = json_pack(
-			"{s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I}", "inodes", (json_int_t)done,
-			"off", (json_int_t)off, "pending", (json_int_t)s->pending, "pending_bytes",
-			(json_int_t)s->pending_bytes, "flash_only_bytes",
+			"{s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I}", "inodes",
+			(json_int_t)done, "off", (json_int_t)off, "pending", (json_int_t)s->pending,
+			"pending_bytes", (json_int_t)s->pending_bytes, "flash_only_bytes",
 			(json_int_t)s->bytes[CFS_LOCAL], "cached_bytes",
 			(json_int_t)s->bytes[CFS_CACHED], "evicted_bytes",
 			(json_int_t)s->bytes[CFS_EVICTING] + (json_int_t)s->bytes[CFS_EVICTED],
-			"pinned_bytes", (json_int_t)s->pinned_bytes);
+			"pinned_bytes", (json_int_t)s->pinned_bytes, "damaged_bytes",
+			(json_int_t)s->damaged_bytes, "unverified_bytes",
+			(json_int_t)s->unverified_bytes);
 	}
 	free(s);
-	return rc < 0 ? EIO : 0;
+	return status;
 }
 
 /* 0 if the action can start now. */
 static uint32_t obstacle(struct cfs_tier *t, enum cfs_s3_action action, const char **ret_why)
 {
-	const struct tier_failure *failure = cfs_tier_failure(t);
+	const struct tier_failure *failure =
+		action == CFS_S3_PIN ? cfs_tier_outage(t) : cfs_tier_failure(t);
 	const bool needs_store = action != CFS_S3_WHERE && action != CFS_S3_UNPIN;
 
-	if (t->stale)
+	if (t->stale || t->term.restart)
 		return CFS_E_GRACE;
-	if (needs_store && (t->term.refusal[0] || failure)) {
-		*ret_why = t->term.refusal[0] ? t->term.refusal : failure->why;
-		return t->term.refusal[0] ? EPERM : EAGAIN;
+	if (needs_store && (tier_refusal(t) || failure)) {
+		*ret_why = tier_refusal(t) ? tier_refusal(t) : failure->why;
+		return tier_refusal(t) ? EPERM : EAGAIN;
 	}
-	if (!t->term.last_id || tier_state(t)->adopting ||
+	if (!t->term.started || !tier_state(t)->epoch || tier_state(t)->adopting ||
+	    (needs_store && !t->term.holds_token && !tier_full_for(t, 0)) ||
 	    t->term.logged - t->term.applied > RECORDS_MAX ||
 	    (action == CFS_S3_EVICT && !cfs_claim_is_fresh(t)))
 		return CFS_E_GRACE;
@@ -160,7 +261,7 @@ uint32_t cfs_tier_command(struct cfs_tier *t, const uint8_t *body, uint32_t len,
 	memcpy(&req, body, sizeof(req));
 	action = cfs_le32_to_cpu(req.action);
 	count = (uint32_t)((len - sizeof(req)) / sizeof(cfs_le64));
-	if (action < CFS_S3_STATUS || action > CFS_S3_UNPIN || count > CFS_S3_INODES_MAX)
+	if (action < CFS_S3_STATUS || action > CFS_S3_TAKE_OVER || count > CFS_S3_INODES_MAX)
 		return CFS_E_PROTO;
 	if (!t->meta)
 		return CFS_E_NOTLEADER;
@@ -168,6 +269,8 @@ uint32_t cfs_tier_command(struct cfs_tier *t, const uint8_t *body, uint32_t len,
 		*ret_reply = cfs_tier_json(t, t->meta);
 		return 0;
 	}
+	if (action == CFS_S3_TAKE_OVER)
+		return take_over(t, &req, ret_reply, ret_why);
 	status = obstacle(t, (enum cfs_s3_action)action, ret_why);
 	if (status)
 		return status;

@@ -14,6 +14,7 @@
 #define SMALL_BYTES (256u << 10)
 #define SCATTERED_MAX 3u /* chunks of one object, after which all of it is fetched */
 #define RETRY_MS 5000u /* below the deadline of a request that was passed on */
+#define FAILING_NS (10 * CFS_NSEC_PER_SEC)
 #define PATIENCE_NS (30 * CFS_NSEC_PER_SEC)
 
 struct chunk {
@@ -156,6 +157,13 @@ static int load_result(struct cfs_chunks *chunks, const struct cfs_bucket_req *r
 	}
 	chunks->last_failure_ns = now_ns;
 	return now_ns - chunks->first_failure_ns < PATIENCE_NS ? -EAGAIN : -EIO;
+}
+
+bool cfs_chunks_failing(const struct cfs_chunks *chunks)
+{
+	const uint64_t now_ns = cfs_clock_boot_ns(cfs_reactor_clock(chunks->reactor));
+
+	return chunks->last_failure_ns && now_ns - chunks->last_failure_ns < FAILING_NS;
 }
 
 /* Readers are told last, because they may start reads that displace the chunk. */

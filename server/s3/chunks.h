@@ -20,6 +20,9 @@ struct cfs_chunks *cfs_chunks_new(struct cfs_reactor *reactor, struct cfs_bucket
 /* When the reactor has no jobs left. Accepts NULL. */
 void cfs_chunks_free(struct cfs_chunks *chunks);
 
+/* Whether the last GET has failed, within the last 10 s, for another reason than a missing blob. */
+bool cfs_chunks_failing(const struct cfs_chunks *chunks);
+
 /* Where an object is, if it has a chunk. */
 bool cfs_chunks_locate(const struct cfs_chunks *chunks, const struct cfs_oid *oid,
 		       struct cfs_tier_object *ret);

@@ -3,14 +3,14 @@
  * claim.c - claims the prefix with a conditional PUT, and keeps checking that it is still ours.
  *
  * A restore gives the prefix to a new cluster, and the old one must then stop writing and deleting.
- * A cluster that has stored something never claims again: an empty prefix is the wrong one. One
- * that has not accepts only a prefix without data, which it would otherwise delete as orphans.
+ * A cluster that has stored something claims again only in a take-over: an empty prefix is
+ * usually the wrong one. One that has not accepts only a prefix without data,
+ * which it would otherwise delete as orphans.
  */
 #include "server/s3/tier_i.h"
 
 #include <stdio.h>
 
-#define CHECK_NS (30 * TIER_SECOND)
 #define FRESH_NS (2 * TIER_SECOND)
 #define RETRY_NS TIER_SECOND
 #define REFUSED_RETRY_NS (5 * TIER_SECOND)
@@ -27,9 +27,11 @@ struct claim {
 
 bool cfs_claim_is_fresh(struct cfs_tier *t)
 {
-	if (t->term.owner && tier_within(t, t->term.owner_seen_ns, FRESH_NS))
+	const uint64_t seen_ns = cfs_min(t->term.owner_seen_ns, t->term.token_seen_ns);
+
+	if (t->term.owner && tier_within(t, seen_ns, FRESH_NS))
 		return true;
-	if (t->term.owner_wanted_ns <= t->term.owner_seen_ns) {
+	if (t->term.owner_wanted_ns <= seen_ns) {
 		t->term.owner_wanted_ns = tier_now(t);
 		cfs_tier_kick(t);
 	}
@@ -72,12 +74,13 @@ static bool look_for_data(struct claim *c)
 	return true;
 }
 
-static void refuse(struct cfs_tier *t, const char *why)
+static void refuse(struct cfs_tier *t, bool final, const char *why)
 {
 	if (strcmp(t->term.refusal, why) != 0)
 		cfs_err("S3: %s", why);
 	snprintf(t->term.refusal, sizeof(t->term.refusal), "%s", why);
-	t->term.owner = false;
+	t->term.refusal_is_final = final;
+	t->term.claimed = t->term.owner = t->term.holds_token = t->taking_over = false;
 }
 
 static void judge(struct claim *c)
@@ -89,17 +92,20 @@ static void judge(struct claim *c)
 	if (req->verb == CFS_BUCKET_LIST) {
 		c->empty_below += !req->rc && !req->list.count;
 		if (!req->rc && req->list.count)
-			refuse(t, "the prefix has data that this file system does not know: "
-				  "use another prefix, or claudefs s3 restore");
+			refuse(t, true,
+			       "the prefix has data that this file system does not know: "
+			       "use another prefix, or claudefs s3 restore");
 		else if (!req->rc && !look_for_data(c))
 			read_owner(c);
 	} else if (req->verb == CFS_BUCKET_PUT) {
 		if (!req->rc || req->rc == -EEXIST)
 			read_owner(c);
 	} else if (req->rc == -ENOENT) {
-		if (tier_state(t)->blob_bytes)
-			refuse(t, "the prefix has no owner, so this cluster's blobs are elsewhere: "
-				  "check endpoint, bucket and prefix");
+		if (tier_state(t)->blob_bytes && !t->taking_over)
+			refuse(t, false,
+			       "the prefix has no owner, so this cluster's blobs are elsewhere: "
+			       "check endpoint, bucket and prefix; if the bucket was emptied or "
+			       "replaced, see claudefs s3 take-over");
 		else if (!look_for_data(c))
 			write_owner(c);
 	} else if (req->rc && req->rc != -ERANGE) {
@@ -108,11 +114,15 @@ static void judge(struct claim *c)
 				   cfs_service_cluster(t->p.service), why)) {
 		if (look_for_data(c))
 			return;
-		t->term.owner = true;
+		if (!t->term.claimed) {
+			t->term.audits_wanted++;
+			t->term.audited_ns = 0;
+		}
+		t->term.claimed = true;
 		t->term.owner_seen_ns = tier_now(t);
 		t->term.refusal[0] = 0;
 	} else {
-		refuse(t, why);
+		refuse(t, true, why);
 	}
 }
 
@@ -120,10 +130,10 @@ static uint64_t interval_ns(const struct cfs_tier *t)
 {
 	if (t->term.refusal[0])
 		return REFUSED_RETRY_NS;
-	if (!t->term.owner || t->term.failures[CFS_BUCKET_GET].since_ns ||
+	if (!t->term.claimed || t->term.failures[CFS_BUCKET_GET].since_ns ||
 	    t->term.owner_wanted_ns > t->term.owner_seen_ns)
 		return RETRY_NS;
-	return CHECK_NS;
+	return TIER_CHECK_NS;
 }
 
 static void step(struct tier_job *job)

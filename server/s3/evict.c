@@ -3,7 +3,8 @@
  * evict.c - decides what leaves flash: the oldest objects, unless clients still read them.
  *
  * It is the CLOCK algorithm, with the reference bits on the nodes that served the reads. Nothing is
- * evicted while the store fails, because the data would become unavailable.
+ * evicted while the store fails, because the data would become unavailable, and an object leaves
+ * only when the bucket has just confirmed its blob.
  */
 #include "server/s3/tier_i.h"
 
@@ -20,12 +21,13 @@ _Static_assert(CFS_TIER_STEP <= CFS_OBJ_HEAT_MAX, "one request for each node");
 
 struct evictor {
 	struct tier_job job;
-	enum { EVICT_IDLE, EVICT_ASKING, EVICT_LOGGING } phase;
+	enum { EVICT_IDLE, EVICT_ASKING, EVICT_VERIFYING, EVICT_LOGGING } phase;
 	bool pressed; /* between the watermarks, on the way down */
 	unsigned count, asking;
 	uint64_t record, next_ns, spared_bytes;
 	struct cfs_tier_queued batch[CFS_TIER_STEP];
 	uint64_t read_ages_ms[CFS_TIER_STEP];
+	bool spared[CFS_TIER_STEP];
 	struct cfs_list questions;
 };
 
@@ -176,8 +178,8 @@ static void choose(struct evictor *e)
 	uint64_t bytes = 0;
 	int got = cfs_meta_tier_queue(t->meta, queue, 0, e->batch, 1);
 
-	if (got != 1 || (!wanted && !is_old(t, e->batch)) || cfs_tier_failure(t) ||
-	    !cfs_claim_is_fresh(t))
+	if (got != 1 || (!wanted && !is_old(t, e->batch)) || cfs_tier_outage(t) ||
+	    !t->term.holds_token || !cfs_claim_is_fresh(t))
 		return;
 	got = cfs_meta_tier_queue(t->meta, queue, 0, e->batch, CFS_TIER_STEP);
 	for (e->count = 0; (int)e->count < got; e->count++) {
@@ -201,6 +203,28 @@ static bool is_hot(const struct evictor *e, unsigned place)
 	return e->read_ages_ms[place] < cfs_max(queued_ms, (uint64_t)RECENT_MS);
 }
 
+/* Refreshes the batch, whose objects may have moved. False while a verdict is outstanding. */
+static bool verify_batch(struct evictor *e)
+{
+	struct cfs_tier *t = e->job.tier;
+	bool complete = true;
+
+	for (unsigned i = 0; i < e->count; i++) {
+		struct cfs_tier_object *o = &e->batch[i].object;
+		enum blob_verdict verdict = BLOB_PRESENT;
+		struct cfs_tier_object now;
+
+		if (!cfs_meta_tier_object(t->meta, &o->oid, &now))
+			o->blob = now.blob;
+		e->spared[i] = o->pins || is_hot(e, i);
+		if (!e->spared[i] && o->blob)
+			verdict = cfs_verify_blob(t, o->blob);
+		e->spared[i] |= verdict != BLOB_PRESENT;
+		complete &= verdict != BLOB_PENDING;
+	}
+	return complete;
+}
+
 static void decide(struct evictor *e)
 {
 	struct cfs_oid hot[CFS_TIER_STEP], cold[CFS_TIER_STEP];
@@ -211,10 +235,9 @@ static void decide(struct evictor *e)
 
 	for (unsigned i = 0; i < e->count; i++) {
 		const struct cfs_tier_object *o = &e->batch[i].object;
-		struct cfs_blob blob;
 
-		if (o->pins || is_hot(e, i) ||
-		    (!cfs_meta_blob(t->meta, o->blob, &blob) && blob.list == CFS_BLOBS_DAMAGED)) {
+		cfs_verify_forget(t, o->blob);
+		if (e->spared[i]) {
 			hot[n_hot++] = o->oid;
 			e->spared_bytes += o->len;
 		} else {
@@ -239,8 +262,11 @@ static void step(struct tier_job *job)
 	struct cfs_tier *t = job->tier;
 
 	if (e->phase == EVICT_ASKING && !e->asking) {
-		decide(e);
 		release(job);
+		e->phase = EVICT_VERIFYING;
+	}
+	if (e->phase == EVICT_VERIFYING && t->term.holds_token && verify_batch(e)) {
+		decide(e);
 		e->phase = EVICT_LOGGING;
 	}
 	if (e->phase == EVICT_LOGGING && tier_is_applied(t, e->record))

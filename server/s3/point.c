@@ -19,6 +19,7 @@
 #include <stdio.h>
 
 #define RETRY_NS (2 * TIER_SECOND)
+#define DROP_OLDER_NS (5 * TIER_SECOND) /* of a full bucket, before only one point is kept */
 
 enum point_phase {
 	POINT_IDLE,
@@ -95,11 +96,14 @@ static bool is_due(struct point *p)
 		return false;
 	if (!changed || !t->term.point_due_ns)
 		t->term.point_due_ns = changed ? tier_now(t) : 0;
-	if (!t->term.owner || state->adopting || tier_now(t) < p->after_ns ||
+	if (!t->term.holds_token || state->adopting || tier_now(t) < p->after_ns ||
+	    (tier_full_for(t, 0) && state->residences[CFS_LOCAL].objects) ||
 	    t->term.failures[CFS_BUCKET_GET].since_ns ||
 	    (cfs_tier_failure(t) && cfs_upload_first_open(t) <= t->term.last_id))
 		return false;
-	return t->term.point_index > last->index ||
+	if (tier_point_is_broken(t))
+		return !cfs_upload_is_salvaging(t);
+	return t->term.point_index > last->index || (t->term.blobs_wait && tier_full_for(t, 0)) ||
 	       ((changed || t->term.blobs_wait) &&
 		tier_age_ms(t, last->time_ms) >= t->p.policy.checkpoint_seconds * 1000);
 }
@@ -191,6 +195,8 @@ static void await_data(struct point *p)
 		give_up(p, "an object on flash cannot be read");
 	} else if (failure->since_ns && !tier_within(t, failure->since_ns, 5 * RETRY_NS)) {
 		give_up(p, failure->why);
+	} else if (tier_full_for(t, 0)) {
+		give_up(p, t->term.full.why);
 	}
 }
 
@@ -209,6 +215,22 @@ static void commit(struct point *p)
 	p->phase = POINT_ENDING;
 }
 
+/* Repeating the newest point displaces the older one, which frees its image and its blobs. */
+static bool drop_older_point(struct point *p)
+{
+	struct cfs_tier *t = p->job.tier;
+	const struct cfs_recovery_point *points = tier_state(t)->points;
+
+	if (!t->term.owner || !tier_full_for(t, DROP_OLDER_NS) || !points[0].id || !points[1].id ||
+	    points[0].id == points[1].id || tier_point_is_broken(t))
+		return false;
+	cfs_warn("S3: the bucket is full: dropping the older recovery point");
+	p->record = cfs_tier_log(t, &(struct tier_record){ CFS_TIER_POINT, points[0].id,
+							   points[0].index,
+							   .time_ms = points[0].time_ms });
+	return true;
+}
+
 static void advance(struct point *p)
 {
 	struct cfs_tier *t = p->job.tier;
@@ -216,6 +238,8 @@ static void advance(struct point *p)
 
 	switch (p->phase) {
 	case POINT_IDLE:
+		if (drop_older_point(p))
+			break;
 		p->record = is_due(p) ? log_hold(t, UINT64_MAX) : 0;
 		p->phase = p->record ? POINT_HOLDING : POINT_IDLE;
 		t->term.point_blocked = false;
@@ -264,7 +288,7 @@ static void step(struct tier_job *job)
 	if (p->reading || p->call.busy || !tier_is_applied(t, p->record))
 		return;
 	if (!t->term.owner && p->phase != POINT_IDLE && p->phase != POINT_ENDING)
-		give_up(p, t->term.refusal);
+		give_up(p, tier_refusal(t) ? tier_refusal(t) : "another writer has appeared");
 	else
 		advance(p);
 }

@@ -17,12 +17,16 @@
 #define AHEAD_EXTENTS 128u
 #define AHEAD_BYTES_MAX (128 * CFS_MIB)
 #define BLOBS_TRIED_MAX 4u /* a repack may move the object during a read */
+#define OTHERS_MAX 16u /* metadata servers, also while some are being replaced */
+#define DETOURS_NS (4 * CFS_NSEC_PER_SEC) /* after which a read asks no further server */
 
 struct cfs_recall {
 	struct cfs_recall_params p;
 	struct cfs_chunks *chunks;
 	struct cfs_pattern *pattern;
 	_Atomic bool enabled;
+	uint32_t detour; /* counts failed detours, and so selects the server for the next one */
+	uint32_t detour_failures; /* since the last success */
 };
 
 struct cfs_recall *cfs_recall_new(const struct cfs_recall_params *p)
@@ -119,7 +123,9 @@ struct read_job {
 	struct cfs_mail mail;
 	struct cfs_locate locate;
 	int located;
-	unsigned blobs_tried;
+	unsigned blobs_tried, detours;
+	uint32_t detour;
+	int own_err; /* of this server's attempt; 0: it has made none */
 	struct cfs_chunk_read read;
 	uint8_t *fragments; /* all of them, if a parity fragment is asked for */
 	struct cfs_peer_call call;
@@ -156,6 +162,7 @@ static int make_result(struct cfs_recall_query *q, uint32_t obj_len)
 
 static void read_here(struct read_job *j);
 static void locate(struct read_job *j);
+static void take_detour(struct read_job *j);
 
 static int take_reply(struct cfs_recall_query *q, const struct cfs_msg *reply)
 {
@@ -173,19 +180,32 @@ static int take_reply(struct cfs_recall_query *q, const struct cfs_msg *reply)
 	return 0;
 }
 
+/* Promotion can wait if the leader cannot be asked, or cannot read. */
+static void fail_at_leader(struct read_job *j, int err)
+{
+	if (j->locate.hot) {
+		j->locate.hot = false;
+		locate(j);
+	} else {
+		finish(j, err);
+	}
+}
+
 static void passed_on(struct cfs_peer_call *call, int err, struct cfs_msg *reply)
 {
 	struct read_job *j = cfs_container_of(call, struct read_job, call);
+	const int rc = err ? -EAGAIN : take_reply(j->query, reply);
 
-	if (!err)
-		finish(j, take_reply(j->query, reply));
-	else if (cfs_le32_to_cpu(j->body.opts.flags) & CFS_OBJ_READ_LEADER)
-		finish(j, -EAGAIN);
-	else
+	if (rc && cfs_le32_to_cpu(j->body.opts.flags) & CFS_OBJ_READ_LEADER)
+		fail_at_leader(j, rc);
+	else if (err)
 		read_here(j);
+	else
+		finish(j, rc);
 }
 
-static void pass_on(struct read_job *j, const char *addr, uint32_t flags)
+static void pass_on(struct read_job *j, const char *addr, uint32_t flags,
+		    void (*done)(struct cfs_peer_call *call, int err, struct cfs_msg *reply))
 {
 	const struct cfs_recall_query *q = j->query;
 	int rc;
@@ -198,11 +218,82 @@ static void pass_on(struct read_job *j, const char *addr, uint32_t flags)
 	j->call = (struct cfs_peer_call){ .opcode = CFS_OP_OBJ_READ,
 					  .body = &j->body,
 					  .body_len = sizeof(j->body),
-					  .done = passed_on };
+					  .done = done };
 	rc = cfs_peer_call(cfs_reactor_peers(j->job.reactor), addr, &j->call);
 	if (rc)
-		passed_on(&j->call, rc, NULL);
+		done(&j->call, rc, NULL);
 }
+
+/* ---- detours: reads through another server's access to the bucket ---- */
+
+/* How many other metadata servers there are. *ret_addr: the one that is next. */
+static uint32_t find_detour(const struct cfs_recall *recall, const char **ret_addr)
+{
+	const struct cfs_map *map = cfs_reactor_map(recall->p.reactor);
+	const char *others[OTHERS_MAX];
+	uint32_t count = 0;
+
+	for (uint32_t i = 0; map && i < map->n_nodes && count < OTHERS_MAX; i++)
+		if (map->nodes[i].metadata && strcmp(map->nodes[i].addr, recall->p.address) != 0)
+			others[count++] = map->nodes[i].addr;
+	if (count)
+		*ret_addr = others[recall->detour % count];
+	return count;
+}
+
+static bool may_detour(const struct read_job *j)
+{
+	return !(j->query->flags & CFS_OBJ_READ_LEADER);
+}
+
+static void detour_ended(struct cfs_peer_call *call, int err, struct cfs_msg *reply)
+{
+	struct read_job *j = cfs_container_of(call, struct read_job, call);
+	struct cfs_recall *recall = j->recall;
+
+	if (!err && !take_reply(j->query, reply)) {
+		recall->detour_failures = 0;
+		finish(j, 0);
+		return;
+	}
+	if (recall->detour == j->detour) {
+		recall->detour++;
+		recall->detour_failures++;
+	}
+	take_detour(j);
+}
+
+/* A read that runs out of time is final only if every server has failed; clients repeat others. */
+static void take_detour(struct read_job *j)
+{
+	const uint64_t now_ns = cfs_clock_boot_ns(cfs_reactor_clock(j->job.reactor));
+	const char *addr = NULL;
+	const uint32_t others = find_detour(j->recall, &addr);
+	const bool late = now_ns - j->access.now_ns > DETOURS_NS;
+
+	if (j->detours < others && !late) {
+		j->detours++;
+		j->detour = j->recall->detour;
+		pass_on(j, addr, CFS_OBJ_READ_LEADER, detour_ended);
+	} else if (!j->own_err && !late) {
+		read_here(j);
+	} else if (j->own_err && (j->detours >= others || j->recall->detour_failures >= others)) {
+		finish(j, j->own_err);
+	} else {
+		finish(j, -EAGAIN);
+	}
+}
+
+static void fail_here(struct read_job *j, int err)
+{
+	j->own_err = err;
+	if (may_detour(j))
+		take_detour(j);
+	else
+		finish(j, err);
+}
+
+/* ---- reading from the bucket ---- */
 
 static void compute_parity(const struct read_job *j, enum cfs_pool_id pool)
 {
@@ -224,6 +315,10 @@ static void chunk_read(struct cfs_chunk_read *read, int err)
 	if (err == -EBADMSG && ++j->blobs_tried < BLOBS_TRIED_MAX) {
 		j->locate.bad_blob = read->object.blob;
 		locate(j);
+		return;
+	}
+	if (err && err != -EBADMSG && cfs_chunks_failing(j->recall->chunks)) {
+		fail_here(j, err);
 		return;
 	}
 	if (!err && j->fragments)
@@ -279,13 +374,15 @@ static void on_located(struct cfs_mail *mail)
 
 	if (!j->located)
 		read_object(j, &j->locate.object);
+	else if (j->located == -EBADMSG || j->located == -EIO)
+		fail_here(j, j->located);
 	else if (j->located != -EREMOTE)
 		finish(j, j->located);
 	else if (j->query->flags & CFS_OBJ_READ_LEADER)
-		finish(j, -EAGAIN);
+		fail_at_leader(j, -EAGAIN);
 	else
 		pass_on(j, j->locate.leader,
-			CFS_OBJ_READ_LEADER | (j->locate.hot ? CFS_OBJ_READ_HOT : 0));
+			CFS_OBJ_READ_LEADER | (j->locate.hot ? CFS_OBJ_READ_HOT : 0), passed_on);
 }
 
 static void located(struct cfs_locate *answer, int err)
@@ -380,7 +477,9 @@ void cfs_recall_read(struct cfs_recall *recall, struct cfs_recall_query *query)
 		reader = reader_of(cfs_reactor_map(recall->p.reactor),
 				   ino ? ino : cfs_oid_hash(&oid));
 	if (reader && strcmp(reader, recall->p.address) != 0)
-		pass_on(j, reader, 0);
+		pass_on(j, reader, 0, passed_on);
+	else if (recall->chunks && cfs_chunks_failing(recall->chunks) && may_detour(j))
+		take_detour(j);
 	else
 		read_here(j);
 }

@@ -6,6 +6,9 @@
  * metadata server that the file's inode number selects, so that one cache and one read-ahead window
  * serve all replicas and fragments. That server looks the blob up in its own state. It passes the
  * read on to the leader if its state may be out of date, or if the object is worth promoting.
+ *
+ * A server that cannot use the bucket, for example with an outdated key, asks the other metadata
+ * servers in turn, and then prefers the one that has answered.
  */
 #ifndef CFS_SERVER_S3_RECALL_H
 #define CFS_SERVER_S3_RECALL_H

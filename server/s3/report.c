@@ -15,25 +15,37 @@ static void put(json_t *object, const char *key, uint64_t value)
 	json_object_set_new(object, key, json_integer((json_int_t)value));
 }
 
+static bool leads(const struct cfs_tier *t)
+{
+	return t->meta && !t->stale;
+}
+
 static const char *error_of(const struct cfs_tier *t)
 {
 	const struct tier_failure *failure = cfs_tier_failure(t);
 
-	if (!t->meta || t->stale)
+	if (!leads(t))
 		return NULL;
-	return t->term.refusal[0] ? t->term.refusal : failure ? failure->why : NULL;
+	return tier_refusal(t) ? tier_refusal(t) : failure ? failure->why : NULL;
+}
+
+static bool is_audited(const struct cfs_tier *t)
+{
+	return leads(t) && t->term.owner && t->term.audited_ns && !cfs_tier_outage(t);
 }
 
 static json_t *point_json(const struct cfs_tier *t, const struct cfs_tier_state *s)
 {
 	const struct cfs_recovery_point *point = s->points;
+	const bool broken = leads(t) && tier_point_is_broken(t);
 
 	if (!point->id)
 		return json_null();
-	return json_pack("{s:o, s:I, s:I, s:b}", "id", json_sprintf("%016" PRIx64, point->id),
+	return json_pack("{s:o, s:I, s:I, s:b, s:o}", "id", json_sprintf("%016" PRIx64, point->id),
 			 "time", (json_int_t)(point->time_ms / 1000), "age_seconds",
 			 (json_int_t)(tier_age_ms(t, point->time_ms) / 1000), "current",
-			 s->changed_index <= point->index);
+			 s->changed_index <= point->index && !broken, "complete",
+			 broken || is_audited(t) ? json_boolean(!broken) : json_null());
 }
 
 static json_t *blobs_json(const struct cfs_tier_state *s)
@@ -49,6 +61,21 @@ static json_t *blobs_json(const struct cfs_tier_state *s)
 	put(blobs, "dead", s->blobs[CFS_BLOBS_DEAD]);
 	put(blobs, "damaged", s->blobs[CFS_BLOBS_DAMAGED]);
 	return blobs;
+}
+
+/* The last listing of all keys. */
+static json_t *audit_json(const struct cfs_tier *t)
+{
+	const struct tier_term *term = &t->term;
+	json_t *audit;
+
+	if (!is_audited(t))
+		return json_null();
+	audit = json_object();
+	put(audit, "age_seconds", (tier_now(t) - term->audited_ns) / TIER_SECOND);
+	put(audit, "quarantined_blobs", term->quarantined.objects + term->unproven.objects);
+	put(audit, "quarantined_bytes", term->quarantined.bytes + term->unproven.bytes);
+	return audit;
 }
 
 /* Of this server, since it started. */
@@ -87,10 +114,10 @@ json_t *cfs_tier_json(const struct cfs_tier *t, const struct cfs_meta *meta)
 {
 	const struct cfs_tier_state *s = cfs_meta_tier(meta);
 	const char *error = error_of(t);
-	const char *state = !t->meta			    ? "standby" :
-			    error			    ? "failing" :
-			    t->term.last_id && !s->adopting ? "active" :
-							      "starting";
+	const char *state = !t->meta				? "standby" :
+			    error				? "failing" :
+			    t->term.holds_token && !s->adopting ? "active" :
+								  "starting";
 	json_t *tier = json_pack("{s:s, s:s, s:s?}", "mode", cfs_s3_mode_name(t->p.policy.mode),
 				 "state", state, "error", error);
 
@@ -103,6 +130,7 @@ json_t *cfs_tier_json(const struct cfs_tier *t, const struct cfs_meta *meta)
 	put(tier, "promoting_bytes", s->queues[CFS_QUEUE_PROMOTE].bytes);
 	put(tier, "pinned_bytes", s->pinned.bytes);
 	json_object_set_new(tier, "blobs", blobs_json(s));
+	json_object_set_new(tier, "audit", audit_json(t));
 	json_object_set_new(tier, "recovery_point", point_json(t, s));
 	json_object_set_new(tier, "activity", activity_json(t));
 	return tier;
@@ -127,27 +155,61 @@ static bool point_is_late(const struct cfs_tier *t)
 	return t->term.point_due_ns && !tier_within(t, t->term.point_due_ns, limit_s * TIER_SECOND);
 }
 
+static void describe_error(const struct cfs_tier *t, struct cfs_tier_problem *problem)
+{
+	const struct tier_space space = cfs_tier_space(t);
+	const bool only_full = !tier_refusal(t) && !cfs_tier_outage(t);
+
+	if (!t->term.refusal[0] && t->term.fenced[0]) {
+		describe(problem, CFS_TIER_DEGRADED, "S3: %s", t->term.fenced);
+		return;
+	}
+	describe(problem, CFS_TIER_DEGRADED,
+		 "S3 is unavailable: %s; %s, %" PRIu64
+		 " MiB wait for upload, and writes fail when flash is full (%" PRIu64 " %%)",
+		 error_of(t),
+		 only_full ? "if it lacks space, enlarge it or delete files" :
+			     "evicted data cannot be read",
+		 backlog_of(t, tier_state(t))->bytes >> 20,
+		 space.used * 100 / cfs_max(space.total, (uint64_t)1));
+}
+
+/* A store that hangs reports no error until its requests time out. */
+static bool is_verified(const struct cfs_tier *t)
+{
+	const uint64_t seen_ns = cfs_min(t->term.owner_seen_ns, t->term.token_seen_ns);
+
+	return is_audited(t) && t->term.holds_token && tier_within(t, seen_ns, 2 * TIER_CHECK_NS);
+}
+
 unsigned cfs_tier_problems(const struct cfs_tier *t,
 			   struct cfs_tier_problem ret[CFS_TIER_PROBLEMS_MAX])
 {
 	const struct cfs_tier_state *s;
-	struct tier_space space;
 	unsigned n = 0;
 
-	if (!t->meta || t->stale)
-		return 0;
-	s = tier_state(t);
-	space = cfs_tier_space(t);
 	if (error_of(t))
-		describe(&ret[n++], CFS_TIER_DEGRADED,
-			 "S3 is unavailable: %s; evicted data cannot be read, %" PRIu64
-			 " MiB wait for upload, and writes fail when flash is full (%" PRIu64
-			 " %%)",
-			 error_of(t), backlog_of(t, s)->bytes >> 20,
-			 space.used * 100 / cfs_max(space.total, (uint64_t)1));
+		describe_error(t, &ret[n++]);
+	else if (!is_verified(t))
+		describe(&ret[n++], CFS_TIER_UNKNOWN, "the leader has not finished checking S3");
+	if (!leads(t))
+		return n;
+	s = tier_state(t);
 	if (s->blobs[CFS_BLOBS_DAMAGED])
-		describe(&ret[n++], CFS_TIER_DATA_LOST, "missing or corrupt blobs in S3: %" PRIu64,
-			 s->blobs[CFS_BLOBS_DAMAGED]);
+		describe(&ret[n++],
+			 s->residences[CFS_EVICTING].objects || s->residences[CFS_EVICTED].objects ?
+				 CFS_TIER_DATA_LOST :
+				 CFS_TIER_DEGRADED,
+			 "missing or corrupt blobs in S3: %" PRIu64, s->blobs[CFS_BLOBS_DAMAGED]);
+	if (tier_point_is_broken(t))
+		describe(&ret[n++], CFS_TIER_DEGRADED,
+			 "the newest recovery point in S3 is incomplete, and is being replaced");
+	if (t->term.unproven.objects)
+		describe(&ret[n++], CFS_TIER_WARNING,
+			 "%" PRIu64 " unknown blobs (%" PRIu64 " MiB) stay in quarantine, because "
+			 "another copy of this cluster may use them: if there is none, "
+			 "see claudefs s3 take-over",
+			 t->term.unproven.objects, t->term.unproven.bytes >> 20);
 	if (tier_within(t, t->term.unreadable_ns, UNREADABLE_NS) && backlog_of(t, s)->objects)
 		describe(&ret[n++], CFS_TIER_WARNING,
 			 "some objects could not be read from flash for their upload to S3");

@@ -5,10 +5,13 @@
 #include "server/meta/objects.h"
 
 #define STEP_NS (250 * CFS_NSEC_PER_MSEC)
+#define FULL_NS (15 * TIER_SECOND) /* for which one refusal shows that the bucket is full */
+#define MAYBE_FULL_NS (30 * TIER_SECOND) /* of internal errors, which then mean the same */
 #define RETRY_MS 3000u /* short, so that an outage shows; the jobs repeat their requests */
 
 static const struct tier_job_type *const job_types[TIER_JOBS] = {
-	[TIER_CLAIM] = &cfs_claim_job,	   [TIER_POINT] = &cfs_point_job,
+	[TIER_CLAIM] = &cfs_claim_job,	   [TIER_FENCE] = &cfs_fence_job,
+	[TIER_VERIFY] = &cfs_verify_job,   [TIER_POINT] = &cfs_point_job,
 	[TIER_EVICT] = &cfs_evict_job,	   [TIER_UPLOAD] = &cfs_upload_job,
 	[TIER_PROMOTE] = &cfs_promote_job, [TIER_COLLECT] = &cfs_collect_job,
 };
@@ -68,14 +71,15 @@ void cfs_tier_applied(struct cfs_tier *t, uint32_t status)
 }
 
 /* Findings come again with the next read, so they are dropped while the log is behind. */
-static bool takes_findings(const struct cfs_tier *t)
+bool cfs_tier_takes_findings(const struct cfs_tier *t)
 {
-	return t->meta && !t->stale && t->term.last_id && t->term.logged - t->term.applied < 64;
+	return t->meta && !t->stale && !t->term.restart && t->term.started &&
+	       tier_state(t)->epoch && t->term.logged - t->term.applied < 64;
 }
 
 void cfs_tier_want(struct cfs_tier *t, const struct cfs_tier_object *object)
 {
-	if (takes_findings(t) && object->residence == CFS_EVICTED &&
+	if (cfs_tier_takes_findings(t) && object->residence == CFS_EVICTED &&
 	    object->queue == CFS_QUEUE_NONE)
 		cfs_tier_log_objects(t, CFS_TIER_WANT, &object->oid, 1);
 }
@@ -85,52 +89,88 @@ void cfs_tier_bad_blob(struct cfs_tier *t, uint64_t id)
 	const cfs_le64 item = cfs_cpu_to_le64(id);
 	struct cfs_blob blob;
 
-	if (!takes_findings(t) || !t->term.owner || cfs_meta_blob(t->meta, id, &blob) ||
+	if (!cfs_tier_takes_findings(t) || !t->term.owner || cfs_meta_blob(t->meta, id, &blob) ||
 	    blob.list >= CFS_BLOBS_DAMAGED)
 		return;
 	cfs_err("S3: blob %016" PRIx64 " is missing or corrupt", id);
+	tier_break_points(t);
 	cfs_tier_log(t, &(struct tier_record){ CFS_TIER_DAMAGED, .items = &item,
 					       .item_bytes = sizeof(item) });
-}
-
-static void log_lost(struct cfs_tier *t)
-{
-	if (takes_findings(t))
-		cfs_tier_log_objects(t, CFS_TIER_LOST, t->term.lost, t->term.n_lost);
-	t->term.n_lost = 0;
 }
 
 bool cfs_tier_rescue(struct cfs_tier *t, const struct cfs_oid *oid)
 {
 	struct cfs_tier_object object;
+	struct cfs_blob blob;
 
-	if (!t || !t->meta || cfs_meta_tier_object(t->meta, oid, &object) || !object.blob)
+	if (!t || !t->meta || cfs_meta_tier_object(t->meta, oid, &object) ||
+	    cfs_meta_blob(t->meta, object.blob, &blob) || blob.list == CFS_BLOBS_DAMAGED)
 		return false;
-	if (t->term.n_lost == CFS_TIER_STEP)
-		log_lost(t);
-	t->term.lost[t->term.n_lost++] = *oid;
+	if (!t->stale && t->term.started)
+		cfs_verify_then_lose(t, oid);
 	return true;
 }
 
 /* ---- the bucket ---- */
 
+static void note_failure(const struct cfs_tier *t, struct tier_failure *failure,
+			 const struct cfs_bucket_req *req)
+{
+	if (!cfs_tier_failure(t))
+		cfs_warn("S3: %s", req->why);
+	failure->since_ns = failure->since_ns ? failure->since_ns : tier_now(t);
+	memcpy(failure->why, req->why, sizeof(failure->why));
+}
+
+/* Internal errors count only if they persist while the store answers reads. */
+static bool shows_full(const struct cfs_tier *t, const struct cfs_bucket_req *req,
+		       const struct tier_failure *failure)
+{
+	if (req->verb != CFS_BUCKET_PUT || req->rc != -EIO)
+		return false;
+	if (req->space != CFS_BUCKET_MAYBE_FULL)
+		return req->space == CFS_BUCKET_FULL;
+	if (t->term.failures[CFS_BUCKET_GET].since_ns || t->term.failures[CFS_BUCKET_LIST].since_ns)
+		return false;
+	return tier_full_for(t, 0) ||
+	       (failure->since_ns && !tier_within(t, failure->since_ns, MAYBE_FULL_NS));
+}
+
+/* A small key may fit where a blob does not, so only a PUT of that size ends the condition. */
+static void note_space(struct cfs_tier *t, const struct tier_call *call)
+{
+	struct tier_term *term = &t->term;
+
+	if (call->full) {
+		term->full_bytes = cfs_max(term->full.since_ns ? term->full_bytes : 0,
+					   (uint64_t)call->body.iov_len);
+		term->full_seen_ns = tier_now(t);
+		note_failure(t, &term->full, &call->req);
+	} else if (!call->req.rc && call->body.iov_len >= term->full_bytes) {
+		term->full.since_ns = 0;
+	}
+}
+
 static void call_done(struct cfs_bucket_req *req)
 {
 	struct tier_call *call = cfs_container_of(req, struct tier_call, req);
 	struct cfs_tier *t = call->tier;
-	struct tier_failure *failure = &t->term.failures[req->verb];
+	struct tier_failure *failure =
+		call->for_token ? &t->term.token_failure : &t->term.failures[req->verb];
 	const bool was_failing = cfs_tier_failure(t);
 
-	if (req->rc == -EIO || req->rc == -EACCES || req->rc == -ENXIO) {
-		failure->since_ns = failure->since_ns ? failure->since_ns : tier_now(t);
-		memcpy(failure->why, req->why, sizeof(failure->why));
-		if (!was_failing)
-			cfs_warn("S3: %s", req->why);
-	} else if (req->rc != -ECANCELED) {
+	call->full = shows_full(t, req, failure);
+	if (req->verb == CFS_BUCKET_PUT)
+		note_space(t, call);
+	if ((req->rc == -EIO && !call->full) || req->rc == -EACCES || req->rc == -ENXIO)
+		note_failure(t, failure, req);
+	else if (req->rc != -ECANCELED)
 		failure->since_ns = 0;
-		if (was_failing && !cfs_tier_failure(t))
-			cfs_info("S3: the store works again");
-	}
+	/* A PUT that fails during an outage of reads says nothing about space. */
+	if (req->verb == CFS_BUCKET_LIST && req->rc && t->term.failures[CFS_BUCKET_PUT].since_ns)
+		t->term.failures[CFS_BUCKET_PUT].since_ns = tier_now(t);
+	if (was_failing && !cfs_tier_failure(t))
+		cfs_info("S3: the store works again");
 	call->busy = false;
 	cfs_tier_end(t);
 }
@@ -153,12 +193,19 @@ void cfs_tier_prepare_put(struct tier_call *call, void *bytes, size_t len)
 					     .put = { .iov = &call->body, .iovcnt = 1 } };
 }
 
-const struct tier_failure *cfs_tier_failure(const struct cfs_tier *t)
+const struct tier_failure *cfs_tier_outage(const struct cfs_tier *t)
 {
 	for (enum cfs_bucket_verb verb = 0; verb < CFS_BUCKET_VERBS; verb++)
 		if (t->term.failures[verb].since_ns)
 			return &t->term.failures[verb];
-	return NULL;
+	return t->term.token_failure.since_ns ? &t->term.token_failure : NULL;
+}
+
+const struct tier_failure *cfs_tier_failure(const struct cfs_tier *t)
+{
+	const struct tier_failure *outage = cfs_tier_outage(t);
+
+	return outage ? outage : t->term.full.since_ns ? &t->term.full : NULL;
 }
 
 /* ---- flash ---- */
@@ -189,7 +236,7 @@ bool cfs_tier_making_room(struct cfs_tier *t)
 {
 	const struct cfs_tier_state *s;
 
-	if (!t || !t->meta || t->term.refusal[0])
+	if (!t || !t->meta || tier_refusal(t))
 		return false;
 	s = tier_state(t);
 	if (!tier_within(t, t->term.starved_ns, STEP_NS))
@@ -225,18 +272,55 @@ static bool make_jobs(struct cfs_tier *t)
 	return true;
 }
 
-/* The first epoch waits for the claim, so that a wrong configuration leaves the state unbound. */
-static bool begin_epoch(struct cfs_tier *t)
+static void end_term(struct cfs_tier *t)
 {
+	for (enum tier_job_id id = 0; id < TIER_JOBS; id++)
+		if (t->jobs[id] && job_types[id]->resign)
+			job_types[id]->resign(t->jobs[id]);
+	t->stale = true;
+	cfs_tier_kick(t);
+}
+
+/* Ends the hold of an earlier leader's recovery point, which needs no bucket. */
+static bool start_term(struct cfs_tier *t)
+{
+	const struct cfs_tier_state *state = tier_state(t);
 	struct tier_term *term = &t->term;
 
-	if (!term->lead_record && (term->owner || tier_state(t)->epoch) &&
-	    cfs_meta_objects_ready(t->meta))
+	if (term->started || !cfs_meta_objects_ready(t->meta))
+		return term->started;
+	if (state->epoch && !term->start_record)
+		term->start_record =
+			cfs_tier_log(t, &(struct tier_record){ .action = CFS_TIER_HOLD });
+	if (state->epoch && !(term->start_record && tier_is_applied(t, term->start_record)))
+		return false;
+	term->base.epoch = state->epoch;
+	term->base.index = state->changed_index;
+	term->base.point = state->points[0].id;
+	term->started = true;
+	return true;
+}
+
+/*
+ * An epoch waits for the bucket's consent: a wrong configuration leaves the state unbound, and an
+ * old copy cannot overtake the current state by restarting. Ids start at a random value in the
+ * lower half of their range, so that two copies in one epoch use different keys.
+ */
+static void begin_epoch(struct cfs_tier *t)
+{
+	const uint64_t epoch = tier_state(t)->epoch;
+	struct tier_term *term = &t->term;
+
+	if (term->first_id || !tier_is_applied(t, term->lead_record))
+		return;
+	if (epoch > cfs_max(term->base.epoch, term->rival_epoch)) {
+		term->first_id = term->last_id =
+			epoch << CFS_TIER_EPOCH_SHIFT | t->p.clock->ops->random(t->p.clock) >> 33;
+		cfs_tier_kick(t);
+	} else if (term->owner) {
 		term->lead_record =
 			cfs_tier_log(t, &(struct tier_record){ .action = CFS_TIER_LEAD });
-	if (!term->last_id && term->lead_record && tier_is_applied(t, term->lead_record))
-		term->last_id = tier_state(t)->epoch << CFS_TIER_EPOCH_SHIFT;
-	return term->last_id;
+	}
 }
 
 /* Work on the state alone, which goes on while the bucket is away. */
@@ -250,7 +334,8 @@ static void do_chores(struct cfs_tier *t)
 	if (s->queues[CFS_QUEUE_HELD].objects && !s->hold)
 		record.action = CFS_TIER_RELEASE;
 	else if (t->p.policy.mode == CFS_S3_TIERED &&
-		 (s->points[0].id || s->points[CFS_RECOVERY_POINTS - 1].id))
+		 (s->points[0].id || s->points[CFS_RECOVERY_POINTS - 1].id) &&
+		 (cfs_fence_is_current(t) || (t->term.owner && tier_full_for(t, 0))))
 		record.action = CFS_TIER_POINT; /* an empty one displaces those of cache mode */
 	else if (!s->adopting)
 		return;
@@ -268,13 +353,23 @@ static void step(struct cfs_timer *timer)
 	cfs_timer_set(t->p.clock, timer, tier_now(t) + STEP_NS);
 	if (t->stale || !make_jobs(t))
 		return;
+	if (t->term.restart) {
+		if (tier_is_applied(t, t->term.logged))
+			end_term(t);
+		return;
+	}
+	if (!tier_within(t, t->term.full_seen_ns, FULL_NS))
+		t->term.full.since_ns = 0;
 	cfs_claim_job.step(t->jobs[TIER_CLAIM]);
-	if (!begin_epoch(t))
+	if (!start_term(t))
+		return;
+	cfs_fence_job.step(t->jobs[TIER_FENCE]);
+	begin_epoch(t);
+	if (!tier_state(t)->epoch)
 		return;
 	do_chores(t);
-	log_lost(t);
-	for (enum tier_job_id id = TIER_CLAIM + 1; id < TIER_JOBS; id++)
-		if (t->term.owner || id == TIER_POINT)
+	for (enum tier_job_id id = TIER_VERIFY; id < TIER_JOBS; id++)
+		if (id <= TIER_POINT || (t->term.owner && t->term.first_id && !t->taking_over))
 			job_types[id]->step(t->jobs[id]);
 }
 
@@ -282,11 +377,15 @@ struct cfs_tier *cfs_tier_new(const struct cfs_tier_params *p)
 {
 	struct cfs_tier *t = calloc(1, sizeof(*t));
 
-	if (t) {
-		t->p = *p;
-		t->timer.fn = step;
-	}
-	return t;
+	if (!t)
+		return NULL;
+	t->p = *p;
+	t->timer.fn = step;
+	t->probe = cfs_probe_new(t);
+	if (t->probe)
+		return t;
+	free(t);
+	return NULL;
 }
 
 void cfs_tier_lead(struct cfs_tier *t, struct cfs_meta *meta, struct cfs_shard *shard)
@@ -300,32 +399,32 @@ void cfs_tier_resign(struct cfs_tier *t)
 {
 	if (!t || !t->meta)
 		return;
-	for (enum tier_job_id id = 0; id < TIER_JOBS; id++)
-		if (t->jobs[id] && job_types[id]->resign)
-			job_types[id]->resign(t->jobs[id]);
+	end_term(t);
 	t->meta = NULL;
 	t->shard = NULL;
-	t->stale = true;
-	cfs_tier_kick(t);
+	t->taking_over = false;
 }
 
 bool cfs_tier_busy(const struct cfs_tier *t)
 {
-	return t && t->in_flight;
+	return t && (t->in_flight || cfs_probe_busy(t->probe));
 }
 
 void cfs_tier_abandon(struct cfs_tier *t)
 {
-	if (t)
-		t->in_flight = 0;
+	if (!t)
+		return;
+	t->in_flight = 0;
+	cfs_probe_abandon(t->probe);
 }
 
 void cfs_tier_free(struct cfs_tier *t)
 {
 	if (!t)
 		return;
-	CFS_ASSERT(!t->in_flight && !t->meta);
+	CFS_ASSERT(!cfs_tier_busy(t) && !t->meta);
 	cfs_timer_cancel(t->p.clock, &t->timer);
 	free_jobs(t);
+	free(t->probe);
 	free(t);
 }

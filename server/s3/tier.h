@@ -74,6 +74,7 @@ unsigned cfs_tier_problems(const struct cfs_tier *t,
 /*
  * probe.c. A metadata server that does not lead calls it at least once a second, which drives the
  * checks of its own access to the bucket. True with *ret unless they have recently succeeded.
+ * @meta is NULL while the server follows no leader; no check starts then.
  */
 bool cfs_tier_standby_problem(struct cfs_tier *t, struct cfs_meta *meta,
 			      struct cfs_tier_problem *ret);

@@ -20,10 +20,16 @@
 #include <string.h>
 
 #define TIER_SECOND CFS_NSEC_PER_SEC
+#define TIER_WHY_MAX 384u
+#define TIER_CHECK_NS (10 * TIER_SECOND) /* between checks of the owner, and of the tokens */
+/* Before a deletion that another writer could object to. It has checked twice by then. */
+#define TIER_QUARANTINE_NS (2 * TIER_CHECK_NS)
 
 /* In the order of a step. */
 enum tier_job_id {
 	TIER_CLAIM, /* claim.c: who owns the prefix */
+	TIER_FENCE, /* fence.c: whether this state is the current one for the prefix */
+	TIER_VERIFY, /* verify.c: whether the bucket has a blob */
 	TIER_POINT, /* point.c: recovery points */
 	TIER_EVICT, /* evict.c: what leaves flash */
 	TIER_UPLOAD, /* upload.c: new and repacked blobs */
@@ -43,8 +49,8 @@ struct tier_job_type {
 	void (*resign)(struct tier_job *job); /* lets go of the state at once; may be NULL */
 	void (*release)(struct tier_job *job); /* frees what it owns; may be NULL */
 };
-extern const struct tier_job_type cfs_claim_job, cfs_point_job, cfs_evict_job, cfs_upload_job,
-	cfs_promote_job, cfs_collect_job;
+extern const struct tier_job_type cfs_claim_job, cfs_fence_job, cfs_verify_job, cfs_point_job,
+	cfs_evict_job, cfs_upload_job, cfs_promote_job, cfs_collect_job;
 
 struct tier_counters {
 	uint64_t uploaded_blobs, uploaded_bytes, repacked_bytes, promoted_bytes;
@@ -57,29 +63,47 @@ struct cfs_tier {
 	struct cfs_meta *meta; /* NULL: this server does not lead */
 	struct cfs_shard *shard;
 	bool stale; /* the jobs are of an earlier term */
+	bool taking_over; /* an administrator has declared this state the current one */
+	struct tier_probe *probe;
 	unsigned in_flight; /* operations that use the jobs' memory */
 	struct tier_job *jobs[TIER_JOBS];
 	struct tier_counters counters;
 	/* of this term */
 	struct tier_term {
 		uint64_t logged, applied; /* records */
-		uint64_t lead_record, chore_record;
+		uint64_t start_record, lead_record, chore_record;
 		uint64_t refused; /* of those applied; each is a bug */
-		uint64_t last_id; /* 0 until this term's epoch has begun */
-		bool owner; /* of the prefix */
-		uint64_t owner_seen_ns, owner_wanted_ns;
-		char refusal[CFS_BUCKET_WHY_MAX]; /* why the prefix is not ours */
+		bool started; /* the state has all records of earlier terms */
+		bool restart; /* the jobs are to be replaced, as for a new term */
+		struct {
+			uint64_t epoch, index, point;
+		} base; /* the state's progress at the start */
+		uint64_t first_id, last_id; /* 0 until this term's epoch has begun */
+		uint64_t last_blob; /* that this term has committed */
+		bool claimed; /* the prefix belongs to this cluster */
+		bool owner; /* and has no foreign token */
+		bool holds_token; /* and has this term's */
+		uint64_t owner_seen_ns, token_seen_ns, owner_wanted_ns;
+		uint64_t rival_epoch; /* a take-over begins a later one */
+		uint64_t delete_after_ns; /* until then, a displaced writer may still object */
+		uint32_t guarded_epoch; /* cfs_s3_token.first_epoch */
+		char refusal[TIER_WHY_MAX]; /* why the prefix is not ours */
+		bool refusal_is_final; /* a take-over does not overrule it */
+		char fenced[TIER_WHY_MAX]; /* why this state is not the current one */
 		struct tier_failure {
 			uint64_t since_ns; /* 0: the last request of this verb succeeded */
 			char why[CFS_BUCKET_WHY_MAX];
-		} failures[CFS_BUCKET_VERBS];
-		struct cfs_oid lost[CFS_TIER_STEP];
-		unsigned n_lost;
+		} failures[CFS_BUCKET_VERBS], token_failure, full;
+		uint64_t full_seen_ns, full_bytes; /* the last PUT that did not fit; the largest */
+		uint64_t audits_wanted, audits_done; /* listings of all keys */
+		uint64_t audited_ns; /* 0: none has ended in this term */
+		struct cfs_tier_usage quarantined, unproven; /* unknown blobs; those that stay */
+		uint64_t broken_index; /* a recovery point up to this index lacks keys */
 		/* what jobs and commands ask of each other */
 		uint64_t starved_ns; /* when a writer last found no space */
 		uint64_t hurry_until_ns; /* flash is needed: upload partial blobs, at full speed */
 		uint64_t flush_ticket; /* objects below it are uploaded at once */
-		uint64_t flushes; /* each also looks at the bucket, and at damaged blobs */
+		uint64_t flushes; /* each also looks at damaged blobs */
 		uint64_t point_index; /* a recovery point is due until one has this index */
 		uint64_t open_point; /* the id of the one that is being made */
 		bool point_blocked; /* an object that it waits for cannot be read */
@@ -121,12 +145,40 @@ static inline bool tier_is_applied(const struct cfs_tier *t, uint64_t record)
 	return t->term.applied >= record;
 }
 
+/* Why this cluster must not change the bucket, or NULL. */
+static inline const char *tier_refusal(const struct cfs_tier *t)
+{
+	return t->term.refusal[0] ? t->term.refusal : t->term.fenced[0] ? t->term.fenced : NULL;
+}
+
+static inline bool tier_full_for(const struct cfs_tier *t, uint64_t ns)
+{
+	return t->term.full.since_ns && !tier_within(t, t->term.full.since_ns, ns);
+}
+
+static inline bool tier_point_is_broken(const struct cfs_tier *t)
+{
+	const struct cfs_recovery_point *point = tier_state(t)->points;
+
+	return t->p.policy.mode == CFS_S3_CACHE && point->id &&
+	       point->index <= t->term.broken_index;
+}
+
+/* Recovery points that exist or are being made may refer to a key that is gone. */
+static inline void tier_break_points(struct cfs_tier *t)
+{
+	t->term.broken_index = cfs_meta_applied(t->meta);
+}
+
 /* tier.c */
+/* False while findings would be dropped. */
+bool cfs_tier_takes_findings(const struct cfs_tier *t);
 void cfs_tier_kick(struct cfs_tier *t);
 /* Around each operation that completes later. The end steps the jobs. */
 void cfs_tier_begin(struct cfs_tier *t);
 void cfs_tier_end(struct cfs_tier *t);
-/* The first verb that fails, or NULL. */
+/* The first kind of request that fails, or NULL. A full bucket is a failure, but no outage. */
+const struct tier_failure *cfs_tier_outage(const struct cfs_tier *t);
 const struct tier_failure *cfs_tier_failure(const struct cfs_tier *t);
 /* The part of flash that is in use. */
 struct tier_space {
@@ -153,16 +205,36 @@ struct tier_call {
 	struct cfs_bucket_req req;
 	struct iovec body;
 	struct cfs_tier *tier;
-	bool busy;
+	bool busy, for_token;
+	bool full; /* result: the PUT has failed for lack of space */
 };
 void cfs_tier_call(struct cfs_tier *t, struct tier_call *call);
 /* The caller sets the key, and then submits it. */
 void cfs_tier_prepare_put(struct tier_call *call, void *bytes, size_t len);
 
-/* claim.c: whether the bucket has just confirmed the prefix as ours. If not, it is asked. */
+/* claim.c: whether the owner and the tokens have just been checked. If not, they will be. */
 bool cfs_claim_is_fresh(struct cfs_tier *t);
+/* fence.c: whether the bucket's only token names the newest blob and recovery point. */
+bool cfs_fence_is_current(const struct cfs_tier *t);
+
+/* verify.c */
+enum blob_verdict { BLOB_PENDING, BLOB_PRESENT, BLOB_DAMAGED, BLOB_UNREACHABLE };
+/* Asks the bucket, unless it has an answer. The jobs are stepped when one arrives. */
+enum blob_verdict cfs_verify_blob(struct cfs_tier *t, uint64_t id);
+/* Call it for each blob once its verdict has been used, so that the next decision asks again. */
+void cfs_verify_forget(struct cfs_tier *t, uint64_t id);
+/* Drops the incomplete flash copies of an object, if its blob is present. */
+void cfs_verify_then_lose(struct cfs_tier *t, const struct cfs_oid *oid);
+
+/* probe.c */
+struct tier_probe *cfs_probe_new(struct cfs_tier *t);
+bool cfs_probe_busy(const struct tier_probe *p);
+void cfs_probe_abandon(struct tier_probe *p);
+
 /* upload.c: no blob with a lower id is on its way into the state. */
 uint64_t cfs_upload_first_open(const struct cfs_tier *t);
 bool cfs_upload_is_open(const struct cfs_tier *t, uint64_t id);
+/* Whether data of damaged blobs is, or is about to be, uploaded again. */
+bool cfs_upload_is_salvaging(const struct cfs_tier *t);
 
 #endif

@@ -12,6 +12,7 @@
 
 #define BATCH 128u
 #define RETRY_NS TIER_SECOND
+#define FULL_PAUSE_NS (5 * TIER_SECOND) /* in which a smaller, repacked blob gets its turn */
 #define REPACK_PAUSE_NS TIER_SECOND
 #define SALVAGE_PAUSE_NS (600 * TIER_SECOND)
 #define IDLE_NS (5 * TIER_SECOND) /* after which a slot's buffer is freed */
@@ -22,7 +23,7 @@ struct slot {
 	struct uploader *uploader;
 	enum slot_phase phase;
 	uint64_t since_ns, record;
-	bool repacks;
+	bool repacks, salvages;
 	uint32_t payload;
 	struct cfs_pack pack;
 	struct tier_call call;
@@ -48,7 +49,7 @@ struct load {
 	struct cfs_tier_usage new_data;
 	uint64_t first_id;
 	unsigned slots;
-	bool packing, repacking;
+	bool packing, repacking, salvaging;
 };
 
 static struct load load_of(const struct uploader *u)
@@ -64,6 +65,7 @@ static struct load load_of(const struct uploader *u)
 		load.first_id = cfs_min(load.first_id, s->pack.id);
 		load.packing |= s->phase == SLOT_PACKING;
 		load.repacking |= s->repacks;
+		load.salvaging |= s->salvages;
 		load.new_data.objects += s->repacks ? 0 : s->pack.count;
 		load.new_data.bytes += s->repacks ? 0 : s->payload;
 	}
@@ -228,7 +230,8 @@ static void plan_list(struct slot *s, enum cfs_blob_list list, uint64_t *next)
 
 		if (list == CFS_BLOBS_SPARSE && !has_waited(t, blobs[i].since_ms))
 			continue;
-		if ((!alone && s->payload + blobs[i].live > t->p.policy.blob_bytes) ||
+		if ((!alone && (s->payload + blobs[i].live > t->p.policy.blob_bytes ||
+				tier_full_for(t, 0))) ||
 		    !plan_blob(s, blobs[i].id)) {
 			*next = blobs[i].id + alone;
 			return;
@@ -249,10 +252,18 @@ static bool salvage_is_due(struct uploader *u)
 	return damaged && (u->next_damaged || tier_now(t) >= u->salvage_after_ns);
 }
 
+bool cfs_upload_is_salvaging(const struct cfs_tier *t)
+{
+	struct uploader *u = uploader_of(t);
+
+	return salvage_is_due(u) || load_of(u).salvaging;
+}
+
 static void plan_repack(struct slot *s, bool salvage)
 {
 	struct uploader *u = s->uploader;
 
+	s->salvages = salvage;
 	if (salvage) {
 		u->salvage_after_ns = tier_now(u->job.tier) + SALVAGE_PAUSE_NS;
 		plan_list(s, CFS_BLOBS_DAMAGED, &u->next_damaged);
@@ -364,6 +375,20 @@ static void commit(struct slot *s)
 	*(s->repacks ? &t->counters.repacked_bytes : &t->counters.uploaded_bytes) += s->payload;
 }
 
+/* The blob is planned anew, because files may be deleted to free space. */
+static void abandon_for_space(struct slot *s)
+{
+	struct uploader *u = s->uploader;
+	const uint64_t after_ns = tier_now(u->job.tier) + FULL_PAUSE_NS;
+
+	*(s->salvages ? &u->salvage_after_ns :
+	  s->repacks  ? &u->repack_after_ns :
+			&u->plan_after_ns) = after_ns;
+	if (!s->repacks)
+		u->planned_ticket = 0;
+	enter(s, SLOT_FREE);
+}
+
 static void step_slot(struct slot *s)
 {
 	struct cfs_tier *t = s->uploader->job.tier;
@@ -386,6 +411,8 @@ static void step_slot(struct slot *s)
 	case SLOT_STORING:
 		if (s->call.busy && !cfs_tier_failure(t))
 			cfs_shard_room_progress(t->shard);
+		else if (!s->call.busy && s->call.full)
+			abandon_for_space(s);
 		else if (!s->call.busy && s->call.req.rc)
 			enter(s, SLOT_PAUSED);
 		else if (!s->call.busy)
@@ -399,6 +426,10 @@ static void step_slot(struct slot *s)
 		if (!tier_is_applied(t, s->record))
 			break;
 		enter(s, SLOT_FREE);
+		t->term.last_blob = s->pack.id;
+		if (s->salvages)
+			tier_break_points(t);
+		cfs_tier_kick(t);
 		if (tier_state(t)->residences[CFS_EVICTING].objects)
 			cfs_shard_delete_soon(t->shard);
 	}
@@ -419,6 +450,7 @@ static struct slot *take_slot(struct uploader *u)
 			continue;
 		s->uploader = u;
 		s->payload = 0;
+		s->salvages = false;
 		s->pack = (struct cfs_pack){ .reactor = cfs_service_bulk(t->p.service),
 					     .bucket = t->p.bucket,
 					     .cluster = cfs_service_cluster(t->p.service),
@@ -441,13 +473,15 @@ static void step(struct tier_job *job)
 	for (unsigned i = 0; i < CFS_S3_UPLOADS_MAX && u->slots[i]; i++)
 		step_slot(u->slots[i]);
 	load = load_of(u);
-	s = load.packing || (load.slots && cfs_tier_failure(t)) ? NULL : take_slot(u);
+	if (!t->term.holds_token || load.packing || (load.slots && cfs_tier_failure(t)))
+		return;
+	s = take_slot(u);
 	if (!s)
 		return;
 	if (new_data_is_due(u, &load))
 		plan_new_data(s);
 	s->repacks = !s->pack.count;
-	if (s->repacks && !load.repacking && !cfs_tier_failure(t)) {
+	if (s->repacks && !load.repacking && !cfs_tier_outage(t)) {
 		const bool salvage = salvage_is_due(u);
 
 		if (salvage || tier_now(t) >= u->repack_after_ns)

@@ -11,10 +11,16 @@
 #include <string.h>
 #include <unistd.h>
 
+struct request {
+	enum cfs_s3_action action;
+	bool json, force;
+};
+
 static int usage(int code)
 {
 	fputs("Usage: claudefs s3 status|flush [OPTION]... [HOST:PORT|MOUNT]\n"
 	      "       claudefs s3 where|evict|pin|unpin [OPTION]... PATH...\n"
+	      "       claudefs s3 take-over [--force] [OPTION]... [HOST:PORT|MOUNT]\n"
 	      "       claudefs s3 restore --config FILE [OPTION]...\n"
 	      "  status   backlog, blobs, errors and the age of the recovery point\n"
 	      "  flush    upload all data; in cache mode, also make a recovery point\n"
@@ -22,6 +28,8 @@ static int usage(int code)
 	      "  evict    move them off flash, except for what is pinned\n"
 	      "  pin      bring them to flash and keep them there; new files inherit the pin\n"
 	      "  unpin    let them be evicted again\n"
+	      "  take-over  resume after a rollback, or with an emptied or replaced bucket;\n"
+	      "           without --force, only say what that means\n"
 	      "  restore  rebuild the file system from the bucket; see restore --help\n"
 	      "  --json   print the result as JSON\n"
 	      "  --tls    admin credentials (default: $CLAUDEFS_TLS)\n"
@@ -35,6 +43,16 @@ static void print_bytes(const char *title, const json_t *object, const char *key
 	char text[32];
 
 	printf("%-9s %s%s\n", title, cmd_human(s3_number(object, key), text, sizeof(text)), rest);
+}
+
+static void print_audit(const json_t *audit)
+{
+	if (!json_is_object(audit)) {
+		puts("          according to the metadata; not checked in the bucket");
+		return;
+	}
+	printf("          checked %" PRIu64 " s ago; %" PRIu64 " unknown blobs in quarantine\n",
+	       s3_number(audit, "age_seconds"), s3_number(audit, "quarantined_blobs"));
 }
 
 static void print_status(const json_t *status)
@@ -60,6 +78,7 @@ static void print_status(const json_t *status)
 		 s3_number(blobs, "count"), s3_number(blobs, "sparse"), s3_number(blobs, "dead"),
 		 s3_number(blobs, "damaged"));
 	print_bytes("bucket", blobs, "bytes", text);
+	print_audit(json_object_get(status, "audit"));
 	printf("requests  %" PRIu64 " PUT, %" PRIu64 " GET, %" PRIu64 " DELETE, %" PRIu64
 	       " LIST; %" PRIu64 " failed\n",
 	       s3_number(requests, "put"), s3_number(requests, "get"),
@@ -86,12 +105,13 @@ static int show_status(const struct s3_cluster *cluster, bool json)
 	return CMD_OK;
 }
 
-static int flush(const struct s3_cluster *cluster)
+/* Repeats a FLUSH or TAKE_OVER until it is done. */
+static int await(const struct s3_cluster *cluster, enum cfs_s3_action action, uint64_t *ret_damaged)
 {
-	struct cfs_s3_req req = { .action = cfs_cpu_to_le32(CFS_S3_FLUSH) };
+	struct cfs_s3_req req = { .action = cfs_cpu_to_le32(action) };
 	struct s3_progress progress = { 0 };
 	bool done = false, moving = true;
-	int rc = s3_sync(cluster);
+	int rc = CMD_OK;
 
 	while (!rc && !done && moving) {
 		json_t *reply = NULL;
@@ -102,6 +122,7 @@ static int flush(const struct s3_cluster *cluster)
 		req.ticket = cfs_cpu_to_le64(s3_number(reply, "ticket"));
 		req.index = cfs_cpu_to_le64(s3_number(reply, "index"));
 		done = json_is_true(json_object_get(reply, "done"));
+		*ret_damaged = s3_number(reply, "damaged_blobs");
 		moving = rc || s3_progress(&progress, s3_number(reply, "pending_bytes"));
 		json_decref(reply);
 	}
@@ -112,51 +133,97 @@ static int flush(const struct s3_cluster *cluster)
 	return rc;
 }
 
-static int run(enum cfs_s3_action action, char *const *args, int n_args, bool json)
+static int flush(const struct s3_cluster *cluster)
 {
+	uint64_t damaged = 0;
+
+	if (s3_sync(cluster) || await(cluster, CFS_S3_FLUSH, &damaged))
+		return CMD_FAIL;
+	return damaged ? cmd_fail(CMD_FAIL, "s3",
+				  "%" PRIu64
+				  " blobs are missing or corrupt, and their data is not on "
+				  "flash; the rest is uploaded. claudefs health names the files",
+				  damaged) :
+			 CMD_OK;
+}
+
+static int take_over(const struct s3_cluster *cluster, const struct request *request)
+{
+	uint64_t damaged = 0;
+
+	if (!request->force)
+		return cmd_fail(
+			CMD_FAIL, "s3",
+			"nothing was changed. With --force, this cluster deletes whatever its "
+			"metadata does not know from the prefix, and uploads again what is "
+			"missing there and still on flash. First shut down every other copy "
+			"of it; to keep that copy's data instead, see claudefs s3 restore");
+	if (await(cluster, CFS_S3_TAKE_OVER, &damaged))
+		return CMD_FAIL;
+	if (!request->json)
+		printf("this cluster writes to the prefix again; %" PRIu64
+		       " blobs are missing there%s\n",
+		       damaged, damaged ? ": follow their repair with claudefs health" : "");
+	return CMD_OK;
+}
+
+static int run(const struct request *request, char *const *args, int n_args)
+{
+	const enum cfs_s3_action action = request->action;
 	struct s3_cluster cluster;
 
-	if (action >= CFS_S3_WHERE)
-		return n_args ? s3_files(action, args, json) : usage(CMD_USAGE);
+	if (request->force && action != CFS_S3_TAKE_OVER)
+		return usage(CMD_USAGE);
+	if (action >= CFS_S3_WHERE && action <= CFS_S3_UNPIN)
+		return n_args ? s3_files(action, args, request->json) : usage(CMD_USAGE);
 	if (n_args > 1)
 		return usage(CMD_USAGE);
 	if (s3_find_cluster(n_args ? args[0] : CMD_DEFAULT_SERVER, &cluster) ||
-	    (action == CFS_S3_FLUSH && flush(&cluster)))
+	    (action == CFS_S3_FLUSH && flush(&cluster)) ||
+	    (action == CFS_S3_TAKE_OVER && take_over(&cluster, request)))
 		return CMD_FAIL;
-	return action == CFS_S3_STATUS || json ? show_status(&cluster, json) : CMD_OK;
+	return action == CFS_S3_STATUS || request->json ? show_status(&cluster, request->json) :
+							  CMD_OK;
 }
 
 int cmd_s3(int argc, char **argv)
 {
 	static const char *const actions[] = {
-		[CFS_S3_STATUS] = "status", [CFS_S3_FLUSH] = "flush", [CFS_S3_WHERE] = "where",
-		[CFS_S3_EVICT] = "evict",   [CFS_S3_PIN] = "pin",     [CFS_S3_UNPIN] = "unpin",
+		[CFS_S3_STATUS] = "status",
+		[CFS_S3_FLUSH] = "flush",
+		[CFS_S3_WHERE] = "where",
+		[CFS_S3_EVICT] = "evict",
+		[CFS_S3_PIN] = "pin",
+		[CFS_S3_UNPIN] = "unpin",
+		[CFS_S3_TAKE_OVER] = "take-over",
 	};
 	static const struct option options[] = {
 		{ "json", no_argument, NULL, 'j' },
+		{ "force", no_argument, NULL, 'f' },
 		{ "tls", required_argument, NULL, 't' },
 		{ "help", no_argument, NULL, 'h' },
 		{ 0 },
 	};
+	struct request request = { .action = CFS_S3_STATUS };
 	const char *tls = NULL;
-	bool json = false;
 	int option;
 
 	if (argc > 1 && strcmp(argv[1], "restore") == 0)
 		return s3_restore(argc - 1, argv + 1);
 	while ((option = getopt_long(argc, argv, "h", options, NULL)) != -1) {
 		if (option == 'j')
-			json = true;
+			request.json = true;
+		else if (option == 'f')
+			request.force = true;
 		else if (option == 't')
 			tls = optarg;
 		else
 			return usage(option == 'h' ? CMD_OK : CMD_USAGE);
 	}
-	for (enum cfs_s3_action action = CFS_S3_STATUS; optind < argc && action <= CFS_S3_UNPIN;
-	     action++)
-		if (strcmp(argv[optind], actions[action]) == 0)
+	for (; optind < argc && request.action <= CFS_S3_TAKE_OVER; request.action++)
+		if (strcmp(argv[optind], actions[request.action]) == 0)
 			return cmd_use_tls("s3", tls) ?
 				       CMD_FAIL :
-				       run(action, argv + optind + 1, argc - optind - 1, json);
+				       run(&request, argv + optind + 1, argc - optind - 1);
 	return usage(CMD_USAGE);
 }

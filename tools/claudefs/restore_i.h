@@ -29,7 +29,7 @@ struct restore {
 	bool list, force, json, take_over;
 
 	struct s3_bucket bucket;
-	struct s3_listing points, blobs;
+	struct s3_listing points, parts, blobs;
 	struct cfs_manifest *manifest;
 	uint64_t older_id; /* of the point before it; 0: none */
 
@@ -42,7 +42,7 @@ struct restore {
 	unsigned n_targets;
 };
 
-/* restore_point.c; both need `points` */
+/* restore_point.c; both need `points` and `parts` */
 int restore_list_points(struct restore *r);
 /* Sets `manifest` and `older_id`. */
 int restore_choose_point(struct restore *r);

@@ -7,6 +7,15 @@
 #include <string.h>
 #include <unistd.h>
 
+static bool has_all_parts(const struct restore *r, const struct cfs_manifest *m)
+{
+	uint64_t bytes = 0;
+
+	for (size_t i = 0; i < r->parts.count; i++)
+		bytes += r->parts.keys[i].id == cfs_le64_to_cpu(m->id) ? r->parts.keys[i].size : 0;
+	return bytes >= cfs_le64_to_cpu(m->image_bytes);
+}
+
 /* Return: 0, or -errno with the bucket's `why`. */
 static int read_manifest(struct restore *r, const struct s3_listed *point,
 			 struct cfs_manifest **ret_manifest)
@@ -21,6 +30,10 @@ static int read_manifest(struct restore *r, const struct s3_listed *point,
 	if (!rc) {
 		rc = cfs_manifest_check(m, range.len, point->id);
 		why = rc == -EBADMSG ? "is corrupt" : "needs a newer ClaudeFS";
+	}
+	if (!rc && !has_all_parts(r, m)) {
+		rc = -EBADMSG;
+		why = "names metadata that is missing or truncated";
 	}
 	if (!rc) {
 		*ret_manifest = m;

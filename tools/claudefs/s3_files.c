@@ -15,9 +15,20 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum figure { FLASH_ONLY, CACHED, EVICTED, PINNED, PENDING_BYTES, PENDING, FIGURES };
+enum figure {
+	FLASH_ONLY,
+	CACHED,
+	EVICTED,
+	PINNED,
+	DAMAGED,
+	UNVERIFIED,
+	PENDING_BYTES,
+	PENDING,
+	FIGURES
+};
 static const char *const keys[FIGURES] = { "flash_only_bytes", "cached_bytes",	"evicted_bytes",
-					   "pinned_bytes",     "pending_bytes", "pending" };
+					   "pinned_bytes",     "damaged_bytes", "unverified_bytes",
+					   "pending_bytes",    "pending" };
 
 struct pass {
 	const struct s3_cluster *cluster;
@@ -107,6 +118,19 @@ static void print_result(const struct pass *p, bool json)
 	       " file%s: %s only on flash, %s on flash and in S3, %s only in S3; %s pinned\n",
 	       p->files, p->files == 1 ? "" : "s", text[FLASH_ONLY], text[CACHED], text[EVICTED],
 	       text[PINNED]);
+	if (p->figures[UNVERIFIED])
+		printf("%s could not be checked in the bucket: see claudefs health\n",
+		       text[UNVERIFIED]);
+}
+
+static int fail_damaged(uint64_t bytes)
+{
+	char text[32];
+
+	fflush(stdout);
+	return cmd_fail(CMD_FAIL, "s3",
+			"%s are only in missing or corrupt blobs: see claudefs health",
+			cmd_human(bytes, text, sizeof(text)));
 }
 
 static int stalled(enum cfs_s3_action action, uint64_t pending_bytes)
@@ -147,7 +171,8 @@ int s3_files(enum cfs_s3_action action, char *const *paths, bool json)
 				  1200));
 	}
 	s3_progress_end(&progress);
-	if (!rc)
-		print_result(&pass, json);
-	return rc;
+	if (rc)
+		return rc;
+	print_result(&pass, json);
+	return pass.figures[DAMAGED] ? fail_damaged(pass.figures[DAMAGED]) : CMD_OK;
 }

@@ -8,6 +8,7 @@
 #include "restore_i.h"
 
 #include "base/size.h"
+#include "server/s3/token.h"
 
 #include <getopt.h>
 #include <stdlib.h>
@@ -37,8 +38,15 @@ static int take_prefix(struct restore *r)
 	struct cfs_bucket_req req = { .verb = CFS_BUCKET_PUT,
 				      .key = CFS_S3_OWNER_KEY,
 				      .put = { .iov = &body, .iovcnt = 1 } };
+	const struct cfs_s3_token token = { .writer = cfs_meta_tier(r->meta)->epoch
+						      << CFS_TIER_EPOCH_SHIFT,
+					    .cluster = cfs_s3_token_cluster(r->cluster) };
 
 	cfs_s3_owner_text(text, r->cluster);
+	if (s3_bucket_call(&r->bucket, &req))
+		return restore_fail("%s", r->bucket.why);
+	/* With its first_epoch of 0, what was stored after the point counts as orphans. */
+	cfs_s3_token_key(req.key, &token);
 	return s3_bucket_call(&r->bucket, &req) ? restore_fail("%s", r->bucket.why) : CMD_OK;
 }
 
@@ -83,9 +91,11 @@ static int print_result(const struct restore *r)
 		printf("would restore recovery point " RESTORE_ID " of %s, from cluster %s\n", id,
 		       restore_point_time(r->manifest, when), uuid);
 	fflush(stdout);
-	return r->take_over ? CMD_OK :
-			      restore_fail("nothing was changed; with --take-over the old cluster "
-					   "loses the prefix, and later changes are deleted");
+	return r->take_over ?
+		       CMD_OK :
+		       restore_fail(
+			       "nothing was changed, and its blobs were not checked; with --take-over the old cluster "
+			       "loses the prefix, and later changes are deleted");
 }
 
 static int run(struct restore *r, const char *config)
@@ -103,7 +113,8 @@ static int run(struct restore *r, const char *config)
 				    "remove them, and add servers later with claudefs cluster join",
 				    config);
 	if (s3_bucket_open(&r->bucket, &r->config.s3.store) ||
-	    s3_bucket_list(&r->bucket, CFS_S3_MANIFEST, &r->points))
+	    s3_bucket_list(&r->bucket, CFS_S3_MANIFEST, &r->points) ||
+	    s3_bucket_list(&r->bucket, CFS_S3_STATE, &r->parts))
 		return restore_fail("%s", r->bucket.why);
 	if (!r->points.count)
 		return restore_fail("the prefix has no recovery point: check bucket and prefix; "
@@ -161,6 +172,7 @@ int s3_restore(int argc, char **argv)
 	s3_bucket_close(&r.bucket);
 	free(r.manifest);
 	free(r.points.keys);
+	free(r.parts.keys);
 	free(r.blobs.keys);
 	cfs_config_free(&r.config);
 	return rc;

@@ -24,6 +24,13 @@ enum cfs_bucket_verb {
 	CFS_BUCKET_VERBS,
 };
 
+/* What a failure says about free space. */
+enum cfs_bucket_space {
+	CFS_BUCKET_SPACE_UNKNOWN,
+	CFS_BUCKET_MAYBE_FULL, /* an internal error, as from MinIO when its disk fills during a PUT */
+	CFS_BUCKET_FULL, /* no space, or the quota is reached */
+};
+
 struct cfs_bucket_entry {
 	char key[CFS_BUCKET_KEY_MAX];
 	uint64_t size;
@@ -71,6 +78,7 @@ struct cfs_bucket_req {
 	 * bucket; -ECANCELED; -EIO, anything else. A failed PUT or DELETE may have taken effect.
 	 */
 	int rc;
+	enum cfs_bucket_space space; /* with -EIO */
 	char why[CFS_BUCKET_WHY_MAX]; /* with rc: one line of printable text, without credentials */
 
 	/* private to the implementation */

@@ -17,6 +17,7 @@ void cfs_s3_fail(struct cfs_bucket_req *req, int rc, const char *format, ...)
 	va_list args;
 
 	req->rc = rc;
+	req->space = CFS_BUCKET_SPACE_UNKNOWN;
 	va_start(args, format);
 	vsnprintf(req->why, sizeof(req->why), format, args);
 	va_end(args);
@@ -39,6 +40,12 @@ static bool is_transient(const struct cfs_s3_failure *f)
 	/* The body was delayed or damaged on its way. */
 	return is(f, "RequestTimeout") || is(f, "IncompleteBody") || is(f, "BadDigest") ||
 	       is(f, "XAmzContentSHA256Mismatch");
+}
+
+/* The S3 API has no code for it. Stores use HTTP 507 (RFC 4918), or a code like radosgw's. */
+static bool is_full(const struct cfs_s3_failure *f)
+{
+	return f->status == 507 || strstr(f->error.code, "QuotaExceeded");
 }
 
 static const char *wrong_credential(const struct cfs_s3_failure *f)
@@ -79,7 +86,7 @@ static bool explain_denial(const struct cfs_s3_failure *f, const struct cfs_s3_o
 	else if (misplaced)
 		cfs_s3_fail(req, -EACCES, "region %s or the endpoint is wrong for the bucket (%s)",
 			    o->region, reply);
-	else if (denied && !is(f, "InvalidObjectState") && !is(f, "QuotaExceeded"))
+	else if (denied && !is(f, "InvalidObjectState"))
 		cfs_s3_fail(req, -EACCES,
 			    "the credentials are wrong or lack permission for bucket %s (%s)",
 			    o->bucket, reply);
@@ -95,8 +102,15 @@ bool cfs_s3_explain_failure(const struct cfs_s3_failure *f, const struct cfs_s3_
 
 	snprintf(reply, sizeof(reply), "HTTP %ld%s%s", f->status, f->error.code[0] ? " " : "",
 		 f->error.code);
+	if (is_full(f)) {
+		cfs_s3_fail(req, -EIO, "the bucket is full (%s)", reply);
+		req->space = CFS_BUCKET_FULL;
+		return false;
+	}
 	if (is_transient(f)) {
 		cfs_s3_fail(req, -EIO, "the store replied %s", reply);
+		if (f->status == 500)
+			req->space = CFS_BUCKET_MAYBE_FULL;
 		return true;
 	}
 	if (explain_denial(f, options, reply, req))
