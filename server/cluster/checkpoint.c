@@ -218,16 +218,27 @@ static int begin(struct cfs_ckpt *ck, bool stores, cfs_ckpt_done_fn done)
 	return ck->buf ? 0 : -ENOMEM;
 }
 
-void cfs_ckpt_take(struct cfs_ckpt *ck, struct cfs_meta *meta, cfs_ckpt_done_fn done)
+static void take(struct cfs_ckpt *ck, struct cfs_meta *meta, cfs_ckpt_done_fn done,
+		 int (*open_image)(struct cfs_meta *m, struct cfs_meta_image **ret_image))
 {
 	int rc = begin(ck, true, done);
 
 	if (!rc)
-		rc = cfs_meta_image_open(meta, &ck->image);
+		rc = open_image(meta, &ck->image);
 	if (rc)
 		cfs_ckpt_finish(ck, rc);
 	else
 		cfs_ckpt_store(ck);
+}
+
+void cfs_ckpt_take(struct cfs_ckpt *ck, struct cfs_meta *meta, cfs_ckpt_done_fn done)
+{
+	take(ck, meta, done, cfs_meta_image_open);
+}
+
+void cfs_ckpt_take_compact(struct cfs_ckpt *ck, struct cfs_meta *meta, cfs_ckpt_done_fn done)
+{
+	take(ck, meta, done, cfs_meta_image_open_compact);
 }
 
 void cfs_ckpt_restore(struct cfs_ckpt *ck, const struct cfs_ckpt_manifest *manifest,

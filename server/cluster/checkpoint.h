@@ -51,7 +51,7 @@ struct cfs_ckpt_chunk {		/* the index is an array of these */
 _Static_assert(sizeof(struct cfs_ckpt_chunk) == 24, "cfs_ckpt_chunk");
 
 #define CFS_CKPT_CHUNK_MIN	4096u
-#define CFS_CKPT_CHUNK_MAX	(256u << 10)	/* three fit the smallest segment */
+#define CFS_CKPT_CHUNK_MAX	CFS_STORE_CHUNK_MAX
 #define CFS_CKPT_OBJECTS_MAX	(1ull << 28)
 #define CFS_CKPT_BYTES_MAX	(CFS_CKPT_OBJECTS_MAX * CFS_CKPT_CHUNK_MAX)	/* 64 TiB, with the index */
 
@@ -101,6 +101,8 @@ typedef void (*cfs_ckpt_done_fn)(void *arg, int err, const struct cfs_ckpt_manif
 
 /* copy the state into objects; `meta` stays open until done */
 void cfs_ckpt_take(struct cfs_ckpt *ck, struct cfs_meta *meta, cfs_ckpt_done_fn done);
+/* The same without LMDB's free pages. That renumbers the others, so few chunks can be shared. */
+void cfs_ckpt_take_compact(struct cfs_ckpt *ck, struct cfs_meta *meta, cfs_ckpt_done_fn done);
 
 /*
  * Where the objects of another member's checkpoint come from: read one whole object of `target` at

@@ -12,6 +12,8 @@
 
 #define SETTLE_NS (10 * CFS_NSEC_PER_MSEC)
 #define SETTLE_RETRY_NS (200 * CFS_NSEC_PER_MSEC)
+#define PLAIN_NS \
+	(30 * CFS_NSEC_PER_SEC) /* no compact checkpoint for so long after one has failed */
 /* LMDB's address space. It is generous because growing it has to wait for all readers. */
 #define MAP_BYTES (1ULL << 40)
 
@@ -26,6 +28,8 @@ static void on_settle(struct cfs_timer *t)
 
 	if (n->meta && cfs_meta_settle(n->meta))
 		settle_later(n, SETTLE_RETRY_NS); /* the log has it */
+	else if (n->meta)
+		cfs_node_space_shrink_file(n);
 }
 
 void cfs_node_settle_soon(struct cfs_node *n)
@@ -41,12 +45,26 @@ static void ckpt_taken(void *arg, int err, const struct cfs_ckpt_manifest *m)
 	cfs_raft_log_checkpoint_done(n->raft, err, m, m ? sizeof(*m) : 0);
 }
 
-void cfs_node_on_checkpoint(void *arg, uint64_t index)
+static void compact_taken(void *arg, int err, const struct cfs_ckpt_manifest *m)
 {
 	struct cfs_node *n = arg;
 
-	cfs_info("checkpoint of shard 0 at log index %" PRIu64, index);
-	cfs_ckpt_take(n->ckpt, n->meta, ckpt_taken);
+	if (err && err != -ENOSPC)
+		n->space.plain_until_ns = cfs_clock_boot_ns(n->p.clock) + PLAIN_NS;
+	ckpt_taken(n, err, m);
+}
+
+void cfs_node_on_checkpoint(void *arg, uint64_t index)
+{
+	struct cfs_node *n = arg;
+	const bool compact = !cfs_meta_settle(n->meta) && cfs_node_space_wants_compact(n);
+
+	cfs_info("checkpoint of shard 0 at log index %" PRIu64 "%s", index,
+		 compact ? ", without free pages" : "");
+	if (compact)
+		cfs_ckpt_take_compact(n->ckpt, n->meta, compact_taken);
+	else
+		cfs_ckpt_take(n->ckpt, n->meta, ckpt_taken);
 }
 
 /* which objects the log's snapshot names */
@@ -62,31 +80,9 @@ const char *cfs_node_manifest(struct cfs_node *n, struct cfs_ckpt_manifest *ret)
 	return why;
 }
 
-/*
- * The next checkpoint must find room even on a full target, or nobody could remove anything any more: requests wait for the journal,
- * which only a checkpoint gives back. An eighth more than the state has now, for what is applied until we look again.
- */
-void cfs_node_keep_room(struct cfs_node *n, uint64_t db_bytes)
-{
-	struct cfs_ckpt_manifest m;
-	uint64_t last = cfs_node_manifest(n, &m) ? 0 : cfs_le64_to_cpu(m.total);
-	uint64_t both = last + db_bytes + db_bytes / 8;
-
-	/* Sharing is not counted on. Each chunk has a header block, and each checkpoint an index. */
-	cfs_store_keep_room(n->journal_target.store, both + both / 48 + 4ULL * CFS_CKPT_CHUNK_MIN);
-}
-
 void cfs_node_pace_checkpoints(struct cfs_node *n)
 {
-	struct cfs_ckpt_pace pace;
-	struct cfs_meta_stat m;
-
-	if (cfs_meta_stat(n->meta, &m))
-		return;
-	cfs_node_keep_room(n, m.db_bytes);
-	cfs_ckpt_pace(m.db_bytes, n->p.checkpoint_bytes, &pace);
-	cfs_raft_log_checkpoint_every(n->raft, pace.log_bytes, pace.log_entries,
-				      pace.journal_bytes);
+	cfs_node_space_update(n);
 }
 
 void cfs_node_on_checkpointed(void *arg)
@@ -94,6 +90,7 @@ void cfs_node_on_checkpointed(void *arg)
 	struct cfs_ckpt_manifest m;
 	struct cfs_node *n = arg;
 
+	n->space.unfetched_bytes = 0;
 	if (!cfs_node_manifest(n, &m))
 		cfs_ckpt_keep(n->ckpt, &m);
 	cfs_node_pace_checkpoints(n);
@@ -108,6 +105,8 @@ static void ckpt_fetched(void *arg, int err, const struct cfs_ckpt_manifest *m)
 		cfs_err("state directory %s is full: the leader's checkpoint needs %" PRIu64
 			" bytes there",
 			n->state_dir, n->restore_bytes);
+	else if (err == -ENOSPC)
+		n->space.unfetched_bytes = n->restore_bytes;
 	cfs_raft_log_install_done(n->raft, err, m, m ? sizeof(*m) : 0);
 }
 

@@ -16,7 +16,5 @@ void cfs_node_on_install_aborted(void *arg);
 
 /* After an entry was applied: commits the open LMDB transaction within 10 ms. */
 void cfs_node_settle_soon(struct cfs_node *n);
-/* Reserves room in the store for the next checkpoint of a state of @db_bytes. */
-void cfs_node_keep_room(struct cfs_node *n, uint64_t db_bytes);
 
 #endif

@@ -29,6 +29,7 @@
 #include "server/cluster/map.h"
 #include "server/cluster/membership.h"
 #include "server/cluster/node.h"
+#include "server/cluster/node_space.h"
 #include "server/cluster/raft_log.h"
 #include "server/recovery/recovery.h"
 #include "server/s3/tier.h"
@@ -114,6 +115,7 @@ struct cfs_node {
 	uint64_t restore_ns, restore_bytes;	/* bytes: size of the checkpoint being fetched */
 	bool state_full;		/* state_dir has no space for the state to grow */
 	uint64_t state_probed_ns, state_warned_ns;
+	struct cfs_node_space space;
 	/* what its leader does */
 	struct node_members *members;
 	struct cfs_membership *membership;

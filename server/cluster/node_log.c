@@ -166,6 +166,7 @@ static bool has_space(void *arg)
 	bool was_full = n->state_full;
 	uint64_t now;
 
+	cfs_node_space_poll(n);
 	if (!was_full && cfs_meta_room(n->meta))
 		return true;
 	now = cfs_clock_boot_ns(n->p.clock);
@@ -229,19 +230,15 @@ static void space(void *arg, uint64_t *ret_total, uint64_t *ret_free)
 	const struct cfs_survey *survey;
 	struct cfs_node *n = arg;
 	const struct cfs_map *map = n->map;
-	struct cfs_meta_stat m;
 	unsigned used = 0;
-	bool outgrown = false;
 
-	if (!cfs_meta_stat(n->meta, &m))
-		cfs_node_keep_room(n, m.db_bytes);
+	cfs_node_space_update(n);
 	for (unsigned i = 0; i < cfs_service_n_targets(n->service); i++) {
 		struct cfs_target_status own;
 		const struct cfs_target *t;
 
 		cfs_service_status(n->service, i, &own);
 		t = map ? cfs_map_target(map, own.id) : NULL;
-		outgrown |= !i && own.store.kept_room_missing;	/* others may have room, but the state has its checkpoints there */
 		if (t && t->state == CFS_TARGET_IN)
 			st[used++] = own.store;
 	}
@@ -252,9 +249,16 @@ static void space(void *arg, uint64_t *ret_total, uint64_t *ret_free)
 		total += cfs_le64_to_cpu(survey->targets[i]->total_bytes);
 		free_bytes += map->targets[i].up ? cfs_le64_to_cpu(survey->targets[i]->free_bytes) : 0;
 	}
-	free_bytes = outgrown ? 0 : free_bytes - cfs_min(free_bytes, counted_twice(st, used));
+	free_bytes -= cfs_min(free_bytes, counted_twice(st, used));
 	*ret_total = map ? total / cfs_map_replicas(map) : 0;
 	*ret_free = map ? cfs_min(free_bytes / cfs_map_replicas(map), cfs_node_capacity(map, survey)) : 0;
+}
+
+static uint64_t state_limit(void *arg)
+{
+	const struct cfs_node *n = arg;
+
+	return cfs_raft_log_state_limit(n->raft);
 }
 
 static void proposed(void *arg, uint16_t opcode, uint32_t status)
@@ -272,7 +276,7 @@ static bool making_room(void *arg)
 	struct cfs_node *n = arg;
 	bool evicting = cfs_tier_making_room(n->tier);
 
-	return cfs_node_making_room(n) || evicting;
+	return cfs_node_making_room(n) || evicting || cfs_node_space_returning(n);
 }
 
 int cfs_node_make_shard(struct cfs_node *n)
@@ -285,6 +289,7 @@ int cfs_node_make_shard(struct cfs_node *n)
 		.lease_ms = n->p.lease_ms,
 		.grace_dead_ms = GRACE_DEAD_MS,
 		.space = space,
+		.state_limit = state_limit,
 		.delete_objects = cfs_node_delete_objects,
 		.proposed = proposed,
 		.making_room = making_room,

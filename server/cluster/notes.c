@@ -65,4 +65,5 @@ void cfs_node_notes(struct cfs_node *n, struct cfs_notes *ret)
 {
 	ret->count = 0;
 	cfs_disks_notes(n, ret);
+	cfs_node_space_notes(n, ret);
 }

@@ -6,6 +6,7 @@
  */
 #include "server/meta/image.h"
 
+#include "server/meta/copier.h"
 #include "server/meta/meta_i.h"
 
 #include <stdlib.h>
@@ -14,6 +15,8 @@
 #define META_PAGES 2UL
 
 struct cfs_meta_image {
+	struct cfs_meta *meta;
+	struct cfs_copier *copier; /* NULL: a plain image, read from `fd` */
 	MDB_txn *pin;
 	int fd;
 	uint64_t bytes;
@@ -36,6 +39,45 @@ static int read_pages(int fd, uint64_t off, uint8_t *buf, size_t len)
 		got += (size_t)n;
 	}
 	return 0;
+}
+
+static struct cfs_meta_image *opened(struct cfs_meta *m, struct cfs_meta_image *image)
+{
+	image->meta = m;
+	m->n_images++;
+	return image;
+}
+
+struct cfs_meta_size cfs_meta_size(const struct cfs_meta *m)
+{
+	MDB_envinfo info;
+	MDB_stat stat;
+
+	CFS_ASSERT(!mdb_env_info(m->env, &info) && !mdb_env_stat(m->env, &stat));
+	return (struct cfs_meta_size){
+		.file_bytes = (info.me_last_pgno + 1) * stat.ms_psize,
+		.used_bytes = stat.ms_psize * (META_PAGES + stat.ms_branch_pages +
+					       stat.ms_leaf_pages + stat.ms_overflow_pages),
+	};
+}
+
+int cfs_meta_image_open_compact(struct cfs_meta *m, struct cfs_meta_image **ret_image)
+{
+	struct cfs_meta_image *image;
+	int rc = cfs_meta_settle(m);
+
+	if (rc)
+		return rc;
+	image = calloc(1, sizeof(*image));
+	if (!image)
+		return -ENOMEM;
+	image->bytes = cfs_meta_size(m).used_bytes;
+	rc = cfs_copier_start(m, image->bytes, &image->copier);
+	if (rc)
+		free(image);
+	else
+		*ret_image = opened(m, image);
+	return rc;
 }
 
 int cfs_meta_image_open(struct cfs_meta *m, struct cfs_meta_image **ret_image)
@@ -63,13 +105,18 @@ int cfs_meta_image_open(struct cfs_meta *m, struct cfs_meta_image **ret_image)
 		free(image);
 		return rc > 0 ? -EUCLEAN : rc;
 	}
-	*ret_image = image;
+	*ret_image = opened(m, image);
 	return 0;
 }
 
 void cfs_meta_image_close(struct cfs_meta_image *image)
 {
-	if (image)
+	if (!image)
+		return;
+	image->meta->n_images--;
+	if (image->copier)
+		cfs_copier_free(image->copier);
+	else
 		mdb_txn_abort(image->pin);
 	free(image);
 }
@@ -79,10 +126,13 @@ uint64_t cfs_meta_image_bytes(const struct cfs_meta_image *image)
 	return image->bytes;
 }
 
-int cfs_meta_image_read(const struct cfs_meta_image *image, uint64_t off, uint8_t *buf, size_t len)
+int cfs_meta_image_read(struct cfs_meta_image *image, uint64_t off, uint8_t *buf, size_t len)
 {
-	const int rc = read_pages(image->fd, off, buf, len);
+	int rc;
 
+	if (image->copier)
+		return cfs_copier_read(image->copier, off, buf, len);
+	rc = read_pages(image->fd, off, buf, len);
 	if (off < image->head_len)
 		memcpy(buf, image->head + off, cfs_min(len, image->head_len - off));
 	return rc;

@@ -122,6 +122,8 @@ struct cfs_meta {
 	pthread_mutex_t map_lock; /* held while the map must not move: checkpoint; and to move it */
 	struct cfs_tx rd;		/* the one read transaction; txn NULL until first used */
 	bool rd_fresh;			/* it shows the last commit */
+	struct cfs_copier *copier;	/* holds map_lock; NULL: none */
+	unsigned n_images;		/* that are open */
 	uint64_t room_end;		/* bytes of LMDB's file that have room below: room.c */
 	bool room_low;			/* and no more is to be found */
 	struct cfs_refs refs;
@@ -174,7 +176,11 @@ int cfs_ms_seal_check(const char *path);	/* before it is opened: 0, or -EUCLEAN:
 int cfs_ms_seal_break(const char *path);	/* from now on it changes */
 
 /* ---- room.c --------------------------------------------------------------------- */
+void cfs_ms_shrink_tidy(const char *dir);	/* removes what a killed cfs_meta_shrink() has left */
+/* goes on in `env`, which has the same content; the caller closes the one that is returned */
+MDB_env *cfs_ms_state_exchange(struct cfs_meta *m, MDB_env *env);
 int cfs_ms_room_prepare(const char *path);	/* before LMDB opens its files there. 0 or -errno */
+int cfs_ms_room_for_lock(const char *file);	/* the same for one lock file */
 void cfs_ms_room_committed(struct cfs_meta *m);	/* the file may have grown */
 bool cfs_ms_room_sure(struct cfs_meta *m);	/* a transaction of 8 MiB of new pages would find room */
 

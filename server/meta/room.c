@@ -11,9 +11,11 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "server/meta/image.h"
 
 #define ROOM_BYTES	(16ull << 20)	/* behind the last page */
 #define ROOM_UNKNOWN	(UINT64_MAX - ROOM_BYTES)
+#define RUN_PAGES_MAX	32u		/* twice the largest xattr */
 #define LOCK_BYTES	8192		/* what LMDB makes of its lock file: 126 readers */
 
 /*
@@ -23,15 +25,22 @@
 int cfs_ms_room_prepare(const char *path)
 {
 	char file[4096];
-	int fd, rc;
+	int fd;
 
 	fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	if (fd < 0)
 		return -errno;
 	cfs_file_nocow(fd);
 	close(fd);
+	cfs_ms_shrink_tidy(path);
 	snprintf(file, sizeof(file), "%s/lock.mdb", path);
-	fd = open(file, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+	return cfs_ms_room_for_lock(file);
+}
+
+int cfs_ms_room_for_lock(const char *file)
+{
+	int rc, fd = open(file, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+
 	if (fd < 0)
 		return -errno;
 	rc = posix_fallocate(fd, 0, LOCK_BYTES);
@@ -81,9 +90,22 @@ bool cfs_ms_room_sure(struct cfs_meta *m)
 	return m->room_end && m->room_end != ROOM_UNKNOWN && !m->room_low;
 }
 
+/*
+ * Deletions have freed pages that new records can use. A large value needs a run of them, so either the reservation
+ * must be able to take it, or the used pages must be too few to break up all runs.
+ */
+static bool has_free_pages(const struct cfs_meta *m)
+{
+	const struct cfs_meta_size size = cfs_meta_size(m);
+	const uint64_t spare = size.file_bytes - size.used_bytes;
+
+	return spare >= ROOM_BYTES / 2 &&
+	       (m->room_end >= size.file_bytes + ROOM_BYTES / 4 || spare / RUN_PAGES_MAX > size.used_bytes);
+}
+
 bool cfs_meta_room(struct cfs_meta *m)
 {
 	if (m->room_low)
 		find(m, end_of(m));
-	return !m->room_low;
+	return !m->room_low || has_free_pages(m);
 }

@@ -249,12 +249,14 @@ void shard_space(struct cfs_shard *s)
 {
 	uint64_t every_ms = shard_space_tight(s) ? SHARD_SPACE_TIGHT_MS : SHARD_SPACE_EVERY_MS;
 
-	if (!s->p.space || (s->space_ns && s->now_ns - s->space_ns < every_ms * CFS_NSEC_PER_MSEC))
+	if (!s->p.space)
 		return;
-	s->p.space(s->p.arg, &s->space_total, &s->space_free);
-	s->state_full = !cfs_meta_room(s->p.meta);
-	s->space_ns = s->now_ns;
-	space_sampled(s);
+	if (!s->space_ns || s->now_ns - s->space_ns >= every_ms * CFS_NSEC_PER_MSEC) {
+		s->p.space(s->p.arg, &s->space_total, &s->space_free);
+		s->space_ns = s->now_ns;
+		space_sampled(s);
+	}
+	space_sample_state(s);
 }
 
 void cfs_shard_space(struct cfs_shard *s, uint64_t *ret_total, uint64_t *ret_free)

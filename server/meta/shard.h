@@ -39,6 +39,8 @@ struct cfs_shard_params {
 	uint32_t grace_dead_ms;		/* dead objects are deleted this long after: 60000 */
 	/* space of the targets, for STATFS and early ENOSPC; may be NULL in tests */
 	void (*space)(void *arg, uint64_t *ret_total, uint64_t *ret_free);
+	/* the most used bytes that the state may have, by cfs_meta_size(); NULL: no limit */
+	uint64_t (*state_limit)(void *arg);
 	/* delete objects on their targets, then call cfs_shard_dead_done(), also when some could not be; may be NULL */
 	void (*delete_objects)(void *arg, const struct cfs_dead *dead, unsigned n);
 	/* what cfs_shard_propose() took is applied, with this result. May be NULL; calls nothing here */
@@ -97,6 +99,9 @@ void cfs_shard_dead_done(struct cfs_shard *s, const uint64_t *keys, unsigned n);
  * (yet) the leader, -ENOMEM. CFS_LOG_DESTAGED can be logged, too, and has no such call.
  */
 int cfs_shard_propose(struct cfs_shard *s, uint16_t opcode, const void *body, size_t len);
+
+/* Whether requests that grow a state of @used_bytes are refused at this limit. */
+bool cfs_shard_state_is_full(uint64_t used_bytes, uint64_t limit_bytes);
 
 /* bytes, as statfs(2) tells them: what users can have in all, and what a write will get now */
 void cfs_shard_space(struct cfs_shard *s, uint64_t *ret_total, uint64_t *ret_free);

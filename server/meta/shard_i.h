@@ -208,7 +208,10 @@ struct shard_space {
 	uint64_t window_ns;
 	uint64_t recall_until_ns;
 	uint64_t freed_ns;	/* when dead objects were last deleted */
+	uint64_t state_ns;	/* when the next two and state_full were sampled */
+	uint64_t state_limit, state_used;	/* the latter includes requests in progress */
 	uint32_t replicas;
+	bool state_dir_full;
 	bool remote;		/* other servers have targets, so space_free lags */
 };
 
@@ -255,7 +258,7 @@ struct cfs_shard {
 
 	/* space, asked for now and then */
 	uint64_t space_ns, space_total, space_free;
-	bool state_full;	/* no room for the state itself */
+	bool state_full;	/* requests that grow the state are refused */
 	uint64_t wanted_ns;	/* when room was last missed while something was dead */
 	struct shard_space space;
 
@@ -302,6 +305,7 @@ static inline uint64_t shard_space_kept(const struct cfs_shard *s)
 
 /* shard_space.c */
 uint64_t space_pool(const struct cfs_shard *s);
+void space_sample_state(struct cfs_shard *s); /* refreshes state_full */
 void space_sampled(struct cfs_shard *s); /* space_free was refreshed */
 void space_set_grant(struct cfs_shard *s, struct shard_sess *sess, uint64_t bytes);
 struct cfs_grant_rep space_grant(struct cfs_shard *s, struct shard_sess *sess, const struct cfs_grant_req *req);

@@ -9,9 +9,11 @@
  * every heartbeat, and to a new leader in RECLAIM. Data that is on its way counts twice, as used
  * space and as grant, so a shortage of `available` alone makes a request wait and not fail.
  */
+#include "server/meta/image.h"
 #include "server/meta/shard_i.h"
 #include "server/meta/staged.h"
 
+#include <claudefs/wire_intent.h>
 #include <linux/falloc.h>
 
 #define SHARE_MAX (128 * CFS_MIB) /* of one session's unused grant */
@@ -20,6 +22,9 @@
 #define GRANT_MAX (1ull << 43) /* of one session; keeps the sum from overflowing */
 #define REPORT_LAG_NS (1250 * CFS_NSEC_PER_MSEC) /* other servers report once a second */
 #define RECALL_NS CFS_NSEC_PER_SEC /* shares stay 0 for this long after a shortage */
+#define LIMIT_EVERY_NS (20 * CFS_NSEC_PER_MSEC)
+#define COVERED_PART 64u /* of the state's limit is left to data that clients have accepted */
+#define RANGE_BYTES_MAX (CFS_RESERVE_INODES * 8192ull) /* of state, if each is a long symlink */
 
 static uint64_t minus(uint64_t a, uint64_t b)
 {
@@ -34,6 +39,31 @@ static uint64_t set_aside(const struct cfs_shard *s)
 uint64_t space_pool(const struct cfs_shard *s)
 {
 	return s->state_full ? 0 : minus(s->space_free, set_aside(s));
+}
+
+bool cfs_shard_state_is_full(uint64_t used_bytes, uint64_t limit_bytes)
+{
+	return used_bytes >= limit_bytes - limit_bytes / COVERED_PART;
+}
+
+void space_sample_state(struct cfs_shard *s)
+{
+	struct shard_space *sp = &s->space;
+
+	if (!sp->state_ns || s->space_ns == s->now_ns ||
+	    s->now_ns - sp->state_ns >= LIMIT_EVERY_NS) {
+		sp->state_ns = s->now_ns;
+		sp->state_dir_full = !cfs_meta_room(s->p.meta);
+		sp->state_limit = s->p.state_limit ? s->p.state_limit(s->p.arg) : UINT64_MAX;
+	}
+	sp->state_used = cfs_meta_size(s->p.meta).used_bytes + s->op_bytes;
+	s->state_full =
+		sp->state_dir_full || cfs_shard_state_is_full(sp->state_used, sp->state_limit);
+}
+
+static uint64_t state_headroom(const struct cfs_shard *s)
+{
+	return s->space.state_dir_full ? 0 : minus(s->space.state_limit, s->space.state_used);
 }
 
 static void age_commits(struct cfs_shard *s)
@@ -193,7 +223,7 @@ static uint32_t admit_commit(struct cfs_shard *s, const struct shard_op *op)
 	for (commit_first(&c, op); commit_next(&c);) {
 		if (!c.item.inline_len && !c.item.n_extents)
 			continue;
-		if (s->state_full ||
+		if (!state_headroom(s) ||
 		    !(cfs_le32_to_cpu(c.item.flags) & CFS_CI_COVERED || is_reserved(s, &c)))
 			return shortage(s, op, s->space_free >= set_aside(s));
 	}
@@ -211,6 +241,8 @@ static uint32_t admit_fallocate(struct cfs_shard *s, struct shard_op *op)
 	memcpy(&req, op->body, sizeof(req));
 	if (cfs_le32_to_cpu(req.mode) & ~(uint32_t)(FALLOC_FL_KEEP_SIZE | FALLOC_FL_ZERO_RANGE))
 		return 0;
+	if (s->state_full)
+		return ENOSPC;
 	need = cfs_le64_to_cpu(req.len);
 	if (!have(s, need)) {
 		use = cfs_meta_usage(s->p.meta, cfs_le64_to_cpu(req.ino), cfs_le64_to_cpu(req.off),
@@ -244,13 +276,17 @@ uint32_t space_admit(struct cfs_shard *s, struct shard_op *op)
 	space_op_done(s, op); /* it starts again after waiting for a key */
 	shard_space(s);
 	switch (op->opcode) {
-	case CFS_OP_MKNODE:
 	case CFS_OP_RESERVE:
+		/* Intents cannot be refused. Without a range the client creates synchronously. */
+		if (state_headroom(s) < cfs_min(RANGE_BYTES_MAX, s->space.state_limit / 2))
+			return ENOSPC;
+		__attribute__((fallthrough));
+	case CFS_OP_MKNODE:
 		return s->state_full || s->space_free < set_aside(s) ? shortage(s, op, false) : 0;
 	case CFS_OP_COMMIT:
 		return cannot_stage(s, op) ? EMSGSIZE : admit_commit(s, op);
 	case CFS_OP_FALLOCATE:
-		return s->state_full ? ENOSPC : admit_fallocate(s, op);
+		return admit_fallocate(s, op);
 	case CFS_OP_LINK:
 	case CFS_OP_COPY:
 		return s->state_full ? ENOSPC : 0;

@@ -10,6 +10,7 @@
 #include "server/meta/tier_i.h"
 
 #include "base/hash.h"
+#include "server/meta/copier.h"
 #include "server/meta/image.h"
 
 #include <fcntl.h>
@@ -242,11 +243,23 @@ int cfs_ms_state_grow(struct cfs_meta *m)
 	int rc;
 
 	rd_close(m);
+	cfs_copier_interrupt(m->copier);
 	pthread_mutex_lock(&m->map_lock);
 	mdb_env_info(m->env, &info);
 	rc = mdb_env_set_mapsize(m->env, info.me_mapsize * 2);
 	pthread_mutex_unlock(&m->map_lock);
 	return cfs_ms_db_err(rc);
+}
+
+MDB_env *cfs_ms_state_exchange(struct cfs_meta *m, MDB_env *env)
+{
+	MDB_env *old = m->env;
+
+	rd_close(m);
+	m->env = env;
+	m->room_end = 0;
+	m->room_low = false;
+	return old;
 }
 
 /* ---- open, close ---------------------------------------------------------------- */
