@@ -109,7 +109,7 @@ static void lead(struct cfs_node *n)
 		return;
 	}
 	cfs_info("leading shard 0 in term %" PRIu64, n->raft_term);
-	cfs_recovery_lead(n->recovery, n->meta, n->map);
+	cfs_recovery_lead(n->recovery, n->meta, n->shard, n->map);
 	cfs_shard_become_leader(n->shard, n->raft_term);
 	if (n->tier)
 		cfs_tier_lead(n->tier, n->meta, n->shard);

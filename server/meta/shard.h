@@ -122,6 +122,11 @@ int cfs_shard_json(struct cfs_shard *s, uint64_t first_id, char *buf, size_t len
 
 /* Whether it leads, and has loaded the sessions of the state. */
 bool cfs_shard_knows_sessions(const struct cfs_shard *s);
+/*
+ * Whether a session may commit an object that it wrote before the object's group moved. Clients that report their
+ * space grant write it again instead; any other is assumed not to.
+ */
+bool cfs_shard_has_legacy_writer(const struct cfs_shard *s);
 /* Stops renewing a session's leases, and closes it when they have expired. False: there is no such session. */
 bool cfs_shard_evict(struct cfs_shard *s, uint64_t session);
 

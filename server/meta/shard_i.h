@@ -95,6 +95,7 @@ struct shard_sess {
 	uint64_t granted;	/* bytes of its space grant */
 	struct cfs_patience space_wait;
 	bool reclaimed;
+	bool follows_moves;	/* see cfs_shard_has_legacy_writer() */
 	bool leases_known;	/* it did not miss this leader's grace period */
 	bool lock_refused;	/* since its last heartbeat: somebody was, because of one of its locks */
 	bool evicting;		/* by the administrator: its heartbeats are not answered */

@@ -215,10 +215,21 @@ void sess_heartbeat(struct cfs_shard *s, struct shard_conn *c, const struct cfs_
 	c->sess->deadline_ns = s->now_ns + s->lease_ns;
 	c->sess->lock_refused = false;
 	if (grant) {
+		c->sess->follows_moves = true;
 		memcpy(&req, msg->body, sizeof(req));
 		rep.grant = space_grant(s, c->sess, &req);
 	}
 	shard_reply_hdr(s, c, &msg->hdr, 0, &rep, grant ? sizeof(rep) : sizeof(rep.beat));
+}
+
+bool cfs_shard_has_legacy_writer(const struct cfs_shard *s)
+{
+	const struct cfs_list *pos;
+
+	cfs_list_for_each(pos, &s->sess_list)
+		if (!cfs_list_entry(pos, struct shard_sess, link)->follows_moves)
+			return true;
+	return !s->ready;
 }
 
 static void fence(struct cfs_shard *s, struct shard_sess *sess, const char *why)

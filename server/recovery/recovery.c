@@ -3,6 +3,7 @@
 #include "server/recovery/recovery_i.h"
 
 #include "base/hash.h"
+#include "server/meta/shard.h"
 #include "server/store/codec.h"
 
 #include <stdlib.h>
@@ -257,11 +258,15 @@ static void start_scans(struct cfs_recovery *r)
 	}
 }
 
-/* An uncommitted object might be only on previous holders that are down. They get some time. */
+/*
+ * An uncommitted object might be only on previous holders that are down, and a clean group forgets
+ * them. A current client writes it again once it has the new map, so they only get some time. An
+ * earlier client may commit it at any time, so they stay holders for as long as there is one.
+ */
 static bool may_sweep(const struct cfs_recovery *r, const struct group *g,
 		      const struct cfs_placement *group)
 {
-	uint32_t down_slots = 0;
+	uint32_t down_slots = 0, down;
 
 	for (uint32_t i = 0; i < group->n_holders; i++) {
 		if (!group->holders[i].up && i < group->width)
@@ -269,7 +274,12 @@ static bool may_sweep(const struct cfs_recovery *r, const struct group *g,
 		if (!group->holders[i].up)
 			down_slots |= 1u << group->holders[i].slot;
 	}
-	return (uint32_t)__builtin_popcount(down_slots) <= group->width - group->data ||
+	down = (uint32_t)__builtin_popcount(down_slots);
+	if (group->pool == CFS_POOL_REPLICATED &&
+	    down >= cfs_map_write_quorum(r->map, group->pool) &&
+	    cfs_shard_has_legacy_writer(r->shard))
+		return false;
+	return down <= group->width - group->data ||
 	       recovery_now(r) > g->changed_ns + late_write_ns(r);
 }
 
@@ -446,10 +456,12 @@ bool cfs_recovery_garbage_pending(const struct cfs_recovery *r)
 
 /* ---- life cycle ---- */
 
-void cfs_recovery_lead(struct cfs_recovery *r, struct cfs_meta *meta, struct cfs_map *map)
+void cfs_recovery_lead(struct cfs_recovery *r, struct cfs_meta *meta, const struct cfs_shard *shard,
+		       struct cfs_map *map)
 {
 	CFS_ASSERT(!r->meta);
 	r->meta = meta;
+	r->shard = shard;
 	r->map = cfs_map_get(map);
 	r->term++;
 	r->sessions_ended = r->repaired = r->blocked_ns = r->n_stray_targets = 0;

@@ -24,6 +24,7 @@
 
 struct cfs_meta;
 struct cfs_recovery;
+struct cfs_shard;
 
 struct cfs_recovery_params {
 	struct cfs_clock *clock;
@@ -41,7 +42,8 @@ struct cfs_recovery *cfs_recovery_new(const struct cfs_recovery_params *p);
 void cfs_recovery_free(struct cfs_recovery *r);
 
 /* Starts from @map's dirty groups. */
-void cfs_recovery_lead(struct cfs_recovery *r, struct cfs_meta *meta, struct cfs_map *map);
+void cfs_recovery_lead(struct cfs_recovery *r, struct cfs_meta *meta, const struct cfs_shard *shard,
+		       struct cfs_map *map);
 /* This server no longer leads, or stops. Accepts NULL. */
 void cfs_recovery_resign(struct cfs_recovery *r);
 /* Every map that is applied. */

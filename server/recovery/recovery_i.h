@@ -93,6 +93,7 @@ struct sweep;
 struct cfs_recovery {
 	struct cfs_recovery_params p;
 	struct cfs_meta *meta; /* NULL: not the leader */
+	const struct cfs_shard *shard; /* valid with it */
 	struct cfs_map *map;
 	struct cfs_task task;
 	uint64_t term, versions; /* both only count up */
