@@ -271,7 +271,9 @@ static void keep_session(struct client *c)
 		c->beat_ns = 0;
 	dial(c, &c->callback, c->leader);
 	if (now() > c->beat_ns + BEAT_NS) {
-		notify(&c->callback, CFS_OP_HEARTBEAT, NULL, 0);
+		const struct cfs_grant_req grant = { 0 };
+
+		notify(&c->callback, CFS_OP_HEARTBEAT, &grant, c->legacy ? 0 : sizeof(grant));
 		c->beat_tag = c->tag;
 		c->beat_ns = now();
 	}

@@ -9,6 +9,7 @@
  *   faults.c     seeded failures; admin.c seeded administration
  *   watch.c      checks that hold at all times; settle.c those that hold at the end
  *   scenarios.c  the course of a seed, and directed tests; measure.c costs by cluster size
+ *   script.h     single requests, for the directed tests of moves.c, and for fill.c
  *   bucket.h     the S3 tier
  */
 #ifndef CFS_SELFTESTS_FLEET_FLEET_H
@@ -38,6 +39,7 @@
 #define ROTS_MAX 64u
 #define LEASE_MS 2000u
 #define OPCODES 128u
+#define CALL_BODY_MAX (64u << 10)
 
 struct server {
 	unsigned index, n_disks;
@@ -102,7 +104,7 @@ struct client {
 		reply_fn *done; /* NULL: idle */
 		struct link *link;
 		struct cfs_msg_hdr hdr;
-		uint8_t body[160];
+		uint8_t body[CALL_BODY_MAX];
 		uint32_t body_len, payload_len;
 		const uint8_t *payload;
 		uint64_t sent_ns; /* 0: to be sent */
@@ -129,6 +131,7 @@ enum workload {
 struct shape {
 	unsigned nodes, metadata, copies, racks;
 	bool uniform; /* one disk each, all of one size */
+	uint32_t disk_bytes; /* of the smallest disk; 0: 64 MiB */
 	const struct cfs_s3_policy *s3; /* NULL: no S3 tier */
 };
 
@@ -293,6 +296,15 @@ void dismiss_clients(void);
 
 /* collision.c */
 void scenario_collision(uint64_t seed);
+
+/* moves.c */
+void scenario_late_commit(uint64_t seed, unsigned copies);
+void scenario_previous_holders_down(uint64_t seed);
+void scenario_clean_and_move(uint64_t seed);
+void scenario_uncommitted_replica(uint64_t seed);
+
+/* fill.c */
+void scenario_fill(uint64_t seed);
 
 /* measure.c */
 bool measure_costs(bool report);

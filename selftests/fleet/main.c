@@ -10,15 +10,17 @@ static const char usage[] =
 	"  --seeds N    how many seeds to run with faults (1, or 0 with the last three options)\n"
 	"  --nodes N    3 to 50 nodes; by default the seed chooses\n"
 	"  --s3         with an S3 tier; from 60 seeds on, each of its steps must see a crash\n"
+	"  --operator   also fill the disks of a small cluster, in every fourth seed\n"
+	"  --fill       only fill them, in every seed\n"
 	"  --replay     run each seed twice, and compare the events\n"
 	"  --trace      print every event, and the servers' logs\n"
-	"  --directed   test the order of repairs, and that restarts cause no probes\n"
+	"  --directed   run the directed tests of recovery\n"
 	"  --costs      test that costs do not grow from 5 to 50 nodes\n"
 	"  --report     the same, and print them\n";
 
 struct options {
 	uint64_t start, seeds, nodes;
-	bool s3, replay, directed, costs, report;
+	bool s3, mistakes, fill, replay, directed, costs, report;
 };
 
 static unsigned tests, failures;
@@ -57,6 +59,33 @@ static void run_seed(uint64_t seed, const struct options *o)
 	world_end();
 }
 
+static void run_fill(uint64_t seed)
+{
+	char text[80];
+
+	scenario_fill(seed);
+	snprintf(text, sizeof(text),
+		 "seed %" PRIu64 ": filled and emptied, with %" PRIu64 " faults", seed,
+		 world->counts.faults);
+	if (world->failed)
+		printf("# to replay: fleet --trace --fill --start %" PRIu64 "\n", seed);
+	result(world_end(), text);
+}
+
+static void run_move_tests(uint64_t seed)
+{
+	scenario_late_commit(seed, 2);
+	result(world_end(), "a released client's late commit survives a move from down targets");
+	scenario_late_commit(seed, 3);
+	result(world_end(), "so does that of a degraded write");
+	scenario_previous_holders_down(seed);
+	result(world_end(), "an object on previous holders that are down is not reported missing");
+	scenario_clean_and_move(seed);
+	result(world_end(), "a group that is cleaned and moved at once leaves no stray");
+	scenario_uncommitted_replica(seed);
+	result(world_end(), "health waits for the replicas of uncommitted objects");
+}
+
 static bool parse_number(const char *text, uint64_t min, uint64_t max, uint64_t *ret)
 {
 	char *end;
@@ -76,6 +105,8 @@ static bool parse_options(int argc, char **argv, struct options *o)
 						 { "seeds", required_argument, NULL, 'n' },
 						 { "nodes", required_argument, NULL, 'N' },
 						 { "s3", no_argument, NULL, '3' },
+						 { "operator", no_argument, NULL, 'o' },
+						 { "fill", no_argument, NULL, 'f' },
 						 { "replay", no_argument, NULL, 'p' },
 						 { "trace", no_argument, NULL, 't' },
 						 { "directed", no_argument, NULL, 'd' },
@@ -95,6 +126,8 @@ static bool parse_options(int argc, char **argv, struct options *o)
 		    (c == 'N' && !parse_number(optarg, 3, NODES_MAX, &o->nodes)))
 			return false;
 		o->s3 |= c == '3';
+		o->mistakes |= c == 'o';
+		o->fill |= c == 'f';
 		o->replay |= c == 'p';
 		o->directed |= c == 'd';
 		o->costs |= c == 'c' || c == 'r';
@@ -115,8 +148,12 @@ int main(int argc, char **argv)
 	if (!o.seeds && !o.directed && !o.costs)
 		o.seeds = 1;
 	cfs_log_init("fleet", tracing ? NULL : "/dev/null", CFS_LOG_INFO);
-	for (uint64_t i = 0; i < o.seeds; i++)
-		run_seed(o.start + i, &o);
+	for (uint64_t i = 0; i < o.seeds; i++) {
+		if (!o.fill)
+			run_seed(o.start + i, &o);
+		if (o.fill || (o.mistakes && (o.start + i) % 4 == 0))
+			run_fill(o.start + i);
+	}
 	if (o.s3 && o.seeds >= 60) {
 		const char *missed = bucket_storm_missed_step();
 
@@ -131,6 +168,7 @@ int main(int argc, char **argv)
 		result(world_end(), "an election or a restart causes no probe");
 		scenario_collision(o.start);
 		result(world_end(), "a map's log entry is not taken for a client's");
+		run_move_tests(o.start);
 	}
 	if (o.costs)
 		result(measure_costs(o.report), "costs do not grow with the cluster");

@@ -29,9 +29,10 @@ void server_format(struct server *s, unsigned disk)
 
 void server_add_disk(struct server *s)
 {
+	const uint32_t least = world->shape.disk_bytes ? world->shape.disk_bytes : DISK_BYTES;
 	const unsigned disk = s->n_disks++;
 
-	s->disk_bytes[disk] = DISK_BYTES + (world->shape.uniform ? 0 : pick(3) * DISK_BYTES / 2);
+	s->disk_bytes[disk] = least + (world->shape.uniform ? 0 : pick(3) * least / 2);
 	CFS_ASSERT(!cfs_sim_disk_create(s->machine, s->disk_bytes[disk], 4096, &s->disks[disk]));
 	server_format(s, disk);
 }
