@@ -4,6 +4,8 @@
 
 #include "server/cluster/disks.h"
 #include "server/cluster/node_i.h"
+#include "server/cluster/node_s3.h"
+#include "server/cluster/revocation_notes.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -66,4 +68,7 @@ void cfs_node_notes(struct cfs_node *n, struct cfs_notes *ret)
 	ret->count = 0;
 	cfs_disks_notes(n, ret);
 	cfs_node_space_notes(n, ret);
+	cfs_node_s3_notes(n, ret);
+	cfs_destage_notes(n->destage, ret);
+	cfs_revocation_notes(n->p.creds, ret);
 }
