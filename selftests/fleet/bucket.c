@@ -5,6 +5,7 @@
 struct request {
 	struct cfs_list link;
 	struct server *server;
+	bool denied, from_clone;
 	struct cfs_bucket_req *req; /* NULL: its sender has stopped */
 	enum cfs_bucket_verb verb;
 	bool exclusive;
@@ -36,7 +37,7 @@ const struct stored *bucket_find(enum cfs_s3_kind kind, uint64_t id, uint32_t pa
 	return find(key);
 }
 
-static int erase(const char *key)
+void bucket_erase(const char *key)
 {
 	struct bucket *b = world->bucket;
 	struct stored *s = find(key);
@@ -45,31 +46,42 @@ static int erase(const char *key)
 		free(s->bytes);
 		memmove(s, s + 1, (size_t)(b->keys + --b->n_keys - s) * sizeof(*s));
 	}
-	return 0;
 }
 
-static int put(struct request *r)
+void bucket_insert(struct stored *body)
 {
 	struct bucket *b = world->bucket;
 	struct stored *s;
 
+	bucket_erase(body->key);
+	CFS_ASSERT(b->n_keys < KEYS_MAX - 1);
+	s = &b->keys[lower_bound(body->key)];
+	memmove(s + 1, s, (size_t)(b->keys + b->n_keys++ - s) * sizeof(*s));
+	*s = *body;
+	body->bytes = NULL;
+}
+
+static int put(struct request *r)
+{
+	if (world->bucket->full && strncmp(r->body.key, "probe/", 6) != 0)
+		world->bucket->refused_ns = now();
+	if (world->bucket->full)
+		return -ENOSPC;
 	if (r->exclusive && find(r->body.key))
 		return -EEXIST;
-	erase(r->body.key);
-	CFS_ASSERT(b->n_keys < KEYS_MAX - 1);
-	s = &b->keys[lower_bound(r->body.key)];
-	memmove(s + 1, s, (size_t)(b->keys + b->n_keys++ - s) * sizeof(*s));
-	*s = r->body;
-	r->body.bytes = NULL;
+	r->body.confirmed_ns = now();
+	bucket_insert(&r->body);
 	return 0;
 }
 
 static int get(struct cfs_bucket_req *req)
 {
-	const struct stored *s = find(req->key);
+	struct stored *s = find(req->key);
 
 	if (!s || req->get.offset >= s->len)
 		return s ? -ERANGE : -ENOENT;
+	if (!req->get.offset)
+		s->confirmed_ns = now();
 	world->bucket->gets++;
 	req->get.size = s->len;
 	req->get.got = cfs_min(req->get.len, s->len - req->get.offset);
@@ -109,7 +121,7 @@ static void drop(struct request *r)
 
 static void reached(const struct request *r, enum request_stage stage)
 {
-	if (r->req && world->bucket->on_stage)
+	if (r->req && !r->from_clone && world->bucket->on_stage)
 		world->bucket->on_stage(r->server, r->verb, r->body.key, stage);
 }
 
@@ -139,13 +151,17 @@ static uint64_t delay_ns(void)
 
 static int execute(struct request *r)
 {
-	trace("the bucket gets verb %u for %s from node %u", r->verb, r->body.key,
-	      r->server->index);
+	trace("the bucket gets verb %u for %s from %s %u", r->verb, r->body.key,
+	      r->from_clone ? "clone" : "node", r->server->index);
+	if (r->denied)
+		return -EACCES;
 	if (r->verb == CFS_BUCKET_PUT)
 		return put(r);
 	if (r->verb == CFS_BUCKET_DELETE)
-		return erase(r->body.key);
-	return !r->req ? 0 : r->verb == CFS_BUCKET_GET ? get(r->req) : list(r->req);
+		bucket_erase(r->body.key);
+	return !r->req || r->verb == CFS_BUCKET_DELETE ? 0 :
+	       r->verb == CFS_BUCKET_GET	       ? get(r->req) :
+							 list(r->req);
 }
 
 /* A request that fails may have taken effect. */
@@ -156,23 +172,34 @@ static void arrive(void *arg)
 	const int rc = !fails || !pick(3) ? execute(r) : 0;
 
 	if (r->req) {
-		r->req->rc = fails ? -EIO : rc;
+		r->req->rc = fails || rc == -ENOSPC ? -EIO : rc;
+		r->req->space = rc == -ENOSPC ? CFS_BUCKET_FULL : CFS_BUCKET_SPACE_UNKNOWN;
 		strcpy(r->req->why, "a simulated failure");
 	}
 	cfs_sim_at(world->sim, now() + delay_ns(), answer, r);
 	reached(r, REQUEST_DONE);
 }
 
+static bool is_clone(const struct server *s)
+{
+	return s != &world->servers[s->index];
+}
+
 static void submit(struct cfs_bucket *bucket, struct cfs_bucket_req *req)
 {
-	struct server *s = cfs_container_of(bucket, struct access, bucket)->server;
+	const struct access *access = cfs_container_of(bucket, struct access, bucket);
+	struct server *s = access->server;
 	struct request *r;
 
 	if (!cfs_sim_node_alive(s->machine))
 		return;
 	r = calloc(1, sizeof(*r));
 	CFS_ASSERT(r);
-	*r = (struct request){ .server = s, .req = req, .verb = req->verb };
+	*r = (struct request){ .server = s,
+			       .denied = access->denied,
+			       .from_clone = is_clone(s),
+			       .req = req,
+			       .verb = req->verb };
 	memcpy(r->body.key, req->key, sizeof(req->key));
 	if (req->verb == CFS_BUCKET_PUT) {
 		r->exclusive = req->put.exclusive;
@@ -206,9 +233,11 @@ static void read_stat(const struct cfs_bucket *bucket, struct cfs_bucket_stat *r
 struct cfs_bucket *bucket_for(struct server *s)
 {
 	static const struct cfs_bucket_ops ops = { submit, shut_down, read_stat };
-	struct access *access = &world->bucket->access[s->index];
+	struct access *access =
+		&(is_clone(s) ? world->bucket->clone_access : world->bucket->access)[s->index];
 
-	*access = (struct access){ { &ops }, s };
+	access->bucket.ops = &ops;
+	access->server = s;
 	return &access->bucket;
 }
 
@@ -232,5 +261,7 @@ void bucket_free(struct bucket *b)
 		drop(cfs_list_entry(pos, struct request, link));
 	for (unsigned i = 0; i < b->n_keys; i++)
 		free(b->keys[i].bytes);
+	key_set_clear(&b->snapshot);
+	key_set_clear(&b->removed);
 	free(b);
 }

@@ -9,6 +9,11 @@
 #include <unistd.h>
 
 #define ANY_TAIL_BLOB UINT64_MAX
+/* An audit every 30 s and 0.1 s for each blob, and time for slow and failed requests. */
+#define HEALTH_STALE_NS (45 * SECOND + world->bucket->n_keys * (100 * MS))
+
+static char fault[160];
+#define FAULT(...) (snprintf(fault, sizeof(fault), __VA_ARGS__), fault)
 
 static bool has_bytes(const struct stored *blob, uint32_t offset, const struct object *o)
 {
@@ -102,7 +107,7 @@ static void read_point(struct point_needs *needs, uint64_t id)
 	struct image image = { .needs = needs };
 
 	if (!m || cfs_manifest_check(m, stored->len, id)) {
-		fail("recovery point %" PRIx64 " has no manifest", id);
+		fail("recovery point %" PRIx64 " has a corrupt manifest", id);
 		return;
 	}
 	memset(needs, 0, sizeof(*needs));
@@ -121,20 +126,22 @@ static void read_point(struct point_needs *needs, uint64_t id)
 	world->bucket->points_checked++;
 }
 
-static void check_point(struct point_needs *needs, uint64_t id)
+static const char *point_fault(struct point_needs *needs, uint64_t id)
 {
+	if (!bucket_find(CFS_S3_MANIFEST, id, 0) || !bucket_find(CFS_S3_STATE, id, 0))
+		return FAULT("recovery point %" PRIx64 " has been deleted", id);
 	if (needs->id != id)
 		read_point(needs, id);
-	if (!bucket_find(CFS_S3_MANIFEST, id, 0) || !bucket_find(CFS_S3_STATE, id, 0))
-		fail("recovery point %" PRIx64 " has been deleted", id);
 	for_each_object(o)
 	{
 		const uint64_t blob = needs->blobs[o - world->objects];
 
 		if (blob == ANY_TAIL_BLOB ? !tail_has(needs, o) :
 					    blob && !bucket_find(CFS_S3_BLOB, blob, 0))
-			fail("recovery point %" PRIx64 " lacks " OID_FORMAT, id, OID_ARGS(o->oid));
+			return FAULT("recovery point %" PRIx64 " lacks " OID_FORMAT, id,
+				     OID_ARGS(o->oid));
 	}
+	return NULL;
 }
 
 /* ---- the state ---- */
@@ -165,16 +172,57 @@ static void check_object(struct cfs_meta *meta, struct object *o)
 		return;
 	o->evicted = cfs_is_evicted(where.residence);
 	blob = where.blob ? bucket_find(CFS_S3_BLOB, where.blob, 0) : NULL;
-	if ((where.blob || o->blob || o->evicted) &&
-	    (!blob || (o->blob != where.blob && !has_bytes(blob, where.offset, o))))
+	if (!blob && bucket_was_removed(where.blob)) {
+		if (o->evicted && !world->bucket->doomed[o - world->objects])
+			fail(OID_FORMAT " is evicted, but blob %" PRIx64 " is gone",
+			     OID_ARGS(o->oid), where.blob);
+	} else if ((where.blob || o->blob || o->evicted) &&
+		   (!blob || (o->blob != where.blob && !has_bytes(blob, where.offset, o))))
 		fail("blob %" PRIx64 " lacks " OID_FORMAT, where.blob, OID_ARGS(o->oid));
 	o->blob = where.blob;
+}
+
+static const char *missing_key(const struct cfs_tier_state *state)
+{
+	for_each_object(o)
+	{
+		if (o->state == OBJECT_LIVE && o->blob && !bucket_find(CFS_S3_BLOB, o->blob, 0))
+			return FAULT("blob %" PRIx64 " is missing", o->blob);
+	}
+	return state->points[0].id ? point_fault(world->bucket->points, state->points[0].id) : NULL;
+}
+
+static const char *unfitness(const struct cfs_tier_state *state)
+{
+	const struct bucket *b = world->bucket;
+
+	for (unsigned i = 0; i < world->shape.metadata; i++)
+		if (b->access[i].denied)
+			return FAULT("node %u cannot use the bucket", i);
+	if (b->full && now() < b->refused_ns + 10 * SECOND)
+		return "the bucket refuses uploads";
+	return b->tampered ? missing_key(state) : NULL;
+}
+
+static void check_health(const struct cfs_tier_state *state)
+{
+	const char *why = unfitness(state);
+	struct bucket *b = world->bucket;
+
+	if (!why || !b->unfit_ns)
+		b->unfit_ns = why ? now() : 0;
+	for_each_server(s)
+	{
+		if (why && now() > b->unfit_ns + HEALTH_STALE_NS && says_healthy(s))
+			fail("node %u reports healthy, but %s", s->index, why);
+	}
 }
 
 void bucket_watch(void)
 {
 	struct cfs_meta *meta = world->bucket ? newest_state() : NULL;
 	const struct cfs_tier_state *state = meta ? cfs_meta_tier(meta) : NULL;
+	struct bucket *b = world->bucket;
 
 	if (!meta)
 		return;
@@ -183,11 +231,21 @@ void bucket_watch(void)
 		if (o->state != OBJECT_DEAD)
 			check_object(meta, o);
 	}
-	if (state->blobs[CFS_BLOBS_DAMAGED])
+	if (state->blobs[CFS_BLOBS_DAMAGED] && !b->removed.count)
 		fail("a blob is taken for damaged");
-	for (unsigned i = 0; i < CFS_RECOVERY_POINTS; i++)
-		if (state->points[i].id)
-			check_point(&world->bucket->points[i], state->points[i].id);
+	for (unsigned i = 0; i < CFS_RECOVERY_POINTS && !b->tampered; i++)
+		if (state->points[i].id && state->points[i].id >= b->excused_point &&
+		    point_fault(&b->points[i], state->points[i].id))
+			fail("%s", fault);
+	check_health(state);
+}
+
+const char *bucket_missing_key(void)
+{
+	struct cfs_meta *meta = newest_state();
+
+	bucket_watch();
+	return meta ? missing_key(cfs_meta_tier(meta)) : NULL;
 }
 
 static void on_finding(void *arg, const char *finding)

@@ -156,6 +156,18 @@ static bool is_tidy(void)
 	return !obstacle;
 }
 
+void bucket_finish(void)
+{
+	faults_end();
+	run_for(3 * SECOND);
+	dismiss_clients();
+	settle(false);
+	if (!run_until(is_tidy, SETTLE_NS))
+		fail("the tier does not settle: %s", obstacle);
+	settle(true);
+	verify_stored_bytes();
+}
+
 /* Odd seeds leave out the other faults, which would take most of the redundancy. */
 void scenario_bucket_storm(uint64_t seed, unsigned nodes)
 {
@@ -184,26 +196,21 @@ void scenario_bucket_storm(uint64_t seed, unsigned nodes)
 	faults_start(seed % 2 == 0);
 	disturb(NULL);
 	run_for(60 * SECOND);
-	faults_end();
-	run_for(3 * SECOND);
-	dismiss_clients();
-	settle(false);
-	if (!run_until(is_tidy, SETTLE_NS))
-		fail("the tier does not settle: %s", obstacle);
-	settle(true);
-	verify_stored_bytes();
+	bucket_finish();
 	if (!world->bucket->gets || (!tiered && !world->bucket->points_checked))
 		fail("the tier was hardly used");
 }
 
 const char *bucket_storm_summary(void)
 {
-	static char text[128];
+	static char text[160];
 
 	snprintf(text, sizeof(text),
-		 ", %s mode, %" PRIu64 " GETs, %" PRIu64 " recovery points read, %u aimed crashes",
+		 ", %s mode, %" PRIu64 " GETs, %" PRIu64
+		 " recovery points read, %u aimed crashes, %u clones led, %u take-overs",
 		 cfs_s3_mode_name(world->bucket->policy.mode), world->bucket->gets,
-		 world->bucket->points_checked, aim.hits);
+		 world->bucket->points_checked, aim.hits, world->bucket->clones_led,
+		 world->bucket->take_overs);
 	return text;
 }
 

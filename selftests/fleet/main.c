@@ -11,6 +11,7 @@ static const char usage[] =
 	"  --nodes N    3 to 50 nodes; by default the seed chooses\n"
 	"  --s3         with an S3 tier; from 60 seeds on, each of its steps must see a crash\n"
 	"  --operator   also fill the disks of a small cluster, in every fourth seed\n"
+	"               with --s3: clone the cluster, and damage, roll back and fill its bucket\n"
 	"  --fill       only fill them, in every seed\n"
 	"  --replay     run each seed twice, and compare the events\n"
 	"  --trace      print every event, and the servers' logs\n"
@@ -34,7 +35,9 @@ static void result(bool ok, const char *text)
 
 static void run_seed(uint64_t seed, const struct options *o)
 {
-	void (*const storm)(uint64_t, unsigned) = o->s3 ? scenario_bucket_storm : scenario_storm;
+	void (*const storm)(uint64_t, unsigned) = !o->s3      ? scenario_storm :
+						  o->mistakes ? scenario_bucket_operator :
+								scenario_bucket_storm;
 	char text[384];
 	uint64_t hash;
 
@@ -50,7 +53,10 @@ static void run_seed(uint64_t seed, const struct options *o)
 		 world->counts.requests[CFS_OP_OBJ_PULL], o->s3 ? bucket_storm_summary() : "");
 	if (world->failed)
 		printf("# to replay: fleet --trace --start %" PRIu64 " --nodes %u%s\n", seed,
-		       world->shape.nodes, o->s3 ? " --s3" : "");
+		       world->shape.nodes,
+		       !o->s3	   ? "" :
+		       o->mistakes ? " --s3 --operator" :
+				     " --s3");
 	result(world_end(), text);
 	if (!o->replay)
 		return;
@@ -154,7 +160,7 @@ int main(int argc, char **argv)
 		if (o.fill || (o.mistakes && (o.start + i) % 4 == 0))
 			run_fill(o.start + i);
 	}
-	if (o.s3 && o.seeds >= 60) {
+	if (o.s3 && !o.mistakes && o.seeds >= 60) {
 		const char *missed = bucket_storm_missed_step();
 
 		if (missed)
