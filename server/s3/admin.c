@@ -34,7 +34,7 @@ static json_t *flush(struct cfs_tier *t, const struct cfs_s3_req *req)
 	return json_pack("{s:I, s:I, s:b, s:I, s:I}", "ticket", (json_int_t)ticket, "index",
 			 (json_int_t)index, "done",
 			 covered && cfs_tier_first_local(t) >= ticket && is_checked(t) &&
-				 cfs_fence_is_current(t),
+				 cfs_fence_is_current(t) && cfs_claim_is_fresh(t),
 			 "pending_bytes", (json_int_t)s->residences[CFS_LOCAL].bytes,
 			 "damaged_blobs", (json_int_t)s->blobs[CFS_BLOBS_DAMAGED]);
 }

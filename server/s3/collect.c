@@ -148,11 +148,17 @@ static void start_kind(struct collector *c, enum cfs_s3_kind kind)
 	c->expected_below = cfs_upload_first_open(c->job.tier);
 }
 
+/* Another history may have repacked live data, so an unknown key may have the last copy. */
+static bool lacks_blobs(const struct cfs_tier *t)
+{
+	return tier_state(t)->blobs[CFS_BLOBS_DAMAGED];
+}
+
 static bool quarantine_is_over(const struct collector *c)
 {
 	const struct cfs_tier *t = c->job.tier;
 
-	return c->quarantine.since_ns && may_delete(t) &&
+	return c->quarantine.since_ns && may_delete(t) && !lacks_blobs(t) &&
 	       !tier_within(t, c->quarantine.since_ns, TIER_QUARANTINE_NS);
 }
 
@@ -263,7 +269,7 @@ static bool point_is_garbage(struct collector *c, uint64_t id, uint64_t size)
 			return false;
 	/* A displaced writer may still object to the loss of a point that is not superseded. */
 	if (id > t->term.base.point && id < t->term.first_id &&
-	    tier_now(t) < t->term.delete_after_ns)
+	    (tier_now(t) < t->term.delete_after_ns || lacks_blobs(t)))
 		return false;
 	return id != t->term.open_point && id >> CFS_TIER_EPOCH_SHIFT <= tier_state(t)->epoch &&
 	       may_delete(t);

@@ -211,17 +211,15 @@ static void stale_deleted(struct fence *f)
 static void stop_writing(struct fence *f)
 {
 	struct cfs_tier *t = f->job.tier;
-	char why[sizeof(t->term.fenced)];
+	const bool is_news = !t->term.fenced[0];
 
-	snprintf(
-		why, sizeof(why),
-		"this metadata is not the newest for the bucket (%s), so uploads and deletions "
-		"have stopped: if this server is a clone, remove its [s3] section or shut it down; "
-		"after a rollback of the server or the bucket, see claudefs s3 take-over",
-		f->comparison.foreign);
-	if (!t->term.fenced[0])
-		cfs_err("S3: %s", why);
-	memcpy(t->term.fenced, why, sizeof(why));
+	snprintf(t->term.fenced, sizeof(t->term.fenced),
+		 "this metadata is not the newest for the bucket (%s), so uploads and deletions "
+		 "have stopped: if this server is a clone, shut it down; "
+		 "after a rollback of the server or the bucket, see claudefs s3 take-over",
+		 f->comparison.foreign);
+	if (is_news)
+		cfs_err("S3: %s", t->term.fenced);
 	f->must_contest |= f->stored.writer && !f->comparison.saw_conflict;
 	f->stored.writer = 0;
 	f->n_stale = 0;

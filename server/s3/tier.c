@@ -5,7 +5,7 @@
 #include "server/meta/objects.h"
 
 #define STEP_NS (250 * CFS_NSEC_PER_MSEC)
-#define FULL_NS (15 * TIER_SECOND) /* for which one refusal shows that the bucket is full */
+#define FAILURE_NS (15 * TIER_SECOND) /* for which a failure counts if no request follows it */
 #define MAYBE_FULL_NS (30 * TIER_SECOND) /* of internal errors, which then mean the same */
 #define RETRY_MS 3000u /* short, so that an outage shows; the jobs repeat their requests */
 
@@ -119,6 +119,7 @@ static void note_failure(const struct cfs_tier *t, struct tier_failure *failure,
 	if (!cfs_tier_failure(t))
 		cfs_warn("S3: %s", req->why);
 	failure->since_ns = failure->since_ns ? failure->since_ns : tier_now(t);
+	failure->last_ns = tier_now(t);
 	memcpy(failure->why, req->why, sizeof(failure->why));
 }
 
@@ -144,21 +145,44 @@ static void note_space(struct cfs_tier *t, const struct tier_call *call)
 	if (call->full) {
 		term->full_bytes = cfs_max(term->full.since_ns ? term->full_bytes : 0,
 					   (uint64_t)call->body.iov_len);
-		term->full_seen_ns = tier_now(t);
 		note_failure(t, &term->full, &call->req);
 	} else if (!call->req.rc && call->body.iov_len >= term->full_bytes) {
 		term->full.since_ns = 0;
 	}
 }
 
+static struct tier_failure *failure_of(const struct tier_call *call)
+{
+	struct tier_term *term = &call->tier->term;
+
+	return call->for_token ? &term->token_failure : &term->failures[call->req.verb];
+}
+
+static void expire_failure(const struct cfs_tier *t, struct tier_failure *failure)
+{
+	if (!failure->pending && !tier_within(t, failure->last_ns, FAILURE_NS))
+		failure->since_ns = 0;
+}
+
+/* Jobs repeat a request within seconds, unless they no longer need it. */
+static void expire_failures(struct cfs_tier *t)
+{
+	struct tier_term *term = &t->term;
+
+	for (enum cfs_bucket_verb verb = 0; verb < CFS_BUCKET_VERBS; verb++)
+		expire_failure(t, &term->failures[verb]);
+	expire_failure(t, &term->token_failure);
+	expire_failure(t, &term->full);
+}
+
 static void call_done(struct cfs_bucket_req *req)
 {
 	struct tier_call *call = cfs_container_of(req, struct tier_call, req);
 	struct cfs_tier *t = call->tier;
-	struct tier_failure *failure =
-		call->for_token ? &t->term.token_failure : &t->term.failures[req->verb];
+	struct tier_failure *failure = failure_of(call);
 	const bool was_failing = cfs_tier_failure(t);
 
+	failure->pending--;
 	call->full = shows_full(t, req, failure);
 	if (req->verb == CFS_BUCKET_PUT)
 		note_space(t, call);
@@ -179,6 +203,7 @@ void cfs_tier_call(struct cfs_tier *t, struct tier_call *call)
 {
 	call->tier = t;
 	call->busy = true;
+	failure_of(call)->pending++;
 	call->req.retry_ms = RETRY_MS;
 	call->req.reply_to = t->p.clock;
 	call->req.done = call_done;
@@ -358,8 +383,7 @@ static void step(struct cfs_timer *timer)
 			end_term(t);
 		return;
 	}
-	if (!tier_within(t, t->term.full_seen_ns, FULL_NS))
-		t->term.full.since_ns = 0;
+	expire_failures(t);
 	cfs_claim_job.step(t->jobs[TIER_CLAIM]);
 	if (!start_term(t))
 		return;

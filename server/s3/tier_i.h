@@ -92,9 +92,11 @@ struct cfs_tier {
 		char fenced[TIER_WHY_MAX]; /* why this state is not the current one */
 		struct tier_failure {
 			uint64_t since_ns; /* 0: the last request of this verb succeeded */
+			uint64_t last_ns;
+			unsigned pending; /* requests */
 			char why[CFS_BUCKET_WHY_MAX];
 		} failures[CFS_BUCKET_VERBS], token_failure, full;
-		uint64_t full_seen_ns, full_bytes; /* the last PUT that did not fit; the largest */
+		uint64_t full_bytes; /* the largest PUT that did not fit */
 		uint64_t audits_wanted, audits_done; /* listings of all keys */
 		uint64_t audited_ns; /* 0: none has ended in this term */
 		struct cfs_tier_usage quarantined, unproven; /* unknown blobs; those that stay */

@@ -15,6 +15,7 @@
 #define FULL_PAUSE_NS (5 * TIER_SECOND) /* in which a smaller, repacked blob gets its turn */
 #define REPACK_PAUSE_NS TIER_SECOND
 #define SALVAGE_PAUSE_NS (600 * TIER_SECOND)
+#define SALVAGE_RETRY_NS (5 * TIER_SECOND) /* if the store has failed meanwhile */
 #define IDLE_NS (5 * TIER_SECOND) /* after which a slot's buffer is freed */
 
 enum slot_phase { SLOT_FREE, SLOT_PACKING, SLOT_PACKED, SLOT_STORING, SLOT_PAUSED, SLOT_LOGGING };
@@ -317,6 +318,8 @@ static void note_unreadable(struct slot *s, const struct cfs_pack_item *item,
 		return;
 	if (item->result == CFS_PACK_BAD_BLOB)
 		cfs_tier_bad_blob(t, now.blob);
+	else if (s->salvages)
+		s->uploader->salvage_after_ns = tier_now(t) + SALVAGE_RETRY_NS;
 	if (now.residence != CFS_LOCAL)
 		return;
 	t->counters.unreadable_objects++;
@@ -481,7 +484,7 @@ static void step(struct tier_job *job)
 	if (new_data_is_due(u, &load))
 		plan_new_data(s);
 	s->repacks = !s->pack.count;
-	if (s->repacks && !load.repacking && !cfs_tier_outage(t)) {
+	if (s->repacks && !load.repacking && !t->term.failures[CFS_BUCKET_GET].since_ns) {
 		const bool salvage = salvage_is_due(u);
 
 		if (salvage || tier_now(t) >= u->repack_after_ns)
