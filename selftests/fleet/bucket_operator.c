@@ -150,6 +150,8 @@ static void start_fresh_clone(void)
 		return;
 	clone_create();
 	run_clone(false);
+	clone_destroy();
+	run_for(20 * SECOND); /* the original has yet to see its token */
 }
 
 /* Clients pause, because some files are unreadable until their blobs are put back. */

@@ -5,6 +5,7 @@
 #include "server/s3/blob.h"
 #include "server/s3/manifest.h"
 #include "server/s3/names.h"
+#include "server/s3/token.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -51,6 +52,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	memcpy(key, data, cfs_min(size, sizeof(key) - 1));
 	for (enum cfs_s3_kind kind = 0; kind < CFS_S3_KINDS; kind++)
 		(void)cfs_s3_key_id(key, kind);
+	(void)cfs_s3_token_parse(key, &(struct cfs_s3_token){ 0 });
 	(void)cfs_s3_owner_is(data, size, head.cluster, why);
 	try_blob(data, size, cfs_le64_to_cpu(head.id));
 	try_manifest(copy, size);

@@ -5,6 +5,7 @@
 #include "server/s3/blob.h"
 #include "server/s3/manifest.h"
 #include "server/s3/names.h"
+#include "server/s3/token.h"
 
 #include <errno.h>
 #include <setjmp.h>
@@ -147,12 +148,38 @@ static void test_names(void **unused)
 	assert_string_equal(owner, "00010203-0405-0607-0809-0a0b0c0d0e0f\n");
 }
 
+static void test_token(void **unused)
+{
+	static const char golden[] = "fence/0000000200000003-0000000000000004-0000000200000005-"
+				     "0000000200000006-00000001-d9c908eb-w";
+	struct cfs_s3_token token = {
+		ID, 4, ID + 2, ID + 3, 1, cfs_s3_token_cluster(cluster), false
+	};
+	char key[CFS_BUCKET_KEY_MAX];
+
+	(void)unused;
+	cfs_s3_token_key(key, &token);
+	assert_string_equal(key, golden);
+	key[sizeof(golden) - 2] = 'c';
+	assert_true(cfs_s3_token_parse(key, &token));
+	assert_true(token.conflict && token.writer == ID && token.index == 4);
+	assert_true(token.blob == ID + 2 && token.point == ID + 3 && token.first_epoch == 1);
+	for (size_t i = 0; i < sizeof(golden) - 1; i++) {
+		memcpy(key, golden, sizeof(golden));
+		key[i] = 'x';
+		assert_false(cfs_s3_token_parse(key, &token));
+		key[i] = 0;
+		assert_false(cfs_s3_token_parse(key, &token));
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = { cmocka_unit_test(test_blob),
 					    cmocka_unit_test(test_blocks),
 					    cmocka_unit_test(test_manifest),
-					    cmocka_unit_test(test_names) };
+					    cmocka_unit_test(test_names),
+					    cmocka_unit_test(test_token) };
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

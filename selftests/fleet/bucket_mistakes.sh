@@ -1,0 +1,18 @@
+#!/bin/bash
+# The fleet simulator's operator makes mistakes with the bucket. The gate has seeds that begin with
+# an old clone and with a wipe; the long lane has new ones.
+# lane: gate,long
+# timeout: 900
+# parallel: yes
+# shellcheck source=selftests/lib/tap.sh
+. "$T_TOP/selftests/lib/tap.sh"
+
+simulate() { tap_from "$T_PROGS/../fleet/fleet" --s3 --operator "$@"; }
+if in_gate; then
+	simulate --start 3
+	simulate --start 14
+else
+	simulate --start "$T_SEED" --seeds "$(long 35 300)"
+	simulate --start "$T_SEED" --seeds 2 --replay
+fi
+done_testing

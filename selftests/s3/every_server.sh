@@ -1,0 +1,63 @@
+#!/bin/bash
+# One server has an outdated key: health names it, and evicted files are read through the others.
+# lane: long
+# parallel: yes
+# timeout: 900
+# net: host
+. "$T_TOP/selftests/lib/tap.sh"
+. "$T_TOP/selftests/lib/cluster.sh"
+. "$T_TOP/selftests/lib/s3.sh"
+. "$T_TOP/selftests/lib/tier.sh"
+. "$T_TOP/selftests/lib/servers.sh"
+
+SERVER_SIZE=256M SERVER_LINES="lease_ms = 2000"
+servers_begin
+tier_store
+set_key() { # SERVER SECRET
+	printf '[default]\naws_access_key_id = %s\naws_secret_access_key = %s\n' \
+		"$AWS_ACCESS_KEY_ID" "$2" >key
+	mv key "key$1"
+}
+servers_three
+servers_stop
+for i in 1 2 3; do
+	set_key $i "$AWS_SECRET_ACCESS_KEY"
+	tier_configure "$i.conf" "credentials_file = $T_DIR/key$i"
+	server_start $i
+done
+cluster_mount a
+# The inode number selects the server that reads, so it takes several files to involve each.
+verify_all() {
+	local i
+	for i in {1..16}; do tier_verify "a/file$i" 1 || return; done
+}
+for i in {1..16}; do tier_write "a/file$i" 1; done
+
+for i in 1 2 3; do
+	tier_expect_health "the cluster is healthy" "health +healthy"
+	try "the files are evicted" tier evict a
+	set_key $i outdated
+	tier_expect_health "health reports the key of server $i" \
+		"degraded.*(127.0.0.1:951$i.*cannot use S3|S3 is unavailable): the secret key is wrong"
+	tier_remount a
+	try "every file is readable" verify_all
+	tier_remount a
+	try "also when it is worth promoting" verify_all
+	set_key $i "$AWS_SECRET_ACCESS_KEY"
+done
+
+tier_expect_health "the cluster is healthy" "health +healthy"
+follower=$(($(servers_leader) % 3 + 1))
+s3_fault hang key=owner
+servers_stop $follower
+server_start $follower
+tier_expect_health "access that is not verified is reported" "127.0.0.1:951$follower.*S3 is not verified"
+s3_fault_clear
+s3_fault error verb=PUT key=probe/ status=403 code=AccessDenied
+tier_expect_health "so is a follower that could not upload" "degraded.*cannot use S3.*lack permission"
+s3_fault_clear
+tier_expect_health "until it can" "health +healthy"
+cluster_umount a
+servers_stop
+cluster_end
+done_testing
