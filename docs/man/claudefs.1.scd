@@ -41,6 +41,7 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 *claudefs* cert ls [--json] _CA_++
 *claudefs* s3 status|flush [--json] [--tls _DIR_] [_HOST:PORT_ | _MOUNTPOINT_]++
 *claudefs* s3 where|evict|pin|unpin [--json] [--tls _DIR_] _PATH_...++
+*claudefs* s3 take-over [--force] [--json] [--tls _DIR_] [_HOST:PORT_ | _MOUNTPOINT_]++
 *claudefs* s3 restore --config _FILE_ [--list] [--point _ID_] [--size _SIZE_] [--force] [--json] [--take-over]++
 *claudefs* nfs export [--read-only] [--no-root-squash] [--security-label] [--json] _DIR_ _CLIENT_...++
 *claudefs* nfs unexport [--json] _DIR_++
@@ -213,13 +214,21 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 *s3 status* | *flush*
 	*status* shows the S3 tier of a cluster (default 127.0.0.1:9510): the upload backlog, where
 	the data is, the blobs, errors, and the age of the recovery point. *flush* uploads all data
-	and, in cache mode, makes a recovery point. Given a mount, it syncs that first.
+	and, in cache mode, makes a recovery point. Given a mount, it syncs that first. It
+	uploads again what the bucket has lost, and exits 1 if that data is not on flash.
 
 *s3 where* | *evict* | *pin* | *unpin* _PATH_...
 	*where* shows how much of these files and trees is on flash, and in S3. *evict* moves them
 	off flash, except for what is pinned. *pin* brings them to flash and keeps them there; new
 	files inherit the pin of their directory. *unpin* lets them be evicted again. Like *flush*,
-	these wait until the work is done, and give up after 120 s without progress.
+	these wait until the work is done, and give up after 120 s without progress. They check
+	each blob in the bucket, and exit 1 if data is only in a missing or corrupt one.
+
+*s3 take-over*
+	Resumes uploads and deletions after the cluster has found that its metadata is not the newest
+	for the bucket, or that its prefix is empty. The cluster fences all other copies of itself,
+	uploads again what is missing and still on flash, and deletes the blobs that it does not
+	know. Without *--force*, it changes nothing and exits 1.
 
 *s3 restore*
 	Rebuilds the file system from the newest recovery point in its bucket, as a single server

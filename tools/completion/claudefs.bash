@@ -60,7 +60,7 @@ _claudefs()
 	layout) _claudefs_words "$cur" 'get set --json --help'; return ;;
 	node) [[ $cur = -* ]] || { _claudefs_words "$cur" 'ls add drain remove ok-to-stop'; return; } ;;
 	target) [[ $cur = -* ]] || { _claudefs_words "$cur" 'ls add drain remove weight'; return; } ;;
-	s3) [[ $cur = -* ]] || { _claudefs_words "$cur" 'status flush where evict pin unpin restore'; return; } ;;
+	s3) [[ $cur = -* ]] || { _claudefs_words "$cur" 'status flush where evict pin unpin take-over restore'; return; } ;;
 	nfs) [[ $cur = -* ]] || { _claudefs_words "$cur" 'export unexport ls'; return; } ;;
 	client) [[ $verb != client || $cur = -* ]] || { _claudefs_words "$cur" 'ls evict'; return; } ;;
 	enable) _claudefs_words "$cur" 'erasure'; return ;;
