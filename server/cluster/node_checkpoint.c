@@ -42,6 +42,7 @@ static void ckpt_taken(void *arg, int err, const struct cfs_ckpt_manifest *m)
 {
 	struct cfs_node *n = arg;
 
+	n->space.outgrown = err == -ENOSPC && !n->state_full;
 	cfs_raft_log_checkpoint_done(n->raft, err, m, m ? sizeof(*m) : 0);
 }
 
@@ -91,6 +92,7 @@ void cfs_node_on_checkpointed(void *arg)
 	struct cfs_node *n = arg;
 
 	n->space.unfetched_bytes = 0;
+	n->space.outgrown = false;
 	if (!cfs_node_manifest(n, &m))
 		cfs_ckpt_keep(n->ckpt, &m);
 	cfs_node_pace_checkpoints(n);

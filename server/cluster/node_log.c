@@ -258,7 +258,7 @@ static uint64_t state_limit(void *arg)
 {
 	const struct cfs_node *n = arg;
 
-	return cfs_raft_log_state_limit(n->raft);
+	return cfs_node_space_limit(n);
 }
 
 static void proposed(void *arg, uint16_t opcode, uint32_t status)

@@ -4,6 +4,7 @@
 
 #include "server/cluster/node_i.h"
 #include "server/cluster/notes.h"
+#include "server/cluster/raft_space.h"
 #include "server/meta/image.h"
 
 #include <inttypes.h>
@@ -11,6 +12,7 @@
 
 #define SAMPLE_NS (100 * CFS_NSEC_PER_MSEC)
 #define SAMPLE_BYTES (256ULL << 10) /* so much growth is sampled at once */
+#define IDLE_NS CFS_NSEC_PER_SEC
 #define SHRINK_PAUSE_NS (2 * CFS_NSEC_PER_SEC)
 #define SHRINK_FILE_PAUSE_NS (5 * CFS_NSEC_PER_SEC) /* a workload may want the pages again */
 /* Beyond the used pages, an image may have this part of the state's limit, within these bounds. */
@@ -25,6 +27,7 @@
 /* File data leaves this part of the state's size free, so that it does not stop the metadata. */
 #define GROWTH_PART 4U
 #define NOTICE_PART 64U
+#define IDLE_JOURNAL_PART 64U /* of the target */
 
 static uint64_t minus(uint64_t a, uint64_t b)
 {
@@ -64,6 +67,59 @@ static void set_interval(struct cfs_node *n, const struct cfs_store_meta_space *
 					      cfs_max(spare, store->segment_bytes)));
 }
 
+static unsigned find_voters(const struct cfs_node *n,
+			    struct cfs_raft_peer ret[CFS_RAFT_SERVERS_MAX])
+{
+	uint64_t index;
+	const unsigned members = cfs_raft_log_members(n->raft, ret, &index);
+	unsigned voters = 0;
+
+	for (unsigned i = 0; i < members; i++)
+		if (ret[i].role == CFS_RAFT_VOTER)
+			ret[voters++] = ret[i];
+	return voters;
+}
+
+/* Whether a majority of the voters is up, and has applied more than this node's journal has. */
+static bool is_dispensable(const struct cfs_node *n)
+{
+	const struct cfs_roster *roster = &n->membership->roster;
+	struct cfs_raft_peer voters[CFS_RAFT_SERVERS_MAX];
+	const unsigned count = find_voters(n, voters);
+	unsigned ahead = 0;
+
+	for (unsigned i = 0; i < count; i++) {
+		const struct cfs_roster_entry *e = cfs_roster_find(roster, voters[i].address);
+
+		ahead += e && strcmp(voters[i].address, n->advertise) != 0 &&
+			 cfs_roster_node_live(roster, e) == CFS_LIVE_UP &&
+			 cfs_le64_to_cpu(e->report.head.applied) > cfs_raft_log_stored(n->raft);
+	}
+	return ahead > count / 2;
+}
+
+/* A voter that is down must be able to catch up, so the size of its target in the map stands in. */
+static uint64_t assumed_limit(const struct cfs_node *n)
+{
+	struct cfs_raft_peer voters[CFS_RAFT_SERVERS_MAX];
+	const unsigned count = n->raft_leads && n->map ? find_voters(n, voters) : 0;
+	uint64_t limit = UINT64_MAX;
+
+	for (unsigned i = 0; i < count; i++) {
+		const struct cfs_target *t = cfs_map_target(n->map, (uint32_t)voters[i].id - 1);
+
+		if (t && t->weight && !t->fixed_weight &&
+		    !cfs_raft_log_knows_limit(n->raft, voters[i].id))
+			limit = cfs_min(limit, state_limit(0, t->weight * CFS_MIB));
+	}
+	return limit;
+}
+
+uint64_t cfs_node_space_limit(const struct cfs_node *n)
+{
+	return cfs_min(cfs_raft_log_state_limit(n->raft), n->space.assumed_bytes);
+}
+
 void cfs_node_space_update(struct cfs_node *n)
 {
 	struct cfs_store *target = n->journal_target.store;
@@ -86,6 +142,12 @@ void cfs_node_space_update(struct cfs_node *n)
 	sp->exhausted = cfs_shard_state_is_full(sp->needed_bytes + sp->needed_bytes / NOTICE_PART,
 						sp->limit_bytes);
 	cfs_raft_log_set_state_limit(n->raft, sp->limit_bytes);
+	if (sp->outgrown && is_dispensable(n))
+		cfs_raft_log_set_starved(n->raft);
+	sp->assumed_bytes = assumed_limit(n);
+	sp->journal_is_large =
+		minus(store.journal_bytes, store.segment_bytes) >
+		cfs_max(stat.total_bytes / IDLE_JOURNAL_PART, sp->used_bytes / SLACK_PART);
 	set_interval(n, &store, stat.free_bytes);
 	if (stat.free_bytes < store.journal_bytes)
 		cfs_journal_trim(n->journal);
@@ -95,7 +157,7 @@ void cfs_node_space_update(struct cfs_node *n)
 static bool is_bloated(const struct cfs_node *n, uint64_t bytes)
 {
 	const uint64_t used = cfs_meta_size(n->meta).used_bytes;
-	const uint64_t limit = cfs_raft_log_state_limit(n->raft);
+	const uint64_t limit = cfs_node_space_limit(n);
 
 	if (bytes <= used + used / SLACK_PART / 2 + FREE_PAGES_MIN_BYTES)
 		return false;
@@ -109,6 +171,20 @@ bool cfs_node_space_wants_compact(const struct cfs_node *n)
 	       is_bloated(n, cfs_meta_size(n->meta).file_bytes);
 }
 
+static bool checkpoint_would_help(struct cfs_node *n, bool idle)
+{
+	const struct cfs_node_space *sp = &n->space;
+
+	if (cfs_raft_log_owes_checkpoint(n->raft) && sp->used_bytes < cfs_node_space_limit(n))
+		return true;
+	if (idle && sp->journal_is_large) {
+		cfs_journal_trim(n->journal);
+		if (cfs_journal_bytes(n->journal))
+			return true;
+	}
+	return cfs_clock_boot_ns(n->p.clock) >= sp->plain_until_ns && is_bloated(n, sp->last_bytes);
+}
+
 void cfs_node_space_poll(struct cfs_node *n)
 {
 	const uint64_t now = cfs_clock_boot_ns(n->p.clock);
@@ -118,11 +194,14 @@ void cfs_node_space_poll(struct cfs_node *n)
 	    cfs_meta_size(n->meta).used_bytes < sp->used_bytes + SAMPLE_BYTES)
 		return;
 	cfs_node_space_update(n);
+	if (sp->applied != cfs_meta_applied(n->meta))
+		sp->applied_ns = now;
+	sp->applied = cfs_meta_applied(n->meta);
 	if (!cfs_meta_can_shrink(n->meta))
 		sp->shrink_file_ns = now + SHRINK_FILE_PAUSE_NS;
 	else if (now >= sp->shrink_file_ns && !cfs_timer_armed(&n->settle))
 		cfs_timer_set(n->p.clock, &n->settle, now);
-	if (cfs_ckpt_busy(n->ckpt) || now < sp->plain_until_ns || !is_bloated(n, sp->last_bytes)) {
+	if (cfs_ckpt_busy(n->ckpt) || !checkpoint_would_help(n, now >= sp->applied_ns + IDLE_NS)) {
 		sp->shrink_ns = now + SHRINK_PAUSE_NS;
 	} else if (now >= sp->shrink_ns) {
 		sp->shrink_ns = now + SHRINK_PAUSE_NS;

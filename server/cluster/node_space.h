@@ -25,6 +25,10 @@ struct cfs_node_space {
 	uint64_t shrink_ns; /* the earliest checkpoint that is only taken to return space */
 	uint64_t shrink_file_ns; /* the same for the LMDB file */
 	uint64_t plain_until_ns; /* a compact checkpoint has failed */
+	uint64_t applied, applied_ns; /* the state's index, and since when */
+	uint64_t assumed_bytes; /* on a leader: the limit of the voters that state none */
+	bool outgrown; /* the last checkpoint did not fit */
+	bool journal_is_large; /* enough to be worth a checkpoint of an idle state */
 	bool exhausted; /* the journal target cannot take more metadata */
 	bool scarce; /* the journal target has little free space */
 };
@@ -33,6 +37,8 @@ struct cfs_node_space {
 void cfs_node_space_update(struct cfs_node *n);
 /* The same if it is due, and starts a checkpoint that returns space. At every Raft step. */
 void cfs_node_space_poll(struct cfs_node *n);
+/* The most used bytes that this node can hold; on a leader, that every voter can. */
+uint64_t cfs_node_space_limit(const struct cfs_node *n);
 /* Whether the next checkpoint should leave out the free pages, at the cost of sharing no chunk. */
 bool cfs_node_space_wants_compact(const struct cfs_node *n);
 /* Whether a checkpoint is about to return space that writers lack. */

@@ -16,6 +16,7 @@
 #include <string.h>
 
 #include "base/log.h"
+#include "server/cluster/raft_space.h"
 
 #define APPEND_ENTRIES_MAX	512u		/* entries in one device write */
 #define APPEND_BYTES_MAX	(4u << 20)	/* and their bytes, but for a single larger one */
@@ -84,11 +85,12 @@ static void on_retry(struct cfs_timer *t)
 
 /*
  * No checkpoint is possible, or the last one has not helped. Without the journal nothing can be deleted, so it gets
- * the next checkpoint's space. A member that cannot apply will need that space when it can again.
+ * the next checkpoint's space. A member that is starved or cannot apply will need that space later.
  */
 static void overdraw_if_stuck(struct cfs_raft_log *l, uint64_t now)
 {
-	if (!l->stuck_ns || l->checkpointing || l->fetching || cfs_timer_armed(&l->apply_retry))
+	if (!l->stuck_ns || l->checkpointing || l->fetching || cfs_timer_armed(&l->apply_retry) ||
+	    cfs_raft_log_is_starved(l))
 		l->stuck_ns = now;
 	else if (now - l->stuck_ns >= OVERDRAW_NS)
 		cfs_journal_overdraw(l->journal);

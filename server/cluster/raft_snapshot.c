@@ -13,6 +13,7 @@
 
 #include "base/log.h"
 #include "rpc/codec.h"
+#include "server/cluster/raft_space.h"
 
 #define OFFERED_STRETCH		4u	/* times as much log between checkpoints while a follower fetches the last one */
 #define CKPT_RETRY_NS		(5 * CFS_NSEC_PER_SEC)
@@ -169,7 +170,7 @@ static struct raft_job *snapshot_job(struct cfs_raft_log *l, int kind, uint64_t 
 		.manifest = buf,
 		.manifest_len = (uint32_t)total,
 		.done = done,
-		.trailing = kind == JOB_INSTALL || cfs_raft_alone(l) ? 0 : l->trailing,
+		.trailing = kind == JOB_INSTALL || cfs_raft_alone(l) || cfs_raft_log_has_starved(l) ? 0 : l->trailing,
 	};
 	return job;
 }

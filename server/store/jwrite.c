@@ -18,6 +18,7 @@
 #include "base/log.h"
 
 #define FULL_RETRY_NS	(200 * CFS_NSEC_PER_MSEC)
+#define POOL_PART	32u	/* of the target, at most: only the journal gets those segments back */
 #define FULL_WARN_NS	(10 * CFS_NSEC_PER_SEC)
 
 static void release(struct cfs_journal *j);
@@ -614,7 +615,7 @@ static void release(struct cfs_journal *j)
 		return;
 	j->releasing = true;
 	/* on a full target one, so that there is always a next, and no more: the others are the next checkpoint's room */
-	j->to_pool = !st->zoned && (!st->n_pool || (st->n_pool < CFS_POOL_MAX && cfs_seg_available(st, CFS_ALLOC_FILL)));
+	j->to_pool = !st->zoned && (!st->n_pool || (st->n_pool < cfs_min(CFS_POOL_MAX, st->n_segs / POOL_PART) && cfs_seg_available(st, CFS_ALLOC_FILL)));
 	if (!st->zoned)
 		st->segs[j->segs[0].seg].flags |= CFS_SF_FILLED;
 	cfs_seg_hdr_write(st, &j->hdr, j->segs[0].seg, j->to_pool ? CFS_SEG_POOL : CFS_SEG_FREE, released);
