@@ -31,6 +31,7 @@ static bool begin(uint64_t seed, unsigned copies, uint32_t slots)
 	for (uint32_t id = 0; id < METADATA; id++)
 		admin_run((struct command){ .action = CFS_MEMBER_TARGET_DRAIN, .id = id });
 	settle(false);
+	for_each_server(server) server->node->p.no_balance = true; /* it would undo the moves */
 	script_begin();
 	run_for(QUIET_NS);
 	*s = (struct subject){ .client = &world->clients[0], .file.len = OBJECT_BYTES };

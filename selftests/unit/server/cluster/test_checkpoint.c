@@ -10,6 +10,7 @@
 
 #include "base/crc32c.h"
 #include "server/cluster/checkpoint.h"
+#include "server/meta/image.h"
 #include "sim/sim.h"
 
 #define DISK_BYTES (512u << 20)
@@ -213,6 +214,79 @@ static void there_and_back(void **state)
 	assert_int_equal(cfs_meta_digest(st.m, &after), 0);
 	assert_int_equal(after, before);
 	state_check(&st);
+}
+
+/* Leaves a file that is mostly free pages, scattered among the used ones. */
+static void grow_and_thin_out(unsigned files)
+{
+	static const uint8_t value[60000];
+	char name[32];
+
+	for (unsigned i = 0; i < files; i++) {
+		snprintf(name, sizeof(name), "large%u", i);
+		assert_int_equal(state_setxattr(&st, state_file(&st, CFS_INO_ROOT, name), "user.x", value, sizeof(value), 0), 0);
+	}
+	for (unsigned i = 0; i < files; i++) {
+		snprintf(name, sizeof(name), "large%u", i);
+		if (i % 8)
+			assert_int_equal(state_remove(&st, CFS_INO_ROOT, name, false), 0);
+	}
+}
+
+static void without_free_pages(void **state)
+{
+	struct cfs_meta_size size;
+	uint64_t before, after;
+
+	(void)state;
+	grow_and_thin_out(640);
+	size = cfs_meta_size(st.m);
+	assert_true(size.file_bytes > 4 * size.used_bytes);
+	assert_int_equal(cfs_meta_digest(st.m, &before), 0);
+	cfs_ckpt_take_compact(ck, st.m, on_done);
+	assert_int_equal(cfs_meta_shrink(st.m), -EBUSY);
+	grow(10);
+	assert_int_equal(wait_done(), 0);
+	assert_int_equal(cfs_le64_to_cpu(done_manifest.total), size.used_bytes);
+	assert_int_equal(restore(&done_manifest), 0);
+	cfs_meta_close(st.m);
+	assert_int_equal(cfs_ckpt_swap(ck), 0);
+	st.m = state_open_at(st.dir, 1 << 20);
+	assert_int_equal(cfs_meta_digest(st.m, &after), 0);
+	assert_int_equal(after, before);
+	state_check(&st);
+}
+
+/* The copy reads through the map, so it fails rather than hold up the state. */
+static void map_grows_during_copy(void **state)
+{
+	(void)state;
+	grow(1000);
+	cfs_ckpt_take_compact(ck, st.m, on_done);
+	grow_and_thin_out(1200);
+	assert_int_equal(wait_done(), -EIO);
+	cfs_ckpt_take_compact(ck, st.m, on_done);
+	assert_int_equal(wait_done(), 0);
+}
+
+static void file_shrinks(void **state)
+{
+	uint64_t before, after;
+
+	(void)state;
+	grow_and_thin_out(800);
+	assert_true(cfs_meta_can_shrink(st.m));
+	assert_int_equal(cfs_meta_digest(st.m, &before), 0);
+	assert_int_equal(cfs_meta_shrink(st.m), 0);
+	assert_int_equal(cfs_meta_size(st.m).file_bytes, cfs_meta_size(st.m).used_bytes);
+	assert_int_equal(cfs_meta_digest(st.m, &after), 0);
+	assert_int_equal(after, before);
+	grow(100);
+	assert_int_equal(cfs_meta_digest(st.m, &before), 0);
+	cfs_meta_close(st.m);
+	st.m = state_open_at(st.dir, 1 << 20);
+	assert_int_equal(cfs_meta_digest(st.m, &after), 0);
+	assert_int_equal(after, before);
 }
 
 static void while_applying(void **state)
@@ -522,6 +596,9 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(there_and_back, setup, teardown),
+		cmocka_unit_test_setup_teardown(without_free_pages, setup, teardown),
+		cmocka_unit_test_setup_teardown(map_grows_during_copy, setup, teardown),
+		cmocka_unit_test_setup_teardown(file_shrinks, setup, teardown),
 		cmocka_unit_test_setup_teardown(while_applying, setup, teardown),
 		cmocka_unit_test_setup_teardown(old_ones_go, setup, teardown),
 		cmocka_unit_test_setup_teardown(waiting_for_its_manifest, setup, teardown),
