@@ -48,6 +48,16 @@ tier_remount a
 try "and has its data" tier_verify a/new 1
 
 if ! in_gate; then
+	cluster_umount a
+	servers_stop 1
+	s3_ls fs/fence/ | while read -r key _; do s3_rm "$key"; done
+	server_start 2
+	on_copy tier_expect_health "the copy also stops if the writer stores no tokens" "$stopped"
+	servers_stop 2
+	server_start 1
+	tier_expect_health "and the original resumes" "health +healthy"
+	cluster_mount a
+
 	try "nothing is pending" tier flush a
 	copy_disk
 	server_start 2

@@ -292,10 +292,16 @@ static void list(struct fence *f, enum fence_phase phase, const char *prefix, co
 	submit(f, phase);
 }
 
-/* A leader uploads only after its epoch has been committed. */
+/*
+ * A leader uploads only after its epoch has been committed. Without any token, a later manifest of
+ * the same epoch counts too: only a crash just before its commit leaves one behind.
+ */
 static void scan(struct fence *f, enum cfs_s3_kind kind)
 {
 	const struct cfs_tier *t = f->job.tier;
+	const uint64_t epoch_start = t->term.base.epoch << CFS_TIER_EPOCH_SHIFT;
+	const bool by_point = kind == CFS_S3_MANIFEST && !f->comparison.saw_past &&
+			      t->p.policy.mode == CFS_S3_CACHE;
 	char after[CFS_BUCKET_KEY_MAX];
 
 	if (kind == CFS_S3_KINDS || t->term.lead_record || !t->term.base.epoch) {
@@ -303,8 +309,9 @@ static void scan(struct fence *f, enum cfs_s3_kind kind)
 		return;
 	}
 	f->comparison.kind = kind;
-	cfs_s3_key(after, kind, t->term.base.epoch << CFS_TIER_EPOCH_SHIFT | UINT32_MAX,
-		   UINT32_MAX);
+	cfs_s3_key(after, kind,
+		   by_point ? cfs_max(epoch_start, t->term.base.point) : epoch_start | UINT32_MAX,
+		   0);
 	list(f, FENCE_SCANNING, cfs_s3_prefix(kind), after);
 }
 
@@ -317,7 +324,7 @@ static void scanned(struct fence *f)
 		const uint64_t id = cfs_s3_key_id(c->page[i].key, c->kind);
 
 		if (id)
-			note_foreign(f, "a later leader has stored", id);
+			note_foreign(f, "it has the later upload", id);
 	}
 	if (req->list.more && (!c->foreign[0] || f->job.tier->taking_over))
 		list(f, FENCE_SCANNING, cfs_s3_prefix(c->kind), c->page[req->list.count - 1].key);
