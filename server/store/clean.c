@@ -121,6 +121,18 @@ static enum cfs_oseg_class pick_open(const struct cfs_store *st)
 	return cls;
 }
 
+/* The unused rest of the cleaner's open segments is free space that no writer gets. */
+static void seal_if_all_dead(struct cfs_store *st)
+{
+	for (enum cfs_oseg_class cls = CFS_OS_CLEAN; cls < CFS_OS_CLASSES; cls++) {
+		const struct cfs_oseg *os = st->open[cls];
+
+		if (cfs_oseg_dead(st, cls) && cfs_list_empty(&os->flight) && !st->segs[os->seg].objects &&
+		    !st->segs[os->seg].tombs)
+			cfs_oseg_end(st, cls);
+	}
+}
+
 bool cfs_clean_can_gain(const struct cfs_store *st)
 {
 	if (st->cleaner.stuck)
@@ -218,6 +230,7 @@ static void begin(struct cfs_store *st)
 		}
 	}
 	if (v == UINT32_MAX) {
+		seal_if_all_dead(st);
 		/* nothing to be gained: who waits is told */
 		if (st->want_space && !sealing(st)) {
 			st->want_space = false;
