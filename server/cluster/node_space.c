@@ -120,6 +120,20 @@ uint64_t cfs_node_space_limit(const struct cfs_node *n)
 	return cfs_min(cfs_raft_log_state_limit(n->raft), n->space.assumed_bytes);
 }
 
+static bool is_exhausted(const struct cfs_node *n, const struct cfs_store_stat *stat)
+{
+	const struct cfs_target *t = n->map ? cfs_map_target(n->map, n->journal_target.id) : NULL;
+	const struct cfs_node_space *sp = &n->space;
+
+	/* Where it shares the target with file data, writers run out of that space first. */
+	if (t && t->state == CFS_TARGET_IN && stat->free_bytes <= stat->total_bytes / NOTICE_PART &&
+	    reservation(0, sp->used_bytes) > stat->total_bytes / 2)
+		return true;
+	/* Writers are refused a little earlier, since requests in progress count for them. */
+	return cfs_shard_state_is_full(sp->needed_bytes + sp->needed_bytes / NOTICE_PART,
+				       sp->limit_bytes);
+}
+
 void cfs_node_space_update(struct cfs_node *n)
 {
 	struct cfs_store *target = n->journal_target.store;
@@ -138,9 +152,7 @@ void cfs_node_space_update(struct cfs_node *n)
 	sp->limit_bytes = state_limit(sp->last_bytes, store.room_max_bytes);
 	sp->scarce = stat.free_bytes < store.journal_bytes + sp->last_bytes;
 	sp->needed_bytes = cfs_max(sp->used_bytes, sp->unfetched_bytes);
-	/* Writers are refused a little earlier, since requests in progress count for them. */
-	sp->exhausted = cfs_shard_state_is_full(sp->needed_bytes + sp->needed_bytes / NOTICE_PART,
-						sp->limit_bytes);
+	sp->exhausted = is_exhausted(n, &stat);
 	cfs_raft_log_set_state_limit(n->raft, sp->limit_bytes);
 	if (sp->outgrown && is_dispensable(n))
 		cfs_raft_log_set_starved(n->raft);

@@ -60,6 +60,7 @@ static uint64_t end_of(struct cfs_meta *m)
 
 static void find(struct cfs_meta *m, uint64_t end)
 {
+	struct stat st;
 	int fd;
 
 	if (mdb_env_get_fd(m->env, &fd))
@@ -69,6 +70,9 @@ static void find(struct cfs_meta *m, uint64_t end)
 		m->room_low = false;
 	} else if (errno == ENOSPC || errno == EDQUOT) {
 		m->room_low = true;
+		/* after a restart: what is left of the last run's reservation */
+		if (!m->room_end && !fstat(fd, &st))
+			m->room_end = cfs_min((uint64_t)st.st_blocks * 512, end + ROOM_BYTES / 2);
 	} else {	/* it cannot reserve: then a commit that finds no room waits */
 		m->room_end = ROOM_UNKNOWN;
 		m->room_low = false;
