@@ -18,6 +18,7 @@
 #define XATTR_BYTES 60000U
 #define LINK_BYTES 4000U
 #define REFUSALS 8U /* in a row: the cluster is full */
+#define REFUSED_WHILE_FULL 2000U
 #define RETURN_NS (200 * SECOND)
 /* What an empty cluster may lack, for each target: segments that the journal and the cleaner hold. */
 #define HELD_BYTES (5ULL << 20)
@@ -32,6 +33,7 @@ static struct {
 	} entries[ENTRIES_MAX];
 	uint32_t count, names;
 	bool unattended; /* a voter was down during the filling, so the state may have outgrown it */
+	bool calm; /* no server is stopped at random */
 	uint64_t empty_bytes; /* free at the start */
 } fill;
 
@@ -94,7 +96,7 @@ static void stop_some(void)
 	const enum cfs_sim_crash how = pick(2) ? CFS_SIM_KILL : CFS_SIM_POWER;
 	struct server *victim = pick(2) ? leader() : &world->servers[pick(world->n_servers)];
 
-	if (!all_are_up())
+	if (fill.calm || !all_are_up())
 		return;
 	world->counts.faults++;
 	world->outage = true;
@@ -189,6 +191,41 @@ static bool accepts_a_file(void)
 	return false;
 }
 
+static void empty_and_await_space(void)
+{
+	empty_to(0);
+	client_reset(fill.client); /* its failed writes are garbage from now on */
+	if (!run_until(space_has_returned, RETURN_NS))
+		fail("%" PRIu64 " of %" PRIu64 " bytes are free again", free_bytes(),
+		     fill.empty_bytes);
+}
+
+/* With a fixed weight, the leader cannot tell the size of a voter that is down. */
+static void outgrow_smallest_voter(void)
+{
+	struct server *small = world->servers;
+
+	for_each_server(s)
+	{
+		if (is_metadata(s) && s->disk_bytes[0] < small->disk_bytes[0])
+			small = s;
+	}
+	admin_run((struct command){ CFS_MEMBER_TARGET_WEIGHT, small->index,
+				    .value = cfs_map_target(world->map, small->index)->weight });
+	fill.calm = true;
+	server_crash(small, CFS_SIM_KILL);
+	run_for(15 * SECOND);
+	fill_up(FILL_XATTR);
+	server_start(small);
+	/* Refused requests are logged too. */
+	for (unsigned i = 0; i < REFUSED_WHILE_FULL && !world->failed; i++) {
+		add_entry(FILL_XATTR);
+		run_for(20 * MS);
+	}
+	empty_and_await_space();
+	fill.calm = false;
+}
+
 static void run_round(void)
 {
 	/* Small entries alone would take long, so they only fill what is left. */
@@ -206,11 +243,7 @@ static void run_round(void)
 	if (!fill.unattended && !run_until(accepts_a_file, RETURN_NS))
 		fail("a half empty cluster takes no file: %" PRIu64 " bytes are free",
 		     free_bytes());
-	empty_to(0);
-	client_reset(fill.client); /* its failed writes are garbage from now on */
-	if (!run_until(space_has_returned, RETURN_NS))
-		fail("%" PRIu64 " of %" PRIu64 " bytes are free again", free_bytes(),
-		     fill.empty_bytes);
+	empty_and_await_space();
 }
 
 void scenario_fill(uint64_t seed)
@@ -230,6 +263,8 @@ void scenario_fill(uint64_t seed)
 	fill.count = fill.names = 0;
 	fill.empty_bytes = free_bytes();
 	faults_start(false);
+	if (seed % 5 == 0 && !world->failed)
+		outgrow_smallest_voter();
 	for (unsigned round = 0; round < ROUNDS && !world->failed; round++)
 		run_round();
 	faults_end();

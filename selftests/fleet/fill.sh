@@ -1,0 +1,13 @@
+#!/bin/bash
+# The fleet simulator fills clusters and empties them again.
+# lane: gate,long
+# timeout: 900
+# parallel: yes
+# shellcheck source=selftests/lib/tap.sh
+. "$T_TOP/selftests/lib/tap.sh"
+
+fill() { tap_from "$T_PROGS/../fleet/fleet" --fill "$@"; }
+fill --start 2 # drained journal targets
+fill --start 10 # a voter that the state has outgrown
+in_gate || fill --start "$T_SEED" --seeds "$(long 40 400)"
+done_testing
