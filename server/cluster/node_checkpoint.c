@@ -144,6 +144,8 @@ int cfs_node_open_meta(struct cfs_node *n, char *errbuf, size_t errlen)
 
 	memcpy(p.cluster, n->cluster, sizeof(p.cluster));
 	rc = cfs_meta_open(&p, &n->meta, errbuf, errlen);
+	if ((rc == -ENOSPC || rc == -EDQUOT) && !cfs_meta_unreserve(n->shard_dir))
+		rc = cfs_meta_open(&p, &n->meta, errbuf, errlen);
 	n->settle.fn = on_settle;
 	if (!rc)
 		cfs_meta_group(

@@ -40,6 +40,9 @@ bool cfs_meta_can_shrink(const struct cfs_meta *m);
  */
 int cfs_meta_shrink(struct cfs_meta *m);
 
+/* Frees enough of the space reserved for the closed state in @path to open it. 0 or -errno. */
+int cfs_meta_unreserve(const char *path);
+
 /* cfs_meta_close() without its sync and checksum of the file, for a state that will be replaced. */
 void cfs_meta_close_unsealed(struct cfs_meta *m);
 

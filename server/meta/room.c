@@ -16,6 +16,7 @@
 #define ROOM_BYTES	(16ull << 20)	/* behind the last page */
 #define ROOM_UNKNOWN	(UINT64_MAX - ROOM_BYTES)
 #define RUN_PAGES_MAX	32u		/* twice the largest xattr */
+#define START_BYTES	(256 << 10)	/* for the small files that an open creates */
 #define LOCK_BYTES	8192		/* what LMDB makes of its lock file: 126 readers */
 
 /*
@@ -46,6 +47,26 @@ int cfs_ms_room_for_lock(const char *file)
 	rc = posix_fallocate(fd, 0, LOCK_BYTES);
 	close(fd);
 	return rc == EOPNOTSUPP || rc == EINVAL ? 0 : -rc;
+}
+
+int cfs_meta_unreserve(const char *path)
+{
+	char file[4096];
+	struct stat st;
+	off_t keep;
+	int fd, rc;
+
+	snprintf(file, sizeof(file), "%s/data.mdb", path);
+	fd = open(file, O_RDWR | O_CLOEXEC);
+	if (fd < 0)
+		return -errno;
+	/* Only a truncation frees blocks beyond the end on every file system. */
+	rc = fstat(fd, &st) || ftruncate(fd, st.st_size) ? -errno : 0;
+	keep = rc ? 0 : st.st_blocks * 512 - st.st_size - START_BYTES;
+	if (keep > 0)
+		(void)fallocate(fd, FALLOC_FL_KEEP_SIZE, st.st_size, keep);
+	close(fd);
+	return rc;
 }
 
 static uint64_t end_of(struct cfs_meta *m)
