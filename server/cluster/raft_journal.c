@@ -134,6 +134,23 @@ static uint64_t still_there(struct cfs_raft_log *l, const struct raft_job *job)
 	return high;
 }
 
+/* A snapshot that was queued while this append failed would free its space, so it must not wait behind it. */
+static bool make_way(struct cfs_raft_log *l, struct raft_job *append)
+{
+	struct raft_job *next = append->link.next == &l->jobs ? NULL : cfs_list_first(&append->link, struct raft_job, link);
+
+	if (!next || (next->kind != JOB_SNAPSHOT && next->kind != JOB_INSTALL))
+		return false;
+	if (next->kind == JOB_INSTALL) {	/* it replaces the log */
+		cfs_raft_job_free(append);
+	} else {
+		cfs_list_del(&next->link);
+		cfs_list_add_head(&l->jobs, &next->link);
+	}
+	cfs_raft_run(l);
+	return true;
+}
+
 static void append_done(struct cfs_journal_append *a, int err)
 {
 	struct raft_job *job = cfs_container_of(a, struct raft_job, append);
@@ -144,7 +161,8 @@ static void append_done(struct cfs_journal_append *a, int err)
 	if (cfs_raft_dead(l))
 		return;		/* the job goes with the queue */
 	if (err == -ENOSPC) {
-		cfs_raft_journal_full(l);
+		if (!make_way(l, job))
+			cfs_raft_journal_full(l);
 		return;
 	}
 	if (err) {

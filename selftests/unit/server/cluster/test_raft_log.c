@@ -996,8 +996,11 @@ static void follower_journal_full(void **state)
 	f = &m[lead->id % 3 + 1];
 	propose_all(lead, 0, 20);
 	ticks(300);
-	f->j.full = f->hold_checkpoint = true;
+	f->j.slow = f->j.full = f->hold_checkpoint = true;
 	propose_all(lead, 20, 40);
+	ticks(300);
+	assert_true(f->state.n > 20);
+	f->j.slow = false;
 	ticks(3000);
 	assert_int_equal(f->checkpoints, 1);
 	assert_int_equal(f->j.overdrafts, 0);
