@@ -16,6 +16,8 @@
 #   net: host (stay in the machine's network namespace)
 #   tiers: yes (also runs once for each tier in T_TIERS, as NAME@TIER with T_TIER=TIER, see lib/cluster.sh; by default none,
 #      with T_LONG=1 "plain uring passthrough"; the rest is for vm/tiers)
+# The gate's cluster and coherence cases also run as NAME@5.14, with clients that use no optional kernel feature: those in
+# baseline_in_gate in the gate, the others in the long lane.
 #
 # Each case has session, mounts, process ids and network (127.0.0.1 only) to itself, and sees
 #   $T_DIR   fresh directory, also the working directory; kept when the case failed, or with KEEP=1
@@ -29,7 +31,9 @@
 # is run once more, and the line is printed. JOBS (2) bounds how many run at once, B (build) says where the builds are.
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit 1
-export LC_ALL=C T_TOP=$PWD
+export LC_ALL=C TZ=UTC T_TOP=$PWD
+unset LANGUAGE
+umask 022
 B=${B:-build} JOBS=${JOBS:-2}
 lane=
 if [ "${1-}" = --lane ]; then
@@ -197,10 +201,11 @@ report() { # NAME NOTE LIMIT SECONDS: judges $T_DIR/log, prints, and leaves "pas
 
 # ---- all of them ----------------------------------------------------------------------------------------------
 matching=0
+baseline_in_gate='cluster/failover|coherence/.*'
 start() { # NAME SOURCE COMMAND...: run_case, alone or beside others
 	[[ $1 =~ $pattern ]] || return 0
 	local how lanes
-	lanes=$(tag "$2" lane)
+	lanes=${only_lanes:-$(tag "$2" lane)}
 	if ! [[ $lanes, =~ ^((gate|vm|long),)+$ ]]; then # it fails in every lane, instead of running in none
 		set -- "$1" "$2" printf '1..1\nnot ok 1 - %s declares its lane: gate, vm or long\n' "$2"
 	elif [[ $lane && ,$lanes, != *,$lane,* ]] || [[ $lane = vm && $(tag "$2" guest) = yes ]]; then
@@ -224,8 +229,12 @@ start() { # NAME SOURCE COMMAND...: run_case, alone or beside others
 	[ "$how" ] || wait_all
 }
 start_script() { # SOURCE
-	local name=${1#selftests/} tier
+	local name=${1#selftests/} tier lanes
 	start "${name%.sh}" "$1" "$T_TOP/$1" # one that is not executable fails, and says so
+	if [[ $name =~ ^(cluster|coherence)/ && $(tag "$1" lane) = gate* ]]; then
+		if [[ ${name%.sh} =~ ^($baseline_in_gate)$ ]]; then lanes=gate; else lanes=long; fi
+		CLAUDEFS_TEST_KERNEL=5.14 only_lanes=$lanes start "${name%.sh}@5.14" "$1" "$T_TOP/$1"
+	fi
 	[ "$(tag "$1" tiers)" = yes ] || return 0
 	for tier in ${T_TIERS-${T_LONG:+plain uring passthrough}}; do
 		T_TIER=$tier start "${name%.sh}@$tier" "$1" "$T_TOP/$1"

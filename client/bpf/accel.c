@@ -16,6 +16,7 @@
 #include "client/bpf/kmod.h"
 #include "client/bpf/state.h"
 #include "client/cache/accel_maps.h"
+#include "client/core/baseline.h"
 #include "client/core/client.h"
 #include "client/data/data.h"
 
@@ -188,6 +189,10 @@ static bool module_loaded(void)
 static int tier_probe(const struct cfs_tier_env *env, char *why, size_t len)
 {
 	(void)env;
+	if (cfs_baseline_forced()) {
+		snprintf(why, len, "needs Linux 6.12");
+		return -EOPNOTSUPP;
+	}
 	if (cfs_kmod_other_clock()) {
 		snprintf(why, len, "this is a time namespace, whose boot-time clock is not the kernel's");
 		return -EOPNOTSUPP;

@@ -110,8 +110,11 @@ int cfs_session_open_first(struct cfs_client *c, char *err, size_t errlen)
 		soft = 0;
 		for (uint32_t i = 0; i < __atomic_load_n(&c->nodes.n, __ATOMIC_ACQUIRE); i++) {
 			rc = cfs_session_open_at(c, i);
-			if (!rc)
+			if (!rc) {
+				if (errlen)	/* forget the servers that refused before */
+					err[0] = 0;
 				return 0;
+			}
 			if (rc == CFS_E_NOTLEADER || rc == CFS_E_GRACE)
 				soft = rc;
 			snprintf(err, errlen, "cannot reach %s: %s%s", c->nodes.addr[i], cfs_session_why(rc),

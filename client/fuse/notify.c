@@ -9,6 +9,7 @@
 #include "base/hash.h"
 #include "base/log.h"
 #include "claudefs/bpf_shared.h"
+#include "client/core/baseline.h"
 #include "client/core/client.h"
 #include "client/fuse/expire.h"
 #include "client/fuse/follow.h"
@@ -225,7 +226,7 @@ bool cfs_notify_prune(struct cfs_client *c, uint64_t ino)
 		uint64_t nodeid;
 	} msg = { .head = { .len = sizeof(msg), .error = NOTIFY_PRUNE }, .count = 1, .nodeid = ino };
 
-	return c->kernel->se && write(fuse_session_fd(c->kernel->se), &msg, sizeof(msg)) == sizeof(msg);
+	return c->kernel->se && !cfs_baseline_forced() && write(fuse_session_fd(c->kernel->se), &msg, sizeof(msg)) == sizeof(msg);
 }
 
 bool cfs_kernel_has_inode(struct cfs_client *c, uint64_t ino)

@@ -3,6 +3,7 @@
 #include "client/mount/fuse_probe.h"
 
 #include "base/base.h"
+#include "client/core/baseline.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -29,6 +30,7 @@ static int read_init(int context, int device, struct cfs_tier_env *ret_env)
 	n = read(device, request, sizeof(request));
 	if (n < 0)
 		return -errno;
+	cfs_baseline_limit_init(request, (size_t)n);
 	return cfs_tier_env_parse(request, (size_t)n, ret_env) ? 0 : -EPROTO;
 }
 

@@ -396,6 +396,7 @@ static int attach(struct mounted *m)
 	const struct cfs_fuseblk_early early = { serve_early, m };
 	int fd = -1;
 
+	m->err[0] = 0;	/* serve_early() reports through it */
 	c->fs->has_syncfs = o->syncfs != CFS_TIER_WANT_OFF && !cfs_fuseblk_mount(o, &early, c->mount->syncfs_why, sizeof(c->mount->syncfs_why), &fd);
 	if (c->fs->has_syncfs)
 		return fd;

@@ -9,6 +9,7 @@
 
 #include "base/cond.h"
 #include "base/log.h"
+#include "client/core/baseline.h"
 #include "client/core/client.h"
 #include "client/core/interrupt.h"
 #include "client/core/persist.h"
@@ -295,6 +296,7 @@ bool cfs_transport_serve(struct cfs_client *c, struct cfs_chan *chan, char *byte
 		cfs_count(c, fuse[opcode]);
 	if (opcode != FUSE_WRITE)
 		cfs_write_order_skip(c->kernel->write_order, unique);
+	cfs_baseline_limit_init(bytes, len);
 	t->chan = chan;
 	t->in = bytes;
 	t->in_len = len;

@@ -20,7 +20,7 @@ cluster_mount b
 a=$T_DIR/a b=$T_DIR/b
 echo file >source
 # Without FUSE_EXPIRE_ONLY, only entries of directories are preserved.
-can_expire() { printf '6.5\n%s\n' "$(uname -r)" | sort -CV; }
+can_expire() { printf '6.5\n%s\n' "${CLAUDEFS_TEST_KERNEL:-$(uname -r)}" | sort -CV; }
 
 occupy() { # DIR
 	top=$1

@@ -7,6 +7,7 @@
 #   kernel_allows FAST-PATH     a mount must be able to use uring, passthrough or bpf now
 
 kernel_has() {
+	[[ -z ${CLAUDEFS_TEST_KERNEL-} || $1 != fuse-* ]] || return 1
 	case $(cd "$T_DIR" && "$T_PROGS/kernel_features" | sed -n "s/^$1 //p") in
 	yes) return 0 ;;
 	no) return 1 ;;
@@ -25,6 +26,7 @@ kernel_need() {
 }
 
 kernel_allows() {
+	[ -z "${CLAUDEFS_TEST_KERNEL-}" ] || return 1
 	case $1 in
 	uring) grep -qsx Y /sys/module/fuse/parameters/enable_uring ;;
 	passthrough) kernel_has fuse-passthrough ;;
