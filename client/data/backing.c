@@ -8,10 +8,10 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
-#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #define FETCH_AT_OPEN_MAX (32 * CFS_MIB) /* of an immutable file that has not been read yet */
 #define RELEASE_WAIT_MS 50u
@@ -32,7 +32,7 @@ static bool has_setid(const struct cfs_attr *attr)
 /* Appends need the cluster's end of file; synchronous writes would sync only the cache's disk. */
 static bool kernel_may_write(const struct cfs_data_params *p, int flags)
 {
-	return p->cto && !p->sync && (flags & O_ACCMODE) == O_WRONLY &&
+	return p->cto && !p->sync && !reads_only(flags) &&
 	       !(flags & (O_APPEND | O_DSYNC | O_DIRECT));
 }
 
@@ -104,24 +104,13 @@ static bool may_pass_writes(const struct cfs_data *d, int flags, const struct cf
 {
 	const struct cfs_data_params *p = &d->g->p;
 
-	return kernel_may_write(p, flags) && !d->size && d->lease == CFS_LEASE_EXCL &&
-	       !has_setid(attr) && !d->n_io && cfs_data_speculate(d->g) &&
-	       p->backing->has_space(p->arg);
+	return (flags & O_ACCMODE) == O_WRONLY && kernel_may_write(p, flags) && !d->size &&
+	       d->lease == CFS_LEASE_EXCL && !has_setid(attr) && !d->n_io &&
+	       cfs_data_speculate(d->g) && p->backing->has_space(p->arg) &&
+	       cfs_backings_have_headroom(d->g);
 }
 
 /* ---- attach and detach ---- */
-/*
- * A mapping holds the backing file but not the FUSE file, so RELEASE does not prove that it is
- * unused. A write lease is granted only if no other open file exists. Should the kernel open the
- * file just then, it signals the lease holder: with SIGURG, which is ignored by default.
- */
-static int sole_user(int fd)
-{
-	if (fcntl(fd, F_SETSIG, SIGURG) || fcntl(fd, F_SETLEASE, F_WRLCK))
-		return -errno;
-	return fcntl(fd, F_SETLEASE, F_UNLCK) ? -errno : 0;
-}
-
 static int list_add(struct cfs_backings *all, struct cfs_backing *b)
 {
 	int rc = -EMFILE;
@@ -138,6 +127,20 @@ static int list_add(struct cfs_backings *all, struct cfs_backing *b)
 	return rc;
 }
 
+static void start_writing(struct cfs_data *d)
+{
+	struct cfs_backings *all = &d->g->backings;
+
+	d->backing->tracked = d->backing->speculative = d->backing->quiet = true;
+	cfs_backing_modified(d);
+	d->backing->unscanned = false;
+	pthread_mutex_lock(&all->lock);
+	__atomic_add_fetch(&all->n_writable, 1, __ATOMIC_RELAXED);
+	if (all->space_idle)
+		pthread_cond_signal(&all->space_cond);
+	pthread_mutex_unlock(&all->lock);
+}
+
 static int attach(struct cfs_data *d)
 {
 	struct cfs_data_ctx *g = d->g;
@@ -147,12 +150,15 @@ static int attach(struct cfs_data *d)
 	if (!b)
 		return -ENOMEM;
 	b->d = d;
-	b->actual = d->size;
+	b->actual = b->common_bytes = d->size;
+	b->bases_fd = -1;
 	rc = cfs_cachefile_keep(&g->store, &d->cf);
 	if (rc)
 		goto free_backing;
 	/* Without file leases, the end of its last mapping could not be detected. */
-	rc = __atomic_load_n(&g->backings.probed, __ATOMIC_RELAXED) ? 0 : sole_user(d->cf.fd);
+	rc = __atomic_load_n(&g->backings.probed, __ATOMIC_RELAXED) ?
+		     0 :
+		     cfs_cachefile_sole_user(d->cf.fd);
 	if (!rc) {
 		__atomic_store_n(&g->backings.probed, true, __ATOMIC_RELAXED);
 		rc = cfs_cachefile_resize(&g->store, &d->cf, d->size);
@@ -187,12 +193,16 @@ void cfs_backing_detach(struct cfs_data *d)
 	pthread_mutex_lock(&g->backings.lock);
 	cfs_list_del(&b->link);
 	g->backings.n--;
+	__atomic_sub_fetch(&g->backings.n_writable, b->speculative, __ATOMIC_RELAXED);
 	pthread_mutex_unlock(&g->backings.lock);
 	if (b->speculative)
 		cfs_data_speculated(g, d->size);
 	g->p.backing->remove(g->p.arg, b->id);
 	__atomic_sub_fetch(&g->exempt_bytes, b->exempt_bytes, __ATOMIC_RELAXED);
 	cfs_blocksums_cut(&b->sums, 0);
+	cfs_rangeset_clear(&b->rejected);
+	if (b->bases_fd >= 0)
+		close(b->bases_fd);
 	free(b);
 	d->backing = NULL;
 	d->cf.exposed = false;
@@ -205,7 +215,7 @@ void cfs_backing_detach(struct cfs_data *d)
 
 bool cfs_backing_in_use(const struct cfs_data *d)
 {
-	return sole_user(d->cf.fd) != 0;
+	return cfs_cachefile_sole_user(d->cf.fd) != 0;
 }
 
 bool cfs_backing_try_detach(struct cfs_data *d)
@@ -245,9 +255,8 @@ static int join(struct cfs_data *d, int flags)
 		return rc == -ENOENT ? 0 : rc;
 	if (!(flags & O_TRUNC))
 		rc = cfs_backing_refresh(d, CFS_LEASE_SHARED);
-	/* The writes of other opens come as requests, and need no hashes. */
-	if (!rc && !d->backing->tracked &&
-	    ((flags & O_ACCMODE) == O_RDWR || kernel_may_write(&d->g->p, flags)))
+	/* Writes to a file that was attached for reading come as requests, but stores do not. */
+	if (!rc && !d->backing->tracked && (flags & O_ACCMODE) == O_RDWR)
 		rc = cfs_backing_track(d);
 	cfs_backing_leave(d);
 	return rc;
@@ -297,9 +306,7 @@ void cfs_backing_begin(struct cfs_data *d, int flags, const struct cfs_attr *att
 		    cfs_rangeset_covers(&d->valid, 0, d->size)) {
 			attach(d);
 		} else if (may_pass_writes(d, flags, attr) && !attach(d)) {
-			d->backing->tracked = d->backing->speculative = true;
-			cfs_backing_modified(d);
-			d->backing->unscanned = false;
+			start_writing(d);
 		}
 	}
 	if (d->backing)
@@ -315,7 +322,7 @@ bool cfs_data_gate_direct(struct cfs_data *d, int flags, const struct cfs_attr *
 	if (d->backing && reads_only(flags))
 		direct = flags & O_DIRECT || !(p->cto || is_immutable(d, attr));
 	else if (d->backing)
-		direct = !kernel_may_write(p, flags) || has_setid(attr);
+		direct = !d->backing->speculative || !kernel_may_write(p, flags) || has_setid(attr);
 	pthread_mutex_unlock(&d->lock);
 	return direct;
 }

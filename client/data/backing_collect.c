@@ -8,11 +8,17 @@
  */
 #include "client/data/backing.h"
 
+#include "base/log.h"
+
 #include <errno.h>
+#include <inttypes.h>
 #include <stdlib.h>
 
-#define SCAN_BYTES (256u << 10) /* read at once; fits the processor's cache */
+#define SCAN_BYTES CFS_BACKING_SCAN_BYTES
 #define SCAN_BLOCKS (SCAN_BYTES / CFS_SUM_BLOCK)
+/* All closes and unlocks together scan a file at most this often, plus a constant. */
+#define PUBLISH_SCANS 3u
+#define PUBLISH_EXTRA_BYTES (4 * CFS_MIB)
 
 /* One collection. After write-back has failed, it marks the rest dirty without waiting. */
 struct collection {
@@ -159,11 +165,54 @@ static int collect_until(struct collection *c, unsigned char *buf, uint64_t targ
 	return rc;
 }
 
+/* The file has become immutable, so its local changes can never be stored. */
+static int reject_changes(struct cfs_data *d, unsigned char *buf)
+{
+	struct cfs_backing *b = d->backing;
+	struct cfs_blocksum sums[SCAN_BLOCKS] = { 0 };
+	struct cfs_rangeset changed = { 0 };
+	struct cfs_range data = { 0, 0 };
+	int rc = cfs_backing_refresh(d, CFS_LEASE_SHARED);
+	const uint64_t length = b->actual;
+
+	for (uint64_t pos = 0;
+	     !rc && (pos < data.end || cfs_backing_next_data(d, pos, length, &data));) {
+		const uint64_t off = cfs_max(pos, data.off);
+
+		pos = cfs_min(off + SCAN_BYTES, data.end);
+		rc = hash_range(d, buf, off, pos - off, sums);
+		for (uint64_t block = off; !rc && block < pos; block += CFS_SUM_BLOCK)
+			if (cfs_min(block + CFS_SUM_BLOCK, length) > d->size ||
+			    !cfs_blocksum_equal(sums[(block - off) / CFS_SUM_BLOCK],
+						cfs_blocksums_get(&b->sums, block)))
+				cfs_rangeset_add(&changed, block, block + CFS_SUM_BLOCK);
+	}
+	b->written = b->unscanned = false;
+	if (!rc && changed.n) {
+		cfs_rangeset_add_set(&b->rejected, &changed);
+		rc = cfs_backing_revert(d, "the file was made immutable");
+	}
+	if (!rc && length > d->cf.length) /* the refresh cuts it off, as after a truncation */
+		cfs_cachefile_wrote(&d->g->store, &d->cf, length - 1, length);
+	cfs_rangeset_clear(&changed);
+	return rc ? rc : cfs_backing_refresh(d, CFS_LEASE_SHARED);
+}
+
+/* A write has changed no byte, but may have been meant to replace what another mount wrote. */
+static void report_ambiguous_write(struct cfs_data *d)
+{
+	cfs_err("inode %" PRIx64 ": a write to outdated content may be lost: another mount has "
+		"changed the file; lock it before writing",
+		d->ino);
+	cfs_data_note_loss(d, -EIO, 0);
+}
+
 static int collect(struct cfs_data *d)
 {
 	struct cfs_backing *b = d->backing;
 	struct collection c = { .d = d, .stamped = b->timed };
 	const uint64_t target = b->actual;
+	const bool suspect = b->written_outdated && b->speculative && !b->mappable;
 	unsigned char *buf = malloc(SCAN_BYTES);
 	int rc = buf ? 0 : -ENOMEM;
 
@@ -179,7 +228,16 @@ static int collect(struct cfs_data *d)
 		rc = cfs_backing_refresh(d, CFS_LEASE_EXCL);
 	if (!rc && b->written)
 		cfs_backing_apply_time(d);
+	if (rc == -EPERM)
+		rc = reject_changes(d, buf);
 	b->unscanned |= rc != 0;
+	if (!rc) {
+		if (suspect && b->ambiguous && !b->timed)
+			report_ambiguous_write(d);
+		cfs_backing_observe(d);
+		b->scan_owed = b->written_outdated = b->ambiguous = false;
+		b->quiet = !b->timed;
+	}
 	free(buf);
 	return rc;
 }
@@ -192,6 +250,52 @@ int cfs_backing_collect(struct cfs_data *d)
 		return rc == -ENOENT ? 0 : rc;
 	if (!d->gone && cfs_backing_uncollected(d))
 		rc = collect(d);
+	cfs_backing_leave(d);
+	return rc;
+}
+
+static bool may_defer_scan(const struct cfs_data *d)
+{
+	const struct cfs_backing *b = d->backing;
+
+	return d->lease == CFS_LEASE_EXCL && !b->written_outdated &&
+	       b->published_bytes + d->cf.length > PUBLISH_SCANS * b->actual + PUBLISH_EXTRA_BYTES;
+}
+
+/* No other mount can read the file without a recall, which then does the scan. */
+static int defer_scan(struct cfs_data *d)
+{
+	struct cfs_backing *b = d->backing;
+	struct collection c = { .d = d };
+	const uint64_t target = b->actual;
+	int rc = 0;
+
+	while (!rc && d->size < cfs_min(target, b->actual))
+		rc = collect_growth(&c);
+	if (!rc)
+		rc = cfs_backing_refresh(d, CFS_LEASE_EXCL);
+	if (rc || d->recalling)
+		return collect(d);
+	if (b->written)
+		cfs_backing_apply_time(d);
+	b->scan_owed = b->unscanned = true;
+	return 0;
+}
+
+int cfs_backing_publish(struct cfs_data *d)
+{
+	int rc = cfs_data_tracked(d) ? cfs_backing_enter(d) : -ENOENT;
+
+	if (rc)
+		return rc == -ENOENT ? 0 : rc;
+	if (d->gone || !cfs_backing_uncollected(d)) {
+		rc = 0;
+	} else if (may_defer_scan(d)) {
+		rc = defer_scan(d);
+	} else {
+		d->backing->published_bytes += d->cf.length;
+		rc = collect(d);
+	}
 	cfs_backing_leave(d);
 	return rc;
 }
@@ -222,6 +326,7 @@ int cfs_backing_track(struct cfs_data *d)
 	int rc = buf ? 0 : -ENOMEM;
 
 	b->hashing = true;
+	cfs_backing_keep_bases(d);
 	for (uint64_t pos = 0;
 	     !rc && (pos < data.end || cfs_backing_next_data(d, pos, d->cf.length, &data));) {
 		const uint64_t off = cfs_max(pos, data.off);
@@ -230,6 +335,7 @@ int cfs_backing_track(struct cfs_data *d)
 		rc = hash_range(d, buf, off, pos - off, sums);
 		for (uint64_t block = off; !rc && block < pos; block += CFS_SUM_BLOCK)
 			cfs_blocksums_set(&b->sums, block, sums[(block - off) / CFS_SUM_BLOCK]);
+		cfs_backing_store_bases(d, buf, rc ? 0 : pos - off, off);
 	}
 	b->hashing = false;
 	free(buf);

@@ -13,6 +13,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <unistd.h>
 
 #define POLL_WRITERS_MS 10u
@@ -20,7 +21,6 @@
 #define REFRESH_MS 3000u /* how long open files keep outdated content; NFS's acregmin */
 #define RETRY_MS 1000u
 #define SCAN_DUTY 20u /* background work on one file takes at most 1/20 of the time */
-#define SPACE_CHECK_MS 250u
 
 static void run_when_due(struct cfs_data *d, uint32_t delay_ms, int (*work)(struct cfs_data *d))
 {
@@ -85,18 +85,6 @@ static unsigned snapshot(struct cfs_backings *all, struct cfs_data *v[CFS_PASS_F
 	return n;
 }
 
-/* A writer cannot be throttled, so clean data makes way before the disk is full. */
-static void free_disk_space(struct cfs_data_ctx *g)
-{
-	const uint64_t now = cfs_data_now_ms();
-
-	if (now < g->backings.space_check_ms)
-		return;
-	g->backings.space_check_ms = now + SPACE_CHECK_MS;
-	if (!g->p.backing->has_space(g->p.arg))
-		cfs_data_evict(g, 0, UINT64_MAX);
-}
-
 static void *poll_main(void *arg)
 {
 	struct cfs_data_ctx *g = arg;
@@ -116,8 +104,6 @@ static void *poll_main(void *arg)
 			pthread_mutex_unlock(&v[i]->lock);
 			cfs_data_put(v[i]);
 		}
-		if (writers)
-			free_disk_space(g);
 		pthread_mutex_lock(&all->lock);
 		quiet = n ? 0 : quiet + 1;
 		all->idle = quiet > 1 && !all->n;
@@ -138,20 +124,43 @@ void cfs_backings_init(struct cfs_backings *all)
 {
 	pthread_mutex_init(&all->lock, NULL);
 	cfs_cond_init(&all->cond);
+	cfs_cond_init(&all->space_cond);
 	cfs_list_init(&all->attached);
+	all->clock_fd = -1;
 }
 
 void cfs_backings_destroy(struct cfs_backings *all)
 {
 	pthread_mutex_destroy(&all->lock);
 	pthread_cond_destroy(&all->cond);
+	pthread_cond_destroy(&all->space_cond);
+	if (all->clock_fd >= 0)
+		close(all->clock_fd);
+}
+
+/* Tells both threads to end, and joins the polling one. */
+static void stop_threads(struct cfs_backings *all)
+{
+	pthread_mutex_lock(&all->lock);
+	all->stop = true;
+	pthread_cond_signal(&all->cond);
+	pthread_cond_signal(&all->space_cond);
+	pthread_mutex_unlock(&all->lock);
+	pthread_join(all->thread, NULL);
 }
 
 int cfs_backings_start(struct cfs_data_ctx *g)
 {
-	const int rc = g->p.backing ? -pthread_create(&g->backings.thread, NULL, poll_main, g) : 0;
+	struct cfs_backings *all = &g->backings;
+	int rc = g->p.backing ? -pthread_create(&all->thread, NULL, poll_main, g) : 0;
 
-	g->backings.running = g->p.backing && !rc;
+	if (!rc && g->p.backing && g->p.cto) {
+		all->clock_fd = memfd_create("clock", MFD_CLOEXEC);
+		rc = -pthread_create(&all->space_thread, NULL, cfs_backings_space_main, g);
+		if (rc)
+			stop_threads(all);
+	}
+	all->running = g->p.backing && !rc;
 	return rc;
 }
 
@@ -182,11 +191,9 @@ unsigned cfs_backings_stop(struct cfs_data_ctx *g)
 
 	if (!all->running)
 		return 0;
-	pthread_mutex_lock(&all->lock);
-	all->stop = true;
-	pthread_cond_signal(&all->cond);
-	pthread_mutex_unlock(&all->lock);
-	pthread_join(all->thread, NULL);
+	stop_threads(all);
+	if (g->p.cto)
+		pthread_join(all->space_thread, NULL);
 	all->running = false;
 	pthread_mutex_lock(&all->lock);
 	n = snapshot(all, v);
@@ -201,8 +208,12 @@ unsigned cfs_backings_stop(struct cfs_data_ctx *g)
 			save_content(d);
 			lost++;
 		}
-		d->cf.abandoned = cfs_backing_in_use(d);
-		cfs_backing_detach(d);
+		while (d->backing && d->backing->busy) /* a refresh for a lock request */
+			pthread_cond_wait(&d->cond, &d->lock);
+		if (d->backing) {
+			d->cf.abandoned = cfs_backing_in_use(d);
+			cfs_backing_detach(d);
+		}
 		pthread_mutex_unlock(&d->lock);
 		cfs_data_put(d);
 	}

@@ -1,20 +1,9 @@
 // SPDX-License-Identifier: MIT
-/*
- * backing_take.c - observes a backing file and marks its growth dirty. Makes no request. The
- * file's mtime tells whether a scan is needed: the client sets it to MARK, and any write(2)
- * replaces that. Setting it takes the inode lock, and so waits for writes in progress. Stores
- * through a mapping do not reliably change it.
- */
+/* backing_take.c - marks the growth of a backing file dirty, and reports its times. Makes no request. */
 #include "client/data/backing.h"
 
-#include "base/log.h"
-
 #include <errno.h>
-#include <fcntl.h>
 #include <sys/stat.h>
-#include <unistd.h>
-
-#define MARK ((struct timespec){ .tv_sec = 1, .tv_nsec = 0 })
 
 int cfs_backing_enter(struct cfs_data *d)
 {
@@ -33,62 +22,6 @@ void cfs_backing_leave(struct cfs_data *d)
 {
 	d->backing->busy = false;
 	pthread_cond_broadcast(&d->cond);
-}
-
-void cfs_backing_account(struct cfs_data *d)
-{
-	struct cfs_backing *b = d->backing;
-	const uint64_t bytes = b->tracked ? d->cf.blocks.bytes : 0;
-
-	__atomic_add_fetch(&d->g->exempt_bytes, bytes - b->exempt_bytes, __ATOMIC_RELAXED);
-	b->exempt_bytes = bytes;
-}
-
-bool cfs_backing_current(const struct cfs_data *d)
-{
-	return d->lease != CFS_LEASE_NONE && !d->lowering && !d->truncating &&
-	       d->cf.length == d->size && d->backing->actual >= d->size &&
-	       cfs_rangeset_covers(&d->valid, 0, d->size);
-}
-
-/* ---- observation ---- */
-static void set_mark(const struct cfs_data *d)
-{
-	const struct timespec times[2] = { { .tv_nsec = UTIME_OMIT }, MARK };
-
-	if (futimens(d->cf.fd, times))
-		cfs_debug("cannot set the time of a backing file: error %d", errno);
-}
-
-static void update_length(struct cfs_data *d)
-{
-	const off_t end = lseek(d->cf.fd, 0, SEEK_END);
-
-	if (end >= 0)
-		d->backing->actual = (uint64_t)end;
-}
-
-void cfs_backing_observe(struct cfs_data *d)
-{
-	struct cfs_backing *b = d->backing;
-	struct stat st;
-
-	if (b->tracked && (fstat(d->cf.fd, &st) || st.st_mtim.tv_sec != MARK.tv_sec)) {
-		set_mark(d);
-		b->mtime = cfs_data_time();
-		b->written = b->timed = b->unscanned = true;
-	}
-	update_length(d);
-}
-
-void cfs_backing_modified(struct cfs_data *d)
-{
-	if (d->backing->tracked) {
-		set_mark(d);
-		d->backing->unscanned = true; /* the mark may hide a concurrent write */
-	}
-	update_length(d);
-	cfs_backing_account(d);
 }
 
 static bool needs_scan(const struct cfs_data *d)
@@ -144,7 +77,11 @@ void cfs_backing_apply_time(struct cfs_data *d)
 	struct cfs_backing *b = d->backing;
 
 	if (b->written) {
-		d->mtime = b->mtime;
+		const struct cfs_time now = cfs_data_time();
+
+		/* Another mount may have written later, but a time in the future was set by hand. */
+		if (cfs_time_cmp(&d->mtime, &b->mtime) < 0 || cfs_time_cmp(&d->mtime, &now) > 0)
+			d->mtime = b->mtime;
 		cfs_data_stamp(d, b->mtime);
 	}
 	b->written = false;
@@ -156,6 +93,11 @@ void cfs_backing_apply_time(struct cfs_data *d)
 
 void cfs_backing_mark_range(struct cfs_data *d, uint64_t off, uint64_t end)
 {
+	struct cfs_backing *b = d->backing;
+
+	off = cfs_align_down(off, CFS_SUM_BLOCK);
+	b->quiet = b->written_outdated = b->ambiguous = false;
+	cfs_data_old_del(d, off, end);
 	cfs_cachefile_wrote(&d->g->store, &d->cf, off, end);
 	cfs_data_blocks_add(d, off, end);
 	cfs_data_valid_add(d, off, end);

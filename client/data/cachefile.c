@@ -10,6 +10,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -33,6 +34,17 @@ static bool is_ours(const char *name)
 	return !name[NAME_LEN];
 }
 
+/*
+ * A write lease is granted only if no other open file exists. Should the kernel open the file just then, it signals the lease
+ * holder: with SIGURG, which is ignored by default.
+ */
+int cfs_cachefile_sole_user(int fd)
+{
+	if (fcntl(fd, F_SETSIG, SIGURG) || fcntl(fd, F_SETLEASE, F_WRLCK))
+		return -errno;
+	return fcntl(fd, F_SETLEASE, F_UNLCK) ? -errno : 0;
+}
+
 static bool stays(int dirfd, const char *name, cfs_cachestore_keep_fn *keep, void *arg)
 {
 	uint64_t ino = strtoull(name, NULL, 16);
@@ -44,7 +56,8 @@ static bool stays(int dirfd, const char *name, cfs_cachestore_keep_fn *keep, voi
 	fd = keep && !strcmp(name, usual) ? openat(dirfd, name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK) : -1;
 	if (fd < 0)
 		return false;
-	kept = keep(arg, ino, fd);
+	/* a program that has outlived the earlier client may still use it as its backing file */
+	kept = cfs_cachefile_sole_user(fd) != -EAGAIN && keep(arg, ino, fd);
 	close(fd);
 	return kept;
 }
@@ -469,7 +482,7 @@ void cfs_cachefile_punch(struct cfs_cachestore *s, struct cfs_cachefile *cf, uin
 {
 	int failed = 0;
 
-	if (!cf->on_disk || cf->exposed || !len || cfs_cachefile_pin(s, cf))
+	if (!cf->on_disk || cf->exposed || cf->abandoned || !len || cfs_cachefile_pin(s, cf))
 		return;
 	/* a file system without holes keeps the space until the whole file goes */
 	if (off < CFS_CACHE_FAR) {

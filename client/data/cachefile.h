@@ -70,6 +70,9 @@ int cfs_cachestore_open_keeping(struct cfs_cachestore *s, const char *dir, int f
 				cfs_cachestore_keep_fn *keep, void *arg);
 void cfs_cachestore_close(struct cfs_cachestore *s);	/* no cache file is left */
 
+/* 0: no other open file or mapping of it exists; -EAGAIN: one does; or -errno: its file system cannot tell */
+int cfs_cachefile_sole_user(int fd);
+
 void cfs_cachefile_init(struct cfs_cachefile *cf, uint64_t ino);
 /* an empty one takes over the recorded file of an earlier mount, which fd refers to */
 void cfs_cachefile_adopt(struct cfs_cachestore *s, struct cfs_cachefile *cf, int fd);

@@ -163,9 +163,15 @@ static void lower(struct cfs_data *d, unsigned to)
 	unsigned from = d->lease;
 
 	CFS_ASSERT(d->recalling && from > to);
-	if (d->backing)
+	if (d->backing) {
+		cfs_backing_observe(d);
 		cfs_backing_take(d);
+	}
 	d->lowering = true;
+	if (d->backing && from == CFS_LEASE_EXCL)
+		cfs_backing_hand_over(d);
+	if (d->lease != from)	/* lost meanwhile */
+		return;
 	cfs_data_gate_shut(d);
 	cfs_rangeset_clear(&d->served);
 	d->recall_round = 0;

@@ -62,17 +62,16 @@ static bool store_in_place(struct cfs_data *d, struct cfs_payload *payload, uint
 
 static int store(struct cfs_data *d, struct cfs_payload *payload, uint64_t size, uint64_t off)
 {
-	const bool tracked = d->backing && d->backing->tracked;
 	int rc;
 
-	if (!tracked && store_in_place(d, payload, size, off))
+	if (!cfs_data_tracked(d) && store_in_place(d, payload, size, off))
 		return 0;
 	rc = cfs_payload_load(payload);
-	if (rc)
-		return rc;
-	return tracked ? cfs_backing_write(d, (const unsigned char *)payload->bytes, off,
-					   off + size) :
-			 cfs_cachefile_write(&d->g->store, &d->cf, payload->bytes, size, off);
+	if (!rc)
+		rc = cfs_cachefile_write(&d->g->store, &d->cf, payload->bytes, size, off);
+	if (cfs_data_tracked(d))
+		cfs_backing_modified(d);
+	return rc;
 }
 
 int cfs_data_cache_write(struct cfs_data *d, struct cfs_payload *payload, uint64_t size,

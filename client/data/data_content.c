@@ -62,6 +62,21 @@ void cfs_data_valid_del(struct cfs_data *d, uint64_t off, uint64_t end)
 	valid_changed(d, before);
 }
 
+void cfs_data_valid_del_clean(struct cfs_data *d, uint64_t off, uint64_t end)
+{
+	struct cfs_rangeset clean = { 0 };
+
+	if (off >= end)
+		return;
+	cfs_rangeset_add(&clean, off, end);
+	cfs_rangeset_del_set(&clean, &d->dirty);
+	if (d->flight)
+		cfs_rangeset_del_set(&clean, d->flight);
+	for (uint32_t i = 0; i < clean.n; i++)
+		cfs_data_valid_del(d, clean.v[i].off, clean.v[i].end);
+	cfs_rangeset_clear(&clean);
+}
+
 void cfs_data_old_add(struct cfs_data *d, uint64_t off, uint64_t end)
 {
 	__atomic_add_fetch(&d->g->cached_bytes, add(&d->old->valid, off, end), __ATOMIC_RELAXED);

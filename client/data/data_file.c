@@ -227,6 +227,8 @@ void cfs_data_setattr_done(struct cfs_data *d, const struct cfs_attr *attr, bool
 	cfs_data_note_layout(d, attr);
 	if (d->backing)
 		cfs_backing_set_mtime(d, attr->mtime);
+	if (d->backing && mode_set)
+		d->backing->mode_unchecked = false;
 	if (d->pass) {
 		cfs_pass_set_mtime(d->pass, &attr->mtime);
 	} else if (d->stranded) {
@@ -269,7 +271,7 @@ static int close_error(struct cfs_data *d, uint32_t seen, bool writer)
 	pthread_mutex_lock(&d->lock);
 	cfs_data_gate_take(d);
 	if (writer)
-		rc = cfs_backing_collect(d);
+		rc = cfs_backing_publish(d);
 	/* a round trip would dominate the cost of a small file, and its space grant rules out ENOSPC */
 	write_back = writer && d->g->p.cto && d->size >= CFS_BACKING_SMALL && cfs_data_pending(d);
 	if (!rc && (write_back || d->stranded || (d->uncovered && !cfs_data_space_try(d)))) {

@@ -4,16 +4,16 @@
  *
  * The files form no call cycle, which selftests/build/data_layers.sh checks. From the top:
  *
- *   threads, life cycle   data_start, data_flusher, backing_poll
- *   operations            data_write, data_through, data_break, data_file, data_warm, data_gate, backing
- *   write-back on demand  gate_window, data_admit, data_cache, data_sync, backing_collect, backing_refresh
+ *   threads, life cycle   data_start, data_flusher, backing_poll, backing_space
+ *   operations            data_write, data_through, data_break, data_file, data_warm, data_gate, data_coherence, backing
+ *   write-back on demand  gate_window, data_admit, data_cache, data_sync, backing_collect, backing_refresh, backing_recall
  *   write-back            data_flush, data_stage, data_job; reading: data_read
  *   requests              data_objects, data_commit, data_fetch, data_lease
  *   replicas, fragments   object_write, coded_read, range_read
  *   loss and eviction     data_recover, data_drop, data_saved
  *   the kernel's side     gate_take, backing_take, data_append, data_order, data_inval
  *   inode state           data_dirty, data, data_space, data_old, data_content, data_base
- *   containers            backing_blocks, cachefile, cache_record, blocksums, file_crcs, extcache, rangeset
+ *   containers            backing_merge, backing_observe, backing_blocks, cachefile, cache_record, blocksums, file_crcs, extcache, rangeset
  *
  * Locks, outermost first: cfs_data.lock (one inode; two are never held at once); list_lock (dirty list, throttle)
  * or inval_lock; a hash shard's lock (references). commit_lock and buf_lock are leaves. Requests, notifications
@@ -69,8 +69,11 @@ struct cfs_backings {
 	bool idle, stop;		/* the thread sleeps without a timeout; is to end */
 	bool probed;			/* atomic: the cache directory supports file leases */
 	bool running;
-	pthread_t thread;
-	uint64_t space_check_ms;	/* the thread's own */
+	pthread_t thread, space_thread;
+	pthread_cond_t space_cond;
+	bool space_idle;		/* that thread sleeps without a timeout */
+	unsigned n_writable;		/* atomic: attached to new files */
+	int clock_fd;			/* a memfd under cache=cto; or -1 */
 };
 
 struct cfs_data_ctx {
@@ -308,6 +311,8 @@ void cfs_data_use(struct cfs_data *d);
 void cfs_data_valid_add(struct cfs_data *d, uint64_t off, uint64_t end);
 void cfs_data_valid_del(struct cfs_data *d, uint64_t off, uint64_t end);
 void cfs_data_hole_add(struct cfs_data *d, uint64_t off, uint64_t end);		/* valid, and see cfs_data.holes */
+/* the clean bytes of [off, end) are no longer valid; the cache file keeps them */
+void cfs_data_valid_del_clean(struct cfs_data *d, uint64_t off, uint64_t end);
 /* bytes that the cache has of it */
 static inline uint64_t cfs_data_held(const struct cfs_data *d)
 {

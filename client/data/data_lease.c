@@ -10,7 +10,7 @@
  *
  * A file that is contended is written through under NONE: data_through.c.
  */
-#include "client/data/data_i.h"
+#include "client/data/backing.h"
 
 #include "base/log.h"
 
@@ -64,12 +64,27 @@ bad:
 	return -EPROTO;
 }
 
+/* A merge needs whole blocks. */
+static int install_inline_tracked(struct cfs_data *d, const void *inl, uint32_t len)
+{
+	unsigned char block[CFS_INLINE_MAX] = { 0 };
+
+	if (cfs_rangeset_covers(&d->valid, 0, cfs_min(d->size, CFS_INLINE_MAX)))
+		return 0;
+	memcpy(block, inl, len);
+	cfs_data_valid_del_clean(d, 0, CFS_INLINE_MAX);
+	return cfs_data_fill(d, 0, CFS_INLINE_MAX, block);
+}
+
 /* inline bytes; what they do not cover is zeros */
 int cfs_data_install_inline(struct cfs_data *d, const void *inl, uint32_t len)
 {
 	static const unsigned char zeros[CFS_INLINE_MAX];
-	int rc = cfs_data_fill(d, 0, len, inl);
+	int rc;
 
+	if (cfs_data_tracked(d))
+		return install_inline_tracked(d, inl, len);
+	rc = cfs_data_fill(d, 0, len, inl);
 	if (rc && !d->valid.n && !d->n_io && !d->cf.kept) {	/* the cache is full or damaged */
 		cfs_data_old_del(d, 0, UINT64_MAX);
 		cfs_cachefile_drop(&d->g->store, &d->cf);

@@ -339,6 +339,40 @@ static int fill_hole(struct cfs_data *d, uint64_t off, uint64_t end)
 	return rc;
 }
 
+/* A merge needs the cluster's version of whole blocks: widens a missing range, except over dirty bytes. */
+static void widen_to_blocks(struct cfs_data *d, uint64_t *pos, uint64_t *end)
+{
+	const uint64_t first = cfs_align_down(*pos, CFS_SUM_BLOCK), last = cfs_min(cfs_align_up(*end, CFS_SUM_BLOCK), d->size);
+	struct cfs_range r;
+
+	cfs_data_valid_del_clean(d, first, *pos);
+	cfs_data_valid_del_clean(d, *end, last);
+	if (!cfs_rangeset_next(&d->valid, first, &r) || r.off >= *end)
+		*pos = first;
+	*end = cfs_rangeset_next(&d->valid, *pos, &r) ? cfs_min(r.off, last) : last;
+}
+
+/* step() for a tracked backing file: stops only at `end` or at the end of a block, or without progress */
+static int step_blocks(struct cfs_data *d, unsigned char *buf, uint64_t *pos, uint64_t end, struct cfs_oid *gone)
+{
+	const uint32_t break_seq = d->break_seq, content_seq = d->content_seq;
+	uint64_t at = *pos, before;
+	struct cfs_range r;
+	int rc;
+
+	do {
+		before = at;
+		rc = step(d, buf + (at - *pos), &at, end, gone);
+		if (rc || d->lease == CFS_LEASE_NONE || d->break_seq != break_seq || d->content_seq != content_seq)
+			return rc;
+		if (at == end || cfs_align_down(at, CFS_SUM_BLOCK) > *pos) {
+			*pos = at == end ? at : cfs_align_down(at, CFS_SUM_BLOCK);
+			return 0;
+		}
+	} while (at > before && !(cfs_rangeset_next(&d->valid, at, &r) && r.off < end));
+	return 0;
+}
+
 int cfs_data_complete_range(struct cfs_data *d, uint64_t off, uint64_t limit, uint64_t *fetched)
 {
 	unsigned char *buf = NULL;
@@ -348,7 +382,7 @@ int cfs_data_complete_range(struct cfs_data *d, uint64_t off, uint64_t limit, ui
 	int rc = 0;
 
 	while (!rc && pos < cfs_min(limit, d->size)) {
-		uint64_t at = pos, end = cfs_min(limit, d->size), hole;
+		uint64_t at, end = cfs_min(limit, d->size), hole;
 		uint32_t break_seq = d->break_seq, content_seq = d->content_seq;
 		struct cfs_range r;
 
@@ -359,7 +393,12 @@ int cfs_data_complete_range(struct cfs_data *d, uint64_t off, uint64_t limit, ui
 			}
 			end = cfs_min(end, r.off);
 		}
+		if (cfs_data_tracked(d))
+			widen_to_blocks(d, &pos, &end);
+		at = pos;
 		hole = zeros_until(d, pos, end);
+		if (cfs_data_tracked(d) && hole < end && hole - pos >= HOLE_MIN)
+			hole = cfs_align_down(hole, CFS_SUM_BLOCK);
 		if (hole - pos >= HOLE_MIN) {
 			rc = fill_hole(d, pos, hole);
 			if (!rc) {
@@ -370,10 +409,12 @@ int cfs_data_complete_range(struct cfs_data *d, uint64_t off, uint64_t limit, ui
 			if (rc != -EOPNOTSUPP)
 				break;
 		}
-		end = hole_after(d, pos, cfs_min(end, pos + COMPLETE_STEP));
+		end = cfs_min(end, cfs_align_down(pos, CFS_SUM_BLOCK) + COMPLETE_STEP);
+		hole = hole_after(d, pos, end);
+		end = cfs_data_tracked(d) ? cfs_min(end, cfs_align_up(cfs_max(hole, pos + 1), CFS_SUM_BLOCK)) : hole;
 		if (!buf)
 			buf = malloc(COMPLETE_STEP);
-		rc = buf ? step(d, buf, &at, end, &gone) : -ENOMEM;
+		rc = !buf ? -ENOMEM : cfs_data_tracked(d) ? step_blocks(d, buf, &at, end, &gone) : step(d, buf, &at, end, &gone);
 		if (rc)
 			break;
 		if (d->lowering || d->drop_later || d->lease == CFS_LEASE_NONE || d->break_seq != break_seq)

@@ -28,6 +28,8 @@ int cfs_data_fsync_seen(struct cfs_data *d, uint32_t *seen)
 	if (rc == -EINTR) /* nobody hears of a loss now */
 		return rc;
 	pthread_mutex_lock(&d->lock);
+	if (!rc && cfs_data_tracked(d) && !d->gone) /* later writes must meet current content */
+		cfs_backing_revalidate(d);
 	if (d->err && *seen != d->err_seq) {
 		rc = d->err;
 		d->err_told = true;

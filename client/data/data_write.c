@@ -18,6 +18,7 @@ static void touch(struct cfs_data *d, bool kill_priv)
 {
 	d->mtime = cfs_data_time();
 	cfs_data_stamp(d, d->mtime);
+	cfs_backings_advance_clock(&d->g->backings);
 	d->times_known = true;
 	d->meta_dirty = true;
 	d->kill_priv |= kill_priv;
@@ -112,6 +113,8 @@ again:
 	cfs_data_dirty_add(d, off, off + size);
 	d->heat += size;
 	d->size = cfs_max(d->size, off + size);
+	if (cfs_data_tracked(d))
+		cfs_backing_mark_range(d, off, cfs_min(cfs_align_up(off + size, CFS_SUM_BLOCK), d->size));
 	touch(d, how & CFS_DATA_KILLPRIV);
 	cfs_data_stream(d);
 	full = d->dirty.n >= CFS_DATA_DIRTY_RANGES;
@@ -392,7 +395,10 @@ int cfs_data_setsize(struct cfs_data *d, uint64_t size, bool kill_priv, struct c
 	if (d->pass)
 		return cfs_pass_truncate(d->pass, size);
 	pthread_mutex_lock(&d->lock);
-	rc = cfs_backing_enter(d);
+	/* the block at the new end needs its base, and a recall cannot scan during a truncation */
+	rc = cfs_data_tracked(d) && size && (size < d->backing->actual || d->backing->scan_owed) ? cfs_backing_collect(d) : 0;
+	if (!rc)
+		rc = cfs_backing_enter(d);
 	if (!rc) {
 		rc = set_backing_size(d, size, kill_priv, &got);
 	} else if (rc == -ENOENT) {

@@ -2,6 +2,7 @@
 /* attr.c - getattr and setattr. */
 #include "base/log.h"
 #include "client/core/placement.h"
+#include "client/data/data_coherence.h"
 #include "client/fs/fs.h"
 #include "client/fs/privs.h"
 #include "client/fs/removed.h"
@@ -282,6 +283,16 @@ static bool set_with_data(struct cfs_op *op, uint64_t ino, const struct cfs_seta
 	return done;
 }
 
+static int take_stores(struct cfs_client *c, uint64_t ino)
+{
+	struct cfs_data *d = cfs_has_data(c) ? cfs_data_find(c, ino) : NULL;
+	const int rc = d ? cfs_data_take_stores(d) : 0;
+
+	if (d)
+		cfs_data_put(d);
+	return cfs_op_errno(rc);
+}
+
 int cfs_fs_setattr(struct cfs_op *op, uint64_t ino, struct cfs_fh *fh,
 		   const struct cfs_setattr *set, struct cfs_entry *e)
 {
@@ -299,6 +310,8 @@ int cfs_fs_setattr(struct cfs_op *op, uint64_t ino, struct cfs_fh *fh,
 		valid |= CFS_SA_KILLPRIV;
 	if (!err)
 		err = cfs_privs_setattr(op, ino, set);
+	if (!err && !resize && (valid & CFS_SA_MTIME))
+		err = take_stores(c, ino);
 	if (err)
 		return err;
 	if (!resize && set_with_data(op, ino, set, valid, e))
@@ -351,8 +364,18 @@ static int set_alone(struct cfs_op *op, uint64_t ino, uint32_t valid, uint32_t v
 
 int cfs_fs_set_immutable(struct cfs_op *op, uint64_t ino, bool immutable)
 {
+	struct cfs_data *d;
+	int rc = 0;
+
 	if (!(cfs_client_features(op->c) & CFS_FEAT_IMMUTABLE))
 		return EOPNOTSUPP;
+	d = immutable && cfs_has_data(op->c) ? cfs_data_find(op->c, ino) : NULL;
+	if (d) { /* the recall does not scan all of a backing file */
+		rc = cfs_data_flush(d);
+		cfs_data_put(d);
+	}
+	if (rc)
+		return cfs_op_errno(rc);
 	return set_alone(op, ino, immutable ? CFS_SA_IMMUTABLE : CFS_SA_MUTABLE, 0);
 }
 

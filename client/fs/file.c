@@ -2,6 +2,7 @@
 /* file.c - open files: open, create, flush, release and fsync. What is inside files is the data path's business (data.h). */
 #include "base/log.h"
 #include "client/core/persist.h"
+#include "client/data/data_coherence.h"
 #include "client/data/data_sync.h"
 #include "client/data/pass.h"
 #include "client/fs/fs.h"
@@ -384,12 +385,32 @@ int cfs_fs_create(struct cfs_op *op, struct cfs_mk *mk, struct cfs_open *open)
 }
 
 /* ---- closing ---------------------------------------------------------------------------------- */
+/* After an error the changes stay in the backing file, and close or fsync tries again. */
+static void before_unlock(struct cfs_inode *i)
+{
+	if (i->data)
+		cfs_data_unlocking(i->data);
+}
+
+/* The kernel checks a passed-through write against its cached mode, which may be outdated. */
+static int clear_setid_after_write(struct cfs_op *op, struct cfs_fh *fh)
+{
+	struct cfs_attr attr;
+
+	if (!cfs_data_take_unchecked_write(fh->i->data) || cfs_op_getattr(op, fh->i->ino, &attr) ||
+	    !cfs_privs_loses_setid(op, &attr) || !cfs_front(op->c)->unprivileged(op))
+		return 0;
+	return cfs_privs_clear_all(op, &attr);
+}
+
 static void unlock_owner(struct cfs_op *op, struct cfs_inode *i, uint64_t owner)
 {
 	struct cfs_lock_owners taken;
 
-	if (cfs_inode_owner_take(i, owner, &taken))
+	if (cfs_inode_owner_take(i, owner, &taken)) {
+		before_unlock(i);
 		cfs_op_unlock_all(op, i->ino, owner, CFS_LOCK_POSIX);
+	}
 	cfs_inode_owner_gone(op->c->persist, &taken);
 }
 
@@ -434,6 +455,8 @@ int cfs_fs_flush(struct cfs_op *op, struct cfs_fh *fh, uint64_t lock_owner)
 	}
 	if ((fh->flags & O_ACCMODE) == O_RDONLY)
 		return cfs_op_errno(cfs_data_reader_error(fh->i->data, fh->err_seen));
+	if (!rc)
+		rc = clear_setid_after_write(op, fh);
 	return cfs_op_errno(rc ? rc : cfs_data_error(fh->i->data, fh->err_seen));
 }
 
@@ -463,8 +486,10 @@ void cfs_fs_release(struct cfs_op *op, struct cfs_fh *fh, const uint64_t *flock_
 
 	if (locks)
 		locks_releasing(fh);
-	if (flock_owner)
+	if (flock_owner) {
+		before_unlock(fh->i);
 		cfs_op_unlock_all(op, fh->i->ino, *flock_owner, CFS_LOCK_FLOCK);
+	}
 	while (cfs_inode_owner_of_fh(fh->i, fh, &owner)) /* OFD locks end with their open file */
 		unlock_owner(op, fh->i, owner);
 	if (locks)
@@ -487,6 +512,8 @@ int cfs_fs_fsync(struct cfs_op *op, struct cfs_fh *fh)
 	if (fh->dir)
 		return sync_intents(op->c, &fh->intents_seen);
 	err = cfs_op_use(op, fh);
+	if (!err && (fh->flags & O_ACCMODE) != O_RDONLY)
+		err = clear_setid_after_write(op, fh);
 	if (!err)
 		err = cfs_op_errno(cfs_data_fsync_seen(fh->i->data, &fh->err_seen));
 	if (!err)

@@ -4,6 +4,7 @@
  * matter of this mount alone (locallocks.h). Waiting at the server is locks.c's. A lock is first asked for without waiting, on the
  * worker's own connection: that is the common case.
  */
+#include "client/data/data_coherence.h"
 #include "client/fs/fs.h"
 #include "client/fs/locallocks.h"
 #include "client/fs/locks.h"
@@ -139,6 +140,25 @@ static int take_lock(struct cfs_op *op, struct cfs_fh *fh, struct cfs_lock_req *
 	return cfs_op_errno_stale(rc);
 }
 
+/* A backing file is written back before a lock is released, and refreshed after one is taken. */
+static int change_lock(struct cfs_op *op, struct cfs_fh *fh, struct cfs_lock_req *body, bool sleep)
+{
+	struct cfs_data *d = fh->dir ? NULL : fh->i->data;
+	const bool unlock = body->kind == CFS_LOCK_UNLOCK;
+	int rc = 0, err;
+
+	if (d && body->kind == CFS_LOCK_WRITE)
+		cfs_data_write_locking(d);
+	else if (d)
+		rc = cfs_data_unlocking(d);
+	if (rc && !unlock)
+		return cfs_op_errno(rc);
+	err = take_lock(op, fh, body, sleep);
+	if (!err && !unlock)
+		return cfs_locks_refresh(op->c, fh->id);
+	return err ? err : cfs_op_errno(rc);
+}
+
 int cfs_fs_setlk(struct cfs_op *op, struct cfs_fh *fh, uint64_t owner, const struct flock *lock, bool sleep)
 {
 	struct cfs_lock_req body = lock_body(fh->i->ino, owner, CFS_LOCK_POSIX, kind_of(lock->l_type));
@@ -147,7 +167,7 @@ int cfs_fs_setlk(struct cfs_op *op, struct cfs_fh *fh, uint64_t owner, const str
 	set_range(&body, lock);
 	if (body.kind != CFS_LOCK_UNLOCK) /* if it fails: only a needless unlock at close */
 		err = cfs_inode_owner_add(fh->i, owner, fh, op->c->persist, fh->id);
-	return err ? err : take_lock(op, fh, &body, sleep);
+	return err ? err : change_lock(op, fh, &body, sleep);
 }
 
 int cfs_fs_flock(struct cfs_op *op, struct cfs_fh *fh, uint64_t owner, int how)
@@ -158,7 +178,7 @@ int cfs_fs_flock(struct cfs_op *op, struct cfs_fh *fh, uint64_t owner, int how)
 	body.pid = cfs_cpu_to_le32(op->tid);
 	if (body.kind == CFS_LOCK_UNLOCK)
 		__atomic_store_n(&fh->flocked, false, __ATOMIC_RELAXED);
-	return take_lock(op, fh, &body, !(how & LOCK_NB));
+	return change_lock(op, fh, &body, !(how & LOCK_NB));
 }
 
 int cfs_fs_getlk(struct cfs_op *op, struct cfs_fh *fh, uint64_t owner, struct flock *lock)

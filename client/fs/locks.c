@@ -11,7 +11,11 @@
 #include "client/core/client.h"
 #include "client/core/fhtab.h"
 #include "client/core/interrupt.h"
+#include "client/core/jobs.h"
 #include "client/core/persist.h"
+#include "client/data/data.h"
+#include "client/data/data_coherence.h"
+#include "client/fs/fs.h"
 #include "client/fs/inode.h"
 #include "client/fs/locallocks.h"
 #include "client/fs/lockqueue.h"
@@ -38,6 +42,7 @@ struct cfs_locks {
 	uint64_t conn_id;		/* where the tags of waiters mean something */
 	unsigned in_flight;		/* unanswered requests on that connection */
 	int wake_fd;
+	struct cfs_jobs *refreshes;	/* not the client's pool: they may wait for a recall, which needs that */
 	pthread_t thread;
 };
 
@@ -140,18 +145,65 @@ static void record_grant(struct cfs_client *c, const struct cfs_lock_waiter *w)
 	cfs_lockstate_granted(c, w->fh_id, &w->body, w->session_gen);
 }
 
+/* the open file outlives its lock request */
+static struct cfs_fh *locking_file(struct cfs_client *c, uint64_t fh_id)
+{
+	struct cfs_fh *fh = cfs_has_data(c) ? cfs_fhtab_get(c->fs->fhtab, fh_id) : NULL;
+
+	return fh && !fh->dir && fh->i->data ? fh : NULL;
+}
+
+int cfs_locks_refresh(struct cfs_client *c, uint64_t fh_id)
+{
+	struct cfs_op op = { .c = c, .t = cfs_thread_self(c) };
+	struct cfs_fh *fh = locking_file(c, fh_id);
+	struct cfs_attr attr;
+	int err = fh ? cfs_op_errno(cfs_data_locked(fh->i->data)) : 0;
+
+	if (err || !fh || !cfs_data_needs_size(fh->i->data))
+		return err;
+	err = cfs_op_getattr(&op, fh->i->ino, &attr);
+	if (err)
+		return err;
+	cfs_op_overlay(c, &attr);
+	cfs_front(c)->size_known(c, fh, cfs_le64_to_cpu(attr.size));
+	return 0;
+}
+
+static bool needs_refresh(struct cfs_client *c, uint64_t fh_id)
+{
+	const struct cfs_fh *fh = locking_file(c, fh_id);
+
+	return fh && cfs_data_needs_refresh(fh->i->data);
+}
+
 /* the kernel gets its answer on the descriptor that the request came by */
-void cfs_lock_waiter_end(struct cfs_client *c, struct cfs_lock_waiter *w, int err)
+static void answer(struct cfs_client *c, struct cfs_lock_waiter *w, int err)
 {
 	struct cfs_thread *t = cfs_thread_self(c);
 	struct cfs_chan *chan = t->chan;
 
-	if (!err)
-		record_grant(c, w);
 	t->chan = w->chan;
 	cfs_front(c)->lock_done(w->req, err);
 	t->chan = chan;
 	cfs_lock_waiter_drop(c, w);
+}
+
+static void refresh_and_answer(struct cfs_client *c, void *arg)
+{
+	struct cfs_lock_waiter *w = arg;
+
+	answer(c, w, cfs_locks_refresh(c, w->fh_id));
+}
+
+void cfs_lock_waiter_end(struct cfs_client *c, struct cfs_lock_waiter *w, int err)
+{
+	if (!err)
+		record_grant(c, w);
+	if (err || !needs_refresh(c, w->fh_id))
+		answer(c, w, err);
+	else if (cfs_jobs_submit(c->fs->locks->refreshes, refresh_and_answer, w))
+		refresh_and_answer(c, w);
 }
 
 /* off the list, and answered */
@@ -412,11 +464,16 @@ int cfs_locks_create(struct cfs_client *c, struct cfs_locks **ret_l)
 	l->c = c;
 	cfs_list_init(&l->waiters);
 	pthread_mutex_init(&l->lock, NULL);
+	if (cfs_jobs_create(c, &l->refreshes)) {
+		free(l);
+		return -ENOMEM;
+	}
 	l->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
 	rc = l->wake_fd < 0 ? -errno : -pthread_create(&l->thread, NULL, locks_main, l);
 	if (rc) {
 		if (l->wake_fd >= 0)
 			close(l->wake_fd);
+		cfs_jobs_destroy(l->refreshes);
 		free(l);
 		return rc;
 	}
@@ -433,6 +490,7 @@ void cfs_locks_destroy(struct cfs_locks *l)
 	pthread_mutex_unlock(&l->lock);
 	wake(l);
 	pthread_join(l->thread, NULL);
+	cfs_jobs_destroy(l->refreshes);
 	close(l->wake_fd);
 	pthread_mutex_destroy(&l->lock);
 	free(l);

@@ -42,6 +42,8 @@ static bool get_attr(struct cfs_op *op, uint64_t ino, const struct fuse_file_inf
 		cfs_fuse_status(op, err);
 	else if (!fh || !keep_known_mtime(op->c, fh, ret_entry))
 		cfs_fuse_told(op->c, &ret_entry->attr);
+	else
+		cfs_fuse_told_size(fh->i, cfs_le64_to_cpu(ret_entry->attr.size));
 	return !err;
 }
 

@@ -2,8 +2,20 @@
 /* op_io.c - FUSE handlers for file content. The kernel refuses FICLONE, so cp(1) copies ranges. */
 #include "client/core/persist.h"
 #include "client/data/data_append.h"
+#include "client/data/data_coherence.h"
 #include "client/fuse/adapter.h"
 #include "client/fuse/notify.h"
+
+/*
+ * Read-ahead advice, and splice(2) from a descriptor with FOPEN_DIRECT_IO, fill the page cache even
+ * of a file that is passed through. Nothing would update those pages when the backing file is
+ * written. Only direct reads name a lock owner.
+ */
+static bool would_cache_stale_pages(struct cfs_fh *fh, const struct fuse_file_info *fi)
+{
+	return cfs_fuse_fh(fh)->io == CFS_IO_PASSTHROUGH && !fi->lock_owner &&
+	       (!cfs_fuse_fh(fh)->direct || cfs_data_bypasses_pages(fh->i->data));
+}
 
 static void op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
 		    struct fuse_file_info *fi)
@@ -15,6 +27,10 @@ static void op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
 
 	if (!fh)
 		return;
+	if (would_cache_stale_pages(fh, fi)) {
+		cfs_fuse_status(&op, EINVAL); /* callers of sendfile(2) fall back to read(2) */
+		return;
+	}
 	/* Before the lease is checked: a recall during this READ must wait for its pages. */
 	cfs_kernel_has_pages(op.c, ino);
 	n = size > CFS_IO_MAX ? -EIO : cfs_fs_read(&op, fh, buf, size, (uint64_t)off);

@@ -1,9 +1,10 @@
 #!/bin/bash
-# Random open-write-close sessions on two cto mounts and a strict one, beside long-lived readers:
-# every open sees all that was closed before. And fsx on a file whose backing file has a writer.
+# Random sessions, interleaved records and turns under locks on two cto mounts and a strict one, with
+# every call that reads or writes. Between two series a client crashes below an open reader. Then fsx
+# on a file whose backing file has a writer. Where the module is loaded, all of it goes through gates.
 # lane: gate,long
 # parallel: yes
-# timeout: 600
+# timeout: 900
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 # shellcheck source=selftests/lib/cluster.sh
@@ -11,15 +12,43 @@
 
 cluster_real || skip_all "another file system"
 kernel_need fuse-passthrough
-[ ! -e /dev/claudefs_gate ] || skip_all "the module claudefs_gate takes precedence"
 export PYTHONPATH=$T_TOP/selftests/lib PYTHONDONTWRITEBYTECODE=1
-if in_gate; then rounds=100 ops=500; else rounds=1500 ops=10000; fi
+if in_gate; then series=2 rounds=50 ops=500; else series=5 rounds=300 ops=10000; fi
+options=cache=cto,pass_min=0
 
-cluster_start
-cluster_mount a cache=cto,pass_min=0
-cluster_mount b cache=cto,pass_min=0,dirtysize=8M,writeback_delay=1
+crash_below_reader() {
+	local reader
+	head -c 2M /dev/zero | tr '\0' x >s/held
+	claudefs warmup a/held >/dev/null
+	exec {reader}<a/held
+	cluster_kill9 a
+	KEEP_CACHE=1 cluster_mount a "$options" {reader}<&-
+	echo more >>s/held
+	: <>a/held # takes a lease, and fetches nothing
+	tap_from python3 - "$reader" <<-'END'
+		import os, sys
+		from passthrough import MIB, check, done
+		try:
+		    data = os.read(int(sys.argv[1]), 2 * MIB)
+		except OSError:
+		    data = b""
+		check(data.count(0), 0, "a reader that outlives its client gets no bytes that were never written")
+		done()
+	END
+	exec {reader}<&-
+}
+
+LEASE_MS=$(slow 4000) cluster_start
+cluster_mount a "$options"
+cluster_mount b "$options,dirtysize=8M,writeback_delay=1"
 cluster_mount s
-tap_from python3 "$T_TOP/selftests/tiers/cto_model.py" "$T_SEED" "$rounds"
+for ((i = 0; i < series; i++)); do
+	if ((i)); then
+		sync a/model
+		crash_below_reader
+	fi
+	tap_from python3 "$T_TOP/selftests/tiers/cto_model.py" $((T_SEED + i)) "${T_ROUNDS:-$rounds}"
+done
 
 exec {writer}>a/fsx
 tap_from "$T_PROGS/fsx" --seed "$T_SEED" --ops "$ops" a/fsx

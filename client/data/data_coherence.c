@@ -1,0 +1,103 @@
+// SPDX-License-Identifier: MIT
+/* data_coherence.c - see data_coherence.h. */
+#include "client/data/data_coherence.h"
+
+#include "client/data/backing.h"
+
+#define WRITE_PAGES_MS 30000u
+
+void cfs_data_write_locking(struct cfs_data *d)
+{
+	pthread_mutex_lock(&d->lock);
+	if (d->backing)
+		d->backing->write_locked = true;
+	pthread_mutex_unlock(&d->lock);
+}
+
+int cfs_data_unlocking(struct cfs_data *d)
+{
+	int rc = 0;
+
+	pthread_mutex_lock(&d->lock);
+	/* Readers that merely could map the file must not pay for a scan at every unlock. */
+	if (d->backing && (d->backing->write_locked || d->backing->speculative))
+		rc = cfs_backing_publish(d);
+	pthread_mutex_unlock(&d->lock);
+	return rc;
+}
+
+int cfs_data_locked(struct cfs_data *d)
+{
+	int rc;
+
+	pthread_mutex_lock(&d->lock);
+	rc = cfs_backing_revalidate(d);
+	pthread_mutex_unlock(&d->lock);
+	return rc;
+}
+
+bool cfs_data_needs_size(struct cfs_data *d)
+{
+	bool needs;
+
+	pthread_mutex_lock(&d->lock);
+	needs = d->g->p.cto && !d->pass && (d->n_open > d->n_writers || d->n_mappers);
+	pthread_mutex_unlock(&d->lock);
+	return needs;
+}
+
+bool cfs_data_needs_refresh(struct cfs_data *d)
+{
+	bool needs;
+
+	pthread_mutex_lock(&d->lock);
+	needs = d->backing && !(cfs_backing_current(d) && cfs_client_live(d->g->c));
+	pthread_mutex_unlock(&d->lock);
+	return needs || cfs_data_needs_size(d);
+}
+
+static uint32_t time_left(const struct cfs_data *d, const void *arg)
+{
+	const uint64_t until_ms = *(const uint64_t *)arg, now_ms = cfs_data_now_ms();
+
+	(void)d;
+	return now_ms < until_ms ? (uint32_t)(until_ms - now_ms) : 0;
+}
+
+int cfs_data_take_stores(struct cfs_data *d)
+{
+	const uint64_t until_ms = cfs_data_now_ms() + WRITE_PAGES_MS;
+	int rc = 0;
+
+	pthread_mutex_lock(&d->lock);
+	if (d->backing)
+		rc = d->backing->mappable ? cfs_backing_collect(d) : 0;
+	else if (d->n_mappers && !d->gate && !d->pass) /* invalidation writes dirty pages back */
+		cfs_data_inval_wait(d, 0, UINT64_MAX, time_left, &until_ms);
+	pthread_mutex_unlock(&d->lock);
+	return rc;
+}
+
+bool cfs_data_bypasses_pages(struct cfs_data *d)
+{
+	bool bypasses;
+
+	pthread_mutex_lock(&d->lock);
+	bypasses = cfs_data_tracked(d);
+	pthread_mutex_unlock(&d->lock);
+	return bypasses;
+}
+
+bool cfs_data_take_unchecked_write(struct cfs_data *d)
+{
+	bool written = false;
+
+	pthread_mutex_lock(&d->lock);
+	if (d->backing && d->backing->speculative) {
+		cfs_backing_observe(d);
+		written = d->backing->mode_unchecked;
+		d->backing->mode_unchecked = false;
+	}
+	pthread_mutex_unlock(&d->lock);
+	return written;
+}

@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * data_coherence.h - the events, other than open, close and fsync, at which data that the kernel
+ * holds must meet the cluster's. Each function takes the inode's lock and returns 0 or -errno
+ * unless noted. Those about locks do nothing for a file without a backing file (backing.h).
+ */
+#ifndef CFS_CLIENT_DATA_COHERENCE_H
+#define CFS_CLIENT_DATA_COHERENCE_H
+
+#include <stdbool.h>
+
+struct cfs_data;
+
+/* A write lock is about to be requested. */
+void cfs_data_write_locking(struct cfs_data *d);
+/* Before a lock may be released or downgraded: makes the writes so far visible to other mounts. */
+int cfs_data_unlocking(struct cfs_data *d);
+/* After a lock was granted: fetches what other mounts have changed. */
+int cfs_data_locked(struct cfs_data *d);
+/* Under cache=cto: can a descriptor splice from the page cache, whose end the kernel never checks? */
+bool cfs_data_needs_size(struct cfs_data *d);
+/* Is there anything to do after a lock is granted? Makes no request. */
+bool cfs_data_needs_refresh(struct cfs_data *d);
+
+/* Before an mtime is set: takes the stores through mappings, which would replace it later. */
+int cfs_data_take_stores(struct cfs_data *d);
+
+/* Can the content change without the kernel updating the FUSE page cache? */
+bool cfs_data_bypasses_pages(struct cfs_data *d);
+/* Has the kernel written the backing file since this was last asked, or the mode last set? */
+bool cfs_data_take_unchecked_write(struct cfs_data *d);
+
+#endif

@@ -1,0 +1,171 @@
+"""The checks of cto_rules.sh. Mounts a and small use cache=cto, and s is strict."""
+import fcntl
+import glob
+import mmap
+import os
+import subprocess
+
+from file_calls import read_sendfile
+from passthrough import (KIB, MIB, check, counter, create, done, error_of, patch, read,
+                         released, write)
+
+
+def recovered():
+    return [read(path) for path in sorted(glob.glob("cache-a/recovered/*/data"))]
+
+
+def interleaved_records():
+    for name, fill in (("new", b""), ("filled", b"." * 20000)):
+        mine = create(f"a/{name}")
+        os.write(mine, fill)
+        os.fsync(mine)
+        theirs = os.open(f"s/{name}", os.O_WRONLY)
+        for fd, rank in ((mine, 0), (theirs, 1)):
+            for i in range(rank, 100, 2):
+                os.pwrite(fd, b"%200d" % i, i * 200)
+        os.close(theirs)
+        os.close(mine)
+        check(read(f"s/{name}"), b"".join(b"%200d" % i for i in range(100)),
+              f"two mounts write alternate records of a {name} file")
+
+
+def page_cache():
+    writer = create("a/pages")
+    os.write(writer, b"1" * 5000)
+    views = [os.open("a/pages", flags) for flags in (os.O_RDONLY, os.O_RDWR, os.O_RDWR | os.O_APPEND)]
+    os.posix_fadvise(views[0], 0, 0, os.POSIX_FADV_WILLNEED)
+    check([read_sendfile(fd, 0, 9000) for fd in views], [b"1" * 5000, b"1" * 5000, None],
+          "sendfile reads the backing file, or fails")
+    os.write(writer, b"2" * 5000)
+    for fd in views + [writer]:
+        os.close(fd)
+    released("a")
+    with open("a/pages", "r+b") as f:
+        check(f.read(), b"1" * 5000 + b"2" * 5000, "no stale page outlives the backing file")
+
+
+def locks():
+    write("a/locked", b"." * MIB)
+    released("a")
+    reader, writer = os.open("a/locked", os.O_RDONLY), create("a/unlocked")
+    for lock in (fcntl.lockf, fcntl.flock):
+        word = lock.__name__.encode()
+        patch("s/locked", 0, word)
+        lock(reader, fcntl.LOCK_SH)
+        check(os.pread(reader, 5, 0), word, f"{lock.__name__} refreshes a passed-through reader")
+        lock(reader, fcntl.LOCK_UN)
+        lock(writer, fcntl.LOCK_EX)
+        os.pwrite(writer, word, 0)
+        lock(writer, fcntl.LOCK_UN)
+        check(read("s/unlocked"), word, "... and its release publishes a passed-through write")
+    os.close(reader)
+    os.close(writer)
+
+
+def late_append_flag():
+    fd = create("a/log")
+    fcntl.fcntl(fd, fcntl.F_SETFL, os.O_APPEND)
+    os.write(fd, b"first\n")
+    os.fsync(fd)
+    with open("s/log", "ab") as f:
+        f.write(b"theirs\n")
+    os.write(fd, b"mine\n")
+    error, content = error_of(os.close, fd), read("s/log")
+    if error:
+        check((error, content, recovered()[-1]), ("EIO", b"first\ntheirs\n", b"first\nmine\n"),
+              "an append that would replace another mount's fails, and is saved")
+    else:
+        check(content, b"first\ntheirs\nmine\n", "an append after a background refresh succeeds")
+
+
+def same_bytes():
+    fd = create("a/owner")
+    os.write(fd, b"mine")
+    os.fsync(fd)
+    patch("s/owner", 0, b"THEM")
+    os.pwrite(fd, b"mine", 0)
+    check((error_of(os.close, fd), read("s/owner")) in (("EIO", b"THEM"), (None, b"mine")), True,
+          "a write of the bytes that the mount had cached is stored or reported")
+
+
+def becomes_immutable():
+    fd = create("a/frozen")
+    os.write(fd, b"." * 10000)
+    os.fsync(fd)
+    subprocess.check_call(["chattr", "+i", "s/frozen"])
+    os.pwrite(fd, b"x" * 10000, 5000)
+    check((error_of(os.close, fd), released("a")), ("EIO", True),
+          "a write after chattr +i is reported")
+    with open("s/frozen", "rb") as f:
+        check(f.read(), b"." * 10000, "... and is not stored")
+    fd = os.open("a/frozen", os.O_RDONLY)
+    check(os.read(fd, MIB), b"." * 10000, "... nor read")
+    error_of(os.close, fd)
+    subprocess.check_call(["chattr", "-i", "s/frozen"])
+
+
+def becomes_setuid():
+    fd = create("a/program")
+    os.chmod("s/program", 0o4755)
+    child = os.fork()
+    if not child:
+        os.setuid(54321)
+        os.write(fd, b"changed")
+        os.close(fd)
+        os._exit(0)
+    check((os.waitpid(child, 0)[1], os.stat("s/program").st_mode & 0o7777), (0, 0o755),
+          "an unprivileged write clears a set-uid bit that another mount has set")
+    os.close(fd)
+
+
+def times():
+    wrong = 0
+    for i in range(20):
+        with open(f"a/source{i}", "ab", 0) as source, open(f"a/target{i}", "wb", 0) as target:
+            target.write(b"built")
+            source.write(b"edited")
+        wrong += os.stat(f"a/target{i}").st_mtime_ns > os.stat(f"a/source{i}").st_mtime_ns
+    check(wrong, 0, "the mtime is that of the write, not of the close")
+    for mount, held in (("s", False), ("a", False), ("a", True)):
+        path = f"{mount}/mapped{held}"
+        writer = create(path) if held else None
+        with open(path, "w+b") as f:
+            f.truncate(100 * KIB)
+            with mmap.mmap(f.fileno(), 0) as mapping:
+                mapping[:4] = b"data"
+                os.utime(f.fileno(), (10**9, 10**9))
+            os.fsync(f.fileno())
+        if held:
+            os.close(writer)
+        check((os.stat(path).st_mtime, read(path)[:4]), (10**9, b"data"),
+              f"an mtime that is set after a mapped store stays on {path}")
+
+
+def many_closes():
+    before, part = counter("a", "data.backing_scanned_bytes"), os.urandom(256 * KIB)
+    fd = create("a/parts")
+    for _ in range(160):
+        os.write(fd, part)
+        os.close(os.dup(fd))
+    check(counter("a", "data.backing_scanned_bytes") - before < 4 * 40 * MIB, True,
+          "160 closes scan a growing file fewer than four times")
+    for off in (5, 39 * MIB, 6):
+        os.pwrite(fd, b"patched", off)
+        os.close(os.dup(fd))
+        with open("s/parts", "rb") as f:
+            check(os.pread(f.fileno(), 7, off), b"patched", "every close still publishes an overwrite")
+    os.close(fd)
+
+
+def clean_data_makes_way():
+    write("small/clean", bytes(range(256)) * (14 * MIB // 256))
+    released("small")
+    data = os.urandom(24 * MIB)
+    check(error_of(write, "small/large", data), None, "a file that fits the disk can be written")
+    check(read("s/large") == data, True, "... and is complete")
+
+
+for case in (interleaved_records, page_cache, locks, times, many_closes, clean_data_makes_way,
+             becomes_setuid, late_append_flag, same_bytes, becomes_immutable):
+    case()
+done()

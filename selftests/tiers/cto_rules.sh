@@ -1,0 +1,26 @@
+#!/bin/bash
+# One example for each rule of cache=cto: only written bytes are stored, no stale page is cached, locks
+# are coherence points, later changes of flags and modes count, times are those of the write, and
+# closes cost no more than the file's size.
+# lane: gate
+# parallel: yes
+# shellcheck source=selftests/lib/tap.sh
+. "$T_TOP/selftests/lib/tap.sh"
+# shellcheck source=selftests/lib/cluster.sh
+. "$T_TOP/selftests/lib/cluster.sh"
+
+cluster_real || skip_all "another file system"
+kernel_need fuse-passthrough
+[ ! -e /dev/claudefs_gate ] || skip_all "the module claudefs_gate takes precedence"
+export PYTHONPATH=$T_TOP/selftests/lib PYTHONDONTWRITEBYTECODE=1
+
+cluster_start
+cluster_mount a cache=cto,pass_min=0,writeback_delay=3600
+cluster_mount s
+mkdir cache-small
+mount -t tmpfs -o size=32M,mode=700 none cache-small
+cleanup umount -l "$T_DIR/cache-small"
+cluster_mount small cache=cto
+tap_from python3 "$T_TOP/selftests/tiers/cto_rules.py"
+cluster_end
+done_testing
