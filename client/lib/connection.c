@@ -6,6 +6,7 @@
 #include "base/cond.h"
 #include "base/escape.h"
 #include "client/core/path.h"
+#include "client/data/cache_dir.h"
 #include "client/data/data_sync.h"
 #include "client/lib/abi.h"
 #include "client/lib/acl.h"
@@ -170,8 +171,11 @@ static int make_cache_dir(struct claudefs *fs, const char *given, struct message
 	}
 	if ((given ? !mkdir(given, 0700) || errno == EEXIST : fs->temporary_cache_dir) &&
 	    realpath(given ? given : path, fs->cache_dir))
+		rc = cfs_cache_dir_choose(fs->cache_dir, fs->cache_dir);
+	else
+		rc = -errno;
+	if (!rc)
 		return 0;
-	rc = -errno;
 	return fail(why, rc, "cannot create the cache directory %s: %s", given ? given : path,
 		    strerror(-rc));
 }

@@ -19,6 +19,7 @@
 #include "client/core/fhtab.h"
 #include "client/core/path.h"
 #include "client/core/persist.h"
+#include "client/data/cache_dir.h"
 #include "client/data/data.h"
 #include "client/data/data_sync.h"
 #include "client/data/file_crcs.h"
@@ -229,6 +230,7 @@ static int make_cachedir(struct mounted *m)
 {
 	const char *tmp = getenv("TMPDIR");
 	char base[PATH_MAX - 16];
+	int rc;
 
 	if (m->c->takeover) {
 		snprintf(m->cachedir, sizeof(m->cachedir), "%s", m->persist->head->cachedir);
@@ -239,7 +241,9 @@ static int make_cachedir(struct mounted *m)
 		snprintf(m->cachedir, sizeof(m->cachedir), "%s", m->o->cachedir);
 		if (mkdir(m->cachedir, 0700) && errno != EEXIST)
 			return fail(m, -errno, "cannot make %s: %s", m->cachedir, strerror(errno));
-		return 0;
+		rc = cfs_cache_dir_choose(m->o->cachedir, m->cachedir);
+		return !rc ? 0 : fail(m, rc, "cache directory %s: %s", m->o->cachedir,
+				      rc == -EACCES ? "it is shared, and no private subdirectory can be used; name another one" : strerror(-rc));
 	}
 	snprintf(base, sizeof(base), "%s", geteuid() ? tmp && *tmp == '/' ? tmp : "/tmp" : "/var/cache/claudefs");
 	if (!geteuid() && mkdir(base, 0700) && errno != EEXIST)
