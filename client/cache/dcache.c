@@ -10,6 +10,7 @@
  *
  * Ghosts. The kernel can expire an entry only by name. So a name that leaves the cache while the kernel may hold it stays as a
  * ghost until its timeout ends: recalls and walks find it, lookups do not. A shard with its limit of ghosts accepts no new names.
+ * Evicted attributes stay in the same way, for walks alone.
  *
  * Whole directories. The names of one lie in all shards, so what is lost of them is counted beside: losing a name counts in
  * lost[] of its directory, under the lock of the name's shard and before anybody can miss it there. A directory is whole
@@ -50,7 +51,7 @@ struct node {
 	uint32_t hash;			/* of (kind, key, name) */
 	uint8_t kind;
 	uint8_t name_len;
-	bool ghost, is_dir;		/* K_NAME */
+	bool ghost, is_dir;		/* K_NAME; ghost: K_ATTR, too */
 };
 
 struct dir_node {
@@ -68,7 +69,12 @@ struct name_node {
 
 struct attr_node {
 	struct node n;
-	struct cfs_attr attr;
+	union {
+		struct cfs_attr attr;
+		struct {		/* of a ghost */
+			uint64_t governor, kernel_until;
+		};
+	};
 };
 
 struct shard {
@@ -78,6 +84,8 @@ struct shard {
 	struct cfs_list lru;		/* first: most recently used */
 	struct cfs_list ghosts;		/* by node.lru, oldest first; not in count or kinds */
 	size_t n_ghosts;
+	struct cfs_list attr_ghosts;	/* likewise, and in no bucket: only walks find them */
+	size_t n_attr_ghosts;
 	struct cfs_list under[KINDS][UNDER];
 	uint64_t kinds[KINDS];
 	uint64_t hits, misses, absent_hits, whole_hits, evictions, refused;
@@ -136,7 +144,11 @@ static uint64_t governor_of(const struct cfs_attr *attr)
 /* the directory under whose lease a node counts; 0: none */
 static uint64_t stands_under(const struct node *n)
 {
-	return n->kind == K_ATTR ? governor_of(&((const struct attr_node *)n)->attr) : n->key;
+	const struct attr_node *a = (const struct attr_node *)n;
+
+	if (n->kind != K_ATTR)
+		return n->key;
+	return n->ghost ? a->governor : governor_of(&a->attr);
 }
 
 static struct cfs_list *under_of(struct shard *s, enum kind kind, uint64_t dir)
@@ -256,6 +268,58 @@ static void retire(struct cfs_dcache *dc, struct shard *s, struct node *n)
 	s->kinds[K_NAME]--;
 }
 
+/* Free the oldest ghosts of attributes if they have timed out, or all. The shard is locked. */
+static void reap_attr_ghosts(struct shard *s, bool all)
+{
+	while (s->n_attr_ghosts) {
+		struct attr_node *a = cfs_list_first(&s->attr_ghosts, struct attr_node, n.lru);
+
+		if (!all && cfs_lease_kernel_keeps(a->kernel_until, cfs_boot_ns()))
+			return;
+		cfs_list_del(&a->n.lru);
+		cfs_list_del(&a->n.under);
+		s->n_attr_ghosts--;
+		free(a);
+	}
+}
+
+static bool accepts_attrs(struct shard *s)
+{
+	reap_attr_ghosts(s, false);
+	return s->n_attr_ghosts < cfs_max(s->max, GHOSTS_MIN);
+}
+
+/*
+ * The kernel may still have evicted attributes, and must forget them when their directory's lease ends. The node keeps its place
+ * under the directory, for a walk in progress. The shard is locked.
+ */
+static void evict_attr(struct cfs_dcache *dc, struct shard *s, struct attr_node *a)
+{
+	const uint64_t governor = governor_of(&a->attr);
+	struct node **p = bucket_of(s, a->n.hash);
+	uint64_t until = 0;
+
+	cfs_accel_drop_attr(s->maps, a->n.key);
+	if (dc->gate)
+		until = __atomic_load_n(&dc->gate->attr_until[cfs_bpf_hash(a->n.key) % CFS_BPF_ATTR_UNTIL], __ATOMIC_SEQ_CST);
+	if (!until || !cfs_lease_kernel_keeps(until, cfs_boot_ns())) {
+		retire(dc, s, &a->n);
+		return;
+	}
+	while (*p != &a->n)
+		p = &(*p)->next;
+	*p = a->n.next;
+	a->n.ghost = true;
+	a->n.epoch = __atomic_add_fetch(&dc->next_epoch, 1, __ATOMIC_RELAXED);	/* matches no node that takes its place */
+	a->governor = governor;
+	a->kernel_until = until;
+	cfs_list_del(&a->n.lru);
+	cfs_list_add_tail(&s->attr_ghosts, &a->n.lru);
+	s->n_attr_ghosts++;
+	s->count--;
+	s->kinds[K_ATTR]--;
+}
+
 static void evicted_add(struct cfs_dcache *dc, struct evicted_list *l, const struct evicted *e)
 {
 	pthread_mutex_lock(&dc->evicted_lock);
@@ -304,7 +368,10 @@ static void link_lru(struct cfs_dcache *dc, struct shard *s, struct node *n)
 		if (old->kind == K_DIR)
 			cfs_accel_drop_dir(s->maps, old->key);
 		note_evicted(dc, old);
-		retire(dc, s, old);
+		if (old->kind == K_ATTR)
+			evict_attr(dc, s, (struct attr_node *)old);
+		else
+			retire(dc, s, old);
 	}
 	cfs_list_add_head(&s->lru, &n->lru);
 	s->count++;
@@ -350,6 +417,7 @@ int cfs_dcache_create(size_t max_entries, const struct cfs_breaks *breaks, struc
 		pthread_mutex_init(&s->lock, NULL);
 		cfs_list_init(&s->lru);
 		cfs_list_init(&s->ghosts);
+		cfs_list_init(&s->attr_ghosts);
 		for (unsigned k = 0; k < KINDS * UNDER; k++)
 			cfs_list_init(&s->under[k / UNDER][k % UNDER]);
 		s->max = per_shard < 4 ? 4 : per_shard;
@@ -454,6 +522,7 @@ void cfs_dcache_destroy(struct cfs_dcache *dc)
 			unlink_node(s, n);
 			free(n);
 		}
+		reap_attr_ghosts(s, true);
 		free(s->buckets);
 	}
 	evicted_clear(&dc->evicted_dirs);
@@ -771,7 +840,8 @@ bool cfs_dcache_put_attr(struct cfs_dcache *dc, const struct cfs_attr *attr, uin
 	fresh->attr = *attr;
 	pthread_mutex_lock(&s->lock);
 	ok = !cfs_breaks_attr(dc->breaks, since, ino, governor ? governor : ino) &&
-	     !__atomic_load_n(refused_attrs(dc, ino), __ATOMIC_SEQ_CST);
+	     !__atomic_load_n(refused_attrs(dc, ino), __ATOMIC_SEQ_CST) &&
+	     (find(s, K_ATTR, ino, NULL, 0, hash) || accepts_attrs(s));
 	if (!ok) {
 		s->refused++;
 	} else {

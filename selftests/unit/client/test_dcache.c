@@ -165,6 +165,33 @@ static void ghosts(void **state)
 	cfs_dcache_destroy(small);
 }
 
+/* So can all attributes, after they were evicted. */
+static void evicted_attributes(void **state)
+{
+	struct cfs_bpf_gate *gate = calloc(1, sizeof(*gate));
+	struct cfs_dcache *small;
+	struct seen s = { 0 };
+	unsigned accepted = 0;
+
+	(void)state;
+	assert_non_null(gate);
+	for (size_t i = 0; i < CFS_BPF_ATTR_UNTIL; i++)
+		gate->attr_until[i] = FUTURE;
+	assert_int_equal(cfs_dcache_create(256, &breaks, &small), 0);
+	cfs_dcache_gate(small, gate);
+	for (uint64_t ino = 2; ino < 50000; ino++) {
+		const struct cfs_attr attr = attr_of(ino, 1);
+
+		accepted += cfs_dcache_put_attr(small, &attr, 0);
+	}
+	cfs_dcache_drop_dir(small, 1);
+	cfs_dcache_walk_dir(small, 1, false, seen_fn, &s);
+	assert_int_equal(s.attrs, accepted);
+	assert_in_range(accepted, 16384, 17000);
+	cfs_dcache_destroy(small);
+	free(gate);
+}
+
 /* what a program told the kernel is told like what the daemon told */
 static void walking_told(void **state)
 {
@@ -444,6 +471,7 @@ int main(void)
 		cmocka_unit_test_setup_teardown(walking, setup, teardown),
 		cmocka_unit_test_setup_teardown(walking_told, setup, teardown),
 		cmocka_unit_test_setup_teardown(ghosts, setup, teardown),
+		cmocka_unit_test_setup_teardown(evicted_attributes, setup, teardown),
 		cmocka_unit_test_setup_teardown(bounded, setup, teardown),
 		cmocka_unit_test_setup_teardown(evicted_directories, setup, teardown),
 		cmocka_unit_test_setup_teardown(evicted_files, setup, teardown),
