@@ -10,6 +10,7 @@
 
 #include <fcntl.h>
 #include <poll.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
 #include <unistd.h>
@@ -55,11 +56,17 @@ static bool *source_slot(struct cfs_holds *holds, const char *name)
 
 static bool add_source(void *arg, const char *root, const char *target)
 {
-	const char *slash = strrchr(root, '/');
+	static const char unhashed[] = "//deleted"; /* the recall of its name comes first */
+	const char *suffix = strstr(root, unhashed);
+	const size_t len = suffix ? (size_t)(suffix - root) : strlen(root);
+	const char *slash = memrchr(root, '/', len);
+	char name[CFS_NAME_MAX + 1];
 
 	(void)target;
-	if (slash && slash[1])
-		*source_slot(arg, slash + 1) = true;
+	if (slash && slash + 1 < root + len) {
+		snprintf(name, sizeof(name), "%.*s", (int)(root + len - slash - 1), slash + 1);
+		*source_slot(arg, name) = true;
+	}
 	return false;
 }
 
