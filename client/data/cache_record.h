@@ -21,6 +21,7 @@ struct cfs_cache_key {
 	uint64_t gen;
 	uint64_t version; /* cfs_data_version() of the change counter */
 	uint64_t size;
+	uint64_t stamp_ns; /* a time, because the counters repeat after a restore from a backup */
 };
 
 struct cfs_cache_record {

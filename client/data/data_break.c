@@ -451,7 +451,7 @@ void cfs_data_crowded(struct cfs_data_ctx *g)
 }
 
 /* ---- lost ---------------------------------------------------------------------------------- */
-static struct cfs_data_inval *lose_one(struct cfs_data *d)
+static struct cfs_data_inval *lose_one(struct cfs_data *d, bool evicted)
 {
 	struct cfs_data_inval *iv;
 
@@ -460,7 +460,10 @@ static struct cfs_data_inval *lose_one(struct cfs_data *d)
 		d->pages = CFS_PAGES_LAPSED;
 	if (d->lease != CFS_LEASE_NONE || d->opening || cfs_data_is_dirty(d) || d->flushing)
 		cfs_data_strand(d);
+	if (d->old)	/* after a restore from a backup, the names of objects are used again */
+		cfs_extcache_clear(&d->old->ext);
 	if (d->stranded) {
+		d->evicted |= evicted;
 		cfs_data_due_now(d);
 		cfs_data_mark_dirty(d);
 	}
@@ -505,7 +508,7 @@ void cfs_data_session_lost(struct cfs_client *c)
 
 		while ((n = cfs_data_walk(g, s, &pos, v, BATCH))) {
 			for (unsigned i = 0; i < n; i++)
-				iv[i] = lose_one(v[i]);
+				iv[i] = lose_one(v[i], true);
 			for (unsigned i = 0; i < n; i++) {
 				wait_lost(v[i], iv[i], until);
 				cfs_data_put(v[i]);
@@ -520,7 +523,7 @@ void cfs_data_lease_lost(struct cfs_client *c, uint64_t ino)
 
 	if (!d)
 		return;
-	wait_lost(d, lose_one(d), cfs_data_now_ms() + LOST_WAIT_MS);
+	wait_lost(d, lose_one(d, false), cfs_data_now_ms() + LOST_WAIT_MS);
 	cfs_data_put(d);
 }
 

@@ -113,7 +113,7 @@ void cfs_data_unstrand(struct cfs_data *d)
 {
 	__atomic_sub_fetch(&d->g->dirty_bytes, d->stranded_dirty.bytes, __ATOMIC_RELAXED);
 	cfs_rangeset_clear(&d->stranded_dirty);
-	d->stranded = false;
+	d->stranded = d->evicted = false;
 }
 
 bool cfs_data_cache_fits(const struct cfs_data_ctx *g, uint64_t bytes)

@@ -255,6 +255,7 @@ struct cfs_data {
 	bool evict_inline;		/* the next write-back turns inline data into an extent */
 	/* data_recover.c; size and times keep their meaning while stranded */
 	bool stranded, stranded_kill;
+	bool evicted;			/* stranded by the end of the session, not by a new leader's refusal of the lease */
 	enum cfs_data_pages pages;
 	struct cfs_rangeset stranded_dirty;
 	struct cfs_time sent_ctime;	/* of the last COMMIT */

@@ -167,8 +167,13 @@ static int open_request(struct cfs_data *d, unsigned mode, uint64_t off, unsigne
 	rc = ask(d, true, mode, off, how, b);
 	d->opening = false;
 	pthread_cond_broadcast(&d->cond);
-	if (rc == -ESTALE && d->stranded)
+	if (rc == -ESTALE && d->stranded && (d->evicted || d->n_open)) {
 		cfs_data_abandon(d, -ESTALE, "the file was deleted while this client was evicted");
+	} else if (rc == -ESTALE && d->stranded) {
+		/* a new leader has finished its removal: as in a write-back, nobody misses the bytes */
+		cfs_data_unstrand(d);
+		cfs_data_lose(d, 0);
+	}
 	if (rc)
 		return rc;
 	if (mode == CFS_LEASE_EXCL) {

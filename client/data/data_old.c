@@ -41,11 +41,23 @@ void cfs_data_old_discard(struct cfs_data *d, uint64_t off, uint64_t end)
 	}
 }
 
+/*
+ * A clock's reading to the nanosecond does not repeat. The mtime outlasts a rename or chmod, but a round one was set by a program,
+ * which may set it again on other content. No program can choose the ctime.
+ */
+static uint64_t stamp_ns(const struct cfs_data *d)
+{
+	const struct cfs_time *t = cfs_le32_to_cpu(d->mtime.nsec) % 1000 ? &d->mtime : &d->ctime;
+
+	return cfs_le64_to_cpu(t->sec) * CFS_NSEC_PER_SEC + cfs_le32_to_cpu(t->nsec);
+}
+
 bool cfs_data_key(const struct cfs_data *d, struct cfs_cache_key *ret_key)
 {
 	if (!d->g->p.cluster || !(cfs_client_features(d->g->c) & CFS_FEAT_WRITEBACK))
 		return false;
-	*ret_key = (struct cfs_cache_key){ .gen = d->gen, .version = cfs_data_version(d->change), .size = d->size };
+	*ret_key = (struct cfs_cache_key){ .gen = d->gen, .version = cfs_data_version(d->change), .size = d->size,
+					   .stamp_ns = stamp_ns(d) };
 	memcpy(ret_key->cluster, d->g->p.cluster, sizeof(ret_key->cluster));
 	return true;
 }

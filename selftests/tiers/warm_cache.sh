@@ -78,6 +78,41 @@ if kernel_has fuse-passthrough && [ ! -e /dev/claudefs_gate ]; then
 		"and is passed through from its first open"
 fi
 
+# ---- a store that was restored from a backup counts the same versions again
+save() { head -c 100K /dev/zero | tr '\0' "$1" | dd of=b/model bs=100K iflag=fullblock conv=fsync status=none; }
+restart() { # COMMAND...: runs while all is stopped
+	cluster_umount a && cluster_umount b && cluster_stop
+	"$@"
+	cluster_restart && cluster_mount b && cluster_mount a
+}
+restore() { rm -r store.img state && mv backup/* .; }
+for time in now 2020-01-01; do
+	mkdir -p backup
+	save 1
+	restart cp -a --sparse=always store.img state backup
+	save 2
+	[ $time = now ] || touch -d $time b/model
+	claudefs warmup a/model >/dev/null
+	restart restore
+	save 3
+	[ $time = now ] || touch -d $time b/model
+	is "$(tr -s 123 <a/model)" 3 "after a restore, content that was abandoned is not served (mtime: $time)"
+done
+
+# ---- a shared directory
+mkdir -m 1777 cache-shared
+as_user() { setpriv --reuid 54321 --regid 54321 --clear-groups "$@"; }
+(cd cache-shared && as_user touch notes 2026122615300000)
+cluster_mount shared
+claudefs warmup shared/model >/dev/null
+cluster_umount shared
+is "$(stat -c %a cache-shared cache-shared/claudefs-0 | xargs) $(find cache-shared -uid 54321 | wc -l)" "1777 700 2" \
+	"a shared cachedir keeps its mode and its files, and gets a private subdirectory"
+is "$(find cache-shared/claudefs-0 -type f | wc -l)" 1 "which holds the cache"
+chown 54321 cache-shared/claudefs-0
+like "$(claudefs mount -o "cachedir=$T_DIR/cache-shared" "$CLUSTER_ADDR" shared 2>&1)" 'no private subdirectory can be used' \
+	"another user's directory of that name is refused"
+
 # ---- bounds
 remount cachesize=32M
 is "$(($(du -sm cache-a | cut -f1) <= 32))" 1 "a smaller cachesize applies to what the mount finds"
