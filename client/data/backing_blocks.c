@@ -120,6 +120,8 @@ static int uploading_part(struct cfs_data *d, unsigned char *bytes, struct slice
 
 	if (!rc && cfs_backing_matches(d, local, s.block))
 		memcpy(bytes, local + s.from, s.to - s.from);
+	else if (!s.from && s.block + s.to >= d->srv_size) /* zeros follow in the cluster */
+		cfs_backing_record(d, bytes, s.to, s.block);
 	else
 		cfs_blocksums_set(&d->backing->sums, s.block, CFS_SUM_UNKNOWN);
 	return rc;
@@ -133,7 +135,7 @@ int cfs_backing_uploading(struct cfs_data *d, unsigned char *buf, uint64_t off, 
 	for (uint64_t pos = off; pos < end && !rc;) {
 		const struct slice s = slice_at(pos, end);
 
-		if (!s.from && (s.to == CFS_SUM_BLOCK || end >= d->srv_size))
+		if (!s.from && (s.to == CFS_SUM_BLOCK || end == d->size))
 			cfs_backing_record(d, buf + (pos - off), s.to, s.block);
 		else
 			rc = uploading_part(d, buf + (pos - off), s);

@@ -2,7 +2,6 @@
 /* attr.c - getattr and setattr. */
 #include "base/log.h"
 #include "client/core/placement.h"
-#include "client/data/data_coherence.h"
 #include "client/fs/fs.h"
 #include "client/fs/privs.h"
 #include "client/fs/removed.h"
@@ -283,16 +282,6 @@ static bool set_with_data(struct cfs_op *op, uint64_t ino, const struct cfs_seta
 	return done;
 }
 
-static int take_stores(struct cfs_client *c, uint64_t ino)
-{
-	struct cfs_data *d = cfs_has_data(c) ? cfs_data_find(c, ino) : NULL;
-	const int rc = d ? cfs_data_take_stores(d) : 0;
-
-	if (d)
-		cfs_data_put(d);
-	return cfs_op_errno(rc);
-}
-
 int cfs_fs_setattr(struct cfs_op *op, uint64_t ino, struct cfs_fh *fh,
 		   const struct cfs_setattr *set, struct cfs_entry *e)
 {
@@ -310,8 +299,6 @@ int cfs_fs_setattr(struct cfs_op *op, uint64_t ino, struct cfs_fh *fh,
 		valid |= CFS_SA_KILLPRIV;
 	if (!err)
 		err = cfs_privs_setattr(op, ino, set);
-	if (!err && !resize && (valid & CFS_SA_MTIME))
-		err = take_stores(c, ino);
 	if (err)
 		return err;
 	if (!resize && set_with_data(op, ino, set, valid, e))

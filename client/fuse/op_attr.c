@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* op_attr.c - FUSE handlers for attributes, statfs and extended attributes. */
+#include "client/data/data_coherence.h"
 #include "client/fs/privs.h"
 #include "client/fuse/adapter.h"
 #include "client/fuse/caller.h"
@@ -189,6 +190,16 @@ static int empty_setattr(struct cfs_op *op, uint64_t ino)
 	return EPERM;
 }
 
+static int take_stores(struct cfs_client *c, uint64_t ino)
+{
+	struct cfs_data *d = cfs_has_data(c) ? cfs_data_find(c, ino) : NULL;
+	const int rc = d ? cfs_data_take_stores(d) : 0;
+
+	if (d)
+		cfs_data_put(d);
+	return cfs_op_errno(rc);
+}
+
 static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_set,
 		       struct fuse_file_info *fi)
 {
@@ -205,6 +216,9 @@ static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_s
 		if (fh->i->data && cfs_append_is_stale_rollback(fh->i, op.tid))
 			err = EBUSY; /* the kernel ignores the result */
 	}
+	/* The kernel writes no page back during a truncation. */
+	if (!err && (set.valid & (CFS_SA_MTIME | CFS_SA_SIZE)) == CFS_SA_MTIME)
+		err = take_stores(op.c, ino);
 	if (!err)
 		err = cfs_fs_setattr(&op, ino, fh, &set, &entry);
 	if (err) {
