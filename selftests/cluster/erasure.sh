@@ -151,7 +151,7 @@ dd if=want/4+2/rotten of=a/4+2/rotten bs=4M conv=fsync status=none
 cluster_umount a
 servers_stop
 for i in "${SERVERS[@]}"; do ! cluster_flip "$i.img" "this is rotten" 2>/dev/null || hit=$i; done
-like "$(server_fsck "$hit" 2>&1)" "error" "fsck finds a flipped bit in a fragment"
+like "$(server_fsck "$hit" 2>&1; echo "exit $?")" ": [1-9][0-9]* errors.*exit 4$" "fsck finds a flipped bit in a fragment"
 sed -i 's/^down_out_seconds.*/down_out_seconds = 10/' 1.conf
 regain "${SERVERS[@]}"
 reads_back 4+2/rotten "a corrupt fragment is not served"

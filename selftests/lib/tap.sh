@@ -4,8 +4,10 @@
 #   plan N                        how many tests follow; without it, done_testing at the end prints the plan
 #   ok "what"; not_ok "what"      one result; further arguments to not_ok are printed as diagnosis
 #   skip "reason" ["what"]        one result; skip_all "reason" skips the whole script and exits
-#   is GOT WANTED "what"          compares strings
-#   like GOT REGEX "what"         matches an extended regular expression
+#   is GOT WANTED "what"          compares strings. Two empty ones are equal only if WANTED is a literal or a parameter
+#   like GOT REGEX "what"         matches an extended regular expression; never an empty string
+#                                 Both fail if GOT is "$(COMMAND)", and COMMAND is missing or crashes, or prints nothing and
+#                                 ends with a status above 1, which is grep's for no match.
 #   try "what" COMMAND...         passes if COMMAND exits 0; its output is shown only when it does not
 #   fails "what" COMMAND...       passes if COMMAND exits with 1..125, that is, fails without crashing
 #   cleanup COMMAND...            runs COMMAND at exit, last registered first, whatever happens
@@ -36,11 +38,34 @@ not_ok() {
 }
 skip() { tap_count=$((tap_count + 1)); echo "ok $tap_count - ${2-} # SKIP $1"; }
 skip_all() { tap_done=1; echo "1..0 # SKIP $1"; exit 0; }
+# Bash runs the command in `is "$(COMMAND)" ...` before the call, and only $? and the caller's source tell of it.
+tap_call_text() { # of the call of is or like, with its continuation lines
+	awk -v at="${BASH_LINENO[2]}" '{ text = text $0 } NR >= at && !/\\$/ { print text; exit } !/\\$/ { text = "" }' \
+		"${BASH_SOURCE[3]}" 2>/dev/null | tr -d '\t\\'
+}
+tap_vacuous() { # STATUS GOT: sets tap_why if an assertion would pass without having checked anything
+	local call runs='(^|[ ;(])(is|like) "\$\([^(]' compares='(^|[ ;(])is "\$.*" "\$(\(.*\)|\{?[a-zA-Z_]\w*\}?)" '
+	[ -z "$2" ] || (($1 == 126 || $1 == 127 || $1 == 134 || $1 == 139)) || return 1
+	call=$(tap_call_text)
+	if (($1 > 1)) && [[ $call =~ $runs ]]; then
+		tap_why="its command ended with status $1"
+	elif [ -z "$2" ] && [[ $call =~ $compares && $call != *'" "" '* && $call != *"\" '' "* ]]; then
+		tap_why="both values are empty"
+	else
+		return 1
+	fi
+}
 is() {
-	if [ "$1" = "$2" ]; then ok "$3"; else not_ok "$3" "got:    $1"$'\n'"wanted: $2"; fi
+	local status=$? tap_why
+	if [ "$1" = "$2" ] && tap_vacuous "$status" "$1"; then
+		not_ok "$3" "$tap_why"
+	elif [ "$1" = "$2" ]; then ok "$3"; else not_ok "$3" "got:    $1"$'\n'"wanted: $2"; fi
 }
 like() {
-	if [[ $1 =~ $2 ]]; then ok "$3"; else not_ok "$3" "got:     $1"$'\n'"matches: $2"; fi
+	local status=$? tap_why="the value is empty"
+	if [ -z "$1" ] || tap_vacuous "$status" "$1"; then
+		not_ok "$3" "$tap_why; got: $1"$'\n'"matches: $2"
+	elif [[ $1 =~ $2 ]]; then ok "$3"; else not_ok "$3" "got:     $1"$'\n'"matches: $2"; fi
 }
 try() {
 	local what=$1 out rc

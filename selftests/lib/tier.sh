@@ -45,7 +45,7 @@ tier_health_says() { [[ $(tier_health) =~ $1 ]]; }
 tier_expect_health() { # WHAT REGEX
 	if wait_for 90 tier_health_says "$2"; then ok "$1"; else not_ok "$1" "$(tier_health)"; fi
 }
-tier_blobs() { s3_ls fs/blobs/ | cut -d' ' -f1; }
+tier_blobs() (set -o pipefail && s3_ls fs/blobs/ | cut -d' ' -f1)
 
 # The content of a file follows from its base name and size, so nothing is kept to compare with.
 tier_bytes() { # NAME BYTES

@@ -15,16 +15,6 @@ LEASE_MS=2000 cluster_start
 cluster_mount b
 
 entries() { find "$1" -mindepth 1 | wc -l; }
-survives() { # NAME COMMAND...
-	cluster_mount a nowsync
-	mkdir "a/$1" "a/$1/"{1..20}
-	touch "a/$1/file"
-	try "$1 succeeds" "${@:2}"
-	cluster_kill9 a
-}
-survives fsync-directory sync a/fsync-directory
-survives fsync-file sync a/fsync-file/file
-survives syncfs claudefs sync a
 cluster_mount a nowsync,syncfs=off
 mkdir a/unmount a/unmount/{1..21}
 cluster_umount a
@@ -40,9 +30,7 @@ under_way() { [ "$(nowsync_count a operations)" -gt 2000 ]; }
 wait_for 60 under_way
 cluster_kill9 a
 wait $writer
-for name in fsync-directory fsync-file syncfs unmount; do
-	is "$(entries "b/$name")" 21 "$name: every operation survives the client"
-done
+is "$(entries b/unmount)" 21 "unmount: every operation survives the client"
 found=$(find b/prefix -mindepth 2 -printf '%f\n' | sort -n)
 is "$found" "$(seq 0 $(($(wc -l <<<"$found") - 1)))" "a crash leaves a prefix"
 
@@ -60,6 +48,26 @@ long_lease_from_now() {
 
 cluster_mount a nowsync
 long_lease_from_now
+
+# The client sends its operations at once, so only a stopped server shows that a call waits for them.
+waits_for_server() { # NAME COMMAND...
+	local waiter
+	nowsync_prepare "a/$1"
+	kill -STOP "$(cluster_pid server)"
+	mkdir "a/$1/"{1..20}
+	touch "a/$1/file"
+	"${@:2}" &
+	waiter=$!
+	sleep 0.5 # a slow machine can only hide a fault
+	fails "$1 waits for the server" tap_gone $waiter
+	kill -CONT "$(cluster_pid server)"
+	wait $waiter
+	is "$? $(entries "b/$1")" "0 21" "$1 then succeeds, and every operation is stored"
+}
+waits_for_server fsync-directory sync a/fsync-directory
+waits_for_server fsync-file sync a/fsync-file/file
+waits_for_server syncfs claudefs sync a
+
 nowsync_prepare a/restart
 kill -STOP "$(cluster_pid server)"
 mkdir a/restart/{1..300}

@@ -575,7 +575,7 @@ static void acl_is(const char *path, acl_type_t type, const char *wanted)
 	char *text;
 
 	EXPECT(acl);
-	text = acl_to_any_text(acl, NULL, ',', TEXT_ABBREVIATE);
+	text = acl_to_any_text(acl, NULL, ',', TEXT_ABBREVIATE | TEXT_NUMERIC_IDS);
 	EXPECT(text);
 	if (strcmp(text, wanted))
 		die("ACL of %s is %s, not %s", path, text, wanted);

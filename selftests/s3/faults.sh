@@ -42,7 +42,9 @@ mkdir a/changed
 tier_expect_health "health says why there is no new recovery point" "recovery point in S3 failed: "
 s3_fault_clear
 tier flush a
-is "$(claudefs health "$CLUSTER_ADDR" | grep -c 'recovery point in S3 failed')" 0 "until one is stored"
+health=$(claudefs health "$CLUSTER_ADDR")
+like "$health" '^(healthy|degraded|recovering|unknown)' "health answers"
+is "$(grep -c 'recovery point in S3 failed' <<<"$health")" 0 "until one is stored"
 
 # ---- an outage ----
 tier_write a/cached 8

@@ -35,7 +35,8 @@ upgrade() {
 	try "with its environment file" grep -qz AWS_PROFILE=test "/proc/$(property claudefsd MainPID)/environ"
 	# The scheduler may have ended itself since: this machine is slow, and has one CPU.
 	like "$(grep 'serving on' server.log | tail -n 1)" 'scheduler ext$' "its scheduler loads under the unit"
-	is "$(grep 'keeps its class' server.log)" "" "and takes all its threads"
+	like "$(awk '{sub(/.*\) /, ""); print $39}' "/proc/$(property claudefsd MainPID)"/task/*/stat | sort -u | xargs) $(
+		cat /sys/kernel/sched_ext/state)" '^(7 enabled|[07]( 7)? disabl(ed|ing))$' "and takes all its threads"
 	try "the released client continues" dd if=data of=/mnt/b/upgraded bs=1M conv=fsync
 	must "the mount restarts" systemctl restart claudefs-mount@b
 }
