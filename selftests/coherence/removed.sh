@@ -41,6 +41,7 @@ old_enough() { ((SECONDS >= born + 2)); }
 wait_for 5 old_enough
 is "$(unshare -m sh -c 'mount --bind a/private bound && rm a/private && cat bound')" old \
 	"so does one in another mount namespace"
+kernel_has fuse-syncfs || [ ! -e "a/my config" ] # before Linux 6.18 only a lookup frees its dentry
 try "the files are freed after the unmounts" wait_for 30 all_freed
 
 cluster_mount uncached cache=none

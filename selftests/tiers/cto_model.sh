@@ -4,7 +4,8 @@
 # on a file whose backing file has a writer. Where the module is loaded, all of it goes through gates.
 # lane: gate,long
 # parallel: yes
-# timeout: 900
+# timeout: 1500
+# tiers: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 # shellcheck source=selftests/lib/cluster.sh
@@ -12,8 +13,10 @@
 
 cluster_real || skip_all "another file system"
 kernel_need fuse-passthrough
+[[ ${T_TIER:-all} =~ ^(all|passthrough)$ ]] || skip_all "passthrough is off"
 export PYTHONPATH=$T_TOP/selftests/lib PYTHONDONTWRITEBYTECODE=1
 if in_gate; then series=2 rounds=50 ops=500; else series=5 rounds=300 ops=10000; fi
+[ -z "${T_ROUNDS-}" ] || rounds=$((T_ROUNDS * 5))
 options=cache=cto,pass_min=0
 
 crash_below_reader() {
@@ -38,7 +41,7 @@ crash_below_reader() {
 	exec {reader}<&-
 }
 
-LEASE_MS=$(slow 4000) cluster_start
+LEASE_MS=$((${T_SLOW:-1} > 1 ? 20000 : 4000)) cluster_start
 cluster_mount a "$options"
 cluster_mount b "$options,dirtysize=8M,writeback_delay=1"
 cluster_mount s
@@ -47,11 +50,11 @@ for ((i = 0; i < series; i++)); do
 		sync a/model
 		crash_below_reader
 	fi
-	tap_from python3 "$T_TOP/selftests/tiers/cto_model.py" $((T_SEED + i)) "${T_ROUNDS:-$rounds}"
+	tap_from python3 "$T_TOP/selftests/tiers/cto_model.py" $((T_SEED + i)) "$rounds"
 done
 
 exec {writer}>a/fsx
-tap_from "$T_PROGS/fsx" --seed "$T_SEED" --ops "$ops" a/fsx
+tap_from "$T_PROGS/fsx" --seed "$T_SEED" --ops "${T_OPS:-$ops}" a/fsx
 exec {writer}>&-
 
 cluster_end

@@ -1,0 +1,33 @@
+#!/bin/bash
+# Every kind of client under every condition of a cluster, each pair on three new servers: see
+# pair.sh. T_PAIRS is a regular expression that selects pairs, such as 'cto-(s3|full)'.
+# lane: long
+# timeout: 2400
+# net: host
+if [ "$T_ISOLATED" ] && [ "$T_ISOLATED" != net ]; then # only the gateway's build needs the network
+	make -s -C "$T_TOP" VARIANT=release fsal >"$T_DIR/fsal.log" 2>&1 || cat "$T_DIR/fsal.log"
+	T_ISOLATED=net exec unshare --net "$0"
+fi
+# shellcheck source=selftests/lib/tap.sh
+. "$T_TOP/selftests/lib/tap.sh"
+# shellcheck source=selftests/lib/kernel.sh
+. "$T_TOP/selftests/lib/kernel.sh"
+
+modes=(strict cto nowsync persist nfs library)
+conditions=(failover tls erasure s3 full eviction)
+
+for mode in "${modes[@]}"; do
+	if [ "$mode" = persist ] && ! kernel_has fuse-epoch; then
+		skip "persist needs Linux 6.16"
+		continue
+	fi
+	for condition in "${conditions[@]}"; do
+		[[ $mode-$condition =~ ${T_PAIRS-} ]] || continue
+		dir=$T_DIR/$mode-$condition
+		mkdir "$dir"
+		if tap_from env T_DIR="$dir" bash "$T_TOP/selftests/modes/pair.sh" "$mode" "$condition"; then
+			rm -f "$dir"/*.img
+		fi
+	done
+done
+done_testing
