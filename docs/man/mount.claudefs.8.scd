@@ -64,8 +64,9 @@ defaults to 9510. With _SUBDIR_, only that directory is mounted (root only). In 
 	Allows access by users other than the mount's owner. On by default for root.
 
 *cachedir=*_DIR_
-	The directory for cached file data. It must be private to the mount, and is kept for the
-	next one. If another client holds it, as one does briefly after its unmount, the mount waits
+	The directory for cached file data, which is kept for the next mount. If it is another user's,
+	is writable by others or holds other files, its subdirectory claudefs-_UID_ is used instead.
+	If another client holds it, as one does briefly after its unmount, the mount waits
 	up to 10 s and then fails. Default: a temporary directory under /var/cache/claudefs, or
 	under $TMPDIR for non-root users.
 
@@ -129,9 +130,10 @@ defaults to 9510. With _SUBDIR_, only that directory is mounted (root only). In 
 
 	*cto* lets the kernel read cached files and write new files by passthrough, without the
 	module claudefs_gate. Their data then has close-to-open consistency, as in *nfs*(5): an open
-	sees what was closed or synced before it. *fsync*(2) is durable, and *close*(2) reports
+	sees what was closed or synced before it, and a lock what was written before an unlock.
+	*fsync*(2) is durable, and *close*(2) reports
 	write-back errors. A write fails with ENOSPC if its file outgrows the disk of *cachedir*.
-	*msync*(2) and locks do not synchronize such files. See docs/passthrough.md.
+	*msync*(2) does not make such files durable. See docs/passthrough.md.
 
 *local_lock=*_none_|_flock_|_posix_|_all_
 	The lock types that the kernel handles locally, as in *nfs*(5). Local locks cost nothing,
