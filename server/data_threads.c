@@ -129,21 +129,12 @@ static unsigned thread_count(const struct cfs_data_threads_params *p)
 	return (unsigned)cfs_max(cfs_min((int)p->n_targets, n_cpus - 1), 1);
 }
 
-/* A device that cannot be identified stays too: the node reports what is wrong with it. */
 static void assign_targets(const struct cfs_data_threads_params *p, unsigned threads)
 {
-	uint32_t ids[CFS_NODE_TARGETS_MAX], lowest = UINT32_MAX;
-	bool known[CFS_NODE_TARGETS_MAX];
 	unsigned moved = 0;
 
-	if (!threads || (p->keep_first && p->n_targets == 1))
-		return;
-	for (unsigned i = 0; i < p->n_targets; i++) {
-		known[i] = p->targets[i].dev && !cfs_store_identify(p->targets[i].dev, &ids[i]);
-		lowest = known[i] ? cfs_min(lowest, ids[i]) : lowest;
-	}
-	for (unsigned i = 0; i < p->n_targets; i++) {
-		if (!known[i] || (p->keep_first && ids[i] == lowest))
+	for (unsigned i = 0; threads && i < p->n_targets; i++) {
+		if (p->stays[i])
 			continue;
 		cfs_dev_close(p->targets[i].dev);
 		p->targets[i].dev = NULL;

@@ -10,7 +10,7 @@ struct cfs_sched;
 
 struct cfs_data_threads_params {
 	int count; /* -1: one for each target, but fewer than the CPUs, and at least one */
-	bool keep_first; /* the target with the lowest id has the journal, and stays with the caller */
+	bool stays[CFS_NODE_TARGETS_MAX]; /* with the caller: the journal's target, and unusable ones */
 	struct cfs_link_opts link;
 	struct cfs_sched *sched;
 	/* Open on the caller's ring. Those that move are reopened, and closed by their thread. */

@@ -18,6 +18,7 @@
 #include "server/cluster/config_probe.h"
 #include "sched/sched.h"
 #include "server/cluster/config.h"
+#include "server/cluster/disks.h"
 #include "server/cluster/node.h"
 #include "server/meta/numa.h"
 #include "server/cluster/raft_log.h"
@@ -116,7 +117,10 @@ static void on_failed(void *arg, int err, const char *why)
 	struct server *s = arg;
 
 	s->failed = true;
-	snprintf(s->why, sizeof(s->why), "%s: %s", why, strerror(err < 0 ? -err : err));
+	if (err == -ESTALE)	/* a refusal, which says all */
+		snprintf(s->why, sizeof(s->why), "%s", why);
+	else
+		snprintf(s->why, sizeof(s->why), "%s: %s", why, strerror(err < 0 ? -err : err));
 	cfs_loop_stop(s->loop);
 }
 
@@ -175,12 +179,22 @@ static int open_state_dir(struct server *s)
 	return 0;
 }
 
-static int start_threads(struct server *s)
+/* the node reports what is wrong with a target */
+static int start_threads(struct server *s, const struct cfs_node_params *node)
 {
-	const struct cfs_data_threads_params p = { .count = s->config.data_threads, .keep_first = !s->config.storage, .link = s->config.link,
-						   .sched = s->sched, .targets = s->targets, .dev_flags = s->dev_flags, .n_targets = s->n_targets };
-	int rc = cfs_data_threads_start(&p, &s->threads, s->why, sizeof(s->why));
+	struct cfs_data_threads_params p = { .count = s->config.data_threads, .link = s->config.link,
+					     .sched = s->sched, .targets = s->targets, .dev_flags = s->dev_flags, .n_targets = s->n_targets };
+	struct cfs_disks disks = { .count = 0 };
+	int rc;
 
+	for (unsigned i = 0; i < s->n_targets; i++) {
+		cfs_disks_add(&disks, &s->targets[i]);
+		p.stays[i] = disks.items[i].error;
+	}
+	rc = node->storage ? -ENOENT : cfs_disks_find_journal(&disks, node, s->why, sizeof(s->why));
+	if (rc >= 0)
+		p.stays[rc] = true;
+	rc = cfs_data_threads_start(&p, &s->threads, s->why, sizeof(s->why));
 	return rc ? cfs_process_complain(&s->process, "%s", s->why) : 0;
 }
 
@@ -262,7 +276,7 @@ static int start(struct server *s)
 	rc = cfs_sched_start(s->config.sched, s->why, sizeof(s->why), &s->sched);
 	if (rc)
 		return cfs_process_complain(&s->process, "no scheduler: %s", rc == -ENOMEM ? strerror(ENOMEM) : s->why);
-	rc = start_threads(s);
+	rc = start_threads(s, &p);
 	if (!rc)
 		rc = open_bucket(s);
 	if (rc)

@@ -9,6 +9,7 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 *claudefs* cluster init --listen _HOST:PORT_ [--members _HOST:PORT_,... [--copies _N_] [--cluster _UUID_]] [--advertise _HOST:PORT_] [--config _FILE_] [--state-dir _DIR_] [--size _SIZE_] [--rack _NAME_] [--tls _DIR_ | --no-tls] [--force] _TARGET_...++
 *claudefs* cluster join --listen _HOST:PORT_ [--storage] [--first-id _N_] [_OPTION_]... _SERVER_ _TARGET_...++
 *claudefs* cluster enable erasure [--tls _DIR_] [_SERVER_]++
+*claudefs* cluster finalize [--tls _DIR_] [_SERVER_]++
 *claudefs* format [--size _SIZE_] [--force] [--yes] [--cluster _UUID_] [--target-id _N_] [--json] _PATH_++
 *claudefs* device ls [--json] [_NAME_]...++
 *claudefs* device bench [--destructive [--force]] [--seconds _N_] [--json] _NAME_++
@@ -52,7 +53,7 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 *claudefs* trace [--count _N_] [--json] _PATH_|_PID_++
 *claudefs* doctor [--config _FILE_] [--json]++
 *claudefs* bench [--seconds _N_] [--jobs _N_] [--size _SIZE_] [--json] _DIR_++
-*claudefs* fsck [--repair] [--no-s3 | --read-s3] [--json] --config _FILE_
+*claudefs* fsck [--repair [--accept-rollback]] [--no-s3 | --read-s3] [--json] --config _FILE_
 
 # VERBS
 
@@ -200,6 +201,10 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 	Allows erasure-coded layouts in a cluster that was not made by *cluster init*. Upgrade all
 	clients first: older ones get EIO when they read erasure-coded data.
 
+*cluster finalize*
+	Ends an upgrade: the cluster starts to use the current formats, and refuses older servers
+	from then on. Every node must be up and upgraded. Older clients keep working.
+
 *cert* *init* | *issue* | *revoke* | *ls*
 	Manages a cluster's certificate authority in the directory _CA_. *init* creates it, valid
 	for 20 years or _N_ days. *issue* writes credentials to _DIR_, valid for 3 years or _N_
@@ -311,6 +316,10 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 	*fsck* checks one server and repairs nothing, because the other servers hold the missing
 	data. The target's lock prevents a check of a running server. On a terminal, a progress bar
 	follows the scan of each target.
+
+	A single server refuses to start if its journal is older than its other disks or its state
+	directory. *--repair --accept-rollback* makes that journal count, and deletes all data that
+	was written after it.
 
 	With data in S3, it also compares the presence, size and index of every blob with the
 	metadata. *--read-s3* downloads all live data as well and verifies its checksums. *--no-s3*

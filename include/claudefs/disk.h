@@ -76,6 +76,10 @@
  * continued; what the cleaner moves elsewhere has its tail there as all have. Before there was a bit for them in
  * `incompat` (CFS_INCOMPAT_SEGMENT), segments that are no zones were a power of two; those do not have it.
  *
+ * The superblock's LABEL says which node and which history of the file system the target belongs to.
+ * It needs no version of its own: a server that does not know it writes it back unchanged, and every
+ * field stays true, or is seen to be outdated, after such a server has run.
+ *
  * All integers are little-endian. Unused bytes are zero. A reader refuses a superblock with
  * unknown bits in `incompat`, and opens read-only (for checking) with unknown bits in
  * `ro_compat`.
@@ -127,6 +131,26 @@ struct cfs_disk_vote {
 };
 _Static_assert(sizeof(struct cfs_disk_vote) == 56, "cfs_disk_vote");
 
+enum cfs_label_role {
+	CFS_LABEL_NONE = 0,	/* never opened, or only by servers that keep no labels */
+	CFS_LABEL_UNUSED = 1,	/* opened, but no node has served with it */
+	CFS_LABEL_STORAGE = 2,
+	CFS_LABEL_METADATA = 3,
+};
+#define CFS_LABEL_FILTER_BYTES	60u
+
+/* in the superblock; server/store/label.h */
+struct cfs_disk_label {
+	cfs_le32 role;		/* enum cfs_label_role, of the node that last served with it */
+	cfs_le32 journal_target;	/* METADATA: the id of the target with that node's journal */
+	cfs_le64 founded_ns, index, time_ns;	/* struct cfs_mark_rec in wire_map.h */
+	cfs_le64 inventory, inventory_digest;
+	cfs_le64 closed_digest;	/* of the objects at the clean close of `closed_epoch` */
+	cfs_le32 closed_epoch;
+	uint8_t  corrupt[CFS_LABEL_FILTER_BYTES];	/* Bloom filter of corrupt objects */
+};
+_Static_assert(sizeof(struct cfs_disk_label) == 120, "cfs_disk_label");
+
 /* one block */
 struct cfs_disk_super {
 	cfs_le64 magic;
@@ -149,7 +173,8 @@ struct cfs_disk_super {
 	cfs_le32 root_sides;	/* logs of superblocks: 2; 0 or 1: one, of all zones */
 	cfs_le32 retired[CFS_DISK_RETIRED];	/* segments that are never looked at again */
 	struct cfs_disk_vote votes[CFS_DISK_VOTE_GROUPS];	/* magic 0: no such group */
-	uint8_t  pad[124];
+	struct cfs_disk_label label;
+	uint8_t  pad[4];
 	cfs_le32 crc;		/* crc32c of the 4092 bytes before */
 };
 _Static_assert(sizeof(struct cfs_disk_super) == CFS_DISK_BLOCK, "cfs_disk_super");

@@ -10,6 +10,7 @@
  *   watch.c      checks that hold at all times; settle.c those that hold at the end
  *   scenarios.c  the course of a seed, and directed tests; measure.c costs by cluster size
  *   script.h     single requests, for the directed tests of moves.c, and for fill.c
+ *   operator.h   mistakes with disks and state directories
  *   bucket.h     the S3 tier
  */
 #ifndef CFS_SELFTESTS_FLEET_FLEET_H
@@ -47,7 +48,11 @@ struct server {
 	struct cfs_sim_node *machine;
 	struct cfs_sim_disk *disks[DISKS_MAX];
 	uint64_t disk_bytes[DISKS_MAX];
-	struct cfs_node_target targets[DISKS_MAX];
+	struct cfs_sim_disk *wired[DISKS_MAX + 1]; /* a wrong configuration; NULL: a missing device */
+	unsigned n_wired; /* 0: the configuration has `disks` */
+	bool may_refuse, refused; /* to run with it */
+	struct cfs_node_target targets[DISKS_MAX + 1];
+	unsigned n_targets;
 	struct cfs_reactor_seams data;
 	struct cfs_node *node; /* NULL: stopped */
 	bool serving, isolated;
@@ -131,6 +136,7 @@ enum workload {
 struct shape {
 	unsigned nodes, metadata, copies, racks;
 	bool uniform; /* one disk each, all of one size */
+	bool two_disks; /* on most nodes */
 	uint32_t disk_bytes; /* of the smallest disk; 0: 64 MiB */
 	const struct cfs_s3_policy *s3; /* NULL: no S3 tier */
 };
@@ -151,6 +157,7 @@ struct world {
 	struct shape shape;
 	struct cfs_sim *sim;
 	bool failed, stormy;
+	const struct server *failing; /* whose disk fails writes, or NULL */
 	bool outage; /* more is down than the redundancy covers, though nothing is destroyed */
 	uint64_t down_out_ms, background_rate, harmed_ns;
 	struct cfs_raft_member members[METADATA_MAX];
@@ -224,7 +231,12 @@ void follow_map(void);
 /* server.c */
 struct server *server_create(void);
 void server_add_disk(struct server *s);
+/* With its state directory, for a server that has its index and address. */
+void server_create_machine(struct server *s);
 void server_format(struct server *s, unsigned disk);
+void server_format_as(struct server *s, struct cfs_sim_disk *disk,
+		      const struct cfs_format_params *params);
+void server_empty_state(const struct server *s);
 void server_start(struct server *s);
 void server_crash(struct server *s, enum cfs_sim_crash how);
 void server_destroy(struct server *s);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT
 /* main.c - the fleet simulator's options, and its results as TAP; see fleet.h. */
 #include "bucket.h"
+#include "operator.h"
 
 #include <getopt.h>
 
@@ -10,7 +11,7 @@ static const char usage[] =
 	"  --seeds N    how many seeds to run with faults (1, or 0 with the last three options)\n"
 	"  --nodes N    3 to 50 nodes; by default the seed chooses\n"
 	"  --s3         with an S3 tier; from 60 seeds on, each of its steps must see a crash\n"
-	"  --operator   also fill the disks of a small cluster, in every fourth seed\n"
+	"  --operator   make mistakes with disks and state directories; fill disks every fourth seed\n"
 	"               with --s3: clone the cluster, and damage, roll back and fill its bucket\n"
 	"  --fill       only fill them, in every seed\n"
 	"  --replay     run each seed twice, and compare the events\n"
@@ -35,9 +36,11 @@ static void result(bool ok, const char *text)
 
 static void run_seed(uint64_t seed, const struct options *o)
 {
-	void (*const storm)(uint64_t, unsigned) = !o->s3      ? scenario_storm :
-						  o->mistakes ? scenario_bucket_operator :
-								scenario_bucket_storm;
+	static void (*const storms[2][2])(uint64_t, unsigned) = {
+		{ scenario_storm, scenario_operator },
+		{ scenario_bucket_storm, scenario_bucket_operator },
+	};
+	void (*const storm)(uint64_t, unsigned) = storms[o->s3][o->mistakes];
 	char text[384];
 	uint64_t hash;
 
@@ -50,13 +53,13 @@ static void run_seed(uint64_t seed, const struct options *o)
 		 seed, world->shape.nodes, world->shape.copies, world->counts.commits,
 		 world->counts.reads, world->counts.degraded_reads, world->counts.faults,
 		 world->counts.commands, world->counts.approved_stops,
-		 world->counts.requests[CFS_OP_OBJ_PULL], o->s3 ? bucket_storm_summary() : "");
+		 world->counts.requests[CFS_OP_OBJ_PULL],
+		 o->s3	     ? bucket_storm_summary() :
+		 o->mistakes ? operator_summary() :
+			       "");
 	if (world->failed)
-		printf("# to replay: fleet --trace --start %" PRIu64 " --nodes %u%s\n", seed,
-		       world->shape.nodes,
-		       !o->s3	   ? "" :
-		       o->mistakes ? " --s3 --operator" :
-				     " --s3");
+		printf("# to replay: fleet --trace --start %" PRIu64 " --nodes %u%s%s\n", seed,
+		       world->shape.nodes, o->s3 ? " --s3" : "", o->mistakes ? " --operator" : "");
 	result(world_end(), text);
 	if (!o->replay)
 		return;
@@ -129,7 +132,7 @@ static bool parse_options(int argc, char **argv, struct options *o)
 		}
 		if (c == '?' || (c == 's' && !parse_number(optarg, 0, UINT64_MAX, &o->start)) ||
 		    (c == 'n' && !parse_number(optarg, 1, UINT32_MAX, &o->seeds)) ||
-		    (c == 'N' && !parse_number(optarg, 3, NODES_MAX, &o->nodes)))
+		    (c == 'N' && !parse_number(optarg, 1, NODES_MAX, &o->nodes)))
 			return false;
 		o->s3 |= c == '3';
 		o->mistakes |= c == 'o';
@@ -142,7 +145,11 @@ static bool parse_options(int argc, char **argv, struct options *o)
 	}
 	if (optind < argc)
 		fprintf(stderr, "fleet: unexpected argument '%s'; see --help\n", argv[optind]);
-	return optind == argc;
+	else if (o->nodes && o->nodes < 3 && (o->nodes > 1 || !o->mistakes || o->s3))
+		fputs("fleet: --nodes takes 3 to 50, or 1 with --operator\n", stderr);
+	else
+		return true;
+	return false;
 }
 
 int main(int argc, char **argv)

@@ -84,10 +84,40 @@ static void note_pull(uint32_t pg)
 	order.overtaken += !order.critical[pg] && order.waiting;
 }
 
+/* How many of its slots the storage nodes other than @spared have. */
+static unsigned replaced_slots(uint32_t pg, unsigned spared)
+{
+	struct cfs_placement group;
+	unsigned replaced = 0;
+
+	CFS_ASSERT(cfs_map_locate(world->map, pg, &group));
+	for (uint32_t slot = 0; slot < group.width; slot++)
+		replaced += group.holders[slot].target >= world->shape.metadata &&
+			    group.holders[slot].target != spared;
+	return replaced;
+}
+
+/* The storage node that is not among the two that share the most groups. */
+static unsigned choose_spared(void)
+{
+	unsigned best = 0, most = 0;
+
+	for (unsigned spared = world->shape.metadata; spared < world->n_servers; spared++) {
+		unsigned shared = 0;
+
+		for (uint32_t pg = 0; pg < world->map->pools[CFS_POOL_REPLICATED].n_pgs; pg++)
+			shared += replaced_slots(pg, spared) == 2;
+		best = shared >= most ? spared : best;
+		most = cfs_max(most, shared);
+	}
+	return best;
+}
+
 /* Two disks are replaced at once, which leaves some groups with one replica and others with two. */
 void scenario_repair_order(uint64_t seed)
 {
 	const struct shape shape = { .nodes = 6, .metadata = 3, .copies = 3, .uniform = true };
+	unsigned spared;
 
 	world_begin(seed, &shape);
 	fill_groups();
@@ -95,17 +125,13 @@ void scenario_repair_order(uint64_t seed)
 		return;
 	for_each_server(s) server_crash(s, CFS_SIM_KILL);
 	world->outage = true;
-	server_format(&world->servers[4], 0);
-	server_format(&world->servers[5], 0);
+	spared = choose_spared();
+	for (unsigned i = shape.metadata; i < shape.nodes; i++)
+		if (i != spared)
+			server_format(&world->servers[i], 0);
 	memset(&order, 0, sizeof(order));
 	for (uint32_t pg = 0; pg < world->map->pools[CFS_POOL_REPLICATED].n_pgs; pg++) {
-		struct cfs_placement group;
-		unsigned replaced = 0;
-
-		CFS_ASSERT(cfs_map_locate(world->map, pg, &group));
-		for (uint32_t slot = 0; slot < group.width; slot++)
-			replaced += group.holders[slot].target >= 4;
-		order.critical[pg] = replaced == 2;
+		order.critical[pg] = replaced_slots(pg, spared) == 2;
 		order.waiting += order.critical[pg];
 	}
 	CFS_ASSERT(order.waiting > 2 * shape.nodes);

@@ -2,6 +2,8 @@
 /* server.c - a simulated node's disks, its start and its crash. */
 #include "bucket.h"
 
+#include "server/cluster/mark_file.h"
+#include "server/meta/proof.h"
 #include "server/target/service_i.h"
 
 #include <unistd.h>
@@ -9,21 +11,28 @@
 #define DISK_BYTES (64u << 20)
 #define SCRUB_MS 10000u
 
-void server_format(struct server *s, unsigned disk)
+void server_format_as(struct server *s, struct cfs_sim_disk *disk,
+		      const struct cfs_format_params *params)
 {
-	struct cfs_format_params params = { .cluster = "fleet",
-					    .target_id = s->index + disk * DISK_ID_STEP,
-					    .label_time_ns = now() + 1,
-					    .segment_bytes = 1u << 20 };
 	struct cfs_dev *dev;
 	char why[256];
 
 	if (!cfs_sim_node_alive(s->machine))
 		cfs_sim_node_restart(s->machine);
-	CFS_ASSERT(!cfs_sim_disk_open(s->disks[disk], &dev));
-	if (cfs_store_format(dev, &params, why, sizeof(why)))
+	CFS_ASSERT(!cfs_sim_disk_open(disk, &dev));
+	if (cfs_store_format(dev, params, why, sizeof(why)))
 		fail("cannot format: %s", why);
 	cfs_dev_close(dev);
+}
+
+void server_format(struct server *s, unsigned disk)
+{
+	const struct cfs_format_params params = { .cluster = "fleet",
+						  .target_id = s->index + disk * DISK_ID_STEP,
+						  .label_time_ns = now() + 1,
+						  .segment_bytes = 1u << 20 };
+
+	server_format_as(s, s->disks[disk], &params);
 	truth_forget_rot(params.target_id);
 }
 
@@ -37,6 +46,15 @@ void server_add_disk(struct server *s)
 	server_format(s, disk);
 }
 
+void server_create_machine(struct server *s)
+{
+	CFS_ASSERT(!cfs_sim_node_create(world->sim, s->addr, &s->machine));
+	if (is_metadata(s)) {
+		strcpy(s->dir, "/dev/shm/claudefs-fleet.XXXXXX");
+		CFS_ASSERT(mkdtemp(s->dir));
+	}
+}
+
 struct server *server_create(void)
 {
 	struct server *s = &world->servers[world->n_servers];
@@ -45,31 +63,35 @@ struct server *server_create(void)
 	snprintf(s->addr, sizeof(s->addr), "s%u:1", s->index);
 	if (world->shape.racks)
 		snprintf(s->rack, sizeof(s->rack), "r%hhu", (uint8_t)pick(world->shape.racks));
-	CFS_ASSERT(!cfs_sim_node_create(world->sim, s->addr, &s->machine));
+	server_create_machine(s);
 	for_each_server(other)
 	{
 		if (other->isolated)
 			cfs_sim_net_partition(s->machine, other->machine, true);
 	}
 	if (is_metadata(s)) {
-		strcpy(s->dir, "/dev/shm/claudefs-fleet.XXXXXX");
-		CFS_ASSERT(mkdtemp(s->dir));
 		world->members[s->index] =
 			(struct cfs_raft_member){ .id = s->index + 1, .address = s->addr };
 		world->join[s->index] = s->addr;
 	}
 	server_add_disk(s);
-	if (!world->shape.uniform && !pick(4))
+	if (!world->shape.uniform && !pick(4) != world->shape.two_disks)
 		server_add_disk(s);
 	return s;
 }
 
 static void on_failed(void *arg, int err, const char *why)
 {
-	const struct server *s = arg;
+	struct server *s = arg;
 
-	if (cfs_sim_node_alive(s->machine))
+	if (!cfs_sim_node_alive(s->machine))
+		return;
+	if (s->may_refuse)
+		trace("node %u refuses: %s", s->index, why);
+	else
 		fail("node %u gives up: %s (%d)", s->index, why, err);
+	s->refused = s->may_refuse;
+	s->serving &= !s->refused;
 }
 
 static void on_started(void *arg, int err, const char *why)
@@ -90,7 +112,7 @@ void server_start(struct server *s)
 				     .listen = s->addr,
 				     .state_dir = s->dir,
 				     .targets = s->targets,
-				     .n_targets = s->n_disks,
+				     .n_targets = s->n_wired ? s->n_wired : s->n_disks,
 				     .members = world->members,
 				     .n_members = is_metadata(s) ? world->shape.metadata : 0,
 				     .join = world->join,
@@ -111,10 +133,15 @@ void server_start(struct server *s)
 	trace("node %u starts", s->index);
 	if (!cfs_sim_node_alive(s->machine))
 		cfs_sim_node_restart(s->machine);
-	for (unsigned i = 0; i < s->n_disks; i++) {
-		s->targets[i] = (struct cfs_node_target){ .path = s->addr,
-							  .reactor = p.n_data && (i || p.storage) };
-		CFS_ASSERT(!cfs_sim_disk_open(s->disks[i], &s->targets[i].dev));
+	for (s->n_targets = 0; s->n_targets < p.n_targets; s->n_targets++) {
+		struct cfs_sim_disk *disk = (s->n_wired ? s->wired : s->disks)[s->n_targets];
+		struct cfs_node_target *t = &s->targets[s->n_targets];
+
+		*t = (struct cfs_node_target){ .path = s->addr,
+					       .reactor = p.n_data &&
+							  (p.storage || !(s->may_refuse ||
+									  disk == s->disks[0])) };
+		CFS_ASSERT(!disk || !cfs_sim_disk_open(disk, &t->dev));
 	}
 	if (world->bucket && is_metadata(s)) {
 		p.bucket = bucket_for(s);
@@ -140,6 +167,19 @@ static void discard_state(const struct server *s)
 	rmdir(shard);
 }
 
+void server_empty_state(const struct server *s)
+{
+	char path[sizeof(s->dir) + 8];
+
+	if (!is_metadata(s))
+		return;
+	snprintf(path, sizeof(path), "%s/shard0", s->dir);
+	cfs_meta_drop_set_aside(path);
+	discard_state(s);
+	snprintf(path, sizeof(path), "%s/" CFS_MARK_FILE, s->dir);
+	unlink(path);
+}
+
 void server_crash(struct server *s, enum cfs_sim_crash how)
 {
 	if (s->node) {
@@ -149,7 +189,7 @@ void server_crash(struct server *s, enum cfs_sim_crash how)
 		cfs_node_stop(s->node, on_stopped);
 		cfs_sim_node_unwind(s->machine);
 		cfs_node_abandon(s->node);
-		for (unsigned i = 0; i < s->n_disks; i++)
+		for (unsigned i = 0; i < s->n_targets; i++)
 			cfs_dev_close(s->targets[i].dev);
 	}
 	s->node = NULL;
@@ -161,17 +201,24 @@ void server_crash(struct server *s, enum cfs_sim_crash how)
 void server_destroy(struct server *s)
 {
 	server_crash(s, CFS_SIM_KILL);
-	if (is_metadata(s)) {
-		discard_state(s);
+	server_empty_state(s);
+	if (is_metadata(s))
 		rmdir(s->dir);
-	}
 }
 
-struct cfs_store *store_of(uint32_t target)
+static struct cfs_store *store_on(const struct server *s, uint32_t target)
 {
-	const struct server *s = server_of(target);
 	const struct cfs_local_target *t =
 		s->serving ? cfs_reactor_target(cfs_service_main(s->node->service), target) : NULL;
 
 	return t ? t->store : NULL;
+}
+
+struct cfs_store *store_of(uint32_t target)
+{
+	struct cfs_store *store = store_on(server_of(target), target);
+
+	for (unsigned i = 0; !store && world->shape.two_disks && i < world->n_servers; i++)
+		store = store_on(&world->servers[i], target); /* the operator may have moved it */
+	return store;
 }

@@ -108,6 +108,7 @@ static int note_extent(void *arg, uint64_t ino, const struct cfs_extent *extent)
 /* Once the sessions have ended, the extents decide what was left open. */
 static void resolve_objects(struct cfs_meta *meta)
 {
+	for_each_object(o) o->in_file = false;
 	cfs_meta_walk_extents(meta, note_extent, NULL);
 	for_each_object(o)
 	{
@@ -166,6 +167,7 @@ static bool is_redundant(void)
 			    world->map->pools[cfs_pg_pool(cfs_oid_pg(&o->oid))].width)
 			return NOT_YET("object " OID_FORMAT " lacks a replica", OID_ARGS(o->oid));
 	}
+	replace_lost_nodes(); /* or health goes on asking for them */
 	return says_healthy(s) || NOT_YET("the leader does not report healthy");
 }
 

@@ -212,7 +212,8 @@ static void write_done(struct client *c, uint32_t status, const struct cfs_msg *
 		write_next(c);
 		return;
 	}
-	if (status != CFS_E_MAPEPOCH && status != ENODEV && status != ENOTCONN)
+	if (status != CFS_E_MAPEPOCH && status != ENODEV && status != ENOTCONN &&
+	    !(status == EIO && world->failing))
 		fail("client %u cannot write: status %u", c->index, status);
 	c->object->state = OBJECT_DEAD;
 	client_fetch_map(c, start_write);

@@ -5,6 +5,8 @@
  * what the witness has seen, and nothing else.
  */
 #include "sim_i.h"
+#include "server/cluster/mark_file.h"
+#include "server/meta/proof.h"
 
 #include <unistd.h>
 
@@ -932,7 +934,10 @@ static void end(void)
 		server_crash(s, CFS_SIM_KILL);
 		snprintf(shard, sizeof(shard), "%s/shard0", s->dir);
 		cfs_meta_discard(shard);
+		cfs_meta_drop_set_aside(shard);
 		rmdir(shard);
+		snprintf(shard, sizeof(shard), "%s/" CFS_MARK_FILE, s->dir);
+		unlink(shard);
 		rmdir(s->dir);
 	}
 	cfs_sim_destroy(W->sim);

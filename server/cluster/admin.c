@@ -5,6 +5,7 @@
  */
 #include "server/cluster/members_i.h"
 #include "server/cluster/planner.h"
+#include "server/cluster/stop_check.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -154,62 +155,13 @@ static bool retire_node(const struct admin *a, const struct cfs_map_node *node,
 	return changed;
 }
 
-static int groups_allow_stop(const struct admin *a, const struct cfs_map_node *node,
-			     enum cfs_pool_id pool)
-{
-	bool writable =
-		pool != CFS_POOL_REPLICATED; /* erasure-coded writes fall back to replicas */
-
-	for (uint32_t i = 0; i < a->map->pools[pool].n_pgs; i++) {
-		const bool intact = cfs_recovery_is_intact(a->node->recovery, cfs_pg_make(pool, i));
-		struct cfs_placement group;
-		uint32_t others = 0;
-		bool holds = false;
-
-		CFS_ASSERT(cfs_map_locate(a->map, cfs_pg_make(pool, i), &group));
-		for (uint32_t k = 0; k < group.n_holders; k++) {
-			const bool here =
-				is_on(a->map, &a->map->targets[group.holders[k].index], node);
-
-			holds |= here;
-			others += k < group.width && group.holders[k].up && !here;
-		}
-		writable |= others >= cfs_map_write_quorum(a->map, pool);
-		if (holds && others < group.data)
-			return REFUSE(a, EPERM, "it has the last available replica of some data");
-		if (holds && group.dirty && intact && group.n_holders == group.width &&
-		    others + 1 == group.width)
-			return EAGAIN; /* nothing is missing, and the map is about to say so */
-		if (holds && (group.dirty || !intact))
-			return REFUSE(
-				a, EPERM,
-				"some of its data is being recovered or moved; see claudefs health");
-	}
-	return writable ? 0 : REFUSE(a, EPERM, "too few nodes would be left to write to");
-}
-
 static int ok_to_stop(const struct admin *a)
 {
-	const struct cfs_map_node *node = named_node(a);
-	struct cfs_membership *ms = a->node->membership;
-	const struct cfs_survey *survey = cfs_membership_survey(ms);
-	struct cfs_census census;
-	int status = 0;
+	const struct cfs_map_node *node = cfs_map_node(a->node->map, a->id);
+	const char *why = "";
+	const int status = node ? cfs_stop_check(a->node, node, &why) : no_such_node(a);
 
-	if (!node)
-		return no_such_node(a);
-	if (a->map->n_nodes == 1)
-		return REFUSE(a, EPERM, "the cluster has only one server");
-	if (node->metadata && !cfs_members_quorum_without(a->node->members, (uint64_t)node->id + 1))
-		return REFUSE(a, EPERM, "the others would have no quorum");
-	cfs_recovery_census(a->node->recovery, &census);
-	if (census.uncounted || cfs_membership_is_ahead(ms))
-		return EAGAIN;
-	if (cfs_roster_node_live(&ms->roster, survey->nodes[node - a->map->nodes]) == CFS_LIVE_DOWN)
-		return 0;
-	for (enum cfs_pool_id pool = 0; pool < CFS_POOLS && !status; pool++)
-		status = groups_allow_stop(a, node, pool);
-	return status;
+	return status == EPERM ? REFUSE(a, EPERM, "%s", why) : status;
 }
 
 /* ---- nodes ---- */
@@ -266,6 +218,8 @@ static int add_node(const struct admin *a)
 
 	if (!a->req->addr[0])
 		return a->req->member ? end_drain(a) : CFS_E_PROTO;
+	if (entry && entry->verdict > CFS_VERDICT_ACCEPTED)
+		return REFUSE(a, EPERM, "it %s", cfs_verdict_text(entry->verdict));
 	if (cfs_roster_node_live(roster, entry) == CFS_LIVE_UP &&
 	    cfs_report_has(&entry->report, CFS_REPORT_STORAGE))
 		return add_storage_node(a, entry);

@@ -104,6 +104,8 @@ static void on_close(struct cfs_conn *conn, int err)
 	if (nc->in_shard && n->shard)
 		cfs_shard_conn_close(n->shard, &nc->shim);
 	nc->in_shard = false;
+	if (nc->reporter[0])
+		cfs_membership_on_disconnect(n->membership, nc->reporter);
 	cfs_list_del(&nc->link);
 	n->n_conns--;
 	cfs_caller_put(&nc->caller);
@@ -378,6 +380,7 @@ static void on_node_report(struct node_conn *nc, const struct cfs_msg *msg)
 		cfs_caller_reply(&nc->caller, &msg->hdr, CFS_E_PROTO, NULL, 0);
 		return;
 	}
+	memcpy(nc->reporter, report.head.addr, sizeof(nc->reporter));
 	cfs_membership_on_report(n->membership, &report, &reply);
 	if (!cfs_node_leader_addr(n, reply.leader) && n->raft_leads)
 		snprintf(reply.leader, sizeof(reply.leader), "%s", n->advertise);

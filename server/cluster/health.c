@@ -63,24 +63,34 @@ static void fetch_report(struct cfs_health *h)
 	copy->calling = !cfs_peer_call(h->node->peers, leader, &copy->call);
 }
 
-static void tick(struct cfs_timer *timer)
+bool cfs_health_mark_commit(struct cfs_health *h)
 {
-	struct cfs_health *h = cfs_container_of(timer, struct cfs_health, timer);
 	struct cfs_raft_stat raft;
-	struct cfs_census census;
 
-	cfs_timer_set(h->node->p.clock, timer, now(h) + TICK_NS);
-	if (!leads(h)) {
-		h->commit_due = h->commit_next = 0;
-		fetch_report(h);
-		return;
-	}
-	if (now(h) >= h->commit_marked_ns + LAG_NS) {
-		cfs_raft_log_stat(h->node->raft, &raft);
+	cfs_raft_log_stat(h->node->raft, &raft);
+	if (h->term != raft.term) {
+		h->term = raft.term;
+		h->term_ns = h->commit_marked_ns = now(h);
+		h->commit_due = h->commit_next = raft.commit;
+	} else if (now(h) >= h->commit_marked_ns + LAG_NS) {
 		h->commit_due = h->commit_next;
 		h->commit_next = raft.commit;
 		h->commit_marked_ns = now(h);
 	}
+	return now(h) >= h->term_ns + LAG_NS;
+}
+
+static void tick(struct cfs_timer *timer)
+{
+	struct cfs_health *h = cfs_container_of(timer, struct cfs_health, timer);
+	struct cfs_census census;
+
+	cfs_timer_set(h->node->p.clock, timer, now(h) + TICK_NS);
+	if (!leads(h)) {
+		fetch_report(h);
+		return;
+	}
+	cfs_health_mark_commit(h);
 	cfs_recovery_census(h->node->recovery, &census);
 	cfs_health_search_update(h, &census);
 }
@@ -100,7 +110,11 @@ json_t *cfs_health_json(struct cfs_health *h)
 
 	if (!cfs_health_has_quorum(h))
 		return cfs_health_bare_report(
-			"unavailable", "no quorum: this server has no contact with a leader");
+			"unavailable",
+			cfs_lineage_is_behind(h->node) ?
+				"no quorum: this server has no contact with a leader, and its "
+				"journal lacks committed entries; start a server that has them" :
+				"no quorum: this server has no contact with a leader");
 	if (leads(h))
 		return cfs_health_leader_report(h);
 	if (json_is_object(copy->report) && !is_rejoining(h) &&

@@ -47,9 +47,13 @@ struct cfs_health {
 	struct cfs_node *node;
 	struct cfs_timer timer;
 	uint64_t commit_due, commit_next, commit_marked_ns; /* a member below commit_due lags */
+	uint64_t term, term_ns; /* of this leadership, and when that was first seen */
 	struct health_search search;
 	struct health_copy copy;
 };
+
+/* health.c: on the leader. False while it has not led for long enough to call a member lagging. */
+bool cfs_health_mark_commit(struct cfs_health *h);
 
 /* health_files.c */
 void cfs_health_search_init(struct cfs_health *h);

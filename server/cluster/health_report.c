@@ -2,6 +2,7 @@
 /* health_report.c - turns the nodes' reports and recovery's census into the health report. */
 #include "server/cluster/health_i.h"
 #include "server/cluster/members_i.h"
+#include "server/cluster/target_index.h"
 
 #include <inttypes.h>
 #include <jansson.h>
@@ -42,9 +43,9 @@ enum server_state { SERVER_UP, SERVER_UNKNOWN, SERVER_DOWN, SERVER_LAGGING };
 struct servers {
 	json_t *rows;
 	unsigned down, lagging;
+	bool settled; /* the followers have had time to catch up with this leader */
 };
 
-/* A storage node that has been down for long enough to be rebuilt no longer matters. */
 static void add_server(const struct cfs_health *h, struct verdict *verdict, struct servers *servers,
 		       uint32_t index)
 {
@@ -58,15 +59,18 @@ static void add_server(const struct cfs_health *h, struct verdict *verdict, stru
 							  SERVER_UNKNOWN;
 	uint64_t behind = 0;
 
+	if (state == SERVER_UP && entry->disconnected)
+		state = SERVER_UNKNOWN;
 	if (state == SERVER_UP && node->metadata) {
 		const uint64_t applied = cfs_le64_to_cpu(entry->report.head.applied);
+		const bool rejoining = cfs_report_has(&entry->report, CFS_REPORT_REJOINING);
 
-		if (applied < h->commit_due ||
-		    cfs_report_has(&entry->report, CFS_REPORT_REJOINING)) {
-			state = SERVER_LAGGING;
+		if (applied < h->commit_due || rejoining) {
+			state = servers->settled || rejoining ? SERVER_LAGGING : SERVER_UNKNOWN;
 			behind = h->commit_next - cfs_min(applied, h->commit_next);
 		}
 	}
+	raise_to(verdict, state == SERVER_UNKNOWN ? UNKNOWN : HEALTHY);
 	servers->down += state == SERVER_DOWN;
 	servers->lagging += state == SERVER_LAGGING;
 	if (!node->metadata && (state == SERVER_UP || json_array_size(servers->rows) >=
@@ -74,6 +78,9 @@ static void add_server(const struct cfs_health *h, struct verdict *verdict, stru
 		return;
 	if (state == SERVER_UNKNOWN)
 		add_problem(verdict, UNKNOWN, "server %s has not answered yet", node->addr);
+	else if (entry && entry->verdict > CFS_VERDICT_ACCEPTED)
+		add_problem(verdict, DEGRADED, "server %s is refused: it %s", node->addr,
+			    cfs_verdict_text(entry->verdict));
 	else if (state == SERVER_DOWN)
 		add_problem(verdict, node->metadata ? DEGRADED : HEALTHY, "server %s is down",
 			    node->addr);
@@ -87,10 +94,15 @@ static void add_server(const struct cfs_health *h, struct verdict *verdict, stru
 			  live == CFS_LIVE_UP ? json_integer((json_int_t)behind) : json_null()));
 }
 
-static void add_servers(const struct cfs_health *h, struct verdict *verdict, json_t *report)
+static void add_servers(struct cfs_health *h, struct verdict *verdict, json_t *report)
 {
-	struct servers servers = { json_array(), 0, 0 };
+	struct servers servers = { json_array(), 0, 0, cfs_health_mark_commit(h) };
+	const struct node_members *members = h->node->members;
 
+	for (const struct member *m = members->m; m < members->m + members->count; m++)
+		if (m->role && !cfs_map_node(h->node->map, (uint32_t)(m->id - 1)))
+			add_problem(verdict, cfs_member_is_here(members, m) ? UNKNOWN : DEGRADED,
+				    "server %s has not finished joining", m->addr);
 	for (uint32_t i = 0; i < h->node->map->n_nodes; i++)
 		add_server(h, verdict, &servers, i);
 	json_object_set_new(report, "servers", servers.rows);
@@ -131,13 +143,40 @@ static void add_notes(const struct cfs_health *h, struct verdict *verdict, json_
 			json_string("all nodes are upgraded: run 'claudefs cluster finalize'"));
 }
 
-static void find_used_targets(const struct cfs_map *map, bool *used)
+/* A node may have a target that the map gives to another, or to none. */
+static void add_unused_targets(const struct cfs_health *h, struct verdict *verdict)
 {
-	for (const struct cfs_map_pool *pool = map->pools; pool < map->pools + CFS_POOLS; pool++)
-		for (uint32_t i = 0; i < pool->n_pgs * pool->width; i++)
-			used[pool->rows[i]] = true;
-	for (uint32_t i = 0; i < map->n_moves; i++)
-		used[map->moves[i].target] = true;
+	const struct cfs_membership *ms = h->node->membership;
+	const struct cfs_map *map = h->node->map;
+	struct cfs_target_index index;
+	unsigned lines = 0;
+
+	cfs_target_index_init(&index, map);
+	for (uint32_t i = 0; i < map->n_nodes; i++) {
+		const struct cfs_roster_entry *entry = ms->survey.nodes[i];
+
+		if (cfs_roster_node_live(&ms->roster, entry) != CFS_LIVE_UP ||
+		    map->nodes[i].leaving)
+			continue;
+		for (uint32_t k = 0; k < cfs_report_targets(&entry->report); k++) {
+			const uint32_t id = cfs_le32_to_cpu(entry->report.targets[k].id);
+			const struct cfs_target *t = cfs_target_index_find(&index, id);
+
+			if ((t && t->node == i) || lines++ >= LISTED_MAX)
+				continue;
+			if (t)
+				add_problem(verdict, DEGRADED,
+					    "target %" PRIu32
+					    " of %s is not in use, because that id "
+					    "belongs to %s: move the disk back, or format it with "
+					    "an unused id",
+					    id, map->nodes[i].addr, map->nodes[t->node].addr);
+			else
+				add_problem(verdict, UNKNOWN,
+					    "target %" PRIu32 " of %s is not in use yet", id,
+					    map->nodes[i].addr);
+		}
+	}
 }
 
 static void add_targets(const struct cfs_health *h, struct verdict *verdict, json_t *report)
@@ -147,21 +186,22 @@ static void add_targets(const struct cfs_health *h, struct verdict *verdict, jso
 	bool used[CFS_MAP_TARGETS_MAX] = { false };
 	unsigned down = 0, lines = 0;
 
-	find_used_targets(map, used);
+	cfs_map_find_used(map, used);
 	for (uint32_t i = 0; i < map->n_targets; i++) {
 		const struct cfs_target *t = &map->targets[i];
 		const struct cfs_target_report *said = ms->survey.targets[i];
 		const enum cfs_liveness live =
 			cfs_roster_target_live(&ms->roster, ms->survey.nodes[t->node], said);
 		const bool is_down = !t->up || live == CFS_LIVE_DOWN,
-			   matters = used[i] || t->state == CFS_TARGET_IN;
+			   matters = used[i] || t->state == CFS_TARGET_IN,
+			   wanted = t->state < CFS_TARGET_REMOVED;
 		const bool untracked = !is_down && said &&
 				       cfs_le32_to_cpu(said->flags) & CFS_TARGET_REPORT_UNTRACKED;
 
 		down += is_down;
 		if (live == CFS_LIVE_UNKNOWN)
 			raise_to(verdict, UNKNOWN);
-		if ((is_down && matters) || untracked)
+		if ((is_down && (matters || wanted)) || untracked)
 			raise_to(verdict, DEGRADED);
 		if ((!is_down && !untracked) || lines++ >= LISTED_MAX)
 			continue;
@@ -169,8 +209,11 @@ static void add_targets(const struct cfs_health *h, struct verdict *verdict, jso
 			    map->nodes[t->node].addr,
 			    untracked ? "has too many corrupt replicas to count" :
 			    matters   ? "is down" :
+			    wanted    ? "is down, and its data has been rebuilt: bring it back, "
+					"replace it or remove it" :
 					"is down, and its data has been rebuilt");
 	}
+	add_unused_targets(h, verdict);
 	json_object_set_new(report, "targets_down", json_integer(down));
 }
 

@@ -47,10 +47,12 @@ static struct cfs_target_report target_report(const struct cfs_target_status *t)
 	return (struct cfs_target_report){
 		.id = cfs_cpu_to_le32(t->id),
 		.flags = cfs_cpu_to_le32((t->dev_stat.gone ? 0 : CFS_TARGET_REPORT_UP) |
-					 (t->untracked ? CFS_TARGET_REPORT_UNTRACKED : 0)),
+					 (t->untracked ? CFS_TARGET_REPORT_UNTRACKED : 0) |
+					 (t->write_error ? CFS_TARGET_REPORT_FAILING : 0) |
+					 (t->verifying ? CFS_TARGET_REPORT_VERIFYING : 0)),
 		.total_bytes = cfs_cpu_to_le64(t->store.total_bytes),
 		.free_bytes = cfs_cpu_to_le64(t->store.free_bytes),
-		.incarnation = cfs_cpu_to_le64(t->store.incarnation),
+		.incarnation = cfs_cpu_to_le64(t->incarnation),
 		.damage = cfs_cpu_to_le64(t->damage),
 		.damaged_groups = cfs_cpu_to_le64(t->damaged_groups),
 	};
@@ -79,7 +81,8 @@ bool cfs_heartbeat_report(const struct cfs_heartbeat *h, struct cfs_report *ret)
 	}
 	snprintf(ret->head.addr, sizeof(ret->head.addr), "%s", n->advertise);
 	snprintf(ret->head.rack, sizeof(ret->head.rack), "%s", n->p.rack ? n->p.rack : "");
-	ret->facts = (struct cfs_node_facts){ .level = cfs_cpu_to_le16(CFS_LEVEL_MAX) };
+	ret->facts = (struct cfs_node_facts){ .level = cfs_cpu_to_le16(CFS_LEVEL_MAX),
+					      .mark = cfs_mark_encode(&n->lineage.mark) };
 	ret->notes.count = h->notes.count;
 	memcpy(ret->notes.items, h->notes.items, h->notes.count * sizeof(h->notes.items[0]));
 	for (unsigned i = 0; i < cfs_report_targets(ret); i++) {
@@ -87,6 +90,7 @@ bool cfs_heartbeat_report(const struct cfs_heartbeat *h, struct cfs_report *ret)
 
 		cfs_service_status(n->service, i, &status);
 		ret->targets[i] = target_report(&status);
+		ret->facts.inventories[i] = cfs_cpu_to_le64(status.inventory);
 	}
 	return !n->raft || cfs_raft_log_last(n->raft);
 }
@@ -154,9 +158,12 @@ static void report_done(struct cfs_peer_call *call, int err, struct cfs_msg *rep
 		return;
 	if (cfs_le32_to_cpu(reply->hdr.status) == CFS_E_PROTO && call->body_len > to->short_bytes)
 		call_receiver(to, to->short_bytes);
-	if (reply->hdr.status || !n->p.storage)
+	if (reply->hdr.status)
 		return;
 	answer = decode_reply(to, reply);
+	cfs_lineage_take_verdict(h->node, &answer);
+	if (!n->p.storage || n->phase != NODE_SERVING)
+		return;
 	if (answer.leader[0]) {
 		memcpy(h->leader, answer.leader, sizeof(h->leader));
 		h->leader_ns = now(h);
@@ -179,7 +186,8 @@ static void send_report(struct cfs_heartbeat *h, const char *addr, const struct 
 	for (struct receiver *to = h->receivers; to < h->receivers + RECEIVERS_MAX; to++) {
 		if (!to->calling)
 			idle = to;
-		else if (!strcmp(to->addr, addr) && to->flags == cfs_le32_to_cpu(report->head.flags))
+		else if (!strcmp(to->addr, addr) &&
+			 to->flags == cfs_le32_to_cpu(report->head.flags))
 			return;
 	}
 	if (!idle)
@@ -220,6 +228,7 @@ static void tick(struct cfs_timer *timer)
 	if (now(h) >= h->reported_ns + CFS_REPORT_EVERY_NS - TICK_NS / 2)
 		report_to_all(h);
 	cfs_timer_set(h->node->p.clock, timer, now(h) + TICK_NS);
+	cfs_lineage_tick(h->node);
 	if (!h->node->p.storage)
 		cfs_membership_tick(h->node->membership);
 }

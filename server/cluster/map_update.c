@@ -3,8 +3,10 @@
  * map_update.c - what the nodes' reports change in the cluster map.
  *
  * A target that is down keeps its groups, because its objects are still valid when it returns.
- * After `down_out_seconds` it is out, and the planner gives its groups to others.
+ * After `down_out_seconds` it is out, and the planner gives its groups to others. So is a
+ * target whose writes fail for that long, though it can still be read.
  */
+#include "server/cluster/admission.h"
 #include "server/cluster/members_i.h"
 #include "server/cluster/target_index.h"
 
@@ -114,7 +116,7 @@ static int take_target(struct update *u, uint32_t node, const struct cfs_target_
 		const struct cfs_roster_entry *owner = u->survey.nodes[known->node];
 
 		if (known->node != node &&
-		    known->incarnation == cfs_le64_to_cpu(report->incarnation) &&
+		    cfs_same_disk(known->incarnation, cfs_le64_to_cpu(report->incarnation)) &&
 		    known->id != u->map->nodes[known->node].id &&
 		    (cfs_roster_node_live(&u->ms->roster, owner) == CFS_LIVE_DOWN ||
 		     (owner && !cfs_report_target(&owner->report, known->id)))) {
@@ -161,14 +163,16 @@ static int follow_node(struct update *u, uint32_t index)
 static void follow_device(struct update *u, uint32_t index, const struct cfs_target_report *report)
 {
 	struct cfs_target *t = &u->map->targets[index];
-	const bool replaced = t->incarnation != cfs_le64_to_cpu(report->incarnation);
+	const uint64_t incarnation = cfs_le64_to_cpu(report->incarnation);
+	const bool replaced = !cfs_same_disk(t->incarnation, incarnation);
 
 	if (replaced && t->incarnation)
 		cfs_info("target %" PRIu32 " of %s has been replaced, and is backfilled", t->id,
 			 cfs_map_addr(u->map, index));
-	if (replaced) {
-		t->incarnation = cfs_le64_to_cpu(report->incarnation);
-		cfs_map_dirty_target(u->map, index);
+	if (t->incarnation != incarnation && (replaced || !u->ms->node->p.offline)) {
+		t->incarnation = incarnation;
+		if (!cfs_admission_is_complete(u->ms, &u->survey.nodes[t->node]->report, report))
+			cfs_map_dirty_target(u->map, index);
 		u->changed = true;
 	}
 	/* The usable size varies with the journal, so it is taken once. */
@@ -191,6 +195,13 @@ static void find_down_times(const struct update *u, uint64_t *since_ns)
 	}
 }
 
+static bool is_failing(const struct update *u, const struct cfs_target *t)
+{
+	const struct cfs_target_report *report = u->survey.targets[t - u->map->targets];
+
+	return report && cfs_le32_to_cpu(report->flags) & CFS_TARGET_REPORT_FAILING;
+}
+
 static void follow_target(struct update *u, uint32_t index)
 {
 	struct cfs_target *t = &u->map->targets[index];
@@ -200,12 +211,14 @@ static void follow_target(struct update *u, uint32_t index)
 
 	if (live == CFS_LIVE_UP)
 		follow_device(u, index, u->survey.targets[index]);
+	if (live == CFS_LIVE_UP && t->state == CFS_TARGET_OUT && !is_failing(u, t)) {
+		t->state = CFS_TARGET_IN;
+		u->changed = true;
+	}
 	if (live == CFS_LIVE_UNKNOWN || t->up == (live == CFS_LIVE_UP))
 		return;
 	t->up = live == CFS_LIVE_UP;
 	u->changed = true;
-	if (t->up && t->state == CFS_TARGET_OUT)
-		t->state = CFS_TARGET_IN;
 	if (t->up)
 		cfs_info("target %" PRIu32 " of %s is back", t->id, addr);
 	else if (u->map->n_nodes > 1)
@@ -226,7 +239,7 @@ static void mark_out(struct update *u)
 
 	find_down_times(u, since_ns);
 	for (struct cfs_target *t = u->map->targets; t < u->map->targets + u->map->n_targets; t++) {
-		if (t->up || t->state != CFS_TARGET_IN)
+		if ((t->up && !is_failing(u, t)) || t->state != CFS_TARGET_IN)
 			continue;
 		down[n_down] = (struct cfs_down_target){ t->id, since_ns[t - u->map->targets] };
 		if (u->now_ns - down[n_down++].since_ns < limit_ns || !limit_ns)

@@ -164,10 +164,19 @@ static bool others_decide(const struct node_members *ms, uint64_t own_term, enum
 	return agree + (newest->says_ours == CFS_RAFT_VOTER) >= newest->voters;
 }
 
+static bool has_any_log(const struct node_members *ms)
+{
+	for (unsigned i = 1; i < ms->count; i++)
+		if (ms->m[i].list)
+			return true;
+	return false;
+}
+
 static void meet(struct node_members *ms, uint64_t own_term)
 {
 	void (*met)(struct cfs_node *n, enum node_beginning how, uint64_t term) = ms->met;
 	enum node_beginning how = NODE_FOUNDS;
+	const char *evidence = cfs_lineage_earlier_life(ms->n);
 	const struct member *silent = NULL;
 	uint64_t term = 0;
 	bool used = false, missing = ms->n->p.n_join > 0;	/* who joins begins nothing */
@@ -180,11 +189,14 @@ static void meet(struct node_members *ms, uint64_t own_term)
 		used |= (ms->m[i].flags & CFS_TARGETS_USED) != 0;
 		term = cfs_max(term, ms->m[i].term);
 	}
-	if (used ? others_decide(ms, own_term, &how) : !missing) {
+	if (used ? others_decide(ms, own_term, &how) : !missing && !evidence) {
 		ms->met = NULL;
 		met(ms->n, how, term);
 	} else if (now(ms) >= ms->told_ns + TELL_NS) {
 		ms->told_ns = now(ms);
+		if (evidence && !silent && !has_any_log(ms))
+			cfs_err("no metadata server has a journal, but %s shows that this file system exists: put the disks with the journals back; "
+				"to start from nothing, format all disks with a new UUID", evidence);
 		cfs_info("the log on %s is empty: waiting for the other servers%s%s", ms->n->journal_target.path, silent ? ", for one " : "",
 			 silent ? silent->addr : "");
 	}
@@ -219,7 +231,7 @@ static void tell(const struct node_members *ms, const struct member *to, const s
 	struct cfs_targets_msg msg = {
 		.member = cfs_cpu_to_le64(self->id),
 		.term = cfs_cpu_to_le64(st->term),
-		.flags = cfs_cpu_to_le32((st->used ? CFS_TARGETS_USED : 0) | (has_log || ms->met ? 0 : CFS_TARGETS_WAITS)),
+		.flags = cfs_cpu_to_le32((st->used || ms->n->lineage.earlier_life ? CFS_TARGETS_USED : 0) | (has_log || ms->met ? 0 : CFS_TARGETS_WAITS)),
 		.list = cfs_cpu_to_le64(ms->list),
 		.role = (uint8_t)self->role,
 		.yours = (uint8_t)to->role,
@@ -318,6 +330,14 @@ static bool is_impostor(struct node_members *ms, const struct member *m, const c
 		cfs_warn("%s and %s both have a target %" PRIu64 ": the second one is not listened to", m->said, addr, m->id - 1);
 	}
 	return true;
+}
+
+bool cfs_node_is_impostor(void *node, uint64_t id, const char *addr)
+{
+	struct node_members *ms = ((struct cfs_node *)node)->members;
+	const struct member *m = cfs_member_find(ms, id);
+
+	return m && is_impostor(ms, m, addr);
 }
 
 int cfs_node_members_heard(struct cfs_node *n, const struct cfs_msg *msg)

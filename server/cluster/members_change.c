@@ -216,7 +216,7 @@ int cfs_members_add(struct node_members *ms, uint64_t id, const char *addr, char
 	return status_of(cfs_raft_log_change(ms->n->raft, id, addr, CFS_RAFT_LEARNER), why);
 }
 
-bool cfs_members_quorum_without(const struct node_members *ms, uint64_t id)
+bool cfs_members_quorum_without(const struct node_members *ms, uint64_t id, uint64_t applied)
 {
 	const struct cfs_roster *roster = &ms->n->membership->roster;
 	unsigned voters = 0, up = 0;
@@ -227,7 +227,8 @@ bool cfs_members_quorum_without(const struct node_members *ms, uint64_t id)
 		voters += m->role == CFS_RAFT_VOTER;
 		up += m->role == CFS_RAFT_VOTER && m->id != id &&
 		      cfs_roster_node_live(roster, entry) == CFS_LIVE_UP &&
-		      !cfs_report_has(&entry->report, CFS_REPORT_REJOINING);
+		      !cfs_report_has(&entry->report, CFS_REPORT_REJOINING) &&
+		      cfs_le64_to_cpu(entry->report.head.applied) >= applied;
 	}
 	return up > voters / 2;
 }

@@ -51,8 +51,8 @@ const struct member *cfs_member_find(const struct node_members *ms, uint64_t id)
 bool cfs_member_is_leaving(const struct node_members *ms, const struct member *m);
 /* if this node leads: one step towards votes and addresses as they should be */
 void cfs_members_tend(struct node_members *ms);
-/* would the other voters that are up be a majority? */
-bool cfs_members_quorum_without(const struct node_members *ms, uint64_t id);
+/* would the other voters that are up, and have applied so much, be a majority? */
+bool cfs_members_quorum_without(const struct node_members *ms, uint64_t id, uint64_t applied);
 /* These return the status of a MEMBER request, with a line in `why`. id 0: whichever server is at addr */
 int cfs_members_add(struct node_members *ms, uint64_t id, const char *addr, char *why);
 int cfs_members_may_remove(const struct node_members *ms, uint64_t id, char *why);

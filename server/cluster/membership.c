@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* membership.c - takes the nodes' reports, and proposes each next map; see membership.h. */
+#include "server/cluster/admission.h"
 #include "server/cluster/node_i.h"
 #include "server/cluster/planner.h"
 
@@ -141,7 +142,7 @@ int cfs_membership_update(struct cfs_membership *ms)
 	struct cfs_map *map;
 	int rc;
 
-	if (ms->proposed_index)
+	if (ms->proposed_index || (!cfs_node_is_leader(n) && !cfs_admission_tick(ms)))
 		return -EAGAIN;
 	map = n->map ? cfs_map_copy(n->map) : cfs_map_new(cfs_max(n->p.copies, 1u));
 	if (!map)
@@ -195,6 +196,8 @@ void cfs_membership_tick(struct cfs_membership *ms)
 	refresh(ms);
 	ms->ticked_ns = now(ms);
 	ms->surveyed_epoch = 0;
+	if (cfs_node_is_leader(ms->node))
+		cfs_admission_tick(ms);
 	cfs_node_look_at_map(ms->node);
 	if (cfs_node_is_leader(ms->node))
 		report_damage(ms);
@@ -223,20 +226,46 @@ bool cfs_membership_is_ahead(struct cfs_membership *ms)
 void cfs_membership_on_report(struct cfs_membership *ms, const struct cfs_report *report,
 			      struct cfs_report_reply *reply)
 {
-	(void)reply;
-	if (strcmp(report->head.addr, ms->node->advertise) != 0 &&
-	    cfs_roster_note(&ms->roster, report)) {
-		ms->surveyed_epoch = 0;
+	struct cfs_roster_entry *entry;
+	bool news;
+
+	if (!strcmp(report->head.addr, ms->node->advertise))
+		return;
+	news = cfs_roster_note(&ms->roster, report);
+	if (news)
+		ms->surveyed_epoch = ms->inventory = 0;
+	entry = cfs_roster_find(&ms->roster, report->head.addr);
+	if (!entry)
+		return;
+	if (ms->node->raft_leads) {
+		cfs_admission_judge(ms, entry);
+		cfs_admission_reply(ms, entry, reply);
+	}
+	if (news) {
+		cfs_lineage_update_floor(ms->node);
 		cfs_node_look_at_map(ms->node);
 	}
 }
 
+void cfs_membership_on_disconnect(struct cfs_membership *ms, const char *addr)
+{
+	struct cfs_roster_entry *entry = cfs_roster_find(&ms->roster, addr);
+
+	if (entry)
+		entry->disconnected = true;
+}
+
 void cfs_membership_reset(struct cfs_membership *ms)
 {
-	ms->proposed_index = ms->planned_epoch = ms->n_down = 0;
-	for (unsigned i = 0; i < ms->roster.count; i++)
-		memset(ms->roster.entries[i]->damage_seen, 0,
-		       sizeof(ms->roster.entries[i]->damage_seen));
+	ms->proposed_index = ms->planned_epoch = ms->inventory = ms->surveyed_epoch = 0;
+	ms->n_down = 0;
+	ms->stop_question.asked_ns = 0;
+	for (unsigned i = 0; i < ms->roster.count; i++) {
+		struct cfs_roster_entry *entry = ms->roster.entries[i];
+
+		memset(entry->damage_seen, 0, sizeof(entry->damage_seen));
+		entry->verdict = CFS_VERDICT_NONE;
+	}
 }
 
 struct cfs_membership *cfs_membership_new(struct cfs_node *n)

@@ -4,6 +4,7 @@
  *
  *   membership.c  takes the reports, and proposes each next map
  *   map_update.c  what the reports change in a map: addresses, new targets, up, down and out
+ *   admission.h   which nodes and targets the leader trusts
  *   admin.c       what an administrator changes; admin_list.c what one is shown
  *
  * members_i.h covers the part of this that concerns Raft's own configuration.
@@ -25,6 +26,11 @@ struct cfs_membership {
 	/* the leader's */
 	uint64_t proposed_index; /* of the map that is on its way through the log; 0: none */
 	uint64_t planned_epoch, next_plan_ns, warned_ns;
+	uint64_t inventory; /* that every target is proven to be complete for (admission.h), or 0 */
+	struct cfs_stop_question {
+		uint64_t asked_ns, repeated_ns; /* asked_ns 0: none is open */
+		uint64_t commit; /* when it was asked */
+	} stop_question;
 	uint32_t n_down;
 	struct cfs_down_target {
 		uint32_t id;
@@ -41,6 +47,8 @@ void cfs_membership_tick(struct cfs_membership *ms);
 /* Fills in all of @reply but the leader's address. */
 void cfs_membership_on_report(struct cfs_membership *ms, const struct cfs_report *report,
 			      struct cfs_report_reply *reply);
+/* The connection that brought this node's reports has ended. */
+void cfs_membership_on_disconnect(struct cfs_membership *ms, const char *addr);
 /* Of the node's current map, with this server's own report up to date. */
 const struct cfs_survey *cfs_membership_survey(struct cfs_membership *ms);
 /* Whether the reports tell of a failure, a return or damage that map and recovery have yet to take in. */

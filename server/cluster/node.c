@@ -3,6 +3,7 @@
 #include "server/cluster/node_i.h"
 
 #include "server/cluster/access_check.h"
+#include "server/cluster/disks.h"
 #include "server/cluster/node_s3.h"
 #include "server/cluster/staged_read.h"
 #include "server/s3/recall.h"
@@ -141,6 +142,7 @@ void cfs_node_serve(struct cfs_node *n)
 {
 	n->phase = NODE_SERVING;
 	n->serving_ns = now(n);
+	cfs_lineage_tick(n);
 	cfs_service_start(n->service);
 	cfs_heartbeat_start(n->heartbeat);
 	n->p.started(n->p.arg, 0, NULL);
@@ -167,7 +169,7 @@ static int open_service(struct cfs_node *n)
 
 	n->service = cfs_service_new(&p);
 	n->heartbeat = cfs_heartbeat_new(n);
-	rc = n->service && n->heartbeat ? cfs_service_open(n->service, n->why, sizeof(n->why)) : -ENOMEM;
+	rc = n->service && n->heartbeat ? cfs_disks_open(n) : -ENOMEM;
 	if (rc)
 		return rc;
 	if (n->p.storage && !cfs_service_n_targets(n->service)) {

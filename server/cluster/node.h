@@ -36,7 +36,7 @@ struct cfs_node_params {
 	const char *listen;		/* host:port */
 	const char *advertise; /* what others connect to: in the cluster map; NULL: as listen */
 	const char *state_dir;		/* exists, is ours */
-	const struct cfs_node_target *targets;	/* that with the lowest id on the main reactor, unless `storage` */
+	const struct cfs_node_target *targets;	/* that of cfs_disks_find_journal() on the main reactor, unless `storage` */
 	unsigned n_targets;
 	/*
 	 * The members of shard 0's Raft group when it is new, this node among them; ids are those
@@ -55,6 +55,7 @@ struct cfs_node_params {
 	struct cfs_bucket *bucket;	/* of a metadata server, or NULL. Borrowed until destroy; a stop shuts it down */
 	struct cfs_s3_policy s3;
 	bool offline;			/* it serves nobody, so it needs no bucket even if it has data in S3 */
+	bool accept_rollback;		/* offline: the journal counts, even if other disks or the state are ahead of it */
 	uint32_t lease_ms;		/* 0: CFS_NODE_LEASE_MS */
 	/* for STATUS only; NULL: none */
 	const struct cfs_sched *sched;

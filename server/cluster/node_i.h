@@ -6,6 +6,7 @@
  *   replica.c     the metadata replica: journal, state and Raft, from opening to serving
  *   node_log.c    between Raft and the shard; the cluster map
  *   conn.c        connections: HELLO, and who answers which opcode
+ *   disks.c       whether the configured disks belong together; lineage.c whether they fit the metadata
  *   heartbeat.c   this node's reports
  *   membership.h  all nodes, and the upkeep of the map; members_i.h the servers of the Raft group
  *   purge.c       deleting the objects of dead files on their targets; fetching a checkpoint
@@ -26,6 +27,7 @@
 #include "server/cluster/destage.h"
 #include "server/cluster/health.h"
 #include "server/cluster/heartbeat.h"
+#include "server/cluster/lineage.h"
 #include "server/cluster/map.h"
 #include "server/cluster/membership.h"
 #include "server/cluster/node.h"
@@ -57,6 +59,7 @@ struct node_conn {
 	bool ready, in_shard;
 	uint32_t role;
 	uint64_t session;
+	char reporter[CFS_ADDR_BYTES];	/* the node whose reports it carries, or "" */
 	struct cfs_timer hello;
 	struct cfs_msg_hdr hello_req;	/* while it moves to a data reactor */
 	struct cfs_hello_rep hello_rep;
@@ -92,6 +95,7 @@ struct cfs_node {
 	struct cfs_service *service;
 	struct cfs_peers *peers;	/* Raft and other control messages */
 	struct cfs_heartbeat *heartbeat;
+	struct cfs_lineage lineage;
 	struct cfs_recall *recall;
 	struct cfs_map *map;		/* NULL: none yet */
 	struct cfs_list conns;
@@ -177,6 +181,8 @@ enum node_beginning { NODE_FOUNDS, NODE_JOINS, NODE_GOES_ON, NODE_REJOINS };
 void cfs_node_members_meet(struct cfs_node *n, void (*met)(struct cfs_node *n, enum node_beginning how, uint64_t highest_term));
 void cfs_node_members_stop(struct cfs_node *n);
 void cfs_node_members_free(struct cfs_node *n);
+/* as cfs_raft_params has it */
+bool cfs_node_is_impostor(void *node, uint64_t id, const char *addr);
 /* 0 or -EPROTO */
 int cfs_node_members_heard(struct cfs_node *n, const struct cfs_msg *msg);
 #define CFS_MEMBER_WHY_MAX	256u

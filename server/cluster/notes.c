@@ -54,15 +54,6 @@ bool cfs_note_valid(const struct cfs_node_note *note)
 	return len < sizeof(note->text) && !note->text[len] && note->severity <= CFS_NOTE_DEGRADED;
 }
 
-enum cfs_note_severity cfs_notes_severity(const struct cfs_notes *notes)
-{
-	uint8_t worst = CFS_NOTE_WARNING;
-
-	for (uint32_t i = 0; i < notes->count; i++)
-		worst = cfs_max(worst, notes->items[i].severity);
-	return (enum cfs_note_severity)worst;
-}
-
 void cfs_node_notes(struct cfs_node *n, struct cfs_notes *ret)
 {
 	ret->count = 0;

@@ -22,8 +22,6 @@ void cfs_notes_add(struct cfs_notes *notes, enum cfs_note_severity severity, con
 		   ...) CFS_PRINTF(3, 4);
 /* Whether untrusted bytes are a note. */
 bool cfs_note_valid(const struct cfs_node_note *note);
-/* The most severe one's severity; CFS_NOTE_WARNING if there is none. */
-enum cfs_note_severity cfs_notes_severity(const struct cfs_notes *notes);
 
 /* Collects this node's notes. A storage node has no state, Raft or leader's jobs. */
 void cfs_node_notes(struct cfs_node *n, struct cfs_notes *ret);

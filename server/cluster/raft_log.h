@@ -72,6 +72,8 @@ struct cfs_raft_params {
 	uint64_t checkpoint_entries;	/* or this many entries; 0: 262144 */
 	uint32_t trailing;		/* entries kept behind a checkpoint for members that lag; 0: 4096 */
 	const struct cfs_raft_user *user;
+	/* NULL, or whether a message that claims this id comes from a copy of that member */
+	bool (*is_impostor)(void *arg, uint64_t id, const char *address);
 	void *arg;
 };
 
@@ -123,6 +125,13 @@ int cfs_raft_log_start(struct cfs_raft_log *l, uint64_t applied,
 int cfs_raft_log_rejoin(struct cfs_raft_log *l, uint64_t term);
 /* before the start: this member is new, or was removed, and has no vote in any term up to now. The others are in `term` */
 int cfs_raft_log_join(struct cfs_raft_log *l, uint64_t term);
+
+/* entry `index` is known to be committed: this member neither stands nor votes for a log that ends before it */
+void cfs_raft_log_set_floor(struct cfs_raft_log *l, uint64_t index);
+/* this member's own entries up to `index` are committed: it fails with -ESTALE rather than replace one */
+void cfs_raft_log_protect(struct cfs_raft_log *l, uint64_t index);
+/* copies the first `len` bytes of a command; false if there is none at `index` in memory */
+bool cfs_raft_log_command(const struct cfs_raft_log *l, uint64_t index, void *out, size_t len);
 
 /*
  * In place of a start, on an empty journal: makes this checkpoint the snapshot, with this member as

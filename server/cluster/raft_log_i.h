@@ -10,6 +10,7 @@
  *   raft_msg.c       messages, leases
  *   raft_resign.c    handing over leadership when the state directory is full
  *   raft_space.c     how large the state may grow
+ *   raft_rollback.c  guards against journals that have gone back in time
  *   raft_members.c   who belongs to it, and changes of that
  */
 #ifndef CFS_SERVER_CLUSTER_RAFT_LOG_I_H
@@ -46,6 +47,7 @@ struct cfs_raft_log {
 	struct cfs_clock *clock;
 	struct cfs_journal *journal;
 	const struct cfs_raft_user *user;
+	bool (*is_impostor)(void *arg, uint64_t id, const char *address);
 	void *arg;
 	uint32_t group;
 	char address[CFS_RAFT_ADDR_MAX + 1];
@@ -86,7 +88,10 @@ struct cfs_raft_log {
 	uint64_t echo_stamp;			/* of the last append entries received */
 	uint64_t leader_ns;			/* when a leader was last heard */
 	uint64_t vote_not_before_ns;		/* after a restart */
-	uint64_t back_logged_ns;
+	uint64_t floor, protected;		/* see cfs_raft_log_set_floor(), cfs_raft_log_protect() */
+	struct raft_back {
+		uint64_t id, term, seen_ns;
+	} back;					/* a member that has rejected what it had acknowledged */
 	bool used;				/* there was a command in it */
 	uint64_t rejoin_term;			/* 0: it votes; see cfs_raft_log_rejoin() */
 
@@ -171,6 +176,13 @@ bool cfs_raft_resign_if_due(struct cfs_raft_log *l);
 
 /* raft_space.c */
 uint16_t cfs_raft_capacity(struct cfs_raft_log *l);
+
+/* raft_rollback.c */
+bool cfs_raft_below_floor(const struct cfs_raft_log *l, const struct raft_message *m);
+/* would a leader's entries replace committed ones? */
+bool cfs_raft_contradicts(const struct cfs_raft_log *l, const struct raft_append_entries *a);
+/* of an append entries result, which it may change; false: drop it */
+bool cfs_raft_filter_result(struct cfs_raft_log *l, struct cfs_raft_in *in);
 
 /* raft_members.c */
 /*

@@ -118,7 +118,7 @@ void cfs_raft_send(struct cfs_raft_log *l, struct raft_message *messages, unsign
 	for (unsigned i = 0; i < n; i++) {
 		struct raft_message *m = &messages[i];
 
-		if (l->rejoin_term && m->type == RAFT_REQUEST_VOTE)
+		if ((l->rejoin_term && m->type == RAFT_REQUEST_VOTE) || cfs_raft_below_floor(l, m))
 			continue;
 		if (m->type == RAFT_APPEND_ENTRIES)
 			send_append(l, m);
@@ -183,31 +183,6 @@ static uint64_t message_term(const struct raft_message *m)
 	return m->type == RAFT_APPEND_ENTRIES ? m->append_entries.term : m->install_snapshot.term;
 }
 
-/*
- * A member that rejects what it had acknowledged is either late with an old message or has lost its
- * disk: libraft asserts that it cannot. The first is harmless; the second must leave the group and
- * join it anew under another id.
- */
-static bool went_back(struct cfs_raft_log *l, raft_id id,
-		      const struct raft_append_entries_result *r)
-{
-	uint64_t now = cfs_clock_boot_ns(l->clock);
-	raft_index match;
-
-	if (!r->rejected || r->term != l->term || raft_match_index(&l->raft, id, &match) ||
-	    (r->rejected > match && r->last_log_index >= match))
-		return false;
-	if (now - l->back_logged_ns > 10 * CFS_NSEC_PER_SEC || !l->back_logged_ns) {
-		cfs_warn(
-			"shard %" PRIu32
-			": member %llu has no log entry %llu, but had acknowledged %llu: if it lost its "
-			"target it must be replaced",
-			l->group, id, r->rejected, match);
-		l->back_logged_ns = now;
-	}
-	return true;
-}
-
 int cfs_raft_log_receive(struct cfs_raft_log *l, const void *body, uint32_t body_len,
 			 const void *payload, uint32_t payload_len, const char **ret_why)
 {
@@ -236,6 +211,13 @@ int cfs_raft_log_receive(struct cfs_raft_log *l, const void *body, uint32_t body
 	if (rc || cfs_raft_dead(l) || !l->started ||
 	    (l->rejoin_term && (in.m.type == RAFT_REQUEST_VOTE || in.m.type == RAFT_TIMEOUT_NOW)))
 		goto drop;
+	if (cfs_raft_below_floor(l, &in.m) || (l->is_impostor && l->is_impostor(l->arg, in.m.server_id, in.addr)))
+		goto drop;
+	if (in.m.type == RAFT_APPEND_ENTRIES && cfs_raft_contradicts(l, &in.m.append_entries)) {
+		cfs_raft_fail(l, -ESTALE, "this server has committed metadata that the leader lacks, so the other metadata servers were rolled back "
+					  "or this is a copy: put their current disks back, or format this node's targets and empty its state directory");
+		goto drop;
+	}
 	/* one at a time; the leader sends it again */
 	if (in.m.type == RAFT_INSTALL_SNAPSHOT && (l->checkpointing || l->installing))
 		goto drop;
@@ -254,7 +236,7 @@ int cfs_raft_log_receive(struct cfs_raft_log *l, const void *body, uint32_t body
 	} else if (in.m.type == RAFT_APPEND_ENTRIES_RESULT) {
 		if (l->leader && in.m.append_entries_result.term == l->term)
 			note_contact(l, in.m.server_id, in.stamp, in.m.append_entries_result.capacity);
-		if (went_back(l, in.m.server_id, &in.m.append_entries_result))
+		if (!cfs_raft_filter_result(l, &in))
 			goto drop;
 	} else if (in.m.type == RAFT_INSTALL_SNAPSHOT) {
 		l->echo_stamp = 0;

@@ -104,6 +104,7 @@ int cfs_raft_log_create(const struct cfs_raft_params *p, struct cfs_raft_log **r
 	l->journal = p->journal;
 	l->group = p->group;
 	l->user = p->user;
+	l->is_impostor = p->is_impostor;
 	l->arg = p->arg;
 	strcpy(l->address, p->address);
 	l->election_ms = p->election_ms ? p->election_ms : 1000;

@@ -3,6 +3,7 @@
 #include "server/cluster/node_i.h"
 #include "server/cluster/node_s3.h"
 #include "server/meta/image.h"
+#include "server/meta/proof.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -19,63 +20,83 @@ static uint64_t now(const struct cfs_node *n)
 
 /* ---- opening ---- */
 
-/* the first target has it. Where one is missing, that may be the first: the next one must not begin a journal of its own */
-static int open_journal(struct cfs_node *n, char *errbuf, size_t errlen)
+/* The first target has it. */
+static int open_journal(struct cfs_node *n)
 {
-	uint64_t term = 0, voted_for;
 	struct cfs_store *store = cfs_service_store(n->service, 0);
 	struct cfs_target_status first;
-	const char *absent;
-	int rc = 0;
 
-	if (store) {
-		cfs_service_status(n->service, 0, &first);
-		n->journal_target = (struct node_target){
-			.path = first.path, .id = first.id, .dev = first.dev, .store = store
-		};
-		rc = cfs_journal_open(store, 0, &n->journal, errbuf, errlen);
-	}
-	if (!cfs_service_absent(n->service, &absent) || rc)
-		return rc;
-	if (n->journal)
-		cfs_journal_get_vote(n->journal, &term, &voted_for);
-	if (term)
-		return 0;
-	snprintf(errbuf, errlen,
-		 "there is no start without the target that has the journal, and %s is missing",
-		 absent);
-	return -ENODEV;
+	CFS_ASSERT(store);
+	cfs_service_status(n->service, 0, &first);
+	n->journal_target = (struct node_target){
+		.path = first.path, .id = first.id, .dev = first.dev, .store = store
+	};
+	return cfs_journal_open(store, 0, &n->journal, n->why, sizeof(n->why));
 }
 
-/* the live state, or an empty one in its place when it is of no use: it is only a cache */
-static int open_state(struct cfs_node *n, char *errbuf, size_t errlen)
+/* Adds what to do to the line about a damaged journal or checkpoint. */
+static void advise_replacement(struct cfs_node *n)
+{
+	const size_t len = strlen(n->why);
+
+	snprintf(n->why + len, sizeof(n->why) - len,
+		 "; restore %s from a backup or, in a cluster, format it with --target-id %" PRIu32,
+		 n->journal_target.path, n->journal_target.id);
+}
+
+static int lock_state_dir(struct cfs_node *n)
 {
 	int rc;
 
 	n->state_fd = open(n->state_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	if (n->state_fd < 0) {
-		rc = -errno;
-		snprintf(errbuf, errlen, "state directory %s: %s", n->state_dir, strerror(-rc));
-		return rc;
-	}
-	if (flock(n->state_fd, LOCK_EX | LOCK_NB)) {
-		snprintf(errbuf, errlen, "state directory %s is in use by another server",
+	if (n->state_fd >= 0 && flock(n->state_fd, LOCK_EX | LOCK_NB)) {
+		snprintf(n->why, sizeof(n->why), "state directory %s is in use by another server",
 			 n->state_dir);
 		return -EBUSY;
 	}
-	if (mkdir(n->shard_dir, 0700) && errno != EEXIST) {
-		rc = -errno;
-		snprintf(errbuf, errlen, "state directory %s: %s", n->state_dir, strerror(-rc));
-		return rc;
-	}
-	rc = cfs_node_open_meta(n, errbuf, errlen);
-	if (rc == -EMEDIUMTYPE || rc == -EUCLEAN) {
-		cfs_warn("%s: making the state anew", errbuf);
-		rc = cfs_meta_discard(n->shard_dir);
-		if (!rc)
-			rc = cfs_node_open_meta(n, errbuf, errlen);
-	}
+	if (n->state_fd >= 0 && (!mkdir(n->shard_dir, 0700) || errno == EEXIST))
+		return 0;
+	rc = -errno;
+	snprintf(n->why, sizeof(n->why), "state directory %s: %s", n->state_dir, strerror(-rc));
 	return rc;
+}
+
+/* Replaces the state with an empty one. */
+static int empty_state(struct cfs_node *n)
+{
+	int rc;
+
+	cfs_meta_close_unsealed(n->meta);
+	n->meta = NULL;
+	n->why[0] = 0;
+	rc = cfs_meta_set_aside(n->shard_dir);
+	if (rc)
+		snprintf(n->why, sizeof(n->why), "cannot empty state directory %s: %s",
+			 n->state_dir, strerror(-rc));
+	return rc ? rc : cfs_node_open_meta(n, n->why, sizeof(n->why));
+}
+
+/* The state is only a cache, so it is rebuilt unless it is known to be whole and ours. */
+static int open_state(struct cfs_node *n)
+{
+	const char *doubt = cfs_meta_doubt(n->shard_dir);
+	int rc;
+
+	if (doubt) {
+		cfs_info("the state in %s is rebuilt: %s", n->shard_dir, doubt);
+		return empty_state(n);
+	}
+	rc = cfs_node_open_meta(n, n->why, sizeof(n->why));
+	if (rc == -EMEDIUMTYPE || rc == -EUCLEAN) {
+		cfs_warn("%s: making the state anew", n->why);
+		return empty_state(n);
+	}
+	if (!rc)
+		rc = cfs_lineage_check_state(n);
+	if (rc != -ESTALE)
+		return rc;
+	cfs_warn("the state in %s is rebuilt: it does not match the journal", n->shard_dir);
+	return empty_state(n);
 }
 
 static bool rescue(void *node, const struct cfs_oid *oid)
@@ -115,17 +136,29 @@ int cfs_replica_open(struct cfs_node *n)
 					.checkpoint_bytes = n->p.checkpoint_bytes,
 					.trailing = n->p.log_trailing,
 					.user = &cfs_node_raft_user,
+					.is_impostor = cfs_node_is_impostor,
 					.arg = n };
 	struct cfs_ckpt_params ckpt = { .clock = n->p.clock, .dir = n->shard_dir, .arg = n };
-	int rc = open_journal(n, n->why, sizeof(n->why));
+	int rc = open_journal(n);
 
-	if (!rc)
-		rc = open_state(n, n->why, sizeof(n->why));
-	if (rc)
-		return rc;
 	raft.journal = n->journal;
 	raft.id = (uint64_t)n->journal_target.id + 1;
-	rc = cfs_raft_log_create(&raft, &n->raft, n->why, sizeof(n->why));
+	if (!rc)
+		rc = cfs_raft_log_create(&raft, &n->raft, n->why, sizeof(n->why));
+	if (rc == -EUCLEAN)
+		advise_replacement(n);
+	if (!rc && n->p.offline && cfs_raft_log_last(n->raft) &&
+	    !cfs_raft_log_only_voter(n->raft)) {
+		snprintf(n->why, sizeof(n->why),
+			 "this is one of several metadata servers: set [cluster] join");
+		rc = -EINVAL;
+	}
+	if (!rc)
+		rc = lock_state_dir(n);
+	if (!rc)
+		rc = cfs_lineage_check_log(n);
+	if (!rc)
+		rc = open_state(n);
 	if (rc)
 		return rc;
 	ckpt.store = n->journal_target.store;
@@ -185,6 +218,7 @@ static void start_log(struct cfs_node *n, enum node_beginning how, uint64_t term
 		cfs_node_fail(n, rc, "cannot start the log of shard 0");
 		return;
 	}
+	cfs_meta_drop_set_aside(n->shard_dir);
 	cfs_node_compact_start(n);
 	cfs_health_start(n->health);
 	cfs_node_members_start(n);
@@ -259,6 +293,8 @@ static void restored(void *arg, int err, const struct cfs_ckpt_manifest *m)
 		snprintf(n->why, sizeof(n->why),
 			 "cannot restore shard 0 from its checkpoint on %s: %s",
 			 n->journal_target.path, detail[0] ? detail : strerror(-err));
+		if (err != -ENOSPC && err != -EDQUOT)
+			advise_replacement(n);
 		cfs_node_fail(n, err, n->why);
 		return;
 	}
@@ -273,16 +309,6 @@ static bool state_ran_ahead(struct cfs_node *n)
 {
 	return cfs_meta_applied(n->meta) > cfs_raft_log_last(n->raft) &&
 	       !cfs_raft_log_only_voter(n->raft);
-}
-
-static int empty_state(struct cfs_node *n)
-{
-	int rc;
-
-	cfs_meta_close_unsealed(n->meta);
-	n->meta = NULL;
-	rc = cfs_meta_discard(n->shard_dir);
-	return rc ? rc : cfs_node_open_meta(n, n->why, sizeof(n->why));
 }
 
 /*

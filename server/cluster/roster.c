@@ -117,7 +117,7 @@ struct cfs_roster_entry *cfs_roster_find(const struct cfs_roster *roster, const 
 		       NULL;
 }
 
-static bool is_fresh(const struct cfs_roster *roster, const struct cfs_roster_entry *entry)
+bool cfs_roster_is_fresh(const struct cfs_roster *roster, const struct cfs_roster_entry *entry)
 {
 	return entry && cfs_clock_boot_ns(roster->clock) < entry->heard_ns + CFS_NODE_DOWN_NS;
 }
@@ -132,7 +132,7 @@ static struct cfs_roster_entry *evict(struct cfs_roster *roster)
 		if (roster->entries[i]->heard_ns < roster->entries[oldest]->heard_ns)
 			oldest = i;
 	entry = roster->entries[oldest];
-	if (is_fresh(roster, entry))
+	if (cfs_roster_is_fresh(roster, entry))
 		return NULL;
 	for (roster->count--; oldest < roster->count; oldest++)
 		roster->entries[oldest] = roster->entries[oldest + 1];
@@ -168,12 +168,15 @@ static bool differs(const struct cfs_report *a, const struct cfs_report *b)
 bool cfs_roster_note(struct cfs_roster *roster, const struct cfs_report *report)
 {
 	struct cfs_roster_entry *entry = cfs_roster_find(roster, report->head.addr);
-	const bool news = !is_fresh(roster, entry) || differs(&entry->report, report);
+	const bool news = !cfs_roster_is_fresh(roster, entry) || differs(&entry->report, report);
 
 	if (!entry)
 		entry = new_entry(roster, report->head.addr);
 	if (!entry)
 		return false;
+	if (!entry->heard_ns || !cfs_roster_is_fresh(roster, entry))
+		entry->since_ns = cfs_clock_boot_ns(roster->clock);
+	entry->disconnected = false;
 	memcpy(&entry->report, report, cfs_report_bytes(report));
 	entry->report.facts = report->facts;
 	entry->report.notes.count = report->notes.count;
@@ -186,7 +189,9 @@ bool cfs_roster_note(struct cfs_roster *roster, const struct cfs_report *report)
 enum cfs_liveness cfs_roster_node_live(const struct cfs_roster *roster,
 				       const struct cfs_roster_entry *entry)
 {
-	if (is_fresh(roster, entry))
+	if (entry && entry->verdict > CFS_VERDICT_ACCEPTED)
+		return CFS_LIVE_DOWN;
+	if (cfs_roster_is_fresh(roster, entry))
 		return cfs_report_has(&entry->report, CFS_REPORT_STOPPING) ? CFS_LIVE_DOWN :
 									     CFS_LIVE_UP;
 	return cfs_clock_boot_ns(roster->clock) < roster->patient_until_ns ? CFS_LIVE_UNKNOWN :

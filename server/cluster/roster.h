@@ -25,7 +25,9 @@ struct cfs_report {
 
 struct cfs_roster_entry {
 	struct cfs_report report;
-	uint64_t heard_ns;
+	uint64_t heard_ns, since_ns; /* the last report; the first after a silence */
+	enum cfs_verdict verdict; /* of this server, if it leads. A refused node is down. */
+	bool disconnected; /* since its last report */
 	uint64_t damage_seen[CFS_MEMBER_TARGETS_MAX]; /* what this leader has passed on to recovery */
 };
 
@@ -80,7 +82,8 @@ bool cfs_roster_note(struct cfs_roster *roster, const struct cfs_report *report)
 /* NULL if nobody has reported from there. */
 struct cfs_roster_entry *cfs_roster_find(const struct cfs_roster *roster, const char *addr);
 
-/* Both accept NULL. */
+/* These accept NULL. */
+bool cfs_roster_is_fresh(const struct cfs_roster *roster, const struct cfs_roster_entry *entry);
 enum cfs_liveness cfs_roster_node_live(const struct cfs_roster *roster,
 				       const struct cfs_roster_entry *entry);
 enum cfs_liveness cfs_roster_target_live(const struct cfs_roster *roster,

@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/uuid.h"
 #include "ring/loop.h"
 #include "sched/sched.h"
 #include "tls/creds.h"
@@ -30,13 +31,6 @@ static const char *phase_name(const struct cfs_node *n)
 	return names[n->phase];
 }
 
-static void uuid_text(const uint8_t *u, char *buf)
-{
-	sprintf(buf, "%02x%02x%02x%02x-%02x%02x-%02x%02x-%02x%02x-%02x%02x%02x%02x%02x%02x", u[0],
-		u[1], u[2], u[3], u[4], u[5], u[6], u[7], u[8], u[9], u[10], u[11], u[12], u[13],
-		u[14], u[15]);
-}
-
 /* a path may hold any bytes, JSON may not */
 static json_t *text_json(const char *s)
 {
@@ -50,7 +44,7 @@ static json_t *node_json(struct cfs_node *n)
 	uint64_t now = cfs_clock_boot_ns(n->p.clock);
 	char uuid[37];
 
-	uuid_text(n->cluster, uuid);
+	cfs_uuid_text(uuid, n->cluster);
 	return json_pack(
 		"{s:s, s:s, s:s, s:s, s:o, s:i, s:i, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I}",
 		"state", phase_name(n), "cluster", uuid, "listen", n->listen, "address",
@@ -279,7 +273,7 @@ char *cfs_node_status(struct cfs_node *n)
 
 		cfs_service_status(n->service, i, &status);
 		t = target_json(&status);
-		json_object_set_new(t, "state", json_string(status.dev_stat.gone ? "degraded" : "up"));
+		json_object_set_new(t, "state", json_string(status.dev_stat.gone || status.write_error ? "degraded" : "up"));
 		json_object_set_new(t, "device", device_json(status.dev, &status.dev_stat));
 		json_array_append_new(targets, t);
 	}

@@ -15,6 +15,7 @@
 #include "rpc/codec.h"
 #include "server/meta/keys.h"
 #include "server/meta/level.h"
+#include "server/meta/proof.h"
 #include "server/meta/tier.h"
 
 #include <errno.h>
@@ -115,6 +116,7 @@ struct cfs_meta {
 	MDB_env *env;
 	MDB_dbi dbi;
 	char *path;
+	struct cfs_proof proof;
 	uint8_t cluster[16];
 	uint64_t name_seed;
 	uint32_t shard, entry_extents;

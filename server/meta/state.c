@@ -4,7 +4,7 @@
  *
  * The environment runs with NOSYNC: it is a cache of the Raft log. Killing the process leaves it
  * whole, because its pages are in the page cache and LMDB never overwrites pages of the last
- * commit; losing the machine does not, and the `live` file tells. One thread;
+ * commit; losing the machine does not, and the `live` file tells (proof.h). One thread;
  * cfs_meta_checkpoint() from any.
  */
 #include "server/meta/tier_i.h"
@@ -173,8 +173,10 @@ int cfs_ms_state_commit(struct cfs_meta *m, struct cfs_tx *t)
 	mdb_cursor_close(t->cur);
 	rc = cfs_ms_db_err(mdb_txn_commit(t->txn));
 	t->txn = NULL;
-	if (!rc)
+	if (!rc) {
 		cfs_ms_room_committed(m);
+		cfs_ms_proof_renew(m);
+	}
 	if (!rc && m->rd.txn && m->rd_fresh) { /* let the pages that it still shows be used again */
 		mdb_txn_reset(m->rd.txn);
 		m->rd_fresh = false;
@@ -377,13 +379,14 @@ int cfs_meta_open(const struct cfs_meta_params *p, struct cfs_meta **ret_meta, c
 		  size_t errlen)
 {
 	struct cfs_meta *m = calloc(1, sizeof(*m));
-	bool stale = false;
+	bool stale = false, whole = false;
 	uint64_t seed;
 	int rc = -ENOMEM;
 
 	errbuf[0] = 0;
 	if (!m)
 		goto out;
+	m->proof.fd = -1;
 	pthread_mutex_init(&m->map_lock, NULL);
 	m->path = strdup(p->path);
 	if (!m->path)
@@ -400,6 +403,7 @@ int cfs_meta_open(const struct cfs_meta_params *p, struct cfs_meta **ret_meta, c
 		rc = -errno;
 		goto out;
 	}
+	whole = cfs_ms_proof_inherit(m);
 	rc = cfs_ms_seal_check(p->path);
 	if (rc == -EUCLEAN)
 		snprintf(errbuf, errlen, "%s/data.mdb has changed since it was closed", p->path);
@@ -408,6 +412,7 @@ int cfs_meta_open(const struct cfs_meta_params *p, struct cfs_meta **ret_meta, c
 	if (!rc)
 		rc = cfs_ms_seal_break(p->path);
 	if (!rc && stale) {
+		whole = true;
 		rc = cfs_meta_discard(p->path);
 		if (!rc)
 			rc = live_set(p->path, &stale);
@@ -441,6 +446,8 @@ out:
 		free(m);
 		return rc;
 	}
+	if (whole)
+		cfs_ms_proof_open(m);
 	*ret_meta = m;
 	return 0;
 }
@@ -454,7 +461,8 @@ static void close_state(struct cfs_meta *m, bool seal)
 		return;
 	cfs_ms_group_close(m);
 	rd_close(m);
-	clean = seal && mdb_env_sync(m->env, 1) == 0;
+	clean = seal && m->proof.fd >= 0 && mdb_env_sync(m->env, 1) == 0;
+	cfs_ms_proof_close(m, !clean);
 	mdb_env_close(m->env);
 	snprintf(file, sizeof(file), "%s/live", m->path);
 	if (clean) {

@@ -35,7 +35,7 @@ struct sub {
 };
 
 struct cfs_index {
-	uint64_t count, bytes;
+	uint64_t count, bytes, digest;
 	unsigned block_bits, sector_bits;
 	struct sub subs[SUBS];
 };
@@ -46,6 +46,11 @@ static uint64_t hash_of(const struct cfs_oid *oid)
 	return (cfs_hash_u64(cfs_le64_to_cpu(oid->seq)) ^
 		cfs_hash_u64(cfs_le64_to_cpu(oid->owner) + 0x9e3779b97f4a7c15ull)) >>
 	       1;
+}
+
+static uint64_t digest_of(const struct cfs_oid *oid, uint64_t h)
+{
+	return cfs_le64_to_cpu(oid->owner) == CFS_OID_OWNER_META ? 0 : cfs_hash_u64(h);
 }
 
 static uint32_t sub_of(uint64_t h)
@@ -197,6 +202,7 @@ retry:
 	s->e[i] = (struct entry){ *oid, loc_pack(ix, loc) };
 	s->n++;
 	ix->count++;
+	ix->digest += digest_of(oid, h);
 	return 0;
 bigger:
 	rc = resize(ix, s, grow);
@@ -223,6 +229,7 @@ bool cfs_index_del(struct cfs_index *ix, const struct cfs_oid *oid)
 	s->e[j - 1].loc = 0;
 	s->n--;
 	ix->count--;
+	ix->digest -= digest_of(oid, h);
 	if (s->cap > 2 * CAP_MIN && (uint64_t)s->n * 100 < (uint64_t)s->cap * LOAD_MIN)
 		resize(ix, s, s->n); /* no memory: stays as large as it is */
 	return true;
@@ -270,6 +277,11 @@ out:
 uint64_t cfs_index_count(const struct cfs_index *ix)
 {
 	return ix->count;
+}
+
+uint64_t cfs_index_digest(const struct cfs_index *ix)
+{
+	return ix->digest;
 }
 
 uint64_t cfs_index_bytes(const struct cfs_index *ix)

@@ -33,6 +33,8 @@ bool cfs_index_del(struct cfs_index *ix, const struct cfs_oid *oid);
 int cfs_index_list(const struct cfs_index *ix, uint64_t *cursor, struct cfs_oid *oids,
 		   uint32_t *lens, uint32_t max);
 uint64_t cfs_index_count(const struct cfs_index *ix);
+/* of the set of oids, without those of checkpoints; O(1) */
+uint64_t cfs_index_digest(const struct cfs_index *ix);
 /* of memory, allocator's overhead included */
 uint64_t cfs_index_bytes(const struct cfs_index *ix);
 

@@ -365,6 +365,7 @@ void cfs_seg_spoilt(struct cfs_store *st, uint32_t seg, int err)
 	if (err != -ENOSPC) {
 		/* not usable, and not free either: what its header says now is unknown until next start */
 		st->segs[seg].state = CFS_SS_BAD;
+		st->n_spoilt++;
 		return;
 	}
 	/* no room below: an empty segment with any header, or none, is as good as a free one */

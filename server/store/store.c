@@ -56,6 +56,7 @@ static void store_free(struct cfs_store *st)
 	cfs_zones_exit(st);
 	free(st->segs);
 	free(st->cut);
+	free(st->label.super);
 	free(st);
 }
 
@@ -124,18 +125,6 @@ static int store_setup(struct cfs_store *st, uint64_t reserve_bytes)
 	return rc;
 }
 
-int cfs_store_identify(struct cfs_dev *dev, uint32_t *ret_target_id)
-{
-	struct cfs_disk_super sb;
-	struct cfs_root root;
-	char ignored[128];
-	int rc = cfs_super_load(&root, dev, &sb, ignored, sizeof(ignored));
-
-	if (!rc)
-		*ret_target_id = cfs_le32_to_cpu(sb.target_id);
-	return rc;
-}
-
 int cfs_store_cluster_at(const char *path, uint8_t ret_cluster[16])
 {
 	struct cfs_dev *dev = NULL;
@@ -168,6 +157,7 @@ int cfs_store_open(const struct cfs_store_params *p, struct cfs_store **ret_stor
 	st->lost = p->lost;
 	st->damaged = p->damaged;
 	st->room_coming = p->room_coming;
+	st->written = p->written;
 	st->arg = p->arg;
 	st->shares_thread = p->shares_thread;
 	rc = cfs_super_load(&st->root, st->dev, &st->sb, errbuf, errlen);
@@ -195,6 +185,8 @@ int cfs_store_open(const struct cfs_store_params *p, struct cfs_store **ret_stor
 	old = cfs_le32_to_cpu(st->sb.version) < CFS_DISK_VERSION;
 	/* from here on the target counts as not closed in order */
 	st->sb.state = 0;
+	if (!st->sb.epoch)
+		st->sb.label.role = cfs_cpu_to_le32(CFS_LABEL_UNUSED);
 	st->sb.epoch = cfs_cpu_to_le64(st->epoch);
 	rc = cfs_super_write(&st->root, &st->sb);
 	/* servers up to version 3 take the copy that they know, however old it is: there must be none */
@@ -222,7 +214,8 @@ int cfs_store_open(const struct cfs_store_params *p, struct cfs_store **ret_stor
 		snprintf(errbuf, errlen, "out of memory");
 		goto out;
 	}
-	st->suspect |= st->checksum_errors || st->n_cut;
+	cfs_label_opened(st, st->epoch - 1);
+	st->suspect |= st->checksum_errors || st->n_cut || st->altered;
 	st->open_ns = cfs_clock_boot_ns(p->clock) - start_ns;
 	/* what an earlier process wrote may still sit in the drive's cache */
 	st->open_flush = (struct cfs_dev_req){ .op = CFS_DEV_FLUSH, .done = open_flushed };
@@ -273,6 +266,7 @@ static int close_clean(struct cfs_store *st)
 	}
 	if (rc)
 		return rc;
+	cfs_label_closing(st);
 	st->sb.state = cfs_cpu_to_le32(CFS_SUPER_CLEAN);
 	return cfs_super_write(&st->root, &st->sb);
 }
@@ -359,6 +353,7 @@ void cfs_store_stat(struct cfs_store *st, struct cfs_store_stat *ret)
 	ret->index_bytes = cfs_index_bytes(st->index);
 	ret->segments = st->n_segs;
 	ret->segments_free = st->n_free;
+	ret->segments_failed = st->n_spoilt;
 	ret->bytes_written_user = st->bytes_user;
 	ret->bytes_written_total = st->bytes_total;
 	ret->bytes_written_journal = st->bytes_journal;

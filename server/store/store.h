@@ -39,6 +39,8 @@ struct cfs_store_params {
 	 * with -ENOSPC. NULL: it never does.
 	 */
 	bool (*room_coming)(void *arg);
+	/* cfs_store_write_label() has ended; NULL if that is never called */
+	void (*written)(void *arg, int err);
 	void *arg;
 };
 
@@ -57,12 +59,7 @@ struct cfs_format_params {
 int cfs_store_format(struct cfs_dev *dev, const struct cfs_format_params *p, char *errbuf,
 		     size_t errlen);
 
-/**
- * cfs_store_identify() - which target is on the device? Blocking; reads only the superblock, so the
- * device needs no loop. Return: as cfs_store_open().
- */
-int cfs_store_identify(struct cfs_dev *dev, uint32_t *ret_target_id);
-/* The same for the cluster of the target at @path, which a server may be using. */
+/* Which cluster does the target at @path belong to? A server may be using it. Return: as cfs_store_open(). */
 int cfs_store_cluster_at(const char *path, uint8_t ret_cluster[16]);
 
 /**
@@ -106,6 +103,7 @@ struct cfs_store_stat {
 	uint64_t objects;
 	uint64_t index_bytes;		/* RAM of the object index */
 	uint64_t segments, segments_free;
+	uint64_t segments_failed;	/* could not be written, and are out of use until the next start */
 	/*
 	 * Bytes: of objects as callers wrote them; all that went to the device; of that, journals, and what cleaning
 	 * moved. Write amplification of the data is (total - journal) / user: see cfs_store_amplification().

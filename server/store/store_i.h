@@ -306,10 +306,23 @@ struct cfs_cut {
 
 struct cfs_zq;
 
+/* label.c */
+struct cfs_label_writer {
+	struct cfs_dev_req req;
+	struct iovec iov;
+	struct cfs_disk_super *super;	/* the copy that is being written */
+	bool busy;
+};
+void cfs_label_opened(struct cfs_store *st, uint64_t closed_epoch);
+void cfs_label_closing(struct cfs_store *st);
+
 struct cfs_store {
 	struct cfs_dev *dev;
 	struct cfs_clock *clock;
-	struct cfs_disk_super sb;	/* as last written */
+	struct cfs_disk_super sb;	/* as last written, but for its label */
+	struct cfs_label_writer label;
+	void (*written)(void *arg, int err);	/* see cfs_store_params */
+	bool altered;		/* see cfs_store_was_altered() */
 	struct cfs_root root;
 	bool zoned;
 	uint64_t seg_base, seg_stride;	/* bytes: the first segment, from one to the next */
@@ -340,6 +353,7 @@ struct cfs_store {
 	uint64_t format_id, epoch;
 
 	struct cfs_seg *segs;
+	uint32_t n_spoilt;	/* see segments_failed in cfs_store_stat */
 	uint64_t n_sealed;	/* segments, since the store was opened */
 	uint32_t n_free, n_pool, n_journal, reserve, alloc_hint, n_dup;
 	uint64_t next_seg_seq, next_rec_seq;

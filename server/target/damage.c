@@ -1,8 +1,38 @@
 // SPDX-License-Identifier: MIT
-/* damage.c - the corrupt replicas that a store has found. The table is in memory only. */
+/*
+ * damage.c - the corrupt replicas that a store has found. Its label has a filter of them, so that
+ * the scrub finds them again right after a restart.
+ */
 #include "server/target/service_i.h"
 
+#include "base/log.h"
 #include "server/store/codec.h"
+
+#include <string.h>
+
+void cfs_damage_load(struct cfs_local_target *t)
+{
+	struct cfs_oid_filter *doubtful = &t->damage.doubtful;
+
+	*doubtful = cfs_store_label(t->store).corrupt;
+	if (cfs_store_was_altered(t->store)) {
+		cfs_warn("target %s has changed since it was closed: verifying all its objects",
+			 t->path);
+		memset(doubtful, 0xff, sizeof(*doubtful));
+	}
+	atomic_store(&t->verifying, !cfs_bytes_zero(doubtful->bits, sizeof(doubtful->bits)));
+}
+
+struct cfs_oid_filter cfs_damage_filter(const struct cfs_local_target *t)
+{
+	struct cfs_oid_filter filter = t->damage.filter;
+
+	if (t->damage.untracked_passes)
+		memset(&filter, 0xff, sizeof(filter));
+	for (size_t i = 0; atomic_load(&t->verifying) && i < sizeof(filter.bits); i++)
+		filter.bits[i] |= t->damage.doubtful.bits[i];
+	return filter;
+}
 
 /* It starts from the time, so that it differs after a restart. */
 void cfs_damage_touch(struct cfs_local_target *t)
@@ -25,6 +55,7 @@ void cfs_damage_add(struct cfs_local_target *t, const struct cfs_oid *oid)
 	if (cfs_damage_has(damage, oid))
 		return;
 	cfs_damage_touch(t);
+	cfs_oid_filter_add(&damage->filter, oid);
 	if (damage->n_corrupt < CFS_CORRUPT_MAX)
 		damage->corrupt[damage->n_corrupt++] = *oid;
 	else
@@ -35,8 +66,11 @@ void cfs_damage_prune(struct cfs_local_target *t)
 {
 	struct cfs_damage *damage = &t->damage;
 
+	damage->filter = (struct cfs_oid_filter){ 0 };
 	for (unsigned i = damage->n_corrupt; i-- > 0;)
-		if (!cfs_store_has(t->store, &damage->corrupt[i]))
+		if (cfs_store_has(t->store, &damage->corrupt[i]))
+			cfs_oid_filter_add(&damage->filter, &damage->corrupt[i]);
+		else
 			damage->corrupt[i] = damage->corrupt[--damage->n_corrupt];
 }
 

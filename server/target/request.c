@@ -70,6 +70,9 @@ static void store_done(struct cfs_request *r, int err)
 static void change_done(struct cfs_request *r, int err)
 {
 	cfs_list_del(&r->change_link);
+	cfs_target_wrote(r->target, err);
+	if (err == -ENOSPC && r->target->write_error) /* its failures have used up its segments */
+		err = -EIO;
 	if (!cfs_reactor_is_main(r->executor))
 		cfs_target_publish(r->target);
 	store_done(r, err);
@@ -131,7 +134,10 @@ static void written(struct cfs_store_write *w, int err)
 static void start_write(struct cfs_request *r)
 {
 	r->write.done = written;
-	cfs_store_write(r->target->store, &r->write);
+	if (r->target->label.failed)
+		change_done(r, r->target->write_error);
+	else
+		cfs_store_write(r->target->store, &r->write);
 }
 
 static void deleted(struct cfs_store_delete *d, int err)

@@ -3,6 +3,8 @@
  * scrub.c - reads every object of a target once in `scrub_ms`, at an even pace. The store records
  * what is corrupt (damage.c), and the leader has it repaired. The first pass starts at a random
  * place, so that a server that restarts often still covers everything.
+ *
+ * Before that, objects that may have been corrupt before this start are read without pauses.
  */
 #include "server/target/service_i.h"
 
@@ -19,7 +21,7 @@ struct cfs_scrub {
 	struct cfs_local_target *target;
 	struct cfs_task task;
 	struct cfs_request request;
-	bool requesting;
+	bool requesting, verifying;
 	uint64_t cursor, batch_bytes;
 	struct cfs_oid oids[BATCH];
 	uint32_t lens[BATCH], count, at;
@@ -51,6 +53,10 @@ static void next_object(struct cfs_request *r)
 	struct cfs_target_status status;
 	double share;
 
+	if (s->verifying) {
+		go_on(s, 0);
+		return;
+	}
 	/* The status may predate the batch, which must never take longer than a period. */
 	cfs_target_snapshot(s->target, &status);
 	share = (double)len / (double)cfs_max(status.store.live_bytes, s->batch_bytes);
@@ -70,10 +76,39 @@ static void read_done(struct cfs_request *r)
 	cfs_request_release(r, next_object);
 }
 
+static void keep_doubtful(struct cfs_scrub *s, const struct cfs_request *r)
+{
+	s->at = s->count = 0;
+	if (r->status) {
+		go_on(s, CFS_NSEC_PER_SEC);
+		return;
+	}
+	for (uint32_t i = 0; i < r->batch.count; i++)
+		if (cfs_oid_filter_has(&s->target->damage.doubtful, &s->oids[i])) {
+			s->oids[s->count] = s->oids[i];
+			s->lens[s->count++] = s->lens[i];
+		}
+	s->cursor = r->batch.cursor;
+	if (r->batch.count) {
+		go_on(s, 0);
+		return;
+	}
+	s->verifying = false;
+	atomic_store(&s->target->verifying, false);
+	s->cursor = cfs_hash_u64(cfs_clock_real_ns(s->job.reactor->clock));
+	s->requesting = false;
+	if (period_ns(s) || s->task.closed)
+		go_on(s, idle_ns(s));
+}
+
 static void listed(struct cfs_request *r)
 {
 	struct cfs_scrub *s = cfs_container_of(r, struct cfs_scrub, request);
 
+	if (s->verifying) {
+		keep_doubtful(s, r);
+		return;
+	}
 	s->at = 0;
 	s->count = r->status ? 0 : r->batch.count;
 	s->cursor = r->status ? 0 : r->batch.cursor;
@@ -115,9 +150,10 @@ int cfs_scrub_start(struct cfs_local_target *t)
 		return -ENOMEM;
 	t->scrub = s;
 	s->target = t;
-	s->cursor = cfs_hash_u64(cfs_clock_real_ns(r->clock));
+	s->verifying = atomic_load(&t->verifying);
+	s->cursor = s->verifying ? 0 : cfs_hash_u64(cfs_clock_real_ns(r->clock));
 	cfs_task_init(&s->task, t->service->p.tasks, r->clock, step);
-	cfs_task_run(&s->task, idle_ns(s), 0);
+	cfs_task_run(&s->task, s->verifying ? 0 : idle_ns(s), 0);
 	return 0;
 }
 

@@ -63,6 +63,23 @@ void cfs_service_set_map(struct cfs_service *s, struct cfs_map *map)
 	pthread_mutex_unlock(&s->map_lock);
 }
 
+void cfs_service_set_label(struct cfs_service *s, const struct cfs_node_label *label)
+{
+	pthread_mutex_lock(&s->map_lock);
+	s->label = *label;
+	pthread_mutex_unlock(&s->map_lock);
+}
+
+struct cfs_node_label cfs_service_label(struct cfs_service *s)
+{
+	struct cfs_node_label label;
+
+	pthread_mutex_lock(&s->map_lock);
+	label = s->label;
+	pthread_mutex_unlock(&s->map_lock);
+	return label;
+}
+
 struct cfs_map *cfs_reactor_map(struct cfs_reactor *r)
 {
 	struct cfs_service *s = r->service;
@@ -178,40 +195,51 @@ static void open_store(struct step *step)
 	step->rc = cfs_target_open(step->target, step->why, sizeof(step->why));
 }
 
-/* A failed drive or superblock need not stop the other targets. Other errors are the user's. */
-static bool is_broken(const struct cfs_service *s, int rc)
+struct visit {
+	struct step step;
+	void (*fn)(void *arg, const struct cfs_node_target *target);
+	void *arg;
+	const struct cfs_node_target *target;
+};
+
+static void visit_device(struct step *step)
 {
-	return s->p.n_targets > 1 &&
-	       (rc == -EUCLEAN || rc == -EIO || rc == -ENODEV || rc == -ENXIO);
+	const struct visit *v = cfs_container_of(step, struct visit, step);
+
+	v->fn(v->arg, v->target);
 }
 
-static int insert_target(struct cfs_service *s, struct cfs_local_target *t, char *errbuf,
-			 size_t errlen)
+void cfs_service_visit_devices(struct cfs_service *s,
+			       void (*fn)(void *arg, const struct cfs_node_target *target),
+			       void *arg)
+{
+	struct visit v = { .step.fn = visit_device, .fn = fn, .arg = arg };
+
+	for (v.target = s->p.targets; v.target < s->p.targets + s->p.n_targets; v.target++)
+		run_on(&s->reactors[v.target->reactor], &v.step);
+}
+
+/* A failed drive or superblock. Other errors are the user's. */
+bool cfs_target_is_broken(int err)
+{
+	return err == -EUCLEAN || err == -EIO || err == -ENODEV || err == -ENXIO;
+}
+
+/* The first @fixed targets keep their places. */
+static void insert_target(struct cfs_service *s, struct cfs_local_target *t, unsigned fixed)
 {
 	struct cfs_target_status status;
 	unsigned at = s->n_targets++;
 
 	cfs_target_snapshot(t, &status);
-	if (!at)
-		memcpy(s->cluster, status.store.cluster, sizeof(s->cluster));
-	for (; at && s->targets[at - 1]->id > t->id; at--)
+	memcpy(s->cluster, status.store.cluster, sizeof(s->cluster));
+	for (; at > fixed && s->targets[at - 1]->id > t->id; at--)
 		s->targets[at] = s->targets[at - 1];
 	s->targets[at] = t;
-	if (memcmp(s->cluster, status.store.cluster, sizeof(s->cluster)) != 0) {
-		snprintf(errbuf, errlen, "%s belongs to another cluster than %s", t->path,
-			 s->targets[at == 0]->path);
-		return -EMEDIUMTYPE;
-	}
-	if (at && s->targets[at - 1]->id == t->id) {
-		snprintf(errbuf, errlen, "%s and %s both are target %" PRIu32,
-			 s->targets[at - 1]->path, t->path, t->id);
-		return -EEXIST;
-	}
-	return 0;
 }
 
-static int open_target(struct cfs_service *s, const struct cfs_node_target *config, char *errbuf,
-		       size_t errlen)
+static int open_target(struct cfs_service *s, const struct cfs_node_target *config,
+		       const struct cfs_node_target *first, char *errbuf, size_t errlen)
 {
 	struct cfs_local_target *t = calloc(1, sizeof(*t));
 	struct step step = { .fn = open_store, .target = t, .rc = -ENODEV };
@@ -225,13 +253,15 @@ static int open_target(struct cfs_service *s, const struct cfs_node_target *conf
 	pthread_mutex_init(&t->status_lock, NULL);
 	if (t->dev)
 		run_on(t->home, &step);
-	if (!step.rc)
-		return insert_target(s, t, errbuf, errlen);
+	if (!step.rc) {
+		insert_target(s, t, first != NULL);
+		return 0;
+	}
 	pthread_mutex_destroy(&t->status_lock);
 	free(t);
 	if (!step.why[0])
 		snprintf(step.why, sizeof(step.why), "%s", strerror(-step.rc));
-	if (is_broken(s, step.rc)) {
+	if (s->p.n_targets > 1 && config != first && cfs_target_is_broken(step.rc)) {
 		if (config->dev)
 			cfs_err("target %s is not used until the next start: %s", config->path,
 				step.why);
@@ -239,21 +269,18 @@ static int open_target(struct cfs_service *s, const struct cfs_node_target *conf
 		s->absent = config->path;
 		return 0;
 	}
-	if (step.rc == -EMEDIUMTYPE)
-		snprintf(errbuf, errlen,
-			 "%s is not a ClaudeFS target: run 'claudefs format %s' to make it one",
-			 config->path, config->path);
-	else
-		snprintf(errbuf, errlen, "%s: %s", config->path, step.why);
+	snprintf(errbuf, errlen, "%s: %s", config->path, step.why);
 	return step.rc;
 }
 
-int cfs_service_open(struct cfs_service *s, char *errbuf, size_t errlen)
+int cfs_service_open(struct cfs_service *s, const struct cfs_node_target *first, char *errbuf,
+		     size_t errlen)
 {
-	int rc = 0;
+	int rc = first ? open_target(s, first, first, errbuf, errlen) : 0;
 
 	for (unsigned i = 0; i < s->p.n_targets && !rc; i++)
-		rc = open_target(s, &s->p.targets[i], errbuf, errlen);
+		if (&s->p.targets[i] != first)
+			rc = open_target(s, &s->p.targets[i], first, errbuf, errlen);
 	for (unsigned i = 0; i < s->n_reactors && !rc; i++) {
 		struct cfs_reactor *r = &s->reactors[i];
 		struct cfs_peers_params peers = { .clock = r->clock,
@@ -291,19 +318,24 @@ static void poll_room(struct cfs_timer *timer)
 			      cfs_clock_boot_ns(s->p.main.clock) + ROOM_POLL_NS);
 }
 
-static void start_scrubs(struct step *step)
+static void start_targets(struct step *step)
 {
 	const struct cfs_service *s = step->reactor->service;
 
-	for (unsigned i = 0; s->p.scrub_ms && i < s->n_targets; i++)
-		if (cfs_target_worker(s->targets[i]) == step->reactor &&
-		    cfs_scrub_start(s->targets[i]))
-			cfs_err("target %s is not scrubbed: out of memory", s->targets[i]->path);
+	for (unsigned i = 0; i < s->n_targets; i++) {
+		struct cfs_local_target *t = s->targets[i];
+
+		if (t->home == step->reactor)
+			cfs_relabel_start(t);
+		if (cfs_target_worker(t) == step->reactor &&
+		    (s->p.scrub_ms || atomic_load(&t->verifying)) && cfs_scrub_start(t))
+			cfs_err("target %s is not scrubbed: out of memory", t->path);
+	}
 }
 
 void cfs_service_start(struct cfs_service *s)
 {
-	run_everywhere(s, start_scrubs);
+	run_everywhere(s, start_targets);
 	s->room_timer.fn = poll_room;
 	poll_room(&s->room_timer);
 }

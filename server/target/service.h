@@ -20,7 +20,7 @@
 #include "placement/map.h"
 #include "server/reactor/peer.h"
 #include "server/reactor/task.h"
-#include "server/store/store.h"
+#include "server/store/label.h"
 
 #define CFS_NODE_TARGETS_MAX 16u
 #define CFS_DATA_REACTORS_MAX 16u
@@ -98,9 +98,28 @@ struct cfs_service_params {
 
 /* NULL if out of memory. */
 struct cfs_service *cfs_service_new(const struct cfs_service_params *p);
-/* Opens the stores, blocking. A broken one of several is left out. 0, or -errno and one line. */
-int cfs_service_open(struct cfs_service *s, char *errbuf, size_t errlen);
+/* Calls @fn for each configured target, on the thread of its device, and waits for it. */
+void cfs_service_visit_devices(struct cfs_service *s,
+			       void (*fn)(void *arg, const struct cfs_node_target *target),
+			       void *arg);
+/* Whether this error of one target among several leaves the others usable. */
+bool cfs_target_is_broken(int err);
+/*
+ * Opens the stores, blocking. They must be of one cluster and have different ids. A broken one is
+ * left out, unless it is @first (the journal's, or NULL) or the only one. 0, or -errno and one line.
+ */
+int cfs_service_open(struct cfs_service *s, const struct cfs_node_target *first, char *errbuf,
+		     size_t errlen);
 void cfs_service_start(struct cfs_service *s);
+
+/* What the node wants in the labels of all its targets. They keep what is zero here. */
+struct cfs_node_label {
+	enum cfs_label_role role;
+	uint32_t journal_target;
+	struct cfs_mark mark;
+	uint64_t inventory;
+};
+void cfs_service_set_label(struct cfs_service *s, const struct cfs_node_label *label);
 
 /* Stopping: close, poll until not busy, stop the stores, poll again, free. */
 void cfs_service_close(struct cfs_service *s);
@@ -118,7 +137,14 @@ struct cfs_reactor *cfs_service_main(struct cfs_service *s);
 struct cfs_reactor *cfs_service_bulk(struct cfs_service *s);
 const uint8_t *cfs_service_cluster(const struct cfs_service *s);
 
-/* ---- the open targets, in the order of their ids ---- */
+/* ---- the open targets: the journal's, then in the order of their ids ---- */
+
+/* An incarnation is the time of the format, with its low bits drawn again at each start. */
+#define CFS_INCARNATION_START_BITS 24u
+static inline bool cfs_same_disk(uint64_t incarnation, uint64_t other)
+{
+	return !((incarnation ^ other) >> CFS_INCARNATION_START_BITS);
+}
 
 struct cfs_target_status {
 	uint32_t id;
@@ -126,8 +152,10 @@ struct cfs_target_status {
 	const struct cfs_dev *dev; /* only `ops` and `info` may be read on the main reactor */
 	struct cfs_dev_stat dev_stat;
 	struct cfs_store_stat store;
-	uint64_t damage, damaged_groups; /* as in cfs_target_report */
-	bool untracked;
+	uint64_t incarnation, damage, damaged_groups; /* as in cfs_target_report */
+	uint64_t inventory; /* that it was complete for when it was opened; 0: none */
+	int write_error; /* 0: it can be written */
+	bool untracked, verifying;
 };
 
 unsigned cfs_service_n_targets(const struct cfs_service *s);

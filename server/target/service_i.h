@@ -4,6 +4,7 @@
  *
  *   service.c    reactors and their life cycle
  *   target.c     opening a store, and publishing its status
+ *   relabel.c    keeping its label current, and noticing failed writes
  *   damage.c     a store's corrupt replicas
  *   request.c    operations on a store, from any reactor
  *   serve.c      OBJ_* messages; serve_read.c OBJ_READ
@@ -41,6 +42,16 @@ struct cfs_damage {
 	unsigned untracked_passes; /* of the scrub, until all that did not fit was found again */
 	unsigned n_corrupt;
 	struct cfs_oid corrupt[CFS_CORRUPT_MAX];
+	struct cfs_oid_filter filter; /* of those */
+	struct cfs_oid_filter doubtful; /* from before this start; constant, for the scrub to read */
+};
+
+struct cfs_relabel {
+	struct cfs_timer timer;
+	uint64_t due_ns, failing_until_ns;
+	bool marked, urgent;
+	bool failed; /* the last write; no object is tried, since each would cost a segment */
+	uint64_t inventory, digest, stable_ns; /* the last pair seen, and when it may be recorded */
 };
 
 struct cfs_local_target {
@@ -54,11 +65,14 @@ struct cfs_local_target {
 	struct cfs_list changes; /* cfs_request.change_link: writes and deletions in flight */
 	struct cfs_damage damage;
 	struct cfs_timer publish;
-	uint64_t passes_seen;
+	struct cfs_relabel label;
+	uint64_t passes_seen, start_bits, inventory;
+	int write_error;
 	bool was_suspect, stopping, stopped;
 	/* any thread's */
 	struct cfs_scrub *scrub;
 	_Atomic uint64_t scrub_passes;
+	_Atomic bool verifying; /* the scrub has yet to read all doubtful objects */
 	pthread_mutex_t status_lock;
 	struct cfs_target_status status;
 };
@@ -77,6 +91,7 @@ struct cfs_service {
 	/* published by the main reactor */
 	pthread_mutex_t map_lock;
 	struct cfs_map *map;
+	struct cfs_node_label label; /* under map_lock, too */
 	_Atomic uint64_t epoch;
 	_Atomic bool room_coming;
 };
@@ -95,6 +110,7 @@ static inline void cfs_reactor_count(struct cfs_reactor *r, enum cfs_service_cou
 /* service.c */
 /* A data reactor if there is one, each in turn. Main reactor only. */
 struct cfs_reactor *cfs_service_next_worker(struct cfs_service *s);
+struct cfs_node_label cfs_service_label(struct cfs_service *s);
 /* Where the bulk work for a target runs. */
 struct cfs_reactor *cfs_target_worker(const struct cfs_local_target *t);
 
@@ -105,7 +121,19 @@ void cfs_target_snapshot(struct cfs_local_target *t, struct cfs_target_status *r
 void cfs_target_stop(struct cfs_local_target *t);
 void cfs_target_close(struct cfs_local_target *t);
 
+/* relabel.c: at home */
+void cfs_relabel_start(struct cfs_local_target *t);
+/* Leaves the newest label for the store's close. */
+void cfs_relabel_stop(struct cfs_local_target *t);
+void cfs_target_label_written(void *target, int err);
+/* The result of writing or deleting objects. */
+void cfs_target_wrote(struct cfs_local_target *t, int err);
+
 /* damage.c: at home */
+/* Takes over what the label remembers. */
+void cfs_damage_load(struct cfs_local_target *t);
+/* What the label must remember. */
+struct cfs_oid_filter cfs_damage_filter(const struct cfs_local_target *t);
 void cfs_damage_touch(struct cfs_local_target *t);
 void cfs_damage_add(struct cfs_local_target *t, const struct cfs_oid *oid);
 bool cfs_damage_has(const struct cfs_damage *damage, const struct cfs_oid *oid);

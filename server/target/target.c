@@ -11,6 +11,7 @@ void cfs_target_publish(struct cfs_local_target *t)
 					    .dev_stat = t->dev->stat };
 	const uint64_t passes = atomic_load(&t->scrub_passes);
 
+	status.verifying = atomic_load(&t->verifying);
 	cfs_store_stat(t->store, &status.store);
 	if (status.store.suspect && !t->was_suspect)
 		cfs_damage_touch(t);
@@ -19,6 +20,9 @@ void cfs_target_publish(struct cfs_local_target *t)
 		t->damage.untracked_passes--;
 	t->passes_seen = passes;
 	status.id = status.store.target_id;
+	status.incarnation = status.store.incarnation ^ t->start_bits;
+	status.inventory = t->inventory;
+	status.write_error = t->write_error;
 	status.damage = t->damage.generation;
 	status.damaged_groups = status.store.suspect ? UINT64_MAX : cfs_damage_groups(&t->damage);
 	status.untracked = t->damage.untracked_passes;
@@ -85,13 +89,20 @@ int cfs_target_open(struct cfs_local_target *t, char *errbuf, size_t errlen)
 						 .lost = on_lost,
 						 .damaged = on_damaged,
 						 .room_coming = room_coming,
+						 .written = cfs_target_label_written,
 						 .arg = t,
 						 .shares_thread = cfs_reactor_is_main(t->home) &&
 								  t->service->p.n_data };
 	const int rc = cfs_store_open(&params, &t->store, errbuf, errlen);
+	struct cfs_clock *clock = t->home->clock;
+	struct cfs_label label;
 
 	if (rc)
 		return rc;
+	label = cfs_store_label(t->store);
+	t->inventory = label.inventory_digest == cfs_store_digest(t->store) ? label.inventory : 0;
+	t->start_bits = 1 + clock->ops->random(clock) % ((1u << CFS_INCARNATION_START_BITS) - 1);
+	cfs_damage_load(t);
 	cfs_list_init(&t->changes);
 	t->publish.fn = publish_regularly;
 	publish_regularly(&t->publish);
@@ -110,11 +121,13 @@ static void store_stopped(void *arg)
 void cfs_target_stop(struct cfs_local_target *t)
 {
 	t->stopping = true;
+	cfs_relabel_stop(t);
 	cfs_store_stop(t->store, store_stopped, t);
 }
 
 void cfs_target_close(struct cfs_local_target *t)
 {
 	cfs_timer_cancel(t->home->clock, &t->publish);
+	cfs_relabel_stop(t);
 	cfs_store_close(t->store, t->stopped);
 }

@@ -2,6 +2,8 @@
 /* cmd.c - small helpers of the verbs: messages, sizes, uuids. */
 #include "cmd.h"
 
+#include "base/uuid.h"
+
 #include <jansson.h>
 #include <ctype.h>
 #include <errno.h>
@@ -81,9 +83,7 @@ int cmd_parse_uuid(const char *text, uint8_t uuid[16])
 
 void cmd_print_uuid(char out[37], const uint8_t u[16])
 {
-	snprintf(out, 37, "%02x%02x%02x%02x-%02x%02x-%02x%02x-%02x%02x-%02x%02x%02x%02x%02x%02x",
-		 u[0], u[1], u[2], u[3], u[4], u[5], u[6], u[7], u[8], u[9], u[10], u[11], u[12],
-		 u[13], u[14], u[15]);
+	cfs_uuid_text(out, u);
 }
 
 void cmd_make_printable(char *text)

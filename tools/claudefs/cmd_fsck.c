@@ -23,6 +23,7 @@
 #include "server/cluster/config.h"
 #include "placement/map.h"
 #include "server/meta/meta.h"
+#include "server/meta/proof.h"
 #include "server/meta/staged.h"
 #include "server/store/store.h"
 
@@ -62,7 +63,7 @@ struct damaged {
 
 struct fsck {
 	struct cfs_config cfg;
-	bool repair, json, no_s3, read_s3;
+	bool repair, accept_rollback, json, no_s3, read_s3;
 	uint64_t errors, fixed, notes, printed;
 	json_t *findings;
 	json_t *faults;		/* keys: what was wrong with the metadata, while it is not known what --repair made of it */
@@ -593,7 +594,7 @@ static int check_alone(struct fsck *f, struct cfs_loop *loop)
 	int rc, s3_rc;
 
 	close_all(f, loop);
-	if (fsck_node_run(loop, &f->cfg, false, err, sizeof(err)))
+	if (fsck_node_run(loop, &f->cfg, f->accept_rollback ? FSCK_RUN_ACCEPT_ROLLBACK : FSCK_RUN_RECOVER, err, sizeof(err)))
 		return cmd_fail(f->errors || f->n_damaged ? FSCK_ERRORS : FSCK_OPERATIONAL, "fsck", "recovery failed: %s", err);
 	rc = open_all(f, loop);
 	if (!rc)
@@ -601,7 +602,7 @@ static int check_alone(struct fsck *f, struct cfs_loop *loop)
 	s3_rc = rc ? 0 : check_s3(f);
 	close_all(f, loop);
 	/* the log knows nothing of what was mended: a checkpoint makes it what a restart begins with */
-	if (!rc && f->mended && fsck_node_run(loop, &f->cfg, true, err, sizeof(err)))
+	if (!rc && f->mended && fsck_node_run(loop, &f->cfg, FSCK_RUN_CHECKPOINT, err, sizeof(err)))
 		rc = cmd_fail(FSCK_OPERATIONAL, "fsck", "repaired, but cannot take a checkpoint: %s", err);
 	return rc ? rc : s3_rc;
 }
@@ -617,6 +618,19 @@ static int check_member(struct fsck *f, struct cfs_loop *loop)
 	return check_state(f, loop) ?: check_s3(f);
 }
 
+/* recovery rebuilds a doubtful state, unless this is one of several servers */
+static bool is_rebuilt_first(struct fsck *f)
+{
+	char path[PATH_MAX];
+	const char *doubt;
+
+	snprintf(path, sizeof(path), "%s/shard0", f->cfg.state_dir);
+	doubt = cfs_meta_doubt(path);
+	if (doubt && (f->cfg.n_members || f->cfg.n_join))
+		finding(f, "note", "the state in %s may not be whole (%s): the server rebuilds it when it starts", path, doubt);
+	return doubt && !f->cfg.n_members && !f->cfg.n_join;
+}
+
 static int run(struct fsck *f)
 {
 	struct cfs_loop *loop = NULL;
@@ -626,7 +640,7 @@ static int run(struct fsck *f)
 		return cmd_fail(FSCK_OPERATIONAL, "fsck", "io_uring: %s", strerror(-rc));
 	rc = check_targets(f, loop);
 	if (!rc && !f->cfg.storage)	/* it has no metadata to compare with */
-		rc = open_all(f, loop);
+		rc = open_stores(f, loop) ?: (is_rebuilt_first(f) ? 0 : open_meta(f));
 	if (!rc && !f->cfg.storage)
 		rc = f->map || f->cfg.n_members || f->cfg.n_join ? check_member(f, loop) : check_alone(f, loop);
 	close_all(f, loop);
@@ -637,9 +651,11 @@ static int run(struct fsck *f)
 
 static void usage(FILE *out)
 {
-	fputs("Usage: claudefs fsck [--repair] [--no-s3|--read-s3] [--json] --config FILE\n"
+	fputs("Usage: claudefs fsck [--repair [--accept-rollback]] [--no-s3|--read-s3] [--json] --config FILE\n"
 	      "Checks the data of a server that is not running; FILE is its claudefsd.conf.\n"
 	      "  --repair   mend what can be mended without guessing\n"
+	      "  --accept-rollback  use a journal that is older than the other disks or the state\n"
+	      "             directory of a single server, and delete all data written since\n"
 	      "  --no-s3    do not check the blobs in S3\n"
 	      "  --read-s3  also download all data in S3 and verify its checksums\n"
 	      "Exits 0 clean, 1 errors corrected, 4 errors left, 8 operational error, 16 wrong use.\n", out);
@@ -650,6 +666,7 @@ int cmd_fsck(int argc, char **argv)
 	static const struct option opts[] = {
 		{ "config", required_argument, NULL, 'c' }, { "repair", no_argument, NULL, 'r' },
 		{ "no-s3", no_argument, NULL, 'n' }, { "read-s3", no_argument, NULL, 's' },
+		{ "accept-rollback", no_argument, NULL, 'a' },
 		{ "json", no_argument, NULL, 'j' }, { "help", no_argument, NULL, 'h' }, { 0 },
 	};
 	struct fsck f = { .repair = false };
@@ -661,6 +678,7 @@ int cmd_fsck(int argc, char **argv)
 		switch (c) {
 		case 'c': config = optarg; break;
 		case 'r': f.repair = true; break;
+		case 'a': f.accept_rollback = true; break;
 		case 'n': f.no_s3 = true; break;
 		case 's': f.read_s3 = true; break;
 		case 'j': f.json = true; break;
@@ -669,7 +687,7 @@ int cmd_fsck(int argc, char **argv)
 			return c == 'h' ? FSCK_OK : FSCK_USAGE;
 		}
 	}
-	if (!config || optind != argc || (f.no_s3 && f.read_s3)) {
+	if (!config || optind != argc || (f.no_s3 && f.read_s3) || (f.accept_rollback && !f.repair)) {
 		usage(stderr);
 		return FSCK_USAGE;
 	}

@@ -114,7 +114,7 @@ static int take_checkpoint(struct cfs_loop *loop, struct cfs_node *node, struct 
 	return 0;
 }
 
-int fsck_node_run(struct cfs_loop *loop, const struct cfs_config *cfg, bool checkpoint, char *err, size_t errlen)
+int fsck_node_run(struct cfs_loop *loop, const struct cfs_config *cfg, enum fsck_run what, char *err, size_t errlen)
 {
 	struct cfs_node_target targets[CFS_NODE_TARGETS_MAX] = { { 0 } };
 	struct node_run r = { .err = err, .errlen = errlen };
@@ -123,7 +123,8 @@ int fsck_node_run(struct cfs_loop *loop, const struct cfs_config *cfg, bool chec
 	struct cfs_node_params p = {
 		.clock = cfs_loop_clock(loop), .listen = cfg->listen, .advertise = cfg->advertise,
 		.state_dir = cfg->state_dir, .targets = targets, .lease_ms = cfg->lease_ms,
-		.checkpoint_bytes = cfg->checkpoint_bytes, .no_compact = true, .no_balance = true, .offline = true, .started = on_started, .failed = on_failed, .arg = &r,
+		.checkpoint_bytes = cfg->checkpoint_bytes, .no_compact = true, .no_balance = true, .offline = true,
+		.accept_rollback = what == FSCK_RUN_ACCEPT_ROLLBACK, .started = on_started, .failed = on_failed, .arg = &r,
 	};
 	int rc;
 
@@ -149,7 +150,7 @@ int fsck_node_run(struct cfs_loop *loop, const struct cfs_config *cfg, bool chec
 	rc = turn_until(loop, &r.started, &r.failed);
 	if (!rc)
 		rc = r.rc;
-	if (!rc && checkpoint)
+	if (!rc && what == FSCK_RUN_CHECKPOINT)
 		rc = take_checkpoint(loop, node, &r);
 	cfs_node_stop(node, on_stopped);
 	if (turn_until(loop, &r.stopped, NULL) && !rc) {

@@ -7,13 +7,14 @@
 #include "server/cluster/config.h"
 #include "server/store/store.h"
 
+enum fsck_run { FSCK_RUN_RECOVER, FSCK_RUN_ACCEPT_ROLLBACK, FSCK_RUN_CHECKPOINT };
+
 /**
  * fsck_node_run() - start a node on the configured targets without a network, then stop it cleanly.
- * @checkpoint: take a checkpoint in between
  * @err: one line, on failure
  * Return: 0 or -errno (-ETIMEDOUT after 10 minutes).
  */
-int fsck_node_run(struct cfs_loop *loop, const struct cfs_config *cfg, bool checkpoint, char *err, size_t errlen);
+int fsck_node_run(struct cfs_loop *loop, const struct cfs_config *cfg, enum fsck_run what, char *err, size_t errlen);
 
 /* all of them; durable. 0 or -errno (-ETIMEDOUT after 10 minutes) */
 int fsck_delete_objects(struct cfs_loop *loop, struct cfs_store *store, const struct cfs_oid *oids, uint32_t n);

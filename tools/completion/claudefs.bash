@@ -54,7 +54,7 @@ _claudefs()
 	--config) _claudefs_files "$cur"; return ;;
 	--tls | --state-dir) _claudefs_dirs "$cur"; return ;;
 	--listen | --advertise | --members | --copies | --rack | --first-id) return ;;
-	cluster) [[ $cur = -* ]] || { _claudefs_words "$cur" 'init join enable'; return; } ;;
+	cluster) [[ $cur = -* ]] || { _claudefs_words "$cur" 'init join enable finalize'; return; } ;;
 	--confine | --point | --days | --jobs | --size | --cluster | --target-id | --seconds | --interval | --count) return ;;
 	device) _claudefs_words "$cur" 'ls bench --help'; return ;;
 	layout) _claudefs_words "$cur" 'get set --json --help'; return ;;
@@ -98,7 +98,7 @@ _claudefs()
 	warmup:-*) _claudefs_words "$cur" '--jobs --json --help' ;;
 	top:-*) _claudefs_words "$cur" '--once --interval --json --tls --help' ;;
 	trace:-*) _claudefs_words "$cur" '--count --json --help' ;;
-	fsck:-*) _claudefs_words "$cur" '--config --repair --no-s3 --read-s3 --json --help' ;;
+	fsck:-*) _claudefs_words "$cur" '--config --repair --accept-rollback --no-s3 --read-s3 --json --help' ;;
 	bench:* | status:* | mount:* | umount:* | sync:* | tier:* | upgrade:* | top:* | cert:* | nfs:*) _claudefs_dirs "$cur" ;;
 	warmup:* | s3:* | layout:* | trace:* | cluster:* | format:* | device:*) _claudefs_files "$cur" ;;
 	esac

@@ -22,6 +22,8 @@
 #include "server/cluster/node_i.h"
 #include "server/store/store_i.h"
 #include "sim/sim.h"
+#include "server/cluster/mark_file.h"
+#include "server/meta/proof.h"
 
 #define DISK_BYTES	(256u << 20)
 #define SERVERS		5u
@@ -392,7 +394,10 @@ static void end(void)
 			crash(s, CFS_SIM_KILL, false);
 		snprintf(shard, sizeof(shard), "%s/shard0", s->dir);
 		cfs_meta_discard(shard);
+		cfs_meta_drop_set_aside(shard);
 		rmdir(shard);
+		snprintf(shard, sizeof(shard), "%s/" CFS_MARK_FILE, s->dir);
+		unlink(shard);
 		assert_int_equal(rmdir(s->dir), 0);
 	}
 	cfs_sim_destroy(sim);
@@ -685,7 +690,8 @@ static void start_without_second(void **state)
 	start(s);
 	assert_int_equal(look(1), 0);		/* so it leads, and has its map */
 	assert_int_equal(cfs_service_n_targets(s->node->service), 1);
-	assert_int_equal(s->node->map->epoch, epoch + 1);
+	assert_true(s->node->map->epoch > epoch);
+	epoch = s->node->map->epoch;
 	assert_int_equal(s->node->map->targets[0].up, 1);
 	assert_int_equal(s->node->map->targets[1].up, 0);
 	unlink_file(0);
@@ -698,7 +704,7 @@ static void start_without_second(void **state)
 	start(s);
 	open_session();			/* the first one was silent for too long */
 	assert_int_equal(look(1), ENOENT);
-	assert_int_equal(s->node->map->epoch, epoch + 2);
+	assert_true(s->node->map->epoch > epoch);
 	assert_int_equal(s->node->map->targets[1].up, 1);
 	assert_int_equal(objects_on(1), 1);
 	cfs_sim_run(sim, cfs_sim_now(sim) + 90 * CFS_NSEC_PER_SEC);

@@ -110,6 +110,12 @@ static int begin(void **unused)
 	return 0;
 }
 
+static int begin_at_level_1(void **unused)
+{
+	state_log_version = CFS_LOG_VERSION_LEVEL_1;
+	return begin(unused);
+}
+
 static int end(void **unused)
 {
 	(void)unused;
@@ -319,7 +325,7 @@ int main(void)
 		cmocka_unit_test_setup_teardown(test_hold, begin, end),
 		cmocka_unit_test_setup_teardown(test_shared_pin, begin, end),
 		cmocka_unit_test_teardown(test_random, end),
-		cmocka_unit_test_setup_teardown(test_golden, begin, end),
+		cmocka_unit_test_setup_teardown(test_golden, begin_at_level_1, end),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -10,6 +10,7 @@
  * finds what is damaged and nothing else.
  */
 #include "selftests/unit/server/store/world.h"
+#include "server/store/label.h"
 
 #define MB (1u << 20)
 
@@ -250,7 +251,10 @@ static void test_checked_by_caller(void **state)
 
 	(void)state;
 	world_format(&w, 64 * MB, 4 * MB, 0);
-	assert_int_equal(cfs_store_identify(cfs_crashdev_dev(w.cd), &target), 0);
+	struct cfs_store_peek peek;
+
+	assert_int_equal(cfs_store_peek(cfs_crashdev_dev(w.cd), &peek, NULL, 0), 0);
+	target = peek.target_id;
 	world_open(&w);
 	cfs_store_stat(w.st, &s);
 	assert_int_equal(s.target_id, target);

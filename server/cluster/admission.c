@@ -1,0 +1,129 @@
+// SPDX-License-Identifier: MIT
+/* admission.c - see admission.h. */
+#include "server/cluster/admission.h"
+
+#include "base/hash.h"
+#include "server/cluster/node_i.h"
+#include "server/meta/history.h"
+
+#include <string.h>
+
+/* ---- inventories ---- */
+
+/* 0: there is none. */
+static uint64_t inventory(const struct cfs_node *n)
+{
+	uint64_t hash = n->map ? cfs_meta_objects_version(n->meta) : 0;
+
+	if (!hash)
+		return 0;
+	for (const struct cfs_map_pool *pool = n->map->pools; pool < n->map->pools + CFS_POOLS;
+	     pool++) {
+		hash = cfs_hash_u64(hash + pool->width);
+		for (uint32_t i = 0; i < pool->n_pgs * pool->width; i++)
+			hash = cfs_hash_u64(hash + n->map->targets[pool->rows[i]].id);
+	}
+	return hash | 1;
+}
+
+static uint64_t proven_inventory(struct cfs_membership *ms)
+{
+	const struct cfs_node *n = ms->node;
+	const struct cfs_replica_counts *counts;
+	struct cfs_census census;
+
+	if (!cfs_node_is_leader(n) || !cfs_meta_objects_version(n->meta))
+		return 0;
+	cfs_recovery_census(n->recovery, &census);
+	counts = &census.counts;
+	if (census.counting || census.dirty_groups || counts->degraded || counts->unreachable ||
+	    counts->lost || counts->repairable || cfs_membership_is_ahead(ms))
+		return 0;
+	return inventory(n);
+}
+
+bool cfs_admission_is_complete(const struct cfs_membership *ms, const struct cfs_report *report,
+			       const struct cfs_target_report *target)
+{
+	const uint64_t held = cfs_le64_to_cpu(report->facts.inventories[target - report->targets]);
+
+	return held && held == inventory(ms->node);
+}
+
+/* ---- verdicts ---- */
+
+/* The original has gone on reporting since this node appeared, so it has not merely moved. */
+static bool is_duplicate(struct cfs_membership *ms, const struct cfs_roster_entry *entry)
+{
+	const struct cfs_target_report *first = &entry->report.targets[0], *original;
+	const struct cfs_map *map = ms->node->map;
+	const struct cfs_target *t = map ? cfs_map_target(map, cfs_le32_to_cpu(first->id)) : NULL;
+	const struct cfs_survey *survey;
+
+	if (!t || !strcmp(map->nodes[t->node].addr, entry->report.head.addr))
+		return false;
+	survey = cfs_membership_survey(ms);
+	for (uint32_t i = 0; i < map->n_nodes; i++)
+		if (survey->nodes[i] == entry)
+			return false;
+	original = survey->targets[t - map->targets];
+	return original && survey->nodes[t->node]->heard_ns > entry->since_ns + CFS_NODE_DOWN_NS &&
+	       cfs_same_disk(cfs_le64_to_cpu(original->incarnation),
+			     cfs_le64_to_cpu(first->incarnation));
+}
+
+void cfs_admission_judge(struct cfs_membership *ms, struct cfs_roster_entry *entry)
+{
+	const struct cfs_mark mark = cfs_mark_decode(&entry->report.facts.mark);
+	enum cfs_verdict verdict = cfs_lineage_judge(ms->node, &mark);
+
+	if (cfs_report_level(&entry->report) < cfs_meta_level(ms->node->meta))
+		verdict = CFS_VERDICT_OUTDATED;
+	else if (verdict == CFS_VERDICT_ACCEPTED && is_duplicate(ms, entry))
+		verdict = CFS_VERDICT_DUPLICATE;
+	if (verdict == entry->verdict)
+		return;
+	if (verdict > CFS_VERDICT_ACCEPTED)
+		cfs_warn("server %s is not used: it %s", entry->report.head.addr,
+			 cfs_verdict_text(verdict));
+	entry->verdict = verdict;
+	ms->surveyed_epoch = 0;
+}
+
+static void fill_reply(const struct cfs_membership *ms, enum cfs_verdict verdict,
+		       struct cfs_report_reply *reply)
+{
+	const struct cfs_mark mark = cfs_lineage_current(ms->node);
+
+	reply->verdict = cfs_cpu_to_le32(verdict);
+	if (verdict != CFS_VERDICT_ACCEPTED)
+		return;
+	reply->mark = cfs_mark_encode(&mark);
+	reply->inventory = cfs_cpu_to_le64(ms->inventory);
+}
+
+/* Without a lease, another leader may have given out a newer mark. */
+void cfs_admission_reply(struct cfs_membership *ms, const struct cfs_roster_entry *entry,
+			 struct cfs_report_reply *reply)
+{
+	if (ms->node->raft_leads && cfs_raft_log_lease(ms->node->raft))
+		fill_reply(ms, entry->verdict, reply);
+}
+
+bool cfs_admission_tick(struct cfs_membership *ms)
+{
+	struct cfs_node *n = ms->node;
+	struct cfs_report_reply reply = { .inventory = 0 };
+	enum cfs_verdict own;
+
+	cfs_lineage_anchor(n);
+	own = cfs_lineage_judge(n, &n->lineage.mark);
+	for (unsigned i = 0; i < ms->roster.count; i++)
+		if (!ms->roster.entries[i]->verdict)
+			cfs_admission_judge(ms, ms->roster.entries[i]);
+	ms->inventory = proven_inventory(ms);
+	fill_reply(ms, own, &reply);
+	if (cfs_raft_log_lease(n->raft))
+		cfs_lineage_take_verdict(n, &reply);
+	return own == CFS_VERDICT_ACCEPTED;
+}

@@ -1,0 +1,278 @@
+// SPDX-License-Identifier: MIT
+/* lineage.c - see lineage.h. */
+#include "server/cluster/lineage.h"
+
+#include "server/cluster/mark_file.h"
+#include "server/cluster/node_i.h"
+#include "server/meta/history.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#define WARN_EVERY_NS (10 * CFS_NSEC_PER_SEC)
+
+#define REFUSE(n, ...) (snprintf((n)->why, sizeof((n)->why), __VA_ARGS__), -EUCLEAN)
+
+static uint64_t now(const struct cfs_node *n)
+{
+	return cfs_clock_boot_ns(n->p.clock);
+}
+
+/* The time of a command in the log; 0 if that is not in memory. */
+static uint64_t entry_time_ns(const struct cfs_node *n, uint64_t index)
+{
+	struct cfs_log_hdr hdr;
+
+	if (!cfs_raft_log_command(n->raft, index, &hdr, sizeof(hdr)))
+		return 0;
+	return cfs_le64_to_cpu(hdr.time.sec) * CFS_NSEC_PER_SEC + cfs_le32_to_cpu(hdr.time.nsec);
+}
+
+/* ---- starting ---- */
+
+static void note_mark(struct cfs_lineage *l, const char *path, const struct cfs_mark *mark)
+{
+	if (!mark->founded_ns || (l->mark.founded_ns && mark->founded_ns != l->mark.founded_ns))
+		return;
+	if (!l->earlier_life)
+		l->earlier_life = path;
+	if (!l->mark.founded_ns || mark->index > l->mark.index) {
+		l->mark = *mark;
+		l->mark_path = path;
+	}
+}
+
+void cfs_lineage_note_disk(struct cfs_node *n, const char *path, const struct cfs_store_peek *peek)
+{
+	note_mark(&n->lineage, path, &peek->label.mark);
+	if (peek->opened && !peek->label.role && !peek->has_journal)
+		n->lineage.opened_before = path;
+}
+
+/* Disks of older releases have no labels. */
+static void note_objects(struct cfs_node *n)
+{
+	for (unsigned i = 0; i < cfs_service_n_targets(n->service); i++) {
+		struct cfs_target_status target;
+
+		cfs_service_status(n->service, i, &target);
+		if (target.store.objects && !n->lineage.earlier_life)
+			n->lineage.earlier_life = target.path;
+	}
+}
+
+static int check_founding(struct cfs_node *n)
+{
+	const struct cfs_lineage *l = &n->lineage;
+	const char *evidence = l->earlier_life ? l->earlier_life : l->opened_before;
+
+	if (!evidence || cfs_raft_log_last(n->raft) || n->p.n_members > 1 || n->p.n_join)
+		return 0;
+	return REFUSE(n,
+		      "%s has no journal, but %s shows that this file system exists: put the disk "
+		      "with the journal back or, in a cluster, set [cluster] join; to start from "
+		      "nothing, format all disks with a new UUID",
+		      n->journal_target.path, evidence);
+}
+
+static int refuse_rollback(struct cfs_node *n, const char *witness, uint64_t index)
+{
+	return REFUSE(n,
+		      "the journal of %s ends at %" PRIu64 ", but %s has seen entry %" PRIu64
+		      ": the journal has lost entries that were acknowledged; put the current disk "
+		      "back, or give them up with 'claudefs fsck --repair --accept-rollback'",
+		      n->journal_target.path, cfs_raft_log_last(n->raft), witness, index);
+}
+
+int cfs_lineage_check_log(struct cfs_node *n)
+{
+	const struct cfs_mark stored = cfs_mark_file_read(n->state_fd, n->cluster);
+	struct cfs_lineage *l = &n->lineage;
+
+	note_objects(n);
+	note_mark(l, n->state_dir, &stored);
+	l->start_last = cfs_raft_log_last(n->raft);
+	if (n->p.accept_rollback)
+		l->mark.index = l->mark.time_ns = 0;
+	if (l->mark.index > l->start_last && cfs_raft_log_only_voter(n->raft))
+		return refuse_rollback(n, l->mark_path, l->mark.index);
+	l->floor = l->mark.index;
+	cfs_raft_log_set_floor(n->raft, l->floor);
+	if (l->mark.index && entry_time_ns(n, l->mark.index) == l->mark.time_ns)
+		cfs_raft_log_protect(n->raft, l->mark.index);
+	return check_founding(n);
+}
+
+int cfs_lineage_check_state(struct cfs_node *n)
+{
+	const struct cfs_mark state = cfs_lineage_current(n);
+	const uint64_t logged_ns = entry_time_ns(n, state.index);
+	struct cfs_lineage *l = &n->lineage;
+
+	if (!state.index)
+		return 0;
+	if (n->p.accept_rollback ||
+	    (l->mark.founded_ns && state.founded_ns != l->mark.founded_ns) ||
+	    (logged_ns && logged_ns != state.time_ns))
+		return -ESTALE;
+	if (!l->earlier_life)
+		l->earlier_life = n->state_dir;
+	if (state.index > l->start_last && cfs_raft_log_only_voter(n->raft))
+		return refuse_rollback(n, n->state_dir, state.index);
+	return check_founding(n);
+}
+
+const char *cfs_lineage_earlier_life(const struct cfs_node *n)
+{
+	const struct cfs_roster *roster = &n->membership->roster;
+
+	for (unsigned i = 0; i < roster->count && !n->lineage.earlier_life; i++)
+		if (roster->entries[i]->report.facts.mark.founded_ns &&
+		    cfs_roster_is_fresh(roster, roster->entries[i]))
+			return roster->entries[i]->report.head.addr;
+	return n->lineage.earlier_life;
+}
+
+/* ---- elections ---- */
+
+bool cfs_lineage_is_behind(const struct cfs_node *n)
+{
+	return cfs_raft_log_last(n->raft) < n->lineage.floor;
+}
+
+/* Only current reports count, so that stopping a node that is in the wrong lifts its floor. */
+void cfs_lineage_update_floor(struct cfs_node *n)
+{
+	const struct cfs_roster *roster = &n->membership->roster;
+	struct cfs_lineage *l = &n->lineage;
+
+	l->floor = l->mark.index;
+	for (unsigned i = 0; i < roster->count; i++) {
+		const struct cfs_report *report = &roster->entries[i]->report;
+		const struct cfs_mark mark = cfs_mark_decode(&report->facts.mark);
+
+		if (cfs_roster_node_live(roster, roster->entries[i]) == CFS_LIVE_UP &&
+		    (!mark.founded_ns || !l->mark.founded_ns ||
+		     mark.founded_ns == l->mark.founded_ns))
+			l->floor =
+				cfs_max(l->floor,
+					cfs_max(mark.index, cfs_le64_to_cpu(report->head.applied)));
+	}
+	cfs_raft_log_set_floor(n->raft, l->floor);
+}
+
+static void warn_if_behind(struct cfs_node *n)
+{
+	struct cfs_lineage *l = &n->lineage;
+
+	if (!cfs_lineage_is_behind(n) || cfs_health_has_quorum(n->health)) {
+		l->floor_warned_ns = now(n);
+	} else if (now(n) > cfs_max(l->floor_warned_ns, n->serving_ns) + WARN_EVERY_NS) {
+		l->floor_warned_ns = now(n);
+		cfs_warn("the journal of %s ends at %" PRIu64 ", but entry %" PRIu64
+			 " was committed: waiting for a server that has it",
+			 n->journal_target.path, cfs_raft_log_last(n->raft), l->floor);
+	}
+}
+
+/* ---- marks ---- */
+
+struct cfs_mark cfs_lineage_current(const struct cfs_node *n)
+{
+	return (struct cfs_mark){ cfs_meta_founded_ns(n->meta), cfs_meta_applied(n->meta),
+				  cfs_meta_time_ns(n->meta) };
+}
+
+void cfs_lineage_anchor(struct cfs_node *n)
+{
+	if (!n->lineage.anchor.index && cfs_meta_applied(n->meta) > n->lineage.start_last)
+		n->lineage.anchor = cfs_lineage_current(n);
+}
+
+/*
+ * Times never fall along one history. After a rollback, indexes are used again at later times, so an
+ * abandoned mark is too early for its index.
+ */
+enum cfs_verdict cfs_lineage_judge(const struct cfs_node *n, const struct cfs_mark *mark)
+{
+	const struct cfs_mark *anchor = &n->lineage.anchor;
+	struct cfs_mark current;
+
+	if (!mark->founded_ns)
+		return CFS_VERDICT_ACCEPTED;
+	current = cfs_lineage_current(n);
+	if (!current.founded_ns && current.index)
+		return CFS_VERDICT_NONE; /* the state cannot be read */
+	if (mark->founded_ns != current.founded_ns)
+		return CFS_VERDICT_FOREIGN;
+	if (mark->index > current.index || mark->time_ns > current.time_ns ||
+	    (mark->index >= anchor->index && mark->time_ns < anchor->time_ns) ||
+	    mark->time_ns < entry_time_ns(n, mark->index))
+		return CFS_VERDICT_DIVERGED;
+	return CFS_VERDICT_ACCEPTED;
+}
+
+static void publish(struct cfs_node *n)
+{
+	const struct cfs_lineage *l = &n->lineage;
+	const bool current = l->accepted_ns && now(n) < l->accepted_ns + CFS_NODE_DOWN_NS;
+
+	cfs_service_set_label(n->service,
+			      &(struct cfs_node_label){
+				      .role = n->p.storage ? CFS_LABEL_STORAGE : CFS_LABEL_METADATA,
+				      .journal_target = n->journal_target.id,
+				      .mark = l->accepted_ns ? l->mark : (struct cfs_mark){ 0 },
+				      .inventory = current ? l->inventory : 0 });
+}
+
+const char *cfs_verdict_text(enum cfs_verdict verdict)
+{
+	switch (verdict) {
+	case CFS_VERDICT_FOREIGN:
+		return "belongs to another file system with the same UUID: put the right disks "
+		       "back, or format this node's targets";
+	case CFS_VERDICT_DIVERGED:
+		return "has seen metadata that the leader lacks, so the metadata servers were "
+		       "rolled back or this is a copy: put their current disks back, or format this "
+		       "node's targets and empty its state directory";
+	case CFS_VERDICT_DUPLICATE:
+		return "is a copy of a node that is running: stop it, or format its targets with "
+		       "unused ids";
+	default:
+		return "runs a release that cannot follow the cluster's format level: upgrade it";
+	}
+}
+
+void cfs_lineage_take_verdict(struct cfs_node *n, const struct cfs_report_reply *reply)
+{
+	const enum cfs_verdict verdict = (enum cfs_verdict)cfs_le32_to_cpu(reply->verdict);
+	const struct cfs_mark mark = cfs_mark_decode(&reply->mark);
+	struct cfs_lineage *l = &n->lineage;
+
+	if (verdict > CFS_VERDICT_ACCEPTED) {
+		const bool of_mark = verdict < CFS_VERDICT_DUPLICATE && l->mark_path;
+
+		snprintf(n->why, sizeof(n->why), "%s %s", of_mark ? l->mark_path : "this node",
+			 cfs_verdict_text(verdict));
+		cfs_node_fail(n, -ESTALE, n->why);
+	}
+	if (verdict != CFS_VERDICT_ACCEPTED || !mark.founded_ns || mark.index < l->mark.index)
+		return;
+	if (n->state_fd >= 0 && (mark.index != l->mark.index || !l->accepted_ns))
+		cfs_mark_file_write(n->state_fd, n->cluster, &mark);
+	l->mark = mark;
+	l->inventory = cfs_le64_to_cpu(reply->inventory);
+	l->accepted_ns = now(n);
+	publish(n);
+}
+
+void cfs_lineage_tick(struct cfs_node *n)
+{
+	publish(n);
+	if (n->p.storage)
+		return;
+	cfs_lineage_update_floor(n);
+	warn_if_behind(n);
+}

@@ -1,0 +1,35 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * proof.h - whether a state directory is known to be whole.
+ *
+ * LMDB has no checksums and the state is not synced, so it is trusted in two cases only. After a
+ * clean close it has a seal (seal.c). After the process has died, every page is still in the page
+ * cache if the file is on the same mount, in the same boot, and unchanged since the last commit.
+ */
+#ifndef CFS_SERVER_META_PROOF_H
+#define CFS_SERVER_META_PROOF_H
+
+#include "server/meta/meta.h"
+
+/* NULL if the closed state at @path is absent or can be opened; otherwise why not, as static text. */
+const char *cfs_meta_doubt(const char *path);
+/* Empties @path. The LMDB file is kept under another name, if there is space to rebuild beside it. */
+int cfs_meta_set_aside(const char *path);
+/* The state has been rebuilt. */
+void cfs_meta_drop_set_aside(const char *path);
+
+/* For state.c. Without a proof, a state gets neither another one nor a seal. */
+struct cfs_proof {
+	int fd; /* of the file `live`; -1: the state was in doubt when it was opened */
+	uint32_t crashes;
+	int64_t opened_s;
+};
+/* Before `live` is written for this run. */
+bool cfs_ms_proof_inherit(struct cfs_meta *m);
+void cfs_ms_proof_open(struct cfs_meta *m);
+/* After each commit. */
+void cfs_ms_proof_renew(struct cfs_meta *m);
+/* @void_it: the state may have been damaged in this run. */
+void cfs_ms_proof_close(struct cfs_meta *m, bool void_it);
+
+#endif

@@ -1,0 +1,186 @@
+// SPDX-License-Identifier: MIT
+/* label.c - see label.h. */
+#include "server/store/label.h"
+
+#include "base/hash.h"
+#include "server/store/store_i.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define FILTER_BITS (8UL * CFS_LABEL_FILTER_BYTES)
+#define FILTER_HASHES 3u
+
+static struct cfs_label decode(const struct cfs_disk_label *rec)
+{
+	const uint32_t role = cfs_le32_to_cpu(rec->role);
+	struct cfs_label label = {
+		.role = role <= CFS_LABEL_METADATA ? (enum cfs_label_role)role : CFS_LABEL_NONE,
+		.journal_target = cfs_le32_to_cpu(rec->journal_target),
+		.mark = { cfs_le64_to_cpu(rec->founded_ns), cfs_le64_to_cpu(rec->index),
+			  cfs_le64_to_cpu(rec->time_ns) },
+		.inventory = cfs_le64_to_cpu(rec->inventory),
+		.inventory_digest = cfs_le64_to_cpu(rec->inventory_digest),
+	};
+
+	memcpy(label.corrupt.bits, rec->corrupt, sizeof(label.corrupt.bits));
+	return label;
+}
+
+struct cfs_label cfs_store_label(const struct cfs_store *st)
+{
+	return decode(&st->sb.label);
+}
+
+void cfs_store_set_label(struct cfs_store *st, const struct cfs_label *label)
+{
+	struct cfs_disk_label *rec = &st->sb.label;
+
+	rec->role = cfs_cpu_to_le32(label->role);
+	rec->journal_target = cfs_cpu_to_le32(label->journal_target);
+	rec->founded_ns = cfs_cpu_to_le64(label->mark.founded_ns);
+	rec->index = cfs_cpu_to_le64(label->mark.index);
+	rec->time_ns = cfs_cpu_to_le64(label->mark.time_ns);
+	rec->inventory = cfs_cpu_to_le64(label->inventory);
+	rec->inventory_digest = cfs_cpu_to_le64(label->inventory_digest);
+	memcpy(rec->corrupt, label->corrupt.bits, sizeof(rec->corrupt));
+}
+
+/* The first group takes the first vote slot, before its journal gets an entry. */
+static int find_vote(struct cfs_dev *dev, const struct cfs_disk_super *sb, bool *ret_found)
+{
+	uint8_t *slot;
+	int rc;
+
+	if (dev->info.flags & CFS_DEV_F_ZONED) {
+		*ret_found = cfs_vote_check(&sb->votes[0], cfs_le64_to_cpu(sb->format_id));
+		return 0;
+	}
+	slot = cfs_aligned_raw(2UL * BLK);
+	rc = slot ? dev->ops->read_sync(dev, CFS_DISK_VOTE_OFF, slot, 2 * BLK) : -ENOMEM;
+	if (!rc)
+		*ret_found = cfs_vote_check(slot, cfs_le64_to_cpu(sb->format_id)) ||
+			     cfs_vote_check(slot + BLK, cfs_le64_to_cpu(sb->format_id));
+	free(slot);
+	return rc;
+}
+
+int cfs_store_peek(struct cfs_dev *dev, struct cfs_store_peek *ret, char *errbuf, size_t errlen)
+{
+	struct cfs_disk_super sb;
+	struct cfs_root root;
+	bool has_journal = false;
+	int rc = cfs_super_load(&root, dev, &sb, errbuf, errlen);
+
+	if (rc)
+		return rc;
+	rc = find_vote(dev, &sb, &has_journal);
+	if (rc) {
+		snprintf(errbuf, errlen, "reading the vote slots failed: %s", strerror(-rc));
+		return rc;
+	}
+	*ret = (struct cfs_store_peek){ .target_id = cfs_le32_to_cpu(sb.target_id),
+					.opened = sb.epoch != 0,
+					.has_journal = has_journal,
+					.label = decode(&sb.label) };
+	memcpy(ret->cluster, sb.cluster, sizeof(ret->cluster));
+	return 0;
+}
+
+/* After a failure the same copy is written again, so that the other one stays whole. */
+static void label_written(struct cfs_dev_req *req)
+{
+	struct cfs_store *st = cfs_container_of(req, struct cfs_store, label.req);
+
+	cfs_store_submitted(st);
+	st->label.busy = false;
+	if (req->result >= 0)
+		st->sb.seq = st->label.super->seq;
+	st->written(st->arg, req->result < 0 ? (int)req->result : 0);
+}
+
+bool cfs_store_write_label(struct cfs_store *st)
+{
+	const uint64_t seq = cfs_le64_to_cpu(st->sb.seq) + 1;
+	struct cfs_label_writer *w = &st->label;
+
+	if (w->busy || st->stopping)
+		return false;
+	if (st->failed || st->zoned) {
+		st->written(st->arg, st->failed ? -EIO : cfs_super_write(&st->root, &st->sb));
+		return true;
+	}
+	if (!w->super)
+		w->super = cfs_aligned_raw(sizeof(*w->super));
+	if (!w->super)
+		return false;
+	*w->super = st->sb;
+	w->super->seq = cfs_cpu_to_le64(seq);
+	cfs_disk_crc_set(w->super, sizeof(*w->super));
+	w->iov = (struct iovec){ w->super, sizeof(*w->super) };
+	w->req = (struct cfs_dev_req){ .op = CFS_DEV_WRITE,
+				       .flags = CFS_DEV_DURABLE,
+				       .offset = seq & 1 ? CFS_DISK_SB_OFF1 : CFS_DISK_SB_OFF0,
+				       .iov = &w->iov,
+				       .iovcnt = 1,
+				       .len = sizeof(*w->super),
+				       .done = label_written };
+	w->busy = true;
+	cfs_store_submit(st, &w->req);
+	return true;
+}
+
+uint64_t cfs_store_digest(const struct cfs_store *st)
+{
+	return cfs_index_digest(st->index);
+}
+
+bool cfs_store_was_altered(const struct cfs_store *st)
+{
+	return st->altered;
+}
+
+/* An older server leaves the label as it is, so it counts only with the epoch that wrote it. */
+void cfs_label_opened(struct cfs_store *st, uint64_t closed_epoch)
+{
+	const struct cfs_disk_label *rec = &st->sb.label;
+
+	st->altered = st->was_clean && closed_epoch &&
+		      cfs_le32_to_cpu(rec->closed_epoch) == closed_epoch &&
+		      cfs_le64_to_cpu(rec->closed_digest) != cfs_store_digest(st);
+}
+
+void cfs_label_closing(struct cfs_store *st)
+{
+	st->sb.label.closed_epoch = cfs_cpu_to_le32((uint32_t)st->epoch);
+	st->sb.label.closed_digest = cfs_cpu_to_le64(cfs_store_digest(st));
+}
+
+static uint64_t filter_bit(const struct cfs_oid *oid, uint64_t round)
+{
+	return cfs_hash_u64(cfs_hash_u64(cfs_le64_to_cpu(oid->owner) * FILTER_HASHES + round) ^
+			    cfs_le64_to_cpu(oid->seq)) %
+	       FILTER_BITS;
+}
+
+void cfs_oid_filter_add(struct cfs_oid_filter *filter, const struct cfs_oid *oid)
+{
+	for (unsigned round = 0; round < FILTER_HASHES; round++) {
+		const uint64_t bit = filter_bit(oid, round);
+
+		filter->bits[bit / 8] |= (uint8_t)(1u << bit % 8);
+	}
+}
+
+bool cfs_oid_filter_has(const struct cfs_oid_filter *filter, const struct cfs_oid *oid)
+{
+	for (unsigned round = 0; round < FILTER_HASHES; round++) {
+		const uint64_t bit = filter_bit(oid, round);
+
+		if (!(filter->bits[bit / 8] >> bit % 8 & 1))
+			return false;
+	}
+	return true;
+}
