@@ -1,7 +1,8 @@
 # lib.sh: what the upgrade cases share. Sourced after cluster.sh.
 # shellcheck shell=bash
 #
-#   upgrade_begin               builds the released commit from git history
+#   upgrade_begin               builds the first release from git history, or with
+#                               UPGRADE_FROM=latest the latest
 #   released COMMAND...         runs COMMAND with the released programs as $T_BIN
 #   upgrade_write stop|kill     writes every kind of data through the released mount `old`, and
 #                               starts a load that a kill interrupts
@@ -12,6 +13,7 @@
 . "$T_TOP/scripts/release.sh"
 # shellcheck source=selftests/kill/load.sh
 . "$T_TOP/selftests/kill/load.sh"
+[ "${UPGRADE_FROM-}" != latest ] || RELEASE=$RELEASE_LATEST
 release_tree=${T_BIN%/release/bin}/released-${RELEASE:0:7}
 
 release_build() ( # against this build's libraries, so that nothing is downloaded

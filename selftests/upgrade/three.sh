@@ -35,7 +35,7 @@ for how in stop kill; do
 
 	server_start 1
 	server_start 2
-	[ $how = stop ] || straggler
+	[ $how = stop ] || [ "${UPGRADE_FROM-}" ] || straggler
 	server_start 3
 	try "$how: the current servers form the cluster" wait_for 60 servers_up
 	upgrade_check $how
