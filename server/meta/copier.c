@@ -1,17 +1,18 @@
 // SPDX-License-Identifier: MIT
 /*
  * copier.c - see copier.h. mdb_env_copyfd2() can only write a whole copy to a descriptor, so a
- * thread runs it against a socket. The copy therefore needs no space in the state directory, and
+ * thread runs it against a pipe. The copy therefore needs no space in the state directory, and
  * LMDB's two buffers of 1 MiB bound its memory.
  */
 #include "server/meta/copier.h"
 
 #include "server/meta/meta_i.h"
 
+#include <fcntl.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdatomic.h>
 #include <stdlib.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
 enum { READ_END, WRITE_END };
@@ -24,6 +25,13 @@ struct cfs_copier {
 	atomic_bool succeeded;
 };
 
+/* Further writes fail with EBADF, and readers see the end. LMDB can hang after an EPIPE. */
+static void end_stream(const struct cfs_copier *c)
+{
+	while (dup3(c->fds[READ_END], c->fds[WRITE_END], O_CLOEXEC) < 0 && errno == EINTR)
+		;
+}
+
 static void *copy(void *arg)
 {
 	struct cfs_copier *c = arg;
@@ -34,19 +42,28 @@ static void *copy(void *arg)
 	pthread_mutex_lock(&c->meta->map_lock);
 	c->succeeded = !mdb_env_copyfd2(c->meta->env, c->fds[WRITE_END], MDB_CP_COMPACT);
 	pthread_mutex_unlock(&c->meta->map_lock);
-	shutdown(c->fds[WRITE_END], SHUT_WR);
+	end_stream(c);
 	return NULL;
 }
 
 /* Bytes received; 0 at the end of the stream, or after an error. */
-static size_t receive(const struct cfs_copier *c, void *buf, size_t len, int flags)
+static size_t receive(const struct cfs_copier *c, void *buf, size_t len)
 {
 	ssize_t n;
 
 	do
-		n = recv(c->fds[READ_END], buf, len, flags);
+		n = read(c->fds[READ_END], buf, len);
 	while (n < 0 && errno == EINTR);
 	return n < 0 ? 0 : (size_t)n;
+}
+
+static bool await_first_byte(const struct cfs_copier *c)
+{
+	struct pollfd pipe_end = { .fd = c->fds[READ_END], .events = POLLIN };
+
+	while (poll(&pipe_end, 1, -1) < 0 && errno == EINTR)
+		;
+	return pipe_end.revents & POLLIN;
 }
 
 static void release(struct cfs_copier *c)
@@ -59,7 +76,6 @@ static void release(struct cfs_copier *c)
 int cfs_copier_start(struct cfs_meta *m, uint64_t bytes, struct cfs_copier **ret_copier)
 {
 	struct cfs_copier *c = calloc(1, sizeof(*c));
-	uint8_t first;
 	int rc;
 
 	CFS_ASSERT(!m->copier);
@@ -67,7 +83,7 @@ int cfs_copier_start(struct cfs_meta *m, uint64_t bytes, struct cfs_copier **ret
 		return -ENOMEM;
 	c->meta = m;
 	c->bytes = bytes;
-	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, c->fds)) {
+	if (pipe2(c->fds, O_CLOEXEC)) {
 		rc = -errno;
 		free(c);
 		return rc;
@@ -78,7 +94,7 @@ int cfs_copier_start(struct cfs_meta *m, uint64_t bytes, struct cfs_copier **ret
 		return -rc;
 	}
 	/* The first byte proves that the copy's read transaction has begun, before any new commit. */
-	if (!receive(c, &first, sizeof(first), MSG_PEEK)) {
+	if (!await_first_byte(c)) {
 		cfs_copier_free(c);
 		return -EIO;
 	}
@@ -92,20 +108,26 @@ int cfs_copier_read(struct cfs_copier *c, uint64_t off, uint8_t *buf, size_t len
 
 	CFS_ASSERT(off == c->off && len <= c->bytes - off);
 	for (size_t got = 0, n; got < len; got += n) {
-		n = receive(c, buf + got, len - got, MSG_WAITALL);
+		n = receive(c, buf + got, len - got);
 		if (!n)
 			return -EIO;
 	}
 	c->off += len;
 	if (c->off < c->bytes)
 		return 0;
-	return !receive(c, &excess, sizeof(excess), 0) && c->succeeded ? 0 : -EIO;
+	return !receive(c, &excess, sizeof(excess)) && c->succeeded ? 0 : -EIO;
 }
 
 void cfs_copier_interrupt(const struct cfs_copier *c)
 {
-	if (c)
-		shutdown(c->fds[READ_END], SHUT_RDWR);
+	uint8_t discarded[16384];
+
+	if (!c)
+		return;
+	end_stream(c);
+	/* Lets the write in progress end. A concurrent reader then lacks bytes, and fails. */
+	while (receive(c, discarded, sizeof(discarded)))
+		;
 }
 
 void cfs_copier_free(struct cfs_copier *c)

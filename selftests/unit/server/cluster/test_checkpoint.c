@@ -269,6 +269,22 @@ static void map_grows_during_copy(void **state)
 	assert_int_equal(wait_done(), 0);
 }
 
+/* Closing must end the copy wherever it is blocked. */
+static void copy_is_abandoned(void **state)
+{
+	static uint8_t buf[CFS_CKPT_CHUNK_MAX];
+	struct cfs_meta_image *image;
+
+	(void)state;
+	grow_and_thin_out(400);
+	for (unsigned pages = 0; pages < 64; pages++) {
+		assert_int_equal(cfs_meta_image_open_compact(st.m, &image), 0);
+		assert_int_equal(cfs_meta_image_read(image, 0, buf, pages * 4096), 0);
+		usleep(2000);
+		cfs_meta_image_close(image);
+	}
+}
+
 static void file_shrinks(void **state)
 {
 	uint64_t before, after;
@@ -598,6 +614,7 @@ int main(void)
 		cmocka_unit_test_setup_teardown(there_and_back, setup, teardown),
 		cmocka_unit_test_setup_teardown(without_free_pages, setup, teardown),
 		cmocka_unit_test_setup_teardown(map_grows_during_copy, setup, teardown),
+		cmocka_unit_test_setup_teardown(copy_is_abandoned, setup, teardown),
 		cmocka_unit_test_setup_teardown(file_shrinks, setup, teardown),
 		cmocka_unit_test_setup_teardown(while_applying, setup, teardown),
 		cmocka_unit_test_setup_teardown(old_ones_go, setup, teardown),
