@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT
 /* main.c - the fleet simulator's options, and its results as TAP; see fleet.h. */
 #include "bucket.h"
+#include "script.h"
 #include "operator.h"
 
 #include <getopt.h>
@@ -93,6 +94,8 @@ static void run_move_tests(uint64_t seed)
 	result(world_end(), "a group that is cleaned and moved at once leaves no stray");
 	scenario_uncommitted_replica(seed);
 	result(world_end(), "health waits for the replicas of uncommitted objects");
+	scenario_scrub_after_fill(seed);
+	result(world_end(), "the scrub of a target that has just been filled goes on");
 }
 
 static bool parse_number(const char *text, uint64_t min, uint64_t max, uint64_t *ret)

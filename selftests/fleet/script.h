@@ -22,4 +22,7 @@ uint32_t script_commit(struct client *c, const struct file *f);
 uint32_t script_read(struct client *c, const struct file *f, uint32_t target);
 uint32_t script_fetch_map(struct client *c);
 
+/* scrub.c */
+void scenario_scrub_after_fill(uint64_t seed);
+
 #endif
