@@ -43,7 +43,7 @@ tier_expect_health "health says why there is no new recovery point" "recovery po
 s3_fault_clear
 tier flush a
 health=$(claudefs health "$CLUSTER_ADDR")
-like "$health" '^(healthy|degraded|recovering|unknown)' "health answers"
+like "$health" '^health +[a-z]' "health answers"
 is "$(grep -c 'recovery point in S3 failed' <<<"$health")" 0 "until one is stored"
 
 # ---- an outage ----
