@@ -352,7 +352,9 @@ static void range_add(struct cfs_gate_taken *t, u64 off, u64 end)
 /* inside, or the folio that was stored to is locked */
 static void record(struct gate *g, u64 off, u64 end)
 {
-	bool kill = !cap_raised(current_real_cred()->cap_effective, CAP_FSETID), first;
+	const struct cred *cred = current_real_cred();
+	/* as capable(): the root of a user namespace has no such privilege */
+	bool kill = cred->user_ns != &init_user_ns || !cap_raised(cred->cap_effective, CAP_FSETID), first;
 
 	spin_lock(&g->lock);
 	first = !g->taken.n;
@@ -738,7 +740,7 @@ static vm_fault_t vma_page_mkwrite(struct vm_fault *vmf)
 
 static int real_mmap(struct file *real, struct vm_area_struct *vma)
 {
-#if LINUX_VERSION_CODE >= KERNEL_VERSION(6, 16, 0)
+#if LINUX_VERSION_CODE >= KERNEL_VERSION(6, 17, 0)
 	int err = can_mmap_file(real) ? vfs_mmap(real, vma) : -ENODEV;
 #else
 	int err = real->f_op->mmap ? call_mmap(real, vma) : -ENODEV;
