@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* replica.c - the life of a node's metadata replica: journal, state, Raft, and its leader's jobs. */
+#include "base/file.h"
 #include "server/cluster/node_i.h"
 #include "server/cluster/node_s3.h"
 #include "server/meta/image.h"
@@ -12,6 +13,8 @@
 #include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
+
+#define RESTORE_SLACK_BYTES (32 * CFS_MIB)
 
 static uint64_t now(const struct cfs_node *n)
 {
@@ -349,6 +352,9 @@ void cfs_replica_start(struct cfs_node *n)
 		 snap, n->shard_dir, cfs_meta_applied(n->meta));
 	cfs_meta_close_unsealed(n->meta);
 	n->meta = NULL;
+	/* The log cannot continue the old state, so it need not take the room of the new one. */
+	if (cfs_fs_free_bytes(n->shard_dir) < cfs_le64_to_cpu(m.total) + RESTORE_SLACK_BYTES)
+		(void)cfs_meta_discard(n->shard_dir);
 	n->restoring = true;
 	n->restore_ns = now(n);
 	cfs_ckpt_restore(n->ckpt, &m, NULL, NULL, restored);

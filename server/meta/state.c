@@ -261,6 +261,7 @@ MDB_env *cfs_ms_state_exchange(struct cfs_meta *m, MDB_env *env)
 	m->env = env;
 	m->room_end = 0;
 	m->room_low = false;
+	cfs_ms_proof_renew(m);
 	return old;
 }
 

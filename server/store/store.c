@@ -339,7 +339,6 @@ void cfs_store_stat(struct cfs_store *st, struct cfs_store_stat *ret)
 	spare = room_segs * usable / CFS_SPARE_PART;
 	ret->kept_bytes = cfs_min(free_blocks, spare) * BLK + (uint64_t)cfs_min(n_free, reserved) * st->seg_bytes;
 	free_blocks = free_blocks > spare ? free_blocks - spare : 0;
-	ret->kept_room_missing = n_free < reserved - st->reserve;
 	ret->free_bytes = cfs_min(free_blocks * BLK, ret->total_bytes);
 	if (st->below.on && st->below.known) {
 		ret->below_missing = st->dev->room.missing;

@@ -92,7 +92,6 @@ struct cfs_store_stat {
 	uint64_t free_bytes;		/* what new objects will get, after reserve */
 	/* free, too, but kept back: for the cleaner to work well, and for what must go on when the target is full */
 	uint64_t kept_bytes;
-	bool kept_room_missing;		/* the room of cfs_store_keep_room() is not there */
 	/*
 	 * Of a sparse file, else 0: bytes it has not taken yet from the file system below (`below` tells which), and those
 	 * free there; no more room is found there for data. free_bytes takes that into account.
