@@ -80,7 +80,7 @@ put_back old {1,2,3}.{img,data} state{1,2,3}
 start 1 2 3
 try "all voters are restored from a backup" wait_for 60 servers_led
 refuses 4 'has seen metadata that the leader lacks' "a storage node with newer data stays out"
-like "$(health 1)" '9514 is refused' "health says so"
+try "health says so" wait_for 30 says 1 '9514 is refused'
 servers_stop 1 2 3
 for i in 1 2 3; do
 	disk_format $i.img $i
@@ -106,6 +106,36 @@ start 4
 try "a copy of another node's disk is reported" wait_for 60 says 1 'target 103 of .*9514 is not in use'
 servers_stop 4
 configure 4 4.img 4.data
+
+start 4
+settled "the node is back with its own disks"
+dd if=/dev/zero of=4.data bs=1M count=64 conv=notrunc,fsync status=none
+try "a disk that is overwritten while in use is reported" wait_for 60 says 1 'target 104 cannot be written'
+like "$(node ok-to-stop 1)" 'do not stop' "... and its replicas do not count"
+rm 4.img
+try "so is a deleted one" wait_for 60 says 1 'target 4 cannot be written'
+servers_stop 4
+replace 4
+start 4
+settled "both are replaced"
+
+servers_stop 1
+cp 1.conf 1.conf.good
+sed "s|/1\\.\\(img\\|data\\)|/newest/2.\\1|" 1.conf >swapped.conf
+refuses swapped 'is the journal disk of 127.0.0.1:9512' "another server's journal disk is refused"
+replace 1
+rm -r state1
+sed -i '/^\[cluster\]/d; /^members/d' 1.conf
+refuses 1 'has committed metadata that the leader lacks' "a blank server that founds alone exits"
+mv 1.conf.good 1.conf
+refuses 1 'has committed metadata that the leader lacks' "... also once it knows the others"
+for i in 2 3 4; do try "node $i keeps running" cluster_alive "server$i"; done
+replace 1
+rm -r state1
+start 1
+settled "it is formatted again and rejoins"
+nodes_verify "nothing is lost"
+servers_stop 4
 
 if loop=$(losetup -f --show 4.data) && cleanup losetup -d "$loop" && chattr +i 4.data; then
 	cleanup chattr -i "$T_DIR/4.data"

@@ -109,8 +109,19 @@ serve data_lost 2
 servers_stop 1
 
 put_back old 1.img sums
-put_back current 1.data state1
+put_back current 1.data
+rm -r state1
+configure 1 1.img
+serve degraded 1
+cluster_mount a
+mkdir a/diverged{1..200}
+cluster_umount a
+servers_stop 1
 configure 1 1.img 1.data
+refuses 1 '1.data has seen metadata that the journal' "an old journal is refused even after it has grown"
+
+put_back old 1.img
+put_back current state1
 "$T_BIN/claudefs" fsck --repair --accept-rollback --config 1.conf >fsck.log 2>&1
 like "$? $(cat fsck.log)" '^1 .*belong to no file: deleted' "fsck accepts a rollback, and deletes the newer objects"
 intact "the files of the old journal are there"

@@ -3,7 +3,7 @@
 #include "server/cluster/admission.h"
 
 #include "base/hash.h"
-#include "server/cluster/node_i.h"
+#include "server/cluster/members_i.h"
 #include "server/meta/history.h"
 
 #include <string.h>
@@ -75,7 +75,8 @@ static bool is_duplicate(struct cfs_membership *ms, const struct cfs_roster_entr
 void cfs_admission_judge(struct cfs_membership *ms, struct cfs_roster_entry *entry)
 {
 	const struct cfs_mark mark = cfs_mark_decode(&entry->report.facts.mark);
-	enum cfs_verdict verdict = cfs_lineage_judge(ms->node, &mark);
+	const struct cfs_mark oldest = cfs_mark_decode(&entry->report.facts.oldest_mark);
+	enum cfs_verdict verdict = cfs_lineage_judge(ms->node, &mark, &oldest);
 
 	if (cfs_report_level(&entry->report) < cfs_meta_level(ms->node->meta))
 		verdict = CFS_VERDICT_OUTDATED;
@@ -102,11 +103,29 @@ static void fill_reply(const struct cfs_membership *ms, enum cfs_verdict verdict
 	reply->inventory = cfs_cpu_to_le64(ms->inventory);
 }
 
+/*
+ * A blank server that was started alone has founded a file system of its own. The servers that
+ * still report to its address are not its members, and it must not make them exit.
+ */
+static bool is_strange_server(const struct cfs_membership *ms, const struct cfs_roster_entry *entry)
+{
+	if (entry->verdict != CFS_VERDICT_FOREIGN ||
+	    cfs_report_has(&entry->report, CFS_REPORT_STORAGE))
+		return false;
+	for (unsigned i = 0; i < ms->node->members->count; i++) {
+		const struct member *m = &ms->node->members->m[i];
+
+		if (m->role && !strcmp(m->addr, entry->report.head.addr))
+			return false;
+	}
+	return true;
+}
+
 /* Without a lease, another leader may have given out a newer mark. */
 void cfs_admission_reply(struct cfs_membership *ms, const struct cfs_roster_entry *entry,
 			 struct cfs_report_reply *reply)
 {
-	if (ms->node->raft_leads && cfs_raft_log_lease(ms->node->raft))
+	if (ms->node->raft_leads && cfs_raft_log_lease(ms->node->raft) && !is_strange_server(ms, entry))
 		fill_reply(ms, entry->verdict, reply);
 }
 
@@ -117,7 +136,7 @@ bool cfs_admission_tick(struct cfs_membership *ms)
 	enum cfs_verdict own;
 
 	cfs_lineage_anchor(n);
-	own = cfs_lineage_judge(n, &n->lineage.mark);
+	own = cfs_lineage_judge(n, &n->lineage.mark, &n->lineage.oldest);
 	for (unsigned i = 0; i < ms->roster.count; i++)
 		if (!ms->roster.entries[i]->verdict)
 			cfs_admission_judge(ms, ms->roster.entries[i]);

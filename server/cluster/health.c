@@ -113,7 +113,8 @@ json_t *cfs_health_json(struct cfs_health *h)
 			"unavailable",
 			cfs_lineage_is_behind(h->node) ?
 				"no quorum: this server has no contact with a leader, and its "
-				"journal lacks committed entries; start a server that has them" :
+				"journal lacks committed entries; start a server that has them or, "
+				"after a restore, restore or format the nodes that were left out" :
 				"no quorum: this server has no contact with a leader");
 	if (leads(h))
 		return cfs_health_leader_report(h);

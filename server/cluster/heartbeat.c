@@ -29,9 +29,9 @@ struct cfs_heartbeat {
 	bool stopping, closed;
 	struct cfs_notes notes;
 	struct receiver receivers[RECEIVERS_MAX];
-	/* of a storage node */
 	char leader[CFS_ADDR_BYTES];
 	uint64_t leader_ns;
+	/* of a storage node */
 	struct cfs_peer_call map_call;
 	cfs_le32 map_version;
 	bool fetching;
@@ -82,7 +82,8 @@ bool cfs_heartbeat_report(const struct cfs_heartbeat *h, struct cfs_report *ret)
 	snprintf(ret->head.addr, sizeof(ret->head.addr), "%s", n->advertise);
 	snprintf(ret->head.rack, sizeof(ret->head.rack), "%s", n->p.rack ? n->p.rack : "");
 	ret->facts = (struct cfs_node_facts){ .level = cfs_cpu_to_le16(CFS_LEVEL_MAX),
-					      .mark = cfs_mark_encode(&n->lineage.mark) };
+					      .mark = cfs_mark_encode(&n->lineage.mark),
+					      .oldest_mark = cfs_mark_encode(&n->lineage.oldest) };
 	ret->notes.count = h->notes.count;
 	memcpy(ret->notes.items, h->notes.items, h->notes.count * sizeof(h->notes.items[0]));
 	for (unsigned i = 0; i < cfs_report_targets(ret); i++) {
@@ -162,12 +163,14 @@ static void report_done(struct cfs_peer_call *call, int err, struct cfs_msg *rep
 		return;
 	answer = decode_reply(to, reply);
 	cfs_lineage_take_verdict(h->node, &answer);
-	if (!n->p.storage || n->phase != NODE_SERVING)
+	if (cfs_le32_to_cpu(answer.verdict) > CFS_VERDICT_ACCEPTED)
 		return;
 	if (answer.leader[0]) {
 		memcpy(h->leader, answer.leader, sizeof(h->leader));
 		h->leader_ns = now(h);
 	}
+	if (!n->p.storage || n->phase != NODE_SERVING)
+		return;
 	if (h->fetching || cfs_le64_to_cpu(reply->hdr.map_epoch) <= (n->map ? n->map->epoch : 0))
 		return;
 	h->map_version = cfs_cpu_to_le32(CFS_MAP_VERSION);
@@ -212,6 +215,10 @@ static void report_to_all(struct cfs_heartbeat *h)
 		for (unsigned i = 1; i < n->members->count; i++)
 			if (n->members->m[i].role)
 				send_report(h, n->members->m[i].addr, &report);
+		/* A copy of the leader has no member to ask but the original. */
+		if (!n->raft_leads && *cfs_heartbeat_leader(h) &&
+		    strcmp(h->leader, n->advertise) != 0)
+			send_report(h, h->leader, &report);
 		return;
 	}
 	for (uint32_t i = 0; n->map && i < n->map->n_nodes; i++)

@@ -12,6 +12,8 @@
 #include <string.h>
 
 #define WARN_EVERY_NS (10 * CFS_NSEC_PER_SEC)
+#define OWN_LEADER_NS (3 * CFS_NSEC_PER_SEC) /* for it to answer, before a stranger is believed */
+#define BARRIERS_MAX 16u /* entries without a time that are skipped in a row */
 
 #define REFUSE(n, ...) (snprintf((n)->why, sizeof((n)->why), __VA_ARGS__), -EUCLEAN)
 
@@ -30,6 +32,16 @@ static uint64_t entry_time_ns(const struct cfs_node *n, uint64_t index)
 	return cfs_le64_to_cpu(hdr.time.sec) * CFS_NSEC_PER_SEC + cfs_le32_to_cpu(hdr.time.nsec);
 }
 
+/* The same for the last command up to @index. */
+static uint64_t time_up_to_ns(const struct cfs_node *n, uint64_t index)
+{
+	uint64_t time_ns = 0;
+
+	for (unsigned back = 0; back < BARRIERS_MAX && back < index && !time_ns; back++)
+		time_ns = entry_time_ns(n, index - back);
+	return time_ns;
+}
+
 /* ---- starting ---- */
 
 static void note_mark(struct cfs_lineage *l, const char *path, const struct cfs_mark *mark)
@@ -46,9 +58,16 @@ static void note_mark(struct cfs_lineage *l, const char *path, const struct cfs_
 
 void cfs_lineage_note_disk(struct cfs_node *n, const char *path, const struct cfs_store_peek *peek)
 {
-	note_mark(&n->lineage, path, &peek->label.mark);
+	const struct cfs_mark *mark = &peek->label.mark;
+	struct cfs_lineage *l = &n->lineage;
+
+	note_mark(l, path, mark);
+	if (mark->index && (!l->oldest.index || mark->index < l->oldest.index)) {
+		l->oldest = *mark;
+		l->oldest_path = path;
+	}
 	if (peek->opened && !peek->label.role && !peek->has_journal)
-		n->lineage.opened_before = path;
+		l->opened_before = path;
 }
 
 /* Disks of older releases have no labels. */
@@ -94,8 +113,17 @@ int cfs_lineage_check_log(struct cfs_node *n)
 	note_objects(n);
 	note_mark(l, n->state_dir, &stored);
 	l->start_last = cfs_raft_log_last(n->raft);
-	if (n->p.accept_rollback)
+	if (n->p.accept_rollback) {
 		l->mark.index = l->mark.time_ns = 0;
+		l->oldest = (struct cfs_mark){ 0 };
+	}
+	if (cfs_raft_log_only_voter(n->raft) &&
+	    l->oldest.time_ns < time_up_to_ns(n, l->oldest.index))
+		return REFUSE(n,
+			      "%s has seen metadata that the journal of %s lacks: put the current "
+			      "disk back, or give that up with 'claudefs fsck --repair "
+			      "--accept-rollback'",
+			      l->oldest_path, n->journal_target.path);
 	if (l->mark.index > l->start_last && cfs_raft_log_only_voter(n->raft))
 		return refuse_rollback(n, l->mark_path, l->mark.index);
 	l->floor = l->mark.index;
@@ -195,7 +223,7 @@ void cfs_lineage_anchor(struct cfs_node *n)
  * Times never fall along one history. After a rollback, indexes are used again at later times, so an
  * abandoned mark is too early for its index.
  */
-enum cfs_verdict cfs_lineage_judge(const struct cfs_node *n, const struct cfs_mark *mark)
+static enum cfs_verdict judge(const struct cfs_node *n, const struct cfs_mark *mark)
 {
 	const struct cfs_mark *anchor = &n->lineage.anchor;
 	struct cfs_mark current;
@@ -209,9 +237,17 @@ enum cfs_verdict cfs_lineage_judge(const struct cfs_node *n, const struct cfs_ma
 		return CFS_VERDICT_FOREIGN;
 	if (mark->index > current.index || mark->time_ns > current.time_ns ||
 	    (mark->index >= anchor->index && mark->time_ns < anchor->time_ns) ||
-	    mark->time_ns < entry_time_ns(n, mark->index))
+	    mark->time_ns < time_up_to_ns(n, mark->index))
 		return CFS_VERDICT_DIVERGED;
 	return CFS_VERDICT_ACCEPTED;
+}
+
+enum cfs_verdict cfs_lineage_judge(const struct cfs_node *n, const struct cfs_mark *newest,
+				   const struct cfs_mark *oldest)
+{
+	const enum cfs_verdict verdict = judge(n, newest);
+
+	return verdict == CFS_VERDICT_ACCEPTED ? judge(n, oldest) : verdict;
 }
 
 static void publish(struct cfs_node *n)
@@ -251,8 +287,12 @@ void cfs_lineage_take_verdict(struct cfs_node *n, const struct cfs_report_reply 
 	const struct cfs_mark mark = cfs_mark_decode(&reply->mark);
 	struct cfs_lineage *l = &n->lineage;
 
+	if (verdict == CFS_VERDICT_FOREIGN && n->p.storage &&
+	    now(n) < cfs_max(l->accepted_ns, n->serving_ns) + OWN_LEADER_NS)
+		return;
 	if (verdict > CFS_VERDICT_ACCEPTED) {
-		const bool of_mark = verdict < CFS_VERDICT_DUPLICATE && l->mark_path;
+		const bool of_mark = verdict < CFS_VERDICT_DUPLICATE && l->mark_path &&
+				     (!l->oldest.index || l->oldest.index == l->mark.index);
 
 		snprintf(n->why, sizeof(n->why), "%s %s", of_mark ? l->mark_path : "this node",
 			 cfs_verdict_text(verdict));
@@ -263,6 +303,7 @@ void cfs_lineage_take_verdict(struct cfs_node *n, const struct cfs_report_reply 
 	if (n->state_fd >= 0 && (mark.index != l->mark.index || !l->accepted_ns))
 		cfs_mark_file_write(n->state_fd, n->cluster, &mark);
 	l->mark = mark;
+	l->oldest = (struct cfs_mark){ 0 };
 	l->inventory = cfs_le64_to_cpu(reply->inventory);
 	l->accepted_ns = now(n);
 	publish(n);

@@ -22,6 +22,8 @@ struct cfs_node;
 struct cfs_lineage {
 	struct cfs_mark mark;
 	const char *mark_path; /* where the node found it at its start */
+	struct cfs_mark oldest; /* a disk that was absent may be of another history than the rest */
+	const char *oldest_path;
 	const char *earlier_life; /* a path which shows that the file system exists, or NULL */
 	const char *opened_before; /* a disk that a server without labels has used, or NULL */
 	uint64_t inventory, accepted_ns; /* from the leader's last reply */
@@ -67,9 +69,10 @@ void cfs_lineage_update_floor(struct cfs_node *n);
 /* Whether this server's log ends before the floor. */
 bool cfs_lineage_is_behind(const struct cfs_node *n);
 
-/* On Raft's leader: the current mark, and ACCEPTED, FOREIGN or DIVERGED for another. */
+/* On Raft's leader: the current mark, and ACCEPTED, FOREIGN or DIVERGED for a node's. */
 struct cfs_mark cfs_lineage_current(const struct cfs_node *n);
-enum cfs_verdict cfs_lineage_judge(const struct cfs_node *n, const struct cfs_mark *mark);
+enum cfs_verdict cfs_lineage_judge(const struct cfs_node *n, const struct cfs_mark *newest,
+				   const struct cfs_mark *oldest);
 /* Takes the leader's verdict on this node. A refusal makes the node fail. */
 void cfs_lineage_take_verdict(struct cfs_node *n, const struct cfs_report_reply *reply);
 /* For a refusal: static text that follows the node's name. */

@@ -47,6 +47,27 @@ static void advise_replacement(struct cfs_node *n)
 		 n->journal_target.path, n->journal_target.id);
 }
 
+/* Two servers whose journal disks were swapped would each get the other's messages. */
+static int check_place(struct cfs_node *n)
+{
+	const uint64_t id = (uint64_t)n->journal_target.id + 1;
+	const struct cfs_raft_member *listed = NULL, *here = NULL;
+
+	for (const struct cfs_raft_member *m = n->p.members; m < n->p.members + n->p.n_members; m++) {
+		if (m->id == id)
+			listed = m;
+		else if (!strcmp(m->address, n->advertise))
+			here = m;
+	}
+	if (!listed || !here)
+		return 0;
+	snprintf(n->why, sizeof(n->why),
+		 "%s is the journal disk of %s, and [cluster] members expects target %" PRIu64
+		 " here: put the disks back, or correct the list",
+		 n->journal_target.path, listed->address, here->id - 1);
+	return -EINVAL;
+}
+
 static int lock_state_dir(struct cfs_node *n)
 {
 	int rc;
@@ -156,6 +177,8 @@ int cfs_replica_open(struct cfs_node *n)
 			 "this is one of several metadata servers: set [cluster] join");
 		rc = -EINVAL;
 	}
+	if (!rc)
+		rc = check_place(n);
 	if (!rc)
 		rc = lock_state_dir(n);
 	if (!rc)

@@ -3,6 +3,7 @@
 #include "server/store/label.h"
 
 #include "base/hash.h"
+#include "base/log.h"
 #include "server/store/store_i.h"
 
 #include <errno.h>
@@ -12,6 +13,7 @@
 
 #define FILTER_BITS (8UL * CFS_LABEL_FILTER_BYTES)
 #define FILTER_HASHES 3u
+#define PROBES 4u /* each copy of the superblock twice */
 
 static struct cfs_label decode(const struct cfs_disk_label *rec)
 {
@@ -101,9 +103,72 @@ static void label_written(struct cfs_dev_req *req)
 	st->written(st->arg, req->result < 0 ? (int)req->result : 0);
 }
 
+static void submit(struct cfs_store *st, enum cfs_dev_op op, uint64_t seq,
+		   void (*done)(struct cfs_dev_req *req))
+{
+	struct cfs_label_writer *w = &st->label;
+
+	w->iov = (struct iovec){ w->super, sizeof(*w->super) };
+	w->req = (struct cfs_dev_req){ .op = op,
+				       .flags = op == CFS_DEV_WRITE ? CFS_DEV_DURABLE : 0,
+				       .offset = seq & 1 ? CFS_DISK_SB_OFF1 : CFS_DISK_SB_OFF0,
+				       .iov = &w->iov,
+				       .iovcnt = 1,
+				       .len = sizeof(*w->super),
+				       .done = done };
+	w->busy = true;
+	cfs_store_submit(st, &w->req);
+}
+
+/* Overwrites the copy other than the one with @good_seq. */
+static void write_beside(struct cfs_store *st, uint64_t good_seq)
+{
+	struct cfs_label_writer *w = &st->label;
+	uint64_t seq = cfs_le64_to_cpu(st->sb.seq) + 1;
+
+	seq += !((seq ^ good_seq) & 1);
+	*w->super = st->sb;
+	w->super->seq = cfs_cpu_to_le64(seq);
+	cfs_disk_crc_set(w->super, sizeof(*w->super));
+	submit(st, CFS_DEV_WRITE, seq, label_written);
+}
+
+static bool is_ours(const struct cfs_store *st, const struct cfs_disk_super *sb)
+{
+	return cfs_disk_crc_ok(sb, sizeof(*sb)) && sb->format_id == st->sb.format_id &&
+	       cfs_le64_to_cpu(sb->seq) + 2 >= st->label.probed_seq;
+}
+
+/* Writing blindly would make a disk that has been overwritten look like this store again. */
+static void probed(struct cfs_dev_req *req)
+{
+	struct cfs_store *st = cfs_container_of(req, struct cfs_store, label.req);
+	struct cfs_label_writer *w = &st->label;
+	const uint64_t seq = w->probed_seq - w->probes;
+
+	cfs_store_submitted(st);
+	w->busy = false;
+	if (st->stopping)
+		return;
+	if (req->result >= 0 && is_ours(st, w->super)) {
+		write_beside(st, seq);
+		return;
+	}
+	w->unreadable |= req->result < 0;
+	if (++w->probes < PROBES) {
+		submit(st, CFS_DEV_READ, seq - 1, probed);
+		return;
+	}
+	if (!w->unreadable) {
+		cfs_err("store: target %u has been overwritten while in use; no more writes are accepted",
+			cfs_le32_to_cpu(st->sb.target_id));
+		st->failed = true;
+	}
+	st->written(st->arg, -EIO);
+}
+
 bool cfs_store_write_label(struct cfs_store *st)
 {
-	const uint64_t seq = cfs_le64_to_cpu(st->sb.seq) + 1;
 	struct cfs_label_writer *w = &st->label;
 
 	if (w->busy || st->stopping)
@@ -116,19 +181,10 @@ bool cfs_store_write_label(struct cfs_store *st)
 		w->super = cfs_aligned_raw(sizeof(*w->super));
 	if (!w->super)
 		return false;
-	*w->super = st->sb;
-	w->super->seq = cfs_cpu_to_le64(seq);
-	cfs_disk_crc_set(w->super, sizeof(*w->super));
-	w->iov = (struct iovec){ w->super, sizeof(*w->super) };
-	w->req = (struct cfs_dev_req){ .op = CFS_DEV_WRITE,
-				       .flags = CFS_DEV_DURABLE,
-				       .offset = seq & 1 ? CFS_DISK_SB_OFF1 : CFS_DISK_SB_OFF0,
-				       .iov = &w->iov,
-				       .iovcnt = 1,
-				       .len = sizeof(*w->super),
-				       .done = label_written };
-	w->busy = true;
-	cfs_store_submit(st, &w->req);
+	w->probed_seq = cfs_le64_to_cpu(st->sb.seq);
+	w->probes = 0;
+	w->unreadable = false;
+	submit(st, CFS_DEV_READ, w->probed_seq, probed);
 	return true;
 }
 

@@ -310,8 +310,10 @@ struct cfs_zq;
 struct cfs_label_writer {
 	struct cfs_dev_req req;
 	struct iovec iov;
-	struct cfs_disk_super *super;	/* the copy that is being written */
-	bool busy;
+	struct cfs_disk_super *super;	/* the copy that is being read or written */
+	uint64_t probed_seq;
+	unsigned probes;
+	bool busy, unreadable;
 };
 void cfs_label_opened(struct cfs_store *st, uint64_t closed_epoch);
 void cfs_label_closing(struct cfs_store *st);

@@ -9,6 +9,7 @@
 
 #include <errno.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #define TICK_NS (250 * CFS_NSEC_PER_MSEC)
 #define REWRITE_NS (5 * CFS_NSEC_PER_SEC)
@@ -48,11 +49,22 @@ void cfs_target_wrote(struct cfs_local_target *t, int err)
 	}
 }
 
+/* Of a target in a regular file; otherwise 0. */
+static uint64_t file_inode(const struct cfs_local_target *t)
+{
+	struct stat st;
+
+	return !stat(t->path, &st) && S_ISREG(st.st_mode) ? st.st_ino : 0;
+}
+
 void cfs_target_label_written(void *target, int err)
 {
 	struct cfs_local_target *t = target;
 	struct cfs_store_stat stat;
 
+	/* What is written to a deleted or replaced file is gone at the next start. */
+	if (t->label.inode && file_inode(t) != t->label.inode)
+		cfs_target_wrote(t, -ENOENT);
 	cfs_store_stat(t->store, &stat);
 	t->label.failed = is_device_error(err);
 	t->label.due_ns = now(t) + (err ? RETRY_NS : REWRITE_NS);
@@ -119,6 +131,7 @@ static void tick(struct cfs_timer *timer)
 void cfs_relabel_start(struct cfs_local_target *t)
 {
 	t->label.due_ns = now(t) + REWRITE_NS;
+	t->label.inode = file_inode(t);
 	t->label.timer.fn = tick;
 	tick(&t->label.timer);
 }
