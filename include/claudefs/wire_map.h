@@ -112,8 +112,10 @@ struct cfs_node_facts { /* followed by n_notes struct cfs_node_note */
 	struct cfs_mark_rec mark; /* the newest that its disks have */
 	cfs_le64 inventories[CFS_MEMBER_TARGETS_MAX]; /* of each target as it was opened; 0: none */
 	struct cfs_mark_rec oldest_mark; /* of its disks, until it has been accepted */
+	cfs_le32 s3_mode; /* 0: none; 1: cache; 2: tiered */
+	cfs_le32 pad;
 };
-_Static_assert(sizeof(struct cfs_node_facts) == 184, "cfs_node_facts");
+_Static_assert(sizeof(struct cfs_node_facts) == 192, "cfs_node_facts");
 
 enum cfs_note_severity { CFS_NOTE_WARNING, CFS_NOTE_UNKNOWN, CFS_NOTE_DEGRADED };
 struct cfs_node_note {

@@ -85,7 +85,7 @@ serve healthy 0
 cluster_kill9 server1
 flock -w 60 1.img truncate -s 8192 state1/shard0/data.mdb
 intact "a state that changed after a crash is rebuilt"
-is "$(ls state1/shard0/*unproven* 2>/dev/null)" "" "... and the old one is then removed"
+is "$(find state1/shard0 -name '*unproven*')" "" "... and the old one is then removed"
 rm state1/shard0/seal
 dd if=/dev/zero of=state1/shard0/data.mdb bs=4096 seek=2 count=64 conv=notrunc status=none
 intact "so is a state without its checksum"
@@ -112,7 +112,7 @@ put_back old 1.img sums
 put_back current 1.data
 rm -r state1
 configure 1 1.img
-serve degraded 1
+serve unavailable 2
 cluster_mount a
 mkdir a/diverged{1..200}
 cluster_umount a

@@ -57,6 +57,23 @@ s3_fault error verb=PUT key=probe/ status=403 code=AccessDenied
 tier_expect_health "so is a follower that could not upload" "degraded.*cannot use S3.*lack permission"
 s3_fault_clear
 tier_expect_health "until it can" "health +healthy"
+
+set_mode() { # SERVER MODE
+	servers_stop "$1"
+	tier_configure "$1.conf" "credentials_file = $T_DIR/key$1" "mode = $2"
+	server_start "$1"
+}
+no_points() { [ -z "$(s3_ls fs/points/)" ]; }
+try "a recovery point is made" tier flush a
+set_mode 1 tiered
+set_mode 2 tiered
+servers_stop 3
+try "a server in tiered mode leads" wait_for 60 servers_led
+server_start 3
+tier_expect_health "differing modes are reported" "mode is tiered, but 127.0.0.1:9513 has cache"
+is "$(tier_value 's["recovery_point"] is not None')" True "the recovery points are kept"
+set_mode 3 tiered
+try "until all servers are tiered" wait_for 120 no_points
 cluster_umount a
 servers_stop
 cluster_end

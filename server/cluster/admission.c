@@ -125,7 +125,8 @@ static bool is_strange_server(const struct cfs_membership *ms, const struct cfs_
 void cfs_admission_reply(struct cfs_membership *ms, const struct cfs_roster_entry *entry,
 			 struct cfs_report_reply *reply)
 {
-	if (ms->node->raft_leads && cfs_raft_log_lease(ms->node->raft) && !is_strange_server(ms, entry))
+	if (ms->node->raft_leads && cfs_raft_log_lease(ms->node->raft) &&
+	    !is_strange_server(ms, entry))
 		fill_reply(ms, entry->verdict, reply);
 }
 

@@ -3,6 +3,7 @@
 #include "server/cluster/heartbeat.h"
 
 #include "server/cluster/members_i.h"
+#include "server/cluster/node_s3.h"
 #include "tls/creds.h"
 
 #include <stdio.h>
@@ -84,6 +85,7 @@ bool cfs_heartbeat_report(const struct cfs_heartbeat *h, struct cfs_report *ret)
 	ret->facts = (struct cfs_node_facts){ .level = cfs_cpu_to_le16(CFS_LEVEL_MAX),
 					      .mark = cfs_mark_encode(&n->lineage.mark),
 					      .oldest_mark = cfs_mark_encode(&n->lineage.oldest) };
+	ret->facts.s3_mode = cfs_cpu_to_le32(cfs_node_s3_mode(n));
 	ret->notes.count = h->notes.count;
 	memcpy(ret->notes.items, h->notes.items, h->notes.count * sizeof(h->notes.items[0]));
 	for (unsigned i = 0; i < cfs_report_targets(ret); i++) {

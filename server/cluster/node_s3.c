@@ -11,6 +11,34 @@
 #include <stdio.h>
 #include <string.h>
 
+uint32_t cfs_node_s3_mode(const struct cfs_node *n)
+{
+	return !n->p.bucket ? 0 : n->p.s3.mode == CFS_S3_CACHE ? 1 : 2;
+}
+
+/* A metadata server that has reported another mode, or with @or_silent nothing yet; or NULL. */
+static const char *other_mode(const struct cfs_node *n, bool or_silent)
+{
+	for (uint32_t i = 0; n->map && i < n->map->n_nodes; i++) {
+		const struct cfs_map_node *node = &n->map->nodes[i];
+		const struct cfs_roster_entry *entry;
+		uint32_t mode;
+
+		if (!node->metadata || !strcmp(node->addr, n->advertise))
+			continue;
+		entry = cfs_roster_find(&n->membership->roster, node->addr);
+		mode = entry ? cfs_le32_to_cpu(entry->report.facts.s3_mode) : 0;
+		if (entry ? mode && mode != cfs_node_s3_mode(n) : or_silent)
+			return node->addr;
+	}
+	return NULL;
+}
+
+static bool all_share_mode(void *node)
+{
+	return !other_mode(node, true);
+}
+
 struct lookup {
 	struct cfs_job job;
 	struct cfs_node *node;
@@ -101,6 +129,8 @@ int cfs_node_s3_open(struct cfs_node *n)
 					      .peers = n->peers,
 					      .bucket = n->p.bucket,
 					      .policy = n->p.s3,
+					      .all_share_mode = all_share_mode,
+					      .arg = n,
 					      .address = n->advertise };
 
 	CFS_ASSERT(!n->p.storage || !n->p.bucket);
@@ -139,6 +169,9 @@ void cfs_node_s3_notes(struct cfs_node *n, struct cfs_notes *notes)
 	struct cfs_tier_problem problem;
 	struct cfs_meta *meta = usable_state(n);
 
+	if (n->tier && n->p.s3.mode == CFS_S3_TIERED && other_mode(n, false))
+		cfs_notes_add(notes, CFS_NOTE_WARNING, "its [s3] mode is tiered, but %s has cache",
+			      other_mode(n, false));
 	if (n->p.storage || n->raft_leads)
 		return;
 	if (!n->tier && meta && cfs_meta_tier(meta)->blob_bytes)

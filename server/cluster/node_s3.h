@@ -21,5 +21,7 @@ void cfs_node_s3_command(struct cfs_node *n, struct cfs_caller *caller, const st
 			 bool is_admin);
 /* Whether the bucket works from a server that does not lead. The leader reports for itself. */
 void cfs_node_s3_notes(struct cfs_node *n, struct cfs_notes *notes);
+/* As in struct cfs_node_facts. */
+uint32_t cfs_node_s3_mode(const struct cfs_node *n);
 
 #endif

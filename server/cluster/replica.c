@@ -53,7 +53,8 @@ static int check_place(struct cfs_node *n)
 	const uint64_t id = (uint64_t)n->journal_target.id + 1;
 	const struct cfs_raft_member *listed = NULL, *here = NULL;
 
-	for (const struct cfs_raft_member *m = n->p.members; m < n->p.members + n->p.n_members; m++) {
+	for (const struct cfs_raft_member *m = n->p.members; m < n->p.members + n->p.n_members;
+	     m++) {
 		if (m->id == id)
 			listed = m;
 		else if (!strcmp(m->address, n->advertise))

@@ -358,7 +358,7 @@ static void do_chores(struct cfs_tier *t)
 		return;
 	if (s->queues[CFS_QUEUE_HELD].objects && !s->hold)
 		record.action = CFS_TIER_RELEASE;
-	else if (t->p.policy.mode == CFS_S3_TIERED &&
+	else if (t->p.policy.mode == CFS_S3_TIERED && t->p.all_share_mode(t->p.arg) &&
 		 (s->points[0].id || s->points[CFS_RECOVERY_POINTS - 1].id) &&
 		 (cfs_fence_is_current(t) || (t->term.owner && tier_full_for(t, 0))))
 		record.action = CFS_TIER_POINT; /* an empty one displaces those of cache mode */

@@ -25,6 +25,8 @@ struct cfs_tier_params {
 	struct cfs_bucket *bucket;
 	struct cfs_s3_policy policy;
 	const char *address; /* of this server; borrowed */
+	bool (*all_share_mode)(void *arg); /* every metadata server has the mode of this one */
+	void *arg;
 };
 
 /* NULL if out of memory. */

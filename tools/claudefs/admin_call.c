@@ -59,7 +59,7 @@ int cmd_leader_call(const char *verb, const char *server, const struct cmd_reque
 		cmd_fail_server(verb, server, rc);
 	else if (rc)
 		cmd_fail(CMD_FAIL, verb, "%s%s", refusal,
-			 *reply ? reply : "the server refuses the request");
+			 *reply ? reply : "the server refuses the request; it may need an upgrade");
 	free(reply);
 	return rc ? CMD_FAIL : CMD_OK;
 }

@@ -612,6 +612,9 @@ static int check_member(struct fsck *f, struct cfs_loop *loop)
 {
 	if (!f->map)
 		return cmd_fail(FSCK_OPERATIONAL, "fsck", "the targets' own records were looked at; there is no metadata here: start the server, and stop it");
+	if (f->repair && f->map->n_nodes == 1)
+		return cmd_fail(FSCK_OPERATIONAL, "fsck",
+				"a target of this server is not in the configuration: list it again, or remove it with 'claudefs target remove'");
 	if (f->repair)
 		return cmd_fail(FSCK_OPERATIONAL, "fsck",
 				"one of several servers cannot be repaired by itself: without %s/shard0 it makes its metadata anew", f->cfg.state_dir);

@@ -89,7 +89,7 @@ _claudefs()
 		if [ "${COMP_WORDS[2]-}" = restore ]; then
 			_claudefs_words "$cur" '--config --list --point --size --force --take-over --json --help'
 		else
-			_claudefs_words "$cur" '--json --tls --help'
+			_claudefs_words "$cur" '--force --json --tls --help'
 		fi ;;
 	nfs:-*) _claudefs_words "$cur" '--read-only --no-root-squash --security-label --json --help' ;;
 	doctor:-*) _claudefs_words "$cur" '--config --json --help' ;;
