@@ -1,5 +1,6 @@
 #!/bin/bash
 # One server has an outdated key: health names it, and evicted files are read through the others.
+# The only server with a valid key must not stop.
 # lane: long
 # parallel: yes
 # timeout: 900
@@ -47,7 +48,17 @@ for i in 1 2 3; do
 done
 
 tier_expect_health "the cluster is healthy" "health +healthy"
-follower=$(($(servers_leader) % 3 + 1))
+leader=$(servers_leader) follower=$((leader % 3 + 1))
+stop_answer_is() { [[ $(claudefs node ok-to-stop "$1" 127.0.0.1:9511 2>&1) =~ $2 ]]; } # SERVER REGEX
+for only in "$leader" "$follower"; do
+	for i in 1 2 3; do [ $i = "$only" ] || set_key $i outdated; done
+	try "server $only must not stop while only its key works" \
+		wait_for 40 stop_answer_is "$only" "no other server has working access to S3"
+	try "another server may" wait_for 40 stop_answer_is $((only % 3 + 1)) "can be stopped"
+	for i in 1 2 3; do set_key $i "$AWS_SECRET_ACCESS_KEY"; done
+	tier_expect_health "the keys are corrected" "health +healthy"
+done
+
 s3_fault hang key=owner
 servers_stop $follower
 server_start $follower

@@ -11,6 +11,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#define TEXT_NO_SECTION "there is data in S3, but its configuration has no [s3] section"
+
 uint32_t cfs_node_s3_mode(const struct cfs_node *n)
 {
 	return !n->p.bucket ? 0 : n->p.s3.mode == CFS_S3_CACHE ? 1 : 2;
@@ -175,8 +177,7 @@ void cfs_node_s3_notes(struct cfs_node *n, struct cfs_notes *notes)
 	if (n->p.storage || n->raft_leads)
 		return;
 	if (!n->tier && meta && cfs_meta_tier(meta)->blob_bytes)
-		cfs_notes_add(notes, CFS_NOTE_DEGRADED,
-			      "there is data in S3, but its configuration has no [s3] section");
+		cfs_notes_add(notes, CFS_NOTE_DEGRADED, TEXT_NO_SECTION);
 	if (n->tier &&
 	    cfs_tier_standby_problem(n->tier, meta && cfs_node_leader_addr(n, leader) ? meta : NULL,
 				     &problem))
@@ -184,6 +185,29 @@ void cfs_node_s3_notes(struct cfs_node *n, struct cfs_notes *notes)
 			      problem.severity == CFS_TIER_UNKNOWN ? CFS_NOTE_UNKNOWN :
 								     CFS_NOTE_DEGRADED,
 			      "%s", problem.text);
+}
+
+static bool has_note(const struct cfs_notes *notes, const char *start)
+{
+	for (uint32_t i = 0; i < notes->count; i++)
+		if (strncmp(notes->items[i].text, start, strlen(start)) == 0)
+			return true;
+	return false;
+}
+
+enum cfs_s3_access cfs_node_s3_access(const struct cfs_node *n, const char *addr,
+				      const struct cfs_notes *notes)
+{
+	if (strcmp(addr, n->advertise) == 0) {
+		if (!n->tier || cfs_tier_lacks_access(n->tier))
+			return CFS_S3_ACCESS_FAILS;
+		return cfs_tier_has_access(n->tier) ? CFS_S3_ACCESS_WORKS :
+						      CFS_S3_ACCESS_UNVERIFIED;
+	}
+	if (has_note(notes, CFS_TIER_TEXT_NO_ACCESS) || has_note(notes, TEXT_NO_SECTION))
+		return CFS_S3_ACCESS_FAILS;
+	return has_note(notes, CFS_TIER_TEXT_UNVERIFIED) ? CFS_S3_ACCESS_UNVERIFIED :
+							   CFS_S3_ACCESS_WORKS;
 }
 
 static bool only_reads(const struct cfs_msg *msg)

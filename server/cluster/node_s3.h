@@ -24,4 +24,9 @@ void cfs_node_s3_notes(struct cfs_node *n, struct cfs_notes *notes);
 /* As in struct cfs_node_facts. */
 uint32_t cfs_node_s3_mode(const struct cfs_node *n);
 
+enum cfs_s3_access { CFS_S3_ACCESS_FAILS, CFS_S3_ACCESS_UNVERIFIED, CFS_S3_ACCESS_WORKS };
+/* On the leader: of the metadata server at @addr, which has reported @notes. */
+enum cfs_s3_access cfs_node_s3_access(const struct cfs_node *n, const char *addr,
+				      const struct cfs_notes *notes);
+
 #endif

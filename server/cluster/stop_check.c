@@ -3,6 +3,7 @@
 #include "server/cluster/stop_check.h"
 
 #include "server/cluster/members_i.h"
+#include "server/cluster/node_s3.h"
 
 #include <errno.h>
 
@@ -73,6 +74,31 @@ static int check_groups(struct check *c, enum cfs_pool_id pool)
 	return settling ? EAGAIN : 0;
 }
 
+/* A server whose access is unverified may be the only one that has any, but replaces no other. */
+static int check_s3(struct check *c)
+{
+	const struct cfs_map *map = c->n->map;
+	bool needed = false;
+
+	if (!c->n->tier && !cfs_meta_tier(c->n->meta)->blob_bytes)
+		return 0;
+	for (uint32_t i = 0; i < map->n_nodes; i++) {
+		const struct cfs_roster_entry *entry = c->survey->nodes[i];
+		enum cfs_s3_access access;
+
+		if (!map->nodes[i].metadata ||
+		    cfs_roster_node_live(&c->n->membership->roster, entry) != CFS_LIVE_UP)
+			continue;
+		access = cfs_node_s3_access(c->n, map->nodes[i].addr, &entry->report.notes);
+		if (&map->nodes[i] == c->node)
+			needed = access != CFS_S3_ACCESS_FAILS;
+		else if (access == CFS_S3_ACCESS_WORKS)
+			return 0;
+	}
+	return needed ? refuse(c, "no other server has working access to S3; see claudefs health") :
+			0;
+}
+
 static int check_facts(struct check *c)
 {
 	struct cfs_membership *ms = c->n->membership;
@@ -93,6 +119,7 @@ static int check_facts(struct check *c)
 	if (cfs_roster_node_live(&ms->roster, c->survey->nodes[c->node - c->n->map->nodes]) ==
 	    CFS_LIVE_DOWN)
 		return 0;
+	status = check_s3(c);
 	for (enum cfs_pool_id pool = 0; pool < CFS_POOLS && !status; pool++)
 		status = check_groups(c, pool);
 	return status;

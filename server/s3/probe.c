@@ -188,8 +188,8 @@ bool cfs_tier_standby_problem(struct cfs_tier *t, struct cfs_meta *meta,
 		return false;
 	ret->severity = p->why[0] ? CFS_TIER_DEGRADED : CFS_TIER_UNKNOWN;
 	if (p->why[0])
-		snprintf(ret->text, sizeof(ret->text), "cannot use S3: %s", p->why);
+		snprintf(ret->text, sizeof(ret->text), CFS_TIER_TEXT_NO_ACCESS "%s", p->why);
 	else
-		snprintf(ret->text, sizeof(ret->text), "its access to S3 is not verified yet");
+		snprintf(ret->text, sizeof(ret->text), CFS_TIER_TEXT_UNVERIFIED);
 	return true;
 }

@@ -182,6 +182,17 @@ static bool is_verified(const struct cfs_tier *t)
 	return is_audited(t) && t->term.holds_token && tier_within(t, seen_ns, 2 * TIER_CHECK_NS);
 }
 
+bool cfs_tier_lacks_access(const struct cfs_tier *t)
+{
+	return leads(t) && (t->term.refusal[0] || cfs_tier_outage(t));
+}
+
+bool cfs_tier_has_access(const struct cfs_tier *t)
+{
+	return leads(t) && t->term.claimed && !cfs_tier_outage(t) &&
+	       tier_within(t, t->term.owner_seen_ns, 2 * TIER_CHECK_NS);
+}
+
 unsigned cfs_tier_problems(const struct cfs_tier *t,
 			   struct cfs_tier_problem ret[CFS_TIER_PROBLEMS_MAX])
 {

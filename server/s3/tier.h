@@ -68,10 +68,18 @@ struct cfs_tier_problem {
 	enum cfs_tier_severity severity;
 	char text[512];
 };
+/* How a follower's problems begin. Leaders of other releases match these texts in its notes. */
+#define CFS_TIER_TEXT_NO_ACCESS "cannot use S3: "
+#define CFS_TIER_TEXT_UNVERIFIED "its access to S3 is not verified yet"
 #define CFS_TIER_PROBLEMS_MAX 8u
 /* On the leader. Returns how many. */
 unsigned cfs_tier_problems(const struct cfs_tier *t,
 			   struct cfs_tier_problem ret[CFS_TIER_PROBLEMS_MAX]);
+
+/* On the leader: whether its requests fail, or the prefix is not this cluster's. */
+bool cfs_tier_lacks_access(const struct cfs_tier *t);
+/* On the leader: whether it has read the prefix's owner, and no request fails. */
+bool cfs_tier_has_access(const struct cfs_tier *t);
 
 /*
  * probe.c. A metadata server that does not lead calls it at least once a second, which drives the
