@@ -84,12 +84,24 @@ told "another CA" stranger EBADE "no sound certificate of an authority in ca.crt
 cat tls/ca.crt >>stranger/ca.crt
 told "a CA that only the server lacks" stranger EKEYREJECTED "no authority in its ca.crt"
 claudefs cert issue tls client revoked revoked
+cp tls/ca.crl older.crl
 claudefs cert revoke tls revoked
 cp tls/ca.crl tls/server/
 kill -HUP "$(cluster_pid server)"
 is_refused() { ! claudefs status --tls revoked; }
 wait_for 20 is_refused
 told "revoked" revoked EKEYREJECTED "our certificate: it is revoked"
+health_says() { [[ $(claudefs health) =~ $1 ]]; }
+for mistake in "cp older.crl" rm "truncate -s 60"; do
+	$mistake tls/server/ca.crl
+	kill -HUP "$(cluster_pid server)"
+	try "$mistake ca.crl: health reports the failed reload" \
+		wait_for 10 health_says "degraded.*credentials were not reloaded.*ca.crl"
+	try "the certificate stays revoked" is_refused
+	cp tls/ca.crl tls/server/
+	kill -HUP "$(cluster_pid server)"
+	try "the current list ends the report" wait_for 10 health_says "health +healthy"
+done
 told "expired" expired EKEYEXPIRED "tls.crt: its certificate has expired"
 like "$(claudefs status --tls tenant 2>&1)" "confined to a directory.*status MOUNTPOINT" "confined: status"
 like "$(claudefs node ls --tls tenant 2>&1)" "confined to a directory" "confined: node ls"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* revocation_notes.h - warns before and after this node's revocation list lapses. */
+/* revocation_notes.h - reports a failed reload of credentials, and a revocation list that lapses. */
 #ifndef CFS_SERVER_CLUSTER_REVOCATION_NOTES_H
 #define CFS_SERVER_CLUSTER_REVOCATION_NOTES_H
 

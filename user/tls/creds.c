@@ -16,10 +16,11 @@
 	GNUTLS_PROFILE_TO_VFLAGS(GNUTLS_PROFILE_MEDIUM) /* 112 bits: RSA from 2048 on, no SHA-1 */
 
 struct cfs_creds {
-	pthread_mutex_t lock; /* of `keys` */
+	pthread_mutex_t lock; /* of `keys` and `failure` */
 	pthread_mutex_t
 		reloading; /* what was read earlier does not replace what was read later. Before `lock` */
 	struct tls_keys *keys;
+	char failure[CFS_CREDS_WHY_MAX]; /* of the last reload; empty: it succeeded */
 	enum cfs_cert_role role;
 	char dir[];
 };
@@ -283,6 +284,12 @@ static int keys_replace(struct cfs_creds *creds, const gnutls_datum_t *pem, uint
 	keys->refs = 1;
 	keys->hash = hash;
 	rc = keys_fill(keys, creds, pem, why);
+	/* Not for a mount: it has no health report, and its renewal would fail unnoticed. */
+	if (!rc && old && creds->role == CFS_CERT_SERVER &&
+	    cfs_revocation_regresses(old->revocation, keys->revocation))
+		rc = cfs_pem_fail(why, -ESTALE, creds->dir, TLS_FILE_CRL,
+				  "a list is missing or older than the one in use, "
+				  "which would undo revocations");
 	if (!rc) {
 		pthread_mutex_lock(&creds->lock);
 		creds->keys = keys;
@@ -308,10 +315,21 @@ int cfs_creds_reload(struct cfs_creds *creds, char why[CFS_CREDS_WHY_MAX])
 	}
 	if (!rc && (!creds->keys || creds->keys->hash != hash))
 		rc = keys_replace(creds, pem, hash, why) ?: 1;
+	pthread_mutex_lock(&creds->lock);
+	snprintf(creds->failure, sizeof(creds->failure), "%s", rc < 0 ? why : "");
+	pthread_mutex_unlock(&creds->lock);
 	pthread_mutex_unlock(&creds->reloading);
 	for (unsigned i = 0; i < N_FILES; i++)
 		cfs_pem_free(&pem[i]);
 	return rc;
+}
+
+bool cfs_creds_reload_failed(struct cfs_creds *creds, char why[CFS_CREDS_WHY_MAX])
+{
+	pthread_mutex_lock(&creds->lock);
+	snprintf(why, CFS_CREDS_WHY_MAX, "%s", creds->failure);
+	pthread_mutex_unlock(&creds->lock);
+	return why[0];
 }
 
 /* ---- life -------------------------------------------------------------------------------------- */

@@ -84,8 +84,11 @@ void cfs_creds_close(struct cfs_creds *creds);
 /**
  * cfs_creds_reload() - read the directory anew, for streams that begin from now on, and for cfs_tls_recheck().
  * Return: 1; 0: nothing has changed; or as cfs_creds_open(), and what was there before stays.
+ * With the role CFS_CERT_SERVER also -ESTALE: ca.crl would undo revocations.
  */
 int cfs_creds_reload(struct cfs_creds *creds, char why[CFS_CREDS_WHY_MAX]);
+/* whether the last reload has failed, and why */
+bool cfs_creds_reload_failed(struct cfs_creds *creds, char why[CFS_CREDS_WHY_MAX]);
 /* of our own certificate, as last loaded */
 struct cfs_identity cfs_creds_identity(struct cfs_creds *creds);
 /* when the first of the authorities in ca.crt and the intermediates in tls.crt expires */

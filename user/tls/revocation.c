@@ -130,6 +130,40 @@ int cfs_revocation_load(const struct tls_authority_files *files, gnutls_x509_tru
 	return rc;
 }
 
+/* Lists of `claudefs cert` have no number and only grow, so the length orders those of one second. */
+static bool is_older(gnutls_x509_crl_t a, gnutls_x509_crl_t b)
+{
+	const time_t a_time = gnutls_x509_crl_get_this_update(a);
+	const time_t b_time = gnutls_x509_crl_get_this_update(b);
+
+	if (a_time != b_time)
+		return a_time < b_time;
+	return gnutls_x509_crl_get_crt_count(a) < gnutls_x509_crl_get_crt_count(b);
+}
+
+static bool has_successor(const struct tls_revocation *r, gnutls_x509_crt_t authority,
+			  gnutls_x509_crl_t list)
+{
+	for (unsigned i = 0; i < r->n_lists; i++)
+		if (is_signed_by(r->lists[i], authority) && !is_older(r->lists[i], list))
+			return true;
+	return false;
+}
+
+/* The lists of an authority that is no longer trusted may go. */
+bool cfs_revocation_regresses(const struct tls_revocation *now, const struct tls_revocation *next)
+{
+	for (unsigned i = 0; i < now->n_lists; i++) {
+		if (gnutls_x509_crl_get_crt_count(now->lists[i]) <= 0)
+			continue;
+		for (unsigned k = 0; k < next->n_trusted; k++)
+			if (is_signed_by(now->lists[i], next->authorities[k]) &&
+			    !has_successor(next, next->authorities[k], now->lists[i]))
+				return true;
+	}
+	return false;
+}
+
 /* Of the authority's list that lasts longest. `lapses` is 0 if it has none, or one without end. */
 static struct cfs_crl_term term_of(const struct tls_revocation *r, gnutls_x509_crt_t authority)
 {

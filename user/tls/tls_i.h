@@ -49,6 +49,8 @@ void cfs_revocation_free(struct tls_revocation *r);
 /* Whether the certificate is revoked; whether its issuer is a revoked authority in ca.crt. */
 bool cfs_revocation_names(const struct tls_revocation *r, gnutls_x509_crt_t crt);
 bool cfs_revocation_names_issuer(const struct tls_revocation *r, gnutls_x509_crt_t crt);
+/* Whether @next lacks a list of @now that revokes something, and any newer one of its authority. */
+bool cfs_revocation_regresses(const struct tls_revocation *now, const struct tls_revocation *next);
 struct cfs_crl_term cfs_revocation_term(const struct tls_revocation *r);
 
 /* ---- creds.c ---- */
