@@ -43,7 +43,7 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 *claudefs* s3 status|flush [--json] [--tls _DIR_] [_HOST:PORT_ | _MOUNTPOINT_]++
 *claudefs* s3 where|evict|pin|unpin [--json] [--tls _DIR_] _PATH_...++
 *claudefs* s3 take-over [--force] [--json] [--tls _DIR_] [_HOST:PORT_ | _MOUNTPOINT_]++
-*claudefs* s3 restore --config _FILE_ [--list] [--point _ID_] [--size _SIZE_] [--force] [--json] [--take-over]++
+*claudefs* s3 restore --config _FILE_ [--list] [--point _ID_] [--size _SIZE_] [--force] [--json] [--take-over] [--no-owner-check]++
 *claudefs* nfs export [--read-only] [--no-root-squash] [--security-label] [--json] _DIR_ _CLIENT_...++
 *claudefs* nfs unexport [--json] _DIR_++
 *claudefs* nfs ls [--json]++
@@ -244,6 +244,10 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 
 	Without *--take-over*, it changes nothing, names the point, and exits 1. With it, the old
 	cluster loses the prefix, and the new one deletes what was stored after the point.
+
+	It first checks for 25 s whether the old cluster is running, and refuses if so.
+	*--no-owner-check* skips that check; *--force* does not. To test a restore, use a copy of
+	the prefix.
 
 	It refuses a target or state directory that is not empty, and a point whose blobs are
 	missing; it names the first 100 affected files. *--force* overrides both refusals. An

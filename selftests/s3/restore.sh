@@ -1,7 +1,7 @@
 #!/bin/bash
 # `claudefs s3 restore` rebuilds every kind of file from the bucket alone, fences the old cluster,
 # and refuses what would lose data. The long form starts from three servers with erasure coding,
-# and grows to three again.
+# tries to restore beside them, and grows to three again.
 # lane: gate,long
 # parallel: yes
 # timeout: 900
@@ -23,7 +23,8 @@ configure() { # SERVER
 	printf '[server]\nlisten = 127.0.0.1:951%s\nstate_dir = %s\n[target.0]\npath = %s\n%s\n' \
 		"$1" "$T_DIR/state$1" "$T_DIR/$1.img" "$section" >"$1.conf"
 }
-restore() { tier restore --config "$1.conf" --size 512M "${@:2}" 2>&1; } # SERVER OPTION...
+checked_restore() { tier restore --config "$1.conf" --size 512M "${@:2}" 2>&1; } # SERVER OPTION...
+restore() { checked_restore "$@" --no-owner-check; }
 start() { # SERVER, alone
 	SERVERS=("$1") CLUSTER_ADDR=127.0.0.1:951$1
 	server_start "$1"
@@ -119,6 +120,26 @@ rm a/deleted-later
 tier_expect "a blob dies after the point" "s['blobs']['dead'] > $dead"
 echo late >a/written-later
 cluster_umount a
+if ! in_gate; then
+	configure 8
+	s3_get fs/owner >owner
+	like "$(checked_restore 8 --take-over --force)" "^[^"$'\n'"]*is running.*copy of the prefix" \
+		"a restore beside the running cluster is refused, even with --force"
+	try "and leaves no target" test ! -e 8.img
+	is "$(s3_get fs/owner)" "$(<owner)" "and the same owner"
+
+	s3_ls fs/ | while read -r key _; do s3_get "$key" >saved && s3_put "drill/${key#fs/}" saved; done
+	section=${section/prefix = fs/prefix = drill} configure 9
+	like "$(checked_restore 9 --take-over)" "^restored" "a prefix without a running owner is restored"
+	rm -rf 9.img state9
+
+	like "$(restore 8 --take-over)" "^restored" "--no-owner-check displaces the cluster"
+	tier_expect_health "which says how to undo that" \
+		"store the line $(<owner) in the key 'owner'; uploads and deletions have stopped"
+	s3_put fs/owner owner
+	tier_expect_health "and then resumes" "health +healthy"
+	rm -rf 8.img state8
+fi
 cluster_kill9 server1
 mv 1.img old.img
 mv state1 old-state
@@ -156,7 +177,7 @@ is "$(s3_ls; s3_get fs/owner)" "$keys" "none of that has changed the bucket"
 
 s3_fault hang verb=PUT key=owner
 s3_count_reset
-"$T_BIN/claudefs" s3 restore --config 4.conf --size 512M --take-over &
+"$T_BIN/claudefs" s3 restore --config 4.conf --size 512M --take-over --no-owner-check &
 interrupted=$!
 asked_for_prefix() { [ "$(s3_count PUT owner)" != 0 ]; }
 try "a restore reaches its last step" wait_for 30 asked_for_prefix

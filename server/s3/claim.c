@@ -83,6 +83,23 @@ static void refuse(struct cfs_tier *t, bool final, const char *why)
 	t->term.claimed = t->term.owner = t->term.holds_token = t->taking_over = false;
 }
 
+/* Only a cluster that has used a prefix can have lost it to a restore. */
+static void refuse_other_owner(struct cfs_tier *t, const char *whose)
+{
+	char why[TIER_WHY_MAX], uuid[CFS_S3_OWNER_BYTES + 1];
+
+	cfs_s3_owner_text(uuid, cfs_service_cluster(t->p.service));
+	if (tier_state(t)->epoch)
+		snprintf(
+			why, sizeof(why),
+			"%s: check bucket and prefix; to undo a restore, stop the restored servers "
+			"at once, and store the line %.36s in the key '" CFS_S3_OWNER_KEY "'",
+			whose, uuid);
+	else
+		snprintf(why, sizeof(why), "%s: use another prefix, or claudefs s3 restore", whose);
+	refuse(t, true, why);
+}
+
 static void judge(struct claim *c)
 {
 	const struct cfs_bucket_req *req = &c->call.req;
@@ -122,7 +139,7 @@ static void judge(struct claim *c)
 		t->term.owner_seen_ns = tier_now(t);
 		t->term.refusal[0] = 0;
 	} else {
-		refuse(t, true, why);
+		refuse_other_owner(t, why);
 	}
 }
 

@@ -155,10 +155,19 @@ static bool point_is_late(const struct cfs_tier *t)
 	return t->term.point_due_ns && !tier_within(t, t->term.point_due_ns, limit_s * TIER_SECOND);
 }
 
+static const char *consequence_of_error(const struct cfs_tier *t)
+{
+	if (t->term.failures[CFS_BUCKET_GET].since_ns)
+		return "evicted data cannot be read";
+	if (tier_refusal(t))
+		return "uploads and deletions have stopped";
+	return cfs_tier_outage(t) ? "some requests fail" :
+				    "if it lacks space, enlarge it or delete files";
+}
+
 static void describe_error(const struct cfs_tier *t, struct cfs_tier_problem *problem)
 {
 	const struct tier_space space = cfs_tier_space(t);
-	const bool only_full = !tier_refusal(t) && !cfs_tier_outage(t);
 
 	if (!t->term.refusal[0] && t->term.fenced[0]) {
 		describe(problem, CFS_TIER_DEGRADED, "S3: %s", t->term.fenced);
@@ -167,10 +176,7 @@ static void describe_error(const struct cfs_tier *t, struct cfs_tier_problem *pr
 	describe(problem, CFS_TIER_DEGRADED,
 		 "S3 is unavailable: %s; %s, %" PRIu64
 		 " MiB wait for upload, and writes fail when flash is full (%" PRIu64 " %%)",
-		 error_of(t),
-		 only_full ? "if it lacks space, enlarge it or delete files" :
-			     "evicted data cannot be read",
-		 backlog_of(t, tier_state(t))->bytes >> 20,
+		 error_of(t), consequence_of_error(t), backlog_of(t, tier_state(t))->bytes >> 20,
 		 space.used * 100 / cfs_max(space.total, (uint64_t)1));
 }
 

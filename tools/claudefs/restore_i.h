@@ -5,6 +5,7 @@
  *   s3_restore.c      the arguments and the order of the steps
  *   restore_point.c   lists, chooses and downloads recovery points
  *   restore_state.c   turns the image into a state, and finds what the bucket has lost
+ *   restore_owner.c   finds out whether the old cluster is still running
  *   restore_server.c  the state directory and the targets
  */
 #ifndef CFS_TOOLS_RESTORE_I_H
@@ -26,7 +27,7 @@
 struct restore {
 	struct cfs_config config;
 	uint64_t point_id, size; /* 0: not given */
-	bool list, force, json, take_over;
+	bool list, force, json, take_over, no_owner_check;
 
 	struct s3_bucket bucket;
 	struct s3_listing points, parts, blobs;
@@ -55,6 +56,9 @@ json_t *restore_point_json(const struct cfs_manifest *m);
 int restore_make_state(struct restore *r);
 /* Fails if the bucket has lost a blob since then. */
 int restore_recheck_blobs(struct restore *r);
+
+/* restore_owner.c: fails if the prefix's owner is running. Takes 25 s if it is not. */
+int restore_check_owner(struct restore *r);
 
 /* restore_server.c */
 /* Checks and locks the state directory and the targets, and chooses `cluster`. */

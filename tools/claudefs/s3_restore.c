@@ -26,6 +26,8 @@ static int usage(int code)
 	      "  --point ID     restore this one (default: the newest)\n"
 	      "  --size SIZE    create absent targets as sparse files of this size\n"
 	      "  --force        overwrite targets and state, and restore even if blobs are missing\n"
+	      "  --no-owner-check  do not wait 25 s to see whether the old cluster is running;\n"
+	      "                 if it is, it loses evicted data that is newer than the point\n"
 	      "  --json         print the result as JSON\n",
 	      code == CMD_OK ? stdout : stderr);
 	return code;
@@ -56,8 +58,8 @@ static int restore(struct restore *r)
 
 	umask(077);
 	rc = restore_prepare_server(r);
-	if (!rc && (restore_download(r) || restore_make_state(r) || restore_write_targets(r) ||
-		    take_prefix(r) || restore_recheck_blobs(r)))
+	if (!rc && (restore_download(r) || restore_make_state(r) || restore_check_owner(r) ||
+		    restore_write_targets(r) || take_prefix(r) || restore_recheck_blobs(r)))
 		rc = CMD_FAIL;
 	return restore_finish_server(r, rc);
 }
@@ -145,6 +147,7 @@ int s3_restore(int argc, char **argv)
 		{ "force", no_argument, NULL, 'f' },
 		{ "json", no_argument, NULL, 'j' },
 		{ "take-over", no_argument, NULL, 'T' },
+		{ "no-owner-check", no_argument, NULL, 'N' },
 		{ "help", no_argument, NULL, 'h' },
 		{ 0 },
 	};
@@ -164,6 +167,7 @@ int s3_restore(int argc, char **argv)
 		r.force |= option == 'f';
 		r.json |= option == 'j';
 		r.take_over |= option == 'T';
+		r.no_owner_check |= option == 'N';
 	}
 	if (!config || optind != argc || (r.list && r.take_over))
 		return usage(CMD_USAGE);

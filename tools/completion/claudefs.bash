@@ -87,7 +87,7 @@ _claudefs()
 	cert:-*) _claudefs_words "$cur" '--days --read-only --root-squash --confine --json --help' ;;
 	s3:-*)
 		if [ "${COMP_WORDS[2]-}" = restore ]; then
-			_claudefs_words "$cur" '--config --list --point --size --force --take-over --json --help'
+			_claudefs_words "$cur" '--config --list --point --size --force --take-over --no-owner-check --json --help'
 		else
 			_claudefs_words "$cur" '--force --json --tls --help'
 		fi ;;
