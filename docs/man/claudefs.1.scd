@@ -40,9 +40,9 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 *claudefs* cert issue [--days _N_] [--read-only] [--root-squash] [--confine _PATH_] _CA_ client _NAME_ _DIR_++
 *claudefs* cert revoke _CA_ _NAME_++
 *claudefs* cert ls [--json] _CA_++
-*claudefs* s3 status|flush [--json] [--tls _DIR_] [_HOST:PORT_ | _MOUNTPOINT_]++
+*claudefs* s3 status|flush [--json] [--tls _DIR_] [_HOST_[:_PORT_] | _MOUNTPOINT_]++
 *claudefs* s3 where|evict|pin|unpin [--json] [--tls _DIR_] _PATH_...++
-*claudefs* s3 take-over [--force] [--json] [--tls _DIR_] [_HOST:PORT_ | _MOUNTPOINT_]++
+*claudefs* s3 take-over [--force] [--json] [--tls _DIR_] [_HOST_[:_PORT_] | _MOUNTPOINT_]++
 *claudefs* s3 restore --config _FILE_ [--list] [--point _ID_] [--size _SIZE_] [--force] [--json] [--take-over] [--no-owner-check]++
 *claudefs* nfs export [--read-only] [--no-root-squash] [--security-label] [--json] _DIR_ _CLIENT_...++
 *claudefs* nfs unexport [--json] _DIR_++

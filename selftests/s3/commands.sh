@@ -54,6 +54,8 @@ tier_expect "a deleted file takes its pin along" 's["pinned_bytes"] == 0'
 like "$(tier status a)" "^mode +cache.state +active.*only in S3.*the recovery point is" "status"
 
 like "$(tier evict "$T_DIR/state" 2>&1)" "^claudefs s3: .*: not on a ClaudeFS mount$" "another file system"
+like "$(tier status "${CLUSTER_ADDR%:*}" 2>&1)" "^mode +cache" "a server's port may be omitted"
+like "$(tier where absent 2>&1)" "absent: No such file or directory$" "a missing file is no host"
 like "$(tier pin a/absent 2>&1)" "^claudefs s3: a/absent: No such file or directory$" "a missing file"
 like "$(tier evict a/one "$T_DIR/state" 2>&1)" "not on the mount" "paths on two file systems"
 

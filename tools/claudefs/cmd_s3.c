@@ -18,9 +18,9 @@ struct request {
 
 static int usage(int code)
 {
-	fputs("Usage: claudefs s3 status|flush [OPTION]... [HOST:PORT|MOUNT]\n"
+	fputs("Usage: claudefs s3 status|flush [OPTION]... [HOST[:PORT]|MOUNT]\n"
 	      "       claudefs s3 where|evict|pin|unpin [OPTION]... PATH...\n"
-	      "       claudefs s3 take-over [--force] [OPTION]... [HOST:PORT|MOUNT]\n"
+	      "       claudefs s3 take-over [--force] [OPTION]... [HOST[:PORT]|MOUNT]\n"
 	      "       claudefs s3 restore --config FILE [OPTION]...\n"
 	      "  status   backlog, blobs, errors and the age of the recovery point\n"
 	      "  flush    upload all data; in cache mode, also make a recovery point\n"

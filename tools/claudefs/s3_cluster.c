@@ -40,7 +40,7 @@ static bool answers(const char *server)
 	return answered;
 }
 
-int s3_find_cluster(const char *name, struct s3_cluster *ret)
+int s3_find_mount(const char *name, struct s3_cluster *ret)
 {
 	struct cfs_mount_opts source = { 0 };
 	struct cfs_mount_entry entry;
@@ -48,10 +48,6 @@ int s3_find_cluster(const char *name, struct s3_cluster *ret)
 	char why[256];
 
 	*ret = (struct s3_cluster){ .device = 0 };
-	if (stat(name, &st) && errno == ENOENT && strchr(name, ':') && !strchr(name, '/')) {
-		snprintf(ret->server, sizeof(ret->server), "%s", name);
-		return CMD_OK;
-	}
 	if (find_mount(name, ret->mount, &entry))
 		return CMD_FAIL;
 	if (stat(name, &st) || stat(ret->mount, &root) || st.st_dev != root.st_dev)
@@ -64,6 +60,15 @@ int s3_find_cluster(const char *name, struct s3_cluster *ret)
 		if (i + 1 < source.n_servers && answers(ret->server))
 			break;
 	}
+	return CMD_OK;
+}
+
+int s3_find_cluster(const char *name, struct s3_cluster *ret)
+{
+	if (strchr(name, '/') || !access(name, F_OK) || errno != ENOENT)
+		return s3_find_mount(name, ret);
+	*ret = (struct s3_cluster){ .device = 0 };
+	snprintf(ret->server, sizeof(ret->server), "%s", name);
 	return CMD_OK;
 }
 

@@ -147,7 +147,7 @@ int s3_files(enum cfs_s3_action action, char *const *paths, bool json)
 	struct s3_progress progress = { 0 };
 	struct s3_cluster cluster;
 	struct pass pass;
-	int rc = s3_find_cluster(paths[0], &cluster);
+	int rc = s3_find_mount(paths[0], &cluster);
 
 	if (!rc && !cluster.mount[0])
 		rc = cmd_fail(CMD_FAIL, "s3", "%s: %s", paths[0], strerror(ENOENT));

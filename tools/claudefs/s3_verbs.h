@@ -18,7 +18,9 @@ struct s3_cluster {
 	dev_t device;
 };
 
-/* s3_cluster.c: finds a server that answers, by HOST:PORT or by a path in a mount. */
+/* s3_cluster.c: finds a server that answers, by a path in a mount. */
+int s3_find_mount(const char *name, struct s3_cluster *ret);
+/* The same, but a name without a slash that is no file is HOST[:PORT]. */
 int s3_find_cluster(const char *name, struct s3_cluster *ret);
 /* Makes what was written to the mount durable, if there is a mount. */
 int s3_sync(const struct s3_cluster *cluster);
