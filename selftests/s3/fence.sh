@@ -23,7 +23,7 @@ copy_disk() {
 	cp --sparse=always 1.img 2.img
 }
 changes() { tier_value 's["activity"]["requests"]["put"], s["activity"]["requests"]["delete"]'; }
-stopped="degraded.*not the newest for the bucket.*claudefs s3 take-over"
+stopped="degraded.*not the newest for the bucket.*claudefs s3 restore.*claudefs s3 take-over"
 
 try "the server starts" wait_for 30 servers_led
 cluster_mount a

@@ -216,8 +216,12 @@ static void stop_writing(struct fence *f)
 	snprintf(t->term.fenced, sizeof(t->term.fenced),
 		 "this metadata is not the newest for the bucket (%s), so uploads and deletions "
 		 "have stopped: if this server is a clone, shut it down; "
-		 "after a rollback of the server or the bucket, see claudefs s3 take-over",
-		 f->comparison.foreign);
+		 "after a rollback of the server or the bucket, %s"
+		 "claudefs s3 take-over discards what only the bucket has",
+		 f->comparison.foreign,
+		 t->p.policy.mode == CFS_S3_CACHE ?
+			 "claudefs s3 restore returns to the bucket's recovery point, and " :
+			 "");
 	if (is_news)
 		cfs_err("S3: %s", t->term.fenced);
 	f->must_contest |= f->stored.writer && !f->comparison.saw_conflict;

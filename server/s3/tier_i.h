@@ -20,7 +20,7 @@
 #include <string.h>
 
 #define TIER_SECOND CFS_NSEC_PER_SEC
-#define TIER_WHY_MAX 384u
+#define TIER_WHY_MAX 448u
 #define TIER_CHECK_NS (10 * TIER_SECOND) /* between checks of the owner, and of the tokens */
 /* Before a deletion that another writer could object to. It has checked twice by then. */
 #define TIER_QUARANTINE_NS (2 * TIER_CHECK_NS)
