@@ -121,7 +121,7 @@ settled "both are replaced"
 
 servers_stop 1
 cp 1.conf 1.conf.good
-sed "s|/1\\.\\(img\\|data\\)|/newest/2.\\1|" 1.conf >swapped.conf
+sed -E 's,/1[.](img|data),/newest/2.\1,' 1.conf >swapped.conf
 refuses swapped 'is the journal disk of 127.0.0.1:9512' "another server's journal disk is refused"
 replace 1
 rm -r state1
