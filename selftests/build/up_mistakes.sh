@@ -21,7 +21,7 @@ uuid=$(</proc/sys/kernel/random/uuid)
 up() { S3=1 NODES=3 TLS=1 "$T_TOP/scripts/up.sh" 2>&1; }
 down() { "$T_TOP/scripts/down.sh" 2>&1; }
 format() { claudefs format --size 512M --force --yes --cluster "$uuid" --target-id "$1" "up/node$1/store.img"; }
-stop() { kill "$(<"up/node$1/claudefsd.pid")" && flock -w 120 "up/node$1/store.img" true; }
+stop() { stop_pid "$(<"up/node$1/claudefsd.pid")" 120; }
 start() { claudefsd --config "up/node$1/claudefsd.conf" --daemon; }
 says() { claudefs health $servers | grep -Eq "$1"; }
 intact() { # WHAT: reads through a mount with an empty cache
@@ -49,7 +49,7 @@ diag "an old disk, and then a replaced one"
 stop 3
 cp --sparse=always old.img up/node3/store.img
 start 3
-try "another server may stop" wait_for 180 claudefs node ok-to-stop 2 $servers
+try "another server may stop" wait_for 180 claudefs node ok-to-stop 2 127.0.0.1:9512
 stop 2
 format 2 >format.log
 start 2
@@ -58,7 +58,7 @@ intact "nothing is lost to the disks"
 diag "a disk that is wiped while in use"
 dd if=/dev/zero of=up/node1/store.img bs=1M count=64 conv=notrunc,fsync status=none
 try "health reports it" wait_for 60 says '^health +degraded'
-fails "no other server may stop" claudefs node ok-to-stop 2 $servers
+fails "no other server may stop" claudefs node ok-to-stop 2 127.0.0.1:9512
 stop 1 2>/dev/null
 format 1 >format.log
 start 1
