@@ -15,7 +15,8 @@ fi
 . "$T_TOP/selftests/lib/fill.sh"
 
 export UP=$T_DIR/up MNT=$T_DIR/mnt BIN=$T_BIN CLAUDEFS_TLS=$T_DIR/up/tls/admin
-servers=127.0.0.1:9510,127.0.0.1:9511,127.0.0.1:9512
+third=127.0.0.1:9512
+servers=127.0.0.1:9510,127.0.0.1:9511,$third
 uuid=$(</proc/sys/kernel/random/uuid)
 
 up() { S3=1 NODES=3 TLS=1 "$T_TOP/scripts/up.sh" 2>&1; }
@@ -23,9 +24,9 @@ down() { "$T_TOP/scripts/down.sh" 2>&1; }
 format() { claudefs format --size 512M --force --yes --cluster "$uuid" --target-id "$1" "up/node$1/store.img"; }
 stop() { stop_pid "$(<"up/node$1/claudefsd.pid")" 120; }
 start() { claudefsd --config "up/node$1/claudefsd.conf" --daemon; }
-says() { claudefs health $servers | grep -Eq "$1"; }
+says() { claudefs health $third | grep -Eq "$1"; }
 intact() { # WHAT: reads through a mount with an empty cache
-	try "the cluster is healthy" wait_for 180 claudefs health $servers
+	try "the cluster is healthy" wait_for 180 claudefs health $third
 	rm -rf cache
 	claudefs mount $servers fresh -o "cachedir=$T_DIR/cache,tls=$UP/tls/client"
 	try "$1" diff -r --no-dereference original fresh/kept
@@ -49,7 +50,7 @@ diag "an old disk, and then a replaced one"
 stop 3
 cp --sparse=always old.img up/node3/store.img
 start 3
-try "another server may stop" wait_for 180 claudefs node ok-to-stop 2 127.0.0.1:9512
+try "another server may stop" wait_for 180 claudefs node ok-to-stop 2 $third
 stop 2
 format 2 >format.log
 start 2
@@ -58,7 +59,7 @@ intact "nothing is lost to the disks"
 diag "a disk that is wiped while in use"
 dd if=/dev/zero of=up/node1/store.img bs=1M count=64 conv=notrunc,fsync status=none
 try "health reports it" wait_for 60 says '^health +degraded'
-fails "no other server may stop" claudefs node ok-to-stop 2 127.0.0.1:9512
+fails "no other server may stop" claudefs node ok-to-stop 2 $third
 stop 1 2>/dev/null
 format 1 >format.log
 start 1
@@ -86,13 +87,13 @@ intact "nothing is lost to the key"
 
 diag "stolen credentials"
 claudefs cert issue up/tls/ca admin thief thief >cert.log
-try "they work" claudefs health --tls thief $servers
+try "they work" claudefs health --tls thief $third
 claudefs cert revoke up/tls/ca thief >>cert.log
 for i in 1 2 3; do
 	cp up/tls/ca/ca.crl "up/tls/server$i"
 	kill -HUP "$(<"up/node$i/claudefsd.pid")"
 done
-is_refused() { claudefs health --tls thief $servers 2>&1 | grep -q revoked; }
+is_refused() { claudefs health --tls thief $third 2>&1 | grep -q revoked; }
 try "until they are revoked" wait_for 60 is_refused
 intact "nothing is lost to the revocation"
 like "$(down)" "^down" "all stop"

@@ -53,14 +53,14 @@ nodes_verify "nothing is lost"
 
 i=$(follower)
 cluster_kill9 "server$i"
-flock -w 60 "$i.img" true
+disk_released "$i.img"
 put_back old "$i.img" "$i.data" "state$i"
 start "$i"
 settled "a voter that is rolled back under the same leader catches up"
 
 cluster_kill9 server4
 fails "right after a kill, no other node can be stopped" node ok-to-stop 3
-flock -w 60 4.img true
+disk_released 4.img
 start 4
 settled "the killed node is back"
 
@@ -90,7 +90,7 @@ put_back newest {1,2,3}.data
 start 1 2 3
 try "with all journals wiped, nobody founds" wait_for 60 grep -q 'shows that this file system exists' claudefsd1.log
 for i in 1 2 3; do cluster_kill9 server$i; done
-for i in 1 2 3; do flock -w 60 $i.img true; done
+for i in 1 2 3; do disk_released $i.img; done
 put_back newest {1,2,3}.img
 start 1 2 3 4
 settled "the current disks are back"
@@ -121,14 +121,15 @@ settled "both are replaced"
 
 servers_stop 1
 cp 1.conf 1.conf.good
+usurped='(member of an older file system|has committed metadata that the leader lacks)'
 sed -E 's,/1[.](img|data),/newest/2.\1,' 1.conf >swapped.conf
 refuses swapped 'is the journal disk of 127.0.0.1:9512' "another server's journal disk is refused"
 replace 1
 rm -r state1
 sed -i '/^\[cluster\]/d; /^members/d' 1.conf
-refuses 1 'has committed metadata that the leader lacks' "a blank server that founds alone exits"
+refuses 1 "$usurped" "a blank server that founds alone exits"
 mv 1.conf.good 1.conf
-refuses 1 'has committed metadata that the leader lacks' "... also once it knows the others"
+refuses 1 "$usurped" "... also once it knows the others"
 for i in 2 3 4; do try "node $i keeps running" cluster_alive "server$i"; done
 replace 1
 rm -r state1

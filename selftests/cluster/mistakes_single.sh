@@ -83,7 +83,8 @@ intact "the journal stays where it is when a disk with a lower id comes first"
 
 serve healthy 0
 cluster_kill9 server1
-flock -w 60 1.img truncate -s 8192 state1/shard0/data.mdb
+disk_released 1.img
+truncate -s 8192 state1/shard0/data.mdb
 intact "a state that changed after a crash is rebuilt"
 is "$(find state1/shard0 -name '*unproven*')" "" "... and the old one is then removed"
 rm state1/shard0/seal

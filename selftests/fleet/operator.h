@@ -14,7 +14,7 @@
 
 #define IMAGE_CHUNK_BYTES (64UL << 10)
 #define STATE_FILES 4u
-#define SMALL_DISK_BYTES (24UL << 20) /* the largest disk has twice that */
+#define SMALL_DISK_BYTES (48UL << 20) /* the largest disk has twice that */
 
 struct disk_image {
 	uint64_t n_chunks; /* 0: there is no image */

@@ -7,7 +7,11 @@ disk_format() { # PATH ID [UUID]
 	"$T_BIN/claudefs" format --size 256M --cluster "${3-$SERVERS_UUID}" --target-id "$2" "$1" >format.log 2>&1 ||
 		{ not_ok "format" "$(cat format.log)"; exit 1; }
 }
-disk_copy() { flock -w 60 "$1" cp --sparse=always "$1" "$2"; } # a killed server's ring may still have it
+disk_released() { # FILE: a killed server's ring may still have it, and its fcntl lock
+	[ ! -f "$1" ] || timeout "$(slow 60)" python3 -ISc \
+		'import fcntl, sys; fcntl.lockf(open(sys.argv[1]), fcntl.LOCK_SH)' "$1"
+}
+disk_copy() { disk_released "$1" && cp --sparse=always "$1" "$2"; }
 configure() { # SERVER DISK...: keeps the rest of its configuration
 	local i=0 disk
 	sed -i '/^\[target/,$d' "$1.conf"

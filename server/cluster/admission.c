@@ -6,6 +6,8 @@
 #include "server/cluster/members_i.h"
 #include "server/meta/history.h"
 
+#include <errno.h>
+#include <stdio.h>
 #include <string.h>
 
 /* ---- inventories ---- */
@@ -103,10 +105,7 @@ static void fill_reply(const struct cfs_membership *ms, enum cfs_verdict verdict
 	reply->inventory = cfs_cpu_to_le64(ms->inventory);
 }
 
-/*
- * A blank server that was started alone has founded a file system of its own. The servers that
- * still report to its address are not its members, and it must not make them exit.
- */
+/* A metadata server of another file system, which counts this address among its members. */
 static bool is_strange_server(const struct cfs_membership *ms, const struct cfs_roster_entry *entry)
 {
 	if (entry->verdict != CFS_VERDICT_FOREIGN ||
@@ -121,12 +120,27 @@ static bool is_strange_server(const struct cfs_membership *ms, const struct cfs_
 	return true;
 }
 
+/* A member that was wiped, and started without the list of the others, has founded alone. */
+static void yield_if_younger(struct cfs_node *n, const struct cfs_report *report)
+{
+	if (!cfs_raft_log_only_voter(n->raft) ||
+	    cfs_le64_to_cpu(report->facts.mark.founded_ns) > cfs_meta_founded_ns(n->meta))
+		return;
+	snprintf(n->why, sizeof(n->why),
+		 "%s counts this server as a member of an older file system with the same UUID: "
+		 "to rejoin, set [cluster] members, format this server's targets and empty its "
+		 "state directory; otherwise stop that server",
+		 report->head.addr);
+	cfs_node_fail(n, -ESTALE, n->why);
+}
+
 /* Without a lease, another leader may have given out a newer mark. */
 void cfs_admission_reply(struct cfs_membership *ms, const struct cfs_roster_entry *entry,
 			 struct cfs_report_reply *reply)
 {
-	if (ms->node->raft_leads && cfs_raft_log_lease(ms->node->raft) &&
-	    !is_strange_server(ms, entry))
+	if (is_strange_server(ms, entry))
+		yield_if_younger(ms->node, &entry->report);
+	else if (ms->node->raft_leads && cfs_raft_log_lease(ms->node->raft))
 		fill_reply(ms, entry->verdict, reply);
 }
 

@@ -12,7 +12,7 @@
 #include <string.h>
 
 #define WARN_EVERY_NS (10 * CFS_NSEC_PER_SEC)
-#define OWN_LEADER_NS (3 * CFS_NSEC_PER_SEC) /* for it to answer, before a stranger is believed */
+#define FOREIGN_NS (3 * CFS_NSEC_PER_SEC)
 #define BARRIERS_MAX 16u /* entries without a time that are skipped in a row */
 
 #define REFUSE(n, ...) (snprintf((n)->why, sizeof((n)->why), __VA_ARGS__), -EUCLEAN)
@@ -281,14 +281,24 @@ const char *cfs_verdict_text(enum cfs_verdict verdict)
 	}
 }
 
+/* The verdict may come from a server that has founded alone by mistake, and is about to exit. */
+static bool is_confirmed_foreign(struct cfs_node *n)
+{
+	struct cfs_lineage *l = &n->lineage;
+
+	if (now(n) > l->foreign_last_ns + CFS_NODE_DOWN_NS || l->accepted_ns > l->foreign_since_ns)
+		l->foreign_since_ns = now(n);
+	l->foreign_last_ns = now(n);
+	return now(n) >= l->foreign_since_ns + FOREIGN_NS;
+}
+
 void cfs_lineage_take_verdict(struct cfs_node *n, const struct cfs_report_reply *reply)
 {
 	const enum cfs_verdict verdict = (enum cfs_verdict)cfs_le32_to_cpu(reply->verdict);
 	const struct cfs_mark mark = cfs_mark_decode(&reply->mark);
 	struct cfs_lineage *l = &n->lineage;
 
-	if (verdict == CFS_VERDICT_FOREIGN && n->p.storage &&
-	    now(n) < cfs_max(l->accepted_ns, n->serving_ns) + OWN_LEADER_NS)
+	if (verdict == CFS_VERDICT_FOREIGN && n->p.storage && !is_confirmed_foreign(n))
 		return;
 	if (verdict > CFS_VERDICT_ACCEPTED) {
 		const bool of_mark = verdict < CFS_VERDICT_DUPLICATE && l->mark_path &&

@@ -27,6 +27,7 @@ struct cfs_lineage {
 	const char *earlier_life; /* a path which shows that the file system exists, or NULL */
 	const char *opened_before; /* a disk that a server without labels has used, or NULL */
 	uint64_t inventory, accepted_ns; /* from the leader's last reply */
+	uint64_t foreign_since_ns, foreign_last_ns; /* an unbroken run of that verdict */
 	uint64_t start_last; /* the end of the log at the start */
 	struct cfs_mark anchor; /* the first state beyond that of which this server was the leader */
 	uint64_t floor, floor_warned_ns;

@@ -786,6 +786,8 @@ static void three_members(void **state)
 			assert_int_equal(make(n++), 0);
 		come_back(NULL);
 	}
+	cfs_sim_run(sim, cfs_sim_now(sim) + 100 * MS);	/* the last strike may be yet to come */
+	come_back(NULL);
 	assert_true(crashes >= 5);
 	for (uint32_t i = 0; i < n; i++)
 		assert_int_equal(look(i), 0);
