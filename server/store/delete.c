@@ -167,6 +167,10 @@ void cfs_delete_pump(struct cfs_store *st)
 	rc = st->failed ? -EIO :
 			  cfs_oseg_get(st, cfs_oseg_urgent(st), CFS_ALLOC_TOMB,
 				       cfs_blocks_of(sizeof(*rec) + bytes), t->n, &os);
+	/* Checkpoints share that reserve and may use it up. Only a deletion gets it back. */
+	if (rc == -ENOSPC && !cfs_clean_can_gain(st))
+		rc = cfs_oseg_get(st, cfs_oseg_urgent(st), CFS_ALLOC_SNAPSHOT,
+				  cfs_blocks_of(sizeof(*rec) + bytes), t->n, &os);
 	if (rc == -EAGAIN || (rc == -ENOSPC && cfs_clean_can_gain(st))) {
 		t->busy = false;
 		unstage(st);

@@ -1421,15 +1421,17 @@ static void test_lost_reports(void **state)
 	assert_int_equal(cfs_data_fsync_seen(d, &second), -EIO);
 	cfs_data_release(d, 0);
 	cfs_data_release(d, 0);
+	cfs_data_put(d);
+	d = fake_get(0, 2);	/* the flusher may still be about to visit the first */
 	/* nobody had it open, and nobody was told: who opens it next is, once */
 	must_write(d, "unsaved", 7, 0);
 	fake.clients[0].dead = true;
 	cfs_data_session_lost(&fake.clients[0]);
-	fake_file(1)->lease[0] = 0;
-	fake_file(1)->change++;
+	fake_file(2)->lease[0] = 0;
+	fake_file(2)->change++;
 	fake.clients[0].dead = false;
 	cfs_data_put(d);
-	d = fake_get(0, 1);
+	d = fake_get(0, 2);
 	third = cfs_data_error_seen(d);
 	assert_int_equal(cfs_data_fsync_seen(d, &third), -EIO);
 	third = cfs_data_error_seen(d);
