@@ -13,6 +13,7 @@
 static struct {
 	struct tampering nodes[SERVERS_MAX];
 	struct server clone;
+	const struct server *broken; /* a disk of it fails every write */
 	uint64_t unsound_ns; /* since when something is down, missing or failing; 0: nothing is */
 	bool working; /* the clients, in bursts */
 	unsigned refusals;
@@ -25,7 +26,7 @@ static bool is_unsound(const struct server *s)
 	for (unsigned disk = 0; disk < s->n_disks && is_reachable(s); disk++)
 		if (!store_of(s->index + disk * DISK_ID_STEP))
 			return true;
-	return !is_reachable(s) || s == world->failing;
+	return !is_reachable(s) || s == op.broken;
 }
 
 /* A node that has refused exits. */
@@ -240,7 +241,7 @@ static void fail_writes(struct server *s)
 	if (is_metadata(s) && !disk)
 		return;
 	trace("the last disk of node %u fails every write", s->index);
-	world->failing = s;
+	op.broken = world->failing = s;
 	cfs_sim_disk_faults(s->disks[disk], &(struct cfs_sim_faults){ .write_error_ppm = 1000000 });
 	run_for(NOTICE_NS + 2 * SECOND);
 	if (!stop_with_approval(s, ADVICE_LIMIT_NS)) {
@@ -248,6 +249,7 @@ static void fail_writes(struct server *s)
 		server_crash(s, CFS_SIM_KILL);
 	}
 	cfs_sim_disk_faults(s->disks[disk], &(struct cfs_sim_faults){ 0 });
+	op.broken = NULL;
 	start_sound(s);
 	if (run_until(all_serve, ADVICE_LIMIT_NS))
 		world->outage = false;
