@@ -205,6 +205,11 @@ static void commit(struct client *c)
 
 static void write_next(struct client *c);
 
+static void write_again(struct client *c)
+{
+	client_fetch_map(c, start_write);
+}
+
 static void write_done(struct client *c, uint32_t status, const struct cfs_msg *reply)
 {
 	(void)reply;
@@ -216,7 +221,10 @@ static void write_done(struct client *c, uint32_t status, const struct cfs_msg *
 	    !(status == EIO && world->failing))
 		fail("client %u cannot write: status %u", c->index, status);
 	c->object->state = OBJECT_DEAD;
-	client_fetch_map(c, start_write);
+	if (status == EIO) /* or the abandoned replicas would fill the other disks */
+		client_pause(c, 500 * MS, write_again);
+	else
+		write_again(c);
 }
 
 static void write_next(struct client *c)

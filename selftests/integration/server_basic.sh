@@ -108,7 +108,7 @@ term "and once more"
 mv "$T_DIR/t.img" "$T_DIR/new.img"
 cp --sparse=always "$T_DIR/old.img" "$T_DIR/t.img"
 out=$(timeout 20 "$T_BIN/claudefsd" --listen $A --state-dir "$T_DIR/state" --target "$T_DIR/t.img" 2>&1 >/dev/null)
-like "$out" 'journal .* ends at [0-9]+, but the state .* has applied [0-9]+' "an older target under a newer state is refused"
+like "$out" 'journal .* ends at [0-9]+, but .*/state has seen entry [0-9]+' "an older target under a newer state is refused"
 mv "$T_DIR/new.img" "$T_DIR/t.img"
 rm -rf "$T_DIR/state"
 mv "$T_DIR/old-state" "$T_DIR/state"
@@ -116,9 +116,12 @@ start
 is "$("$raw" $A count later 50)" 50 "an older state under a newer target catches up from the log"
 
 # the same port and target at another address: clients are told
+map_epoch() { "$raw" $A map | awk '$1 == "epoch" {print $2}'; }
+old_epoch=$(map_epoch)
 term "it ends again with status 0"
 start --advertise localhost:9520
-like "$("$raw" $A map)" "epoch 2 pgs 64.target 0 localhost:9520" "a new address makes a new map"
+like "$("$raw" $A map)" "epoch [0-9]+ pgs 64.target 0 localhost:9520" "a new address makes a new map"
+try "with a higher epoch" test "$(map_epoch)" -gt "$old_epoch"
 term "it ends a third time with status 0"
 
 # service manager, log file, pid file, daemon
