@@ -201,7 +201,7 @@ report() { # NAME NOTE LIMIT SECONDS: judges $T_DIR/log, prints, and leaves "pas
 
 # ---- all of them ----------------------------------------------------------------------------------------------
 matching=0
-baseline_in_gate='cluster/failover|coherence/(appends|busy_dir|lock_waiters|pages|removed|sequential|submounts)'
+baseline_in_gate='cluster/failover|coherence/(appends|busy_dir|lock_waiters|pages|removed|submounts)'
 start() { # NAME SOURCE COMMAND...: run_case, alone or beside others
 	[[ $1 =~ $pattern ]] || return 0
 	local how lanes

@@ -1,7 +1,7 @@
 #!/bin/bash
 # Metadata fills the smallest journal target, which is a follower's and drained. Writers get ENOSPC,
 # health names the target, and after a failover a new mount deletes and writes again.
-# lane: gate
+# lane: long
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
