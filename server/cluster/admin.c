@@ -220,7 +220,7 @@ static int add_node(const struct admin *a)
 		return a->req->member ? end_drain(a) : CFS_E_PROTO;
 	if (entry && entry->verdict > CFS_VERDICT_ACCEPTED)
 		return REFUSE(a, EPERM, "it %s", cfs_verdict_text(entry->verdict));
-	if (cfs_roster_node_live(roster, entry) == CFS_LIVE_UP &&
+	if (entry && cfs_roster_node_live(roster, entry) == CFS_LIVE_UP &&
 	    cfs_report_has(&entry->report, CFS_REPORT_STORAGE))
 		return add_storage_node(a, entry);
 	return cfs_members_add(a->node->members, cfs_le64_to_cpu(a->req->member), a->req->addr,
