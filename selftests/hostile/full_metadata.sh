@@ -12,7 +12,11 @@
 . "$T_TOP/selftests/lib/fill.sh"
 
 free_mib() { df --output=avail -m "$1" | tail -n 1; }
-reports_full() { "$T_BIN/claudefs" health "$CLUSTER_ADDR" | grep 'journal target 0 is full'; }
+reports_full() { # a checkpoint frees the journal's space, which must be filled too
+	local more
+	if more=$(mktemp -d -p a); then python3 "$T_TOP/selftests/lib/fill.py" "$T_DIR/$more" xattr; fi
+	"$T_BIN/claudefs" health "$CLUSTER_ADDR" | grep 'journal target 0 is full'
+}
 has_free() { [ "$(free_mib "$1")" -ge "$2" ]; } # DIRECTORY MIB
 
 held_mib=24 # the journal and the cleaner may each have begun a segment

@@ -63,6 +63,18 @@ static void fetch_report(struct cfs_health *h)
 	copy->calling = !cfs_peer_call(h->node->peers, leader, &copy->call);
 }
 
+static bool copy_is_outdated(const struct health_copy *copy)
+{
+	const char *state = json_string_value(json_object_get(copy->report, "state"));
+
+	return copy->fetched_ns <= copy->stop_ns && state && !strcmp(state, "healthy");
+}
+
+void cfs_health_node_stops(struct cfs_health *h)
+{
+	h->copy.stop_ns = now(h);
+}
+
 bool cfs_health_mark_commit(struct cfs_health *h)
 {
 	struct cfs_raft_stat raft;
@@ -118,7 +130,7 @@ json_t *cfs_health_json(struct cfs_health *h)
 				"no quorum: this server has no contact with a leader");
 	if (leads(h))
 		return cfs_health_leader_report(h);
-	if (json_is_object(copy->report) && !is_rejoining(h) &&
+	if (json_is_object(copy->report) && !is_rejoining(h) && !copy_is_outdated(copy) &&
 	    now(h) < copy->fetched_ns + COPY_VALID_NS)
 		return json_deep_copy(copy->report);
 	return cfs_health_bare_report("unknown", "waiting for the leader's report");

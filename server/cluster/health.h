@@ -25,6 +25,8 @@ void cfs_health_free(struct cfs_health *h);
 
 /* Whether this server leads, or is in contact with a leader. */
 bool cfs_health_has_quorum(const struct cfs_health *h);
+/* A node is stopping, so a follower must not repeat the leader's earlier `healthy`. */
+void cfs_health_node_stops(struct cfs_health *h);
 /* The report (docs/observability.md), which the caller owns. */
 struct json_t *cfs_health_json(struct cfs_health *h);
 /* Answers CFS_OP_HEALTH_REPORT. */

@@ -41,6 +41,7 @@ struct health_copy {
 	bool calling;
 	uint64_t asked_ns, fetched_ns;
 	struct json_t *report;
+	uint64_t stop_ns; /* when a node last announced that it stops */
 };
 
 struct cfs_health {

@@ -231,6 +231,8 @@ void cfs_membership_on_report(struct cfs_membership *ms, const struct cfs_report
 
 	if (!strcmp(report->head.addr, ms->node->advertise))
 		return;
+	if (cfs_report_has(report, CFS_REPORT_STOPPING) && ms->node->health)
+		cfs_health_node_stops(ms->node->health);
 	news = cfs_roster_note(&ms->roster, report);
 	if (news)
 		ms->surveyed_epoch = ms->inventory = 0;
