@@ -15,6 +15,13 @@
 # shellcheck source=selftests/lib/nodes.sh
 . "$T_TOP/selftests/lib/nodes.sh"
 
+rebuilt() { # TARGET: the cluster stays degraded while it is down
+	local report
+	report=$(health 1)
+	[[ $report = *"target $1 of 127.0.0.1:951$1 is down, and its data has been rebuilt"* &&
+		$report = *"0 degraded, 0 unreachable, 0 lost"* ]]
+}
+
 nodes_three $'copies = 2\ndown_out_seconds = 3'
 nodes_add_storage 4
 nodes_add_storage 5
@@ -33,14 +40,14 @@ try "the lost node is marked out" wait_for 60 node_is 4 out
 leader=$(servers_leader)
 cluster_kill9 "server$leader"
 server_start "$leader"
-try "the next leader restores the redundancy" wait_for 120 nodes_settled
+try "the next leader restores the redundancy" wait_for 120 rebuilt 4
 like "$(health 1)" "target 4 of 127.0.0.1:9514 is down, and its data has been rebuilt" "health still names it"
 is "$(node_field 4 groups)" 0 "no group uses it"
 
 cluster_kill9 server5
 nodes_verify "a second loss after the rebuild loses nothing"
 try "the second node is marked out" wait_for 60 node_is 5 out
-try "and rebuilt" wait_for 120 nodes_settled
+try "and rebuilt" wait_for 120 rebuilt 5
 is "$(node remove 5)" "" "a dead node is removed"
 try "and forgotten" wait_for 30 node_is 5 ""
 
