@@ -221,12 +221,13 @@ void cfs_lineage_anchor(struct cfs_node *n)
 
 /*
  * Times never fall along one history. After a rollback, indexes are used again at later times, so an
- * abandoned mark is too early for its index.
+ * abandoned mark is too early for its index, and lies in the gap before the next leader's first entry.
  */
 static enum cfs_verdict judge(const struct cfs_node *n, const struct cfs_mark *mark)
 {
 	const struct cfs_mark *anchor = &n->lineage.anchor;
 	struct cfs_mark current;
+	int in_gap;
 
 	if (!mark->founded_ns)
 		return CFS_VERDICT_ACCEPTED;
@@ -239,7 +240,10 @@ static enum cfs_verdict judge(const struct cfs_node *n, const struct cfs_mark *m
 	    (mark->index >= anchor->index && mark->time_ns < anchor->time_ns) ||
 	    mark->time_ns < time_up_to_ns(n, mark->index))
 		return CFS_VERDICT_DIVERGED;
-	return CFS_VERDICT_ACCEPTED;
+	in_gap = cfs_meta_in_gap(n->meta, mark->time_ns);
+	if (in_gap < 0)
+		return CFS_VERDICT_NONE;
+	return in_gap ? CFS_VERDICT_DIVERGED : CFS_VERDICT_ACCEPTED;
 }
 
 enum cfs_verdict cfs_lineage_judge(const struct cfs_node *n, const struct cfs_mark *newest,

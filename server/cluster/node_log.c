@@ -59,8 +59,10 @@ static bool is_sound(const void *bytes, size_t len)
 int cfs_node_propose_map(struct cfs_node *n, const struct cfs_map *map, enum cfs_level level, uint64_t *ret_index)
 {
 	size_t body = cfs_map_encode(map, CFS_MAP_V2, n->scratch);
+	/* It may be this leader's first entry, which has to record the gap before it: see history.h. */
+	const bool noop = level > CFS_LEVEL_1 && !cfs_shard_is_leader(n->shard);
 	size_t len =
-		cfs_align_up(sizeof(struct cfs_log_hdr) + sizeof(struct cfs_log_rec) + body, 8);
+		cfs_align_up(sizeof(struct cfs_log_hdr) + (1u + noop) * sizeof(struct cfs_log_rec) + body, 8);
 	uint64_t ns = cfs_clock_real_ns(n->p.clock), last;
 	struct cfs_log_rec *rec;
 	struct cfs_log_hdr *hdr;
@@ -77,7 +79,7 @@ int cfs_node_propose_map(struct cfs_node *n, const struct cfs_map *map, enum cfs
 	hdr = (struct cfs_log_hdr *)(void *)buf;
 	hdr->magic = cfs_cpu_to_le32(CFS_LOG_MAGIC);
 	hdr->version = cfs_cpu_to_le16(cfs_level_log_version(level));
-	hdr->n = cfs_cpu_to_le16(1);
+	hdr->n = cfs_cpu_to_le16(1 + noop);
 	hdr->time.sec = cfs_cpu_to_le64(ns / CFS_NSEC_PER_SEC);
 	hdr->time.nsec = cfs_cpu_to_le32((uint32_t)(ns % CFS_NSEC_PER_SEC));
 	rec = (struct cfs_log_rec *)(void *)(buf + sizeof(*hdr));
@@ -85,6 +87,9 @@ int cfs_node_propose_map(struct cfs_node *n, const struct cfs_map *map, enum cfs
 	rec->body_len = cfs_cpu_to_le32((uint32_t)body);
 	rec->slot = cfs_cpu_to_le32(CFS_SLOT_NONE);
 	memcpy(rec + 1, n->scratch, body);
+	if (noop)
+		((struct cfs_log_rec *)(void *)(buf + len))[-1] =
+			(struct cfs_log_rec){ .opcode = cfs_cpu_to_le16(CFS_LOG_NOOP), .slot = rec->slot };
 	rc = is_sound(rec + 1, body) ? cfs_raft_log_propose(n->raft, buf, len, ret_index) : -EINVAL;
 	free(buf);
 	return rc;

@@ -124,7 +124,7 @@ static int run_slotless(struct cfs_tx *t, const struct rec *r, bool *ret_done)
 	case CFS_LOG_MAP:
 		return cfs_ms_op_map(t, r->body, r->body_len);
 	case CFS_LOG_NOOP:
-		return 0;
+		return cfs_ms_op_noop(t);
 	case CFS_LOG_PURGE:
 		return cfs_ms_op_purge(t);
 	case CFS_LOG_MOVER:
@@ -309,6 +309,7 @@ int cfs_ms_run_entry(struct cfs_tx *t, uint64_t index, const uint8_t *entry, siz
 	t->version = version == CFS_LOG_VERSION_LEVEL_1 ? cfs_level_log_version(m->st.level) : version;
 	t->may_free = version == 1 ? UINT32_MAX : m->entry_extents;
 	t->may_drop = version == 1 ? UINT32_MAX : CFS_META_PURGE_MAX;
+	t->previous = m->st.time;
 	if (cfs_ts_cmp(time, m->st.time) > 0) /* a new leader's clock may be behind the old one's */
 		m->st.time = time;
 	t->now = m->st.time;

@@ -15,6 +15,7 @@
  * RESERVED -                                     le64 bytes of all CFS_EXT_RESERVED extents; absent: 0
  * OBJECTS  -                                     cfs_objects_rec; absent: no log entry has started the object table
  * TIER     -                                     cfs_tier_state (tier.h); absent: there is no S3 tier
+ * GAP      time of a leader's first entry        cfs_gap_rec: no entry has a time between its predecessor's and that
  * INODE    ino                                   cfs_inode_rec
  * INLINE   ino                                   bytes of a small file, or a symlink's target
  * XATTR    ino, name                             value
@@ -61,7 +62,8 @@
  * Version 1 had neither cfs_purge_rec nor sessions at PURGE, version 2 neither MOVER nor WORN, and 0 as an inode's `worn`, version 3
  * no lock leases, version 4 no RESERVED, CFS_EXT_RESERVED, CFS_IF_BLOCKS or CFS_IF_PREALLOC, version 5 no
  * RANGE, STAGED or CFS_IF_IMMUTABLE, version 6 no OBJECTS, OBJECT or CFS_IF_LAYOUT_MASK, version 7 no LINK,
- * version 8 nothing of the S3 tier. They are read as they are. Version 9 is written at format level 1 (level.h).
+ * version 8 nothing of the S3 tier. They are read as they are. Version 9 has no GAP, and is written at
+ * format level 1 (level.h).
  */
 #ifndef CFS_SERVER_META_KEYS_H
 #define CFS_SERVER_META_KEYS_H
@@ -81,6 +83,7 @@ enum cfs_key_type {
 	CFS_KEY_RESERVED = 0x03,
 	CFS_KEY_OBJECTS = 0x04,
 	CFS_KEY_TIER = 0x05,
+	CFS_KEY_GAP = 0x06,
 	CFS_KEY_INODE = 0x10,
 	CFS_KEY_INLINE = 0x11,
 	CFS_KEY_XATTR = 0x12,
@@ -117,6 +120,12 @@ struct cfs_state_rec {
 	cfs_le64 inodes, dirs, extents, data_bytes, dead_objects, orphans, sessions, locks, purging;
 };
 _Static_assert(sizeof(struct cfs_state_rec) == 152, "cfs_state_rec");
+
+struct cfs_gap_rec {
+	cfs_le64 from_ns;		/* the time of the entry before */
+	cfs_le64 number;		/* counts the gaps, from 1 */
+};
+_Static_assert(sizeof(struct cfs_gap_rec) == 16, "cfs_gap_rec");
 
 struct cfs_inode_rec {
 	cfs_le64 gen;

@@ -54,6 +54,7 @@ int cfs_meta_checkpoint(struct cfs_meta *m, int fd);
  * and no staged objects. Version 6 adds CFS_SA_LAYOUT and CFS_LOG_INDEX; its first entry starts the object table.
  * Version 7 adds CFS_LOG_LINK, and records the directories of hard links. Version 8 adds CFS_LOG_TIER.
  * The first entry of version 9 raises the format level (level.h); later ones of version 8 count as version 9.
+ * From then on, CFS_LOG_NOOP records the time that has passed since the entry before (history.h).
  */
 #define CFS_LOG_MAGIC	0x474f4c43u	/* "CLOG" */
 #define CFS_LOG_VERSION	9u

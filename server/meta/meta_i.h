@@ -90,7 +90,7 @@ struct cfs_tx {
 	/* of the entry */
 	uint64_t index;
 	unsigned version;
-	struct cfs_ts now;
+	struct cfs_ts now, previous;	/* its time, and that of the entry before it */
 	/* extents, and files without a name, that it may still free where PURGE can do the rest */
 	uint32_t may_free, may_drop;
 	/* of the record */
@@ -171,6 +171,9 @@ int cfs_ms_group_open(struct cfs_meta *m, size_t len, bool tells);
 int cfs_ms_group_add(struct cfs_meta *m, uint64_t index, const void *entry, size_t len);
 int cfs_ms_group_rd(struct cfs_meta *m, struct cfs_tx **ret_t);	/* the open transaction, to read through */
 void cfs_ms_group_close(struct cfs_meta *m);
+
+/* ---- history.c ------------------------------------------------------------------ */
+int cfs_ms_op_noop(struct cfs_tx *t);	/* a leader's first entry */
 
 /* ---- seal.c --------------------------------------------------------------------- */
 int cfs_ms_seal(const char *path);	/* the closed state there gets its checksum. 0 or -errno */
