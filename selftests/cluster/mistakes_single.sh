@@ -28,7 +28,7 @@ intact() { # WHAT
 	servers_stop 1
 }
 
-two_disks 1 ''
+two_disks 1 '' 'checkpoint_bytes = 1M'
 serve healthy 0
 write_files old
 servers_stop 1
@@ -107,19 +107,45 @@ cluster_umount a
 health_expect data_lost 2 1
 servers_stop 1
 serve data_lost 2
+cluster_mount a
+for i in {1..40}; do yes marker | head -c 200000 >"a/marked$i"; done
+cluster_sync a
+cluster_umount a
+python3 -ISc '
+import mmap, sys
+for path in sys.argv[1:]:
+    with open(path, "r+b") as f, mmap.mmap(f.fileno(), 0) as m:
+        at = -4096
+        while (at := m.find(b"marker\n" * 100, at + 4096)) >= 0:
+            m[at] ^= 1
+        m.flush()' low.img 1.img 1.data
+cluster_mount a
+cat a/marked{1..7} >/dev/null 2>&1
+cluster_umount a
+try "a few damaged reads of a running disk have the rest verified" wait_for 60 says 1 'marked[1-4][0-9]'
 servers_stop 1
 
 put_back old 1.img sums
 put_back current 1.data
 rm -r state1
 configure 1 1.img
-serve unavailable 2
+server_start 1
+try "the server answers" wait_for 60 servers_led
 cluster_mount a
 mkdir a/diverged{1..200}
 cluster_umount a
 servers_stop 1
 configure 1 1.img 1.data
 refuses 1 '1.data has seen metadata that the journal' "an old journal is refused even after it has grown"
+configure 1 1.img
+server_start 1
+try "the server answers" wait_for 60 servers_led
+cluster_mount a
+python3 -ISc 'for i in range(3000): open(f"a/filler{i}", "w").write("x" * 4000)'
+cluster_umount a
+servers_stop 1
+configure 1 1.img 1.data
+refuses 1 'has seen metadata that the leader lacks' "... and has left those entries behind a checkpoint"
 
 put_back old 1.img
 put_back current state1

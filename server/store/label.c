@@ -139,6 +139,13 @@ static bool is_ours(const struct cfs_store *st, const struct cfs_disk_super *sb)
 	       cfs_le64_to_cpu(sb->seq) + 2 >= st->label.probed_seq;
 }
 
+static void overwritten(struct cfs_store *st)
+{
+	cfs_err("store: target %u has been overwritten while in use; no more writes are accepted",
+		cfs_le32_to_cpu(st->sb.target_id));
+	st->failed = true;
+}
+
 /* Writing blindly would make a disk that has been overwritten look like this store again. */
 static void probed(struct cfs_dev_req *req)
 {
@@ -159,11 +166,8 @@ static void probed(struct cfs_dev_req *req)
 		submit(st, CFS_DEV_READ, seq - 1, probed);
 		return;
 	}
-	if (!w->unreadable) {
-		cfs_err("store: target %u has been overwritten while in use; no more writes are accepted",
-			cfs_le32_to_cpu(st->sb.target_id));
-		st->failed = true;
-	}
+	if (!w->unreadable)
+		overwritten(st);
 	st->written(st->arg, -EIO);
 }
 
@@ -173,6 +177,8 @@ bool cfs_store_write_label(struct cfs_store *st)
 
 	if (w->busy || st->stopping)
 		return false;
+	if (st->zoned && !st->failed && cfs_root_is_overwritten(&st->root, &st->sb))
+		overwritten(st);
 	if (st->failed || st->zoned) {
 		st->written(st->arg, st->failed ? -EIO : cfs_super_write(&st->root, &st->sb));
 		return true;

@@ -271,6 +271,39 @@ static int side_write(struct cfs_root *root, struct cfs_root_side *side, const v
 	return rc;
 }
 
+/* Whether the side no longer ends with a superblock of this store. False if that cannot be told. */
+static bool side_is_foreign(struct cfs_dev *dev, const struct cfs_root_side *side, const struct cfs_zone *zones,
+			    const struct cfs_disk_super *sb, struct cfs_disk_super *buf)
+{
+	const struct cfs_zone *z;
+
+	if (side->newest != side->zone || side->wp == UINT64_MAX || side->wp < ROOT_BYTES)
+		return false;
+	z = &zones[side->zone];
+	if (z->state > CFS_ZONE_FULL)
+		return false;
+	if (z->state < CFS_ZONE_FULL && written_bytes(z) != side->wp)
+		return true;
+	if (dev->ops->read_sync(dev, z->start + side->wp - ROOT_BYTES, buf, ROOT_BYTES))
+		return false;
+	for (unsigned i = 0; i < ROOT_BYTES / BLK; i++)
+		if (!cfs_super_check(&buf[i]) && buf[i].format_id == sb->format_id)
+			return false;
+	return true;
+}
+
+bool cfs_root_is_overwritten(const struct cfs_root *root, const struct cfs_disk_super *sb)
+{
+	struct cfs_zone zones[CFS_DISK_ROOT_ZONES];
+	struct cfs_disk_super *buf = cfs_aligned_raw(ROOT_BYTES);
+	bool foreign = buf && !report(root->dev, zones);
+
+	for (uint32_t s = 0; foreign && s < root->n_sides; s++)
+		foreign = side_is_foreign(root->dev, &root->side[s], zones, sb, buf);
+	free(buf);
+	return foreign;
+}
+
 /* on both sides; one is enough */
 int cfs_root_write(struct cfs_root *root, const struct cfs_disk_super *sb)
 {

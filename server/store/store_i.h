@@ -519,6 +519,7 @@ int cfs_root_load(struct cfs_root *root, struct cfs_dev *dev, struct cfs_disk_su
 bool cfs_root_can_mirror(const struct cfs_dev_info *info);
 void cfs_root_mirror(struct cfs_root *root);
 int cfs_root_tidy(struct cfs_root *root);
+bool cfs_root_is_overwritten(const struct cfs_root *root, const struct cfs_disk_super *sb); /* by another writer */
 int cfs_root_write(struct cfs_root *root, const struct cfs_disk_super *sb);
 int cfs_root_create(struct cfs_root *root, struct cfs_dev *dev);
 

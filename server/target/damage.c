@@ -10,24 +10,45 @@
 
 #include <string.h>
 
+#define SURPRISES_MAX 2u /* more suggest that a whole region has been overwritten */
+
+static void verify_all(struct cfs_local_target *t, const char *why)
+{
+	cfs_warn("target %s %s: verifying all its objects", t->path, why);
+	atomic_store(&t->doubts_all, true);
+	atomic_store(&t->verifying, true);
+}
+
 void cfs_damage_load(struct cfs_local_target *t)
 {
 	struct cfs_oid_filter *doubtful = &t->damage.doubtful;
 
 	*doubtful = cfs_store_label(t->store).corrupt;
-	if (cfs_store_was_altered(t->store)) {
-		cfs_warn("target %s has changed since it was closed: verifying all its objects",
-			 t->path);
-		memset(doubtful, 0xff, sizeof(*doubtful));
-	}
 	atomic_store(&t->verifying, !cfs_bytes_zero(doubtful->bits, sizeof(doubtful->bits)));
+	if (cfs_store_was_altered(t->store))
+		verify_all(t, "has changed since it was closed");
+}
+
+/* What did not fit into the list is looked for as soon as the list has been repaired. */
+void cfs_damage_review(struct cfs_local_target *t)
+{
+	struct cfs_damage *damage = &t->damage;
+
+	if (atomic_load(&t->verifying))
+		return;
+	if (damage->surprises > SURPRISES_MAX || (damage->untracked_passes && !damage->n_corrupt)) {
+		damage->surprises = damage->untracked_passes = 0;
+		verify_all(t, "has several corrupt replicas");
+		cfs_target_publish(t);
+	}
 }
 
 struct cfs_oid_filter cfs_damage_filter(const struct cfs_local_target *t)
 {
 	struct cfs_oid_filter filter = t->damage.filter;
 
-	if (t->damage.untracked_passes)
+	if (t->damage.untracked_passes ||
+	    (atomic_load(&t->verifying) && atomic_load(&t->doubts_all)))
 		memset(&filter, 0xff, sizeof(filter));
 	for (size_t i = 0; atomic_load(&t->verifying) && i < sizeof(filter.bits); i++)
 		filter.bits[i] |= t->damage.doubtful.bits[i];
@@ -55,6 +76,7 @@ void cfs_damage_add(struct cfs_local_target *t, const struct cfs_oid *oid)
 	if (cfs_damage_has(damage, oid))
 		return;
 	cfs_damage_touch(t);
+	damage->surprises += !atomic_load(&t->verifying) && !damage->untracked_passes;
 	cfs_oid_filter_add(&damage->filter, oid);
 	if (damage->n_corrupt < CFS_CORRUPT_MAX)
 		damage->corrupt[damage->n_corrupt++] = *oid;

@@ -40,13 +40,24 @@ static bool is_device_error(int err)
 	       err != -EFBIG && err != -EINVAL && err != -ENOMEM && err != -ESHUTDOWN;
 }
 
-void cfs_target_wrote(struct cfs_local_target *t, int err)
+static bool has_lost_segments(const struct cfs_local_target *t)
 {
+	struct cfs_store_stat stat;
+
+	cfs_store_stat(t->store, &stat);
+	return stat.segments_failed > stat.segments / FAILED_SEGMENTS_PART;
+}
+
+int cfs_target_wrote(struct cfs_local_target *t, int err)
+{
+	if (err == -ENOSPC && has_lost_segments(t)) /* one write can use up all that were free */
+		err = -EIO;
 	if (is_device_error(err)) {
 		t->label.failing_until_ns = now(t) + FAILURE_NS;
 		t->label.urgent |= !t->write_error;
 		set_write_error(t, err);
 	}
+	return err == -ENOSPC && t->write_error ? -EIO : err;
 }
 
 /* Of a target in a regular file; otherwise 0. */
@@ -60,18 +71,15 @@ static uint64_t file_inode(const struct cfs_local_target *t)
 void cfs_target_label_written(void *target, int err)
 {
 	struct cfs_local_target *t = target;
-	struct cfs_store_stat stat;
 
 	/* What is written to a deleted or replaced file is gone at the next start. */
 	if (t->label.inode && file_inode(t) != t->label.inode)
 		cfs_target_wrote(t, -ENOENT);
-	cfs_store_stat(t->store, &stat);
 	t->label.failed = is_device_error(err);
 	t->label.due_ns = now(t) + (err ? RETRY_NS : REWRITE_NS);
 	if (t->label.failed)
 		set_write_error(t, err);
-	else if (!err && now(t) >= t->label.failing_until_ns &&
-		 stat.segments_failed <= stat.segments / FAILED_SEGMENTS_PART)
+	else if (!err && now(t) >= t->label.failing_until_ns && !has_lost_segments(t))
 		set_write_error(t, 0);
 }
 
@@ -122,6 +130,7 @@ static void tick(struct cfs_timer *timer)
 	struct cfs_relabel *r = &t->label;
 
 	cfs_timer_set(t->home->clock, timer, now(t) + TICK_NS);
+	cfs_damage_review(t);
 	r->urgent |= update(t);
 	if ((r->urgent || now(t) >= r->due_ns) && !t->dev->stat.gone &&
 	    cfs_store_write_label(t->store))

@@ -70,9 +70,7 @@ static void store_done(struct cfs_request *r, int err)
 static void change_done(struct cfs_request *r, int err)
 {
 	cfs_list_del(&r->change_link);
-	cfs_target_wrote(r->target, err);
-	if (err == -ENOSPC && r->target->write_error) /* its failures have used up its segments */
-		err = -EIO;
+	err = cfs_target_wrote(r->target, err);
 	if (!cfs_reactor_is_main(r->executor))
 		cfs_target_publish(r->target);
 	store_done(r, err);

@@ -4,7 +4,7 @@
  * what is corrupt (damage.c), and the leader has it repaired. The first pass starts at a random
  * place, so that a server that restarts often still covers everything.
  *
- * Before that, objects that may have been corrupt before this start are read without pauses.
+ * A verification goes first: it reads the objects that damage.c doubts, without pauses.
  */
 #include "server/target/service_i.h"
 
@@ -14,12 +14,13 @@
 
 #define BATCH 256u
 #define IDLE_NS (60 * CFS_NSEC_PER_SEC)
+#define WATCH_NS CFS_NSEC_PER_SEC
 #define PAUSE_MIN_NS CFS_NSEC_PER_MSEC
 
 struct cfs_scrub {
 	struct cfs_job job;
 	struct cfs_local_target *target;
-	struct cfs_task task;
+	struct cfs_task task, watch;
 	struct cfs_request request;
 	bool requesting, verifying;
 	uint64_t cursor, batch_bytes;
@@ -84,7 +85,8 @@ static void keep_doubtful(struct cfs_scrub *s, const struct cfs_request *r)
 		return;
 	}
 	for (uint32_t i = 0; i < r->batch.count; i++)
-		if (cfs_oid_filter_has(&s->target->damage.doubtful, &s->oids[i])) {
+		if (atomic_load(&s->target->doubts_all) ||
+		    cfs_oid_filter_has(&s->target->damage.doubtful, &s->oids[i])) {
 			s->oids[s->count] = s->oids[i];
 			s->lens[s->count++] = s->lens[i];
 		}
@@ -141,6 +143,20 @@ static void step(struct cfs_task *task)
 	cfs_request_submit(s->job.reactor, &s->request);
 }
 
+/* The target's home may be another reactor, so its request for a verification is polled. */
+static void watch(struct cfs_task *task)
+{
+	struct cfs_scrub *s = cfs_container_of(task, struct cfs_scrub, watch);
+	const bool wanted = !s->verifying && atomic_load(&s->target->verifying);
+
+	cfs_task_run(task, wanted ? PAUSE_MIN_NS : WATCH_NS, 0);
+	if (!wanted || s->requesting)
+		return;
+	s->verifying = true;
+	s->cursor = s->at = s->count = 0;
+	cfs_task_run(&s->task, 0, 0);
+}
+
 int cfs_scrub_start(struct cfs_local_target *t)
 {
 	struct cfs_reactor *r = cfs_target_worker(t);
@@ -150,10 +166,12 @@ int cfs_scrub_start(struct cfs_local_target *t)
 		return -ENOMEM;
 	t->scrub = s;
 	s->target = t;
-	s->verifying = atomic_load(&t->verifying);
-	s->cursor = s->verifying ? 0 : cfs_hash_u64(cfs_clock_real_ns(r->clock));
+	s->cursor = cfs_hash_u64(cfs_clock_real_ns(r->clock));
 	cfs_task_init(&s->task, t->service->p.tasks, r->clock, step);
-	cfs_task_run(&s->task, s->verifying ? 0 : idle_ns(s), 0);
+	cfs_task_init(&s->watch, t->service->p.tasks, r->clock, watch);
+	if (period_ns(s))
+		cfs_task_run(&s->task, idle_ns(s), 0);
+	watch(&s->watch);
 	return 0;
 }
 
@@ -165,6 +183,7 @@ void cfs_scrub_close(struct cfs_local_target *t)
 		return;
 	t->scrub = NULL;
 	cfs_task_close(&s->task);
+	cfs_task_close(&s->watch);
 	if (!s->requesting)
 		cfs_job_free(&s->job);
 }

@@ -327,8 +327,7 @@ static void start_targets(struct step *step)
 
 		if (t->home == step->reactor)
 			cfs_relabel_start(t);
-		if (cfs_target_worker(t) == step->reactor &&
-		    (s->p.scrub_ms || atomic_load(&t->verifying)) && cfs_scrub_start(t))
+		if (cfs_target_worker(t) == step->reactor && cfs_scrub_start(t))
 			cfs_err("target %s is not scrubbed: out of memory", t->path);
 	}
 }

@@ -41,6 +41,7 @@ struct cfs_damage {
 	uint64_t generation; /* 0: none was found */
 	unsigned untracked_passes; /* of the scrub, until all that did not fit was found again */
 	unsigned n_corrupt;
+	unsigned surprises; /* corrupt replicas found since the last verification */
 	struct cfs_oid corrupt[CFS_CORRUPT_MAX];
 	struct cfs_oid_filter filter; /* of those */
 	struct cfs_oid_filter doubtful; /* from before this start; constant, for the scrub to read */
@@ -74,6 +75,7 @@ struct cfs_local_target {
 	struct cfs_scrub *scrub;
 	_Atomic uint64_t scrub_passes;
 	_Atomic bool verifying; /* the scrub has yet to read all doubtful objects */
+	_Atomic bool doubts_all; /* every object is doubtful, whatever the filter says */
 	pthread_mutex_t status_lock;
 	struct cfs_target_status status;
 };
@@ -127,14 +129,16 @@ void cfs_relabel_start(struct cfs_local_target *t);
 /* Leaves the newest label for the store's close. */
 void cfs_relabel_stop(struct cfs_local_target *t);
 void cfs_target_label_written(void *target, int err);
-/* The result of writing or deleting objects. */
-void cfs_target_wrote(struct cfs_local_target *t, int err);
+/* Takes the result of writing or deleting objects, and returns the one to report. */
+int cfs_target_wrote(struct cfs_local_target *t, int err);
 
 /* damage.c: at home */
 /* Takes over what the label remembers. */
 void cfs_damage_load(struct cfs_local_target *t);
 /* What the label must remember. */
 struct cfs_oid_filter cfs_damage_filter(const struct cfs_local_target *t);
+/* Has all objects verified if the damage may be larger than is known. */
+void cfs_damage_review(struct cfs_local_target *t);
 void cfs_damage_touch(struct cfs_local_target *t);
 void cfs_damage_add(struct cfs_local_target *t, const struct cfs_oid *oid);
 bool cfs_damage_has(const struct cfs_damage *damage, const struct cfs_oid *oid);

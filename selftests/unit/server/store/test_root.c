@@ -8,6 +8,7 @@
  */
 #include "selftests/unit/server/store/world.h"
 #include "server/store/journal_i.h"
+#include "server/store/label.h"
 
 #define MB (1u << 20)
 
@@ -213,6 +214,40 @@ static void test_upgrade(void **state)
 	}
 }
 
+static int written_err;
+
+static void note_written(void *arg, int err)
+{
+	(void)arg;
+	written_err = err;
+}
+
+/* the zones of the log are reset, or another store is made in them */
+static void test_overwritten(void **state)
+{
+	struct cfs_format_params other = { .target_id = 2, .label_time_ns = 1 };
+
+	(void)state;
+	for (uint32_t i = 0; i < 4; i++) {
+		struct cfs_dev *dev;
+		struct world w;
+
+		make(&w, i % 2 ? 5 : 8);
+		dev = cfs_crashdev_dev(w.cd);
+		assert_false(cfs_root_is_overwritten(&w.st->root, &w.st->sb));
+		for (uint64_t zone = 0; i < 2 && zone < CFS_DISK_ROOT_ZONES; zone++)
+			assert_int_equal(dev->ops->zone_sync(dev, CFS_DEV_ZONE_RESET, zone * 2 * MB), 0);
+		if (i >= 2)
+			assert_int_equal(cfs_store_format(dev, &other, w.err, sizeof(w.err)), 0);
+		w.st->written = note_written;
+		written_err = 0;
+		assert_true(cfs_store_write_label(w.st));
+		assert_int_equal(written_err, -EIO);
+		assert_true(cfs_root_is_overwritten(&w.st->root, &w.st->sb));
+		world_end(&w);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -220,6 +255,7 @@ int main(void)
 		cmocka_unit_test(test_writes_fail),
 		cmocka_unit_test(test_newest_offline),
 		cmocka_unit_test(test_upgrade),
+		cmocka_unit_test(test_overwritten),
 	};
 
 	world_kind = ZONED;
