@@ -103,6 +103,12 @@ static void call_target(struct sweep *s)
 		retry_page(s);
 }
 
+/* A sweep waits for that, because targets refuse repairs while the backlog is long. */
+static uint64_t backlog_ns(const struct sweep *s)
+{
+	return cfs_tasks_backlog_ns(recovery_of(s)->p.tasks, recovery_now(recovery_of(s)));
+}
+
 /* Audits the next pending object of the page, or goes on to the next page. */
 static void next_pending(struct sweep *s)
 {
@@ -113,7 +119,7 @@ static void next_pending(struct sweep *s)
 		s->tries = 0;
 		s->cursor = s->next_cursor;
 		if (s->cursor)
-			cfs_task_run(&s->task, 0, PAGE * CFS_TASKS_ENTRY_COST);
+			cfs_task_run(&s->task, backlog_ns(s), PAGE * CFS_TASKS_ENTRY_COST);
 		else
 			next_target(s);
 		return;
