@@ -113,7 +113,7 @@ struct cfs_node_facts { /* followed by n_notes struct cfs_node_note */
 	cfs_le64 inventories[CFS_MEMBER_TARGETS_MAX]; /* of each target as it was opened; 0: none */
 	struct cfs_mark_rec oldest_mark; /* of its disks, until it has been accepted */
 	cfs_le32 s3_mode; /* 0: none; 1: cache; 2: tiered */
-	cfs_le32 pad;
+	cfs_le32 revocations; /* a digest of its revocation lists; 0: no TLS */
 };
 _Static_assert(sizeof(struct cfs_node_facts) == 192, "cfs_node_facts");
 

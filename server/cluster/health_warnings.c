@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT
-/* health_warnings.c - what needs attention but is no fault yet: expiry, and a TLS migration. */
+/* health_warnings.c - what needs attention but is no fault yet: expiry, revocation and TLS migration. */
 #include "server/cluster/health_i.h"
 
 #include <jansson.h>
@@ -70,6 +70,27 @@ static void check_nodes(const struct cfs_node *n, struct expiring *e)
 				migrating, migrating_at));
 }
 
+static void check_revocations(const struct cfs_node *n, json_t *lines)
+{
+	const struct cfs_report *first = NULL;
+
+	for (uint32_t i = 0; i < n->map->n_nodes; i++) {
+		const struct cfs_roster_entry *entry = n->membership->survey.nodes[i];
+
+		if (cfs_roster_node_live(&n->membership->roster, entry) != CFS_LIVE_UP ||
+		    !entry->report.facts.revocations)
+			continue;
+		first = first ? first : &entry->report;
+		if (entry->report.facts.revocations == first->facts.revocations)
+			continue;
+		json_array_append_new(
+			lines, json_sprintf("servers %s and %s revoke different certificates: copy "
+					    "the current ca.crl to all servers, and reload them",
+					    first->head.addr, entry->report.head.addr));
+		return;
+	}
+}
+
 /* Each session has one callback connection, to the leader, and reopens it after a renewal. */
 static void check_clients(const struct cfs_node *n, struct expiring *e)
 {
@@ -90,6 +111,7 @@ json_t *cfs_health_warnings(const struct cfs_health *h)
 	struct expiring e = { .lines = json_array(), .now = time(NULL) };
 
 	check_nodes(h->node, &e);
+	check_revocations(h->node, e.lines);
 	check_clients(h->node, &e);
 	return e.lines;
 }

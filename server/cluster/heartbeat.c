@@ -86,6 +86,8 @@ bool cfs_heartbeat_report(const struct cfs_heartbeat *h, struct cfs_report *ret)
 					      .mark = cfs_mark_encode(&n->lineage.mark),
 					      .oldest_mark = cfs_mark_encode(&n->lineage.oldest) };
 	ret->facts.s3_mode = cfs_cpu_to_le32(cfs_node_s3_mode(n));
+	if (n->p.creds)
+		ret->facts.revocations = cfs_cpu_to_le32(cfs_creds_crl_digest(n->p.creds));
 	ret->notes.count = h->notes.count;
 	memcpy(ret->notes.items, h->notes.items, h->notes.count * sizeof(h->notes.items[0]));
 	for (unsigned i = 0; i < cfs_report_targets(ret); i++) {

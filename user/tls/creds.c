@@ -262,6 +262,7 @@ static int keys_fill(struct tls_keys *keys, const struct cfs_creds *creds,
 	if (rc)
 		return rc;
 	keys->crl_term = cfs_revocation_term(keys->revocation);
+	keys->crl_digest = cfs_revocation_digest(keys->revocation);
 	rc = add_own(keys, dir, pem, why);
 	if (rc)
 		return rc;
@@ -392,6 +393,15 @@ time_t cfs_creds_authority_expires(struct cfs_creds *creds)
 
 	cfs_keys_put(keys);
 	return expires;
+}
+
+uint32_t cfs_creds_crl_digest(struct cfs_creds *creds)
+{
+	struct tls_keys *keys = cfs_keys_get(creds);
+	const uint32_t digest = keys->crl_digest;
+
+	cfs_keys_put(keys);
+	return digest;
 }
 
 struct cfs_crl_term cfs_creds_crl_term(struct cfs_creds *creds)

@@ -99,6 +99,8 @@ struct cfs_crl_term {
 	time_t lapses; /* nextUpdate; the list stays in force afterwards */
 };
 struct cfs_crl_term cfs_creds_crl_term(struct cfs_creds *creds);
+/* Never 0. Equal for credentials whose newest lists revoke the same certificates. */
+uint32_t cfs_creds_crl_digest(struct cfs_creds *creds);
 /* for status documents: name, role, expires (seconds since 1970), read_only, root_squash, directory */
 struct json_t *cfs_identity_json(const struct cfs_identity *who);
 /* the same of our certificate; null where @creds is NULL */

@@ -8,9 +8,12 @@
  */
 #include "tls/tls_i.h"
 
+#include "base/hash.h"
+
 #include <stdlib.h>
 
 #define WARN_MIN_S ((time_t)2 * 86400)
+#define SERIAL_BYTES_MAX 64u /* RFC 5280 allows 20 */
 
 struct tls_revocation {
 	gnutls_x509_crt_t *authorities; /* those from n_trusted on are revoked */
@@ -162,6 +165,36 @@ bool cfs_revocation_regresses(const struct tls_revocation *now, const struct tls
 				return true;
 	}
 	return false;
+}
+
+static uint64_t sum_serials(gnutls_x509_crl_t list)
+{
+	gnutls_x509_crl_iter_t iter = NULL;
+	unsigned char serial[SERIAL_BYTES_MAX];
+	size_t len = sizeof(serial);
+	uint64_t sum = 0;
+
+	for (; !gnutls_x509_crl_iter_crt_serial(list, &iter, serial, &len, NULL);
+	     len = sizeof(serial))
+		sum += cfs_hash64(serial, len, 0);
+	gnutls_x509_crl_iter_deinit(iter);
+	return sum;
+}
+
+uint32_t cfs_revocation_digest(const struct tls_revocation *r)
+{
+	uint64_t sum = 0;
+
+	for (unsigned k = 0; k < r->n_authorities; k++) {
+		gnutls_x509_crl_t newest = NULL;
+
+		for (unsigned i = 0; i < r->n_lists; i++)
+			if (is_signed_by(r->lists[i], r->authorities[k]) &&
+			    (!newest || is_older(newest, r->lists[i])))
+				newest = r->lists[i];
+		sum += newest ? sum_serials(newest) : 0;
+	}
+	return (uint32_t)sum | 1;
 }
 
 /* Of the authority's list that lasts longest. `lapses` is 0 if it has none, or one without end. */

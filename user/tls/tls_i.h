@@ -52,6 +52,7 @@ bool cfs_revocation_names_issuer(const struct tls_revocation *r, gnutls_x509_crt
 /* Whether @next lacks a list of @now that revokes something, and any newer one of its authority. */
 bool cfs_revocation_regresses(const struct tls_revocation *now, const struct tls_revocation *next);
 struct cfs_crl_term cfs_revocation_term(const struct tls_revocation *r);
+uint32_t cfs_revocation_digest(const struct tls_revocation *r);
 
 /* ---- creds.c ---- */
 /* one reading of the directory: never changes, and lives as long as a stream that began with it */
@@ -62,6 +63,7 @@ struct tls_keys {
 	gnutls_x509_trust_list_t trust;
 	struct tls_revocation *revocation;
 	struct cfs_crl_term crl_term;
+	uint32_t crl_digest;
 	gnutls_priority_t priority;
 	struct cfs_identity self;
 	time_t authority_expires;
