@@ -22,6 +22,7 @@
 /* the cluster map, and what this client knows about each of its targets */
 struct cfs_cmap {
 	struct cfs_map *placement;
+	uint64_t starts; /* see cfs_client_starts() */
 	struct route {
 		uint32_t node;
 		uint64_t avoid_until_ns; /* atomic */
@@ -66,6 +67,16 @@ uint64_t cfs_client_map_epoch(struct cfs_client *c)
 	return epoch;
 }
 
+uint64_t cfs_client_starts(struct cfs_client *c)
+{
+	uint64_t starts;
+
+	pthread_rwlock_rdlock(&c->map_lock);
+	starts = c->map ? c->map->starts : 0;
+	pthread_rwlock_unlock(&c->map_lock);
+	return starts;
+}
+
 static int map_decode(struct cfs_client *c, const void *body, uint32_t len,
 		      struct cfs_cmap **ret_map)
 {
@@ -92,6 +103,7 @@ static int map_decode(struct cfs_client *c, const void *body, uint32_t len,
 			return node;
 		}
 		m->routes[i].node = (uint32_t)node;
+		m->starts = cfs_hash_u64(m->starts ^ placement->targets[i].incarnation);
 	}
 	*ret_map = m;
 	return 0;

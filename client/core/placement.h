@@ -28,5 +28,7 @@ bool cfs_client_new_oid_in(struct cfs_client *c, enum cfs_pool_id pool, struct c
 void cfs_client_need_pool(struct cfs_client *c, enum cfs_pool_id pool);
 /* Fetches the map; see cfs_map_pool_possible(). */
 bool cfs_client_pool_possible(struct cfs_client *c, enum cfs_pool_id pool);
+/* A hash that changes when a server restarts. */
+uint64_t cfs_client_starts(struct cfs_client *c);
 
 #endif

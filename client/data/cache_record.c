@@ -18,7 +18,7 @@
 #include <xxhash.h>
 
 #define XATTR_NAME "user.claudefs"
-#define RECORD_MAGIC 0x32524343u /* "CCR2": format version 2 */
+#define RECORD_MAGIC 0x33524343u /* "CCR3": format version 3 */
 #define SEAL_SECONDS 2
 
 struct stored_range {
@@ -29,13 +29,13 @@ struct stored_record {
 	cfs_le32 magic;
 	cfs_le32 crc32c; /* of all that follows, up to the last range */
 	uint8_t cluster[16];
-	cfs_le64 ino, gen, version, size, stamp_ns;
+	cfs_le64 ino, gen, version, size, ctime_ns, stamp;
 	cfs_le64 checksum;
 	cfs_le64 boot; /* hash of the kernel's boot id; 0: unknown */
 	struct stored_range ranges[CFS_CACHE_RECORD_RANGES]; /* as many as the length allows */
 };
 #define HEAD_BYTES offsetof(struct stored_record, ranges)
-_Static_assert(HEAD_BYTES == 80 && sizeof(struct stored_range) == 16, "stored_record");
+_Static_assert(HEAD_BYTES == 88 && sizeof(struct stored_range) == 16, "stored_record");
 
 static pthread_once_t boot_once = PTHREAD_ONCE_INIT;
 static uint64_t boot;
@@ -61,7 +61,8 @@ static uint64_t this_boot(void)
 bool cfs_cache_key_equal(const struct cfs_cache_key *a, const struct cfs_cache_key *b)
 {
 	return !memcmp(a->cluster, b->cluster, sizeof(a->cluster)) && a->gen == b->gen &&
-	       a->version == b->version && a->size == b->size && a->stamp_ns == b->stamp_ns;
+	       a->version == b->version && a->size == b->size &&
+	       (a->ctime_ns == b->ctime_ns || a->stamp == b->stamp);
 }
 
 uint64_t cfs_cache_checksum(uint64_t checksum, const unsigned char *piece, size_t len)
@@ -86,7 +87,8 @@ int cfs_cache_record_store(int fd, const struct cfs_cache_record *record)
 		.gen = cfs_cpu_to_le64(record->key.gen),
 		.version = cfs_cpu_to_le64(record->key.version),
 		.size = cfs_cpu_to_le64(record->key.size),
-		.stamp_ns = cfs_cpu_to_le64(record->key.stamp_ns),
+		.ctime_ns = cfs_cpu_to_le64(record->key.ctime_ns),
+		.stamp = cfs_cpu_to_le64(record->key.stamp),
 		.checksum = cfs_cpu_to_le64(record->checksum),
 		.boot = cfs_cpu_to_le64(this_boot()),
 	};
@@ -139,7 +141,8 @@ int cfs_cache_record_load(int fd, uint64_t ino, struct cfs_cache_record *ret_rec
 	record.key.gen = cfs_le64_to_cpu(s.gen);
 	record.key.version = cfs_le64_to_cpu(s.version);
 	record.key.size = cfs_le64_to_cpu(s.size);
-	record.key.stamp_ns = cfs_le64_to_cpu(s.stamp_ns);
+	record.key.ctime_ns = cfs_le64_to_cpu(s.ctime_ns);
+	record.key.stamp = cfs_le64_to_cpu(s.stamp);
 	record.checksum = cfs_le64_to_cpu(s.checksum);
 	rc = decode_ranges(s.ranges, ((size_t)len - HEAD_BYTES) / sizeof(struct stored_range),
 			   cfs_min(record.key.size, (uint64_t)st.st_size), &record.ranges);

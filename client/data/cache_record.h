@@ -21,7 +21,9 @@ struct cfs_cache_key {
 	uint64_t gen;
 	uint64_t version; /* cfs_data_version() of the change counter */
 	uint64_t size;
-	uint64_t stamp_ns; /* a time, because the counters repeat after a restore from a backup */
+	/* The counters repeat after a restore from a backup, so one of these must be equal too. */
+	uint64_t ctime_ns;
+	uint64_t stamp; /* of the mtime and the servers' starts; it outlasts a rename or chmod */
 };
 
 struct cfs_cache_record {

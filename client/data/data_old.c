@@ -14,6 +14,7 @@
  *
  * Old bytes count as cached, and are evicted like others.
  */
+#include "client/core/placement.h"
 #include "client/data/data_i.h"
 
 #include <stdlib.h>
@@ -41,15 +42,18 @@ void cfs_data_old_discard(struct cfs_data *d, uint64_t off, uint64_t end)
 	}
 }
 
-/*
- * A clock's reading to the nanosecond does not repeat. The mtime outlasts a rename or chmod, but a round one was set by a program,
- * which may set it again on other content. No program can choose the ctime.
- */
-static uint64_t stamp_ns(const struct cfs_data *d)
+static uint64_t nanoseconds(const struct cfs_time *t)
 {
-	const struct cfs_time *t = cfs_le32_to_cpu(d->mtime.nsec) % 1000 ? &d->mtime : &d->ctime;
-
 	return cfs_le64_to_cpu(t->sec) * CFS_NSEC_PER_SEC + cfs_le32_to_cpu(t->nsec);
+}
+
+/*
+ * A program can set an mtime again on other content, but every restore restarts the servers. Those of earlier releases do not show
+ * their starts, so a round mtime, which a program has chosen, does not count.
+ */
+static uint64_t stamp(const struct cfs_data *d)
+{
+	return nanoseconds(cfs_le32_to_cpu(d->mtime.nsec) % 1000 ? &d->mtime : &d->ctime) ^ cfs_client_starts(d->g->c);
 }
 
 bool cfs_data_key(const struct cfs_data *d, struct cfs_cache_key *ret_key)
@@ -57,7 +61,7 @@ bool cfs_data_key(const struct cfs_data *d, struct cfs_cache_key *ret_key)
 	if (!d->g->p.cluster || !(cfs_client_features(d->g->c) & CFS_FEAT_WRITEBACK))
 		return false;
 	*ret_key = (struct cfs_cache_key){ .gen = d->gen, .version = cfs_data_version(d->change), .size = d->size,
-					   .stamp_ns = stamp_ns(d) };
+					   .ctime_ns = nanoseconds(&d->ctime), .stamp = stamp(d) };
 	memcpy(ret_key->cluster, d->g->p.cluster, sizeof(ret_key->cluster));
 	return true;
 }

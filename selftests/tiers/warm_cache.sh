@@ -86,7 +86,7 @@ restart() { # COMMAND...: runs while all is stopped
 	cluster_restart && cluster_mount b && cluster_mount a
 }
 restore() { rm -r store.img state && mv backup/* .; }
-for time in now 2020-01-01; do
+for time in now 2020-01-01 @1577836800.123456789; do
 	mkdir -p backup
 	save 1
 	restart cp -a --sparse=always store.img state backup
