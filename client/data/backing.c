@@ -132,6 +132,7 @@ static void start_writing(struct cfs_data *d)
 	struct cfs_backings *all = &d->g->backings;
 
 	d->backing->tracked = d->backing->speculative = d->backing->quiet = true;
+	cfs_backing_flag(d);
 	cfs_backing_modified(d);
 	d->backing->unscanned = false;
 	pthread_mutex_lock(&all->lock);
@@ -206,6 +207,7 @@ void cfs_backing_detach(struct cfs_data *d)
 	free(b);
 	d->backing = NULL;
 	d->cf.exposed = false;
+	cfs_backing_unflag(d);
 	cfs_cachefile_let_go(&g->store, &d->cf);
 	if (!d->valid.n && !d->old && !d->stranded && !d->n_io && !d->flushing)
 		cfs_cachefile_drop(&g->store, &d->cf);

@@ -22,6 +22,7 @@
  *   backing_merge.c    merges the cluster's changes with local ones
  *   backing_blocks.c   block updates that keep `sums` exact
  *   backing_poll.c     the background thread
+ *   backing_salvage.c  keeps its content when the client crashes
  *   backing_space.c    the thread that evicts ahead of writers
  *
  * Unless noted, functions need d->lock and an attached backing file.
@@ -52,6 +53,7 @@ struct cfs_backing {
 	bool tracked;
 	bool mappable; /* a writable mapping may exist */
 	bool unscanned; /* may have been modified since the last scan began */
+	bool unsettled; /* that scan may have missed an asynchronous write: see cfs_backing_settle() */
 	bool written; /* `mtime` has not reached the inode yet */
 	bool timed; /* the inode's mtime accounts for the changes that the next scan finds */
 	struct cfs_time mtime; /* of the last write(2) */
@@ -60,6 +62,7 @@ struct cfs_backing {
 	struct cfs_blocksums sums;
 	struct cfs_time marked; /* when its mtime was last set to the mark */
 	bool mode_unchecked; /* written since the set-id bits were last checked */
+	bool named; /* cfs_backing_name() has run */
 	bool write_locked; /* a write lock has been requested */
 
 	bool scan_owed; /* a close or unlock relies on a scan before the exclusive lease is lowered */
@@ -141,6 +144,11 @@ bool cfs_backing_current(const struct cfs_data *d);
 void cfs_backing_observe(struct cfs_data *d);
 /* The client has modified the file itself since the last observation. */
 void cfs_backing_modified(struct cfs_data *d);
+/*
+ * Before a scan: waits for asynchronous O_DIRECT writes. One that starts meanwhile goes unnoticed,
+ * unless the kernel holds writers off, as it does during FSYNC. The file is otherwise `unsettled`.
+ */
+void cfs_backing_settle(struct cfs_data *d);
 /* An ordinary write has taken its time: later writes to backing files get no earlier one. */
 void cfs_backings_advance_clock(const struct cfs_backings *all);
 
@@ -169,6 +177,16 @@ bool cfs_backing_zeros(struct cfs_data *d, uint64_t off, uint64_t end);
 int cfs_backing_cut_sums(struct cfs_data *d, uint64_t size);
 /* Write-back has read @buf, at most CFS_OBJECT_MAX bytes. May update it; keeps the lock. */
 int cfs_backing_uploading(struct cfs_data *d, unsigned char *buf, uint64_t off, uint64_t end);
+
+/* ---- backing_salvage.c ---- */
+/* The kernel can write the cache file from now on. */
+void cfs_backing_flag(struct cfs_data *d);
+/* Adds the file's path to the flag, once. Drops the lock. */
+void cfs_backing_name(struct cfs_data *d);
+/* Removes the flag once all is stored. Needs no backing file. */
+void cfs_backing_unflag(struct cfs_data *d);
+/* At mount, without a lock: moves a flagged cache file to the recovery directory. */
+bool cfs_backing_salvage(const struct cfs_data_ctx *g, int dir, uint64_t ino, int fd);
 
 /* ---- backing_space.c; no lock needed ---- */
 /* False if a new writer could fill the disk before other files are evicted. */

@@ -211,11 +211,14 @@ static int collect(struct cfs_data *d)
 {
 	struct cfs_backing *b = d->backing;
 	struct collection c = { .d = d, .stamped = b->timed };
-	const uint64_t target = b->actual;
 	const bool suspect = b->written_outdated && b->speculative && !b->mappable;
 	unsigned char *buf = malloc(SCAN_BYTES);
 	int rc = buf ? 0 : -ENOMEM;
+	uint64_t target;
 
+	cfs_backing_name(d);
+	cfs_backing_settle(d);
+	target = b->actual;
 	b->unscanned = b->timed = false;
 	b->grown = (struct cfs_range){ d->cf.length, d->cf.length };
 	if (!rc && target < d->cf.length)
@@ -254,12 +257,16 @@ int cfs_backing_collect(struct cfs_data *d)
 	return rc;
 }
 
-static bool may_defer_scan(const struct cfs_data *d)
+static bool scans_used_up(const struct cfs_data *d)
 {
 	const struct cfs_backing *b = d->backing;
 
-	return d->lease == CFS_LEASE_EXCL && !b->written_outdated &&
-	       b->published_bytes + d->cf.length > PUBLISH_SCANS * b->actual + PUBLISH_EXTRA_BYTES;
+	return b->published_bytes + d->cf.length > PUBLISH_SCANS * b->actual + PUBLISH_EXTRA_BYTES;
+}
+
+static bool may_defer_scan(const struct cfs_data *d)
+{
+	return d->lease == CFS_LEASE_EXCL && !d->backing->written_outdated && scans_used_up(d);
 }
 
 /* No other mount can read the file without a recall, which then does the scan. */
@@ -288,6 +295,7 @@ int cfs_backing_publish(struct cfs_data *d)
 
 	if (rc)
 		return rc == -ENOENT ? 0 : rc;
+	d->backing->unscanned |= d->backing->unsettled && (!scans_used_up(d) || may_defer_scan(d));
 	if (d->gone || !cfs_backing_uncollected(d)) {
 		rc = 0;
 	} else if (may_defer_scan(d)) {
@@ -344,6 +352,7 @@ int cfs_backing_track(struct cfs_data *d)
 		return rc;
 	}
 	b->tracked = true;
+	cfs_backing_flag(d);
 	cfs_backing_modified(d);
 	b->unscanned = false;
 	return 0;

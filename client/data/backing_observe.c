@@ -88,6 +88,19 @@ void cfs_backing_observe(struct cfs_data *d)
 		b->common_bytes = d->size;
 }
 
+/* fcntl(2) can add O_DIRECT. Such a write sets the mtime when it starts; fallocate(2) awaits it. */
+void cfs_backing_settle(struct cfs_data *d)
+{
+	struct cfs_backing *b = d->backing;
+
+	if (!b->speculative || !b->open || !b->actual)
+		return;
+	if (fallocate(d->cf.fd, FALLOC_FL_KEEP_SIZE, 0, 1))
+		cfs_debug("cannot wait for the writes to a backing file: error %d", errno);
+	cfs_backing_modified(d);
+	b->unsettled = true;
+}
+
 void cfs_backing_modified(struct cfs_data *d)
 {
 	if (d->backing->tracked) {

@@ -50,10 +50,13 @@ static int synchronise(struct cfs_data *d)
 /* True if the file has a writer. */
 static bool poll_one(struct cfs_data *d)
 {
-	struct cfs_backing *b = d->backing;
 	const uint64_t size = d->size;
+	struct cfs_backing *b;
 	bool growing;
 
+	if (cfs_data_tracked(d))
+		cfs_backing_name(d);
+	b = d->backing;
 	if (!b || (!b->open && !d->n_open && cfs_backing_try_detach(d)))
 		return false;
 	cfs_backing_take(d);

@@ -93,6 +93,10 @@ void cfs_backing_hand_over(struct cfs_data *d)
 		return;
 	if (needs_bases)
 		cfs_backing_keep_bases(d);
+	if (owed) {
+		cfs_backing_observe(d);
+		cfs_backing_settle(d);
+	}
 	buf = malloc(CFS_BACKING_SCAN_BYTES);
 	rc = buf ? scan(d, buf, owed ? CFS_CACHE_FAR : CFS_BACKING_BASES_MAX) : -ENOMEM;
 	free(buf);

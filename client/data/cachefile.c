@@ -56,8 +56,7 @@ static bool stays(int dirfd, const char *name, cfs_cachestore_keep_fn *keep, voi
 	fd = keep && !strcmp(name, usual) ? openat(dirfd, name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK) : -1;
 	if (fd < 0)
 		return false;
-	/* a program that has outlived the earlier client may still use it as its backing file */
-	kept = cfs_cachefile_sole_user(fd) != -EAGAIN && keep(arg, ino, fd);
+	kept = keep(arg, dirfd, ino, fd);
 	close(fd);
 	return kept;
 }
@@ -531,7 +530,7 @@ void cfs_cachefile_drop(struct cfs_cachestore *s, struct cfs_cachefile *cf)
 	file_name(cf->ino, name);
 	if (!stay)
 		unlinkat(s->dirfd, name, 0);
-	cf->on_disk = cf->bypass = false;
+	cf->on_disk = cf->bypass = cf->flagged = false;
 }
 
 int cfs_cachefile_keep(struct cfs_cachestore *s, struct cfs_cachefile *cf)

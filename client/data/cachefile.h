@@ -47,6 +47,7 @@ struct cfs_cachefile {
 	bool kept;			/* and stays this one: cfs_cachefile_keep() */
 	bool exposed;			/* kept, and applications use it directly: drop and punch leave it alone */
 	bool abandoned;			/* applications may still use it after the mount has ended */
+	bool flagged;			/* the next mount would salvage it: backing_salvage.c */
 	bool bypass;			/* the file is a memfd: cfs_cachefile_bypass() */
 	bool recorded;			/* unchanged since its record was stored (cache_record.h) */
 	uint64_t changes;		/* counts modifications */
@@ -65,7 +66,7 @@ struct cfs_cachefile {
  */
 int cfs_cachestore_open(struct cfs_cachestore *s, const char *dir, int fd, uint64_t mem_limit, unsigned max_open);
 /* the same, but a file stays if keep() returns true; it gets the file's descriptor for the time of the call */
-typedef bool cfs_cachestore_keep_fn(void *arg, uint64_t ino, int fd);
+typedef bool cfs_cachestore_keep_fn(void *arg, int dirfd, uint64_t ino, int fd);
 int cfs_cachestore_open_keeping(struct cfs_cachestore *s, const char *dir, int fd, uint64_t mem_limit, unsigned max_open,
 				cfs_cachestore_keep_fn *keep, void *arg);
 void cfs_cachestore_close(struct cfs_cachestore *s);	/* no cache file is left */

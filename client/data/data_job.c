@@ -397,6 +397,7 @@ void cfs_data_job_end(struct cfs_data_job *j)
 	d->flushing = false;
 	if (cfs_data_is_dirty(d))
 		cfs_data_mark_dirty(d);
+	cfs_backing_unflag(d);
 	cfs_data_io_end(d);
 	pthread_mutex_unlock(&d->lock);
 	__atomic_store_n(&g->last_error, j->rc, __ATOMIC_RELAXED);

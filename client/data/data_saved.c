@@ -64,14 +64,18 @@ static int checksum_ranges(struct cfs_data *d, const struct cfs_rangeset *ranges
 }
 
 /* ---- loading ---- */
-bool cfs_data_restore(void *arg, uint64_t ino, int fd)
+bool cfs_data_restore(void *arg, int dirfd, uint64_t ino, int fd)
 {
 	struct cfs_data_ctx *g = arg;
 	struct cfs_cache_record record;
 	struct cfs_data *d = NULL;
 	bool sealed, kept = false;
 
-	if (!g->p.keep_cache || cfs_cache_record_load(fd, ino, &record, &sealed))
+	if (cfs_backing_salvage(g, dirfd, ino, fd))
+		return true;
+	/* A program that has outlived the earlier client may still use it as its backing file. */
+	if (!g->p.keep_cache || cfs_cachefile_sole_user(fd) == -EAGAIN ||
+	    cfs_cache_record_load(fd, ino, &record, &sealed))
 		return false;
 	if (g->n_inodes < g->p.inodes && record.ranges.v[record.ranges.n - 1].end <= CFS_CACHE_FAR)
 		d = cfs_data_get_ino(g, ino);

@@ -11,7 +11,7 @@
 #include "client/data/data_i.h"
 
 /* For cfs_cachestore_open_keeping(); @arg is the struct cfs_data_ctx. */
-bool cfs_data_restore(void *arg, uint64_t ino, int fd);
+bool cfs_data_restore(void *arg, int dirfd, uint64_t ino, int fd);
 /* Verifies restored data that was not sealed, and drops it if it differs. Drops d->lock. */
 void cfs_data_verify_restored(struct cfs_data *d);
 /* Records the cache file if it is clean and has changed since its last record. Drops d->lock. */

@@ -23,11 +23,18 @@ int cfs_data_flush(struct cfs_data *d)
 
 int cfs_data_fsync_seen(struct cfs_data *d, uint32_t *seen)
 {
-	int rc = cfs_data_flush(d);
+	int rc;
 
+	pthread_mutex_lock(&d->lock);
+	if (d->backing)
+		d->backing->unscanned |= d->backing->unsettled;
+	pthread_mutex_unlock(&d->lock);
+	rc = cfs_data_flush(d);
 	if (rc == -EINTR) /* nobody hears of a loss now */
 		return rc;
 	pthread_mutex_lock(&d->lock);
+	if (!rc && d->backing)
+		d->backing->unsettled = false;
 	if (!rc && cfs_data_tracked(d) && !d->gone) /* later writes must meet current content */
 		cfs_backing_revalidate(d);
 	if (d->err && *seen != d->err_seq) {

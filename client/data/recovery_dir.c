@@ -16,6 +16,7 @@
 #define NAME_TRIES 1000u /* losses of one inode within a second */
 
 enum entry_file { FILE_PATH, FILE_RANGES, FILE_DATA, FILE_COUNT };
+static const char *const names[FILE_COUNT] = { "path", "ranges", "data" };
 
 static int make_entry(int cachedir, uint64_t ino, char name[CFS_RECOVERY_NAME_MAX])
 {
@@ -64,28 +65,24 @@ static int move_range(struct cfs_cachestore *s, struct cfs_cachefile *cf, struct
 	return rc;
 }
 
-int cfs_recovery_save(struct cfs_cachestore *s, struct cfs_cachefile *cf,
-		      const struct cfs_rangeset *ranges, const char *path,
-		      char ret_name[CFS_RECOVERY_NAME_MAX])
+/* Creates the files before @end, and writes the path. */
+static int open_files(int dir, enum entry_file end, const char *path, int fds[FILE_COUNT])
 {
-	static const char *const names[FILE_COUNT] = { "path", "ranges", "data" };
-	int dir = make_entry(s->dirfd, cf->ino, ret_name), fds[FILE_COUNT], rc = 0;
-	unsigned char *buf;
+	int rc = 0;
 
-	if (dir < 0)
-		return dir;
-	buf = malloc(CHUNK_BYTES);
-	if (!buf)
-		rc = -ENOMEM;
 	for (enum entry_file f = 0; f < FILE_COUNT; f++) {
-		fds[f] = openat(dir, names[f], O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-		if (fds[f] < 0)
+		fds[f] = f >= end ? -1 :
+				    openat(dir, names[f], O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC,
+					   0600);
+		if (f < end && fds[f] < 0)
 			rc = -errno;
 	}
-	if (!rc && dprintf(fds[FILE_PATH], "%s\n", path) < 0)
-		rc = -errno;
-	for (uint32_t i = 0; i < ranges->n && !rc; i++)
-		rc = move_range(s, cf, ranges->v[i], fds, buf);
+	return rc || dprintf(fds[FILE_PATH], "%s\n", path) >= 0 ? rc : -errno;
+}
+
+/* Syncs and closes all. Returns @rc, or else the first error. */
+static int close_entry(int dir, const int fds[FILE_COUNT], int rc)
+{
 	for (enum entry_file f = 0; f < FILE_COUNT; f++) {
 		if (fds[f] < 0)
 			continue;
@@ -96,6 +93,54 @@ int cfs_recovery_save(struct cfs_cachestore *s, struct cfs_cachefile *cf,
 	if (fsync(dir) && !rc)
 		rc = -errno;
 	close(dir);
-	free(buf);
 	return rc;
+}
+
+int cfs_recovery_save(struct cfs_cachestore *s, struct cfs_cachefile *cf,
+		      const struct cfs_rangeset *ranges, const char *path,
+		      char ret_name[CFS_RECOVERY_NAME_MAX])
+{
+	const int dir = make_entry(s->dirfd, cf->ino, ret_name);
+	int fds[FILE_COUNT], rc;
+	unsigned char *buf;
+
+	if (dir < 0)
+		return dir;
+	rc = open_files(dir, FILE_COUNT, path, fds);
+	buf = malloc(CHUNK_BYTES);
+	if (!buf)
+		rc = -ENOMEM;
+	for (uint32_t i = 0; i < ranges->n && !rc; i++)
+		rc = move_range(s, cf, ranges->v[i], fds, buf);
+	free(buf);
+	return close_entry(dir, fds, rc);
+}
+
+static int list_data(int fd, int ranges)
+{
+	for (off_t off = 0, end; (off = lseek(fd, off, SEEK_DATA)) >= 0; off = end) {
+		end = lseek(fd, off, SEEK_HOLE);
+		if (end < 0 ||
+		    dprintf(ranges, "%jd %jd\n", (intmax_t)off, (intmax_t)(end - off)) < 0)
+			return -errno;
+	}
+	return errno == ENXIO ? 0 : -errno;
+}
+
+int cfs_recovery_adopt(int cachedir, uint64_t ino, int fd, const char *path,
+		       char ret_name[CFS_RECOVERY_NAME_MAX])
+{
+	const int dir = make_entry(cachedir, ino, ret_name);
+	char name[sizeof("0123456789abcdef")];
+	int fds[FILE_COUNT], rc;
+
+	if (dir < 0)
+		return dir;
+	snprintf(name, sizeof(name), "%016" PRIx64, ino);
+	rc = open_files(dir, FILE_DATA, path, fds);
+	if (!rc)
+		rc = list_data(fd, fds[FILE_RANGES]);
+	if (renameat(cachedir, name, dir, names[FILE_DATA]) && !rc)
+		rc = -errno;
+	return close_entry(dir, fds, rc);
 }

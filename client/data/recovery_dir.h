@@ -23,4 +23,8 @@ int cfs_recovery_save(struct cfs_cachestore *s, struct cfs_cachefile *cf,
 		      const struct cfs_rangeset *ranges, const char *path,
 		      char ret_name[CFS_RECOVERY_NAME_MAX]);
 
+/* The same for all of the cache file @fd, which an earlier mount left in @cachedir. It is renamed. */
+int cfs_recovery_adopt(int cachedir, uint64_t ino, int fd, const char *path,
+		       char ret_name[CFS_RECOVERY_NAME_MAX]);
+
 #endif

@@ -23,13 +23,14 @@ def _syscall(*args):
         raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
 
 
-def _aio(opcode, fd, buffer, off):
+def _aio(opcode, fd, buffer, off, meanwhile=lambda: None):
     if not _context.value:
         _syscall(_IO_SETUP, 1, ctypes.byref(_context))
     iocb = ctypes.create_string_buffer(struct.pack(
         "QIIHhIQQqQII", 0, 0, 0, opcode, 0, fd, ctypes.addressof(buffer), len(buffer), off, 0, 0, 0))
     event = ctypes.create_string_buffer(32)
     _syscall(_IO_SUBMIT, _context, 1, ctypes.byref(ctypes.c_void_p(ctypes.addressof(iocb))))
+    meanwhile()
     _syscall(_IO_GETEVENTS, _context, 1, 1, event, 0)
     result = struct.unpack("QQqq", event)[2]
     if result < 0:
@@ -43,6 +44,12 @@ def write_pwrite(fd, off, data):
 
 def write_vector(fd, off, data):
     assert os.pwritev(fd, [data[:7], data[7:]], off) == len(data)
+
+
+def write_aio_aligned(fd, off, data, meanwhile):
+    buffer = (ctypes.c_char * len(data)).from_buffer(mmap.mmap(-1, len(data)))
+    buffer[:] = data
+    assert _aio(1, fd, buffer, off, meanwhile) == len(data)
 
 
 def write_aio(fd, off, data):

@@ -5,7 +5,7 @@ import mmap
 import os
 import subprocess
 
-from file_calls import read_sendfile
+from file_calls import read_sendfile, write_aio_aligned
 from passthrough import (KIB, MIB, check, counter, create, done, error_of, patch, read,
                          released, write)
 
@@ -76,6 +76,19 @@ def late_append_flag():
               "an append that would replace another mount's fails, and is saved")
     else:
         check(content, b"first\ntheirs\nmine\n", "an append after a background refresh succeeds")
+
+
+def late_direct_flag():
+    fd, stale = create("a/direct"), 0
+    os.write(fd, b"." * MIB)
+    fcntl.fcntl(fd, fcntl.F_SETFL, os.O_DIRECT)
+    for fill in (b"1", b"2", b"3"):
+        os.fsync(fd)
+        write_aio_aligned(fd, 0, fill * MIB, lambda: os.close(os.dup(fd)))
+        os.fsync(fd)
+        stale += read("s/direct") != fill * MIB
+    os.close(fd)
+    check(stale, 0, "an asynchronous O_DIRECT write that overlaps a scan is stored")
 
 
 def same_bytes():
@@ -166,6 +179,6 @@ def clean_data_makes_way():
 
 
 for case in (interleaved_records, page_cache, locks, times, many_closes, clean_data_makes_way,
-             becomes_setuid, late_append_flag, same_bytes, becomes_immutable):
+             becomes_setuid, late_append_flag, late_direct_flag, same_bytes, becomes_immutable):
     case()
 done()
