@@ -10,6 +10,8 @@
 . "$T_TOP/selftests/lib/cluster.sh"
 # shellcheck source=selftests/upgrade/lib.sh
 . "$T_TOP/selftests/upgrade/lib.sh"
+# shellcheck source=selftests/lib/mistakes.sh
+. "$T_TOP/selftests/lib/mistakes.sh"
 upgrade_begin
 LEASE_MS=4000
 
@@ -20,7 +22,7 @@ for how in stop kill; do
 	released cluster_restart
 	upgrade_write $how
 	if [ $how = stop ]; then cluster_stop; else cluster_kill9 server; fi
-	flock -w 60 store.img cp --sparse=always store.img released.img
+	disk_copy store.img released.img
 
 	cluster_restart
 	upgrade_check $how

@@ -27,7 +27,7 @@ while read -r verdict name rest; do # not awk, which waits for more before it sa
 		;;
 	*) echo "# $verdict $name $rest" ;;
 	esac
-done < <("$T_TOP/selftests/run.sh" "^(${T_SUITES:-$suites}).*@" 2>&1)
+done < <("$T_TOP/selftests/run.sh" "^(${T_SUITES:-$suites}).*@[a-z]" 2>&1)
 echo "1..$n"
 rc=$((bad > 0 || n == 0))
 [ "$(dmesg | grep -cE 'BUG:|WARNING:|Oops|rcu.*stall|general protection')" = 0 ] || {
