@@ -119,12 +119,23 @@ __bpf_kfunc u8 *cfs_fuse_reply(struct cfs_fuse_req *req, const size_t rdwr_buf_s
 
 __bpf_kfunc_end_defs();
 
+#ifndef KF_TRUSTED_ARGS	/* newer kernels always require it */
+#define KF_TRUSTED_ARGS 0
+#endif
+
 BTF_KFUNCS_START(cfs_kfunc_ids)
-BTF_ID_FLAGS(func, cfs_fuse_key, KF_RET_NULL)
-BTF_ID_FLAGS(func, cfs_fuse_reply, KF_RET_NULL)
+BTF_ID_FLAGS(func, cfs_fuse_key, KF_RET_NULL | KF_TRUSTED_ARGS)
+BTF_ID_FLAGS(func, cfs_fuse_reply, KF_RET_NULL | KF_TRUSTED_ARGS)
 BTF_KFUNCS_END(cfs_kfunc_ids)
 
-static const struct btf_kfunc_id_set cfs_kfunc_set = { .owner = THIS_MODULE, .set = &cfs_kfunc_ids };
+static const struct btf *own_btf;	/* of this module, whose only struct_ops is claudefs_fuse_ops */
+
+static int kfunc_filter(const struct bpf_prog *prog, u32 kfunc_id)
+{
+	return !btf_id_set8_contains(&cfs_kfunc_ids, kfunc_id) || prog->aux->attach_btf == own_btf ? 0 : -EACCES;
+}
+
+static const struct btf_kfunc_id_set cfs_kfunc_set = { .owner = THIS_MODULE, .set = &cfs_kfunc_ids, .filter = kfunc_filter };
 
 /* what a program may see of this request, taken out of its arguments; false: it is not for programs */
 static bool describe(struct kern_req *k, void *args)
@@ -132,7 +143,7 @@ static bool describe(struct kern_req *k, void *args)
 	unsigned int name_arg = 0, in_numargs = FIELD(args, fuse_args, in_numargs, u8);
 
 	k->args = args;
-	k->name = NULL;
+	k->name = k->r.unused = NULL;
 	k->filled = false;
 	k->r.opcode = FIELD(args, fuse_args, opcode, u32);
 	k->r.nodeid = FIELD(args, fuse_args, nodeid, u64);
@@ -241,6 +252,12 @@ static int check_layout(struct btf *unused)
 	return 0;
 }
 
+static int init_ops(struct btf *btf)
+{
+	own_btf = btf;
+	return check_layout(btf);
+}
+
 static int check_member(const struct btf_type *t, const struct btf_member *member, const struct bpf_prog *prog)
 {
 	return prog->sleepable ? -EINVAL : 0;	/* see send_req() */
@@ -342,7 +359,7 @@ static const struct bpf_verifier_ops verifier_ops = {
 
 static struct bpf_struct_ops bpf_claudefs_fuse_ops = {
 	.verifier_ops = &verifier_ops,
-	.init = check_layout,
+	.init = init_ops,
 	.check_member = check_member,
 	.init_member = init_member,
 	.validate = validate,

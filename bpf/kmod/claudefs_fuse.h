@@ -18,6 +18,7 @@ struct cfs_fuse_req {
 	__u32 name_len;		/* LOOKUP, GETXATTR: bytes, without a NUL */
 	__u32 arg;		/* GETATTR, STATX: getattr_flags; GETXATTR: size of the buffer */
 	__u32 out_size;		/* bytes of the reply; 0: only an error can be answered */
+	void *unused;		/* NULL. The verifier would accept any memory for a struct of scalars */
 };
 
 /*
