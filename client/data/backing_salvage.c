@@ -30,7 +30,7 @@ void cfs_backing_name(struct cfs_data *d)
 {
 	char path[PATH_MAX];
 
-	if (d->backing->named)
+	if (d->backing->named || !d->backing->actual) /* an empty file may not have its name yet */
 		return;
 	d->backing->named = true;
 	pthread_mutex_unlock(&d->lock);

@@ -32,8 +32,8 @@ from passthrough import create, eventually, released
 released("c")
 fd = create("c/synced")
 backing = f"cache-c/{os.fstat(fd).st_ino:016x}"
-eventually(lambda: os.getxattr(backing, "user.claudefs.written"))
 os.pwritev(fd, [b"acknowledged"], 0, os.RWF_DSYNC)
+eventually(lambda: os.getxattr(backing, "user.claudefs.written"))
 os.kill(int(sys.argv[1]), 9)
 END
 cluster_reap c 137
