@@ -41,6 +41,7 @@ settled "it is healthy after a restart"
 write_files new
 
 servers_stop 4
+for i in 1 2 3; do fails "server $i is not healthy once a node has stopped" says $i '^health +healthy'; done
 put_back old 4.img 4.data
 start 4
 settled "a storage node with old disks is filled again"
@@ -89,6 +90,11 @@ done
 put_back newest {1,2,3}.data
 start 1 2 3
 try "with all journals wiped, nobody founds" wait_for 60 grep -q 'shows that this file system exists' claudefsd1.log
+for i in 1 2 3; do cluster_kill9 server$i; done
+for i in 1 2 3; do disk_released $i.img; done
+put_back newest 1.img
+start 1 2 3
+try "with two journals wiped, health says what to do" wait_for 60 says 1 'has an empty journal.*disks back'
 for i in 1 2 3; do cluster_kill9 server$i; done
 for i in 1 2 3; do disk_released $i.img; done
 put_back newest {1,2,3}.img

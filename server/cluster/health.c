@@ -5,6 +5,7 @@
 
 #include <errno.h>
 #include <jansson.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -116,18 +117,32 @@ static bool is_rejoining(const struct cfs_health *h)
 	return raft.rejoining;
 }
 
+static json_t *no_quorum_report(const struct cfs_health *h)
+{
+	const struct node_members *ms = h->node->members;
+	char text[256] = "no quorum: this server has no contact with a leader";
+	const size_t len = strlen(text);
+
+	for (const struct member *m = ms->m + 1; m < ms->m + ms->count; m++)
+		if (m->role == CFS_RAFT_VOTER && cfs_member_is_here(ms, m) && !m->list)
+			snprintf(
+				text + len, sizeof(text) - len,
+				", and %s has an empty journal, so it cannot vote; start the other "
+				"servers, or put the previous journal disks back",
+				m->addr);
+	if (cfs_lineage_is_behind(h->node))
+		snprintf(text + len, sizeof(text) - len,
+			 ", and its journal lacks committed entries; start a server that has them "
+			 "or, after a restore, restore or format the nodes that were left out");
+	return cfs_health_bare_report("unavailable", text);
+}
+
 json_t *cfs_health_json(struct cfs_health *h)
 {
 	const struct health_copy *copy = &h->copy;
 
 	if (!cfs_health_has_quorum(h))
-		return cfs_health_bare_report(
-			"unavailable",
-			cfs_lineage_is_behind(h->node) ?
-				"no quorum: this server has no contact with a leader, and its "
-				"journal lacks committed entries; start a server that has them or, "
-				"after a restore, restore or format the nodes that were left out" :
-				"no quorum: this server has no contact with a leader");
+		return no_quorum_report(h);
 	if (leads(h))
 		return cfs_health_leader_report(h);
 	if (json_is_object(copy->report) && !is_rejoining(h) && !copy_is_outdated(copy) &&
