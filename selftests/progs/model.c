@@ -467,7 +467,13 @@ static struct result perform(struct side *s, const struct op *op)
 {
 	struct watched before = compare_attrs ? watch_all(s, op) : (struct watched){ 0 };
 	struct result r = { 0 };
+	char parent[2200];
+	struct stat st;
+	bool restore;
 
+	snprintf(parent, sizeof(parent), "%s/%s", s->root, op->path);
+	*strrchr(parent, '/') = '\0';
+	restore = op->kind == RENAME && s->root == oracle_dir && !stat(parent, &st);
 	if (op->uid) {
 		setfsgid(1001);
 		setfsuid(1001);
@@ -479,6 +485,8 @@ static struct result perform(struct side *s, const struct op *op)
 		setfsuid(0);
 		setfsgid(0);
 	}
+	if (restore && r.rc < 0)	/* see note_changes() */
+		utimensat(AT_FDCWD, parent, (struct timespec[]){ { .tv_nsec = UTIME_OMIT }, st.st_mtim }, 0);
 	if (compare_attrs)
 		note_changes(s, op, &before, &r);
 	return r;
