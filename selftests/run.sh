@@ -16,8 +16,8 @@
 #   net: host (stay in the machine's network namespace)
 #   tiers: yes (also runs once for each tier in T_TIERS, as NAME@TIER with T_TIER=TIER, see lib/cluster.sh; by default none,
 #      with T_LONG=1 "plain uring passthrough"; the rest is for vm/tiers)
-# The gate's cluster and coherence cases also run as NAME@5.14, with clients that use no optional kernel feature: those in
-# baseline_in_gate in the gate, the others in the long lane.
+# The gate's cluster and coherence cases also run as NAME@5.14, with clients that use no optional kernel feature. Those in
+# about_servers run only that way in the gate, and with the default client in the long lane.
 #
 # Each case has session, mounts, process ids and network (127.0.0.1 only) to itself, and sees
 #   $T_DIR   fresh directory, also the working directory; kept when the case failed, or with KEEP=1
@@ -201,7 +201,7 @@ report() { # NAME NOTE LIMIT SECONDS: judges $T_DIR/log, prints, and leaves "pas
 
 # ---- all of them ----------------------------------------------------------------------------------------------
 matching=0
-baseline_in_gate='cluster/failover|coherence/(appends|busy_dir|lock_waiters|pages|removed|submounts)'
+about_servers='cluster/(health|mistakes_single|rot|staged|state_full)'
 start() { # NAME SOURCE COMMAND...: run_case, alone or beside others
 	[[ $1 =~ $pattern ]] || return 0
 	local how lanes
@@ -229,11 +229,11 @@ start() { # NAME SOURCE COMMAND...: run_case, alone or beside others
 	[ "$how" ] || wait_all
 }
 start_script() { # SOURCE
-	local name=${1#selftests/} tier lanes
-	start "${name%.sh}" "$1" "$T_TOP/$1" # one that is not executable fails, and says so
+	local name=${1#selftests/} tier lanes=
+	[[ ! ${name%.sh} =~ ^($about_servers)$ ]] || lanes=long
+	only_lanes=$lanes start "${name%.sh}" "$1" "$T_TOP/$1" # one that is not executable fails, and says so
 	if [[ $name =~ ^(cluster|coherence)/ && $(tag "$1" lane) = gate* ]]; then
-		if [[ ${name%.sh} =~ ^($baseline_in_gate)$ ]]; then lanes=gate; else lanes=long; fi
-		CLAUDEFS_TEST_KERNEL=5.14 only_lanes=$lanes start "${name%.sh}@5.14" "$1" "$T_TOP/$1"
+		CLAUDEFS_TEST_KERNEL=5.14 only_lanes=gate start "${name%.sh}@5.14" "$1" "$T_TOP/$1"
 	fi
 	[ "$(tag "$1" tiers)" = yes ] || return 0
 	for tier in ${T_TIERS-${T_LONG:+plain uring passthrough}}; do

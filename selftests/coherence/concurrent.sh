@@ -1,7 +1,7 @@
 #!/bin/bash
 # Two mounts, four processes at once: appends, versions, races for a name, locks, a storm in one directory.
 # See selftests/progs/contend.c.
-# lane: gate
+# lane: gate,long
 # parallel: yes
 # timeout: 400
 # tiers: yes
@@ -13,6 +13,6 @@
 cluster_start
 cluster_mount a
 cluster_mount b
-tap_from "$T_PROGS/contend" --procs 4 --seconds "${T_SECONDS-4}" "$T_DIR/a" "$T_DIR/b"
+tap_from "$T_PROGS/contend" --procs 4 --seconds "${T_SECONDS-$(by_kernel 4 2 1)}" "$T_DIR/a" "$T_DIR/b"
 cluster_end
 done_testing

@@ -1,7 +1,7 @@
 #!/bin/bash
 # Two mounts, one process: the next call on one mount sees what the last on the other did, in every kind of cache.
 # See selftests/progs/coherence.c.
-# lane: gate
+# lane: gate,long
 # parallel: yes
 # timeout: 400
 # tiers: yes
@@ -13,6 +13,6 @@
 cluster_start
 cluster_mount a
 cluster_mount b
-tap_from "$T_PROGS/coherence" --rounds "${T_ROUNDS-$(long 60 1000)}" "$T_DIR/a" "$T_DIR/b"
+tap_from "$T_PROGS/coherence" --rounds "${T_ROUNDS-$(long "$(by_kernel 60 40 20)" 1000)}" "$T_DIR/a" "$T_DIR/b"
 cluster_end
 done_testing

@@ -1,6 +1,6 @@
 #!/bin/bash
 # One file used by two and by four mounts at the same time: selftests/progs/sharedfile.c. And writes did go through.
-# lane: gate
+# lane: gate,long
 # parallel: yes
 # timeout: 500
 # tiers: yes
@@ -17,8 +17,8 @@ gates=()
 [ ! -d /sys/module/claudefs_gate ] || { cluster_tier_has passthrough && gates=(--gates); }
 cluster_start
 for m in a b c d; do cluster_mount "$m"; done
-tap_from "$T_PROGS/sharedfile" "${gates[@]}" --procs 4 --seconds "${T_SECONDS-3}" "$T_DIR/a" "$T_DIR/b"
-tap_from "$T_PROGS/sharedfile" "${gates[@]}" --procs 8 --seconds "${T_SECONDS-3}" "$T_DIR/a" "$T_DIR/b" "$T_DIR/c" "$T_DIR/d"
+tap_from "$T_PROGS/sharedfile" "${gates[@]}" --procs 4 --seconds "${T_SECONDS-$(by_kernel 3 2 1)}" "$T_DIR/a" "$T_DIR/b"
+tap_from "$T_PROGS/sharedfile" "${gates[@]}" --procs 8 --seconds "${T_SECONDS-$(by_kernel 3 2 1)}" "$T_DIR/a" "$T_DIR/b" "$T_DIR/c" "$T_DIR/d"
 if cluster_real; then
 	enough=$((${T_SLOW:-1} > 1 ? 10 : 100))
 	for m in a b c d; do

@@ -16,6 +16,7 @@
 #   seeds N...                    prints these, in the long lane or with T_LONG=1 also one that follows from T_SEED; or T_SEEDS if that is set: for who repeats what failed
 #   long USUAL LONG               prints USUAL, or with T_LONG=1 LONG: how much of something is done
 #   in_gate                       true in the gate, where a case of several lanes runs its short form
+#   by_kernel FULL GATE OLDEST    prints FULL, or in the gate GATE, or there with CLAUDEFS_TEST_KERNEL OLDEST
 #   tap_from COMMAND...           the TAP results of COMMAND become ours; fails unless it exits 0 and meets its plan
 #   stop_pid PID [SECONDS]        TERM, wait, then KILL (returns 1 if it came to that)
 #   diag TEXT...                  a comment in the output
@@ -86,6 +87,7 @@ seeds() {
 	echo "${T_SEEDS-$*}"
 }
 in_gate() { [ "$T_LANE" = gate ] && [ "${T_LONG:-0}" = 0 ]; }
+by_kernel() { if ! in_gate; then echo "$1"; elif [ -z "${CLAUDEFS_TEST_KERNEL-}" ]; then echo "$2"; else echo "$3"; fi; }
 long() { if [ "${T_LONG:-0}" != 0 ]; then echo "$2"; else echo "$1"; fi; }
 cleanup() { tap_cleanups+=("$(printf '%q ' "$@")"); }
 wait_for() {

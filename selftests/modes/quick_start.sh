@@ -40,7 +40,9 @@ as() { # UID COMMAND...
 		setpriv --reuid "$1" --regid "$1" --clear-groups "${@:2}"
 }
 detach() { ! cluster_mounted "$1" || umount -l "$1"; }
-users=(0 65534) # fusermount3 needs an entry in /etc/passwd, which every distribution has for these
+users=(0 65534)
+printf '%s\n' root:x:0:0::/:/bin/sh user:x:65534:65534::/:/bin/false >/run/passwd # for fusermount3
+mount --bind /run/passwd /etc/passwd || exit
 head -c 3M /dev/urandom >/run/data
 for user in "${users[@]}"; do
 	mkdir -p "/run/$user/mnt"

@@ -13,18 +13,20 @@ cluster_real || skip_all "no process stands behind a bind mount"
 [ -u "$(command -v fusermount3)" ] || skip_all "fusermount3 is not set-uid"
 cluster_start
 cluster_mount setup
-chown nobody "$T_DIR/setup"
+chown 65534 "$T_DIR/setup"
 cluster_umount setup
 
 # The user may be unable to reach the checkout, and /dev/fuse may not have its usual mode.
 home=/run/home
 mount -t tmpfs run /run || exit
-install -d -o nobody $home $home/{a,b}
+echo 'user:x:65534:65534::/:/bin/false' >/run/passwd # fusermount3 looks its caller up
+mount --bind /run/passwd /etc/passwd || exit
+install -d -o 65534 $home $home/{a,b}
 install "$T_BIN/claudefs" "$T_PROGS"/{coherence,posix_names,posix_open,posix_data,posix_locks} /run
 mknod -m 666 /run/fuse c 10 229 && mount --bind /run/fuse /dev/fuse
 as_user() {
 	env -C $home PATH=/run:/usr/bin XDG_RUNTIME_DIR=$home TMPDIR=$home \
-		setpriv --reuid nobody --regid nogroup --clear-groups "$@"
+		setpriv --reuid 65534 --regid 65534 --clear-groups "$@"
 }
 for dir in a b; do
 	try "the user mounts $dir" as_user claudefs mount -o cachesize=256M "$CLUSTER_ADDR" $dir || exit
