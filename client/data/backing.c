@@ -228,7 +228,7 @@ bool cfs_backing_try_detach(struct cfs_data *d)
 		return false;
 	if (b->mappable) { /* one more scan finds the last stores */
 		b->mappable = false;
-		b->unscanned = true;
+		b->unscanned = b->scan_owed = true;
 		b->due_ms = 0;
 	}
 	if (!d->gone && cfs_backing_uncollected(d))
@@ -251,14 +251,16 @@ static void await_release(struct cfs_data *d)
 /* All open files of an inode share its backing file. */
 static int join(struct cfs_data *d, int flags)
 {
+	const bool may_map = (flags & O_ACCMODE) == O_RDWR;
 	int rc = cfs_backing_enter(d);
 
 	if (rc)
 		return rc == -ENOENT ? 0 : rc;
+	/* The kernel reports no mapped store, but the recall of the exclusive lease finds them. */
 	if (!(flags & O_TRUNC))
-		rc = cfs_backing_refresh(d, CFS_LEASE_SHARED);
+		rc = cfs_backing_refresh(d, may_map ? CFS_LEASE_EXCL : CFS_LEASE_SHARED);
 	/* Writes to a file that was attached for reading come as requests, but stores do not. */
-	if (!rc && !d->backing->tracked && (flags & O_ACCMODE) == O_RDWR)
+	if (!rc && !d->backing->tracked && may_map)
 		rc = cfs_backing_track(d);
 	cfs_backing_leave(d);
 	return rc;

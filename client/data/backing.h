@@ -49,6 +49,7 @@ struct cfs_backing {
 	bool hashing; /* that thread starts tracking: the content must not change */
 	uint64_t exempt_bytes; /* its share of cfs_data_ctx.exempt_bytes */
 	uint64_t due_ms; /* of the next background refresh or scan; 0: not scheduled */
+	uint64_t claim_ms; /* the earliest time to take the exclusive lease for mapped stores */
 
 	bool tracked;
 	bool mappable; /* a writable mapping may exist */
@@ -149,6 +150,8 @@ void cfs_backing_modified(struct cfs_data *d);
  * unless the kernel holds writers off, as it does during FSYNC. The file is otherwise `unsettled`.
  */
 void cfs_backing_settle(struct cfs_data *d);
+/* Write-protects the mappings of a range, so that the next store changes the mtime again. */
+void cfs_backing_protect(const struct cfs_data *d, uint64_t off, uint64_t end);
 /* An ordinary write has taken its time: later writes to backing files get no earlier one. */
 void cfs_backings_advance_clock(const struct cfs_backings *all);
 

@@ -93,6 +93,7 @@ static int mark_changed(struct collection *c, const struct cfs_rangeset *changed
 
 	if (rc)
 		return rc;
+	cfs_backing_protect(d, changed->v[0].off, changed->v[changed->n - 1].end);
 	for (uint32_t i = 0; i < changed->n && changed->v[i].off < d->size; i++)
 		cfs_backing_mark_range(d, changed->v[i].off, cfs_min(changed->v[i].end, d->size));
 	if (!c->stamped) { /* stores through a mapping: the kernel knows of no new mtime */

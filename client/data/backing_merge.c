@@ -12,6 +12,8 @@
 #include <string.h>
 #include <sys/mman.h>
 
+#define GAP_MAX 8u /* unchanged bytes that one write plausibly contains by chance */
+
 struct versions {
 	uint64_t off; /* of the block */
 	unsigned char base[CFS_SUM_BLOCK], local[CFS_SUM_BLOCK], remote[CFS_SUM_BLOCK];
@@ -59,6 +61,30 @@ static bool extensions_collide(const struct cfs_data *d, const struct versions *
 static bool takes_remote(const struct versions *v, size_t i)
 {
 	return v->remote[i] != v->base[i] && v->local[i] == v->base[i];
+}
+
+/*
+ * Would the merge put bytes of the cluster into a short gap between two bytes that both have changed?
+ * The local write may have covered the gap with the bytes that it held, and would be torn.
+ */
+static bool would_tear(const struct versions *v)
+{
+	size_t since = GAP_MAX + 1; /* bytes since the last such byte */
+	bool taken = false;
+
+	for (size_t i = 0; i < CFS_SUM_BLOCK; i++) {
+		if (v->local[i] == v->base[i] || v->remote[i] == v->base[i] ||
+		    v->local[i] == v->remote[i]) {
+			taken |= takes_remote(v, i);
+			since++;
+		} else if (taken && since <= GAP_MAX) {
+			return true;
+		} else {
+			since = 0;
+			taken = false;
+		}
+	}
+	return false;
 }
 
 static int store_run(struct cfs_data *d, const struct versions *v, size_t from, size_t to)
@@ -134,7 +160,7 @@ static int merge_block(struct cfs_data *d, uint64_t off, const unsigned char *by
 	mergeable = find_base(d, &v);
 	memcpy(v.remote, v.base, from);
 	memcpy(v.remote + known, v.base + known, CFS_SUM_BLOCK - known);
-	if (!mergeable || extensions_collide(d, &v)) {
+	if (!mergeable || extensions_collide(d, &v) || would_tear(&v)) {
 		cfs_rangeset_add(&d->backing->rejected, off, off + CFS_SUM_BLOCK);
 		return 0;
 	}

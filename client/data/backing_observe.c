@@ -2,7 +2,7 @@
 /*
  * backing_observe.c - notices that a backing file was written. Its mtime tells: the client sets it
  * to MARK, and any write(2) replaces that. Setting it takes the inode lock, and so waits for writes
- * in progress. Stores through a mapping do not reliably change it.
+ * in progress. A store through a mapping changes it only if the page was write-protected.
  */
 #include "client/data/backing.h"
 
@@ -99,6 +99,13 @@ void cfs_backing_settle(struct cfs_data *d)
 		cfs_debug("cannot wait for the writes to a backing file: error %d", errno);
 	cfs_backing_modified(d);
 	b->unsettled = true;
+}
+
+void cfs_backing_protect(const struct cfs_data *d, uint64_t off, uint64_t end)
+{
+	if (d->backing->mappable &&
+	    sync_file_range(d->cf.fd, (off_t)off, (off_t)(end - off), SYNC_FILE_RANGE_WRITE))
+		cfs_debug("cannot write-protect a backing file: error %d", errno);
 }
 
 void cfs_backing_modified(struct cfs_data *d)

@@ -47,6 +47,24 @@ static int synchronise(struct cfs_data *d)
 	return rc ? rc : cfs_backing_revalidate(d);
 }
 
+/* With the exclusive lease, no other mount can use the file before a recall has scanned it. */
+static void claim_stores(struct cfs_data *d)
+{
+	const uint64_t start = cfs_data_now_ms();
+	struct cfs_backing *b = d->backing;
+
+	if (!b->mappable || d->lease == CFS_LEASE_EXCL || b->busy || d->gone)
+		return;
+	cfs_backing_observe(d);
+	if (!b->written || start < b->claim_ms || !cfs_client_live(d->g->c) || cfs_backing_enter(d))
+		return;
+	if (cfs_backing_refresh(d, CFS_LEASE_EXCL))
+		b->claim_ms = cfs_data_now_ms() + RETRY_MS;
+	else
+		b->claim_ms = cfs_data_now_ms() + (cfs_data_now_ms() - start) * SCAN_DUTY;
+	cfs_backing_leave(d);
+}
+
 /* True if the file has a writer. */
 static bool poll_one(struct cfs_data *d)
 {
@@ -59,6 +77,7 @@ static bool poll_one(struct cfs_data *d)
 	b = d->backing;
 	if (!b || (!b->open && !d->n_open && cfs_backing_try_detach(d)))
 		return false;
+	claim_stores(d);
 	cfs_backing_take(d);
 	if (b->busy || d->gone)
 		return b->tracked;

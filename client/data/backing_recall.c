@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: MIT
 /*
  * backing_recall.c - what a tracked backing file needs before its exclusive lease is lowered: the
- * scan that a close or an unlock has deferred, and a copy of its blocks as the base of later merges.
+ * scan that a close or an unlock has deferred, or that msync(2) and munmap(2) could not ask for, and
+ * a copy of its blocks as the base of later merges.
  *
  * A thread that has `busy` may be waiting for this very recall, so this code does without it.
  */
@@ -20,7 +21,8 @@ static bool await_writeback(struct cfs_data *d)
 	return d->backing && d->lease == CFS_LEASE_EXCL;
 }
 
-static int scan_piece(struct cfs_data *d, unsigned char *buf, uint64_t off, uint64_t end)
+static int scan_piece(struct cfs_data *d, unsigned char *buf, uint64_t off, uint64_t end,
+		      bool first)
 {
 	struct cfs_backing *b = d->backing;
 	const int rc =
@@ -37,8 +39,10 @@ static int scan_piece(struct cfs_data *d, unsigned char *buf, uint64_t off, uint
 			changed = true;
 		}
 	}
-	if (!rc)
+	if (!rc && first) /* later, a changed block that is outdated would replace its own base */
 		cfs_backing_store_bases(d, buf, end - off, off);
+	if (changed)
+		cfs_backing_protect(d, off, end);
 	if (changed && b->mappable && !b->timed) {
 		b->mtime = cfs_data_time();
 		b->written = true;
@@ -56,7 +60,7 @@ static void report_progress(struct cfs_data *d)
 	pthread_mutex_lock(&d->lock);
 }
 
-static int scan(struct cfs_data *d, unsigned char *buf, uint64_t limit)
+static int scan(struct cfs_data *d, unsigned char *buf, uint64_t limit, bool first)
 {
 	uint64_t pos = 0, unreported = 0;
 	struct cfs_range data = { 0, 0 };
@@ -71,7 +75,7 @@ static int scan(struct cfs_data *d, unsigned char *buf, uint64_t limit)
 		if (off >= d->size)
 			break;
 		pos = cfs_min(off + CFS_BACKING_SCAN_BYTES, data.end);
-		rc = scan_piece(d, buf, off, cfs_min(pos, d->size));
+		rc = scan_piece(d, buf, off, cfs_min(pos, d->size), first);
 		unreported += pos - off;
 		if (unreported >= PROGRESS_BYTES || d->dirty.n >= CFS_DATA_DIRTY_RANGES) {
 			report_progress(d);
@@ -85,7 +89,7 @@ void cfs_backing_hand_over(struct cfs_data *d)
 {
 	struct cfs_backing *b = d->backing;
 	const bool needs_bases = b->tracked && b->bases_fd < 0 && (b->open || b->mappable);
-	const bool owed = b->scan_owed;
+	const bool owed = b->scan_owed || (b->tracked && b->mappable);
 	unsigned char *buf;
 	int rc;
 
@@ -98,7 +102,8 @@ void cfs_backing_hand_over(struct cfs_data *d)
 		cfs_backing_settle(d);
 	}
 	buf = malloc(CFS_BACKING_SCAN_BYTES);
-	rc = buf ? scan(d, buf, owed ? CFS_CACHE_FAR : CFS_BACKING_BASES_MAX) : -ENOMEM;
+	rc = buf ? scan(d, buf, owed ? CFS_CACHE_FAR : CFS_BACKING_BASES_MAX, needs_bases) :
+		   -ENOMEM;
 	free(buf);
 	if (rc && owed)
 		cfs_data_note_loss(d, -EIO, 0);

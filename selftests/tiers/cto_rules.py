@@ -1,4 +1,5 @@
 """The checks of cto_rules.sh. Mounts a and small use cache=cto, and s is strict."""
+import ctypes
 import fcntl
 import glob
 import mmap
@@ -6,8 +7,13 @@ import os
 import subprocess
 
 from file_calls import read_sendfile, write_aio_aligned
-from passthrough import (KIB, MIB, check, counter, create, done, error_of, patch, read,
-                         released, write)
+from passthrough import (KIB, MIB, check, counter, create, done, error_of, eventually, patch,
+                         read, released, write)
+
+# The mmap module would keep a descriptor open.
+_libc = ctypes.CDLL(None)
+_mmap = ctypes.CFUNCTYPE(ctypes.c_void_p, ctypes.c_void_p, ctypes.c_size_t, ctypes.c_int,
+                         ctypes.c_int, ctypes.c_int, ctypes.c_long)(("mmap", _libc))
 
 
 def recovered():
@@ -60,6 +66,31 @@ def locks():
         check(read("s/unlocked"), word, "... and its release publishes a passed-through write")
     os.close(reader)
     os.close(writer)
+
+
+def mapped_stores():
+    write("a/mapped", b"A" * MIB)
+    released("a")
+    reader = os.open("a/mapped", os.O_RDONLY)
+    read("s/mapped")
+    with open("a/mapped", "r+b") as f:
+        view = _mmap(None, 4096, mmap.PROT_READ | mmap.PROT_WRITE, mmap.MAP_SHARED, f.fileno(), 0)
+    ctypes.memmove(view, b"one", 3)
+    check(read("s/mapped")[:3], b"one", "another mount sees a store that follows the close")
+    ctypes.memmove(view, b"two", 3)
+    check(eventually(lambda: read("s/mapped")[:3] == b"two"), True, "... and a later one")
+    _libc.munmap(ctypes.c_void_p(view), 4096)
+    os.close(reader)
+
+
+def torn_write():
+    fd = create("a/torn")
+    os.write(fd, b"AAAA")
+    os.fsync(fd)
+    patch("s/torn", 0, b"NEW")
+    os.pwrite(fd, b"MAP", 0)
+    check((error_of(os.close, fd), read("s/torn")) in ((None, b"MAPA"), ("EIO", b"NEWA")), True,
+          "conflicting writes are not mixed")
 
 
 def late_append_flag():
@@ -179,6 +210,7 @@ def clean_data_makes_way():
 
 
 for case in (interleaved_records, page_cache, locks, times, many_closes, clean_data_makes_way,
-             becomes_setuid, late_append_flag, late_direct_flag, same_bytes, becomes_immutable):
+             becomes_setuid, mapped_stores, torn_write, late_append_flag, late_direct_flag,
+             same_bytes, becomes_immutable):
     case()
 done()
