@@ -29,7 +29,7 @@ static void usage(FILE *f)
 	      "Mounts the file system that SERVER serves at DIR; unmount with umount(8).\n"
 	      "  -f          stay in the foreground\n"
 	      "  -o OPTIONS  ro, remount, allow_other, cachedir=DIR, cachesize=SIZE, dirtysize=SIZE, cache_entries=N,\n"
-	      "              hard, softerr, timeo=SECONDS, cache=strict|none, nowsync, persist, tls=DIR: see mount.claudefs(8)\n"
+	      "              hard, softerr, timeo=SECONDS, cache=strict|cto|none, nowsync, persist, tls=DIR: see mount.claudefs(8)\n"
 	      "  -s          ignore options that are not known\n", f);
 }
 

@@ -164,7 +164,7 @@ static void print_opens(const json_t *root)
 	json_t *count;
 
 	if (mode && !strcmp(mode, "cto"))
-		puts("cache     cto: close-to-open consistency, as NFS");
+		puts("cache     cto: close-to-open consistency, as NFS, for files that are passed through");
 	if (!opens)
 		return;
 	printf("opens     %lld passthrough", tier_counter(root, "opens", "passthrough"));
