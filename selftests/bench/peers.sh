@@ -16,7 +16,7 @@ results() { # SYSTEM REGEX: counts its values that match
 	awk -F'\t' -v name="$1" -v value="$2" \
 		'$2 == name && $4 ~ value {n++} END {print n + 0}' raw.tsv
 }
-leftovers() { ls -A state && pgrep -l '^(claudefs|mfs|ceph|bindfs|databench)'; }
+leftovers() { ls -A state && { pgrep -l '^(claudefs|mfs|ceph|bindfs|databench)' || [ $? = 1 ]; }; }
 
 try "a quick run succeeds" "${peers[@]}"
 for system in ext4 bindfs moosefs cephfs claudefs; do

@@ -77,9 +77,9 @@ expect "0 passed, 1 failed, 0 skipped rc=1" "once more: a fault below" "and no m
 fresh tap '. "$T_TOP/selftests/lib/tap.sh"' 'cleanup echo cleaned' 'is 1 1 a; is 1 2 b; try c true; fails d false' \
 	'fails e sh -c "ulimit -c 0; kill -SEGV \$\$"; skip reason f; done_testing'
 expect "3 passed, 2 failed, 1 skipped rc=1" "wanted: 2" "tap.sh"
-fresh vacuous '. "$T_TOP/selftests/lib/tap.sh"' 'is "$(exit 2)" "" failed' 'is "$(true)" "$(true)" empty' 'like "" "x*" empty' \
+fresh vacuous '. "$T_TOP/selftests/lib/tap.sh"' 'is "$(exit 2)" "" failed' 'is "$(false)" "" failed' 'is "$(true)" "$(true)" empty' 'like "" "x*" empty' \
 	'like "$(echo x; no-such-command 2>&1)" x missing' 'is "$(grep x /dev/null)" "" "no match"' 'is "$(true)" "" silent' done_testing
-expect "2 passed, 4 failed, 0 skipped rc=1" "both values are empty" "an assertion fails on a failed command or on empty values"
+expect "2 passed, 5 failed, 0 skipped rc=1" "both values are empty" "an assertion fails on a failed command or on empty values"
 fresh forgot '. "$T_TOP/selftests/lib/tap.sh"' 'ok a'
 expect "1 passed, 1 failed, 0 skipped rc=1" "without done_testing" "tap.sh notices an early end"
 from() { fresh from '. "$T_TOP/selftests/lib/tap.sh"' "tap_from printf '$1'" 'ok after; done_testing'; }

@@ -7,7 +7,7 @@
 #   is GOT WANTED "what"          compares strings. Two empty ones are equal only if WANTED is a literal or a parameter
 #   like GOT REGEX "what"         matches an extended regular expression; never an empty string
 #                                 Both fail if GOT is "$(COMMAND)", and COMMAND is missing or crashes, or prints nothing and
-#                                 ends with a status above 1, which is grep's for no match.
+#                                 fails. Only grep may end with 1, for no match.
 #   try "what" COMMAND...         passes if COMMAND exits 0; its output is shown only when it does not
 #   fails "what" COMMAND...       passes if COMMAND exits with 1..125, that is, fails without crashing
 #   cleanup COMMAND...            runs COMMAND at exit, last registered first, whatever happens
@@ -48,7 +48,7 @@ tap_vacuous() { # STATUS GOT: sets tap_why if an assertion would pass without ha
 	local call runs='(^|[ ;(])(is|like) "\$\([^(]' compares='(^|[ ;(])is "\$.*" "\$(\(.*\)|\{?[a-zA-Z_]\w*\}?)" '
 	[ -z "$2" ] || (($1 == 126 || $1 == 127 || $1 == 134 || $1 == 139)) || return 1
 	call=$(tap_call_text)
-	if (($1 > 1)) && [[ $call =~ $runs ]]; then
+	if [[ $call =~ $runs ]] && { (($1 > 1)) || [[ $1 = 1 && $call != *grep* ]]; }; then
 		tap_why="its command ended with status $1"
 	elif [ -z "$2" ] && [[ $call =~ $compares && $call != *'" "" '* && $call != *"\" '' "* ]]; then
 		tap_why="both values are empty"

@@ -247,6 +247,23 @@ CHECK(writes, "a write waits for a gate that is open for writing; what was writt
 	IS(gate_take(gate, true).n, 0);
 }
 
+CHECK(namespaced, "a write by the root of a user namespace ends set-id bits, as any other user's")
+{
+	int status;
+	pid_t pid;
+
+	begin();
+	gate_open(gate, CFS_GATE_WRITE, 0);
+	IS(pwrite(gate, "x", 1, 0), 1);
+	IS(gate_take(gate, false).kill, 0);
+	pid = (pid_t)OK(fork());
+	if (!pid)
+		_exit(unshare(CLONE_NEWUSER) || pwrite(gate, "y", 1, 0) != 1);
+	OK(waitpid(pid, &status, 0));
+	IS(status, 0);
+	IS(gate_take(gate, false).kill, 1);
+}
+
 CHECK(many, "more ranges than there is room for: none is lost")
 {
 	bool written[4 * CFS_GATE_RANGES_MAX] = { false };
