@@ -7,7 +7,7 @@
 
 #include <stdbool.h>
 
-#include "server/cluster/config.h"
+#include "server/config/config.h"
 #include "server/process.h"
 
 #ifndef CFS_VERSION

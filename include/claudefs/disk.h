@@ -125,7 +125,7 @@ struct cfs_disk_vote {
 	cfs_le64 format_id;
 	cfs_le64 seq;		/* grows with every vote */
 	cfs_le64 term;
-	cfs_le64 voted_for;	/* or why there is no vote: server/cluster/raft_start.c */
+	cfs_le64 voted_for;	/* or why there is no vote: server/raft/raft_start.c */
 	cfs_le32 pad2;
 	cfs_le32 crc;		/* of the bytes before */
 };

@@ -55,7 +55,7 @@ options=$(long_options server/options.c)
 is "$(missing "$(page claudefsd.8)" $options)" "" "claudefsd(8): every option"
 is "$(missing "$("$T_BIN/claudefsd" --help)" $options)" "" "claudefsd --help: every option"
 is "$(offers _claudefsd claudefsd --)" "$options" "completion of claudefsd: every option and no other"
-mapfile -t keys < <(grep -ohE '(strcmp\((key|name),|^\s+\{) "[a-z0-9_]+"' server/cluster/config{,_link,_s3}.c user/s3/options.c |
+mapfile -t keys < <(grep -ohE '(strcmp\((key|name),|^\s+\{) "[a-z0-9_]+"' server/config/config{,_link,_s3}.c user/s3/options.c |
 	cut -d'"' -f2)
 [[ ${#keys[@]} -gt 8 && " ${keys[*]} " = *" cold_seconds "*" bucket "* ]] && ok "the configuration's keys are found" || not_ok "the configuration's keys are found" "${keys[*]}"
 is "$(missing "$(page claudefsd.conf.5)" "${keys[@]}")" "" "claudefsd.conf(5): every key"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* lane: gate,long */
 /*
- * Fuzz target: decoding Raft messages from peers (server/cluster/raft_wire.h). First two bytes:
+ * Fuzz target: decoding Raft messages from peers (server/raft/raft_wire.h). First two bytes:
  * length of the body.
  */
 #include <stdint.h>
@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "base/crc32c.h"
-#include "server/cluster/raft_wire.h"
+#include "server/raft/raft_wire.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -4,7 +4,7 @@
 
 #include "server/cluster/node_i.h"
 #include "server/cluster/notes.h"
-#include "server/cluster/raft_space.h"
+#include "server/raft/raft_space.h"
 #include "server/meta/image.h"
 
 #include <inttypes.h>

@@ -3,7 +3,7 @@
 #include "server/recovery/recovery_i.h"
 
 #include "base/hash.h"
-#include "server/meta/shard.h"
+#include "server/shard/shard.h"
 #include "server/store/codec.h"
 
 #include <stdlib.h>

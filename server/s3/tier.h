@@ -10,7 +10,7 @@
 #define CFS_SERVER_S3_TIER_H
 
 #include "s3/bucket.h"
-#include "server/meta/shard.h"
+#include "server/shard/shard.h"
 #include "server/meta/tier.h"
 #include "server/s3/policy.h"
 #include "server/target/service.h"

@@ -5,7 +5,7 @@
 
 #include "base/boottime.h"
 #include "obs/latency.h"
-#include "server/cluster/config_value.h"
+#include "server/config/config_value.h"
 
 #include <errno.h>
 #include <fcntl.h>

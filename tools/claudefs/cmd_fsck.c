@@ -20,7 +20,7 @@
 #include "fsck_s3.h"
 #include "progress.h"
 
-#include "server/cluster/config.h"
+#include "server/config/config.h"
 #include "placement/map.h"
 #include "server/meta/meta.h"
 #include "server/meta/proof.h"

@@ -4,7 +4,7 @@
 #define CFS_TOOLS_FSCK_NODE_H
 
 #include "ring/loop.h"
-#include "server/cluster/config.h"
+#include "server/config/config.h"
 #include "server/store/store.h"
 
 enum fsck_run { FSCK_RUN_RECOVER, FSCK_RUN_ACCEPT_ROLLBACK, FSCK_RUN_CHECKPOINT };

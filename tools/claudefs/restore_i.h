@@ -15,7 +15,7 @@
 #include "new_target.h"
 #include "s3_bucket.h"
 #include "s3_verbs.h"
-#include "server/cluster/config.h"
+#include "server/config/config.h"
 #include "server/s3/manifest.h"
 
 #include <inttypes.h>

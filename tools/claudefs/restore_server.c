@@ -6,8 +6,8 @@
 #include "restore_i.h"
 
 #include "fsck_node.h"
-#include "server/cluster/checkpoint.h"
-#include "server/cluster/raft_log.h"
+#include "server/raft/checkpoint.h"
+#include "server/raft/raft_log.h"
 #include "server/meta/image.h"
 
 #include <dirent.h>

@@ -3,7 +3,7 @@
 #ifndef CFS_TOOLS_SERVER_SETUP_H
 #define CFS_TOOLS_SERVER_SETUP_H
 
-#include "server/cluster/config.h"
+#include "server/config/config.h"
 
 #define CMD_ADDRESS_BYTES 64u
 

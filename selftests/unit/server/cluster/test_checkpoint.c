@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* lane: gate */
 /*
- * Proves of checkpoints (server/cluster/checkpoint.h), on the simulator's disk and a real store and
+ * Proves of checkpoints (server/raft/checkpoint.h), on the simulator's disk and a real store and
  * state: a copy of the state comes back key by key; taking goes on while entries are applied; old
  * copies, and halves of failed ones, disappear from the store while everybody else's objects stay;
  * rot and missing objects are found; a manifest of another cluster, shard or format is refused.
@@ -9,7 +9,7 @@
 #include "../meta/state_test.h"
 
 #include "base/crc32c.h"
-#include "server/cluster/checkpoint.h"
+#include "server/raft/checkpoint.h"
 #include "server/meta/image.h"
 #include "sim/sim.h"
 

@@ -16,7 +16,7 @@
 #include <cmocka.h>
 
 #include "dev/nvme.h"
-#include "server/cluster/config.h"
+#include "server/config/config.h"
 
 static char path[64];
 static char err[512];

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* lane: gate */
 /*
- * Proves of the Raft log (server/cluster/raft_log.h), with virtual time, a journal in memory that
+ * Proves of the Raft log (server/raft/raft_log.h), with virtual time, a journal in memory that
  * forgets what it has not completed, and a network that loses messages on request: a group of one
  * bootstraps, leads at once, commits a proposal in the journal's completion, survives restarts with
  * a new term each, groups writes, waits out a full journal, stops at a broken one, and begins again
@@ -20,7 +20,7 @@
 #include <cmocka.h>
 
 #include "base/base.h"
-#include "server/cluster/raft_log_i.h"
+#include "server/raft/raft_log_i.h"
 
 #define MS CFS_NSEC_PER_MSEC
 

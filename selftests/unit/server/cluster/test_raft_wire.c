@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* lane: gate */
 /*
- * Proves of Raft's wire format (server/cluster/raft_wire.h): every type of message comes back as it
+ * Proves of Raft's wire format (server/raft/raft_wire.h): every type of message comes back as it
  * went, version 1 has the bytes it had (golden vector), every cut and every changed byte of a
  * message is refused or harmless, and what libraft would assert (terms out of order, malformed
  * configurations, impossible indexes) is refused.
@@ -16,7 +16,7 @@
 
 #include "base/base.h"
 #include "base/crc32c.h"
-#include "server/cluster/raft_wire.h"
+#include "server/raft/raft_wire.h"
 
 static struct cfs_raft_out out;
 static struct cfs_raft_in in;

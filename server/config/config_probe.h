@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: MIT */
+/* config_probe.h - tries the [s3] section of a configuration against its store. Blocking. */
+#ifndef CFS_SERVER_CONFIG_CONFIG_PROBE_H
+#define CFS_SERVER_CONFIG_CONFIG_PROBE_H
+
+#include "server/config/config.h"
+
+static inline bool cfs_config_uses_s3(const struct cfs_config *c)
+{
+	return c->s3.enabled && !c->storage;
+}
+
+/*
+ * Checks that the credentials allow every request, that the store honours a conditional PUT, and
+ * that the prefix is free or belongs to the cluster of the targets, which may be in use.
+ * Return: 0, or -errno with one line in @why.
+ */
+int cfs_config_probe_s3(const struct cfs_config *c, char *why, size_t len);
+
+#endif

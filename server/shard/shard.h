@@ -1,0 +1,133 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * shard.h - the leader of one metadata shard as a step machine: sessions, slots, leases, breaks,
+ * batching, blocking locks. Messages, timers and log completions in; messages, proposals out.
+ * docs/leases.md is its specification. One thread; no I/O, no clock but the one it is given.
+ */
+#ifndef CFS_SERVER_SHARD_SHARD_H
+#define CFS_SERVER_SHARD_SHARD_H
+
+#include <claudefs/wire_access.h>
+
+#include "base/clock.h"
+#include "net/net.h"
+#include "server/meta/meta.h"
+
+struct cfs_shard;
+
+/* the log below: Raft (server/raft/raft_log.c) or a test's fake */
+struct cfs_log_ops {
+	const char *name;
+	uint32_t version;
+	uint32_t flags;
+	/*
+	 * Propose an entry (copied). It comes back through cfs_shard_apply() once it is committed, or there is a
+	 * cfs_shard_lost_leadership(); neither is called from inside. 0, -EBUSY queue full (asked again later),
+	 * -ENOTCONN not the leader.
+	 */
+	int (*propose)(void *log, const void *entry, size_t len);
+};
+#define CFS_LOG_OPS_VERSION 1u
+
+struct cfs_shard_params {
+	struct cfs_clock *clock;
+	struct cfs_meta *meta;
+	const struct cfs_log_ops *log_ops;
+	void *log;
+	uint32_t shard;
+	uint32_t lease_ms;		/* 10000 */
+	uint32_t grace_dead_ms;		/* dead objects are deleted this long after: 60000 */
+	/* space of the targets, for STATFS and early ENOSPC; may be NULL in tests */
+	void (*space)(void *arg, uint64_t *ret_total, uint64_t *ret_free);
+	/* the most used bytes that the state may have, by cfs_meta_size(); NULL: no limit */
+	uint64_t (*state_limit)(void *arg);
+	/* delete objects on their targets, then call cfs_shard_dead_done(), also when some could not be; may be NULL */
+	void (*delete_objects)(void *arg, const struct cfs_dead *dead, unsigned n);
+	/* what cfs_shard_propose() took is applied, with this result. May be NULL; calls nothing here */
+	void (*proposed)(void *arg, uint16_t opcode, uint32_t status);
+	/* somebody finds no room: will there be dead objects soon? May be NULL; calls nothing here */
+	bool (*making_room)(void *arg);
+	void *arg;
+};
+
+int cfs_shard_create(const struct cfs_shard_params *p, struct cfs_shard **ret_shard);
+void cfs_shard_destroy(struct cfs_shard *s);
+
+/*
+ * raft says so. Epoch: the term; becomes leader_epoch. It proposes an entry of its own and serves nobody before
+ * that one is applied, so entries of earlier terms may still be on their way to cfs_shard_apply().
+ */
+void cfs_shard_become_leader(struct cfs_shard *s, uint64_t epoch);
+void cfs_shard_lost_leadership(struct cfs_shard *s);
+bool cfs_shard_is_leader(struct cfs_shard *s);
+uint64_t cfs_shard_leader_epoch(struct cfs_shard *s);	/* 0: it does not lead */
+
+/* does the leader know that there is no such session? False while it is not one, or does not know everything yet */
+bool cfs_shard_session_gone(struct cfs_shard *s, uint64_t session);
+
+/* the status of the reply to ACCESS */
+uint32_t cfs_shard_access(struct cfs_shard *s, const struct cfs_access_req *req);
+
+/*
+ * A committed entry, on every replica, in order: applies it to the state and, on the leader that
+ * proposed it, finishes its requests. Called by the log. 0, or -errno: stop this replica.
+ */
+int cfs_shard_apply(struct cfs_shard *s, uint64_t index, const void *entry, size_t len);
+
+/*
+ * A connection whose HELLO named a session (or 0 for one about to open it). conn->user belongs to
+ * the node; the shard keeps its own table of connections. Role: enum cfs_role.
+ */
+void cfs_shard_conn_open(struct cfs_shard *s, struct cfs_conn *conn, uint64_t session, uint32_t role);
+void cfs_shard_conn_close(struct cfs_shard *s, struct cfs_conn *conn);
+/* any message of opcodes SESSION_OPEN .. RELEASE, and replies to callbacks */
+void cfs_shard_msg(struct cfs_shard *s, struct cfs_conn *conn, struct cfs_msg *msg);
+
+/*
+ * Somebody finds no room on a target. true: some is about to come back, as what is dead is deleted at once from now on,
+ * without the time of grace.
+ */
+bool cfs_shard_room_coming(struct cfs_shard *s);
+void cfs_shard_delete_soon(struct cfs_shard *s);	/* the same haste, although nobody waits */
+/* Slow work that will free space is advancing: who waits for space goes on waiting, within cfs_patience() */
+void cfs_shard_room_progress(struct cfs_shard *s);
+/* the targets have deleted these, of those they were told to: cfs_dead.key. The others are tried again later */
+void cfs_shard_dead_done(struct cfs_shard *s, const uint64_t *keys, unsigned n);
+
+/*
+ * Log one of CFS_LOG_MOVER, RELOCATE, LOOKED or TIER; then there is a call of proposed(), unless leadership is lost before. 0, -ENOTCONN not
+ * (yet) the leader, -ENOMEM. CFS_LOG_DESTAGED can be logged, too, and has no such call.
+ */
+int cfs_shard_propose(struct cfs_shard *s, uint16_t opcode, const void *body, size_t len);
+
+/* Whether requests that grow a state of @used_bytes are refused at this limit. */
+bool cfs_shard_state_is_full(uint64_t used_bytes, uint64_t limit_bytes);
+
+/* bytes, as statfs(2) tells them: what users can have in all, and what a write will get now */
+void cfs_shard_space(struct cfs_shard *s, uint64_t *ret_total, uint64_t *ret_free);
+
+struct cfs_shard_stat {
+	uint64_t sessions, conns, dir_leases, file_leases, requests, batches, batched_requests;
+	uint64_t breaks_sent, asks_sent, fenced, replays, waits, lock_waiters, lease_bytes;
+	uint64_t granted_bytes;
+	bool leader, grace;
+};
+void cfs_shard_stat(struct cfs_shard *s, struct cfs_shard_stat *ret);
+
+/**
+ * cfs_shard_json() - the same for scripts and people, and each session from @first_id on (as many as fit): one JSON object, NUL-terminated.
+ * Return: its length, or -ENOSPC.
+ */
+int cfs_shard_json(struct cfs_shard *s, uint64_t first_id, char *buf, size_t len);
+
+/* Whether it leads, and has loaded the sessions of the state. */
+bool cfs_shard_knows_sessions(const struct cfs_shard *s);
+/*
+ * Whether a session may commit an object that it wrote before the object's group moved. Clients that report their
+ * space grant write it again instead; any other is assumed not to.
+ */
+bool cfs_shard_has_legacy_writer(const struct cfs_shard *s);
+/* Stops renewing a session's leases, and closes it when they have expired. False: there is no such session. */
+bool cfs_shard_evict(struct cfs_shard *s, uint64_t session);
+
+#endif
