@@ -32,6 +32,7 @@
 
 #define RING_ENTRIES	128u	/* at least: it follows the load */
 #define SLOW_START_NS	(2 * CFS_NSEC_PER_SEC)	/* longer ones are told */
+#define PEERS_LOOK_NS	(2 * CFS_NSEC_PER_SEC)
 #define RETIRE_MAX_NS	CFS_NSEC_PER_SEC
 #define STOP_MAX_NS	(10 * CFS_NSEC_PER_SEC)
 #define RETURN_PAUSE_US	1000000u	/* between two looks for a device that is gone */
@@ -52,7 +53,7 @@ struct server {
 	struct cfs_node *node;
 	struct cfs_server_metrics *metrics;
 	struct cfs_sched *sched;
-	struct cfs_timer sched_look;
+	struct cfs_timer sched_look, peers_look;
 	struct cfs_watch watch;
 	struct cfs_watchdog watchdog;
 	bool started, failed, stopped;
@@ -71,6 +72,21 @@ static void on_sched_look(struct cfs_timer *t)
 	if (cfs_sched_check(s->sched))
 		cfs_warn("scheduler %s", cfs_sched_text(s->sched));
 	cfs_timer_set(s->clock, t, cfs_clock_boot_ns(s->clock) + CFS_NSEC_PER_SEC);
+}
+
+/* Who started this server may be the one to start the others, so it must not wait for them. */
+static void on_peers_look(struct cfs_timer *t)
+{
+	struct server *s = cfs_container_of(t, struct server, peers_look);
+
+	if (!cfs_node_awaits_peers(s->node) || cfs_process_write_pid(&s->process, s->config.pid_file)) {
+		cfs_timer_set(s->clock, t, cfs_clock_boot_ns(s->clock) + PEERS_LOOK_NS);
+		return;
+	}
+	cfs_manager_notify("READY=1");
+	cfs_watchdog_start(&s->watchdog, s->clock);
+	if (s->process.to_parent)
+		cfs_process_serving(&s->process);
 }
 
 /* ---- signals ---------------------------------------------------------------------------------- */
@@ -299,11 +315,13 @@ static int start(struct server *s)
 		return cfs_process_complain(&s->process, "cannot start: %s", strerror(-rc));
 	s->sched_look.fn = on_sched_look;
 	on_sched_look(&s->sched_look);
-	while (!s->started && !s->failed && !want_stop) {
+	s->peers_look.fn = on_peers_look;
+	cfs_timer_set(s->clock, &s->peers_look, cfs_clock_boot_ns(s->clock) + PEERS_LOOK_NS);
+	while (!rc && !s->started && !s->failed && !want_stop)
 		rc = cfs_loop_run(s->loop);
-		if (rc)
-			return cfs_process_complain(&s->process, "io_uring failed: %s", strerror(-rc));
-	}
+	cfs_timer_cancel(s->clock, &s->peers_look);
+	if (rc)
+		return cfs_process_complain(&s->process, "io_uring failed: %s", strerror(-rc));
 	if (s->failed)
 		return cfs_process_complain(&s->process, "%s", s->why);
 	if (want_stop)
@@ -487,6 +505,20 @@ static int run(struct server *s)
 	return lost ? 0 : rc;	/* lost, and told to stop while it waited */
 }
 
+static int check(struct server *s)
+{
+	const int rc = cfs_config_probe_targets(&s->config, s->why, sizeof(s->why));
+
+	if (rc < 0)
+		return cfs_process_complain(&s->process, "%s", s->why);
+	if (rc)
+		fprintf(stderr, "claudefsd: warning: %s\n", s->why);
+	if (cfs_config_uses_s3(&s->config) && cfs_config_probe_s3(&s->config, s->why, sizeof(s->why)))
+		return cfs_process_complain(&s->process, "[s3] %s", s->why);
+	puts("the configuration is right");
+	return 0;
+}
+
 int main(int argc, char **argv)
 {
 	static struct server s;
@@ -507,13 +539,8 @@ int main(int argc, char **argv)
 		goto out;
 	}
 	s.config.link.creds = s.creds;
-	if (o.check && cfs_config_uses_s3(&s.config) && cfs_config_probe_s3(&s.config, s.why, sizeof(s.why))) {
-		rc = cfs_process_complain(p, "[s3] %s", s.why);
-		goto out;
-	}
 	if (o.check) {
-		puts("the configuration is right");
-		rc = 0;
+		rc = check(&s);
 		goto out;
 	}
 	umask(027);

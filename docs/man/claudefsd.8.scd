@@ -65,11 +65,16 @@ about twice the size of the metadata.
 	Stay in the foreground. This is the default.
 
 *--daemon*
-	Run in the background. The command exits 0 once the server is serving. If startup fails, it
-	prints a one-line error and exits 1.
+	Run in the background. The command exits 0 once the server is serving or, on its first start
+	in a cluster, has waited 2 s for the other servers. If startup fails before that, it prints
+	a one-line error and exits 1. The systemd unit becomes ready at the same point.
 
 *--check-config*
-	Validate the configuration and exit. With an [s3] section, also write, read and delete a
+	Validate the configuration and exit. Targets that do not belong together are an error. A
+	target that cannot be opened, or a set of which none is formatted, gives a warning, so that
+	a configuration can be checked before its disks exist.
+
+	With an [s3] section, also write, read and delete a
 	small object under the prefix, and name a wrong key, secret, bucket, region or clock, a store
 	that ignores conditional writes, or a prefix that belongs to another cluster. The server may
 	be running.

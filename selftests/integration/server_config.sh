@@ -32,7 +32,16 @@ conf '[server]' 'listen = 127.0.0.1:9510' 'frob = 1' '[target.0]' 'path = /x'
 refused 1 "c\.conf:3: .*frob.*unknown key" "an unknown key" --config "$T_DIR/c.conf" --check-config
 conf '[server]' 'lease_ms = soon' '[target.0]' 'path = /x'
 refused 1 "c\.conf:2: .*lease_ms.*number" "a bad value" --config "$T_DIR/c.conf" --check-config
-conf '[server]' 'listen = 127.0.0.1:9510' '[target.0]' 'path = /x'
+for name in good foreign; do claudefs format --size 256M $name.img >/dev/null; done
+truncate -s 256M blank.img
+for bad in 'foreign:another cluster' 'good:both are target' 'blank:not a ClaudeFS target'; do
+	conf '[target.0]' "path = $T_DIR/good.img" '[target.1]' "path = $T_DIR/${bad%:*}.img"
+	refused 1 "${bad#*:}" "--check-config: ${bad#*:}" --config "$T_DIR/c.conf" --check-config
+done
+conf '[target.0]' 'path = /x'
+like "$("$T_BIN/claudefsd" --config "$T_DIR/c.conf" --check-config 2>&1; echo $?)" 'warning: cannot open target /x.*right.0$' \
+	"a missing target gives a warning"
+conf '[server]' 'listen = 127.0.0.1:9510' '[target.0]' "path = $T_DIR/good.img"
 try "--check-config accepts a right one" "$T_BIN/claudefsd" --config "$T_DIR/c.conf" --check-config
 is "$("$T_BIN/claudefsd" --config "$T_DIR/c.conf" --check-config 2>&1 >/dev/null)" "" "and does not warn on loopback"
 out=$("$T_BIN/claudefsd" --config "$T_DIR/c.conf" --listen '*:9510' --check-config 2>"$T_DIR/stderr")

@@ -23,10 +23,6 @@ machine_install() {
 
 server=(claudefsd --config /etc/claudefs/claudefsd.conf --log-file "$home/log")
 service_start() { "${server[@]}" --daemon --pid-file "$home/pid"; } # waits, as for Type=notify
-service_launch() {
-	setsid "${server[@]}" >>"$home/log" 2>&1 &
-	echo $! >"$home/pid"
-}
 service_stop() {
 	local pid
 	pid=$(<"$home/pid")
@@ -35,8 +31,7 @@ service_stop() {
 }
 systemctl() {
 	case $* in
-	'start claudefsd') service_start ;;
-	'start --no-block claudefsd' | 'enable --now --no-block claudefsd') service_launch ;;
+	'start claudefsd' | 'enable --now claudefsd') service_start ;;
 	'stop claudefsd' | 'disable --now claudefsd') service_stop ;;
 	'restart claudefsd') service_stop && service_start ;;
 	'reload claudefsd') kill -HUP "$(<"$home/pid")" ;;

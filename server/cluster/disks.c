@@ -70,7 +70,7 @@ static int refuse_blank(const struct cfs_disks *disks, const struct cfs_disk *bl
 		      blank->path, blank->path);
 }
 
-static int check_together(const struct cfs_disks *disks, char *why, size_t len)
+int cfs_disks_check(const struct cfs_disks *disks, char *why, size_t len)
 {
 	int rc = 0;
 
@@ -223,7 +223,7 @@ int cfs_disks_open(struct cfs_node *n)
 	int rc;
 
 	cfs_service_visit_devices(n->service, add_disk, &disks);
-	rc = check_together(&disks, n->why, sizeof(n->why));
+	rc = cfs_disks_check(&disks, n->why, sizeof(n->why));
 	if (rc)
 		return rc;
 	rc = n->p.storage ? check_storage(&disks, n->why, sizeof(n->why)) :

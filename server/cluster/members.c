@@ -202,6 +202,11 @@ static void meet(struct node_members *ms, uint64_t own_term)
 	}
 }
 
+bool cfs_node_awaits_peers(const struct cfs_node *n)
+{
+	return n->members && n->members->met;
+}
+
 void cfs_node_members_meet(struct cfs_node *n, void (*met)(struct cfs_node *n, enum node_beginning how, uint64_t term))
 {
 	n->members->met = met;

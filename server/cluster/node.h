@@ -101,6 +101,8 @@ void cfs_node_abandon(struct cfs_node *n);
 /* the STATUS document; malloc()ed text, or NULL */
 char *cfs_node_status(struct cfs_node *n);
 bool cfs_node_is_leader(const struct cfs_node *n);
+/* of a node that is starting: it has no log yet, and waits for the other servers or to be added */
+bool cfs_node_awaits_peers(const struct cfs_node *n);
 /* of a node that has started: the device that it cannot do without; NULL for a storage node */
 const struct cfs_dev *cfs_node_journal_dev(const struct cfs_node *n);
 /* take a checkpoint soon */

@@ -4,6 +4,7 @@
 
 #include "s3/blocking.h"
 #include "s3/client.h"
+#include "server/cluster/disks.h"
 #include "server/s3/names.h"
 #include "server/store/store.h"
 
@@ -14,6 +15,31 @@
 #include <sys/random.h>
 
 #define RETRY_MS 2000u
+
+int cfs_config_probe_targets(const struct cfs_config *c, char *why, size_t len)
+{
+	struct cfs_disks disks = { .count = 0 };
+	bool doubtful = false, formatted = false;
+	int rc;
+
+	for (unsigned i = 0; i < CFS_NODE_TARGETS_MAX; i++) {
+		struct cfs_node_target target = { .path = c->targets[i] };
+
+		if (!target.path)
+			continue;
+		rc = cfs_dev_open(NULL, target.path, CFS_DEV_F_READONLY, &target.dev);
+		if (rc) {
+			snprintf(why, len, "cannot open target %s: %s", target.path, strerror(-rc));
+			doubtful = true;
+			continue;
+		}
+		cfs_disks_add(&disks, &target);
+		formatted |= !disks.items[disks.count - 1].error;
+		cfs_dev_close(target.dev);
+	}
+	rc = cfs_disks_check(&disks, why, len);
+	return rc && formatted ? rc : rc || doubtful;
+}
 
 static int probe_conditional_put(struct cfs_bucket *bucket, char *why, size_t len)
 {

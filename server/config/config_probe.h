@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* config_probe.h - tries the [s3] section of a configuration against its store. Blocking. */
+/* config_probe.h - tries a configuration against its targets and its S3 store. Blocking. */
 #ifndef CFS_SERVER_CONFIG_CONFIG_PROBE_H
 #define CFS_SERVER_CONFIG_CONFIG_PROBE_H
 
@@ -9,6 +9,12 @@ static inline bool cfs_config_uses_s3(const struct cfs_config *c)
 {
 	return c->s3.enabled && !c->storage;
 }
+
+/*
+ * Checks that the targets, which may be in use, belong together. Return: 0; or with one line in
+ * @why, 1 if one cannot be examined here or none is formatted yet, or -errno.
+ */
+int cfs_config_probe_targets(const struct cfs_config *c, char *why, size_t len);
 
 /*
  * Checks that the credentials allow every request, that the store honours a conditional PUT, and
