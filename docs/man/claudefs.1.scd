@@ -55,6 +55,11 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 *claudefs* bench [--seconds _N_] [--jobs _N_] [--size _SIZE_] [--json] _DIR_++
 *claudefs* fsck [--repair [--accept-rollback]] [--no-s3 | --read-s3] [--json] --config _FILE_
 
+# ADDRESSES
+
+The port of an address may be left out, and is then 9510. Wherever a command asks a server, it
+also takes a comma-separated list, and uses the first that accepts the connection.
+
 # VERBS
 
 *cluster init* _TARGET_...

@@ -4,6 +4,7 @@
 
 #include <claudefs/wire_map.h>
 
+#include "base/addr.h"
 #include "base/boottime.h"
 #include "cmd.h"
 
@@ -93,11 +94,8 @@ bool cmd_admin_parse_server(const char *text, struct cfs_member_req *req)
 	const char *at = strchr(text, '@'), *addr = at ? at + 1 : text;
 
 	req->member = 0;
-	if ((at && parse_id(text, req) != at) || !strchr(addr, ':') ||
-	    strlen(addr) >= sizeof(req->addr))
-		return false;
-	snprintf(req->addr, sizeof(req->addr), "%s", addr);
-	return true;
+	return (!at || parse_id(text, req) == at) && addr[strspn(addr, "0123456789")] &&
+	       !cfs_addr_full(addr, req->addr, sizeof(req->addr));
 }
 
 static const char *cell_text(const struct cmd_column *column, const json_t *value, char *buf,

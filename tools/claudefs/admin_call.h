@@ -29,7 +29,7 @@ struct cmd_request {
 int cmd_leader_call(const char *verb, const char *server, const struct cmd_request *req,
 		    const char *refusal, struct json_t **ret_reply);
 
-/* Both set req->member. The second takes [ID@]HOST:PORT, and sets req->addr too. */
+/* Both set req->member. The second takes [ID@]HOST[:PORT], and sets req->addr too. */
 bool cmd_admin_parse_id(const char *text, struct cfs_member_req *req);
 bool cmd_admin_parse_server(const char *text, struct cfs_member_req *req);
 

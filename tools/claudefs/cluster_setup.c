@@ -5,6 +5,7 @@
 #include "cmd.h"
 #include "new_target.h"
 #include "placement/map.h"
+#include "setup_address.h"
 #include "setup_tls.h"
 
 #include <errno.h>
@@ -253,23 +254,23 @@ static void note_ids(struct id_survey *ids, uint64_t first, uint64_t n)
 }
 
 /* The status also lists servers that wait to be added, whose targets are not in the map yet. */
-static int read_status(struct cmd_setup *s, char *buf, struct id_survey *ids)
+static int read_status(struct cmd_setup *s, const char *server, char *buf, struct id_survey *ids)
 {
 	json_t *root, *members = NULL, *tls = NULL;
 	const char *uuid = NULL;
 	uint32_t len = 0;
-	int rc = cmd_ask_server(s->join, buf, CFS_BODY_MAX, &len);
+	int rc = cmd_ask_server(server, buf, CFS_BODY_MAX, &len);
 
 	if (rc)
-		return cmd_fail_server(VERB, s->join, rc);
+		return cmd_fail_server(VERB, server, rc);
 	root = json_loadb(buf, len, 0, NULL);
 	if (json_unpack(root, "{s:{s:s}, s?o, s?o}", "node", "cluster", &uuid, "members", &members,
 			"tls", &tls) ||
 	    cmd_parse_uuid(uuid, s->cluster))
-		rc = cmd_fail(CMD_FAIL, VERB, "%s: its status has no cluster UUID", s->join);
+		rc = cmd_fail(CMD_FAIL, VERB, "%s: its status has no cluster UUID", server);
 	else if (json_is_object(tls) && !s->tls)
 		rc = cmd_fail(CMD_USAGE, VERB,
-			      "%s uses TLS: give this server's credentials with --tls", s->join);
+			      "%s uses TLS: give this server's credentials with --tls", server);
 	for (size_t i = 0; i < json_array_size(members); i++) {
 		int n = 1;
 		json_int_t first = 0;
@@ -282,12 +283,50 @@ static int read_status(struct cmd_setup *s, char *buf, struct id_survey *ids)
 	return rc;
 }
 
-static int read_map(const char *server, char *buf, struct id_survey *ids)
+/* A full list stays as it is. */
+static int add_server(struct cmd_setup *s, const char *given)
+{
+	char address[CMD_ADDRESS_BYTES];
+	const int rc = cmd_setup_address("SERVER", given, address);
+
+	for (unsigned i = 0; !rc && i < s->n_join; i++)
+		if (strcmp(s->join[i], address) == 0)
+			return CMD_OK;
+	if (!rc && s->n_join < CFS_NODE_MEMBERS_MAX)
+		memcpy(s->join[s->n_join++], address, sizeof(address));
+	return rc;
+}
+
+static int take_servers(struct cmd_setup *s, const char *list)
+{
+	char *copy = strdup(list), *rest = copy;
+	int rc = copy ? CMD_OK : cmd_fail(CMD_FAIL, VERB, "out of memory");
+
+	while (!rc && rest)
+		rc = add_server(s, strsep(&rest, ","));
+	free(copy);
+	return rc;
+}
+
+/* The new node can then start while the server that it was told of is down. */
+static int add_metadata_servers(struct cmd_setup *s, const struct cfs_map *map)
+{
+	int rc = CMD_OK;
+
+	for (uint32_t i = 0; !rc && map->n_nodes > 1 && i < map->n_nodes; i++)
+		if (map->nodes[i].metadata && !map->nodes[i].leaving)
+			rc = add_server(s, map->nodes[i].addr);
+	return rc;
+}
+
+static int read_map(struct cmd_setup *s, const char *server, char *buf, struct id_survey *ids)
 {
 	struct cfs_map *map = NULL;
 	const char *why = NULL;
 	uint32_t len = 0;
-	const int rc = cmd_call_server(server, CFS_OP_MAP, NULL, 0, buf, CFS_BODY_MAX, &len);
+	const cfs_le32 version = cfs_cpu_to_le32(CFS_MAP_VERSION);
+	int rc = cmd_call_server(server, CFS_OP_MAP, &version, sizeof(version), buf, CFS_BODY_MAX,
+				 &len);
 
 	if (rc < 0)
 		return cmd_fail_server(VERB, server, rc);
@@ -296,19 +335,21 @@ static int read_map(const char *server, char *buf, struct id_survey *ids)
 				server);
 	for (uint32_t i = 0; i < map->n_targets; i++)
 		note_ids(ids, map->targets[i].id, 1);
+	rc = add_metadata_servers(s, map);
 	cfs_map_put(map);
-	return CMD_OK;
+	return rc;
 }
 
-static int ask_cluster(struct cmd_setup *s, bool has_first_id)
+static int ask_cluster(struct cmd_setup *s, const char *server, bool has_first_id)
 {
 	struct id_survey ids = { .wanted = s->first_id, .n_wanted = s->n_targets };
 	char *buf = malloc(CFS_BODY_MAX);
 	uint64_t first, next_free;
-	int rc = buf ? read_status(s, buf, &ids) : cmd_fail(CMD_FAIL, VERB, "out of memory");
+	int rc =
+		buf ? read_status(s, server, buf, &ids) : cmd_fail(CMD_FAIL, VERB, "out of memory");
 
 	if (!rc)
-		rc = read_map(s->join, buf, &ids);
+		rc = read_map(s, server, buf, &ids);
 	free(buf);
 	if (rc)
 		return rc;
@@ -331,15 +372,15 @@ int cmd_cluster_join(struct cmd_cluster_args *args)
 {
 	struct cmd_setup *s = &args->setup;
 	char address[CMD_ADDRESS_BYTES];
+	const char *server = args->operands[0];
 	int rc = take_targets(s, args->operands + 1, args->n_operands - 1);
 
-	s->join = args->operands[0];
 	if (!rc)
-		rc = cmd_cluster_check_address("SERVER", s->join);
+		rc = take_servers(s, server);
 	if (!rc)
 		rc = cmd_use_tls(VERB, s->tls);
 	if (!rc)
-		rc = ask_cluster(s, args->has_first_id);
+		rc = ask_cluster(s, server, args->has_first_id);
 	if (!rc)
 		rc = cmd_setup_server(s, address);
 	if (rc)
@@ -348,7 +389,7 @@ int cmd_cluster_join(struct cmd_cluster_args *args)
 	fputs("Add it to the cluster:\n  claudefs node add", stdout);
 	print_option("--tls", s->tls); /* a server's certificate includes an admin's rights */
 	print_word(address);
-	print_word(s->join);
+	print_word(server);
 	putchar('\n');
 	return CMD_OK;
 }

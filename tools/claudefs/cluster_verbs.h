@@ -19,7 +19,4 @@ struct cmd_cluster_args {
 int cmd_cluster_init(struct cmd_cluster_args *args);
 int cmd_cluster_join(struct cmd_cluster_args *args);
 
-/* Refuses an address that is malformed, or unsafe in a configuration file. @what names it. */
-int cmd_cluster_check_address(const char *what, const char *address);
-
 #endif

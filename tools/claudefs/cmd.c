@@ -2,12 +2,14 @@
 /* cmd.c - small helpers of the verbs: messages, sizes, uuids. */
 #include "cmd.h"
 
+#include "base/escape.h"
 #include "base/uuid.h"
 
 #include <jansson.h>
 #include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <sched.h>
 #include <stdarg.h>
 #include <stdlib.h>
@@ -98,4 +100,11 @@ void cmd_make_printable(char *text)
 		if (!isascii((unsigned char)*p))
 			*p = '?';
 	json_decref(utf8);
+}
+
+void cmd_print_text(const char *text)
+{
+	char escaped[4 * PATH_MAX];
+
+	fputs(cfs_escape(text, escaped, sizeof(escaped)), stdout);
 }

@@ -46,6 +46,8 @@ int cmd_fail(int code, const char *verb, const char *fmt, ...) CFS_PRINTF(3, 4);
 
 /* names may hold anything; a line, and JSON, may not */
 void cmd_make_printable(char *text);
+/* prints untrusted text, with control characters as \xNN */
+void cmd_print_text(const char *text);
 /* bytes for people: "1.2 GiB" */
 const char *cmd_human(uint64_t bytes, char *buf, size_t len);
 /* seconds since 1970 for people: "2027-03-01", in UTC */
@@ -61,8 +63,11 @@ int cmd_use_tls(const char *verb, const char *dir);
 /* says why there was no answer; returns CMD_FAIL */
 int cmd_fail_server(const char *verb, const char *addr, int err);
 #define CMD_E_CONFINED 4096	/* an error of a server, negated as the others; above every errno */
+#define CMD_E_UNKNOWN_HOST 4097
+/* whether an operand is a mount point, and not HOST[:PORT][,...] */
+bool cmd_names_mount(const char *text);
 const char *cmd_server_strerror(int err);
-/* one request to the server at HOST:PORT on an ADMIN connection. 0 or its status, with a body in either case; or -errno */
+/* one request to the first server of HOST[:PORT][,...] that accepts, on an ADMIN connection. 0 or its status, with a body in either case; or -errno */
 int cmd_call_server(const char *addr, uint16_t opcode, const void *req, uint32_t req_len, char *buf, uint32_t max, uint32_t *ret_len);
 /* the STATUS document of the server at HOST:PORT. 0 or -errno */
 int cmd_ask_server(const char *addr, char *buf, uint32_t max, uint32_t *ret_len);

@@ -5,6 +5,7 @@
 #include "admin_call.h"
 #include "base/size.h"
 #include "cluster_verbs.h"
+#include "setup_address.h"
 
 #include <getopt.h>
 #include <limits.h>
@@ -12,7 +13,6 @@
 #include <string.h>
 
 #define VERB "cluster"
-#define NAME_CHARS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
 
 static const struct option options[] = {
 	{ "listen", required_argument, NULL, 'l' }, { "advertise", required_argument, NULL, 'a' },
@@ -91,27 +91,19 @@ static int usage(int code)
 	return code;
 }
 
-int cmd_cluster_check_address(const char *what, const char *address)
-{
-	struct cfs_config config = { .listen = NULL };
-	const char *why = "an address is host:port or [v6]:port";
-
-	if (!address[strspn(address, NAME_CHARS ":[]*%")] &&
-	    !cfs_config_set(&config, "listen", address, &why))
-		why = strtoul(strrchr(address, ':') + 1, NULL, 10) ? NULL : "the port cannot be 0";
-	cfs_config_free(&config);
-	return why ? cmd_fail(CMD_USAGE, VERB, "%s: %s", what, why) : CMD_OK;
-}
-
 static int parse_members(struct cmd_setup *s, char *list)
 {
+	static char addresses[CFS_NODE_MEMBERS_MAX][CMD_ADDRESS_BYTES];
+
 	s->n_members = 0;
 	while (list) {
-		const char *member = strsep(&list, ",");
+		const char *given = strsep(&list, ",");
+		char *member;
 
 		if (s->n_members == CFS_NODE_MEMBERS_MAX)
 			return cmd_fail(CMD_USAGE, VERB, "--members takes 3, 5 or 7 addresses");
-		if (cmd_cluster_check_address("--members", member))
+		member = addresses[s->n_members];
+		if (cmd_setup_address("--members", given, member))
 			return CMD_USAGE;
 		for (unsigned i = 0; i < s->n_members; i++)
 			if (strcmp(s->members[i], member) == 0)
@@ -142,15 +134,16 @@ static int parse_path(const char *what, const char *text, const char **ret)
 
 static int parse_option(struct cmd_cluster_args *args, int option, char *value)
 {
+	static char listen[CMD_ADDRESS_BYTES], advertise[CMD_ADDRESS_BYTES];
 	struct cmd_setup *s = &args->setup;
 
 	switch (option) {
 	case 'l':
-		s->listen = value;
-		return cmd_cluster_check_address("--listen", value);
+		s->listen = listen;
+		return cmd_setup_address("--listen", value, listen);
 	case 'a':
-		s->advertise = value;
-		return cmd_cluster_check_address("--advertise", value);
+		s->advertise = advertise;
+		return cmd_setup_address("--advertise", value, advertise);
 	case 'c':
 		return parse_path("--config", value, &s->config);
 	case 'd':

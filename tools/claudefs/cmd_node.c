@@ -4,6 +4,8 @@
 #include "cmd.h"
 
 #include <getopt.h>
+#include <jansson.h>
+#include <stdlib.h>
 #include <string.h>
 
 #define VERB "node"
@@ -73,6 +75,49 @@ static int ok_to_stop(const char *server, const struct cfs_member_req *req)
 	return CMD_OK;
 }
 
+static bool has_id(const json_t *rows, const char *key, json_int_t id)
+{
+	for (size_t i = 0; i < json_array_size(rows); i++) {
+		const json_t *value = json_object_get(json_array_get(rows, i), key);
+
+		if (json_is_integer(value) && json_integer_value(value) == id)
+			return true;
+	}
+	return false;
+}
+
+/* A metadata server that is being added is not in the map yet. */
+static bool is_member(const char *server, json_int_t id)
+{
+	char *buf = malloc(CFS_BODY_MAX);
+	uint32_t len = 0;
+	json_t *status = buf && !cmd_ask_server(server, buf, CFS_BODY_MAX, &len) ?
+				 json_loadb(buf, len, 0, NULL) :
+				 NULL;
+	const bool found = has_id(json_object_get(status, "members"), "target", id);
+
+	json_decref(status);
+	free(buf);
+	return found;
+}
+
+/* The leader takes a request for an unknown node as the repetition of one that has ended. */
+static int check_exists(const char *server, const struct cfs_member_req *req)
+{
+	const struct cfs_member_req list = { .action = cfs_cpu_to_le32(CFS_MEMBER_LIST) };
+	const json_int_t id = (json_int_t)cfs_le64_to_cpu(req->member) - 1;
+	json_t *rows = NULL;
+	bool listed;
+
+	if (cmd_admin_call(VERB, server, &list, "", &rows))
+		return CMD_FAIL;
+	listed = has_id(rows, "id", id);
+	json_decref(rows);
+	if (listed || is_member(server, id))
+		return CMD_OK;
+	return cmd_fail(CMD_FAIL, VERB, "there is no node %lld; see claudefs node ls", id);
+}
+
 int cmd_node(int argc, char **argv)
 {
 	static const struct option options[] = {
@@ -111,5 +156,7 @@ int cmd_node(int argc, char **argv)
 		return cmd_admin_list(VERB, server, CFS_MEMBER_LIST, columns, json);
 	if (cfs_le32_to_cpu(req.action) == CFS_MEMBER_OK_TO_STOP)
 		return ok_to_stop(server, &req);
+	if (cfs_le32_to_cpu(req.action) == CFS_MEMBER_REMOVE && check_exists(server, &req))
+		return CMD_FAIL;
 	return cmd_admin_call(VERB, server, &req, "", NULL);
 }

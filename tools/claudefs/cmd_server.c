@@ -7,7 +7,10 @@
 #include "rpc/conn.h"
 #include "tls/creds.h"
 
+#include <errno.h>
 #include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
 
 #define TIMEOUT_MS 5000u
 
@@ -31,27 +34,61 @@ int cmd_use_tls(const char *verb, const char *dir)
 	return CMD_OK;
 }
 
+/* A hung mount must not hang the command, so a path is told by its form where that is possible. */
+bool cmd_names_mount(const char *text)
+{
+	struct stat st;
+
+	return strchr(text, '/') || (!strchr(text, ':') && (!stat(text, &st) || errno != ENOENT));
+}
+
+static int connect_one(const char *addr, size_t len, struct cfs_rpc_conn **ret_conn)
+{
+	const struct cfs_link_opts link = { .creds = creds, .transport = CFS_TRANSPORT_TCP };
+	struct cfs_addr resolved;
+	char name[256], full[300];
+	int rc;
+
+	if (!len || len >= sizeof(name))
+		return -EINVAL;
+	snprintf(name, sizeof(name), "%.*s", (int)len, addr);
+	rc = cfs_addr_full(name, full, sizeof(full));
+	if (!rc)
+		rc = cfs_rpc_connect(full, &link, TIMEOUT_MS, ret_conn);
+	if (rc == -EHOSTUNREACH && cfs_addr_parse(full, false, &resolved, 1) < 0)
+		return -CMD_E_UNKNOWN_HOST;
+	return rc;
+}
+
+/* To the first server of the list that accepts. The error is the last one's. */
+static int connect_any(const char *list, struct cfs_rpc_conn **ret_conn)
+{
+	for (;;) {
+		const size_t len = strcspn(list, ",");
+		const int rc = connect_one(list, len, ret_conn);
+
+		if (!rc || !list[len])
+			return rc;
+		list += len + 1;
+	}
+}
+
 int cmd_call_server(const char *addr, uint16_t opcode, const void *req, uint32_t req_len, char *buf,
 		    uint32_t max, uint32_t *ret_len)
 {
-	uint64_t deadline = cfs_boot_ns() + TIMEOUT_MS * CFS_NSEC_PER_MSEC;
 	struct iovec body = { (void *)(uintptr_t)req, req_len };
 	struct cfs_rpc_reply r = { .body_max = max };
 	struct cfs_rpc_conn *conn = NULL;
 	struct cfs_hello_rep hello;
 	struct cfs_msg_hdr hdr;
-	char full[300];
+	uint64_t deadline;
 	int rc;
 
 	r.body = buf;
-	rc = cfs_addr_full(addr, full, sizeof(full));
-	if (!rc)
-		rc = cfs_rpc_connect(full,
-				     &(struct cfs_link_opts){ .creds = creds,
-							      .transport = CFS_TRANSPORT_TCP },
-				     TIMEOUT_MS, &conn);
+	rc = connect_any(addr, &conn);
 	if (rc)
 		return rc;
+	deadline = cfs_boot_ns() + TIMEOUT_MS * CFS_NSEC_PER_MSEC;
 	rc = cfs_rpc_hello(conn, CFS_ROLE_ADMIN, 0, NULL, &hello, -1, deadline);
 	if (!rc) {
 		cfs_hdr_init(&hdr, opcode);
@@ -76,6 +113,8 @@ int cmd_ask_server(const char *addr, char *buf, uint32_t max, uint32_t *ret_len)
 
 const char *cmd_server_strerror(int err)
 {
+	if (err == -CMD_E_UNKNOWN_HOST)
+		return "unknown host name";
 	if (err == -CMD_E_CONFINED)
 		return "a certificate that is confined to a directory may not query the servers: "
 		       "ask the mount (claudefs status MOUNTPOINT), or use other credentials";

@@ -14,7 +14,6 @@
 #include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 
 #define DEPTH_MAX 8
 
@@ -56,7 +55,8 @@ void cmd_print_value(const char *key, json_t *v, int depth)
 	}
 	printf("%*s%-*s ", 2 * depth, "", 26 - 2 * depth, key ? key : "");
 	if (json_is_string(v)) {
-		puts(json_string_value(v));
+		cmd_print_text(json_string_value(v));
+		putchar('\n');
 	} else if (json_is_integer(v)) {
 		size_t len = key ? strlen(key) : 0;
 		char human[32];
@@ -83,7 +83,6 @@ int cmd_status(int argc, char **argv)
 	bool json = false, all = false, links = false, is_dir;
 	uint32_t len = 0;
 	json_error_t jerr;
-	struct stat st;
 	json_t *root;
 	int c, rc;
 
@@ -103,8 +102,7 @@ int cmd_status(int argc, char **argv)
 	}
 	if (optind < argc)
 		target = argv[optind];
-	/* a hung mount must not hang us: a path is told by its look, not by stat() alone */
-	is_dir = strchr(target, '/') || (!strchr(target, ':') && !stat(target, &st));
+	is_dir = cmd_names_mount(target);
 	if (!is_dir && cmd_use_tls("status", tls))
 		return CMD_FAIL;
 

@@ -234,8 +234,7 @@ int cmd_top(int argc, char **argv)
 		return CMD_USAGE;
 	}
 	t.target = argv[optind];
-	/* as status does: a hung mount must not hang us, so a path is told by its look */
-	t.view = strchr(t.target, '/') || !strchr(t.target, ':') ? &top_mount : &top_server;
+	t.view = cmd_names_mount(t.target) ? &top_mount : &top_server;
 	t.screen = !t.json && !t.once && isatty(0) && isatty(1);
 	rc = t.view->open(&t);
 	if (rc)

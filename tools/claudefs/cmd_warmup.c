@@ -3,6 +3,7 @@
  * cmd_warmup.c - `claudefs warmup PATH...`: lists the files, checks that they fit, and lets the
  * mount fetch them over several control connections (client/mount/warmup.h).
  */
+#include "base/escape.h"
 #include "cmd.h"
 #include "progress.h"
 
@@ -15,6 +16,7 @@
 #include <getopt.h>
 #include <inttypes.h>
 #include <jansson.h>
+#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -74,11 +76,13 @@ static double now_s(void)
 
 static void report_error(struct warmup *w, const char *path, const char *why)
 {
+	char name[PATH_MAX];
+
 	if (w->n_errors++ >= ERRORS_LISTED)
 		return;
 	if (w->bar)
 		progress_erase();
-	cmd_fail(CMD_FAIL, VERB, "%s: %s", path, why);
+	cmd_fail(CMD_FAIL, VERB, "%s: %s", cfs_escape(path, name, sizeof(name)), why);
 	json_array_append_new(w->errors,
 			      json_pack("{s:o?, s:s}", "path", json_string(path), "error", why));
 }

@@ -12,8 +12,12 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <glob.h>
+#include <libgen.h>
+#include <linux/loop.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/random.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -79,6 +83,43 @@ static void stable_name(const char *path, char *out, size_t len)
 		closedir(d);
 }
 
+/* /dev is memory. /dev/shm is meant for files, and is another file system. */
+static bool would_be_in_dev(const char *path)
+{
+	char parent[PATH_MAX], real[PATH_MAX];
+	struct stat dir, dev;
+
+	snprintf(parent, sizeof(parent), "%s", path);
+	return realpath(dirname(parent), real) && !strncmp(real, "/dev", 4) &&
+	       (!real[4] || real[4] == '/') && !stat(real, &dir) && !stat("/dev", &dev) &&
+	       dir.st_dev == dev.st_dev;
+}
+
+/* A loop device takes no lock on its file. */
+static int check_no_loop(const struct cmd_target *t)
+{
+	struct stat st;
+	glob_t loops;
+	int rc = CMD_OK;
+
+	if (stat(t->path, &st) || !S_ISREG(st.st_mode) || glob("/dev/loop[0-9]*", 0, NULL, &loops))
+		return CMD_OK;
+	for (size_t i = 0; !rc && i < loops.gl_pathc; i++) {
+		const int fd = open(loops.gl_pathv[i], O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+		struct loop_info64 info = { 0 };
+
+		if (fd < 0)
+			continue;
+		if (!ioctl(fd, LOOP_GET_STATUS64, &info) && info.lo_device == st.st_dev &&
+		    info.lo_inode == st.st_ino)
+			rc = cmd_fail(CMD_FAIL, t->verb, "%s: is in use by %s", t->path,
+				      loops.gl_pathv[i]);
+		close(fd);
+	}
+	globfree(&loops);
+	return rc;
+}
+
 static int create_if_absent(struct cmd_target *t, uint64_t size)
 {
 	char human[32];
@@ -99,6 +140,8 @@ static int create_if_absent(struct cmd_target *t, uint64_t size)
 	}
 	if (errno != ENOENT)
 		return cmd_fail(CMD_FAIL, t->verb, "%s: %s", t->path, strerror(errno));
+	if (would_be_in_dev(t->path))
+		return cmd_fail(CMD_FAIL, t->verb, "%s: no such device", t->path);
 	if (!size)
 		return cmd_fail(CMD_FAIL, t->verb, "%s does not exist: --size makes a sparse file",
 				t->path);
@@ -141,6 +184,8 @@ int cmd_target_open(struct cmd_target *t, uint64_t size, bool force)
 {
 	int rc = create_if_absent(t, size);
 
+	if (!rc)
+		rc = check_no_loop(t);
 	if (rc)
 		return rc;
 	rc = cfs_dev_loop_create(LOOP_ENTRIES, &t->path, 1, &t->loop);

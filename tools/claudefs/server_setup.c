@@ -7,6 +7,7 @@
 
 #include "cmd.h"
 #include "new_target.h"
+#include "setup_address.h"
 #include "setup_tls.h"
 #include "tls/creds.h"
 
@@ -65,8 +66,11 @@ static int put_directory(FILE *file, const char *key, const char *dir)
 static void put_cluster(FILE *file, const struct cmd_setup *s)
 {
 	fputs("\n[cluster]\n", file);
-	if (s->join) {
-		fprintf(file, "join = %s\n", s->join);
+	if (s->n_join) {
+		fputs("join =", file);
+		for (unsigned i = 0; i < s->n_join; i++)
+			fprintf(file, " %s", s->join[i]);
+		fputc('\n', file);
 		return;
 	}
 	fputs("erasure = on\n", file);
@@ -229,7 +233,10 @@ int cmd_setup_server(const struct cmd_setup *setup, char ret_address[CMD_ADDRESS
 {
 	static struct cmd_target targets[CFS_NODE_TARGETS_MAX];
 	sigset_t deferred, old;
-	int rc = check_files(setup);
+	int rc = cmd_setup_check_reachable(setup);
+
+	if (!rc)
+		rc = check_files(setup);
 
 	/* An interrupt takes effect once the work is either complete or undone. */
 	sigemptyset(&deferred);

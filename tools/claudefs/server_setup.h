@@ -13,7 +13,8 @@ struct cmd_new_tls;
 struct cmd_setup {
 	const char *config, *listen, *advertise, *state_dir, *rack, *tls;
 	struct cmd_new_tls *new_tls; /* creates `tls`; NULL: that exists, or there is none */
-	const char *join; /* NULL: a new cluster */
+	char join[CFS_NODE_MEMBERS_MAX][CMD_ADDRESS_BYTES];
+	unsigned n_join; /* 0: a new cluster */
 	const char *members[CFS_NODE_MEMBERS_MAX];
 	char *const *targets;
 	unsigned n_members, n_targets; /* at most CFS_NODE_TARGETS_MAX targets */

@@ -231,10 +231,11 @@ static void print_screen(struct top *t, json_t *d)
 	json_array_foreach(hot, i, v) {
 		if (i == HOT_SHOWN)
 			break;
-		printf("%10.1f %12s %12s  %s (inode %llu)\n", top_real(v, "ops_per_s"),
+		printf("%10.1f %12s %12s  ", top_real(v, "ops_per_s"),
 		       cmd_human((uint64_t)top_real(v, "read_bytes_per_s"), r, sizeof(r)),
-		       cmd_human((uint64_t)top_real(v, "write_bytes_per_s"), w, sizeof(w)),
-		       top_text(v, "path"), (unsigned long long)top_num(v, "inode"));
+		       cmd_human((uint64_t)top_real(v, "write_bytes_per_s"), w, sizeof(w)));
+		cmd_print_text(top_text(v, "path"));
+		printf(" (inode %llu)\n", (unsigned long long)top_num(v, "inode"));
 	}
 }
 
