@@ -158,6 +158,9 @@ static int merge_block(struct cfs_data *d, uint64_t off, const unsigned char *by
 		return 0;
 	}
 	mergeable = find_base(d, &v);
+	/* Nothing to store, as when a block that was cut while it was dirty is extended again. */
+	if (!mergeable && !memcmp(v.local, v.remote, CFS_SUM_BLOCK))
+		return 0;
 	memcpy(v.remote, v.base, from);
 	memcpy(v.remote + known, v.base + known, CFS_SUM_BLOCK - known);
 	if (!mergeable || extensions_collide(d, &v) || would_tear(&v)) {

@@ -22,6 +22,7 @@ static int cut(struct cfs_data *d, uint64_t size)
 		rc = -errno;
 	if (!rc)
 		cfs_cachefile_shrunk(&d->g->store, &d->cf, cfs_min(size, d->cf.length));
+	cfs_backing_modified(d); /* or the new mtime would pass for a program's write */
 	return rc;
 }
 
@@ -191,9 +192,7 @@ int cfs_backing_truncated(struct cfs_data *d, uint64_t size)
 
 	cfs_backing_observe(d);
 	d->backing->written = false; /* the truncation is the later change */
-	if (size < d->backing->actual) {
+	if (size < d->backing->actual)
 		rc = cut(d, size);
-		cfs_backing_modified(d);
-	}
 	return rc ? rc : cfs_backing_refresh(d, CFS_LEASE_SHARED);
 }
