@@ -56,6 +56,9 @@ done
 exec {writer}>a/fsx
 tap_from "$T_PROGS/fsx" --seed "$T_SEED" --ops "${T_OPS:-$ops}" a/fsx
 exec {writer}>&-
+exec {writer}>a/cut # this seed cuts a dirty block, and extends the file again
+tap_from "$T_PROGS/fsx" --seed 9 --ops 150 a/cut
+exec {writer}>&-
 
 cluster_end
 done_testing

@@ -93,22 +93,11 @@ def torn_write():
           "conflicting writes are not mixed")
 
 
-def cut_and_extend():
-    fd = create("a/cut")
-    with open("a/cut", "r+b", buffering=0) as f:
-        f.write(b"x" * 1000)
-        f.truncate(500)
-        f.truncate(9000)
-    check((error_of(os.fsync, fd), read("s/cut")), (None, b"x" * 500 + bytes(8500)),
-          "a dirty block is cut and extended")
-    os.close(fd)
-
-
 def remote_truncation():
     fd = create("a/shrunk")
-    os.write(fd, b"x" * 9000)
+    os.write(fd, b"x" * 200 * KIB)
     os.fsync(fd)
-    write("s/shrunk", b"short")
+    write("s/shrunk", b"y" * 100 * KIB)
     mtime = os.stat("s/shrunk").st_mtime_ns
     read("a/shrunk")
     check((error_of(os.close, fd), os.stat("s/shrunk").st_mtime_ns), (None, mtime),
@@ -232,7 +221,7 @@ def clean_data_makes_way():
 
 
 for case in (interleaved_records, page_cache, locks, times, many_closes, clean_data_makes_way,
-             becomes_setuid, mapped_stores, torn_write, cut_and_extend, remote_truncation,
+             becomes_setuid, mapped_stores, torn_write, remote_truncation,
              late_append_flag, late_direct_flag, same_bytes, becomes_immutable):
     case()
 done()
