@@ -218,6 +218,7 @@ static int collect(struct cfs_data *d)
 	uint64_t target;
 
 	cfs_backing_name(d);
+	cfs_backing_observe(d);
 	cfs_backing_settle(d);
 	target = b->actual;
 	b->unscanned = b->timed = false;
