@@ -785,6 +785,12 @@ unsigned cfs_client_pg_targets(struct cfs_client *c, const struct cfs_oid *oid, 
 	return FAKE_REPLICAS;
 }
 
+uint64_t cfs_client_starts(struct cfs_client *c)
+{
+	(void)c;
+	return 0;
+}
+
 unsigned cfs_client_copies(struct cfs_client *c, const struct cfs_oid *oid, uint32_t *targets, unsigned max)
 {
 	return cfs_client_pg_targets(c, oid, targets, max);
