@@ -1,4 +1,4 @@
-# bench.mk: the comparison with other file systems; see docs/benchmarks.md.
+# bench.mk: the comparison with other file systems; see docs/reference/benchmarks.md.
 .PHONY: bench-peers
 bench-peers: all fio-engine			## ClaudeFS beside ext4, bindfs, MooseFS and CephFS: ARGS=--help
 	@T_BIN=$(abspath $(O)/bin) tools/bench/peers.sh $(ARGS)

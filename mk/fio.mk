@@ -1,4 +1,4 @@
-# fio.mk: the fio engine (tools/fio); see docs/library.md. It needs fio's headers, so it is not a
+# fio.mk: the fio engine (tools/fio); see docs/reference/library.md. It needs fio's headers, so it is not a
 # part of `all`. FIO_SRC names the configured sources of another fio than Debian 12's.
 .PHONY: fio-engine
 

@@ -1,4 +1,4 @@
-# lib.mk: libclaudefs (client/lib), its pkg-config file and the examples; see docs/library.md.
+# lib.mk: libclaudefs (client/lib), its pkg-config file and the examples; see docs/reference/library.md.
 SONAME := libclaudefs.so.1
 LIB_MAP := client/lib/libclaudefs.map
 LIB_VERSION := $(shell sed -n 's/^.define CFS_VERSION "\(.*\)"/\1/p' $(wildcard user/base/version.h) /dev/null)

@@ -1,4 +1,4 @@
-# test.mk: the three test lanes and the linters; see docs/testing.md.
+# test.mk: the three test lanes and the linters; see docs/internals/testing.md.
 .PHONY: test test-vm test-long test-tiers tests-build gate-programs check-clang lint
 
 TEST_VARIANTS := release asan fuzz tsan

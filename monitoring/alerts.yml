@@ -1,4 +1,4 @@
-# Prometheus alert rules for ClaudeFS servers and mounts; see docs/monitoring.md.
+# Prometheus alert rules for ClaudeFS servers and mounts; see docs/guide/monitoring.md.
 groups:
   - name: claudefs
     rules:

@@ -14,7 +14,7 @@ ganesha=$(dpkg-query -W -f '${Version}' nfs-ganesha)
 umask 022
 rm -rf "$root"
 install -D -s -m 644 "$B/release/lib/ganesha/libfsalclaudefs.so" "$fsal"
-install -D -m 644 docs/pnfs.md "$doc/pnfs.md"
+install -D -m 644 docs/guide/pnfs.md "$doc/pnfs.md"
 cat - LICENSES/MIT.txt >"$doc/copyright" <<END
 libfsalclaudefs.so uses NFS-Ganesha as a shared library, and contains macros and
 inline functions from its headers. NFS-Ganesha is covered by the GNU Lesser

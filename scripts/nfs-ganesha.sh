@@ -3,7 +3,7 @@
 #
 # Runs NFS-Ganesha with the ClaudeFS FSAL on 127.0.0.1:PORT (2049), for tests and trials, and prints
 # the mount command. DIR holds the configuration, the log (ganesha.log), the process id (pid) and the
-# cache. SERVERS is HOST[:PORT],... See docs/pnfs.md. Read at each start:
+# cache. SERVERS is HOST[:PORT],... See docs/guide/pnfs.md. Read at each start:
 #   NFS_DATA_SERVERS  ADDRESS:PORT,... of other gateways, for pNFS layouts
 #   NFS_SQUASH        root (the default) or none
 #   NFS_PATH          the directory to export (/)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * ahead.h - fills the caches for files that are about to be read; see docs/reads.md. Nothing here
+ * ahead.h - fills the caches for files that are about to be read; see docs/internals/reads.md. Nothing here
  * checks permissions or reports errors: the operations that follow do.
  */
 #ifndef CFS_CLIENT_AHEAD_H

@@ -2,7 +2,7 @@
 /*
  * gates.h - backing files that can be taken back, of one mount: the device of the kernel module claudefs_gate (its contract is
  * bpf/kmod/claudefs_gate.h), and its events. The gates themselves belong to the inodes: data_gate.c. They are a part of
- * the passthrough tier (docs/passthrough.md), and do without where there is no module.
+ * the passthrough tier (docs/reference/passthrough.md), and do without where there is no module.
  */
 #ifndef CFS_CLIENT_GATES_H
 #define CFS_CLIENT_GATES_H

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * metrics.h - a mount's metrics for Prometheus, on a port of the loopback interface (-o metrics=PORT). Names and meaning:
- * docs/observability.md. Made from the client's own counters, so that they are the same on every kernel.
+ * docs/reference/observability.md. Made from the client's own counters, so that they are the same on every kernel.
  */
 #ifndef CFS_CLIENT_METRICS_H
 #define CFS_CLIENT_METRICS_H

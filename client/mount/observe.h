@@ -46,7 +46,7 @@ struct cfs_observe_want {
 };
 
 /*
- * Serve a connection of the control socket until it breaks, on a thread of its own. Lines of JSON (docs/observability.md).
+ * Serve a connection of the control socket until it breaks, on a thread of its own. Lines of JSON (docs/reference/observability.md).
  * Return: 0: fd is taken; -EBUSY: as many as may be; or -errno.
  */
 int cfs_observe_connect(struct cfs_client *c, int fd, const struct cfs_observe_want *want);

@@ -282,7 +282,7 @@ given address, only if that server requires TLS. *status*, *health*, *top*, *mem
 	progress of recovery. Every server in the quorum gives the leader's report. Exits 0 if the
 	cluster is healthy, and 1 if it is degraded or its state is not yet known. Exits 2 if there
 	is no quorum, data is unreachable or lost, or the server does not answer. See
-	docs/cluster.md.
+	docs/reference/cluster.md.
 
 	It warns 30 days before the certificate of a node, a CA or a mounted client expires, and while
 	a server has *tls_migration* set. Warnings do not change the exit status.
@@ -299,7 +299,7 @@ given address, only if that server requires TLS. *status*, *health*, *top*, *mem
 
 	Changes are idempotent, print nothing on success, and return before the data has moved.
 	*ok-to-stop* exits 0 if all data stays available without that node, and otherwise 1 with the
-	reason. See docs/cluster.md.
+	reason. See docs/reference/cluster.md.
 
 *node* *maintenance* _ID_ *on*|*off*
 	Keeps the node's targets from being rebuilt elsewhere while they are down, until *off* or
@@ -313,7 +313,7 @@ given address, only if that server requires TLS. *status*, *health*, *top*, *mem
 	*replace* gives a dead disk's ID to the new one. A disk that works is drained first, and the
 	new one gets a new ID; the command returns when the old disk can be taken out. *--abandon*
 	skips the drain, and gives up data that only the old disk has. A journal disk is replaced
-	while its server is stopped. See docs/disks.md.
+	while its server is stopped. See docs/reference/disks.md.
 
 *target* *ls* | *add* _ID_ | *drain* _ID_ | *remove* _ID_ | *weight* _ID_ _SIZE_
 	The same as *node*, for targets. *ls* shows each one's device, if its server has reported
@@ -322,7 +322,7 @@ given address, only if that server requires TLS. *status*, *health*, *top*, *mem
 
 *client* *ls* | *evict* _ID_
 	*ls* lists the clients' sessions. *evict* closes one, which releases its locks and leases
-	within one lease time; a running client then opens a new one. See docs/monitoring.md.
+	within one lease time; a running client then opens a new one. See docs/guide/monitoring.md.
 
 *member* *ls* | *add* _ID_@_HOST:PORT_ | *remove* _ID_ | *copies* _N_
 	*ls* shows the metadata servers as the addressed one sees them, and needs no quorum. *add* and
@@ -349,7 +349,7 @@ given address, only if that server requires TLS. *status*, *health*, *top*, *mem
 
 	All three ask for confirmation, unless *--yes* is given. A recovery finalizes a pending
 	upgrade, and then needs *--finalize*. *--no-s3* does not compare the metadata with the
-	bucket. See docs/recovery.md.
+	bucket. See docs/guide/recovery.md.
 
 *meta* *backup* | *restore* | *lost*
 	*backup* saves a consistent, checksummed image of a running cluster's metadata, without file
@@ -363,7 +363,7 @@ given address, only if that server requires TLS. *status*, *health*, *top*, *mem
 	Manages a cluster's certificate authority in the directory _CA_. *init* creates it, valid
 	for 20 years or _N_ days. *issue* writes credentials to _DIR_, valid for 3 years or _N_
 	days, and replaces existing ones. *ls* lists all issued certificates. Where _CA_ is optional,
-	the default is the directory ca beside the server's configuration. See docs/security.md.
+	the default is the directory ca beside the server's configuration. See docs/guide/security.md.
 
 	*token* makes a single-use join token for such a certificate, valid for one hour or *--seconds*
 	(at most 7 days). On a terminal it prints the command for the new machine, and otherwise only
@@ -426,7 +426,7 @@ given address, only if that server requires TLS. *status*, *health*, *top*, *mem
 	The command writes /etc/exports.d/claudefs-_FSID_.exports and leaves other exports alone. It
 	sets fs.leases-enable to 0 for the whole host, also in /etc/sysctl.d/90-claudefs-nfs.conf,
 	because ClaudeFS cannot recall NFS delegations. It loads the kernel module claudefs_nfsd if that
-	is installed; without it, clients get no user xattrs. See docs/nfs.md.
+	is installed; without it, clients get no user xattrs. See docs/guide/nfs.md.
 
 *nfs unexport*
 	Removes the export and revokes its clients' open files and locks. The last one restores
@@ -437,7 +437,7 @@ given address, only if that server requires TLS. *status*, *health*, *top*, *mem
 
 *tier* _MOUNTPOINT_
 	Shows the fast paths that a mount uses, or switches *uring*, *passthrough* or *bpf* on or
-	off on a live mount. Restricted to root and the mount's owner. See docs/tiers.md.
+	off on a live mount. Restricted to root and the mount's owner. See docs/guide/fast-paths.md.
 
 *upgrade* _MOUNTPOINT_
 	Replaces the client process of a *-o persist* mount with the installed program. Open files,
@@ -459,7 +459,7 @@ given address, only if that server requires TLS. *status*, *health*, *top*, *mem
 	A mount point selects the whole mount, another _PATH_ the requests about that inode or its
 	directory entry, and _PID_ those of one process. *--count* exits after _N_ lines. Calls
 	served from the kernel's caches make no request and do not appear. Restricted to root and
-	the mount's owner. See docs/observability.md.
+	the mount's owner. See docs/reference/observability.md.
 
 *doctor*
 	Probes the running kernel and lists its features, which of them are used, and why the others

@@ -36,7 +36,7 @@ Quote the whole name, or rename the file.
 *tls* = _DIRECTORY_
 	The server's credentials, as written by *claudefs cert issue*: ca.crt, tls.crt, tls.key and,
 	optionally, ca.crl. All connections then use TLS 1.3, and mounts, commands and other servers
-	need a certificate from an authority in ca.crt (docs/security.md). SIGHUP reloads the files.
+	need a certificate from an authority in ca.crt (docs/guide/security.md). SIGHUP reloads the files.
 	The server adds the cluster's revocations to ca.crl and to revoked.crl in *state_dir*, and
 	redeems the join tokens of an authority in the directory ca beside this one.
 	Default: none; nothing is authenticated or encrypted.
@@ -51,7 +51,7 @@ Quote the whole name, or rename the file.
 *transport* = auto | tcp | rdma
 	With *auto*, connections use RDMA where it works, unless *tls* is set. With *rdma* they use
 	it even then, although RDMA payloads are not encrypted. Both fall back to TCP. See
-	docs/rdma.md. Default: auto.
+	docs/guide/rdma.md. Default: auto.
 
 *ktls* = on | off
 	Let the kernel encrypt TLS connections where it can. Otherwise GnuTLS does. Default: on.
@@ -61,7 +61,7 @@ Quote the whole name, or rename the file.
 
 *mptcp* = on | off
 	Use Multipath TCP, and plain TCP with peers that lack it. MPTCP connections cannot use kTLS.
-	See docs/network.md. Default: off.
+	See docs/guide/network.md. Default: off.
 
 *busy_poll_us* = _NUMBER_
 	Poll the network device for up to this many microseconds before sleeping, from 0 to 1000.
@@ -89,7 +89,7 @@ Quote the whole name, or rename the file.
 
 *metrics_port* = _NUMBER_
 	Serve Prometheus metrics at /metrics and a status page at /status on this port
-	(docs/monitoring.md). Default: none.
+	(docs/guide/monitoring.md). Default: none.
 
 *metrics_address* = _ADDRESS_
 	The IP address for *metrics_port*, which has no authentication. Default: 127.0.0.1.
@@ -103,7 +103,7 @@ Quote the whole name, or rename the file.
 
 *meta_numa_node* = _NUMBER_
 	Keep the metadata in the memory of this NUMA node, which may be CXL memory without CPUs
-	(docs/metadata.md). Default: none.
+	(docs/reference/metadata.md). Default: none.
 
 *background_rate* = _SIZE_
 	The bytes per second that backfill, scrub and compaction may process together, from 4M to
@@ -128,7 +128,7 @@ Quote the whole name, or rename the file.
 
 *compact* = on | off
 	Reclaim the space left by small overwrites, by rewriting the live data of fragmented
-	objects. This costs background writes; see docs/store.md. Default: on.
+	objects. This costs background writes; see docs/reference/store.md. Default: on.
 
 *balance* = on | off
 	Move data in the background until each target's share follows its weight, as after adding a
@@ -142,8 +142,8 @@ Quote the whole name, or rename the file.
 
 # [cluster]
 
-This section configures a cluster of several servers (docs/cluster.md). Without it, the server
-starts a single-server cluster.
+This section configures a cluster of several servers (docs/reference/cluster.md). Without it, the
+server starts a single-server cluster.
 
 Except for *down_out_seconds*, the keys apply only while the server's first target is empty. After
 that they are part of the cluster's metadata, and *claudefs node*, *member* and *cluster enable*
@@ -167,7 +167,7 @@ that it remembers in *state_dir*, when it knows of no others or they have moved.
 	(30 days). The leader's setting applies. Default: 600.
 
 *erasure* = on | off
-	Allow erasure-coded layouts (docs/erasure.md), which older clients cannot read. Default: off;
+	Allow erasure-coded layouts (docs/guide/erasure.md), which older clients cannot read. Default: off;
 	*claudefs cluster init* turns it on.
 
 # [target.N]
@@ -202,8 +202,8 @@ N is from 0 to 15 and only distinguishes the sections. A target's ID is set by *
 
 # [s3]
 
-This section adds an S3 tier (docs/s3.md). It must be the same on all metadata servers; storage
-nodes ignore it. Credentials come from the *AWS_\** variables or an AWS credentials file.
+This section adds an S3 tier (docs/guide/s3.md). It must be the same on all metadata servers;
+storage nodes ignore it. Credentials come from the *AWS_\** variables or an AWS credentials file.
 
 *endpoint* = http[s]://_HOST_[:_PORT_]
 	Required. HTTPS needs TLS 1.2 or newer and is always verified. Redirects are not followed.

@@ -98,13 +98,13 @@ defaults to 9510. With _SUBDIR_, only that directory is mounted (root only). In 
 
 *tls=*_DIR_
 	Requires TLS, with the credentials in _DIR_, an absolute path (*claudefs cert issue*,
-	docs/security.md). They are reread for each new connection, so renewal needs no remount. A
+	docs/guide/security.md). They are reread for each new connection, so renewal needs no remount. A
 	server that refuses them is treated as down.
 
 *transport=*auto|tcp|rdma
 	With *auto* (default), connections use RDMA where it works, unless *tls* is set. With *rdma*
 	they use it even then, although RDMA payloads are not encrypted. Both fall back to TCP. See
-	docs/rdma.md.
+	docs/guide/rdma.md.
 
 *ktls*, *noktls*
 	Whether the kernel encrypts TLS connections where it can (default). Otherwise GnuTLS does.
@@ -114,11 +114,11 @@ defaults to 9510. With _SUBDIR_, only that directory is mounted (root only). In 
 
 *mptcp*, *nomptcp*
 	Whether to use Multipath TCP, and plain TCP with servers that lack it. Default: off. See
-	docs/network.md. *claudefs status --links* shows what each connection uses.
+	docs/guide/network.md. *claudefs status --links* shows what each connection uses.
 
 *local_reads*, *nolocal_reads*
 	Whether a mount by root reads targets on the same machine from their devices. Default: on. See
-	docs/reads.md.
+	docs/internals/reads.md.
 
 *hard*, *softerr*
 	The behavior when no server responds. With *hard* (default), calls wait indefinitely, but
@@ -138,7 +138,7 @@ defaults to 9510. With _SUBDIR_, only that directory is mounted (root only). In 
 	sees what was closed or synced before it, and a lock what was written before an unlock.
 	*fsync*(2) is durable, and *close*(2) reports
 	write-back errors. A write fails with ENOSPC if its file outgrows the disk of *cachedir*.
-	*msync*(2) does not make such files durable. See docs/passthrough.md.
+	*msync*(2) does not make such files durable. See docs/reference/passthrough.md.
 
 *local_lock=*_none_|_flock_|_posix_|_all_
 	The lock types that the kernel handles locally, as in *nfs*(5). Local locks cost nothing,
@@ -170,23 +170,23 @@ defaults to 9510. With _SUBDIR_, only that directory is mounted (root only). In 
 	persistent mounts do regardless of this option.
 
 *uring=*, *passthrough=*, *bpf=*
-	The fast paths between the kernel and the client (docs/tiers.md). *auto* (default) uses one
-	if it works on this machine, *on* fails the mount with the reason if it does not, and *off*
-	disables it. *claudefs status* shows which are in use, and *claudefs tier* switches them on
-	a live mount.
+	The fast paths between the kernel and the client (docs/guide/fast-paths.md). *auto*
+	(default) uses one if it works on this machine, *on* fails the mount with the reason if it
+	does not, and *off* disables it. *claudefs status* shows which are in use, and *claudefs
+	tier* switches them on a live mount.
 
 *pass_min=*_SIZE_, *pass_max=*_SIZE_
 	The size range of existing files that the kernel reads and writes by passthrough
-	(docs/passthrough.md). With *pass_min=0*, every new file is passed through too, however many
-	turn out to be small. Default: 64K, and no upper limit.
+	(docs/reference/passthrough.md). With *pass_min=0*, every new file is passed through too,
+	however many turn out to be small. Default: 64K, and no upper limit.
 
 *metrics=*_PORT_
-	Serves Prometheus metrics at /metrics on 127.0.0.1 at this port (docs/observability.md).
+	Serves Prometheus metrics at /metrics on 127.0.0.1 at this port (docs/reference/observability.md).
 
 *bpf_mem=*_SIZE_
 	The limit on kernel memory for the BPF maps of directory entries and attributes. If the
 	option is given, the maps are maintained for inspection even where no BPF program can answer
-	from them (docs/observability.md). Default: 64M.
+	from them (docs/reference/observability.md). Default: 64M.
 
 *workers_max=*_N_
 	The maximum number of threads that serve kernel requests, from 2 to 4096. Up to 64 more

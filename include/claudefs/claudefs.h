@@ -2,7 +2,7 @@
 /*
  * claudefs.h - libclaudefs: access to a ClaudeFS file system without a mount.
  *
- * Build with `pkg-config --cflags --libs claudefs`. docs/library.md is the manual.
+ * Build with `pkg-config --cflags --libs claudefs`. docs/reference/library.md is the manual.
  *
  * Results. Functions return 0 or a count on success and a negative errno on failure, with the
  * meaning it has for the Linux system call of the same name. Parameters named ret_* are written
@@ -133,7 +133,7 @@ struct claudefs_config {
 	uint32_t struct_size;
 	uint32_t timeout_ms; /* calls fail when no server answers for so long. 0: they wait */
 	const char *servers; /* "HOST[:PORT][,HOST[:PORT]...]", at most 16 */
-	const char *tls_dir; /* client credentials (docs/security.md). NULL: no TLS */
+	const char *tls_dir; /* client credentials (docs/guide/security.md). NULL: no TLS */
 	const char *name; /* of the session, for administrators. NULL: host, program and pid */
 	/* For file data; private to the connection. NULL: a new one in $TMPDIR or /var/tmp. */
 	const char *cache_dir;
@@ -474,7 +474,7 @@ int claudefs_removexattr(struct claudefs *fs, const struct claudefs_caller *call
 			 const char *name);
 
 /*
- * ---- trees and quotas (docs/volumes.md) ----
+ * ---- trees and quotas (docs/guide/volumes.md) ----
  *
  * These fail with -EOPNOTSUPP before `claudefs cluster finalize`, with -EINPROGRESS while the cluster
  * then counts its files, and with -E2BIG for a caller with more than 1024 groups. A snapshot is a

@@ -23,7 +23,7 @@ typedef uint64_t cfs_le64;
 #define cfs_cpu_to_le32(v) htole32(v)
 #define cfs_cpu_to_le64(v) htole64(v)
 
-/* limits that users can see; docs/semantics.md states them */
+/* limits that users can see; docs/reference/semantics.md states them */
 #define CFS_NAME_MAX		255u			/* bytes of one name */
 #define CFS_SYMLINK_MAX		4095u			/* bytes of a symlink's target */
 #define CFS_INLINE_MAX		4096u			/* file bytes kept inside the inode record */

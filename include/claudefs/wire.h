@@ -18,7 +18,7 @@
  *    client, and BREAK and ASK requests from the server, which the client answers.
  *  - ADMIN connections ask for status; PEER connections carry Raft.
  * Where servers have credentials all of this is inside TLS 1.3, from the first byte on, and a
- * request is subject to the role and the restrictions of its sender's certificate (docs/security.md).
+ * request is subject to the role and the restrictions of its sender's certificate (docs/guide/security.md).
  *
  * Exactly once. Every mutating request carries (session, slot, seq). A slot has at most one
  * request outstanding; seq grows by one with each new request of the slot, starting from
@@ -26,7 +26,7 @@
  * seq) again is answered from it, whoever leads by then. A smaller seq, or one that
  * skips, is CFS_E_BADSEQ. Requests that do not mutate have slot CFS_SLOT_NONE.
  *
- * Leases. See docs/leases.md. Replies carry CFS_V_ bits that say what the client may keep,
+ * Leases. See docs/internals/leases.md. Replies carry CFS_V_ bits that say what the client may keep,
  * until its session's deadline: the instant before it sent its last answered heartbeat, plus
  * lease_ms of the HELLO reply.
  *

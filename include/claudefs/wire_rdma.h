@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * wire_rdma.h - moving a connection from TCP to RDMA, and the frames that carry its messages there.
- * docs/rdma.md describes the exchange. The connector is the end that opened the TCP connection.
+ * docs/internals/rdma.md describes the exchange. The connector is the end that opened the TCP connection.
  */
 #ifndef CLAUDEFS_WIRE_RDMA_H
 #define CLAUDEFS_WIRE_RDMA_H

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * wire_recover.h - generations, and the MEMBER requests of disaster recovery (docs/recovery.md).
+ * wire_recover.h - generations, and the MEMBER requests of disaster recovery (docs/internals/recovery.md).
  *
  * A file system starts in generation 0. Each forced recovery or restore begins a higher one, which
  * is the upper half of its Raft terms, leader epochs and map epochs.

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * wire_volume.h - the messages of CFS_FEAT_VOLUMES: volumes, totals, quotas, snapshots, clones and
- * trash. docs/volume-internals.md specifies the protocol.
+ * trash. docs/internals/volumes.md specifies the protocol.
  *
  * QUERY and CONTROL fail with EOPNOTSUPP below format level 2, and with EINPROGRESS while the leader
  * is still counting the files of an upgraded cluster.

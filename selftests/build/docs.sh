@@ -28,5 +28,5 @@ page.md:13: 101 columns
 failed" "the checker finds each kind of fault, and nothing else"
 
 cd "$T_TOP" || exit 1
-try "the documentation has none" "$check" ./*.md docs/*.md docs/man/*.scd
+try "the documentation has none" "$check" ./*.md docs/*/*.md docs/man/*.scd
 done_testing

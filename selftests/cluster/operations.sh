@@ -1,5 +1,5 @@
 #!/bin/bash
-# The command blocks of docs/operations.md work as printed, have the effect that the guide states,
+# The command blocks of docs/guide/operations.md work as printed, have the effect that the guide states,
 # and lose no data. Each machine is a network and mount namespace with its own /etc and /var.
 # Disks are sparse files, mount points lie in $T_DIR, and lib/guide_shell.sh has systemctl and scp.
 # lane: long
@@ -41,7 +41,7 @@ commands() {
 	     /^```/ { print heading "\tfenced blocks are not supported" }
 	     /^    / { sub(/^ +/, ""); line = line $0
 		       if (!sub(/\\$/, "", line)) { print heading "\t" line; line = "" } }' \
-		"$T_TOP/docs/operations.md"
+		"$T_TOP/docs/guide/operations.md"
 }
 follow() { # HEADING: runs the commands of that section, and ends the case if one fails
 	local heading line

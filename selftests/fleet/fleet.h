@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * fleet.h - the fleet simulator: placement and recovery on 3 to 50 nodes (docs/simulation.md).
+ * fleet.h - the fleet simulator: placement and recovery on 3 to 50 nodes (docs/internals/simulation.md).
  *
  *   world.c      creates a cluster and advances time
  *   server.c     a node's disks, start and crash

@@ -8,7 +8,7 @@
 #include <limits.h>
 #include <linux/falloc.h>
 
-#define LIMIT (1ll << 60)	/* docs/semantics.md; other file systems have their own */
+#define LIMIT (1ll << 60)	/* docs/reference/semantics.md; other file systems have their own */
 
 static int fresh(void)
 {

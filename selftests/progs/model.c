@@ -342,7 +342,7 @@ static long long act(struct side *s, const struct op *op, struct result *r)
 		return rc;
 	case RENAME:
 		rc = syscall(SYS_renameat2, AT_FDCWD, p, AT_FDCWD, q, rename_flags[op->flags % N_OF(rename_flags)]);
-		if (rc < 0 && errno == ESTALE) {	/* what another mount moved: docs/semantics.md */
+		if (rc < 0 && errno == ESTALE) {	/* what another mount moved: docs/reference/semantics.md */
 			lstat(p, &st);
 			lstat(q, &st);
 			rc = syscall(SYS_renameat2, AT_FDCWD, p, AT_FDCWD, q, rename_flags[op->flags % N_OF(rename_flags)]);
@@ -430,7 +430,7 @@ static long long act(struct side *s, const struct op *op, struct result *r)
 		return rc;
 	case ACCESS:
 		return access(p, op->flags & 7);
-	case FCHMOD:	/* the kernel checks the owner that it knows: docs/semantics.md */
+	case FCHMOD:	/* the kernel checks the owner that it knows: docs/reference/semantics.md */
 		return fd < 0 || fstat(fd, &st) ? 0 : fchmod(fd, (mode_t)mode);
 	case N_KINDS:
 		break;

@@ -112,7 +112,7 @@ CHECK(kinds, "so it is with flock and OFD locks, and with shared ones")
 	OK(set_lock(b, F_OFD_SETLK, F_WRLCK, 10, 10));
 	ERR2(set_lock(a, F_OFD_SETLK, F_WRLCK, 19, 1), EAGAIN, EACCES);
 	OK(close(a));
-	/* the kernel does not wait for a RELEASE: docs/semantics.md */
+	/* the kernel does not wait for a RELEASE: docs/reference/semantics.md */
 	while (set_lock(b, F_OFD_SETLK, F_WRLCK, 0, 10))
 		usleep(10000);
 	OK(set_lock(b, F_OFD_SETLK, F_WRLCK, 0, 10));

@@ -176,7 +176,7 @@ CHECK(exit_releases, "a process that ends, or is killed, leaves no locks")
 	OK(kill(pid, SIGKILL));
 	waitpid(pid, NULL, 0);
 	EXPECT(free_for_others(F_WRLCK, 0, 100));
-	/* those of the open file end with a RELEASE, which the kernel sends without waiting: docs/semantics.md */
+	/* those of the open file end with a RELEASE, which the kernel sends without waiting: docs/reference/semantics.md */
 	while (!free_for_others(F_WRLCK, 0, 0) || !flock_free(LOCK_EX))
 		usleep(10000);
 	EXPECT(free_for_others(F_WRLCK, 0, 0));

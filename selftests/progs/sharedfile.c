@@ -317,7 +317,7 @@ static bool at_seam(const uint8_t *buf, unsigned at)
 
 /*
  * One write's bytes; returns its word. But what is read through a gate may have parts of writes that are under way on the same mount
- * (docs/passthrough.md): of processes of `mount` that were not told, before the read began, that theirs had ended. acked: what they had been
+ * (docs/reference/passthrough.md): of processes of `mount` that were not told, before the read began, that theirs had ended. acked: what they had been
  * told; NULL: no gates
  */
 static uint64_t uniform(const uint8_t *buf, unsigned mount, const uint64_t *acked)
@@ -395,7 +395,7 @@ enum { NUMBERS_ROUNDS = 4 };
 
 /*
  * What a read that begins now must find of `other`: what it has been told was written. But while a process of the same mount is writing in
- * that page, the page may be as it was before that write (docs/semantics.md): what had been written when it began.
+ * that page, the page may be as it was before that write (docs/reference/semantics.md): what had been written when it began.
  */
 static uint64_t must_find(unsigned id, unsigned other)
 {

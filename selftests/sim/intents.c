@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT
 /*
- * intents.c - the client side of docs/nowsync.md: delegations, inode ranges, local completion and
+ * intents.c - the client side of docs/internals/nowsync.md: delegations, inode ranges, local completion and
  * batches. A holder's view of a delegated directory is the model with its pending intents on top.
  * All its other requests wait for the intents that precede them.
  */

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT
 /*
- * intents_check.c - checks the guarantees of docs/nowsync.md against the history of all locally
+ * intents_check.c - checks the guarantees of docs/guide/nowsync.md against the history of all locally
  * completed operations. A pending intent may be ignored by others only once its session is closed
  * in the log. No intent of an open session is refused.
  */

@@ -2,8 +2,8 @@
 /* lane: gate */
 /* timeout: 900 */
 /*
- * main.c - the simulator: see docs/simulation.md. Without arguments it proves, for a fixed set of seeds, that a
- * server and several clients under faults keep the promises of docs/leases.md: linearizable metadata, each request exactly
+ * main.c - the simulator: see docs/internals/simulation.md. Without arguments it proves, for a fixed set of seeds, that a
+ * server and several clients under faults keep the promises of docs/internals/leases.md: linearizable metadata, each request exactly
  * once, exclusive leases, durability, no rotten byte, no leak; and that a seed replays exactly. TAP on stdout.
  */
 #include "sim_i.h"

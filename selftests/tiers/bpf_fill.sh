@@ -51,7 +51,7 @@ fails "what this mount holds exclusively is not there" kept "$(stat -c %i a/d/f1
 readdirs() { "$T_BIN/claudefs" status --json "$T_DIR/a" | grep -io '"readdir":[0-9]*' | tail -n 1; }
 sleep 11
 before=$(readdirs)
-for i in 11 12 13; do # more at once would cost the lease on the directory (docs/leases.md, Anti-storm)
+for i in 11 12 13; do # more at once would cost the lease on the directory (docs/internals/leases.md, Anti-storm)
 	rm b/d/f$i
 	mkfifo b/d/f$i
 	sleep 0.7

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * fence.h - keeps metadata from before a forced recovery out of use (docs/recovery.md).
+ * fence.h - keeps metadata from before a forced recovery out of use (docs/internals/recovery.md).
  *
  * A metadata server that meets a later generation than its log's notes that in its state directory
  * and its disks' labels, and stops its log at once. Its reports fence the other members for a

@@ -27,7 +27,7 @@ void cfs_health_free(struct cfs_health *h);
 bool cfs_health_has_quorum(const struct cfs_health *h);
 /* A node is stopping, so a follower must not repeat the leader's earlier `healthy`. */
 void cfs_health_node_stops(struct cfs_health *h);
-/* The report (docs/observability.md), which the caller owns. */
+/* The report (docs/reference/observability.md), which the caller owns. */
 struct json_t *cfs_health_json(struct cfs_health *h);
 /* Answers CFS_OP_HEALTH_REPORT. */
 void cfs_health_on_report(struct cfs_health *h, struct cfs_caller *caller,

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * rivals.h - the first start after a recovery (docs/recovery.md).
+ * rivals.h - the first start after a recovery (docs/internals/recovery.md).
  *
  * A recovery replaces only the generations that its command knew of. Before the server listens, and
  * so can fence anyone, it asks the other nodes for their maps, and fails if one follows another.

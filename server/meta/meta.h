@@ -200,7 +200,7 @@ uint64_t cfs_meta_session_principal(struct cfs_meta *m, uint64_t session);
 /* has it sent RESERVE, which a client does before its first intent? */
 bool cfs_meta_session_defers(struct cfs_meta *m, uint64_t session);
 
-/* what a mutating request touches, computed from applied state (docs/leases.md, step 2) */
+/* what a mutating request touches, computed from applied state (docs/internals/leases.md, step 2) */
 struct cfs_fp_key {
 	uint64_t ino;		/* inode, or directory of the name */
 	uint64_t name_hash;	/* 0: the inode itself */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * tier.h - the S3 tier's part of the replicated state: which objects are on flash, which are in a
- * blob, and what is due next. docs/s3.md describes the tier.
+ * blob, and what is due next. docs/guide/s3.md describes the tier.
  *
  * An object keeps its id wherever it is, so extents, and with them clients, never see it move.
  *

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* blob.h - the format of a blob, version 1; docs/s3-format.md is its specification. */
+/* blob.h - the format of a blob, version 1; docs/internals/s3-format.md is its specification. */
 #ifndef CFS_SERVER_S3_BLOB_H
 #define CFS_SERVER_S3_BLOB_H
 

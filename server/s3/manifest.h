@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* manifest.h - what names a recovery point in the bucket, version 1; see docs/s3-format.md. */
+/* manifest.h - what names a recovery point in the bucket, version 1; see docs/internals/s3-format.md. */
 #ifndef CFS_SERVER_S3_MANIFEST_H
 #define CFS_SERVER_S3_MANIFEST_H
 

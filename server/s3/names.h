@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* names.h - the keys below a cluster's prefix; see docs/s3-format.md. */
+/* names.h - the keys below a cluster's prefix; see docs/internals/s3-format.md. */
 #ifndef CFS_SERVER_S3_NAMES_H
 #define CFS_SERVER_S3_NAMES_H
 

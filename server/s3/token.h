@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * token.h - fencing tokens: keys that record how far the writer of a prefix has got. The key holds
- * the whole token, so that one listing reads all of them. docs/s3-format.md is the specification.
+ * the whole token, so that one listing reads all of them. docs/internals/s3-format.md is the specification.
  */
 #ifndef CFS_SERVER_S3_TOKEN_H
 #define CFS_SERVER_S3_TOKEN_H

@@ -117,7 +117,7 @@ static inline bool cfs_lease_storm(const struct cfs_lease_obj *obj, uint64_t now
 	return obj && obj->storm_ns > now_ns;
 }
 /*
- * Contended files (docs/leases.md). note_writer: `session` gets the exclusive lease, which it has waited for, or writes without: was it another one before?
+ * Contended files (docs/internals/leases.md). note_writer: `session` gets the exclusive lease, which it has waited for, or writes without: was it another one before?
  * through_begin: the file is contended, and its attributes have been taken out of all leases just now.
  */
 void cfs_lease_note_writer(struct cfs_leases *t, struct cfs_lease_obj *obj, uint64_t session, uint64_t waited_ns,

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * shard_access.h - the leader's authorisation of requests by certificate (docs/security.md).
+ * shard_access.h - the leader's authorisation of requests by certificate (docs/guide/security.md).
  *
  *   shard_access.c   sessions and their principals, read-only clients, leases, objects
  *   shard_confine.c  clients that are confined to a directory

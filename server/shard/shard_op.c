@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * shard_op.c - the way of a mutating request: replay, footprint and keys, recalls, log, reply.
- * The numbers are those of docs/leases.md, "A mutation, step by step".
+ * The numbers are those of docs/internals/leases.md, "A mutation, step by step".
  */
 #include "server/shard/shard_access.h"
 #include "server/shard/shard_volume.h"

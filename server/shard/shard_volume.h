@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * shard_volume.h - the leader's part of volumes (docs/volume-internals.md).
+ * shard_volume.h - the leader's part of volumes (docs/internals/volumes.md).
  *
  *   shard_barrier.c  recalls all dirty data below a directory, or all leases in a snapshot
  *   shard_quota.c    admits requests against limits, and keeps the allowances of writers

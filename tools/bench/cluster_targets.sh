@@ -1,6 +1,6 @@
 #!/bin/bash
 # cluster_targets.sh (`make bench-cluster`): measures a cluster against its targets. Each part is a
-# script in cluster.d, and runs in namespaces of its own. docs/benchmarks.md describes the method.
+# script in cluster.d, and runs in namespaces of its own. docs/reference/benchmarks.md describes the method.
 set -euo pipefail
 export LC_ALL=C PATH=$PATH:/usr/sbin:/sbin
 cd "$(dirname "$0")/../.."

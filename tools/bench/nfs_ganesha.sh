@@ -18,7 +18,7 @@ if [ -z "${BENCH_NS-}" ]; then
 	dpkg -s nfs-ganesha-vfs >/dev/null 2>&1 || die "the package nfs-ganesha-vfs is not installed"
 	modprobe -q nfsv4 2>/dev/null
 	! grep -qs Y /sys/module/nfsv4/parameters/directory_delegations ||
-		die "set the parameter directory_delegations of the module nfsv4 to N: see docs/pnfs.md"
+		die "set the parameter directory_delegations of the module nfsv4 to N: see docs/guide/pnfs.md"
 	T_DIR=$(mktemp -d "${BENCH_DIR:-$PWD/build}/bench.XXXXXX") || exit 2
 	trap 'rm -rf --one-file-system "$T_DIR"' EXIT
 	[ "$(findmnt -no FSTYPE -T "$T_DIR")" = ext4 ] || die "$T_DIR is not on ext4: set BENCH_DIR"

@@ -2,7 +2,7 @@
 # peers.sh (`make bench-peers`): compares ClaudeFS with other file systems in one table.
 #
 # This script checks the request, runs peers.d/measure.sh in private namespaces, prints the table
-# and removes the working directory. docs/benchmarks.md describes the method.
+# and removes the working directory. docs/reference/benchmarks.md describes the method.
 set -euo pipefail
 export LC_ALL=C PATH=$PATH:/usr/sbin:/sbin
 here=$(dirname "$(realpath "$0")")

@@ -23,7 +23,7 @@ static void usage(FILE *f)
 	fputs("Usage: claudefs top [--once] [--interval SECONDS] [--json] [--tls DIR] [MOUNTPOINT | HOST:PORT]\n"
 	      "Shows what a mount or a server is doing, each second or SECONDS: requests by operation with their latencies; of a mount:\n"
 	      "who answered them, leases, the hottest files; of a server: the log, leases, data. Ends with q, or with --once after the\n"
-	      "first interval. --json prints an object a line. Only root and who mounted may look at a mount. docs/observability.md\n"
+	      "first interval. --json prints an object a line. Only root and who mounted may look at a mount. docs/reference/observability.md\n"
 	      "explains the columns.\n" CMD_ACCESS_HELP, f);
 }
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* recover.h - disaster recovery (docs/recovery.md). The verbs return exit codes, after a message. */
+/* recover.h - disaster recovery (docs/guide/recovery.md). The verbs return exit codes, after a message. */
 #ifndef CFS_TOOLS_RECOVER_H
 #define CFS_TOOLS_RECOVER_H
 

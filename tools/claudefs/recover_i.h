@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * recover_i.h - the commands that replace a stopped server's metadata (docs/recovery.md). Functions
+ * recover_i.h - the commands that replace a stopped server's metadata (docs/guide/recovery.md). Functions
  * return exit codes, after a message.
  *
  *   recover_verbs.c       cluster recover, cluster rejoin and meta restore: the order of the steps

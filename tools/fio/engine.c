@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: MIT
 /*
  * engine.c - an external I/O engine for fio, on a queue of libclaudefs. Each job has a connection of its
- * own. File names are paths in the file system. See docs/library.md.
+ * own. File names are paths in the file system. See docs/reference/library.md.
  */
 #include <claudefs/claudefs.h>
 

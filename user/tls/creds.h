@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * creds.h - who we are and whom we believe: a directory of PEM files (docs/security.md).
+ * creds.h - who we are and whom we believe: a directory of PEM files (docs/guide/security.md).
  *
  *	ca.crt	the cluster's authorities		tls.crt	our certificate, and those between it and an authority
  *	ca.crl	what they have revoked, if anything	tls.key	its key

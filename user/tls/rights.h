@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* rights.h - what a certificate restricts its holder to (docs/security.md). No state. */
+/* rights.h - what a certificate restricts its holder to (docs/guide/security.md). No state. */
 #ifndef CFS_TLS_RIGHTS_H
 #define CFS_TLS_RIGHTS_H
 

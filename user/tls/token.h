@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * token.h - join tokens: a machine gets its first certificate over the network (docs/security.md).
+ * token.h - join tokens: a machine gets its first certificate over the network (docs/guide/security.md).
  *
  *   token.c        the text: ROLE-HEX, of the expiry, the secret, the pin and a checksum
  *   token_store.c  the authority's side: one record for each token in its directory tokens/

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* coded_read.h - reads ranges of erasure-coded objects; see docs/erasure.md. Any thread. */
+/* coded_read.h - reads ranges of erasure-coded objects; see docs/internals/erasure.md. Any thread. */
 #ifndef CFS_CLIENT_DATA_CODED_READ_H
 #define CFS_CLIENT_DATA_CODED_READ_H
 

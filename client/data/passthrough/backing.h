@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * backing.h - passthrough on a stock kernel: an inode's cache file serves as its FUSE backing
- * file. Private to client/data; docs/passthrough.md states the guarantees.
+ * file. Private to client/data; docs/reference/passthrough.md states the guarantees.
  *
  * The kernel can use a backing file at any time, with or without a lease, and reports no change.
  * The lease therefore covers only what the client knows: d->valid, d->dirty and d->size keep their

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * pass.h - files whose bytes the kernel reads and writes itself: the passthrough tier (docs/passthrough.md says which files
+ * pass.h - files whose bytes the kernel reads and writes itself: the passthrough tier (docs/reference/passthrough.md says which files
  * can be, and why no others).
  *
  * A struct cfs_pass is the backing file of one inode: a nameless file in the cache directory, and the number by which the

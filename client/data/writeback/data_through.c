@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * data_through.c - writes of a file that several mounts use at once: no lease, each write is an object and a COMMIT before it is
- * answered (docs/leases.md, "Contended files").
+ * answered (docs/internals/leases.md, "Contended files").
  *
  * Without a lease nothing may be cached, here or in the kernel. So a shared lease is given up first, and the pages that write(2)
  * filled are dropped before the COMMIT is sent; a last page that it filled in part is not up to date, and locked until we answer. READs

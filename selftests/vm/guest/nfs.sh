@@ -1,5 +1,5 @@
 #!/bin/bash
-# nfs.sh DIR: runs in the guest, as docs/nfs.md says: the kernel's NFS server exports the mount "a", and the kernel's NFS client mounts that
+# nfs.sh DIR: runs in the guest, as docs/guide/nfs.md says: the kernel's NFS server exports the mount "a", and the kernel's NFS client mounts that
 # as "n". The mount "b" of the same file system sees what is done there, and the other way round. DIR: nfs-utils. Speaks TAP.
 # shellcheck source=selftests/lib/vm_guest.sh
 . "$T_TOP/selftests/lib/vm_guest.sh"

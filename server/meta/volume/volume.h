@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * volume.h - what the leader asks about volumes, quotas, snapshots, trash and jobs, and the records
- * that it logs for them. All functions read the applied state. docs/volume-internals.md has the design.
+ * that it logs for them. All functions read the applied state. docs/internals/volumes.md has the design.
  */
 #ifndef CFS_SERVER_META_VOLUME_VOLUME_H
 #define CFS_SERVER_META_VOLUME_VOLUME_H

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* lane: gate */
 /*
- * Proves of the shard leader, story by story, what docs/leases.md promises: replies only after recalls are answered
+ * Proves of the shard leader, story by story, what docs/internals/leases.md promises: replies only after recalls are answered
  * or their sessions fenced, flushes that pass whoever waits for them, exactly-once slots across connections and
  * leaders, orphans, locks, questions, and that none of the waits named there can close a circle.
  */
@@ -130,7 +130,7 @@ static uint64_t contend(struct shard_test *t)
 	return ino;
 }
 
-/* contended: begin, while it lasts, end (docs/leases.md, "Contended files") */
+/* contended: begin, while it lasts, end (docs/internals/leases.md, "Contended files") */
 static void test_contended(void **state)
 {
 	struct shard_test *t = *state;

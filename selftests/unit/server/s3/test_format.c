@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* lane: gate */
-/* Golden vectors of what the S3 tier stores (docs/s3-format.md), and what its decoders refuse. */
+/* Golden vectors of what the S3 tier stores (docs/internals/s3-format.md), and what its decoders refuse. */
 #include "base/base.h"
 #include "server/s3/blob.h"
 #include "server/s3/manifest.h"
