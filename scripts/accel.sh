@@ -66,7 +66,7 @@ accel_enable() {
 accel_report() {
 	local status name
 	status=$("$BIN/claudefs" status "$MNT") || die "the mount at $MNT does not report its status"
-	sed -nE 's/^tier +(uring|passthrough|bpf):/fast path:  \1:/p' <<<"$status"
+	sed -nE 's/^fastpath +(uring|passthrough|bpf):/fast path:  \1:/p' <<<"$status"
 	for name in "${!module_error[@]}"; do
 		echo "module:     $name is not loaded: ${module_error[$name]}"
 	done | sort

@@ -78,7 +78,7 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 *claudefs* nfs export [--read-only] [--no-root-squash] [--security-label] [--json] _DIR_ _CLIENT_...++
 *claudefs* nfs unexport [--json] _DIR_++
 *claudefs* nfs ls [--json]++
-*claudefs* tier [--json] _MOUNTPOINT_ [_NAME_ on|off]++
+*claudefs* fastpath [--json] _MOUNTPOINT_ [_NAME_ on|off]++
 *claudefs* upgrade _MOUNTPOINT_++
 *claudefs* top [--once] [--interval _SECONDS_] [--json] [--config _FILE_] [--tls _DIR_] [_MOUNTPOINT_ | _HOST:PORT_]++
 *claudefs* trace [--count _N_] [--json] _PATH_|_PID_++
@@ -435,9 +435,10 @@ given address, only if that server requires TLS. *status*, *health*, *top*, *mem
 *nfs ls*
 	Lists the exports, each with what keeps clients from using it, if anything.
 
-*tier* _MOUNTPOINT_
-	Shows the fast paths that a mount uses, or switches *uring*, *passthrough* or *bpf* on or
-	off on a live mount. Restricted to root and the mount's owner. See docs/guide/fast-paths.md.
+*fastpath* _MOUNTPOINT_
+	Shows the fast paths that a mount uses, or switches *passthrough* or *bpf* on or off on a
+	live mount. Changing *uring* needs a new mount. *tier* is an alias of this verb. Restricted
+	to root and the mount's owner. See docs/guide/fast-paths.md.
 
 *upgrade* _MOUNTPOINT_
 	Replaces the client process of a *-o persist* mount with the installed program. Open files,

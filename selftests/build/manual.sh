@@ -35,6 +35,7 @@ for verb in "${verbs[@]}" "device ls" "device bench" "s3 restore"; do
 	case $verb in
 	device) continue ;; # it has verbs of its own
 	'device bench') source=device_bench.c ;;
+	fastpath) source=cmd_tier.c ;;
 	's3 restore') source=s3_restore.c ;;
 	volume | du | quota | snapshot | clone | rm | trash) source=volume/cmd_$verb.c ;;
 	*) source=cmd_${verb%% *}.c ;;
@@ -49,6 +50,9 @@ for verb in "${verbs[@]}" "device ls" "device bench" "s3 restore"; do
 	is "$(missing "$("$T_BIN/claudefs" "${words[@]}" --help)" ${options//--help/})" "" "claudefs $verb --help: every option"
 	is "$(offers _claudefs claudefs "${words[@]}" -)" "$options" "completion of $verb: every option and no other"
 done
+
+is "$(offers _claudefs claudefs fastpath /mnt '')$(offers _claudefs claudefs fastpath /mnt bpf '')" \
+	"bpf passthrough off on " "completion of fastpath: what can be switched, then how"
 
 mapfile -t names < <(sed -n 's/^\t{ "\([a-z_]*\)", O_[A-Z_]*, AT(.*/\1/p' client/mount/mount_opts.c)
 [ ${#names[@]} -gt 20 ] && ok "the table of mount options is found" || not_ok "the table of mount options is found" "${names[*]}"

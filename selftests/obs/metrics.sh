@@ -65,7 +65,7 @@ is "$(scrape "$sport" claudefs_server_request_duration_seconds_bucket '"mknode",
 json() { python3 -c "import json, sys; d = json.load(sys.stdin); print($1)"; }
 like "$("$T_BIN/claudefs" status "$CLUSTER_ADDR")" "^server +$CLUSTER_ADDR: serving, up .*target 0 +up: .*, (no atomic writes|atomic writes up to [1-9])" "status tells the main things of a server"
 try "a single server reports its health" wait_for 30 "$T_BIN/claudefs" health "$CLUSTER_ADDR"
-like "$("$T_BIN/claudefs" status "$T_DIR/a")" "^mount +$T_DIR/a: live, served by $CLUSTER_ADDR.*tier +plain: on" "and of a mount"
+like "$("$T_BIN/claudefs" status "$T_DIR/a")" "^mount +$T_DIR/a: live, served by $CLUSTER_ADDR.*fastpath +plain: on" "and of a mount"
 is "$("$T_BIN/claudefs" status --json "$CLUSTER_ADDR" | json "(d['ops']['mknode']['count'], d['ops']['mknode']['errors'],
 	0 < d['ops']['mknode']['p50_us'] <= d['ops']['mknode']['p90_us'] <= d['ops']['mknode']['p99_us'], sum(n for b, n in d['ops']['mknode']['latency']))")" \
 	"(100, 0, True, 100)" "status shows how long they took"

@@ -49,7 +49,7 @@ done
 is "$(said died)" 4 "the manager had to start four holders anew"
 try "locks are held, as another mount sees it" "$T_PROGS/once" held --dir "$T_DIR/b"
 out=$(claudefs upgrade "$T_DIR/a" 2>&1)
-like "$?: $out" "^0: .*goes on where" "a holder that was started anew upgrades its daemon"
+like "$?: $out" "^0: .*took over from" "a holder that was started anew upgrades its daemon"
 work_ends a
 ! grep -q fenced "$T_DIR/claudefsd.log" && ok "no session was lost" || not_ok "no session was lost" "$(grep fenced "$T_DIR/claudefsd.log")"
 try "umount" umount "$T_DIR/a"

@@ -30,7 +30,7 @@ for i in 1 2 3 4 5; do
 	sleep 0.7
 	old=$(daemon_pid a)
 	out=$(claudefs upgrade "$T_DIR/a" 2>&1)
-	like "$?: $out" "^0: .*process $(daemon_pid a) goes on where $old was" "upgrade $i"
+	like "$?: $out" "^0: .*process $(daemon_pid a) took over from $old" "upgrade $i"
 done
 try "locks are held, as another mount sees it" "$T_PROGS/once" held --dir "$T_DIR/b"
 work_ends a

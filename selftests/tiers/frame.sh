@@ -28,6 +28,8 @@ out=$(claudefs tier "$T_DIR/a" plain off 2>&1)
 is "$? $out" "1 claudefs tier: tier plain cannot be switched" "the plain tier has no switch"
 out=$(claudefs tier "$T_DIR/a" warp on 2>&1)
 is "$? $out" "1 claudefs tier: no tier is called 'warp'" "an unknown tier"
+is "$(claudefs fastpath --json "$T_DIR/a")" "$(claudefs tier --json "$T_DIR/a")" "tier is an alias of fastpath"
+like "$(claudefs fastpath "$T_DIR/a" warp on 2>&1)" "^claudefs fastpath: .*'warp'" "errors name the verb as typed"
 fails "an unknown word" claudefs tier "$T_DIR/a" uring maybe
 cluster_umount a
 

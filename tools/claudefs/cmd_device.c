@@ -21,9 +21,9 @@ static void usage(FILE *f)
 {
 	fputs("Usage: claudefs device ls [--json] [NAME]...\n"
 	      "       claudefs device bench [OPTION]... NAME    (see claudefs device bench --help)\n"
-	      "ls lists this machine's NVMe namespaces, or those named: the name for `claudefs format` and the\n"
-	      "configuration, how it is reached, model, size, block size, zones, atomic unit, whether its write cache forgets\n"
-	      "when power fails, wear, temperature, and what it holds.\n", f);
+	      "ls lists this machine's NVMe namespaces, or those named: the name for `claudefs format`\n"
+	      "and the configuration, access path, model, size, block size, zones, atomic write unit,\n"
+	      "volatile write cache, wear, temperature and contents.\n", f);
 }
 
 /* who has it, or what it holds */

@@ -102,7 +102,7 @@ static void check_fuse(struct report *r)
 {
 	struct fuse_probe p = probe_fuse();
 	struct line *l = add(r, "fuse", !p.err, p.err == EPERM ? "needed to mount (sudo claudefs doctor)" :
-			     p.err ? "needed to mount (modprobe fuse)" : "the plain tier: every mount");
+			     p.err ? "needed to mount (modprobe fuse)" : "every mount");
 	bool expires;
 
 	l->required = true;
@@ -181,7 +181,7 @@ static void check_rest(struct report *r)
 	l = add(r, "sched_ext", have || at_work, have || at_work ? "claudefsd --sched: metadata goes before bulk work" : word);
 	snprintf(l->kernel, TEXT_MAX, "%s", at_work ? "yes, at work" : have ? "yes" : "no");
 	have = dir_has("/dev", "ng");
-	l = add(r, "nvme passthrough", have, have ? "NVMe drives by commands of our own: claudefs device ls" :
+	l = add(r, "nvme passthrough", have, have ? "NVMe passthrough commands: claudefs device ls" :
 		"needs an NVMe drive and its driver (modprobe nvme)");
 	snprintf(l->kernel, TEXT_MAX, "%s", have ? "generic devices present" : "no /dev/ng*");
 }
@@ -299,12 +299,20 @@ static void print_row(const char *feature, const char *kernel, const char *used,
 	} while (*kernel || *note);
 }
 
+/* JSON keeps the released name "tier NAME" of a fast path; the table shows NAME. */
+static const char *table_name(const char *feature)
+{
+	static const char prefix[] = "tier ";
+
+	return strncmp(feature, prefix, strlen(prefix)) ? feature : feature + strlen(prefix);
+}
+
 static void print_table(const struct report *r, const char *release)
 {
 	printf("kernel %s\n", release);
 	print_row("FEATURE", "KERNEL SAYS", "USED", "NOTE");
 	for (const struct line *l = r->lines; l < r->lines + r->n; l++)
-		print_row(l->feature, l->kernel, l->used, l->note);
+		print_row(table_name(l->feature), l->kernel, l->used, l->note);
 }
 
 int cmd_doctor(int argc, char **argv)
@@ -328,7 +336,7 @@ int cmd_doctor(int argc, char **argv)
 			json = true;
 			continue;
 		}
-		fputs("Usage: claudefs doctor [--config FILE] [--json]\nWhat this machine offers, what is used, and why not. "
+		fputs("Usage: claudefs doctor [--config FILE] [--json]\nChecks this machine's kernel features. "
 		      "Exits 1 if something needed is missing.\n"
 		      "  --config FILE  also try its [s3] section (default: " DEFAULT_CONFIG ")\n", c == 'h' ? stdout : stderr);
 		return c == 'h' ? CMD_OK : CMD_USAGE;

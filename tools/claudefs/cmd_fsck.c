@@ -616,13 +616,13 @@ static int check_alone(struct fsck *f, struct cfs_loop *loop)
 static int check_member(struct fsck *f, struct cfs_loop *loop)
 {
 	if (!f->map)
-		return cmd_fail(FSCK_OPERATIONAL, "fsck", "the targets' own records were looked at; there is no metadata here: start the server, and stop it");
+		return cmd_fail(FSCK_OPERATIONAL, "fsck", "the targets' own records were checked; there is no metadata here: start the server, and stop it");
 	if (f->repair && f->map->n_nodes == 1)
 		return cmd_fail(FSCK_OPERATIONAL, "fsck",
 				"a target of this server is not in the configuration: list it again, or remove it with 'claudefs target remove'");
 	if (f->repair)
 		return cmd_fail(FSCK_OPERATIONAL, "fsck",
-				"one of several servers cannot be repaired by itself: without %s/shard0 it makes its metadata anew", f->cfg.state_dir);
+				"one of several servers cannot be repaired by itself: without %s/shard0 it rebuilds its metadata", f->cfg.state_dir);
 	return check_state(f, loop) ?: check_s3(f);
 }
 
@@ -661,12 +661,12 @@ static void usage(FILE *out)
 {
 	fputs("Usage: claudefs fsck [--repair [--accept-rollback]] [--no-s3|--read-s3] [--json] --config FILE\n"
 	      "Checks the data of a server that is not running; FILE is its claudefsd.conf.\n"
-	      "  --repair   mend what can be mended without guessing\n"
+	      "  --repair   fix the errors that have an unambiguous repair\n"
 	      "  --accept-rollback  use a journal that is older than the other disks or the state\n"
 	      "             directory of a single server, and delete all data written since\n"
 	      "  --no-s3    do not check the blobs in S3\n"
 	      "  --read-s3  also download all data in S3 and verify its checksums\n"
-	      "Exits 0 clean, 1 errors corrected, 4 errors left, 8 operational error, 16 wrong use.\n", out);
+	      "Exits 0 clean, 1 errors corrected, 4 errors left, 8 operational error, 16 usage error.\n", out);
 }
 
 int cmd_fsck(int argc, char **argv)

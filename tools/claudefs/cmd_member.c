@@ -18,10 +18,10 @@ static void usage(FILE *f)
 	      "       claudefs member remove TARGET [SERVER]\n"
 	      "       claudefs member copies N [SERVER]\n"
 	      "The servers of a cluster, each by the number of its first target; SERVER is any of them.\n"
-	      "  ls      who they are, who has a vote, who has all the copies that it should have\n"
-	      "  add     one that has been started with \"join\" in its configuration\n"
-	      "  remove  one; it has to run until others have copies of what it holds, and \"ls\" does not show it any more\n"
-	      "  copies  keep each object on so many servers, more than before\n" CMD_ACCESS_HELP,
+	      "  ls      list the servers, their roles, and whether their backfill is complete\n"
+	      "  add     add a server that was started with \"join\" in its configuration\n"
+	      "  remove  remove a server; keep it running until its data has moved and ls omits it\n"
+	      "  copies  raise the number of replicas of each object to N\n" CMD_ACCESS_HELP,
 	      f);
 }
 

@@ -38,11 +38,12 @@ static int usage(int code)
 	      "The nodes of the cluster that SERVER belongs to.\n"
 	      "  add         admit a node that was started with \"join\"; with an ID, end its drain\n"
 	      "  drain       move its data to other nodes\n"
-	      "  remove      the same, and then forget it; keep it running until ls omits it\n"
+	      "  remove      drain it and remove it; keep it running until ls omits it\n"
+	      "              or shows it as waiting\n"
 	      "  ok-to-stop  exit 0 if all data stays available without it, else 1 with the reason\n"
 	      "  maintenance do not rebuild its targets while they are down, until off or TIME is over\n"
 	      "  --for TIME  such as 90s, 30m, 4h or 2d (default 1h, at most 7d)\n"
-	      "  --force     give up the data that only this node has, if it is down\n" CMD_ACCESS_HELP,
+	      "  --force     abandon the data that only this node has, if it is down\n" CMD_ACCESS_HELP,
 	      code == CMD_OK ? stdout : stderr);
 	return code;
 }

@@ -21,10 +21,10 @@
 static void usage(FILE *f)
 {
 	fputs("Usage: claudefs status [--all | --json | --links] [--tls DIR] [HOST:PORT | MOUNTPOINT]\n"
-	      "The state of a server or of a mount on this machine, in some lines; those with a\n"
-	      "\"!\" tell what is not as it should be.\n"
-	      "  --all   everything that it knows of itself\n"
-	      "  --json  the same for programs\n"
+	      "Summarizes the state of a server, or of a mount on this machine. Lines that begin\n"
+	      "with \"!\" report problems.\n"
+	      "  --all   print all state and counters\n"
+	      "  --json  print them as JSON\n"
 	      "  --links each connection with its transport, cipher and offload (at most 256)\n"
 	      CMD_ACCESS_HELP
 	      "Exits 0 when it answers, 1 when it does not.\n", f);

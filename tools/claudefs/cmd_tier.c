@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* cmd_tier.c - `claudefs tier`: the tiers of a mount on this machine, and the switch that takes one out of it or puts it back. */
+/* cmd_tier.c - `claudefs fastpath`, alias `tier`: shows and switches a mount's fast paths. */
 #include "cmd.h"
 
 #include <errno.h>
@@ -11,9 +11,9 @@
 
 static void usage(FILE *f)
 {
-	fputs("Usage: claudefs tier [--json] MOUNTPOINT [NAME on|off]\n"
-	      "How a mount answers: its tiers, and whether they are used. NAME is uring, passthrough or bpf; off takes the tier\n"
-	      "out of the live mount, on puts it back. Exits 1 if that is not possible.\n", f);
+	fputs("Usage: claudefs fastpath [--json] MOUNTPOINT [NAME on|off]\n"
+	      "Shows a mount's fast paths, or switches NAME (passthrough or bpf) on the live mount.\n"
+	      "Changing uring needs a new mount. Exits 1 if the switch fails. Alias: claudefs tier.\n", f);
 }
 
 int cmd_tier(int argc, char **argv)
@@ -43,14 +43,14 @@ int cmd_tier(int argc, char **argv)
 		snprintf(line, sizeof(line), "tier %.32s %s", argv[optind + 1], argv[optind + 2]);
 	rc = cmd_ask_mount(argv[optind], line, buf, sizeof(buf), &len);
 	if (rc)
-		return cmd_fail(CMD_FAIL, "tier", "%s: %s", argv[optind],
+		return cmd_fail(CMD_FAIL, argv[0], "%s: %s", argv[optind],
 				rc == -ENOTCONN ? "no ClaudeFS mount answers there" : strerror(-rc));
 	root = json_loadb(buf, len, 0, NULL);
 	v = json_object_get(root, "error");
 	if (v) {
-		rc = cmd_fail(CMD_FAIL, "tier", "%s", json_string_value(v));
+		rc = cmd_fail(CMD_FAIL, argv[0], "%s", json_string_value(v));
 	} else if (!(v = json_object_get(root, "tiers"))) {
-		rc = cmd_fail(CMD_FAIL, "tier", "%s: the answer is not understood", argv[optind]);
+		rc = cmd_fail(CMD_FAIL, argv[0], "%s: malformed reply", argv[optind]);
 	} else if (json) {
 		json_dumpf(v, stdout, JSON_COMPACT | JSON_PRESERVE_ORDER);
 		putchar('\n');

@@ -21,10 +21,11 @@
 static void usage(FILE *f)
 {
 	fputs("Usage: claudefs top [--once] [--interval SECONDS] [--json] [--tls DIR] [MOUNTPOINT | HOST:PORT]\n"
-	      "Shows what a mount or a server is doing, each second or SECONDS: requests by operation with their latencies; of a mount:\n"
-	      "who answered them, leases, the hottest files; of a server: the log, leases, data. Ends with q, or with --once after the\n"
-	      "first interval. --json prints an object a line. Only root and who mounted may look at a mount. docs/reference/observability.md\n"
-	      "explains the columns.\n" CMD_ACCESS_HELP, f);
+	      "Shows request rates and latencies every second, or every SECONDS. For a mount, it adds\n"
+	      "hit ratios, leases and the busiest files; for a server, the log, leases and data.\n"
+	      "q quits, and --once exits after one interval. --json prints one object per line.\n"
+	      "Only root and the mount's owner may observe a mount.\n"
+	      "docs/reference/observability.md explains the columns.\n" CMD_ACCESS_HELP, f);
 }
 
 /* ---- numbers out of samples ------------------------------------------------------------------- */

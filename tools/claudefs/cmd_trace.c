@@ -43,9 +43,9 @@ struct trace {
 static void usage(FILE *f)
 {
 	fputs("Usage: claudefs trace [--count N] [--json] PATH|PID\n"
-	      "Prints requests as the kernel makes them: when they ended, process, operation, inode, name, latency, result. Of a\n"
-	      "file or directory: those about it or its name; of a mount point: all of that mount; of a process: its own, on\n"
-	      "every ClaudeFS mount. Ends with Ctrl-C, or after N lines. What the kernel answers from its caches makes no request.\n", f);
+	      "Prints each FUSE request: completion time, process, operation, inode, name, latency and\n"
+	      "result. PATH selects a file, a directory or a whole mount; PID selects a process on all\n"
+	      "mounts. Ends with Ctrl-C, or after N lines. Kernel cache hits cause no request.\n", f);
 }
 
 /* ---- which mounts ----------------------------------------------------------------------------------------- */
@@ -138,7 +138,7 @@ static int choose(struct trace *t, const char *what)
 		t->pid = strtoull(what, NULL, 10);
 		if (!t->pid || t->pid > INT32_MAX)
 			return cmd_fail(CMD_USAGE, "trace", "%s: not a process id", what);
-		return find_mounts(t, NULL) ? CMD_OK : cmd_fail(CMD_FAIL, "trace", "nothing of ClaudeFS is mounted here");
+		return find_mounts(t, NULL) ? CMD_OK : cmd_fail(CMD_FAIL, "trace", "no ClaudeFS file system is mounted");
 	}
 	if (!realpath(what, full))
 		return cmd_fail(CMD_FAIL, "trace", "%s: %s", what, strerror(errno));
@@ -279,7 +279,7 @@ static int read_lines(struct trace *t, struct source *s)
 	s->have -= (size_t)(at - s->line);
 	memmove(s->line, at, s->have);
 	if (s->have == sizeof(s->line) - 1)
-		return cmd_fail(CMD_FAIL, "trace", "%s: the answer is not understood", s->dir);
+		return cmd_fail(CMD_FAIL, "trace", "%s: malformed reply", s->dir);
 	return rc;
 }
 

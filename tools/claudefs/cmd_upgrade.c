@@ -23,8 +23,8 @@
 static void usage(FILE *f)
 {
 	fputs("Usage: claudefs upgrade MOUNTPOINT\n"
-	      "Replaces the process of a mount made with -o persist by the program that is installed now. Open files, locks and\n"
-	      "what was written stay. Exits 1, and leaves all as it is, if the new program cannot take over.\n", f);
+	      "Replaces the client process of a -o persist mount with the installed program. Open files,\n"
+	      "locks and written data are preserved. Exits 1 and changes nothing if the takeover is refused.\n", f);
 }
 
 /* one question and its answer; NULL and *ret_rc: none */
@@ -83,7 +83,7 @@ int cmd_upgrade(int argc, char **argv)
 				rc == -ENOTCONN ? "no ClaudeFS mount answers there" : strerror(-rc));
 	why = json_string_value(json_object_get(root, "error"));
 	old = json_integer_value(json_object_get(root, "leaving"));
-	rc = why || !old ? cmd_fail(CMD_FAIL, "upgrade", "%s: %s", dir, why ? why : "the answer is not understood") : CMD_OK;
+	rc = why || !old ? cmd_fail(CMD_FAIL, "upgrade", "%s: %s", dir, why ? why : "malformed reply") : CMD_OK;
 	json_decref(root);
 	if (rc)
 		return rc;
@@ -93,8 +93,8 @@ int cmd_upgrade(int argc, char **argv)
 			poll(NULL, 0, TRY_MS);
 	}
 	if (!new || new == old)
-		return cmd_fail(CMD_FAIL, "upgrade", "%s: process %lld has left, but the next one does not answer: see its log", dir,
+		return cmd_fail(CMD_FAIL, "upgrade", "%s: process %lld has exited, but its successor does not answer: see its log", dir,
 				(long long)old);
-	printf("%s: process %lld goes on where %lld was\n", dir, (long long)new, (long long)old);
+	printf("%s: process %lld took over from %lld\n", dir, (long long)new, (long long)old);
 	return CMD_OK;
 }

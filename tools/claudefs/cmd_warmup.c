@@ -366,7 +366,7 @@ static int usage(FILE *f)
 		"Usage: claudefs warmup [--jobs N] [--json] PATH...\n"
 		"Fetches files and directory trees of one mount into its cache.\n"
 		"  --jobs  parallel requests, 1 to %u (%u)\n"
-		"  --json  print the result for programs\n"
+		"  --json  print the result as JSON\n"
 		"Exits 1 if they do not fit in the cache, or if a file could not be fetched.\n",
 		JOBS_MAX, JOBS_DEFAULT);
 	return f == stdout ? CMD_OK : CMD_USAGE;

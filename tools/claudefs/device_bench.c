@@ -131,11 +131,11 @@ enum { BACKEND, BARE, BLOCK, WAYS };
 static void usage(FILE *f)
 {
 	fputs("Usage: claudefs device bench [--destructive [--force]] [--seconds N] [--json] NAME\n"
-	      "Short loads on a device (NAME as for `claudefs format`): through the server's own back end and, for an\n"
-	      "NVMe namespace, beside it by bare commands, which is the drive's own limit, and through the block device.\n"
+	      "Benchmarks a device (NAME as for `claudefs format`) through the server's back end. An NVMe\n"
+	      "namespace is also measured with raw commands and through the block device.\n"
 	      "  --destructive  also writes: WHAT THE DEVICE HOLDS IS LOST; refused if it holds anything\n"
 	      "  --force        ... unless this is given as well\n"
-	      "  --seconds N    for each load and way (default 2)\n"
+	      "  --seconds N    for each workload and access path (default 2)\n"
 	      "  --json         print the result as JSON\n", f);
 }
 

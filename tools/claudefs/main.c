@@ -11,50 +11,59 @@
 #include "base/version.h"
 
 static const struct verb {
-	const char *name;
+	const char *name; /* NULL: help is the heading of a group */
 	int (*run)(int argc, char **argv);
 	const char *help;
 } verbs[] = {
-	{ "cluster", cmd_cluster, "set up this server for a new cluster, or to join one" },
+	{ .help = "Setup" },
+	{ "cluster", cmd_cluster, "create, join, finalize or recover a cluster" },
 	{ "format", cmd_format, "make a file, block device or NVMe namespace a ClaudeFS target" },
-	{ "device", cmd_device, "list this machine's NVMe namespaces, measure a device" },
+	{ "device", cmd_device, "list NVMe namespaces, or benchmark a device" },
+	{ "cert", cmd_cert, "issue, list and revoke certificates and join tokens" },
+	{ "doctor", cmd_doctor, "check this machine's kernel features" },
+	{ .help = "Mounts" },
 	{ "mount", cmd_mount, "mount a file system" },
-	{ "umount", cmd_umount, "unmount it, and wait until all is saved" },
+	{ "umount", cmd_umount, "write back dirty data and unmount" },
 	{ "sync", cmd_sync, "make everything written to a mount durable" },
 	{ "warmup", cmd_warmup, "fetch files into a mount's cache" },
-	{ "layout", cmd_layout, "show or set how new data is stored: replicated or erasure-coded" },
+	{ "fastpath", cmd_tier, "show a mount's fast paths, or switch one on or off" },
+	{ "upgrade", cmd_upgrade, "replace a persistent mount's client with the installed program" },
+	{ "nfs", cmd_nfs, "export a mount through the kernel's NFS server" },
+	{ .help = "Files and volumes" },
 	{ "volume", cmd_volume, "create, list and remove volumes" },
 	{ "du", cmd_du, "show the size of a directory tree, without walking it" },
 	{ "quota", cmd_quota, "limit the bytes and inodes of a directory, a user or a group" },
 	{ "snapshot", cmd_snapshot, "take, list, compare, restore and schedule snapshots" },
 	{ "clone", cmd_clone, "copy a file or a tree without copying its data" },
 	{ "rm", cmd_rm, "remove a tree at once" },
-	{ "trash", cmd_trash, "keep removed files for a while, and restore them" },
-	{ "s3", cmd_s3, "show the S3 tier; flush, evict or pin data; restore from a bucket" },
-	{ "nfs", cmd_nfs, "export a mount through the kernel's NFS server" },
-	{ "status", cmd_status, "show the state of a server or of a mount" },
-	{ "health", cmd_health, "check a cluster: servers, replicas, damaged files, recovery" },
-	{ "doctor", cmd_doctor, "what this machine offers, what is used, and why not" },
-	{ "member", cmd_member, "list the metadata servers; raise the number of replicas" },
+	{ "trash", cmd_trash, "retain removed files, and restore them" },
+	{ "layout", cmd_layout, "show or set how new data is stored: replicated or erasure-coded" },
+	{ .help = "Cluster administration" },
 	{ "node", cmd_node, "list, add, drain and remove nodes; ask whether one can stop" },
 	{ "target", cmd_target, "list, add, replace, drain, remove and weight targets" },
+	{ "member", cmd_member, "list the metadata servers; raise the number of replicas" },
 	{ "client", cmd_client, "list the clients of a cluster, or evict one" },
-	{ "cert", cmd_cert, "make, list and revoke the certificates of a cluster" },
-	{ "tier", cmd_tier, "show a mount's tiers, or switch one on or off" },
-	{ "upgrade", cmd_upgrade, "replace the process of a mount by the program installed now" },
-	{ "top", cmd_top, "what a mount is doing: operations, times, hit rates, hot files" },
+	{ "s3", cmd_s3, "show the S3 tier; flush, evict or pin data; restore from a bucket" },
+	{ "meta", cmd_meta, "back up or restore the metadata; list files with lost data" },
+	{ "fsck", cmd_fsck, "check a stopped server's metadata and objects" },
+	{ .help = "Monitoring" },
+	{ "status", cmd_status, "show the state of a server or of a mount" },
+	{ "health", cmd_health, "check a cluster: servers, replicas, damaged files, recovery" },
+	{ "top", cmd_top, "show the live activity of a mount or a server" },
 	{ "trace", cmd_trace, "print the requests of a mount, a file or a process as they happen" },
 	{ "bench", cmd_bench, "check a deployment: measure a directory for one minute" },
-	{ "meta", cmd_meta, "back up or restore the metadata; name files with lost data" },
-	{ "fsck", cmd_fsck, "check a stopped server's data, metadata against objects" },
 };
 
 static void usage(FILE *f)
 {
-	fprintf(f, "Usage: claudefs VERB [OPTION]... [ARG]...\n\nVerbs:\n");
-	for (size_t i = 0; i < CFS_ARRAY_SIZE(verbs); i++)
-		fprintf(f, "  %-8s %s\n", verbs[i].name, verbs[i].help);
-	fprintf(f, "\n'claudefs VERB --help' tells more. Server: claudefsd(8).\n");
+	fprintf(f, "Usage: claudefs VERB [OPTION]... [ARG]...\n");
+	for (size_t i = 0; i < CFS_ARRAY_SIZE(verbs); i++) {
+		if (verbs[i].name)
+			fprintf(f, "  %-9s %s\n", verbs[i].name, verbs[i].help);
+		else
+			fprintf(f, "%s:\n", verbs[i].help);
+	}
+	fprintf(f, "\n'claudefs VERB --help' lists a verb's options. Server: claudefsd(8).\n");
 }
 
 int main(int argc, char **argv)
@@ -77,8 +86,10 @@ int main(int argc, char **argv)
 		printf("claudefs %s\n", CFS_VERSION);
 		return CMD_OK;
 	}
+	if (!strcmp(argv[1], "tier")) /* the released name of fastpath */
+		return cmd_tier(argc - 1, argv + 1);
 	for (size_t i = 0; i < CFS_ARRAY_SIZE(verbs); i++)
-		if (!strcmp(argv[1], verbs[i].name))
+		if (verbs[i].name && !strcmp(argv[1], verbs[i].name))
 			return verbs[i].run(argc - 1, argv + 1);
 	fprintf(stderr, "claudefs: unknown verb '%s' (see claudefs --help)\n", argv[1]);
 	return CMD_USAGE;

@@ -69,7 +69,7 @@ static void print_target(json_t *t)
 	if (rotten)
 		printf("! target %lld: %lld records did not match their checksums; the server's log names them\n", (long long)id, (long long)rotten);
 	if (full)
-		printf("! target %lld: the file system below has no room for the %s that the store may still grow by\n", (long long)id,
+		printf("! target %lld: the backing file system lacks free space for the %s that the store may still grow by\n", (long long)id,
 		       size(missing, a));
 	if (lost)
 		printf("! target %lld: a part of its journal is lost until the next checkpoint\n", (long long)id);
@@ -93,15 +93,15 @@ static void print_members(json_t *root)
 		count += strcmp(part, "none") && strcmp(part, "waiting");
 	}
 	printf("cluster   %zu server%s, led by %s\n", count, count == 1 ? "" : "s",
-	       !strcmp(role, "leader") ? "this one" : *leader ? leader : "nobody at the moment");
+	       !strcmp(role, "leader") ? "this one" : *leader ? leader : "no server at present");
 	json_array_foreach(members, i, m) {
 		addr = "?", part = "", heard = -1, here = 1;
 		json_unpack(m, "{s?s, s?s, s?b, s?I}", "address", &addr, "part", &part, "here", &here, "heard_ms", &heard);
 		if (!strcmp(part, "leaving"))
-			printf("! server %s is being removed: it has to run until others have copies of what it holds\n", addr);
+			printf("! server %s is being removed: keep it running until its data has moved\n", addr);
 		if (here)
 			continue;
-		printf("! server %s has not been heard of", addr);
+		printf("! server %s has not responded", addr);
 		if (heard >= 0) {
 			printf(" for ");
 			print_time(heard);
@@ -136,7 +136,7 @@ void status_print_server(const char *addr, json_t *root)
 	json_array_foreach(targets, i, t)
 		print_target(t);
 	if (grace)
-		puts("! it has just started, and waits for mounts to come back");
+		puts("! grace period: the server waits for clients to reconnect");
 }
 
 /* ---- a mount ------------------------------------------------------------------------------------- */
@@ -190,9 +190,9 @@ void status_print_mount(json_t *root)
 	json_unpack(root, "{s?{s?I, s?I, s?I}}", "cache", "directories", &dirs, "names", &names, "attributes", &attrs);
 	json_unpack(root, "{s?{s?I, s?I}}", "data", "cached_bytes", &cached, "dirty_bytes", &dirty);
 	printf("mount     %s: %s, served by %s\n", dir, state, leader);
-	printf("cached    %lld directories, %lld names, %lld attributes, %s of data\n", (long long)dirs, (long long)names, (long long)attrs,
+	printf("cached    %lld directories, %lld entries, %lld attributes, %s of data\n", (long long)dirs, (long long)names, (long long)attrs,
 	       size(cached, a));
-	printf("unsaved   %s\n", size(dirty, b));
+	printf("dirty     %s\n", size(dirty, b));
 	if (!json_unpack(root, "{s:{s:I, s:I}}", "data", "read_net_bytes", &fetched, "read_local_bytes", &local))
 		printf("fetched   %s from local devices, %s from servers\n", size(local, a), size(fetched - local, b));
 	if (!json_unpack(root, "{s:{s?s}}", "syncfs", "why", &no_syncfs) && !no_syncfs)
@@ -209,12 +209,12 @@ void status_print_mount(json_t *root)
 		const char *is = "?", *why = "";
 
 		json_unpack(t, "{s?s, s?s}", "state", &is, "why", &why);
-		printf("tier      %s: %s%s%s\n", key, is, *why ? ", " : "", why);
+		printf("fastpath  %s: %s%s%s\n", key, is, *why ? ", " : "", why);
 	}
 	print_fast_path_use(tiers);
 	print_opens(root);
 	if (!left && !strcmp(state, "live"))
-		puts("! its lease has run out: the server does not answer, and nothing is served from caches");
+		puts("! the lease has expired: the server does not answer, and nothing is served from caches");
 	if (lost)
-		printf("! the server gave up on this mount %lld times: what was not saved then is lost\n", (long long)lost);
+		printf("! the server evicted this client %lld times: see its log for dirty data that was not stored\n", (long long)lost);
 }

@@ -166,7 +166,7 @@ static void print_tiers(json_t *tiers)
 	const char *name, *key;
 
 	json_object_foreach(tiers, name, tier) {
-		printf("%s%s %s", name, strcmp(name, "plain") ? ":" : " tier:", top_text(tier, "state"));
+		printf("%s: %s", name, top_text(tier, "state"));
 		json_object_foreach(tier, key, v)
 			if (json_is_real(v) && json_real_value(v) > 0)
 				printf(", %s %.1f/s", key, json_real_value(v));
@@ -178,7 +178,7 @@ static void print_hits(json_t *hits)
 {
 	static const struct {
 		const char *key, *text;
-	} tiers[] = { { "bpf", "BPF" }, { "client", "the client (names, attributes)" }, { "data", "the client (data)" } };
+	} tiers[] = { { "bpf", "BPF" }, { "client", "the client (entries, attributes)" }, { "data", "the client (data)" } };
 	const char *sep = "answered by ";
 
 	for (size_t i = 0; i < CFS_ARRAY_SIZE(tiers); i++) {
@@ -220,7 +220,7 @@ static void print_screen(struct top *t, json_t *d)
 	       top_real(d, "requests_per_s"), top_real(d, "daemon_per_s"), top_real(d, "client_cache_per_s"), top_real(d, "server_per_s"));
 	if (json_object_get(d, "inflight"))
 		printf(", in flight %llu", (unsigned long long)top_num(d, "inflight"));
-	printf("\nleases on %llu directories: %llu names, %llu attributes; recalls %.1f/s\n", (unsigned long long)top_num(l, "directories"),
+	printf("\nleases on %llu directories: %llu entries, %llu attributes; recalls %.1f/s\n", (unsigned long long)top_num(l, "directories"),
 	       (unsigned long long)top_num(l, "names"), (unsigned long long)top_num(l, "attributes"), top_real(l, "breaks_per_s"));
 	print_hits(json_object_get(d, "hit_ratio"));
 	print_opens(json_object_get(d, "opens"));

@@ -46,7 +46,7 @@ _claudefs()
 
 	COMPREPLY=()
 	if [ "$COMP_CWORD" -eq 1 ]; then
-		_claudefs_words "$cur" 'cluster format device mount umount sync warmup layout volume du quota snapshot clone rm trash status health member node target client cert s3 nfs tier upgrade top trace doctor bench meta fsck --help --version'
+		_claudefs_words "$cur" 'cluster format device mount umount sync warmup layout volume du quota snapshot clone rm trash status health member node target client cert s3 nfs fastpath upgrade top trace doctor bench meta fsck --help --version'
 		return
 	fi
 	if [ "$verb" = mount ] && _claudefs_after_o; then _claudefs_mount_options "$cur"; return; fi
@@ -55,6 +55,14 @@ _claudefs()
 	if [[ $verb:${COMP_WORDS[2]-} = target:@(add|replace) && $COMP_CWORD -gt 2 && $cur = [./]* ]]; then _claudefs_files "$cur"; return; fi
 	case $verb:$COMP_CWORD:$cur in
 	*:-*) ;;
+	fastpath:3:* | fastpath:4:* | fastpath:5:*)
+		case $prev in
+		-*) _claudefs_dirs "$cur" ;;
+		passthrough | bpf) _claudefs_words "$cur" 'on off' ;;
+		on | off) ;;
+		*) _claudefs_words "$cur" 'passthrough bpf' ;;
+		esac
+		return ;;
 	volume:2:*) _claudefs_words "$cur" 'create ls rm'; return ;;
 	quota:2:*) _claudefs_words "$cur" 'set get ls'; return ;;
 	snapshot:2:*) _claudefs_words "$cur" 'create rm ls diff restore schedule'; return ;;
@@ -112,14 +120,14 @@ _claudefs()
 	snapshot:-*) _claudefs_words "$cur" '--to --force --every --keep --json --help' ;;
 	rm:-*) _claudefs_words "$cur" '--recursive --force --json --help' ;;
 	trash:-*) _claudefs_words "$cur" '--keep --since --to --json --help' ;;
-	tier:-* | layout:-* | volume:-* | du:-* | clone:-*) _claudefs_words "$cur" '--json --help' ;;
+	fastpath:-* | tier:-* | layout:-* | volume:-* | du:-* | clone:-*) _claudefs_words "$cur" '--json --help' ;;
 	upgrade:-* | sync:-*) _claudefs_words "$cur" '--help' ;;
 	warmup:-*) _claudefs_words "$cur" '--jobs --json --help' ;;
 	top:-*) _claudefs_words "$cur" '--once --interval --json --tls --config --help' ;;
 	trace:-*) _claudefs_words "$cur" '--count --json --help' ;;
 	meta:-*) _claudefs_words "$cur" '--config --tls --yes --finalize --no-s3 --json --help' ;;
 	fsck:-*) _claudefs_words "$cur" '--config --repair --accept-rollback --no-s3 --read-s3 --json --help' ;;
-	bench:* | status:* | mount:* | umount:* | sync:* | tier:* | upgrade:* | top:* | cert:* | nfs:*) _claudefs_dirs "$cur" ;;
+	bench:* | status:* | mount:* | umount:* | sync:* | fastpath:* | tier:* | upgrade:* | top:* | cert:* | nfs:*) _claudefs_dirs "$cur" ;;
 	volume:* | du:* | quota:*) _claudefs_dirs "$cur" ;;
 	snapshot:* | clone:* | rm:* | trash:*) _claudefs_files "$cur" ;;
 	warmup:* | meta:* | s3:* | layout:* | trace:* | cluster:* | format:* | device:*) _claudefs_files "$cur" ;;
