@@ -19,6 +19,8 @@ defaults to 9510. With _SUBDIR_, only that directory is mounted (root only). In 
 
 # OPTIONS
 
+docs/guide/tuning.md says which options suit which workload.
+
 *ro*, *rw*
 	Read-only or read-write (default).
 
@@ -109,16 +111,9 @@ defaults to 9510. With _SUBDIR_, only that directory is mounted (root only). In 
 *ktls*, *noktls*
 	Whether the kernel encrypts TLS connections where it can (default). Otherwise GnuTLS does.
 
-*zerocopy*, *nozerocopy*
-	Whether large payloads are sent without a copy where the connection allows it (default).
-
 *mptcp*, *nomptcp*
 	Whether to use Multipath TCP, and plain TCP with servers that lack it. Default: off. See
 	docs/guide/network.md. *claudefs status --links* shows what each connection uses.
-
-*local_reads*, *nolocal_reads*
-	Whether a mount by root reads targets on the same machine from their devices. Default: on. See
-	docs/internals/reads.md.
 
 *hard*, *softerr*
 	The behavior when no server responds. With *hard* (default), calls wait indefinitely, but
@@ -159,21 +154,11 @@ defaults to 9510. With _SUBDIR_, only that directory is mounted (root only). In 
 *persist_deaths=*_N_
 	The mount ends if its process dies more than _N_ times in a minute. Default: 5.
 
-*through*, *nothrough*
-	How to write a file that several mounts write concurrently. *through* (default) sends each
-	write to the servers. *nothrough* always passes the exclusive lease from mount to mount, as
-	persistent mounts do regardless of this option.
-
-*locklease*, *nolocklease*
-	With *locklease* (default), the client grants a file's fcntl and flock locks itself until
-	another mount requests one. *nolocklease* sends every lock request to the servers, as
-	persistent mounts do regardless of this option.
-
 *uring=*, *passthrough=*, *bpf=*
 	The fast paths between the kernel and the client (docs/guide/fast-paths.md). *auto*
 	(default) uses one if it works on this machine, *on* fails the mount with the reason if it
 	does not, and *off* disables it. *claudefs status* shows which are in use, and *claudefs
-	tier* switches them on a live mount.
+	fastpath* switches *passthrough* and *bpf* on a live mount.
 
 *pass_min=*_SIZE_, *pass_max=*_SIZE_
 	The size range of existing files that the kernel reads and writes by passthrough
@@ -188,17 +173,9 @@ defaults to 9510. With _SUBDIR_, only that directory is mounted (root only). In 
 	option is given, the maps are maintained for inspection even where no BPF program can answer
 	from them (docs/reference/observability.md). Default: 64M.
 
-*workers_max=*_N_
-	The maximum number of threads that serve kernel requests, from 2 to 4096. Up to 64 more
-	complete the requests of killed processes or hold path walks that wait for an invalidation.
-	Default: 64.
-
 *log=*_FILE_
 	Appends the log to _FILE_. Default: /run/claudefs/_MOUNTPOINT_.log, with each inner /
 	replaced by -; in the foreground, standard error.
-
-*debug*
-	Enables debug logging.
 
 A _SIZE_ is a number with an optional unit in powers of 1024, such as 16M, 16MiB or 1.5T.
 
@@ -206,6 +183,35 @@ The SELinux options *context*, *fscontext*, *defcontext* and *rootcontext* go to
 other generic options of *mount*(8), such as relatime, lazytime, \_netdev, nofail and those that
 begin with x- or X-, are accepted and have no effect on the client. An unknown option is an error,
 or ignored with *-s*. The helper also takes *-f*, *-n*, *-v* and *-N*.
+
+# DIAGNOSTIC OPTIONS
+
+These isolate a fault or measure one mechanism. Ordinary mounts do not need them.
+
+*through*, *nothrough*
+	How to write a file that several mounts write concurrently. *through* (default) sends each
+	write to the servers. *nothrough* always passes the exclusive lease from mount to mount, as
+	persistent mounts do regardless of this option.
+
+*locklease*, *nolocklease*
+	With *locklease* (default), the client grants a file's fcntl and flock locks itself until
+	another mount requests one. *nolocklease* sends every lock request to the servers, as
+	persistent mounts do regardless of this option.
+
+*local_reads*, *nolocal_reads*
+	Whether a mount by root reads targets on the same machine from their devices. Default: on. See
+	docs/internals/reads.md.
+
+*zerocopy*, *nozerocopy*
+	Whether large payloads are sent without a copy where the connection allows it (default).
+
+*workers_max=*_N_
+	The maximum number of threads that serve kernel requests, from 2 to 4096. Up to 64 more
+	complete the requests of killed processes or hold path walks that wait for an invalidation.
+	Default: 64.
+
+*debug*
+	Enables debug logging.
 
 # UNMOUNTING
 

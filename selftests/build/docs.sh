@@ -1,5 +1,6 @@
 #!/bin/bash
 # Relative links and anchors in the documentation resolve, and its lines fit 100 columns.
+# The README lists every page, and the guide stays short.
 # lane: gate
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
@@ -29,4 +30,8 @@ failed" "the checker finds each kind of fault, and nothing else"
 
 cd "$T_TOP" || exit 1
 try "the documentation has none" "$check" ./*.md docs/*/*.md docs/man/*.scd
+is "$(printf '%s\n' docs/*/*.md | grep -vxFf <(grep -oE 'docs/[a-z0-9/-]+\.md' README.md))" "" \
+	"the README links to every page"
+words=$(cat docs/guide/*.md | wc -w)
+try "the guide has fewer than 20,000 words: $words" test "$words" -lt 20000
 done_testing

@@ -1,6 +1,7 @@
 #!/bin/bash
-# The command blocks of docs/guide/operations.md work as printed, have the effect that the guide states,
-# and lose no data. Each machine is a network and mount namespace with its own /etc and /var.
+# The command blocks of docs/guide/{install,operations,upgrade}.md work as printed, have the effect
+# that the guide states, and lose no data.
+# Each machine is a network and mount namespace with its own /etc and /var.
 # Disks are sparse files, mount points lie in $T_DIR, and lib/guide_shell.sh has systemctl and scp.
 # lane: long
 # timeout: 600
@@ -41,7 +42,7 @@ commands() {
 	     /^```/ { print heading "\tfenced blocks are not supported" }
 	     /^    / { sub(/^ +/, ""); line = line $0
 		       if (!sub(/\\$/, "", line)) { print heading "\t" line; line = "" } }' \
-		"$T_TOP/docs/guide/operations.md"
+		"$T_TOP"/docs/guide/{install,operations,upgrade}.md
 }
 follow() { # HEADING: runs the commands of that section, and ends the case if one fails
 	local heading line
@@ -125,7 +126,7 @@ for i in 1 2 3; do on "server$i" "systemctl start claudefsd"; done
 try "the servers move back" on server1 "until claudefs health 10.0.0.1; do sleep 1; done"
 on client1 "mount /mnt/data"
 
-follow "Upgrade"
+follow "Rolling upgrade"
 for machine in server2 server3; do on $machine "systemctl stop claudefsd"; done
 follow "Force a quorum"
 follow "Accept a recovery"
