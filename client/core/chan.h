@@ -29,6 +29,12 @@ static inline struct cfs_chan *cfs_chan_get(struct cfs_chan *ch)
 	return ch;
 }
 
+static inline void cfs_chan_waiting(struct cfs_chan *ch, bool begin)
+{
+	if (ch && ch->waiting)
+		ch->waiting(ch, begin);
+}
+
 /* NULL is fine */
 static inline void cfs_chan_put(struct cfs_chan *ch)
 {

@@ -69,7 +69,7 @@ static int fh_new(struct cfs_op *op, const struct cfs_attr *attr, int flags, str
 	if (!fh->i->data)
 		fh->i->data = cfs_data_get(op->c, attr);
 	if (fh->i->data && !fh->i->n_open)
-		cfs_front(op->c)->first_open(fh->i, attr);
+		cfs_front(op->c)->first_open(op->c, fh->i, attr);
 	fh->i->n_open += fh->i->data != NULL;
 	pthread_mutex_unlock(&fh->i->lock);
 	if (!fh->i->data) {

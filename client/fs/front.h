@@ -73,7 +73,8 @@ struct cfs_front_ops {
 	/* Sizes of its structures that begin with a cfs_inode and a cfs_fh. They start as zeros. */
 	size_t inode_size, fh_size;
 	/* With the inode's lock held: a regular file gets its first open file, or loses any. */
-	void (*first_open)(struct cfs_inode *inode, const struct cfs_attr *attr);
+	void (*first_open)(struct cfs_client *c, struct cfs_inode *inode,
+			   const struct cfs_attr *attr);
 	void (*closing)(struct cfs_fh *fh);
 	/* A getattr through @fh is about to return @size. */
 	void (*size_known)(struct cfs_client *c, struct cfs_fh *fh, uint64_t size);

@@ -20,6 +20,7 @@ struct cfs_fuse_inode {
 	struct cfs_iostate io;
 	struct cfs_fuse_fh *parked; /* released by the kernel, but the file is still mapped */
 	struct cfs_append_state append;
+	struct cfs_size_check size_check;
 	bool told; /* told_mtime is set */
 	struct cfs_time told_mtime;
 	uint64_t kernel_size; /* a lower bound (notify.h) */

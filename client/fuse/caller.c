@@ -5,6 +5,7 @@
 #include "base/proc.h"
 #include "client/core/client.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <sched.h>
@@ -17,6 +18,7 @@
 #include <unistd.h>
 
 #define INITIAL_USER_NS_INO 0xeffffffdu /* fixed since Linux 3.8 */
+#define DESCRIPTORS_MAX 4096u
 #define PF_KTHREAD 0x00200000u /* in the flags of /proc/TID/stat */
 
 enum { TEXT_MAX = 256, GROUPS_TEXT_MAX = 16384, YIELDS = 4, PAUSE_US = 50 };
@@ -87,6 +89,30 @@ bool cfs_caller_has_open(uint32_t tid, unsigned fd, uint64_t ino)
 	snprintf(name, sizeof(name), "fdinfo/%u", fd);
 	snprintf(line, sizeof(line), "\nino:\t%llu\n", (unsigned long long)ino);
 	return read_proc(tid, name, text) && strstr(text, line);
+}
+
+int cfs_caller_find_open(uint32_t tid, uint32_t device, uint64_t ino)
+{
+	const struct dirent *entry;
+	char path[32];
+	int found = -1;
+	DIR *dir;
+
+	snprintf(path, sizeof(path), "/proc/%u/fd", tid);
+	dir = opendir(path);
+	if (!dir)
+		return -1;
+	for (unsigned i = 0; found < 0 && i < DESCRIPTORS_MAX && (entry = readdir(dir)); i++) {
+		const int fd = (int)strtol(entry->d_name, NULL, 10);
+		struct statx attr;
+
+		if (cfs_caller_has_open(tid, (unsigned)fd, ino) &&
+		    !statx(dirfd(dir), entry->d_name, AT_STATX_DONT_SYNC, 0, &attr) &&
+		    (attr.stx_dev_major << 20 | attr.stx_dev_minor) == device)
+			found = fd;
+	}
+	closedir(dir);
+	return found;
 }
 
 long cfs_caller_ioctl_mount(uint32_t tid, uint64_t ino)

@@ -333,10 +333,7 @@ static bool may_admit(struct cfs_client *c, struct waiter *w, unsigned n_waiters
 
 static void set_waiting(struct cfs_client *c, bool begin)
 {
-	struct cfs_chan *chan = cfs_thread_self(c)->chan;
-
-	if (chan && chan->waiting)
-		chan->waiting(chan, begin);
+	cfs_chan_waiting(cfs_thread_self(c)->chan, begin);
 }
 
 int cfs_expire_admit(struct cfs_client *c, uint64_t ino, uint32_t tid)

@@ -23,6 +23,7 @@ static bool has_attrs(struct cfs_client *c, uint64_t dir)
 /* Takes no kernel lock, and also voids the GETATTR replies under way. */
 static void inval_mode(struct cfs_client *c, uint64_t ino)
 {
+	cfs_size_invalidating(c, ino);
 	fuse_lowlevel_notify_inval_inode(c->kernel->se, ino, -1, 0);
 }
 
@@ -32,12 +33,14 @@ static bool in_use(struct cfs_client *c, uint64_t ino)
 	return cfs_kernel_has_inode(c, ino);
 }
 
-static void first_open(struct cfs_inode *inode, const struct cfs_attr *attr)
+static void first_open(struct cfs_client *c, struct cfs_inode *inode, const struct cfs_attr *attr)
 {
 	uint64_t *size = &cfs_fuse_inode(inode)->append.local_size;
 
 	if (!cfs_data_exclusive_size(inode->data, size))
 		*size = cfs_le64_to_cpu(attr->size);
+	cfs_fuse_inode(inode)->size_check =
+		cfs_size_check_new(c, inode->ino, cfs_le64_to_cpu(attr->gen), *size);
 }
 
 static void closing(struct cfs_fh *fh)

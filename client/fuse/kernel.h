@@ -5,6 +5,7 @@
 
 #include "client/fs/front.h"
 #include "client/fuse/knfsd.h"
+#include "client/fuse/short_read.h"
 
 #define CFS_KERNEL_PAGES 16384u /* words of 64 inodes */
 
@@ -19,6 +20,7 @@ struct cfs_kernel {
 	struct cfs_write_order *write_order;
 	struct cfs_knfsd knfsd;
 	uint64_t pages[CFS_KERNEL_PAGES]; /* notify.c; atomic bits by inode hash: it ever had pages */
+	struct cfs_size_events size_events[CFS_SIZE_EVENT_SLOTS];
 
 	/* fuse_sync.c; atomic */
 	uint32_t syncfs_seen; /* the last loss that syncfs(2) reported */

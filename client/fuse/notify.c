@@ -231,6 +231,7 @@ bool cfs_notify_prune(struct cfs_client *c, uint64_t ino)
 
 bool cfs_kernel_has_inode(struct cfs_client *c, uint64_t ino)
 {
+	cfs_size_invalidating(c, ino);
 	return c->kernel->se && !fuse_lowlevel_notify_inval_inode(c->kernel->se, ino, -1, 0);
 }
 
@@ -246,6 +247,7 @@ void cfs_notify_attr(struct cfs_client *c, uint64_t ino)
 	uint32_t told;
 	int rc;
 
+	cfs_size_invalidating(c, ino);
 	if (!c->kernel->se || !cfs_lease_kernel_keeps(__atomic_load_n(attr_until(c, ino), __ATOMIC_SEQ_CST), cfs_boot_ns()))
 		return;
 	cfs_count(c, inval_inode);
@@ -294,6 +296,7 @@ void cfs_notify_pages(struct cfs_client *c, uint64_t ino, int64_t off, int64_t l
 		return;
 	}
 	cfs_count(c, inval_inode);
+	cfs_size_invalidating(c, ino);
 	cfs_notify_check("pages", fuse_lowlevel_notify_inval_inode(c->kernel->se, ino, off, len));
 }
 

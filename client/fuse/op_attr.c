@@ -219,8 +219,12 @@ static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_s
 	/* The kernel writes no page back during a truncation. */
 	if (!err && (set.valid & (CFS_SA_MTIME | CFS_SA_SIZE)) == CFS_SA_MTIME)
 		err = take_stores(op.c, ino);
+	if (set.valid & CFS_SA_SIZE)
+		cfs_size_truncate_begin(op.c, ino);
 	if (!err)
 		err = cfs_fs_setattr(&op, ino, fh, &set, &entry);
+	if (set.valid & CFS_SA_SIZE)
+		cfs_size_truncate_end(op.c, ino);
 	if (err) {
 		cfs_fuse_status(&op, err);
 		return;

@@ -33,9 +33,12 @@ static void op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
 	}
 	/* Before the lease is checked: a recall during this READ must wait for its pages. */
 	cfs_kernel_has_pages(op.c, ino);
-	n = size > CFS_IO_MAX ? -EIO :
-				cfs_fs_read(&op, fh, buf, size, (uint64_t)off,
-					    fi->flags & O_DIRECT && fi->lock_owner);
+	if (size > CFS_IO_MAX)
+		n = -EIO;
+	else if (fi->lock_owner)
+		n = cfs_fs_read(&op, fh, buf, size, (uint64_t)off, fi->flags & O_DIRECT);
+	else
+		n = cfs_read_pages(&op, fh, buf, size, (uint64_t)off);
 	if (n >= 0 && (size_t)n < size)
 		cfs_fuse_told_size(fh->i, (uint64_t)(off + n));
 	cfs_op_finish(&op);

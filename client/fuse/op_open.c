@@ -99,8 +99,13 @@ static void op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
 	struct cfs_open open = { .flags = fi->flags, .unprivileged = fi->kill_suidgid };
 	struct cfs_op op = cfs_fuse_begin(req);
-	const int err = cfs_fs_open(&op, ino, &open);
+	int err;
 
+	if (fi->flags & O_TRUNC)
+		cfs_size_truncate_begin(op.c, ino);
+	err = cfs_fs_open(&op, ino, &open);
+	if (fi->flags & O_TRUNC)
+		cfs_size_truncate_end(op.c, ino);
 	if (err) {
 		cfs_fuse_status(&op, err);
 		return;

@@ -122,9 +122,9 @@ static int pin(struct cfs_op *op, const struct cfs_attr *attr)
 	return 0;
 }
 
-static void first_open(struct cfs_inode *inode, const struct cfs_attr *attr)
+static void first_open(struct cfs_client *c, struct cfs_inode *inode, const struct cfs_attr *attr)
 {
-	(void)inode, (void)attr;
+	(void)c, (void)inode, (void)attr;
 }
 
 static void closing(struct cfs_fh *fh)
