@@ -992,6 +992,7 @@ struct walk {
 	enum kind kind;
 	uint64_t dir;			/* what stands under it; 0: everything */
 	uint64_t past, now;		/* of dir: the latest epoch when the walk began, and the one that counts then */
+	bool own, evicted;		/* see cfs_dcache_walk_own_attrs() */
 	cfs_dcache_walk_fn fn;
 	void *arg;
 };
@@ -1010,6 +1011,8 @@ static bool walk_wants(const struct cfs_dcache *dc, const struct walk *w, const 
 {
 	if (n->kind != w->kind || (w->dir && stands_under(n) != w->dir))
 		return false;
+	if (w->own)
+		return !stands_under(n) && n->ghost == w->evicted;
 	return n->kind != K_NAME || told_until(dc, (const struct name_node *)n);
 }
 
@@ -1118,9 +1121,22 @@ void cfs_dcache_walk_attrs(struct cfs_dcache *dc, void (*fn)(void *arg, uint64_t
 	walk_kind(dc, K_ATTR, fn, arg);
 }
 
+void cfs_dcache_walk_own_attrs(struct cfs_dcache *dc, bool evicted, void (*fn)(void *arg, uint64_t ino), void *arg)
+{
+	struct walk_inos inos = { fn, arg };
+	struct walk w = { .kind = K_ATTR, .own = true, .evicted = evicted, .fn = walk_ino, .arg = &inos };
+
+	for (unsigned i = 0; i < SHARDS; i++)
+		walk_list(dc, &dc->shards[i], under_of(&dc->shards[i], K_ATTR, 0), &w);
+}
+
 void cfs_dcache_walk_dirs(struct cfs_dcache *dc, void (*fn)(void *arg, uint64_t dir), void *arg)
 {
 	walk_kind(dc, K_DIR, fn, arg);
+	pthread_mutex_lock(&dc->evicted_lock);
+	for (size_t i = 0; i < dc->evicted_dirs.n; i++)
+		fn(arg, dc->evicted_dirs.v[i].ino);
+	pthread_mutex_unlock(&dc->evicted_lock);
 }
 
 void cfs_dcache_names_of(struct cfs_dcache *dc, const uint64_t *inos, unsigned n, cfs_dcache_named_fn fn, void *arg)

@@ -122,7 +122,9 @@ typedef void (*cfs_dcache_walk_fn)(void *arg, const struct cfs_dcache_item *item
 void cfs_dcache_walk_dir(struct cfs_dcache *dc, uint64_t dir, bool names, cfs_dcache_walk_fn fn, void *arg);
 /* all inodes with attributes kept */
 void cfs_dcache_walk_attrs(struct cfs_dcache *dc, void (*fn)(void *arg, uint64_t ino), void *arg);
-/* all directories under a lease, for RECLAIM */
+/* files that govern their own attributes: those that are here, or the `evicted` ones that the kernel may still have */
+void cfs_dcache_walk_own_attrs(struct cfs_dcache *dc, bool evicted, void (*fn)(void *arg, uint64_t ino), void *arg);
+/* all directories under a lease, evicted ones included, for RECLAIM. fn must not use the cache */
 void cfs_dcache_walk_dirs(struct cfs_dcache *dc, void (*fn)(void *arg, uint64_t dir), void *arg);
 /*
  * For people: names that inodes have, or had a moment ago; `which` is the index in inos (zeros are passed over). Looks at the whole

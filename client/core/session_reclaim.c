@@ -34,9 +34,9 @@ static void held_add(void *arg, const struct cfs_lease_item *item)
 	h->v[h->n++] = *item;
 }
 
-static void held_dir(void *arg, uint64_t dir)
+static void held_shared(void *arg, uint64_t ino)
 {
-	held_add(arg, &(struct cfs_lease_item){ .ino = cfs_cpu_to_le64(dir), .mode = CFS_LEASE_SHARED });
+	held_add(arg, &(struct cfs_lease_item){ .ino = cfs_cpu_to_le64(ino), .mode = CFS_LEASE_SHARED });
 }
 
 /* what a new leader did not grant again; the items, then a terminator with ino 0 */
@@ -108,7 +108,8 @@ int cfs_session_reclaim(struct cfs_session *s)
 	int rc = 0;
 
 	cfs_count(c, reclaims);
-	cfs_dcache_walk_dirs(c->dcache, held_dir, &h);
+	cfs_dcache_walk_dirs(c->dcache, held_shared, &h);
+	cfs_dcache_walk_own_attrs(c->dcache, false, held_shared, &h);
 	c->up->leases(c, held_add, &h);
 	if (h.failed) {
 		rc = -ENOMEM;

@@ -28,9 +28,16 @@ static void deadline_changed(struct cfs_client *c)
 	cfs_locallocks_live(c);
 }
 
+static void forget_attr(void *client, uint64_t ino)
+{
+	cfs_front(client)->cache.inval_attr(client, ino);
+}
+
 static void list_leases(struct cfs_client *c,
 			void (*fn)(void *arg, const struct cfs_lease_item *item), void *arg)
 {
+	/* These leases may have been recalled since, and a false claim would cost a writer its own. */
+	cfs_dcache_walk_own_attrs(c->dcache, true, forget_attr, c);
 	if (cfs_has_data(c))
 		cfs_data_leases(c, fn, arg);
 }
