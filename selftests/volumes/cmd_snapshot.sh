@@ -70,6 +70,20 @@ is "$(describe b/d | grep -v nested)" "$before" "nothing was lost"
 try "--force on a file, by its owner" as 1001 claudefs snapshot restore a/d/small one --force
 is "$(cat b/d/small)" small "replaces it"
 
+refused "name the live path" "a path in a snapshot" claudefs snapshot diff a/d/.snap/one/sub one
+
+mkdir -p a/q/sub
+head -c 3M /dev/urandom >a/q/sub/file
+mkdir a/q/.snap/large
+echo live >a/q/sub/file
+claudefs quota set a/q/sub --bytes 2M
+for path in q q/sub q/sub/file; do
+	like "$(claudefs snapshot restore a/$path large --force 2>&1)" "does not fit" "$path is over a quota"
+	is "$(cat b/q/sub/file)" live "and stays as it is"
+done
+mv a/q/sub a/q/moved
+like "$(claudefs snapshot restore a/q large --force 2>&1)" "a/q/moved: its quota ends" "a lost quota is reported"
+
 mkdir a/timed
 try "a schedule" claudefs snapshot schedule a/timed --every 1s --keep 2
 like "$(claudefs snapshot schedule b | xargs)" " 1s 2 .*b/timed$" "is listed"

@@ -50,7 +50,7 @@ for version in 1 2; do
 	echo $version | tee b/v/twice/{same,only$version} >/dev/null
 	rm -r b/v/twice
 done
-claudefs trash restore a/v/twice >/dev/null
+is "$(claudefs trash restore --json a/v/twice | json 'j["older_entries"]')" 3 "older versions are reported"
 is "$(cd b/v/twice && grep . -- * | xargs)" "only2:2 same:2" "only the latest tree of that name"
 try "the older one" claudefs trash restore a/v/twice --to a/v/older
 is "$(cd b/v/older && grep . -- * | xargs)" "only1:1 same:1" "is complete too"
@@ -94,4 +94,16 @@ rm b/v/twice/only2
 is "$(claudefs trash empty --json a/v | json 'j["inodes"]')" 2 "it keeps its entries, and gets no more"
 try "now the volume can be removed" claudefs rm -r a/v
 try "and is freed" wait_for 30 freed a
+
+claudefs volume create a/w
+claudefs trash on a/w --keep 30d
+is "$(claudefs trash on --json a/w | json 'j["trash_seconds"]')" 2592000 "trash on keeps the time"
+mkdir -p a/w/tree/0
+touch a/w/tree/0/{1..300}
+for i in {1..9}; do claudefs clone a/w/tree/0 "a/w/tree/$i"; done
+claudefs rm -r a/w/tree
+claudefs trash off a/w
+wait_for 60 freed a
+is "$(claudefs trash ls --json a/w | json 'len(j["entries"])')" 3011 \
+	"a tree that was removed just before trash off is kept whole"
 commands_end

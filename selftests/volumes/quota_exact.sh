@@ -21,7 +21,8 @@ while read -r; do
 	cluster_restart
 	echo >restarted
 done <restart
-try "the checks end" wait $checks
+wait $checks
+is $? 0 "the checks end"
 tap_from cat checks
 for m in a n c r; do cluster_umount $m; done
 cluster_stop

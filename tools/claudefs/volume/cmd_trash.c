@@ -11,7 +11,7 @@ static const char usage[] =
 	"       claudefs trash ls [PATH] [--since TIME]\n"
 	"       claudefs trash restore PATH [--since TIME] [--to NEW_PATH]\n"
 	"       claudefs trash empty PATH\n"
-	"  on       keeps removed files for TIME (30m, 12h, 4w; default " DEFAULT_KEEP
+	"  on       keeps removed files for TIME (30m, 12h, 4w; at first " DEFAULT_KEEP
 	"), space permitting\n"
 	"  off      adds no more; the entries stay until they expire\n"
 	"  ls       lists what was removed at and below PATH, with --since only in the last TIME\n"
@@ -48,16 +48,27 @@ static int set_trash(const struct args *args, uint64_t seconds)
 
 static int turn_on(const struct args *args)
 {
+	struct volume_totals totals;
+	VOLUME_FD dir = -1;
 	uint64_t seconds;
 
+	if (!args->keep && !volume_open(args->path, &dir) && !volume_totals(dir, false, &totals) &&
+	    totals.trash_seconds)
+		return set_trash(args, totals.trash_seconds);
 	if (!args_duration("--keep", args->keep ? args->keep : DEFAULT_KEEP, &seconds))
 		return CMD_USAGE;
 	return set_trash(args, seconds);
 }
 
+/* A tree that was removed earlier reaches the trash in the background, so that has to end first. */
 static int turn_off(const struct args *args)
 {
-	return set_trash(args, 0);
+	TRASH_SCOPE(scope);
+	const int code = trash_scope_open(args, &scope);
+
+	if (!code && scope.stalled && scope.totals.flags & CFS_TOTALS_TRASH_ON)
+		return args_fail(args->path, "a removal or clone is running: try again later");
+	return code ? code : set_trash(args, 0);
 }
 
 static int print_entry(void *arg, const struct volume_row *row)

@@ -11,6 +11,7 @@
 #include "tools/claudefs/volume/rollback.h"
 
 #include "tools/claudefs/volume/report.h"
+#include "tools/claudefs/volume/rollback_quota.h"
 #include "tools/claudefs/volume/walk.h"
 
 #include <fcntl.h>
@@ -90,6 +91,8 @@ static int replace(struct rollback *r, const struct walk_pair *pair)
 	}
 	if (code)
 		return code;
+	if (walk_is_dir(new))
+		rollback_warn_of_quotas(path);
 	if (walk_exists(new) && !is_saved(r, pair, path))
 		code = CMD_FAIL;
 	else if (walk_exists(new) && (!walk_exists(old) || walk_is_dir(old) || walk_is_dir(new)))
@@ -256,11 +259,17 @@ int rollback(const char *source, const struct tree *tree, const char *backup,
 	snprintf(r.temporary, sizeof(r.temporary), ".claudefs-restore-%d", getpid());
 	walk_trees(&r.walk, AT_FDCWD, source, tree->parent, tree->name);
 	if (r.phase == PHASE_SHORT_OF_SPACE) {
+		if (rollback_check_quotas(source, tree))
+			return CMD_FAIL;
 		*size = (struct volume_result){ 0 };
 		r.phase = PHASE_CLEAR;
 		walk_trees(&r.walk, AT_FDCWD, source, tree->parent, tree->name);
 		r.phase = PHASE_REFILL;
 		walk_trees(&r.walk, AT_FDCWD, source, tree->parent, tree->name);
+		if (r.walk.errors)
+			args_fail(
+				tree->path,
+				"files were removed to fit a quota, but count while they are open: close them or raise the limit, and repeat the restore");
 	}
 	r.walk.visit = visit_link;
 	r.walk.leave = leave;

@@ -94,6 +94,8 @@ int snapdir_find(const char *path, const char *name, char **ret_copy)
 
 		if (lstat(dir, &st) || !S_ISDIR(st.st_mode))
 			continue;
+		if (inside && cfs_ino_slot(st.st_ino) == CFS_SLOT_SNAPDIR)
+			return args_fail(path, "it is in a snapshot: name the live path");
 		err = volume_open(dir, &fd);
 		if (!err)
 			err = volume_totals(fd, false, &totals);

@@ -15,6 +15,7 @@ struct trash_scope {
 	const char *below; /* its part below the top */
 	uint64_t since_ns; /* older entries are left out */
 	struct volume_totals totals; /* of the top */
+	bool stalled; /* a removal or clone was still running when the wait for it ended */
 	bool has_outer; /* the mount shows a volume that encloses the top */
 };
 

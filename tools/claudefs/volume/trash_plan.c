@@ -136,6 +136,11 @@ int trash_plan_make(const struct trash_scope *scope, struct trash_plan *ret_plan
 	sort(&ret_plan->entries, by_path_latest_first);
 	if (!choose(&ret_plan->entries))
 		return ENOENT;
+	for (size_t i = 0; i < ret_plan->entries.count; i++) {
+		const struct trash_entry *entry = &ret_plan->entries.items[i];
+
+		ret_plan->older += !entry->chosen && !entry->is_ancestor;
+	}
 	keep_chosen(&ret_plan->entries);
 	sort(&ret_plan->entries, by_turn);
 	sort(&ret_plan->last_names, by_inode);

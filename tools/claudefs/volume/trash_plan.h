@@ -26,6 +26,7 @@ struct trash_plan {
 	const struct trash_scope *scope;
 	struct trash_entries entries; /* directories from the top down, then files by inode */
 	struct trash_entries last_names; /* of all files in the trash, by inode, without paths */
+	size_t older; /* entries in the scope that a later version of their path or directory hides */
 };
 
 /* Takes about 150 bytes for each entry. Returns 0 or an errno; ENOENT: nothing is in the scope. */

@@ -224,6 +224,7 @@ int trash_restore(const struct args *args)
 	PLACE(to);
 	struct restore r = { .args = args, .to = args->to ? &to : NULL };
 	int err, code = trash_scope_open(args, &scope);
+	json_t *result;
 
 	if (!code && args->to)
 		code = open_destination(args->to, &scope, &to);
@@ -241,6 +242,10 @@ int trash_restore(const struct args *args)
 	if (!args->json && r.size.inodes)
 		printf("Entries restored: %" PRIu64 " (%s)\n", r.size.inodes,
 		       report_bytes(r.size.bytes).text);
-	report_result(args, report_size(&r.size), args->to ? args->to : args->path);
+	if (!args->json && r.plan.older)
+		printf("Entries of older versions left in the trash: %zu\n", r.plan.older);
+	result = report_size(&r.size);
+	json_object_set_new(result, "older_entries", json_integer((json_int_t)r.plan.older));
+	report_result(args, result, args->to ? args->to : args->path);
 	return r.errors ? CMD_FAIL : CMD_OK;
 }

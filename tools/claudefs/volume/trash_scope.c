@@ -14,8 +14,8 @@ void trash_scope_close(const struct trash_scope *scope)
 	free(scope->real);
 }
 
-/* `claudefs rm -r` fills the trash in the background. The wait ends when that makes no progress. */
-static void await_removals(int dir, struct volume_totals totals)
+/* `claudefs rm -r` fills the trash in the background. False if that makes no progress. */
+static bool await_removals(int dir, struct volume_totals totals)
 {
 	const uint64_t first = totals.detached_inodes;
 	struct progress progress = { 0 };
@@ -30,6 +30,7 @@ static void await_removals(int dir, struct volume_totals totals)
 		progress_count(&progress, first - least, first);
 	}
 	progress_hide(&progress);
+	return !totals.detached_inodes;
 }
 
 /* Searches upwards from @path, which it shortens. */
@@ -55,7 +56,7 @@ static int find_top(struct trash_scope *scope, char *path)
 			break;
 		}
 		if (scope->top < 0)
-			await_removals(dir, totals);
+			scope->stalled = !await_removals(dir, totals);
 		volume_close(&scope->top);
 		scope->top = dir;
 		scope->totals = totals;
