@@ -289,6 +289,7 @@ int cfs_client_map_ask(struct cfs_client *c, struct cfs_rpc_conn *conn);
 /* what the cluster map says about a target */
 struct cfs_route {
 	uint64_t epoch;		/* of the map; 0: none yet */
+	uint64_t rack;		/* a hash of its name; 0: none */
 	uint32_t node;
 	bool up;
 	bool has_peers;		/* the cluster has other targets */

@@ -25,6 +25,7 @@ struct cfs_cmap {
 	uint64_t starts; /* see cfs_client_starts() */
 	struct route {
 		uint32_t node;
+		uint64_t rack;
 		uint64_t avoid_until_ns; /* atomic */
 	} routes[]; /* in the order of placement->targets */
 };
@@ -96,6 +97,7 @@ static int map_decode(struct cfs_client *c, const void *body, uint32_t len,
 	}
 	m->placement = placement;
 	for (uint32_t i = 0; i < placement->n_targets; i++) {
+		const char *rack = placement->nodes[placement->targets[i].node].rack;
 		int node = cfs_client_node(c, cfs_map_addr(placement, i));
 
 		if (node < 0) {
@@ -103,6 +105,7 @@ static int map_decode(struct cfs_client *c, const void *body, uint32_t len,
 			return node;
 		}
 		m->routes[i].node = (uint32_t)node;
+		m->routes[i].rack = *rack ? cfs_hash64(rack, strlen(rack), 0) : 0;
 		m->starts = cfs_hash_u64(m->starts ^ placement->targets[i].incarnation);
 	}
 	*ret_map = m;
@@ -210,6 +213,7 @@ int cfs_client_route(struct cfs_client *c, uint32_t target, struct cfs_route *re
 	}
 	if (route) {
 		ret_route->node = route->node;
+		ret_route->rack = route->rack;
 		ret_route->up = cfs_map_target(c->map->placement, target)->up;
 	}
 	pthread_rwlock_unlock(&c->map_lock);

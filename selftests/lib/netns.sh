@@ -15,6 +15,7 @@
 # gives the sender no error.
 NETNS_NET=10.77.0
 NETNS_CLIENT=9
+NETNS_RACKS=() # by server
 netns_holders=()
 
 netns_in() { # HOST COMMAND...
@@ -60,6 +61,7 @@ netns_three() {
 			[server]
 			listen = $NETNS_NET.$i:9510
 			state_dir = $T_DIR/state$i
+			${NETNS_RACKS[i]:+rack = ${NETNS_RACKS[i]}}
 			[cluster]
 			members = 1@$NETNS_NET.1:9510 2@$NETNS_NET.2:9510 3@$NETNS_NET.3:9510
 			copies = 2

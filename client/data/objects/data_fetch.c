@@ -36,7 +36,7 @@ static void *where(struct cfs_data_fetch *f)
 /* spread by place, so that one file's blocks come from all copies of a rank */
 unsigned cfs_data_sources(struct cfs_data_ctx *g, const struct cfs_stored_range *range, uint32_t *ret_targets)
 {
-	enum rank { NEAR, GOOD, AVOIDED } ranks[CFS_DATA_REPLICAS_MAX];
+	enum rank { NEAR, RACK, GOOD, AVOIDED } ranks[CFS_DATA_REPLICAS_MAX];
 	uint32_t copies[CFS_DATA_REPLICAS_MAX];
 	const unsigned n = cfs_client_copies(g->c, &range->oid, copies, CFS_DATA_REPLICAS_MAX);
 	const unsigned first = (unsigned)(cfs_le64_to_cpu(range->oid.seq) + (range->off >> 20));
@@ -44,7 +44,7 @@ unsigned cfs_data_sources(struct cfs_data_ctx *g, const struct cfs_stored_range 
 
 	for (unsigned i = 0; i < n; i++)
 		ranks[i] = n == 1 ? GOOD : !cfs_client_target_good(g->c, copies[i]) ? AVOIDED :
-			   cfs_local_is_near(g, copies[i]) ? NEAR : GOOD;
+			   cfs_local_is_near(g, copies[i]) ? NEAR : cfs_local_shares_rack(g, copies[i]) ? RACK : GOOD;
 	for (enum rank rank = NEAR; rank <= AVOIDED; rank++)
 		for (unsigned i = 0; i < n; i++)
 			if (ranks[(first % n + i) % n] == rank)

@@ -38,6 +38,8 @@ void cfs_local_idle(struct cfs_local *l);
 
 /* Is the target's node on this machine? The first call for a node resolves its address. */
 bool cfs_local_is_near(struct cfs_data_ctx *g, uint32_t target);
+/* Is it in the rack of a target that cfs_local_is_near() has found? */
+bool cfs_local_shares_rack(struct cfs_data_ctx *g, uint32_t target);
 /* Would cfs_local_fetch() try this range on this target? */
 bool cfs_local_applies(struct cfs_data_ctx *g, uint32_t target,
 		       const struct cfs_stored_range *range);

@@ -64,7 +64,17 @@ bool cfs_local_is_near(struct cfs_data_ctx *g, uint32_t target)
 		nearness = is_own_address(g->c->nodes.addr[route.node]) ? CFS_NEAR : CFS_FAR;
 		__atomic_store_n(&g->local->nodes[route.node], nearness, __ATOMIC_RELAXED);
 	}
+	if (nearness == CFS_NEAR)
+		__atomic_store_n(&g->local->rack, route.rack, __ATOMIC_RELAXED);
 	return nearness == CFS_NEAR;
+}
+
+bool cfs_local_shares_rack(struct cfs_data_ctx *g, uint32_t target)
+{
+	const uint64_t rack = __atomic_load_n(&g->local->rack, __ATOMIC_RELAXED);
+	struct cfs_route route;
+
+	return rack && !cfs_client_route(g->c, target, &route) && route.rack == rack;
 }
 
 static int locate(struct cfs_data_ctx *g, uint32_t target, const struct cfs_oid *oid,
@@ -119,7 +129,7 @@ static struct cfs_local_device *device_of(struct cfs_local *l, uint32_t target,
 		return device;
 	rc = cfs_local_device_open(&place->rep, place->path, &device);
 	if (rc)
-		cfs_debug("no local reads of %s: %s", cfs_escape(place->path, shown, sizeof(shown)),
+		cfs_info("no local reads of %s: %s", cfs_escape(place->path, shown, sizeof(shown)),
 			  strerror(-rc));
 	set_disk(l, target, device, device ? 0 : RETRY_MS);
 	return device;

@@ -27,6 +27,7 @@ enum cfs_nearness { CFS_NEAR_UNKNOWN, CFS_NEAR, CFS_FAR };
 struct cfs_local {
 	bool may_read;
 	uint8_t nodes[CFS_NODES_MAX]; /* atomic: enum cfs_nearness */
+	uint64_t rack; /* atomic: that of the node on this machine, once a read has met it */
 	pthread_mutex_t lock; /* a leaf, for the rest */
 	uint64_t used_ms; /* 0: nothing is open */
 	struct cfs_local_disk {
