@@ -130,7 +130,7 @@ static struct cfs_local_device *device_of(struct cfs_local *l, uint32_t target,
 	rc = cfs_local_device_open(&place->rep, place->path, &device);
 	if (rc)
 		cfs_info("no local reads of %s: %s", cfs_escape(place->path, shown, sizeof(shown)),
-			  strerror(-rc));
+			 strerror(-rc));
 	set_disk(l, target, device, device ? 0 : RETRY_MS);
 	return device;
 }
