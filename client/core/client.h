@@ -131,6 +131,7 @@ struct cfs_client {
 	uint64_t leader_epoch;		/* atomic */
 	uint64_t conn_gen;		/* atomic: raised to make every thread connect anew */
 	uint32_t lease_ms;		/* atomic */
+	bool short_lease;		/* atomic: CFS_HELLO_SHORT_LEASE; set only before the session starts */
 	uint64_t features;		/* atomic: CFS_FEAT_* of the leader */
 	uint8_t cluster[16];
 	bool stopping;			/* atomic */
@@ -306,6 +307,8 @@ void cfs_session_stop(struct cfs_client *c);
 void cfs_session_report_lost(struct cfs_client *c, uint64_t session);
 /* wake the session thread: look at connections, epoch, answers */
 void cfs_session_kick(struct cfs_client *c);
+/* Ends `short_lease`: the next heartbeat asks for the full lease time. Does not wait. */
+void cfs_session_want_full_lease(struct cfs_client *c);
 /* what is done now and then has ended when this returns, and does not come again: the data path is about to end */
 void cfs_session_rest(struct cfs_client *c);
 /* wait until the session is live and its deadline ahead. 0, -EINTR, -ETIMEDOUT, -ESHUTDOWN */

@@ -65,6 +65,12 @@ void cfs_session_kick(struct cfs_client *c)
 		cfs_warn("cannot wake the session thread: %s", strerror(errno));
 }
 
+void cfs_session_want_full_lease(struct cfs_client *c)
+{
+	if (cfs_session_wants_short_lease(c) && __atomic_exchange_n(&c->short_lease, false, __ATOMIC_ACQ_REL))
+		cfs_session_kick(c);
+}
+
 void cfs_session_report_lost(struct cfs_client *c, uint64_t session)
 {
 	bool lost = false;
@@ -161,10 +167,12 @@ static time_t cert_expires(const struct cfs_client *c)
 }
 
 /* A server renews leases for its own lease time, which may differ from the previous server's. */
-static void adopt_lease(struct cfs_client *c, const struct cfs_hello_rep *hello)
+static void adopt_lease(struct cfs_session *s, const struct cfs_hello_rep *hello)
 {
-	const uint32_t lease_ms = cfs_max(cfs_le32_to_cpu(hello->lease_ms), 100u);
+	const uint32_t lease_ms = cfs_session_lease_ms(hello, s->short_lease);
+	struct cfs_client *c = s->c;
 
+	s->full_lease_ms = cfs_session_lease_ms(hello, false);
 	if (__atomic_exchange_n(&c->lease_ms, lease_ms, __ATOMIC_SEQ_CST) == lease_ms)
 		return;
 	cfs_persist_lease(c->persist, lease_ms);
@@ -177,22 +185,25 @@ static int connect_callback(struct cfs_session *s)
 	uint32_t leader = __atomic_load_n(&c->nodes.leader, __ATOMIC_ACQUIRE);
 	const struct cfs_link_opts *link = cfs_client_link(c);
 	struct cfs_hello_rep rep;
+	uint32_t flags;
 	int rc;
 
 	s->node = leader;
+	s->short_lease = cfs_session_wants_short_lease(c);
+	flags = cfs_client_hello_flags(c) | (s->short_lease ? CFS_HELLO_SHORT_LEASE : 0);
 	s->cert_expires = cert_expires(c);
 	rc = cfs_rpc_connect(c->nodes.addr[leader], link,
 			     cfs_node_patience_ms(c, leader, CONNECT_MS), &s->conn);
 	if (!rc)
 		rc = cfs_rpc_hello_with(s->conn,
-					&(struct cfs_rpc_hello){ .role = CFS_ROLE_CALLBACK, .flags = cfs_client_hello_flags(c),
+					&(struct cfs_rpc_hello){ .role = CFS_ROLE_CALLBACK, .flags = flags,
 								 .session = cfs_client_session(c), .cluster = c->cluster },
 					&rep, -1, cfs_boot_ns() + ms_ns(cfs_node_patience_ms(c, leader, IO_MS)));
 	if ((!rc || rc == CFS_E_BADSESSION) && cfs_client_is_superseded(c, &rep))
 		rc = CFS_E_NOTLEADER;
 	if (!rc) {
 		cfs_node_answered(c, leader);
-		adopt_lease(c, &rep);
+		adopt_lease(s, &rep);
 		__atomic_store_n(&c->features, cfs_le64_to_cpu(rep.features), __ATOMIC_RELAXED);
 		s->entry = cfs_conns_publish(c, s->conn, "callback");
 		s->conn_gen++;
@@ -505,17 +516,19 @@ static bool ready(struct cfs_session *s)
 static void turn(struct cfs_session *s)
 {
 	struct cfs_client *c = s->c;
-	uint64_t now = cfs_boot_ns(), silent_ns = ms_ns(c->lease_ms) / 2, until, late_ns;
+	uint64_t now = cfs_boot_ns(), silent_ns = ms_ns(s->full_lease_ms) / 2, until, late_ns;
 	struct cfs_rpc_reply r;
 	bool watching;
 	int rc;
 
 	/* a server that waits for our answer to a recall does not answer heartbeats either */
 	if (c->up->callbacks_pending(c))
-		silent_ns = ms_ns(c->lease_ms);
+		silent_ns = ms_ns(s->full_lease_ms);
 	rc = send_answers(s);
 	/* the leader reports a client's expiry by this connection: show it a renewed certificate */
 	if (!rc && !s->ping_tag && s->cert_expires != cert_expires(c) && !c->up->callbacks_pending(c))
+		rc = -ECONNRESET;
+	if (!rc && !s->ping_tag && s->short_lease != cfs_session_wants_short_lease(c))
 		rc = -ECONNRESET;
 	if (!rc && !s->ping_tag && now >= ping_due_ns(s))
 		rc = ping(s);

@@ -44,6 +44,8 @@ struct cfs_session {
 	struct cfs_link_entry *entry;
 	time_t cert_expires;		/* of the certificate that it was opened with */
 	uint32_t node;			/* whose it is */
+	bool short_lease;		/* it was opened with CFS_HELLO_SHORT_LEASE */
+	uint32_t full_lease_ms;		/* of its server; bounds the wait for a heartbeat's reply */
 	uint64_t conn_gen;		/* counts callback connections */
 	uint64_t tag, ping_tag;		/* ping_tag 0: none outstanding */
 	uint64_t ping_sent_ns, next_ping_ns;
@@ -57,6 +59,18 @@ struct cfs_session {
 	struct cfs_list answers;
 	unsigned n_answers;
 };
+
+static inline uint32_t cfs_session_lease_ms(const struct cfs_hello_rep *hello, bool short_lease)
+{
+	const uint32_t full_ms = cfs_max(cfs_le32_to_cpu(hello->lease_ms), 100u);
+
+	return short_lease ? cfs_min(full_ms, CFS_SHORT_LEASE_MS) : full_ms;
+}
+
+static inline bool cfs_session_wants_short_lease(const struct cfs_client *c)
+{
+	return __atomic_load_n(&c->short_lease, __ATOMIC_ACQUIRE);
+}
 
 /* ---- session.c ---- */
 void cfs_session_set_state(struct cfs_client *c, enum cfs_session_state state);

@@ -68,7 +68,7 @@ int cfs_session_open_at(struct cfs_client *c, uint32_t node)
 	if (rc)
 		return rc;
 	memcpy(c->cluster, hello.cluster, 16);
-	__atomic_store_n(&c->lease_ms, cfs_max(cfs_le32_to_cpu(hello.lease_ms), 100u), __ATOMIC_SEQ_CST);
+	__atomic_store_n(&c->lease_ms, cfs_session_lease_ms(&hello, cfs_session_wants_short_lease(c)), __ATOMIC_SEQ_CST);
 	__atomic_store_n(&c->leader_epoch, cfs_le64_to_cpu(hello.leader_epoch), __ATOMIC_SEQ_CST);
 	__atomic_store_n(&c->features, cfs_le64_to_cpu(hello.features), __ATOMIC_RELAXED);
 	__atomic_store_n(&c->nodes.leader, node, __ATOMIC_SEQ_CST);

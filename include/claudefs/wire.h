@@ -183,6 +183,12 @@ struct cfs_hello_req {
 #define CFS_HELLO_DATA		1u
 #define CFS_HELLO_VOLUMES	2u	/* the client follows wire_volume.h, and takes EDQUOT for a refusal */
 #define CFS_HELLO_COLLECTS	4u	/* its kernel can write files without a lease: it needs CFS_BRK_COLLECT */
+/*
+ * Heartbeats on this connection renew leases for CFS_SHORT_LEASE_MS at most. A client may stop setting
+ * the flag during a session, but must not start to.
+ */
+#define CFS_HELLO_SHORT_LEASE	8u
+#define CFS_SHORT_LEASE_MS	1000u
 #define CFS_HELLO_VERSION_SHIFT	16	/* the upper half of `flags` is the client's version: major << 8 | minor */
 _Static_assert(sizeof(struct cfs_hello_req) == 40, "cfs_hello_req");
 

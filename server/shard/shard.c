@@ -572,6 +572,7 @@ void cfs_shard_conn_hello(struct cfs_shard *s, struct cfs_conn *conn, uint32_t f
 	c->version = (uint16_t)(flags >> CFS_HELLO_VERSION_SHIFT);
 	c->knows_volumes = flags & CFS_HELLO_VOLUMES;
 	c->collects = flags & CFS_HELLO_COLLECTS;
+	c->short_lease = flags & CFS_HELLO_SHORT_LEASE;
 	if (c->sess) {
 		c->sess->knows_volumes |= c->knows_volumes;
 		c->sess->leases.collects |= c->collects;

@@ -77,6 +77,7 @@ struct shard_conn {
 	uint16_t version;
 	bool knows_volumes;	   /* CFS_HELLO_VOLUMES */
 	bool collects;		   /* CFS_HELLO_COLLECTS */
+	bool short_lease;	   /* CFS_HELLO_SHORT_LEASE */
 };
 
 struct shard_shortage {	   /* of a quota, for which a session's requests are repeated */
@@ -106,6 +107,7 @@ struct shard_sess {
 	struct cfs_patience space_wait;
 	struct shard_shortage shortage;
 	bool knows_volumes;	/* as its connections say */
+	uint64_t lease_ns;	/* the longest that a heartbeat has asked for; 0 before the first */
 	bool reclaimed;
 	bool follows_moves;	/* see cfs_shard_has_legacy_writer() */
 	bool leases_known;	/* it did not miss this leader's grace period */

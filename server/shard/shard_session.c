@@ -205,6 +205,15 @@ static bool holds_up_grace(struct cfs_shard *s, const struct shard_sess *sess)
 	return s->grace && s->now_ns >= s->grace_end_ns && !sess->reclaimed && cfs_meta_session_defers(s->p.meta, sess->id);
 }
 
+/* A heartbeat that was delayed on a replaced connection must not shorten the lease again. */
+static void renew(const struct cfs_shard *s, const struct shard_conn *c)
+{
+	const uint64_t short_ns = cfs_min(s->lease_ns, CFS_SHORT_LEASE_MS * CFS_NSEC_PER_MSEC);
+
+	c->sess->lease_ns = cfs_max(c->sess->lease_ns, c->short_lease ? short_ns : s->lease_ns);
+	c->sess->deadline_ns = s->now_ns + c->sess->lease_ns;
+}
+
 void sess_heartbeat(struct cfs_shard *s, struct shard_conn *c, const struct cfs_msg *msg)
 {
 	struct {
@@ -217,7 +226,7 @@ void sess_heartbeat(struct cfs_shard *s, struct shard_conn *c, const struct cfs_
 
 	if (c->sess->evicting || overdue(s, c->sess) || holds_up_grace(s, c->sess))
 		return; /* silence: its deadline stands */
-	c->sess->deadline_ns = s->now_ns + s->lease_ns;
+	renew(s, c);
 	c->sess->lock_refused = false;
 	if (grant) {
 		c->sess->follows_moves = true;
@@ -272,13 +281,14 @@ void sess_held_up(struct cfs_shard *s, uint64_t ns)
 
 void sess_sweep(struct cfs_shard *s)
 {
-	/* clocks may run differently fast: 1 in 50 is more than any working one */
-	uint64_t drift_ns = s->lease_ns / 50;
 	bool held_up = false;
 	struct cfs_list *pos;
 
 	cfs_list_for_each(pos, &s->sess_list) {
 		struct shard_sess *sess = cfs_list_entry(pos, struct shard_sess, link);
+		const uint64_t lease_ns = sess->lease_ns ? sess->lease_ns : s->lease_ns;
+		/* clocks may run differently fast: 1 in 50 is more than any working one */
+		const uint64_t drift_ns = lease_ns / 50;
 		const char *why = NULL;
 
 		held_up |= holds_up_grace(s, sess);
@@ -295,7 +305,7 @@ void sess_sweep(struct cfs_shard *s)
 			why = "holds locks that others want";
 		else if (holds_up_grace(s, sess))
 			why = "missed the grace period, perhaps with pending operations";
-		else if (s->now_ns >= sess->deadline_ns + SHARD_LEASE_LIVES * s->lease_ns)
+		else if (s->now_ns >= sess->deadline_ns + SHARD_LEASE_LIVES * lease_ns)
 			why = "has not been heard of";
 		if (why)
 			fence(s, sess, why);
