@@ -6,11 +6,12 @@ SHARED_LIB := $(O)/lib/$(SONAME)
 EXAMPLES := $(patsubst %.c,$(O)/%,$(SRC_examples))
 
 # With -z defs, the link fails if client/fs comes to need a library that is not listed here. Clang
-# leaves the sanitizer runtime to the program, so its symbols must stay undefined.
-SHARED_LDLIBS := build/deps/lib/liburing.a -lisal -lxxhash -ljansson -lgnutls
+# leaves the sanitizer runtime to the program, so its symbols must stay undefined. A RUNPATH makes the
+# loader ignore the program's RPATH, which in a conda environment leads to other builds of these.
+SHARED_LDLIBS := build/deps/lib/liburing.a -lisal -ljansson -lgnutls
 SHARED_LDFLAGS := -shared -Wl,-soname,$(SONAME),--version-script=$(LIB_MAP),--gc-sections,-z,relro,-z,now \
 	$(if $(and $(findstring clang,$(CC)),$(filter-out release,$(VARIANT))),,-z defs) \
-	-Wl,--wrap=pthread_create,--wrap=cfs_assert_fail
+	-Wl,--wrap=pthread_create,--wrap=cfs_assert_fail -Wl,--enable-new-dtags,-rpath,'$$ORIGIN'
 
 # $(call pkg_config,PREFIX,LIBDIR,INCLUDEDIR) prints claudefs.pc.
 pkg_config = sed 's|@PREFIX@|$(1)|; s|@LIBDIR@|$(2)|; s|@INCLUDEDIR@|$(3)|; s|@VERSION@|$(LIB_VERSION)|' \

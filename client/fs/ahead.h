@@ -21,8 +21,10 @@ void cfs_ahead_cold_open(struct cfs_client *c, const struct cfs_attr *attr);
 
 /*
  * Looks up at most CFS_BATCH_MAX paths from @dir, with one batch for each level that is not cached.
- * It stops at "..", at symbolic links and after 16 batches. A path may be NULL.
+ * It stops at "..", at symbolic links and after 16 batches. A path may be NULL. An absolute one
+ * starts at @root.
  */
-void cfs_ahead_paths(struct cfs_client *c, uint64_t dir, const char *const *paths, unsigned n);
+void cfs_ahead_paths(struct cfs_client *c, uint64_t root, uint64_t dir, const char *const *paths,
+		     unsigned n);
 
 #endif

@@ -93,15 +93,15 @@ static void looked_up(struct cfs_batch *batch, unsigned index, int status, const
 		cfs_dcache_put_attr(r->c->dcache, &rep.attr, batch->break_gen);
 }
 
-void cfs_ahead_paths(struct cfs_client *c, uint64_t dir, const char *const *paths, unsigned n)
+void cfs_ahead_paths(struct cfs_client *c, uint64_t root, uint64_t dir, const char *const *paths,
+		     unsigned n)
 {
 	struct cursor cursors[CFS_BATCH_MAX];
 
 	CFS_ASSERT(n <= CFS_BATCH_MAX);
 	for (unsigned i = 0; i < n; i++)
-		cursors[i] =
-			(struct cursor){ .dir = paths[i] && *paths[i] == '/' ? CFS_INO_ROOT : dir,
-					 .next = paths[i] };
+		cursors[i] = (struct cursor){ .dir = paths[i] && *paths[i] == '/' ? root : dir,
+					      .next = paths[i] };
 	for (unsigned rounds = 0; rounds < ROUNDS_MAX && cfs_client_caching(c); rounds++) {
 		struct round r = { .batch = { .opcode = CFS_OP_LOOKUP,
 					      .fixed_len = sizeof(struct cfs_lookup_req),

@@ -21,7 +21,7 @@ int claudefs_getattr(struct claudefs *fs, const struct claudefs_caller *caller, 
 
 	if (rc)
 		return rc;
-	rc = cfs_lib_stat(&call, ino, &attr);
+	rc = cfs_lib_stat(&call, cfs_lib_ino(fs, ino), &attr);
 	if (!rc)
 		cfs_abi_export_attr(&attr, ret_attr);
 	cfs_lib_end(&call);
@@ -37,7 +37,7 @@ int claudefs_access(struct claudefs *fs, const struct claudefs_caller *caller, u
 
 	if (rc)
 		return rc;
-	rc = cfs_lib_attr(&call, ino, &attr);
+	rc = cfs_lib_attr(&call, cfs_lib_ino(fs, ino), &attr);
 	if (!rc)
 		rc = cfs_perm_check(&call, &attr, (unsigned)mode);
 	cfs_lib_end(&call);
@@ -194,7 +194,7 @@ static int setattr(struct claudefs *fs, const struct claudefs_caller *caller, ui
 	int rc = import_changes(&changes, given);
 
 	if (!rc)
-		rc = cfs_lib_begin(&call, fs, caller);
+		rc = cfs_lib_begin_change(&call, fs, caller);
 	if (rc)
 		return rc;
 	rc = apply_changes(&call, ino, file, &changes, ret_attr);
@@ -205,7 +205,7 @@ static int setattr(struct claudefs *fs, const struct claudefs_caller *caller, ui
 int claudefs_setattr(struct claudefs *fs, const struct claudefs_caller *caller, uint64_t ino,
 		     const struct claudefs_changes *changes, struct claudefs_attr *ret_attr)
 {
-	return setattr(fs, caller, ino, NULL, changes, ret_attr);
+	return setattr(fs, caller, cfs_lib_ino(fs, ino), NULL, changes, ret_attr);
 }
 
 int claudefs_fsetattr(struct claudefs_file *file, const struct claudefs_caller *caller,
@@ -223,7 +223,7 @@ int claudefs_statfs_at(struct claudefs *fs, const struct claudefs_caller *caller
 
 	if (rc)
 		return rc;
-	cfs_fs_statfs(&call.op, ino, &sv);
+	cfs_fs_statfs(&call.op, cfs_lib_ino(fs, ino), &sv);
 	cfs_lib_end(&call);
 	*ret_usage = (struct claudefs_usage){
 		.total_bytes = (uint64_t)sv.f_blocks * sv.f_frsize,
@@ -238,5 +238,5 @@ int claudefs_statfs_at(struct claudefs *fs, const struct claudefs_caller *caller
 int claudefs_statfs(struct claudefs *fs, const struct claudefs_caller *caller,
 		    struct claudefs_usage *ret_usage)
 {
-	return claudefs_statfs_at(fs, caller, 0, ret_usage);
+	return claudefs_statfs_at(fs, caller, fs->root == CFS_INO_ROOT ? 0 : fs->root, ret_usage);
 }

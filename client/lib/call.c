@@ -6,6 +6,7 @@
 #include "client/core/interrupt.h"
 #include "client/lib/abi.h"
 #include "client/lib/cancel.h"
+#include "client/lib/process.h"
 #include "client/lib/upcall.h"
 
 enum { CANCEL_POLL_MS = 100 };
@@ -76,13 +77,25 @@ static void end_op(struct cfs_lib_call *call)
 	cfs_fh_done(call->op.t);
 }
 
+bool cfs_lib_is_inherited(const struct claudefs *fs)
+{
+	return fs->fork_depth != cfs_process_fork_depth();
+}
+
+int cfs_lib_check_context(const struct claudefs *fs)
+{
+	if (cfs_lib_is_inherited(fs))
+		return -ENOTCONN;
+	return cfs_upcall_running() ? -EDEADLK : 0;
+}
+
 int cfs_lib_begin(struct cfs_lib_call *call, struct claudefs *fs,
 		  const struct claudefs_caller *caller)
 {
-	int rc;
+	int rc = cfs_lib_check_context(fs);
 
-	if (cfs_upcall_running())
-		return -EDEADLK;
+	if (rc)
+		return rc;
 	*call = (struct cfs_lib_call){ .fs = fs };
 	rc = import_caller(&call->caller, caller);
 	if (!rc)
@@ -94,6 +107,16 @@ int cfs_lib_begin(struct cfs_lib_call *call, struct claudefs *fs,
 	rc = cfs_cancel_register(call);
 	if (rc)
 		cfs_lib_end(call);
+	return rc;
+}
+
+int cfs_lib_begin_change(struct cfs_lib_call *call, struct claudefs *fs,
+			 const struct claudefs_caller *caller)
+{
+	const int rc = fs->read_only ? -EROFS : cfs_lib_begin(call, fs, caller);
+
+	if (!rc)
+		cfs_session_want_full_lease(fs->c);
 	return rc;
 }
 

@@ -35,8 +35,16 @@ struct cfs_lib_call {
 	struct cfs_lib_lock_wait *lock_wait; /* lock.c */
 };
 
+/* Whether a parent of this process made @fs. Its threads and locks are then unusable. */
+bool cfs_lib_is_inherited(const struct claudefs *fs);
+/* Whether this thread may use @fs: 0, -ENOTCONN or -EDEADLK. */
+int cfs_lib_check_context(const struct claudefs *fs);
+
 int cfs_lib_begin(struct cfs_lib_call *call, struct claudefs *fs,
 		  const struct claudefs_caller *caller);
+/* The same for a call that changes the file system. May fail with -EROFS. */
+int cfs_lib_begin_change(struct cfs_lib_call *call, struct claudefs *fs,
+			 const struct claudefs_caller *caller);
 /* The same for a call that needs no credentials and cannot be cancelled. */
 int cfs_lib_begin_anonymous(struct cfs_lib_call *call, struct claudefs *fs);
 /* Ends the current operation and its guard, and prepares the next. Returns -@err. */

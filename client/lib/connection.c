@@ -13,6 +13,7 @@
 #include "client/lib/front.h"
 #include "client/lib/process.h"
 #include "client/lib/stored.h"
+#include "client/lib/temp_cache.h"
 #include "client/lib/upcall.h"
 
 #include <stdarg.h>
@@ -80,6 +81,11 @@ static int import_config(struct claudefs *fs, struct claudefs_config *config,
 		config->cache_entries = CACHE_ENTRIES;
 	if (config->cache_entries < CACHE_ENTRIES_MIN || config->cache_entries > CACHE_ENTRIES_MAX)
 		return fail(why, -EINVAL, "cache_entries must be from 256 to 2^32");
+	if (config->flags & ~(CLAUDEFS_CONNECT_READ_ONLY | CLAUDEFS_CONNECT_SHORT_LEASE |
+			      CLAUDEFS_CONNECT_DIRECT_READS))
+		return fail(why, -EINVAL, "flags has a flag that this libclaudefs lacks");
+	fs->read_only = config->flags & CLAUDEFS_CONNECT_READ_ONLY;
+	fs->direct_reads = config->flags & CLAUDEFS_CONNECT_DIRECT_READS;
 	return 0;
 }
 
@@ -97,7 +103,9 @@ static int import_link(const struct claudefs_config *config, struct cfs_link_opt
 	if (config->net_flags & ~(CLAUDEFS_NET_NO_KTLS | CLAUDEFS_NET_NO_ZEROCOPY |
 				  CLAUDEFS_NET_MPTCP | CLAUDEFS_NET_NO_LOCAL_READS))
 		return fail(why, -EINVAL, "net_flags has a flag that this libclaudefs lacks");
-	link->transport = transports[config->transport];
+	/* RDMA devices and registered memory are process-wide, and do not survive a fork. */
+	link->transport =
+		cfs_process_fork_depth() ? CFS_TRANSPORT_TCP : transports[config->transport];
 	link->no_ktls = config->net_flags & CLAUDEFS_NET_NO_KTLS;
 	link->no_zero_copy = config->net_flags & CLAUDEFS_NET_NO_ZEROCOPY;
 	link->mptcp = config->net_flags & CLAUDEFS_NET_MPTCP;
@@ -155,29 +163,31 @@ static int create_client(struct claudefs *fs, const struct claudefs_config *conf
 	gethostname(host, sizeof(host) - 1);
 	snprintf(name, sizeof(name), "%s:%.160s[%u]", host, program_invocation_short_name, fs->pid);
 	opts.link.creds = fs->creds;
-	return cfs_fs_assemble(&opts, &params, &fs->c);
+	rc = cfs_fs_assemble(&opts, &params, &fs->c);
+	if (!rc)
+		fs->c->short_lease =
+			fs->read_only || (config->flags & CLAUDEFS_CONNECT_SHORT_LEASE);
+	return rc;
 }
 
+/* Returns the descriptor of a temporary directory, or 0 for the @given one. */
 static int make_cache_dir(struct claudefs *fs, const char *given, struct message *why)
 {
-	const char *base = secure_getenv("TMPDIR");
-	char path[PATH_MAX];
 	int rc;
 
 	if (!given) {
-		snprintf(path, sizeof(path), "%s/claudefs-XXXXXX",
-			 base && *base == '/' ? base : "/var/tmp");
-		fs->temporary_cache_dir = mkdtemp(path);
-	}
-	if ((given ? !mkdir(given, 0700) || errno == EEXIST : fs->temporary_cache_dir) &&
-	    realpath(given ? given : path, fs->cache_dir))
+		cfs_temp_cache_sweep();
+		rc = cfs_temp_cache_create(fs->cache_dir);
+		fs->temporary_cache_dir = rc > 0;
+	} else if ((!mkdir(given, 0700) || errno == EEXIST) && realpath(given, fs->cache_dir)) {
 		rc = cfs_cache_dir_choose(fs->cache_dir, fs->cache_dir);
-	else
+	} else {
 		rc = -errno;
-	if (!rc)
-		return 0;
-	return fail(why, rc, "cannot create the cache directory %s: %s", given ? given : path,
-		    strerror(-rc));
+	}
+	if (rc >= 0)
+		return rc;
+	return fail(why, rc, "cannot create the cache directory %s: %s",
+		    given ? given : fs->cache_dir, strerror(-rc));
 }
 
 static uint64_t default_cache_bytes(const char *dir)
@@ -207,14 +217,18 @@ static int start_data(struct claudefs *fs, const struct claudefs_config *config,
 	};
 	int rc = make_cache_dir(fs, config->cache_dir, why);
 
-	if (rc)
+	if (rc < 0)
 		return rc;
+	params.cache_fd = rc;
 	if (!params.cache_bytes)
 		params.cache_bytes = default_cache_bytes(fs->cache_dir);
 	if (!params.dirty_bytes)
 		params.dirty_bytes = cfs_min(DEFAULT_DIRTY_BYTES_MAX, params.cache_bytes / 4);
-	if (params.dirty_bytes < DIRTY_BYTES_MIN || params.dirty_bytes > params.cache_bytes)
+	if (params.dirty_bytes < DIRTY_BYTES_MIN || params.dirty_bytes > params.cache_bytes) {
+		if (params.cache_fd)
+			close(params.cache_fd);
 		return fail(why, -EINVAL, "dirty_bytes must be from 1 MiB to the cache size");
+	}
 	rc = cfs_data_start(fs->c, &params);
 	if (rc == -EMFILE)
 		return fail(why, rc, "this process has too many open files");
@@ -236,12 +250,30 @@ static void destroy(struct claudefs *fs)
 	cfs_creds_close(fs->creds);
 	cfs_acl_cache_destroy(fs->acls);
 	cfs_stored_destroy(fs->stored);
-	if (fs->temporary_cache_dir)
+	if (fs->temporary_cache_dir) {
 		rmdir(fs->cache_dir); /* fails if it holds recovered data */
+		cfs_temp_cache_sweep();
+	}
 	pthread_cond_destroy(&fs->inode_unlocked);
 	pthread_mutex_destroy(&fs->lock);
 	free(fs);
 	cfs_process_remove_connection();
+}
+
+static int enter_root(struct claudefs *fs, const char *path, struct message *why)
+{
+	const struct claudefs_caller superuser = { .struct_size = sizeof(superuser) };
+	struct claudefs_attr attr;
+	char shown[PATH_MAX];
+	int rc = claudefs_walk(fs, &superuser, CLAUDEFS_ROOT_INO, path, 0, &attr);
+
+	if (!rc && S_ISDIR(attr.mode)) {
+		fs->root = attr.ino;
+		return 0;
+	}
+	rc = rc ? rc : -ENOTDIR;
+	cfs_escape(path, shown, sizeof(shown));
+	return fail(why, rc, "cannot use %s as the root: %s", shown, strerror(-rc));
 }
 
 int claudefs_connect(const struct claudefs_config *given, char *error, size_t error_size,
@@ -259,6 +291,8 @@ int claudefs_connect(const struct claudefs_config *given, char *error, size_t er
 		return report(-ENOMEM, &why, error, error_size);
 	cfs_process_add_connection();
 	fs->pid = (uint32_t)getpid();
+	fs->fork_depth = cfs_process_fork_depth();
+	fs->root = CFS_INO_ROOT;
 	pthread_mutex_init(&fs->lock, NULL);
 	cfs_cond_init(&fs->inode_unlocked);
 	cfs_list_init(&fs->inode_lockers);
@@ -274,8 +308,12 @@ int claudefs_connect(const struct claudefs_config *given, char *error, size_t er
 		return report(cfs_tls_is_refusal(rc) ? -EKEYREJECTED : rc, &why, error, error_size);
 	}
 	cfs_thread_drop(fs->c); /* this thread may end, or outlive the connection */
-	*ret_fs = fs;
-	return 0;
+	rc = config.root ? enter_root(fs, config.root, &why) : 0;
+	if (rc)
+		claudefs_disconnect(fs, NULL, 0);
+	else
+		*ret_fs = fs;
+	return report(rc, &why, error, error_size);
 }
 
 /* ---- disconnecting ---- */
@@ -375,6 +413,10 @@ int claudefs_disconnect(struct claudefs *fs, char *error, size_t error_size)
 
 	if (!fs)
 		return 0;
+	if (cfs_lib_is_inherited(fs))
+		return report(fail(&why, -ENOTCONN, "the connection belongs to process %u",
+				   fs->pid),
+			      &why, error, error_size);
 	rc = cfs_upcall_running() ? -EDEADLK : cfs_lib_quiesce(fs);
 	if (rc) {
 		fail(&why, rc, "cannot disconnect while a call is in progress");

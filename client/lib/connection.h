@@ -18,6 +18,9 @@ struct claudefs {
 	struct cfs_stored *stored; /* NULL without a store upcall */
 	struct cfs_acl_cache *acls;
 	uint32_t pid;
+	unsigned fork_depth; /* of the process that connected */
+	uint64_t root;
+	bool read_only, direct_reads;
 	uint32_t sync_seen; /* for cfs_fs_sync(), under whose lock it is */
 
 	/* call.c */
@@ -55,6 +58,12 @@ struct cfs_lib_inode {
 static inline struct claudefs *cfs_lib_of_client(const struct cfs_client *c)
 {
 	return cfs_container_of(c->gate, struct claudefs, gate);
+}
+
+/* Translates an inode number that the application has passed. */
+static inline uint64_t cfs_lib_ino(const struct claudefs *fs, uint64_t ino)
+{
+	return ino == CLAUDEFS_ROOT_INO ? fs->root : ino;
 }
 
 static inline struct cfs_lib_inode *cfs_lib_inode(struct cfs_inode *inode)

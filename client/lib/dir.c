@@ -23,11 +23,11 @@ int claudefs_opendir(struct claudefs *fs, const struct claudefs_caller *caller, 
 
 	if (rc)
 		return rc;
-	rc = cfs_lib_attr(&call, ino, &attr);
+	rc = cfs_lib_attr(&call, cfs_lib_ino(fs, ino), &attr);
 	if (!rc)
 		rc = S_ISDIR(cfs_perm_mode(&attr)) ? cfs_perm_check(&call, &attr, R_OK) : -ENOTDIR;
 	if (!rc)
-		rc = -cfs_fs_opendir(&call.op, ino, O_RDONLY | O_DIRECTORY, &fh);
+		rc = -cfs_fs_opendir(&call.op, cfs_lib_ino(fs, ino), O_RDONLY | O_DIRECTORY, &fh);
 	if (fh) {
 		cfs_lib_adopt(fs, fh);
 		*ret_dir = cfs_container_of(fh, struct claudefs_dir, fh);
@@ -66,6 +66,10 @@ static void add(struct cfs_listing *base, const struct cfs_listed *item)
 					   .cookie = item->cookie,
 					   .type = item->mode & S_IFMT };
 	memcpy(entry->name, item->name, strlen(item->name) + 1);
+	if (listing->dir == listing->call->fs->root && !strcmp(item->name, "..")) {
+		entry->ino = listing->dir;
+		return;
+	}
 	if (!item->entry)
 		return;
 	cfs_upcall_store(listing->call, listing->dir, item->name, item->entry);

@@ -44,6 +44,8 @@ static int open_existing(struct cfs_lib_call *call, const struct cfs_attr *attr,
 		rc = cfs_lib_lock(call, ino, 0);
 	if (rc)
 		return rc;
+	if (open->flags & (O_WRONLY | O_RDWR | O_TRUNC))
+		cfs_session_want_full_lease(call->fs->c);
 	if (open->flags & O_TRUNC)
 		cfs_upcall_changing_inode(call, ino);
 	rc = cfs_lib_step(call, cfs_fs_open(&call->op, ino, open));
@@ -69,7 +71,7 @@ int claudefs_open(struct claudefs *fs, const struct claudefs_caller *caller, uin
 	if (rc)
 		return rc;
 	open.unprivileged = !cfs_lib_is_root(&call);
-	rc = cfs_lib_attr(&call, ino, &attr);
+	rc = cfs_lib_attr(&call, cfs_lib_ino(fs, ino), &attr);
 	if (!rc)
 		rc = open_existing(&call, &attr, &open);
 	if (!rc)
@@ -87,6 +89,7 @@ static int create_new(struct cfs_lib_call *call, const struct cfs_attr *dir, str
 
 	if (rc)
 		return rc;
+	cfs_session_want_full_lease(call->fs->c);
 	mk.mode = cfs_perm_new_mode(call, dir, mk.mode);
 	if (mk.name)
 		cfs_upcall_changing_entry(call, mk.dir, mk.name);
@@ -161,7 +164,9 @@ int claudefs_create(struct claudefs *fs, const struct claudefs_caller *caller, u
 		    const char *name, int flags, uint32_t mode, struct claudefs_file **ret_file,
 		    struct claudefs_attr *ret_attr)
 {
-	const struct cfs_mk mk = { .dir = dir, .name = name, .mode = S_IFREG | (mode & ALLPERMS) };
+	const struct cfs_mk mk = { .dir = cfs_lib_ino(fs, dir),
+				   .name = name,
+				   .mode = S_IFREG | (mode & ALLPERMS) };
 	struct cfs_open open = { .flags = flags & KEPT_FLAGS };
 	struct cfs_lib_call call;
 	struct cfs_attr attr;

@@ -29,8 +29,8 @@ static int64_t read_all(struct cfs_lib_call *call, struct claudefs_file *file, c
 
 	while (done < size) {
 		const size_t piece = cfs_min(size - done, (size_t)CFS_IO_MAX);
-		const int64_t n =
-			cfs_fs_read(&call->op, &file->fh, buf + done, piece, offset + done, false);
+		const int64_t n = cfs_fs_read(&call->op, &file->fh, buf + done, piece,
+					      offset + done, call->fs->direct_reads);
 
 		cfs_lib_step(call, 0);
 		if (n < 0)

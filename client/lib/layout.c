@@ -19,7 +19,7 @@ int claudefs_get_layout(struct claudefs *fs, const struct claudefs_caller *calle
 
 	if (rc)
 		return rc;
-	rc = cfs_lib_attr(&call, ino, &attr);
+	rc = cfs_lib_attr(&call, cfs_lib_ino(fs, ino), &attr);
 	cfs_lib_end(&call);
 	return rc ? rc : (int)cfs_attr_layout(&attr);
 }
@@ -43,11 +43,11 @@ int claudefs_set_layout(struct claudefs *fs, const struct claudefs_caller *calle
 			enum claudefs_layout layout)
 {
 	struct cfs_lib_call call;
-	int rc = cfs_lib_begin(&call, fs, caller);
+	int rc = cfs_lib_begin_change(&call, fs, caller);
 
 	if (rc)
 		return rc;
-	rc = set_layout(&call, ino, layout);
+	rc = set_layout(&call, cfs_lib_ino(fs, ino), layout);
 	cfs_lib_end(&call);
 	return rc;
 }

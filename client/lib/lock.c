@@ -84,6 +84,7 @@ int claudefs_setlk(struct claudefs_file *file, const struct claudefs_caller *cal
 	rc = cfs_lib_begin(&call, cfs_lib_of_fh(&file->fh), caller);
 	if (rc)
 		return rc;
+	cfs_session_want_full_lease(call.fs->c);
 	call.lock_wait = &wait;
 	range.l_pid = (pid_t)call.op.tid;
 	rc = await_result(&call, cfs_fs_setlk(&call.op, &file->fh, lock->owner, &range, flags));
@@ -132,6 +133,7 @@ int claudefs_flock(struct claudefs_file *file, const struct claudefs_caller *cal
 	rc = cfs_lib_begin(&call, cfs_lib_of_fh(&file->fh), caller);
 	if (rc)
 		return rc;
+	cfs_session_want_full_lease(call.fs->c);
 	call.lock_wait = &wait;
 	__atomic_store_n(&file->used_flock, true, __ATOMIC_RELAXED);
 	rc = await_result(&call, cfs_fs_flock(&call.op, &file->fh, file->fh.id,

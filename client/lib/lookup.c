@@ -37,7 +37,7 @@ int cfs_lib_find(struct cfs_lib_call *call, uint64_t dir, const char *name,
 	struct cfs_entry entry;
 	int err;
 
-	if (dir == CFS_INO_ROOT && cfs_lib_is_dots(name))
+	if (dir == call->fs->root && cfs_lib_is_dots(name))
 		return cfs_lib_stat(call, dir, ret_attr);
 	err = cfs_fs_lookup(&call->op, dir, name, &entry);
 	if (!err) {
@@ -67,7 +67,7 @@ int claudefs_lookup(struct claudefs *fs, const struct claudefs_caller *caller, u
 
 	if (rc)
 		return rc;
-	rc = lookup(&call, dir, name, &attr);
+	rc = lookup(&call, cfs_lib_ino(fs, dir), name, &attr);
 	if (!rc)
 		cfs_abi_export_attr(&attr, ret_attr);
 	cfs_lib_end(&call);
@@ -112,7 +112,7 @@ static int walk(struct cfs_lib_call *call, uint64_t dir, struct remainder *path,
 		int rc;
 
 		if (*path->next == '/')
-			dir = CFS_INO_ROOT;
+			dir = call->fs->root;
 		path->next += strspn(path->next, "/");
 		if (!*path->next)
 			return cfs_lib_stat(call, dir, attr);
@@ -159,7 +159,8 @@ int claudefs_walk(struct claudefs *fs, const struct claudefs_caller *caller, uin
 		rc = cfs_lib_begin(&call, fs, caller);
 	if (rc)
 		return rc;
-	rc = walk(&call, dir, &remainder, !(flags & CLAUDEFS_WALK_NOFOLLOW), &attr);
+	rc = walk(&call, cfs_lib_ino(fs, dir), &remainder, !(flags & CLAUDEFS_WALK_NOFOLLOW),
+		  &attr);
 	if (!rc)
 		cfs_abi_export_attr(&attr, ret_attr);
 	cfs_lib_end(&call);
@@ -195,7 +196,7 @@ int claudefs_readlink(struct claudefs *fs, const struct claudefs_caller *caller,
 
 	if (rc)
 		return rc;
-	rc = read_target(&call, ino, buf, size);
+	rc = read_target(&call, cfs_lib_ino(fs, ino), buf, size);
 	cfs_lib_end(&call);
 	return rc;
 }

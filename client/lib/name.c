@@ -57,7 +57,7 @@ static int make(struct claudefs *fs, const struct claudefs_caller *caller, struc
 		struct claudefs_attr *ret_attr)
 {
 	struct cfs_lib_call call;
-	int rc = cfs_lib_begin(&call, fs, caller);
+	int rc = cfs_lib_begin_change(&call, fs, caller);
 
 	if (rc)
 		return rc;
@@ -71,7 +71,9 @@ int claudefs_mknod(struct claudefs *fs, const struct claudefs_caller *caller, ui
 		   struct claudefs_attr *ret_attr)
 {
 	const uint32_t type = mode & S_IFMT ? mode & S_IFMT : S_IFREG;
-	struct cfs_mk mk = { .dir = dir, .name = name, .mode = type | (mode & ALLPERMS) };
+	struct cfs_mk mk = { .dir = cfs_lib_ino(fs, dir),
+			     .name = name,
+			     .mode = type | (mode & ALLPERMS) };
 
 	if (S_ISCHR(type) || S_ISBLK(type)) {
 		if (rdev_major > CFS_ABI_MAJOR_MAX || rdev_minor > CFS_ABI_MINOR_MAX)
@@ -86,7 +88,7 @@ int claudefs_mknod(struct claudefs *fs, const struct claudefs_caller *caller, ui
 int claudefs_mkdir(struct claudefs *fs, const struct claudefs_caller *caller, uint64_t dir,
 		   const char *name, uint32_t mode, struct claudefs_attr *ret_attr)
 {
-	struct cfs_mk mk = { .dir = dir,
+	struct cfs_mk mk = { .dir = cfs_lib_ino(fs, dir),
 			     .name = name,
 			     .mode = S_IFDIR | (mode & (S_ISVTX | ACCESSPERMS)) };
 
@@ -96,9 +98,10 @@ int claudefs_mkdir(struct claudefs *fs, const struct claudefs_caller *caller, ui
 int claudefs_symlink(struct claudefs *fs, const struct claudefs_caller *caller, uint64_t dir,
 		     const char *name, const char *target, struct claudefs_attr *ret_attr)
 {
-	struct cfs_mk mk = {
-		.dir = dir, .name = name, .target = target, .mode = S_IFLNK | ACCESSPERMS
-	};
+	struct cfs_mk mk = { .dir = cfs_lib_ino(fs, dir),
+			     .name = name,
+			     .target = target,
+			     .mode = S_IFLNK | ACCESSPERMS };
 
 	if (!target)
 		return -EINVAL;
@@ -156,11 +159,11 @@ int claudefs_link(struct claudefs *fs, const struct claudefs_caller *caller, uin
 		  uint64_t dir, const char *name, struct claudefs_attr *ret_attr)
 {
 	struct cfs_lib_call call;
-	int rc = cfs_lib_begin(&call, fs, caller);
+	int rc = cfs_lib_begin_change(&call, fs, caller);
 
 	if (rc)
 		return rc;
-	rc = add_link(&call, ino, dir, name, ret_attr);
+	rc = add_link(&call, cfs_lib_ino(fs, ino), cfs_lib_ino(fs, dir), name, ret_attr);
 	cfs_lib_end(&call);
 	return rc;
 }
@@ -200,7 +203,7 @@ static int remove_name(struct claudefs *fs, const struct claudefs_caller *caller
 		       const char *name, bool is_rmdir)
 {
 	struct cfs_lib_call call;
-	int rc = cfs_lib_begin(&call, fs, caller);
+	int rc = cfs_lib_begin_change(&call, fs, caller);
 
 	if (rc)
 		return rc;
@@ -212,13 +215,13 @@ static int remove_name(struct claudefs *fs, const struct claudefs_caller *caller
 int claudefs_unlink(struct claudefs *fs, const struct claudefs_caller *caller, uint64_t dir,
 		    const char *name)
 {
-	return remove_name(fs, caller, dir, name, false);
+	return remove_name(fs, caller, cfs_lib_ino(fs, dir), name, false);
 }
 
 int claudefs_rmdir(struct claudefs *fs, const struct claudefs_caller *caller, uint64_t dir,
 		   const char *name)
 {
-	return remove_name(fs, caller, dir, name, true);
+	return remove_name(fs, caller, cfs_lib_ino(fs, dir), name, true);
 }
 
 struct rename_side {
@@ -293,14 +296,14 @@ static int move_entry(struct cfs_lib_call *call, struct rename_side *from, struc
 int claudefs_rename(struct claudefs *fs, const struct claudefs_caller *caller, uint64_t old_dir,
 		    const char *old_name, uint64_t new_dir, const char *new_name, unsigned flags)
 {
-	struct rename_side from = { .dir = old_dir, .name = old_name };
-	struct rename_side to = { .dir = new_dir, .name = new_name };
+	struct rename_side from = { .dir = cfs_lib_ino(fs, old_dir), .name = old_name };
+	struct rename_side to = { .dir = cfs_lib_ino(fs, new_dir), .name = new_name };
 	struct cfs_lib_call call;
 	int rc;
 
 	if (flags && flags != CLAUDEFS_RENAME_NOREPLACE && flags != CLAUDEFS_RENAME_EXCHANGE)
 		return -EINVAL;
-	rc = cfs_lib_begin(&call, fs, caller);
+	rc = cfs_lib_begin_change(&call, fs, caller);
 	if (rc)
 		return rc;
 	rc = move_entry(&call, &from, &to, flags);

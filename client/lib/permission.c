@@ -32,6 +32,8 @@ int cfs_perm_check(struct cfs_lib_call *call, const struct cfs_attr *attr, unsig
 {
 	const uint32_t mode = cfs_perm_mode(attr);
 
+	if ((want & W_OK) && call->fs->read_only)
+		return -EROFS;
 	if ((want & W_OK) && cfs_perm_is_immutable(attr))
 		return -EPERM;
 	if (cfs_lib_is_root(call)) {

@@ -6,6 +6,7 @@
 #include "client/lib/process.h"
 
 #include "base/log.h"
+#include "net/send_buffer.h"
 
 #include <claudefs/claudefs.h>
 #include <errno.h>
@@ -20,10 +21,27 @@ create_thread_fn __real_pthread_create, __wrap_pthread_create;
 assert_fail_fn __real_cfs_assert_fail, __wrap_cfs_assert_fail;
 
 static pthread_mutex_t log_lock = PTHREAD_MUTEX_INITIALIZER;
-static unsigned n_connections;
+static unsigned n_connections, fork_depth;
+static bool has_connected;
 
-__attribute__((constructor)) static void silence_log(void)
+/* The threads that may have held the process-wide locks do not exist in the child. */
+static void reset_in_child(void)
 {
+	pthread_mutex_init(&log_lock, NULL);
+	cfs_log_reset_in_child();
+	cfs_send_buffer_reset_in_child();
+	n_connections = 0;
+	fork_depth += has_connected;
+}
+
+unsigned cfs_process_fork_depth(void)
+{
+	return fork_depth;
+}
+
+__attribute__((constructor)) static void init_process(void)
+{
+	pthread_atfork(NULL, NULL, reset_in_child);
 	claudefs_set_log(CLAUDEFS_LOG_NONE, NULL);
 }
 
@@ -47,6 +65,7 @@ void cfs_process_add_connection(void)
 {
 	pthread_mutex_lock(&log_lock);
 	n_connections++;
+	has_connected = true;
 	pthread_mutex_unlock(&log_lock);
 }
 

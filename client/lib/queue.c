@@ -9,7 +9,6 @@
 #include "client/data/objects/engine.h"
 #include "client/fs/lockstate.h"
 #include "client/lib/call.h"
-#include "client/lib/upcall.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -119,10 +118,11 @@ static void announce_done(struct claudefs_queue *q)
 
 int claudefs_queue_submit(struct claudefs_queue *q, struct claudefs_io *const *ios, unsigned n)
 {
+	const int rc = cfs_lib_check_context(q->fs);
 	unsigned taken = 0;
 
-	if (cfs_upcall_running())
-		return -EDEADLK;
+	if (rc)
+		return rc;
 	for (; taken < n && !cfs_list_empty(&q->free); taken++) {
 		struct slot *slot = cfs_list_first(&q->free, struct slot, link);
 
@@ -165,11 +165,12 @@ int claudefs_queue_reap(struct claudefs_queue *q, struct claudefs_io **ret_ios, 
 {
 	const uint64_t deadline_ns =
 		timeout_ms > 0 ? cfs_boot_ns() + (uint64_t)timeout_ms * CFS_NSEC_PER_MSEC : 0;
+	const int rc = min > max ? -EINVAL : cfs_lib_check_context(q->fs);
 	bool last;
 	unsigned n;
 
-	if (cfs_upcall_running() || min > max)
-		return min > max ? -EINVAL : -EDEADLK;
+	if (rc)
+		return rc;
 	min = cfs_min(min, q->n_busy);
 	n = take_done(q, ret_ios, max);
 	/* An application that polls needs the events consumed, even if enough is there. */
@@ -188,6 +189,8 @@ int claudefs_queue_reap(struct claudefs_queue *q, struct claudefs_io **ret_ios, 
 
 int claudefs_queue_fd(struct claudefs_queue *q)
 {
+	if (cfs_lib_is_inherited(q->fs))
+		return -ENOTCONN;
 	q->polled = true;
 	announce_done(q);
 	return cfs_engine_fd(q->engine);
@@ -208,7 +211,7 @@ static void count_queue(struct claudefs *fs, bool created)
 
 void claudefs_queue_destroy(struct claudefs_queue *q)
 {
-	if (!q)
+	if (!q || cfs_lib_is_inherited(q->fs))
 		return;
 	cfs_engine_destroy(q->engine);
 	cfs_jobs_destroy(q->jobs);

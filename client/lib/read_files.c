@@ -11,7 +11,6 @@
 #include "client/fs/ahead.h"
 #include "client/lib/call.h"
 #include "client/lib/queue.h"
-#include "client/lib/upcall.h"
 
 #include <limits.h>
 #include <stdlib.h>
@@ -169,7 +168,7 @@ static void read_window(struct reader *r, struct claudefs_whole_file *files, uns
 	for (unsigned i = 0; i < n; i++)
 		paths[i] = files[i].path;
 	if (!r->stop && !cfs_lib_begin(&call, r->q.fs, r->q.caller)) {
-		cfs_ahead_paths(r->q.fs->c, r->dir, paths, n);
+		cfs_ahead_paths(r->q.fs->c, r->q.fs->root, cfs_lib_ino(r->q.fs, r->dir), paths, n);
 		cfs_lib_end(&call);
 	}
 	for (unsigned i = 0; i < n; i++) {
@@ -198,10 +197,10 @@ int claudefs_read_files(struct claudefs_queue *queue, uint64_t dir,
 			struct claudefs_whole_file *files, unsigned n)
 {
 	struct reader r = { .queue = queue, .q = cfs_queue_describe(queue), .dir = dir };
-	int rc = 0;
+	int rc = cfs_lib_check_context(r.q.fs);
 
-	if (cfs_upcall_running())
-		return -EDEADLK;
+	if (rc)
+		return rc;
 	if (r.q.n_busy || n > INT_MAX)
 		return r.q.n_busy ? -EBUSY : -EINVAL;
 	r.ios = calloc(r.q.depth, sizeof(*r.ios));

@@ -72,7 +72,7 @@ int claudefs_get_totals(struct claudefs *fs, const struct claudefs_caller *calle
 
 	if (rc)
 		return rc;
-	rc = get_totals(&call, dir, &rep);
+	rc = get_totals(&call, cfs_lib_ino(fs, dir), &rep);
 	cfs_lib_end(&call);
 	if (rc)
 		return rc;
@@ -142,11 +142,12 @@ int claudefs_get_quota(struct claudefs *fs, const struct claudefs_caller *caller
 
 	if (rc)
 		return rc;
-	rc = get_totals(&call, dir, &rep);
+	rc = get_totals(&call, cfs_lib_ino(fs, dir), &rep);
 	if (!rc && kind == CLAUDEFS_QUOTA_DIRECTORY)
 		*ret_quota = directory_quota(&rep);
 	else if (!rc)
-		rc = get_owner_quota(&call, dir, kind == CLAUDEFS_QUOTA_USER, id, ret_quota);
+		rc = get_owner_quota(&call, cfs_lib_ino(fs, dir), kind == CLAUDEFS_QUOTA_USER, id,
+				     ret_quota);
 	cfs_lib_end(&call);
 	return rc;
 }
@@ -171,10 +172,10 @@ int claudefs_set_quota(struct claudefs *fs, const struct claudefs_caller *caller
 
 	if (!is_valid(kind, id) || !is_limit(limit_bytes) || !is_limit(limit_inodes))
 		return -EINVAL;
-	rc = cfs_lib_begin(&call, fs, caller);
+	rc = cfs_lib_begin_change(&call, fs, caller);
 	if (rc)
 		return rc;
-	req = request(actions[kind], dir, id);
+	req = request(actions[kind], cfs_lib_ino(fs, dir), id);
 	req.bytes = cfs_cpu_to_le64(limit_bytes);
 	req.inodes = cfs_cpu_to_le64(limit_inodes);
 	rc = ask(&call, req, NULL, NULL, 0);
@@ -233,11 +234,11 @@ int claudefs_clone(struct claudefs *fs, const struct claudefs_caller *caller, ui
 		   uint64_t dir, const char *name)
 {
 	struct cfs_lib_call call;
-	int rc = cfs_lib_begin(&call, fs, caller);
+	int rc = cfs_lib_begin_change(&call, fs, caller);
 
 	if (rc)
 		return rc;
-	rc = clone_tree(&call, source, dir, name);
+	rc = clone_tree(&call, cfs_lib_ino(fs, source), cfs_lib_ino(fs, dir), name);
 	cfs_lib_end(&call);
 	return rc;
 }
@@ -247,15 +248,16 @@ int claudefs_remove_tree(struct claudefs *fs, const struct claudefs_caller *call
 {
 	struct cfs_lib_call call;
 	struct cfs_attr attr;
-	int rc = cfs_lib_begin(&call, fs, caller);
+	int rc = cfs_lib_begin_change(&call, fs, caller);
 
 	if (rc)
 		return rc;
-	rc = cfs_lib_enter_dir(&call, dir, name, &attr);
+	rc = cfs_lib_enter_dir(&call, cfs_lib_ino(fs, dir), name, &attr);
 	if (!rc && cfs_lib_is_dots(name))
 		rc = -EINVAL;
 	if (!rc)
-		rc = ask(&call, request(CFS_CONTROL_REMOVE, dir, 0), name, NULL, 0);
+		rc = ask(&call, request(CFS_CONTROL_REMOVE, cfs_lib_ino(fs, dir), 0), name, NULL,
+			 0);
 	cfs_lib_end(&call);
 	return rc;
 }

@@ -113,11 +113,11 @@ int claudefs_getxattr(struct claudefs *fs, const struct claudefs_caller *caller,
 		rc = cfs_lib_begin(&call, fs, caller);
 	if (rc)
 		return rc;
-	rc = cfs_lib_attr(&call, ino, &attr);
+	rc = cfs_lib_attr(&call, cfs_lib_ino(fs, ino), &attr);
 	if (!rc)
 		rc = may_get(&call, &attr, name);
 	if (!rc)
-		rc = -cfs_fs_getxattr(&call.op, ino, name, &value);
+		rc = -cfs_fs_getxattr(&call.op, cfs_lib_ino(fs, ino), name, &value);
 	if (!rc)
 		rc = copy_out(&value, buf, size);
 	cfs_lib_end(&call);
@@ -152,9 +152,9 @@ int claudefs_listxattr(struct claudefs *fs, const struct claudefs_caller *caller
 
 	if (rc)
 		return rc;
-	rc = cfs_lib_attr(&call, ino, &attr);
+	rc = cfs_lib_attr(&call, cfs_lib_ino(fs, ino), &attr);
 	if (!rc)
-		rc = -cfs_fs_listxattr(&call.op, ino, &names);
+		rc = -cfs_fs_listxattr(&call.op, cfs_lib_ino(fs, ino), &names);
 	if (!rc && !cfs_lib_is_root(&call))
 		rc = hide_trusted(&names);
 	if (!rc)
@@ -171,7 +171,7 @@ static int change_xattr(struct claudefs *fs, const struct claudefs_caller *calle
 	int rc = check_name(set->name);
 
 	if (!rc)
-		rc = cfs_lib_begin(&call, fs, caller);
+		rc = cfs_lib_begin_change(&call, fs, caller);
 	if (rc)
 		return rc;
 	rc = cfs_lib_lock(&call, ino, 0);
@@ -196,7 +196,8 @@ int claudefs_setxattr(struct claudefs *fs, const struct claudefs_caller *caller,
 
 	if (flags > CLAUDEFS_XATTR_REPLACE || (size && !value))
 		return -EINVAL;
-	return size > CFS_XATTR_SIZE_MAX ? -E2BIG : change_xattr(fs, caller, ino, &set);
+	return size > CFS_XATTR_SIZE_MAX ? -E2BIG :
+					   change_xattr(fs, caller, cfs_lib_ino(fs, ino), &set);
 }
 
 int claudefs_removexattr(struct claudefs *fs, const struct claudefs_caller *caller, uint64_t ino,
@@ -204,5 +205,5 @@ int claudefs_removexattr(struct claudefs *fs, const struct claudefs_caller *call
 {
 	struct cfs_setxattr set = { .name = name, .flags = CFS_XATTR_REMOVE };
 
-	return change_xattr(fs, caller, ino, &set);
+	return change_xattr(fs, caller, cfs_lib_ino(fs, ino), &set);
 }

@@ -15,13 +15,18 @@
  *	-EINVAL		the caller structure is malformed
  *	-E2BIG		a structure sets members that this version does not know
  *	-EDEADLK	it was made from a callback
+ *	-ENOTCONN	the connection belongs to a parent of this process
+ *	-EROFS		it would make a change through a read-only connection
  *	-EMFILE, -ENOMEM, -EIO
  *
  * A change that fails with -EINTR or -ETIMEDOUT may still take effect.
  *
  * Threads. Any thread may call any function, also on the same connection or file. Only closing a
- * file and disconnecting must not overlap other uses of it. A child of fork(2) must not use the
- * connections of its parent. No function may be interrupted by pthread_cancel(3).
+ * file and disconnecting must not overlap other uses of it. No function may be interrupted by
+ * pthread_cancel(3).
+ *
+ * Processes. A child of fork(2) must make its own connections and tokens. Calls on inherited
+ * connections, files and queues fail with -ENOTCONN, and free nothing.
  *
  * ABI. Input structures begin with struct_size and grow at the end: zero them, and set struct_size
  * to their sizeof. Output structures keep their size and have reserved members, which read as 0.
@@ -36,7 +41,7 @@
 extern "C" {
 #endif
 
-#define CLAUDEFS_ROOT_INO UINT64_C(1)
+#define CLAUDEFS_ROOT_INO UINT64_C(1) /* as an argument: the root of the connection */
 #define CLAUDEFS_NAME_MAX 255 /* bytes of a name, without the NUL */
 #define CLAUDEFS_PATH_MAX 4096 /* bytes of a path or a link's target, with the NUL */
 #define CLAUDEFS_GROUPS_MAX 65536
@@ -129,6 +134,11 @@ enum claudefs_transport {
 #define CLAUDEFS_NET_MPTCP 4u /* falls back to TCP */
 #define CLAUDEFS_NET_NO_LOCAL_READS 8u /* read replicas on this machine through their server too */
 
+#define CLAUDEFS_CONNECT_READ_ONLY UINT64_C(1) /* implies CLAUDEFS_CONNECT_SHORT_LEASE */
+/* Until its first change or lock, the connection delays others by a second at most if it dies. */
+#define CLAUDEFS_CONNECT_SHORT_LEASE UINT64_C(2)
+#define CLAUDEFS_CONNECT_DIRECT_READS UINT64_C(4) /* reads bypass the cache, as with O_DIRECT */
+
 struct claudefs_config {
 	uint32_t struct_size;
 	uint32_t timeout_ms; /* calls fail when no server answers for so long. 0: they wait */
@@ -145,6 +155,8 @@ struct claudefs_config {
 	const struct claudefs_upcalls *upcalls; /* copied. May be NULL */
 	uint32_t transport; /* enum claudefs_transport */
 	uint32_t net_flags; /* CLAUDEFS_NET_* */
+	uint64_t flags; /* CLAUDEFS_CONNECT_* */
+	const char *root; /* the directory that paths start at; resolved as user 0. NULL: "/" */
 };
 
 /*
@@ -211,7 +223,7 @@ enum claudefs_walk_flag { CLAUDEFS_WALK_NOFOLLOW = 1 /* a symbolic link in the l
 
 /*
  * Resolves @path from @dir, through at most 40 symbolic links. Absolute paths and link targets
- * start at the root of the file system, which ".." does not leave.
+ * start at the root of the connection, which ".." does not leave.
  */
 int claudefs_walk(struct claudefs *fs, const struct claudefs_caller *caller, uint64_t dir,
 		  const char *path, unsigned flags, struct claudefs_attr *ret_attr);

@@ -201,6 +201,7 @@ int main(int argc, char **argv)
 	test_read_files(fs);
 	test_locks(fs);
 	test_volumes(fs);
+	test_connect_options(fs);
 	test_threads(fs);
 	EXPECT(claudefs_disconnect(fs, NULL, 0), 0);
 	test_upcalls();

@@ -53,6 +53,7 @@ void test_queue(struct claudefs *fs);
 void test_read_files(struct claudefs *fs);
 void test_locks(struct claudefs *fs);
 void test_volumes(struct claudefs *fs);
+void test_connect_options(struct claudefs *fs);
 void test_upcalls(void);
 
 #endif

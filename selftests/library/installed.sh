@@ -25,7 +25,7 @@ is "$(nm -D --defined-only "$lib" | awk '$2 != "A" {print $3}' | sed -E 's/_1\.[
 	"the library exports the header's functions and nothing else"
 dynamic() { objdump -p "$lib" | awk -v tag="$1" '$1 == tag && $2 !~ /^ld-/ {print $2}'; }
 is "$(dynamic SONAME)" libclaudefs.so.1 "soname"
-is "$(dynamic NEEDED | sed 's/\.so.*//' | sort | xargs)" "libc libgnutls libisal libjansson$([ "$(uname -m)" != x86_64 ] || echo " libxxhash")" "needed libraries"
+is "$(dynamic NEEDED | sed 's/\.so.*//' | sort | xargs)" "libc libgnutls libisal libjansson" "needed libraries"
 is "$(nm "$lib" | grep -cE ' [TU] (fuse_|io_uring_|libbpf_|mdb_|raft_)')" 0 "no other library is linked in"
 is "$(nm -Du "$lib" | grep -cE ' (_?exit|signal|sigaction)@')" 0 "it neither exits nor handles signals"
 

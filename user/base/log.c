@@ -149,3 +149,8 @@ void cfs_assert_fail(const char *expr, const char *file, int line, const char *f
 	cfs_err("assertion failed: %s (%s:%d %s)", expr, file, line, func);
 	abort();
 }
+
+void cfs_log_reset_in_child(void)
+{
+	pthread_mutex_init(&formats_lock, NULL);
+}

@@ -29,4 +29,7 @@ void cfs_log(enum cfs_log_level level, const char *fmt, ...) CFS_PRINTF(2, 3);
 #define cfs_info(...) cfs_log(CFS_LOG_INFO, __VA_ARGS__)
 #define cfs_debug(...) cfs_log(CFS_LOG_DEBUG, __VA_ARGS__)
 
+/** cfs_log_reset_in_child() - after fork(2): releases a lock that another thread may have held. */
+void cfs_log_reset_in_child(void);
+
 #endif

@@ -30,6 +30,12 @@ struct cfs_send_buffer {
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static struct cfs_list buffers = CFS_LIST_INIT(buffers);
 
+void cfs_send_buffer_reset_in_child(void)
+{
+	pthread_mutex_init(&lock, NULL);
+	cfs_list_init(&buffers);
+}
+
 static uint8_t *map_pages(size_t len)
 {
 	uint8_t *base = mmap(NULL, len, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);

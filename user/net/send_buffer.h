@@ -48,4 +48,7 @@ int cfs_send_buffer_reap(struct cfs_send_buffer *b);
  */
 bool cfs_send_buffer_finish(struct cfs_send_buffer *b);
 
+/* After fork(2): forgets the parent's buffers, which the child must not use or free. */
+void cfs_send_buffer_reset_in_child(void);
+
 #endif
