@@ -78,9 +78,20 @@ int cfs_ms_op_accept(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 uint32_t cfs_meta_min_generation(const struct cfs_meta *m)
 {
 	const uint64_t highest =
-		cfs_max(cfs_max(m->st.applied, m->st.next_session), m->st.next_ino * INO_SCALE);
+		cfs_max(cfs_max(m->st.applied, m->st.next_session & CFS_INO_COUNTER_MASK),
+			m->st.next_ino * INO_SCALE);
 
 	return (uint32_t)(highest / cfs_generation_first_number(1) + 1);
+}
+
+void cfs_ms_advance_counters(struct cfs_meta *m, uint32_t generation)
+{
+	const uint64_t first = cfs_generation_first_number(generation);
+	struct cfs_state *s = &m->st;
+
+	s->next_session =
+		cfs_max(s->next_session, (uint64_t)m->shard << CFS_INO_SHARD_SHIFT | first);
+	s->next_ino = cfs_max(s->next_ino, first / INO_SCALE);
 }
 
 /* Caches identify a file's content by its version, and may hold later ones than the state. */
@@ -109,7 +120,8 @@ static int store_map_and_hold(struct cfs_tx *t, void *arg)
 	int rc = -ENOMEM;
 
 	if (bytes)
-		rc = cfs_ms_op_map(t, bytes, cfs_map_encode(g->map, CFS_MAP_V2, bytes));
+		rc = g->map ? cfs_ms_op_map(t, bytes, cfs_map_encode(g->map, CFS_MAP_V2, bytes)) :
+			      0;
 	free(bytes);
 	cfs_key_init(&k, CFS_KEY_HOLD);
 	return rc ? rc : cfs_ms_db_put(t, &k, &replaced, sizeof(replaced));
@@ -122,11 +134,11 @@ int cfs_meta_begin_generation(struct cfs_meta *m, const struct cfs_generation *g
 
 	if (rc)
 		return rc;
-	CFS_ASSERT(!m->shard && g->number >= cfs_meta_min_generation(m) &&
-		   cfs_generation_of(g->map->epoch) == g->number);
+	CFS_ASSERT(g->number >= cfs_meta_min_generation(m) &&
+		   (g->map ? cfs_generation_of(g->map->epoch) == g->number : m->shard != 0));
 	s->level = CFS_LEVEL_MAX;
-	s->applied = s->next_session = cfs_generation_first_number(g->number);
-	s->next_ino = s->applied / INO_SCALE;
+	s->applied = cfs_generation_first_number(g->number);
+	cfs_ms_advance_counters(m, g->number);
 	s->time = (struct cfs_ts){ (int64_t)(g->time_ns / CFS_NSEC_PER_SEC),
 				   (uint32_t)(g->time_ns % CFS_NSEC_PER_SEC) };
 	if (s->tier.epoch) {

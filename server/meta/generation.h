@@ -31,7 +31,7 @@ struct cfs_generation {
 	uint32_t number, replaced;
 	uint64_t time_ns;
 	uint64_t tier_epoch; /* at least that of every key in the bucket */
-	const struct cfs_map *map; /* with an epoch of this generation */
+	const struct cfs_map *map; /* with an epoch of this generation; NULL on an added shard */
 };
 /*
  * Ends all sessions, advances all counters and versions, raises the format level and starts the

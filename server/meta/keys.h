@@ -16,6 +16,8 @@
  * OBJECTS  -                                     cfs_objects_rec; absent: no log entry has started the object table
  * TIER     -                                     cfs_tier_state (tier.h); absent: there is no S3 tier
  * GAP      time of a leader's first entry        cfs_gap_rec: no entry has a time between its predecessor's and that
+ * SHARD    -                                     cfs_shards_state as le64 words; absent: zeros. Since version 10
+ * SHARD_TABLE -                                  body of CFS_LOG_SHARDS (shards.h). Since version 10
  * HOLD     -                                     nothing: no data may be deleted (generation.h). Since version 10
  * INODE    ino                                   cfs_inode_rec; once it is counted, a cfs_inode_home follows
  * INLINE   ino                                   bytes of a small file, or a symlink's target
@@ -88,6 +90,8 @@ enum cfs_key_type {
 	CFS_KEY_TIER = 0x05,
 	CFS_KEY_GAP = 0x06,
 	CFS_KEY_VOLUMES = 0x07,
+	CFS_KEY_SHARD = 0x08,
+	CFS_KEY_SHARD_TABLE = 0x09,
 	CFS_KEY_HOLD = 0x0c,
 	CFS_KEY_INODE = 0x10,
 	CFS_KEY_INLINE = 0x11,
@@ -141,6 +145,12 @@ struct cfs_state_rec {
 	cfs_le64 inodes, dirs, extents, data_bytes, dead_objects, orphans, sessions, locks, purging;
 };
 _Static_assert(sizeof(struct cfs_state_rec) == 152, "cfs_state_rec");
+
+struct cfs_shards_state {
+	uint64_t table_version;
+	uint64_t life, retired;
+	uint64_t intents;		/* open ones, of junctions */
+};
 
 struct cfs_gap_rec {
 	cfs_le64 from_ns;		/* the time of the entry before */

@@ -53,6 +53,7 @@ struct cfs_state {
 	struct cfs_objects_state objects;
 	struct cfs_tier_state tier;
 	struct cfs_volumes_state volumes;
+	struct cfs_shards_state shards;
 };
 
 struct cfs_inode_view {		/* zeros in the live tree */
@@ -211,6 +212,14 @@ void cfs_ms_group_close(struct cfs_meta *m);
 /* ---- history.c ------------------------------------------------------------------ */
 int cfs_ms_op_noop(struct cfs_tx *t);	/* a leader's first entry */
 int cfs_ms_op_accept(struct cfs_tx *t, const uint8_t *body, uint32_t len);	/* generation.c */
+void cfs_ms_advance_counters(struct cfs_meta *m, uint32_t generation);	/* generation.c */
+
+/* ---- shards.c ------------------------------------------------------------------- */
+int cfs_ms_shards_load(struct cfs_tx *t);
+int cfs_ms_shards_store(struct cfs_tx *t);	/* after each change of st.shards */
+int cfs_ms_op_shards(struct cfs_tx *t, const uint8_t *body, uint32_t len);
+int cfs_ms_op_found(struct cfs_tx *t, const uint8_t *body, uint32_t len);
+int cfs_ms_op_retire(struct cfs_tx *t, const uint8_t *body, uint32_t len);
 
 /* ---- seal.c --------------------------------------------------------------------- */
 int cfs_ms_seal(const char *path);	/* the closed state there gets its checksum. 0 or -errno */

@@ -2,6 +2,7 @@
 /* ops.c - see ops.h. */
 #include "server/meta/generation.h"
 #include "server/meta/ops_i.h"
+#include "server/meta/shards.h"
 #include "server/meta/tier_i.h"
 #include "server/meta/volume/volume_i.h"
 
@@ -138,6 +139,9 @@ static const struct cfs_op records[] = {
 					       .slotless = true,
 					       .footprint = cfs_ms_fp_scheduled,
 					       .apply = cfs_ms_op_scheduled },
+	[CFS_LOG_SHARDS - CFS_LOG_FENCE] = { .kind = CFS_OP_KIND_INTERNAL, .slotless = true, .apply = cfs_ms_op_shards },
+	[CFS_LOG_FOUND - CFS_LOG_FENCE] = { .kind = CFS_OP_KIND_INTERNAL, .slotless = true, .apply = cfs_ms_op_found },
+	[CFS_LOG_RETIRE - CFS_LOG_FENCE] = { .kind = CFS_OP_KIND_INTERNAL, .slotless = true, .apply = cfs_ms_op_retire },
 	[CFS_LOG_ACCEPT - CFS_LOG_FENCE] = { .kind = CFS_OP_KIND_INTERNAL,
 					     .slotless = true,
 					     .apply = cfs_ms_op_accept },

@@ -281,8 +281,11 @@ static int fill_empty(struct cfs_meta *m, struct cfs_tx *t)
 				    .next_ino = CFS_INO_ROOT + 1,
 				    .next_session = (uint64_t)m->shard << CFS_INO_SHARD_SHIFT | 1000,
 				    .next_dead = 1 };
-	if (m->shard)
+	if (m->shard) {
+		m->st.level = CFS_LEVEL_2;
+		m->st.volumes.phase = CFS_COUNT_READY;
 		return 0;
+	}
 	m->st.inodes = m->st.dirs = 1;
 	return cfs_ms_inode_put(t, &root);
 }
@@ -320,6 +323,8 @@ static int load(struct cfs_meta *m, char *errbuf, size_t errlen)
 		rc = cfs_ms_tier_load(&t);
 	if (!rc)
 		rc = cfs_ms_volumes_load(&t);
+	if (!rc)
+		rc = cfs_ms_shards_load(&t);
 	cfs_ms_state_abort(m, &t);
 	if (rc) {
 		snprintf(errbuf, errlen, "%s: the state record is damaged (%s)", m->path,

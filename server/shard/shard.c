@@ -10,6 +10,7 @@
 
 #include "placement/map.h"
 #include "server/meta/objects.h"
+#include "server/meta/shards.h"
 
 #include <errno.h>
 
@@ -408,7 +409,8 @@ int cfs_shard_propose(struct cfs_shard *s, uint16_t opcode, const void *body, si
 {
 	int rc;
 
-	CFS_ASSERT(((opcode >= CFS_LOG_MOVER && opcode <= CFS_LOG_DESTAGED) || opcode == CFS_LOG_TIER || opcode == CFS_LOG_ACCEPT) &&
+	CFS_ASSERT(((opcode >= CFS_LOG_MOVER && opcode <= CFS_LOG_DESTAGED) || opcode == CFS_LOG_TIER || opcode == CFS_LOG_ACCEPT ||
+		    (opcode >= CFS_LOG_SHARDS && opcode <= CFS_LOG_RETIRE)) &&
 		   len <= CFS_BODY_MAX);
 	if (!s->leader || !s->ready)
 		return -ENOTCONN;
@@ -690,6 +692,13 @@ void cfs_shard_msg(struct cfs_shard *s, struct cfs_conn *conn, struct cfs_msg *m
 	else if (s->leader && c->sess)
 		break_answer(s, c, msg);
 	shard_run(s);
+}
+
+void cfs_shard_receive(struct cfs_shard *s, const void *body, uint32_t len)
+{
+	(void)body;
+	if (s->ready)
+		cfs_warn("shard %u: ignoring an unknown message of %u bytes from another shard", s->p.shard, len);
 }
 
 /* ---- life ------------------------------------------------------------------------------------------------ */

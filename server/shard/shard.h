@@ -29,6 +29,13 @@ struct cfs_log_ops {
 };
 #define CFS_LOG_OPS_VERSION 1u
 
+/* Shard ids are reused, and `life` tells their users apart. Shard 0 has life 0. */
+struct cfs_shard_ref {
+	uint32_t id;
+	uint64_t life;
+};
+#define CFS_SHARD_ANY UINT32_MAX
+
 struct cfs_shard_params {
 	struct cfs_clock *clock;
 	struct cfs_meta *meta;
@@ -47,6 +54,15 @@ struct cfs_shard_params {
 	void (*proposed)(void *arg, uint16_t opcode, uint32_t status);
 	/* somebody finds no room: will there be dead objects soon? May be NULL; calls nothing here */
 	bool (*making_room)(void *arg);
+	/*
+	 * Other shards. All three may be NULL, and none calls anything here.
+	 * place() chooses the shard of a new volume. CFS_SHARD_ANY is the least loaded one that is up, perhaps
+	 * this one; each call counts as a placement. -ENOENT no such shard, -ESHUTDOWN draining, -EHOSTDOWN down.
+	 */
+	int (*place)(void *arg, uint32_t wanted, struct cfs_shard_ref *ret);
+	bool (*is_gone)(void *arg, struct cfs_shard_ref shard);	/* definitely removed */
+	/* One-way, to cfs_shard_receive(); may be lost, delayed, reordered or duplicated. At most CFS_BODY_MAX. */
+	void (*send)(void *arg, uint32_t shard, const void *body, uint32_t len);
 	void *arg;
 };
 
@@ -84,6 +100,8 @@ void cfs_shard_conn_hello(struct cfs_shard *s, struct cfs_conn *conn, uint32_t f
 void cfs_shard_conn_close(struct cfs_shard *s, struct cfs_conn *conn);
 /* any message of opcodes SESSION_OPEN .. RELEASE, and replies to callbacks */
 void cfs_shard_msg(struct cfs_shard *s, struct cfs_conn *conn, struct cfs_msg *msg);
+/* What another shard gave to send(). Call it on every replica: only the leader acts on it. */
+void cfs_shard_receive(struct cfs_shard *s, const void *body, uint32_t len);
 
 /*
  * Somebody finds no room on a target. true: some is about to come back, as what is dead is deleted at once from now on,
@@ -98,7 +116,7 @@ void cfs_shard_dead_done(struct cfs_shard *s, const uint64_t *keys, unsigned n);
 
 /*
  * Log one of CFS_LOG_MOVER, RELOCATE, LOOKED or TIER; then there is a call of proposed(), unless leadership is lost before. 0, -ENOTCONN not
- * (yet) the leader, -ENOMEM. CFS_LOG_DESTAGED and ACCEPT can be logged, too, and have no such call.
+ * (yet) the leader, -ENOMEM. CFS_LOG_DESTAGED, ACCEPT and those of meta/shards.h can be logged, too, and have no such call.
  */
 int cfs_shard_propose(struct cfs_shard *s, uint16_t opcode, const void *body, size_t len);
 
@@ -112,6 +130,7 @@ struct cfs_shard_stat {
 	uint64_t sessions, conns, dir_leases, file_leases, requests, batches, batched_requests;
 	uint64_t breaks_sent, asks_sent, fenced, replays, waits, lock_waiters, lease_bytes;
 	uint64_t granted_bytes;
+	uint64_t dangling_junctions, unattached_volumes;
 	bool leader, grace;
 };
 void cfs_shard_stat(struct cfs_shard *s, struct cfs_shard_stat *ret);
