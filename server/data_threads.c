@@ -21,7 +21,8 @@
 
 struct thread {
 	struct cfs_data_threads *all;
-	unsigned number; /* as in cfs_node_target.reactor */
+	unsigned number; /* as in cfs_node_target.reactor; 0: a shard's, which has no device */
+	char name[16];
 	pthread_t id;
 	pid_t tid;
 	sem_t ready, released;
@@ -37,6 +38,7 @@ struct cfs_data_threads {
 	struct cfs_data_threads_params p;
 	unsigned count;
 	struct thread threads[CFS_DATA_REACTORS_MAX];
+	struct thread shards[CFS_SHARDS_MAX]; /* not started without `all` */
 	struct cfs_reactor_seams seams[CFS_DATA_REACTORS_MAX];
 };
 
@@ -46,7 +48,7 @@ static int open_thread(struct thread *t)
 	const char *paths[CFS_NODE_TARGETS_MAX] = { NULL };
 	int rc;
 
-	for (unsigned i = 0; i < p->n_targets; i++)
+	for (unsigned i = 0; t->number && i < p->n_targets; i++)
 		paths[i] = p->targets[i].reactor == t->number ? p->targets[i].path : NULL;
 	t->failed = "a data thread's io_uring";
 	rc = cfs_dev_loop_create(RING_ENTRIES, paths, p->n_targets, &t->loop);
@@ -66,7 +68,7 @@ static void close_thread(struct thread *t)
 
 	if (t->net)
 		t->net->ops->close(t->net);
-	for (unsigned i = 0; i < CFS_NODE_TARGETS_MAX; i++)
+	for (unsigned i = 0; t->number && i < CFS_NODE_TARGETS_MAX; i++)
 		if (p->targets[i].reactor == t->number)
 			cfs_dev_close(p->targets[i].dev);
 }
@@ -82,10 +84,8 @@ static void on_stop(struct cfs_mail *mail)
 static void *run(void *arg)
 {
 	struct thread *t = arg;
-	char name[16];
 
-	snprintf(name, sizeof(name), "cfs-data-%u", t->number);
-	pthread_setname_np(pthread_self(), name);
+	pthread_setname_np(pthread_self(), t->name);
 	t->tid = gettid();
 	t->rc = open_thread(t);
 	t->stopping = t->rc;
@@ -111,10 +111,14 @@ static int spawn(struct thread *t)
 	sigset_t all, old;
 	int rc;
 
+	sem_init(&t->ready, 0, 0);
+	sem_init(&t->released, 0, 0);
 	sigfillset(&all);
 	pthread_sigmask(SIG_SETMASK, &all, &old);
 	rc = -pthread_create(&t->id, NULL, run, t);
 	pthread_sigmask(SIG_SETMASK, &old, NULL);
+	while (!rc && sem_wait(&t->ready))
+		;
 	return rc;
 }
 
@@ -149,15 +153,12 @@ static int start_thread(struct cfs_data_threads *all, char *errbuf, size_t errle
 
 	t->all = all;
 	t->number = all->count + 1;
-	sem_init(&t->ready, 0, 0);
-	sem_init(&t->released, 0, 0);
+	snprintf(t->name, sizeof(t->name), "cfs-data-%hhu", (unsigned char)t->number);
 	rc = spawn(t);
 	if (rc) {
 		snprintf(errbuf, errlen, "cannot start a data thread: %s", strerror(-rc));
 		return rc;
 	}
-	while (sem_wait(&t->ready))
-		;
 	all->count++;
 	if (t->rc) {
 		snprintf(errbuf, errlen, "cannot open %s: %s", t->failed, strerror(-t->rc));
@@ -201,16 +202,53 @@ struct cfs_loop *cfs_data_threads_loop(const struct cfs_data_threads *threads, u
 	return threads->threads[number - 1].loop;
 }
 
+static void join(struct thread *t)
+{
+	t->stop.fn = on_stop;
+	if (!t->rc)
+		cfs_clock_post(cfs_loop_clock(t->loop), &t->stop);
+	sem_post(&t->released);
+	pthread_join(t->id, NULL);
+}
+
+static int start_shard_thread(struct cfs_data_threads *all, uint32_t shard)
+{
+	struct thread *t = &all->shards[shard];
+	int rc;
+
+	*t = (struct thread){ .all = all };
+	snprintf(t->name, sizeof(t->name), "cfs-shard-%u", shard % CFS_SHARDS_MAX);
+	rc = spawn(t);
+	if (!rc && t->rc) {
+		rc = t->rc;
+		join(t);
+	}
+	if (rc)
+		t->all = NULL;
+	else if (all->p.sched && cfs_sched_thread(all->p.sched, t->tid, CFS_SCHED_META))
+		cfs_warn("the scheduler does not take the thread of shard %u", shard);
+	return rc;
+}
+
+int cfs_data_threads_shard(struct cfs_data_threads *threads, uint32_t shard,
+			   struct cfs_reactor_seams *ret)
+{
+	const struct thread *t = &threads->shards[shard];
+	const int rc = t->all ? 0 : start_shard_thread(threads, shard);
+
+	if (!rc)
+		*ret = (struct cfs_reactor_seams){ cfs_loop_clock(t->loop), t->net };
+	return rc;
+}
+
 void cfs_data_threads_stop(struct cfs_data_threads *threads)
 {
 	if (!threads)
 		return;
-	for (struct thread *t = threads->threads; t < threads->threads + threads->count; t++) {
-		t->stop.fn = on_stop;
-		if (!t->rc)
-			cfs_clock_post(cfs_loop_clock(t->loop), &t->stop);
-		sem_post(&t->released);
-		pthread_join(t->id, NULL);
-	}
+	for (unsigned i = 0; i < CFS_SHARDS_MAX; i++)
+		if (threads->shards[i].all)
+			join(&threads->shards[i]);
+	for (unsigned i = 0; i < threads->count; i++)
+		join(&threads->threads[i]);
 	free(threads);
 }

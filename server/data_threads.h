@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* data_threads.h - the threads of the data reactors, each with a ring, a TCP net and some devices. */
+/* data_threads.h - the threads of data reactors and added shards, each with a ring and a net. */
 #ifndef CFS_SERVER_DATA_THREADS_H
 #define CFS_SERVER_DATA_THREADS_H
 
@@ -30,6 +30,9 @@ unsigned cfs_data_threads_seams(const struct cfs_data_threads *threads,
 				const struct cfs_reactor_seams **ret_seams);
 /* Of the reactor with this number, from 1. */
 struct cfs_loop *cfs_data_threads_loop(const struct cfs_data_threads *threads, unsigned number);
+/* As `shard_thread` in struct cfs_node_params. */
+int cfs_data_threads_shard(struct cfs_data_threads *threads, uint32_t shard,
+			   struct cfs_reactor_seams *ret);
 /* After the node has been destroyed. Accepts NULL. */
 void cfs_data_threads_stop(struct cfs_data_threads *threads);
 

@@ -177,6 +177,11 @@ static struct json_t *on_reload_targets(void *arg, char *why, size_t len)
 	return reply;
 }
 
+static int on_shard_thread(void *arg, uint32_t shard, struct cfs_reactor_seams *ret)
+{
+	return cfs_data_threads_shard(((struct server *)arg)->threads, shard, ret);
+}
+
 static void on_stopped(void *arg)
 {
 	((struct server *)arg)->stopped = true;
@@ -217,7 +222,7 @@ static int open_state_dir(struct server *s)
 {
 	const char *dir = s->config.state_dir;
 
-	if (s->config.storage) {	/* it only remembers the members there, and warns if it cannot */
+	if (s->config.storage) {	/* without a shard it can do without, and warns */
 		(void)mkdir(dir, 0700);
 		return 0;
 	}
@@ -287,6 +292,7 @@ static int start(struct server *s)
 		.started = on_started,
 		.failed = on_failed,
 		.reload_targets = on_reload_targets,
+		.shard_thread = on_shard_thread,
 		.remembers_members = true,
 		.arg = s,
 	};

@@ -25,7 +25,7 @@ struct cfs_map_head {
 	cfs_le32 zero; /* version 1 has its number of targets here */
 	cfs_le32 version;
 	cfs_le32 flags; /* CFS_MAP_* */
-	cfs_le32 shards;
+	cfs_le32 shards; /* the highest shard id that was ever used, plus one */
 	cfs_le32 n_nodes, n_targets, n_moves;
 	cfs_le32 n_pools; /* CFS_POOLS */
 	struct {
@@ -98,6 +98,7 @@ _Static_assert(sizeof(struct cfs_target_report) == 48, "cfs_target_report");
 #define CFS_TARGET_REPORT_UNTRACKED 2u /* more corrupt replicas than it can remember */
 #define CFS_TARGET_REPORT_FAILING 4u /* its writes fail */
 #define CFS_TARGET_REPORT_VERIFYING 8u /* it is rereading replicas that may be corrupt */
+#define CFS_TARGET_REPORT_ZONED 16u /* it cannot take the journal of an added shard */
 
 /* A point in the history of the metadata that is known to be committed. All zero: none. */
 struct cfs_mark_rec {

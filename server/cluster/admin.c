@@ -3,6 +3,7 @@
  * admin.c - MEMBER requests. Each edits the map or Raft's configuration, and is answered with EAGAIN
  * until a repetition finds the change made. The planner and recovery then move the data.
  */
+#include "server/cluster/coordinator.h"
 #include "server/cluster/maintenance.h"
 #include "server/cluster/members_i.h"
 #include "server/cluster/outsiders.h"
@@ -332,12 +333,21 @@ static int check_replaceable(const struct admin *a, const struct cfs_target *t)
 {
 	const struct cfs_map_node *node = &a->map->nodes[t->node];
 	const int status = node->metadata && node->id == t->id ? check_journal_replaceable(a) : 0;
+	const int shard =
+		a->req->value ? 0 : cfs_coordinator_depends_on(a->node->coordinator, NULL, t->id);
 	struct cfs_census census;
 
+	if (!status && shard)
+		return shard < 0 ?
+			       EAGAIN :
+			       REFUSE(a, EPERM,
+				      "shard %d has no quorum without its journal on target %" PRIu32
+				      ": see claudefs shard ls, or give it up with --abandon",
+				      shard, t->id);
 	if (status || a->req->value || !cfs_map_uses(a->map, (uint32_t)(t - a->map->targets)))
 		return status;
 	cfs_recovery_census(a->node->recovery, &census);
-	if (holds_last_replica(a->map, t->id) || census.counts.unreachable)
+	if (holds_last_replica(a->map, t->id) || census.counts.unreachable || census.partial)
 		return REFUSE(a, EPERM,
 			      "target %" PRIu32 " may have the last replica of some data: bring it "
 			      "back, or give the data up with --abandon",
@@ -511,6 +521,9 @@ uint32_t cfs_members_change(struct cfs_cluster_node *n, const struct cfs_member_
 		cfs_cluster_leader_addr(n, why);
 		return CFS_E_NOTLEADER;
 	}
+	if (cfs_le32_to_cpu(req->action) >= CFS_MEMBER_SHARD_ADD &&
+	    cfs_le32_to_cpu(req->action) <= CFS_MEMBER_SHARD_REMOVE)
+		return cfs_shard_admin(n->coordinator, req, why);
 	if (!memchr(req->addr, 0, sizeof(req->addr)) ||
 	    cfs_le64_to_cpu(req->member) > (uint64_t)UINT32_MAX + 1)
 		return CFS_E_PROTO;

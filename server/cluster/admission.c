@@ -13,12 +13,12 @@
 
 /* ---- inventories ---- */
 
-/* 0: there is none. */
+/* 0: there is none, as with added shards, whose objects change without this log. */
 static uint64_t inventory(const struct cfs_cluster_node *n)
 {
 	uint64_t hash = n->host->map ? cfs_meta_objects_version(n->root->meta) : 0;
 
-	if (!hash)
+	if (!hash || n->host->map->shards > 1)
 		return 0;
 	for (const struct cfs_map_pool *pool = n->host->map->pools;
 	     pool < n->host->map->pools + CFS_POOLS; pool++) {

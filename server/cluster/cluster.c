@@ -2,6 +2,7 @@
 /* cluster.c - creates and ends the parts of cluster.h. */
 #include "server/cluster/cluster.h"
 
+#include "server/cluster/coordinator.h"
 #include "server/cluster/fence.h"
 #include "server/cluster/rivals.h"
 
@@ -55,20 +56,13 @@ int cfs_cluster_check_log(struct cfs_cluster_node *n)
 	return rc ? rc : cfs_lineage_check_log(n);
 }
 
-static bool rescue(void *arg, const struct cfs_oid *oid)
-{
-	const struct cfs_cluster_node *n = arg;
-
-	return cfs_tier_rescue(n->tier, oid);
-}
-
 int cfs_cluster_open(struct cfs_cluster_node *n)
 {
 	struct cfs_recovery_params recovery = { .clock = n->host->p.clock,
-						.tasks = &n->host->tasks,
+						.tasks = n->host->tasks,
 						.lease_ms = n->host->p.lease_ms,
-						.rescue = rescue,
-						.arg = n };
+						.directory = n->host->directory,
+						.tier = n->tier };
 	int rc = cfs_members_init(n, n->host->why, sizeof(n->host->why));
 
 	if (!rc)
@@ -79,7 +73,8 @@ int cfs_cluster_open(struct cfs_cluster_node *n)
 	n->recovery = cfs_recovery_new(&recovery);
 	n->membership = cfs_membership_new(n);
 	n->health = cfs_health_new(n);
-	return n->recovery && n->membership && n->health ? 0 : -ENOMEM;
+	n->coordinator = cfs_coordinator_new(n);
+	return n->coordinator && n->recovery && n->membership && n->health ? 0 : -ENOMEM;
 }
 
 void cfs_cluster_close(struct cfs_cluster_node *n)
@@ -107,6 +102,7 @@ void cfs_cluster_free(struct cfs_cluster_node *n)
 {
 	cfs_members_free(n);
 	free(n->rivals);
+	free(n->coordinator);
 	cfs_tier_free(n->tier);
 	cfs_health_free(n->health);
 	cfs_recovery_free(n->recovery);

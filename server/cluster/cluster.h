@@ -8,6 +8,7 @@
  *   lineage.h     whether its disks fit the metadata
  *   membership.h  all nodes, and the upkeep of the map; map_log.c stores the map
  *   members_i.h   the servers of the Raft group
+ *   coordinator.h the added shards
  *   health.h      the health report
  *   s3.h          connects the S3 tier
  */
@@ -52,6 +53,7 @@ struct cfs_cluster_node {
 	struct cfs_peers *recovery_peers; /* its own, so that long pulls delay nothing else */
 	struct cfs_recovery *recovery;
 	struct cfs_health *health;
+	struct cfs_coordinator *coordinator;
 	struct cfs_rivals *rivals; /* only at the first start after a recovery */
 	struct cfs_tier *tier; /* NULL: no bucket is configured */
 };

@@ -100,14 +100,15 @@ static void tick(struct cfs_timer *timer)
 	struct cfs_census census;
 
 	cfs_timer_set(h->node->host->p.clock, timer, now(h) + TICK_NS);
-	cfs_health_survey_tick(h, leads(h));
+	cfs_health_survey_tick(&h->scans, leads(h));
 	if (!leads(h)) {
 		fetch_report(h);
 		return;
 	}
 	cfs_health_mark_commit(h);
 	cfs_recovery_census(h->node->recovery, &census);
-	cfs_health_search_update(h, &census);
+	cfs_health_search_update(&h->scans, &census);
+	cfs_health_shards_tick(h, &census);
 }
 
 /* A server with a replaced disk knows better than a report from before the replacement. */
@@ -164,6 +165,27 @@ void cfs_health_on_report(struct cfs_health *h, struct cfs_caller *caller,
 		cfs_caller_reply(caller, &msg->hdr, CFS_E_NOTLEADER, NULL, 0);
 }
 
+void cfs_health_scans_init(struct health_scans *scans, struct cfs_replica *replica,
+			   health_damage_fn *damage, const void *arg)
+{
+	scans->replica = replica;
+	scans->damage = damage;
+	scans->damage_arg = arg;
+	cfs_health_search_init(scans);
+	cfs_health_survey_init(scans);
+}
+
+void cfs_health_scans_close(struct health_scans *scans)
+{
+	cfs_task_close(&scans->search.task);
+	cfs_task_close(&scans->survey.task);
+}
+
+static enum cfs_object_damage damage_of(const void *recovery, const struct cfs_oid *oid)
+{
+	return cfs_recovery_damage(recovery, oid);
+}
+
 struct cfs_health *cfs_health_new(struct cfs_cluster_node *node)
 {
 	struct cfs_health *h = calloc(1, sizeof(*h));
@@ -172,8 +194,7 @@ struct cfs_health *cfs_health_new(struct cfs_cluster_node *node)
 		return NULL;
 	h->node = node;
 	h->timer.fn = tick;
-	cfs_health_search_init(h);
-	cfs_health_survey_init(h);
+	cfs_health_scans_init(&h->scans, node->root, damage_of, node->recovery);
 	return h;
 }
 
@@ -187,8 +208,7 @@ void cfs_health_close(struct cfs_health *h)
 	if (!h)
 		return;
 	cfs_timer_cancel(h->node->host->p.clock, &h->timer);
-	cfs_task_close(&h->search.task);
-	cfs_task_close(&h->survey.task);
+	cfs_health_scans_close(&h->scans);
 }
 
 void cfs_health_free(struct cfs_health *h)
@@ -197,5 +217,7 @@ void cfs_health_free(struct cfs_health *h)
 		return;
 	cfs_health_close(h);
 	json_decref(h->copy.report);
+	for (uint32_t i = 0; i < CFS_SHARDS_MAX; i++)
+		json_decref(h->parts[i].report);
 	free(h);
 }

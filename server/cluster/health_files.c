@@ -36,26 +36,26 @@ static void note_file(struct health_search *s, bool lost)
 		*slot = (struct health_file){ .ino = s->ino, .lost = lost };
 }
 
-static void examine(const struct cfs_cluster_node *n, struct health_search *s,
+static void examine(const struct health_scans *h, struct health_search *s,
 		    const struct cfs_extent *extent)
 {
-	const enum cfs_object_damage damage = cfs_recovery_damage(n->recovery, &extent->oid);
+	const enum cfs_object_damage damage = h->damage(h->damage_arg, &extent->oid);
 
-	if (cfs_meta_extent_is_lost(n->root->meta, extent))
+	if (cfs_meta_extent_is_lost(h->replica->meta, extent))
 		note_file(s, true);
 	else if (damage && !(cfs_le32_to_cpu(extent->flags) & CFS_EXT_UNWRITTEN))
 		note_file(s, damage == CFS_DAMAGE_LOST);
 }
 
 /* Return: 0, -ENOENT after the last file, or another -errno. */
-static int walk_extents(const struct cfs_cluster_node *n, struct health_search *s)
+static int walk_extents(const struct health_scans *h, struct health_search *s)
 {
 	struct cfs_extent extents[BATCH];
 	unsigned budget = BATCH;
 
 	while (budget) {
-		int got =
-			s->off ? 1 : cfs_meta_next_file(n->root->meta, &s->ino, INODES_PER_LOOKUP);
+		int got = s->off ? 1 :
+				   cfs_meta_next_file(h->replica->meta, &s->ino, INODES_PER_LOOKUP);
 
 		if (got < 0)
 			return got;
@@ -63,13 +63,13 @@ static int walk_extents(const struct cfs_cluster_node *n, struct health_search *
 			budget--;
 			continue;
 		}
-		got = cfs_meta_file_extents(n->root->meta, s->ino, s->off, extents, budget);
+		got = cfs_meta_file_extents(h->replica->meta, s->ino, s->off, extents, budget);
 		if (got < 0 && got != -ENOENT)
 			return got;
 		for (int i = 0; i < got; i++) {
 			s->off = cfs_le64_to_cpu(extents[i].file_off) +
 				 cfs_le32_to_cpu(extents[i].len);
-			examine(n, s, &extents[i]);
+			examine(h, s, &extents[i]);
 		}
 		if (got < (int)budget) {
 			s->ino++;
@@ -81,21 +81,21 @@ static int walk_extents(const struct cfs_cluster_node *n, struct health_search *
 }
 
 /* The same for the trash and the snapshots. */
-static int walk_kept(const struct cfs_cluster_node *n, struct health_search *s)
+static int walk_kept(const struct health_scans *h, struct health_search *s)
 {
 	for (unsigned budget = BATCH; budget; budget--) {
 		struct cfs_extent extent;
-		const int got = cfs_meta_next_kept(n->root->meta, &s->kept, &s->ino, &extent);
+		const int got = cfs_meta_next_kept(h->replica->meta, &s->kept, &s->ino, &extent);
 
 		if (got < 0)
 			return got;
 		if (got && s->ino)
-			examine(n, s, &extent);
+			examine(h, s, &extent);
 	}
 	return 0;
 }
 
-static void name_next_file(const struct cfs_cluster_node *n, struct health_search *s)
+static void name_next_file(const struct health_scans *h, struct health_search *s)
 {
 	struct health_file *file = &s->next.listed[s->named];
 	const char *path;
@@ -103,7 +103,7 @@ static void name_next_file(const struct cfs_cluster_node *n, struct health_searc
 
 	if (!s->name_steps)
 		cfs_path_walk_init(&s->walk, file->ino);
-	rc = cfs_path_walk_step(n->root->meta, &s->walk, &path);
+	rc = cfs_path_walk_step(h->replica->meta, &s->walk, &path);
 	if (rc == -EAGAIN && ++s->name_steps < NAME_STEPS_MAX)
 		return;
 	snprintf(file->path, sizeof(file->path), "%s", rc ? "" : path);
@@ -113,23 +113,23 @@ static void name_next_file(const struct cfs_cluster_node *n, struct health_searc
 
 static void step(struct cfs_task *task)
 {
-	struct cfs_health *h = cfs_container_of(task, struct cfs_health, search.task);
+	struct health_scans *h = cfs_container_of(task, struct health_scans, search.task);
 	struct health_search *s = &h->search;
 
-	if (!cfs_replica_leads(h->node->root)) {
+	if (!cfs_replica_leads(h->replica)) {
 		s->phase = SEARCH_IDLE;
 	} else if (s->phase == SEARCH_EXTENTS) {
-		const int rc = walk_extents(h->node, s);
+		const int rc = walk_extents(h, s);
 
 		if (rc)
 			s->phase = rc == -ENOENT ? SEARCH_KEPT : SEARCH_IDLE;
 	} else if (s->phase == SEARCH_KEPT) {
-		const int rc = walk_kept(h->node, s);
+		const int rc = walk_kept(h, s);
 
 		if (rc)
 			s->phase = rc == -ENOENT ? SEARCH_NAMES : SEARCH_IDLE;
 	} else if (s->named < s->next.n_listed) {
-		name_next_file(h->node, s);
+		name_next_file(h, s);
 	} else {
 		s->last = s->next;
 		s->phase = SEARCH_IDLE;
@@ -150,9 +150,9 @@ static uint64_t blob_damage_version(struct cfs_meta *meta)
 	return version;
 }
 
-bool cfs_health_search_update(struct cfs_health *h, const struct cfs_census *census)
+bool cfs_health_search_update(struct health_scans *h, const struct cfs_census *census)
 {
-	const uint64_t in_blobs = blob_damage_version(h->node->root->meta);
+	const uint64_t in_blobs = blob_damage_version(h->replica->meta);
 	const uint64_t version = census->damage_version + in_blobs;
 	struct health_search *s = &h->search;
 
@@ -173,7 +173,7 @@ bool cfs_health_search_update(struct cfs_health *h, const struct cfs_census *cen
 	return true;
 }
 
-void cfs_health_search_init(struct cfs_health *h)
+void cfs_health_search_init(struct health_scans *h)
 {
-	cfs_task_init(&h->search.task, &h->node->host->tasks, h->node->host->p.clock, step);
+	cfs_task_init(&h->search.task, h->replica->host->tasks, h->replica->host->p.clock, step);
 }

@@ -6,6 +6,7 @@
  *   health_files.c   the leader's search for the files that own damaged objects
  *   health_report.c  the report; health_warnings.c its warnings
  *   health_volumes.c its part on volumes, and the leader's scan for the fullest quotas
+ *   health_shards.c  its part on added shards, whose own parts shard_health.c makes
  */
 #ifndef CFS_SERVER_CLUSTER_HEALTH_I_H
 #define CFS_SERVER_CLUSTER_HEALTH_I_H
@@ -15,10 +16,18 @@
 #include "server/meta/path_walk.h"
 #include "server/meta/volume/kept.h"
 #include "server/meta/volume/survey.h"
+#include "server/replica/directory.h"
 
 #define HEALTH_FILES_MAX 32u /* damaged files that the report lists */
 #define HEALTH_QUOTAS_MAX 16u
 #define HEALTH_QUOTA_PATH_BYTES 160u /* escaped twice, it still fits the labels of a metric */
+
+enum severity { HEALTHY, UNKNOWN, DEGRADED, UNAVAILABLE, DATA_LOST };
+
+struct verdict {
+	enum severity severity;
+	struct json_t *problems;
+};
 
 struct health_files {
 	uint64_t version; /* of the damage on flash and in S3 when the search began */
@@ -60,6 +69,25 @@ struct health_survey {
 	struct health_quotas next, last;
 };
 
+typedef enum cfs_object_damage health_damage_fn(const void *arg, const struct cfs_oid *oid);
+
+/* What the leader of each shard finds in its state. */
+struct health_scans {
+	struct cfs_replica *replica;
+	health_damage_fn *damage;
+	const void *damage_arg;
+	struct health_search search;
+	struct health_survey survey;
+};
+
+/* An added shard's last report. */
+struct health_part {
+	struct cfs_shard_call call;
+	struct cfs_shard_health_req *req; /* in flight, or NULL */
+	uint64_t asked_ns, fetched_ns, damage_version;
+	struct json_t *report;
+};
+
 struct health_copy {
 	struct cfs_peer_call call;
 	bool calling;
@@ -73,29 +101,45 @@ struct cfs_health {
 	struct cfs_timer timer;
 	uint64_t commit_due, commit_next, commit_marked_ns; /* a member below commit_due lags */
 	uint64_t term, term_ns; /* of this leadership, and when that was first seen */
-	struct health_search search;
-	struct health_survey survey;
+	struct health_scans scans;
+	struct health_part parts[CFS_SHARDS_MAX];
 	struct health_copy copy;
 };
 
-/* health.c: on the leader. False while it has not led for long enough to call a member lagging. */
+/* health.c */
+void cfs_health_scans_init(struct health_scans *scans, struct cfs_replica *replica,
+			   health_damage_fn *damage, const void *arg);
+void cfs_health_scans_close(struct health_scans *scans);
+/* On the leader. False while it has not led for long enough to call a member lagging. */
 bool cfs_health_mark_commit(struct cfs_health *h);
 
 /* health_files.c */
-void cfs_health_search_init(struct cfs_health *h);
+void cfs_health_search_init(struct health_scans *h);
 /* Starts a search if the damage has changed since the last one. True while its result is outdated. */
-bool cfs_health_search_update(struct cfs_health *h, const struct cfs_census *census);
+bool cfs_health_search_update(struct health_scans *h, const struct cfs_census *census);
 
 /* health_warnings.c: an array of lines, from the current survey */
 struct json_t *cfs_health_warnings(const struct cfs_health *h);
 
 /* health_volumes.c */
-void cfs_health_survey_init(struct cfs_health *h);
-void cfs_health_survey_tick(struct cfs_health *h, bool leads);
+void cfs_health_survey_init(struct health_scans *h);
+void cfs_health_survey_tick(struct health_scans *h, bool leads);
 /* Adds `volumes`, and appends to `warnings`. */
-void cfs_health_add_volumes(const struct cfs_health *h, struct json_t *report);
+void cfs_health_add_volumes(const struct health_scans *h, struct json_t *report);
+
+/* shard_health.c: a part with `problems`, and in `junctions` the paths that lead to each @down shard */
+struct json_t *cfs_health_junctions(const struct cfs_replica *r, uint64_t down);
+
+/* health_shards.c */
+void cfs_health_shards_tick(struct cfs_health *h, const struct cfs_census *census);
+/* Whether a shard has yet to find its damaged files. */
+bool cfs_health_shards_count(const struct cfs_health *h, const struct cfs_census *census);
+void cfs_health_add_shards(const struct cfs_health *h, struct verdict *verdict,
+			   struct json_t *report);
 
 /* health_report.c */
+/* Adds `damaged_files` and `files`. */
+void cfs_health_add_files(const struct health_scans *scans, struct json_t *report);
 /* Escaped; null if it is empty. @path has at most CFS_PATH_WALK_BYTES. */
 struct json_t *cfs_health_path_json(const char *path);
 struct json_t *cfs_health_leader_report(struct cfs_health *h);

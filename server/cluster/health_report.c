@@ -17,13 +17,6 @@
 /* In JSON, an escaped byte of a path takes five. */
 _Static_assert(HEALTH_FILES_MAX *CFS_PATH_WALK_BYTES * 5 <= CFS_BODY_MAX / 2, "the report fits");
 
-enum severity { HEALTHY, UNKNOWN, DEGRADED, UNAVAILABLE, DATA_LOST };
-
-struct verdict {
-	enum severity severity;
-	json_t *problems;
-};
-
 static void raise_to(struct verdict *verdict, enum severity severity)
 {
 	if (severity > verdict->severity)
@@ -237,20 +230,27 @@ json_t *cfs_health_path_json(const char *path)
 	return len ? json_stringn(text, len) : json_null();
 }
 
-static json_t *files_json(const struct health_files *found, bool outsiders)
+void cfs_health_add_files(const struct health_scans *scans, json_t *report)
 {
+	const struct health_files *found = &scans->search.last;
 	json_t *files = json_array();
 
 	for (unsigned i = 0; i < found->n_listed; i++) {
 		const struct health_file *file = &found->listed[i];
-		const bool lost = file->lost && !outsiders;
 
 		json_array_append_new(files,
 				      json_pack("{s:I, s:s, s:o}", "inode", (json_int_t)file->ino,
-						"state", lost ? "lost" : "unreachable", "path",
-						cfs_health_path_json(file->path)));
+						"state", file->lost ? "lost" : "unreachable",
+						"path", cfs_health_path_json(file->path)));
 	}
-	return files;
+	json_object_set_new(report, "damaged_files", json_integer((json_int_t)found->count));
+	json_object_set_new(report, "files", files);
+}
+
+static void call_unreachable(const json_t *files)
+{
+	for (size_t i = 0; i < json_array_size(files); i++)
+		json_object_set_new(json_array_get(files, i), "state", json_string("unreachable"));
 }
 
 /* The estimate extrapolates the mean rate since the recovery began. */
@@ -368,7 +368,8 @@ json_t *cfs_health_leader_report(struct cfs_health *h)
 
 	cfs_heartbeat_notes(h->node->heartbeat);
 	cfs_recovery_census(h->node->recovery, &census);
-	counting = cfs_health_search_update(h, &census);
+	counting =
+		cfs_health_search_update(&h->scans, &census) || cfs_health_shards_count(h, &census);
 	counting |= cfs_membership_is_ahead(h->node->membership) || census.counting;
 	report = json_pack("{s:n, s:n, s:b}", "state", "problems", "counting", counting);
 	add_hold(h->node, &verdict, report);
@@ -376,15 +377,18 @@ json_t *cfs_health_leader_report(struct cfs_health *h)
 	add_targets(h, &verdict, report);
 	outsiders = add_outsiders(h->node, &verdict, &census.counts);
 	add_census(&census, &verdict, report);
-	json_object_set_new(report, "damaged_files",
-			    json_integer((json_int_t)h->search.last.count));
-	json_object_set_new(report, "files", files_json(&h->search.last, outsiders));
+	cfs_health_add_files(&h->scans, report);
 	if (counting)
 		add_problem(&verdict, UNKNOWN, "the leader has not finished counting replicas");
 	json_object_set_new(report, "warnings", cfs_health_warnings(h));
 	add_notes(h, &verdict, json_object_get(report, "warnings"));
 	add_s3(h->node, &verdict, report);
-	cfs_health_add_volumes(h, report);
+	cfs_health_add_volumes(&h->scans, report);
+	cfs_health_add_shards(h, &verdict, report);
+	if (census.partial)
+		add_problem(&verdict, UNKNOWN, "the replicas of some shard are not counted");
+	if (outsiders)
+		call_unreachable(json_object_get(report, "files"));
 	json_object_set_new(report, "state", json_string(states[verdict.severity]));
 	json_object_set_new(report, "problems", verdict.problems);
 	return report;

@@ -60,14 +60,14 @@ static void publish(struct cfs_meta *meta, struct health_survey *s)
 
 static void step(struct cfs_task *task)
 {
-	struct cfs_health *h = cfs_container_of(task, struct cfs_health, survey.task);
+	struct health_scans *h = cfs_container_of(task, struct health_scans, survey.task);
 	struct health_survey *s = &h->survey;
-	int rc = cfs_replica_leads(h->node->root) ? 0 : -ECANCELED;
+	int rc = cfs_replica_leads(h->replica) ? 0 : -ECANCELED;
 
 	for (unsigned left = BATCH; rc >= 0 && left; left--, s->records++) {
 		struct cfs_limit limit;
 
-		rc = cfs_meta_next_limit(h->node->root->meta, &s->cursor, &limit);
+		rc = cfs_meta_next_limit(h->replica->meta, &s->cursor, &limit);
 		if (rc > 0)
 			rank(&s->next, &limit);
 	}
@@ -75,19 +75,19 @@ static void step(struct cfs_task *task)
 	if (s->running)
 		cfs_task_run(task, 0, BATCH * CFS_TASKS_ENTRY_COST);
 	else if (rc == -ENOENT)
-		publish(h->node->root->meta, s);
+		publish(h->replica->meta, s);
 }
 
-void cfs_health_survey_init(struct cfs_health *h)
+void cfs_health_survey_init(struct health_scans *h)
 {
-	cfs_task_init(&h->survey.task, &h->node->host->tasks, h->node->host->p.clock, step);
+	cfs_task_init(&h->survey.task, h->replica->host->tasks, h->replica->host->p.clock, step);
 }
 
-void cfs_health_survey_tick(struct cfs_health *h, bool leads)
+void cfs_health_survey_tick(struct health_scans *h, bool leads)
 {
 	struct health_survey *s = &h->survey;
 
-	if (!leads || !cfs_meta_volumes(h->node->root->meta)->limits) {
+	if (!leads || !cfs_meta_volumes(h->replica->meta)->limits) {
 		s->known = false;
 		s->records = 0;
 	} else if (!s->running && s->records > RECORDS_PER_TICK) {
@@ -159,10 +159,10 @@ static void add_quotas(const struct health_quotas *quotas, json_t *volumes, json
 	json_object_set_new(volumes, "fullest_quotas", rows);
 }
 
-void cfs_health_add_volumes(const struct cfs_health *h, json_t *report)
+void cfs_health_add_volumes(const struct health_scans *h, json_t *report)
 {
 	static const struct health_quotas none;
-	struct cfs_meta *meta = h->node->root->meta;
+	struct cfs_meta *meta = h->replica->meta;
 	const struct cfs_volumes_state *s = cfs_meta_volumes(meta);
 	json_t *warnings = json_object_get(report, "warnings"), *volumes;
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT
 /* map_log.c - the cluster map in the root shard's log and state, and the leadership that waits for it. */
 #include "server/cluster/cluster.h"
+#include "server/cluster/coordinator.h"
 #include "server/cluster/s3.h"
 
 #include <errno.h>
@@ -131,8 +132,10 @@ void cfs_cluster_look_at_map(struct cfs_cluster_node *n)
 
 int cfs_cluster_applied(struct cfs_cluster_node *n, uint64_t index, uint16_t opcode)
 {
-	const int rc = opcode == CFS_LOG_MAP ? cfs_cluster_load_map(n) : 0;
+	int rc = opcode == CFS_LOG_MAP ? cfs_cluster_load_map(n) : 0;
 
+	if (!rc && n->root->raft_leads)
+		rc = cfs_coordinator_applied(n->coordinator);
 	cfs_cluster_s3_applied(n);
 	if (n->membership->proposed_index && index >= n->membership->proposed_index) {
 		n->membership->proposed_index = 0;
@@ -146,7 +149,12 @@ void cfs_cluster_leadership(struct cfs_cluster_node *n)
 {
 	cfs_membership_reset(n->membership);
 	if (n->root->raft_leads) {
-		lead(n);
+		const int rc = cfs_coordinator_lead(n->coordinator);
+
+		if (rc)
+			cfs_host_fail(n->host, rc, "cannot read the shard table");
+		else
+			lead(n);
 	} else if (cfs_shard_is_leader(n->root->shard)) {
 		cfs_warn("no longer leading shard 0");
 		cfs_recovery_resign(n->recovery);

@@ -6,6 +6,7 @@
  * After `down_out_seconds` it is out, and the planner gives its groups to others. So is a
  * target whose writes fail for that long, though it can still be read.
  */
+#include "server/cluster/coordinator.h"
 #include "server/cluster/admission.h"
 #include "server/cluster/maintenance.h"
 #include "server/cluster/members_i.h"
@@ -288,7 +289,8 @@ static void drop_removed_targets(struct update *u)
 		if (t->state < CFS_TARGET_REMOVED || u->survey.targets[i] ||
 		    u->map->nodes[t->node].leaving ||
 		    cfs_roster_node_live(&u->ms->roster, u->survey.nodes[t->node]) != CFS_LIVE_UP ||
-		    cfs_map_uses(u->map, i) || is_last_of_node(u->map, i))
+		    cfs_map_uses(u->map, i) || is_last_of_node(u->map, i) ||
+		    cfs_coordinator_shards_on(u->ms->node->coordinator, u->map, NULL, t->id))
 			continue;
 		cfs_info("target %" PRIu32 " has left the cluster map", t->id);
 		cfs_map_drop_target(u->map, i);
@@ -306,7 +308,8 @@ static void drop_departed_nodes(struct update *u)
 									  (uint64_t)node->id + 1) :
 							  NULL;
 
-		if (!node->leaving || (m && m->role) || !cfs_map_node_is_empty(map, node))
+		if (!node->leaving || (m && m->role) || !cfs_map_node_is_empty(map, node) ||
+		    cfs_coordinator_shards_on(u->ms->node->coordinator, map, node, 0))
 			continue;
 		cfs_info("server %s has left the cluster map", node->addr);
 		for (uint32_t k = map->n_targets; k-- > 0;)

@@ -11,6 +11,7 @@
  * A leader that leaves has somebody else lead first. For whoever has taken a vote away may be the only one who knows, and then be needed to elect a leader:
  * one without a vote does not stand for that.
  */
+#include "server/cluster/coordinator.h"
 #include "server/cluster/members_i.h"
 
 #include <errno.h>
@@ -67,6 +68,8 @@ static const struct member *next_change(const struct node_members *ms, enum cfs_
 		if (leaving && m->role == CFS_RAFT_VOTER)
 			voter = m;
 		if (leaving && m->role == CFS_RAFT_LEARNER &&
+		    !cfs_coordinator_shards_on(ms->n->coordinator, ms->n->host->map, in_map(ms, m),
+					       0) &&
 		    cfs_map_node_is_empty(ms->n->host->map, in_map(ms, m)))
 			learner = m;
 	}

@@ -2,6 +2,7 @@
 /* stop_check.c - see stop_check.h. */
 #include "server/cluster/stop_check.h"
 
+#include "server/cluster/coordinator.h"
 #include "server/cluster/members_i.h"
 #include "server/cluster/s3.h"
 
@@ -119,6 +120,11 @@ static int check_facts(struct check *c)
 	if (cfs_roster_node_live(&ms->roster, c->survey->nodes[c->node - c->n->host->map->nodes]) ==
 	    CFS_LIVE_DOWN)
 		return 0;
+	status = cfs_coordinator_depends_on(c->n->coordinator, c->node, 0);
+	if (status)
+		return status < 0 ?
+			       EAGAIN :
+			       refuse(c, "a shard would have no quorum; see claudefs shard ls");
 	status = check_s3(c);
 	for (enum cfs_pool_id pool = 0; pool < CFS_POOLS && !status; pool++)
 		status = check_groups(c, pool);

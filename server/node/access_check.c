@@ -3,7 +3,6 @@
 #include "server/node/access_check.h"
 
 #include "server/node/node_i.h"
-#include "tls/rights.h"
 
 struct access_check {
 	struct cfs_job job;
@@ -11,6 +10,7 @@ struct access_check {
 	struct cfs_access_query *query;
 	struct cfs_raft_read confirm;
 	struct cfs_peer_call call;
+	struct cfs_shard_call shard_call;
 	/* for a request of another server */
 	struct cfs_access_query own;
 	struct cfs_caller *caller;
@@ -34,12 +34,40 @@ static void finish(struct access_check *check, uint32_t status)
 	cfs_job_free(&check->job);
 }
 
-static void leader_answered(struct cfs_peer_call *call, int err, struct cfs_msg *reply)
+/* @reply may be NULL. */
+static void take_reply(struct access_check *check, const struct cfs_msg *reply)
 {
-	const uint32_t status = err ? CFS_E_GRACE : cfs_le32_to_cpu(reply->hdr.status);
+	const uint32_t status = reply ? cfs_le32_to_cpu(reply->hdr.status) : CFS_E_GRACE;
 	const bool final = !status || status == CFS_E_BADSESSION || status == CFS_E_NOOBJECT;
 
-	finish(cfs_container_of(call, struct access_check, call), final ? status : CFS_E_GRACE);
+	finish(check, final ? status : CFS_E_GRACE);
+}
+
+static void leader_answered(struct cfs_peer_call *call, int err, struct cfs_msg *reply)
+{
+	take_reply(cfs_container_of(call, struct access_check, call), err ? NULL : reply);
+}
+
+static void shard_answered(struct cfs_shard_call *call, const struct cfs_msg *reply)
+{
+	take_reply(cfs_container_of(call, struct access_check, shard_call), reply);
+}
+
+static void ask_shard(struct access_check *check)
+{
+	const struct cfs_access_req *req = &check->query->req;
+	struct cfs_directory *directory = check->node->host.directory;
+
+	check->shard_call =
+		(struct cfs_shard_call){ .shard = cfs_shard_of(cfs_le64_to_cpu(req->session)),
+					 .opcode = CFS_OP_ACCESS,
+					 .body = req,
+					 .body_len = sizeof(*req),
+					 .done = shard_answered };
+	if (cfs_directory_lacks(directory, check->shard_call.shard))
+		finish(check, CFS_E_BADSESSION);
+	else if (!cfs_directory_call(directory, &check->shard_call))
+		finish(check, CFS_E_GRACE);
 }
 
 static bool ask_leader(struct access_check *check)
@@ -75,7 +103,9 @@ static void run(struct access_check *check)
 	struct cfs_node *n = check->node;
 
 	check->confirm.done = leadership_confirmed;
-	if (known_here(n, &check->query->req)) {
+	if (cfs_shard_of(cfs_le64_to_cpu(check->query->req.session))) {
+		ask_shard(check);
+	} else if (known_here(n, &check->query->req)) {
 		finish(check, 0);
 	} else if (n->root->raft_leads) {
 		if (cfs_raft_log_lease(n->root->raft) ||
@@ -111,9 +141,7 @@ void cfs_access_check(void *node, struct cfs_access_query *query)
 void cfs_access_serve(struct cfs_node *n, struct cfs_caller *caller, const struct cfs_msg *msg)
 {
 	const struct cfs_access_req *req = msg->body;
-	const bool valid = cfs_le32_to_cpu(msg->hdr.body_len) == sizeof(*req) &&
-			   memchr(req->dir, 0, sizeof(req->dir)) &&
-			   (!req->dir[0] || cfs_rights_dir_valid(req->dir));
+	const bool valid = cfs_access_is_valid(msg);
 	struct access_check *check = valid ? check_new(n) : NULL;
 
 	if (!check) {

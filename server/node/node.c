@@ -40,8 +40,9 @@ const struct cfs_dev *cfs_node_journal_dev(const struct cfs_node *n)
 
 void cfs_node_checkpoint(struct cfs_node *n)
 {
-	for (unsigned i = 0; i < n->n_shards; i++)
-		cfs_raft_log_checkpoint(n->shards[i].replica.raft);
+	if (n->root->raft)
+		cfs_raft_log_checkpoint(n->root->raft);
+	cfs_agent_checkpoint(n->agent);
 }
 
 /* ---- what the target service asks ------------------------------------------------------------ */
@@ -59,8 +60,8 @@ static void zones_lost(void *arg)
 {
 	struct cfs_node *n = arg;
 
-	for (unsigned i = 0; n->host.phase == CFS_HOST_SERVING && i < n->n_shards; i++)
-		cfs_raft_log_repair(n->shards[i].replica.raft);
+	if (n->host.phase == CFS_HOST_SERVING && n->root->raft)
+		cfs_raft_log_repair(n->root->raft);
 }
 
 static void checkpoint_damaged(void *arg, const struct cfs_oid *oid)
@@ -70,9 +71,8 @@ static void checkpoint_damaged(void *arg, const struct cfs_oid *oid)
 	if (n->host.phase != CFS_HOST_SERVING || !n->root->raft)
 		return;
 	cfs_warn("a part of the checkpoint on %s is damaged: taking another one", n->root->journal_target.path);
-	for (unsigned i = 0; i < n->n_shards; i++)
-		cfs_ckpt_damaged(n->shards[i].replica.ckpt, oid);
-	cfs_node_checkpoint(n);
+	cfs_ckpt_damaged(n->root->ckpt, oid);
+	cfs_raft_log_checkpoint(n->root->raft);
 }
 
 /* without its journal the server stops, and who asked asks again when it is back */
@@ -110,7 +110,8 @@ static void add_notes(void *arg, struct cfs_notes *notes)
 	struct cfs_node *n = arg;
 
 	cfs_disks_notes(n, notes);
-	cfs_node_shards_notes(n, notes);
+	cfs_node_root_notes(n, notes);
+	cfs_agent_notes(n->agent, notes);
 	cfs_cluster_s3_notes(&n->cluster, notes);
 	cfs_revocation_notes(n->host.p.creds, notes);
 	cfs_revocations_notes(n->revocations, notes);
@@ -142,6 +143,7 @@ void cfs_node_serve(struct cfs_node *n)
 	cfs_lineage_tick(&n->cluster);
 	cfs_service_start(n->host.service);
 	cfs_heartbeat_start(n->cluster.heartbeat);
+	cfs_agent_start(n->agent);
 	n->host.p.started(n->host.p.arg, 0, NULL);
 }
 
@@ -151,7 +153,7 @@ static int open_service(struct cfs_node *n)
 		.main = { n->host.p.clock, n->host.p.net }, .data = n->host.p.data, .n_data = n->host.p.n_data,
 		.local_net = n->host.p.local_net, .advertise = n->host.advertise, .local_listen = CFS_HOST_LOCAL_ADDR,
 		.targets = n->host.p.targets, .n_targets = n->host.p.n_targets,
-		.tasks = &n->host.tasks, .scrub_ms = n->host.p.scrub_ms, .hooks = &service_hooks, .arg = n,
+		.tasks = n->host.tasks, .scrub_ms = n->host.p.scrub_ms, .hooks = &service_hooks, .arg = n,
 	};
 	int rc;
 
@@ -164,6 +166,7 @@ static int open_service(struct cfs_node *n)
 		snprintf(n->host.why, sizeof(n->host.why), "not one of the %u targets can be used", n->host.p.n_targets);
 		return -ENODEV;
 	}
+	n->host.reactor = cfs_service_main(n->host.service);
 	memcpy(n->host.cluster, cfs_service_cluster(n->host.service), sizeof(n->host.cluster));
 	cfs_contacts_load(&n->cluster.contacts, &n->host);
 	rc = cfs_host_make_peers(&n->host, false, &n->host.peers);
@@ -181,10 +184,10 @@ static void start(struct cfs_timer *t)
 	if (!rc)
 		rc = cfs_revocations_open(&n->cluster, &n->revocations);
 	if (!rc)
-		rc = n->host.p.storage ? cfs_node_listen(n) : cfs_node_shards_open(n);
+		rc = n->host.p.storage ? cfs_node_listen(n) : cfs_node_root_open(n);
 	n->open_ns = now(n) - n->born_ns;
 	if (!rc) {
-		(n->host.p.storage ? cfs_node_serve : cfs_node_shards_start)(n);
+		(n->host.p.storage ? cfs_node_serve : cfs_node_root_start)(n);
 		return;
 	}
 	if (!n->host.why[0])
@@ -205,15 +208,17 @@ int cfs_node_create(const struct cfs_node_params *p, struct cfs_node **ret_node)
 		n->host.p.lease_ms = CFS_NODE_LEASE_MS;
 	n->born_ns = now(n);
 	cfs_list_init(&n->conns);
-	n->host.tasks.rate = p->background_rate ? p->background_rate : CFS_TASKS_RATE_DEFAULT;
-	cfs_node_shards_init(n);
+	n->host.tasks = &n->tasks;
+	n->tasks.rate = p->background_rate ? p->background_rate : CFS_TASKS_RATE_DEFAULT;
+	cfs_node_root_init(n);
 	n->cluster = (struct cfs_cluster_node){ .host = &n->host, .root = n->root, .hooks = &cluster_hooks, .arg = n };
-	cfs_node_conns_init(n);
+	n->host.directory = cfs_directory_new(&n->host);
+	n->agent = cfs_agent_new(&n->cluster);
 	n->host.listen = strdup(p->listen);
 	n->host.advertise = strdup(p->advertise ? p->advertise : p->listen);
 	n->host.state_dir = strdup(p->state_dir);
 	n->host.scratch = malloc(CFS_BODY_MAX);
-	if (!n->host.listen || !n->host.advertise || !n->host.state_dir || !n->host.scratch) {
+	if (!n->host.listen || !n->host.advertise || !n->host.state_dir || !n->host.scratch || !n->host.directory || !n->agent) {
 		n->host.phase = CFS_HOST_STOPPED;
 		cfs_node_destroy(n);
 		return -ENOMEM;
@@ -229,8 +234,10 @@ int cfs_node_create(const struct cfs_node_params *p, struct cfs_node **ret_node)
 const char *cfs_node_busy(const struct cfs_node *n)
 {
 	const char *busy = n->n_conns ? "connections are closing" :
-			   n->host.peers && cfs_peers_busy(n->host.peers) ? "connections to other nodes are closing" : cfs_node_shards_busy(n);
+			   n->host.peers && cfs_peers_busy(n->host.peers) ? "connections to other nodes are closing" : cfs_node_root_busy(n);
 
+	if (!busy && (cfs_agent_busy(n->agent) || cfs_directory_busy(n->host.directory)))
+		busy = "shards are stopping";
 	if (!busy && n->enrolling)
 		busy = "a join token is being redeemed";
 	if (!busy)
@@ -256,7 +263,12 @@ static void stop_poll(struct cfs_timer *t)
 
 bool cfs_node_retire(struct cfs_node *n)
 {
-	return n->host.phase == CFS_HOST_SERVING && ((n->root->raft && cfs_raft_log_retire(n->root->raft)) || cfs_heartbeat_retire(n->cluster.heartbeat));
+	bool shards;
+
+	if (n->host.phase != CFS_HOST_SERVING)
+		return false;
+	shards = cfs_agent_retire(n->agent);
+	return (n->root->raft && cfs_raft_log_retire(n->root->raft)) || shards || cfs_heartbeat_retire(n->cluster.heartbeat);
 }
 
 void cfs_node_stop(struct cfs_node *n, void (*stopped)(void *arg))
@@ -264,8 +276,10 @@ void cfs_node_stop(struct cfs_node *n, void (*stopped)(void *arg))
 	CFS_ASSERT(n->host.phase != CFS_HOST_STOPPING && n->host.phase != CFS_HOST_STOPPED);
 	n->host.phase = CFS_HOST_STOPPING;
 	n->stopped = stopped;
-	cfs_node_shards_stop(n);
+	cfs_node_root_stop(n);
+	cfs_agent_stop(n->agent);
 	cfs_cluster_close(&n->cluster);
+	cfs_directory_close(n->host.directory);
 	cfs_node_conns_close(n);
 	if (n->host.service)
 		cfs_service_close(n->host.service);
@@ -281,7 +295,8 @@ void cfs_node_abandon(struct cfs_node *n)
 		return;
 	CFS_ASSERT(n->host.phase == CFS_HOST_STOPPING || n->host.phase == CFS_HOST_STOPPED);
 	cfs_tier_abandon(n->cluster.tier);
-	cfs_node_shards_abandon(n);
+	cfs_node_root_abandon(n);
+	cfs_agent_abandon(n->agent);
 	if (n->host.service)
 		cfs_service_abandon(n->host.service);
 	CFS_ASSERT(!cfs_node_busy(n));
@@ -297,7 +312,9 @@ void cfs_node_destroy(struct cfs_node *n)
 	cfs_timer_cancel(n->host.p.clock, &n->timer);
 	cfs_revocations_free(n->revocations);
 	cfs_cluster_free(&n->cluster);
-	cfs_node_shards_free(n);
+	cfs_node_root_free(n);
+	cfs_agent_free(n->agent);
+	cfs_directory_free(n->host.directory);
 	cfs_peers_destroy(n->host.peers);
 	cfs_overview_free(&n->overview);
 	cfs_service_free(n->host.service);

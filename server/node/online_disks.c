@@ -106,7 +106,8 @@ static bool is_needed(const struct cfs_node *n, uint32_t id)
 	const struct cfs_map *map = n->host.map;
 	const struct cfs_target *t = map ? cfs_map_target(map, id) : NULL;
 
-	if (!map || has_journal(n, id) || cfs_service_n_targets(n->host.service) == 1)
+	if (!map || has_journal(n, id) || cfs_agent_uses_target(n->agent, id) ||
+	    cfs_service_n_targets(n->host.service) == 1)
 		return true;
 	return !t || t->state < CFS_TARGET_REMOVED ||
 	       cfs_map_uses(map, (uint32_t)(t - map->targets));

@@ -6,7 +6,8 @@
 #include "server/node/overview.h"
 
 #include "server/cluster/members_i.h"
-#include "server/node/clients.h"
+#include "server/node/node_i.h"
+#include "server/replica/clients.h"
 
 #include <jansson.h>
 #include <stdlib.h>
@@ -59,7 +60,7 @@ static json_t *tables(struct cfs_node *n)
 		return json_pack("{s:o?, s:o?, s:o?}", "nodes",
 				 cfs_membership_nodes_json(n->cluster.membership), "targets",
 				 cfs_membership_targets_json(n->cluster.membership), "clients",
-				 cfs_node_clients_json(n, 0));
+				 cfs_replica_clients_json(n->root, 0));
 	return json_pack("{s:o, s:o?, s:o?}", "nodes",
 			 from_leader(n, &o->nodes, CFS_OP_MEMBER, CFS_MEMBER_LIST), "targets",
 			 from_leader(n, &o->targets, CFS_OP_MEMBER, CFS_MEMBER_TARGET_LIST),

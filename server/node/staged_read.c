@@ -14,6 +14,7 @@ struct staged_read {
 	struct cfs_staged_query *query;
 	struct cfs_raft_read confirm;
 	struct cfs_peer_call call;
+	struct cfs_shard_call shard_call;
 	struct {
 		struct cfs_obj_read_req read;
 		struct cfs_obj_read_opts opts;
@@ -55,6 +56,36 @@ static bool ask_leader(struct staged_read *r)
 	       !cfs_peer_call(r->node->host.peers, leader, &r->call);
 }
 
+static void shard_answered(struct cfs_shard_call *call, const struct cfs_msg *reply)
+{
+	struct staged_read *r = cfs_container_of(call, struct staged_read, shard_call);
+	const uint32_t status = reply ? cfs_le32_to_cpu(reply->hdr.status) : EAGAIN;
+
+	if (reply && !status && cfs_le32_to_cpu(reply->hdr.body_len) <= CFS_STAGE_MAX)
+		finish(r, 0, reply->body, cfs_le32_to_cpu(reply->hdr.body_len));
+	else
+		finish(r, status == ENOENT ? -ENOENT : -EAGAIN, NULL, 0);
+}
+
+/* False: the object is of shard 0. */
+static bool ask_shard(struct staged_read *r)
+{
+	const uint32_t shard = cfs_shard_of(cfs_le64_to_cpu(r->query->oid.owner));
+
+	if (!shard)
+		return false;
+	r->shard_call = (struct cfs_shard_call){ .shard = shard,
+						 .opcode = CFS_OP_SHARD_STAGED,
+						 .body = &r->query->oid,
+						 .body_len = sizeof(r->query->oid),
+						 .done = shard_answered };
+	if (cfs_directory_lacks(r->node->host.directory, shard))
+		finish(r, -ENOENT, NULL, 0);
+	else if (!cfs_directory_call(r->node->host.directory, &r->shard_call))
+		finish(r, -EAGAIN, NULL, 0);
+	return true;
+}
+
 /* False: this server's state does not have the object. */
 static bool serve_from_state(struct staged_read *r)
 {
@@ -87,7 +118,7 @@ void cfs_staged_read(void *node, struct cfs_staged_query *query)
 	r->node = n;
 	r->query = query;
 	r->confirm.done = leadership_confirmed;
-	if (serve_from_state(r))
+	if (ask_shard(r) || serve_from_state(r))
 		return;
 	if (n->root->raft_leads) {
 		if (cfs_raft_log_read(n->root->raft, &r->confirm))

@@ -224,7 +224,7 @@ static void add_metadata(struct cfs_node *n, json_t *root)
 	json_object_set_new(root, "members", cfs_members_json(&n->cluster));
 	json_object_set_new(root, "staged_objects", json_integer(n->root->meta ? cfs_meta_staged_count(n->root->meta) : 0));
 	json_object_set_new(root, "garbage_pending", json_boolean(cfs_recovery_garbage_pending(n->cluster.recovery)));
-	json_object_set_new(root, "compact", cfs_compact_json(n->shards[0].compact));
+	json_object_set_new(root, "compact", cfs_compact_json(n->compact));
 	json_object_set_new(root, "health", cfs_health_json(n->cluster.health));
 	if (n->cluster.tier && n->root->meta)
 		json_object_set_new(root, "s3", cfs_tier_json(n->cluster.tier, n->root->meta));

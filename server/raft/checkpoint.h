@@ -22,7 +22,7 @@
 
 #include "base/clock.h"
 #include "server/meta/meta.h"
-#include "server/store/store.h"
+#include "server/store/remote.h"
 
 /* ---- manifest -------------------------------------------------------------------------------- */
 
@@ -80,6 +80,7 @@ struct cfs_ckpt_params {
 	struct cfs_clock *clock;
 	struct cfs_store *store;	/* where the objects of this member go */
 	uint32_t target;		/* its id */
+	struct cfs_remote remote;	/* if it is on another thread */
 	const char *dir;		/* of the live state: exists */
 	uint8_t cluster[16];
 	uint32_t shard;

@@ -73,23 +73,39 @@ static int candidates(struct cfs_ckpt *ck)
 	return n;
 }
 
+struct batch {
+	struct cfs_ckpt *ck;
+	int found;
+	unsigned doomed;
+};
+
+/* On the store's thread. */
+static void select_batch(void *arg)
+{
+	struct batch *b = arg;
+	struct cfs_ckpt *ck = b->ck;
+	struct ckpt_cleaner *c = &ck->clean;
+
+	b->found = index_missing(&ck->keep) ? 0 : candidates(ck);
+	for (int i = 0; i < b->found; i++)
+		if (unwanted(ck, &c->oids[i]) && cfs_store_has(ck->p.store, &c->oids[i]))
+			c->oids[b->doomed++] = c->oids[i];
+}
+
 static void step(struct cfs_timer *t)
 {
 	struct cfs_ckpt *ck = cfs_container_of(t, struct cfs_ckpt, clean.timer);
 	struct ckpt_cleaner *c = &ck->clean;
-	const int found = index_missing(&ck->keep) ? 0 : candidates(ck);
-	unsigned n = 0;
+	struct batch batch = { .ck = ck };
 
-	for (int i = 0; i < found; i++)
-		if (unwanted(ck, &c->oids[i]) && cfs_store_has(ck->p.store, &c->oids[i]))
-			c->oids[n++] = c->oids[i];
-	if (n) {
+	cfs_remote_run(&ck->p.remote, select_batch, &batch);
+	if (batch.doomed) {
 		c->del = (struct cfs_store_delete){
-			.oids = c->oids, .n = n, .done = deleted, .user = ck
+			.oids = c->oids, .n = batch.doomed, .done = deleted, .user = ck
 		};
 		c->deleting = true;
-		cfs_store_delete(ck->p.store, &c->del);
-	} else if (found > 0) {
+		cfs_remote_delete(&ck->p.remote, ck->p.store, &c->del);
+	} else if (batch.found > 0) {
 		step_later(ck, PAUSE_NS);
 	} else {
 		c->running = false;

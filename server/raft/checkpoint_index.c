@@ -70,7 +70,7 @@ static void read_done(struct cfs_store_read *rd, int err)
 	else if (!err)
 		err = -ENOMEM;
 	if (rd->data)
-		cfs_store_read_release(r->ck->p.store, rd);
+		cfs_remote_read_release(&r->ck->p.remote, r->ck->p.store, rd);
 	arrived(r, err, data, len);
 	free(data);
 }
@@ -87,7 +87,7 @@ void cfs_ckpt_read(struct ckpt_reader *r, uint64_t position, uint32_t len)
 		ck->fetch(ck->p.arg, ck, ck->addr, cfs_le32_to_cpu(r->copy.m.target), &r->rd.oid,
 			  len);
 	else
-		cfs_store_read(ck->p.store, &r->rd);
+		cfs_remote_read(&ck->p.remote, ck->p.store, &r->rd);
 }
 
 static void load_next(struct ckpt_reader *r)

@@ -88,7 +88,7 @@ static void write_slot(struct ckpt_slot *slot)
 	slot->wr.oid = ckpt_oid(cfs_le64_to_cpu(ck->made.m.first_seq) + slot->position);
 	slot->wr.done = written;
 	set_entry(slot, &slot->wr.oid);
-	cfs_store_write(ck->p.store, &slot->wr);
+	cfs_remote_write(&ck->p.remote, ck->p.store, &slot->wr);
 }
 
 static void verified(struct cfs_store_read *rd, int err)
@@ -98,7 +98,7 @@ static void verified(struct cfs_store_read *rd, int err)
 	const bool intact = !err && rd->obj_len == slot->wr.len;
 
 	if (rd->data)
-		cfs_store_read_release(ck->p.store, rd);
+		cfs_remote_read_release(&ck->p.remote, ck->p.store, rd);
 	if (intact)
 		set_entry(slot, &rd->oid);
 	if (intact || ck->cancel)
@@ -138,7 +138,7 @@ static void filled(void *arg)
 						    .len = slot->wr.len,
 						    .done = verified,
 						    .user = slot };
-		cfs_store_read(ck->p.store, &slot->rd);
+		cfs_remote_read(&ck->p.remote, ck->p.store, &slot->rd);
 	}
 	slot_done(ck, 0);
 }

@@ -93,7 +93,7 @@ static void overdraw_if_stuck(struct cfs_raft_log *l, uint64_t now)
 	    cfs_raft_log_is_starved(l))
 		l->stuck_ns = now;
 	else if (now - l->stuck_ns >= OVERDRAW_NS)
-		cfs_journal_overdraw(l->journal);
+		cfs_remote_journal_overdraw(&l->journal);
 }
 
 /* no space: keep the job, try again, and ask for a checkpoint, which is what makes space */
@@ -110,7 +110,7 @@ void cfs_raft_journal_full(struct cfs_raft_log *l)
 	}
 	l->retry.fn = on_retry;
 	cfs_timer_set(l->clock, &l->retry, now + FULL_RETRY_NS);
-	cfs_journal_trim(l->journal);
+	cfs_remote_journal_trim(&l->journal);
 	overdraw_if_stuck(l, now);
 	/* One that is in progress will release what can be released. */
 	l->checkpoint_wanted |= !l->checkpointing;
@@ -277,7 +277,7 @@ static bool queue_again(struct cfs_raft_log *l)
 	uint64_t first, last;
 
 	l->repair = false;
-	if (l->installing || !cfs_journal_lost(l->journal, &first, &last))
+	if (l->installing || !cfs_remote_journal_lost(&l->journal, &first, &last))
 		return false;
 	last = cfs_min(last, overwritten_from(l) - 1);
 	last = cfs_min(last, cfs_elog_last(&l->elog));
@@ -321,7 +321,7 @@ void cfs_raft_run(struct cfs_raft_log *l)
 	if (l->repair && queue_again(l)) {
 		job = cfs_list_first(&l->jobs, struct raft_job, link);
 		l->writing = true;
-		cfs_journal_again(l->journal, &job->append);
+		cfs_remote_journal_again(&l->journal, &job->append);
 		return;
 	}
 	if (cfs_list_empty(&l->jobs))
@@ -329,7 +329,7 @@ void cfs_raft_run(struct cfs_raft_log *l)
 	job = cfs_list_first(&l->jobs, struct raft_job, link);
 	cfs_timer_cancel(l->clock, &l->retry);
 	if (job->truncate) {
-		int rc = cfs_journal_truncate(l->journal, job->truncate);
+		int rc = cfs_remote_journal_truncate(&l->journal, job->truncate);
 
 		if (rc == -ENOSPC) {
 			cfs_raft_journal_full(l);
@@ -343,14 +343,14 @@ void cfs_raft_run(struct cfs_raft_log *l)
 	}
 	l->writing = true;
 	if (job->kind != JOB_APPEND) {
-		cfs_journal_snapshot(l->journal, &job->snap);
+		cfs_remote_journal_snapshot(&l->journal, &job->snap);
 		return;
 	}
 	merge(l, job);
 	job->append = (struct cfs_journal_append){ .entries = job->entries,
 						   .n = job->n,
 						   .done = append_done };
-	cfs_journal_append(l->journal, &job->append);
+	cfs_remote_journal_append(&l->journal, &job->append);
 }
 
 /*

@@ -10,7 +10,7 @@
  * happen in the turn of the journal's completion. One write is under way at a time; what is
  * proposed meanwhile goes into the next one.
  *
- * Everything runs on the thread of clock and journal. The struct cfs_raft_user below is called from
+ * Everything runs on the thread of the clock. The struct cfs_raft_user below is called from
  * any of the calls here, but for `send`, `failed` and `leader` never from inside
  * cfs_raft_log_propose().
  */
@@ -23,7 +23,7 @@
 #include "base/list.h"
 #include "server/raft/raft_wire.h"
 #include "server/shard/shard.h"
-#include "server/store/store.h"
+#include "server/store/remote.h"
 
 struct cfs_raft_log;
 
@@ -63,6 +63,7 @@ struct cfs_raft_user {
 struct cfs_raft_params {
 	struct cfs_clock *clock;
 	struct cfs_journal *journal;
+	struct cfs_remote remote;	/* if the journal's store is on another thread */
 	uint32_t group;			/* shard */
 	uint64_t id;			/* of this member, > 0 */
 	const char *address;		/* where the others find it */
@@ -179,6 +180,8 @@ int cfs_raft_log_change(struct cfs_raft_log *l, uint64_t id, const char *address
  * election timeout has passed: then the old one goes on. Return: 0; -ENOTCONN: not the leader, or one is asked already; -EINVAL: not another voter.
  */
 int cfs_raft_log_hand_over(struct cfs_raft_log *l, uint64_t id);
+/* The same under load: the leader first pauses proposals until that voter has caught up. One attempt. */
+void cfs_raft_log_yield(struct cfs_raft_log *l, uint64_t id);
 /* Before a stop: leads no longer than it must. True while a handover is under way; to be called again then */
 bool cfs_raft_log_retire(struct cfs_raft_log *l);
 

@@ -45,7 +45,8 @@ struct raft_contact {
 struct cfs_raft_log {
 	struct raft raft;
 	struct cfs_clock *clock;
-	struct cfs_journal *journal;
+	struct cfs_remote_journal journal;
+	uint64_t yield_to;	/* cfs_raft_log_yield() */
 	const struct cfs_raft_user *user;
 	bool (*is_impostor)(void *arg, uint64_t id, const char *address);
 	void *arg;

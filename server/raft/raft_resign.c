@@ -38,18 +38,20 @@ static struct cfs_raft_peer find_successor(const struct cfs_raft_log *l, uint64_
 
 	for (unsigned i = 0; i < n; i++)
 		if (peers[i].role == CFS_RAFT_VOTER && peers[i].match > best.match &&
+		    (!l->yield_to || l->yield_to == peers[i].id) &&
 		    reported_space(l, peers[i].id, now_ns))
 			best = peers[i];
 	return best;
 }
 
-bool cfs_raft_resign_if_due(struct cfs_raft_log *l)
+static bool resign(struct cfs_raft_log *l)
 {
 	struct raft_event ev = { .type = RAFT_TRANSFER };
 	struct cfs_raft_peer successor;
 	uint64_t now_ns;
 
-	if (!l->leader || cfs_raft_dead(l) || (!l->retiring && cfs_raft_has_space(l)))
+	if (!l->leader || cfs_raft_dead(l) ||
+	    (!l->retiring && !l->yield_to && cfs_raft_has_space(l)))
 		return false;
 	if (raft_transferee(&l->raft))
 		return true;
@@ -67,6 +69,9 @@ bool cfs_raft_resign_if_due(struct cfs_raft_log *l)
 	if (l->retiring)
 		cfs_info("shard %" PRIu32 ": stopping: handing over leadership to %s", l->group,
 			 successor.address);
+	else if (l->yield_to)
+		cfs_info("shard %" PRIu32 ": handing over leadership to %s", l->group,
+			 successor.address);
 	else
 		cfs_warn("shard %" PRIu32
 			 ": the state directory is full: handing over leadership to %s",
@@ -76,10 +81,27 @@ bool cfs_raft_resign_if_due(struct cfs_raft_log *l)
 	return !cfs_raft_step(l, &ev);
 }
 
+bool cfs_raft_resign_if_due(struct cfs_raft_log *l)
+{
+	const bool under_way = resign(l);
+
+	if (!under_way)
+		l->yield_to = 0;
+	return under_way;
+}
+
+void cfs_raft_log_yield(struct cfs_raft_log *l, uint64_t id)
+{
+	l->yield_to = l->retiring ? 0 : id;
+	cfs_raft_resign_if_due(l);
+}
+
 bool cfs_raft_log_retire(struct cfs_raft_log *l)
 {
 	struct cfs_raft_stat st;
 
+	if (!l->retiring)
+		l->yield_to = l->resign_until_ns = 0;
 	l->retiring = true;
 	if (l->leader)
 		return cfs_raft_resign_if_due(l);

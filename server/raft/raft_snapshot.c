@@ -43,7 +43,7 @@ static int manifest_find(struct cfs_raft_log *l, struct manifest *ret, const uin
 	uint32_t len;
 	int rc;
 
-	rc = cfs_journal_last_snapshot(l->journal, &index, &term, &buf, &len);
+	rc = cfs_remote_journal_last_snapshot(&l->journal, &index, &term, &buf, &len);
 	if (rc)
 		return rc;
 	cfs_cursor_init(&c, buf, len);
@@ -222,7 +222,7 @@ void cfs_raft_maybe_checkpoint(struct cfs_raft_log *l)
 	if (l->offered_until_ns && cfs_clock_boot_ns(l->clock) < l->offered_until_ns)
 		stretch = OFFERED_STRETCH;
 	if (!l->checkpoint_wanted && l->log_bytes / stretch < l->checkpoint_bytes &&
-	    cfs_journal_bytes(l->journal) < l->checkpoint_journal &&
+	    cfs_remote_journal_bytes(&l->journal) < l->checkpoint_journal &&
 	    (index - l->snap_index) / stretch < l->checkpoint_entries)
 		return;
 	if (cfs_clock_boot_ns(l->clock) < l->ckpt_not_before_ns)

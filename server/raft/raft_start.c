@@ -19,12 +19,12 @@
 
 int cfs_raft_save_vote(struct cfs_raft_log *l, uint64_t term, uint64_t vote)
 {
-	return cfs_journal_set_vote(l->journal, term, l->rejoin_term ? REJOINS | l->rejoin_term : vote);
+	return cfs_remote_journal_set_vote(&l->journal, term, l->rejoin_term ? REJOINS | l->rejoin_term : vote);
 }
 
 static void load_vote(struct cfs_raft_log *l)
 {
-	cfs_journal_get_vote(l->journal, &l->term, &l->vote);
+	cfs_remote_journal_attach(&l->journal, &l->term, &l->vote);
 	if (!(l->vote & REJOINS))
 		return;
 	l->rejoin_term = l->vote & ~REJOINS;
@@ -102,7 +102,8 @@ int cfs_raft_log_create(const struct cfs_raft_params *p, struct cfs_raft_log **r
 	}
 	CFS_ASSERT(p->id > 0 && strlen(p->address) <= CFS_RAFT_ADDR_MAX);
 	l->clock = p->clock;
-	l->journal = p->journal;
+	l->journal.journal = p->journal;
+	l->journal.remote = p->remote;
 	l->group = p->group;
 	l->user = p->user;
 	l->is_impostor = p->is_impostor;
@@ -140,7 +141,7 @@ int cfs_raft_log_create(const struct cfs_raft_params *p, struct cfs_raft_log **r
 		l->vote = l->rejoin_term = 0;
 	}
 	l->elog.first = l->snap_index + 1;
-	rc = cfs_journal_load(l->journal, load_entry, &ld);
+	rc = cfs_remote_journal_load(&l->journal, load_entry, &ld);
 	if (!rc && cfs_elog_last(&l->elog) < l->snap_index) {
 		snprintf(errbuf, errlen,
 			 "journal of shard %" PRIu32 " ends at %" PRIu64
@@ -308,7 +309,7 @@ static int bootstrap(struct cfs_raft_log *l, const struct cfs_raft_member *membe
 						   .done = bootstrapped };
 	cfs_list_add_tail(&l->jobs, &job->link);
 	l->writing = true;
-	cfs_journal_append(l->journal, &job->append);
+	cfs_remote_journal_append(&l->journal, &job->append);
 	job = NULL;
 out:
 	cfs_raft_job_free(job);

@@ -2,6 +2,7 @@
 /* peer.c - see peer.h. */
 #include "server/reactor/peer.h"
 
+#include <claudefs/wire_shard.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -18,7 +19,18 @@
 #define RETRY_MAX_NS	(2 * CFS_NSEC_PER_SEC)
 #define TICK_NS		(500 * CFS_NSEC_PER_MSEC)
 
+#define EARLY_MAX	16u
+
+/* A message that waits for the reply to HELLO. */
+struct early_post {
+	uint16_t opcode;
+	uint32_t len;
+	uint8_t body[];
+};
+
 struct peer {
+	struct early_post *early[EARLY_MAX];
+	unsigned n_early;
 	struct cfs_list link;
 	struct cfs_peers *ps;
 	char addr[64];
@@ -121,6 +133,18 @@ void cfs_peers_destroy(struct cfs_peers *ps)
 
 /* ---- connections ----------------------------------------------------------------------------- */
 
+static void flush_early(struct peer *p)
+{
+	for (unsigned i = 0; i < p->n_early; i++) {
+		struct early_post *post = p->early[i];
+
+		if (p->hello_done)
+			cfs_peer_post(p->ps, p->addr, post->opcode, post->body, post->len, NULL, 0);
+		free(post);
+	}
+	p->n_early = 0;
+}
+
 static void on_close(struct cfs_conn *conn, int err)
 {
 	struct peer *p = conn->user;
@@ -137,6 +161,7 @@ static void on_close(struct cfs_conn *conn, int err)
 		p->pause_ns = cfs_min(p->pause_ns * 2, RETRY_MAX_NS);
 	p->not_before_ns = cfs_clock_boot_ns(ps->p.clock) + p->pause_ns;
 	p->hello_done = false;
+	flush_early(p);
 	fail_calls(p, err ? err : -EPIPE);
 }
 
@@ -161,13 +186,15 @@ static void on_hello(struct peer *p, const struct cfs_msg *msg)
 	uint32_t status = cfs_le32_to_cpu(msg->hdr.status);
 
 	if (status) {
-		cfs_warn("node %s does not take us as a peer: %s%s", p->addr,
-			 cfs_error_name(status), status == CFS_E_CLUSTER ? " (another cluster)" : "");
+		if (status != CFS_E_NOTLEADER)	/* it has not started the shard yet */
+			cfs_warn("node %s does not take us as a peer: %s%s", p->addr,
+				 cfs_error_name(status), status == CFS_E_CLUSTER ? " (another cluster)" : "");
 		drop_conn(p);
 		return;
 	}
 	p->hello_done = true;
 	p->pause_ns = 0;
+	flush_early(p);
 	cfs_list_for_each(pos, &p->calls) {
 		struct cfs_peer_call *call = cfs_list_entry(pos, struct cfs_peer_call, link);
 
@@ -214,7 +241,7 @@ static int say_hello(struct peer *p)
 		.version_min = cfs_cpu_to_le32(CFS_WIRE_VERSION),
 		.version_max = cfs_cpu_to_le32(CFS_WIRE_VERSION),
 		.role = cfs_cpu_to_le32(CFS_ROLE_PEER),
-		.flags = cfs_cpu_to_le32(p->ps->p.data ? CFS_HELLO_DATA : 0),
+		.flags = cfs_cpu_to_le32(p->ps->p.data ? CFS_HELLO_DATA : p->ps->p.shard << CFS_HELLO_SHARD_SHIFT),
 	};
 	struct cfs_send send = { .body = &req, .body_len = sizeof(req) };
 
@@ -284,6 +311,23 @@ static struct peer *find(struct cfs_peers *ps, const char *addr)
 
 /* ---- sending --------------------------------------------------------------------------------- */
 
+/* A connection to an added shard moves to its thread, and must be silent until then. Raft repeats entries. */
+static int send_post(struct peer *p, const struct cfs_send *send)
+{
+	struct early_post *post;
+
+	if (!p->ps->p.shard || p->hello_done)
+		return cfs_conn_send(p->conn, send);
+	post = p->n_early < EARLY_MAX && !send->payload_len ? malloc(sizeof(*post) + send->body_len) : NULL;
+	if (!post)
+		return -ENOBUFS;
+	post->opcode = cfs_le16_to_cpu(send->hdr.opcode);
+	post->len = send->body_len;
+	memcpy(post->body, send->body, send->body_len);
+	p->early[p->n_early++] = post;
+	return 0;
+}
+
 void cfs_peer_post(struct cfs_peers *ps, const char *addr, uint16_t opcode, const void *body,
 		   uint32_t body_len, void *payload, uint32_t payload_len)
 {
@@ -296,7 +340,7 @@ void cfs_peer_post(struct cfs_peers *ps, const char *addr, uint16_t opcode, cons
 	struct peer *p = ps->closed ? NULL : find(ps, addr);
 
 	cfs_hdr_init(&send.hdr, opcode);
-	if (!p || ready(p) || cfs_conn_send(p->conn, &send))
+	if (!p || ready(p) || send_post(p, &send))
 		free(payload);
 	else if (!payload_len)
 		free(payload);
@@ -312,7 +356,7 @@ static int send_call(struct cfs_peers *ps, struct peer *p, struct cfs_peer_call 
 	call->tag = ps->next_tag++;
 	call->deadline_ns = p->used_ns + CFS_PEER_DEADLINE_MS * CFS_NSEC_PER_MSEC;
 	call->sent = false;
-	return ps->p.data && !p->hello_done ? 0 : transmit(p, call);
+	return (ps->p.data || ps->p.shard) && !p->hello_done ? 0 : transmit(p, call);
 }
 
 int cfs_peer_call(struct cfs_peers *ps, const char *addr, struct cfs_peer_call *call)

@@ -32,6 +32,7 @@ struct cfs_peers_params {
 	const char *local_listen;	/* and on local_net */
 	uint8_t cluster[16];
 	bool data;			/* only OBJ_* calls: see CFS_HELLO_DATA */
+	uint32_t shard;			/* whose replicas it talks to; other than 0, without local_net */
 };
 
 int cfs_peers_create(const struct cfs_peers_params *p, struct cfs_peers **ret_peers);

@@ -653,7 +653,7 @@ static void read_some(struct cfs_compact *c)
 	if (!cfs_meta_staged_get(c->r->meta, &first->oid, &staged) && staged.len == c->rd.obj_len && end <= staged.len)
 		read_done(&c->rd, 0, staged.data + c->rd.off);
 	else
-		cfs_copy_read(cfs_service_main(c->r->host->service), &c->rd);
+		cfs_copy_read(c->r->host->reactor, &c->rd);
 }
 
 /* ---- writing, and the log ---------------------------------------------------- */
@@ -790,7 +790,7 @@ static void write_it(struct cfs_compact *c)
 	c->wr.done = written;
 	c->wr.user = c;
 	c->io = true;
-	cfs_copy_write(cfs_service_main(c->r->host->service), &c->wr);
+	cfs_copy_write(c->r->host->reactor, &c->wr);
 }
 
 /* from inside the shard: only noted */
@@ -914,7 +914,7 @@ struct cfs_compact *cfs_compact_new(struct cfs_replica *r, cfs_target_reports_fn
 	c->r = r;
 	c->reports = reports;
 	c->arg = arg;
-	cfs_task_init(&c->task, &r->host->tasks, r->host->p.clock, step);
+	cfs_task_init(&c->task, r->host->tasks, r->host->p.clock, step);
 	c->len_max = CFS_OBJECT_MAX;
 	return c;
 }

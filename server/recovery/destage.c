@@ -68,8 +68,7 @@ static void object_written(struct cfs_copy_write *w, int err)
 static bool has_remote_replica(struct cfs_replica *r, const struct cfs_placement *group)
 {
 	for (uint32_t i = 0; i < group->width; i++)
-		if (!cfs_reactor_target(cfs_service_main(r->host->service),
-					group->holders[i].target))
+		if (!cfs_reactor_target(r->host->reactor, group->holders[i].target))
 			return true;
 	return false;
 }
@@ -101,7 +100,7 @@ static bool write_batch(struct cfs_destage *d)
 						  .done = object_written,
 						  .user = d };
 		d->pending++;
-		cfs_copy_write(cfs_service_main(r->host->service), write);
+		cfs_copy_write(r->host->reactor, write);
 	}
 	d->pass_over = taken < BATCH_MAX && remote < REMOTE_MAX;
 	if (taken)

@@ -46,7 +46,7 @@ static void leave_to_sweep(const struct cfs_purge *purge, const struct cfs_oid *
 
 	if (cfs_map_locate(purge->replica->host->map, cfs_oid_pg(oid), &group))
 		for (uint32_t i = 0; i < group.n_holders; i++)
-			cfs_recovery_note_strays(purge->recovery, group.holders[i].target);
+			purge->left_over(purge->replica->arg, group.holders[i].target);
 }
 
 static void round_put(struct round *r)
@@ -140,7 +140,7 @@ static int send_part(struct round *r, uint32_t index, uint32_t count)
 		.done = part_done,
 		.user = part,
 	};
-	rc = cfs_peer_call(cfs_reactor_peers(cfs_service_main(r->purge->replica->host->service)), cfs_map_addr(r->map, index), &part->call);
+	rc = cfs_peer_call(cfs_reactor_peers(r->purge->replica->host->reactor), cfs_map_addr(r->map, index), &part->call);
 	if (rc)
 		free(part);
 	else

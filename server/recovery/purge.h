@@ -8,7 +8,8 @@
 
 struct cfs_purge {
 	struct cfs_replica *replica;
-	struct cfs_recovery *recovery; /* sweeps up what a target did not delete */
+	void (*left_over)(void *arg,
+			  uint32_t target); /* asks for a sweep; gets the replica's `arg` */
 	unsigned rounds; /* under way; it may be freed at 0 */
 	bool closed; /* no round begins, and the shard is told nothing */
 };

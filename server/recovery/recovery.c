@@ -21,6 +21,38 @@
 #define STRAYS_NS_PER_OBJECT 20000u
 #define BLOCKED_NS (30 * CFS_NSEC_PER_SEC) /* a full target is reported for this long */
 
+/* ---- shards ---- */
+
+uint64_t cfs_recovery_live_objects(const struct cfs_recovery *r)
+{
+	const struct cfs_shard_view *view = cfs_directory_view(r->p.directory);
+	uint64_t objects = cfs_meta_objects_live(r->meta);
+
+	for (uint32_t i = 1; i < view->table.n_shards; i++)
+		objects += view->status[i].load.objects;
+	return objects;
+}
+
+/* Changes when a session ends, or when a shard can answer again or is removed. */
+static uint64_t garbage_version(const struct cfs_recovery *r)
+{
+	const struct cfs_shard_view *view = cfs_directory_view(r->p.directory);
+	uint64_t version = cfs_meta_sessions_ended(r->meta);
+
+	for (uint32_t i = 1; i < view->table.n_shards; i++)
+		version = cfs_hash_u64(version) + view->status[i].load.garbage +
+			  view->status[i].term + view->table.shards[i].state;
+	return version;
+}
+
+void cfs_recovery_answer(const struct cfs_recovery *r, struct cfs_inquiry *inquiry)
+{
+	for (unsigned i = 0; i < inquiry->count; i++)
+		if (!cfs_oid_shard(&inquiry->questions[i].oid))
+			inquiry->answers[i] =
+				cfs_owner_answer(r->meta, r->p.tier, &inquiry->questions[i]);
+}
+
 /* ---- groups ---- */
 
 uint32_t cfs_recovery_next_group(const struct cfs_map *map, uint32_t pg)
@@ -59,7 +91,7 @@ static void outdate(struct cfs_recovery *r, uint32_t pg, const struct cfs_placem
 	g->version = ++r->versions;
 	g->sweeping = g->swept = g->unverified = g->verified = false;
 	g->retry_ns = 0;
-	g->uncounted = group->dirty || g->suspect || g->found.gaps ||
+	g->uncounted = group->dirty || g->suspect || g->found.gaps || g->found.partial ||
 		       cfs_map_group_up(r->map, pg) < group->width;
 	if (!g->uncounted)
 		forget_findings(r, g);
@@ -203,7 +235,8 @@ bool cfs_recovery_is_intact(const struct cfs_recovery *r, uint32_t pg)
 {
 	const struct group *g = group_of(r, pg);
 
-	return r->meta && !g->uncounted && !g->found.gaps && !g->found.counts.unreachable;
+	return r->meta && !g->uncounted && !g->found.partial && !g->found.gaps &&
+	       !g->found.counts.unreachable;
 }
 
 /* ---- scheduling ---- */
@@ -226,7 +259,8 @@ static unsigned urgency(const struct group *g, uint64_t now)
 		return URGENCY_REPAIR + g->found.margin;
 	if (g->unverified)
 		return URGENCY_VERIFY;
-	if (((g->found.gaps || g->found.counts.down) && g->retry_ns <= now) || g->recheck_ns <= now)
+	if (((g->found.gaps || g->found.counts.down || g->found.partial) && g->retry_ns <= now) ||
+	    g->recheck_ns <= now)
 		return URGENCY_REFRESH;
 	return URGENCY_NONE;
 }
@@ -306,7 +340,7 @@ static void start_group_sweep(struct cfs_recovery *r)
 		struct cfs_placement group;
 
 		if (!r->map->pools[cfs_pg_pool(pg)].dirty[cfs_pg_index(pg)] || g->swept ||
-		    g->uncounted || g->found.counts.repairable ||
+		    g->uncounted || g->found.partial || g->found.counts.repairable ||
 		    !cfs_map_locate(r->map, pg, &group) || !may_sweep(r, g, &group))
 			continue;
 		g->sweeping = true;
@@ -324,12 +358,12 @@ static void start_group_sweep(struct cfs_recovery *r)
 static void postpone_garbage(struct cfs_recovery *r)
 {
 	r->garbage_ns = recovery_now(r) + GARBAGE_PAUSE_NS +
-			cfs_meta_objects_live(r->meta) * GARBAGE_NS_PER_OBJECT;
+			cfs_recovery_live_objects(r) * GARBAGE_NS_PER_OBJECT;
 }
 
 static void start_garbage_sweep(struct cfs_recovery *r)
 {
-	const uint64_t now = recovery_now(r), ended = cfs_meta_sessions_ended(r->meta);
+	const uint64_t now = recovery_now(r), ended = garbage_version(r);
 	uint32_t targets[CFS_MAP_TARGETS_MAX], count = 0, kept = 0;
 
 	if (r->held != cfs_meta_holds_deletion(r->meta)) {
@@ -358,8 +392,7 @@ static void start_garbage_sweep(struct cfs_recovery *r)
 	r->n_stray_targets = kept;
 	if (!count)
 		return;
-	r->strays_ns =
-		now + STRAYS_PAUSE_NS + cfs_meta_objects_live(r->meta) * STRAYS_NS_PER_OBJECT;
+	r->strays_ns = now + STRAYS_PAUSE_NS + cfs_recovery_live_objects(r) * STRAYS_NS_PER_OBJECT;
 	cfs_sweep_start(r->garbage_sweep, targets, count, false);
 }
 
@@ -407,7 +440,7 @@ static bool awaits_sweep(const struct cfs_recovery *r, uint32_t pg)
 {
 	const struct group *g = group_of(r, pg);
 
-	return g->exposed && !g->verified && !g->found.gaps &&
+	return g->exposed && !g->verified && !g->found.gaps && !g->found.partial &&
 	       cfs_map_group_up(r->map, pg) == r->map->pools[cfs_pg_pool(pg)].width;
 }
 
@@ -423,11 +456,12 @@ void cfs_recovery_census(const struct cfs_recovery *r, struct cfs_census *ret)
 				    .blocked_target = r->blocked_target };
 	if (!r->meta)
 		return;
-	ret->counts.checked = cfs_meta_objects_live(r->meta);
+	ret->counts.checked = cfs_recovery_live_objects(r);
 	for_each_group(pg, r->map)
 	{
 		const struct group *g = group_of(r, pg);
 
+		ret->partial |= g->found.partial;
 		ret->uncounted |= g->uncounted;
 		ret->counting |= g->uncounted || awaits_sweep(r, pg);
 		ret->dirty_groups += r->map->pools[cfs_pg_pool(pg)].dirty[cfs_pg_index(pg)];
@@ -459,6 +493,31 @@ enum cfs_object_damage cfs_recovery_damage(const struct cfs_recovery *r, const s
 									CFS_DAMAGE_NONE;
 }
 
+unsigned cfs_recovery_list_damage(const struct cfs_recovery *r, uint32_t shard,
+				  struct cfs_damaged_object *ret, unsigned max)
+{
+	unsigned count = 0;
+
+	for_each_group(pg, r->map)
+	{
+		const struct damaged *damaged = group_of(r, pg)->damaged;
+		const struct cfs_oid group = cfs_whole_group(pg);
+		const enum cfs_object_damage whole = cfs_recovery_damage(r, &group);
+
+		if (whole && count < max)
+			ret[count++] =
+				(struct cfs_damaged_object){ .oid = group,
+							     .damage = cfs_cpu_to_le32(whole) };
+		for (unsigned i = 0; !whole && damaged && i < damaged->count && count < max; i++)
+			if (cfs_oid_shard(&damaged->objects[i].oid) == shard)
+				ret[count++] = (struct cfs_damaged_object){
+					.oid = damaged->objects[i].oid,
+					.damage = cfs_cpu_to_le32(damaged->objects[i].damage)
+				};
+	}
+	return count;
+}
+
 uint64_t cfs_recovery_garbage_deleted(const struct cfs_recovery *r)
 {
 	return r->garbage_deleted;
@@ -466,8 +525,8 @@ uint64_t cfs_recovery_garbage_deleted(const struct cfs_recovery *r)
 
 bool cfs_recovery_garbage_pending(const struct cfs_recovery *r)
 {
-	return r->meta && (cfs_sweep_busy(r->garbage_sweep) ||
-			   cfs_meta_sessions_ended(r->meta) != r->sessions_ended);
+	return r->meta &&
+	       (cfs_sweep_busy(r->garbage_sweep) || garbage_version(r) != r->sessions_ended);
 }
 
 /* ---- life cycle ---- */

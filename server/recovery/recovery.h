@@ -13,6 +13,9 @@
  * Only the map's dirty marks and moves are durable. A new leader resumes from them, and reads
  * nothing of clean groups. Sweeps also delete what no file or group needs any more.
  *
+ * The leader of shard 0 does this for the objects of all shards (owners.h). While one does not
+ * answer, the objects of the others are repaired, but no group becomes clean.
+ *
  * Everything runs on the metadata reactor, in bounded steps of the task runner.
  */
 #ifndef CFS_SERVER_RECOVERY_RECOVERY_H
@@ -31,9 +34,8 @@ struct cfs_recovery_params {
 	struct cfs_peers *peers;
 	struct cfs_tasks *tasks;
 	uint32_t lease_ms;
-	/* This object cannot be read from its targets. True if it can do without them. */
-	bool (*rescue)(void *arg, const struct cfs_oid *oid);
-	void *arg;
+	struct cfs_directory *directory;
+	struct cfs_tier *tier; /* of shard 0, or NULL */
 };
 
 /* NULL if out of memory. */
@@ -77,6 +79,7 @@ struct cfs_census {
 	struct cfs_replica_counts counts;
 	bool uncounted; /* the counts are out of date */
 	bool counting; /* that, or they may miss objects that were committed late */
+	bool partial; /* they lack a shard that has not answered */
 	uint32_t dirty_groups;
 	uint64_t repaired, elapsed_ns; /* of the current recovery */
 	uint64_t damage_version; /* changes with the set of lost and unreachable objects */
@@ -89,6 +92,20 @@ enum cfs_object_damage { CFS_DAMAGE_NONE, CFS_DAMAGE_UNREACHABLE, CFS_DAMAGE_LOS
 /* It knows CFS_DAMAGED_PER_GROUP objects of a group, and groups that are damaged as a whole. */
 #define CFS_DAMAGED_PER_GROUP 64u
 enum cfs_object_damage cfs_recovery_damage(const struct cfs_recovery *r, const struct cfs_oid *oid);
+
+/* The same as a list, for another shard. */
+struct cfs_damaged_object {
+	struct cfs_oid oid; /* or cfs_whole_group() */
+	cfs_le32 damage; /* enum cfs_object_damage */
+	cfs_le32 pad;
+};
+static inline struct cfs_oid cfs_whole_group(uint32_t pg)
+{
+	return (struct cfs_oid){ .seq = cfs_cpu_to_le64((uint64_t)pg << CFS_OID_PG_SHIFT) };
+}
+/* Returns how many. */
+unsigned cfs_recovery_list_damage(const struct cfs_recovery *r, uint32_t shard,
+				  struct cfs_damaged_object *ret, unsigned max);
 
 uint64_t cfs_recovery_garbage_deleted(const struct cfs_recovery *r);
 bool cfs_recovery_garbage_pending(const struct cfs_recovery *r);

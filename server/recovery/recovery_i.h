@@ -12,9 +12,10 @@
 
 #include "server/meta/meta.h"
 #include "server/meta/objects.h"
+#include "server/recovery/owners.h"
 #include "server/recovery/recovery.h"
 
-#define AUDIT_BATCH 256u
+#define AUDIT_BATCH CFS_OWNER_BATCH
 #define AUDIT_PULLS 4u /* in flight for one batch */
 #define SCANS_MIN 4u /* in parallel; one for each target in between */
 #define SCANS_MAX 64u
@@ -34,6 +35,7 @@ struct findings {
 	struct cfs_replica_counts counts;
 	uint64_t gaps; /* replicas that the group's own targets lack */
 	uint32_t margin; /* further failures that the least redundant repairable object survives */
+	bool partial; /* a shard has not answered */
 };
 
 struct group {
@@ -133,6 +135,9 @@ uint32_t cfs_recovery_next_group(const struct cfs_map *map, uint32_t pg);
 	     (pg) = cfs_recovery_next_group(map, (pg) + 1))
 
 /* recovery.c */
+uint64_t cfs_recovery_live_objects(const struct cfs_recovery *r);
+/* After cfs_inquire(): adds the answers of shard 0. */
+void cfs_recovery_answer(const struct cfs_recovery *r, struct cfs_inquiry *inquiry);
 void cfs_recovery_kick(struct cfs_recovery *r);
 
 /* audit.c */

@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: MIT
-/* scan.c - walks the live objects of one group, audits them, and records the findings. */
+/* scan.c - walks the live objects of one group, shard by shard, audits them, and records the findings. */
 #include "server/recovery/recovery_i.h"
-
-#include "server/meta/staged.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -12,12 +10,18 @@
 #define REFRESH_NS_PER_OBJECT 100000u
 #define BLOCKED_RETRY_NS (10 * CFS_NSEC_PER_SEC)
 #define ROUTINE_NS (86400 * CFS_NSEC_PER_SEC)
+#define TRIES_MAX 20u /* for one batch of a shard that is up */
 
 struct scan {
 	struct audit audit;
 	struct cfs_task task;
 	bool busy, last_batch, counts_only, after_sweep;
-	struct cfs_oid cursor, next_cursor;
+	uint32_t shard;
+	unsigned tries;
+	struct cfs_objects_req list;
+	struct cfs_oid next_cursor;
+	struct cfs_shard_call call;
+	struct cfs_inquiry inquiry;
 	struct findings found;
 	struct damaged damaged;
 };
@@ -52,7 +56,22 @@ static void count_replicas(struct cfs_replica_counts *counts, const struct cfs_p
 	}
 }
 
-static void count_item(struct scan *s, const struct audit_item *item)
+static bool is_whole(const struct audit *a, const struct audit_item *item)
+{
+	uint32_t hidden;
+
+	return cfs_audit_good(a, item, &hidden) >= a->group.width && !cfs_audit_gaps(a, item);
+}
+
+/* Another shard may have deleted an object since it listed it, and before a new copy arrived. */
+static bool needs_answer(const struct scan *s, const struct audit_item *item)
+{
+	return (!item->staged && !is_whole(&s->audit, item)) || (s->shard && !s->counts_only);
+}
+
+/* @answer: NULL unless it needs one */
+static void count_item(struct scan *s, const struct audit_item *item,
+		       const struct cfs_object_answer *answer)
 {
 	const struct audit *a = &s->audit;
 	struct cfs_replica_counts *counts = &s->found.counts;
@@ -65,8 +84,10 @@ static void count_item(struct scan *s, const struct audit_item *item)
 		return;
 	}
 	counts->checked++;
-	if ((good >= a->group.width && !gaps) ||
-	    cfs_meta_object_state(a->recovery->meta, &item->oid) != CFS_OBJECT_LIVE)
+	if (answer && answer->state != CFS_OBJECT_LIVE && s->shard)
+		for (uint32_t slot = 0; slot < a->group.width; slot++)
+			cfs_recovery_note_strays(a->recovery, a->group.holders[slot].target);
+	if (!answer || is_whole(a, item) || answer->state != CFS_OBJECT_LIVE)
 		return;
 	s->found.gaps += gaps;
 	if (good < a->group.width)
@@ -76,7 +97,7 @@ static void count_item(struct scan *s, const struct audit_item *item)
 		counts->repairable += gaps;
 		if (gaps)
 			s->found.margin = cfs_min(s->found.margin, good - a->group.data);
-	} else if (a->recovery->p.rescue(a->recovery->p.arg, &item->oid)) {
+	} else if (answer->rescued) {
 		counts->degraded++;
 	} else if (good + hidden >= a->group.data) {
 		counts->unreachable++;
@@ -111,9 +132,9 @@ static void publish(struct scan *s)
 	publish_damage(s, g);
 	g->found = s->found;
 	g->uncounted = false;
-	g->suspect &= !all_up;
+	g->suspect &= !all_up || s->found.partial;
 	g->unverified &= !s->after_sweep;
-	g->verified = s->after_sweep && all_up && !s->found.gaps;
+	g->verified = s->after_sweep && all_up && !s->found.gaps && !s->found.partial;
 	if (g->recheck_ns <= now)
 		g->recheck_ns = now + ROUTINE_NS;
 	if (s->counts_only && s->found.counts.repairable)
@@ -121,8 +142,8 @@ static void publish(struct scan *s)
 	else if (!s->counts_only && !s->audit.repair)
 		g->retry_ns = now + BLOCKED_RETRY_NS;
 	else
-		g->retry_ns = now + REFRESH_MIN_NS +
-			      cfs_meta_objects_live(r->meta) * REFRESH_NS_PER_OBJECT;
+		g->retry_ns =
+			now + REFRESH_MIN_NS + cfs_recovery_live_objects(r) * REFRESH_NS_PER_OBJECT;
 }
 
 static void finish(struct scan *s)
@@ -132,51 +153,131 @@ static void finish(struct scan *s)
 	cfs_recovery_kick(s->audit.recovery);
 }
 
+static const struct cfs_shard_view *view_of(const struct scan *s)
+{
+	return cfs_directory_view(s->audit.recovery->p.directory);
+}
+
+static void next_shard(struct scan *s)
+{
+	const struct cfs_shard_table *table = &view_of(s)->table;
+
+	s->list.cursor = (struct cfs_oid){ 0 };
+	s->tries = 0;
+	while (++s->shard < table->n_shards)
+		if (cfs_shard_may_have_files(&table->shards[s->shard])) {
+			cfs_task_run(&s->task, 0, CFS_TASKS_ENTRY_COST);
+			return;
+		}
+	publish(s);
+	finish(s);
+}
+
+static void ask_again(struct scan *s)
+{
+	s->tries++;
+	cfs_task_run(&s->task, RECOVERY_RETRY_NS, 0);
+}
+
+static void inquired(struct cfs_inquiry *inquiry)
+{
+	struct scan *s = cfs_container_of(inquiry, struct scan, inquiry);
+	const struct cfs_object_answer *answer = inquiry->answers;
+	const struct audit *a = &s->audit;
+
+	if (!cfs_audit_is_current(a) || (inquiry->count && !answer->known)) {
+		ask_again(s);
+		return;
+	}
+	cfs_recovery_answer(a->recovery, inquiry);
+	for (unsigned i = 0; i < a->count; i++)
+		count_item(s, &a->items[i], needs_answer(s, &a->items[i]) ? answer++ : NULL);
+	s->list.cursor = s->next_cursor;
+	s->tries = 0;
+	if (s->last_batch)
+		next_shard(s);
+	else
+		cfs_task_run(&s->task, 0, AUDIT_BATCH * CFS_TASKS_ENTRY_COST);
+}
+
 static void audited(struct audit *a, bool ok)
 {
 	struct scan *s = cfs_container_of(a, struct scan, audit);
+	uint32_t hidden;
 
 	if (!ok) {
 		cfs_task_run(&s->task, RECOVERY_RETRY_NS, 0);
 		return;
 	}
-	for (unsigned i = 0; i < a->count; i++)
-		count_item(s, &a->items[i]);
-	s->cursor = s->next_cursor;
-	if (s->last_batch) {
-		publish(s);
-		finish(s);
-	} else {
-		cfs_task_run(&s->task, 0, AUDIT_BATCH * CFS_TASKS_ENTRY_COST);
+	s->inquiry.count = 0;
+	for (const struct audit_item *item = a->items; item < a->items + a->count; item++)
+		if (needs_answer(s, item))
+			s->inquiry.questions[s->inquiry.count++] = (struct cfs_object_question){
+				.oid = item->oid,
+				.unreadable = cfs_cpu_to_le32(!item->staged &&
+							      cfs_audit_good(a, item, &hidden) <
+								      a->group.data)
+			};
+	cfs_inquire(a->recovery->p.directory, &s->inquiry);
+}
+
+static void audit_batch(struct scan *s, const struct cfs_objects_rep *batch)
+{
+	struct audit *a = &s->audit;
+
+	s->next_cursor = batch->cursor;
+	s->last_batch = batch->end;
+	a->count = cfs_le32_to_cpu(batch->n);
+	for (unsigned i = 0; i < a->count; i++) {
+		const struct cfs_owned_object *o = &batch->objects[i];
+
+		a->items[i] = (struct audit_item){ .oid = o->oid,
+						   .len = cfs_stored_len(&o->oid,
+									 cfs_le32_to_cpu(o->len)),
+						   .staged = o->staged };
+	}
+	cfs_audit_start(a);
+}
+
+static void listed(struct cfs_shard_call *call, const struct cfs_msg *reply)
+{
+	struct scan *s = cfs_container_of(call, struct scan, call);
+	const struct cfs_objects_rep *batch = cfs_owner_objects_reply(reply);
+
+	if (batch && cfs_audit_is_current(&s->audit))
+		audit_batch(s, batch);
+	else
+		ask_again(s);
+}
+
+static void ask_shard(struct scan *s)
+{
+	s->call = (struct cfs_shard_call){ .shard = s->shard,
+					   .opcode = CFS_OP_SHARD_OBJECTS,
+					   .body = &s->list,
+					   .body_len = sizeof(s->list),
+					   .done = listed };
+	if (!view_of(s)->status[s->shard].up || s->tries >= TRIES_MAX) {
+		s->found.partial = true;
+		next_shard(s);
+	} else if (!cfs_directory_call(s->audit.recovery->p.directory, &s->call)) {
+		ask_again(s);
 	}
 }
 
 static void step(struct cfs_task *task)
 {
 	struct scan *s = cfs_container_of(task, struct scan, task);
-	struct audit *a = &s->audit;
-	struct cfs_object objects[AUDIT_BATCH];
-	int got;
+	struct cfs_objects_rep batch;
 
-	if (!cfs_audit_is_current(a)) {
+	if (!cfs_audit_is_current(&s->audit))
 		finish(s);
-		return;
-	}
-	s->next_cursor = s->cursor;
-	got = cfs_meta_objects_after(a->recovery->meta, a->pg, &s->next_cursor, objects,
-				     AUDIT_BATCH, &s->last_batch);
-	if (got < 0) {
+	else if (s->shard)
+		ask_shard(s);
+	else if (cfs_owner_objects(s->audit.recovery->meta, &s->list, &batch))
 		cfs_task_run(task, REFRESH_MIN_NS, 0);
-		return;
-	}
-	a->count = (unsigned)got;
-	for (unsigned i = 0; i < a->count; i++)
-		a->items[i] =
-			(struct audit_item){ .oid = objects[i].oid,
-					     .len = cfs_stored_len(&objects[i].oid, objects[i].len),
-					     .staged = cfs_meta_is_staged(a->recovery->meta,
-									  &objects[i].oid) };
-	cfs_audit_start(a);
+	else
+		audit_batch(s, &batch);
 }
 
 void cfs_scan_start(struct scan *s, uint32_t pg)
@@ -186,7 +287,8 @@ void cfs_scan_start(struct scan *s, uint32_t pg)
 	g->scanning = s->busy = true;
 	s->counts_only = g->uncounted;
 	s->after_sweep = g->swept;
-	s->cursor = (struct cfs_oid){ 0 };
+	s->shard = s->tries = 0;
+	s->list = (struct cfs_objects_req){ .pg = cfs_cpu_to_le32(pg) };
 	s->found = (struct findings){ .margin = CFS_EC_WIDTH_MAX };
 	memset(&s->damaged, 0, sizeof(s->damaged));
 	s->audit.pg = pg;
@@ -205,6 +307,7 @@ struct scan *cfs_scan_new(struct cfs_recovery *r)
 	struct scan *s = calloc(1, sizeof(*s));
 
 	if (s) {
+		s->inquiry.done = inquired;
 		cfs_audit_init(&s->audit, r, audited);
 		cfs_task_init(&s->task, r->p.tasks, r->p.clock, step);
 	}

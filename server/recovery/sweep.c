@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT
 /*
- * sweep.c - lists what targets store, a page at a time, and looks each object up in the metadata.
+ * sweep.c - lists what targets store, a page at a time, and asks each object's shard about it.
  *
  * Garbage is deleted: what a session wrote and never committed before it ended. So are strays,
  * whose group has moved elsewhere and is clean. Objects that may still be committed are in no
@@ -17,7 +17,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define PAGE 256u
+#define PAGE CFS_OWNER_BATCH
 #define TRIES_MAX 50u /* for one page */
 
 struct sweep {
@@ -37,6 +37,8 @@ struct sweep {
 	unsigned n_garbage; /* of those */
 	struct cfs_obj_list_entry pending[PAGE];
 	unsigned n_pending;
+	struct cfs_obj_list_entry page[PAGE];
+	struct cfs_inquiry inquiry; /* about those */
 };
 
 static struct cfs_recovery *recovery_of(const struct sweep *s)
@@ -186,15 +188,22 @@ static void offer_as_holder(struct cfs_recovery *r, uint32_t target, const struc
 		r->found[r->n_found++] = found;
 }
 
-static void classify(struct sweep *s, const struct cfs_obj_list_entry *entry)
+static void classify(struct sweep *s, const struct cfs_obj_list_entry *entry,
+		     const struct cfs_object_answer *answer)
 {
 	struct cfs_recovery *r = recovery_of(s);
 	const struct cfs_oid oid = cfs_oid_object(&entry->oid);
 	const uint32_t pg = cfs_oid_pg(&oid), target = s->targets[s->at];
-	const enum cfs_object_state state = cfs_meta_object_state(r->meta, &oid);
+	const enum cfs_object_state state = (enum cfs_object_state)answer->state;
 	struct cfs_placement group;
 
-	if (state == CFS_OBJECT_GARBAGE || state == CFS_OBJECT_EVICTED) {
+	if (!answer->known) {
+		if (s->for_groups && cfs_map_locate(r->map, pg, &group))
+			group_of(r, pg)->sweeping = false;
+		cfs_recovery_note_strays(r, target);
+	} else if (state == CFS_OBJECT_GARBAGE || state == CFS_OBJECT_EVICTED) {
+		if (answer->kept)
+			return;
 		doom(s, &entry->oid);
 		s->n_garbage += state == CFS_OBJECT_GARBAGE;
 	} else if (!cfs_map_locate(r->map, pg, &group)) {
@@ -202,7 +211,7 @@ static void classify(struct sweep *s, const struct cfs_obj_list_entry *entry)
 	} else if (is_holder(&group, target, &entry->oid)) {
 		if (state == CFS_OBJECT_PENDING && s->for_groups && group_of(r, pg)->sweeping)
 			s->pending[s->n_pending++] = *entry;
-	} else if (!group.dirty && cfs_recovery_is_intact(r, pg)) {
+	} else if (!group.dirty && !answer->kept && cfs_recovery_is_intact(r, pg)) {
 		doom(s, &entry->oid);
 	} else {
 		if (state == CFS_OBJECT_LIVE)
@@ -225,13 +234,16 @@ static int take_page(struct sweep *s, const struct cfs_msg *reply)
 		return -EPROTO;
 	s->next_cursor = cfs_le64_to_cpu(rep.cursor);
 	s->doomed.head = (struct cfs_obj_delete_req){ .target = s->list.target };
-	s->n_garbage = s->n_pending = 0;
+	s->n_garbage = s->n_pending = s->inquiry.count = 0;
 	for (uint32_t i = 0; i < cfs_le32_to_cpu(rep.n); i++) {
 		struct cfs_obj_list_entry entry;
 
 		cfs_copy_elem(&entry, entries, i);
-		if (entry.oid.owner != CFS_OID_OWNER_META)
-			classify(s, &entry);
+		if (entry.oid.owner == CFS_OID_OWNER_META)
+			continue;
+		s->page[s->inquiry.count] = entry;
+		s->inquiry.questions[s->inquiry.count++] =
+			(struct cfs_object_question){ .oid = cfs_oid_object(&entry.oid) };
 	}
 	return 0;
 }
@@ -240,9 +252,24 @@ static void listed(struct cfs_peer_call *call, int err, struct cfs_msg *reply)
 {
 	struct sweep *s = cfs_container_of(call, struct sweep, call);
 
-	if (err || !is_current(s) || take_page(s, reply)) {
+	if (err || !is_current(s) || take_page(s, reply))
 		retry_page(s);
-	} else if (!s->doomed.head.n || cfs_meta_holds_deletion(recovery_of(s)->meta)) {
+	else
+		cfs_inquire(recovery_of(s)->p.directory, &s->inquiry);
+}
+
+static void inquired(struct cfs_inquiry *inquiry)
+{
+	struct sweep *s = cfs_container_of(inquiry, struct sweep, inquiry);
+
+	if (!is_current(s)) {
+		retry_page(s);
+		return;
+	}
+	cfs_recovery_answer(recovery_of(s), inquiry);
+	for (unsigned i = 0; i < inquiry->count; i++)
+		classify(s, &s->page[i], &inquiry->answers[i]);
+	if (!s->doomed.head.n || cfs_meta_holds_deletion(recovery_of(s)->meta)) {
 		next_pending(s);
 	} else {
 		/* The target refuses this if a newer map may have given it the group back. */
@@ -319,6 +346,7 @@ struct sweep *cfs_sweep_new(struct cfs_recovery *r)
 	struct sweep *s = calloc(1, sizeof(*s));
 
 	if (s) {
+		s->inquiry.done = inquired;
 		cfs_audit_init(&s->audit, r, audited);
 		cfs_task_init(&s->task, r->p.tasks, r->p.clock, step);
 	}

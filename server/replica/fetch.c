@@ -51,8 +51,7 @@ void cfs_replica_fetch(void *arg, struct cfs_ckpt *ck, const char *addr, uint32_
 						.done = fetch_done,
 						.user = r };
 	r->fetch.busy = true;
-	rc = cfs_peer_call(cfs_reactor_peers(cfs_service_main(r->host->service)), addr,
-			   &r->fetch.call);
+	rc = cfs_peer_call(cfs_reactor_peers(r->host->reactor), addr, &r->fetch.call);
 	if (rc) {
 		r->fetch.busy = false;
 		cfs_ckpt_fetched(ck, rc, NULL, 0);

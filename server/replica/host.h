@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* host.h - what a node provides to its replicas and to all parts above them. Main reactor only. */
+/* host.h - what one thread provides to its replica and the parts above it: the main reactor, or a shard's. */
 #ifndef CFS_SERVER_REPLICA_HOST_H
 #define CFS_SERVER_REPLICA_HOST_H
 
@@ -30,17 +30,21 @@ struct cfs_host {
 	uint64_t serving_ns; /* when that phase began */
 	uint8_t cluster[16];
 	char why[1024]; /* one line about a failure */
-	struct cfs_tasks tasks;
+	struct cfs_tasks *tasks;
 	struct cfs_service *service;
+	struct cfs_reactor *reactor;
+	struct cfs_directory *directory;
 	struct cfs_peers *peers; /* Raft and other control messages */
 	struct cfs_map *map; /* NULL: none yet */
 	uint8_t *scratch; /* CFS_BODY_MAX, for replies */
-	uint64_t reserved_bytes, state_bytes; /* sums over the replicas; see space.h */
 };
 
 /* Ends the start or the service, once. */
 void cfs_host_fail(struct cfs_host *h, int err, const char *why);
 int cfs_host_make_peers(struct cfs_host *h, bool data, struct cfs_peers **ret_peers);
+int cfs_host_make_shard_peers(struct cfs_host *h, uint32_t shard, struct cfs_peers **ret_peers);
+void cfs_host_reply_map(const struct cfs_host *h, struct cfs_caller *caller,
+			const struct cfs_msg *msg);
 /* Takes @value. NULL, or one that is too long, is answered with ENOMEM. */
 void cfs_host_reply_json(struct cfs_caller *caller, const struct cfs_msg_hdr *req,
 			 struct json_t *value);

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/file.h"
+#include "server/replica/load.h"
 
 #define FULL_PROBE_NS	(200 * CFS_NSEC_PER_MSEC)
 #define FULL_WARN_NS	(60 * CFS_NSEC_PER_SEC)
@@ -105,8 +106,26 @@ static void proposed(void *arg, uint16_t opcode, uint32_t status)
 static bool making_room(void *arg)
 {
 	struct cfs_replica *r = arg;
+	const bool others = cfs_replica_others_make_room(r);
 
-	return r->hooks->making_room(r->arg) || cfs_replica_space_returning(r);
+	return r->hooks->making_room(r->arg) || cfs_replica_space_returning(r) || others;
+}
+
+static int place(void *arg, uint32_t wanted, struct cfs_shard_ref *ret)
+{
+	const struct cfs_replica *r = arg;
+
+	return cfs_directory_place(r->host->directory, r->id, wanted, ret);
+}
+
+static bool is_gone(void *arg, struct cfs_shard_ref shard)
+{
+	return cfs_directory_is_gone(((struct cfs_replica *)arg)->host->directory, shard);
+}
+
+static void send_to_shard(void *arg, uint32_t shard, const void *body, uint32_t len)
+{
+	cfs_directory_send(((struct cfs_replica *)arg)->host->directory, shard, body, len);
 }
 
 int cfs_replica_make_shard(struct cfs_replica *r)
@@ -124,6 +143,9 @@ int cfs_replica_make_shard(struct cfs_replica *r)
 		.delete_objects = delete_objects,
 		.proposed = proposed,
 		.making_room = making_room,
+		.place = place,
+		.is_gone = is_gone,
+		.send = send_to_shard,
 		.arg = r,
 	};
 

@@ -15,7 +15,6 @@ struct json_t;
 
 #define CFS_NODE_LEASE_MS 10000u
 #define CFS_NODE_MEMBERS_MAX 7u /* metadata servers */
-#define CFS_NODE_SHARDS_MAX 4u
 
 struct cfs_node_params {
 	struct cfs_clock *clock;
@@ -61,7 +60,6 @@ struct cfs_node_params {
 	uint64_t scrub_ms; /* all objects are read once in that time, to find rot; 0: never */
 	bool no_compact; /* leave files that are written over in small pieces as they are */
 	bool no_balance; /* move no groups to even out the load */
-	unsigned n_shards; /* for the simulator: replicas on a metadata server; 0: 1 */
 	uint32_t log_trailing; /* for tests: cfs_raft_params.trailing */
 	uint32_t compact_ms; /* for tests: look so often, and move what there is, however little. 0: as it is best */
 	/*
@@ -72,6 +70,8 @@ struct cfs_node_params {
 	void (*failed)(void *arg, int err, const char *why);
 	/* answers CFS_MEMBER_TARGET_RELOAD, or returns NULL with one line in @why. May be NULL */
 	struct json_t *(*reload_targets)(void *arg, char *why, size_t len);
+	/* The thread of an added shard, which runs until after destroy. 0 or -errno. NULL: use this one. */
+	int (*shard_thread)(void *arg, uint32_t shard, struct cfs_reactor_seams *ret);
 	void *arg;
 };
 

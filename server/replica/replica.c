@@ -4,6 +4,7 @@
 #include "server/replica/replica_i.h"
 #include "server/meta/image.h"
 #include "server/meta/proof.h"
+#include "server/store/journals.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -23,18 +24,52 @@ static uint64_t now(const struct cfs_replica *r)
 
 /* ---- opening ---- */
 
-/* The first target has it. */
-static int open_journal(struct cfs_replica *r)
-{
-	struct cfs_store *store = cfs_service_store(r->host->service, 0);
-	struct cfs_target_status first;
+struct journal_call {
+	struct cfs_replica *r;
+	int rc;
+};
 
-	CFS_ASSERT(store);
-	cfs_service_status(r->host->service, 0, &first);
-	r->journal_target = (struct cfs_journal_target){
-		.path = first.path, .id = first.id, .dev = first.dev, .store = store
-	};
-	return cfs_journal_open(store, r->id, &r->journal, r->host->why, sizeof(r->host->why));
+/* Runs @fn on the store's thread. */
+static int at_journal(struct cfs_replica *r, void (*fn)(void *call))
+{
+	struct journal_call call = { .r = r };
+
+	cfs_remote_run(&r->journal_target.remote, fn, &call);
+	return call.rc;
+}
+
+static void open_journal(void *arg)
+{
+	struct journal_call *call = arg;
+	struct cfs_replica *r = call->r;
+
+	call->rc = cfs_journal_open(r->journal_target.store, r->member, &r->journal, r->host->why,
+				    sizeof(r->host->why));
+}
+
+static void find_lost_entries(void *arg)
+{
+	struct journal_call *call = arg;
+	uint64_t first, last;
+
+	call->rc = cfs_journal_lost(call->r->journal, &first, &last);
+}
+
+static void quiesce_journal(void *arg)
+{
+	struct journal_call *call = arg;
+
+	call->rc = cfs_journal_quiesce(call->r->journal);
+}
+
+static void close_journal(void *arg)
+{
+	cfs_journal_close(((struct journal_call *)arg)->r->journal);
+}
+
+static uint64_t own_id(const struct cfs_replica *r)
+{
+	return r->id ? r->member : (uint64_t)r->journal_target.id + 1;
 }
 
 /* Adds what to do to the line about a damaged journal or checkpoint. */
@@ -42,6 +77,8 @@ static void advise_replacement(struct cfs_replica *r)
 {
 	const size_t len = strlen(r->host->why);
 
+	if (r->id) /* the cluster replaces this member */
+		return;
 	snprintf(r->host->why + len, sizeof(r->host->why) - len,
 		 "; restore %s from a backup or, in a cluster, format it with --target-id %" PRIu32,
 		 r->journal_target.path, r->journal_target.id);
@@ -56,11 +93,8 @@ static int state_dir_error(struct cfs_replica *r)
 	return -err;
 }
 
-/* The first replica takes the lock for all. */
 static int lock_state_dir(struct cfs_replica *r)
 {
-	if (r->host->state_fd >= 0)
-		return 0;
 	r->host->state_fd = open(r->host->state_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	if (r->host->state_fd < 0)
 		return state_dir_error(r);
@@ -136,10 +170,11 @@ int cfs_replica_open(struct cfs_replica *r)
 					.is_impostor = is_impostor,
 					.arg = r };
 	struct cfs_ckpt_params ckpt = { .clock = r->host->p.clock, .shard = r->id, .arg = r };
-	int rc = open_journal(r);
+	int rc = at_journal(r, open_journal);
 
 	raft.journal = r->journal;
-	raft.id = (uint64_t)r->journal_target.id + 1;
+	raft.remote = ckpt.remote = r->journal_target.remote;
+	raft.id = own_id(r);
 	if (!rc)
 		rc = cfs_raft_log_create(&raft, &r->raft, r->host->why, sizeof(r->host->why));
 	if (rc == -EUCLEAN)
@@ -172,7 +207,7 @@ int cfs_replica_open(struct cfs_replica *r)
 /* the log is empty, but the others have been a cluster, up to this term */
 static int join(struct cfs_replica *r, enum cfs_replica_beginning how, uint64_t term)
 {
-	if (how == CFS_REPLICA_JOINS)
+	if (how == CFS_REPLICA_JOINS && !r->id)
 		cfs_info(
 			"the log on %s is empty: waiting until this server is added: 'claudefs member add %" PRIu32
 			"@%s'",
@@ -189,9 +224,8 @@ static int join(struct cfs_replica *r, enum cfs_replica_beginning how, uint64_t 
 
 bool cfs_replica_start_log(struct cfs_replica *r, enum cfs_replica_beginning how, uint64_t term)
 {
-	struct cfs_raft_member self = { .id = (uint64_t)r->journal_target.id + 1,
-					.address = r->host->advertise };
-	uint64_t applied = cfs_meta_applied(r->meta), first_lost, last_lost;
+	struct cfs_raft_member self = { .id = own_id(r), .address = r->host->advertise };
+	uint64_t applied = cfs_meta_applied(r->meta);
 	struct cfs_raft_stat st;
 	int rc = 0;
 
@@ -220,8 +254,8 @@ bool cfs_replica_start_log(struct cfs_replica *r, enum cfs_replica_beginning how
 		return false;
 	}
 	cfs_meta_drop_set_aside(r->shard_dir);
-	if (cfs_journal_lost(r->journal, &first_lost,
-			     &last_lost)) /* written again, but before a checkpoint: take it now */
+	if (at_journal(r,
+		       find_lost_entries)) /* written again, but before a checkpoint: take it now */
 		cfs_raft_log_repair(r->raft);
 	return true;
 }
@@ -372,6 +406,11 @@ const char *cfs_replica_busy(const struct cfs_replica *r)
 	return r->fetch.busy ? "a checkpoint is being fetched" : NULL;
 }
 
+bool cfs_replica_quiesce(struct cfs_replica *r)
+{
+	return !r->journal || at_journal(r, quiesce_journal);
+}
+
 void cfs_replica_abandon(struct cfs_replica *r)
 {
 	if (r->raft)
@@ -390,6 +429,6 @@ void cfs_replica_free(struct cfs_replica *r)
 	cfs_raft_log_destroy(r->raft);
 	cfs_meta_close(r->meta); /* syncs, and marks it clean */
 	if (r->journal)
-		cfs_journal_close(r->journal);
+		at_journal(r, close_journal);
 	free(r->shard_dir);
 }

@@ -52,19 +52,21 @@ struct cfs_replica_hooks {
 	bool (*making_room)(void *arg);
 };
 
-/* The owner zeroes it and sets the first four members. On a storage node the rest stays zero. */
+/* The owner zeroes it and sets the members up to `journal_target`. */
 struct cfs_replica {
 	struct cfs_host *host;
 	uint32_t id; /* of the shard */
 	const struct cfs_replica_hooks *hooks;
 	void *arg;
-	char *shard_dir;
+	uint32_t member; /* of an added shard: its Raft id and the group of its journal; else 0 */
 	struct cfs_journal_target {
 		const char *path;
 		uint32_t id;
 		const struct cfs_dev *dev;
 		struct cfs_store *store;
+		struct cfs_remote remote;
 	} journal_target;
+	char *shard_dir;
 	struct cfs_journal *journal;
 	struct cfs_raft_log *raft;
 	struct cfs_ckpt *ckpt;
@@ -79,6 +81,10 @@ struct cfs_replica {
 	bool state_full; /* state_dir has no space for the state to grow */
 	uint64_t state_probed_ns, state_warned_ns;
 	struct cfs_replica_space space;
+	struct {
+		uint64_t first_ns, last_ns; /* of a run of requests that found no space */
+		bool helping, frees; /* for another shard */
+	} shortage; /* load.h */
 	struct {
 		struct cfs_peer_call call;
 		struct cfs_obj_read_req req;
@@ -101,6 +107,8 @@ static inline bool cfs_replica_leads(const struct cfs_replica *r)
 void cfs_replica_stop(struct cfs_replica *r);
 /* What is still under way after the stop: static text, or NULL. */
 const char *cfs_replica_busy(const struct cfs_replica *r);
+/* Then, if the store keeps running: true once the replica may be freed. */
+bool cfs_replica_quiesce(struct cfs_replica *r);
 /* When the store will never answer. */
 void cfs_replica_abandon(struct cfs_replica *r);
 void cfs_replica_free(struct cfs_replica *r);

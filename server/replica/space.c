@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: MIT
-/* space.c - see space.h. Runs on the metadata reactor. */
+/* space.c - see space.h. Runs on the replica's thread. */
 #include "server/replica/space.h"
 
 #include "server/replica/replica_i.h"
 #include "server/replica/notes.h"
 #include "server/raft/raft_space.h"
 #include "server/meta/image.h"
+#include "server/store/journals.h"
+#include "server/replica/directory.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -103,7 +105,8 @@ static uint64_t assumed_limit(const struct cfs_replica *r)
 
 	for (unsigned i = 0; i < count; i++) {
 		const struct cfs_target *t =
-			cfs_map_target(r->host->map, (uint32_t)voters[i].id - 1);
+			r->id ? cfs_directory_target(r->host->directory, r->id, voters[i].id) :
+				cfs_map_target(r->host->map, (uint32_t)voters[i].id - 1);
 
 		if (t && t->weight && !t->fixed_weight &&
 		    !cfs_raft_log_knows_limit(r->raft, voters[i].id))
@@ -132,30 +135,51 @@ static bool is_exhausted(const struct cfs_replica *r, const struct cfs_store_sta
 				       sp->limit_bytes);
 }
 
+struct sample {
+	const struct cfs_replica *r;
+	uint64_t others_bytes; /* that other shards reserve */
+	uint64_t journal_bytes;
+	struct cfs_store_meta_space *store;
+	struct cfs_store_stat *stat;
+};
+
+/* These two run on the store's thread. */
+static void reserve(void *arg)
+{
+	struct sample *s = arg;
+	const struct cfs_replica *r = s->r;
+
+	s->others_bytes = cfs_journal_keep(r->journal, r->space.reserved_bytes,
+					   r->space.used_bytes / GROWTH_PART);
+	*s->store = cfs_store_meta_space(r->journal_target.store);
+	cfs_store_stat(r->journal_target.store, s->stat);
+	if (s->stat->free_bytes < s->store->journal_bytes)
+		cfs_journal_trim(r->journal);
+}
+
+static void trim(void *arg)
+{
+	struct sample *s = arg;
+
+	cfs_journal_trim(s->r->journal);
+	s->journal_bytes = cfs_journal_bytes(s->r->journal);
+}
+
 void cfs_replica_space_update(struct cfs_replica *r)
 {
-	struct cfs_host *host = r->host;
-	struct cfs_store *target = r->journal_target.store;
 	struct cfs_replica_space *sp = &r->space;
 	struct cfs_store_meta_space store;
 	struct cfs_ckpt_manifest last;
 	struct cfs_store_stat stat;
+	struct sample sample = { .r = r, .store = &store, .stat = &stat };
 
 	sp->sampled_ns = cfs_clock_boot_ns(r->host->p.clock);
-	host->state_bytes -= sp->used_bytes;
-	host->reserved_bytes -= sp->reserved_bytes;
 	sp->used_bytes = cfs_meta_size(r->meta).used_bytes;
 	sp->last_bytes = cfs_replica_manifest(r, &last) ? 0 : cfs_le64_to_cpu(last.total);
 	sp->reserved_bytes = reservation(sp->last_bytes, sp->used_bytes);
-	host->state_bytes += sp->used_bytes;
-	host->reserved_bytes += sp->reserved_bytes;
-	cfs_store_keep_room(target, host->reserved_bytes);
-	cfs_store_keep_growth(target, host->state_bytes / GROWTH_PART);
-	store = cfs_store_meta_space(target);
-	cfs_store_stat(target, &stat);
+	cfs_remote_run(&r->journal_target.remote, reserve, &sample);
 	sp->limit_bytes =
-		state_limit(sp->last_bytes,
-			    minus(store.room_max_bytes, host->reserved_bytes - sp->reserved_bytes));
+		state_limit(sp->last_bytes, minus(store.room_max_bytes, sample.others_bytes));
 	sp->scarce = stat.free_bytes < store.journal_bytes + sp->last_bytes;
 	sp->needed_bytes = cfs_max(sp->used_bytes, sp->unfetched_bytes);
 	sp->exhausted = is_exhausted(r, &stat);
@@ -164,11 +188,9 @@ void cfs_replica_space_update(struct cfs_replica *r)
 		cfs_raft_log_set_starved(r->raft);
 	sp->assumed_bytes = assumed_limit(r);
 	sp->journal_is_large =
-		minus(store.journal_bytes, store.segment_bytes) >
+		minus(store.journal_bytes, store.journals * store.segment_bytes) >
 		cfs_max(stat.total_bytes / IDLE_JOURNAL_PART, sp->used_bytes / SLACK_PART);
 	set_interval(r, &store, stat.free_bytes);
-	if (stat.free_bytes < store.journal_bytes)
-		cfs_journal_trim(r->journal);
 }
 
 /* Whether an image of @bytes has more free pages than the voters should store. */
@@ -196,8 +218,10 @@ static bool checkpoint_would_help(struct cfs_replica *r, bool idle)
 	if (cfs_raft_log_owes_checkpoint(r->raft) && sp->used_bytes < cfs_replica_space_limit(r))
 		return true;
 	if (idle && sp->journal_is_large) {
-		cfs_journal_trim(r->journal);
-		if (cfs_journal_bytes(r->journal))
+		struct sample sample = { .r = r };
+
+		cfs_remote_run(&r->journal_target.remote, trim, &sample);
+		if (sample.journal_bytes)
 			return true;
 	}
 	return cfs_clock_boot_ns(r->host->p.clock) >= sp->plain_until_ns &&
@@ -209,7 +233,9 @@ void cfs_replica_space_poll(struct cfs_replica *r)
 	const uint64_t now = cfs_clock_boot_ns(r->host->p.clock);
 	struct cfs_replica_space *sp = &r->space;
 
-	if (now < sp->sampled_ns + SAMPLE_NS &&
+	if (now < sp->sampled_ns + (r->id && sp->applied == cfs_meta_applied(r->meta) ?
+					    IDLE_NS :
+					    SAMPLE_NS) &&
 	    cfs_meta_size(r->meta).used_bytes < sp->used_bytes + SAMPLE_BYTES)
 		return;
 	cfs_replica_space_update(r);

@@ -297,9 +297,7 @@ static void note_map(struct cfs_shard *s)
 
 	if (cfs_meta_map(s->p.meta, s->cb_out, &len) || cfs_map_decode(s->cb_out, len, &map, &why))
 		return;
-	s->map_epoch = map->epoch;
-	s->space.replicas = cfs_map_replicas(map);
-	s->space.remote = map->n_nodes > 1;
+	cfs_shard_set_map(s, map);
 	cfs_map_put(map);
 }
 

@@ -26,6 +26,7 @@
 
 #include "base/log.h"
 #include "rpc/codec.h"
+#include "server/shard/budget.h"
 #include "server/shard/lease.h"
 #include "server/meta/ops.h"
 #include "server/shard/shard.h"
@@ -224,6 +225,8 @@ struct shard_entry { /* a log entry on its way */
 
 /* shard_space.c; amounts are bytes */
 struct shard_space {
+	struct cfs_budget budget;
+	uint64_t wanted, wanted_ns;	/* the largest recent request that found too little */
 	uint64_t granted;	/* to all sessions */
 	uint64_t reserving;	/* by FALLOCATEs that are admitted and not applied */
 	uint64_t unseen;	/* committed, and perhaps still counted in space_free */

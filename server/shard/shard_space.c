@@ -9,6 +9,7 @@
  * every heartbeat, and to a new leader in RECLAIM. Data that is on its way counts twice, as used
  * space and as grant, so a shortage of `available` alone makes a request wait and not fail.
  */
+#include "placement/map.h"
 #include "server/meta/image.h"
 #include "server/shard/shard_i.h"
 #include "server/meta/staged.h"
@@ -34,7 +35,7 @@ static uint64_t minus(uint64_t a, uint64_t b)
 
 static uint64_t set_aside(const struct cfs_shard *s)
 {
-	return shard_space_kept(s) + cfs_meta_reserved(s->p.meta);
+	return shard_space_kept(s) + cfs_meta_reserved(s->p.meta) + s->space.budget.others_reserved;
 }
 
 uint64_t space_pool(const struct cfs_shard *s)
@@ -72,7 +73,9 @@ static void age_commits(struct cfs_shard *s)
 	struct shard_space *sp = &s->space;
 	uint64_t age_ns = s->now_ns - sp->window_ns;
 
-	if (age_ns < REPORT_LAG_NS)
+	if (sp->budget.stale)
+		sp->window_ns = s->now_ns;
+	if (age_ns < REPORT_LAG_NS || sp->budget.stale)
 		return;
 	sp->windows[1] = age_ns < 2 * REPORT_LAG_NS ? sp->windows[0] : 0;
 	sp->windows[0] = 0;
@@ -82,7 +85,9 @@ static void age_commits(struct cfs_shard *s)
 void space_sampled(struct cfs_shard *s)
 {
 	age_commits(s);
-	s->space.unseen = s->space.remote ? s->space.windows[0] + s->space.windows[1] : 0;
+	s->space.unseen = s->space.remote || s->space.budget.limited ?
+				  s->space.windows[0] + s->space.windows[1] :
+				  0;
 }
 
 static uint64_t promised(const struct cfs_shard *s)
@@ -99,10 +104,35 @@ static uint64_t worst_case(const struct cfs_shard *s, uint64_t bytes)
 	return bytes * 2 * (s->space.remote ? s->space.replicas : 1);
 }
 
+/* What this shard may promise of the pool. */
+static uint64_t own_pool(const struct cfs_shard *s)
+{
+	const struct cfs_budget *budget = &s->space.budget;
+
+	return cfs_min(space_pool(s), budget->limited ?
+					      minus(budget->limit, cfs_meta_reserved(s->p.meta)) :
+					      UINT64_MAX);
+}
+
+static uint64_t committed(const struct cfs_shard *s)
+{
+	return s->space.reserving + worst_case(s, s->space.granted + s->space.unseen);
+}
+
 static uint64_t available(const struct cfs_shard *s)
 {
-	return minus(space_pool(s),
-		     s->space.reserving + worst_case(s, s->space.granted + s->space.unseen));
+	return minus(own_pool(s), committed(s));
+}
+
+static void note_wanted(struct cfs_shard *s, uint64_t bytes)
+{
+	struct shard_space *sp = &s->space;
+
+	if (bytes <= space_pool(s) &&
+	    (bytes >= sp->wanted || s->now_ns > sp->wanted_ns + RECALL_NS)) {
+		sp->wanted = bytes;
+		sp->wanted_ns = s->now_ns;
+	}
 }
 
 /* Is `need` available? The cached sample of free space may say yes, only a new one no. */
@@ -132,6 +162,41 @@ static bool worth_waiting(struct cfs_shard *s, struct shard_sess *sess, bool onl
 	return cfs_patience(&sess->space_wait, s->now_ns, wait_ns);
 }
 
+/* ---- budget.h ---- */
+void cfs_shard_set_budget(struct cfs_shard *s, const struct cfs_budget *budget)
+{
+	s->space.budget = *budget;
+}
+
+struct cfs_claim cfs_shard_claim(struct cfs_shard *s)
+{
+	const uint64_t reserved = cfs_meta_reserved(s->p.meta);
+
+	s->now_ns = cfs_clock_boot_ns(s->p.clock);
+	if (s->space.unseen)
+		shard_space(s);
+	return (struct cfs_claim){ .claimed = reserved + committed(s),
+				   .reserved = reserved,
+				   .wanted = s->now_ns < s->space.wanted_ns + RECALL_NS ?
+						     s->space.wanted :
+						     0,
+				   .limit = s->space.budget.limit };
+}
+
+bool cfs_shard_give_way(struct cfs_shard *s)
+{
+	s->now_ns = cfs_clock_boot_ns(s->p.clock);
+	s->space.recall_until_ns = s->now_ns + RECALL_NS;
+	return cfs_shard_room_coming(s);
+}
+
+void cfs_shard_set_map(struct cfs_shard *s, const struct cfs_map *map)
+{
+	s->map_epoch = map->epoch;
+	s->space.replicas = cfs_map_replicas(map);
+	s->space.remote = map->n_nodes > 1;
+}
+
 /* ---- grants ---- */
 void space_set_grant(struct cfs_shard *s, struct shard_sess *sess, uint64_t bytes)
 {
@@ -143,7 +208,7 @@ void space_set_grant(struct cfs_shard *s, struct shard_sess *sess, uint64_t byte
 static uint64_t share(const struct cfs_shard *s)
 {
 	uint64_t bytes =
-		cfs_min(space_pool(s) / worst_case(s, SHARE_DIVISOR) / s->sessions.n, SHARE_MAX);
+		cfs_min(own_pool(s) / worst_case(s, SHARE_DIVISOR) / s->sessions.n, SHARE_MAX);
 
 	return bytes < SHARE_MIN || s->now_ns < s->space.recall_until_ns ? 0 : bytes;
 }
@@ -164,6 +229,8 @@ struct cfs_grant_rep space_grant(struct cfs_shard *s, struct shard_sess *sess,
 				  CFS_GRANT_FULL;
 	else if (need)
 		sess->space_wait = (struct cfs_patience){ 0 };
+	if (verdict != CFS_GRANT_OK)
+		note_wanted(s, worst_case(s, need));
 	if (!s->grace)
 		more = cfs_min(cfs_max(need, minus(share(s), unused)),
 			       available(s) / worst_case(s, 1));
@@ -252,8 +319,11 @@ static uint32_t admit_fallocate(struct cfs_shard *s, struct shard_op *op)
 	}
 	if (need > s->space_total)
 		return ENOSPC;
-	if (available(s) < need)
+	if (available(s) < need) {
+		note_wanted(s, need);
 		return shortage(s, op, space_pool(s) >= need);
+	}
+	s->space.wanted = 0;
 	op->sess->space_wait = (struct cfs_patience){ 0 };
 	op->reserving = need;
 	s->space.reserving += need;

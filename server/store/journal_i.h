@@ -60,6 +60,7 @@ struct cfs_journal {
 	uint32_t head;		/* next block in the last of them */
 	uint64_t next_seq, durable_seq, last_index, trunc;
 	uint64_t bytes, bytes_at_snap;
+	uint64_t room_bytes, growth_bytes;	/* cfs_journal_keep() */
 	bool failed, marked, closing;
 	bool overdraw;		/* cfs_journal_overdraw(), until a segment is taken */
 	uint32_t before_gap;	/* segments that come before a part of the stream which an offline zone took with it */

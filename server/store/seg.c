@@ -170,6 +170,7 @@ struct cfs_store_meta_space cfs_store_meta_space(const struct cfs_store *st)
 	return (struct cfs_store_meta_space){
 		.room_max_bytes = (st->ckpt_live + blocks * ckpt_blocks_per_seg(st) / st->seg_blocks) * BLK,
 		.segment_bytes = st->seg_bytes,
+		.journals = st->n_journals,
 		.journal_bytes = (uint64_t)st->n_journal * st->seg_bytes,
 		.journal_free_bytes = (uint64_t)(st->n_pool + cfs_seg_available(st, CFS_ALLOC_JOURNAL)) * st->seg_bytes,
 	};

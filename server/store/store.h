@@ -145,11 +145,27 @@ void cfs_store_keep_growth(struct cfs_store *store, uint64_t bytes);
 struct cfs_store_meta_space {
 	uint64_t room_max_bytes;	/* the most that cfs_store_keep_room() can have, with a journal of one segment */
 	uint64_t segment_bytes;
+	uint32_t journals;		/* that are open */
 	uint64_t journal_bytes, journal_free_bytes;	/* segments that journals hold, and can still get */
 };
 struct cfs_store_meta_space cfs_store_meta_space(const struct cfs_store *store);
 
 /* ---- objects ---------------------------------------------------------------------------- */
+struct cfs_store_write;
+struct cfs_store_read;
+struct cfs_store_delete;
+struct cfs_store_hop {			/* private to remote.h */
+	struct cfs_mail mail;
+	struct cfs_clock *origin;
+	struct cfs_store *store;
+	union {
+		void (*write_fn)(struct cfs_store_write *w, int err);
+		void (*read_fn)(struct cfs_store_read *r, int err);
+		void (*delete_fn)(struct cfs_store_delete *d, int err);
+	} done;
+	int err;
+};
+
 struct cfs_store_write {
 	struct cfs_oid oid;
 	/* 4096-byte aligned, readable up to the next multiple of 4096 */
@@ -166,6 +182,7 @@ struct cfs_store_write {
 	void *user;
 	uint64_t priv[24];
 	struct cfs_object_marks marks;	/* private */
+	struct cfs_store_hop hop;
 };
 void cfs_store_write(struct cfs_store *store, struct cfs_store_write *w);
 /* that check, on any thread; sets `verified` to its result */
@@ -192,6 +209,7 @@ struct cfs_store_read {
 	uint32_t ret_off, ret_len, obj_len, n_crcs;
 	const uint32_t *crcs;
 	uint64_t priv[24];
+	struct cfs_store_hop hop;
 };
 /* verifies the crcs of what it returns; rot is logged with oid, segment and offset */
 void cfs_store_read(struct cfs_store *store, struct cfs_store_read *r);
@@ -204,6 +222,7 @@ struct cfs_store_delete {
 	void (*done)(struct cfs_store_delete *d, int err);
 	void *user;
 	uint64_t priv[16];
+	struct cfs_store_hop hop;
 };
 void cfs_store_delete(struct cfs_store *store, struct cfs_store_delete *d);
 

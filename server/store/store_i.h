@@ -512,6 +512,7 @@ void cfs_store_geometry(struct cfs_store *st);
 bool cfs_vote_is_atomic(const struct cfs_store *st);
 int cfs_vote_slot(struct cfs_store *st, uint32_t group);	/* or -ENOSPC */
 int cfs_vote_set(struct cfs_store *st, uint32_t slot, uint64_t term, uint64_t voted_for);
+int cfs_vote_erase(struct cfs_store *st, uint32_t group);	/* not on zones */
 int cfs_votes_load(struct cfs_store *st, bool repair, char *errbuf, size_t errlen);
 
 /* root.c */

@@ -402,6 +402,7 @@ int cfs_votes_load(struct cfs_store *st, bool repair, char *errbuf, size_t errle
 }
 
 /* the slot of a group, a new one if need be; or -ENOSPC */
+/* A vote in the first slot marks a metadata server's journal disk, so members of added shards leave it free. */
 int cfs_vote_slot(struct cfs_store *st, uint32_t group)
 {
 	int unused = -ENOSPC;
@@ -409,7 +410,7 @@ int cfs_vote_slot(struct cfs_store *st, uint32_t group)
 	for (uint32_t i = 0; i < CFS_DISK_VOTE_GROUPS; i++) {
 		if (st->vote_used[i] && st->vote_group[i] == group)
 			return (int)i;
-		if (!st->vote_used[i] && unused < 0)
+		if (!st->vote_used[i] && unused < 0 && (i || group < CFS_DISK_VOTE_GROUPS))
 			unused = (int)i;
 	}
 	if (unused >= 0) {
@@ -418,6 +419,21 @@ int cfs_vote_slot(struct cfs_store *st, uint32_t group)
 		memset(&st->votes[unused], 0, sizeof(st->votes[unused]));
 	}
 	return unused;
+}
+
+/* The second copy goes first, so that a torn first one looks like a vote that was never given. */
+int cfs_vote_erase(struct cfs_store *st, uint32_t group)
+{
+	const int slot = cfs_vote_slot(st, group);
+	void *zeros = cfs_aligned_alloc(BLK);
+	int rc = slot < 0 ? slot : zeros ? 0 : -ENOMEM;
+
+	for (uint32_t copy = 2; !rc && copy-- > 0;)
+		rc = st->dev->ops->write_sync(st->dev, vote_off((uint32_t)slot, copy), zeros, BLK);
+	free(zeros);
+	if (!rc)
+		st->vote_used[slot] = false;
+	return rc;
 }
 
 int cfs_vote_set(struct cfs_store *st, uint32_t slot, uint64_t term, uint64_t voted_for)

@@ -26,7 +26,7 @@ static void poll_closing(struct cfs_timer *timer)
 		cfs_detached_close(t);
 		return;
 	}
-	if (!t->stopping && !t->n_reads && cfs_list_empty(&t->changes))
+	if (!t->stopping && !t->n_reads && !atomic_load(&t->lent) && cfs_list_empty(&t->changes))
 		cfs_target_stop(t);
 	cfs_timer_set(t->home->clock, timer, cfs_clock_boot_ns(t->home->clock) + POLL_NS);
 }

@@ -20,7 +20,7 @@ struct cfs_caller {
 	uint32_t in_flight;
 	struct cfs_op_starts starts;
 	/* what the metadata has confirmed for the connection's certificate */
-	uint64_t session;
+	cfs_le64 sessions[CFS_SHARDS_MAX];
 	struct cfs_oid readable[CFS_CALLER_READABLE];
 	void (*free)(struct cfs_caller *caller);
 };
@@ -45,6 +45,8 @@ static inline bool cfs_is_object_op(uint16_t opcode)
 	return opcode >= CFS_OP_OBJ_WRITE && opcode <= CFS_OP_OBJ_LOCATE;
 }
 void cfs_serve_object(struct cfs_caller *c, struct cfs_msg *msg);
+/* Whether the body of an ACCESS request is well-formed. */
+bool cfs_access_is_valid(const struct cfs_msg *msg);
 
 /* Whether there is a data reactor to take a connection. */
 bool cfs_service_takes_conns(const struct cfs_service *s);

@@ -18,6 +18,11 @@ static struct cfs_oid *readable_slot(struct cfs_caller *c, const struct cfs_oid 
 	return &c->readable[cfs_hash_u64(oid->owner ^ oid->seq) % CFS_CALLER_READABLE];
 }
 
+static cfs_le64 *session_slot(struct cfs_caller *c, cfs_le64 session)
+{
+	return &c->sessions[cfs_shard_of(cfs_le64_to_cpu(session))];
+}
+
 static void answered(struct cfs_request *r)
 {
 	struct object_op *op = cfs_container_of(r, struct object_op, request);
@@ -27,7 +32,7 @@ static void answered(struct cfs_request *r)
 		cfs_object_op_end(op, r->status);
 		return;
 	}
-	op->caller->session = cfs_le64_to_cpu(req->session);
+	*session_slot(op->caller, req->session) = req->session;
 	if (req->pos.ino)
 		*readable_slot(op->caller, &req->oid) = req->oid;
 	*r = (struct cfs_request){ 0 };
@@ -56,7 +61,7 @@ static void ask(struct object_op *op, struct cfs_msg *msg, const struct cfs_righ
 
 static void need_session(struct object_op *op, struct cfs_msg *msg, const struct cfs_rights *rights)
 {
-	if (op->hdr.session && cfs_le64_to_cpu(op->hdr.session) == op->caller->session)
+	if (op->hdr.session && op->hdr.session == *session_slot(op->caller, op->hdr.session))
 		cfs_object_op_start(op, msg);
 	else
 		ask(op, msg, rights, (struct cfs_file_pos){ 0 }, (struct cfs_oid){ 0 });
@@ -118,4 +123,13 @@ void cfs_object_op_authorise(struct object_op *op, struct cfs_msg *msg)
 		else
 			cfs_object_op_end(op, EACCES);
 	}
+}
+
+bool cfs_access_is_valid(const struct cfs_msg *msg)
+{
+	const struct cfs_access_req *req = msg->body;
+
+	return cfs_le32_to_cpu(msg->hdr.body_len) == sizeof(*req) &&
+	       memchr(req->dir, 0, sizeof(req->dir)) &&
+	       (!req->dir[0] || cfs_rights_dir_valid(req->dir));
 }

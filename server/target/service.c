@@ -3,10 +3,10 @@
 #include "server/target/service_i.h"
 
 #include "base/log.h"
+#include "server/store/remote.h"
 
 #include <errno.h>
 #include <inttypes.h>
-#include <semaphore.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -115,37 +115,26 @@ void cfs_job_free(struct cfs_job *job)
 
 /* A step of starting or stopping, which the main reactor waits for. */
 struct step {
-	struct cfs_mail mail;
 	void (*fn)(struct step *step);
 	struct cfs_reactor *reactor;
 	struct cfs_local_target *target;
-	sem_t done;
 	int rc;
 	const char *busy;
 	char why[256];
 };
 
-static void run_step(struct cfs_mail *mail)
+static void run_step(void *arg)
 {
-	struct step *step = cfs_container_of(mail, struct step, mail);
+	struct step *step = arg;
 
 	step->fn(step);
-	sem_post(&step->done);
 }
 
 static void run_on(struct cfs_reactor *r, struct step *step)
 {
 	step->reactor = r;
-	if (r->clock == r->service->reactors->clock) {
-		step->fn(step);
-		return;
-	}
-	sem_init(&step->done, 0, 0);
-	step->mail.fn = run_step;
-	cfs_clock_post(r->clock, &step->mail);
-	while (sem_wait(&step->done))
-		;
-	sem_destroy(&step->done);
+	cfs_remote_run(&(struct cfs_remote){ r->service->reactors->clock, r->clock }, run_step,
+		       step);
 }
 
 /* Runs @fn on the data reactors and then on the main one, or until it finds one busy. */
@@ -180,6 +169,18 @@ void cfs_service_run(struct cfs_service *s, unsigned reactor, void (*fn)(void *a
 
 /* ---- starting ---- */
 
+bool cfs_reactor_init(struct cfs_reactor *r, struct cfs_service *s,
+		      const struct cfs_reactor_seams *seams)
+{
+	r->service = s;
+	r->clock = seams->clock;
+	r->net = seams->net;
+	cfs_list_init(&r->jobs);
+	cfs_list_init(&r->conns);
+	r->opstat = cfs_server_opstat_new();
+	return r->opstat;
+}
+
 struct cfs_service *cfs_service_new(const struct cfs_service_params *p)
 {
 	struct cfs_service *s = calloc(1, sizeof(*s));
@@ -194,15 +195,8 @@ struct cfs_service *cfs_service_new(const struct cfs_service_params *p)
 	while (s->n_reactors <= p->n_data) {
 		const struct cfs_reactor_seams *seams =
 			s->n_reactors ? &p->data[s->n_reactors - 1] : &p->main;
-		struct cfs_reactor *r = &s->reactors[s->n_reactors++];
 
-		r->service = s;
-		r->clock = seams->clock;
-		r->net = seams->net;
-		cfs_list_init(&r->jobs);
-		cfs_list_init(&r->conns);
-		r->opstat = cfs_server_opstat_new();
-		if (!r->opstat || !s->heat) {
+		if (!cfs_reactor_init(&s->reactors[s->n_reactors++], s, seams) || !s->heat) {
 			cfs_service_free(s);
 			return NULL;
 		}
@@ -486,6 +480,11 @@ void cfs_service_free(struct cfs_service *s)
 	if (!s)
 		return;
 	run_everywhere(s, free_reactor);
+	for (unsigned i = 0; i < CFS_SHARDS_MAX; i++)
+		if (s->guests[i].opstat) {
+			cfs_map_put(s->guests[i].map);
+			cfs_server_opstat_free(s->guests[i].opstat);
+		}
 	for (unsigned i = 0; i < s->n_targets; i++)
 		free_target(s->targets[i]);
 	for (struct cfs_local_target *t = s->detached, *next; t; t = next) {
@@ -537,6 +536,8 @@ uint64_t cfs_service_count(const struct cfs_service *s, enum cfs_service_counter
 
 	for (unsigned i = 0; i < s->n_reactors; i++)
 		sum += s->reactors[i].counters[counter];
+	for (unsigned i = 0; i < CFS_SHARDS_MAX; i++)
+		sum += s->guests[i].counters[counter];
 	return sum;
 }
 
@@ -561,9 +562,13 @@ struct cfs_server_opstat *cfs_service_main_opstat(struct cfs_service *s)
 
 struct json_t *cfs_service_opstat_json(const struct cfs_service *s)
 {
-	struct cfs_server_opstat *stats[1 + CFS_DATA_REACTORS_MAX];
+	struct cfs_server_opstat *stats[1 + CFS_DATA_REACTORS_MAX + CFS_SHARDS_MAX];
+	unsigned count = s->n_reactors;
 
 	for (unsigned i = 0; i < s->n_reactors; i++)
 		stats[i] = s->reactors[i].opstat;
-	return cfs_server_opstat_json(stats, s->n_reactors);
+	for (unsigned i = 0; i < CFS_SHARDS_MAX; i++)
+		if (s->guests[i].opstat)
+			stats[count++] = s->guests[i].opstat;
+	return cfs_server_opstat_json(stats, count);
 }

@@ -14,6 +14,7 @@
 #define CFS_SERVER_TARGET_SERVICE_H
 
 #include <claudefs/wire_access.h>
+#include <claudefs/wire_shard.h>
 
 #include "net/link_table.h"
 #include "net/net.h"

@@ -81,6 +81,8 @@ struct cfs_local_target {
 	/* any thread's */
 	struct cfs_scrub *scrub;
 	_Atomic uint64_t scrub_passes;
+	_Atomic unsigned lent; /* see guest.h */
+	_Atomic uint64_t damaged_chunks[CFS_SHARDS_MAX]; /* the same; `seq` of the object, or 0 */
 	_Atomic bool closed; /* a detached one has neither store nor device any more */
 	_Atomic bool verifying; /* the scrub has yet to read all doubtful objects */
 	_Atomic bool doubts_all; /* every object is doubtful, whatever the filter says */
@@ -93,6 +95,7 @@ struct cfs_service {
 	uint8_t cluster[16];
 	unsigned n_reactors, next_reactor;
 	struct cfs_reactor reactors[1 + CFS_DATA_REACTORS_MAX]; /* the first is the main one */
+	struct cfs_reactor guests[CFS_SHARDS_MAX]; /* unused without `opstat` */
 	unsigned n_targets, n_absent;
 	unsigned n_fixed; /* 1 if the first target has the journal */
 	struct cfs_local_target *targets[CFS_NODE_TARGETS_MAX];
@@ -121,6 +124,9 @@ static inline void cfs_reactor_count(struct cfs_reactor *r, enum cfs_service_cou
 }
 
 /* service.c */
+/* False if out of memory. */
+bool cfs_reactor_init(struct cfs_reactor *r, struct cfs_service *s,
+		      const struct cfs_reactor_seams *seams);
 /* A data reactor if there is one, each in turn. Main reactor only. */
 struct cfs_reactor *cfs_service_next_worker(struct cfs_service *s);
 struct cfs_node_label cfs_service_label(struct cfs_service *s);

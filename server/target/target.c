@@ -68,6 +68,9 @@ static void on_damaged(void *arg, const struct cfs_store *store, const struct cf
 	if (cfs_le64_to_cpu(oid->owner) != CFS_OID_OWNER_META) {
 		cfs_damage_add(t, oid);
 		cfs_target_publish(t);
+	} else if (cfs_oid_pg(oid)) { /* of a checkpoint, that is the shard */
+		atomic_store(&t->damaged_chunks[cfs_oid_pg(oid) % CFS_SHARDS_MAX],
+			     cfs_le64_to_cpu(oid->seq));
 	} else if (cfs_reactor_is_main(t->home)) {
 		t->service->p.hooks->checkpoint_damaged(t->service->p.arg, oid);
 	}

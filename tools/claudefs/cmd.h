@@ -33,6 +33,7 @@ int cmd_device(int argc, char **argv);
 int cmd_cluster(int argc, char **argv);
 int cmd_meta(int argc, char **argv);
 int cmd_member(int argc, char **argv);
+int cmd_shard(int argc, char **argv);
 int cmd_node(int argc, char **argv);
 int cmd_target(int argc, char **argv);
 int cmd_layout(int argc, char **argv);

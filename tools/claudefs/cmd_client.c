@@ -43,10 +43,16 @@ static int list(const char *server, bool json)
 	while (more && !(rc = cmd_admin_call(VERB, server, &req, "", &page))) {
 		json_t *sessions = json_object_get(page, "sessions");
 		const json_t *last = json_array_get(sessions, json_array_size(sessions) - 1);
+		const uint64_t next_shard =
+			(uint64_t)json_integer_value(json_object_get(page, "next_shard"));
 
 		more = last && json_integer_value(json_object_get(page, "sessions_left_out"));
 		req.member = cfs_cpu_to_le64(
 			(uint64_t)json_integer_value(json_object_get(last, "id")) + 1);
+		if (!more && next_shard) {
+			more = true;
+			req.member = cfs_cpu_to_le64(next_shard << CFS_INO_SHARD_SHIFT);
+		}
 		json_array_extend(rows, sessions);
 		json_decref(page);
 	}

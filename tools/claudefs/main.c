@@ -41,6 +41,7 @@ static const struct verb {
 	{ .help = "Cluster administration" },
 	{ "node", cmd_node, "list, add, drain and remove nodes; ask whether one can stop" },
 	{ "target", cmd_target, "list, add, replace, drain, remove and weight targets" },
+	{ "shard", cmd_shard, "list, add, drain and remove metadata shards" },
 	{ "member", cmd_member, "list the metadata servers; raise the number of replicas" },
 	{ "client", cmd_client, "list the clients of a cluster, or evict one" },
 	{ "s3", cmd_s3, "show the S3 tier; flush, evict or pin data; restore from a bucket" },

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: MIT
 /* lane: gate */
-/* test_shards.c - simulated nodes that each run two replicas on one journal target. */
+/* test_shards.c - added shards on simulated nodes: their life cycle under power cuts and lost disks. */
+#include <errno.h>
+#include <ftw.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -12,15 +14,20 @@
 
 #include <cmocka.h>
 
-#include "server/cluster/mark_file.h"
-#include "server/meta/proof.h"
+#include "server/cluster/coordinator_i.h"
+#include "server/meta/shards.h"
 #include "server/node/node_i.h"
+#include "server/sharding/runner_i.h"
+#include "server/store/journals.h"
 #include "sim/sim.h"
 
-#define SERVERS 3u
-#define SHARDS 2u
+#define SERVERS 4u
+#define VOTERS 3u
+#define STORAGE (&servers[VOTERS])
+#define DOWN_OUT_MS 20000u
 #define DISK_BYTES (256u << 20)
-#define WAIT_NS (120 * CFS_NSEC_PER_SEC)
+#define ELECTIONS_MAX 4u
+#define WAIT_STEPS 1200u
 
 static struct cfs_sim *sim;
 static struct cfs_raft_member members[SERVERS];
@@ -47,13 +54,19 @@ static void on_stopped(void *arg)
 
 static void start(struct server *s)
 {
+	static const char *const join[VOTERS] = { "s0:1", "s1:1", "s2:1" };
 	struct cfs_node_params p = { .listen = s->addr,
 				     .state_dir = s->dir,
 				     .targets = &s->target,
 				     .n_targets = 1,
 				     .members = members,
-				     .n_members = SERVERS,
-				     .n_shards = SHARDS,
+				     .n_members = s == STORAGE ? 0 : VOTERS,
+				     .storage = s == STORAGE,
+				     .join = join,
+				     .n_join = s == STORAGE ? VOTERS : 0,
+				     .copies = 2,
+				     .down_out_ms = DOWN_OUT_MS,
+				     .no_compact = true,
 				     .lease_ms = 1000,
 				     .log_trailing = 1,
 				     .started = on_event,
@@ -68,147 +81,301 @@ static void start(struct server *s)
 	assert_int_equal(cfs_node_create(&p, &s->node), 0);
 }
 
+static int remove_entry(const char *path, const struct stat *st, int type, struct FTW *at)
+{
+	(void)st;
+	(void)type;
+	return at->level ? remove(path) : 0;
+}
+
 /* The states are lost, so the next start needs the journals and the checkpoints. */
 static void cut_power(struct server *s)
 {
-	char path[128];
-
 	cfs_sim_node_crash(s->machine, CFS_SIM_POWER);
 	cfs_node_stop(s->node, on_stopped);
 	cfs_sim_node_unwind(s->machine);
 	cfs_node_abandon(s->node);
 	cfs_dev_close(s->target.dev);
 	s->node = NULL;
-	for (unsigned shard = 0; shard < SHARDS; shard++) {
-		snprintf(path, sizeof(path), "%s/shard%u", s->dir, shard);
-		assert_int_equal(cfs_meta_discard(path), 0);
-		cfs_meta_drop_set_aside(path);
-		assert_int_equal(rmdir(path), 0);
-	}
+	assert_int_equal(nftw(s->dir, remove_entry, 4, FTW_DEPTH | FTW_PHYS), 0);
 }
 
-static void create(struct server *s, uint32_t id)
+static void new_disk(struct server *s)
 {
 	const struct cfs_format_params format = { .cluster = "shards",
-						  .target_id = id,
-						  .segment_bytes = 4u << 20 };
+						  .target_id = (uint32_t)(s - servers),
+						  .segment_bytes = 4u << 20,
+						  .label_time_ns =
+							  cfs_sim_now(sim) + CFS_NSEC_PER_SEC };
 	struct cfs_dev *dev;
 	char why[256];
 
-	snprintf(s->addr, sizeof(s->addr), "s%u:1", id);
-	snprintf(s->dir, sizeof(s->dir), "/tmp/claudefs-shards.XXXXXX");
-	assert_non_null(mkdtemp(s->dir));
-	members[id] = (struct cfs_raft_member){ .id = id + 1, .address = s->addr };
-	s->target.path = s->addr;
-	assert_int_equal(cfs_sim_node_create(sim, s->addr, &s->machine), 0);
+	if (!cfs_sim_node_alive(s->machine))
+		cfs_sim_node_restart(s->machine);
 	assert_int_equal(cfs_sim_disk_create(s->machine, DISK_BYTES, 4096, &s->disk), 0);
 	assert_int_equal(cfs_sim_disk_open(s->disk, &dev), 0);
 	assert_int_equal(cfs_store_format(dev, &format, why, sizeof(why)), 0);
 	cfs_dev_close(dev);
 }
 
-static struct cfs_replica *leader_of(unsigned shard)
+static void run_ms(uint64_t ms)
+{
+	cfs_sim_run(sim, cfs_sim_now(sim) + ms * CFS_NSEC_PER_MSEC);
+}
+
+#define AWAIT(condition)                                     \
+	for (unsigned waited = 0; !(condition); run_ms(100)) \
+	assert_in_range(waited++, 0, WAIT_STEPS)
+
+static struct cfs_node *root(void)
 {
 	for (const struct server *s = servers; s < servers + SERVERS; s++)
-		if (s->node && cfs_replica_leads(&s->node->shards[shard].replica) &&
-		    cfs_shard_knows_sessions(s->node->shards[shard].replica.shard))
-			return &s->node->shards[shard].replica;
+		if (s->node && cfs_node_is_leader(s->node))
+			return s->node;
 	return NULL;
 }
 
-/* Both shards have a leader, and every running replica has applied all of its log. */
-static bool is_settled(void *arg)
+static const struct cfs_shard_entry *entry(uint32_t shard)
 {
-	(void)arg;
-	for (unsigned shard = 0; shard < SHARDS; shard++) {
-		const struct cfs_replica *leader = leader_of(shard);
+	AWAIT(root());
+	return &root()->cluster.coordinator->table.shards[shard];
+}
 
-		for (const struct server *s = servers; s < servers + SERVERS; s++) {
-			const struct cfs_replica *r =
-				s->node ? &s->node->shards[shard].replica : leader;
+static uint32_t ask(const struct cfs_member_req *req)
+{
+	char why[CFS_MEMBER_WHY_MAX];
 
-			if (!leader || !r->meta || r->restoring ||
-			    cfs_meta_applied(r->meta) != cfs_raft_log_last(leader->raft))
-				return false;
-		}
+	return root() ? cfs_members_change(&root()->cluster, req, why) : EAGAIN;
+}
+
+static uint32_t command(uint32_t action, uint64_t id, uint32_t value)
+{
+	const struct cfs_member_req req = { .action = action, .member = id + 1, .value = value };
+	uint32_t status;
+
+	AWAIT((status = ask(&req)) != EAGAIN);
+	return status;
+}
+
+static struct cfs_replica *replica_on(const struct server *s, uint32_t shard)
+{
+	struct cfs_runner *r = s->node ? cfs_agent_runner(s->node->agent, shard) : NULL;
+
+	return r ? &r->replica : NULL;
+}
+
+static struct server *leader_of(uint32_t shard)
+{
+	for (struct server *s = servers; s < servers + SERVERS; s++)
+		if (replica_on(s, shard) && cfs_shard_knows_sessions(replica_on(s, shard)->shard))
+			return s;
+	return NULL;
+}
+
+static uint64_t applied(const struct cfs_replica *r)
+{
+	struct cfs_raft_stat stat;
+
+	cfs_raft_log_stat(r->raft, &stat);
+	return stat.applied;
+}
+
+static bool is_whole(uint32_t shard)
+{
+	const struct cfs_shard_entry *e = entry(shard);
+	bool whole = e->state == CFS_SHARD_ACTIVE && e->n_members == 3 && leader_of(shard);
+
+	for (uint64_t i = 0; whole && i < e->n_members; i++) {
+		const struct cfs_replica *r = replica_on(&servers[e->members[i].target], shard);
+
+		whole = r &&
+			cfs_coordinator_condition(root()->cluster.coordinator, shard, i) >=
+				MEMBER_FOLLOWER &&
+			applied(r) == cfs_raft_log_last(replica_on(leader_of(shard), shard)->raft);
 	}
-	return true;
+	return whole;
 }
 
-static void settle(void)
+static void add_shard(uint32_t shard)
 {
-	cfs_sim_run(sim, cfs_sim_now(sim) + CFS_NSEC_PER_SEC);
-	assert_true(cfs_sim_run_until(sim, is_settled, NULL, cfs_sim_now(sim) + WAIT_NS));
+	assert_int_equal(command(CFS_MEMBER_SHARD_ADD, cfs_sim_now(sim), 3), 0);
+	AWAIT(is_whole(shard));
 }
 
-/* Changes the state of shard 1 alone. Return: the owner id that it has allocated. */
+/* Commits changes to shard 1. Return: the last owner id that they have allocated. */
 static uint64_t take_mover(void)
 {
-	assert_int_equal(cfs_shard_propose(leader_of(1)->shard, CFS_LOG_MOVER, NULL, 0), 0);
-	settle();
-	return cfs_meta_mover(leader_of(1)->meta);
+	const struct cfs_replica *r;
+	uint64_t before;
+
+	AWAIT(leader_of(1));
+	r = replica_on(leader_of(1), 1);
+	for (unsigned i = 0; i < 2 * ELECTIONS_MAX; i++) {
+		before = cfs_meta_mover(r->meta);
+		assert_int_equal(cfs_shard_propose(r->shard, CFS_LOG_MOVER, NULL, 0), 0);
+		AWAIT(cfs_meta_mover(r->meta) != before);
+	}
+	return cfs_meta_mover(r->meta);
 }
 
+/* Each new leader takes another one. */
 static void assert_mover(uint64_t mover)
 {
-	for (const struct server *s = servers; s < servers + SERVERS; s++) {
-		assert_int_equal(cfs_meta_mover(s->node->shards[0].replica.meta), 0);
-		assert_true(cfs_meta_mover(s->node->shards[1].replica.meta) >= mover);
-		assert_int_equal(cfs_meta_mover(s->node->shards[1].replica.meta),
-				 cfs_meta_mover(leader_of(1)->meta));
-	}
+	AWAIT(is_whole(1));
+	for (unsigned i = 0; i < 3; i++)
+		assert_in_range(
+			cfs_meta_mover(replica_on(&servers[entry(1)->members[i].target], 1)->meta),
+			mover, mover + ELECTIONS_MAX);
 }
 
-static void test_two_replicas(void **state)
+/* Of added shards. */
+static unsigned journals_on(const struct server *s)
 {
-	struct server *absent = &servers[2];
-	uint64_t first, last = 0;
-	char path[128];
+	uint32_t groups[CFS_DISK_VOTE_GROUPS];
+
+	AWAIT(s->node->host.phase == CFS_HOST_SERVING);
+	return cfs_store_journals(cfs_service_store(s->node->host.service, 0), groups) -
+	       !s->node->host.p.storage;
+}
+
+static int set_up(void **state)
+{
+	struct cfs_member_req admit = { .action = CFS_MEMBER_ADD, .addr = "s3:1" };
 
 	(void)state;
 	assert_int_equal(cfs_sim_create(1, NULL, &sim), 0);
-	for (unsigned i = 0; i < SERVERS; i++)
-		create(&servers[i], i);
+	for (uint32_t id = 0; id < SERVERS; id++) {
+		struct server *s = &servers[id];
+
+		snprintf(s->addr, sizeof(s->addr), "s%u:1", id);
+		snprintf(s->dir, sizeof(s->dir), "/dev/shm/claudefs-shards.XXXXXX");
+		assert_non_null(mkdtemp(s->dir));
+		members[id] = (struct cfs_raft_member){ .id = id + 1, .address = s->addr };
+		s->target.path = s->addr;
+		assert_int_equal(cfs_sim_node_create(sim, s->addr, &s->machine), 0);
+		new_disk(s);
+	}
 	for (unsigned i = 0; i < SERVERS; i++)
 		start(&servers[i]);
-	settle();
-	first = take_mover();
-	assert_int_equal(first >> CFS_INO_SHARD_SHIFT, 1);
-	assert_mover(first);
+	AWAIT(!ask(&admit));
+	return 0;
+}
 
-	/* The others drop the entries that it misses, so it has to fetch the checkpoint of shard 1. */
-	cut_power(absent);
-	settle();
-	for (unsigned i = 0; i < 8; i++)
-		last = take_mover();
-	assert_true(last >= first + 8);
-	cfs_node_checkpoint(servers[0].node);
-	cfs_node_checkpoint(servers[1].node);
-	cfs_sim_run(sim, cfs_sim_now(sim) + 10 * CFS_NSEC_PER_SEC);
-	start(absent);
-	settle();
-	assert_true(absent->node->shards[1].replica.restore_bytes > 0);
-	assert_mover(last);
+static int tear_down(void **state)
+{
+	(void)state;
+	for (struct server *s = servers; s < servers + SERVERS; s++) {
+		if (s->node)
+			cut_power(s);
+		assert_int_equal(rmdir(s->dir), 0);
+	}
+	cfs_sim_destroy(sim);
+	return 0;
+}
 
+static void restart_all(void)
+{
 	for (unsigned i = 0; i < SERVERS; i++)
 		cut_power(&servers[i]);
 	for (unsigned i = 0; i < SERVERS; i++)
 		start(&servers[i]);
-	settle();
-	assert_mover(last);
+}
 
-	for (struct server *s = servers; s < servers + SERVERS; s++) {
-		cut_power(s);
-		snprintf(path, sizeof(path), "%s/" CFS_MARK_FILE, s->dir);
-		unlink(path);
-		assert_int_equal(rmdir(s->dir), 0);
+static void test_checkpoints_and_power_cuts(void **state)
+{
+	uint64_t last = 0;
+
+	(void)state;
+	add_shard(1);
+	assert_int_equal(cfs_shard_of(take_mover()), 1);
+	/* The others drop the entries that it misses, so it has to fetch a checkpoint. */
+	cut_power(STORAGE);
+	last = take_mover();
+	for (unsigned i = 0; i < VOTERS; i++)
+		cfs_node_checkpoint(servers[i].node);
+	run_ms(3000);
+	start(STORAGE);
+	assert_mover(last);
+	assert_true(replica_on(STORAGE, 1)->restore_bytes > 0);
+	restart_all();
+	assert_mover(last);
+}
+
+static void test_lost_members_are_replaced(void **state)
+{
+	uint64_t mover, member;
+
+	(void)state;
+	add_shard(1);
+	mover = take_mover();
+	member = replica_on(STORAGE, 1)->member;
+	cut_power(STORAGE);
+	new_disk(STORAGE);
+	start(STORAGE);
+	assert_mover(mover);
+	assert_null(cfs_shard_member(entry(1), member));
+
+	assert_non_null(replica_on(&servers[0], 1));
+	cut_power(&servers[0]);
+	assert_mover(mover);
+	start(&servers[0]);
+	AWAIT(!journals_on(&servers[0]));
+	assert_null(replica_on(&servers[0], 1));
+}
+
+static void test_no_quorum_changes_nothing(void **state)
+{
+	struct cfs_shard_entry before;
+	uint64_t mover;
+
+	(void)state;
+	add_shard(1);
+	mover = take_mover();
+	before = *entry(1);
+	cut_power(STORAGE);
+	run_ms(6000);
+	assert_int_equal(cfs_coordinator_depends_on(root()->cluster.coordinator, NULL, 0), 1);
+	cut_power(&servers[0]);
+	run_ms(2ull * DOWN_OUT_MS);
+	assert_memory_equal(entry(1)->members, before.members, sizeof(before.members));
+	assert_int_equal(command(CFS_MEMBER_SHARD_REMOVE, 1, 0), EHOSTDOWN);
+	start(STORAGE);
+	assert_mover(mover);
+}
+
+/* Each round has its power cuts at later steps of adding and removing, and reuses the shard's id. */
+static void test_life_cycle_under_power_cuts(void **state)
+{
+	const struct cfs_member_req removal = { .action = CFS_MEMBER_SHARD_REMOVE, .member = 2 };
+	uint64_t mover = 0, next;
+
+	(void)state;
+	for (uint64_t ms = 0; ms < 3000; ms += 350) {
+		AWAIT(!command(CFS_MEMBER_SHARD_ADD, ms, 3));
+		run_ms(ms);
+		restart_all();
+		AWAIT(is_whole(1));
+		next = take_mover();
+		assert_true(next > mover);
+		mover = next;
+		ask(&removal);
+		run_ms(ms);
+		restart_all();
+		AWAIT(!ask(&removal));
+		for (unsigned i = 0; i < SERVERS; i++)
+			AWAIT(!journals_on(&servers[i]));
 	}
-	cfs_sim_destroy(sim);
 }
 
 int main(void)
 {
-	const struct CMUnitTest tests[] = { cmocka_unit_test(test_two_replicas) };
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup_teardown(test_checkpoints_and_power_cuts, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(test_lost_members_are_replaced, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(test_no_quorum_changes_nothing, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(test_life_cycle_under_power_cuts, set_up,
+						tear_down),
+	};
 
 	cfs_log_set_level(CFS_LOG_ERR);
 	return cmocka_run_group_tests(tests, NULL, NULL);
