@@ -4,7 +4,7 @@
  * kernel by fuse_answer.bpf.c and for user space by its unit test (the twin), which both say first what stands below "from
  * outside". It holds no state, never allocates and never guesses: what is not known for certain goes to the daemon.
  *
- * An answer may be kept by the kernel until ctl.until_ns. The daemon must know that when it recalls it, so the time is written to
+ * An answer may be kept by the kernel until its shard's until_ns. The daemon must know that when it recalls it, so the time is written to
  * `gate` before the maps are read: either the daemon, which deletes first and reads the gate then, finds it there, or
  * what it deleted is not found here. Changes of this mount's own raise a counter of the gate before they are sent to the server and
  * lower it after their answer; meanwhile nothing is answered about what they may change. It is read last.
@@ -90,10 +90,24 @@ CFS_ANSWER_INLINE uint64_t cfs_copy(uint64_t h, void *to, const void *from, uint
 	return h;
 }
 
+/* Whether the leases of the inode's shard are valid. Limits the answer's timeout to them. */
+CFS_ANSWER_INLINE int cfs_enter_shard(struct cfs_answer *a, uint64_t ino)
+{
+	const volatile struct cfs_bpf_lease *lease = &a->c->shards[cfs_bpf_shard(ino)];
+	uint64_t until;
+
+	if (a->now >= lease->deadline_ns)
+		return 0;
+	until = lease->until_ns;
+	if (until < a->until)
+		a->until = until > a->now ? until : 0;
+	return 1;
+}
+
 /* the session still has its leases, and nothing of our own is under way on `dir` */
 CFS_ANSWER_INLINE int cfs_calm(const struct cfs_answer *a, uint64_t dir, uint64_t epoch)
 {
-	return epoch > *(volatile uint64_t *)&a->c->floor &&
+	return epoch > *(volatile uint64_t *)&a->c->shards[cfs_bpf_shard(dir)].floor &&
 	       !*(volatile uint32_t *)&a->g->busy[cfs_bpf_hash(dir) % CFS_BPF_BUSY];
 }
 
@@ -207,6 +221,8 @@ CFS_ANSWER_FN int cfs_answer_lookup(struct cfs_fuse_req *req, struct cfs_answer 
 		cfs_look(a, name_until);
 		a->home_noted = cfs_load(cfs_home_until(a, req->nodeid)) >= a->until;
 		if (!cfs_take_name(req, &n) || !cfs_believe(a, req->nodeid, n.epoch))
+			return CFS_FUSE_PASS;
+		if (n.ino && cfs_bpf_shard(n.ino ^ req->nodeid) && !cfs_enter_shard(a, n.ino))	/* a junction */
 			return CFS_FUSE_PASS;
 		a->dir = req->nodeid;
 		a->epoch = n.epoch;
@@ -357,16 +373,12 @@ CFS_ANSWER_FN int cfs_answer_getxattr(struct cfs_fuse_req *req, struct cfs_answe
 /* CFS_FUSE_PASS, 0 or -errno */
 CFS_ANSWER_INLINE int cfs_answer(struct cfs_fuse_req *req, struct cfs_bpf_ctl *c, struct cfs_bpf_gate *g, uint32_t *ret_stale)
 {
-	struct cfs_answer a = { .c = c, .g = g, .now = cfs_now() };
+	struct cfs_answer a = { .c = c, .g = g, .now = cfs_now(), .until = ~0ull };
 	int r = CFS_FUSE_PASS;
 
 	*ret_stale = 1;
-	if (!*(volatile uint32_t *)&c->answering || *(volatile uint32_t *)&c->broken ||
-	    a.now >= *(volatile uint64_t *)&c->deadline_ns)
+	if (!*(volatile uint32_t *)&c->answering || *(volatile uint32_t *)&c->broken || !cfs_enter_shard(&a, req->nodeid))
 		return CFS_FUSE_PASS;
-	a.until = *(volatile uint64_t *)&c->until_ns;
-	if (a.until <= a.now)
-		a.until = 0;
 	switch (req->opcode) {
 	case FUSE_LOOKUP:
 		if (!*(volatile uint32_t *)&c->hold)

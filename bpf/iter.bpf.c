@@ -17,7 +17,7 @@ char LICENSE[] SEC("license") = "GPL";
 
 struct {
 	__uint(type, BPF_MAP_TYPE_ARRAY);
-	__uint(max_entries, 1);
+	__uint(max_entries, CFS_BPF_SHARDS);
 	__uint(map_flags, BPF_F_MMAPABLE);
 	__type(key, __u32);
 	__type(value, struct cfs_bpf_session);
@@ -48,9 +48,9 @@ static const char *validity(__u64 dir, __u64 epoch)
 	struct cfs_bpf_ctl *c = bpf_map_lookup_elem(&ctl, &zero);
 	struct cfs_bpf_dir *d = bpf_map_lookup_elem(&dirs, &dir);
 
-	if (!c || !d || d->epoch != epoch || epoch <= c->floor)
+	if (!c || !d || d->epoch != epoch || epoch <= c->shards[cfs_bpf_shard(dir)].floor)
 		return "void";
-	if (bpf_ktime_get_boot_ns() >= c->deadline_ns)
+	if (bpf_ktime_get_boot_ns() >= c->shards[cfs_bpf_shard(dir)].deadline_ns)
 		return "expired";
 	return "valid";
 }
@@ -212,7 +212,7 @@ int iter__sessions(struct bpf_iter__bpf_map_elem *ctx)
 	const char *state;
 
 	header(ctx, "session state pid lease_ms left_ms leader_epoch server\n");
-	if (!key || !s)
+	if (!key || !s || (*key && !s->pid))	/* an unused shard */
 		return 0;
 	state = s->state == 0 ? "opening" : s->state == 1 ? "live" : s->state == 2 ? "lost" : "closed";
 	bpf_probe_read_kernel(server, sizeof(server), s->server);

@@ -44,20 +44,26 @@ static struct cfs_accel *accel_of(struct cfs_client *c)
 	return __atomic_load_n(&c->bpf->accel, __ATOMIC_ACQUIRE);
 }
 
+static void publish_lease(struct cfs_bpf_lease *lease, const struct cfs_mds *m)
+{
+	const uint64_t deadline = cfs_mds_caching(m) ? __atomic_load_n(&m->deadline_ns, __ATOMIC_SEQ_CST) : 0;
+	/* as cfs_lease_ttl_ns(): the kernel's own clock starts when it gets to the answer */
+	const uint64_t margin = (uint64_t)__atomic_load_n(&m->lease_ms, __ATOMIC_RELAXED) * CFS_NSEC_PER_MSEC / 10;
+
+	__atomic_store_n(&lease->until_ns, deadline > margin ? deadline - margin : 0, __ATOMIC_SEQ_CST);
+	__atomic_store_n(&lease->deadline_ns, deadline, __ATOMIC_SEQ_CST);
+}
+
 void cfs_accel_deadline(struct cfs_client *c)
 {
 	struct cfs_accel *a = accel_of(c);
-	uint64_t deadline, margin;
 
 	if (!a)
 		return;
 	pthread_mutex_lock(&a->lock);
-	deadline = cfs_client_caching(c) ? __atomic_load_n(&c->deadline_ns, __ATOMIC_SEQ_CST) : 0;
-	/* as cfs_lease_ttl_ns(): the kernel's own clock starts when it gets to the answer */
-	margin = (uint64_t)__atomic_load_n(&c->lease_ms, __ATOMIC_RELAXED) * CFS_NSEC_PER_MSEC / 10;
 	__atomic_store_n(&a->ctl->entry_max_ms, cfs_client_entry_max_ms(c), __ATOMIC_SEQ_CST);
-	__atomic_store_n(&a->ctl->until_ns, deadline > margin ? deadline - margin : 0, __ATOMIC_SEQ_CST);
-	__atomic_store_n(&a->ctl->deadline_ns, deadline, __ATOMIC_SEQ_CST);
+	for (struct cfs_mds *m = c->mds; m; m = cfs_mds_next(m))
+		publish_lease(&a->ctl->shards[m->shard], m);
 	pthread_mutex_unlock(&a->lock);
 }
 

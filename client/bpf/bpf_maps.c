@@ -169,7 +169,7 @@ int cfs_bpf_maps_create(const char *mountpoint, uint64_t mem_bytes, struct cfs_b
 		goto fail;
 	rc = map_memory(bpf_map__fd(m->skel->maps.ctl), sizeof(*m->ctl), &m->ctl);
 	if (!rc)
-		rc = map_memory(bpf_map__fd(m->skel->maps.sessions), sizeof(*m->session), &m->session);
+		rc = map_memory(bpf_map__fd(m->skel->maps.sessions), CFS_BPF_SHARDS * sizeof(*m->session), &m->session);
 	if (!rc)
 		rc = map_memory(bpf_map__fd(m->skel->maps.serving), SERVING_BYTES, &m->serving);
 	if (rc) {
@@ -194,7 +194,7 @@ void cfs_bpf_maps_destroy(struct cfs_bpf_maps *m)
 	if (m->ctl)
 		munmap(m->ctl, sizeof(*m->ctl));
 	if (m->session)
-		munmap(m->session, sizeof(*m->session));
+		munmap(m->session, CFS_BPF_SHARDS * sizeof(*m->session));
 	if (m->serving)
 		munmap(m->serving, SERVING_BYTES);
 	iter_bpf__destroy(m->skel);
@@ -233,9 +233,9 @@ struct cfs_bpf_req *cfs_bpf_maps_serving(struct cfs_bpf_maps *m)
 	return m->serving;
 }
 
-void cfs_bpf_maps_session(struct cfs_bpf_maps *m, const struct cfs_bpf_session *s)
+void cfs_bpf_maps_session(struct cfs_bpf_maps *m, uint32_t shard, const struct cfs_bpf_session *s)
 {
-	*m->session = *s; /* a reader may see half of it: it is for people, and the next look is right */
+	m->session[shard] = *s; /* a reader may see half of it: it is for people, and the next look is right */
 }
 
 #else /* !CFS_HAVE_BPF */
@@ -258,9 +258,9 @@ struct cfs_bpf_req *cfs_bpf_maps_serving(struct cfs_bpf_maps *m)
 	return NULL;
 }
 
-void cfs_bpf_maps_session(struct cfs_bpf_maps *m, const struct cfs_bpf_session *s)
+void cfs_bpf_maps_session(struct cfs_bpf_maps *m, uint32_t shard, const struct cfs_bpf_session *s)
 {
-	(void)m, (void)s;
+	(void)m, (void)shard, (void)s;
 }
 
 #endif

@@ -49,7 +49,7 @@ struct cfs_bpf_ctl *cfs_bpf_maps_ctl(struct cfs_bpf_maps *m);
 /* the map serving as memory, CFS_BPF_SERVING_MAX elements; NULL: built without BPF */
 struct cfs_bpf_req *cfs_bpf_maps_serving(struct cfs_bpf_maps *m);
 /* what the table `sessions` says from now on */
-void cfs_bpf_maps_session(struct cfs_bpf_maps *m, const struct cfs_bpf_session *s);
+void cfs_bpf_maps_session(struct cfs_bpf_maps *m, uint32_t shard, const struct cfs_bpf_session *s);
 
 /* /sys/fs/bpf/claudefs/<mount> of a mount point that is spelled canonically; for reports and tests */
 void cfs_bpf_maps_path(const char *mountpoint, char *path, size_t len);

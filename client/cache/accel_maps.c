@@ -8,7 +8,7 @@
 #include "base/base.h"
 #include "base/log.h"
 #include "claudefs/bpf_shared.h"
-#include "claudefs/types.h"
+#include "claudefs/wire_shard.h"
 #include "client/cache/leasecheck.h"
 
 #include <errno.h>
@@ -18,6 +18,7 @@
 
 _Static_assert(CFS_BPF_IF_XATTR == CFS_IF_XATTR && CFS_BPF_IF_ACL == CFS_IF_ACL && CFS_BPF_IF_CAPS == CFS_IF_CAPS,
 	       "flags are copied as they are");
+_Static_assert(CFS_BPF_SHARDS == CFS_SHARDS_MAX && CFS_BPF_SHARD_SHIFT == CFS_INO_SHARD_SHIFT, "programs find the same shard");
 
 #if CFS_HAVE_BPF
 #include <linux/bpf.h>
@@ -105,7 +106,8 @@ static void drop(struct cfs_accel_maps *m, int fd, const void *key)
 	if (!rc) {
 		count(m, dropped);
 	} else if (rc != -ENOENT) {
-		__atomic_store_n(&m->p.ctl->deadline_ns, 0, __ATOMIC_SEQ_CST);
+		for (uint32_t shard = 0; shard < CFS_BPF_SHARDS; shard++)
+			__atomic_store_n(&m->p.ctl->shards[shard].deadline_ns, 0, __ATOMIC_SEQ_CST);
 		if (__atomic_exchange_n(&m->p.ctl->broken, 1, __ATOMIC_SEQ_CST) == 0)
 			cfs_err("BPF: an entry cannot be deleted (%s): the kernel answers nothing from now on", strerror(-rc));
 	}
@@ -229,10 +231,10 @@ void cfs_accel_drop_attr(struct cfs_accel_maps *m, uint64_t ino)
 		drop(m, m->p.attrs, &ino);
 }
 
-void cfs_accel_drop_all(struct cfs_accel_maps *m, uint64_t epoch)
+void cfs_accel_drop_all(struct cfs_accel_maps *m, uint32_t shard, uint64_t epoch)
 {
 	if (m)
-		__atomic_store_n(&m->p.ctl->floor, epoch, __ATOMIC_SEQ_CST);
+		__atomic_store_n(&m->p.ctl->shards[shard].floor, epoch, __ATOMIC_SEQ_CST);
 }
 
 void cfs_accel_maps_stat(const struct cfs_accel_maps *m, struct cfs_accel_maps_stat *ret)

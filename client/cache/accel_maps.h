@@ -34,7 +34,7 @@ void cfs_accel_drop_name(struct cfs_accel_maps *m, uint64_t dir, const char *nam
 void cfs_accel_put_attr(struct cfs_accel_maps *m, const struct cfs_attr *attr, uint64_t epoch);
 void cfs_accel_drop_attr(struct cfs_accel_maps *m, uint64_t ino);
 /* everything with an epoch up to this one */
-void cfs_accel_drop_all(struct cfs_accel_maps *m, uint64_t epoch);
+void cfs_accel_drop_all(struct cfs_accel_maps *m, uint32_t shard, uint64_t epoch);
 
 struct cfs_accel_maps_stat {
 	uint64_t put_dirs, put_names, put_attrs, dropped, withheld, failed;

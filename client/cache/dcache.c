@@ -18,6 +18,7 @@
  */
 #include "client/cache/dcache.h"
 
+#include <claudefs/wire_shard.h>
 #include <claudefs/wire_volume.h>
 #include <errno.h>
 #include <pthread.h>
@@ -114,8 +115,8 @@ struct cfs_dcache {
 	uint64_t gone_until[LOST];	/* kernel_until of evicted directories */
 	uint32_t refused_attrs[LOST];	/* atomic; by inode */
 	pthread_mutex_t evicted_lock;
-	struct evicted_list evicted_dirs, evicted_files;
-	size_t evicted_max;		/* of either: as many as may be here; beyond it they are simply kept leased */
+	struct evicted_list evicted_dirs[CFS_SHARDS_MAX], evicted_files[CFS_SHARDS_MAX];	/* by metadata shard */
+	size_t evicted_max;		/* of each: as many as may be here; beyond it they are simply kept leased */
 	struct shard shards[SHARDS];
 };
 
@@ -348,10 +349,10 @@ static void evicted_clear(struct evicted_list *l)
 static void note_evicted(struct cfs_dcache *dc, const struct node *n)
 {
 	if (n->kind == K_DIR)
-		evicted_add(dc, &dc->evicted_dirs, &(struct evicted){ n->key, ((const struct dir_node *)n)->kernel_until,
+		evicted_add(dc, &dc->evicted_dirs[cfs_shard_of(n->key)], &(struct evicted){ n->key, ((const struct dir_node *)n)->kernel_until,
 								      cfs_boot_ns() });
 	else if (n->kind == K_ATTR && !stands_under(n))
-		evicted_add(dc, &dc->evicted_files, &(struct evicted){ .ino = n->key });
+		evicted_add(dc, &dc->evicted_files[cfs_shard_of(n->key)], &(struct evicted){ .ino = n->key });
 }
 
 /* the shard is locked; makes room first */
@@ -497,11 +498,17 @@ void cfs_dcache_mirror(struct cfs_dcache *dc, struct cfs_accel_maps *maps)
 	}
 }
 
-static void empty_shard(struct cfs_dcache *dc, struct shard *s, bool leased)
+static void empty_shard(struct cfs_dcache *dc, struct shard *s, uint32_t mds, bool leased)
 {
-	while (!cfs_list_empty(&s->lru)) {
-		struct node *n = cfs_list_first(&s->lru, struct node, lru);
+	struct cfs_list *pos, *tmp;
 
+	cfs_list_for_each_safe(pos, tmp, &s->lru) {
+		struct node *n = cfs_list_entry(pos, struct node, lru);
+
+		if (cfs_shard_of(n->key) != mds)
+			continue;
+		if (n->kind == K_NAME)	/* who has seen its directory whole must not take it for absent */
+			lose_name(dc, n->key);
 		if (leased)
 			note_evicted(dc, n);
 		retire(dc, s, n);
@@ -515,8 +522,8 @@ void cfs_dcache_destroy(struct cfs_dcache *dc)
 	for (unsigned i = 0; i < SHARDS; i++) {
 		struct shard *s = &dc->shards[i];
 
-		if (s->lru.next)
-			empty_shard(dc, s, false);
+		while (s->count)
+			retire(dc, s, cfs_list_first(&s->lru, struct node, lru));
 		while (s->n_ghosts) {
 			struct node *n = cfs_list_first(&s->ghosts, struct node, lru);
 
@@ -526,8 +533,10 @@ void cfs_dcache_destroy(struct cfs_dcache *dc)
 		reap_attr_ghosts(s, true);
 		free(s->buckets);
 	}
-	evicted_clear(&dc->evicted_dirs);
-	evicted_clear(&dc->evicted_files);
+	for (uint32_t mds = 0; mds < CFS_SHARDS_MAX; mds++) {
+		evicted_clear(&dc->evicted_dirs[mds]);
+		evicted_clear(&dc->evicted_files[mds]);
+	}
 	cfs_paths_destroy(dc->paths);
 	free(dc);
 }
@@ -831,6 +840,8 @@ bool cfs_dcache_put_attr(struct cfs_dcache *dc, const struct cfs_attr *attr, uin
 	struct attr_node *a, *fresh;
 	bool ok;
 
+	if (cfs_le32_to_cpu(attr->flags) & CFS_IF_JUNCTION)
+		return false;
 	if (governor) {
 		epoch = dir_epoch_make(dc, governor, since, 0);
 		if (!epoch)
@@ -963,25 +974,22 @@ uint64_t cfs_dcache_drop_dir(struct cfs_dcache *dc, uint64_t dir)
 	return cfs_max(until, program_until(dc, dir));
 }
 
-void cfs_dcache_drop_all(struct cfs_dcache *dc, bool lost)
+void cfs_dcache_drop_all(struct cfs_dcache *dc, uint32_t mds, bool lost)
 {
 	/* first and at once; what is put while the shards are emptied has a later epoch, or does not count */
 	pthread_mutex_lock(&dc->shards[0].lock);
-	cfs_accel_drop_all(dc->shards[0].maps, __atomic_load_n(&dc->next_epoch, __ATOMIC_SEQ_CST));
+	cfs_accel_drop_all(dc->shards[0].maps, mds, __atomic_load_n(&dc->next_epoch, __ATOMIC_SEQ_CST));
 	pthread_mutex_unlock(&dc->shards[0].lock);
-	/* who has seen a whole directory, and does not find its name any more, must not take it for absent */
-	for (unsigned i = 0; i < LOST; i++)
-		__atomic_add_fetch(&dc->lost[i], 1, __ATOMIC_SEQ_CST);
 	for (unsigned i = 0; i < SHARDS; i++) {
 		pthread_mutex_lock(&dc->shards[i].lock);
-		empty_shard(dc, &dc->shards[i], !lost);
+		empty_shard(dc, &dc->shards[i], mds, !lost);
 		pthread_mutex_unlock(&dc->shards[i].lock);
 	}
 	if (!lost)
 		return;
 	pthread_mutex_lock(&dc->evicted_lock);
-	evicted_clear(&dc->evicted_dirs);
-	evicted_clear(&dc->evicted_files);
+	evicted_clear(&dc->evicted_dirs[mds]);
+	evicted_clear(&dc->evicted_files[mds]);
 	pthread_mutex_unlock(&dc->evicted_lock);
 }
 
@@ -992,6 +1000,7 @@ struct walk {
 	enum kind kind;
 	uint64_t dir;			/* what stands under it; 0: everything */
 	uint64_t past, now;		/* of dir: the latest epoch when the walk began, and the one that counts then */
+	uint64_t skipped;		/* a bit for each metadata shard that is left out */
 	bool own, evicted;		/* see cfs_dcache_walk_own_attrs() */
 	cfs_dcache_walk_fn fn;
 	void *arg;
@@ -1009,7 +1018,7 @@ struct found {
 
 static bool walk_wants(const struct cfs_dcache *dc, const struct walk *w, const struct node *n)
 {
-	if (n->kind != w->kind || (w->dir && stands_under(n) != w->dir))
+	if (n->kind != w->kind || (w->dir && stands_under(n) != w->dir) || (w->skipped >> cfs_shard_of(n->key) & 1))
 		return false;
 	if (w->own)
 		return !stands_under(n) && n->ghost == w->evicted;
@@ -1096,6 +1105,15 @@ void cfs_dcache_walk_dir(struct cfs_dcache *dc, uint64_t dir, bool names, cfs_dc
 	walk(dc, &w);
 }
 
+void cfs_dcache_walk_mds(struct cfs_dcache *dc, uint32_t mds, cfs_dcache_walk_fn fn, void *arg)
+{
+	struct walk w = { .kind = K_NAME, .skipped = ~(1ULL << mds), .fn = fn, .arg = arg };
+
+	walk(dc, &w);
+	w.kind = K_ATTR;
+	walk(dc, &w);
+}
+
 struct walk_inos {
 	void (*fn)(void *arg, uint64_t ino);
 	void *arg;
@@ -1134,8 +1152,9 @@ void cfs_dcache_walk_dirs(struct cfs_dcache *dc, void (*fn)(void *arg, uint64_t 
 {
 	walk_kind(dc, K_DIR, fn, arg);
 	pthread_mutex_lock(&dc->evicted_lock);
-	for (size_t i = 0; i < dc->evicted_dirs.n; i++)
-		fn(arg, dc->evicted_dirs.v[i].ino);
+	for (const struct evicted_list *l = dc->evicted_dirs; l < dc->evicted_dirs + CFS_SHARDS_MAX; l++)
+		for (size_t i = 0; i < l->n; i++)
+			fn(arg, l->v[i].ino);
 	pthread_mutex_unlock(&dc->evicted_lock);
 }
 
@@ -1178,9 +1197,9 @@ static bool can_return(const struct cfs_dcache *dc, struct evicted *e, uint64_t 
 	return !cfs_lease_kernel_keeps(e->kernel_until, now_ns);
 }
 
-unsigned cfs_dcache_evicted_dirs(struct cfs_dcache *dc, uint64_t now_ns, size_t *pos, uint64_t *ret_dirs, unsigned max)
+unsigned cfs_dcache_evicted_dirs(struct cfs_dcache *dc, uint32_t mds, uint64_t now_ns, size_t *pos, uint64_t *ret_dirs, unsigned max)
 {
-	struct evicted_list *l = &dc->evicted_dirs;
+	struct evicted_list *l = &dc->evicted_dirs[mds];
 	unsigned n, gone = 0;
 
 	do {
@@ -1204,9 +1223,9 @@ unsigned cfs_dcache_evicted_dirs(struct cfs_dcache *dc, uint64_t now_ns, size_t 
 	return gone;
 }
 
-unsigned cfs_dcache_evicted_files(struct cfs_dcache *dc, uint64_t *ret_inos, unsigned max)
+unsigned cfs_dcache_evicted_files(struct cfs_dcache *dc, uint32_t mds, uint64_t *ret_inos, unsigned max)
 {
-	struct evicted_list *l = &dc->evicted_files;
+	struct evicted_list *l = &dc->evicted_files[mds];
 	unsigned n, gone = 0;
 	struct cfs_attr attr;
 

@@ -108,8 +108,8 @@ void cfs_dcache_returned_attr(struct cfs_dcache *dc, uint64_t ino);
  * Return: until when the kernel may keep its names; UINT64_MAX when that is not known.
  */
 uint64_t cfs_dcache_drop_dir(struct cfs_dcache *dc, uint64_t dir);
-/* lost: all leases have ended, too */
-void cfs_dcache_drop_all(struct cfs_dcache *dc, bool lost);
+/* everything of the metadata shard `mds`. lost: its leases have ended, too */
+void cfs_dcache_drop_all(struct cfs_dcache *dc, uint32_t mds, bool lost);
 
 /**
  * cfs_dcache_walk_dir() - tell everything that stands under a directory, or stood there until its lease ended: that is told
@@ -120,6 +120,8 @@ void cfs_dcache_drop_all(struct cfs_dcache *dc, bool lost);
  */
 typedef void (*cfs_dcache_walk_fn)(void *arg, const struct cfs_dcache_item *item);
 void cfs_dcache_walk_dir(struct cfs_dcache *dc, uint64_t dir, bool names, cfs_dcache_walk_fn fn, void *arg);
+/* the same with dir 0 and names, for one metadata shard */
+void cfs_dcache_walk_mds(struct cfs_dcache *dc, uint32_t mds, cfs_dcache_walk_fn fn, void *arg);
 /* all inodes with attributes kept */
 void cfs_dcache_walk_attrs(struct cfs_dcache *dc, void (*fn)(void *arg, uint64_t ino), void *arg);
 /* files that govern their own attributes: those that are here, or the `evicted` ones that the kernel may still have */
@@ -135,12 +137,13 @@ void cfs_dcache_names_of(struct cfs_dcache *dc, const uint64_t *inos, unsigned n
 /**
  * cfs_dcache_evicted_dirs() - directories that fell out of the cache, and whose names and attributes the kernel can no longer hold:
  * their leases may be returned. They are told once.
+ * @mds: their metadata shard
  * @pos: 0 at first; then what it was left at, for the next ones
  * Return: how many, at most max; 0: there are no more for now.
  */
-unsigned cfs_dcache_evicted_dirs(struct cfs_dcache *dc, uint64_t now_ns, size_t *pos, uint64_t *ret_dirs, unsigned max);
+unsigned cfs_dcache_evicted_dirs(struct cfs_dcache *dc, uint32_t mds, uint64_t now_ns, size_t *pos, uint64_t *ret_dirs, unsigned max);
 /* the same of files that govern their own attributes, which the kernel may still have */
-unsigned cfs_dcache_evicted_files(struct cfs_dcache *dc, uint64_t *ret_inos, unsigned max);
+unsigned cfs_dcache_evicted_files(struct cfs_dcache *dc, uint32_t mds, uint64_t *ret_inos, unsigned max);
 
 struct cfs_dcache_stat {
 	uint64_t names, attrs, dirs, hits, misses, absent_hits, evictions, refused;

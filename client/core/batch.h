@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * batch.h - many read-only requests to the leader in one round trip, to fill caches ahead of use.
+ * batch.h - many read-only requests in one round trip per shard, to fill caches ahead of use.
  *
  * They are ordinary requests, pipelined on the calling thread's connection, so every server accepts
- * them. A batch makes one attempt and ends within CFS_BATCH_MS. Whoever needs a result that is
+ * them. A batch makes one attempt and ends within CFS_BATCH_MS per shard.
+ * Whoever needs a result that is
  * missing then makes the ordinary call, which retries and reports errors.
  */
 #ifndef CFS_CLIENT_BATCH_H
@@ -19,7 +20,7 @@
 struct cfs_client;
 
 struct cfs_batch_request {
-	const void *fixed;
+	const void *fixed; /* begins with an inode number */
 	const char *name; /* follows the fixed part, if name_len is not 0 */
 	uint32_t name_len; /* at most CFS_NAME_MAX */
 };

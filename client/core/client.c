@@ -13,6 +13,24 @@
 #include <string.h>
 #include <time.h>
 
+static int init_shards(struct cfs_client *c)
+{
+	int rc = 0;
+
+	for (uint32_t shard = 0; shard < CFS_SHARDS_MAX; shard++) {
+		struct cfs_mds *m = &c->mds[shard];
+
+		m->c = c;
+		m->shard = m->slots.shard = shard;
+		m->state = shard ? CFS_SESS_UNUSED : CFS_SESS_OPENING;
+		m->lease_ms = shard ? 0 : c->lease_ms;
+		cfs_slots_init(&m->slots);
+		if (!rc)
+			rc = cfs_jobs_create(c, &m->jobs);
+	}
+	return rc;
+}
+
 int cfs_client_new(const struct cfs_client_opts *o, struct cfs_bpf_gate *gate, struct cfs_client **ret_c)
 {
 	struct cfs_client *c = calloc(1, sizeof(*c));
@@ -33,7 +51,6 @@ int cfs_client_new(const struct cfs_client_opts *o, struct cfs_bpf_gate *gate, s
 	pthread_cond_init(&c->threads.places_left, NULL);
 	pthread_rwlock_init(&c->map_lock, NULL);
 	cfs_cond_init(&c->cond);
-	cfs_slots_init(&c->slots);
 	c->oid_seq = &c->oid_seq_own;
 	for (unsigned i = 0; i < o->n_servers; i++)
 		cfs_client_node(c, o->servers[i]);
@@ -41,7 +58,7 @@ int cfs_client_new(const struct cfs_client_opts *o, struct cfs_bpf_gate *gate, s
 	CFS_ASSERT(c->nodes.n_servers > 0);
 	c->lease_ms = 10000;
 	c->gate = gate;
-	if (cfs_dcache_create(o->cache_entries, &c->breaks, &c->dcache)) {
+	if (init_shards(c) || cfs_dcache_create(o->cache_entries, &c->breaks, &c->dcache)) {
 		cfs_client_free(c);
 		return -ENOMEM;
 	}
@@ -52,11 +69,14 @@ int cfs_client_new(const struct cfs_client_opts *o, struct cfs_bpf_gate *gate, s
 
 void cfs_client_free(struct cfs_client *c)
 {
+	for (struct cfs_mds *m = c->mds; m < c->mds + CFS_SHARDS_MAX; m++) {
+		cfs_jobs_destroy(m->jobs);
+		cfs_slots_destroy(&m->slots);
+	}
 	cfs_thread_drop(c);
 	CFS_ASSERT(cfs_list_empty(&c->threads.all));
 	cfs_dcache_destroy(c->dcache);
 	cfs_client_map_free(c);
-	cfs_slots_destroy(&c->slots);
 	pthread_key_delete(c->threads.key);
 	pthread_cond_destroy(&c->cond);
 	pthread_cond_destroy(&c->threads.places_left);
@@ -105,14 +125,22 @@ bool cfs_client_broken_since(struct cfs_client *c, uint64_t ino, uint64_t break_
 	return cfs_breaks_data(&c->breaks, break_gen, ino);
 }
 
-bool cfs_client_live(struct cfs_client *c)
+bool cfs_client_live(struct cfs_client *c, uint64_t ino)
 {
-	return cfs_boot_ns() < __atomic_load_n(&c->deadline_ns, __ATOMIC_ACQUIRE);
+	return cfs_mds_live(cfs_mds_of(c, ino));
 }
 
-uint64_t cfs_client_session(struct cfs_client *c)
+uint64_t cfs_client_session(struct cfs_client *c, uint64_t ino)
 {
-	return __atomic_load_n(&c->session, __ATOMIC_ACQUIRE);
+	return cfs_mds_session(cfs_mds_of(c, ino));
+}
+
+uint64_t cfs_client_heard_ns(struct cfs_client *c)
+{
+	for (struct cfs_mds *m = c->mds; m && cfs_client_sharded(c); m = cfs_mds_next(m))
+		if (cfs_mds_state(m) != CFS_SESS_UNUSED && !cfs_mds_responsive(m))
+			return 0;
+	return __atomic_load_n(&c->heard_ns, __ATOMIC_RELAXED);
 }
 
 /* A counter holds the running mutations in its low half, and the completed ones in its high half. */
@@ -196,7 +224,7 @@ uint64_t cfs_hint_get(struct cfs_client *c, uint64_t dir, const char *name, size
 
 static uint32_t *victim_counter(struct cfs_client *c, uint64_t ino)
 {
-	return &c->victims[cfs_hash_u64(ino) % CFS_BUSY_DIRS];
+	return &cfs_mds_of(c, ino)->victims[cfs_hash_u64(ino) % CFS_VICTIM_COUNTERS];
 }
 
 void cfs_victim_begin(struct cfs_client *c, uint64_t ino)

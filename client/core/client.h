@@ -3,7 +3,7 @@
  * client.h - struct cfs_client, of which all parts of a mount hang, and what all of them use: notes of what may not be kept, marks of
  * what is being changed, calls, the session.
  *
- * Who runs: FUSE workers (transport/), one session thread that owns the callback connection (session.c), a pool of job
+ * Who runs: FUSE workers (transport/), for each shard in use a session thread (session.c) and a pool of job
  * threads that handle breaks and whatever else may block (jobs.c), notifier threads (fuse/notify.c), one lock-wait
  * thread (fs/locks.c), one that waits for the machine to wake up (fuse/suspend.c), one control thread (mount/control.c), and the
  * threads of the data path. Locks are leaves unless said otherwise: none is held while another of these is taken, or
@@ -19,6 +19,7 @@
 #include "client/cache/leasecheck.h"
 #include "client/core/jobs.h"
 #include "client/core/liveness.h"
+#include "client/core/mds.h"
 #include "client/core/rpc.h"
 #include "client/core/thread.h"
 #include "client/core/tier.h"
@@ -36,7 +37,6 @@
 #define CFS_FUSE_OPS_MAX	64u		/* opcodes counted */
 #define CFS_RPC_OPS_MAX		128u
 #define CFS_HINTS		4096u	/* names whose last known inode is remembered, right or wrong */
-#define CFS_BUSY_DIRS		1024u		/* counters of inodes that are losing a name, by hash */
 #define CFS_INTERRUPTS		1024u	/* noted, each until one comes for a request so much later */
 
 struct cfs_chan;
@@ -46,13 +46,6 @@ struct cfs_takeover;
 struct cfs_cmap;
 
 /* ---- the client ----------------------------------------------------------------------- */
-enum cfs_session_state {
-	CFS_SESS_OPENING = 0,		/* none: calls wait */
-	CFS_SESS_LIVE,
-	CFS_SESS_LOST,			/* what it held is being dropped: calls fail with CFS_E_BADSESSION */
-	CFS_SESS_CLOSED,		/* the end: calls fail */
-};
-
 struct cfs_client_opts {
 	const char *const *servers;	/* host:port */
 	unsigned n_servers;
@@ -101,7 +94,6 @@ struct cfs_nodes {
 	uint32_t n_conns;		/* atomic: open in all threads */
 	uint32_t n;			/* atomic */
 	uint32_t n_servers;		/* addr[0 .. n_servers-1] are the options' servers */
-	uint32_t leader;		/* atomic: index of the server believed to lead */
 	pthread_mutex_t lock;
 };
 
@@ -113,7 +105,6 @@ struct cfs_threads {
 	pthread_mutex_t places_lock;	/* steadily.c: cfs_thread.standin leaves _BUSY, */
 	pthread_cond_t places_left;	/* and who waits is told */
 	uint64_t interrupts[CFS_INTERRUPTS];	/* atomic: numbers of requests, each at its place */
-	uint32_t making;		/* atomic: creations under way */
 };
 
 struct cfs_client {
@@ -124,13 +115,10 @@ struct cfs_client {
 
 	pthread_mutex_t lock;		/* state, and waiting for it */
 	pthread_cond_t cond;
-	enum cfs_session_state state;	/* atomic */
-	uint64_t session;		/* atomic; 0: none */
-	uint64_t session_gen;		/* atomic: sessions opened so far */
-	uint64_t deadline_ns;		/* atomic, boot time; 0: none */
-	uint64_t leader_epoch;		/* atomic */
-	uint64_t conn_gen;		/* atomic: raised to make every thread connect anew */
-	uint32_t lease_ms;		/* atomic */
+	uint64_t shards_used;		/* atomic: a bit for each shard that has a session thread */
+	uint8_t nonce_tail[4];		/* the same in all sessions, so that an eviction finds them all */
+	bool resting;			/* cfs_session_rest() was called */
+	uint32_t lease_ms;		/* atomic: the longest of all shards */
 	bool short_lease;		/* atomic: CFS_HELLO_SHORT_LEASE; set only before the session starts */
 	uint64_t features;		/* atomic: CFS_FEAT_* of the leader */
 	uint8_t cluster[16];
@@ -138,13 +126,9 @@ struct cfs_client {
 
 	struct cfs_persist *persist;	/* NULL: the mount ends with this process */
 	struct cfs_takeover *takeover;	/* NULL: this process mounted, and knows all that the kernel was told */
-	struct cfs_slots slots;
 	uint64_t heard_ns;		/* atomic: when a server last answered a request, other than the session's own */
-	uint64_t parked;		/* atomic: requests given up whose outcome is not known: nothing is kept meanwhile */
 	uint64_t short_entries_ns;	/* atomic: until then directory entries get CFS_SHORT_ENTRY_MS (fuse/entries.h) */
-	bool no_keeping;		/* atomic: nothing is until the next session */
-	bool entries_inherited;		/* atomic: nor until the previous daemon's entries have timed out */
-	uint32_t returning;		/* atomic: LEASE_RETURNs under way: nor now */
+	bool entries_inherited;		/* atomic: nothing is cached until the previous daemon's entries have timed out */
 	uint64_t oid_seq_own, *oid_seq;	/* atomic; persist's, or our own */
 	pthread_rwlock_t map_lock;
 	struct cfs_cmap *map;		/* NULL: not known yet */
@@ -158,10 +142,7 @@ struct cfs_client {
 	struct {
 		uint64_t key, ino;
 	} hints[CFS_HINTS];		/* each word atomic; a pair that does not fit is harmless */
-	uint32_t victims[CFS_BUSY_DIRS];	/* atomic: by hash of inodes that are just losing a name */
 
-	struct cfs_session *sess;
-	struct cfs_jobs *jobs;
 	struct cfs_fs *fs;		/* fs/parts.h */
 	/* the layers of a mount; NULL in the library */
 	struct cfs_bpf *bpf;		/* bpf/state.h */
@@ -175,7 +156,28 @@ struct cfs_client {
 	bool data_started;		/* atomic; read by cfs_has_data() */
 
 	struct cfs_client_counters n;
+	struct cfs_mds mds[CFS_SHARDS_MAX];
 };
+
+/* The shard of an inode, a session or an object's owner. */
+static inline struct cfs_mds *cfs_mds_of(struct cfs_client *c, uint64_t id)
+{
+	return &c->mds[cfs_shard_of(id)];
+}
+
+/* The next shard after @m that has been used, or NULL. */
+static inline struct cfs_mds *cfs_mds_next(struct cfs_mds *m)
+{
+	const uint64_t later = __atomic_load_n(&m->c->shards_used, __ATOMIC_ACQUIRE) >> m->shard >> 1;
+
+	return later ? m + 1 + __builtin_ctzll(later) : NULL;
+}
+
+/* Whether a shard other than 0 has been used. */
+static inline bool cfs_client_sharded(const struct cfs_client *c)
+{
+	return __atomic_load_n(&c->shards_used, __ATOMIC_RELAXED) > 1;
+}
 
 /* is the data path there? Not yet while the first session is being opened, and not any more at the end */
 static inline bool cfs_has_data(const struct cfs_client *c)
@@ -192,10 +194,8 @@ int cfs_client_node(struct cfs_client *c, const char *addr);
 /* with the credentials as they are in their directory now, so that renewed ones need no new mount */
 const struct cfs_link_opts *cfs_client_link(struct cfs_client *c);
 
-static inline enum cfs_session_state cfs_client_state(struct cfs_client *c)
-{
-	return __atomic_load_n(&c->state, __ATOMIC_ACQUIRE);
-}
+/* When a server last answered. 0 while one of several shards is down, so that signals end the waits for it. */
+uint64_t cfs_client_heard_ns(struct cfs_client *c);
 
 static inline void cfs_client_heard(struct cfs_thread *t)
 {
@@ -222,12 +222,17 @@ static inline bool cfs_tier_on(struct cfs_client *c, enum cfs_tier_id id)
 uint32_t cfs_client_entry_max_ms(const struct cfs_client *c);
 
 /* may valid bits be kept at all just now? */
-static inline bool cfs_client_caching(struct cfs_client *c)
+static inline bool cfs_mds_caching(const struct cfs_mds *m)
 {
-	return !c->o.cache_none && !__atomic_load_n(&c->parked, __ATOMIC_SEQ_CST) &&
-	       !__atomic_load_n(&c->slots.n_inherited, __ATOMIC_SEQ_CST) &&
-	       !__atomic_load_n(&c->entries_inherited, __ATOMIC_SEQ_CST) &&
-	       !__atomic_load_n(&c->no_keeping, __ATOMIC_SEQ_CST) && !__atomic_load_n(&c->returning, __ATOMIC_SEQ_CST);
+	return !m->c->o.cache_none && !__atomic_load_n(&m->parked, __ATOMIC_SEQ_CST) &&
+	       !__atomic_load_n(&m->slots.n_inherited, __ATOMIC_SEQ_CST) &&
+	       !__atomic_load_n(&m->c->entries_inherited, __ATOMIC_SEQ_CST) &&
+	       !__atomic_load_n(&m->no_keeping, __ATOMIC_SEQ_CST) && !__atomic_load_n(&m->returning, __ATOMIC_SEQ_CST);
+}
+
+static inline bool cfs_client_caching(struct cfs_client *c, uint64_t ino)
+{
+	return cfs_mds_caching(cfs_mds_of(c, ino));
 }
 
 /* note a break or a change of our own; see leasecheck.h */
@@ -278,10 +283,12 @@ int cfs_node_conn(struct cfs_client *c, struct cfs_thread *t, uint32_t node, uin
 void cfs_node_conn_close(struct cfs_node_conn *nc);
 /* It is no longer needed. */
 void cfs_node_conn_retire(struct cfs_node_conn *nc);
-/* that node does not lead: try the next one that may */
-void cfs_client_next_leader(struct cfs_client *c, uint32_t failed);
+/* The next node after this one that may lead shard 0. */
+uint32_t cfs_client_next_server(struct cfs_client *c, uint32_t failed);
 /* fetch the cluster map if it is newer than what we have. 0 or as cfs_call() */
 int cfs_client_map_refresh(struct cfs_client *c);
+/* The same from the leader of this shard. */
+int cfs_mds_map_refresh(const struct cfs_mds *m);
 /*
  * The same from the server at the other end, which need not lead: the one that does may be so new that we have never heard of it. For who has
  * nothing else in flight there. 0, CFS_E_*, or as cfs_rpc_call()
@@ -303,18 +310,24 @@ uint64_t cfs_client_map_epoch(struct cfs_client *c);	/* 0: none yet */
 /* ---- session.c ------------------------------------------------------------ */
 int cfs_session_start(struct cfs_client *c, char *err, size_t errlen);
 void cfs_session_stop(struct cfs_client *c);
+/*
+ * Has a session opened on an unused shard, without waiting. Return: 0; -ESTALE if the shard was found not to exist since the caller read
+ * @absences from it; or -errno.
+ */
+int cfs_session_use(struct cfs_mds *m, uint32_t absences);
+void cfs_session_kick_all(struct cfs_client *c);
 /* somebody was told CFS_E_BADSESSION for this session */
-void cfs_session_report_lost(struct cfs_client *c, uint64_t session);
+void cfs_session_report_lost(struct cfs_mds *m, uint64_t session);
 /* wake the session thread: look at connections, epoch, answers */
-void cfs_session_kick(struct cfs_client *c);
+void cfs_session_kick(struct cfs_mds *m);
 /* Ends `short_lease`: the next heartbeat asks for the full lease time. Does not wait. */
 void cfs_session_want_full_lease(struct cfs_client *c);
 /* what is done now and then has ended when this returns, and does not come again: the data path is about to end */
 void cfs_session_rest(struct cfs_client *c);
-/* wait until the session is live and its deadline ahead. 0, -EINTR, -ETIMEDOUT, -ESHUTDOWN */
-int cfs_session_wait_live(struct cfs_client *c);
+/* wait until the session is live and its deadline ahead. 0, -ESTALE (no such shard), -EINTR, -ETIMEDOUT, -ESHUTDOWN */
+int cfs_session_wait_live(struct cfs_mds *m);
 /* an answer to a callback; from any thread. Dropped when the connection it came by is gone */
-void cfs_session_answer(struct cfs_client *c, uint64_t conn_gen, const struct cfs_msg_hdr *req, uint32_t status,
+void cfs_session_answer(struct cfs_mds *m, uint64_t conn_gen, const struct cfs_msg_hdr *req, uint32_t status,
 			const void *body, uint32_t len);
 
 /* helpers for attributes and names */

@@ -38,15 +38,32 @@ void cfs_node_conn_close(struct cfs_node_conn *nc)
 	cfs_node_conn_retire(nc);
 }
 
+static bool is_shared(const struct cfs_node_conn *nc)
+{
+	return nc->kind != CFS_CONN_SHARD && cfs_shard_of(nc->session);
+}
+
+static bool serves_shard(const struct cfs_node_conn *nc, uint32_t shard)
+{
+	return is_shared(nc) ? shard != 0 : cfs_shard_of(nc->session) == shard;
+}
+
+bool cfs_node_conn_current(const struct cfs_node_conn *nc, uint64_t session)
+{
+	const uint64_t gen =
+		__atomic_load_n(&cfs_mds_of(nc->c, session)->conn_gen, __ATOMIC_ACQUIRE);
+
+	return is_shared(nc) || (nc->session == session && nc->gen == gen);
+}
+
 struct cfs_node_conn *cfs_conns_find(struct cfs_thread *t, uint32_t node, enum cfs_conn_kind kind,
 				     uint64_t session)
 {
-	uint64_t gen = __atomic_load_n(&t->c->conn_gen, __ATOMIC_ACQUIRE);
-
 	for (struct cfs_node_conn *nc = t->nodes; nc < t->nodes + t->n_slots; nc++) {
-		if (!nc->conn || nc->node != node || nc->kind != kind)
+		if (!nc->conn || nc->node != node || nc->kind != kind ||
+		    !serves_shard(nc, cfs_shard_of(session)))
 			continue;
-		if (!cfs_rpc_broken(nc->conn) && nc->session == session && nc->gen == gen) {
+		if (!cfs_rpc_broken(nc->conn) && cfs_node_conn_current(nc, session)) {
 			if (cfs_link_entry_due(nc->entry))
 				cfs_link_entry_update(nc->entry, cfs_rpc_describe(nc->conn));
 			return nc;
@@ -68,12 +85,12 @@ static bool short_of_descriptors(const struct cfs_client *c)
 
 static struct cfs_node_conn *free_slot(struct cfs_thread *t, uint64_t now_ns)
 {
-	uint32_t leader = __atomic_load_n(&t->c->nodes.leader, __ATOMIC_ACQUIRE);
+	uint32_t leader = __atomic_load_n(&t->c->mds[0].leader, __ATOMIC_ACQUIRE);
 	struct cfs_node_conn *slot = NULL, *oldest = NULL;
 
 	for (struct cfs_node_conn *nc = t->nodes; nc < t->nodes + CFS_THREAD_CONNS; nc++) {
-		if (nc->in_flight ||
-		    (nc->conn && nc->node == leader && nc->kind == CFS_CONN_CONTROL))
+		if (nc->in_flight || (nc->conn && nc->node == leader &&
+				      nc->kind == CFS_CONN_CONTROL && !is_shared(nc)))
 			continue;
 		if (now_ns - nc->used_ns > IDLE_NS)
 			cfs_node_conn_retire(nc);
@@ -91,18 +108,20 @@ static struct cfs_node_conn *free_slot(struct cfs_thread *t, uint64_t now_ns)
 	return slot;
 }
 
-uint32_t cfs_client_hello_flags(const struct cfs_client *c)
+uint32_t cfs_client_hello_flags(const struct cfs_client *c, uint32_t shard)
 {
-	return CFS_HELLO_VOLUMES | (c->o.cache_cto ? CFS_HELLO_COLLECTS : 0);
+	return CFS_HELLO_VOLUMES | CFS_HELLO_SHARDS | shard << CFS_HELLO_SHARD_SHIFT |
+	       (c->o.cache_cto ? CFS_HELLO_COLLECTS : 0);
 }
 
 int cfs_node_conn_open(struct cfs_client *c, struct cfs_node_conn *slot, uint32_t node,
 		       enum cfs_conn_kind kind, uint64_t session, uint64_t by_ns)
 {
 	static const uint8_t any[sizeof(c->cluster)];
+	const uint32_t shard = kind == CFS_CONN_SHARD ? cfs_shard_of(session) : 0;
 	const struct cfs_rpc_hello hello = {
 		.role = CFS_ROLE_WORKER,
-		.flags = kind == CFS_CONN_DATA ? CFS_HELLO_DATA : cfs_client_hello_flags(c),
+		.flags = kind == CFS_CONN_DATA ? CFS_HELLO_DATA : cfs_client_hello_flags(c, shard),
 		.session = session,
 		.cluster = memcmp(c->cluster, any, sizeof(any)) != 0 ? c->cluster : NULL,
 	};
@@ -111,7 +130,7 @@ int cfs_node_conn_open(struct cfs_client *c, struct cfs_node_conn *slot, uint32_
 		.node = node,
 		.kind = kind,
 		.session = session,
-		.gen = __atomic_load_n(&c->conn_gen, __ATOMIC_ACQUIRE),
+		.gen = __atomic_load_n(&cfs_mds_of(c, session)->conn_gen, __ATOMIC_ACQUIRE),
 		.used_ns = cfs_boot_ns(),
 	};
 	struct cfs_hello_rep rep;
@@ -159,14 +178,17 @@ int cfs_conns_open(struct cfs_thread *t, uint32_t node, enum cfs_conn_kind kind,
 int cfs_node_conn(struct cfs_client *c, struct cfs_thread *t, uint32_t node, uint64_t session,
 		  uint64_t by_ns, struct cfs_node_conn **ret_nc)
 {
-	struct cfs_node_conn *nc = cfs_conns_find(t, node, CFS_CONN_CONTROL, session);
+	const enum cfs_conn_kind kind = cfs_shard_of(session) ? CFS_CONN_SHARD : CFS_CONN_CONTROL;
+	struct cfs_node_conn *nc = cfs_conns_find(t, node, kind, session);
 	uint64_t patience_ns;
 
 	if (nc) {
+		if (kind == CFS_CONN_SHARD)
+			nc->used_ns = cfs_boot_ns();
 		*ret_nc = nc;
 		return 0;
 	}
 	patience_ns = cfs_node_patience_ms(c, node, CONNECT_MS + HELLO_MS) * CFS_NSEC_PER_MSEC;
-	return cfs_conns_open(t, node, CFS_CONN_CONTROL, session,
-			      cfs_min(by_ns, cfs_boot_ns() + patience_ns), ret_nc);
+	return cfs_conns_open(t, node, kind, session, cfs_min(by_ns, cfs_boot_ns() + patience_ns),
+			      ret_nc);
 }

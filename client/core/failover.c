@@ -42,7 +42,7 @@ static bool has_other_group(struct cfs_client *c, uint32_t node)
 {
 	for (unsigned i = 0; i < GROUP_DRAWS; i++) {
 		uint32_t targets[GROUP_TARGETS_MAX];
-		struct cfs_oid oid = cfs_client_new_oid(c);
+		struct cfs_oid oid = cfs_client_new_oid(c, CFS_INO_ROOT);
 		unsigned n = cfs_client_pg_targets(c, &oid, targets, GROUP_TARGETS_MAX);
 
 		if (n && count_usable(c, targets, n, node) == n)

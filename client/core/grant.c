@@ -35,9 +35,10 @@ static bool take_locked(struct cfs_grant *g, uint64_t bytes)
 	return true;
 }
 
-bool cfs_grant_take(struct cfs_client *c, uint64_t bytes)
+bool cfs_grant_take(struct cfs_client *c, uint64_t ino, uint64_t bytes)
 {
-	struct cfs_grant *g = &c->sess->grant;
+	struct cfs_mds *m = cfs_mds_of(c, ino);
+	struct cfs_grant *g = &m->sess->grant;
 	bool taken, wake = false;
 
 	pthread_mutex_lock(&g->lock);
@@ -48,7 +49,7 @@ bool cfs_grant_take(struct cfs_client *c, uint64_t bytes)
 		wake = request(g);
 	pthread_mutex_unlock(&g->lock);
 	if (wake)
-		cfs_session_kick(c);
+		cfs_session_kick(m);
 	return taken;
 }
 
@@ -63,9 +64,10 @@ static int give_up(struct cfs_client *c, uint64_t since_ns)
 	return cfs_call_interrupted(c, waited_ms) ? -EINTR : 0;
 }
 
-int cfs_grant_wait(struct cfs_client *c, uint64_t bytes, uint64_t *since_ns)
+int cfs_grant_wait(struct cfs_client *c, uint64_t ino, uint64_t bytes, uint64_t *since_ns)
 {
-	struct cfs_grant *g = &c->sess->grant;
+	struct cfs_mds *m = cfs_mds_of(c, ino);
+	struct cfs_grant *g = &m->sess->grant;
 	uint64_t before;
 	int rc = 0;
 
@@ -82,7 +84,7 @@ int cfs_grant_wait(struct cfs_client *c, uint64_t bytes, uint64_t *since_ns)
 			break;
 		}
 		if (g->sent == before && request(g))
-			cfs_session_kick(c);
+			cfs_session_kick(m);
 		cfs_cond_wait_ms(&g->cond, &g->lock, WAIT_SLICE_MS);
 		if (g->answered <= before) {
 			pthread_mutex_unlock(&g->lock);
@@ -95,9 +97,10 @@ int cfs_grant_wait(struct cfs_client *c, uint64_t bytes, uint64_t *since_ns)
 	return rc;
 }
 
-void cfs_grant_release(struct cfs_client *c, uint64_t bytes)
+void cfs_grant_release(struct cfs_client *c, uint64_t ino, uint64_t bytes)
 {
-	struct cfs_grant *g = c->sess ? &c->sess->grant : NULL;
+	struct cfs_mds *m = cfs_mds_of(c, ino);
+	struct cfs_grant *g = m->sess ? &m->sess->grant : NULL;
 	bool wake;
 
 	if (!g) /* the mount is ending */
@@ -108,7 +111,7 @@ void cfs_grant_release(struct cfs_client *c, uint64_t bytes)
 	wake = !g->share && enabled(c) && request(g); /* space is scarce: others may be waiting */
 	pthread_mutex_unlock(&g->lock);
 	if (wake)
-		cfs_session_kick(c);
+		cfs_session_kick(m);
 }
 
 /* ---- for the session thread ---- */

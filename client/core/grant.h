@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * grant.h - the mount's space grant: bytes that the cluster has promised to store for it.
+ * grant.h - space grants: bytes that the shard of @ino has promised to store for this client.
  *
  * Heartbeats carry the grant and refill it in the background, so a writer normally does not wait.
  * A server without CFS_FEAT_WRITEBACK promises nothing, and every request succeeds. Thread-safe.
@@ -14,7 +14,7 @@
 struct cfs_client;
 
 /* Use bytes of the grant for dirty data. Never blocks; false if too little is left. */
-bool cfs_grant_take(struct cfs_client *c, uint64_t bytes);
+bool cfs_grant_take(struct cfs_client *c, uint64_t ino, uint64_t bytes);
 
 /**
  * cfs_grant_wait() - ask the leader for bytes, and take them.
@@ -22,9 +22,9 @@ bool cfs_grant_take(struct cfs_client *c, uint64_t bytes);
  * Return: 0; -ENOSPC; -EBUSY if space is about to be freed, or -EAGAIN: call again; -EINTR,
  * -ETIMEDOUT or -ESHUTDOWN as for any request.
  */
-int cfs_grant_wait(struct cfs_client *c, uint64_t bytes, uint64_t *since_ns);
+int cfs_grant_wait(struct cfs_client *c, uint64_t ino, uint64_t bytes, uint64_t *since_ns);
 
 /* The data that bytes were taken for is stored or discarded. */
-void cfs_grant_release(struct cfs_client *c, uint64_t bytes);
+void cfs_grant_release(struct cfs_client *c, uint64_t ino, uint64_t bytes);
 
 #endif

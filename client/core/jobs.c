@@ -107,16 +107,22 @@ int cfs_jobs_submit(struct cfs_jobs *j, void (*fn)(struct cfs_client *c, void *a
 	return rc;
 }
 
-void cfs_jobs_destroy(struct cfs_jobs *j)
+void cfs_jobs_stop(struct cfs_jobs *j)
 {
-	if (!j)
-		return;
 	pthread_mutex_lock(&j->lock);
 	j->stop = true;
 	pthread_cond_broadcast(&j->cond);
 	pthread_mutex_unlock(&j->lock);
 	for (unsigned i = 0; i < j->n_threads; i++)
 		pthread_join(j->threads[i], NULL);
+	j->n_threads = 0;
+}
+
+void cfs_jobs_destroy(struct cfs_jobs *j)
+{
+	if (!j)
+		return;
+	cfs_jobs_stop(j);
 	pthread_cond_destroy(&j->cond);
 	pthread_mutex_destroy(&j->lock);
 	free(j);

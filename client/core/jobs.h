@@ -9,7 +9,9 @@ struct cfs_jobs;
 int cfs_jobs_create(struct cfs_client *c, struct cfs_jobs **ret_jobs);
 /* run fn(arg) on a pool thread; -EBUSY when too many wait */
 int cfs_jobs_submit(struct cfs_jobs *j, void (*fn)(struct cfs_client *c, void *arg), void *arg);
-/* runs what is queued, joins */
+/* runs what is queued, joins; later jobs are refused */
+void cfs_jobs_stop(struct cfs_jobs *j);
+/* the same, and frees it */
 void cfs_jobs_destroy(struct cfs_jobs *j);
 
 #endif

@@ -58,6 +58,27 @@ int cfs_persist_new(int *ret_memfd)
 	return 0;
 }
 
+static size_t mapped_bytes(void)
+{
+	struct cfs_pst_head h;
+
+	layout(&h);
+	return h.total_bytes + sizeof(struct cfs_pst_shards);
+}
+
+static bool shards_valid(const struct cfs_pst_head *h, uint64_t bytes)
+{
+	const struct cfs_pst_shards *shards = (const void *)((const char *)h + h->total_bytes);
+
+	for (uint32_t i = 1; bytes > h->total_bytes && i < CFS_SHARDS_MAX; i++) {
+		const struct cfs_pst_shard *s = &shards->sessions[i];
+
+		if (s->slots_used > CFS_SLOTS_MAX || (s->session && (!s->slots_used || cfs_shard_of(s->session) != i)))
+			return false;
+	}
+	return true;
+}
+
 static int check(const struct cfs_pst_head *h, uint64_t bytes, char *why, size_t len)
 {
 	struct cfs_pst_head want;
@@ -67,10 +88,10 @@ static int check(const struct cfs_pst_head *h, uint64_t bytes, char *why, size_t
 		snprintf(why, len, "its state is none of ours");
 	} else if (h->version != want.version) {
 		snprintf(why, len, "its state has version %u, this program knows %u", h->version, want.version);
-	} else if (bytes != want.total_bytes || memcmp(h, &want, offsetof(struct cfs_pst_head, slots_used))) {
+	} else if ((bytes != want.total_bytes && bytes != mapped_bytes()) || memcmp(h, &want, offsetof(struct cfs_pst_head, slots_used))) {
 		snprintf(why, len, "its state is laid out differently");
 	} else if (h->slots_used > h->n_slots || h->fhs_top > h->n_fhs || h->init_in_len > CFS_PST_INIT_MAX ||
-		   h->init_out_len > CFS_PST_INIT_MAX || !memchr(h->cachedir, 0, sizeof(h->cachedir))) {
+		   h->init_out_len > CFS_PST_INIT_MAX || !memchr(h->cachedir, 0, sizeof(h->cachedir)) || !shards_valid(h, bytes)) {
 		snprintf(why, len, "its state makes no sense");
 	} else {
 		return 0;
@@ -91,7 +112,7 @@ int cfs_persist_open(int memfd, struct cfs_persist **ret_p, char *why, size_t le
 		free(p);
 		return rc;
 	}
-	map = st.st_size ? mmap(NULL, (size_t)st.st_size, PROT_READ | PROT_WRITE, MAP_SHARED, memfd, 0) : MAP_FAILED;
+	map = st.st_size ? mmap(NULL, mapped_bytes(), PROT_READ | PROT_WRITE, MAP_SHARED, memfd, 0) : MAP_FAILED;
 	if (map == MAP_FAILED) {
 		rc = st.st_size ? -errno : -EPROTO;
 		snprintf(why, len, "its state cannot be mapped: %s", strerror(-rc));
@@ -100,7 +121,7 @@ int cfs_persist_open(int memfd, struct cfs_persist **ret_p, char *why, size_t le
 	}
 	rc = check(map, (uint64_t)st.st_size, why, len);
 	if (rc) {
-		munmap(map, (size_t)st.st_size);
+		munmap(map, mapped_bytes());
 		free(p);
 		return rc;
 	}
@@ -109,6 +130,7 @@ int cfs_persist_open(int memfd, struct cfs_persist **ret_p, char *why, size_t le
 	p->fhs = (void *)((char *)map + p->head->fhs_off);
 	p->owners = (void *)((char *)map + p->head->owners_off);
 	p->appends = (void *)((char *)map + p->head->appends_off);
+	p->shards = (void *)((char *)map + p->head->total_bytes);
 	p->memfd = memfd;
 	p->holder = p->fuse_fd = p->cache_fd = -1;
 	pthread_mutex_init(&p->owners_lock, NULL);
@@ -123,7 +145,7 @@ void cfs_persist_close(struct cfs_persist *p)
 {
 	if (!p)
 		return;
-	munmap(p->head, p->head->total_bytes);
+	munmap(p->head, mapped_bytes());
 	close(p->memfd);
 	if (p->holder >= 0)
 		close(p->holder);
@@ -273,17 +295,59 @@ void cfs_persist_lease(struct cfs_persist *p, uint32_t lease_ms)
 		p->head->lease_ms = cfs_max(p->head->lease_ms, lease_ms);
 }
 
-void cfs_persist_session(struct cfs_persist *p, struct cfs_client *c, uint64_t session)
+void cfs_persist_leader_epoch(const struct cfs_mds *m)
 {
-	struct cfs_pst_head *h;
+	struct cfs_persist *p = m->c->persist;
+
+	if (p)
+		__atomic_store_n(m->shard ? &p->shards->sessions[m->shard].leader_epoch : &p->head->leader_epoch,
+				 __atomic_load_n(&m->leader_epoch, __ATOMIC_RELAXED), __ATOMIC_SEQ_CST);
+}
+
+void cfs_persist_session(const struct cfs_mds *m, uint64_t session)
+{
+	struct cfs_persist *p = m->c->persist;
 
 	if (!p)
 		return;
-	h = p->head;
-	if (session) {
-		memcpy(h->cluster, c->cluster, sizeof(h->cluster));
-		h->lease_ms = __atomic_load_n(&c->lease_ms, __ATOMIC_RELAXED);
-		__atomic_store_n(&h->leader_epoch, __atomic_load_n(&c->leader_epoch, __ATOMIC_RELAXED), __ATOMIC_RELAXED);
-	}
-	__atomic_store_n(&h->session, session, __ATOMIC_SEQ_CST);
+	if (session && !m->shard)
+		memcpy(p->head->cluster, m->c->cluster, sizeof(p->head->cluster));
+	if (session)
+		cfs_persist_leader_epoch(m);
+	__atomic_store_n(m->shard ? &p->shards->sessions[m->shard].session : &p->head->session, session, __ATOMIC_SEQ_CST);
+}
+
+int cfs_persist_attach(struct cfs_mds *m)
+{
+	struct cfs_persist *p = m->c->persist;
+
+	if (!p || m->slots.saved)
+		return 0;
+	if (m->shard && ftruncate(p->memfd, (off_t)mapped_bytes()))
+		return -errno;
+	m->slots.saved = m->shard ? p->shards->slots[m->shard] : p->slots;
+	m->slots.saved_n = m->shard ? &p->shards->sessions[m->shard].slots_used : &p->head->slots_used;
+	return 0;
+}
+
+struct cfs_pst_shard cfs_persist_saved(const struct cfs_persist *p, uint32_t shard)
+{
+	const struct cfs_pst_head *h = p->head;
+	struct stat st;
+
+	if (!shard)
+		return (struct cfs_pst_shard){ .session = h->session, .leader_epoch = h->leader_epoch, .slots_used = h->slots_used };
+	/* In an upgrade, the previous daemon may have grown it after cfs_persist_open(). */
+	CFS_ASSERT(!fstat(p->memfd, &st));
+	return (uint64_t)st.st_size > h->total_bytes ? p->shards->sessions[shard] : (struct cfs_pst_shard){ .session = 0 };
+}
+
+void cfs_persist_nonce_tail(struct cfs_client *c)
+{
+	uint8_t *saved = c->persist ? (uint8_t *)c->persist->head + CFS_PST_NONCE_TAIL_OFF : NULL;
+
+	if (saved && cfs_get_le32(saved))
+		memcpy(c->nonce_tail, saved, sizeof(c->nonce_tail));
+	else if (saved)
+		memcpy(saved, c->nonce_tail, sizeof(c->nonce_tail));
 }

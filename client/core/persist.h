@@ -16,6 +16,7 @@
 #include <stddef.h>
 
 struct cfs_client;
+struct cfs_mds;
 
 #define CFS_UNIQUE_RESENT	(1ull << 63)	/* the kernel sets it when it sends a request again */
 
@@ -25,6 +26,7 @@ struct cfs_persist {
 	struct cfs_pst_fh *fhs;
 	struct cfs_pst_owner *owners;
 	struct cfs_pst_append *appends;
+	struct cfs_pst_shards *shards;	/* mapped, but beyond the end of the memfd until that has grown */
 	int memfd;
 	int holder;			/* SOCK_SEQPACKET to the holder (holder.h) */
 	int fuse_fd, cache_fd;		/* inherited, or -1 */
@@ -69,7 +71,14 @@ bool cfs_persist_append_find(struct cfs_persist *p, uint64_t unique, uint64_t *r
 void cfs_persist_init_done(struct cfs_persist *p, const void *in, size_t in_len, const void *out, size_t out_len);
 
 /* the session that was opened; 0 for the time in between. Slots are slots.c's */
-void cfs_persist_session(struct cfs_persist *p, struct cfs_client *c, uint64_t session);
+void cfs_persist_session(const struct cfs_mds *m, uint64_t session);
+void cfs_persist_leader_epoch(const struct cfs_mds *m);
+/* Before the first session on a shard is opened or inherited: its slots are saved from now on. 0 or -errno */
+int cfs_persist_attach(struct cfs_mds *m);
+/* What the previous daemon left of a shard; session 0: nothing. */
+struct cfs_pst_shard cfs_persist_saved(const struct cfs_persist *p, uint32_t shard);
+/* Saves c->nonce_tail, or in a takeover restores it. */
+void cfs_persist_nonce_tail(struct cfs_client *c);
 /* Records a new lease time if it is longer: a successor must outlast the kernel's timeouts. */
 void cfs_persist_lease(struct cfs_persist *p, uint32_t lease_ms);
 

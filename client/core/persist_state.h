@@ -10,7 +10,7 @@
 #ifndef CFS_CLIENT_PERSIST_STATE_H
 #define CFS_CLIENT_PERSIST_STATE_H
 
-#include <claudefs/wire.h>
+#include <claudefs/wire_shard.h>
 #include <limits.h>
 #include <stdint.h>
 
@@ -98,5 +98,23 @@ struct cfs_pst_head {
 };
 
 _Static_assert(sizeof(struct cfs_pst_head) == 160 + 2 * CFS_PST_INIT_MAX + PATH_MAX, "cfs_pst_head");
+
+/* cfs_client.nonce_tail lies in the padding behind the head. Releases without shards leave zeros there. */
+#define CFS_PST_NONCE_TAIL_OFF	sizeof(struct cfs_pst_head)
+
+/*
+ * The sessions on further shards, at total_bytes. The memfd grows by this when the first one is opened, so a release without shards can
+ * take over until then, and refuses afterwards.
+ */
+struct cfs_pst_shards {
+	struct cfs_pst_shard {		/* as in the head */
+		uint64_t session;
+		uint64_t leader_epoch;
+		uint32_t slots_used;
+		uint32_t pad;
+	} sessions[CFS_SHARDS_MAX];	/* the first is unused, here and below */
+	struct cfs_pst_slot slots[CFS_SHARDS_MAX][CFS_SLOTS_MAX];
+};
+_Static_assert(sizeof(struct cfs_pst_shards) == CFS_SHARDS_MAX * (24 + 72 * CFS_SLOTS_MAX), "cfs_pst_shards");
 
 #endif

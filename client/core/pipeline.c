@@ -78,7 +78,7 @@ int cfs_pipeline_send(struct cfs_node_conn *nc, uint64_t deadline_ns)
 		cfs_count(nc->c, rpc[t->call->opcode % CFS_RPC_OPS_MAX]);
 		cfs_hdr_init(&hdr, t->call->opcode);
 		hdr.tag = cfs_cpu_to_le64(t->tag);
-		hdr.session = cfs_cpu_to_le64(nc->session);
+		hdr.session = cfs_cpu_to_le64(t->session);
 		hdr.map_epoch = cfs_cpu_to_le64(t->map_epoch);
 		if (cfs_rpc_can_batch(nc->conn) && add_to_batch(&batch, &hdr, t->call))
 			continue;

@@ -18,6 +18,7 @@ struct cfs_node_conn;
 /* The owner's memory until done(), as is the call. */
 struct cfs_transfer {
 	struct cfs_call *call;
+	uint64_t session; /* on the shard of the object's owner */
 	uint64_t map_epoch;
 	/* With the server's status, or -errno. It must not use the connection. */
 	void (*done)(struct cfs_transfer *transfer, int rc);

@@ -131,11 +131,12 @@ static int map_take(struct cfs_client *c, const void *body, uint32_t len)
 	return 0;
 }
 
-int cfs_client_map_refresh(struct cfs_client *c)
+int cfs_mds_map_refresh(const struct cfs_mds *m)
 {
 	cfs_le32 version = cfs_cpu_to_le32(CFS_MAP_VERSION);
 	const struct iovec body = { &version, sizeof(version) };
 	struct cfs_call call = { .opcode = CFS_OP_MAP,
+				 .shard = m->shard,
 				 .body = &body,
 				 .n_body = 1,
 				 .rep_max = CFS_BODY_MAX,
@@ -145,11 +146,21 @@ int cfs_client_map_refresh(struct cfs_client *c)
 	call.rep = malloc(CFS_BODY_MAX);
 	if (!call.rep)
 		return -ENOMEM;
-	rc = cfs_call(c, &call);
+	rc = cfs_call(m->c, &call);
 	if (!rc)
-		rc = map_take(c, call.rep, call.rep_len);
+		rc = map_take(m->c, call.rep, call.rep_len);
 	free(call.rep);
 	return rc;
+}
+
+/* Shard 0 has the newest map, but I/O on other shards must not wait for it. */
+int cfs_client_map_refresh(struct cfs_client *c)
+{
+	struct cfs_mds *m = c->mds;
+
+	while (m && !cfs_mds_responsive(m))
+		m = cfs_mds_next(m);
+	return cfs_mds_map_refresh(m ? m : c->mds);
 }
 
 int cfs_client_map_ask(struct cfs_client *c, struct cfs_rpc_conn *conn)
@@ -184,7 +195,7 @@ static bool may_lead(const struct cfs_client *c, uint32_t node)
 	return false;
 }
 
-void cfs_client_next_leader(struct cfs_client *c, uint32_t failed)
+uint32_t cfs_client_next_server(struct cfs_client *c, uint32_t failed)
 {
 	uint32_t n = __atomic_load_n(&c->nodes.n, __ATOMIC_ACQUIRE), next = failed;
 
@@ -196,8 +207,7 @@ void cfs_client_next_leader(struct cfs_client *c, uint32_t failed)
 			break;
 	}
 	pthread_rwlock_unlock(&c->map_lock);
-	__atomic_compare_exchange_n(&c->nodes.leader, &failed, next, false, __ATOMIC_SEQ_CST,
-				    __ATOMIC_SEQ_CST);
+	return next;
 }
 
 int cfs_client_route(struct cfs_client *c, uint32_t target, struct cfs_route *ret_route)
@@ -300,10 +310,11 @@ void cfs_client_avoid_target(struct cfs_client *c, uint32_t target)
 	pthread_rwlock_unlock(&c->map_lock);
 }
 
-bool cfs_client_new_oid_in(struct cfs_client *c, enum cfs_pool_id pool, struct cfs_oid *ret_oid)
+bool cfs_client_new_oid_in(struct cfs_client *c, uint64_t ino, enum cfs_pool_id pool,
+			   struct cfs_oid *ret_oid)
 {
 	const uint64_t seq = __atomic_add_fetch(c->oid_seq, 1, __ATOMIC_RELAXED);
-	const uint64_t session = cfs_client_session(c);
+	const uint64_t session = cfs_client_session(c, ino);
 	enum pg_state state = PG_DOWN;
 	uint32_t pg = 0;
 
@@ -319,11 +330,11 @@ bool cfs_client_new_oid_in(struct cfs_client *c, enum cfs_pool_id pool, struct c
 }
 
 /* If no group is writable, the write fails and comes again. */
-struct cfs_oid cfs_client_new_oid(struct cfs_client *c)
+struct cfs_oid cfs_client_new_oid(struct cfs_client *c, uint64_t ino)
 {
 	struct cfs_oid oid;
 
-	(void)cfs_client_new_oid_in(c, CFS_POOL_REPLICATED, &oid);
+	(void)cfs_client_new_oid_in(c, ino, CFS_POOL_REPLICATED, &oid);
 	return oid;
 }
 

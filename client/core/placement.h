@@ -22,8 +22,9 @@ static inline bool cfs_location_writes(const struct cfs_location *at, uint32_t s
 bool cfs_client_locate(struct cfs_client *c, const struct cfs_oid *oid, struct cfs_location *ret);
 /* A target that is expected to answer, chosen by @hash. False if there is none. */
 bool cfs_client_any_target(struct cfs_client *c, uint64_t hash, uint32_t *ret_target);
-/* An id for a new object. False if the pool has no writable group. */
-bool cfs_client_new_oid_in(struct cfs_client *c, enum cfs_pool_id pool, struct cfs_oid *ret_oid);
+/* An id for a new object of file @ino. False if the pool has no writable group. */
+bool cfs_client_new_oid_in(struct cfs_client *c, uint64_t ino, enum cfs_pool_id pool,
+			   struct cfs_oid *ret_oid);
 /* Fetches the map if it lacks this coded pool, which the first layout that named it has created. */
 void cfs_client_need_pool(struct cfs_client *c, enum cfs_pool_id pool);
 /* Fetches the map; see cfs_map_pool_possible(). */

@@ -10,6 +10,7 @@
 #include "client/core/client.h"
 #include "client/core/interrupt.h"
 #include "client/core/persist.h"
+#include "client/core/route.h"
 
 #include "base/hash.h"
 #include "base/log.h"
@@ -49,7 +50,7 @@ bool cfs_pause_ms(struct cfs_thread *t, uint32_t ms)
 
 bool cfs_call_interrupted(struct cfs_client *c, uint64_t waited_ms)
 {
-	uint64_t heard_ns = __atomic_load_n(&c->heard_ns, __ATOMIC_RELAXED);
+	uint64_t heard_ns = cfs_client_heard_ns(c);
 
 	return waited_ms >= CFS_SILENT_MS && cfs_interrupted(cfs_thread_self(c)) &&
 	       cfs_boot_ns() >= heard_ns + ms_ns(CFS_SILENT_MS);
@@ -71,6 +72,8 @@ static uint64_t ms_until(uint64_t by_ns)
 /* ---- one exchange ------------------------------------------------------------------------------- */
 struct attempt {
 	struct cfs_client *c;
+	struct cfs_mds *m;
+	uint32_t absences;		/* of m, when the call began */
 	struct cfs_thread *t;
 	struct cfs_call *call;
 	struct cfs_slot slot;
@@ -153,7 +156,7 @@ static int exchange(struct attempt *a, struct cfs_node_conn *nc, uint32_t *ret_s
 		if (now >= a->give_up_ns)
 			return -ETIMEDOUT;
 		/* the session thread found the server silent, or the session has gone */
-		if (nc->gen != __atomic_load_n(&c->conn_gen, __ATOMIC_ACQUIRE) || stopping(c))
+		if (nc->gen != __atomic_load_n(&a->m->conn_gen, __ATOMIC_ACQUIRE) || stopping(c))
 			return -ECONNRESET;
 	}
 }
@@ -168,6 +171,7 @@ struct cfs_parked {
 /* whatever has this slot and seq by now is answered; if nothing has, an empty request takes the place of the lost one */
 static void resolve_slot(struct cfs_client *c, const struct cfs_slot *slot)
 {
+	struct cfs_mds *m = &c->mds[slot->shard];
 	struct cfs_release_req req = { 0 };
 	struct iovec iov = { &req, sizeof(req) };
 	struct cfs_call call = {
@@ -176,9 +180,9 @@ static void resolve_slot(struct cfs_client *c, const struct cfs_slot *slot)
 	};
 	int rc = cfs_call_slot(c, &call, slot);
 
-	cfs_slots_put(&c->slots, slot, rc >= 0);
-	c->up->forget(c, false);
-	CFS_ASSERT(__atomic_fetch_sub(&c->parked, 1, __ATOMIC_SEQ_CST) > 0);
+	cfs_slots_put(&m->slots, slot, rc >= 0);
+	c->up->forget(m, false);
+	CFS_ASSERT(__atomic_fetch_sub(&m->parked, 1, __ATOMIC_SEQ_CST) > 0);
 	c->up->deadline(c);
 }
 
@@ -200,7 +204,7 @@ static void park(struct attempt *a, bool settles)
 	struct cfs_parked *p = calloc(1, sizeof(*p));
 
 	cfs_count(c, parked);
-	__atomic_add_fetch(&c->parked, 1, __ATOMIC_SEQ_CST);
+	__atomic_add_fetch(&a->m->parked, 1, __ATOMIC_SEQ_CST);
 	c->up->deadline(c);
 	if (p) {
 		p->slot = a->slot;
@@ -208,13 +212,13 @@ static void park(struct attempt *a, bool settles)
 			a->call->parked = p;
 			return;
 		}
-		if (!cfs_jobs_submit(c->jobs, resolve_parked, p))
+		if (!cfs_jobs_submit(a->m->jobs, resolve_parked, p))
 			return;
 		free(p);
 	}
 	/* the slot stays taken and nothing is kept from now on: slow, but right */
-	__atomic_store_n(&c->no_keeping, true, __ATOMIC_SEQ_CST);
-	__atomic_sub_fetch(&c->parked, 1, __ATOMIC_SEQ_CST);
+	__atomic_store_n(&a->m->no_keeping, true, __ATOMIC_SEQ_CST);
+	__atomic_sub_fetch(&a->m->parked, 1, __ATOMIC_SEQ_CST);
 	cfs_warn("a request was given up and cannot be resolved: caching is off until the next session");
 }
 
@@ -232,7 +236,7 @@ void cfs_call_settle(struct cfs_client *c, struct cfs_call *call, void (*fn)(str
 	call->parked = NULL;
 	p->fn = fn;
 	p->arg = arg;
-	if (!cfs_jobs_submit(c->jobs, resolve_parked, p))
+	if (!cfs_jobs_submit(cfs_call_mds(c, call)->jobs, resolve_parked, p))
 		return;
 	/* thousands wait already, or the mount is ending: here, then, and without giving up again */
 	t->req = NULL;
@@ -244,7 +248,7 @@ void cfs_call_settle(struct cfs_client *c, struct cfs_call *call, void (*fn)(str
 static void hold_slot(struct cfs_thread *t, const struct cfs_slot *slot)
 {
 	if (t->n_held == CFS_SLOTS_HELD) {
-		cfs_slots_put(&t->c->slots, &t->held[0], true);
+		cfs_slots_put(&t->c->mds[t->held[0].shard].slots, &t->held[0], true);
 		memmove(&t->held[0], &t->held[1], --t->n_held * sizeof(t->held[0]));
 	}
 	t->held[t->n_held++] = *slot;
@@ -260,8 +264,8 @@ static void finish_slot(struct attempt *a, int rc)
 		return;
 	if (answered && a->unique && !a->t->answered)
 		hold_slot(a->t, &a->slot);
-	else if (answered || !a->maybe_done || !cfs_slots_current(&a->c->slots, &a->slot))
-		cfs_slots_put(&a->c->slots, &a->slot, answered);
+	else if (answered || !a->maybe_done || !cfs_slots_current(&a->m->slots, &a->slot))
+		cfs_slots_put(&a->m->slots, &a->slot, answered);
 	else
 		park(a, a->call->settles && cfs_call_gave_up(rc));
 }
@@ -273,25 +277,31 @@ static int get_session(struct attempt *a)
 	struct cfs_client *c = a->c;
 
 	for (;;) {
-		enum cfs_session_state state = cfs_client_state(c);
+		enum cfs_session_state state = cfs_mds_state(a->m);
 
 		if (state == CFS_SESS_CLOSED || (state != CFS_SESS_LIVE && stopping(c)))
 			return -ESHUTDOWN;
 		if (state == CFS_SESS_LOST)
 			return CFS_E_BADSESSION;
 		if (state == CFS_SESS_LIVE) {
-			uint64_t gen = __atomic_load_n(&c->session_gen, __ATOMIC_ACQUIRE);
+			uint64_t gen = __atomic_load_n(&a->m->session_gen, __ATOMIC_ACQUIRE);
 
 			if (a->session && a->session_gen != gen)
 				return CFS_E_BADSESSION;
-			a->session = cfs_client_session(c);
+			a->session = cfs_mds_session(a->m);
 			a->session_gen = gen;
-			if (a->session && cfs_client_state(c) == CFS_SESS_LIVE)
+			if (a->session && cfs_mds_state(a->m) == CFS_SESS_LIVE)
 				return 0;
 			continue;
 		}
 		if (a->session) /* it began under a session that is no more */
 			return CFS_E_BADSESSION;
+		if (state == CFS_SESS_UNUSED || __atomic_load_n(&a->m->absences, __ATOMIC_SEQ_CST) != a->absences) {
+			const int rc = cfs_session_use(a->m, a->absences);
+
+			if (rc)
+				return rc == -ESTALE ? ESTALE : rc;
+		}
 		if (cfs_boot_ns() >= a->give_up_ns)
 			return -ETIMEDOUT;
 		if (cfs_pause_ms(a->t, BACKOFF_MIN_MS))
@@ -323,7 +333,7 @@ static int back_off(struct attempt *a, uint32_t ms)
 static bool try_leader(struct attempt *a, int *ret)
 {
 	struct cfs_client *c = a->c;
-	uint32_t leader = __atomic_load_n(&c->nodes.leader, __ATOMIC_ACQUIRE), status = 0;
+	uint32_t leader = __atomic_load_n(&a->m->leader, __ATOMIC_ACQUIRE), status = 0;
 	struct cfs_node_conn *nc = NULL;
 	bool from_hello = true;
 	int rc;
@@ -354,7 +364,7 @@ static bool try_leader(struct attempt *a, int *ret)
 		*ret = back_off(a, GRACE_RETRY_MS);
 		return *ret != 0;
 	case CFS_E_NOTLEADER:
-		cfs_client_next_leader(c, leader);
+		cfs_mds_next_leader(a->m, leader);
 		*ret = back_off(a, 0);
 		return *ret != 0;
 	case CFS_E_BADSEQ:
@@ -362,7 +372,7 @@ static bool try_leader(struct attempt *a, int *ret)
 			(unsigned long long)a->slot.seq);
 		/* fall through */
 	case CFS_E_BADSESSION:
-		cfs_session_report_lost(c, a->session);
+		cfs_session_report_lost(a->m, a->session);
 		*ret = CFS_E_BADSESSION;
 		return true;
 	case CFS_E_MAPEPOCH:
@@ -378,23 +388,25 @@ static bool try_leader(struct attempt *a, int *ret)
 unreachable:
 	if (nc)
 		cfs_node_conn_close(nc);
-	cfs_session_kick(c);
+	cfs_session_kick(a->m);
 	if (stopping(c)) {
 		*ret = -ESHUTDOWN;
 		return true;
 	}
 	if (rc == -ECONNREFUSED || rc == -EHOSTUNREACH || rc == -ENETUNREACH || rc == -ETIMEDOUT ||
 	    cfs_tls_is_error(rc))
-		cfs_client_next_leader(c, leader);
+		cfs_mds_next_leader(a->m, leader);
 	*ret = back_off(a, 0);
 	return *ret != 0;
 }
 
-static void attempt_init(struct attempt *a, struct cfs_client *c, struct cfs_call *call)
+static void attempt_init(struct attempt *a, struct cfs_mds *m, struct cfs_call *call)
 {
+	struct cfs_client *c = m->c;
 	uint32_t limit_ms = call->timeout_ms ? call->timeout_ms : c->o.softerr ? c->o.timeo_ms : 0;
 
-	*a = (struct attempt){ .c = c, .t = cfs_thread_self(c), .call = call, .slot.slot = CFS_SLOT_NONE };
+	*a = (struct attempt){ .c = c, .m = m, .t = cfs_thread_self(c), .call = call, .slot.slot = CFS_SLOT_NONE };
+	a->absences = __atomic_load_n(&m->absences, __ATOMIC_SEQ_CST);
 	a->start_ns = cfs_boot_ns();
 	a->give_up_ns = limit_ms ? a->start_ns + ms_ns(limit_ms) : CFS_RPC_NO_DEADLINE;
 	call->rep_len = call->rep_payload_len = 0;
@@ -462,18 +474,18 @@ static int take_slot(struct attempt *a)
 		use.unique = a->unique = cfs_thread_unique(a->t);
 	if (use.unique) {
 		use.key = call_key(a->call);
-		a->maybe_done = cfs_slots_claim(&c->slots, &use, &a->slot);
+		a->maybe_done = cfs_slots_claim(&a->m->slots, &use, &a->slot);
 	}
 	/* one of before that is still on its way must not come after this one */
 	while (!rc && a->slot.slot == CFS_SLOT_NONE && changes_content(use.opcode) &&
-	       __atomic_load_n(&c->slots.n_inherited_bg, __ATOMIC_SEQ_CST)) {
+	       __atomic_load_n(&a->m->slots.n_inherited_bg, __ATOMIC_SEQ_CST)) {
 		cfs_pause_ms(a->t, BACKOFF_MIN_MS);
 		rc = have_patience(a);
 	}
-	while (!rc && a->slot.slot == CFS_SLOT_NONE && cfs_slots_get(&c->slots, 100, &use, &a->slot))
+	while (!rc && a->slot.slot == CFS_SLOT_NONE && cfs_slots_get(&a->m->slots, 100, &use, &a->slot))
 		rc = have_patience(a);
 	if (use.unique && !cfs_thread_unique(a->t))	/* answered since (standin.c) */
-		cfs_slots_forsake(&c->slots, use.unique);
+		cfs_slots_forsake(&a->m->slots, use.unique);
 	return rc;
 }
 
@@ -482,7 +494,7 @@ static int run_call(struct cfs_client *c, struct cfs_call *call, bool *ret_maybe
 	struct attempt a;
 	int rc;
 
-	attempt_init(&a, c, call);
+	attempt_init(&a, cfs_call_mds(c, call), call);
 	if (call->opcode == CFS_OP_LEASE_RETURN)
 		c->up->returning(c, call);
 	rc = get_session(&a);
@@ -530,7 +542,7 @@ int cfs_call_again(struct cfs_client *c, struct cfs_call *call)
 		rc = run_call(c, call, &maybe_done);
 		if (rc != CFS_E_BADSESSION || maybe_done || tries >= 5)
 			break;
-		while (cfs_client_state(c) == CFS_SESS_LOST && rc == CFS_E_BADSESSION)
+		while (cfs_mds_state(cfs_call_mds(c, call)) == CFS_SESS_LOST && rc == CFS_E_BADSESSION)
 			if (cfs_pause_ms(t, BACKOFF_MIN_MS))
 				rc = -EINTR;
 		cfs_interrupt_again(t);
@@ -545,12 +557,12 @@ int cfs_call_slot(struct cfs_client *c, struct cfs_call *call, const struct cfs_
 	struct attempt a;
 	int rc;
 
-	attempt_init(&a, c, call);
+	attempt_init(&a, &c->mds[slot->shard], call);
 	a.give_up_ns = CFS_RPC_NO_DEADLINE;
 	a.slot = *slot;
 	rc = get_session(&a);
 	while (!rc) {
-		if (!cfs_slots_current(&c->slots, slot))
+		if (!cfs_slots_current(&a.m->slots, slot))
 			return CFS_E_BADSESSION;
 		if (try_leader(&a, &rc))
 			break;

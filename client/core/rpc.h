@@ -11,7 +11,7 @@
 #ifndef CFS_CLIENT_RPC_H
 #define CFS_CLIENT_RPC_H
 
-#include <claudefs/wire.h>
+#include <claudefs/wire_shard.h>
 #include <errno.h>
 #include <stdbool.h>
 #include <stdint.h>
@@ -26,6 +26,7 @@ struct cfs_parked;
 
 struct cfs_call {
 	uint16_t opcode;
+	uint32_t shard;			/* of MAP, RESERVE and INTENTS; others are routed by their body (route.h) */
 	bool mutating;			/* takes a slot; exactly once */
 	bool interruptible;		/* an interrupt ends the wait at once with EINTR (locks); others
 					 * end only when the server has not answered for 2 s */
@@ -41,7 +42,7 @@ struct cfs_call {
 	void *rep_payload;
 	uint32_t rep_payload_max, rep_payload_len;
 	uint64_t break_gen;		/* out: the client's break_gen before the request was sent */
-	uint64_t session_gen;		/* out: cfs_client.session_gen of the session that it was made under */
+	uint64_t session_gen;		/* out: cfs_mds.session_gen of the session that it was made under */
 	uint32_t timeout_ms;		/* 0: as the mount's options say; else give up after this: -ETIMEDOUT */
 	uint64_t fenced_ino;		/* not 0: fails with -EIO, unsent, if cfs_call_fenced() */
 	bool settles;			/* when it is given up, the caller calls cfs_call_settle() */
@@ -49,7 +50,7 @@ struct cfs_call {
 };
 
 /**
- * cfs_call() - send to the leader of the metadata shard and wait.
+ * cfs_call() - send to the leader of the request's shard and wait. ESTALE if there is no such shard.
  * Return: 0, a positive errno or CFS_E_* of the server (reply body may be present, e.g. ENOENT of
  * LOOKUP), or -errno of our own: -EINTR, -ETIMEDOUT (softerr: server unreachable), -EPROTO.
  * CFS_E_BADSESSION means that the session was lost: returned at once while what it held is being
@@ -140,17 +141,17 @@ bool cfs_client_broken_since(struct cfs_client *c, uint64_t ino, uint64_t break_
 void cfs_client_changed(struct cfs_client *c, uint64_t ino);
 /* CFS_FEAT_* that the server offers, and that this mount wants */
 uint64_t cfs_client_features(struct cfs_client *c);
-/* is the session's deadline still ahead? If not, nothing cached may be given out before a heartbeat was answered */
-bool cfs_client_live(struct cfs_client *c);
+/* is the deadline of the inode's session still ahead? If not, nothing cached may be given out before a heartbeat was answered */
+bool cfs_client_live(struct cfs_client *c, uint64_t ino);
 /* wait until it is, under a new session if need be. 0, -EINTR, -ETIMEDOUT, -ESHUTDOWN */
-int cfs_client_await_session(struct cfs_client *c);
+int cfs_client_await_session(struct cfs_client *c, uint64_t ino);
 /* where the data path keeps its context */
 struct cfs_data_ctx **cfs_client_data(struct cfs_client *c);
-/* id of the present session; 0 while there is none */
-uint64_t cfs_client_session(struct cfs_client *c);
+/* id of the present session on the inode's shard; 0 while there is none */
+uint64_t cfs_client_session(struct cfs_client *c, uint64_t ino);
 
 /* next object name, in a placement group whose targets are up, and not to be avoided, as far as there is one */
-struct cfs_oid cfs_client_new_oid(struct cfs_client *c);
+struct cfs_oid cfs_client_new_oid(struct cfs_client *c, uint64_t ino);
 /* is it there, by the map, and not to be avoided? Of several copies, one of which that is not so is asked last */
 bool cfs_client_target_good(struct cfs_client *c, uint32_t target);
 /* the target did not take an object (it is full, its device is gone), or did not answer: others are preferred for a while */

@@ -4,6 +4,7 @@
 #include "client/core/conns.h"
 #include "client/core/failover.h"
 #include "client/core/interrupt.h"
+#include "client/core/route.h"
 #include "net/direct.h"
 
 #include <errno.h>
@@ -118,6 +119,7 @@ void cfs_flight_init(struct cfs_flight *f, struct cfs_client *c, struct cfs_call
 static void enqueue(struct cfs_flight *f, uint32_t target)
 {
 	const unsigned i = f->n++;
+	const uint64_t session = cfs_mds_session(cfs_call_mds(f->c, &f->calls[i]));
 	struct cfs_node_conn *nc = NULL;
 	struct cfs_route route;
 
@@ -127,11 +129,11 @@ static void enqueue(struct cfs_flight *f, uint32_t target)
 	f->nc[i] = NULL;
 	f->rc[i] = cfs_client_route(f->c, target, &route);
 	if (!f->rc[i])
-		f->rc[i] = connection(f, &f->calls[i], &route, cfs_client_session(f->c), &nc);
+		f->rc[i] = connection(f, &f->calls[i], &route, session, &nc);
 	if (f->rc[i])
 		return;
 	f->nc[i] = nc;
-	f->transfer[i] = (struct cfs_transfer){ .call = &f->calls[i], .map_epoch = route.epoch, .done = land, .owner = f };
+	f->transfer[i] = (struct cfs_transfer){ .call = &f->calls[i], .session = session, .map_epoch = route.epoch, .done = land, .owner = f };
 	nc->used_ns = cfs_boot_ns();
 	cfs_pipeline_queue(nc, &f->transfer[i]);
 }
@@ -234,20 +236,21 @@ int cfs_call_targets(struct cfs_client *c, const uint32_t *targets, struct cfs_c
  * A write is refused and seems to have nowhere else to go. In a rolling restart that is because the
  * previous server is still avoided; a map taken anew starts without such marks.
  */
-static void review_map(struct cfs_client *c, struct cfs_thread *t, uint32_t refusing_node)
+static void review_map(struct cfs_mds *m, struct cfs_thread *t, uint32_t refusing_node)
 {
-	uint32_t leader = __atomic_load_n(&c->nodes.leader, __ATOMIC_ACQUIRE);
+	uint32_t leader = __atomic_load_n(&m->leader, __ATOMIC_ACQUIRE);
 	struct cfs_node_conn *nc;
 
 	if (leader != refusing_node &&
-	    !cfs_node_conn(c, t, leader, cfs_client_session(c), cfs_boot_ns() + OPEN_MS * CFS_NSEC_PER_MSEC, &nc) &&
-	    cfs_client_map_ask(c, nc->conn) < 0)
+	    !cfs_node_conn(m->c, t, leader, cfs_mds_session(m), cfs_boot_ns() + OPEN_MS * CFS_NSEC_PER_MSEC, &nc) &&
+	    cfs_client_map_ask(m->c, nc->conn) < 0)
 		cfs_node_conn_close(nc);
 }
 
 static int insist(struct cfs_client *c, struct cfs_thread *t, uint32_t target, struct cfs_call *call)
 {
-	uint64_t start = cfs_boot_ns(), gen = __atomic_load_n(&c->session_gen, __ATOMIC_ACQUIRE);
+	struct cfs_mds *m = cfs_call_mds(c, call);
+	uint64_t start = cfs_boot_ns(), gen = __atomic_load_n(&m->session_gen, __ATOMIC_ACQUIRE);
 	uint32_t patience = 0, pause = 10;
 	struct cfs_flight f;
 	bool interrupted = false;
@@ -259,19 +262,19 @@ static int insist(struct cfs_client *c, struct cfs_thread *t, uint32_t target, s
 
 		if (__atomic_load_n(&c->stopping, __ATOMIC_ACQUIRE))
 			return -ESHUTDOWN;
-		if (cfs_client_state(c) == CFS_SESS_LOST || gen != __atomic_load_n(&c->session_gen, __ATOMIC_ACQUIRE))
+		if (cfs_mds_state(m) == CFS_SESS_LOST || gen != __atomic_load_n(&m->session_gen, __ATOMIC_ACQUIRE))
 			return CFS_E_BADSESSION;
 		cfs_flight_init(&f, c, call, &rc);
 		cfs_flight_send(&f, target);
 		land_all(&f);
 		if (rc == CFS_E_BADSESSION)
-			cfs_session_report_lost(c, cfs_client_session(c));
+			cfs_session_report_lost(m, cfs_mds_session(m));
 		if (!rc || !transient(c, rc))
 			return rc;
 		if (!cfs_client_route(c, target, &route) && rc == -EHOSTDOWN && cfs_can_fail_over(c, call, route.node))
 			return rc;
 		if (rc == -ECONNREFUSED && call->opcode == CFS_OP_OBJ_WRITE && route.has_peers)
-			review_map(c, t, route.node);
+			review_map(m, t, route.node);
 		patience = route.has_peers ? TARGET_PATIENCE_MS : 0;
 		if (call->timeout_ms)
 			patience = call->timeout_ms;

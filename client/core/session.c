@@ -14,17 +14,17 @@
 #include "client/core/interrupt.h"
 #include "client/core/conns.h"
 #include "client/core/persist.h"
+#include "client/core/route.h"
 
 #include <errno.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/eventfd.h>
 #include <unistd.h>
 
 #define ANSWERS_MAX	4096u
-#define REST_POLL_MS	1
+#define LOCATE_MS	500u	/* between requests for the members of a shard without a leader */
 #define DRAIN_POLL_MS	5
 #define WATCH_PING_MS	1000u	/* between heartbeats at most, if another server could take over */
 #define WATCH_SLICE_MS	100u
@@ -37,72 +37,97 @@ struct answer {
 	uint8_t body[];
 };
 
-void cfs_session_set_state(struct cfs_client *c, enum cfs_session_state state)
+void cfs_session_set_state(struct cfs_mds *m, enum cfs_session_state state)
 {
+	struct cfs_client *c = m->c;
+
 	pthread_mutex_lock(&c->lock);
-	__atomic_store_n(&c->state, state, __ATOMIC_RELEASE);
-	c->up->changed(c);
+	__atomic_store_n(&m->state, state, __ATOMIC_RELEASE);
+	c->up->changed(m);
 	pthread_cond_broadcast(&c->cond);
 	pthread_mutex_unlock(&c->lock);
 }
 
-void cfs_session_renew(struct cfs_client *c, uint64_t sent_ns)
+void cfs_session_renew(struct cfs_mds *m, uint64_t sent_ns)
 {
+	struct cfs_client *c = m->c;
+
+	__atomic_store_n(&m->connected, true, __ATOMIC_RELAXED);
 	pthread_mutex_lock(&c->lock);
-	if (c->state == CFS_SESS_LIVE)
-		__atomic_store_n(&c->deadline_ns, sent_ns + ms_ns(c->lease_ms), __ATOMIC_SEQ_CST);
-	c->up->changed(c);
+	if (m->state == CFS_SESS_LIVE)
+		__atomic_store_n(&m->deadline_ns, sent_ns + ms_ns(m->lease_ms), __ATOMIC_SEQ_CST);
+	c->up->changed(m);
 	pthread_cond_broadcast(&c->cond);
 	pthread_mutex_unlock(&c->lock);
 	c->up->deadline(c);
 }
 
-void cfs_session_kick(struct cfs_client *c)
+void cfs_session_kick(struct cfs_mds *m)
 {
+	const struct cfs_session *s = __atomic_load_n(&m->sess, __ATOMIC_ACQUIRE);
 	uint64_t one = 1;
 
-	if (c->sess && write(c->sess->wake_fd, &one, sizeof(one)) < 0 && errno != EAGAIN)
+	if (s && write(s->wake_fd, &one, sizeof(one)) < 0 && errno != EAGAIN)
 		cfs_warn("cannot wake the session thread: %s", strerror(errno));
+}
+
+void cfs_session_kick_all(struct cfs_client *c)
+{
+	for (struct cfs_mds *m = c->mds; m; m = cfs_mds_next(m))
+		cfs_session_kick(m);
 }
 
 void cfs_session_want_full_lease(struct cfs_client *c)
 {
 	if (cfs_session_wants_short_lease(c) && __atomic_exchange_n(&c->short_lease, false, __ATOMIC_ACQ_REL))
-		cfs_session_kick(c);
+		cfs_session_kick_all(c);
 }
 
-void cfs_session_report_lost(struct cfs_client *c, uint64_t session)
+/* False if the session has ended already. */
+static bool end_session(struct cfs_mds *m, uint64_t session)
 {
+	struct cfs_client *c = m->c;
 	bool lost = false;
 
 	pthread_mutex_lock(&c->lock);
-	if (c->state == CFS_SESS_LIVE && c->session == session) {
-		__atomic_store_n(&c->deadline_ns, 0, __ATOMIC_SEQ_CST);
-		__atomic_store_n(&c->state, CFS_SESS_LOST, __ATOMIC_SEQ_CST);
-		c->up->changed(c);
+	if (m->state == CFS_SESS_LIVE && m->session == session) {
+		__atomic_store_n(&m->deadline_ns, 0, __ATOMIC_SEQ_CST);
+		__atomic_store_n(&m->state, CFS_SESS_LOST, __ATOMIC_SEQ_CST);
+		c->up->changed(m);
 		pthread_cond_broadcast(&c->cond);
 		lost = true;
 	}
 	pthread_mutex_unlock(&c->lock);
-	if (lost) {
+	if (lost)
 		c->up->deadline(c);
-		cfs_count(c, sessions_lost);
+	return lost;
+}
+
+void cfs_session_report_lost(struct cfs_mds *m, uint64_t session)
+{
+	if (end_session(m, session)) {
+		cfs_count(m->c, sessions_lost);
 		cfs_warn("the server closed session %llu: everything cached is dropped",
 			 (unsigned long long)session);
-		cfs_session_kick(c);
+		cfs_session_kick(m);
 	}
 }
 
-static int wait_live(struct cfs_client *c, struct cfs_thread *t)
+static int wait_live(struct cfs_mds *m, struct cfs_thread *t)
 {
+	struct cfs_client *c = m->c;
 	uint64_t start = cfs_boot_ns();
+	const uint32_t absences = __atomic_load_n(&m->absences, __ATOMIC_SEQ_CST);
 	bool interrupted = false;
 
-	cfs_session_kick(c);
-	while (!cfs_client_live(c)) {
+	cfs_session_kick(m);
+	while (!cfs_mds_live(m)) {
 		uint64_t spent_ms = (cfs_boot_ns() - start) / CFS_NSEC_PER_MSEC;
+		const int rc = cfs_session_use(m, absences);
 
-		if (__atomic_load_n(&c->stopping, __ATOMIC_ACQUIRE) || cfs_client_state(c) == CFS_SESS_CLOSED)
+		if (rc)
+			return rc;
+		if (__atomic_load_n(&c->stopping, __ATOMIC_ACQUIRE) || cfs_mds_state(m) == CFS_SESS_CLOSED)
 			return -ESHUTDOWN;
 		if (c->o.softerr && spent_ms >= c->o.timeo_ms)
 			return -ETIMEDOUT;
@@ -116,27 +141,28 @@ static int wait_live(struct cfs_client *c, struct cfs_thread *t)
 	return 0;
 }
 
-int cfs_session_wait_live(struct cfs_client *c)
+int cfs_session_wait_live(struct cfs_mds *m)
 {
 	struct cfs_thread *t;
 	int rc;
 
-	if (cfs_likely(cfs_client_live(c)))
+	if (cfs_likely(cfs_mds_live(m)))
 		return 0;
-	t = cfs_thread_self(c);
-	rc = wait_live(c, t);
+	t = cfs_thread_self(m->c);
+	rc = wait_live(m, t);
 	cfs_interrupt_again(t);
 	return rc;
 }
 
-int cfs_client_await_session(struct cfs_client *c)
+int cfs_client_await_session(struct cfs_client *c, uint64_t ino)
 {
-	return cfs_session_wait_live(c);
+	return cfs_session_wait_live(cfs_mds_of(c, ino));
 }
 
 /* ---- the callback connection ------------------------------------------------------------------ */
 static void drop_conn(struct cfs_session *s)
 {
+	__atomic_store_n(&s->m->connected, false, __ATOMIC_RELAXED);
 	if (s->entry)
 		cfs_count(s->c, connections_lost);
 	cfs_link_entry_free(s->entry);
@@ -149,7 +175,7 @@ static void drop_conn(struct cfs_session *s)
 static void see_epoch(struct cfs_session *s, uint64_t epoch)
 {
 	if (epoch) /* if it is the one we know: whom we still wanted to tell does not lead */
-		s->reclaim_epoch = epoch != __atomic_load_n(&s->c->leader_epoch, __ATOMIC_ACQUIRE) ? epoch : 0;
+		s->reclaim_epoch = epoch != __atomic_load_n(&s->m->leader_epoch, __ATOMIC_ACQUIRE) ? epoch : 0;
 }
 
 /* who answers does not lead */
@@ -157,7 +183,7 @@ static void go_on(struct cfs_session *s)
 {
 	if (s->conn)
 		cfs_client_map_ask(s->c, s->conn);
-	cfs_client_next_leader(s->c, s->node);
+	cfs_mds_next_leader(s->m, s->node);
 }
 
 /* 0: there is no TLS */
@@ -166,23 +192,36 @@ static time_t cert_expires(const struct cfs_client *c)
 	return c->o.link.creds ? cfs_creds_identity(c->o.link.creds).expires : 0;
 }
 
+bool cfs_session_set_lease(struct cfs_mds *m, uint32_t lease_ms)
+{
+	struct cfs_client *c = m->c;
+	uint32_t longest_ms = lease_ms;
+	bool changed;
+
+	pthread_mutex_lock(&c->lock);
+	changed = __atomic_exchange_n(&m->lease_ms, lease_ms, __ATOMIC_SEQ_CST) != lease_ms;
+	for (struct cfs_mds *other = c->mds; other; other = cfs_mds_next(other))
+		longest_ms = cfs_max(longest_ms, other->lease_ms);
+	__atomic_store_n(&c->lease_ms, longest_ms, __ATOMIC_SEQ_CST);
+	cfs_persist_lease(c->persist, longest_ms);
+	pthread_mutex_unlock(&c->lock);
+	return changed;
+}
+
 /* A server renews leases for its own lease time, which may differ from the previous server's. */
 static void adopt_lease(struct cfs_session *s, const struct cfs_hello_rep *hello)
 {
 	const uint32_t lease_ms = cfs_session_lease_ms(hello, s->short_lease);
-	struct cfs_client *c = s->c;
 
 	s->full_lease_ms = cfs_session_lease_ms(hello, false);
-	if (__atomic_exchange_n(&c->lease_ms, lease_ms, __ATOMIC_SEQ_CST) == lease_ms)
-		return;
-	cfs_persist_lease(c->persist, lease_ms);
-	cfs_info("the lease time is now %u ms", lease_ms);
+	if (cfs_session_set_lease(s->m, lease_ms))
+		cfs_info("the lease time is now %u ms", lease_ms);
 }
 
 static int connect_callback(struct cfs_session *s)
 {
 	struct cfs_client *c = s->c;
-	uint32_t leader = __atomic_load_n(&c->nodes.leader, __ATOMIC_ACQUIRE);
+	uint32_t leader = __atomic_load_n(&s->m->leader, __ATOMIC_ACQUIRE);
 	const struct cfs_link_opts *link = cfs_client_link(c);
 	struct cfs_hello_rep rep;
 	uint32_t flags;
@@ -190,21 +229,22 @@ static int connect_callback(struct cfs_session *s)
 
 	s->node = leader;
 	s->short_lease = cfs_session_wants_short_lease(c);
-	flags = cfs_client_hello_flags(c) | (s->short_lease ? CFS_HELLO_SHORT_LEASE : 0);
+	flags = cfs_client_hello_flags(c, s->m->shard) | (s->short_lease ? CFS_HELLO_SHORT_LEASE : 0);
 	s->cert_expires = cert_expires(c);
 	rc = cfs_rpc_connect(c->nodes.addr[leader], link,
 			     cfs_node_patience_ms(c, leader, CONNECT_MS), &s->conn);
 	if (!rc)
 		rc = cfs_rpc_hello_with(s->conn,
 					&(struct cfs_rpc_hello){ .role = CFS_ROLE_CALLBACK, .flags = flags,
-								 .session = cfs_client_session(c), .cluster = c->cluster },
+								 .session = cfs_mds_session(s->m), .cluster = c->cluster },
 					&rep, -1, cfs_boot_ns() + ms_ns(cfs_node_patience_ms(c, leader, IO_MS)));
-	if ((!rc || rc == CFS_E_BADSESSION) && cfs_client_is_superseded(c, &rep))
+	if ((!rc || rc == CFS_E_BADSESSION) && cfs_client_is_superseded(s->m, &rep))
 		rc = CFS_E_NOTLEADER;
 	if (!rc) {
 		cfs_node_answered(c, leader);
 		adopt_lease(s, &rep);
-		__atomic_store_n(&c->features, cfs_le64_to_cpu(rep.features), __ATOMIC_RELAXED);
+		if (!s->m->shard || !__atomic_load_n(&c->features, __ATOMIC_RELAXED))
+			__atomic_store_n(&c->features, cfs_le64_to_cpu(rep.features), __ATOMIC_RELAXED);
 		s->entry = cfs_conns_publish(c, s->conn, "callback");
 		s->conn_gen++;
 		s->ping_tag = 0;
@@ -217,9 +257,9 @@ static int connect_callback(struct cfs_session *s)
 	if (cfs_tls_is_error(rc))	/* waiting does not help, somebody has to */
 		cfs_warn("cannot reach %s: %s", c->nodes.addr[leader], cfs_session_why(rc));
 	if (rc == CFS_E_BADSESSION)
-		cfs_session_report_lost(c, cfs_client_session(c));
+		cfs_session_report_lost(s->m, cfs_mds_session(s->m));
 	else
-		cfs_client_next_leader(c, leader);
+		cfs_mds_next_leader(s->m, leader);
 	return rc;
 }
 
@@ -235,23 +275,17 @@ static void chores(struct cfs_client *c, void *arg)
 {
 	struct cfs_session *s = arg;
 
-	c->up->chores(c);
+	c->up->chores(s->m);
 	if (c->o.link.creds && cert_expires(c) < time(NULL) + CFS_CERT_RENEW_S)
 		cfs_client_link(c);	/* looks for a renewed certificate */
 	__atomic_store_n(&s->chores_running, false, __ATOMIC_RELEASE);
 }
 
-void cfs_session_rest(struct cfs_client *c)
-{
-	while (c->sess && __atomic_exchange_n(&c->sess->chores_running, true, __ATOMIC_ACQ_REL))
-		poll(NULL, 0, REST_POLL_MS);
-}
-
 static void refresh_map(struct cfs_client *c, void *arg)
 {
-	int rc = cfs_client_map_refresh(c);
+	int rc = cfs_mds_map_refresh(arg);
 
-	(void)arg;
+	(void)c;
 	if (rc)
 		cfs_warn("cannot fetch the cluster map: %s", strerror(rc < 0 ? -rc : rc < 512 ? rc : EPROTO));
 }
@@ -276,7 +310,7 @@ static void pong(struct cfs_session *s, const struct cfs_rpc_reply *r)
 	cfs_node_answered(c, s->node);
 	cfs_link_entry_update(s->entry, cfs_rpc_describe(s->conn));
 	if (status == CFS_E_BADSESSION) {
-		cfs_session_report_lost(c, cfs_client_session(c));
+		cfs_session_report_lost(s->m, cfs_mds_session(s->m));
 		return;
 	}
 	if (status == CFS_E_GRACE) {
@@ -299,12 +333,12 @@ static void pong(struct cfs_session *s, const struct cfs_rpc_reply *r)
 	if (s->reclaim_epoch) /* another leader: it renews nothing before it knows what we hold */
 		s->next_ping_ns = 0;
 	else
-		cfs_session_renew(c, s->ping_sent_ns);
+		cfs_session_renew(s->m, s->ping_sent_ns);
 	if (rep.map_epoch && cfs_client_map_epoch(c) < cfs_le64_to_cpu(rep.map_epoch))
-		cfs_jobs_submit(c->jobs, refresh_map, NULL);
+		cfs_jobs_submit(s->m->jobs, refresh_map, s->m);
 	if (s->ping_early)
 		return;
-	if (!__atomic_exchange_n(&s->chores_running, true, __ATOMIC_ACQ_REL) && cfs_jobs_submit(c->jobs, chores, s))
+	if (!__atomic_exchange_n(&s->chores_running, true, __ATOMIC_ACQ_REL) && cfs_jobs_submit(s->m->jobs, chores, s))
 		__atomic_store_n(&s->chores_running, false, __ATOMIC_RELEASE);
 }
 
@@ -318,9 +352,9 @@ static void dispatch(struct cfs_session *s, const struct cfs_rpc_reply *r)
 		return;
 	}
 	if (opcode == CFS_OP_CB_BREAK || opcode == CFS_OP_CB_ASK)
-		s->c->up->callback(s->c, s->conn_gen, &r->hdr, s->rx, r->body_len);
+		s->c->up->callback(s->m, s->conn_gen, &r->hdr, s->rx, r->body_len);
 	else
-		cfs_session_answer(s->c, s->conn_gen, &r->hdr, CFS_E_PROTO, NULL, 0);
+		cfs_session_answer(s->m, s->conn_gen, &r->hdr, CFS_E_PROTO, NULL, 0);
 }
 
 /* one message, whatever it is: 0, or an error of the connection; -EINTR, -ETIMEDOUT: none came */
@@ -380,8 +414,8 @@ static bool leaves_silent_leader(struct cfs_session *s)
 		return false;	/* the reply may have come meanwhile */
 	}
 	cfs_warn("%s answers neither a heartbeat nor a probe: looking for another leader", cfs_rpc_peer(s->conn));
-	cfs_client_next_leader(c, s->node);
-	__atomic_add_fetch(&c->conn_gen, 1, __ATOMIC_SEQ_CST);
+	cfs_mds_next_leader(s->m, s->node);
+	__atomic_add_fetch(&s->m->conn_gen, 1, __ATOMIC_SEQ_CST);
 	return true;
 }
 
@@ -395,21 +429,21 @@ static int ping(struct cfs_session *s)
 
 	cfs_hdr_init(&hdr, CFS_OP_HEARTBEAT);
 	hdr.tag = cfs_cpu_to_le64(++s->tag);
-	hdr.session = cfs_cpu_to_le64(cfs_client_session(s->c));
+	hdr.session = cfs_cpu_to_le64(cfs_mds_session(s->m));
 	s->ping_sent_ns = cfs_boot_ns();
 	rc = cfs_rpc_send(s->conn, &hdr, &body, n_body, NULL, 0, s->ping_sent_ns + ms_ns(IO_MS));
 	s->ping_tag = rc ? 0 : s->tag;
 	s->ping_early = s->ping_sent_ns < s->next_ping_ns;
 	if (!s->ping_early)
-		s->next_ping_ns = s->ping_sent_ns + ms_ns(s->c->lease_ms / CFS_PING_DIV);
+		s->next_ping_ns = s->ping_sent_ns + ms_ns(s->m->lease_ms / CFS_PING_DIV);
 	return rc;
 }
 
 /* ---- answers -------------------------------------------------------------------------------------- */
-void cfs_session_answer(struct cfs_client *c, uint64_t conn_gen, const struct cfs_msg_hdr *req, uint32_t status,
+void cfs_session_answer(struct cfs_mds *m, uint64_t conn_gen, const struct cfs_msg_hdr *req, uint32_t status,
 			const void *body, uint32_t len)
 {
-	struct cfs_session *s = c->sess;
+	struct cfs_session *s = m->sess;
 	struct answer *a = malloc(sizeof(*a) + len);
 
 	CFS_ASSERT(a != NULL);
@@ -426,7 +460,7 @@ void cfs_session_answer(struct cfs_client *c, uint64_t conn_gen, const struct cf
 	}
 	pthread_mutex_unlock(&s->answers_lock);
 	free(a); /* the server will ask again, or fence us */
-	cfs_session_kick(c);
+	cfs_session_kick(m);
 }
 
 static int send_answers(struct cfs_session *s)
@@ -465,43 +499,82 @@ static void nap(struct cfs_session *s, uint32_t ms)
 		return;
 }
 
+/* The shard does not exist. Waiting calls fail, and the next one asks again. */
+static void retire(struct cfs_session *s)
+{
+	struct cfs_mds *m = s->m;
+
+	if (end_session(m, cfs_mds_session(m)) || cfs_mds_state(m) == CFS_SESS_LOST) {
+		cfs_info("shard %u was removed: its session has ended", m->shard);
+		cfs_grant_reset(&s->grant);
+		s->c->up->forget(m, true);
+	}
+	cfs_persist_session(m, 0);
+	cfs_slots_reset(&m->slots, CFS_CLIENT_SLOTS);
+	s->locate_ns = 0;
+	__atomic_add_fetch(&m->absences, 1, __ATOMIC_SEQ_CST);
+	cfs_session_set_state(m, CFS_SESS_UNUSED);
+}
+
+/* Before connecting to a shard. False: its members are not known, or it does not exist. */
+static bool locate(struct cfs_session *s)
+{
+	if (!s->m->shard)
+		return true;
+	if (cfs_boot_ns() >= s->locate_ns) {
+		if (cfs_mds_locate(s->m, &s->locate_cursor) == -ENOENT) {
+			retire(s);
+			return false;
+		}
+		s->locate_ns = s->m->n_members ? cfs_boot_ns() + ms_ns(LOCATE_MS) : 0;
+	}
+	if (!s->m->n_members)
+		pause_longer(s);
+	return s->m->n_members;
+}
+
 /* bring what is missing into being; false: not yet */
 static bool ready(struct cfs_session *s)
 {
 	struct cfs_client *c = s->c;
 	int rc;
 
-	switch (cfs_client_state(c)) {
+	switch (cfs_mds_state(s->m)) {
 	case CFS_SESS_LOST:
 		drop_conn(s);
 		cfs_grant_reset(&s->grant);
-		c->up->forget(c, true);
-		cfs_session_set_state(c, CFS_SESS_OPENING);
+		c->up->forget(s->m, true);
+		cfs_session_set_state(s->m, CFS_SESS_OPENING);
 		return false;
 	case CFS_SESS_OPENING:
-		rc = cfs_session_open_at(c, __atomic_load_n(&c->nodes.leader, __ATOMIC_ACQUIRE));
+		if (!locate(s))
+			return false;
+		rc = cfs_session_open_at(s->m, __atomic_load_n(&s->m->leader, __ATOMIC_ACQUIRE));
 		if (rc) {
-			cfs_client_next_leader(c, __atomic_load_n(&c->nodes.leader, __ATOMIC_ACQUIRE));
+			cfs_mds_next_leader(s->m, __atomic_load_n(&s->m->leader, __ATOMIC_ACQUIRE));
 			pause_longer(s);
 		}
 		return !rc;
 	case CFS_SESS_CLOSED:
+	case CFS_SESS_UNUSED:
 		nap(s, 1000);
 		return false;
 	case CFS_SESS_LIVE:
 		break;
 	}
+	if (!s->conn && !locate(s))
+		return false;
 	if (!s->conn && connect_callback(s)) {
-		if (cfs_client_state(c) == CFS_SESS_LIVE)
+		if (cfs_mds_state(s->m) == CFS_SESS_LIVE)
 			pause_longer(s);
 		return false;
 	}
-	if (s->reclaim_epoch && !c->up->drained(c)) {
+	if (s->reclaim_epoch && !c->up->drained(s->m)) {
 		nap(s, DRAIN_POLL_MS);	/* heartbeats go on: they find a leader that has gone */
 	} else if (s->reclaim_epoch) {
 		rc = cfs_session_reclaim(s);
 		if (rc == CFS_E_BADSESSION)
-			cfs_session_report_lost(c, cfs_client_session(c));
+			cfs_session_report_lost(s->m, cfs_mds_session(s->m));
 		else if (rc == CFS_E_NOTLEADER)	/* it did once. Maybe no thread asks anything, so nobody else goes on to the next */
 			go_on(s);
 		if (rc) {
@@ -522,11 +595,11 @@ static void turn(struct cfs_session *s)
 	int rc;
 
 	/* a server that waits for our answer to a recall does not answer heartbeats either */
-	if (c->up->callbacks_pending(c))
+	if (c->up->callbacks_pending(s->m))
 		silent_ns = ms_ns(s->full_lease_ms);
 	rc = send_answers(s);
 	/* the leader reports a client's expiry by this connection: show it a renewed certificate */
-	if (!rc && !s->ping_tag && s->cert_expires != cert_expires(c) && !c->up->callbacks_pending(c))
+	if (!rc && !s->ping_tag && s->cert_expires != cert_expires(c) && !c->up->callbacks_pending(s->m))
 		rc = -ECONNRESET;
 	if (!rc && !s->ping_tag && s->short_lease != cfs_session_wants_short_lease(c))
 		rc = -ECONNRESET;
@@ -535,7 +608,7 @@ static void turn(struct cfs_session *s)
 	if (!rc && s->ping_tag && cfs_boot_ns() - s->ping_sent_ns >= silent_ns) {
 		cfs_warn("%s has not answered a heartbeat for %llu ms: connecting anew", cfs_rpc_peer(s->conn),
 			 (unsigned long long)(silent_ns / CFS_NSEC_PER_MSEC));
-		__atomic_add_fetch(&c->conn_gen, 1, __ATOMIC_SEQ_CST);
+		__atomic_add_fetch(&s->m->conn_gen, 1, __ATOMIC_SEQ_CST);
 		rc = -ETIMEDOUT;
 	}
 	if (rc) {
@@ -561,18 +634,24 @@ static void say_goodbye(struct cfs_session *s)
 	struct cfs_rpc_reply r;
 	struct cfs_msg_hdr hdr;
 
-	if (cfs_client_state(s->c) != CFS_SESS_LIVE || !s->conn)
+	if (cfs_mds_state(s->m) != CFS_SESS_LIVE || !s->conn)
 		return;
 	cfs_hdr_init(&hdr, CFS_OP_SESSION_CLOSE);
 	hdr.tag = cfs_cpu_to_le64(++s->tag);
-	hdr.session = cfs_cpu_to_le64(cfs_client_session(s->c));
+	hdr.session = cfs_cpu_to_le64(cfs_mds_session(s->m));
 	__atomic_store_n(&s->stop, false, __ATOMIC_RELEASE);
 	if (cfs_rpc_send(s->conn, &hdr, NULL, 0, NULL, 0, cfs_boot_ns() + ms_ns(IO_MS)) ||
 	    cfs_session_await_reply(s, s->tag, &r))
 		cfs_warn("the session was not closed properly: the server will do so when its lease has ended");
 }
 
-static void *session_main(void *arg)
+void cfs_session_drop_answers(struct cfs_session *s)
+{
+	CFS_ASSERT(!s->conn);
+	send_answers(s);
+}
+
+void *cfs_session_main(void *arg)
 {
 	struct cfs_session *s = arg;
 
@@ -583,77 +662,4 @@ static void *session_main(void *arg)
 	drop_conn(s);
 	cfs_thread_drop(s->c);
 	return NULL;
-}
-
-int cfs_session_start(struct cfs_client *c, char *err, size_t errlen)
-{
-	struct cfs_session *s = calloc(1, sizeof(*s));
-	int rc;
-
-	if (!s)
-		return -ENOMEM;
-	c->sess = s;
-	s->c = c;
-	s->wake_fd = -1;
-	cfs_grant_init(&s->grant);
-	cfs_list_init(&s->answers);
-	pthread_mutex_init(&s->answers_lock, NULL);
-	s->rx = malloc(CFS_BODY_MAX);
-	s->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-	rc = s->rx ? s->wake_fd < 0 ? -errno : 0 : -ENOMEM;
-	if (rc) {
-		snprintf(err, errlen, "cannot start: %s", strerror(-rc));
-		return rc;
-	}
-	if (c->takeover)
-		cfs_session_inherit(c);
-	else
-		rc = cfs_session_open_first(c, err, errlen);
-	if (rc)
-		return rc;
-	rc = -pthread_create(&s->thread, NULL, session_main, s);
-	if (rc) {
-		snprintf(err, errlen, "cannot start a thread: %s", strerror(-rc));
-		return rc;
-	}
-	s->running = true;
-	if (c->takeover)	/* a server may be away just now: mount.c asks until it is there */
-		return 0;
-	rc = cfs_client_map_refresh(c);
-	if (rc) {
-		snprintf(err, errlen, "cannot fetch the cluster map from %s: %s", c->nodes.addr[c->nodes.leader], cfs_session_why(rc));
-		return rc < 0 ? rc : -EIO;
-	}
-	return 0;
-}
-
-void cfs_session_stop(struct cfs_client *c)
-{
-	struct cfs_session *s = c->sess;
-
-	if (!s)
-		return;
-	__atomic_store_n(&s->stop, true, __ATOMIC_RELEASE);
-	cfs_session_kick(c);
-	if (s->running)
-		pthread_join(s->thread, NULL);
-	cfs_session_set_state(c, CFS_SESS_CLOSED);
-	__atomic_store_n(&c->deadline_ns, 0, __ATOMIC_SEQ_CST);
-	c->up->deadline(c);
-	/* jobs may still answer: wait for them before their queue goes */
-	cfs_jobs_destroy(c->jobs);
-	c->jobs = NULL;
-	while (!cfs_list_empty(&s->answers)) {
-		struct answer *a = cfs_list_first(&s->answers, struct answer, link);
-
-		cfs_list_del(&a->link);
-		free(a);
-	}
-	if (s->wake_fd >= 0)
-		close(s->wake_fd);
-	pthread_mutex_destroy(&s->answers_lock);
-	cfs_grant_destroy(&s->grant);
-	free(s->rx);
-	free(s);
-	c->sess = NULL;
 }

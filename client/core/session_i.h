@@ -3,6 +3,7 @@
  * session_i.h - private to the session:
  *
  *	session.c		the thread, the callback connection, heartbeats, answers
+ *	session_start.c		starting and stopping the threads, one for each shard in use
  *	session_open.c		opening one: at mount, after a loss, or the one of the process before
  *	session_reclaim.c	telling a new leader what is held
  *
@@ -34,6 +35,7 @@ struct cfs_grant {
 struct cfs_session {
 	struct cfs_grant grant;
 	struct cfs_client *c;
+	struct cfs_mds *m;
 	pthread_t thread;
 	bool running, stop;
 	int wake_fd;
@@ -51,6 +53,8 @@ struct cfs_session {
 	uint64_t ping_sent_ns, next_ping_ns;
 	bool ping_early;		/* the outstanding one was sent before the regular one was due */
 	uint64_t reclaim_epoch;		/* a leader we have not told yet what we hold; 0: none */
+	uint64_t locate_ns;		/* the members are not asked for before then */
+	uint32_t locate_cursor;
 	uint32_t backoff_ms;
 	uint64_t backoff_since_ns;
 	bool chores_running;		/* atomic */
@@ -73,9 +77,13 @@ static inline bool cfs_session_wants_short_lease(const struct cfs_client *c)
 }
 
 /* ---- session.c ---- */
-void cfs_session_set_state(struct cfs_client *c, enum cfs_session_state state);
+void *cfs_session_main(void *arg);
+void cfs_session_drop_answers(struct cfs_session *s);
+/* Also updates cfs_client.lease_ms. Returns whether the time has changed. */
+bool cfs_session_set_lease(struct cfs_mds *m, uint32_t lease_ms);
+void cfs_session_set_state(struct cfs_mds *m, enum cfs_session_state state);
 /* a heartbeat that was sent then has been answered, or a session opened */
-void cfs_session_renew(struct cfs_client *c, uint64_t sent_ns);
+void cfs_session_renew(struct cfs_mds *m, uint64_t sent_ns);
 /* the reply to what was sent with this tag; everything else that comes is dispatched. 0 or -errno */
 int cfs_session_await_reply(struct cfs_session *s, uint64_t tag, struct cfs_rpc_reply *r);
 
@@ -91,14 +99,14 @@ void cfs_grant_reply(struct cfs_grant *g, const struct cfs_grant_rep *rep);
 
 /* ---- session_open.c ---- */
 /* try one server: 0, CFS_E_*, errno or -errno */
-int cfs_session_open_at(struct cfs_client *c, uint32_t node);
+int cfs_session_open_at(struct cfs_mds *m, uint32_t node);
 /* at mount: every server once; those that are there but not ready get more time. err: one line on failure */
 int cfs_session_open_first(struct cfs_client *c, char *err, size_t errlen);
 /*
  * The session of the process before. It lives until a heartbeat is answered, or is not: nothing that is cached is used before; and if
  * there is none, the thread opens one as it would after a loss.
  */
-void cfs_session_inherit(struct cfs_client *c);
+void cfs_session_inherit(struct cfs_mds *m);
 /* in words; rc as of cfs_session_open_at() */
 const char *cfs_session_why(int rc);
 
@@ -107,10 +115,10 @@ const char *cfs_session_why(int rc);
 int cfs_session_reclaim(struct cfs_session *s);
 
 /* Whether the server leads metadata from before a forced recovery that this client knows of. */
-static inline bool cfs_client_is_superseded(struct cfs_client *c, const struct cfs_hello_rep *hello)
+static inline bool cfs_client_is_superseded(struct cfs_mds *m, const struct cfs_hello_rep *hello)
 {
-	return hello->leader_epoch && cfs_generation_of(cfs_le64_to_cpu(hello->leader_epoch)) <
-					      cfs_generation_of(cfs_client_map_epoch(c));
+	return !m->shard && hello->leader_epoch && cfs_generation_of(cfs_le64_to_cpu(hello->leader_epoch)) <
+					      cfs_generation_of(cfs_client_map_epoch(m->c));
 }
 
 #endif

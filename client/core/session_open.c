@@ -5,6 +5,7 @@
 #include "client/core/session_i.h"
 
 #include "base/log.h"
+#include "client/core/conns.h"
 #include "client/core/persist.h"
 
 #include <errno.h>
@@ -15,8 +16,9 @@
 
 #define OPEN_PATIENCE_MS 30000u		/* at mount, for a server that answers but is not ready */
 
-static int session_open_request(struct cfs_client *c, struct cfs_rpc_conn *conn, struct cfs_session_open_rep *rep)
+static int session_open_request(struct cfs_mds *m, struct cfs_rpc_conn *conn, struct cfs_session_open_rep *rep)
 {
+	struct cfs_client *c = m->c;
 	struct cfs_session_open_req req = {
 		.slots = cfs_cpu_to_le32(CFS_CLIENT_SLOTS), .name_len = cfs_cpu_to_le32((uint32_t)strlen(c->name)),
 	};
@@ -25,7 +27,7 @@ static int session_open_request(struct cfs_client *c, struct cfs_rpc_conn *conn,
 	struct cfs_msg_hdr hdr;
 	int rc;
 
-	memcpy(req.nonce, c->sess->nonce, 16);
+	memcpy(req.nonce, m->sess->nonce, 16);
 	cfs_hdr_init(&hdr, CFS_OP_SESSION_OPEN);
 	hdr.tag = cfs_cpu_to_le64(1);
 	rc = cfs_rpc_call(conn, &hdr, body, 2, NULL, 0, &r, -1, cfs_boot_ns() + ms_ns(IO_MS));
@@ -38,52 +40,59 @@ static int session_open_request(struct cfs_client *c, struct cfs_rpc_conn *conn,
 	return rc;
 }
 
-int cfs_session_open_at(struct cfs_client *c, uint32_t node)
+int cfs_session_open_at(struct cfs_mds *m, uint32_t node)
 {
+	struct cfs_client *c = m->c;
 	static const uint8_t any[16];
+	const struct cfs_rpc_hello greeting = {
+		.role = CFS_ROLE_WORKER, .flags = m->shard ? cfs_client_hello_flags(c, m->shard) : 0,
+		.cluster = memcmp(c->cluster, any, 16) ? c->cluster : NULL,
+	};
 	struct cfs_session_open_rep rep;
 	struct cfs_rpc_conn *conn = NULL;
 	struct cfs_hello_rep hello;
 	uint64_t sent_ns;
 	int rc;
 
-	if (!c->sess->nonce_set) {
-		if (getrandom(c->sess->nonce, 16, 0) != 16)
+	if (!m->sess->nonce_set) {
+		if (getrandom(m->sess->nonce, 16, 0) != 16)
 			return -EIO;
-		c->sess->nonce_set = true;
+		memcpy(m->sess->nonce + 16 - sizeof(c->nonce_tail), c->nonce_tail, sizeof(c->nonce_tail));
+		m->sess->nonce_set = true;
 	}
 	sent_ns = cfs_boot_ns();
 	rc = cfs_rpc_connect(c->nodes.addr[node], cfs_client_link(c), CONNECT_MS, &conn);
 	if (rc)
 		return rc;
-	rc = cfs_rpc_hello(conn, CFS_ROLE_WORKER, 0, memcmp(c->cluster, any, 16) ? c->cluster : NULL, &hello, -1,
-			   cfs_boot_ns() + ms_ns(IO_MS));
-	if (!rc && cfs_client_is_superseded(c, &hello))
+	rc = cfs_rpc_hello_with(conn, &greeting, &hello, -1, cfs_boot_ns() + ms_ns(IO_MS));
+	if (!rc && cfs_client_is_superseded(m, &hello))
 		rc = CFS_E_NOTLEADER;
 	if (!rc)
-		rc = session_open_request(c, conn, &rep);
-	if (rc == CFS_E_NOTLEADER)
+		rc = session_open_request(m, conn, &rep);
+	if (rc == CFS_E_NOTLEADER && !m->shard)
 		cfs_client_map_ask(c, conn);
 	cfs_rpc_close(conn);
 	if (rc)
 		return rc;
-	memcpy(c->cluster, hello.cluster, 16);
-	__atomic_store_n(&c->lease_ms, cfs_session_lease_ms(&hello, cfs_session_wants_short_lease(c)), __ATOMIC_SEQ_CST);
-	__atomic_store_n(&c->leader_epoch, cfs_le64_to_cpu(hello.leader_epoch), __ATOMIC_SEQ_CST);
-	__atomic_store_n(&c->features, cfs_le64_to_cpu(hello.features), __ATOMIC_RELAXED);
-	__atomic_store_n(&c->nodes.leader, node, __ATOMIC_SEQ_CST);
-	c->sess->nonce_set = false;
-	c->sess->reclaim_epoch = 0;
-	cfs_persist_session(c->persist, c, 0);
-	cfs_slots_reset(&c->slots, cfs_le32_to_cpu(rep.slots));
-	__atomic_store_n(&c->no_keeping, false, __ATOMIC_SEQ_CST);
-	cfs_persist_session(c->persist, c, cfs_le64_to_cpu(rep.session));
-	__atomic_store_n(&c->session, cfs_le64_to_cpu(rep.session), __ATOMIC_SEQ_CST);
-	__atomic_add_fetch(&c->session_gen, 1, __ATOMIC_SEQ_CST);
-	cfs_session_set_state(c, CFS_SESS_LIVE);
-	cfs_session_renew(c, sent_ns);
-	cfs_info("session %llu open at %s, lease %u ms", (unsigned long long)cfs_client_session(c), c->nodes.addr[node],
-		 c->lease_ms);
+	if (!greeting.cluster)
+		memcpy(c->cluster, hello.cluster, 16);
+	cfs_session_set_lease(m, cfs_session_lease_ms(&hello, cfs_session_wants_short_lease(c)));
+	__atomic_store_n(&m->leader_epoch, cfs_le64_to_cpu(hello.leader_epoch), __ATOMIC_SEQ_CST);
+	if (!m->shard)
+		__atomic_store_n(&c->features, cfs_le64_to_cpu(hello.features), __ATOMIC_RELAXED);
+	__atomic_store_n(&m->leader, node, __ATOMIC_SEQ_CST);
+	m->sess->nonce_set = false;
+	m->sess->reclaim_epoch = 0;
+	cfs_persist_session(m, 0);
+	cfs_slots_reset(&m->slots, cfs_le32_to_cpu(rep.slots));
+	__atomic_store_n(&m->no_keeping, false, __ATOMIC_SEQ_CST);
+	cfs_persist_session(m, cfs_le64_to_cpu(rep.session));
+	__atomic_store_n(&m->session, cfs_le64_to_cpu(rep.session), __ATOMIC_SEQ_CST);
+	__atomic_add_fetch(&m->session_gen, 1, __ATOMIC_SEQ_CST);
+	cfs_session_set_state(m, CFS_SESS_LIVE);
+	cfs_session_renew(m, sent_ns);
+	cfs_info("session %llu open at %s, lease %u ms", (unsigned long long)cfs_mds_session(m), c->nodes.addr[node],
+		 m->lease_ms);
 	return 0;
 }
 
@@ -111,7 +120,7 @@ int cfs_session_open_first(struct cfs_client *c, char *err, size_t errlen)
 	do {
 		soft = 0;
 		for (uint32_t i = 0; i < __atomic_load_n(&c->nodes.n, __ATOMIC_ACQUIRE); i++) {
-			rc = cfs_session_open_at(c, i);
+			rc = cfs_session_open_at(&c->mds[0], i);
 			if (!rc) {
 				if (errlen)	/* forget the servers that refused before */
 					err[0] = 0;
@@ -128,17 +137,17 @@ int cfs_session_open_first(struct cfs_client *c, char *err, size_t errlen)
 	return rc < 0 ? rc : -EIO;
 }
 
-void cfs_session_inherit(struct cfs_client *c)
+void cfs_session_inherit(struct cfs_mds *m)
 {
-	const struct cfs_pst_head *h = c->persist->head;
+	const struct cfs_pst_head *h = m->c->persist->head;
+	const struct cfs_pst_shard saved = cfs_persist_saved(m->c->persist, m->shard);
 
-	if (!h->session)
+	if (!saved.session)
 		return;
-	memcpy(c->cluster, h->cluster, sizeof(c->cluster));
-	__atomic_store_n(&c->lease_ms, cfs_max(h->lease_ms, 100u), __ATOMIC_SEQ_CST);
-	__atomic_store_n(&c->leader_epoch, h->leader_epoch, __ATOMIC_SEQ_CST);
-	__atomic_store_n(&c->session, h->session, __ATOMIC_SEQ_CST);
-	__atomic_add_fetch(&c->session_gen, 1, __ATOMIC_SEQ_CST);
-	cfs_session_set_state(c, CFS_SESS_LIVE);
-	cfs_info("session %llu is taken over", (unsigned long long)h->session);
+	cfs_session_set_lease(m, cfs_max(h->lease_ms, 100u));
+	__atomic_store_n(&m->leader_epoch, saved.leader_epoch, __ATOMIC_SEQ_CST);
+	__atomic_store_n(&m->session, saved.session, __ATOMIC_SEQ_CST);
+	__atomic_add_fetch(&m->session_gen, 1, __ATOMIC_SEQ_CST);
+	cfs_session_set_state(m, CFS_SESS_LIVE);
+	cfs_info("session %llu is taken over", (unsigned long long)saved.session);
 }

@@ -13,6 +13,7 @@
 struct held {
 	struct cfs_lease_item *v;
 	size_t n, cap;
+	uint32_t shard;
 	bool failed;
 };
 
@@ -20,6 +21,8 @@ static void held_add(void *arg, const struct cfs_lease_item *item)
 {
 	struct held *h = arg;
 
+	if (cfs_shard_of(cfs_le64_to_cpu(item->ino)) != h->shard)
+		return;
 	if (h->n == h->cap) {
 		size_t cap = h->cap ? 2 * h->cap : 1024;
 		void *v = realloc(h->v, cap * sizeof(*h->v));
@@ -65,7 +68,7 @@ static int reclaim_batch(struct cfs_session *s, const struct cfs_lease_item *v, 
 
 	cfs_hdr_init(&hdr, CFS_OP_RECLAIM);
 	hdr.tag = cfs_cpu_to_le64(++s->tag);
-	hdr.session = cfs_cpu_to_le64(cfs_client_session(c));
+	hdr.session = cfs_cpu_to_le64(cfs_mds_session(s->m));
 	rc = cfs_rpc_send(s->conn, &hdr, body, grant ? 3 : 2, NULL, 0, cfs_boot_ns() + ms_ns(IO_MS));
 	if (!rc)
 		rc = cfs_session_await_reply(s, s->tag, &r);
@@ -91,7 +94,7 @@ static int reclaim_batch(struct cfs_session *s, const struct cfs_lease_item *v, 
 			continue;
 		lost[n_lost++] = item;
 	}
-	if (n_lost && !cfs_jobs_submit(c->jobs, give_up_leases, lost))
+	if (n_lost && !cfs_jobs_submit(s->m->jobs, give_up_leases, lost))
 		return 0;
 	if (n_lost)
 		give_up_leases(c, lost);
@@ -104,13 +107,13 @@ int cfs_session_reclaim(struct cfs_session *s)
 {
 	struct cfs_client *c = s->c;
 	uint64_t epoch = s->reclaim_epoch;
-	struct held h = { 0 };
+	struct held h = { .shard = s->m->shard };
 	int rc = 0;
 
 	cfs_count(c, reclaims);
 	cfs_dcache_walk_dirs(c->dcache, held_shared, &h);
 	cfs_dcache_walk_own_attrs(c->dcache, false, held_shared, &h);
-	c->up->leases(c, held_add, &h);
+	c->up->leases(s->m, held_add, &h);
 	if (h.failed) {
 		rc = -ENOMEM;
 		goto out;
@@ -125,9 +128,8 @@ int cfs_session_reclaim(struct cfs_session *s)
 	}
 	if (!rc) {
 		cfs_info("%zu leases told to the new leader (epoch %llu)", h.n, (unsigned long long)epoch);
-		__atomic_store_n(&c->leader_epoch, epoch, __ATOMIC_SEQ_CST);
-		if (c->persist)
-			__atomic_store_n(&c->persist->head->leader_epoch, epoch, __ATOMIC_SEQ_CST);
+		__atomic_store_n(&s->m->leader_epoch, epoch, __ATOMIC_SEQ_CST);
+		cfs_persist_leader_epoch(s->m);
 		if (s->reclaim_epoch == epoch)
 			s->reclaim_epoch = 0;
 	}

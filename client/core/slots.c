@@ -28,8 +28,8 @@ void cfs_slots_destroy(struct cfs_slots *s)
 /* ---- as the next process will find it ---------------------------------------------------------- */
 static void write_word(struct cfs_slots *s, uint32_t i, bool held)
 {
-	if (s->p)
-		__atomic_store_n(&s->p->slots[i].word, s->seq[i] << 1 | held, __ATOMIC_SEQ_CST);
+	if (s->saved)
+		__atomic_store_n(&s->saved[i].word, s->seq[i] << 1 | held, __ATOMIC_SEQ_CST);
 }
 
 /* before anything is sent */
@@ -37,9 +37,9 @@ static void write_use(struct cfs_slots *s, uint32_t i, const struct cfs_slot_use
 {
 	struct cfs_pst_slot *r;
 
-	if (!s->p)
+	if (!s->saved)
 		return;
-	r = &s->p->slots[i];
+	r = &s->saved[i];
 	r->unique = use->unique;
 	r->key = use->key;
 	r->opcode = use->opcode;
@@ -56,8 +56,8 @@ void cfs_slots_reset(struct cfs_slots *s, uint32_t n)
 	s->n = s->n_free = n;
 	__atomic_store_n(&s->n_inherited, 0, __ATOMIC_SEQ_CST);
 	__atomic_store_n(&s->n_inherited_bg, 0, __ATOMIC_SEQ_CST);
-	if (s->p)
-		s->p->head->slots_used = n;
+	if (s->saved)
+		*s->saved_n = n;
 	for (uint32_t i = 0; i < n; i++) {
 		s->seq[i] = 0;
 		s->free[i] = (uint16_t)(n - 1 - i);
@@ -82,7 +82,7 @@ int cfs_slots_get(struct cfs_slots *s, uint32_t wait_ms, const struct cfs_slot_u
 	if (s->n_free) {
 		uint32_t i = s->free[--s->n_free];
 
-		*ret_slot = (struct cfs_slot){ .slot = i, .seq = ++s->seq[i], .gen = s->gen };
+		*ret_slot = (struct cfs_slot){ .slot = i, .shard = s->shard, .seq = ++s->seq[i], .gen = s->gen };
 		write_use(s, i, use);
 	} else {
 		rc = -EAGAIN;
@@ -120,18 +120,18 @@ void cfs_slots_inherit(struct cfs_slots *s)
 {
 	uint32_t bg = 0, all = 0;
 
-	CFS_ASSERT(s->p && s->p->head->slots_used && !s->n);
+	CFS_ASSERT(s->saved && *s->saved_n && !s->n);
 	pthread_mutex_lock(&s->lock);
 	s->gen++;
-	s->n = s->p->head->slots_used;
+	s->n = *s->saved_n;
 	for (uint32_t i = s->n; i-- > 0;) {
-		uint64_t word = s->p->slots[i].word;
+		uint64_t word = s->saved[i].word;
 
 		s->seq[i] = word >> 1;
 		s->inherited[i] = word & 1;
 		if (word & 1) {
 			all++;
-			bg += !s->p->slots[i].unique;
+			bg += !s->saved[i].unique;
 		} else {
 			s->free[s->n_free++] = (uint16_t)i;
 		}
@@ -145,7 +145,7 @@ void cfs_slots_inherit(struct cfs_slots *s)
 static void claim(struct cfs_slots *s, uint32_t i, struct cfs_slot *ret_slot)
 {
 	s->inherited[i] = false;
-	*ret_slot = (struct cfs_slot){ .slot = i, .seq = s->seq[i], .gen = s->gen };
+	*ret_slot = (struct cfs_slot){ .slot = i, .shard = s->shard, .seq = s->seq[i], .gen = s->gen };
 }
 
 bool cfs_slots_claim(struct cfs_slots *s, const struct cfs_slot_use *use, struct cfs_slot *ret_slot)
@@ -156,7 +156,7 @@ bool cfs_slots_claim(struct cfs_slots *s, const struct cfs_slot_use *use, struct
 		return false;
 	pthread_mutex_lock(&s->lock);
 	for (uint32_t i = 0; i < s->n && !found; i++) {
-		const struct cfs_pst_slot *r = &s->p->slots[i];
+		const struct cfs_pst_slot *r = &s->saved[i];
 
 		if (!s->inherited[i] || r->unique != use->unique || r->opcode != use->opcode || r->key != use->key)
 			continue;
@@ -176,19 +176,19 @@ bool cfs_slots_lock_waits(struct cfs_slots *s, uint64_t unique)
 		return false;
 	pthread_mutex_lock(&s->lock);
 	for (uint32_t i = 0; i < s->n && !found; i++)
-		found = s->inherited[i] && s->p->slots[i].unique == unique && s->p->slots[i].lock.wait;
+		found = s->inherited[i] && s->saved[i].unique == unique && s->saved[i].lock.wait;
 	pthread_mutex_unlock(&s->lock);
 	return found;
 }
 
 void cfs_slots_forsake(struct cfs_slots *s, uint64_t unique)
 {
-	if (!s->p)
+	if (!s->saved)
 		return;
 	pthread_mutex_lock(&s->lock);
 	for (uint32_t i = 0; i < s->n; i++)
-		if (s->p->slots[i].unique == unique)
-			s->p->slots[i].unique = 0;
+		if (s->saved[i].unique == unique)
+			s->saved[i].unique = 0;
 	pthread_mutex_unlock(&s->lock);
 }
 
@@ -198,10 +198,10 @@ bool cfs_slots_claim_any(struct cfs_slots *s, bool bg, struct cfs_slot *ret_slot
 
 	pthread_mutex_lock(&s->lock);
 	for (uint32_t i = 0; i < s->n && !found; i++) {
-		if (!s->inherited[i] || (bg && s->p->slots[i].unique))
+		if (!s->inherited[i] || (bg && s->saved[i].unique))
 			continue;
 		claim(s, i, ret_slot);
-		*ret_lock = s->p->slots[i].lock;
+		*ret_lock = s->saved[i].lock;
 		found = true;
 	}
 	pthread_mutex_unlock(&s->lock);

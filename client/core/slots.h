@@ -11,10 +11,11 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-struct cfs_persist;
+struct cfs_pst_slot;
 
 struct cfs_slot {
 	uint32_t slot;			/* CFS_SLOT_NONE: none */
+	uint32_t shard;
 	uint64_t seq;
 	uint64_t gen;			/* of the slot table: one per session */
 };
@@ -30,7 +31,9 @@ struct cfs_slot_use {
 struct cfs_slots {
 	pthread_mutex_t lock;
 	pthread_cond_t cond;
-	struct cfs_persist *p;		/* NULL: nobody will take over */
+	uint32_t shard;
+	struct cfs_pst_slot *saved;	/* NULL: nobody will take over */
+	uint32_t *saved_n;
 	uint64_t gen;
 	uint32_t n, n_free;
 	/* held by requests of the process that was here before, whose outcome is not known; atomic. Of them: for no FUSE request */
@@ -48,7 +51,7 @@ int cfs_slots_get(struct cfs_slots *s, uint32_t wait_ms, const struct cfs_slot_u
 /* used: the server has seen its seq (or may have) */
 void cfs_slots_put(struct cfs_slots *s, const struct cfs_slot *slot, bool used);
 bool cfs_slots_current(struct cfs_slots *s, const struct cfs_slot *slot);
-/* a session that another process opened: its slots as they are in s->p */
+/* a session that another process opened: its slots as they are in s->saved */
 void cfs_slots_inherit(struct cfs_slots *s);
 /* the inherited slot of a request that comes again; its seq too. false: there is none */
 bool cfs_slots_claim(struct cfs_slots *s, const struct cfs_slot_use *use, struct cfs_slot *ret_slot);

@@ -117,8 +117,11 @@ uint64_t cfs_thread_unique(const struct cfs_thread *t)
 void cfs_thread_answered(struct cfs_thread *t)
 {
 	t->answered = true;
-	while (t->n_held)
-		cfs_slots_put(&t->c->slots, &t->held[--t->n_held], true);
+	while (t->n_held) {
+		const struct cfs_slot *slot = &t->held[--t->n_held];
+
+		cfs_slots_put(&t->c->mds[slot->shard].slots, slot, true);
+	}
 }
 
 void *cfs_thread_buf(struct cfs_thread *t)
@@ -186,26 +189,28 @@ void cfs_reply_barrier(struct cfs_client *c)
 }
 
 /* ---- creations under way --------------------------------------------------------------------- */
-void cfs_making_begin(struct cfs_client *c)
+void cfs_making_begin(struct cfs_mds *m)
 {
-	__atomic_add_fetch(&c->threads.making, 1, __ATOMIC_SEQ_CST);
-	__atomic_add_fetch(&cfs_thread_self(c)->making, 1, __ATOMIC_SEQ_CST);
+	__atomic_store_n(&cfs_thread_self(m->c)->making_shard, m->shard, __ATOMIC_SEQ_CST);
+	__atomic_add_fetch(&m->making, 1, __ATOMIC_SEQ_CST);
+	__atomic_add_fetch(&cfs_thread_self(m->c)->making, 1, __ATOMIC_SEQ_CST);
 }
 
-void cfs_making_end(struct cfs_client *c)
+void cfs_making_end(struct cfs_mds *m)
 {
-	__atomic_add_fetch(&cfs_thread_self(c)->making, 1, __ATOMIC_SEQ_CST);
-	CFS_ASSERT(__atomic_fetch_sub(&c->threads.making, 1, __ATOMIC_SEQ_CST) > 0);
+	__atomic_add_fetch(&cfs_thread_self(m->c)->making, 1, __ATOMIC_SEQ_CST);
+	CFS_ASSERT(__atomic_fetch_sub(&m->making, 1, __ATOMIC_SEQ_CST) > 0);
 }
 
-bool cfs_making(struct cfs_client *c)
+bool cfs_making(struct cfs_mds *m)
 {
-	return __atomic_load_n(&c->threads.making, __ATOMIC_SEQ_CST) > 0;
+	return __atomic_load_n(&m->making, __ATOMIC_SEQ_CST) > 0;
 }
 
 /* creations wait for servers: not with the lock held. A thread that ends has none */
-void cfs_making_settle(struct cfs_client *c)
+void cfs_making_settle(struct cfs_mds *m)
 {
+	struct cfs_client *c = m->c;
 	struct waited {
 		const struct cfs_thread *t;
 		uint64_t making;
@@ -222,6 +227,8 @@ void cfs_making_settle(struct cfs_client *c)
 	cfs_list_for_each(pos, &c->threads.all) {
 		v[i].t = cfs_list_entry(pos, struct cfs_thread, link);
 		v[i].making = __atomic_load_n(&v[i].t->making, __ATOMIC_SEQ_CST);
+		if (__atomic_load_n(&v[i].t->making_shard, __ATOMIC_SEQ_CST) != m->shard)
+			v[i].making = 0;
 		i++;
 	}
 	pthread_mutex_unlock(&c->threads.lock);

@@ -24,12 +24,14 @@ struct cfs_chan;
 struct cfs_client;
 struct cfs_fh;
 struct cfs_link_entry;
+struct cfs_mds;
 struct cfs_rpc_conn;
 
 #define CFS_CONN_DATA_MIN_BYTES	(64u << 10)	/* requests that move so much use the data connection */
 enum cfs_conn_kind {
 	CFS_CONN_CONTROL,		/* metadata and small objects */
 	CFS_CONN_DATA,			/* large objects; CFS_HELLO_DATA */
+	CFS_CONN_SHARD,			/* metadata of a shard other than 0 */
 };
 
 struct cfs_node_conn {
@@ -40,7 +42,7 @@ struct cfs_node_conn {
 	enum cfs_conn_kind kind;
 	uint64_t used_ns;		/* when it was opened, or last used by a flight */
 	uint64_t session;		/* said in its HELLO */
-	uint64_t gen;			/* cfs_client.conn_gen when it was made */
+	uint64_t gen;			/* cfs_mds.conn_gen when it was made */
 	uint64_t id;			/* no other connection of this client has or had it; 0: there is none */
 	uint32_t credits;
 	/* pipeline.h */
@@ -55,6 +57,7 @@ struct cfs_thread {
 	struct cfs_client *c;
 	uint64_t section;		/* atomic: odd while inside a reply section */
 	uint64_t making;		/* atomic: odd while a file is being created that will be open */
+	uint32_t making_shard;		/* atomic: of that file */
 	uint64_t tag;
 	int intr_fd;			/* eventfd: a request was interrupted, maybe this one */
 	void *req;			/* fuse_req_t being served, or NULL */
@@ -135,9 +138,9 @@ void cfs_reply_barrier(struct cfs_client *c);
  * Creating a file: the server counts it as open from its reply on, we from a little later. A break that comes in between is
  * answered as if the file were open; settle() waits until every creation that was under way has ended, either way.
  */
-void cfs_making_begin(struct cfs_client *c);
-void cfs_making_end(struct cfs_client *c);
-bool cfs_making(struct cfs_client *c);
-void cfs_making_settle(struct cfs_client *c);
+void cfs_making_begin(struct cfs_mds *m);
+void cfs_making_end(struct cfs_mds *m);
+bool cfs_making(struct cfs_mds *m);
+void cfs_making_settle(struct cfs_mds *m);
 
 #endif

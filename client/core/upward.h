@@ -15,30 +15,31 @@
 
 struct cfs_call;
 struct cfs_client;
+struct cfs_mds;
 
 struct cfs_upward_ops {
 	/* a callback of the server, CB_BREAK or CB_ASK; body is only lent. Answered by cfs_session_answer(), from any thread */
-	void (*callback)(struct cfs_client *c, uint64_t conn_gen, const struct cfs_msg_hdr *hdr, const void *body,
+	void (*callback)(struct cfs_mds *m, uint64_t conn_gen, const struct cfs_msg_hdr *hdr, const void *body,
 			 uint32_t len);
 	/* are there any that are not answered yet? */
-	bool (*callbacks_pending)(struct cfs_client *c);
+	bool (*callbacks_pending)(struct cfs_mds *m);
 
 	/* the session's number, state or deadline has changed; c->lock is held */
-	void (*changed)(struct cfs_client *c);
+	void (*changed)(struct cfs_mds *m);
 	/* its deadline has, or whether anything may be kept (cfs_client_caching()) */
 	void (*deadline)(struct cfs_client *c);
 	/* nothing that was learnt may be used again; lost: there are no leases either, nor what was not saved under them. May wait */
-	void (*forget)(struct cfs_client *c, bool lost);
+	void (*forget)(struct cfs_mds *m, bool lost);
 	/* once after a heartbeat, in a job: give back what nobody uses any more */
-	void (*chores)(struct cfs_client *c);
+	void (*chores)(struct cfs_mds *m);
 
 	/* before a request to the leader: wait for the intents that it must not overtake. 0, or as cfs_call() */
 	int (*order)(struct cfs_client *c, const struct cfs_call *call);
 	/* before RECLAIM: every delegation ends. Are all intents durable, or lost? */
-	bool (*drained)(struct cfs_client *c);
+	bool (*drained)(struct cfs_mds *m);
 
 	/* fn for each lease on a file that is held. And: a new leader has not granted one again, or less of it (mode); may wait */
-	void (*leases)(struct cfs_client *c, void (*fn)(void *arg, const struct cfs_lease_item *item), void *arg);
+	void (*leases)(struct cfs_mds *m, void (*fn)(void *arg, const struct cfs_lease_item *item), void *arg);
 	void (*refused)(struct cfs_client *c, uint64_t ino, unsigned mode);
 
 	/*

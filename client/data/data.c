@@ -240,7 +240,8 @@ uint64_t cfs_data_ino(const struct cfs_data *d)
 	return d->ino;
 }
 
-static unsigned walk(struct cfs_data_ctx *g, unsigned shard, uint32_t *pos, struct cfs_data **ret, unsigned max, bool all)
+static unsigned walk(struct cfs_data_ctx *g, unsigned shard, uint32_t *pos, struct cfs_data **ret, unsigned max, bool all,
+		     uint64_t mds_mask)
 {
 	struct cfs_data_shard *s = &g->shards[shard];
 	unsigned n = 0;
@@ -252,7 +253,7 @@ static unsigned walk(struct cfs_data_ctx *g, unsigned shard, uint32_t *pos, stru
 		unsigned before = n;
 
 		for (slot = &s->buckets[*pos]; *slot && n < max; slot = &(*slot)->next) {
-			if (!all && (*slot)->packed && !(*slot)->cached)
+			if ((!all && (*slot)->packed && !(*slot)->cached) || !(mds_mask >> cfs_shard_of((*slot)->ino) & 1))
 				continue;
 			ret[n] = cfs_data_at(g, slot);
 			ret[n++]->refs++;
@@ -269,10 +270,15 @@ static unsigned walk(struct cfs_data_ctx *g, unsigned shard, uint32_t *pos, stru
 
 unsigned cfs_data_walk(struct cfs_data_ctx *g, unsigned shard, uint32_t *pos, struct cfs_data **ret, unsigned max)
 {
-	return walk(g, shard, pos, ret, max, true);
+	return walk(g, shard, pos, ret, max, true, UINT64_MAX);
 }
 
 unsigned cfs_data_walk_cached(struct cfs_data_ctx *g, unsigned shard, uint32_t *pos, struct cfs_data **ret, unsigned max)
 {
-	return walk(g, shard, pos, ret, max, false);
+	return walk(g, shard, pos, ret, max, false, UINT64_MAX);
+}
+
+unsigned cfs_data_walk_mds(const struct cfs_data_queue *q, unsigned shard, uint32_t *pos, struct cfs_data **ret, unsigned max)
+{
+	return walk(q->g, shard, pos, ret, max, true, 1ULL << q->mds);
 }

@@ -220,17 +220,17 @@ void cfs_data_forget(struct cfs_data *d);
 /* break handler: lower to to_mode; flushes when EXCL; then invalidates pages. Returns whether open */
 bool cfs_data_break(struct cfs_client *c, uint64_t ino, unsigned to_mode);
 /* session lost: leases and clean data go; dirty data is written back later if its file is unchanged (data_recover.c) */
-void cfs_data_session_lost(struct cfs_client *c);
+void cfs_data_session_lost(struct cfs_client *c, uint32_t mds);
 /* the same for one inode: RECLAIM did not grant its lease again */
 void cfs_data_lease_lost(struct cfs_client *c, uint64_t ino);
 /* for RECLAIM: calls cb with every lease and open file */
-void cfs_data_leases(struct cfs_client *c, void (*cb)(void *arg, const struct cfs_lease_item *item), void *arg);
+void cfs_data_leases(struct cfs_client *c, uint32_t mds, void (*cb)(void *arg, const struct cfs_lease_item *item), void *arg);
 /*
  * hand back leases of closed files not used for idle_ms (flushes first); exclusive ones become shared after a minute, or a second when
  * somebody has asked (cfs_data_ask()), as nobody else can keep the file's attributes. Called with the heartbeats; a call looks at
  * some ten thousands of files, the next one goes on
  */
-void cfs_data_idle(struct cfs_client *c, uint32_t idle_ms);
+void cfs_data_idle(struct cfs_client *c, uint32_t mds, uint32_t idle_ms);
 
 struct cfs_data_stat {
 	uint64_t cached_bytes, dirty_bytes, inodes, reads_cache, reads_net, bytes_read_net, bytes_written_net;

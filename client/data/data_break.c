@@ -380,8 +380,9 @@ bool cfs_data_ask(struct cfs_data *d, struct cfs_attr *attr)
 }
 
 /* ends early when `looks` files have been looked at, between two shards. Returns the shard to go on with */
-static unsigned give_back_idle(struct cfs_data_ctx *g, uint32_t idle_ms, unsigned from, unsigned looks)
+static unsigned give_back_idle(struct cfs_data_queue *q, uint32_t idle_ms, unsigned from, unsigned looks)
 {
+	struct cfs_data_ctx *g = q->g;
 	struct cfs_data *v[BATCH];
 	unsigned n = 0, looked = 0, i;
 
@@ -389,8 +390,8 @@ static unsigned give_back_idle(struct cfs_data_ctx *g, uint32_t idle_ms, unsigne
 		uint32_t pos = 0;
 		unsigned got;
 
-		while ((got = cfs_data_walk(g, (from + i) % CFS_DATA_SHARDS, &pos, v + n, BATCH - n))) {
-			looked += got;
+		looked += (unsigned)(__atomic_load_n(&g->n_inodes, __ATOMIC_RELAXED) / CFS_DATA_SHARDS);
+		while ((got = cfs_data_walk_mds(q, (from + i) % CFS_DATA_SHARDS, &pos, v + n, BATCH - n))) {
 			n += keep_idle(v + n, got, idle_ms);
 			if (n > BATCH / 2) {	/* a walk wants some room */
 				give_back(g, v, n, idle_ms);
@@ -403,13 +404,19 @@ static unsigned give_back_idle(struct cfs_data_ctx *g, uint32_t idle_ms, unsigne
 	return (from + i) % CFS_DATA_SHARDS;
 }
 
-void cfs_data_idle(struct cfs_client *c, uint32_t idle_ms)
+void cfs_data_idle(struct cfs_client *c, uint32_t mds, uint32_t idle_ms)
 {
 	struct cfs_data_ctx *g = cfs_data_ctx_of(c);
+	struct cfs_data_queue *q = g ? &g->queues[mds] : NULL;
 
 	if (!g)
 		return;
-	g->idle_shard = give_back_idle(g, idle_ms, g->idle_shard, IDLE_LOOKS);
+	/* A shard that is only read needs flushers too, once they have leases to shed. */
+	pthread_mutex_lock(&g->list_lock);
+	if (q->n_dirty || __atomic_load_n(&g->n_inodes, __ATOMIC_RELAXED) > g->p.inodes / 2)
+		g->start_queue(q);
+	pthread_mutex_unlock(&g->list_lock);
+	q->idle_shard = give_back_idle(q, idle_ms, q->idle_shard, IDLE_LOOKS);
 	cfs_local_idle(g->local);
 	cfs_slabs_idle(g->store.slabs);
 }
@@ -447,12 +454,13 @@ static uint32_t age_of_oldest(struct cfs_data_ctx *g, uint64_t part, uint64_t wh
 	return age[cfs_min(part * n / whole, n - 1ull)];
 }
 
-void cfs_data_crowded(struct cfs_data_ctx *g)
+void cfs_data_crowded(struct cfs_data_queue *q)
 {
+	struct cfs_data_ctx *g = q->g;
 	uint64_t n = __atomic_load_n(&g->n_inodes, __ATOMIC_RELAXED), goal = g->p.inodes / 8 * 7;
 
 	if (n > g->p.inodes)
-		give_back_idle(g, cfs_max(age_of_oldest(g, n - goal, n), CROWDED_IDLE_MS), 0, UINT32_MAX);
+		give_back_idle(q, cfs_max(age_of_oldest(g, n - goal, n), CROWDED_IDLE_MS), 0, UINT32_MAX);
 }
 
 /* ---- lost ---------------------------------------------------------------------------------- */
@@ -496,7 +504,7 @@ static void wait_lost(struct cfs_data *d, struct cfs_data_inval *iv, uint64_t un
 	pthread_mutex_unlock(&d->lock);
 }
 
-void cfs_data_session_lost(struct cfs_client *c)
+void cfs_data_session_lost(struct cfs_client *c, uint32_t mds)
 {
 	struct cfs_data_ctx *g = cfs_data_ctx_of(c);
 	uint64_t until = cfs_data_now_ms() + LOST_WAIT_MS;
@@ -511,7 +519,7 @@ void cfs_data_session_lost(struct cfs_client *c)
 		uint32_t pos = 0;
 		unsigned n;
 
-		while ((n = cfs_data_walk(g, s, &pos, v, BATCH))) {
+		while ((n = cfs_data_walk_mds(&g->queues[mds], s, &pos, v, BATCH))) {
 			for (unsigned i = 0; i < n; i++)
 				iv[i] = lose_one(v[i], true);
 			for (unsigned i = 0; i < n; i++) {
@@ -548,7 +556,7 @@ void cfs_data_forget(struct cfs_data *d)
 		cfs_data_put(d);
 }
 
-void cfs_data_leases(struct cfs_client *c, void (*cb)(void *arg, const struct cfs_lease_item *item), void *arg)
+void cfs_data_leases(struct cfs_client *c, uint32_t mds, void (*cb)(void *arg, const struct cfs_lease_item *item), void *arg)
 {
 	struct cfs_data_ctx *g = cfs_data_ctx_of(c);
 	struct cfs_data *v[BATCH];
@@ -557,7 +565,7 @@ void cfs_data_leases(struct cfs_client *c, void (*cb)(void *arg, const struct cf
 		uint32_t pos = 0;
 		unsigned n;
 
-		while ((n = cfs_data_walk(g, s, &pos, v, BATCH)))
+		while ((n = cfs_data_walk_mds(&g->queues[mds], s, &pos, v, BATCH)))
 			for (unsigned i = 0; i < n; i++) {
 				struct cfs_lease_item item = { .ino = cfs_cpu_to_le64(v[i]->ino) };
 				cfs_le64 blocks;

@@ -80,7 +80,7 @@ bool cfs_data_needs_refresh(struct cfs_data *d)
 	bool needs;
 
 	pthread_mutex_lock(&d->lock);
-	needs = d->backing && !(cfs_backing_current(d) && cfs_client_live(d->g->c));
+	needs = d->backing && !(cfs_backing_current(d) && cfs_client_live(d->g->c, d->ino));
 	pthread_mutex_unlock(&d->lock);
 	return needs || cfs_data_needs_size(d);
 }

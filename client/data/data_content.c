@@ -43,7 +43,8 @@ void cfs_data_valid_add(struct cfs_data *d, uint64_t off, uint64_t end)
 	cfs_rangeset_del(&d->holes, off, end);
 	valid_changed(d, before);
 	if (d->cf.mem && cfs_data_memory_short(d->g))
-		pthread_cond_signal(&d->g->flush_cond); /* before new files need the disk */
+		pthread_cond_signal(&cfs_data_queue_of(d->g, d->ino)
+					     ->flush_cond); /* before new files need the disk */
 }
 
 void cfs_data_hole_add(struct cfs_data *d, uint64_t off, uint64_t end)
@@ -104,17 +105,17 @@ void cfs_data_dirty_add(struct cfs_data *d, uint64_t off, uint64_t end)
 {
 	if (d->holes.n)
 		cfs_data_valid_add(d, off, end); /* it was valid, but perhaps as a hole */
-	__atomic_add_fetch(&d->g->dirty_bytes, add(&d->dirty, off, end), __ATOMIC_RELAXED);
+	cfs_data_charge_dirty(d, add(&d->dirty, off, end));
 }
 
 void cfs_data_dirty_del(struct cfs_data *d, uint64_t off, uint64_t end)
 {
-	__atomic_sub_fetch(&d->g->dirty_bytes, del(&d->dirty, off, end), __ATOMIC_RELAXED);
+	cfs_data_uncharge_dirty(d, del(&d->dirty, off, end));
 }
 
 void cfs_data_unstrand(struct cfs_data *d)
 {
-	__atomic_sub_fetch(&d->g->dirty_bytes, d->stranded_dirty.bytes, __ATOMIC_RELAXED);
+	cfs_data_uncharge_dirty(d, d->stranded_dirty.bytes);
 	cfs_rangeset_clear(&d->stranded_dirty);
 	d->stranded = d->evicted = false;
 }

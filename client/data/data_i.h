@@ -88,6 +88,34 @@ struct cfs_backings {
 	unsigned next_synced;
 };
 
+/* The write-back of one metadata shard. It has its own threads, started on demand, so that an outage stalls no other shard. */
+struct cfs_data_queue {
+	struct cfs_data_ctx *g;
+	uint32_t mds;
+	uint64_t dirty_bytes;		/* atomic: its part of g->dirty_bytes */
+	int last_error;			/* atomic: of the last write-back, 0 when it worked */
+	unsigned idle_shard;		/* where cfs_data_idle() goes on: of the thread that has the session's chores */
+	unsigned n_bufs;		/* in use; under buf_lock */
+
+	/* under list_lock */
+	struct cfs_list dirty_list;	/* by the time they became dirty */
+	unsigned n_dirty;
+	bool kick;
+	pthread_cond_t flush_cond;	/* the flushers wait */
+	pthread_t flushers[CFS_DATA_FLUSHERS];
+	unsigned n_flushers;
+	bool uncrowding;		/* one of them is in cfs_data_crowded() */
+	uint64_t uncrowd_ms;		/* not before */
+
+	pthread_mutex_t commit_lock;
+	pthread_cond_t commit_cond;
+	struct cfs_list commit_list;
+	unsigned n_commits;		/* requests on their way */
+	pthread_t committer;		/* sends what was begun, and nobody waits for yet */
+	pthread_cond_t begun_cond;
+	bool begun, committing, commit_stop;	/* something was; it runs; it is to end */
+};
+
 struct cfs_data_ctx {
 	struct cfs_client *c;
 	struct cfs_data_params p;
@@ -111,21 +139,14 @@ struct cfs_data_ctx {
 	} saver;
 	uint64_t dirty_bytes;		/* atomic: dirty, and being written back */
 	uint64_t drain_progress;	/* atomic: COMMITs of files that cfs_data_drain() waits for */
-	int last_error;			/* atomic: of the last write-back, 0 when it worked */
 
 	pthread_mutex_t list_lock;
-	struct cfs_list dirty_list;	/* by the time they became dirty */
-	unsigned n_dirty;
 	uint32_t loss_seq;		/* counts losses of dirty data in the whole mount */
 	int loss_err;			/* of the last one */
-	bool stop, kick;
-	pthread_cond_t flush_cond;	/* the flushers wait */
+	bool stop;
+	uint64_t queues_started;	/* a bit for each */
+	int (*start_queue)(struct cfs_data_queue *q);	/* data_flusher.c, for the layers below it; list_lock is held */
 	pthread_cond_t throttle_cond;	/* writers wait for dirty_bytes to fall */
-	pthread_t flushers[CFS_DATA_FLUSHERS];
-	unsigned n_flushers;
-	unsigned idle_shard;		/* where cfs_data_idle() goes on: of the thread that has the session's chores */
-	bool uncrowding;		/* one of them is in cfs_data_crowded() */
-	uint64_t uncrowd_ms;		/* not before */
 
 	pthread_mutex_t inval_lock;
 	pthread_cond_t inval_cond;
@@ -134,22 +155,15 @@ struct cfs_data_ctx {
 	unsigned n_inval, n_inval_idle, n_inval_queued;
 	bool inval_stop;
 
-	pthread_mutex_t commit_lock;
-	pthread_cond_t commit_cond;
-	struct cfs_list commit_list;
-	unsigned n_commits;		/* requests on their way */
-	pthread_t committer;		/* sends what was begun, and nobody waits for yet */
-	pthread_cond_t begun_cond;
-	bool begun, committing, commit_stop;	/* something was; it runs; it is to end */
-
 	pthread_mutex_t buf_lock;
 	pthread_cond_t buf_cond;
-	void *bufs[CFS_DATA_BUFS];	/* free ones */
+	void *bufs[CFS_DATA_BUFS];	/* free ones. Beyond the limit, a queue that has none gets a temporary one */
 	unsigned n_bufs, n_bufs_made;
 
 	uint32_t evict_shard;		/* atomic: clock hand */
 	pthread_mutex_t evict_lock;	/* one evictor at a time */
 	struct cfs_data_stat stat;	/* counters, atomic */
+	struct cfs_data_queue queues[CFS_SHARDS_MAX];
 };
 
 /* data_old.c: what was cached under a lease that is gone */
@@ -288,6 +302,34 @@ struct cfs_data {
 	uint32_t retry_ms;
 };
 
+static inline struct cfs_data_queue *cfs_data_queue_of(struct cfs_data_ctx *g, uint64_t ino)
+{
+	return &g->queues[cfs_shard_of(ino)];
+}
+
+static inline void cfs_data_charge_dirty(const struct cfs_data *d, uint64_t bytes)
+{
+	__atomic_add_fetch(&d->g->dirty_bytes, bytes, __ATOMIC_RELAXED);
+	__atomic_add_fetch(&cfs_data_queue_of(d->g, d->ino)->dirty_bytes, bytes, __ATOMIC_RELAXED);
+}
+
+static inline void cfs_data_uncharge_dirty(const struct cfs_data *d, uint64_t bytes)
+{
+	cfs_data_charge_dirty(d, -bytes);
+}
+
+/*
+ * Whether @size more dirty bytes of this file fit under @limit. A shard that is down can hold all of that, so the others may go on with an
+ * eighth each up to one and a half times the limit, and beyond that with one write at a time.
+ */
+static inline bool cfs_data_may_dirty(const struct cfs_data *d, uint64_t size, uint64_t limit)
+{
+	const uint64_t all = __atomic_load_n(&d->g->dirty_bytes, __ATOMIC_RELAXED);
+	const uint64_t own = __atomic_load_n(&cfs_data_queue_of(d->g, d->ino)->dirty_bytes, __ATOMIC_RELAXED);
+
+	return all + size <= limit || !own || (own + size <= limit / 8 && all + size <= limit + limit / 2);
+}
+
 #define stat_add(g, field, v) __atomic_add_fetch(&(g)->stat.field, (v), __ATOMIC_RELAXED)
 
 /* what counts towards p.cache_bytes, of g->cached_bytes or g->store.disk_bytes */
@@ -326,6 +368,8 @@ void cfs_data_ref(struct cfs_data *d);
 unsigned cfs_data_walk(struct cfs_data_ctx *g, unsigned shard, uint32_t *pos, struct cfs_data **ret, unsigned max);
 /* the same, but it may leave out inodes with nothing to evict */
 unsigned cfs_data_walk_cached(struct cfs_data_ctx *g, unsigned shard, uint32_t *pos, struct cfs_data **ret, unsigned max);
+/* the same as cfs_data_walk() for the inodes of one metadata shard */
+unsigned cfs_data_walk_mds(const struct cfs_data_queue *q, unsigned shard, uint32_t *pos, struct cfs_data **ret, unsigned max);
 uint64_t cfs_data_now_ms(void);
 struct cfs_time cfs_data_time(void);
 int cfs_data_errno(int rc);		/* what a cfs_call returned, as a negative errno */
@@ -499,7 +543,7 @@ void cfs_data_old_discard(struct cfs_data *d, uint64_t off, uint64_t end);
 void cfs_data_give_up_shared(struct cfs_data *d);
 
 /* data_break.c: when there are more inodes than p.inodes, hands back the leases of those closed for longest: an eighth, and what is too much */
-void cfs_data_crowded(struct cfs_data_ctx *g);
+void cfs_data_crowded(struct cfs_data_queue *q);
 
 /*
  * data_gate.c, gate_take.c; d->lock held. While a gate is open the lease is held, in the same mode or a higher one, and is not being lowered, no truncation is under
@@ -592,7 +636,7 @@ bool cfs_data_unlist(struct cfs_data *d);		/* off it; true: the caller has its r
 void cfs_data_due_now(struct cfs_data *d);		/* to its head; d->lock held */
 void cfs_data_stamp(struct cfs_data *d, struct cfs_time now);	/* advance ctime; d->lock held */
 /* waits until `size` more bytes may become dirty; the caller holds no inode's lock. 0 or -errno */
-int cfs_data_throttle(struct cfs_data_ctx *g, uint64_t size);
+int cfs_data_throttle(const struct cfs_data *d, uint64_t size);
 void cfs_data_kick(struct cfs_data_ctx *g);
 #define CFS_DATA_STREAM_MIN	(16ull << 20)
 /* lock held: written in sequence, and enough for some whole objects: its write-back need not wait for flush_ms */
@@ -644,6 +688,7 @@ struct cfs_data_commit {
 };
 #define CFS_DATA_COMMIT_EXTENTS	4096u
 #define CFS_DATA_COMMIT_BYTES	(64ull << 20)	/* at most in objects of a file that are not committed */
+/* all of one metadata shard */
 void cfs_data_commit(struct cfs_data_ctx *g, struct cfs_data_commit **v, unsigned n);
 /*
  * The same in two steps. What ci points to stays where it is until the wait is over, which may make calls: no objects of this thread are on
@@ -652,8 +697,8 @@ void cfs_data_commit(struct cfs_data_ctx *g, struct cfs_data_commit **v, unsigne
 void cfs_data_commit_begin(struct cfs_data_ctx *g, struct cfs_data_commit *ci);
 bool cfs_data_commit_is_done(struct cfs_data_ctx *g, const struct cfs_data_commit *ci);
 void cfs_data_commit_wait(struct cfs_data_ctx *g, struct cfs_data_commit *ci);
-int cfs_data_committer_start(struct cfs_data_ctx *g);
-void cfs_data_committer_stop(struct cfs_data_ctx *g);
+int cfs_data_committer_start(struct cfs_data_queue *q);
+void cfs_data_committer_stop(struct cfs_data_queue *q);
 /* in a request of its own, which is sent once: what must not be committed twice */
 void cfs_data_commit_alone(struct cfs_data_ctx *g, struct cfs_data_commit *ci);
 
@@ -715,7 +760,7 @@ void cfs_data_job_end(struct cfs_data_job *j);
 
 /* data_objects.c: bytes -> objects */
 struct cfs_data_objects;
-struct cfs_data_objects *cfs_data_objects_new(struct cfs_data_ctx *g);
+struct cfs_data_objects *cfs_data_objects_new(struct cfs_data_queue *q);
 void cfs_data_objects_free(struct cfs_data_objects *o);
 /* as much of the job as fits into this round, and is good for one COMMIT; false: the round is full. one: one piece at most */
 bool cfs_data_objects_add(struct cfs_data_objects *o, struct cfs_data_job *j, bool one);

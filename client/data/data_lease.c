@@ -140,7 +140,7 @@ static int ask(struct cfs_data *d, bool open, unsigned mode, uint64_t off, unsig
 	/* a lost session has taken our lease along, and a new one may give another */
 	for (unsigned tries = 0; tries < SESSION_TRIES; tries++) {
 		rc = cfs_call(d->g->c, &call);
-		if (rc != CFS_E_BADSESSION || cfs_client_await_session(d->g->c))
+		if (rc != CFS_E_BADSESSION || cfs_client_await_session(d->g->c, d->ino))
 			break;
 	}
 	if (!rc)
@@ -275,7 +275,7 @@ static int wait_live(struct cfs_data *d)
 	free(b);
 	if (rc == -ESTALE)	/* it did answer */
 		rc = 0;
-	if (!rc && !cfs_client_live(d->g->c))
+	if (!rc && !cfs_client_live(d->g->c, d->ino))
 		cfs_cond_wait_ms(&d->cond, &d->lock, LIVE_PAUSE_MS);
 	return rc;
 }
@@ -330,7 +330,7 @@ int cfs_data_want(struct cfs_data *d, unsigned mode, uint64_t off, uint64_t end,
 			rc = cfs_data_wait(d->g, &d->cond, &d->lock, &since);
 			continue;
 		}
-		if (d->lease >= mode && cfs_client_live(d->g->c))
+		if (d->lease >= mode && cfs_client_live(d->g->c, d->ino))
 			break;
 		if (d->lease >= mode) {
 			rc = wait_live(d);
@@ -398,9 +398,9 @@ int cfs_data_resolve(struct cfs_data *d)
 
 	for (unsigned i = 0; d->stranded && !cfs_given_up(rc) && i < SESSION_TRIES; i++) {
 		pthread_mutex_unlock(&d->lock);
-		rc = cfs_client_await_session(d->g->c);
+		rc = cfs_client_await_session(d->g->c, d->ino);
 		pthread_mutex_lock(&d->lock);
-		if (!rc && d->stranded)
+		if ((!rc || rc == -ESTALE) && d->stranded)
 			rc = cfs_data_want(d, CFS_LEASE_EXCL, 0, 0, 0, NULL);
 	}
 	if (!d->stranded)

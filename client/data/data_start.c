@@ -14,6 +14,28 @@
 #include <time.h>
 #include <unistd.h>
 
+static void queue_init(struct cfs_data_ctx *g, uint32_t mds)
+{
+	struct cfs_data_queue *q = &g->queues[mds];
+
+	q->g = g;
+	q->mds = mds;
+	cfs_list_init(&q->dirty_list);
+	cfs_cond_init(&q->flush_cond);
+	pthread_mutex_init(&q->commit_lock, NULL);
+	cfs_cond_init(&q->commit_cond);
+	cfs_cond_init(&q->begun_cond);
+	cfs_list_init(&q->commit_list);
+}
+
+static void queue_destroy(struct cfs_data_queue *q)
+{
+	pthread_cond_destroy(&q->flush_cond);
+	pthread_mutex_destroy(&q->commit_lock);
+	pthread_cond_destroy(&q->commit_cond);
+	pthread_cond_destroy(&q->begun_cond);
+}
+
 static void ctx_free(struct cfs_data_ctx *g)
 {
 	for (unsigned i = 0; i < CFS_DATA_SHARDS; i++) {
@@ -22,14 +44,12 @@ static void ctx_free(struct cfs_data_ctx *g)
 	}
 	for (unsigned i = 0; i < g->n_bufs; i++)
 		cfs_send_buffer_free(g->bufs[i]);
+	for (uint32_t mds = 0; mds < CFS_SHARDS_MAX; mds++)
+		queue_destroy(&g->queues[mds]);
 	pthread_mutex_destroy(&g->list_lock);
-	pthread_cond_destroy(&g->flush_cond);
 	pthread_cond_destroy(&g->throttle_cond);
 	pthread_mutex_destroy(&g->inval_lock);
 	pthread_cond_destroy(&g->inval_cond);
-	pthread_mutex_destroy(&g->commit_lock);
-	pthread_cond_destroy(&g->commit_cond);
-	pthread_cond_destroy(&g->begun_cond);
 	pthread_mutex_destroy(&g->buf_lock);
 	pthread_cond_destroy(&g->buf_cond);
 	pthread_mutex_destroy(&g->evict_lock);
@@ -65,18 +85,14 @@ static struct cfs_data_ctx *ctx_new(struct cfs_client *c, const struct cfs_data_
 		g->shards[i].buckets = calloc(16, sizeof(struct cfs_data_node *));
 		ok = ok && g->shards[i].buckets;
 	}
+	for (uint32_t mds = 0; mds < CFS_SHARDS_MAX; mds++)
+		queue_init(g, mds);
 	pthread_mutex_init(&g->list_lock, NULL);
-	cfs_list_init(&g->dirty_list);
-	cfs_cond_init(&g->flush_cond);
 	cfs_cond_init(&g->throttle_cond);
 	pthread_mutex_init(&g->inval_lock, NULL);
 	cfs_cond_init(&g->inval_cond);
 	cfs_list_init(&g->inval_now);
 	cfs_list_init(&g->inval_later);
-	pthread_mutex_init(&g->commit_lock, NULL);
-	cfs_cond_init(&g->commit_cond);
-	cfs_cond_init(&g->begun_cond);
-	cfs_list_init(&g->commit_list);
 	pthread_mutex_init(&g->buf_lock, NULL);
 	cfs_cond_init(&g->buf_cond);
 	pthread_mutex_init(&g->evict_lock, NULL);

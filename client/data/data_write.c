@@ -46,7 +46,7 @@ int64_t cfs_data_write_payload(struct cfs_data *d, struct cfs_payload *payload, 
 		return 0;
 	if (!append && off >= CFS_FILE_SIZE_MAX)
 		return -EFBIG;
-	rc = cfs_data_throttle(g, size);
+	rc = cfs_data_throttle(d, size);
 	if (rc)
 		return rc;
 	pthread_mutex_lock(&d->lock);

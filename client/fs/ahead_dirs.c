@@ -90,7 +90,7 @@ static bool take_entries(struct cfs_client *c, struct step *step, const struct c
 		step->cookie = cfs_le64_to_cpu(de.cookie);
 		/* Without CFS_V_ATTR another client is writing it, and a lease would disturb that. */
 		if (!(de.valid & CFS_V_ENTRY) || !(de.valid & CFS_V_ATTR) || attr.ino != de.ino ||
-		    !is_small_file(&attr) || !cfs_client_caching(c) ||
+		    !is_small_file(&attr) || !cfs_client_caching(c, step->dir) ||
 		    cfs_intents_changed_since(c, mark, cfs_attr_ino(&attr)))
 			continue;
 		if (cfs_dcache_put_name(c->dcache, step->dir, name, cfs_le16_to_cpu(de.name_len),
@@ -188,13 +188,13 @@ void cfs_ahead_cold_open(struct cfs_client *c, const struct cfs_attr *attr)
 	struct step *step;
 	struct scan *scan;
 
-	if (!attr->parent || !is_small_file(attr) || !cfs_client_caching(c) ||
+	if (!attr->parent || !is_small_file(attr) || !cfs_client_caching(c, cfs_attr_ino(attr)) ||
 	    !cfs_data_may_speculate(c))
 		return;
 	pthread_mutex_lock(&ahead->lock);
 	scan = scan_of(ahead, cfs_le64_to_cpu(attr->parent));
 	step = scan ? count_open(ahead, scan, cfs_attr_ino(attr)) : NULL;
 	pthread_mutex_unlock(&ahead->lock);
-	if (step && cfs_jobs_submit(c->jobs, run_step, step))
+	if (step && cfs_jobs_submit(cfs_mds_of(c, step->dir)->jobs, run_step, step))
 		end_step(ahead, step, true);
 }

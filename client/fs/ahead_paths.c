@@ -3,6 +3,7 @@
 #include "client/core/batch.h"
 #include "client/fs/ahead.h"
 #include "client/fs/intents.h"
+#include "client/fs/junction.h"
 #include "client/fs/snapdir.h"
 #include "client/fs/op.h"
 
@@ -80,10 +81,11 @@ static void looked_up(struct cfs_batch *batch, unsigned index, int status, const
 	struct cfs_entry_rep rep;
 	uint64_t ino;
 
-	if ((status && status != ENOENT) || reply_len < sizeof(rep) || !cfs_client_caching(r->c))
+	if ((status && status != ENOENT) || reply_len < sizeof(rep) ||
+	    !cfs_client_caching(r->c, cfs_le64_to_cpu(r->reqs[index].dir)))
 		return;
 	memcpy(&rep, reply, sizeof(rep));
-	ino = status ? 0 : cfs_attr_ino(&rep.attr);
+	ino = status ? 0 : cfs_entry_target(&rep.attr);
 	if (cfs_le32_to_cpu(rep.valid) & CFS_V_ENTRY &&
 	    (ino || !cfs_is_snapdir_name(req->name, req->name_len)))
 		cfs_dcache_put_name(r->c->dcache, cfs_le64_to_cpu(r->reqs[index].dir), req->name,
@@ -102,7 +104,7 @@ void cfs_ahead_paths(struct cfs_client *c, uint64_t root, uint64_t dir, const ch
 	for (unsigned i = 0; i < n; i++)
 		cursors[i] = (struct cursor){ .dir = paths[i] && *paths[i] == '/' ? root : dir,
 					      .next = paths[i] };
-	for (unsigned rounds = 0; rounds < ROUNDS_MAX && cfs_client_caching(c); rounds++) {
+	for (unsigned rounds = 0; rounds < ROUNDS_MAX; rounds++) {
 		struct round r = { .batch = { .opcode = CFS_OP_LOOKUP,
 					      .fixed_len = sizeof(struct cfs_lookup_req),
 					      .done = looked_up },
@@ -110,7 +112,7 @@ void cfs_ahead_paths(struct cfs_client *c, uint64_t root, uint64_t dir, const ch
 				   .mark = cfs_intents_mark(c) };
 
 		for (unsigned i = 0; i < n; i++)
-			if (advance(c, &cursors[i]))
+			if (advance(c, &cursors[i]) && cfs_client_caching(c, cursors[i].dir))
 				add_once(&r, &cursors[i]);
 		if (!r.batch.n || !cfs_batch_run(c, &r.batch))
 			return;

@@ -3,6 +3,7 @@
 #include "client/fs/async.h"
 
 #include "client/fs/intents.h"
+#include "client/fs/junction.h"
 
 #include <claudefs/wire_volume.h>
 #include <linux/fs.h>
@@ -64,10 +65,10 @@ static bool enter(struct attempt *a, uint64_t dir)
 	struct timespec now;
 
 	if (cfs_ino_is_view(dir) || !claim(a, dir) || !cfs_intents_delegate(c, dir) ||
-	    !cfs_intents_reserve(c))
+	    !cfs_intents_reserve(c, dir))
 		return false;
 	a->r->break_gen = cfs_client_break_gen(c);
-	if (!get_attr(a, dir, &a->dir))
+	if (!get_attr(a, dir, &a->dir) || has_flag(&a->dir, CFS_IF_AUTO_VOLUMES))
 		return false;
 	clock_gettime(CLOCK_REALTIME, &now);
 	a->intent.time = (struct cfs_time){ .sec = cfs_cpu_to_le64((uint64_t)now.tv_sec),
@@ -87,7 +88,8 @@ static enum cfs_dcache_hit find(const struct attempt *a, const struct iovec *nam
 /* An inode that loses its entry: a file with no other link, or a delegated subdirectory. */
 static bool take_child(struct attempt *a, uint64_t ino, unsigned slot, struct cfs_attr *ret_attr)
 {
-	if (!claim(a, ino) || !get_attr(a, ino, ret_attr))
+	if (!cfs_same_shard(ino, a->intent.dirs[0]) || !claim(a, ino) ||
+	    !get_attr(a, ino, ret_attr))
 		return false;
 	if (!S_ISDIR(mode_of(ret_attr)))
 		return ret_attr->parent == a->dir.ino;
@@ -335,7 +337,8 @@ bool cfs_async_call(struct cfs_op *op, struct cfs_op_req *r)
 
 	/* An operation that has already sent a mutation finishes synchronously. */
 	if (!op->c->fs->intents || op->t->n_busy ||
-	    !(cfs_client_features(op->c) & CFS_FEAT_DELEGATE) || !cfs_op_ttl(op->c).until_ns)
+	    !(cfs_client_features(op->c) & CFS_FEAT_DELEGATE) ||
+	    !cfs_op_ttl(op->c, cfs_get_le64(r->fixed)).until_ns)
 		return false;
 	done = run(&a);
 	for (unsigned i = 0; i < a.n_claimed; i++) {

@@ -39,7 +39,7 @@ static int ask_attr(struct cfs_op *op, uint64_t ino, struct found *f)
 
 int cfs_op_getattr(struct cfs_op *op, uint64_t ino, struct cfs_attr *ret_attr)
 {
-	struct cfs_ttl ttl = cfs_op_ttl(op->c);
+	struct cfs_ttl ttl = cfs_op_ttl(op->c, ino);
 	struct found f = { .valid = 0 };
 	int rc;
 
@@ -48,7 +48,7 @@ int cfs_op_getattr(struct cfs_op *op, uint64_t ino, struct cfs_attr *ret_attr)
 	rc = ask_attr(op, ino, &f);
 	if (rc)
 		return cfs_op_errno_stale(rc);
-	ttl = cfs_op_ttl(op->c);
+	ttl = cfs_op_ttl(op->c, ino);
 	cfs_op_keep_attr(op->c, &f.attr, f.valid, f.since, &ttl);
 	*ret_attr = f.attr;
 	return 0;
@@ -69,7 +69,7 @@ static int find_attr(struct cfs_op *op, uint64_t ino, struct cfs_fh *fh, bool re
 		     struct cfs_entry *e)
 {
 	struct cfs_client *c = op->c;
-	struct cfs_ttl ttl = cfs_op_ttl(c);
+	struct cfs_ttl ttl = cfs_op_ttl(c, ino);
 	struct found f = { .valid = 0 };
 	int rc;
 
@@ -97,7 +97,7 @@ static int find_attr(struct cfs_op *op, uint64_t ino, struct cfs_fh *fh, bool re
 		return cfs_op_errno_stale(rc);
 	tell_size(c, fh, &f.attr);
 	cfs_op_guard(op);
-	ttl = cfs_op_ttl(c);
+	ttl = cfs_op_ttl(c, ino);
 	cfs_op_entry(c, &f.attr, f.valid, f.since, &ttl, e);
 	return 0;
 }
@@ -267,7 +267,7 @@ static bool set_with_data(struct cfs_op *op, uint64_t ino, const struct cfs_seta
 	if (!d)
 		return false;
 	cfs_op_guard(op);
-	ttl = cfs_op_ttl(c);
+	ttl = cfs_op_ttl(c, ino);
 	done = ttl.until_ns && cfs_dcache_attr(c->dcache, ino, &attr) &&
 	       is_same(&attr, set, valid) &&
 	       cfs_data_set_times(d, valid & CFS_SA_MTIME ? &mtime : NULL);
@@ -325,7 +325,7 @@ int cfs_fs_setattr(struct cfs_op *op, uint64_t ino, struct cfs_fh *fh,
 	if (err)
 		return err;
 	cfs_op_guard(op);
-	ttl = cfs_op_ttl(c);
+	ttl = cfs_op_ttl(c, ino);
 	if (changed)
 		e->attr_timeout = cfs_op_changed_attr(c, &f.attr, f.valid, f.since, &ttl);
 	else
@@ -344,7 +344,7 @@ static int set_alone(struct cfs_op *op, uint64_t ino, uint32_t valid, uint32_t v
 
 	if (err)
 		return err;
-	ttl = cfs_op_ttl(op->c);
+	ttl = cfs_op_ttl(op->c, ino);
 	cfs_op_changed_attr(op->c, &f.attr, f.valid, f.since, &ttl);
 	cfs_front(op->c)->cache.inval_attr(op->c, ino);
 	return 0;

@@ -11,6 +11,7 @@
 #include "client/cache/paths.h"
 #include "client/core/client.h"
 #include "client/core/persist.h"
+#include "client/core/route.h"
 #include "client/data/data.h"
 #include "client/data/data_coherence.h"
 #include "client/fs/inode.h"
@@ -36,6 +37,7 @@ struct item {
 };
 
 struct cb_job {
+	struct cfs_mds *m;
 	uint64_t conn_gen;
 	struct cfs_msg_hdr hdr;
 	uint32_t n;
@@ -79,12 +81,15 @@ void cfs_breaks_drop_dir(struct cfs_client *c, uint64_t dir)
 struct ino_list {
 	uint64_t *v;
 	size_t n, cap;
+	uint32_t shard;
 };
 
 static void list_add(void *arg, uint64_t ino)
 {
 	struct ino_list *l = arg;
 
+	if (cfs_shard_of(ino) != l->shard)
+		return;
 	if (l->n == l->cap) {
 		size_t cap = l->cap ? 2 * l->cap : 1024;
 		void *v = realloc(l->v, cap * sizeof(*l->v));
@@ -97,25 +102,26 @@ static void list_add(void *arg, uint64_t ino)
 	l->v[l->n++] = ino;
 }
 
-void cfs_breaks_drop_all(struct cfs_client *c, bool lost)
+void cfs_breaks_drop_all(struct cfs_mds *m, bool lost)
 {
-	struct ino_list l = { 0 };
+	struct cfs_client *c = m->c;
+	struct ino_list l = { .shard = m->shard };
 
 	cfs_intents_revoke(c, 0);
 	cfs_client_note(c, CFS_BRK_ALL, 0, 0, NULL, 0);
 	cfs_dcache_walk_attrs(c->dcache, list_add, &l);
 	cfs_inodes_walk(c, list_add, &l);
-	cfs_dcache_drop_all(c->dcache, lost);
+	cfs_dcache_drop_all(c->dcache, m->shard, lost);
 	cfs_reply_barrier(c);
-	cfs_dcache_walk_dir(c->dcache, 0, true, forget_one, c);
+	cfs_dcache_walk_mds(c->dcache, m->shard, forget_one, c);
 	cfs_front(c)->cache.flush_all_entries(c);
 	for (size_t i = 0; i < l.n; i++)
 		cfs_front(c)->cache.inval_attr(c, l.v[i]);
 	free(l.v);
 	if (lost)
-		cfs_locallocks_lost(c);
+		cfs_locallocks_lost(c, m->shard);
 	if (lost && cfs_has_data(c))
-		cfs_data_session_lost(c);
+		cfs_data_session_lost(c, m->shard);
 }
 
 void cfs_breaks_forget_kernel(struct cfs_client *c)
@@ -200,7 +206,7 @@ static void drop_returned_attr(struct cfs_client *c, uint64_t ino)
 void cfs_breaks_returning(struct cfs_client *c, const struct cfs_call *call)
 {
 	for_returned(call, note_returned, c);
-	__atomic_add_fetch(&c->returning, 1, __ATOMIC_SEQ_CST);
+	__atomic_add_fetch(&cfs_call_mds(c, call)->returning, 1, __ATOMIC_SEQ_CST);
 	if (c->persist)
 		__atomic_add_fetch(&c->persist->head->returning, 1, __ATOMIC_SEQ_CST);
 	cfs_reply_barrier(c);
@@ -213,8 +219,8 @@ void cfs_breaks_returned(struct cfs_client *c, const struct cfs_call *call)
 
 	cfs_reply_barrier(c);
 	if (!ok || !for_returned(call, drop_returned_attr, c))
-		cfs_breaks_drop_all(c, false);
-	CFS_ASSERT(__atomic_fetch_sub(&c->returning, 1, __ATOMIC_SEQ_CST) > 0);
+		cfs_breaks_drop_all(cfs_call_mds(c, call), false);
+	CFS_ASSERT(__atomic_fetch_sub(&cfs_call_mds(c, call)->returning, 1, __ATOMIC_SEQ_CST) > 0);
 	if (c->persist)
 		__atomic_sub_fetch(&c->persist->head->returning, 1, __ATOMIC_SEQ_CST);
 }
@@ -297,7 +303,7 @@ static void forget_in_kernel(struct cfs_client *c, struct item *it)
 
 		/* first look who is making files, then whether this one is open: it may change from one to the other */
 		cfs_victim_begin(c, it->ino);
-		making = cfs_making(c);
+		making = cfs_making(cfs_mds_of(c, it->ino));
 		open = cfs_inode_is_open(c, it->ino);
 		it->claimed = !open && making;
 		hold = (it->flags & CFS_BRK_UNLINK) && it->dir != it->ino && cfs_front(c)->refs.hold_remote(c, it->ino, open);
@@ -329,7 +335,7 @@ static void settle_claims(struct cfs_client *c, struct cb_job *j)
 		any |= j->items[i].claimed && !(j->items[i].flags & CFS_BRK_UNLINK);
 	if (!any)
 		return;
-	cfs_making_settle(c);
+	cfs_making_settle(j->m);
 	for (uint32_t i = 0; i < j->n; i++) {
 		struct item *it = &j->items[i];
 
@@ -338,14 +344,14 @@ static void settle_claims(struct cfs_client *c, struct cb_job *j)
 	}
 }
 
-bool cfs_breaks_pending(struct cfs_client *c)
+bool cfs_breaks_pending(struct cfs_mds *m)
 {
-	return __atomic_load_n(&c->fs->breaks_pending, __ATOMIC_ACQUIRE) > 0;
+	return __atomic_load_n(&m->c->fs->breaks_pending[m->shard], __ATOMIC_ACQUIRE) > 0;
 }
 
 static void free_job(struct cfs_client *c, struct cb_job *j)
 {
-	__atomic_sub_fetch(&c->fs->breaks_pending, 1, __ATOMIC_ACQ_REL);
+	__atomic_sub_fetch(&c->fs->breaks_pending[j->m->shard], 1, __ATOMIC_ACQ_REL);
 	free(j);
 }
 
@@ -395,8 +401,8 @@ static void handle_break(struct cfs_client *c, void *arg)
 		out.answers[i] = j->items[i].answer;
 	}
 	follow_rename(c, j);
-	cfs_session_answer(c, j->conn_gen, &j->hdr, 0, &out, (uint32_t)sizeof(out.rep) + j->n);
-	__atomic_sub_fetch(&c->fs->breaks_pending, 1, __ATOMIC_ACQ_REL);
+	cfs_session_answer(j->m, j->conn_gen, &j->hdr, 0, &out, (uint32_t)sizeof(out.rep) + j->n);
+	__atomic_sub_fetch(&c->fs->breaks_pending[j->m->shard], 1, __ATOMIC_ACQ_REL);
 	settle_claims(c, j);
 	free(j);
 }
@@ -469,19 +475,21 @@ static void handle_ask(struct cfs_client *c, void *arg)
 		}
 		cfs_data_put(d);
 	}
-	cfs_session_answer(c, j->conn_gen, &j->hdr, 0, &rep, sizeof(rep));
+	cfs_session_answer(j->m, j->conn_gen, &j->hdr, 0, &rep, sizeof(rep));
 	free_job(c, j);
 }
 
 /* ---- both ------------------------------------------------------------------------------------------ */
-void cfs_breaks_message(struct cfs_client *c, uint64_t conn_gen, const struct cfs_msg_hdr *hdr, const void *body,
+void cfs_breaks_message(struct cfs_mds *m, uint64_t conn_gen, const struct cfs_msg_hdr *hdr, const void *body,
 			uint32_t len)
 {
+	struct cfs_client *c = m->c;
 	struct cb_job *j = calloc(1, sizeof(*j));
 	bool ask = cfs_le16_to_cpu(hdr->opcode) == CFS_OP_CB_ASK;
 	int rc = j ? 0 : -ENOMEM;
 
 	if (!rc) {
+		j->m = m;
 		j->conn_gen = conn_gen;
 		j->hdr = *hdr;
 		j->trim = ask && len == sizeof(struct cfs_trim_req);
@@ -492,7 +500,7 @@ void cfs_breaks_message(struct cfs_client *c, uint64_t conn_gen, const struct cf
 	}
 	if (rc) {
 		cfs_warn("a callback of the server is malformed");
-		cfs_session_answer(c, conn_gen, hdr, CFS_E_PROTO, NULL, 0);
+		cfs_session_answer(m, conn_gen, hdr, CFS_E_PROTO, NULL, 0);
 		free(j);
 		return;
 	}
@@ -508,8 +516,8 @@ void cfs_breaks_message(struct cfs_client *c, uint64_t conn_gen, const struct cf
 		cfs_client_note(c, it->flags, it->dir, it->ino, it->flags & CFS_BRK_NAME ? it->name : NULL,
 				it->name_len);
 	}
-	__atomic_add_fetch(&c->fs->breaks_pending, 1, __ATOMIC_ACQ_REL);
-	rc = cfs_jobs_submit(c->jobs, ask ? handle_ask : handle_break, j);
+	__atomic_add_fetch(&c->fs->breaks_pending[m->shard], 1, __ATOMIC_ACQ_REL);
+	rc = cfs_jobs_submit(m->jobs, ask ? handle_ask : handle_break, j);
 	if (rc) { /* not answered: the server fences us, and then nothing of it counts any more */
 		cfs_err("cannot handle a break: %s", strerror(-rc));
 		free_job(c, j);

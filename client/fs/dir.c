@@ -8,6 +8,7 @@
  */
 #include "client/core/persist.h"
 #include "client/fs/fs.h"
+#include "client/fs/junction.h"
 #include "client/fs/orphans.h"
 #include "client/fs/prefetch.h"
 #include "client/fs/removed.h"
@@ -195,7 +196,7 @@ static void add(struct cfs_client *c, struct cfs_listing *l, uint64_t dir, const
 		e.entry_timeout = cfs_op_keep_name(c, dir, name, len, item.ino, de->valid, b->since, ttl);
 		b->whole &= e.entry_timeout > 0;
 	}
-	if (e.entry_timeout > 0 && cfs_attr_ino(attr) == item.ino) {
+	if (e.entry_timeout > 0 && cfs_attr_ino(attr) == item.ino && !cfs_is_junction(attr)) {
 		cfs_op_entry(c, attr, de->valid, b->since, ttl, &e);
 		cfs_dcache_seen(c->dcache, dir, name, len, attr);
 		item.entry = &e;
@@ -207,7 +208,7 @@ static void add(struct cfs_client *c, struct cfs_listing *l, uint64_t dir, const
 /* inside a section: hand out what is buffered and fits. -EPROTO: malformed */
 static int hand_out(struct cfs_client *c, struct cfs_listing *l, uint64_t dir, struct cfs_dirbuf *b)
 {
-	struct cfs_ttl ttl = cfs_op_ttl(c);
+	struct cfs_ttl ttl = cfs_op_ttl(c, dir);
 
 	while (b->left) {
 		struct cfs_cursor before = b->cur;

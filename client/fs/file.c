@@ -379,14 +379,14 @@ int cfs_fs_create(struct cfs_op *op, struct cfs_mk *mk, struct cfs_open *open)
 	if (err)
 		return err;
 	mk->flags = CFS_MK_LEASE | (mk->name ? 0 : CFS_MK_TMPFILE);
-	cfs_making_begin(op->c);
+	cfs_making_begin(cfs_mds_of(op->c, mk->dir));
 	err = cfs_op_mknode(op, mk);
 	if (err == EEXIST && mk->name)
 		err = create_exists(op, mk, open, &fh);
 	err = cfs_op_errno(err);
 	if (!err && !fh)
 		err = open_made(op, mk, open, &fh);
-	cfs_making_end(op->c);
+	cfs_making_end(cfs_mds_of(op->c, mk->dir));
 	if (err)
 		return err;
 	cfs_debug("created %llu/%s: inode %llu, lease %u", (unsigned long long)mk->dir,

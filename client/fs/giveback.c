@@ -13,7 +13,7 @@
 #define CLAIM_ROUNDS	8u		/* of files: so many at most wait for it in memory */
 
 /* leases on directories of which nothing is kept any more */
-static void return_dirs(struct cfs_client *c)
+static void return_dirs(struct cfs_mds *m)
 {
 	struct {
 		struct cfs_lease_list list;
@@ -26,38 +26,41 @@ static void return_dirs(struct cfs_client *c)
 	unsigned n;
 
 	for (unsigned i = 0; i < RETURN_ROUNDS; i++) {
-		n = cfs_dcache_evicted_dirs(c->dcache, cfs_boot_ns(), &pos, dirs, RETURN_MAX);
+		n = cfs_dcache_evicted_dirs(m->c->dcache, m->shard, cfs_boot_ns(), &pos, dirs, RETURN_MAX);
 		if (!n)
 			return;
 		req.list.n = cfs_cpu_to_le32(n);
 		for (unsigned k = 0; k < n; k++)
 			req.items[k].ino = cfs_cpu_to_le64(dirs[k]);
 		body.iov_len = sizeof(req.list) + n * sizeof(req.items[0]);
-		if (cfs_call(c, &call))
+		if (cfs_call(m->c, &call))
 			return;
 	}
 }
 
 /* the same of files; the data path knows when a file's lease may go */
-static void return_files(struct cfs_client *c)
+static void return_files(struct cfs_mds *m)
 {
+	struct cfs_client *c = m->c;
 	uint64_t inos[RETURN_MAX];
 	unsigned n = RETURN_MAX;
 
 	for (unsigned i = 0; i < RETURN_ROUNDS && n; i++) {
-		n = cfs_dcache_evicted_files(c->dcache, inos, RETURN_MAX);
+		n = cfs_dcache_evicted_files(c->dcache, m->shard, inos, RETURN_MAX);
 		for (unsigned k = 0; k < n; k++)
 			cfs_data_claimed(c, inos[k]);
 		if (!n || i % CLAIM_ROUNDS == CLAIM_ROUNDS - 1)
-			cfs_data_idle(c, DATA_IDLE_MS);
+			cfs_data_idle(c, m->shard, DATA_IDLE_MS);
 	}
 }
 
-void cfs_give_back(struct cfs_client *c)
+void cfs_give_back(struct cfs_mds *m)
 {
-	return_dirs(c);
+	struct cfs_client *c = m->c;
+
+	return_dirs(m);
 	cfs_front(c)->refs.expire(c);
-	cfs_locallocks_idle(c);
+	cfs_locallocks_idle(c, m->shard);
 	if (cfs_has_data(c))
-		return_files(c);
+		return_files(m);
 }

@@ -3,9 +3,9 @@
 #ifndef CFS_CLIENT_GIVEBACK_H
 #define CFS_CLIENT_GIVEBACK_H
 
-struct cfs_client;
+struct cfs_mds;
 
 /* from time to time; asks the server */
-void cfs_give_back(struct cfs_client *c);
+void cfs_give_back(struct cfs_mds *m);
 
 #endif

@@ -5,6 +5,7 @@
 #include "base/cond.h"
 #include "base/hash.h"
 #include "base/log.h"
+#include "client/core/route.h"
 #include "client/data/writeback/data_sync.h"
 #include "client/fs/delegations.h"
 #include "client/fs/parts.h"
@@ -33,11 +34,12 @@ struct cfs_intents {
 	pthread_mutex_t lock;
 	pthread_cond_t work, progress;
 	struct cfs_delegations delegations;
-	struct {
+	struct inode_range {
 		uint64_t next, end, gen;
 		uint64_t retry_ns; /* UINT64_MAX: a request is under way */
 		uint64_t session_gen;
-	} range;
+	} ranges[CFS_SHARDS_MAX];
+	struct cfs_mds *mds; /* atomic: of the pending intents; changes only while there are none */
 	uint64_t logged, settled; /* atomic: the last intent, and the last durable or lost one */
 	uint64_t wanted; /* somebody waits for this one */
 	uint64_t session_gen; /* of the pending intents */
@@ -53,6 +55,12 @@ struct cfs_intents {
 static uint64_t load(const uint64_t *value)
 {
 	return __atomic_load_n(value, __ATOMIC_SEQ_CST);
+}
+
+/* Call it after reading `logged`: the intents up to there are then settled, or of this shard. */
+static struct cfs_mds *pending_mds(const struct cfs_intents *x)
+{
+	return __atomic_load_n(&x->mds, __ATOMIC_SEQ_CST);
 }
 
 static size_t inode_key(uint64_t ino)
@@ -92,10 +100,11 @@ static uint32_t encode(struct cfs_intents *x, struct iovec *ret_body)
 }
 
 /* Returns how many were applied. The request is never given up, not even with `softerr`. */
-static uint32_t send_batch(struct cfs_client *c, const struct iovec *body, int *ret_rc)
+static uint32_t send_batch(struct cfs_mds *m, const struct iovec *body, int *ret_rc)
 {
 	struct cfs_intents_rep rep;
 	struct cfs_call call = { .opcode = CFS_OP_INTENTS,
+				 .shard = m->shard,
 				 .mutating = true,
 				 .body = body,
 				 .n_body = 1,
@@ -103,7 +112,7 @@ static uint32_t send_batch(struct cfs_client *c, const struct iovec *body, int *
 				 .rep_max = sizeof(rep),
 				 .timeout_ms = UINT32_MAX };
 
-	*ret_rc = cfs_call(c, &call);
+	*ret_rc = cfs_call(m->c, &call);
 	if (!*ret_rc && call.rep_len != sizeof(rep))
 		*ret_rc = -EPROTO;
 	if (*ret_rc)
@@ -141,29 +150,28 @@ static void lose(struct cfs_intents *x, uint64_t last_applied, int rc)
 	__atomic_add_fetch(&x->losses, 1, __ATOMIC_SEQ_CST);
 	cfs_data_count_loss(c, -EIO);
 	cfs_delegation_revoke(&x->delegations, 0, 0);
-	x->range.next = x->range.end;
+	x->ranges[x->mds->shard].end = 0;
 	x->recovering = true;
 	/* Waiters go first: invalidation may need the locks that they hold. */
 	cfs_client_note(c, CFS_BRK_ALL, 0, 0, NULL, 0);
 	settle(x, x->logged);
 	pthread_mutex_unlock(&x->lock);
 	if (!cfs_client_stopping(c))
-		c->up->forget(c, false);
+		c->up->forget(x->mds, false);
 	pthread_mutex_lock(&x->lock);
 	x->recovering = false;
 }
 
 static void send_oldest(struct cfs_intents *x)
 {
-	struct cfs_client *c = x->c;
 	int rc = CFS_E_BADSESSION;
 	uint32_t applied = 0;
 	struct iovec body;
 	const uint32_t n = encode(x, &body);
 
-	if (x->session_gen == load(&c->session_gen)) {
+	if (x->session_gen == load(&x->mds->session_gen)) {
 		pthread_mutex_unlock(&x->lock);
-		applied = send_batch(c, &body, &rc);
+		applied = send_batch(x->mds, &body, &rc);
 		pthread_mutex_lock(&x->lock);
 	}
 	if (applied >= n)
@@ -218,20 +226,34 @@ static bool await(struct cfs_intents *x, uint64_t last, uint32_t ms)
 	return settled;
 }
 
-/* Ends like a request would. @timeout_ms: as in struct cfs_call. */
-static int wait_for(struct cfs_intents *x, uint64_t last, uint32_t timeout_ms)
+/* Whether the request takes part in the promised order of operations. */
+static bool is_ordered(const struct cfs_call *call)
+{
+	return call->mutating && call->opcode != CFS_OP_COMMIT && call->opcode != CFS_OP_LOCK &&
+	       call->opcode != CFS_OP_RELEASE;
+}
+
+/*
+ * Ends like @call would, which is NULL for a sync. Recalls need write-back and locks, so those do not
+ * wait for another shard that is down: their own shard would evict the client.
+ */
+static int wait_for(struct cfs_intents *x, uint64_t last, const struct cfs_call *call)
 {
 	struct cfs_client *c = x->c;
+	const struct cfs_mds *m = pending_mds(x);
+	const bool foreign = call && cfs_call_mds(c, call) != m;
+	const bool optional = foreign && !is_ordered(call);
+	const uint32_t timeout_ms = call ? call->timeout_ms : 0;
 	const uint32_t limit_ms = timeout_ms ? timeout_ms : c->o.softerr ? c->o.timeo_ms : 0;
 	uint64_t start_ns;
 
 	if (last <= load(&x->settled))
 		return 0;
 	start_ns = cfs_boot_ns();
-	while (!await(x, last, POLL_MS)) {
+	while ((!optional || cfs_mds_responsive(m)) && !await(x, last, POLL_MS)) {
 		const uint64_t waited_ms = (cfs_boot_ns() - start_ns) / CFS_NSEC_PER_MSEC;
 
-		if (cfs_client_state(c) == CFS_SESS_LOST)
+		if (!foreign && cfs_mds_state(m) == CFS_SESS_LOST)
 			return CFS_E_BADSESSION;
 		if (cfs_call_interrupted(c, waited_ms))
 			return -EINTR;
@@ -279,7 +301,7 @@ int cfs_intents_order(struct cfs_client *c, const struct cfs_call *call)
 
 	if (!x || load(&x->settled) == load(&x->logged))
 		return 0;
-	return wait_for(x, dependency(x, call), call->timeout_ms);
+	return wait_for(x, dependency(x, call), call);
 }
 
 uint64_t cfs_intents_mark(const struct cfs_client *c)
@@ -296,7 +318,7 @@ int cfs_intents_wait(struct cfs_client *c)
 {
 	struct cfs_intents *x = c->fs->intents;
 
-	return x ? wait_for(x, load(&x->logged), 0) : 0;
+	return x ? wait_for(x, load(&x->logged), NULL) : 0;
 }
 
 bool cfs_intents_drain(struct cfs_client *c, uint32_t stall_ms)
@@ -335,17 +357,22 @@ void cfs_intents_recall(struct cfs_client *c, uint64_t dir)
 	cfs_count(c, delegation_recalls);
 	revoke_for(x, dir, CONTENDED_MS);
 	last = load(&x->logged);
+	if (pending_mds(x) != cfs_mds_of(c, dir))
+		return;
 	while (!await(x, last, POLL_MS)) /* the sender ends with the session, or when stopping */
 		;
 }
 
-bool cfs_intents_drained(struct cfs_client *c)
+bool cfs_intents_drained(struct cfs_mds *m)
 {
-	struct cfs_intents *x = c->fs->intents;
+	struct cfs_intents *x = m->c->fs->intents;
+	uint64_t last;
 
-	if (x)
-		revoke_for(x, 0, 0);
-	return !x || await(x, load(&x->logged), 0);
+	if (!x)
+		return true;
+	revoke_for(x, 0, 0);
+	last = load(&x->logged);
+	return pending_mds(x) != m || await(x, last, 0);
 }
 
 bool cfs_intents_delegate(struct cfs_client *c, uint64_t dir)
@@ -377,24 +404,29 @@ bool cfs_intents_delegate(struct cfs_client *c, uint64_t dir)
 	if (!granted)
 		cfs_delegation_deny(&x->delegations, dir, CONTENDED_MS);
 	granted = granted && revocations == x->delegations.revocations &&
-		  cfs_le64_to_cpu(rep.head.leader_epoch) == load(&c->leader_epoch);
+		  cfs_le64_to_cpu(rep.head.leader_epoch) == load(&cfs_mds_of(c, dir)->leader_epoch);
 	if (granted)
 		cfs_delegation_grant(&x->delegations, dir, (uint32_t)cfs_le64_to_cpu(rep.policy));
 	pthread_mutex_unlock(&x->lock);
 	return granted;
 }
 
-static bool has_inode_number(const struct cfs_intents *x)
+static bool has_inode_number(const struct cfs_intents *x, const struct cfs_mds *m)
 {
-	return x->range.next < x->range.end && x->range.session_gen == load(&x->c->session_gen);
+	const struct inode_range *range = &x->ranges[m->shard];
+
+	return range->next < range->end && range->session_gen == load(&m->session_gen);
 }
 
-bool cfs_intents_reserve(struct cfs_client *c)
+bool cfs_intents_reserve(struct cfs_client *c, uint64_t dir)
 {
 	struct cfs_intents *x = c->fs->intents;
+	const struct cfs_mds *m = cfs_mds_of(c, dir);
+	struct inode_range *range = &x->ranges[m->shard];
 	struct cfs_reserve_rep rep;
 	const struct iovec empty = { &rep, 0 };
 	struct cfs_call call = { .opcode = CFS_OP_RESERVE,
+				 .shard = m->shard,
 				 .mutating = true,
 				 .body = &empty,
 				 .n_body = 1,
@@ -403,21 +435,21 @@ bool cfs_intents_reserve(struct cfs_client *c)
 	bool available, ask;
 
 	pthread_mutex_lock(&x->lock);
-	available = has_inode_number(x);
-	ask = !available && cfs_boot_ns() >= x->range.retry_ns;
+	available = has_inode_number(x, m);
+	ask = !available && cfs_boot_ns() >= range->retry_ns;
 	if (ask)
-		x->range.retry_ns = UINT64_MAX;
+		range->retry_ns = UINT64_MAX;
 	pthread_mutex_unlock(&x->lock);
 	if (!ask)
 		return available;
 	available = !cfs_call(c, &call) && call.rep_len == sizeof(rep);
 	pthread_mutex_lock(&x->lock);
-	x->range.retry_ns = available ? 0 : cfs_boot_ns() + CONTENDED_MS * CFS_NSEC_PER_MSEC;
+	range->retry_ns = available ? 0 : cfs_boot_ns() + CONTENDED_MS * CFS_NSEC_PER_MSEC;
 	if (available) {
-		x->range.next = cfs_le64_to_cpu(rep.first);
-		x->range.end = cfs_le64_to_cpu(rep.end);
-		x->range.gen = cfs_le64_to_cpu(rep.gen);
-		x->range.session_gen = call.session_gen;
+		range->next = cfs_le64_to_cpu(rep.first);
+		range->end = cfs_le64_to_cpu(rep.end);
+		range->gen = cfs_le64_to_cpu(rep.gen);
+		range->session_gen = call.session_gen;
 	}
 	pthread_mutex_unlock(&x->lock);
 	return available;
@@ -448,16 +480,20 @@ static struct record *record_new(const struct cfs_new_intent *intent)
 
 static bool may_log(const struct cfs_intents *x, const struct cfs_new_intent *intent)
 {
+	const struct cfs_mds *m = cfs_mds_of(x->c, intent->dirs[0]);
 	const uint64_t n_pending = x->logged - x->settled;
 
 	if (x->stop || x->recovering || n_pending == CFS_INTENTS_PENDING_MAX ||
-	    (n_pending && x->session_gen != load(&x->c->session_gen)) || !cfs_client_live(x->c))
+	    (n_pending && x->session_gen != load(&m->session_gen)) || !cfs_mds_live(m))
+		return false;
+	/* An intent for a shard that is down would hold up the operations on all others. */
+	if ((n_pending && x->mds != m) || (cfs_client_sharded(x->c) && !cfs_mds_responsive(m)))
 		return false;
 	for (unsigned i = 0; i < CFS_INTENT_DIRS; i++)
 		if (intent->dirs[i] &&
 		    cfs_delegation_state(&x->delegations, intent->dirs[i]) != CFS_DELEGATION_HELD)
 			return false;
-	return intent->opcode != CFS_OP_MKNODE || has_inode_number(x);
+	return intent->opcode != CFS_OP_MKNODE || has_inode_number(x, m);
 }
 
 static void note_changes(struct cfs_intents *x, const struct cfs_new_intent *intent,
@@ -482,6 +518,8 @@ static void note_changes(struct cfs_intents *x, const struct cfs_new_intent *int
 bool cfs_intents_add(struct cfs_client *c, struct cfs_new_intent *intent)
 {
 	struct cfs_intents *x = c->fs->intents;
+	struct cfs_mds *m = cfs_mds_of(c, intent->dirs[0]);
+	struct inode_range *range = &x->ranges[m->shard];
 	struct record *r = record_new(intent);
 	uint64_t number;
 
@@ -492,8 +530,8 @@ bool cfs_intents_add(struct cfs_client *c, struct cfs_new_intent *intent)
 		return false;
 	}
 	if (intent->opcode == CFS_OP_MKNODE) {
-		intent->ino = x->range.next++;
-		intent->gen = x->range.gen;
+		intent->ino = range->next++;
+		intent->gen = range->gen;
 	}
 	intent->policy = cfs_delegation_policy(&x->delegations, intent->dirs[0]);
 	/* It is in use, so it must not be forgotten. */
@@ -503,7 +541,9 @@ bool cfs_intents_add(struct cfs_client *c, struct cfs_new_intent *intent)
 	r->head.ino = cfs_cpu_to_le64(intent->ino);
 	number = x->logged + 1;
 	x->pending[number % CFS_INTENTS_PENDING_MAX] = r;
-	x->session_gen = load(&c->session_gen);
+	if (x->mds != m)
+		__atomic_store_n(&x->mds, m, __ATOMIC_SEQ_CST);
+	x->session_gen = load(&m->session_gen);
 	note_changes(x, intent, number);
 	__atomic_store_n(&x->logged, number, __ATOMIC_SEQ_CST);
 	if (number - x->settled == 1 || number - x->settled == EAGER_BATCH)
@@ -559,6 +599,7 @@ int cfs_intents_create(struct cfs_client *c, struct cfs_intents **ret_intents)
 	if (!x)
 		return -ENOMEM;
 	x->c = c;
+	x->mds = &c->mds[0];
 	pthread_mutex_init(&x->lock, NULL);
 	cfs_cond_init(&x->work);
 	cfs_cond_init(&x->progress);

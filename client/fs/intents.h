@@ -5,6 +5,7 @@
  * One thread sends them in order. Any other request to the leader first waits for the intents that
  * it could observe or overtake, so the server's answers never contradict this client's own view.
  * If an intent is refused, it and all later ones are lost, and the next fsync or syncfs fails.
+ * All pending intents belong to one shard: an operation on another one waits for them.
  * Thread-safe. Every function does nothing in a client without `nowsync`.
  */
 #ifndef CFS_CLIENT_INTENTS_H
@@ -46,7 +47,7 @@ bool cfs_intents_delegate(struct cfs_client *c, uint64_t dir);
  * Whether an inode number is available. Reserves a new range if needed. Every intent needs this,
  * since the range is how a new leader knows that the session may have some.
  */
-bool cfs_intents_reserve(struct cfs_client *c);
+bool cfs_intents_reserve(struct cfs_client *c, uint64_t dir);
 /* Appends to the log. False if a delegation has ended meanwhile, or the log or range is full. */
 bool cfs_intents_add(struct cfs_client *c, struct cfs_new_intent *intent);
 
@@ -55,7 +56,7 @@ void cfs_intents_revoke(struct cfs_client *c, uint64_t dir);
 /* The same for a recall, which is answered when this returns: all intents are then durable. */
 void cfs_intents_recall(struct cfs_client *c, uint64_t dir);
 /* cfs_upward_ops.drained and .order */
-bool cfs_intents_drained(struct cfs_client *c);
+bool cfs_intents_drained(struct cfs_mds *m);
 int cfs_intents_order(struct cfs_client *c, const struct cfs_call *call);
 
 /*

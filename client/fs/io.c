@@ -27,14 +27,14 @@ int64_t cfs_fs_read(struct cfs_op *op, struct cfs_fh *fh, void *buf, size_t size
 
 	/* If the session's deadline passed during the read, the bytes may be stale. */
 	for (int i = 0; i < LIVE_RETRIES; i++) {
-		const int err = cfs_op_errno(cfs_session_wait_live(op->c));
+		const int err = cfs_op_errno(cfs_client_await_session(op->c, fh->i->ino));
 
 		if (err)
 			return -err;
 		n = pass ? cfs_pass_read(pass, buf, size, off) :
 			   (direct ? cfs_data_read_direct : cfs_data_read)(fh->i->data, buf, size,
 									   off);
-		if (cfs_client_live(op->c))
+		if (cfs_client_live(op->c, fh->i->ino))
 			break;
 	}
 	if (cfs_lockstate_revoked(op->c, fh))
@@ -100,7 +100,7 @@ static int fallocate_call(struct cfs_op *op, struct cfs_data *d,
 	if (rc)
 		return rc;
 	cfs_data_changed(d, cfs_le64_to_cpu(body->off), cfs_le64_to_cpu(body->len), &rep.attr);
-	ttl = cfs_op_ttl(op->c);
+	ttl = cfs_op_ttl(op->c, cfs_attr_ino(&rep.attr));
 	cfs_op_changed_attr(op->c, &rep.attr, cfs_le32_to_cpu(rep.valid), r.break_gen, &ttl);
 	return 0;
 }
@@ -169,6 +169,8 @@ int64_t cfs_fs_copy(struct cfs_op *op, struct cfs_fh *in, uint64_t in_off, struc
 		return -EIO;
 	if (exceeds_max_size(out_off, len))
 		return -EFBIG;
+	if (cfs_shard_of(in->i->ino) != cfs_shard_of(out->i->ino))
+		return -EXDEV;
 	if (cfs_data_pass(src) || cfs_data_pass(dst))
 		return -EOPNOTSUPP; /* the server has none of the data, so the caller copies it */
 	if (!len)

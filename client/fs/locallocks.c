@@ -73,9 +73,9 @@ struct cfs_locallocks {
 
 #define ms_ns(ms) ((uint64_t)(ms)*CFS_NSEC_PER_MSEC)
 
-static uint64_t session_gen(struct cfs_client *c)
+static uint64_t session_gen(struct cfs_client *c, const struct cfs_lockfile *f)
 {
-	return __atomic_load_n(&c->session_gen, __ATOMIC_ACQUIRE);
+	return cfs_mds_session_gen(cfs_mds_of(c, f->ino));
 }
 
 static bool whole(const struct cfs_held_lock *l)
@@ -156,7 +156,8 @@ static void told_add(struct cfs_locallocks *l, uint64_t owner, uint64_t ino)
 
 		if (w->body.space == CFS_LOCK_POSIX && cfs_le64_to_cpu(w->body.owner) == owner &&
 		    w->file->ino != ino && w->file->who == HELD &&
-		    cfs_jobs_submit(l->c->jobs, recall_job, (void *)(uintptr_t)w->file->ino))
+		    cfs_jobs_submit(cfs_mds_of(l->c, w->file->ino)->jobs, recall_job,
+				    (void *)(uintptr_t)w->file->ino))
 			cfs_warn("a deadlock may not be found: too much is to be done");
 	}
 }
@@ -179,6 +180,17 @@ static void told_clear(struct cfs_locallocks *l)
 		while (l->told[i])
 			told_del(l, l->told[i]->owner, l->told[i]->ino);
 	l->told_lost = false;
+}
+
+static void told_clear_shard(struct cfs_locallocks *l, uint32_t shard)
+{
+	for (unsigned i = 0; i < BUCKETS; i++)
+		for (struct told *t = l->told[i], *next; t; t = next) {
+			next = t->next;
+			if (cfs_shard_of(t->ino) == shard)
+				told_del(l, t->owner, t->ino);
+		}
+	l->told_lost &= cfs_client_sharded(l->c);
 }
 
 static bool has_told(struct cfs_locallocks *l, uint64_t owner)
@@ -262,7 +274,7 @@ static void grant(struct cfs_locallocks *l, struct cfs_lockfile *f, struct cfs_l
 
 		if (w->file != f || cfs_locktab_conflict(&f->tab, &want))
 			continue;
-		if (!cfs_client_live(l->c)) {
+		if (!cfs_client_live(l->c, f->ino)) {
 			__atomic_store_n(&l->stalled, true, __ATOMIC_SEQ_CST);
 			return;
 		}
@@ -271,7 +283,8 @@ static void grant(struct cfs_locallocks *l, struct cfs_lockfile *f, struct cfs_l
 			waiter_done(w, done);
 			continue;
 		}
-		if (cfs_jobs_submit(l->c->jobs, recall_job, (void *)(uintptr_t)f->ino))
+		if (cfs_jobs_submit(cfs_mds_of(l->c, f->ino)->jobs, recall_job,
+				    (void *)(uintptr_t)f->ino))
 			cfs_warn("inode %llu: a lock has to wait: too much is to be done",
 				 (unsigned long long)f->ino);
 		return;
@@ -301,6 +314,7 @@ static int decide(struct cfs_locallocks *l, struct cfs_lockfile *f,
 /* a list of locks or RETURNs. It must get there: no signal ends it. 0, or there is no session any more that it was about */
 static int send_list(struct cfs_client *c, const struct cfs_lock_req *items, unsigned n)
 {
+	struct cfs_mds *m = cfs_mds_of(c, cfs_le64_to_cpu(items[0].ino));
 	struct cfs_thread *t = cfs_thread_self(c);
 	struct iovec iov = { (void *)(uintptr_t)items, n * sizeof(*items) };
 	struct cfs_call call = { .opcode = CFS_OP_LOCK,
@@ -310,7 +324,7 @@ static int send_list(struct cfs_client *c, const struct cfs_lock_req *items, uns
 				 .rep = cfs_thread_buf(t),
 				 .rep_max = CFS_BODY_MAX,
 				 .timeout_ms = UINT32_MAX };
-	uint64_t session = cfs_client_session(c);
+	uint64_t session = cfs_mds_session(m);
 	void *req = t->req;
 	int rc;
 
@@ -320,7 +334,7 @@ static int send_list(struct cfs_client *c, const struct cfs_lock_req *items, uns
 	if (rc && rc != CFS_E_BADSESSION && rc != -ESHUTDOWN) {
 		cfs_err("the server did not take our locks back: %s: starting a new session",
 			strerror(cfs_op_errno(rc)));
-		cfs_session_report_lost(c, session);
+		cfs_session_report_lost(m, session);
 	}
 	return rc;
 }
@@ -364,7 +378,7 @@ static void give_back(struct cfs_locallocks *l, struct cfs_lockfile *f)
 	ours = !tell(l->c, f);
 	pthread_mutex_lock(&l->lock);
 	/* if the session was lost meanwhile, nobody waits here any more */
-	ours = ours && f->gen == session_gen(l->c);
+	ours = ours && f->gen == session_gen(l->c, f);
 	for (unsigned i = 0; ours && i < f->tab.n; i++)
 		if (f->tab.v[i].space == CFS_LOCK_POSIX)
 			told_add(l, f->tab.v[i].owner, f->ino);
@@ -428,18 +442,19 @@ static int await_decider(struct cfs_locallocks *l, struct cfs_lockfile *f, bool 
 
 	while (!rc && f->who != SERVER) {
 		bool ahead = cfs_client_live(
-			l->c); /* looked at first: a new session has its number before it has a deadline */
+			l->c,
+			f->ino); /* looked at first: a new session has its number before it has a deadline */
 
 		if (f->who != HELD) {
 			rc = pause_for(l, start_ns);
-		} else if (f->gen != session_gen(l->c)) {
+		} else if (f->gen != session_gen(l->c, f)) {
 			cfs_locktab_free(&f->tab);
 			set_who(l, f, SERVER);
 		} else if (ahead || !live) {
 			break;
 		} else {
 			pthread_mutex_unlock(&l->lock);
-			rc = cfs_session_wait_live(l->c);
+			rc = cfs_client_await_session(l->c, f->ino);
 			pthread_mutex_lock(&l->lock);
 		}
 	}
@@ -522,7 +537,7 @@ static void asked(struct cfs_locallocks *l, struct cfs_lockfile *f,
 
 	if (!rc && call->rep_len == sizeof(rep))
 		memcpy(&rep, call->rep, sizeof(rep));
-	if (rep.leased && call->session_gen == session_gen(l->c)) {
+	if (rep.leased && call->session_gen == session_gen(l->c, f)) {
 		f->gen = call->session_gen;
 		f->held_ns = f->used_ns = cfs_boot_ns();
 		CFS_ASSERT(!f->tab.n &&
@@ -606,7 +621,7 @@ static void disown_job(struct cfs_client *c, void *arg)
 
 void cfs_locallocks_disown_later(struct cfs_client *c, uint64_t ino)
 {
-	cfs_jobs_submit(c->jobs, disown_job,
+	cfs_jobs_submit(cfs_mds_of(c, ino)->jobs, disown_job,
 			(void *)(uintptr_t)ino); /* if not: who is told so again asks again */
 }
 
@@ -743,13 +758,13 @@ void cfs_locallocks_live(struct cfs_client *c)
 	struct cfs_list done = CFS_LIST_INIT(done);
 	struct cfs_locallocks *l = c->fs->locallocks;
 
-	if (!l || !__atomic_load_n(&l->stalled, __ATOMIC_SEQ_CST) || !cfs_client_live(c))
+	if (!l || !__atomic_load_n(&l->stalled, __ATOMIC_SEQ_CST))
 		return;
 	pthread_mutex_lock(&l->lock);
 	__atomic_store_n(&l->stalled, false, __ATOMIC_SEQ_CST);
 	for (unsigned i = 0; i < BUCKETS; i++)
 		for (struct cfs_lockfile *f = l->files[i]; f; f = f->next)
-			if (f->who == HELD && f->gen == session_gen(c))
+			if (f->who == HELD && f->gen == session_gen(c, f))
 				grant(l, f, &done);
 	pthread_mutex_unlock(&l->lock);
 	end_all(c, &done, 0);
@@ -768,7 +783,7 @@ void cfs_locallocks_recall(struct cfs_client *c, uint64_t ino)
 		f->refs++;
 		while ((f->who == ASKING || f->who == RETURNING) && !l->stop)
 			pthread_cond_wait(&l->changed, &l->lock);
-		if (f->who == HELD && f->gen == session_gen(c))
+		if (f->who == HELD && f->gen == session_gen(c, f))
 			give_back(l, f);
 		f->refs--;
 	}
@@ -776,7 +791,7 @@ void cfs_locallocks_recall(struct cfs_client *c, uint64_t ino)
 }
 
 /* leases that nobody needed for a while, as many as go into one request; false: there are no more */
-static bool return_idle(struct cfs_locallocks *l, uint64_t now_ns)
+static bool return_idle(struct cfs_locallocks *l, uint32_t shard, uint64_t now_ns)
 {
 	struct cfs_lockfile *files[CFS_LOCK_TELL_MAX];
 	struct cfs_lock_req items[CFS_LOCK_TELL_MAX];
@@ -786,8 +801,8 @@ static bool return_idle(struct cfs_locallocks *l, uint64_t now_ns)
 	for (unsigned i = 0; i < BUCKETS; i++)
 		for (struct cfs_lockfile *f = l->files[i]; f && n < CFS_LOCK_TELL_MAX;
 		     f = f->next) {
-			if (f->who != HELD || f->refs || f->tab.n ||
-			    now_ns < f->used_ns + ms_ns(IDLE_MS))
+			if (cfs_shard_of(f->ino) != shard || f->who != HELD || f->refs ||
+			    f->tab.n || now_ns < f->used_ns + ms_ns(IDLE_MS))
 				continue;
 			f->refs++;
 			f->who = RETURNING;
@@ -806,12 +821,12 @@ static bool return_idle(struct cfs_locallocks *l, uint64_t now_ns)
 	return n == CFS_LOCK_TELL_MAX;
 }
 
-void cfs_locallocks_idle(struct cfs_client *c)
+void cfs_locallocks_idle(struct cfs_client *c, uint32_t shard)
 {
 	struct cfs_locallocks *l = c->fs->locallocks;
 	uint64_t now_ns = cfs_boot_ns();
 
-	while (return_idle(l, now_ns))
+	while (return_idle(l, shard, now_ns))
 		;
 	pthread_mutex_lock(&l->lock);
 	for (unsigned i = 0; i < BUCKETS; i++)
@@ -829,7 +844,7 @@ void cfs_locallocks_idle(struct cfs_client *c)
 	pthread_mutex_unlock(&l->lock);
 }
 
-void cfs_locallocks_lost(struct cfs_client *c)
+void cfs_locallocks_lost(struct cfs_client *c, uint32_t shard)
 {
 	struct cfs_list done = CFS_LIST_INIT(done), *pos, *tmp;
 	struct cfs_locallocks *l = c->fs->locallocks;
@@ -837,13 +852,18 @@ void cfs_locallocks_lost(struct cfs_client *c)
 	pthread_mutex_lock(&l->lock);
 	for (unsigned i = 0; i < BUCKETS; i++)
 		for (struct cfs_lockfile *f = l->files[i]; f; f = f->next)
-			if (f->who == HELD) { /* who asks or returns finds out by himself */
+			/* who asks or returns finds out by himself */
+			if (f->who == HELD && cfs_shard_of(f->ino) == shard) {
 				cfs_locktab_free(&f->tab);
 				set_who(l, f, SERVER);
 			}
-	told_clear(l);
-	cfs_list_for_each_safe(pos, tmp, &l->waiters)
-		waiter_done(cfs_list_entry(pos, struct cfs_lock_waiter, link), &done);
+	told_clear_shard(l, shard);
+	cfs_list_for_each_safe(pos, tmp, &l->waiters) {
+		struct cfs_lock_waiter *w = cfs_list_entry(pos, struct cfs_lock_waiter, link);
+
+		if (cfs_shard_of(w->file->ino) == shard)
+			waiter_done(w, &done);
+	}
 	pthread_mutex_unlock(&l->lock);
 	end_all(c, &done, EIO);
 }

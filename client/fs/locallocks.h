@@ -52,9 +52,9 @@ void cfs_locallocks_recall(struct cfs_client *c, uint64_t ino);
 void cfs_locallocks_disown(struct cfs_client *c, uint64_t ino);
 void cfs_locallocks_disown_later(struct cfs_client *c, uint64_t ino);
 /* now and then: return what nobody needs. Waits for the server */
-void cfs_locallocks_idle(struct cfs_client *c);
+void cfs_locallocks_idle(struct cfs_client *c, uint32_t shard);
 /* the session is lost, and all locks with it */
-void cfs_locallocks_lost(struct cfs_client *c);
+void cfs_locallocks_lost(struct cfs_client *c, uint32_t shard);
 /* its deadline lies ahead again: who could not be granted a lock meanwhile, may */
 void cfs_locallocks_live(struct cfs_client *c);
 

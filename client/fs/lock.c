@@ -76,9 +76,9 @@ static int try_lock(struct cfs_op *op, const struct cfs_fh *fh, const struct cfs
 	int rc;
 
 	do {
-		gen = __atomic_load_n(&op->c->session_gen, __ATOMIC_ACQUIRE);
+		gen = cfs_mds_session_gen(cfs_mds_of(op->c, fh->i->ino));
 		rc = cfs_op_lock(op, body);
-	} while (!rc && gen != __atomic_load_n(&op->c->session_gen, __ATOMIC_ACQUIRE));
+	} while (!rc && gen != cfs_mds_session_gen(cfs_mds_of(op->c, fh->i->ino)));
 	if (!rc && body->kind == CFS_LOCK_UNLOCK)
 		cfs_lockstate_unlocked(op->c, fh->id, body);
 	else if (!rc)
@@ -119,7 +119,7 @@ static int take_lock(struct cfs_op *op, struct cfs_fh *fh, struct cfs_lock_req *
 	int rc;
 
 	/* it comes again, and the process before waited: what that got is not to be asked for, nor given up, beside it */
-	if (sleep && cfs_slots_lock_waits(&op->c->slots, cfs_thread_unique(op->t))) {
+	if (sleep && cfs_slots_lock_waits(&cfs_mds_of(op->c, fh->i->ino)->slots, cfs_thread_unique(op->t))) {
 		if (flocker)
 			__atomic_store_n(&flocker->flocked, true, __ATOMIC_RELAXED);
 		return wait_lock(op, fh, body);

@@ -13,6 +13,8 @@
 #include "client/core/interrupt.h"
 #include "client/core/jobs.h"
 #include "client/core/persist.h"
+#include "client/core/route.h"
+#include "client/core/spawn.h"
 #include "client/data/data.h"
 #include "client/data/data_coherence.h"
 #include "client/fs/fs.h"
@@ -33,11 +35,12 @@
 #define SEND_MS		5000u
 #define RETRY_MS	100u
 
-struct cfs_locks {
+/* The waiters at one shard. */
+struct lane {
 	struct cfs_client *c;
+	struct cfs_mds *m;
 	pthread_mutex_t lock;
 	struct cfs_list waiters;
-	unsigned n;			/* atomic: waiters, here and in locallocks.c */
 	bool stop;
 	uint64_t conn_id;		/* where the tags of waiters mean something */
 	unsigned in_flight;		/* unanswered requests on that connection */
@@ -46,7 +49,30 @@ struct cfs_locks {
 	pthread_t thread;
 };
 
-static void wake(struct cfs_locks *l)
+struct cfs_locks {
+	struct cfs_client *c;
+	unsigned n;			/* atomic: waiters, here and in locallocks.c */
+	pthread_mutex_t lock;		/* for creating a lane */
+	struct lane *lanes[CFS_SHARDS_MAX];	/* atomic; each is created for its first waiter */
+};
+
+static int lane_create(struct cfs_mds *m, struct lane **ret_l);
+
+/* NULL if it cannot be created, which is impossible once the shard has had a waiter. */
+static struct lane *lane_of(struct cfs_locks *locks, const struct cfs_lock_req *body)
+{
+	struct cfs_mds *m = cfs_mds_of(locks->c, cfs_le64_to_cpu(body->ino));
+	struct lane *l;
+
+	pthread_mutex_lock(&locks->lock);
+	l = locks->lanes[m->shard];
+	if (!l && !lane_create(m, &l))
+		__atomic_store_n(&locks->lanes[m->shard], l, __ATOMIC_SEQ_CST);
+	pthread_mutex_unlock(&locks->lock);
+	return l;
+}
+
+static void wake(struct lane *l)
 {
 	uint64_t one = 1;
 
@@ -55,7 +81,7 @@ static void wake(struct cfs_locks *l)
 }
 
 /* end the waits of a request, or (was_killed) of those whose callers are being killed */
-static void cancel_waits(struct cfs_locks *l, uint64_t unique, bool (*was_killed)(uint32_t pid))
+static void cancel_waits(struct lane *l, uint64_t unique, bool (*was_killed)(uint32_t pid))
 {
 	struct cfs_list *pos;
 	bool found = false;
@@ -75,16 +101,25 @@ static void cancel_waits(struct cfs_locks *l, uint64_t unique, bool (*was_killed
 }
 
 /* Local waiters first: a recall moves them here, so the other order could miss one in both lists. */
-void cfs_locks_interrupt(struct cfs_locks *l, uint64_t unique)
+static void cancel_everywhere(struct cfs_locks *locks, uint64_t unique, bool (*was_killed)(uint32_t pid))
 {
-	cfs_locallocks_cancel(l->c, unique, NULL);
-	cancel_waits(l, unique, NULL);
+	cfs_locallocks_cancel(locks->c, unique, was_killed);
+	for (uint32_t shard = 0; shard < CFS_SHARDS_MAX; shard++) {
+		struct lane *l = __atomic_load_n(&locks->lanes[shard], __ATOMIC_SEQ_CST);
+
+		if (l)
+			cancel_waits(l, unique, was_killed);
+	}
 }
 
-void cfs_locks_look(struct cfs_locks *l, bool (*was_killed)(uint32_t pid))
+void cfs_locks_interrupt(struct cfs_locks *locks, uint64_t unique)
 {
-	cfs_locallocks_cancel(l->c, 0, was_killed);
-	cancel_waits(l, 0, was_killed);
+	cancel_everywhere(locks, unique, NULL);
+}
+
+void cfs_locks_look(struct cfs_locks *locks, bool (*was_killed)(uint32_t pid))
+{
+	cancel_everywhere(locks, 0, was_killed);
 }
 
 static unsigned waiters_max(const struct cfs_client *c)
@@ -99,7 +134,7 @@ static unsigned waiters_max(const struct cfs_client *c)
 struct cfs_lock_waiter *cfs_lock_waiter_new(struct cfs_client *c, struct cfs_request *req, uint64_t fh_id, const struct cfs_lock_req *body)
 {
 	struct cfs_thread *t = cfs_thread_self(c);
-	struct cfs_lock_waiter *w = calloc(1, sizeof(*w));
+	struct cfs_lock_waiter *w = lane_of(c->fs->locks, body) ? calloc(1, sizeof(*w)) : NULL;
 	unsigned n;
 
 	if (!w)
@@ -122,7 +157,7 @@ struct cfs_lock_waiter *cfs_lock_waiter_new(struct cfs_client *c, struct cfs_req
 	w->unique = t->serves;
 	w->pid = t->pid;
 	w->slot.slot = CFS_SLOT_NONE;
-	w->session_gen = __atomic_load_n(&c->session_gen, __ATOMIC_ACQUIRE);
+	w->session_gen = __atomic_load_n(&cfs_mds_of(c, cfs_le64_to_cpu(body->ino))->session_gen, __ATOMIC_ACQUIRE);
 	return w;
 }
 
@@ -202,24 +237,24 @@ void cfs_lock_waiter_end(struct cfs_client *c, struct cfs_lock_waiter *w, int er
 		record_grant(c, w);
 	if (err || !needs_refresh(c, w->fh_id))
 		answer(c, w, err);
-	else if (cfs_jobs_submit(c->fs->locks->refreshes, refresh_and_answer, w))
+	else if (cfs_jobs_submit(lane_of(c->fs->locks, &w->body)->refreshes, refresh_and_answer, w))
 		refresh_and_answer(c, w);
 }
 
 /* off the list, and answered */
-static void finish(struct cfs_locks *l, struct cfs_lock_waiter *w, int err, bool answered)
+static void finish(struct lane *l, struct cfs_lock_waiter *w, int err, bool answered)
 {
 	pthread_mutex_lock(&l->lock);
 	cfs_list_del(&w->link);
 	pthread_mutex_unlock(&l->lock);
 	/* a session's end makes its slots worthless, so nothing needs resolving */
 	if (w->slot.slot != CFS_SLOT_NONE)
-		cfs_slots_put(&l->c->slots, &w->slot, answered);
+		cfs_slots_put(&l->m->slots, &w->slot, answered);
 	cfs_locallocks_waited(l->c, w->file);
 	cfs_lock_waiter_end(l->c, w, err);
 }
 
-static int send_lock(struct cfs_locks *l, struct cfs_node_conn *nc, struct cfs_lock_waiter *w, bool cancel)
+static int send_lock(struct lane *l, struct cfs_node_conn *nc, struct cfs_lock_waiter *w, bool cancel)
 {
 	struct cfs_lock_req body = w->body;
 	struct iovec iov = { &body, sizeof(body) };
@@ -250,15 +285,15 @@ static struct cfs_slot_use slot_use(const struct cfs_lock_waiter *w)
 }
 
 /* there are more slots than admitted waiters: if none is free now, one will be soon */
-static bool has_slot(struct cfs_locks *l, struct cfs_lock_waiter *w)
+static bool has_slot(struct lane *l, struct cfs_lock_waiter *w)
 {
 	struct cfs_slot_use use = slot_use(w);
 
-	return w->slot.slot != CFS_SLOT_NONE || !cfs_slots_get(&l->c->slots, 0, &use, &w->slot);
+	return w->slot.slot != CFS_SLOT_NONE || !cfs_slots_get(&l->m->slots, 0, &use, &w->slot);
 }
 
 /* what there is to do for one waiter before waiting for answers; 0 or an error of the connection */
-static int attend(struct cfs_locks *l, struct cfs_node_conn *nc, struct cfs_lock_waiter *w)
+static int attend(struct lane *l, struct cfs_node_conn *nc, struct cfs_lock_waiter *w)
 {
 	bool cancel = w->turn == CFS_TURN_OVER || __atomic_load_n(&w->cancel, __ATOMIC_ACQUIRE);
 	int rc = 0;
@@ -278,7 +313,7 @@ static void resend(struct cfs_lock_waiter *w)
 	w->tag = w->cancel_tag = 0;
 }
 
-static void resend_all(struct cfs_locks *l)
+static void resend_all(struct lane *l)
 {
 	struct cfs_list *pos;
 
@@ -288,7 +323,7 @@ static void resend_all(struct cfs_locks *l)
 	pthread_mutex_unlock(&l->lock);
 }
 
-static bool any_waiter(struct cfs_locks *l)
+static bool any_waiter(struct lane *l)
 {
 	bool any;
 
@@ -299,16 +334,15 @@ static bool any_waiter(struct cfs_locks *l)
 }
 
 /* locks do not survive their session, and waiters not the mount. An interrupted waiter that the server has not seen ends here */
-static void fail_stale(struct cfs_locks *l)
+static void fail_stale(struct lane *l)
 {
 	struct cfs_list failed = CFS_LIST_INIT(failed), *pos, *tmp;
-	struct cfs_client *c = l->c;
 	bool lost, stop;
 	uint64_t gen;
 
 	pthread_mutex_lock(&l->lock);
-	gen = __atomic_load_n(&c->session_gen, __ATOMIC_ACQUIRE);
-	lost = cfs_client_state(c) == CFS_SESS_LOST;
+	gen = __atomic_load_n(&l->m->session_gen, __ATOMIC_ACQUIRE);
+	lost = cfs_mds_state(l->m) == CFS_SESS_LOST || cfs_mds_state(l->m) == CFS_SESS_UNUSED;
 	stop = l->stop;
 	cfs_list_for_each_safe(pos, tmp, &l->waiters) {
 		const struct cfs_lock_waiter *w = cfs_list_entry(pos, struct cfs_lock_waiter, link);
@@ -327,9 +361,9 @@ static void fail_stale(struct cfs_locks *l)
 }
 
 /* the server has answered without granting the lock: to the end of the queue */
-static void requeue(struct cfs_locks *l, struct cfs_lock_waiter *w)
+static void requeue(struct lane *l, struct cfs_lock_waiter *w)
 {
-	cfs_slots_put(&l->c->slots, &w->slot, true);
+	cfs_slots_put(&l->m->slots, &w->slot, true);
 	w->slot.slot = CFS_SLOT_NONE;
 	w->turn = CFS_TURN_QUEUED;
 	resend(w);
@@ -339,7 +373,7 @@ static void requeue(struct cfs_locks *l, struct cfs_lock_waiter *w)
 	pthread_mutex_unlock(&l->lock);
 }
 
-static void take_reply(struct cfs_locks *l, const struct cfs_lock_window *window, const struct cfs_rpc_reply *r)
+static void take_reply(struct lane *l, const struct cfs_lock_window *window, const struct cfs_rpc_reply *r)
 {
 	uint32_t status = cfs_le32_to_cpu(r->hdr.status);
 	uint64_t tag = cfs_le64_to_cpu(r->hdr.tag);
@@ -372,7 +406,7 @@ static void take_reply(struct cfs_locks *l, const struct cfs_lock_window *window
 		break;
 	case CFS_E_BADSESSION:
 	case CFS_E_BADSEQ:
-		cfs_session_report_lost(l->c, cfs_client_session(l->c));
+		cfs_session_report_lost(l->m, cfs_mds_session(l->m));
 		finish(l, w, EIO, false);
 		break;
 	default:
@@ -381,10 +415,10 @@ static void take_reply(struct cfs_locks *l, const struct cfs_lock_window *window
 }
 
 /* one round with waiters: connect, send what is unsent, take an answer */
-static void serve(struct cfs_locks *l)
+static void serve(struct lane *l)
 {
 	struct cfs_client *c = l->c;
-	uint32_t leader = __atomic_load_n(&c->nodes.leader, __ATOMIC_ACQUIRE);
+	uint32_t leader = __atomic_load_n(&l->m->leader, __ATOMIC_ACQUIRE);
 	struct cfs_rpc_reply r = { .drop = false };
 	uint8_t body[sizeof(struct cfs_lock_req)];
 	struct cfs_node_conn *nc = NULL;
@@ -393,17 +427,17 @@ static void serve(struct cfs_locks *l)
 	uint64_t v;
 	int rc;
 
-	if (cfs_client_state(c) != CFS_SESS_LIVE) {
+	if (cfs_mds_state(l->m) != CFS_SESS_LIVE) {
 		poll(NULL, 0, RETRY_MS);
 		return;
 	}
-	rc = cfs_node_conn(c, t, leader, cfs_client_session(c), CFS_RPC_NO_DEADLINE, &nc);
+	rc = cfs_node_conn(c, t, leader, cfs_mds_session(l->m), CFS_RPC_NO_DEADLINE, &nc);
 	if (rc == CFS_E_BADSESSION) {
-		cfs_session_report_lost(c, cfs_client_session(c));
+		cfs_session_report_lost(l->m, cfs_mds_session(l->m));
 		return;
 	}
 	if (rc) {
-		cfs_client_next_leader(c, leader);
+		cfs_mds_next_leader(l->m, leader);
 		poll(NULL, 0, RETRY_MS);
 		return;
 	}
@@ -433,7 +467,7 @@ static void serve(struct cfs_locks *l)
 
 static void *locks_main(void *arg)
 {
-	struct cfs_locks *l = arg;
+	struct lane *l = arg;
 	uint64_t v;
 
 	for (;;) {
@@ -454,22 +488,23 @@ static void *locks_main(void *arg)
 	return NULL;
 }
 
-int cfs_locks_create(struct cfs_client *c, struct cfs_locks **ret_l)
+static int lane_create(struct cfs_mds *m, struct lane **ret_l)
 {
-	struct cfs_locks *l = calloc(1, sizeof(*l));
+	struct lane *l = calloc(1, sizeof(*l));
 	int rc;
 
 	if (!l)
 		return -ENOMEM;
-	l->c = c;
+	l->c = m->c;
+	l->m = m;
 	cfs_list_init(&l->waiters);
 	pthread_mutex_init(&l->lock, NULL);
-	if (cfs_jobs_create(c, &l->refreshes)) {
+	if (cfs_jobs_create(m->c, &l->refreshes)) {
 		free(l);
 		return -ENOMEM;
 	}
 	l->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-	rc = l->wake_fd < 0 ? -errno : -pthread_create(&l->thread, NULL, locks_main, l);
+	rc = l->wake_fd < 0 ? -errno : cfs_spawn(locks_main, l, &l->thread);
 	if (rc) {
 		if (l->wake_fd >= 0)
 			close(l->wake_fd);
@@ -481,7 +516,7 @@ int cfs_locks_create(struct cfs_client *c, struct cfs_locks **ret_l)
 	return 0;
 }
 
-void cfs_locks_destroy(struct cfs_locks *l)
+static void lane_destroy(struct lane *l)
 {
 	if (!l)
 		return;
@@ -496,8 +531,32 @@ void cfs_locks_destroy(struct cfs_locks *l)
 	free(l);
 }
 
-void cfs_locks_add(struct cfs_locks *l, struct cfs_lock_waiter *w)
+int cfs_locks_create(struct cfs_client *c, struct cfs_locks **ret_l)
 {
+	struct cfs_locks *locks = calloc(1, sizeof(*locks));
+
+	if (!locks)
+		return -ENOMEM;
+	locks->c = c;
+	pthread_mutex_init(&locks->lock, NULL);
+	*ret_l = locks;
+	return 0;
+}
+
+void cfs_locks_destroy(struct cfs_locks *locks)
+{
+	if (!locks)
+		return;
+	for (uint32_t shard = 0; shard < CFS_SHARDS_MAX; shard++)
+		lane_destroy(locks->lanes[shard]);
+	pthread_mutex_destroy(&locks->lock);
+	free(locks);
+}
+
+void cfs_locks_add(struct cfs_locks *locks, struct cfs_lock_waiter *w)
+{
+	struct lane *l = lane_of(locks, &w->body);
+
 	pthread_mutex_lock(&l->lock);
 	cfs_list_add_tail(&l->waiters, &w->link);
 	/* what comes from now on finds the waiter */
@@ -524,6 +583,6 @@ void cfs_locks_wait(struct cfs_client *c, struct cfs_request *req, uint64_t fh_i
 	w->file = f;
 	/* one that waited before the daemon died goes on waiting */
 	use = slot_use(w);
-	cfs_slots_claim(&c->slots, &use, &w->slot);
+	cfs_slots_claim(&cfs_mds_of(c, cfs_le64_to_cpu(body->ino))->slots, &use, &w->slot);
 	cfs_locks_add(c->fs->locks, w);
 }

@@ -2,7 +2,7 @@
 /*
  * locks.h - blocking file locks: who waits for one occupies neither a FUSE worker nor a connection of its own.
  *
- * One thread sends the LOCK requests of all waiters over one connection and answers the kernel as they are granted. An
+ * One thread per shard sends the LOCK requests of all waiters over one connection and answers the kernel as they are granted. An
  * interrupt sends a cancelling LOCK. Only a window of them is at the server at a time (lockqueue.h). Beyond CFS_LOCK_WAITS_MAX,
  * waiters for locks that this mount grants itself (locallocks.h) included, a request fails with ENOLCK.
  */
@@ -24,7 +24,7 @@ struct cfs_request;
 
 int cfs_locks_create(struct cfs_client *c, struct cfs_locks **ret_l);
 /* waiters get EINTR */
-void cfs_locks_destroy(struct cfs_locks *l);
+void cfs_locks_destroy(struct cfs_locks *locks);
 
 enum cfs_lock_turn {
 	CFS_TURN_QUEUED,		/* waits in the client only */
@@ -59,13 +59,13 @@ void cfs_lock_waiter_end(struct cfs_client *c, struct cfs_lock_waiter *w, int er
 /* a lock was granted: updates the file's backing file and the kernel's size. 0 or errno; may block */
 int cfs_locks_refresh(struct cfs_client *c, uint64_t fh_id);
 /* it waits at the server from now on */
-void cfs_locks_add(struct cfs_locks *l, struct cfs_lock_waiter *w);
+void cfs_locks_add(struct cfs_locks *locks, struct cfs_lock_waiter *w);
 
 /* somebody who waits got a signal: the request with this number, if it is here */
-void cfs_locks_interrupt(struct cfs_locks *l, uint64_t unique);
+void cfs_locks_interrupt(struct cfs_locks *locks, uint64_t unique);
 
 /* the same for those whose process is one that was killed, as the caller can tell */
-void cfs_locks_look(struct cfs_locks *l, bool (*was_killed)(uint32_t pid));
+void cfs_locks_look(struct cfs_locks *locks, bool (*was_killed)(uint32_t pid));
 
 /* wait at the server: answers `req` in any case, perhaps later; called by the worker that serves it. body->wait is 1; f: of cfs_locallocks_wait() */
 void cfs_locks_wait(struct cfs_client *c, struct cfs_request *req, uint64_t fh_id, const struct cfs_lock_req *body, struct cfs_lockfile *f);

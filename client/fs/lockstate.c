@@ -33,11 +33,16 @@ struct holder {
 	struct cfs_rangeset ranges;
 };
 
-struct cfs_lockstate {
-	pthread_mutex_t lock;
+/* The holders on one shard. */
+struct census {
 	uint64_t common_gen; /* atomic: of all holders; GEN_REVOKED if they differ */
 	uint64_t newest_gen;
 	size_t n_holders, n_newest;
+};
+
+struct cfs_lockstate {
+	pthread_mutex_t lock;
+	struct census shards[CFS_SHARDS_MAX];
 	struct holder *by_ino[BUCKETS];
 	uint32_t by_owner[OWNER_COUNTERS]; /* atomic: number of holders */
 };
@@ -53,33 +58,36 @@ static uint32_t *owner_counter(struct cfs_lockstate *s, uint64_t owner)
 }
 
 /* The state is read first: a new session raises the generation before it becomes live. */
-static bool is_current(struct cfs_client *c, uint64_t session_gen)
+static bool is_current(struct cfs_client *c, uint64_t ino, uint64_t session_gen)
 {
-	return cfs_client_state(c) == CFS_SESS_LIVE &&
-	       session_gen == __atomic_load_n(&c->session_gen, __ATOMIC_ACQUIRE);
+	const struct cfs_mds *m = cfs_mds_of(c, ino);
+
+	return cfs_mds_state(m) == CFS_SESS_LIVE &&
+	       session_gen == __atomic_load_n(&m->session_gen, __ATOMIC_ACQUIRE);
 }
 
 static void account(struct cfs_lockstate *s, const struct holder *h, int delta)
 {
+	struct census *census = &s->shards[cfs_shard_of(h->ino)];
 	uint64_t common = GEN_NO_HOLDERS;
 
-	if (h->session_gen > s->newest_gen) {
-		s->newest_gen = h->session_gen;
-		s->n_newest = 0;
+	if (h->session_gen > census->newest_gen) {
+		census->newest_gen = h->session_gen;
+		census->n_newest = 0;
 	}
-	if (h->session_gen == s->newest_gen)
-		s->n_newest += delta;
-	s->n_holders += delta;
-	if (s->n_holders)
-		common = s->n_newest == s->n_holders ? s->newest_gen : GEN_REVOKED;
-	__atomic_store_n(&s->common_gen, common, __ATOMIC_RELEASE);
+	if (h->session_gen == census->newest_gen)
+		census->n_newest += delta;
+	census->n_holders += delta;
+	if (census->n_holders)
+		common = census->n_newest == census->n_holders ? census->newest_gen : GEN_REVOKED;
+	__atomic_store_n(&census->common_gen, common, __ATOMIC_RELEASE);
 	__atomic_add_fetch(owner_counter(s, h->owner), delta, __ATOMIC_RELAXED);
 }
 
 /* Summarises the holders of an open file for the daemon that takes over. */
 static void save(struct cfs_client *c, uint64_t ino, uint64_t fh_id)
 {
-	uint32_t session = (uint32_t)cfs_client_session(c);
+	uint32_t session = (uint32_t)cfs_client_session(c, ino);
 	struct cfs_pst_fh *record;
 	uint8_t spaces = 0;
 
@@ -89,7 +97,7 @@ static void save(struct cfs_client *c, uint64_t ino, uint64_t fh_id)
 		if (h->fh_id != fh_id)
 			continue;
 		spaces |= h->space;
-		if (!is_current(c, h->session_gen))
+		if (!is_current(c, ino, h->session_gen))
 			session = 0;
 	}
 	record = &c->persist->fhs[cfs_fhtab_place(fh_id)];
@@ -184,7 +192,8 @@ void cfs_lockstate_closed(struct cfs_client *c, const struct cfs_fh *fh)
 {
 	struct cfs_lockstate *s = cfs_inodes_lockstate(c);
 
-	if (__atomic_load_n(&s->common_gen, __ATOMIC_ACQUIRE) == GEN_NO_HOLDERS)
+	if (__atomic_load_n(&s->shards[cfs_shard_of(fh->i->ino)].common_gen, __ATOMIC_ACQUIRE) ==
+	    GEN_NO_HOLDERS)
 		return;
 	pthread_mutex_lock(&s->lock);
 	for (struct holder **link = bucket(s, fh->i->ino); *link;) {
@@ -204,11 +213,12 @@ bool cfs_lockstate_may_hold(struct cfs_client *c, uint64_t owner)
 /* ---- fencing ---- */
 
 /* All that I/O pays while no lock is revoked. */
-static bool none_revoked(struct cfs_client *c)
+static bool none_revoked(struct cfs_client *c, uint64_t ino)
 {
-	uint64_t gen = __atomic_load_n(&cfs_inodes_lockstate(c)->common_gen, __ATOMIC_ACQUIRE);
+	uint64_t gen = __atomic_load_n(
+		&cfs_inodes_lockstate(c)->shards[cfs_shard_of(ino)].common_gen, __ATOMIC_ACQUIRE);
 
-	return gen == GEN_NO_HOLDERS || is_current(c, gen);
+	return gen == GEN_NO_HOLDERS || is_current(c, ino, gen);
 }
 
 /* Buffered reads and writes name a thread but no lock owner. Signal 0 only tests the ids. */
@@ -228,7 +238,7 @@ static bool find_revoked(struct cfs_client *c, uint64_t ino, uint64_t fh_id)
 	for (struct holder *h = *bucket(s, ino); h && !of_file; h = h->next) {
 		if (h->ino != ino)
 			continue;
-		if (is_current(c, h->session_gen))
+		if (is_current(c, ino, h->session_gen))
 			has_valid_lock |= h->fh_id == fh_id;
 		else if (h->fh_id == fh_id || !t->serves)
 			of_file = h;
@@ -252,20 +262,17 @@ static bool find_revoked(struct cfs_client *c, uint64_t ino, uint64_t fh_id)
 
 bool cfs_lockstate_revoked(struct cfs_client *c, const struct cfs_fh *fh)
 {
-	return !none_revoked(c) && find_revoked(c, fh->i->ino, fh->id);
+	return !none_revoked(c, fh->i->ino) && find_revoked(c, fh->i->ino, fh->id);
 }
 
 bool cfs_lockstate_fenced(struct cfs_client *c, uint64_t ino)
 {
-	const struct cfs_thread *t;
+	const struct cfs_thread *t = cfs_thread_self(c);
 
-	if (cfs_likely(none_revoked(c)))
-		return false;
-	t = cfs_thread_self(c);
 	for (unsigned i = 0; i < t->n_fhs; i++)
 		if (cfs_lockstate_revoked(c, t->fhs[i]))
 			return true;
-	return !t->n_fhs && find_revoked(c, ino, 0);
+	return !t->n_fhs && !none_revoked(c, ino) && find_revoked(c, ino, 0);
 }
 
 /* ---- life cycle ---- */
@@ -283,7 +290,9 @@ static void restore_holder(struct cfs_client *c, uint64_t fh_id, enum cfs_lock_s
 	if (!(record->lock_spaces & space))
 		return;
 	init.ino = record->ino;
-	if (record->lock_session && record->lock_session == (uint32_t)c->persist->head->session)
+	if (record->lock_session &&
+	    record->lock_session ==
+		    (uint32_t)cfs_persist_saved(c->persist, cfs_shard_of(init.ino)).session)
 		init.session_gen = GEN_INHERITED;
 	cfs_rangeset_add(&init.ranges, 0, (uint64_t)INT64_MAX + 1);
 	holder_add(cfs_inodes_lockstate(c), &init);
@@ -293,7 +302,7 @@ void cfs_lockstate_restore(struct cfs_client *c)
 {
 	const struct cfs_persist *p = c->persist;
 
-	CFS_ASSERT(c->session_gen + 1 == GEN_INHERITED);
+	CFS_ASSERT(c->mds[0].session_gen + 1 == GEN_INHERITED);
 	for (uint32_t i = 0; i < p->head->fhs_top; i++)
 		restore_holder(c, cfs_persist_fh_id(p, i), CFS_LOCK_FLOCK, 0);
 	for (uint32_t i = 0; i < CFS_PST_OWNERS; i++)
@@ -307,7 +316,8 @@ int cfs_lockstate_create(struct cfs_lockstate **ret_s)
 	if (!s)
 		return -ENOMEM;
 	pthread_mutex_init(&s->lock, NULL);
-	s->common_gen = GEN_NO_HOLDERS;
+	for (uint32_t shard = 0; shard < CFS_SHARDS_MAX; shard++)
+		s->shards[shard].common_gen = GEN_NO_HOLDERS;
 	*ret_s = s;
 	return 0;
 }

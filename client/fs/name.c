@@ -9,6 +9,7 @@
 #include "client/fs/breaks.h"
 #include "client/fs/fs.h"
 #include "client/fs/intents.h"
+#include "client/fs/junction.h"
 #include "client/fs/orphans.h"
 #include "client/fs/prefetch.h"
 #include "client/fs/snapdir.h"
@@ -28,6 +29,7 @@ static bool lookup_cached(struct cfs_op *op, uint64_t dir, const char *name, siz
 {
 	struct cfs_client *c = op->c;
 	struct cfs_attr attr;
+	struct cfs_ttl attr_ttl;
 	uint64_t ino = 0;
 
 	switch (cfs_dcache_name(c->dcache, dir, name, len, ttl->until_ns, &ino)) {
@@ -35,11 +37,12 @@ static bool lookup_cached(struct cfs_op *op, uint64_t dir, const char *name, siz
 		cfs_count(c, dc_negative);
 		break;
 	case CFS_DC_PRESENT:
-		if (!cfs_dcache_attr(c->dcache, ino, &attr))
+		attr_ttl = cfs_same_shard(dir, ino) ? *ttl : cfs_op_ttl(c, ino);
+		if (!attr_ttl.until_ns || !cfs_dcache_attr(c->dcache, ino, &attr))
 			return false;
 		cfs_count(c, dc_lookup);
-		e->attr_timeout = ttl->seconds;
-		cfs_front(c)->cache.given_attr(c, &attr, ttl->until_ns);
+		e->attr_timeout = attr_ttl.seconds;
+		cfs_front(c)->cache.given_attr(c, &attr, attr_ttl.until_ns);
 		cfs_op_deliver(c, &attr, e);
 		cfs_dcache_seen(c->dcache, dir, name, len, &e->attr);
 		break;
@@ -97,7 +100,7 @@ int cfs_fs_lookup(struct cfs_op *op, uint64_t parent, const char *name, struct c
 	struct cfs_op_req r = { .opcode = CFS_OP_LOOKUP, .fixed = &body, .fixed_len = sizeof(body) };
 	struct cfs_client *c = op->c;
 	struct cfs_entry_rep rep = { 0 };
-	struct cfs_ttl ttl = cfs_op_ttl(c);
+	struct cfs_ttl ttl = cfs_op_ttl(c, parent);
 	const uint64_t mark = cfs_intents_mark(c);
 	struct cfs_attr attr;
 	size_t len;
@@ -130,6 +133,8 @@ int cfs_fs_lookup(struct cfs_op *op, uint64_t parent, const char *name, struct c
 		if (rc || !op->retry || !S_ISREG(cfs_le32_to_cpu(rep.attr.mode)) || cfs_front(c)->refs.pin(op, &rep.attr) != ESTALE)
 			break;
 	}
+	if (!rc && cfs_is_junction(&rep.attr))
+		return cfs_junction_lookup(op, parent, name, &rep, r.break_gen, e);
 	if (!rc && cfs_intents_changed_since(c, mark, cfs_attr_ino(&rep.attr))) {
 		rep.valid &= ~cfs_cpu_to_le32(CFS_V_ATTR);
 		if (!cfs_op_getattr(op, cfs_attr_ino(&rep.attr), &attr))
@@ -145,7 +150,7 @@ int cfs_fs_lookup(struct cfs_op *op, uint64_t parent, const char *name, struct c
 	if (!rc && S_ISDIR(cfs_le32_to_cpu(rep.attr.mode)))
 		drop_old_alias(c, parent, name, &rep.attr);
 	cfs_op_guard(op);
-	ttl = cfs_op_ttl(c);
+	ttl = cfs_op_ttl(c, parent);
 	if (!rep.attr.ino && cfs_is_snapdir_name(name, len))	/* it appears when an upgrade is finalized */
 		rep.valid = 0;
 	e->entry_timeout = cfs_op_keep_name(c, parent, name, len, cfs_attr_ino(&rep.attr), cfs_le32_to_cpu(rep.valid),
@@ -221,7 +226,7 @@ void cfs_fs_created(struct cfs_op *op, struct cfs_mk *mk, struct cfs_entry *e)
 	struct cfs_ttl ttl;
 
 	cfs_op_guard(op);
-	ttl = cfs_op_ttl(c);
+	ttl = cfs_op_ttl(c, mk->dir);
 	e->entry_timeout = 0;
 	if (mk->name) {
 		e->entry_timeout = cfs_op_changed_name(c, mk->dir, mk->name, mk->len, cfs_attr_ino(&mk->rep.attr),
@@ -243,6 +248,8 @@ int cfs_fs_make(struct cfs_op *op, struct cfs_mk *mk, struct cfs_entry *e)
 
 	if (!err)
 		err = cfs_op_errno(cfs_op_mknode(op, mk));
+	if (!err && cfs_is_junction(&mk->rep.attr))
+		err = cfs_junction_created(op, mk);
 	if (!err)
 		cfs_fs_created(op, mk, e);
 	return err;
@@ -267,6 +274,8 @@ int cfs_fs_link(struct cfs_op *op, uint64_t ino, uint64_t newparent, const char 
 
 	if (err)
 		return err;
+	if (!cfs_same_shard(ino, newparent))
+		return EXDEV;
 	rc = cfs_op_mutate(op, &r, sizeof(rep), (const uint64_t[]){ newparent, ino }, 2);
 	if (rc) {
 		cfs_dcache_drop_name(c->dcache, newparent, newname, len);
@@ -282,7 +291,7 @@ int cfs_fs_link(struct cfs_op *op, uint64_t ino, uint64_t newparent, const char 
 	}
 	cfs_inode_put(c, i);
 	cfs_op_guard(op);
-	ttl = cfs_op_ttl(c);
+	ttl = cfs_op_ttl(c, ino);
 	e->entry_timeout = cfs_op_changed_name(c, newparent, newname, len, ino, valid, r.break_gen, &ttl);
 	cfs_op_changed_dir(c, newparent, &rep.dirattr, valid, r.break_gen);
 	e->attr_timeout = cfs_op_changed_attr(c, &rep.entry.attr, valid, r.break_gen, &ttl);
@@ -297,14 +306,14 @@ static uint64_t hint_begin(struct cfs_client *c, uint64_t dir, const char *name,
 {
 	uint64_t ino = 0;
 
-	cfs_orphans_throttle(c);
+	cfs_orphans_throttle(c, dir);
 	/* the kernel has looked it up before it asks to remove it */
 	if (cfs_dcache_name(c->dcache, dir, name, len, 0, &ino) == CFS_DC_MISS)
 		ino = cfs_hint_get(c, dir, name, len);
 	if (!ino)
 		return 0;
 	cfs_victim_begin(c, ino);
-	*ret_open = cfs_inode_is_open(c, ino);
+	*ret_open = cfs_same_shard(dir, ino) && cfs_inode_is_open(c, ino);
 	return ino;
 }
 
@@ -346,7 +355,7 @@ static bool is_gone(const struct cfs_attr *attr, uint32_t valid)
 
 static void changed_inode(struct cfs_client *c, const struct cfs_attr *attr, uint32_t valid, uint64_t since, struct after *after)
 {
-	struct cfs_ttl ttl = cfs_op_ttl(c);
+	struct cfs_ttl ttl = cfs_op_ttl(c, cfs_attr_ino(attr));
 
 	if (!(cfs_op_changed_attr(c, attr, attr->nlink ? valid : 0, since, &ttl) > 0) && !is_gone(attr, valid))
 		after->stale[after->n_stale++] = cfs_attr_ino(attr);
@@ -431,7 +440,7 @@ int cfs_fs_remove(struct cfs_op *op, uint64_t dir, const char *name, bool rmdir)
 	}
 	after.hold = victim && !rmdir && cfs_front(c)->refs.hold_local(c, victim, name);
 	body.hint_open |= after.hold;
-	body.hint_ino = cfs_cpu_to_le64(victim);
+	body.hint_ino = cfs_cpu_to_le64(cfs_same_shard(dir, victim) ? victim : 0);
 	rc = cfs_op_mutate(op, &r, sizeof(rep), (const uint64_t[]){ dir, rmdir ? victim : 0 }, 2);
 	if (rc) {
 		hint_end(c, victim);
@@ -445,12 +454,14 @@ int cfs_fs_remove(struct cfs_op *op, uint64_t dir, const char *name, bool rmdir)
 		  cfs_le32_to_cpu(rep.attr.nlink), cfs_le32_to_cpu(rep.orphan));
 	forget_data(op, &rep.attr, valid, rep.orphan);
 	cfs_op_guard(op);
-	ttl = cfs_op_ttl(c);
+	ttl = cfs_op_ttl(c, dir);
 	cfs_op_changed_name(c, dir, name, len, 0, valid, r.break_gen, &ttl);
 	cfs_op_changed_dir(c, dir, &rep.dirattr, valid, r.break_gen);
 	lost_name(c, &rep.attr, valid, r.break_gen, rep.orphan, &after);
 	if (!rep.attr.nlink || rmdir)
 		cfs_removed_add(c, &rep.attr);
+	if (victim && !cfs_same_shard(dir, victim))
+		cfs_junction_removed(c, victim);
 	forget_stale(c, &after);
 	defer(op, &after, victim);
 	return 0;
@@ -468,7 +479,7 @@ struct rename_args {
 static bool kernel_may_hold(struct cfs_client *c, uint64_t dir, const char *name, size_t len)
 {
 	return cfs_lease_kernel_keeps(cfs_dcache_peek_name(c->dcache, dir, name, len).kernel_until, cfs_boot_ns()) ||
-	       cfs_breaks_pending(c) || cfs_front(c)->cache.entries_queued(c, dir);
+	       cfs_breaks_pending(cfs_mds_of(c, dir)) || cfs_front(c)->cache.entries_queued(c, dir);
 }
 
 /* Before the reply to a rename: the dentry keeps its timeout, but no lease covers its new name. */
@@ -486,7 +497,7 @@ static void renamed(struct cfs_client *c, const struct rename_args *a, const str
 {
 	uint32_t valid = cfs_le32_to_cpu(rep->valid);
 	uint64_t ino = cfs_attr_ino(&rep->attr), other = cfs_attr_ino(&rep->other);
-	struct cfs_ttl ttl = cfs_op_ttl(c);
+	struct cfs_ttl ttl = cfs_op_ttl(c, a->old_dir);
 	double old_kept, new_kept;
 
 	/* of a whiteout the reply says nothing: the next look-up will */
@@ -530,6 +541,8 @@ int cfs_fs_rename(struct cfs_op *op, uint64_t parent, const char *name, uint64_t
 		return rc;
 	if (flags & ~(RENAME_NOREPLACE_ | RENAME_EXCHANGE_ | RENAME_WHITEOUT_))
 		return EINVAL;
+	if (!cfs_same_shard(parent, newparent))
+		return EXDEV;
 	body.old_len = cfs_cpu_to_le32((uint32_t)a.old_len);
 	body.new_len = cfs_cpu_to_le32((uint32_t)a.new_len);
 	r.more[0] = (struct iovec){ (void *)(uintptr_t)name, a.old_len };
@@ -546,7 +559,7 @@ int cfs_fs_rename(struct cfs_op *op, uint64_t parent, const char *name, uint64_t
 	after.hold = victim && !a.exchange && cfs_front(c)->refs.hold_local(c, victim, newname);
 	body.hint_open |= after.hold;
 	cfs_front(c)->refs.renaming(c, name, newname);
-	body.hint_ino = cfs_cpu_to_le64(victim);
+	body.hint_ino = cfs_cpu_to_le64(cfs_same_shard(newparent, victim) ? victim : 0);
 	if (cfs_dcache_name(c->dcache, parent, name, a.old_len, 0, &moved) != CFS_DC_PRESENT)
 		moved = 0;
 	rc = cfs_op_mutate(op, &r, sizeof(rep), (const uint64_t[]){ parent, newparent, moved, victim }, 4);

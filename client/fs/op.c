@@ -166,13 +166,14 @@ int cfs_op_name_len(const char *name, size_t *ret_len)
 }
 
 /* ---- caching ---- */
-struct cfs_ttl cfs_op_ttl(struct cfs_client *c)
+struct cfs_ttl cfs_op_ttl(struct cfs_client *c, uint64_t ino)
 {
+	const struct cfs_mds *m = cfs_mds_of(c, ino);
 	uint64_t now = cfs_boot_ns(), ttl = 0;
 
-	if (cfs_client_caching(c))
-		ttl = cfs_lease_ttl_ns(now, __atomic_load_n(&c->deadline_ns, __ATOMIC_ACQUIRE),
-				       __atomic_load_n(&c->lease_ms, __ATOMIC_RELAXED));
+	if (cfs_mds_caching(m))
+		ttl = cfs_lease_ttl_ns(now, __atomic_load_n(&m->deadline_ns, __ATOMIC_ACQUIRE),
+				       __atomic_load_n(&m->lease_ms, __ATOMIC_RELAXED));
 	return (struct cfs_ttl){ .seconds = (double)ttl / 1e9, .until_ns = ttl ? now + ttl : 0 };
 }
 
@@ -223,7 +224,7 @@ double cfs_op_changed_name(struct cfs_client *c, uint64_t dir, const char *name,
 void cfs_op_changed_dir(struct cfs_client *c, uint64_t dir, const struct cfs_attr *dirattr,
 			uint32_t valid, uint64_t since)
 {
-	struct cfs_ttl ttl = cfs_op_ttl(c);
+	struct cfs_ttl ttl = cfs_op_ttl(c, dir);
 
 	if (dirattr && (valid & CFS_V_DIRATTR) && cfs_attr_ino(dirattr) == dir) {
 		cfs_op_changed_attr(c, dirattr, CFS_V_ATTR, since, &ttl);

@@ -137,12 +137,12 @@ int cfs_op_call_want(struct cfs_op *op, struct cfs_op_req *r, size_t want);
 int cfs_op_mutate(struct cfs_op *op, struct cfs_op_req *r, size_t want, const uint64_t *busy,
 		  unsigned n_busy);
 
-/* how long the kernel may keep what is valid now, and until when that is; 0: not at all */
+/* how long the kernel may keep what is valid now on the inode's shard, and until when that is; 0: not at all */
 struct cfs_ttl {
 	double seconds;
 	uint64_t until_ns;
 };
-struct cfs_ttl cfs_op_ttl(struct cfs_client *c);
+struct cfs_ttl cfs_op_ttl(struct cfs_client *c, uint64_t ino);
 
 /* overlays `attr` with what an exclusive holder knows better */
 void cfs_op_overlay(struct cfs_client *c, struct cfs_attr *attr);

@@ -5,7 +5,7 @@
  * When we say in the answer to a BRK_UNLINK that a file is open here, the mutation is still to be carried out, or may fail; and the
  * file may be closed before it is. So the inode is watched until its links are known: none, then it is released at its
  * last close, or now if that is over; or some, for longer than any mutation takes. So is one whose release the server did not
- * answer, until it does. The list and `running` are under the lock; one job at a time looks after it.
+ * answer, until it does. The list and `running` are under the lock; one job at a time looks after it. Each shard has its own.
  */
 #include "client/core/client.h"
 
@@ -42,21 +42,21 @@ struct cfs_orphans {
 
 int cfs_orphans_create(struct cfs_client *c, struct cfs_orphans **ret_o)
 {
-	struct cfs_orphans *o = calloc(1, sizeof(*o));
+	struct cfs_orphans *o = calloc(CFS_SHARDS_MAX, sizeof(*o));
 
 	(void)c;
 	if (!o)
 		return -ENOMEM;
-	pthread_mutex_init(&o->lock, NULL);
-	cfs_list_init(&o->list);
+	for (uint32_t shard = 0; shard < CFS_SHARDS_MAX; shard++) {
+		pthread_mutex_init(&o[shard].lock, NULL);
+		cfs_list_init(&o[shard].list);
+	}
 	*ret_o = o;
 	return 0;
 }
 
-void cfs_orphans_destroy(struct cfs_orphans *o)
+static void destroy_one(struct cfs_orphans *o)
 {
-	if (!o)
-		return;
 	while (!cfs_list_empty(&o->list)) { /* the session's end releases them */
 		struct watched *w = cfs_list_first(&o->list, struct watched, link);
 
@@ -64,6 +64,12 @@ void cfs_orphans_destroy(struct cfs_orphans *o)
 		free(w);
 	}
 	pthread_mutex_destroy(&o->lock);
+}
+
+void cfs_orphans_destroy(struct cfs_orphans *o)
+{
+	for (uint32_t shard = 0; o && shard < CFS_SHARDS_MAX; shard++)
+		destroy_one(&o[shard]);
 	free(o);
 }
 
@@ -163,7 +169,7 @@ static void watch_job(struct cfs_client *c, void *arg)
 static void watch(struct cfs_client *c, uint64_t ino, bool hold)
 {
 	struct watched *w = calloc(1, sizeof(*w));
-	struct cfs_orphans *o = c->fs->orphans;
+	struct cfs_orphans *o = &c->fs->orphans[cfs_shard_of(ino)];
 	bool start;
 
 	CFS_ASSERT(w != NULL);
@@ -176,7 +182,7 @@ static void watch(struct cfs_client *c, uint64_t ino, bool hold)
 	start = !o->running;
 	o->running = true;
 	pthread_mutex_unlock(&o->lock);
-	if (start && cfs_jobs_submit(c->jobs, watch_job, o)) {
+	if (start && cfs_jobs_submit(cfs_mds_of(c, ino)->jobs, watch_job, o)) {
 		cfs_warn("inode %llu stays with the server until the end of the session", (unsigned long long)ino);
 		pthread_mutex_lock(&o->lock);
 		o->running = false;
@@ -194,9 +200,9 @@ void cfs_orphan_hold(struct cfs_client *c, uint64_t ino)
 	watch(c, ino, true);
 }
 
-void cfs_orphans_throttle(const struct cfs_client *c)
+void cfs_orphans_throttle(const struct cfs_client *c, uint64_t dir)
 {
-	if (__atomic_load_n(&c->fs->orphans->n_others, __ATOMIC_RELAXED) > BACKLOG_MAX)
+	if (__atomic_load_n(&c->fs->orphans[cfs_shard_of(dir)].n_others, __ATOMIC_RELAXED) > BACKLOG_MAX)
 		poll(NULL, 0, THROTTLE_MS);
 }
 

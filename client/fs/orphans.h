@@ -16,7 +16,7 @@ void cfs_orphan_watch(struct cfs_client *c, uint64_t ino);
 /* the same, but not before the front end has stopped using it (front.h); for at most 4096 inodes at a time */
 void cfs_orphan_hold(struct cfs_client *c, uint64_t ino);
 /* before a removal: pause for 10 ms if orphans arrive faster than they are released */
-void cfs_orphans_throttle(const struct cfs_client *c);
+void cfs_orphans_throttle(const struct cfs_client *c, uint64_t dir);
 /* the last close of a file that the process before opened: has it lost its names? Asks the server */
 void cfs_orphan_inherited(struct cfs_client *c, uint64_t ino);
 /*

@@ -22,6 +22,11 @@ static void ignore_change(struct cfs_client *c)
 	(void)c;
 }
 
+static void ignore_session(struct cfs_mds *m)
+{
+	(void)m;
+}
+
 static void deadline_changed(struct cfs_client *c)
 {
 	c->fs->deadline_changed(c);
@@ -33,27 +38,27 @@ static void forget_attr(void *client, uint64_t ino)
 	cfs_front(client)->cache.inval_attr(client, ino);
 }
 
-static void list_leases(struct cfs_client *c,
-			void (*fn)(void *arg, const struct cfs_lease_item *item), void *arg)
+static void list_leases(struct cfs_mds *m, void (*fn)(void *arg, const struct cfs_lease_item *item),
+			void *arg)
 {
+	struct cfs_client *c = m->c;
+
 	/* These leases may have been recalled since, and a false claim would cost a writer its own. */
 	cfs_dcache_walk_own_attrs(c->dcache, true, forget_attr, c);
 	if (cfs_has_data(c))
-		cfs_data_leases(c, fn, arg);
+		cfs_data_leases(c, m->shard, fn, arg);
 }
 
 static int create_modules(struct cfs_client *c)
 {
 	struct cfs_fs *fs = c->fs;
-	int rc;
 
 	if (cfs_inodes_create(c, &fs->inodes) || cfs_open_files_create(&fs->files) ||
 	    cfs_fhtab_create(&fs->fhtab) || cfs_orphans_create(c, &fs->orphans) ||
 	    cfs_locallocks_create(c, &fs->locallocks) || cfs_owed_locks_create(&fs->owed) ||
 	    cfs_statfs_cache_create(&fs->statfs) || cfs_ahead_create(&fs->ahead))
 		return -ENOMEM;
-	rc = c->o.nowsync ? cfs_intents_create(c, &fs->intents) : 0;
-	return rc ? rc : cfs_jobs_create(c, &c->jobs);
+	return c->o.nowsync ? cfs_intents_create(c, &fs->intents) : 0;
 }
 
 int cfs_fs_assemble(const struct cfs_client_opts *opts, const struct cfs_fs_params *params,
@@ -72,7 +77,7 @@ int cfs_fs_assemble(const struct cfs_client_opts *opts, const struct cfs_fs_para
 	fs->upward = (struct cfs_upward_ops){
 		.callback = cfs_breaks_message,
 		.callbacks_pending = cfs_breaks_pending,
-		.changed = params->session_changed ? params->session_changed : ignore_change,
+		.changed = params->session_changed ? params->session_changed : ignore_session,
 		.deadline = deadline_changed,
 		.forget = cfs_breaks_drop_all,
 		.chores = cfs_give_back,
@@ -116,8 +121,6 @@ void cfs_fs_stop(struct cfs_client *c)
 	cfs_locks_destroy(c->fs->locks);
 	c->fs->locks = NULL;
 	cfs_session_stop(c);
-	cfs_jobs_destroy(c->jobs);
-	c->jobs = NULL;
 }
 
 void cfs_fs_destroy(struct cfs_client *c)

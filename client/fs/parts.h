@@ -24,7 +24,7 @@ struct cfs_fs {
 	bool has_syncfs; /* the front end passes on syncfs(2) and waits for the unmount */
 	bool waits_hold_threads; /* each wait for a lock keeps a thread of the front end */
 	void (*deadline_changed)(struct cfs_client *c);
-	uint32_t breaks_pending; /* atomic; breaks.c */
+	uint32_t breaks_pending[CFS_SHARDS_MAX]; /* atomic; breaks.c */
 };
 
 static inline const struct cfs_front_ops *cfs_front(const struct cfs_client *c)
@@ -36,7 +36,7 @@ struct cfs_fs_params {
 	const struct cfs_front_ops *front;
 	struct cfs_bpf_gate *gate; /* borrowed until cfs_fs_destroy() */
 	/* As in struct cfs_upward_ops, for layers above this one. Either may be NULL. */
-	void (*session_changed)(struct cfs_client *c);
+	void (*session_changed)(struct cfs_mds *m);
 	void (*deadline_changed)(struct cfs_client *c);
 };
 

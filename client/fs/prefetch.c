@@ -96,7 +96,7 @@ static int keep(struct cfs_client *c, uint64_t dir, const void *reply, uint32_t 
 		if (!cfs_dirent_take(&cur, true, *cookie, &de, &attr, name))
 			return -EPROTO;
 		*cookie = cfs_le64_to_cpu(de.cookie);
-		if (!(de.valid & CFS_V_ENTRY) || !cfs_client_caching(c)) {
+		if (!(de.valid & CFS_V_ENTRY) || !cfs_client_caching(c, dir)) {
 			*whole = false;
 			continue;
 		}
@@ -215,7 +215,7 @@ void cfs_prefetch_want(struct cfs_prefetch *p, uint64_t dir, bool opened)
 		return;
 	j->p = p;
 	j->dir = dir;
-	if (cfs_jobs_submit(p->c->jobs, fetch, j)) {
+	if (cfs_jobs_submit(cfs_mds_of(p->c, dir)->jobs, fetch, j)) {
 		fetched(j, 0, 0, 0);
 		free(j);
 	}

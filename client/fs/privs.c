@@ -18,7 +18,7 @@ static int change(struct cfs_op *op, uint64_t ino, struct cfs_op_req request, ui
 	cfs_busy_begin(op->c, ino);
 	rc = cfs_op_call_want(op, &request, sizeof(rep));
 	if (!rc) {
-		const struct cfs_ttl ttl = cfs_op_ttl(op->c);
+		const struct cfs_ttl ttl = cfs_op_ttl(op->c, cfs_attr_ino(&rep.attr));
 
 		cfs_op_tell_data(op->c, &rep.attr, valid);
 		cfs_op_changed_attr(op->c, &rep.attr, cfs_le32_to_cpu(rep.valid), request.break_gen,

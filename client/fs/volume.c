@@ -41,7 +41,7 @@ int cfs_fs_volume(struct cfs_op *op, const struct cfs_volume_caller *caller,
 	body.gid = cfs_cpu_to_le32(caller->gid);
 	body.flags = cfs_cpu_to_le32(caller->flags);
 	body.n_groups = cfs_cpu_to_le32(caller->n_groups);
-	if (control && req->name_len) /* no later intent may rely on the entry as it is now */
+	if (control) /* no later intent may rely on the directory as it is now */
 		cfs_intents_revoke(op->c, cfs_le64_to_cpu(req->ino));
 	rc = cfs_op_call_want(op, &r, reply_size(req));
 	if (control)

@@ -13,7 +13,7 @@ static bool known_absent(struct cfs_client *c, uint64_t ino, const char *name)
 		flag = CFS_IF_CAPS;
 	else if (name && !strncmp(name, "system.posix_acl_", 17))
 		flag = CFS_IF_ACL;
-	if (!cfs_op_ttl(c).until_ns || !cfs_dcache_attr(c->dcache, ino, &attr))
+	if (!cfs_op_ttl(c, ino).until_ns || !cfs_dcache_attr(c->dcache, ino, &attr))
 		return false;
 	if (cfs_le32_to_cpu(attr.flags) & flag)
 		return false;
@@ -99,7 +99,7 @@ int cfs_fs_setxattr(struct cfs_op *op, uint64_t ino, const struct cfs_setxattr *
 	if (rc)
 		return cfs_op_errno_stale(rc);
 	cfs_op_tell_data(op->c, &rep.attr, 0);
-	ttl = cfs_op_ttl(op->c);
+	ttl = cfs_op_ttl(op->c, ino);
 	/* The result carries no attributes, so the front end would go on with those it has. */
 	if (!(cfs_op_changed_attr(op->c, &rep.attr, cfs_le32_to_cpu(rep.valid), r.break_gen, &ttl) >
 	      0))

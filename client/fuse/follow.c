@@ -7,6 +7,7 @@
 #include "client/fuse/mounts.h"
 #include "client/fuse/notify.h"
 #include "client/fuse/task.h"
+#include "client/fs/junction.h"
 
 #include <fcntl.h>
 #include <limits.h>
@@ -75,7 +76,7 @@ static bool leads_to(const struct move *m, uint64_t dir, const char *name, uint6
 				.rep = rep,
 				.rep_max = sizeof(*rep) };
 
-	return name[0] && !request(m, &r, sizeof(*rep)) && cfs_attr_ino(&rep->attr) == ino;
+	return name[0] && !request(m, &r, sizeof(*rep)) && cfs_entry_target(&rep->attr) == ino;
 }
 
 /* Returns 0 on failure. */
@@ -247,7 +248,7 @@ void cfs_follow_start(struct cfs_client *c, const struct cfs_dcache_item *from,
 			 __ATOMIC_SEQ_CST);
 	cfs_dcache_refuse_attr(c->dcache, from->dir, true);
 	cfs_notify_uncache_attr(c, from->dir);
-	if (cfs_jobs_submit(c->jobs, follow_job, m))
+	if (cfs_jobs_submit(cfs_mds_of(c, from->dir)->jobs, follow_job, m))
 		finish(c, m);
 }
 

@@ -32,7 +32,7 @@ void cfs_suspend_ended(struct cfs_client *c)
 	/* no timeout is longer than a lease, and none ran meanwhile */
 	cfs_kernel_keeps_all(c, cfs_boot_ns() + (uint64_t)__atomic_load_n(&c->lease_ms, __ATOMIC_RELAXED) * CFS_NSEC_PER_MSEC);
 	cfs_breaks_forget_kernel(c);
-	cfs_session_kick(c);
+	cfs_session_kick_all(c);
 }
 
 /* how long the machine has been suspended since it was started */

@@ -161,13 +161,13 @@ static bool is_locked(struct claudefs *fs, uint64_t ino)
 }
 
 /* The holder may only be slow, so the timeout applies while the session is not being renewed. */
-static int check_wait(const struct cfs_lib_call *call, uint64_t start_ns)
+static int check_wait(const struct cfs_lib_call *call, uint64_t ino, uint64_t start_ns)
 {
 	struct cfs_client *c = call->fs->c;
 
 	if (cfs_interrupted(call->op.t))
 		return -EINTR;
-	if (c->o.softerr && !cfs_client_live(c) &&
+	if (c->o.softerr && !cfs_client_live(c, ino) &&
 	    cfs_boot_ns() - start_ns >= c->o.timeo_ms * CFS_NSEC_PER_MSEC)
 		return -ETIMEDOUT;
 	return 0;
@@ -186,7 +186,7 @@ int cfs_lib_lock(struct cfs_lib_call *call, uint64_t ino, uint64_t other)
 	while (!rc && (is_locked(fs, ino) || is_locked(fs, other))) {
 		start_ns = start_ns ? start_ns : cfs_boot_ns();
 		cfs_cond_wait_ms(&fs->inode_unlocked, &fs->lock, CANCEL_POLL_MS);
-		rc = check_wait(call, start_ns);
+		rc = check_wait(call, is_locked(fs, ino) ? ino : other, start_ns);
 	}
 	if (!rc) {
 		call->locked[0] = ino;

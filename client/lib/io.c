@@ -186,9 +186,9 @@ static int64_t copy(struct cfs_lib_call *call, struct claudefs_file *in, uint64_
 	cfs_upcall_changing_inode(call, out->fh.i->ino);
 	n = cfs_fs_copy(&call->op, &in->fh, in_offset, &out->fh, out_offset, length);
 	cfs_lib_step(call, 0);
-	if (n != -EOPNOTSUPP)
+	if (n != -EOPNOTSUPP && n != -EXDEV)
 		return n;
-	/* The server cannot share data that is stored inline. */
+	/* The server cannot share data that is stored inline, or on another shard. */
 	buf = cfs_thread_io_buf(call->op.t);
 	n = read_all(call, in, buf, cfs_min(length, (uint64_t)CFS_IO_MAX), in_offset);
 	return n > 0 ? write_all(call, out, buf, (size_t)n, out_offset) : n;

@@ -53,6 +53,7 @@ int cfs_client_create(const struct cfs_client_opts *o, struct cfs_client **ret_c
 		return rc;
 	}
 	c->mount = &layers->mount;
+	pthread_mutex_init(&c->mount->gates_lock, NULL);
 	c->requests = &layers->requests;
 	c->bpf = &layers->bpf;
 	c->bpf->gate_fd = gate_fd;

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: MIT
 /*
  * gates.c - see gates.h. One thread reads the device; what an event asks for is done by jobs of a pool of their own: they wait for
- * leases, which other sessions give up only when the jobs that handle our breaks get on.
+ * leases, which other sessions give up only when the jobs that handle our breaks get on. A device has one deadline, so each shard
+ * gets all of this with its first gate.
  */
 #include "client/mount/gates.h"
 
@@ -32,6 +33,7 @@
 
 struct cfs_gates {
 	struct cfs_client *c;
+	uint64_t deadline_ns;		/* that the device has */
 	int dev, stop_fd;
 	bool running;
 	pthread_t thread;
@@ -59,9 +61,9 @@ int cfs_gates_probe(char *why, size_t len)
 	return rc;
 }
 
-static struct cfs_gates *gates_of(struct cfs_client *c)
+static struct cfs_gates *gates_of(struct cfs_client *c, uint32_t shard)
 {
-	return __atomic_load_n(&c->mount->gates, __ATOMIC_ACQUIRE);
+	return __atomic_load_n(&c->mount->gates[shard], __ATOMIC_ACQUIRE);
 }
 
 /* ---- events ------------------------------------------------------------------------------------- */
@@ -134,7 +136,7 @@ static int open_device(char *why, size_t len)
 	return rc ? rc : fd;
 }
 
-int cfs_gates_start(struct cfs_client *c, char *why, size_t len)
+static int start_shard(struct cfs_client *c, uint32_t shard, char *why, size_t len)
 {
 	struct cfs_gates *g = calloc(1, sizeof(*g));
 	int rc;
@@ -158,19 +160,38 @@ int cfs_gates_start(struct cfs_client *c, char *why, size_t len)
 		return rc;
 	}
 	g->running = true;
-	__atomic_store_n(&c->mount->gates, g, __ATOMIC_RELEASE);
+	__atomic_store_n(&c->mount->gates[shard], g, __ATOMIC_RELEASE);
 	cfs_gates_deadline(c);
 	return 0;
 }
 
-void cfs_gates_stop(struct cfs_client *c)
+int cfs_gates_start(struct cfs_client *c, char *why, size_t len)
 {
-	struct cfs_gates *g = gates_of(c);
+	return start_shard(c, 0, why, len);
+}
+
+static int need_shard(struct cfs_client *c, uint32_t shard)
+{
+	char why[CFS_TIER_WHY_MAX];
+	int rc = 0;
+
+	pthread_mutex_lock(&c->mount->gates_lock);
+	if (!gates_of(c, shard))
+		rc = gates_of(c, 0)->running ? start_shard(c, shard, why, sizeof(why)) : -ESHUTDOWN;
+	pthread_mutex_unlock(&c->mount->gates_lock);
+	return rc;
+}
+
+static void stop_shard(struct cfs_client *c, uint32_t shard)
+{
+	struct cfs_gates *g = gates_of(c, shard);
 	uint64_t one = 1;
 
 	if (!g || !g->running)
 		return;
+	pthread_mutex_lock(&c->mount->gates_lock);
 	g->running = false;
+	pthread_mutex_unlock(&c->mount->gates_lock);
 	if (write(g->stop_fd, &one, sizeof(one)) < 0)
 		cfs_warn("cannot stop a thread: %s", strerror(errno));
 	pthread_join(g->thread, NULL);
@@ -178,33 +199,53 @@ void cfs_gates_stop(struct cfs_client *c)
 	g->jobs = NULL;
 }
 
-void cfs_gates_destroy(struct cfs_client *c)
+void cfs_gates_stop(struct cfs_client *c)
 {
-	struct cfs_gates *g = gates_of(c);
+	for (uint32_t shard = 0; shard < CFS_SHARDS_MAX; shard++)
+		stop_shard(c, shard);
+}
+
+static void destroy_shard(struct cfs_client *c, uint32_t shard)
+{
+	struct cfs_gates *g = gates_of(c, shard);
 
 	if (!g)
 		return;
-	cfs_gates_stop(c);
-	__atomic_store_n(&c->mount->gates, NULL, __ATOMIC_RELEASE);
+	stop_shard(c, shard);
+	__atomic_store_n(&c->mount->gates[shard], NULL, __ATOMIC_RELEASE);
 	close(g->dev);
 	close(g->stop_fd);
 	pthread_mutex_destroy(&g->lock);
 	free(g);
 }
 
-void cfs_gates_deadline(struct cfs_client *c)
+void cfs_gates_destroy(struct cfs_client *c)
 {
-	struct cfs_gates *g = gates_of(c);
-	uint64_t ns, margin = (uint64_t)__atomic_load_n(&c->lease_ms, __ATOMIC_RELAXED) * CFS_NSEC_PER_MSEC / MARGIN_DIV;
+	for (uint32_t shard = 0; shard < CFS_SHARDS_MAX; shard++)
+		destroy_shard(c, shard);
+}
+
+static void set_deadline(struct cfs_client *c, uint32_t shard)
+{
+	struct cfs_gates *g = gates_of(c, shard);
+	uint64_t ns, margin = (uint64_t)__atomic_load_n(&c->mds[shard].lease_ms, __ATOMIC_RELAXED) * CFS_NSEC_PER_MSEC / MARGIN_DIV;
 
 	if (!g)
 		return;
 	pthread_mutex_lock(&g->lock);
-	ns = __atomic_load_n(&c->deadline_ns, __ATOMIC_SEQ_CST);
+	ns = __atomic_load_n(&c->mds[shard].deadline_ns, __ATOMIC_SEQ_CST);
 	ns = ns > margin ? ns - margin : 0;
-	if (ioctl(g->dev, CFS_GATE_DEADLINE, &ns))
+	if (ns == g->deadline_ns || !ioctl(g->dev, CFS_GATE_DEADLINE, &ns))
+		g->deadline_ns = ns;
+	else
 		cfs_err("%s: the deadline cannot be set: %s", CFS_GATE_DEVICE, strerror(errno));
 	pthread_mutex_unlock(&g->lock);
+}
+
+void cfs_gates_deadline(struct cfs_client *c)
+{
+	for (uint32_t shard = 0; shard < CFS_SHARDS_MAX; shard++)
+		set_deadline(c, shard);
 }
 
 /* ---- for the data path ------------------------------------------------------------------------------ */
@@ -214,7 +255,7 @@ static bool fits(void *arg, int flags, const struct cfs_attr *attr)
 {
 	struct cfs_client *c = arg;
 
-	if (!gates_of(c) || !cfs_tier_on(c, CFS_TIER_PASSTHROUGH) || c->o.cache_none || (flags & O_DIRECT))
+	if (!gates_of(c, 0) || !cfs_tier_on(c, CFS_TIER_PASSTHROUGH) || c->o.cache_none || (flags & O_DIRECT))
 		return false;
 	/* who writes to these ends the bits by it, at once */
 	if ((cfs_le32_to_cpu(attr->mode) & 06000) || (cfs_le32_to_cpu(attr->flags) & CFS_IF_CAPS))
@@ -235,8 +276,10 @@ static int make(void *arg, int fd, uint64_t ino, int *ret_gate, int32_t *ret_id)
 
 	if (count(c, gates, 1) > CFS_GATES_MAX)
 		rc = -EMFILE;
+	if (!rc)
+		rc = need_shard(c, cfs_shard_of(ino));
 	if (!rc) {
-		gate = ioctl(gates_of(c)->dev, CFS_GATE_NEW, &n);
+		gate = ioctl(gates_of(c, cfs_shard_of(ino))->dev, CFS_GATE_NEW, &n);
 		rc = gate < 0 ? -errno : cfs_pass_register(c, gate, &id);
 	}
 	if (rc) {

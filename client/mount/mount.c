@@ -180,7 +180,7 @@ static int make_client(struct mounted *m)
 	if (m->persist)	/* requests in rings die with their process; backing files are known to nobody after it */
 		wanted[CFS_TIER_URING] = wanted[CFS_TIER_PASSTHROUGH] = CFS_TIER_WANT_OFF;
 	cfs_tiers_init(m->c, cfs_all_tiers, wanted);
-	m->c->persist = m->c->slots.p = m->persist;
+	m->c->persist = m->persist;
 	if (m->persist)
 		m->c->oid_seq = &m->persist->head->oid_seq;
 	return 0;

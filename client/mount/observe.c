@@ -22,17 +22,20 @@
 
 #define POLL_MS 200	/* of the thread that takes the kernel's events */
 
-void cfs_observe_session(struct cfs_client *c)
+void cfs_observe_session(struct cfs_mds *m)
 {
+	struct cfs_client *c = m->c;
 	struct cfs_bpf_session s = {
-		.session = c->session, .leader_epoch = __atomic_load_n(&c->leader_epoch, __ATOMIC_RELAXED),
-		.deadline_ns = c->deadline_ns, .lease_ms = c->lease_ms, .state = c->state, .pid = (uint32_t)getpid(),
+		.session = m->session, .leader_epoch = __atomic_load_n(&m->leader_epoch, __ATOMIC_RELAXED),
+		.deadline_ns = m->deadline_ns, .lease_ms = m->lease_ms, .state = m->state, .pid = (uint32_t)getpid(),
 	};
 
 	if (!c->bpf->maps)
 		return;
-	snprintf(s.server, sizeof(s.server), "%s", c->nodes.addr[__atomic_load_n(&c->nodes.leader, __ATOMIC_RELAXED)]);
-	cfs_bpf_maps_session(c->bpf->maps, &s);
+	snprintf(s.server, sizeof(s.server), "%.*s", (int)sizeof(s.server) - 1, c->nodes.addr[__atomic_load_n(&m->leader, __ATOMIC_RELAXED)]);
+	if (m->state == CFS_SESS_UNUSED)
+		memset(&s, 0, sizeof(s));
+	cfs_bpf_maps_session(c->bpf->maps, m->shard, &s);
 }
 
 /* ---- views -------------------------------------------------------------------------------------------------- */
@@ -162,7 +165,8 @@ static void make_maps(struct cfs_client *c, const struct cfs_mount_opts *o)
 	pthread_mutex_lock(&c->lock);
 	c->bpf->maps = m;
 	__atomic_store_n(&c->requests->serving, cfs_bpf_maps_serving(m), __ATOMIC_RELEASE);
-	cfs_observe_session(c);
+	for (struct cfs_mds *mds = c->mds; mds; mds = cfs_mds_next(mds))
+		cfs_observe_session(mds);
 	pthread_mutex_unlock(&c->lock);
 }
 

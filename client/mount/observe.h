@@ -18,6 +18,7 @@
 #include <stdint.h>
 
 struct cfs_client;
+struct cfs_mds;
 struct cfs_mount_opts;
 
 /*
@@ -31,7 +32,7 @@ void cfs_observe_disconnect(struct cfs_client *c);
 void cfs_observe_stop(struct cfs_client *c);
 
 /* the session's state, number or deadline has changed; c->lock is held */
-void cfs_observe_session(struct cfs_client *c);
+void cfs_observe_session(struct cfs_mds *m);
 
 /* can the kernel's view be had here? 0, and nothing in why or why there are no tables; or -errno and one line in why. Needs no mount and leaves nothing behind */
 int cfs_observe_probe(char *why, size_t len);

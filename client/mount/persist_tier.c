@@ -38,12 +38,15 @@ static int start(struct cfs_client *c, char *why, size_t len)
 static void stat_persist(struct cfs_client *c, cfs_tier_put_fn put, void *arg)
 {
 	const struct cfs_pst_head *h = c->persist->head;
+	uint64_t unresolved = 0;
 
 	put(arg, "holder_gone", __atomic_load_n(&c->persist->alone, __ATOMIC_RELAXED));
 	put(arg, "life", h->life);
 	put(arg, "deaths", h->deaths);
 	put(arg, "upgrades", h->upgrades);
-	put(arg, "unresolved", __atomic_load_n(&c->slots.n_inherited, __ATOMIC_RELAXED));
+	for (struct cfs_mds *m = c->mds; m; m = cfs_mds_next(m))
+		unresolved += __atomic_load_n(&m->slots.n_inherited, __ATOMIC_RELAXED);
+	put(arg, "unresolved", unresolved);
 }
 
 const struct cfs_tier_ops cfs_tier_persist = {

@@ -228,10 +228,41 @@ static void add_links(struct cfs_client *c, json_t *doc)
 	free(census);
 }
 
+static void put_session(json_t *o, const struct cfs_mds *m)
+{
+	static const char *const states[] = { "opening", "live", "lost", "closed", "unused" };
+	uint64_t now = cfs_boot_ns(), deadline;
+
+	json_object_set_new(o, "leader", json_string(m->c->nodes.addr[__atomic_load_n(&m->leader, __ATOMIC_RELAXED)]));
+	json_object_set_new(o, "state", json_string(states[cfs_mds_state(m)]));
+	put(o, "session", cfs_mds_session(m));
+	put(o, "leader_epoch", __atomic_load_n(&m->leader_epoch, __ATOMIC_RELAXED));
+	put(o, "lease_ms", m->lease_ms);
+	deadline = __atomic_load_n(&m->deadline_ns, __ATOMIC_RELAXED);
+	put(o, "lease_left_ms", deadline > now ? (deadline - now) / CFS_NSEC_PER_MSEC : 0);
+	json_object_set_new(o, "caching", json_boolean(cfs_mds_caching(m)));
+}
+
+static json_t *shards(struct cfs_client *c)
+{
+	json_t *all = json_array();
+
+	for (struct cfs_mds *m = c->mds; m; m = cfs_mds_next(m)) {
+		json_t *o;
+
+		if (cfs_mds_state(m) == CFS_SESS_UNUSED)
+			continue;
+		o = json_object();
+		put(o, "shard", m->shard);
+		put_session(o, m);
+		json_object_set_new(o, "responsive", json_boolean(cfs_mds_responsive(m)));
+		json_array_append_new(all, o);
+	}
+	return all;
+}
+
 json_t *cfs_report(struct cfs_client *c, const struct cfs_mount_opts *mo)
 {
-	static const char *const states[] = { "opening", "live", "lost", "closed" };
-	uint64_t now = cfs_boot_ns(), deadline;
 	struct cfs_transport_stat ts = { 0 };
 	json_t *o = json_object(), *servers = json_array();
 
@@ -241,16 +272,10 @@ json_t *cfs_report(struct cfs_client *c, const struct cfs_mount_opts *mo)
 	put(o, "pid", (uint64_t)getpid());
 	json_object_set_new(o, "cluster", cluster_id(c));
 	json_object_set_new(o, "servers", servers);
-	json_object_set_new(o, "leader", json_string(c->nodes.addr[__atomic_load_n(&c->nodes.leader, __ATOMIC_RELAXED)]));
-	json_object_set_new(o, "state", json_string(states[cfs_client_state(c)]));
+	put_session(o, &c->mds[0]);
+	json_object_set_new(o, "shards", shards(c));
 	json_object_set_new(o, "tls", cfs_creds_json(cfs_client_link(c)->creds));
-	put(o, "session", cfs_client_session(c));
-	put(o, "leader_epoch", __atomic_load_n(&c->leader_epoch, __ATOMIC_RELAXED));
 	put(o, "map_epoch", cfs_client_map_epoch(c));
-	put(o, "lease_ms", c->lease_ms);
-	deadline = __atomic_load_n(&c->deadline_ns, __ATOMIC_RELAXED);
-	put(o, "lease_left_ms", deadline > now ? (deadline - now) / CFS_NSEC_PER_MSEC : 0);
-	json_object_set_new(o, "caching", json_boolean(cfs_client_caching(c)));
 	json_object_set_new(o, "hard", json_boolean(!c->o.softerr));
 	if (c->requests->transport)
 		cfs_transport_stat(c->requests->transport, &ts);

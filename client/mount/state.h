@@ -3,6 +3,8 @@
 #ifndef CFS_CLIENT_MOUNT_STATE_H
 #define CFS_CLIENT_MOUNT_STATE_H
 
+#include <claudefs/wire_shard.h>
+#include <pthread.h>
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -16,7 +18,8 @@ struct cfs_mount {
 	struct cfs_control *control;
 	struct cfs_observe *observe; /* atomic; NULL before the mount answers */
 	struct cfs_metrics *metrics;
-	struct cfs_gates *gates; /* atomic; NULL: no module, or the tier is off */
+	struct cfs_gates *gates[CFS_SHARDS_MAX]; /* atomic; the first is NULL without the tier */
+	pthread_mutex_t gates_lock; /* for adding to them */
 	struct cfs_gates_stats gate_stats;
 	char syncfs_why[96]; /* why the kernel does not send SYNCFS (fuseblk.h) */
 	bool end_done; /* atomic: the unmount has finished */

@@ -130,6 +130,7 @@ static int lock_request(struct cfs_client *c, struct cfs_lock_req *body, uint8_t
  */
 static void resolve(struct cfs_client *c, const struct cfs_slot *slot, struct cfs_lock_req *lock, bool bg)
 {
+	struct cfs_mds *m = &c->mds[slot->shard];
 	struct cfs_release_req req = { 0 };
 	struct iovec iov = { &req, sizeof(req) };
 	struct cfs_call call = { .opcode = CFS_OP_RELEASE, .body = &iov, .n_body = 1,
@@ -145,17 +146,17 @@ static void resolve(struct cfs_client *c, const struct cfs_slot *slot, struct cf
 	if (waits && !rc)
 		lock_request(c, lock, CFS_LOCK_UNLOCK, true);
 	/* it may have changed what was looked at meanwhile */
-	cfs_breaks_drop_all(c, false);
-	cfs_slots_resolved(&c->slots, slot, bg);
+	cfs_breaks_drop_all(m, false);
+	cfs_slots_resolved(&m->slots, slot, bg);
 }
 
-static unsigned resolve_all(struct cfs_takeover *t, bool bg)
+static unsigned resolve_all(struct cfs_takeover *t, struct cfs_mds *m, bool bg)
 {
 	struct cfs_lock_req lock;
 	struct cfs_slot slot;
 	unsigned n = 0;
 
-	while (!__atomic_load_n(&t->stop, __ATOMIC_ACQUIRE) && cfs_slots_claim_any(&t->c->slots, bg, &slot, &lock)) {
+	while (!__atomic_load_n(&t->stop, __ATOMIC_ACQUIRE) && cfs_slots_claim_any(&m->slots, bg, &slot, &lock)) {
 		resolve(t->c, &slot, &lock, bg);
 		n++;
 	}
@@ -180,14 +181,25 @@ static void await_resent(struct cfs_takeover *t)
 	}
 }
 
+/* A job for each further shard, so that one that is down delays no other. */
+static void resolve_shard(struct cfs_client *c, void *mds)
+{
+	resolve_all(c->takeover, mds, true);
+	await_resent(c->takeover);
+	resolve_all(c->takeover, mds, false);
+}
+
 static void *takeover_main(void *arg)
 {
 	struct cfs_takeover *t = arg;
 	unsigned bg, others;
 
-	bg = resolve_all(t, true);
+	for (struct cfs_mds *m = cfs_mds_next(t->c->mds); m; m = cfs_mds_next(m))
+		if (__atomic_load_n(&m->slots.n_inherited, __ATOMIC_SEQ_CST) && cfs_jobs_submit(m->jobs, resolve_shard, m))
+			resolve_shard(t->c, m);
+	bg = resolve_all(t, &t->c->mds[0], true);
 	await_resent(t);
-	others = resolve_all(t, false);
+	others = resolve_all(t, &t->c->mds[0], false);
 	if (!__atomic_load_n(&t->stop, __ATOMIC_ACQUIRE))
 		cfs_offered_accept(t->c);
 	cfs_info("taken over: %u requests of the one before looked after, %u of them its own", bg + others, bg);
@@ -209,8 +221,13 @@ int cfs_takeover_inherit(struct cfs_client *c)
 	cfs_kernel_has_all(c, cfs_boot_ns() + (uint64_t)cfs_max(h->lease_ms, 100u) * CFS_NSEC_PER_MSEC);
 	cfs_inherited_wait_blocked(c);
 	rc = cfs_fh_restore_all(c);
-	if (!rc && h->session)
-		cfs_slots_inherit(&c->slots);
+	for (uint32_t shard = 0; shard < CFS_SHARDS_MAX && !rc; shard++) {
+		if (!cfs_persist_saved(c->persist, shard).session)
+			continue;
+		rc = cfs_persist_attach(&c->mds[shard]);
+		if (!rc)
+			cfs_slots_inherit(&c->mds[shard].slots);
+	}
 	return rc;
 }
 

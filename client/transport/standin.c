@@ -117,7 +117,8 @@ static bool answer(struct cfs_client *c, struct cfs_thread *t)
 	 * Once answered it does not come again, and the next process (persist.h) has to see to what
 	 * was sent for it before all else.
 	 */
-	cfs_slots_forsake(&c->slots, unique & ~CFS_UNIQUE_RESENT);
+	for (struct cfs_mds *m = c->mds; m; m = cfs_mds_next(m))
+		cfs_slots_forsake(&m->slots, unique & ~CFS_UNIQUE_RESENT);
 	if (!t->chan->forsake(t->chan, &iov)) {
 		cfs_count(c, forsaken);
 		return true;

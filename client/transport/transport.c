@@ -429,7 +429,7 @@ static void forsake_queued(struct queued *q)
 
 bool cfs_transport_forsake(struct cfs_transport *tr)
 {
-	uint64_t heard_ns = __atomic_load_n(&tr->c->heard_ns, __ATOMIC_RELAXED);
+	uint64_t heard_ns = cfs_client_heard_ns(tr->c);
 	uint64_t before = cfs_boot_ns() - CFS_SILENT_MS * CFS_NSEC_PER_MSEC;
 	struct cfs_list gone, *pos, *tmp;
 	bool left = false;

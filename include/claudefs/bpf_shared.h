@@ -37,17 +37,23 @@
 #define CFS_BPF_NAME_LONG	256u	/* names are at most 255 bytes (CFS_NAME_MAX) */
 
 /* map ctl: array of one, mapped into the client's memory */
-struct cfs_bpf_ctl {
+#define CFS_BPF_SHARDS		64u
+#define CFS_BPF_SHARD_SHIFT	52
+#define cfs_bpf_shard(ino)	((ino) >> CFS_BPF_SHARD_SHIFT & (CFS_BPF_SHARDS - 1))
+struct cfs_bpf_lease {		/* of the session on one shard */
 	uint64_t deadline_ns;	/* boot time until when entries may be believed; 0: not at all */
 	uint64_t floor;		/* epochs up to this one are void */
+	uint64_t until_ns;	/* boot time until when the kernel may keep answers: a little before deadline_ns */
+	uint64_t spare;
+};
+struct cfs_bpf_ctl {
 	uint32_t answering;	/* 0: every request goes to the daemon */
 	uint32_t broken;	/* the daemon could not delete something: never answer again */
-	uint64_t until_ns;	/* boot time until when the kernel may keep answers: a little before deadline_ns */
 	uint32_t hold;		/* look-ups go to the daemon, see client/fuse/fuse_pin.c */
 	uint32_t entry_max_ms;	/* the longest timeout of a directory entry; 0: no limit */
-	uint32_t spare[6];
+	struct cfs_bpf_lease shards[CFS_BPF_SHARDS];
 };
-_Static_assert(sizeof(struct cfs_bpf_ctl) == 64, "cfs_bpf_ctl");
+_Static_assert(sizeof(struct cfs_bpf_ctl) == 16 + 32 * CFS_BPF_SHARDS, "cfs_bpf_ctl");
 
 /* map gate: array of one, mapped into the client's memory. All by cfs_bpf_hash() of an inode number, modulo the size */
 #define CFS_BPF_BUSY		1024u

@@ -49,7 +49,7 @@ int main(int argc, char **argv)
 
 		for (unsigned long i = 0; i < count; i++) {
 			if (ctl)	/* the client stores another time with every heartbeat */
-				__atomic_store_n(&ctl->until_ns, 0, __ATOMIC_RELAXED);
+				__atomic_store_n(&ctl->shards[0].until_ns, 0, __ATOMIC_RELAXED);
 			if (stat(argv[2], &st)) {
 				perror(argv[2]);
 				return 1;

@@ -59,6 +59,7 @@ struct object {
 
 struct cfs_data_objects {
 	struct cfs_data_ctx *g;
+	struct cfs_data_queue *queue;
 	unsigned char *bufs[BUFS_MAX];	/* buffer number n is the (n % BUFS_MAX)th */
 	uint32_t first_buf, end_buf;
 	uint32_t used;		/* bytes of the last buffer */
@@ -75,38 +76,50 @@ struct cfs_data_objects {
 };
 
 /* ---- buffers --------------------------------------------------------------------------- */
-static unsigned char *buf_get(struct cfs_data_ctx *g, bool wait)
+static unsigned char *buf_get(struct cfs_data_queue *q, bool wait)
 {
+	struct cfs_data_ctx *g = q->g;
 	unsigned char *buf = NULL;
 
 	pthread_mutex_lock(&g->buf_lock);
-	while (!g->n_bufs && g->n_bufs_made == CFS_DATA_BUFS && wait)
+	while (!g->n_bufs && g->n_bufs_made >= CFS_DATA_BUFS && q->n_bufs && wait)
 		pthread_cond_wait(&g->buf_cond, &g->buf_lock);
 	if (g->n_bufs) {
 		buf = g->bufs[--g->n_bufs];
-	} else if (g->n_bufs_made < CFS_DATA_BUFS) {
+	} else if (g->n_bufs_made < CFS_DATA_BUFS || !q->n_bufs) {
 		buf = cfs_send_buffer_alloc(CFS_OBJECT_MAX + cfs_object_scratch_len(CFS_OBJECT_MAX));
 		if (buf)
 			g->n_bufs_made++;
 	}
+	q->n_bufs += buf != NULL;
 	pthread_mutex_unlock(&g->buf_lock);
 	return buf;
 }
 
-static void buf_put(struct cfs_data_ctx *g, unsigned char *buf)
+static void buf_put(struct cfs_data_queue *q, unsigned char *buf)
 {
+	struct cfs_data_ctx *g = q->g;
+
 	pthread_mutex_lock(&g->buf_lock);
-	g->bufs[g->n_bufs++] = buf;
-	pthread_cond_signal(&g->buf_cond);
+	q->n_bufs--;
+	if (g->n_bufs_made > CFS_DATA_BUFS) {
+		g->n_bufs_made--;
+		cfs_send_buffer_free(buf);
+	} else {
+		g->bufs[g->n_bufs++] = buf;
+	}
+	pthread_cond_broadcast(&g->buf_cond);
 	pthread_mutex_unlock(&g->buf_lock);
 }
 
-struct cfs_data_objects *cfs_data_objects_new(struct cfs_data_ctx *g)
+struct cfs_data_objects *cfs_data_objects_new(struct cfs_data_queue *q)
 {
+	struct cfs_data_ctx *g = q->g;
 	struct cfs_data_objects *o = malloc(sizeof(*o));
 
 	if (o) {
 		o->g = g;
+		o->queue = q;
 		o->first_buf = o->end_buf = o->used = o->n_pieces = 0;
 		o->n_objects = o->n_ready = o->n_written = o->n_settled = o->n_calls = 0;
 		cfs_flight_init(&o->flight, g->c, o->calls, o->rc);
@@ -129,7 +142,7 @@ static void round_reset(struct cfs_data_objects *o)
 	for (unsigned i = 0; i < o->n_objects; i++)
 		release_file(&o->objects[i]);
 	while (o->first_buf != o->end_buf)
-		buf_put(o->g, o->bufs[o->first_buf++ % BUFS_MAX]);
+		buf_put(o->queue, o->bufs[o->first_buf++ % BUFS_MAX]);
 	o->n_objects = o->n_ready = o->n_written = o->n_settled = o->n_calls = 0;
 	o->n_pieces = o->used = 0;
 }
@@ -194,7 +207,7 @@ static void load_from_file(struct object *obj, uint64_t off)
 static unsigned prepare(struct cfs_data_ctx *g, struct object *obj, unsigned attempt, struct cfs_call *calls, uint32_t *targets)
 {
 	const struct cfs_object_source src = {
-		.data = obj->data, .len = obj->len, .file = obj->file, .scratch = obj->scratch,
+		.ino = obj->ino, .data = obj->data, .len = obj->len, .file = obj->file, .scratch = obj->scratch,
 		.pool = attempt < CODED_ATTEMPTS ? cfs_object_pool(obj->layout, obj->len) : CFS_POOL_REPLICATED,
 	};
 
@@ -342,7 +355,7 @@ static bool add_buffer(struct cfs_data_objects *o)
 	if (o->end_buf - o->first_buf == BUFS_MAX)
 		return recycle(o);
 	/* the first is waited for; who holds one never waits */
-	buf = buf_get(o->g, first);
+	buf = buf_get(o->queue, first);
 	if (!buf)
 		return !first && recycle(o);
 	o->bufs[o->end_buf++ % BUFS_MAX] = buf;

@@ -11,7 +11,7 @@ static bool is_settled(const struct cfs_data *d)
 	return d->lease != CFS_LEASE_NONE && !d->recalling && !d->lowering && !d->drop_later &&
 	       !d->truncating && !d->n_writing && !d->n_through && !d->n_resizing &&
 	       !d->inline_srv && !d->gone && !d->pass && !d->gate && !d->backing &&
-	       !cfs_data_pending(d) && d->size == d->srv_size && cfs_client_live(d->g->c);
+	       !cfs_data_pending(d) && d->size == d->srv_size && cfs_client_live(d->g->c, d->ino);
 }
 
 static bool plan_locked(struct cfs_data *d, unsigned char *buf, uint64_t off,

@@ -27,6 +27,7 @@ struct cfs_piece {
 struct cfs_lane {
 	uint32_t node;
 	enum cfs_conn_kind kind;
+	bool shared; /* by the shards other than 0 (core/conns.h) */
 	struct cfs_node_conn nc; /* zeroed when it is closed */
 	unsigned n_fds;
 	int fds[CFS_RPC_FDS_MAX]; /* in the engine's epoll set */

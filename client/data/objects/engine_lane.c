@@ -63,12 +63,13 @@ static void lane_open(struct cfs_engine *e, struct cfs_lane *lane, uint64_t sess
 	lane->retry_ms = cfs_data_now_ms() + RETRY_MS;
 }
 
-static struct cfs_lane *lane_of(struct cfs_engine *e, uint32_t node, enum cfs_conn_kind kind)
+static struct cfs_lane *lane_of(struct cfs_engine *e, uint32_t node, bool shared,
+				enum cfs_conn_kind kind)
 {
 	struct cfs_lane *spare = NULL;
 
 	for (struct cfs_lane *lane = e->lanes; lane < e->lanes + e->n_lanes; lane++) {
-		if (lane->node == node && lane->kind == kind)
+		if (lane->node == node && lane->kind == kind && lane->shared == shared)
 			return lane;
 		if (!lane->nc.conn)
 			spare = lane;
@@ -76,7 +77,7 @@ static struct cfs_lane *lane_of(struct cfs_engine *e, uint32_t node, enum cfs_co
 	if (e->n_lanes < CFS_ENGINE_LANES)
 		spare = &e->lanes[e->n_lanes++];
 	if (spare)
-		*spare = (struct cfs_lane){ .node = node, .kind = kind };
+		*spare = (struct cfs_lane){ .node = node, .kind = kind, .shared = shared };
 	return spare;
 }
 
@@ -91,27 +92,29 @@ static void piece_answered(struct cfs_transfer *transfer, int rc)
 bool cfs_lane_queue(struct cfs_engine *e, struct cfs_piece *piece, uint32_t target)
 {
 	struct cfs_client *c = e->g->c;
-	const uint64_t session = cfs_client_session(c);
+	const uint64_t session =
+		cfs_client_session(c, cfs_le64_to_cpu(piece->remote.range.oid.owner));
 	struct cfs_lane *lane;
 	struct cfs_route route;
 
 	if (cfs_client_route(c, target, &route) || !route.up)
 		return false;
-	lane = lane_of(e, route.node,
+	lane = lane_of(e, route.node, cfs_shard_of(session) != 0,
 		       piece->remote.range.len >= CFS_CONN_DATA_MIN_BYTES ? CFS_CONN_DATA :
 									    CFS_CONN_CONTROL);
 	if (!lane)
 		return false;
-	if (lane->nc.session != session ||
-	    lane->nc.gen != __atomic_load_n(&c->conn_gen, __ATOMIC_ACQUIRE))
+	if (lane->nc.conn && !cfs_node_conn_current(&lane->nc, session))
 		cfs_lane_close(e, lane);
 	if (!lane->nc.conn && cfs_data_now_ms() >= lane->retry_ms)
 		lane_open(e, lane, session);
 	if (!lane->nc.conn)
 		return false;
-	piece->transfer = (struct cfs_transfer){
-		.call = &piece->call, .map_epoch = route.epoch, .done = piece_answered, .owner = e
-	};
+	piece->transfer = (struct cfs_transfer){ .call = &piece->call,
+						 .session = session,
+						 .map_epoch = route.epoch,
+						 .done = piece_answered,
+						 .owner = e };
 	cfs_pipeline_queue(&lane->nc, &piece->transfer);
 	return true;
 }

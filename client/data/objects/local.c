@@ -72,7 +72,8 @@ static struct cfs_local_object **slot_of(struct cfs_local *l, const struct cfs_o
 
 static struct cfs_local_object *lookup(struct cfs_data_ctx *g, const struct cfs_stored_range *range)
 {
-	const uint64_t now = cfs_data_now_ms(), session = cfs_client_session(g->c);
+	const uint64_t now = cfs_data_now_ms(),
+		       session = cfs_client_session(g->c, cfs_le64_to_cpu(range->oid.owner));
 	struct cfs_local *l = g->local;
 	struct cfs_local_object *object;
 

@@ -159,7 +159,7 @@ static bool take_header(struct cfs_local_object *object, const struct place *pla
 struct cfs_local_object *cfs_local_find(struct cfs_data_ctx *g, uint32_t target,
 					const struct cfs_stored_range *range)
 {
-	const uint64_t session = cfs_client_session(g->c);
+	const uint64_t session = cfs_client_session(g->c, cfs_le64_to_cpu(range->oid.owner));
 	struct cfs_local_object *object;
 	struct place place;
 	const int rc = locate(g, target, &range->oid, &place);

@@ -68,7 +68,7 @@ static void prepare_replicas(struct cfs_client *c, struct cfs_object_write *w,
 	if (!src->file.len || src->pool != CFS_POOL_REPLICATED)
 		for (uint32_t off = 0; off < src->len; off += CFS_CRC_BLOCK)
 			w->crcs[off / CFS_CRC_BLOCK] = block_crc(src->data + off, src->len - off);
-	w->oid = cfs_client_new_oid(c);
+	w->oid = cfs_client_new_oid(c, src->ino);
 	n = cfs_client_pg_targets(c, &w->oid, targets, CFS_DATA_REPLICAS_MAX);
 	for (unsigned i = 0; i < n; i++)
 		add_call(w, i, targets[i], &whole, calls);
@@ -135,7 +135,8 @@ static bool prepare_fragments(struct cfs_client *c, struct cfs_object_write *w,
 	struct payload fragments[CFS_EC_WIDTH_MAX] = { 0 };
 	struct cfs_location at;
 
-	if (!cfs_client_new_oid_in(c, src->pool, &w->oid) || !cfs_client_locate(c, &w->oid, &at))
+	if (!cfs_client_new_oid_in(c, src->ino, src->pool, &w->oid) ||
+	    !cfs_client_locate(c, &w->oid, &at))
 		return false;
 	encode(src, fragments, w->crcs);
 	for (uint32_t slot = 0; slot < at.group.width; slot++)

@@ -13,6 +13,7 @@
 _Static_assert(CFS_DATA_REPLICAS_MAX <= CFS_OBJECT_CALLS_MAX, "a call for each replica");
 
 struct cfs_object_source {
+	uint64_t ino;
 	const unsigned char *data;
 	uint32_t len;
 	/* If its len is not 0, the object is sent from here. `data` is then needed only to encode it. */

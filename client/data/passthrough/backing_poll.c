@@ -29,7 +29,7 @@ static void run_when_due(struct cfs_data *d, uint32_t delay_ms, int (*work)(stru
 
 	if (!d->backing->due_ms)
 		d->backing->due_ms = start + delay_ms;
-	if (start < d->backing->due_ms || !cfs_client_live(d->g->c))
+	if (start < d->backing->due_ms || !cfs_client_live(d->g->c, d->ino))
 		return;
 	rc = work(d);
 	if (rc == -ESTALE && !d->n_open) /* deleted, and only mapped here */
@@ -56,7 +56,8 @@ static void claim_stores(struct cfs_data *d)
 	if (!b->mappable || d->lease == CFS_LEASE_EXCL || b->busy || d->gone)
 		return;
 	cfs_backing_observe(d);
-	if (!b->written || start < b->claim_ms || !cfs_client_live(d->g->c) || cfs_backing_enter(d))
+	if (!b->written || start < b->claim_ms || !cfs_client_live(d->g->c, d->ino) ||
+	    cfs_backing_enter(d))
 		return;
 	if (cfs_backing_refresh(d, CFS_LEASE_EXCL))
 		b->claim_ms = cfs_data_now_ms() + RETRY_MS;

@@ -111,7 +111,7 @@ uint64_t cfs_backing_budget(const struct cfs_data *d)
 	const uint64_t share = cfs_max(limit / 2, 2 * (uint64_t)CFS_OBJECT_MAX);
 
 	if (own >= share || d->dirty.n >= CFS_DATA_DIRTY_RANGES ||
-	    (own && __atomic_load_n(&d->g->dirty_bytes, __ATOMIC_RELAXED) > limit / 4 * 3))
+	    (own && !cfs_data_may_dirty(d, 0, limit / 4 * 3)))
 		return 0;
 	return share - own;
 }

@@ -85,7 +85,7 @@ static void serve(struct cfs_data *d, unsigned lease)
 	cfs_data_use(d);
 	if (lease == CFS_LEASE_EXCL) {
 		pthread_mutex_unlock(&d->lock);
-		rc = cfs_data_throttle(d->g, 0);
+		rc = cfs_data_throttle(d, 0);
 		pthread_mutex_lock(&d->lock);
 		rc = rc ? rc : -EAGAIN;
 	}

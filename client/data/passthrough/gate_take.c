@@ -43,8 +43,7 @@ bool cfs_gate_has_space(const struct cfs_data *d, uint64_t bytes)
 
 static bool may_continue(const struct cfs_data *d)
 {
-	return !cfs_data_is_limited(d) &&
-	       __atomic_load_n(&d->g->dirty_bytes, __ATOMIC_RELAXED) <= d->g->p.dirty_bytes &&
+	return !cfs_data_is_limited(d) && cfs_data_may_dirty(d, 0, d->g->p.dirty_bytes) &&
 	       cfs_gate_has_space(d, cfs_gate_budget(d));
 }
 

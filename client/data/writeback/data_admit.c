@@ -50,7 +50,7 @@ static int ask_for_grant(struct cfs_data *d, uint64_t bytes, struct cfs_admissio
 	int rc;
 
 	pthread_mutex_unlock(&d->lock);
-	rc = cfs_grant_wait(d->g->c, bytes, &a->since_ns);
+	rc = cfs_grant_wait(d->g->c, d->ino, bytes, &a->since_ns);
 	if (rc == -EBUSY) /* space is scarce, and stored data takes less than its grant */
 		cfs_data_kick(d->g);
 	pthread_mutex_lock(&d->lock);

@@ -10,6 +10,7 @@
 
 #include "base/errname.h"
 #include "base/log.h"
+#include "client/core/spawn.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -107,13 +108,13 @@ out:
 }
 
 /* commit_lock held: the first of the queue, as many as one request takes */
-static unsigned take(struct cfs_data_ctx *g, struct cfs_data_commit **v, uint32_t *ret_len)
+static unsigned take(struct cfs_data_queue *q, struct cfs_data_commit **v, uint32_t *ret_len)
 {
 	uint32_t len = sizeof(struct cfs_commit_req);
 	unsigned n = 0;
 
-	while (!cfs_list_empty(&g->commit_list) && n < CFS_COMMIT_MAX) {
-		struct cfs_data_commit *ci = cfs_list_first(&g->commit_list, struct cfs_data_commit, link);
+	while (!cfs_list_empty(&q->commit_list) && n < CFS_COMMIT_MAX) {
+		struct cfs_data_commit *ci = cfs_list_first(&q->commit_list, struct cfs_data_commit, link);
 
 		if (len + item_len(ci) > CFS_BODY_MAX)
 			break;
@@ -135,113 +136,121 @@ static bool all_done(struct cfs_data_commit **v, unsigned n)
 }
 
 /* commit_lock held, and dropped meanwhile: one request of the queue, or wait for something to change */
-static void turn(struct cfs_data_ctx *g)
+static void turn(struct cfs_data_queue *q)
 {
 	struct cfs_data_commit *batch[CFS_COMMIT_MAX];
 	uint32_t len;
 	unsigned k;
 
-	if (cfs_list_empty(&g->commit_list) || g->n_commits == COMMITS_MAX) {
-		pthread_cond_wait(&g->commit_cond, &g->commit_lock);
+	if (cfs_list_empty(&q->commit_list) || q->n_commits == COMMITS_MAX) {
+		pthread_cond_wait(&q->commit_cond, &q->commit_lock);
 		return;
 	}
-	k = take(g, batch, &len);
-	g->n_commits++;
-	pthread_mutex_unlock(&g->commit_lock);
-	send(g, batch, k, len);
+	k = take(q, batch, &len);
+	q->n_commits++;
+	pthread_mutex_unlock(&q->commit_lock);
+	send(q->g, batch, k, len);
 	/* a quota refuses the whole request for one file that has no allowance */
 	for (unsigned i = 0; k > 1 && i < k; i++)
 		if (batch[i]->rc == -EDQUOT)
-			cfs_data_commit_alone(g, batch[i]);
-	pthread_mutex_lock(&g->commit_lock);
-	g->n_commits--;
+			cfs_data_commit_alone(q->g, batch[i]);
+	pthread_mutex_lock(&q->commit_lock);
+	q->n_commits--;
 	for (unsigned i = 0; i < k; i++)
 		batch[i]->done = true;
-	pthread_cond_broadcast(&g->commit_cond);
+	pthread_cond_broadcast(&q->commit_cond);
 }
 
 /* commit_lock held */
-static void queue(struct cfs_data_ctx *g, struct cfs_data_commit *ci)
+static void queue(struct cfs_data_queue *q, struct cfs_data_commit *ci)
 {
 	CFS_ASSERT(ci->n_ext <= CFS_DATA_COMMIT_EXTENTS && ci->inline_len <= CFS_INLINE_MAX);
+	CFS_ASSERT(cfs_shard_of(ci->ino) == q->mds);
 	ci->done = false;
-	cfs_list_add_tail(&g->commit_list, &ci->link);
+	cfs_list_add_tail(&q->commit_list, &ci->link);
 }
 
 void cfs_data_commit(struct cfs_data_ctx *g, struct cfs_data_commit **v, unsigned n)
 {
-	pthread_mutex_lock(&g->commit_lock);
+	struct cfs_data_queue *q = cfs_data_queue_of(g, n ? v[0]->ino : 0);
+
+	pthread_mutex_lock(&q->commit_lock);
 	for (unsigned i = 0; i < n; i++)
-		queue(g, v[i]);
+		queue(q, v[i]);
 	while (!all_done(v, n))
-		turn(g);
-	pthread_mutex_unlock(&g->commit_lock);
+		turn(q);
+	pthread_mutex_unlock(&q->commit_lock);
 }
 
 void cfs_data_commit_begin(struct cfs_data_ctx *g, struct cfs_data_commit *ci)
 {
-	pthread_mutex_lock(&g->commit_lock);
-	queue(g, ci);
-	g->begun = true;
-	pthread_cond_signal(&g->begun_cond);
-	pthread_mutex_unlock(&g->commit_lock);
+	struct cfs_data_queue *q = cfs_data_queue_of(g, ci->ino);
+
+	pthread_mutex_lock(&q->commit_lock);
+	queue(q, ci);
+	q->begun = true;
+	pthread_cond_signal(&q->begun_cond);
+	pthread_mutex_unlock(&q->commit_lock);
 }
 
 bool cfs_data_commit_is_done(struct cfs_data_ctx *g, const struct cfs_data_commit *ci)
 {
+	struct cfs_data_queue *q = cfs_data_queue_of(g, ci->ino);
 	bool done;
 
-	pthread_mutex_lock(&g->commit_lock);
+	pthread_mutex_lock(&q->commit_lock);
 	done = ci->done;
-	pthread_mutex_unlock(&g->commit_lock);
+	pthread_mutex_unlock(&q->commit_lock);
 	return done;
 }
 
 void cfs_data_commit_wait(struct cfs_data_ctx *g, struct cfs_data_commit *ci)
 {
-	pthread_mutex_lock(&g->commit_lock);
+	struct cfs_data_queue *q = cfs_data_queue_of(g, ci->ino);
+
+	pthread_mutex_lock(&q->commit_lock);
 	while (!ci->done)
-		turn(g);
-	pthread_mutex_unlock(&g->commit_lock);
+		turn(q);
+	pthread_mutex_unlock(&q->commit_lock);
 }
 
 static void *committer_main(void *arg)
 {
-	struct cfs_data_ctx *g = arg;
+	struct cfs_data_queue *q = arg;
 
-	pthread_mutex_lock(&g->commit_lock);
-	while (!g->commit_stop) {
-		if (!g->begun) {
-			pthread_cond_wait(&g->begun_cond, &g->commit_lock);
+	pthread_mutex_lock(&q->commit_lock);
+	while (!q->commit_stop) {
+		if (!q->begun) {
+			pthread_cond_wait(&q->begun_cond, &q->commit_lock);
 			continue;
 		}
-		g->begun = !cfs_list_empty(&g->commit_list);
-		if (g->begun)
-			turn(g);
+		q->begun = !cfs_list_empty(&q->commit_list);
+		if (q->begun)
+			turn(q);
 	}
-	pthread_mutex_unlock(&g->commit_lock);
+	pthread_mutex_unlock(&q->commit_lock);
 	return NULL;
 }
 
-int cfs_data_committer_start(struct cfs_data_ctx *g)
+int cfs_data_committer_start(struct cfs_data_queue *q)
 {
-	int rc = -pthread_create(&g->committer, NULL, committer_main, g);
+	int rc = q->committing ? 0 : cfs_spawn(committer_main, q, &q->committer);
 
-	g->committing = !rc;
+	q->committing = !rc;
 	return rc;
 }
 
-void cfs_data_committer_stop(struct cfs_data_ctx *g)
+void cfs_data_committer_stop(struct cfs_data_queue *q)
 {
-	if (!g->committing)
+	if (!q->committing)
 		return;
-	pthread_mutex_lock(&g->commit_lock);
-	g->commit_stop = true;
-	pthread_cond_signal(&g->begun_cond);
-	pthread_cond_broadcast(&g->commit_cond);
-	pthread_mutex_unlock(&g->commit_lock);
-	pthread_join(g->committer, NULL);
-	g->committing = false;
+	pthread_mutex_lock(&q->commit_lock);
+	q->commit_stop = true;
+	pthread_cond_signal(&q->begun_cond);
+	pthread_cond_broadcast(&q->commit_cond);
+	pthread_mutex_unlock(&q->commit_lock);
+	pthread_join(q->committer, NULL);
+	q->committing = false;
 }
 
 void cfs_data_commit_alone(struct cfs_data_ctx *g, struct cfs_data_commit *ci)

@@ -7,20 +7,34 @@
 #define STUCK_MS 10000u /* writers fail when write-back fails, and nothing moved for that long */
 #define BUSY_MS 50u /* being recalled or truncated: that will flush it, or soon be over */
 
+static void kick_locked(struct cfs_data_ctx *g)
+{
+	for (uint64_t left = g->queues_started; left; left &= left - 1) {
+		struct cfs_data_queue *q = &g->queues[__builtin_ctzll(left)];
+
+		if (q->mds && !q->n_dirty) /* the first queue also trims the cache */
+			continue;
+		q->kick = true;
+		pthread_cond_signal(&q->flush_cond);
+	}
+}
+
 void cfs_data_kick(struct cfs_data_ctx *g)
 {
 	pthread_mutex_lock(&g->list_lock);
-	g->kick = true;
-	pthread_cond_signal(&g->flush_cond);
+	kick_locked(g);
 	pthread_mutex_unlock(&g->list_lock);
 }
 
 void cfs_data_mark_dirty(struct cfs_data *d)
 {
 	struct cfs_data_ctx *g = d->g;
+	struct cfs_data_queue *q = cfs_data_queue_of(g, d->ino);
 	bool first;
 
 	pthread_mutex_lock(&g->list_lock);
+	if (!q->n_flushers)
+		g->start_queue(q); /* after a failure, the next write or heartbeat tries again */
 	first = !d->on_dirty_list;
 	if (first) {
 		cfs_data_ref(d);
@@ -30,10 +44,10 @@ void cfs_data_mark_dirty(struct cfs_data *d)
 		d->due_ms = cfs_data_now_ms() + (!d->backing_off ? g->p.flush_ms :
 						 d->err_now	 ? d->retry_ms :
 								   BUSY_MS);
-		cfs_list_add_tail(&g->dirty_list, &d->dirty_link);
+		cfs_list_add_tail(&q->dirty_list, &d->dirty_link);
 		/* a flusher that sleeps without a deadline, or now has enough for a batch */
-		if (!g->n_dirty++)
-			pthread_cond_signal(&g->flush_cond);
+		if (!q->n_dirty++)
+			pthread_cond_signal(&q->flush_cond);
 	}
 	pthread_mutex_unlock(&g->list_lock);
 	if (first && g->p.dirtied)
@@ -43,6 +57,7 @@ void cfs_data_mark_dirty(struct cfs_data *d)
 bool cfs_data_unlist(struct cfs_data *d)
 {
 	struct cfs_data_ctx *g = d->g;
+	struct cfs_data_queue *q = cfs_data_queue_of(g, d->ino);
 	bool listed;
 
 	pthread_mutex_lock(&g->list_lock);
@@ -50,7 +65,7 @@ bool cfs_data_unlist(struct cfs_data *d)
 	if (listed) {
 		cfs_list_del(&d->dirty_link);
 		d->on_dirty_list = false;
-		g->n_dirty--;
+		q->n_dirty--;
 	}
 	pthread_mutex_unlock(&g->list_lock);
 	return listed;
@@ -65,13 +80,14 @@ bool cfs_data_is_stream(const struct cfs_data *d)
 void cfs_data_due_now(struct cfs_data *d)
 {
 	struct cfs_data_ctx *g = d->g;
+	struct cfs_data_queue *q = cfs_data_queue_of(g, d->ino);
 
 	pthread_mutex_lock(&g->list_lock);
 	if (d->on_dirty_list && !d->backing_off) {
 		d->due_ms = 0;
 		cfs_list_del(&d->dirty_link);
-		cfs_list_add_head(&g->dirty_list, &d->dirty_link);
-		pthread_cond_signal(&g->flush_cond);
+		cfs_list_add_head(&q->dirty_list, &d->dirty_link);
+		pthread_cond_signal(&q->flush_cond);
 	}
 	pthread_mutex_unlock(&g->list_lock);
 }
@@ -85,8 +101,10 @@ void cfs_data_stream(struct cfs_data *d)
 	cfs_data_due_now(d);
 }
 
-int cfs_data_throttle(struct cfs_data_ctx *g, uint64_t size)
+int cfs_data_throttle(const struct cfs_data *d, uint64_t size)
 {
+	struct cfs_data_ctx *g = d->g;
+	struct cfs_data_queue *q = cfs_data_queue_of(g, d->ino);
 	uint64_t dirty = __atomic_load_n(&g->dirty_bytes, __ATOMIC_RELAXED), least = dirty;
 	uint64_t moved_ms = 0, since = 0;
 	int rc = 0;
@@ -96,20 +114,18 @@ int cfs_data_throttle(struct cfs_data_ctx *g, uint64_t size)
 	if (dirty + size <= g->p.dirty_bytes)
 		return 0;
 	pthread_mutex_lock(&g->list_lock);
-	while ((dirty = __atomic_load_n(&g->dirty_bytes, __ATOMIC_RELAXED)) + size >
-		       g->p.dirty_bytes &&
-	       dirty) {
+	while (!cfs_data_may_dirty(d, size, g->p.dirty_bytes)) {
+		dirty = __atomic_load_n(&q->dirty_bytes, __ATOMIC_RELAXED);
 		if (dirty < least || !moved_ms) {
 			least = dirty;
 			moved_ms = cfs_data_now_ms();
 		} else if (cfs_data_now_ms() - moved_ms > STUCK_MS) {
 			/* without an error it is only slow, or the mount wants to wait */
-			rc = __atomic_load_n(&g->last_error, __ATOMIC_RELAXED);
+			rc = __atomic_load_n(&q->last_error, __ATOMIC_RELAXED);
 			if (rc)
 				break;
 		}
-		g->kick = true;
-		pthread_cond_signal(&g->flush_cond);
+		kick_locked(g);
 		rc = cfs_data_wait(g, &g->throttle_cond, &g->list_lock, &since);
 		if (rc)
 			break;

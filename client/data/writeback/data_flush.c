@@ -84,7 +84,7 @@ static void run(struct cfs_data_ctx *g, struct cfs_data_job *jobs, unsigned n)
 	for (unsigned i = 0; i < n; i++)
 		objects |= !jobs[i].inl && jobs[i].flight.n;
 	if (objects) {
-		o = cfs_data_objects_new(g);
+		o = cfs_data_objects_new(cfs_data_queue_of(g, jobs[0].d->ino));
 		for (unsigned i = 0; i < n && !o; i++)
 			jobs[i].rc = -ENOMEM;
 		if (o)
@@ -160,7 +160,7 @@ int cfs_data_flush_inode(struct cfs_data *d, bool for_break)
 		lost_seq = d->lost_seq;
 		pthread_mutex_unlock(&d->lock);
 		rc = flush_once(d, false);
-		evicted = rc == -EIO && !cfs_client_live(d->g->c) && !cfs_client_await_session(d->g->c);
+		evicted = rc == -EIO && !cfs_client_live(d->g->c, d->ino) && !cfs_client_await_session(d->g->c, d->ino);
 		pthread_mutex_lock(&d->lock);
 		if (!evicted && d->lost_seq == lost_seq)
 			break;
@@ -177,18 +177,17 @@ static void resolve_stranded(struct cfs_data_ctx *g, struct cfs_data **v, unsign
 {
 	for (unsigned i = 0; i < n; i++) {
 		pthread_mutex_lock(&v[i]->lock);
-		if (v[i]->stranded && cfs_client_live(g->c))
+		if (v[i]->stranded && cfs_client_live(g->c, v[i]->ino))
 			cfs_data_resolve(v[i]);
 		pthread_mutex_unlock(&v[i]->lock);
 	}
 }
 
-void cfs_data_flush_many(struct cfs_data_ctx *g, struct cfs_data **v, unsigned n)
+static void flush_shard(struct cfs_data_ctx *g, struct cfs_data **v, unsigned n)
 {
 	struct cfs_data_job *jobs;
 	unsigned k = 0;
 
-	CFS_ASSERT(n <= CFS_DATA_FLUSH_MANY);
 	if (!n)
 		return;
 	resolve_stranded(g, v, n);
@@ -208,4 +207,22 @@ void cfs_data_flush_many(struct cfs_data_ctx *g, struct cfs_data **v, unsigned n
 	if (k)
 		run(g, jobs, k);
 	free(jobs);
+}
+
+void cfs_data_flush_many(struct cfs_data_ctx *g, struct cfs_data **v, unsigned n)
+{
+	uint64_t shards = 0;
+
+	CFS_ASSERT(n <= CFS_DATA_FLUSH_MANY);
+	for (unsigned i = 0; i < n; i++)
+		shards |= 1ULL << cfs_shard_of(v[i]->ino);
+	for (; shards; shards &= shards - 1) {
+		struct cfs_data *part[CFS_DATA_FLUSH_MANY];
+		unsigned k = 0;
+
+		for (unsigned i = 0; i < n; i++)
+			if (cfs_shard_of(v[i]->ino) == (uint32_t)__builtin_ctzll(shards))
+				part[k++] = v[i];
+		flush_shard(g, part, k);
+	}
 }

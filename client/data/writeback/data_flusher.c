@@ -8,6 +8,7 @@
 #include "client/data/data_i.h"
 
 #include "base/log.h"
+#include "client/core/spawn.h"
 
 #include <errno.h>
 #include <string.h>
@@ -17,15 +18,16 @@
 #define UNCROWD_MS	300u
 
 /* list_lock held: inodes whose time has come. *ret_wait_ms: until the next one's */
-static unsigned collect(struct cfs_data_ctx *g, struct cfs_data **v, uint32_t *ret_wait_ms)
+static unsigned collect(struct cfs_data_queue *q, struct cfs_data **v, uint32_t *ret_wait_ms)
 {
+	struct cfs_data_ctx *g = q->g;
 	const uint64_t dirty = __atomic_load_n(&g->dirty_bytes, __ATOMIC_RELAXED);
-	bool pressure = g->kick || dirty > g->p.dirty_bytes / 2 || (cfs_data_memory_short(g) && dirty > g->store.mem_limit / 2);
+	bool pressure = q->kick || dirty > g->p.dirty_bytes / 2 || (cfs_data_memory_short(g) && dirty > g->store.mem_limit / 2);
 	uint64_t now = cfs_data_now_ms(), next = now + SLEEP_MAX_MS, due = now;
 	struct cfs_list *pos, *tmp;
 	unsigned n = 0, seen = 0;
 
-	cfs_list_for_each_safe(pos, tmp, &g->dirty_list) {
+	cfs_list_for_each_safe(pos, tmp, &q->dirty_list) {
 		struct cfs_data *d = cfs_list_entry(pos, struct cfs_data, dirty_link);
 
 		if (n == CFS_DATA_FLUSH_MANY || seen++ == SCAN_MAX)
@@ -39,10 +41,10 @@ static unsigned collect(struct cfs_data_ctx *g, struct cfs_data **v, uint32_t *r
 			due = now + g->p.flush_ms / 2;
 		cfs_list_del(&d->dirty_link);
 		d->on_dirty_list = false;
-		g->n_dirty--;
+		q->n_dirty--;
 		v[n++] = d;
 	}
-	g->kick = g->kick && n == CFS_DATA_FLUSH_MANY;	/* there may be more */
+	q->kick = q->kick && n == CFS_DATA_FLUSH_MANY;	/* there may be more */
 	*ret_wait_ms = (uint32_t)(next - now);
 	return n;
 }
@@ -56,28 +58,31 @@ static void trim(struct cfs_data_ctx *g)
 }
 
 /* list_lock held. Looking at all files takes its time: one thread does, and not after every batch */
-static void crowded(struct cfs_data_ctx *g)
+static void crowded(struct cfs_data_queue *q)
 {
-	if (g->uncrowding || __atomic_load_n(&g->n_inodes, __ATOMIC_RELAXED) <= g->p.inodes ||
-	    cfs_data_now_ms() < g->uncrowd_ms)
+	struct cfs_data_ctx *g = q->g;
+
+	if (q->uncrowding || __atomic_load_n(&g->n_inodes, __ATOMIC_RELAXED) <= g->p.inodes ||
+	    cfs_data_now_ms() < q->uncrowd_ms)
 		return;
-	g->uncrowding = true;
+	q->uncrowding = true;
 	pthread_mutex_unlock(&g->list_lock);
-	cfs_data_crowded(g);
+	cfs_data_crowded(q);
 	pthread_mutex_lock(&g->list_lock);
-	g->uncrowding = false;
-	g->uncrowd_ms = cfs_data_now_ms() + UNCROWD_MS;
+	q->uncrowding = false;
+	q->uncrowd_ms = cfs_data_now_ms() + UNCROWD_MS;
 }
 
 static void *flusher_main(void *arg)
 {
-	struct cfs_data_ctx *g = arg;
+	struct cfs_data_queue *q = arg;
+	struct cfs_data_ctx *g = q->g;
 	struct cfs_data *v[CFS_DATA_FLUSH_MANY];
 
 	pthread_mutex_lock(&g->list_lock);
 	while (!g->stop) {
 		uint32_t wait_ms;
-		unsigned n = collect(g, v, &wait_ms);
+		unsigned n = collect(q, v, &wait_ms);
 
 		if (n) {
 			pthread_mutex_unlock(&g->list_lock);
@@ -91,48 +96,70 @@ static void *flusher_main(void *arg)
 				cfs_data_put(v[i]);
 			}
 		} else {
-			cfs_cond_wait_ms(&g->flush_cond, &g->list_lock, wait_ms);
+			cfs_cond_wait_ms(&q->flush_cond, &g->list_lock, wait_ms);
 			pthread_mutex_unlock(&g->list_lock);
 		}
 		trim(g);
 		pthread_mutex_lock(&g->list_lock);
-		crowded(g);
+		crowded(q);
 	}
 	pthread_mutex_unlock(&g->list_lock);
 	return NULL;
 }
 
-int cfs_data_flusher_start(struct cfs_data_ctx *g)
+static int start_queue(struct cfs_data_queue *q)
 {
 	int rc = 0;
 
-	while (g->n_flushers < CFS_DATA_FLUSHERS && !rc) {
-		rc = -pthread_create(&g->flushers[g->n_flushers], NULL, flusher_main, g);
-		g->n_flushers += !rc;
+	if (q->g->stop)
+		return -ESHUTDOWN;
+	q->g->queues_started |= 1ULL << q->mds;
+	while (q->n_flushers < CFS_DATA_FLUSHERS && !rc) {
+		rc = cfs_spawn(flusher_main, q, &q->flushers[q->n_flushers]);
+		q->n_flushers += !rc;
 	}
 	if (!rc)
-		rc = cfs_data_committer_start(g);
+		rc = cfs_data_committer_start(q);
+	if (rc)
+		cfs_warn("cannot start the write-back threads of shard %u: %s", q->mds, strerror(-rc));
+	return rc;
+}
+
+int cfs_data_flusher_start(struct cfs_data_ctx *g)
+{
+	int rc;
+
+	pthread_mutex_lock(&g->list_lock);
+	g->start_queue = start_queue;
+	rc = start_queue(&g->queues[0]);
+	pthread_mutex_unlock(&g->list_lock);
 	if (rc)
 		cfs_data_flusher_stop(g);
 	return rc;
+}
+
+static void stop_queue(struct cfs_data_queue *q)
+{
+	pthread_cond_broadcast(&q->flush_cond);
+	for (unsigned i = 0; i < q->n_flushers; i++)
+		pthread_join(q->flushers[i], NULL);
+	q->n_flushers = 0;
+	cfs_data_committer_stop(q);
+	while (!cfs_list_empty(&q->dirty_list)) {
+		struct cfs_data *d = cfs_list_first(&q->dirty_list, struct cfs_data, dirty_link);
+
+		cfs_list_del(&d->dirty_link);
+		d->on_dirty_list = false;
+		q->n_dirty--;
+		cfs_data_put(d);
+	}
 }
 
 void cfs_data_flusher_stop(struct cfs_data_ctx *g)
 {
 	pthread_mutex_lock(&g->list_lock);
 	g->stop = true;
-	pthread_cond_broadcast(&g->flush_cond);
 	pthread_mutex_unlock(&g->list_lock);
-	for (unsigned i = 0; i < g->n_flushers; i++)
-		pthread_join(g->flushers[i], NULL);
-	g->n_flushers = 0;
-	cfs_data_committer_stop(g);
-	while (!cfs_list_empty(&g->dirty_list)) {
-		struct cfs_data *d = cfs_list_first(&g->dirty_list, struct cfs_data, dirty_link);
-
-		cfs_list_del(&d->dirty_link);
-		d->on_dirty_list = false;
-		g->n_dirty--;
-		cfs_data_put(d);
-	}
+	for (uint32_t mds = 0; mds < CFS_SHARDS_MAX; mds++)
+		stop_queue(&g->queues[mds]);
 }

@@ -304,7 +304,7 @@ static void arrived(struct cfs_data_job *j, const struct cfs_data_commit *ci, ui
 	cfs_data_space_release(d);
 	pthread_cond_broadcast(&d->cond);
 	pthread_mutex_unlock(&d->lock);
-	__atomic_sub_fetch(&g->dirty_bytes, before - j->flight.bytes, __ATOMIC_RELAXED);
+	cfs_data_uncharge_dirty(d, before - j->flight.bytes);
 	room_made(g);
 }
 
@@ -413,7 +413,7 @@ void cfs_data_job_end(struct cfs_data_job *j)
 		d->err_now = j->rc == -EINTR ? 0 : j->rc;	/* that is not the file's */
 		d->retry_ms = !j->rc ? 0 : d->retry_ms ? cfs_min(d->retry_ms * 2, RETRY_MAX_MS) : RETRY_MIN_MS;
 	}
-	__atomic_sub_fetch(&g->dirty_bytes, j->flight.bytes, __ATOMIC_RELAXED);
+	cfs_data_uncharge_dirty(d, j->flight.bytes);
 	d->flight_bytes = 0;
 	d->flight = NULL;
 	cfs_data_space_release(d);
@@ -423,7 +423,7 @@ void cfs_data_job_end(struct cfs_data_job *j)
 	cfs_backing_unflag(d);
 	cfs_data_io_end(d);
 	pthread_mutex_unlock(&d->lock);
-	__atomic_store_n(&g->last_error, j->rc, __ATOMIC_RELAXED);
+	__atomic_store_n(&cfs_data_queue_of(g, d->ino)->last_error, j->rc, __ATOMIC_RELAXED);
 	cfs_rangeset_clear(&j->flight);
 	free(j->ext);
 	free(j->part.ext);

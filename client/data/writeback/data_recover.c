@@ -41,7 +41,7 @@ void cfs_data_strand(struct cfs_data *d)
 		cfs_rangeset_add_set(&d->stranded_dirty, &d->dirty);
 		if (d->flight)
 			cfs_rangeset_add_set(&d->stranded_dirty, d->flight);
-		__atomic_add_fetch(&d->g->dirty_bytes, d->stranded_dirty.bytes, __ATOMIC_RELAXED);
+		cfs_data_charge_dirty(d, d->stranded_dirty.bytes);
 	}
 	cfs_data_lose(d, 0);
 }

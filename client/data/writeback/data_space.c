@@ -40,7 +40,7 @@ uint64_t cfs_data_space_shortfall(const struct cfs_data *d, uint64_t more_bytes)
 
 bool cfs_data_space_take(struct cfs_data *d, uint64_t bytes)
 {
-	if (bytes && !cfs_grant_take(d->g->c, bytes))
+	if (bytes && !cfs_grant_take(d->g->c, d->ino, bytes))
 		return false;
 	d->granted += bytes;
 	return true;
@@ -57,7 +57,7 @@ void cfs_data_space_release(struct cfs_data *d)
 	uint64_t need = d->lease == CFS_LEASE_EXCL ? cost_with(d, 0) : 0;
 
 	if (d->granted > need) {
-		cfs_grant_release(d->g->c, d->granted - need);
+		cfs_grant_release(d->g->c, d->ino, d->granted - need);
 		d->granted = need;
 	}
 	d->reserved = cfs_min(d->reserved, need - d->granted);

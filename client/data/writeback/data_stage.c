@@ -20,7 +20,7 @@ static bool fits(const struct cfs_data_job *j)
 
 static int pack(struct cfs_data_job *j, struct staged_object *o)
 {
-	const struct cfs_oid oid = cfs_client_new_oid(j->d->g->c);
+	const struct cfs_oid oid = cfs_client_new_oid(j->d->g->c, j->d->ino);
 	uint32_t used = 0;
 
 	for (uint32_t i = 0; i < j->flight.n; i++) {

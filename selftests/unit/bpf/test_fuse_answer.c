@@ -185,7 +185,7 @@ static int setup(void **state)
 	memset(&w, 0, sizeof(w));
 	memset(long_name, 'n', 255);
 	w.now = 100 * SEC_NS;
-	w.ctl = (struct cfs_bpf_ctl){ .answering = 1, .deadline_ns = 110 * SEC_NS, .until_ns = 109 * SEC_NS, .floor = 4 };
+	w.ctl = (struct cfs_bpf_ctl){ .answering = 1, .shards[0] = { .deadline_ns = 110 * SEC_NS, .until_ns = 109 * SEC_NS, .floor = 4 } };
 	put_dir(DIR, 5);
 	put_name(DIR, "file", FILE_INO, 5);
 	put_name(DIR, "absent", 0, 5);
@@ -321,7 +321,7 @@ static void test_gate(void **state)
 	assert_int_equal(*name_until, 109 * SEC_NS);
 	assert_int_equal(*told, cfs_bpf_told(100 * SEC_NS));
 	/* never lowered: the kernel may still have what it was told before */
-	w.ctl.until_ns = 108 * SEC_NS;
+	w.ctl.shards[0].until_ns = 108 * SEC_NS;
 	assert_int_equal(lookup("file"), 0);
 	assert_int_equal(e->entry_valid, 8);
 	assert_int_equal(*name_until, 109 * SEC_NS);
@@ -353,15 +353,15 @@ static void test_recall_in_between(void **state)
 		w.others = true;
 		w.recall_after = 1;
 		if (way > 2) /* one of the three was noted before, or two: the last is missed, too */
-			*name_until = *attr_until = w.ctl.until_ns;
+			*name_until = *attr_until = w.ctl.shards[0].until_ns;
 		if (way > 3) {
-			*home_until = w.ctl.until_ns;
+			*home_until = w.ctl.shards[0].until_ns;
 			*name_until = 0;
 		}
 		assert_int_equal(way == 0 ? getattr() : lookup(way == 1 ? "absent" : "file"), CFS_FUSE_PASS);
 	}
 	setup(NULL);
-	*name_until = *attr_until = *home_until = w.ctl.until_ns;
+	*name_until = *attr_until = *home_until = w.ctl.shards[0].until_ns;
 	w.recall_after = 1; /* all three stood there: who recalls has found them */
 	assert_int_equal(lookup("file"), 0);
 	setup(NULL);
@@ -374,7 +374,7 @@ static void test_recall_in_between(void **state)
 	w.dirs[1].v.sum = cfs_bpf_dir_sum(3, &w.dirs[1].v);
 	assert_int_equal(lookup("file"), CFS_FUSE_PASS);
 	setup(NULL);
-	*attr_until = *home_until = w.ctl.until_ns;
+	*attr_until = *home_until = w.ctl.shards[0].until_ns;
 	w.recall_after = 1; /* it stood in the gate before: who recalls has found it */
 	assert_int_equal(getattr(), 0);
 }
@@ -396,14 +396,14 @@ static void test_kill_switch(void **state)
 static void test_deadline(void **state)
 {
 	(void)state;
-	w.now = w.ctl.deadline_ns - 1;
+	w.now = w.ctl.shards[0].deadline_ns - 1;
 	assert_int_equal(getattr(), 0);
-	w.now = w.ctl.deadline_ns;
+	w.now = w.ctl.shards[0].deadline_ns;
 	passes_everything();
 	assert_int_equal(stale, 1);
-	w.ctl.deadline_ns += SEC_NS; /* one store renews all of it */
+	w.ctl.shards[0].deadline_ns += SEC_NS; /* one store renews all of it */
 	assert_int_equal(getattr(), 0);
-	w.ctl.deadline_ns = 0; /* and one ends it */
+	w.ctl.shards[0].deadline_ns = 0; /* and one ends it */
 	passes_everything();
 }
 
@@ -417,21 +417,21 @@ static void test_epochs(void **state)
 	passes_everything();
 	w.n_dirs = 0;
 	put_dir(DIR, 5);
-	w.ctl.floor = 5; /* everything up to 5 is void */
+	w.ctl.shards[0].floor = 5; /* everything up to 5 is void */
 	passes_everything();
-	w.ctl.floor = 4;
+	w.ctl.shards[0].floor = 4;
 	assert_int_equal(lookup("file"), 0);
 	/* the largest epochs there are; and 0, which nothing has, is never believed */
 	setup(NULL);
 	w.n_dirs = w.n_attrs = 0;
 	put_dir(DIR, UINT64_MAX);
 	put_attr(FILE_INO, make_attr(FILE_INO, DIR, UINT64_MAX));
-	w.ctl.floor = UINT64_MAX - 1;
+	w.ctl.shards[0].floor = UINT64_MAX - 1;
 	assert_int_equal(getattr(), 0);
-	w.ctl.floor = UINT64_MAX;
+	w.ctl.shards[0].floor = UINT64_MAX;
 	assert_int_equal(getattr(), CFS_FUSE_PASS);
 	w.n_dirs = w.n_attrs = 0;
-	w.ctl.floor = 0;
+	w.ctl.shards[0].floor = 0;
 	put_dir(DIR, 0);
 	put_attr(FILE_INO, make_attr(FILE_INO, DIR, 0));
 	assert_int_equal(getattr(), CFS_FUSE_PASS);

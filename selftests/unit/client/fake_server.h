@@ -754,16 +754,17 @@ void cfs_client_avoid_target(struct cfs_client *c, uint32_t target)
 	(void)target;
 }
 
-struct cfs_oid cfs_client_new_oid(struct cfs_client *c)
+struct cfs_oid cfs_client_new_oid(struct cfs_client *c, uint64_t ino)
 {
 	uint64_t seq = __atomic_add_fetch(&fake.oid_seq, 1, __ATOMIC_RELAXED);
 
+	(void)ino;
 	return (struct cfs_oid){ .owner = c->id + 1, .seq = seq % FAKE_PGS << CFS_OID_PG_SHIFT | seq };
 }
 
-bool cfs_client_new_oid_in(struct cfs_client *c, enum cfs_pool_id pool, struct cfs_oid *ret_oid)
+bool cfs_client_new_oid_in(struct cfs_client *c, uint64_t ino, enum cfs_pool_id pool, struct cfs_oid *ret_oid)
 {
-	*ret_oid = cfs_client_new_oid(c);
+	*ret_oid = cfs_client_new_oid(c, ino);
 	ret_oid->seq |= (uint64_t)cfs_pg_make(pool, 0) << CFS_OID_PG_SHIFT;
 	return !fake.pools_unknown && !fake.pools_unwritable;
 }
@@ -848,14 +849,16 @@ int cfs_client_route(struct cfs_client *c, uint32_t target, struct cfs_route *re
 	return -ENODEV;
 }
 
-uint64_t cfs_client_session(struct cfs_client *c)
+uint64_t cfs_client_session(struct cfs_client *c, uint64_t ino)
 {
+	(void)ino;
 	return c->id;
 }
 
-bool cfs_client_live(struct cfs_client *c)
+bool cfs_client_live(struct cfs_client *c, uint64_t ino)
 {
 	(void)c;
+	(void)ino;
 	return true;
 }
 
@@ -871,29 +874,32 @@ bool cfs_client_stopping(const struct cfs_client *c)
 	return false;
 }
 
-int cfs_client_await_session(struct cfs_client *c)
+int cfs_client_await_session(struct cfs_client *c, uint64_t ino)
 {
+	(void)ino;
 	return __atomic_load_n(&c->dead, __ATOMIC_RELAXED) ? -ETIMEDOUT : 0;
 }
 
-bool cfs_grant_take(struct cfs_client *c, uint64_t bytes)
+bool cfs_grant_take(struct cfs_client *c, uint64_t ino, uint64_t bytes)
 {
 	if (fake.no_grant)
 		return false;
 	__atomic_add_fetch(&c->granted, bytes, __ATOMIC_RELAXED);
+	(void)ino;
 	return true;
 }
 
-int cfs_grant_wait(struct cfs_client *c, uint64_t bytes, uint64_t *since_ns)
+int cfs_grant_wait(struct cfs_client *c, uint64_t ino, uint64_t bytes, uint64_t *since_ns)
 {
 	(void)since_ns;
-	return cfs_grant_take(c, bytes) ? 0 : -ENOSPC;
+	return cfs_grant_take(c, ino, bytes) ? 0 : -ENOSPC;
 }
 
-void cfs_grant_release(struct cfs_client *c, uint64_t bytes)
+void cfs_grant_release(struct cfs_client *c, uint64_t ino, uint64_t bytes)
 {
 	if (__atomic_fetch_sub(&c->granted, bytes, __ATOMIC_RELAXED) < bytes)
 		FAKE_FATAL("more of the grant released than taken");
+	(void)ino;
 }
 
 /* a counter, while other threads are at work */

@@ -108,7 +108,7 @@ static int64_t name_of(uint64_t dir, const char *name, bool *ret_valid)
 	}
 	if (rc)
 		return -1;
-	*ret_valid = n.epoch && n.epoch == dir_epoch(dir) && n.epoch > w.ctl.floor;
+	*ret_valid = n.epoch && n.epoch == dir_epoch(dir) && n.epoch > w.ctl.shards[0].floor;
 	return (int64_t)n.ino;
 }
 
@@ -133,7 +133,7 @@ static bool attr_is(uint64_t ino, uint64_t size)
 	if (bpf_map_lookup_elem(w.p.attrs, &ino, &a))
 		return false;
 	assert_int_equal(a.sum, cfs_bpf_attr_sum(ino, &a));
-	return a.size == size && a.epoch == dir_epoch(a.home) && a.epoch > w.ctl.floor;
+	return a.size == size && a.epoch == dir_epoch(a.home) && a.epoch > w.ctl.shards[0].floor;
 }
 
 static bool put_name(uint64_t dir, const char *name, uint64_t ino)
@@ -189,7 +189,7 @@ static void test_follows(void **state)
 	assert_true(name_is(2, "again", 12));
 	assert_false(name_counts(2, "absent"));
 	assert_false(attr_is(10, 8));
-	cfs_dcache_drop_all(w.dc, true);
+	cfs_dcache_drop_all(w.dc, 0, true);
 	assert_false(name_counts(2, "again"));
 	put_name(2, "new", 13);
 	assert_true(name_is(2, "new", 13));

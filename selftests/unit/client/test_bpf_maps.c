@@ -121,19 +121,19 @@ static void test_tables(void **state)
 	(void)state;
 	assert_string_equal(table("dirs"), "inode epoch state complete\n");
 	assert_string_equal(table("names"), "directory inode epoch state presence name\n");
-	ctl->deadline_ns = cfs_boot_ns() + 60 * CFS_NSEC_PER_SEC;
+	ctl->shards[0].deadline_ns = cfs_boot_ns() + 60 * CFS_NSEC_PER_SEC;
 	put_dir(m, 10, 7);
 	put_name(m, 10, "hello", 20, 7);
 	assert_string_equal(table("dirs"), "inode epoch state complete\n10 7 valid no\n");
 	assert_string_equal(table("names"), "directory inode epoch state presence name\n10 20 7 valid present hello\n");
 
-	ctl->floor = 7; /* all is recalled */
+	ctl->shards[0].floor = 7; /* all is recalled */
 	assert_non_null(strstr(table("names"), "10 20 7 void present hello\n"));
-	ctl->floor = 0;
+	ctl->shards[0].floor = 0;
 	put_dir(m, 10, 8); /* this directory is */
 	assert_non_null(strstr(table("names"), "10 20 7 void present hello\n"));
 	put_name(m, 10, "hello", 0, 8);
-	ctl->deadline_ns = cfs_boot_ns(); /* the lease ran out */
+	ctl->shards[0].deadline_ns = cfs_boot_ns(); /* the lease ran out */
 	assert_string_equal(table("names"), "directory inode epoch state presence name\n10 0 8 expired absent hello\n");
 
 	put_name(m, 10, "hello", 20, 8);
@@ -168,7 +168,7 @@ static void test_tables(void **state)
 	for (size_t at = 0; text[at]; at++)
 		lines += text[at] == '\n';
 	assert_int_equal(lines, 1 + 1 + CFS_BPF_SERVING_MAX);
-	cfs_bpf_maps_session(m, &s);
+	cfs_bpf_maps_session(m, 0, &s);
 	assert_string_equal(table("sessions"), "session state pid lease_ms left_ms leader_epoch server\n"
 					       "42 live 1234 10000 0 3 127.0.0.1:9510\n");
 }

@@ -168,7 +168,7 @@ static void step(struct cfs_data *d, struct model *m, bool far, unsigned char *b
 		cfs_data_evict(d->g, 0, 0);
 		break;
 	case 6:
-		cfs_data_idle(d->g->c, 0);
+		cfs_data_idle(d->g->c, 0, 0);
 		break;
 	case 7:
 		pattern(buf, len, fake_rand());
@@ -375,7 +375,7 @@ static void test_outgrow_inline(void **state)
 	assert_int_equal(cfs_data_fsync(d), 0);
 	assert_int_equal(fake_file(1)->inline_len, 0);
 	assert_int_equal(fake_file(1)->size, 10000);
-	cfs_data_idle(&fake.clients[0], 0);
+	cfs_data_idle(&fake.clients[0], 0, 0);
 	must_read(d, buf, 10000, 0);
 	cfs_data_put(d);
 }
@@ -654,7 +654,7 @@ static void test_given_up(void **state)
 	cfs_log_set_level(CFS_LOG_ERR - 1);
 	d = big_file(1, &buf, 20 << 20);
 	for (unsigned i = 0; i < CFS_ARRAY_SIZE(codes); i++) {
-		cfs_data_idle(&fake.clients[0], 0);
+		cfs_data_idle(&fake.clients[0], 0, 0);
 		cfs_data_evict(d->g, 0, 0);
 		fake.target_status = codes[i];
 		fake.n_refused = 0;
@@ -688,7 +688,7 @@ static void test_hole(void **state)
 	assert_int_equal(cfs_data_fsync(d), 0);
 	assert_int_equal(fake_file(1)->size, (1ull << 43) + 1);
 	assert_int_equal(fake_file(1)->n_ext, 1);
-	cfs_data_idle(&fake.clients[0], 0);
+	cfs_data_idle(&fake.clients[0], 0, 0);
 	must_read(d, zeros, 8192, 1ull << 40);
 	must_read(d, "x", 1, 1ull << 43);
 	assert_int_equal(cfs_data_write(d, "x", 1, CFS_FILE_SIZE_MAX, 0), -EFBIG);
@@ -697,7 +697,7 @@ static void test_hole(void **state)
 	must_write(d, "yz", 2, CFS_FILE_SIZE_MAX - 2);
 	must_read(d, "yz", 2, CFS_FILE_SIZE_MAX - 2);
 	assert_int_equal(cfs_data_fsync(d), 0);
-	cfs_data_idle(&fake.clients[0], 0);
+	cfs_data_idle(&fake.clients[0], 0, 0);
 	must_read(d, "yz", 2, CFS_FILE_SIZE_MAX - 2);
 	must_read(d, "x", 1, 1ull << 43);
 	cfs_data_put(d);
@@ -941,12 +941,12 @@ static void test_idle_and_reclaim(void **state)
 		cfs_data_put(d);
 	}
 	assert_int_equal(fake.n_open, 0);
-	cfs_data_leases(&fake.clients[0], count_lease, n);
+	cfs_data_leases(&fake.clients[0], 0, count_lease, n);
 	assert_int_equal(n[CFS_LEASE_SHARED], N);
 	assert_int_equal(n[3], 10);
-	cfs_data_idle(&fake.clients[0], 60000);
+	cfs_data_idle(&fake.clients[0], 0, 60000);
 	assert_int_equal(fake.n_return, 0);
-	cfs_data_idle(&fake.clients[0], 0);
+	cfs_data_idle(&fake.clients[0], 0, 0);
 	assert_true(fake.n_return > 0 && fake.n_return < N / 100);
 	wait_inodes(10);		/* those that are open */
 	for (unsigned i = 1; i <= N; i++)
@@ -960,7 +960,7 @@ static void test_idle_and_reclaim(void **state)
 	}
 	/* closed without a lease: the server is told by the next call, at once */
 	fake.n_return = 0;
-	cfs_data_idle(&fake.clients[0], 60000);
+	cfs_data_idle(&fake.clients[0], 0, 60000);
 	assert_true(fake.n_return > 0);
 	wait_inodes(0);
 }
@@ -984,14 +984,14 @@ static void test_asked(void **state)
 		cfs_data_put(d);
 	}
 	fake.n_return = 0;
-	cfs_data_idle(&fake.clients[0], 60000);
+	cfs_data_idle(&fake.clients[0], 0, 60000);
 	assert_int_equal(fake.n_return, 0);	/* it may be opened again at once */
 	poll(NULL, 0, 1100);
-	cfs_data_idle(&fake.clients[0], 60000);
+	cfs_data_idle(&fake.clients[0], 0, 60000);
 	assert_int_equal(fake.n_return, 1);
 	assert_int_equal(fake_file(1)->lease[0], CFS_LEASE_SHARED);
 	assert_int_equal(fake_file(2)->lease[0], CFS_LEASE_EXCL);
-	cfs_data_idle(&fake.clients[0], 0);
+	cfs_data_idle(&fake.clients[0], 0, 0);
 	wait_inodes(0);
 }
 
@@ -1012,11 +1012,11 @@ static void test_idle_by_mode(void **state)
 		cfs_data_put(d);
 	}
 	invals = 0;
-	cfs_data_idle(&fake.clients[0], 3600000);
+	cfs_data_idle(&fake.clients[0], 0, 3600000);
 	assert_int_equal(fake_file(1)->lease[0], CFS_LEASE_SHARED);
 	assert_int_equal(fake_file(2)->lease[0], CFS_LEASE_SHARED);
 	assert_int_equal(invals, 1);	/* attributes of the second, no page */
-	cfs_data_idle(&fake.clients[0], 0);
+	cfs_data_idle(&fake.clients[0], 0, 0);
 	wait_inodes(0);
 }
 
@@ -1043,22 +1043,22 @@ static void test_crowded(void **state)
 		d->used_ms -= 60000ull * (N - i + 1);
 		cfs_data_put(d);
 	}
-	cfs_data_crowded(g);
+	cfs_data_crowded(&g->queues[0]);
 	cfs_data_stat(&fake.clients[0], &st);
 	assert_int_equal(st.inodes, N);		/* there is room */
 	pthread_mutex_lock(&g->list_lock);
-	g->uncrowding = true;			/* the flushers leave it to us */
+	g->queues[0].uncrowding = true;			/* the flushers leave it to us */
 	pthread_mutex_unlock(&g->list_lock);
 	g->p.inodes = MOST;
-	cfs_data_crowded(g);
+	cfs_data_crowded(&g->queues[0]);
 	for (unsigned i = 1; i <= N; i++)
 		assert_int_equal(fake_file(i)->lease[0], i <= N - MOST / 8 * 7 + 1 ? CFS_LEASE_NONE : CFS_LEASE_SHARED);
 	wait_inodes(MOST / 8 * 7 - 1);
 	g->p.inodes = most;
 	pthread_mutex_lock(&g->list_lock);
-	g->uncrowding = false;
+	g->queues[0].uncrowding = false;
 	pthread_mutex_unlock(&g->list_lock);
-	cfs_data_idle(&fake.clients[0], 0);
+	cfs_data_idle(&fake.clients[0], 0, 0);
 	wait_inodes(0);
 }
 
@@ -1377,7 +1377,7 @@ static void test_session_lost(void **state)
 	assert_int_equal(cfs_data_fsync(clean), 0);
 	must_write(d, "unsaved", 7, 0);
 	fake.clients[0].dead = true;
-	cfs_data_session_lost(&fake.clients[0]);
+	cfs_data_session_lost(&fake.clients[0], 0);
 	fake_file(1)->lease[0] = fake_file(2)->lease[0] = 0;
 	fake_file(1)->change++;		/* by another client */
 	fake.clients[0].dead = false;
@@ -1406,7 +1406,7 @@ static void test_lost_reports(void **state)
 	assert_int_equal(cfs_data_open(d, 0), 0);
 	must_write(d, "unsaved", 7, 0);
 	fake.clients[0].dead = true;
-	cfs_data_session_lost(&fake.clients[0]);
+	cfs_data_session_lost(&fake.clients[0], 0);
 	fake_file(1)->lease[0] = 0;
 	fake_file(1)->change++;
 	fake.clients[0].dead = false;
@@ -1425,7 +1425,7 @@ static void test_lost_reports(void **state)
 	/* nobody had it open, and nobody was told: who opens it next is, once */
 	must_write(d, "unsaved", 7, 0);
 	fake.clients[0].dead = true;
-	cfs_data_session_lost(&fake.clients[0]);
+	cfs_data_session_lost(&fake.clients[0], 0);
 	fake_file(2)->lease[0] = 0;
 	fake_file(2)->change++;
 	fake.clients[0].dead = false;

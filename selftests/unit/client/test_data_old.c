@@ -92,12 +92,12 @@ static void test_used_again(void **state)
 	assert_true(look(a, SIZE) <= CFS_CRC_BLOCK);
 	assert_null(a->old);
 	/* a lease that was given back without need */
-	cfs_data_idle(a->g->c, 0);
+	cfs_data_idle(a->g->c, 0, 0);
 	assert_int_equal(a->lease, CFS_LEASE_NONE);
 	assert_non_null(a->old);
 	assert_true(look(a, SIZE) <= CFS_CRC_BLOCK);
 	/* and how much there is of them is known */
-	cfs_data_idle(a->g->c, 0);
+	cfs_data_idle(a->g->c, 0, 0);
 	assert_int_equal(a->g->cached_bytes, a->old->valid.bytes);
 }
 
@@ -105,7 +105,7 @@ static void test_used_again(void **state)
 static void close_it(struct cfs_data_ctx *g)
 {
 	cfs_data_put(a);
-	cfs_data_idle(g->c, 0);
+	cfs_data_idle(g->c, 0, 0);
 	assert_int_equal(fake_file(1)->lease[0], CFS_LEASE_NONE);
 	usleep(300000);
 }
@@ -276,7 +276,7 @@ static void test_holes(void **state)
 	memset(want + 2 * PART, 0, 2 * PART);
 	cfs_data_changed(b, 2 * PART, 2 * PART, NULL);
 	look(a, SIZE);
-	cfs_data_idle(a->g->c, 0);
+	cfs_data_idle(a->g->c, 0, 0);
 	put(b, 2 * PART, 10);
 	assert_true(look(a, SIZE) <= CFS_CRC_BLOCK);
 	cfs_data_stat(a->g->c, &st);
@@ -360,10 +360,10 @@ static void test_session_lost(void **state)
 {
 	(void)state;
 	look(a, SIZE);
-	cfs_data_idle(a->g->c, 0);
+	cfs_data_idle(a->g->c, 0, 0);
 	assert_non_null(a->old);
 	fake.clients[0].dead = true;
-	cfs_data_session_lost(&fake.clients[0]);
+	cfs_data_session_lost(&fake.clients[0], 0);
 	fake.clients[0].dead = false;
 	look(a, SIZE);
 }

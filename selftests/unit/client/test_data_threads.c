@@ -179,7 +179,7 @@ static void *other(void *arg)
 			cfs_data_evict(cfs_data_ctx_of(c), 0, 0);
 			break;
 		case 2:
-			cfs_data_idle(c, 0);
+			cfs_data_idle(c, 0, 0);
 			break;
 		case 3:
 			if (cfs_data_open(d, 0))

@@ -112,7 +112,7 @@ static void dropping(void **state)
 	assert_true(cfs_dcache_put_name(dc, 1, "z", 1, 5, cfs_breaks_gen(&breaks), 0));
 	assert_int_equal(cfs_dcache_name(dc, 1, "a", 1, 0, &ino), CFS_DC_MISS);
 	assert_false(cfs_dcache_attr(dc, 6, &got));
-	cfs_dcache_drop_all(dc, true);
+	cfs_dcache_drop_all(dc, 0, true);
 	assert_false(cfs_dcache_attr(dc, 9, &got));
 }
 
@@ -157,7 +157,7 @@ static void ghosts(void **state)
 	for (uint16_t i = 0; i < 50000; i++)
 		accepted += cfs_dcache_put_name(small, 1, (const char *)&i, sizeof(i), i, 0, FUTURE);
 	assert_in_range(accepted, 16384, 17000);
-	cfs_dcache_drop_all(small, true);
+	cfs_dcache_drop_all(small, 0, true);
 	cfs_dcache_walk_dir(small, 1, true, seen_fn, &s);
 	assert_int_equal(s.names, accepted);
 	assert_true(cfs_dcache_put_name(small, 1, "c", 1, 6, 0, 0));
@@ -298,9 +298,9 @@ static void bounded(void **state)
 	cfs_dcache_stat(dc, &st);
 	assert_true(st.names + st.dirs + st.attrs <= 64 * 11);
 	assert_true(st.evictions > 10000);
-	assert_int_equal(cfs_dcache_evicted_dirs(dc, CFS_NSEC_PER_SEC + 49, &pos, dirs, 64), 0);	/* the kernel may still know names */
+	assert_int_equal(cfs_dcache_evicted_dirs(dc, 0, CFS_NSEC_PER_SEC + 49, &pos, dirs, 64), 0);	/* the kernel may still know names */
 	pos = 0;
-	assert_int_equal(cfs_dcache_evicted_dirs(dc, CFS_NSEC_PER_SEC + 50, &pos, dirs, 64), 64);
+	assert_int_equal(cfs_dcache_evicted_dirs(dc, 0, CFS_NSEC_PER_SEC + 50, &pos, dirs, 64), 64);
 }
 
 static size_t evicted_dirs(uint64_t now_ns)
@@ -309,7 +309,7 @@ static size_t evicted_dirs(uint64_t now_ns)
 	uint64_t dirs[64];
 	unsigned n;
 
-	while ((n = cfs_dcache_evicted_dirs(dc, now_ns, &pos, dirs, 64)))
+	while ((n = cfs_dcache_evicted_dirs(dc, 0, now_ns, &pos, dirs, 64)))
 		all += n;
 	return all;
 }
@@ -331,10 +331,10 @@ static void evicted_directories(void **state)
 	assert_int_equal(evicted_dirs(2 * CFS_NSEC_PER_SEC), 0);
 	assert_int_equal(early + evicted_dirs(7 * CFS_NSEC_PER_SEC) + st.dirs, 8000);
 	/* what is dropped for another reason than a lost session is leased still */
-	cfs_dcache_drop_all(dc, false);
+	cfs_dcache_drop_all(dc, 0, false);
 	assert_int_equal(evicted_dirs(7 * CFS_NSEC_PER_SEC), st.dirs);
 	assert_true(cfs_dcache_put_name(dc, 1, "x", 1, 0, 0, 0));
-	cfs_dcache_drop_all(dc, true);
+	cfs_dcache_drop_all(dc, 0, true);
 	assert_int_equal(evicted_dirs(7 * CFS_NSEC_PER_SEC), 0);
 }
 
@@ -352,7 +352,7 @@ static void evicted_files(void **state)
 		a = attr_of(i, i % 2 ? 0 : 1);
 		assert_true(cfs_dcache_put_attr(dc, &a, 0));
 	}
-	while ((n = cfs_dcache_evicted_files(dc, inos, 64))) {
+	while ((n = cfs_dcache_evicted_files(dc, 0, inos, 64))) {
 		for (unsigned i = 0; i < n; i++) {
 			assert_int_equal(inos[i] % 2, 1);
 			assert_false(cfs_dcache_attr(dc, inos[i], &a));
@@ -365,14 +365,14 @@ static void evicted_files(void **state)
 		a = attr_of(i, 0);
 		assert_true(cfs_dcache_put_attr(dc, &a, 0));
 	}
-	while (cfs_dcache_evicted_files(dc, inos, 64))
+	while (cfs_dcache_evicted_files(dc, 0, inos, 64))
 		;
 	cfs_dcache_drop_attr(dc, 20001);
 	cfs_dcache_drop_attr(dc, 20002);
 	cfs_dcache_returned_attr(dc, 20003);
 	a = attr_of(20002, 0);
 	assert_true(cfs_dcache_put_attr(dc, &a, 0));
-	assert_int_equal(cfs_dcache_evicted_files(dc, inos, 64), 1);
+	assert_int_equal(cfs_dcache_evicted_files(dc, 0, inos, 64), 1);
 	assert_int_equal(inos[0], 20001);
 }
 
@@ -426,7 +426,7 @@ static void whole_and_drop_all(void **state)
 
 	(void)state;
 	assert_true(cfs_dcache_put_name(dc, 1, "a", 1, 5, since, 0));
-	cfs_dcache_drop_all(dc, true);
+	cfs_dcache_drop_all(dc, 0, true);
 	assert_true(cfs_dcache_put_name(dc, 1, "b", 1, 6, since, 0));
 	cfs_dcache_put_whole(dc, 1, since, begun);
 	assert_int_equal(cfs_dcache_name(dc, 1, "a", 1, 0, &ino), CFS_DC_MISS);

@@ -127,8 +127,8 @@ static void *serve(void *arg)
 static void wait_for(struct cfs_client *c, uint64_t epoch)
 {
 	for (unsigned ms = 0; ms < PATIENCE_MS; ms += 10) {
-		if (__atomic_load_n(&c->leader_epoch, __ATOMIC_SEQ_CST) == epoch &&
-		    cfs_client_live(c))
+		if (__atomic_load_n(&c->mds[0].leader_epoch, __ATOMIC_SEQ_CST) == epoch &&
+		    cfs_client_live(c, CFS_INO_ROOT))
 			return;
 		poll(NULL, 0, 10);
 	}
@@ -183,7 +183,7 @@ static void test_led_once(void **state)
 	__atomic_store_n(&nodes[0].epoch, 6, __ATOMIC_SEQ_CST);
 	__atomic_store_n(&nodes[0].leads, true, __ATOMIC_SEQ_CST);
 	wait_for(c, 6);
-	assert_int_equal(cfs_client_session(c), 1);
+	assert_int_equal(cfs_client_session(c, CFS_INO_ROOT), 1);
 	end(c);
 }
 
