@@ -23,6 +23,10 @@
 #define CFS_CLONES_MAX 64u /* at a time */
 #define CFS_JOBS_MAX 65536u /* clones and unfinished removals */
 
+/* Of a volume that is on another shard than its directory (wire_shard.h); ENAMETOOLONG. */
+#define CFS_JUNCTION_PATH_MAX 1024u /* bytes of its absolute path */
+#define CFS_JUNCTION_DEPTH_MAX 64u /* its ancestors on the directory's shard */
+
 /* ---- snapshots ---- */
 
 /*
@@ -124,6 +128,7 @@ enum cfs_volume_action {
 	CFS_QUERY_SCHEDULES,
 	CFS_QUERY_TRASH, /* oldest first, without nested volumes; the caller's unless privileged */
 	CFS_QUERY_CLONE, /* one row for the job `id`, which is cancelled after 60 s without a query */
+	CFS_QUERY_JUNCTIONS, /* where the other lists and the totals continue on other shards */
 
 	/* CONTROL; reply: cfs_control_rep. These need CFS_VOLUME_ADMIN: */
 	/*
@@ -137,6 +142,14 @@ enum cfs_volume_action {
 	CFS_CONTROL_LIMIT_USER, /* the same for `id`, in the volume whose root is `ino`, else EINVAL */
 	CFS_CONTROL_LIMIT_GROUP,
 	CFS_CONTROL_TRASH, /* of the volume whose root is `ino`: keep for `seconds`; 0: off */
+	/*
+	 * Makes the volume `name` in `ino`, with the umask `count`, on the shard `id` or on
+	 * CFS_VOLUME_ANY_SHARD. ENXIO: no such shard. ESHUTDOWN: it is draining. EHOSTDOWN: it is down.
+	 * EXDEV: a directory limit applies, which cannot span shards; likewise LIMIT_DIR fails with
+	 * EXDEV above a junction. EBUSY: the directory has changed meanwhile.
+	 */
+	CFS_CONTROL_NEW_VOLUME,
+	CFS_CONTROL_AUTO_VOLUMES, /* sets CFS_IF_AUTO_VOLUMES of `ino`, or clears it if `count` is 0 */
 
 	/* For the owner of `ino`: a snapshot every `seconds`, of which `count` are kept; 0 ends that. */
 	CFS_CONTROL_SCHEDULE = 80,
@@ -145,6 +158,7 @@ enum cfs_volume_action {
 	 * no other volume (EBUSY) and nothing immutable (EPERM). EACCES also if the caller is not privileged
 	 * and does not own all its directories with u+rwx: it then has to remove the files one by one.
 	 * A volume's root is refused with ENOTEMPTY while its trash is on or not empty.
+	 * EREMOTE: it is a junction; remove the entries of its volume, and then use rmdir.
 	 */
 	CFS_CONTROL_REMOVE,
 	/*
@@ -167,6 +181,7 @@ enum cfs_volume_action {
 };
 
 #define CFS_LIMIT_KEEP UINT64_MAX
+#define CFS_VOLUME_ANY_SHARD UINT64_MAX
 #define CFS_VOLUME_GROUPS_MAX 1024u
 #define CFS_VOLUME_PRIVILEGED 1u /* file permissions do not apply; root squash clears it */
 #define CFS_VOLUME_ADMIN 2u /* any restriction of the client's certificate clears it */
@@ -186,13 +201,14 @@ struct cfs_volume_req { /* followed by n_groups le32, then the name */
 _Static_assert(sizeof(struct cfs_volume_req) == 88, "cfs_volume_req");
 
 struct cfs_control_rep {
-	cfs_le64 id; /* a job, or a cursor */
+	cfs_le64 id; /* a job, a cursor, or a new directory */
 	cfs_le64 bytes, inodes; /* removed, to be cloned, or dropped from the trash */
 };
 
 #define CFS_TOTALS_VOLUME 1u /* it is the root of a volume */
 #define CFS_TOTALS_CONVERTING 2u
 #define CFS_TOTALS_TRASH_ON 4u
+#define CFS_TOTALS_AUTO_VOLUMES 8u
 struct cfs_totals_rep { /* of what is below the directory, nested volumes included */
 	cfs_le64 bytes, files, dirs;
 	cfs_le64 detached_bytes,
@@ -204,8 +220,9 @@ struct cfs_totals_rep { /* of what is below the directory, nested volumes includ
 	cfs_le64 trash_seconds; /* of that volume */
 	cfs_le64 converted; /* inodes so far */
 	cfs_le64 flags; /* CFS_TOTALS_* */
+	cfs_le64 junctions; /* each counts as an empty volume in the other fields */
 };
-_Static_assert(sizeof(struct cfs_totals_rep) == 112, "cfs_totals_rep");
+_Static_assert(sizeof(struct cfs_totals_rep) == 120, "cfs_totals_rep");
 
 #define CFS_ROWS_BYTES_MAX 12288u /* of a whole reply */
 #define CFS_ROW_PATH_MAX 4096u
@@ -220,6 +237,7 @@ enum cfs_clone_state { CFS_CLONE_COPYING = 1, CFS_CLONE_COPIED, CFS_CLONE_FAILED
 /*
  * list       id         bytes, inodes      seconds      count    time_ns   name
  * VOLUMES    root       totals             trash, or 0  snapshots
+ * JUNCTIONS  root
  * LIMITS     directory  usage
  * USERS      uid        usage
  * SNAPSHOTS  epoch      held, total        schedule              taken     its own

@@ -216,7 +216,7 @@ static int adopt(struct cfs_ck *c, struct cfs_ck_inode *p)
 	if (rc)
 		return rc;
 	lf = cfs_ck_find(c, d.ino);
-	if (!lf || !S_ISDIR(lf->in.mode) || lf == p)
+	if (!lf || !S_ISDIR(lf->in.mode) || lf == p || lf->in.flags & CFS_IF_JUNCTION)
 		return 0;
 	len = snprintf(name, sizeof(name), "#%lx", (unsigned long)p->in.ino);
 	rc = cfs_ms_dent_find(c->t, lf->in.ino, name, (uint32_t)len, &d);
@@ -347,10 +347,10 @@ static void judge_data(struct cfs_ck *c, struct cfs_ck_inode *p)
 	expect32(c, p, "xattr list", &p->in.xattr_list_len, p->xattr_list_len);
 	expect32(c, p, "flags", &p->in.flags, p->xattr_flags | (p->n_xattrs ? CFS_IF_XATTR : 0) |
 		 (p->in.inline_len ? CFS_IF_INLINE : 0) | (p->in.flags & (CFS_IF_BLOCKS | CFS_IF_PREALLOC | CFS_IF_IMMUTABLE | CFS_IF_PINNED | CFS_IF_LAYOUT_MASK |
-		 CFS_IF_VOLUME | CFS_IF_SNAPSHOTS | CFS_IF_PRIVATE)));
+		 CFS_IF_VOLUME | CFS_IF_SNAPSHOTS | CFS_IF_PRIVATE | CFS_IF_AUTO_VOLUMES | CFS_IF_JUNCTION | CFS_IF_DANGLING | CFS_IF_SEALED)));
 	if (S_ISLNK(p->in.mode))
 		expect(c, p, "symlink length", &p->in.size, p->inline_bytes);
-	if (p->in.size > CFS_FILE_SIZE_MAX)
+	if (p->in.size > CFS_FILE_SIZE_MAX && !p->joined)
 		cfs_ck_say(c, "inode %lu: size %lu", (unsigned long)p->in.ino,
 			   (unsigned long)p->in.size);
 	if (S_ISREG(p->in.mode) && p->in.inline_len > p->in.size)
@@ -416,6 +416,8 @@ static int run(struct cfs_ck *c)
 		rc = cfs_ck_sessions(c);
 	if (!rc)
 		rc = cfs_ck_keepers(c);
+	if (!rc)
+		rc = cfs_ck_junctions(c);
 	if (!rc)
 		rc = cfs_ck_data(c);
 	if (!rc)

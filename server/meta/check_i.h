@@ -20,6 +20,7 @@ struct cfs_ck_inode {
 	uint64_t dying_from, dying_to;	/* its extents there are with PURGE */
 	bool orphan, has_inline, dirty, gone;
 	bool kept;			/* by a trash entry or a job */
+	bool joined;			/* a junction or anchor record names it */
 };
 
 struct cfs_ck_map { /* extents under a map number: of an inode, or of PURGE (inode NULL) */
@@ -54,6 +55,7 @@ struct cfs_ck {
 	struct cfs_ck_link *links;
 	size_t n_links, cap_links;
 	struct cfs_ck_snapshots *snapshots;
+	uint64_t junctions_to[CFS_SHARDS_MAX];
 	struct cfs_state seen;		/* the counters as they should be */
 };
 
@@ -81,6 +83,8 @@ int cfs_ck_links(struct cfs_ck *c);	/* after all names were seen */
 int cfs_ck_sessions(struct cfs_ck *c);	/* sessions, slots, locks, orphan indexes */
 int cfs_ck_object_seen(struct cfs_ck *c, const struct cfs_oid *oid, uint32_t len, bool pinned);
 void cfs_ck_counter(struct cfs_ck *c, const char *what, uint64_t *have, uint64_t want);
+
+int cfs_ck_junctions(struct cfs_ck *c);	/* junction/check.c; after all names were seen */
 
 /* volume/check_*.c */
 int cfs_ck_each(struct cfs_ck *c, enum cfs_key_type type, int (*check)(struct cfs_ck *c, struct cfs_ck_iter *it));

@@ -7,7 +7,7 @@
  * seen to fail locks its keys but breaks nothing.
  */
 #include "server/meta/intent.h"
-#include "server/meta/volume/volume_i.h"
+#include "server/meta/junction/junction_i.h"
 
 #include <linux/fs.h>
 
@@ -67,7 +67,7 @@ static int find(struct cfs_tx *t, uint64_t dir, const char *name, uint32_t len,
 }
 
 /* `in` loses the name that the request takes away */
-static void lose_name(struct cfs_footprint *fp, const struct cfs_inode *in)
+void cfs_ms_fp_lose_name(struct cfs_footprint *fp, const struct cfs_inode *in)
 {
 	if (S_ISDIR(in->mode)) {
 		fp->victim = in->ino;
@@ -162,10 +162,11 @@ int cfs_ms_fp_unlink(struct cfs_tx *t, const uint8_t *body, uint32_t len, struct
 	if (rc)
 		return rc == ENOENT ? 0 : rc;
 	cfs_ms_fp_key(fp, in.ino, 0, true);
-	if (!S_ISDIR(in.mode) == !!req.rmdir || (S_ISDIR(in.mode) && in.size) || cfs_ms_may_rmdir(t, &in))
+	if (!S_ISDIR(in.mode) == !!req.rmdir || (S_ISDIR(in.mode) && in.size && !(in.flags & CFS_IF_JUNCTION)) ||
+	    cfs_ms_may_rmdir(t, &in))
 		return 0;
 	cfs_ms_fp_break_name(fp, dir, name, name_len);
-	lose_name(fp, &in);
+	cfs_ms_fp_lose_name(fp, &in);
 	return 0;
 }
 
@@ -214,7 +215,7 @@ int cfs_ms_fp_rename(struct cfs_tx *t, const uint8_t *body, uint32_t len, struct
 	if (have_b && flags & RENAME_EXCHANGE)
 		cfs_ms_fp_break_inode(fp, &b, CFS_BRK_ATTR, CFS_LEASE_NONE);
 	else if (have_b)
-		lose_name(fp, &b);
+		cfs_ms_fp_lose_name(fp, &b);
 	return 0;
 }
 
@@ -316,6 +317,8 @@ int cfs_ms_fp_copy(struct cfs_tx *t, const uint8_t *body, uint32_t len, struct c
 	if (rc)
 		return rc;
 	src = cfs_le64_to_cpu(req.src);
+	if (cfs_ms_is_foreign(t, src))
+		return EXDEV;
 	rc = fp_inode(t, fp, cfs_le64_to_cpu(req.dst), CFS_LEASE_NONE);
 	if (rc || req.dst == req.src || cfs_ino_is_view(src))
 		return rc;
@@ -381,5 +384,8 @@ uint32_t cfs_meta_footprint(struct cfs_meta *m, uint16_t opcode, const void *bod
 	for (unsigned i = 0; !rc && ret_fp->reach == CFS_REACH_OTHERS && i < ret_fp->n_keys; i++)
 		if (cfs_ino_is_view(ret_fp->keys[i].ino))
 			rc = EROFS;
+	for (unsigned i = 0; !rc && i < ret_fp->n_keys; i++)
+		if (cfs_ms_is_foreign(t, ret_fp->keys[i].ino))
+			rc = EXDEV;
 	return rc < 0 ? EIO : (uint32_t)rc;
 }

@@ -135,7 +135,7 @@ int cfs_meta_begin_generation(struct cfs_meta *m, const struct cfs_generation *g
 	if (rc)
 		return rc;
 	CFS_ASSERT(g->number >= cfs_meta_min_generation(m) &&
-		   (g->map ? cfs_generation_of(g->map->epoch) == g->number : m->shard != 0));
+		   (!g->map || cfs_generation_of(g->map->epoch) == g->number));
 	s->level = CFS_LEVEL_MAX;
 	s->applied = cfs_generation_first_number(g->number);
 	cfs_ms_advance_counters(m, g->number);

@@ -50,7 +50,7 @@
  * MEMBER   blob, offset (32)                     cfs_oid of a live object there
  * BLOB_LIST list (8), blob                       nothing
  *
- * volume/records.h lists the keys of volumes, totals, snapshots, trash and jobs.
+ * volume/records.h lists the keys of volumes, totals, snapshots, trash and jobs, and junction/records.h those of junctions.
  *
  * Extents hang on a map number and not on the inode number, so that a huge file is truncated by
  * giving it a new map and leaving the old one to PURGE. A file's first map number is its inode
@@ -133,6 +133,11 @@ enum cfs_key_type {
 	CFS_KEY_JOB = 0x7c,
 	CFS_KEY_JOB_DIR = 0x7d,
 	CFS_KEY_JOB_LINK = 0x7e,
+	CFS_KEY_PEER = 0x80,
+	CFS_KEY_INTENT = 0x81,
+	CFS_KEY_JUNCTION = 0x82,
+	CFS_KEY_RECEIPT = 0x83,
+	CFS_KEY_ANCHOR = 0x84,
 };
 
 struct cfs_state_rec {
@@ -150,6 +155,9 @@ struct cfs_shards_state {
 	uint64_t table_version;
 	uint64_t life, retired;
 	uint64_t intents;		/* open ones, of junctions */
+	uint64_t last_intent;
+	uint64_t junctions, dangling;
+	uint64_t anchors, sealed;
 };
 
 struct cfs_gap_rec {

@@ -13,6 +13,7 @@
 
 #include "base/base.h"
 #include "rpc/codec.h"
+#include "server/meta/junction/records.h"
 #include "server/meta/keys.h"
 #include "server/meta/level.h"
 #include "server/meta/proof.h"
@@ -130,6 +131,8 @@ struct cfs_tx {
 	uint32_t rep_len;
 	uint64_t new_ino, new_gen;	/* of the inode that an intent creates; 0: the next number */
 	bool in_job, bypasses_trash;	/* an UNLINK of volume/job.c */
+	uint64_t remote_root;		/* a mkdir or rmdir is that of the junction to it; or 0 */
+	bool makes_volume;		/* a mkdir of volume/create.c */
 	struct cfs_view *view;		/* reads see this snapshot; or NULL */
 };
 
@@ -267,10 +270,30 @@ int cfs_ms_inode_unhold(struct cfs_tx *t, uint64_t ino, uint64_t session, unsign
 int cfs_ms_inode_unorphan(struct cfs_tx *t, uint64_t ino); /* linked again: nobody holds it */
 int cfs_ms_inode_destroy(struct cfs_tx *t, struct cfs_inode *in, unsigned sync_extents);
 
-/* 0, or EPERM: it is immutable */
+#define CFS_IF_INHERITED (CFS_IF_LAYOUT_MASK | CFS_IF_PINNED)
+
+/* whether it is the root of a volume that a junction leads to */
+static inline bool cfs_ms_is_anchored(const struct cfs_inode *in)
+{
+	return in->home == CFS_DIR_ANCHORS && in->nlink;
+}
+
+/* 0, or the status of using a junction as a directory */
+static inline int cfs_ms_junction_error(const struct cfs_inode *in)
+{
+	return in->flags & CFS_IF_DANGLING ? ENOLINK : in->flags & CFS_IF_JUNCTION ? EREMOTE : 0;
+}
+
+/* the same for changing it, or a sealed root */
+static inline int cfs_ms_boundary_error(const struct cfs_inode *in)
+{
+	return in->flags & CFS_IF_SEALED ? EBUSY : cfs_ms_junction_error(in);
+}
+
+/* 0, EPERM: it is immutable, or as cfs_ms_boundary_error() */
 static inline int cfs_ms_inode_may_change(const struct cfs_inode *in)
 {
-	return in->flags & CFS_IF_IMMUTABLE ? EPERM : 0;
+	return in->flags & CFS_IF_IMMUTABLE ? EPERM : cfs_ms_boundary_error(in);
 }
 
 static inline struct cfs_ts cfs_ts_get(const struct cfs_time *tm)
@@ -424,6 +447,8 @@ int cfs_ms_op_relocate(struct cfs_tx *t, const uint8_t *body, uint32_t len);
 int cfs_ms_op_looked(struct cfs_tx *t, const uint8_t *body, uint32_t len);
 
 /* ---- operations: request body in, reply body at t->rep -------------------------- */
+int cfs_ms_inherit(struct cfs_tx *t, const struct cfs_inode *dir, struct cfs_inode *in,
+		   uint32_t umask_bits, size_t *ret_acl_len, size_t *ret_default_len);
 int cfs_ms_op_mknode(struct cfs_tx *t, const uint8_t *body, uint32_t len);
 int cfs_ms_op_link(struct cfs_tx *t, const uint8_t *body, uint32_t len);
 int cfs_ms_op_unlink(struct cfs_tx *t, const uint8_t *body, uint32_t len);

@@ -133,6 +133,8 @@ int cfs_ms_op_setattr(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 	rc = cfs_ms_req_fixed(body, len, &req, sizeof(req));
 	if (!rc)
 		rc = cfs_ms_inode_get(t, cfs_le64_to_cpu(req.ino), &in);
+	if (!rc)
+		rc = cfs_ms_boundary_error(&in);
 	if (!rc && sets_flag(t, &req))
 		return set_immutable(t, &in, cfs_le32_to_cpu(req.valid) == CFS_SA_IMMUTABLE);
 	if (!rc && cfs_le32_to_cpu(req.valid) == CFS_SA_LAYOUT)

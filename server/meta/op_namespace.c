@@ -4,7 +4,7 @@
  * sticky bit and read-only mounts are the client kernel's (default_permissions). Each function
  * checks first, then writes.
  */
-#include "server/meta/volume/volume_i.h"
+#include "server/meta/junction/junction_i.h"
 
 #include <linux/fs.h>
 
@@ -49,7 +49,7 @@ static void make_reply(struct cfs_tx *t, const struct cfs_inode *in, const struc
  * m->xattr_buf; *ret_default_len: of the default ACL that a subdirectory inherits, to be read
  * again.
  */
-static int inherit(struct cfs_tx *t, const struct cfs_inode *dir, struct cfs_inode *in,
+int cfs_ms_inherit(struct cfs_tx *t, const struct cfs_inode *dir, struct cfs_inode *in,
 		   uint32_t umask_bits, size_t *ret_acl_len, size_t *ret_default_len)
 {
 	MDB_val v;
@@ -114,11 +114,15 @@ static int add_inode(struct cfs_tx *t, const struct cfs_inode *dir, struct cfs_i
 	if (S_ISREG(in->mode) && t->version >= CFS_LOG_VERSION_SPACE)
 		in->flags |= CFS_IF_BLOCKS;
 	if (S_ISREG(in->mode) || S_ISDIR(in->mode))
-		in->flags |= dir->flags & (CFS_IF_LAYOUT_MASK | CFS_IF_PINNED);
+		in->flags |= dir->flags & CFS_IF_INHERITED;
 	in->atime = in->mtime = in->ctime = in->btime = t->now;
-	rc = inherit(t, dir, in, umask_bits, &acl_len, &default_len);
+	rc = cfs_ms_inherit(t, dir, in, umask_bits, &acl_len, &default_len);
+	if (!rc && S_ISDIR(in->mode))
+		rc = cfs_ms_classify_subdir(t, dir, in);
 	if (!rc && !in->ino)
 		rc = cfs_ms_inode_new_ino(t, &in->ino);
+	if (!rc && in->flags & CFS_IF_VOLUME)
+		rc = cfs_ms_volume_nest(t, dir, in);
 	if (rc)
 		return rc;
 	in->map = in->ino;
@@ -333,6 +337,8 @@ int cfs_ms_op_unlink(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 		rc = cfs_ms_dent_find(t, dir.ino, name, cfs_le32_to_cpu(req.name_len), &d);
 	if (!rc)
 		rc = target_get(t, d.ino, &in);
+	if (!rc && in.flags & CFS_IF_JUNCTION)	/* no check below refuses what this leaves */
+		rc = req.rmdir ? cfs_ms_junction_drop(t, &in) : EISDIR;
 	if (!rc && !t->in_job)
 		rc = cfs_ms_inode_may_change(&in);
 	if (rc)
@@ -385,7 +391,7 @@ static int below(struct cfs_tx *t, uint64_t dir, uint64_t top)
 		if (dir == CFS_INO_ROOT)
 			return 0;
 		rc = target_get(t, dir, &in);
-		if (rc)
+		if (rc || cfs_ms_is_anchored(&in))
 			return rc;
 		dir = in.parent;
 	}
@@ -408,6 +414,11 @@ static int rename_check(struct cfs_tx *t, struct rename *r)
 	}
 	if (r->b.ino == r->a.ino)
 		return 0;
+	rc = cfs_ms_without_junctions(t, &r->a);
+	if (!rc && (exchange || r->b.flags & CFS_IF_JUNCTION))
+		rc = cfs_ms_without_junctions(t, &r->b);
+	if (rc)
+		return rc;
 	if (cfs_ms_inode_may_change(&r->a) || cfs_ms_inode_may_change(&r->b))
 		return EPERM;
 	if (a_dir && r->nd->ino != r->od.ino)

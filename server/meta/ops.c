@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT
 /* ops.c - see ops.h. */
 #include "server/meta/generation.h"
+#include "server/meta/junction/junction_i.h"
 #include "server/meta/ops_i.h"
 #include "server/meta/shards.h"
 #include "server/meta/tier_i.h"
@@ -139,9 +140,25 @@ static const struct cfs_op records[] = {
 					       .slotless = true,
 					       .footprint = cfs_ms_fp_scheduled,
 					       .apply = cfs_ms_op_scheduled },
-	[CFS_LOG_SHARDS - CFS_LOG_FENCE] = { .kind = CFS_OP_KIND_INTERNAL, .slotless = true, .apply = cfs_ms_op_shards },
-	[CFS_LOG_FOUND - CFS_LOG_FENCE] = { .kind = CFS_OP_KIND_INTERNAL, .slotless = true, .apply = cfs_ms_op_found },
-	[CFS_LOG_RETIRE - CFS_LOG_FENCE] = { .kind = CFS_OP_KIND_INTERNAL, .slotless = true, .apply = cfs_ms_op_retire },
+	[CFS_LOG_SHARDS - CFS_LOG_FENCE] = { .kind = CFS_OP_KIND_INTERNAL,
+					     .slotless = true,
+					     .apply = cfs_ms_op_shards },
+	[CFS_LOG_FOUND - CFS_LOG_FENCE] = { .kind = CFS_OP_KIND_INTERNAL,
+					    .slotless = true,
+					    .apply = cfs_ms_op_found },
+	[CFS_LOG_RETIRE - CFS_LOG_FENCE] = { .kind = CFS_OP_KIND_INTERNAL,
+					     .slotless = true,
+					     .apply = cfs_ms_op_retire },
+	[CFS_LOG_ANCHOR - CFS_LOG_FENCE] = { .kind = CFS_OP_KIND_INTERNAL,
+					     .slotless = true,
+					     .footprint = cfs_ms_fp_anchor,
+					     .apply = cfs_ms_op_anchor },
+	[CFS_LOG_JUNCTION - CFS_LOG_FENCE] = { .kind = CFS_OP_KIND_INTERNAL,
+					       .slotless = true,
+					       .footprint = cfs_ms_fp_junction,
+					       .apply = cfs_ms_op_junction },
+	[CFS_LOG_DECIDE -
+		CFS_LOG_FENCE] = { .kind = CFS_OP_KIND_INTERNAL, .apply = cfs_ms_op_decide },
 	[CFS_LOG_ACCEPT - CFS_LOG_FENCE] = { .kind = CFS_OP_KIND_INTERNAL,
 					     .slotless = true,
 					     .apply = cfs_ms_op_accept },

@@ -23,6 +23,7 @@ void cfs_ms_fp_name_key(struct cfs_tx *t, struct cfs_footprint *fp, uint64_t dir
 void cfs_ms_fp_break_name(struct cfs_footprint *fp, uint64_t dir, const char *name, uint32_t len);
 void cfs_ms_fp_break_inode(struct cfs_footprint *fp, const struct cfs_inode *in, uint32_t flags,
 			   unsigned to_mode);
+void cfs_ms_fp_lose_name(struct cfs_footprint *fp, const struct cfs_inode *in);
 cfs_op_footprint_fn cfs_ms_fp_mknode;
 cfs_op_footprint_fn cfs_ms_fp_link;
 cfs_op_footprint_fn cfs_ms_fp_unlink;

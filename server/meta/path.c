@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* path.c - where an inode stands in the tree, for people: see cfs_meta_path(). */
-#include "server/meta/meta_i.h"
 #include "server/meta/volume/kept.h"
+#include "server/meta/volume/volume_i.h"
 
 /* the entry that leads to ino, in dir, or in any directory when that is 0 */
 static int find_entry(struct cfs_tx *t, uint64_t dir, uint64_t ino, struct cfs_dent_view *ret_e)
@@ -45,7 +45,7 @@ int cfs_meta_path(struct cfs_meta *m, uint64_t ino, char *path, size_t len)
 	while (!rc && ino != CFS_INO_ROOT) {
 		rc = cfs_ms_inode_get(t, ino, &in);
 		if (!rc)
-			rc = find_entry(t, in.parent, ino, &e);
+			rc = cfs_ms_is_anchored(&in) ? cfs_ms_anchor_entry(t, ino, &e) : find_entry(t, in.parent, ino, &e);
 		if (!rc && at < e.name_len + 1u)
 			rc = -ENAMETOOLONG;
 		if (rc)

@@ -2,8 +2,8 @@
 /* path_walk.c - see path_walk.h. */
 #include "server/meta/path_walk.h"
 
-#include "server/meta/meta_i.h"
 #include "server/meta/volume/kept.h"
+#include "server/meta/volume/volume_i.h"
 
 static const char ellipsis[3] = { '.', '.', '.' };
 
@@ -55,7 +55,9 @@ int cfs_path_walk_step(struct cfs_meta *m, struct cfs_path_walk *walk, const cha
 	}
 	if (!rc)
 		rc = cfs_ms_inode_get(t, walk->ino, &inode);
-	if (!rc)
+	if (!rc && cfs_ms_is_anchored(&inode))
+		rc = cfs_ms_anchor_entry(t, inode.ino, &entry);
+	else if (!rc)
 		rc = inode.nlink ? find_entry(t, walk, inode.parent, &entry) : ENOENT;
 	if (rc)
 		return rc == ENOENT ? -ENOENT : rc;

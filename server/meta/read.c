@@ -51,9 +51,11 @@ static int find_name(struct cfs_tx *t, const struct cfs_inode *dir, const char *
 	}
 	if (len == 2 && !memcmp(name, "..", 2)) {
 		*ret_ino = dir->parent;
-		return dir->view.is_root ? EINVAL : 0;
+		return dir->view.is_root ? EINVAL : cfs_ms_is_anchored(dir) ? EREMOTE : 0;
 	}
 	rc = cfs_ms_dent_name_check(name, len);
+	if (!rc)
+		rc = cfs_ms_junction_error(dir);
 	if (!rc && t->view && !dir->size) /* it may stand for a nested volume */
 		rc = ENOENT;
 	if (!rc)
@@ -161,6 +163,8 @@ int cfs_ms_read_readdir(struct cfs_tx *t, const uint8_t *body, uint32_t len, str
 	if (!S_ISDIR(in.mode))
 		return ENOTDIR;
 	rc = cfs_ms_readdir_check(&req, &max);
+	if (!rc)
+		rc = cfs_ms_junction_error(&in);
 	if (rc)
 		return rc;
 	if (cfs_le32_to_cpu(req.flags) & CFS_READDIR_PLUS)

@@ -36,4 +36,8 @@ uint64_t cfs_meta_shard_life(const struct cfs_meta *m); /* 0 before CFS_LOG_FOUN
 bool cfs_meta_shard_retired(const struct cfs_meta *m);
 uint64_t cfs_meta_shard_volumes(const struct cfs_meta *m); /* including nested ones, and `/` */
 
+/* Reports the paths of up to @max junctions to @shard. Return: how many there are, or -errno. */
+int cfs_meta_junctions(struct cfs_meta *m, uint32_t shard, unsigned max,
+		       void (*fn)(void *arg, const char *path), void *arg);
+
 #endif

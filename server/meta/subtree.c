@@ -4,10 +4,9 @@
 
 #include "server/meta/volume/volume_i.h"
 
-/* Follows *path until it ends or reaches @stop. Returns that directory, or 0. */
-static uint64_t descend(struct cfs_meta *meta, const char **path, uint64_t stop)
+/* Follows *path from @dir until it ends or reaches @stop. Returns that directory, or 0. */
+static uint64_t descend(struct cfs_meta *meta, uint64_t dir, const char **path, uint64_t stop)
 {
-	uint64_t dir = CFS_INO_ROOT;
 	struct cfs_tx *t;
 
 	if (cfs_ms_state_rd(meta, &t))
@@ -28,16 +27,63 @@ static uint64_t descend(struct cfs_meta *meta, const char **path, uint64_t stop)
 struct cfs_subtree cfs_subtree_open(struct cfs_meta *meta, const char *path)
 {
 	const char *rest = path;
-	const uint64_t top = descend(meta, &rest, 0);
+	const uint64_t top = descend(meta, CFS_INO_ROOT, &rest, 0);
 
 	return (struct cfs_subtree){ .meta = meta, .path = path, .top = top, .last_inside = top };
+}
+
+/* What remains of @path below an anchored root: "" if it ends at or above that. NULL if they diverge. */
+static const char *path_below(struct cfs_tx *t, uint64_t root, const char *path)
+{
+	struct cfs_dent_view anchor;
+	size_t len;
+
+	if (*path != '/' || cfs_ms_anchor_entry(t, root, &anchor))
+		return NULL;
+	len = strnlen(++path, anchor.name_len);
+	if (memcmp(path, anchor.name, len) != 0)
+		return NULL;
+	if (len < anchor.name_len)
+		return anchor.name[len] == '/' ? "" : NULL;
+	return !path[len] || path[len] == '/' ? path + len : NULL;
+}
+
+/* The anchored root at or above @dir, or else `/`. */
+static uint64_t base_of(struct cfs_tx *t, uint64_t dir)
+{
+	struct cfs_dirsum sum;
+
+	for (uint32_t left = CFS_SUBTREE_STEPS_MAX;
+	     left && t->m->st.shards.anchors && !cfs_ms_dirsum_get(t, dir, &sum, NULL); left--) {
+		if (sum.up == CFS_DIR_ANCHORS)
+			return dir;
+		dir = sum.up;
+	}
+	return CFS_INO_ROOT;
 }
 
 const char *cfs_subtree_path_from(const struct cfs_subtree *tree, uint64_t ino)
 {
 	const char *rest = tree->path;
+	struct cfs_tx *t;
+	uint64_t base;
 
-	return descend(tree->meta, &rest, ino) && *rest ? rest + 1 : NULL;
+	if (cfs_ms_state_rd(tree->meta, &t))
+		return NULL;
+	base = base_of(t, ino);
+	if (base != CFS_INO_ROOT)
+		rest = path_below(t, base, rest);
+	return rest && descend(tree->meta, base, &rest, ino) && *rest ? rest + 1 : NULL;
+}
+
+/* For a directory at or below the anchored @root. */
+static bool contains_anchored(struct cfs_tx *t, const struct cfs_subtree *tree, uint64_t root,
+			      uint64_t dir)
+{
+	const char *rest = tree->path ? path_below(t, root, tree->path) : NULL;
+	const uint64_t top = rest ? descend(tree->meta, root, &rest, 0) : 0;
+
+	return top && (top == root || !cfs_ms_is_below(t, dir, top));
 }
 
 static bool contains_dir(struct cfs_tx *t, struct cfs_subtree *tree, uint64_t dir, uint32_t *steps)
@@ -48,6 +94,11 @@ static bool contains_dir(struct cfs_tx *t, struct cfs_subtree *tree, uint64_t di
 		if (at == CFS_INO_ROOT || !*steps || cfs_ms_inode_get(t, at, &in) || !in.nlink)
 			return false;
 		--*steps;
+		if (!cfs_ms_is_anchored(&in))
+			continue;
+		if (!contains_anchored(t, tree, at, dir))
+			return false;
+		break;
 	}
 	tree->last_inside = dir;
 	return true;
@@ -91,7 +142,7 @@ bool cfs_subtree_contains(struct cfs_subtree *tree, uint64_t ino)
 	struct cfs_tx *t;
 	bool inside;
 
-	if (!tree->top || cfs_ms_state_rd(tree->meta, &t))
+	if ((!tree->top && !tree->meta->st.shards.anchors) || cfs_ms_state_rd(tree->meta, &t))
 		return false;
 	if (!cfs_ino_is_view(ino) || cfs_ino_slot(ino) == CFS_SLOT_SNAPDIR)
 		return contains(t, tree, cfs_ino_is_view(ino) ? cfs_ino_live(ino) : ino);

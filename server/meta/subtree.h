@@ -12,7 +12,7 @@
 struct cfs_subtree {
 	struct cfs_meta *meta;
 	const char *path;
-	uint64_t top; /* 0: the path leads to no directory */
+	uint64_t top; /* 0: the path leads from `/` to no directory of this shard */
 	uint64_t last_inside; /* a directory */
 };
 

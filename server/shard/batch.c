@@ -8,17 +8,18 @@
  * by their time stamps, which grow strictly from entry to entry of a leader.
  */
 #include "server/meta/level.h"
-#include "server/shard/shard_i.h"
+#include "server/shard/shard_junction.h"
 
 /* append the record of `op` to the entry being built. false: there is no room left in it */
 bool batch_add(struct cfs_shard *s, struct shard_op *op)
 {
-	size_t len = sizeof(struct cfs_log_rec) + op->len + op->n_holders * sizeof(cfs_le64);
+	const uint32_t head = intent_is_decided_by(op) ? CFS_JUNCTION_HEAD_BYTES : 0;
+	size_t len = sizeof(struct cfs_log_rec) + head + op->len + op->n_holders * sizeof(cfs_le64);
 	size_t padded = (size_t)cfs_align_up(len, 8);
 	struct cfs_log_rec rec = {
-		.opcode = cfs_cpu_to_le16(op->opcode),
+		.opcode = cfs_cpu_to_le16(head ? CFS_LOG_DECIDE : op->opcode),
 		.n_holders = cfs_cpu_to_le16(op->n_holders),
-		.body_len = cfs_cpu_to_le32(op->len),
+		.body_len = cfs_cpu_to_le32(head + op->len),
 		.session = cfs_cpu_to_le64(op->opcode == CFS_LOG_FENCE ? op->ino :
 					   op->opcode == CFS_OP_SESSION_OPEN || !op->sess ? 0 : op->sess->id),
 		.slot = op->hdr.slot,
@@ -31,6 +32,9 @@ bool batch_add(struct cfs_shard *s, struct shard_op *op)
 		return false;
 	memcpy(p, &rec, sizeof(rec));
 	p += sizeof(rec);
+	if (head)
+		intent_encode_decision(op, p);
+	p += head;
 	if (op->len)
 		memcpy(p, op->body, op->len);
 	p += op->len;

@@ -6,6 +6,7 @@
  */
 #include "server/meta/generation.h"
 #include "server/shard/shard_access.h"
+#include "server/shard/shard_junction.h"
 #include "server/shard/shard_volume.h"
 
 #include "placement/map.h"
@@ -120,6 +121,7 @@ void op_unpark(struct cfs_shard *s, struct shard_op *op)
 		break;
 	case OP_OPENQ: /* keeps its place */
 	case OP_BREAK:
+	case OP_PEER:
 	case OP_LOG:
 		break;
 	}
@@ -158,6 +160,7 @@ void op_free(struct cfs_shard *s, struct shard_op *op)
 	barrier_end(s, op);
 	if (op->lane)
 		jobs_op_done(s, op);
+	peer_op_done(s, op);
 	break_drop_op(s, op);
 	keys_release(s, op);
 	if (op->sess) {
@@ -337,6 +340,12 @@ int shard_ready(struct cfs_shard *s)
 		cfs_err("shard %u: the sessions cannot be read: %s", s->p.shard, strerror(-rc));
 		return rc;
 	}
+	rc = peer_start(s);
+	if (rc) {
+		cfs_err("shard %u: the junction intents cannot be read: %s", s->p.shard, strerror(-rc));
+		peer_stop(s);
+		return rc;
+	}
 	s->ready = true;
 	sess_end_grace_if_complete(s);
 	cfs_info("shard %u: leads with epoch %llu%s", s->p.shard, (unsigned long long)s->epoch,
@@ -355,6 +364,7 @@ void cfs_shard_lost_leadership(struct cfs_shard *s)
 	cfs_timer_cancel(s->p.clock, &s->tick);
 	cfs_timer_cancel(s->p.clock, &s->seek);
 	jobs_stop(s);
+	peer_stop(s);
 	batch_drop(s);
 	while (!cfs_list_empty(&s->own_ops))
 		op_free(s, cfs_list_first(&s->own_ops, struct shard_op, sess_link));
@@ -518,6 +528,7 @@ static void tick(struct cfs_timer *timer)
 		sess_sweep(s);
 		sweep_dead(s);
 		jobs_tick(s);
+		peer_tick(s);
 		if (!s->purge_busy && cfs_meta_purge_pending(s->p.meta))
 			s->purge_busy = op_internal(s, CFS_LOG_PURGE, 0, NULL, 0) == 0;
 		if (!s->index_busy && !cfs_meta_objects_ready(s->p.meta))
@@ -571,10 +582,12 @@ void cfs_shard_conn_hello(struct cfs_shard *s, struct cfs_conn *conn, uint32_t f
 		return;
 	c->version = (uint16_t)(flags >> CFS_HELLO_VERSION_SHIFT);
 	c->knows_volumes = flags & CFS_HELLO_VOLUMES;
+	c->follows_junctions = flags & CFS_HELLO_SHARDS;
 	c->collects = flags & CFS_HELLO_COLLECTS;
 	c->short_lease = flags & CFS_HELLO_SHORT_LEASE;
 	if (c->sess) {
 		c->sess->knows_volumes |= c->knows_volumes;
+		c->sess->follows_junctions |= c->follows_junctions;
 		c->sess->leases.collects |= c->collects;
 	}
 }
@@ -690,13 +703,6 @@ void cfs_shard_msg(struct cfs_shard *s, struct cfs_conn *conn, struct cfs_msg *m
 	else if (s->leader && c->sess)
 		break_answer(s, c, msg);
 	shard_run(s);
-}
-
-void cfs_shard_receive(struct cfs_shard *s, const void *body, uint32_t len)
-{
-	(void)body;
-	if (s->ready)
-		cfs_warn("shard %u: ignoring an unknown message of %u bytes from another shard", s->p.shard, len);
 }
 
 /* ---- life ------------------------------------------------------------------------------------------------ */

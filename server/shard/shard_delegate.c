@@ -7,6 +7,7 @@
  * it takes any key. INTENTS therefore needs neither keys nor recalls, and never waits for a client.
  */
 #include "server/meta/intent.h"
+#include "server/meta/junction/junction.h"
 #include "server/shard/shard_access.h"
 #include "server/shard/shard_volume.h"
 
@@ -83,7 +84,7 @@ static uint32_t grant(struct cfs_shard *s, struct shard_sess *sess, uint64_t dir
 	if (barrier_covers(s, dir, false) ||
 	    cfs_meta_policy(s->p.meta, dir) &
 		    (sess->knows_volumes ? CFS_V_LIMITED : CFS_V_LIMITED | CFS_V_TRASH) ||
-	    cfs_ino_is_view(dir) ||
+	    cfs_ino_is_view(dir) || !cfs_meta_may_delegate(s->p.meta, dir) ||
 	    (cfs_le32_to_cpu(attr.flags) & (CFS_IF_VOLUME | CFS_IF_SNAPSHOTS) &&
 	     !sess->knows_volumes))
 		return EBUSY;
@@ -213,7 +214,7 @@ static bool is_delegated(const struct admission *a, uint64_t dir)
 	/* A client sends its intents to a new leader before it reclaims its leases. */
 	return a->s->grace && !a->sess->reclaimed && is_directory(a->s, dir) &&
 	       !cfs_ino_is_view(dir) && !(cfs_meta_policy(a->s->p.meta, dir) & CFS_V_LIMITED) &&
-	       take_exclusive(a->s, a->sess, dir, true);
+	       cfs_meta_may_delegate(a->s->p.meta, dir) && take_exclusive(a->s, a->sess, dir, true);
 }
 
 /* A subdirectory that is moved or removed has a delegation of its own. */

@@ -15,6 +15,7 @@
  *   shard_delegate.c directory delegations
  *   shard_access.h   authorisation
  *   shard_volume.h   barriers, quotas and background work
+ *   shard_junction.h volumes on other shards
  *   lockwait.c       blocking locks
  *   batch.c          log entries
  *
@@ -61,6 +62,7 @@ enum shard_op_state {
 	OP_BREAK,    /* waits for answers of other sessions; holds its keys */
 	OP_OPENQ,    /* OPEN: waits for its turn on the inode */
 	OP_LOCKWAIT, /* LOCK: waits for a lock to be released; GETLK too: for a lock lease to be returned */
+	OP_PEER,     /* waits for another shard; holds no key */
 	OP_READY,    /* waits for room in a batch */
 	OP_SEEK,     /* goes on when others have had their turn: op_yield() */
 	OP_LOG,	     /* in a batch, proposed or about to be */
@@ -77,6 +79,7 @@ struct shard_conn {
 	uint32_t role;
 	uint16_t version;
 	bool knows_volumes;	   /* CFS_HELLO_VOLUMES */
+	bool follows_junctions;	   /* CFS_HELLO_SHARDS */
 	bool collects;		   /* CFS_HELLO_COLLECTS */
 	bool short_lease;	   /* CFS_HELLO_SHORT_LEASE */
 };
@@ -109,6 +112,7 @@ struct shard_sess {
 	struct shard_shortage shortage;
 	bool knows_volumes;	/* as its connections say */
 	uint64_t lease_ns;	/* the longest that a heartbeat has asked for; 0 before the first */
+	bool follows_junctions;	/* likewise */
 	bool reclaimed;
 	bool follows_moves;	/* see cfs_shard_has_legacy_writer() */
 	bool leases_known;	/* it did not miss this leader's grace period */
@@ -165,6 +169,10 @@ struct shard_op {
 	bool admitted; /* by its quotas */
 	bool moves;    /* counted in shard.moves */
 	uint8_t lane;  /* of the leader's background work, plus one; its outcome is in `status` */
+	/* shard_junction.h */
+	struct shard_intent *intent;
+	uint32_t peer_status; /* why its intent has failed */
+	bool stays_local;     /* its new volume is placed on this shard */
 	/* keys */
 	bool wait_excl;
 	uint64_t wait_ino, wait_hash; /* the key it waits for, or waited for last */
@@ -271,6 +279,7 @@ struct cfs_shard {
 	uint64_t moves;	/* admitted renames and links between directories */
 	struct shard_quota *quota;
 	struct shard_jobs *jobs;
+	struct shard_peers *peers; /* NULL unless it is ready */
 
 	/* batch.c */
 	uint8_t *batch_buf;

@@ -4,6 +4,7 @@
  * The numbers are those of docs/internals/leases.md, "A mutation, step by step".
  */
 #include "server/shard/shard_access.h"
+#include "server/shard/shard_junction.h"
 #include "server/shard/shard_volume.h"
 
 #include <errno.h>
@@ -140,6 +141,12 @@ static void save_victim(struct cfs_shard *s, const struct shard_op *op, struct c
 	};
 }
 
+/* a record of the leader's own that passes through op_start(); its outcome is in `status` */
+static bool is_background(const struct shard_op *op)
+{
+	return op->lane || peer_is_record(op);
+}
+
 /* step 2: from the beginning, or again after it waited for a key */
 void op_start(struct cfs_shard *s, struct shard_op *op)
 {
@@ -154,12 +161,12 @@ void op_start(struct cfs_shard *s, struct shard_op *op)
 	}
 	if (jobs_forgets(s, op) && barrier_forget(s, op, jobs_forgets(s, op)))
 		return;
-	if (op->lane ? op->opcode == CFS_LOG_STEP :
+	if (is_background(op) ? op->opcode == CFS_LOG_STEP :
 		       !op->sess || op->opcode == CFS_OP_SESSION_OPEN || op->opcode == CFS_OP_SESSION_CLOSE) {
 		op_log(s, op);
 		return;
 	}
-	if (op->lane)
+	if (is_background(op))
 		status = 0;
 	else if (op->opcode == CFS_OP_INTENTS)
 		status = delegate_admit(s, op);
@@ -175,6 +182,8 @@ void op_start(struct cfs_shard *s, struct shard_op *op)
 		op_fail(s, op, status);
 		return;
 	}
+	if (op->sess && junction_intercept(s, op, &s->fp))
+		return;
 	if (s->fp.barrier && barrier_pass(s, op, &s->fp))
 		return;
 	op->reach = s->fp.reach;
@@ -235,7 +244,7 @@ void op_fail(struct cfs_shard *s, struct shard_op *op, uint32_t status)
 {
 	cfs_le32 body[2] = { cfs_cpu_to_le32(status), 0 };
 
-	if (op->lane) {
+	if (is_background(op)) {
 		op->status = status;
 		op_free(s, op);
 		return;
@@ -352,9 +361,11 @@ int op_applied(struct cfs_shard *s, struct shard_op *op, uint32_t status, const 
 	session = opcode == CFS_LOG_FENCE ? op->ino : op->sess ? op->sess->id : 0;
 	if (opcode == CFS_LOG_FAIL)
 		status = op->status;
-	if (op->lane)
+	if (peer_is_record(op) && len >= sizeof(cfs_le64))
+		op->ino = cfs_get_le64(body);
+	if (is_background(op))
 		op->status = status;
-	if (op->lane && op->victim && !status)
+	if (is_background(op) && op->victim && !status)
 		lease_gone(s, op, op->victim);
 	if (op->reach != CFS_REACH_OTHERS && !op->lane)
 		jobs_kick(s);

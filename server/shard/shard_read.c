@@ -4,6 +4,7 @@
  * which waits its turn and for recalls, and GETATTR, which asks who holds the file exclusively.
  */
 #include "server/shard/shard_access.h"
+#include "server/shard/shard_junction.h"
 #include "server/shard/shard_volume.h"
 #include "server/meta/subtree.h"
 #include "server/meta/tier.h"
@@ -40,6 +41,7 @@ static uint32_t patch_lookup(struct cfs_shard *s, struct shard_sess *sess, const
 		len = sizeof(*rep);
 	}
 	if (ino) {
+		junction_show_attr(sess, &rep->attr);
 		valid |= grant_attr(s, sess, &rep->attr, true, NULL);
 		rep->lease = cfs_cpu_to_le32(lease_held(s, sess, ino));
 	}
@@ -77,6 +79,7 @@ static void patch_readdir(struct cfs_shard *s, struct shard_sess *sess, const st
 			de->valid |= CFS_V_ENTRY;
 		if (attr)
 			de->valid |= (uint8_t)grant_attr(s, sess, attr, false, NULL);
+		junction_show_entry(s, sess, de, attr);
 		pos = (size_t)cfs_align_up(pos + name_len, 8);
 	}
 }
@@ -85,6 +88,7 @@ static void patch_getattr(struct cfs_shard *s, struct shard_sess *sess)
 {
 	struct cfs_attr_rep *rep = (void *)s->out;
 
+	junction_show_attr(sess, &rep->attr);
 	rep->valid = cfs_cpu_to_le32(grant_attr(s, sess, &rep->attr, true, NULL));
 	rep->lease = cfs_cpu_to_le32(lease_held(s, sess, cfs_le64_to_cpu(rep->attr.ino)));
 }

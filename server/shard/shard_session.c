@@ -66,6 +66,7 @@ void sess_bind(struct cfs_shard *s, struct shard_sess *sess, struct shard_conn *
 	cfs_list_add_tail(&sess->conns, &c->sess_link);
 	sess->n_conns++;
 	sess->knows_volumes |= c->knows_volumes;
+	sess->follows_junctions |= c->follows_junctions;
 	sess->leases.collects |= c->collects;
 	if (c->role == CFS_ROLE_CALLBACK) {
 		sess->cb = c;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* shard_stat.c - numbers of a shard leader for status pages and metrics. Reads only; the shard's thread. */
-#include "server/shard/shard_i.h"
+#include "server/shard/shard_junction.h"
 #include "tls/creds.h"
 
 #include "base/version.h"
@@ -18,6 +18,8 @@ void cfs_shard_stat(struct cfs_shard *s, struct cfs_shard_stat *ret)
 	ret->file_leases = s->leases.file_leases;
 	ret->lease_bytes = cfs_leases_bytes(&s->leases);
 	ret->granted_bytes = s->space.granted;
+	ret->dangling_junctions = cfs_meta_shards(s->p.meta)->dangling;
+	ret->unattached_volumes = audit_unattached(s);
 	ret->leader = s->leader;
 	ret->grace = s->leader && (s->grace || !s->ready);
 }

@@ -57,7 +57,8 @@ static int check_position(struct cfs_ck *c, const struct cfs_inode *in)
 
 static int check_inode(struct cfs_ck *c, struct cfs_inode *in)
 {
-	const bool linked = in->nlink && in->ino != CFS_INO_ROOT && !(in->flags & CFS_IF_CONTAINER);
+	const bool linked = in->nlink && in->ino != CFS_INO_ROOT && !cfs_ms_is_anchored(in) &&
+			    !(in->flags & CFS_IF_CONTAINER);
 	const struct cfs_ck_inode *home = cfs_ck_find(c, in->home);
 	const char *fault = NULL;
 	int rc = 0;
@@ -182,7 +183,7 @@ static int judge_dir(struct cfs_ck *c, struct dir *dir)
 {
 	static const struct cfs_totals nothing;
 	const struct cfs_ck_inode *p = cfs_ck_find(c, dir->ino);
-	const bool gone = !p || p->in.flags & CFS_IF_HIDDEN;
+	const bool gone = p ? p->in.flags & CFS_IF_HIDDEN : dir->ino != CFS_DIR_ANCHORS;
 	const uint64_t *have = dir->sum.total.v, *want = dir->counted.v;
 	struct cfs_dirsum stored;
 	struct cfs_tail name;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: MIT
 /* control.c - dispatches CONTROL and the leader's steps, and computes what CONTROL touches. */
+#include "server/meta/junction/junction_i.h"
 #include "server/meta/tier_i.h"
-#include "server/meta/volume/volume_i.h"
 
 #include <unistd.h>
 
@@ -11,6 +11,8 @@ static cfs_control_fn *const actions[] = {
 	[CFS_CONTROL_LIMIT_USER] = cfs_ms_control_limit,
 	[CFS_CONTROL_LIMIT_GROUP] = cfs_ms_control_limit,
 	[CFS_CONTROL_TRASH] = cfs_ms_control_trash,
+	[CFS_CONTROL_NEW_VOLUME] = cfs_ms_control_new_volume,
+	[CFS_CONTROL_AUTO_VOLUMES] = cfs_ms_control_auto,
 	[CFS_CONTROL_SCHEDULE] = cfs_ms_control_schedule,
 	[CFS_CONTROL_REMOVE] = cfs_ms_control_remove,
 	[CFS_CONTROL_CLONE] = cfs_ms_control_clone,
@@ -70,7 +72,10 @@ static int prepare(struct cfs_tx *t, const uint8_t *body, uint32_t len,
 		return EPERM;
 	if (ret_call->action == CFS_CONTROL_CLONE_CANCEL) /* its directory may be gone */
 		return 0;
-	return cfs_ms_live_dir(t, ret_call->ino, ret_dir);
+	if (cfs_ms_is_foreign(t, ret_call->source))
+		return EXDEV;
+	rc = cfs_ms_live_dir(t, ret_call->ino, ret_dir);
+	return rc ? rc : cfs_ms_boundary_error(ret_dir);
 }
 
 int cfs_ms_op_control(struct cfs_tx *t, const uint8_t *body, uint32_t len)
@@ -139,6 +144,7 @@ int cfs_ms_fp_control(struct cfs_tx *t, const uint8_t *body, uint32_t len, struc
 	fp->reach = CFS_REACH_ALL;
 	switch (call.action) {
 	case CFS_CONTROL_VOLUME:
+	case CFS_CONTROL_AUTO_VOLUMES:
 		return touch_inode(t, fp, call.ino, false);
 	case CFS_CONTROL_LIMIT_DIR:
 	case CFS_CONTROL_LIMIT_USER:
@@ -152,6 +158,7 @@ int cfs_ms_fp_control(struct cfs_tx *t, const uint8_t *body, uint32_t len, struc
 		if (fp->barrier) /* the delegation that covers a file is above the barrier */
 			cfs_ms_fp_key(fp, call.source, 0, false);
 		return 0;
+	case CFS_CONTROL_NEW_VOLUME:
 	case CFS_CONTROL_REMOVE:
 	case CFS_CONTROL_CLONE_FINISH:
 	case CFS_CONTROL_UNDELETE:

@@ -132,7 +132,7 @@ int cfs_ms_control_volume(struct cfs_tx *t, const struct cfs_volume_call *call,
 			  struct cfs_inode *dir, struct cfs_control_rep *rep)
 {
 	struct cfs_volumes_state *s = cfs_ms_volumes(t);
-	struct cfs_volume outer, volume;
+	struct cfs_volume outer;
 	struct cfs_dirsum sum;
 	int rc = cfs_ms_required(cfs_ms_volume_get(t, dir->volume, &outer));
 
@@ -155,18 +155,12 @@ int cfs_ms_control_volume(struct cfs_tx *t, const struct cfs_volume_call *call,
 		return rc == ENOENT ? ETXTBSY : rc;
 	if (s->volumes >= CFS_VOLUMES_MAX)
 		return EMLINK;
-	s->volumes++;
-	s->trash_volumes += outer.trash_on;
-	volume = (struct cfs_volume){ .trash_on = outer.trash_on,
-				      .trash_seconds = outer.trash_seconds };
 	if (dir->size) {
 		s->converting = dir->ino;
 		rc = queue_dir(t, dir->ino, 0);
 	}
-	dir->flags |= CFS_IF_VOLUME;
-	dir->volume = dir->ino;
 	if (!rc)
-		rc = cfs_ms_volume_put(t, dir->ino, &volume);
+		rc = cfs_ms_volume_begin(t, &outer, dir);
 	return rc ? rc : cfs_ms_inode_put(t, dir);
 }
 

@@ -225,6 +225,7 @@ static void control_demand(struct cfs_tx *t, const uint8_t *body, uint32_t len,
 		ret->account.uid = call.caller.uid;
 		ret->account.gid = call.caller.gid;
 	}
+	ret->inodes = call.action == CFS_CONTROL_NEW_VOLUME;
 	ret->verify = call.action == CFS_CONTROL_CLONE_FINISH;
 	if (call.action == CFS_CONTROL_CLONE && !cfs_ms_clone_size(t, call.source, &in, &total)) {
 		ret->account.gid = CFS_NO_OWNER; /* the copies may keep their groups */

@@ -183,6 +183,8 @@ int cfs_ms_control_remove(struct cfs_tx *t, const struct cfs_volume_call *call,
 		rc = cfs_ms_dent_find(t, dir->ino, call->name, call->name_len, &d);
 	if (!rc)
 		rc = cfs_ms_required(cfs_ms_inode_get(t, d.ino, &top));
+	if (!rc && top.flags & CFS_IF_JUNCTION)
+		rc = EREMOTE;
 	if (!rc)
 		rc = may_remove_entry(t, &call->caller, dir, &top);
 	if (!rc)

@@ -71,7 +71,7 @@ static int name_trashed(struct cfs_tx *t, uint64_t ino, uint64_t *id, struct tex
 			continue;
 		prepend(text, in_trash, strlen(in_trash));
 		prepend_name(text, name.bytes, name.len);
-		return prepend_dirs(t, text, CFS_INO_ROOT, entry.dir);
+		return prepend_dirs(t, text, CFS_DIR_ABSOLUTE, entry.dir);
 	}
 	return rc ? rc : EAGAIN;
 }
@@ -123,7 +123,7 @@ static int name_saved(struct cfs_tx *t, uint64_t ino, uint64_t *cookie, struct t
 		return rc ? rc : ENOENT;
 	prepend_name(text, name.bytes, name.len);
 	prepend_name(text, CFS_SNAPDIR_NAME, strlen(CFS_SNAPDIR_NAME));
-	return prepend_dirs(t, text, CFS_INO_ROOT, view.snap.dir);
+	return prepend_dirs(t, text, CFS_DIR_ABSOLUTE, view.snap.dir);
 }
 
 bool cfs_meta_is_kept(struct cfs_meta *m, uint64_t ino)
@@ -157,6 +157,6 @@ int cfs_meta_dir_path(struct cfs_meta *m, uint64_t dir, char *path, size_t size)
 	if (dir == CFS_INO_ROOT)
 		prepend(&text, "/", 1);
 	else if (!rc)
-		rc = prepend_dirs(t, &text, CFS_INO_ROOT, dir);
+		rc = prepend_dirs(t, &text, CFS_DIR_ABSOLUTE, dir);
 	return finish(&text, rc);
 }

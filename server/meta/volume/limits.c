@@ -116,6 +116,8 @@ static int limit_dir(struct cfs_tx *t, const struct cfs_volume_call *call, uint6
 	if (rc || (!has_limit(&usage) && !call->bytes && !call->inodes))
 		return cfs_ms_optional(rc);
 	more = change(call, &usage);
+	if (more > 0 && sum.total.v[CFS_TOTAL_VOLUMES] >= CFS_TOTAL_JUNCTION_UNIT)
+		return EXDEV;
 	sum.limit_bytes = usage.limit_bytes;
 	sum.limit_inodes = usage.limit_inodes;
 	cfs_ms_volumes(t)->limits += (uint64_t)more;

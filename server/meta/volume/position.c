@@ -108,6 +108,8 @@ int cfs_ms_live_dir(struct cfs_tx *t, uint64_t ino, struct cfs_inode *ret_dir)
 		return rc;
 	if (!S_ISDIR(ret_dir->mode))
 		return ENOTDIR;
+	if (ret_dir->flags & CFS_IF_JUNCTION)
+		return cfs_ms_junction_error(ret_dir);
 	rc = ret_dir->nlink ? cfs_ms_container_of(t, ino, &job) : 0;
 	return rc == ENOENT ? 0 : rc ? rc : ENOENT;
 }
@@ -165,11 +167,29 @@ int cfs_ms_dir_path(struct cfs_tx *t, uint64_t top, uint64_t dir, const struct c
 	ret->truncated = false;
 	while (!(rc = walk_up(t, &w, &name))) {
 		rc = may_search(t, caller, w.dir);
-		if (rc || w.dir == top)
+		if (rc || w.dir == top || (top == CFS_DIR_ABSOLUTE && !w.sum.up))
 			break;
 		prepend(ret, &name);
 	}
 	return rc;
+}
+
+int cfs_ms_anchor_entry(struct cfs_tx *t, uint64_t root, struct cfs_dent_view *ret)
+{
+	const size_t at = sizeof(struct cfs_dirsum);
+	struct cfs_key k;
+	MDB_val v;
+	int rc;
+
+	cfs_key_u64(&k, CFS_KEY_DIRSUM, root);
+	rc = cfs_ms_live_get(t, &k, &v);
+	if (rc || v.mv_size <= at)
+		return rc ? rc : ENOENT;
+	*ret = (struct cfs_dent_view){ .d = { .ino = root, .mode = S_IFDIR },
+				       .dir = CFS_INO_ROOT,
+				       .name = (const char *)v.mv_data + at,
+				       .name_len = (uint32_t)(v.mv_size - at) };
+	return 0;
 }
 
 bool cfs_meta_is_below(struct cfs_meta *m, uint64_t ino, uint64_t top, bool any_link)

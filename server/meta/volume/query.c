@@ -67,6 +67,31 @@ static int volume_row(struct listing *l, uint64_t *cursor, struct cfs_volume_row
 	return 0;
 }
 
+/* The root's permissions are on its own shard, so only those above the junction are checked. */
+static int junction_row(struct listing *l, uint64_t *cursor, struct cfs_volume_row *row)
+{
+	struct cfs_junction junction;
+	struct cfs_inode in;
+	struct cfs_key k;
+	MDB_val key, v;
+	int rc;
+
+	cfs_key_u64x2(&k, CFS_KEY_JUNCTION, *cursor >> CFS_INO_SHARD_SHIFT, *cursor);
+	rc = cfs_ms_db_seek(l->t, &k, 1, &key, &v);
+	if (!rc)
+		rc = key.mv_size == k.len ?
+			     cfs_ms_words_decode(&v, &junction, sizeof(junction), NULL) :
+			     -EUCLEAN;
+	if (!rc)
+		rc = cfs_ms_required(cfs_ms_inode_get(l->t, junction.ino, &in));
+	if (rc)
+		return rc;
+	*cursor = cfs_key_get_u64(key.mv_data, CFS_KEY_ID_LEN);
+	row->ino = row->id = cfs_cpu_to_le64(*cursor);
+	rc = locate(l, in.parent);
+	return rc ? rc : cfs_ms_dir_path(l->t, l->top.ino, in.ino, NULL, &l->path);
+}
+
 static int limit_row(struct listing *l, uint64_t *cursor, struct cfs_volume_row *row)
 {
 	return dir_row(l, CFS_KEY_LIMITED, cursor, row);
@@ -252,6 +277,7 @@ static int totals(struct cfs_tx *t, const struct cfs_inode *dir, struct cfs_ms_o
 	struct cfs_dirsum sum = { 0 };
 	const uint64_t *v = sum.total.v;
 	int rc = dir->volume ? cfs_ms_dirsum_get(t, dir->ino, &sum, NULL) : 0;
+	const uint64_t junctions = v[CFS_TOTAL_VOLUMES] / CFS_TOTAL_JUNCTION_UNIT;
 
 	if (!rc && !t->view)
 		rc = cfs_ms_volume_get(t, dir->volume, &volume);
@@ -263,14 +289,18 @@ static int totals(struct cfs_tx *t, const struct cfs_inode *dir, struct cfs_ms_o
 		.detached_inodes = cfs_cpu_to_le64(v[CFS_TOTAL_DETACHED_INODES]),
 		.trash_bytes = cfs_cpu_to_le64(v[CFS_TOTAL_TRASH_BYTES]),
 		.trash_entries = cfs_cpu_to_le64(v[CFS_TOTAL_TRASH_ENTRIES]),
-		.volumes = cfs_cpu_to_le64(v[CFS_TOTAL_VOLUMES]),
+		.volumes =
+			cfs_cpu_to_le64(v[CFS_TOTAL_VOLUMES] % CFS_TOTAL_JUNCTION_UNIT + junctions),
 		.limit_bytes = cfs_cpu_to_le64(sum.limit_bytes),
 		.limit_inodes = cfs_cpu_to_le64(sum.limit_inodes),
 		.volume = cfs_cpu_to_le64(dir->volume),
 		.trash_seconds = cfs_cpu_to_le64(volume.trash_seconds),
+		.junctions = cfs_cpu_to_le64(t->view ? 0 : junctions),
 		.converted = cfs_cpu_to_le64(converting ? s->converted : 0),
 		.flags = cfs_cpu_to_le64(
 			(dir->volume == dir->ino && !t->view ? CFS_TOTALS_VOLUME : 0) |
+			(dir->flags & CFS_IF_AUTO_VOLUMES && !t->view ? CFS_TOTALS_AUTO_VOLUMES :
+									0) |
 			(converting ? CFS_TOTALS_CONVERTING : 0) |
 			(volume.trash_on ? CFS_TOTALS_TRASH_ON : 0)),
 	};
@@ -285,6 +315,7 @@ int cfs_ms_read_query(struct cfs_tx *t, const uint8_t *body, uint32_t len, struc
 		[CFS_QUERY_USERS] = owner_row,	      [CFS_QUERY_GROUPS] = owner_row,
 		[CFS_QUERY_SNAPSHOTS] = snapshot_row, [CFS_QUERY_SCHEDULES] = schedule_row,
 		[CFS_QUERY_TRASH] = trash_row,	      [CFS_QUERY_CLONE] = clone_row,
+		[CFS_QUERY_JUNCTIONS] = junction_row,
 	};
 	struct cfs_volume_call call;
 	struct listing l = { .t = t, .call = &call };
@@ -305,6 +336,8 @@ int cfs_ms_read_query(struct cfs_tx *t, const uint8_t *body, uint32_t len, struc
 							  cfs_ms_view_enter(t, &call.ino, &view);
 	if (!rc)
 		rc = cfs_ms_inode_get(t, call.ino, &l.top);
+	if (!rc)
+		rc = cfs_ms_junction_error(&l.top);
 	if (!rc)
 		rc = S_ISDIR(l.top.mode) ? totals(t, &l.top, o) : ENOTDIR;
 	cfs_ms_view_leave(t);

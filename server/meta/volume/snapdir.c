@@ -158,6 +158,8 @@ int cfs_ms_snapdir_may_add(struct cfs_tx *t, uint64_t dir, const char *name, uin
 	uint64_t epoch, slot;
 	int rc = cfs_ms_live_dir(t, dir, ret_dir);
 
+	if (!rc)
+		rc = cfs_ms_boundary_error(ret_dir);
 	if (rc)
 		return rc;
 	rc = cfs_ms_snapdir_find(t, dir, name, len, &epoch, &slot);

@@ -57,10 +57,11 @@ int cfs_meta_next_limit(struct cfs_meta *m, struct cfs_limit_cursor *cursor, str
 
 uint64_t cfs_meta_trash_bytes(struct cfs_meta *m)
 {
-	struct cfs_dirsum sum;
+	struct cfs_dirsum sum, anchored;
 	struct cfs_tx *t;
 
-	if (cfs_ms_state_rd(m, &t) || cfs_ms_dirsum_get(t, CFS_INO_ROOT, &sum, NULL))
+	if (cfs_ms_state_rd(m, &t) || cfs_ms_dirsum_get(t, CFS_INO_ROOT, &sum, NULL) < 0 ||
+	    cfs_ms_dirsum_get(t, CFS_DIR_ANCHORS, &anchored, NULL) < 0)
 		return 0;
-	return sum.total.v[CFS_TOTAL_TRASH_BYTES];
+	return sum.total.v[CFS_TOTAL_TRASH_BYTES] + anchored.total.v[CFS_TOTAL_TRASH_BYTES];
 }

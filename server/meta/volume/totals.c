@@ -37,7 +37,8 @@ struct cfs_totals cfs_ms_charge_of(const struct cfs_tx *t, const struct cfs_inod
 		return charge;
 	charge.v[CFS_TOTAL_BYTES] = in->alloc;
 	charge.v[S_ISDIR(in->mode) ? CFS_TOTAL_DIRS : CFS_TOTAL_FILES] = 1;
-	charge.v[CFS_TOTAL_VOLUMES] = !!(in->flags & CFS_IF_VOLUME);
+	charge.v[CFS_TOTAL_VOLUMES] = in->flags & CFS_IF_JUNCTION ? CFS_TOTAL_JUNCTION_UNIT :
+								    !!(in->flags & CFS_IF_VOLUME);
 	charge.v[CFS_TOTAL_SNAPSHOT_DIRS] = !!(in->flags & CFS_IF_SNAPSHOTS);
 	charge.v[CFS_TOTAL_IMMUTABLE] = !!(in->flags & CFS_IF_IMMUTABLE);
 	if (S_ISDIR(in->mode))
@@ -197,7 +198,7 @@ static int choose_home(struct cfs_tx *t, struct cfs_inode *in)
 	MDB_val v;
 	int rc = 0;
 
-	if (in->ino == CFS_INO_ROOT || in->flags & CFS_IF_CONTAINER)
+	if (in->ino == CFS_INO_ROOT || cfs_ms_is_anchored(in) || in->flags & CFS_IF_CONTAINER)
 		return 0;
 	if (in->nlink && in->parent) {
 		in->home = in->parent;

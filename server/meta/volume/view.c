@@ -199,7 +199,7 @@ int cfs_ms_view_inode(struct cfs_tx *t, uint64_t ino, int rc, struct cfs_inode *
 
 	if (rc < 0 || !ino || ino >= snap->frontier)
 		return rc < 0 ? rc : ENOENT;
-	if (rc || in->volume != snap->volume)
+	if (rc || in->volume != snap->volume || in->flags & CFS_IF_JUNCTION)
 		*in = (struct cfs_inode){ .ino = ino,
 					  .map = ino,
 					  .parent = snap->dir,
@@ -223,7 +223,8 @@ static cfs_le64 in_slot(cfs_le64 ino, uint32_t slot)
 
 void cfs_ms_view_attr(const struct cfs_inode *in, struct cfs_attr *attr)
 {
-	const uint32_t hidden = CFS_IF_VOLUME | CFS_IF_SNAPSHOTS | CFS_IF_PINNED;
+	const uint32_t hidden =
+		CFS_IF_VOLUME | CFS_IF_SNAPSHOTS | CFS_IF_PINNED | CFS_IF_AUTO_VOLUMES;
 
 	attr->dotdot = in->view.is_root ? in_slot(attr->ino, CFS_SLOT_SNAPDIR) :
 					  in_slot(attr->dotdot, in->view.slot);

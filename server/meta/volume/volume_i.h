@@ -110,7 +110,7 @@ int cfs_ms_is_below(struct cfs_tx *t, uint64_t dir, uint64_t top);
 int cfs_ms_container_of(struct cfs_tx *t, uint64_t dir, uint64_t *ret_job);
 /* 0, or the status of moving or linking something from one directory to another. @sole_name: it is no directory, and will have one name. */
 int cfs_ms_may_cross(struct cfs_tx *t, uint64_t from, uint64_t to, bool sole_name);
-/* A directory of the live tree, else ENOENT, ENOTDIR or EROFS. */
+/* A directory of the live tree, else ENOENT, ENOTDIR, EROFS or cfs_ms_junction_error(). */
 int cfs_ms_live_dir(struct cfs_tx *t, uint64_t ino, struct cfs_inode *ret_dir);
 
 struct cfs_caller;
@@ -119,6 +119,9 @@ struct cfs_dir_path {
 	bool truncated;
 	char bytes[CFS_ROW_PATH_MAX];
 };
+#define CFS_DIR_ABSOLUTE 0u /* as @top: the root of the file system, on whichever shard */
+/* An anchored root as an entry of `/`, with its whole path as the name. Valid until a write. */
+int cfs_ms_anchor_entry(struct cfs_tx *t, uint64_t root, struct cfs_dent_view *ret);
 /* From @top to @dir. ENOENT if that is not below, or @caller (unless NULL) may not search the way. */
 int cfs_ms_dir_path(struct cfs_tx *t, uint64_t top, uint64_t dir, const struct cfs_caller *caller,
 		    struct cfs_dir_path *ret);
@@ -166,6 +169,16 @@ int cfs_ms_outside_conversion(struct cfs_tx *t, uint64_t volume);
 int cfs_ms_may_rmdir(struct cfs_tx *t, const struct cfs_inode *dir);
 /* Deletes its limits, schedules and volume when it loses its name. */
 int cfs_ms_dir_removed(struct cfs_tx *t, struct cfs_inode *dir);
+
+/* ---- create.c ---- */
+
+/* Makes @root a volume with the trash settings of @outer, or of @dir. The caller writes it. */
+int cfs_ms_volume_begin(struct cfs_tx *t, const struct cfs_volume *outer, struct cfs_inode *root);
+int cfs_ms_volume_nest(struct cfs_tx *t, const struct cfs_inode *dir, struct cfs_inode *root);
+/* Flags a new subdirectory of @dir as a junction or a volume, if it is to be one. Writes nothing. */
+int cfs_ms_classify_subdir(struct cfs_tx *t, const struct cfs_inode *dir, struct cfs_inode *in);
+/* The MKNODE that a CFS_CONTROL_NEW_VOLUME with a valid name stands for. */
+int cfs_ms_mkdir(struct cfs_tx *t, const struct cfs_volume_call *call);
 
 /* ---- preserve.c ---- */
 
@@ -347,6 +360,7 @@ int cfs_ms_entry_add(struct cfs_tx *t, struct cfs_inode *dir, struct cfs_dent *d
 typedef int cfs_control_fn(struct cfs_tx *t, const struct cfs_volume_call *call,
 			   struct cfs_inode *dir, struct cfs_control_rep *rep);
 cfs_control_fn cfs_ms_control_volume, cfs_ms_control_limit, cfs_ms_control_trash;
+cfs_control_fn cfs_ms_control_new_volume, cfs_ms_control_auto;
 cfs_control_fn cfs_ms_control_schedule, cfs_ms_control_remove;
 cfs_control_fn cfs_ms_control_clone, cfs_ms_control_clone_finish, cfs_ms_control_clone_cancel;
 cfs_control_fn cfs_ms_control_undelete, cfs_ms_control_trash_drop;

@@ -8,6 +8,7 @@
 
 #include <cmocka.h>
 
+#include "server/meta/junction/message.h"
 #include "server/meta/ops.h"
 #include "server/meta/volume/volume.h"
 
@@ -20,7 +21,9 @@ static void test_rows(void **state)
 
 		assert_int_equal(mutation, cfs_op_mutates(opcode));
 		assert_int_equal(op->footprint != NULL, mutation || opcode == CFS_LOG_UNLINK ||
-								opcode == CFS_LOG_SNAPSHOT);
+								opcode == CFS_LOG_SNAPSHOT ||
+								opcode == CFS_LOG_ANCHOR ||
+								opcode == CFS_LOG_JUNCTION);
 		assert_int_equal(op->apply != NULL, mutation || op->kind == CFS_OP_KIND_INTERNAL);
 		assert_true(op->read || op->kind != CFS_OP_KIND_READ);
 		assert_true(opcode < CFS_LOG_FENCE || !cfs_op_is_request(op));

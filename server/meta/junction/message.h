@@ -1,0 +1,80 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * message.h - the messages between shards, and the log records of junctions. Both begin with a
+ * cfs_junction_msg as little-endian words. docs/internals/junctions.md specifies the protocol.
+ */
+#ifndef CFS_SERVER_META_JUNCTION_MESSAGE_H
+#define CFS_SERVER_META_JUNCTION_MESSAGE_H
+
+#include <claudefs/types.h>
+#include <stdbool.h>
+
+#define CFS_LOG_ANCHOR 0x1013u /* a parent's request, on the child */
+#define CFS_LOG_JUNCTION 0x1014u /* the parent's own record */
+#define CFS_LOG_DECIDE 0x1015u /* a client's request that commits an intent; it uses the slot */
+
+enum cfs_junction_kind {
+	/* From the parent; logged as CFS_LOG_ANCHOR. */
+	CFS_JUNCTION_CREATE = 1, /* tail: cfs_root_seed */
+	CFS_JUNCTION_SEAL,
+	CFS_JUNCTION_ADOPT, /* the reply has the stored `dir`, and the path as its tail */
+	CFS_JUNCTION_ABORT,
+	CFS_JUNCTION_RELEASE,
+	CFS_JUNCTION_MOVE, /* to `dir`; tail: the path */
+	CFS_JUNCTION_DISOWN, /* hands the root to shard 0 */
+	CFS_JUNCTION_REPLY, /* to `request`, with the status in `value` */
+
+	/* Not logged. `id` pairs the verdicts with their audit. */
+	CFS_JUNCTION_AUDIT_JUNCTIONS = 16, /* tail: cfs_audit_item[] */
+	CFS_JUNCTION_AUDIT_ANCHORS,
+	CFS_JUNCTION_VERDICTS, /* the same items; `value` identifies the sender's leadership */
+
+	/* CFS_LOG_JUNCTION */
+	CFS_JUNCTION_BEGIN =
+		32, /* an intent for `request`, numbered from `floor`; reply: le64 id */
+	CFS_JUNCTION_END,
+	CFS_JUNCTION_ATTACH, /* in `dir`; tail: the name. Without `root` it makes a directory */
+	CFS_JUNCTION_MARK, /* `value`: whether the junction to `root` dangles */
+
+	/* CFS_LOG_DECIDE. `request`: the opcode; `value`: the plan's digest; tail: the body */
+	CFS_JUNCTION_DECIDE = 48,
+};
+
+struct cfs_junction_msg {
+	uint64_t kind; /* enum cfs_junction_kind */
+	uint64_t shard, life; /* the other shard, as the reader sees it */
+	uint64_t to_life; /* of a message's receiver */
+	uint64_t id; /* of the intent */
+	uint64_t floor; /* cfs_peer_shard.floor */
+	uint64_t root, dir;
+	uint64_t request, value;
+	/* Not encoded as words. */
+	const uint8_t *tail;
+	uint32_t tail_len;
+};
+#define CFS_JUNCTION_HEAD_BYTES 80u
+
+struct cfs_root_seed { /* followed by the path, and then the default ACL */
+	cfs_le32 mode, uid, gid, flags;
+	cfs_le64 trash_seconds;
+	cfs_le32 trash_on;
+	cfs_le32 path_len;
+};
+_Static_assert(sizeof(struct cfs_root_seed) == 32, "cfs_root_seed");
+
+enum cfs_audit_verdict { CFS_AUDIT_PENDING, CFS_AUDIT_PRESENT, CFS_AUDIT_MISSING };
+
+struct cfs_audit_item {
+	cfs_le64 root;
+	cfs_le64 place; /* a digest of the directory and the path */
+	cfs_le64 intent, seal; /* of an anchor */
+	cfs_le64 verdict; /* enum cfs_audit_verdict */
+};
+_Static_assert(sizeof(struct cfs_audit_item) == 40, "cfs_audit_item");
+
+/* Return: the length, which is CFS_JUNCTION_HEAD_BYTES plus that of the tail. */
+uint32_t cfs_junction_encode(const struct cfs_junction_msg *msg, void *out);
+/* The tail is borrowed from @body. False if it is malformed. */
+bool cfs_junction_decode(const void *body, uint32_t len, struct cfs_junction_msg *ret);
+
+#endif

@@ -1,0 +1,207 @@
+// SPDX-License-Identifier: MIT
+/*
+ * plan.c - decides what a client's request needs from another shard.
+ *
+ * Nothing is locked while the other shard works. The plan is computed again when the request is
+ * applied, and the intent commits only if its digest is unchanged.
+ */
+#include "base/hash.h"
+#include "server/meta/junction/junction_i.h"
+
+_Static_assert(CFS_JUNCTION_DEPTH_MAX + 2 <= CFS_FP_KEYS_MAX, "a key for each ancestor");
+
+/* Checks the depth and the quotas above a new junction. @fp may be NULL. */
+int cfs_ms_pin_ancestors(struct cfs_tx *t, uint64_t dir, struct cfs_footprint *fp)
+{
+	struct cfs_dirsum sum;
+
+	for (unsigned depth = 0; dir && dir != CFS_DIR_ANCHORS; dir = sum.up, depth++) {
+		const int rc = depth < CFS_JUNCTION_DEPTH_MAX ?
+				       cfs_ms_dirsum_get(t, dir, &sum, NULL) :
+				       ENAMETOOLONG;
+
+		if (rc)
+			return rc;
+		if (sum.limit_bytes || sum.limit_inodes)
+			return EXDEV;
+		if (fp)
+			cfs_ms_fp_key(fp, dir, 0, false);
+	}
+	return 0;
+}
+
+int cfs_meta_pin_ancestors(struct cfs_meta *m, uint64_t dir, struct cfs_footprint *fp)
+{
+	struct cfs_tx *t;
+	const int rc = cfs_ms_state_rd(m, &t);
+
+	return rc ? rc : cfs_ms_pin_ancestors(t, dir, fp);
+}
+
+static int may_add(struct cfs_tx *t, const struct cfs_volume_call *call, struct cfs_inode *ret_dir)
+{
+	struct cfs_dent d;
+	int rc = cfs_ms_volumes_ready(t);
+
+	if (!rc)
+		rc = cfs_ms_live_dir(t, call->ino, ret_dir);
+	return rc ? rc : cfs_ms_may_add(t, call, ret_dir, &d);
+}
+
+static int find_obstacle(struct cfs_tx *t, const struct cfs_volume_call *call,
+			 struct cfs_junction_place *ret_place)
+{
+	const int rc = cfs_ms_place_of(t, call->ino, call->name, call->name_len, ret_place);
+
+	return rc ? rc : cfs_ms_pin_ancestors(t, call->ino, NULL);
+}
+
+int cfs_ms_may_attach(struct cfs_tx *t, uint64_t dir, const char *name, uint32_t len)
+{
+	const struct cfs_volume_call call = {
+		.ino = dir, .caller.privileged = true, .name = name, .name_len = len
+	};
+	struct cfs_junction_place place;
+	struct cfs_inode in;
+	const int rc = may_add(t, &call, &in);
+
+	return rc ? rc : find_obstacle(t, &call, &place);
+}
+
+bool cfs_meta_may_attach(struct cfs_meta *m, uint64_t dir, const char *name, uint32_t len)
+{
+	struct cfs_tx *t;
+
+	return !cfs_ms_state_rd(m, &t) && !cfs_ms_may_attach(t, dir, name, len);
+}
+
+/* @call is a CFS_CONTROL_NEW_VOLUME. */
+static int plan_create(struct cfs_tx *t, const struct cfs_volume_call *call, uint32_t mode,
+		       struct cfs_junction_plan *plan)
+{
+	struct cfs_inode dir, root = { .mode = S_IFDIR | (mode & 07777), .gid = call->caller.gid };
+	size_t access_len, default_len;
+	struct cfs_volume outer;
+	MDB_val acl = { 0, "" };
+	int rc = may_add(t, call, &dir);
+
+	if (!rc)
+		rc = cfs_ms_volume_get(t, dir.volume, &outer);
+	if (!rc)
+		rc = cfs_ms_inherit(t, &dir, &root, (uint32_t)call->count, &access_len,
+				    &default_len);
+	if (!rc && default_len)
+		rc = cfs_ms_xattr_get(t, dir.ino, CFS_XATTR_ACL_DEFAULT, &acl);
+	if (rc)
+		return rc;
+	*plan = (struct cfs_junction_plan){ .kind = CFS_JUNCTION_CREATE,
+					    .shard = call->id,
+					    .acl = acl.mv_data,
+					    .acl_len = (uint32_t)acl.mv_size };
+	rc = find_obstacle(t, call, &plan->place);
+	if (rc < 0)
+		return rc;
+	plan->obstacle = (uint32_t)rc;
+	plan->seed = (struct cfs_root_seed){
+		.mode = cfs_cpu_to_le32(root.mode),
+		.uid = cfs_cpu_to_le32(call->caller.uid),
+		.gid = cfs_cpu_to_le32(root.gid),
+		.flags = cfs_cpu_to_le32(dir.flags & CFS_IF_INHERITED),
+		.trash_seconds = cfs_cpu_to_le64(outer.trash_seconds),
+		.trash_on = cfs_cpu_to_le32((uint32_t)outer.trash_on),
+		.path_len = cfs_cpu_to_le32(plan->place.path_len),
+	};
+	plan->digest = cfs_junction_place_digest(&plan->place) + plan->obstacle;
+	plan->digest = cfs_hash64(&plan->seed, sizeof(plan->seed), plan->digest);
+	plan->digest = cfs_hash64(plan->acl, plan->acl_len, plan->digest);
+	return 0;
+}
+
+static int plan_mkdir(struct cfs_tx *t, const uint8_t *body, uint32_t len,
+		      struct cfs_junction_plan *plan)
+{
+	struct cfs_volume_call call;
+	struct cfs_mknode_req req;
+	const char *name, *target;
+	struct cfs_inode dir;
+	int rc = cfs_ms_req_mknode(body, len, &req, &name, &target);
+
+	if (rc || !S_ISDIR(cfs_le32_to_cpu(req.mode)) || req.target_len)
+		return ENOENT;
+	rc = cfs_ms_inode_get(t, cfs_le64_to_cpu(req.dir), &dir);
+	if (rc || !(dir.flags & CFS_IF_AUTO_VOLUMES))
+		return rc ? rc : ENOENT;
+	call = (struct cfs_volume_call){
+		.ino = dir.ino,
+		.id = CFS_VOLUME_ANY_SHARD,
+		.count = cfs_le32_to_cpu(req.cred.umask),
+		.caller = { .uid = cfs_le32_to_cpu(req.cred.uid),
+			    .gid = cfs_le32_to_cpu(req.cred.gid),
+			    .privileged = true },
+		.name = name,
+		.name_len = cfs_le32_to_cpu(req.name_len),
+	};
+	return plan_create(t, &call, cfs_le32_to_cpu(req.mode), plan);
+}
+
+static int plan_control(struct cfs_tx *t, const uint8_t *body, uint32_t len,
+			struct cfs_junction_plan *plan)
+{
+	struct cfs_volume_call call;
+
+	if (cfs_ms_req_volume(body, len, &call) || call.action != CFS_CONTROL_NEW_VOLUME ||
+	    !call.caller.admin)
+		return ENOENT;
+	return plan_create(t, &call, ACCESSPERMS, plan);
+}
+
+static int plan_rmdir(struct cfs_tx *t, const uint8_t *body, uint32_t len,
+		      struct cfs_junction_plan *plan)
+{
+	struct cfs_junction junction;
+	struct cfs_unlink_req req;
+	struct cfs_inode in;
+	struct cfs_dent d;
+	const char *name;
+	int rc;
+
+	if (!t->m->st.shards.junctions || cfs_ms_req_unlink(body, len, &req, &name) || !req.rmdir ||
+	    cfs_ms_dent_name_check(name, cfs_le32_to_cpu(req.name_len)))
+		return ENOENT;
+	rc = cfs_ms_dent_find(t, cfs_le64_to_cpu(req.dir), name, cfs_le32_to_cpu(req.name_len), &d);
+	if (!rc)
+		rc = cfs_ms_inode_get(t, d.ino, &in);
+	if (rc || cfs_ms_junction_error(&in) != EREMOTE)
+		return rc ? rc : ENOENT;
+	rc = cfs_ms_get_pair(t, CFS_KEY_JUNCTION, cfs_shard_of(in.size), in.size, &junction,
+			     sizeof(junction));
+	*plan = (struct cfs_junction_plan){ .kind = CFS_JUNCTION_SEAL,
+					    .digest = in.ino,
+					    .shard = cfs_shard_of(in.size),
+					    .life = junction.life,
+					    .root = in.size };
+	return rc;
+}
+
+int cfs_ms_junction_plan(struct cfs_tx *t, uint16_t opcode, const uint8_t *body, uint32_t len,
+			 struct cfs_junction_plan *ret)
+{
+	switch (opcode) {
+	case CFS_OP_MKNODE:
+		return plan_mkdir(t, body, len, ret);
+	case CFS_OP_CONTROL:
+		return plan_control(t, body, len, ret);
+	case CFS_OP_UNLINK:
+		return plan_rmdir(t, body, len, ret);
+	default:
+		return CFS_E_PROTO;
+	}
+}
+
+bool cfs_meta_junction_plan(struct cfs_meta *m, uint16_t opcode, const void *body, uint32_t len,
+			    struct cfs_junction_plan *ret)
+{
+	struct cfs_tx *t;
+
+	return !cfs_ms_state_rd(m, &t) && !cfs_ms_junction_plan(t, opcode, body, len, ret);
+}

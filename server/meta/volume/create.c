@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: MIT
+/* create.c - directories that are volumes from the start, by request or automatically. */
+#include "server/meta/volume/volume_i.h"
+
+int cfs_ms_volume_begin(struct cfs_tx *t, const struct cfs_volume *outer, struct cfs_inode *root)
+{
+	const struct cfs_volume volume = { .trash_on = outer->trash_on,
+					   .trash_seconds = outer->trash_seconds };
+
+	cfs_ms_volumes(t)->volumes++;
+	cfs_ms_volumes(t)->trash_volumes += volume.trash_on;
+	root->flags |= CFS_IF_VOLUME;
+	root->volume = root->ino;
+	return cfs_ms_volume_put(t, root->ino, &volume);
+}
+
+int cfs_ms_classify_subdir(struct cfs_tx *t, const struct cfs_inode *dir, struct cfs_inode *in)
+{
+	uint64_t job;
+	int rc;
+
+	if (t->remote_root) {
+		in->flags |= CFS_IF_JUNCTION;
+		in->size = t->remote_root;
+		return 0;
+	}
+	if (!t->makes_volume && !(dir->flags & CFS_IF_AUTO_VOLUMES))
+		return 0;
+	rc = cfs_ms_container_of(t, dir->ino, &job);
+	if (rc != ENOENT) /* a volume could stall the removal of that tree */
+		return rc;
+	in->flags |= CFS_IF_VOLUME;
+	return cfs_ms_volumes(t)->volumes < CFS_VOLUMES_MAX ? 0 : EMLINK;
+}
+
+int cfs_ms_volume_nest(struct cfs_tx *t, const struct cfs_inode *dir, struct cfs_inode *root)
+{
+	struct cfs_volume outer;
+	const int rc = cfs_ms_optional(cfs_ms_volume_get(t, dir->volume, &outer));
+
+	return rc ? rc : cfs_ms_volume_begin(t, &outer, root);
+}
+
+int cfs_ms_mkdir(struct cfs_tx *t, const struct cfs_volume_call *call)
+{
+	const struct cfs_mknode_req req = {
+		.dir = cfs_cpu_to_le64(call->ino),
+		.cred = { .uid = cfs_cpu_to_le32(call->caller.uid),
+			  .gid = cfs_cpu_to_le32(call->caller.gid),
+			  .umask = cfs_cpu_to_le32((uint32_t)call->count) },
+		.mode = cfs_cpu_to_le32(S_IFDIR | ACCESSPERMS),
+		.name_len = cfs_cpu_to_le32(call->name_len),
+	};
+	uint8_t body[sizeof(req) + CFS_NAME_MAX];
+
+	CFS_ASSERT(call->name_len <= CFS_NAME_MAX);
+	memcpy(body, &req, sizeof(req));
+	memcpy(body + sizeof(req), call->name, call->name_len);
+	return cfs_ms_op_mknode(t, body, (uint32_t)sizeof(req) + call->name_len);
+}
+
+int cfs_ms_control_new_volume(struct cfs_tx *t, const struct cfs_volume_call *call,
+			      struct cfs_inode *dir, struct cfs_control_rep *rep)
+{
+	struct cfs_dent d;
+	int rc = cfs_ms_may_add(t, call, dir, &d);
+
+	if (rc)
+		return rc;
+	if (!t->remote_root && call->id != CFS_VOLUME_ANY_SHARD && call->id != t->m->shard)
+		return EBUSY;
+	t->makes_volume = true;
+	rc = cfs_ms_mkdir(t, call);
+	t->makes_volume = false;
+	if (!rc)
+		rep->id = cfs_cpu_to_le64(cfs_get_le64(t->rep));
+	return rc;
+}
+
+int cfs_ms_control_auto(struct cfs_tx *t, const struct cfs_volume_call *call, struct cfs_inode *dir,
+			struct cfs_control_rep *rep)
+{
+	const int rc = cfs_ms_inode_may_change(dir);
+
+	(void)rep;
+	if (rc)
+		return rc;
+	dir->flags = (dir->flags & ~CFS_IF_AUTO_VOLUMES) | (call->count ? CFS_IF_AUTO_VOLUMES : 0);
+	cfs_ms_inode_touch(t, dir);
+	return cfs_ms_inode_put(t, dir);
+}
