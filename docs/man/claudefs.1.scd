@@ -26,7 +26,9 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 *claudefs* warmup [--jobs _N_] [--json] _PATH_...++
 *claudefs* layout get [--json] _PATH_++
 *claudefs* layout set _PATH_ replicated|2+1|4+2|8+3++
-*claudefs* volume create|rm [--json] _DIR_++
+*claudefs* volume create [--json] [--shard _N_] _DIR_++
+*claudefs* volume auto [--json] [--off] _DIR_++
+*claudefs* volume rm [--json] _DIR_++
 *claudefs* volume ls [--json] [_DIR_]++
 *claudefs* du [--json] [_DIR_]...++
 *claudefs* quota set [--user _USER_ | --group _GROUP_] [--bytes _SIZE_] [--inodes _N_] [--json] _DIR_++
@@ -203,10 +205,16 @@ given address, only if that server requires TLS. *status*, *health*, *top*, *mem
 	Only the owner and root may set a layout, and not on an immutable file. An erasure-coded
 	layout needs a cluster with erasure coding enabled and one node for each fragment.
 
-*volume* *create*|*ls*|*rm*
+*volume* *create*|*auto*|*ls*|*rm*
 	A volume is a tree with its own snapshots, trash, and user and group quotas. *create* makes
 	_DIR_, or converts an existing directory while it is in use. *ls* lists the volumes at and
 	below _DIR_, and *rm* removes an empty one. Rename and link across volumes fail with EXDEV.
+
+	A new volume goes to the least loaded metadata shard, or to that of *--shard*. A converted
+	directory stays on its shard, and so does a volume under a directory quota. *auto* makes each
+	new subdirectory of _DIR_ a volume, until *--off*. A volume on another shard than its
+	directory cannot be renamed, and the directories above it can neither be renamed nor get a
+	quota.
 
 	This verb and the next six need *cluster finalize* after an upgrade. Only root on a client
 	whose certificate has no restriction may create volumes, set quotas and switch the trash.

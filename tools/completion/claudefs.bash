@@ -63,7 +63,7 @@ _claudefs()
 		*) _claudefs_words "$cur" 'passthrough bpf' ;;
 		esac
 		return ;;
-	volume:2:*) _claudefs_words "$cur" 'create ls rm'; return ;;
+	volume:2:*) _claudefs_words "$cur" 'create auto ls rm'; return ;;
 	quota:2:*) _claudefs_words "$cur" 'set get ls'; return ;;
 	snapshot:2:*) _claudefs_words "$cur" 'create rm ls diff restore schedule'; return ;;
 	trash:2:*) _claudefs_words "$cur" 'on off ls restore empty'; return ;;
@@ -71,7 +71,7 @@ _claudefs()
 	case $prev in
 	--user) mapfile -t COMPREPLY < <(compgen -u -- "$cur"); return ;;
 	--group) mapfile -t COMPREPLY < <(compgen -g -- "$cur"); return ;;
-	--bytes | --inodes | --every | --keep | --since) return ;;
+	--bytes | --inodes | --every | --keep | --since | --shard) return ;;
 	--config) _claudefs_files "$cur"; return ;;
 	--tls | --state-dir) _claudefs_dirs "$cur"; return ;;
 	--listen | --advertise | --members | --copies | --rack | --first-id | --token) return ;;
@@ -116,11 +116,12 @@ _claudefs()
 		fi ;;
 	nfs:-*) _claudefs_words "$cur" '--read-only --no-root-squash --security-label --json --help' ;;
 	doctor:-*) _claudefs_words "$cur" '--config --json --help' ;;
+	volume:-*) _claudefs_words "$cur" '--shard --off --json --help' ;;
 	quota:-*) _claudefs_words "$cur" '--bytes --inodes --user --group --json --help' ;;
 	snapshot:-*) _claudefs_words "$cur" '--to --force --every --keep --json --help' ;;
 	rm:-*) _claudefs_words "$cur" '--recursive --force --json --help' ;;
 	trash:-*) _claudefs_words "$cur" '--keep --since --to --json --help' ;;
-	fastpath:-* | tier:-* | layout:-* | volume:-* | du:-* | clone:-*) _claudefs_words "$cur" '--json --help' ;;
+	fastpath:-* | tier:-* | layout:-* | du:-* | clone:-*) _claudefs_words "$cur" '--json --help' ;;
 	upgrade:-* | sync:-*) _claudefs_words "$cur" '--help' ;;
 	warmup:-*) _claudefs_words "$cur" '--jobs --json --help' ;;
 	top:-*) _claudefs_words "$cur" '--once --interval --json --tls --config --help' ;;

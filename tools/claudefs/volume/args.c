@@ -33,6 +33,8 @@ static const struct option options[] = {
 	{ "keep", required_argument, NULL, 'k' },
 	{ "to", required_argument, NULL, 't' },
 	{ "since", required_argument, NULL, 's' },
+	{ "shard", required_argument, NULL, 'n' },
+	{ "off", no_argument, NULL, 'o' },
 	{ 0 },
 };
 
@@ -87,6 +89,12 @@ const char *args_explain(int err)
 		return "the source was removed, or the mount was restarted: try again";
 	case EDQUOT:
 		return "this would exceed a quota: see claudefs quota get";
+	case EREMOTE:
+		return "it is on another shard, which this mount is too old to reach: run claudefs upgrade";
+	case ENOLINK:
+		return "its volume is lost: restore that shard, or remove the directory with rmdir";
+	case EHOSTDOWN:
+		return "its shard is down: see claudefs shard ls";
 	case EROFS:
 		return "it is in a snapshot or on a read-only mount";
 	default:
@@ -175,9 +183,10 @@ bool args_owner(const char *text, bool group, uint32_t *ret_id)
 
 static void set_option(struct args *args, int letter)
 {
-	static const char letters[] = "biugekts";
-	const char **const values[] = { &args->bytes, &args->inodes, &args->user, &args->group,
-					&args->every, &args->keep,   &args->to,	  &args->since };
+	static const char letters[] = "biugektsn";
+	const char **const values[] = { &args->bytes, &args->inodes, &args->user,
+					&args->group, &args->every,  &args->keep,
+					&args->to,    &args->since,  &args->shard };
 	const char *valued = strchr(letters, letter);
 
 	if (valued)
@@ -185,6 +194,7 @@ static void set_option(struct args *args, int letter)
 	args->json |= letter == 'j';
 	args->force |= letter == 'f';
 	args->recursive |= letter == 'r';
+	args->off |= letter == 'o';
 }
 
 static int run_action(const struct action *action, struct args *args, const bool given[UCHAR_MAX])

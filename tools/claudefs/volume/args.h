@@ -10,7 +10,8 @@
 #define ARGS_SECONDS_MAX (3660ull * 86400)
 
 struct args {
-	bool json, force, recursive;
+	bool json, force, recursive, off;
+	const char *shard;
 	const char *bytes, *inodes, *user, *group, *every, *keep, *to, *since; /* NULL: not given */
 	int count;
 	char *const *operands;
@@ -20,7 +21,7 @@ struct args {
 struct action {
 	const char *name; /* NULL for a verb without actions */
 	int (*run)(const struct args *args); /* returns the exit code */
-	const char *options; /* besides --json, by the first letters of their names */
+	const char *options; /* besides --json, by the first letters of their names; n is --shard */
 	int operands_min, operands_max;
 };
 

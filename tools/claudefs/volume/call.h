@@ -32,6 +32,7 @@ struct volume_totals {
 	uint64_t volumes;
 	uint64_t limit_bytes, limit_inodes;
 	uint64_t volume, trash_seconds, converted, flags;
+	uint64_t junctions;
 };
 
 /* struct cfs_volume_row in host order */

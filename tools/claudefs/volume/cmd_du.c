@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* cmd_du.c - `claudefs du`: the totals that the server keeps for every directory. */
+#include "tools/claudefs/volume/parts.h"
 #include "tools/claudefs/volume/report.h"
 
 static const char usage[] =
@@ -12,14 +13,15 @@ static void print(struct report *report, const char *path, const struct volume_t
 {
 	if (report->args->json) {
 		report_json(report,
-			    json_pack("{s:I,s:I,s:I,s:I,s:I,s:I,s:I,s:b}", "bytes",
+			    json_pack("{s:I,s:I,s:I,s:I,s:I,s:I,s:I,s:b,s:b}", "bytes",
 				      (json_int_t)t->bytes, "files", (json_int_t)t->files,
 				      "directories", (json_int_t)t->dirs, "trash_bytes",
 				      (json_int_t)t->trash_bytes, "trash_entries",
 				      (json_int_t)t->trash_entries, "pending_bytes",
 				      (json_int_t)t->detached_bytes, "pending_inodes",
 				      (json_int_t)t->detached_inodes, "volume",
-				      !!(t->flags & CFS_TOTALS_VOLUME)),
+				      !!(t->flags & CFS_TOTALS_VOLUME), "auto_volumes",
+				      !!(t->flags & CFS_TOTALS_AUTO_VOLUMES)),
 			    path);
 		return;
 	}
@@ -30,14 +32,15 @@ static void print(struct report *report, const char *path, const struct volume_t
 }
 
 /* A file counts as itself, so that `claudefs du *` works. */
-static int measure(const char *path, struct volume_totals *ret_totals)
+static int measure(struct parts *parts, struct volume_totals *ret_totals)
 {
 	VOLUME_FD dir = -1;
-	const int err = volume_open(path, &dir);
+	const int err = volume_open(parts->path, &dir);
 	struct stat st;
 
-	if (err != ENOTDIR || stat(path, &st))
-		return err ? err : volume_totals(dir, true, ret_totals);
+	parts->top = dir;
+	if (err != ENOTDIR || stat(parts->path, &st))
+		return err ? err : parts_totals(parts, ret_totals);
 	*ret_totals = (struct volume_totals){ .bytes = (uint64_t)st.st_blocks * 512, .files = 1 };
 	return 0;
 }
@@ -52,8 +55,11 @@ static int run(const struct args *args)
 	for (int i = 0; i < cfs_max(args->count, 1); i++) {
 		const char *path = i ? args->operands[i] : args->path;
 		struct volume_totals totals;
-		const int err = measure(path, &totals);
+		struct parts parts = { .path = path };
+		const int err = measure(&parts, &totals);
 
+		if (parts.incomplete)
+			code = CMD_FAIL;
 		if (err == EINVAL)
 			code = args_fail(path, "name one of the snapshots in it");
 		else if (err)

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* cmd_quota.c - `claudefs quota`: the limits of directories, users and groups. */
+#include "tools/claudefs/volume/parts.h"
 #include "tools/claudefs/volume/place.h"
 #include "tools/claudefs/volume/report.h"
 
@@ -179,11 +180,14 @@ static int list(const struct args *args)
 	struct listing l;
 	VOLUME_FD dir = -1;
 	int err = volume_open(args->path, &dir);
+	struct parts parts = { .top = dir, .path = args->path };
 
 	begin(args, &l);
 	if (!err)
 		err = volume_totals(dir, true, &totals);
-	for (; !err && l.kind <= KIND_GROUP; l.kind++)
+	if (!err)
+		err = parts_list(&parts, CFS_QUERY_LIMITS, print_row, &l);
+	for (l.kind = KIND_USER; !err && l.kind <= KIND_GROUP; l.kind++)
 		err = volume_list(dir,
 				  &(const struct volume_request){ .action = kinds[l.kind].query },
 				  print_row, &l);
@@ -192,7 +196,7 @@ static int list(const struct args *args)
 		err = 0;
 	if (!err)
 		report_end(&l.report);
-	return args_status(args->path, err);
+	return !err && parts.incomplete ? CMD_FAIL : args_status(args->path, err);
 }
 
 static bool parse_limits(const struct args *args, struct volume_request *request)
@@ -227,6 +231,10 @@ static int set(const struct args *args)
 		return args_fail(
 			args->path,
 			"user and group limits apply to a volume: name its root, or run claudefs volume create");
+	if (err == EXDEV)
+		return args_fail(
+			args->path,
+			"it contains volumes of other shards, and a limit cannot span shards: limit each volume (see claudefs volume ls)");
 	if (err == EMLINK)
 		return args_fail(args->path, "a volume has at most %u user and group limits",
 				 CFS_OWNER_LIMITS_MAX);

@@ -1,15 +1,20 @@
 // SPDX-License-Identifier: MIT
 /* cmd_volume.c - `claudefs volume`: creates, lists and removes volumes. */
 #include "tools/claudefs/progress.h"
+#include "tools/claudefs/volume/place.h"
 #include "tools/claudefs/volume/report.h"
 
+#include <claudefs/wire_shard.h>
 #include <unistd.h>
 
 static const char usage[] =
-	"Usage: claudefs volume create|rm [--json] DIR\n"
+	"Usage: claudefs volume create [--json] [--shard N] DIR\n"
+	"       claudefs volume auto [--json] [--off] DIR\n"
 	"       claudefs volume ls [--json] [DIR]\n"
+	"       claudefs volume rm [--json] DIR\n"
 	"A volume is a directory tree with its own snapshots, trash, and user and group quotas.\n"
-	"  create  makes DIR, or converts an existing directory while it is in use\n"
+	"  create  makes DIR on shard N or the least loaded one, or converts it if it exists\n"
+	"  auto    makes each new subdirectory of DIR a volume; --off ends that\n"
 	"  ls      lists the volumes at and below DIR\n"
 	"  rm      removes an empty volume\n";
 
@@ -69,18 +74,85 @@ static int convert(const char *path)
 	return err ? err : await_conversion(dir);
 }
 
+static int make(const char *path, uint64_t shard)
+{
+	const mode_t mask = umask(0);
+	uint32_t waited_us = 0;
+	PLACE(place);
+	const struct volume_request request = {
+		.action = CFS_CONTROL_NEW_VOLUME, .name = place.name, .id = shard, .count = mask
+	};
+	int err = place_open(path, &place);
+
+	umask(mask);
+	if (err)
+		return err;
+	do
+		err = volume_control(place.dir, &request, NULL);
+	while (err == EBUSY && volume_retry(&waited_us));
+	return err;
+}
+
+static int refuse_make(const struct args *args, int err)
+{
+	switch (err) {
+	case ENXIO:
+		return args_fail(args->path, "there is no such shard: see claudefs shard ls");
+	case ESHUTDOWN:
+		return args_fail(args->path, "that shard is being drained: choose another one");
+	case EXDEV:
+		return args_fail(
+			args->path,
+			"a directory quota applies here, and cannot span shards: omit --shard, or remove the quota");
+	case ENAMETOOLONG:
+		return args_fail(
+			args->path,
+			"too long: a name has at most %u bytes, and a path to another shard %u bytes and %u levels",
+			CFS_NAME_MAX, CFS_JUNCTION_PATH_MAX, CFS_JUNCTION_DEPTH_MAX);
+	case EMLINK:
+		return refuse_create(args->path, err);
+	default:
+		return args_admin_status(args->path, err);
+	}
+}
+
 static int create(const struct args *args)
 {
-	const bool made = !mkdir(args->path, 0777);
+	uint64_t shard = CFS_VOLUME_ANY_SHARD;
+	struct stat st;
+	const bool exists = !stat(args->path, &st);
 	int err;
 
-	if (!made && errno != EEXIST)
+	if (args->shard && !args_number("--shard", args->shard, CFS_SHARDS_MAX - 1, &shard))
+		return CMD_USAGE;
+	if (exists && args->shard && shard != cfs_shard_of(st.st_ino))
+		return args_fail(
+			args->path,
+			"it exists, and stays on shard %u: create a new volume and move the files",
+			cfs_shard_of(st.st_ino));
+	err = exists ? convert(args->path) : make(args->path, shard);
+	if (err)
+		return exists ? refuse_create(args->path, err) : refuse_make(args, err);
+	if (args->json && stat(args->path, &st))
 		return args_status(args->path, errno);
-	err = convert(args->path);
-	if (err && made)
-		rmdir(args->path);
-	return err ? refuse_create(args->path, err) :
-		     report_result(args, json_pack("{s:b}", "converted", !made), args->path);
+	return !args->json ? CMD_OK :
+			     report_result(args,
+					   json_pack("{s:b,s:i}", "converted", exists, "shard",
+						     (int)cfs_shard_of(st.st_ino)),
+					   args->path);
+}
+
+static int set_auto(const struct args *args)
+{
+	const struct volume_request request = { .action = CFS_CONTROL_AUTO_VOLUMES,
+						.count = !args->off };
+	VOLUME_FD dir = -1;
+	int err = volume_open(args->path, &dir);
+
+	if (!err)
+		err = volume_control(dir, &request, NULL);
+	return err ? args_admin_status(args->path, err) :
+		     report_result(args, json_pack("{s:b}", "auto", !args->off), args->path);
 }
 
 static int print_volume(void *arg, const struct volume_row *row)
@@ -90,10 +162,11 @@ static int print_volume(void *arg, const struct volume_row *row)
 
 	if (report->args->json) {
 		report_json(report,
-			    json_pack("{s:I,s:I,s:I,s:I,s:I,s:I,s:I}", "id", (json_int_t)row->id,
-				      "bytes", (json_int_t)row->bytes, "inodes",
-				      (json_int_t)row->inodes, "limit_bytes",
-				      (json_int_t)row->limit_bytes, "limit_inodes",
+			    json_pack("{s:I,s:I,s:I,s:I,s:I,s:I,s:I,s:I}", "id",
+				      (json_int_t)row->id, "shard",
+				      (json_int_t)cfs_shard_of(row->id), "bytes",
+				      (json_int_t)row->bytes, "inodes", (json_int_t)row->inodes,
+				      "limit_bytes", (json_int_t)row->limit_bytes, "limit_inodes",
 				      (json_int_t)row->limit_inodes, "snapshots",
 				      (json_int_t)row->count, "trash_seconds",
 				      (json_int_t)row->seconds),
@@ -101,9 +174,9 @@ static int print_volume(void *arg, const struct volume_row *row)
 		return 0;
 	}
 	report_line(report);
-	printf("%10s %10s %10" PRIu64 " %9" PRIu64 " %6s  ", report_bytes(row->bytes).text,
+	printf("%10s %10s %10" PRIu64 " %9" PRIu64 " %6s %5u  ", report_bytes(row->bytes).text,
 	       row->limit_bytes ? report_bytes(row->limit_bytes).text : "-", row->inodes,
-	       row->count, report_duration(row->seconds).text);
+	       row->count, report_duration(row->seconds).text, cfs_shard_of(row->id));
 	report_path(path);
 	return 0;
 }
@@ -113,7 +186,7 @@ static int list(const struct args *args)
 	struct report report = {
 		.args = args,
 		.key = "volumes",
-		.heading = "      SIZE      LIMIT     INODES SNAPSHOTS  TRASH  PATH",
+		.heading = "      SIZE      LIMIT     INODES SNAPSHOTS  TRASH SHARD  PATH",
 	};
 
 	return report_list(&report, CFS_QUERY_VOLUMES, print_volume);
@@ -129,6 +202,8 @@ static int remove_volume(const struct args *args)
 
 	if (!err)
 		err = volume_totals(dir, false, &totals);
+	if (err == ENOLINK && !rmdir(path))
+		return report_result(args, json_object(), path);
 	if (err)
 		return args_status(path, err);
 	if (!(totals.flags & CFS_TOTALS_VOLUME))
@@ -153,7 +228,8 @@ static int remove_volume(const struct args *args)
 int cmd_volume(int argc, char **argv)
 {
 	static const struct action actions[] = {
-		{ "create", create, "", 1, 1 },
+		{ "create", create, "n", 1, 1 },
+		{ "auto", set_auto, "o", 1, 1 },
 		{ "ls", list, "", 0, 1 },
 		{ "rm", remove_volume, "", 1, 1 },
 	};

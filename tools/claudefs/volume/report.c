@@ -3,6 +3,7 @@
 #include "tools/claudefs/volume/report.h"
 
 #include "base/escape.h"
+#include "tools/claudefs/volume/parts.h"
 
 #include <grp.h>
 #include <pwd.h>
@@ -92,13 +93,13 @@ int report_list(struct report *report, enum cfs_volume_action action, volume_row
 {
 	VOLUME_FD dir = -1;
 	int err = volume_open(report->args->path, &dir);
+	struct parts parts = { .top = dir, .path = report->args->path };
 
 	if (!err)
-		err = volume_list(dir, &(const struct volume_request){ .action = action }, fn,
-				  report);
+		err = parts_list(&parts, action, fn, report);
 	if (!err)
 		report_end(report);
-	return args_status(report->args->path, err);
+	return !err && parts.incomplete ? CMD_FAIL : args_status(report->args->path, err);
 }
 
 int report_result(const struct args *args, json_t *object, const char *path)

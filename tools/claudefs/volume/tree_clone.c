@@ -5,6 +5,7 @@
 #include "tools/claudefs/volume/report.h"
 #include "tools/claudefs/volume/tree.h"
 
+#include <claudefs/wire_shard.h>
 #include <fcntl.h>
 #include <signal.h>
 #include <stdlib.h>
@@ -165,6 +166,8 @@ static int clone_tree(const struct tree *from, const struct tree *to, bool may_l
 	*ret_size = (struct volume_result){ .inodes = 1 };
 	if (!S_ISREG(st.st_mode) && !S_ISDIR(st.st_mode))
 		return refuse(&job, copy_special(from, &st, to));
+	if (cfs_shard_of(st.st_ino) != cfs_shard_of(dir.st_ino))
+		return args_fail(from->path, "not on the same shard as the copy: use cp -a");
 	source = openat(from->parent, from->name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
 	if (source < 0)
 		return args_status(from->path, errno);

@@ -79,6 +79,21 @@ static int detach(struct removal *r, const struct walk_entry *entry)
 	return err;
 }
 
+/* The volume of a junction is emptied entry by entry, so what would stop that is checked first. */
+static int may_empty(const struct walk_entry *entry)
+{
+	VOLUME_FD dir = open_dir(entry, O_RDONLY);
+	struct volume_totals totals = { 0 };
+	const int err = dir < 0 ? errno : volume_totals(dir, false, &totals);
+
+	if (err)
+		return err;
+	if (totals.flags & CFS_TOTALS_TRASH_ON || totals.trash_entries ||
+	    volume_count_snapshots(dir))
+		return ENOTEMPTY;
+	return totals.volumes ? EBUSY : 0;
+}
+
 static bool visit(struct walk *walk, const struct walk_pair *pair)
 {
 	struct removal *r = cfs_container_of(walk, struct removal, walk);
@@ -94,7 +109,12 @@ static bool visit(struct walk *walk, const struct walk_pair *pair)
 		return false;
 	}
 	err = detach(r, entry);
-	if (err == EACCES)
+	if (err == EREMOTE) {
+		err = may_empty(entry);
+		if (!err)
+			return true;
+	}
+	if (err == EACCES || err == ENOLINK)
 		return unlink_entry(r, entry);
 	if (err && err != ENOENT)
 		walk_fail(walk, pair, explain(entry, err));

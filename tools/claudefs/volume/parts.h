@@ -1,0 +1,19 @@
+/* SPDX-License-Identifier: MIT */
+/* parts.h - a tree that spans shards. A shard's totals and lists end at its junctions. */
+#ifndef CFS_TOOLS_VOLUME_PARTS_H
+#define CFS_TOOLS_VOLUME_PARTS_H
+
+#include "tools/claudefs/volume/call.h"
+
+struct parts {
+	int top; /* an open directory */
+	const char *path; /* of it, for messages */
+	bool incomplete; /* a volume could not be read, which has been reported */
+};
+
+/* As volume_totals() with a flush. Sizes and counts include the volumes on other shards. */
+int parts_totals(struct parts *parts, struct volume_totals *ret_totals);
+/* As volume_list(). It leaves out the volumes that the caller may not read. */
+int parts_list(struct parts *parts, enum cfs_volume_action action, volume_row_fn *fn, void *arg);
+
+#endif
