@@ -256,10 +256,14 @@ static int open_bucket(struct server *s)
 {
 	int rc;
 
-	if (!cfs_config_uses_s3(&s->config))
+	if (!s->config.s3.enabled)
 		return 0;
-	if (cfs_s3_client_open(&s->config.s3.store, &s->bucket, s->why, sizeof(s->why)))
-		return cfs_process_complain(&s->process, "[s3] %s", s->why);
+	if (cfs_s3_client_open(&s->config.s3.store, &s->bucket, s->why, sizeof(s->why))) {
+		if (cfs_config_uses_s3(&s->config))
+			return cfs_process_complain(&s->process, "[s3] %s", s->why);
+		cfs_warn("this storage node cannot run shards: [s3] %s", s->why);
+		return 0;
+	}
 	rc = s->sched ? cfs_sched_thread(s->sched, cfs_s3_client_tid(s->bucket), CFS_SCHED_BULK) : 0;
 	if (rc)
 		cfs_warn("the scheduler does not take the S3 thread: %s", strerror(-rc));

@@ -50,12 +50,13 @@ struct cfs_shard_route {
 };
 _Static_assert(sizeof(struct cfs_shard_route) == 400, "cfs_shard_route");
 
-/* Between servers. HEALTH_REPORT, ACCESS and MEMBER also go to the leaders of added shards. */
+/* Between servers. HEALTH_REPORT, ACCESS, MEMBER and S3 also go to the leaders of added shards. */
 #define CFS_OP_SHARD_REPORT 123 /* to the leader of shard 0: server/replica/shard_view.h */
 #define CFS_OP_SHARD_MESSAGE 124 /* from one shard's leader to all members of another; no reply */
 #define CFS_OP_SHARD_OBJECTS 125 /* these two: server/recovery/owners.h */
 #define CFS_OP_SHARD_STATES 126
 #define CFS_OP_SHARD_STAGED 127 /* body: cfs_oid; reply: the staged object, or ENOENT */
+#define CFS_OP_SHARD_LOCATE 128 /* server/s3/locate.h */
 
 /* Further values of cfs_member_req.action. `member` is the shard plus one, except for the first two. */
 enum cfs_shard_action {

@@ -3,6 +3,7 @@
 #include "server/cluster/coordinator_i.h"
 
 #include "server/cluster/capacity.h"
+#include "server/cluster/s3.h"
 #include "server/meta/generation.h"
 #include "server/meta/shards.h"
 #include "server/replica/load.h"
@@ -197,6 +198,8 @@ static int publish(struct cfs_coordinator *c)
 	view->table = c->table;
 	view->head.table_version = c->table.version;
 	view->head.deletion_held = cfs_meta_holds_deletion(n->root->meta);
+	view->head.s3 = n->tier != NULL;
+	view->head.s3_tiered = cfs_cluster_s3_is_tiered(n);
 	cfs_cluster_space(n, &view->head.total_bytes, &view->head.free_bytes);
 	cfs_shard_divide_space(c, view->head.free_bytes);
 	for (uint32_t i = 0; i < c->table.n_shards; i++)
@@ -222,6 +225,7 @@ static void follow_entry(struct cfs_coordinator *c, const struct cfs_shard_entry
 					  .due_index = e->floor,
 					  .leader.load = {
 						  .volumes = e->volumes,
+						  .has_blobs = e->has_blobs,
 						  .claim = { .claimed = e->reserved_bytes,
 							     .reserved = e->reserved_bytes } } };
 	for (uint64_t i = 0; i < e->n_members; i++) {
@@ -313,6 +317,7 @@ static void track_progress(struct cfs_coordinator *c)
 		if (save && cfs_shard_exists(e)) {
 			e->floor = s->floor;
 			e->reserved_bytes = s->leader.load.claim.reserved;
+			e->has_blobs = s->leader.load.has_blobs;
 			e->volumes = s->leader.load.volumes;
 		}
 	}

@@ -32,5 +32,7 @@ struct json_t *cfs_health_json(struct cfs_health *h);
 /* Answers CFS_OP_HEALTH_REPORT. */
 void cfs_health_on_report(struct cfs_health *h, struct cfs_caller *caller,
 			  const struct cfs_msg *msg);
+/* On the leader, adds the last reports of the added shards to a cfs_tier_json(). */
+void cfs_health_merge_s3(const struct cfs_health *h, struct json_t *status);
 
 #endif

@@ -138,6 +138,7 @@ void cfs_health_add_shards(const struct cfs_health *h, struct verdict *verdict,
 			   struct json_t *report);
 
 /* health_report.c */
+enum severity cfs_health_s3_severity(const struct cfs_tier_problem *problem);
 /* Adds `damaged_files` and `files`. */
 void cfs_health_add_files(const struct health_scans *scans, struct json_t *report);
 /* Escaped; null if it is empty. @path has at most CFS_PATH_WALK_BYTES. */

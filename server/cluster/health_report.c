@@ -3,6 +3,7 @@
 #include "server/cluster/health_i.h"
 #include "server/cluster/members_i.h"
 #include "server/cluster/outsiders.h"
+#include "server/cluster/s3.h"
 #include "server/cluster/target_ids.h"
 #include "server/cluster/target_index.h"
 #include "server/meta/generation.h"
@@ -299,16 +300,22 @@ static void add_census(const struct cfs_census *census, struct verdict *verdict,
 	json_object_set_new(report, "recovery", recovery_json(census));
 }
 
-static void add_s3(const struct cfs_cluster_node *n, struct verdict *verdict, json_t *report)
+enum severity cfs_health_s3_severity(const struct cfs_tier_problem *problem)
 {
 	static const enum severity severities[] = { [CFS_TIER_UNKNOWN] = UNKNOWN,
 						    [CFS_TIER_DEGRADED] = DEGRADED,
 						    [CFS_TIER_DATA_LOST] = DATA_LOST };
+
+	return severities[problem->severity];
+}
+
+static void add_s3(const struct cfs_cluster_node *n, struct verdict *verdict, json_t *report)
+{
 	struct cfs_tier_problem problems[CFS_TIER_PROBLEMS_MAX];
 	json_t *tier;
 
 	if (!n->tier) {
-		if (cfs_meta_tier(n->root->meta)->blob_bytes)
+		if (cfs_cluster_s3_has_data(n))
 			add_problem(verdict, UNAVAILABLE,
 				    "there is data in S3, but server %s has no [s3] section",
 				    n->host->advertise);
@@ -319,7 +326,7 @@ static void add_s3(const struct cfs_cluster_node *n, struct verdict *verdict, js
 			json_array_append_new(json_object_get(report, "warnings"),
 					      json_string(problems[i].text));
 		else
-			add_problem(verdict, severities[problems[i].severity], "%s",
+			add_problem(verdict, cfs_health_s3_severity(&problems[i]), "%s",
 				    problems[i].text);
 	tier = cfs_tier_json(n->tier, n->root->meta);
 	json_object_set_new(report, "s3",

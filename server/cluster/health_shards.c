@@ -167,7 +167,14 @@ static void merge(json_t *report, struct verdict *verdict, uint32_t shard, const
 		   json_object_get(part, "damaged_files"));
 	extend(json_object_get(report, "files"), json_object_get(part, "files"), HEALTH_FILES_MAX);
 	extend(json_object_get(report, "warnings"), json_object_get(part, "warnings"), LINES_MAX);
+	cfs_tier_json_merge(json_object_get(report, "s3"), json_object_get(part, "s3"));
 	merge_volumes(json_object_get(report, "volumes"), json_object_get(part, "volumes"));
+}
+
+void cfs_health_merge_s3(const struct cfs_health *h, json_t *status)
+{
+	for (uint32_t i = 1; i < h->node->coordinator->table.n_shards; i++)
+		cfs_tier_json_merge(status, json_object_get(part_of(h, i), "s3"));
 }
 
 /* ---- each shard's state ---- */

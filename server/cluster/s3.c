@@ -5,9 +5,12 @@
 #include <claudefs/wire_s3.h>
 
 #include "server/cluster/cluster.h"
-#include "server/s3/recall.h"
+#include "server/replica/forward.h"
+#include "server/replica/load.h"
+#include "server/s3/locate.h"
 
 #include <errno.h>
+#include <jansson.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -41,11 +44,44 @@ static bool all_share_mode(void *node)
 	return !other_mode(node, true);
 }
 
+bool cfs_cluster_s3_is_tiered(const struct cfs_cluster_node *n)
+{
+	return n->tier && n->host->p.s3.mode == CFS_S3_TIERED && !other_mode(n, false);
+}
+
+static double flash_share(void *node)
+{
+	return cfs_replica_flash_share(((struct cfs_cluster_node *)node)->root);
+}
+
+static uint64_t shards_digest(void *node)
+{
+	const struct cfs_shard_table *t =
+		&cfs_directory_view(((struct cfs_cluster_node *)node)->host->directory)->table;
+	uint64_t digest = 0;
+
+	for (uint32_t i = 1; i < t->n_shards; i++)
+		digest = cfs_hash_u64(digest + 2 * t->shards[i].life +
+				      cfs_shard_exists(&t->shards[i]));
+	return digest;
+}
+
+/* An id that the table has never listed may be that of a shard which a restore has left out. */
+static bool was_removed(void *node, struct cfs_shard_ref shard)
+{
+	const struct cfs_directory *d = ((struct cfs_cluster_node *)node)->host->directory;
+
+	return cfs_directory_view(d)->table.shards[shard.id].state != CFS_SHARD_UNUSED &&
+	       cfs_directory_is_gone(d, shard);
+}
+
 struct lookup {
 	struct cfs_job job;
 	struct cfs_cluster_node *node;
 	struct cfs_locate *locate;
 	struct cfs_raft_read confirm;
+	struct cfs_shard_call call;
+	struct cfs_locate_req req;
 };
 
 static struct cfs_meta *usable_state(void *node)
@@ -55,30 +91,40 @@ static struct cfs_meta *usable_state(void *node)
 	return n->host->phase == CFS_HOST_SERVING && !n->root->restoring ? n->root->meta : NULL;
 }
 
-static int find_blob(struct cfs_cluster_node *n, struct cfs_locate *locate)
-{
-	const int rc = usable_state(n) ?
-			       cfs_meta_tier_object(n->root->meta, &locate->oid, &locate->object) :
-			       -EAGAIN;
-
-	return rc || locate->object.blob ? rc : -ENOENT;
-}
-
 static int answer_as_leader(struct cfs_cluster_node *n, struct cfs_locate *locate)
 {
-	const int rc = find_blob(n, locate);
+	const int rc =
+		usable_state(n) ? cfs_locate_as_leader(n->root->meta, n->tier, locate) : -EAGAIN;
 
-	if (rc)
-		return rc;
-	if (!n->tier)
-		return -EIO;
-	if (locate->object.blob == locate->bad_blob) {
-		cfs_tier_bad_blob(n->tier, locate->bad_blob);
-		return -EBADMSG;
+	return rc || n->tier ? rc : -EIO;
+}
+
+static void shard_answered(struct cfs_shard_call *call, const struct cfs_msg *reply)
+{
+	struct lookup *l = cfs_container_of(call, struct lookup, call);
+
+	l->locate->done(l->locate, cfs_locate_take_reply(l->locate, reply));
+	cfs_job_free(&l->job);
+}
+
+static void ask_shard(const struct cfs_host *host, uint32_t shard, struct cfs_locate *locate)
+{
+	const bool absent = cfs_directory_lacks(host->directory, shard);
+	struct lookup *l = absent ? NULL : cfs_job_new(host->reactor, sizeof(*l), NULL);
+
+	if (!l) {
+		locate->done(locate, absent ? -ENOENT : -EAGAIN);
+		return;
 	}
-	if (locate->hot)
-		cfs_tier_want(n->tier, &locate->object);
-	return 0;
+	l->locate = locate;
+	l->req = cfs_locate_request(locate);
+	l->call = (struct cfs_shard_call){ .shard = shard,
+					   .opcode = CFS_OP_SHARD_LOCATE,
+					   .body = &l->req,
+					   .body_len = sizeof(l->req),
+					   .done = shard_answered };
+	if (!cfs_directory_call(host->directory, &l->call))
+		shard_answered(&l->call, NULL);
 }
 
 static void leadership_confirmed(struct cfs_raft_read *confirm, int err)
@@ -93,10 +139,16 @@ static void leadership_confirmed(struct cfs_raft_read *confirm, int err)
 static void locate_blob(void *node, struct cfs_locate *locate)
 {
 	struct cfs_cluster_node *n = node;
+	const uint32_t shard =
+		cfs_shard_of(locate->ino ? locate->ino : cfs_le64_to_cpu(locate->oid.owner));
 	struct lookup *l;
 
-	if (n->tier && !locate->hot && !find_blob(n, locate) &&
-	    locate->object.blob != locate->bad_blob) {
+	if (n->tier && shard) {
+		ask_shard(n->host, shard, locate);
+		return;
+	}
+	if (n->tier && !locate->hot && usable_state(n) && !cfs_locate_in(n->root->meta, locate) &&
+	    (locate->ino || locate->objects->blob != locate->bad_blob)) {
 		locate->done(locate, 0);
 		return;
 	}
@@ -117,38 +169,55 @@ static void locate_blob(void *node, struct cfs_locate *locate)
 
 int cfs_cluster_s3_open(struct cfs_cluster_node *n)
 {
+	static const struct cfs_tier_shards shards = { shards_digest, was_removed };
+	/* A storage node uses its bucket only for added shards. */
+	struct cfs_bucket *bucket = n->host->p.storage ? NULL : n->host->p.bucket;
 	const struct cfs_recall_params recall = {
 		.reactor = cfs_service_bulk(n->host->service),
 		.main_clock = n->host->p.clock,
-		.bucket = n->host->p.bucket,
-		.cache_bytes = n->host->p.bucket ? cfs_s3_cache_bytes(&n->host->p.s3) : 0,
+		.bucket = bucket,
+		.cache_bytes = bucket ? cfs_s3_cache_bytes(&n->host->p.s3) : 0,
 		.address = n->host->advertise,
 		.locate = locate_blob,
-		.state = usable_state,
 		.arg = n,
 	};
 	const struct cfs_tier_params tier = { .clock = n->host->p.clock,
 					      .service = n->host->service,
 					      .peers = n->host->peers,
-					      .bucket = n->host->p.bucket,
+					      .bucket = bucket,
+					      .reactor = n->host->reactor,
+					      .flash_share = flash_share,
+					      .shards = &shards,
 					      .policy = n->host->p.s3,
 					      .all_share_mode = all_share_mode,
 					      .arg = n,
 					      .address = n->host->advertise };
 
-	CFS_ASSERT(!n->host->p.storage || !n->host->p.bucket);
 	n->recall = cfs_recall_new(&recall);
-	n->tier = n->host->p.bucket ? cfs_tier_new(&tier) : NULL;
-	if (!n->recall || (n->host->p.bucket && !n->tier))
+	n->tier = bucket ? cfs_tier_new(&tier) : NULL;
+	if (!n->recall || (bucket && !n->tier))
 		return -ENOMEM;
 	if (n->host->p.storage)
 		cfs_recall_enable(n->recall);
 	return 0;
 }
 
+bool cfs_cluster_s3_has_data(const struct cfs_cluster_node *n)
+{
+	struct cfs_shard_table table;
+	bool found = cfs_meta_tier(n->root->meta)->blob_bytes;
+
+	if (found || !cfs_meta_tier(n->root->meta)->epoch ||
+	    cfs_shard_table_read(n->root->meta, &table))
+		return found;
+	for (uint32_t i = 1; i < table.n_shards; i++)
+		found |= table.shards[i].has_blobs != 0;
+	return found;
+}
+
 bool cfs_cluster_s3_can_start(struct cfs_cluster_node *n)
 {
-	if (n->tier || n->host->p.offline || !cfs_meta_tier(n->root->meta)->blob_bytes)
+	if (n->tier || n->host->p.offline || !cfs_cluster_s3_has_data(n))
 		return true;
 	snprintf(n->host->why, sizeof(n->host->why),
 		 "the file system has data in S3, but the configuration has no [s3] section");
@@ -172,7 +241,7 @@ void cfs_cluster_s3_notes(struct cfs_cluster_node *n, struct cfs_notes *notes)
 			      other_mode(n, false));
 	if (n->host->p.storage || n->root->raft_leads)
 		return;
-	if (!n->tier && meta && cfs_meta_tier(meta)->blob_bytes)
+	if (!n->tier && meta && cfs_cluster_s3_has_data(n))
 		cfs_notes_add(notes, CFS_NOTE_DEGRADED, TEXT_NO_SECTION);
 	if (n->tier &&
 	    cfs_tier_standby_problem(
@@ -206,39 +275,45 @@ enum cfs_s3_access cfs_cluster_s3_access(const struct cfs_cluster_node *n, const
 							   CFS_S3_ACCESS_WORKS;
 }
 
-static bool only_reads(const struct cfs_msg *msg)
+void cfs_s3_serve(const struct cfs_replica *r, struct cfs_tier *tier, struct cfs_caller *caller,
+		  const struct cfs_msg *msg)
 {
-	const uint32_t action = cfs_le32_to_cpu(msg->hdr.body_len) >= sizeof(cfs_le32) ?
-					cfs_get_le32(msg->body) :
-					0;
+	const struct cfs_shard_table *table = &cfs_directory_view(r->host->directory)->table;
+	const char *why = r->host->p.bucket ? "" : "the leader's configuration has no [s3] section";
+	uint32_t status = r->host->p.bucket ? CFS_E_GRACE : EOPNOTSUPP;
+	json_t *reply = NULL;
 
-	return action == CFS_S3_STATUS;
+	if (tier)
+		status = cfs_tier_command(tier, msg->body, cfs_le32_to_cpu(msg->hdr.body_len),
+					  &reply, &why);
+	if (status) {
+		cfs_caller_reply(caller, &msg->hdr, status, why, (uint32_t)strlen(why));
+		return;
+	}
+	for (uint64_t i = table->n_shards; i-- > r->id + 1;)
+		if (cfs_shard_may_have_files(&table->shards[i]))
+			json_object_set_new(reply, "next_shard", json_integer((json_int_t)i));
+	cfs_host_reply_json(caller, &msg->hdr, reply);
 }
 
 void cfs_cluster_s3_command(struct cfs_cluster_node *n, struct cfs_caller *caller,
 			    const struct cfs_msg *msg, bool is_admin)
 {
+	static const char denied[] = "that takes the certificate of an admin or a server";
+	struct cfs_s3_req req = { 0 };
 	char leader[CFS_ADDR_BYTES];
-	struct json_t *reply = NULL;
-	const char *why = "";
-	uint32_t status;
 
-	if (!is_admin && !only_reads(msg)) {
-		status = EACCES;
-		why = "that takes the certificate of an admin or a server";
+	if (cfs_le32_to_cpu(msg->hdr.body_len) >= sizeof(req))
+		memcpy(&req, msg->body, sizeof(req));
+	if (!is_admin && cfs_le32_to_cpu(req.action) != CFS_S3_STATUS) {
+		cfs_caller_reply(caller, &msg->hdr, EACCES, denied, sizeof(denied) - 1);
 	} else if (!cfs_replica_leads(n->root)) {
 		cfs_cluster_leader_addr(n, leader);
-		status = CFS_E_NOTLEADER;
-		why = leader;
-	} else if (!n->tier) {
-		status = EOPNOTSUPP;
-		why = "the leader's configuration has no [s3] section";
+		cfs_caller_reply(caller, &msg->hdr, CFS_E_NOTLEADER, leader,
+				 (uint32_t)strlen(leader));
+	} else if (req.shard && n->tier) {
+		cfs_forward(n->host, cfs_le32_to_cpu(req.shard), caller, msg);
 	} else {
-		status = cfs_tier_command(n->tier, msg->body, cfs_le32_to_cpu(msg->hdr.body_len),
-					  &reply, &why);
+		cfs_s3_serve(n->root, n->tier, caller, msg);
 	}
-	if (status)
-		cfs_caller_reply(caller, &msg->hdr, status, why, (uint32_t)strlen(why));
-	else
-		cfs_host_reply_json(caller, &msg->hdr, reply);
 }

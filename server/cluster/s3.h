@@ -27,4 +27,14 @@ enum cfs_s3_access { CFS_S3_ACCESS_FAILS, CFS_S3_ACCESS_UNVERIFIED, CFS_S3_ACCES
 enum cfs_s3_access cfs_cluster_s3_access(const struct cfs_cluster_node *n, const char *addr,
 					 const struct cfs_notes *notes);
 
+struct cfs_replica;
+struct cfs_tier;
+/* The leader of any shard answers an authorised request. @tier may be NULL. */
+void cfs_s3_serve(const struct cfs_replica *r, struct cfs_tier *tier, struct cfs_caller *caller,
+		  const struct cfs_msg *msg);
+/* Whether any shard has blobs, by this server's state. */
+bool cfs_cluster_s3_has_data(const struct cfs_cluster_node *n);
+/* Whether this server's mode is tiered, and no metadata server reports another. */
+bool cfs_cluster_s3_is_tiered(const struct cfs_cluster_node *n);
+
 #endif

@@ -13,7 +13,8 @@
 #include <stdio.h>
 
 #define REFUSE(status, ...) (snprintf(why, CFS_MEMBER_WHY_MAX, __VA_ARGS__), (uint32_t)(status))
-#define ELIGIBLE "each needs a target that is up, not zoned, and has 64 MiB free"
+#define ELIGIBLE \
+	"each needs a target that is up, not zoned, and has 64 MiB free, and [s3] if the cluster uses it"
 #define REPORT_DELAY_NS CFS_NSEC_PER_SEC /* until a report shows what a client has just done */
 
 static uint32_t propose(struct cfs_coordinator *c)

@@ -83,7 +83,25 @@ json_t *cfs_health_junctions(const struct cfs_replica *r, uint64_t down)
 			 "warnings");
 }
 
-json_t *cfs_shard_health_report(struct cfs_shard_health *h, const void *body, size_t len)
+static void add_s3(const struct cfs_replica *r, const struct cfs_tier *tier, json_t *report)
+{
+	struct cfs_tier_problem problems[CFS_TIER_PROBLEMS_MAX];
+
+	for (unsigned i = 0, count = cfs_tier_problems(tier, problems); i < count; i++)
+		if (problems[i].severity == CFS_TIER_WARNING)
+			json_array_append_new(json_object_get(report, "warnings"),
+					      json_sprintf("shard %" PRIu32 ": %s", r->id,
+							   problems[i].text));
+		else
+			json_array_append_new(json_object_get(report, "problems"),
+					      json_pack("[i, s]",
+							cfs_health_s3_severity(&problems[i]),
+							problems[i].text));
+	json_object_set_new(report, "s3", cfs_tier_json(tier, r->meta));
+}
+
+json_t *cfs_shard_health_report(struct cfs_shard_health *h, const struct cfs_tier *tier,
+				const void *body, size_t len)
 {
 	const struct cfs_shard_health_req *req = body;
 	const size_t count = len >= sizeof(*req) ? cfs_le32_to_cpu(req->n_damaged) : 0;
@@ -103,5 +121,7 @@ json_t *cfs_shard_health_report(struct cfs_shard_health *h, const void *body, si
 	cfs_health_add_files(&h->scans, report);
 	cfs_health_survey_tick(&h->scans, true);
 	cfs_health_add_volumes(&h->scans, report);
+	if (tier)
+		add_s3(h->scans.replica, tier, report);
 	return report;
 }

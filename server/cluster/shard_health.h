@@ -26,9 +26,10 @@ struct cfs_shard_health *cfs_shard_health_new(struct cfs_replica *r);
 /* Accepts NULL. */
 void cfs_shard_health_free(struct cfs_shard_health *h);
 /*
- * Has the report's `counting`, `damaged_files`, `files`, `warnings` and `volumes`; `problems`, as
+ * Has the report's `counting`, `damaged_files`, `files`, `warnings`, `s3` and `volumes`; `problems`, as
  * pairs of an enum severity and a line; and `junctions`. NULL if the request is malformed.
  */
-struct json_t *cfs_shard_health_report(struct cfs_shard_health *h, const void *body, size_t len);
+struct json_t *cfs_shard_health_report(struct cfs_shard_health *h, const struct cfs_tier *tier,
+				       const void *body, size_t len);
 
 #endif

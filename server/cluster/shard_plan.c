@@ -43,6 +43,7 @@ static bool is_eligible(const struct cfs_coordinator *c, const struct cfs_survey
 	const struct cfs_target_report *report = survey->targets[index];
 
 	return t->up && report &&
+	       (!c->node->tier || survey->nodes[t->node]->report.facts.s3_mode) &&
 	       (t->state == CFS_TARGET_IN || (chosen && t->state == CFS_TARGET_DRAINED)) &&
 	       !map->nodes[t->node].leaving &&
 	       !(cfs_le32_to_cpu(report->flags) &

@@ -81,7 +81,7 @@ static int check_s3(struct check *c)
 	const struct cfs_map *map = c->n->host->map;
 	bool needed = false;
 
-	if (!c->n->tier && !cfs_meta_tier(c->n->root->meta)->blob_bytes)
+	if (!c->n->tier && !cfs_cluster_s3_has_data(c->n))
 		return 0;
 	for (uint32_t i = 0; i < map->n_nodes; i++) {
 		const struct cfs_roster_entry *entry = c->survey->nodes[i];

@@ -52,6 +52,7 @@ struct cfs_tier_object {
 	uint64_t ticket;
 	uint64_t blob; /* 0: none */
 	uint32_t offset; /* in the blob */
+	uint64_t life; /* of its shard, if that has located it for another */
 };
 
 static inline bool cfs_is_evicted(enum cfs_residence residence)

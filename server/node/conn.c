@@ -5,7 +5,7 @@
  */
 #include "server/replica/clients.h"
 #include "server/cluster/coordinator.h"
-#include "server/node/forward.h"
+#include "server/replica/forward.h"
 #include "server/node/node_i.h"
 #include "server/node/online_disks.h"
 

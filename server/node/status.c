@@ -228,6 +228,7 @@ static void add_metadata(struct cfs_node *n, json_t *root)
 	json_object_set_new(root, "health", cfs_health_json(n->cluster.health));
 	if (n->cluster.tier && n->root->meta)
 		json_object_set_new(root, "s3", cfs_tier_json(n->cluster.tier, n->root->meta));
+	cfs_health_merge_s3(n->cluster.health, json_object_get(root, "s3"));
 }
 
 static void add_links(const struct cfs_node *n, json_t *root)

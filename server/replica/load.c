@@ -29,6 +29,7 @@ static bool sum_others(const struct cfs_replica *r, struct cfs_shard_load *ret)
 		ret->claim.reserved += load->claim.reserved;
 		if (!view->status[i].up || !cfs_directory_is_fresh(r->host->directory))
 			continue;
+		ret->evictable_bytes += load->evictable_bytes;
 		ret->claim.wanted += load->claim.wanted;
 		ret->short_of_space |= load->short_of_space;
 		ret->frees_space |= load->frees_space;
@@ -71,6 +72,24 @@ bool cfs_replica_others_make_room(struct cfs_replica *r)
 	return others.frees_space || now(r) < r->shortage.first_ns + ROUND_TRIP_NS;
 }
 
+static uint64_t evictable_bytes(const struct cfs_replica *r)
+{
+	const struct cfs_tier_state *s = cfs_meta_tier(r->meta);
+	const uint64_t bytes = s->residences[CFS_LOCAL].bytes + s->residences[CFS_CACHED].bytes +
+			       s->residences[CFS_EVICTING].bytes;
+
+	return r->host->p.bucket ? bytes - cfs_min(bytes, s->pinned.bytes) : 0;
+}
+
+double cfs_replica_flash_share(const struct cfs_replica *r)
+{
+	const double own = (double)evictable_bytes(r);
+	struct cfs_shard_load others;
+
+	sum_others(r, &others);
+	return others.evictable_bytes ? own / (own + (double)others.evictable_bytes) : 1;
+}
+
 struct cfs_shard_load cfs_replica_load(struct cfs_replica *r)
 {
 	struct cfs_meta_stat meta = { 0 };
@@ -85,6 +104,8 @@ struct cfs_shard_load cfs_replica_load(struct cfs_replica *r)
 		.sessions = meta.sessions,
 		.requests = shard.requests,
 		.state_bytes = r->space.used_bytes,
+		.evictable_bytes = evictable_bytes(r),
+		.has_blobs = cfs_meta_tier(r->meta)->blob_bytes != 0,
 		.garbage = cfs_meta_sessions_ended(r->meta),
 		.full = r->state_full ||
 			cfs_shard_state_is_full(r->space.used_bytes, cfs_replica_space_limit(r)),

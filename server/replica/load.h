@@ -10,6 +10,8 @@
 void cfs_replica_follow_view(struct cfs_replica *r);
 /* Of a leader. */
 struct cfs_shard_load cfs_replica_load(struct cfs_replica *r);
+/* Its part, from 0 to 1, of the data on flash that the running shards can evict. */
+double cfs_replica_flash_share(const struct cfs_replica *r);
 /* A request finds no space. True while another shard may be about to free some. */
 bool cfs_replica_others_make_room(struct cfs_replica *r);
 

@@ -48,7 +48,7 @@ struct cfs_shard_entry {
 	uint64_t generation; /* where its counters start; once removed, those of a successor */
 	uint64_t voters; /* wanted */
 	uint64_t floor; /* an index that is committed: a shorter log was rolled back */
-	uint64_t reserved_bytes, volumes; /* as last reported */
+	uint64_t reserved_bytes, volumes, has_blobs; /* as last reported */
 	uint64_t n_members;
 	struct cfs_shard_member members[CFS_SHARD_MEMBERS_MAX];
 };

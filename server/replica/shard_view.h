@@ -22,6 +22,7 @@ enum cfs_member_phase {
 /* What a shard's leader tells all other shards. */
 struct cfs_shard_load {
 	uint64_t volumes, inodes, objects, sessions, requests, state_bytes;
+	uint64_t evictable_bytes, has_blobs;
 	uint64_t garbage; /* changes when a sweep may find some */
 	uint64_t full; /* its state cannot grow */
 	uint64_t short_of_space, frees_space;
@@ -61,6 +62,7 @@ struct cfs_shard_view {
 	struct cfs_view_head {
 		uint64_t table_version;
 		uint64_t deletion_held;
+		uint64_t s3, s3_tiered; /* of the metadata servers */
 		uint64_t total_bytes, free_bytes;
 		uint64_t n_targets; /* of `targets`, which only leaders get */
 	} head;

@@ -217,6 +217,7 @@ static struct chunk *start_load(struct cfs_chunks *chunks, const struct cfs_tier
 				uint32_t off, uint32_t len)
 {
 	const uint32_t bytes = cfs_blob_stored_bytes(len);
+	char scope[CFS_BUCKET_SCOPE_MAX];
 	struct chunk *c = make_room(chunks, bytes) ? malloc(sizeof(*c) + bytes) : NULL;
 	struct load *load = c ? cfs_job_new(chunks->reactor, sizeof(*load), NULL) : NULL;
 
@@ -248,7 +249,10 @@ static struct chunk *start_load(struct cfs_chunks *chunks, const struct cfs_tier
 					     .reply_to = cfs_reactor_clock(chunks->reactor),
 					     .done = loaded };
 	cfs_s3_key(load->req.key, CFS_S3_BLOB, object->blob, 0);
-	cfs_bucket_submit(chunks->bucket, &load->req);
+	cfs_s3_scope(scope,
+		     (struct cfs_shard_ref){ cfs_shard_of(cfs_le64_to_cpu(object->oid.owner)),
+					     object->life });
+	cfs_bucket_submit_in(chunks->bucket, scope, &load->req);
 	return c;
 }
 

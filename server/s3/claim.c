@@ -118,7 +118,10 @@ static void judge(struct claim *c)
 		if (!req->rc || req->rc == -EEXIST)
 			read_owner(c);
 	} else if (req->rc == -ENOENT) {
-		if (tier_state(t)->blob_bytes && !t->taking_over)
+		if (!t->p.shards)
+			refuse(t, false,
+			       "the prefix has no owner: check that endpoint, bucket and prefix are those of the metadata servers");
+		else if (tier_state(t)->blob_bytes && !t->taking_over)
 			refuse(t, false,
 			       "the prefix has no owner, so this cluster's blobs are elsewhere: "
 			       "check endpoint, bucket and prefix; if the bucket was emptied or "

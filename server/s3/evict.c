@@ -83,7 +83,7 @@ static void add_question(struct evictor *e, uint32_t node, unsigned place)
 static void ask_nodes(struct evictor *e)
 {
 	struct cfs_tier *t = e->job.tier;
-	const struct cfs_map *map = cfs_reactor_map(cfs_service_main(t->p.service));
+	const struct cfs_map *map = cfs_reactor_map(t->p.reactor);
 	struct cfs_list *pos;
 
 	cfs_list_init(&e->questions);
@@ -146,6 +146,7 @@ static uint64_t bytes_to_free(struct evictor *e)
 		bytes = space.used - low;
 	if (is_starved(t))
 		bytes = cfs_max(bytes, space.total / STARVED_PART);
+	bytes = (uint64_t)((double)bytes * t->p.flash_share(t->p.arg));
 	if (bytes > state->residences[CFS_EVICTING].bytes + state->queues[CFS_QUEUE_CACHED].bytes)
 		t->term.hurry_until_ns = tier_now(t) + TIER_SECOND;
 	return bytes - cfs_min(bytes, leaving);

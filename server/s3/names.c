@@ -2,6 +2,7 @@
 /* names.c - see names.h. */
 #include "server/s3/names.h"
 
+#include <claudefs/wire_shard.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -59,4 +60,38 @@ uint64_t cfs_s3_key_id(const char *key, enum cfs_s3_kind kind)
 	id = strtoull(key + skip, &end, 16);
 	cfs_s3_key(again, kind, id, *end ? (uint32_t)strtoul(end + 1, NULL, 16) : 0);
 	return strcmp(key, again) == 0 ? id : 0;
+}
+
+void cfs_s3_scope(char scope[CFS_BUCKET_SCOPE_MAX], struct cfs_shard_ref shard)
+{
+	scope[0] = 0;
+	if (shard.id)
+		snprintf(scope, CFS_BUCKET_SCOPE_MAX,
+			 CFS_S3_SHARDS_PREFIX "%02" PRIu32 "-%016" PRIx64 "/",
+			 shard.id % CFS_SHARDS_MAX, shard.life);
+}
+
+struct cfs_shard_ref cfs_s3_scope_of(const char *key)
+{
+	struct cfs_shard_ref shard = { 0 };
+	char again[CFS_BUCKET_SCOPE_MAX], *end;
+
+	if (strlen(key) <= strlen(CFS_S3_SHARDS_PREFIX))
+		return shard;
+	shard.id =
+		(uint32_t)(strtoul(key + strlen(CFS_S3_SHARDS_PREFIX), &end, 10) % CFS_SHARDS_MAX);
+	shard.life = *end ? strtoull(end + 1, NULL, 16) : 0;
+	cfs_s3_scope(again, shard);
+	return shard.id && !strncmp(key, again, strlen(again)) ? shard :
+								 (struct cfs_shard_ref){ 0 };
+}
+
+struct cfs_scoped_bucket cfs_s3_shard_bucket(struct cfs_bucket *bucket, struct cfs_shard_ref shard)
+{
+	struct cfs_scoped_bucket scoped = { .bucket.ops = &cfs_scoped_bucket_ops,
+					    .parent = bucket,
+					    .shared_key = CFS_S3_OWNER_KEY };
+
+	cfs_s3_scope(scoped.scope, shard);
+	return scoped;
 }

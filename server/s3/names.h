@@ -3,7 +3,8 @@
 #ifndef CFS_SERVER_S3_NAMES_H
 #define CFS_SERVER_S3_NAMES_H
 
-#include "s3/bucket.h"
+#include "s3/scoped.h"
+#include "server/shard/shard.h"
 
 /* It holds the UUID of the cluster that may write here, and a newline. */
 #define CFS_S3_OWNER_KEY "owner"
@@ -25,5 +26,12 @@ const char *cfs_s3_prefix(enum cfs_s3_kind kind);
 void cfs_s3_key(char key[CFS_BUCKET_KEY_MAX], enum cfs_s3_kind kind, uint64_t id, uint32_t part);
 /* The id in a key, or 0 if cfs_s3_key() does not make that key. */
 uint64_t cfs_s3_key_id(const char *key, enum cfs_s3_kind kind);
+
+/* An added shard has the same keys, except for the owner, below a scope. Shard 0 has an empty one. */
+#define CFS_S3_SHARDS_PREFIX "shards/"
+void cfs_s3_scope(char scope[CFS_BUCKET_SCOPE_MAX], struct cfs_shard_ref shard);
+/* Shard 0 if @key begins with no scope. */
+struct cfs_shard_ref cfs_s3_scope_of(const char *key);
+struct cfs_scoped_bucket cfs_s3_shard_bucket(struct cfs_bucket *bucket, struct cfs_shard_ref shard);
 
 #endif

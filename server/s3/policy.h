@@ -14,6 +14,7 @@ struct cfs_s3_policy {
 	uint64_t checkpoint_seconds; /* cache: between recovery points */
 	uint64_t high_percent, low_percent; /* of flash in use: eviction starts, and stops */
 	uint64_t blob_bytes, buffer_bytes;
+	unsigned uploads_max; /* 0: as many as buffer_bytes allows */
 };
 
 #define CFS_S3_POLICY_DEFAULTS                                 \

@@ -26,7 +26,7 @@ struct promoter {
 
 static uint64_t map_epoch(const struct cfs_tier *t)
 {
-	return cfs_reactor_map(cfs_service_main(t->p.service))->epoch;
+	return cfs_reactor_map(t->p.reactor)->epoch;
 }
 
 static void copied(struct lane *lane, int err)
@@ -54,7 +54,7 @@ static void was_read(struct cfs_copy_read *r, int err, const uint8_t *data)
 	lane->write = (struct cfs_copy_write){
 		.oid = r->oid, .data = data, .len = r->len, .done = written
 	};
-	cfs_copy_write(cfs_service_main(lane->tier->p.service), &lane->write);
+	cfs_copy_write(lane->tier->p.reactor, &lane->write);
 }
 
 static void start(struct cfs_tier *t, struct lane *lane, const struct cfs_tier_object *o)
@@ -67,7 +67,7 @@ static void start(struct cfs_tier *t, struct lane *lane, const struct cfs_tier_o
 					 .evicted = true,
 					 .done = was_read } };
 	cfs_tier_begin(t);
-	cfs_copy_read(cfs_service_main(t->p.service), &lane->read);
+	cfs_copy_read(t->p.reactor, &lane->read);
 }
 
 /* After a failure, LOST deletes what was written. Only a pinned object is then queued again. */

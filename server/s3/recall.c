@@ -14,7 +14,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define AHEAD_EXTENTS 128u
 #define AHEAD_BYTES_MAX (128 * CFS_MIB)
 #define BLOBS_TRIED_MAX 4u /* a repack may move the object during a read */
 #define OTHERS_MAX 16u /* metadata servers, also while some are being replaced */
@@ -73,43 +72,49 @@ struct ahead_job {
 	struct cfs_job job;
 	struct cfs_recall *recall;
 	struct cfs_mail mail;
-	uint64_t ino, from, to;
-	int count;
-	struct cfs_tier_extent extents[AHEAD_EXTENTS];
+	struct cfs_locate locate;
+	struct cfs_tier_object objects[CFS_LOCATE_MAX];
 };
 
 static void fetch_ahead(struct cfs_mail *mail)
 {
 	struct ahead_job *j = cfs_container_of(mail, struct ahead_job, mail);
 
-	for (int i = 0; i < j->count && j->extents[i].off < j->to; i++)
-		if (j->extents[i].off >= j->from && cfs_is_evicted(j->extents[i].object.residence))
-			cfs_chunks_prefetch(j->recall->chunks, &j->extents[i].object);
+	for (unsigned i = 0; i < j->locate.count; i++)
+		cfs_chunks_prefetch(j->recall->chunks, &j->objects[i]);
 	cfs_job_free(&j->job);
+}
+
+static void looked_ahead(struct cfs_locate *locate, int err)
+{
+	struct ahead_job *j = cfs_container_of(locate, struct ahead_job, locate);
+
+	if (err)
+		locate->count = 0;
+	post(cfs_reactor_clock(j->job.reactor), &j->mail, fetch_ahead);
 }
 
 static void look_ahead(struct cfs_mail *mail)
 {
 	struct ahead_job *j = cfs_container_of(mail, struct ahead_job, mail);
-	const struct cfs_recall_params *p = &j->recall->p;
-	struct cfs_meta *meta = p->state(p->arg);
 
-	if (meta)
-		j->count = cfs_meta_tier_extents(meta, j->ino, j->from, j->extents, AHEAD_EXTENTS);
-	post(cfs_reactor_clock(p->reactor), mail, fetch_ahead);
+	j->recall->p.locate(j->recall->p.arg, &j->locate);
 }
 
 static void read_ahead(struct cfs_recall *recall, uint64_t ino, const struct cfs_ahead *ahead)
 {
-	struct ahead_job *j =
-		ahead->from < ahead->to ? cfs_job_new(recall->p.reactor, sizeof(*j), NULL) : NULL;
+	struct ahead_job *j = ino && ahead->from < ahead->to ?
+				      cfs_job_new(recall->p.reactor, sizeof(*j), NULL) :
+				      NULL;
 
 	if (!j)
 		return;
 	j->recall = recall;
-	j->ino = ino;
-	j->from = ahead->from;
-	j->to = ahead->to;
+	j->locate = (struct cfs_locate){ .ino = ino,
+					 .from = ahead->from,
+					 .to = ahead->to,
+					 .objects = j->objects,
+					 .done = looked_ahead };
 	post(recall->p.main_clock, &j->mail, look_ahead);
 }
 
@@ -122,6 +127,7 @@ struct read_job {
 	struct cfs_access access;
 	struct cfs_mail mail;
 	struct cfs_locate locate;
+	struct cfs_tier_object object;
 	int located;
 	unsigned blobs_tried, detours;
 	uint32_t detour;
@@ -373,7 +379,7 @@ static void on_located(struct cfs_mail *mail)
 	struct read_job *j = cfs_container_of(mail, struct read_job, mail);
 
 	if (!j->located)
-		read_object(j, &j->locate.object);
+		read_object(j, &j->object);
 	else if (j->located == -EBADMSG || j->located == -EIO)
 		fail_here(j, j->located);
 	else if (j->located != -EREMOTE)
@@ -466,6 +472,7 @@ void cfs_recall_read(struct cfs_recall *recall, struct cfs_recall_query *query)
 	j->recall = recall;
 	j->query = query;
 	j->locate.oid = oid;
+	j->locate.objects = &j->object;
 	j->access = (struct cfs_access){ .oid = query->oid,
 					 .off = query->off,
 					 .len = query->len,

@@ -5,7 +5,8 @@
  * Any node may be asked, because clients go to an object's targets. It passes the read on to the
  * metadata server that the file's inode number selects, so that one cache and one read-ahead window
  * serve all replicas and fragments. That server looks the blob up in its own state. It passes the
- * read on to the leader if its state may be out of date, or if the object is worth promoting.
+ * read on to the leader if its state may be out of date, or if the object is worth promoting. For
+ * an object of an added shard, it asks that shard's leader.
  *
  * A server that cannot use the bucket, for example with an outdated key, asks the other metadata
  * servers in turn, and then prefers the one that has answered.
@@ -19,14 +20,18 @@
 
 struct cfs_recall;
 
+#define CFS_LOCATE_MAX 128u
+
 /* A question for the main reactor. The caller's memory until done(). */
 struct cfs_locate {
 	struct cfs_oid oid;
 	bool hot;
 	uint64_t bad_blob; /* it was looked for there in vain, or 0 */
-	/* @err: 0 with `object`; -EREMOTE with `leader`; or as for cfs_recall_query */
+	uint64_t ino, from, to; /* instead, unless `ino` is 0: the evicted objects of this range */
+	/* @err: 0 with `objects`; -EREMOTE with `leader`; or as for cfs_recall_query */
 	void (*done)(struct cfs_locate *locate, int err);
-	struct cfs_tier_object object;
+	struct cfs_tier_object *objects; /* the caller's: one, or CFS_LOCATE_MAX for a range */
+	unsigned count;
 	char leader[CFS_ADDR_BYTES];
 };
 
@@ -36,9 +41,7 @@ struct cfs_recall_params {
 	struct cfs_bucket *bucket; /* NULL: this node only passes reads on */
 	uint64_t cache_bytes;
 	const char *address; /* of this node */
-	/* Both are called on the main reactor. state() may return NULL. */
-	void (*locate)(void *arg, struct cfs_locate *locate);
-	struct cfs_meta *(*state)(void *arg);
+	void (*locate)(void *arg, struct cfs_locate *locate); /* on the main reactor */
 	void *arg;
 };
 

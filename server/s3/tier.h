@@ -18,14 +18,23 @@
 struct cfs_tier;
 struct json_t;
 
+/* What the tier of shard 0 knows of the others. */
+struct cfs_tier_shards {
+	uint64_t (*digest)(void *arg); /* changes when one comes or goes; 0: there never was one */
+	bool (*was_removed)(void *arg, struct cfs_shard_ref shard);
+};
+
 struct cfs_tier_params {
 	struct cfs_clock *clock;
 	struct cfs_service *service;
+	struct cfs_reactor *reactor; /* of the clock */
 	struct cfs_peers *peers;
 	struct cfs_bucket *bucket;
 	struct cfs_s3_policy policy;
 	const char *address; /* of this server; borrowed */
 	bool (*all_share_mode)(void *arg); /* every metadata server has the mode of this one */
+	double (*flash_share)(void *arg); /* this shard's part of the data that can be evicted */
+	const struct cfs_tier_shards *shards; /* NULL on an added shard */
 	void *arg;
 };
 
@@ -57,6 +66,8 @@ uint32_t cfs_tier_command(struct cfs_tier *t, const uint8_t *body, uint32_t len,
 
 /* report.c. Every metadata server has the figures of @meta; only the leader knows of errors. */
 struct json_t *cfs_tier_json(const struct cfs_tier *t, const struct cfs_meta *meta);
+/* merge.c. Adds another shard's to the members that @all has, except for `activity`. */
+void cfs_tier_json_merge(struct json_t *all, const struct json_t *part);
 
 enum cfs_tier_severity {
 	CFS_TIER_WARNING,

@@ -35,6 +35,7 @@ enum tier_job_id {
 	TIER_UPLOAD, /* upload.c: new and repacked blobs */
 	TIER_PROMOTE, /* promote.c: what returns to flash */
 	TIER_COLLECT, /* collect.c: what leaves the bucket */
+	TIER_REAP, /* reap.c: the keys of removed shards */
 	TIER_JOBS
 };
 
@@ -50,7 +51,7 @@ struct tier_job_type {
 	void (*release)(struct tier_job *job); /* frees what it owns; may be NULL */
 };
 extern const struct tier_job_type cfs_claim_job, cfs_fence_job, cfs_verify_job, cfs_point_job,
-	cfs_evict_job, cfs_upload_job, cfs_promote_job, cfs_collect_job;
+	cfs_evict_job, cfs_upload_job, cfs_promote_job, cfs_collect_job, cfs_reap_job;
 
 struct tier_counters {
 	uint64_t uploaded_blobs, uploaded_bytes, repacked_bytes, promoted_bytes;

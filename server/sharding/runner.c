@@ -104,6 +104,7 @@ static void leadership(void *runner)
 		cfs_shard_become_leader(r->replica.shard, r->replica.raft_term);
 	} else if (cfs_replica_leads(&r->replica)) {
 		cfs_info("no longer leading shard %" PRIu32, r->replica.id);
+		cfs_runner_s3_resign(r);
 		cfs_shard_lost_leadership(r->replica.shard);
 	}
 	tick_in(r, 0);
@@ -137,12 +138,20 @@ static void delete_objects(void *runner, const struct cfs_dead *dead, unsigned c
 
 static void proposed(void *runner, uint16_t opcode, uint32_t status)
 {
-	cfs_compact_proposed(((struct cfs_runner *)runner)->compact, opcode, status);
+	const struct cfs_runner *r = runner;
+
+	if (opcode == CFS_LOG_TIER)
+		cfs_tier_applied(r->tier, status);
+	else
+		cfs_compact_proposed(r->compact, opcode, status);
 }
 
 static bool making_room(void *runner)
 {
-	return cfs_compact_making_room(((struct cfs_runner *)runner)->compact);
+	const struct cfs_runner *r = runner;
+	const bool evicting = cfs_tier_making_room(r->tier);
+
+	return cfs_compact_making_room(r->compact) || evicting;
 }
 
 static const struct cfs_replica_hooks hooks = {
@@ -256,6 +265,7 @@ static void serve(struct cfs_runner *r)
 	report.applied = raft.applied;
 	if (cfs_replica_leads(&r->replica))
 		cfs_runner_lead(r, &report);
+	cfs_runner_s3_tick(r, &notes);
 	cfs_replica_space_notes(&r->replica, &notes);
 	cfs_destage_notes(r->destage, &notes);
 	if (r->host.phase == CFS_HOST_SERVING)
@@ -265,6 +275,7 @@ static void serve(struct cfs_runner *r)
 static void close_parts(struct cfs_runner *r)
 {
 	r->host.phase = CFS_HOST_STOPPING;
+	cfs_runner_s3_resign(r);
 	cfs_replica_stop(&r->replica);
 	r->purge.closed = true;
 	cfs_compact_close(r->compact);
@@ -280,8 +291,9 @@ static void close_parts(struct cfs_runner *r)
 static bool is_busy(const struct cfs_runner *r)
 {
 	return !cfs_list_empty(&r->conns) || cfs_replica_busy(&r->replica) || r->purge.rounds ||
-	       cfs_compact_busy(r->compact) || cfs_destage_busy(r->destage) ||
-	       cfs_directory_busy(r->host.directory) || cfs_guest_has_jobs(r->host.reactor) ||
+	       cfs_tier_busy(r->tier) || cfs_compact_busy(r->compact) ||
+	       cfs_destage_busy(r->destage) || cfs_directory_busy(r->host.directory) ||
+	       cfs_guest_has_jobs(r->host.reactor) ||
 	       (r->host.peers && cfs_peers_busy(r->host.peers)) ||
 	       (r->data_peers && cfs_peers_busy(r->data_peers));
 }
@@ -290,6 +302,7 @@ static void end(struct cfs_runner *r)
 {
 	cfs_timer_cancel(r->host.p.clock, &r->timer);
 	cfs_shard_health_free(r->health);
+	cfs_tier_free(r->tier);
 	cfs_compact_free(r->compact);
 	cfs_destage_free(r->destage);
 	cfs_replica_free(&r->replica);
@@ -309,6 +322,7 @@ void cfs_runner_abandon(struct cfs_runner *r)
 {
 	if (atomic_load(&r->ended))
 		return;
+	cfs_tier_abandon(r->tier);
 	cfs_compact_abandon(r->compact);
 	cfs_destage_abandon(r->destage);
 	cfs_replica_abandon(&r->replica);

@@ -7,15 +7,18 @@
  *   runner_lead.c     the leader makes the shard what the table says
  *   runner_conn.c     connections
  *   runner_query.c    requests of other servers
+ *   runner_s3.c       the S3 tier
  */
 #ifndef CFS_SERVER_SHARDING_RUNNER_I_H
 #define CFS_SERVER_SHARDING_RUNNER_I_H
 
+#include "s3/scoped.h"
 #include "server/cluster/shard_health.h"
 #include "server/recovery/compact.h"
 #include "server/recovery/destage.h"
 #include "server/recovery/purge.h"
 #include "server/replica/port.h"
+#include "server/s3/tier.h"
 #include "server/sharding/runner.h"
 #include "server/target/guest.h"
 
@@ -30,9 +33,11 @@ struct cfs_runner {
 	struct cfs_compact *compact;
 	struct cfs_destage *destage;
 	struct cfs_shard_health *health;
+	struct cfs_scoped_bucket bucket;
+	struct cfs_tier *tier; /* NULL until it first leads with a bucket */
 	struct cfs_list conns;
 	struct cfs_timer timer;
-	bool begun, compacts;
+	bool begun, compacts, tiering;
 	uint64_t left_over; /* objects that only a sweep will delete */
 	uint64_t wanted_pools;
 	uint64_t proposed_ns; /* of the last record of runner_lead.c */
@@ -70,6 +75,10 @@ void cfs_runner_lead(struct cfs_runner *r, struct cfs_member_report *report);
 /* runner_conn.c */
 void cfs_runner_conns_close(struct cfs_runner *r);
 void cfs_runner_conns_leave_shard(struct cfs_runner *r);
+
+/* runner_s3.c */
+void cfs_runner_s3_tick(struct cfs_runner *r, struct cfs_notes *notes);
+void cfs_runner_s3_resign(struct cfs_runner *r);
 
 /* runner_query.c */
 cfs_port_serve_fn cfs_runner_query;

@@ -2,9 +2,11 @@
 /* runner_query.c - the confirmed leader of an added shard answers other servers. */
 #include "server/sharding/runner_i.h"
 
+#include "server/cluster/s3.h"
 #include "server/meta/staged.h"
 #include "server/recovery/owners.h"
 #include "server/replica/clients.h"
+#include "server/s3/locate.h"
 
 #include <errno.h>
 #include <string.h>
@@ -29,11 +31,12 @@ void cfs_runner_query(struct cfs_port *port, struct cfs_msg *msg)
 	const uint16_t op = cfs_le16_to_cpu(msg->hdr.opcode);
 	const struct cfs_replica *replica = port->replica;
 	const struct cfs_runner *r = replica->arg;
+	struct cfs_tier *tier = r->tiering ? r->tier : NULL;
 
 	if (op == CFS_OP_SHARD_OBJECTS)
 		cfs_owner_serve_objects(replica->meta, port->caller, msg);
 	else if (op == CFS_OP_SHARD_STATES)
-		cfs_owner_serve_states(replica->meta, NULL, port->caller, msg);
+		cfs_owner_serve_states(replica->meta, tier, port->caller, msg);
 	else if (op == CFS_OP_SHARD_STAGED && len == sizeof(struct cfs_oid))
 		read_staged(port, msg);
 	else if (op == CFS_OP_ACCESS && cfs_access_is_valid(msg))
@@ -42,9 +45,13 @@ void cfs_runner_query(struct cfs_port *port, struct cfs_msg *msg)
 	else if (op == CFS_OP_MEMBER && len == sizeof(struct cfs_member_req) &&
 		 is_about_clients(msg->body))
 		cfs_replica_clients_request(replica, port->caller, &msg->hdr, msg->body);
+	else if (op == CFS_OP_SHARD_LOCATE)
+		cfs_locate_serve(replica->meta, tier, port->caller, msg);
+	else if (op == CFS_OP_S3)
+		cfs_s3_serve(replica, tier, port->caller, msg);
 	else if (op == CFS_OP_HEALTH_REPORT)
 		cfs_host_reply_json(port->caller, &msg->hdr,
-				    cfs_shard_health_report(r->health, msg->body, len));
+				    cfs_shard_health_report(r->health, tier, msg->body, len));
 	else
 		cfs_caller_reply(port->caller, &msg->hdr, CFS_E_PROTO, NULL, 0);
 }

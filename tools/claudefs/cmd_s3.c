@@ -3,8 +3,10 @@
 #include "s3_verbs.h"
 
 #include "admin_call.h"
+#include "base/boottime.h"
 #include "cmd.h"
 #include "health_print.h"
+#include "server/s3/tier.h"
 
 #include <getopt.h>
 #include <inttypes.h>
@@ -87,13 +89,34 @@ static void print_status(const json_t *status)
 	health_print_recovery_point("restore   ", status);
 }
 
+/* Removes it from @reply. 0: there is none. */
+static uint32_t take_next_shard(json_t *reply)
+{
+	const uint32_t shard = (uint32_t)s3_number(reply, "next_shard");
+
+	json_object_del(reply, "next_shard");
+	return shard;
+}
+
 static int show_status(const struct s3_cluster *cluster, bool json)
 {
-	const struct cfs_s3_req req = { .action = cfs_cpu_to_le32(CFS_S3_STATUS) };
+	struct cfs_s3_req req = { .action = cfs_cpu_to_le32(CFS_S3_STATUS) };
 	json_t *status = NULL;
 
 	if (s3_call(cluster, &req, sizeof(req), &status))
 		return CMD_FAIL;
+	for (uint32_t shard = take_next_shard(status); shard;) {
+		json_t *part = NULL;
+
+		req.shard = cfs_cpu_to_le32(shard);
+		if (s3_call(cluster, &req, sizeof(req), &part)) {
+			json_decref(status);
+			return CMD_FAIL;
+		}
+		shard = take_next_shard(part);
+		cfs_tier_json_merge(status, part);
+		json_decref(part);
+	}
 	if (json) {
 		json_object_set_new(status, "schema", json_integer(1));
 		json_dumpf(status, stdout, JSON_INDENT(1));
@@ -105,7 +128,7 @@ static int show_status(const struct s3_cluster *cluster, bool json)
 	return CMD_OK;
 }
 
-/* Repeats a FLUSH or TAKE_OVER until it is done. */
+/* Repeats a FLUSH or TAKE_OVER until it is done, on one shard after the other. */
 static int await(const struct s3_cluster *cluster, enum cfs_s3_action action, uint64_t *ret_damaged)
 {
 	struct cfs_s3_req req = { .action = cfs_cpu_to_le32(action) };
@@ -122,7 +145,14 @@ static int await(const struct s3_cluster *cluster, enum cfs_s3_action action, ui
 		req.ticket = cfs_cpu_to_le64(s3_number(reply, "ticket"));
 		req.index = cfs_cpu_to_le64(s3_number(reply, "index"));
 		done = json_is_true(json_object_get(reply, "done"));
-		*ret_damaged = s3_number(reply, "damaged_blobs");
+		*ret_damaged += done ? s3_number(reply, "damaged_blobs") : 0;
+		if (done && s3_number(reply, "next_shard")) {
+			req = (struct cfs_s3_req){ .action = req.action,
+						   .shard = cfs_cpu_to_le32(
+							   take_next_shard(reply)) };
+			progress.moved_ns = cfs_boot_ns();
+			done = false;
+		}
 		moving = rc || s3_progress(&progress, s3_number(reply, "pending_bytes"));
 		json_decref(reply);
 	}

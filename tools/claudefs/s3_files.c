@@ -8,6 +8,7 @@
 #include "base/boottime.h"
 #include "cmd.h"
 
+#include <claudefs/wire_shard.h>
 #include <errno.h>
 #include <fts.h>
 #include <inttypes.h>
@@ -82,6 +83,10 @@ static int visit(struct pass *p, FTS *walk, FTSENT *entry)
 					  cmd_fail(CMD_FAIL, "s3", "%s: not on the mount %s",
 						   entry->fts_path, p->cluster->mount);
 	}
+	if (cfs_le32_to_cpu(p->req.head.shard) != cfs_shard_of(entry->fts_statp->st_ino) &&
+	    send_inodes(p))
+		return CMD_FAIL;
+	p->req.head.shard = cfs_cpu_to_le32(cfs_shard_of(entry->fts_statp->st_ino));
 	p->files += entry->fts_info == FTS_F;
 	p->req.inodes[p->count++] = cfs_cpu_to_le64(entry->fts_statp->st_ino);
 	return p->count == CFS_S3_INODES_MAX ? send_inodes(p) : CMD_OK;

@@ -12,7 +12,7 @@
 #include <stddef.h>
 #include <sys/uio.h>
 
-#define CFS_BUCKET_KEY_MAX 96u /* with the NUL; below the configured prefix */
+#define CFS_BUCKET_KEY_MAX 128u /* with the NUL; below the configured prefix */
 #define CFS_BUCKET_LIST_MAX 1000u
 #define CFS_BUCKET_WHY_MAX 200u
 
@@ -84,6 +84,10 @@ struct cfs_bucket_req {
 	/* private to the implementation */
 	struct cfs_mail mail;
 	struct cfs_bucket *bucket;
+	struct {
+		size_t len;
+		void (*done)(struct cfs_bucket_req *req);
+	} scoped; /* scoped.h */
 };
 
 struct cfs_bucket_stat {

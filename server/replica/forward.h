@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* forward.h - passes an administrator's request to the leader of an added shard. */
-#ifndef CFS_SERVER_NODE_FORWARD_H
-#define CFS_SERVER_NODE_FORWARD_H
+#ifndef CFS_SERVER_REPLICA_FORWARD_H
+#define CFS_SERVER_REPLICA_FORWARD_H
 
 #include "server/replica/host.h"
 

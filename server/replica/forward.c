@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* forward.c - see forward.h. */
-#include "server/node/forward.h"
+#include "server/replica/forward.h"
 
 #include "server/replica/directory.h"
 
@@ -23,12 +23,13 @@ static void release(struct cfs_job *job)
 static void answered(struct cfs_shard_call *call, const struct cfs_msg *reply)
 {
 	struct forward *f = cfs_container_of(call, struct forward, call);
+	static const char silent[] = "a shard does not answer: see claudefs health";
 
 	if (reply)
 		cfs_caller_reply(f->caller, &f->hdr, cfs_le32_to_cpu(reply->hdr.status),
 				 reply->body, cfs_le32_to_cpu(reply->hdr.body_len));
 	else
-		cfs_caller_reply(f->caller, &f->hdr, EAGAIN, NULL, 0);
+		cfs_caller_reply(f->caller, &f->hdr, EAGAIN, silent, sizeof(silent) - 1);
 	cfs_job_free(&f->job);
 }
 
