@@ -50,4 +50,7 @@ try "$from: umount" umount mnt
 read -ra flags < <(pkg-config --cflags --libs claudefs)
 try "$from: the example builds" gcc "$prefix/share/doc/claudefs/examples/claudefs_cat.c" "${flags[@]}" -o cat
 is "$(./cat 127.0.0.1:9510 /file)" hello "$from: the library reads what the mount wrote"
+[ "$from" != packages ] ||
+	is "$(/usr/bin/python3 -c 'import fsspec
+with fsspec.open_files("claudefs://127.0.0.1/f*", "r")[0] as file: print(file.read())')" hello "and so does Python"
 done_testing
