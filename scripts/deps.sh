@@ -20,7 +20,7 @@ optional=(clang-19 bpftool)             # BPF programs want them; absent on othe
 gate_packages=(sqlite3 rsync fio git tar util-linux procps iproute2 e2fsprogs attr python3 openssl curl
 	clang-format clang-tidy shellcheck python3-markdown-it)
 test_packages=(checkpolicy libnfs-utils postgresql stress-ng xfsprogs btrfs-progs dmsetup iperf3 perftest prometheus chromium chromium-driver
-	python3-selenium) # the other lanes
+	python3-selenium python3-fsspec) # the other lanes
 
 dl=$PWD/build/dl prefix=$PWD/build/deps
 stamp=$prefix/stamp-packages
@@ -46,12 +46,28 @@ missing() { # the packages of "$@" that are not installed
 }
 libraries_done() { [ "$(cat "$prefix/stamp-libs" 2>/dev/null)" = "$libs_hash" ] && [ -s "$prefix/deps.mk" ]; }
 finish() {
+	wait
 	touch "$prefix/deps.mk"
 	pin_report "$prefix/versions" >&2
 }
 done_already() {
 	[ "$(cat "$stamp" 2>/dev/null)" = "$hash" ] && libraries_done && [ -z "$(missing "${packages[@]}")" ]
 }
+
+# Debian 12 lacks ruff. Without it, lint leaves Python files out and says so.
+if [ "${1-}" ] && [ ! -x "$dl/ruff/bin/ruff" ] && ! command -v ruff >/dev/null && command -v micromamba >/dev/null; then
+	mkdir -p "$dl"
+	timeout 120 micromamba create -q -y -p "$dl/ruff" -c conda-forge --no-deps ruff=0.16 >"$dl/ruff.log" 2>&1 ||
+		say "warning: ruff could not be installed, see $dl/ruff.log"
+fi
+
+# The Python environments are fetched beside the rest. Without one, its tests are skipped and say so.
+python_envs() {
+	scripts/python-env.sh gate && { [ "$1" = gate ] || scripts/python-env.sh test; }
+}
+if [ "${1-}" ] && command -v micromamba >/dev/null; then
+	python_envs "$1" &
+fi
 
 done_already && { finish; exit 0; }
 mkdir -p "$dl/apt/lists/partial" "$dl/apt/cache/archives/partial" "$prefix/lib"
@@ -89,12 +105,6 @@ apt_install() {
 	timeout 1800 apt-get "${net[@]}" install -y --no-install-recommends --no-remove "$@" >"$dl/install.log" 2>&1 </dev/null ||
 		{ tail -n 5 "$dl/install.log" >&2; die "apt-get install failed (registry not answering?), see $dl/install.log"; }
 }
-
-# Debian 12 lacks ruff. Without it, lint leaves Python files out and says so.
-if [ "${1-}" ] && [ ! -x "$dl/ruff/bin/ruff" ] && ! command -v ruff >/dev/null && command -v micromamba >/dev/null; then
-	timeout 120 micromamba create -q -y -p "$dl/ruff" -c conda-forge --no-deps ruff=0.16 >"$dl/ruff.log" 2>&1 ||
-		say "warning: ruff could not be installed, see $dl/ruff.log"
-fi
 
 # ---- static libraries from sources -----------------------------------------------------------------------
 # shellcheck disable=SC2016 # apt expands it

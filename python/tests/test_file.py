@@ -1,0 +1,54 @@
+"""File objects behave as Python's own."""
+
+import array
+import io
+import os
+import pickle
+import random
+
+import pytest
+
+from support import MIB, content
+
+
+@pytest.mark.parametrize("mode", ["rb", "r+b", "w+b", "a+b"])
+def test_random_calls_match_a_local_file(fs, top, tmp_path, mode):
+    rng = random.Random(os.environ["T_SEED"])
+    fs.pipe(f"{top}/f", content(3 * MIB))
+    (tmp_path / "f").write_bytes(content(3 * MIB))
+    with fs.open(f"{top}/f", mode) as ours, open(tmp_path / "f", mode, buffering=0) as model:
+        for _ in range(60):
+            name = rng.choice(["read", "seek", *(["readline"] if mode == "rb" else ["write", "truncate"])])
+            size = rng.randrange(1, rng.choice([10, 70_000, 3 * MIB]))
+            argument = content(size) if name == "write" else size
+            assert getattr(ours, name)(argument) == getattr(model, name)(argument)
+            assert ours.tell() == model.tell()
+    assert fs.cat(f"{top}/f") == (tmp_path / "f").read_bytes()
+
+
+@pytest.mark.parametrize("block_size", [None, 0])
+def test_readinto_and_pickle(fs, top, block_size):
+    fs.pipe(f"{top}/f", data := content(3 * MIB))
+    floats = array.array("f", bytes(4 * MIB))
+    with fs.open(f"{top}/f", block_size=block_size) as file:
+        file.read(5)
+        pickled = pickle.dumps(file)
+        assert file.readinto(floats) == len(data) - 5
+        with pytest.raises(TypeError):
+            file.readinto(b"immutable")
+        with pytest.raises(io.UnsupportedOperation):
+            file.write(b"x")
+    with pytest.raises(ValueError):
+        file.read(1)
+    assert floats.tobytes().startswith(data[5:])
+    fs.mv(f"{top}/f", f"{top}/renamed")
+    with pickle.loads(pickled) as copy:
+        assert copy.read() == data[5:]
+
+
+def test_unpickled_writer_does_not_truncate(fs, top):
+    with fs.open(f"{top}/f", "wb") as file:
+        file.write(b"one")
+        with pickle.loads(pickle.dumps(file)) as copy:
+            copy.write(b"two")
+    assert fs.cat(f"{top}/f") == b"onetwo"

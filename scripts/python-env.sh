@@ -1,0 +1,23 @@
+#!/bin/bash
+# python-env.sh gate|test: creates build/dl/python-gate or python-test from conda-forge, for the tests
+# of python/. Debian 12's fsspec and PyTorch are too old for them. The second takes about 2 GiB.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+die() { echo "python-env: $*" >&2 && exit 1; }
+
+packages=(python=3.12 'fsspec>=2025.3' pytest mypy=1.20 pip setuptools wheel)
+case ${1-} in
+gate) timeout_s=300 ;;
+test) timeout_s=1800 packages+=('pytorch-cpu>=2.9' pyarrow pandas datasets) ;;
+*) die "usage: scripts/python-env.sh gate|test" ;;
+esac
+env=$PWD/build/dl/python-$1
+mkdir -p build/dl
+exec 9>"$env.lock"
+flock -w "$timeout_s" 9 || die "another process holds $env.lock"
+[ "$(cat "$env/stamp" 2>/dev/null)" != "${packages[*]}" ] || exit 0
+command -v micromamba >/dev/null || die "the Python tests and benchmarks need micromamba"
+rm -rf "$env"
+timeout "$timeout_s" micromamba create -q -y --no-pyc -p "$env" -c conda-forge "${packages[@]}" >"$env.log" 2>&1 ||
+	die "cannot create the environment, see $env.log"
+echo "${packages[*]}" >"$env/stamp"

@@ -1,0 +1,21 @@
+#!/bin/bash
+# The Python package over TLS: with PyTorch, pyarrow, pandas and Hugging Face datasets, and with
+# stopped servers and clients.
+# lane: long
+# timeout: 900
+# shellcheck source=selftests/lib/tap.sh
+. "$T_TOP/selftests/lib/tap.sh"
+# shellcheck source=selftests/lib/cluster.sh
+. "$T_TOP/selftests/lib/cluster.sh"
+# shellcheck source=selftests/lib/python.sh
+. "$T_TOP/selftests/lib/python.sh"
+
+cluster_real || skip_all "the library needs a server"
+python_use test
+try "mypy, with PyTorch's types" env -C "$T_TOP/python" "$python" -m mypy --cache-dir /dev/null
+python_install
+T_TLS=1
+cluster_start
+python_test stopped.py tables.py datasets.py checkpoint.py
+cluster_end
+done_testing

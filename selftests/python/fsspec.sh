@@ -1,0 +1,21 @@
+#!/bin/bash
+# The installed Python package: types, fsspec's abstract suite, files, forks and killed readers.
+# lane: gate
+# parallel: yes
+# shellcheck source=selftests/lib/tap.sh
+. "$T_TOP/selftests/lib/tap.sh"
+# shellcheck source=selftests/lib/cluster.sh
+. "$T_TOP/selftests/lib/cluster.sh"
+# shellcheck source=selftests/lib/python.sh
+. "$T_TOP/selftests/lib/python.sh"
+
+cluster_real || skip_all "the library needs a server"
+python_use gate
+try "mypy" env -C "$T_TOP/python" "$python" -m mypy --cache-dir /dev/null
+python_install
+LEASE_MS=300000 # a test that waits for a full lease times out
+cluster_start
+python_test abi.py abstract.py filesystem.py file.py processes.py
+is "$(find tmp -name 'claudefs-*')" "" "no cache directory is left"
+cluster_end
+done_testing
