@@ -9,7 +9,8 @@ from ._connection import QUEUE_DEPTH, Connection
 from ._memory import address_of
 
 PIECE_BYTES = 1 << 20
-_IN_FLIGHT_BYTES_MAX = 8 << 20
+_OBJECT_BYTES = 4 << 20
+_IN_FLIGHT_BYTES_MAX = 8 * _OBJECT_BYTES
 
 
 class Read(NamedTuple):
@@ -21,11 +22,12 @@ class Read(NamedTuple):
 
 
 def _pieces(reads: Sequence[Read]) -> Iterator[Io]:
-    """Split at multiples of PIECE_BYTES in the file, which are checksum boundaries."""
+    """Split at checksum boundaries. Whole objects cost the least CPU time, but only a long read overlaps them."""
     for index, (file, offset, into) in enumerate(reads):
         address, done = address_of(into), 0
+        step = _OBJECT_BYTES if into.nbytes > 2 * _OBJECT_BYTES else PIECE_BYTES
         while done < into.nbytes:
-            size = min(into.nbytes - done, PIECE_BYTES - (offset + done) % PIECE_BYTES)
+            size = min(into.nbytes - done, step - (offset + done) % step)
             yield Io(file=file, buf=address + done, size=size, offset=offset + done, user=index)
             done += size
 
@@ -58,7 +60,7 @@ def read_all(connection: Connection, reads: Sequence[Read]) -> list[int]:
     def drive(queue: c_void_p) -> None:
         submit(queue)
         while in_flight:
-            count = check(lib.claudefs_queue_reap(queue, pointers, len(in_flight) // 4 + 1, QUEUE_DEPTH, -1), None)
+            count = check(lib.claudefs_queue_reap(queue, pointers, len(in_flight) // 16 + 1, QUEUE_DEPTH, -1), None)
             for address in filter(None, pointers[:count]):
                 complete(queue, in_flight[address])
             submit(queue)

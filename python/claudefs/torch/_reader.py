@@ -21,7 +21,7 @@ from .._file import File
 from .._url import StrPath
 from ._checkpoint import METADATA, RAW_RANGE, Checkpoint, is_raw, view_of
 
-_BATCH_BYTES = 64 << 20  # a batch of reads ends with the item that reaches this
+_BATCH_BYTES = 256 << 20  # a batch of reads ends with the item that reaches this
 
 
 class _Load(NamedTuple):
