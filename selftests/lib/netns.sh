@@ -15,6 +15,7 @@
 # gives the sender no error.
 NETNS_NET=10.77.0
 NETNS_CLIENT=9
+NETNS_SERVERS=(1 2 3) # a case may add storage nodes before netns_begin
 NETNS_RACKS=() # by server
 netns_holders=()
 
@@ -41,7 +42,7 @@ netns_begin() {
 	ip link add eth0 address 02:00:00:00:00:09 type bridge 2>/dev/null || skip_all "the kernel has no bridges"
 	ip address add "$NETNS_NET.$NETNS_CLIENT/24" dev eth0
 	ip link set eth0 up
-	for host in 1 2 3; do netns_add $host || skip_all "the kernel has no veth devices"; done
+	for host in "${NETNS_SERVERS[@]}"; do netns_add "$host" || skip_all "the kernel has no veth devices"; done
 	servers_begin
 }
 
@@ -85,7 +86,7 @@ netns_one_leader() { leader=$(servers_leader) && [[ $leader == [123] ]]; } # set
 netns_drop() { netns_in "$1" ip neighbour replace "$NETNS_NET.$2" lladdr 02:00:00:00:00:ff nud permanent dev eth0; }
 netns_heal() {
 	local host
-	for host in 1 2 3 $NETNS_CLIENT; do netns_in "$host" ip neighbour flush dev eth0 nud all; done
+	for host in "${NETNS_SERVERS[@]}" $NETNS_CLIENT; do netns_in "$host" ip neighbour flush dev eth0 nud all; done
 }
 
 netns_fault() {
@@ -95,7 +96,7 @@ netns_fault() {
 	kill) cluster_kill9 "server$server" ;;
 	hang) kill -STOP "$(cluster_pid "server$server")" ;;
 	*)
-		for host in 1 2 3 $NETNS_CLIENT; do
+		for host in "${NETNS_SERVERS[@]}" $NETNS_CLIENT; do
 			[[ $host != "$server" && $kind$host != "peers$NETNS_CLIENT" ]] || continue
 			[ "$kind" = deaf ] || netns_drop "$server" "$host"
 			[ "$kind" = mute ] || netns_drop "$host" "$server"

@@ -30,3 +30,13 @@ shards_kill() { # SERVER...
 		wait "$pid" 2>/dev/null || true
 	done
 }
+shards_volumes() { # MOUNT SHARD...: the volume vN on each shard N
+	local id
+	for id in "${@:2}"; do
+		try "a volume is created on shard $id" "$T_BIN/claudefs" volume create "$T_DIR/$1/v$id" --shard "$id"
+	done
+}
+shards_health_says() { [[ $("$T_BIN/claudefs" health "$NODES_ADDR") =~ $1 ]]; }
+shards_expect_health() { # WHAT REGEX
+	if wait_for 90 shards_health_says "$2"; then ok "$1"; else not_ok "$1" "$("$T_BIN/claudefs" health "$NODES_ADDR")"; fi
+}

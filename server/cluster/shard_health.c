@@ -52,6 +52,15 @@ void cfs_shard_health_free(struct cfs_shard_health *h)
 	free(h);
 }
 
+static void add_path(void *paths, const char *path)
+{
+	const size_t len = strlen(path);
+
+	json_array_append_new(
+		paths,
+		cfs_health_path_json(path + len - cfs_min(len, (size_t)HEALTH_QUOTA_PATH_BYTES)));
+}
+
 json_t *cfs_health_junctions(const struct cfs_replica *r, uint64_t down)
 {
 	json_t *problems = json_array(), *junctions = json_array();
@@ -60,6 +69,11 @@ json_t *cfs_health_junctions(const struct cfs_replica *r, uint64_t down)
 	for (uint32_t shard = 0; shard < CFS_SHARDS_MAX && down >> shard; shard++) {
 		json_t *paths = json_array();
 
+		if (down >> shard & 1)
+			cfs_meta_junctions(r->meta, shard,
+					   cfs_max(PATHS_MAX / (unsigned)__builtin_popcountll(down),
+						   1u),
+					   add_path, paths);
 		json_array_append_new(junctions, paths);
 	}
 	cfs_shard_stat(r->shard, &stat);
