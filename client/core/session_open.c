@@ -58,6 +58,7 @@ int cfs_session_open_at(struct cfs_mds *m, uint32_t node)
 		if (getrandom(m->sess->nonce, 16, 0) != 16)
 			return -EIO;
 		memcpy(m->sess->nonce + 16 - sizeof(c->nonce_tail), c->nonce_tail, sizeof(c->nonce_tail));
+		memset(m->sess->nonce + 4, 0, sizeof(c->nonce_tail)); /* with TLS the leader XORs these into the tail */
 		m->sess->nonce_set = true;
 	}
 	sent_ns = cfs_boot_ns();

@@ -197,6 +197,8 @@ int cfs_meta_sessions(struct cfs_meta *m, int (*cb)(void *arg, uint64_t session,
 bool cfs_meta_session_exists(struct cfs_meta *m, uint64_t session);
 /* the first half of its nonce; 0: there is no such session */
 uint64_t cfs_meta_session_principal(struct cfs_meta *m, uint64_t session);
+/* the last four bytes of its nonce, which all sessions of one mount share; 0: there is no such session */
+uint32_t cfs_meta_session_client(struct cfs_meta *m, uint64_t session);
 /* has it sent RESERVE, which a client does before its first intent? */
 bool cfs_meta_session_defers(struct cfs_meta *m, uint64_t session);
 

@@ -296,6 +296,16 @@ uint64_t cfs_meta_session_principal(struct cfs_meta *m, uint64_t session)
 	return cfs_ms_state_rd(m, &t) || cfs_ms_session_get(t, session, &s) ? 0 : cfs_get_le64(s.nonce);
 }
 
+uint32_t cfs_meta_session_client(struct cfs_meta *m, uint64_t session)
+{
+	struct cfs_session_rec s;
+	struct cfs_tx *t;
+
+	if (cfs_ms_state_rd(m, &t) || cfs_ms_session_get(t, session, &s))
+		return 0;
+	return cfs_get_le32(s.nonce + sizeof(s.nonce) - sizeof(cfs_le32));
+}
+
 int cfs_meta_sessions(struct cfs_meta *m,
 		      int (*cb)(void *arg, uint64_t session, uint32_t slots, const char *name),
 		      void *arg)
