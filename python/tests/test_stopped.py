@@ -1,4 +1,4 @@
-"""Ctrl-C and timeouts while the server is stopped, and the leases of stopped clients."""
+"""Ctrl-C and timeouts while the server is stopped, and clients that are stopped or killed."""
 
 import contextlib
 import os
@@ -68,3 +68,10 @@ def test_writer_gets_the_full_lease_and_reader_recovers(fs, top, start):
         fs.pipe(f"{top}/f", b"new")
     finish(writer)
     assert (finish(reader), fs.cat(f"{top}/new")) == ("ew", b"dirty")
+
+
+def test_closed_file_survives_sigkill(fs, top, start):
+    child = start("ready(); fs.pipe('f', b'x' * (32 << 20)); os.kill(os.getpid(), signal.SIGKILL)")
+    child.communicate("\n", HANG_S)
+    assert child.returncode == -signal.SIGKILL
+    assert fs.cat(f"{top}/f").count(b"x") == 32 * MIB
