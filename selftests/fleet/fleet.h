@@ -78,6 +78,7 @@ struct object {
 	uint64_t lacking_ns; /* since when it lacks a replica; 0: it has all */
 	uint64_t blob; /* these two: as the leader last had it */
 	bool evicted;
+	bool written_in_isolation; /* to a server that a fault had already made unreachable */
 };
 
 struct file {
@@ -268,6 +269,7 @@ struct harm {
 	const struct server *server; /* all of it, or NULL */
 	const struct rot *rot; /* or one replica */
 	bool ignore_rot;
+	bool ignore_isolation; /* clients also write to servers that are cut off or starting */
 };
 /* Different good replicas or fragments on reachable holders, after @harm. */
 uint32_t truth_good(const struct object *o, const struct harm *harm);

@@ -70,8 +70,8 @@ static bool is_good(const struct object *o, const struct cfs_holder *h, const st
 	const struct cfs_oid stored = cfs_oid_stored(&o->oid, h->slot);
 	const struct server *s = server_of(h->target);
 
-	if (!is_reachable(s) || s == harm->server || !store_of(h->target) ||
-	    (harm->rot && is_replica(harm->rot, h->target, &stored)))
+	if (!(harm->ignore_isolation ? s->node != NULL : is_reachable(s)) || s == harm->server ||
+	    !store_of(h->target) || (harm->rot && is_replica(harm->rot, h->target, &stored)))
 		return false;
 	if (o->blob && harm->server) /* any holder reads it through */
 		return true;

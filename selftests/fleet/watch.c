@@ -26,7 +26,10 @@ static bool check_object(struct object *o)
 	const uint32_t stored = truth_good(o, &(struct harm){ .ignore_rot = true });
 	const uint32_t good = world->n_rots ? truth_good(o, &(struct harm){ 0 }) : stored;
 
-	if (good < cfs_pool_code(pool).data && !world->outage)
+	if (good < cfs_pool_code(pool).data && !world->outage &&
+	    !(o->written_in_isolation &&
+	      truth_good(o, &(struct harm){ .ignore_isolation = true }) >=
+		      cfs_pool_code(pool).data))
 		fail("object " OID_FORMAT " has only %u good replicas", OID_ARGS(o->oid), good);
 	if (stored >= world->map->pools[pool].width)
 		o->lacking_ns = 0;

@@ -250,6 +250,7 @@ static void write_next(struct client *c)
 	}
 	slot = (uint32_t)__builtin_ctz(o->unsent);
 	o->unsent &= o->unsent - 1;
+	o->written_in_isolation |= !is_reachable(server_of(c->group.holders[slot].target));
 	c->call.payload = c->fragments[0];
 	c->call.payload_len = truth_bytes(o, slot, c->fragments[0]);
 	cfs_payload_crcs(c->call.payload, c->call.payload_len, &crc);

@@ -145,6 +145,17 @@ static void yield_if_younger(struct cfs_cluster_node *n, const struct cfs_report
 	cfs_host_fail(n->host, -ESTALE, n->host->why);
 }
 
+/* That file system's leader may have deposed this server with its higher term. */
+void cfs_admission_follow(struct cfs_membership *ms, const struct cfs_report *report)
+{
+	const uint64_t theirs = cfs_le64_to_cpu(report->facts.mark.founded_ns);
+	const struct cfs_replica *root = ms->node->root;
+
+	if (ms->node->host->phase == CFS_HOST_SERVING && theirs &&
+	    theirs < cfs_meta_founded_ns(root->meta) && !cfs_report_has(report, CFS_REPORT_STORAGE))
+		yield_if_younger(ms->node, report);
+}
+
 /* Without a lease, another leader may have given out a newer mark. */
 void cfs_admission_reply(struct cfs_membership *ms, const struct cfs_roster_entry *entry,
 			 struct cfs_report_reply *reply)

@@ -25,5 +25,7 @@ void cfs_admission_reply(struct cfs_membership *ms, const struct cfs_roster_entr
 /* Whether @target, which is one of @report's, is proven to be complete. */
 bool cfs_admission_is_complete(const struct cfs_membership *ms, const struct cfs_report *report,
 			       const struct cfs_target_report *target);
+/* With each report, on a server that does not lead. */
+void cfs_admission_follow(struct cfs_membership *ms, const struct cfs_report *report);
 
 #endif

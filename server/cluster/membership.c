@@ -260,6 +260,8 @@ void cfs_membership_on_report(struct cfs_membership *ms, const struct cfs_report
 	if (ms->node->root->raft_leads) {
 		cfs_admission_judge(ms, entry);
 		cfs_admission_reply(ms, entry, reply);
+	} else {
+		cfs_admission_follow(ms, report);
 	}
 	if (news) {
 		cfs_lineage_update_floor(ms->node);
