@@ -3,6 +3,7 @@
 # Formats the store the first time only, so data survives `make down`. A no-op when all is up.
 # PORT=9510, UP=build/up (store, configuration, logs), MNT=mnt and BIN=build/release/bin can be set.
 # NODES=n starts a cluster of n servers instead (up-cluster.sh).
+# SHARDS=n spreads the metadata over n shards (up-shards.sh).
 # TLS=1 creates an authority in $UP/tls, and uses mutual TLS until TLS=0 is given (up-tls.sh).
 # S3=1 also starts an S3 server in $UP/s3 and tiers the data to it, from then on (up-s3.sh).
 # NFS=1 also starts an NFS gateway on 127.0.0.1:$NFS_PORT (2049); NFS=knfsd|ganesha chooses it (up-nfs.sh).
@@ -14,6 +15,7 @@ cd "$(dirname "$0")/.."
 . scripts/up-cluster.sh
 . scripts/up-nfs.sh
 . scripts/up-s3.sh
+. scripts/up-shards.sh
 . scripts/up-tls.sh
 
 holder_of_port() { # "name (pid N)" of who listens there
@@ -107,6 +109,7 @@ else
 		die "cannot mount $MNT: $(tail -n 1 "$UP/mount.log")"
 	mounted || die "claudefs mount succeeded, but nothing is mounted at $MNT"
 fi
+[ "$SHARDS" = 1 ] || shards_up
 [ "$NFS" = 0 ] || nfs_up "${servers:-127.0.0.1:$PORT}"
 address=
 [ "$PORT" = 9510 ] || address=" 127.0.0.1:$PORT"
@@ -117,6 +120,7 @@ if [ "$TLS" = 1 ]; then
 	tls_report
 	address=" --tls ${UP#"$PWD/"}/tls/admin$address"
 fi
+[ "$SHARDS" = 1 ] || shards_report
 [ "$S3" = 0 ] || s3_report
 [ "$NFS" = 0 ] || nfs_report
 echo "state:      ${BIN#"$PWD/"}/claudefs status$address"

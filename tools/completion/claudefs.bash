@@ -46,7 +46,7 @@ _claudefs()
 
 	COMPREPLY=()
 	if [ "$COMP_CWORD" -eq 1 ]; then
-		_claudefs_words "$cur" 'cluster format device mount umount sync warmup layout volume du quota snapshot clone rm trash status health member node target client cert s3 nfs fastpath upgrade top trace doctor bench meta fsck --help --version'
+		_claudefs_words "$cur" 'cluster format device mount umount sync warmup layout volume du quota snapshot clone rm trash status health member node target shard client cert s3 nfs fastpath upgrade top trace doctor bench meta fsck --help --version'
 		return
 	fi
 	if [ "$verb" = mount ] && _claudefs_after_o; then _claudefs_mount_options "$cur"; return; fi
@@ -79,6 +79,7 @@ _claudefs()
 	--for | --confine | --point | --days | --jobs | --size | --cluster | --target-id | --seconds | --interval | --count) return ;;
 	device) _claudefs_words "$cur" 'ls bench --help'; return ;;
 	layout) _claudefs_words "$cur" 'get set --json --help'; return ;;
+	shard) [[ $cur = -* ]] || { _claudefs_words "$cur" 'ls add drain remove'; return; } ;;
 	node) [[ $cur = -* ]] || { _claudefs_words "$cur" 'ls add drain remove ok-to-stop maintenance'; return; } ;;
 	target) [[ $cur = -* ]] || { _claudefs_words "$cur" 'ls add replace drain remove weight'; return; } ;;
 	s3) [[ $cur = -* ]] || { _claudefs_words "$cur" 'status flush where evict pin unpin take-over restore'; return; } ;;
@@ -103,6 +104,7 @@ _claudefs()
 	mount:-*) _claudefs_words "$cur" '-o -f -s --help' ;;
 	status:-*) _claudefs_words "$cur" '--all --json --links --tls --config --help' ;;
 	health:-*) _claudefs_words "$cur" '--json --tls --config --help' ;;
+	shard:-*) _claudefs_words "$cur" '--json --members --nodes --cancel --force --tls --config --help' ;;
 	node:-*) _claudefs_words "$cur" '--json --force --for --tls --config --help' ;;
 	target:-*) _claudefs_words "$cur" '--json --force --size --abandon --tls --config --help' ;;
 	bench:-*) _claudefs_words "$cur" '--seconds --jobs --size --json --help' ;;
