@@ -2,7 +2,7 @@
 /* subtree.c - see subtree.h. */
 #include "server/meta/subtree.h"
 
-#include "server/meta/volume/volume_i.h"
+#include "server/meta/junction/junction_i.h"
 
 /* Follows *path from @dir until it ends or reaches @stop. Returns that directory, or 0. */
 static uint64_t descend(struct cfs_meta *meta, uint64_t dir, const char **path, uint64_t stop)
@@ -48,30 +48,15 @@ static const char *path_below(struct cfs_tx *t, uint64_t root, const char *path)
 	return !path[len] || path[len] == '/' ? path + len : NULL;
 }
 
-/* The anchored root at or above @dir, or else `/`. */
-static uint64_t base_of(struct cfs_tx *t, uint64_t dir)
-{
-	struct cfs_dirsum sum;
-
-	for (uint32_t left = CFS_SUBTREE_STEPS_MAX;
-	     left && t->m->st.shards.anchors && !cfs_ms_dirsum_get(t, dir, &sum, NULL); left--) {
-		if (sum.up == CFS_DIR_ANCHORS)
-			return dir;
-		dir = sum.up;
-	}
-	return CFS_INO_ROOT;
-}
-
 const char *cfs_subtree_path_from(const struct cfs_subtree *tree, uint64_t ino)
 {
 	const char *rest = tree->path;
 	struct cfs_tx *t;
-	uint64_t base;
+	uint64_t base = CFS_INO_ROOT;
 
 	if (cfs_ms_state_rd(tree->meta, &t))
 		return NULL;
-	base = base_of(t, ino);
-	if (base != CFS_INO_ROOT)
+	if (!cfs_ms_anchored_root(t, ino, &base))
 		rest = path_below(t, base, rest);
 	return rest && descend(tree->meta, base, &rest, ino) && *rest ? rest + 1 : NULL;
 }

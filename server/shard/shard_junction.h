@@ -52,7 +52,7 @@ struct shard_audit {
 /* Reset with each leadership. */
 struct shard_peers {
 	struct cfs_list intents;
-	uint64_t min_intent; /* the highest floor that has refused one */
+	uint64_t min_intent; /* the highest ceiling of a child that has refused one */
 	struct cfs_list loopback; /* messages to this shard itself */
 	unsigned n_loopback, n_records;
 	uint64_t leadership, next_tag;

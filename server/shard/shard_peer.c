@@ -107,7 +107,7 @@ static void reply(struct cfs_shard *s, const struct cfs_junction_msg *request, u
 					.shard = parent,
 					.life = request->life,
 					.id = request->id,
-					.floor = cfs_meta_peer_floor(s->p.meta, parent),
+					.floor = cfs_meta_peer_ceiling(s->p.meta, parent),
 					.root = root,
 					.request = request->kind,
 					.value = status };

@@ -59,6 +59,7 @@ static int store_receipt(struct request *r)
 				 sizeof(r->receipt), NULL);
 
 	r->peer.floor = cfs_max(r->peer.floor, r->msg.floor);
+	r->peer.ceiling = cfs_max(r->peer.ceiling, r->msg.id + 1);
 	for (unsigned left = PRUNE_MAX; !rc && left; left--) {
 		rc = cfs_ms_next_pair(r->t, CFS_KEY_RECEIPT, shard, &id, &v);
 		if (!rc)
@@ -258,7 +259,7 @@ static int disown(struct request *r)
 	if (!r->root.ino || r->msg.id != r->anchor.intent)
 		return ESTALE;
 	set_seal(r, 0);
-	r->anchor = (struct cfs_anchor){ 0 };
+	r->anchor.life = r->anchor.dir = r->anchor.intent = r->anchor.moved = 0;
 	r->root.parent = CFS_INO_ROOT;
 	cfs_ms_inode_touch(r->t, &r->root);
 	rc = cfs_ms_del_pair(r->t, CFS_KEY_ANCHOR, r->msg.shard, r->root.ino);

@@ -84,7 +84,7 @@ static int check_inode(struct cfs_ck *c, struct cfs_ck_inode *p)
 {
 	const uint32_t flags = CFS_IF_JUNCTION | CFS_IF_DANGLING | CFS_IF_SEALED;
 	const bool anchored = cfs_ms_is_anchored(&p->in);
-	const struct cfs_anchor lost = { 0 };
+	const struct cfs_anchor lost = { .first_limited = 1, .last_limited = UINT64_MAX };
 
 	p->links += anchored;
 	if (p->joined || !(anchored || p->in.flags & flags))

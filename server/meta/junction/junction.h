@@ -53,8 +53,8 @@ uint64_t cfs_meta_sealed_ns(struct cfs_meta *m, uint64_t ino);
 uint64_t cfs_meta_intent_horizon(const struct cfs_meta *m);
 /* Whether no later inode has this number. */
 bool cfs_meta_ino_is_spent(const struct cfs_meta *m, uint64_t ino);
-/* Below this number, the intents of @shard are refused. */
-uint64_t cfs_meta_peer_floor(struct cfs_meta *m, uint32_t shard);
+/* No intent of @shard with this number or a higher one has arrived. */
+uint64_t cfs_meta_peer_ceiling(struct cfs_meta *m, uint32_t shard);
 
 /* The first intent for @shard at or after *id. */
 int cfs_meta_next_intent(struct cfs_meta *m, uint32_t shard, uint64_t *id,

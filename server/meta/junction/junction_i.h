@@ -17,6 +17,11 @@ int cfs_ms_peer_put(struct cfs_tx *t, uint64_t shard, const struct cfs_peer_shar
 /* Of @dir, or of its entry @name if @len is not 0. ENAMETOOLONG beyond CFS_JUNCTION_PATH_MAX. */
 int cfs_ms_place_of(struct cfs_tx *t, uint64_t dir, const char *name, uint32_t len,
 		    struct cfs_junction_place *ret);
+int cfs_ms_anchor_get(struct cfs_tx *t, const struct cfs_inode *root, struct cfs_anchor *ret);
+/* The anchored root at or above @dir, or ENOENT. */
+int cfs_ms_anchored_root(struct cfs_tx *t, uint64_t dir, uint64_t *ret_root);
+/* @dir has got a limit. */
+int cfs_ms_anchor_note_limit(struct cfs_tx *t, uint64_t dir);
 /* EBUSY if the inode is a junction, or a directory above one. */
 int cfs_ms_without_junctions(struct cfs_tx *t, const struct cfs_inode *in);
 /* Whether the file system has several shards, and the inode is of another one. */

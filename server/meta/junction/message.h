@@ -45,7 +45,7 @@ struct cfs_junction_msg {
 	uint64_t shard, life; /* the other shard, as the reader sees it */
 	uint64_t to_life; /* of a message's receiver */
 	uint64_t id; /* of the intent */
-	uint64_t floor; /* cfs_peer_shard.floor */
+	uint64_t floor; /* cfs_peer_shard.floor; in a reply, its ceiling */
 	uint64_t root, dir;
 	uint64_t request, value;
 	/* Not encoded as words. */

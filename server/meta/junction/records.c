@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT
-/* records.c - reads the records of records.h. */
+/* records.c - accesses the records of records.h. */
 #include "base/hash.h"
 #include "server/meta/junction/junction_i.h"
 #include "server/meta/shards.h"
@@ -54,12 +54,12 @@ bool cfs_meta_ino_is_spent(const struct cfs_meta *m, uint64_t ino)
 	return (ino & CFS_INO_COUNTER_MASK) < m->st.next_ino;
 }
 
-uint64_t cfs_meta_peer_floor(struct cfs_meta *m, uint32_t shard)
+uint64_t cfs_meta_peer_ceiling(struct cfs_meta *m, uint32_t shard)
 {
 	struct cfs_peer_shard peer;
 	struct cfs_tx *t;
 
-	return cfs_ms_state_rd(m, &t) || cfs_ms_peer_get(t, shard, &peer) ? 0 : peer.floor;
+	return cfs_ms_state_rd(m, &t) || cfs_ms_peer_get(t, shard, &peer) ? 0 : peer.ceiling;
 }
 
 int cfs_meta_next_intent(struct cfs_meta *m, uint32_t shard, uint64_t *id,
@@ -78,6 +78,46 @@ bool cfs_ms_is_foreign(const struct cfs_tx *t, uint64_t ino)
 
 	return cfs_shard_of(ino) != m->shard && ino && ino != UINT64_MAX &&
 	       (m->shard || m->st.shards.junctions);
+}
+
+/* ---- anchors ---- */
+
+int cfs_ms_anchor_get(struct cfs_tx *t, const struct cfs_inode *root, struct cfs_anchor *ret)
+{
+	return cfs_ms_get_pair(t, CFS_KEY_ANCHOR, cfs_shard_of(root->parent), root->ino, ret,
+			       sizeof(*ret));
+}
+
+int cfs_ms_anchored_root(struct cfs_tx *t, uint64_t dir, uint64_t *ret_root)
+{
+	struct cfs_dirsum sum = { .up = dir };
+	int rc = t->m->st.shards.anchors ? 0 : ENOENT;
+
+	for (uint32_t left = CFS_DEPTH_MAX; !rc && sum.up != CFS_DIR_ANCHORS; left--) {
+		dir = sum.up;
+		rc = left ? cfs_ms_dirsum_get(t, dir, &sum, NULL) : -EUCLEAN;
+	}
+	if (!rc)
+		*ret_root = dir;
+	return rc;
+}
+
+int cfs_ms_anchor_note_limit(struct cfs_tx *t, uint64_t dir)
+{
+	struct cfs_anchor anchor;
+	struct cfs_inode root;
+	int rc = cfs_ms_anchored_root(t, dir, &root.ino);
+
+	if (!rc)
+		rc = cfs_ms_inode_get(t, root.ino, &root);
+	if (!rc)
+		rc = cfs_ms_anchor_get(t, &root, &anchor);
+	if (rc)
+		return cfs_ms_optional(rc);
+	anchor.first_limited = anchor.first_limited ? cfs_min(anchor.first_limited, dir) : dir;
+	anchor.last_limited = cfs_max(anchor.last_limited, dir);
+	return cfs_ms_put_pair(t, CFS_KEY_ANCHOR, cfs_shard_of(root.parent), root.ino, &anchor,
+			       sizeof(anchor), NULL);
 }
 
 /* ---- inodes ---- */
@@ -110,9 +150,7 @@ uint64_t cfs_meta_sealed_ns(struct cfs_meta *m, uint64_t ino)
 	struct cfs_tx *t;
 
 	if (cfs_ms_state_rd(m, &t) || cfs_ms_inode_get(t, ino, &in) ||
-	    !(in.flags & CFS_IF_SEALED) ||
-	    cfs_ms_get_pair(t, CFS_KEY_ANCHOR, cfs_shard_of(in.parent), ino, &anchor,
-			    sizeof(anchor)))
+	    !(in.flags & CFS_IF_SEALED) || cfs_ms_anchor_get(t, &in, &anchor))
 		return 0;
 	return anchor.sealed_ns;
 }

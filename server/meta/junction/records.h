@@ -30,6 +30,7 @@
 struct cfs_peer_shard {
 	uint64_t junctions; /* to it */
 	uint64_t floor; /* its intents below this number are closed */
+	uint64_t ceiling; /* above all of its intents that have arrived here */
 };
 
 struct cfs_junction_intent {
@@ -54,6 +55,8 @@ struct cfs_anchor {
 	uint64_t intent; /* that created or adopted it */
 	uint64_t seal, sealed_ns; /* the intent that sealed it, or 0 */
 	uint64_t moved; /* orders changes of its path */
+	uint64_t first_limited,
+		last_limited; /* bound the numbers of its directories with a limit */
 };
 
 #endif

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* limits.c - sets and finds quotas. The leader enforces them at admission (shard_quota.c). */
-#include "server/meta/volume/volume_i.h"
+#include "server/meta/junction/junction_i.h"
 
 static bool has_limit(const struct cfs_usage *usage)
 {
@@ -124,6 +124,8 @@ static int limit_dir(struct cfs_tx *t, const struct cfs_volume_call *call, uint6
 	cfs_key_u64(&k, CFS_KEY_LIMITED, dir);
 	if (more)
 		rc = more > 0 ? cfs_ms_db_put(t, &k, "", 0) : cfs_ms_db_del(t, &k);
+	if (!rc && more > 0)
+		rc = cfs_ms_anchor_note_limit(t, dir);
 	return rc ? rc : cfs_ms_dirsum_put(t, dir, &sum, &name);
 }
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* query.c - answers QUERY: the totals of a directory, and the lists of wire_volume.h. */
-#include "server/meta/volume/volume_i.h"
+#include "server/meta/junction/junction_i.h"
 
 #define SCAN_KEYS 1024u /* that one request examines */
 
@@ -239,9 +239,35 @@ static bool add_row(const struct listing *l, struct cfs_volume_row *row, struct 
 	return true;
 }
 
+/*
+ * The last cursor that can have a row; may advance *cursor. A command lists each anchored volume
+ * separately, so that must not scan the records of all the others.
+ */
+static uint64_t narrow(const struct listing *l, uint64_t *cursor)
+{
+	const enum cfs_volume_action action = l->call->action;
+	struct cfs_anchor anchor;
+	struct cfs_totals total;
+
+	if (!cfs_ms_is_anchored(&l->top) || cfs_ms_anchor_get(l->t, &l->top, &anchor) ||
+	    cfs_ms_tree_totals(l->t, &l->top, &total))
+		return UINT64_MAX;
+	if (action == CFS_QUERY_LIMITS) {
+		*cursor = cfs_max(*cursor, anchor.first_limited);
+		return anchor.last_limited;
+	}
+	if (action == CFS_QUERY_VOLUMES &&
+	    total.v[CFS_TOTAL_VOLUMES] % CFS_TOTAL_JUNCTION_UNIT == 1) {
+		*cursor = cfs_max(*cursor, l->top.ino);
+		return l->top.ino;
+	}
+	return action == CFS_QUERY_SNAPSHOTS && !total.v[CFS_TOTAL_SNAPSHOT_DIRS] ? 0 : UINT64_MAX;
+}
+
 static int list(struct listing *l, row_fn *next, struct cfs_ms_out *o)
 {
 	uint64_t cursor = l->call->cursor;
+	const uint64_t last = narrow(l, &cursor);
 	struct cfs_rows_rep rep = { .n = 0 };
 	uint32_t n = 0;
 	int rc = 0;
@@ -253,7 +279,7 @@ static int list(struct listing *l, row_fn *next, struct cfs_ms_out *o)
 		l->path.start = sizeof(l->path.bytes);
 		l->path.truncated = false;
 		l->name.len = 0;
-		rc = next(l, &cursor, &row);
+		rc = cursor > last ? ENOENT : next(l, &cursor, &row);
 		if (rc == EAGAIN)
 			continue;
 		if (rc || !add_row(l, &row, o))
