@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* cmd_volume.c - `claudefs volume`: creates, lists and removes volumes. */
+#include "base/boottime.h"
 #include "tools/claudefs/progress.h"
 #include "tools/claudefs/volume/place.h"
 #include "tools/claudefs/volume/report.h"
@@ -74,8 +75,16 @@ static int convert(const char *path)
 	return err ? err : await_conversion(dir);
 }
 
+/* A shard that was just added takes a moment to become known on all others. */
+static bool is_transient(int err, uint64_t start_ns)
+{
+	return err == EBUSY || ((err == ENXIO || err == EHOSTDOWN) &&
+				cfs_boot_ns() - start_ns < 3 * CFS_NSEC_PER_SEC);
+}
+
 static int make(const char *path, uint64_t shard)
 {
+	const uint64_t start_ns = cfs_boot_ns();
 	const mode_t mask = umask(0);
 	uint32_t waited_us = 0;
 	PLACE(place);
@@ -89,7 +98,7 @@ static int make(const char *path, uint64_t shard)
 		return err;
 	do
 		err = volume_control(place.dir, &request, NULL);
-	while (err == EBUSY && volume_retry(&waited_us));
+	while (is_transient(err, start_ns) && volume_retry(&waited_us));
 	return err;
 }
 

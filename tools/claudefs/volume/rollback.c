@@ -14,6 +14,7 @@
 #include "tools/claudefs/volume/rollback_quota.h"
 #include "tools/claudefs/volume/walk.h"
 
+#include <claudefs/wire_shard.h>
 #include <fcntl.h>
 #include <linux/limits.h>
 #include <search.h>
@@ -114,13 +115,22 @@ static void make_writable(const struct walk_entry *dir)
 			       AT_SYMLINK_NOFOLLOW);
 }
 
+/* A snapshot has a junction as an empty, read-only directory, and not with its root's number. */
+static bool was_this_volume(const struct walk_pair *pair)
+{
+	const struct statx *old = &pair->old.st, *new = &pair->new.st;
+
+	if (cfs_shard_of(old->stx_ino) != cfs_shard_of(new->stx_ino))
+		return old->stx_mode == (S_IFDIR | 0555) && !old->stx_size;
+	return cfs_ino_live(old->stx_ino) == new->stx_ino;
+}
+
 static bool visit(struct walk *walk, const struct walk_pair *pair)
 {
 	if (rollback_of(walk)->phase == PHASE_SHORT_OF_SPACE)
 		return false;
 	if (walk_is_mount(pair) || walk_is_volume(pair)) {
-		if (walk_exists(&pair->old) &&
-		    cfs_ino_live(pair->old.st.stx_ino) != pair->new.st.stx_ino)
+		if (walk_exists(&pair->old) && !was_this_volume(pair))
 			walk_fail(walk, pair,
 				  "it is now a volume or a mount point, and is left as it is");
 		return false;
