@@ -224,6 +224,32 @@ static void put_quotas(struct cfs_prom *p, json_t *volumes)
 	}
 }
 
+static void put_shards(struct cfs_prom *p, json_t *shards)
+{
+	static const struct cfs_prom_row columns[] = {
+		GAUGE("up", "meta_shard_up", "Whether a metadata shard has a leader."),
+		GAUGE("volumes", "meta_shard_volumes", "Volumes on it."),
+		GAUGE("inodes", "meta_shard_inodes", "Inodes on it."),
+		GAUGE("sessions", "meta_shard_sessions", "Clients that use it."),
+		GAUGE("state_bytes", "meta_shard_state_bytes", "Size of its state."),
+		GAUGE("requests", "meta_shard_requests_total", "Requests to its current leader."),
+	};
+	json_t *shard;
+	size_t i;
+
+	for (size_t c = 0; json_array_size(shards) && c < CFS_ARRAY_SIZE(columns); c++) {
+		cfs_prom_head(p, columns[c].name, strstr(columns[c].name, "_total") ? "counter" : "gauge", columns[c].help);
+		json_array_foreach(shards, i, shard) {
+			const json_t *value = json_object_get(shard, columns[c].path);
+			char labels[64] = "", id[24];
+
+			snprintf(id, sizeof(id), "%lld", (long long)json_integer_value(json_object_get(shard, "id")));
+			cfs_prom_label(labels, sizeof(labels), "shard", id);
+			cfs_prom_line(p, columns[c].name, labels, json_is_true(value) ? 1 : json_number_value(value));
+		}
+	}
+}
+
 char *cfs_server_metrics_page(const char *status, size_t *ret_len)
 {
 	json_t *doc = json_loads(status, 0, NULL);
@@ -234,6 +260,7 @@ char *cfs_server_metrics_page(const char *status, size_t *ret_len)
 	cfs_prom_rows(&p, doc, rows, CFS_ARRAY_SIZE(rows), "");
 	put_latencies(&p, json_object_get(doc, "ops"));
 	put_quotas(&p, json_object_get(json_object_get(doc, "health"), "volumes"));
+	put_shards(&p, json_object_get(json_object_get(doc, "health"), "shards"));
 	json_decref(doc);
 	*ret_len = p.len;
 	return p.text;

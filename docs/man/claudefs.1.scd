@@ -133,7 +133,7 @@ given address, only if that server requires TLS. *status*, *health*, *top*, *mem
 
 *cluster join* _SERVER_ _TARGET_...
 	Sets up this server for the running cluster of _SERVER_, and prints the command that admits
-	it. *--storage* makes it a storage node, which holds data but no metadata. The other options
+	it. *--storage* makes it a storage node, which is no member of shard 0. The other options
 	are those of *cluster init*, but a TLS cluster needs *--token* or *--tls*. With *--start* the
 	command also admits the server.
 
@@ -335,7 +335,7 @@ given address, only if that server requires TLS. *status*, *health*, *top*, *mem
 	destroys its volumes. See docs/guide/shards.md.
 
 *client* *ls* | *evict* _ID_
-	*ls* lists the clients' sessions. *evict* closes one, which releases its locks and leases
+	*ls* lists the clients' sessions. *evict* closes a client's on all shards, which releases its locks and leases
 	within one lease time; a running client then opens a new one. See docs/guide/monitoring.md.
 
 *member* *ls* | *add* _ID_@_HOST:PORT_ | *remove* _ID_ | *copies* _N_

@@ -49,7 +49,11 @@ head -c 8192 /dev/urandom | dd of=a/v1/staged bs=8k iflag=fullblock conv=fsync s
 nodes_sums a >sums
 cluster_sync a
 nodes_verify "another mount reads all of it"
-is "$("$T_BIN/claudefs" client ls --json "$NODES_ADDR" | grep -c '"id"')" 3 "client ls has the mount's three sessions"
+sessions() { "$T_BIN/claudefs" client ls "$NODES_ADDR" | awk 'NR > 1 { print $1 }'; }
+sessions >evicted
+is "$(wc -l <evicted)" 3 "client ls has the mount's three sessions"
+try "it is evicted by one of them" "$T_BIN/claudefs" client evict "$(tail -n 1 evicted)" "$NODES_ADDR"
+is "$(sessions | grep -cFxf evicted)" 0 "... which closes all"
 
 try "the cluster settles" wait_for 120 nodes_settled
 servers_stop 2

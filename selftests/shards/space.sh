@@ -33,7 +33,7 @@ print(size)' "$1"
 }
 
 servers_begin
-server_make 1 ""
+server_make 1 "" "metrics_port = 9611"
 health_expect healthy 0 1
 is "$(shard add)" "shard 1 runs on node 1" "a single server takes a shard"
 is "$(shard add)" "shard 2 runs on node 1" "... and another"
@@ -41,6 +41,7 @@ cluster_mount a
 shards_volumes a 0 1 2
 like "$(shard remove 1)" "still has volumes \(1\)" "a shard with a volume is not removed"
 like "$(shard remove --force 1)" "still has volumes" "... not even by force"
+like "$(health_metrics 1)" 'claudefs_meta_shard_volumes\{shard="2"\} 1' "the metrics have each shard"
 
 free=$(free_mib a)
 try "one shard can reserve most of the space" fallocate -l $((free * 3 / 4))M a/v1/reserved
@@ -80,6 +81,7 @@ cluster_umount b
 servers_stop
 cluster_flip 1.img the-only-marker
 server_start 1
+try "the server starts" wait_for 60 servers_led
 cluster_mount c
 fails "a corrupt file cannot be read" cksum c/v2/victim
 shards_expect_health "health names it" "lost +/v2/victim"

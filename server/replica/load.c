@@ -49,9 +49,12 @@ void cfs_replica_follow_view(struct cfs_replica *r)
 					       .limit = cfs_directory_view(d)->status[r->id].budget,
 					       .others_reserved = others.claim.reserved });
 	r->shortage.helping = true;
-	r->shortage.frees =
-		cfs_replica_leads(r) && others.short_of_space &&
-		(others.claim.wanted ? cfs_shard_give_way : cfs_shard_room_coming)(r->shard);
+	if (cfs_replica_leads(r) &&
+	    (others.short_of_space ?
+		     (others.claim.wanted ? cfs_shard_give_way : cfs_shard_room_coming)(r->shard) :
+		     cfs_meta_dying(r->meta) != 0))
+		r->shortage.frees_until_ns =
+			now(r) + ROUND_TRIP_NS; /* until the targets report it */
 	r->shortage.helping = false;
 }
 
@@ -110,7 +113,7 @@ struct cfs_shard_load cfs_replica_load(struct cfs_replica *r)
 		.full = r->state_full ||
 			cfs_shard_state_is_full(r->space.used_bytes, cfs_replica_space_limit(r)),
 		.short_of_space = is_short(r),
-		.frees_space = r->shortage.frees,
+		.frees_space = now(r) < r->shortage.frees_until_ns,
 		.claim = cfs_shard_claim(r->shard),
 	};
 }

@@ -83,7 +83,8 @@ struct cfs_replica {
 	struct cfs_replica_space space;
 	struct {
 		uint64_t first_ns, last_ns; /* of a run of requests that found no space */
-		bool helping, frees; /* for another shard */
+		uint64_t frees_until_ns;
+		bool helping; /* another shard */
 	} shortage; /* load.h */
 	struct {
 		struct cfs_peer_call call;

@@ -24,6 +24,7 @@
 #define GRANT_MAX (1ull << 43) /* of one session; keeps the sum from overflowing */
 #define REPORT_LAG_NS (1250 * CFS_NSEC_PER_MSEC) /* other servers report once a second */
 #define RECALL_NS CFS_NSEC_PER_SEC /* shares stay 0 for this long after a shortage */
+#define SHARD_NEWS_NS (1500 * CFS_NSEC_PER_MSEC)
 #define LIMIT_EVERY_NS (20 * CFS_NSEC_PER_MSEC)
 #define COVERED_PART 64u /* of the state's limit is left to data that clients have accepted */
 #define RANGE_BYTES_MAX (CFS_RESERVE_INODES * 8192ull) /* of state, if each is a long symlink */
@@ -151,8 +152,13 @@ static bool worth_waiting(struct cfs_shard *s, struct shard_sess *sess, bool onl
 {
 	/* idle clients return their grants with the next heartbeat */
 	uint64_t wait_ns = cfs_max(SHARD_ROOM_WAIT_MS * CFS_NSEC_PER_MSEC, s->lease_ns / 2);
+	const struct cfs_patience *waited = &sess->space_wait;
+	/* another shard may have freed space just before this request */
+	const bool early = s->space.budget.limited &&
+			   (!waited->since_ns || s->now_ns < waited->since_ns + SHARD_NEWS_NS ||
+			    s->now_ns > waited->moved_ns + 2 * wait_ns);
 
-	if (s->state_full || (!cfs_shard_room_coming(s) && !only_promised)) {
+	if (s->state_full || (!cfs_shard_room_coming(s) && !only_promised && !early)) {
 		sess->space_wait = (struct cfs_patience){ 0 };
 		return false;
 	}

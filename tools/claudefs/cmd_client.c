@@ -3,6 +3,7 @@
 #include "admin_call.h"
 #include "cmd.h"
 
+#include <claudefs/wire_shard.h>
 #include <getopt.h>
 #include <jansson.h>
 #include <stdlib.h>
@@ -27,16 +28,17 @@ static int usage(int code)
 	fputs("Usage: claudefs client ls [--json] [SERVER]\n"
 	      "       claudefs client evict ID [SERVER]\n"
 	      "The clients of the cluster that SERVER belongs to.\n"
-	      "  evict      close its session, which releases its locks and leases; takes up to one\n"
+	      "  evict      close its sessions, which releases its locks and leases; takes up to one\n"
 	      "             lease time. A running client opens a new session\n" CMD_ACCESS_HELP,
 	      code == CMD_OK ? stdout : stderr);
 	return code;
 }
 
-static int list(const char *server, bool json)
+/* Appends the sessions of all running shards. */
+static int fetch(const char *server, json_t *rows)
 {
 	struct cfs_member_req req = { .action = cfs_cpu_to_le32(CFS_MEMBER_CLIENT_LIST) };
-	json_t *rows = json_array(), *page = NULL;
+	json_t *page = NULL;
 	bool more = true;
 	int rc = CMD_OK;
 
@@ -56,23 +58,64 @@ static int list(const char *server, bool json)
 		json_array_extend(rows, sessions);
 		json_decref(page);
 	}
+	return rc;
+}
+
+static int list(const char *server, bool json)
+{
+	json_t *rows = json_array();
+	const int rc = fetch(server, rows);
+
 	if (!rc)
 		cmd_print_rows(columns, rows, json);
 	json_decref(rows);
 	return rc;
 }
 
-static int evict(const char *server, const char *id)
+static uint64_t id_of(const json_t *row)
 {
-	struct cfs_member_req req = { .action = cfs_cpu_to_le32(CFS_MEMBER_CLIENT_EVICT) };
+	return (uint64_t)json_integer_value(json_object_get(row, "id"));
+}
 
-	if (!*id || id[strspn(id, "0123456789")])
-		return cmd_fail(CMD_USAGE, VERB, "an ID is a number from claudefs client ls");
-	req.member = cfs_cpu_to_le64(strtoull(id, NULL, 10));
-	if (cmd_admin_call(VERB, server, &req, "", NULL))
-		return CMD_FAIL;
-	req.value = cfs_cpu_to_le32(1);
+/* Whether it is that client's session on another shard. */
+static bool is_sibling(const json_t *row, const json_t *of)
+{
+	return cfs_shard_of(id_of(row)) != cfs_shard_of(id_of(of)) &&
+	       json_equal(json_object_get(row, "client"), json_object_get(of, "client")) &&
+	       json_equal(json_object_get(row, "name"), json_object_get(of, "name"));
+}
+
+static int close_session(const char *server, uint64_t id, bool wait)
+{
+	const struct cfs_member_req req = { .action = cfs_cpu_to_le32(CFS_MEMBER_CLIENT_EVICT),
+					    .member = cfs_cpu_to_le64(id),
+					    .value = cfs_cpu_to_le32(wait) };
+
 	return cmd_admin_call(VERB, server, &req, "", NULL);
+}
+
+static int evict(const char *server, const char *text)
+{
+	const uint64_t id = strtoull(text, NULL, 10);
+	const json_t *named = NULL;
+	json_t *rows;
+	int rc;
+
+	if (!*text || text[strspn(text, "0123456789")])
+		return cmd_fail(CMD_USAGE, VERB, "an ID is a number from claudefs client ls");
+	rows = json_array();
+	rc = fetch(server, rows);
+	for (size_t i = 0; i < json_array_size(rows); i++)
+		if (id_of(json_array_get(rows, i)) == id)
+			named = json_array_get(rows, i);
+	for (int wait = 0; wait < 2 && !rc; wait++) {
+		rc = close_session(server, id, wait);
+		for (size_t i = 0; i < json_array_size(rows) && !rc; i++)
+			if (is_sibling(json_array_get(rows, i), named))
+				rc = close_session(server, id_of(json_array_get(rows, i)), wait);
+	}
+	json_decref(rows);
+	return rc;
 }
 
 int cmd_client(int argc, char **argv)
