@@ -13,6 +13,8 @@
 #include "server/meta/junction/junction.h"
 #include "server/shard/shard_i.h"
 
+#include <sys/uio.h>
+
 #define JUNCTION_INTENTS_MAX 256u /* open ones for each other shard */
 #define JUNCTION_RECORDS_MAX 1024u /* in progress for other shards and for audits */
 #define JUNCTION_WAIT_LEASES 2u /* lease times that a request waits for another shard */
@@ -53,7 +55,7 @@ struct shard_audit {
 struct shard_peers {
 	struct cfs_list intents;
 	uint64_t min_intent; /* the highest ceiling of a child that has refused one */
-	struct cfs_list loopback; /* messages to this shard itself */
+	struct iovec loopback[JUNCTION_RECORDS_MAX]; /* messages to this shard itself */
 	unsigned n_loopback, n_records;
 	uint64_t leadership, next_tag;
 	unsigned next_audit;

@@ -6,41 +6,26 @@
 #include "server/meta/shards.h"
 #include "server/shard/shard_junction.h"
 
-#define LOOPBACK_MAX 1024u
-
-/* A volume of shard 0 that is attached under /lost+found has both ends there. */
-struct loopback {
-	struct cfs_list link;
-	uint32_t len;
-	uint8_t body[];
-};
-
 bool peer_is_gone(const struct cfs_shard *s, uint64_t shard, uint64_t life)
 {
 	return shard && s->p.is_gone &&
 	       s->p.is_gone(s->p.arg, (struct cfs_shard_ref){ (uint32_t)shard, life });
 }
 
+/* A volume of shard 0 that is attached under /lost+found has both ends there. */
 static void send_to_self(struct shard_peers *peers, const void *body, uint32_t len)
 {
-	struct loopback *copy =
-		peers->n_loopback < LOOPBACK_MAX ? malloc(sizeof(*copy) + len) : NULL;
+	void *copy = peers->n_loopback < CFS_ARRAY_SIZE(peers->loopback) ? malloc(len) : NULL;
 
-	if (!copy)
-		return;
-	copy->len = len;
-	memcpy(copy->body, body, len);
-	cfs_list_add_tail(&peers->loopback, &copy->link);
-	peers->n_loopback++;
+	if (copy)
+		peers->loopback[peers->n_loopback++] =
+			(struct iovec){ memcpy(copy, body, len), len };
 }
 
-static struct loopback *take_loopback(struct shard_peers *peers)
+static void clear_loopback(struct shard_peers *peers)
 {
-	struct loopback *first = cfs_list_first(&peers->loopback, struct loopback, link);
-
-	cfs_list_del(&first->link);
-	peers->n_loopback--;
-	return first;
+	while (peers->n_loopback)
+		free(peers->loopback[--peers->n_loopback].iov_base);
 }
 
 void peer_send(struct cfs_shard *s, const struct cfs_junction_msg *msg)
@@ -182,12 +167,11 @@ void cfs_shard_receive(struct cfs_shard *s, const void *body, uint32_t len)
 
 void peer_tick(struct cfs_shard *s)
 {
-	for (unsigned left = s->peers->n_loopback; left; left--) {
-		struct loopback *msg = take_loopback(s->peers);
+	struct shard_peers *peers = s->peers;
 
-		dispatch(s, msg->body, msg->len);
-		free(msg);
-	}
+	for (unsigned i = 0; i < peers->n_loopback; i++)
+		dispatch(s, peers->loopback[i].iov_base, (uint32_t)peers->loopback[i].iov_len);
+	clear_loopback(peers);
 	intent_tick(s);
 	audit_tick(s);
 }
@@ -198,7 +182,6 @@ int peer_start(struct cfs_shard *s)
 	if (!s->peers)
 		return -ENOMEM;
 	cfs_list_init(&s->peers->intents);
-	cfs_list_init(&s->peers->loopback);
 	/* A restored shard may repeat an epoch. */
 	s->peers->leadership = s->peers->next_tag = cfs_hash_u64(s->epoch) ^ s->last_ns;
 	return intent_load_all(s);
@@ -209,8 +192,7 @@ void peer_stop(struct cfs_shard *s)
 	if (!s->peers)
 		return;
 	intent_drop_all(s);
-	while (s->peers->n_loopback)
-		free(take_loopback(s->peers));
+	clear_loopback(s->peers);
 	free(s->peers);
 	s->peers = NULL;
 }
