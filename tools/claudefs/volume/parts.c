@@ -2,18 +2,17 @@
 /* parts.c - see parts.h. It keeps one path for each junction that it has found and not yet visited. */
 #include "tools/claudefs/volume/parts.h"
 
-#include "base/list.h"
 #include "tools/claudefs/volume/report.h"
 
 #include <fcntl.h>
 
 struct junction {
-	struct cfs_list link;
+	struct junction *later;
 	char *path;
 };
 
 struct crossing {
-	struct cfs_list queue;
+	struct junction *queue, **end;
 	const char *prefix; /* from the top to the part being visited */
 	struct volume_totals *sum; /* NULL for a list */
 	struct volume_request request;
@@ -27,7 +26,9 @@ static int enqueue(void *arg, const struct volume_row *row)
 	struct crossing *c = arg;
 
 	junction->path = report_row_path(c->prefix, row, false);
-	cfs_list_add_tail(&c->queue, &junction->link);
+	junction->later = NULL;
+	*c->end = junction;
+	c->end = &junction->later;
 	return 0;
 }
 
@@ -79,17 +80,17 @@ static int cross(struct parts *parts, struct crossing *c)
 	uint64_t visited = 0;
 	int status;
 
-	cfs_list_init(&c->queue);
+	c->end = &c->queue;
 	status = visit(c, parts->top, "");
-	for (; !cfs_list_empty(&c->queue); visited++) {
-		struct junction *next = cfs_list_first(&c->queue, struct junction, link);
+	for (; c->queue; visited++) {
+		struct junction *next = c->queue;
 		REPORT_TEXT *prefix = next->path;
 		REPORT_TEXT *shown = report_join(parts->path, prefix, "");
 		VOLUME_FD dir =
 			openat(parts->top, prefix, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 		const int err = dir < 0 ? errno : visit(c, dir, prefix);
 
-		cfs_list_del(&next->link);
+		c->queue = next->later;
 		free(next);
 		if (err && err != ENOENT && (c->sum || err != EACCES))
 			parts->incomplete = args_status(shown, err);
