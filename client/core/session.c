@@ -634,7 +634,10 @@ static void say_goodbye(struct cfs_session *s)
 	struct cfs_rpc_reply r;
 	struct cfs_msg_hdr hdr;
 
-	if (cfs_mds_state(s->m) != CFS_SESS_LIVE || !s->conn)
+	if (cfs_mds_state(s->m) != CFS_SESS_LIVE)
+		return;
+	/* A brief session can end before its callback connection is open, or while that is replaced. */
+	if (!s->conn && (s->backoff_ms || !cfs_mds_live(s->m) || connect_callback(s)))
 		return;
 	cfs_hdr_init(&hdr, CFS_OP_SESSION_CLOSE);
 	hdr.tag = cfs_cpu_to_le64(++s->tag);
