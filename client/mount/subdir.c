@@ -9,6 +9,8 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#define RESOLVE_TRIES 100u
+
 /* a mount of its own that is nowhere yet: descriptor or -errno */
 static int clone_dir(const char *mountpoint, const char *dir)
 {
@@ -16,11 +18,15 @@ static int clone_dir(const char *mountpoint, const char *dir)
 				.resolve =
 					RESOLVE_IN_ROOT | RESOLVE_NO_MAGICLINKS | RESOLVE_NO_XDEV };
 	int root = open(mountpoint, O_PATH | O_DIRECTORY | O_CLOEXEC), fd, tree, err;
+	unsigned tries = 0;
 
 	if (root < 0)
 		return -errno;
-	fd = (int)syscall(SYS_openat2, root, dir, &how, sizeof(how));
-	err = errno;
+	/* ".." fails with EAGAIN if anything on the machine is renamed or mounted during the walk. */
+	do {
+		fd = (int)syscall(SYS_openat2, root, dir, &how, sizeof(how));
+		err = errno;
+	} while (fd < 0 && err == EAGAIN && ++tries < RESOLVE_TRIES);
 	close(root);
 	if (fd < 0)
 		return -err;
