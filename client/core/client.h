@@ -33,6 +33,7 @@
 #include <pthread.h>
 
 #define CFS_CLIENT_SLOTS	256u
+#define CFS_SHARDED_THREADS_FACTOR 8u
 #define CFS_PING_DIV		4u		/* heartbeats in one lease time */
 #define CFS_FUSE_OPS_MAX	64u		/* opcodes counted */
 #define CFS_RPC_OPS_MAX		128u
@@ -177,6 +178,12 @@ static inline struct cfs_mds *cfs_mds_next(struct cfs_mds *m)
 static inline bool cfs_client_sharded(const struct cfs_client *c)
 {
 	return __atomic_load_n(&c->shards_used, __ATOMIC_RELAXED) > 1;
+}
+
+/* Requests that wait for a shard that is down occupy threads, which the other shards must not lack. */
+static inline unsigned cfs_client_thread_limit(const struct cfs_client *c, unsigned for_one_shard)
+{
+	return cfs_client_sharded(c) ? CFS_SHARDED_THREADS_FACTOR * for_one_shard : for_one_shard;
 }
 
 /* is the data path there? Not yet while the first session is being opened, and not any more at the end */

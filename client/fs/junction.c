@@ -4,6 +4,36 @@
 
 #include "client/fs/fs.h"
 
+/* The root's inode number, or 0. @until_ns: how long the front end will keep the entry. */
+static uint64_t cached_root(struct cfs_client *c, uint64_t dir, const char *name, uint64_t until_ns)
+{
+	uint64_t ino = 0;
+
+	cfs_dcache_name(c->dcache, dir, name, strlen(name), until_ns, &ino);
+	return cfs_same_shard(dir, ino) ? 0 : ino;
+}
+
+bool cfs_junction_lookup_cached(struct cfs_op *op, uint64_t dir, const char *name,
+				struct cfs_entry *e, int *ret_err)
+{
+	const uint64_t root = cfs_client_sharded(op->c) ? cached_root(op->c, dir, name, 0) : 0;
+	struct cfs_entry found = { .entry_timeout = 0 };
+	struct cfs_ttl ttl;
+
+	*ret_err = root ? cfs_fs_resolve(op, root, &found) : ESTALE;
+	if (*ret_err)
+		return *ret_err != ESTALE;
+	ttl = cfs_op_ttl(op->c, dir);
+	if (!ttl.until_ns || cached_root(op->c, dir, name, ttl.until_ns) != root) {
+		cfs_op_unguard(op);
+		return false;
+	}
+	*e = found;
+	e->entry_timeout = ttl.seconds;
+	cfs_dcache_seen(op->c->dcache, dir, name, strlen(name), &e->attr);
+	return true;
+}
+
 int cfs_junction_lookup(struct cfs_op *op, uint64_t dir, const char *name,
 			const struct cfs_entry_rep *rep, uint64_t since, struct cfs_entry *e)
 {

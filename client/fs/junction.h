@@ -26,6 +26,12 @@ static inline uint64_t cfs_entry_target(const struct cfs_attr *attr)
 	return cfs_is_junction(attr) ? cfs_le64_to_cpu(attr->size) : cfs_attr_ino(attr);
 }
 
+/*
+ * If the entry is a cached junction, looks it up without a request to the directory's shard. Returns
+ * true with the result of cfs_fs_lookup() in @ret_err.
+ */
+bool cfs_junction_lookup_cached(struct cfs_op *op, uint64_t dir, const char *name,
+				struct cfs_entry *e, int *ret_err);
 /* Completes a lookup whose reply, to a request made at @since, is a junction. As cfs_fs_lookup(). */
 int cfs_junction_lookup(struct cfs_op *op, uint64_t dir, const char *name,
 			const struct cfs_entry_rep *rep, uint64_t since, struct cfs_entry *e);

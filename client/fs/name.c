@@ -118,6 +118,8 @@ int cfs_fs_lookup(struct cfs_op *op, uint64_t parent, const char *name, struct c
 		if (lookup_cached(op, parent, name, len, &ttl, e))
 			return 0;
 		cfs_op_unguard(op);
+		if (cfs_junction_lookup_cached(op, parent, name, e, &rc))
+			return rc;
 	}
 	cfs_prefetch_want(__atomic_load_n(&c->fs->prefetch, __ATOMIC_ACQUIRE), parent, false);
 	body.name_len = cfs_cpu_to_le32((uint32_t)len);

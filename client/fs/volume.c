@@ -31,6 +31,9 @@ int cfs_fs_volume(struct cfs_op *op, const struct cfs_volume_caller *caller,
 
 	if (!(cfs_client_features(op->c) & CFS_FEAT_VOLUMES))
 		return EOPNOTSUPP;
+	if (req->source &&
+	    cfs_shard_of(cfs_le64_to_cpu(req->source)) != cfs_shard_of(cfs_le64_to_cpu(req->ino)))
+		return EXDEV;
 	if (caller->n_groups > CFS_VOLUME_GROUPS_MAX)
 		return E2BIG;
 	if (cfs_le32_to_cpu(req->name_len) > CFS_NAME_MAX)

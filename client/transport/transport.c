@@ -101,7 +101,7 @@ static int worker_start(struct cfs_transport *tr);
 /* the lock is held */
 static bool at_limit(const struct cfs_transport *tr)
 {
-	return tr->n_workers - tr->n_ended >= tr->workers_max + cfs_min(tr->n_away, AWAY_MAX);
+	return tr->n_workers - tr->n_ended >= cfs_client_thread_limit(tr->c, tr->workers_max) + cfs_min(tr->n_away, AWAY_MAX);
 }
 
 static void fd_waiting(struct cfs_chan *ch, bool begin)
@@ -462,7 +462,7 @@ bool cfs_transport_forsake(struct cfs_transport *tr)
 static bool may_add_worker(const struct cfs_transport *tr, const struct fuse_in_header *in)
 {
 	return !at_limit(tr) || (in->opcode == FUSE_WRITE && in->unique < tr->newest &&
-				 tr->n_workers - tr->n_ended < tr->workers_max + AWAY_MAX);
+				 tr->n_workers - tr->n_ended < cfs_client_thread_limit(tr->c, tr->workers_max) + AWAY_MAX);
 }
 
 /* A lone read is served faster by the thread that has it. A successor could not answer for the engine */

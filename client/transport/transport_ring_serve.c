@@ -18,7 +18,7 @@
 static void need_thread(struct cfs_rings *r, struct ring_queue *q)
 {
 	if (!__atomic_load_n(&q->idle, __ATOMIC_SEQ_CST) && !q->starting && !r->stop) {
-		q->starting = q->threads - q->parked - q->away < QUEUE_THREADS_MAX &&
+		q->starting = q->threads - q->parked - q->away < cfs_client_thread_limit(r->c, QUEUE_THREADS_MAX) &&
 			      !cfs_ring_thread_start(r, q, NULL);
 		r->full += !q->starting;
 	}

@@ -178,6 +178,25 @@ static void print_opens(const json_t *root)
 	       tier_counter(root, "opens", "direct"));
 }
 
+static void print_mount_shards(json_t *shards)
+{
+	json_t *row;
+	size_t i;
+
+	if (json_array_size(shards) < 2)
+		return;
+	json_array_foreach(shards, i, row) {
+		const char *state = "?", *leader = "?";
+		int shard = 0, responsive = 0;
+
+		json_unpack(row, "{s?i, s?s, s?s, s?b}", "shard", &shard, "state", &state, "leader", &leader, "responsive", &responsive);
+		if (responsive)
+			printf("shard %-3d %s, served by %s\n", shard, state, leader);
+		else
+			printf("shard %-3d not responding\n", shard);
+	}
+}
+
 void status_print_mount(json_t *root)
 {
 	json_int_t left = 0, names = 0, attrs = 0, dirs = 0, cached = 0, dirty = 0, lost = 0, fetched, local;
@@ -190,6 +209,7 @@ void status_print_mount(json_t *root)
 	json_unpack(root, "{s?{s?I, s?I, s?I}}", "cache", "directories", &dirs, "names", &names, "attributes", &attrs);
 	json_unpack(root, "{s?{s?I, s?I}}", "data", "cached_bytes", &cached, "dirty_bytes", &dirty);
 	printf("mount     %s: %s, served by %s\n", dir, state, leader);
+	print_mount_shards(json_object_get(root, "shards"));
 	printf("cached    %lld directories, %lld entries, %lld attributes, %s of data\n", (long long)dirs, (long long)names, (long long)attrs,
 	       size(cached, a));
 	printf("dirty     %s\n", size(dirty, b));
