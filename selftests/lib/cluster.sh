@@ -23,6 +23,7 @@
 # has not got it, the case is skipped with the reason. Unset: each mount takes what there is.
 # T_MOUNT_OPTS is appended to the options of every mount. T_START_SECONDS (30): how long a server or mount may take to come up.
 # T_TLS=1: servers, mounts and commands speak TLS, with credentials in $T_DIR/tls.
+# T_SHARD=1: the first mount adds a shard with the volume /sharded, and all mounts and gateways show that directory.
 # KEEP_CACHE=1: a mount finds the cache files of the previous one. Otherwise it reads from the server.
 # LEASE_MS: how long the server's leases last, if not as usual.
 # Process ids are in $T_DIR/NAME.pid, logs in $T_DIR/{claudefsd,client-NAME}.log.
@@ -137,7 +138,18 @@ cluster_up() { # PID START: this process said so in its log, from byte START on
 # Several servers stand for several machines, so their disks are not the client's to read. Released builds lack the option.
 cluster_read_opts() { [ -z "${SERVERS[*]-}" ] || ! grep -qF nolocal_reads "$T_BIN/claudefs" || echo nolocal_reads,; }
 
+cluster_shard() {
+	[ ! -d "$T_DIR/whole" ] || return 0
+	T_SHARD='' cluster_mount whole
+	"$T_BIN/claudefs" shard add "${CLUSTER_ADDR%%,*}" >/dev/null &&
+		"$T_BIN/claudefs" volume create --shard 1 "$T_DIR/whole/sharded" >/dev/null &&
+		chmod --reference "$T_DIR/whole" "$T_DIR/whole/sharded" || { not_ok "a volume is made on shard 1"; exit 1; }
+	cluster_umount whole
+	export NFS_PATH=/sharded
+}
+
 cluster_mount() { # NAME [OPTS]
+	[ -z "${T_SHARD-}" ] || cluster_shard
 	# the kernel's switch must be on while a mount asks for rings
 	if cluster_real && cluster_tier_has uring; then uring_with Y cluster_mount_here "$@"; else cluster_mount_here "$@"; fi
 }
@@ -152,7 +164,7 @@ cluster_mount_here() {
 	[ "${KEEP_CACHE-}" ] || find "$T_DIR/cache-$name" -maxdepth 1 -type f -delete
 	opts="$(cluster_tier_opts)$(cluster_read_opts)cachedir=$T_DIR/cache-$name,cachesize=1G${T_TLS:+,tls=$T_DIR/tls/client}${2:+,$2}${T_MOUNT_OPTS:+,$T_MOUNT_OPTS}"
 	start=$(stat -c %s "$log" 2>/dev/null || echo 0)
-	"$T_BIN/claudefs" mount -f -o "$opts" "$CLUSTER_ADDR" "$dir" >>"$log" 2>&1 </dev/null &
+	"$T_BIN/claudefs" mount -f -o "$opts" "$CLUSTER_ADDR${T_SHARD:+:/sharded}" "$dir" >>"$log" 2>&1 </dev/null &
 	pid=$!
 	echo "$pid" >"$T_DIR/$name.pid"
 	cluster_mounts+=("$name")

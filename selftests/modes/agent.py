@@ -61,6 +61,9 @@ class Library:
         config = Config(ctypes.sizeof(Config), 0, servers.encode(), tls and tls.encode(), None,
                         cache.encode())
         self.call("connect", ctypes.byref(config), None, ctypes.c_size_t(0), ctypes.byref(self.fs))
+        if os.environ.get("T_SHARD"):
+            self.call("lookup", self.fs, self.caller, self.ROOT, b"sharded", self.attr)
+            self.ROOT = ctypes.c_uint64(self.attr[0])
 
     def call(self, name, *args):
         result = getattr(self.lib, f"claudefs_{name}")(*args)

@@ -407,6 +407,32 @@ static void test_deadline(void **state)
 	passes_everything();
 }
 
+/* A junction needs the leases of both shards, and each shard's inodes only their own. */
+static void test_shards(void **state)
+{
+	const uint64_t root = 3ull << CFS_BPF_SHARD_SHIFT | 9;
+	struct fuse_entry_out out;
+
+	(void)state;
+	put_dir(root, 6);
+	put_name(DIR, "volume", root, 5);
+	put_attr(root, make_attr(root, root, 6));
+	assert_int_equal(lookup("volume"), CFS_FUSE_PASS);
+	assert_int_equal(lookup("file"), 0);
+
+	w.ctl.shards[3] = (struct cfs_bpf_lease){ .deadline_ns = 104 * SEC_NS, .until_ns = 103 * SEC_NS };
+	assert_int_equal(lookup("volume"), 0);
+	memcpy(&out, w.reply, sizeof(out));
+	assert_int_equal(out.nodeid, root);
+	assert_int_equal(out.attr_valid, 3);
+
+	w.ctl.shards[0] = (struct cfs_bpf_lease){ .floor = 6 };
+	assert_int_equal(lookup("volume"), CFS_FUSE_PASS);
+	assert_int_equal(ask(FUSE_GETATTR, root, NULL, sizeof(struct fuse_attr_out)), 0);
+	w.ctl.shards[3].floor = 6;
+	assert_int_equal(ask(FUSE_GETATTR, root, NULL, sizeof(struct fuse_attr_out)), CFS_FUSE_PASS);
+}
+
 static void test_epochs(void **state)
 {
 	(void)state;
@@ -515,6 +541,7 @@ int main(void)
 		cmocka_unit_test_setup(test_recall_in_between, setup),
 		cmocka_unit_test_setup(test_kill_switch, setup),
 		cmocka_unit_test_setup(test_deadline, setup),
+		cmocka_unit_test_setup(test_shards, setup),
 		cmocka_unit_test_setup(test_epochs, setup),
 		cmocka_unit_test_setup(test_busy, setup),
 		cmocka_unit_test_setup(test_torn, setup),

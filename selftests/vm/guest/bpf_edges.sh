@@ -85,12 +85,12 @@ is "$(cat count)" "$DIRS" "and all are right"
 
 # ---- epochs: 64 bits that count up; where they end, nothing may be answered any more
 ctl=$(echo /sys/fs/bpf/claudefs/*-a/maps/ctl)
-floor() { # BYTES: the floor, and all else as it is
+floor() { # BYTES: the floor of shard 0, and all else as it is
 	# shellcheck disable=SC2046,SC2086 # bytes
 	bpftool map update pinned "$ctl" key 0 0 0 0 value hex $(bpftool -j map dump pinned "$ctl" |
 		python3 -c "import json, sys
 v = [int(x, 16) for x in json.load(sys.stdin)[0]['value']]
-v[8:16] = bytes.fromhex('$1')
+v[24:32] = bytes.fromhex('$1')
 print(*('%02x' % x for x in v))")
 }
 warm a/d p{1..9}

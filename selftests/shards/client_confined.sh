@@ -1,0 +1,34 @@
+#!/bin/bash
+# Over TLS, a confined client works in its volumes on two shards, and stays out of another tenant's.
+# lane: long
+# timeout: 600
+# parallel: yes
+# shellcheck source=selftests/lib/tap.sh
+. "$T_TOP/selftests/lib/tap.sh"
+# shellcheck source=selftests/lib/cluster.sh
+. "$T_TOP/selftests/lib/cluster.sh"
+# shellcheck source=selftests/lib/shard_client.sh
+. "$T_TOP/selftests/lib/shard_client.sh"
+
+T_TLS=1
+cluster_start
+add_shards 2
+claudefs cert issue --confine /tenants/red tls client red tls/red
+cluster_mount all
+mkdir all/tenants
+volume_on 1 all/tenants/red
+volume_on 2 all/tenants/red/inner
+volume_on 1 all/tenants/blue
+head -c 5M /dev/urandom >data
+for dir in red red/inner blue; do cp data all/tenants/$dir/given; done
+
+CLUSTER_ADDR=$CLUSTER_ADDR:/tenants/red cluster_mount red "tls=$T_DIR/tls/red,nolocal_reads"
+for dir in red red/inner; do
+	try "$dir: it reads and writes" dd if=$dir/given of=$dir/own bs=1M conv=fsync
+	try "$dir: ... the right data" cmp data all/tenants/$dir/own
+done
+mkdir blue
+like "$(bounded claudefs mount -f -o "tls=$T_DIR/tls/red,cachedir=$T_DIR/cache" "$CLUSTER_ADDR:/tenants/red/../blue" blue 2>&1)" \
+	"Permission denied" "it cannot reach the other tenant's volume"
+cluster_end
+done_testing
