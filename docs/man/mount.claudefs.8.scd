@@ -209,6 +209,7 @@ These isolate a fault or measure one mechanism. Ordinary mounts do not need them
 	The maximum number of threads that serve kernel requests, from 2 to 4096. Up to 64 more
 	complete the requests of killed processes or hold path walks that wait for an invalidation.
 	Default: 64.
+	A mount that uses several metadata shards allows eight times as many.
 
 *debug*
 	Enables debug logging.

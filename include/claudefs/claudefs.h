@@ -500,7 +500,10 @@ struct claudefs_totals {
 	uint64_t reserved[9];
 };
 
-/* Of what is below a readable directory. Writes this connection's dirty data back first. */
+/*
+ * Of what is below a readable directory, without volumes on other shards. Writes this connection's
+ * dirty data back first.
+ */
 int claudefs_get_totals(struct claudefs *fs, const struct claudefs_caller *caller, uint64_t dir,
 			struct claudefs_totals *ret_totals);
 
