@@ -12,6 +12,7 @@
 
 py() { python3 -c "import os; $1" 2>&1 | tail -n 1; }
 
+LEASE_MS=$(slow 4000)
 cluster_start
 add_shards 2
 cluster_mount a
@@ -40,6 +41,7 @@ try "direct reads work" cmp data <(dd if=b/top/one/two/large iflag=direct bs=1M 
 like "$(claudefs status ./b)" "shard 2 +live, served by" "status lists the sessions"
 before=$(mount_value b 'm["requests"]["lookup"]')
 chmod 750 a/top/one
+sleep "$(slow 4)" # the kernel's entry expires
 is "$(stat -c %a b/top/one)" 750 "the attributes of a root are coherent"
 is "$(mount_value b 'm["requests"]["lookup"]')" "$before" "... without a request to its parent's shard"
 

@@ -18,6 +18,8 @@
 . "$T_TOP/selftests/lib/shards.sh"
 # shellcheck source=selftests/lib/shard_client.sh
 . "$T_TOP/selftests/lib/shard_client.sh"
+# shellcheck source=selftests/lib/nowsync.sh
+. "$T_TOP/selftests/lib/nowsync.sh"
 
 SERVER_SIZE=1G SERVER_LINES="lease_ms = $(slow 3000)"
 shards_five_nodes "copies = 2"
@@ -62,6 +64,21 @@ outage 1 4 5
 outage 0 1 3
 
 exec 7<&- 8<&-
+cluster_mount n nowsync,writeback_delay=3600
+nowsync_prepare n/v1/delegated
+echo dirty >n/v2/recalled
+touch n/v1/delegated/first
+sync n/v1/delegated
+kill -STOP "$(cluster_pid server4)" "$(cluster_pid server5)"
+bounded mkdir n/v1/delegated/pending
+shards_kill 4 5
+try "nowsync: write-back does not wait for the operations of a dead shard" bounded grep -q dirty b/v2/recalled
+is "$(nowsync_count n pending)" 1 "nowsync: ... which are still pending"
+server_start 4
+server_start 5
+try "nowsync: ... and not lost" bounded test -d b/v1/delegated/pending
+
+cluster_umount n
 cluster_umount a
 cluster_umount b
 servers_stop 1 2 3 4 5
