@@ -174,7 +174,7 @@ static void watch(struct cfs_client *c, uint64_t ino, bool hold)
 
 	CFS_ASSERT(w != NULL);
 	w->ino = ino;
-	w->until_ns = cfs_boot_ns() + (uint64_t)WATCH_LEASES * c->lease_ms * CFS_NSEC_PER_MSEC;
+	w->until_ns = cfs_boot_ns() + (uint64_t)WATCH_LEASES * __atomic_load_n(&c->lease_ms, __ATOMIC_RELAXED) * CFS_NSEC_PER_MSEC;
 	pthread_mutex_lock(&o->lock);
 	cfs_list_add_tail(&o->list, &w->link);
 	w->held = hold && __atomic_load_n(&o->n_held, __ATOMIC_RELAXED) < HELD_MAX;

@@ -237,7 +237,7 @@ static void put_session(json_t *o, const struct cfs_mds *m)
 	json_object_set_new(o, "state", json_string(states[cfs_mds_state(m)]));
 	put(o, "session", cfs_mds_session(m));
 	put(o, "leader_epoch", __atomic_load_n(&m->leader_epoch, __ATOMIC_RELAXED));
-	put(o, "lease_ms", m->lease_ms);
+	put(o, "lease_ms", __atomic_load_n(&m->lease_ms, __ATOMIC_RELAXED));
 	deadline = __atomic_load_n(&m->deadline_ns, __ATOMIC_RELAXED);
 	put(o, "lease_left_ms", deadline > now ? (deadline - now) / CFS_NSEC_PER_MSEC : 0);
 	json_object_set_new(o, "caching", json_boolean(cfs_mds_caching(m)));
