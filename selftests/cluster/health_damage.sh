@@ -33,7 +33,7 @@ health_expect healthy 0 1 2 3
 
 servers_stop "$follower"
 health_expect degraded 1 "$leader"
-sed -i 's/^\[server\]/&\nbackground_rate = 2M/' "$follower.conf" # so that a report falls into the backfill
+sed -i 's/^\[server\]/&\nbackground_rate = 4M/' "$follower.conf" # so that a report falls into the backfill
 health_replace_disk "$follower"
 record() { health "$leader" >>recovery.log; }
 try "the cluster recovers from a disk replacement" wait_for 120 record
