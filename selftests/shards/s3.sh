@@ -79,4 +79,7 @@ try "the others' are not" tier_verify a/v1/large 350
 shards_expect_health "the cluster is healthy" "^health +healthy"
 cluster_umount a
 servers_stop
+try "fsck on a storage node finds its shard's blobs" "$T_BIN/claudefs" fsck --config 5.conf
+sed '/^\[s3\]/,$d' 5.conf >no-s3.conf
+fails "... and needs the bucket for that" "$T_BIN/claudefs" fsck --config no-s3.conf
 done_testing

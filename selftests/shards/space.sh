@@ -83,8 +83,8 @@ cluster_flip 1.img the-only-marker
 server_start 1
 try "the server starts" wait_for 60 servers_led
 cluster_mount c
-fails "a corrupt file cannot be read" cksum c/v2/victim
-shards_expect_health "health names it" "lost +/v2/victim"
+fails "a corrupt file cannot be read" sha1sum c/v2/victim
+shards_expect_health "health names it" "lost: /v2/victim"
 cluster_umount c
 servers_stop
 done_testing

@@ -9,6 +9,7 @@
  *  4. metadata against objects: every extent has its object, which can be read, and every object is an
  *     extent's, is on the list of the dead, or belongs to a checkpoint. Files are told by name;
  *  5. metadata against the blobs in S3 (fsck_s3.h).
+ * Steps 3 to 5 are repeated for the added shards that have a member here (fsck_shards.h), without repair.
  * One of several servers is not started: what the log's end is, only a majority of them knows. Its metadata is looked at as it was left, and
  * says which objects should be here. What is missing it gets from the others when it starts, what is too much it deletes by itself.
  * With --repair, wrong counts are set right and objects that nothing refers to are deleted. What is called fixed was
@@ -18,6 +19,7 @@
 #include "cmd.h"
 #include "fsck_node.h"
 #include "fsck_s3.h"
+#include "fsck_shards.h"
 #include "progress.h"
 
 #include "server/config/config.h"
@@ -73,6 +75,9 @@ struct fsck {
 	struct cfs_dev *devs[CFS_NODE_TARGETS_MAX];
 	uint32_t ids[CFS_NODE_TARGETS_MAX];	/* of the targets */
 	struct cfs_meta *meta;
+	uint32_t shard;		/* of `meta` */
+	uint64_t shards_checked;	/* a bit for each added shard whose extents were compared */
+	int shards_s3_rc;
 	struct cfs_map *map;	/* NULL: this server is the only one */
 	uint64_t missing;	/* copies that should be here, of one of several servers */
 	uint64_t left_over;	/* extents whose object is evicted, but still here */
@@ -133,10 +138,27 @@ static void tell(struct fsck *f, const struct cfs_store_finding *s, bool error, 
 	finding(f, error ? "error" : "note", "segment %u, offset %" PRIu64 ": %s%s", s->segment, s->offset, s->text, more);
 }
 
+static uint32_t shard_of_object(const struct cfs_oid *oid)
+{
+	return cfs_shard_of(cfs_le64_to_cpu(oid->owner));
+}
+
+/* Without its shard's metadata, an object counts as needed. A storage node cannot identify erasure-coded fragments. */
+static bool is_needed(const struct fsck *f, const struct damaged *d)
+{
+	const uint32_t shard = shard_of_object(&d->found.oid);
+	const bool checked = !shard || (shard < CFS_SHARDS_MAX && f->shards_checked >> shard & 1);
+
+	return d->needed || (!d->replaced && (!checked || f->cfg.storage));
+}
+
 static void tell_damaged(struct fsck *f)
 {
-	for (size_t i = 0; i < f->n_damaged; i++)
-		tell(f, &f->damaged[i].found, f->damaged[i].needed, f->damaged[i].needed ? "" : "; nothing needs it any more");
+	for (size_t i = 0; i < f->n_damaged; i++) {
+		const bool needed = is_needed(f, &f->damaged[i]);
+
+		tell(f, &f->damaged[i].found, needed, needed ? "" : "; nothing needs it any more");
+	}
 	f->n_damaged = 0;
 }
 
@@ -310,8 +332,8 @@ static int on_extent(void *arg, uint64_t ino, const struct cfs_extent *e)
 	if (need_damaged(f, &stored))
 		finding(f, "error", "%s, offset %" PRIu64 ": object %" PRIx64 ".%" PRIx64 " cannot be read%s", file_name(f, ino), off,
 			owner, seq, f->map && cfs_map_replicas(f->map) > 1 ? " here; other servers have copies" : elsewhere);
-	else if (!o && f->map)
-		f->missing += here;
+	else if (!o && (f->map || f->cfg.storage))
+		f->missing += f->map && here;
 	else if (!o)
 		finding(f, "error", "%s, offset %" PRIu64 ": object %" PRIx64 ".%" PRIx64 " is on no target%s", file_name(f, ino), off,
 			owner, seq, elsewhere);
@@ -346,9 +368,10 @@ static void mark_held(struct fsck *f)
 		o->used = o->used || (!cfs_meta_tier_object(f->meta, &o->oid, &tier) && tier.queue == CFS_QUEUE_HELD);
 }
 
+/* The running cluster collects the garbage of added shards. */
 static bool is_garbage(const struct object *o)
 {
-	return !o->used && cfs_le64_to_cpu(o->oid.owner) != CFS_OID_OWNER_META;
+	return !o->used && cfs_le64_to_cpu(o->oid.owner) != CFS_OID_OWNER_META && !shard_of_object(&o->oid);
 }
 
 /* to people, and not more often than they can read it */
@@ -549,7 +572,7 @@ static void on_s3_fault(void *arg, uint64_t ino, const char *text)
 
 static int check_s3(struct fsck *f)
 {
-	const struct fsck_s3_params p = { .options = &f->cfg.s3.store, .meta = f->meta, .read_data = f->read_s3,
+	const struct fsck_s3_params p = { .options = &f->cfg.s3.store, .meta = f->meta, .shard = f->shard, .read_data = f->read_s3,
 					  .fault = on_s3_fault, .arg = f };
 	uint64_t errors = f->errors;
 	char err[512];
@@ -560,12 +583,53 @@ static int check_s3(struct fsck *f)
 		snprintf(err, sizeof(err), "the configuration has no [s3] section");
 	if (!f->cfg.s3.enabled || fsck_s3(&p, err, sizeof(err)))
 		return cmd_fail(FSCK_OPERATIONAL, "fsck", "cannot check the blobs in S3: %s; --no-s3 skips them", err);
-	if (f->map && f->errors > errors)
+	if ((f->map || f->cfg.storage) && f->errors > errors)
 		finding(f, "note", "if other servers have run since this one stopped, they may have deleted blobs that it still lists");
 	return 0;
 }
 
-static int check_state(struct fsck *f, struct cfs_loop *loop)
+static void on_shard_fault(void *arg, uint32_t shard, const char *text)
+{
+	finding(arg, "error", "metadata of shard %" PRIu32 ": %s", shard, text);
+}
+
+static void on_shard_meta_fault(void *arg, const char *text)
+{
+	on_shard_fault(arg, ((const struct fsck *)arg)->shard, text);
+}
+
+static void check_shard(void *arg, uint32_t shard, struct cfs_meta *meta)
+{
+	struct fsck *f = arg;
+	struct cfs_meta *root = f->meta;
+	int rc;
+
+	f->meta = meta;
+	f->shard = shard;
+	rc = cfs_meta_check(meta, false, on_shard_meta_fault, f);
+	if (rc >= 0)
+		rc = cfs_meta_walk_extents(meta, on_extent, f);
+	if (rc < 0)
+		on_shard_fault(f, shard, strerror(-rc));
+	else
+		f->shards_checked |= 1ull << shard;
+	if (rc >= 0 && !f->shards_s3_rc)
+		f->shards_s3_rc = check_s3(f);
+	f->meta = root;
+	f->shard = 0;
+}
+
+static void check_shards(struct fsck *f, struct cfs_loop *loop)
+{
+	const struct fsck_shards_params p = { .loop = loop, .cfg = &f->cfg, .root = f->meta, .check = check_shard,
+					      .fault = on_shard_fault, .arg = f };
+
+	for (unsigned i = 0; i < CFS_NODE_TARGETS_MAX; i++)
+		if (f->stores[i])
+			fsck_shards(&p, f->stores[i]);
+}
+
+static int list_objects(struct fsck *f)
 {
 	int rc = 0;
 
@@ -575,6 +639,26 @@ static int check_state(struct fsck *f, struct cfs_loop *loop)
 		return cmd_fail(FSCK_OPERATIONAL, "fsck", "the objects cannot be listed: %s", strerror(-rc));
 	if (f->n_objects)
 		qsort(f->objects, f->n_objects, sizeof(*f->objects), object_cmp);
+	return 0;
+}
+
+static int check_storage_node(struct fsck *f, struct cfs_loop *loop)
+{
+	const int rc = open_stores(f, loop) ?: list_objects(f);
+
+	if (rc)
+		return f->errors || f->n_damaged ? FSCK_ERRORS : rc;
+	sort_damaged(f, loop);
+	check_shards(f, loop);
+	return 0;
+}
+
+static int check_state(struct fsck *f, struct cfs_loop *loop)
+{
+	int rc = list_objects(f);
+
+	if (rc)
+		return rc;
 	rc = check_meta(f);
 	if (rc >= 0) {
 		sort_damaged(f, loop);
@@ -582,6 +666,7 @@ static int check_state(struct fsck *f, struct cfs_loop *loop)
 	}
 	if (rc < 0)
 		return cmd_fail(FSCK_OPERATIONAL, "fsck", "%s/shard0: cannot read the metadata: %s", f->cfg.state_dir, strerror(-rc));
+	check_shards(f, loop);
 	tell_damaged(f);
 	if (f->missing)
 		finding(f, "note", "%" PRIu64 " extents have no copy here that should be: the server gets them from others when it runs", f->missing);
@@ -647,14 +732,16 @@ static int run(struct fsck *f)
 	if (rc)
 		return cmd_fail(FSCK_OPERATIONAL, "fsck", "io_uring: %s", strerror(-rc));
 	rc = check_targets(f, loop);
-	if (!rc && !f->cfg.storage)	/* it has no metadata to compare with */
+	if (!rc && f->cfg.storage)
+		rc = check_storage_node(f, loop);
+	if (!rc && !f->cfg.storage)
 		rc = open_stores(f, loop) ?: (is_rebuilt_first(f) ? 0 : open_meta(f));
 	if (!rc && !f->cfg.storage)
 		rc = f->map || f->cfg.n_members || f->cfg.n_join ? check_member(f, loop) : check_alone(f, loop);
 	close_all(f, loop);
 	cfs_loop_destroy(loop);
 	tell_damaged(f);	/* if it did not come to that: all of them */
-	return rc;
+	return rc ? rc : f->shards_s3_rc;
 }
 
 static void usage(FILE *out)

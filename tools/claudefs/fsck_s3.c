@@ -6,6 +6,7 @@
 #include "s3_verbs.h"
 
 #include "base/base.h"
+#include "server/meta/shards.h"
 
 #include <inttypes.h>
 #include <search.h>
@@ -195,6 +196,7 @@ static int name_file(void *arg, uint64_t ino, const struct cfs_extent *extent)
 int fsck_s3(const struct fsck_s3_params *params, char *err, size_t errlen)
 {
 	struct check *c = calloc(1, sizeof(*c));
+	struct cfs_scoped_bucket scoped;
 	int rc;
 
 	if (!c) {
@@ -203,6 +205,11 @@ int fsck_s3(const struct fsck_s3_params *params, char *err, size_t errlen)
 	}
 	c->p = params;
 	rc = s3_bucket_open(&c->bucket, params->options);
+	scoped = cfs_s3_shard_bucket(c->bucket.client,
+				     (struct cfs_shard_ref){ params->shard,
+							     cfs_meta_shard_life(params->meta) });
+	if (params->shard)
+		c->bucket.client = &scoped.bucket;
 	if (!rc)
 		rc = s3_bucket_list(&c->bucket, CFS_S3_BLOB, &c->listing);
 	c->request_failed = rc;
@@ -212,6 +219,7 @@ int fsck_s3(const struct fsck_s3_params *params, char *err, size_t errlen)
 		rc = cfs_meta_walk_extents(params->meta, name_file, c);
 	if (rc)
 		snprintf(err, errlen, "%s", c->request_failed ? c->bucket.why : strerror(-rc));
+	c->bucket.client = scoped.parent;
 	s3_bucket_close(&c->bucket);
 	tdestroy(c->unreadable, free);
 	free(c->listing.keys);

@@ -9,6 +9,7 @@
 struct fsck_s3_params {
 	const struct cfs_s3_options *options;
 	struct cfs_meta *meta;
+	uint32_t shard; /* of `meta` */
 	bool read_data; /* verify the checksums of all live objects, and not only the indexes */
 	/* Once for each faulty blob, with @ino 0; then once for each file that is affected. */
 	void (*fault)(void *arg, uint64_t ino, const char *text);

@@ -2,6 +2,8 @@
 /* journal_io.c - see journal_io.h. */
 #include "journal_io.h"
 
+#include "server/replica/shard_table.h"
+
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
@@ -59,13 +61,16 @@ static struct cfs_store_stat store_stat(const struct journal_io *io)
 int journal_io_open(struct journal_io *io)
 {
 	static const struct cfs_raft_user user = { .checkpointed = on_done, .failed = on_failed };
-	const int rc = cfs_journal_open(io->store, 0, &io->journal, io->why, sizeof(io->why));
-	const struct cfs_raft_params params = { .clock = cfs_loop_clock(io->loop),
-						.journal = io->journal,
-						.id = (uint64_t)store_stat(io).target_id + 1,
-						.address = io->address,
-						.user = &user,
-						.arg = io };
+	const int rc =
+		cfs_journal_open(io->store, io->member, &io->journal, io->why, sizeof(io->why));
+	const struct cfs_raft_params params = {
+		.clock = cfs_loop_clock(io->loop),
+		.journal = io->journal,
+		.id = io->member ? io->member : (uint64_t)store_stat(io).target_id + 1,
+		.address = io->address,
+		.user = &user,
+		.arg = io
+	};
 
 	return rc ? rc : cfs_raft_log_create(&params, &io->log, io->why, sizeof(io->why));
 }
@@ -85,6 +90,7 @@ static int transfer(struct journal_io *io, const char *dir, struct cfs_meta *met
 	struct cfs_ckpt_params params = { .clock = cfs_loop_clock(io->loop),
 					  .store = io->store,
 					  .target = stat.target_id,
+					  .shard = cfs_member_shard(io->member),
 					  .dir = dir,
 					  .arg = io };
 	const struct cfs_ckpt_manifest stored = io->manifest;
@@ -116,7 +122,9 @@ static int apply(void *meta, uint64_t index, const void *entry, size_t len)
 
 int journal_io_load(struct journal_io *io, const char *dir, struct cfs_meta **ret_meta)
 {
-	struct cfs_meta_params params = { .path = dir, .map_bytes = CFS_GIB };
+	struct cfs_meta_params params = { .path = dir,
+					  .map_bytes = CFS_GIB,
+					  .shard = cfs_member_shard(io->member) };
 	const struct cfs_store_stat stat = store_stat(io);
 	struct cfs_meta *meta = NULL;
 	const char *why;
@@ -126,7 +134,8 @@ int journal_io_load(struct journal_io *io, const char *dir, struct cfs_meta **re
 
 	memcpy(params.cluster, stat.cluster, sizeof(params.cluster));
 	if (cfs_raft_log_snapshot(io->log, &data, &len)) {
-		rc = cfs_ckpt_manifest_check(data, len, stat.cluster, 0, &io->manifest, &why);
+		rc = cfs_ckpt_manifest_check(data, len, stat.cluster, params.shard, &io->manifest,
+					     &why);
 		rc = explain(io, "cannot read the checkpoint", rc ? rc : transfer(io, dir, NULL));
 	}
 	if (!rc)

@@ -10,11 +10,12 @@
 #include "server/raft/checkpoint.h"
 #include "server/raft/raft_salvage.h"
 
-/* The caller sets the first three members, and zeroes the rest. */
+/* The caller sets the first four members, and zeroes the rest. */
 struct journal_io {
 	struct cfs_loop *loop;
 	struct cfs_store *store;
 	const char *address; /* of the server */
+	uint32_t member; /* of an added shard; 0: shard 0 */
 	struct cfs_journal *journal;
 	struct cfs_raft_log *log;
 	struct cfs_ckpt_manifest manifest;
