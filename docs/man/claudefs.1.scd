@@ -328,15 +328,17 @@ given address, only if that server requires TLS. *status*, *health*, *top*, *mem
 	it. *add* undoes *drain* or *remove*. A removed target stays listed while its server has it.
 	*weight* gives a target the share of data that one of _SIZE_ would get; *auto* is its size.
 
-*shard* *ls* | *add* [*--members* 3|5 | *--nodes* _ID_,...] | *drain* [*--cancel*] _ID_ | *remove* [*--force*] _ID_
+*shard* *ls* | *add* [*--members* 3|5 | *--nodes* _ID_,...]++
+*shard* *drain* [*--cancel*] _ID_ | *remove* [*--force*] _ID_
 	*ls* lists the metadata shards. *add* starts one on the least loaded nodes, or on three or
 	five given ones, and waits up to 60 s for it. After *drain* a shard gets no new volumes.
 	*remove* needs a shard without volumes; *--force* gives up one that has no quorum, and
 	destroys its volumes. See docs/guide/shards.md.
 
 *client* *ls* | *evict* _ID_
-	*ls* lists the clients' sessions. *evict* closes a client's on all shards, which releases its locks and leases
-	within one lease time; a running client then opens a new one. See docs/guide/monitoring.md.
+	*ls* lists the clients' sessions. *evict* closes a client's on all shards, which releases
+	its locks and leases within one lease time; a running client then opens a new one. See
+	docs/guide/monitoring.md.
 
 *member* *ls* | *add* _ID_@_HOST:PORT_ | *remove* _ID_ | *copies* _N_
 	*ls* shows the metadata servers as the addressed one sees them, and needs no quorum. *add* and

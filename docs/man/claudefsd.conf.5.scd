@@ -68,7 +68,8 @@ Quote the whole name, or rename the file.
 	This trades CPU time for latency, and needs Linux 6.9. Default: 0, no polling.
 
 *role* = metadata | storage
-	A storage node holds file data and added shards, but not shard 0, and needs *join*. Default: metadata.
+	A storage node holds file data and added shards, but not shard 0, and needs *join*. Default:
+	metadata.
 
 *rack* = _NAME_
 	The node's failure domain: 1 to 23 letters, digits, dots, dashes or underscores. The replicas
@@ -203,7 +204,8 @@ N is from 0 to 15 and only distinguishes the sections. A target's ID is set by *
 # [s3]
 
 This section adds an S3 tier (docs/guide/s3.md). It must be the same on all metadata servers;
-a storage node needs it only to run shards. Credentials come from the *AWS_\** variables or an AWS credentials file.
+a storage node needs it only to run shards. Credentials come from the *AWS_\** variables or an AWS
+credentials file.
 
 *endpoint* = http[s]://_HOST_[:_PORT_]
 	Required. HTTPS needs TLS 1.2 or newer and is always verified. Redirects are not followed.
