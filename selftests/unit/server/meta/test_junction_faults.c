@@ -201,7 +201,7 @@ static void toggle_file(struct federation *f, struct volume *v)
 
 static void check_volume(struct federation *f, struct volume *v)
 {
-	char path[16];
+	char path[128];
 
 	snprintf(path, sizeof(path), "/home/%s", v->name);
 	v->root = fed_resolve(f, path);
