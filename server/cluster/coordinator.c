@@ -5,6 +5,7 @@
 #include "server/cluster/capacity.h"
 #include "server/cluster/s3.h"
 #include "server/meta/generation.h"
+#include "server/meta/history.h"
 #include "server/meta/shards.h"
 #include "server/replica/load.h"
 
@@ -252,11 +253,15 @@ static int load_table(struct cfs_coordinator *c)
 	return 0;
 }
 
+/* It follows the file system's age, so that no life is repeated after a restore from S3. */
 uint64_t cfs_coordinator_next_version(const struct cfs_coordinator *c)
 {
-	return cfs_max(c->table.version,
-		       cfs_generation_start(cfs_generation_of(c->node->root->raft_term))) +
-	       1;
+	const uint64_t founded_ns = cfs_meta_founded_ns(c->node->root->meta);
+	const uint64_t now_ns = cfs_max(cfs_clock_real_ns(c->node->host->p.clock), founded_ns);
+	const uint32_t generation = cfs_max((uint32_t)((now_ns - founded_ns) / CFS_NSEC_PER_SEC),
+					    cfs_generation_of(c->node->root->raft_term));
+
+	return cfs_max(c->table.version, cfs_generation_start(generation)) + 1;
 }
 
 void cfs_coordinator_propose(struct cfs_coordinator *c)

@@ -4,6 +4,7 @@
 #include "server/cluster/cluster.h"
 #include "server/cluster/fence.h"
 #include "server/cluster/planner.h"
+#include "server/replica/shard_table.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -127,7 +128,12 @@ static int improve(struct cfs_membership *ms, struct cfs_map *map)
 		return changed;
 	if (!n->host->map) {
 		const uint32_t restored = (uint32_t)cfs_meta_tier(n->root->meta)->min_groups;
+		struct cfs_shard_table table;
 
+		rc = cfs_shard_table_read(n->root->meta, &table);
+		if (rc)
+			return rc;
+		map->shards = cfs_max(map->shards, (uint32_t)table.n_shards);
 		rc = restored ? cfs_plan_restored_pool(map, restored) :
 				cfs_plan_pool(map, CFS_POOL_REPLICATED);
 		return rc == -ENOSPC ? -EAGAIN : rc ? rc : 1;

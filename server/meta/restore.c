@@ -3,6 +3,7 @@
 #include "server/meta/restore.h"
 
 #include "placement/map.h"
+#include "server/meta/generation.h"
 #include "server/meta/rewrite_i.h"
 #include "server/meta/tier_i.h"
 #include "server/meta/volume/volume_i.h"
@@ -309,4 +310,55 @@ int cfs_meta_restore_finish(struct cfs_meta *m, const struct cfs_recovery_point 
 	if (!rc)
 		rc = cfs_ms_for_each(m, CFS_KEY_SNAP_REF, CFS_META_PURGE_MAX, rename_snap_ref);
 	return rc ? rc : cfs_ms_for_each(m, CFS_KEY_EXTENT, CFS_META_PURGE_MAX, rename_in_extent);
+}
+
+/* ---- shards ---- */
+
+/* The pool may have grown between the point of shard 0 and this one. */
+static int cover_group(struct cfs_tx *t, const struct cfs_key *k, const MDB_val *v)
+{
+	uint64_t *groups = &t->m->st.tier.min_groups;
+	struct cfs_key copy = *k;
+	struct cfs_tier_object o;
+
+	if (cfs_ms_object_decode(&(MDB_val){ copy.len, copy.b }, v, &o))
+		return -EUCLEAN;
+	while (cfs_pg_pool(cfs_oid_pg(&o.oid)) == CFS_POOL_REPLICATED &&
+	       cfs_pg_index(cfs_oid_pg(&o.oid)) >= *groups)
+		*groups = cfs_min(2 * *groups, (uint64_t)CFS_MAP_PGS_MAX);
+	return 0;
+}
+
+int cfs_meta_restore_groups(struct cfs_meta *m, uint64_t groups)
+{
+	CFS_ASSERT(groups);
+	m->st.tier.min_groups = groups;
+	return cfs_ms_for_each(m, CFS_KEY_OBJECT, CFS_META_PURGE_MAX, cover_group);
+}
+
+static int advance_counters(struct cfs_tx *t, void *generation)
+{
+	cfs_ms_advance_counters(t->m, *(const uint32_t *)generation);
+	return 0;
+}
+
+int cfs_meta_restore_counters(struct cfs_meta *m, uint32_t generation)
+{
+	generation = cfs_max(generation, cfs_meta_min_generation(m));
+	return cfs_ms_transact(m, advance_counters, &generation);
+}
+
+static int store_table(struct cfs_tx *t, void *arg)
+{
+	const struct iovec *table = arg;
+
+	return cfs_ms_op_shards(t, table->iov_base, (uint32_t)table->iov_len);
+}
+
+int cfs_meta_restore_table(struct cfs_meta *m, const struct iovec *table, uint64_t groups)
+{
+	struct iovec copy = *table;
+
+	m->st.tier.min_groups = cfs_max(m->st.tier.min_groups, groups);
+	return cfs_ms_transact(m, store_table, &copy);
 }

@@ -10,6 +10,11 @@
 
 #include "server/meta/tier.h"
 
+#include <sys/uio.h>
+
+/* First, on an added shard, which has no map. @groups: the `min_groups` of shard 0. */
+int cfs_meta_restore_groups(struct cfs_meta *m, uint64_t groups);
+
 /* Ends all sessions and drops what no file needs. @epoch must exceed those of the bucket's keys. */
 int cfs_meta_restore_begin(struct cfs_meta *m, uint64_t epoch);
 
@@ -30,5 +35,10 @@ int cfs_meta_restore_damaged(struct cfs_meta *m, uint64_t blob);
  */
 int cfs_meta_restore_finish(struct cfs_meta *m, const struct cfs_recovery_point *point,
 			    const uint8_t cluster[16]);
+
+/* With several shards, so that a junction from a later point never names a reused inode. */
+int cfs_meta_restore_counters(struct cfs_meta *m, uint32_t generation);
+/* On shard 0. @groups: the highest `min_groups` of the other shards. */
+int cfs_meta_restore_table(struct cfs_meta *m, const struct iovec *table, uint64_t groups);
 
 #endif

@@ -7,6 +7,22 @@
 #include <string.h>
 #include <unistd.h>
 
+int restore_find_points(struct restore *r)
+{
+	if (s3_bucket_list(&r->bucket, CFS_S3_MANIFEST, &r->points) ||
+	    s3_bucket_list(&r->bucket, CFS_S3_STATE, &r->parts))
+		return restore_fail("%s", r->bucket.why);
+	return CMD_OK;
+}
+
+void restore_free_listings(struct restore *r)
+{
+	free(r->manifest);
+	free(r->points.keys);
+	free(r->parts.keys);
+	free(r->blobs.keys);
+}
+
 static bool has_all_parts(const struct restore *r, const struct cfs_manifest *m)
 {
 	uint64_t bytes = 0;
@@ -55,13 +71,13 @@ const char *restore_point_time(const struct cfs_manifest *m, char text[32])
 	return text;
 }
 
-json_t *restore_point_json(const struct cfs_manifest *m)
+json_t *restore_point_json(const struct restore *r, const struct cfs_manifest *m)
 {
 	char uuid[37];
 
 	cmd_print_uuid(uuid, m->cluster);
 	return json_pack("{s:o, s:I, s:I, s:s}", "id",
-			 json_sprintf(RESTORE_ID, cfs_le64_to_cpu(m->id)), "time_ms",
+			 json_sprintf("%s" RESTORE_ID, r->label, cfs_le64_to_cpu(m->id)), "time_ms",
 			 (json_int_t)cfs_le64_to_cpu(m->time_ms), "metadata_bytes",
 			 (json_int_t)cfs_le64_to_cpu(m->image_bytes), "cluster", uuid);
 }
@@ -75,17 +91,28 @@ static int list_point(struct restore *r, const struct s3_listed *point, json_t *
 	if (rc && !s3_is_damage(rc) && rc != -EPROTONOSUPPORT)
 		return restore_fail("%s", r->bucket.why);
 	if (r->json)
-		json_array_append_new(list, rc ? json_pack("{s:o, s:s}", "id",
-							   json_sprintf(RESTORE_ID, point->id),
-							   "error", r->bucket.why) :
-						 restore_point_json(m));
+		json_array_append_new(
+			list, rc ? json_pack("{s:o, s:s}", "id",
+					     json_sprintf("%s" RESTORE_ID, r->label, point->id),
+					     "error", r->bucket.why) :
+				   restore_point_json(r, m));
 	else if (rc)
-		printf(RESTORE_ID "  %s\n", point->id, r->bucket.why);
+		printf("%s" RESTORE_ID "  %s\n", r->label, point->id, r->bucket.why);
 	else
-		printf(RESTORE_ID "  %s  %s of metadata\n", point->id, restore_point_time(m, when),
+		printf("%s" RESTORE_ID "  %s  %s of metadata\n", r->label, point->id,
+		       restore_point_time(m, when),
 		       cmd_human(cfs_le64_to_cpu(m->image_bytes), size, sizeof(size)));
 	free(m);
 	return CMD_OK;
+}
+
+int restore_list_shard(struct restore *r, json_t *list)
+{
+	int rc = CMD_OK;
+
+	for (size_t i = r->points.count; !rc && i-- > 0;)
+		rc = list_point(r, &r->points.keys[i], list);
+	return rc;
 }
 
 int restore_list_points(struct restore *r)
@@ -94,8 +121,10 @@ int restore_list_points(struct restore *r)
 	json_t *root = json_pack("{s:i, s:o}", "schema", 1, "points", list);
 	int rc = root ? CMD_OK : restore_fail("out of memory");
 
-	for (size_t i = r->points.count; !rc && i-- > 0;)
-		rc = list_point(r, &r->points.keys[i], list);
+	if (!rc)
+		rc = restore_list_shard(r, list);
+	if (!rc)
+		rc = restore_list_shards(r, list);
 	if (!rc && r->json) {
 		json_dumpf(root, stdout, JSON_INDENT(1));
 		putchar('\n');
@@ -109,20 +138,22 @@ static int fail_point(const struct restore *r, uint64_t id, int rc)
 	char advice[64] = "";
 
 	if (s3_is_damage(rc) && r->older_id)
-		snprintf(advice, sizeof(advice), "; try the older one with --point " RESTORE_ID,
-			 r->older_id);
-	return restore_fail("recovery point " RESTORE_ID ": %s%s", id, r->bucket.why, advice);
+		snprintf(advice, sizeof(advice), "; try the older one with --point %s" RESTORE_ID,
+			 r->label, r->older_id);
+	return restore_fail("recovery point %s" RESTORE_ID ": %s%s", r->label, id, r->bucket.why,
+			    advice);
 }
 
 int restore_choose_point(struct restore *r)
 {
-	const struct s3_listed *point = r->point_id ? s3_listing_find(&r->points, r->point_id) :
-						      &r->points.keys[r->points.count - 1];
+	const uint64_t id = r->root->point_ids[r->shard];
+	const struct s3_listed *point =
+		id ? s3_listing_find(&r->points, id) : &r->points.keys[r->points.count - 1];
 	int rc;
 
 	if (!point)
-		return restore_fail("there is no recovery point " RESTORE_ID ": see --list",
-				    r->point_id);
+		return restore_fail("there is no recovery point %s" RESTORE_ID ": see --list",
+				    r->label, id);
 	r->older_id = point > r->points.keys ? point[-1].id : 0;
 	rc = read_manifest(r, point, &r->manifest);
 	return rc ? fail_point(r, point->id, rc) : CMD_OK;

@@ -23,7 +23,7 @@
 
 static int fail_directory(const struct restore *r, int error)
 {
-	return restore_fail("state directory %s: %s", r->config.state_dir, strerror(error));
+	return restore_fail("state directory %s: %s", r->root->config.state_dir, strerror(error));
 }
 
 static int check_empty(const struct restore *r)
@@ -50,7 +50,7 @@ static int lock_directory(struct restore *r)
 {
 	const char *path = r->config.state_dir;
 
-	if (strlen(path) + sizeof("/" WORK_DIR) > sizeof(r->work_dir))
+	if (strlen(path) + sizeof("/" WORK_DIR "/") + sizeof(r->label) > sizeof(r->work_dir))
 		return fail_directory(r, ENAMETOOLONG);
 	if (mkdir(path, 0700) && errno != EEXIST)
 		return fail_directory(r, errno);
@@ -104,22 +104,47 @@ int restore_prepare_server(struct restore *r)
 	if (rc)
 		return rc;
 	memcpy(r->cluster, r->manifest->cluster, SEED_BYTES);
-	snprintf(r->work_dir, sizeof(r->work_dir), "%s/" WORK_DIR, r->config.state_dir);
+	return restore_make_work_dir(r);
+}
+
+int restore_make_work_dir(struct restore *r)
+{
+	int rc;
+
+	snprintf(r->work_dir, sizeof(r->work_dir), "%s/" WORK_DIR "%s%s", r->root->config.state_dir,
+		 r->shard ? "/" : "", r->label);
 	if (mkdir(r->work_dir, 0700) && errno != EEXIST)
 		return fail_directory(r, errno);
 	rc = cfs_meta_discard(r->work_dir);
 	return rc ? fail_directory(r, -rc) : CMD_OK;
 }
 
+void restore_drop_work(struct restore *r)
+{
+	cfs_meta_close_unsealed(r->meta);
+	if (r->work_dir[0] && !cfs_meta_discard(r->work_dir))
+		rmdir(r->work_dir);
+	r->meta = NULL;
+	r->work_dir[0] = 0;
+}
+
 /* ---- the checkpoint and the journal ---- */
 
-static int seed_target(const struct restore *r, const struct cmd_target *t)
+static int seed_target(const struct restore *r, const struct cmd_target *t,
+		       struct cfs_shard_member *member)
 {
 	const struct cfs_store_params params = { .dev = t->dev, .clock = cfs_loop_clock(t->loop) };
-	struct journal_io io = { .loop = t->loop, .address = r->config.advertise };
+	struct journal_io io = { .loop = t->loop,
+				 .address = r->root->config.advertise,
+				 .member = (uint32_t)member->id };
 	int rc = cfs_store_open(&params, &io.store, io.why, sizeof(io.why));
 
 	if (!rc) {
+		struct cfs_store_stat stat;
+
+		cfs_store_stat(io.store, &stat);
+		member->target = stat.target_id;
+		member->incarnation = stat.incarnation;
 		rc = journal_io_open(&io);
 		if (!rc)
 			rc = journal_io_seed(&io, r->work_dir, r->meta,
@@ -128,6 +153,17 @@ static int seed_target(const struct restore *r, const struct cmd_target *t)
 		fsck_close_store(io.loop, io.store);
 	}
 	return rc ? restore_fail("%s: %s", t->path, io.why[0] ? io.why : strerror(-rc)) : CMD_OK;
+}
+
+int restore_seed(const struct restore *r, struct cfs_shard_member *member)
+{
+	for (unsigned i = 0; i < r->root->n_targets; i++) {
+		const struct cmd_target *t = &r->root->targets[(r->shard + i) % r->root->n_targets];
+
+		if (!r->shard || !t->dev->info.n_zones)
+			return seed_target(r, t, member);
+	}
+	return restore_fail("added shards need a target that is not zoned");
 }
 
 static int record_cluster(const struct restore *r)
@@ -149,7 +185,9 @@ int restore_write_targets(struct restore *r)
 
 	for (unsigned i = 0; !rc && i < r->n_targets; i++)
 		rc = cmd_target_format(&r->targets[i], r->cluster, i);
-	return rc ? rc : seed_target(r, &r->targets[0]);
+	if (!rc)
+		rc = restore_write_shards(r);
+	return rc ? rc : restore_seed(r, &(struct cfs_shard_member){ 0 });
 }
 
 /* If the state is not installed, the server makes it from the checkpoint. */
@@ -169,11 +207,11 @@ static int install_state(struct restore *r)
 
 int restore_finish_server(struct restore *r, int rc)
 {
+	for (struct restore *s = r->next; s; s = s->next)
+		restore_drop_work(s);
 	if (!rc)
 		rc = install_state(r);
-	cfs_meta_close_unsealed(r->meta);
-	if (r->work_dir[0] && !cfs_meta_discard(r->work_dir))
-		rmdir(r->work_dir);
+	restore_drop_work(r);
 	for (unsigned i = 0; i < r->n_targets; i++)
 		cmd_target_close(&r->targets[i], rc != CMD_OK);
 	if (r->state_fd >= 0)

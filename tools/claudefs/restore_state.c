@@ -25,7 +25,9 @@ static struct blob_match match_of(struct restore *r)
 
 static int begin(struct restore *r)
 {
-	struct cfs_meta_params params = { .path = r->work_dir, .map_bytes = CFS_GIB };
+	struct cfs_meta_params params = { .path = r->work_dir,
+					  .map_bytes = CFS_GIB,
+					  .shard = r->shard };
 	struct s3_listing parts = { 0 };
 	uint64_t epoch;
 	char why[512];
@@ -40,12 +42,18 @@ static int begin(struct restore *r)
 		return restore_fail("%s", r->bucket.why);
 	if (epoch > UINT32_MAX / 2)
 		return restore_fail("the prefix has a key whose id no cluster can have given");
+	if (cfs_get_le64(r->manifest->cluster) != cfs_get_le64(r->cluster))
+		return restore_fail("the point of shard %" PRIu32 " is of another file system",
+				    r->shard);
 	memcpy(params.cluster, r->manifest->cluster, sizeof(params.cluster));
 	if (cfs_meta_open(&params, &r->meta, why, sizeof(why)))
 		return restore_fail("%s", why);
 	if (cfs_meta_applied(r->meta) != cfs_le64_to_cpu(r->manifest->index))
 		return restore_fail("the metadata of the recovery point contradicts its manifest");
-	rc = cfs_meta_restore_begin(r->meta, epoch);
+	if (r->shard)
+		rc = cfs_meta_restore_groups(r->meta, cfs_meta_tier(r->root->meta)->min_groups);
+	if (!rc)
+		rc = cfs_meta_restore_begin(r->meta, epoch);
 	return rc ? fail_state(r, rc) : CMD_OK;
 }
 

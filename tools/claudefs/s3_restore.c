@@ -23,7 +23,7 @@ static int usage(int code)
 	      "  --take-over    restore, and take the prefix away from the old cluster;\n"
 	      "                 without it, only say what would be restored\n"
 	      "  --list         list the recovery points\n"
-	      "  --point ID     restore this one (default: the newest)\n"
+	      "  --point ID     restore this one (default: the newest); one for each shard\n"
 	      "  --size SIZE    create absent targets as sparse files of this size\n"
 	      "  --force        overwrite targets and state, and restore even if blobs are missing\n"
 	      "  --no-owner-check  do not wait 25 s to see whether the old cluster is running;\n"
@@ -58,9 +58,13 @@ static int restore(struct restore *r)
 
 	umask(077);
 	rc = restore_prepare_server(r);
-	if (!rc && (restore_download(r) || restore_make_state(r) || restore_check_owner(r) ||
-		    restore_write_targets(r) || take_prefix(r) || restore_recheck_blobs(r)))
+	if (!rc && (restore_download(r) || restore_make_state(r) || restore_make_shards(r) ||
+		    restore_check_owner(r) || restore_write_targets(r)))
 		rc = CMD_FAIL;
+	for (struct restore *s = r; s && !rc; s = s->next)
+		rc = take_prefix(s);
+	for (struct restore *s = r; s && !rc; s = s->next)
+		rc = restore_recheck_blobs(s);
 	return restore_finish_server(r, rc);
 }
 
@@ -68,10 +72,14 @@ static void print_json(const struct restore *r, const char *uuid)
 {
 	json_t *root =
 		json_pack("{s:i, s:b, s:o, s:s?, s:I, s:I}", "schema", 1, "restored", r->take_over,
-			  "point", restore_point_json(r->manifest), "cluster",
+			  "point", restore_point_json(r, r->manifest), "cluster",
 			  r->take_over ? uuid : NULL, "damaged_files", (json_int_t)r->lost_files,
 			  "damaged_bytes", (json_int_t)r->lost_bytes);
+	json_t *shards = json_array();
 
+	for (const struct restore *s = r->next; s; s = s->next)
+		json_array_append_new(shards, restore_point_json(s, s->manifest));
+	json_object_set_new(root, "shard_points", shards);
 	json_dumpf(root, stdout, JSON_INDENT(1));
 	putchar('\n');
 	json_decref(root);
@@ -83,6 +91,9 @@ static int print_result(const struct restore *r)
 	char when[32], uuid[37];
 
 	cmd_print_uuid(uuid, r->take_over ? r->cluster : r->manifest->cluster);
+	for (const struct restore *s = r->next; s && !r->json; s = s->next)
+		printf("restored recovery point %s" RESTORE_ID " of %s\n", s->label,
+		       cfs_le64_to_cpu(s->manifest->id), restore_point_time(s->manifest, when));
 	if (r->json)
 		print_json(r, uuid);
 	else if (r->take_over)
@@ -114,10 +125,10 @@ static int run(struct restore *r, const char *config)
 		return restore_fail("%s has members or join, but a restore makes a single server: "
 				    "remove them, and add servers later with claudefs cluster join",
 				    config);
-	if (s3_bucket_open(&r->bucket, &r->config.s3.store) ||
-	    s3_bucket_list(&r->bucket, CFS_S3_MANIFEST, &r->points) ||
-	    s3_bucket_list(&r->bucket, CFS_S3_STATE, &r->parts))
+	if (s3_bucket_open(&r->bucket, &r->config.s3.store))
 		return restore_fail("%s", r->bucket.why);
+	if (restore_find_points(r))
+		return CMD_FAIL;
 	if (!r->points.count)
 		return restore_fail("the prefix has no recovery point: check bucket and prefix; "
 				    "only mode = cache makes them");
@@ -129,12 +140,19 @@ static int run(struct restore *r, const char *config)
 	return rc ? rc : print_result(r);
 }
 
-static bool parse_point(const char *text, uint64_t *ret_id)
+/* [SHARD:]ID */
+static bool parse_point(const char *text, uint64_t ids[CFS_SHARDS_MAX])
 {
-	const size_t digits = strspn(text, "0123456789abcdefABCDEF");
+	const size_t prefix = strspn(text, "0123456789");
+	const bool has_shard = prefix && text[prefix] == ':';
+	const unsigned long shard = has_shard ? strtoul(text, NULL, 10) : 0;
+	const char *id = has_shard ? text + prefix + 1 : text;
+	const size_t digits = strspn(id, "0123456789abcdefABCDEF");
 
-	*ret_id = digits <= 16 && !text[digits] ? strtoull(text, NULL, 16) : 0;
-	return *ret_id;
+	if (shard >= CFS_SHARDS_MAX || digits > 16 || id[digits])
+		return false;
+	ids[shard] = strtoull(id, NULL, 16);
+	return ids[shard];
 }
 
 int s3_restore(int argc, char **argv)
@@ -151,14 +169,14 @@ int s3_restore(int argc, char **argv)
 		{ "help", no_argument, NULL, 'h' },
 		{ 0 },
 	};
-	struct restore r = { .state_fd = -1 };
+	struct restore r = { .root = &r, .state_fd = -1 };
 	const char *config = NULL;
 	int option, rc;
 
 	while ((option = getopt_long(argc, argv, "c:h", options, NULL)) != -1) {
 		if (option == 'h' || option == '?')
 			return usage(option == 'h' ? CMD_OK : CMD_USAGE);
-		if (option == 'p' && !parse_point(optarg, &r.point_id))
+		if (option == 'p' && !parse_point(optarg, r.point_ids))
 			return cmd_fail(CMD_USAGE, RESTORE_VERB, "--point takes an id from --list");
 		if (option == 's' && (cfs_size_parse(optarg, &r.size) || r.size > INT64_MAX))
 			return cmd_fail(CMD_USAGE, RESTORE_VERB, "--size takes a size such as 8G");
@@ -174,10 +192,8 @@ int s3_restore(int argc, char **argv)
 	cfs_log_init("claudefs " RESTORE_VERB, NULL, CFS_LOG_ERR);
 	rc = cfs_config_init(&r.config) ? restore_fail("out of memory") : run(&r, config);
 	s3_bucket_close(&r.bucket);
-	free(r.manifest);
-	free(r.points.keys);
-	free(r.parts.keys);
-	free(r.blobs.keys);
+	restore_free_shards(&r);
+	restore_free_listings(&r);
 	cfs_config_free(&r.config);
 	return rc;
 }
