@@ -29,6 +29,7 @@ struct cfs_rbuf {
 	uint32_t pending;
 	int err;
 	uint8_t *buf;
+	struct cfs_rbuf *next;	/* in `all` of its class */
 };
 
 static const struct {
@@ -57,6 +58,15 @@ int cfs_read_init(struct cfs_store *st)
 		cfs_list_init(&st->rclass[i].queue);
 	}
 	return 0;
+}
+
+void cfs_store_abandon_reads(struct cfs_store *st)
+{
+	for (struct cfs_rclass *c = st->rclass; c < st->rclass + CFS_RCLASSES; c++) {
+		cfs_list_init(&c->free);
+		for (struct cfs_rbuf *rb = c->all; rb; rb = rb->next)
+			cfs_list_add_head(&c->free, &rb->node);
+	}
 }
 
 void cfs_read_exit(struct cfs_store *st)
@@ -176,6 +186,8 @@ static struct cfs_rbuf *rbuf_take(struct cfs_store *st, struct cfs_rclass *c)
 	cfs_rdma_mem_add(rb->buf, BLK + c->size);
 	cfs_list_init(&rb->node);
 	rb->cls = c;
+	rb->next = c->all;
+	c->all = rb;
 	c->n++;
 	return rb;
 }

@@ -214,6 +214,8 @@ struct cfs_store_read {
 /* verifies the crcs of what it returns; rot is logged with oid, segment and offset */
 void cfs_store_read(struct cfs_store *store, struct cfs_store_read *r);
 void cfs_store_read_release(struct cfs_store *store, struct cfs_store_read *r);
+/* Before closing, after a simulated crash has lost the mail that would have released some. */
+void cfs_store_abandon_reads(struct cfs_store *store);
 
 struct cfs_store_delete {
 	const struct cfs_oid *oids;	/* caller's until done */

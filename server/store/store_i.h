@@ -191,6 +191,7 @@ struct cfs_rjob {		/* one read of an object, or of its header alone */
 };
 struct cfs_rclass {
 	uint32_t size, max, n;	/* bytes of data in a buffer, how many may exist, how many do */
+	struct cfs_rbuf *all;
 	struct cfs_list free;	/* of cfs_rbuf */
 	struct cfs_list queue;	/* of cfs_rjob */
 };

@@ -456,8 +456,11 @@ void cfs_service_abandon(struct cfs_service *s)
 		cfs_list_for_each_safe(pos, next, &r->jobs)
 			cfs_job_free(cfs_list_entry(pos, struct cfs_job, link));
 	}
-	for (unsigned i = 0; i < s->n_targets; i++)
+	for (unsigned i = 0; i < s->n_targets; i++) {
 		s->targets[i]->stopping = s->targets[i]->stopped = false;
+		if (s->targets[i]->n_reads)
+			cfs_store_abandon_reads(s->targets[i]->store);
+	}
 }
 
 static void free_reactor(struct step *step)
