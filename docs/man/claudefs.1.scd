@@ -64,6 +64,9 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 *claudefs* target add|drain _ID_ [_SERVER_]++
 *claudefs* target remove [--force] _ID_ [_SERVER_]++
 *claudefs* target weight _ID_ _SIZE_|auto [_SERVER_]++
+*claudefs* shard [--config _FILE_] [--tls _DIR_] ls [--json] [_SERVER_]++
+*claudefs* shard add [--members 3|5 | --nodes _ID_,...] [_SERVER_]++
+*claudefs* shard drain [--cancel] _ID_ | remove [--force] _ID_ [_SERVER_]++
 *claudefs* client ls [--json] [--config _FILE_] [--tls _DIR_] [_SERVER_]++
 *claudefs* client evict [--tls _DIR_] _ID_ [_SERVER_]++
 *claudefs* cert init [--days _N_] _CA_++

@@ -10,10 +10,10 @@ cd "$T_TOP" || exit 1
 . tools/completion/claudefs.bash
 sorted() { tr -s ' \t\n' '\n' | sed '/^$/d' | sort -u | tr '\n' ' '; }
 long_options() { sed -n 's/{ "/\n{ "/gp' "$1" | sed -n 's/^{ "\([a-z0-9-]*\)", [a-z]*_argument,.*/--\1/p' | sorted; }
-shared_options() { # FILE: the options of volume/args.c whose first letters its table of actions names
+shared_options() { # FILE: the options of volume/args.c whose letters its table of actions names
 	local letters
 	letters=$(grep -oE ', "[a-z]*", [0-9], ' "$1" | tr -cd '[:lower:]')
-	long_options tools/claudefs/volume/args.c | grep -oE -- "--[hj${letters}][a-z]*" | sorted
+	long_options <(grep "NULL, '[hj${letters}]'" tools/claudefs/volume/args.c)
 }
 missing() { # TEXT WORD...: the words that it does not have
 	local text=$1 word
