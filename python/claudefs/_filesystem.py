@@ -122,6 +122,7 @@ class ClaudeFileSystem(VolumeMethods, AbstractFileSystem):
             cache_bytes=cache_bytes,
             local_reads=local_reads,
         )
+        self.__dict__["_strip_protocol"] = self._strip_own  # so that inherited methods check the servers too
 
     @property
     def _connection(self) -> Connection:
@@ -129,7 +130,10 @@ class ClaudeFileSystem(VolumeMethods, AbstractFileSystem):
 
     @classmethod
     def _strip_protocol(cls, path: Paths) -> str | list[str]:
-        return [path_of(each) for each in path] if isinstance(path, list) else path_of(path)
+        return [_url.strip(each) for each in path] if isinstance(path, list) else _url.strip(path)
+
+    def _strip_own(self, path: Paths) -> str | list[str]:
+        return [self._path(each) for each in path] if isinstance(path, list) else self._path(path)
 
     @staticmethod
     def _get_kwargs_from_urls(path: str) -> dict[str, str | bool]:
@@ -145,7 +149,7 @@ class ClaudeFileSystem(VolumeMethods, AbstractFileSystem):
 
     def info(self, path: StrPath, **kwargs: object) -> Info:
         """Return the attributes of a path, or of the target of a symbolic link."""
-        path = path_of(path)
+        path = self._path(path)
         attr = _namespace.resolve(self._connection, path, follow=False)
         islink = stat.S_ISLNK(attr.mode)
         target = _namespace.find(self._connection, path) if islink else None
@@ -153,7 +157,7 @@ class ClaudeFileSystem(VolumeMethods, AbstractFileSystem):
 
     def ls(self, path: StrPath, detail: bool = True, **kwargs: object) -> list[Info] | list[str]:
         """List a directory, sorted. A link to a directory has the type "link", so walks do not follow it."""
-        path = path_of(path)
+        path = self._path(path)
         if (own := self.info(path))["type"] != "directory":
             return [own] if detail else [path]
         entries = dict(_namespace.list_directory(self._connection, path, attrs=detail))
@@ -195,7 +199,7 @@ class ClaudeFileSystem(VolumeMethods, AbstractFileSystem):
 
     def _mode(self, path: StrPath, *, follow: bool = True) -> int:
         """Return 0 for a missing path. fsspec's own tests of existence also swallow timeouts and Ctrl-C."""
-        attr = _namespace.find(self._connection, path_of(path), follow=follow)
+        attr = _namespace.find(self._connection, self._path(path), follow=follow)
         return attr.mode if attr else 0
 
     def exists(self, path: StrPath, **kwargs: object) -> bool:
@@ -226,7 +230,7 @@ class ClaudeFileSystem(VolumeMethods, AbstractFileSystem):
 
     def mkdir(self, path: StrPath, create_parents: bool = True, **kwargs: object) -> None:
         """Create a directory, which must not exist."""
-        path = path_of(path)
+        path = self._path(path)
         if create_parents and not self.exists(parent := posixpath.dirname(path)):
             _namespace.ensure_directory(self._connection, parent)
         _namespace.make_directory(self._connection, path)
@@ -234,7 +238,7 @@ class ClaudeFileSystem(VolumeMethods, AbstractFileSystem):
     def makedirs(self, path: StrPath, exist_ok: bool = False) -> None:
         """As os.makedirs()."""
         if exist_ok:
-            _namespace.ensure_directory(self._connection, path_of(path))
+            _namespace.ensure_directory(self._connection, self._path(path))
         else:
             self.mkdir(path)
 
@@ -244,20 +248,20 @@ class ClaudeFileSystem(VolumeMethods, AbstractFileSystem):
 
     def rmdir(self, path: StrPath) -> None:
         """Remove an empty directory."""
-        _namespace.remove(self._connection, path_of(path), directory=True)
+        _namespace.remove(self._connection, self._path(path), directory=True)
 
     def rm_file(self, path: StrPath) -> None:
         """Remove a file or a symbolic link."""
-        _namespace.remove(self._connection, path_of(path))
+        _namespace.remove(self._connection, self._path(path))
 
     def _is_pattern(self, path: StrPath) -> bool:
-        return has_magic(path_of(path)) and not self.lexists(path)
+        return has_magic(self._path(path)) and not self.lexists(path)
 
     def _expand(self, paths: Paths) -> list[str]:
         """As expand_path(), but an existing name such as "a[1]" stands for itself."""
         found: set[str] = set()
         given = [paths] if isinstance(paths, str | os.PathLike) else paths
-        for path in map(path_of, given):
+        for path in map(self._path, given):
             found.update(self.glob(path) if self._is_pattern(path) else [path])
         if given and not found:
             raise os_error(errno.ENOENT, str(paths))
@@ -288,15 +292,15 @@ class ClaudeFileSystem(VolumeMethods, AbstractFileSystem):
         """Move files or trees as mv(1) does. Each rename is atomic, and fails with EXDEV between volumes."""
         if maxdepth is not None:
             raise ValueError("mv moves whole trees: maxdepth is not supported")
-        sources = [path_of(each) for each in path1] if isinstance(path1, list) else self._expand(path1)
+        sources = [self._path(each) for each in path1] if isinstance(path1, list) else self._expand(path1)
         if isinstance(path2, list):
-            targets = [path_of(each) for each in path2]
-        elif sources == [path_of(path2)]:
+            targets = [self._path(each) for each in path2]
+        elif sources == [self._path(path2)]:
             return
         elif len(sources) != 1 or os.fspath(path2).endswith("/") or self.isdir(path2):
-            targets = [posixpath.join(path_of(path2), posixpath.basename(source)) for source in sources]
+            targets = [posixpath.join(self._path(path2), posixpath.basename(source)) for source in sources]
         else:
-            targets = [path_of(path2)]
+            targets = [self._path(path2)]
         if not len(sources) == len(targets) == len(set(targets)):
             raise ValueError("mv needs one distinct target for each source")
         for source, target in zip(sources, targets):
@@ -312,9 +316,9 @@ class ClaudeFileSystem(VolumeMethods, AbstractFileSystem):
         if self.isdir(path1):
             self.makedirs(path2, exist_ok=True)
             return
-        with File(self.settings, path_of(path1), "rb") as source:
-            self._make_parent(path_of(path2))
-            with File(self.settings, path_of(path2), "r+b" if self.exists(path2) else "wb") as target:
+        with File(self.settings, self._path(path1), "rb") as source:
+            self._make_parent(self._path(path2))
+            with File(self.settings, self._path(path2), "r+b" if self.exists(path2) else "wb") as target:
                 target.copy_from(source)
 
     def touch(self, path: StrPath, truncate: bool = True, **kwargs: object) -> None:
@@ -342,7 +346,7 @@ class ClaudeFileSystem(VolumeMethods, AbstractFileSystem):
         autocommit: bool = True,
         **kwargs: object,
     ) -> File | BufferedFile:
-        path = path_of(path)
+        path = self._path(path)
         size = BUFFER_BYTES if block_size is None or block_size == "default" else in_range("block_size", block_size)
         if mode == "rb":
             file = File(self.settings, path, mode)
@@ -378,7 +382,7 @@ class ClaudeFileSystem(VolumeMethods, AbstractFileSystem):
         paths = self._expand(path)
         if recursive:
             paths = [file for top in paths for file in (self.find(top, **kwargs) if self.isdir(top) else [top])]
-        if isinstance(path, str | os.PathLike) and paths == [path_of(path)]:
+        if isinstance(path, str | os.PathLike) and paths == [self._path(path)]:
             return self.cat_file(path, start, end)
         results = self.cat_ranges(paths, start, end, on_error=on_error)
         return {name: data for name, data in zip(paths, results) if on_error != "omit" or isinstance(data, bytes)}
@@ -395,7 +399,7 @@ class ClaudeFileSystem(VolumeMethods, AbstractFileSystem):
         """Return slices of files, in order. Reads in batches, so it merges nothing and ignores ``max_gap``."""
         if isinstance(paths, str):
             raise TypeError("paths must be a list")
-        names = [path_of(path) for path in paths]
+        names = [self._path(path) for path in paths]
         if starts is None and ends is None:
             results = _batch.read_files(self._connection, names)
         else:
@@ -428,7 +432,7 @@ class ClaudeFileSystem(VolumeMethods, AbstractFileSystem):
         elif _deferred is None:
             super().get_file(rpath, lpath, *args, **kwargs)
         else:
-            _deferred.append((path_of(rpath), Path(lpath)))
+            _deferred.append((self._path(rpath), Path(lpath)))
             if len(_deferred) == _batch.FILES_PER_CALL:
                 self._download(_deferred)
                 _deferred.clear()

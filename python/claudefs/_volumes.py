@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from . import _abi, _namespace
 from ._abi import in_range, lib
 from ._connection import Settings, connect
-from ._url import StrPath, path_of
+from ._url import StrPath, path_on
 
 _ID_MAX = 2**32 - 2
 
@@ -31,10 +31,10 @@ class Quota:
     limit_inodes: int
 
 
-def _snapshot_path(path: StrPath, name: str) -> str:
+def _snapshot_path(path: str, name: str) -> str:
     if name in ("", ".", "..") or "/" in name:
         raise ValueError(f"a snapshot name must be one path component, not {name!r}")
-    return posixpath.join(path_of(path), ".snap", name)
+    return posixpath.join(path, ".snap", name)
 
 
 def _quota_subject(user: int | None, group: int | None) -> tuple[int, int]:
@@ -52,29 +52,32 @@ class VolumeMethods:
 
     settings: Settings
 
+    def _path(self, url: StrPath) -> str:
+        return path_on(self.settings.servers, url)
+
     def _call_on(self, path: StrPath, function: Callable[..., int], *args: object) -> None:
-        connection, path = connect(self.settings), path_of(path)
+        connection, path = connect(self.settings), self._path(path)
         connection.call(path, function, _namespace.resolve(connection, path).ino, *args)
 
     def snapshot(self, path: StrPath, name: str) -> str:
         """Take a snapshot of a directory, and return the snapshot's path."""
-        snapshot = _snapshot_path(path, name)
+        snapshot = _snapshot_path(self._path(path), name)
         _namespace.make_directory(connect(self.settings), snapshot)
         return snapshot
 
     def snapshots(self, path: StrPath) -> list[str]:
         """Return the sorted names of a directory's snapshots."""
-        entries = _namespace.list_directory(connect(self.settings), posixpath.join(path_of(path), ".snap"))
+        entries = _namespace.list_directory(connect(self.settings), posixpath.join(self._path(path), ".snap"))
         return sorted(posixpath.basename(snapshot) for snapshot, _ in entries)
 
     def rm_snapshot(self, path: StrPath, name: str) -> None:
         """Delete a snapshot of a directory."""
-        _namespace.remove(connect(self.settings), _snapshot_path(path, name), directory=True)
+        _namespace.remove(connect(self.settings), _snapshot_path(self._path(path), name), directory=True)
 
     def clone(self, source: StrPath, target: StrPath) -> None:
         """Copy a file or tree atomically, sharing its data. ``target`` must not exist."""
-        connection, target = connect(self.settings), path_of(target)
-        ino = _namespace.resolve(connection, path_of(source)).ino
+        connection, target = connect(self.settings), self._path(target)
+        ino = _namespace.resolve(connection, self._path(source)).ino
         connection.call(target, lib.claudefs_clone, ino, *_namespace.entry_of(connection, target))
 
     def totals(self, path: StrPath) -> Totals:

@@ -91,3 +91,10 @@ def test_truncated_file_is_an_error(fs, url):
         file.truncate(MIB)
     with pytest.raises(dcp.CheckpointException, match="truncated"):
         dcp.load({"t": torch.zeros(MIB)}, storage_reader=StorageReader(url))
+
+
+def test_replaces_a_checkpoint_of_pytorchs_writer(fs, url):
+    dcp.save(state(1), checkpoint_id=url)
+    dcp.save(state(2), storage_writer=StorageWriter(url))
+    assert_loads(StorageReader(url), 2)
+    assert len(fs.ls(url)) == 2

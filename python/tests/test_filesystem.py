@@ -129,3 +129,26 @@ def test_totals_and_quota(fs, top):
         fs.touch(f"{top}/third")
     fs.set_quota("/", user=4321, limit_inodes=5)
     assert (fs.quota("/", user=4321).limit_inodes, fs.quota("/", group=4321).limit_inodes) == (5, 0)
+
+
+FOREIGN_CALLS = {
+    "cat": lambda fs, own, other: fs.cat(other),
+    "cat_ranges": lambda fs, own, other: fs.cat_ranges([own, other], 0, 1),
+    "rm": lambda fs, own, other: fs.rm([own, other]),
+    "cp": lambda fs, own, other: fs.cp(own, other),
+    "mv": lambda fs, own, other: fs.mv(own, other),
+    "put": lambda fs, own, other: fs.put(__file__, other),
+    "pipe": lambda fs, own, other: fs.pipe({other: b"new"}),
+    "glob": lambda fs, own, other: fs.glob(other + "*"),
+    "clone": lambda fs, own, other: fs.clone(own, other + "2"),
+    "snapshot": lambda fs, own, other: fs.snapshot(other, "name"),
+    "open_files": lambda fs, own, other: fsspec.open_files([own, other])[1].open(),
+}
+
+
+@pytest.mark.parametrize("name", FOREIGN_CALLS)
+def test_url_of_another_cluster_is_refused(fs, top, url, name):
+    fs.pipe(files := {f"{top}/a": b"a", f"{top}/b": b"b"})
+    with pytest.raises(ValueError, match="but this file system is on"):
+        FOREIGN_CALLS[name](fs, f"{url}/a", f"claudefs://127.0.0.1:1{top}/b")
+    assert fs.cat(f"claudefs://{SERVERS},127.0.0.1:1{top}/*") == files

@@ -26,7 +26,7 @@ from .._memory import address_of
 from .._url import StrPath
 from ._checkpoint import METADATA, RAW_RANGE, Checkpoint, is_raw, view_of
 
-_OWN_FILE = re.compile(r"__(\d+|metadata)_[0-9a-f]{32}\.distcp")
+_OWN_FILE = re.compile(r"__(\d+|metadata)_([0-9a-f]{32}|\d+)\.distcp")  # or of PyTorch's writer
 
 
 class _TensorSink:
