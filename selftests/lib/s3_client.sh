@@ -70,7 +70,7 @@ check_objects() {
 check_listings() {
 	local key all="ok l/a:6 l/b:6 l/c/d:6 l/e:6 l/z:6"
 	for key in a b c/d e z; do ask "put l/$key small"; done
-	for key in 'f%20g' 'f%2Bg' 'f%252Fg' 'f%26%3C' 'f%C3%A9' "f$(printf %0100d 0)"; do
+	for key in 'f%20g' 'f%2Bg' 'f%252Fg' 'f%26%3C' 'f%C3%A9' "f$(printf %0130d 0)"; do
 		s3_put "fs/a/l/$key" small || not_ok "the store accepts the key $key"
 	done
 	s3_put fs/ab small
