@@ -43,5 +43,5 @@ servers_stop
 try "fsck passes after a clean stop" fsck
 is "$(find . -name fsck)" "" "... and leaves no scratch directory"
 cluster_flip 1.img the-only-marker
-like "$(fsck)" "error: /v2/file, offset 0: object .* cannot be read" "it names a damaged file of an added shard"
+like "$(fsck --no-s3)" "error: /v2/file, offset 0: object .* cannot be read" "it names a damaged file of an added shard"
 done_testing

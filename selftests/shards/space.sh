@@ -41,6 +41,7 @@ cluster_mount a
 shards_volumes a 0 1 2
 like "$(shard remove 1)" "still has volumes \(1\)" "a shard with a volume is not removed"
 like "$(shard remove --force 1)" "still has volumes" "... not even by force"
+is "$(shards_value 's[1]["placement"]')" active "... and stays in use"
 like "$(health_metrics 1)" 'claudefs_meta_shard_volumes\{shard="2"\} 1' "the metrics have each shard"
 
 free=$(free_mib a)

@@ -111,8 +111,8 @@ static uint32_t add(struct cfs_coordinator *c, const struct cfs_member_req *req,
 
 /* ---- draining and removing ---- */
 
-/* A volume that has just been removed may still be in the last report. */
-static uint32_t refuse_occupied(struct cfs_coordinator *c, uint32_t shard, char *why)
+/* The last report may predate the creation or removal of a volume. */
+static uint32_t retire_if_empty(struct cfs_coordinator *c, uint32_t shard, char *why)
 {
 	struct shard_seen *s = &c->seen[shard];
 
@@ -121,6 +121,10 @@ static uint32_t refuse_occupied(struct cfs_coordinator *c, uint32_t shard, char 
 	if (s->leader_ns < s->asked_ns + REPORT_DELAY_NS)
 		return EAGAIN;
 	s->asked_ns = 0;
+	if (!s->leader.load.volumes) {
+		c->draft.shards[shard].state = CFS_SHARD_RETIRING;
+		return propose(c);
+	}
 	return REFUSE(ENOTEMPTY,
 		      "shard %" PRIu32 " still has volumes (%" PRIu64 "); see claudefs volume ls",
 		      shard, s->leader.load.volumes);
@@ -144,10 +148,7 @@ static uint32_t remove_shard(struct cfs_coordinator *c, uint32_t shard, bool for
 			shard);
 	if (!cfs_coordinator_is_up(c, shard) || e->state == CFS_SHARD_RETIRING)
 		return EAGAIN;
-	if (c->seen[shard].leader.load.volumes)
-		return refuse_occupied(c, shard, why);
-	e->state = CFS_SHARD_RETIRING;
-	return propose(c);
+	return retire_if_empty(c, shard, why);
 }
 
 uint32_t cfs_shard_admin(struct cfs_coordinator *c, const struct cfs_member_req *req,

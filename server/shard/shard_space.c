@@ -158,14 +158,20 @@ static bool worth_waiting(struct cfs_shard *s, struct shard_sess *sess, bool onl
 			   (!waited->since_ns || s->now_ns < waited->since_ns + SHARD_NEWS_NS ||
 			    s->now_ns > waited->moved_ns + 2 * wait_ns);
 
-	if (s->state_full || (!cfs_shard_room_coming(s) && !only_promised && !early)) {
+	/* A larger budget may be on its way, which needs no eviction. */
+	if (s->state_full ||
+	    (!(early && only_promised) && !cfs_shard_room_coming(s) && !only_promised && !early)) {
 		sess->space_wait = (struct cfs_patience){ 0 };
 		return false;
 	}
 	s->space.recall_until_ns = s->now_ns + RECALL_NS;
 	if (s->space.freed_ns > sess->space_wait.moved_ns)
 		cfs_patience_moved(&sess->space_wait, s->space.freed_ns);
-	return cfs_patience(&sess->space_wait, s->now_ns, wait_ns);
+	if (cfs_patience(&sess->space_wait, s->now_ns, wait_ns))
+		return true;
+	if (s->space.budget.limited) /* the next request waits for news again */
+		sess->space_wait = (struct cfs_patience){ 0 };
+	return false;
 }
 
 /* ---- budget.h ---- */

@@ -36,8 +36,9 @@ struct cfs_agent {
 	struct report_call calls[CALLS_MAX];
 };
 
-#define for_each_running(slot, a)                                                                  \
-	for (const struct slot *slot = (a)->slots; (slot) < (a)->slots + CFS_SHARDS_MAX; (slot)++) \
+#define for_each_running(slot, a)                                                          \
+	for (const struct slot *(slot) = (a)->slots; (slot) < (a)->slots + CFS_SHARDS_MAX; \
+	     (slot)++)                                                                     \
 		if ((slot)->runner)
 
 static uint64_t now(const struct cfs_agent *a)
