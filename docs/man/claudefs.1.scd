@@ -11,7 +11,7 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 *claudefs* cluster join --token _TOKEN_ [--tls _DIR_] _SERVER_ [_MOUNTPOINT_]++
 *claudefs* cluster enable erasure [--config _FILE_] [--tls _DIR_] [_SERVER_]++
 *claudefs* cluster finalize [--config _FILE_] [--tls _DIR_] [_SERVER_]++
-*claudefs* cluster recover [--config _FILE_] [--yes] [--finalize] [--no-s3]++
+*claudefs* cluster recover [--config _FILE_] [--shard _N_] [--yes] [--finalize] [--no-s3]++
 *claudefs* cluster rejoin [--config _FILE_] [--yes] [--force]++
 *claudefs* cluster accept [--config _FILE_] [--tls _DIR_] [--yes] [--force] [_SERVER_]++
 *claudefs* meta backup [--config _FILE_] [--tls _DIR_] _FILE_ [_SERVER_]++
@@ -362,6 +362,9 @@ given address, only if that server requires TLS. *status*, *health*, *top*, *mem
 	server's metadata in its state directory, discards it, and keeps the file data. No data is
 	deleted until *accept*.
 
+	*recover* covers shard 0. With *--shard* it makes this stopped node the
+	only member of that added shard, which grows again after *accept*.
+
 	*rejoin* needs *--force* if files were changed on that server after the recovery, or its
 	metadata cannot be saved. *accept* needs it while a metadata server has not rejoined, or a
 	node that is not a member has data.
@@ -377,6 +380,10 @@ given address, only if that server requires TLS. *status*, *health*, *top*, *mem
 	one. Its options and the next steps are those of *cluster recover*. *lost* names every file
 	whose data is on no running target, and exits 1 if there is one. Under TLS, *backup* and
 	*lost* need the certificate of an admin or a server.
+
+	*backup* saves each added shard as _FILE_.shardN. *restore* takes one
+	file at a time; for an added shard, only this node must be stopped.
+	*backup* and *lost* exit 1 if a shard has no leader.
 
 *cert* *init* | *issue* | *token* | *revoke* | *publish* | *ls*
 	Manages a cluster's certificate authority in the directory _CA_. *init* creates it, valid

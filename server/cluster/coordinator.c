@@ -35,6 +35,21 @@ bool cfs_coordinator_is_down(const struct cfs_coordinator *c, uint32_t shard)
 				cfs_max(c->seen[shard].leader_ns, c->since_ns) + SHARD_PATIENCE_NS;
 }
 
+int cfs_coordinator_held_shard(const struct cfs_coordinator *c)
+{
+	int rc = 0;
+
+	for (uint32_t shard = 1; shard < c->table.n_shards; shard++) {
+		if (!cfs_shard_exists(&c->table.shards[shard]) || cfs_coordinator_is_down(c, shard))
+			continue;
+		if (c->seen[shard].leader.load.deletion_held)
+			return (int)shard;
+		if (!cfs_coordinator_is_up(c, shard))
+			rc = -EAGAIN;
+	}
+	return rc;
+}
+
 static bool is_voter(const struct shard_seen *s, uint64_t member)
 {
 	for (unsigned i = 0; i < CFS_SHARD_MEMBERS_MAX; i++)
@@ -81,6 +96,8 @@ static void take_member(struct cfs_coordinator *c, const struct cfs_member_repor
 	struct shard_seen *s = &c->seen[cfs_member_shard(report->member)];
 	struct member_seen *m = listed ? &s->members[listed - e->members] : NULL;
 
+	if (report->seed.member == report->member && cfs_seed_supersedes(&report->seed, e))
+		s->seed = report->seed;
 	if (!m || report->phase > CFS_MEMBER_FAILED)
 		return;
 	m->heard_ns = coordinator_now(c);
@@ -220,8 +237,9 @@ static void follow_entry(struct cfs_coordinator *c, const struct cfs_shard_entry
 {
 	const struct shard_seen old = *s;
 
-	if (s->life != e->life || !cfs_shard_exists(e))
+	if (s->life != e->life || s->generation != e->generation || !cfs_shard_exists(e))
 		*s = (struct shard_seen){ .life = e->life,
+					  .generation = e->generation,
 					  .floor = e->floor,
 					  .due_index = e->floor,
 					  .leader.load = {

@@ -33,6 +33,9 @@ uint64_t cfs_coordinator_shards_on(const struct cfs_coordinator *c, const struct
 int cfs_coordinator_depends_on(const struct cfs_coordinator *c, const struct cfs_map_node *node,
 			       uint32_t target);
 
+/* The first running added shard that holds deletion; 0: none; -EAGAIN: not known yet. */
+int cfs_coordinator_held_shard(const struct cfs_coordinator *c);
+
 /* shard_admin.c */
 /* The status of a request with an enum cfs_shard_action, with a line or the reply in @why. */
 uint32_t cfs_shard_admin(struct cfs_coordinator *c, const struct cfs_member_req *req,

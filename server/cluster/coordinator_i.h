@@ -16,7 +16,8 @@ struct member_seen {
 };
 
 struct shard_seen {
-	uint64_t life;
+	uint64_t life, generation;
+	struct cfs_shard_seed seed; /* the last that was offered */
 	struct member_seen members[CFS_SHARD_MEMBERS_MAX]; /* as in the entry */
 	struct cfs_member_report leader; /* the last from the highest term */
 	uint64_t leader_ns;

@@ -6,6 +6,7 @@
 #include "server/cluster/s3.h"
 #include "server/cluster/target_ids.h"
 #include "server/cluster/target_index.h"
+#include "server/cluster/coordinator.h"
 #include "server/meta/generation.h"
 
 #include <inttypes.h>
@@ -338,7 +339,8 @@ static void add_s3(const struct cfs_cluster_node *n, struct verdict *verdict, js
 
 static void add_hold(const struct cfs_cluster_node *n, struct verdict *verdict, json_t *report)
 {
-	const bool held = cfs_meta_holds_deletion(n->root->meta);
+	const bool held = cfs_meta_holds_deletion(n->root->meta) ||
+			  cfs_coordinator_held_shard(n->coordinator) > 0;
 
 	json_object_set_new(report, "deletion_held", json_boolean(held));
 	if (held)

@@ -227,10 +227,15 @@ static json_t *members_json(const struct cfs_coordinator *c, uint32_t shard)
 						   cfs_member_is_here(ms, m) ? role : MEMBER_DOWN,
 						   false));
 	}
-	for (uint64_t i = 0; i < e->n_members; i++)
-		insert_by_node(rows, member_json(c, e->members[i].target,
-						 cfs_coordinator_condition(c, shard, i),
-						 e->members[i].state != CFS_MEMBER_STAYS));
+	for (uint64_t i = 0; i < e->n_members; i++) {
+		json_t *row =
+			member_json(c, e->members[i].target, cfs_coordinator_condition(c, shard, i),
+				    e->members[i].state != CFS_MEMBER_STAYS);
+
+		json_object_set_new(row, "applied",
+				    json_integer((json_int_t)c->seen[shard].members[i].applied));
+		insert_by_node(rows, row);
+	}
 	return rows;
 }
 
@@ -252,14 +257,17 @@ json_t *cfs_shards_json(const struct cfs_coordinator *c, bool with_members)
 			continue;
 		json_array_append_new(
 			rows,
-			json_pack("{s:I, s:b, s:s, s:s?, s:I, s:I, s:I, s:I, s:I, s:o*}", "id",
-				  (json_int_t)i, "up", up, "placement",
+			json_pack("{s:I, s:b, s:s, s:s?, s:I, s:I, s:I, s:I, s:I, s:o*, s:o*}",
+				  "id", (json_int_t)i, "up", up, "placement",
 				  states[c->table.shards[i].state], "leader", up ? leader : NULL,
 				  "volumes", (json_int_t)load.volumes, "inodes",
 				  (json_int_t)load.inodes, "sessions", (json_int_t)load.sessions,
 				  "requests", (json_int_t)load.requests, "state_bytes",
 				  (json_int_t)load.state_bytes, "members",
-				  with_members ? members_json(c, i) : NULL));
+				  with_members ? members_json(c, i) : NULL, "life",
+				  i && with_members ?
+					  json_integer((json_int_t)c->table.shards[i].life) :
+					  NULL));
 	}
 	return rows;
 }

@@ -7,6 +7,7 @@
 
 #include "server/cluster/maintenance.h"
 
+#include <claudefs/wire_recover.h>
 #include <inttypes.h>
 #include <string.h>
 
@@ -218,17 +219,35 @@ static void plan_shard(struct cfs_coordinator *c, uint32_t shard)
 		e->state = CFS_SHARD_DRAINING;
 	} else if (departed && departed->state != CFS_MEMBER_STAYS && e->n_members > 1) {
 		drop_member(e, (uint64_t)(departed - e->members));
-	} else {
+	} else if (!leader->load.deletion_held) {
+		/* During the hold, a new member could overwrite a better survivor's checkpoint. */
 		for (uint64_t i = 0; i < c->table.shards[shard].n_members; i++)
 			review_member(c, shard, i);
 		cfs_shard_plan_fill(c, shard);
 	}
 }
 
+/* The former members stop, because they are no longer listed. */
+static void adopt_seed(struct cfs_shard_entry *e, const struct cfs_shard_seed *seed)
+{
+	cfs_warn("shard %" PRIu32 " restarts from the metadata recovered on target %" PRIu64,
+		 cfs_member_shard(seed->member), seed->target);
+	memset(e->members, 0, sizeof(e->members));
+	e->members[0] = (struct cfs_shard_member){ .id = seed->member,
+						   .target = seed->target,
+						   .incarnation = seed->incarnation };
+	e->n_members = 1;
+	e->generation = seed->generation;
+	e->floor = cfs_generation_first_number((uint32_t)seed->generation);
+}
+
 void cfs_shard_plan(struct cfs_coordinator *c)
 {
 	for (uint32_t shard = 1; shard < c->table.n_shards; shard++)
-		if (cfs_shard_exists(&c->table.shards[shard]) && cfs_coordinator_is_up(c, shard))
+		if (cfs_seed_supersedes(&c->seen[shard].seed, &c->table.shards[shard]))
+			adopt_seed(&c->draft.shards[shard], &c->seen[shard].seed);
+		else if (cfs_shard_exists(&c->table.shards[shard]) &&
+			 cfs_coordinator_is_up(c, shard))
 			plan_shard(c, shard);
 }
 

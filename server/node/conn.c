@@ -308,7 +308,7 @@ static void on_member(struct node_conn *nc, const struct cfs_msg *msg)
 	} else if (action == CFS_MEMBER_TARGET_RELOAD) {
 		cfs_node_reload_request(nc->n, &nc->caller, &msg->hdr);
 		return;
-	} else if (cfs_node_recover_request(nc->n, &nc->caller, &msg->hdr, &req)) {
+	} else if (cfs_node_recover_request(nc->n, &nc->caller, msg, &req)) {
 		return;
 	} else if ((action == CFS_MEMBER_CLIENT_LIST || action == CFS_MEMBER_CLIENT_EVICT) && cfs_node_is_leader(nc->n)) {
 		if (cfs_shard_of(cfs_le64_to_cpu(req.member)))

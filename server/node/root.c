@@ -127,7 +127,7 @@ static void replacing(void *node)
 {
 	struct cfs_node *n = node;
 
-	cfs_node_end_backup(n);
+	cfs_backup_end(&n->backup);
 	cfs_node_conns_leave_shard(n);
 }
 
@@ -216,7 +216,7 @@ void cfs_node_root_notes(const struct cfs_node *n, struct cfs_notes *notes)
 
 void cfs_node_root_stop(struct cfs_node *n)
 {
-	cfs_node_end_backup(n);
+	cfs_backup_end(&n->backup);
 	cfs_replica_stop(n->root);
 	n->purge.closed = true;
 	cfs_compact_close(n->compact);

@@ -25,14 +25,31 @@ struct cfs_shard_load {
 	uint64_t evictable_bytes, has_blobs;
 	uint64_t garbage; /* changes when a sweep may find some */
 	uint64_t full; /* its state cannot grow */
+	uint64_t deletion_held; /* it was recovered, and that is not accepted yet */
 	uint64_t short_of_space, frees_space;
 	struct cfs_claim claim;
 };
+
+/* A journal that a recovery has written. It asks to replace all members of its shard. */
+struct cfs_shard_seed {
+	uint64_t life, generation; /* 0: none */
+	uint64_t member, target, incarnation;
+};
+
+static inline bool cfs_seed_supersedes(const struct cfs_shard_seed *seed,
+				       const struct cfs_shard_entry *e)
+{
+	return cfs_shard_may_have_files(e) && seed->life == e->life &&
+	       seed->generation > e->generation && seed->generation < UINT32_MAX &&
+	       seed->member >= CFS_SHARDS_MAX && seed->member <= UINT32_MAX &&
+	       seed->target <= UINT32_MAX;
+}
 
 struct cfs_member_report {
 	uint64_t member;
 	uint64_t phase; /* enum cfs_member_phase */
 	uint64_t term, applied;
+	struct cfs_shard_seed seed; /* of a member that is not listed yet */
 	/* of a leader */
 	uint64_t founded, retired, next_generation;
 	uint64_t voters[CFS_SHARD_MEMBERS_MAX]; /* in its configuration; 0: none */

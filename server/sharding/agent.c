@@ -3,6 +3,7 @@
 #include "server/sharding/agent.h"
 
 #include "server/cluster/coordinator.h"
+#include "server/replica/seed_file.h"
 #include "server/sharding/eraser.h"
 
 #include <inttypes.h>
@@ -33,6 +34,7 @@ struct cfs_agent {
 		bool stopping;
 		int err; /* of the last start */
 	} slots[CFS_SHARDS_MAX];
+	struct cfs_shard_seed seeds[CFS_SHARDS_MAX]; /* their slots are empty */
 	struct report_call calls[CALLS_MAX];
 };
 
@@ -102,21 +104,46 @@ static void follow_entry(struct cfs_agent *a, const struct disks *disks, uint32_
 	slot->err = cfs_runner_start(host, own->id, index, &slot->runner);
 }
 
+/* Meanwhile a former member or the eraser would delete the seed's checkpoint. */
+static bool seed_waits(struct cfs_agent *a, uint32_t shard)
+{
+	const struct cfs_host *host = a->node->host;
+	const struct cfs_shard_entry *e = &cfs_directory_view(host->directory)->table.shards[shard];
+	struct cfs_shard_seed *seed = &a->seeds[shard];
+
+	if (!seed->life)
+		return false;
+	if (cfs_seed_supersedes(seed, e))
+		return true;
+	if (!cfs_shard_member(e, seed->member))
+		cfs_err("the recovery of shard %" PRIu32
+			" is ignored: shard 0 does not list that shard, or knows a later recovery",
+			shard);
+	cfs_seed_file_remove(host->state_dir, shard);
+	*seed = (struct cfs_shard_seed){ 0 };
+	return false;
+}
+
 static void follow_view(struct cfs_agent *a)
 {
 	const struct cfs_host *host = a->node->host;
 	struct disks disks = { .count = cfs_service_n_targets(host->service) };
 	struct cfs_shard_member running[CFS_SHARDS_MAX];
+	bool seeding = false;
 
 	if (!a->node->lineage.accepted_ns)
 		return;
 	for (unsigned i = 0; i < disks.count; i++)
 		cfs_service_status(host->service, i, &disks.all[i]);
 	for (uint32_t shard = 0; shard < CFS_SHARDS_MAX; shard++) {
-		follow_entry(a, &disks, shard);
+		if (seed_waits(a, shard))
+			seeding = true;
+		else
+			follow_entry(a, &disks, shard);
 		running[shard] = a->slots[shard].member;
 	}
-	cfs_eraser_look(a->eraser, running);
+	if (!seeding)
+		cfs_eraser_look(a->eraser, running);
 }
 
 /* ---- reporting ---- */
@@ -184,6 +211,11 @@ static void tick(struct cfs_timer *timer)
 	report.n_members = 0;
 	for_each_running(slot, a)
 		report.members[report.n_members++] = cfs_runner_report(slot->runner);
+	for (uint32_t i = 1; i < CFS_SHARDS_MAX && a->node->lineage.accepted_ns; i++)
+		if (a->seeds[i].life)
+			report.members[report.n_members++] =
+				(struct cfs_member_report){ .member = a->seeds[i].member,
+							    .seed = a->seeds[i] };
 	if (cfs_replica_leads(a->node->root)) {
 		cfs_coordinator_take_report(a->node->coordinator, &report);
 		cfs_coordinator_tick(a->node->coordinator);
@@ -213,6 +245,8 @@ struct cfs_agent *cfs_agent_new(struct cfs_cluster_node *node)
 
 void cfs_agent_start(struct cfs_agent *a)
 {
+	for (uint32_t i = 1; i < CFS_SHARDS_MAX; i++)
+		a->seeds[i] = cfs_seed_file_read(a->node->host->state_dir, i);
 	if (!a->node->host->p.offline)
 		cfs_timer_set(a->node->host->p.clock, &a->timer, now(a) + TICK_NS);
 }

@@ -135,7 +135,8 @@ static bool has_left(const struct cfs_shard_view *view, uint32_t member)
 	const uint32_t shard = cfs_member_shard(member);
 	const struct cfs_shard_entry *entry = &view->table.shards[shard];
 
-	return shard && !view->head.deletion_held && !cfs_shard_member(entry, member) &&
+	return shard && !view->head.deletion_held && !view->status[shard].load.deletion_held &&
+	       !cfs_shard_member(entry, member) &&
 	       (entry->state == CFS_SHARD_REMOVED || view->status[shard].up);
 }
 

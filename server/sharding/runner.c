@@ -112,6 +112,7 @@ static void leadership(void *runner)
 
 static void replacing(void *runner)
 {
+	cfs_backup_end(&((struct cfs_runner *)runner)->backup);
 	cfs_runner_conns_leave_shard(runner);
 }
 
@@ -276,6 +277,7 @@ static void close_parts(struct cfs_runner *r)
 {
 	r->host.phase = CFS_HOST_STOPPING;
 	cfs_runner_s3_resign(r);
+	cfs_backup_end(&r->backup);
 	cfs_replica_stop(&r->replica);
 	r->purge.closed = true;
 	cfs_compact_close(r->compact);
@@ -322,6 +324,7 @@ void cfs_runner_abandon(struct cfs_runner *r)
 {
 	if (atomic_load(&r->ended))
 		return;
+	cfs_backup_end(&r->backup);
 	cfs_tier_abandon(r->tier);
 	cfs_compact_abandon(r->compact);
 	cfs_destage_abandon(r->destage);

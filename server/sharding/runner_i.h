@@ -17,6 +17,7 @@
 #include "server/recovery/compact.h"
 #include "server/recovery/destage.h"
 #include "server/recovery/purge.h"
+#include "server/replica/backup.h"
 #include "server/replica/port.h"
 #include "server/s3/tier.h"
 #include "server/sharding/runner.h"
@@ -30,6 +31,7 @@ struct cfs_runner {
 	struct cfs_lent_store lent;
 	struct cfs_peers *data_peers;
 	struct cfs_purge purge;
+	struct cfs_backup backup;
 	struct cfs_compact *compact;
 	struct cfs_destage *destage;
 	struct cfs_shard_health *health;

@@ -3,6 +3,7 @@
 #include "server/sharding/runner_i.h"
 
 #include "server/cluster/s3.h"
+#include "server/meta/generation.h"
 #include "server/meta/staged.h"
 #include "server/recovery/owners.h"
 #include "server/replica/clients.h"
@@ -19,10 +20,28 @@ static void read_staged(const struct cfs_port *port, const struct cfs_msg *msg)
 	cfs_caller_reply(port->caller, &msg->hdr, (uint32_t)-rc, staged.data, rc ? 0 : staged.len);
 }
 
-static bool is_about_clients(const struct cfs_member_req *req)
+static void serve_admin(const struct cfs_port *port, const struct cfs_msg *msg)
 {
-	return cfs_le32_to_cpu(req->action) == CFS_MEMBER_CLIENT_LIST ||
-	       cfs_le32_to_cpu(req->action) == CFS_MEMBER_CLIENT_EVICT;
+	const struct cfs_member_req *req = msg->body;
+	struct cfs_runner *r = port->replica->arg;
+
+	switch (cfs_le32_to_cpu(req->action)) {
+	case CFS_MEMBER_CLIENT_LIST:
+	case CFS_MEMBER_CLIENT_EVICT:
+		cfs_replica_clients_request(&r->replica, port->caller, &msg->hdr, req);
+		break;
+	case CFS_MEMBER_BACKUP_OPEN:
+	case CFS_MEMBER_BACKUP_READ:
+		cfs_backup_serve(&r->backup, &r->replica, port->caller, msg);
+		break;
+	case CFS_MEMBER_ACCEPT: /* repeated until the coordinator sees no hold */
+		if (cfs_meta_holds_deletion(r->replica.meta))
+			(void)cfs_shard_propose(r->replica.shard, CFS_LOG_ACCEPT, "", 0);
+		cfs_caller_reply(port->caller, &msg->hdr, EAGAIN, NULL, 0);
+		break;
+	default:
+		cfs_caller_reply(port->caller, &msg->hdr, CFS_E_PROTO, NULL, 0);
+	}
 }
 
 void cfs_runner_query(struct cfs_port *port, struct cfs_msg *msg)
@@ -42,9 +61,8 @@ void cfs_runner_query(struct cfs_port *port, struct cfs_msg *msg)
 	else if (op == CFS_OP_ACCESS && cfs_access_is_valid(msg))
 		cfs_caller_reply(port->caller, &msg->hdr,
 				 cfs_shard_access(replica->shard, msg->body), NULL, 0);
-	else if (op == CFS_OP_MEMBER && len == sizeof(struct cfs_member_req) &&
-		 is_about_clients(msg->body))
-		cfs_replica_clients_request(replica, port->caller, &msg->hdr, msg->body);
+	else if (op == CFS_OP_MEMBER && len == sizeof(struct cfs_member_req))
+		serve_admin(port, msg);
 	else if (op == CFS_OP_SHARD_LOCATE)
 		cfs_locate_serve(replica->meta, tier, port->caller, msg);
 	else if (op == CFS_OP_S3)

@@ -7,6 +7,7 @@
 #include "server/meta/history.h"
 #include "server/meta/image.h"
 
+#include <claudefs/wire_shard.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <libgen.h>
@@ -20,6 +21,11 @@
 static int fail_file(const char *verb, const char *path)
 {
 	return cmd_fail(CMD_FAIL, verb, "%s: %s", path, strerror(errno));
+}
+
+static uint32_t version_for(const struct backup_head *head)
+{
+	return head->shard ? BACKUP_VERSION_SHARD : BACKUP_VERSION;
 }
 
 static XXH3_state_t *hash_head(const struct backup_head *head)
@@ -87,7 +93,7 @@ static int write_backup(struct backup_source *source, FILE *out, const char *pat
 	int rc;
 
 	memcpy(source->head.magic, BACKUP_MAGIC, sizeof(source->head.magic));
-	source->head.version = cfs_cpu_to_le32(BACKUP_VERSION);
+	source->head.version = cfs_cpu_to_le32(version_for(&source->head));
 	hash = hash_head(&source->head);
 	if (!hash || fwrite(&source->head, sizeof(source->head), 1, out) != 1)
 		rc = fail_file(source->verb, path);
@@ -164,7 +170,7 @@ static struct cfs_mark_rec mark_of(struct cfs_meta *meta)
 }
 
 int backup_save_state(const char *verb, struct cfs_meta *meta, const uint8_t cluster[16],
-		      const char *path)
+		      uint32_t shard, const char *path)
 {
 	struct state_source s = { .source = { .verb = verb, .read = read_state } };
 	int rc = cfs_meta_image_open(meta, &s.image);
@@ -172,6 +178,7 @@ int backup_save_state(const char *verb, struct cfs_meta *meta, const uint8_t clu
 	if (rc)
 		return fail_state(&s.source, rc);
 	memcpy(s.source.head.cluster, cluster, sizeof(s.source.head.cluster));
+	s.source.head.shard = cfs_cpu_to_le32(shard);
 	s.source.head.mark = mark_of(meta);
 	s.source.head.bytes = cfs_cpu_to_le64(cfs_meta_image_bytes(s.image));
 	rc = backup_save(&s.source, path);
@@ -183,7 +190,9 @@ int backup_save_state(const char *verb, struct cfs_meta *meta, const uint8_t clu
 
 int backup_unpack(struct backup_source *source, const char *dir, struct cfs_meta **ret_meta)
 {
-	struct cfs_meta_params params = { .path = dir, .map_bytes = CFS_GIB };
+	struct cfs_meta_params params = { .path = dir,
+					  .map_bytes = CFS_GIB,
+					  .shard = cfs_le32_to_cpu(source->head.shard) };
 	char path[PATH_MAX + 16], why[512];
 	struct cfs_mark_rec mark;
 	FILE *out;
@@ -250,10 +259,27 @@ static int read_head(struct file_source *f)
 		return refuse(f, "is not a metadata backup");
 	if (got < sizeof(*head))
 		return refuse(f, "is truncated");
-	if (cfs_le32_to_cpu(head->version) != BACKUP_VERSION || !head->bytes)
+	if (cfs_le32_to_cpu(head->version) != version_for(head) ||
+	    cfs_le32_to_cpu(head->shard) >= CFS_SHARDS_MAX || !head->bytes)
 		return refuse(f, "is damaged, or was written by a newer release");
 	f->hash = hash_head(head);
 	return f->hash ? CMD_OK : fail_file(f->source.verb, f->path);
+}
+
+uint32_t backup_peek_shard(const char *path)
+{
+	struct backup_head head;
+	struct stat st;
+	const int fd =
+		!stat(path, &st) && S_ISREG(st.st_mode) ? open(path, O_RDONLY | O_CLOEXEC) : -1;
+	bool added;
+
+	if (fd < 0)
+		return 0;
+	added = read(fd, &head, sizeof(head)) == sizeof(head) &&
+		cfs_le32_to_cpu(head.version) == BACKUP_VERSION_SHARD;
+	close(fd);
+	return added ? cfs_le32_to_cpu(head.shard) : 0;
 }
 
 int backup_load(const char *verb, const char *path, const char *dir, struct backup_head *ret_head,

@@ -12,10 +12,11 @@
 
 #define BACKUP_MAGIC "CFSMETA\n"
 #define BACKUP_VERSION 1u
+#define BACKUP_VERSION_SHARD 2u /* of an added shard */
 
 struct backup_head {
 	char magic[8];
-	cfs_le32 version, pad;
+	cfs_le32 version, shard;
 	uint8_t cluster[16];
 	struct cfs_mark_rec mark; /* of the image */
 	cfs_le64 bytes; /* of the image */
@@ -34,10 +35,12 @@ struct backup_source {
 int backup_save(struct backup_source *source, const char *path);
 /* The same for an open state. */
 int backup_save_state(const char *verb, struct cfs_meta *meta, const uint8_t cluster[16],
-		      const char *path);
+		      uint32_t shard, const char *path);
 /* Opens the image as a state in the empty directory @dir. */
 int backup_unpack(struct backup_source *source, const char *dir, struct cfs_meta **ret_meta);
-/* The same for a file, which is verified. */
+/* The shard that the file claims to have; 0 if it cannot be read. No message. */
+uint32_t backup_peek_shard(const char *path);
+/* Like backup_unpack(), for a file, which is verified. */
 int backup_load(const char *verb, const char *path, const char *dir, struct backup_head *ret_head,
 		struct cfs_meta **ret_meta);
 

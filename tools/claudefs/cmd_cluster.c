@@ -16,27 +16,17 @@
 #define VERB "cluster"
 
 static const struct option options[] = {
-	{ "listen", required_argument, NULL, 'l' },
-	{ "advertise", required_argument, NULL, 'a' },
-	{ "config", required_argument, NULL, 'c' },
-	{ "state-dir", required_argument, NULL, 'd' },
-	{ "size", required_argument, NULL, 's' },
-	{ "rack", required_argument, NULL, 'r' },
-	{ "tls", required_argument, NULL, 't' },
-	{ "no-tls", no_argument, NULL, 'p' },
-	{ "force", no_argument, NULL, 'f' },
-	{ "members", required_argument, NULL, 'm' },
-	{ "copies", required_argument, NULL, 'n' },
-	{ "cluster", required_argument, NULL, 'u' },
-	{ "storage", no_argument, NULL, 'o' },
-	{ "first-id", required_argument, NULL, 'i' },
-	{ "token", required_argument, NULL, 'k' },
-	{ "start", no_argument, NULL, 'g' },
-	{ "yes", no_argument, NULL, 'y' },
-	{ "finalize", no_argument, NULL, 'F' },
-	{ "no-s3", no_argument, NULL, 'N' },
-	{ "help", no_argument, NULL, 'h' },
-	{ 0 },
+	{ "listen", required_argument, NULL, 'l' }, { "advertise", required_argument, NULL, 'a' },
+	{ "config", required_argument, NULL, 'c' }, { "state-dir", required_argument, NULL, 'd' },
+	{ "size", required_argument, NULL, 's' },   { "rack", required_argument, NULL, 'r' },
+	{ "tls", required_argument, NULL, 't' },    { "no-tls", no_argument, NULL, 'p' },
+	{ "force", no_argument, NULL, 'f' },	    { "members", required_argument, NULL, 'm' },
+	{ "copies", required_argument, NULL, 'n' }, { "cluster", required_argument, NULL, 'u' },
+	{ "storage", no_argument, NULL, 'o' },	    { "first-id", required_argument, NULL, 'i' },
+	{ "token", required_argument, NULL, 'k' },  { "start", no_argument, NULL, 'g' },
+	{ "yes", no_argument, NULL, 'y' },	    { "finalize", no_argument, NULL, 'F' },
+	{ "shard", required_argument, NULL, 'S' },  { "no-s3", no_argument, NULL, 'N' },
+	{ "help", no_argument, NULL, 'h' },	    { 0 },
 };
 
 static int usage(int code);
@@ -77,6 +67,16 @@ static int finalize(struct cmd_cluster_args *args)
 	return CMD_OK;
 }
 
+static int parse_shard(const char *text, uint32_t *ret_shard)
+{
+	struct cfs_member_req req;
+
+	if (!cmd_admin_parse_id(text, &req) || cfs_le64_to_cpu(req.member) > CFS_SHARDS_MAX)
+		return cmd_fail(CMD_USAGE, VERB, "--shard takes an id from claudefs shard ls");
+	*ret_shard = (uint32_t)cfs_le64_to_cpu(req.member) - 1;
+	return CMD_OK;
+}
+
 static int recover(struct cmd_cluster_args *args)
 {
 	args->recover.config = args->access.config;
@@ -107,7 +107,7 @@ static const struct verb {
 	{ "join", join, "lacdsrtfoikg", 1, UINT_MAX },
 	{ "enable", enable, "tc", 1, 2 },
 	{ "finalize", finalize, "tc", 0, 1 },
-	{ "recover", recover, "cyFN", 0, 0 },
+	{ "recover", recover, "cyFNS", 0, 0 },
 	{ "rejoin", rejoin, "cyf", 0, 0 },
 	{ "accept", accept_recovery, "tcyf", 0, 1 },
 };
@@ -119,7 +119,7 @@ static int usage(int code)
 	      "       claudefs cluster join --token TOKEN [--tls DIR] SERVER [MOUNTPOINT]\n"
 	      "       claudefs cluster enable erasure [--config FILE] [--tls DIR] [SERVER]\n"
 	      "       claudefs cluster finalize [--config FILE] [--tls DIR] [SERVER]\n"
-	      "       claudefs cluster recover [--config FILE] [--yes] [--finalize] [--no-s3]\n"
+	      "       claudefs cluster recover [--config FILE] [--shard N] [--yes] [--finalize] [--no-s3]\n"
 	      "       claudefs cluster rejoin [--config FILE] [--yes] [--force]\n"
 	      "       claudefs cluster accept [--config FILE] [--tls DIR] [--yes] [--force] [SERVER]\n"
 	      "Formats this server's targets and writes its configuration, for a new cluster (init)\n"
@@ -250,6 +250,8 @@ static int parse_option(struct cmd_cluster_args *args, int option, char *value)
 	case 'F':
 		args->recover.finalize = true;
 		return CMD_OK;
+	case 'S':
+		return parse_shard(value, &args->recover.shard);
 	case 'N':
 		args->recover.no_s3 = true;
 		return CMD_OK;

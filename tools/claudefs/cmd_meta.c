@@ -10,6 +10,7 @@
 #include "rpc/conn.h"
 #include "server/cluster/outsiders.h"
 #include "server/meta/image.h"
+#include "server/replica/shard_table.h"
 
 #include <claudefs/wire_recover.h>
 #include <errno.h>
@@ -35,7 +36,9 @@ static int request_bytes(struct download *d, uint64_t offset, uint8_t *buf, uint
 {
 	const struct cfs_member_req req = { .member = cfs_cpu_to_le64(offset),
 					    .action = cfs_cpu_to_le32(CFS_MEMBER_BACKUP_READ),
-					    .value = cfs_cpu_to_le32(d->token) };
+					    .value = cfs_cpu_to_le32(d->token),
+					    .addr = {
+						    (char)cfs_le32_to_cpu(d->source.head.shard) } };
 
 	return cmd_link_call(&d->link, CFS_OP_MEMBER, &req, sizeof(req), buf, *len, len);
 }
@@ -57,9 +60,11 @@ static cfs_le64 field(const json_t *reply, const char *key)
 	return cfs_cpu_to_le64((uint64_t)json_integer_value(json_object_get(reply, key)));
 }
 
-static int download_open(struct download *d, const char *verb, const char *server)
+/* @server relays the image of an added shard. */
+static int download_open(struct download *d, const char *verb, const char *server, uint32_t shard)
 {
-	const struct cfs_member_req req = { .action = cfs_cpu_to_le32(CFS_MEMBER_BACKUP_OPEN) };
+	const struct cfs_member_req req = { .action = cfs_cpu_to_le32(CFS_MEMBER_BACKUP_OPEN),
+					    .addr = { (char)shard } };
 	struct backup_head *head = &d->source.head;
 	const char *addr;
 	json_t *reply;
@@ -68,7 +73,8 @@ static int download_open(struct download *d, const char *verb, const char *serve
 	*d = (struct download){ .source = { .verb = verb, .read = read_remote } };
 	if (cmd_admin_call(verb, server, &req, "", &reply))
 		return CMD_FAIL;
-	addr = json_string_value(json_object_get(reply, "address"));
+	head->shard = cfs_cpu_to_le32(shard);
+	addr = shard ? server : json_string_value(json_object_get(reply, "address"));
 	snprintf(d->addr, sizeof(d->addr), "%s", addr ? addr : "");
 	d->token = (uint32_t)cfs_le64_to_cpu(field(reply, "token"));
 	head->bytes = field(reply, "bytes");
@@ -91,21 +97,77 @@ static void download_close(struct download *d)
 	cfs_rpc_close(d->link.conn);
 }
 
-static int backup(const char *server, const char *path)
+/* The added shards, one bit each. */
+struct shard_set {
+	uint64_t all, up;
+	char leader[CFS_ADDR_BYTES]; /* of shard 0 */
+};
+
+/* Older servers have no list, and their map has one shard. */
+static int find_shards(const char *verb, struct shard_set *set)
+{
+	const struct cfs_member_req req = { .action = cfs_cpu_to_le32(CFS_MEMBER_SHARD_LIST) };
+	struct cfs_map *map;
+	json_t *rows = NULL;
+	int rc;
+
+	if (cmd_fetch_map(verb, set->leader, &map))
+		return CMD_FAIL;
+	rc = map->shards > 1 ? cmd_admin_call(verb, set->leader, &req, "", &rows) : CMD_OK;
+	cfs_map_put(map);
+	for (size_t i = 1; i < json_array_size(rows); i++) {
+		const json_t *row = json_array_get(rows, i);
+		const uint64_t bit = 1ull << cfs_le64_to_cpu(field(row, "id")) % CFS_SHARDS_MAX;
+
+		set->all |= bit;
+		set->up |= json_is_true(json_object_get(row, "up")) ? bit : 0;
+	}
+	json_decref(rows);
+	return rc;
+}
+
+static int fail_shard(const char *verb, const struct shard_set *set, uint32_t shard)
+{
+	return cmd_fail(CMD_FAIL, verb, "incomplete: shard %" PRIu32 " is not covered%s", shard,
+			set->up >> shard & 1 ? "" : ", because it has no leader");
+}
+
+static int save_shard(const char *server, uint32_t shard, const char *path, struct shard_set *set)
 {
 	char when[32], size[32];
 	struct download d;
 	int rc;
 
-	if (download_open(&d, VERB " backup", server))
+	if (download_open(&d, VERB " backup", server, shard))
 		return CMD_FAIL;
+	memcpy(set->leader, d.addr, sizeof(d.addr));
 	rc = backup_save(&d.source, path);
 	download_close(&d);
+	if (!rc && shard)
+		printf("%s: ", path);
 	if (!rc)
 		printf("saved %s of metadata, up to log entry %" PRIu64 " of %s\n",
 		       cmd_human(cfs_le64_to_cpu(d.source.head.bytes), size, sizeof(size)),
 		       cfs_le64_to_cpu(d.source.head.mark.index),
 		       recover_time_text(cfs_le64_to_cpu(d.source.head.mark.time_ns), when));
+	return rc;
+}
+
+static int backup(const char *server, const char *path)
+{
+	struct shard_set set = { 0 };
+	char name[PATH_MAX + 16];
+	int rc = CMD_OK;
+
+	if (save_shard(server, 0, path, &set) || find_shards(VERB " backup", &set))
+		return CMD_FAIL;
+	for (uint32_t i = 1; i < CFS_SHARDS_MAX; i++) {
+		snprintf(name, sizeof(name), "%s.shard%" PRIu32, path, i);
+		fflush(stdout);
+		if (set.all >> i & 1 &&
+		    (!(set.up >> i & 1) || save_shard(set.leader, i, name, &set)))
+			rc = fail_shard(VERB " backup", &set, i);
+	}
 	return rc;
 }
 
@@ -165,47 +227,10 @@ static int ask_for_outsiders(const char *server, struct lost_files *files)
 	return CMD_OK;
 }
 
-static int compare_with_targets(const char *server, struct cfs_meta *meta, bool json)
-{
-	struct lost_files files = { .meta = meta };
-	struct cfs_map *map = NULL;
-	int rc;
-
-	if (ask_for_outsiders(server, &files))
-		return CMD_FAIL;
-	rc = cmd_map_of(meta, &map);
-	files.rows = json ? json_array() : NULL;
-	files.map = map;
-	for (uint32_t i = 0; !rc && i < map->n_targets; i++) {
-		const int listed = map->targets[i].up ? list_target(&files, i) : -EHOSTDOWN;
-
-		files.listed[i] = !listed;
-		if (listed == -ENOMEM)
-			rc = listed;
-		else if (listed)
-			cmd_fail(CMD_OK, VERB " lost", "target %" PRIu32 " of %s is not available",
-				 map->targets[i].id, cfs_map_addr(map, i));
-	}
-	if (!rc)
-		rc = lost_files_report(&files);
-	if (!rc && json)
-		cmd_print_rows(NULL, files.rows, true);
-	if (!rc && files.lost && cfs_generation_of(map->epoch))
-		cmd_fail(CMD_OK, VERB " lost",
-			 "the recovered metadata does not know nodes that joined later: start all "
-			 "of them before you delete these files");
-	json_decref(files.rows);
-	lost_files_free(&files);
-	cfs_map_put(map);
-	if (rc)
-		return cmd_fail(CMD_FAIL, VERB " lost", "%s", strerror(-rc));
-	return files.lost || files.unreachable ? CMD_FAIL : CMD_OK;
-}
-
-static int lost(const char *server, bool json)
+static int fetch_state(const char *server, uint32_t shard, struct shard_set *set,
+		       struct cfs_meta **ret_meta)
 {
 	const char *parent = getenv("TMPDIR");
-	struct cfs_meta *meta = NULL;
 	char dir[PATH_MAX];
 	struct download d;
 	int rc;
@@ -213,18 +238,84 @@ static int lost(const char *server, bool json)
 	snprintf(dir, sizeof(dir), "%s/claudefs-XXXXXX", parent && *parent ? parent : "/var/tmp");
 	if (!mkdtemp(dir))
 		return cmd_fail(CMD_FAIL, VERB " lost", "%s: %s", dir, strerror(errno));
-	rc = download_open(&d, VERB " lost", server);
+	rc = download_open(&d, VERB " lost", server, shard);
 	if (!rc) {
-		rc = backup_unpack(&d.source, dir, &meta);
+		rc = backup_unpack(&d.source, dir, ret_meta);
+		memcpy(set->leader, d.addr, sizeof(d.addr));
 		download_close(&d);
 	}
 	/* The open state outlives its files, so an interruption leaves none. */
 	cfs_meta_discard(dir);
 	rmdir(dir);
-	if (!rc)
-		rc = compare_with_targets(server, meta, json);
-	cfs_meta_close_unsealed(meta);
 	return rc;
+}
+
+/* The targets are listed after the state was fetched, so that no new object seems lost. */
+static int compare_with_targets(struct lost_files *files)
+{
+	const struct cfs_map *map = files->map;
+	int rc = 0;
+
+	files->count = 0;
+	for (uint32_t i = 0; !rc && i < map->n_targets; i++) {
+		const int listed = map->targets[i].up ? list_target(files, i) : -EHOSTDOWN;
+
+		files->listed[i] = !listed;
+		if (listed == -ENOMEM)
+			rc = listed;
+		else if (listed)
+			cmd_fail(CMD_OK, VERB " lost", "target %" PRIu32 " of %s is not available",
+				 map->targets[i].id, cfs_map_addr(map, i));
+	}
+	if (!rc)
+		rc = lost_files_report(files);
+	return rc ? cmd_fail(CMD_FAIL, VERB " lost", "%s", strerror(-rc)) : CMD_OK;
+}
+
+static int compare_added_shards(struct shard_set *set, struct lost_files *files)
+{
+	int rc = find_shards(VERB " lost", set);
+
+	for (uint32_t i = 1; i < CFS_SHARDS_MAX; i++) {
+		if (!(set->all >> i & 1))
+			continue;
+		cfs_meta_close_unsealed(files->meta);
+		files->meta = NULL;
+		if (!(set->up >> i & 1) || fetch_state(set->leader, i, set, &files->meta) ||
+		    compare_with_targets(files))
+			rc = fail_shard(VERB " lost", set, i);
+	}
+	return rc;
+}
+
+static int lost(const char *server, bool json)
+{
+	struct lost_files files = { .rows = json ? json_array() : NULL };
+	struct shard_set set = { 0 };
+	struct cfs_map *map = NULL;
+	int rc = CMD_FAIL;
+
+	if (fetch_state(server, 0, &set, &files.meta) || ask_for_outsiders(server, &files))
+		goto out;
+	rc = cmd_map_of(files.meta, &map);
+	files.map = map;
+	rc = rc ? cmd_fail(CMD_FAIL, VERB " lost", "%s", strerror(-rc)) :
+		  compare_with_targets(&files);
+	if (rc)
+		goto out;
+	rc = compare_added_shards(&set, &files);
+	if (json)
+		cmd_print_rows(NULL, files.rows, true);
+	if (files.lost && cfs_generation_of(map->epoch))
+		cmd_fail(CMD_OK, VERB " lost",
+			 "the recovered metadata does not know nodes that joined later: start all "
+			 "of them before you delete these files");
+out:
+	json_decref(files.rows);
+	lost_files_free(&files);
+	cfs_map_put(map);
+	cfs_meta_close_unsealed(files.meta);
+	return rc || files.lost || files.unreachable ? CMD_FAIL : CMD_OK;
 }
 
 /* ---- options ---- */
@@ -236,6 +327,7 @@ static int usage(int code)
 	      "       claudefs meta lost [--config FILE] [--tls DIR] [--json] [SERVER]\n"
 	      "backup saves a consistent image of a running cluster's metadata, without file data.\n"
 	      "restore puts it onto this server's targets, while all metadata servers are stopped.\n"
+	      "Each added shard is saved as FILE.shardN, and restored from that on any stopped node.\n"
 	      "lost names all files whose data is missing, and exits with 1 if there are any.\n" CMD_ACCESS_HELP
 		      RECOVER_HELP "  --json         print the list as JSON\n",
 	      code == CMD_OK ? stdout : stderr);

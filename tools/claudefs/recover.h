@@ -8,6 +8,7 @@
 
 struct recover_options {
 	const char *config; /* NULL: the default */
+	uint32_t shard; /* of cluster recover */
 	bool yes, force, finalize, no_s3;
 };
 

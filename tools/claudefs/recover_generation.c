@@ -8,7 +8,9 @@
 #include "server/meta/generation.h"
 #include "server/meta/history.h"
 #include "server/meta/level.h"
+#include "server/meta/shards.h"
 #include "server/meta/tier.h"
+#include "server/s3/manifest.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -43,13 +45,17 @@ int recover_examine(struct recover *r, struct cfs_meta *meta)
 	bool printed = false;
 	int rc;
 
-	if (cfs_meta_level(meta) < CFS_LEVEL_MAX && !r->options->finalize)
+	if (!r->shard && cfs_meta_level(meta) < CFS_LEVEL_MAX && !r->options->finalize)
 		return recover_fail(r, "the metadata is from before 'claudefs cluster finalize': "
 				       "upgrade or stop all nodes of older releases, and add "
 				       "--finalize");
 	rc = cfs_meta_check(meta, false, print_first_fault, &printed);
 	if (rc > 0)
 		printf("It has %d such faults, which a recovery keeps.\n", rc);
+	if (rc >= 0 && r->shard)
+		return cfs_meta_shard_life(meta) ?
+			       CMD_OK :
+			       recover_fail(r, "this copy of the shard is empty: use another");
 	if (rc >= 0)
 		rc = cmd_map_of(meta, &map);
 	if (rc)
@@ -142,6 +148,22 @@ static int choose_number(const struct recover *r, struct cfs_meta *meta, struct 
 	return CMD_OK;
 }
 
+/* A shard that is added in this second starts at the next one. */
+static int choose_shard_number(struct recover *r, struct cfs_meta *meta, struct cfs_generation *g)
+{
+	const uint64_t now_ns = cfs_clock_real_ns(cfs_loop_clock(r->loop));
+	uint64_t number;
+
+	g->time_ns = cfs_max(now_ns, cfs_meta_time_ns(meta) + 1);
+	number = (cfs_max(g->time_ns, r->mark.time_ns) - r->mark.founded_ns) / CFS_NSEC_PER_SEC + 2;
+	number = cfs_max(number, (uint64_t)cfs_meta_min_generation(meta));
+	number = cfs_max(number, (uint64_t)r->generation + 1);
+	if (number >= UINT32_MAX)
+		return recover_fail(r, "this machine's clock is wrong: correct it");
+	r->generation = g->number = (uint32_t)number;
+	return CMD_OK;
+}
+
 /* Any group may have changed in the part of the history that is lost. */
 static int renew_map(struct recover *r, uint32_t generation)
 {
@@ -176,14 +198,15 @@ static int begin(struct recover *r, const struct blob_match *match)
 {
 	struct cfs_generation g = { .tier_epoch =
 					    blob_last_epoch(match->blobs) + BLOB_EPOCH_MARGIN };
-	const uint32_t replaced = newest_used_generation(r);
+	const uint32_t replaced = r->shard ? 0 : newest_used_generation(r);
 	int rc;
 
 	if (g.tier_epoch > UINT32_MAX / 2)
 		return recover_fail(r, "the bucket has a key whose id no cluster can have given");
-	if (choose_number(r, match->meta, &g) || renew_map(r, g.number))
+	if (r->shard ? choose_shard_number(r, match->meta, &g) :
+		       choose_number(r, match->meta, &g) || renew_map(r, g.number))
 		return CMD_FAIL;
-	g.map = r->map;
+	g.map = r->shard ? NULL : r->map;
 	g.replaced = replaced;
 	rc = cfs_meta_begin_generation(match->meta, &g);
 	if (rc)
@@ -194,7 +217,8 @@ static int begin(struct recover *r, const struct blob_match *match)
 int recover_begin_generation(struct recover *r, struct cfs_meta *meta)
 {
 	struct s3_listing blobs = { 0 };
-	struct s3_bucket bucket = { 0 };
+	struct s3_bucket bucket = { 0 }, scoped = { 0 };
+	struct cfs_scoped_bucket scope;
 	struct blob_match match = {
 		.verb = r->verb, .meta = meta, .blobs = &blobs, .keep_flash = true
 	};
@@ -203,9 +227,16 @@ int recover_begin_generation(struct recover *r, struct cfs_meta *meta)
 	if (!cfs_meta_tier(meta)->epoch || !r->config.s3.enabled || r->options->no_s3)
 		return begin(r, &match);
 	match.bucket = &bucket;
-	if (s3_bucket_open(&bucket, &r->config.s3.store) ||
-	    s3_bucket_list(&bucket, CFS_S3_BLOB, &blobs))
-		rc = recover_fail(r, "%s; --no-s3 goes on without the bucket", bucket.why);
+	rc = s3_bucket_open(&bucket, &r->config.s3.store);
+	if (!rc && r->shard) {
+		scope = cfs_s3_shard_bucket(bucket.client,
+					    (struct cfs_shard_ref){ r->shard,
+								    cfs_meta_shard_life(meta) });
+		scoped.client = &scope.bucket;
+		match.bucket = &scoped;
+	}
+	if (rc || s3_bucket_list(match.bucket, CFS_S3_BLOB, &blobs))
+		rc = recover_fail(r, "%s; --no-s3 goes on without the bucket", match.bucket->why);
 	else
 		rc = begin(r, &match);
 	s3_bucket_close(&bucket);

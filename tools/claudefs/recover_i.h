@@ -7,6 +7,7 @@
  *   recover_server.c      the configuration, state directory and targets
  *   recover_survey.c      asks the other nodes
  *   recover_generation.c  turns a state into the start of a generation, and stores it
+ *   recover_shard.c       what differs for an added shard
  */
 #ifndef CFS_TOOLS_RECOVER_I_H
 #define CFS_TOOLS_RECOVER_I_H
@@ -37,6 +38,7 @@ struct recover_peer {
 struct recover {
 	const char *verb;
 	const struct recover_options *options;
+	uint32_t shard;
 	struct cfs_config config;
 	int state_fd; /* locked; -1: not open */
 	bool made_state_dir;
@@ -60,6 +62,8 @@ struct recover {
 /* recover_server.c */
 /* Locks the server and reads its labels. It writes to no target. */
 int recover_open(struct recover *r);
+/* Of the disk with that index in `disks`. Return: 0, or -errno with a line in @why. */
+int recover_open_store(struct recover *r, size_t index, char *why, size_t len);
 int recover_open_journal(struct recover *r);
 int recover_make_dir(struct recover *r, struct recover_state *state, const char *name);
 void recover_note_mark(struct recover *r, uint64_t index, uint64_t time_ns, uint32_t generation);
@@ -80,5 +84,14 @@ bool recover_is_unused(const struct recover *r);
 int recover_examine(struct recover *r, struct cfs_meta *meta);
 int recover_begin_generation(struct recover *r, struct cfs_meta *meta);
 int recover_store(struct recover *r, const struct recover_state *state);
+
+/* recover_shard.c */
+/* Opens the shard's newest journal on this node or, if there is none, only chooses a disk. */
+int recover_shard_open(struct recover *r);
+/* Asks the leader of shard 0, if there is one, whether the command makes sense. */
+int recover_shard_check(const struct recover *r);
+int recover_shard_store(struct recover *r, const struct recover_state *state);
+/* Names the added shards in a state of shard 0, which its recovery does not cover. */
+void recover_name_shards(struct cfs_meta *meta);
 
 #endif

@@ -93,7 +93,10 @@ static int read_labels(struct recover *r)
 			      &(struct cfs_node_target){ .path = c->targets[i], .dev = *dev });
 	}
 	rc = cfs_disks_check(&r->disks, why, sizeof(why));
-	if (!rc)
+	if (!rc && r->shard)
+		while ((unsigned)rc + 1 < r->disks.count && r->disks.items[rc].error)
+			rc++;
+	else if (!rc)
 		rc = cfs_disks_find_journal(&r->disks, &params, why, sizeof(why));
 	if (rc < 0)
 		return recover_fail(r, "%s", why);
@@ -117,7 +120,7 @@ int recover_open(struct recover *r)
 	if (cfs_config_read(&r->config, path, why, sizeof(why)) ||
 	    cfs_config_check(&r->config, why, sizeof(why)))
 		return recover_fail(r, "%s", why);
-	if (r->config.storage)
+	if (r->config.storage && !r->shard)
 		return recover_fail(r, "%s is for a storage node: run this on a metadata server",
 				    path);
 	if (cmd_use_tls(r->verb, r->config.tls) || lock_directory(r))
@@ -127,7 +130,7 @@ int recover_open(struct recover *r)
 	return rc ? recover_fail(r, "io_uring: %s", strerror(-rc)) : read_labels(r);
 }
 
-static int open_store(struct recover *r, size_t index, char *why, size_t len)
+int recover_open_store(struct recover *r, size_t index, char *why, size_t len)
 {
 	const struct cfs_store_params params = { .dev = r->devs[index],
 						 .clock = cfs_loop_clock(r->loop) };
@@ -143,7 +146,7 @@ int recover_open_journal(struct recover *r)
 	int rc;
 
 	*io = (struct journal_io){ .loop = r->loop, .address = r->config.advertise };
-	rc = open_store(r, index, io->why, sizeof(io->why));
+	rc = recover_open_store(r, index, io->why, sizeof(io->why));
 	io->store = r->stores[index];
 	if (!rc)
 		rc = journal_io_open(io);
@@ -191,7 +194,7 @@ int recover_report_losses(struct recover *r, struct cfs_meta *meta)
 	struct lost_files files = { .meta = meta, .map = r->map };
 	int rc = 0;
 
-	if (r->map->n_nodes > 1) {
+	if (r->shard || r->map->n_nodes > 1) {
 		puts("Once the nodes run, 'claudefs meta lost' names the files that have lost data.");
 		return CMD_OK;
 	}
@@ -200,7 +203,7 @@ int recover_report_losses(struct recover *r, struct cfs_meta *meta)
 		const struct cfs_target *t = cfs_map_target(r->map, d->peek.target_id);
 		char why[256];
 
-		if (d->error || open_store(r, i, why, sizeof(why)))
+		if (d->error || recover_open_store(r, i, why, sizeof(why)))
 			continue;
 		rc = list_store(r->stores[i], &files);
 		if (t)

@@ -55,6 +55,8 @@ static bool is_superseded(const struct recover *r)
 	return r->generation > cfs_generation_of(log_stat(r).last_term);
 }
 
+static int replace_shard(struct recover *r, const char *path);
+
 /* ---- cluster recover ---- */
 
 /* By Raft's rule. An older release does not tell its last term. */
@@ -111,11 +113,13 @@ static void describe_loss(const struct recover *r, const char *what, struct cfs_
 
 	printf("%s ends at log entry %" PRIu64 ", of %s.\n", what, last_index,
 	       recover_time_text(cfs_meta_time_ns(meta), text));
-	if (r->mark.index > last_index)
+	if (!r->shard && r->mark.index > last_index)
 		printf("The cluster is known to have gone on until at least %s.\n",
 		       recover_time_text(r->mark.time_ns, text));
 	puts("All later changes will be lost, even if fsync confirmed them. Clients lose their "
 	     "sessions, locks and dirty data.");
+	if (!r->shard)
+		recover_name_shards(meta);
 }
 
 static int recover(struct recover *r)
@@ -143,8 +147,10 @@ static int recover(struct recover *r)
 
 int cmd_cluster_recover(const struct recover_options *options)
 {
-	struct recover r = { .verb = "cluster recover", .options = options };
-	const int rc = recover(&r);
+	struct recover r = { .verb = "cluster recover",
+			     .options = options,
+			     .shard = options->shard };
+	const int rc = r.shard ? replace_shard(&r, NULL) : recover(&r);
 
 	recover_close(&r);
 	return rc;
@@ -236,7 +242,8 @@ static int save_discarded(const struct recover *r)
 		return CMD_OK;
 	snprintf(path, sizeof(path), "%s/discarded-%" PRIu64 ".meta", r->config.state_dir,
 		 log_stat(r).last);
-	if (backup_save_state(r->verb, r->stored.meta, r->journal_disk->peek.cluster, path))
+	if (backup_save_state(r->verb, r->stored.meta, r->journal_disk->peek.cluster, r->shard,
+			      path))
 		return r->options->force ? CMD_OK : CMD_FAIL;
 	printf("The discarded metadata is saved as %s, for 'claudefs meta restore'.\n", path);
 	return CMD_OK;
@@ -325,7 +332,10 @@ static int load_image(struct recover *r, const char *path)
 	if (strcmp(theirs, ours) != 0)
 		return recover_fail(r, "%s is of cluster %s, but the targets are of cluster %s",
 				    path, theirs, ours);
-	if (r->mark.founded_ns && r->mark.founded_ns != cfs_le64_to_cpu(head.mark.founded_ns))
+	if (cfs_le32_to_cpu(head.shard) != r->shard)
+		return recover_fail(r, "%s is of an added shard, and must be a regular file", path);
+	if (!r->shard && r->mark.founded_ns &&
+	    r->mark.founded_ns != cfs_le64_to_cpu(head.mark.founded_ns))
 		return recover_fail(r, "%s is of another file system with the same UUID", path);
 	return CMD_OK;
 }
@@ -335,7 +345,7 @@ static int load_replaced(struct recover *r)
 {
 	struct cfs_map *map;
 
-	if (!log_stat(r).used)
+	if (!r->journal.log || !log_stat(r).used)
 		return CMD_OK;
 	if (recover_make_dir(r, &r->stored, "recover"))
 		return CMD_FAIL;
@@ -358,11 +368,15 @@ static int save_replaced(const struct recover *r)
 	if (!r->stored.meta)
 		return CMD_OK;
 	snprintf(path, sizeof(path), "%s/replaced-%" PRIu32 ".meta", r->config.state_dir,
-		 cfs_generation_of(r->map->epoch));
-	if (backup_save_state(r->verb, r->stored.meta, r->journal_disk->peek.cluster, path))
+		 r->shard ? r->generation : cfs_generation_of(r->map->epoch));
+	if (r->shard)
+		snprintf(path + strlen(path), sizeof(path) - strlen(path), ".shard%" PRIu32,
+			 r->shard);
+	if (backup_save_state(r->verb, r->stored.meta, r->journal_disk->peek.cluster, r->shard,
+			      path))
 		return CMD_FAIL;
 	printf("The replaced metadata is saved as %s\n", path);
-	if (r->map->n_nodes > 1)
+	if (!r->shard && r->map->n_nodes > 1)
 		printf("It ends at log entry %" PRIu64 ". Other servers may have later entries, "
 		       "which 'claudefs cluster rejoin' saves there.\n",
 		       log_stat(r).last);
@@ -396,10 +410,38 @@ static int restore(struct recover *r, const char *path)
 	return recover_store(r, &r->image);
 }
 
+/* Restarts an added shard from the backup @path or, if that is NULL, from this node's journal. */
+static int replace_shard(struct recover *r, const char *path)
+{
+	const struct recover_state *state = path ? &r->image : &r->stored;
+
+	if (recover_open(r) || (path && load_image(r, path)) || recover_shard_open(r) ||
+	    load_replaced(r))
+		return CMD_FAIL;
+	if (!state->meta)
+		return recover_fail(r,
+				    "this node has no metadata of shard %" PRIu32
+				    ": use another, or 'claudefs meta restore'",
+				    r->shard);
+	if (recover_examine(r, state->meta) || recover_survey(r) || recover_shard_check(r))
+		return CMD_FAIL;
+	describe_loss(r, path ? "The backup" : "This node's metadata", state->meta,
+		      cfs_meta_applied(state->meta));
+	printf("This node becomes the only member of shard %" PRIu32
+	       ". Other shards stay as they are.\n",
+	       r->shard);
+	if (recover_report_losses(r, state->meta) || confirm(r->verb, r->options->yes) ||
+	    recover_begin_generation(r, state->meta) || (path && save_replaced(r)))
+		return CMD_FAIL;
+	return recover_shard_store(r, state);
+}
+
 int cmd_meta_restore(const struct recover_options *options, const char *path)
 {
-	struct recover r = { .verb = "meta restore", .options = options };
-	const int rc = restore(&r, path);
+	struct recover r = { .verb = "meta restore",
+			     .options = options,
+			     .shard = backup_peek_shard(path) };
+	const int rc = r.shard ? replace_shard(&r, path) : restore(&r, path);
 
 	recover_close(&r);
 	return rc;

@@ -92,7 +92,7 @@ _claudefs()
 	esac
 	case $verb:$cur in
 	cluster:-*) _claudefs_words "$cur" '--listen --advertise --config --state-dir --size --rack --tls --no-tls --force --members --copies
-		--cluster --storage --first-id --yes --finalize --no-s3 --token --start --help' ;;
+		--cluster --storage --first-id --yes --finalize --no-s3 --shard --token --start --help' ;;
 	format:-*) _claudefs_words "$cur" '--size --force --yes --cluster --target-id --json --help' ;;
 	device:-*)
 		if [ "${COMP_WORDS[2]-}" = bench ]; then
