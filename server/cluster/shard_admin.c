@@ -2,6 +2,7 @@
 /* shard_admin.c - `claudefs shard`. A change is answered with EAGAIN until a repetition finds it made. */
 #include "server/cluster/coordinator_i.h"
 
+#include "server/cluster/capacity.h"
 #include "server/cluster/members_i.h"
 #include "server/meta/generation.h"
 #include "server/meta/history.h"
@@ -15,6 +16,7 @@
 #define REFUSE(status, ...) (snprintf(why, CFS_MEMBER_WHY_MAX, __VA_ARGS__), (uint32_t)(status))
 #define ELIGIBLE \
 	"each needs a target that is up, not zoned, and has 64 MiB free, and [s3] if the cluster uses it"
+#define ADD_FREE_PART 4u /* of the capacity, up to 1 GiB, must be free for a new shard */
 #define REPORT_DELAY_NS CFS_NSEC_PER_SEC /* until a report shows what a client has just done */
 
 static uint32_t propose(struct cfs_coordinator *c)
@@ -75,6 +77,7 @@ static uint32_t add(struct cfs_coordinator *c, const struct cfs_member_req *req,
 {
 	const uint32_t voters = cfs_le32_to_cpu(req->value);
 	uint32_t shard = 0, status;
+	uint64_t total_bytes, free_bytes;
 
 	for (uint32_t i = CFS_SHARDS_MAX - 1; i; i--) {
 		const struct cfs_shard_entry *e = &c->table.shards[i];
@@ -106,6 +109,9 @@ static uint32_t add(struct cfs_coordinator *c, const struct cfs_member_req *req,
 	status = choose_members(c, shard, req, why);
 	if (status)
 		return status;
+	cfs_cluster_space(c->node, &total_bytes, &free_bytes);
+	if (free_bytes < cfs_min(total_bytes / ADD_FREE_PART, (uint64_t)CFS_GIB))
+		return REFUSE(ENOSPC, "too little space is free for another shard's journals");
 	return c->node->host->map->shards < c->draft.n_shards ? announce(c) : propose(c);
 }
 
