@@ -9,8 +9,7 @@ from ._connection import QUEUE_DEPTH, Connection
 from ._memory import address_of
 
 PIECE_BYTES = 1 << 20
-_OBJECT_BYTES = 4 << 20
-_IN_FLIGHT_BYTES_MAX = 8 * _OBJECT_BYTES
+_IN_FLIGHT_BYTES_MAX = 32 * PIECE_BYTES
 
 
 class Read(NamedTuple):
@@ -22,12 +21,11 @@ class Read(NamedTuple):
 
 
 def _pieces(reads: Sequence[Read]) -> Iterator[Io]:
-    """Split at checksum boundaries. Whole objects cost the least CPU time, but only a long read overlaps them."""
+    """Split at checksum boundaries, so that the pieces of one read overlap."""
     for index, (file, offset, into) in enumerate(reads):
         address, done = address_of(into), 0
-        step = _OBJECT_BYTES if into.nbytes > 2 * _OBJECT_BYTES else PIECE_BYTES
         while done < into.nbytes:
-            size = min(into.nbytes - done, step - (offset + done) % step)
+            size = min(into.nbytes - done, PIECE_BYTES - (offset + done) % PIECE_BYTES)
             yield Io(file=file, buf=address + done, size=size, offset=offset + done, user=index)
             done += size
 
