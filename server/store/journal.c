@@ -182,7 +182,7 @@ int cfs_journal_open(struct cfs_store *st, uint32_t group, struct cfs_journal **
 	j->ring_size = 2 * (j->rec_max + CFS_DISK_SEG_HDR_BLOCKS * BLK);
 	j->ring = cfs_aligned_raw(j->ring_size);
 	if (j->ring)
-		cfs_dev_mem_add(st->dev, j->ring, j->ring_size);
+		cfs_dev_mem_add(st->dev, j->ring, group ? cfs_min(j->ring_size, CFS_JRING_PINNED) : j->ring_size);
 	j->manifest = malloc(CFS_MANIFEST_MAX);
 	j->manifest_next = malloc(CFS_MANIFEST_MAX);
 	j->hdr.buf = cfs_aligned_alloc(CFS_DISK_SEG_HDR_BLOCKS * BLK);

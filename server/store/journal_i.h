@@ -7,6 +7,8 @@
 
 #define CFS_JFLIGHT	16u		/* records in flight */
 #define CFS_JMOVES	3u		/* failed writes in a row that are survived */
+/* Of an added shard's ring. Registering makes memory resident, and an empty ring restarts at its beginning. */
+#define CFS_JRING_PINNED (256u << 10)
 #define CFS_JREC_MAX	(4u << 20)	/* bytes of one record, header included */
 
 struct cfs_jseg {
