@@ -86,7 +86,7 @@ int cfs_tiers_start(struct cfs_client *c, char *err, size_t errlen)
 		if (t->state == CFS_TIER_READY) {
 			rc = t->ops->start ? t->ops->start(c, t->why, sizeof(t->why)) : 0;
 			set_state(t, rc ? CFS_TIER_UNAVAILABLE : CFS_TIER_ON);
-			cfs_info("tier %s: %s%s%s", names[i], rc ? "unavailable" : "on", t->why[0] ? ": " : "", t->why);
+			cfs_info("fast path %s: %s%s%s", names[i], rc ? "unavailable" : "on", t->why[0] ? ": " : "", t->why);
 		}
 		rc = t->state == CFS_TIER_UNAVAILABLE && t->want == CFS_TIER_WANT_ON ? -EOPNOTSUPP : 0;
 		if (rc)
@@ -121,7 +121,7 @@ int cfs_tiers_set(struct cfs_client *c, const char *name, bool on, char *err, si
 	while (i < CFS_TIERS && strcmp(name, names[i]))
 		i++;
 	if (i == CFS_TIERS) {
-		snprintf(err, errlen, "no tier is called '%s'", name);
+		snprintf(err, errlen, "no fast path is called '%s'", name);
 		return -ENOENT;
 	}
 	t = &c->tiers.t[i];
@@ -129,20 +129,20 @@ int cfs_tiers_set(struct cfs_client *c, const char *name, bool on, char *err, si
 	if (t->state < CFS_TIER_ON || !t->ops->set) {
 		rc = -EOPNOTSUPP;
 		if (t->state >= CFS_TIER_ON)
-			snprintf(err, errlen, "tier %s cannot be switched", name);
+			snprintf(err, errlen, "fast path %s cannot be switched", name);
 		else
-			snprintf(err, errlen, "tier %s is %s%s%s", name, cfs_tier_state_name(t->state),
+			snprintf(err, errlen, "fast path %s is %s%s%s", name, cfs_tier_state_name(t->state),
 				 t->why[0] ? ": " : "", t->why);
 	} else if (on != (t->state == CFS_TIER_ON)) {
 		char why[CFS_TIER_WHY_MAX] = "";
 
 		rc = t->ops->set(c, on, why, sizeof(why));
 		if (rc) {
-			snprintf(err, errlen, "tier %s: %s", name, why[0] ? why : strerror(-rc));
+			snprintf(err, errlen, "fast path %s: %s", name, why[0] ? why : strerror(-rc));
 		} else {
 			set_state(t, on ? CFS_TIER_ON : CFS_TIER_SWITCHED_OFF);
 			memcpy(t->why, why, sizeof(why));
-			cfs_info("tier %s: switched %s", name, on ? "on" : "off");
+			cfs_info("fast path %s: switched %s", name, on ? "on" : "off");
 		}
 	}
 	pthread_mutex_unlock(&c->tiers.lock);

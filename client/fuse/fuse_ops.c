@@ -25,7 +25,7 @@ static void op_init(void *userdata, struct fuse_conn_info *conn)
 	struct cfs_tier_env env = { .minor = conn->proto_minor };
 
 	if (!cfs_tier_env_parse(t->in, t->in_len, &env))
-		cfs_warn("the kernel's INIT is not understood: fast tiers stay off");
+		cfs_warn("the kernel's INIT is not understood: fast paths stay off");
 	cfs_tiers_probe(c, &env);
 	/* then only requests that make an inode say whose they are */
 	c->kernel->init_flags = env.flags & FUSE_ALLOW_IDMAP;

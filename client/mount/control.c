@@ -78,7 +78,7 @@ static json_t *do_tier(const struct request *r)
 	if (r->argc != 3 || (!on && strcmp(r->argv[2], "off")))
 		return error("usage: tier NAME on|off");
 	if (!r->owner)
-		return error("only root and who mounted may switch tiers");
+		return error("only root and the owner of the mount may switch fast paths");
 	if (cfs_tiers_set(r->k->c, r->argv[1], on, err, sizeof(err)))
 		return error("%s", err);
 	return json_pack("{s:o}", "tiers", cfs_report_tiers(r->k->c));

@@ -70,8 +70,8 @@ static const struct cfs_prom_row rows[] = {
 	COUNTER("data.backing_scanned_bytes", "backing_scanned_bytes_total", "Bytes of backing files hashed to find changes."),
 	COUNTER("opens.*", "opens_total", "Opens of regular files, by data path.", .labels = "path"),
 	COUNTER("passthrough_opens.*", "passthrough_opens_total", "Passthrough opens, by kind of backing file.", .labels = "kind"),
-	GAUGE("tiers.*.state", "tier_on", "1 while the tier is used.", .labels = "tier", .is = "on"),
-	COUNTER("tiers.*.*", "tier_events_total", "A tier's own counters.", .labels = "tier,event"),
+	GAUGE("tiers.*.state", "tier_on", "1 while the fast path is used.", .labels = "tier", .is = "on"),
+	COUNTER("tiers.*.*", "tier_events_total", "A fast path's own counters.", .labels = "tier,event"),
 };
 
 static void put_ops(struct cfs_prom *p, struct cfs_client *c, const char *common)

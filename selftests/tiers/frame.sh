@@ -21,13 +21,13 @@ is "$(state plain state)" on "the plain tier is on"
 for tier in uring passthrough bpf; do
 	is "$(state $tier state) $(state $tier option)" "off by option off" "$tier=off is shown"
 	out=$(claudefs tier "$T_DIR/a" $tier on 2>&1)
-	is "$? $out" "1 claudefs tier: tier $tier is off by option" "what is off by option cannot be switched on"
+	is "$? $out" "1 claudefs tier: fast path $tier is off by option" "what is off by option cannot be switched on"
 done
 is "$(claudefs status --json "$T_DIR/a" | json "d['tiers']")" "$(claudefs tier --json "$T_DIR/a" | json d)" "status shows the same"
 out=$(claudefs tier "$T_DIR/a" plain off 2>&1)
-is "$? $out" "1 claudefs tier: tier plain cannot be switched" "the plain tier has no switch"
+is "$? $out" "1 claudefs tier: fast path plain cannot be switched" "the plain tier has no switch"
 out=$(claudefs tier "$T_DIR/a" warp on 2>&1)
-is "$? $out" "1 claudefs tier: no tier is called 'warp'" "an unknown tier"
+is "$? $out" "1 claudefs tier: no fast path is called 'warp'" "an unknown tier"
 is "$(claudefs fastpath --json "$T_DIR/a")" "$(claudefs tier --json "$T_DIR/a")" "tier is an alias of fastpath"
 like "$(claudefs fastpath "$T_DIR/a" warp on 2>&1)" "^claudefs fastpath: .*'warp'" "errors name the verb as typed"
 fails "an unknown word" claudefs tier "$T_DIR/a" uring maybe
