@@ -26,6 +26,7 @@ for i in 1 2 3; do
 	tier_configure "$i.conf" "credentials_file = $T_DIR/key$i"
 	server_start $i
 done
+try "the servers return with the S3 tier" wait_for 60 servers_up
 cluster_mount a
 # The inode number selects the server that reads, so it takes several files to involve each.
 verify_all() {

@@ -85,6 +85,7 @@ roll new forward
 version=$(claudefs --version | cut -d' ' -f2)
 try "node ls shows the versions" wait_for 30 versions_are node "$version $version $version $version"
 try "so does client ls" wait_for 30 versions_are client "0.1 $version"
+health_expect healthy 0 1 # it may have been the last to restart
 like "$(health 1)" "run 'claudefs cluster finalize'" "health mentions the pending finalize"
 roll old back
 
