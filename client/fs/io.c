@@ -80,6 +80,9 @@ int cfs_fs_written(struct cfs_op *op, struct cfs_fh *fh, bool sync)
 
 	if (!err && sync)
 		err = cfs_op_errno(cfs_data_fsync(d));
+	/* The commit does not wait for operations on another shard that is down. */
+	if (!err && sync)
+		err = cfs_op_errno(cfs_intents_wait(op->c));
 	/* The commit has waited for the file's creation, and cannot tell its loss from an unlink. */
 	return !err && sync && cfs_intents_report_loss(op->c, &fh->intents_seen) ? EIO : err;
 }
