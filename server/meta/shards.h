@@ -24,7 +24,10 @@ struct cfs_found_rec {
 };
 _Static_assert(sizeof(struct cfs_found_rec) == 16, "cfs_found_rec");
 
-/* No body. Takes effect only without volumes and open intents; new volumes are then refused. */
+/*
+ * No body. Takes effect only without volumes, open intents, unlinked open files and tree jobs. New
+ * volumes are then refused.
+ */
 #define CFS_LOG_RETIRE 0x1012u
 
 /* @out holds CFS_SHARD_TABLE_BYTES_MAX. Return: 0, -ENOENT if there is no table, or -errno. */

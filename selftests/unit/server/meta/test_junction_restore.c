@@ -224,6 +224,32 @@ static void test_retire_races_create(void **state)
 	}
 }
 
+static bool retires(struct fed_shard *s)
+{
+	assert_int_equal(cfs_shard_propose(s->shard, CFS_LOG_RETIRE, "", 0), 0);
+	fed_run_ms(s->fed, FED_LEASE_MS);
+	return cfs_meta_shard_retired(s->meta);
+}
+
+static void test_retire_spares_open_file(void **state)
+{
+	struct federation *f = *state;
+	struct fed_shard *child = &f->shards[1];
+	const uint64_t root = fed_volume(f, CFS_INO_ROOT, "v", 1);
+	uint8_t body[FED_BODY_MAX];
+
+	fed_start(child->admin, CFS_OP_MKNODE, body,
+		  body_mknode(body, root, "", S_IFREG | 0600, CFS_MK_TMPFILE));
+	fed_result(child->admin);
+	assert_int_equal(fed_wait(fed_remove(f->shards[0].admin, CFS_INO_ROOT, "v", true)), 0);
+	fed_verify(f);
+	assert_int_equal(cfs_meta_shard_volumes(child->meta), 0);
+	assert_false(retires(child));
+	fed_crash(child, true);
+	reconcile(f);
+	assert_false(retires(child));
+}
+
 static int set_up(void **state)
 {
 	*state = fed_new(3);
@@ -248,6 +274,7 @@ int main(void)
 		cmocka_unit_test_setup_teardown(test_quota_delays_attachment, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(test_many_volumes, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(test_retire_races_create, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(test_retire_spares_open_file, set_up, tear_down),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
