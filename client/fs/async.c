@@ -296,6 +296,19 @@ static bool has_valid_times(const struct cfs_setattr_req *req)
 	       !((valid & CFS_SA_CTIME) && cfs_le32_to_cpu(req->ctime.nsec) >= CFS_NSEC_PER_SEC);
 }
 
+/* A chown must recall the inode's entry, which a directory's own delegation does not cover. */
+static bool needs_entry_recall(const struct attempt *a, const struct cfs_setattr_req *req,
+			       const struct cfs_attr *attr)
+{
+	const uint32_t valid = cfs_le32_to_cpu(req->valid);
+	const uint64_t parent = cfs_le64_to_cpu(attr->dotdot);
+	const bool chown = ((valid & CFS_SA_UID) && req->uid != attr->uid) ||
+			   ((valid & CFS_SA_GID) && req->gid != attr->gid);
+
+	return chown && S_ISDIR(mode_of(attr)) &&
+	       !(cfs_same_shard(parent, a->intent.ino) && cfs_intents_delegate(a->op->c, parent));
+}
+
 static bool set_attr(struct attempt *a, const struct cfs_setattr_req *req)
 {
 	const uint64_t ino = cfs_le64_to_cpu(req->ino);
@@ -308,7 +321,8 @@ static bool set_attr(struct attempt *a, const struct cfs_setattr_req *req)
 		return false;
 	a->intent.ino = ino;
 	if (!get_attr(a, ino, &rep.attr) || rep.attr.parent != a->dir.ino ||
-	    has_flag(&rep.attr, CFS_IF_ACL | CFS_IF_CAPS) || !commit(a))
+	    has_flag(&rep.attr, CFS_IF_ACL | CFS_IF_CAPS) ||
+	    needs_entry_recall(a, req, &rep.attr) || !commit(a))
 		return false;
 	change_attr(a, req, &rep.attr);
 	return reply(a, &rep, sizeof(rep));

@@ -235,6 +235,33 @@ static int fp_inode(struct cfs_tx *t, struct cfs_footprint *fp, uint64_t ino, un
 	return rc == ENOENT ? 0 : rc;
 }
 
+/*
+ * The kernel tests ownership (sticky bit, chmod, utimes) against its cached owner, even if the
+ * attributes are invalid. Only a new lookup refreshes that, so a chown expires the inode's entry.
+ * An inode does not record its name, so this takes the lease of the whole directory.
+ */
+static void recall_entry_on_chown(struct cfs_tx *t, const struct cfs_setattr_req *req,
+				  struct cfs_footprint *fp)
+{
+	const uint32_t valid = cfs_le32_to_cpu(req->valid);
+	struct cfs_inode in;
+	uint64_t dir;
+
+	if (!(valid & (CFS_SA_UID | CFS_SA_GID)) ||
+	    cfs_ms_inode_get(t, cfs_le64_to_cpu(req->ino), &in))
+		return;
+	if ((!(valid & CFS_SA_UID) || cfs_le32_to_cpu(req->uid) == in.uid) &&
+	    (!(valid & CFS_SA_GID) || cfs_le32_to_cpu(req->gid) == in.gid))
+		return;
+	dir = in.parent ? in.parent : in.home;
+	if (!in.nlink || !dir || dir == in.ino)
+		return;
+	cfs_ms_fp_key(fp, dir, 0, false);
+	cfs_ms_fp_key(fp, dir, CFS_FP_ALL_NAMES, false);
+	fp->breaks[fp->n_breaks++] =
+		(struct cfs_fp_break){ .dir = dir, .governor = dir, .flags = CFS_BRK_DIR };
+}
+
 int cfs_ms_fp_setattr(struct cfs_tx *t, const uint8_t *body, uint32_t len, struct cfs_footprint *fp)
 {
 	struct cfs_setattr_req req;
@@ -261,6 +288,7 @@ int cfs_ms_fp_setattr(struct cfs_tx *t, const uint8_t *body, uint32_t len, struc
 		fp->recalls_own = true;
 		to_mode = cfs_min(to_mode, (unsigned)CFS_LEASE_SHARED);
 	}
+	recall_entry_on_chown(t, &req, fp);
 	return fp_inode(t, fp, cfs_le64_to_cpu(req.ino), to_mode);
 }
 

@@ -208,6 +208,7 @@ struct cfs_fp_key {
 	uint64_t name_hash;	/* 0: the inode itself */
 	bool exclusive;
 };
+#define CFS_FP_ALL_NAMES	1u	/* no name has this hash; while it is held, no entry may be cached */
 struct cfs_fp_break {
 	uint64_t dir, ino;
 	uint64_t governor;	/* whose lease covers ATTR of ino: a directory, or ino itself */

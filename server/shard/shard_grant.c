@@ -83,7 +83,8 @@ uint32_t grant_attr(struct cfs_shard *s, struct shard_sess *sess, const struct c
 uint32_t grant_name(struct cfs_shard *s, struct shard_sess *sess, uint64_t dir, const void *name, size_t len,
 		    const struct shard_op *except)
 {
-	if (!grant_dir(s, sess, dir) || keys_busy(s, dir, cfs_meta_name_hash(s->p.meta, name, len), except))
+	if (!grant_dir(s, sess, dir) || keys_busy(s, dir, CFS_FP_ALL_NAMES, except) ||
+	    keys_busy(s, dir, cfs_meta_name_hash(s->p.meta, name, len), except))
 		return 0;
 	return CFS_V_ENTRY;
 }

@@ -59,7 +59,7 @@ static void patch_readdir(struct cfs_shard *s, struct shard_sess *sess, const st
 
 	memcpy(&req, msg->body, sizeof(req));
 	dir = cfs_le64_to_cpu(req.dir);
-	held = grant_dir(s, sess, dir);
+	held = grant_dir(s, sess, dir) && !keys_busy(s, dir, CFS_FP_ALL_NAMES, NULL);
 	quiet = !keys_busy(s, dir, 0, NULL); /* who changes names has the directory's key, too */
 	if (held && quiet)
 		rep->flags |= cfs_cpu_to_le32(CFS_READDIR_KEEP);
