@@ -8,6 +8,7 @@
 #include "server/cluster/target_index.h"
 #include "server/cluster/coordinator.h"
 #include "server/meta/generation.h"
+#include "server/replica/load.h"
 
 #include <inttypes.h>
 #include <jansson.h>
@@ -15,6 +16,9 @@
 #include <stdio.h>
 
 #define LISTED_MAX 16u /* down storage nodes and targets that get a line each; all are counted */
+#define NEARLY_FULL_PART 10u /* of the capacity is free */
+#define FULL_PART 100u /* writes fail before the last byte is used */
+#define FULL_BYTES_MAX (1024 * CFS_MIB)
 
 /* In JSON, an escaped byte of a path takes five. */
 _Static_assert(HEALTH_FILES_MAX *CFS_PATH_WALK_BYTES * 5 <= CFS_BODY_MAX / 2, "the report fits");
@@ -337,6 +341,27 @@ static void add_s3(const struct cfs_cluster_node *n, struct verdict *verdict, js
 	json_decref(tier);
 }
 
+static void add_space(const struct cfs_cluster_node *n, struct verdict *verdict, json_t *report)
+{
+	uint64_t total, free_bytes;
+
+	/* Targets without a report and full metadata also lower the free space, and are named. */
+	if (verdict->severity == UNKNOWN ||
+	    json_integer_value(json_object_get(report, "targets_down")) ||
+	    cfs_replica_load(n->root).full)
+		return;
+	cfs_shard_space(n->root->shard, &total, &free_bytes);
+	if (free_bytes < cfs_min(total / FULL_PART, (uint64_t)FULL_BYTES_MAX))
+		add_problem(verdict, DEGRADED,
+			    "the cluster is full, with %" PRIu64
+			    " MiB free: delete files or snapshots, or add a disk",
+			    (uint64_t)(free_bytes / CFS_MIB));
+	else if (free_bytes < total / NEARLY_FULL_PART && !cfs_cluster_s3_is_tiered(n))
+		json_array_append_new(json_object_get(report, "warnings"),
+				      json_sprintf("the cluster is nearly full: %.1f%% is free",
+						   100.0 * (double)free_bytes / (double)total));
+}
+
 static void add_hold(const struct cfs_cluster_node *n, struct verdict *verdict, json_t *report)
 {
 	const bool held = cfs_meta_holds_deletion(n->root->meta) ||
@@ -391,6 +416,7 @@ json_t *cfs_health_leader_report(struct cfs_health *h)
 		add_problem(&verdict, UNKNOWN, "the leader has not finished counting replicas");
 	json_object_set_new(report, "warnings", cfs_health_warnings(h));
 	add_notes(h, &verdict, json_object_get(report, "warnings"));
+	add_space(h->node, &verdict, report);
 	add_s3(h->node, &verdict, report);
 	cfs_health_add_volumes(&h->scans, report);
 	cfs_health_add_shards(h, &verdict, report);
