@@ -120,6 +120,12 @@ def fuzz_map():
     yield head + nodes + targets + struct.pack("<HB3H", 0, 1, 0, 0, 1)
     yield struct.pack("<QII56s24sII5Q", 1, 1, 1, b"host:9510", b"r", 3, 1, 9, 8, 7, 0, 0)
 
+def fuzz_shards():
+    """an empty table, an empty report, and no change to the valid messages"""
+    yield struct.pack("<3Q", 1, 1, 0)
+    yield struct.pack("<2Q", 1, 0)
+    yield bytes(3)
+
 def fuzz_record():
     """data, a key update, an alert, and bytes that were never sealed"""
     yield b"\x03" + b"\x17\x05hello" + b"\x16\x05\x18\0\0\x01\x01" + b"\x17\x02ok" + b"\x15\x02\x02\x2a"
