@@ -10,20 +10,12 @@
 . "$T_TOP/selftests/lib/cluster.sh"
 # shellcheck source=selftests/lib/kept.sh
 . "$T_TOP/selftests/lib/kept.sh"
+# shellcheck source=selftests/lib/page.sh
+. "$T_TOP/selftests/lib/page.sh"
 
 metrics() { curl -sf http://127.0.0.1:9520/metrics; }
 metric() { metrics | sed -n "s/^claudefs_$1 //p"; }
 health() { claudefs health "$CLUSTER_ADDR"; }
-page() { # the text of the page's elements, drawn by its script
-	curl -sf http://127.0.0.1:9520/status.json >status.json && node -e '
-		const fs = require("fs"), all = new Map(), text = (e) => [e.textContent, ...e.children.map(text)].join("|");
-		const make = () => ({ children: [], content: { cloneNode: make }, querySelector: make,
-			append(...c) { this.children.push(...c); }, replaceChildren(...c) { this.children = c; } });
-		require("vm").runInNewContext(fs.readFileSync(process.argv[1], "utf8"), {
-			AbortSignal, fetch: async () => ({ ok: true, json: async () => JSON.parse(fs.readFileSync("status.json")) }),
-			document: { createElement: make, getElementById: (id) => all.get(id) ?? all.set(id, make()).get(id) },
-			setTimeout: () => all.forEach((e, id) => console.log(id, text(e))) });' "$T_TOP/server/web/status.js"
-}
 
 cluster_start 1G
 cluster_stop
@@ -61,8 +53,8 @@ is "$(metrics | grep '^claudefs_quota_limit_bytes')" \
 	"a path is escaped in its label"
 is "$(metric 'quota_used_inodes{kind="user",owner="1234",.*,path="\/saved"}')" 1 "a user's quota has its owner"
 if command -v node >/dev/null; then
-	is "$(page | grep -cF -e "|90%|" -e "Snapshots: 1 of 4,093, holding 2.0 MiB" -e "6 more")" 3 "the page shows them"
-	is "$(page | grep '^quotas' | grep -oF "$escaped")" "$escaped" "with the path as text"
+	is "$(page 9520 | grep -cF -e "|90%|" -e "Snapshots: 1 of 4,093, holding 2.0 MiB" -e "6 more")" 3 "the page shows them"
+	is "$(page 9520 | grep '^quotas' | grep -oF "$escaped")" "$escaped" "with the path as text"
 else
 	skip "no node" "the page shows them"
 fi

@@ -5,6 +5,7 @@
  */
 #include "server/node/overview.h"
 
+#include "server/cluster/coordinator.h"
 #include "server/cluster/members_i.h"
 #include "server/node/node_i.h"
 #include "server/replica/clients.h"
@@ -34,7 +35,7 @@ static void fetched(struct cfs_peer_call *call, int err, struct cfs_msg *reply)
 
 /* Return: a new reference to the last reply, or NULL. @action counts only for CFS_OP_MEMBER. */
 static json_t *from_leader(struct cfs_node *n, struct cfs_overview_copy *copy, uint16_t opcode,
-			   enum cfs_member_action action)
+			   uint32_t action)
 {
 	char leader[CFS_ADDR_BYTES];
 
@@ -57,15 +58,18 @@ static json_t *tables(struct cfs_node *n)
 	struct cfs_overview *o = &n->overview;
 
 	if (cfs_node_is_leader(n) && n->host.map)
-		return json_pack("{s:o?, s:o?, s:o?}", "nodes",
+		return json_pack("{s:o?, s:o?, s:o?, s:o?}", "nodes",
 				 cfs_membership_nodes_json(n->cluster.membership), "targets",
 				 cfs_membership_targets_json(n->cluster.membership), "clients",
-				 cfs_replica_clients_json(n->root, 0));
-	return json_pack("{s:o, s:o?, s:o?}", "nodes",
+				 cfs_replica_clients_json(n->root, 0), "shards",
+				 cfs_shards_json(n->cluster.coordinator, true));
+	return json_pack("{s:o, s:o?, s:o?, s:o?}", "nodes",
 			 from_leader(n, &o->nodes, CFS_OP_MEMBER, CFS_MEMBER_LIST), "targets",
 			 from_leader(n, &o->targets, CFS_OP_MEMBER, CFS_MEMBER_TARGET_LIST),
 			 "clients",
-			 from_leader(n, &o->clients, CFS_OP_MEMBER, CFS_MEMBER_CLIENT_LIST));
+			 from_leader(n, &o->clients, CFS_OP_MEMBER, CFS_MEMBER_CLIENT_LIST),
+			 "shards",
+			 from_leader(n, &o->shards, CFS_OP_MEMBER, CFS_MEMBER_SHARD_LIST));
 }
 
 char *cfs_node_overview(struct cfs_node *n)
@@ -93,5 +97,6 @@ void cfs_overview_free(struct cfs_overview *o)
 	json_decref(o->nodes.value);
 	json_decref(o->targets.value);
 	json_decref(o->clients.value);
+	json_decref(o->shards.value);
 	json_decref(o->health.value);
 }

@@ -18,7 +18,7 @@ struct cfs_overview_copy {
 };
 
 struct cfs_overview {
-	struct cfs_overview_copy nodes, targets, clients, health;
+	struct cfs_overview_copy nodes, targets, clients, shards, health;
 };
 
 /* After the peer connections have ended. */

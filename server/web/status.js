@@ -53,6 +53,18 @@ function showLists({ cluster, targets }) {
   setText("more-clients", leftOut ? `${count(leftOut)} more: see claudefs client ls.` : "");
 }
 
+function showShards({ cluster }) {
+  const shards = cluster?.shards ?? [];
+  const isCurrent = (member) => ["leader", "follower"].includes(member.state);
+  const label = (member) => `${member.node ?? "?"}${isCurrent(member) ? "" : ` (${member.state})`}`;
+
+  byId("sharded").hidden = shards.length < 2;
+  showTable("shards", [["ID", "id"], ["State", "up", (up) => (up ? "up" : "down")], ["Placement", "placement"],
+    ["Leader", "leader"], ["Nodes", "members", (members) => members.map(label).join(", ")],
+    ["Volumes", "volumes", count], ["Inodes", "inodes", count], ["Sessions", "sessions", count],
+    ["Metadata", "state_bytes", bytes]], shards, (shard) => !shard.up || !shard.members.every(isCurrent));
+}
+
 function showFiles({ health }) {
   const files = health?.files ?? [];
   const leftOut = (health?.damaged_files ?? 0) - files.length;
@@ -187,7 +199,9 @@ async function refresh() {
     const reply = await fetch("status.json", { signal: AbortSignal.timeout(TIMEOUT_MS) });
     if (!reply.ok) throw new Error(`HTTP ${reply.status}`);
     const status = await reply.json();
-    for (const show of [showHealth, showSummary, showFiles, showVolumes, showLists, showPlots]) show(status);
+    for (const show of [showHealth, showSummary, showFiles, showVolumes, showShards, showLists, showPlots]) {
+      show(status);
+    }
   } catch (error) {
     showState("no answer");
     showNotice(`The values below are out of date: ${error.message}`);
