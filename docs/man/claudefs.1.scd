@@ -66,7 +66,7 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 *claudefs* target weight _ID_ _SIZE_|auto [_SERVER_]++
 *claudefs* shard [--config _FILE_] [--tls _DIR_] ls [--json] [_SERVER_]++
 *claudefs* shard add [--members 3|5 | --nodes _ID_,...] [_SERVER_]++
-*claudefs* shard drain [--cancel] _ID_ | remove [--force] _ID_ [_SERVER_]++
+*claudefs* shard drain [--cancel] _ID_ | remove [--force] _ID_ | abandon _ID_ [_SERVER_]++
 *claudefs* client ls [--json] [--config _FILE_] [--tls _DIR_] [_SERVER_]++
 *claudefs* client evict [--tls _DIR_] _ID_ [_SERVER_]++
 *claudefs* cert init [--days _N_] _CA_++
@@ -332,11 +332,13 @@ given address, only if that server requires TLS. *status*, *health*, *top*, *mem
 	*weight* gives a target the share of data that one of _SIZE_ would get; *auto* is its size.
 
 *shard* *ls* | *add* [*--members* 3|5 | *--nodes* _ID_,...]++
-*shard* *drain* [*--cancel*] _ID_ | *remove* [*--force*] _ID_
+*shard* *drain* [*--cancel*] _ID_ | *remove* [*--force*] _ID_ | *abandon* _ID_
 	*ls* lists the metadata shards. *add* starts one on the least loaded nodes, or on three or
 	five given ones, and waits up to 60 s for it. After *drain* a shard gets no new volumes.
 	*remove* needs a shard without volumes; *--force* gives up one that has no quorum, and
-	destroys its volumes. See docs/guide/shards.md.
+	destroys its volumes. *abandon* destroys the journals of a shard that a recovered shard 0
+	does not know, and the data that only they refer to. See docs/guide/shards.md and
+	docs/guide/recovery.md.
 
 *client* *ls* | *evict* _ID_
 	*ls* lists the clients' sessions. *evict* closes a client's on all shards, which releases

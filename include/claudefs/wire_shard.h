@@ -69,6 +69,7 @@ enum cfs_shard_action {
 	CFS_MEMBER_SHARD_DRAIN,
 	CFS_MEMBER_SHARD_RESUME,
 	CFS_MEMBER_SHARD_REMOVE, /* value 1: give up a shard that has no quorum */
+	CFS_MEMBER_SHARD_ABANDON, /* give up its journals that the table cannot account for */
 };
 
 /* ---- junctions ---- */

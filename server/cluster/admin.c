@@ -522,7 +522,7 @@ uint32_t cfs_members_change(struct cfs_cluster_node *n, const struct cfs_member_
 		return CFS_E_NOTLEADER;
 	}
 	if (cfs_le32_to_cpu(req->action) >= CFS_MEMBER_SHARD_ADD &&
-	    cfs_le32_to_cpu(req->action) <= CFS_MEMBER_SHARD_REMOVE)
+	    cfs_le32_to_cpu(req->action) <= CFS_MEMBER_SHARD_ABANDON)
 		return cfs_shard_admin(n->coordinator, req, why);
 	if (!memchr(req->addr, 0, sizeof(req->addr)) ||
 	    cfs_le64_to_cpu(req->member) > (uint64_t)UINT32_MAX + 1)

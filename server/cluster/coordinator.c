@@ -120,6 +120,7 @@ static void take_member(struct cfs_coordinator *c, const struct cfs_member_repor
 
 void cfs_coordinator_take_report(struct cfs_coordinator *c, const struct cfs_shard_report *report)
 {
+	cfs_shard_take_unknown(c, report);
 	for (uint64_t i = 0; i < report->n_members; i++)
 		take_member(c, &report->members[i]);
 }
@@ -288,6 +289,7 @@ void cfs_coordinator_propose(struct cfs_coordinator *c)
 
 	if (c->proposing)
 		return;
+	cfs_shard_record_former(c);
 	c->draft.version = cfs_coordinator_next_version(c);
 	c->proposing = true;
 	if (cfs_shard_propose(c->node->root->shard, CFS_LOG_SHARDS, encoded,
@@ -356,8 +358,12 @@ void cfs_coordinator_tick(struct cfs_coordinator *c)
 	c->seen[0].leader.load = cfs_replica_load(c->node->root);
 	c->draft = c->table;
 	track_progress(c);
-	if (!c->proposing)
+	if (!c->proposing) {
+		cfs_shard_record_unknown(c);
 		cfs_shard_plan(c);
+	}
+	if (c->node->host->map->shards < c->table.n_shards)
+		(void)cfs_shard_announce(c);
 	cfs_shard_plan_leaders(c);
 	if (memcmp(&c->draft, &c->table, sizeof(c->table)) != 0)
 		cfs_coordinator_propose(c);

@@ -4,6 +4,7 @@
  *
  *   coordinator.c    reports, views, and the table in the log
  *   shard_plan.c     which nodes run a shard, and which of them leads
+ *   shard_journals.c former members, and journals that the table cannot account for
  *   shard_budget.c   divides the free space
  *   shard_admin.c    what an administrator changes and is shown
  */
@@ -21,6 +22,8 @@ int cfs_coordinator_applied(struct cfs_coordinator *c);
 
 /* All others are for the leader. This one is due four times a second once a shard has been added. */
 void cfs_coordinator_tick(struct cfs_coordinator *c);
+/* Whether a tick is due even if no shard has been added. */
+bool cfs_coordinator_has_news(const struct cfs_coordinator *c);
 void cfs_coordinator_take_report(struct cfs_coordinator *c, const struct cfs_shard_report *report);
 /* Answers SHARD_REPORT, once the leadership is confirmed. */
 void cfs_coordinator_serve(struct cfs_coordinator *c, struct cfs_caller *caller,

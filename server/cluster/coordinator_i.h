@@ -35,6 +35,8 @@ struct cfs_coordinator {
 	bool proposing;
 	uint64_t since_ns, ticked_ns, saved_ns, due_ns, balanced_ns;
 	struct shard_seen seen[CFS_SHARDS_MAX];
+	unsigned n_unknown; /* reported, and not yet in a draft */
+	struct cfs_journal_ref unknown[CFS_SHARDS_MAX * CFS_SHARD_MEMBERS_MAX];
 };
 
 enum member_condition {
@@ -70,6 +72,17 @@ bool cfs_shard_plan_member(struct cfs_coordinator *c, uint32_t shard,
 /* Adds members up to the wanted number, but never leaves two where there were fewer. */
 void cfs_shard_plan_fill(struct cfs_coordinator *c, uint32_t shard);
 void cfs_shard_plan_leaders(struct cfs_coordinator *c);
+
+/* shard_journals.c */
+void cfs_shard_take_unknown(struct cfs_coordinator *c, const struct cfs_shard_report *report);
+/* Both add to the draft: the journals that were taken, and the members that it has dropped. */
+void cfs_shard_record_unknown(struct cfs_coordinator *c);
+void cfs_shard_record_former(struct cfs_coordinator *c);
+/* Lets the unknown journals on @target be erased or, if that is NULL, all. */
+void cfs_shard_give_up_unknown(struct cfs_shard_entry *e, const uint64_t *target);
+
+/* shard_admin.c. Raises the map's number of shards to the draft's. Return: EAGAIN or ENOMEM. */
+uint32_t cfs_shard_announce(const struct cfs_coordinator *c);
 
 /* shard_budget.c */
 void cfs_shard_divide_space(struct cfs_coordinator *c, uint64_t free_bytes);

@@ -7,6 +7,7 @@
 #include <inttypes.h>
 #include <jansson.h>
 #include <stdlib.h>
+#include <string.h>
 
 #define PART_VALID_NS (4 * CFS_NSEC_PER_SEC)
 #define LINES_MAX 48u /* problems, and warnings; further ones still count for the state */
@@ -232,6 +233,30 @@ static void add_members(const struct cfs_coordinator *c, struct verdict *verdict
 				      shard, e->n_members, e->voters));
 }
 
+static void add_unknown(const struct cfs_coordinator *c, struct verdict *verdict, uint32_t shard)
+{
+	const struct cfs_shard_journals *journals = &c->table.shards[shard].journals;
+	const struct cfs_map *map = c->node->host->map;
+	char places[CFS_SHARD_MEMBERS_MAX * (CFS_ADDR_BYTES + sizeof(", "))], *end = places;
+
+	for (uint64_t i = 0; i < journals->n_unknown; i++) {
+		const struct cfs_target *t =
+			cfs_map_target(map, (uint32_t)journals->unknown[i].target);
+
+		end = stpcpy(stpcpy(end, i ? ", " : ""),
+			     t ? map->nodes[t->node].addr : "a node outside the cluster");
+	}
+	if (journals->n_unknown)
+		add_line(
+			verdict, DEGRADED,
+			json_sprintf(
+				"shard %" PRIu32
+				" has journals that shard 0 does not know, on %s, and "
+				"deletes nothing: use one with 'claudefs cluster recover --shard %" PRIu32
+				"', or destroy them with 'claudefs shard abandon %" PRIu32 "'",
+				shard, places, shard, shard));
+}
+
 void cfs_health_add_shards(const struct cfs_health *h, struct verdict *verdict, json_t *report)
 {
 	const struct cfs_coordinator *c = h->node->coordinator;
@@ -242,6 +267,7 @@ void cfs_health_add_shards(const struct cfs_health *h, struct verdict *verdict, 
 	own = cfs_health_junctions(h->node->root, down_shards(c));
 	merge(report, verdict, 0, own);
 	for (uint32_t i = 1; i < c->table.n_shards; i++) {
+		add_unknown(c, verdict, i);
 		if (!cfs_shard_exists(&c->table.shards[i]))
 			continue;
 		if (!cfs_shard_may_have_files(&c->table.shards[i]))

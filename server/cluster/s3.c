@@ -61,17 +61,17 @@ static uint64_t shards_digest(void *node)
 	uint64_t digest = 0;
 
 	for (uint32_t i = 1; i < t->n_shards; i++)
-		digest = cfs_hash_u64(digest + 2 * t->shards[i].life +
-				      cfs_shard_exists(&t->shards[i]));
+		digest = cfs_hash_u64(cfs_hash_u64(digest + t->shards[i].journals.n_unknown) +
+				      2 * t->shards[i].life + cfs_shard_exists(&t->shards[i]));
 	return digest;
 }
 
-/* An id that the table has never listed may be that of a shard which a restore has left out. */
+/* A later life than the table knows may be that of a shard which a restore has left out. */
 static bool was_removed(void *node, struct cfs_shard_ref shard)
 {
 	const struct cfs_directory *d = ((struct cfs_cluster_node *)node)->host->directory;
 
-	return cfs_directory_view(d)->table.shards[shard.id].state != CFS_SHARD_UNUSED &&
+	return cfs_directory_view(d)->table.shards[shard.id].life >= shard.life &&
 	       cfs_directory_is_gone(d, shard);
 }
 

@@ -51,7 +51,7 @@ static uint32_t choose_members(struct cfs_coordinator *c, uint32_t shard,
 }
 
 /* Nodes start to report once the map says that there are shards. */
-static uint32_t announce(const struct cfs_coordinator *c)
+uint32_t cfs_shard_announce(const struct cfs_coordinator *c)
 {
 	struct cfs_map *map = cfs_map_copy(c->node->host->map);
 
@@ -73,6 +73,23 @@ static uint64_t first_generation(const struct cfs_coordinator *c,
 	return cfs_max((now_ns - founded_ns) / CFS_NSEC_PER_SEC, earlier->generation) + 1;
 }
 
+/* A target that is down may have the only journal of a shard that a recovery has left out. */
+static uint32_t check_all_have_reported(const struct cfs_coordinator *c, char *why)
+{
+	const struct cfs_map *map = c->node->host->map;
+
+	if (!cfs_generation_of(map->epoch))
+		return 0;
+	for (const struct cfs_target *t = map->targets; t < map->targets + map->n_targets; t++)
+		if (!t->up && t->incarnation && t->state != CFS_TARGET_LOST)
+			return REFUSE(
+				EHOSTDOWN,
+				"target %" PRIu32
+				" is down, and may have a shard that a recovery has left out: start or remove it",
+				t->id);
+	return c->n_unknown || coordinator_now(c) < c->since_ns + SHARD_PATIENCE_NS ? EAGAIN : 0;
+}
+
 static uint32_t add(struct cfs_coordinator *c, const struct cfs_member_req *req, char *why)
 {
 	const uint32_t voters = cfs_le32_to_cpu(req->value);
@@ -83,7 +100,7 @@ static uint32_t add(struct cfs_coordinator *c, const struct cfs_member_req *req,
 		const struct cfs_shard_entry *e = &c->table.shards[i];
 
 		if (!cfs_shard_exists(e))
-			shard = i;
+			shard = e->journals.n_unknown ? shard : i;
 		else if (e->request == cfs_le64_to_cpu(req->member))
 			return REFUSE(0, "{\"id\": %" PRIu32 "}", i);
 	}
@@ -105,14 +122,17 @@ static uint32_t add(struct cfs_coordinator *c, const struct cfs_member_req *req,
 					  .request = cfs_le64_to_cpu(req->member),
 					  .generation =
 						  first_generation(c, &c->table.shards[shard]),
-					  .voters = voters };
-	status = choose_members(c, shard, req, why);
+					  .voters = voters,
+					  .journals = c->table.shards[shard].journals };
+	status = check_all_have_reported(c, why);
+	if (!status)
+		status = choose_members(c, shard, req, why);
 	if (status)
 		return status;
 	cfs_cluster_space(c->node, &total_bytes, &free_bytes);
 	if (free_bytes < cfs_min(total_bytes / ADD_FREE_PART, (uint64_t)CFS_GIB))
 		return REFUSE(ENOSPC, "too little space is free for another shard's journals");
-	return c->node->host->map->shards < c->draft.n_shards ? announce(c) : propose(c);
+	return c->node->host->map->shards < c->draft.n_shards ? cfs_shard_announce(c) : propose(c);
 }
 
 /* ---- draining and removing ---- */
@@ -136,14 +156,31 @@ static uint32_t retire_if_empty(struct cfs_coordinator *c, uint32_t shard, char 
 		      shard, s->leader.load.volumes);
 }
 
+/* This covers all lives up to now, also those that the table has forgotten. */
+static void mark_removed(const struct cfs_coordinator *c, struct cfs_shard_entry *e)
+{
+	*e = (struct cfs_shard_entry){ .state = CFS_SHARD_REMOVED,
+				       .life = cfs_coordinator_next_version(c),
+				       .generation = first_generation(c, e),
+				       .journals = e->journals };
+}
+
+static uint32_t abandon(struct cfs_coordinator *c, struct cfs_shard_entry *e)
+{
+	if (!e->journals.n_unknown)
+		return 0;
+	cfs_shard_give_up_unknown(e, NULL);
+	if (!cfs_shard_exists(e))
+		mark_removed(c, e);
+	return propose(c);
+}
+
 static uint32_t remove_shard(struct cfs_coordinator *c, uint32_t shard, bool force, char *why)
 {
 	struct cfs_shard_entry *e = &c->draft.shards[shard];
 
 	if (!cfs_shard_may_have_files(e) || (force && cfs_coordinator_is_down(c, shard))) {
-		*e = (struct cfs_shard_entry){ .state = CFS_SHARD_REMOVED,
-					       .life = e->life,
-					       .generation = first_generation(c, e) };
+		mark_removed(c, e);
 		return propose(c);
 	}
 	if (cfs_coordinator_is_down(c, shard))
@@ -173,6 +210,11 @@ uint32_t cfs_shard_admin(struct cfs_coordinator *c, const struct cfs_member_req 
 		return add(c, req, why);
 	if (!shard)
 		return REFUSE(EPERM, "shard 0 has the root directory, and always stays in use");
+	if (action == CFS_MEMBER_SHARD_ABANDON)
+		return abandon(c, e);
+	if (e->journals.n_unknown)
+		return REFUSE(EBUSY, "shard %" PRIu64 " has unknown journals; see claudefs health",
+			      shard);
 	if (action == CFS_MEMBER_SHARD_REMOVE && e->state == CFS_SHARD_REMOVED)
 		return 0;
 	if (!cfs_shard_exists(e))
@@ -258,22 +300,26 @@ json_t *cfs_shards_json(const struct cfs_coordinator *c, bool with_members)
 							       c->seen[i].leader.member) :
 					 c->node->host->advertise;
 		const bool up = cfs_coordinator_is_up(c, i);
+		const bool listed = !i || cfs_shard_exists(&c->table.shards[i]);
+		const uint64_t unknown = c->table.shards[i].journals.n_unknown;
 
-		if (i && !cfs_shard_exists(&c->table.shards[i]))
+		if (!listed && !unknown)
 			continue;
 		json_array_append_new(
 			rows,
-			json_pack("{s:I, s:b, s:s, s:s?, s:I, s:I, s:I, s:I, s:I, s:o*, s:o*}",
+			json_pack("{s:I, s:b, s:s, s:s?, s:I, s:I, s:I, s:I, s:I, s:o*, s:o*, s:o*}",
 				  "id", (json_int_t)i, "up", up, "placement",
-				  states[c->table.shards[i].state], "leader", up ? leader : NULL,
-				  "volumes", (json_int_t)load.volumes, "inodes",
+				  listed ? states[c->table.shards[i].state] : "unknown", "leader",
+				  up ? leader : NULL, "volumes", (json_int_t)load.volumes, "inodes",
 				  (json_int_t)load.inodes, "sessions", (json_int_t)load.sessions,
 				  "requests", (json_int_t)load.requests, "state_bytes",
 				  (json_int_t)load.state_bytes, "members",
 				  with_members ? members_json(c, i) : NULL, "life",
 				  i && with_members ?
 					  json_integer((json_int_t)c->table.shards[i].life) :
-					  NULL));
+					  NULL,
+				  "unknown_journals",
+				  unknown ? json_integer((json_int_t)unknown) : NULL));
 	}
 	return rows;
 }

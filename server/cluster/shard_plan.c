@@ -209,6 +209,7 @@ static void plan_shard(struct cfs_coordinator *c, uint32_t shard)
 		cfs_info("shard %" PRIu32 " is removed", shard);
 		*e = (struct cfs_shard_entry){ .state = CFS_SHARD_REMOVED,
 					       .life = e->life,
+					       .journals = e->journals,
 					       .generation = (uint32_t)leader->next_generation };
 	} else if (e->state == CFS_SHARD_FOUNDING) {
 		e->state = leader->founded ? CFS_SHARD_FORMING : CFS_SHARD_FOUNDING;
@@ -237,6 +238,12 @@ static void adopt_seed(struct cfs_shard_entry *e, const struct cfs_shard_seed *s
 						   .target = seed->target,
 						   .incarnation = seed->incarnation };
 	e->n_members = 1;
+	if (seed->life != e->life)
+		e->voters = CFS_SHARD_VOTERS_DEFAULT;
+	if (seed->life != e->life || !cfs_shard_may_have_files(e))
+		e->state = CFS_SHARD_ACTIVE;
+	e->life = seed->life;
+	cfs_shard_give_up_unknown(e, &seed->target); /* the recovery has replaced them */
 	e->generation = seed->generation;
 	e->floor = cfs_generation_first_number((uint32_t)seed->generation);
 }

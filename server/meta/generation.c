@@ -18,12 +18,22 @@ static int find_hold(struct cfs_tx *t, struct cfs_key *k)
 	return cfs_ms_db_get(t, k, &value);
 }
 
-bool cfs_meta_holds_deletion(struct cfs_meta *m)
+bool cfs_meta_awaits_accept(struct cfs_meta *m)
 {
 	struct cfs_key k;
 	struct cfs_tx *t;
 
 	return m->st.level > CFS_LEVEL_1 && (cfs_ms_state_rd(m, &t) || find_hold(t, &k) != ENOENT);
+}
+
+void cfs_meta_impose_hold(struct cfs_meta *m, bool held)
+{
+	m->hold_imposed = held;
+}
+
+bool cfs_meta_holds_deletion(struct cfs_meta *m)
+{
+	return m->hold_imposed || cfs_meta_awaits_accept(m);
 }
 
 uint32_t cfs_meta_replaced_generation(struct cfs_meta *m)

@@ -16,7 +16,11 @@
 
 #define CFS_LOG_ACCEPT 0x1028u /* no body: ends the hold. Format level 2. */
 
-/* Whether nothing may be deleted, because a recovery has not been accepted. True after an error. */
+/* Whether this state was recovered, and that has not been accepted. True after an error. */
+bool cfs_meta_awaits_accept(struct cfs_meta *m);
+/* Holds deletion for a reason outside this state. It is neither stored nor replicated. */
+void cfs_meta_impose_hold(struct cfs_meta *m, bool held);
+/* Whether nothing may be deleted, for either reason. */
 bool cfs_meta_holds_deletion(struct cfs_meta *m);
 
 /* During the hold: the newest generation that the recovery knew of. Otherwise UINT32_MAX. */

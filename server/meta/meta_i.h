@@ -154,6 +154,7 @@ struct cfs_meta {
 	uint8_t cluster[16];
 	uint64_t name_seed;
 	uint32_t shard, entry_extents;
+	bool hold_imposed;		/* see generation.h */
 	struct cfs_state st;		/* as of the open write transaction, or the last commit */
 	pthread_mutex_t map_lock; /* held while the map must not move: checkpoint; and to move it */
 	struct cfs_tx rd;		/* the one read transaction; txn NULL until first used */

@@ -112,13 +112,15 @@ static void answered(struct cfs_shard_call *call, const struct cfs_msg *reply)
 	part_done(q);
 }
 
-/* A shard that the table has never listed may be one that a restored table has forgotten. */
-static struct cfs_object_answer by_table(const struct cfs_shard_entry *e)
+/* An owner beyond the lives that the table knows may be of one that a restore has left out. */
+static struct cfs_object_answer by_table(const struct cfs_shard_entry *e, const struct cfs_oid *oid)
 {
-	if (e->state == CFS_SHARD_REMOVED)
+	if (e->state == CFS_SHARD_REMOVED && !e->journals.n_unknown &&
+	    (cfs_le64_to_cpu(oid->owner) & CFS_INO_COUNTER_MASK) <
+		    cfs_generation_first_number((uint32_t)e->generation))
 		return (struct cfs_object_answer){ .state = CFS_OBJECT_GARBAGE, .known = true };
 	return (struct cfs_object_answer){ .state = CFS_OBJECT_PENDING,
-					   .kept = cfs_shard_may_have_files(e),
+					   .kept = true,
 					   .known = !cfs_shard_may_have_files(e) };
 }
 
@@ -129,7 +131,8 @@ void cfs_inquire(struct cfs_directory *directory, struct cfs_inquiry *q)
 
 	q->pending = 1;
 	for (unsigned i = 0; i < q->count; i++)
-		q->answers[i] = by_table(&view->table.shards[cfs_oid_shard(&q->questions[i].oid)]);
+		q->answers[i] = by_table(&view->table.shards[cfs_oid_shard(&q->questions[i].oid)],
+					 &q->questions[i].oid);
 	for (uint32_t shard = 1; shard < view->table.n_shards; shard++) {
 		const unsigned first = sorted;
 

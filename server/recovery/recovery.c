@@ -41,7 +41,8 @@ static uint64_t garbage_version(const struct cfs_recovery *r)
 
 	for (uint32_t i = 1; i < view->table.n_shards; i++)
 		version = cfs_hash_u64(version) + view->status[i].load.garbage +
-			  view->status[i].term + view->table.shards[i].state;
+			  view->status[i].term + view->table.shards[i].state +
+			  cfs_hash_u64(view->table.shards[i].journals.n_unknown);
 	return version;
 }
 

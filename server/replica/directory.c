@@ -286,6 +286,6 @@ bool cfs_directory_is_gone(const struct cfs_directory *d, struct cfs_shard_ref r
 {
 	const struct cfs_shard_entry *e = &d->view->table.shards[ref.id % CFS_SHARDS_MAX];
 
-	return ref.id && d->view->table.version >= ref.life &&
+	return ref.id && d->view->table.version >= ref.life && !e->journals.n_unknown &&
 	       (e->life != ref.life || !cfs_shard_exists(e));
 }

@@ -9,12 +9,35 @@
 
 #define HEAD_BYTES offsetof(struct cfs_shard_table, shards)
 
+_Static_assert(sizeof(struct cfs_shard_table) <= CFS_SHARD_TABLE_BYTES_MAX, "a table fits");
+
 const struct cfs_shard_member *cfs_shard_member(const struct cfs_shard_entry *e, uint64_t id)
 {
 	for (const struct cfs_shard_member *m = e->members; m < e->members + e->n_members; m++)
 		if (m->id == id)
 			return m;
 	return NULL;
+}
+
+enum cfs_journal_standing cfs_journal_standing(const struct cfs_shard_table *t, uint64_t id)
+{
+	const struct cfs_shard_entry *e = &t->shards[cfs_member_shard(id)];
+
+	if (!cfs_member_shard(id) || cfs_shard_member(e, id))
+		return CFS_JOURNAL_CURRENT;
+	for (unsigned i = 0; i < CFS_SHARD_FORMER_MAX; i++)
+		if (e->journals.former[i] == id)
+			return CFS_JOURNAL_FORMER;
+	for (uint64_t i = 0; i < e->journals.n_unknown; i++)
+		if (e->journals.unknown[i].id == id)
+			return CFS_JOURNAL_UNKNOWN;
+	return CFS_JOURNAL_UNRECORDED;
+}
+
+bool cfs_journal_is_news(const struct cfs_shard_table *t, uint64_t id)
+{
+	return cfs_journal_standing(t, id) == CFS_JOURNAL_UNRECORDED &&
+	       t->shards[cfs_member_shard(id)].journals.n_unknown < CFS_SHARD_MEMBERS_MAX;
 }
 
 size_t cfs_words_put(void *out, const void *words, size_t bytes)
@@ -44,6 +67,7 @@ static bool is_valid(const struct cfs_shard_entry *e, uint32_t shard)
 {
 	if (e->state >= CFS_SHARD_STATES || (!shard && e->state) || e->generation > UINT32_MAX ||
 	    e->voters > CFS_SHARD_VOTERS_MAX || e->n_members > CFS_SHARD_MEMBERS_MAX ||
+	    e->journals.n_unknown > CFS_SHARD_MEMBERS_MAX ||
 	    cfs_shard_exists(e) != (e->n_members > 0))
 		return false;
 	for (const struct cfs_shard_member *m = e->members; m < e->members + e->n_members; m++)

@@ -12,9 +12,10 @@
 
 #include <claudefs/wire_shard.h>
 
-#define CFS_SHARD_TABLE_FORMAT 1u
+#define CFS_SHARD_TABLE_FORMAT 2u
 #define CFS_SHARD_VOTERS_DEFAULT 3u
 #define CFS_SHARD_VOTERS_MAX 5u
+#define CFS_SHARD_FORMER_MAX 32u
 
 enum cfs_shard_state {
 	CFS_SHARD_UNUSED,
@@ -23,7 +24,7 @@ enum cfs_shard_state {
 	CFS_SHARD_ACTIVE,
 	CFS_SHARD_DRAINING, /* it gets no new volumes */
 	CFS_SHARD_RETIRING, /* its leader closes it once it is empty */
-	CFS_SHARD_REMOVED, /* the proof that its objects and journals may be deleted */
+	CFS_SHARD_REMOVED, /* the objects of this life and of earlier ones may be deleted */
 	CFS_SHARD_STATES
 };
 
@@ -41,6 +42,17 @@ struct cfs_shard_member {
 	uint64_t dedicated; /* the target was drained already, so that does not move it */
 };
 
+struct cfs_journal_ref {
+	uint64_t id, target;
+};
+
+/* Journals of this shard id, in any life, that are not those of members. */
+struct cfs_shard_journals {
+	uint64_t former[CFS_SHARD_FORMER_MAX]; /* may be erased; the newest first; 0: none */
+	uint64_t n_unknown; /* while there are any, nothing of this shard id is deleted */
+	struct cfs_journal_ref unknown[CFS_SHARD_MEMBERS_MAX]; /* probably of a lost history */
+};
+
 struct cfs_shard_entry {
 	uint64_t state; /* enum cfs_shard_state */
 	uint64_t life; /* the table's version when it was added */
@@ -51,6 +63,7 @@ struct cfs_shard_entry {
 	uint64_t reserved_bytes, volumes, has_blobs; /* as last reported */
 	uint64_t n_members;
 	struct cfs_shard_member members[CFS_SHARD_MEMBERS_MAX];
+	struct cfs_shard_journals journals;
 };
 
 struct cfs_shard_table {
@@ -77,6 +90,16 @@ static inline uint32_t cfs_member_shard(uint64_t member)
 
 /* NULL if there is none with that id. */
 const struct cfs_shard_member *cfs_shard_member(const struct cfs_shard_entry *e, uint64_t id);
+
+enum cfs_journal_standing {
+	CFS_JOURNAL_CURRENT, /* of a member, or of shard 0 */
+	CFS_JOURNAL_FORMER,
+	CFS_JOURNAL_UNKNOWN,
+	CFS_JOURNAL_UNRECORDED, /* not even as unknown */
+};
+enum cfs_journal_standing cfs_journal_standing(const struct cfs_shard_table *t, uint64_t id);
+/* Whether it is unrecorded, and its entry can take another unknown journal. */
+bool cfs_journal_is_news(const struct cfs_shard_table *t, uint64_t id);
 
 /* Returns @bytes. */
 size_t cfs_words_put(void *out, const void *words, size_t bytes);

@@ -15,8 +15,11 @@ _Static_assert(sizeof(struct cfs_shard_view) +
 
 size_t cfs_shard_report_encode(void *out, const struct cfs_shard_report *report)
 {
-	return cfs_words_put(out, report,
-			     REPORT_HEAD_BYTES + report->n_members * sizeof(report->members[0]));
+	const size_t len = cfs_words_put(
+		out, report, REPORT_HEAD_BYTES + report->n_members * sizeof(report->members[0]));
+
+	return len + cfs_words_put((uint8_t *)out + len, report->unknown,
+				   report->n_unknown * sizeof(report->unknown[0]));
 }
 
 int cfs_shard_report_decode(const void *body, size_t len, struct cfs_shard_report *ret)
@@ -25,9 +28,11 @@ int cfs_shard_report_decode(const void *body, size_t len, struct cfs_shard_repor
 
 	cfs_cursor_init(&c, body, len);
 	cfs_words_take(&c, ret, REPORT_HEAD_BYTES);
-	if (c.err || ret->n_members > CFS_SHARDS_MAX)
+	if (c.err || ret->n_members > CFS_SHARDS_MAX ||
+	    ret->n_unknown > CFS_ARRAY_SIZE(ret->unknown))
 		return -EPROTO;
 	cfs_words_take(&c, ret->members, ret->n_members * sizeof(ret->members[0]));
+	cfs_words_take(&c, ret->unknown, ret->n_unknown * sizeof(ret->unknown[0]));
 	return cfs_cursor_end(&c) ? -EPROTO : 0;
 }
 

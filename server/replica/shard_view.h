@@ -36,10 +36,11 @@ struct cfs_shard_seed {
 	uint64_t member, target, incarnation;
 };
 
+/* A life that is later than the entry's was added in a history that shard 0 has lost. */
 static inline bool cfs_seed_supersedes(const struct cfs_shard_seed *seed,
 				       const struct cfs_shard_entry *e)
 {
-	return cfs_shard_may_have_files(e) && seed->life == e->life &&
+	return (seed->life > e->life || (cfs_shard_exists(e) && seed->life == e->life)) &&
 	       seed->generation > e->generation && seed->generation < UINT32_MAX &&
 	       seed->member >= CFS_SHARDS_MAX && seed->member <= UINT32_MAX &&
 	       seed->target <= UINT32_MAX;
@@ -60,8 +61,9 @@ struct cfs_member_report {
 
 struct cfs_shard_report {
 	uint64_t table_version; /* that the node has */
-	uint64_t n_members;
+	uint64_t n_members, n_unknown;
 	struct cfs_member_report members[CFS_SHARDS_MAX];
+	struct cfs_journal_ref unknown[2 * CFS_SHARDS_MAX]; /* journals that this table lacks */
 };
 
 struct cfs_shard_status {

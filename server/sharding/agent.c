@@ -27,6 +27,7 @@ struct cfs_agent {
 	struct cfs_cluster_node *node;
 	struct cfs_timer timer;
 	struct cfs_eraser *eraser;
+	struct cfs_inventory inventory;
 	uint64_t reported_ns;
 	struct slot {
 		struct cfs_runner *runner;
@@ -35,6 +36,7 @@ struct cfs_agent {
 		int err; /* of the last start */
 	} slots[CFS_SHARDS_MAX];
 	struct cfs_shard_seed seeds[CFS_SHARDS_MAX]; /* their slots are empty */
+	uint64_t spent[CFS_SHARDS_MAX]; /* the members of seeds that were adopted or rejected */
 	struct report_call calls[CALLS_MAX];
 };
 
@@ -96,9 +98,13 @@ static void follow_entry(struct cfs_agent *a, const struct disks *disks, uint32_
 			return;
 		cfs_info("shard %" PRIu32 " no longer runs here", shard);
 		cfs_runner_free(slot->runner);
+		a->inventory.stale = true;
+		cfs_inventory_update(&a->inventory);
 	}
 	*slot = (struct slot){ 0 };
-	if (!own || cfs_eraser_works_on(a->eraser, shard))
+	/* A member deletes all other checkpoints of its shard on its target. */
+	if (!own || cfs_eraser_works_on(a->eraser, shard) ||
+	    cfs_inventory_has_unknown(&a->inventory, index, shard))
 		return;
 	slot->member = *own;
 	slot->err = cfs_runner_start(host, own->id, index, &slot->runner);
@@ -119,9 +125,24 @@ static bool seed_waits(struct cfs_agent *a, uint32_t shard)
 		cfs_err("the recovery of shard %" PRIu32
 			" is ignored: shard 0 does not list that shard, or knows a later recovery",
 			shard);
-	cfs_seed_file_remove(host->state_dir, shard);
+	a->spent[shard] = seed->member;
 	*seed = (struct cfs_shard_seed){ 0 };
 	return false;
+}
+
+/* The file of a rejected seed stays until its journal is given up, so that the note does. */
+static void remove_spent_seed(struct cfs_agent *a, uint32_t shard)
+{
+	const struct cfs_host *host = a->node->host;
+
+	if (!a->spent[shard])
+		return;
+	if (cfs_journal_standing(&cfs_directory_view(host->directory)->table, a->spent[shard]) >=
+		    CFS_JOURNAL_UNKNOWN &&
+	    cfs_inventory_has(&a->inventory, a->spent[shard]))
+		return;
+	cfs_seed_file_remove(host->state_dir, shard);
+	a->spent[shard] = 0;
 }
 
 static void follow_view(struct cfs_agent *a)
@@ -133,6 +154,7 @@ static void follow_view(struct cfs_agent *a)
 
 	if (!a->node->lineage.accepted_ns)
 		return;
+	cfs_inventory_update(&a->inventory);
 	for (unsigned i = 0; i < disks.count; i++)
 		cfs_service_status(host->service, i, &disks.all[i]);
 	for (uint32_t shard = 0; shard < CFS_SHARDS_MAX; shard++) {
@@ -140,6 +162,7 @@ static void follow_view(struct cfs_agent *a)
 			seeding = true;
 		else
 			follow_entry(a, &disks, shard);
+		remove_spent_seed(a, shard);
 		running[shard] = a->slots[shard].member;
 	}
 	if (!seeding)
@@ -205,10 +228,16 @@ static void tick(struct cfs_timer *timer)
 
 	cfs_timer_set(host->p.clock, timer, now(a) + TICK_NS);
 	report.table_version = cfs_directory_view(host->directory)->table.version;
-	if (host->phase != CFS_HOST_SERVING || !host->map ||
-	    (host->map->shards == 1 && !report.table_version))
+	if (host->phase != CFS_HOST_SERVING || !host->map)
 		return;
-	report.n_members = 0;
+	report.n_members = report.n_unknown = 0;
+	if (a->node->lineage.accepted_ns) {
+		cfs_inventory_update(&a->inventory);
+		cfs_inventory_report(&a->inventory, &report);
+	}
+	if (host->map->shards == 1 && !report.table_version && !report.n_unknown &&
+	    !(cfs_replica_leads(a->node->root) && cfs_coordinator_has_news(a->node->coordinator)))
+		return;
 	for_each_running(slot, a)
 		report.members[report.n_members++] = cfs_runner_report(slot->runner);
 	for (uint32_t i = 1; i < CFS_SHARDS_MAX && a->node->lineage.accepted_ns; i++)
@@ -236,7 +265,8 @@ struct cfs_agent *cfs_agent_new(struct cfs_cluster_node *node)
 		return NULL;
 	a->node = node;
 	a->timer.fn = tick;
-	a->eraser = cfs_eraser_new(node->host);
+	a->inventory.host = node->host;
+	a->eraser = cfs_eraser_new(&a->inventory);
 	if (a->eraser)
 		return a;
 	free(a);
@@ -268,6 +298,14 @@ bool cfs_agent_uses_target(const struct cfs_agent *a, uint32_t target)
 
 void cfs_agent_notes(const struct cfs_agent *a, struct cfs_notes *notes)
 {
+	cfs_eraser_notes(a->eraser, notes);
+	for (uint32_t i = 0; i < CFS_SHARDS_MAX; i++)
+		if (a->spent[i])
+			cfs_notes_add(
+				notes, CFS_NOTE_DEGRADED,
+				"shard %" PRIu32
+				": its recovery was rejected, because it was removed or has a later one",
+				i);
 	for (uint32_t i = 0; i < CFS_SHARDS_MAX; i++)
 		if (a->slots[i].runner)
 			cfs_runner_notes(a->slots[i].runner, notes);

@@ -27,8 +27,12 @@ struct cfs_eraser {
 	unsigned next_target; /* index */
 	struct cfs_lent_store lent;
 	struct cfs_remote remote;
-	uint32_t journals[CFS_DISK_VOTE_GROUPS];
-	unsigned n_journals;
+	struct cfs_inventory *inventory;
+	struct failure {
+		uint32_t member;
+		int rc;
+		uint64_t retry_ns;
+	} failures[CFS_SHARDS_MAX]; /* the last of each shard */
 	uint32_t member; /* 0: idle */
 	bool lists, waiting; /* for checkpoint objects; for a helper thread or the store */
 	int rc;
@@ -40,12 +44,18 @@ struct cfs_eraser {
 
 static void finish(struct cfs_eraser *e, int rc)
 {
+	struct failure *failure = &e->failures[cfs_member_shard(e->member)];
+
 	if (rc)
 		cfs_warn("cannot erase a former member of shard %" PRIu32 ": %s",
 			 cfs_member_shard(e->member), strerror(-rc));
 	else
 		cfs_info("erased a former member of shard %" PRIu32, cfs_member_shard(e->member));
-	e->next_look_ns = rc ? cfs_clock_boot_ns(e->host->p.clock) + RETRY_NS : 0;
+	if (rc || failure->member == e->member)
+		*failure = (struct failure){ e->member, rc,
+					     cfs_clock_boot_ns(e->host->p.clock) + RETRY_NS };
+	e->inventory->stale = true;
+	e->next_look_ns = rc ? e->next_look_ns : 0;
 	e->member = 0;
 	cfs_lent_return(&e->lent);
 }
@@ -113,21 +123,21 @@ static int remove_entry(const char *path, const struct stat *st, int type, struc
 /* On a helper thread. */
 static void remove_state(void *eraser)
 {
-	const struct cfs_eraser *e = eraser;
+	struct cfs_eraser *e = eraser;
 	char *dir = cfs_member_dir(e->host->state_dir, e->member);
 
+	e->rc = dir ? 0 : -ENOMEM;
 	if (dir && nftw(dir, remove_entry, DIR_DEPTH, FTW_DEPTH | FTW_PHYS | FTW_MOUNT) &&
 	    errno != ENOENT)
-		cfs_warn("cannot remove %s: %s", dir, strerror(errno));
+		e->rc = -errno;
 	free(dir);
 }
 
-/* On the store's thread. */
-static void list_journals(void *eraser)
+static void state_removed(void *eraser)
 {
 	struct cfs_eraser *e = eraser;
 
-	e->n_journals = cfs_store_journals(e->lent.store, e->journals);
+	deleted(&e->deletion, e->rc);
 }
 
 static bool has_left(const struct cfs_shard_view *view, uint32_t member)
@@ -135,9 +145,29 @@ static bool has_left(const struct cfs_shard_view *view, uint32_t member)
 	const uint32_t shard = cfs_member_shard(member);
 	const struct cfs_shard_entry *entry = &view->table.shards[shard];
 
-	return shard && !view->head.deletion_held && !view->status[shard].load.deletion_held &&
-	       !cfs_shard_member(entry, member) &&
+	return cfs_journal_standing(&view->table, member) == CFS_JOURNAL_FORMER &&
+	       !view->head.deletion_held && !view->status[shard].load.deletion_held &&
+	       !entry->journals.n_unknown &&
 	       (entry->state == CFS_SHARD_REMOVED || view->status[shard].up);
+}
+
+/* A journal on that disk to erase now, or 0. */
+static uint32_t choose(const struct cfs_eraser *e, unsigned index,
+		       const struct cfs_shard_member *running)
+{
+	const struct cfs_disk_journals *disk = &e->inventory->disks[index];
+
+	for (const uint32_t *id = disk->ids; id < disk->ids + disk->count; id++) {
+		const uint32_t shard = cfs_member_shard(*id);
+		const struct failure *failure = &e->failures[shard];
+
+		if (has_left(cfs_directory_view(e->host->directory), *id) &&
+		    running[shard].id != *id &&
+		    !cfs_inventory_has_unknown(e->inventory, index, shard) &&
+		    (!failure->rc || cfs_clock_boot_ns(e->host->p.clock) >= failure->retry_ns))
+			return *id;
+	}
+	return 0;
 }
 
 void cfs_eraser_look(struct cfs_eraser *e, const struct cfs_shard_member running[CFS_SHARDS_MAX])
@@ -152,17 +182,11 @@ void cfs_eraser_look(struct cfs_eraser *e, const struct cfs_shard_member running
 		return;
 	e->next_look_ns = cfs_clock_boot_ns(clock) + LOOK_EVERY_NS;
 	e->next_target++;
+	e->member = choose(e, index, running);
+	if (!e->member)
+		return;
 	e->lent = cfs_service_lend(e->host->service, index);
 	e->remote = (struct cfs_remote){ clock, e->lent.home };
-	cfs_remote_run(&e->remote, list_journals, e);
-	for (unsigned i = 0; i < e->n_journals; i++)
-		if (has_left(view, e->journals[i]) &&
-		    running[cfs_member_shard(e->journals[i])].id != e->journals[i])
-			e->member = e->journals[i];
-	if (!e->member) {
-		cfs_lent_return(&e->lent);
-		return;
-	}
 	/* A successor on the same target deletes the checkpoints that are not its own. */
 	cfs_service_status(e->host->service, index, &target);
 	entry = &view->table.shards[cfs_member_shard(e->member)];
@@ -170,7 +194,7 @@ void cfs_eraser_look(struct cfs_eraser *e, const struct cfs_shard_member running
 	for (uint64_t i = 0; i < entry->n_members; i++)
 		e->lists &= entry->members[i].target != target.id;
 	e->cursor = 0;
-	e->waiting = !clock->ops->offload(clock, remove_state, go_on, e);
+	e->waiting = !clock->ops->offload(clock, remove_state, state_removed, e);
 	if (!e->waiting)
 		finish(e, -ENOMEM);
 }
@@ -180,12 +204,24 @@ bool cfs_eraser_works_on(const struct cfs_eraser *e, uint32_t shard)
 	return e->member && cfs_member_shard(e->member) == shard;
 }
 
-struct cfs_eraser *cfs_eraser_new(struct cfs_host *host)
+void cfs_eraser_notes(const struct cfs_eraser *e, struct cfs_notes *notes)
 {
+	for (const struct failure *f = e->failures; f < e->failures + CFS_SHARDS_MAX; f++)
+		if (f->rc && cfs_inventory_has(e->inventory, f->member))
+			cfs_notes_add(notes, CFS_NOTE_WARNING,
+				      "shard %" PRIu32
+				      ": cannot erase a former member (member-%08" PRIx32 "): %s",
+				      cfs_member_shard(f->member), f->member, strerror(-f->rc));
+}
+
+struct cfs_eraser *cfs_eraser_new(struct cfs_inventory *inventory)
+{
+	struct cfs_host *host = inventory->host;
 	struct cfs_eraser *e = calloc(1, sizeof(*e));
 
 	if (e) {
 		e->host = host;
+		e->inventory = inventory;
 		cfs_task_init(&e->task, host->tasks, host->p.clock, step);
 	}
 	return e;

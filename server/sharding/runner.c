@@ -2,6 +2,7 @@
 /* runner.c - a runner's replica and the jobs of its leader; see runner_i.h. */
 #include "server/sharding/runner_i.h"
 
+#include "server/meta/generation.h"
 #include "server/meta/shards.h"
 #include "server/replica/load.h"
 
@@ -89,6 +90,9 @@ static int applied(void *runner, uint64_t index, uint16_t opcode)
 
 static void inform_shard(struct cfs_runner *r)
 {
+	cfs_meta_impose_hold(r->replica.meta,
+			     cfs_directory_view(r->host.directory)->head.deletion_held ||
+				     runner_entry(r)->journals.n_unknown);
 	cfs_shard_set_map(r->replica.shard, r->host.map);
 	cfs_replica_follow_view(&r->replica);
 }

@@ -163,8 +163,8 @@ void cfs_runner_lead(struct cfs_runner *r, struct cfs_member_report *report)
 	report->retired = cfs_meta_shard_retired(meta);
 	report->next_generation = cfs_meta_min_generation(meta);
 	report->load = cfs_replica_load(&r->replica);
-	report->load.deletion_held = cfs_meta_holds_deletion(meta);
-	report->load.garbage += r->left_over + !report->load.deletion_held;
+	report->load.deletion_held = cfs_meta_awaits_accept(meta);
+	report->load.garbage += r->left_over + !cfs_meta_holds_deletion(meta);
 	report->wanted_pools = r->wanted_pools;
 	r->wanted_pools = 0;
 	for (uint64_t i = 0; i < g.entry->n_members; i++)

@@ -35,7 +35,7 @@ static void serve_admin(const struct cfs_port *port, const struct cfs_msg *msg)
 		cfs_backup_serve(&r->backup, &r->replica, port->caller, msg);
 		break;
 	case CFS_MEMBER_ACCEPT: /* repeated until the coordinator sees no hold */
-		if (cfs_meta_holds_deletion(r->replica.meta))
+		if (cfs_meta_awaits_accept(r->replica.meta))
 			(void)cfs_shard_propose(r->replica.shard, CFS_LOG_ACCEPT, "", 0);
 		cfs_caller_reply(port->caller, &msg->hdr, EAGAIN, NULL, 0);
 		break;

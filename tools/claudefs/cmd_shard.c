@@ -36,11 +36,13 @@ static int usage(int code)
 	      "       claudefs shard add [--members 3|5 | --nodes ID,ID,ID] [SERVER]\n"
 	      "       claudefs shard drain [--cancel] ID [SERVER]\n"
 	      "       claudefs shard remove [--force] ID [SERVER]\n"
+	      "       claudefs shard abandon ID [SERVER]\n"
 	      "The metadata shards of the cluster that SERVER belongs to.\n"
 	      "  add        start a shard on the least loaded nodes, or on three or five given ones\n"
 	      "  drain      place no new volumes on it; --cancel ends that\n"
 	      "  remove     remove a shard that has no volumes\n"
-	      "  --force    remove a shard that has no quorum, and destroy its volumes\n" CMD_ACCESS_HELP,
+	      "  --force    remove a shard that has no quorum, and destroy its volumes\n"
+	      "  abandon    destroy its journals that a recovered shard 0 does not know\n" CMD_ACCESS_HELP,
 	      code == CMD_OK ? stdout : stderr);
 	return code;
 }
@@ -191,7 +193,11 @@ static int change(const char *server, const char *id, enum cfs_shard_action acti
 	if (!cmd_admin_parse_id(id, &req))
 		return cmd_fail(CMD_USAGE, VERB, "an ID is a number from claudefs shard ls");
 	row = fetch_one(server, (json_int_t)cfs_le64_to_cpu(req.member) - 1);
-	rc = row ? cmd_admin_call(VERB, server, &req, "", NULL) : CMD_FAIL;
+	if (row && action == CFS_MEMBER_SHARD_ABANDON && !number(row, "unknown_journals"))
+		rc = cmd_fail(CMD_FAIL, VERB, "shard %lld has no unknown journals",
+			      number(row, "id"));
+	else
+		rc = row ? cmd_admin_call(VERB, server, &req, "", NULL) : CMD_FAIL;
 	if (!rc && action == CFS_MEMBER_SHARD_DRAIN)
 		printf("shard %lld gets no new volumes; claudefs volume ls shows those that it has\n",
 		       number(row, "id"));
@@ -220,7 +226,8 @@ int cmd_shard(int argc, char **argv)
 	} subcommands[] = { { "ls", "j", CFS_MEMBER_SHARD_LIST, 1 },
 			    { "add", "mn", CFS_MEMBER_SHARD_ADD, 1 },
 			    { "drain", "x", CFS_MEMBER_SHARD_DRAIN, 2 },
-			    { "remove", "f", CFS_MEMBER_SHARD_REMOVE, 2 } };
+			    { "remove", "f", CFS_MEMBER_SHARD_REMOVE, 2 },
+			    { "abandon", "", CFS_MEMBER_SHARD_ABANDON, 2 } };
 	const struct subcommand *sub = NULL;
 	struct cmd_access access = { 0 };
 	const char *server;

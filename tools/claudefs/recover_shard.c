@@ -153,12 +153,14 @@ int recover_shard_check(const struct recover *r)
 	for (size_t i = 0; i < json_array_size(rows); i++)
 		if (number(json_array_get(rows, i), "id") == r->shard)
 			row = json_array_get(rows, i);
-	if (!row || number(row, "life") !=
+	if (!row || number(row, "life") >
 			    cfs_meta_shard_life(r->image.meta ? r->image.meta : r->stored.meta))
 		rc = recover_fail(r,
 				  "this shard %" PRIu32
 				  " is no longer part of the cluster: restore shard 0 first",
 				  r->shard);
+	else if (number(row, "unknown_journals"))
+		puts("Shard 0 cannot compare this shard's journals. Make sure that no other node has better metadata.");
 	else if (!r->image.meta)
 		rc = check_need(r, json_object_get(row, "members"));
 	json_decref(rows);

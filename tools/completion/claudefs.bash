@@ -79,7 +79,7 @@ _claudefs()
 	--for | --confine | --point | --days | --jobs | --size | --cluster | --target-id | --seconds | --interval | --count) return ;;
 	device) _claudefs_words "$cur" 'ls bench --help'; return ;;
 	layout) _claudefs_words "$cur" 'get set --json --help'; return ;;
-	shard) [[ $cur = -* ]] || { _claudefs_words "$cur" 'ls add drain remove'; return; } ;;
+	shard) [[ $cur = -* ]] || { _claudefs_words "$cur" 'ls add drain remove abandon'; return; } ;;
 	node) [[ $cur = -* ]] || { _claudefs_words "$cur" 'ls add drain remove ok-to-stop maintenance'; return; } ;;
 	target) [[ $cur = -* ]] || { _claudefs_words "$cur" 'ls add replace drain remove weight'; return; } ;;
 	s3) [[ $cur = -* ]] || { _claudefs_words "$cur" 'status flush where evict pin unpin take-over restore'; return; } ;;
