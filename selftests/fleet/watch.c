@@ -38,6 +38,14 @@ static bool check_object(struct object *o)
 	return o->lacking_ns && now() > o->lacking_ns + HEALTH_STALE_NS;
 }
 
+/* Servers that were rolled back can make a newer map that lacks the pools of later objects. */
+static bool is_beyond_map(const struct object *o)
+{
+	struct cfs_placement group;
+
+	return world->outage && !cfs_map_locate(world->map, cfs_oid_pg(&o->oid), &group);
+}
+
 void watch_now(void)
 {
 	const struct object *overdue = NULL;
@@ -46,7 +54,7 @@ void watch_now(void)
 	bucket_watch();
 	for_each_object(o)
 	{
-		if (o->state == OBJECT_LIVE && !o->blob && check_object(o))
+		if (o->state == OBJECT_LIVE && !o->blob && !is_beyond_map(o) && check_object(o))
 			overdue = o;
 	}
 	for_each_server(s)
