@@ -189,8 +189,12 @@ static uint32_t remove_shard(struct cfs_coordinator *c, uint32_t shard, bool for
 			"shard %" PRIu32
 			" has no quorum: start its nodes, or destroy its volumes with --force",
 			shard);
-	if (!cfs_coordinator_is_up(c, shard) || e->state == CFS_SHARD_RETIRING)
+	if (!cfs_coordinator_is_up(c, shard))
 		return EAGAIN;
+	if (e->state == CFS_SHARD_RETIRING)
+		return REFUSE(EAGAIN,
+			      "shard %" PRIu32 " is removed when its last open file is closed",
+			      shard);
 	return retire_if_empty(c, shard, why);
 }
 

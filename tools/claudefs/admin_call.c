@@ -35,7 +35,7 @@ static int call_leader(const char *server, const struct cmd_request *req, char *
 		if (rc < 0 ? !*leader : rc != EAGAIN && rc != CFS_E_GRACE && rc != CFS_E_NOTLEADER)
 			return rc;
 		if (cfs_boot_ns() > end_ns)
-			return rc == EAGAIN && req->opcode == CFS_OP_S3 ? rc : -ETIME;
+			return rc == EAGAIN && (*reply || req->opcode == CFS_OP_S3) ? rc : -ETIME;
 		if (rc != EAGAIN && rc != CFS_E_GRACE)
 			snprintf(leader, CFS_ADDR_BYTES, "%.*s", (int)CFS_ADDR_BYTES - 1, reply);
 		if (!redirected)
