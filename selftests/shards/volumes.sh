@@ -20,6 +20,7 @@ except OSError as error: sys.exit(error.strerror)' "$@"; }
 
 mkdir a/top
 try "a volume on shard 1" claudefs volume create --shard 1 a/top/v
+try "the owner of its root can be changed" sh -c 'chown 1000:1000 a/top/v && chown 0:0 a/top/v'
 try "one on shard 2 in it" claudefs volume create --shard 2 a/top/v/w
 try "one on shard 0 in that" claudefs volume create --shard 0 a/top/v/w/x
 is "$(volumes b)" "b/top/v/w/x:0 b/top/v/w:2 b/top/v:1 b:0" "volume ls crosses junctions"

@@ -254,7 +254,7 @@ static void recall_entry_on_chown(struct cfs_tx *t, const struct cfs_setattr_req
 	    (!(valid & CFS_SA_GID) || cfs_le32_to_cpu(req->gid) == in.gid))
 		return;
 	dir = in.parent ? in.parent : in.home;
-	if (!in.nlink || !dir || dir == in.ino)
+	if (!in.nlink || !dir || dir == in.ino || cfs_ms_is_anchored(&in))
 		return;
 	cfs_ms_fp_key(fp, dir, 0, false);
 	cfs_ms_fp_key(fp, dir, CFS_FP_ALL_NAMES, false);
