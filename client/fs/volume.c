@@ -5,12 +5,20 @@
 #include "client/fs/fs.h"
 #include "client/fs/intents.h"
 
+#include <claudefs/wire_mirror.h>
+
 static size_t reply_size(const struct cfs_volume_req *req)
 {
 	if (cfs_volume_is_control(req))
 		return sizeof(struct cfs_control_rep);
 	return cfs_le32_to_cpu(req->action) == CFS_QUERY_TOTALS ? sizeof(struct cfs_totals_rep) :
 								  sizeof(struct cfs_rows_rep);
+}
+
+static uint32_t name_max(const struct cfs_volume_req *req)
+{
+	return cfs_le32_to_cpu(req->action) == CFS_CONTROL_MIRROR ? CFS_PAGE_BYTES_MAX :
+								    CFS_NAME_MAX;
 }
 
 int cfs_fs_volume(struct cfs_op *op, const struct cfs_volume_caller *caller,
@@ -36,7 +44,7 @@ int cfs_fs_volume(struct cfs_op *op, const struct cfs_volume_caller *caller,
 		return EXDEV;
 	if (caller->n_groups > CFS_VOLUME_GROUPS_MAX)
 		return E2BIG;
-	if (cfs_le32_to_cpu(req->name_len) > CFS_NAME_MAX)
+	if (cfs_le32_to_cpu(req->name_len) > name_max(req))
 		return ENAMETOOLONG;
 	for (uint32_t i = 0; i < caller->n_groups; i++)
 		groups[i] = cfs_cpu_to_le32(caller->groups[i]);

@@ -129,6 +129,10 @@ enum cfs_volume_action {
 	CFS_QUERY_TRASH, /* oldest first, without nested volumes; the caller's unless privileged */
 	CFS_QUERY_CLONE, /* one row for the job `id`, which is cancelled after 60 s without a query */
 	CFS_QUERY_JUNCTIONS, /* where the other lists and the totals continue on other shards */
+	CFS_QUERY_MIRRORS, /* for these four see wire_mirror.h */
+	CFS_QUERY_MIRROR,
+	CFS_QUERY_MIRROR_DIFF,
+	CFS_QUERY_MIRROR_PATH,
 
 	/* CONTROL; reply: cfs_control_rep. These need CFS_VOLUME_ADMIN: */
 	/*
@@ -150,6 +154,7 @@ enum cfs_volume_action {
 	 */
 	CFS_CONTROL_NEW_VOLUME,
 	CFS_CONTROL_AUTO_VOLUMES, /* sets CFS_IF_AUTO_VOLUMES of `ino`, or clears it if `count` is 0 */
+	CFS_CONTROL_MIRROR, /* wire_mirror.h */
 
 	/* For the owner of `ino`: a snapshot every `seconds`, of which `count` are kept; 0 ends that. */
 	CFS_CONTROL_SCHEDULE = 80,

@@ -233,7 +233,7 @@ static int collect(struct cfs_data *d)
 		rc = cfs_backing_refresh(d, CFS_LEASE_EXCL);
 	if (!rc && b->written)
 		cfs_backing_apply_time(d);
-	if (rc == -EPERM)
+	if (rc == -EPERM || rc == -EROFS)
 		rc = reject_changes(d, buf);
 	b->unscanned |= rc != 0;
 	if (!rc) {

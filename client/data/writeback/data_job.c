@@ -311,7 +311,8 @@ static void arrived(struct cfs_data_job *j, const struct cfs_data_commit *ci, ui
 /* these are the server's words; other errors are ours, of an answer that did not come */
 static bool may_have_arrived(int rc)
 {
-	return rc != -ENOSPC && rc != -EDQUOT && rc != -ENOENT && rc != -ESTALE && rc != -EFBIG && rc != -EBUSY;
+	return rc != -ENOSPC && rc != -EDQUOT && rc != -ENOENT && rc != -ESTALE && rc != -EFBIG && rc != -EBUSY &&
+	       rc != -EROFS;
 }
 
 void cfs_data_job_committed(struct cfs_data_job *j)

@@ -1,0 +1,245 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * wire_mirror.h - the QUERY and CONTROL requests of mirrors. docs/internals/mirror.md has the design.
+ *
+ * All need CFS_VOLUME_ADMIN. Their `ino` is the root of a volume, and all but the list and
+ * CFS_MIRROR_ADD fail with ENOKEY unless that is an end of a mirror. Arguments are named by the
+ * fields of cfs_volume_req, whose name carries any further bytes.
+ */
+#ifndef CLAUDEFS_WIRE_MIRROR_H
+#define CLAUDEFS_WIRE_MIRROR_H
+
+#include <claudefs/wire_volume.h>
+
+#define CFS_MIRRORS_MAX 256u /* ends on one shard; EMLINK */
+#define CFS_MIRROR_CONFIG_MAX 10240u /* bytes */
+#define CFS_MIRROR_ERROR_MAX 1024u
+
+/* Copies a structure of 64-bit words between host order and little-endian order, either way. */
+static inline void cfs_words_convert(void *to, const void *from, size_t size)
+{
+	for (size_t at = 0; at < size; at += sizeof(uint64_t)) {
+		uint64_t word;
+
+		memcpy(&word, (const uint8_t *)from + at, sizeof(word));
+		word = cfs_cpu_to_le64(word);
+		memcpy((uint8_t *)to + at, &word, sizeof(word));
+	}
+}
+
+/* ---- state ---- */
+
+enum cfs_mirror_role {
+	CFS_MIRROR_PRIMARY = 1,
+	CFS_MIRROR_FROZEN, /* a primary that is read-only, because it is about to become the replica */
+	CFS_MIRROR_REPLICA,
+};
+
+/* Of a replica. Unless it is idle, clients see a snapshot instead of the live tree. */
+enum cfs_mirror_work {
+	CFS_MIRROR_IDLE,
+	CFS_MIRROR_RECEIVING,
+	CFS_MIRROR_BROKEN, /* a page has failed halfway, so the round must be reverted */
+	CFS_MIRROR_REVERTING,
+};
+
+/* What the administrator asks of the agents. Reaching another role clears the last three. */
+enum cfs_mirror_order {
+	CFS_ORDER_PAUSE = 1,
+	CFS_ORDER_RESTART = 2, /* give up the unfinished round */
+	CFS_ORDER_PROMOTE = 4,
+	CFS_ORDER_RESYNC = 8,
+};
+
+enum cfs_diff_phase {
+	CFS_DIFF_DETACH,
+	CFS_DIFF_DELETE,
+	CFS_DIFF_CONTENT,
+	CFS_DIFF_ATTACH,
+	CFS_DIFF_VERIFY,
+	CFS_DIFF_END,
+};
+
+/* Zeros are the start. Only `phase` has a meaning outside the sending shard. */
+struct cfs_diff_cursor {
+	uint64_t phase; /* enum cfs_diff_phase */
+	uint64_t ino, part, at;
+};
+
+/* A state of the volume, which a snapshot without a name keeps. */
+struct cfs_mirror_point {
+	uint64_t serial; /* the same at both ends: the primary's time in ns. 0: empty, or none */
+	uint64_t epoch; /* of that snapshot, or 0 */
+	uint64_t bytes, inodes;
+};
+
+struct cfs_mirror {
+	uint64_t id; /* the same at both ends */
+	uint64_t side; /* 0: it began as the primary; 1: as the replica */
+	uint64_t self, peer; /* random names of the ends. The peer is 0 before the first contact */
+	uint64_t role; /* enum cfs_mirror_role */
+	uint64_t term; /* counts promotions */
+	uint64_t seconds; /* between rounds */
+	uint64_t orders; /* enum cfs_mirror_order */
+	uint64_t syncs_asked, syncs_done;
+	uint64_t agent; /* the session that has claimed it. In a reply 0 if that has ended */
+	struct cfs_mirror_point base; /* the last complete round, or what a replica reverts to */
+	struct cfs_mirror_point next; /* the round in progress */
+	uint64_t final; /* its newest point was taken while it was frozen */
+	uint64_t work; /* enum cfs_mirror_work */
+	struct cfs_diff_cursor cursor; /* of that work */
+	uint64_t shown; /* the epoch that clients see meanwhile */
+	uint64_t limbo; /* a replica's container for inodes without a name */
+	uint64_t added_ns, contact_ns, round_ns; /* local times; the last two are 0 for never */
+	uint64_t rounds;
+	uint64_t link_bytes; /* sent and received */
+	uint64_t round_bytes; /* of file data in the current or last round */
+};
+
+/*
+ * CFS_QUERY_MIRRORS lists the ends on the shard of `ino`, which need not exist, as cfs_rows_rep. A
+ * row has the root as `ino`, the mirror's `id`, and the absolute path without its first slash.
+ *
+ * CFS_QUERY_MIRROR replies with this, as words; then the last error; then the configuration, which
+ * only commands and agents interpret.
+ */
+struct cfs_mirror_rep {
+	struct cfs_mirror mirror;
+	uint64_t now_ns;
+	uint64_t error_len, config_len;
+};
+
+/*
+ * CFS_QUERY_MIRROR_PATH names the inode `source` of one of its snapshots. The reply is a
+ * cfs_rows_rep without rows. If its cursor is 0, the absolute path follows, or nothing if there is none.
+ */
+
+/* ---- changes: CFS_CONTROL_MIRROR with one of these as `id`. EINVAL: not in this role or state ---- */
+
+enum cfs_mirror_verb {
+	/*
+	 * Makes side `count` of the mirror `bytes`, called `inodes`, with `seconds` and the name as its
+	 * configuration. ENOTDIR: no volume's root, or `/`. EEXIST. EXDEV: it has a nested volume.
+	 * ENOTEMPTY: a replica must start empty. EBUSY: it is being converted.
+	 */
+	CFS_MIRROR_ADD,
+	CFS_MIRROR_CONFIGURE, /* `seconds` unless 0, and the configuration unless it is empty */
+	CFS_MIRROR_ORDER, /* sets the orders `bytes`, clears `inodes`, and adds `count` to syncs_asked */
+	/*
+	 * Makes the caller the agent, and the end `bytes` the peer unless that is 0. EBUSY: another
+	 * session is the agent, and `count` is 0. EKEYREJECTED: it has another peer.
+	 */
+	CFS_MIRROR_CLAIM,
+	/*
+	 * These three first undo a replica's unfinished round, in steps. Repeat them with the reply's `id`
+	 * as `count`, until that is CFS_UNDO_DONE; after EAGAIN, with 0. Each step can fail as a page does.
+	 */
+	CFS_MIRROR_REVERT,
+	CFS_MIRROR_FORCE, /* then makes it the primary. ENODATA: it has no complete round */
+	CFS_MIRROR_REMOVE, /* then makes it an ordinary, writable volume */
+
+	/* The rest is for the agent; ESTALE for other sessions. */
+	/*
+	 * The name becomes the last error. `bytes` are added to link_bytes, `inodes` raises syncs_done,
+	 * `cursor` is a primary's round_bytes, and `count` tells that the peer has answered.
+	 */
+	CFS_MIRROR_REPORT,
+	/*
+	 * Replaces `next` by the present state. Only for an agent that knows that the replica can no
+	 * longer complete the former one. EAGAIN: it is frozen, and a clone or removal is still running.
+	 */
+	CFS_MIRROR_SNAPSHOT,
+	CFS_MIRROR_ADVANCE, /* the replica has `next`, whose serial is `cursor`; or, with 0, is empty */
+	CFS_MIRROR_FREEZE, /* writes all clients' dirty data back first */
+	CFS_MIRROR_THAW,
+	CFS_MIRROR_HAND_OVER, /* frozen, with its final point as the base: a replica of the next term */
+	CFS_MIRROR_TAKE_OVER, /* an idle replica with the base `cursor`: the primary of term `seconds` */
+	/*
+	 * With CFS_ORDER_RESYNC, and frozen or an idle replica: keeps the tree in a snapshot with the
+	 * name, and becomes a replica of term `seconds` that reverts to its point with the serial
+	 * `cursor`, or with 0 to nothing. EAGAIN as for a snapshot.
+	 */
+	CFS_MIRROR_YIELD,
+	/*
+	 * Starts to receive, in term `seconds`, the round from the serial `count` to `cursor`, after which
+	 * the volume has `bytes` and `inodes`. EDQUOT: they exceed a directory quota.
+	 */
+	CFS_MIRROR_BEGIN,
+	/*
+	 * Applies the page in the name, which has `bytes` of file data. Its objects are the caller's, and
+	 * in no other request. ESPIPE: it does not start at the cursor. ENOSPC, EDQUOT.
+	 *
+	 * A failure that concerns one inode has status 0. The reply then has the errno as `bytes`, and the
+	 * inode for CFS_QUERY_MIRROR_PATH as `inodes`, or 0. ENOTEMPTY: that directory must go, but has
+	 * snapshots; the page can be repeated. Others, such as EBADMSG for a mismatch, break the round.
+	 */
+	CFS_MIRROR_RECEIVE,
+	CFS_MIRROR_COMMIT, /* at CFS_DIFF_END: shows the new state to all clients at once */
+	CFS_MIRROR_VERBS,
+};
+
+enum cfs_undo_progress { CFS_UNDO_DONE, CFS_UNDO_MORE, CFS_UNDO_LAST };
+
+/* ---- pages ---- */
+
+#define CFS_PAGE_BYTES_MAX (192u << 10)
+#define CFS_PAGE_RECORDS_MAX 512u
+#define CFS_PAGE_DATA_MAX (8u << 20) /* the sum of its extents */
+
+/*
+ * CFS_QUERY_MIRROR_DIFF takes a cursor as words in the name, and the serials of `base` and `next` as
+ * `count` and `cursor`, else ESTALE. It replies with a page: this as words, and then records, perhaps
+ * none. Its extents name the primary's objects.
+ */
+struct cfs_diff_page {
+	struct cfs_diff_cursor from, to;
+};
+
+/* Both ends know an inode by the same id. */
+#define CFS_MIRROR_ROOT_ID 1u
+#define CFS_MIRROR_SIDE_SHIFT 63
+
+enum cfs_diff_kind {
+	CFS_DIFF_REC_DETACH = 1, /* the directory `id` loses the name of the inode `other` */
+	CFS_DIFF_REC_DELETE,
+	CFS_DIFF_REC_INODE, /* value: cfs_diff_inode, then inline data or a link's target */
+	CFS_DIFF_REC_XATTR,
+	CFS_DIFF_REC_DATA, /* value: cfs_extent */
+	CFS_DIFF_REC_HOLE, /* the same, without an object */
+	CFS_DIFF_REC_ATTACH,
+	CFS_DIFF_REC_VERIFY, /* value: a le64 digest of what no identity map changes */
+};
+
+struct cfs_diff_rec { /* followed by the value, the name, and zeros up to a multiple of 8 bytes */
+	cfs_le64 id;
+	cfs_le64 other; /* except for names: the inode's number in the sender's snapshot */
+	cfs_le32 value_len;
+	cfs_le16 name_len;
+	cfs_le16 kind; /* enum cfs_diff_kind */
+};
+_Static_assert(sizeof(struct cfs_diff_rec) == 24, "cfs_diff_rec");
+
+static inline uint64_t cfs_diff_rec_size(const struct cfs_diff_rec *rec)
+{
+	return (sizeof(*rec) + (uint64_t)cfs_le32_to_cpu(rec->value_len) +
+		cfs_le16_to_cpu(rec->name_len) + 7) &
+	       ~(uint64_t)7;
+}
+
+enum cfs_diff_flag {
+	CFS_DIFF_NEW = 1,
+	CFS_DIFF_XATTRS = 2, /* those that follow replace all */
+	CFS_DIFF_DATA = 4, /* it has changed, and any inline data is included */
+	CFS_DIFF_IMMUTABLE = 8,
+};
+
+struct cfs_diff_inode {
+	cfs_le64 size;
+	struct cfs_time atime, mtime, ctime, btime;
+	cfs_le32 mode, uid, gid, rdev;
+	cfs_le32 flags; /* enum cfs_diff_flag */
+	cfs_le32 pad;
+};
+_Static_assert(sizeof(struct cfs_diff_inode) == 96, "cfs_diff_inode");
+
+#endif
