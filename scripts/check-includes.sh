@@ -13,7 +13,7 @@ declare -A may=(
 	[tools]=" include user server client bpf tools "
 	[selftests]=" include user server client bpf tools selftests ")
 declare -A rooms=( # each may include itself and those before it; files beside them may include all, and no room includes those
-	[user]="base ring dev tls net rpc placement sched obs s3 sim"
+	[user]="base ring dev tls net rpc placement sched obs s3 mirror sim"
 	[server]="store meta shard raft reactor target s3 replica recovery cluster sharding node config web"
 	[client]="cache core data fs lib nfs bpf fuse transport mount")
 bad=0 seen=0
