@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <sys/types.h>
 
+#include "base/hex.h"
 #include "base/base.h"
 #include "tls/creds.h"
 #include "tls/token.h"
@@ -126,9 +127,6 @@ int cfs_ca_sign(struct cfs_ca *ca, const struct cfs_identity *who, gnutls_pubkey
 		gnutls_datum_t *ret_pem);
 
 /* ---- token.c, token_store.c ---- */
-void cfs_hex_encode(const void *bytes, size_t len, char *ret_text);
-/* False unless @text is exactly @len bytes. */
-bool cfs_hex_decode(const char *text, size_t len, void *ret_bytes);
 /* Whether this server's authority has a token that has not expired. One stat(2). */
 bool cfs_token_any_valid(const struct cfs_creds *creds);
 

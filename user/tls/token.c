@@ -19,22 +19,6 @@ static cfs_le32 checksum(const struct encoded *encoded, enum cfs_cert_role role)
 	return cfs_cpu_to_le32(cfs_crc32c(role, encoded, offsetof(struct encoded, crc)));
 }
 
-void cfs_hex_encode(const void *bytes, size_t len, char *ret_text)
-{
-	const gnutls_datum_t raw = { (unsigned char *)bytes, (unsigned)len };
-	size_t size = 2 * len + 1;
-	const int code = gnutls_hex_encode(&raw, ret_text, &size);
-
-	CFS_ASSERT(!code);
-}
-
-bool cfs_hex_decode(const char *text, size_t len, void *ret_bytes)
-{
-	const gnutls_datum_t hex = { (unsigned char *)text, (unsigned)(2 * len) };
-
-	return strlen(text) == 2 * len && !gnutls_hex_decode(&hex, ret_bytes, &len);
-}
-
 void cfs_token_format(const struct cfs_token *token, char ret_text[CFS_TOKEN_TEXT_BYTES])
 {
 	struct encoded encoded = { .expires = cfs_cpu_to_le32((uint32_t)token->expires) };
