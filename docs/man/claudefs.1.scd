@@ -47,6 +47,13 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 *claudefs* trash ls [--since _TIME_] [--json] [_PATH_]++
 *claudefs* trash restore [--since _TIME_] [--to _NEW_] [--json] _PATH_++
 *claudefs* trash empty [--json] _PATH_++
+*claudefs* mirror add --replica --address _HOST_[:_PORT_][,...] [--json] _VOLUME_++
+*claudefs* mirror add --to _TOKENFILE_ [_SETTING_]... [--json] _VOLUME_++
+*claudefs* mirror set [--interval _TIME_] [--bandwidth _SIZE_] [--uid-map _FILE_] [--gid-map _FILE_] [--address _LIST_] _VOLUME_++
+*claudefs* mirror ls|status [--json] [_DIR_]++
+*claudefs* mirror sync [--restart] [--json] _VOLUME_++
+*claudefs* mirror pause|resume|resync [--json] _VOLUME_++
+*claudefs* mirror promote|remove [--force] [--json] _VOLUME_++
 *claudefs* status [--all | --json | --links] [--config _FILE_] [--tls _DIR_] [_HOST:PORT_ | _MOUNTPOINT_]++
 *claudefs* health [--json] [--config _FILE_] [--tls _DIR_] [_HOST:PORT_]++
 *claudefs* member ls [--json] [--config _FILE_] [--tls _DIR_] [_HOST:PORT_]++
@@ -274,6 +281,24 @@ given address, only if that server requires TLS. *status*, *health*, *top*, *mem
 	*restore* puts back the latest version of each path, with its owner, mode and hard links,
 	or with *--to* under a new name. It overwrites nothing, and exits 1 if an entry had to stay
 	in the trash. *empty* deletes the entries for good.
+
+*mirror* *add*|*set*|*ls*|*status*|*sync*|*pause*|*resume*|*promote*|*resync*|*remove*
+	Mirrors a volume to another cluster. Both sites run *claudefs-mirror*(8). At the second site,
+	*add --replica* creates an empty, read-only volume and prints a secret token, which includes
+	the *--address* of that site's agents. At the first site, *add --to* reads the token from a
+	file, or with *-* from standard input.
+
+	The first site's settings apply in both directions: *--interval* between rounds (default 1m),
+	*--bandwidth* in bytes per second (default 0, no limit), and *--uid-map* and *--gid-map*. Each
+	line of a map has an ID at the first site, the ID at the second site, and a count. Once files
+	have been sent, *set* can only extend a map.
+
+	*sync* waits for a new round; *--restart* gives up an unfinished one first. *promote*, on the
+	replica, swaps the roles and loses nothing. With *--force* it needs neither the peer nor an
+	agent, and keeps the last complete round. *resync*, on the end that gives way, saves its files
+	in a snapshot and makes it the replica. A *promote* or *resync* that fails or is interrupted
+	withdraws its order, and so does *pause*. *remove* makes one end an ordinary, writable volume;
+	a replica needs *--force*.
 
 *status*
 	Summarizes the state of a server or a local mount. Lines that begin
@@ -536,4 +561,4 @@ unavailable or data is lost.
 
 # SEE ALSO
 
-*claudefsd*(8), *claudefsd.conf*(5), *mount.claudefs*(8)
+*claudefs-mirror*(8), *claudefsd*(8), *claudefsd.conf*(5), *mount.claudefs*(8)

@@ -37,6 +37,7 @@ static const struct verb {
 	{ "clone", cmd_clone, "copy a file or a tree without copying its data" },
 	{ "rm", cmd_rm, "remove a tree at once" },
 	{ "trash", cmd_trash, "retain removed files, and restore them" },
+	{ "mirror", cmd_mirror, "mirror a volume to another cluster; fail over and back" },
 	{ "layout", cmd_layout, "show or set how new data is stored: replicated or erasure-coded" },
 	{ .help = "Cluster administration" },
 	{ "node", cmd_node, "list, add, drain and remove nodes; ask whether one can stop" },

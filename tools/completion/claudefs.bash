@@ -46,7 +46,7 @@ _claudefs()
 
 	COMPREPLY=()
 	if [ "$COMP_CWORD" -eq 1 ]; then
-		_claudefs_words "$cur" 'cluster format device mount umount sync warmup layout volume du quota snapshot clone rm trash status health member node target shard client cert s3 nfs fastpath upgrade top trace doctor bench meta fsck --help --version'
+		_claudefs_words "$cur" 'cluster format device mount umount sync warmup layout volume du quota snapshot clone rm trash mirror status health member node target shard client cert s3 nfs fastpath upgrade top trace doctor bench meta fsck --help --version'
 		return
 	fi
 	if [ "$verb" = mount ] && _claudefs_after_o; then _claudefs_mount_options "$cur"; return; fi
@@ -64,6 +64,7 @@ _claudefs()
 		esac
 		return ;;
 	volume:2:*) _claudefs_words "$cur" 'create auto ls rm'; return ;;
+	mirror:2:*) _claudefs_words "$cur" 'add set ls status sync pause resume promote resync remove'; return ;;
 	quota:2:*) _claudefs_words "$cur" 'set get ls'; return ;;
 	snapshot:2:*) _claudefs_words "$cur" 'create rm ls diff restore schedule'; return ;;
 	trash:2:*) _claudefs_words "$cur" 'on off ls restore empty'; return ;;
@@ -71,7 +72,7 @@ _claudefs()
 	case $prev in
 	--user) mapfile -t COMPREPLY < <(compgen -u -- "$cur"); return ;;
 	--group) mapfile -t COMPREPLY < <(compgen -g -- "$cur"); return ;;
-	--bytes | --inodes | --every | --keep | --since | --shard) return ;;
+	--bytes | --inodes | --every | --keep | --since | --address | --bandwidth | --shard) return ;;
 	--config) _claudefs_files "$cur"; return ;;
 	--tls | --state-dir) _claudefs_dirs "$cur"; return ;;
 	--listen | --advertise | --members | --copies | --rack | --first-id | --token) return ;;
@@ -119,6 +120,8 @@ _claudefs()
 	nfs:-*) _claudefs_words "$cur" '--read-only --no-root-squash --security-label --json --help' ;;
 	doctor:-*) _claudefs_words "$cur" '--config --json --help' ;;
 	volume:-*) _claudefs_words "$cur" '--shard --off --json --help' ;;
+	mirror:-*) _claudefs_words "$cur" '--replica --address --to --interval --bandwidth --uid-map --gid-map --restart --force
+		--json --help' ;;
 	quota:-*) _claudefs_words "$cur" '--bytes --inodes --user --group --json --help' ;;
 	snapshot:-*) _claudefs_words "$cur" '--to --force --every --keep --json --help' ;;
 	rm:-*) _claudefs_words "$cur" '--recursive --force --json --help' ;;
@@ -132,7 +135,7 @@ _claudefs()
 	fsck:-*) _claudefs_words "$cur" '--config --repair --accept-rollback --no-s3 --read-s3 --json --help' ;;
 	bench:* | status:* | mount:* | umount:* | sync:* | fastpath:* | tier:* | upgrade:* | top:* | cert:* | nfs:*) _claudefs_dirs "$cur" ;;
 	volume:* | du:* | quota:*) _claudefs_dirs "$cur" ;;
-	snapshot:* | clone:* | rm:* | trash:*) _claudefs_files "$cur" ;;
+	snapshot:* | clone:* | rm:* | trash:* | mirror:*) _claudefs_files "$cur" ;;
 	warmup:* | meta:* | s3:* | layout:* | trace:* | cluster:* | format:* | device:*) _claudefs_files "$cur" ;;
 	esac
 }

@@ -35,6 +35,13 @@ static const struct option options[] = {
 	{ "since", required_argument, NULL, 's' },
 	{ "shard", required_argument, NULL, 'n' },
 	{ "off", no_argument, NULL, 'o' },
+	{ "replica", no_argument, NULL, 'p' },
+	{ "restart", no_argument, NULL, 'z' },
+	{ "address", required_argument, NULL, 'a' },
+	{ "interval", required_argument, NULL, 'v' },
+	{ "bandwidth", required_argument, NULL, 'w' },
+	{ "uid-map", required_argument, NULL, 'm' },
+	{ "gid-map", required_argument, NULL, 'q' },
 	{ 0 },
 };
 
@@ -183,10 +190,12 @@ bool args_owner(const char *text, bool group, uint32_t *ret_id)
 
 static void set_option(struct args *args, int letter)
 {
-	static const char letters[] = "biugektsn";
-	const char **const values[] = { &args->bytes, &args->inodes, &args->user,
-					&args->group, &args->every,  &args->keep,
-					&args->to,    &args->since,  &args->shard };
+	static const char letters[] = "biugektsnavwmq";
+	const char **const values[] = { &args->bytes,	&args->inodes,	 &args->user,
+					&args->group,	&args->every,	 &args->keep,
+					&args->to,	&args->since,	 &args->shard,
+					&args->address, &args->interval, &args->bandwidth,
+					&args->uid_map, &args->gid_map };
 	const char *valued = strchr(letters, letter);
 
 	if (valued)
@@ -195,6 +204,8 @@ static void set_option(struct args *args, int letter)
 	args->force |= letter == 'f';
 	args->recursive |= letter == 'r';
 	args->off |= letter == 'o';
+	args->replica |= letter == 'p';
+	args->restart |= letter == 'z';
 }
 
 static int run_action(const struct action *action, struct args *args, const bool given[UCHAR_MAX])

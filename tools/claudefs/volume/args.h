@@ -10,8 +10,8 @@
 #define ARGS_SECONDS_MAX (3660ull * 86400)
 
 struct args {
-	bool json, force, recursive, off;
-	const char *shard;
+	bool json, force, recursive, off, replica, restart;
+	const char *shard, *address, *interval, *bandwidth, *uid_map, *gid_map;
 	const char *bytes, *inodes, *user, *group, *every, *keep, *to, *since; /* NULL: not given */
 	int count;
 	char *const *operands;
@@ -21,7 +21,7 @@ struct args {
 struct action {
 	const char *name; /* NULL for a verb without actions */
 	int (*run)(const struct args *args); /* returns the exit code */
-	const char *options; /* besides --json, by the first letters of their names; n is --shard */
+	const char *options; /* besides --json, by their letters in args.c */
 	int operands_min, operands_max;
 };
 

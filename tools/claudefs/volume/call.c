@@ -5,6 +5,7 @@
 #include "claudefs/ioctl.h"
 #include "rpc/codec.h"
 
+#include <claudefs/wire_mirror.h>
 #include <fcntl.h>
 #include <linux/magic.h>
 #include <string.h>
@@ -60,7 +61,8 @@ static int call(int dir, const struct volume_request *request, uint32_t flags,
 	uint32_t waited_us = 0;
 	int err;
 
-	if (name_len > CFS_NAME_MAX)
+	if (name_len >
+	    (request->action == CFS_CONTROL_MIRROR ? CFS_MIRROR_CONFIG_MAX : CFS_NAME_MAX))
 		return ENAMETOOLONG;
 	*ret_io = (struct cfs_ioc_volume){ .len = (uint32_t)(sizeof(req) + name_len),
 					   .flags = flags };
@@ -77,6 +79,11 @@ static int call(int dir, const struct volume_request *request, uint32_t flags,
 	if (err == EBADF) /* O_PATH, for a directory that is not readable */
 		return EACCES;
 	return err == ENOSYS ? ENOTTY : err;
+}
+
+int volume_call(int dir, const struct volume_request *request, struct cfs_ioc_volume *ret_io)
+{
+	return call(dir, request, 0, ret_io);
 }
 
 /* For replies that consist of 64-bit numbers. */

@@ -49,6 +49,9 @@ void volume_close(const int *fd);
 /* Opens a directory of a mount. */
 int volume_open(const char *path, int *ret_dir);
 
+/* Any request, with its raw reply. */
+struct cfs_ioc_volume;
+int volume_call(int dir, const struct volume_request *request, struct cfs_ioc_volume *ret_io);
 /* @flush: count the mount's dirty data too. */
 int volume_totals(int dir, bool flush, struct volume_totals *ret_totals);
 /* @ret_result may be NULL. */

@@ -2,6 +2,7 @@
 /* cmd_volume.c - `claudefs volume`: creates, lists and removes volumes. */
 #include "base/boottime.h"
 #include "tools/claudefs/progress.h"
+#include "tools/claudefs/volume/create.h"
 #include "tools/claudefs/volume/place.h"
 #include "tools/claudefs/volume/report.h"
 
@@ -125,7 +126,7 @@ static int refuse_make(const struct args *args, int err)
 	}
 }
 
-static int create(const struct args *args)
+int volume_create(const struct args *args)
 {
 	uint64_t shard = CFS_VOLUME_ANY_SHARD;
 	struct stat st;
@@ -237,7 +238,7 @@ static int remove_volume(const struct args *args)
 int cmd_volume(int argc, char **argv)
 {
 	static const struct action actions[] = {
-		{ "create", create, "n", 1, 1 },
+		{ "create", volume_create, "n", 1, 1 },
 		{ "auto", set_auto, "o", 1, 1 },
 		{ "ls", list, "", 0, 1 },
 		{ "rm", remove_volume, "", 1, 1 },

@@ -1,0 +1,23 @@
+/* SPDX-License-Identifier: MIT */
+/* actions.h - the actions of `claudefs mirror` outside cmd_mirror.c. They return the exit code. */
+#ifndef CFS_TOOLS_MIRROR_ACTIONS_H
+#define CFS_TOOLS_MIRROR_ACTIONS_H
+
+#include "tools/claudefs/mirror/end.h"
+#include "tools/claudefs/volume/report.h"
+
+/* setup.c */
+int mirror_add(const struct args *args);
+int mirror_set(const struct args *args);
+
+/* show.c */
+int mirror_list(const struct args *args);
+int mirror_status(const struct args *args);
+/* Explains @err, or else with --json prints the end's status. */
+int mirror_result(const struct args *args, const struct end *end, int err);
+/* The status as an object, which the caller owns. */
+json_t *mirror_describe(const struct end *end);
+/* Such as "3m 20s". */
+struct cell mirror_lag(const struct end *end);
+
+#endif

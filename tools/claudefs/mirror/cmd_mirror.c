@@ -1,0 +1,158 @@
+// SPDX-License-Identifier: MIT
+/* cmd_mirror.c - `claudefs mirror`: the table of actions, and those that give orders. */
+#include "tools/claudefs/mirror/actions.h"
+
+static const char usage[] =
+	"Usage: claudefs mirror add --replica --address HOST[:PORT][,...] DIR >TOKENFILE\n"
+	"       claudefs mirror add --to TOKENFILE [SETTING]... DIR\n"
+	"       claudefs mirror set SETTING... DIR\n"
+	"       claudefs mirror ls|status [DIR]\n"
+	"       claudefs mirror sync [--restart] DIR\n"
+	"       claudefs mirror pause|resume|resync DIR\n"
+	"       claudefs mirror promote|remove [--force] DIR\n"
+	"Mirrors a volume to another cluster. Both sites run claudefs-mirror(8).\n"
+	"  add      makes an empty replica and prints its token, or mirrors DIR to that replica\n"
+	"  sync     waits for a new round; --restart gives up an unfinished one first\n"
+	"  promote  makes the replica the primary; --force does not wait for the latest changes\n"
+	"  resync   makes DIR the replica after a conflict, and keeps its files in a snapshot\n"
+	"  remove   makes this end an ordinary volume; a replica needs --force\n"
+	"All actions take --json. Settings:\n"
+	"  --interval TIME                 between rounds (default 1m)\n"
+	"  --bandwidth SIZE                per second (default 0: no limit)\n"
+	"  --uid-map FILE, --gid-map FILE  lines of: first ID here, first ID there, count\n"
+	"  --address HOST[:PORT][,...]     of the second site's agents (default port 9530)\n";
+
+struct newest_snapshot {
+	uint64_t id;
+	char name[CFS_NAME_MAX + 1];
+};
+
+static int sync_now(const struct args *args)
+{
+	MIRROR_END(end);
+	const int err = end_open(&end, args->path);
+
+	return mirror_result(args, &end, err ? err : end_sync(&end, args->restart));
+}
+
+static int change_orders(const struct args *args, uint64_t set, uint64_t clear)
+{
+	MIRROR_END(end);
+	const int err = end_open(&end, args->path);
+
+	return mirror_result(args, &end, err ? err : end_order(&end, set, clear));
+}
+
+static int pause_end(const struct args *args)
+{
+	return change_orders(args, CFS_ORDER_PAUSE, CFS_ORDER_PROMOTE | CFS_ORDER_RESYNC);
+}
+
+static int resume_end(const struct args *args)
+{
+	return change_orders(args, 0, CFS_ORDER_PAUSE);
+}
+
+static int remove_end(const struct args *args)
+{
+	MIRROR_END(end);
+	int err = end_open(&end, args->path);
+
+	if (!err && end.state.role == CFS_MIRROR_REPLICA && !args->force)
+		return args_fail(
+			end.path,
+			"a removed replica can never rejoin its mirror: use promote to fail over, or --force");
+	if (!err)
+		err = end_undo(&end, CFS_MIRROR_REMOVE);
+	return err ? end_fail(&end, err) : report_result(args, json_object(), end.path);
+}
+
+static int force_promotion(const struct args *args, struct end *end)
+{
+	const bool was_replica = end->state.role == CFS_MIRROR_REPLICA;
+	const int err = end_undo(end, CFS_MIRROR_FORCE);
+
+	if (!err && was_replica && !args->json)
+		printf("Promoted with the data of %s, which is %s old.\n"
+		       "When the former primary is back, run claudefs mirror resync there.\n",
+		       report_time(end->state.base.serial).text, mirror_lag(end).text);
+	return mirror_result(args, end, err);
+}
+
+static int promote(const struct args *args)
+{
+	MIRROR_END(end);
+	const int err = end_open(&end, args->path);
+
+	if (err)
+		return end_fail(&end, err);
+	if (end.state.role == CFS_MIRROR_PRIMARY)
+		return args_fail(end.path,
+				 "it is the primary already: promote applies to the replica");
+	if (args->force)
+		return force_promotion(args, &end);
+	if (end.state.role == CFS_MIRROR_FROZEN)
+		return args_fail(
+			end.path,
+			"it is about to become the replica: wait, or use --force if the peer is lost");
+	return mirror_result(args, &end, end_change_role(&end, CFS_ORDER_PROMOTE));
+}
+
+static int note_snapshot(void *arg, const struct volume_row *row)
+{
+	struct newest_snapshot *newest = arg;
+
+	if (!*row->path && row->id > newest->id &&
+	    strncmp(row->name, CFS_MIRROR_RESYNC_PREFIX, strlen(CFS_MIRROR_RESYNC_PREFIX)) == 0) {
+		newest->id = row->id;
+		snprintf(newest->name, sizeof(newest->name), "%s", row->name);
+	}
+	return 0;
+}
+
+static int yield(struct end *end, struct newest_snapshot *saved)
+{
+	const struct volume_request request = { .action = CFS_QUERY_SNAPSHOTS };
+	int err = volume_list(end->dir, &request, note_snapshot, saved);
+
+	saved->name[0] = '\0';
+	if (!err)
+		err = end_change_role(end, CFS_ORDER_RESYNC);
+	return err ? err : volume_list(end->dir, &request, note_snapshot, saved);
+}
+
+static int resync(const struct args *args)
+{
+	struct newest_snapshot saved = { .id = 0 };
+	MIRROR_END(end);
+	int err = end_open(&end, args->path);
+	json_t *result;
+
+	if (!err)
+		err = yield(&end, &saved);
+	if (*saved.name && !args->json) {
+		printf("This end is now the replica. Its divergent changes are in the snapshot ");
+		report_path(saved.name);
+		fflush(stdout);
+	}
+	if (!err)
+		err = end_sync(&end, false);
+	if (err)
+		return end_fail(&end, err);
+	result = mirror_describe(&end);
+	report_set_name(result, "snapshot", saved.name);
+	return report_result(args, result, end.path);
+}
+
+int cmd_mirror(int argc, char **argv)
+{
+	static const struct action actions[] = {
+		{ "add", mirror_add, "ptavwmq", 1, 1 }, { "set", mirror_set, "avwmq", 1, 1 },
+		{ "ls", mirror_list, "", 0, 1 },	{ "status", mirror_status, "", 0, 1 },
+		{ "sync", sync_now, "z", 1, 1 },	{ "pause", pause_end, "", 1, 1 },
+		{ "resume", resume_end, "", 1, 1 },	{ "remove", remove_end, "f", 1, 1 },
+		{ "promote", promote, "f", 1, 1 },	{ "resync", resync, "", 1, 1 },
+	};
+
+	return args_run(argc, argv, usage, actions, CFS_ARRAY_SIZE(actions));
+}

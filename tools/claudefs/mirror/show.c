@@ -1,0 +1,178 @@
+// SPDX-License-Identifier: MIT
+/* show.c - `claudefs mirror ls` and `status`. Neither shows the secret. */
+#include "mirror/summary.h"
+#include "tools/claudefs/mirror/actions.h"
+
+static const char *state_name(const struct end *end)
+{
+	const struct cfs_mirror *m = &end->state;
+
+	if (m->orders & CFS_ORDER_PAUSE)
+		return "paused";
+	if (*end->error)
+		return "error";
+	if (!m->agent)
+		return "no-agent";
+	if (m->orders & (CFS_ORDER_PROMOTE | CFS_ORDER_RESYNC))
+		return m->orders & CFS_ORDER_PROMOTE ? "promoting" : "resyncing";
+	if (m->work != CFS_MIRROR_IDLE)
+		return m->work == CFS_MIRROR_RECEIVING ? "receiving" : "reverting";
+	if (!m->peer)
+		return "new";
+	return m->next.serial ? "sending" : "idle";
+}
+
+struct cell mirror_lag(const struct end *end)
+{
+	static const uint64_t units[] = { 86400, 3600, 60, 1 };
+	const uint64_t seconds = cfs_mirror_lag_seconds(&end->state, end->now_ns);
+	struct cell cell;
+
+	for (size_t i = 0; units[i] > 1; i++) {
+		if (seconds < units[i])
+			continue;
+		snprintf(cell.text, sizeof(cell.text), "%u%c %u%c", (unsigned)(seconds / units[i]),
+			 "dhm"[i], (unsigned)(seconds % units[i] / units[i + 1]), "hms"[i]);
+		return cell;
+	}
+	snprintf(cell.text, sizeof(cell.text), "%us", (unsigned)seconds);
+	return cell;
+}
+
+static void add_numbers(json_t *object, const struct end *end)
+{
+	const struct cfs_mirror *m = &end->state;
+	const struct {
+		const char *key;
+		uint64_t value;
+	} numbers[] = {
+		{ "side", m->side },
+		{ "term", m->term },
+		{ "interval_seconds", m->seconds },
+		{ "lag_seconds", cfs_mirror_lag_seconds(m, end->now_ns) },
+		{ "data_time_ns", m->base.serial },
+		{ "contact_time_ns", m->contact_ns },
+		{ "round_time_ns", m->round_ns },
+		{ "bytes", m->base.bytes },
+		{ "inodes", m->base.inodes },
+		{ "rounds", m->rounds },
+		{ "round_bytes", m->round_bytes },
+		{ "link_bytes", m->link_bytes },
+	};
+
+	for (size_t i = 0; i < CFS_ARRAY_SIZE(numbers); i++)
+		json_object_set_new(object, numbers[i].key,
+				    json_integer((json_int_t)numbers[i].value));
+}
+
+static void add_settings(json_t *object, const struct end *end)
+{
+	static const char *const public_keys[] = { "addresses", "bandwidth", "uid_map", "gid_map",
+						   "local" };
+	REPORT_TEXT *text = report_need(cfs_mirror_config_encode(&end->config));
+	json_auto_t *config = report_need(json_loads(text, 0, NULL));
+
+	for (size_t i = 0; i < CFS_ARRAY_SIZE(public_keys); i++)
+		json_object_set(object, public_keys[i], json_object_get(config, public_keys[i]));
+}
+
+json_t *mirror_describe(const struct end *end)
+{
+	const struct cfs_mirror *m = &end->state;
+	json_t *object = report_need(json_pack(
+		"{s:o,s:s,s:s,s:b,s:b,s:b,s:b}", "id", json_sprintf("%016" PRIx64, m->id), "role",
+		cfs_mirror_role_name(m), "state", state_name(end), "agent", m->agent != 0, "paused",
+		!!(m->orders & CFS_ORDER_PAUSE), "promoting", !!(m->orders & CFS_ORDER_PROMOTE),
+		"resyncing", !!(m->orders & CFS_ORDER_RESYNC)));
+
+	report_set_name(object, "error", end->error);
+	add_numbers(object, end);
+	add_settings(object, end);
+	return object;
+}
+
+int mirror_result(const struct args *args, const struct end *end, int err)
+{
+	return err ? end_fail(end, err) : report_result(args, mirror_describe(end), end->path);
+}
+
+static int print_row(void *arg, const struct volume_row *row)
+{
+	struct report *report = arg;
+	REPORT_TEXT *path = report_row_path(report->args->path, row, false);
+	MIRROR_END(end);
+	const int err = end_open(&end, path);
+
+	if (err) /* not mirrored, just removed, or covered by another mount */
+		return err == ENOKEY || err == ENOENT || err == ENOTTY ? 0 : err;
+	if (report->args->json) {
+		report_json(report, mirror_describe(&end), path);
+		return 0;
+	}
+	report_line(report);
+	printf("%-8s %-10s %8s %8s  ", cfs_mirror_role_name(&end.state), state_name(&end),
+	       mirror_lag(&end).text, report_duration(end.state.seconds).text);
+	report_path(path);
+	return 0;
+}
+
+int mirror_list(const struct args *args)
+{
+	struct report report = { .args = args,
+				 .key = "mirrors",
+				 .heading = "ROLE     STATE           LAG INTERVAL  PATH" };
+	MIRROR_END(top);
+	const int err = end_open(&top, args->path);
+
+	if (err && err != ENOKEY)
+		return end_fail(&top, err);
+	return report_list(&report, CFS_QUERY_VOLUMES, print_row);
+}
+
+static void print_map(const char *name, const struct cfs_idmap *map)
+{
+	for (const struct cfs_id_range *r = map->ranges; r < map->ranges + map->n; r++)
+		printf("%s map:      %u %u %u\n", name, r->first[0], r->first[1], r->count);
+}
+
+static void print_settings(const struct end *end)
+{
+	char addresses[CFS_MIRROR_ADDRESSES_SIZE];
+
+	cfs_mirror_config_format_addresses(&end->config, addresses);
+	if (*addresses)
+		printf("%-13s %s\n", end->state.side ? "reached at:" : "connects to:", addresses);
+	printf("interval:     %s\n", report_duration(end->state.seconds).text);
+	if (end->config.bandwidth)
+		printf("bandwidth:    %s/s\n", report_bytes(end->config.bandwidth).text);
+	print_map("uid", &end->config.uids);
+	print_map("gid", &end->config.gids);
+}
+
+int mirror_status(const struct args *args)
+{
+	MIRROR_END(end);
+	const struct cfs_mirror *m = &end.state;
+	const int err = end_open(&end, args->path);
+
+	if (err || args->json)
+		return mirror_result(args, &end, err);
+	printf("mirror:       %016" PRIx64 "\n", m->id);
+	printf("role:         %s\n", cfs_mirror_role_name(m));
+	printf("state:        %s\n", state_name(&end));
+	if (m->orders & (CFS_ORDER_PROMOTE | CFS_ORDER_RESYNC))
+		printf("pending:      %s\n", m->orders & CFS_ORDER_PROMOTE ? "promote" : "resync");
+	if (*end.error) {
+		printf("last error:   ");
+		report_path(end.error);
+	}
+	printf("lag:          %s\n", mirror_lag(&end).text);
+	printf("data as of:   %s\n", report_time(m->base.serial).text);
+	printf("last contact: %s\n", report_time(m->contact_ns).text);
+	printf("rounds:       %" PRIu64 "\n", m->rounds);
+	printf("%s round:   %s of file data\n", m->next.serial ? "this" : "last",
+	       report_bytes(m->round_bytes).text);
+	printf("link traffic: %s\n", report_bytes(m->link_bytes).text);
+	print_settings(&end);
+	return CMD_OK;
+}
