@@ -16,7 +16,7 @@ UNIT_FILES := $(wildcard systemd/*.service systemd/*.socket systemd/*.target sys
 put = $(if $(strip $(2)),install -d $(DESTDIR)$(1) && install -m $(3) $(2) $(DESTDIR)$(1)/)
 
 install: all				## into DESTDIR, below PREFIX=/usr/local
-	$(call put,$(SBINDIR),$(CLAUDEFSD),755)
+	$(call put,$(SBINDIR),$(CLAUDEFSD) $(MIRROR_AGENT),755)
 	$(call put,$(BINDIR),$(CLI),755)
 	$(if $(CLI),install -d $(DESTDIR)$(MOUNTDIR) && for name in $(HELPERS); do \
 		ln -sfn $(BINDIR)/claudefs $(DESTDIR)$(MOUNTDIR)/$$name || exit; done)

@@ -11,7 +11,8 @@ declare -A may=(
 	[include]=" include " [user]=" include user " [bpf]=" include bpf "
 	[server]=" include user server bpf " [client]=" include user client bpf "
 	[tools]=" include user server client bpf tools "
-	[selftests]=" include user server client bpf tools selftests ")
+	[mirror]=" include user client mirror "
+	[selftests]=" include user server client mirror bpf tools selftests ")
 declare -A rooms=( # each may include itself and those before it; files beside them may include all, and no room includes those
 	[user]="base ring dev tls net rpc placement sched obs s3 mirror sim"
 	[server]="store meta shard raft reactor target s3 replica recovery cluster sharding node config web"

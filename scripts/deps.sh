@@ -13,7 +13,7 @@ export LC_ALL=C DEBIAN_FRONTEND=noninteractive PATH=$PATH:/usr/sbin:/sbin
 unset DESTDIR MAKEFLAGS # those of `make install` are not for the libraries
 
 packages=(gcc make clang libclang-rt-dev libc6-dev linux-libc-dev meson ninja-build pkg-config dpkg-dev
-	ca-certificates liblmdb-dev libisal-dev libcmocka-dev libinih-dev libjansson-dev libxxhash-dev libnuma-dev
+	ca-certificates liblmdb-dev libisal-dev libcmocka-dev libinih-dev libjansson-dev libxxhash-dev libzstd-dev libnuma-dev
 	libelf-dev zlib1g-dev libattr1-dev libacl1-dev libnvme-dev libblkid-dev libgnutls28-dev acl attr scdoc fuse3
 	libibverbs-dev librdmacm-dev ibverbs-providers libcurl4-gnutls-dev libexpat1-dev libmicrohttpd-dev)
 optional=(clang-19 bpftool)             # BPF programs want them; absent on other releases

@@ -6,7 +6,7 @@
 #include "mirror/idmap.h"
 
 #define CFS_MIRROR_PORT 9530u
-#define CFS_MIRROR_RESYNC_PREFIX "resync-" /* of the snapshots with divergent changes */
+#define CFS_MIRROR_RESYNC_PREFIX "diverged-" /* of the snapshots with divergent changes */
 #define CFS_MIRROR_SECRET_BYTES 32u
 #define CFS_MIRROR_ADDRESSES_MAX 8u
 #define CFS_MIRROR_ADDRESS_SIZE 264u /* HOST:PORT with its NUL */
