@@ -90,6 +90,7 @@ int cfs_ck_junctions(struct cfs_ck *c);	/* junction/check.c; after all names wer
 int cfs_ck_each(struct cfs_ck *c, enum cfs_key_type type, int (*check)(struct cfs_ck *c, struct cfs_ck_iter *it));
 int cfs_ck_keepers(struct cfs_ck *c);	/* trash entries and jobs, before inodes are judged */
 int cfs_ck_saved(struct cfs_ck *c);	/* counts the references of snapshots */
+int cfs_ck_mirrors(struct cfs_ck *c);
 int cfs_ck_volumes(struct cfs_ck *c);	/* last; calls the next two */
 int cfs_ck_totals(struct cfs_ck *c);
 int cfs_ck_snapshots(struct cfs_ck *c);

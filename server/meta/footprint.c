@@ -39,16 +39,21 @@ void cfs_ms_fp_break_name(struct cfs_footprint *fp, uint64_t dir, const char *na
 	};
 }
 
-void cfs_ms_fp_break_inode(struct cfs_footprint *fp, const struct cfs_inode *in, uint32_t flags,
-			unsigned to_mode)
+struct cfs_fp_break cfs_ms_inode_break(const struct cfs_inode *in, uint32_t flags, unsigned to_mode)
 {
 	uint64_t governor = cfs_ms_inode_governor(in);
 
-	CFS_ASSERT(fp->n_breaks < CFS_FP_BREAKS_MAX);
-	fp->breaks[fp->n_breaks++] = (struct cfs_fp_break){
+	return (struct cfs_fp_break){
 		.dir = governor == in->ino && !S_ISDIR(in->mode) ? 0 : governor, .ino = in->ino,
 		.governor = governor, .flags = flags, .to_mode = (uint8_t)to_mode,
 	};
+}
+
+void cfs_ms_fp_break_inode(struct cfs_footprint *fp, const struct cfs_inode *in, uint32_t flags,
+			unsigned to_mode)
+{
+	CFS_ASSERT(fp->n_breaks < CFS_FP_BREAKS_MAX);
+	fp->breaks[fp->n_breaks++] = cfs_ms_inode_break(in, flags, to_mode);
 }
 
 /*
@@ -404,7 +409,8 @@ uint32_t cfs_meta_footprint(struct cfs_meta *m, uint16_t opcode, const void *bod
 
 	ret_fp->n_keys = ret_fp->n_breaks = 0;
 	ret_fp->victim = ret_fp->barrier = 0;
-	ret_fp->victim_dir = ret_fp->recalls_own = ret_fp->sets_policy = false;
+	ret_fp->victim_dir = ret_fp->recalls_own = false;
+	ret_fp->barrier_kind = CFS_BARRIER_FLUSH;
 	ret_fp->reach = CFS_REACH_OTHERS;
 	rc = cfs_ms_state_rd(m, &t);
 	if (!rc)

@@ -168,7 +168,7 @@ void cfs_ms_inode_attr(const struct cfs_inode *in, struct cfs_attr *a)
 	a->dotdot = cfs_cpu_to_le64(dir ? in->parent : 0);
 	if (in->flags & CFS_IF_CONTAINER)
 		a->nlink = 0;
-	if (in->view.epoch)
+	if (in->view.slot)
 		cfs_ms_view_attr(in, a);
 }
 
@@ -258,6 +258,8 @@ int cfs_ms_inode_destroy(struct cfs_tx *t, struct cfs_inode *in, unsigned sync_e
 		cfs_key_u64(&k, CFS_KEY_INLINE, in->ino);
 		rc = cfs_ms_vol_del(t, in->volume, &k);
 	}
+	if (!rc)
+		rc = cfs_ms_origin_drop(t, in);
 	if (!rc && in->n_xattrs)
 		rc = cfs_ms_xattr_del_all(t, in);
 	if (!rc && t->m->st.locks)

@@ -50,7 +50,8 @@
  * MEMBER   blob, offset (32)                     cfs_oid of a live object there
  * BLOB_LIST list (8), blob                       nothing
  *
- * volume/records.h lists the keys of volumes, totals, snapshots, trash and jobs, and junction/records.h those of junctions.
+ * volume/records.h lists the keys of volumes, totals, snapshots, trash and jobs, junction/records.h those of junctions,
+ * and mirror/mirror.h those of mirrors.
  *
  * Extents hang on a map number and not on the inode number, so that a huge file is truncated by
  * giving it a new map and leaving the old one to PURGE. A file's first map number is its inode
@@ -93,10 +94,12 @@ enum cfs_key_type {
 	CFS_KEY_SHARD = 0x08,
 	CFS_KEY_SHARD_TABLE = 0x09,
 	CFS_KEY_HOLD = 0x0c,
+	CFS_KEY_MIRRORS = 0x0d,
 	CFS_KEY_INODE = 0x10,
 	CFS_KEY_INLINE = 0x11,
 	CFS_KEY_XATTR = 0x12,
 	CFS_KEY_EXTENT = 0x13,
+	CFS_KEY_ORIGIN = 0x14,
 	CFS_KEY_DENTRY = 0x20,
 	CFS_KEY_LINK = 0x21,
 	CFS_KEY_DIRSUM = 0x22,
@@ -138,6 +141,9 @@ enum cfs_key_type {
 	CFS_KEY_JUNCTION = 0x82,
 	CFS_KEY_RECEIPT = 0x83,
 	CFS_KEY_ANCHOR = 0x84,
+	CFS_KEY_MIRROR = 0x90,
+	CFS_KEY_MIRROR_CONFIG = 0x91,
+	CFS_KEY_RECEIVED = 0x92,
 };
 
 struct cfs_state_rec {

@@ -229,6 +229,12 @@ enum cfs_fp_reach {
 	CFS_REACH_OWN_ATTR,	/* attributes and delegations */
 	CFS_REACH_ALL,
 };
+enum cfs_barrier_kind {
+	CFS_BARRIER_FLUSH,
+	CFS_BARRIER_POLICY,	/* quotas or the trash change */
+	CFS_BARRIER_FREEZE,	/* the volume becomes read-only, so no writer may follow the recalls */
+	CFS_BARRIER_SWITCH,	/* a replica shows a new state: instead, all that has changed is recalled */
+};
 struct cfs_footprint {
 	unsigned n_keys, n_breaks;
 	uint64_t victim;	/* inode that would lose its last link, or 0 */
@@ -236,7 +242,7 @@ struct cfs_footprint {
 	bool recalls_own;	/* DATA is recalled from the requester, too */
 	enum cfs_fp_reach reach;
 	uint64_t barrier;	/* first all dirty data and intents at or below this inode are recalled; or 0 */
-	bool sets_policy;	/* there, quotas or the trash change */
+	enum cfs_barrier_kind barrier_kind;
 	struct cfs_entry_name name;	/* for a break whose name is not in the body */
 	struct cfs_fp_key keys[CFS_FP_KEYS_MAX];
 	struct cfs_fp_break breaks[CFS_FP_BREAKS_MAX];

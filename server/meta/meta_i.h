@@ -16,6 +16,7 @@
 #include "server/meta/junction/records.h"
 #include "server/meta/keys.h"
 #include "server/meta/level.h"
+#include "server/meta/mirror/mirror.h"
 #include "server/meta/proof.h"
 #include "server/meta/tier.h"
 #include "server/meta/volume/records.h"
@@ -55,6 +56,7 @@ struct cfs_state {
 	struct cfs_tier_state tier;
 	struct cfs_volumes_state volumes;
 	struct cfs_shards_state shards;
+	struct cfs_mirrors_state mirrors;
 };
 
 struct cfs_inode_view {		/* zeros in the live tree */
@@ -225,6 +227,12 @@ int cfs_ms_op_shards(struct cfs_tx *t, const uint8_t *body, uint32_t len);
 int cfs_ms_op_found(struct cfs_tx *t, const uint8_t *body, uint32_t len);
 int cfs_ms_op_retire(struct cfs_tx *t, const uint8_t *body, uint32_t len);
 
+/* ---- mirror/ -------------------------------------------------------------------- */
+int cfs_ms_mirrors_load(struct cfs_tx *t);
+int cfs_ms_writable(struct cfs_tx *t, uint64_t volume);	/* 0, or EROFS for a replica */
+int cfs_ms_unmirrored(struct cfs_tx *t, uint64_t volume, int status);	/* 0, or that for an end of a mirror */
+int cfs_ms_origin_drop(struct cfs_tx *t, const struct cfs_inode *in);	/* when its number ends */
+
 /* ---- seal.c --------------------------------------------------------------------- */
 int cfs_ms_seal(const char *path);	/* the closed state there gets its checksum. 0 or -errno */
 int cfs_ms_seal_check(const char *path);	/* before it is opened: 0, or -EUCLEAN: it has changed */
@@ -297,6 +305,14 @@ static inline int cfs_ms_inode_may_change(const struct cfs_inode *in)
 	return in->flags & CFS_IF_IMMUTABLE ? EPERM : cfs_ms_boundary_error(in);
 }
 
+/* the same, or EROFS */
+static inline int cfs_ms_inode_may_write(struct cfs_tx *t, const struct cfs_inode *in)
+{
+	const int rc = cfs_ms_writable(t, in->volume);
+
+	return rc ? rc : cfs_ms_inode_may_change(in);
+}
+
 static inline struct cfs_ts cfs_ts_get(const struct cfs_time *tm)
 {
 	return (struct cfs_ts){ (int64_t)cfs_le64_to_cpu(tm->sec), cfs_le32_to_cpu(tm->nsec) };
@@ -354,6 +370,7 @@ int cfs_ms_xattr_put(struct cfs_tx *t, struct cfs_inode *in, const char *name, u
 		     const void *v, size_t len);
 int cfs_ms_xattr_del(struct cfs_tx *t, struct cfs_inode *in, const char *name, uint32_t name_len);
 int cfs_ms_xattr_del_all(struct cfs_tx *t, const struct cfs_inode *in);
+int cfs_ms_xattr_name_check(const char *name, uint32_t len);	/* 0, ERANGE, EOPNOTSUPP */
 int cfs_ms_acl_check(const void *acl, size_t len);		/* 0, EINVAL */
 unsigned cfs_ms_acl_count(size_t len);			/* entries */
 /* permission bits that say the same; true if they say all that the ACL says */
@@ -394,6 +411,8 @@ int cfs_ms_ext_read(struct cfs_tx *t, const struct cfs_inode *in, uint64_t off, 
 /* frees up to max extents of a map that no inode has; *ret_n freed */
 int cfs_ms_ext_free_map(struct cfs_tx *t, uint64_t volume, uint64_t map, unsigned max, unsigned *ret_n);
 int cfs_ms_ext_decode(const MDB_val *k, const MDB_val *v, struct cfs_ext *ret);	/* 0, -EUCLEAN */
+void cfs_ms_ext_load(struct cfs_ext *e, const uint8_t *p);	/* from a cfs_extent */
+bool cfs_ms_ext_is_written(const struct cfs_ext *e);	/* and lies within its object */
 int cfs_ms_ext_pin(struct cfs_tx *t, const struct cfs_inode *in, const struct cfs_ext *e, bool pinned);
 /* inline bytes: all of them, or none (len 0) */
 int cfs_ms_inline_set(struct cfs_tx *t, struct cfs_inode *in, const void *data, uint32_t len);

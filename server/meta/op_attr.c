@@ -135,6 +135,8 @@ int cfs_ms_op_setattr(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 		rc = cfs_ms_inode_get(t, cfs_le64_to_cpu(req.ino), &in);
 	if (!rc)
 		rc = cfs_ms_boundary_error(&in);
+	if (!rc)
+		rc = cfs_ms_writable(t, in.volume);
 	if (!rc && sets_flag(t, &req))
 		return set_immutable(t, &in, cfs_le32_to_cpu(req.valid) == CFS_SA_IMMUTABLE);
 	if (!rc && cfs_le32_to_cpu(req.valid) == CFS_SA_LAYOUT)
@@ -193,7 +195,7 @@ static bool name_starts(const char *name, uint32_t len, const char *what)
 	return len > strlen(what) && !memcmp(name, what, strlen(what));
 }
 
-static int name_check(const char *name, uint32_t len)
+int cfs_ms_xattr_name_check(const char *name, uint32_t len)
 {
 	if (!len || len > CFS_XATTR_NAME_MAX || memchr(name, 0, len))
 		return ERANGE;
@@ -247,7 +249,7 @@ int cfs_ms_op_setxattr(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 	value_len = cfs_le32_to_cpu(req.value_len);
 	flags = cfs_le32_to_cpu(req.flags);
 	extra = cfs_le32_to_cpu(req.extra);
-	rc = name_check(name, name_len);
+	rc = cfs_ms_xattr_name_check(name, name_len);
 	if (rc)
 		return rc;
 	if (value_len > CFS_XATTR_SIZE_MAX)
@@ -258,7 +260,7 @@ int cfs_ms_op_setxattr(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 		return EINVAL;
 	rc = cfs_ms_inode_get(t, cfs_le64_to_cpu(req.ino), &in);
 	if (!rc)
-		rc = cfs_ms_inode_may_change(&in);
+		rc = cfs_ms_inode_may_write(t, &in);
 	if (rc)
 		return rc;
 	cfs_key_xattr(&k, in.ino, name, name_len);

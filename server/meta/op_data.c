@@ -26,7 +26,7 @@ static int reg_get(struct cfs_tx *t, uint64_t ino, struct cfs_inode *ret_in)
 	return S_ISREG(ret_in->mode) ? 0 : EINVAL;
 }
 
-static void ext_load(struct cfs_ext *e, const uint8_t *p)
+void cfs_ms_ext_load(struct cfs_ext *e, const uint8_t *p)
 {
 	struct cfs_extent x;
 
@@ -36,6 +36,12 @@ static void ext_load(struct cfs_ext *e, const uint8_t *p)
 		.obj_off = cfs_le32_to_cpu(x.obj_off), .oid = x.oid,
 		.obj_len = cfs_le32_to_cpu(x.obj_len), .flags = cfs_le32_to_cpu(x.flags),
 	};
+}
+
+bool cfs_ms_ext_is_written(const struct cfs_ext *e)
+{
+	return e->len && !e->flags && e->obj_len <= CFS_OBJECT_MAX && e->obj_off <= e->obj_len &&
+	       e->len <= e->obj_len - e->obj_off;
 }
 
 /* ---- COMMIT --------------------------------------------------------------------- */
@@ -55,7 +61,7 @@ static bool covers(const struct item *it, uint32_t len)
 	struct cfs_ext e;
 
 	for (uint32_t i = 0; i < it->n_extents; i++) {
-		ext_load(&e, it->exts + sizeof(struct cfs_extent) * (size_t)i);
+		cfs_ms_ext_load(&e, it->exts + sizeof(struct cfs_extent) * (size_t)i);
 		e.off += it->base;
 		if (e.off < len)
 			memset(have + e.off, 1, cfs_min((uint64_t)e.len, len - e.off));
@@ -95,9 +101,8 @@ static int item_check(struct cfs_tx *t, struct item *it, const struct cfs_inode 
 	it->base = it->flags & CFS_CI_APPEND ? in->size : 0;
 	it->end = 0;
 	for (uint32_t i = 0; i < it->n_extents; i++) {
-		ext_load(&e, it->exts + sizeof(struct cfs_extent) * (size_t)i);
-		if (!e.len || e.flags || e.obj_len > CFS_OBJECT_MAX || e.obj_off > e.obj_len ||
-		    e.len > e.obj_len - e.obj_off)
+		cfs_ms_ext_load(&e, it->exts + sizeof(struct cfs_extent) * (size_t)i);
+		if (!cfs_ms_ext_is_written(&e))
 			return EINVAL;
 		if (cfs_le64_to_cpu(e.oid.owner) != t->session)
 			return EPERM;
@@ -140,7 +145,7 @@ static int item_write(struct cfs_tx *t, const struct item *it, struct cfs_inode 
 		if (it->n_extents)
 			rc = cfs_ms_inline_set(t, in, NULL, 0);
 		for (uint32_t i = 0; !rc && i < it->n_extents; i++) {
-			ext_load(&e, it->exts + sizeof(struct cfs_extent) * (size_t)i);
+			cfs_ms_ext_load(&e, it->exts + sizeof(struct cfs_extent) * (size_t)i);
 			e.off += it->base;
 			rc = cfs_ms_ext_cut(t, in, e.off, e.off + e.len);
 			if (!rc)
@@ -185,7 +190,7 @@ static int commit_item(struct cfs_tx *t, const uint8_t *body, uint32_t *pos,
 	it.ctime = cfs_ts_get(&writeback.ctime);
 	rc = reg_get(t, cfs_le64_to_cpu(ci.ino), &in);
 	if (!rc)
-		rc = cfs_ms_inode_may_change(&in);
+		rc = cfs_ms_inode_may_write(t, &in);
 	if (!rc)
 		rc = item_check(t, &it, &in);
 	if (!rc) {
@@ -431,9 +436,9 @@ int cfs_ms_op_fallocate(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 		return rc;
 	if (!S_ISREG(in.mode))
 		return S_ISDIR(in.mode) ? EISDIR : ENODEV;
-	if (cfs_ms_inode_may_change(&in))
-		return EPERM;
-	rc = cfs_ms_ext_settle(t, &in);
+	rc = cfs_ms_inode_may_write(t, &in);
+	if (!rc)
+		rc = cfs_ms_ext_settle(t, &in);
 	if (rc)
 		return rc;
 	/*
@@ -597,7 +602,7 @@ static int copy_check(struct cfs_tx *t, const struct cfs_copy_req *req, struct c
 		rc = reg_get(t, cfs_le64_to_cpu(req->dst), c->dst);
 	}
 	if (!rc)
-		rc = cfs_ms_inode_may_change(c->dst);
+		rc = cfs_ms_inode_may_write(t, c->dst);
 	if (!rc && !c->view)
 		rc = cfs_ms_ext_settle(t, &c->src);
 	if (!rc && c->dst != &c->src)

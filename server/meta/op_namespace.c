@@ -19,7 +19,7 @@ static int dir_get(struct cfs_tx *t, uint64_t ino, struct cfs_inode *ret_dir)
 		return ENOTDIR;
 	if (t->in_job)
 		return 0;
-	return ret_dir->nlink && !(ret_dir->flags & CFS_IF_CONTAINER) ? cfs_ms_inode_may_change(ret_dir) : ENOENT;
+	return ret_dir->nlink && !(ret_dir->flags & CFS_IF_CONTAINER) ? cfs_ms_inode_may_write(t, ret_dir) : ENOENT;
 }
 
 /* an inode that a name leads to: it must exist */

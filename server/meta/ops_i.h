@@ -21,6 +21,8 @@ void cfs_ms_fp_key(struct cfs_footprint *fp, uint64_t ino, uint64_t name_hash, b
 void cfs_ms_fp_name_key(struct cfs_tx *t, struct cfs_footprint *fp, uint64_t dir, const char *name,
 			uint32_t len);
 void cfs_ms_fp_break_name(struct cfs_footprint *fp, uint64_t dir, const char *name, uint32_t len);
+struct cfs_fp_break cfs_ms_inode_break(const struct cfs_inode *in, uint32_t flags,
+				       unsigned to_mode);
 void cfs_ms_fp_break_inode(struct cfs_footprint *fp, const struct cfs_inode *in, uint32_t flags,
 			   unsigned to_mode);
 void cfs_ms_fp_lose_name(struct cfs_footprint *fp, const struct cfs_inode *in);

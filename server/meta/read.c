@@ -92,14 +92,17 @@ int cfs_ms_read_lookup(struct cfs_tx *t, const uint8_t *body, uint32_t len, stru
 			rc = -EUCLEAN;
 	}
 	if (rc == ENOENT) {
-		if (!t->view && cfs_ms_names_snapdir(&req, name))
+		if (!cfs_ms_below_snapdir(t) && cfs_ms_names_snapdir(&req, name)) {
+			cfs_ms_view_leave(t);
 			rc = cfs_ms_snapdir_attr(t, dir.ino, &rep.attr);
+		}
 		cfs_ms_out_add(o, &rep, sizeof(rep));
 		return rc;
 	}
+	if (!rc)
+		rc = cfs_ms_entry_attr(t, &in, &rep.attr);
 	if (rc)
 		return rc;
-	cfs_ms_inode_attr(&in, &rep.attr);
 	o->len = sizeof(rep);
 	if (S_ISLNK(in.mode) || (in.inline_len && cfs_le32_to_cpu(req.flags) & CFS_LOOKUP_DATA))
 		rc = add_inline(t, o, &in, &n);
@@ -177,7 +180,7 @@ int cfs_ms_read_readdir(struct cfs_tx *t, const uint8_t *body, uint32_t len, str
 		if (!rc && plus) {
 			rc = cfs_ms_inode_get(t, e.d.ino, &in);
 			if (!rc)
-				cfs_ms_inode_attr(&in, plus);
+				rc = cfs_ms_entry_attr(t, &in, plus);
 			else if (rc == ENOENT)	/* of another shard */
 				memset(plus, 0, sizeof(*plus));
 			rc = rc == ENOENT ? 0 : rc;
@@ -535,7 +538,7 @@ uint32_t cfs_meta_read(struct cfs_meta *m, uint16_t opcode, uint64_t session, co
 	rc = cfs_ms_state_rd(m, &t);
 	if (!rc && !op->read)
 		rc = CFS_E_PROTO;
-	else if (!rc && op->in_views && len >= sizeof(cfs_le64) && cfs_ino_is_view(cfs_get_le64(body)))
+	else if (!rc && op->in_views && len >= sizeof(cfs_le64) && (m->st.mirrors.working || cfs_ino_is_view(cfs_get_le64(body))))
 		rc = cfs_ms_view_read(t, op, body, len, &o);
 	else if (!rc)
 		rc = op->read(t, body, len, &o);

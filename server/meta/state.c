@@ -325,6 +325,8 @@ static int load(struct cfs_meta *m, char *errbuf, size_t errlen)
 		rc = cfs_ms_volumes_load(&t);
 	if (!rc)
 		rc = cfs_ms_shards_load(&t);
+	if (!rc)
+		rc = cfs_ms_mirrors_load(&t);
 	cfs_ms_state_abort(m, &t);
 	if (rc) {
 		snprintf(errbuf, errlen, "%s: the state record is damaged (%s)", m->path,

@@ -73,6 +73,7 @@ static bool contains_anchored(struct cfs_tx *t, const struct cfs_subtree *tree, 
 
 static bool contains_dir(struct cfs_tx *t, struct cfs_subtree *tree, uint64_t dir, uint32_t *steps)
 {
+	struct cfs_view *view = t->view;
 	struct cfs_inode in;
 
 	for (uint64_t at = dir; at != tree->top && at != tree->last_inside; at = in.parent) {
@@ -81,7 +82,12 @@ static bool contains_dir(struct cfs_tx *t, struct cfs_subtree *tree, uint64_t di
 		--*steps;
 		if (!cfs_ms_is_anchored(&in))
 			continue;
-		if (!contains_anchored(t, tree, at, dir))
+		if (view && view->snap.dir != at) /* a replica's snapshot ends at its root */
+			cfs_ms_view_leave(t);
+		const bool inside = contains_anchored(t, tree, at, dir);
+
+		t->view = view;
+		if (!inside)
 			return false;
 		break;
 	}
@@ -129,10 +135,15 @@ bool cfs_subtree_contains(struct cfs_subtree *tree, uint64_t ino)
 
 	if ((!tree->top && !tree->meta->st.shards.anchors) || cfs_ms_state_rd(tree->meta, &t))
 		return false;
-	if (!cfs_ino_is_view(ino) || cfs_ino_slot(ino) == CFS_SLOT_SNAPDIR)
-		return contains(t, tree, cfs_ino_is_view(ino) ? cfs_ino_live(ino) : ino);
+	if (cfs_ino_slot(ino) == CFS_SLOT_SNAPDIR)
+		ino = cfs_ino_live(ino);
 	if (cfs_ms_view_enter(t, &ino, &view))
 		return false;
+	if (!cfs_ms_below_snapdir(t)) {
+		inside = contains(t, tree, ino);
+		cfs_ms_view_leave(t);
+		return inside;
+	}
 	snapshot.top = snapshot.last_inside = view.snap.dir;
 	inside = contains(t, &snapshot, ino);
 	cfs_ms_view_leave(t);
@@ -155,7 +166,8 @@ bool cfs_meta_link_unrecorded(struct cfs_meta *meta, uint64_t ino, uint64_t dir)
 	struct cfs_attr attr;
 
 	return !cfs_ino_is_view(ino) && !cfs_meta_getattr(meta, ino, &attr) && !attr.parent &&
-	       get_pair(meta, CFS_KEY_LINK, ino, dir) == ENOENT;
+	       get_pair(meta, CFS_KEY_LINK, ino, dir) == ENOENT &&
+	       !cfs_meta_is_read_only(meta, ino);
 }
 
 bool cfs_meta_holds_orphan(struct cfs_meta *meta, uint64_t session, uint64_t ino)

@@ -15,13 +15,14 @@
 #define ROUND_SCAN 1024u
 #define ROUND_RECALLS 128u
 
-enum pass { PASS_DELEGATIONS, PASS_COLLECT, PASS_FILES, PASS_VIEWS, PASS_DONE };
+enum pass { PASS_DELEGATIONS, PASS_COLLECT, PASS_FILES, PASS_VIEWS, PASS_OUTDATED, PASS_DONE };
 
 /* Its markers are objects with inode number 0 in the lease table's lists. */
 struct shard_barrier {
 	struct cfs_list link; /* in shard.barriers */
 	uint64_t top;
-	bool sets_policy;
+	enum cfs_barrier_kind kind;
+	uint64_t next_ino; /* of PASS_OUTDATED */
 	uint32_t slot;
 	bool found; /* a client knew that slot */
 	bool verifying; /* this is the second pass, after the recalls */
@@ -42,7 +43,7 @@ static void enter(struct cfs_shard *s, struct shard_barrier *b, enum pass pass)
 	cfs_list_del(&b->cursor.kind_link);
 	cfs_list_del(&b->end.kind_link);
 	b->pass = pass;
-	if (pass == PASS_DONE)
+	if (pass >= PASS_OUTDATED)
 		return;
 	cfs_list_add_head(list_of(s, pass), &b->cursor.kind_link);
 	if (pass != PASS_DELEGATIONS)
@@ -144,6 +145,21 @@ static int run_round(struct cfs_shard *s, struct shard_op *op)
 	return rc;
 }
 
+static int recall_outdated(struct cfs_shard *s, struct shard_op *op)
+{
+	struct shard_barrier *b = op->barrier;
+	struct cfs_fp_break items[ROUND_RECALLS];
+	const int n = cfs_meta_outdated(s->p.meta, b->top, &b->next_ino, items, ROUND_RECALLS);
+	int rc = cfs_min(n, 0);
+
+	for (int i = 0; !rc && i < n; i++)
+		rc = break_item(s, op, (unsigned)i, &items[i]);
+	break_send_built(s, op);
+	if (b->next_ino == UINT64_MAX && !op->pending)
+		enter(s, b, PASS_DONE);
+	return rc;
+}
+
 static bool advance(struct cfs_shard *s, struct shard_op *op)
 {
 	int rc = op->barrier ? 0 : -ENOMEM;
@@ -152,7 +168,7 @@ static bool advance(struct cfs_shard *s, struct shard_op *op)
 		return false;
 	op->reach = CFS_REACH_ALL;
 	if (!rc)
-		rc = run_round(s, op);
+		rc = op->barrier->pass == PASS_OUTDATED ? recall_outdated(s, op) : run_round(s, op);
 	if (rc) {
 		op_abort(s, op, CFS_E_GRACE);
 		return true;
@@ -179,9 +195,14 @@ static uint64_t volume_of(struct cfs_shard *s, uint64_t ino)
 
 bool barrier_pass(struct cfs_shard *s, struct shard_op *op, const struct cfs_footprint *fp)
 {
-	if (!op->barrier && begin(s, op, PASS_DELEGATIONS)) {
-		op->barrier->top = s->moves ? volume_of(s, fp->barrier) : fp->barrier;
-		op->barrier->sets_policy = fp->sets_policy;
+	const enum cfs_barrier_kind kind = fp->barrier_kind;
+
+	if (!op->barrier &&
+	    begin(s, op, kind == CFS_BARRIER_SWITCH ? PASS_OUTDATED : PASS_DELEGATIONS)) {
+		op->barrier->top = s->moves && kind < CFS_BARRIER_FREEZE ?
+					   volume_of(s, fp->barrier) :
+					   fp->barrier;
+		op->barrier->kind = kind;
 	}
 	return advance(s, op);
 }
@@ -212,8 +233,25 @@ bool barrier_covers(struct cfs_shard *s, uint64_t ino, bool policy_only)
 	cfs_list_for_each(pos, &s->barriers) {
 		const struct shard_barrier *b = cfs_list_entry(pos, struct shard_barrier, link);
 
-		if (b->top && (b->sets_policy || !policy_only) &&
+		if (b->top && (b->kind == CFS_BARRIER_POLICY || !policy_only) &&
 		    cfs_meta_is_below(s->p.meta, ino, b->top, true))
+			return true;
+	}
+	return false;
+}
+
+/* Collecting takes exclusive leases, so a freeze withholds them only afterwards. */
+bool barrier_withholds(struct cfs_shard *s, uint64_t ino, enum cfs_lease_mode mode)
+{
+	struct cfs_list *pos;
+
+	cfs_list_for_each(pos, &s->barriers) {
+		const struct shard_barrier *b = cfs_list_entry(pos, struct shard_barrier, link);
+
+		if ((b->kind == CFS_BARRIER_SWITCH ||
+		     (b->kind == CFS_BARRIER_FREEZE && mode == CFS_LEASE_EXCL &&
+		      b->pass >= PASS_FILES)) &&
+		    cfs_meta_volume_of(s->p.meta, ino) == b->top)
 			return true;
 	}
 	return false;

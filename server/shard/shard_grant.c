@@ -19,7 +19,7 @@ static struct cfs_lease *hold_shared(struct cfs_shard *s, struct shard_sess *ses
 	struct cfs_lease *l = cfs_lease_get(&s->leases, &sess->leases, ino);
 	const struct cfs_lease_obj *obj = l ? l->obj : cfs_lease_obj(&s->leases, ino);
 
-	if (cfs_lease_storm(obj, s->now_ns) || (obj && obj->excl && obj->excl != l))
+	if (cfs_lease_storm(obj, s->now_ns) || (obj && obj->excl && obj->excl != l) || barrier_withholds(s, ino, CFS_LEASE_SHARED))
 		return NULL;
 	if (l ? l->breaking : !confine_covers(s, sess, ino)) /* recalls tell names */
 		return NULL;
@@ -62,7 +62,7 @@ uint32_t grant_attr(struct cfs_shard *s, struct shard_sess *sess, const struct c
 	struct cfs_lease_obj *obj;
 	struct cfs_lease *l;
 
-	if (!ino || keys_busy(s, ino, 0, except))
+	if (!ino || keys_busy(s, ino, 0, except) || barrier_withholds(s, ino, CFS_LEASE_SHARED))
 		return 0;
 	obj = cfs_lease_obj(&s->leases, ino);
 	if (obj && obj->excl)
@@ -118,7 +118,8 @@ static void reply_mknode(struct cfs_shard *s, struct shard_op *op, bool replay, 
 		/* nobody else has ever heard of this inode; but somebody may have guessed its number */
 		if (lease)
 			cfs_lease_grant(&s->leases, &op->sess->leases, ino, false,
-					keys_busy(s, ino, 0, op) || open_queued(s, ino) ? CFS_LEASE_NONE : CFS_LEASE_EXCL, true);
+					keys_busy(s, ino, 0, op) || open_queued(s, ino) || barrier_withholds(s, ino, CFS_LEASE_EXCL) ?
+						CFS_LEASE_NONE : CFS_LEASE_EXCL, true);
 		if (name && !(cfs_le32_to_cpu(req.flags) & CFS_MK_TMPFILE))
 			valid |= grant_name(s, op->sess, cfs_le64_to_cpu(req.dir), name,
 					    cfs_le32_to_cpu(req.name_len), op);

@@ -369,7 +369,7 @@ int op_applied(struct cfs_shard *s, struct shard_op *op, uint32_t status, const 
 		lease_gone(s, op, op->victim);
 	if (op->reach != CFS_REACH_OTHERS && !op->lane)
 		jobs_kick(s);
-	if (opcode == CFS_OP_COMMIT && !status)
+	if ((opcode == CFS_OP_COMMIT || opcode == CFS_OP_CONTROL) && !status)
 		space_committed(s, op);
 	if (opcode == CFS_OP_SESSION_OPEN && !status)
 		rc = session_opened(s, op, body, len);

@@ -121,6 +121,15 @@ static void patch_statfs(struct cfs_shard *s, struct shard_sess *sess, const str
 	quota_statfs(s, ino, rep);
 }
 
+static void patch_query(struct cfs_shard *s, const struct cfs_msg *msg)
+{
+	struct cfs_mirror_rep *rep = (void *)s->out;
+
+	if (cfs_get_le32((const uint8_t *)msg->body + offsetof(struct cfs_volume_req, action)) == CFS_QUERY_MIRROR)
+		rep->now_ns = cfs_cpu_to_le64(cfs_max(cfs_clock_real_ns(s->p.clock), s->last_ns));
+	jobs_clone_polled(s, msg);
+}
+
 /* ---- GETATTR of what another session holds exclusively ---------------------------------------------- */
 static struct shard_sess *foreign_holder(struct cfs_shard *s, const struct shard_sess *sess, uint64_t ino)
 {
@@ -294,12 +303,22 @@ static bool open_through(struct cfs_shard *s, const struct shard_op *op, const s
 	       cfs_lease_contended(cfs_lease_obj(&s->leases, op->ino), s->now_ns);
 }
 
+static uint32_t open_refusal(struct cfs_shard *s, const struct shard_op *op, const struct cfs_attr *attr, const struct cfs_lease *l)
+{
+	if (op->want == CFS_LEASE_EXCL && (cfs_ino_is_view(op->ino) || cfs_meta_is_read_only(s->p.meta, op->ino)))
+		return EROFS;
+	if (op->want == CFS_LEASE_EXCL && cfs_le32_to_cpu(attr->flags) & CFS_IF_IMMUTABLE)
+		return EPERM;
+	return op->want > (l ? l->mode : CFS_LEASE_NONE) && barrier_withholds(s, op->ino, op->want) ? CFS_E_GRACE : 0;
+}
+
 /* one step of an OPEN: answer it, or let it wait for what is in its way. Called again when that may have gone */
 void open_try(struct cfs_shard *s, struct shard_op *op)
 {
 	struct cfs_lease *l = cfs_lease_get(&s->leases, &op->sess->leases, op->ino);
 	struct cfs_lease_obj *obj = cfs_lease_obj(&s->leases, op->ino);
 	struct cfs_attr attr;
+	uint32_t refusal;
 	bool conflict;
 
 	if (cfs_meta_getattr(s->p.meta, op->ino, &attr) || !S_ISREG(cfs_le32_to_cpu(attr.mode))) {
@@ -308,8 +327,9 @@ void open_try(struct cfs_shard *s, struct shard_op *op)
 	}
 	if (delegate_recall(s, op, op->ino))
 		return;
-	if (op->want == CFS_LEASE_EXCL && (cfs_ino_is_view(op->ino) || cfs_le32_to_cpu(attr.flags) & CFS_IF_IMMUTABLE)) {
-		op_reply(s, op, cfs_ino_is_view(op->ino) ? EROFS : EPERM, NULL, 0);
+	refusal = open_refusal(s, op, &attr, l);
+	if (refusal) {
+		op_reply(s, op, refusal, NULL, 0);
 		op_free(s, op);
 		return;
 	}
@@ -503,6 +523,6 @@ void read_op(struct cfs_shard *s, struct shard_conn *c, struct cfs_msg *msg)
 	if (!status && opcode == CFS_OP_STATFS)
 		patch_statfs(s, c->sess, msg);
 	if (!status && opcode == CFS_OP_QUERY)
-		jobs_clone_polled(s, msg);
+		patch_query(s, msg);
 	shard_reply_hdr(s, c, &msg->hdr, status, s->out, len);
 }

@@ -10,6 +10,7 @@
  * space and as grant, so a shortage of `available` alone makes a request wait and not fail.
  */
 #include "placement/map.h"
+#include "server/meta/mirror/mirror.h"
 #include "server/meta/image.h"
 #include "server/shard/shard_i.h"
 #include "server/meta/staged.h"
@@ -352,12 +353,27 @@ static bool sets_xattr(const struct shard_op *op)
 	return !(cfs_le32_to_cpu(req.flags) & CFS_XATTR_REMOVE);
 }
 
+static struct cfs_volume_req control_of(const struct shard_op *op)
+{
+	struct cfs_volume_req req = { .action = 0 };
+
+	if (op->opcode == CFS_OP_CONTROL && op->len >= sizeof(req))
+		memcpy(&req, op->body, sizeof(req));
+	return req;
+}
+
+static bool receives_page(const struct cfs_volume_req *req)
+{
+	return cfs_le32_to_cpu(req->action) == CFS_CONTROL_MIRROR &&
+	       cfs_le64_to_cpu(req->id) == CFS_MIRROR_RECEIVE;
+}
+
+/* A mirror's agent has a grant for the data of its pages. */
 static bool adds_inodes(const struct shard_op *op)
 {
-	const size_t at = offsetof(struct cfs_volume_req, action);
+	const struct cfs_volume_req req = control_of(op);
 
-	return op->len >= sizeof(struct cfs_volume_req) &&
-	       cfs_get_le32((const uint8_t *)op->body + at) == CFS_CONTROL_CLONE;
+	return cfs_le32_to_cpu(req.action) == CFS_CONTROL_CLONE || receives_page(&req);
 }
 
 uint32_t space_admit(struct cfs_shard *s, struct shard_op *op)
@@ -390,7 +406,7 @@ uint32_t space_admit(struct cfs_shard *s, struct shard_op *op)
 	}
 }
 
-void space_committed(struct cfs_shard *s, const struct shard_op *op)
+static uint64_t commit_bytes(const struct shard_op *op)
 {
 	struct shard_commit c;
 	struct cfs_extent e;
@@ -403,6 +419,16 @@ void space_committed(struct cfs_shard *s, const struct shard_op *op)
 			bytes += cfs_min(cfs_le32_to_cpu(e.len), CFS_OBJECT_MAX);
 		}
 	}
+	return bytes;
+}
+
+void space_committed(struct cfs_shard *s, const struct shard_op *op)
+{
+	const struct cfs_volume_req req = control_of(op);
+	uint64_t bytes = op->opcode == CFS_OP_COMMIT ? commit_bytes(op) : 0;
+
+	if (receives_page(&req))
+		bytes = op->len + cfs_min(cfs_le64_to_cpu(req.bytes), (uint64_t)CFS_PAGE_DATA_MAX);
 	age_commits(s);
 	s->space.windows[0] += bytes;
 	s->space.unseen += bytes;

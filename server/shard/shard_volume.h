@@ -9,6 +9,7 @@
 #ifndef CFS_SERVER_SHARD_SHARD_VOLUME_H
 #define CFS_SERVER_SHARD_SHARD_VOLUME_H
 
+#include "server/meta/mirror/mirror.h"
 #include "server/meta/volume/volume.h"
 #include "server/shard/shard_i.h"
 
@@ -25,6 +26,8 @@ uint32_t barrier_admit(struct cfs_shard *s, struct shard_op *op);
 void barrier_end(struct cfs_shard *s, struct shard_op *op);
 /* Whether a barrier, or one that sets a policy, is under way above the inode. */
 bool barrier_covers(struct cfs_shard *s, uint64_t ino, bool policy_only);
+/* Whether a mirror is about to change the inode or make it read-only, so that it gets no such lease. */
+bool barrier_withholds(struct cfs_shard *s, uint64_t ino, enum cfs_lease_mode mode);
 
 /* ---- shard_quota.c ---- */
 

@@ -140,7 +140,7 @@ bool cfs_meta_may_delegate(struct cfs_meta *m, uint64_t dir)
 
 	return !cfs_ms_state_rd(m, &t) && !cfs_ms_inode_get(t, dir, &in) &&
 	       !(in.flags & (CFS_IF_AUTO_VOLUMES | CFS_IF_SEALED)) &&
-	       !cfs_ms_without_junctions(t, &in);
+	       !cfs_ms_without_junctions(t, &in) && !cfs_ms_writable(t, in.volume);
 }
 
 uint64_t cfs_meta_sealed_ns(struct cfs_meta *m, uint64_t ino)

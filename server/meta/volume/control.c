@@ -13,6 +13,7 @@ static cfs_control_fn *const actions[] = {
 	[CFS_CONTROL_TRASH] = cfs_ms_control_trash,
 	[CFS_CONTROL_NEW_VOLUME] = cfs_ms_control_new_volume,
 	[CFS_CONTROL_AUTO_VOLUMES] = cfs_ms_control_auto,
+	[CFS_CONTROL_MIRROR] = cfs_ms_control_mirror,
 	[CFS_CONTROL_SCHEDULE] = cfs_ms_control_schedule,
 	[CFS_CONTROL_REMOVE] = cfs_ms_control_remove,
 	[CFS_CONTROL_CLONE] = cfs_ms_control_clone,
@@ -36,7 +37,7 @@ int cfs_ms_may_add(struct cfs_tx *t, const struct cfs_volume_call *call,
 	if (!rc)
 		rc = cfs_ms_permit(t, &call->caller, dir, W_OK | X_OK);
 	if (!rc)
-		rc = cfs_ms_inode_may_change(dir);
+		rc = cfs_ms_inode_may_write(t, dir);
 	if (rc)
 		return rc;
 	rc = cfs_ms_dent_find(t, dir->ino, call->name, call->name_len, ret_d);
@@ -57,6 +58,24 @@ int cfs_ms_entry_add(struct cfs_tx *t, struct cfs_inode *dir, struct cfs_dent *d
 	return rc ? rc : cfs_ms_inode_put(t, dir);
 }
 
+/* A mirror would leave a nested volume out. */
+static int check_mirror(struct cfs_tx *t, const struct cfs_volume_call *call,
+			const struct cfs_inode *dir)
+{
+	switch (call->action) {
+	case CFS_CONTROL_VOLUME:
+		return dir->volume == dir->ino ? 0 : cfs_ms_unmirrored(t, dir->volume, EMEDIUMTYPE);
+	case CFS_CONTROL_NEW_VOLUME:
+	case CFS_CONTROL_AUTO_VOLUMES:
+		return cfs_ms_unmirrored(t, dir->volume, EMEDIUMTYPE);
+	case CFS_CONTROL_REMOVE:
+	case CFS_CONTROL_CLONE:
+		return cfs_ms_writable(t, dir->volume);
+	default:
+		return 0;
+	}
+}
+
 static int prepare(struct cfs_tx *t, const uint8_t *body, uint32_t len,
 		   struct cfs_volume_call *ret_call, struct cfs_inode *ret_dir)
 {
@@ -75,7 +94,9 @@ static int prepare(struct cfs_tx *t, const uint8_t *body, uint32_t len,
 	if (cfs_ms_is_foreign(t, ret_call->source))
 		return EXDEV;
 	rc = cfs_ms_live_dir(t, ret_call->ino, ret_dir);
-	return rc ? rc : cfs_ms_boundary_error(ret_dir);
+	if (!rc)
+		rc = cfs_ms_boundary_error(ret_dir);
+	return rc ? rc : check_mirror(t, ret_call, ret_dir);
 }
 
 int cfs_ms_op_control(struct cfs_tx *t, const uint8_t *body, uint32_t len)
@@ -151,8 +172,10 @@ int cfs_ms_fp_control(struct cfs_tx *t, const uint8_t *body, uint32_t len, struc
 	case CFS_CONTROL_LIMIT_GROUP:
 	case CFS_CONTROL_TRASH:
 		fp->barrier = call.ino;
-		fp->sets_policy = true;
+		fp->barrier_kind = CFS_BARRIER_POLICY;
 		return 0;
+	case CFS_CONTROL_MIRROR:
+		return cfs_ms_fp_mirror(t, &call, fp);
 	case CFS_CONTROL_CLONE:
 		fp->barrier = cfs_ino_is_view(call.source) ? 0 : call.source;
 		if (fp->barrier) /* the delegation that covers a file is above the barrier */

@@ -190,6 +190,8 @@ int cfs_ms_may_rmdir(struct cfs_tx *t, const struct cfs_inode *dir)
 	if (!(dir->flags & CFS_IF_VOLUME))
 		return 0;
 	rc = cfs_ms_required(cfs_ms_volume_get(t, dir->ino, &volume));
+	if (!rc)
+		rc = cfs_ms_unmirrored(t, dir->ino, EBUSY);
 	return rc ? rc : volume.trash_entries ? ENOTEMPTY : volume.newest ? EBUSY : 0;
 }
 

@@ -19,13 +19,16 @@ int cfs_ms_classify_subdir(struct cfs_tx *t, const struct cfs_inode *dir, struct
 	uint64_t job;
 	int rc;
 
+	if (!t->remote_root && !t->makes_volume && !(dir->flags & CFS_IF_AUTO_VOLUMES))
+		return 0;
+	rc = cfs_ms_unmirrored(t, dir->volume, EMEDIUMTYPE);
+	if (rc) /* an automatic volume becomes a plain directory */
+		return rc < 0 || t->remote_root || t->makes_volume ? rc : 0;
 	if (t->remote_root) {
 		in->flags |= CFS_IF_JUNCTION;
 		in->size = t->remote_root;
 		return 0;
 	}
-	if (!t->makes_volume && !(dir->flags & CFS_IF_AUTO_VOLUMES))
-		return 0;
 	rc = cfs_ms_container_of(t, dir->ino, &job);
 	if (rc != ENOENT) /* a volume could stall the removal of that tree */
 		return rc;

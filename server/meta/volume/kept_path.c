@@ -119,8 +119,14 @@ static int name_saved(struct cfs_tx *t, uint64_t ino, uint64_t *cookie, struct t
 	cfs_ms_view_leave(t);
 	if (!rc)
 		rc = cfs_ms_snapshot_get(t, view.epoch, &view.snap, &name);
-	if (rc || !name.len) /* a clone's snapshot has no name */
-		return rc ? rc : ENOENT;
+	if (rc)
+		return rc;
+	if (!name.len) { /* a clone's has no path, and a mirror's stands for the volume itself */
+		rc = cfs_ms_unmirrored(t, view.snap.dir, EEXIST);
+		return rc == EEXIST ? prepend_dirs(t, text, CFS_DIR_ABSOLUTE, view.snap.dir) :
+		       rc	    ? rc :
+				      ENOENT;
+	}
 	prepend_name(text, name.bytes, name.len);
 	prepend_name(text, CFS_SNAPDIR_NAME, strlen(CFS_SNAPDIR_NAME));
 	return prepend_dirs(t, text, CFS_DIR_ABSOLUTE, view.snap.dir);

@@ -92,6 +92,21 @@ static int junction_row(struct listing *l, uint64_t *cursor, struct cfs_volume_r
 	return rc ? rc : cfs_ms_dir_path(l->t, l->top.ino, in.ino, NULL, &l->path);
 }
 
+static int mirror_row(struct listing *l, uint64_t *cursor, struct cfs_volume_row *row)
+{
+	struct cfs_mirror mirror;
+	MDB_val v;
+	int rc = cfs_ms_next_id(l->t, CFS_KEY_MIRROR, cursor, &v);
+
+	if (!rc)
+		rc = cfs_ms_words_decode(&v, &mirror, sizeof(mirror), NULL);
+	if (rc)
+		return rc;
+	row->id = cfs_cpu_to_le64(mirror.id);
+	row->ino = cfs_cpu_to_le64(*cursor);
+	return cfs_ms_optional(cfs_ms_dir_path(l->t, CFS_DIR_ABSOLUTE, *cursor, NULL, &l->path));
+}
+
 static int limit_row(struct listing *l, uint64_t *cursor, struct cfs_volume_row *row)
 {
 	return dir_row(l, CFS_KEY_LIMITED, cursor, row);
@@ -297,7 +312,7 @@ static int list(struct listing *l, row_fn *next, struct cfs_ms_out *o)
 static int totals(struct cfs_tx *t, const struct cfs_inode *dir, struct cfs_ms_out *o)
 {
 	const struct cfs_volumes_state *s = cfs_ms_volumes(t);
-	const bool converting = s->converting == dir->ino;
+	const bool converting = s->converting == dir->ino, live = !cfs_ms_below_snapdir(t);
 	struct cfs_volume volume = { 0 };
 	struct cfs_totals_rep rep;
 	struct cfs_dirsum sum = { 0 };
@@ -305,7 +320,7 @@ static int totals(struct cfs_tx *t, const struct cfs_inode *dir, struct cfs_ms_o
 	int rc = dir->volume ? cfs_ms_dirsum_get(t, dir->ino, &sum, NULL) : 0;
 	const uint64_t junctions = v[CFS_TOTAL_VOLUMES] / CFS_TOTAL_JUNCTION_UNIT;
 
-	if (!rc && !t->view)
+	if (!rc && live)
 		rc = cfs_ms_volume_get(t, dir->volume, &volume);
 	rep = (struct cfs_totals_rep){
 		.bytes = cfs_cpu_to_le64(v[CFS_TOTAL_BYTES]),
@@ -321,12 +336,11 @@ static int totals(struct cfs_tx *t, const struct cfs_inode *dir, struct cfs_ms_o
 		.limit_inodes = cfs_cpu_to_le64(sum.limit_inodes),
 		.volume = cfs_cpu_to_le64(dir->volume),
 		.trash_seconds = cfs_cpu_to_le64(volume.trash_seconds),
-		.junctions = cfs_cpu_to_le64(t->view ? 0 : junctions),
+		.junctions = cfs_cpu_to_le64(live ? junctions : 0),
 		.converted = cfs_cpu_to_le64(converting ? s->converted : 0),
 		.flags = cfs_cpu_to_le64(
-			(dir->volume == dir->ino && !t->view ? CFS_TOTALS_VOLUME : 0) |
-			(dir->flags & CFS_IF_AUTO_VOLUMES && !t->view ? CFS_TOTALS_AUTO_VOLUMES :
-									0) |
+			(dir->volume == dir->ino && live ? CFS_TOTALS_VOLUME : 0) |
+			(dir->flags & CFS_IF_AUTO_VOLUMES && live ? CFS_TOTALS_AUTO_VOLUMES : 0) |
 			(converting ? CFS_TOTALS_CONVERTING : 0) |
 			(volume.trash_on ? CFS_TOTALS_TRASH_ON : 0)),
 	};
@@ -352,6 +366,12 @@ int cfs_ms_read_query(struct cfs_tx *t, const uint8_t *body, uint32_t len, struc
 		rc = cfs_ms_volumes_ready(t);
 	if (rc)
 		return rc;
+	if (call.action >= CFS_QUERY_MIRRORS && call.action <= CFS_QUERY_MIRROR_PATH) {
+		if (!call.caller.admin)
+			return EPERM;
+		return call.action == CFS_QUERY_MIRRORS ? list(&l, mirror_row, o) :
+							  cfs_ms_query_mirror(t, &call, o);
+	}
 	if (call.action != CFS_QUERY_TOTALS) {
 		if (call.action >= CFS_ARRAY_SIZE(lists) || !lists[call.action])
 			return EINVAL;

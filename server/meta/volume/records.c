@@ -2,7 +2,7 @@
 /* records.c - reads and writes the records of records.h. */
 #include "server/meta/volume/volume_i.h"
 
-#define WORDS_BYTES_MAX sizeof(struct cfs_dirsum)
+#define WORDS_BYTES_MAX sizeof(struct cfs_mirror)
 
 int cfs_ms_words_decode(const MDB_val *v, void *words, size_t size, struct cfs_tail *ret_tail)
 {

@@ -73,14 +73,16 @@ static int take_slot(struct cfs_tx *t, uint64_t epoch, uint64_t *ret_slot)
 
 int cfs_ms_may_snapshot(struct cfs_tx *t, uint64_t volume)
 {
-	const int rc = cfs_ms_volumes_ready(t);
+	struct cfs_view shown;
+	int rc = cfs_ms_volumes_ready(t);
 
 	if (rc || cfs_ms_volumes(t)->snapshots >= CFS_SNAPSHOTS_MAX)
 		return rc ? rc : EMLINK;
 	/* The scan that builds the object table would miss saved extents. */
 	if (t->m->st.objects.phase != CFS_OBJECTS_READY)
 		return EINPROGRESS;
-	return cfs_ms_outside_conversion(t, volume);
+	rc = cfs_ms_shown_open(t, volume, &shown); /* a replica is incomplete during a round */
+	return rc == ENOENT ? cfs_ms_outside_conversion(t, volume) : rc ? rc : EAGAIN;
 }
 
 int cfs_ms_user_may_snapshot(struct cfs_tx *t, uint32_t uid)

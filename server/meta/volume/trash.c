@@ -275,6 +275,8 @@ static int revive(struct cfs_tx *t, const struct cfs_inode *dir, struct cfs_inod
 	rc = move_keys(t, CFS_KEY_INLINE, &old, in->ino);
 	if (!rc)
 		rc = move_keys(t, CFS_KEY_XATTR, &old, in->ino);
+	if (!rc)
+		rc = cfs_ms_origin_drop(t, &old);
 	cfs_key_u64(&k, CFS_KEY_INODE, old.ino);
 	if (!rc)
 		rc = cfs_ms_vol_del(t, old.volume, &k);

@@ -24,7 +24,7 @@ int cfs_ms_view_enter(struct cfs_tx *t, uint64_t *ino, struct cfs_view *view)
 	int rc;
 
 	if (!cfs_ino_is_view(*ino))
-		return 0;
+		return cfs_ms_shown_enter(t, *ino, view);
 	rc = cfs_ms_words_get(t, CFS_KEY_VIEW, cfs_ino_slot(*ino), &epoch, sizeof(epoch), NULL);
 	if (!rc)
 		rc = cfs_ms_view_open(t, epoch, view);
@@ -197,6 +197,8 @@ int cfs_ms_view_inode(struct cfs_tx *t, uint64_t ino, int rc, struct cfs_inode *
 	const struct cfs_snapshot *snap = &t->view->snap;
 	const struct cfs_ts time = cfs_ns_ts(snap->time_ns);
 
+	if (snap->slot == CFS_SLOT_LIVE)
+		return cfs_ms_shown_inode(t, ino, rc, in);
 	if (rc < 0 || !ino || ino >= snap->frontier)
 		return rc < 0 ? rc : ENOENT;
 	if (rc || in->volume != snap->volume || in->flags & CFS_IF_JUNCTION)

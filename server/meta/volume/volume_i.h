@@ -228,13 +228,18 @@ struct cfs_view {
 
 /*
  * If *ino is in a snapshot, all reads see that until cfs_ms_view_leave(), and *ino becomes the
- * original's number. ENOENT: there is no such snapshot, or *ino is a `.snap`.
+ * original's number. ENOENT: there is no such snapshot, or *ino is a `.snap`. An inode of a replica
+ * that is being changed enters the snapshot that clients see, with CFS_SLOT_LIVE.
  */
 int cfs_ms_view_enter(struct cfs_tx *t, uint64_t *ino, struct cfs_view *view);
 int cfs_ms_view_open(struct cfs_tx *t, uint64_t epoch, struct cfs_view *ret_view);
 static inline void cfs_ms_view_leave(struct cfs_tx *t)
 {
 	t->view = NULL;
+}
+static inline bool cfs_ms_below_snapdir(const struct cfs_tx *t)
+{
+	return t->view && t->view->snap.slot != CFS_SLOT_LIVE;
 }
 int cfs_ms_view_get(struct cfs_tx *t, const struct cfs_key *k, MDB_val *ret_v);
 int cfs_ms_view_seek(struct cfs_tx *t, const struct cfs_key *k, unsigned prefix_len, MDB_val *ret_k,
@@ -368,5 +373,20 @@ cfs_control_fn cfs_ms_control_undelete, cfs_ms_control_trash_drop;
 cfs_op_apply_fn cfs_ms_op_control, cfs_ms_op_step;
 cfs_op_footprint_fn cfs_ms_fp_control;
 cfs_op_read_fn cfs_ms_read_query;
+
+/* ---- ../mirror/ ---- */
+
+/* The snapshot that a replica shows instead of its live tree, or ENOENT. */
+int cfs_ms_shown_open(struct cfs_tx *t, uint64_t volume, struct cfs_view *ret_view);
+/* The parts of cfs_ms_view_enter() and cfs_ms_view_inode() for that. */
+int cfs_ms_shown_enter(struct cfs_tx *t, uint64_t ino, struct cfs_view *view);
+int cfs_ms_shown_inode(struct cfs_tx *t, uint64_t ino, int rc, struct cfs_inode *in);
+/* The attributes of a directory's entry, which may be the root of such a replica. */
+int cfs_ms_entry_attr(struct cfs_tx *t, const struct cfs_inode *in, struct cfs_attr *ret_attr);
+
+cfs_control_fn cfs_ms_control_mirror;
+int cfs_ms_fp_mirror(struct cfs_tx *t, const struct cfs_volume_call *call,
+		     struct cfs_footprint *fp);
+int cfs_ms_query_mirror(struct cfs_tx *t, const struct cfs_volume_call *call, struct cfs_ms_out *o);
 
 #endif

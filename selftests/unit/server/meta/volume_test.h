@@ -13,21 +13,26 @@ static inline uint32_t volume_call(struct state *s, struct cfs_volume_call call)
 {
 	struct {
 		struct cfs_volume_req req;
-		char name[CFS_NAME_MAX];
-	} body = { .req = {
-			   .ino = cfs_cpu_to_le64(call.ino),
-			   .source = cfs_cpu_to_le64(call.source),
-			   .id = cfs_cpu_to_le64(call.id),
-			   .bytes = cfs_cpu_to_le64(call.bytes),
-			   .seconds = cfs_cpu_to_le64(call.seconds),
-			   .action = cfs_cpu_to_le32(call.action),
-			   .flags = cfs_cpu_to_le32(
-				   call.caller.uid ? 0 : CFS_VOLUME_PRIVILEGED | CFS_VOLUME_ADMIN),
-			   .uid = cfs_cpu_to_le32(call.caller.uid),
-			   .gid = cfs_cpu_to_le32(call.caller.uid),
-		   } };
-	const uint32_t len = call.name ? (uint32_t)strlen(call.name) : 0;
+		char name[CFS_PAGE_BYTES_MAX];
+	} body;
+	const uint32_t len =
+		call.name && !call.name_len ? (uint32_t)strlen(call.name) : call.name_len;
 
+	body.req = (struct cfs_volume_req){
+		.ino = cfs_cpu_to_le64(call.ino),
+		.source = cfs_cpu_to_le64(call.source),
+		.id = cfs_cpu_to_le64(call.id),
+		.bytes = cfs_cpu_to_le64(call.bytes),
+		.inodes = cfs_cpu_to_le64(call.inodes),
+		.cursor = cfs_cpu_to_le64(call.cursor),
+		.count = cfs_cpu_to_le64(call.count),
+		.seconds = cfs_cpu_to_le64(call.seconds),
+		.action = cfs_cpu_to_le32(call.action),
+		.flags = cfs_cpu_to_le32(
+			call.caller.uid ? 0 : CFS_VOLUME_PRIVILEGED | CFS_VOLUME_ADMIN),
+		.uid = cfs_cpu_to_le32(call.caller.uid),
+		.gid = cfs_cpu_to_le32(call.caller.uid),
+	};
 	body.req.name_len = cfs_cpu_to_le32(len);
 	memcpy(body.name, len ? call.name : "", len);
 	if (call.action < CFS_CONTROL_VOLUME)

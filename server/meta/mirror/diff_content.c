@@ -1,0 +1,223 @@
+// SPDX-License-Identifier: MIT
+/* diff_content.c - the attributes, xattrs and ranges in which one inode differs. */
+#include "server/meta/mirror/diff_i.h"
+
+#define WINDOW_EXTENTS 256u
+
+/* The cursor's `at` counts xattrs, or is an offset. */
+enum part { PART_INODE, PART_XATTRS, PART_DATA };
+
+/* A clone adds extents without a new data version. */
+static bool data_differs(const struct cfs_inode *a, const struct cfs_inode *b)
+{
+	return !a->ino ||
+	       (S_ISREG(b->mode) &&
+		(cfs_data_version(a->change) != cfs_data_version(b->change) || a->size != b->size ||
+		 a->n_extents != b->n_extents || a->inline_len != b->inline_len));
+}
+
+static int xattrs_differ(struct cfs_diff *d, bool *ret)
+{
+	struct cfs_change change = { .ino = d->at.ino };
+	const int rc = d->from.in.ino ?
+			       cfs_ms_changes_next(d->t, &d->changes, CFS_CHANGED_XATTRS, &change) :
+			       0;
+
+	*ret = change.ino == d->at.ino;
+	return cfs_ms_optional(rc);
+}
+
+static int add_inode(struct cfs_diff *d)
+{
+	const struct cfs_inode *in = &d->to.in;
+	const bool data = data_differs(&d->from.in, in);
+	const uint64_t len = !data ? 0 : S_ISLNK(in->mode) ? in->size : in->inline_len;
+	struct {
+		struct cfs_diff_inode head;
+		uint8_t bytes[CFS_INLINE_MAX];
+	} value;
+	struct cfs_key k;
+	bool xattrs;
+	int rc = len > sizeof(value.bytes) ? -EUCLEAN : xattrs_differ(d, &xattrs);
+
+	cfs_key_u64(&k, CFS_KEY_INLINE, in->ino);
+	if (!rc && len)
+		rc = cfs_ms_db_get_fixed(cfs_diff_enter(d, &d->to, false), &k, value.bytes, len);
+	if (rc)
+		return cfs_ms_required(rc);
+	value.head = (struct cfs_diff_inode){
+		.size = cfs_cpu_to_le64(in->size),
+		.mode = cfs_cpu_to_le32(in->mode),
+		.uid = cfs_cpu_to_le32(in->uid),
+		.gid = cfs_cpu_to_le32(in->gid),
+		.rdev = cfs_cpu_to_le32(in->rdev),
+		.flags = cfs_cpu_to_le32((d->from.in.ino ? 0 : CFS_DIFF_NEW) |
+					 (xattrs ? CFS_DIFF_XATTRS : 0) |
+					 (data ? CFS_DIFF_DATA : 0) |
+					 (in->flags & CFS_IF_IMMUTABLE ? CFS_DIFF_IMMUTABLE : 0)),
+	};
+	if (in->flags & CFS_IF_CONTAINER) { /* it has no owner, and an identity map may lack 0 */
+		struct cfs_inode root;
+
+		rc = cfs_ms_inode_get(cfs_diff_enter(d, &d->to, false), d->end->root, &root);
+		if (rc)
+			return cfs_ms_required(rc);
+		value.head.uid = cfs_cpu_to_le32(root.uid);
+		value.head.gid = cfs_cpu_to_le32(root.gid);
+	}
+	cfs_ts_put(&value.head.atime, in->atime);
+	cfs_ts_put(&value.head.mtime, in->mtime);
+	cfs_ts_put(&value.head.ctime, in->ctime);
+	cfs_ts_put(&value.head.btime, in->btime);
+	rc = cfs_diff_add(d, (struct cfs_diff_item){ .kind = CFS_DIFF_REC_INODE,
+						     .value = &value,
+						     .value_len = sizeof(value.head) + len });
+	if (!rc)
+		d->at.part = xattrs && in->n_xattrs ? PART_XATTRS : PART_DATA;
+	return rc;
+}
+
+static int add_xattrs(struct cfs_diff *d)
+{
+	struct cfs_tx *t = cfs_diff_enter(d, &d->to, false);
+	uint64_t seen = 0;
+	struct cfs_key k;
+	MDB_val key, v;
+	int rc;
+
+	cfs_key_u64(&k, CFS_KEY_XATTR, d->at.ino);
+	for (rc = cfs_ms_db_seek(t, &k, k.len, &key, &v); !rc;
+	     rc = cfs_ms_db_next(t, &k, k.len, &key, &v)) {
+		if (seen++ < d->at.at)
+			continue;
+		rc = cfs_diff_add(d,
+				  (struct cfs_diff_item){ .kind = CFS_DIFF_REC_XATTR,
+							  .name = (const char *)key.mv_data + k.len,
+							  .name_len = key.mv_size - k.len,
+							  .value = v.mv_data,
+							  .value_len = v.mv_size });
+		if (rc)
+			return rc;
+		d->at.at = seen;
+	}
+	d->at.part = PART_DATA;
+	d->at.at = 0;
+	return cfs_ms_optional(rc);
+}
+
+/* ---- ranges ---- */
+
+static uint64_t end_of(const struct cfs_ext *e)
+{
+	return e->off + e->len;
+}
+
+/*
+ * The written extents from the cursor on, and then an empty one beyond all offsets. Lowers *end to
+ * where they are complete.
+ */
+static int read_window(struct cfs_diff *d, struct cfs_diff_side *side,
+		       struct cfs_ext ret[WINDOW_EXTENTS + 1], uint64_t *end)
+{
+	const unsigned max = cfs_min(WINDOW_EXTENTS, cfs_ms_step_items(d->t));
+	unsigned n = 0, written = 0;
+
+	if (side->in.n_extents) {
+		const int rc = cfs_ms_ext_read(cfs_diff_enter(d, side, true), &side->in, d->at.at,
+					       *end, ret, max, &n);
+
+		if (rc)
+			return cfs_ms_required(rc);
+		if (n == max || side->view.extents_end)
+			*end = cfs_min(*end, cfs_max(side->view.extents_end,
+						     n ? end_of(&ret[n - 1]) : 0));
+		d->left -= (int32_t)(side->view.extents_end ? max : n);
+	}
+	for (unsigned i = 0; i < n; i++)
+		if (!(ret[i].flags & CFS_EXT_UNWRITTEN))
+			ret[written++] = ret[i];
+	ret[written] = (struct cfs_ext){ .off = UINT64_MAX };
+	return 0;
+}
+
+/* Whether they have the same bytes where they overlap. */
+static bool agree(const struct cfs_ext *a, const struct cfs_ext *b)
+{
+	return !memcmp(&a->oid, &b->oid, sizeof(a->oid)) &&
+	       a->off - a->obj_off == b->off - b->obj_off;
+}
+
+/* From the cursor to @end. Without an extent it is a hole. */
+static int add_range(struct cfs_diff *d, const struct cfs_ext *e, uint64_t end)
+{
+	const uint32_t len = (uint32_t)(end - d->at.at);
+	struct cfs_extent range = { .file_off = cfs_cpu_to_le64(d->at.at),
+				    .len = cfs_cpu_to_le32(len) };
+
+	if (e) {
+		range.obj_off = cfs_cpu_to_le32(e->obj_off + (uint32_t)(d->at.at - e->off));
+		range.oid = e->oid;
+		range.obj_len = cfs_cpu_to_le32(e->obj_len);
+		d->data_bytes += len;
+	}
+	if (d->data_bytes > CFS_PAGE_DATA_MAX)
+		return EMSGSIZE;
+	return cfs_diff_add(d, (struct cfs_diff_item){ .kind = e ? CFS_DIFF_REC_DATA :
+								   CFS_DIFF_REC_HOLE,
+						       .value = &range,
+						       .value_len = sizeof(range) });
+}
+
+/* Passes one range that is equal, new or removed. Both extents end beyond the cursor. */
+static int compare_range(struct cfs_diff *d, const struct cfs_ext *old, const struct cfs_ext *new,
+			 uint64_t end)
+{
+	const bool had = old->off <= d->at.at, has = new->off <= d->at.at;
+	int rc = 0;
+
+	end = cfs_min(end, has ? end_of(new) : new->off);
+	if (has && !(had && agree(old, new))) {
+		while (old->off < end && !agree(old, new))
+			old++;
+		end = cfs_min(end, old->off);
+		rc = add_range(d, new, end);
+	} else {
+		end = cfs_min(end, had ? end_of(old) : old->off);
+		rc = had && !has ? add_range(d, NULL, end) : 0;
+	}
+	if (!rc)
+		d->at.at = end;
+	return rc;
+}
+
+/* The inode's record has truncated the file, and replaced all its data if that is inline now. */
+static int add_ranges(struct cfs_diff *d)
+{
+	struct cfs_ext olds[WINDOW_EXTENTS + 1], news[WINDOW_EXTENTS + 1];
+	const struct cfs_ext *old = olds, *new = news;
+	const struct cfs_inode *in = &d->to.in;
+	uint64_t end = in->size;
+	int rc;
+
+	if (!S_ISREG(in->mode) || in->inline_len || d->at.at >= end ||
+	    !data_differs(&d->from.in, in))
+		return ENOENT;
+	rc = read_window(d, &d->to, news, &end);
+	if (!rc)
+		rc = read_window(d, &d->from, olds, &end);
+	while (!rc && d->at.at < end) {
+		while (end_of(old) <= d->at.at)
+			old++;
+		while (end_of(new) <= d->at.at)
+			new ++;
+		rc = compare_range(d, old, new, end);
+	}
+	return rc;
+}
+
+int cfs_diff_content_step(struct cfs_diff *d)
+{
+	return d->at.part == PART_INODE	 ? add_inode(d) :
+	       d->at.part == PART_XATTRS ? add_xattrs(d) :
+					   add_ranges(d);
+}

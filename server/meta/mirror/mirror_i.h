@@ -1,0 +1,96 @@
+/* SPDX-License-Identifier: MIT */
+/* mirror_i.h - shared by the files of this directory. Results are as in meta_i.h. */
+#ifndef CFS_SERVER_META_MIRROR_MIRROR_I_H
+#define CFS_SERVER_META_MIRROR_MIRROR_I_H
+
+#include "server/meta/volume/volume_i.h"
+
+#define CFS_LIMBO_RDEV 1u /* tells a limbo from the containers of jobs */
+
+/* ---- records.c ---- */
+
+struct cfs_end {
+	uint64_t root;
+	struct cfs_mirror m; /* role 0: it is to be deleted */
+	struct cfs_tail error;
+};
+
+int cfs_ms_mirror_get(struct cfs_tx *t, uint64_t root, struct cfs_mirror *ret);
+int cfs_ms_end_get(struct cfs_tx *t, uint64_t root, struct cfs_end *ret); /* ENOKEY */
+int cfs_ms_end_put(struct cfs_tx *t, const struct cfs_end *end);
+void cfs_mirrors_count(struct cfs_mirrors_state *s, const struct cfs_mirror *m, int sign);
+int cfs_ms_mirrors_store(struct cfs_tx *t);
+/* Clears `agent` if that session has ended. */
+int cfs_ms_check_agent(struct cfs_tx *t, struct cfs_mirror *m);
+
+int cfs_ms_id_of(struct cfs_tx *t, const struct cfs_end *end, uint64_t ino, uint64_t *ret_id);
+/* The live inode of this volume that has the id, or ENOENT. */
+int cfs_ms_id_resolve(struct cfs_tx *t, const struct cfs_end *end, uint64_t id,
+		      struct cfs_inode *ret);
+int cfs_ms_origin_put(struct cfs_tx *t, const struct cfs_end *end, uint64_t ino, uint64_t id);
+
+/* ---- changes.c: the keys that may differ between two snapshots, below the older one's frontier ---- */
+
+enum cfs_changed { CFS_CHANGED_INODES, CFS_CHANGED_NAMES, CFS_CHANGED_XATTRS, CFS_CHANGED_KINDS };
+
+struct cfs_change {
+	uint64_t ino;
+	uint64_t cookie; /* 0 except for names */
+};
+
+struct cfs_changes {
+	unsigned n;
+	struct cfs_changed_epoch {
+		uint64_t epoch;
+		struct cfs_change next[CFS_CHANGED_KINDS]; /* the last results */
+	} * epochs;
+};
+
+/* Free ret->epochs, also after a failure. */
+int cfs_ms_changes_open(struct cfs_tx *t, uint64_t volume, uint64_t older, uint64_t newer,
+			struct cfs_changes *ret);
+/* The first at or after *at, or ENOENT. For each kind, *at may only go back after a rewind. */
+int cfs_ms_changes_next(struct cfs_tx *t, struct cfs_changes *c, enum cfs_changed kind,
+			struct cfs_change *at);
+void cfs_changes_rewind(struct cfs_changes *c);
+
+/* ---- diff.c ---- */
+
+/* One page from the snapshot @from to @to, in either order. Epoch 0 is an empty volume. */
+int cfs_ms_diff(struct cfs_tx *t, const struct cfs_end *end, uint64_t from, uint64_t to,
+		const struct cfs_diff_cursor *cursor, struct cfs_ms_out *page);
+uint64_t cfs_ms_inode_digest(const struct cfs_inode *in);
+
+/* ---- receive.c ---- */
+
+/* Applies a page at the end's cursor, as CFS_MIRROR_RECEIVE describes. The caller writes @end. */
+int cfs_ms_receive(struct cfs_tx *t, struct cfs_end *end, const uint8_t *page, uint32_t len,
+		   struct cfs_control_rep *rep);
+
+/* ---- round.c, roles.c, control.c ---- */
+
+struct cfs_mirror_call {
+	struct cfs_tx *t;
+	const struct cfs_volume_call *args;
+	struct cfs_inode *root;
+	struct cfs_end end; /* written if the verb succeeds */
+	struct cfs_control_rep *rep;
+};
+typedef int cfs_mirror_fn(struct cfs_mirror_call *c);
+
+/* 0, or why the shard cannot take so many more snapshots. */
+int cfs_ms_points_fit(const struct cfs_tx *t, unsigned count);
+int cfs_ms_point_take(struct cfs_mirror_call *c, uint64_t serial, struct cfs_mirror_point *ret);
+/* Deletes its snapshot unless clients see that, and clears it. */
+int cfs_ms_point_drop(struct cfs_mirror_call *c, struct cfs_mirror_point *point);
+/* EAGAIN while a clone or removal runs in the volume. */
+int cfs_ms_without_jobs(const struct cfs_mirror_call *c);
+cfs_mirror_fn cfs_ms_revert_begin;
+
+cfs_mirror_fn cfs_ms_mirror_snapshot, cfs_ms_mirror_advance, cfs_ms_mirror_begin;
+cfs_mirror_fn cfs_ms_mirror_receive, cfs_ms_mirror_commit, cfs_ms_mirror_revert;
+cfs_mirror_fn cfs_ms_mirror_add, cfs_ms_mirror_configure, cfs_ms_mirror_remove;
+cfs_mirror_fn cfs_ms_mirror_freeze, cfs_ms_mirror_thaw, cfs_ms_mirror_hand_over;
+cfs_mirror_fn cfs_ms_mirror_take_over, cfs_ms_mirror_force, cfs_ms_mirror_yield;
+
+#endif

@@ -1,0 +1,119 @@
+// SPDX-License-Identifier: MIT
+/* receive.c - decodes a page, and applies its records in order. */
+#include "server/meta/mirror/receive_i.h"
+
+static int verify(struct cfs_receiver *r)
+{
+	return r->value_len == sizeof(cfs_le64) &&
+			       cfs_get_le64(r->value) == cfs_ms_inode_digest(&r->in) ?
+		       0 :
+		       EBADMSG;
+}
+
+static cfs_receive_fn *const handlers[] = {
+	[CFS_DIFF_REC_DETACH] = cfs_receive_detach, [CFS_DIFF_REC_DELETE] = cfs_receive_delete,
+	[CFS_DIFF_REC_INODE] = cfs_receive_inode,   [CFS_DIFF_REC_XATTR] = cfs_receive_xattr,
+	[CFS_DIFF_REC_DATA] = cfs_receive_range,    [CFS_DIFF_REC_HOLE] = cfs_receive_range,
+	[CFS_DIFF_REC_ATTACH] = cfs_receive_attach, [CFS_DIFF_REC_VERIFY] = verify,
+};
+
+static int for_each_record(struct cfs_receiver *r, const uint8_t *page, uint32_t len,
+			   cfs_receive_fn *fn)
+{
+	uint64_t at = sizeof(struct cfs_diff_page);
+	struct cfs_diff_rec rec;
+	int rc = 0;
+
+	for (unsigned left = CFS_PAGE_RECORDS_MAX; !rc && at < len; left--) {
+		if (!left || len - at < sizeof(rec))
+			return EPROTO;
+		memcpy(&rec, page + at, sizeof(rec));
+		if (cfs_diff_rec_size(&rec) > len - at || !rec.kind ||
+		    cfs_le16_to_cpu(rec.kind) >= CFS_ARRAY_SIZE(handlers))
+			return EPROTO;
+		r->kind = (enum cfs_diff_kind)cfs_le16_to_cpu(rec.kind);
+		r->id = cfs_le64_to_cpu(rec.id);
+		r->other = cfs_le64_to_cpu(rec.other);
+		r->value_len = cfs_le32_to_cpu(rec.value_len);
+		r->name_len = cfs_le16_to_cpu(rec.name_len);
+		r->value = page + at + sizeof(rec);
+		r->name = (const char *)r->value + r->value_len;
+		at += cfs_diff_rec_size(&rec);
+		rc = fn(r);
+	}
+	return rc;
+}
+
+static int resolve(struct cfs_receiver *r)
+{
+	const int rc = cfs_ms_id_resolve(r->t, r->end, r->id, &r->in);
+
+	if (rc)
+		r->in = (struct cfs_inode){ .ino = 0 };
+	return cfs_ms_optional(rc);
+}
+
+/* Finds what only delays the page, before any record is applied. */
+static int prepare(struct cfs_receiver *r)
+{
+	const bool deletes = r->kind == CFS_DIFF_REC_DELETE;
+	int rc;
+
+	if (!deletes && !r->t->m->st.purging)
+		return 0;
+	rc = resolve(r);
+	if (rc || deletes)
+		return !rc && r->in.flags & CFS_IF_SNAPSHOTS ? ENOTEMPTY : rc;
+	return cfs_ms_ext_settle(r->t, &r->in);
+}
+
+static int apply(struct cfs_receiver *r)
+{
+	const int rc = resolve(r);
+
+	if (rc || (!r->in.ino && r->kind != CFS_DIFF_REC_INODE))
+		return rc ? rc : EBADMSG;
+	return handlers[r->kind](r);
+}
+
+static int blame(const struct cfs_receiver *r, int status, struct cfs_control_rep *rep)
+{
+	struct cfs_snapshot shown;
+	const int rc = cfs_ms_snapshot_get(r->t, r->end->m.shown, &shown, NULL);
+
+	rep->bytes = cfs_cpu_to_le64((uint64_t)status);
+	if (r->in.ino && r->in.ino < shown.frontier)
+		rep->inodes = cfs_cpu_to_le64(cfs_ino_in_slot(r->in.ino, shown.slot));
+	return cfs_ms_required(rc);
+}
+
+int cfs_ms_receive(struct cfs_tx *t, struct cfs_end *end, const uint8_t *page, uint32_t len,
+		   struct cfs_control_rep *rep)
+{
+	struct cfs_receiver r = { .t = t, .end = end };
+	struct cfs_diff_page head;
+	int status, rc;
+
+	if (len < sizeof(head) || len > CFS_PAGE_BYTES_MAX)
+		return EPROTO;
+	cfs_words_convert(&head, page, sizeof(head));
+	if (memcmp(&head.from, &end->m.cursor, sizeof(head.from)) != 0 ||
+	    head.from.phase >= CFS_DIFF_END || head.to.phase > CFS_DIFF_END)
+		return ESPIPE;
+	rc = cfs_ms_required(cfs_ms_inode_get(t, end->root, &r.in));
+	r.inherited = r.in.flags & CFS_IF_INHERITED;
+	if (!rc)
+		rc = cfs_ms_required(cfs_ms_inode_get(t, end->m.limbo, &r.limbo));
+	if (!rc)
+		rc = for_each_record(&r, page, len, prepare);
+	if (rc)
+		return rc == ENOTEMPTY ? blame(&r, rc, rep) : rc;
+	status = for_each_record(&r, page, len, apply);
+	rc = status < 0 ? status : cfs_ms_inode_put(t, &r.limbo);
+	if (rc || !status) {
+		end->m.cursor = head.to;
+		return rc;
+	}
+	end->m.work = CFS_MIRROR_BROKEN;
+	return blame(&r, EBADMSG, rep);
+}

@@ -1,0 +1,159 @@
+// SPDX-License-Identifier: MIT
+/* records.c - reads and writes the keys of mirror.h. */
+#include "server/meta/mirror/mirror_i.h"
+
+_Static_assert(sizeof(struct cfs_mirror) == 264, "cfs_mirror is stored");
+
+#define SIDE_BIT (1ull << CFS_MIRROR_SIDE_SHIFT)
+
+int cfs_ms_mirrors_load(struct cfs_tx *t)
+{
+	struct cfs_mirrors_state *s = &t->m->st.mirrors;
+	struct cfs_key k;
+
+	cfs_key_init(&k, CFS_KEY_MIRRORS);
+	return cfs_ms_optional(cfs_ms_words_at(t, &k, s, sizeof(*s), NULL));
+}
+
+int cfs_ms_mirrors_store(struct cfs_tx *t)
+{
+	struct cfs_key k;
+
+	cfs_key_init(&k, CFS_KEY_MIRRORS);
+	return cfs_ms_words_put(t, &k, &t->m->st.mirrors, sizeof(t->m->st.mirrors), NULL);
+}
+
+/* ---- ends ---- */
+
+int cfs_ms_mirror_get(struct cfs_tx *t, uint64_t root, struct cfs_mirror *ret)
+{
+	return cfs_ms_words_get(t, CFS_KEY_MIRROR, root, ret, sizeof(*ret), NULL);
+}
+
+int cfs_ms_end_get(struct cfs_tx *t, uint64_t root, struct cfs_end *ret)
+{
+	const int rc =
+		cfs_ms_words_get(t, CFS_KEY_MIRROR, root, &ret->m, sizeof(ret->m), &ret->error);
+
+	ret->root = root;
+	return rc == ENOENT ? ENOKEY : ret->error.len > CFS_MIRROR_ERROR_MAX ? -EUCLEAN : rc;
+}
+
+void cfs_mirrors_count(struct cfs_mirrors_state *s, const struct cfs_mirror *m, int sign)
+{
+	const uint64_t one = m->role ? (uint64_t)sign : 0;
+
+	s->ends += one;
+	s->read_only += m->role == CFS_MIRROR_PRIMARY ? 0 : one;
+	s->working += m->work == CFS_MIRROR_IDLE ? 0 : one;
+}
+
+int cfs_ms_end_put(struct cfs_tx *t, const struct cfs_end *end)
+{
+	struct cfs_mirror old;
+	struct cfs_key k;
+	int rc = cfs_ms_optional(cfs_ms_mirror_get(t, end->root, &old));
+
+	if (rc)
+		return rc;
+	cfs_mirrors_count(&t->m->st.mirrors, &old, -1);
+	cfs_mirrors_count(&t->m->st.mirrors, &end->m, 1);
+	cfs_key_u64(&k, CFS_KEY_MIRROR, end->root);
+	rc = end->m.role ? cfs_ms_words_put(t, &k, &end->m, sizeof(end->m), &end->error) :
+			   cfs_ms_db_del(t, &k);
+	return rc ? rc : cfs_ms_mirrors_store(t);
+}
+
+int cfs_ms_check_agent(struct cfs_tx *t, struct cfs_mirror *m)
+{
+	struct cfs_session_rec session;
+	const int rc = cfs_ms_session_get(t, m->agent, &session);
+
+	if (rc == ENOENT)
+		m->agent = 0;
+	return cfs_ms_optional(rc);
+}
+
+int cfs_ms_unmirrored(struct cfs_tx *t, uint64_t volume, int status)
+{
+	struct cfs_mirror m;
+	const int rc = t->m->st.mirrors.ends ? cfs_ms_mirror_get(t, volume, &m) : ENOENT;
+
+	return rc ? cfs_ms_optional(rc) : status;
+}
+
+/* ---- ids ---- */
+
+static int origin_get(struct cfs_tx *t, uint64_t ino, struct cfs_origin *ret)
+{
+	return t->m->st.mirrors.has_origins ?
+		       cfs_ms_words_get(t, CFS_KEY_ORIGIN, ino, ret, sizeof(*ret), NULL) :
+		       ENOENT;
+}
+
+int cfs_ms_id_of(struct cfs_tx *t, const struct cfs_end *end, uint64_t ino, uint64_t *ret_id)
+{
+	struct cfs_origin origin;
+	const int rc = origin_get(t, ino, &origin);
+
+	if (ino == end->root)
+		*ret_id = CFS_MIRROR_ROOT_ID;
+	else if (!rc && origin.end == end->m.self)
+		*ret_id = origin.id;
+	else
+		*ret_id = ino | end->m.side << CFS_MIRROR_SIDE_SHIFT;
+	return cfs_ms_optional(rc);
+}
+
+/* An inode that a revert has brought back has a record, although its id is of this side. */
+int cfs_ms_id_resolve(struct cfs_tx *t, const struct cfs_end *end, uint64_t id,
+		      struct cfs_inode *ret)
+{
+	struct cfs_key k;
+	uint64_t ino;
+	int rc;
+
+	if (id == CFS_MIRROR_ROOT_ID)
+		return cfs_ms_required(cfs_ms_inode_get(t, end->root, ret));
+	cfs_key_u64x2(&k, CFS_KEY_RECEIVED, end->m.self, id);
+	rc = cfs_ms_words_at(t, &k, &ino, sizeof(ino), NULL);
+	if (rc == ENOENT && id >> CFS_MIRROR_SIDE_SHIFT == end->m.side)
+		ino = id & ~SIDE_BIT;
+	else if (rc)
+		return rc;
+	rc = cfs_ms_inode_get(t, ino, ret);
+	if (!rc && (ret->volume != end->root || !ret->nlink ||
+		    ret->flags & (CFS_IF_CONTAINER | CFS_IF_VOLUME)))
+		return ENOENT;
+	return rc;
+}
+
+int cfs_ms_origin_put(struct cfs_tx *t, const struct cfs_end *end, uint64_t ino, uint64_t id)
+{
+	const struct cfs_origin origin = { end->m.self, id };
+	struct cfs_key k;
+	int rc;
+
+	t->m->st.mirrors.has_origins = true;
+	cfs_key_u64(&k, CFS_KEY_ORIGIN, ino);
+	rc = cfs_ms_words_put(t, &k, &origin, sizeof(origin), NULL);
+	return rc ? rc :
+		    cfs_ms_put_pair(t, CFS_KEY_RECEIVED, origin.end, id, &ino, sizeof(ino), NULL);
+}
+
+int cfs_ms_origin_drop(struct cfs_tx *t, const struct cfs_inode *in)
+{
+	struct cfs_origin origin;
+	struct cfs_key k;
+	uint64_t ino;
+	int rc = origin_get(t, in->ino, &origin);
+
+	if (rc)
+		return cfs_ms_optional(rc);
+	cfs_key_u64x2(&k, CFS_KEY_RECEIVED, origin.end, origin.id);
+	rc = cfs_ms_optional(cfs_ms_words_at(t, &k, &ino, sizeof(ino), NULL));
+	if (!rc && ino == in->ino)
+		rc = cfs_ms_db_del(t, &k);
+	cfs_key_u64(&k, CFS_KEY_ORIGIN, in->ino);
+	return rc ? rc : cfs_ms_vol_del(t, in->volume, &k);
+}

@@ -1,0 +1,190 @@
+// SPDX-License-Identifier: MIT
+/* roles.c - makes and removes the end of a mirror, and changes its role. */
+#include "server/meta/mirror/mirror_i.h"
+
+static void enter(struct cfs_mirror_call *c, enum cfs_mirror_role role, uint64_t term)
+{
+	c->end.m.role = role;
+	c->end.m.term = term;
+	c->end.m.final = false;
+	c->end.m.orders &= CFS_ORDER_PAUSE;
+}
+
+/* Fails before it writes. A limbo has no job, and is not counted as one. */
+static int become_replica(struct cfs_mirror_call *c, uint64_t term)
+{
+	struct cfs_inode limbo;
+	int rc;
+
+	enter(c, CFS_MIRROR_REPLICA, term);
+	if (c->end.m.limbo)
+		return 0;
+	rc = cfs_ms_job_begin(c->t, c->root, &limbo);
+	if (rc)
+		return rc;
+	cfs_ms_volumes(c->t)->jobs--;
+	c->end.m.limbo = limbo.ino;
+	limbo.rdev = CFS_LIMBO_RDEV;
+	return cfs_ms_inode_put(c->t, &limbo);
+}
+
+/* The limbo has what the former primary was cloning or removing, and becomes a removal. */
+static int become_primary(struct cfs_mirror_call *c, uint64_t term)
+{
+	const uint64_t limbo = c->end.m.limbo;
+
+	enter(c, CFS_MIRROR_PRIMARY, term);
+	if (!limbo)
+		return 0;
+	c->end.m.limbo = 0;
+	cfs_ms_volumes(c->t)->jobs++;
+	return cfs_ms_job_put(c->t, limbo, &(struct cfs_tree_job){ .state = CFS_JOB_REMOVING },
+			      NULL);
+}
+
+/* ---- adding and removing ---- */
+
+static int may_add(const struct cfs_mirror_call *c)
+{
+	const struct cfs_volume_call *args = c->args;
+	struct cfs_totals total;
+	int rc;
+
+	if (args->count > 1 || !args->bytes || !args->inodes || !args->name_len)
+		return EINVAL;
+	if (args->name_len > CFS_MIRROR_CONFIG_MAX)
+		return E2BIG;
+	if (c->root->volume != c->root->ino || c->root->ino == CFS_INO_ROOT)
+		return ENOTDIR;
+	if (c->t->m->st.mirrors.ends >= CFS_MIRRORS_MAX)
+		return EMLINK;
+	if (args->count && c->root->size)
+		return ENOTEMPTY;
+	rc = cfs_ms_tree_totals(c->t, c->root, &total);
+	if (rc || total.v[CFS_TOTAL_VOLUMES] > 1)
+		return rc ? rc : EXDEV;
+	/* A tree that is being removed may be a nested volume. */
+	return total.v[CFS_TOTAL_JOBS] ? EBUSY : cfs_ms_may_snapshot(c->t, c->root->ino);
+}
+
+int cfs_ms_mirror_add(struct cfs_mirror_call *c)
+{
+	struct cfs_mirror *m = &c->end.m;
+	int rc = may_add(c);
+
+	*m = (struct cfs_mirror){ .id = c->args->bytes,
+				  .side = c->args->count,
+				  .self = c->args->inodes,
+				  .role = CFS_MIRROR_PRIMARY,
+				  .added_ns = cfs_ts_ns(c->t->now) };
+	if (!rc && m->side && !(rc = become_replica(c, 0)))
+		rc = cfs_ms_point_take(c, 0, &m->base);
+	return rc ? rc : cfs_ms_mirror_configure(c);
+}
+
+int cfs_ms_mirror_remove(struct cfs_mirror_call *c)
+{
+	struct cfs_mirror *m = &c->end.m;
+	int rc = cfs_ms_mirror_revert(c);
+
+	if (rc || m->work != CFS_MIRROR_IDLE)
+		return rc;
+	rc = become_primary(c, 0);
+	if (!rc)
+		rc = cfs_ms_point_drop(c, &m->base);
+	if (!rc)
+		rc = cfs_ms_point_drop(c, &m->next);
+	m->role = 0;
+	return rc ? rc : cfs_ms_del_id(c->t, CFS_KEY_MIRROR_CONFIG, c->end.root);
+}
+
+/* ---- a planned switch ---- */
+
+int cfs_ms_mirror_freeze(struct cfs_mirror_call *c)
+{
+	if (c->end.m.role == CFS_MIRROR_REPLICA)
+		return EINVAL;
+	c->end.m.role = CFS_MIRROR_FROZEN;
+	return 0;
+}
+
+int cfs_ms_mirror_thaw(struct cfs_mirror_call *c)
+{
+	if (c->end.m.role == CFS_MIRROR_REPLICA)
+		return EINVAL;
+	c->end.m.role = CFS_MIRROR_PRIMARY;
+	c->end.m.final = false;
+	return 0;
+}
+
+int cfs_ms_mirror_hand_over(struct cfs_mirror_call *c)
+{
+	const struct cfs_mirror *m = &c->end.m;
+
+	return m->final && !m->next.serial ? become_replica(c, m->term + 1) : EINVAL;
+}
+
+int cfs_ms_mirror_take_over(struct cfs_mirror_call *c)
+{
+	const struct cfs_mirror *m = &c->end.m;
+
+	if (m->role != CFS_MIRROR_REPLICA || m->work != CFS_MIRROR_IDLE || !m->base.serial ||
+	    m->base.serial != c->args->cursor || m->term >= c->args->seconds)
+		return EINVAL;
+	return become_primary(c, c->args->seconds);
+}
+
+/* ---- failover and failback ---- */
+
+int cfs_ms_mirror_force(struct cfs_mirror_call *c)
+{
+	const struct cfs_mirror *m = &c->end.m;
+	const int rc = m->role == CFS_MIRROR_REPLICA && !m->base.serial ? ENODATA :
+									  cfs_ms_mirror_revert(c);
+
+	if (rc || m->work != CFS_MIRROR_IDLE || m->role == CFS_MIRROR_PRIMARY)
+		return rc;
+	return become_primary(c, m->term + 1);
+}
+
+static int may_yield(const struct cfs_mirror_call *c)
+{
+	const struct cfs_mirror *m = &c->end.m;
+	const uint64_t serial = c->args->cursor;
+	int rc;
+
+	if (!(m->orders & CFS_ORDER_RESYNC) || m->role == CFS_MIRROR_PRIMARY ||
+	    m->work != CFS_MIRROR_IDLE ||
+	    (serial && serial != m->base.serial && serial != m->next.serial))
+		return EINVAL;
+	rc = cfs_ms_without_jobs(c);
+	if (!rc)
+		rc = cfs_ms_points_fit(c->t, 2);
+	return rc ? rc :
+		    cfs_ms_snapdir_may_add(c->t, c->end.root, c->args->name, c->args->name_len,
+					   c->root);
+}
+
+int cfs_ms_mirror_yield(struct cfs_mirror_call *c)
+{
+	struct cfs_mirror *m = &c->end.m;
+	const uint64_t serial = c->args->cursor;
+	uint64_t diverged;
+	int rc = may_yield(c);
+
+	if (!rc)
+		rc = become_replica(c, c->args->seconds);
+	if (!rc)
+		rc = cfs_ms_snapdir_add(c->t, c->root, c->args->name, c->args->name_len, 0,
+					&diverged);
+	if (!rc && serial != m->base.serial)
+		rc = cfs_ms_point_drop(c, &m->base);
+	if (serial && serial == m->next.serial) {
+		m->base = m->next;
+		m->next = (struct cfs_mirror_point){ 0 };
+	}
+	if (!rc)
+		rc = cfs_ms_revert_begin(c);
+	m->shown = m->next.epoch;
+	return rc;
+}

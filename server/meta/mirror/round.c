@@ -1,0 +1,235 @@
+// SPDX-License-Identifier: MIT
+/* round.c - the points of an end, and the start, completion and reversal of a round. */
+#include "server/meta/mirror/mirror_i.h"
+
+#include <stdlib.h>
+
+#define LIMITS_MAX 64u /* the innermost directory quotas above a replica apply to it */
+
+int cfs_ms_points_fit(const struct cfs_tx *t, unsigned count)
+{
+	return cfs_ms_volumes(t)->snapshots + count <= CFS_SNAPSHOTS_MAX ? 0 : EMLINK;
+}
+
+static int usage_of(const struct cfs_mirror_call *c, struct cfs_usage *ret)
+{
+	struct cfs_dirsum sum;
+	const int rc = cfs_ms_dirsum_get(c->t, c->end.root, &sum, NULL);
+
+	*ret = cfs_ms_dir_limit(c->end.root, &sum).usage;
+	return cfs_ms_required(rc);
+}
+
+int cfs_ms_point_take(struct cfs_mirror_call *c, uint64_t serial, struct cfs_mirror_point *ret)
+{
+	struct cfs_usage usage;
+	const int rc = usage_of(c, &usage);
+
+	*ret = (struct cfs_mirror_point){ .serial = serial,
+					  .bytes = usage.bytes,
+					  .inodes = usage.inodes };
+	return rc ? rc : cfs_ms_snapshot_take(c->t, c->root, NULL, 0, 0, &ret->epoch);
+}
+
+int cfs_ms_point_drop(struct cfs_mirror_call *c, struct cfs_mirror_point *point)
+{
+	const uint64_t epoch = point->epoch;
+
+	*point = (struct cfs_mirror_point){ 0 };
+	return epoch && epoch != c->end.m.shown ? cfs_ms_snapshot_delete(c->t, epoch) : 0;
+}
+
+static int point_replace(struct cfs_mirror_call *c, uint64_t serial, struct cfs_mirror_point *point)
+{
+	int rc = cfs_ms_points_fit(c->t, 1);
+
+	if (!rc)
+		rc = cfs_ms_point_drop(c, point);
+	return rc ? rc : cfs_ms_point_take(c, serial, point);
+}
+
+int cfs_ms_without_jobs(const struct cfs_mirror_call *c)
+{
+	struct cfs_dirsum sum;
+	const int rc = cfs_ms_required(cfs_ms_dirsum_get(c->t, c->end.root, &sum, NULL));
+
+	return !rc && sum.total.v[CFS_TOTAL_JOBS] > !!c->end.m.limbo ? EAGAIN : rc;
+}
+
+static void count_round(struct cfs_mirror_call *c)
+{
+	c->end.m.rounds++;
+	c->end.m.round_ns = c->end.m.contact_ns = cfs_ts_ns(c->t->now);
+}
+
+/* ---- the primary ---- */
+
+int cfs_ms_mirror_snapshot(struct cfs_mirror_call *c)
+{
+	struct cfs_mirror *m = &c->end.m;
+	const uint64_t serial =
+		cfs_max(cfs_ts_ns(c->t->now), cfs_max(m->base.serial, m->next.serial) + 1);
+	int rc = m->role == CFS_MIRROR_REPLICA ? EINVAL : 0;
+
+	m->final = m->role == CFS_MIRROR_FROZEN;
+	m->round_bytes = 0;
+	if (m->final)
+		rc = cfs_ms_without_jobs(c);
+	return rc ? rc : point_replace(c, serial, &m->next);
+}
+
+int cfs_ms_mirror_advance(struct cfs_mirror_call *c)
+{
+	struct cfs_mirror *m = &c->end.m;
+	const uint64_t serial = c->args->cursor;
+	int rc;
+
+	if (m->role == CFS_MIRROR_REPLICA || (serial && serial != m->next.serial))
+		return EINVAL;
+	rc = cfs_ms_point_drop(c, &m->base);
+	if (!serial) {
+		m->final = false;
+		return rc ? rc : cfs_ms_point_drop(c, &m->next);
+	}
+	m->base = m->next;
+	m->next = (struct cfs_mirror_point){ 0 };
+	count_round(c);
+	return rc;
+}
+
+/* ---- the replica ---- */
+
+/* @now and @then: what the replica uses of it. */
+static bool exceeds(uint64_t limit, uint64_t used, uint64_t now, uint64_t then)
+{
+	return limit && (then > limit || used - now > limit - then);
+}
+
+/* EDQUOT if the replica would grow beyond a quota, were it to have @then. */
+static int check_quotas(struct cfs_mirror_call *c, const struct cfs_usage *now,
+			struct cfs_usage then)
+{
+	const struct cfs_account account = { c->end.root, c->end.root, CFS_NO_OWNER, CFS_NO_OWNER };
+	const struct cfs_mirror_point *base = &c->end.m.base;
+	struct cfs_limit limits[LIMITS_MAX];
+	unsigned n;
+	const int rc = cfs_ms_limits(c->t, &account, limits, LIMITS_MAX, &n);
+
+	for (unsigned i = 0; !rc && i < cfs_min(n, LIMITS_MAX); i++) {
+		const struct cfs_usage *u = &limits[i].usage;
+
+		if ((then.bytes > base->bytes &&
+		     exceeds(u->limit_bytes, u->bytes, now->bytes, then.bytes)) ||
+		    (then.inodes > base->inodes &&
+		     exceeds(u->limit_inodes, u->inodes, now->inodes, then.inodes)))
+			return EDQUOT;
+	}
+	return rc;
+}
+
+int cfs_ms_mirror_begin(struct cfs_mirror_call *c)
+{
+	const struct cfs_volume_call *args = c->args;
+	struct cfs_mirror *m = &c->end.m;
+	struct cfs_usage now;
+	const int rc = usage_of(c, &now);
+
+	if (rc || m->role != CFS_MIRROR_REPLICA || m->work != CFS_MIRROR_IDLE ||
+	    args->count != m->base.serial || !args->cursor || args->cursor == args->count)
+		return rc ? rc : EINVAL;
+	m->next = (struct cfs_mirror_point){ .serial = args->cursor,
+					     .bytes = args->bytes,
+					     .inodes = args->inodes };
+	m->term = args->seconds;
+	m->work = CFS_MIRROR_RECEIVING;
+	m->shown = m->base.epoch;
+	m->round_bytes = 0;
+	return check_quotas(c, &now,
+			    (struct cfs_usage){ .bytes = args->bytes, .inodes = args->inodes });
+}
+
+/* All that the round has added stays, whatever the primary has announced. */
+int cfs_ms_mirror_receive(struct cfs_mirror_call *c)
+{
+	const struct cfs_mirror *m = &c->end.m;
+	struct cfs_usage now;
+	int rc = m->work == CFS_MIRROR_RECEIVING ? usage_of(c, &now) : EINVAL;
+
+	if (!rc)
+		rc = check_quotas(
+			c, &now,
+			(struct cfs_usage){ .bytes = now.bytes - cfs_min(now.bytes, m->base.bytes),
+					    .inodes = now.inodes -
+						      cfs_min(now.inodes, m->base.inodes) });
+	return rc ? rc :
+		    cfs_ms_receive(c->t, &c->end, (const uint8_t *)c->args->name, c->args->name_len,
+				   c->rep);
+}
+
+/* The live tree becomes the base, and clients see it again. */
+static int finish(struct cfs_mirror_call *c, uint64_t serial)
+{
+	struct cfs_mirror *m = &c->end.m;
+	int rc = point_replace(c, serial, &m->base);
+
+	if (!rc)
+		rc = cfs_ms_point_drop(c, &m->next);
+	if (!rc)
+		rc = cfs_ms_snapshot_delete(c->t, m->shown);
+	m->shown = 0;
+	m->work = CFS_MIRROR_IDLE;
+	m->cursor = (struct cfs_diff_cursor){ 0 };
+	return rc;
+}
+
+int cfs_ms_mirror_commit(struct cfs_mirror_call *c)
+{
+	const struct cfs_mirror *m = &c->end.m;
+
+	if (m->work != CFS_MIRROR_RECEIVING || m->cursor.phase != CFS_DIFF_END)
+		return EINVAL;
+	count_round(c);
+	return finish(c, m->next.serial);
+}
+
+/* ---- reverting: `next` is the state to undo, and has no serial ---- */
+
+int cfs_ms_revert_begin(struct cfs_mirror_call *c)
+{
+	c->end.m.work = CFS_MIRROR_REVERTING;
+	c->end.m.cursor = (struct cfs_diff_cursor){ 0 };
+	return point_replace(c, 0, &c->end.m.next);
+}
+
+static int revert_page(struct cfs_mirror_call *c)
+{
+	const struct cfs_mirror *m = &c->end.m;
+	struct cfs_ms_out page = { .p = malloc(CFS_PAGE_BYTES_MAX) };
+	int rc = page.p ? cfs_ms_diff(c->t, &c->end, m->next.epoch, m->base.epoch, &m->cursor,
+				      &page) :
+			  -ENOMEM;
+
+	if (!rc)
+		rc = cfs_ms_receive(c->t, &c->end, page.p, page.len, c->rep);
+	free(page.p);
+	return rc;
+}
+
+/* Only a request with CFS_UNDO_LAST has recalled the leases. */
+int cfs_ms_mirror_revert(struct cfs_mirror_call *c)
+{
+	const struct cfs_mirror *m = &c->end.m;
+	int rc = 0;
+
+	if (m->work == CFS_MIRROR_IDLE)
+		return 0;
+	if (m->work != CFS_MIRROR_REVERTING)
+		rc = cfs_ms_revert_begin(c);
+	else if (m->cursor.phase != CFS_DIFF_END)
+		rc = revert_page(c);
+	else if (c->args->count == CFS_UNDO_LAST)
+		return finish(c, m->base.serial);
+	c->rep->id =
+		cfs_cpu_to_le64(m->cursor.phase == CFS_DIFF_END ? CFS_UNDO_LAST : CFS_UNDO_MORE);
+	return rc;
+}
