@@ -21,6 +21,8 @@ static uint64_t body_word(const struct cfs_call *call, size_t off)
 struct cfs_mds *cfs_call_mds(struct cfs_client *c, const struct cfs_call *call)
 {
 	switch (call->opcode) {
+	case CFS_OP_SHARD_ROUTE:
+		return &c->mds[0];
 	case CFS_OP_MAP:
 	case CFS_OP_RESERVE:
 	case CFS_OP_INTENTS:
