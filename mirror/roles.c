@@ -101,6 +101,9 @@ static struct cfs_step lead(const struct cfs_end_state *state, const struct cfs_
 	const struct cfs_mirror *primary = &state->mirror;
 	const bool promote = replica->orders & CFS_ORDER_PROMOTE;
 
+	if (primary->orders & CFS_ORDER_RESYNC)
+		return conflict(
+			"the only primary cannot be resynced; run `claudefs mirror promote` on the replica");
 	if (!follows(replica, primary))
 		return conflict(
 			"the replica has a state that the primary lacks; run `claudefs mirror resync` on the replica, or promote it with --force");

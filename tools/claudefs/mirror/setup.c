@@ -104,7 +104,9 @@ static int refuse_add(const struct end *end, int err)
 	case ENOTEMPTY:
 		return args_fail(end->path, "a replica must start empty: choose a new path");
 	case EBUSY:
-		return args_fail(end->path, "it is being converted to a volume: try again later");
+		return args_fail(
+			end->path,
+			"a conversion, clone or removal is running in it: try again later");
 	case EMLINK:
 		return args_fail(end->path, "its shard has reached the limit of %u mirrors",
 				 CFS_MIRRORS_MAX);
