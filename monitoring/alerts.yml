@@ -110,3 +110,19 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The mount {{ $labels.mount }} could not write back dirty data."
+      - alert: ClaudeFSMirrorFailing
+        expr: claudefs_mirror_failing == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The mirror of {{ $labels.path }} is failing. Run claudefs mirror status."
+          description: >-
+            {{ with printf "claudefs_mirror_info{instance=%q,inode=%q}" $labels.instance
+            $labels.inode | query }}{{ label "role" (first .) }}:
+            {{ or (label "error" (first .)) "no agent" }}{{ end }}
+      - alert: ClaudeFSMirrorLagging
+        expr: claudefs_mirror_lag_seconds and claudefs_mirror_lagging == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The mirror of {{ $labels.path }} is {{ humanizeDuration $value }} behind."

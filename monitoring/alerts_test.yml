@@ -247,3 +247,32 @@ tests:
           - exp_labels: {severity: "critical", instance: "a", mount: "/mnt"}
             exp_annotations:
               summary: "The mount /mnt could not write back dirty data."
+  - interval: 1m
+    input_series:
+      - series: 'claudefs_mirror_failing{inode="7",path="/home",instance="a"}'
+        values: 0x9 1x30
+      - series: 'claudefs_mirror_info{inode="7",path="/home",instance="a",role="replica",error="no space"}'
+        values: 1x40
+    alert_rule_test:
+      - {eval_time: 9m, alertname: ClaudeFSMirrorFailing}
+      - eval_time: 20m
+        alertname: ClaudeFSMirrorFailing
+        exp_alerts:
+          - exp_labels: {severity: "warning", instance: "a", inode: "7", path: "/home"}
+            exp_annotations:
+              summary: "The mirror of /home is failing. Run claudefs mirror status."
+              description: "replica: no space"
+  - interval: 1m
+    input_series:
+      - series: 'claudefs_mirror_lagging{inode="7",path="/home",instance="a"}'
+        values: 0x9 1x30
+      - series: 'claudefs_mirror_lag_seconds{inode="7",path="/home",instance="a"}'
+        values: 0+60x40
+    alert_rule_test:
+      - {eval_time: 9m, alertname: ClaudeFSMirrorLagging}
+      - eval_time: 20m
+        alertname: ClaudeFSMirrorLagging
+        exp_alerts:
+          - exp_labels: {severity: "warning", instance: "a", inode: "7", path: "/home"}
+            exp_annotations:
+              summary: "The mirror of /home is 20m 0s behind."

@@ -60,6 +60,10 @@ static const struct cfs_prom_row rows[] = {
 	GAUGE("health.volumes.jobs", "volume_jobs", "Unfinished clones and removals of trees."),
 	GAUGE("health.volumes.quotas", "quotas", "Directories, users and groups with a limit."),
 	GAUGE("health.volumes.quotas_nearly_full", "quotas_nearly_full", "Those that use at least 90% of it."),
+	GAUGE("health.mirrors.count", "mirrors", "Ends of mirrors in this cluster."),
+	GAUGE("health.mirrors.failing", "mirrors_failing", "Ends with an error, or without an agent."),
+	GAUGE("health.mirrors.lagging", "mirrors_lagging", "Ends with excessive lag."),
+	GAUGE("health.mirrors.max_lag_seconds", "mirrors_max_lag_seconds", "The largest lag of any end."),
 	GAUGE("node.uptime_ms", "server_uptime_seconds", "Since the process began.", .scale = 0.001),
 	GAUGE("node.start_ms", "server_start_duration_seconds", "From the start to serving.", .scale = 0.001),
 	GAUGE("node.connections", "server_connections", "Connections of clients and nodes."),
@@ -224,6 +228,50 @@ static void put_quotas(struct cfs_prom *p, json_t *volumes)
 	}
 }
 
+static void put_mirror(struct cfs_prom *p, const struct cfs_prom_row *column, json_t *end)
+{
+	const char *path, *role, *error;
+	char labels[1024] = "", number[24];
+	json_int_t inode;
+	json_t *value;
+
+	if (json_unpack(end, "{s:I, s:s, s:s, s:s, s:o}", "inode", &inode, "path", &path, "role", &role,
+			"error", &error, column->path, &value))
+		return;
+	snprintf(number, sizeof(number), "%lld", (long long)inode);
+	cfs_prom_label(labels, sizeof(labels), "inode", number);
+	cfs_prom_label(labels, sizeof(labels), "path", path);
+	if (json_is_string(value)) {
+		cfs_prom_label(labels, sizeof(labels), "role", role);
+		cfs_prom_label(labels, sizeof(labels), "error", error);
+	}
+	cfs_prom_line(p, column->name, labels,
+		      json_is_number(value) ? json_number_value(value) : !json_is_false(value));
+}
+
+static void put_mirrors(struct cfs_prom *p, json_t *mirrors)
+{
+	static const struct cfs_prom_row columns[] = {
+		GAUGE("role", "mirror_info", "1, with the role and the last error of a mirror's end."),
+		GAUGE("lag_seconds", "mirror_lag_seconds", "Age of the replica's data."),
+		GAUGE("interval_seconds", "mirror_interval_seconds", "Time between rounds."),
+		GAUGE("failing", "mirror_failing", "Whether the end has an error or no agent."),
+		GAUGE("lagging", "mirror_lagging", "Whether its lag is excessive."),
+		GAUGE("paused", "mirror_paused", "Whether it is paused."),
+		COUNTER("rounds", "mirror_rounds_total", "Complete rounds."),
+		COUNTER("link_bytes", "mirror_link_bytes_total", "Traffic between the sites."),
+	};
+	json_t *ends = json_object_get(mirrors, "ends"), *end;
+	size_t i;
+
+	for (size_t c = 0; json_array_size(ends) && c < CFS_ARRAY_SIZE(columns); c++) {
+		cfs_prom_head(p, columns[c].name, strstr(columns[c].name, "_total") ? "counter" : "gauge",
+			      columns[c].help);
+		json_array_foreach(ends, i, end)
+			put_mirror(p, &columns[c], end);
+	}
+}
+
 static void put_shards(struct cfs_prom *p, json_t *shards)
 {
 	static const struct cfs_prom_row columns[] = {
@@ -260,6 +308,7 @@ char *cfs_server_metrics_page(const char *status, size_t *ret_len)
 	cfs_prom_rows(&p, doc, rows, CFS_ARRAY_SIZE(rows), "");
 	put_latencies(&p, json_object_get(doc, "ops"));
 	put_quotas(&p, json_object_get(json_object_get(doc, "health"), "volumes"));
+	put_mirrors(&p, json_object_get(json_object_get(doc, "health"), "mirrors"));
 	put_shards(&p, json_object_get(json_object_get(doc, "health"), "shards"));
 	json_decref(doc);
 	*ret_len = p.len;

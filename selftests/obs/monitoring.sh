@@ -30,6 +30,7 @@ tier_restart
 cluster_mount a metrics=9521
 export CLAUDEFS_TLS=$T_DIR/tls/server
 tier_write a/file 1
+try "a replica is added" claudefs mirror add a/replica --replica --address 127.0.0.1
 try "a quota is set" claudefs quota set a --bytes 1G --inodes 100
 has_quota() { curl -sf http://127.0.0.1:9520/metrics | grep -q ^claudefs_quota_used; }
 try "and exported" wait_for 30 has_quota

@@ -6,6 +6,7 @@
  *   health_files.c   the leader's search for the files that own damaged objects
  *   health_report.c  the report; health_warnings.c its warnings
  *   health_volumes.c its part on volumes, and the leader's scan for the fullest quotas
+ *   health_mirrors.c its part on mirrors
  *   health_shards.c  its part on added shards, whose own parts shard_health.c makes
  */
 #ifndef CFS_SERVER_CLUSTER_HEALTH_I_H
@@ -126,6 +127,13 @@ void cfs_health_survey_init(struct health_scans *h);
 void cfs_health_survey_tick(struct health_scans *h, bool leads);
 /* Adds `volumes`, and appends to `warnings`. */
 void cfs_health_add_volumes(const struct health_scans *h, struct json_t *report);
+
+/* health_mirrors.c */
+/* Adds `mirrors`, with the ends on one shard. */
+void cfs_health_add_mirrors(const struct cfs_replica *r, struct json_t *report);
+void cfs_health_merge_mirrors(struct json_t *all, const struct json_t *part);
+/* Once all shards are merged: adds the problems and warnings. */
+void cfs_health_assess_mirrors(struct verdict *verdict, struct json_t *report);
 
 /* shard_health.c: a part with `problems`, and in `junctions` the paths that lead to each @down shard */
 struct json_t *cfs_health_junctions(const struct cfs_replica *r, uint64_t down);

@@ -419,7 +419,9 @@ json_t *cfs_health_leader_report(struct cfs_health *h)
 	add_space(h->node, &verdict, report);
 	add_s3(h->node, &verdict, report);
 	cfs_health_add_volumes(&h->scans, report);
+	cfs_health_add_mirrors(h->node->root, report);
 	cfs_health_add_shards(h, &verdict, report);
+	cfs_health_assess_mirrors(&verdict, report);
 	if (census.partial)
 		add_problem(&verdict, UNKNOWN, "the replicas of some shard are not counted");
 	if (outsiders)

@@ -169,6 +169,8 @@ static void merge(json_t *report, struct verdict *verdict, uint32_t shard, const
 	extend(json_object_get(report, "files"), json_object_get(part, "files"), HEALTH_FILES_MAX);
 	extend(json_object_get(report, "warnings"), json_object_get(part, "warnings"), LINES_MAX);
 	cfs_tier_json_merge(json_object_get(report, "s3"), json_object_get(part, "s3"));
+	cfs_health_merge_mirrors(json_object_get(report, "mirrors"),
+				 json_object_get(part, "mirrors"));
 	merge_volumes(json_object_get(report, "volumes"), json_object_get(part, "volumes"));
 }
 

@@ -65,6 +65,19 @@ function showShards({ cluster }) {
     ["Metadata", "state_bytes", bytes]], shards, (shard) => !shard.up || !shard.members.every(isCurrent));
 }
 
+function showMirrors({ health }) {
+  const ends = health?.mirrors?.ends ?? [];
+  const leftOut = (health?.mirrors?.count ?? 0) - ends.length;
+  const seconds = (s) => `${count(s)} s`;
+  const state = (end) => ["paused", "failing", "lagging"].filter((key) => end[key]).join(", ") || "ok";
+
+  byId("mirrored").hidden = !ends.length;
+  showTable("mirrors", [["Volume", "path"], ["Role", "role"], ["State", "state"], ["Lag", "lag_seconds", seconds],
+    ["Interval", "interval_seconds", seconds], ["Agent", "agent", (agent) => (agent ? "yes" : "none")],
+    ["Last error", "error"]], ends.map((end) => ({ ...end, state: state(end) })), (end) => end.failing || end.lagging);
+  setText("more-mirrors", leftOut ? `${count(leftOut)} more: see claudefs mirror ls.` : "");
+}
+
 function showFiles({ health }) {
   const files = health?.files ?? [];
   const leftOut = (health?.damaged_files ?? 0) - files.length;
@@ -199,7 +212,8 @@ async function refresh() {
     const reply = await fetch("status.json", { signal: AbortSignal.timeout(TIMEOUT_MS) });
     if (!reply.ok) throw new Error(`HTTP ${reply.status}`);
     const status = await reply.json();
-    for (const show of [showHealth, showSummary, showFiles, showVolumes, showShards, showLists, showPlots]) {
+    for (const show of [showHealth, showSummary, showFiles, showVolumes, showMirrors, showShards,
+      showLists, showPlots]) {
       show(status);
     }
   } catch (error) {

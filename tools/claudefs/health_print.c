@@ -97,6 +97,25 @@ static void print_volumes(const json_t *volumes)
 		       cmd_human((uint64_t)number(volumes, "trash_bytes"), size, sizeof(size)));
 }
 
+static void print_mirrors(const json_t *mirrors)
+{
+	const json_t *ends = json_object_get(mirrors, "ends");
+	const long long unlisted = number(mirrors, "count") - (long long)json_array_size(ends);
+
+	for (size_t i = 0; i < json_array_size(ends); i++) {
+		json_auto_t *line = NULL;
+		const char *path, *role;
+		json_int_t lag;
+
+		if (!json_unpack(json_array_get(ends, i), "{s:s, s:s, s:I}", "path", &path, "role",
+				 &role, "lag_seconds", &lag))
+			line = json_sprintf("%s: %s, lag %lld s", path, role, lag);
+		health_print_line("mirror    ", line);
+	}
+	if (unlisted > 0)
+		printf("mirror    %lld more: see claudefs mirror ls\n", unlisted);
+}
+
 void health_print_recovery_point(const char *prefix, const json_t *s3)
 {
 	const json_t *point = json_object_get(s3, "recovery_point");
@@ -127,6 +146,7 @@ void health_print(json_t *report)
 	print_recovery(json_object_get(report, "recovery"));
 	health_print_recovery_point("s3        ", json_object_get(report, "s3"));
 	print_volumes(json_object_get(report, "volumes"));
+	print_mirrors(json_object_get(report, "mirrors"));
 	for (size_t i = 0; i < json_array_size(problems); i++)
 		health_print_line("! ", json_array_get(problems, i));
 	print_files(report);
