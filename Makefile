@@ -45,7 +45,7 @@ everything: all $(LIBS) $(TEST_PROGRAMS)	## all, and every library and test prog
 deps:						## packages and static libraries the build needs
 	scripts/deps.sh
 
-up:						## build, format a store, start a server, mount it at ./mnt; NODES=3: a cluster; SHARDS=4: metadata shards; S3=1: with an S3 tier; NFS=1: with a gateway; ACCEL=1: all fast paths
+up:						## build, format a store, start a server, mount it at ./mnt; NODES=3: a cluster; SHARDS=4: metadata shards; S3=1: with an S3 tier; MIRROR=1: with a second site; NFS=1: with a gateway; ACCEL=1: all fast paths
 	@$(MAKE) --no-print-directory VARIANT=release all >&2
 	@scripts/up.sh
 

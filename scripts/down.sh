@@ -5,6 +5,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/up-common.sh
 . scripts/accel.sh
+. scripts/up-mirror.sh
 . scripts/up-nfs.sh
 
 users_of_mount() { # "name (pid N) ..." of who has a file or directory open below it
@@ -16,7 +17,7 @@ users_of_mount() { # "name (pid N) ..." of who has a file or directory open belo
 	done | sort -u | tr '\n' ' '
 }
 
-did=
+did=$(mirror_down)
 if [ -e "$NFS_DIR/kind" ]; then
 	nfs_down
 	did=1

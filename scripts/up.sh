@@ -7,12 +7,14 @@
 # TLS=1 creates an authority in $UP/tls, and uses mutual TLS until TLS=0 is given (up-tls.sh).
 # S3=1 also starts an S3 server in $UP/s3 and tiers the data to it, from then on (up-s3.sh).
 # NFS=1 also starts an NFS gateway on 127.0.0.1:$NFS_PORT (2049); NFS=knfsd|ganesha chooses it (up-nfs.sh).
+# MIRROR=1 also starts a second site, and mirrors a volume to it, from then on (up-mirror.sh).
 # ACCEL=1 also turns on every fast path that this kernel allows, and reports each (accel.sh).
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/up-common.sh
 . scripts/accel.sh
 . scripts/up-cluster.sh
+. scripts/up-mirror.sh
 . scripts/up-nfs.sh
 . scripts/up-s3.sh
 . scripts/up-shards.sh
@@ -62,6 +64,7 @@ for program in claudefsd claudefs; do
 	[ -x "$BIN/$program" ] || die "$BIN/$program is missing: run make first"
 done
 cluster_size
+mirror_prepare
 nfs_prepare
 mkdir -p "$UP/state" "$UP/cache"
 store=$UP/store.img
@@ -110,6 +113,7 @@ else
 	mounted || die "claudefs mount succeeded, but nothing is mounted at $MNT"
 fi
 [ "$SHARDS" = 1 ] || shards_up
+[ "$MIRROR" = 0 ] || mirror_up "${servers:-127.0.0.1:$PORT}"
 [ "$NFS" = 0 ] || nfs_up "${servers:-127.0.0.1:$PORT}"
 address=
 [ "$PORT" = 9510 ] || address=" 127.0.0.1:$PORT"
@@ -122,6 +126,7 @@ if [ "$TLS" = 1 ]; then
 fi
 [ "$SHARDS" = 1 ] || shards_report
 [ "$S3" = 0 ] || s3_report
+[ "$MIRROR" = 0 ] || mirror_report
 [ "$NFS" = 0 ] || nfs_report
 echo "state:      ${BIN#"$PWD/"}/claudefs status$address"
 echo "stop:       make down"
