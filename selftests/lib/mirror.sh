@@ -17,13 +17,14 @@
 #
 # The link options are those of tools/bench/wanlink.c. A site's files are in site-SITE/, and logs
 # in NAME.log. Before mirror_begin, a case may set SITE_SIZE[SITE], SITE_SERVER[SITE] (lines at the
-# end of [server]) and SITE_MOUNT_OPTS.
+# end of [server]), the array SITE_SYSCTL and SITE_MOUNT_OPTS.
 # shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 # shellcheck source=selftests/lib/volume_commands.sh
 . "$T_TOP/selftests/lib/volume_commands.sh"
 
 declare -A SITE_HOST=([a]=10.78.0.1 [b]=10.78.0.2) SITE_SIZE=([a]=4G [b]=4G) SITE_SERVER=()
+SITE_SYSCTL=()
 
 site_exec() { # SITE COMMAND...
 	[ -z "${T_TLS-}" ] || export CLAUDEFS_TLS=$T_DIR/site-$1/tls/admin
@@ -35,8 +36,9 @@ site_spawn() { # NAME COMMAND...
 	"${@:2}" >>"$T_DIR/$1.log" 2>&1 </dev/null &
 	echo $! >"$T_DIR/$1.pid"
 }
+site_ready_or_gone() { "${@:2}" || ! cluster_alive "$1"; }
 site_await() { # NAME CONDITION...: ends the case unless the process gets that far
-	wait_for 30 "${@:2}" && cluster_alive "$1" && return
+	wait_for 30 site_ready_or_gone "$@" && cluster_alive "$1" && return
 	not_ok "$1 starts" "$(tail -n 5 "$T_DIR/$1.log")"
 	exit 1
 }
@@ -99,6 +101,7 @@ mirror_network() { # [LINK OPTION]...
 		"/proc/$(cluster_pid net-b)/ns/net"
 	site_await link site_in b ip link show wan0
 	for site in a b; do
+		[ ${#SITE_SYSCTL[@]} = 0 ] || site_in $site sysctl -q "${SITE_SYSCTL[@]}" || exit 1
 		site_in $site ip -batch - <<-END || exit 1
 			link set lo up
 			address add ${SITE_HOST[$site]}/24 dev wan0
@@ -153,11 +156,16 @@ mirror_has() { [[ $(mirror_get "$1" "$2") =~ $3 ]]; }
 mirror_diff() { rsync -nicaHAX --delete --numeric-ids --modify-window=-1 "$1/" "$2/" 2>&1; }
 mirror_same() { is "$(mirror_diff "$1" "$2")" "" "$3"; }
 
-mirror_end() {
-	local name site
+mirror_stop() {
+	local name
 	cd "$T_DIR" || exit 1
 	for name in "${cluster_mounts[@]}"; do cluster_umount "$name"; done
 	for name in agent-*.pid server-*.pid; do [ ! -e "$name" ] || site_stop "${name%.pid}"; done
+}
+
+mirror_end() {
+	local site
+	mirror_stop
 	for site in a b; do
 		try "fsck finds nothing wrong at site $site" \
 			claudefs fsck --config "site-$site/claudefsd.conf"
