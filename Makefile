@@ -78,7 +78,7 @@ fuzz:						## every fuzz target, FUZZ_SECONDS=60 each
 	@FUZZ_SECONDS=$(FUZZ_SECONDS) selftests/run.sh --lane long fuzz/
 
 clean:						## what was compiled; keeps build/deps and the data in build/up
-	rm -rf $(addprefix $(B)/,release* asan* tsan* fuzz* bpf man deb test-run)
+	rm -rf $(addprefix $(B)/,release* asan* tsan* fuzz* bpf man proto claudefs-csi.tar deb test-run)
 
 distclean: clean				## clean, and the libraries of `make deps`
 	rm -rf build/deps build/dl build/kmod

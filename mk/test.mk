@@ -7,6 +7,7 @@ TEST_VARIANTS := release asan fuzz tsan
 define run_tests
 	+@scripts/deps.sh $(or $(3),test) && $(MAKE) --no-print-directory tests-build TEST_VARIANTS='$(1)' || \
 		{ echo "the build failed"; echo "0 passed, 1 failed, 0 skipped"; exit 1; }
+	$(if $(findstring long,$(2))$(findstring csi,$(T)),@scripts/kubernetes.sh fetch || echo "the csi cases are skipped")
 	@selftests/run.sh $(2) $(if $(T),'$(T)')
 endef
 

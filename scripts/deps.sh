@@ -15,7 +15,8 @@ unset DESTDIR MAKEFLAGS # those of `make install` are not for the libraries
 packages=(gcc make clang libclang-rt-dev libc6-dev linux-libc-dev meson ninja-build pkg-config dpkg-dev
 	ca-certificates liblmdb-dev libisal-dev libcmocka-dev libinih-dev libjansson-dev libxxhash-dev libzstd-dev libnuma-dev
 	libelf-dev zlib1g-dev libattr1-dev libacl1-dev libnvme-dev libblkid-dev libgnutls28-dev acl attr scdoc fuse3
-	libibverbs-dev librdmacm-dev ibverbs-providers libcurl4-gnutls-dev libexpat1-dev libmicrohttpd-dev)
+	libibverbs-dev librdmacm-dev ibverbs-providers libcurl4-gnutls-dev libexpat1-dev libmicrohttpd-dev
+	libnghttp2-dev libprotobuf-c-dev libprotobuf-dev protobuf-c-compiler libmount-dev)
 optional=(clang-19 bpftool)             # BPF programs want them; absent on other releases
 gate_packages=(sqlite3 rsync fio git tar util-linux procps iproute2 e2fsprogs attr python3 openssl curl
 	clang-format clang-tidy shellcheck python3-markdown-it)

@@ -185,6 +185,26 @@ int claudefs_set_quota(struct claudefs *fs, const struct claudefs_caller *caller
 
 /* ---- trees ---- */
 
+int claudefs_create_volume(struct claudefs *fs, const struct claudefs_caller *caller, uint64_t dir,
+			   const char *name, uint32_t shard)
+{
+	struct cfs_volume_req req;
+	struct cfs_lib_call call;
+	struct cfs_attr attr;
+	int rc = cfs_lib_begin_change(&call, fs, caller);
+
+	if (rc)
+		return rc;
+	req = request(CFS_CONTROL_NEW_VOLUME, cfs_lib_ino(fs, dir),
+		      shard == CLAUDEFS_ANY_SHARD ? CFS_VOLUME_ANY_SHARD : shard);
+	req.count = cfs_cpu_to_le64(call.caller.umask);
+	rc = cfs_lib_enter_dir(&call, cfs_lib_ino(fs, dir), name, &attr);
+	if (!rc)
+		rc = cfs_lib_is_dots(name) ? -EEXIST : ask(&call, req, name, NULL, 0);
+	cfs_lib_end(&call);
+	return rc;
+}
+
 static int await_copy(struct cfs_lib_call *call, uint64_t dir, uint64_t job)
 {
 	for (unsigned pause_us = FIRST_POLL_US;; pause_us = cfs_min(2 * pause_us, POLL_US)) {

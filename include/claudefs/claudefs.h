@@ -533,6 +533,16 @@ int claudefs_set_quota(struct claudefs *fs, const struct claudefs_caller *caller
 		       enum claudefs_quota_kind kind, uint32_t id, uint64_t limit_bytes,
 		       uint64_t limit_inodes);
 
+#define CLAUDEFS_ANY_SHARD UINT32_MAX /* the least loaded one */
+
+/*
+ * Makes the new directory @name a volume on @shard, for the callers that may set quotas. -ENXIO,
+ * -ESHUTDOWN, -EHOSTDOWN: the shard does not exist, is draining, or is down. -EXDEV: a directory quota
+ * cannot span shards. -EBUSY: @dir has changed meanwhile; try again.
+ */
+int claudefs_create_volume(struct claudefs *fs, const struct claudefs_caller *caller, uint64_t dir,
+			   const char *name, uint32_t shard);
+
 /*
  * Copies the file or tree @source as `cp -a` would, but shares its data. The copy appears atomically
  * as @name. -EXDEV: the tree contains another volume. -EBUSY: a volume is being converted. -EMLINK:

@@ -142,6 +142,22 @@ def fuzz_rdma():
         yield struct.pack("<BBHI", kind, 0, 1, 0) + rest
     yield struct.pack("<16sII", b"\1", 40000, 0)
 
+def fuzz_csi():
+    """requests with good and bad mount options, alone and on an HTTP/2 connection"""
+    def field(number, value):
+        return bytes([number << 3 | 2, len(value)]) + value
+    def http(kind, flags, stream, body):
+        return struct.pack(">IBBI", len(body), kind, flags, stream)[1:] + body
+    path = b"/csi.v1.Node/NodeStageVolume"
+    for option in b"cachesize=1G", b'context="a:b:s0:c1,c2"', b"ro,log=/x", b'context="a",suid', b"dev", b"ro\0":
+        capability = field(2, field(2, option) + field(3, b"7")) + field(3, b"\x08\x05")
+        stage = field(1, b"static-a") + field(3, b"/a/b") + field(4, capability)
+        yield b"\0" + stage
+        yield (b"\xffPRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + http(4, 0, 0, b"")
+               + http(1, 4, 1, bytes([0x83, 4, len(path)]) + path)
+               + http(0, 1, 1, struct.pack(">BI", 0, len(stage)) + stage))
+    yield b"\1" + field(1, b"name") + field(4, field(1, b"layout") + field(2, b"4+2"))
+
 def raft_wire():
     """the golden vector of a vote stands in its unit test, as C: numbers and characters"""
     test = (GOLDEN.parent / "unit/server/cluster/test_raft_wire.c").read_text()

@@ -70,6 +70,12 @@ static void test_trees(struct claudefs *fs, uint64_t dir)
 	EXPECT(claudefs_lookup(fs, &root, dir, "copy", NULL), 0);
 	EXPECT(stat("tree/copy/file", &st) ? -1 : st.st_size, SIZE);
 
+	EXPECT(claudefs_create_volume(fs, &user, dir, "volume", CLAUDEFS_ANY_SHARD), -EPERM);
+	EXPECT(claudefs_create_volume(fs, &root, dir, "volume", CLAUDEFS_ANY_SHARD), 0);
+	EXPECT(claudefs_create_volume(fs, &root, dir, "volume", 0), -EEXIST);
+	EXPECT(link("tree/copy/file", "tree/volume/file") ? errno : 0, EXDEV);
+	EXPECT(claudefs_rmdir(fs, &root, dir, "volume"), 0);
+
 	EXPECT(claudefs_remove_tree(fs, &user, dir, "copy"), -EACCES);
 	EXPECT(claudefs_remove_tree(fs, &root, dir, ".."), -EINVAL);
 	EXPECT(claudefs_remove_tree(fs, &root, ROOT, "tree"), -ENOTEMPTY);

@@ -36,6 +36,7 @@ struct cfs_ca {
 	gnutls_datum_t crt_pem, crl_pem, issued_pem;
 	gnutls_x509_crt_t *issued;
 	unsigned n_issued;
+	bool unrecorded;
 };
 
 /* from a code of GnuTLS's, about one of the authority's files, to 0 or -errno */
@@ -200,6 +201,8 @@ static int issued_add(struct cfs_ca *ca, const gnutls_datum_t *crt)
 {
 	gnutls_datum_t *all = &ca->issued_pem;
 
+	if (ca->unrecorded)
+		return 0;
 	if (cfs_pem_append(all, crt))
 		return told(ca, FILE_ISSUED, GNUTLS_E_MEMORY_ERROR);
 	return issued_parse(ca) ?: cfs_pem_write(ca->dir, FILE_ISSUED, false, all, ca->why);
@@ -313,7 +316,8 @@ int cfs_ca_create(const char *dir, time_t expires, char why[CFS_CREDS_WHY_MAX])
 	return rc;
 }
 
-int cfs_ca_open(const char *dir, char why[CFS_CREDS_WHY_MAX], struct cfs_ca **ret_ca)
+static int ca_open(const char *dir, bool unrecorded, char why[CFS_CREDS_WHY_MAX],
+		   struct cfs_ca **ret_ca)
 {
 	gnutls_datum_t key = { 0 };
 	struct cfs_ca *ca = NULL;
@@ -326,7 +330,9 @@ int cfs_ca_open(const char *dir, char why[CFS_CREDS_WHY_MAX], struct cfs_ca **re
 		     told(ca, TLS_FILE_CA, gnutls_x509_crt_init(&ca->own.crt) ?: gnutls_x509_crt_import(ca->own.crt, &ca->crt_pem, PEM)) ?:
 		     cfs_pem_read(dir, TLS_FILE_CRL, false, why, &ca->crl_pem) ?:
 										 crl_parse(ca);
-	if (!rc) {
+	if (!rc && unrecorded) {
+		ca->unrecorded = true;
+	} else if (!rc) {
 		rc = cfs_pem_read(dir, FILE_ISSUED, false, why, &ca->issued_pem) ?:
 										   issued_parse(ca);
 		if (rc == -ENOENT && !gnutls_x509_crl_get_crt_count(ca->crl))
@@ -338,6 +344,16 @@ int cfs_ca_open(const char *dir, char why[CFS_CREDS_WHY_MAX], struct cfs_ca **re
 	else
 		*ret_ca = ca;
 	return rc;
+}
+
+int cfs_ca_open(const char *dir, char why[CFS_CREDS_WHY_MAX], struct cfs_ca **ret_ca)
+{
+	return ca_open(dir, false, why, ret_ca);
+}
+
+int cfs_ca_open_unrecorded(const char *dir, char why[CFS_CREDS_WHY_MAX], struct cfs_ca **ret_ca)
+{
+	return ca_open(dir, true, why, ret_ca);
 }
 
 void cfs_ca_close(struct cfs_ca *ca)

@@ -18,6 +18,8 @@ struct cfs_ca;
 int cfs_ca_create(const char *dir, time_t expires, char why[CFS_CREDS_WHY_MAX]);
 /** cfs_ca_open() - @dir and @why, where later failures are told too, are borrowed until it is closed. -EBUSY: in use for 30 s */
 int cfs_ca_open(const char *dir, char why[CFS_CREDS_WHY_MAX], struct cfs_ca **ret_ca);
+/* The same for a directory that is read-only. It only issues, and does not record what: nothing can be revoked by name */
+int cfs_ca_open_unrecorded(const char *dir, char why[CFS_CREDS_WHY_MAX], struct cfs_ca **ret_ca);
 /* NULL is fine */
 void cfs_ca_close(struct cfs_ca *ca);
 

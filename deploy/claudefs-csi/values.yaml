@@ -1,0 +1,59 @@
+# Required: the metadata servers, each as HOST or HOST:PORT.
+servers: []
+# The driver's directory in ClaudeFS. Each Kubernetes cluster needs its own. Never change it.
+root: /kubernetes
+# Each ClaudeFS cluster needs its own release, with another name here.
+driverName: claudefs
+
+image: localhost/claudefs-csi:0.2
+imagePullPolicy: IfNotPresent
+imagePullSecrets: []
+
+tls:
+  enabled: true
+  # ca.key, ca.crt and ca.crl. Only the controller mounts it.
+  caSecret: claudefs-ca
+  # Read-only client credentials that are confined to ROOT/index.
+  nodeSecret: claudefs-node
+  certificateSeconds: 7776000
+# Between passes that renew certificates and remove emptied volumes.
+periodSeconds: 300
+
+# Existing directories, as NAME: PATH or NAME: PATH:ro. The volumeHandle is static-NAME.
+staticVolumes: {}
+
+# An empty name omits a class. The snapshot class also needs the snapshot CRDs.
+storageClass:
+  name: claudefs
+  default: false
+  reclaimPolicy: Delete
+  # See claudefs-csi(8). Quote the mode, which YAML would convert from octal.
+  parameters: {}
+  mountOptions: []
+snapshotClass:
+  name: claudefs
+  deletionPolicy: Delete
+
+# An empty image omits a sidecar.
+sidecars:
+  provisioner: registry.k8s.io/sig-storage/csi-provisioner:v5.2.0
+  resizer: registry.k8s.io/sig-storage/csi-resizer:v1.13.2
+  snapshotter: registry.k8s.io/sig-storage/csi-snapshotter:v8.2.1
+
+controller:
+  replicas: 1
+  hostNetwork: false
+  # The CA's key reaches the nodes that match.
+  nodeSelector: {}
+  tolerations: []
+  resources: {requests: {cpu: 10m, memory: 64Mi}}
+node:
+  kubeletDir: /var/lib/kubelet
+  cacheDir: /var/cache/claudefs-csi
+  nodeSelector: {kubernetes.io/os: linux}
+  tolerations: [{operator: Exists}]
+  resources: {requests: {cpu: 10m, memory: 32Mi}}
+mounter:
+  # Set no memory limit: an OOM kill ends every mount of the node. The CPU request is the share of all
+  # clients on a busy node.
+  resources: {requests: {cpu: 500m, memory: 256Mi}}

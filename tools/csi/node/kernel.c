@@ -1,0 +1,189 @@
+// SPDX-License-Identifier: MIT
+/* kernel.c - see kernel.h. The process ignores SIGCHLD, so no child needs to be reaped. */
+#include "tools/csi/node/kernel.h"
+
+#include "tools/csi/local.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <libmount/libmount.h>
+#include <linux/magic.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mount.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define GUARD_SOURCE "claudefs-csi-guard"
+#define TIMEOUT_S 10
+
+static void describe(struct libmnt_fs *fs, struct csi_mount *mount)
+{
+	if (mnt_fs_match_fstype(fs, "fuse.claudefs,fuseblk.claudefs"))
+		mount->kind = CSI_CLAUDEFS;
+	else
+		mount->kind =
+			strcmp(mnt_fs_get_source(fs) ?: "", GUARD_SOURCE) ? CSI_FOREIGN : CSI_GUARD;
+	mount->device = mnt_fs_get_devno(fs);
+	mount->read_only = !strncmp(mnt_fs_get_vfs_options(fs), "ro", 2);
+	mount->is_starting = !strcmp(mnt_fs_get_root(fs), "/");
+}
+
+/* A kubelet directory that is a bind mount shows each mount twice, under the same last name. */
+static int is_bind_of(struct libmnt_fs *fs, void *origin)
+{
+	return mnt_fs_get_devno(fs) == mnt_fs_get_devno(origin) &&
+	       strcmp(basename(mnt_fs_get_target(fs)), basename(mnt_fs_get_target(origin)));
+}
+
+static int search_table(const char *path, struct csi_mount *mount)
+{
+	struct libmnt_table *table = mnt_new_table_from_file("/proc/self/mountinfo");
+	struct libmnt_iter *iterator = mnt_new_iter(MNT_ITER_FORWARD);
+	const int rc = table && iterator ? 0 : -ENOMEM;
+	struct libmnt_fs *fs = rc ? NULL : mnt_table_find_target(table, path, MNT_ITER_BACKWARD),
+			 *bind;
+
+	if (fs) {
+		describe(fs, mount);
+		mount->is_bound = !mnt_table_find_next_fs(table, iterator, is_bind_of, fs, &bind);
+	}
+	mnt_free_iter(iterator);
+	mnt_unref_table(table);
+	return rc;
+}
+
+/* Only the parent is resolved, because the mount itself may hang. */
+int csi_mount_find(const char *path, struct csi_mount *ret_mount)
+{
+	const char *name = basename(path);
+	char real[2 * PATH_MAX];
+
+	*ret_mount = (struct csi_mount){ .kind = CSI_UNMOUNTED };
+	if (!realpath(csi_path("%.*s", (int)(name - path), path).text, real))
+		return errno == ENOENT ? 0 : -errno;
+	snprintf(real + strlen(real), PATH_MAX, "/%s", name);
+	return search_table(real, ret_mount);
+}
+
+struct job {
+	const char *path, *target;
+	unsigned argument;
+	struct statfs usage;
+	int rc;
+};
+
+/* @fails makes only system calls, and leaves errno. Its descriptors end with the child. */
+static int in_child(bool (*fails)(struct job *job), struct job *job)
+{
+	int ends[2], rc;
+	pid_t pid;
+
+	if (pipe2(ends, O_CLOEXEC))
+		return -errno;
+	pid = fork();
+	if (!pid) {
+		dup2(ends[1], STDIN_FILENO);
+		closefrom(STDOUT_FILENO);
+		alarm(TIMEOUT_S);
+		job->rc = fails(job) ? -errno : 0;
+		_exit(write(STDIN_FILENO, job, sizeof(*job)) < 0);
+	}
+	rc = pid < 0 ? -errno : -ETIMEDOUT;
+	close(ends[1]);
+	if (csi_await_input(ends[0], TIMEOUT_S * 1000) &&
+	    read(ends[0], job, sizeof(*job)) == sizeof(*job))
+		rc = job->rc;
+	close(ends[0]);
+	return rc;
+}
+
+static bool try_statfs(struct job *job)
+{
+	return statfs(job->path, &job->usage);
+}
+
+bool csi_mount_is_dead(const char *path)
+{
+	const int rc = in_child(try_statfs, &(struct job){ .path = path });
+
+	return rc == -ENOTCONN || rc == -ECONNABORTED;
+}
+
+static bool try_usage(struct job *job)
+{
+	struct statx st;
+
+	if (statx(AT_FDCWD, job->path, AT_STATX_FORCE_SYNC, STATX_NLINK, &st))
+		return true;
+	errno = ESTALE;
+	return !st.stx_nlink || try_statfs(job);
+}
+
+int csi_mount_usage(const char *path, struct statfs *ret_usage)
+{
+	struct job job = { .path = path };
+	const int rc = in_child(try_usage, &job);
+
+	if (!rc)
+		*ret_usage = job.usage;
+	return rc;
+}
+
+static bool try_group(struct job *job)
+{
+	const mode_t bits = S_ISGID | S_IRWXG;
+	struct stat st;
+
+	if (stat(job->path, &st) ||
+	    (st.st_gid != job->argument && chown(job->path, (uid_t)-1, job->argument)))
+		return true;
+	return (st.st_mode & bits) != bits && chmod(job->path, st.st_mode | bits);
+}
+
+int csi_mount_set_group(const char *path, gid_t group)
+{
+	return in_child(try_group, &(struct job){ .path = path, .argument = group });
+}
+
+int csi_mount_guard(const char *target)
+{
+	CSI_FD dir = open(target, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+
+	return dir < 0 || mount(GUARD_SOURCE, target, "tmpfs", MS_RDONLY, "size=4k,mode=0") ?
+		       -errno :
+		       0;
+}
+
+static bool try_bind(struct job *job)
+{
+	const int tree = open_tree(AT_FDCWD, job->path, OPEN_TREE_CLONE | AT_SYMLINK_NOFOLLOW);
+	struct mount_attr attr = { .attr_set = job->argument };
+
+	if (tree < 0 || fstatfs(tree, &job->usage))
+		return true;
+	errno = ENOTCONN;
+	return job->usage.f_type != FUSE_SUPER_MAGIC ||
+	       mount_setattr(tree, "", AT_EMPTY_PATH, &attr, sizeof(attr)) ||
+	       move_mount(tree, "", AT_FDCWD, job->target, MOVE_MOUNT_F_EMPTY_PATH);
+}
+
+int csi_mount_bind(const char *source, const char *target, bool read_only)
+{
+	struct job job = { .path = source,
+			   .target = target,
+			   .argument = read_only ? MOUNT_ATTR_RDONLY : 0 };
+
+	return in_child(try_bind, &job);
+}
+
+static bool try_detach(struct job *job)
+{
+	return umount2(job->path, MNT_DETACH | UMOUNT_NOFOLLOW | (int)job->argument);
+}
+
+int csi_mount_detach(const char *path, bool end_client)
+{
+	return in_child(try_detach,
+			&(struct job){ .path = path, .argument = end_client ? MNT_FORCE : 0 });
+}

@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * kernel.h - the node's mount table and mount calls, as of Linux 5.14. Whatever can wait for a client
+ * runs in a child process, which is killed after 10 s. An int is 0 or -errno, such as -ETIMEDOUT.
+ */
+#ifndef CFS_CSI_KERNEL_H
+#define CFS_CSI_KERNEL_H
+
+#include "base/base.h"
+
+#include <sys/types.h>
+#include <sys/vfs.h>
+
+struct csi_mount {
+	enum { CSI_UNMOUNTED, CSI_CLAUDEFS, CSI_GUARD, CSI_FOREIGN } kind;
+	dev_t device;
+	bool read_only;
+	bool is_starting; /* the client still shows the root of the file system */
+	bool is_bound; /* the same client is mounted in another place too */
+};
+
+/* The topmost mount at @path. */
+int csi_mount_find(const char *path, struct csi_mount *ret_mount);
+/* Whether the client has ended. One that only does not answer is alive, and may have dirty data. */
+bool csi_mount_is_dead(const char *path);
+/* Succeeds only if the servers answer for the directory. */
+int csi_mount_usage(const char *path, struct statfs *ret_usage);
+/* Gives the directory itself to @group, with g+rwxs. */
+int csi_mount_set_group(const char *path, gid_t group);
+/* An empty read-only file system. Below a volume, it keeps writes off the node's disk. */
+int csi_mount_guard(const char *target);
+/* Atomic, and never of a local directory. */
+int csi_mount_bind(const char *source, const char *target, bool read_only);
+/* @end_client: also if another mount namespace has a private copy of the mount. */
+int csi_mount_detach(const char *path, bool end_client);
+
+#endif

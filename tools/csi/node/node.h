@@ -1,0 +1,52 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * node.h - the Node service. Its state is the mount table and the directories RUN-DIR/ID, so a new
+ * process continues where the last one ended.
+ */
+#ifndef CFS_CSI_NODE_H
+#define CFS_CSI_NODE_H
+
+#include "tools/csi/index.h"
+#include "tools/csi/local.h"
+#include "tools/csi/node/kernel.h"
+
+grpc_handler csi_stage, csi_unstage, csi_publish, csi_unpublish, csi_get_stats;
+
+/* ---- claim.c: one operation at a time on a volume or a path ---- */
+
+struct csi_claim {
+	const char *key; /* borrowed; NULL: not held */
+	struct csi_claim *next;
+};
+#define CSI_CLAIM(variable) \
+	__attribute__((cleanup(csi_unclaim))) struct csi_claim variable = { .key = NULL }
+/* GRPC_ABORTED after 30 s. */
+enum grpc_code csi_claim(struct grpc_call *call, const char *key, struct csi_claim *claim);
+void csi_unclaim(struct csi_claim *claim);
+
+/* ---- keys.c ---- */
+
+/* RUN-DIR/ID/@file */
+struct csi_path csi_state_path(const char *id, const char *file);
+/* Reads a volume's record, and makes RUN-DIR/ID its directory of credentials. */
+enum grpc_code csi_fetch_keys(struct grpc_call *call, const char *id,
+			      struct csi_record *ret_record);
+/* Installs the renewed certificates of all staged volumes. */
+enum grpc_code csi_node_maintain(struct grpc_call *call);
+
+/* ---- flush.c ---- */
+
+/* Succeeds when the client has no dirty data, or is dead. */
+enum grpc_code csi_flush(struct grpc_call *call, const char *path, const struct csi_mount *mount);
+
+/* ---- stage.c ---- */
+
+enum grpc_code csi_check_place(struct grpc_call *call, const char *id, const char *field,
+			       const char *path);
+/* As csi_mount_find(), but refuses a mount that is not the driver's. */
+enum grpc_code csi_inspect(struct grpc_call *call, const char *path, struct csi_mount *ret_mount);
+/* For a volume that was staged at @path: mounts it again if its client has ended. */
+enum grpc_code csi_restage(struct grpc_call *call, const char *id, const char *path,
+			   struct csi_mount *ret_mount);
+
+#endif

@@ -1,0 +1,180 @@
+// SPDX-License-Identifier: MIT
+/* stage.c - NodeStageVolume and NodeUnstageVolume: one client for each volume on the node. */
+#include "base/log.h"
+#include "tools/csi/config.h"
+#include "tools/csi/mounter.h"
+#include "tools/csi/node/node.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <sys/file.h>
+#include <unistd.h>
+
+/* A node has many mounts, so each gets less than a client's default. */
+#define DEFAULT_OPTIONS "nosuid,nodev,nokeep_cache,cachesize=2G"
+#define EXIT_TRIES 1000u
+#define EXIT_PAUSE_US 20000u
+
+enum grpc_code csi_check_place(struct grpc_call *call, const char *id, const char *field,
+			       const char *path)
+{
+	if (!csi_is_path(path))
+		return grpc_fail(call, GRPC_INVALID_ARGUMENT, "%s must be a plain absolute path",
+				 field);
+	return csi_require(call, "volume_id", id);
+}
+
+enum grpc_code csi_inspect(struct grpc_call *call, const char *path, struct csi_mount *ret_mount)
+{
+	const enum grpc_code code = csi_status(call, csi_mount_find(path, ret_mount), path);
+
+	if (!code && ret_mount->kind == CSI_FOREIGN)
+		return grpc_fail(call, GRPC_FAILED_PRECONDITION,
+				 "another file system is mounted at %s", path);
+	return code;
+}
+
+static struct csi_path cache_of(const char *id)
+{
+	return csi_path("%s/%s", csi_config.cache_dir, id);
+}
+
+static bool state_is(const char *id, const char *file, const char *wanted)
+{
+	char text[PATH_MAX];
+
+	return csi_is_id(id) &&
+	       csi_read_file(csi_state_path(id, file).text, text, sizeof(text)) >= 0 &&
+	       !strcmp(text, wanted);
+}
+
+/* A client locks its cache directory until it ends. */
+static bool client_runs(const char *id)
+{
+	CSI_FD dir = open(cache_of(id).text, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+
+	return dir < 0 ? errno != ENOENT : flock(dir, LOCK_SH | LOCK_NB);
+}
+
+static enum grpc_code await_exit(struct grpc_call *call, const char *id)
+{
+	for (unsigned i = 0; client_runs(id); i++) {
+		if (i == EXIT_TRIES)
+			return grpc_fail(call, GRPC_UNAVAILABLE,
+					 "a client of %s is still running: see the mounter's log",
+					 id);
+		usleep(EXIT_PAUSE_US);
+	}
+	return GRPC_OK;
+}
+
+static enum grpc_code start_client(struct grpc_call *call, const char *id, const char *path,
+				   const char *options)
+{
+	struct csi_record record;
+	const enum grpc_code code = await_exit(call, id) ?: csi_fetch_keys(call, id, &record);
+	struct csi_path all;
+	int rc;
+
+	if (code)
+		return code;
+	rc = csi_write_file(csi_state_path(id, "options").text, options);
+	rc = rc ?: csi_write_file(csi_state_path(id, "staged").text, path);
+	if (rc)
+		return csi_status(call, rc, csi_config.run_dir);
+	all = csi_path(DEFAULT_OPTIONS "%s%s,cachedir=%s", options, record.read_only ? ",ro" : "",
+		       cache_of(id).text);
+	if (csi_config.tls)
+		all = csi_path("%s,tls=%s", all.text, csi_state_path(id, "").text);
+	return csi_mounter_call(call, id, csi_path("%s:%s", csi_config.servers, record.path).text,
+				path, all.text);
+}
+
+static enum grpc_code ensure_mounted(struct grpc_call *call, const char *id, const char *path,
+				     const char *options, struct csi_mount *mount)
+{
+	enum grpc_code code = csi_inspect(call, path, mount);
+
+	if (!code && mount->kind == CSI_CLAUDEFS && csi_mount_is_dead(path)) {
+		cfs_warn("the client of %s has died: mounting it again", id);
+		code = csi_status(call, csi_mount_detach(path, false), path) ?:
+			       csi_inspect(call, path, mount);
+	}
+	if (!code && mount->kind == CSI_UNMOUNTED)
+		code = start_client(call, id, path, options) ?: csi_inspect(call, path, mount);
+	if (!code && (mount->kind != CSI_CLAUDEFS || mount->is_starting))
+		return grpc_fail(call, GRPC_UNAVAILABLE,
+				 "the mount of %s has not appeared: check the mount propagation",
+				 id);
+	return code;
+}
+
+enum grpc_code csi_restage(struct grpc_call *call, const char *id, const char *path,
+			   struct csi_mount *ret_mount)
+{
+	char options[CSI_OPTIONS_BYTES + sizeof(",ro")];
+	int rc;
+
+	if (!state_is(id, "staged", path))
+		return grpc_fail(call, GRPC_FAILED_PRECONDITION, "%.128s is not staged at %s", id,
+				 path);
+	rc = csi_read_file(csi_state_path(id, "options").text, options, sizeof(options));
+	return csi_status(call, rc, csi_config.run_dir) ?:
+		       ensure_mounted(call, id, path, options, ret_mount);
+}
+
+enum grpc_code csi_stage(struct grpc_call *call, const void *message)
+{
+	const Csi__StageRequest *request = message;
+	const char *id = request->volume_id, *path = request->staging_target_path;
+	enum grpc_code code = csi_check_place(call, id, "staging_target_path", path);
+	struct csi_access access;
+	struct csi_path options;
+	struct csi_mount mount;
+	CSI_CLAIM(claim);
+
+	code = code ?: csi_check_capability(call, request->volume_capability, &access);
+	if (code)
+		return code;
+	if (!csi_is_id(id))
+		return grpc_fail(
+			call, GRPC_NOT_FOUND,
+			"the volume ID is malformed: that of a static volume is static-NAME");
+	options = csi_path("%s%s", access.options, access.read_only ? ",ro" : "");
+	code = csi_claim(call, id, &claim) ?: ensure_mounted(call, id, path, options.text, &mount);
+	if (!code && !(state_is(id, "staged", path) && state_is(id, "options", options.text)))
+		return grpc_fail(call, GRPC_ALREADY_EXISTS,
+				 "%s has another volume, or other options", path);
+	return code;
+}
+
+static enum grpc_code end_client(struct grpc_call *call, const char *path,
+				 const struct csi_mount *mount)
+{
+	if (mount->is_bound)
+		return grpc_fail(call, GRPC_FAILED_PRECONDITION, "the volume is still published");
+	return csi_flush(call, path, mount) ?: csi_status(call, csi_mount_detach(path, true), path);
+}
+
+enum grpc_code csi_unstage(struct grpc_call *call, const void *message)
+{
+	const Csi__UnstageRequest *request = message;
+	const char *id = request->volume_id, *path = request->staging_target_path;
+	enum grpc_code code = csi_check_place(call, id, "staging_target_path", path);
+	struct csi_mount mount;
+	CSI_CLAIM(claim);
+
+	code = code ?: csi_claim(call, id, &claim);
+	if (code || !state_is(id, "staged", path))
+		return code;
+	code = csi_inspect(call, path, &mount);
+	if (!code && mount.kind == CSI_CLAUDEFS)
+		code = end_client(call, path, &mount);
+	code = code ?: await_exit(call, id);
+	if (code)
+		return code;
+	csi_remove_dir(cache_of(id).text); /* leaves the recovery directory */
+	csi_remove_dir(csi_state_path(id, "").text);
+	return GRPC_OK;
+}
