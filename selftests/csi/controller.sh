@@ -127,8 +127,8 @@ csi_gives Unavailable "without servers" csi_create late
 cluster_restart
 try "the call succeeds when they are back" wait_for 60 csi_create late
 claudefs trash on a --keep 1d
-trashed=$(csi_create trashed 16 '"parameters": {"shard": "0"}')
-claudefs trash off a
+trashed=$(csi_create trashed)
+wait_for 120 claudefs trash off a
 echo regretted >$volumes/trashed/data/file
 csi_gives OK "deleting a volume that has a trash" delete "$trashed"
 like "$(claudefs trash ls $volumes/trashed)" data/file "its files are kept there"

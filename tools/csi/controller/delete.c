@@ -5,6 +5,17 @@
 
 #include <errno.h>
 
+/* An rmdir during the removal of the data would discard what is on its way to the trash. */
+static int check_idle(const char *id)
+{
+	struct claudefs_totals totals;
+	uint64_t volume;
+	int rc = csi_find_in_volume(id, "", &volume);
+
+	rc = rc ?: claudefs_get_totals(csi_fs, &csi_caller, volume, &totals);
+	return !rc && totals.pending_inodes ? -EBUSY : rc;
+}
+
 enum grpc_code csi_reap(struct grpc_call *call, struct csi_record *record)
 {
 	const char *name = csi_id_name(CSI_VOLUME, record->id);
@@ -13,7 +24,8 @@ enum grpc_code csi_reap(struct grpc_call *call, struct csi_record *record)
 
 	if (record->state != CSI_DELETED || !name)
 		return GRPC_OK;
-	rc = csi_find_volumes(&parent) ?: claudefs_rmdir(csi_fs, &csi_caller, parent, name);
+	rc = check_idle(record->id) ?: csi_find_volumes(&parent);
+	rc = rc ?: claudefs_rmdir(csi_fs, &csi_caller, parent, name);
 	if (rc == -ENOTEMPTY || rc == -EBUSY)
 		return GRPC_OK;
 	return rc && rc != -ENOENT ? csi_status(call, rc, record->id) :
