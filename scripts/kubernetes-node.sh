@@ -6,7 +6,6 @@ set -euo pipefail
 die() { echo "kubernetes: $*" >&2 && exit 1; }
 [ $$ = 1 ] || die "use scripts/kubernetes.sh"
 dl=$1 loopback=127.0.0.1
-trap 'exit 143' TERM
 
 retry() {
 	local limit=$((SECONDS + 300))

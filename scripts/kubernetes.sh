@@ -3,6 +3,7 @@
 #   fetch                    downloads its programs to build/dl/kubernetes
 #   start DIR [COMMAND...]   runs the command, or a shell, in a new cluster that ends with it
 #   enter DIR [COMMAND...]   runs another one there
+#   stop DIR                 kills everything in it
 # DIR must be new; DIR/ready appears when the cluster is. The only network is a private loopback, so
 # pods need hostNetwork. The image localhost/tools:test has a shell and fio.
 set -euo pipefail
@@ -39,16 +40,17 @@ fetch:)
 	fetch
 	exit
 	;;
-start:dir | enter:dir) ;;
-*) sed -n '2,7s/^# //p' "$0" >&2 && exit 2 ;;
+start:dir | enter:dir | stop:dir) ;;
+*) sed -n '2,8s/^# //p' "$0" >&2 && exit 2 ;;
 esac
 verb=$1 KUBE_DIR=$(realpath -m "$2")
 shift 2
 [ $# != 0 ] || set -- bash
 export KUBE_DIR KUBECONFIG=$KUBE_DIR/kubeconfig KUBECACHEDIR=$KUBE_DIR/kubectl
 unset {http,https,all}_proxy {HTTP,HTTPS,ALL}_PROXY
-if [ "$verb" = enter ]; then
+if [ "$verb" != start ]; then
 	if [ ! -e "$KUBE_DIR/ready" ] || flock -n "$KUBE_DIR/pid" true; then die "no cluster runs in $KUBE_DIR"; fi
+	[ "$verb" = enter ] || { kill -KILL "$(<"$KUBE_DIR/pid")" && exec flock -w 60 "$KUBE_DIR/pid" true; }
 	exec nsenter -t "$(pgrep -P "$(<"$KUBE_DIR/pid")")" -m -n -p -i -u env -C "$PWD" "$@"
 fi
 [[ ! $KUBE_DIR =~ ^/(run|var/(lib|log|cache))/ ]] || die "the node has its own ${BASH_REMATCH[0]}: use another DIR"

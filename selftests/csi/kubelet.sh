@@ -15,7 +15,7 @@ uid_of() { kubectl -n claudefs get pod -l "app=claudefs-$1" -o 'jsonpath={.items
 rounds() { wc -l <"$data/rounds"; }
 passed() { (($(rounds) > $1 + 1)); }
 survives() { try "fio verifies further rounds after $1" wait_for 120 passed "$(rounds)"; }
-has_metric() { kubectl get --raw /api/v1/nodes/localhost/proxy/metrics | grep "$1"; }
+has_metric() { curl -sk https://127.0.0.1:10250/metrics | grep "$1"; }
 all_deleted() { kube_sidecars && csi_is_empty a; }
 validate_chart() { helm template other "$T_TOP/deploy/claudefs-csi" "$@" | kubectl create --dry-run=server -f -; }
 values=(--set 'storageClass.mountOptions={writeback_delay=3600},staticVolumes.shared=/shared:ro')
@@ -38,7 +38,7 @@ try "a pod starts" kube_pod one shared || exit 1
 try "and one without root" kube_pod two shared 'securityContext: {runAsUser: 1000, fsGroup: 2000}'
 kube_sh two 'echo first >/data/file'
 is "$(kube_sh one 'cat /data/file; stat -c %u:%g /data/file' | xargs)" "first 1000:2000" "they share the volume"
-try "the kubelet fetches statistics" wait_for 120 has_metric 'csi_operations.*"OK".*NodeGetVolumeStats'
+try "the kubelet fetches statistics" wait_for 120 has_metric 'volume_stats_capacity_bytes.*shared.* 1.6777216e+07'
 fill='dd if=/dev/zero of=/data/large bs=1M count=24 conv=fsync'
 like "$(kube_sh one "$fill" 2>&1)" 'quota exceeded' "the quota is reached"
 try "the claim is expanded" kube_claim shared 128Mi

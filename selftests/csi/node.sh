@@ -32,7 +32,7 @@ for option in "log=$T_DIR/x" ro,suid 'context=\"a\",dev' suid cachesize=much; do
 done
 for id in /shared ../index static-unlisted vol-0123456789abcdef-one; do csi_gives NotFound "staging $id" csi_stage "$id"; done
 like "$(csi_stage static-missing 2>&1)" 'No such file' "the client's error reaches the caller"
-csi_unstage static-missing >/dev/null
+csi_gives OK "unstaging after that failure" csi_unstage static-missing
 csi_gives FailedPrecondition "publishing before staging" csi_publish static-shared pod
 for i in 1 2; do
 	csi_gives OK "staging, call $i" lazy csi_stage "$one"
@@ -47,6 +47,8 @@ csi_gives OK "publishing read-only" csi_publish "$one" reader true
 like "$(touch reader/file 2>&1)" Read-only "which refuses writes"
 dd if=/dev/zero of=pod/file bs=1M count=4 conv=fsync status=none
 is "$(stats pod | jq -r '"\(.usage[0].total) \(.volumeCondition.abnormal)"')" "16777216 null" "statistics show the quota"
+csi_on ControllerExpandVolume "$one" "\"capacity_range\": {\"required_bytes\": $((1 << 40))}" >/dev/null
+is "$(stats pod | jq -r '.usage[].used' | xargs)" "4194304 1" "and the usage, also if the quota exceeds the cluster"
 csi_gives NotFound "statistics of another path" stats stage
 
 csi_stage static-shared >/dev/null

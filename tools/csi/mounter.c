@@ -101,7 +101,8 @@ static FILE *spawn(struct client *client, char *source, char *target, char *opti
 	return NULL;
 }
 
-static void relay(struct client *client, const char *id, FILE *log)
+/* An error is only noted: the client still has to undo its mount before the driver may go on. */
+static void relay(struct client *client, const char *id, FILE *log, char error[GRPC_ERROR_BYTES])
 {
 	char line[2 * PATH_MAX];
 
@@ -109,7 +110,7 @@ static void relay(struct client *client, const char *id, FILE *log)
 		line[strcspn(line, "\n")] = 0;
 		fprintf(stderr, "%s: %s\n", id, line);
 		if (strstr(line, "claudefs: ") == line)
-			answer(client, line);
+			snprintf(error, GRPC_ERROR_BYTES, "%.500s", line);
 		else if (strstr(line, " is mounted at "))
 			answer(client, REPLY_OK);
 	}
@@ -144,10 +145,12 @@ static void *supervise(void *arg)
 			 "options", &options))
 		log = spawn(client, source, target, options);
 	if (log) {
-		relay(client, id, log);
+		char error[GRPC_ERROR_BYTES] = "the client has ended: see the mounter's log";
+
+		relay(client, id, log, error);
 		fclose(log);
 		reap(client, id);
-		answer(client, "the client has ended: see the mounter's log");
+		answer(client, error);
 	} else {
 		answer(client, csi_path("cannot start claudefs: %s", strerror(errno)).text);
 	}

@@ -2,6 +2,7 @@
 /* kernel.c - see kernel.h. The process ignores SIGCHLD, so no child needs to be reaped. */
 #include "tools/csi/node/kernel.h"
 
+#include "tools/claudefs/volume/call.h"
 #include "tools/csi/local.h"
 
 #include <errno.h>
@@ -70,6 +71,7 @@ struct job {
 	const char *path, *target;
 	unsigned argument;
 	struct statfs usage;
+	uint64_t used_bytes, used_inodes;
 	int rc;
 };
 
@@ -112,21 +114,28 @@ bool csi_mount_is_dead(const char *path)
 
 static bool try_usage(struct job *job)
 {
+	struct volume_totals totals = { 0 };
 	struct statx st;
+	int dir;
 
 	if (statx(AT_FDCWD, job->path, AT_STATX_FORCE_SYNC, STATX_NLINK, &st))
 		return true;
 	errno = ESTALE;
-	return !st.stx_nlink || try_statfs(job);
+	if (!st.stx_nlink || try_statfs(job))
+		return true;
+	errno = volume_open(job->path, &dir) ?: volume_totals(dir, false, &totals);
+	job->used_bytes = totals.bytes;
+	job->used_inodes = totals.files + totals.dirs;
+	return errno;
 }
 
-int csi_mount_usage(const char *path, struct statfs *ret_usage)
+int csi_mount_usage(const char *path, struct csi_usage *ret_usage)
 {
 	struct job job = { .path = path };
 	const int rc = in_child(try_usage, &job);
 
 	if (!rc)
-		*ret_usage = job.usage;
+		*ret_usage = (struct csi_usage){ job.usage, job.used_bytes, job.used_inodes };
 	return rc;
 }
 

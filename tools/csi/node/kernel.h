@@ -19,12 +19,18 @@ struct csi_mount {
 	bool is_bound; /* the same client is mounted in another place too */
 };
 
+/* statfs(2) does not give the usage: its free space is the cluster's, if that is less. */
+struct csi_usage {
+	struct statfs fs;
+	uint64_t bytes, inodes;
+};
+
 /* The topmost mount at @path. */
 int csi_mount_find(const char *path, struct csi_mount *ret_mount);
 /* Whether the client has ended. One that only does not answer is alive, and may have dirty data. */
 bool csi_mount_is_dead(const char *path);
 /* Succeeds only if the servers answer for the directory. */
-int csi_mount_usage(const char *path, struct statfs *ret_usage);
+int csi_mount_usage(const char *path, struct csi_usage *ret_usage);
 /* Gives the directory itself to @group, with g+rwxs. */
 int csi_mount_set_group(const char *path, gid_t group);
 /* An empty read-only file system. Below a volume, it keeps writes off the node's disk. */

@@ -7,14 +7,14 @@
 #include <errno.h>
 #include <string.h>
 
-static Csi__Usage usage_of(Csi__Usage__Unit unit, uint64_t scale, uint64_t total, uint64_t unused,
+static Csi__Usage usage_of(Csi__Usage__Unit unit, uint64_t scale, uint64_t total, uint64_t used,
 			   uint64_t available)
 {
 	Csi__Usage usage = CSI__USAGE__INIT;
 
 	usage.unit = unit;
 	usage.total = (int64_t)(total * scale);
-	usage.used = (int64_t)((total - unused) * scale);
+	usage.used = (int64_t)used;
 	usage.available = (int64_t)(available * scale);
 	return usage;
 }
@@ -35,12 +35,14 @@ static const char *diagnose(const char *id, int rc, char why[CFS_CREDS_WHY_MAX])
 	return rc ? strerror(-rc) : NULL;
 }
 
-static enum grpc_code report(struct grpc_call *call, const struct statfs *fs, const char *fault)
+static enum grpc_code report(struct grpc_call *call, const struct csi_usage *used,
+			     const char *fault)
 {
+	const struct statfs *fs = &used->fs;
 	Csi__Usage bytes = usage_of(CSI__USAGE__UNIT__BYTES, (uint64_t)fs->f_frsize, fs->f_blocks,
-				    fs->f_bfree, fs->f_bavail);
+				    used->bytes, fs->f_bavail);
 	Csi__Usage inodes =
-		usage_of(CSI__USAGE__UNIT__INODES, 1, fs->f_files, fs->f_ffree, fs->f_ffree);
+		usage_of(CSI__USAGE__UNIT__INODES, 1, fs->f_files, used->inodes, fs->f_ffree);
 	Csi__Usage *usage[] = { &bytes, &inodes };
 	Csi__Condition condition = CSI__CONDITION__INIT;
 	Csi__StatsReply reply = CSI__STATS_REPLY__INIT;
@@ -61,7 +63,7 @@ enum grpc_code csi_get_stats(struct grpc_call *call, const void *message)
 		csi_require(call, "volume_id", id) ?: csi_require(call, "volume_path", path);
 	struct csi_mount mount = { .kind = CSI_UNMOUNTED };
 	char why[CFS_CREDS_WHY_MAX];
-	struct statfs fs = { 0 };
+	struct csi_usage used = { 0 };
 	int rc;
 
 	if (!code && csi_is_id(id) && csi_is_path(path))
@@ -70,6 +72,6 @@ enum grpc_code csi_get_stats(struct grpc_call *call, const void *message)
 		return code;
 	if (mount.kind != CSI_CLAUDEFS && mount.kind != CSI_GUARD)
 		return grpc_fail(call, GRPC_NOT_FOUND, "%.128s is not mounted at %s", id, path);
-	rc = mount.kind == CSI_GUARD ? -ENOTCONN : csi_mount_usage(path, &fs);
-	return report(call, &fs, diagnose(id, rc, why));
+	rc = mount.kind == CSI_GUARD ? -ENOTCONN : csi_mount_usage(path, &used);
+	return report(call, &used, diagnose(id, rc, why));
 }
