@@ -23,6 +23,9 @@ static int order(struct cfs_mirror_call *c)
 		return EINVAL;
 	m->orders = (m->orders | c->args->bytes) & ~c->args->inodes;
 	m->syncs_asked += c->args->count;
+	/* The waiting command must not fail with the error of an earlier attempt. */
+	if (c->args->count || c->args->bytes & (CFS_ORDER_PROMOTE | CFS_ORDER_RESYNC))
+		cfs_ms_tail_set(&c->end.error, "", 0);
 	return 0;
 }
 
