@@ -77,7 +77,7 @@ static json_t *end_json(const struct cfs_replica *r, uint64_t root, const struct
 			 agent, "paused", paused, "failing",
 			 !paused && (*error || (!agent && !awaits_peer)), "lagging",
 			 lag > cfs_mirror_lag_limit_seconds(m), "error",
-			 cfs_escape(error, shown_error, sizeof(shown_error)));
+			 cfs_escape_message(error, shown_error, sizeof(shown_error)));
 }
 
 void cfs_health_add_mirrors(const struct cfs_replica *r, json_t *report)

@@ -8,7 +8,7 @@
 
 enum { DELETE = 0x7f, SEQUENCE_MAX = 4 /* bytes of an escape or a character */ };
 
-const char *cfs_escape(const char *text, char *buf, size_t size)
+static const char *escape(const char *text, bool backslashes, char *buf, size_t size)
 {
 	json_t *utf8 = json_string(text);
 	size_t n = 0;
@@ -18,7 +18,8 @@ const char *cfs_escape(const char *text, char *buf, size_t size)
 
 		if (!continuation && n + SEQUENCE_MAX >= size)
 			break;
-		if (*p < ' ' || *p == '\\' || *p == DELETE || (*p > DELETE && !utf8))
+		if (*p < ' ' || (*p == '\\' && backslashes) || *p == DELETE ||
+		    (*p > DELETE && !utf8))
 			n += (size_t)snprintf(buf + n, size - n, "\\x%02x", *p);
 		else
 			buf[n++] = (char)*p;
@@ -26,4 +27,14 @@ const char *cfs_escape(const char *text, char *buf, size_t size)
 	buf[n] = 0;
 	json_decref(utf8);
 	return buf;
+}
+
+const char *cfs_escape(const char *text, char *buf, size_t size)
+{
+	return escape(text, true, buf, size);
+}
+
+const char *cfs_escape_message(const char *text, char *buf, size_t size)
+{
+	return escape(text, false, buf, size);
 }

@@ -10,5 +10,7 @@
  * backslashes become \xNN, as do all non-ASCII bytes if @text is not UTF-8. Returns @buf.
  */
 const char *cfs_escape(const char *text, char *buf, size_t size);
+/* The same for a message whose file names are escaped already: backslashes stay. */
+const char *cfs_escape_message(const char *text, char *buf, size_t size);
 
 #endif

@@ -277,8 +277,9 @@ static const char *explain(const struct end *end, int err)
 int end_fail(const struct end *end, int err)
 {
 	char escaped[4 * sizeof(end->error)];
-	const char *text = err == EREMOTEIO ? cfs_escape(end->error, escaped, sizeof(escaped)) :
-					      explain(end, err);
+	const char *text = err == EREMOTEIO ?
+				   cfs_escape_message(end->error, escaped, sizeof(escaped)) :
+				   explain(end, err);
 
 	return text ? args_fail(end->path, "%s", text) : args_admin_status(end->path, err);
 }

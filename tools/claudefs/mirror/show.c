@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* show.c - `claudefs mirror ls` and `status`. Neither shows the secret. */
+#include "base/escape.h"
 #include "mirror/summary.h"
 #include "tools/claudefs/mirror/actions.h"
 
@@ -163,8 +164,9 @@ int mirror_status(const struct args *args)
 	if (m->orders & (CFS_ORDER_PROMOTE | CFS_ORDER_RESYNC))
 		printf("pending:      %s\n", m->orders & CFS_ORDER_PROMOTE ? "promote" : "resync");
 	if (*end.error) {
-		printf("last error:   ");
-		report_path(end.error);
+		char text[4 * sizeof(end.error)];
+
+		printf("last error:   %s\n", cfs_escape_message(end.error, text, sizeof(text)));
 	}
 	printf("lag:          %s\n", mirror_lag(&end).text);
 	printf("data as of:   %s\n", report_time(m->base.serial).text);
