@@ -149,7 +149,6 @@ int cfs_answer_listen(struct cfs_agent *agent, const char *address)
 		close(listener.fd);
 		return -EAGAIN;
 	}
-	cfs_info("listening on port %u", port);
 	return 0;
 }
 

@@ -115,7 +115,7 @@ static bool prepare_process(void)
 	const struct sigaction action = { .sa_handler = request_exit, .sa_flags = SA_RESTART };
 	struct rlimit files;
 
-	cfs_log_init(PROGRAM, NULL, agent.local_id ? CFS_LOG_ERR : CFS_LOG_INFO);
+	cfs_log_init(PROGRAM, NULL, CFS_LOG_ERR);
 	if (!getpriority(PRIO_PROCESS, 0))
 		setpriority(PRIO_PROCESS, 0, NICENESS);
 	if (!getrlimit(RLIMIT_NOFILE, &files)) {
@@ -159,6 +159,10 @@ static bool serve_sites(const char *given)
 		cfs_err("cannot listen on %s: %s", address, strerror(-rc));
 		return false;
 	}
+	cfs_log_set_level(CFS_LOG_INFO);
+	cfs_info("listening on %s", address);
+	if (!cfs_discover_start(&agent))
+		return false;
 	cfs_manager_notify("READY=1");
 	while (cfs_agent_sleep(agent.exit_fd, IDLE_MS))
 		;
@@ -169,6 +173,8 @@ static bool serve_local(void)
 {
 	const uint64_t until_ms = cfs_agent_now_ms() + FIND_LOCAL_MS;
 
+	if (!cfs_discover_start(&agent))
+		return false;
 	while (!cfs_agent_has_ends(&agent) && cfs_agent_sleep(agent.exit_fd, TICK_MS)) {
 		if (cfs_agent_now_ms() >= until_ms) {
 			cfs_err("the cluster has no mirror %016" PRIx64, agent.local_id);
@@ -202,7 +208,6 @@ int main(int argc, char **argv)
 
 	if (!prepare_process() || cfs_agent_connect(&agent, &agent.fs))
 		return EXIT_FAILURE;
-	served = is_permitted() && cfs_discover_start(&agent) &&
-		 (agent.local_id ? serve_local() : serve_sites(address));
+	served = is_permitted() && (agent.local_id ? serve_local() : serve_sites(address));
 	return shut_down(served ? EXIT_SUCCESS : EXIT_FAILURE);
 }

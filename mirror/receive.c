@@ -124,7 +124,6 @@ static int begin(struct cfs_end *end)
 	args.cursor = point.serial;
 	args.bytes = point.bytes;
 	args.inodes = point.inodes;
-	end->round_bytes = 0;
 	return cfs_end_control(end, CFS_MIRROR_BEGIN, args, NULL);
 }
 

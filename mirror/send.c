@@ -125,7 +125,6 @@ static int begin(struct sender *s)
 	    cfs_end_read(end, &record))
 		return -ECANCELED;
 	s->mirror = record.mirror;
-	end->round_bytes = 0;
 	if ((end->config.uids.n || end->config.gids.n) && check_identities(s))
 		return -ECANCELED;
 	return cfs_tunnel_send_words(&end->tunnel, CFS_TUNNEL_BEGIN, &s->mirror.next,

@@ -9,6 +9,7 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <stdio.h>
 #include <time.h>
 
 /* A planned promotion freezes the primary after a round this short, or after so many rounds. */
@@ -20,6 +21,8 @@ static int run_round(struct cfs_end *end, struct cfs_step step)
 	const bool resume = step.serial;
 	int rc;
 
+	if (!resume)
+		end->round_bytes = 0;
 	cfs_end_set_in_round(end, true);
 	rc = step.kind == CFS_STEP_SEND ? cfs_round_send(end, resume) :
 					  cfs_round_receive(end, resume);
@@ -59,13 +62,15 @@ static int change_role(struct cfs_end *end, enum cfs_mirror_verb verb, struct cf
 
 static int yield(struct cfs_end *end, struct cfs_site_args args)
 {
-	const time_t now = time(NULL);
-	char name[64];
+	char seconds[32], name[64];
+	struct timespec now;
 	struct tm utc;
 
+	clock_gettime(CLOCK_REALTIME, &now);
+	strftime(seconds, sizeof(seconds), "%Y%m%dT%H%M%S", gmtime_r(&now.tv_sec, &utc));
 	args.name = name;
-	args.name_len = strftime(name, sizeof(name), CFS_MIRROR_RESYNC_PREFIX "%Y%m%dT%H%M%SZ",
-				 gmtime_r(&now, &utc));
+	args.name_len = (size_t)snprintf(name, sizeof(name), CFS_MIRROR_RESYNC_PREFIX "%s.%03lluZ",
+					 seconds, now.tv_nsec / CFS_NSEC_PER_MSEC);
 	return change_role(end, CFS_MIRROR_YIELD, args);
 }
 
