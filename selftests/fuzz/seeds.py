@@ -131,6 +131,19 @@ def fuzz_record():
     yield b"\x03" + b"\x17\x05hello" + b"\x16\x05\x18\0\0\x01\x01" + b"\x17\x02ok" + b"\x15\x02\x02\x2a"
     yield b"\xff" + b"\0\x16" + b"\x17\x03\x03\0\x11" + bytes(17)
 
+def fuzz_mirror_agent():
+    """a map, a split message with a keepalive and a close, and a parcel"""
+    def record(kind, value, name=b""):
+        body = struct.pack("<QQIHH", 2, 2, len(value), len(name), kind) + value + name
+        return body + bytes(-len(body) % 8)
+    yield b"0 100 10 # comment\n10 0 5\n"
+    frames = ((7, 1, b"ab"), (1, 0, b""), (7, 0, b"c"), (2, 0, b"two\nlines"))
+    yield b"".join(struct.pack("<IHH", len(body), kind, more) + body for kind, more, body in frames)
+    page = bytes(64) + record(3, bytes(96)) + record(4, bytes(20), b"security.capability")
+    page += record(4, struct.pack("<IHHIHHI", 2, 2, 4, 1, 2, 4, 10), b"system.posix_acl_access")
+    page += record(5, struct.pack("<QIIQQII", 0, 4, 0, 7, 7, 4, 0))
+    yield struct.pack("<3Q", len(page), 0, 0) + page + b"data"
+
 def fuzz_rdma():
     """a FIRST frame in each mode, the other frames, and an offer"""
     def region(size):
