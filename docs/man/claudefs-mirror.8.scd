@@ -18,10 +18,10 @@ agent needs no mount and keeps no state. Run one at each site, or two on differe
 either continues when the other fails.
 
 The site where a mirror began as the primary always connects to the other one, also after a
-promotion. The connection uses TLS 1.3 with the secret from the mirror's token, which gives access to
-that volume only. The sites need no common certificate authority.
+promotion. The connection uses TLS 1.3 with the secret from the mirror's token, which gives access
+to that volume only. The sites need no common certificate authority.
 
-The agent logs to standard error. It runs at nice 10, unless it is started with a value other than 0.
+The agent logs to standard error. It runs at nice 10, unless started with a value other than 0.
 
 # OPTIONS
 
