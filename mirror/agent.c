@@ -5,6 +5,8 @@
 #include "base/log.h"
 #include "mirror/wait.h"
 
+#include <errno.h>
+#include <inttypes.h>
 #include <stdlib.h>
 
 enum {
@@ -48,6 +50,9 @@ int cfs_agent_claim(const struct cfs_agent *agent, struct cfs_site *site)
 		rc = cfs_site_read(site, &record);
 	if (!rc && record.mirror.role == CFS_MIRROR_FROZEN)
 		rc = cfs_site_control(site, CFS_MIRROR_THAW, none, NULL);
+	if (rc && rc != -EBUSY && rc != -ENOKEY && rc != -ENOENT)
+		cfs_err("mirror %016" PRIx64 ": cannot claim it: %s", site->id,
+			cfs_site_strerror(rc));
 	if (rc)
 		claudefs_disconnect(site->fs, NULL, 0);
 	return rc;
