@@ -181,6 +181,7 @@ int cfs_ms_outside_conversion(struct cfs_tx *t, uint64_t volume)
 int cfs_ms_may_rmdir(struct cfs_tx *t, const struct cfs_inode *dir)
 {
 	struct cfs_volume volume;
+	struct cfs_totals total;
 	int rc;
 
 	if (dir->flags & CFS_IF_SNAPSHOTS)
@@ -192,6 +193,10 @@ int cfs_ms_may_rmdir(struct cfs_tx *t, const struct cfs_inode *dir)
 	rc = cfs_ms_required(cfs_ms_volume_get(t, dir->ino, &volume));
 	if (!rc)
 		rc = cfs_ms_unmirrored(t, dir->ino, EBUSY);
+	if (!rc)
+		rc = cfs_ms_tree_totals(t, dir, &total);
+	if (!rc && volume.trash_on && total.v[CFS_TOTAL_DETACHED_INODES])
+		return ENOTEMPTY; /* a removal is about to fill the trash */
 	return rc ? rc : volume.trash_entries ? ENOTEMPTY : volume.newest ? EBUSY : 0;
 }
 

@@ -253,6 +253,17 @@ static void a_removed_link_reaches_the_trash(void **unused)
 			 0);
 }
 
+static void a_volume_waits_for_a_removal_into_its_trash(UNUSED void **unused)
+{
+	const uint64_t volume = state_mkdir(s, ROOT, "volume");
+
+	assert_int_equal(CALL(s, CFS_CONTROL_VOLUME, .ino = volume), 0);
+	assert_int_equal(CALL(s, CFS_CONTROL_TRASH, .ino = volume, .seconds = 1000), 0);
+	state_file(s, state_mkdir(s, volume, "dir"), "file");
+	assert_int_equal(CALL(s, CFS_CONTROL_REMOVE, .ino = volume, .name = "dir"), 0);
+	assert_int_equal(state_remove(s, ROOT, "volume", true), ENOTEMPTY);
+}
+
 static void an_open_file_is_not_linked_across(void **unused)
 {
 	const uint64_t dir = state_mkdir(s, ROOT, "dir"), file = state_file(s, ROOT, "f");
@@ -361,6 +372,7 @@ int main(void)
 		TEST(users_remove_and_restore_only_their_own),
 		TEST(a_clone_outlives_its_directory),
 		TEST(a_removed_link_reaches_the_trash),
+		TEST(a_volume_waits_for_a_removal_into_its_trash),
 		TEST(an_open_file_is_not_linked_across),
 		TEST(the_checker_reports_and_repairs),
 	};
