@@ -227,14 +227,30 @@ int cfs_op_open_for(struct cfs_op *op, const struct cfs_attr *attr, struct cfs_f
 	return 0;
 }
 
+/* EROFS unless the replica has been promoted since its attributes were cached. */
+static int check_replica(struct cfs_op *op, const struct cfs_attr *attr)
+{
+	struct cfs_extents_req req = { .ino = attr->ino };
+	struct cfs_op_req r = { .opcode = CFS_OP_EXTENTS, .fixed = &req, .fixed_len = sizeof(req) };
+	struct cfs_attr now;
+	const int rc = cfs_op_call_want(op, &r, sizeof(struct cfs_open_rep));
+
+	if (rc)
+		return rc == ENOENT ? ESTALE : cfs_op_errno(rc);
+	memcpy(&now, cfs_thread_buf(op->t), sizeof(now));
+	return cfs_le32_to_cpu(now.flags) & CFS_IF_REPLICA ? EROFS : 0;
+}
+
 /* 0, or why the file cannot be opened with these flags. */
-static int refusal(const struct cfs_attr *attr, int flags)
+static int refusal(struct cfs_op *op, const struct cfs_attr *attr, int flags)
 {
 	if ((flags & O_ACCMODE) == O_RDONLY && !(flags & O_TRUNC))
 		return 0;
 	if (cfs_ino_is_view(cfs_attr_ino(attr)))
 		return EROFS;
-	return cfs_le32_to_cpu(attr->flags) & CFS_IF_IMMUTABLE ? EPERM : 0;
+	if (cfs_le32_to_cpu(attr->flags) & CFS_IF_IMMUTABLE)
+		return EPERM;
+	return cfs_le32_to_cpu(attr->flags) & CFS_IF_REPLICA ? check_replica(op, attr) : 0;
 }
 
 int cfs_fs_open(struct cfs_op *op, uint64_t ino, struct cfs_open *open)
@@ -245,7 +261,7 @@ int cfs_fs_open(struct cfs_op *op, uint64_t ino, struct cfs_open *open)
 	if (!err && !S_ISREG(cfs_le32_to_cpu(open->attr.mode)))
 		err = ENXIO; /* fifos, sockets and devices are opened by the kernel itself */
 	if (!err)
-		err = refusal(&open->attr, open->flags);
+		err = refusal(op, &open->attr, open->flags);
 	if (!err)
 		err = fh_new(op, &open->attr, open->flags, &fh);
 	if (!err) {
@@ -316,7 +332,7 @@ static int open_owned(struct cfs_op *op, struct cfs_mk *mk, const struct cfs_ope
 	if ((cfs_le32_to_cpu(attr->mode) & (S_IFMT | S_ISUID | S_ISGID | wanted)) != wanted ||
 	    cfs_le32_to_cpu(attr->uid) != op->uid)
 		return ESTALE;
-	err = refusal(attr, open->flags);
+	err = refusal(op, attr, open->flags);
 	if (!err)
 		err = fh_new(op, attr, open->flags, &fh);
 	if (err)

@@ -130,6 +130,7 @@ _Static_assert(sizeof(struct cfs_attr) == 144, "cfs_attr");
 #define CFS_IF_LAYOUT_MASK	(15u << CFS_IF_LAYOUT_SHIFT)	/* enum cfs_pool_id of new data; inherited */
 #define CFS_IF_VOLUME		4096u	/* the root of a volume. With either flag an empty directory may resist rmdir */
 #define CFS_IF_SNAPSHOTS	8192u	/* its `.snap` is not empty */
+#define CFS_IF_REPLICA		65536u	/* a regular file that a mirror makes read-only. Not stored, and no lease covers it */
 
 #define CFS_ALLOC_BLOCK		4096u
 static inline uint64_t cfs_alloc_unit(uint32_t inode_flags)

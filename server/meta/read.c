@@ -224,9 +224,9 @@ int cfs_ms_read_getattr(struct cfs_tx *t, const uint8_t *body, uint32_t len, str
 		rc = cfs_ms_inode_get(t, cfs_le64_to_cpu(req.ino), &in);
 	if (rc)
 		return rc;
-	cfs_ms_inode_attr(&in, &rep.attr);
+	rc = cfs_ms_entry_attr(t, &in, &rep.attr);
 	cfs_ms_out_add(o, &rep, sizeof(rep));
-	return 0;
+	return rc;
 }
 
 int cfs_ms_read_readlink(struct cfs_tx *t, const uint8_t *body, uint32_t len, struct cfs_ms_out *o)
@@ -335,9 +335,9 @@ static int add_layout(struct cfs_tx *t, struct cfs_ms_out *o, uint64_t ino, uint
 		return EISDIR;
 	if (!S_ISREG(in.mode))
 		return EINVAL;
-	cfs_ms_inode_attr(&in, &rep.attr);
+	rc = cfs_ms_entry_attr(t, &in, &rep.attr);
 	o->len = sizeof(rep);
-	if (in.inline_len)
+	if (!rc && in.inline_len)
 		rc = add_inline(t, o, &in, &inl);
 	if (rc)
 		return rc;

@@ -119,7 +119,7 @@ static void a_page_cannot_reach_another_volume(UNUSED void **state)
 	first = (void *)(page->bytes + sizeof(struct cfs_diff_page));
 	first->id = cfs_cpu_to_le64(outside | 1ull << CFS_MIRROR_SIDE_SHIFT);
 	assert_int_equal(round_deliver(b, page), EBADMSG);
-	assert_int_equal(state_attr(&b->s, outside).size, 0);
+	assert_int_not_equal(state_attr(&b->s, outside).mode, state_attr(&a->s, file).mode);
 	assert_int_equal(VERB(b, CFS_MIRROR_COMMIT), EINVAL);
 }
 
