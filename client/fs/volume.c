@@ -15,12 +15,6 @@ static size_t reply_size(const struct cfs_volume_req *req)
 								  sizeof(struct cfs_rows_rep);
 }
 
-static uint32_t name_max(const struct cfs_volume_req *req)
-{
-	return cfs_le32_to_cpu(req->action) == CFS_CONTROL_MIRROR ? CFS_PAGE_BYTES_MAX :
-								    CFS_NAME_MAX;
-}
-
 int cfs_fs_volume(struct cfs_op *op, const struct cfs_volume_caller *caller,
 		  const struct cfs_volume_req *req, const char *name, struct iovec *ret_reply)
 {
@@ -44,7 +38,7 @@ int cfs_fs_volume(struct cfs_op *op, const struct cfs_volume_caller *caller,
 		return EXDEV;
 	if (caller->n_groups > CFS_VOLUME_GROUPS_MAX)
 		return E2BIG;
-	if (cfs_le32_to_cpu(req->name_len) > name_max(req))
+	if (cfs_le32_to_cpu(req->name_len) > cfs_volume_name_max(cfs_le32_to_cpu(req->action)))
 		return ENAMETOOLONG;
 	for (uint32_t i = 0; i < caller->n_groups; i++)
 		groups[i] = cfs_cpu_to_le32(caller->groups[i]);

@@ -28,6 +28,7 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 *claudefs* layout set _PATH_ replicated|2+1|4+2|8+3++
 *claudefs* volume create [--json] [--shard _N_] _DIR_++
 *claudefs* volume auto [--json] [--off] _DIR_++
+*claudefs* volume move [--json] [--yes] [--force] --shard _N_ _DIR_++
 *claudefs* volume rm [--json] _DIR_++
 *claudefs* volume ls [--json] [_DIR_]++
 *claudefs* du [--json] [_DIR_]...++
@@ -215,10 +216,15 @@ given address, only if that server requires TLS. *status*, *health*, *top*, *mem
 	Only the owner and root may set a layout, and not on an immutable file. An erasure-coded
 	layout needs a cluster with erasure coding enabled and one node for each fragment.
 
-*volume* *create*|*auto*|*ls*|*rm*
+*volume* *create*|*auto*|*ls*|*move*|*rm*
 	A volume is a tree with its own snapshots, trash, and user and group quotas. *create* makes
 	_DIR_, or converts an existing directory while it is in use. *ls* lists the volumes at and
 	below _DIR_, and *rm* removes an empty one. Rename and link across volumes fail with EXDEV.
+
+	*move* copies a volume to another shard while it is in use, and then switches to the copy. It
+	first says what becomes stale, and asks unless *--yes* is given. *--force* allows it to delete
+	the volume's snapshots and trash. Repeat an interrupted move, or cancel it by naming the
+	volume's present shard.
 
 	A new volume goes to the least loaded metadata shard, or to that of *--shard*. A converted
 	directory stays on its shard, and so does a volume under a directory quota. *auto* makes each

@@ -137,6 +137,7 @@ enum cfs_mirror_verb {
 	CFS_MIRROR_REVERT,
 	CFS_MIRROR_FORCE, /* then makes it the primary. ENODATA: it has no complete round */
 	CFS_MIRROR_REMOVE, /* then makes it an ordinary, writable volume */
+	CFS_MIRROR_DISCARD, /* a replica gives up its base, so that those three empty it */
 
 	/* The rest is for the agent; ESTALE for other sessions. */
 	/*
@@ -185,6 +186,14 @@ enum cfs_undo_progress { CFS_UNDO_DONE, CFS_UNDO_MORE, CFS_UNDO_LAST };
 #define CFS_PAGE_BYTES_MAX (192u << 10)
 #define CFS_PAGE_RECORDS_MAX 512u
 #define CFS_PAGE_DATA_MAX (8u << 20) /* the sum of its extents */
+
+/* Of any QUERY or CONTROL. */
+static inline uint32_t cfs_volume_name_max(enum cfs_volume_action action)
+{
+	if (action == CFS_CONTROL_EXCHANGE)
+		return 2 * CFS_NAME_MAX + 1;
+	return action == CFS_CONTROL_MIRROR ? CFS_PAGE_BYTES_MAX : CFS_NAME_MAX;
+}
 
 /*
  * CFS_QUERY_MIRROR_DIFF takes a cursor as words in the name, and the serials of `base` and `next` as

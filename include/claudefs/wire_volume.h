@@ -155,6 +155,11 @@ enum cfs_volume_action {
 	CFS_CONTROL_NEW_VOLUME,
 	CFS_CONTROL_AUTO_VOLUMES, /* sets CFS_IF_AUTO_VOLUMES of `ino`, or clears it if `count` is 0 */
 	CFS_CONTROL_MIRROR, /* wire_mirror.h */
+	/*
+	 * The name is "A/B". These volumes in `ino`, whose roots are `bytes` and `inodes` (else ESTALE),
+	 * trade names. They must contain no junctions.
+	 */
+	CFS_CONTROL_EXCHANGE,
 
 	/* For the owner of `ino`: a snapshot every `seconds`, of which `count` are kept; 0 ends that. */
 	CFS_CONTROL_SCHEDULE = 80,

@@ -2,8 +2,9 @@
 /*
  * shard_audit.c - see shard_junction.h.
  *
- * Junctions and anchors can disagree only after a restore, a repair or the removal of a shard. So a
- * pass runs when either shard has a new leader or is gone, and is repeated until it finds nothing.
+ * Junctions and anchors can disagree only after a restore, a repair, an exchange or the removal of a
+ * shard. So a pass runs after an exchange, or when either shard has a new leader or is gone, and is
+ * repeated until it finds nothing.
  * Otherwise an empty audit probes the other shard once per lease time.
  *
  * A verdict may come from a deposed leader. It is therefore based on facts that stay true, and what

@@ -371,6 +371,9 @@ int op_applied(struct cfs_shard *s, struct shard_op *op, uint32_t status, const 
 		jobs_kick(s);
 	if ((opcode == CFS_OP_COMMIT || opcode == CFS_OP_CONTROL) && !status)
 		space_committed(s, op);
+	if (opcode == CFS_OP_CONTROL && !status && s->peers &&
+	    cfs_get_le32((const uint8_t *)op->body + offsetof(struct cfs_volume_req, action)) == CFS_CONTROL_EXCHANGE)
+		audit_restart(s);
 	if (opcode == CFS_OP_SESSION_OPEN && !status)
 		rc = session_opened(s, op, body, len);
 	if (opcode == CFS_OP_LOCK && !status) {

@@ -35,8 +35,7 @@ static int run(const char *const argv[])
 	return status ? CMD_FAIL : CMD_OK;
 }
 
-/* The program that was built or installed with this one; otherwise a name for $PATH. */
-static const char *find_program(const char *name, char path[PATH_MAX])
+const char *cmd_find_program(const char *name, char path[PATH_MAX])
 {
 	static const char *const places[] = { "", "/../sbin" };
 	char self[PATH_MAX];
@@ -54,7 +53,7 @@ int cmd_setup_start(const char *config)
 	const bool is_default = strcmp(config, CMD_DEFAULT_CONFIG) == 0;
 	char path[PATH_MAX], log_file[PATH_MAX];
 	const char *const unit[] = { "systemctl", "enable", "--now", "claudefsd", NULL };
-	const char *const by_hand[] = { find_program("claudefsd", path),
+	const char *const by_hand[] = { cmd_find_program("claudefsd", path),
 					"--daemon",
 					"--config",
 					config,
@@ -117,7 +116,7 @@ int cmd_setup_mount(const char *options, const char *source, const char *dir)
 {
 	char path[PATH_MAX];
 	const char *const argv[] = {
-		find_program("claudefs", path), "mount", "-o", options, "--", source, dir, NULL
+		cmd_find_program("claudefs", path), "mount", "-o", options, "--", source, dir, NULL
 	};
 
 	if (mkdir(dir, 0755) && errno != EEXIST)

@@ -63,7 +63,7 @@ _claudefs()
 		*) _claudefs_words "$cur" 'passthrough bpf' ;;
 		esac
 		return ;;
-	volume:2:*) _claudefs_words "$cur" 'create auto ls rm'; return ;;
+	volume:2:*) _claudefs_words "$cur" 'create auto ls move rm'; return ;;
 	mirror:2:*) _claudefs_words "$cur" 'add set ls status sync pause resume promote resync remove'; return ;;
 	quota:2:*) _claudefs_words "$cur" 'set get ls'; return ;;
 	snapshot:2:*) _claudefs_words "$cur" 'create rm ls diff restore schedule'; return ;;
@@ -119,7 +119,7 @@ _claudefs()
 		fi ;;
 	nfs:-*) _claudefs_words "$cur" '--read-only --no-root-squash --security-label --json --help' ;;
 	doctor:-*) _claudefs_words "$cur" '--config --json --help' ;;
-	volume:-*) _claudefs_words "$cur" '--shard --off --json --help' ;;
+	volume:-*) _claudefs_words "$cur" '--shard --off --yes --force --json --help' ;;
 	mirror:-*) _claudefs_words "$cur" '--replica --address --to --interval --bandwidth --uid-map --gid-map --restart --force
 		--json --help' ;;
 	quota:-*) _claudefs_words "$cur" '--bytes --inodes --user --group --json --help' ;;

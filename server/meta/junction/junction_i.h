@@ -35,6 +35,12 @@ int cfs_ms_junction_plan(struct cfs_tx *t, uint16_t opcode, const uint8_t *body,
 int cfs_ms_pin_ancestors(struct cfs_tx *t, uint64_t dir, struct cfs_footprint *fp);
 int cfs_ms_may_attach(struct cfs_tx *t, uint64_t dir, const char *name, uint32_t len);
 
+/* ---- exchange.c ---- */
+
+cfs_control_fn cfs_ms_control_exchange;
+int cfs_ms_fp_exchange(struct cfs_tx *t, const struct cfs_volume_call *call,
+		       struct cfs_footprint *fp);
+
 /* ---- parent.c, anchor.c ---- */
 
 /* Makes a junction that is being removed a plain directory. The caller writes it. */

@@ -67,6 +67,7 @@ static cfs_mirror_fn *const verbs[CFS_MIRROR_VERBS] = {
 	[CFS_MIRROR_REVERT] = cfs_ms_mirror_revert,
 	[CFS_MIRROR_FORCE] = cfs_ms_mirror_force,
 	[CFS_MIRROR_REMOVE] = cfs_ms_mirror_remove,
+	[CFS_MIRROR_DISCARD] = cfs_ms_mirror_discard,
 	[CFS_MIRROR_REPORT] = report,
 	[CFS_MIRROR_SNAPSHOT] = cfs_ms_mirror_snapshot,
 	[CFS_MIRROR_ADVANCE] = cfs_ms_mirror_advance,

@@ -89,6 +89,7 @@ cfs_mirror_fn cfs_ms_revert_begin;
 
 cfs_mirror_fn cfs_ms_mirror_snapshot, cfs_ms_mirror_advance, cfs_ms_mirror_begin;
 cfs_mirror_fn cfs_ms_mirror_receive, cfs_ms_mirror_commit, cfs_ms_mirror_revert;
+cfs_mirror_fn cfs_ms_mirror_discard;
 cfs_mirror_fn cfs_ms_mirror_add, cfs_ms_mirror_configure, cfs_ms_mirror_remove;
 cfs_mirror_fn cfs_ms_mirror_freeze, cfs_ms_mirror_thaw, cfs_ms_mirror_hand_over;
 cfs_mirror_fn cfs_ms_mirror_take_over, cfs_ms_mirror_force, cfs_ms_mirror_yield;

@@ -201,6 +201,18 @@ int cfs_ms_revert_begin(struct cfs_mirror_call *c)
 	return point_replace(c, 0, &c->end.m.next);
 }
 
+int cfs_ms_mirror_discard(struct cfs_mirror_call *c)
+{
+	struct cfs_mirror *m = &c->end.m;
+	int rc = m->role == CFS_MIRROR_REPLICA ? cfs_ms_revert_begin(c) : EINVAL;
+
+	m->shown = m->shown ? m->shown : m->base.epoch;
+	if (!rc)
+		rc = cfs_ms_point_drop(c, &m->base);
+	c->root->flags &= ~CFS_IF_IMMUTABLE;
+	return rc ? rc : cfs_ms_inode_put(c->t, c->root);
+}
+
 static int revert_page(struct cfs_mirror_call *c)
 {
 	const struct cfs_mirror *m = &c->end.m;

@@ -14,6 +14,7 @@ static cfs_control_fn *const actions[] = {
 	[CFS_CONTROL_NEW_VOLUME] = cfs_ms_control_new_volume,
 	[CFS_CONTROL_AUTO_VOLUMES] = cfs_ms_control_auto,
 	[CFS_CONTROL_MIRROR] = cfs_ms_control_mirror,
+	[CFS_CONTROL_EXCHANGE] = cfs_ms_control_exchange,
 	[CFS_CONTROL_SCHEDULE] = cfs_ms_control_schedule,
 	[CFS_CONTROL_REMOVE] = cfs_ms_control_remove,
 	[CFS_CONTROL_CLONE] = cfs_ms_control_clone,
@@ -174,6 +175,8 @@ int cfs_ms_fp_control(struct cfs_tx *t, const uint8_t *body, uint32_t len, struc
 		fp->barrier = call.ino;
 		fp->barrier_kind = CFS_BARRIER_POLICY;
 		return 0;
+	case CFS_CONTROL_EXCHANGE:
+		return cfs_ms_fp_exchange(t, &call, fp);
 	case CFS_CONTROL_MIRROR:
 		return cfs_ms_fp_mirror(t, &call, fp);
 	case CFS_CONTROL_CLONE:

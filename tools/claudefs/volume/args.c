@@ -34,6 +34,7 @@ static const struct option options[] = {
 	{ "to", required_argument, NULL, 't' },
 	{ "since", required_argument, NULL, 's' },
 	{ "shard", required_argument, NULL, 'n' },
+	{ "yes", no_argument, NULL, 'y' },
 	{ "off", no_argument, NULL, 'o' },
 	{ "replica", no_argument, NULL, 'p' },
 	{ "restart", no_argument, NULL, 'z' },
@@ -96,6 +97,8 @@ const char *args_explain(int err)
 		return "the source was removed, or the mount was restarted: try again";
 	case EDQUOT:
 		return "this would exceed a quota: see claudefs quota get";
+	case EMEDIUMTYPE:
+		return "not possible while the volume is mirrored: see claudefs mirror ls";
 	case EREMOTE:
 		return "it is on another shard, which this mount is too old to reach: run claudefs upgrade";
 	case ENOLINK:
@@ -206,6 +209,7 @@ static void set_option(struct args *args, int letter)
 	args->off |= letter == 'o';
 	args->replica |= letter == 'p';
 	args->restart |= letter == 'z';
+	args->yes |= letter == 'y';
 }
 
 static int run_action(const struct action *action, struct args *args, const bool given[UCHAR_MAX])

@@ -61,8 +61,7 @@ static int call(int dir, const struct volume_request *request, uint32_t flags,
 	uint32_t waited_us = 0;
 	int err;
 
-	if (name_len >
-	    (request->action == CFS_CONTROL_MIRROR ? CFS_MIRROR_CONFIG_MAX : CFS_NAME_MAX))
+	if (name_len > cfs_volume_name_max(request->action) || name_len > CFS_MIRROR_CONFIG_MAX)
 		return ENAMETOOLONG;
 	*ret_io = (struct cfs_ioc_volume){ .len = (uint32_t)(sizeof(req) + name_len),
 					   .flags = flags };

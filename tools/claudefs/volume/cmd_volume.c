@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT
 /* cmd_volume.c - `claudefs volume`: creates, lists and removes volumes. */
 #include "base/boottime.h"
+#include "tools/claudefs/mirror/move.h"
 #include "tools/claudefs/progress.h"
 #include "tools/claudefs/volume/create.h"
 #include "tools/claudefs/volume/place.h"
@@ -13,11 +14,13 @@ static const char usage[] =
 	"Usage: claudefs volume create [--json] [--shard N] DIR\n"
 	"       claudefs volume auto [--json] [--off] DIR\n"
 	"       claudefs volume ls [--json] [DIR]\n"
+	"       claudefs volume move [--json] [--yes] [--force] --shard N DIR\n"
 	"       claudefs volume rm [--json] DIR\n"
 	"A volume is a directory tree with its own snapshots, trash, and user and group quotas.\n"
 	"  create  makes DIR on shard N or the least loaded one, or converts it if it exists\n"
 	"  auto    makes each new subdirectory of DIR a volume; --off ends that\n"
 	"  ls      lists the volumes at and below DIR\n"
+	"  move    copies DIR to shard N, and switches; --force gives up its snapshots and trash\n"
 	"  rm      removes an empty volume\n";
 
 static int refuse_create(const char *path, int err)
@@ -138,7 +141,7 @@ int volume_create(const struct args *args)
 	if (exists && args->shard && shard != cfs_shard_of(st.st_ino))
 		return args_fail(
 			args->path,
-			"it exists, and stays on shard %u: create a new volume and move the files",
+			"it exists, and stays on shard %u: convert it, and then use claudefs volume move",
 			cfs_shard_of(st.st_ino));
 	err = exists ? convert(args->path) : make(args->path, shard);
 	if (err)
@@ -230,8 +233,9 @@ static int remove_volume(const struct args *args)
 		err = rmdir(path) ? errno : 0;
 	while (err == EBUSY && volume_retry(&waited_us));
 	if (err == EBUSY)
-		return args_fail(path,
-				 "it is a mount point, or its snapshots are still being deleted");
+		return args_fail(
+			path,
+			"it is a mount point or mirrored, or its snapshots are still being deleted");
 	return err ? args_status(path, err) : report_result(args, json_object(), path);
 }
 
@@ -241,6 +245,7 @@ int cmd_volume(int argc, char **argv)
 		{ "create", volume_create, "n", 1, 1 },
 		{ "auto", set_auto, "o", 1, 1 },
 		{ "ls", list, "", 0, 1 },
+		{ "move", volume_move, "nyf", 1, 1 },
 		{ "rm", remove_volume, "", 1, 1 },
 	};
 

@@ -1,0 +1,260 @@
+// SPDX-License-Identifier: MIT
+/*
+ * move.c - `claudefs volume move`: mirrors a volume to a sibling on another shard, promotes that,
+ * exchanges their names, and discards the original.
+ *
+ * The two ends record how far a move has got, so repeating the command continues it. Side 0 is the
+ * original. Only a replica is ever discarded, and only while the other end is the primary.
+ */
+#include "tools/claudefs/mirror/move.h"
+
+#include "base/hash.h"
+#include "tools/claudefs/mirror/end.h"
+#include "tools/claudefs/volume/create.h"
+#include "tools/claudefs/volume/place.h"
+#include "tools/claudefs/volume/report.h"
+
+#include <claudefs/ioctl.h>
+#include <claudefs/wire_shard.h>
+#include <fcntl.h>
+#include <unistd.h>
+
+#define INTERVAL_SECONDS 86400u /* the command asks for each round */
+
+struct move {
+	const struct args *args;
+	const struct place *place;
+	uint64_t shard;
+	char spare_name[32], spare_path[PATH_MAX];
+	/* At the path, and beside it. Their id is 0 unless they are ends. */
+	struct end named, spare;
+};
+
+static uint64_t root_of(const struct end *end)
+{
+	struct stat st;
+
+	return fstat(end->dir, &st) ? 0 : st.st_ino;
+}
+
+static int reopen(const struct move *m, const char *name, const char *path, struct end *end)
+{
+	int err;
+
+	end_close(end);
+	*end = (struct end){ .path = path,
+			     .dir = openat(m->place->dir, name,
+					   O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC) };
+	err = end->dir < 0 ? errno : end_query(end);
+	return end_fail(end, err == ENOKEY || (err == ENOENT && end == &m->spare) ? 0 : err);
+}
+
+static int look(struct move *m)
+{
+	if (reopen(m, m->place->name, m->args->path, &m->named) ||
+	    reopen(m, m->spare_name, m->spare_path, &m->spare))
+		return CMD_FAIL;
+	if (m->named.state.id && !m->named.config.local)
+		return args_fail(m->args->path, "it is mirrored: run claudefs mirror remove first");
+	if (m->spare.state.id && m->spare.state.id != m->named.state.id)
+		return args_fail(
+			m->spare_path,
+			"it is left from another move: check it, and remove its mirror and itself");
+	return CMD_OK;
+}
+
+/* ---- starting ---- */
+
+static int check_volume(const struct move *m)
+{
+	const char *path = m->args->path;
+	struct volume_totals totals;
+	int err = volume_totals(m->named.dir, true, &totals);
+
+	if (err)
+		return args_status(path, err);
+	if (!(totals.flags & CFS_TOTALS_VOLUME))
+		return args_fail(path, "not a volume: convert it with claudefs volume create");
+	if (totals.volumes)
+		return args_fail(path, "it contains other volumes, and cannot be moved");
+	if (place_has_mounts(m->named.dir))
+		return args_fail(path, "it contains a mount point: unmount that first");
+	err = m->args->force ? 0 : move_check_history(m->named.dir);
+	if (err == ENOTEMPTY)
+		return args_fail(
+			path,
+			"its snapshots and trash cannot be moved: --force deletes them afterwards");
+	return args_status(path, err);
+}
+
+static int confirm(const struct move *m)
+{
+	char answer[8];
+
+	if (!m->args->json)
+		puts("The volume stays in use while it is copied. For the last changes it is read-only, and\n"
+		     "writes fail with EROFS. Then its inode numbers change, and these become stale: open files,\n"
+		     "locks, working directories, NFS handles, and mounts of the volume or a part of it.\n"
+		     "All files get the root's layout, and lose their pins, reservations and shared data.");
+	fflush(stdout);
+	if (m->args->yes)
+		return CMD_OK;
+	if (m->args->json || !isatty(STDIN_FILENO))
+		return args_fail(m->args->path, "nothing was changed: confirm with --yes");
+	fputs("Move it? [y/N] ", stdout);
+	fflush(stdout);
+	return fgets(answer, sizeof(answer), stdin) && (*answer == 'y' || *answer == 'Y') ?
+		       CMD_OK :
+		       CMD_FAIL;
+}
+
+static int add_ends(struct move *m)
+{
+	uint32_t layout;
+	uint64_t id;
+	int err;
+
+	if (volume_create(&(struct args){ .path = m->spare_path, .shard = m->args->shard }) ||
+	    look(m))
+		return CMD_FAIL;
+	if (ioctl(m->named.dir, CFS_IOC_GET_LAYOUT, &layout) ||
+	    ioctl(m->spare.dir, CFS_IOC_SET_LAYOUT, &layout))
+		return args_status(m->spare_path, errno);
+	m->named.config.local = true;
+	err = end_draw_identity(&id, m->named.config.secret);
+	if (!err)
+		err = end_add(&m->named, id, 0, INTERVAL_SECONDS);
+	m->spare.config = m->named.config;
+	return err ? end_fail(&m->named, err) :
+		     end_fail(&m->spare, end_add(&m->spare, id, 1, INTERVAL_SECONDS));
+}
+
+/* ---- switching ---- */
+
+static int promote_copy(struct move *m)
+{
+	const pid_t agent = move_agent_start(m->args->path, m->named.state.id);
+	int err;
+
+	if (agent < 0)
+		return CMD_FAIL;
+	err = end_change_role(&m->spare, CFS_ORDER_PROMOTE);
+	move_agent_stop(agent);
+	if (err && !end_query(&m->named) && m->named.state.role == CFS_MIRROR_FROZEN)
+		(void)end_undo(&m->named, CFS_MIRROR_FORCE); /* thaws it */
+	return end_fail(&m->spare, err);
+}
+
+static int exchange(struct move *m)
+{
+	REPORT_TEXT *names = report_join(m->place->name, m->spare_name, "");
+	const struct volume_request request = { .action = CFS_CONTROL_EXCHANGE,
+						.name = names,
+						.bytes = root_of(&m->named),
+						.inodes = root_of(&m->spare) };
+	int err;
+
+	if (m->named.state.role != CFS_MIRROR_REPLICA || m->spare.state.role != CFS_MIRROR_PRIMARY)
+		return args_fail(
+			m->spare_path,
+			"it was promoted by hand: choose one copy, and remove both mirrors");
+	err = move_settings(m->named.dir, m->spare.dir);
+	return args_status(m->args->path,
+			   err ? err : volume_control(m->place->dir, &request, NULL));
+}
+
+/* ---- ending ---- */
+
+/* It stays read-only until it is empty, so nothing can be written to it and lost. */
+static int remove_spare(struct move *m)
+{
+	struct end *spare = &m->spare;
+	uint32_t waited_us = 0;
+	int err = 0;
+
+	if (spare->state.id) {
+		if (spare->state.role != CFS_MIRROR_REPLICA ||
+		    m->named.state.role == CFS_MIRROR_REPLICA)
+			return args_fail(
+				spare->path,
+				"it may have the newest data, and stays: see claudefs mirror status");
+		err = m->args->force ? move_delete_history(spare->dir) :
+				       move_check_history(spare->dir);
+		if (err == ENOTEMPTY)
+			return args_fail(
+				spare->path,
+				"this former copy has snapshots or trash: repeat the move with --force to delete it");
+		if (!err && !(err = end_undo(spare, CFS_MIRROR_DISCARD)))
+			err = end_undo(spare, CFS_MIRROR_REMOVE);
+	}
+	if (err || spare->dir < 0)
+		return end_fail(spare, err);
+	do
+		err = unlinkat(m->place->dir, m->spare_name, AT_REMOVEDIR) ? errno : 0;
+	while (err == EBUSY && volume_retry(&waited_us));
+	return args_status(spare->path, err);
+}
+
+/* After the exchange this completes the move, and before it, it cancels it. */
+static int conclude(struct move *m)
+{
+	return remove_spare(m) ||
+	       (m->named.state.id && end_fail(&m->named, end_undo(&m->named, CFS_MIRROR_REMOVE)));
+}
+
+static int run(struct move *m)
+{
+	const struct cfs_mirror *named = &m->named.state, *spare = &m->spare.state;
+
+	if (look(m))
+		return CMD_FAIL;
+	if (cfs_shard_of(root_of(&m->named)) == m->shard && named->role != CFS_MIRROR_REPLICA)
+		return conclude(m);
+	if (named->side && (conclude(m) || look(m)))
+		return CMD_FAIL;
+	if (spare->id && cfs_shard_of(root_of(&m->spare)) != m->shard)
+		return args_fail(m->args->path,
+				 "its move to shard %u is unfinished: repeat that first",
+				 cfs_shard_of(root_of(&m->spare)));
+	if (!spare->id && named->role == CFS_MIRROR_REPLICA)
+		return args_fail(
+			m->spare_path,
+			"this newer copy is missing: restore its name, or run claudefs mirror remove --force");
+	if (!spare->id && (check_volume(m) || confirm(m) || conclude(m) || look(m) || add_ends(m)))
+		return CMD_FAIL;
+	if (spare->role == CFS_MIRROR_REPLICA && promote_copy(m))
+		return args_fail(m->args->path,
+				 "repeat the command to go on, or cancel the move with --shard %u",
+				 cfs_shard_of(root_of(&m->named)));
+	return look(m) || exchange(m) || look(m) || conclude(m);
+}
+
+int volume_move(const struct args *args)
+{
+	REPORT_TEXT *parent = place_resolve(args->path);
+	PLACE(place);
+	struct move m = { .args = args, .place = &place, .named.dir = -1, .spare.dir = -1 };
+	const int err = parent ? place_open(parent, &place) : errno;
+	int code;
+
+	if (!args->shard)
+		return args_misuse("give the destination with --shard N");
+	if (!args_number("--shard", args->shard, CFS_SHARDS_MAX - 1, &m.shard))
+		return CMD_USAGE;
+	if (err == ENOTTY)
+		return args_fail(
+			args->path,
+			"its directory is not on a ClaudeFS mount, so it cannot be moved from here");
+	if (err)
+		return args_status(args->path, err);
+	place_ascend(parent);
+	snprintf(m.spare_name, sizeof(m.spare_name), ".move-%016" PRIx64,
+		 cfs_hash64(place.name, strlen(place.name), 0));
+	if (snprintf(m.spare_path, PATH_MAX, "%s/%s", parent, m.spare_name) >= PATH_MAX)
+		return args_status(args->path, ENAMETOOLONG);
+	code = run(&m);
+	end_close(&m.named);
+	end_close(&m.spare);
+	return code ? CMD_FAIL :
+		      report_result(args, json_pack("{s:i}", "shard", (int)m.shard), args->path);
+}
