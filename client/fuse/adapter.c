@@ -103,7 +103,8 @@ struct fuse_entry_param cfs_fuse_entry_param(struct cfs_client *c, const struct 
 		e.ino = cfs_attr_ino(&entry->attr);
 		e.generation = cfs_le64_to_cpu(entry->attr.gen);
 		e.attr = cfs_fuse_stat(&entry->attr);
-		e.attr_timeout = entry->attr_timeout;
+		e.attr_timeout =
+			cfs_kernel_may_have_old_acl(c, &entry->attr) ? 0 : entry->attr_timeout;
 		cfs_fuse_told(c, &entry->attr);
 	}
 	cfs_entry_limit(c, &e);

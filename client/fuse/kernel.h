@@ -20,6 +20,7 @@ struct cfs_kernel {
 	struct cfs_write_order *write_order;
 	struct cfs_knfsd knfsd;
 	uint64_t pages[CFS_KERNEL_PAGES]; /* notify.c; atomic bits by inode hash: it ever had pages */
+	uint64_t acls[CFS_KERNEL_PAGES]; /* the same: it ever had an ACL */
 	struct cfs_size_events size_events[CFS_SIZE_EVENT_SLOTS];
 
 	/* fuse_sync.c; atomic */

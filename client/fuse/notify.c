@@ -53,12 +53,12 @@ static uint64_t *attr_until(struct cfs_client *c, uint64_t ino)
 	return &c->gate->attr_until[cfs_bpf_hash(ino) % CFS_BPF_ATTR_UNTIL];
 }
 
-static uint64_t *pages_word(struct cfs_client *c, uint64_t ino, uint64_t *ret_bit)
+static uint64_t *word_of(uint64_t bits[CFS_KERNEL_PAGES], uint64_t ino, uint64_t *ret_bit)
 {
 	uint64_t h = cfs_hash_u64(ino);
 
 	*ret_bit = 1ull << (h & 63);
-	return &c->kernel->pages[(h >> 6) % CFS_KERNEL_PAGES];
+	return &bits[(h >> 6) % CFS_KERNEL_PAGES];
 }
 
 static uint32_t *attr_told(struct cfs_client *c, uint64_t ino)
@@ -90,10 +90,25 @@ uint64_t cfs_kernel_attrs_until(struct cfs_client *c, uint64_t dir)
 
 void cfs_kernel_has_pages(struct cfs_client *c, uint64_t ino)
 {
-	uint64_t bit, *p = pages_word(c, ino, &bit);
+	uint64_t bit, *p = word_of(c->kernel->pages, ino, &bit);
 
 	if (!(__atomic_load_n(p, __ATOMIC_RELAXED) & bit))
 		__atomic_or_fetch(p, bit, __ATOMIC_SEQ_CST);
+}
+
+void cfs_kernel_has_acl(struct cfs_client *c, uint64_t ino)
+{
+	uint64_t bit, *word = word_of(c->kernel->acls, ino, &bit);
+
+	__atomic_or_fetch(word, bit, __ATOMIC_SEQ_CST);
+}
+
+bool cfs_kernel_may_have_old_acl(struct cfs_client *c, const struct cfs_attr *attr)
+{
+	uint64_t bit;
+	const uint64_t *word = word_of(c->kernel->acls, cfs_attr_ino(attr), &bit);
+
+	return cfs_le32_to_cpu(attr->flags) & CFS_IF_ACL || __atomic_load_n(word, __ATOMIC_SEQ_CST) & bit;
 }
 
 void cfs_kernel_has_all(struct cfs_client *c, uint64_t until_ns)
@@ -287,7 +302,7 @@ void cfs_notify_grown(struct cfs_client *c, uint64_t ino, uint64_t size)
 
 void cfs_notify_pages(struct cfs_client *c, uint64_t ino, int64_t off, int64_t len)
 {
-	uint64_t bit, *word = pages_word(c, ino, &bit);
+	uint64_t bit, *word = word_of(c->kernel->pages, ino, &bit);
 
 	if (!c->kernel->se)
 		return;

@@ -26,6 +26,12 @@ struct cfs_notify;
  */
 void cfs_kernel_has_attr(struct cfs_client *c, const struct cfs_attr *attr, uint64_t until_ns);
 void cfs_kernel_has_pages(struct cfs_client *c, uint64_t ino);
+void cfs_kernel_has_acl(struct cfs_client *c, uint64_t ino);
+/*
+ * The kernel's cached ACL, or its absence, has no timeout, and survives the lookup of a new name.
+ * If this is true, an entry must come with expired attributes: refreshing those drops it.
+ */
+bool cfs_kernel_may_have_old_acl(struct cfs_client *c, const struct cfs_attr *attr);
 /* it may have anything, until then: another process told it (takeover.h) */
 void cfs_kernel_has_all(struct cfs_client *c, uint64_t until_ns);
 /* whatever names and attributes it has, it may keep until then */

@@ -264,8 +264,12 @@ static void op_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t
 {
 	struct cfs_op op = cfs_fuse_begin(req);
 	struct iovec value;
+	static const char acl[] = "system.posix_acl_";
+	const int err = cfs_fs_getxattr(&op, ino, name, &value);
 
-	reply_value(&op, cfs_fs_getxattr(&op, ino, name, &value), &value, size);
+	if (!err && !strncmp(name, acl, sizeof(acl) - 1))
+		cfs_kernel_has_acl(op.c, ino);
+	reply_value(&op, err, &value, size);
 }
 
 static void op_listxattr(fuse_req_t req, fuse_ino_t ino, size_t size)

@@ -191,7 +191,7 @@ static int reject_changes(struct cfs_data *d, unsigned char *buf)
 	b->written = b->unscanned = false;
 	if (!rc && changed.n) {
 		cfs_rangeset_add_set(&b->rejected, &changed);
-		rc = cfs_backing_revert(d, "the file was made immutable");
+		rc = cfs_backing_revert(d, "the file was made immutable, or its volume a replica");
 	}
 	if (!rc && length > d->cf.length) /* the refresh cuts it off, as after a truncation */
 		cfs_cachefile_wrote(&d->g->store, &d->cf, length - 1, length);
