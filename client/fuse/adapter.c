@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "client/fuse/entries.h"
+#include "client/fuse/notify.h"
 
 struct cfs_op cfs_fuse_begin(fuse_req_t req)
 {

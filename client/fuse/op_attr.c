@@ -6,6 +6,7 @@
 #include "client/fuse/caller.h"
 #include "client/fuse/expire.h"
 #include "client/fuse/follow.h"
+#include "client/fuse/notify.h"
 
 #include <linux/capability.h>
 #include <sys/syscall.h>
