@@ -23,6 +23,8 @@ periodSeconds: 300
 staticVolumes: {}
 
 # An empty name omits a class. The snapshot class also needs the snapshot CRDs.
+# To change reclaimPolicy or parameters, delete the StorageClass before the upgrade. Existing volumes
+# keep their settings.
 storageClass:
   name: claudefs
   default: false

@@ -45,6 +45,8 @@ csi_gives InvalidArgument "an unknown parameter" csi_create bad 1 '"parameters":
 CAPABILITY='{"block": {}, "access_mode": {"mode": 1}}' csi_gives InvalidArgument "a block volume" csi_create bad
 csi_gives FailedPrecondition "an unknown shard" csi_create bad 1 '"parameters": {"shard": "9"}'
 csi_gives FailedPrecondition "an impossible layout" csi_create bad 1 '"parameters": {"layout": "8+3"}'
+like "$(csi_create bad 1 '"parameters": {"layout": "8+3"}' 2>&1)" 'needs erasure coding' "the error names the cause"
+like "$(csi_with_mount '"mount_flags": ["ro,hard"]' csi_create bad 2>&1)" 'its own item' "so does that for joined options"
 try "failed creations leave nothing" wait_for 30 test ! -e "a/kubernetes/index/${one%one}bad" -a ! -e $volumes/bad
 csi_gives ResourceExhausted "a long message" csi_create "$(printf %070000d 0)"
 csi_gives Unimplemented "another method" csi ListVolumes

@@ -100,8 +100,9 @@ static enum grpc_code check_options(struct grpc_call *call, const Csi__Mount *mo
 
 		if (!is_allowed_option(option))
 			return grpc_fail(call, GRPC_INVALID_ARGUMENT,
-					 "mount option '%.64s' is not allowed: see claudefs-csi(8)",
-					 option);
+					 "mount option '%.64s' is not allowed: %s", option,
+					 strchr(option, ',') ? "give each option its own item" :
+							       "see claudefs-csi(8)");
 		if (cfs_mount_parse_options(&parsed, option, false, why, sizeof(why)))
 			return grpc_fail(call, GRPC_INVALID_ARGUMENT, "%s", why);
 		used += (size_t)snprintf(access->options + used, CSI_OPTIONS_BYTES - used, ",%s",

@@ -150,6 +150,9 @@ static enum grpc_code make_data(struct grpc_call *call, const struct creation *j
 	if (rc || job->parameters.layout < 0)
 		return csi_status(call, rc, "populating the volume");
 	rc = claudefs_set_layout(csi_fs, &csi_caller, data, job->parameters.layout);
+	if (rc == -EOPNOTSUPP)
+		return grpc_fail(call, GRPC_FAILED_PRECONDITION,
+				 "the layout needs erasure coding: see claudefs cluster enable");
 	return csi_status(call, rc, "setting the layout");
 }
 
