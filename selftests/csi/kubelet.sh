@@ -77,17 +77,13 @@ cluster_restart
 survives "the server's restart"
 kubectl delete pod load >/dev/null
 
-fragile="command: [sh, -c, 'while touch /data/alive; do sleep 1; done']"
-try "a pod that exits on errors starts" kube_pod healing restored '' "$fragile"
-SUBPATH=sub try "and one with a subPath" kube_pod subpath restored '' "$fragile"
-kube_sh healing 'echo below >/data/sub/inner'
+try "a pod that exits on errors starts" kube_pod healing restored '' "command: [sh, -c, 'while touch /data/alive; do sleep 1; done']"
 kube_sh one 'echo stopped >/data/dirty'
 try "the mounter is replaced" kubectl -n claudefs delete pod -l app=claudefs-mounter --timeout "$(slow 120)s"
 fails "a running pod then cannot write anywhere" kube_sh one 'touch /data/local'
 try "a new pod repairs the mount" kube_pod four shared
 is "$(kube_sh four 'cat /data/dirty')" stopped "no data was lost"
 try "a container that restarts gets a working mount" wait_for 240 kube_sh healing 'cat /data/file'
-try "also with a subPath" wait_for 240 kube_sh subpath 'cat /data/inner'
 
 kube_sh four 'echo drained >/data/dirty'
 try "the node is drained" kubectl drain localhost --force --ignore-daemonsets --delete-emptydir-data --timeout "$(slow 180)s"

@@ -30,7 +30,7 @@ kube_claim() { # NAME SIZE [SPEC]
 		spec: {storageClassName: claudefs, accessModes: [ReadWriteMany], resources: {requests: {storage: $2}}, ${3-}}
 	END
 }
-kube_pod() { # NAME CLAIM [SPEC [CONTAINER]]: the claim, or its SUBPATH, is at /data
+kube_pod() { # NAME CLAIM [SPEC [CONTAINER]]: the claim is at /data
 	kubectl apply -f - <<-END && kubectl wait --for condition=Ready --timeout "$(slow 180)s" "pod/$1"
 		apiVersion: v1
 		kind: Pod
@@ -38,7 +38,7 @@ kube_pod() { # NAME CLAIM [SPEC [CONTAINER]]: the claim, or its SUBPATH, is at /
 		spec: {hostNetwork: true, terminationGracePeriodSeconds: 1,
 		  volumes: [{name: data, persistentVolumeClaim: {claimName: $2}}],
 		  containers: [{name: main, image: "localhost/tools:test", imagePullPolicy: Never,
-		    volumeMounts: [{name: data, mountPath: /data, subPath: "${SUBPATH-}"}], ${4-}}], ${3-}}
+		    volumeMounts: [{name: data, mountPath: /data}], ${4-}}], ${3-}}
 	END
 }
 kube_sh() { kubectl exec "$1" -- sh -c "$2"; } # POD COMMAND

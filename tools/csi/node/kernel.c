@@ -196,21 +196,3 @@ int csi_mount_detach(const char *path, bool end_client)
 	return in_child(try_detach,
 			&(struct job){ .path = path, .argument = end_client ? MNT_FORCE : 0 });
 }
-
-int csi_mount_detach_matching(dev_t device, const char *part)
-{
-	struct libmnt_table *table = mnt_new_table_from_file("/proc/self/mountinfo");
-	struct libmnt_iter *iterator = mnt_new_iter(MNT_ITER_BACKWARD);
-	int rc = table && iterator ? 0 : -ENOMEM;
-	struct libmnt_fs *fs;
-
-	while (!rc && !mnt_table_next_fs(table, iterator, &fs)) {
-		if (mnt_fs_get_devno(fs) == device && strstr(mnt_fs_get_target(fs), part))
-			rc = csi_mount_detach(mnt_fs_get_target(fs), false);
-		if (rc == -EINVAL || rc == -ENOENT) /* already unmounted, such as by propagation */
-			rc = 0;
-	}
-	mnt_free_iter(iterator);
-	mnt_unref_table(table);
-	return rc;
-}

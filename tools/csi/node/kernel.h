@@ -39,7 +39,5 @@ int csi_mount_guard(const char *target);
 int csi_mount_bind(const char *source, const char *target, bool read_only);
 /* @end_client: also if another mount namespace has a private copy of the mount. */
 int csi_mount_detach(const char *path, bool end_client);
-/* Detaches each mount of @device whose path contains @part. */
-int csi_mount_detach_matching(dev_t device, const char *part);
 
 #endif

@@ -8,22 +8,6 @@
 
 #define STACKED_MAX 8u
 
-/*
- * The kubelet binds each subPath below POD/volume-subpaths. It replaces a missing mount there, but a
- * dead one keeps the container from restarting. The target goes last, so that a retry finds @device.
- */
-static int detach_dead(const char *target, dev_t device)
-{
-	const char *end = strstr(target, "/volumes/kubernetes.io~csi/");
-	const char *pod = end ? memrchr(target, '/', (size_t)(end - target)) : NULL;
-	int rc = 0;
-
-	if (pod)
-		rc = csi_mount_detach_matching(
-			device, csi_path("%.*s/volume-subpaths/", (int)(end - pod), pod).text);
-	return rc ?: csi_mount_detach(target, false);
-}
-
 /* Leaves only the guard at the target, which @found describes. */
 static enum grpc_code prepare_target(struct grpc_call *call, const char *target,
 				     struct csi_mount *found)
@@ -34,7 +18,7 @@ static enum grpc_code prepare_target(struct grpc_call *call, const char *target,
 		if (!csi_mount_is_dead(target))
 			return grpc_fail(call, GRPC_ALREADY_EXISTS,
 					 "%s has another volume, or another access mode", target);
-		code = csi_status(call, detach_dead(target, found->device), target) ?:
+		code = csi_status(call, csi_mount_detach(target, false), target) ?:
 			       csi_inspect(call, target, found);
 	}
 	if (code || found->kind != CSI_UNMOUNTED)
