@@ -22,7 +22,7 @@ for server in 1 2 3; do
 	if [ "$server" = 1 ]; then
 		is "$(findmnt -no FSTYPE "$T_DIR/old")" fuse.claudefs "as on Linux 5.14, the mount is not fuseblk"
 		like "$(cat client-old.log)" "kernel speaks FUSE 7\.34" "it negotiates protocol 7.34"
-		is "$(sed -n 's/.* tier \([a-z]*\): on.*/\1/p' client-old.log)" plain "and has no fast path"
+		is "$(sed -n 's/.* fast path \([a-z]*\): on.*/\1/p' client-old.log)" plain "and has no fast path"
 	fi
 	for name in default plain old; do cluster_umount "$name"; done
 done

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: MIT
+/* lane: gate */
 /* test_mirror_random.c - random workloads through rounds, damaged pages, failovers and failbacks. */
 #include "selftests/unit/server/meta/mirror_test.h"
 

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: MIT
+/* lane: gate */
 /* test_mirror_rules.c - what a mirror sends, and what its ends refuse. */
 #include "selftests/unit/server/meta/mirror_test.h"
 #include "server/meta/subtree.h"
