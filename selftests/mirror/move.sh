@@ -34,13 +34,14 @@ like "$(claudefs volume move a/top/v --shard 1 2>&1 </dev/null)" "become stale: 
 is "$(volumes)" b/top/v:0 "none of that changes anything"
 
 for id in 1 2 0; do
-	exec 7<>b/top/v/sub/big
+	exec 7<>b/top/v/sub/big 8<b/top/v 9<a/top/v/sub
 	try "it moves to shard $id" move a/top/v --shard $id
 	is "$(volumes) $(ls -A a/top)" "b/top/v:$id v" "... and leaves nothing"
 	for mount in a b; do mirror_same expected $mount/top/v "... with the same files on $mount"; done
 	is "$(quotas)" "$limits" "... and quotas"
 	like "$(dd if=/dev/zero bs=1 count=1 conv=fsync 2>&1 >&7)" "Stale|No such file|Input/output" "an open file cannot be written"
-	exec 7>&-
+	for fd in 8 9; do refused "Stale" "a former directory does not look empty" ls /dev/fd/$fd/; done
+	exec 7>&- 8<&- 9<&-
 done
 like "$(lsattr b/top/v/small)" '^-*i' "the flag has moved"
 
@@ -50,7 +51,8 @@ mkdir a/top/v/sub/.snap/old
 claudefs snapshot schedule --every 1w --keep 3 a/top/v/sub
 (
 	for ((i = 0; ; i++)); do
-		[ ! -e stop ] && echo $i >>b/top/v/log || break
+		[ ! -e stop ] || break
+		echo $i >>b/top/v/log || break
 		echo $i >>acknowledged
 	done
 ) 2>/dev/null &

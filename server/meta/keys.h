@@ -144,6 +144,7 @@ enum cfs_key_type {
 	CFS_KEY_MIRROR = 0x90,
 	CFS_KEY_MIRROR_CONFIG = 0x91,
 	CFS_KEY_RECEIVED = 0x92,
+	CFS_KEY_DISCARDED = 0x93,
 };
 
 struct cfs_state_rec {

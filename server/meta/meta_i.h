@@ -231,6 +231,7 @@ int cfs_ms_op_retire(struct cfs_tx *t, const uint8_t *body, uint32_t len);
 int cfs_ms_mirrors_load(struct cfs_tx *t);
 int cfs_ms_writable(struct cfs_tx *t, uint64_t volume);	/* 0, or EROFS for a replica */
 int cfs_ms_unmirrored(struct cfs_tx *t, uint64_t volume, int status);	/* 0, or that for an end of a mirror */
+int cfs_ms_unless_discarded(struct cfs_tx *t, uint64_t dir, int status);	/* that, or ESTALE */
 int cfs_ms_origin_drop(struct cfs_tx *t, const struct cfs_inode *in);	/* when its number ends */
 
 /* ---- seal.c --------------------------------------------------------------------- */

@@ -9,6 +9,7 @@
  * MIRROR_CONFIG  root      the bytes of its configuration
  * ORIGIN         inode     cfs_origin. Snapshots preserve it, and it lasts as long as the inode
  * RECEIVED       end, id   the inode with that origin
+ * DISCARDED      directory nothing, for good: its files live on under other numbers
  */
 #ifndef CFS_SERVER_META_MIRROR_MIRROR_H
 #define CFS_SERVER_META_MIRROR_MIRROR_H

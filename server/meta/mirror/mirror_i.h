@@ -28,6 +28,7 @@ int cfs_ms_id_of(struct cfs_tx *t, const struct cfs_end *end, uint64_t ino, uint
 int cfs_ms_id_resolve(struct cfs_tx *t, const struct cfs_end *end, uint64_t id,
 		      struct cfs_inode *ret);
 int cfs_ms_origin_put(struct cfs_tx *t, const struct cfs_end *end, uint64_t ino, uint64_t id);
+int cfs_ms_discarded_put(struct cfs_tx *t, uint64_t dir);
 
 /* ---- changes.c: the keys that may differ between two snapshots, below the older one's frontier ---- */
 

@@ -103,6 +103,8 @@ int cfs_receive_delete(struct cfs_receiver *r)
 	rc = unpark(r, in);
 	if (!rc && S_ISDIR(in->mode))
 		rc = cfs_ms_dir_removed(r->t, in);
+	if (!rc && S_ISDIR(in->mode) && !r->end->m.base.epoch)
+		rc = cfs_ms_discarded_put(r->t, in->ino);
 	in->nlink = 0;
 	return rc ? rc : cfs_ms_inode_destroy(r->t, in, CFS_META_SYNC_EXTENTS);
 }

@@ -157,3 +157,24 @@ int cfs_ms_origin_drop(struct cfs_tx *t, const struct cfs_inode *in)
 	cfs_key_u64(&k, CFS_KEY_ORIGIN, in->ino);
 	return rc ? rc : cfs_ms_vol_del(t, in->volume, &k);
 }
+
+/* ---- discarded directories: clients show removed ones as empty, which `rsync --delete` would copy ---- */
+
+int cfs_ms_discarded_put(struct cfs_tx *t, uint64_t dir)
+{
+	struct cfs_key k;
+
+	cfs_key_u64(&k, CFS_KEY_DISCARDED, dir);
+	return cfs_ms_db_put(t, &k, "", 0);
+}
+
+int cfs_ms_unless_discarded(struct cfs_tx *t, uint64_t dir, int status)
+{
+	struct cfs_key k;
+	MDB_val v;
+	int rc;
+
+	cfs_key_u64(&k, CFS_KEY_DISCARDED, dir);
+	rc = cfs_ms_db_get(t, &k, &v);
+	return rc == ENOENT ? status : rc ? rc : ESTALE;
+}

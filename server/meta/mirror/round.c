@@ -209,6 +209,8 @@ int cfs_ms_mirror_discard(struct cfs_mirror_call *c)
 	m->shown = m->shown ? m->shown : m->base.epoch;
 	if (!rc)
 		rc = cfs_ms_point_drop(c, &m->base);
+	if (!rc)
+		rc = cfs_ms_discarded_put(c->t, c->end.root);
 	c->root->flags &= ~CFS_IF_IMMUTABLE;
 	return rc ? rc : cfs_ms_inode_put(c->t, c->root);
 }

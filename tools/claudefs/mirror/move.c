@@ -187,6 +187,8 @@ static int remove_spare(struct move *m)
 		if (!err && !(err = end_undo(spare, CFS_MIRROR_DISCARD)))
 			err = end_undo(spare, CFS_MIRROR_REMOVE);
 	}
+	if (err == ENOKEY) /* the last request of a killed move has just completed */
+		err = 0;
 	if (err || spare->dir < 0)
 		return end_fail(spare, err);
 	do

@@ -106,7 +106,7 @@ const char *args_explain(int err)
 	case EHOSTDOWN:
 		return "its shard is down: see claudefs shard ls";
 	case EROFS:
-		return "it is in a snapshot or on a read-only mount";
+		return "it is in a snapshot, in a replica or on a read-only mount";
 	default:
 		return strerror(err);
 	}
