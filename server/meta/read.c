@@ -161,7 +161,7 @@ int cfs_ms_read_readdir(struct cfs_tx *t, const uint8_t *body, uint32_t len, str
 	rc = cfs_ms_req_fixed(body, len, &req, sizeof(req));
 	if (!rc)
 		rc = cfs_ms_inode_get(t, cfs_le64_to_cpu(req.dir), &in);
-	if (!cfs_ms_below_snapdir(t) && (rc == ENOENT || (!rc && !in.size)))
+	if (rc == ENOENT || (!rc && !in.size && !t->view))
 		rc = cfs_ms_unless_discarded(t, cfs_le64_to_cpu(req.dir), rc);
 	if (rc)
 		return rc;
