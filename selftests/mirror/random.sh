@@ -15,7 +15,8 @@ work() { # SITE
 		not_ok "the workload with seed $seed runs" || exit
 }
 must() { try "$1" claudefs mirror "${@:2}" || exit; }
-save() { rm -rf "$2" && rsync -aHAXS --numeric-ids --modify-window=-1 "$1/v/" "$2"; } # SITE COPY
+# rsync 3.2.7 can drop the group entry of an ACL when it copies a directory.
+save() { rm -rf "$2" && cp -a "$1/v" "$2"; } # SITE COPY
 
 rounds() { # PRIMARY REPLICA
 	for _ in 1 2 3; do
