@@ -15,7 +15,7 @@ work() { # SITE
 		not_ok "the workload with seed $seed runs" || exit
 }
 must() { try "$1" claudefs mirror "${@:2}" || exit; }
-# rsync 3.2.7 can drop the group entry of an ACL when it copies a directory.
+# rsync can drop the group entry of an ACL when it copies a directory.
 save() { rm -rf "$2" && cp -a "$1/v" "$2"; } # SITE COPY
 
 rounds() { # PRIMARY REPLICA
