@@ -18,6 +18,7 @@
 #      with T_LONG=1 "plain uring passthrough"; the rest is for vm/tiers)
 # The gate's cluster and coherence cases also run as NAME@5.14, with clients that use no optional kernel feature. Those in
 # about_servers run only that way in the gate, and with the default client in the long lane.
+# The long s3 cases that put a cluster on radosgw also run as NAME@minio.
 #
 # Each case has session, mounts, process ids and network (127.0.0.1 only) to itself, and sees
 #   $T_DIR   fresh directory, also the working directory; kept when the case failed, or with KEEP=1
@@ -234,6 +235,9 @@ start_script() { # SOURCE
 	only_lanes=$lanes start "${name%.sh}" "$1" "$T_TOP/$1" # one that is not executable fails, and says so
 	if [[ $name =~ ^(cluster|coherence)/ && $(tag "$1" lane) = gate* ]]; then
 		CLAUDEFS_TEST_KERNEL=5.14 only_lanes=gate start "${name%.sh}@5.14" "$1" "$T_TOP/$1"
+	fi
+	if [[ $name = s3/* && $(tag "$1" lane) = *long* ]] && grep -qE '\btier_(start|store)\b' "$1"; then
+		T_S3=minio only_lanes=long start "${name%.sh}@minio" "$1" "$T_TOP/$1"
 	fi
 	[ "$(tag "$1" tiers)" = yes ] || return 0
 	for tier in ${T_TIERS-${T_LONG:+plain uring passthrough}}; do

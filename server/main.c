@@ -559,6 +559,8 @@ static int check(struct server *s)
 		fprintf(stderr, "claudefsd: warning: %s\n", s->why);
 	if (cfs_config_uses_s3(&s->config) && cfs_config_probe_s3(&s->config, s->why, sizeof(s->why)))
 		return cfs_process_complain(&s->process, "[s3] %s", s->why);
+	if (cfs_config_uses_s3(&s->config) && s->why[0])
+		fprintf(stderr, "claudefsd: warning: %s\n", s->why);
 	puts("the configuration is right");
 	return 0;
 }

@@ -252,6 +252,20 @@ credentials file.
 	The absolute path of an AWS credentials file, and its section. Either overrides the
 	environment.
 
+*encryption* = AES256 | aws:kms | aws:kms:dsse
+	The server-side encryption to request for new objects. Default: the bucket's.
+
+*kms_key_id* = _ID_
+	The ID, alias or ARN of a KMS key. Makes aws:kms the default of *encryption*.
+
+*storage_class* = _NAME_
+	The storage class of new blobs, such as INTELLIGENT_TIERING. Archive classes are refused.
+	Default: the bucket's.
+
+*versioned* = on | off
+	*on* ends the warning about a bucket that keeps versions. Set it once a lifecycle rule
+	expires them. Default: off.
+
 *connections* = _NUMBER_
 	Concurrent requests, from 2 to 256. Those beyond the default of 32 take up to 1 MiB each, in
 	addition to *buffer_size*.

@@ -5,6 +5,7 @@
 #                         install it) or the store of s3_store.py. Exports AWS_ACCESS_KEY_ID,
 #                         AWS_SECRET_ACCESS_KEY, S3_BUCKET, S3_REGION, S3_ENDPOINT (the proxy) and
 #                         S3_DIRECT (the store). After s3_stop it resumes with the same ports and data.
+#                         With T_S3=minio, MinIO replaces radosgw.
 #   s3_stop               connections are refused from now on; also runs at exit
 #   s3_ls [PREFIX]        prints "KEY SIZE" lines. These five take whole keys and bypass the proxy.
 #   s3_get KEY            to standard output
@@ -17,7 +18,7 @@
 #   s3_fault_clear        removes all faults and releases the requests that they hold
 #
 # A fault applies to verb=REGEX (PUT, GET, DELETE, LIST) and key=REGEX, after skip=N such requests,
-# for count=N of them or until cleared.
+# for count=N of them or until cleared. It spares requests that have the header unless=NAME.
 #   The store does not see the request:
 #     slowdown            503 SlowDown
 #     error               status=500 code=InternalError; with code= the body is empty
@@ -38,18 +39,22 @@
 #     broken_xml          a listing lacks its end
 #     short_pages         a listing has at most keys=2 entries
 # libcurl repeats a request by itself if a reused connection closes before any reply.
+# shellcheck source=selftests/lib/minio.sh
+. "$T_TOP/selftests/lib/minio.sh"
 s3_dir=$T_DIR/s3 s3_kind='' s3_pid=''
 unset AWS_SESSION_TOKEN AWS_PROFILE
 export AWS_SHARED_CREDENTIALS_FILE=$T_DIR/aws-credentials no_proxy=127.0.0.1,localhost
 
+s3_install() { if [ "${T_S3-}" = minio ]; then minio_install; else "$T_TOP/scripts/s3-server.sh" install; fi; }
+
 s3_start() {
 	local upstream=() port direct_port
 	if [ -z "$s3_kind" ]; then
-		s3_kind=${1:-radosgw}
+		s3_kind=${1:-${T_S3:-radosgw}}
 		cleanup s3_stop
 	fi
 	mkdir -p "$s3_dir"
-	if [ "$s3_kind" != fake ]; then
+	if [ "$s3_kind" = radosgw ]; then
 		if ! "$T_TOP/scripts/s3-server.sh" start "$s3_dir" 2>"$T_DIR/s3-server.log"; then
 			not_ok "radosgw starts" "$(tail -n 5 "$T_DIR/s3-server.log")"
 			exit 1
@@ -57,6 +62,10 @@ s3_start() {
 	elif [ ! -e "$s3_dir/env" ]; then
 		printf 'export %s\n' "AWS_ACCESS_KEY_ID=AKIA$SRANDOM" S3_BUCKET=claudefs \
 			"AWS_SECRET_ACCESS_KEY=$SRANDOM/$SRANDOM+$SRANDOM" S3_REGION=us-east-1 >"$s3_dir/env"
+	fi
+	if [ "$s3_kind" = minio ] && ! minio_start "$s3_dir" 2>"$T_DIR/s3-server.log"; then
+		not_ok "MinIO starts" "$(tail -n 5 "$T_DIR/s3-server.log")"
+		exit 1
 	fi
 	# shellcheck source=/dev/null
 	. "$s3_dir/env"
@@ -76,7 +85,8 @@ s3_start() {
 s3_stop() {
 	[ -z "$s3_pid" ] || stop_pid "$s3_pid"
 	s3_pid=''
-	[ "$s3_kind" = fake ] || "$T_TOP/scripts/s3-server.sh" stop "$s3_dir"
+	minio_stop
+	[ "$s3_kind" != radosgw ] || "$T_TOP/scripts/s3-server.sh" stop "$s3_dir"
 }
 
 s3_curl() { # PATH_BELOW_BUCKET CURL_ARGUMENT...

@@ -7,6 +7,7 @@ and reuses those ports if DIR/ports.old has them. The direct port has no faults 
 Bodies are buffered whole. Each request appends "VERB KEY [FAULT...]" to DIR/requests on arrival.
 POST /_fault adds a fault and POST /_clear removes all; s3.sh describes them.
 """
+import base64
 import dataclasses
 import email.utils
 import functools
@@ -36,6 +37,7 @@ class Fault:
     kind: str
     verb: str = ".*"
     key: str = ""
+    unless: str = ""
     skip: int = 0
     count: int = -1
     ms: int = 30
@@ -89,7 +91,8 @@ class Injector:
     def faults_for(self, request: Request) -> dict[str, Fault]:
         key = request.key or request.query.get("prefix", "")
         with self.lock, self.log.open("a") as log:
-            faults = {f.kind: f for f in self.faults if f.strikes(request.verb, key)}
+            faults = {f.kind: f for f in self.faults
+                      if f.unless not in request.headers and f.strikes(request.verb, key)}
             print(request.verb, urllib.parse.quote(key), *faults, file=log)
         return faults
 
@@ -125,20 +128,22 @@ def substitute(faults: dict[str, Fault]) -> Reply | None:
     return None
 
 
-def shorten_page(body: bytes, limit: int) -> bytes:
+def shorten_page(body: bytes, limit: int, is_minio: bool) -> bytes:
     """Edits the reply, because max-keys is signed."""
     entries = re.findall(r"<Contents>.*?</Contents>", body.decode(), re.S)
     if len(entries) <= limit:
         return body
-    last_key = urllib.parse.unquote(entries[limit - 1].split("<Key>")[1].split("</Key>")[0])
+    last_key = urllib.parse.unquote_plus(entries[limit - 1].split("<Key>")[1].split("</Key>")[0])
+    token = base64.b64encode(last_key.encode()).decode() if is_minio else last_key
     encoding = element("EncodingType", "url") if b"<EncodingType>" in body else ""
     return document("ListBucketResult", element("IsTruncated", "true") + encoding +
-                    element("NextContinuationToken", last_key) + "".join(entries[:limit]))
+                    element("NextContinuationToken", token) + "".join(entries[:limit]))
 
 
 def damage(request: Request, reply: Reply, faults: dict[str, Fault]) -> None:
     if request.verb == "LIST" and "short_pages" in faults:
-        reply.body = shorten_page(reply.body, faults["short_pages"].keys)
+        reply.body = shorten_page(reply.body, faults["short_pages"].keys,
+                                  reply.headers.get("Server") == "MinIO")
     if request.verb == "LIST" and "broken_xml" in faults:
         reply.body = reply.body[:-10]
     if reply.status == 206 and "wrong_range" in faults:

@@ -4,7 +4,7 @@
 # The gate runs them against the fake store, and the long lane against radosgw. A long case says
 # "net: host" so that radosgw can be installed, and then starts over in a network of its own.
 if [ "$T_ISOLATED" ] && [ "$T_ISOLATED" != net ]; then
-	in_gate || "$T_TOP/scripts/s3-server.sh" install || exit
+	in_gate || s3_install || exit
 	T_ISOLATED=net exec unshare --net "$0"
 fi
 [ -z "$T_ISOLATED" ] || ip link set lo up

@@ -97,6 +97,23 @@ s3_fault error verb=GET status=403 code=AccessDenied count=1
 expect probe "EACCES cannot read an object: .*AccessDenied.*" "the probe names the step that failed"
 is "$(s3_ls fs/a/probe/)" "" "and removes its object"
 
+client_open
+for checksum in x-amz-checksum-sha256 content-md5; do
+	s3_fault error verb=PUT status=400 code=InvalidRequest unless=$checksum
+	expect "put k large" ok "a bucket that requires $checksum gets it"
+	s3_count_reset
+	ask "put k small"
+	is "$answer $(s3_count PUT)" "ok 1" "and then with the first attempt"
+	s3_fault_clear
+done
+s3_fault error verb=PUT status=400 code=InvalidRequest
+expect_probe "EIO .*InvalidRequest" "a refusal that no checksum cures is reported"
+s3_fault_clear
+s3_fault error verb=PUT status=403 code=AccessDenied unless=x-amz-server-side-encryption
+expect_probe "EACCES .*requires .s3. encryption.*" "a policy that requires encryption is suggested"
+expect_probe ok "and can be met" encryption=AES256
+s3_fault_clear
+
 client_open timeout=1
 s3_fault hang count=1
 expect "get f 0 1 got" "EIO .*too slow.*" "a stalled request times out"

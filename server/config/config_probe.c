@@ -120,6 +120,14 @@ int cfs_config_probe_s3(const struct cfs_config *c, char *why, size_t len)
 		rc = probe_conditional_put(bucket, why, len);
 	if (!rc)
 		rc = probe_owner(c, bucket, why, len);
+	if (!rc) {
+		struct cfs_bucket_stat stat;
+
+		bucket->ops->stat(bucket, &stat);
+		snprintf(why, len, "%s",
+			 stat.versioned && c->s3.policy.warn_of_versions ? CFS_S3_TEXT_VERSIONED :
+									   "");
+	}
 	cfs_s3_client_close(bucket);
 	return rc;
 }

@@ -8,7 +8,7 @@
  *   4. The manifest is stored. From now on the point can be restored.
  *   5. POINT ends the hold, and releases the blobs that only the oldest point needed.
  *
- * A failure ends the attempt, because the hold keeps deleted files from freeing space.
+ * A repeated failure ends the attempt, because the hold keeps deleted files from freeing space.
  */
 #include "server/s3/tier_i.h"
 
@@ -19,6 +19,7 @@
 #include <stdio.h>
 
 #define RETRY_NS (2 * TIER_SECOND)
+#define PUT_CALLS_MAX 3u /* for one key; a slow call has time for only one attempt */
 #define DROP_OLDER_NS (5 * TIER_SECOND) /* of a full bucket, before only one point is kept */
 
 enum point_phase {
@@ -38,6 +39,7 @@ struct point {
 	struct tier_call call;
 	struct cfs_manifest *manifest;
 	uint32_t part;
+	unsigned calls; /* for the current key */
 	uint8_t *buffer;
 	bool reading;
 	int read_rc;
@@ -178,6 +180,7 @@ static void store(struct point *p, enum cfs_s3_kind kind, void *bytes, size_t le
 {
 	cfs_tier_prepare_put(&p->call, bytes, len);
 	cfs_s3_key(p->call.req.key, kind, p->job.tier->term.open_point, p->part);
+	p->calls = 1;
 	cfs_tier_call(p->job.tier, &p->call);
 	p->phase = kind == CFS_S3_STATE ? POINT_STORING_PART : POINT_STORING_MANIFEST;
 }
@@ -193,7 +196,7 @@ static void await_data(struct point *p)
 		store(p, CFS_S3_MANIFEST, p->manifest, cfs_manifest_bytes(p->manifest));
 	} else if (t->term.point_blocked) {
 		give_up(p, "an object on flash cannot be read");
-	} else if (failure->since_ns && !tier_within(t, failure->since_ns, 5 * RETRY_NS)) {
+	} else if (failure->since_ns && failure->last_ns - failure->since_ns >= 5 * RETRY_NS) {
 		give_up(p, failure->why);
 	} else if (tier_full_for(t, 0)) {
 		give_up(p, t->term.full.why);
@@ -260,7 +263,10 @@ static void advance(struct point *p)
 		break;
 	case POINT_STORING_PART:
 	case POINT_STORING_MANIFEST:
-		if (p->call.req.rc) {
+		if (p->call.req.rc == -EIO && !p->call.full && p->calls < PUT_CALLS_MAX) {
+			p->calls++;
+			cfs_tier_call(t, &p->call);
+		} else if (p->call.req.rc) {
 			give_up(p, p->call.req.why);
 		} else if (p->phase == POINT_STORING_MANIFEST) {
 			commit(p);

@@ -15,7 +15,12 @@ struct cfs_s3_policy {
 	uint64_t high_percent, low_percent; /* of flash in use: eviction starts, and stops */
 	uint64_t blob_bytes, buffer_bytes;
 	unsigned uploads_max; /* 0: as many as buffer_bytes allows */
+	bool warn_of_versions; /* versioned = off */
 };
+
+#define CFS_S3_TEXT_VERSIONED                                                                      \
+	"the bucket keeps versions, so deleted data still takes space: add a lifecycle rule that " \
+	"expires noncurrent versions and delete markers, then set versioned = on in [s3]"
 
 #define CFS_S3_POLICY_DEFAULTS                                 \
 	((struct cfs_s3_policy){ .mode = CFS_S3_CACHE,         \
@@ -24,6 +29,7 @@ struct cfs_s3_policy {
 				 .checkpoint_seconds = 300,    \
 				 .high_percent = 80,           \
 				 .low_percent = 70,            \
+				 .warn_of_versions = true,     \
 				 .blob_bytes = 64 * CFS_MIB,   \
 				 .buffer_bytes = 512 * CFS_MIB })
 

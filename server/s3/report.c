@@ -199,6 +199,14 @@ bool cfs_tier_has_access(const struct cfs_tier *t)
 	       tier_within(t, t->term.owner_seen_ns, 2 * TIER_CHECK_NS);
 }
 
+static bool keeps_unexpected_versions(const struct cfs_tier *t)
+{
+	struct cfs_bucket_stat stat;
+
+	t->p.bucket->ops->stat(t->p.bucket, &stat);
+	return stat.versioned && t->p.policy.warn_of_versions;
+}
+
 unsigned cfs_tier_problems(const struct cfs_tier *t,
 			   struct cfs_tier_problem ret[CFS_TIER_PROBLEMS_MAX])
 {
@@ -230,6 +238,8 @@ unsigned cfs_tier_problems(const struct cfs_tier *t,
 	if (tier_within(t, t->term.unreadable_ns, UNREADABLE_NS) && backlog_of(t, s)->objects)
 		describe(&ret[n++], CFS_TIER_WARNING,
 			 "some objects could not be read from flash for their upload to S3");
+	if (t->p.shards && keeps_unexpected_versions(t))
+		describe(&ret[n++], CFS_TIER_WARNING, "S3: " CFS_S3_TEXT_VERSIONED);
 	if (t->term.refused)
 		describe(&ret[n++], CFS_TIER_WARNING,
 			 "the metadata has refused %" PRIu64

@@ -82,7 +82,7 @@ struct cfs_tier_problem {
 /* How a follower's problems begin. Leaders of other releases match these texts in its notes. */
 #define CFS_TIER_TEXT_NO_ACCESS "cannot use S3: "
 #define CFS_TIER_TEXT_UNVERIFIED "its access to S3 is not verified yet"
-#define CFS_TIER_PROBLEMS_MAX 8u
+#define CFS_TIER_PROBLEMS_MAX 10u
 /* On the leader. Returns how many. */
 unsigned cfs_tier_problems(const struct cfs_tier *t,
 			   struct cfs_tier_problem ret[CFS_TIER_PROBLEMS_MAX]);

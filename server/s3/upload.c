@@ -349,6 +349,7 @@ static bool review(struct slot *s)
 static void store(struct slot *s)
 {
 	cfs_tier_prepare_put(&s->call, s->pack.bytes, s->pack.size);
+	s->call.req.put.lasting = true;
 	cfs_s3_key(s->call.req.key, CFS_S3_BLOB, s->pack.id, 0);
 	enter(s, SLOT_STORING);
 	cfs_tier_call(s->uploader->job.tier, &s->call);

@@ -97,7 +97,7 @@ int cfs_s3_probe(struct cfs_bucket *bucket, char *why, size_t len)
 	struct cfs_bucket_req list = { .verb = CFS_BUCKET_LIST,
 				       .list = { .entries = &entry, .max = 1 } };
 	struct cfs_bucket_req put = { .verb = CFS_BUCKET_PUT,
-				      .put = { .iov = &body, .iovcnt = 1 } };
+				      .put = { .iov = &body, .iovcnt = 1, .lasting = true } };
 	struct cfs_bucket_req get = { .verb = CFS_BUCKET_GET,
 				      .get = { .buf = (uint8_t *)&echo, .len = sizeof(echo) } };
 	struct cfs_bucket_req delete = { .verb = CFS_BUCKET_DELETE };

@@ -48,6 +48,7 @@ struct cfs_bucket_req {
 			unsigned iovcnt;
 			/* -EEXIST if the key exists, also if an attempt of this request stored it */
 			bool exclusive;
+			bool lasting; /* gets the configured storage class */
 		} put;
 		struct {
 			uint8_t *buf;
@@ -65,7 +66,10 @@ struct cfs_bucket_req {
 			bool more; /* result */
 		} list;
 	};
-	/* Failures that may pass are retried with backoff for this long. 0: one attempt. */
+	/*
+	 * Failures that may pass are retried with backoff for this long; a GET or LIST that fails
+	 * slowly, for longer. 0: one attempt.
+	 */
 	uint32_t retry_ms;
 	/* An application waits for it: it is not queued behind other requests. */
 	bool urgent;
@@ -94,6 +98,7 @@ struct cfs_bucket_stat {
 	uint64_t requests[CFS_BUCKET_VERBS]; /* attempts */
 	uint64_t failures; /* attempts that failed, except with -ENOENT, -EEXIST or -ERANGE */
 	uint64_t bytes_sent, bytes_received; /* of objects */
+	bool versioned; /* at the last PUT: the bucket keeps what is deleted */
 };
 
 struct cfs_bucket;

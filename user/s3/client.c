@@ -9,7 +9,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <gnutls/crypto.h>
 #include <pthread.h>
 #include <signal.h>
 #include <stdatomic.h>
@@ -32,8 +31,10 @@
 #define BACKOFF_MAX_NS (5 * CFS_NSEC_PER_SEC)
 #define REFRESH_NS CFS_NSEC_PER_SEC /* between reads of the credentials file */
 #define HASH_INLINE_BYTES (64 * CFS_KIB) /* larger bodies are hashed off the reactor */
-#define HASH_STEP_BYTES CFS_MIB /* between checks for a shutdown */
 #define HASH_JOBS 2u /* the reactor's helper threads */
+#define READ_ATTEMPTS_MIN 3u
+#define STALL_S 2u /* of an urgent read, before it starts again; doubles */
+#define STALLS_MAX 2u /* after that, the configured timeout applies */
 
 enum lane { LANE_URGENT, LANE_BULK, LANES };
 
@@ -56,8 +57,9 @@ struct client {
 	unsigned n_jobs, n_hashing, n_running[LANES];
 	struct cfs_mail shutdown_mail, close_mail;
 	bool closing;
+	enum cfs_s3_checksum checksum; /* of the last PUT that succeeded */
 
-	atomic_bool shut_down;
+	atomic_bool shut_down, versioned;
 	_Atomic uint64_t requests[CFS_BUCKET_VERBS], failures, bytes_sent, bytes_received;
 };
 
@@ -68,7 +70,9 @@ struct job {
 	enum lane lane;
 	uint32_t generation; /* of the credentials in the last attempt */
 	uint64_t deadline_ns, backoff_ns;
-	struct cfs_timer timer;
+	struct cfs_timer timer, stall_timer;
+	unsigned n_failures, n_stalls;
+	uint64_t received; /* by the attempt, when stall_timer was set */
 };
 
 static struct client *client_of(const struct cfs_bucket *bucket)
@@ -124,6 +128,24 @@ static void refresh_credentials(struct client *c)
 	c->refreshed_ns = cfs_clock_boot_ns(c->clock);
 }
 
+/* A write must not outlast its retry period: the caller may lose its right to the prefix. */
+static bool is_repeatable_read(const struct cfs_bucket_req *req)
+{
+	return req->retry_ms && (req->verb == CFS_BUCKET_GET || req->verb == CFS_BUCKET_LIST);
+}
+
+static void watch_for_stall(struct client *c, struct job *job)
+{
+	const uint64_t stall_s = STALL_S << job->n_stalls;
+
+	if (job->lane != LANE_URGENT || !is_repeatable_read(job->transfer.req) ||
+	    job->n_stalls == STALLS_MAX || stall_s >= c->options.timeout_s)
+		return;
+	job->received = job->transfer.attempt.received;
+	cfs_timer_set(c->clock, &job->stall_timer,
+		      cfs_clock_boot_ns(c->clock) + stall_s * CFS_NSEC_PER_SEC);
+}
+
 static void start_attempt(struct client *c, struct job *job)
 {
 	struct cfs_s3_transfer *t = &job->transfer;
@@ -137,6 +159,7 @@ static void start_attempt(struct client *c, struct job *job)
 		if (!curl_multi_add_handle(c->multi.curl, t->attempt.easy)) {
 			c->n_running[job->lane]++;
 			cfs_list_add_tail(&c->running, &job->link);
+			watch_for_stall(c, job);
 			return;
 		}
 		cfs_s3_fail(t->req, -EIO, "libcurl cannot start the request");
@@ -155,44 +178,39 @@ static bool has_connection(const struct client *c, enum lane lane)
 	       c->n_running[lane] < total - reserved;
 }
 
-/*
- * The store verifies this hash, and the signature covers it. With the CPU's SHA extensions it costs
- * less than Content-MD5, and older stores ignore the CRC headers. A failure leaves it empty.
- */
 static void hash_body(void *arg)
 {
 	struct job *job = arg;
-	const struct cfs_bucket_req *req = job->transfer.req;
-	const unsigned parts = req->verb == CFS_BUCKET_PUT ? req->put.iovcnt : 0;
-	uint8_t digest[(CFS_S3_DIGEST_SIZE - 1) / 2];
-	gnutls_hash_hd_t hash;
-	int rc = gnutls_hash_init(&hash, GNUTLS_DIG_SHA256);
 
-	if (rc)
-		return;
-	for (unsigned i = 0; i < parts; i++) {
-		const struct iovec *part = &req->put.iov[i];
-
-		for (size_t at = 0; at < part->iov_len && !rc; at += HASH_STEP_BYTES)
-			rc = job->client->shut_down ?
-				     -ECANCELED :
-				     gnutls_hash(hash, (const uint8_t *)part->iov_base + at,
-						 cfs_min(part->iov_len - at, HASH_STEP_BYTES));
-	}
-	gnutls_hash_deinit(hash, digest);
-	for (size_t i = 0; i < sizeof(digest) && !rc; i++)
-		snprintf(job->transfer.digest + 2 * i, 3, "%02x", digest[i]);
+	cfs_s3_digest_compute(&job->transfer.digest, job->transfer.req, &job->client->shut_down);
 }
 
 static void enqueue(struct job *job)
 {
 	if (job->client->shut_down) {
 		cancel(job);
-	} else if (!job->transfer.digest[0]) {
-		cfs_s3_fail(job->transfer.req, -EIO, "cannot compute the body's SHA-256");
+	} else if (!job->transfer.digest.sha256[0]) {
+		cfs_s3_fail(job->transfer.req, -EIO, "cannot compute the body's checksum");
 		complete(job);
 	} else {
 		cfs_list_add_tail(&job->client->waiting[job->lane], &job->link);
+	}
+}
+
+static void hash_and_enqueue(struct job *job)
+{
+	const struct cfs_bucket_req *req = job->transfer.req;
+	struct client *c = job->client;
+
+	if (c->shut_down) {
+		cancel(job);
+	} else if (cfs_s3_body_size(req) <= HASH_INLINE_BYTES) {
+		hash_body(job);
+		enqueue(job);
+	} else if (req->urgent) {
+		cfs_list_add_head(&c->unhashed, &job->link);
+	} else {
+		cfs_list_add_tail(&c->unhashed, &job->link);
 	}
 }
 
@@ -235,12 +253,20 @@ static void on_backoff_end(struct cfs_timer *timer)
 	dispatch(c);
 }
 
-static void retry_or_complete(struct client *c, struct job *job)
+/* An urgent read that timed out has already been repeated after its stalls. */
+static bool outlasts_deadline(const struct job *job, CURLcode result)
+{
+	return is_repeatable_read(job->transfer.req) && job->n_failures < READ_ATTEMPTS_MIN &&
+	       (job->lane == LANE_BULK || result != CURLE_OPERATION_TIMEDOUT);
+}
+
+static void retry_or_complete(struct client *c, struct job *job, CURLcode result)
 {
 	const uint64_t now_ns = cfs_clock_boot_ns(c->clock), half_ns = job->backoff_ns / 2;
 	const uint64_t retry_ns = now_ns + half_ns + c->clock->ops->random(c->clock) % half_ns;
 
-	if (now_ns >= job->deadline_ns) {
+	job->n_failures++;
+	if (now_ns >= job->deadline_ns && !outlasts_deadline(job, result)) {
 		complete(job);
 		return;
 	}
@@ -261,10 +287,41 @@ static void count_attempt(struct client *c, const struct cfs_bucket_req *req)
 
 static void stop_attempt(struct client *c, struct job *job)
 {
+	cfs_timer_cancel(c->clock, &job->stall_timer);
 	curl_multi_remove_handle(c->multi.curl, job->transfer.attempt.easy);
 	cfs_s3_transfer_stop(&job->transfer);
 	cfs_list_del(&job->link);
 	c->n_running[job->lane]--;
+}
+
+static void on_stall_check(struct cfs_timer *timer)
+{
+	struct job *job = cfs_container_of(timer, struct job, stall_timer);
+	struct client *c = job->client;
+
+	if (job->transfer.attempt.received != job->received) {
+		watch_for_stall(c, job);
+		return;
+	}
+	stop_attempt(c, job);
+	job->n_stalls++;
+	job->transfer.new_connection = true;
+	cfs_list_add_head(&c->waiting[job->lane], &job->link);
+	dispatch(c);
+}
+
+static void learn_from_put(struct client *c, const struct cfs_s3_transfer *t)
+{
+	if (t->req->verb != CFS_BUCKET_PUT || t->req->rc)
+		return;
+	c->checksum = t->digest.kind;
+	c->versioned = t->attempt.versioned;
+}
+
+static void try_next_checksum(struct job *job)
+{
+	job->transfer.digest.kind++;
+	hash_and_enqueue(job);
 }
 
 static void on_finished(CURL *easy, CURLcode result)
@@ -279,6 +336,7 @@ static void on_finished(CURL *easy, CURLcode result)
 	c = job->client;
 	verdict = cfs_s3_transfer_judge(&job->transfer, result);
 	count_attempt(c, job->transfer.req);
+	learn_from_put(c, &job->transfer);
 	stop_attempt(c, job);
 	if (job->transfer.req->rc == -EACCES) {
 		refresh_credentials(c);
@@ -287,8 +345,10 @@ static void on_finished(CURL *easy, CURLcode result)
 	}
 	if (verdict == CFS_S3_NEXT_PAGE)
 		enqueue(job);
+	else if (verdict == CFS_S3_NEXT_CHECKSUM)
+		try_next_checksum(job);
 	else if (verdict == CFS_S3_TRANSIENT)
-		retry_or_complete(c, job);
+		retry_or_complete(c, job, result);
 	else
 		complete(job);
 	dispatch(c);
@@ -326,23 +386,15 @@ static void on_submitted(struct cfs_mail *mail)
 	*job = (struct job){
 		.link = CFS_LIST_INIT(job->link),
 		.client = c,
-		.transfer = { .options = &c->options, .req = req },
+		.transfer = { .options = &c->options, .req = req, .digest.kind = c->checksum },
 		.lane = req->urgent ? LANE_URGENT : LANE_BULK,
 		.deadline_ns = cfs_clock_boot_ns(c->clock) + req->retry_ms * CFS_NSEC_PER_MSEC,
 		.backoff_ns = BACKOFF_MIN_NS,
 		.timer.fn = on_backoff_end,
+		.stall_timer.fn = on_stall_check,
 	};
 	c->n_jobs++;
-	if (c->shut_down) {
-		cancel(job);
-	} else if (cfs_s3_body_size(req) <= HASH_INLINE_BYTES) {
-		hash_body(job);
-		enqueue(job);
-	} else if (req->urgent) {
-		cfs_list_add_head(&c->unhashed, &job->link);
-	} else {
-		cfs_list_add_tail(&c->unhashed, &job->link);
-	}
+	hash_and_enqueue(job);
 	dispatch(c);
 }
 
@@ -395,6 +447,7 @@ static void client_stat(const struct cfs_bucket *bucket, struct cfs_bucket_stat 
 	ret_stat->failures = c->failures;
 	ret_stat->bytes_sent = c->bytes_sent;
 	ret_stat->bytes_received = c->bytes_received;
+	ret_stat->versioned = c->versioned;
 }
 
 static const struct cfs_bucket_ops client_ops = {

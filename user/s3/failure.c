@@ -48,6 +48,19 @@ static bool is_full(const struct cfs_s3_failure *f)
 	return f->status == 507 || strstr(f->error.code, "QuotaExceeded");
 }
 
+static bool refuses_header(const struct cfs_s3_failure *f)
+{
+	return f->status == 501 || is(f, "InvalidArgument") || is(f, "InvalidRequest");
+}
+
+bool cfs_s3_may_need_checksum(const struct cfs_s3_failure *f, enum cfs_s3_checksum sent)
+{
+	if (sent == CFS_S3_CHECKSUM_MD5)
+		return false;
+	return is(f, "InvalidRequest") || is(f, "MissingContentMD5") ||
+	       (sent == CFS_S3_CHECKSUM_SHA256 && refuses_header(f));
+}
+
 static const char *wrong_credential(const struct cfs_s3_failure *f)
 {
 	if (is(f, "InvalidAccessKeyId"))
@@ -86,6 +99,13 @@ static bool explain_denial(const struct cfs_s3_failure *f, const struct cfs_s3_o
 	else if (misplaced)
 		cfs_s3_fail(req, -EACCES, "region %s or the endpoint is wrong for the bucket (%s)",
 			    o->region, reply);
+	else if (denied && req->verb == CFS_BUCKET_PUT)
+		cfs_s3_fail(req, -EACCES,
+			    "the credentials are wrong or lack permission for bucket %s%s (%s)",
+			    o->bucket,
+			    o->encryption ? ", or for this encryption or KMS key" :
+					    ", or its policy requires [s3] encryption",
+			    reply);
 	else if (denied && !is(f, "InvalidObjectState"))
 		cfs_s3_fail(req, -EACCES,
 			    "the credentials are wrong or lack permission for bucket %s (%s)",
@@ -128,6 +148,16 @@ bool cfs_s3_explain_failure(const struct cfs_s3_failure *f, const struct cfs_s3_
 		cfs_s3_fail(req, -ERANGE, "the object ends before the range (%s)", reply);
 	else if (is(f, "InvalidObjectState"))
 		cfs_s3_fail(req, -EIO, "the object is archived (%s)", reply);
+	else if (is(f, "InvalidStorageClass"))
+		cfs_s3_fail(req, -EIO, "the store has no storage_class %s (%s)",
+			    options->storage_class, reply);
+	else if (!strncasecmp(f->error.code, "KMS", strlen("KMS")))
+		cfs_s3_fail(req, -EIO, "the store cannot use the KMS key (%s)", reply);
+	else if (req->verb == CFS_BUCKET_PUT && refuses_header(f) &&
+		 (options->encryption || options->storage_class[0]))
+		cfs_s3_fail(req, -EIO,
+			    "the store replied %s: check encryption, kms_key_id and storage_class",
+			    reply);
 	else if (f->status / 100 == 3)
 		cfs_s3_fail(req, -EIO, "the endpoint redirects to another one (%s)", reply);
 	else

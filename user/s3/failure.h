@@ -3,6 +3,7 @@
 #ifndef CFS_S3_FAILURE_H
 #define CFS_S3_FAILURE_H
 
+#include "s3/digest.h"
 #include "s3/reply.h"
 
 struct cfs_s3_failure {
@@ -14,6 +15,9 @@ struct cfs_s3_failure {
 /* Sets req->rc and req->why. Returns true if another attempt may succeed. */
 bool cfs_s3_explain_failure(const struct cfs_s3_failure *failure,
 			    const struct cfs_s3_options *options, struct cfs_bucket_req *req);
+
+/* Whether a refused PUT is worth repeating with the kind of checksum that follows @sent. */
+bool cfs_s3_may_need_checksum(const struct cfs_s3_failure *failure, enum cfs_s3_checksum sent);
 
 /* Sets req->rc and req->why. */
 __attribute__((format(printf, 3, 4))) void cfs_s3_fail(struct cfs_bucket_req *req, int rc,

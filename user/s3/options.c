@@ -135,6 +135,42 @@ static const char *set_profile(struct cfs_s3_options *o, const char *value)
 	return NULL;
 }
 
+const char *cfs_s3_encryption_name(enum cfs_s3_encryption encryption)
+{
+	static const char *const names[CFS_S3_ENCRYPTIONS] = { "", "AES256", "aws:kms",
+							       "aws:kms:dsse" };
+
+	return names[encryption];
+}
+
+static const char *set_encryption(struct cfs_s3_options *o, const char *value)
+{
+	for (enum cfs_s3_encryption e = CFS_S3_ENCRYPTION_AES256; e < CFS_S3_ENCRYPTIONS; e++)
+		if (!strcasecmp(value, cfs_s3_encryption_name(e))) {
+			o->encryption = e;
+			return NULL;
+		}
+	return "must be AES256, aws:kms or aws:kms:dsse";
+}
+
+static const char *set_kms_key_id(struct cfs_s3_options *o, const char *value)
+{
+	if (!cfs_s3_name_valid(value, sizeof(o->kms_key_id), "-._:/"))
+		return "must be 1 to 383 letters, digits and \"-._:/\"";
+	snprintf(o->kms_key_id, sizeof(o->kms_key_id), "%s", value);
+	return NULL;
+}
+
+static const char *set_storage_class(struct cfs_s3_options *o, const char *value)
+{
+	if (!cfs_s3_name_valid(value, sizeof(o->storage_class), "-_"))
+		return "must be 1 to 32 letters, digits and \"-_\"";
+	if (!strcasecmp(value, "GLACIER") || strcasestr(value, "ARCHIVE"))
+		return "must not be an archive class, from which evicted data cannot be read";
+	snprintf(o->storage_class, sizeof(o->storage_class), "%s", value);
+	return NULL;
+}
+
 static bool parse_number(const char *text, uint32_t min, uint32_t max, uint32_t *ret_number)
 {
 	const unsigned long number = strtoul(text, NULL, 10);
@@ -173,6 +209,9 @@ int cfs_s3_options_set(struct cfs_s3_options *options, const char *key, const ch
 		{ "ca_file", set_ca_file },
 		{ "credentials_file", set_credentials_file },
 		{ "profile", set_profile },
+		{ "encryption", set_encryption },
+		{ "kms_key_id", set_kms_key_id },
+		{ "storage_class", set_storage_class },
 		{ "connections", set_connections },
 		{ "timeout", set_timeout },
 	};
@@ -229,6 +268,8 @@ int cfs_s3_options_check(struct cfs_s3_options *options, char *err, size_t errle
 		why = "bucket is not set";
 	else if (options->ca_file[0] && strncmp(options->endpoint, "https:", strlen("https:")))
 		why = "ca_file needs an https:// endpoint";
+	else if (options->kms_key_id[0] && options->encryption == CFS_S3_ENCRYPTION_AES256)
+		why = "kms_key_id needs encryption = aws:kms or aws:kms:dsse";
 	else
 		why = resolve_addressing(options);
 	if (why) {
@@ -237,6 +278,8 @@ int cfs_s3_options_check(struct cfs_s3_options *options, char *err, size_t errle
 	}
 	if (!options->region[0])
 		snprintf(options->region, sizeof(options->region), DEFAULT_REGION);
+	if (options->kms_key_id[0] && options->encryption == CFS_S3_ENCRYPTION_DEFAULT)
+		options->encryption = CFS_S3_ENCRYPTION_KMS;
 	options->connections = options->connections ?: DEFAULT_CONNECTIONS;
 	options->timeout_s = options->timeout_s ?: DEFAULT_TIMEOUT_S;
 	return 0;

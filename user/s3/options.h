@@ -13,12 +13,25 @@
 #define CFS_S3_PREFIX_MAX 256u
 #define CFS_S3_REGION_MAX 64u
 #define CFS_S3_PROFILE_MAX 49u /* inih truncates longer section names */
+#define CFS_S3_KMS_KEY_MAX 384u
+#define CFS_S3_STORAGE_CLASS_MAX 33u
 
 enum cfs_s3_addressing {
 	CFS_S3_ADDRESSING_AUTO,
 	CFS_S3_ADDRESSING_PATH, /* https://host/bucket/key */
 	CFS_S3_ADDRESSING_VIRTUAL, /* https://bucket.host/key */
 };
+
+enum cfs_s3_encryption {
+	CFS_S3_ENCRYPTION_DEFAULT, /* the bucket's */
+	CFS_S3_ENCRYPTION_AES256,
+	CFS_S3_ENCRYPTION_KMS,
+	CFS_S3_ENCRYPTION_KMS_DSSE,
+	CFS_S3_ENCRYPTIONS,
+};
+
+/* As in x-amz-server-side-encryption; empty for the default. */
+const char *cfs_s3_encryption_name(enum cfs_s3_encryption encryption);
 
 /* Starts as zeros. Each field is set by the key of its name, without the unit. */
 struct cfs_s3_options {
@@ -30,6 +43,9 @@ struct cfs_s3_options {
 	char ca_file[PATH_MAX];
 	char credentials_file[PATH_MAX];
 	char profile[CFS_S3_PROFILE_MAX];
+	enum cfs_s3_encryption encryption;
+	char kms_key_id[CFS_S3_KMS_KEY_MAX];
+	char storage_class[CFS_S3_STORAGE_CLASS_MAX];
 	uint32_t connections;
 	uint32_t timeout_s; /* of a connection attempt or a stalled transfer */
 };

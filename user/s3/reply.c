@@ -130,7 +130,7 @@ static const char *error_element(struct walker *w, unsigned depth, const char *n
 {
 	struct cfs_s3_error *e = &cfs_container_of(w, struct error_walker, walker)->error;
 
-	if (depth == 1 && !strcmp(name, "Code") && cfs_s3_name_valid(text, sizeof(e->code), "."))
+	if (depth == 1 && !strcmp(name, "Code") && cfs_s3_name_valid(text, sizeof(e->code), ".:"))
 		snprintf(e->code, sizeof(e->code), "%s", text);
 	if (depth == 1 && !strcmp(name, "Region") &&
 	    cfs_s3_name_valid(text, sizeof(e->region), "-._"))

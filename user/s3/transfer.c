@@ -1,10 +1,5 @@
 // SPDX-License-Identifier: MIT
-/*
- * transfer.c - see transfer.h.
- *
- * libcurl 7.88 signs the query as it is given and every header that is set. The query is therefore
- * sorted and encoded here, the payload hash is always supplied, and no header is suppressed.
- */
+/* transfer.c - see transfer.h. */
 #include "s3/transfer.h"
 
 #include <errno.h>
@@ -17,6 +12,7 @@
 #include "base/base.h"
 #include "s3/failure.h"
 #include "s3/names.h"
+#include "s3/signature.h"
 
 #define BUFFER_BYTES (512L * 1024) /* libcurl's, for each direction */
 #define STALL_BYTES_PER_S 1024L
@@ -168,6 +164,7 @@ static size_t on_receive(char *data, size_t size, size_t count, void *arg)
 	struct cfs_s3_attempt *a = &t->attempt;
 	const size_t len = size * count;
 
+	a->received += len;
 	if (a->sink == CFS_S3_SINK_UNKNOWN)
 		choose_sink(t);
 	if (!len || a->defect)
@@ -186,6 +183,7 @@ static char *append_encoded(char *at, const char *text)
 	return at;
 }
 
+/* Sorted by name, as the signature requires. */
 static void append_list_query(const struct cfs_s3_transfer *t, char *at)
 {
 	const struct cfs_bucket_req *req = t->req;
@@ -221,20 +219,6 @@ static void build_url(const struct cfs_s3_transfer *t, char url[URL_MAX])
 		sprintf(at, "%s%s", o->prefix, t->req->key);
 }
 
-static bool add_header(struct cfs_s3_attempt *a, const char *name, const char *value)
-{
-	struct curl_slist *headers;
-	char *line;
-
-	if (asprintf(&line, "%s: %s", name, value) < 0)
-		return false;
-	headers = curl_slist_append(a->headers, line);
-	free(line);
-	if (headers)
-		a->headers = headers;
-	return headers;
-}
-
 #define SET(option, value) (curl_easy_setopt(a->easy, CURLOPT_##option, value) == CURLE_OK)
 
 static bool set_connection(struct cfs_s3_attempt *a, const struct cfs_s3_options *o)
@@ -250,15 +234,41 @@ static bool set_connection(struct cfs_s3_attempt *a, const struct cfs_s3_options
 	       SET(USERAGENT, "claudefs") && SET(ERRORBUFFER, a->curl_error);
 }
 
-static bool set_signature(struct cfs_s3_transfer *t, const struct cfs_s3_keys *keys)
+static void add_put_headers(const struct cfs_s3_transfer *t, struct cfs_s3_signable *request)
 {
-	struct cfs_s3_attempt *a = &t->attempt;
-	char provider[CFS_S3_REGION_MAX + 16];
+	const struct cfs_s3_options *o = t->options;
+	const bool is_md5 = t->digest.kind == CFS_S3_CHECKSUM_MD5;
 
-	snprintf(provider, sizeof(provider), "aws:amz:%s:s3", t->options->region);
-	return SET(AWS_SIGV4, provider) && SET(USERNAME, keys->access_key) &&
-	       SET(PASSWORD, keys->secret) && add_header(a, "x-amz-content-sha256", t->digest) &&
-	       (!keys->token[0] || add_header(a, "x-amz-security-token", keys->token));
+	cfs_s3_add_header(request, is_md5 ? "content-md5" : "x-amz-checksum-sha256",
+			  t->digest.checksum);
+	cfs_s3_add_header(request, "x-amz-server-side-encryption",
+			  cfs_s3_encryption_name(o->encryption));
+	cfs_s3_add_header(request, "x-amz-server-side-encryption-aws-kms-key-id", o->kms_key_id);
+	if (t->req->put.lasting)
+		cfs_s3_add_header(request, "x-amz-storage-class", o->storage_class);
+	if (t->req->put.exclusive)
+		cfs_s3_add_header(request, "if-none-match", "*");
+}
+
+static bool set_headers(struct cfs_s3_transfer *t, const char *url, const struct cfs_s3_keys *keys)
+{
+	static const char *const methods[CFS_BUCKET_VERBS] = {
+		[CFS_BUCKET_PUT] = "PUT",
+		[CFS_BUCKET_GET] = "GET",
+		[CFS_BUCKET_DELETE] = "DELETE",
+		[CFS_BUCKET_LIST] = "GET",
+	};
+	struct cfs_s3_attempt *a = &t->attempt;
+	struct cfs_s3_signable request = { .method = methods[t->req->verb],
+					   .url = url,
+					   .region = t->options->region,
+					   .digest = t->digest.sha256,
+					   .time = time(NULL) };
+
+	if (t->req->verb == CFS_BUCKET_PUT)
+		add_put_headers(t, &request);
+	a->headers = cfs_s3_sign(&request, keys);
+	return a->headers && SET(HTTPHEADER, a->headers);
 }
 
 static bool set_verb(struct cfs_s3_transfer *t)
@@ -272,8 +282,7 @@ static bool set_verb(struct cfs_s3_transfer *t)
 		return SET(UPLOAD, 1L) &&
 		       SET(INFILESIZE_LARGE, (curl_off_t)cfs_s3_body_size(req)) &&
 		       SET(READFUNCTION, on_send) && SET(READDATA, t) &&
-		       SET(SEEKFUNCTION, on_rewind) && SET(SEEKDATA, t) &&
-		       (!req->put.exclusive || add_header(a, "if-none-match", "*"));
+		       SET(SEEKFUNCTION, on_rewind) && SET(SEEKDATA, t);
 	case CFS_BUCKET_GET:
 		req->get.got = 0;
 		snprintf(range, sizeof(range), "%" PRIu64 "-%" PRIu64, req->get.offset,
@@ -293,8 +302,9 @@ bool cfs_s3_transfer_start(struct cfs_s3_transfer *t, const struct cfs_s3_keys *
 
 	build_url(t, url);
 	a->easy = curl_easy_init();
-	if (a->easy && SET(URL, url) && set_connection(a, t->options) && set_signature(t, keys) &&
-	    set_verb(t) && SET(HTTPHEADER, a->headers) && SET(WRITEFUNCTION, on_receive) &&
+	if (a->easy && SET(URL, url) && set_connection(a, t->options) &&
+	    set_headers(t, url, keys) && set_verb(t) &&
+	    SET(FRESH_CONNECT, (long)t->new_connection) && SET(WRITEFUNCTION, on_receive) &&
 	    SET(WRITEDATA, t))
 		return true;
 	cfs_s3_fail(t->req, -EIO, "libcurl cannot set up the request");
@@ -359,7 +369,11 @@ static enum cfs_s3_verdict judge_failure(struct cfs_s3_transfer *t, struct cfs_s
 	text = reply_header(&t->attempt, "x-amz-bucket-region");
 	if (text && cfs_s3_name_valid(text, sizeof(f->error.region), "-._"))
 		snprintf(f->error.region, sizeof(f->error.region), "%s", text);
-	return cfs_s3_explain_failure(f, t->options, t->req) ? CFS_S3_TRANSIENT : CFS_S3_FINAL;
+	if (cfs_s3_explain_failure(f, t->options, t->req))
+		return CFS_S3_TRANSIENT;
+	return t->req->verb == CFS_BUCKET_PUT && cfs_s3_may_need_checksum(f, t->digest.kind) ?
+		       CFS_S3_NEXT_CHECKSUM :
+		       CFS_S3_FINAL;
 }
 
 enum cfs_s3_verdict cfs_s3_transfer_judge(struct cfs_s3_transfer *t, CURLcode result)
@@ -388,6 +402,7 @@ enum cfs_s3_verdict cfs_s3_transfer_judge(struct cfs_s3_transfer *t, CURLcode re
 		return refuse_reply(t, "no ETag");
 	if (verb == CFS_BUCKET_GET || a->document_len)
 		return refuse_reply(t, "unexpected body");
+	a->versioned = strcmp(reply_header(a, "x-amz-version-id") ?: "null", "null") != 0;
 	return CFS_S3_FINAL;
 }
 

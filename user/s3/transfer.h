@@ -4,15 +4,15 @@
 #define CFS_S3_TRANSFER_H
 
 #include "s3/credentials.h"
+#include "s3/digest.h"
 #include "s3/reply.h"
 
 #include <curl/curl.h>
 
-#define CFS_S3_DIGEST_SIZE 65u /* SHA-256 in hexadecimal, with the NUL */
-
 enum cfs_s3_verdict {
 	CFS_S3_FINAL, /* req->rc is the result */
 	CFS_S3_TRANSIENT, /* req->rc is a failure that may pass */
+	CFS_S3_NEXT_CHECKSUM, /* the store may accept the PUT with the next kind of checksum */
 	CFS_S3_NEXT_PAGE, /* a listing had no usable key yet: start again */
 };
 
@@ -22,11 +22,12 @@ enum cfs_s3_sink {
 	CFS_S3_SINK_DOCUMENT,
 };
 
-/* The owner zeroes it and sets the first three fields. It serves all attempts of a request. */
+/* The owner zeroes it and sets the first four fields. It serves all attempts of a request. */
 struct cfs_s3_transfer {
 	const struct cfs_s3_options *options;
 	struct cfs_bucket_req *req;
-	char digest[CFS_S3_DIGEST_SIZE]; /* of the request's body */
+	struct cfs_s3_digest digest;
+	bool new_connection; /* idle connections may be dead */
 
 	char *page_token; /* URL-encoded */
 	unsigned n_pages;
@@ -41,6 +42,8 @@ struct cfs_s3_transfer {
 		size_t expected; /* bytes for the caller's buffer */
 		char *document;
 		size_t document_len, document_capacity;
+		uint64_t received; /* bytes of the reply's body */
+		bool versioned; /* the store has given the object a version */
 		const char *defect; /* why the reply was refused */
 		char curl_error[CURL_ERROR_SIZE];
 	} attempt;
