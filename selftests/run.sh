@@ -50,6 +50,10 @@ echo "# lane ${lane:-any}, T_SEED=$T_SEED"
 root=${T_ROOT:-$B/test-run} pattern=${1-}
 mkdir -p "$root"
 work=$(mktemp -d "$root/.run.XXXXXX")
+# The distribution's Python has the modules that deps.sh installs, and starts faster than a version manager's shim.
+if [ -x /usr/bin/python3 ] && [ "$(command -v python3)" != /usr/bin/python3 ]; then
+	mkdir "$work/bin" && ln -s /usr/bin/python3 "$work/bin" && PATH=$work/bin:$PATH
+fi
 declare -A running=() idling=()
 
 stop_all() {
