@@ -51,6 +51,12 @@ static bool has_applied(const struct server *s, uint64_t index)
 	return s->gone || s->leaving || (s->started && raft_stat(s).applied >= index);
 }
 
+/* Until a server that lost its disk votes again, the loss of another would be a second fault. */
+static bool has_caught_up(const struct server *s, uint64_t index)
+{
+	return has_applied(s, index) && (s->gone || s->leaving || !raft_stat(s).rejoining);
+}
+
 static bool has_snapshot(const struct server *s, uint64_t index)
 {
 	return raft_stat(s).snapshot >= index;
@@ -92,7 +98,7 @@ void liveness_check(const char *after)
 	}
 	index = raft_stat(leader()).commit;
 	for (unsigned i = 0; i < W->n_founders + W->n_joined; i++)
-		if (W->servers[i].node && !reach(has_applied, &W->servers[i], index))
+		if (W->servers[i].node && !reach(has_caught_up, &W->servers[i], index))
 			fail("server %u does not catch up after %s", i, after);
 	W->calm = was_calm;
 }
