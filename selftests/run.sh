@@ -34,6 +34,8 @@ set -uo pipefail
 cd "$(dirname "$0")/.." || exit 1
 export LC_ALL=C TZ=UTC T_TOP=$PWD
 unset LANGUAGE
+# shellcheck source=selftests/lib/aws_env.sh
+. selftests/lib/aws_env.sh || exit 1
 umask 022
 B=${B:-build} JOBS=${JOBS:-2}
 lane=

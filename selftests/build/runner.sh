@@ -7,7 +7,7 @@
 
 mkdir -p tree/selftests/lib tree/selftests/c
 cp "$T_TOP/selftests/run.sh" tree/selftests/
-cp "$T_TOP/selftests/lib/tap.sh" tree/selftests/lib/
+cp "$T_TOP"/selftests/lib/{tap,aws_env}.sh tree/selftests/lib/
 fresh() { # NAME LINE...: the only case of the tree
 	rm -f tree/selftests/c/*
 	printf '%s\n' '#!/bin/bash' "# lane: ${LANES-gate}" "${@:2}" >"tree/selftests/c/$1.sh"
@@ -27,6 +27,8 @@ fresh good 'echo 1..3; echo ok 1 - a; echo "ok 2 # SKIP no such device"; echo "n
 expect "1 passed, 0 failed, 2 skipped rc=0" "SKIP no such device" "good"
 fresh low '# parallel: background' 'echo 1..1; [ "$(nice)" = 19 ] && echo ok 1'
 JOBS=2 expect "1 passed, 0 failed, 0 skipped rc=0" "" "a background case is waited for, and has the lowest priority"
+fresh aws 'echo 1..1; [ "${AWS_ROLE_ARN-}$AWS_EC2_METADATA_DISABLED" = true ] && echo ok 1'
+AWS_ROLE_ARN=role AWS_EC2_METADATA_DISABLED=false expect "1 passed, 0 failed, 0 skipped rc=0" "" "a case has no AWS identity"
 fresh all_skipped 'echo "1..0 # SKIP no kernel"'
 expect "0 passed, 0 failed, 1 skipped rc=1" "no kernel" "a run in which nothing passed is no success"
 fresh bad 'echo 1..2; echo ok 1; echo not ok 2 - sum; exit 1'

@@ -281,6 +281,8 @@ int main(int argc, char **argv)
 	char line[512];
 	int rc = 0;
 
+	if (!*(getenv("AWS_EC2_METADATA_SERVICE_ENDPOINT") ?: ""))
+		setenv("AWS_EC2_METADATA_DISABLED", "true", 1); /* also when run by hand */
 	for (int i = 1; i < argc && !rc; i++) {
 		char *value = argv[i];
 		const char *key = strsep(&value, "=");

@@ -3,6 +3,8 @@
 # shellcheck shell=bash disable=SC2154
 export LC_ALL=C PATH=$PATH:/usr/sbin:/sbin
 export T_TOP=$PWD T_BIN=${T_BIN:-$PWD/build/release/bin} ROUNDS=${ROUNDS:-3}
+# shellcheck source=selftests/lib/aws_env.sh
+. selftests/lib/aws_env.sh
 
 choose_parts() { # ARGUMENT...: sets `parts`
 	local part

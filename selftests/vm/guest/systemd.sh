@@ -28,6 +28,7 @@ prepare() {
 	printf '%s\n' '[nfsd]' vers3=n grace-time=10 >etc/nfs.conf
 	rm -rf etc/systemd/system/* etc/init.d var/lib/man-db/auto-update usr/sbin/policy-rc.d
 	: >etc/fstab
+	printf '%s\n' '[Manager]' DefaultEnvironment=AWS_EC2_METADATA_DISABLED=true >>etc/systemd/system.conf
 	# These need a terminal, would clean the checkout out of /tmp, or are slow under emulation.
 	for unit in getty.target timers.target ldconfig.service rpc-{statd,statd-notify}.service nfs-idmapd.service \
 		systemd-{tmpfiles-setup,journal-catalog-update,sysusers,firstboot}.service; do

@@ -148,6 +148,7 @@ done
 	printf 'TAGS=%q SHARE=%q SHELL_WANTED=%q RESTARTS=%q\n' "${tags# }" "$share" "$shell" "$restarts"
 	printf 'export T_TOP=%q PATH=%q TERM=%q\n' "$top" "$PATH:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin" \
 		"${TERM-dumb}"
+	echo "export AWS_EC2_METADATA_DISABLED=true AWS_CONFIG_FILE=/dev/null AWS_SHARED_CREDENTIALS_FILE=/dev/null"
 	for name in "${!T_@}"; do
 		case $name in T_TOP | T_DIR | T_RUN | T_ISOLATED) ;; *) printf 'export %s=%q\n' "$name" "${!name}" ;; esac
 	done

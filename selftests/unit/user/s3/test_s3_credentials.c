@@ -22,15 +22,25 @@ static char home[PATH_MAX];
 static struct cfs_s3_options options;
 static struct cfs_s3_credentials creds;
 
+/* Also when run by hand, no test sees the caller's identity or the instance metadata service. */
+static int isolate_environment(void)
+{
+	for (size_t i = 0; environ[i];) {
+		char *name = strndup(environ[i], strcspn(environ[i], "="));
+
+		if (!strncmp(name, "AWS_", strlen("AWS_")) && getenv(name))
+			unsetenv(name);
+		else
+			i++;
+		free(name);
+	}
+	return setenv("AWS_EC2_METADATA_DISABLED", "true", 1);
+}
+
 static int enter_home(void **state)
 {
-	static const char *const names[] = { "AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY",
-					     "AWS_SESSION_TOKEN", "AWS_PROFILE",
-					     "AWS_SHARED_CREDENTIALS_FILE" };
-
 	(void)state;
-	for (size_t i = 0; i < CFS_ARRAY_SIZE(names); i++)
-		unsetenv(names[i]);
+	assert_int_equal(isolate_environment(), 0);
 	memset(&options, 0, sizeof(options));
 	snprintf(home, sizeof(home), "%s/home-XXXXXX", getenv("T_DIR") ?: "/tmp");
 	return !mkdtemp(home) || chdir(home) || mkdir(".aws", 0700) || setenv("HOME", home, 1);
