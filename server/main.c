@@ -254,6 +254,7 @@ static int start_threads(struct server *s, const struct cfs_node_params *node)
 
 static int open_bucket(struct server *s)
 {
+	struct cfs_bucket_stat stat;
 	int rc;
 
 	if (!s->config.s3.enabled)
@@ -264,6 +265,10 @@ static int open_bucket(struct server *s)
 		cfs_warn("this storage node cannot run shards: [s3] %s", s->why);
 		return 0;
 	}
+	s->bucket->ops->stat(s->bucket, &stat);
+	cfs_info("S3 credentials from %s", stat.credentials);
+	if (stat.warning[0])
+		cfs_warn("%s", stat.warning);
 	rc = s->sched ? cfs_sched_thread(s->sched, cfs_s3_client_tid(s->bucket), CFS_SCHED_BULK) : 0;
 	if (rc)
 		cfs_warn("the scheduler does not take the S3 thread: %s", strerror(-rc));
@@ -557,10 +562,15 @@ static int check(struct server *s)
 		return cfs_process_complain(&s->process, "%s", s->why);
 	if (rc)
 		fprintf(stderr, "claudefsd: warning: %s\n", s->why);
-	if (cfs_config_uses_s3(&s->config) && cfs_config_probe_s3(&s->config, s->why, sizeof(s->why)))
-		return cfs_process_complain(&s->process, "[s3] %s", s->why);
-	if (cfs_config_uses_s3(&s->config) && s->why[0])
-		fprintf(stderr, "claudefsd: warning: %s\n", s->why);
+	if (cfs_config_uses_s3(&s->config)) {
+		char source[sizeof(s->why)];
+
+		if (cfs_config_probe_s3(&s->config, source, s->why, sizeof(s->why)))
+			return cfs_process_complain(&s->process, "[s3] %s", s->why);
+		fprintf(stderr, "claudefsd: [s3] credentials from %s\n", source);
+		if (s->why[0])
+			fprintf(stderr, "claudefsd: warning: %s\n", s->why);
+	}
 	puts("the configuration is right");
 	return 0;
 }

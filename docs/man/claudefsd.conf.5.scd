@@ -204,8 +204,8 @@ N is from 0 to 15 and only distinguishes the sections. A target's ID is set by *
 # [s3]
 
 This section adds an S3 tier (docs/guide/s3.md). It must be the same on all metadata servers;
-a storage node needs it only to run shards. Credentials come from the *AWS_\** variables or an AWS
-credentials file.
+a storage node needs it only to run shards. Credentials come from the *AWS_\** variables, an AWS
+profile, or the role of the pod or instance (docs/reference/s3-credentials.md).
 
 *endpoint* = http[s]://_HOST_[:_PORT_]
 	Required. HTTPS needs TLS 1.2 or newer and is always verified. Redirects are not followed.

@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: MIT
 /* lane: gate,long */
 /*
- * Fuzzes the decoders of S3 replies. The input is tried as a listing, an error document and a
- * Content-Range. Whatever is accepted must keep the promises of s3/bucket.h.
+ * Fuzzes the decoders of S3 replies. The input is tried as a listing, an error document,
+ * credentials and a Content-Range. Whatever is accepted must keep the promises of s3/bucket.h.
  */
 #include <string.h>
 
 #include "base/base.h"
+#include "s3/auth/document.h"
 #include "s3/names.h"
 #include "s3/reply.h"
 
@@ -35,6 +36,19 @@ static void try_listing(const char *xml, size_t len)
 	}
 }
 
+static void try_credentials(const char *text, size_t len)
+{
+	char why[CFS_AWS_WHY_MAX], code[CFS_AWS_CODE_MAX];
+	struct cfs_s3_keys keys;
+
+	for (enum cfs_aws_format format = 0; format <= CFS_AWS_STS_XML; format++)
+		if (!cfs_aws_decode_keys(format, text, len, &keys, why))
+			CFS_ASSERT(keys.secret[0] && !strpbrk(keys.token, " \r\n") &&
+				   keys.expires_s >= 0);
+	cfs_aws_decode_code(text, len, code);
+	CFS_ASSERT(!*code || cfs_s3_name_valid(code, sizeof(code), "."));
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	const char *input = (const char *)data;
@@ -43,6 +57,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	char header[100] = "";
 
 	try_listing(input, size);
+	try_credentials(input, size);
 	if (cfs_s3_decode_error(input, size, &error))
 		CFS_ASSERT(cfs_s3_name_valid(error.code, sizeof(error.code), "."));
 	memcpy(header, input, cfs_min(size, sizeof(header) - 1));

@@ -86,6 +86,9 @@ def fuzz_s3_reply():
         yield b"<ListBucketResult><IsTruncated>true</IsTruncated>" + entries + rest + b"</ListBucketResult>"
     yield b'<?xml version="1.0"?><Error><Code>SlowDown</Code><Region>eu-west-1</Region></Error>'
     yield b"bytes 5-9/10"
+    yield b'{"Version":1,"AccessKeyId":"A","SecretAccessKey":"S","Token":"T","Expiration":"2030-01-01T00:00:00.5Z"}'
+    yield (b"<AssumeRoleWithWebIdentityResponse><AccessKeyId>A</AccessKeyId>"
+           b"<SecretAccessKey>S</SecretAccessKey></AssumeRoleWithWebIdentityResponse>")
 
 def fuzz_s3_format():
     yield from (bytes.fromhex(path.read_text()) for path in GOLDEN.glob("s3-*.hex"))

@@ -19,10 +19,11 @@ refused() { # WHAT REGEX [LINE...]
 }
 doctor() { tier_json '[f["used"] for f in s["features"] if f["feature"] == "s3"]' claudefs doctor "$@"; }
 
+accepted=$'claudefsd: [s3] credentials from the environment\nthe configuration is right\nexit 0'
 tier_start 256M
 try "the server claims the prefix" wait_for 30 s3_get fs/owner
-is "$(check)" $'the configuration is right\nexit 0' "a running server's own prefix is accepted"
-is "$(check "prefix = free")" $'the configuration is right\nexit 0' "so is a free one"
+is "$(check)" "$accepted" "a running server's own prefix is accepted"
+is "$(check "prefix = free")" "$accepted" "so is a free one"
 is "$(doctor --config claudefsd.conf)" "[True]" "doctor agrees"
 is "$(s3_ls | grep -c probe/)" 0 "no probe is left"
 

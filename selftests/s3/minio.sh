@@ -57,7 +57,7 @@ tier_remount a
 try "the file is readable without those settings" tier_verify a/file 9
 rm a/file
 tier_expect "its blobs are deleted" 's["blobs"]["count"] == 0'
-is "$(check_config) $(tier_health | grep -c 'keeps versions')" "the configuration is right 0" \
+is "$(check_config | grep -v "credentials from") $(tier_health | grep -c 'keeps versions')" "the configuration is right 0" \
 	"versioned = on ends the warnings"
 cluster_end
 try "fsck" cluster_fsck

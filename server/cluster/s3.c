@@ -230,6 +230,15 @@ void cfs_cluster_s3_applied(struct cfs_cluster_node *n)
 		cfs_recall_enable(n->recall);
 }
 
+static void note_credentials(const struct cfs_bucket *bucket, struct cfs_notes *notes)
+{
+	struct cfs_bucket_stat stat;
+
+	bucket->ops->stat(bucket, &stat);
+	if (stat.warning[0])
+		cfs_notes_add(notes, CFS_NOTE_WARNING, "%s", stat.warning);
+}
+
 void cfs_cluster_s3_notes(struct cfs_cluster_node *n, struct cfs_notes *notes)
 {
 	char leader[CFS_ADDR_BYTES];
@@ -239,6 +248,8 @@ void cfs_cluster_s3_notes(struct cfs_cluster_node *n, struct cfs_notes *notes)
 	if (n->tier && n->host->p.s3.mode == CFS_S3_TIERED && other_mode(n, false))
 		cfs_notes_add(notes, CFS_NOTE_WARNING, "its [s3] mode is tiered, but %s has cache",
 			      other_mode(n, false));
+	if (n->host->p.bucket)
+		note_credentials(n->host->p.bucket, notes);
 	if (n->host->p.storage || n->root->raft_leads)
 		return;
 	if (!n->tier && meta && cfs_cluster_s3_has_data(n))

@@ -109,7 +109,25 @@ static int probe_owner(const struct cfs_config *c, struct cfs_bucket *bucket, ch
 	return -EEXIST;
 }
 
-int cfs_config_probe_s3(const struct cfs_config *c, char *why, size_t len)
+/* Reports the source of the credentials, also as part of a denial, and any warning. */
+static void describe_bucket(const struct cfs_config *c, const struct cfs_bucket *bucket, int rc,
+			    char *source, char *why, size_t len)
+{
+	struct cfs_bucket_stat stat;
+
+	bucket->ops->stat(bucket, &stat);
+	if (source)
+		snprintf(source, len, "%s", stat.credentials);
+	if (!rc && stat.versioned && c->s3.policy.warn_of_versions)
+		snprintf(why, len, "%s", CFS_S3_TEXT_VERSIONED);
+	else if (!rc)
+		snprintf(why, len, "%s", stat.warning);
+	else if (rc == -EACCES && !strstr(why, stat.credentials))
+		snprintf(why + strlen(why), len - strlen(why), "; credentials from %s",
+			 stat.credentials);
+}
+
+int cfs_config_probe_s3(const struct cfs_config *c, char *source, char *why, size_t len)
 {
 	struct cfs_bucket *bucket = NULL;
 	int rc = cfs_s3_client_open(&c->s3.store, &bucket, why, len);
@@ -120,14 +138,8 @@ int cfs_config_probe_s3(const struct cfs_config *c, char *why, size_t len)
 		rc = probe_conditional_put(bucket, why, len);
 	if (!rc)
 		rc = probe_owner(c, bucket, why, len);
-	if (!rc) {
-		struct cfs_bucket_stat stat;
-
-		bucket->ops->stat(bucket, &stat);
-		snprintf(why, len, "%s",
-			 stat.versioned && c->s3.policy.warn_of_versions ? CFS_S3_TEXT_VERSIONED :
-									   "");
-	}
+	if (bucket)
+		describe_bucket(c, bucket, rc, source, why, len);
 	cfs_s3_client_close(bucket);
 	return rc;
 }

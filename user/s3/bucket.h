@@ -99,6 +99,8 @@ struct cfs_bucket_stat {
 	uint64_t failures; /* attempts that failed, except with -ENOENT, -EEXIST or -ERANGE */
 	uint64_t bytes_sent, bytes_received; /* of objects */
 	bool versioned; /* at the last PUT: the bucket keeps what is deleted */
+	const char *credentials; /* their source, for messages; owned by the bucket */
+	char warning[256]; /* about the credentials, or empty */
 };
 
 struct cfs_bucket;

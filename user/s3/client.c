@@ -29,7 +29,7 @@
 #define RING_ENTRIES 256u
 #define BACKOFF_MIN_NS (50 * CFS_NSEC_PER_MSEC)
 #define BACKOFF_MAX_NS (5 * CFS_NSEC_PER_SEC)
-#define REFRESH_NS CFS_NSEC_PER_SEC /* between reads of the credentials file */
+#define KEYS_POLL_NS (10 * CFS_NSEC_PER_MSEC) /* while a job waits for a refresh */
 #define HASH_INLINE_BYTES (64 * CFS_KIB) /* larger bodies are hashed off the reactor */
 #define HASH_JOBS 2u /* the reactor's helper threads */
 #define READ_ATTEMPTS_MIN 3u
@@ -41,8 +41,9 @@ enum lane { LANE_URGENT, LANE_BULK, LANES };
 struct client {
 	struct cfs_bucket bucket;
 	struct cfs_s3_options options;
-	struct cfs_s3_credentials credentials;
-	uint64_t refreshed_ns;
+	struct cfs_s3_credentials *credentials;
+	struct cfs_s3_keys keys; /* the reactor's copy */
+	uint64_t generation; /* of the keys; 0: none yet */
 
 	pthread_t thread;
 	pthread_mutex_t lock; /* for the start and the end of the thread */
@@ -68,7 +69,9 @@ struct job {
 	struct client *client;
 	struct cfs_s3_transfer transfer;
 	enum lane lane;
-	uint32_t generation; /* of the credentials in the last attempt */
+	uint64_t generation; /* of the keys in the last attempt */
+	unsigned denials;
+	uint64_t ticket, ticket_deadline_ns; /* of the refresh that it waits for */
 	uint64_t deadline_ns, backoff_ns;
 	struct cfs_timer timer, stall_timer;
 	unsigned n_failures, n_stalls;
@@ -122,10 +125,12 @@ static struct job *take_first(struct cfs_list *list)
 	return job;
 }
 
-static void refresh_credentials(struct client *c)
+static void on_denied(struct client *c, struct job *job);
+
+static uint64_t update_keys(struct client *c)
 {
-	cfs_s3_credentials_refresh(&c->credentials);
-	c->refreshed_ns = cfs_clock_boot_ns(c->clock);
+	c->generation = cfs_s3_credentials_update(c->credentials, c->generation, &c->keys);
+	return c->generation;
 }
 
 /* A write must not outlast its retry period: the caller may lose its right to the prefix. */
@@ -150,11 +155,15 @@ static void start_attempt(struct client *c, struct job *job)
 {
 	struct cfs_s3_transfer *t = &job->transfer;
 
-	if (cfs_clock_boot_ns(c->clock) - c->refreshed_ns >= REFRESH_NS)
-		refresh_credentials(c);
-	job->generation = c->credentials.generation;
+	job->generation = update_keys(c);
+	if (!job->generation) {
+		cfs_s3_fail(t->req, -EACCES, "no S3 credentials yet from %s",
+			    cfs_s3_credentials_source(c->credentials));
+		on_denied(c, job);
+		return;
+	}
 	c->requests[t->req->verb]++;
-	if (cfs_s3_transfer_start(t, &c->credentials.keys)) {
+	if (cfs_s3_transfer_start(t, &c->keys)) {
 		curl_easy_setopt(t->attempt.easy, CURLOPT_PRIVATE, job);
 		if (!curl_multi_add_handle(c->multi.curl, t->attempt.easy)) {
 			c->n_running[job->lane]++;
@@ -275,6 +284,62 @@ static void retry_or_complete(struct client *c, struct job *job, CURLcode result
 	cfs_timer_set(c->clock, &job->timer, cfs_min(retry_ns, job->deadline_ns));
 }
 
+/* Retries a denied request if the keys have changed, or if their source may recover. */
+static void resolve_denial(struct client *c, struct job *job)
+{
+	struct cfs_bucket_req *req = job->transfer.req;
+	char cause[CFS_AWS_WHY_MAX], denial[sizeof(req->why)];
+	const bool outage = cfs_s3_credentials_outage(c->credentials, cause);
+	const bool changed = update_keys(c) != job->generation;
+
+	if (!outage)
+		cfs_s3_credentials_warning(c->credentials, cause, sizeof(cause));
+	memcpy(denial, req->why, sizeof(denial));
+	if (*cause && job->generation)
+		cfs_s3_fail(req, -EACCES, "%s; %s", denial, cause);
+	else if (outage)
+		cfs_s3_fail(req, -EACCES, "no S3 credentials from %s", cause);
+	if (changed && !job->generation)
+		enqueue(job);
+	else if (changed || outage)
+		retry_or_complete(c, job, CURLE_OK);
+	else
+		complete(job);
+}
+
+static void on_keys_poll(struct cfs_timer *timer)
+{
+	struct job *job = cfs_container_of(timer, struct job, timer);
+	struct client *c = job->client;
+	const uint64_t now_ns = cfs_clock_boot_ns(c->clock);
+
+	if (now_ns < job->ticket_deadline_ns &&
+	    cfs_s3_credentials_pending(c->credentials, job->ticket)) {
+		cfs_timer_set(c->clock, timer, now_ns + KEYS_POLL_NS);
+		return;
+	}
+	timer->fn = on_backoff_end;
+	cfs_list_del(&job->link);
+	resolve_denial(c, job);
+	dispatch(c);
+}
+
+/* A job asks for one refresh only: STS returns new keys each time, also if a permission is missing. */
+static void on_denied(struct client *c, struct job *job)
+{
+	const uint64_t now_ns = cfs_clock_boot_ns(c->clock);
+
+	job->denials += job->generation != 0;
+	job->ticket =
+		job->denials > 1 ? 0 : cfs_s3_credentials_renew(c->credentials, job->generation);
+	job->ticket_deadline_ns = now_ns + c->options.timeout_s * CFS_NSEC_PER_SEC;
+	if (job->generation && !is_repeatable_read(job->transfer.req))
+		job->ticket_deadline_ns = cfs_min(job->ticket_deadline_ns, job->deadline_ns);
+	job->timer.fn = on_keys_poll;
+	cfs_list_add_tail(&c->backing_off, &job->link);
+	cfs_timer_set(c->clock, &job->timer, now_ns);
+}
+
 static void count_attempt(struct client *c, const struct cfs_bucket_req *req)
 {
 	if (req->rc && req->rc != -ENOENT && req->rc != -EEXIST && req->rc != -ERANGE)
@@ -338,12 +403,9 @@ static void on_finished(CURL *easy, CURLcode result)
 	count_attempt(c, job->transfer.req);
 	learn_from_put(c, &job->transfer);
 	stop_attempt(c, job);
-	if (job->transfer.req->rc == -EACCES) {
-		refresh_credentials(c);
-		if (job->generation != c->credentials.generation)
-			verdict = CFS_S3_TRANSIENT;
-	}
-	if (verdict == CFS_S3_NEXT_PAGE)
+	if (job->transfer.req->rc == -EACCES)
+		on_denied(c, job);
+	else if (verdict == CFS_S3_NEXT_PAGE)
 		enqueue(job);
 	else if (verdict == CFS_S3_NEXT_CHECKSUM)
 		try_next_checksum(job);
@@ -447,6 +509,8 @@ static void client_stat(const struct cfs_bucket *bucket, struct cfs_bucket_stat 
 	ret_stat->failures = c->failures;
 	ret_stat->bytes_sent = c->bytes_sent;
 	ret_stat->bytes_received = c->bytes_received;
+	ret_stat->credentials = cfs_s3_credentials_source(c->credentials);
+	cfs_s3_credentials_warning(c->credentials, ret_stat->warning, sizeof(ret_stat->warning));
 	ret_stat->versioned = c->versioned;
 }
 
@@ -529,7 +593,8 @@ static void init_libcurl(void)
 
 static void free_client(struct client *c)
 {
-	explicit_bzero(&c->credentials, sizeof(c->credentials));
+	cfs_s3_credentials_close(c->credentials);
+	explicit_bzero(&c->keys, sizeof(c->keys));
 	pthread_cond_destroy(&c->started);
 	pthread_mutex_destroy(&c->lock);
 	free(c);
@@ -561,7 +626,7 @@ int cfs_s3_client_open(const struct cfs_s3_options *options, struct cfs_bucket *
 
 	rc = cfs_s3_options_check(&c->options, err, errlen);
 	rc = rc ?: check_ca_file(c->options.ca_file, err, errlen);
-	rc = rc ?: cfs_s3_credentials_load(&c->credentials, &c->options, err, errlen);
+	rc = rc ?: cfs_s3_credentials_open(&c->options, &c->credentials, err, errlen);
 	if (!rc) {
 		rc = start_reactor(c);
 		if (rc)

@@ -9,8 +9,8 @@
 #include <sys/types.h>
 
 /*
- * Checks and copies @options, loads the credentials and starts the thread "cfs-s3". Sends nothing.
- * Returns 0, or -errno with one line in @err.
+ * Checks and copies @options, opens the credentials (credentials.h) and starts the thread "cfs-s3".
+ * Sends nothing to the store. Returns 0, or -errno with one line in @err.
  */
 int cfs_s3_client_open(const struct cfs_s3_options *options, struct cfs_bucket **ret_bucket,
 		       char *err, size_t errlen);

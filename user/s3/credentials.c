@@ -3,221 +3,301 @@
 #include "s3/credentials.h"
 
 #include <errno.h>
-#include <fcntl.h>
-#include <ini.h>
-#include <pwd.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
-#include "base/base.h"
-#include "base/escape.h"
+#include "base/boottime.h"
+#include "base/cond.h"
+#include "base/log.h"
+#include "s3/auth/fetch.h"
 
-#define FILE_MAX_BYTES CFS_MIB
-#define BLANKS " \t\r"
+#define FILE_INTERVAL_MS UINT64_C(1000)
+#define INTERVAL_MAX_MS UINT64_C(3600000)
+#define MARGIN_MS UINT64_C(900000) /* before the expiry */
+#define PAUSE_MIN_MS UINT64_C(500)
+#define PAUSE_MAX_MS UINT64_C(30000)
+#define WORTH_WAITING_MS UINT64_C(2000)
+#define FAILURES_TO_WARN 2u /* a single one is normal while a file is rewritten */
 
-/* The file has the same names in lower case. */
-#define ACCESS_KEY "AWS_ACCESS_KEY_ID"
-#define SECRET "AWS_SECRET_ACCESS_KEY"
-#define TOKEN "AWS_SESSION_TOKEN"
+struct cfs_s3_credentials {
+	struct cfs_aws_source source;
+	pthread_t thread;
+	bool has_thread;
+	atomic_bool closing;
 
-struct parser {
-	char *rest; /* the lines that inih has not seen */
-	const char *line;
-	const char *profile;
-	const char *invalid; /* the name of a key with an unusable value */
+	pthread_mutex_t lock; /* for the rest; never held during I/O */
+	pthread_cond_t wake;
 	struct cfs_s3_keys keys;
-	char text[FILE_MAX_BYTES + 1];
+	uint64_t generation;
+	const char *quoted;
+	uint64_t started, finished; /* counts of refreshes */
+	uint64_t finished_ms, due_ms;
+	uint64_t pause_ms; /* the least time before the next refresh */
+	bool refused; /* the store's refusal has brought the next refresh forward */
+	unsigned failures; /* in a row */
+	char why[CFS_AWS_WHY_MAX];
 };
 
-static const char *variable(const char *name)
+static uint64_t now_ms(void)
 {
-	const char *value = getenv(name);
-
-	return value && *value ? value : NULL;
+	return cfs_boot_ns() / CFS_NSEC_PER_MSEC;
 }
 
-/* Keys go into HTTP headers, so that only visible ASCII is acceptable. */
-static bool copy_key(char *key, size_t size, const char *value)
+static bool is_static(const struct cfs_s3_credentials *c)
 {
-	for (const char *c = value; *c; c++)
-		if (*c <= ' ' || *c > '~')
-			return false;
-	if (strlen(value) >= size)
-		return false;
-	strncpy(key, value, size - 1);
-	return true;
+	return c->source.kind == CFS_AWS_ENVIRONMENT || c->source.kind == CFS_AWS_FILE;
 }
 
-/* Ignores other names. Returns NULL, or the name if the value is unusable. */
-static const char *set_key(struct cfs_s3_keys *keys, const char *name, const char *value)
+static bool has_expired(const struct cfs_s3_keys *keys, int64_t now_s)
 {
-	if (!strcasecmp(name, ACCESS_KEY))
-		return copy_key(keys->access_key, sizeof(keys->access_key), value) ? NULL :
-										     ACCESS_KEY;
-	if (!strcasecmp(name, SECRET))
-		return copy_key(keys->secret, sizeof(keys->secret), value) ? NULL : SECRET;
-	if (!strcasecmp(name, TOKEN))
-		return copy_key(keys->token, sizeof(keys->token), value) ? NULL : TOKEN;
+	return keys->expires_s && keys->expires_s <= now_s;
+}
+
+uint64_t cfs_s3_refresh_delay_ms(int64_t left_s)
+{
+	const uint64_t left_ms = (uint64_t)left_s * 1000;
+	const uint64_t margin_ms = cfs_min(left_ms / 2, MARGIN_MS);
+
+	return cfs_min(left_ms - margin_ms, INTERVAL_MAX_MS);
+}
+
+/* A lasting refusal, such as a missing permission, must not flood the source with requests. */
+static void schedule(struct cfs_s3_credentials *c, int64_t now_s)
+{
+	const bool backs_off = c->failures > 1 || (!c->failures && c->refused &&
+						   now_ms() - c->finished_ms < 2 * PAUSE_MAX_MS);
+
+	c->finished_ms = now_ms();
+	if (c->source.kind == CFS_AWS_FILE) {
+		if (!c->refused)
+			c->due_ms = c->finished_ms + FILE_INTERVAL_MS;
+		return;
+	}
+	c->refused = false;
+	c->pause_ms = backs_off ? cfs_min(2 * c->pause_ms, PAUSE_MAX_MS) : PAUSE_MIN_MS;
+	if (c->failures)
+		c->due_ms = c->finished_ms + c->pause_ms;
+	else if (c->keys.expires_s)
+		c->due_ms = c->finished_ms + cfs_s3_refresh_delay_ms(c->keys.expires_s - now_s);
+	else
+		c->due_ms = UINT64_MAX;
+}
+
+/* Expired keys are better than none: the store decides, and this machine's clock may be wrong. */
+static void publish(struct cfs_s3_credentials *c, const struct cfs_aws_fetch *f, int rc)
+{
+	const int64_t now_s = time(NULL);
+	const bool expired = !rc && has_expired(&f->keys, now_s);
+
+	if (!rc && (!expired || !c->generation || has_expired(&c->keys, now_s))) {
+		c->generation += memcmp(&c->keys, &f->keys, sizeof(c->keys)) != 0;
+		c->keys = f->keys;
+		c->quoted = f->quoted;
+	}
+	c->failures = rc || expired ? c->failures + 1 : 0;
+	if (c->source.kind == CFS_AWS_FILE)
+		memcpy(c->why, f->why, sizeof(c->why));
+	else
+		cfs_aws_fail(c->why, rc, "%s: %s", c->source.name,
+			     expired ? "the new keys have expired, or the clock is wrong" : f->why);
+	c->finished = c->started;
+	schedule(c, now_s);
+}
+
+static void refresh(struct cfs_s3_credentials *c)
+{
+	struct cfs_aws_fetch f = { .source = &c->source, .cancelled = &c->closing };
+	const int rc = cfs_aws_fetch(&f);
+
+	pthread_mutex_lock(&c->lock);
+	publish(c, &f, rc);
+	pthread_mutex_unlock(&c->lock);
+	explicit_bzero(&f, sizeof(f));
+}
+
+/* Returns false when closing. Waits are short, because their clock stops during a suspend. */
+static bool wait_until_due(struct cfs_s3_credentials *c)
+{
+	pthread_mutex_lock(&c->lock);
+	for (uint64_t at_ms = now_ms(); !c->closing && at_ms < c->due_ms; at_ms = now_ms())
+		cfs_cond_wait_ms(&c->wake, &c->lock, cfs_min(c->due_ms - at_ms, PAUSE_MAX_MS));
+	c->started++;
+	if (c->source.kind == CFS_AWS_FILE)
+		c->refused = false; /* a later refusal needs a later read */
+	pthread_mutex_unlock(&c->lock);
+	return !c->closing;
+}
+
+/* Only this thread changes the fields that it reads without the lock. */
+static void *run_refresher(void *arg)
+{
+	struct cfs_s3_credentials *c = arg;
+	char warning[CFS_AWS_WHY_MAX];
+
+	pthread_setname_np(pthread_self(), "cfs-s3-auth");
+	while (wait_until_due(c)) {
+		const unsigned failures = c->failures;
+		const char *quoted = c->quoted;
+
+		refresh(c);
+		cfs_s3_credentials_warning(c, warning, sizeof(warning));
+		/* Without keys, every request returns the cause. */
+		if (c->closing || !c->generation)
+			continue;
+		if (c->failures == FAILURES_TO_WARN || (c->quoted && !quoted))
+			cfs_warn("%s", warning);
+		else if (!c->failures && failures >= FAILURES_TO_WARN)
+			cfs_info("S3 credentials from %s are available again", c->source.name);
+	}
 	return NULL;
 }
 
-static int load_environment(struct cfs_s3_keys *keys, char *err, size_t errlen)
+static int start_refresher(struct cfs_s3_credentials *c, char *why)
 {
-	static const char *const names[] = { ACCESS_KEY, SECRET, TOKEN };
+	pthread_attr_t attr;
+	sigset_t all;
+	int error;
 
-	for (size_t i = 0; i < CFS_ARRAY_SIZE(names); i++) {
-		if (set_key(keys, names[i], variable(names[i]) ?: "")) {
-			snprintf(err, errlen, "%s is too long or has a space or control character",
-				 names[i]);
-			return -EINVAL;
-		}
+	sigfillset(&all);
+	pthread_attr_init(&attr);
+	error = pthread_attr_setsigmask_np(&attr, &all) ?:
+			pthread_create(&c->thread, &attr, run_refresher, c);
+	pthread_attr_destroy(&attr);
+	c->has_thread = !error;
+	return error ? cfs_aws_fail(why, -error, "cannot start a thread: %s", strerror(error)) : 0;
+}
+
+static int start(struct cfs_s3_credentials *c, char *why)
+{
+	c->quoted = c->source.quoted;
+	if (is_static(c)) {
+		c->keys = c->source.keys;
+		c->generation = 1;
+	} else if (c->source.kind == CFS_AWS_IMDS) {
+		refresh(c);
+		if (!c->generation)
+			return cfs_aws_fail(why, -ENOENT,
+					    "no S3 credentials in AWS_ACCESS_KEY_ID, %.160s or %s",
+					    c->source.file.path, c->why);
 	}
-	if (keys->access_key[0] && keys->secret[0])
+	return c->source.kind == CFS_AWS_ENVIRONMENT ? 0 : start_refresher(c, why);
+}
+
+int cfs_s3_credentials_open(const struct cfs_s3_options *options,
+			    struct cfs_s3_credentials **ret_creds, char *err, size_t errlen)
+{
+	struct cfs_s3_credentials *c = calloc(1, sizeof(*c));
+	char why[CFS_AWS_WHY_MAX] = "out of memory";
+	int rc = -ENOMEM;
+
+	if (c) {
+		pthread_mutex_init(&c->lock, NULL);
+		cfs_cond_init(&c->wake);
+		rc = cfs_aws_source_choose(options, &c->source, why) ?: start(c, why);
+	}
+	if (rc) {
+		snprintf(err, errlen, "%s", why);
+		cfs_s3_credentials_close(c);
+		return rc;
+	}
+	*ret_creds = c;
+	return 0;
+}
+
+void cfs_s3_credentials_close(struct cfs_s3_credentials *c)
+{
+	if (!c)
+		return;
+	pthread_mutex_lock(&c->lock);
+	c->closing = true;
+	pthread_cond_signal(&c->wake);
+	pthread_mutex_unlock(&c->lock);
+	if (c->has_thread)
+		pthread_join(c->thread, NULL);
+	pthread_cond_destroy(&c->wake);
+	pthread_mutex_destroy(&c->lock);
+	explicit_bzero(c, sizeof(*c));
+	free(c);
+}
+
+uint64_t cfs_s3_credentials_update(struct cfs_s3_credentials *c, uint64_t generation,
+				   struct cfs_s3_keys *keys)
+{
+	pthread_mutex_lock(&c->lock);
+	if (generation != c->generation)
+		*keys = c->keys;
+	generation = c->generation;
+	pthread_mutex_unlock(&c->lock);
+	return generation;
+}
+
+/* Returns the ticket. The lock is held. */
+static uint64_t bring_forward(struct cfs_s3_credentials *c)
+{
+	if (c->failures && !is_static(c))
 		return 0;
-	snprintf(err, errlen, "%s is not set", keys->secret[0] ? ACCESS_KEY : SECRET);
-	return -EINVAL;
+	c->refused = c->generation != 0;
+	c->due_ms = cfs_min(c->due_ms, c->finished_ms + c->pause_ms);
+	pthread_cond_signal(&c->wake);
+	if (c->source.kind == CFS_AWS_FILE)
+		return c->started + 1;
+	return c->due_ms <= now_ms() + WORTH_WAITING_MS ? c->finished + 1 : 0;
 }
 
-/* inih's lines are shorter than a session token: it sees their start, and on_entry() the rest. */
-static char *next_line(char *buf, int size, void *stream)
+uint64_t cfs_s3_credentials_renew(struct cfs_s3_credentials *c, uint64_t generation)
 {
-	struct parser *p = stream;
-	char *line = strsep(&p->rest, "\n");
+	uint64_t ticket;
 
-	if (!line)
-		return NULL;
-	line += strspn(line, BLANKS);
-	for (size_t len = strlen(line); len && strchr(BLANKS, line[len - 1]); len--)
-		line[len - 1] = 0;
-	p->line = line;
-	snprintf(buf, (size_t)size, "%.*s\n", size - 3, line);
-	return buf;
+	pthread_mutex_lock(&c->lock);
+	ticket = c->has_thread && generation == c->generation ? bring_forward(c) : 0;
+	pthread_mutex_unlock(&c->lock);
+	return ticket;
 }
 
-static int on_entry(void *arg, const char *section, const char *name, const char *truncated_value)
+bool cfs_s3_credentials_pending(struct cfs_s3_credentials *c, uint64_t ticket)
 {
-	struct parser *p = arg;
-	const char *separator = strpbrk(p->line, "=:");
+	bool pending;
 
-	(void)truncated_value;
-	if (separator && !p->invalid && !strcmp(section, p->profile))
-		p->invalid = set_key(&p->keys, name, separator + 1 + strspn(separator + 1, BLANKS));
-	return 1;
+	pthread_mutex_lock(&c->lock);
+	pending = c->finished < ticket;
+	pthread_mutex_unlock(&c->lock);
+	return pending;
 }
 
-/* Returns the length or -errno. O_NONBLOCK keeps a FIFO from stopping the caller. */
-static ssize_t read_text(const char *path, char text[FILE_MAX_BYTES + 1])
+bool cfs_s3_credentials_outage(struct cfs_s3_credentials *c, char why[CFS_AWS_WHY_MAX])
 {
-	const int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-	ssize_t len;
+	bool outage;
 
-	if (fd < 0)
-		return -errno;
-	len = read(fd, text, FILE_MAX_BYTES + 1);
-	if (len < 0)
-		len = -errno;
-	close(fd);
-	return len > (ssize_t)FILE_MAX_BYTES ? -EFBIG : len;
+	pthread_mutex_lock(&c->lock);
+	outage = c->failures && !is_static(c);
+	if (outage)
+		memcpy(why, c->why, sizeof(c->why));
+	pthread_mutex_unlock(&c->lock);
+	return outage;
 }
 
-static int load_file(struct cfs_s3_credentials *creds, char *err, size_t errlen)
+const char *cfs_s3_credentials_source(const struct cfs_s3_credentials *c)
 {
-	struct parser *p = calloc(1, sizeof(*p));
-	const ssize_t len = p ? read_text(creds->path, p->text) : -ENOMEM;
-	char path[160], profile[CFS_S3_PROFILE_MAX + 8];
-	int rc = -EINVAL, bad_line;
+	return c->source.name;
+}
 
-	cfs_escape(creds->path, path, sizeof(path));
-	cfs_escape(creds->profile, profile, sizeof(profile));
-	if (len < 0) {
-		rc = (int)len;
-		snprintf(err, errlen, "no S3 credentials: cannot read %s: %s", path, strerror(-rc));
-		goto out;
+void cfs_s3_credentials_warning(struct cfs_s3_credentials *c, char *warning, size_t len)
+{
+	char expiry[64] = "";
+	struct tm utc;
+
+	pthread_mutex_lock(&c->lock);
+	*warning = 0;
+	if (c->failures >= FAILURES_TO_WARN) {
+		if (c->keys.expires_s && gmtime_r(&(time_t){ c->keys.expires_s }, &utc))
+			strftime(expiry, sizeof(expiry), " (valid until %F %T UTC)", &utc);
+		snprintf(warning, len, "cannot refresh the S3 credentials%s: %s", expiry, c->why);
+	} else if (c->quoted) {
+		snprintf(warning, len,
+			 "%s in the AWS profile has quotes, which count as part of the value",
+			 c->quoted);
 	}
-	p->rest = p->text;
-	p->profile = creds->profile;
-	bad_line = ini_parse_stream(next_line, p, on_entry, p);
-	if (bad_line) {
-		snprintf(err, errlen, "%s:%d: neither [profile] nor key = value", path, bad_line);
-	} else if (p->invalid) {
-		snprintf(err, errlen, "%s: [%s] %s is too long or has a space or control character",
-			 path, profile, p->invalid);
-	} else if (!p->keys.access_key[0] || !p->keys.secret[0]) {
-		snprintf(err, errlen, "%s: profile [%s] has no %s", path, profile,
-			 p->keys.access_key[0] ? "aws_secret_access_key" : "aws_access_key_id");
-	} else {
-		creds->generation += memcmp(&creds->keys, &p->keys, sizeof(p->keys)) != 0;
-		creds->keys = p->keys;
-		rc = 0;
-	}
-	explicit_bzero(&p->keys, sizeof(p->keys));
-	explicit_bzero(p->text, (size_t)len);
-out:
-	free(p);
-	return rc;
-}
-
-/* Services often run without HOME. */
-static bool default_path(char path[PATH_MAX])
-{
-	const char *home = variable("HOME");
-	struct passwd entry, *found = NULL;
-	char strings[4096];
-
-	if (!home && !getpwuid_r(geteuid(), &entry, strings, sizeof(strings), &found) && found)
-		home = found->pw_dir;
-	return home && snprintf(path, PATH_MAX, "%s/.aws/credentials", home) < PATH_MAX;
-}
-
-/* The path is made absolute, because a daemon changes its directory before the next refresh. */
-static bool find_file(const struct cfs_s3_options *options, char path[PATH_MAX])
-{
-	const char *file = options->credentials_file[0] ? options->credentials_file :
-							  variable("AWS_SHARED_CREDENTIALS_FILE");
-	char dir[PATH_MAX];
-
-	if (!file)
-		return default_path(path);
-	if (*file == '/')
-		return snprintf(path, PATH_MAX, "%s", file) < PATH_MAX;
-	return getcwd(dir, sizeof(dir)) && snprintf(path, PATH_MAX, "%s/%s", dir, file) < PATH_MAX;
-}
-
-int cfs_s3_credentials_load(struct cfs_s3_credentials *creds, const struct cfs_s3_options *options,
-			    char *err, size_t errlen)
-{
-	const char *profile = options->profile[0]     ? options->profile :
-			      variable("AWS_PROFILE") ?:
-							"default";
-	const bool configured = options->profile[0] || options->credentials_file[0];
-	int rc;
-
-	memset(creds, 0, sizeof(*creds));
-	if (!configured && (variable(ACCESS_KEY) || variable(SECRET)))
-		return load_environment(&creds->keys, err, errlen);
-	if (strlen(profile) >= sizeof(creds->profile)) {
-		snprintf(err, errlen, "AWS_PROFILE has more than %u characters",
-			 CFS_S3_PROFILE_MAX - 1);
-		return -EINVAL;
-	}
-	snprintf(creds->profile, sizeof(creds->profile), "%s", profile);
-	if (!find_file(options, creds->path)) {
-		snprintf(err, errlen, "no S3 credentials: cannot locate the credentials file");
-		return -ENOENT;
-	}
-	rc = load_file(creds, err, errlen);
-	if (rc == -ENOENT && !configured && errlen)
-		snprintf(err + strlen(err), errlen - strlen(err),
-			 ", and " ACCESS_KEY " is not set");
-	return rc;
-}
-
-void cfs_s3_credentials_refresh(struct cfs_s3_credentials *creds)
-{
-	char ignored[1];
-
-	if (creds->path[0])
-		(void)load_file(creds, ignored, sizeof(ignored));
+	pthread_mutex_unlock(&c->lock);
 }

@@ -3,96 +3,13 @@
 #include "s3/reply.h"
 
 #include <curl/curl.h>
-#include <expat.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/base.h"
 #include "s3/names.h"
-
-#define TEXT_MAX 4096u /* a key has at most 1024 bytes, each perhaps encoded as three */
-#define DEPTH_MAX 16u
-
-/* Reports the end of each element below the root, with its text. */
-struct walker {
-	const char *root;
-	/* Children of the root have depth 1. Returns NULL, or what is wrong. */
-	const char *(*element)(struct walker *w, unsigned depth, const char *name,
-			       const char *text);
-	XML_Parser parser;
-	const char *defect;
-	unsigned depth;
-	size_t text_len;
-	char text[TEXT_MAX];
-};
-
-static void reject(struct walker *w, const char *defect)
-{
-	if (!defect || w->defect)
-		return;
-	w->defect = defect;
-	XML_StopParser(w->parser, XML_FALSE);
-}
-
-static void on_start(void *arg, const char *name, const char **attributes)
-{
-	struct walker *w = arg;
-
-	(void)attributes;
-	if (!w->depth && strcmp(name, w->root))
-		reject(w, "unexpected root element");
-	if (++w->depth > DEPTH_MAX)
-		reject(w, "elements nested too deeply");
-	w->text_len = 0;
-}
-
-/* Longer text is cut. It is then still too long for every field that is used. */
-static void on_text(void *arg, const char *text, int len)
-{
-	struct walker *w = arg;
-	const size_t n = cfs_min((size_t)len, sizeof(w->text) - 1 - w->text_len);
-
-	memcpy(w->text + w->text_len, text, n);
-	w->text_len += n;
-}
-
-static void on_end(void *arg, const char *name)
-{
-	struct walker *w = arg;
-
-	w->text[w->text_len] = 0;
-	w->text_len = 0;
-	if (!w->defect && --w->depth)
-		reject(w, w->element(w, w->depth, name, w->text));
-}
-
-static void on_doctype(void *arg, const char *name, const char *system_id, const char *public_id,
-		       int has_subset)
-{
-	(void)name, (void)system_id, (void)public_id, (void)has_subset;
-	reject(arg, "document type declaration");
-}
-
-static const char *walk(struct walker *w, const char *xml, size_t len)
-{
-	/* A store that keeps a slow reply alive sends blanks before the XML declaration. */
-	for (; len && (*xml == ' ' || *xml == '\r' || *xml == '\n'); len--)
-		xml++;
-	if (!len || len > INT_MAX)
-		return "no XML document";
-	w->parser = XML_ParserCreate(NULL);
-	if (!w->parser)
-		return "out of memory";
-	XML_SetUserData(w->parser, w);
-	XML_SetElementHandler(w->parser, on_start, on_end);
-	XML_SetCharacterDataHandler(w->parser, on_text);
-	XML_SetStartDoctypeDeclHandler(w->parser, on_doctype);
-	if (XML_Parse(w->parser, xml, (int)len, XML_TRUE) != XML_STATUS_OK && !w->defect)
-		w->defect = "malformed XML";
-	XML_ParserFree(w->parser);
-	return w->defect;
-}
+#include "s3/xml.h"
 
 /* Consumes a number below 2^63 and the character @end that must follow it. */
 static bool take_number(const char **text, char end, uint64_t *ret_number)
@@ -121,11 +38,11 @@ bool cfs_s3_decode_range(const char *text, struct cfs_s3_range *ret_range)
 }
 
 struct error_walker {
-	struct walker walker;
+	struct cfs_xml_walker walker;
 	struct cfs_s3_error error;
 };
 
-static const char *error_element(struct walker *w, unsigned depth, const char *name,
+static const char *error_element(struct cfs_xml_walker *w, unsigned depth, const char *name,
 				 const char *text)
 {
 	struct cfs_s3_error *e = &cfs_container_of(w, struct error_walker, walker)->error;
@@ -141,20 +58,20 @@ static const char *error_element(struct walker *w, unsigned depth, const char *n
 bool cfs_s3_decode_error(const char *xml, size_t len, struct cfs_s3_error *ret_error)
 {
 	struct error_walker e = { .walker = { .root = "Error", .element = error_element } };
-	const bool valid = !walk(&e.walker, xml, len) && e.error.code[0];
+	const bool valid = !cfs_xml_walk(&e.walker, xml, len) && e.error.code[0];
 
 	*ret_error = valid ? e.error : (struct cfs_s3_error){ 0 };
 	return valid;
 }
 
 struct listing {
-	struct walker walker;
+	struct cfs_xml_walker walker;
 	const char *prefix;
 	struct cfs_bucket_req *req;
 	char *token;
 	bool url_encoded;
 	bool has_truncated, has_key, has_size;
-	char key[TEXT_MAX];
+	char key[CFS_XML_TEXT_MAX];
 	uint64_t size;
 };
 
@@ -204,7 +121,7 @@ static const char *add_entry(struct listing *l)
 	return NULL;
 }
 
-static const char *listing_element(struct walker *w, unsigned depth, const char *name,
+static const char *listing_element(struct cfs_xml_walker *w, unsigned depth, const char *name,
 				   const char *text)
 {
 	struct listing *l = cfs_container_of(w, struct listing, walker);
@@ -244,7 +161,7 @@ const char *cfs_s3_decode_listing(const char *xml, size_t len, const char *prefi
 	req->list.count = 0;
 	req->list.more = false;
 	ret_token[0] = 0;
-	defect = walk(&l.walker, xml, len);
+	defect = cfs_xml_walk(&l.walker, xml, len);
 	if (!defect && !l.has_truncated)
 		defect = "no IsTruncated element";
 	if (!defect && req->list.more && !req->list.count && !ret_token[0])
