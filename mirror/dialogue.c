@@ -203,8 +203,14 @@ static void record_outcome(struct dialogue *d)
 		return;
 	}
 	/* It has not handed over, so the peer cannot take over. Users need not wait for the link. */
-	if (d->record.mirror.role == CFS_MIRROR_FROZEN)
-		cfs_site_control(&end->site, CFS_MIRROR_THAW, (struct cfs_site_args){ 0 }, NULL);
+	if (d->record.mirror.role == CFS_MIRROR_FROZEN) {
+		const int rc = cfs_site_control(&end->site, CFS_MIRROR_THAW,
+						(struct cfs_site_args){ 0 }, NULL);
+
+		if (rc)
+			cfs_warn("mirror %016" PRIx64 ": the volume stays frozen: %s", end->site.id,
+				 strerror(-rc));
+	}
 	cfs_end_report(end, error, 0);
 }
 

@@ -140,8 +140,9 @@ static int promote_copy(struct move *m)
 		return CMD_FAIL;
 	err = end_change_role(&m->spare, CFS_ORDER_PROMOTE);
 	move_agent_stop(agent);
-	if (err && !end_query(&m->named) && m->named.state.role == CFS_MIRROR_FROZEN)
-		(void)end_undo(&m->named, CFS_MIRROR_FORCE); /* thaws it */
+	if (err && !end_query(&m->named) && m->named.state.role == CFS_MIRROR_FROZEN &&
+	    end_undo(&m->named, CFS_MIRROR_FORCE))
+		args_fail(m->args->path, "the volume stays frozen: repeat the move");
 	return end_fail(&m->spare, err);
 }
 
