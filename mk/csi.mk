@@ -14,7 +14,7 @@ OBJECTS += $(CSI_OBJECTS)
 
 $(B)/proto/%.pb-c.c $(B)/proto/%.pb-c.h: tools/csi/%.proto
 	$(call say,PROTO,$<)
-	$(Q)mkdir -p $(@D) && protoc-c -Itools/csi -I/usr/include --c_out=$(@D) $<
+	$(Q)mkdir -p $(@D) && protoc -Itools/csi -I/usr/include --c_out=$(@D) $<
 $(CSI_MESSAGES): $(O)/obj/proto/%.o: $(B)/proto/%.pb-c.c
 	$(Q)mkdir -p $(@D) && $(CC) $(CPPFLAGS_ALL) $(CFLAGS_ALL) -c $< -o $@
 $(CSI_OBJECTS) $(call obj,selftests/fuzz/fuzz_csi.c) lint check-clang: $(CSI_HEADERS)

@@ -1,5 +1,5 @@
 #!/bin/bash
-# deps.sh [gate|test]: brings a fresh Debian 12 to where ClaudeFS builds, and where the gate or all tests run.
+# deps.sh [gate|test]: brings a fresh Debian 12 or 13 to where ClaudeFS builds, and where the gate or all tests run.
 #
 # What the distribution has and is new enough comes from its packages. liburing, libfuse, libbpf and raft
 # do not, so they are built as static libraries, from Debian *source* packages of newer suites, into
@@ -16,7 +16,7 @@ packages=(gcc make clang libclang-rt-dev libc6-dev linux-libc-dev meson ninja-bu
 	ca-certificates liblmdb-dev libisal-dev libcmocka-dev libinih-dev libjansson-dev libxxhash-dev libzstd-dev libnuma-dev
 	libelf-dev zlib1g-dev libattr1-dev libacl1-dev libnvme-dev libblkid-dev libgnutls28-dev acl attr scdoc fuse3
 	libibverbs-dev librdmacm-dev ibverbs-providers libcurl4-gnutls-dev libexpat1-dev libmicrohttpd-dev
-	libnghttp2-dev libprotobuf-c-dev libprotobuf-dev protobuf-c-compiler libmount-dev)
+	libnghttp2-dev libprotobuf-c-dev libprotobuf-dev protobuf-compiler protobuf-c-compiler libmount-dev)
 optional=(clang-19 bpftool)             # BPF programs want them; absent on other releases
 gate_packages=(sqlite3 rsync fio git tar util-linux procps iproute2 e2fsprogs attr python3 openssl curl
 	clang-format clang-tidy shellcheck python3-markdown-it)
@@ -140,6 +140,8 @@ library() {
 	die "no source of $name >= $(pin_minimum "$name") could be had: did the registry answer?"
 }
 jobs=$(nproc)
+fortify=(-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2)
+export CPPFLAGS="${fortify[*]}"
 build_liburing() { # its install makes the shared library too unless told not to, and then that one wins
 	./configure --prefix="$prefix" --libdir="$prefix/lib" --includedir="$prefix/include" &&
 		make -C src -j"$jobs" ENABLE_SHARED=0 && make ENABLE_SHARED=0 -C src install && make liburing.pc &&
@@ -156,7 +158,7 @@ build_libbpf() {
 }
 build_raft() { # the core and its test fixture only: no libuv, no lz4; with the v0 API (struct raft_io)
 	sed 's/@enable_v0@/yes/' include/raft.h.in >include/raft.h &&
-		find src -name '*.c' ! -name 'uv*' -print0 | xargs -0 -n 4 -P "$jobs" gcc -std=gnu11 -O2 -g -fPIC -DV0_ENABLED -c &&
+		find src -name '*.c' ! -name 'uv*' -print0 | xargs -0 -n 4 -P "$jobs" gcc -std=gnu11 -O2 -g -fPIC "${fortify[@]}" -DV0_ENABLED -c &&
 		ar rcs libraft.a ./*.o && install -Dm644 libraft.a "$prefix/lib/libraft.a" &&
 		install -Dm644 include/raft.h "$prefix/include/raft.h" &&
 		install -Dm644 include/raft/fixture.h "$prefix/include/raft/fixture.h" &&

@@ -12,7 +12,7 @@
 differences() { # SED-SCRIPT: applied to the definitions first
 	sed "$1" "$T_TOP/tools/csi/csi.proto" >csi.proto
 	cp "$T_TOP/tools/csi/registration.proto" .
-	protoc-c -I. -I/usr/include --include_imports -o ours csi.proto registration.proto &&
+	protoc -I. -I/usr/include --include_imports -o ours csi.proto registration.proto &&
 		"$T_TOP/selftests/lib/csi_descriptor.py" "$(command -v kubelet)" ours
 }
 undocumented() { # FILE

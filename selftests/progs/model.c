@@ -832,7 +832,7 @@ static void noise(unsigned n)
 			break;
 		case 2: unlink(a); break;
 		case 3: rename(a, b); break;
-		case 4: link(a, b); break;
+		case 4: (void)!link(a, b); break;
 		case 5: list_dir(dir, &r); break;
 		}
 		usleep(2000);

@@ -7,7 +7,7 @@
 . "$T_TOP/selftests/lib/csi.sh"
 
 publish_us() { # ID GROUP
-	protoc-c --descriptor_set_in=csi.protoset --encode=csi.v1.NodePublishVolumeRequest >message <<-END
+	protoc --descriptor_set_in=csi.protoset --encode=csi.v1.NodePublishVolumeRequest >message <<-END
 		volume_id: "$1" staging_target_path: "$T_DIR/stage/${1##*-}" target_path: "$T_DIR/pod"
 		volume_capability { mount { volume_mount_group: "$2" } access_mode { mode: 5 } }
 	END

@@ -111,8 +111,8 @@ static int replace(struct rollback *r, const struct walk_pair *pair)
 static void make_writable(const struct walk_entry *dir)
 {
 	if (geteuid() && dir->st.stx_uid == geteuid() && ~dir->st.stx_mode & S_IRWXU)
-		(void)fchmodat(dir->parent, dir->name, (dir->st.stx_mode & ALLPERMS) | S_IRWXU,
-			       AT_SYMLINK_NOFOLLOW);
+		(void)!fchmodat(dir->parent, dir->name, (dir->st.stx_mode & ALLPERMS) | S_IRWXU,
+				AT_SYMLINK_NOFOLLOW);
 }
 
 /* A snapshot has a junction as an empty, read-only directory, and not with its root's number. */
