@@ -8,6 +8,7 @@ MOUNTDIR ?= /usr/sbin
 MANDIR ?= $(PREFIX)/share/man
 UNITDIR ?= $(PREFIX)/lib/systemd/system
 GENERATORDIR ?= $(UNITDIR)-generators
+MODULESLOADDIR ?= $(PREFIX)/lib/modules-load.d
 SHAREDIR ?= $(PREFIX)/share
 
 # A remount or unmount finds its helper by the type in the mount table.
@@ -36,6 +37,7 @@ install: all				## into DESTDIR, below PREFIX=/usr/local
 	$(call put,$(SHAREDIR)/doc/claudefs/examples,$(wildcard docs/*.example) $(SRC_examples),644)
 	$(call put,$(SHAREDIR)/doc/claudefs/examples,$(wildcard monitoring/alerts.yml monitoring/*.json),644)
 	$(foreach d,guide reference internals,$(call put,$(SHAREDIR)/doc/claudefs/docs/$(d),$(wildcard docs/$(d)/*.md),644)$(newline))
+	install -D -m 644 systemd/modules-load.conf $(DESTDIR)$(MODULESLOADDIR)/claudefs.conf
 	install -D -m 755 systemd/claudefs-generator.sh $(DESTDIR)$(GENERATORDIR)/claudefs-generator
 	$(if $(UNIT_FILES),install -d $(DESTDIR)$(UNITDIR))
 	$(foreach u,$(UNIT_FILES),sed 's|@BINDIR@|$(BINDIR)|g; s|@SBINDIR@|$(SBINDIR)|g' $(u) >$(DESTDIR)$(UNITDIR)/$(notdir $(u))$(newline))

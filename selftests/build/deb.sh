@@ -25,6 +25,13 @@ like "$(dpkg-deb -c debs/claudefs-fuse-dkms_*)" 'usr/src/claudefs-fuse-1/dkms.co
 like "$(dpkg-deb -I debs/claudefs-fuse-dkms_* postinst)" 'dkms/common.postinst' "and builds them"
 rm debs/claudefs-fuse-dkms_*
 
+for package in debs/*.deb; do dpkg-deb -x "$package" files; done
+is "$(grep -v '^#' files/usr/lib/modules-load.d/claudefs.conf)" tls "the tls module is loaded at boot"
+for file in files/usr/{bin/*,sbin/claudefs*,lib/*/libclaudefs.so.1}; do
+	like "$(readelf -Wld "$file" | grep -oE 'GNU_RELRO|BIND_NOW' | xargs)" 'GNU_RELRO BIND_NOW' "${file##*/} has full RELRO"
+	like "$(nm -Du "$file" | grep _chk@)" printf_chk "${file##*/} is fortified"
+done
+
 installed() { unshare --mount --net "$T_TOP/selftests/lib/installed.sh" "$@"; }
 tap_from installed packages "$T_DIR/debs"
 
