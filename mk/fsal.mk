@@ -12,7 +12,8 @@ FSAL_CPPFLAGS := $(addprefix -isystem ,$(GANESHA)/include $(GANESHA)/FSAL/Stacka
 	/usr/include/ntirpc)
 -include $(FSAL_OBJECTS:.o=.d)
 
-$(GANESHA_CONFIG): scripts/ganesha-source.sh
+# The second prerequisite changes when the package is upgraded.
+$(GANESHA_CONFIG): scripts/ganesha-source.sh $(wildcard /var/lib/dpkg/info/nfs-ganesha.list)
 	@scripts/ganesha-source.sh
 
 # Ganesha's interface fixes the parameters of the operations.
@@ -21,7 +22,7 @@ $(FSAL_OBJECTS): $(GANESHA_CONFIG) mk/fsal.mk
 
 $(FSAL): $(FSAL_OBJECTS) $(O)/lib/libclaudefs.so.1
 	$(call say,LD,$@)
-	$(Q)mkdir -p $(@D) && $(CC) $(CFLAGS_ALL) $(LDFLAGS_ALL) -shared -Wl,-z,defs,-z,relro,-z,now $^ \
+	$(Q)mkdir -p $(@D) && $(CC) $(CFLAGS_ALL) $(LDFLAGS_ALL) -shared -Wl,-z,defs $^ \
 		/usr/lib/ganesha/libganesha_nfsd.so -lntirpc -lxxhash \
 		-Wl,-rpath,'$$ORIGIN/..:/usr/lib/ganesha' -o $@
 

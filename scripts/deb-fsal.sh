@@ -38,7 +38,7 @@ Built-Using: nfs-ganesha (= $ganesha)
 Section: net
 Priority: optional
 Description: ClaudeFS module for the NFS-Ganesha server
- Exports a ClaudeFS file system over NFS 4.1 and 4.2, with pNFS files layouts.
+ Exports a ClaudeFS file system over NFS 4.0 to 4.2, with pNFS files layouts.
 END
 dpkg-deb --root-owner-group --build "$root" "$B/deb" >/dev/null
 rm -rf "$root"

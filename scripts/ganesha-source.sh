@@ -8,7 +8,6 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 export LC_ALL=C
 dl=$PWD/build/dl/ganesha
-release=4.3 suite=bookworm
 # The options of Debian's build that the headers depend on.
 options='LINUX|LITTLEEND|HAVE_STRING_H|HAVE_STRNLEN|GSH_CAN_HOST_LOCAL_FS'
 options+='|_USE_9P|_USE_NFS3|_USE_NLM|_USE_RQUOTA|USE_NFSACL3'
@@ -53,10 +52,15 @@ write_config() {
 
 install_packages
 version=$(dpkg-query -W -f '${Version}' nfs-ganesha)
-[[ $version = "$release"-* ]] || die "the FSAL needs nfs-ganesha $release, but $version is installed"
+release=${version%%-*}
+case $release in
+4.3) suite=bookworm ;;
+6.5) suite=trixie ;;
+*) die "the FSAL needs nfs-ganesha 4.3 or 6.5, but $version is installed" ;;
+esac
 mkdir -p "$dl"
 exec 9>"$dl/lock"
 flock -w 900 9 || die "another ganesha-source.sh has held $dl/lock for 15 minutes"
-[ -e "$dl/source/src/include/config.h" ] || fetch
+grep -qsF "GANESHA_VERSION \"$release\"" "$dl/source/src/include/config.h" || fetch
 check_read_data
 write_config

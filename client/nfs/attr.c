@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: MIT
-/* attr.c - GETATTR and SETATTR, and the attributes on which Ganesha bases permission checks. */
+/* attr.c - GETATTR and SETATTR. */
 #include "client/nfs/fsal_i.h"
-
-#include <nfs4_acls.h>
 
 static struct timespec export_time(struct claudefs_time time)
 {
@@ -42,60 +40,13 @@ void cfs_nfs_export_attrs(const struct claudefs_attr *attr, struct fsal_attrlist
 	op_ctx->export_perms.expire_time_attr = 0;
 }
 
-/*
- * Ganesha checks permissions itself, from the mode or an NFSv4 ACL. It gets one entry with the
- * rights that the library gives this caller. No other request sees it, as attributes are not cached.
- */
-static int describe_rights(const struct fsal_obj_handle *obj, struct fsal_attrlist *attrs)
-{
-	static const struct {
-		int mode;
-		fsal_aceperm_t perm;
-	} rights[] = {
-		{ R_OK, FSAL_ACE_PERM_READ_DATA },
-		{ W_OK, FSAL_ACE_PERM_WRITE_DATA | FSAL_ACE_PERM_APPEND_DATA |
-				FSAL_ACE_PERM_DELETE_CHILD },
-		{ X_OK, FSAL_ACE_PERM_EXECUTE },
-	};
-	const struct claudefs_caller caller = cfs_nfs_caller();
-	fsal_aceperm_t granted = FSAL_ACE_PERM_READ_ATTR | FSAL_ACE_PERM_READ_ACL;
-	fsal_acl_data_t acl = { .naces = 1 };
-	fsal_acl_status_t status;
-
-	for (size_t i = 0; i < CFS_ARRAY_SIZE(rights); i++) {
-		const int rc = claudefs_access(cfs_nfs_fs(), &caller, obj->fileid, rights[i].mode);
-
-		if (!rc)
-			granted |= rights[i].perm;
-		else if (rc != -EACCES && rc != -EPERM)
-			return rc;
-	}
-	acl.aces = nfs4_ace_alloc(1);
-	*acl.aces = (fsal_ace_t){ .type = FSAL_ACE_TYPE_ALLOW,
-				  .perm = granted,
-				  .iflag = FSAL_ACE_IFLAG_SPECIAL_ID,
-				  .who.uid = FSAL_ACE_SPECIAL_EVERYONE };
-	attrs->acl = nfs4_acl_new_entry(&acl, &status);
-	if (!attrs->acl)
-		return -ENOMEM;
-	attrs->valid_mask |= ATTR_ACL;
-	return 0;
-}
-
 static fsal_status_t getattrs(struct fsal_obj_handle *obj, struct fsal_attrlist *attrs)
 {
-	struct cfs_nfs_object *object = cfs_nfs_object(obj);
 	struct claudefs_attr attr;
 	int rc = claudefs_getattr(cfs_nfs_fs(), &cfs_nfs_root, obj->fileid, &attr);
 
 	if (!rc)
 		cfs_nfs_export_attrs(&attr, attrs);
-	if (!rc && (attrs->request_mask & ATTR_ACL)) {
-		/* Ganesha keeps an object's last ACL until it gets another. */
-		object->had_acl |= !!(attr.flags & CLAUDEFS_ATTR_ACL);
-		if (object->had_acl)
-			rc = describe_rights(obj, attrs);
-	}
 	if (rc && (attrs->request_mask & ATTR_RDATTR_ERR))
 		attrs->valid_mask = ATTR_RDATTR_ERR;
 	return cfs_nfs_status(rc);

@@ -51,7 +51,7 @@ static nfsstat4 to_nfs(int64_t rc)
 	}
 }
 
-/* Ganesha 4.3 drops each request's reference to a data server twice, so the count is overridden. */
+/* Ganesha miscounts each request's reference to a data server, so the count is overridden. */
 static void pin(struct fsal_pnfs_ds *server)
 {
 	atomic_store_int32_t(&server->ds_refcount, PINNED);
@@ -140,7 +140,7 @@ static nfsstat4 write_file(struct fsal_ds_handle *const base, const stateid4 *st
 	uint64_t verifier = 0;
 	int64_t n = denied ? denied : cfs_nfs_write(&io, buf, stable, &verifier);
 
-	if (n < 0 && !denied && !stable) {
+	if (CFS_NFS_DS_DROPS_WRITE_STATUS && n < 0 && !denied && !stable) {
 		*refused_until_s(export, file->ino) = now_s() + FAILURE_MEMORY_S;
 		verifier = export->instance - 1; /* no COMMIT returns it */
 		n = size;

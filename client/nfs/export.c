@@ -91,12 +91,6 @@ static fsal_status_t get_usage(struct fsal_export *base, struct fsal_obj_handle 
 	return cfs_nfs_status(rc);
 }
 
-/* Ganesha's permission checks need ATTR_ACL even under Disable_ACL. Clients are not offered it. */
-static attrmask_t supported_attrs(struct fsal_export *base)
-{
-	return CFS_NFS_SUPPORTED_ATTRS | ATTR_ACL;
-}
-
 static void prepare_unexport(struct fsal_export *base)
 {
 	cfs_nfs_upcalls_stop(export_of(base)->upcalls);
@@ -131,7 +125,6 @@ static void init_ops(struct export_ops *ops)
 	ops->host_to_key = host_to_key;
 	ops->create_handle = create_handle;
 	ops->get_fs_dynamic_info = get_usage;
-	ops->fs_supported_attrs = supported_attrs;
 	ops->get_write_verifier = cfs_nfs_get_write_verifier;
 	cfs_nfs_state_ops(ops);
 	cfs_nfs_layout_export_ops(ops);
@@ -232,6 +225,7 @@ fsal_status_t cfs_nfs_create_export(struct fsal_module *module, void *parse_node
 		destroy(export);
 		return fsalstat(ERR_FSAL_BAD_INIT, -rc);
 	}
+	cfs_nfs_wrap_access(&export->base);
 	fsal_attach_export(module, &export->base.exports);
 	op_ctx->fsal_export = &export->base;
 	return cfs_nfs_status(0);

@@ -10,13 +10,10 @@
 #define CFS_NFS_FSAL_I_H
 
 #include "base/base.h"
+#include "client/nfs/compat.h"
 
-#include <config.h> /* Ganesha's build options come before its headers */
-
-#include <FSAL/fsal_commonlib.h>
 #include <claudefs/claudefs.h>
 #include <fcntl.h>
-#include <fsal.h>
 #include <fsal_convert.h>
 #include <nfs_exports.h>
 
@@ -44,7 +41,6 @@ struct cfs_nfs_object {
 	struct fsal_obj_handle base;
 	struct cfs_nfs_fh fh;
 	struct fsal_share share; /* under base.obj_lock */
-	bool had_acl; /* under the attribute lock of Ganesha's cache entry */
 };
 
 /* An NFS open or lock state. Ganesha may close it while I/O uses it. */
@@ -89,6 +85,12 @@ fsal_status_t cfs_nfs_status(int64_t rc);
 int cfs_nfs_access(struct claudefs *fs, uint64_t ino, int mode);
 /* The same for I/O, where the owner passes: the file may have been opened before a chmod. */
 int cfs_nfs_may_use(struct claudefs *fs, uint64_t ino, int mode);
+
+/* ---- access.c ---- */
+
+/* Only the first call has an effect. Ganesha creates one export at a time. */
+void cfs_nfs_wrap_access(const struct fsal_export *export);
+void cfs_nfs_unwrap_access(void);
 
 /* ---- export.c ---- */
 

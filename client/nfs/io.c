@@ -106,35 +106,37 @@ int cfs_nfs_commit(struct cfs_nfs_export *export, uint64_t ino, uint64_t *ret_ve
 	return rc;
 }
 
-/* NFSv4 passes one buffer. */
-static struct cfs_nfs_io io_of(const struct fsal_obj_handle *obj, const struct fsal_io_arg *arg)
+static struct cfs_nfs_io io_of(const struct fsal_obj_handle *obj, const struct fsal_io_arg *arg,
+			       size_t size)
 {
 	return (struct cfs_nfs_io){ .export = cfs_nfs_export(),
 				    .ino = obj->fileid,
 				    .state = arg->state,
 				    .offset = arg->offset,
-				    .size = arg->iov[0].iov_len };
+				    .size = size };
 }
 
 /*
- * Ganesha 4.3 builds a READ_PLUS reply from an io_info that it forgets to pass, so Linux would read
+ * Ganesha builds a READ_PLUS reply from an io_info that it forgets to pass, so Linux would read
  * no data. For READ and READ_PLUS alike it lies directly before @arg, in struct nfs4_read_data.
  * scripts/ganesha-source.sh checks that.
  */
 static void describe_content(struct fsal_io_arg *arg)
 {
-	struct io_info *info = arg->info ? arg->info : (struct io_info *)arg - 1;
+	struct io_info *info = (struct io_info *)arg - 1;
 
 	info->io_content.what = NFS4_CONTENT_DATA;
 	info->io_content.data.d_offset = arg->offset;
 	info->io_content.data.d_data.data_len = (u_int)arg->io_amount;
 	info->io_content.data.d_data.data_val = arg->iov[0].iov_base;
+	if (CFS_NFS_EMPTY_READ_FREES_BUFFER && !arg->io_amount)
+		info->io_content.data.d_data.data_val = NULL; /* the reply would free it again */
 }
 
 static void read_object(struct fsal_obj_handle *obj, bool bypass, fsal_async_cb done,
 			struct fsal_io_arg *arg, void *done_arg)
 {
-	const struct cfs_nfs_io io = io_of(obj, arg);
+	const struct cfs_nfs_io io = io_of(obj, arg, arg->iov[0].iov_len);
 	int64_t n = cfs_nfs_check_stateless(obj, arg->state, FSAL_O_READ, bypass);
 
 	if (!n)
@@ -145,14 +147,32 @@ static void read_object(struct fsal_obj_handle *obj, bool bypass, fsal_async_cb 
 	done(obj, cfs_nfs_status(n), arg, done_arg);
 }
 
+/* A WRITE can have a buffer for each fragment of its RPC record. The caller frees the result. */
+static char *gather(const struct fsal_io_arg *arg, size_t size)
+{
+	char *buf = gsh_malloc(size);
+	size_t at = 0;
+
+	for (int i = 0; i < arg->iov_count; i++) {
+		const size_t n = MIN(arg->iov[i].iov_len, size - at);
+
+		memcpy(buf + at, arg->iov[i].iov_base, n);
+		at += n;
+	}
+	return buf;
+}
+
 static void write_object(struct fsal_obj_handle *obj, bool bypass, fsal_async_cb done,
 			 struct fsal_io_arg *arg, void *done_arg)
 {
-	const struct cfs_nfs_io io = io_of(obj, arg);
+	const struct cfs_nfs_io io = io_of(obj, arg, cfs_nfs_write_size(arg));
+	char *copy = arg->iov_count > 1 ? gather(arg, io.size) : NULL;
 	int64_t n = cfs_nfs_check_stateless(obj, arg->state, FSAL_O_WRITE, bypass);
 
 	if (!n)
-		n = cfs_nfs_write(&io, arg->iov[0].iov_base, arg->fsal_stable, &reply_verifier);
+		n = cfs_nfs_write(&io, copy ? copy : arg->iov[0].iov_base, arg->fsal_stable,
+				  &reply_verifier);
+	gsh_free(copy);
 	arg->io_amount = (size_t)MAX(n, 0);
 	done(obj, cfs_nfs_status(n), arg, done_arg);
 }

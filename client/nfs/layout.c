@@ -35,7 +35,7 @@ static nfsstat4 layoutget(struct fsal_obj_handle *obj, XDR *body,
 	res->segment.length = NFS4_UINT64_MAX;
 	/* Not returned on close: Linux would end its session with the data server each time. */
 	res->last_segment = true;
-	return FSAL_encode_file_layout(body, &id, STRIPE_UNIT, 0, 0, &server_number, 1, &fh);
+	return CFS_NFS_ENCODE_FILE_LAYOUT(body, &id, STRIPE_UNIT, 0, 0, &server_number, 1, &fh);
 }
 
 static nfsstat4 layoutreturn(struct fsal_obj_handle *obj, XDR *body,

@@ -4,9 +4,6 @@
 
 #include <FSAL/fsal_init.h>
 
-_Static_assert(GANESHA_VERSION_MAJOR == 4 && FSAL_MAJOR_VERSION == 11,
-	       "review the workarounds in io.c, data_server.c and lock_holder.c");
-
 static struct fsal_module module = {
 	.fs_info = {
 		.maxfilesize = INT64_MAX,
@@ -15,6 +12,7 @@ static struct fsal_module module = {
 		.maxpathlen = CLAUDEFS_PATH_MAX,
 		.maxread = CFS_NFS_IO_MAX,
 		.maxwrite = CFS_NFS_IO_MAX,
+		.supported_attrs = CFS_NFS_SUPPORTED_ATTRS,
 		.no_trunc = true,
 		.chown_restricted = true,
 		.case_preserving = true,
@@ -51,6 +49,7 @@ static MODULE_INIT void load(void)
 
 static MODULE_FINI void unload(void)
 {
+	cfs_nfs_unwrap_access();
 	if (unregister_fsal(&module))
 		LogCrit(COMPONENT_FSAL, "claudefs: the FSAL is unloaded while in use");
 }

@@ -77,7 +77,7 @@ static fsal_status_t created(int rc, const struct fsal_obj_handle *dir, const ch
 
 static fsal_status_t make_dir(struct fsal_obj_handle *dir, const char *name,
 			      struct fsal_attrlist *attrs, struct fsal_obj_handle **ret_obj,
-			      struct fsal_attrlist *ret_attrs)
+			      struct fsal_attrlist *ret_attrs CFS_NFS_DIR_CHANGE(dir))
 {
 	const struct claudefs_caller caller = cfs_nfs_caller();
 	struct claudefs_attr attr;
@@ -89,7 +89,8 @@ static fsal_status_t make_dir(struct fsal_obj_handle *dir, const char *name,
 
 static fsal_status_t make_node(struct fsal_obj_handle *dir, const char *name,
 			       object_file_type_t type, struct fsal_attrlist *attrs,
-			       struct fsal_obj_handle **ret_obj, struct fsal_attrlist *ret_attrs)
+			       struct fsal_obj_handle **ret_obj,
+			       struct fsal_attrlist *ret_attrs CFS_NFS_DIR_CHANGE(dir))
 {
 	static const uint32_t formats[] = { [CHARACTER_FILE] = S_IFCHR,
 					    [BLOCK_FILE] = S_IFBLK,
@@ -108,7 +109,7 @@ static fsal_status_t make_node(struct fsal_obj_handle *dir, const char *name,
 
 static fsal_status_t make_symlink(struct fsal_obj_handle *dir, const char *name, const char *target,
 				  struct fsal_attrlist *attrs, struct fsal_obj_handle **ret_obj,
-				  struct fsal_attrlist *ret_attrs)
+				  struct fsal_attrlist *ret_attrs CFS_NFS_DIR_CHANGE(dir))
 {
 	const struct claudefs_caller caller = cfs_nfs_caller();
 	struct claudefs_attr attr;
@@ -130,7 +131,7 @@ static fsal_status_t read_symlink(struct fsal_obj_handle *obj, struct gsh_buffde
 }
 
 static fsal_status_t make_link(struct fsal_obj_handle *obj, struct fsal_obj_handle *dir,
-			       const char *name)
+			       const char *name CFS_NFS_DIR_CHANGE(dir))
 {
 	const struct claudefs_caller caller = cfs_nfs_caller();
 
@@ -140,7 +141,8 @@ static fsal_status_t make_link(struct fsal_obj_handle *obj, struct fsal_obj_hand
 
 static fsal_status_t move(struct fsal_obj_handle *obj, struct fsal_obj_handle *old_dir,
 			  const char *old_name, struct fsal_obj_handle *new_dir,
-			  const char *new_name)
+			  const char *new_name CFS_NFS_DIR_CHANGE(old_dir)
+				  CFS_NFS_DIR_CHANGE(new_dir))
 {
 	const struct claudefs_caller caller = cfs_nfs_caller();
 
@@ -149,7 +151,7 @@ static fsal_status_t move(struct fsal_obj_handle *obj, struct fsal_obj_handle *o
 }
 
 static fsal_status_t remove_name(struct fsal_obj_handle *dir, struct fsal_obj_handle *obj,
-				 const char *name)
+				 const char *name CFS_NFS_DIR_CHANGE(dir))
 {
 	const struct claudefs_caller caller = cfs_nfs_caller();
 

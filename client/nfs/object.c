@@ -10,7 +10,7 @@ struct fsal_obj_handle *cfs_nfs_object_create(const struct claudefs_attr *attr,
 	struct cfs_nfs_export *export = cfs_nfs_export();
 	struct cfs_nfs_object *object = gsh_calloc(1, sizeof(*object));
 
-	fsal_obj_handle_init(&object->base, &export->base, posix2fsal_type(attr->mode));
+	cfs_nfs_init_handle(&object->base, &export->base, posix2fsal_type(attr->mode));
 	object->base.obj_ops = &object_ops;
 	object->base.fsid.major = export->fs_id;
 	object->base.fileid = attr->ino;
@@ -63,7 +63,7 @@ fsal_status_t cfs_nfs_wire_to_host(struct fsal_export *export, fsal_digesttype_t
 
 static void release(struct fsal_obj_handle *obj)
 {
-	fsal_obj_handle_fini(obj);
+	cfs_nfs_fini_handle(obj);
 	gsh_free(cfs_nfs_object(obj));
 }
 

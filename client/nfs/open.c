@@ -8,6 +8,8 @@
  */
 #include "client/nfs/fsal_i.h"
 
+enum { UPGRADE = 0x8000 }; /* a bit of fsal_openflags_t that Ganesha does not use */
+
 static int open_file(struct claudefs *fs, uint64_t ino, bool write, struct claudefs_file **ret_file)
 {
 	return claudefs_open(fs, &cfs_nfs_root, ino, write ? O_RDWR : O_RDONLY, ret_file);
@@ -68,19 +70,25 @@ int cfs_nfs_check_stateless(struct fsal_obj_handle *obj, const struct state_t *s
 	return cfs_nfs_may_use(cfs_nfs_fs(), obj->fileid, flags == FSAL_O_READ ? R_OK : W_OK);
 }
 
-/* Replaces the state's share reservation. Only new flags can conflict. */
-static int reserve(struct fsal_obj_handle *obj, struct cfs_nfs_state *state, fsal_openflags_t flags)
+/*
+ * Sets the state's share reservation to @kept and @requested. The latter must be compatible with
+ * all current reservations, including the state's own (RFC 7530, 9.9; RFC 8881, 9.7).
+ */
+static int reserve(struct fsal_obj_handle *obj, struct cfs_nfs_state *state, fsal_openflags_t kept,
+		   fsal_openflags_t requested)
 {
+	const fsal_openflags_t both = kept | requested, flags = FSAL_O_NFS_FLAGS(both);
 	struct fsal_share *share = &cfs_nfs_object(obj)->share;
 	bool denied;
 
-	flags = FSAL_O_NFS_FLAGS(flags);
+	if (requested & FSAL_O_TRUNC)
+		requested |= FSAL_O_WRITE;
 	pthread_rwlock_wrlock(&obj->obj_lock);
-	update_share_counters(share, state->flags, FSAL_O_CLOSED);
-	denied = FSAL_IS_ERROR(check_share_conflict(share, flags & ~state->flags, false));
-	if (!denied)
+	denied = FSAL_IS_ERROR(check_share_conflict(share, requested, false));
+	if (!denied) {
+		update_share_counters(share, state->flags, flags);
 		state->flags = flags;
-	update_share_counters(share, FSAL_O_CLOSED, state->flags);
+	}
 	pthread_rwlock_unlock(&obj->obj_lock);
 	return denied ? -ETXTBSY : 0;
 }
@@ -103,14 +111,14 @@ static int truncate_file(struct claudefs_file *file)
 	return claudefs_fsetattr(file, &caller, &changes, NULL);
 }
 
-/* Opens, upgrades or downgrades. Ganesha serializes these for a state. */
+/* Opens or upgrades. Ganesha serializes these for a state. */
 static int change_state(struct fsal_obj_handle *obj, struct cfs_nfs_state *state,
 			fsal_openflags_t flags)
 {
 	const bool write = flags & (FSAL_O_WRITE | FSAL_O_TRUNC);
 	const fsal_openflags_t old_flags = state->flags;
 	struct claudefs_file *file = NULL;
-	int rc = reserve(obj, state, flags);
+	int rc = reserve(obj, state, old_flags, flags);
 
 	if (!rc && (!state->file || (write && !state->writable)))
 		rc = open_file(cfs_nfs_fs(), obj->fileid, write, &file);
@@ -118,7 +126,7 @@ static int change_state(struct fsal_obj_handle *obj, struct cfs_nfs_state *state
 		rc = truncate_file(file ? file : state->file);
 	if (rc) {
 		claudefs_close(file);
-		reserve(obj, state, old_flags);
+		reserve(obj, state, old_flags, 0);
 	} else if (file) {
 		replace_file(state, file, write);
 	}
@@ -176,14 +184,14 @@ static int create(uint64_t dir, const char *name, struct cfs_nfs_state *state,
 	}
 	*ret_obj = cfs_nfs_object_create(&attr, ret_attrs);
 	replace_file(state, file, true);
-	return reserve(*ret_obj, state, flags);
+	return reserve(*ret_obj, state, FSAL_O_CLOSED, flags);
 }
 
 static fsal_status_t open_state(struct fsal_obj_handle *obj, struct state_t *base,
 				fsal_openflags_t flags, enum fsal_create_mode how, const char *name,
 				struct fsal_attrlist *attrs, fsal_verifier_t verifier,
 				struct fsal_obj_handle **ret_obj, struct fsal_attrlist *ret_attrs,
-				bool *ret_check_permission)
+				bool *ret_check_permission CFS_NFS_DIR_CHANGE(dir))
 {
 	struct cfs_nfs_state *state;
 	struct fsal_obj_handle *found;
@@ -217,24 +225,32 @@ static fsal_status_t open_state(struct fsal_obj_handle *obj, struct state_t *bas
 	return cfs_nfs_status(rc);
 }
 
-/* Ganesha checks no permission for an upgrade. */
+/* Ganesha 4.3 checks no permission for an upgrade. */
 static fsal_status_t reopen_state(struct fsal_obj_handle *obj, struct state_t *base,
 				  fsal_openflags_t flags)
 {
 	struct cfs_nfs_state *state = cfs_nfs_state(base);
-	const int rc = may_open(obj->fileid, flags & ~state->flags);
+	int rc;
 
+	if (!(flags & UPGRADE)) /* OPEN_DOWNGRADE */
+		return cfs_nfs_status(reserve(obj, state, flags & state->flags, 0));
+	flags &= ~UPGRADE;
+	rc = may_open(obj->fileid, flags & ~state->flags);
 	return cfs_nfs_status(rc ? rc : change_state(obj, state, flags));
 }
 
-static fsal_openflags_t state_flags(struct fsal_obj_handle *obj, struct state_t *base)
+/*
+ * Ganesha asks for a state's flags only to add them to those of another OPEN by the same owner.
+ * With the real ones, reopen_state() could not tell what that OPEN requests.
+ */
+static fsal_openflags_t mark_upgrade(struct fsal_obj_handle *obj, struct state_t *base)
 {
-	return cfs_nfs_state(base)->flags;
+	return UPGRADE;
 }
 
 static fsal_status_t close_state(struct fsal_obj_handle *obj, struct state_t *base)
 {
-	reserve(obj, cfs_nfs_state(base), FSAL_O_CLOSED);
+	reserve(obj, cfs_nfs_state(base), FSAL_O_CLOSED, 0);
 	replace_file(cfs_nfs_state(base), NULL, false);
 	return cfs_nfs_status(0);
 }
@@ -249,7 +265,7 @@ void cfs_nfs_open_ops(struct fsal_obj_ops *ops)
 {
 	ops->open2 = open_state;
 	ops->reopen2 = reopen_state;
-	ops->status2 = state_flags;
+	ops->status2 = mark_upgrade;
 	ops->close2 = close_state;
 	ops->close = close_object;
 }
@@ -260,10 +276,10 @@ static struct state_t *alloc_state(struct fsal_export *export, enum state_type t
 	struct cfs_nfs_state *state = gsh_calloc(1, sizeof(*state));
 
 	pthread_rwlock_init(&state->lock, NULL);
-	return init_state(&state->base, export, type, related);
+	return cfs_nfs_init_state(&state->base, export, type, related);
 }
 
-static void free_state(struct fsal_export *export, struct state_t *base)
+void cfs_nfs_free_state(struct state_t *base)
 {
 	struct cfs_nfs_state *state = cfs_nfs_state(base);
 
@@ -275,5 +291,5 @@ static void free_state(struct fsal_export *export, struct state_t *base)
 void cfs_nfs_state_ops(struct export_ops *ops)
 {
 	ops->alloc_state = alloc_state;
-	ops->free_state = free_state;
+	cfs_nfs_compat_export_ops(ops);
 }

@@ -11,6 +11,7 @@ from nfs41 import Client
 from passthrough import check, done, eventually
 
 PORT = {"mds": 20490, "ds1": 20491, "ds2": 20492}
+DS_DROPS_WRITE_STATUS = "V4." in subprocess.check_output(["ganesha.nfsd", "-v"], text=True)
 
 
 def status(call, *arguments):
@@ -126,12 +127,23 @@ def data_server():
     check(status(server.read, ds_handle), nfs41.ACCESS, "a data server checks read permission")
     server.groups = [3000]
     check(server.read(ds_handle), b"text", "with supplementary groups")
-    check((server.write(ds_handle, b"evil")[0], content("layout")), (0, "text"), "and write permission")
+    if DS_DROPS_WRITE_STATUS:
+        check((server.write(ds_handle, b"evil")[0], content("layout")), (0, "text"), "and write permission")
+    else:
+        check((status(server.write, ds_handle, b"evil"), content("layout")), (nfs41.ACCESS, "text"),
+              "and write permission")
     server.uid, server.groups = 0, []
     check(status(server.read, ds_handle), nfs41.ACCESS, "it squashes root")
     server.uid = 1001
     _, verifier = server.write(ds_handle, b"mine")
     check((server.commit(ds_handle), content("layout")), (verifier, "mine"), "the owner writes and commits")
+    server.fragment_bytes = 4096
+    count, _ = server.write(ds_handle, b"f" * 10000)
+    check(content("layout"), "f" * count, "a WRITE in several RPC fragments stores what its reply counts")
+    if not DS_DROPS_WRITE_STATUS:
+        check([status(server.write, ds_handle, b"x", how, 2**63) for how in (nfs41.FILE_SYNC, nfs41.UNSTABLE)],
+              [nfs41.FBIG] * 2, "a failed write reports its error")
+        return
     check(server.write(ds_handle, b"x", nfs41.FILE_SYNC, 2**63)[0], 0, "a failed stable write has no count")
     check(server.write(ds_handle, b"x", nfs41.UNSTABLE, 2**63)[1] != verifier, True,
          "a failed unstable write has a verifier that no COMMIT confirms")

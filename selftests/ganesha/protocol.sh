@@ -21,6 +21,7 @@ ganesha_start ds2 20492
 NFS_SQUASH=none NFS_DATA_SERVERS="127.0.0.1:20491, 127.0.0.1:20492" \
 	NFS_CONFIG='LOG { COMPONENTS { FSAL_UP = DEBUG; } }' ganesha_start mds 20490
 is "$(ss -Hltn | awk '$4 !~ /127\.0\.0\.1/')" "" "the gateways listen on loopback only"
+PYTHONPATH=$T_TOP/selftests/lib tap_from python3 -B "$T_TOP/selftests/ganesha/versions.py" 20490
 PYTHONPATH=$T_TOP/selftests/lib tap_from python3 -B "$T_TOP/selftests/ganesha/protocol.py" "$GANESHA" "$CLUSTER_ADDR"
 
 refused() { # DESCRIPTION REGEX [VARIABLE=VALUE...]

@@ -5,7 +5,7 @@ import struct
 
 UNSTABLE, FILE_SYNC = 0, 2
 IO, ACCESS, STALE, DENIED, LOCKED, SHARE_DENIED, LAYOUTUNAVAILABLE = 5, 13, 70, 10010, 10012, 10015, 10059
-ROFS, DQUOT = 30, 69
+FBIG, ROFS, DQUOT, ATTRNOTSUPP = 27, 30, 69, 10032
 ANONYMOUS = bytes(16)
 
 
@@ -46,11 +46,15 @@ class Reply:
 
 
 class Client:
-    def __init__(self, port):
+    def __init__(self, port, minor=2):
         self.stream = socket.create_connection(("127.0.0.1", port))
         self.stream.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.buffer = memoryview(bytearray(2 << 20))
         self.uid, self.groups, self.sequence = 0, [], 0
+        self.minor, self.fragment_bytes = minor, 0
+        self.register()
+
+    def register(self):
         reply = self.compound(words(42) + bytes(8) + opaque(os.urandom(8)) + words(0, 0, 0))
         self.id, sequence = reply.take(8), reply.take(4)
         channel = words(0, 2 << 20, 2 << 20, 4096, 16, 1, 0)
@@ -67,8 +71,11 @@ class Client:
     def compound(self, *operations, payload=b""):
         """Returns the reply at the first result, valid until the next call. payload ends the request."""
         user = words(0, 0, self.uid, self.uid, len(self.groups), *self.groups)
-        call = words(1, 0, 2, 100003, 4, 1, 1) + opaque(user) + words(0, 0, 0, 2, len(operations))
+        call = words(1, 0, 2, 100003, 4, 1, 1) + opaque(user) + words(0, 0, 0, self.minor, len(operations))
         call += b"".join(operations)
+        while 0 < self.fragment_bytes < len(payload):
+            fragment, call, payload = call + payload[:self.fragment_bytes], b"", payload[self.fragment_bytes:]
+            self.stream.sendall(words(len(fragment)) + fragment)
         self.stream.sendall(words(1 << 31 | len(call) + len(payload)) + call, socket.MSG_MORE if payload else 0)
         self.stream.sendall(payload)
         end, last, mark = 0, False, bytearray(4)

@@ -2,7 +2,7 @@
 /*
  * bind_address.c - preloaded by scripts/nfs-ganesha.sh, so that Bind_Addr = 127.0.0.1 works.
  *
- * Ganesha 4.3 resolves Bind_Addr with AI_ADDRCONFIG, which ignores loopback addresses. Without
+ * Ganesha resolves Bind_Addr with AI_ADDRCONFIG, which ignores loopback addresses. Without
  * another address it does not start, and with only IPv4 ones it listens on all interfaces.
  */
 #include <dlfcn.h>
