@@ -25,7 +25,7 @@ export B
 O := $(B)/$(VARIANT)$(if $(findstring clang,$(CC)),$(if $(filter fuzz,$(VARIANT)),,-clang))
 
 # Every goal that compiles reads deps.mk; when it is missing or old, make first makes it, then starts over.
-no_deps := help clean distclean down check-includes kmod install-dkms
+no_deps := help clean distclean down check-includes kmod install-dkms test-debian13
 ifneq ($(filter-out $(no_deps),$(or $(MAKECMDGOALS),all)),)
 include build/deps/deps.mk
 build/deps/deps.mk: scripts/deps.sh scripts/deps.versions
@@ -81,7 +81,7 @@ clean:						## what was compiled; keeps build/deps and the data in build/up
 	rm -rf $(addprefix $(B)/,release* asan* tsan* fuzz* bpf man proto claudefs-csi.tar deb test-run)
 
 distclean: clean				## clean, and the libraries of `make deps`
-	rm -rf build/deps build/dl build/kmod
+	rm -rf build/deps build/dl build/kmod build/debian13
 
 help:						## this text
 	@echo 'make [target] [VARIANT=release|asan|tsan] [CC=gcc|clang] [V=1] [B=build/name]'
