@@ -45,6 +45,9 @@ configure() { # SERVERS PORT PLUGINS
 	local fsal="Name = CLAUDEFS; Servers = \"$1\"; Cache_Dir = \"$dir/cache\";"
 	[ -z "${NFS_TLS-}" ] || fsal+=" TLS_Dir = \"$NFS_TLS\";"
 	[ -z "${NFS_DATA_SERVERS-}" ] || fsal+=" Data_Servers = \"$NFS_DATA_SERVERS\";"
+	# Ganesha 6 would not start without CAP_SYS_RESOURCE, as in a container. 4.3 lacks the option.
+	local flusher=
+	[[ $(ganesha.nfsd -v) = *V4.* ]] || flusher='Allow_Set_Io_Flusher_Fail = true;'
 	cat >"$conf" <<-EOF
 		NFS_CORE_PARAM {
 		    Bind_Addr = 127.0.0.1;
@@ -54,6 +57,7 @@ configure() { # SERVERS PORT PLUGINS
 		    Enable_NLM = false;
 		    Enable_RQUOTA = false;
 		    Plugins_Dir = "$3";
+		    $flusher
 		}
 		NFSv4 {
 		    Server_Owner = "$HOSTNAME:$2";

@@ -1,4 +1,5 @@
 """A minimal NFSv4.2 client (RFC 8881), for exact requests and for hosts whose kernel has none."""
+import itertools
 import os
 import socket
 import struct
@@ -7,6 +8,7 @@ UNSTABLE, FILE_SYNC = 0, 2
 IO, ACCESS, STALE, DENIED, LOCKED, SHARE_DENIED, LAYOUTUNAVAILABLE = 5, 13, 70, 10010, 10012, 10015, 10059
 FBIG, ROFS, DQUOT, ATTRNOTSUPP = 27, 30, 69, 10032
 ANONYMOUS = bytes(16)
+XIDS = itertools.count(1)  # without sessions, a repeated one gets a cached reply
 
 
 class Refused(Exception):
@@ -71,7 +73,7 @@ class Client:
     def compound(self, *operations, payload=b""):
         """Returns the reply at the first result, valid until the next call. payload ends the request."""
         user = words(0, 0, self.uid, self.uid, len(self.groups), *self.groups)
-        call = words(1, 0, 2, 100003, 4, 1, 1) + opaque(user) + words(0, 0, 0, self.minor, len(operations))
+        call = words(next(XIDS), 0, 2, 100003, 4, 1, 1) + opaque(user) + words(0, 0, 0, self.minor, len(operations))
         call += b"".join(operations)
         while 0 < self.fragment_bytes < len(payload):
             fragment, call, payload = call + payload[:self.fragment_bytes], b"", payload[self.fragment_bytes:]
