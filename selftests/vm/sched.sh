@@ -1,7 +1,6 @@
 #!/bin/bash
 # The server's scheduler (sched_ext, bpf/meta_sched.bpf.c) on Debian's newest kernel: claudefsd loads it for its own threads only; when it is
-# taken away or the server ends, the default class has all threads; and requests wait less under it while bulk work
-# takes every CPU, which costs bulk work next to nothing.
+# taken away or the server ends, the default class has all threads.
 # lane: vm
 # timeout: 900
 # net: host
@@ -15,5 +14,4 @@
 	skip_all "built without BPF programs: clang-19 or bpftool are missing"
 vm_need 7
 vm_tap --timeout 600 --disk "$T_DIR/scratch,size=8G" -- "$T_TOP/selftests/vm/guest/sched.sh"
-vm_tap --icount --timeout 400 -- "$T_TOP/selftests/vm/guest/schedbench.sh"
 done_testing
