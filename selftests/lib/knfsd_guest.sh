@@ -22,7 +22,7 @@ if [ ! -d /gateway ]; then
 	exec chroot /mnt "$0" "$@"
 fi
 cd /gateway || exit 1
-export T_DIR=/gateway HOME=/gateway T_ISOLATED='' T_SLOW=6 PATH=$T_BIN:$1/usr/sbin:/usr/sbin:/usr/bin
+export T_DIR=/gateway HOME=/gateway T_ISOLATED='' PATH=$T_BIN:$1/usr/sbin:/usr/sbin:/usr/bin
 export LD_LIBRARY_PATH=$1/usr/lib/x86_64-linux-gnu
 ln -sf "$1/usr/sbin/mount.nfs" /sbin/mount.nfs # mount(8) ignores PATH
 mkdir -p /run/rpc_pipefs /var/lib/nfs/v4recovery

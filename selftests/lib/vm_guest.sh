@@ -5,6 +5,7 @@
 #                               the last part of the file's name given to --disk or --nvme; waits for it to appear
 #   guest_modules NAME...       loads kernel modules
 #   guest_scratch SERIAL DIR    makes ext4 on that drive and mounts it at DIR: a place that takes O_DIRECT
+export T_SLOW=$((${T_SLOW:-1} > 6 ? T_SLOW : 6)) # time limits allow for emulation
 guest_modules() { modprobe -a "$@" && { [[ " $* " != *" fuse "* ]] || modprobe loop; }; } # default mounts use a loop device
 guest_drive() {
 	local i dev

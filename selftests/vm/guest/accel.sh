@@ -3,7 +3,7 @@
 # shellcheck source=selftests/lib/vm_guest.sh
 . "$T_TOP/selftests/lib/vm_guest.sh"
 guest_scratch scratch /mnt && mkdir /mnt/t && cd /mnt/t || exit 1
-export T_DIR=/mnt/t T_SLOW=6 UP=/mnt/t/up MNT=/mnt/t/fs BIN=$T_BIN
+export T_DIR=/mnt/t UP=/mnt/t/up MNT=/mnt/t/fs BIN=$T_BIN
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 # shellcheck source=selftests/lib/vm_bpf.sh

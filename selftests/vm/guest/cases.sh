@@ -4,7 +4,7 @@
 # shellcheck source=selftests/lib/vm_guest.sh
 . "$T_TOP/selftests/lib/vm_guest.sh"
 guest_modules fuse && guest_scratch scratch /mnt && mkdir /mnt/t && cd /mnt/t || exit 1
-export T_DIR=/mnt/t T_SLOW=6 T_ROOT=/mnt/run B=${T_BIN%/release/bin}
+export T_DIR=/mnt/t T_ROOT=/mnt/run B=${T_BIN%/release/bin}
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 

@@ -4,7 +4,7 @@
 # shellcheck source=selftests/lib/vm_guest.sh
 . "$T_TOP/selftests/lib/vm_guest.sh"
 guest_modules fuse tls && guest_scratch scratch /mnt && mkdir /mnt/t && cd /mnt/t || exit 1
-export T_DIR=/mnt/t T_SLOW=6 T_TLS=1 T_ISOLATED=net T_START_SECONDS=120
+export T_DIR=/mnt/t T_TLS=1 T_ISOLATED=net T_START_SECONDS=120
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 # shellcheck source=selftests/lib/cluster.sh
@@ -20,7 +20,7 @@ passes() { # NAME COMMAND...
 
 ip link set lo up
 for unit in net/test_link rpc/test_conn net/test_tcp; do
-	passes $unit timeout 200 "$T_BIN/../selftests/unit/user/$unit"
+	passes $unit timeout "$(slow 200)" "$T_BIN/../selftests/unit/user/$unit"
 done
 try "the kernel replaced sending keys" test "$(counter TlsTxRekeyOk)" -gt 0
 try "... and receiving keys" test "$(counter TlsRxRekeyOk)" -gt 0

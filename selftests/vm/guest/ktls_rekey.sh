@@ -4,7 +4,7 @@
 # shellcheck source=selftests/lib/vm_guest.sh
 . "$T_TOP/selftests/lib/vm_guest.sh"
 guest_modules fuse tls && guest_scratch scratch /mnt && mkdir /mnt/t && cd /mnt/t || exit 1
-export T_DIR=/mnt/t T_SLOW=6 T_TLS=1 T_ISOLATED=net T_START_SECONDS=120
+export T_DIR=/mnt/t T_TLS=1 T_ISOLATED=net T_START_SECONDS=120
 T_BIN=$T_BIN/../selftests/short_keys
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"

@@ -4,7 +4,7 @@
 # shellcheck source=selftests/lib/vm_guest.sh
 . "$T_TOP/selftests/lib/vm_guest.sh"
 guest_modules fuse nfsd nfsv4 && guest_scratch scratch /mnt && mkdir /mnt/t && cd /mnt/t || exit 1
-export T_DIR=/mnt/t T_ISOLATED='' T_SLOW=6 PATH=$PATH:$1/usr/sbin:$1/usr/bin
+export T_DIR=/mnt/t T_ISOLATED='' PATH=$PATH:$1/usr/sbin:$1/usr/bin
 utils=$1
 nfs() { LD_LIBRARY_PATH=$utils/usr/lib/x86_64-linux-gnu "$@"; }
 # shellcheck source=selftests/lib/tap.sh

@@ -36,7 +36,7 @@ goes_on() { # WHAT: the load gets on by thirty lines
 	from=$(acked)
 	try "$t: $1" wait_for 90 beyond $((from + 30)) || {
 		diag "$(tail -n 8 "$T_DIR/claudefsd.log"; cat "/proc/$(cluster_pid server)"/task/*/stack)"
-		diag "$(timeout 20 "$T_BIN/claudefs" device ls 2>&1; ls /dev/ng*; cat "$(nvmet_ctrl "$t")/state"; dmesg | tail -n 12)"
+		diag "$(timeout "$(slow 20)" "$T_BIN/claudefs" device ls 2>&1; ls /dev/ng*; cat "$(nvmet_ctrl "$t")/state"; dmesg | tail -n 12)"
 	}
 }
 load_start() {
@@ -112,7 +112,7 @@ there() {
 }
 not_there() { ! there; }
 refused() { # REGEX WHAT: neither server nor fsck takes it
-	like "$(timeout 20 "$T_BIN/claudefsd" --config "$T_DIR/claudefsd.conf" 2>&1)" "$1" "$2: the server refuses"
+	like "$(timeout "$(slow 20)" "$T_BIN/claudefsd" --config "$T_DIR/claudefsd.conf" 2>&1)" "$1" "$2: the server refuses"
 	like "$(cluster_fsck 2>&1)" "$1" "$2: so does fsck"
 }
 truncate -s 319M "$(file_of $t)"

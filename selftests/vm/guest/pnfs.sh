@@ -6,7 +6,7 @@
 # shellcheck source=selftests/lib/vm_guest.sh
 . "$T_TOP/selftests/lib/vm_guest.sh"
 guest_modules fuse nfsv4 nfs_layout_nfsv41_files && guest_scratch scratch /mnt && mkdir /mnt/t && cd /mnt/t || exit 1
-export T_DIR=/mnt/t T_ISOLATED='' T_SLOW=6 HOME=/mnt/t NFS_GRACE_S=60
+export T_DIR=/mnt/t T_ISOLATED='' HOME=/mnt/t NFS_GRACE_S=60
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 # shellcheck source=selftests/lib/cluster.sh

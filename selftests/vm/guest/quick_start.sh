@@ -3,4 +3,4 @@
 # shellcheck source=selftests/lib/vm_guest.sh
 . "$T_TOP/selftests/lib/vm_guest.sh"
 guest_modules fuse && guest_scratch scratch /mnt && cd /mnt || exit 1
-T_DIR=/mnt T_ISOLATED=net T_SLOW=6 exec unshare --mount "$T_TOP/selftests/modes/quick_start.sh"
+T_DIR=/mnt T_ISOLATED=net exec unshare --mount "$T_TOP/selftests/modes/quick_start.sh"
