@@ -2,6 +2,7 @@
 /*
  * rdma_link HOST - tests both RDMA drivers against an echo server in this process. HOST is a local
  * IPv4 address with an RDMA device. A request's `seq` is the length of the payload it asks for.
+ * The process must lack CAP_IPC_LOCK, and have an unlimited RLIMIT_MEMLOCK.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -12,14 +13,18 @@
 #include <errno.h>
 #include <poll.h>
 #include <pthread.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include "net/net.h"
 #include "net/rdma_direct.h"
+#include "net/rdma_memlock.h"
 #include "net/rdma_policy.h"
+#include "net/rdma_verbs.h"
 #include "ring/loop.h"
 #include "rpc/codec.h"
 #include "rpc/conn.h"
@@ -279,26 +284,104 @@ static bool admits(const struct cfs_addr *host, const struct cfs_rdma_offer *off
 	return !rc;
 }
 
-static void a_token_is_valid_once(void **state)
+/* Returns the status of the reply. */
+static uint32_t ask_for_offer(struct cfs_rpc_conn **ret_conn, struct cfs_rdma_offer *ret_offer)
 {
 	struct cfs_msg_hdr hdr = request(CFS_OP_RDMA_OFFER, 1, 0);
-	struct cfs_rdma_offer offer, wrong;
-	struct cfs_rpc_reply r = { .body = &offer, .body_max = sizeof(offer) };
+	struct cfs_rpc_reply r = { .body = ret_offer, .body_max = sizeof(*ret_offer) };
 	struct cfs_rpc_conn *conn;
 	struct cfs_hello_rep rep;
+
+	assert_int_equal(cfs_rpc_connect(addr, NULL, 0, &conn), 0);
+	assert_int_equal(cfs_rpc_hello(conn, CFS_ROLE_ADMIN, 0, NULL, &rep, -1, deadline()), 0);
+	assert_int_equal(cfs_rpc_call(conn, &hdr, NULL, 0, NULL, 0, &r, -1, deadline()), 0);
+	assert_int_equal(r.body_len, r.hdr.status ? 0 : sizeof(*ret_offer));
+	*ret_conn = conn;
+	return cfs_le32_to_cpu(r.hdr.status);
+}
+
+static void a_token_is_valid_once(void **state)
+{
+	struct cfs_rdma_offer offer, wrong;
+	struct cfs_rpc_conn *conn;
 	struct cfs_addr host;
 
 	assert_int_equal(cfs_addr_parse(addr, true, &host, 1), 1);
-	assert_int_equal(cfs_rpc_connect(addr, NULL, 0, &conn), 0);
+	assert_int_equal(ask_for_offer(&conn, &offer), 0);
 	*state = conn;
-	assert_int_equal(cfs_rpc_hello(conn, CFS_ROLE_ADMIN, 0, NULL, &rep, -1, deadline()), 0);
-	assert_int_equal(cfs_rpc_call(conn, &hdr, NULL, 0, NULL, 0, &r, -1, deadline()), 0);
-	assert_int_equal(r.body_len, sizeof(offer));
 	wrong = offer;
 	wrong.token.bytes[15] ^= 1;
 	assert_false(admits(&host, &wrong));
 	assert_true(admits(&host, &offer));
 	assert_false(admits(&host, &offer));
+}
+
+/* ---- device resources ---- */
+
+#define VECTORS 4
+
+static struct cfs_verbs real_verbs;
+static atomic_uint vectors_used;
+static atomic_bool receive_buffers_fail;
+
+/* Soft-RoCE has one vector for each CPU, so this simulates more. */
+static struct ibv_cq *create_cq(struct ibv_context *device, int entries, void *context,
+				struct ibv_comp_channel *channel, int vector)
+{
+	device->num_comp_vectors = VECTORS;
+	vectors_used |= 1u << vector;
+	return real_verbs.ibv_create_cq(device, entries, context, channel, 0);
+}
+
+/* Both ends share this process's limit, so only a simulated failure can single out the server. */
+static struct ibv_mr *register_memory(struct ibv_pd *pd, void *bytes, size_t len, int access)
+{
+	if (!receive_buffers_fail || access != IBV_ACCESS_LOCAL_WRITE)
+		return real_verbs.ibv_reg_mr(pd, bytes, len, access);
+	errno = ENOMEM;
+	return NULL;
+}
+
+static void links_use_every_vector(void **state)
+{
+	vectors_used = 0;
+	for (unsigned ends = 0; ends < VECTORS; ends += 2) {
+		disconnect(state);
+		connect_rdma(state);
+	}
+	assert_int_equal(vectors_used, (1u << VECTORS) - 1);
+}
+
+static void limit_locked_memory(rlim_t bytes)
+{
+	assert_int_equal(setrlimit(RLIMIT_MEMLOCK, &(struct rlimit){ bytes, RLIM_INFINITY }), 0);
+}
+
+static uint32_t offer_status(void)
+{
+	struct cfs_rdma_offer offer;
+	struct cfs_rpc_conn *conn;
+	const uint32_t status = ask_for_offer(&conn, &offer);
+
+	cfs_rpc_close(conn);
+	return status;
+}
+
+/* Must run first, while the server has no registered buffer. */
+static void an_exhausted_limit_stops_offers_until_raised(void **state)
+{
+	struct cfs_rpc_reply r = { 0 };
+
+	limit_locked_memory(CFS_RDMA_POOL_BYTES);
+	assert_int_equal(offer_status(), 0);
+	receive_buffers_fail = true;
+	cfs_rpc_lend(*state, NULL, 0);
+	ask(*state, request(OP_ECHO, 1, 0), 0, CFS_PAYLOAD_MAX);
+	assert_int_not_equal(cfs_rpc_recv(*state, &r, -1, deadline()), 0);
+	receive_buffers_fail = false;
+	assert_int_equal(offer_status(), ENOMEM);
+	limit_locked_memory(2 * CFS_RDMA_POOL_BYTES);
+	assert_int_equal(offer_status(), 0);
 }
 
 /* ---- the reactor as a connector ---- */
@@ -351,6 +434,8 @@ static void reactors_exchange_every_size(void **state)
 int main(int argc, char **argv)
 {
 	const struct CMUnitTest tests[] = {
+		OVER_RDMA(an_exhausted_limit_stops_offers_until_raised),
+		OVER_RDMA(links_use_every_vector),
 		OVER_RDMA(every_size_arrives),
 		OVER_RDMA(more_requests_than_credits),
 		OVER_RDMA(a_reply_is_dropped),
@@ -368,6 +453,9 @@ int main(int argc, char **argv)
 		fputs("usage: rdma_link HOST, on a machine with RDMA\n", stderr);
 		return 2;
 	}
+	real_verbs = cfs_verbs;
+	cfs_verbs.ibv_create_cq = create_cq;
+	cfs_verbs.ibv_reg_mr = register_memory;
 	snprintf(addr, sizeof(addr), "%s:%u", argv[1], CFS_DEFAULT_PORT - 1);
 	for (size_t i = 0; i < sizeof(pattern); i++)
 		pattern[i] = (uint8_t)(1 + i % 251);

@@ -1,7 +1,8 @@
 #!/bin/bash
 # RDMA over soft-RoCE: the transport alone, fio on a mount, and TLS.
+# T_PARTS="link tls" runs only those parts of guest/rdma.sh.
 # lane: vm
-# timeout: 900
+# timeout: 1500
 # parallel: yes
 # net: host
 # shellcheck source=selftests/lib/tap.sh
@@ -10,7 +11,15 @@
 . "$T_TOP/selftests/lib/cluster.sh"
 # shellcheck source=selftests/lib/vm.sh
 . "$T_TOP/selftests/lib/vm.sh"
+UPGRADE_FROM=latest
+# shellcheck source=selftests/upgrade/lib.sh
+. "$T_TOP/selftests/upgrade/lib.sh"
 vm_need 7
+if release_in_history "$T_TOP"; then
+	upgrade_begin
+	export T_RELEASED_BIN=$release_bin
+fi
+read -ra parts <<<"${T_PARTS:-link mount tls memlock}"
 vm_tap --timeout 800 --cpus 1 --disk "$T_DIR/scratch,size=6G,cache=unsafe" -- \
-	"$T_TOP/selftests/vm/guest/rdma.sh" link mount tls
+	"$T_TOP/selftests/vm/guest/rdma.sh" "${parts[@]}"
 done_testing

@@ -2,8 +2,10 @@
 /* rdma_link.c - connecting, the queue pair and its completions; see rdma_link.h. */
 #include <fcntl.h>
 #include <netinet/in.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/log.h"
 #include "net/rdma_link_i.h"
@@ -45,6 +47,15 @@ static struct cfs_rdma_link *link_new(enum cfs_rdma_side side)
 	return NULL;
 }
 
+/* Each vector is an interrupt. Processes start at different ones, because many have few links. */
+static int next_vector(const struct ibv_context *device)
+{
+	static atomic_uint links;
+	const unsigned turn = (unsigned)getpid() + atomic_fetch_add(&links, 1);
+
+	return (int)(turn % (unsigned)cfs_max(device->num_comp_vectors, 1));
+}
+
 static int create_queues(struct cfs_rdma_link *link)
 {
 	struct ibv_context *device = link->id->verbs;
@@ -69,7 +80,8 @@ static int create_queues(struct cfs_rdma_link *link)
 		return last_error();
 	link->slots_mr = cfs_verbs.ibv_reg_mr(link->pd, link->slots, sizeof(*link->slots),
 					      IBV_ACCESS_LOCAL_WRITE);
-	link->cq = cfs_verbs.ibv_create_cq(device, COMPLETIONS, NULL, link->completions, 0);
+	link->cq = cfs_verbs.ibv_create_cq(device, COMPLETIONS, NULL, link->completions,
+					   next_vector(device));
 	attr.send_cq = attr.recv_cq = link->cq;
 	if (!link->slots_mr || !link->cq || cfs_verbs.rdma_create_qp(link->id, link->pd, &attr))
 		return last_error();
@@ -132,6 +144,8 @@ enum cfs_no_rdma cfs_rdma_link_take_offer(const struct cfs_addr *host,
 
 	if (cfs_le32_to_cpu(hdr->status) == ENODEV)
 		return CFS_NO_RDMA_PEER_DEVICE;
+	if (cfs_le32_to_cpu(hdr->status) == ENOMEM)
+		return CFS_NO_RDMA_MEMORY;
 	if (hdr->status)
 		return CFS_NO_RDMA_REJECTED;
 	rc = cfs_rdma_offer_decode(body, cfs_le32_to_cpu(hdr->body_len), &offer) ?:

@@ -10,12 +10,12 @@
 
 #include "base/log.h"
 #include "net/rdma_mem.h"
+#include "net/rdma_memlock.h"
 #include "net/rdma_net_i.h"
 #include "net/rdma_policy.h"
 
 #define TICK_NS CFS_NSEC_PER_SEC
 #define EVENTS_A_TURN 64
-#define POOL_BYTES (128ull << 20)
 #define RING_BUFFER_MIN (512u << 10) /* smaller ones could fill the ring's table */
 
 /* The arguments of one listen(). */
@@ -469,7 +469,7 @@ int cfs_net_create(struct cfs_loop *loop, const struct cfs_link_opts *link,
 	cfs_list_init(&n->starved);
 	cfs_list_init(&n->services);
 	n->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
-	rc = n->epoll_fd < 0 ? -errno : cfs_pool_create(POOL_BYTES, &n->pool);
+	rc = n->epoll_fd < 0 ? -errno : cfs_pool_create(CFS_RDMA_POOL_BYTES, &n->pool);
 	if (!rc)
 		rc = cfs_net_tcp_create(loop, link, &n->tcp);
 	if (rc) {

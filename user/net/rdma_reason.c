@@ -26,7 +26,7 @@ static const struct {
 				      "the server has no RDMA device with this address" },
 	[CFS_NO_RDMA_IWARP] = { "iwarp", "iWARP devices are not used" },
 	[CFS_NO_RDMA_MEMORY] = { "memlock",
-				 "memory cannot be registered: is RLIMIT_MEMLOCK too low?" },
+				 "memory cannot be registered: is RLIMIT_MEMLOCK too low at either end?" },
 	[CFS_NO_RDMA_UNREACHABLE] = { "unreachable", "the peer does not answer over RDMA" },
 	[CFS_NO_RDMA_REJECTED] = { "rejected", "the peer rejected the RDMA connection" },
 	[CFS_NO_RDMA_SETUP] = { "setup_failed",

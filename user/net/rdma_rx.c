@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "net/header.h"
 #include "net/rdma_link_i.h"
+#include "net/rdma_memlock.h"
 
 void rdma_rx_post(struct cfs_rdma_link *link, uint32_t slot)
 {
@@ -123,6 +124,7 @@ static void pull(struct cfs_rdma_link *link, uint32_t len)
 			      &rx->first.source);
 	} else {
 		cfs_info("rdma: cannot register a buffer: %s", strerror(errno));
+		cfs_rdma_memlock_exhausted();
 		rdma_fail(link, -ECONNRESET);
 	}
 }

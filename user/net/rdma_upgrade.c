@@ -10,6 +10,7 @@
 
 #include "base/log.h"
 #include "net/header.h"
+#include "net/rdma_memlock.h"
 #include "net/rdma_net_i.h"
 #include "net/rdma_policy.h"
 #include "net/rdma_verbs.h"
@@ -224,19 +225,24 @@ static void make_offer(struct rdma_conn *c, const struct cfs_msg_hdr *req)
 	const struct rdma_listener *l;
 	struct cfs_rdma_offer offer = { 0 };
 	struct cfs_send send = { .body = &offer };
+	uint32_t status = 0;
 
 	rdma_link_drop(c); /* an earlier attempt */
 	c->phase = CFS_RDMA_IDLE;
 	l = listener_at(c->n, &c->host);
-	if (l && getrandom(&c->token, sizeof(c->token), 0) == sizeof(c->token)) {
+	if (l && !cfs_rdma_memlock_suffices()) {
+		give_up(c, CFS_NO_RDMA_MEMORY);
+		status = ENOMEM;
+	} else if (l && getrandom(&c->token, sizeof(c->token), 0) == sizeof(c->token)) {
 		offer.token = c->token;
 		offer.port = cfs_cpu_to_le32(be16toh(cfs_verbs.rdma_get_src_port(l->id)));
 		send.body_len = sizeof(offer);
 		c->phase = CFS_RDMA_ASKED;
 	} else {
 		give_up(c, l ? CFS_NO_RDMA_SETUP : CFS_NO_RDMA_DEVICE);
+		status = ENODEV;
 	}
-	cfs_hdr_init_reply(&send.hdr, req, send.body_len ? 0 : ENODEV);
+	cfs_hdr_init_reply(&send.hdr, req, status);
 	send_on_anchor(c, &send);
 }
 

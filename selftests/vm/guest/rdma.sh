@@ -6,7 +6,7 @@
 . "$T_TOP/selftests/lib/rdma_guest.sh"
 guest_modules fuse && guest_scratch scratch /mnt && cd /mnt || exit 1
 if [ "$1" = cluster ]; then rdma_start_pair; else rdma_start; fi || exit 1
-export T_DIR=/mnt T_ISOLATED='' T_SLOW=6 T_START_SECONDS=120
+export T_DIR=/mnt T_ISOLATED='' T_START_SECONDS=120
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 # shellcheck source=selftests/lib/cluster.sh
@@ -17,6 +17,7 @@ export T_DIR=/mnt T_ISOLATED='' T_SLOW=6 T_START_SECONDS=120
 . "$T_TOP/selftests/lib/direct.sh"
 CLUSTER_ADDR=$RDMA_HOST:9510 T_MOUNT_OPTS=${T_MOUNT_OPTS:+$T_MOUNT_OPTS,}nolocal_reads
 MIB=8
+OBEY_MEMLOCK=(setpriv --bounding-set -ipc_lock)
 
 begin() { T_DIR=/mnt/$1 && mkdir "$T_DIR" && cd "$T_DIR" || exit 1; }
 on_rdma() { "$T_BIN/claudefs" status --json "$1" | grep -q '"transport": *"rdma"'; }
@@ -44,7 +45,10 @@ stays_on_tcp() { # WHAT
 }
 no_warnings() { is "$(grep -hE "(warning|error): " ./*.log | grep -E "rdma|connection")" "" "no link is warned of"; }
 
-part_link() { tap_from env CMOCKA_MESSAGE_OUTPUT=TAP "$T_PROGS/rdma_link" "$RDMA_HOST"; }
+part_link() {
+	tap_from env CMOCKA_MESSAGE_OUTPUT=TAP prlimit --memlock=unlimited "${OBEY_MEMLOCK[@]}" \
+		"$T_PROGS/rdma_link" "$RDMA_HOST"
+}
 
 part_posix() {
 	local suite
@@ -98,6 +102,36 @@ part_tls() {
 	kill -HUP "$(cluster_pid server)"
 	try "revocation ends the links" wait_for 20 off_rdma "$CLUSTER_ADDR"
 	cluster_kill9 a
+	cluster_end
+}
+
+reports() { # MOUNT|SERVER REASON
+	rmdir "$(mktemp -d -p a)" && "$T_BIN/claudefs" status --links "$1" | grep -q "^$2: "
+}
+
+part_memlock() {
+	cluster_start 1G
+	cluster_stop
+	prlimit --memlock=$((1 << 20)):unlimited "${OBEY_MEMLOCK[@]}" "$T_BIN/claudefsd" \
+		--config claudefsd.conf >claudefsd.log 2>&1 </dev/null &
+	echo $! >server.pid
+	wait_for "$T_START_SECONDS" cluster_up $! 0
+	if [ "${T_RELEASED_BIN-}" ]; then
+		T_BIN=$T_RELEASED_BIN T_MOUNT_OPTS='' cluster_mount a
+		stays_on_tcp "little locked memory, released client"
+		try "it reports a rejection" wait_for 20 reports ./a rejected
+		cluster_umount a
+	else
+		skip "the released commit is not in this checkout" "a released client"
+	fi
+	cluster_mount a
+	stays_on_tcp "little locked memory"
+	try "the mount reports memlock" wait_for 20 reports ./a memlock
+	try "so does the server" reports "$CLUSTER_ADDR" memlock
+	is "$(grep -c 'use TCP: memory cannot be registered' claudefsd.log)" 1 "which warns once"
+	is "$(grep -c 'an RDMA connection broke' client-a.log)" 0 "no connection broke"
+	prlimit --pid "$(cluster_pid server)" --memlock=unlimited
+	try "RDMA starts when the limit is raised" wait_for 40 moves_one_sided $MIB write_file
 	cluster_end
 }
 

@@ -96,6 +96,8 @@ static void an_unusable_offer_has_a_reason(void **state)
 
 	(void)state;
 	assert_int_equal(cfs_rdma_link_take_offer(&host, &hdr, "", NULL), CFS_NO_RDMA_PEER_DEVICE);
+	hdr.status = cfs_cpu_to_le32(ENOMEM);
+	assert_int_equal(cfs_rdma_link_take_offer(&host, &hdr, "", NULL), CFS_NO_RDMA_MEMORY);
 	hdr.status = 0;
 	assert_int_equal(cfs_rdma_link_take_offer(&host, &hdr, "", NULL), CFS_NO_RDMA_SETUP);
 }
