@@ -95,7 +95,7 @@ wait_for() {
 	shift
 	until "$@" >/dev/null 2>&1; do
 		[ "$SECONDS" -lt "$end" ] || return 1
-		sleep 0.05
+		sleep "${T_POLL_SECONDS:-0.05}"
 	done
 }
 stop_pid() {

@@ -6,6 +6,7 @@
 #   guest_modules NAME...       loads kernel modules
 #   guest_scratch SERIAL DIR    makes ext4 on that drive and mounts it at DIR: a place that takes O_DIRECT
 export T_SLOW=$((${T_SLOW:-1} > 6 ? T_SLOW : 6)) # time limits allow for emulation
+export T_POLL_SECONDS=0.5 # starting a process is so slow here that faster polling takes a whole CPU
 guest_modules() { modprobe -a "$@" && { [[ " $* " != *" fuse "* ]] || modprobe loop; }; } # default mounts use a loop device
 guest_drive() {
 	local i dev
