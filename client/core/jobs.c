@@ -3,10 +3,15 @@
  * jobs.c - a pool of threads for work that may block: breaks that flush, asks, invalidations of everything. A job may
  * wait for another session, which may wait for another job here; so a thread is added whenever none is idle,
  * up to JOB_THREADS_MAX, and threads stay. They serve no FUSE request, so they may notify the kernel.
+ *
+ * Each thread has its own connections. The one that became idle last is therefore woken first, so that those which
+ * only a burst needed stay idle, and close theirs.
  */
 #include "client/core/jobs.h"
 
+#include "base/cond.h"
 #include "base/list.h"
+#include "client/core/thread.h"
 
 #include <errno.h>
 #include <pthread.h>
@@ -15,6 +20,7 @@
 
 #define JOB_THREADS_MAX	32u
 #define JOBS_QUEUED_MAX	4096u
+#define IDLE_MS		10000u		/* before a thread releases its connections and buffers */
 
 struct job {
 	struct cfs_list link;
@@ -22,20 +28,58 @@ struct job {
 	void *arg;
 };
 
+struct sleeper {
+	struct cfs_list link;
+	pthread_cond_t cond;
+	bool woken;
+};
+
 struct cfs_jobs {
 	struct cfs_client *c;
 	pthread_mutex_t lock;
-	pthread_cond_t cond;
-	struct cfs_list queue;
+	struct cfs_list queue, sleepers;
 	unsigned n_queued, n_threads, n_idle;
 	bool stop;
 	pthread_t threads[JOB_THREADS_MAX];
 };
 
+static bool wake_one(struct cfs_jobs *j)
+{
+	struct sleeper *s;
+
+	if (cfs_list_empty(&j->sleepers))
+		return false;
+	s = cfs_list_first(&j->sleepers, struct sleeper, link);
+	cfs_list_del(&s->link);
+	s->woken = true;
+	pthread_cond_signal(&s->cond);
+	return true;
+}
+
+static void sleep_until_woken(struct cfs_jobs *j, struct sleeper *s)
+{
+	const struct timespec until = cfs_cond_after(IDLE_MS);
+
+	s->woken = false;
+	cfs_list_add_head(&j->sleepers, &s->link);
+	while (!s->woken && cfs_cond_wait(&s->cond, &j->lock, &until))
+		;
+	/* The first sleeper keeps them for the next job. */
+	if (!s->woken && j->sleepers.next != &s->link) {
+		pthread_mutex_unlock(&j->lock);
+		cfs_thread_drop(j->c);
+		pthread_mutex_lock(&j->lock);
+	}
+	while (!s->woken)
+		pthread_cond_wait(&s->cond, &j->lock);
+}
+
 static void *job_main(void *arg)
 {
 	struct cfs_jobs *j = arg;
+	struct sleeper sleeper;
 
+	cfs_cond_init(&sleeper.cond);
 	pthread_mutex_lock(&j->lock);
 	for (;;) {
 		struct job *job;
@@ -44,7 +88,7 @@ static void *job_main(void *arg)
 			if (j->stop)
 				break;
 			j->n_idle++;
-			pthread_cond_wait(&j->cond, &j->lock);
+			sleep_until_woken(j, &sleeper);
 			j->n_idle--;
 			continue;
 		}
@@ -57,6 +101,7 @@ static void *job_main(void *arg)
 		pthread_mutex_lock(&j->lock);
 	}
 	pthread_mutex_unlock(&j->lock);
+	pthread_cond_destroy(&sleeper.cond);
 	return NULL;
 }
 
@@ -69,7 +114,7 @@ int cfs_jobs_create(struct cfs_client *c, struct cfs_jobs **ret_jobs)
 	j->c = c;
 	cfs_list_init(&j->queue);
 	pthread_mutex_init(&j->lock, NULL);
-	pthread_cond_init(&j->cond, NULL);
+	cfs_list_init(&j->sleepers);
 	*ret_jobs = j;
 	return 0;
 }
@@ -98,7 +143,7 @@ int cfs_jobs_submit(struct cfs_jobs *j, void (*fn)(struct cfs_client *c, void *a
 		if (!rc) {
 			cfs_list_add_tail(&j->queue, &job->link);
 			j->n_queued++;
-			pthread_cond_signal(&j->cond);
+			wake_one(j);
 			job = NULL;
 		}
 	}
@@ -111,7 +156,8 @@ void cfs_jobs_stop(struct cfs_jobs *j)
 {
 	pthread_mutex_lock(&j->lock);
 	j->stop = true;
-	pthread_cond_broadcast(&j->cond);
+	while (wake_one(j))
+		;
 	pthread_mutex_unlock(&j->lock);
 	for (unsigned i = 0; i < j->n_threads; i++)
 		pthread_join(j->threads[i], NULL);
@@ -123,7 +169,6 @@ void cfs_jobs_destroy(struct cfs_jobs *j)
 	if (!j)
 		return;
 	cfs_jobs_stop(j);
-	pthread_cond_destroy(&j->cond);
 	pthread_mutex_destroy(&j->lock);
 	free(j);
 }

@@ -96,7 +96,7 @@ docs/guide/tuning.md says which options suit which workload.
 
 	This option and *cachesize* bound the client's memory. Each entry takes up to 300 bytes, with
 	its share of the closed files, and the contents of small files take an eighth of *cachesize*,
-	within 16 MiB to 64 MiB.
+	within 16 MiB to 64 MiB. With TLS, each connection of an active thread adds up to 0.6 MiB.
 
 *tls=*_DIR_
 	Requires TLS, with the credentials in _DIR_, an absolute path (*claudefs cert issue*,

@@ -9,6 +9,7 @@
 #include <linux/sockios.h>
 #include <poll.h>
 #include <stdlib.h>
+#include <sys/mman.h>
 #include <sys/ioctl.h>
 #include <sys/sendfile.h>
 #include <unistd.h>
@@ -150,11 +151,21 @@ int cfs_direct_connect(struct cfs_direct *d, const char *addr, const struct cfs_
 	return rc;
 }
 
+/* free() alone would keep the pages in this thread's arena. */
+static void free_buffer(uint8_t *buf, size_t size)
+{
+	const size_t page = (size_t)getpagesize(), head = -(uintptr_t)buf % page;
+
+	if (buf && size >= head + page)
+		madvise(buf + head, (size - head) / page * page, MADV_DONTNEED);
+	free(buf);
+}
+
 void cfs_direct_close(struct cfs_direct *d)
 {
 	cfs_channel_fini(&d->channel);
-	free(d->staging);
-	free(d->rx);
+	free_buffer(d->staging, CFS_CHANNEL_STAGING_BYTES);
+	free_buffer(d->rx, d->rx_size);
 	close(d->fd);
 }
 
