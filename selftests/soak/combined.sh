@@ -13,22 +13,26 @@
 . "$T_TOP/selftests/lib/s3.sh"
 . "$T_TOP/selftests/lib/tier.sh"
 export T_TLS=1
-SERVER_SIZE=1G
+SERVER_SIZE=1G SERVER_LINES="checkpoint_bytes = 1M" # the log since a checkpoint is in memory
 duration=$((${T_LONG:-0} ? 3600 : 0))
 processes=(server{1,2,3,4} a b) writers=()
 
 rounds() { grep -c ^round "writer$1.log"; } # SHARD
 passed_round() { [ "$(rounds "$1")" -gt "$2" ] || ! kill -0 "${writers[$1]}"; } # SHARD ROUND
 
-# Each writer ends a round; then one volume leaves flash, and memory is sampled.
+# Each writer ends a round; then one volume leaves flash.
 advance() {
-	local id name before=("$(rounds 0)" "$(rounds 1)" "$(rounds 2)")
+	local id before=("$(rounds 0)" "$(rounds 1)" "$(rounds 2)")
 	for id in 0 1 2; do
 		wait_for 180 passed_round "$id" "${before[id]}" && kill -0 "${writers[id]}" && continue
 		not_ok "writer $id goes on" "$(tail "writer$id.log")"
 		exit 1
 	done
 	tier evict "a/v$((RANDOM % 3))" >/dev/null 2>>evict-errors || echo "status $?" >>evict-errors
+}
+
+sample_memory() {
+	local name
 	for name in "${processes[@]}"; do
 		awk '/^RssAnon/ { print $2 }' "/proc/$(cluster_pid "$name")/status" >>"$name.memory"
 	done
@@ -46,7 +50,7 @@ sys.exit(medians[3] > 1.05 * medians[2] + 2048)' <"$1.memory"
 s3_start fake
 section=$(tier_section "buffer_size = 176M" "checkpoint_seconds = 20" "upload_seconds = 3")
 nodes_three "$section"
-server_make 4 "join = $NODES_ADDR$section" "role = storage"
+server_make 4 "join = $NODES_ADDR$section" "role = storage"$'\n'"$SERVER_LINES"
 try "a storage node asks to join" wait_for 30 node_is 4 waiting
 try "and is added" node add 127.0.0.1:9514
 try "erasure coding is enabled" wait_for 60 claudefs cluster enable erasure "$NODES_ADDR"
@@ -75,7 +79,10 @@ for i in 1 2 3 4; do
 	server_start $i
 	advance
 done
-while ((SECONDS < end)); do advance; done
+while ((SECONDS < end)); do
+	advance
+	sample_memory
+done
 
 kill -TERM "${writers[@]}"
 for id in 0 1 2; do
