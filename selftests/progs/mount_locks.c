@@ -7,11 +7,11 @@
 
 #include <sys/file.h>
 
-static char here[2048], other[2048];
+static char here[PATH_MAX], other[PATH_MAX];
 
 static const char *there(const char *name)
 {
-	static char path[8192];
+	static char path[3 * PATH_MAX];
 	char cwd[4096];
 
 	EXPECT(getcwd(cwd, sizeof(cwd)) && !strncmp(cwd, here, strlen(here)));

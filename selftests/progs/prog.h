@@ -187,7 +187,7 @@ MAYBE_UNUSED static void run_check(const struct check *c, const char *base, unsi
 MAYBE_UNUSED static int run_checks(int argc, char **argv)
 {
 	unsigned n = 0, failed = 0, all = 0;
-	char base[2048];
+	char base[PATH_MAX];
 	struct check *c;
 
 	if (argc < 2) {
