@@ -28,6 +28,7 @@
 #include "server/options.h"
 #include "server/process.h"
 #include "server/reload.h"
+#include "server/trim.h"
 #include "server/watch.h"
 #include "tls/creds.h"
 
@@ -56,6 +57,7 @@ struct server {
 	struct cfs_sched *sched;
 	struct cfs_timer sched_look, peers_look;
 	struct cfs_watch watch;
+	struct cfs_trim trim;
 	struct cfs_reload reload;
 	struct cfs_watchdog watchdog;
 	bool started, failed, stopped;
@@ -433,6 +435,7 @@ static int serve(struct server *s)
 		 cfs_sched_text(s->sched));
 	cfs_manager_notify("READY=1");
 	cfs_watchdog_start(&s->watchdog, s->clock);
+	cfs_trim_start(&s->trim, s->clock);
 	cfs_process_serving(&s->process);
 	while (!want_stop && !s->failed && !s->again) {
 		rc = cfs_loop_run(s->loop);
@@ -520,6 +523,7 @@ static void stop(struct server *s)
 	for (unsigned i = 0; i < s->n_targets; i++)
 		if (!s->targets[i].reactor)
 			cfs_dev_close(s->targets[i].dev);
+	cfs_trim_stop(&s->trim);
 	if (s->sched_look.fn)
 		cfs_timer_cancel(s->clock, &s->sched_look);
 	cfs_sched_stop(s->sched);

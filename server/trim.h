@@ -1,0 +1,19 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * trim.h - returns free heap pages to the kernel. glibc does so only at the end of an arena, and
+ * the holes that large buffers leave between long-lived allocations grow for hours.
+ */
+#ifndef CFS_SERVER_TRIM_H
+#define CFS_SERVER_TRIM_H
+
+#include "base/clock.h"
+
+struct cfs_trim {
+	struct cfs_clock *clock;
+	struct cfs_timer timer;
+};
+
+void cfs_trim_start(struct cfs_trim *trim, struct cfs_clock *clock);
+void cfs_trim_stop(struct cfs_trim *trim);
+
+#endif
