@@ -28,16 +28,21 @@ rmdir a/d/.snap/s
 fill new
 mv a/d/only-old a/d/only-new
 like "$(head -c 1 2>&1 <&3)" "Stale file handle" "a file of the deleted snapshot cannot be read"
-exec 3<&-
-try "the numbers come round again" python3 - "$number" <<-'END'
+# The open file keeps its slot until other snapshots are being deleted without a pause.
+python3 - "$number" <<-'END' &
 	import os, sys
-	for _ in range(20000):
+	for i in range(20000):
+	    if i == 1000:
+	        os.close(3)
 	    os.mkdir("a/d/.snap/s")
 	    if os.stat("a/d/.snap/s").st_ino == int(sys.argv[1]):
 	        sys.exit(0)
 	    os.rmdir("a/d/.snap/s")
 	sys.exit(1)
 END
+exec 3<&-
+wait $!
+is $? 0 "the numbers come round again"
 for m in strict cto; do
 	is "$(cd $m/d/.snap/s && echo *)" "closed only-new open" "$m lists the new snapshot"
 	for name in closed open; do try "and reads its file '$name'" cmp new $m/d/.snap/s/$name; done

@@ -33,6 +33,7 @@ struct lane {
 	bool resting; /* until the next tick */
 	bool stirred; /* it had work or a kick since its cursor was at the start */
 	uint64_t cursor;
+	uint64_t last; /* of this pass over deleted snapshots, so that new ones cannot prolong it */
 };
 
 struct shard_jobs {
@@ -195,9 +196,15 @@ static bool run_deleted(struct cfs_shard *s, struct lane *lane)
 	uint32_t slot;
 	bool reaped;
 
+	if (!lane->cursor)
+		lane->last = cfs_meta_volumes(s->p.meta)->last_id;
 	for (unsigned left = LOOKS_MAX; left; left--, lane->cursor++) {
 		if (!cfs_meta_next_deleted(s->p.meta, &lane->cursor, &slot, &reaped))
 			return rewind_lane(lane);
+		if (lane->cursor > lane->last) {
+			rewind_lane(lane);
+			return true;
+		}
 		if (reaped != forgets)
 			continue;
 		if (forgets)
