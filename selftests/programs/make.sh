@@ -23,9 +23,9 @@ make() { command make --no-print-directory B=build "$@"; }
 cd "$src" || exit 1
 try "make -j2" timeout 200 make -j2 build/release/libcfs_user.a
 is "$(ar t build/release/libcfs_user.a | wc -l)" "$(find user -name '*.c' | wc -l)" "every object is in the archive"
-like "$(make build/release/libcfs_user.a 2>&1)" "up to date|^$" "the second time there is nothing to do"
+is "$(make build/release/libcfs_user.a 2>&1 | sed "/up to date/d")" "" "the second time there is nothing to do"
 cd "$T_DIR/b/src" || exit 1
-like "$(make build/release/libcfs_user.a 2>&1)" "up to date|^$" "neither is there, seen on the other mount"
+is "$(make build/release/libcfs_user.a 2>&1 | sed "/up to date/d")" "" "neither is there, seen on the other mount"
 touch user/base/log.c
 like "$(make V=1 build/release/libcfs_user.a 2>&1)" "log.c" "a touched source is compiled again"
 cmp -s build/release/obj/user/base/log.o "$T_DIR/a/src/build/release/obj/user/base/log.o" && ok "both mounts have the same object" || not_ok "both mounts have the same object"
