@@ -9,6 +9,8 @@
 #                                       there are no BPF programs to load, and fails it when the module cannot be built
 #   vm_run [OPTION...] -- SCRIPT [ARGUMENT...]    boots, runs SCRIPT in the guest, returns its status
 #   vm_tap [OPTION...] -- SCRIPT [ARGUMENT...]    the same for a SCRIPT that speaks TAP: its results become ours
+#   vm_tap_steady [OPTION...] -- SCRIPT [ARGUMENT...]    vm_tap on one CPU, with a clock that counts instructions (4 ns each)
+#                                       while the guest is busy. The host's load then cannot expire a lease or a handshake
 #   vm_start [OPTION...] -- SCRIPT [ARGUMENT...]  boots in the background: $vm_pid; the output goes to $T_DIR/${VM_LOG:-vm.log}
 #   vm_cut                              cuts the power of what vm_start booted: no byte is written after this returns
 # OPTIONs are those of selftests/vm/machine/boot.sh.
@@ -33,6 +35,7 @@ vm_kmod() {
 }
 vm_run() { "$VM_BOOT" "$@"; }
 vm_tap() { tap_from "$VM_BOOT" "$@"; }
+vm_tap_steady() { VM_ACCEL=tcg,thread=single vm_tap --cpus 1 --qemu -icount --qemu shift=2,sleep=on "$@"; }
 vm_start() {
 	"$VM_BOOT" "$@" >"$T_DIR/${VM_LOG:-vm.log}" 2>&1 </dev/null &
 	vm_pid=$!

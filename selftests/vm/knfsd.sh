@@ -13,7 +13,7 @@
 . "$T_TOP/selftests/lib/vm.sh"
 vm_need 7 nfs
 vm_kmod 7
-vm_tap --cpus 1 --timeout 2400 --append lsm=selinux --disk "$T_DIR/scratch,size=8G" -- \
+vm_tap_steady --timeout 2400 --append lsm=selinux --disk "$T_DIR/scratch,size=8G" -- \
 	"$T_TOP/selftests/vm/guest/knfsd.sh" "$(readlink -f "${VM_CACHE:-$T_TOP/build/dl/vm}/nfs")" \
 	"${vm_module%/*}/claudefs_nfsd.ko"
 done_testing

@@ -11,9 +11,9 @@
 # shellcheck source=selftests/lib/vm.sh
 . "$T_TOP/selftests/lib/vm.sh"
 vm_need 7 6.12 6.1
-vm_tap --timeout 800 --cpus 1 --disk "$T_DIR/scratch,size=8G,cache=unsafe" -- "$T_TOP/selftests/vm/guest/ktls.sh"
+vm_tap_steady --timeout 800 --disk "$T_DIR/scratch,size=8G,cache=unsafe" -- "$T_TOP/selftests/vm/guest/ktls.sh"
 for kernel in 6.12 6.1; do
-	vm_tap --kernel $kernel --timeout 600 --cpus 1 --disk "$T_DIR/scratch,size=8G,cache=unsafe" -- \
+	vm_tap_steady --kernel $kernel --timeout 600 --disk "$T_DIR/scratch,size=8G,cache=unsafe" -- \
 		"$T_TOP/selftests/vm/guest/ktls_rekey.sh"
 done
 done_testing

@@ -11,5 +11,5 @@
 # shellcheck source=selftests/lib/vm.sh
 . "$T_TOP/selftests/lib/vm.sh"
 vm_need 7 nfs
-vm_tap --cpus 1 --timeout 600 --disk "$T_DIR/scratch,size=8G" -- "$T_TOP/selftests/vm/guest/nfs.sh" "$(readlink -f "${VM_CACHE:-$T_TOP/build/dl/vm}/nfs")"
+vm_tap_steady --timeout 600 --disk "$T_DIR/scratch,size=8G" -- "$T_TOP/selftests/vm/guest/nfs.sh" "$(readlink -f "${VM_CACHE:-$T_TOP/build/dl/vm}/nfs")"
 done_testing

@@ -15,5 +15,5 @@
 . "$T_TOP/selftests/lib/ganesha.sh"
 vm_need 7
 ganesha_need
-vm_tap --cpus 1 --mem 3G --timeout 2400 --disk "$T_DIR/scratch,size=8G" -- "$T_TOP/selftests/vm/guest/pnfs.sh"
+vm_tap_steady --mem 3G --timeout 2400 --disk "$T_DIR/scratch,size=8G" -- "$T_TOP/selftests/vm/guest/pnfs.sh"
 done_testing

@@ -11,5 +11,5 @@
 # shellcheck source=selftests/lib/vm.sh
 . "$T_TOP/selftests/lib/vm.sh"
 vm_need 6.1
-vm_tap --kernel 6.1 --cpus 1 --timeout 900 --disk "$T_DIR/scratch,size=8G" -- "$T_TOP/selftests/vm/guest/quick_start.sh"
+vm_tap_steady --kernel 6.1 --timeout 900 --disk "$T_DIR/scratch,size=8G" -- "$T_TOP/selftests/vm/guest/quick_start.sh"
 done_testing

@@ -20,6 +20,6 @@ if release_in_history "$T_TOP"; then
 	export T_RELEASED_BIN=$release_bin
 fi
 read -ra parts <<<"${T_PARTS:-link mount tls memlock}"
-vm_tap --timeout 800 --cpus 1 --disk "$T_DIR/scratch,size=6G,cache=unsafe" -- \
+vm_tap_steady --timeout 800 --disk "$T_DIR/scratch,size=6G,cache=unsafe" -- \
 	"$T_TOP/selftests/vm/guest/rdma.sh" "${parts[@]}"
 done_testing

@@ -29,7 +29,7 @@ mkdir -p debs/{old,new}
 cp "$release_tree"/build/deb/*.deb debs/old
 cp "$build"/deb/{claudefs,claudefs-client,claudefs-server,libclaudefs1}_*.deb debs/new
 for boot in first second; do
-	vm_tap --cpus 1 --timeout 900 --share "$T_DIR/debs" --disk "$T_DIR/root,size=8G" -- \
+	vm_tap_steady --timeout 900 --share "$T_DIR/debs" --disk "$T_DIR/root,size=8G" -- \
 		"$T_TOP/selftests/vm/guest/systemd.sh" $boot "$(readlink -f "${VM_CACHE:-$T_TOP/build/dl/vm}/nfs")" || break
 done
 done_testing
