@@ -1,6 +1,6 @@
 #!/bin/bash
 # The packages on a machine that boots systemd: an upgrade from the released package, fstab, an NFS
-# export, and a reboot with dirty data.
+# export, the mirror agent, and a reboot with dirty data.
 # lane: vm
 # timeout: 2400
 # parallel: yes

@@ -57,6 +57,24 @@ first() {
 	try "there is dirty data at the reboot" is_dirty /mnt/a
 }
 
+# Both ends are in this cluster, so the one agent both listens and connects.
+mirror_a_file() {
+	claudefs volume create /mnt/b/primary && head -c 100k data >/mnt/b/primary/file &&
+		(umask 077 && claudefs mirror add /mnt/b/replica --replica --address 127.0.0.1 >token) &&
+		claudefs mirror add /mnt/b/primary --to token &&
+		timeout "$(slow 60)" claudefs mirror sync /mnt/b/primary &&
+		cmp /mnt/b/{primary,replica}/file
+}
+
+mirror() {
+	echo 'OPTIONS="--listen 127.0.0.1"' >/etc/claudefs/mirror.env
+	must "the upgrade is finalized" claudefs cluster finalize 127.0.0.1
+	must "the mirror agent starts" systemctl start claudefs-mirror
+	must "and mirrors a file under the unit's restrictions" mirror_a_file
+	systemctl stop claudefs-mirror
+	is "$(property claudefs-mirror Result)" success "it stops cleanly"
+}
+
 second() {
 	must "after the reboot, the fstab line is mounted" wait_for 240 active mnt-a.mount
 	must "so is claudefs-mount@b" wait_for 120 active claudefs-mount@b
@@ -71,6 +89,7 @@ second() {
 	umount /mnt/nfs
 	try "stopping the unit" systemctl stop claudefs-nfs@b
 	is "$(claudefs nfs ls; exportfs -s)" "" "removes the export"
+	mirror
 
 	systemctl stop mnt-a.mount claudefs-mount@b claudefsd
 	systemctl --no-block start claudefs-mount@b
