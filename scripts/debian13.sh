@@ -29,6 +29,7 @@ bootstrap() {
 	http_proxy=${http_proxy:-$proxy} timeout 1800 unshare --mount debootstrap --variant=minbase \
 		--include=make,git,ca-certificates trixie "$root" "$mirror" >"$root/bootstrap.log" 2>&1 ||
 		die "debootstrap failed: see $root/bootstrap.log"
+	ln -sfn ../proc/self/mounts "$root/etc/mtab" # for fusermount3; systemd would create it at boot
 	echo complete >"$stamp"
 }
 

@@ -19,7 +19,7 @@ packages=(gcc make clang libclang-rt-dev libc6-dev linux-libc-dev meson ninja-bu
 	libnghttp2-dev libprotobuf-c-dev libprotobuf-dev protobuf-compiler protobuf-c-compiler libmount-dev)
 optional=(clang-19 bpftool)             # BPF programs want them; absent on other releases
 gate_packages=(sqlite3 rsync fio git tar util-linux procps iproute2 e2fsprogs attr python3 openssl curl
-	clang-format clang-tidy shellcheck python3-markdown-it)
+	clang-format clang-tidy shellcheck python3-markdown-it util-linux-extra)
 test_packages=(checkpolicy libnfs-utils postgresql stress-ng xfsprogs btrfs-progs dmsetup iperf3 perftest prometheus chromium chromium-driver
 	python3-selenium python3-fsspec) # the other lanes
 

@@ -62,11 +62,11 @@ survives "${get[@]}" "HTTP 200 InternalError" error200
 survives "${get[@]}" "not the requested range" wrong_range
 survives "${get[@]}" "HTTP 502" error status=502 code=
 survives "${get[@]}" "$S3_ENDPOINT" outage
-survives "${get[@]}" "bytes remaining" truncate
+survives "${get[@]}" "bytes (remaining|missing)" truncate
 try "the retried range is intact" cmp -n 2000000 got large 0 5
 survives "${list[@]}" "malformed XML" broken_xml
 survives "${list[@]}" "HTTP 200 InternalError" error200
-survives "${list[@]}" "bytes remaining" truncate
+survives "${list[@]}" "bytes (remaining|missing)" truncate
 survives "delete k" ok "HTTP 200 InternalError" error200
 
 s3_fault lost count=1

@@ -186,6 +186,13 @@ static int setup_multi_small(void **state) { return setup(state, MULTI, 8 << 20)
 static int setup_single_small(void **state) { return setup(state, SINGLE, 8 << 20); }
 static int setup_own_small(void **state) { return setup(state, OWN, 8 << 20); }
 
+/* A test that leaves a connection open ends with this, while the ends on its stack still exist. */
+static void close_net(struct fixture *f)
+{
+	f->net->ops->close(f->net);
+	f->net = NULL;
+}
+
 static int teardown(void **state)
 {
 	struct fixture *f = *state;
@@ -294,6 +301,7 @@ static void test_bounded_queue(void **state)
 	/* dropped with what is queued, before it was ever connected */
 	cfs_conn_close(client.conn);
 	TURN_UNTIL(f, client.closed);
+	close_net(f);
 }
 
 static void test_refused(void **state)
@@ -336,6 +344,7 @@ static void test_by_name(void **state)
 	assert_int_equal(f->net->ops->connect(f->net, f->addr, &handler, &client, &client.conn), 0);
 	assert_int_equal(send_n(&client, 0), 0);
 	TURN_UNTIL(f, client.received == 1);
+	close_net(f);
 }
 
 static int raw_connect(struct fixture *f)
@@ -516,6 +525,7 @@ static void test_starvation(void **state)
 	for (int i = 0; i < 2; i++)
 		while (server[i].n_held)
 			cfs_msg_free(server[i].held[--server[i].n_held]);
+	close_net(f);
 }
 
 /* the client on a net of its own, with a message queued */
@@ -583,8 +593,7 @@ static void test_tls_crowd(void **state)
 	for (unsigned i = 0; i < CFS_ARRAY_SIZE(client); i++)
 		TURN_UNTIL(f, server[i].received || !++turns);
 	assert_true(turns >= CFS_ARRAY_SIZE(client));
-	f->net->ops->close(f->net);
-	f->net = NULL;
+	close_net(f);
 }
 
 /* a net that is closed ends everything, and messages taken from it stay */
@@ -597,8 +606,7 @@ static void test_net_close(void **state)
 	for (unsigned i = 0; i < 11; i++)
 		assert_int_equal(send_n(&client, i), 0);
 	TURN_UNTIL(f, server.received == 11);
-	f->net->ops->close(f->net);
-	f->net = NULL;
+	close_net(f);
 	assert_true(client.closed && server.closed);
 	assert_int_equal(server.n_held, 11);
 	for (unsigned i = 0; i < 11; i++) {
