@@ -71,7 +71,7 @@ struct cfs_locallocks {
 	uint64_t chain[CHAIN_MAX];
 };
 
-#define ms_ns(ms) ((uint64_t)(ms)*CFS_NSEC_PER_MSEC)
+#define ms_ns(ms) (CFS_NSEC_PER_MSEC * (uint64_t)(ms))
 
 static uint64_t session_gen(struct cfs_client *c, const struct cfs_lockfile *f)
 {

@@ -282,7 +282,7 @@ static void keep_session(struct client *c)
 static void tick(void *arg)
 {
 	struct client *c = arg;
-	void (*next)(struct client * c) = c->next;
+	void (*next)(struct client *) = c->next;
 
 	cfs_sim_at(world->sim, now() + TICK_NS, tick, c);
 	if (world->failed || (!c->session && world->workload == WORK_NONE))

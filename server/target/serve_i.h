@@ -8,6 +8,12 @@
 #include "server/target/serve.h"
 #include "server/target/service_i.h"
 
+struct read_through {
+	struct object_op *op;
+	bool stale_map; /* the reader's may have a move that ours lacks */
+	struct cfs_fetch fetch;
+};
+
 struct object_op {
 	struct cfs_job job;
 	struct cfs_caller *caller;
@@ -22,11 +28,7 @@ struct object_op {
 	uint32_t read_flags;
 	struct cfs_file_pos pos;
 	uint32_t miss_status; /* the answer if the store lacks the object; 0: look elsewhere first */
-	struct read_through {
-		struct object_op *op;
-		bool stale_map; /* the reader's may have a move that ours lacks */
-		struct cfs_fetch fetch;
-	} * through;
+	struct read_through *through;
 };
 
 /* Replies with a status and no body, and frees the operation. */

@@ -328,8 +328,8 @@ static int usage(int code)
 	      "backup saves a consistent image of a running cluster's metadata, without file data.\n"
 	      "restore puts it onto this server's targets, while all metadata servers are stopped.\n"
 	      "Each added shard is saved as FILE.shardN, and restored from that on any stopped node.\n"
-	      "lost names all files whose data is missing, and exits with 1 if there are any.\n" CMD_ACCESS_HELP
-		      RECOVER_HELP "  --json         print the list as JSON\n",
+	      "lost names all files whose data is missing, and exits with 1 if there are any.\n"
+	      "" CMD_ACCESS_HELP RECOVER_HELP "  --json         print the list as JSON\n",
 	      code == CMD_OK ? stdout : stderr);
 	return code;
 }

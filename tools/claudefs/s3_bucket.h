@@ -23,11 +23,13 @@ void s3_bucket_close(struct s3_bucket *b);
 /* Retries for up to 10 s. */
 int s3_bucket_call(struct s3_bucket *b, struct cfs_bucket_req *req);
 
+struct s3_listed {
+	uint64_t id, size;
+};
+
 /* Ordered by id. It takes 16 bytes for each key. The caller frees `keys`. */
 struct s3_listing {
-	struct s3_listed {
-		uint64_t id, size;
-	} * keys;
+	struct s3_listed *keys;
 	size_t count;
 };
 /* Replaces the content of @listing, which starts zeroed. */

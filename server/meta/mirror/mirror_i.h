@@ -39,12 +39,14 @@ struct cfs_change {
 	uint64_t cookie; /* 0 except for names */
 };
 
+struct cfs_changed_epoch {
+	uint64_t epoch;
+	struct cfs_change next[CFS_CHANGED_KINDS]; /* the last results */
+};
+
 struct cfs_changes {
 	unsigned n;
-	struct cfs_changed_epoch {
-		uint64_t epoch;
-		struct cfs_change next[CFS_CHANGED_KINDS]; /* the last results */
-	} * epochs;
+	struct cfs_changed_epoch *epochs;
 };
 
 /* Free ret->epochs, also after a failure. */

@@ -41,7 +41,7 @@ void walk_check(struct walk *walk, const struct walk_pair *pair, int err)
 
 bool walk_is_mount(const struct walk_pair *pair)
 {
-	return *pair->path && pair->new.st.stx_attributes &STATX_ATTR_MOUNT_ROOT;
+	return *pair->path && (STATX_ATTR_MOUNT_ROOT & pair->new.st.stx_attributes);
 }
 
 bool walk_is_volume(const struct walk_pair *pair)
