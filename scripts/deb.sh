@@ -9,8 +9,8 @@ say() { echo "deb: $*" >&2; }
 die() { say "$@" && exit 1; }
 . scripts/packages.sh
 
-{ hash dh dh_dkms dh_python3 && /usr/bin/python3 -c 'import setuptools'; } 2>/dev/null ||
-	install_without_services debhelper dh-dkms dh-python python3-setuptools
+{ hash dh dh_dkms dh_python3 && /usr/bin/python3 -c 'import setuptools' && dpkg -s build-essential; } &>/dev/null ||
+	install_without_services build-essential debhelper dh-dkms dh-python python3-setuptools
 deb=$(realpath -m "${B:-build}/deb")
 umask 022
 rm -rf "$deb"
