@@ -152,7 +152,10 @@ MAYBE_UNUSED static void run_check(const struct check *c, const char *base, unsi
 	double t0 = now_s();
 	pid_t pid;
 
-	snprintf(dir, sizeof(dir), "%s/%s", base, c->name);
+	if (snprintf(dir, sizeof(dir), "%s/%s", base, c->name) >= (int)sizeof(dir)) {
+		fprintf(stderr, "the path of check %s is too long\n", c->name);
+		exit(2);
+	}
 	fflush(stdout);
 	pid = fork();
 	if (pid == 0) {
