@@ -31,7 +31,7 @@ static int ask(const struct cfs_site *site, enum cfs_volume_action action,
 	struct iovec reply;
 	int rc = cfs_lib_begin_anonymous(&call, site->fs);
 
-	if (rc)
+	if (rc < 0)
 		return rc;
 	rc = -cfs_fs_volume(&call.op, &caller, &req, args->name, &reply);
 	if (!rc)

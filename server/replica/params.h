@@ -30,6 +30,7 @@ struct cfs_node_params {
 	const struct cfs_node_target *
 		targets; /* that of cfs_disks_find_journal() on the main reactor, unless `storage` */
 	unsigned n_targets;
+	uint32_t copies; /* of each object, on as many servers, when the group is new; 0: 1 */
 	/*
 	 * The members of shard 0's Raft group when it is new, this node among them; ids are those
 	 * of their first targets plus one. None: this node alone. Once there is a log, it alone says who belongs to it. Borrowed until
@@ -41,7 +42,6 @@ struct cfs_node_params {
 	const char *const *join;
 	unsigned n_join;
 	bool remembers_members; /* in state_dir: see server/cluster/contacts.h */
-	uint32_t copies; /* of each object, on as many servers, when the group is new; 0: 1 */
 	bool erasure; /* enable erasure coding */
 	uint64_t down_out_ms; /* a target that is down for so long is rebuilt elsewhere; 0: never */
 	uint64_t background_rate; /* bytes per second; 0: CFS_TASKS_RATE_DEFAULT */

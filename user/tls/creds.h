@@ -36,8 +36,8 @@ enum cfs_cert_role {
 #define CFS_CREDS_WHY_MAX 512u /* room for a line that says what is wrong */
 
 struct cfs_identity {
-	enum cfs_cert_role role;
 	time_t expires;
+	enum cfs_cert_role role;
 	char name[CFS_CERT_NAME_MAX + 1]; /* printable ASCII */
 	struct cfs_rights rights;
 };

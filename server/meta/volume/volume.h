@@ -70,9 +70,9 @@ struct cfs_account {
 
 struct cfs_limit {
 	enum cfs_limit_kind kind;
+	bool changing; /* a removal or a clone is under way below it */
 	uint64_t volume, id; /* volume 0 for a directory */
 	struct cfs_usage usage;
-	bool changing; /* a removal or a clone is under way below it */
 };
 
 /* Return: how many limits apply, of which @ret gets up to @max, innermost first; or -errno. */

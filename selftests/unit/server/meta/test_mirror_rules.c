@@ -117,6 +117,7 @@ static void a_page_cannot_reach_another_volume(UNUSED void **state)
 	assert_int_equal(state_chmod(&a->s, file, 0777), 0);
 	assert_int_equal(round_begin(a, b), 0);
 	page = round_page(a, b);
+	CFS_ASSERT(page);
 	first = (void *)(page->bytes + sizeof(struct cfs_diff_page));
 	first->id = cfs_cpu_to_le64(outside | 1ull << CFS_MIRROR_SIDE_SHIFT);
 	assert_int_equal(round_deliver(b, page), EBADMSG);
