@@ -61,6 +61,7 @@ struct server {
 	struct cfs_reload reload;
 	struct cfs_watchdog watchdog;
 	bool started, failed, stopped;
+	bool has_served;		/* a target was in use before this start */
 	bool again;			/* a device that was gone is back: start anew */
 	char why[1024];
 };
@@ -246,6 +247,7 @@ static int start_threads(struct server *s, const struct cfs_node_params *node)
 	for (unsigned i = 0; i < s->n_targets; i++) {
 		cfs_disks_add(&disks, &s->targets[i]);
 		p.stays[i] = disks.items[i].error;
+		s->has_served |= !disks.items[i].error && disks.items[i].peek.opened;
 	}
 	rc = node->storage ? -ENOENT : cfs_disks_find_journal(&disks, node, s->why, sizeof(s->why));
 	if (rc >= 0)
@@ -256,12 +258,15 @@ static int start_threads(struct server *s, const struct cfs_node_params *node)
 
 static int open_bucket(struct server *s)
 {
+	struct cfs_s3_options options = s->config.s3.store;
 	struct cfs_bucket_stat stat;
 	int rc;
 
 	if (!s->config.s3.enabled)
 		return 0;
-	if (cfs_s3_client_open(&s->config.s3.store, &s->bucket, s->why, sizeof(s->why))) {
+	if (s->has_served && cfs_config_uses_s3(&s->config))
+		options.keys_policy = CFS_S3_KEYS_MAY_BE_LATE;
+	if (cfs_s3_client_open(&options, &s->bucket, s->why, sizeof(s->why))) {
 		if (cfs_config_uses_s3(&s->config))
 			return cfs_process_complain(&s->process, "[s3] %s", s->why);
 		cfs_warn("this storage node cannot run shards: [s3] %s", s->why);

@@ -77,6 +77,11 @@ check_faults() {
 	aws_use imds
 	is "$(S3_ENDPOINT=${S3_ENDPOINT/127.0.0.1/localhost} no_proxy=localhost http_proxy=$S3_DIRECT once)" ok \
 		"instance metadata is not sent through a proxy"
+	is "$(no_proxy='' NO_PROXY='' HTTP_PROXY=$aws_url once)" ok "HTTP_PROXY is ignored"
+	aws_use sts
+	is "$(S3_ENDPOINT=${S3_ENDPOINT/127.0.0.1/localhost} no_proxy=localhost http_proxy=$S3_DIRECT once)" ok \
+		"STS on loopback is not sent through a proxy"
+	aws_use imds
 	aws_rotate -60
 	is "$(once)" ok "keys that seem expired are tried"
 }

@@ -52,6 +52,28 @@ for source in process sts container imds; do
 	try "$source: fsck reads the bucket" claudefs fsck --read-s3 --config claudefsd.conf
 	like "$(tier restore --list --config claudefsd.conf)" "^[0-9a-f]{16} " "$source: restore lists its points"
 done
+
+aws_use imds
+aws_rotate -60
+fails "--check-config refuses expired keys" claudefsd --check-config --config claudefsd.conf
+like "$(check)" "instance metadata .*keys have expired" "and names the cause"
+aws_rotate 3600
+aws_fault error
+mkdir new-state
+claudefs format --size 256M new.img >/dev/null
+sed 's,/store.img$,/new.img,; s,/state$,/new-state,' claudefsd.conf >new.conf
+timeout "$(slow 60)" claudefsd --config new.conf 2>new.log
+like "$? $(<new.log)" "^1 .*no S3 credentials in " "a new server exits while IMDS is down"
+cluster_restart
+tier_expect_health "an existing one starts and warns" "instance metadata.*HTTP 503"
+try "also in its log" grep "no S3 credentials in .*HTTP 503.*retrying" claudefsd.log
+cluster_mount a
+tier_write a/flash 2
+try "it serves flash" tier_verify a/flash 2
+aws_fault ''
+try "it recovers with IMDS" wait_for 90 recovered
+try "and uploads" tier evict a/flash
+cluster_umount a
 fails "no secret is printed" grep -F -e hunter2 -e "$secret" claudefsd.log checked
 cluster_end
 done_testing

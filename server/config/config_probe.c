@@ -119,7 +119,8 @@ static void describe_bucket(const struct cfs_config *c, const struct cfs_bucket 
 	if (source)
 		snprintf(source, len, "%s", stat.credentials);
 	if (!rc && stat.versioned && c->s3.policy.warn_of_versions)
-		snprintf(why, len, "%s", CFS_S3_TEXT_VERSIONED);
+		snprintf(why, len, "%s%s%s", stat.warning, stat.warning[0] ? "; " : "",
+			 CFS_S3_TEXT_VERSIONED);
 	else if (!rc)
 		snprintf(why, len, "%s", stat.warning);
 	else if (rc == -EACCES && !strstr(why, stat.credentials))
@@ -130,8 +131,11 @@ static void describe_bucket(const struct cfs_config *c, const struct cfs_bucket 
 int cfs_config_probe_s3(const struct cfs_config *c, char *source, char *why, size_t len)
 {
 	struct cfs_bucket *bucket = NULL;
-	int rc = cfs_s3_client_open(&c->s3.store, &bucket, why, len);
+	struct cfs_s3_options options = c->s3.store;
+	int rc;
 
+	options.keys_policy = CFS_S3_KEYS_UNEXPIRED;
+	rc = cfs_s3_client_open(&options, &bucket, why, len);
 	if (!rc)
 		rc = cfs_s3_probe(bucket, why, len);
 	if (!rc)

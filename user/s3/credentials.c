@@ -23,6 +23,7 @@
 
 struct cfs_s3_credentials {
 	struct cfs_aws_source source;
+	enum cfs_s3_keys_policy policy;
 	pthread_t thread;
 	bool has_thread;
 	atomic_bool closing;
@@ -32,6 +33,7 @@ struct cfs_s3_credentials {
 	struct cfs_s3_keys keys;
 	uint64_t generation;
 	const char *quoted;
+	bool role_in_file;
 	uint64_t started, finished; /* counts of refreshes */
 	uint64_t finished_ms, due_ms;
 	uint64_t pause_ms; /* the least time before the next refresh */
@@ -86,15 +88,22 @@ static void schedule(struct cfs_s3_credentials *c, int64_t now_s)
 }
 
 /* Expired keys are better than none: the store decides, and this machine's clock may be wrong. */
+static bool takes_expired(const struct cfs_s3_credentials *c, int64_t now_s)
+{
+	return c->policy != CFS_S3_KEYS_UNEXPIRED &&
+	       (!c->generation || has_expired(&c->keys, now_s));
+}
+
 static void publish(struct cfs_s3_credentials *c, const struct cfs_aws_fetch *f, int rc)
 {
 	const int64_t now_s = time(NULL);
 	const bool expired = !rc && has_expired(&f->keys, now_s);
 
-	if (!rc && (!expired || !c->generation || has_expired(&c->keys, now_s))) {
+	if (!rc && (!expired || takes_expired(c, now_s))) {
 		c->generation += memcmp(&c->keys, &f->keys, sizeof(c->keys)) != 0;
 		c->keys = f->keys;
 		c->quoted = f->quoted;
+		c->role_in_file = f->role_in_file;
 	}
 	c->failures = rc || expired ? c->failures + 1 : 0;
 	if (c->source.kind == CFS_AWS_FILE)
@@ -140,13 +149,15 @@ static void *run_refresher(void *arg)
 	while (wait_until_due(c)) {
 		const unsigned failures = c->failures;
 		const char *quoted = c->quoted;
+		const bool had_role = c->role_in_file;
 
 		refresh(c);
 		cfs_s3_credentials_warning(c, warning, sizeof(warning));
 		/* Without keys, every request returns the cause. */
 		if (c->closing || !c->generation)
 			continue;
-		if (c->failures == FAILURES_TO_WARN || (c->quoted && !quoted))
+		if (c->failures == FAILURES_TO_WARN || (c->quoted && !quoted) ||
+		    (c->role_in_file && !had_role))
 			cfs_warn("%s", warning);
 		else if (!c->failures && failures >= FAILURES_TO_WARN)
 			cfs_info("S3 credentials from %s are available again", c->source.name);
@@ -169,18 +180,26 @@ static int start_refresher(struct cfs_s3_credentials *c, char *why)
 	return error ? cfs_aws_fail(why, -error, "cannot start a thread: %s", strerror(error)) : 0;
 }
 
+static int fetch_first_keys(struct cfs_s3_credentials *c, char *why)
+{
+	refresh(c);
+	if (c->generation)
+		return 0;
+	return cfs_aws_fail(why, -ENOENT, "no S3 credentials in AWS_ACCESS_KEY_ID, %.160s or %s",
+			    c->source.file.path, c->why);
+}
+
 static int start(struct cfs_s3_credentials *c, char *why)
 {
 	c->quoted = c->source.quoted;
+	c->role_in_file = c->source.role_in_file;
 	if (is_static(c)) {
 		c->keys = c->source.keys;
 		c->generation = 1;
-	} else if (c->source.kind == CFS_AWS_IMDS) {
-		refresh(c);
-		if (!c->generation)
-			return cfs_aws_fail(why, -ENOENT,
-					    "no S3 credentials in AWS_ACCESS_KEY_ID, %.160s or %s",
-					    c->source.file.path, c->why);
+	} else if (c->source.kind == CFS_AWS_IMDS && fetch_first_keys(c, why)) {
+		if (c->policy != CFS_S3_KEYS_MAY_BE_LATE)
+			return -ENOENT;
+		cfs_warn("%s; starting without S3, and retrying", why);
 	}
 	return c->source.kind == CFS_AWS_ENVIRONMENT ? 0 : start_refresher(c, why);
 }
@@ -193,6 +212,7 @@ int cfs_s3_credentials_open(const struct cfs_s3_options *options,
 	int rc = -ENOMEM;
 
 	if (c) {
+		c->policy = options->keys_policy;
 		pthread_mutex_init(&c->lock, NULL);
 		cfs_cond_init(&c->wake);
 		rc = cfs_aws_source_choose(options, &c->source, why) ?: start(c, why);
@@ -295,9 +315,13 @@ void cfs_s3_credentials_warning(struct cfs_s3_credentials *c, char *warning, siz
 			strftime(expiry, sizeof(expiry), " (valid until %F %T UTC)", &utc);
 		snprintf(warning, len, "cannot refresh the S3 credentials%s: %s", expiry, c->why);
 	} else if (c->quoted) {
+		snprintf(warning, len, "%s in the %s has quotes, which count as part of the value",
+			 c->quoted,
+			 c->source.kind == CFS_AWS_ENVIRONMENT ? "environment" : "AWS profile");
+	} else if (c->role_in_file || c->source.role_in_config) {
 		snprintf(warning, len,
-			 "%s in the AWS profile has quotes, which count as part of the value",
-			 c->quoted);
+			 "role_arn in the AWS profile is ignored in favour of its keys: "
+			 "to assume the role, replace both with a credential_process");
 	}
 	pthread_mutex_unlock(&c->lock);
 }

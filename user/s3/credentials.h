@@ -13,7 +13,8 @@ struct cfs_s3_credentials;
 
 /*
  * Chooses the source. Waits for keys only from instance metadata, whose absence means that nothing
- * is configured. Returns 0, or -errno with one line in @err, which never quotes a secret.
+ * is configured, except with CFS_S3_KEYS_MAY_BE_LATE. Returns 0, or -errno with one line in @err,
+ * which never quotes a secret.
  */
 int cfs_s3_credentials_open(const struct cfs_s3_options *options,
 			    struct cfs_s3_credentials **ret_creds, char *err, size_t errlen);

@@ -33,6 +33,13 @@ enum cfs_s3_encryption {
 /* As in x-amz-server-side-encryption; empty for the default. */
 const char *cfs_s3_encryption_name(enum cfs_s3_encryption encryption);
 
+/* What a program needs from the source of credentials. */
+enum cfs_s3_keys_policy {
+	CFS_S3_KEYS_DEFAULT,
+	CFS_S3_KEYS_MAY_BE_LATE, /* opening succeeds while instance metadata is down */
+	CFS_S3_KEYS_UNEXPIRED, /* expired keys are not tried */
+};
+
 /* Starts as zeros. Each field is set by the key of its name, without the unit. */
 struct cfs_s3_options {
 	char endpoint[CFS_S3_ENDPOINT_MAX]; /* http[s]://host[:port] */
@@ -48,6 +55,7 @@ struct cfs_s3_options {
 	char storage_class[CFS_S3_STORAGE_CLASS_MAX];
 	uint32_t connections;
 	uint32_t timeout_s; /* of a connection attempt or a stalled transfer */
+	enum cfs_s3_keys_policy keys_policy; /* has no key: the program sets it */
 };
 
 /*

@@ -31,6 +31,7 @@ static int from_file(struct cfs_aws_fetch *f)
 		cfs_aws_profile_read(&p, f->why) ?: cfs_aws_profile_keys(&p, &f->keys, f->why);
 
 	f->quoted = cfs_aws_profile_quoted(&p);
+	f->role_in_file = p.values[CFS_AWS_ROLE_ARN];
 	cfs_aws_profile_fini(&p);
 	return rc;
 }

@@ -18,6 +18,7 @@ struct cfs_aws_fetch {
 	/* results */
 	struct cfs_s3_keys keys;
 	const char *quoted; /* see cfs_aws_profile_quoted() */
+	bool role_in_file; /* as in the source */
 	char why[CFS_AWS_WHY_MAX];
 
 	/* private to this directory */

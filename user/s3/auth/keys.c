@@ -60,6 +60,11 @@ int cfs_aws_read_file(const char *path, char *text, size_t size, char *why)
 	return (int)len;
 }
 
+bool cfs_aws_is_quoted(const char *value)
+{
+	return (*value == '"' || *value == '\'') && value[strlen(value) - 1] == *value;
+}
+
 char *cfs_aws_trim(char *text)
 {
 	text += strspn(text, BLANKS);

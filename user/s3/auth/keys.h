@@ -29,6 +29,8 @@ int cfs_aws_fail(char *why, int rc, const char *format, ...) CFS_PRINTF(3, 4);
 /* Reads less than @size bytes and appends a NUL. Returns the length, or -errno with @why. */
 int cfs_aws_read_file(const char *path, char *text, size_t size, char *why);
 
+bool cfs_aws_is_quoted(const char *value);
+
 /* Removes white space from both ends, in place. */
 char *cfs_aws_trim(char *text);
 

@@ -147,8 +147,7 @@ const char *cfs_aws_profile_quoted(const struct cfs_aws_profile *profile)
 	for (unsigned i = 0; i <= CFS_AWS_WEB_IDENTITY_TOKEN_FILE; i++) {
 		const char *value = profile->values[i];
 
-		if (value && i != CFS_AWS_CREDENTIAL_PROCESS && strchr("\"'", *value) &&
-		    value[strlen(value) - 1] == *value)
+		if (value && i != CFS_AWS_CREDENTIAL_PROCESS && cfs_aws_is_quoted(value))
 			return cfs_aws_names[i].key;
 	}
 	return NULL;

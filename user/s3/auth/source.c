@@ -111,6 +111,8 @@ static int use_environment(const struct chooser *c)
 			return cfs_aws_fail(c->why, -EINVAL, "%s is not set", name);
 		if (!cfs_aws_key_set(&c->source->keys, key, value ?: ""))
 			return cfs_aws_fail(c->why, -EINVAL, "%s " CFS_AWS_UNUSABLE, name);
+		if (value && !c->source->quoted && cfs_aws_is_quoted(value))
+			c->source->quoted = name;
 	}
 	c->source->kind = CFS_AWS_ENVIRONMENT;
 	SET_NAME(c->source, "the environment");
@@ -261,10 +263,25 @@ static int choose_machine_role(struct chooser *c)
 	return use_imds(c);
 }
 
+static const char *config_file(void)
+{
+	return variable("AWS_CONFIG_FILE") ?: "~/.aws/config";
+}
+
+/* The config file is read only for a warning, so a defect in it is no error. */
+static int use_credentials_file(struct chooser *c)
+{
+	c->config.name = c->source->profile;
+	if (!set_path(c, config_file(), c->config.file.path) &&
+	    !cfs_aws_profile_read(&c->config, c->why))
+		c->source->role_in_config = c->config.values[CFS_AWS_ROLE_ARN];
+	c->source->role_in_file = c->credentials.values[CFS_AWS_ROLE_ARN];
+	return use_file(c, &c->credentials);
+}
+
 static int choose_with_config(struct chooser *c)
 {
-	const int rc =
-		read_profile(c, &c->config, variable("AWS_CONFIG_FILE") ?: "~/.aws/config", false);
+	const int rc = read_profile(c, &c->config, config_file(), false);
 	const char *token_file = role_setting(c, CFS_AWS_WEB_IDENTITY_TOKEN_FILE);
 
 	if (rc)
@@ -298,8 +315,8 @@ static int choose(struct chooser *c)
 	rc = read_profile(c, &c->credentials, file ?: "~/.aws/credentials", o->credentials_file[0]);
 	if (rc)
 		return cfs_aws_fail(c->why, rc, "no S3 credentials: %s", c->why);
-	/* The SDKs prefer web identity to these keys, but an upgrade must not change the identity. */
-	return has_keys(&c->credentials) ? use_file(c, &c->credentials) : choose_with_config(c);
+	/* The SDKs prefer a role to these keys, but an upgrade must not change the identity. */
+	return has_keys(&c->credentials) ? use_credentials_file(c) : choose_with_config(c);
 }
 
 int cfs_aws_source_choose(const struct cfs_s3_options *options, struct cfs_aws_source *source,

@@ -22,7 +22,8 @@ enum cfs_aws_source_kind {
 struct cfs_aws_source {
 	enum cfs_aws_source_kind kind;
 	char name[CFS_AWS_WHY_MAX]; /* for messages */
-	const char *quoted; /* see cfs_aws_profile_quoted() */
+	const char *quoted; /* the first key or variable whose value is in quotes, or NULL */
+	bool role_in_file, role_in_config; /* FILE: the keys take precedence over a role_arn */
 	struct cfs_s3_keys keys; /* ENVIRONMENT and FILE */
 
 	struct cfs_aws_file file;

@@ -186,6 +186,45 @@ static void test_rotation(void **state)
 	cfs_s3_credentials_close(c);
 }
 
+static void warns(const char *expected)
+{
+	struct cfs_s3_credentials *c;
+	char text[2][CFS_AWS_WHY_MAX];
+
+	assert_int_equal(cfs_s3_credentials_open(&options, &c, text[0], sizeof(text[0])), 0);
+	cfs_s3_credentials_warning(c, text[0], sizeof(text[0]));
+	refreshes_to(c, "A", 1);
+	cfs_s3_credentials_warning(c, text[1], sizeof(text[1]));
+	cfs_s3_credentials_close(c);
+	assert_string_equal(text[0], expected);
+	assert_string_equal(text[1], expected);
+}
+
+static void test_role_beside_keys(void **state)
+{
+	const char *ignored = "role_arn in the AWS profile is ignored in favour of its keys: "
+			      "to assume the role, replace both with a credential_process";
+
+	(void)state;
+	write_file(DEFAULT_FILE, PROFILE("default", "A") "role_arn = r\nsource_profile = s\n");
+	warns(ignored);
+	write_file(DEFAULT_FILE, PROFILE("default", "A"));
+	write_file(CONFIG_FILE, "[default]\nrole_arn = r\nsource_profile = default\n");
+	warns(ignored);
+	write_file(CONFIG_FILE, "[profile other]\nrole_arn = r\nsource_profile = default\n");
+	warns("");
+}
+
+static void test_quoted_variable(void **state)
+{
+	(void)state;
+	setenv("AWS_ACCESS_KEY_ID", "A", 1);
+	setenv("AWS_SECRET_ACCESS_KEY", "hunter2", 1);
+	warns("");
+	setenv("AWS_SECRET_ACCESS_KEY", "'hunter2'", 1);
+	warns("AWS_SECRET_ACCESS_KEY in the environment has quotes, which count as part of the value");
+}
+
 static void chooses(const char *name)
 {
 	char err[CFS_AWS_WHY_MAX];
@@ -219,7 +258,7 @@ static void test_order_of_roles(void **state)
 	chooses("credential_process of profile [default]");
 	options.profile[0] = 0;
 	write_file(DEFAULT_FILE, PROFILE("default", "B"));
-	write_file(CONFIG_FILE, "not read");
+	write_file(CONFIG_FILE, "malformed");
 	loads("B", "");
 }
 
@@ -352,6 +391,8 @@ int main(void)
 						remove_home),
 		cmocka_unit_test_setup_teardown(test_config_syntax, enter_home, remove_home),
 		cmocka_unit_test_setup_teardown(test_failing_commands, enter_home, remove_home),
+		cmocka_unit_test_setup_teardown(test_role_beside_keys, enter_home, remove_home),
+		cmocka_unit_test_setup_teardown(test_quoted_variable, enter_home, remove_home),
 		cmocka_unit_test(test_addresses),
 		cmocka_unit_test(test_documents),
 		cmocka_unit_test(test_refresh_precedes_expiry),
