@@ -105,8 +105,8 @@ static int list(struct cfs_bucket_req *req)
 		req->list.more = req->list.count == max;
 		if (req->list.more)
 			break;
+		*entry = (struct cfs_bucket_entry){ .size = s->len };
 		memcpy(entry->key, s->key, sizeof(entry->key));
-		entry->size = s->len;
 		req->list.count++;
 	}
 	return 0;

@@ -35,6 +35,8 @@
 #     ignore_condition    a PUT that fails its condition is acknowledged
 #     lost, hang_reply    and then as with outage and hang
 #     truncate            the connection is closed in the middle of the reply's body
+#     trickle             the reply's body arrives at 2000 bytes a second
+#     archived            a listing gives every key the storage class GLACIER
 #     wrong_range         the reply has another range
 #     broken_xml          a listing lacks its end
 #     short_pages         a listing has at most keys=2 entries

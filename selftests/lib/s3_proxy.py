@@ -28,7 +28,7 @@ from s3_store import Reply, Request, Store, document, element, error
 Backend = Callable[[Request], Reply]
 KINDS = {"slowdown", "error", "error200", "redirect", "skew", "outage", "hang", "hold", "latency",
          "corrupt_upload", "ignore_range", "lost", "hang_reply", "truncate", "broken_xml",
-         "wrong_range", "short_pages", "ignore_condition"}
+         "wrong_range", "short_pages", "ignore_condition", "trickle", "archived"}
 HOP_HEADERS = {"connection", "content-length", "transfer-encoding", "expect"}
 
 
@@ -146,6 +146,9 @@ def damage(request: Request, reply: Reply, faults: dict[str, Fault]) -> None:
                                   reply.headers.get("Server") == "MinIO")
     if request.verb == "LIST" and "broken_xml" in faults:
         reply.body = reply.body[:-10]
+    if request.verb == "LIST" and "archived" in faults:
+        reply.body = reply.body.replace(b"</Contents>",
+                                        b"<StorageClass>GLACIER</StorageClass></Contents>")
     if reply.status == 206 and "wrong_range" in faults:
         first, last, size = map(int, re.findall(r"\d+", reply.headers["Content-Range"]))
         reply.headers["Content-Range"] = f"bytes {first + 1}-{last + 1}/{size + 1}"
@@ -204,14 +207,17 @@ class Handler(http.server.BaseHTTPRequestHandler):
         damage(request, reply, faults)
         return reply
 
-    def send(self, reply: Reply, truncate: bool) -> None:
+    def send(self, reply: Reply, truncate: bool, trickle: Fault | None = None) -> None:
         length = len(reply.body) or int(truncate)
         self.send_response_only(reply.status)
         for header in {"Date": self.date_time_string(), **reply.headers}.items():
             self.send_header(*header)
         self.send_header("Content-Length", str(length))
         self.end_headers()
-        self.wfile.write(reply.body[:length // 2] if truncate else reply.body)
+        sent = 0
+        while trickle and sent < length and not trickle.cleared.wait(0.5):
+            sent += self.wfile.write(reply.body[sent:sent + 1000])
+        self.wfile.write(reply.body[sent:length // 2 if truncate else length])
 
     def serve(self) -> None:
         length = int(self.headers.get("content-length", 0))
@@ -225,7 +231,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
             faults = injector.faults_for(request) if injector else {}
             reply = self.exchange(request, faults)
             if reply:
-                self.send(reply, "truncate" in faults)
+                self.send(reply, "truncate" in faults, faults.get("trickle"))
             self.close_connection |= not reply or "truncate" in faults
 
     do_GET = do_PUT = do_POST = do_DELETE = do_HEAD = serve

@@ -84,11 +84,13 @@ s3_fault error status=404 code= count=1
 expect "get f 0 1 got" "EIO .*HTTP 404" "a bare 404 is not a missing object"
 s3_fault error status=403 code=InvalidObjectState count=1
 expect "get f 0 1 got" "EIO .*archived.*" "an archived object is named"
+s3_fault error status=407 code= count=1
+expect "get f 0 1 got" "EIO the proxy requires.*" "so is a proxy that wants a password"
 s3_fault redirect region=eu-west-3 count=1
 expect "get f 0 1 got" "EACCES .*in region eu-west-3, not us-east-1.*" "a redirect names the region"
 s3_fault skew seconds=7250 count=1
 expect "get f 0 1 got" "EACCES .*clock is 7[0-9]{3} s behind.*" "clock skew is named"
-is "$(wc -l <"$s3_dir/requests")" 4 "none of these is retried or followed"
+is "$(wc -l <"$s3_dir/requests")" 5 "none of these is retried or followed"
 s3_fault slowdown
 ask "retry 200"
 expect "delete k" "EIO .*SlowDown" "retries end"

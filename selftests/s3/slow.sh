@@ -1,7 +1,8 @@
 #!/bin/bash
-# A stalled GET and slow errors fail no read, and restart no recovery point.
+# A stalled GET and a few slow errors fail no read, and restart no recovery point. Lasting ones do.
 # lane: long
 # parallel: yes
+# timeout: 600
 . "$T_TOP/selftests/lib/tap.sh"
 . "$T_TOP/selftests/lib/cluster.sh"
 . "$T_TOP/selftests/lib/s3.sh"
@@ -27,6 +28,7 @@ reads_despite() { # WHAT NAME FAULT...: each is a list of words
 	s3_fault_clear
 }
 reads_despite "a GET without an answer" one "hang count=1"
+reads_despite "a GET that trickles" drip "trickle count=1"
 reads_despite "an error after the retry period" two "latency ms=5500 count=3" "error count=3"
 
 flushes_despite_error() { # KEY MS
@@ -41,5 +43,16 @@ flushes_despite_error() { # KEY MS
 }
 flushes_despite_error points/ 3500
 flushes_despite_error blobs/ 11000
+
+tier_write a/never 1
+tier evict a/never >/dev/null
+tier_remount a
+s3_fault latency verb=GET key=blobs/ ms=12000
+s3_fault error verb=GET key=blobs/
+like "$(timeout -s KILL "$(slow 120)" cat a/never 2>&1 >/dev/null)" "Input/output error" \
+	"slow errors that last end a read"
+tier_expect_health "health gives the cause" "reads of evicted data fail: .*HTTP 500"
+s3_fault_clear
+try "the file is readable once the store is" wait_for 60 tier_verify a/never 1
 cluster_end
 done_testing

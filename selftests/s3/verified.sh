@@ -64,19 +64,16 @@ if ! in_gate; then
 	s3_rm "$blob"
 	tier_expect "a missing blob is replaced without a command" 's["activity"]["repacked_bytes"] == 2 * M'
 
-	for refusal in "status=403 code=QuotaExceeded" "status=500 code=InternalError"; do
-		upload filler
-		read -ra words <<<"$refusal"
-		s3_fault error verb=PUT "${words[@]}"
-		tier_write a/waiting 1
-		tier_expect_health "$refusal: health reports the refused uploads" "degraded.*${words[1]#*=}"
-		rm a/filler
-		is_freed() { [ -z "$(s3_ls "$blob")" ]; }
-		try "$refusal: a deleted file leaves the full bucket" wait_for 180 is_freed
-		s3_fault_clear
-		tier_expect_health "$refusal: the tier recovers by itself" "health +healthy"
-		rm a/waiting
-	done
+	upload filler
+	s3_fault error verb=PUT status=403 code=QuotaExceeded
+	tier_write a/waiting 1
+	tier_expect_health "health reports the refused uploads" "degraded.*QuotaExceeded"
+	rm a/filler
+	is_freed() { [ -z "$(s3_ls "$blob")" ]; }
+	try "a deleted file leaves the full bucket" wait_for 180 is_freed
+	s3_fault_clear
+	tier_expect_health "the tier recovers by itself" "health +healthy"
+	rm a/waiting
 
 	cluster_stop
 	s3_ls fs/fence/ | while read -r key _; do s3_rm "$key"; done

@@ -168,7 +168,6 @@ static void merge(json_t *report, struct verdict *verdict, uint32_t shard, const
 		   json_object_get(part, "damaged_files"));
 	extend(json_object_get(report, "files"), json_object_get(part, "files"), HEALTH_FILES_MAX);
 	extend(json_object_get(report, "warnings"), json_object_get(part, "warnings"), LINES_MAX);
-	cfs_tier_json_merge(json_object_get(report, "s3"), json_object_get(part, "s3"));
 	cfs_health_merge_mirrors(json_object_get(report, "mirrors"),
 				 json_object_get(part, "mirrors"));
 	merge_volumes(json_object_get(report, "volumes"), json_object_get(part, "volumes"));
@@ -177,7 +176,8 @@ static void merge(json_t *report, struct verdict *verdict, uint32_t shard, const
 void cfs_health_merge_s3(const struct cfs_health *h, json_t *status)
 {
 	for (uint32_t i = 1; i < h->node->coordinator->table.n_shards; i++)
-		cfs_tier_json_merge(status, json_object_get(part_of(h, i), "s3"));
+		if (cfs_shard_may_have_files(&h->node->coordinator->table.shards[i]))
+			cfs_tier_json_merge(status, json_object_get(part_of(h, i), "s3"));
 }
 
 /* ---- each shard's state ---- */
@@ -268,6 +268,7 @@ void cfs_health_add_shards(const struct cfs_health *h, struct verdict *verdict, 
 		return;
 	own = cfs_health_junctions(h->node->root, down_shards(c));
 	merge(report, verdict, 0, own);
+	cfs_health_merge_s3(h, json_object_get(report, "s3"));
 	for (uint32_t i = 1; i < c->table.n_shards; i++) {
 		add_unknown(c, verdict, i);
 		if (!cfs_shard_exists(&c->table.shards[i]))

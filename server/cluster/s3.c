@@ -241,7 +241,7 @@ static void note_credentials(const struct cfs_bucket *bucket, struct cfs_notes *
 
 void cfs_cluster_s3_notes(struct cfs_cluster_node *n, struct cfs_notes *notes)
 {
-	char leader[CFS_ADDR_BYTES];
+	char leader[CFS_ADDR_BYTES], why[CFS_BUCKET_WHY_MAX];
 	struct cfs_tier_problem problem;
 	struct cfs_meta *meta = usable_state(n);
 
@@ -250,6 +250,8 @@ void cfs_cluster_s3_notes(struct cfs_cluster_node *n, struct cfs_notes *notes)
 			      other_mode(n, false));
 	if (n->host->p.bucket)
 		note_credentials(n->host->p.bucket, notes);
+	if (n->recall && cfs_recall_failure(n->recall, why))
+		cfs_notes_add(notes, CFS_NOTE_WARNING, "reads of evicted data fail: %s", why);
 	if (n->host->p.storage || n->root->raft_leads)
 		return;
 	if (!n->tier && meta && cfs_cluster_s3_has_data(n))

@@ -2,8 +2,8 @@
 /* chunks.c - see chunks.h. */
 #include "server/s3/chunks.h"
 
-#include "base/log.h"
 #include "server/s3/names.h"
+#include "server/s3/read_failures.h"
 #include "server/store/codec.h"
 
 #include <errno.h>
@@ -14,8 +14,6 @@
 #define SMALL_BYTES (256u << 10)
 #define SCATTERED_MAX 3u /* chunks of one object, after which all of it is fetched */
 #define RETRY_MS 5000u /* below the deadline of a request that was passed on */
-#define FAILING_NS (10 * CFS_NSEC_PER_SEC)
-#define PATIENCE_NS (30 * CFS_NSEC_PER_SEC)
 
 struct chunk {
 	struct cfs_list same_hash, lru; /* lru: unless it is loading */
@@ -32,6 +30,7 @@ struct load {
 	struct cfs_job job;
 	struct cfs_chunks *chunks;
 	struct chunk *chunk;
+	uint64_t start_ns;
 	struct cfs_bucket_req req;
 };
 
@@ -40,7 +39,7 @@ struct cfs_chunks {
 	struct cfs_bucket *bucket;
 	uint64_t max_bytes, bytes, loading_bytes;
 	unsigned count, loading;
-	uint64_t first_failure_ns, last_failure_ns; /* since the last success */
+	struct cfs_read_failures failures;
 	struct cfs_list lru, table[CHUNKS_MAX];
 };
 
@@ -141,29 +140,34 @@ static void keep_or_drop(struct cfs_chunks *chunks, struct chunk *c, bool failed
 	cfs_list_add_tail(&chunks->lru, &c->lru);
 }
 
-static int load_result(struct cfs_chunks *chunks, const struct cfs_bucket_req *req)
+static uint64_t now_ns(const struct cfs_chunks *chunks)
 {
-	const uint64_t now_ns = cfs_clock_boot_ns(cfs_reactor_clock(chunks->reactor));
+	return cfs_clock_boot_ns(cfs_reactor_clock(chunks->reactor));
+}
+
+static int load_result(struct cfs_chunks *chunks, const struct load *load)
+{
+	const struct cfs_bucket_req *req = &load->req;
+	const uint64_t blob = load->chunk->object.blob;
 
 	if (!req->rc || req->rc == -ENOENT || req->rc == -ERANGE) {
-		chunks->last_failure_ns = 0;
+		cfs_read_failures_clear(&chunks->failures, blob);
 		return req->rc ? -EBADMSG : 0;
 	}
-	if (req->rc == -ECANCELED)
-		return -EAGAIN;
-	if (!chunks->last_failure_ns || now_ns - chunks->last_failure_ns > PATIENCE_NS) {
-		cfs_warn("S3: cannot read %s: %s", req->key, req->why);
-		chunks->first_failure_ns = now_ns;
-	}
-	chunks->last_failure_ns = now_ns;
-	return now_ns - chunks->first_failure_ns < PATIENCE_NS ? -EAGAIN : -EIO;
+	if (req->rc != -ECANCELED && cfs_read_failures_add(&chunks->failures, blob, req->why,
+							   load->start_ns, now_ns(chunks)))
+		return -EIO;
+	return -EAGAIN;
 }
 
 bool cfs_chunks_failing(const struct cfs_chunks *chunks)
 {
-	const uint64_t now_ns = cfs_clock_boot_ns(cfs_reactor_clock(chunks->reactor));
+	return cfs_read_failures_recent(&chunks->failures, now_ns(chunks));
+}
 
-	return chunks->last_failure_ns && now_ns - chunks->last_failure_ns < FAILING_NS;
+bool cfs_chunks_failure(struct cfs_chunks *chunks, uint64_t at_ns, char ret_why[CFS_BUCKET_WHY_MAX])
+{
+	return cfs_read_failures_cause(&chunks->failures, at_ns, ret_why);
 }
 
 /* Readers are told last, because they may start reads that displace the chunk. */
@@ -172,7 +176,7 @@ static void loaded(struct cfs_bucket_req *req)
 	struct load *load = cfs_container_of(req, struct load, req);
 	struct cfs_chunks *chunks = load->chunks;
 	struct chunk *c = load->chunk;
-	const int err = load_result(chunks, req);
+	const int err = load_result(chunks, load);
 	struct cfs_list good = CFS_LIST_INIT(good), bad = CFS_LIST_INIT(bad), *pos, *next;
 
 	c->loading = false;
@@ -239,6 +243,7 @@ static struct chunk *start_load(struct cfs_chunks *chunks, const struct cfs_tier
 	chunks->loading++;
 	load->chunks = chunks;
 	load->chunk = c;
+	load->start_ns = now_ns(chunks);
 	load->req = (struct cfs_bucket_req){ .verb = CFS_BUCKET_GET,
 					     .get = { .buf = c->bytes,
 						      .offset = (uint64_t)object->offset +
@@ -278,6 +283,11 @@ void cfs_chunks_read(struct cfs_chunks *chunks, struct cfs_chunk_read *read)
 	struct chunk *c = find(chunks, object, read->off, read->len);
 	int err;
 
+	if ((!c || c->loading) &&
+	    cfs_read_failures_refuse(&chunks->failures, object->blob, now_ns(chunks))) {
+		read->done(read, -EIO);
+		return;
+	}
 	if (!c)
 		c = wants_whole(chunks, read) ? start_load(chunks, object, 0, object->len) :
 						start_load(chunks, object, off, end - off);

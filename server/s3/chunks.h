@@ -22,6 +22,9 @@ void cfs_chunks_free(struct cfs_chunks *chunks);
 
 /* Whether the last GET has failed, within the last 10 s, for another reason than a missing blob. */
 bool cfs_chunks_failing(const struct cfs_chunks *chunks);
+/* Any thread: see cfs_read_failures_cause(). */
+bool cfs_chunks_failure(struct cfs_chunks *chunks, uint64_t at_ns,
+			char ret_why[CFS_BUCKET_WHY_MAX]);
 
 /* Where an object is, if it has a chunk. */
 bool cfs_chunks_locate(const struct cfs_chunks *chunks, const struct cfs_oid *oid,

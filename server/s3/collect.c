@@ -41,6 +41,7 @@ struct collector {
 	bool ending; /* the audit's findings are being logged */
 	uint64_t parts_wanted, parts_listed; /* of points_seen[0]; wanted 0: it has no manifest */
 	struct cfs_tier_usage quarantined, unproven;
+	uint64_t archived;
 	struct {
 		uint64_t ids[QUARANTINE_MAX], since_ns; /* ascending; 0: it is being filled */
 		unsigned count, at;
@@ -85,6 +86,13 @@ static bool is_retained(const struct cfs_tier *t, const struct cfs_blob *blob)
 	return t->p.policy.mode == CFS_S3_CACHE && !points[0].id;
 }
 
+/* Internal errors may be an outage, which must not cost the last recovery point. */
+static bool must_give_up_retention(const struct cfs_tier *t)
+{
+	return tier_full_for(t, 0) && t->term.stated_full_ns &&
+	       !tier_within(t, t->term.stated_full_ns, UNRETAIN_NS);
+}
+
 static void find_dead(struct collector *c)
 {
 	struct cfs_tier *t = c->job.tier;
@@ -94,7 +102,7 @@ static void find_dead(struct collector *c)
 	for (int i = 0; i < got; i++) {
 		const bool retained = is_retained(t, &blobs[i]);
 
-		if (retained && !tier_full_for(t, UNRETAIN_NS)) {
+		if (retained && !must_give_up_retention(t)) {
 			c->some_wait = true;
 			continue;
 		}
@@ -137,7 +145,7 @@ static void start_kind(struct collector *c, enum cfs_s3_kind kind)
 	c->listing = kind <= c->last_kind;
 	c->more = true;
 	c->n_entries = c->at = 0;
-	c->next_expected = 0;
+	c->next_expected = c->archived = 0;
 	c->quarantined = c->unproven = (struct cfs_tier_usage){ 0 };
 	c->quarantine.at = 0;
 	if (!c->quarantine.since_ns)
@@ -215,6 +223,7 @@ static void end_kind(struct collector *c)
 		c->listed_ns = 0;
 	t->term.quarantined = c->quarantined;
 	t->term.unproven = c->unproven;
+	t->term.archived_blobs = c->archived;
 	c->record = t->term.logged;
 	c->ending = true;
 }
@@ -257,14 +266,15 @@ static bool expect_up_to(struct collector *c, uint64_t id)
 	return false;
 }
 
-static bool point_is_garbage(struct collector *c, uint64_t id, uint64_t size)
+static bool point_is_garbage(struct collector *c, uint64_t id, const struct cfs_bucket_entry *entry)
 {
 	const struct cfs_tier *t = c->job.tier;
+	const bool counts = id == c->points_seen[0] && !entry->archived;
 
-	if (id == c->points_seen[0] && c->kind == CFS_S3_STATE)
+	if (counts && c->kind == CFS_S3_STATE)
 		c->parts_listed++;
-	else if (id == c->points_seen[0] && size > sizeof(struct cfs_manifest))
-		c->parts_wanted = (size - sizeof(struct cfs_manifest)) / sizeof(cfs_le64);
+	else if (counts && entry->size > sizeof(struct cfs_manifest))
+		c->parts_wanted = (entry->size - sizeof(struct cfs_manifest)) / sizeof(cfs_le64);
 	for (unsigned i = 0; i < CFS_RECOVERY_POINTS; i++)
 		if (tier_state(t)->points[i].id == id)
 			return false;
@@ -297,7 +307,7 @@ static bool is_orphan(struct collector *c, uint64_t id, uint64_t size)
 	return false;
 }
 
-static bool is_garbage(struct collector *c, uint64_t id, uint64_t size)
+static bool is_garbage(struct collector *c, uint64_t id, const struct cfs_bucket_entry *entry)
 {
 	struct cfs_tier *t = c->job.tier;
 	struct cfs_blob blob;
@@ -306,12 +316,13 @@ static bool is_garbage(struct collector *c, uint64_t id, uint64_t size)
 	if (!id || cfs_upload_is_open(t, id))
 		return false;
 	if (c->kind != CFS_S3_BLOB)
-		return point_is_garbage(c, id, size);
+		return point_is_garbage(c, id, entry);
 	c->next_expected = cfs_max(c->next_expected, id + 1);
 	rc = cfs_meta_blob(t->meta, id, &blob);
-	if (!rc && blob.size != size)
+	c->archived += !rc && entry->archived && blob.list != CFS_BLOBS_DEAD;
+	if (!rc && blob.size != entry->size)
 		cfs_tier_bad_blob(t, id);
-	return rc == -ENOENT && is_orphan(c, id, size);
+	return rc == -ENOENT && is_orphan(c, id, entry->size);
 }
 
 static void work_off_page(struct collector *c)
@@ -324,7 +335,7 @@ static void work_off_page(struct collector *c)
 			return;
 		if (!cfs_tier_takes_findings(c->job.tier))
 			return;
-		if (is_garbage(c, id, entry->size)) {
+		if (is_garbage(c, id, entry)) {
 			delete_key(c, entry->key);
 			return;
 		}

@@ -87,6 +87,16 @@ static void give_up(struct point *p, const char *why)
 	p->phase = POINT_ENDING;
 }
 
+/* A bucket that refuses only deletions still takes recovery points. */
+static bool uploads_may_be_stuck(const struct cfs_tier *t)
+{
+	const struct tier_term *term = &t->term;
+
+	return (term->failures[CFS_BUCKET_PUT].since_ns ||
+		term->failures[CFS_BUCKET_LIST].since_ns || tier_full_for(t, 0)) &&
+	       cfs_upload_first_open(t) <= term->last_id;
+}
+
 static bool is_due(struct point *p)
 {
 	struct cfs_tier *t = p->job.tier;
@@ -100,8 +110,7 @@ static bool is_due(struct point *p)
 		t->term.point_due_ns = changed ? tier_now(t) : 0;
 	if (!t->term.holds_token || state->adopting || tier_now(t) < p->after_ns ||
 	    (tier_full_for(t, 0) && state->residences[CFS_LOCAL].objects) ||
-	    t->term.failures[CFS_BUCKET_GET].since_ns ||
-	    (cfs_tier_failure(t) && cfs_upload_first_open(t) <= t->term.last_id))
+	    t->term.failures[CFS_BUCKET_GET].since_ns || uploads_may_be_stuck(t))
 		return false;
 	if (tier_point_is_broken(t))
 		return !cfs_upload_is_salvaging(t);

@@ -60,6 +60,12 @@ void cfs_recall_enable(struct cfs_recall *recall)
 	atomic_store_explicit(&recall->enabled, true, memory_order_relaxed);
 }
 
+bool cfs_recall_failure(const struct cfs_recall *recall, char ret_why[CFS_BUCKET_WHY_MAX])
+{
+	return recall->chunks &&
+	       cfs_chunks_failure(recall->chunks, cfs_clock_boot_ns(recall->p.main_clock), ret_why);
+}
+
 static void post(struct cfs_clock *to, struct cfs_mail *mail, void (*fn)(struct cfs_mail *mail))
 {
 	mail->fn = fn;
@@ -323,7 +329,7 @@ static void chunk_read(struct cfs_chunk_read *read, int err)
 		locate(j);
 		return;
 	}
-	if (err && err != -EBADMSG && cfs_chunks_failing(j->recall->chunks)) {
+	if (err == -EIO || (err && err != -EBADMSG && cfs_chunks_failing(j->recall->chunks))) {
 		fail_here(j, err);
 		return;
 	}

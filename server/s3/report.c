@@ -75,6 +75,7 @@ static json_t *audit_json(const struct cfs_tier *t)
 	put(audit, "age_seconds", (tier_now(t) - term->audited_ns) / TIER_SECOND);
 	put(audit, "quarantined_blobs", term->quarantined.objects + term->unproven.objects);
 	put(audit, "quarantined_bytes", term->quarantined.bytes + term->unproven.bytes);
+	put(audit, "archived_blobs", term->archived_blobs);
 	return audit;
 }
 
@@ -161,8 +162,10 @@ static const char *consequence_of_error(const struct cfs_tier *t)
 		return "evicted data cannot be read";
 	if (tier_refusal(t))
 		return "uploads and deletions have stopped";
-	return cfs_tier_outage(t) ? "some requests fail" :
-				    "if it lacks space, enlarge it or delete files";
+	if (cfs_tier_outage(t))
+		return "some requests fail";
+	return t->term.stated_full_ns ? "enlarge it or delete files" :
+					"if it lacks space, enlarge it";
 }
 
 static void describe_error(const struct cfs_tier *t, struct cfs_tier_problem *problem)
@@ -226,6 +229,9 @@ unsigned cfs_tier_problems(const struct cfs_tier *t,
 				 CFS_TIER_DATA_LOST :
 				 CFS_TIER_DEGRADED,
 			 "missing or corrupt blobs in S3: %" PRIu64, s->blobs[CFS_BLOBS_DAMAGED]);
+	if (t->term.archived_blobs)
+		describe(&ret[n++], CFS_TIER_DEGRADED, "%" PRIu64 " " CFS_S3_TEXT_ARCHIVED,
+			 t->term.archived_blobs);
 	if (tier_point_is_broken(t))
 		describe(&ret[n++], CFS_TIER_DEGRADED,
 			 "the newest recovery point in S3 is incomplete, and is being replaced");

@@ -145,6 +145,10 @@ static void note_space(struct cfs_tier *t, const struct tier_call *call)
 	struct tier_term *term = &t->term;
 
 	if (call->full) {
+		if (!term->full.since_ns)
+			term->stated_full_ns = 0;
+		if (!term->stated_full_ns && call->req.space == CFS_BUCKET_FULL)
+			term->stated_full_ns = tier_now(t);
 		term->full_bytes = cfs_max(term->full.since_ns ? term->full_bytes : 0,
 					   (uint64_t)call->body.iov_len);
 		note_failure(t, &term->full, &call->req);

@@ -128,8 +128,13 @@ static int show_status(const struct s3_cluster *cluster, bool json)
 	return CMD_OK;
 }
 
+struct unreadable_blobs {
+	uint64_t damaged, archived;
+};
+
 /* Repeats a FLUSH or TAKE_OVER until it is done, on one shard after the other. */
-static int await(const struct s3_cluster *cluster, enum cfs_s3_action action, uint64_t *ret_damaged)
+static int await(const struct s3_cluster *cluster, enum cfs_s3_action action,
+		 struct unreadable_blobs *ret_blobs)
 {
 	struct cfs_s3_req req = { .action = cfs_cpu_to_le32(action) };
 	struct s3_progress progress = { 0 };
@@ -145,7 +150,8 @@ static int await(const struct s3_cluster *cluster, enum cfs_s3_action action, ui
 		req.ticket = cfs_cpu_to_le64(s3_number(reply, "ticket"));
 		req.index = cfs_cpu_to_le64(s3_number(reply, "index"));
 		done = json_is_true(json_object_get(reply, "done"));
-		*ret_damaged += done ? s3_number(reply, "damaged_blobs") : 0;
+		ret_blobs->archived += done ? s3_number(reply, "archived_blobs") : 0;
+		ret_blobs->damaged += done ? s3_number(reply, "damaged_blobs") : 0;
 		if (done && s3_number(reply, "next_shard")) {
 			req = (struct cfs_s3_req){ .action = req.action,
 						   .shard = cfs_cpu_to_le32(
@@ -165,21 +171,25 @@ static int await(const struct s3_cluster *cluster, enum cfs_s3_action action, ui
 
 static int flush(const struct s3_cluster *cluster)
 {
-	uint64_t damaged = 0;
+	struct unreadable_blobs blobs = { 0 };
 
-	if (s3_sync(cluster) || await(cluster, CFS_S3_FLUSH, &damaged))
+	if (s3_sync(cluster) || await(cluster, CFS_S3_FLUSH, &blobs))
 		return CMD_FAIL;
-	return damaged ? cmd_fail(CMD_FAIL, "s3",
-				  "%" PRIu64
-				  " blobs are missing or corrupt, and their data is not on "
-				  "flash; the rest is uploaded. claudefs health names the files",
-				  damaged) :
-			 CMD_OK;
+	if (blobs.damaged)
+		return cmd_fail(CMD_FAIL, "s3",
+				"%" PRIu64
+				" blobs are missing or corrupt, and their data is not on "
+				"flash; the rest is uploaded. claudefs health names the files",
+				blobs.damaged);
+	if (blobs.archived)
+		return cmd_fail(CMD_FAIL, "s3", "%" PRIu64 " " CFS_S3_TEXT_ARCHIVED,
+				blobs.archived);
+	return CMD_OK;
 }
 
 static int take_over(const struct s3_cluster *cluster, const struct request *request)
 {
-	uint64_t damaged = 0;
+	struct unreadable_blobs blobs = { 0 };
 
 	if (!request->force)
 		return cmd_fail(
@@ -188,12 +198,13 @@ static int take_over(const struct s3_cluster *cluster, const struct request *req
 			"metadata does not know from the prefix, and uploads again what is "
 			"missing there and still on flash. First shut down every other copy "
 			"of it; to keep that copy's data instead, see claudefs s3 restore");
-	if (await(cluster, CFS_S3_TAKE_OVER, &damaged))
+	if (await(cluster, CFS_S3_TAKE_OVER, &blobs))
 		return CMD_FAIL;
 	if (!request->json)
 		printf("this cluster writes to the prefix again; %" PRIu64
 		       " blobs are missing there%s\n",
-		       damaged, damaged ? ": follow their repair with claudefs health" : "");
+		       blobs.damaged,
+		       blobs.damaged ? ": follow their repair with claudefs health" : "");
 	return CMD_OK;
 }
 

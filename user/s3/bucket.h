@@ -34,6 +34,7 @@ enum cfs_bucket_space {
 struct cfs_bucket_entry {
 	char key[CFS_BUCKET_KEY_MAX];
 	uint64_t size;
+	bool archived; /* its storage class needs a restore before a GET */
 };
 
 /* Owned by the caller, with everything that it points to, until done() has been called. */

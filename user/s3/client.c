@@ -33,6 +33,8 @@
 #define HASH_INLINE_BYTES (64 * CFS_KIB) /* larger bodies are hashed off the reactor */
 #define HASH_JOBS 2u /* the reactor's helper threads */
 #define READ_ATTEMPTS_MIN 3u
+#define URGENT_EXTRA_NS (25 * CFS_NSEC_PER_SEC) /* after the retry period, for those attempts */
+#define STALL_BYTES_PER_S (16 * CFS_KIB) /* less counts as a stall */
 #define STALL_S 2u /* of an urgent read, before it starts again; doubles */
 #define STALLS_MAX 2u /* after that, the configured timeout applies */
 
@@ -263,10 +265,11 @@ static void on_backoff_end(struct cfs_timer *timer)
 }
 
 /* An urgent read that timed out has already been repeated after its stalls. */
-static bool outlasts_deadline(const struct job *job, CURLcode result)
+static bool outlasts_deadline(const struct job *job, CURLcode result, uint64_t now_ns)
 {
 	return is_repeatable_read(job->transfer.req) && job->n_failures < READ_ATTEMPTS_MIN &&
-	       (job->lane == LANE_BULK || result != CURLE_OPERATION_TIMEDOUT);
+	       (job->lane == LANE_BULK || (result != CURLE_OPERATION_TIMEDOUT &&
+					   now_ns < job->deadline_ns + URGENT_EXTRA_NS));
 }
 
 static void retry_or_complete(struct client *c, struct job *job, CURLcode result)
@@ -275,7 +278,7 @@ static void retry_or_complete(struct client *c, struct job *job, CURLcode result
 	const uint64_t retry_ns = now_ns + half_ns + c->clock->ops->random(c->clock) % half_ns;
 
 	job->n_failures++;
-	if (now_ns >= job->deadline_ns && !outlasts_deadline(job, result)) {
+	if (now_ns >= job->deadline_ns && !outlasts_deadline(job, result, now_ns)) {
 		complete(job);
 		return;
 	}
@@ -363,8 +366,9 @@ static void on_stall_check(struct cfs_timer *timer)
 {
 	struct job *job = cfs_container_of(timer, struct job, stall_timer);
 	struct client *c = job->client;
+	const uint64_t progress = job->transfer.attempt.received - job->received;
 
-	if (job->transfer.attempt.received != job->received) {
+	if (progress >= STALL_BYTES_PER_S * (STALL_S << job->n_stalls)) {
 		watch_for_stall(c, job);
 		return;
 	}

@@ -74,6 +74,13 @@ static const char *wrong_credential(const struct cfs_s3_failure *f)
 	return NULL;
 }
 
+static const char *const permissions[CFS_BUCKET_VERBS] = {
+	[CFS_BUCKET_PUT] = "s3:PutObject",
+	[CFS_BUCKET_GET] = "s3:GetObject",
+	[CFS_BUCKET_DELETE] = "s3:DeleteObject",
+	[CFS_BUCKET_LIST] = "s3:ListBucket",
+};
+
 /* Returns false if the failure is not about credentials, region or clock. */
 static bool explain_denial(const struct cfs_s3_failure *f, const struct cfs_s3_options *o,
 			   const char *reply, struct cfs_bucket_req *req)
@@ -101,15 +108,15 @@ static bool explain_denial(const struct cfs_s3_failure *f, const struct cfs_s3_o
 			    o->region, reply);
 	else if (denied && req->verb == CFS_BUCKET_PUT)
 		cfs_s3_fail(req, -EACCES,
-			    "the credentials are wrong or lack permission for bucket %s%s (%s)",
-			    o->bucket,
+			    "the credentials are wrong or lack permission %s for bucket %s%s (%s)",
+			    permissions[req->verb], o->bucket,
 			    o->encryption ? ", or for this encryption or KMS key" :
 					    ", or its policy requires [s3] encryption",
 			    reply);
 	else if (denied && !is(f, "InvalidObjectState"))
 		cfs_s3_fail(req, -EACCES,
-			    "the credentials are wrong or lack permission for bucket %s (%s)",
-			    o->bucket, reply);
+			    "the credentials are wrong or lack permission %s for bucket %s (%s)",
+			    permissions[req->verb], o->bucket, reply);
 	else
 		return false;
 	return true;
@@ -158,6 +165,8 @@ bool cfs_s3_explain_failure(const struct cfs_s3_failure *f, const struct cfs_s3_
 		cfs_s3_fail(req, -EIO,
 			    "the store replied %s: check encryption, kms_key_id and storage_class",
 			    reply);
+	else if (f->status == 407)
+		cfs_s3_fail(req, -EIO, "the proxy requires a valid user and password (%s)", reply);
 	else if (f->status / 100 == 3)
 		cfs_s3_fail(req, -EIO, "the endpoint redirects to another one (%s)", reply);
 	else

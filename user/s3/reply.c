@@ -70,7 +70,7 @@ struct listing {
 	struct cfs_bucket_req *req;
 	char *token;
 	bool url_encoded;
-	bool has_truncated, has_key, has_size;
+	bool has_truncated, has_key, has_size, archived;
 	char key[CFS_XML_TEXT_MAX];
 	uint64_t size;
 };
@@ -98,10 +98,11 @@ static const char *add_entry(struct listing *l)
 	struct cfs_bucket_req *req = l->req;
 	struct cfs_bucket_entry *next = req->list.entries + req->list.count;
 	const char *key = l->key + strlen(l->prefix);
+	const bool archived = l->archived;
 
 	if (!l->has_key || !l->has_size)
 		return "entry without key or size";
-	l->has_key = l->has_size = false;
+	l->has_key = l->has_size = l->archived = false;
 	if (!cfs_s3_name_valid(l->key, sizeof(l->key), "-._/"))
 		return NULL;
 	if (strncmp(l->key, l->prefix, strlen(l->prefix)) ||
@@ -117,6 +118,7 @@ static const char *add_entry(struct listing *l)
 	}
 	memcpy(next->key, key, strlen(key) + 1);
 	next->size = l->size;
+	next->archived = archived;
 	req->list.count++;
 	return NULL;
 }
@@ -130,11 +132,13 @@ static const char *listing_element(struct cfs_xml_walker *w, unsigned depth, con
 		return take_key(l, text);
 	if (depth == 2 && !strcmp(name, "Size"))
 		l->has_size = take_number(&text, 0, &l->size);
+	if (depth == 2 && !strcmp(name, "StorageClass"))
+		l->archived = !strcmp(text, "GLACIER") || !strcmp(text, "DEEP_ARCHIVE");
 	if (depth != 1)
 		return NULL;
 	if (!strcmp(name, "Contents"))
 		return add_entry(l);
-	l->has_key = l->has_size = false;
+	l->has_key = l->has_size = l->archived = false;
 	if (!strcmp(name, "IsTruncated")) {
 		l->has_truncated = !strcmp(text, "true") || !strcmp(text, "false");
 		l->req->list.more |= !strcmp(text, "true");

@@ -1,0 +1,54 @@
+#!/bin/bash
+# The newest recovery point outlives internal errors and denied deletions. Archived keys are noticed.
+# lane: long
+# parallel: yes
+# timeout: 900
+. "$T_TOP/selftests/lib/tap.sh"
+. "$T_TOP/selftests/lib/cluster.sh"
+. "$T_TOP/selftests/lib/s3.sh"
+. "$T_TOP/selftests/lib/tier.sh"
+
+s3_start fake
+cluster_start 256M
+tier_restart "checkpoint_seconds = 86400"
+cluster_mount a
+upload() { tier_write "a/$1" 1 && tier flush a >/dev/null && tier_blobs | tail -n 1; } # NAME
+point() { tier_value 's["recovery_point"]["id"]'; }
+is_freed() { [ -z "$(s3_ls "$1")" ]; } # KEY
+
+older=$(upload older)
+id=$(point)
+s3_fault archived verb=LIST key=state/ count=1
+tier flush a
+try "an archived recovery point is replaced" test "$(point)" != "$id"
+s3_fault archived verb=LIST key=blobs/
+like "$(tier flush a 2>&1; echo "status $?")" "1 blobs .* archived.*status 1" "an archived blob fails a flush"
+tier_expect_health "and degrades health" "degraded.*1 blobs .* archived"
+s3_fault_clear
+try "until it is back" tier flush a
+
+rm a/older
+tier_expect "a deleted file leaves a dead blob" 's["blobs"]["dead"] == 1'
+newest=$(upload newest)
+s3_fault error verb=PUT key=blobs/
+tier_write a/waiting 1
+rm a/newest
+try "lasting internal errors free what only the older point needs" wait_for 180 is_freed "$older"
+s3_count_reset
+is_audited_twice() { (($(s3_count LIST blobs/) >= 2)); }
+try "two more audits run" wait_for 120 is_audited_twice
+fails "the newest point keeps its blob" is_freed "$newest"
+tier_restart "mode = tiered"
+try "until tiered mode gives it up" wait_for 180 is_freed "$newest"
+s3_fault_clear
+
+tier_restart "checkpoint_seconds = 1"
+try "cache mode works again" tier flush a
+s3_fault error verb=DELETE status=403 code=AccessDenied
+tier_write a/first 1
+tier_expect_health "health names a missing permission" "degraded.*s3:DeleteObject"
+tier_write a/second 1
+tier_expect "recovery points go on" 's["recovery_point"]["current"] and not s["backlog_bytes"]'
+s3_fault_clear
+cluster_end
+done_testing
