@@ -15,6 +15,7 @@
 #include <sys/random.h>
 
 #define OPEN_PATIENCE_MS 30000u		/* at mount, for a server that answers but is not ready */
+#define OPEN_TLS_RETRIES 2u		/* after timeouts: a busy server is slow to finish a handshake */
 
 static int session_open_request(struct cfs_mds *m, struct cfs_rpc_conn *conn, struct cfs_session_open_rep *rep)
 {
@@ -116,6 +117,7 @@ const char *cfs_session_why(int rc)
 int cfs_session_open_first(struct cfs_client *c, char *err, size_t errlen)
 {
 	uint64_t give_up = cfs_boot_ns() + ms_ns(OPEN_PATIENCE_MS);
+	unsigned retries = c->o.link.creds ? OPEN_TLS_RETRIES : 0;
 	int rc = -EIO, soft;
 
 	do {
@@ -129,6 +131,10 @@ int cfs_session_open_first(struct cfs_client *c, char *err, size_t errlen)
 			}
 			if (rc == CFS_E_NOTLEADER || rc == CFS_E_GRACE)
 				soft = rc;
+			if (rc == -ETIMEDOUT && !soft && retries) {
+				retries--;
+				soft = rc;
+			}
 			snprintf(err, errlen, "cannot reach %s: %s%s", c->nodes.addr[i], cfs_session_why(rc),
 				 rc == -ECONNREFUSED ? ": is claudefsd running?" : "");
 		}
