@@ -116,9 +116,9 @@ static fsal_status_t setattr(struct fsal_obj_handle *obj, bool bypass, struct st
 	int rc = 0;
 
 	if (attrs->valid_mask & ATTR_SIZE) {
-		/* Ganesha has checked that a state is open for writing. */
-		rc = state ? cfs_nfs_use_begin(cfs_nfs_fs(), obj->fileid, state, true, &use) :
-			     cfs_nfs_check_stateless(obj, NULL, FSAL_O_WRITE, bypass);
+		rc = cfs_nfs_check_io(obj, state, FSAL_O_WRITE, bypass);
+		if (!rc && state)
+			rc = cfs_nfs_use_begin(cfs_nfs_fs(), obj->fileid, state, true, &use);
 	}
 	if (!rc)
 		rc = apply(obj->fileid, use.file, attrs, attrs->valid_mask, NULL);

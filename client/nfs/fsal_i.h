@@ -50,6 +50,8 @@ struct cfs_nfs_state {
 	struct claudefs_file *file; /* NULL: closed, or a lock state without a lock yet */
 	bool writable; /* of file */
 	fsal_openflags_t flags; /* the share reservation */
+	struct cfs_nfs_state *open; /* a lock's open state, or NULL */
+	_Atomic unsigned refs; /* to the memory: Ganesha's, and one for each lock state */
 };
 
 /* For what the gateway does on its own behalf, or after it has checked the caller. */
@@ -139,11 +141,11 @@ int cfs_nfs_use_begin(struct claudefs *fs, uint64_t ino, struct state_t *state, 
 		      struct cfs_nfs_use *ret_use);
 void cfs_nfs_use_end(struct cfs_nfs_use *use);
 /*
- * Checks FSAL_O_READ or FSAL_O_WRITE access without a @state; with one it returns 0.
+ * Checks FSAL_O_READ or FSAL_O_WRITE access that @state's open does not cover. @state may be NULL.
  * -ETXTBSY: a share reservation denies it.
  */
-int cfs_nfs_check_stateless(struct fsal_obj_handle *obj, const struct state_t *state,
-			    fsal_openflags_t flags, bool bypass);
+int cfs_nfs_check_io(struct fsal_obj_handle *obj, struct state_t *state, fsal_openflags_t flags,
+		     bool bypass);
 
 /* ---- io.c ---- */
 

@@ -137,7 +137,7 @@ static void read_object(struct fsal_obj_handle *obj, bool bypass, fsal_async_cb 
 			struct fsal_io_arg *arg, void *done_arg)
 {
 	const struct cfs_nfs_io io = io_of(obj, arg, arg->iov[0].iov_len);
-	int64_t n = cfs_nfs_check_stateless(obj, arg->state, FSAL_O_READ, bypass);
+	int64_t n = cfs_nfs_check_io(obj, arg->state, FSAL_O_READ, bypass);
 
 	if (!n)
 		n = cfs_nfs_read(&io, arg->iov[0].iov_base, &arg->end_of_file);
@@ -167,7 +167,7 @@ static void write_object(struct fsal_obj_handle *obj, bool bypass, fsal_async_cb
 {
 	const struct cfs_nfs_io io = io_of(obj, arg, cfs_nfs_write_size(arg));
 	char *copy = arg->iov_count > 1 ? gather(arg, io.size) : NULL;
-	int64_t n = cfs_nfs_check_stateless(obj, arg->state, FSAL_O_WRITE, bypass);
+	int64_t n = cfs_nfs_check_io(obj, arg->state, FSAL_O_WRITE, bypass);
 
 	if (!n)
 		n = cfs_nfs_write(&io, copy ? copy : arg->iov[0].iov_base, arg->fsal_stable,
@@ -213,7 +213,7 @@ static fsal_status_t allocate(struct fsal_obj_handle *obj, struct state_t *state
 	const unsigned flags = reserve ? 0 : CLAUDEFS_FALLOC_PUNCH_HOLE | CLAUDEFS_FALLOC_KEEP_SIZE;
 	const struct claudefs_caller caller = cfs_nfs_caller();
 	struct cfs_nfs_use use;
-	int rc = cfs_nfs_check_stateless(obj, state, FSAL_O_WRITE, false);
+	int rc = cfs_nfs_check_io(obj, state, FSAL_O_WRITE, false);
 
 	if (length > INT64_MAX || offset > INT64_MAX - length)
 		rc = -EFBIG;

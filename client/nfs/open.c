@@ -54,18 +54,27 @@ static void replace_file(struct cfs_nfs_state *state, struct claudefs_file *file
 	claudefs_close(old);
 }
 
-int cfs_nfs_check_stateless(struct fsal_obj_handle *obj, const struct state_t *state,
-			    fsal_openflags_t flags, bool bypass)
+/* Ganesha's own check misses an OPEN_DOWNGRADE, and lets an open for writing read. */
+int cfs_nfs_check_io(struct fsal_obj_handle *obj, struct state_t *base, fsal_openflags_t flags,
+		     bool bypass)
 {
-	bool denied;
+	const struct cfs_nfs_state *state = base ? cfs_nfs_state(base) : NULL;
+	struct fsal_share others;
+	fsal_openflags_t held;
 
-	if (state)
-		return 0;
+	if (state && state->open)
+		state = state->open;
 	pthread_rwlock_rdlock(&obj->obj_lock);
-	denied = FSAL_IS_ERROR(check_share_conflict(&cfs_nfs_object(obj)->share, flags, bypass));
+	held = state ? state->flags : FSAL_O_CLOSED;
+	others = cfs_nfs_object(obj)->share;
 	pthread_rwlock_unlock(&obj->obj_lock);
-	if (denied)
+	if (held & flags)
+		return 0;
+	update_share_counters(&others, held, FSAL_O_CLOSED);
+	if (FSAL_IS_ERROR(check_share_conflict(&others, flags, bypass)))
 		return -ETXTBSY;
+	if (held && flags == FSAL_O_READ) /* a client reads to fill a partly written page */
+		return 0;
 	/* Ganesha lets the owner that it saw last pass, even after a chown by another client. */
 	return cfs_nfs_may_use(cfs_nfs_fs(), obj->fileid, flags == FSAL_O_READ ? R_OK : W_OK);
 }
@@ -276,7 +285,18 @@ static struct state_t *alloc_state(struct fsal_export *export, enum state_type t
 	struct cfs_nfs_state *state = gsh_calloc(1, sizeof(*state));
 
 	pthread_rwlock_init(&state->lock, NULL);
+	state->refs = 1;
+	if (type == STATE_TYPE_LOCK && related) {
+		state->open = cfs_nfs_state(related);
+		state->open->refs++;
+	}
 	return cfs_nfs_init_state(&state->base, export, type, related);
+}
+
+static void put_state(struct cfs_nfs_state *state)
+{
+	if (state && !--state->refs)
+		gsh_free(state);
 }
 
 void cfs_nfs_free_state(struct state_t *base)
@@ -285,7 +305,8 @@ void cfs_nfs_free_state(struct state_t *base)
 
 	claudefs_close(state->file);
 	pthread_rwlock_destroy(&state->lock);
-	gsh_free(state);
+	put_state(state->open);
+	put_state(state);
 }
 
 void cfs_nfs_state_ops(struct export_ops *ops)

@@ -27,6 +27,7 @@ class Op(IntEnum):
     CREATE = 6
     GETATTR = 9
     LINK = 11
+    LOCK = 12
     NVERIFY = 17
     OPEN = 18
     OPEN_CONFIRM = 20
@@ -97,6 +98,12 @@ class Owner:
         request = words(op) + self.stateid + words(next(self.seqids), *arguments)
         self.stateid = self.client.on(self.place.file, request).take(16)
 
+    def lock(self) -> bytes:
+        """Takes a read lock on the first byte, and returns its stateid."""
+        request = (words(Op.LOCK, 1, 0) + hyper(0) + hyper(1) + words(1, next(self.seqids)) + self.stateid +
+                   words(0) + self.client.id + opaque(self.name))
+        return self.client.on(self.place.file, request).take(16)
+
     def close(self) -> None:
         if self.stateid:
             self.client.on(self.place.file, words(Op.CLOSE, next(self.seqids)) + self.stateid)
@@ -156,6 +163,22 @@ def share_changes(place: Place) -> None:
     owner.update(Op.OPEN_DOWNGRADE, WRITE, WRITE)
     place.check([status(Owner(place).open, *share) for share in ((WRITE, 0), (READ, READ))],
                 [nfs41.SHARE_DENIED, 0], "a downgrade releases only what it omits")
+
+
+def downgraded_writes(place: Place) -> None:
+    client, owner = place.client, Owner(place)
+    owner.open(READ, 0)
+    owner.open(WRITE, WRITE)
+    lock = owner.lock()
+    place.check(status(client.write, place.file, b"n", nfs41.FILE_SYNC, 0, lock), 0, "a lock has its open's access")
+    owner.update(Op.OPEN_DOWNGRADE, READ, 0)
+    Owner(place).open(READ, WRITE)
+    results = []
+    for stateid in owner.stateid, lock:
+        results += [status(client.write, place.file, b"X", nfs41.FILE_SYNC, 0, stateid),
+                    status(client.on, place.file, words(Op.SETATTR) + stateid + attribute(SIZE, hyper(0)))]
+    place.check((all(results), (place.path / "file").read_text()), (True, "next"),
+                "a downgraded open cannot write or truncate against another's reservation")
 
 
 def posix_acls(place: Place) -> None:
@@ -220,7 +243,7 @@ def content(place: Place) -> None:
                     "READ_PLUS at, near and far from the end")
 
 
-for part in unsupported_attributes, share_conflicts, share_changes, posix_acls, namespace, content:
+for part in unsupported_attributes, share_conflicts, share_changes, downgraded_writes, posix_acls, namespace, content:
     for version in range(3):
         part(Place(version, part.__name__))
 done()
