@@ -12,11 +12,12 @@
 
 #define AT(seconds) ((100 + (seconds)) * CFS_NSEC_PER_SEC)
 
-static void one_slow_failure_is_final(void **state)
+static void one_slow_failure_is_final(void **unused)
 {
 	struct cfs_read_failures f = { 0 };
 	char why[CFS_BUCKET_WHY_MAX];
 
+	(void)unused;
 	assert_true(cfs_read_failures_add(&f, 1, "slow", AT(0), AT(42)));
 	assert_true(cfs_read_failures_refuse(&f, 1, AT(43)));
 	assert_false(cfs_read_failures_refuse(&f, 2, AT(43)));
@@ -27,11 +28,12 @@ static void one_slow_failure_is_final(void **state)
 	assert_false(cfs_read_failures_add(&f, 1, "later", AT(200), AT(205)));
 }
 
-static void other_blobs_do_not_prolong_the_wait(void **state)
+static void other_blobs_do_not_prolong_the_wait(void **unused)
 {
 	struct cfs_read_failures f = { 0 };
 	char why[CFS_BUCKET_WHY_MAX];
 
+	(void)unused;
 	for (uint64_t s = 0; s < 30; s += 5) {
 		assert_int_equal(cfs_read_failures_add(&f, 1, "", AT(s), AT(s + 5)), s == 25);
 		cfs_read_failures_clear(&f, 2);
@@ -56,10 +58,11 @@ static void expect_merged(json_t *all, json_t *part, json_t *expected)
 	json_decref(expected);
 }
 
-static void shards_merge_their_points(void **state)
+static void shards_merge_their_points(void **unused)
 {
 	json_t *yes = json_true(), *unknown = json_null();
 
+	(void)unused;
 	expect_merged(shard(1, true, yes), shard(2, true, yes), shard(2, true, yes));
 	expect_merged(shard(1, true, yes), shard(2, false, yes), shard(2, false, yes));
 	expect_merged(shard(2, false, yes), shard(1, false, yes), shard(1, false, yes));
