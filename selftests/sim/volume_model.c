@@ -152,6 +152,18 @@ void volumes_may_cross(const struct inode *from, const struct inode *to, bool so
 		err(e, EXDEV);
 }
 
+/* Whether a removal, or a clone that may have been cancelled, can have inodes in the volume. */
+static bool may_have_detached(const struct inode *volume)
+{
+	for (struct inode *in = W->inos; in <= W->inos + W->volumes.last_index; in++)
+		if (in->container_in && in->n_ents && volume_of(in) == volume)
+			return true;
+	for (unsigned i = 0; i < W->volumes.n_clones; i++)
+		if (volume_of(inode_of(W->volumes.clones[i].dir)) == volume)
+			return true;
+	return false;
+}
+
 void volumes_may_rmdir(const struct inode *dir, struct errs *e)
 {
 	if (dir->n_snapshots)
@@ -162,6 +174,8 @@ void volumes_may_rmdir(const struct inode *dir, struct errs *e)
 			break;
 		}
 	}
+	if (dir->is_volume && dir->trash_on && may_have_detached(dir))
+		maybe(e, ENOTEMPTY);
 	if (dir->is_volume || W->volumes.reshaped)
 		maybe(e, EBUSY);
 }
