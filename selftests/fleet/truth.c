@@ -81,12 +81,22 @@ static bool is_good(const struct object *o, const struct cfs_holder *h, const st
 	return cfs_store_has(store_of(h->target), &stored);
 }
 
+static bool is_stored_as(const struct object *o, const struct cfs_oid *stored)
+{
+	const struct cfs_oid oid = cfs_oid_object(stored);
+
+	return cfs_oid_eq(&o->oid, &oid);
+}
+
 uint32_t truth_good(const struct object *o, const struct harm *harm)
 {
 	struct cfs_placement group;
 	uint32_t good = 0;
 
 	CFS_ASSERT(cfs_map_locate(world->map, cfs_oid_pg(&o->oid), &group));
+	/* A move can end before anyone finds new rot, so its sources are no redundancy against that. */
+	if (harm->rot && is_stored_as(o, &harm->rot->stored))
+		group.n_holders = group.width;
 	for (uint32_t i = 0; i < group.n_holders; i++)
 		if (is_good(o, &group.holders[i], harm))
 			good |= 1u << (group.pool ? group.holders[i].slot : i);
