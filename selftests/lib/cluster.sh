@@ -202,7 +202,8 @@ cluster_forget() { # NAME is not mounted any more
 
 cluster_umount() { # NAME
 	local out
-	if ! out=$(umount "$T_DIR/$1" 2>&1); then
+	if ! { [ "${CLUSTER_RELEASE_S-}" ] && wait_for "$CLUSTER_RELEASE_S" umount "$T_DIR/$1"; } &&
+		! out=$(umount "$T_DIR/$1" 2>&1); then
 		cluster_problem "$out"
 		umount -l "$T_DIR/$1" 2>/dev/null
 	fi

@@ -24,6 +24,7 @@ fi
 cd /gateway || exit 1
 export T_DIR=/gateway HOME=/gateway T_ISOLATED='' PATH=$T_BIN:$1/usr/sbin:/usr/sbin:/usr/bin
 export LD_LIBRARY_PATH=$1/usr/lib/x86_64-linux-gnu
+export CLUSTER_RELEASE_S=10 # for cluster_umount: the kernel releases an export asynchronously
 ln -sf "$1/usr/sbin/mount.nfs" /sbin/mount.nfs # mount(8) ignores PATH
 mkdir -p /run/rpc_pipefs /var/lib/nfs/v4recovery
 touch /etc/exports /var/lib/nfs/etab /var/lib/nfs/rmtab
