@@ -26,6 +26,7 @@ for i in $(seq 10); do
 done
 dd if=/dev/urandom of=a/file0 bs=5k count=1 conv=fsync,notrunc status=none # staged, then destaged
 nodes_sums a >sums
+cluster_umount a # a write by the outdated map leaves garbage until its session ends
 all_destaged() { [ "$(objects_on 1) $(objects_on 2)" = "31 31" ]; }
 try "writes reach the two others" wait_for 30 all_destaged
 like "$(node ok-to-stop 2)" "no quorum" "a second server must not stop"
@@ -33,7 +34,6 @@ like "$(node ok-to-stop 2)" "no quorum" "a second server must not stop"
 server_start 3
 try "the cluster recovers" wait_for 120 nodes_settled
 is "$(objects_on 3) $(server_status 3 's["refilled_objects"]')" "31 11" "the server has pulled what it missed"
-cluster_umount a
 
 for i in 1 2; do
 	servers_stop "$i"
