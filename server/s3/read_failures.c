@@ -12,6 +12,7 @@
 #define RECENT_NS (10 * CFS_NSEC_PER_SEC)
 #define SLOW_NS (10 * CFS_NSEC_PER_SEC) /* of a request, with its retries */
 #define REFUSAL_NS (10 * CFS_NSEC_PER_SEC)
+#define NOTABLE_NS (5 * CFS_NSEC_PER_SEC) /* clients give up sooner on quick refusals */
 #define REPORT_NS (60 * CFS_NSEC_PER_SEC)
 
 /* The blob's entry, or else the one to replace. */
@@ -99,7 +100,8 @@ bool cfs_read_failures_cause(struct cfs_read_failures *f, uint64_t now_ns,
 	for (unsigned i = 0; !found && i < CFS_FAILING_BLOBS_MAX; i++) {
 		const struct cfs_failing_blob *entry = &f->blobs[i];
 
-		found = ended_within(&entry->period, REPORT_NS, now_ns) && is_final(&entry->period);
+		found = ended_within(&entry->period, REPORT_NS, now_ns) &&
+			entry->period.last_ns - entry->period.first_ns >= NOTABLE_NS;
 		if (found)
 			snprintf(ret_why, CFS_BUCKET_WHY_MAX, "%s", entry->why);
 	}

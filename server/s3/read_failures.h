@@ -36,7 +36,7 @@ bool cfs_read_failures_add(struct cfs_read_failures *f, uint64_t blob, const cha
 bool cfs_read_failures_refuse(const struct cfs_read_failures *f, uint64_t blob, uint64_t now_ns);
 /* Whether the last GET has failed, within the last 10 s. */
 bool cfs_read_failures_recent(const struct cfs_read_failures *f, uint64_t now_ns);
-/* Whether a blob has had a final failure within the last minute, and no success since. */
+/* Whether a blob has failed for 5 s within the last minute, with no success since. */
 bool cfs_read_failures_cause(struct cfs_read_failures *f, uint64_t now_ns,
 			     char ret_why[CFS_BUCKET_WHY_MAX]);
 

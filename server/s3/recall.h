@@ -52,7 +52,7 @@ void cfs_recall_free(struct cfs_recall *recall);
 /* Any thread. Until then a node without a bucket finds nothing, and asks nobody. */
 void cfs_recall_enable(struct cfs_recall *recall);
 void cfs_recall_read(struct cfs_recall *recall, struct cfs_recall_query *query);
-/* On the main reactor: whether a read from the bucket has failed for good in the last minute. */
+/* On the main reactor: see cfs_read_failures_cause(). */
 bool cfs_recall_failure(const struct cfs_recall *recall, char ret_why[CFS_BUCKET_WHY_MAX]);
 
 #endif
