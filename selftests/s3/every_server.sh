@@ -35,6 +35,16 @@ verify_all() {
 }
 for i in {1..16}; do tier_write "a/file$i" 1; done
 
+tier_write a/refused 1
+tier evict a/refused >/dev/null
+tier_expect "a file leaves flash" 'not s["evicting_bytes"]'
+tier_remount a
+s3_fault error verb=GET key=blobs/ status=403 code=InvalidObjectState
+fails "a refused GET fails a read" dd if=a/refused of=/dev/null iflag=direct bs=4k count=1
+tier_expect_health "health names the refusal" "reads of evicted data fail: the object is archived"
+s3_fault_clear
+try "the read works afterwards" tier_verify a/refused 1
+
 for i in 1 2 3; do
 	tier_expect_health "the cluster is healthy" "health +healthy"
 	try "the files are evicted" tier evict a
@@ -74,6 +84,7 @@ set_mode() { # SERVER MODE
 	servers_stop "$1"
 	tier_configure "$1.conf" "credentials_file = $T_DIR/key$1" "mode = $2"
 	server_start "$1"
+	try "server $1 returns in $2 mode" wait_for 60 servers_up
 }
 no_points() { [ -z "$(s3_ls fs/points/)" ]; }
 try "a recovery point is made" tier flush a
@@ -82,6 +93,7 @@ set_mode 2 tiered
 servers_stop 3
 try "a server in tiered mode leads" wait_for 60 servers_led
 server_start 3
+try "the server in cache mode returns" wait_for 60 servers_up
 tier_expect_health "differing modes are reported" "mode is tiered, but 127.0.0.1:9513 has cache"
 is "$(tier_value 's["recovery_point"] is not None')" True "the recovery points are kept"
 set_mode 3 tiered

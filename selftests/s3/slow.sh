@@ -44,15 +44,6 @@ flushes_despite_error() { # KEY MS
 flushes_despite_error points/ 3500
 flushes_despite_error blobs/ 11000
 
-tier_write a/refused 1
-tier evict a/refused >/dev/null
-tier_remount a
-s3_fault error verb=GET key=blobs/ status=403 code=InvalidObjectState
-fails "a refused GET fails a read" dd if=a/refused of=/dev/null iflag=direct bs=4k count=1
-tier_expect_health "health names the refusal" "reads of evicted data fail: the object is archived"
-s3_fault_clear
-try "the read works afterwards" tier_verify a/refused 1
-
 tier_write a/never 1
 tier evict a/never >/dev/null
 tier_remount a
