@@ -27,11 +27,32 @@ tier_expect_health "and degrades health" "degraded.*1 blobs .* archived"
 s3_fault_clear
 try "until it is back" tier flush a
 
-rm a/older
+dead=$(upload dead)
+id=$(point)
+rm a/dead
 tier_expect "a deleted file leaves a dead blob" 's["blobs"]["dead"] == 1'
+s3_fault archived verb=LIST key=blobs/
+is_replaced() { [ "$(point)" != "$id" ]; }
+try "the point that needs it is replaced once it is archived" wait_for 120 is_replaced
+s3_fault_clear
+
+s3_fault archived verb=LIST key=state/
+timeout 5 "$T_BIN/claudefs" s3 flush a >/dev/null 2>&1
+tier_expect_health "points that are archived at once are not replaced in a loop" \
+	"degraded.*incomplete or archived.*next attempt"
+s3_fault_clear
+try "the next attempt succeeds" tier flush a
+try "and the dead blob is freed" wait_for 120 is_freed "$dead"
+
+rm a/older
+tier_expect "another deleted file leaves its blob" 's["blobs"]["dead"] == 1'
 newest=$(upload newest)
-s3_fault error verb=PUT key=blobs/
+s3_fault error verb=PUT key=blobs/ status=507 code=InsufficientStorage
 tier_write a/waiting 1
+tier_expect_health "the store says that it is full" "enlarge it or delete files"
+s3_fault error verb=PUT key=blobs/
+is_unstated() { ! tier_health_says "enlarge it or delete files"; }
+try "internal errors end that" wait_for 60 is_unstated
 rm a/newest
 try "lasting internal errors free what only the older point needs" wait_for 180 is_freed "$older"
 s3_count_reset

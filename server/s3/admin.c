@@ -27,6 +27,8 @@ static json_t *flush(struct cfs_tier *t, const struct cfs_s3_req *req)
 	const uint64_t index = req->ticket ? cfs_le64_to_cpu(req->index) : s->changed_index;
 	const bool covered = t->p.policy.mode != CFS_S3_CACHE || s->points[0].index >= index;
 
+	if (!req->ticket)
+		t->term.repair_after_ns = 0;
 	t->term.flushes += !req->ticket;
 	t->term.audits_wanted += !req->ticket;
 	t->term.flush_ticket = cfs_max(t->term.flush_ticket, cfs_min(ticket, s->next_ticket));

@@ -23,6 +23,7 @@
 #define QUARANTINE_MAX 4096u /* further unknown blobs wait for the next round */
 #define UNRETAIN_NS (15 * TIER_SECOND) /* of a full bucket, before points lose deleted files */
 #define RETRY_NS (2 * TIER_SECOND)
+#define REPAIR_PAUSE_MAX_NS (300 * TIER_SECOND)
 
 struct collector {
 	struct tier_job job;
@@ -42,6 +43,7 @@ struct collector {
 	uint64_t parts_wanted, parts_listed; /* of points_seen[0]; wanted 0: it has no manifest */
 	struct cfs_tier_usage quarantined, unproven;
 	uint64_t archived;
+	uint64_t repair_pause_ns; /* grows with each incomplete point in a row */
 	struct {
 		uint64_t ids[QUARANTINE_MAX], since_ns; /* ascending; 0: it is being filled */
 		unsigned count, at;
@@ -90,7 +92,7 @@ static bool is_retained(const struct cfs_tier *t, const struct cfs_blob *blob)
 static bool must_give_up_retention(const struct cfs_tier *t)
 {
 	return tier_full_for(t, 0) && t->term.stated_full_ns &&
-	       !tier_within(t, t->term.stated_full_ns, UNRETAIN_NS);
+	       t->term.full.last_ns >= t->term.stated_full_ns + UNRETAIN_NS;
 }
 
 static void find_dead(struct collector *c)
@@ -202,17 +204,32 @@ static void start_listing(struct collector *c)
 	start_kind(c, CFS_S3_MANIFEST);
 }
 
-static void end_kind(struct collector *c)
+static void check_point(struct collector *c)
 {
 	struct cfs_tier *t = c->job.tier;
 	const uint64_t point = c->points_seen[0];
 
-	if (c->kind == CFS_S3_STATE && point && point == tier_state(t)->points[0].id &&
-	    (!c->parts_wanted || c->parts_listed != c->parts_wanted)) {
-		if (!tier_point_is_broken(t))
-			cfs_err("S3: recovery point %016" PRIx64 " is incomplete", point);
-		tier_break_points(t);
+	if (!point || point != tier_state(t)->points[0].id)
+		return;
+	if (c->parts_wanted && c->parts_listed == c->parts_wanted) {
+		t->term.repair_after_ns = c->repair_pause_ns = 0;
+		return;
 	}
+	if (!tier_point_is_broken(t)) {
+		cfs_err("S3: recovery point %016" PRIx64 " is incomplete or archived", point);
+		t->term.repair_after_ns = tier_now(t) + c->repair_pause_ns;
+		c->repair_pause_ns =
+			cfs_min(2 * c->repair_pause_ns + RETRY_NS, (uint64_t)REPAIR_PAUSE_MAX_NS);
+	}
+	tier_break_points(t);
+}
+
+static void end_kind(struct collector *c)
+{
+	struct cfs_tier *t = c->job.tier;
+
+	if (c->kind == CFS_S3_STATE)
+		check_point(c);
 	if (c->kind != CFS_S3_BLOB)
 		return;
 	if (c->quarantine.over)
@@ -248,6 +265,13 @@ static void list_page(struct collector *c)
 	submit(c);
 }
 
+/* A new recovery point does not need a blob that is dead. */
+static void note_unreadable(struct cfs_tier *t, const struct cfs_blob *blob)
+{
+	if (blob->list == CFS_BLOBS_DEAD && blob->since_index > tier_state(t)->points[0].index)
+		tier_break_points(t);
+}
+
 /* Reports the blobs below @id that the listing has skipped. False: there may be more of them. */
 static bool expect_up_to(struct collector *c, uint64_t id)
 {
@@ -257,8 +281,7 @@ static bool expect_up_to(struct collector *c, uint64_t id)
 	if (c->kind != CFS_S3_BLOB || cfs_meta_blobs(t->meta, c->next_expected, &blob, 1) != 1 ||
 	    blob.id >= cfs_min(id, c->expected_below))
 		return true;
-	if (blob.list == CFS_BLOBS_DEAD && blob.since_index > tier_state(t)->points[0].index)
-		tier_break_points(t);
+	note_unreadable(t, &blob);
 	cfs_tier_bad_blob(t, blob.id);
 	c->next_expected = blob.id + 1;
 	c->record = t->term.logged;
@@ -320,6 +343,8 @@ static bool is_garbage(struct collector *c, uint64_t id, const struct cfs_bucket
 	c->next_expected = cfs_max(c->next_expected, id + 1);
 	rc = cfs_meta_blob(t->meta, id, &blob);
 	c->archived += !rc && entry->archived && blob.list != CFS_BLOBS_DEAD;
+	if (!rc && (entry->archived || blob.size != entry->size))
+		note_unreadable(t, &blob);
 	if (!rc && blob.size != entry->size)
 		cfs_tier_bad_blob(t, id);
 	return rc == -ENOENT && is_orphan(c, id, entry->size);

@@ -113,7 +113,7 @@ static bool is_due(struct point *p)
 	    t->term.failures[CFS_BUCKET_GET].since_ns || uploads_may_be_stuck(t))
 		return false;
 	if (tier_point_is_broken(t))
-		return !cfs_upload_is_salvaging(t);
+		return !cfs_upload_is_salvaging(t) && tier_now(t) >= t->term.repair_after_ns;
 	return t->term.point_index > last->index || (t->term.blobs_wait && tier_full_for(t, 0)) ||
 	       ((changed || t->term.blobs_wait) &&
 		tier_age_ms(t, last->time_ms) >= t->p.policy.checkpoint_seconds * 1000);

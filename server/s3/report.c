@@ -232,7 +232,12 @@ unsigned cfs_tier_problems(const struct cfs_tier *t,
 	if (t->term.archived_blobs)
 		describe(&ret[n++], CFS_TIER_DEGRADED, "%" PRIu64 " " CFS_S3_TEXT_ARCHIVED,
 			 t->term.archived_blobs);
-	if (tier_point_is_broken(t))
+	if (tier_point_is_broken(t) && tier_now(t) < t->term.repair_after_ns)
+		describe(&ret[n++], CFS_TIER_DEGRADED,
+			 "new recovery points in S3 are incomplete or archived: check the bucket's "
+			 "lifecycle rules and storage class; next attempt in %" PRIu64 " s",
+			 (uint64_t)((t->term.repair_after_ns - tier_now(t)) / TIER_SECOND + 1));
+	else if (tier_point_is_broken(t))
 		describe(&ret[n++], CFS_TIER_DEGRADED,
 			 "the newest recovery point in S3 is incomplete, and is being replaced");
 	if (t->term.unproven.objects)

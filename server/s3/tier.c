@@ -145,7 +145,7 @@ static void note_space(struct cfs_tier *t, const struct tier_call *call)
 	struct tier_term *term = &t->term;
 
 	if (call->full) {
-		if (!term->full.since_ns)
+		if (!term->full.since_ns || call->req.space != CFS_BUCKET_FULL)
 			term->stated_full_ns = 0;
 		if (!term->stated_full_ns && call->req.space == CFS_BUCKET_FULL)
 			term->stated_full_ns = tier_now(t);

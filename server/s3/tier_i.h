@@ -98,12 +98,13 @@ struct cfs_tier {
 			char why[CFS_BUCKET_WHY_MAX];
 		} failures[CFS_BUCKET_VERBS], token_failure, full;
 		uint64_t full_bytes; /* the largest PUT that did not fit */
-		uint64_t stated_full_ns; /* with `full`: since when the store has said so, or 0 */
+		uint64_t stated_full_ns; /* with `full`: since when each error says so, or 0 */
 		uint64_t archived_blobs; /* in use, at the last audit */
 		uint64_t audits_wanted, audits_done; /* listings of all keys */
 		uint64_t audited_ns; /* 0: none has ended in this term */
 		struct cfs_tier_usage quarantined, unproven; /* unknown blobs; those that stay */
 		uint64_t broken_index; /* a recovery point up to this index lacks keys */
+		uint64_t repair_after_ns; /* it is not replaced before */
 		/* what jobs and commands ask of each other */
 		uint64_t starved_ns; /* when a writer last found no space */
 		uint64_t hurry_until_ns; /* flash is needed: upload partial blobs, at full speed */
