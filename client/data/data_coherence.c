@@ -130,3 +130,12 @@ bool cfs_data_take_unchecked_write(struct cfs_data *d)
 	pthread_mutex_unlock(&d->lock);
 	return written;
 }
+
+struct cfs_page_events cfs_data_page_events(const struct cfs_data *d)
+{
+	return (struct cfs_page_events){
+		.writes = __atomic_load_n(&d->writes_begun, __ATOMIC_SEQ_CST),
+		.drops_begun = __atomic_load_n(&d->drops_begun, __ATOMIC_SEQ_CST),
+		.drops_ended = __atomic_load_n(&d->drops_ended, __ATOMIC_SEQ_CST),
+	};
+}

@@ -33,6 +33,15 @@ void cfs_data_collect(struct cfs_client *c, uint64_t ino);
 /* Before an mtime is set: takes the stores through mappings, which would replace it later. */
 int cfs_data_take_stores(struct cfs_data *d);
 
+/* Counters that wrap. */
+struct cfs_page_events {
+	uint32_t writes; /* that have begun, except from mappings: later reads wait for them */
+	uint32_t drops_begun, drops_ended; /* of the kernel's pages */
+};
+
+/* Takes no lock. */
+struct cfs_page_events cfs_data_page_events(const struct cfs_data *d);
+
 /* Can the content change without the kernel updating the FUSE page cache? */
 bool cfs_data_bypasses_pages(struct cfs_data *d);
 /* Has the kernel written the backing file since this was last asked, or the mode last set? */

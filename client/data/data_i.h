@@ -242,6 +242,7 @@ struct cfs_data {
 	uint64_t tail_read_ms;		/* when the last page was last read */
 	struct cfs_rangeset reread, dropping;	/* ... and of that, what is being dropped */
 	unsigned n_dropping;
+	uint32_t writes_begun, drops_begun, drops_ended;	/* atomic: struct cfs_page_events */
 	uint32_t recall_round;
 	unsigned lost_grants;		/* in a row, to breaks that came before the reply */
 	unsigned lost_fills;		/* in a row, to breaks that came before the gate was open */

@@ -25,6 +25,7 @@ static void drop_begin(struct cfs_data *d, uint64_t off, uint64_t end)
 	pthread_mutex_lock(&d->lock);
 	d->dropped_ms = cfs_data_now_ms();
 	d->n_dropping++;
+	__atomic_add_fetch(&d->drops_begun, 1, __ATOMIC_SEQ_CST);
 	for (; cfs_rangeset_next(&d->reread, pos, &r) && r.off < end; pos = r.end)
 		cfs_rangeset_add(&d->dropping, cfs_max(r.off, off), d->dropping.n < CFS_DATA_REREAD_MAX ? cfs_min(r.end, end) : UINT64_MAX);
 	cfs_rangeset_del(&d->reread, off, end);
@@ -35,6 +36,7 @@ static void drop_end(struct cfs_data *d)
 {
 	pthread_mutex_lock(&d->lock);
 	CFS_ASSERT(d->n_dropping > 0);
+	__atomic_add_fetch(&d->drops_ended, 1, __ATOMIC_SEQ_CST);
 	if (!--d->n_dropping) {
 		cfs_rangeset_clear(&d->dropping);
 		d->pages = CFS_PAGES_CURRENT;

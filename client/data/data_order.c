@@ -26,6 +26,7 @@ static bool lately(uint64_t ms)
 
 void cfs_data_write_begin(struct cfs_data *d, uint64_t off, uint64_t end)
 {
+	__atomic_add_fetch(&d->writes_begun, 1, __ATOMIC_SEQ_CST);
 	if (!d->n_writing++) {
 		d->writing_off = UINT64_MAX;
 		d->writing_end = 0;

@@ -11,6 +11,7 @@
 #include "client/fuse/append.h"
 #include "client/fuse/iomode.h"
 #include "client/fuse/kernel.h"
+#include "client/fuse/page_writers.h"
 
 #include <fuse3/fuse_lowlevel.h>
 
@@ -21,6 +22,7 @@ struct cfs_fuse_inode {
 	struct cfs_fuse_fh *parked; /* released by the kernel, but the file is still mapped */
 	struct cfs_append_state append;
 	struct cfs_size_check size_check;
+	struct cfs_page_writers writers;
 	bool told; /* told_mtime is set */
 	struct cfs_time told_mtime;
 	uint64_t kernel_size; /* a lower bound (notify.h) */

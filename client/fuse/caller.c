@@ -39,32 +39,39 @@ static bool read_proc(uint32_t tid, const char *name, char text[TEXT_MAX])
 	return n > 0;
 }
 
-bool cfs_caller_syscall(uint32_t tid, uint32_t wait_ms, struct cfs_syscall *ret_call)
+int cfs_caller_peek_syscall(uint32_t tid, struct cfs_syscall *ret_call)
 {
-	const uint64_t deadline_ns = cfs_boot_ns() + wait_ms * CFS_NSEC_PER_MSEC;
 	struct cfs_syscall call;
 	char text[TEXT_MAX], *at;
 
-	for (unsigned tries = 0;; tries++) {
-		if (!read_proc(tid, "syscall", text))
-			return false;
-		if (strcmp(text, "running\n"))
-			break;
-		if (cfs_boot_ns() >= deadline_ns)
-			return false;
-		if (tries < YIELDS)
-			sched_yield();
-		else
-			usleep(PAUSE_US);
-	}
+	if (!read_proc(tid, "syscall", text))
+		return -ESRCH;
+	if (!strcmp(text, "running\n"))
+		return -EAGAIN;
 	call.number = strtol(text, &at, 10);
 	for (size_t i = 0; i < CFS_ARRAY_SIZE(call.args); i++)
 		call.args[i] = strtoul(at, &at, 16);
 	/* An io_uring worker shows the registers of its creator, without a stack pointer. */
 	if (call.number < 0 || !strtoul(at, NULL, 16))
-		return false;
+		return -ESRCH;
 	*ret_call = call;
-	return true;
+	return 0;
+}
+
+bool cfs_caller_syscall(uint32_t tid, uint32_t wait_ms, struct cfs_syscall *ret_call)
+{
+	const uint64_t deadline_ns = cfs_boot_ns() + wait_ms * CFS_NSEC_PER_MSEC;
+
+	for (unsigned tries = 0;; tries++) {
+		const int rc = cfs_caller_peek_syscall(tid, ret_call);
+
+		if (rc != -EAGAIN || cfs_boot_ns() >= deadline_ns)
+			return !rc;
+		if (tries < YIELDS)
+			sched_yield();
+		else
+			usleep(PAUSE_US);
+	}
 }
 
 bool cfs_syscall_writes(long number)

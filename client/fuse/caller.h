@@ -22,6 +22,8 @@ struct cfs_syscall {
 
 /* The system call in which @tid sleeps. Waits up to @wait_ms while it runs. False if unknown. */
 bool cfs_caller_syscall(uint32_t tid, uint32_t wait_ms, struct cfs_syscall *ret_call);
+/* The same without waiting. Returns 0, -EAGAIN while it runs, or -ESRCH if unknown. */
+int cfs_caller_peek_syscall(uint32_t tid, struct cfs_syscall *ret_call);
 
 /* Whether this system call changes the content of a file, other than by truncation. */
 bool cfs_syscall_writes(long number);

@@ -33,6 +33,8 @@ static void op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
 	}
 	/* Before the lease is checked: a recall during this READ must wait for its pages. */
 	cfs_kernel_has_pages(op.c, ino);
+	if (!fi->lock_owner)
+		cfs_page_writers_wait(&op, fh->i);
 	if (size > CFS_IO_MAX)
 		n = -EIO;
 	else if (fi->lock_owner)
@@ -122,6 +124,8 @@ static void op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t siz
 
 		n = err ? -err : n;
 	}
+	if (!fi->writepage)
+		cfs_page_writers_written(fh->i, w.direct ? 0 : op.tid);
 	reply_written(&op, n);
 	if (w.io.how & CFS_DATA_APPEND)
 		cfs_persist_append_done(op.c->persist, w.turn.unique);
@@ -177,6 +181,7 @@ static void op_copy_file_range(fuse_req_t req, fuse_ino_t ino_in, off_t off_in,
 	n = flags ? -EINVAL : cfs_fs_copy(&op, in, (uint64_t)off_in, out, (uint64_t)off_out, len);
 	if (n >= 0 && len)
 		cfs_append_extended(out->i, n ? (uint64_t)(off_out + n) : 0);
+	cfs_page_writers_written(out->i, 0);
 	reply_written(&op, n);
 }
 

@@ -71,6 +71,9 @@ static void choose_path(struct cfs_op *op, const struct cfs_open *open, struct f
 	/* An inode has a backing file from its first open file on, or none. */
 	CFS_ASSERT(cfs_fuse_fh(fh)->io == mode);
 	count_open(c, mode, open->flags);
+	if (mode == CFS_IO_CACHED && (open->flags & O_ACCMODE) != O_RDONLY &&
+	    !(open->flags & O_DIRECT))
+		cfs_page_writers_opened(fh->i, op->tid);
 	fi->fh = fh->id;
 	fi->direct_io = cfs_fuse_fh(fh)->direct =
 		mode == CFS_IO_DIRECT ||

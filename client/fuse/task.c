@@ -2,6 +2,7 @@
 /* task.c - see task.h and proc(5). */
 #include "client/fuse/task.h"
 
+#include "base/base.h"
 #include "client/fuse/caller.h"
 
 #include <fcntl.h>
@@ -89,4 +90,25 @@ bool cfs_task_runnable(uint32_t tid, uint64_t *ret_ticks)
 	*ret_ticks = strtoull(p, &p, 10);
 	*ret_ticks += strtoull(p, NULL, 10);
 	return true;
+}
+
+enum cfs_task_state cfs_task_state(uint32_t tid)
+{
+	char stat[512];
+	const char *p = read_task_file(tid, "stat", stat, sizeof(stat)) ? strrchr(stat, ')') : NULL;
+
+	if (p && !strncmp(p, ") R", 3))
+		return CFS_TASK_RUNNABLE;
+	return p && !strncmp(p, ") S", 3) ? CFS_TASK_SLEEPING : CFS_TASK_BLOCKED;
+}
+
+uint64_t cfs_task_cpu_ns(uint32_t tid)
+{
+	uint64_t ticks = 0;
+	char text[96];
+
+	if (read_task_file(tid, "schedstat", text, sizeof(text)) && text[0] != '0')
+		return strtoull(text, NULL, 10);
+	cfs_task_runnable(tid, &ticks);
+	return ticks * (CFS_NSEC_PER_SEC / (uint64_t)sysconf(_SC_CLK_TCK));
 }

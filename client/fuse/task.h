@@ -18,6 +18,17 @@ enum cfs_task_activity {
 /* Why the thread waits: from its kernel stack or, without CAP_SYS_ADMIN, from its system call. */
 enum cfs_task_activity cfs_task_activity(uint32_t tid);
 
+enum cfs_task_state {
+	CFS_TASK_RUNNABLE,
+	CFS_TASK_SLEEPING, /* interruptibly */
+	CFS_TASK_BLOCKED, /* uninterruptibly; or stopped, or gone */
+};
+
+enum cfs_task_state cfs_task_state(uint32_t tid);
+
+/* The thread's CPU time at its last tick or context switch. 0 if unknown. */
+uint64_t cfs_task_cpu_ns(uint32_t tid);
+
 /* True if the thread is running or waiting for a CPU; then @ret_ticks is its CPU time. */
 bool cfs_task_runnable(uint32_t tid, uint64_t *ret_ticks);
 

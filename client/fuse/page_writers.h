@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * page_writers.h - keeps a READ from overtaking a WRITE that has not arrived yet.
+ *
+ * write(2) shows its bytes in the page cache before it sends them. If a recall drops that page, a
+ * READ would bring the previous bytes back. After a drop, a READ therefore waits until a WRITE has
+ * begun, since the kernel allows one buffered write at a time, or until none of the file's recent
+ * writers can be sending one. data_order.c orders the READ behind a WRITE that has begun.
+ * Thread-safe.
+ */
+#ifndef CFS_CLIENT_FUSE_PAGE_WRITERS_H
+#define CFS_CLIENT_FUSE_PAGE_WRITERS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define CFS_PAGE_WRITERS_MAX 16u
+
+struct cfs_inode;
+struct cfs_op;
+
+/* Of an open inode, under its lock. The counts are those of struct cfs_page_events. */
+struct cfs_page_writers {
+	uint32_t tids[CFS_PAGE_WRITERS_MAX]; /* the most recent first; 0 ends the list */
+	uint32_t answered_writes;
+	uint32_t checked_drops;
+	bool timed_out; /* and no WRITE has been answered since */
+};
+
+/* Thread @tid opens the file for buffered writes. */
+void cfs_page_writers_opened(struct cfs_inode *inode, uint32_t tid);
+/* Before a write is answered. @tid is 0 if it bypassed the page cache. */
+void cfs_page_writers_written(struct cfs_inode *inode, uint32_t tid);
+/* Before a READ for the page cache. Waits for at most a second. */
+void cfs_page_writers_wait(struct cfs_op *op, struct cfs_inode *inode);
+
+#endif
