@@ -16,6 +16,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 /* a grant and the break of that same grant come on two connections: this long the grant may be late */
 #define GRANT_LATE_MS	5u
@@ -23,6 +24,8 @@
 #define FILL_LATE_MORE	12u		/* where the whole file is fetched meanwhile: 20 s */
 #define BLOCKED_WAIT_MS	1000u	/* for pages beside those of a blocked write */
 #define ROUNDS_MAX	32u
+#define ARRIVAL_US	200u		/* from a drop to the READ that it causes; */
+#define ARRIVAL_MORE	7u		/* doubled every other round, so often */
 #define SAVE_ROUNDS	4u		/* of a recall for somebody who reads, in which writes are let past all the time */
 #define FLUSH_GIVE_UP_MS 60000u		/* as long as the server waits at most */
 #define LOST_WAIT_MS	2000u
@@ -62,6 +65,31 @@ static bool inval_wait(struct cfs_data *d, uint64_t off, uint64_t end)
 	return cfs_data_inval_wait(d, off, end, recall_patience, &w);
 }
 
+/* Announces the drop of [off, end), or with an empty range its end: see cfs_data_is_swept(). */
+static void set_sweep(struct cfs_data *d, uint64_t off, uint64_t end)
+{
+	d->sweep_seq++;
+	d->sweep_off = cfs_align_down(off, d->g->page_bytes);
+	d->sweep_end = cfs_data_page_end(d, end);
+	pthread_cond_broadcast(&d->cond);
+}
+
+/*
+ * The range that the next round drops. Busy readers ask for a dropped page again at once. The pause lets those READs
+ * arrive before that round, which then covers them.
+ */
+static void take_served(struct cfs_data *d, uint64_t *ret_off, uint64_t *ret_end)
+{
+	const unsigned pause_us = ARRIVAL_US << cfs_min(d->recall_round / 2, ARRIVAL_MORE);
+
+	*ret_off = d->served.v[0].off;
+	*ret_end = d->served.v[d->served.n - 1].end;
+	cfs_rangeset_clear(&d->served);
+	pthread_mutex_unlock(&d->lock);
+	usleep(pause_us);
+	pthread_mutex_lock(&d->lock);
+}
+
 /*
  * SHARED -> NONE. False: the lease was lost meanwhile.
  * A write of ours without the exclusive lease holds page locks and waits for the server, perhaps for this very
@@ -80,7 +108,9 @@ static bool recall_shared(struct cfs_data *d)
 			done = inval_wait(d, off, cfs_min(end, d->blocked_off));
 			done = inval_wait(d, cfs_max(off, d->blocked_end), end) && done;
 		} else {
+			set_sweep(d, off, end);
 			done = inval_wait(d, off, end);
+			set_sweep(d, 0, 0);
 		}
 		while (d->n_io && d->lost_seq == lost_seq)
 			pthread_cond_wait(&d->cond, &d->lock);
@@ -101,9 +131,7 @@ static bool recall_shared(struct cfs_data *d)
 		}
 		if (!d->served.n)
 			break;
-		off = d->served.v[0].off;
-		end = d->served.v[d->served.n - 1].end;
-		cfs_rangeset_clear(&d->served);
+		take_served(d, &off, &end);
 	}
 	if (d->suspect && !d->writers_blocked) {	/* given up, and they do not wait any more */
 		d->suspect = false;
@@ -125,10 +153,11 @@ static bool recall_excl(struct cfs_data *d, unsigned to)
 
 		if (off < end) {
 			d->saving = false;
-			pthread_cond_broadcast(&d->cond);
+			set_sweep(d, off, end);
 			pthread_mutex_unlock(&d->lock);
 			cfs_data_inval_now(d, off, end);
 			pthread_mutex_lock(&d->lock);
+			set_sweep(d, 0, 0);
 		}
 		cfs_data_await_append(d);
 		d->saving = to == CFS_LEASE_NONE || d->recall_round >= SAVE_ROUNDS;
@@ -153,9 +182,7 @@ static bool recall_excl(struct cfs_data *d, unsigned to)
 			continue;
 		if (to == CFS_LEASE_SHARED || !d->served.n)
 			return true;
-		off = d->served.v[0].off;
-		end = d->served.v[d->served.n - 1].end;
-		cfs_rangeset_clear(&d->served);
+		take_served(d, &off, &end);
 	}
 }
 

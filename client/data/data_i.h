@@ -244,6 +244,8 @@ struct cfs_data {
 	unsigned n_dropping;
 	uint32_t writes_begun, drops_begun, drops_ended;	/* atomic: struct cfs_page_events */
 	uint32_t recall_round;
+	uint32_t sweep_seq;		/* counts the drops of recalls; the pages of the one in progress: */
+	uint64_t sweep_off, sweep_end;
 	unsigned lost_grants;		/* in a row, to breaks that came before the reply */
 	unsigned lost_fills;		/* in a row, to breaks that came before the gate was open */
 	uint64_t used_ms;
@@ -490,6 +492,12 @@ void cfs_data_grant_lease(struct cfs_data *d, unsigned mode, uint32_t valid);
 #define CFS_WANT_IO	1u	/* for a read or write, whose pages the kernel has locked */
 #define CFS_WANT_THROUGH 2u	/* EXCL: or write through */
 #define CFS_WANT_PART	4u	/* EXCL: for a write(2), of whose last page the kernel holds the lock only if that is not up to date, now or after it */
+#define CFS_WANT_SWEPT	8u	/* for a read of which cfs_data_is_swept() is true */
+/*
+ * Has a recall begun to drop all of [off, end) since d->sweep_seq had this value? It then waits for a read that had those pages locked,
+ * and drops what that read returns. Dropping them once more would meet the next read, without end.
+ */
+bool cfs_data_is_swept(const struct cfs_data *d, uint32_t sweep_seq, uint64_t off, uint64_t end);
 struct cfs_data_open_buf {
 	struct cfs_open_rep rep;
 	const unsigned char *inl;

@@ -239,6 +239,11 @@ static bool in_the_way(const struct cfs_data *d, unsigned mode)
 	return d->recalling && !(d->saving && mode == CFS_LEASE_EXCL);
 }
 
+bool cfs_data_is_swept(const struct cfs_data *d, uint32_t sweep_seq, uint64_t off, uint64_t end)
+{
+	return d->sweep_seq != sweep_seq && off >= d->sweep_off && off < end && end <= d->sweep_end;
+}
+
 /*
  * A recall is under way. It invalidates kernel pages, and that waits for the locks of pages that are being
  * read or written by requests such as this one: waiting here without end would be a deadlock. So who still has
@@ -251,11 +256,17 @@ static bool in_the_way(const struct cfs_data *d, unsigned mode)
 static bool wait_recall(struct cfs_data *d, unsigned mode, uint64_t off, uint64_t end, unsigned how)
 {
 	uint64_t until = cfs_data_now_ms() + (SERVE_AFTER_MS << cfs_min(d->recall_round / 2, 6u)), now;
+	const uint32_t sweep_seq = d->sweep_seq;
+	bool swept = how & CFS_WANT_SWEPT;
 
-	while (in_the_way(d, mode) && (now = cfs_data_now_ms()) < until)
+	while (!swept && in_the_way(d, mode) && (now = cfs_data_now_ms()) < until) {
 		cfs_cond_wait_ms(&d->cond, &d->lock, (uint32_t)(until - now));
+		swept = mode == CFS_LEASE_SHARED && cfs_data_is_swept(d, sweep_seq, off, end);
+	}
 	if (!in_the_way(d, mode) || d->lease < mode)
 		return false;
+	if (swept)
+		return true;
 	if (how & CFS_WANT_PART)
 		end = cfs_align_down(end, d->g->page_bytes);
 	if (off < end)

@@ -514,6 +514,7 @@ int64_t cfs_data_read_locked(struct cfs_data *d, void *buf, uint64_t size, uint6
 	struct cfs_data_open_buf *rep = NULL;
 	uint64_t pos = off, end = off > CFS_FILE_SIZE_MAX ? off : cfs_min(off + size, CFS_FILE_SIZE_MAX);
 	struct cfs_oid gone = { 0 };
+	const uint32_t sweep_seq = d->sweep_seq;
 	uint32_t break_seq, content_seq;
 	bool unleased = false;
 	unsigned looks = 0;
@@ -534,7 +535,8 @@ int64_t cfs_data_read_locked(struct cfs_data *d, void *buf, uint64_t size, uint6
 				break;
 			}
 		}
-		rc = cfs_data_want(d, CFS_LEASE_SHARED, pos, end, CFS_WANT_IO, rep);
+		rc = cfs_data_want(d, CFS_LEASE_SHARED, pos, end,
+				   CFS_WANT_IO | (cfs_data_is_swept(d, sweep_seq, pos, end) ? CFS_WANT_SWEPT : 0), rep);
 		if (rc == CFS_DATA_UNLEASED) {
 			unleased = true;
 			pthread_mutex_unlock(&d->lock);

@@ -35,7 +35,7 @@ void cfs_fuse_entry(struct cfs_op *op, int err, const struct cfs_entry *entry)
 		cfs_fuse_status(op, err);
 		return;
 	}
-	e = cfs_fuse_entry_param(op->c, entry);
+	e = cfs_fuse_entry_param(op, entry);
 	cfs_op_finish(op);
 	fuse_reply_entry(cfs_fuse_req(op), &e);
 	cfs_op_end(op);
@@ -96,9 +96,22 @@ struct stat cfs_fuse_stat(const struct cfs_attr *attr)
 	};
 }
 
-struct fuse_entry_param cfs_fuse_entry_param(struct cfs_client *c, const struct cfs_entry *entry)
+/* An entry cannot wait as size_replies.h requires, so the kernel has to ask for its attributes. */
+static void defer_larger_size(const struct cfs_op *op, const struct cfs_attr *attr)
+{
+	struct cfs_inode *inode = cfs_inode_find(op->c, cfs_attr_ino(attr));
+
+	if (!inode)
+		return;
+	if (cfs_size_replies_pending(inode, op->tid, cfs_le64_to_cpu(attr->size)))
+		cfs_notify_void_replies(op->c, inode->ino);
+	cfs_inode_put(op->c, inode);
+}
+
+struct fuse_entry_param cfs_fuse_entry_param(const struct cfs_op *op, const struct cfs_entry *entry)
 {
 	struct fuse_entry_param e = { .entry_timeout = entry->entry_timeout };
+	struct cfs_client *c = op->c;
 
 	if (entry->attr.ino) {
 		e.ino = cfs_attr_ino(&entry->attr);
@@ -106,7 +119,8 @@ struct fuse_entry_param cfs_fuse_entry_param(struct cfs_client *c, const struct 
 		e.attr = cfs_fuse_stat(&entry->attr);
 		e.attr_timeout =
 			cfs_kernel_may_have_old_acl(c, &entry->attr) ? 0 : entry->attr_timeout;
-		cfs_fuse_told(c, &entry->attr);
+		defer_larger_size(op, &entry->attr);
+		cfs_fuse_told(op, &entry->attr);
 	}
 	cfs_entry_limit(c, &e);
 	return e;
@@ -120,9 +134,9 @@ static void lower_size(struct cfs_fuse_inode *inode, uint64_t size)
 	inode->size_gen++;
 }
 
-void cfs_fuse_told(struct cfs_client *c, const struct cfs_attr *attr)
+void cfs_fuse_told(const struct cfs_op *op, const struct cfs_attr *attr)
 {
-	struct cfs_inode *base = cfs_inode_find(c, cfs_attr_ino(attr));
+	struct cfs_inode *base = cfs_inode_find(op->c, cfs_attr_ino(attr));
 	struct cfs_fuse_inode *inode = cfs_fuse_inode(base);
 
 	if (!base)
@@ -132,12 +146,14 @@ void cfs_fuse_told(struct cfs_client *c, const struct cfs_attr *attr)
 	inode->told_mtime = attr->mtime;
 	lower_size(inode, cfs_le64_to_cpu(attr->size));
 	pthread_mutex_unlock(&base->lock);
-	cfs_inode_put(c, base);
+	cfs_size_replies_add(op->c, base, op->tid, cfs_le64_to_cpu(attr->size));
+	cfs_inode_put(op->c, base);
 }
 
 void cfs_fuse_told_size(struct cfs_inode *inode, uint64_t size)
 {
 	pthread_mutex_lock(&inode->lock);
 	lower_size(cfs_fuse_inode(inode), size);
+	cfs_size_replies_ends(&cfs_fuse_inode(inode)->size_replies, size);
 	pthread_mutex_unlock(&inode->lock);
 }

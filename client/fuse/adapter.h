@@ -12,6 +12,7 @@
 #include "client/fuse/iomode.h"
 #include "client/fuse/kernel.h"
 #include "client/fuse/page_writers.h"
+#include "client/fuse/size_replies.h"
 
 #include <fuse3/fuse_lowlevel.h>
 
@@ -22,6 +23,7 @@ struct cfs_fuse_inode {
 	struct cfs_fuse_fh *parked; /* released by the kernel, but the file is still mapped */
 	struct cfs_append_state append;
 	struct cfs_size_check size_check;
+	struct cfs_size_replies size_replies;
 	struct cfs_page_writers writers;
 	bool told; /* told_mtime is set */
 	struct cfs_time told_mtime;
@@ -65,9 +67,10 @@ void cfs_fuse_close(struct cfs_op *op, struct cfs_fh *fh);
 
 struct stat cfs_fuse_stat(const struct cfs_attr *attr);
 /* Inside a guard: converts an entry that is about to be sent, and limits its timeout. */
-struct fuse_entry_param cfs_fuse_entry_param(struct cfs_client *c, const struct cfs_entry *entry);
+struct fuse_entry_param cfs_fuse_entry_param(const struct cfs_op *op,
+					     const struct cfs_entry *entry);
 /* These attributes, or this size, are being sent to the kernel. */
-void cfs_fuse_told(struct cfs_client *c, const struct cfs_attr *attr);
+void cfs_fuse_told(const struct cfs_op *op, const struct cfs_attr *attr);
 void cfs_fuse_told_size(struct cfs_inode *inode, uint64_t size);
 
 /* fuse_pin.c: a process was answered ESTALE; whether it is retrying; it has opened its file. */

@@ -20,13 +20,6 @@ static bool has_attrs(struct cfs_client *c, uint64_t dir)
 	return cfs_lease_kernel_keeps(cfs_kernel_attrs_until(c, dir), cfs_boot_ns());
 }
 
-/* Takes no kernel lock, and also voids the GETATTR replies under way. */
-static void inval_mode(struct cfs_client *c, uint64_t ino)
-{
-	cfs_size_invalidating(c, ino);
-	fuse_lowlevel_notify_inval_inode(c->kernel->se, ino, -1, 0);
-}
-
 static bool in_use(struct cfs_client *c, uint64_t ino)
 {
 	cfs_notify_prune(c, ino);
@@ -69,7 +62,7 @@ static void size_known(struct cfs_client *c, struct cfs_fh *fh, uint64_t size)
 	pthread_mutex_unlock(&fh->i->lock);
 	if (!grown)
 		return;
-	cfs_notify_grown(c, fh->i->ino, size);
+	size = cfs_size_replies_raise(c, fh->i, size);
 	pthread_mutex_lock(&fh->i->lock);
 	if (inode->size_gen == gen)
 		inode->kernel_size = cfs_max(inode->kernel_size, size);
@@ -113,7 +106,7 @@ const struct cfs_front_ops cfs_kernel_front = {
 		.given_attr = cfs_kernel_has_attr,
 		.has_attrs = has_attrs,
 		.inval_attr = cfs_notify_attr,
-		.inval_mode = inval_mode,
+		.inval_mode = cfs_notify_void_replies,
 		.inval_entry = cfs_expire_add,
 		.entries_queued = cfs_expire_pending,
 		.flush_entries = cfs_expire_flush,

@@ -250,6 +250,11 @@ bool cfs_kernel_has_inode(struct cfs_client *c, uint64_t ino)
 	return c->kernel->se && !fuse_lowlevel_notify_inval_inode(c->kernel->se, ino, -1, 0);
 }
 
+void cfs_notify_void_replies(struct cfs_client *c, uint64_t ino)
+{
+	cfs_kernel_has_inode(c, ino);
+}
+
 void cfs_notify_uncache_attr(struct cfs_client *c, uint64_t ino)
 {
 	cfs_dcache_drop_attr(c->dcache, ino);

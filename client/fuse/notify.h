@@ -53,7 +53,9 @@ struct cfs_follow *cfs_notify_follow(const struct cfs_client *c);
 void cfs_notify_check(const char *what, int rc);
 
 void cfs_notify_attr(struct cfs_client *c, uint64_t ino);
-/* The same after dropping them from the client's cache. Not inside a reply section. */
+/* The same even if it has none: it then discards those of the requests under way. Any thread. */
+void cfs_notify_void_replies(struct cfs_client *c, uint64_t ino);
+/* cfs_notify_attr() after dropping them from the client's cache. Not inside a reply section. */
 void cfs_notify_uncache_attr(struct cfs_client *c, uint64_t ino);
 /* Free the unused dentries of an inode; takes no directory lock. False before Linux 6.18. */
 bool cfs_notify_prune(struct cfs_client *c, uint64_t ino);

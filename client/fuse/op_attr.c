@@ -33,17 +33,36 @@ static bool keep_known_mtime(struct cfs_client *c, struct cfs_fh *fh, struct cfs
 	return true;
 }
 
+/* True if it has left the guard to wait, so that @attr may be outdated. */
+static bool await_smaller_sizes(struct cfs_op *op, const struct cfs_attr *attr)
+{
+	struct cfs_inode *inode = cfs_inode_find(op->c, cfs_attr_ino(attr));
+	bool pending;
+
+	if (!inode)
+		return false;
+	pending = cfs_size_replies_pending(inode, op->tid, cfs_le64_to_cpu(attr->size));
+	if (pending) {
+		cfs_op_unguard(op);
+		cfs_size_replies_wait(op->c, inode, UINT64_MAX);
+	}
+	cfs_inode_put(op->c, inode);
+	return pending;
+}
+
 /* False if the request was answered with an error. */
 static bool get_attr(struct cfs_op *op, uint64_t ino, const struct fuse_file_info *fi,
 		     struct cfs_entry *ret_entry)
 {
 	struct cfs_fh *fh = fi && fi->fh ? cfs_fhtab_get(op->c->fs->fhtab, fi->fh) : NULL;
-	const int err = cfs_fs_getattr(op, ino, fh, ret_entry);
+	int err = cfs_fs_getattr(op, ino, fh, ret_entry);
 
+	if (!err && await_smaller_sizes(op, &ret_entry->attr))
+		err = cfs_fs_getattr(op, ino, fh, ret_entry);
 	if (err)
 		cfs_fuse_status(op, err);
 	else if (!fh || !keep_known_mtime(op->c, fh, ret_entry))
-		cfs_fuse_told(op->c, &ret_entry->attr);
+		cfs_fuse_told(op, &ret_entry->attr);
 	else
 		cfs_fuse_told_size(fh->i, cfs_le64_to_cpu(ret_entry->attr.size));
 	return !err;
@@ -232,7 +251,7 @@ static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_s
 	}
 	if (set.valid & CFS_SA_SIZE)
 		cfs_append_truncated(op.c, ino, set.size);
-	cfs_fuse_told(op.c, &entry.attr);
+	cfs_fuse_told(&op, &entry.attr);
 	reply_attr(&op, &entry);
 }
 

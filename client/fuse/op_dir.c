@@ -64,7 +64,7 @@ static void add(struct cfs_listing *listing, const struct cfs_listed *item)
 	char *at = d->buf + d->used;
 
 	if (item->entry)
-		e = cfs_fuse_entry_param(d->op->c, item->entry);
+		e = cfs_fuse_entry_param(d->op, item->entry);
 	if (listing->plus)
 		d->used +=
 			fuse_add_direntry_plus(req, at, room, item->name, &e, (off_t)item->cookie);

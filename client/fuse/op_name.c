@@ -19,7 +19,7 @@ static void op_lookup(fuse_req_t req, fuse_ino_t dir, const char *name)
 		cfs_fuse_status(&op, err);
 		return;
 	}
-	e = cfs_fuse_entry_param(op.c, &entry);
+	e = cfs_fuse_entry_param(&op, &entry);
 	cfs_entry_looked_up(op.c, op.tid, &e);
 	fuse_reply_entry(req, &e);
 	cfs_op_end(&op);

@@ -141,7 +141,7 @@ static void op_create(fuse_req_t req, fuse_ino_t dir, const char *name, mode_t m
 	}
 	choose_path(&op, &open, fi);
 	cfs_fs_created(&op, &mk, &entry);
-	e = cfs_fuse_entry_param(op.c, &entry);
+	e = cfs_fuse_entry_param(&op, &entry);
 	cfs_op_finish(&op);
 	end_open(&op, fuse_reply_create(req, &e, fi), open.fh, fi->fh);
 }

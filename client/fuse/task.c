@@ -99,7 +99,19 @@ enum cfs_task_state cfs_task_state(uint32_t tid)
 
 	if (p && !strncmp(p, ") R", 3))
 		return CFS_TASK_RUNNABLE;
-	return p && !strncmp(p, ") S", 3) ? CFS_TASK_SLEEPING : CFS_TASK_BLOCKED;
+	if (p && !strncmp(p, ") D", 3))
+		return CFS_TASK_BLOCKED;
+	return p && !strncmp(p, ") S", 3) ? CFS_TASK_SLEEPING : CFS_TASK_INACTIVE;
+}
+
+bool cfs_task_may_drop_pages(uint32_t tid)
+{
+	char stack[4096];
+
+	/* The stack of a thread that has woken up is empty or incomplete. */
+	return !read_task_file(tid, "stack", stack, sizeof(stack)) || strstr(stack, " truncate_") ||
+	       strstr(stack, " invalidate_inode_pages2") ||
+	       cfs_task_state(tid) == CFS_TASK_RUNNABLE;
 }
 
 uint64_t cfs_task_cpu_ns(uint32_t tid)

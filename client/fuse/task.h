@@ -21,10 +21,14 @@ enum cfs_task_activity cfs_task_activity(uint32_t tid);
 enum cfs_task_state {
 	CFS_TASK_RUNNABLE,
 	CFS_TASK_SLEEPING, /* interruptibly */
-	CFS_TASK_BLOCKED, /* uninterruptibly; or stopped, or gone */
+	CFS_TASK_BLOCKED, /* uninterruptibly */
+	CFS_TASK_INACTIVE, /* stopped, idle or gone */
 };
 
 enum cfs_task_state cfs_task_state(uint32_t tid);
+
+/* Of a blocked thread: false if its stack shows that it neither truncates nor invalidates pages. */
+bool cfs_task_may_drop_pages(uint32_t tid);
 
 /* The thread's CPU time at its last tick or context switch. 0 if unknown. */
 uint64_t cfs_task_cpu_ns(uint32_t tid);

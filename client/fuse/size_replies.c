@@ -1,0 +1,186 @@
+// SPDX-License-Identifier: MIT
+/*
+ * size_replies.c - see size_replies.h, and fuse_change_attributes() in fs/fuse/inode.c.
+ *
+ * Of two requests that overlap in time, the kernel applies only one reply. A request therefore
+ * waits only for replies that were sent before it arrived.
+ */
+#include "client/fuse/size_replies.h"
+
+#include "client/data/data_append.h"
+#include "client/fuse/adapter.h"
+#include "client/fuse/notify.h"
+#include "client/fuse/task.h"
+#include "client/fuse/task_wait.h"
+
+#include <signal.h>
+#include <string.h>
+#include <unistd.h>
+
+static struct cfs_size_replies *replies_of(struct cfs_inode *inode)
+{
+	return &cfs_fuse_inode(inode)->size_replies;
+}
+
+/* A size probe acts for a READ, whose pages the other threads may be waiting for. */
+static bool is_probe(uint32_t tid)
+{
+	return !tgkill(getpid(), (pid_t)tid, 0);
+}
+
+static void remove_at(struct cfs_size_replies *replies, unsigned at)
+{
+	replies->count--;
+	memmove(replies->sent + at, replies->sent + at + 1,
+		(replies->count - at) * sizeof(replies->sent[0]));
+}
+
+void cfs_size_replies_add(struct cfs_client *c, struct cfs_inode *inode, uint32_t tid,
+			  uint64_t size)
+{
+	struct cfs_size_replies *replies = replies_of(inode);
+	uint64_t own_size;
+	const bool shared = inode->data && !cfs_data_exclusive_size(inode->data, &own_size);
+	bool outdated;
+
+	pthread_mutex_lock(&inode->lock);
+	for (unsigned i = replies->count; i-- > 0;)
+		if (replies->sent[i].tid == tid)
+			remove_at(replies, i);
+	if (tid && shared && cfs_fuse_inode(inode)->io.mode == CFS_IO_CACHED) {
+		if (replies->count == CFS_SIZE_REPLIES_MAX)
+			remove_at(replies, 0);
+		replies->sent[replies->count++] =
+			(struct cfs_size_reply){ size, tid, ++replies->serial };
+	}
+	outdated = size < replies->raising_to;
+	pthread_mutex_unlock(&inode->lock);
+	if (outdated && !is_probe(tid))
+		cfs_notify_void_replies(c, inode->ino);
+}
+
+static unsigned find_smaller(struct cfs_inode *inode, uint64_t size,
+			     struct cfs_size_reply ret_found[CFS_SIZE_REPLIES_MAX])
+{
+	const struct cfs_size_replies *replies = replies_of(inode);
+	unsigned n = 0;
+
+	pthread_mutex_lock(&inode->lock);
+	for (unsigned i = 0; i < replies->count; i++)
+		if (replies->sent[i].size < size)
+			ret_found[n++] = replies->sent[i];
+	pthread_mutex_unlock(&inode->lock);
+	return n;
+}
+
+/* False once its thread has been given another reply. */
+static bool is_listed(struct cfs_inode *inode, const struct cfs_size_reply *reply)
+{
+	const struct cfs_size_replies *replies = replies_of(inode);
+	bool listed = false;
+
+	pthread_mutex_lock(&inode->lock);
+	for (unsigned i = 0; i < replies->count; i++)
+		listed |= replies->sent[i].serial == reply->serial;
+	pthread_mutex_unlock(&inode->lock);
+	return listed;
+}
+
+static void forget(struct cfs_inode *inode, const struct cfs_size_reply *reply)
+{
+	struct cfs_size_replies *replies = replies_of(inode);
+
+	pthread_mutex_lock(&inode->lock);
+	for (unsigned i = replies->count; i-- > 0;)
+		if (replies->sent[i].serial == reply->serial)
+			remove_at(replies, i);
+	pthread_mutex_unlock(&inode->lock);
+}
+
+static bool may_be_applying(uint32_t tid)
+{
+	const enum cfs_task_state state = cfs_task_state(tid);
+
+	return state == CFS_TASK_RUNNABLE ||
+	       (state == CFS_TASK_BLOCKED && cfs_task_may_drop_pages(tid));
+}
+
+bool cfs_size_replies_pending(struct cfs_inode *inode, uint32_t tid, uint64_t size)
+{
+	struct cfs_size_reply found[CFS_SIZE_REPLIES_MAX];
+	const unsigned n = find_smaller(inode, size, found);
+
+	if (!n || is_probe(tid))
+		return false;
+	for (unsigned i = 0; i < n; i++)
+		if (found[i].tid != tid && may_be_applying(found[i].tid))
+			return true;
+	return false;
+}
+
+/* A sleeping thread may not have got its reply yet, so its record stays unless it is @voided. */
+static void await_threads(struct cfs_client *c, struct cfs_inode *inode,
+			  struct cfs_size_reply *left, unsigned n, bool voided)
+{
+	struct cfs_task_wait wait = cfs_task_wait_begin(cfs_thread_self(c));
+	struct cfs_task_watch watches[CFS_SIZE_REPLIES_MAX];
+
+	for (unsigned i = 0; i < n; i++)
+		watches[i] = cfs_task_watch(left[i].tid);
+	do {
+		for (unsigned i = n; i-- > 0;) {
+			const bool has_run = cfs_task_has_run(&watches[i]);
+
+			if (!has_run && is_listed(inode, &left[i]) && may_be_applying(left[i].tid))
+				continue;
+			if (has_run || voided)
+				forget(inode, &left[i]);
+			left[i] = left[--n];
+			watches[i] = watches[n];
+		}
+	} while (n && cfs_task_wait_pause(&wait));
+	for (unsigned i = 0; i < n; i++)
+		forget(inode, &left[i]);
+}
+
+void cfs_size_replies_wait(struct cfs_client *c, struct cfs_inode *inode, uint64_t size)
+{
+	struct cfs_size_reply found[CFS_SIZE_REPLIES_MAX];
+
+	await_threads(c, inode, found, find_smaller(inode, size, found), false);
+}
+
+void cfs_size_replies_ends(struct cfs_size_replies *replies, uint64_t size)
+{
+	replies->ends_seen++;
+	replies->last_end = size;
+}
+
+uint64_t cfs_size_replies_raise(struct cfs_client *c, struct cfs_inode *inode, uint64_t size)
+{
+	struct cfs_size_replies *replies = replies_of(inode);
+	struct cfs_size_reply found[CFS_SIZE_REPLIES_MAX];
+	uint32_t ends_seen;
+	unsigned n;
+
+	pthread_mutex_lock(&inode->lock);
+	ends_seen = replies->ends_seen;
+	replies->raising++;
+	replies->raising_to = cfs_max(replies->raising_to, size);
+	pthread_mutex_unlock(&inode->lock);
+	n = find_smaller(inode, size, found);
+	if (n) {
+		cfs_notify_void_replies(c, inode->ino);
+		await_threads(c, inode, found, n, true);
+		pthread_mutex_lock(&inode->lock);
+		if (replies->ends_seen != ends_seen)
+			size = cfs_min(size, replies->last_end);
+		pthread_mutex_unlock(&inode->lock);
+	}
+	cfs_notify_grown(c, inode->ino, size);
+	pthread_mutex_lock(&inode->lock);
+	if (!--replies->raising)
+		replies->raising_to = 0;
+	pthread_mutex_unlock(&inode->lock);
+	return size;
+}

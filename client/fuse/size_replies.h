@@ -1,0 +1,46 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * size_replies.h - keeps the kernel from showing zeros in a file that grows on another mount.
+ *
+ * When a reply changes the size, its receiver zeroes the last page from there on, even if a READ
+ * has brought later bytes, and then drops all pages. The zeros stay hidden if the size does not
+ * rise in between. So a larger size waits for the threads that were given a smaller one.
+ * Thread-safe.
+ */
+#ifndef CFS_CLIENT_FUSE_SIZE_REPLIES_H
+#define CFS_CLIENT_FUSE_SIZE_REPLIES_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define CFS_SIZE_REPLIES_MAX 16u
+
+struct cfs_client;
+struct cfs_inode;
+
+/* Of an open inode, under its lock. */
+struct cfs_size_replies {
+	struct cfs_size_reply {
+		uint64_t size;
+		uint32_t tid, serial;
+	} sent[CFS_SIZE_REPLIES_MAX]; /* the oldest first; one for each thread */
+	uint32_t count, serial;
+	uint32_t raising; /* calls of cfs_size_replies_raise() */
+	uint64_t raising_to; /* their largest size */
+	uint32_t ends_seen;
+	uint64_t last_end;
+};
+
+/* Before a reply gives @size to thread @tid. Does not block. */
+void cfs_size_replies_add(struct cfs_client *c, struct cfs_inode *inode, uint32_t tid,
+			  uint64_t size);
+/* Whether a thread other than @tid may still be applying a size below @size. Does not block. */
+bool cfs_size_replies_pending(struct cfs_inode *inode, uint32_t tid, uint64_t size);
+/* Waits until the replies with a size below @size are applied, for a second at most. */
+void cfs_size_replies_wait(struct cfs_client *c, struct cfs_inode *inode, uint64_t size);
+/* The same, followed by cfs_notify_grown(). Returns less than @size after a truncation. */
+uint64_t cfs_size_replies_raise(struct cfs_client *c, struct cfs_inode *inode, uint64_t size);
+/* Under the inode's lock: a lease shows that the file has at most @size bytes. */
+void cfs_size_replies_ends(struct cfs_size_replies *replies, uint64_t size);
+
+#endif

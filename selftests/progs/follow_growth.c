@@ -1,0 +1,118 @@
+// SPDX-License-Identifier: MIT
+/*
+ * follow_growth WRITTEN READ RECORDS SECONDS - two paths of one file, on different mounts.
+ *
+ * One thread adds numbered records, and truncates the file whenever it has RECORDS of them. Others
+ * read the newest record, or call stat(2). Fails if a record that was written reads differently.
+ */
+#include <err.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <pthread.h>
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+enum { READERS = 3, WATCHERS = 2, WRITES_MIN = 20 };
+
+static const char *read_path;
+static uint64_t records;
+static _Atomic uint64_t newest, truncations, verified;
+static atomic_bool stop;
+
+static off_t offset_of(uint64_t number)
+{
+	return (off_t)(number % records * sizeof(number));
+}
+
+static int open_or_exit(const char *path, int flags)
+{
+	const int fd = open(path, flags, 0644);
+
+	if (fd < 0)
+		err(1, "%s", path);
+	return fd;
+}
+
+static void *read_newest(void *arg)
+{
+	const int fd = open_or_exit(read_path, O_RDONLY);
+
+	for (unsigned i = 0; !stop; i++) {
+		const uint64_t before = truncations, number = newest;
+		uint64_t got = 0;
+		const ssize_t n = pread(fd, &got, sizeof(got), offset_of(number));
+
+		if (n < 0)
+			err(1, "pread");
+		if (number && truncations == before) {
+			if (got != number)
+				errx(1, "record %" PRIu64 ": %zd bytes with %" PRIu64, number, n,
+				     got);
+			verified++;
+		}
+		/* Fetches the page without asking for the size. */
+		if (i % 8 == 0 && pread(fd, &got, sizeof(got), offset_of(number) / 4096 * 4096) < 0)
+			err(1, "pread");
+		if (i % 16 == 0)
+			usleep(30);
+	}
+	close(fd);
+	return arg;
+}
+
+static void *watch_size(void *arg)
+{
+	struct stat st;
+
+	while (!stop) {
+		if (stat(read_path, &st))
+			err(1, "stat");
+		usleep(20);
+	}
+	return arg;
+}
+
+static void add_record(int fd, uint64_t number)
+{
+	if (!offset_of(number)) {
+		newest = 0;
+		truncations++;
+		if (ftruncate(fd, 0))
+			err(1, "ftruncate");
+	}
+	if (pwrite(fd, &number, sizeof(number), offset_of(number)) != sizeof(number))
+		err(1, "pwrite");
+	newest = number;
+	if (number % 2)
+		usleep(number % 7 * 100);
+}
+
+int main(int argc, char **argv)
+{
+	pthread_t threads[READERS + WATCHERS];
+	uint64_t number = 0;
+	time_t end;
+	int fd;
+
+	records = argc == 5 ? strtoull(argv[3], NULL, 10) : 0;
+	if (!records)
+		errx(2, "usage: follow_growth WRITTEN READ RECORDS SECONDS");
+	read_path = argv[2];
+	end = time(NULL) + strtol(argv[4], NULL, 10);
+	fd = open_or_exit(argv[1], O_RDWR | O_CREAT | O_EXCL);
+	for (unsigned i = 0; i < READERS + WATCHERS; i++)
+		if (pthread_create(&threads[i], NULL, i < READERS ? read_newest : watch_size, NULL))
+			errx(1, "cannot start a thread");
+	while (time(NULL) < end || number < WRITES_MIN || !verified)
+		add_record(fd, ++number);
+	stop = true;
+	for (unsigned i = 0; i < READERS + WATCHERS; i++)
+		pthread_join(threads[i], NULL);
+	printf("%" PRIu64 " written, %" PRIu64 " verified\n", number, (uint64_t)verified);
+	return close(fd) ? 1 : 0;
+}
