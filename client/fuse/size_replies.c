@@ -40,14 +40,14 @@ void cfs_size_replies_add(struct cfs_client *c, struct cfs_inode *inode, uint32_
 {
 	struct cfs_size_replies *replies = replies_of(inode);
 	uint64_t own_size;
-	const bool shared = inode->data && !cfs_data_exclusive_size(inode->data, &own_size);
 	bool outdated;
 
 	pthread_mutex_lock(&inode->lock);
 	for (unsigned i = replies->count; i-- > 0;)
 		if (replies->sent[i].tid == tid)
 			remove_at(replies, i);
-	if (tid && shared && cfs_fuse_inode(inode)->io.mode == CFS_IO_CACHED) {
+	if (tid && cfs_fuse_inode(inode)->io.mode == CFS_IO_CACHED &&
+	    !cfs_data_exclusive_size(inode->data, &own_size)) {
 		if (replies->count == CFS_SIZE_REPLIES_MAX)
 			remove_at(replies, 0);
 		replies->sent[replies->count++] =
