@@ -59,7 +59,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	try_listing(input, size);
 	try_credentials(input, size);
 	if (cfs_s3_decode_error(input, size, &error))
-		CFS_ASSERT(cfs_s3_name_valid(error.code, sizeof(error.code), "."));
+		CFS_ASSERT(cfs_s3_name_valid(error.code, sizeof(error.code), ".:"));
 	memcpy(header, input, cfs_min(size, sizeof(header) - 1));
 	if (cfs_s3_decode_range(header, &range))
 		CFS_ASSERT(range.len && range.offset < range.object_size &&
