@@ -155,8 +155,12 @@ void volumes_may_cross(const struct inode *from, const struct inode *to, bool so
 /* Whether a removal, or a clone that may have been cancelled, can have inodes in the volume. */
 static bool may_have_detached(const struct inode *volume)
 {
+	bool orphans = false; /* they stay charged to the removal */
+
+	for (const struct inode *in = W->inos; in <= W->inos + W->volumes.last_index; in++)
+		orphans |= in->exists && !in->nlink;
 	for (struct inode *in = W->inos; in <= W->inos + W->volumes.last_index; in++)
-		if (in->container_in && in->n_ents && volume_of(in) == volume)
+		if (in->container_in && (in->n_ents || orphans) && volume_of(in) == volume)
 			return true;
 	for (unsigned i = 0; i < W->volumes.n_clones; i++)
 		if (volume_of(inode_of(W->volumes.clones[i].dir)) == volume)
