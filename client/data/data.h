@@ -66,6 +66,7 @@ struct cfs_data_params {
 	/* NOTIFY_INVAL_INODE of pages [off, off+len) (len 0: to the end; off -1: of the attributes alone); called from
 	 * threads that serve no request */
 	void (*inval_pages)(void *arg, uint64_t ino, int64_t off, int64_t len);
+	bool (*is_blocked)(uint32_t tid);	/* a thread in inval_pages waits for a page; may be NULL */
 	/* for who keeps attributes beside us; both may be NULL, take no lock, and are called with locks held: */
 	/* the file is held exclusively from now on (cfs_data_excl() says so already): the server's attributes may be old */
 	void (*ahead)(void *arg, uint64_t ino);

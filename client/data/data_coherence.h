@@ -33,6 +33,14 @@ void cfs_data_collect(struct cfs_client *c, uint64_t ino);
 /* Before an mtime is set: takes the stores through mappings, which would replace it later. */
 int cfs_data_take_stores(struct cfs_data *d);
 
+/*
+ * Makes the kernel drop the pages of [off, end). Waits up to 100 ms; locked ones follow later.
+ * @by_write: for the latest write, which is not answered yet and may hold its last page.
+ */
+void cfs_data_drop_pages(struct cfs_data *d, uint64_t off, uint64_t end, bool by_write);
+/* Waits as long for the drops that follow writes. Until then, a page may lack appended bytes. */
+void cfs_data_await_drops(struct cfs_data *d);
+
 /* Counters that wrap. */
 struct cfs_page_events {
 	uint32_t writes; /* that have begun, except from mappings: later reads wait for them */

@@ -242,6 +242,8 @@ struct cfs_data {
 	uint64_t tail_read_ms;		/* when the last page was last read */
 	struct cfs_rangeset reread, dropping;	/* ... and of that, what is being dropped */
 	unsigned n_dropping;
+	uint64_t held_end;		/* of the page that the latest write may hold locked; 0: none */
+	uint32_t write_drops_begun, write_drops_ended;
 	uint32_t writes_begun, drops_begun, drops_ended;	/* atomic: struct cfs_page_events */
 	uint32_t recall_round;
 	uint32_t sweep_seq;		/* counts the drops of recalls; the pages of the one in progress: */
@@ -610,6 +612,7 @@ void cfs_data_inval_now(struct cfs_data *d, uint64_t off, uint64_t end);
 /* some time soon; nobody waits */
 void cfs_data_inval_later(struct cfs_data *d, uint64_t off, uint64_t end);
 struct cfs_data_inval {
+	uint32_t tid;			/* atomic: the thread that runs it; 0: none yet */
 	struct cfs_list link;
 	struct cfs_data *d;
 	uint64_t off, end;

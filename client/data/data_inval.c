@@ -14,6 +14,7 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #define SET_MAX 256u	/* ranges of one inode */
 
@@ -69,6 +70,7 @@ static void run_now(struct cfs_data_ctx *g, struct cfs_data_inval *iv)
 	cfs_list_del(&iv->link);
 	g->n_inval_queued--;
 	pthread_mutex_unlock(&g->inval_lock);
+	__atomic_store_n(&iv->tid, (uint32_t)gettid(), __ATOMIC_RELAXED);
 	cfs_data_inval_now(d, iv->off, iv->end);
 	pthread_mutex_lock(&d->lock);
 	iv->done = true;

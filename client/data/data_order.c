@@ -15,8 +15,11 @@
  */
 #include "client/data/data_i.h"
 
+#include "client/data/data_coherence.h"
+
 #define OVERTAKE_MS	1000u	/* a read waits for a write that stands before it */
 #define DROP_MS		100u	/* a write waits for pages that must go before it is answered */
+#define HELD_MS		2u	/* a page that is locked for longer belongs to a request */
 #define REREAD_MS	5000u	/* from write(2)'s copying to the arrival of the WRITE, far more than that takes */
 
 static bool lately(uint64_t ms)
@@ -65,6 +68,8 @@ void cfs_data_read_begin(struct cfs_data *d, uint64_t off, uint64_t end)
 {
 	uint64_t until = cfs_data_now_ms() + OVERTAKE_MS, now, at = cfs_align_down(off, d->g->page_bytes);
 
+	if (d->n_writing && off < d->held_end && cfs_data_page_end(d, end) >= d->held_end)
+		d->held_end = 0;	/* this read holds it */
 	while (should_wait(d, off, end)) {
 		now = cfs_data_now_ms();
 		if (now >= until) {
@@ -97,16 +102,58 @@ static uint32_t drop_patience(const struct cfs_data *d, const void *arg)
 	return now < *until ? (uint32_t)(*until - now) : 0;
 }
 
+/* A drop that stays blocked on this page waits for the write itself, or for a later read. Neither shows old bytes. */
+static void drop_held_page(struct cfs_data *d, uint64_t off, uint64_t end, uint64_t until)
+{
+	struct cfs_data_inval *iv = cfs_data_inval_post(d, off, end);
+	uint64_t unblocked_ms = cfs_data_now_ms(), now;
+
+	if (!iv) {
+		cfs_data_inval_later(d, off, end);
+		return;
+	}
+	while (!iv->done && (now = cfs_data_now_ms()) < until) {
+		if (!d->g->p.is_blocked(__atomic_load_n(&iv->tid, __ATOMIC_RELAXED)))
+			unblocked_ms = now;
+		else if (now - unblocked_ms >= HELD_MS)
+			break;
+		cfs_cond_wait_ms(&d->cond, &d->lock, 1);
+	}
+	cfs_data_inval_put(iv);
+}
+
 /*
  * The pages that reads brought in are not those that the write holds locked (it locks what is not in the cache), unless the
  * kernel had no room for them any more. Those, and those locked by reads that wait for a recall, which may wait for
  * this write's own pages, go a moment later.
  */
-static void drop(struct cfs_data *d, uint64_t off, uint64_t end)
+static void drop(struct cfs_data *d, uint64_t off, uint64_t end, bool by_write)
 {
 	uint64_t until = cfs_data_now_ms() + DROP_MS;
+	const bool held = by_write && d->g->p.is_blocked && cfs_data_page_end(d, end) == d->held_end;
+	const uint64_t split = held ? d->held_end - d->g->page_bytes : end;
 
-	cfs_data_inval_wait(d, off, end, drop_patience, &until);
+	d->write_drops_begun++;
+	cfs_data_inval_wait(d, off, split, drop_patience, &until);
+	if (held)
+		drop_held_page(d, split, end, until);
+	d->write_drops_ended++;
+	pthread_cond_broadcast(&d->cond);
+}
+
+void cfs_data_drop_pages(struct cfs_data *d, uint64_t off, uint64_t end, bool by_write)
+{
+	pthread_mutex_lock(&d->lock);
+	drop(d, off, end, by_write);
+	pthread_mutex_unlock(&d->lock);
+}
+
+void cfs_data_await_drops(struct cfs_data *d)
+{
+	pthread_mutex_lock(&d->lock);
+	for (const uint32_t begun = d->write_drops_begun; (int32_t)(begun - d->write_drops_ended) > 0;)
+		pthread_cond_wait(&d->cond, &d->lock);
+	pthread_mutex_unlock(&d->lock);
 }
 
 /* widens [*first, *last) to what of [off, end) is in the set */
@@ -141,5 +188,5 @@ void cfs_data_write_end(struct cfs_data *d, uint64_t off, uint64_t end, bool app
 	if (!d->n_writing && !lately(d->dropped_ms))
 		cfs_rangeset_clear(&d->reread);
 	if (first < last)
-		drop(d, first, last);
+		drop(d, first, last, true);
 }

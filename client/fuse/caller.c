@@ -98,6 +98,17 @@ bool cfs_caller_has_open(uint32_t tid, unsigned fd, uint64_t ino)
 	return read_proc(tid, name, text) && strstr(text, line);
 }
 
+bool cfs_caller_has_open_on(uint32_t tid, unsigned fd, uint32_t device, uint64_t ino)
+{
+	struct statx attr;
+	char path[48];
+
+	snprintf(path, sizeof(path), "/proc/%u/fd/%u", tid, fd);
+	return cfs_caller_has_open(tid, fd, ino) &&
+	       !statx(AT_FDCWD, path, AT_STATX_DONT_SYNC, 0, &attr) &&
+	       (attr.stx_dev_major << 20 | attr.stx_dev_minor) == device;
+}
+
 int cfs_caller_find_open(uint32_t tid, uint32_t device, uint64_t ino)
 {
 	const struct dirent *entry;
@@ -111,11 +122,9 @@ int cfs_caller_find_open(uint32_t tid, uint32_t device, uint64_t ino)
 		return -1;
 	for (unsigned i = 0; found < 0 && i < DESCRIPTORS_MAX && (entry = readdir(dir)); i++) {
 		const int fd = (int)strtol(entry->d_name, NULL, 10);
-		struct statx attr;
 
-		if (cfs_caller_has_open(tid, (unsigned)fd, ino) &&
-		    !statx(dirfd(dir), entry->d_name, AT_STATX_DONT_SYNC, 0, &attr) &&
-		    (attr.stx_dev_major << 20 | attr.stx_dev_minor) == device)
+		if (entry->d_name[0] != '.' &&
+		    cfs_caller_has_open_on(tid, (unsigned)fd, device, ino))
 			found = fd;
 	}
 	closedir(dir);

@@ -34,7 +34,10 @@ bool cfs_caller_read(uint32_t tid, unsigned long address, void *buf, size_t size
 /* Whether descriptor @fd of @tid refers to an inode with the number @ino. */
 bool cfs_caller_has_open(uint32_t tid, unsigned fd, uint64_t ino);
 
-/* A descriptor of @tid for @ino on @device (major << 20 | minor), among its first 4,096, or -1. */
+/* The same on @device (major << 20 | minor): other mounts use the same inode numbers. */
+bool cfs_caller_has_open_on(uint32_t tid, unsigned fd, uint32_t device, uint64_t ino);
+
+/* A descriptor of @tid for @ino on @device, among its first 4,096, or -1. */
 int cfs_caller_find_open(uint32_t tid, uint32_t device, uint64_t ino);
 
 /* The id of the mount through which @tid calls ioctl(2) on the inode @ino. -1 if unknown. */

@@ -32,6 +32,7 @@ static void first_open(struct cfs_client *c, struct cfs_inode *inode, const stru
 
 	if (!cfs_data_exclusive_size(inode->data, size))
 		*size = cfs_le64_to_cpu(attr->size);
+	cfs_fuse_inode(inode)->tail.known_size = *size;
 	cfs_fuse_inode(inode)->size_check =
 		cfs_size_check_new(c, inode->ino, cfs_le64_to_cpu(attr->gen), *size);
 }
@@ -64,8 +65,10 @@ static void size_known(struct cfs_client *c, struct cfs_fh *fh, uint64_t size)
 		return;
 	size = cfs_size_replies_raise(c, fh->i, size);
 	pthread_mutex_lock(&fh->i->lock);
-	if (inode->size_gen == gen)
+	if (inode->size_gen == gen) {
 		inode->kernel_size = cfs_max(inode->kernel_size, size);
+		inode->tail.shrunk = false;
+	}
 	pthread_mutex_unlock(&fh->i->lock);
 }
 

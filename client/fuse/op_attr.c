@@ -225,6 +225,7 @@ static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_s
 {
 	const struct cfs_setattr set = decode_setattr(st, to_set);
 	struct cfs_op op = cfs_fuse_begin(req);
+	struct cfs_inode *renewed = NULL;
 	struct cfs_fh *fh = NULL;
 	struct cfs_entry entry;
 	int err = to_set ? 0 : empty_setattr(&op, ino);
@@ -251,8 +252,13 @@ static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_s
 	}
 	if (set.valid & CFS_SA_SIZE)
 		cfs_append_truncated(op.c, ino, set.size);
+	else
+		renewed = cfs_fuse_renew_size(&op, &entry);
+	if (fh)
+		cfs_fuse_told_size(fh->i, set.size);
 	cfs_fuse_told(&op, &entry.attr);
 	reply_attr(&op, &entry);
+	cfs_fuse_size_sent(&op, renewed);
 }
 
 static void op_statfs(fuse_req_t req, fuse_ino_t ino)

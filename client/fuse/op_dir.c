@@ -54,6 +54,17 @@ static bool fits(const struct cfs_listing *listing, const char *name)
 	return needed <= d->size - d->used;
 }
 
+/* Without a lease, a listed size may lack another mount's cached writes. */
+static bool may_shrink_open_file(struct cfs_client *c, const struct cfs_entry *entry)
+{
+	struct cfs_inode *inode =
+		entry->attr_timeout > 0 ? NULL : cfs_inode_find(c, cfs_attr_ino(&entry->attr));
+	const bool shared = inode && cfs_size_replies_needed(inode);
+
+	cfs_inode_put(c, inode);
+	return shared;
+}
+
 static void add(struct cfs_listing *listing, const struct cfs_listed *item)
 {
 	struct dirents *d = (struct dirents *)listing;
@@ -63,7 +74,7 @@ static void add(struct cfs_listing *listing, const struct cfs_listed *item)
 	const size_t room = d->size - d->used;
 	char *at = d->buf + d->used;
 
-	if (item->entry)
+	if (item->entry && !may_shrink_open_file(d->op->c, item->entry))
 		e = cfs_fuse_entry_param(d->op, item->entry);
 	if (listing->plus)
 		d->used +=

@@ -41,7 +41,9 @@ static void op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
 		n = cfs_fs_read(&op, fh, buf, size, (uint64_t)off, fi->flags & O_DIRECT);
 	else
 		n = cfs_read_pages(&op, fh, buf, size, (uint64_t)off);
-	if (n >= 0 && (size_t)n < size)
+	if (n > 0 && !fi->lock_owner)
+		cfs_tail_page_read(fh->i, (uint64_t)(off + n));
+	if (n >= 0 && (size_t)n < size && !fi->lock_owner)
 		cfs_fuse_told_size(fh->i, (uint64_t)(off + n));
 	cfs_op_finish(&op);
 	if (n < 0)
@@ -124,8 +126,10 @@ static void op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t siz
 
 		n = err ? -err : n;
 	}
-	if (!fi->writepage)
+	if (!fi->writepage) {
+		cfs_tail_page_extended(fh->i, (uint64_t)off, n > 0 ? (uint64_t)(off + n) : 0, true);
 		cfs_page_writers_written(fh->i, w.direct ? 0 : op.tid);
+	}
 	reply_written(&op, n);
 	if (w.io.how & CFS_DATA_APPEND)
 		cfs_persist_append_done(op.c->persist, w.turn.unique);
@@ -161,8 +165,10 @@ static void op_fallocate(fuse_req_t req, fuse_ino_t ino, int mode, off_t off, of
 	if (!fh)
 		return;
 	err = cfs_fs_fallocate(&op, fh, mode, off, len);
-	if (!err && !(mode & FALLOC_FL_KEEP_SIZE))
+	if (!err && !(mode & FALLOC_FL_KEEP_SIZE)) {
 		cfs_append_extended(fh->i, (uint64_t)(off + len));
+		cfs_tail_page_extended(fh->i, (uint64_t)(off + len), (uint64_t)(off + len), false);
+	}
 	cfs_fuse_status(&op, err);
 }
 
@@ -181,6 +187,8 @@ static void op_copy_file_range(fuse_req_t req, fuse_ino_t ino_in, off_t off_in,
 	n = flags ? -EINVAL : cfs_fs_copy(&op, in, (uint64_t)off_in, out, (uint64_t)off_out, len);
 	if (n >= 0 && len)
 		cfs_append_extended(out->i, n ? (uint64_t)(off_out + n) : 0);
+	cfs_tail_page_extended(out->i, (uint64_t)off_out, n > 0 ? (uint64_t)(off_out + n) : 0,
+			       false);
 	cfs_page_writers_written(out->i, 0);
 	reply_written(&op, n);
 }

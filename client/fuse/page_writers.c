@@ -53,7 +53,7 @@ void cfs_page_writers_written(struct cfs_inode *inode, uint32_t tid)
 }
 
 /* A thread awaits a reply interruptibly, unlike a page lock, which this very READ may hold. */
-static bool may_be_sending(struct cfs_task_watch *writer, uint64_t ino)
+static bool may_be_sending(struct cfs_task_watch *writer, uint32_t device, uint64_t ino)
 {
 	const enum cfs_task_state state = cfs_task_state(writer->tid);
 	struct cfs_syscall call;
@@ -67,13 +67,14 @@ static bool may_be_sending(struct cfs_task_watch *writer, uint64_t ino)
 	if (rc)
 		return rc == -EAGAIN;
 	return cfs_syscall_writes(call.number) &&
-	       cfs_caller_has_open(writer->tid, (unsigned)call.args[0], ino);
+	       cfs_caller_has_open_on(writer->tid, (unsigned)call.args[0], device, ino);
 }
 
 /* False after a timeout. */
 static bool await_writers(struct cfs_op *op, const struct cfs_inode *inode,
 			  const struct cfs_page_writers *known)
 {
+	const uint32_t device = __atomic_load_n(&op->c->kernel->device, __ATOMIC_RELAXED);
 	struct cfs_task_wait wait = cfs_task_wait_begin(op->t);
 	struct cfs_task_watch left[CFS_PAGE_WRITERS_MAX];
 	unsigned n = 0;
@@ -83,7 +84,7 @@ static bool await_writers(struct cfs_op *op, const struct cfs_inode *inode,
 			left[n++] = cfs_task_watch(known->tids[i]);
 	do {
 		for (unsigned i = n; i-- > 0;)
-			if (!may_be_sending(&left[i], inode->ino))
+			if (!may_be_sending(&left[i], device, inode->ino))
 				left[i] = left[--n];
 		if (!n || cfs_data_page_events(inode->data).writes != known->answered_writes)
 			return true;

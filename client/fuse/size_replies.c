@@ -35,24 +35,48 @@ static void remove_at(struct cfs_size_replies *replies, unsigned at)
 		(replies->count - at) * sizeof(replies->sent[0]));
 }
 
+static bool is_needed(struct cfs_inode *inode)
+{
+	uint64_t own_size;
+
+	return cfs_fuse_inode(inode)->io.mode == CFS_IO_CACHED &&
+	       !cfs_data_exclusive_size(inode->data, &own_size);
+}
+
+bool cfs_size_replies_needed(struct cfs_inode *inode)
+{
+	bool needed;
+
+	pthread_mutex_lock(&inode->lock);
+	needed = is_needed(inode);
+	pthread_mutex_unlock(&inode->lock);
+	return needed;
+}
+
+/* Replaces the thread's record, unless that is reserved. */
+static void record(struct cfs_inode *inode, struct cfs_size_reply reply)
+{
+	struct cfs_size_replies *replies = replies_of(inode);
+
+	for (unsigned i = replies->count; i-- > 0;)
+		if (replies->sent[i].tid == reply.tid && !replies->sent[i].reserved)
+			remove_at(replies, i);
+	if (!reply.tid || !is_needed(inode))
+		return;
+	if (replies->count == CFS_SIZE_REPLIES_MAX)
+		remove_at(replies, 0);
+	reply.serial = ++replies->serial;
+	replies->sent[replies->count++] = reply;
+}
+
 void cfs_size_replies_add(struct cfs_client *c, struct cfs_inode *inode, uint32_t tid,
 			  uint64_t size)
 {
-	struct cfs_size_replies *replies = replies_of(inode);
-	uint64_t own_size;
+	const struct cfs_size_replies *replies = replies_of(inode);
 	bool outdated;
 
 	pthread_mutex_lock(&inode->lock);
-	for (unsigned i = replies->count; i-- > 0;)
-		if (replies->sent[i].tid == tid)
-			remove_at(replies, i);
-	if (tid && cfs_fuse_inode(inode)->io.mode == CFS_IO_CACHED &&
-	    !cfs_data_exclusive_size(inode->data, &own_size)) {
-		if (replies->count == CFS_SIZE_REPLIES_MAX)
-			remove_at(replies, 0);
-		replies->sent[replies->count++] =
-			(struct cfs_size_reply){ size, tid, ++replies->serial };
-	}
+	record(inode, (struct cfs_size_reply){ .size = size, .tid = tid });
 	outdated = size < replies->raising_to;
 	pthread_mutex_unlock(&inode->lock);
 	if (outdated && !is_probe(tid))
@@ -73,15 +97,18 @@ static unsigned find_smaller(struct cfs_inode *inode, uint64_t size,
 	return n;
 }
 
-/* False once its thread has been given another reply. */
-static bool is_listed(struct cfs_inode *inode, const struct cfs_size_reply *reply)
+/* Updates a copy of a record. False once its thread has been given another reply. */
+static bool refresh(struct cfs_inode *inode, struct cfs_size_reply *reply)
 {
 	const struct cfs_size_replies *replies = replies_of(inode);
 	bool listed = false;
 
 	pthread_mutex_lock(&inode->lock);
-	for (unsigned i = 0; i < replies->count; i++)
-		listed |= replies->sent[i].serial == reply->serial;
+	for (unsigned i = 0; i < replies->count && !listed; i++) {
+		listed = replies->sent[i].serial == reply->serial;
+		if (listed)
+			*reply = replies->sent[i];
+	}
 	pthread_mutex_unlock(&inode->lock);
 	return listed;
 }
@@ -97,12 +124,12 @@ static void forget(struct cfs_inode *inode, const struct cfs_size_reply *reply)
 	pthread_mutex_unlock(&inode->lock);
 }
 
-static bool may_be_applying(uint32_t tid)
+static bool may_be_applying(const struct cfs_size_reply *reply)
 {
-	const enum cfs_task_state state = cfs_task_state(tid);
+	const enum cfs_task_state state = cfs_task_state(reply->tid);
 
-	return state == CFS_TASK_RUNNABLE ||
-	       (state == CFS_TASK_BLOCKED && cfs_task_may_drop_pages(tid));
+	return reply->reserved || state == CFS_TASK_RUNNABLE ||
+	       (state == CFS_TASK_BLOCKED && cfs_task_may_drop_pages(reply->tid));
 }
 
 bool cfs_size_replies_pending(struct cfs_inode *inode, uint32_t tid, uint64_t size)
@@ -113,7 +140,7 @@ bool cfs_size_replies_pending(struct cfs_inode *inode, uint32_t tid, uint64_t si
 	if (!n || is_probe(tid))
 		return false;
 	for (unsigned i = 0; i < n; i++)
-		if (found[i].tid != tid && may_be_applying(found[i].tid))
+		if (found[i].tid != tid && may_be_applying(&found[i]))
 			return true;
 	return false;
 }
@@ -131,7 +158,7 @@ static void await_threads(struct cfs_client *c, struct cfs_inode *inode,
 		for (unsigned i = n; i-- > 0;) {
 			const bool has_run = cfs_task_has_run(&watches[i]);
 
-			if (!has_run && is_listed(inode, &left[i]) && may_be_applying(left[i].tid))
+			if (!has_run && refresh(inode, &left[i]) && may_be_applying(&left[i]))
 				continue;
 			if (has_run || voided)
 				forget(inode, &left[i]);
@@ -150,10 +177,76 @@ void cfs_size_replies_wait(struct cfs_client *c, struct cfs_inode *inode, uint64
 	await_threads(c, inode, found, find_smaller(inode, size, found), false);
 }
 
+void cfs_size_replies_reserve(struct cfs_client *c, struct cfs_inode *inode, uint32_t tid)
+{
+	struct cfs_size_reply found[CFS_SIZE_REPLIES_MAX];
+	unsigned n;
+
+	pthread_mutex_lock(&inode->lock);
+	record(inode, (struct cfs_size_reply){ .tid = tid, .reserved = true });
+	pthread_mutex_unlock(&inode->lock);
+	cfs_notify_void_replies(c, inode->ino);
+	n = find_smaller(inode, UINT64_MAX, found);
+	for (unsigned i = n; i-- > 0;)
+		if (found[i].tid == tid)
+			found[i] = found[--n];
+	await_threads(c, inode, found, n, false);
+}
+
+void cfs_size_replies_release(struct cfs_inode *inode, uint32_t tid)
+{
+	struct cfs_size_replies *replies = replies_of(inode);
+
+	pthread_mutex_lock(&inode->lock);
+	/* The oldest: the thread may have sent its next request already. */
+	for (unsigned i = 0; i < replies->count; i++) {
+		if (replies->sent[i].tid == tid && replies->sent[i].reserved) {
+			replies->sent[i].reserved = false;
+			break;
+		}
+	}
+	pthread_mutex_unlock(&inode->lock);
+}
+
 void cfs_size_replies_ends(struct cfs_size_replies *replies, uint64_t size)
 {
 	replies->ends_seen++;
 	replies->last_end = size;
+}
+
+uint32_t cfs_size_replies_mark(struct cfs_inode *inode)
+{
+	uint32_t mark;
+
+	pthread_mutex_lock(&inode->lock);
+	mark = replies_of(inode)->ends_seen;
+	pthread_mutex_unlock(&inode->lock);
+	return mark;
+}
+
+uint64_t cfs_size_replies_limit(struct cfs_inode *inode, uint32_t mark, uint64_t size)
+{
+	pthread_mutex_lock(&inode->lock);
+	if (replies_of(inode)->ends_seen != mark)
+		size = cfs_min(size, replies_of(inode)->last_end);
+	pthread_mutex_unlock(&inode->lock);
+	return size;
+}
+
+/* A write beyond the kernel's size zeroes the last page too: see tail_page.h. */
+static void record_writers(struct cfs_inode *inode)
+{
+	const uint32_t *tids = cfs_fuse_inode(inode)->writers.tids;
+	const struct cfs_size_replies *replies = replies_of(inode);
+
+	for (unsigned w = 0; w < CFS_PAGE_WRITERS_MAX && tids[w]; w++) {
+		bool listed = false;
+
+		for (unsigned i = 0; i < replies->count; i++)
+			listed |= replies->sent[i].tid == tids[w];
+		if (!listed && replies->count < CFS_SIZE_REPLIES_MAX)
+			record(inode, (struct cfs_size_reply){ .tid = tids[w] });
+	}
 }
 
 uint64_t cfs_size_replies_raise(struct cfs_client *c, struct cfs_inode *inode, uint64_t size)
@@ -165,6 +258,8 @@ uint64_t cfs_size_replies_raise(struct cfs_client *c, struct cfs_inode *inode, u
 
 	pthread_mutex_lock(&inode->lock);
 	ends_seen = replies->ends_seen;
+	if (size > cfs_fuse_inode(inode)->tail.known_size)
+		record_writers(inode);
 	replies->raising++;
 	replies->raising_to = cfs_max(replies->raising_to, size);
 	pthread_mutex_unlock(&inode->lock);
@@ -172,11 +267,9 @@ uint64_t cfs_size_replies_raise(struct cfs_client *c, struct cfs_inode *inode, u
 	if (n) {
 		cfs_notify_void_replies(c, inode->ino);
 		await_threads(c, inode, found, n, true);
-		pthread_mutex_lock(&inode->lock);
-		if (replies->ends_seen != ends_seen)
-			size = cfs_min(size, replies->last_end);
-		pthread_mutex_unlock(&inode->lock);
 	}
+	cfs_tail_page_raising(inode, size);
+	size = cfs_size_replies_limit(inode, ends_seen, size);
 	cfs_notify_grown(c, inode->ino, size);
 	pthread_mutex_lock(&inode->lock);
 	if (!--replies->raising)

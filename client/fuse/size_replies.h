@@ -23,7 +23,8 @@ struct cfs_size_replies {
 	struct cfs_size_reply {
 		uint64_t size;
 		uint32_t tid, serial;
-	} sent[CFS_SIZE_REPLIES_MAX]; /* the oldest first; one for each thread */
+		bool reserved; /* the reply is not sent yet */
+	} sent[CFS_SIZE_REPLIES_MAX]; /* the oldest first */
 	uint32_t count, serial;
 	uint32_t raising; /* calls of cfs_size_replies_raise() */
 	uint64_t raising_to; /* their largest size */
@@ -34,6 +35,14 @@ struct cfs_size_replies {
 /* Before a reply gives @size to thread @tid. Does not block. */
 void cfs_size_replies_add(struct cfs_client *c, struct cfs_inode *inode, uint32_t tid,
 			  uint64_t size);
+/*
+ * For a reply that the kernel applies even if it is outdated. Waits for the earlier replies. Later
+ * ones wait until cfs_size_replies_release(), which follows the reply, and until it is applied.
+ */
+void cfs_size_replies_reserve(struct cfs_client *c, struct cfs_inode *inode, uint32_t tid);
+void cfs_size_replies_release(struct cfs_inode *inode, uint32_t tid);
+/* Whether the kernel caches the file, and another mount may change its size. */
+bool cfs_size_replies_needed(struct cfs_inode *inode);
 /* Whether a thread other than @tid may still be applying a size below @size. Does not block. */
 bool cfs_size_replies_pending(struct cfs_inode *inode, uint32_t tid, uint64_t size);
 /* Waits until the replies with a size below @size are applied, for a second at most. */
@@ -42,5 +51,8 @@ void cfs_size_replies_wait(struct cfs_client *c, struct cfs_inode *inode, uint64
 uint64_t cfs_size_replies_raise(struct cfs_client *c, struct cfs_inode *inode, uint64_t size);
 /* Under the inode's lock: a lease shows that the file has at most @size bytes. */
 void cfs_size_replies_ends(struct cfs_size_replies *replies, uint64_t size);
+/* Lowers @size to the last such end, if there has been one since @mark was taken. */
+uint32_t cfs_size_replies_mark(struct cfs_inode *inode);
+uint64_t cfs_size_replies_limit(struct cfs_inode *inode, uint32_t mark, uint64_t size);
 
 #endif

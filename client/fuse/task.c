@@ -104,6 +104,11 @@ enum cfs_task_state cfs_task_state(uint32_t tid)
 	return p && !strncmp(p, ") S", 3) ? CFS_TASK_SLEEPING : CFS_TASK_INACTIVE;
 }
 
+bool cfs_task_is_blocked(uint32_t tid)
+{
+	return cfs_task_state(tid) == CFS_TASK_BLOCKED;
+}
+
 bool cfs_task_may_drop_pages(uint32_t tid)
 {
 	char stack[4096];

@@ -26,6 +26,7 @@ enum cfs_task_state {
 };
 
 enum cfs_task_state cfs_task_state(uint32_t tid);
+bool cfs_task_is_blocked(uint32_t tid);
 
 /* Of a blocked thread: false if its stack shows that it neither truncates nor invalidates pages. */
 bool cfs_task_may_drop_pages(uint32_t tid);

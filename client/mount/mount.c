@@ -30,6 +30,7 @@
 #include "client/fuse/inherited.h"
 #include "client/fuse/kernel.h"
 #include "client/fuse/notify.h"
+#include "client/fuse/task.h"
 #include "client/fs/prefetch.h"
 #include "client/mount/assemble.h"
 #include "client/mount/backing_ops.h"
@@ -277,7 +278,7 @@ static int start_data(struct mounted *m)
 				     .dirty_bytes = m->o->dirty_bytes,
 				     .flush_ms = m->o->writeback_delay_s ? m->o->writeback_delay_s * 1000 : FLUSH_MS,
 				     .inodes = m->o->cache_entries / DATA_ENTRIES,
-				     .inval_pages = inval_pages, .ahead = ahead, .changing = changing, .arg = m->c,
+				     .inval_pages = inval_pages, .is_blocked = cfs_task_is_blocked, .ahead = ahead, .changing = changing, .arg = m->c,
 				     .path = cfs_client_path, .dirtied = cfs_client_path_written,
 				     .gates = m->persist ? NULL : &cfs_gates_ops,
 				     .backing = m->persist || m->o->passthrough == CFS_TIER_WANT_OFF ? NULL : &cfs_backing_ops,

@@ -1,17 +1,23 @@
 #!/bin/bash
-# Busy readers and stat(2) follow a file that grows on another mount.
+# Busy readers follow a file that grows on another mount, beside calls that return its size.
 # lane: gate,long
 # parallel: yes
 # timeout: 300
 . "$T_TOP/selftests/lib/tap.sh"
 . "$T_TOP/selftests/lib/cluster.sh"
 
-seconds=${T_SECONDS-$(if in_gate; then echo 3; else echo 15; fi)}
+seconds=${T_SECONDS-$(if in_gate; then echo 2; else echo 10; fi)}
 cluster_start
 cluster_mount a
 cluster_mount b
-try "new records never read as zeros" "$T_PROGS/follow_growth" a/log b/log 100000000 "$seconds"
-try "nor in a file that is often truncated" "$T_PROGS/follow_growth" a/short b/short 4 "$seconds"
+for how in write_near write_far write_direct fallocate truncate copy; do
+	try "$how keeps what another mount has appended" python3 "$T_TOP/selftests/coherence/extend.py" "$how"
+done
+for call in stat chmod link list; do
+	try "new records are readable beside $call" \
+		"$T_PROGS/follow_growth" "a/$call" "b/$call" 100000000 "$seconds" "$call"
+done
+try "and in a file that is often truncated" "$T_PROGS/follow_growth" a/short b/short 4 "$seconds" stat
 fails "the readers do not hold up a recall until their mount is evicted" \
 	grep "closed session" client-b.log
 cluster_end

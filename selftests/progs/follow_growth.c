@@ -1,25 +1,30 @@
 // SPDX-License-Identifier: MIT
 /*
- * follow_growth WRITTEN READ RECORDS SECONDS - two paths of one file, on different mounts.
+ * follow_growth WRITTEN READ RECORDS SECONDS stat|chmod|link|list - one file on two mounts.
  *
  * One thread adds numbered records, and truncates the file whenever it has RECORDS of them. Others
- * read the newest record, or call stat(2). Fails if a record that was written reads differently.
+ * read the newest record, or repeat a call that gives the kernel a size. Fails if a record that
+ * was written reads differently.
  */
+#include <dirent.h>
 #include <err.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <libgen.h>
+#include <limits.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
 enum { READERS = 3, WATCHERS = 2, WRITES_MIN = 20 };
 
-static const char *read_path;
+static const char *read_path, *call;
 static uint64_t records;
 static _Atomic uint64_t newest, truncations, verified;
 static atomic_bool stop;
@@ -65,13 +70,34 @@ static void *read_newest(void *arg)
 	return arg;
 }
 
-static void *watch_size(void *arg)
+static int list_parent(void)
 {
+	char path[PATH_MAX];
+	DIR *dir;
+
+	snprintf(path, sizeof(path), "%s", read_path);
+	dir = opendir(dirname(path));
+	return dir && readdir(dir) ? closedir(dir) : -1;
+}
+
+static int make_call(void)
+{
+	char alias[PATH_MAX];
 	struct stat st;
 
+	snprintf(alias, sizeof(alias), "%s.%d", read_path, gettid());
+	if (!strcmp(call, "link"))
+		return link(read_path, alias) ? -1 : unlink(alias);
+	if (!strcmp(call, "chmod"))
+		return chmod(read_path, 0644);
+	return strcmp(call, "list") ? stat(read_path, &st) : list_parent();
+}
+
+static void *watch_size(void *arg)
+{
 	while (!stop) {
-		if (stat(read_path, &st))
-			err(1, "stat");
+		if (make_call())
+			err(1, "%s", call);
 		usleep(20);
 	}
 	return arg;
@@ -99,10 +125,11 @@ int main(int argc, char **argv)
 	time_t end;
 	int fd;
 
-	records = argc == 5 ? strtoull(argv[3], NULL, 10) : 0;
+	records = argc == 6 ? strtoull(argv[3], NULL, 10) : 0;
 	if (!records)
-		errx(2, "usage: follow_growth WRITTEN READ RECORDS SECONDS");
+		errx(2, "usage: follow_growth WRITTEN READ RECORDS SECONDS stat|chmod|link|list");
 	read_path = argv[2];
+	call = argv[5];
 	end = time(NULL) + strtol(argv[4], NULL, 10);
 	fd = open_or_exit(argv[1], O_RDWR | O_CREAT | O_EXCL);
 	for (unsigned i = 0; i < READERS + WATCHERS; i++)
