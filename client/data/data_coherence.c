@@ -139,3 +139,17 @@ struct cfs_page_events cfs_data_page_events(const struct cfs_data *d)
 		.drops_ended = __atomic_load_n(&d->drops_ended, __ATOMIC_SEQ_CST),
 	};
 }
+
+uint32_t cfs_data_exclusive_seq(struct cfs_client *c, uint64_t ino)
+{
+	struct cfs_data *d = cfs_data_ctx_of(c) ? cfs_data_find(c, ino) : NULL;
+	uint32_t seq;
+
+	if (!d)
+		return 0;
+	pthread_mutex_lock(&d->lock);
+	seq = d->ceiling_seq;
+	pthread_mutex_unlock(&d->lock);
+	cfs_data_put(d);
+	return seq;
+}

@@ -3,6 +3,7 @@
 #include "base/errname.h"
 #include "base/log.h"
 #include "client/core/placement.h"
+#include "client/data/data_coherence.h"
 #include "client/fs/fs.h"
 #include "client/fs/privs.h"
 #include "client/fs/removed.h"
@@ -104,6 +105,13 @@ static int find_attr(struct cfs_op *op, uint64_t ino, struct cfs_fh *fh, bool re
 
 int cfs_fs_getattr(struct cfs_op *op, uint64_t ino, struct cfs_fh *fh, struct cfs_entry *e)
 {
+	const uint32_t seq = cfs_data_exclusive_seq(op->c, ino);
+	const int err = find_attr(op, ino, fh, true, e);
+
+	if (err || seq == cfs_data_exclusive_seq(op->c, ino))
+		return err;
+	/* Writes that the server's reply lacked have been flushed since, so nothing added them. */
+	cfs_op_unguard(op);
 	return find_attr(op, ino, fh, true, e);
 }
 

@@ -96,19 +96,7 @@ struct stat cfs_fuse_stat(const struct cfs_attr *attr)
 	};
 }
 
-/* An entry cannot wait as size_replies.h requires, so the kernel has to ask for its attributes. */
-static void defer_larger_size(const struct cfs_op *op, const struct cfs_attr *attr)
-{
-	struct cfs_inode *inode = cfs_inode_find(op->c, cfs_attr_ino(attr));
-
-	if (!inode)
-		return;
-	if (cfs_size_replies_pending(inode, op->tid, cfs_le64_to_cpu(attr->size)))
-		cfs_notify_void_replies(op->c, inode->ino);
-	cfs_inode_put(op->c, inode);
-}
-
-struct fuse_entry_param cfs_fuse_entry_param(const struct cfs_op *op, const struct cfs_entry *entry)
+struct fuse_entry_param cfs_fuse_entry_param(struct cfs_op *op, const struct cfs_entry *entry)
 {
 	struct fuse_entry_param e = { .entry_timeout = entry->entry_timeout };
 	struct cfs_client *c = op->c;
@@ -119,7 +107,7 @@ struct fuse_entry_param cfs_fuse_entry_param(const struct cfs_op *op, const stru
 		e.attr = cfs_fuse_stat(&entry->attr);
 		e.attr_timeout =
 			cfs_kernel_may_have_old_acl(c, &entry->attr) ? 0 : entry->attr_timeout;
-		defer_larger_size(op, &entry->attr);
+		cfs_sizes_before_entry(op, &entry->attr);
 		cfs_fuse_told(op, &entry->attr);
 	}
 	cfs_entry_limit(c, &e);
@@ -157,53 +145,4 @@ void cfs_fuse_told_size(struct cfs_inode *inode, uint64_t size)
 	lower_size(cfs_fuse_inode(inode), size);
 	cfs_size_replies_ends(&cfs_fuse_inode(inode)->size_replies, size);
 	pthread_mutex_unlock(&inode->lock);
-}
-
-/* If the reply raised the size, the kernel might zero the bytes in between. A failure keeps @attr. */
-static void send_current_size(struct cfs_op *op, struct cfs_inode *inode, struct cfs_attr *attr)
-{
-	enum { TRIES = 8 }; /* while reads show that the file may have been truncated since */
-
-	for (unsigned i = 0; i < TRIES; i++) {
-		const uint32_t mark = cfs_size_replies_mark(inode);
-		struct cfs_entry current;
-		uint64_t size;
-
-		if (cfs_fs_getattr(op, inode->ino, NULL, &current))
-			return;
-		cfs_op_unguard(op);
-		*attr = current.attr;
-		size = cfs_le64_to_cpu(attr->size);
-		cfs_tail_page_raising(inode, size);
-		if (cfs_size_replies_limit(inode, mark, size) < size)
-			continue;
-		cfs_notify_grown(op->c, inode->ino, size);
-		if (cfs_size_replies_limit(inode, mark, size) == size)
-			return;
-	}
-}
-
-struct cfs_inode *cfs_fuse_renew_size(struct cfs_op *op, struct cfs_entry *entry)
-{
-	struct cfs_inode *inode = cfs_inode_find(op->c, cfs_attr_ino(&entry->attr));
-
-	if (!inode || !cfs_size_replies_needed(inode)) {
-		cfs_inode_put(op->c, inode);
-		return NULL;
-	}
-	if (op->guarded)
-		cfs_op_unguard(op);
-	entry->entry_timeout = entry->attr_timeout = 0;
-	cfs_size_replies_reserve(op->c, inode, op->tid);
-	send_current_size(op, inode, &entry->attr);
-	cfs_op_guard(op);
-	return inode;
-}
-
-void cfs_fuse_size_sent(const struct cfs_op *op, struct cfs_inode *inode)
-{
-	if (!inode)
-		return;
-	cfs_size_replies_release(inode, op->tid);
-	cfs_inode_put(op->c, inode);
 }

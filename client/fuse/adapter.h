@@ -13,6 +13,7 @@
 #include "client/fuse/kernel.h"
 #include "client/fuse/page_writers.h"
 #include "client/fuse/size_replies.h"
+#include "client/fuse/sizes.h"
 #include "client/fuse/tail_page.h"
 
 #include <fuse3/fuse_lowlevel.h>
@@ -26,6 +27,7 @@ struct cfs_fuse_inode {
 	struct cfs_size_check size_check;
 	struct cfs_size_replies size_replies;
 	struct cfs_tail_page tail;
+	struct cfs_told_access access;
 	struct cfs_page_writers writers;
 	bool told; /* told_mtime is set */
 	struct cfs_time told_mtime;
@@ -69,18 +71,10 @@ void cfs_fuse_close(struct cfs_op *op, struct cfs_fh *fh);
 
 struct stat cfs_fuse_stat(const struct cfs_attr *attr);
 /* Inside a guard: converts an entry that is about to be sent, and limits its timeout. */
-struct fuse_entry_param cfs_fuse_entry_param(const struct cfs_op *op,
-					     const struct cfs_entry *entry);
+struct fuse_entry_param cfs_fuse_entry_param(struct cfs_op *op, const struct cfs_entry *entry);
 /* These attributes, or this size, are being sent to the kernel. */
 void cfs_fuse_told(const struct cfs_op *op, const struct cfs_attr *attr);
 void cfs_fuse_told_size(struct cfs_inode *inode, uint64_t size);
-/*
- * Inside a guard, before a reply to SETATTR or LINK. The kernel always takes its size, which may
- * lack another mount's cached writes, so this fetches the attributes of a shared open file again.
- * Pass the result, which may be NULL, to cfs_fuse_size_sent() after the reply.
- */
-struct cfs_inode *cfs_fuse_renew_size(struct cfs_op *op, struct cfs_entry *entry);
-void cfs_fuse_size_sent(const struct cfs_op *op, struct cfs_inode *inode);
 
 /* fuse_pin.c: a process was answered ESTALE; whether it is retrying; it has opened its file. */
 void cfs_pin_stale(struct cfs_client *c, uint32_t pid);

@@ -33,6 +33,7 @@ static void first_open(struct cfs_client *c, struct cfs_inode *inode, const stru
 	if (!cfs_data_exclusive_size(inode->data, size))
 		*size = cfs_le64_to_cpu(attr->size);
 	cfs_fuse_inode(inode)->tail.known_size = *size;
+	cfs_fuse_inode(inode)->access = cfs_told_access(attr);
 	cfs_fuse_inode(inode)->size_check =
 		cfs_size_check_new(c, inode->ino, cfs_le64_to_cpu(attr->gen), *size);
 }
@@ -53,23 +54,7 @@ static void closing(struct cfs_fh *fh)
  */
 static void size_known(struct cfs_client *c, struct cfs_fh *fh, uint64_t size)
 {
-	struct cfs_fuse_inode *inode = cfs_fuse_inode(fh->i);
-	uint64_t gen;
-	bool grown;
-
-	pthread_mutex_lock(&fh->i->lock);
-	grown = size > inode->kernel_size;
-	gen = inode->size_gen;
-	pthread_mutex_unlock(&fh->i->lock);
-	if (!grown)
-		return;
-	size = cfs_size_replies_raise(c, fh->i, size);
-	pthread_mutex_lock(&fh->i->lock);
-	if (inode->size_gen == gen) {
-		inode->kernel_size = cfs_max(inode->kernel_size, size);
-		inode->tail.shrunk = false;
-	}
-	pthread_mutex_unlock(&fh->i->lock);
+	cfs_sizes_announce(c, fh->i, size);
 }
 
 static bool unprivileged(const struct cfs_op *op)

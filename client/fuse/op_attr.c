@@ -33,23 +33,6 @@ static bool keep_known_mtime(struct cfs_client *c, struct cfs_fh *fh, struct cfs
 	return true;
 }
 
-/* True if it has left the guard to wait, so that @attr may be outdated. */
-static bool await_smaller_sizes(struct cfs_op *op, const struct cfs_attr *attr)
-{
-	struct cfs_inode *inode = cfs_inode_find(op->c, cfs_attr_ino(attr));
-	bool pending;
-
-	if (!inode)
-		return false;
-	pending = cfs_size_replies_pending(inode, op->tid, cfs_le64_to_cpu(attr->size));
-	if (pending) {
-		cfs_op_unguard(op);
-		cfs_size_replies_wait(op->c, inode, UINT64_MAX);
-	}
-	cfs_inode_put(op->c, inode);
-	return pending;
-}
-
 /* False if the request was answered with an error. */
 static bool get_attr(struct cfs_op *op, uint64_t ino, const struct fuse_file_info *fi,
 		     struct cfs_entry *ret_entry)
@@ -57,8 +40,10 @@ static bool get_attr(struct cfs_op *op, uint64_t ino, const struct fuse_file_inf
 	struct cfs_fh *fh = fi && fi->fh ? cfs_fhtab_get(op->c->fs->fhtab, fi->fh) : NULL;
 	int err = cfs_fs_getattr(op, ino, fh, ret_entry);
 
-	if (!err && await_smaller_sizes(op, &ret_entry->attr))
+	if (!err && cfs_sizes_await_smaller(op, &ret_entry->attr))
 		err = cfs_fs_getattr(op, ino, fh, ret_entry);
+	if (!err)
+		cfs_sizes_before_attr(op, ret_entry);
 	if (err)
 		cfs_fuse_status(op, err);
 	else if (!fh || !keep_known_mtime(op->c, fh, ret_entry))
@@ -253,12 +238,12 @@ static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_s
 	if (set.valid & CFS_SA_SIZE)
 		cfs_append_truncated(op.c, ino, set.size);
 	else
-		renewed = cfs_fuse_renew_size(&op, &entry);
+		renewed = cfs_sizes_renew(&op, &entry);
 	if (fh)
 		cfs_fuse_told_size(fh->i, set.size);
 	cfs_fuse_told(&op, &entry.attr);
 	reply_attr(&op, &entry);
-	cfs_fuse_size_sent(&op, renewed);
+	cfs_sizes_sent(&op, renewed);
 }
 
 static void op_statfs(fuse_req_t req, fuse_ino_t ino)
@@ -291,8 +276,12 @@ static void op_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t
 	struct cfs_op op = cfs_fuse_begin(req);
 	struct iovec value;
 	static const char acl[] = "system.posix_acl_";
+	const bool writes =
+		!strcmp(name, "security.capability") && cfs_sizes_before_write(&op, ino);
 	const int err = cfs_fs_getxattr(&op, ino, name, &value);
 
+	if (writes)
+		op.after.mirror_ino = 0; /* the kernel may not have that size yet */
 	if (!err && !strncmp(name, acl, sizeof(acl) - 1))
 		cfs_kernel_has_acl(op.c, ino);
 	reply_value(&op, err, &value, size);

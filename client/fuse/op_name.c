@@ -83,10 +83,10 @@ static void op_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t dir, const char *
 	struct cfs_op op = cfs_fuse_begin(req);
 	struct cfs_entry entry;
 	const int err = cfs_fs_link(&op, ino, dir, name, &entry);
-	struct cfs_inode *renewed = err ? NULL : cfs_fuse_renew_size(&op, &entry);
+	struct cfs_inode *renewed = err ? NULL : cfs_sizes_renew(&op, &entry);
 
 	cfs_fuse_entry(&op, err, &entry);
-	cfs_fuse_size_sent(&op, renewed);
+	cfs_sizes_sent(&op, renewed);
 }
 
 static void op_unlink(fuse_req_t req, fuse_ino_t dir, const char *name)

@@ -118,6 +118,9 @@ static void op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 		cfs_fuse_told_size(open.fh->i, 0);
 		cfs_append_truncated(op.c, ino, 0);
 	}
+	/* A size that was sent while the file had no writer could zero this one's first write. */
+	if ((fi->flags & O_ACCMODE) != O_RDONLY && !op.guarded)
+		cfs_size_replies_wait(op.c, open.fh->i, UINT64_MAX);
 	cfs_pin_opened(op.c, op.tid); /* after the reply the process may need another pin */
 	cfs_op_finish(&op);
 	end_open(&op, fuse_reply_open(req, fi), open.fh, fi->fh);

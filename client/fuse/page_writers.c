@@ -17,6 +17,7 @@ static void remember(struct cfs_page_writers *writers, uint32_t tid)
 
 	if (!tid)
 		return;
+	writers->any = true;
 	while (at < CFS_PAGE_WRITERS_MAX - 1 && writers->tids[at] != tid)
 		at++;
 	memmove(writers->tids + 1, writers->tids, at * sizeof(tid));
@@ -29,6 +30,7 @@ void cfs_page_writers_opened(struct cfs_inode *inode, uint32_t tid)
 	const struct cfs_page_events events = cfs_data_page_events(inode->data);
 
 	pthread_mutex_lock(&inode->lock);
+	writers->any = true;
 	if (!writers->tids[0]) {
 		writers->answered_writes = events.writes;
 		writers->checked_drops = events.drops_ended;
@@ -52,14 +54,21 @@ void cfs_page_writers_written(struct cfs_inode *inode, uint32_t tid)
 	pthread_mutex_unlock(&inode->lock);
 }
 
-/* A thread awaits a reply interruptibly, unlike a page lock, which this very READ may hold. */
-static bool may_be_sending(struct cfs_task_watch *writer, uint32_t device, uint64_t ino)
+enum goal {
+	GOAL_BEGUN, /* for a READ */
+	GOAL_ANSWERED,
+};
+
+/* A thread awaits a reply interruptibly, unlike a page lock, which a waiting READ may hold. */
+static bool may_be_writing(struct cfs_task_watch *writer, enum goal goal, uint32_t device,
+			   uint64_t ino)
 {
 	const enum cfs_task_state state = cfs_task_state(writer->tid);
 	struct cfs_syscall call;
 	int rc;
 
-	if (state == CFS_TASK_BLOCKED || state == CFS_TASK_INACTIVE || cfs_task_has_run(writer))
+	if ((state == CFS_TASK_BLOCKED && goal == GOAL_BEGUN) || state == CFS_TASK_INACTIVE ||
+	    cfs_task_has_run(writer))
 		return false;
 	if (state == CFS_TASK_RUNNABLE)
 		return true;
@@ -70,23 +79,42 @@ static bool may_be_sending(struct cfs_task_watch *writer, uint32_t device, uint6
 	       cfs_caller_has_open_on(writer->tid, (unsigned)call.args[0], device, ino);
 }
 
-/* False after a timeout. */
-static bool await_writers(struct cfs_op *op, const struct cfs_inode *inode,
-			  const struct cfs_page_writers *known)
+static struct cfs_page_writers copy_of(struct cfs_inode *inode)
 {
-	const uint32_t device = __atomic_load_n(&op->c->kernel->device, __ATOMIC_RELAXED);
-	struct cfs_task_wait wait = cfs_task_wait_begin(op->t);
+	struct cfs_page_writers copy;
+
+	pthread_mutex_lock(&inode->lock);
+	copy = cfs_fuse_inode(inode)->writers;
+	pthread_mutex_unlock(&inode->lock);
+	return copy;
+}
+
+static uint32_t writes_at(struct cfs_inode *inode, enum goal goal)
+{
+	return goal == GOAL_BEGUN ? cfs_data_page_events(inode->data).writes :
+				    copy_of(inode).answered_writes;
+}
+
+/* False after a timeout. */
+static bool await_writers(struct cfs_client *c, struct cfs_inode *inode,
+			  const struct cfs_page_writers *known, enum goal goal)
+{
+	const struct cfs_thread *self = cfs_thread_self(c);
+	const uint32_t caller =
+		self && self->req ? (uint32_t)fuse_req_ctx((fuse_req_t)self->req)->pid : 0;
+	const uint32_t device = __atomic_load_n(&c->kernel->device, __ATOMIC_RELAXED);
+	struct cfs_task_wait wait = cfs_task_wait_begin(self);
 	struct cfs_task_watch left[CFS_PAGE_WRITERS_MAX];
 	unsigned n = 0;
 
 	for (unsigned i = 0; i < CFS_PAGE_WRITERS_MAX && known->tids[i]; i++)
-		if (known->tids[i] != op->tid)
+		if (known->tids[i] != caller)
 			left[n++] = cfs_task_watch(known->tids[i]);
 	do {
 		for (unsigned i = n; i-- > 0;)
-			if (!may_be_sending(&left[i], device, inode->ino))
+			if (!may_be_writing(&left[i], goal, device, inode->ino))
 				left[i] = left[--n];
-		if (!n || cfs_data_page_events(inode->data).writes != known->answered_writes)
+		if (!n || writes_at(inode, goal) != known->answered_writes)
 			return true;
 	} while (cfs_task_wait_pause(&wait));
 	return false;
@@ -95,22 +123,26 @@ static bool await_writers(struct cfs_op *op, const struct cfs_inode *inode,
 void cfs_page_writers_wait(struct cfs_op *op, struct cfs_inode *inode)
 {
 	struct cfs_page_writers *writers = &cfs_fuse_inode(inode)->writers;
-	struct cfs_page_writers known;
+	const struct cfs_page_writers known = copy_of(inode);
 	struct cfs_page_events events;
 	bool in_time;
 
-	pthread_mutex_lock(&inode->lock);
-	known = *writers;
-	pthread_mutex_unlock(&inode->lock);
 	/* The writer may wait for a recall, which waits for the pages of each READ in turn. */
 	if (!known.tids[0] || known.timed_out)
 		return;
 	events = cfs_data_page_events(inode->data);
 	if (events.drops_begun == known.checked_drops || events.writes != known.answered_writes)
 		return;
-	in_time = await_writers(op, inode, &known);
+	in_time = await_writers(op->c, inode, &known, GOAL_BEGUN);
 	pthread_mutex_lock(&inode->lock);
 	writers->checked_drops = events.drops_ended;
 	writers->timed_out |= !in_time && writers->answered_writes == known.answered_writes;
 	pthread_mutex_unlock(&inode->lock);
+}
+
+void cfs_page_writers_await_idle(struct cfs_client *c, struct cfs_inode *inode)
+{
+	const struct cfs_page_writers known = copy_of(inode);
+
+	await_writers(c, inode, &known, GOAL_ANSWERED);
 }

@@ -16,6 +16,7 @@
 
 #define CFS_PAGE_WRITERS_MAX 16u
 
+struct cfs_client;
 struct cfs_inode;
 struct cfs_op;
 
@@ -24,6 +25,7 @@ struct cfs_page_writers {
 	uint32_t tids[CFS_PAGE_WRITERS_MAX]; /* the most recent first; 0 ends the list */
 	uint32_t answered_writes;
 	uint32_t checked_drops;
+	bool any; /* also if its thread is unknown */
 	bool timed_out; /* and no WRITE has been answered since */
 };
 
@@ -33,5 +35,7 @@ void cfs_page_writers_opened(struct cfs_inode *inode, uint32_t tid);
 void cfs_page_writers_written(struct cfs_inode *inode, uint32_t tid);
 /* Before a READ for the page cache. Waits for at most a second. */
 void cfs_page_writers_wait(struct cfs_op *op, struct cfs_inode *inode);
+/* Before the size is raised: waits as long for the end of a write, which may have zeroed bytes. */
+void cfs_page_writers_await_idle(struct cfs_client *c, struct cfs_inode *inode);
 
 #endif

@@ -13,19 +13,11 @@
 #include "client/fuse/task.h"
 #include "client/fuse/task_wait.h"
 
-#include <signal.h>
 #include <string.h>
-#include <unistd.h>
 
 static struct cfs_size_replies *replies_of(struct cfs_inode *inode)
 {
 	return &cfs_fuse_inode(inode)->size_replies;
-}
-
-/* A size probe acts for a READ, whose pages the other threads may be waiting for. */
-static bool is_probe(uint32_t tid)
-{
-	return !tgkill(getpid(), (pid_t)tid, 0);
 }
 
 static void remove_at(struct cfs_size_replies *replies, unsigned at)
@@ -56,12 +48,14 @@ bool cfs_size_replies_needed(struct cfs_inode *inode)
 /* Replaces the thread's record, unless that is reserved. */
 static void record(struct cfs_inode *inode, struct cfs_size_reply reply)
 {
+	const struct cfs_fuse_inode *fuse = cfs_fuse_inode(inode);
 	struct cfs_size_replies *replies = replies_of(inode);
 
 	for (unsigned i = replies->count; i-- > 0;)
 		if (replies->sent[i].tid == reply.tid && !replies->sent[i].reserved)
 			remove_at(replies, i);
-	if (!reply.tid || !is_needed(inode))
+	if (!reply.tid ||
+	    !(is_needed(inode) || (fuse->writers.any && reply.size != fuse->tail.known_size)))
 		return;
 	if (replies->count == CFS_SIZE_REPLIES_MAX)
 		remove_at(replies, 0);
@@ -79,7 +73,7 @@ void cfs_size_replies_add(struct cfs_client *c, struct cfs_inode *inode, uint32_
 	record(inode, (struct cfs_size_reply){ .size = size, .tid = tid });
 	outdated = size < replies->raising_to;
 	pthread_mutex_unlock(&inode->lock);
-	if (outdated && !is_probe(tid))
+	if (outdated && !cfs_task_is_own(tid))
 		cfs_notify_void_replies(c, inode->ino);
 }
 
@@ -137,7 +131,7 @@ bool cfs_size_replies_pending(struct cfs_inode *inode, uint32_t tid, uint64_t si
 	struct cfs_size_reply found[CFS_SIZE_REPLIES_MAX];
 	const unsigned n = find_smaller(inode, size, found);
 
-	if (!n || is_probe(tid))
+	if (!n || cfs_task_is_own(tid))
 		return false;
 	for (unsigned i = 0; i < n; i++)
 		if (found[i].tid != tid && may_be_applying(&found[i]))
@@ -233,22 +227,6 @@ uint64_t cfs_size_replies_limit(struct cfs_inode *inode, uint32_t mark, uint64_t
 	return size;
 }
 
-/* A write beyond the kernel's size zeroes the last page too: see tail_page.h. */
-static void record_writers(struct cfs_inode *inode)
-{
-	const uint32_t *tids = cfs_fuse_inode(inode)->writers.tids;
-	const struct cfs_size_replies *replies = replies_of(inode);
-
-	for (unsigned w = 0; w < CFS_PAGE_WRITERS_MAX && tids[w]; w++) {
-		bool listed = false;
-
-		for (unsigned i = 0; i < replies->count; i++)
-			listed |= replies->sent[i].tid == tids[w];
-		if (!listed && replies->count < CFS_SIZE_REPLIES_MAX)
-			record(inode, (struct cfs_size_reply){ .tid = tids[w] });
-	}
-}
-
 uint64_t cfs_size_replies_raise(struct cfs_client *c, struct cfs_inode *inode, uint64_t size)
 {
 	struct cfs_size_replies *replies = replies_of(inode);
@@ -258,8 +236,6 @@ uint64_t cfs_size_replies_raise(struct cfs_client *c, struct cfs_inode *inode, u
 
 	pthread_mutex_lock(&inode->lock);
 	ends_seen = replies->ends_seen;
-	if (size > cfs_fuse_inode(inode)->tail.known_size)
-		record_writers(inode);
 	replies->raising++;
 	replies->raising_to = cfs_max(replies->raising_to, size);
 	pthread_mutex_unlock(&inode->lock);
@@ -269,6 +245,8 @@ uint64_t cfs_size_replies_raise(struct cfs_client *c, struct cfs_inode *inode, u
 		await_threads(c, inode, found, n, true);
 	}
 	cfs_tail_page_raising(inode, size);
+	if (cfs_size_replies_needed(inode))
+		cfs_page_writers_await_idle(c, inode);
 	size = cfs_size_replies_limit(inode, ends_seen, size);
 	cfs_notify_grown(c, inode->ino, size);
 	pthread_mutex_lock(&inode->lock);

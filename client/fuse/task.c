@@ -6,6 +6,7 @@
 #include "client/fuse/caller.h"
 
 #include <fcntl.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -102,6 +103,11 @@ enum cfs_task_state cfs_task_state(uint32_t tid)
 	if (p && !strncmp(p, ") D", 3))
 		return CFS_TASK_BLOCKED;
 	return p && !strncmp(p, ") S", 3) ? CFS_TASK_SLEEPING : CFS_TASK_INACTIVE;
+}
+
+bool cfs_task_is_own(uint32_t tid)
+{
+	return !tgkill(getpid(), (pid_t)tid, 0);
 }
 
 bool cfs_task_is_blocked(uint32_t tid)

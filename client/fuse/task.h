@@ -27,6 +27,8 @@ enum cfs_task_state {
 
 enum cfs_task_state cfs_task_state(uint32_t tid);
 bool cfs_task_is_blocked(uint32_t tid);
+/* A thread of the daemon: a size probe. It acts for a READ, so it must not wait for pages. */
+bool cfs_task_is_own(uint32_t tid);
 
 /* Of a blocked thread: false if its stack shows that it neither truncates nor invalidates pages. */
 bool cfs_task_may_drop_pages(uint32_t tid);

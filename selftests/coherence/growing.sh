@@ -18,6 +18,9 @@ for call in stat chmod link list; do
 		"$T_PROGS/follow_growth" "a/$call" "b/$call" 100000000 "$seconds" "$call"
 done
 try "and in a file that is often truncated" "$T_PROGS/follow_growth" a/short b/short 4 "$seconds" stat
+try "writes from both mounts are stored beside stat" \
+	"$T_PROGS/follow_growth" a/both b/both 100000000 "$seconds" stat both
+try "and between truncations" "$T_PROGS/follow_growth" a/cut b/cut 8 "$seconds" stat both
 fails "the readers do not hold up a recall until their mount is evicted" \
 	grep "closed session" client-b.log
 cluster_end

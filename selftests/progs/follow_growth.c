@@ -1,10 +1,13 @@
 // SPDX-License-Identifier: MIT
 /*
- * follow_growth WRITTEN READ RECORDS SECONDS stat|chmod|link|list - one file on two mounts.
+ * follow_growth WRITTEN READ RECORDS SECONDS stat|chmod|link|list [both]
+ *
+ * WRITTEN and READ name one file on two mounts.
  *
  * One thread adds numbered records, and truncates the file whenever it has RECORDS of them. Others
  * read the newest record, or repeat a call that gives the kernel a size. Fails if a record that
- * was written reads differently.
+ * was written reads differently. With "both", the writes alternate between the mounts, and the
+ * stored records are checked instead.
  */
 #include <dirent.h>
 #include <err.h>
@@ -26,6 +29,7 @@ enum { READERS = 3, WATCHERS = 2, WRITES_MIN = 20 };
 
 static const char *read_path, *call;
 static uint64_t records;
+static bool both;
 static _Atomic uint64_t newest, truncations, verified;
 static atomic_bool stop;
 
@@ -55,7 +59,7 @@ static void *read_newest(void *arg)
 		if (n < 0)
 			err(1, "pread");
 		if (number && truncations == before) {
-			if (got != number)
+			if (got != number && !both)
 				errx(1, "record %" PRIu64 ": %zd bytes with %" PRIu64, number, n,
 				     got);
 			verified++;
@@ -103,15 +107,27 @@ static void *watch_size(void *arg)
 	return arg;
 }
 
-static void add_record(int fd, uint64_t number)
+static void check_stored(int fd)
+{
+	for (uint64_t number = newest - newest % records; number <= newest; number++) {
+		uint64_t got = 0;
+
+		if (pread(fd, &got, sizeof(got), offset_of(number)) < 0 || got != number)
+			errx(1, "record %" PRIu64 " is stored as %" PRIu64, number, got);
+	}
+}
+
+static void add_record(int fd, int other_fd, uint64_t number)
 {
 	if (!offset_of(number)) {
+		check_stored(fd);
 		newest = 0;
 		truncations++;
-		if (ftruncate(fd, 0))
+		if (ftruncate(fd, both ? sizeof(number) : 0))
 			err(1, "ftruncate");
 	}
-	if (pwrite(fd, &number, sizeof(number), offset_of(number)) != sizeof(number))
+	if (pwrite(number % 3 == 1 ? other_fd : fd, &number, sizeof(number), offset_of(number)) !=
+	    sizeof(number))
 		err(1, "pwrite");
 	newest = number;
 	if (number % 2)
@@ -123,23 +139,27 @@ int main(int argc, char **argv)
 	pthread_t threads[READERS + WATCHERS];
 	uint64_t number = 0;
 	time_t end;
-	int fd;
+	int fd, other_fd;
 
-	records = argc == 6 ? strtoull(argv[3], NULL, 10) : 0;
+	both = argc == 7 && !strcmp(argv[6], "both");
+	records = argc == 6 + both ? strtoull(argv[3], NULL, 10) : 0;
 	if (!records)
-		errx(2, "usage: follow_growth WRITTEN READ RECORDS SECONDS stat|chmod|link|list");
+		errx(2,
+		     "usage: follow_growth WRITTEN READ RECORDS SECONDS stat|chmod|link|list [both]");
 	read_path = argv[2];
 	call = argv[5];
 	end = time(NULL) + strtol(argv[4], NULL, 10);
 	fd = open_or_exit(argv[1], O_RDWR | O_CREAT | O_EXCL);
+	other_fd = both ? open_or_exit(read_path, O_RDWR) : fd;
 	for (unsigned i = 0; i < READERS + WATCHERS; i++)
 		if (pthread_create(&threads[i], NULL, i < READERS ? read_newest : watch_size, NULL))
 			errx(1, "cannot start a thread");
 	while (time(NULL) < end || number < WRITES_MIN || !verified)
-		add_record(fd, ++number);
+		add_record(fd, other_fd, ++number);
 	stop = true;
 	for (unsigned i = 0; i < READERS + WATCHERS; i++)
 		pthread_join(threads[i], NULL);
+	check_stored(fd);
 	printf("%" PRIu64 " written, %" PRIu64 " verified\n", number, (uint64_t)verified);
 	return close(fd) ? 1 : 0;
 }

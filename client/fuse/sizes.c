@@ -1,0 +1,199 @@
+// SPDX-License-Identifier: MIT
+/* sizes.c - see sizes.h. */
+#include "client/fuse/sizes.h"
+
+#include "client/fuse/adapter.h"
+#include "client/fuse/notify.h"
+#include "client/fuse/task.h"
+
+#define ACCESS_SETTLE_NS (10 * CFS_NSEC_PER_SEC) /* a recall may void some of the replies */
+
+struct view {
+	bool written; /* through the page cache */
+	uint64_t size; /* the kernel has at least this */
+};
+
+static struct view view_of(struct cfs_inode *inode)
+{
+	const struct cfs_fuse_inode *fuse = cfs_fuse_inode(inode);
+	const bool shared = cfs_size_replies_needed(inode);
+	struct view view;
+
+	pthread_mutex_lock(&inode->lock);
+	view.written = fuse->writers.any;
+	view.size = cfs_max(fuse->kernel_size, shared ? 0 : fuse->tail.known_size);
+	pthread_mutex_unlock(&inode->lock);
+	return view;
+}
+
+struct cfs_told_access cfs_told_access(const struct cfs_attr *attr)
+{
+	return (struct cfs_told_access){ .mode = cfs_le32_to_cpu(attr->mode),
+					 .uid = cfs_le32_to_cpu(attr->uid),
+					 .gid = cfs_le32_to_cpu(attr->gid) };
+}
+
+static bool access_is_new(struct cfs_inode *inode, const struct cfs_attr *attr)
+{
+	struct cfs_told_access *told = &cfs_fuse_inode(inode)->access;
+	const struct cfs_told_access now = cfs_told_access(attr);
+	bool is_new;
+
+	pthread_mutex_lock(&inode->lock);
+	if (told->mode != now.mode || told->uid != now.uid || told->gid != now.gid) {
+		*told = now;
+		told->changed_ns = cfs_boot_ns();
+	}
+	is_new = told->changed_ns && cfs_boot_ns() - told->changed_ns < ACCESS_SETTLE_NS;
+	pthread_mutex_unlock(&inode->lock);
+	return is_new;
+}
+
+void cfs_sizes_announce(struct cfs_client *c, struct cfs_inode *inode, uint64_t size)
+{
+	struct cfs_fuse_inode *fuse = cfs_fuse_inode(inode);
+	uint64_t gen;
+	bool grown;
+
+	pthread_mutex_lock(&inode->lock);
+	grown = size > fuse->kernel_size;
+	gen = fuse->size_gen;
+	pthread_mutex_unlock(&inode->lock);
+	if (!grown)
+		return;
+	size = cfs_size_replies_raise(c, inode, size);
+	pthread_mutex_lock(&inode->lock);
+	if (fuse->size_gen == gen) {
+		fuse->kernel_size = cfs_max(fuse->kernel_size, size);
+		fuse->tail.shrunk = false;
+	}
+	pthread_mutex_unlock(&inode->lock);
+}
+
+bool cfs_sizes_before_write(struct cfs_op *op, uint64_t ino)
+{
+	struct cfs_inode *inode = cfs_inode_find(op->c, ino);
+	const bool written = inode && view_of(inode).written;
+
+	if (written && cfs_size_replies_pending(inode, op->tid, UINT64_MAX))
+		cfs_size_replies_wait(op->c, inode, UINT64_MAX);
+	cfs_inode_put(op->c, inode);
+	return written;
+}
+
+bool cfs_sizes_await_smaller(struct cfs_op *op, const struct cfs_attr *attr)
+{
+	struct cfs_inode *inode = cfs_inode_find(op->c, cfs_attr_ino(attr));
+	bool pending;
+
+	if (!inode)
+		return false;
+	pending = cfs_size_replies_pending(inode, op->tid, cfs_le64_to_cpu(attr->size));
+	if (pending) {
+		cfs_op_unguard(op);
+		cfs_size_replies_wait(op->c, inode, UINT64_MAX);
+	}
+	cfs_inode_put(op->c, inode);
+	return pending;
+}
+
+void cfs_sizes_before_attr(struct cfs_op *op, struct cfs_entry *entry)
+{
+	struct cfs_inode *inode = cfs_inode_find(op->c, cfs_attr_ino(&entry->attr));
+	const uint64_t size = cfs_le64_to_cpu(entry->attr.size);
+	struct view view;
+	bool announce;
+
+	if (!inode)
+		return;
+	view = view_of(inode);
+	/* The notification voids the reply, so a permission check would use the previous mode. */
+	announce = !access_is_new(inode, &entry->attr) && size > view.size;
+	if (view.written && size != view.size && !cfs_task_is_own(op->tid)) {
+		cfs_op_unguard(op);
+		if (announce)
+			cfs_sizes_announce(op->c, inode, size);
+		else
+			cfs_page_writers_await_idle(op->c, inode);
+		if (announce && size > view_of(inode).size)
+			cfs_notify_void_replies(op->c, inode->ino);
+		cfs_op_guard(op);
+		entry->attr_timeout = 0;
+		op->after.mirror_ino = 0;
+	}
+	cfs_inode_put(op->c, inode);
+}
+
+void cfs_sizes_before_entry(struct cfs_op *op, const struct cfs_attr *attr)
+{
+	struct cfs_inode *inode = cfs_inode_find(op->c, cfs_attr_ino(attr));
+	const uint64_t size = cfs_le64_to_cpu(attr->size);
+	struct view view;
+
+	if (!inode)
+		return;
+	view = view_of(inode);
+	if (size < view.size || (size > view.size && view.written) ||
+	    cfs_size_replies_pending(inode, op->tid, size)) {
+		cfs_notify_void_replies(op->c, inode->ino);
+		op->after.mirror_ino = 0; /* the BPF program would give the same size */
+	}
+	cfs_inode_put(op->c, inode);
+}
+
+/* If the reply raised the size, the kernel might zero the bytes in between. A failure keeps @attr. */
+static void send_current_size(struct cfs_op *op, struct cfs_inode *inode, struct cfs_attr *attr)
+{
+	enum { TRIES = 8 }; /* while reads show that the file may have been truncated since */
+
+	for (unsigned i = 0; i < TRIES; i++) {
+		const uint32_t mark = cfs_size_replies_mark(inode);
+		struct cfs_entry current;
+		uint64_t size;
+
+		if (cfs_fs_getattr(op, inode->ino, NULL, &current))
+			return;
+		cfs_op_unguard(op);
+		*attr = current.attr;
+		size = cfs_le64_to_cpu(attr->size);
+		cfs_tail_page_raising(inode, size);
+		if (cfs_size_replies_limit(inode, mark, size) < size)
+			continue;
+		cfs_notify_grown(op->c, inode->ino, size);
+		if (cfs_size_replies_limit(inode, mark, size) == size)
+			return;
+	}
+}
+
+static bool may_change_size(struct cfs_inode *inode, const struct cfs_attr *attr)
+{
+	const struct view view = view_of(inode);
+
+	return cfs_size_replies_needed(inode) ||
+	       (view.written && cfs_le64_to_cpu(attr->size) > view.size);
+}
+
+struct cfs_inode *cfs_sizes_renew(struct cfs_op *op, struct cfs_entry *entry)
+{
+	struct cfs_inode *inode = cfs_inode_find(op->c, cfs_attr_ino(&entry->attr));
+
+	if (!inode || !may_change_size(inode, &entry->attr)) {
+		cfs_inode_put(op->c, inode);
+		return NULL;
+	}
+	if (op->guarded)
+		cfs_op_unguard(op);
+	entry->entry_timeout = entry->attr_timeout = 0;
+	cfs_size_replies_reserve(op->c, inode, op->tid);
+	send_current_size(op, inode, &entry->attr);
+	cfs_op_guard(op);
+	return inode;
+}
+
+void cfs_sizes_sent(const struct cfs_op *op, struct cfs_inode *inode)
+{
+	if (!inode)
+		return;
+	cfs_size_replies_release(inode, op->tid);
+	cfs_inode_put(op->c, inode);
+}

@@ -1,0 +1,54 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * sizes.h - how each kind of reply gives the kernel the size of an open file. Thread-safe.
+ *
+ * A reply that changes the size makes the kernel zero the rest of the last page, without the inode
+ * lock. That page may hold bytes of a READ (size_replies.h), or carry a WRITE, whose data would be
+ * lost. So a file with buffered writers grows only by notification, which zeroes nothing.
+ */
+#ifndef CFS_CLIENT_FUSE_SIZES_H
+#define CFS_CLIENT_FUSE_SIZES_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct cfs_attr;
+struct cfs_client;
+struct cfs_entry;
+struct cfs_inode;
+struct cfs_op;
+
+/* Of an open inode, under its lock: what the kernel checks permissions with. */
+struct cfs_told_access {
+	uint32_t mode, uid, gid;
+	uint64_t changed_ns; /* 0: not since the first open */
+};
+
+struct cfs_told_access cfs_told_access(const struct cfs_attr *attr);
+
+/* Raises the kernel's size by notification, unless it has @size. May wait for page locks. */
+void cfs_sizes_announce(struct cfs_client *c, struct cfs_inode *inode, uint64_t size);
+/*
+ * For the replies that still change the size. Applying one clears S_NOSEC, so the next write asks
+ * for security.capability before it fills a page. This delays that request until the zeroing is
+ * over. True if the file has buffered writers.
+ */
+bool cfs_sizes_before_write(struct cfs_op *op, uint64_t ino);
+
+/* The following are called inside a guard, before the reply. */
+
+/* For GETATTR. True if it has left the guard to wait: fetch the attributes once more. */
+bool cfs_sizes_await_smaller(struct cfs_op *op, const struct cfs_attr *attr);
+/* For GETATTR, with the final attributes. */
+void cfs_sizes_before_attr(struct cfs_op *op, struct cfs_entry *entry);
+/* An entry cannot wait, so the kernel is made to discard a harmful size and to ask again. */
+void cfs_sizes_before_entry(struct cfs_op *op, const struct cfs_attr *attr);
+/*
+ * For SETATTR and LINK. The kernel always takes their size, which may lack another mount's cached
+ * writes, so this fetches the attributes again. Pass the result, which may be NULL, to
+ * cfs_sizes_sent() after the reply.
+ */
+struct cfs_inode *cfs_sizes_renew(struct cfs_op *op, struct cfs_entry *entry);
+void cfs_sizes_sent(const struct cfs_op *op, struct cfs_inode *inode);
+
+#endif
