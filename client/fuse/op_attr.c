@@ -43,7 +43,7 @@ static bool get_attr(struct cfs_op *op, uint64_t ino, const struct fuse_file_inf
 	if (!err && cfs_sizes_await_smaller(op, &ret_entry->attr))
 		err = cfs_fs_getattr(op, ino, fh, ret_entry);
 	if (!err)
-		cfs_sizes_before_attr(op, ret_entry);
+		cfs_sizes_before_attr(op, ret_entry, fh);
 	if (err)
 		cfs_fuse_status(op, err);
 	else if (!fh || !keep_known_mtime(op->c, fh, ret_entry))

@@ -30,8 +30,8 @@ void cfs_page_writers_opened(struct cfs_inode *inode, uint32_t tid)
 	const struct cfs_page_events events = cfs_data_page_events(inode->data);
 
 	pthread_mutex_lock(&inode->lock);
-	writers->any = true;
-	if (!writers->tids[0]) {
+	if (!writers->any) {
+		writers->any = true;
 		writers->answered_writes = events.writes;
 		writers->checked_drops = events.drops_ended;
 	}
@@ -114,7 +114,8 @@ static bool await_writers(struct cfs_client *c, struct cfs_inode *inode,
 		for (unsigned i = n; i-- > 0;)
 			if (!may_be_writing(&left[i], goal, device, inode->ino))
 				left[i] = left[--n];
-		if (!n || writes_at(inode, goal) != known->answered_writes)
+		if (writes_at(inode, goal) != known->answered_writes ||
+		    (!n && writes_at(inode, GOAL_BEGUN) == known->answered_writes))
 			return true;
 	} while (cfs_task_wait_pause(&wait));
 	return false;
@@ -144,5 +145,6 @@ void cfs_page_writers_await_idle(struct cfs_client *c, struct cfs_inode *inode)
 {
 	const struct cfs_page_writers known = copy_of(inode);
 
-	await_writers(c, inode, &known, GOAL_ANSWERED);
+	if (known.any)
+		await_writers(c, inode, &known, GOAL_ANSWERED);
 }

@@ -38,6 +38,8 @@ static int restore_fh(struct cfs_client *c, const struct cfs_pst_fh *r, uint64_t
 			cfs_iostate_open(&cfs_fuse_inode(fh->i)->io, (enum cfs_iomode)r->io);
 		fh->opened = true;
 		cfs_data_open_inherited(fh->i->data);
+		if (r->io == CFS_IO_CACHED && (fh->flags & O_ACCMODE) != O_RDONLY)
+			cfs_page_writers_opened(fh->i, 0);
 	}
 	cfs_fh_list(c, fh);
 	if (r->state == CFS_PST_FH_OFFERED)

@@ -10,6 +10,7 @@
 #include "client/data/data_append.h"
 #include "client/fuse/adapter.h"
 #include "client/fuse/notify.h"
+#include "client/fuse/replies.h"
 #include "client/fuse/task.h"
 #include "client/fuse/task_wait.h"
 
@@ -51,14 +52,14 @@ static void record(struct cfs_inode *inode, struct cfs_size_reply reply)
 	const struct cfs_fuse_inode *fuse = cfs_fuse_inode(inode);
 	struct cfs_size_replies *replies = replies_of(inode);
 
-	for (unsigned i = replies->count; i-- > 0;)
+	for (unsigned i = replies->count; reply.tid && i-- > 0;)
 		if (replies->sent[i].tid == reply.tid && !replies->sent[i].reserved)
 			remove_at(replies, i);
-	if (!reply.tid ||
-	    !(is_needed(inode) || (fuse->writers.any && reply.size != fuse->tail.known_size)))
+	if (!(is_needed(inode) || (fuse->writers.any && reply.size != fuse->tail.known_size)))
 		return;
 	if (replies->count == CFS_SIZE_REPLIES_MAX)
-		remove_at(replies, 0);
+		remove_at(replies, replies->sent[0].reserved ? 1 : 0);
+	reply.sent_ns = cfs_boot_ns();
 	reply.serial = ++replies->serial;
 	replies->sent[replies->count++] = reply;
 }
@@ -70,11 +71,19 @@ void cfs_size_replies_add(struct cfs_client *c, struct cfs_inode *inode, uint32_
 	bool outdated;
 
 	pthread_mutex_lock(&inode->lock);
-	record(inode, (struct cfs_size_reply){ .size = size, .tid = tid });
+	if (tid)
+		record(inode, (struct cfs_size_reply){ .size = size, .tid = tid });
 	outdated = size < replies->raising_to;
 	pthread_mutex_unlock(&inode->lock);
 	if (outdated && !cfs_task_is_own(tid))
 		cfs_notify_void_replies(c, inode->ino);
+}
+
+void cfs_size_replies_add_unobserved(struct cfs_inode *inode, uint64_t size)
+{
+	pthread_mutex_lock(&inode->lock);
+	record(inode, (struct cfs_size_reply){ .size = size });
+	pthread_mutex_unlock(&inode->lock);
 }
 
 static unsigned find_smaller(struct cfs_inode *inode, uint64_t size,
@@ -120,9 +129,14 @@ static void forget(struct cfs_inode *inode, const struct cfs_size_reply *reply)
 
 static bool may_be_applying(const struct cfs_size_reply *reply)
 {
-	const enum cfs_task_state state = cfs_task_state(reply->tid);
+	enum cfs_task_state state;
 
-	return reply->reserved || state == CFS_TASK_RUNNABLE ||
+	if (reply->reserved)
+		return true;
+	if (!reply->tid)
+		return cfs_boot_ns() - reply->sent_ns < CFS_REPLY_APPLY_NS;
+	state = cfs_task_state(reply->tid);
+	return state == CFS_TASK_RUNNABLE ||
 	       (state == CFS_TASK_BLOCKED && cfs_task_may_drop_pages(reply->tid));
 }
 
@@ -134,7 +148,7 @@ bool cfs_size_replies_pending(struct cfs_inode *inode, uint32_t tid, uint64_t si
 	if (!n || cfs_task_is_own(tid))
 		return false;
 	for (unsigned i = 0; i < n; i++)
-		if (found[i].tid != tid && may_be_applying(&found[i]))
+		if ((!tid || found[i].tid != tid) && may_be_applying(&found[i]))
 			return true;
 	return false;
 }
@@ -182,7 +196,7 @@ void cfs_size_replies_reserve(struct cfs_client *c, struct cfs_inode *inode, uin
 	cfs_notify_void_replies(c, inode->ino);
 	n = find_smaller(inode, UINT64_MAX, found);
 	for (unsigned i = n; i-- > 0;)
-		if (found[i].tid == tid)
+		if (found[i].tid == tid && (tid || found[i].reserved))
 			found[i] = found[--n];
 	await_threads(c, inode, found, n, false);
 }
@@ -196,6 +210,7 @@ void cfs_size_replies_release(struct cfs_inode *inode, uint32_t tid)
 	for (unsigned i = 0; i < replies->count; i++) {
 		if (replies->sent[i].tid == tid && replies->sent[i].reserved) {
 			replies->sent[i].reserved = false;
+			replies->sent[i].sent_ns = cfs_boot_ns();
 			break;
 		}
 	}

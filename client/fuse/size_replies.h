@@ -22,6 +22,7 @@ struct cfs_inode;
 struct cfs_size_replies {
 	struct cfs_size_reply {
 		uint64_t size;
+		uint64_t sent_ns; /* decides if tid is 0: a thread that cannot be observed */
 		uint32_t tid, serial;
 		bool reserved; /* the reply is not sent yet */
 	} sent[CFS_SIZE_REPLIES_MAX]; /* the oldest first */
@@ -35,6 +36,8 @@ struct cfs_size_replies {
 /* Before a reply gives @size to thread @tid. Does not block. */
 void cfs_size_replies_add(struct cfs_client *c, struct cfs_inode *inode, uint32_t tid,
 			  uint64_t size);
+/* Also needed if @tid is 0 and the reply changes the size: others then wait for 100 ms. */
+void cfs_size_replies_add_unobserved(struct cfs_inode *inode, uint64_t size);
 /*
  * For a reply that the kernel applies even if it is outdated. Waits for the earlier replies. Later
  * ones wait until cfs_size_replies_release(), which follows the reply, and until it is applied.

@@ -6,9 +6,12 @@
 #include "client/fuse/notify.h"
 #include "client/fuse/task.h"
 
-#define ACCESS_SETTLE_NS (10 * CFS_NSEC_PER_SEC) /* a recall may void some of the replies */
+/* Until the kernel surely has a new mode or owner: recalls and reads void some replies. */
+#define ACCESS_SETTLE_NS (10 * CFS_NSEC_PER_SEC)
+#define ACCESS_SETTLE_REPLIES 8u
 
 struct view {
+	bool cached;
 	bool written; /* through the page cache */
 	uint64_t size; /* the kernel has at least this */
 };
@@ -20,8 +23,9 @@ static struct view view_of(struct cfs_inode *inode)
 	struct view view;
 
 	pthread_mutex_lock(&inode->lock);
+	view.cached = fuse->io.mode == CFS_IO_CACHED;
 	view.written = fuse->writers.any;
-	view.size = cfs_max(fuse->kernel_size, shared ? 0 : fuse->tail.known_size);
+	view.size = cfs_max(fuse->kernel_size, shared && view.written ? 0 : fuse->tail.known_size);
 	pthread_mutex_unlock(&inode->lock);
 	return view;
 }
@@ -33,7 +37,8 @@ struct cfs_told_access cfs_told_access(const struct cfs_attr *attr)
 					 .gid = cfs_le32_to_cpu(attr->gid) };
 }
 
-static bool access_is_new(struct cfs_inode *inode, const struct cfs_attr *attr)
+/* A reply must then stay valid, or a permission check would use the previous mode or owner. */
+static bool access_is_new(struct cfs_inode *inode, const struct cfs_attr *attr, bool counts)
 {
 	struct cfs_told_access *told = &cfs_fuse_inode(inode)->access;
 	const struct cfs_told_access now = cfs_told_access(attr);
@@ -43,8 +48,11 @@ static bool access_is_new(struct cfs_inode *inode, const struct cfs_attr *attr)
 	if (told->mode != now.mode || told->uid != now.uid || told->gid != now.gid) {
 		*told = now;
 		told->changed_ns = cfs_boot_ns();
+		told->replies_due = ACCESS_SETTLE_REPLIES;
 	}
-	is_new = told->changed_ns && cfs_boot_ns() - told->changed_ns < ACCESS_SETTLE_NS;
+	is_new = told->replies_due ||
+		 (told->changed_ns && cfs_boot_ns() - told->changed_ns < ACCESS_SETTLE_NS);
+	told->replies_due -= counts && told->replies_due;
 	pthread_mutex_unlock(&inode->lock);
 	return is_new;
 }
@@ -97,7 +105,7 @@ bool cfs_sizes_await_smaller(struct cfs_op *op, const struct cfs_attr *attr)
 	return pending;
 }
 
-void cfs_sizes_before_attr(struct cfs_op *op, struct cfs_entry *entry)
+void cfs_sizes_before_attr(struct cfs_op *op, struct cfs_entry *entry, bool reading)
 {
 	struct cfs_inode *inode = cfs_inode_find(op->c, cfs_attr_ino(&entry->attr));
 	const uint64_t size = cfs_le64_to_cpu(entry->attr.size);
@@ -107,9 +115,8 @@ void cfs_sizes_before_attr(struct cfs_op *op, struct cfs_entry *entry)
 	if (!inode)
 		return;
 	view = view_of(inode);
-	/* The notification voids the reply, so a permission check would use the previous mode. */
-	announce = !access_is_new(inode, &entry->attr) && size > view.size;
-	if (view.written && size != view.size && !cfs_task_is_own(op->tid)) {
+	announce = (reading || !access_is_new(inode, &entry->attr, true)) && size > view.size;
+	if (view.cached && size != view.size && !cfs_task_is_own(op->tid)) {
 		cfs_op_unguard(op);
 		if (announce)
 			cfs_sizes_announce(op->c, inode, size);
@@ -117,6 +124,8 @@ void cfs_sizes_before_attr(struct cfs_op *op, struct cfs_entry *entry)
 			cfs_page_writers_await_idle(op->c, inode);
 		if (announce && size > view_of(inode).size)
 			cfs_notify_void_replies(op->c, inode->ino);
+		if (!announce && !op->tid)
+			cfs_size_replies_add_unobserved(inode, size);
 		cfs_op_guard(op);
 		entry->attr_timeout = 0;
 		op->after.mirror_ino = 0;
@@ -129,14 +138,18 @@ void cfs_sizes_before_entry(struct cfs_op *op, const struct cfs_attr *attr)
 	struct cfs_inode *inode = cfs_inode_find(op->c, cfs_attr_ino(attr));
 	const uint64_t size = cfs_le64_to_cpu(attr->size);
 	struct view view;
+	bool resizes;
 
 	if (!inode)
 		return;
 	view = view_of(inode);
-	if (size < view.size || (size > view.size && view.written) ||
+	resizes = view.cached && size != view.size;
+	if ((resizes && !access_is_new(inode, attr, false)) ||
 	    cfs_size_replies_pending(inode, op->tid, size)) {
 		cfs_notify_void_replies(op->c, inode->ino);
 		op->after.mirror_ino = 0; /* the BPF program would give the same size */
+	} else if (resizes && !op->tid) {
+		cfs_size_replies_add_unobserved(inode, size);
 	}
 	cfs_inode_put(op->c, inode);
 }

@@ -4,7 +4,7 @@
  *
  * A reply that changes the size makes the kernel zero the rest of the last page, without the inode
  * lock. That page may hold bytes of a READ (size_replies.h), or carry a WRITE, whose data would be
- * lost. So a file with buffered writers grows only by notification, which zeroes nothing.
+ * lost. So a cached file grows only by notification, which zeroes nothing.
  */
 #ifndef CFS_CLIENT_FUSE_SIZES_H
 #define CFS_CLIENT_FUSE_SIZES_H
@@ -22,6 +22,7 @@ struct cfs_op;
 struct cfs_told_access {
 	uint32_t mode, uid, gid;
 	uint64_t changed_ns; /* 0: not since the first open */
+	uint32_t replies_due; /* that we must still leave valid */
 };
 
 struct cfs_told_access cfs_told_access(const struct cfs_attr *attr);
@@ -39,8 +40,8 @@ bool cfs_sizes_before_write(struct cfs_op *op, uint64_t ino);
 
 /* For GETATTR. True if it has left the guard to wait: fetch the attributes once more. */
 bool cfs_sizes_await_smaller(struct cfs_op *op, const struct cfs_attr *attr);
-/* For GETATTR, with the final attributes. */
-void cfs_sizes_before_attr(struct cfs_op *op, struct cfs_entry *entry);
+/* For GETATTR, with the final attributes. @reading: it names an open file. */
+void cfs_sizes_before_attr(struct cfs_op *op, struct cfs_entry *entry, bool reading);
 /* An entry cannot wait, so the kernel is made to discard a harmful size and to ask again. */
 void cfs_sizes_before_entry(struct cfs_op *op, const struct cfs_attr *attr);
 /*

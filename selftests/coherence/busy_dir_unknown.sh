@@ -11,11 +11,7 @@ cluster_real || skip_all "there is no client"
 
 LEASE_MS=5000 cluster_start
 cluster_mount b
-mkdir a
-unshare --pid --fork --kill-child "$T_BIN/claudefs" mount -f -o "cachedir=$T_DIR/cache-a" "$CLUSTER_ADDR" "$T_DIR/a" >client-a.log 2>&1 &
-echo $! >a.pid
-cluster_mounts+=(a)
-try "the client starts" wait_for 30 grep -q ' is mounted at ' client-a.log
+cluster_mount_unobserved a
 mkdir a/rounds
 try "no lookup is stale" python3 "$T_TOP/selftests/coherence/busy_dir.py" a/rounds b/rounds 60
 like "$("$T_BIN/claudefs" status --json "$T_DIR/a")" '"inval_late": *[1-9]' "callers waited for timeouts"

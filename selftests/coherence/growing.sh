@@ -21,6 +21,24 @@ try "and in a file that is often truncated" "$T_PROGS/follow_growth" a/short b/s
 try "writes from both mounts are stored beside stat" \
 	"$T_PROGS/follow_growth" a/both b/both 100000000 "$seconds" stat both
 try "and between truncations" "$T_PROGS/follow_growth" a/cut b/cut 8 "$seconds" stat both
+
+echo first >a/private
+exec {held}<>b/private
+is_public() { (cd b && setpriv --reuid 65534 --regid 65534 --clear-groups cat private); }
+try "another user reads a file that is open" is_public
+echo second >>a/private
+chmod 600 a/private
+fails "but not once it has grown and become private" is_public
+exec {held}<&-
+
+if ! in_gate; then
+	cluster_mount_unobserved c
+	for call in stat chmod; do
+		try "callers in another PID namespace read new records beside $call" \
+			"$T_PROGS/follow_growth" "a/c$call" "c/c$call" 100000000 "$seconds" "$call"
+	done
+	try "and their writes are stored" "$T_PROGS/follow_growth" a/cboth c/cboth 8 "$seconds" stat both
+fi
 fails "the readers do not hold up a recall until their mount is evicted" \
 	grep "closed session" client-b.log
 cluster_end

@@ -153,6 +153,14 @@ cluster_mount() { # NAME [OPTS]
 	# the kernel's switch must be on while a mount asks for rings
 	if cluster_real && cluster_tier_has uring; then uring_with Y cluster_mount_here "$@"; else cluster_mount_here "$@"; fi
 }
+cluster_mount_unobserved() { # NAME: a client in its own PID namespace, which cannot examine callers
+	mkdir "$T_DIR/$1"
+	unshare --pid --fork --kill-child "$T_BIN/claudefs" mount -f -o "cachedir=$T_DIR/cache-$1" \
+		"$CLUSTER_ADDR" "$T_DIR/$1" >"$T_DIR/client-$1.log" 2>&1 &
+	echo $! >"$T_DIR/$1.pid"
+	cluster_mounts+=("$1")
+	try "the client starts" wait_for 30 grep -q ' is mounted at ' "$T_DIR/client-$1.log"
+}
 cluster_mount_here() {
 	local name=$1 pid dir=$T_DIR/$1 log=$T_DIR/client-$1.log start opts
 	mkdir -p "$dir" "$T_DIR/cache-$name"
