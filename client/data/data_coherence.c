@@ -153,3 +153,15 @@ uint32_t cfs_data_exclusive_seq(struct cfs_client *c, uint64_t ino)
 	cfs_data_put(d);
 	return seq;
 }
+
+uint64_t cfs_data_leased_size(struct cfs_data *d)
+{
+	uint64_t size = UINT64_MAX;
+
+	pthread_mutex_lock(&d->lock);
+	if (d->lease != CFS_LEASE_NONE && !d->pass && !d->backing &&
+	    cfs_client_live(d->g->c, d->ino))
+		size = d->size;
+	pthread_mutex_unlock(&d->lock);
+	return size;
+}

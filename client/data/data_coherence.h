@@ -41,6 +41,8 @@ void cfs_data_drop_pages(struct cfs_data *d, uint64_t off, uint64_t end, bool by
 /* Waits as long for the drops that follow writes. Until then, a page may lack appended bytes. */
 void cfs_data_await_drops(struct cfs_data *d);
 
+/* The current size if a lease covers it, else UINT64_MAX. */
+uint64_t cfs_data_leased_size(struct cfs_data *d);
 /* Changes whenever this client gives up the exclusive lease of @ino. */
 uint32_t cfs_data_exclusive_seq(struct cfs_client *c, uint64_t ino);
 

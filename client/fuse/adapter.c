@@ -121,6 +121,7 @@ static void lower_size(struct cfs_fuse_inode *inode, uint64_t size)
 		return;
 	inode->kernel_size = size;
 	inode->size_gen++;
+	inode->tail.shrunk = true;
 }
 
 void cfs_fuse_told(const struct cfs_op *op, const struct cfs_attr *attr)
@@ -143,6 +144,5 @@ void cfs_fuse_told_size(struct cfs_inode *inode, uint64_t size)
 {
 	pthread_mutex_lock(&inode->lock);
 	lower_size(cfs_fuse_inode(inode), size);
-	cfs_size_replies_ends(&cfs_fuse_inode(inode)->size_replies, size);
 	pthread_mutex_unlock(&inode->lock);
 }

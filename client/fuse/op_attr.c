@@ -239,8 +239,6 @@ static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_s
 		cfs_append_truncated(op.c, ino, set.size);
 	else
 		renewed = cfs_sizes_renew(&op, &entry);
-	if (fh)
-		cfs_fuse_told_size(fh->i, set.size);
 	cfs_fuse_told(&op, &entry.attr);
 	reply_attr(&op, &entry);
 	cfs_sizes_sent(&op, renewed);

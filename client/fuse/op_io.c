@@ -189,7 +189,6 @@ static void op_copy_file_range(fuse_req_t req, fuse_ino_t ino_in, off_t off_in,
 		cfs_append_extended(out->i, n ? (uint64_t)(off_out + n) : 0);
 	cfs_tail_page_extended(out->i, (uint64_t)off_out, n > 0 ? (uint64_t)(off_out + n) : 0,
 			       false);
-	cfs_page_writers_written(out->i, 0);
 	reply_written(&op, n);
 }
 

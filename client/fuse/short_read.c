@@ -63,6 +63,7 @@ static enum cfs_size_answer check_size(struct cfs_op *op, struct cfs_inode *inod
 	enum cfs_size_answer answer;
 	bool doubtful;
 
+	cfs_size_replies_await_forced(op->c, inode, read->end);
 	pthread_mutex_lock(&inode->lock);
 	/* The kernel asks for no page beyond its size. */
 	doubtful = read->missing >= (size_t)getpagesize() || read->end < check->size ||

@@ -8,6 +8,7 @@
 #include "client/fuse/size_replies.h"
 
 #include "client/data/data_append.h"
+#include "client/data/data_coherence.h"
 #include "client/fuse/adapter.h"
 #include "client/fuse/notify.h"
 #include "client/fuse/replies.h"
@@ -15,6 +16,7 @@
 #include "client/fuse/task_wait.h"
 
 #include <string.h>
+#include <unistd.h>
 
 static struct cfs_size_replies *replies_of(struct cfs_inode *inode)
 {
@@ -55,7 +57,8 @@ static void record(struct cfs_inode *inode, struct cfs_size_reply reply)
 	for (unsigned i = replies->count; reply.tid && i-- > 0;)
 		if (replies->sent[i].tid == reply.tid && !replies->sent[i].reserved)
 			remove_at(replies, i);
-	if (!(is_needed(inode) || (fuse->writers.any && reply.size != fuse->tail.known_size)))
+	if (!reply.forced_size &&
+	    !(is_needed(inode) || (fuse->writers.any && reply.size != fuse->tail.known_size)))
 		return;
 	if (replies->count == CFS_SIZE_REPLIES_MAX)
 		remove_at(replies, replies->sent[0].reserved ? 1 : 0);
@@ -73,7 +76,8 @@ void cfs_size_replies_add(struct cfs_client *c, struct cfs_inode *inode, uint32_
 	pthread_mutex_lock(&inode->lock);
 	if (tid)
 		record(inode, (struct cfs_size_reply){ .size = size, .tid = tid });
-	outdated = size < replies->raising_to;
+	/* After a truncation, constant voiding would keep a size probe from succeeding. */
+	outdated = size < replies->raising_to && size < cfs_data_leased_size(inode->data);
 	pthread_mutex_unlock(&inode->lock);
 	if (outdated && !cfs_task_is_own(tid))
 		cfs_notify_void_replies(c, inode->ino);
@@ -217,40 +221,82 @@ void cfs_size_replies_release(struct cfs_inode *inode, uint32_t tid)
 	pthread_mutex_unlock(&inode->lock);
 }
 
-void cfs_size_replies_ends(struct cfs_size_replies *replies, uint64_t size)
+/* Under the inode's lock, once the size is on record. */
+static uint64_t limit_by_lease(struct cfs_inode *inode, uint64_t size)
 {
-	replies->ends_seen++;
-	replies->last_end = size;
+	struct cfs_fuse_inode *fuse = cfs_fuse_inode(inode);
+
+	if (fuse->io.mode == CFS_IO_CACHED)
+		size = cfs_min(size, cfs_data_leased_size(inode->data));
+	fuse->size_check.size = cfs_max(fuse->size_check.size, size);
+	return size;
 }
 
-uint32_t cfs_size_replies_mark(struct cfs_inode *inode)
+uint64_t cfs_size_replies_notify(struct cfs_client *c, struct cfs_inode *inode, uint64_t size)
 {
-	uint32_t mark;
+	struct cfs_size_reply notice = { .size = UINT64_MAX,
+					 .forced_size = size,
+					 .tid = (uint32_t)gettid() };
 
+	if (!size)
+		return 0;
 	pthread_mutex_lock(&inode->lock);
-	mark = replies_of(inode)->ends_seen;
+	record(inode, notice);
+	notice.serial = replies_of(inode)->serial;
+	size = limit_by_lease(inode, size);
 	pthread_mutex_unlock(&inode->lock);
-	return mark;
+	cfs_notify_grown(c, inode->ino, size);
+	forget(inode, &notice);
+	return size;
 }
 
-uint64_t cfs_size_replies_limit(struct cfs_inode *inode, uint32_t mark, uint64_t size)
+uint64_t cfs_size_replies_force(struct cfs_inode *inode, uint64_t size)
 {
+	struct cfs_size_replies *replies = replies_of(inode);
+
 	pthread_mutex_lock(&inode->lock);
-	if (replies_of(inode)->ends_seen != mark)
-		size = cfs_min(size, replies_of(inode)->last_end);
+	size = limit_by_lease(inode, size);
+	for (unsigned i = 0; i < replies->count; i++)
+		if (replies->sent[i].reserved)
+			replies->sent[i].forced_size = size;
 	pthread_mutex_unlock(&inode->lock);
 	return size;
+}
+
+/* A thread that waits for a page has set the size already. */
+static bool may_set_size(const struct cfs_size_reply *reply)
+{
+	return !cfs_task_is_blocked(reply->tid) &&
+	       (reply->size == UINT64_MAX || may_be_applying(reply));
+}
+
+void cfs_size_replies_await_forced(struct cfs_client *c, struct cfs_inode *inode, uint64_t end)
+{
+	struct cfs_task_wait wait = cfs_task_wait_begin(cfs_thread_self(c));
+	struct cfs_size_replies copy;
+
+	pthread_mutex_lock(&inode->lock);
+	copy = *replies_of(inode);
+	pthread_mutex_unlock(&inode->lock);
+	for (struct cfs_size_reply *reply = copy.sent; reply < copy.sent + copy.count; reply++) {
+		struct cfs_task_watch watch;
+
+		if (reply->forced_size <= end)
+			continue;
+		watch = cfs_task_watch(reply->tid);
+		while (refresh(inode, reply) && may_set_size(reply) && !cfs_task_has_run(&watch))
+			if (!cfs_task_wait_pause(&wait))
+				return;
+	}
 }
 
 uint64_t cfs_size_replies_raise(struct cfs_client *c, struct cfs_inode *inode, uint64_t size)
 {
 	struct cfs_size_replies *replies = replies_of(inode);
 	struct cfs_size_reply found[CFS_SIZE_REPLIES_MAX];
-	uint32_t ends_seen;
 	unsigned n;
 
 	pthread_mutex_lock(&inode->lock);
-	ends_seen = replies->ends_seen;
 	replies->raising++;
 	replies->raising_to = cfs_max(replies->raising_to, size);
 	pthread_mutex_unlock(&inode->lock);
@@ -262,8 +308,7 @@ uint64_t cfs_size_replies_raise(struct cfs_client *c, struct cfs_inode *inode, u
 	cfs_tail_page_raising(inode, size);
 	if (cfs_size_replies_needed(inode))
 		cfs_page_writers_await_idle(c, inode);
-	size = cfs_size_replies_limit(inode, ends_seen, size);
-	cfs_notify_grown(c, inode->ino, size);
+	size = cfs_size_replies_notify(c, inode, size);
 	pthread_mutex_lock(&inode->lock);
 	if (!--replies->raising)
 		replies->raising_to = 0;

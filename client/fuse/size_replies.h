@@ -21,7 +21,8 @@ struct cfs_inode;
 /* Of an open inode, under its lock. */
 struct cfs_size_replies {
 	struct cfs_size_reply {
-		uint64_t size;
+		uint64_t size; /* UINT64_MAX: a notification, which tid is sending */
+		uint64_t forced_size; /* 0: the kernel discards it if it is outdated */
 		uint64_t sent_ns; /* decides if tid is 0: a thread that cannot be observed */
 		uint32_t tid, serial;
 		bool reserved; /* the reply is not sent yet */
@@ -29,8 +30,6 @@ struct cfs_size_replies {
 	uint32_t count, serial;
 	uint32_t raising; /* calls of cfs_size_replies_raise() */
 	uint64_t raising_to; /* their largest size */
-	uint32_t ends_seen;
-	uint64_t last_end;
 };
 
 /* Before a reply gives @size to thread @tid. Does not block. */
@@ -50,12 +49,16 @@ bool cfs_size_replies_needed(struct cfs_inode *inode);
 bool cfs_size_replies_pending(struct cfs_inode *inode, uint32_t tid, uint64_t size);
 /* Waits until the replies with a size below @size are applied, for a second at most. */
 void cfs_size_replies_wait(struct cfs_client *c, struct cfs_inode *inode, uint64_t size);
-/* The same, followed by cfs_notify_grown(). Returns less than @size after a truncation. */
+/* The same, followed by cfs_size_replies_notify(). */
 uint64_t cfs_size_replies_raise(struct cfs_client *c, struct cfs_inode *inode, uint64_t size);
-/* Under the inode's lock: a lease shows that the file has at most @size bytes. */
-void cfs_size_replies_ends(struct cfs_size_replies *replies, uint64_t size);
-/* Lowers @size to the last such end, if there has been one since @mark was taken. */
-uint32_t cfs_size_replies_mark(struct cfs_inode *inode);
-uint64_t cfs_size_replies_limit(struct cfs_inode *inode, uint32_t mark, uint64_t size);
+
+/*
+ * The kernel takes a notification or a reserved reply even after a truncation, and would then show
+ * the zeros of a short READ. Both functions lower @size to what a lease proves, and return it.
+ */
+uint64_t cfs_size_replies_notify(struct cfs_client *c, struct cfs_inode *inode, uint64_t size);
+uint64_t cfs_size_replies_force(struct cfs_inode *inode, uint64_t size);
+/* A READ that got its lease later waits until such sizes above @end have reached the kernel. */
+void cfs_size_replies_await_forced(struct cfs_client *c, struct cfs_inode *inode, uint64_t end);
 
 #endif

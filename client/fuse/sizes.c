@@ -157,25 +157,17 @@ void cfs_sizes_before_entry(struct cfs_op *op, const struct cfs_attr *attr)
 /* If the reply raised the size, the kernel might zero the bytes in between. A failure keeps @attr. */
 static void send_current_size(struct cfs_op *op, struct cfs_inode *inode, struct cfs_attr *attr)
 {
-	enum { TRIES = 8 }; /* while reads show that the file may have been truncated since */
+	struct cfs_entry current;
+	uint64_t size;
 
-	for (unsigned i = 0; i < TRIES; i++) {
-		const uint32_t mark = cfs_size_replies_mark(inode);
-		struct cfs_entry current;
-		uint64_t size;
-
-		if (cfs_fs_getattr(op, inode->ino, NULL, &current))
-			return;
-		cfs_op_unguard(op);
-		*attr = current.attr;
-		size = cfs_le64_to_cpu(attr->size);
-		cfs_tail_page_raising(inode, size);
-		if (cfs_size_replies_limit(inode, mark, size) < size)
-			continue;
-		cfs_notify_grown(op->c, inode->ino, size);
-		if (cfs_size_replies_limit(inode, mark, size) == size)
-			return;
-	}
+	if (cfs_fs_getattr(op, inode->ino, NULL, &current))
+		return;
+	cfs_op_unguard(op);
+	*attr = current.attr;
+	size = cfs_le64_to_cpu(attr->size);
+	cfs_tail_page_raising(inode, size);
+	size = cfs_size_replies_notify(op->c, inode, size);
+	attr->size = cfs_cpu_to_le64(cfs_size_replies_force(inode, size));
 }
 
 static bool may_change_size(struct cfs_inode *inode, const struct cfs_attr *attr)

@@ -58,6 +58,8 @@ static void *read_newest(void *arg)
 
 		if (n < 0)
 			err(1, "pread");
+		if (n && !got && offset_of(number) && !both)
+			errx(1, "record %" PRIu64 " reads as zeros", number);
 		if (number && truncations == before) {
 			if (got != number && !both)
 				errx(1, "record %" PRIu64 ": %zd bytes with %" PRIu64, number, n,
