@@ -199,8 +199,9 @@ void cfs_size_replies_reserve(struct cfs_client *c, struct cfs_inode *inode, uin
 	pthread_mutex_unlock(&inode->lock);
 	cfs_notify_void_replies(c, inode->ino);
 	n = find_smaller(inode, UINT64_MAX, found);
+	/* The caller holds the kernel's inode lock, so earlier forced replies are applied. */
 	for (unsigned i = n; i-- > 0;)
-		if (found[i].tid == tid && (tid || found[i].reserved))
+		if ((tid && found[i].tid == tid) || found[i].reserved || found[i].forced_size)
 			found[i] = found[--n];
 	await_threads(c, inode, found, n, false);
 }
