@@ -15,6 +15,7 @@
 #include "client/fuse/size_replies.h"
 #include "client/fuse/sizes.h"
 #include "client/fuse/tail_page.h"
+#include "client/fuse/write_repair.h"
 
 #include <fuse3/fuse_lowlevel.h>
 
@@ -28,6 +29,7 @@ struct cfs_fuse_inode {
 	struct cfs_size_replies size_replies;
 	struct cfs_tail_page tail;
 	struct cfs_told_access access;
+	struct cfs_cuts cuts;
 	struct cfs_page_writers writers;
 	bool told; /* told_mtime is set */
 	struct cfs_time told_mtime;

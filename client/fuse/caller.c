@@ -109,6 +109,20 @@ bool cfs_caller_has_open_on(uint32_t tid, unsigned fd, uint32_t device, uint64_t
 	       (attr.stx_dev_major << 20 | attr.stx_dev_minor) == device;
 }
 
+bool cfs_caller_position(uint32_t tid, unsigned fd, uint64_t *ret_position, int *ret_flags)
+{
+	char name[32], text[TEXT_MAX];
+	const char *flags;
+
+	snprintf(name, sizeof(name), "fdinfo/%u", fd);
+	flags = read_proc(tid, name, text) ? strstr(text, "\nflags:") : NULL;
+	if (!flags || strncmp(text, "pos:", strlen("pos:")))
+		return false;
+	*ret_position = strtoull(text + strlen("pos:"), NULL, 10);
+	*ret_flags = (int)strtol(flags + strlen("\nflags:"), NULL, 8);
+	return true;
+}
+
 int cfs_caller_find_open(uint32_t tid, uint32_t device, uint64_t ino)
 {
 	const struct dirent *entry;

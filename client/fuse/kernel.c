@@ -33,6 +33,7 @@ static void first_open(struct cfs_client *c, struct cfs_inode *inode, const stru
 	if (!cfs_data_exclusive_size(inode->data, size))
 		*size = cfs_le64_to_cpu(attr->size);
 	cfs_fuse_inode(inode)->tail.known_size = *size;
+	cfs_fuse_inode(inode)->cuts.size = *size;
 	cfs_fuse_inode(inode)->access = cfs_told_access(attr);
 	cfs_fuse_inode(inode)->size_check =
 		cfs_size_check_new(c, inode->ino, cfs_le64_to_cpu(attr->gen), *size);

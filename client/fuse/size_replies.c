@@ -246,6 +246,7 @@ uint64_t cfs_size_replies_notify(struct cfs_client *c, struct cfs_inode *inode, 
 	notice.serial = replies_of(inode)->serial;
 	size = limit_by_lease(inode, size);
 	pthread_mutex_unlock(&inode->lock);
+	cfs_cuts_raise(inode, size);
 	cfs_notify_grown(c, inode->ino, size);
 	forget(inode, &notice);
 	return size;

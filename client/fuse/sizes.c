@@ -83,6 +83,8 @@ bool cfs_sizes_before_write(struct cfs_op *op, uint64_t ino)
 	struct cfs_inode *inode = cfs_inode_find(op->c, ino);
 	const bool written = inode && view_of(inode).written;
 
+	if (written) /* first, since a later reply is not waited for */
+		cfs_cuts_awaited(inode);
 	if (written && cfs_size_replies_pending(inode, op->tid, UINT64_MAX))
 		cfs_size_replies_wait(op->c, inode, UINT64_MAX);
 	cfs_inode_put(op->c, inode);
@@ -105,6 +107,12 @@ bool cfs_sizes_await_smaller(struct cfs_op *op, const struct cfs_attr *attr)
 	return pending;
 }
 
+static void note_reply(const struct cfs_op *op, struct cfs_inode *inode, uint64_t size, bool grows)
+{
+	if (cfs_cuts_add(op->c, inode, size, grows) && !op->tid)
+		cfs_size_replies_add_unobserved(inode, size);
+}
+
 void cfs_sizes_before_attr(struct cfs_op *op, struct cfs_entry *entry, bool reading)
 {
 	struct cfs_inode *inode = cfs_inode_find(op->c, cfs_attr_ino(&entry->attr));
@@ -124,12 +132,12 @@ void cfs_sizes_before_attr(struct cfs_op *op, struct cfs_entry *entry, bool read
 			cfs_page_writers_await_idle(op->c, inode);
 		if (announce && size > view_of(inode).size)
 			cfs_notify_void_replies(op->c, inode->ino);
-		if (!announce && !op->tid)
-			cfs_size_replies_add_unobserved(inode, size);
 		cfs_op_guard(op);
 		entry->attr_timeout = 0;
 		op->after.mirror_ino = 0;
 	}
+	if (view.cached)
+		note_reply(op, inode, size, !announce && size > view.size);
 	cfs_inode_put(op->c, inode);
 }
 
@@ -148,8 +156,8 @@ void cfs_sizes_before_entry(struct cfs_op *op, const struct cfs_attr *attr)
 	    cfs_size_replies_pending(inode, op->tid, size)) {
 		cfs_notify_void_replies(op->c, inode->ino);
 		op->after.mirror_ino = 0; /* the BPF program would give the same size */
-	} else if (resizes && !op->tid) {
-		cfs_size_replies_add_unobserved(inode, size);
+	} else if (view.cached) {
+		note_reply(op, inode, size, size > view.size);
 	}
 	cfs_inode_put(op->c, inode);
 }

@@ -32,6 +32,7 @@ void cfs_tail_page_extended(struct cfs_inode *inode, uint64_t off, uint64_t end,
 	struct cfs_tail_page *tail = &cfs_fuse_inode(inode)->tail;
 	uint64_t from, to;
 
+	cfs_cuts_raise(inode, end);
 	pthread_mutex_lock(&inode->lock);
 	from = cfs_max(tail->off, tail->known_size);
 	to = cfs_min(tail->end, off);

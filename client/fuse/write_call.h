@@ -30,4 +30,7 @@ bool cfs_write_call_get(uint32_t tid, uint32_t wait_ms, bool o_append,
 bool cfs_write_call_starts_with(const struct cfs_write_call *call, uint64_t ino, const char *buf,
 				size_t size);
 
+/* Copies the bytes that @tid is writing to @ino at @off. False for an append, or if unknown. */
+bool cfs_write_call_read(uint32_t tid, uint64_t ino, uint64_t off, void *buf, size_t size);
+
 #endif

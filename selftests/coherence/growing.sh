@@ -21,6 +21,8 @@ try "and in a file that is often truncated" "$T_PROGS/follow_growth" a/short b/s
 try "writes from both mounts are stored beside stat" \
 	"$T_PROGS/follow_growth" a/both b/both 100000000 "$seconds" stat both
 try "and between truncations" "$T_PROGS/follow_growth" a/cut b/cut 8 "$seconds" stat both
+rewrite() { python3 "$T_TOP/selftests/coherence/rewrite.py" "a/rewrite-$1" "$1/rewrite-$1" "$seconds"; }
+try "and over the place of another mount's truncation" rewrite b
 
 echo first >a/private
 exec {held}<>b/private
@@ -38,6 +40,7 @@ if ! in_gate; then
 			"$T_PROGS/follow_growth" "a/c$call" "c/c$call" 100000000 "$seconds" "$call"
 	done
 	try "and their writes are stored" "$T_PROGS/follow_growth" a/cboth c/cboth 8 "$seconds" stat both
+	try "also after a truncation" rewrite c
 fi
 fails "the readers do not hold up a recall until their mount is evicted" \
 	grep "closed session" client-b.log
