@@ -54,17 +54,6 @@ static uint32_t recall_patience(const struct cfs_data *d, const void *arg)
 	return now < w->until ? (uint32_t)(w->until - now) : 0;
 }
 
-/*
- * Have the kernel drop [off, end). False: not all of it, because a write of ours got in the way: it waits for a lease with page
- * locks held; or the lease was lost.
- */
-static bool inval_wait(struct cfs_data *d, uint64_t off, uint64_t end)
-{
-	struct recall_wait w = { cfs_data_now_ms() + BLOCKED_WAIT_MS, d->blocked_seq, d->lost_seq };
-
-	return cfs_data_inval_wait(d, off, end, recall_patience, &w);
-}
-
 /* Announces the drop of [off, end), or with an empty range its end: see cfs_data_is_swept(). */
 static void set_sweep(struct cfs_data *d, uint64_t off, uint64_t end)
 {
@@ -72,6 +61,21 @@ static void set_sweep(struct cfs_data *d, uint64_t off, uint64_t end)
 	d->sweep_off = cfs_align_down(off, d->g->page_bytes);
 	d->sweep_end = cfs_data_page_end(d, end);
 	pthread_cond_broadcast(&d->cond);
+}
+
+/*
+ * Have the kernel drop [off, end). False: not all of it, because a write of ours got in the way: it waits for a lease with page
+ * locks held; or the lease was lost.
+ */
+static bool inval_wait(struct cfs_data *d, uint64_t off, uint64_t end)
+{
+	struct recall_wait w = { cfs_data_now_ms() + BLOCKED_WAIT_MS, d->blocked_seq, d->lost_seq };
+	bool done;
+
+	set_sweep(d, off, end);
+	done = cfs_data_inval_wait(d, off, end, recall_patience, &w);
+	set_sweep(d, 0, 0);
+	return done;
 }
 
 /*
@@ -108,9 +112,7 @@ static bool recall_shared(struct cfs_data *d)
 			done = inval_wait(d, off, cfs_min(end, d->blocked_off));
 			done = inval_wait(d, cfs_max(off, d->blocked_end), end) && done;
 		} else {
-			set_sweep(d, off, end);
 			done = inval_wait(d, off, end);
-			set_sweep(d, 0, 0);
 		}
 		while (d->n_io && d->lost_seq == lost_seq)
 			pthread_cond_wait(&d->cond, &d->lock);
