@@ -75,6 +75,7 @@ struct cfs_client_counters {
 	uint64_t intents, intents_lost, delegation_recalls;
 	uint64_t opens_cached, opens_direct, opens_passthrough;	/* of regular files, by data path */
 	uint64_t inval_entry, inval_inode, inc_epoch, inval_late, grown;
+	uint64_t writes_repaired, writes_refused, thread_waits_expired, access_refresh_failed;
 	uint64_t prefetched_dirs, prefetched_entries;
 	uint64_t batches;
 };

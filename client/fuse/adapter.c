@@ -134,6 +134,7 @@ void cfs_fuse_told(const struct cfs_op *op, const struct cfs_attr *attr)
 	pthread_mutex_lock(&base->lock);
 	inode->told = true;
 	inode->told_mtime = attr->mtime;
+	inode->size_check.generation = cfs_le64_to_cpu(attr->gen); /* unknown after a takeover */
 	lower_size(inode, cfs_le64_to_cpu(attr->size));
 	pthread_mutex_unlock(&base->lock);
 	cfs_size_replies_add(op->c, base, op->tid, cfs_le64_to_cpu(attr->size));

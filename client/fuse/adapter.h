@@ -8,6 +8,7 @@
 
 #define FUSE_USE_VERSION FUSE_MAKE_VERSION(3, 18)
 #include "client/fs/fs.h"
+#include "client/fuse/access.h"
 #include "client/fuse/append.h"
 #include "client/fuse/iomode.h"
 #include "client/fuse/kernel.h"

@@ -40,6 +40,8 @@ static bool get_attr(struct cfs_op *op, uint64_t ino, const struct fuse_file_inf
 	struct cfs_fh *fh = fi && fi->fh ? cfs_fhtab_get(op->c->fs->fhtab, fi->fh) : NULL;
 	int err = cfs_fs_getattr(op, ino, fh, ret_entry);
 
+	if (!err && !fh && cfs_told_access_refresh(op, &ret_entry->attr))
+		err = cfs_fs_getattr(op, ino, fh, ret_entry);
 	if (!err && cfs_sizes_await_smaller(op, &ret_entry->attr))
 		err = cfs_fs_getattr(op, ino, fh, ret_entry);
 	if (!err)
@@ -227,7 +229,9 @@ static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_s
 		err = take_stores(op.c, ino);
 	if (set.valid & CFS_SA_SIZE)
 		cfs_size_truncate_begin(op.c, ino);
-	if (!err)
+	if (cfs_told_access_is_refresh(&op, set.valid))
+		err = cfs_fs_getattr(&op, ino, NULL, &entry);
+	else if (!err)
 		err = cfs_fs_setattr(&op, ino, fh, &set, &entry);
 	if (set.valid & CFS_SA_SIZE)
 		cfs_size_truncate_end(op.c, ino);
@@ -239,6 +243,8 @@ static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_s
 		cfs_append_truncated(op.c, ino, set.size);
 	else
 		renewed = cfs_sizes_renew(&op, &entry);
+	op.after.mirror_ino = 0;
+	cfs_told_access_set(&op, &entry.attr, set.valid);
 	cfs_fuse_told(&op, &entry.attr);
 	reply_attr(&op, &entry);
 	cfs_sizes_sent(&op, renewed);

@@ -169,7 +169,7 @@ static void op_fallocate(fuse_req_t req, fuse_ino_t ino, int mode, off_t off, of
 	err = cfs_fs_fallocate(&op, fh, mode, off, len);
 	if (!err && !(mode & FALLOC_FL_KEEP_SIZE)) {
 		cfs_append_extended(fh->i, (uint64_t)(off + len));
-		cfs_tail_page_extended(fh->i, (uint64_t)(off + len), (uint64_t)(off + len), false);
+		cfs_sizes_extended(op.c, fh->i, (uint64_t)(off + len), (uint64_t)(off + len));
 	}
 	cfs_fuse_status(&op, err);
 }
@@ -189,8 +189,7 @@ static void op_copy_file_range(fuse_req_t req, fuse_ino_t ino_in, off_t off_in,
 	n = flags ? -EINVAL : cfs_fs_copy(&op, in, (uint64_t)off_in, out, (uint64_t)off_out, len);
 	if (n >= 0 && len)
 		cfs_append_extended(out->i, n ? (uint64_t)(off_out + n) : 0);
-	cfs_tail_page_extended(out->i, (uint64_t)off_out, n > 0 ? (uint64_t)(off_out + n) : 0,
-			       false);
+	cfs_sizes_extended(op.c, out->i, (uint64_t)off_out, n > 0 ? (uint64_t)(off_out + n) : 0);
 	reply_written(&op, n);
 }
 

@@ -10,6 +10,7 @@
 
 #include <errno.h>
 #include <string.h>
+#include <sys/syscall.h>
 
 static void remember(struct cfs_page_writers *writers, uint32_t tid)
 {
@@ -54,6 +55,19 @@ void cfs_page_writers_written(struct cfs_inode *inode, uint32_t tid)
 	pthread_mutex_unlock(&inode->lock);
 }
 
+void cfs_page_writers_hold(struct cfs_inode *inode, uint32_t tid, bool held)
+{
+	struct cfs_page_writers *writers = &cfs_fuse_inode(inode)->writers;
+
+	pthread_mutex_lock(&inode->lock);
+	for (unsigned i = 0; held && i < CFS_PAGE_WRITERS_MAX && writers->tids[i]; i++)
+		if (writers->tids[i] == tid)
+			writers->held_tid = tid;
+	if (!held && writers->held_tid == tid)
+		writers->held_tid = 0;
+	pthread_mutex_unlock(&inode->lock);
+}
+
 enum goal {
 	GOAL_BEGUN, /* for a READ */
 	GOAL_ANSWERED,
@@ -75,7 +89,7 @@ static bool may_be_writing(struct cfs_task_watch *writer, enum goal goal, uint32
 	rc = cfs_caller_peek_syscall(writer->tid, &call);
 	if (rc)
 		return rc == -EAGAIN;
-	return cfs_syscall_writes(call.number) &&
+	return cfs_syscall_writes(call.number) && call.number != SYS_fallocate &&
 	       cfs_caller_has_open_on(writer->tid, (unsigned)call.args[0], device, ino);
 }
 
@@ -111,13 +125,17 @@ static bool await_writers(struct cfs_client *c, struct cfs_inode *inode,
 		if (known->tids[i] != caller)
 			left[n++] = cfs_task_watch(known->tids[i]);
 	do {
+		const uint32_t held = goal == GOAL_BEGUN ? copy_of(inode).held_tid : 0;
+
 		for (unsigned i = n; i-- > 0;)
-			if (!may_be_writing(&left[i], goal, device, inode->ino))
+			if (left[i].tid == held ||
+			    !may_be_writing(&left[i], goal, device, inode->ino))
 				left[i] = left[--n];
 		if (writes_at(inode, goal) != known->answered_writes ||
 		    (!n && writes_at(inode, GOAL_BEGUN) == known->answered_writes))
 			return true;
 	} while (cfs_task_wait_pause(&wait));
+	cfs_count(c, thread_waits_expired);
 	return false;
 }
 

@@ -23,6 +23,7 @@ struct cfs_op;
 /* Of an open inode, under its lock. The counts are those of struct cfs_page_events. */
 struct cfs_page_writers {
 	uint32_t tids[CFS_PAGE_WRITERS_MAX]; /* the most recent first; 0 ends the list */
+	uint32_t held_tid; /* the client delays its write before it fills a page */
 	uint32_t answered_writes;
 	uint32_t checked_drops;
 	bool any; /* also if its thread is unknown */
@@ -33,6 +34,8 @@ struct cfs_page_writers {
 void cfs_page_writers_opened(struct cfs_inode *inode, uint32_t tid);
 /* Before a write is answered. @tid is 0 if it bypassed the page cache. */
 void cfs_page_writers_written(struct cfs_inode *inode, uint32_t tid);
+/* Around a delay of @tid that may depend on a READ. */
+void cfs_page_writers_hold(struct cfs_inode *inode, uint32_t tid, bool held);
 /* Before a READ for the page cache. Waits for at most a second. */
 void cfs_page_writers_wait(struct cfs_op *op, struct cfs_inode *inode);
 /* Before the size is raised: waits as long for the end of a write, which may have zeroed bytes. */

@@ -4,7 +4,6 @@
 
 #include "base/hash.h"
 #include "base/log.h"
-#include "client/core/chan.h"
 #include "client/fuse/adapter.h"
 #include "client/fuse/size_probe.h"
 
@@ -55,12 +54,11 @@ struct short_read {
 	uint32_t events; /* before the read */
 };
 
-static enum cfs_size_answer check_size(struct cfs_op *op, struct cfs_inode *inode,
-				       const struct short_read *read)
+static enum cfs_own_result check_size(struct cfs_op *op, struct cfs_inode *inode,
+				      const struct short_read *read)
 {
 	struct cfs_size_check *check = &cfs_fuse_inode(inode)->size_check;
-	struct cfs_size_query query = { .ino = inode->ino, .tid = op->tid, .size = read->end };
-	enum cfs_size_answer answer;
+	enum cfs_own_result answer;
 	bool doubtful;
 
 	cfs_size_replies_await_forced(op->c, inode, read->end);
@@ -69,14 +67,11 @@ static enum cfs_size_answer check_size(struct cfs_op *op, struct cfs_inode *inod
 	doubtful = read->missing >= (size_t)getpagesize() || read->end < check->size ||
 		   __atomic_load_n(&events_of(op->c, inode->ino)->truncating, __ATOMIC_SEQ_CST) ||
 		   event_count(op->c, inode->ino) != check->events;
-	query.generation = check->generation;
 	pthread_mutex_unlock(&inode->lock);
 	if (!doubtful)
-		return CFS_SIZE_WITHIN;
-	cfs_chan_waiting(op->t->chan, true);
-	answer = cfs_size_probe(op->c, &query);
-	cfs_chan_waiting(op->t->chan, false);
-	if (answer == CFS_SIZE_WITHIN && read->at_eof) {
+		return CFS_OWN_DONE;
+	answer = cfs_size_probe(op, inode, read->end);
+	if (answer == CFS_OWN_DONE && read->at_eof) {
 		pthread_mutex_lock(&inode->lock);
 		check->size = read->end;
 		check->events = read->events;
@@ -97,7 +92,7 @@ int64_t cfs_read_pages(struct cfs_op *op, struct cfs_fh *fh, void *buf, size_t s
 		const struct short_read read = { off + (uint64_t)n, size - (size_t)n, n || !off,
 						 events };
 
-		if (n < 0 || !read.missing || check_size(op, fh->i, &read) != CFS_SIZE_LARGER)
+		if (n < 0 || !read.missing || check_size(op, fh->i, &read) != CFS_OWN_NOT_DONE)
 			return n;
 		since_ns = since_ns ? since_ns : cfs_boot_ns();
 		if (cfs_boot_ns() - since_ns > limit_ms * CFS_NSEC_PER_MSEC)

@@ -57,7 +57,7 @@ static void record(struct cfs_inode *inode, struct cfs_size_reply reply)
 	for (unsigned i = replies->count; reply.tid && i-- > 0;)
 		if (replies->sent[i].tid == reply.tid && !replies->sent[i].reserved)
 			remove_at(replies, i);
-	if (!reply.forced_size &&
+	if (!reply.forced_size && (reply.tid || reply.reserved || !fuse->writers.any) &&
 	    !(is_needed(inode) || (fuse->writers.any && reply.size != fuse->tail.known_size)))
 		return;
 	if (replies->count == CFS_SIZE_REPLIES_MAX)
@@ -178,6 +178,8 @@ static void await_threads(struct cfs_client *c, struct cfs_inode *inode,
 			watches[i] = watches[n];
 		}
 	} while (n && cfs_task_wait_pause(&wait));
+	if (n)
+		cfs_count(c, thread_waits_expired);
 	for (unsigned i = 0; i < n; i++)
 		forget(inode, &left[i]);
 }

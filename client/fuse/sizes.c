@@ -6,11 +6,8 @@
 #include "client/fuse/notify.h"
 #include "client/fuse/task.h"
 
-/* Until the kernel surely has a new mode or owner: recalls and reads void some replies. */
-#define ACCESS_SETTLE_NS (10 * CFS_NSEC_PER_SEC)
-#define ACCESS_SETTLE_REPLIES 8u
-
 struct view {
+	bool open; /* as a regular file */
 	bool cached;
 	bool written; /* through the page cache */
 	uint64_t size; /* the kernel has at least this */
@@ -23,38 +20,12 @@ static struct view view_of(struct cfs_inode *inode)
 	struct view view;
 
 	pthread_mutex_lock(&inode->lock);
+	view.open = fuse->io.mode != CFS_IO_CLOSED;
 	view.cached = fuse->io.mode == CFS_IO_CACHED;
 	view.written = fuse->writers.any;
 	view.size = cfs_max(fuse->kernel_size, shared && view.written ? 0 : fuse->tail.known_size);
 	pthread_mutex_unlock(&inode->lock);
 	return view;
-}
-
-struct cfs_told_access cfs_told_access(const struct cfs_attr *attr)
-{
-	return (struct cfs_told_access){ .mode = cfs_le32_to_cpu(attr->mode),
-					 .uid = cfs_le32_to_cpu(attr->uid),
-					 .gid = cfs_le32_to_cpu(attr->gid) };
-}
-
-/* A reply must then stay valid, or a permission check would use the previous mode or owner. */
-static bool access_is_new(struct cfs_inode *inode, const struct cfs_attr *attr, bool counts)
-{
-	struct cfs_told_access *told = &cfs_fuse_inode(inode)->access;
-	const struct cfs_told_access now = cfs_told_access(attr);
-	bool is_new;
-
-	pthread_mutex_lock(&inode->lock);
-	if (told->mode != now.mode || told->uid != now.uid || told->gid != now.gid) {
-		*told = now;
-		told->changed_ns = cfs_boot_ns();
-		told->replies_due = ACCESS_SETTLE_REPLIES;
-	}
-	is_new = told->replies_due ||
-		 (told->changed_ns && cfs_boot_ns() - told->changed_ns < ACCESS_SETTLE_NS);
-	told->replies_due -= counts && told->replies_due;
-	pthread_mutex_unlock(&inode->lock);
-	return is_new;
 }
 
 void cfs_sizes_announce(struct cfs_client *c, struct cfs_inode *inode, uint64_t size)
@@ -78,15 +49,25 @@ void cfs_sizes_announce(struct cfs_client *c, struct cfs_inode *inode, uint64_t 
 	pthread_mutex_unlock(&inode->lock);
 }
 
+void cfs_sizes_extended(struct cfs_client *c, struct cfs_inode *inode, uint64_t off, uint64_t end)
+{
+	const struct view view = view_of(inode);
+
+	cfs_tail_page_extended(inode, off, end, false);
+	if (view.cached && end && off > view.size)
+		cfs_size_replies_notify(c, inode, end);
+}
+
 bool cfs_sizes_before_write(struct cfs_op *op, uint64_t ino)
 {
 	struct cfs_inode *inode = cfs_inode_find(op->c, ino);
 	const bool written = inode && view_of(inode).written;
 
-	if (written) /* first, since a later reply is not waited for */
-		cfs_cuts_awaited(inode);
-	if (written && cfs_size_replies_pending(inode, op->tid, UINT64_MAX))
-		cfs_size_replies_wait(op->c, inode, UINT64_MAX);
+	if (written) {
+		cfs_page_writers_hold(inode, op->tid, true);
+		cfs_cuts_await(op, inode);
+		cfs_page_writers_hold(inode, op->tid, false);
+	}
 	cfs_inode_put(op->c, inode);
 	return written;
 }
@@ -118,12 +99,15 @@ void cfs_sizes_before_attr(struct cfs_op *op, struct cfs_entry *entry, bool read
 	struct cfs_inode *inode = cfs_inode_find(op->c, cfs_attr_ino(&entry->attr));
 	const uint64_t size = cfs_le64_to_cpu(entry->attr.size);
 	struct view view;
-	bool announce;
+	bool announce, new_access;
 
 	if (!inode)
 		return;
 	view = view_of(inode);
-	announce = (reading || !access_is_new(inode, &entry->attr, true)) && size > view.size;
+	new_access = view.open && cfs_told_access_is_new(inode, &entry->attr, !reading);
+	announce = (reading || !new_access) && size > view.size;
+	if (new_access || view.written)
+		op->after.mirror_ino = 0; /* the BPF program takes none of these precautions */
 	if (view.cached && size != view.size && !cfs_task_is_own(op->tid)) {
 		cfs_op_unguard(op);
 		if (announce)
@@ -146,14 +130,16 @@ void cfs_sizes_before_entry(struct cfs_op *op, const struct cfs_attr *attr)
 	struct cfs_inode *inode = cfs_inode_find(op->c, cfs_attr_ino(attr));
 	const uint64_t size = cfs_le64_to_cpu(attr->size);
 	struct view view;
-	bool resizes;
+	bool resizes, new_access;
 
 	if (!inode)
 		return;
 	view = view_of(inode);
 	resizes = view.cached && size != view.size;
-	if ((resizes && !access_is_new(inode, attr, false)) ||
-	    cfs_size_replies_pending(inode, op->tid, size)) {
+	new_access = view.open && cfs_told_access_is_new(inode, attr, false);
+	if (new_access || view.written)
+		op->after.mirror_ino = 0;
+	if ((resizes && !new_access) || cfs_size_replies_pending(inode, op->tid, size)) {
 		cfs_notify_void_replies(op->c, inode->ino);
 		op->after.mirror_ino = 0; /* the BPF program would give the same size */
 	} else if (view.cached) {

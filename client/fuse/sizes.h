@@ -18,17 +18,13 @@ struct cfs_entry;
 struct cfs_inode;
 struct cfs_op;
 
-/* Of an open inode, under its lock: what the kernel checks permissions with. */
-struct cfs_told_access {
-	uint32_t mode, uid, gid;
-	uint64_t changed_ns; /* 0: not since the first open */
-	uint32_t replies_due; /* that we must still leave valid */
-};
-
-struct cfs_told_access cfs_told_access(const struct cfs_attr *attr);
-
 /* Raises the kernel's size by notification, unless it has @size. May wait for page locks. */
 void cfs_sizes_announce(struct cfs_client *c, struct cfs_inode *inode, uint64_t size);
+/*
+ * Before the reply to a fallocate or copy that leaves a gap up to @off and ends at @end, or at 0 if
+ * it failed. The kernel would zero the last page from its own size on.
+ */
+void cfs_sizes_extended(struct cfs_client *c, struct cfs_inode *inode, uint64_t off, uint64_t end);
 /*
  * For the replies that still change the size. Applying one clears S_NOSEC, so the next write asks
  * for security.capability before it fills a page. This delays that request until the zeroing is

@@ -52,8 +52,8 @@ void cfs_tail_page_raising(struct cfs_inode *inode, uint64_t size)
 	pthread_mutex_lock(&inode->lock);
 	from = cfs_max(fuse->tail.known_size, fuse->kernel_size);
 	/* A write zeroes the page before its request arrives. */
-	to = fuse->writers.tids[0] ? cfs_min(fuse->tail.end, size) : 0;
-	if (fuse->tail.shrunk || (shared && fuse->writers.tids[0]))
+	to = fuse->writers.any ? cfs_min(fuse->tail.end, size) : 0;
+	if (fuse->tail.shrunk || (shared && fuse->writers.any))
 		to = size;
 	pthread_mutex_unlock(&inode->lock);
 	if (from < to)

@@ -75,16 +75,21 @@ enum cfs_task_activity cfs_task_activity(uint32_t tid)
 	return strstr(stack, " lookup_one") ? CFS_TASK_UNKNOWN : CFS_TASK_OTHER;
 }
 
+/* Fills @stat, and returns the place of the state's letter in it, or NULL. */
+static char *read_state(uint32_t tid, char *stat, size_t size)
+{
+	char *name_end = read_task_file(tid, "stat", stat, size) ? strrchr(stat, ')') : NULL;
+
+	return name_end && name_end[1] ? name_end + 2 : NULL;
+}
+
 bool cfs_task_runnable(uint32_t tid, uint64_t *ret_ticks)
 {
-	char stat[512], *p;
+	char stat[512], *p = read_state(tid, stat, sizeof(stat));
 
-	if (!read_task_file(tid, "stat", stat, sizeof(stat)))
+	if (!p || *p != 'R')
 		return false;
-	p = strrchr(stat, ')');
-	if (!p || strncmp(p, ") R", 3))
-		return false;
-	for (int field = STAT_FIELD_STATE; p && field <= STAT_FIELD_UTIME; field++)
+	for (int field = STAT_FIELD_STATE; p && field < STAT_FIELD_UTIME; field++)
 		p = strchr(p + 1, ' ');
 	if (!p)
 		return false;
@@ -96,13 +101,18 @@ bool cfs_task_runnable(uint32_t tid, uint64_t *ret_ticks)
 enum cfs_task_state cfs_task_state(uint32_t tid)
 {
 	char stat[512];
-	const char *p = read_task_file(tid, "stat", stat, sizeof(stat)) ? strrchr(stat, ')') : NULL;
+	const char *state = read_state(tid, stat, sizeof(stat));
 
-	if (p && !strncmp(p, ") R", 3))
+	switch (state ? *state : '\0') {
+	case 'R':
 		return CFS_TASK_RUNNABLE;
-	if (p && !strncmp(p, ") D", 3))
+	case 'D':
 		return CFS_TASK_BLOCKED;
-	return p && !strncmp(p, ") S", 3) ? CFS_TASK_SLEEPING : CFS_TASK_INACTIVE;
+	case 'S':
+		return CFS_TASK_SLEEPING;
+	default:
+		return CFS_TASK_INACTIVE;
+	}
 }
 
 bool cfs_task_is_own(uint32_t tid)

@@ -2,12 +2,17 @@
 /* write_repair.c - see write_repair.h. */
 #include "client/fuse/write_repair.h"
 
+#include "base/log.h"
 #include "client/data/data_append.h"
 #include "client/data/data_coherence.h"
 #include "client/fuse/adapter.h"
+#include "client/fuse/caller.h"
+#include "client/fuse/size_probe.h"
 #include "client/fuse/write_call.h"
 
+#include <inttypes.h>
 #include <string.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #define DOUBT_NS (5 * CFS_NSEC_PER_SEC) /* from a changed size to the arrival of a WRITE */
@@ -61,20 +66,72 @@ bool cfs_cuts_add(struct cfs_client *c, struct cfs_inode *inode, uint64_t size, 
 		struct cfs_cut *cut = cut_at(cuts, size);
 
 		cut->awaited = false;
+		cut->sent_ns = cfs_boot_ns();
 		if (changes)
-			cut->changed_ns = cfs_boot_ns();
+			cut->changed_ns = cut->sent_ns;
 	}
 	pthread_mutex_unlock(&inode->lock);
 	return changes;
 }
 
-void cfs_cuts_awaited(struct cfs_inode *inode)
+static struct cfs_cuts copy_cuts(struct cfs_inode *inode)
 {
-	struct cfs_cuts *cuts = lock_cuts(inode);
+	const struct cfs_cuts copy = *lock_cuts(inode);
 
-	for (unsigned i = 0; i < CFS_CUTS_MAX; i++)
-		cuts->recent[i].awaited = true;
 	pthread_mutex_unlock(&inode->lock);
+	return copy;
+}
+
+static bool is_doubtful(const struct cfs_cut *cut)
+{
+	return !cut->awaited && cut->changed_ns && cfs_boot_ns() - cut->changed_ns <= DOUBT_NS;
+}
+
+static bool any_doubtful(const struct cfs_cuts *cuts)
+{
+	for (unsigned i = 0; i < CFS_CUTS_MAX; i++)
+		if (is_doubtful(&cuts->recent[i]))
+			return true;
+	return false;
+}
+
+/* @taken: the kernel had the newest size at @since_ns, so further replies with it zero nothing. */
+static void await_replies(struct cfs_client *c, struct cfs_inode *inode, uint64_t since_ns,
+			  bool taken)
+{
+	struct cfs_cuts *cuts;
+
+	cfs_size_replies_wait(c, inode, UINT64_MAX);
+	cuts = lock_cuts(inode);
+	for (struct cfs_cut *cut = cuts->recent; cut < cuts->recent + CFS_CUTS_MAX; cut++) {
+		cut->awaited |= cut->sent_ns <= since_ns;
+		if (taken && cut->changed_ns <= since_ns)
+			cut->changed_ns = 0;
+	}
+	pthread_mutex_unlock(&inode->lock);
+}
+
+void cfs_cuts_await(const struct cfs_op *op, struct cfs_inode *inode)
+{
+	const uint64_t since_ns = cfs_boot_ns();
+	const struct cfs_cuts cuts = copy_cuts(inode);
+	struct cfs_syscall call;
+	bool known, taken;
+
+	if (!any_doubtful(&cuts)) {
+		if (cfs_size_replies_pending(inode, op->tid, UINT64_MAX))
+			cfs_size_replies_wait(op->c, inode, UINT64_MAX);
+		return;
+	}
+	/* ls(1) asks the same question without the inode lock, perhaps beside a damaged WRITE. */
+	known = cfs_caller_syscall(op->tid, CFS_CALLER_SLEEP_MS, &call);
+	if (known && (call.number == SYS_getxattr || call.number == SYS_lgetxattr ||
+		      call.number == SYS_fgetxattr))
+		return;
+	taken = cfs_size_probe(op, inode, cuts.size) == CFS_OWN_DONE;
+	if (!known) /* gives that WRITE the time to arrive */
+		cfs_size_replies_add_unobserved(inode, cuts.size);
+	await_replies(op->c, inode, since_ns, taken);
 }
 
 static bool is_endangered(struct cfs_client *c, struct cfs_inode *inode)
@@ -92,25 +149,27 @@ static bool is_endangered(struct cfs_client *c, struct cfs_inode *inode)
 }
 
 /* False unless the caller's bytes at @off can be read, and differ from @bytes only in zeros. */
-static bool restore(uint32_t tid, uint64_t ino, char *bytes, uint64_t off, size_t len)
+static bool restore(const struct cfs_op *op, uint64_t ino, char *bytes, uint64_t off, size_t len)
 {
 	char original[COMPARE_BYTES];
 
 	for (size_t done = 0; done < len; done += sizeof(original)) {
 		const size_t n = cfs_min(len - done, sizeof(original));
 
-		if (!cfs_write_call_read(tid, ino, off + done, original, n))
+		if (!cfs_write_call_read(op->tid, ino, off + done, original, n))
 			return false;
 		for (size_t i = 0; i < n; i++)
 			if (bytes[done + i] && bytes[done + i] != original[i])
 				return false;
+		if (memcmp(bytes + done, original, n) != 0)
+			cfs_count(op->c, writes_repaired);
 		memcpy(bytes + done, original, n);
 	}
 	return true;
 }
 
 /* False if the bytes cannot be trusted. */
-static bool check_cut(uint32_t tid, uint64_t ino, const struct cfs_io *io,
+static bool check_cut(const struct cfs_op *op, uint64_t ino, const struct cfs_io *io,
 		      const struct cfs_cut *cut)
 {
 	const uint64_t off = cfs_max(io->off, cut->size);
@@ -122,10 +181,8 @@ static bool check_cut(uint32_t tid, uint64_t ino, const struct cfs_io *io,
 		return true;
 	bytes = (char *)(uintptr_t)io->payload->bytes +
 		(off - io->off); /* the worker's own buffer */
-	if (!memchr(bytes, 0, end - off) || restore(tid, ino, bytes, off, end - off))
-		return true;
-	return bytes[0] || memcmp(bytes, bytes + 1, end - off - 1) || cut->awaited ||
-	       !cut->changed_ns || cfs_boot_ns() - cut->changed_ns > DOUBT_NS;
+	return !memchr(bytes, 0, end - off) || restore(op, ino, bytes, off, end - off) ||
+	       !is_doubtful(cut);
 }
 
 int cfs_write_repair(struct cfs_op *op, struct cfs_inode *inode, const struct cfs_io *io)
@@ -139,13 +196,15 @@ int cfs_write_repair(struct cfs_op *op, struct cfs_inode *inode, const struct cf
 	rc = cfs_payload_load(io->payload); /* until then, it may refer to the kernel's pages */
 	if (rc)
 		return rc;
-	cuts = *lock_cuts(inode);
-	pthread_mutex_unlock(&inode->lock);
+	cuts = copy_cuts(inode);
 	for (unsigned i = 0; i < CFS_CUTS_MAX && trusted; i++)
-		trusted = check_cut(op->tid, inode->ino, io, &cuts.recent[i]);
+		trusted = check_cut(op, inode->ino, io, &cuts.recent[i]);
 	if (trusted)
 		return 0;
-	cfs_size_replies_wait(op->c, inode, UINT64_MAX);
-	cfs_cuts_awaited(inode);
+	cfs_count(op->c, writes_refused);
+	cfs_warn("inode %" PRIu64
+		 ": a write gets EINTR because it raced with another mount's size change",
+		 inode->ino);
+	await_replies(op->c, inode, cfs_boot_ns(), false);
 	return -EINTR;
 }

@@ -22,7 +22,8 @@ struct cfs_op;
 struct cfs_cuts {
 	struct cfs_cut {
 		uint64_t size; /* 0: unused */
-		uint64_t changed_ns; /* when it differed from the previous size; 0: never */
+		uint64_t changed_ns; /* when it differed from the previous size; 0: harmless */
+		uint64_t sent_ns; /* the last time */
 		bool awaited; /* the next write has waited until it was applied */
 	} recent[CFS_CUTS_MAX];
 	uint32_t next;
@@ -37,10 +38,11 @@ void cfs_cuts_set(struct cfs_inode *inode, uint64_t size);
 void cfs_cuts_raise(struct cfs_inode *inode, uint64_t size);
 /* Before any other reply with @size. True if it probably changes the size, as it does if @grows. */
 bool cfs_cuts_add(struct cfs_client *c, struct cfs_inode *inode, uint64_t size, bool grows);
-void cfs_cuts_awaited(struct cfs_inode *inode);
+/* Before a write fills a page: waits until the sizes that were sent have been applied. */
+void cfs_cuts_await(const struct cfs_op *op, struct cfs_inode *inode);
 
 /*
- * Before a buffered write is stored. Returns 0 or -errno. -EINTR: its bytes were probably zeroed,
+ * Before a buffered write is stored. Returns 0 or -errno. -EINTR: its bytes may have been zeroed,
  * and the caller's buffer cannot be read.
  */
 int cfs_write_repair(struct cfs_op *op, struct cfs_inode *inode, const struct cfs_io *io);

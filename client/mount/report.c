@@ -140,6 +140,10 @@ static json_t *lease_state(struct cfs_client *c)
 	put(o, "inc_epoch", load(&c->n.inc_epoch));
 	put(o, "inval_late", load(&c->n.inval_late));
 	put(o, "grown", load(&c->n.grown));
+	put(o, "writes_repaired", load(&c->n.writes_repaired));
+	put(o, "writes_refused", load(&c->n.writes_refused));
+	put(o, "thread_waits_expired", load(&c->n.thread_waits_expired));
+	put(o, "access_refresh_failed", load(&c->n.access_refresh_failed));
 	return o;
 }
 

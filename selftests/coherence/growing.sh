@@ -23,8 +23,10 @@ try "writes from both mounts are stored beside stat" \
 try "and between truncations" "$T_PROGS/follow_growth" a/cut b/cut 8 "$seconds" stat both
 rewrite() { python3 "$T_TOP/selftests/coherence/rewrite.py" "a/rewrite-$1" "$1/rewrite-$1" "$seconds"; }
 try "and over the place of another mount's truncation" rewrite b
-try "both mounts write unaligned strides and read the newest" \
-	python3 "$T_TOP/selftests/coherence/strides.py" "$seconds"
+for how in unaligned preallocated; do
+	try "both mounts write $how strides and read the newest" \
+		python3 "$T_TOP/selftests/coherence/strides.py" "$seconds" "$how"
+done
 
 echo first >a/private
 exec {held}<>b/private
@@ -45,6 +47,6 @@ if ! in_gate; then
 	try "also after a truncation" rewrite c
 fi
 fails "the readers do not hold up a recall until their mount is evicted" \
-	grep "closed session" client-a.log client-b.log
+	grep "closed session" client-*.log
 cluster_end
 done_testing

@@ -1,5 +1,6 @@
 """rewrite.py A B SECONDS: truncates a file as A and rewrites it as B, beside stat(2) and reads."""
 
+import contextlib
 import os
 import random
 import sys
@@ -22,7 +23,13 @@ def repeat(call):
     os._exit(0)
 
 
+def ask_like_ls():
+    with contextlib.suppress(OSError):
+        os.getxattr(b, "security.capability")
+
+
 calls = [lambda: os.fstat(b), lambda: os.stat(path_b)] * 2 + [lambda: os.pread(b, 10, 0)]
+calls.append(ask_like_ls)
 children = [repeat(call) for call in calls]
 writes = (
     lambda data: os.pwrite(b, data, 7),

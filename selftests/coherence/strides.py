@@ -1,4 +1,4 @@
-"""strides.py SECONDS: mounts a and b write every other record, while readers fetch the last one."""
+"""strides.py SECONDS HOW: mounts a and b write every other record; readers fetch the last one."""
 
 import mmap
 import os
@@ -7,6 +7,8 @@ import time
 
 SIZE, RECORDS = 777, 20000
 end = time.monotonic() + float(sys.argv[1])
+how = sys.argv[2]
+write_edges = memoryview(mmap.mmap(-1, 16)).cast("q")  # for each mount; odd during a write
 written = mmap.mmap(-1, RECORDS)
 
 
@@ -16,15 +18,23 @@ def record(number):
 
 def write(fd, first):
     for number in range(first, RECORDS, 2):
+        if how == "preallocated":
+            os.posix_fallocate(fd, number * SIZE, SIZE)
+        write_edges[first] += 1
         assert os.pwrite(fd, record(number), number * SIZE) == SIZE
+        write_edges[first] += 1
         written[number] = 1
         if time.monotonic() > end:
             break
 
 
-def read(fd, _first):
+def read(fd, side):
     while not finished[0]:
-        os.pread(fd, SIZE, max(written.rfind(b"\1", 0), 0) * SIZE)
+        number, edges = written.rfind(b"\1", 0), write_edges[side]
+        got = os.pread(fd, SIZE, max(number, 0) * SIZE)
+        # semantics.md allows a shared page's previous contents during the mount's own write.
+        if number >= 0 and edges % 2 == 0 and edges == write_edges[side]:
+            assert got == record(number), f"record {number} is misread"
         time.sleep(0.0003)
 
 
@@ -37,13 +47,13 @@ def watch(fd, _first):
 def start(work, side):
     pid = os.fork()
     if not pid:
-        work(os.open(f"{'ab'[side]}/strides", os.O_RDWR if work is write else os.O_RDONLY), side)
+        work(os.open(f"{'ab'[side]}/{how}", os.O_RDWR if work is write else os.O_RDONLY), side)
         os._exit(0)
     return pid
 
 
 finished = mmap.mmap(-1, 1)
-stored = os.open("a/strides", os.O_CREAT | os.O_RDONLY)
+stored = os.open(f"a/{how}", os.O_CREAT | os.O_RDONLY)
 readers = [start(work, side) for work in (read, watch) for side in (0, 1)]
 statuses = [os.waitpid(pid, 0)[1] for pid in [start(write, side) for side in (0, 1)]]
 finished[0] = 1
