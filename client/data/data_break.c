@@ -38,7 +38,7 @@
 
 struct recall_wait {
 	uint64_t until;
-	uint32_t blocked_seq, lost_seq;
+	uint32_t blocked_seq, lost_seq, locked_reads_seq;
 };
 
 static uint32_t recall_patience(const struct cfs_data *d, const void *arg)
@@ -47,6 +47,8 @@ static uint32_t recall_patience(const struct cfs_data *d, const void *arg)
 	uint64_t now;
 
 	if (d->blocked_seq != w->blocked_seq || d->lost_seq != w->lost_seq)
+		return 0;
+	if (d->lease == CFS_LEASE_NONE && d->locked_reads_seq != w->locked_reads_seq)
 		return 0;
 	if (!d->writers_blocked)
 		return CFS_DATA_FOR_EVER;
@@ -63,15 +65,34 @@ static void set_sweep(struct cfs_data *d, uint64_t off, uint64_t end)
 	pthread_cond_broadcast(&d->cond);
 }
 
+/* For an inherited lease. READs wait until the recall is over, so only finitely many interrupt it. */
+static bool inval_around_reads(struct cfs_data *d, uint64_t off, uint64_t end, struct recall_wait *w)
+{
+	while (off < end) {
+		struct cfs_range read;
+
+		if (!cfs_rangeset_next(&d->locked_reads, off, &read))
+			read.off = read.end = end;
+		w->locked_reads_seq = d->locked_reads_seq;
+		if (cfs_data_inval_wait(d, off, cfs_min(read.off, end), recall_patience, w))
+			off = read.end;
+		else if (w->locked_reads_seq == d->locked_reads_seq)
+			return false;
+	}
+	return true;
+}
+
 /*
  * Have the kernel drop [off, end). False: not all of it, because a write of ours got in the way: it waits for a lease with page
  * locks held; or the lease was lost.
  */
 static bool inval_wait(struct cfs_data *d, uint64_t off, uint64_t end)
 {
-	struct recall_wait w = { cfs_data_now_ms() + BLOCKED_WAIT_MS, d->blocked_seq, d->lost_seq };
+	struct recall_wait w = { cfs_data_now_ms() + BLOCKED_WAIT_MS, d->blocked_seq, d->lost_seq, d->locked_reads_seq };
 	bool done;
 
+	if (d->lease == CFS_LEASE_NONE)
+		return inval_around_reads(d, off, end, &w);
 	set_sweep(d, off, end);
 	done = cfs_data_inval_wait(d, off, end, recall_patience, &w);
 	set_sweep(d, 0, 0);

@@ -60,4 +60,10 @@ bool cfs_data_bypasses_pages(struct cfs_data *d);
 /* Has the kernel written the backing file since this was last asked, or the mode last set? */
 bool cfs_data_take_unchecked_write(struct cfs_data *d);
 
+/*
+ * Around a READ for the page cache. After a takeover it can wait for the recall of an inherited
+ * lease, which must then skip its pages. They hold no data yet.
+ */
+void cfs_data_pages_locked(struct cfs_data *d, uint64_t off, uint64_t end, bool locked);
+
 #endif

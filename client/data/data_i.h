@@ -210,6 +210,8 @@ struct cfs_data {
 	bool truncating;		/* a SETATTR of the size is on its way */
 	bool flushing;			/* a write-back has a snapshot */
 	bool suspect;			/* kernel pages outlive the lease until the blocked writes are through */
+	struct cfs_rangeset locked_reads;	/* see cfs_data_pages_locked() */
+	uint32_t locked_reads_seq;
 	bool inherited;			/* the kernel may have pages and attributes under a lease that we do not know of */
 	bool gone;			/* no such inode any more: nothing to flush to */
 	bool drop_later;		/* lost while a flush or read uses the cache file: it goes when they end */

@@ -148,6 +148,23 @@ void cfs_data_drop_pages(struct cfs_data *d, uint64_t off, uint64_t end, bool by
 	pthread_mutex_unlock(&d->lock);
 }
 
+void cfs_data_pages_locked(struct cfs_data *d, uint64_t off, uint64_t end, bool locked)
+{
+	if (!d->g->p.inherited)
+		return;
+	pthread_mutex_lock(&d->lock);
+	if (locked) {
+		cfs_rangeset_add(&d->locked_reads, off, end);
+		d->locked_reads_seq++;
+		pthread_cond_broadcast(&d->cond);
+	} else {
+		cfs_rangeset_del(&d->locked_reads, off, end);
+		if (!d->locked_reads.n)
+			cfs_rangeset_clear(&d->locked_reads);
+	}
+	pthread_mutex_unlock(&d->lock);
+}
+
 void cfs_data_await_drops(struct cfs_data *d)
 {
 	pthread_mutex_lock(&d->lock);

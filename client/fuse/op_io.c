@@ -33,14 +33,18 @@ static void op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
 	}
 	/* Before the lease is checked: a recall during this READ must wait for its pages. */
 	cfs_kernel_has_pages(op.c, ino);
-	if (!fi->lock_owner)
+	if (!fi->lock_owner) {
+		cfs_data_pages_locked(fh->i->data, (uint64_t)off, (uint64_t)off + size, true);
 		cfs_page_writers_wait(&op, fh->i);
+	}
 	if (size > CFS_IO_MAX)
 		n = -EIO;
 	else if (fi->lock_owner)
 		n = cfs_fs_read(&op, fh, buf, size, (uint64_t)off, fi->flags & O_DIRECT);
 	else
 		n = cfs_read_pages(&op, fh, buf, size, (uint64_t)off);
+	if (!fi->lock_owner)
+		cfs_data_pages_locked(fh->i->data, (uint64_t)off, (uint64_t)off + size, false);
 	if (n > 0 && !fi->lock_owner)
 		cfs_tail_page_read(fh->i, (uint64_t)(off + n));
 	if (n >= 0 && (size_t)n < size && !fi->lock_owner)
