@@ -90,6 +90,7 @@ static bool may_be_writing(struct cfs_task_watch *writer, enum goal goal, uint32
 	if (rc)
 		return rc == -EAGAIN;
 	return cfs_syscall_writes(call.number) && call.number != SYS_fallocate &&
+	       call.number != SYS_copy_file_range &&
 	       cfs_caller_has_open_on(writer->tid, (unsigned)call.args[0], device, ino);
 }
 

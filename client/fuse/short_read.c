@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "client/fuse/adapter.h"
 #include "client/fuse/size_probe.h"
+#include "client/fuse/task.h"
 
 #include <inttypes.h>
 #include <unistd.h>
@@ -82,8 +83,7 @@ static enum cfs_own_result check_size(struct cfs_op *op, struct cfs_inode *inode
 
 int64_t cfs_read_pages(struct cfs_op *op, struct cfs_fh *fh, void *buf, size_t size, uint64_t off)
 {
-	const bool read_ahead = size > (size_t)getpagesize();
-	const uint64_t limit_ms = read_ahead ? READ_AHEAD_GIVE_UP_MS : GIVE_UP_MS;
+	bool read_ahead = size > (size_t)getpagesize();
 	uint64_t since_ns = 0;
 
 	for (unsigned pause_us = 1;; pause_us = cfs_min(4 * pause_us, PAUSE_MAX_US)) {
@@ -95,7 +95,9 @@ int64_t cfs_read_pages(struct cfs_op *op, struct cfs_fh *fh, void *buf, size_t s
 		if (n < 0 || !read.missing || check_size(op, fh->i, &read) != CFS_OWN_NOT_DONE)
 			return n;
 		since_ns = since_ns ? since_ns : cfs_boot_ns();
-		if (cfs_boot_ns() - since_ns > limit_ms * CFS_NSEC_PER_MSEC)
+		read_ahead = read_ahead || cfs_task_awaits_page(op->tid);
+		if (cfs_boot_ns() - since_ns >
+		    (read_ahead ? READ_AHEAD_GIVE_UP_MS : GIVE_UP_MS) * CFS_NSEC_PER_MSEC)
 			break;
 		usleep(pause_us);
 	}

@@ -2,7 +2,7 @@
 /*
  * size_probe.c - see size_probe.h.
  *
- * A refresh that lowers the size then waits for the pages of the READ that asked for it, so one
+ * A refresh that changes the size then waits for the pages of the READ that asked for it, so one
  * thread refreshes while another watches the size.
  */
 #include "client/fuse/size_probe.h"
@@ -16,12 +16,13 @@
 
 #define POLL_US 50u
 
-static enum cfs_own_result compare(int fd, uint64_t size)
+static enum cfs_own_result compare(int fd, uint64_t size, uint64_t *ret_cached)
 {
 	struct statx attr;
 
 	if (statx(fd, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_SIZE, &attr))
 		return CFS_OWN_UNREACHABLE;
+	*ret_cached = attr.stx_size;
 	return attr.stx_size <= size ? CFS_OWN_DONE : CFS_OWN_NOT_DONE;
 }
 
@@ -37,22 +38,23 @@ static void *refresh_main(void *arg)
 static enum cfs_own_result lower_to(struct cfs_own_call *call, int fd, uint64_t size)
 {
 	const uint64_t deadline_ns = cfs_boot_ns() + CFS_OWN_CALL_TIMEOUT_MS * CFS_NSEC_PER_MSEC;
-	enum cfs_own_result result = compare(fd, size);
+	uint64_t before = 0, now = 0;
+	enum cfs_own_result result = compare(fd, size, &before);
 	void *succeeded = NULL;
 	pthread_t thread;
 
 	if (result != CFS_OWN_NOT_DONE || pthread_create(&thread, NULL, refresh_main, &fd))
 		return result;
 	while (pthread_tryjoin_np(thread, &succeeded)) {
-		result = compare(fd, size);
-		if (result != CFS_OWN_NOT_DONE || cfs_boot_ns() >= deadline_ns) {
+		result = compare(fd, size, &now);
+		if (result != CFS_OWN_NOT_DONE || now != before || cfs_boot_ns() >= deadline_ns) {
 			cfs_own_call_answer(call, result);
 			pthread_join(thread, NULL);
 			return result;
 		}
 		usleep(POLL_US);
 	}
-	return succeeded ? compare(fd, size) : CFS_OWN_UNREACHABLE;
+	return succeeded ? compare(fd, size, &now) : CFS_OWN_UNREACHABLE;
 }
 
 enum cfs_own_result cfs_size_probe(const struct cfs_op *op, struct cfs_inode *inode, uint64_t size)

@@ -4,7 +4,10 @@
 
 #include "client/fuse/adapter.h"
 #include "client/fuse/notify.h"
+#include "client/fuse/size_probe.h"
 #include "client/fuse/task.h"
+
+#define SHRINK_TRIES 3u
 
 struct view {
 	bool open; /* as a regular file */
@@ -88,10 +91,28 @@ bool cfs_sizes_await_smaller(struct cfs_op *op, const struct cfs_attr *attr)
 	return pending;
 }
 
-static void note_reply(const struct cfs_op *op, struct cfs_inode *inode, uint64_t size, bool grows)
+static bool note_reply(const struct cfs_op *op, struct cfs_inode *inode, uint64_t size, bool grows)
 {
-	if (cfs_cuts_add(op->c, inode, size, grows) && !op->tid)
+	const bool changes = cfs_cuts_add(op->c, inode, size, grows);
+
+	if (changes && !op->tid)
 		cfs_size_replies_add_unobserved(inode, size);
+	return changes;
+}
+
+/*
+ * If the kernel discarded a smaller size, the next write would not ask for security.capability, and
+ * would look as if it had raced (write_repair.h).
+ */
+static void apply_size(struct cfs_op *op, struct cfs_inode *inode, struct cfs_entry *entry)
+{
+	cfs_op_unguard(op);
+	for (unsigned i = 0; i < SHRINK_TRIES; i++)
+		if (cfs_size_probe(op, inode, cfs_le64_to_cpu(entry->attr.size)) !=
+		    CFS_OWN_NOT_DONE)
+			break;
+	cfs_op_guard(op);
+	entry->attr_timeout = 0;
 }
 
 void cfs_sizes_before_attr(struct cfs_op *op, struct cfs_entry *entry, bool reading)
@@ -120,8 +141,9 @@ void cfs_sizes_before_attr(struct cfs_op *op, struct cfs_entry *entry, bool read
 		entry->attr_timeout = 0;
 		op->after.mirror_ino = 0;
 	}
-	if (view.cached)
-		note_reply(op, inode, size, !announce && size > view.size);
+	if (view.cached && note_reply(op, inode, size, !announce && size > view.size) &&
+	    view.written && !cfs_task_is_own(op->tid))
+		apply_size(op, inode, entry);
 	cfs_inode_put(op->c, inode);
 }
 

@@ -125,6 +125,14 @@ bool cfs_task_is_blocked(uint32_t tid)
 	return cfs_task_state(tid) == CFS_TASK_BLOCKED;
 }
 
+bool cfs_task_awaits_page(uint32_t tid)
+{
+	char stack[4096];
+
+	return read_task_file(tid, "stack", stack, sizeof(stack)) && strstr(stack, "_bit_common") &&
+	       !strstr(stack, " filemap_read_folio");
+}
+
 bool cfs_task_may_drop_pages(uint32_t tid)
 {
 	char stack[4096];

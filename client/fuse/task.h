@@ -30,6 +30,9 @@ bool cfs_task_is_blocked(uint32_t tid);
 /* A thread of the daemon: a size probe. It acts for a READ, so it must not wait for pages. */
 bool cfs_task_is_own(uint32_t tid);
 
+/* True if its stack shows that it waits for a page, as after read-ahead, and not for a reply. */
+bool cfs_task_awaits_page(uint32_t tid);
+
 /* Of a blocked thread: false if its stack shows that it neither truncates nor invalidates pages. */
 bool cfs_task_may_drop_pages(uint32_t tid);
 

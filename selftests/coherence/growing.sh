@@ -45,6 +45,7 @@ if ! in_gate; then
 	done
 	try "and their writes are stored" "$T_PROGS/follow_growth" a/cboth c/cboth 8 "$seconds" stat both
 	try "also after a truncation" rewrite c
+	try "without EINTR if nothing races" python3 "$T_TOP/selftests/coherence/in_turn.py"
 fi
 fails "the readers do not hold up a recall until their mount is evicted" \
 	grep "closed session" client-*.log
