@@ -98,6 +98,7 @@ void cfs_tier_bad_blob(struct cfs_tier *t, uint64_t id)
 	tier_break_points(t);
 	cfs_tier_log(t, &(struct tier_record){ CFS_TIER_DAMAGED, .items = &item,
 					       .item_bytes = sizeof(item) });
+	t->term.damage_record = t->term.logged;
 }
 
 bool cfs_tier_rescue(struct cfs_tier *t, const struct cfs_oid *oid)

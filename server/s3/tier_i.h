@@ -109,6 +109,7 @@ struct cfs_tier {
 		uint64_t starved_ns; /* when a writer last found no space */
 		uint64_t hurry_until_ns; /* flash is needed: upload partial blobs, at full speed */
 		uint64_t flush_ticket; /* objects below it are uploaded at once */
+		uint64_t damage_record; /* the last one that reports a blob */
 		uint64_t flushes; /* each also looks at damaged blobs */
 		uint64_t point_index; /* a recovery point is due until one has this index */
 		uint64_t open_point; /* the id of the one that is being made */

@@ -37,7 +37,7 @@ struct uploader {
 	struct slot *slots[CFS_S3_UPLOADS_MAX];
 	uint64_t planned_ticket; /* the last plan has considered all below it */
 	uint64_t plan_after_ns, repack_after_ns, salvage_after_ns;
-	uint64_t next_sparse, next_damaged, damaged_seen, flushes_seen;
+	uint64_t next_sparse, next_damaged, damage_seen, flushes_seen;
 };
 
 static struct uploader *uploader_of(const struct cfs_tier *t)
@@ -245,10 +245,12 @@ static bool salvage_is_due(struct uploader *u)
 {
 	const struct cfs_tier *t = u->job.tier;
 	const uint64_t damaged = tier_state(t)->blobs[CFS_BLOBS_DAMAGED];
+	/* The count would not do: one blob can be repaired while another is reported. */
+	const uint64_t reported = cfs_min(t->term.damage_record, t->term.applied);
 
-	if (damaged > u->damaged_seen || u->flushes_seen != t->term.flushes)
+	if (reported != u->damage_seen || u->flushes_seen != t->term.flushes)
 		u->salvage_after_ns = 0;
-	u->damaged_seen = damaged;
+	u->damage_seen = reported;
 	u->flushes_seen = t->term.flushes;
 	return damaged && (u->next_damaged || tier_now(t) >= u->salvage_after_ns);
 }
@@ -266,7 +268,8 @@ static void plan_repack(struct slot *s, bool salvage)
 
 	s->salvages = salvage;
 	if (salvage) {
-		u->salvage_after_ns = tier_now(u->job.tier) + SALVAGE_PAUSE_NS;
+		if (!u->next_damaged) /* a report during a pass asks for another one */
+			u->salvage_after_ns = tier_now(u->job.tier) + SALVAGE_PAUSE_NS;
 		plan_list(s, CFS_BLOBS_DAMAGED, &u->next_damaged);
 		return;
 	}
