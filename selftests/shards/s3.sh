@@ -48,7 +48,10 @@ cluster_mount a
 shards_volumes a 0 1 2
 for id in 0 1 2; do tier_write a/v$id/file$id 12; done
 try "flush" tier flush a
-is "$(tier_value '(s["cached_bytes"] + s["evicted_bytes"]) // M, s["recovery_point"]["current"]')" "36 True" "status sums the shards"
+is "$(tier_value '(s["cached_bytes"] + s["evicted_bytes"]) // M')" 36 "status sums the shards"
+# Shard 0 changes once more, when its table records the uploads of the other shards.
+is_current() { tier flush a && tier_holds 's["recovery_point"]["current"]'; }
+try "all recovery points are current once the shard table has settled" wait_for 30 is_current
 for id in 1 2; do fails "shard $id has a recovery point" no_keys $id /points/; done
 try "evict" tier evict a
 is "$(tier_where 's["evicted_bytes"] // M' a)" 36 "all data has left flash"
