@@ -233,32 +233,42 @@ int cfs_client_route(struct cfs_client *c, uint32_t target, struct cfs_route *re
 /* ---- object names ---------------------------------------------------------------------- */
 enum pg_state { PG_DOWN, PG_AVOIDED, PG_GOOD };
 
-static enum pg_state pg_state(const struct cfs_cmap *m, uint32_t pg, uint64_t now_ns)
+/* @ret_until_ns: when the last of its targets ceases to be avoided */
+static enum pg_state pg_state(const struct cfs_cmap *m, uint32_t pg, uint64_t now_ns,
+			      uint64_t *ret_until_ns)
 {
 	struct cfs_placement group;
 
+	*ret_until_ns = 0;
 	if (cfs_map_access(m->placement, pg) == CFS_GROUP_UNWRITABLE ||
 	    !cfs_map_locate(m->placement, pg, &group))
 		return PG_DOWN;
 	for (const struct cfs_holder *h = group.holders; h < group.holders + group.width; h++)
-		if (h->up && is_avoided(m, &m->placement->targets[h->index], now_ns))
-			return PG_AVOIDED;
-	return PG_GOOD;
+		if (h->up)
+			*ret_until_ns = cfs_max(*ret_until_ns,
+						__atomic_load_n(&m->routes[h->index].avoid_until_ns,
+								__ATOMIC_RELAXED));
+	return *ret_until_ns > now_ns ? PG_AVOIDED : PG_GOOD;
 }
 
-/* The first good group of a pool from a random one on; otherwise one that is writable, or any. */
+/*
+ * The first good group of a pool from a random one on. Otherwise the writable one that failed
+ * longest ago, so that the retries of a write go to different targets, or any.
+ */
 static enum pg_state choose_pg(const struct cfs_cmap *m, enum cfs_pool_id pool, uint64_t hash,
 			       uint32_t *ret_pg)
 {
 	const uint32_t n_pgs = m->placement->pools[pool].n_pgs;
 	const uint64_t now_ns = cfs_boot_ns();
 	enum pg_state best = PG_DOWN;
+	uint64_t best_until_ns = 0, until_ns;
 
 	for (uint32_t i = 0; i < n_pgs && best != PG_GOOD; i++) {
 		const uint32_t pg = cfs_pg_make(pool, (uint32_t)((hash % n_pgs + i) % n_pgs));
-		const enum pg_state state = pg_state(m, pg, now_ns);
+		const enum pg_state state = pg_state(m, pg, now_ns, &until_ns);
 
-		if (state > best || !i) {
+		if (state > best || (state == best && until_ns < best_until_ns) || !i) {
+			best_until_ns = until_ns;
 			best = state;
 			*ret_pg = pg;
 		}
