@@ -92,6 +92,8 @@ done
 try "three founders elect a leader" wait_for 60 servers_led
 try "and know each other's targets" wait_for 30 servers_up
 claudefs cluster join --storage --listen 127.0.0.1:9517 --config 7.conf --size 1G 127.0.0.1:9515 7.img >/dev/null
-is "$(grep '^join' 7.conf)" "join = 127.0.0.1:9515 127.0.0.1:9514 127.0.0.1:9516" "a new node is told of all metadata servers"
+# The others follow in the order in which they entered the cluster map.
+like "$(grep '^join' 7.conf)" '^join = 127.0.0.1:9515 127.0.0.1:(9514 127.0.0.1:9516|9516 127.0.0.1:9514)$' \
+	"a new node is told of all metadata servers"
 servers_stop
 done_testing

@@ -43,7 +43,7 @@ if ! in_gate; then
 		try "callers in another PID namespace read new records beside $call" \
 			"$T_PROGS/follow_growth" "a/c$call" "c/c$call" 100000000 "$seconds" "$call"
 	done
-	try "and their writes are stored" "$T_PROGS/follow_growth" a/cboth c/cboth 8 "$seconds" stat both
+	try "and their writes are stored" "$T_PROGS/follow_growth" a/cboth c/cboth 8 "$seconds" stat unobserved
 	try "also after a truncation" rewrite c
 	try "without EINTR if nothing races" python3 "$T_TOP/selftests/coherence/in_turn.py"
 fi

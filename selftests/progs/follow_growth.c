@@ -1,16 +1,18 @@
 // SPDX-License-Identifier: MIT
 /*
- * follow_growth WRITTEN READ RECORDS SECONDS stat|chmod|link|list [both]
+ * follow_growth WRITTEN READ RECORDS SECONDS stat|chmod|link|list [both|unobserved]
  *
  * WRITTEN and READ name one file on two mounts.
  *
  * One thread adds numbered records, and truncates the file whenever it has RECORDS of them. Others
  * read the newest record, or repeat a call that gives the kernel a size. Fails if a record that
  * was written reads differently. With "both", the writes alternate between the mounts, and the
- * stored records are checked instead.
+ * stored records are checked instead. "unobserved" is the same for a client that cannot examine its
+ * callers, and may therefore refuse a racing write with EINTR.
  */
 #include <dirent.h>
 #include <err.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <libgen.h>
@@ -29,7 +31,7 @@ enum { READERS = 3, WATCHERS = 2, WRITES_MIN = 20 };
 
 static const char *read_path, *call;
 static uint64_t records;
-static bool both;
+static bool both, unobserved;
 static _Atomic uint64_t newest, truncations, verified;
 static atomic_bool stop;
 
@@ -128,9 +130,10 @@ static void add_record(int fd, int other_fd, uint64_t number)
 		if (ftruncate(fd, both ? sizeof(number) : 0))
 			err(1, "ftruncate");
 	}
-	if (pwrite(number % 3 == 1 ? other_fd : fd, &number, sizeof(number), offset_of(number)) !=
-	    sizeof(number))
-		err(1, "pwrite");
+	while (pwrite(number % 3 == 1 ? other_fd : fd, &number, sizeof(number),
+		      offset_of(number)) != sizeof(number))
+		if (!unobserved || errno != EINTR)
+			err(1, "pwrite");
 	newest = number;
 	if (number % 2)
 		usleep(number % 7 * 100);
@@ -143,11 +146,12 @@ int main(int argc, char **argv)
 	time_t end;
 	int fd, other_fd;
 
-	both = argc == 7 && !strcmp(argv[6], "both");
+	unobserved = argc == 7 && !strcmp(argv[6], "unobserved");
+	both = unobserved || (argc == 7 && !strcmp(argv[6], "both"));
 	records = argc == 6 + both ? strtoull(argv[3], NULL, 10) : 0;
 	if (!records)
 		errx(2,
-		     "usage: follow_growth WRITTEN READ RECORDS SECONDS stat|chmod|link|list [both]");
+		     "usage: follow_growth WRITTEN READ RECORDS SECONDS stat|chmod|link|list [both|unobserved]");
 	read_path = argv[2];
 	call = argv[5];
 	end = time(NULL) + strtol(argv[4], NULL, 10);
