@@ -66,6 +66,7 @@ servers_stop 2 3
 try "server 1 is recovered again" cfs cluster recover --config 1.conf --yes
 sleep 1 # generations count seconds
 start 2 3
+wait_for 60 servers_led
 write_files late
 start 1
 for i in 2 3; do

@@ -85,9 +85,9 @@ try "an admin can revoke the credentials in use" claudefs cert revoke --tls spar
 out=$(claudefs cert revoke ca server4 $first)
 is "$? $(states)" "0 1:stored 2:stored 3:stored 4:revoked" "a node can be revoked"
 
+servers_stop 5 # first, since it may still be storing the last list
 mount -o bind,ro tls5 tls5
 rm -rf state5 && touch state5
-servers_stop 5
 server_start 5
 try "a node that can store no list joins" wait_for 60 claudefs node add 127.0.0.1:9515 $first
 like "$(claudefs cert revoke ca green $first 2>&1)" "9515 +refused +in force until a restart only" "revoke reports that"
