@@ -8,6 +8,7 @@
 #include "client/data/data.h"
 #include "client/fs/intents.h"
 #include "client/fs/parts.h"
+#include "client/fuse/kernel.h"
 #include "client/mount/mount.h"
 #include "client/mount/state.h"
 #include "client/mount/tiers.h"
@@ -274,6 +275,7 @@ json_t *cfs_report(struct cfs_client *c, const struct cfs_mount_opts *mo)
 		json_array_append_new(servers, json_string(c->nodes.addr[i]));
 	json_object_set_new(o, "mountpoint", json_string(mo->mountpoint));
 	put(o, "pid", (uint64_t)getpid());
+	json_object_set_new(o, "remount_needed", json_boolean(c->kernel->explicit_inval));
 	json_object_set_new(o, "cluster", cluster_id(c));
 	json_object_set_new(o, "servers", servers);
 	put_session(o, &c->mds[0]);

@@ -47,6 +47,7 @@ try "the released daemon is replaced" upgrade
 try "it can come back while only shard 0 is in use" released upgrade
 like "$(cat a/volume/file 2>&1)" "Object is remote" "it cannot enter the volume"
 try "it is replaced again" upgrade
+like "$(upgrade)" "remount it" "the command says that the mount keeps the flags of the release"
 try "the volume is readable" wait_for 30 grep -qs new a/volume/file
 like "$(released upgrade)" "laid out differently" "the release now refuses to take over"
 fails "the lock has been held all along" flock -n b/file true

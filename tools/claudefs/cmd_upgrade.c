@@ -50,12 +50,13 @@ static json_t *ask(const char *dir, const char *line, int *ret_rc)
 	return root;
 }
 
-static json_int_t pid_of(const char *dir)
+static json_int_t pid_of(const char *dir, bool *ret_remount)
 {
 	int rc;
 	json_t *root = ask(dir, "status", &rc);
 	json_int_t pid = json_integer_value(json_object_get(root, "pid"));
 
+	*ret_remount = json_is_true(json_object_get(root, "remount_needed"));
 	json_decref(root);
 	return pid;
 }
@@ -66,6 +67,7 @@ int cmd_upgrade(int argc, char **argv)
 	json_int_t old, new = 0;
 	const char *dir, *why;
 	json_t *root;
+	bool remount = false;
 	int c, rc;
 
 	while ((c = getopt_long(argc, argv, "h", opts, NULL)) != -1) {
@@ -88,7 +90,7 @@ int cmd_upgrade(int argc, char **argv)
 	if (rc)
 		return rc;
 	for (unsigned i = 0; i < TRIES && (!new || new == old); i++) {
-		new = pid_of(dir);
+		new = pid_of(dir, &remount);
 		if (!new || new == old)
 			poll(NULL, 0, TRY_MS);
 	}
@@ -96,5 +98,7 @@ int cmd_upgrade(int argc, char **argv)
 		return cmd_fail(CMD_FAIL, "upgrade", "%s: process %lld has exited, but its successor does not answer: see its log", dir,
 				(long long)old);
 	printf("%s: process %lld took over from %lld\n", dir, (long long)new, (long long)old);
+	if (remount)
+		fprintf(stderr, "claudefs upgrade: %s: an earlier release made this mount: remount it, or reads of files that other mounts resize can return zeros\n", dir);
 	return CMD_OK;
 }
