@@ -280,11 +280,10 @@ static void op_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t
 	struct cfs_op op = cfs_fuse_begin(req);
 	struct iovec value;
 	static const char acl[] = "system.posix_acl_";
-	const bool writes =
-		!strcmp(name, "security.capability") && cfs_sizes_before_write(&op, ino);
+	const bool written = cfs_sizes_before_xattr(&op, ino, name);
 	const int err = cfs_fs_getxattr(&op, ino, name, &value);
 
-	if (writes)
+	if (written)
 		op.after.mirror_ino = 0; /* the kernel may not have that size yet */
 	if (!err && !strncmp(name, acl, sizeof(acl) - 1))
 		cfs_kernel_has_acl(op.c, ino);

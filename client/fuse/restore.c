@@ -38,7 +38,9 @@ static int restore_fh(struct cfs_client *c, const struct cfs_pst_fh *r, uint64_t
 			cfs_iostate_open(&cfs_fuse_inode(fh->i)->io, (enum cfs_iomode)r->io);
 		fh->opened = true;
 		cfs_data_open_inherited(fh->i->data);
-		cfs_fuse_inode(fh->i)->cuts.resized = true; /* the kernel's size is unknown */
+		cfs_fuse_inode(fh->i)->cuts =
+			(struct cfs_cuts){ .inherited = true, .resized = true };
+		cfs_fuse_inode(fh->i)->size_check.size = UINT64_MAX; /* unknown */
 		if (r->io == CFS_IO_CACHED && (fh->flags & O_ACCMODE) != O_RDONLY)
 			cfs_page_writers_opened(fh->i, 0);
 	}

@@ -57,7 +57,16 @@ static enum cfs_own_result lower_to(struct cfs_own_call *call, int fd, uint64_t 
 	return succeeded ? compare(fd, size, &now) : CFS_OWN_UNREACHABLE;
 }
 
-enum cfs_own_result cfs_size_probe(const struct cfs_op *op, struct cfs_inode *inode, uint64_t size)
+static enum cfs_own_result compare_only(struct cfs_own_call *call, int fd, uint64_t size)
+{
+	uint64_t cached;
+
+	(void)call;
+	return compare(fd, size, &cached);
+}
+
+static enum cfs_own_result probe(const struct cfs_op *op, struct cfs_inode *inode, cfs_own_fn *fn,
+				 uint64_t size)
 {
 	struct cfs_own_file file = { .ino = inode->ino, .tid = op->tid };
 	enum cfs_own_result result;
@@ -66,7 +75,17 @@ enum cfs_own_result cfs_size_probe(const struct cfs_op *op, struct cfs_inode *in
 	file.generation = cfs_fuse_inode(inode)->size_check.generation;
 	pthread_mutex_unlock(&inode->lock);
 	cfs_chan_waiting(op->t->chan, true);
-	result = cfs_own_call(op->c, &file, lower_to, size);
+	result = cfs_own_call(op->c, &file, fn, size);
 	cfs_chan_waiting(op->t->chan, false);
 	return result;
+}
+
+enum cfs_own_result cfs_size_probe(const struct cfs_op *op, struct cfs_inode *inode, uint64_t size)
+{
+	return probe(op, inode, lower_to, size);
+}
+
+bool cfs_size_is_at_most(const struct cfs_op *op, struct cfs_inode *inode, uint64_t size)
+{
+	return probe(op, inode, compare_only, size) == CFS_OWN_DONE;
 }

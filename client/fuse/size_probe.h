@@ -9,6 +9,8 @@
 
 #include "client/fuse/own_call.h"
 
+#include <stdbool.h>
+
 struct cfs_inode;
 struct cfs_op;
 
@@ -17,5 +19,7 @@ struct cfs_op;
  * kernel has ignored the refresh. Thread-safe.
  */
 enum cfs_own_result cfs_size_probe(const struct cfs_op *op, struct cfs_inode *inode, uint64_t size);
+/* Refreshes nothing. False also if the file cannot be reached. */
+bool cfs_size_is_at_most(const struct cfs_op *op, struct cfs_inode *inode, uint64_t size);
 
 #endif

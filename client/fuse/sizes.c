@@ -7,12 +7,15 @@
 #include "client/fuse/size_probe.h"
 #include "client/fuse/task.h"
 
+#include <string.h>
+
 #define SHRINK_TRIES 3u
 
 struct view {
 	bool open; /* as a regular file */
 	bool cached;
 	bool written; /* through the page cache */
+	bool inherited;
 	uint64_t size; /* the kernel has at least this */
 };
 
@@ -26,6 +29,7 @@ static struct view view_of(struct cfs_inode *inode)
 	view.open = fuse->io.mode != CFS_IO_CLOSED;
 	view.cached = fuse->io.mode == CFS_IO_CACHED;
 	view.written = fuse->writers.any;
+	view.inherited = fuse->cuts.inherited;
 	view.size = cfs_max(fuse->kernel_size, shared && view.written ? 0 : fuse->tail.known_size);
 	pthread_mutex_unlock(&inode->lock);
 	return view;
@@ -61,12 +65,12 @@ void cfs_sizes_extended(struct cfs_client *c, struct cfs_inode *inode, uint64_t 
 		cfs_size_replies_notify(c, inode, end);
 }
 
-bool cfs_sizes_before_write(struct cfs_op *op, uint64_t ino)
+bool cfs_sizes_before_xattr(struct cfs_op *op, uint64_t ino, const char *name)
 {
 	struct cfs_inode *inode = cfs_inode_find(op->c, ino);
 	const bool written = inode && view_of(inode).written;
 
-	if (written) {
+	if (written && !strcmp(name, "security.capability")) {
 		cfs_page_writers_hold(inode, op->tid, true);
 		cfs_cuts_await(op, inode);
 		cfs_page_writers_hold(inode, op->tid, false);
@@ -115,6 +119,18 @@ static void apply_size(struct cfs_op *op, struct cfs_inode *inode, struct cfs_en
 	entry->attr_timeout = 0;
 }
 
+static void verify_inherited(struct cfs_op *op, struct cfs_inode *inode, struct cfs_entry *entry)
+{
+	pthread_mutex_lock(&inode->lock);
+	cfs_fuse_inode(inode)->size_check.generation = cfs_le64_to_cpu(entry->attr.gen);
+	pthread_mutex_unlock(&inode->lock);
+	cfs_op_unguard(op);
+	cfs_cuts_verify(op, inode, cfs_le64_to_cpu(entry->attr.size));
+	cfs_op_guard(op);
+	entry->attr_timeout = 0;
+	op->after.mirror_ino = 0;
+}
+
 void cfs_sizes_before_attr(struct cfs_op *op, struct cfs_entry *entry, bool reading)
 {
 	struct cfs_inode *inode = cfs_inode_find(op->c, cfs_attr_ino(&entry->attr));
@@ -129,6 +145,8 @@ void cfs_sizes_before_attr(struct cfs_op *op, struct cfs_entry *entry, bool read
 	announce = (reading || !new_access) && size > view.size;
 	if (new_access || view.written)
 		op->after.mirror_ino = 0; /* the BPF program takes none of these precautions */
+	if (view.cached && view.inherited && !cfs_task_is_own(op->tid))
+		verify_inherited(op, inode, entry);
 	if (view.cached && size != view.size && !cfs_task_is_own(op->tid)) {
 		cfs_op_unguard(op);
 		if (announce)

@@ -30,7 +30,7 @@ void cfs_sizes_extended(struct cfs_client *c, struct cfs_inode *inode, uint64_t 
  * for security.capability before it fills a page. This delays that request until the zeroing is
  * over. True if the file has buffered writers.
  */
-bool cfs_sizes_before_write(struct cfs_op *op, uint64_t ino);
+bool cfs_sizes_before_xattr(struct cfs_op *op, uint64_t ino, const char *name);
 
 /* The following are called inside a guard, before the reply. */
 

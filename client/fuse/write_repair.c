@@ -27,7 +27,10 @@ static struct cfs_cuts *lock_cuts(struct cfs_inode *inode)
 
 void cfs_cuts_set(struct cfs_inode *inode, uint64_t size)
 {
-	lock_cuts(inode)->size = size;
+	struct cfs_cuts *cuts = lock_cuts(inode);
+
+	cuts->size = size;
+	cuts->inherited = false;
 	pthread_mutex_unlock(&inode->lock);
 }
 
@@ -36,6 +39,18 @@ void cfs_cuts_raise(struct cfs_inode *inode, uint64_t size)
 	struct cfs_cuts *cuts = lock_cuts(inode);
 
 	cuts->size = cfs_max(cuts->size, size);
+	pthread_mutex_unlock(&inode->lock);
+}
+
+void cfs_cuts_verify(const struct cfs_op *op, struct cfs_inode *inode, uint64_t size)
+{
+	struct cfs_cuts *cuts;
+
+	if (!cfs_size_is_at_most(op, inode, size))
+		return;
+	cuts = lock_cuts(inode);
+	cuts->size = cfs_max(cuts->size, size);
+	cuts->inherited = false;
 	pthread_mutex_unlock(&inode->lock);
 }
 
@@ -57,10 +72,11 @@ bool cfs_cuts_add(struct cfs_client *c, struct cfs_inode *inode, uint64_t size, 
 	/* A different size then stems from a local call in progress, and the kernel discards it. */
 	const bool local =
 		cuts->in_step && cuts->in_step_seq == cfs_data_exclusive_seq(c, inode->ino);
-	const bool changes = !local && (grows || size < cuts->size);
+	const bool changes = !local && (grows || cuts->inherited || size < cuts->size);
 
 	if (changes)
 		cuts->size = size;
+	cuts->inherited = false;
 	cuts->resized |= changes;
 	if (cuts->resized && size % (uint64_t)getpagesize()) {
 		struct cfs_cut *cut = cut_at(cuts, size);

@@ -28,6 +28,7 @@ struct cfs_cuts {
 	} recent[CFS_CUTS_MAX];
 	uint32_t next;
 	uint64_t size; /* the kernel's, unless it has discarded a reply */
+	bool inherited; /* from a previous daemon: the kernel's size may be larger */
 	bool resized; /* a reply has ever changed it */
 	bool in_step; /* a write found it equal to the size under the exclusive lease, */
 	uint32_t in_step_seq; /* at this cfs_data_exclusive_seq() */
@@ -36,6 +37,8 @@ struct cfs_cuts {
 /* The kernel's size becomes @size without harm: under its inode lock, or by notification. */
 void cfs_cuts_set(struct cfs_inode *inode, uint64_t size);
 void cfs_cuts_raise(struct cfs_inode *inode, uint64_t size);
+/* Outside a guard: asks the kernel whether @size would shrink an inherited file. */
+void cfs_cuts_verify(const struct cfs_op *op, struct cfs_inode *inode, uint64_t size);
 /* Before any other reply with @size. True if it probably changes the size, as it does if @grows. */
 bool cfs_cuts_add(struct cfs_client *c, struct cfs_inode *inode, uint64_t size, bool grows);
 /* Before a write fills a page: waits until the sizes that were sent have been applied. */
