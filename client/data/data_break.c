@@ -23,6 +23,7 @@
 #define GRANT_LATE_MORE	4u		/* twice as long whenever that was not enough, so often; */
 #define FILL_LATE_MORE	12u		/* where the whole file is fetched meanwhile: 20 s */
 #define BLOCKED_WAIT_MS	1000u	/* for pages beside those of a blocked write */
+#define BESIDE_WAIT_MS	2000u	/* for those and its own */
 #define ROUNDS_MAX	32u
 #define ARRIVAL_US	200u		/* from a drop to the READ that it causes; */
 #define ARRIVAL_MORE	7u		/* doubled every other round, so often */
@@ -99,6 +100,23 @@ static bool inval_wait(struct cfs_data *d, uint64_t off, uint64_t end)
 	return done;
 }
 
+/* Like inval_wait(), while a write is blocked. Once *@exact is false, all pages of that write stay. */
+static bool inval_beside_write(struct cfs_data *d, uint64_t off, uint64_t end, bool *exact)
+{
+	bool done;
+
+	if (*exact) {
+		set_sweep(d, off, end);
+		*exact = cfs_data_drop_beside_write(d, off, end, cfs_data_now_ms() + BESIDE_WAIT_MS);
+		set_sweep(d, 0, 0);
+		if (!*exact && !d->mapping_blocked && d->lease != CFS_LEASE_NONE)
+			cfs_warn("inode %" PRIu64 ": a recall is slow, so the pages of a waiting write stay until it ends", d->ino);
+		return *exact;
+	}
+	done = inval_wait(d, off, cfs_min(end, d->blocked_off));
+	return inval_wait(d, cfs_max(off, d->blocked_end), end) && done;
+}
+
 /*
  * The range that the next round drops. Busy readers ask for a dropped page again at once. The pause lets those READs
  * arrive before that round, which then covers them.
@@ -118,20 +136,21 @@ static void take_served(struct cfs_data *d, uint64_t *ret_off, uint64_t *ret_end
 /*
  * SHARED -> NONE. False: the lease was lost meanwhile.
  * A write of ours without the exclusive lease holds page locks and waits for the server, perhaps for this very
- * answer. Its pages can only be dropped after it was answered (cfs_data_want() sees to that), the others now.
+ * answer. Pages that it holds locked are dropped after it was answered (cfs_data_want() sees to that), the others now.
  */
 static bool recall_shared(struct cfs_data *d)
 {
 	uint64_t off = 0, end = UINT64_MAX;
 	uint32_t lost_seq = d->lost_seq;
+	bool exact = d->g->p.is_blocked;
 
 	for (;; d->recall_round++) {
 		bool done;
 
+		d->holds_reads = exact && d->writers_blocked && d->lease == CFS_LEASE_SHARED;
 		if (d->writers_blocked) {
 			d->suspect = true;
-			done = inval_wait(d, off, cfs_min(end, d->blocked_off));
-			done = inval_wait(d, cfs_max(off, d->blocked_end), end) && done;
+			done = inval_beside_write(d, off, end, &exact);
 		} else {
 			done = inval_wait(d, off, end);
 		}
@@ -252,7 +271,7 @@ static void recall_begin(struct cfs_data *d)
 static void recall_end(struct cfs_data *d)
 {
 	d->break_seq++;
-	d->recalling = d->lowering = d->saving = false;
+	d->recalling = d->lowering = d->saving = d->holds_reads = false;
 	pthread_cond_broadcast(&d->cond);
 }
 

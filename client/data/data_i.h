@@ -46,7 +46,7 @@
 #define CFS_DATA_REPLICAS_MAX	8u
 #define CFS_DATA_FLUSHERS	2u
 #define CFS_DATA_INVAL_MIN	2u		/* threads that notify the kernel */
-#define CFS_DATA_INVAL_MAX	64u
+#define CFS_DATA_INVAL_MAX	1024u		/* each blocked write can hold up two */
 #define CFS_DATA_REREAD_MAX	1024u	/* ranges; beyond: everything */
 #define CFS_DATA_BUFS		20u		/* write-back buffers of CFS_OBJECT_MAX, and scratch for parity */
 #define CFS_DATA_ERR_SEQ_MASK	0x7fffffffu	/* of an open file's `seen`; the top bit: only fsync reports that loss */
@@ -210,6 +210,10 @@ struct cfs_data {
 	bool truncating;		/* a SETATTR of the size is on its way */
 	bool flushing;			/* a write-back has a snapshot */
 	bool suspect;			/* kernel pages outlive the lease until the blocked writes are through */
+	bool mapping_blocked;		/* one of those writes comes from a mapping */
+	struct cfs_rangeset waiting_reads;	/* pages that READs hold while they wait for a write or holds_reads */
+	uint32_t waiting_reads_seq;
+	bool holds_reads;		/* new READs wait for the recall, which they could otherwise prolong without end */
 	struct cfs_rangeset locked_reads;	/* see cfs_data_pages_locked() */
 	uint32_t locked_reads_seq;
 	bool inherited;			/* the kernel may have pages and attributes under a lease that we do not know of */
@@ -629,6 +633,13 @@ typedef uint32_t cfs_data_patience(const struct cfs_data *d, const void *arg);
 #define CFS_DATA_FOR_EVER UINT32_MAX
 /* post and wait, d->lock held; patience() is asked whenever d->cond is signalled. True: it is done; false: it will be, on its own */
 bool cfs_data_inval_wait(struct cfs_data *d, uint64_t off, uint64_t end, cfs_data_patience *patience, const void *arg);
+/*
+ * data_blocked.c: drops every readable page of [off, end) beside a blocked write, unless it comes from a mapping. False if
+ * that takes until @until_ms, a mapping's write is blocked, or the lease is lost.
+ */
+bool cfs_data_drop_beside_write(struct cfs_data *d, uint64_t off, uint64_t end, uint64_t until_ms);
+/* Drops the page at @off, unless the latest write holds it locked. False: @patience has ended first. */
+bool cfs_data_drop_held_page(struct cfs_data *d, uint64_t off, cfs_data_patience *patience, const void *arg);
 
 /* data_fetch.c: objects -> memory */
 struct cfs_data_fetch {

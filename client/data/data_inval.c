@@ -62,15 +62,24 @@ void cfs_data_inval_put(struct cfs_data_inval *iv)
 		free(iv);
 }
 
+/* The thread's number in /proc, which may belong to another PID namespace. 0 if unknown. */
+static uint32_t proc_tid(void)
+{
+	char link[64] = "";
+	const char *last = readlink("/proc/thread-self", link, sizeof(link) - 1) > 0 ? strrchr(link, '/') : NULL;
+
+	return last ? (uint32_t)strtoul(last + 1, NULL, 10) : 0;
+}
+
 /* inval_lock held; dropped meanwhile */
-static void run_now(struct cfs_data_ctx *g, struct cfs_data_inval *iv)
+static void run_now(struct cfs_data_ctx *g, struct cfs_data_inval *iv, uint32_t tid)
 {
 	struct cfs_data *d = iv->d;
 
 	cfs_list_del(&iv->link);
 	g->n_inval_queued--;
 	pthread_mutex_unlock(&g->inval_lock);
-	__atomic_store_n(&iv->tid, (uint32_t)gettid(), __ATOMIC_RELAXED);
+	__atomic_store_n(&iv->tid, tid, __ATOMIC_RELAXED);
 	cfs_data_inval_now(d, iv->off, iv->end);
 	pthread_mutex_lock(&d->lock);
 	iv->done = true;
@@ -106,11 +115,12 @@ static void run_later(struct cfs_data_ctx *g, struct cfs_data *d)
 static void *inval_main(void *arg)
 {
 	struct cfs_data_ctx *g = arg;
+	const uint32_t tid = proc_tid();
 
 	pthread_mutex_lock(&g->inval_lock);
 	for (;;) {
 		if (!cfs_list_empty(&g->inval_now)) {
-			run_now(g, cfs_list_first(&g->inval_now, struct cfs_data_inval, link));
+			run_now(g, cfs_list_first(&g->inval_now, struct cfs_data_inval, link), tid);
 		} else if (!cfs_list_empty(&g->inval_later)) {
 			run_later(g, cfs_list_first(&g->inval_later, struct cfs_data, inval_link));
 		} else if (g->inval_stop) {

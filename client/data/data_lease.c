@@ -297,6 +297,7 @@ void cfs_data_blocked_begin(struct cfs_data *d, uint64_t off, uint64_t end)
 	if (!d->writers_blocked++) {
 		d->blocked_off = UINT64_MAX;
 		d->blocked_end = 0;
+		d->mapping_blocked = false;
 	}
 	d->blocked_off = cfs_min(d->blocked_off, cfs_align_down(off, d->g->page_bytes));
 	d->blocked_end = cfs_max(d->blocked_end, end > INT64_MAX ? UINT64_MAX : cfs_align_up(end, d->g->page_bytes));
@@ -330,6 +331,7 @@ int cfs_data_want(struct cfs_data *d, unsigned mode, uint64_t off, uint64_t end,
 	while (!rc) {
 		if (d->lease < mode && mode == CFS_LEASE_EXCL && data_io && !blocked) {
 			cfs_data_blocked_begin(d, off, end);
+			d->mapping_blocked |= !(how & CFS_WANT_PART);
 			blocked = true;	/* a break does not wait for our pages: data_break.c */
 		}
 		if (in_the_way(d, mode) && data_io && d->lease >= mode) {	/* holds pages, and has something to go on with */

@@ -19,8 +19,9 @@
 
 #define OVERTAKE_MS	1000u	/* a read waits for a write that stands before it */
 #define DROP_MS		100u	/* a write waits for pages that must go before it is answered */
-#define HELD_MS		2u	/* a page that is locked for longer belongs to a request */
 #define REREAD_MS	5000u	/* from write(2)'s copying to the arrival of the WRITE, far more than that takes */
+
+static _Thread_local bool holds_pages;	/* this thread serves a READ for the page cache */
 
 static bool lately(uint64_t ms)
 {
@@ -64,12 +65,34 @@ static bool should_wait(const struct cfs_data *d, uint64_t off, uint64_t end)
 	return being_written(d, off, end) && d->writing_end != UINT64_MAX && !(d->overtaken && d->recalling);
 }
 
+/* A recall skips the pages of a waiting READ, so it must come back to them if the READ is served first. */
+static void set_waiting(struct cfs_data *d, uint64_t off, uint64_t end, bool waiting)
+{
+	if (waiting) {
+		cfs_rangeset_add(&d->waiting_reads, off, end);
+		d->waiting_reads_seq++;
+		pthread_cond_broadcast(&d->cond);
+		return;
+	}
+	cfs_rangeset_del(&d->waiting_reads, off, end);
+	if (!d->waiting_reads.n)
+		cfs_rangeset_clear(&d->waiting_reads);
+	if (d->lowering && d->lease == CFS_LEASE_SHARED)
+		cfs_rangeset_add(&d->served, off, end);
+}
+
 void cfs_data_read_begin(struct cfs_data *d, uint64_t off, uint64_t end)
 {
-	uint64_t until = cfs_data_now_ms() + OVERTAKE_MS, now, at = cfs_align_down(off, d->g->page_bytes);
+	uint64_t until, now, at = cfs_align_down(off, d->g->page_bytes);
+	const bool waits = holds_pages && (d->holds_reads || should_wait(d, off, end));
 
-	if (d->n_writing && off < d->held_end && cfs_data_page_end(d, end) >= d->held_end)
+	if (waits)
+		set_waiting(d, at, cfs_data_page_end(d, end), true);
+	if (holds_pages && d->n_writing && off < d->held_end && cfs_data_page_end(d, end) >= d->held_end)
 		d->held_end = 0;	/* this read holds it */
+	while (waits && d->holds_reads)
+		pthread_cond_wait(&d->cond, &d->lock);
+	until = cfs_data_now_ms() + OVERTAKE_MS;
 	while (should_wait(d, off, end)) {
 		now = cfs_data_now_ms();
 		if (now >= until) {
@@ -87,6 +110,8 @@ void cfs_data_read_begin(struct cfs_data *d, uint64_t off, uint64_t end)
 		cfs_cond_wait_ms(&d->cond, &d->lock, (uint32_t)(until - now));
 		d->n_overtaking--;
 	}
+	if (waits)
+		set_waiting(d, at, cfs_data_page_end(d, end), false);
 	if (being_written(d, off, end) || lately(d->dropped_ms))
 		cfs_rangeset_add(&d->reread, at, d->reread.n < CFS_DATA_REREAD_MAX ? cfs_data_page_end(d, end) : UINT64_MAX);
 	if (end > cfs_align_down(d->size, d->g->page_bytes))
@@ -100,26 +125,6 @@ static uint32_t drop_patience(const struct cfs_data *d, const void *arg)
 
 	(void)d;
 	return now < *until ? (uint32_t)(*until - now) : 0;
-}
-
-/* A drop that stays blocked on this page waits for the write itself, or for a later read. Neither shows old bytes. */
-static void drop_held_page(struct cfs_data *d, uint64_t off, uint64_t end, uint64_t until)
-{
-	struct cfs_data_inval *iv = cfs_data_inval_post(d, off, end);
-	uint64_t unblocked_ms = cfs_data_now_ms(), now;
-
-	if (!iv) {
-		cfs_data_inval_later(d, off, end);
-		return;
-	}
-	while (!iv->done && (now = cfs_data_now_ms()) < until) {
-		if (!d->g->p.is_blocked(__atomic_load_n(&iv->tid, __ATOMIC_RELAXED)))
-			unblocked_ms = now;
-		else if (now - unblocked_ms >= HELD_MS)
-			break;
-		cfs_cond_wait_ms(&d->cond, &d->lock, 1);
-	}
-	cfs_data_inval_put(iv);
 }
 
 /*
@@ -136,7 +141,7 @@ static void drop(struct cfs_data *d, uint64_t off, uint64_t end, bool by_write)
 	d->write_drops_begun++;
 	cfs_data_inval_wait(d, off, split, drop_patience, &until);
 	if (held)
-		drop_held_page(d, split, end, until);
+		cfs_data_drop_held_page(d, split, drop_patience, &until);
 	d->write_drops_ended++;
 	pthread_cond_broadcast(&d->cond);
 }
@@ -150,6 +155,7 @@ void cfs_data_drop_pages(struct cfs_data *d, uint64_t off, uint64_t end, bool by
 
 void cfs_data_pages_locked(struct cfs_data *d, uint64_t off, uint64_t end, bool locked)
 {
+	holds_pages = locked;
 	if (!d->g->p.inherited)
 		return;
 	pthread_mutex_lock(&d->lock);

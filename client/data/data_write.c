@@ -52,7 +52,7 @@ int64_t cfs_data_write_payload(struct cfs_data *d, struct cfs_payload *payload, 
 	pthread_mutex_lock(&d->lock);
 	if (!(how & CFS_DATA_MAPPED)) {
 		cfs_data_write_begin(d, append ? 0 : off, append ? UINT64_MAX : off + size);
-		d->held_end = holds && !append ? cfs_data_page_end(d, off + size) : 0;
+		d->held_end = holds ? cfs_data_page_end(d, off + size) : 0;
 	}
 again:
 	cfs_data_use(d);

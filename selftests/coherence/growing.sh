@@ -27,6 +27,8 @@ for how in unaligned preallocated; do
 	try "both mounts write $how strides and read the newest" \
 		python3 "$T_TOP/selftests/coherence/strides.py" "$seconds" "$how"
 done
+share_page() { python3 "$T_TOP/selftests/coherence/shared_page.py" "$seconds" a "$1"; }
+try "a read beside a write sees what another mount has written to that page" share_page b
 
 echo first >a/private
 exec {held}<>b/private
@@ -45,6 +47,7 @@ if ! in_gate; then
 	done
 	try "and their writes are stored" "$T_PROGS/follow_growth" a/cboth c/cboth 8 "$seconds" stat unobserved
 	try "also after a truncation" rewrite c
+	try "and they read a shared page correctly" share_page c
 	try "without EINTR if nothing races" python3 "$T_TOP/selftests/coherence/in_turn.py"
 fi
 fails "the readers do not hold up a recall until their mount is evicted" \

@@ -8,7 +8,6 @@ import time
 SIZE, RECORDS = 777, 20000
 end = time.monotonic() + float(sys.argv[1])
 how = sys.argv[2]
-write_edges = memoryview(mmap.mmap(-1, 16)).cast("q")  # for each mount; odd during a write
 written = mmap.mmap(-1, RECORDS)
 
 
@@ -20,20 +19,17 @@ def write(fd, first):
     for number in range(first, RECORDS, 2):
         if how == "preallocated":
             os.posix_fallocate(fd, number * SIZE, SIZE)
-        write_edges[first] += 1
         assert os.pwrite(fd, record(number), number * SIZE) == SIZE
-        write_edges[first] += 1
         written[number] = 1
         if time.monotonic() > end:
             break
 
 
-def read(fd, side):
+def read(fd, _first):
     while not finished[0]:
-        number, edges = written.rfind(b"\1", 0), write_edges[side]
+        number = written.rfind(b"\1", 0)
         got = os.pread(fd, SIZE, max(number, 0) * SIZE)
-        # semantics.md allows a shared page's previous contents during the mount's own write.
-        if number >= 0 and edges % 2 == 0 and edges == write_edges[side]:
+        if number >= 0:
             assert got == record(number), f"record {number} is misread"
         time.sleep(0.0003)
 

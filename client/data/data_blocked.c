@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: MIT
+/*
+ * data_blocked.c - drops the kernel's pages while a buffered write is unanswered.
+ *
+ * write(2) keeps its last page locked only if that page is not up to date, and so do READs. Such
+ * pages satisfy no read and may stay. Nothing tells the client whether the write has kept the lock,
+ * so it starts the drop and sees whether that blocks. Called under d->lock, which waits release.
+ */
+#include "client/data/data_i.h"
+
+#define HELD_MS 2u /* a page that is locked for longer belongs to a request */
+
+bool cfs_data_drop_held_page(struct cfs_data *d, uint64_t off, cfs_data_patience *patience,
+			     const void *arg)
+{
+	const uint64_t end = off + d->g->page_bytes;
+	struct cfs_data_inval *iv = cfs_data_inval_post(d, off, end);
+	uint64_t unblocked_ms = cfs_data_now_ms();
+	bool settled = false;
+
+	if (!iv) {
+		cfs_data_inval_later(d, off, end);
+		return false;
+	}
+	while (!settled && patience(d, arg)) {
+		cfs_cond_wait_ms(&d->cond, &d->lock, 1);
+		if (iv->done || !d->g->p.is_blocked(__atomic_load_n(&iv->tid, __ATOMIC_RELAXED)))
+			unblocked_ms = cfs_data_now_ms();
+		settled = iv->done || cfs_data_now_ms() - unblocked_ms >= HELD_MS;
+	}
+	cfs_data_inval_put(iv);
+	return settled;
+}
+
+struct attempt {
+	uint64_t until_ms;
+	uint32_t lost_seq, reads_seq;
+};
+
+/* Under an inherited lease, every READ waits for the recall. */
+static const struct cfs_rangeset *waiting_reads(const struct cfs_data *d)
+{
+	return d->lease == CFS_LEASE_NONE ? &d->locked_reads : &d->waiting_reads;
+}
+
+static uint32_t reads_seq(const struct cfs_data *d)
+{
+	return d->lease == CFS_LEASE_NONE ? d->locked_reads_seq : d->waiting_reads_seq;
+}
+
+static uint32_t time_left(const struct cfs_data *d, const void *arg)
+{
+	const struct attempt *attempt = arg;
+	const uint64_t now_ms = cfs_data_now_ms();
+
+	if (d->mapping_blocked || d->lost_seq != attempt->lost_seq ||
+	    reads_seq(d) != attempt->reads_seq || now_ms >= attempt->until_ms)
+		return 0;
+	return (uint32_t)(attempt->until_ms - now_ms);
+}
+
+/* Returns the offset to continue from. */
+static uint64_t drop_next(struct cfs_data *d, uint64_t off, uint64_t end,
+			  const struct attempt *attempt)
+{
+	const uint64_t held_end = d->held_end;
+	struct cfs_range read;
+
+	if (cfs_rangeset_next(waiting_reads(d), off, &read)) {
+		if (read.off <= off)
+			return read.end;
+		end = cfs_min(end, read.off);
+	}
+	if (off < held_end)
+		end = cfs_min(end, held_end - d->g->page_bytes);
+	if (off < end)
+		return cfs_data_inval_wait(d, off, end, time_left, attempt) ? end : off;
+	if (!cfs_data_drop_held_page(d, end, time_left, attempt))
+		return off;
+	return d->held_end == held_end ? held_end : off; /* otherwise the lock was a READ's */
+}
+
+bool cfs_data_drop_beside_write(struct cfs_data *d, uint64_t off, uint64_t end, uint64_t until_ms)
+{
+	struct attempt attempt = { .until_ms = until_ms, .lost_seq = d->lost_seq };
+
+	while (off < end) {
+		attempt.reads_seq = reads_seq(d);
+		if (!time_left(d, &attempt))
+			return false;
+		off = drop_next(d, off, end, &attempt);
+	}
+	return true;
+}
