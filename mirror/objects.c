@@ -111,7 +111,8 @@ int cfs_objects_reserve(const struct cfs_site *site, const struct cfs_page *page
 	if (rc)
 		return rc;
 	for (;;) {
-		rc = cfs_grant_wait(site->fs->c, site->root, space_for(page), &since_ns);
+		rc = cfs_grant_wait(site->fs->c, site->root, space_for(page), &since_ns, NULL,
+				    NULL);
 		if ((rc != -EAGAIN && rc != -EBUSY) || cfs_agent_now_ms() >= until_ms)
 			break;
 		cfs_agent_sleep(-1, GRANT_RETRY_MS);

@@ -64,7 +64,8 @@ static int give_up(struct cfs_client *c, uint64_t since_ns)
 	return cfs_call_interrupted(c, waited_ms) ? -EINTR : 0;
 }
 
-int cfs_grant_wait(struct cfs_client *c, uint64_t ino, uint64_t bytes, uint64_t *since_ns)
+int cfs_grant_wait(struct cfs_client *c, uint64_t ino, uint64_t bytes, uint64_t *since_ns,
+		   cfs_grant_cancel *cancel, void *arg)
 {
 	struct cfs_mds *m = cfs_mds_of(c, ino);
 	struct cfs_grant *g = &m->sess->grant;
@@ -88,7 +89,7 @@ int cfs_grant_wait(struct cfs_client *c, uint64_t ino, uint64_t bytes, uint64_t 
 		cfs_cond_wait_ms(&g->cond, &g->lock, WAIT_SLICE_MS);
 		if (g->answered <= before) {
 			pthread_mutex_unlock(&g->lock);
-			rc = give_up(c, *since_ns);
+			rc = cancel && cancel(arg) ? -EAGAIN : give_up(c, *since_ns);
 			pthread_mutex_lock(&g->lock);
 		}
 	}

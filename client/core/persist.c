@@ -177,6 +177,14 @@ void cfs_persist_fh_opened(struct cfs_persist *p, uint64_t id)
 		__atomic_store_n(&p->fhs[cfs_fhtab_place(id)].state, CFS_PST_FH_OPEN, __ATOMIC_RELEASE);
 }
 
+void cfs_persist_fh_writer(struct cfs_persist *p, uint64_t id, uint32_t tid)
+{
+	struct cfs_pst_fh *r = p ? &p->fhs[cfs_fhtab_place(id)] : NULL;
+
+	if (r && __atomic_load_n(&r->state, __ATOMIC_ACQUIRE) == CFS_PST_FH_OPEN)
+		__atomic_store_n(&r->unique, CFS_PST_FH_WRITER | tid, __ATOMIC_RELAXED);
+}
+
 void cfs_persist_fh_del(struct cfs_persist *p, uint64_t id)
 {
 	if (p)

@@ -52,6 +52,7 @@ void cfs_persist_close(struct cfs_persist *p);
 /* open files; unique: of the request whose answer will tell the kernel of it. NULL for p is fine in all of these */
 void cfs_persist_fh_offer(struct cfs_persist *p, uint64_t id, const struct cfs_pst_fh *fh);
 void cfs_persist_fh_opened(struct cfs_persist *p, uint64_t id);
+void cfs_persist_fh_writer(struct cfs_persist *p, uint64_t id, uint32_t tid);
 void cfs_persist_fh_del(struct cfs_persist *p, uint64_t id);
 uint64_t cfs_persist_fh_id(const struct cfs_persist *p, uint32_t place);
 

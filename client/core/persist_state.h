@@ -43,7 +43,7 @@ enum cfs_pst_fh_kind { CFS_PST_FILE = 0, CFS_PST_DIR };
 /* an open file or directory, at its place (fhtab.h) */
 struct cfs_pst_fh {
 	uint64_t ino;
-	uint64_t unique;		/* OFFERED: of the OPEN, CREATE or OPENDIR */
+	uint64_t unique;		/* OFFERED: of the OPEN, CREATE or OPENDIR. OPEN: see below */
 	uint32_t gen;
 	uint32_t flags;			/* of open(2) */
 	uint8_t state;			/* enum cfs_pst_fh_state */
@@ -53,6 +53,7 @@ struct cfs_pst_fh {
 	uint32_t lock_session;		/* low half of the id of the session that granted them; 0: revoked */
 };
 _Static_assert(sizeof(struct cfs_pst_fh) == 32, "cfs_pst_fh");
+#define CFS_PST_FH_WRITER (1ull << 62)	/* in unique: the low half is the thread that last wrote the file */
 
 /* who may hold POSIX locks, and by which open file he got them */
 struct cfs_pst_owner {

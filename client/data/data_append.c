@@ -33,17 +33,20 @@ static uint32_t drop_timeout_ms(const struct cfs_data *d, const void *deadline_m
 
 /*
  * The kernel cached the bytes where it believed the end to be. It may keep a partly written last
- * page locked until the reply, so that page is left to the caller.
+ * page locked until the reply, unless a READ has filled it.
  */
 static void drop_misplaced(struct cfs_data *d, uint64_t off, uint64_t end, unsigned how)
 {
 	const uint64_t deadline_ms = cfs_data_now_ms() + DROP_MS;
 	const uint64_t first = cfs_align_down(off, d->g->page_bytes);
+	const bool holds = cfs_data_holds_page(d, off, end, how);
 
-	if (cfs_data_holds_page(d, off, end, how))
+	if (holds)
 		end = cfs_align_down(end - 1, d->g->page_bytes);
 	if (first < end)
 		cfs_data_inval_wait(d, first, end, drop_timeout_ms, &deadline_ms);
+	if (holds && d->g->p.is_blocked && (d->pages_read || d->g->p.inherited))
+		cfs_data_drop_held_page(d, end, drop_timeout_ms, &deadline_ms);
 }
 
 void cfs_data_placed(struct cfs_data *d, uint64_t kernel_off, uint64_t off, uint64_t size,

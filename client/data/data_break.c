@@ -182,6 +182,21 @@ static bool recall_shared(struct cfs_data *d)
 	return true;
 }
 
+static uint32_t until_lost(const struct cfs_data *d, const void *lost_seq)
+{
+	return d->lost_seq == *(const uint32_t *)lost_seq && d->lease == CFS_LEASE_EXCL ? CFS_DATA_FOR_EVER : 0;
+}
+
+/* Once the lease is lost, requests wait for the end of the recall with their pages locked. */
+static void inval_exclusive(struct cfs_data *d, uint64_t off, uint64_t end, uint32_t lost_seq)
+{
+	if (d->n_open && (cfs_data_inval_wait(d, off, end, until_lost, &lost_seq) || !until_lost(d, &lost_seq)))
+		return;
+	pthread_mutex_unlock(&d->lock);
+	cfs_data_inval_now(d, off, end);
+	pthread_mutex_lock(&d->lock);
+}
+
 /* EXCL -> to. False: the lease was lost meanwhile */
 static bool recall_excl(struct cfs_data *d, unsigned to)
 {
@@ -196,9 +211,7 @@ static bool recall_excl(struct cfs_data *d, unsigned to)
 		if (off < end) {
 			d->saving = false;
 			set_sweep(d, off, end);
-			pthread_mutex_unlock(&d->lock);
-			cfs_data_inval_now(d, off, end);
-			pthread_mutex_lock(&d->lock);
+			inval_exclusive(d, off, end, lost_seq);
 			set_sweep(d, 0, 0);
 		}
 		cfs_data_await_append(d);

@@ -213,6 +213,7 @@ struct cfs_data {
 	bool mapping_blocked;		/* one of those writes comes from a mapping */
 	struct cfs_rangeset waiting_reads;	/* pages that READs hold while they wait for a write or holds_reads */
 	uint32_t waiting_reads_seq;
+	bool pages_read;		/* a READ has ever filled pages */
 	bool holds_reads;		/* new READs wait for the recall, which they could otherwise prolong without end */
 	struct cfs_rangeset locked_reads;	/* see cfs_data_pages_locked() */
 	uint32_t locked_reads_seq;

@@ -86,6 +86,7 @@ void cfs_data_read_begin(struct cfs_data *d, uint64_t off, uint64_t end)
 	uint64_t until, now, at = cfs_align_down(off, d->g->page_bytes);
 	const bool waits = holds_pages && (d->holds_reads || should_wait(d, off, end));
 
+	d->pages_read |= holds_pages;
 	if (waits)
 		set_waiting(d, at, cfs_data_page_end(d, end), true);
 	if (holds_pages && d->n_writing && off < d->held_end && cfs_data_page_end(d, end) >= d->held_end)

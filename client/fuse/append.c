@@ -4,6 +4,7 @@
 
 #include "client/core/persist.h"
 #include "client/data/data_append.h"
+#include "client/data/data_coherence.h"
 #include "client/fuse/adapter.h"
 #include "client/fuse/caller.h"
 #include "client/fuse/write_call.h"
@@ -48,6 +49,23 @@ static bool may_continue(const struct cfs_write *w)
 	       (w->io.off % page || w->io.size == CFS_IO_MAX);
 }
 
+/* The read can wait for a recall, which must not wait for the page that @w may hold. */
+static int64_t read_stored(const struct cfs_write *w, char *buf, uint64_t off)
+{
+	const uint64_t page = (uint64_t)getpagesize();
+	const uint64_t end = cfs_align_up(w->io.off + w->io.size, page);
+	struct cfs_data *d = w->inode->data;
+	int64_t n;
+
+	if (w->direct)
+		return cfs_data_read(d, buf, w->io.size, off);
+	cfs_data_drop_pages(d, w->io.off, end, false);
+	cfs_data_pages_locked(d, end - page, end, true);
+	n = cfs_data_read(d, buf, w->io.size, off);
+	cfs_data_pages_locked(d, end - page, end, false);
+	return n;
+}
+
 /* Whether the previous daemon stored this append and died before it replied. */
 static bool already_appended(const struct cfs_op *op, const struct cfs_write *w)
 {
@@ -62,7 +80,7 @@ static bool already_appended(const struct cfs_op *op, const struct cfs_write *w)
 		return false;
 	stored = malloc(w->io.size);
 	same = stored && !cfs_payload_load(w->io.payload) &&
-	       cfs_data_read(w->inode->data, stored, w->io.size, off) == (int64_t)w->io.size &&
+	       read_stored(w, stored, off) == (int64_t)w->io.size &&
 	       !memcmp(stored, w->io.payload->bytes, w->io.size);
 	free(stored);
 	return same;

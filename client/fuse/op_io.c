@@ -122,6 +122,8 @@ static void op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t siz
 		cfs_write_order_enter(order, &w.turn);
 	else
 		cfs_write_order_skip(order, w.turn.unique);
+	if (!w.direct && !fi->writepage)
+		cfs_persist_fh_writer(op.c->persist, fh->id, op.tid);
 	n = w.direct || fi->writepage ? 0 : cfs_write_repair(&op, fh->i, &w.io);
 	if (!n)
 		n = place_and_write(&op, fh, &w);

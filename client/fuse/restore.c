@@ -42,7 +42,8 @@ static int restore_fh(struct cfs_client *c, const struct cfs_pst_fh *r, uint64_t
 			(struct cfs_cuts){ .inherited = true, .resized = true };
 		cfs_fuse_inode(fh->i)->size_check.size = UINT64_MAX; /* unknown */
 		if (r->io == CFS_IO_CACHED && (fh->flags & O_ACCMODE) != O_RDONLY)
-			cfs_page_writers_opened(fh->i, 0);
+			cfs_page_writers_opened(
+				fh->i, r->unique & CFS_PST_FH_WRITER ? (uint32_t)r->unique : 0);
 	}
 	cfs_fh_list(c, fh);
 	if (r->state == CFS_PST_FH_OFFERED)

@@ -298,9 +298,11 @@ uint64_t cfs_size_replies_raise(struct cfs_client *c, struct cfs_inode *inode, u
 {
 	struct cfs_size_replies *replies = replies_of(inode);
 	struct cfs_size_reply found[CFS_SIZE_REPLIES_MAX];
+	bool misplaces; /* appends land at the kernel's outdated size */
 	unsigned n;
 
 	pthread_mutex_lock(&inode->lock);
+	misplaces = cfs_fuse_inode(inode)->append.examine;
 	replies->raising++;
 	replies->raising_to = cfs_max(replies->raising_to, size);
 	pthread_mutex_unlock(&inode->lock);
@@ -310,7 +312,7 @@ uint64_t cfs_size_replies_raise(struct cfs_client *c, struct cfs_inode *inode, u
 		await_threads(c, inode, found, n, true);
 	}
 	cfs_tail_page_raising(inode, size);
-	if (cfs_size_replies_needed(inode))
+	if (misplaces || cfs_size_replies_needed(inode))
 		cfs_page_writers_await_idle(c, inode);
 	size = cfs_size_replies_notify(c, inode, size);
 	pthread_mutex_lock(&inode->lock);

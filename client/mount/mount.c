@@ -79,7 +79,8 @@
 #define PREVIOUS_MS	10000u		/* for the previous client to release a resource */
 #define TAKEOVER_MS	2000u		/* the same in a takeover, which goes on without it */
 #define PREVIOUS_POLL_MS 20
-#define LEAVE_MS	5000u		/* for requests that are being served, when the next process is ready */
+#define QUIESCE_MS	500u		/* for requests in progress at an upgrade, which may depend on unread ones */
+#define LEAVE_MS	5000u		/* for the NFS server's writes after that */
 
 struct mounted {
 	const struct cfs_mount_opts *o;
@@ -758,7 +759,7 @@ static void leave(struct mounted *m)
 	cfs_control_stop(c->mount->control);
 	cfs_observe_disconnect(c);
 	cfs_metrics_stop(c->mount->metrics);
-	if (!cfs_transport_quiesce(c->requests->transport, LEAVE_MS))
+	if (!cfs_transport_quiesce(c->requests->transport, QUIESCE_MS))
 		cfs_warn("requests that take long are left to the next process");
 	/* Spares NFS clients' writes from depending on the next program (client/fuse/knfsd.h) */
 	if (!cfs_data_drain(c, LEAVE_MS))

@@ -82,7 +82,8 @@ int cmd_upgrade(int argc, char **argv)
 	root = ask(dir, "upgrade", &rc);
 	if (!root)
 		return cmd_fail(CMD_FAIL, "upgrade", "%s: %s", dir,
-				rc == -ENOTCONN ? "no ClaudeFS mount answers there" : strerror(-rc));
+				rc == -ENOTCONN ? "no ClaudeFS mount answers there" :
+				rc == -EPROTO ? "the client did not answer; another upgrade may be in progress" : strerror(-rc));
 	why = json_string_value(json_object_get(root, "error"));
 	old = json_integer_value(json_object_get(root, "leaving"));
 	rc = why || !old ? cmd_fail(CMD_FAIL, "upgrade", "%s: %s", dir, why ? why : "malformed reply") : CMD_OK;

@@ -44,13 +44,25 @@ static uint64_t unused_reservation(const struct cfs_data *d, uint64_t off, uint6
 	return bytes;
 }
 
+/* Grants come with heartbeats, which the leader does not answer while a recall is overdue. */
+static bool is_recalled(void *arg)
+{
+	struct cfs_data *d = arg;
+	bool recalled;
+
+	pthread_mutex_lock(&d->lock);
+	recalled = d->recalling;
+	pthread_mutex_unlock(&d->lock);
+	return recalled;
+}
+
 /* One round trip to the leader, without the lock. */
 static int ask_for_grant(struct cfs_data *d, uint64_t bytes, struct cfs_admission *a)
 {
 	int rc;
 
 	pthread_mutex_unlock(&d->lock);
-	rc = cfs_grant_wait(d->g->c, d->ino, bytes, &a->since_ns);
+	rc = cfs_grant_wait(d->g->c, d->ino, bytes, &a->since_ns, is_recalled, d);
 	if (rc == -EBUSY) /* space is scarce, and stored data takes less than its grant */
 		cfs_data_kick(d->g);
 	pthread_mutex_lock(&d->lock);

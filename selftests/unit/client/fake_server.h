@@ -889,8 +889,10 @@ bool cfs_grant_take(struct cfs_client *c, uint64_t ino, uint64_t bytes)
 	return true;
 }
 
-int cfs_grant_wait(struct cfs_client *c, uint64_t ino, uint64_t bytes, uint64_t *since_ns)
+int cfs_grant_wait(struct cfs_client *c, uint64_t ino, uint64_t bytes, uint64_t *since_ns,
+		   cfs_grant_cancel *cancel, void *arg)
 {
+	(void)cancel, (void)arg;
 	(void)since_ns;
 	return cfs_grant_take(c, ino, bytes) ? 0 : -ENOSPC;
 }
