@@ -137,6 +137,8 @@ static void op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t siz
 	if (!fi->writepage) {
 		cfs_tail_page_extended(fh->i, (uint64_t)off, n > 0 ? (uint64_t)(off + n) : 0, true);
 		cfs_page_writers_written(fh->i, w.direct ? 0 : op.tid);
+		if (!w.direct && cfs_page_writers_await_resume(&op, fh->i))
+			cfs_size_replies_await_forced(op.c, fh->i, (uint64_t)off);
 	}
 	reply_written(&op, n);
 	if (w.io.how & CFS_DATA_APPEND)

@@ -47,6 +47,11 @@ void cfs_page_writers_written(struct cfs_inode *inode, uint32_t tid)
 
 	pthread_mutex_lock(&inode->lock);
 	events = cfs_data_page_events(inode->data);
+	if (writers->answered_writes != events.writes) {
+		writers->pauses_due += writers->pauses_asked;
+		writers->pauses_asked = 0;
+		writers->pause_seq++;
+	}
 	writers->answered_writes = events.writes;
 	writers->timed_out = false;
 	if (tid)
@@ -166,4 +171,41 @@ void cfs_page_writers_await_idle(struct cfs_client *c, struct cfs_inode *inode)
 
 	if (known.any)
 		await_writers(c, inode, &known, GOAL_ANSWERED);
+}
+
+uint32_t cfs_page_writers_pause(struct cfs_client *c, struct cfs_inode *inode)
+{
+	struct cfs_page_writers known;
+
+	pthread_mutex_lock(&inode->lock);
+	cfs_fuse_inode(inode)->writers.pauses_asked++;
+	known = cfs_fuse_inode(inode)->writers;
+	pthread_mutex_unlock(&inode->lock);
+	if (known.any)
+		await_writers(c, inode, &known, GOAL_ANSWERED);
+	return known.pause_seq;
+}
+
+void cfs_page_writers_resume(struct cfs_inode *inode, uint32_t ticket)
+{
+	struct cfs_page_writers *writers = &cfs_fuse_inode(inode)->writers;
+
+	pthread_mutex_lock(&inode->lock);
+	if (ticket == writers->pause_seq)
+		writers->pauses_asked--;
+	else
+		writers->pauses_due--;
+	pthread_mutex_unlock(&inode->lock);
+}
+
+bool cfs_page_writers_await_resume(const struct cfs_op *op, struct cfs_inode *inode)
+{
+	struct cfs_task_wait wait;
+
+	if (!copy_of(inode).pauses_due)
+		return false;
+	wait = cfs_task_wait_begin(op->t);
+	while (copy_of(inode).pauses_due && cfs_task_wait_pause(&wait))
+		;
+	return true;
 }

@@ -26,6 +26,8 @@ struct cfs_page_writers {
 	uint32_t held_tid; /* the client delays its write before it fills a page */
 	uint32_t answered_writes;
 	uint32_t checked_drops;
+	uint32_t pauses_asked, pauses_due; /* of the next answer, and of the current one */
+	uint32_t pause_seq;
 	bool any; /* also if its thread is unknown */
 	bool timed_out; /* and no WRITE has been answered since */
 };
@@ -40,5 +42,13 @@ void cfs_page_writers_hold(struct cfs_inode *inode, uint32_t tid, bool held);
 void cfs_page_writers_wait(struct cfs_op *op, struct cfs_inode *inode);
 /* Before the size is raised: waits as long for the end of a write, which may have zeroed bytes. */
 void cfs_page_writers_await_idle(struct cfs_client *c, struct cfs_inode *inode);
+/*
+ * The same, but that write's answer then waits for cfs_page_writers_resume(), which takes the
+ * result. The writer keeps the kernel's inode lock, so no other write starts from the old size.
+ */
+uint32_t cfs_page_writers_pause(struct cfs_client *c, struct cfs_inode *inode);
+void cfs_page_writers_resume(struct cfs_inode *inode, uint32_t ticket);
+/* After cfs_page_writers_written(): waits for at most a second. False if there was no pause. */
+bool cfs_page_writers_await_resume(const struct cfs_op *op, struct cfs_inode *inode);
 
 #endif

@@ -235,23 +235,32 @@ static uint64_t limit_by_lease(struct cfs_inode *inode, uint64_t size)
 	return size;
 }
 
-uint64_t cfs_size_replies_notify(struct cfs_client *c, struct cfs_inode *inode, uint64_t size)
+static uint64_t notify(struct cfs_client *c, struct cfs_inode *inode, uint64_t size, bool pause)
 {
 	struct cfs_size_reply notice = { .size = UINT64_MAX,
 					 .forced_size = size,
 					 .tid = (uint32_t)gettid() };
+	uint32_t ticket;
 
 	if (!size)
 		return 0;
+	ticket = pause ? cfs_page_writers_pause(c, inode) : 0;
 	pthread_mutex_lock(&inode->lock);
 	record(inode, notice);
 	notice.serial = replies_of(inode)->serial;
 	size = limit_by_lease(inode, size);
 	pthread_mutex_unlock(&inode->lock);
 	cfs_cuts_raise(inode, size);
+	if (pause) /* the notification may wait for the page of that write */
+		cfs_page_writers_resume(inode, ticket);
 	cfs_notify_grown(c, inode->ino, size);
 	forget(inode, &notice);
 	return size;
+}
+
+uint64_t cfs_size_replies_notify(struct cfs_client *c, struct cfs_inode *inode, uint64_t size)
+{
+	return notify(c, inode, size, false);
 }
 
 uint64_t cfs_size_replies_force(struct cfs_inode *inode, uint64_t size)
@@ -312,9 +321,7 @@ uint64_t cfs_size_replies_raise(struct cfs_client *c, struct cfs_inode *inode, u
 		await_threads(c, inode, found, n, true);
 	}
 	cfs_tail_page_raising(inode, size);
-	if (misplaces || cfs_size_replies_needed(inode))
-		cfs_page_writers_await_idle(c, inode);
-	size = cfs_size_replies_notify(c, inode, size);
+	size = notify(c, inode, size, misplaces || cfs_size_replies_needed(inode));
 	pthread_mutex_lock(&inode->lock);
 	if (!--replies->raising)
 		replies->raising_to = 0;

@@ -131,6 +131,20 @@ static void verify_inherited(struct cfs_op *op, struct cfs_inode *inode, struct 
 	op->after.mirror_ino = 0;
 }
 
+/* A size probe cannot wait for writers, so its reply may only lower the size. */
+static bool void_if_larger(struct cfs_op *op, struct cfs_inode *inode, struct cfs_entry *entry)
+{
+	bool larger;
+
+	cfs_op_unguard(op);
+	larger = cfs_size_is_at_most(op, inode, cfs_le64_to_cpu(entry->attr.size) - 1);
+	if (larger)
+		cfs_notify_void_replies(op->c, inode->ino);
+	cfs_op_guard(op);
+	entry->attr_timeout = 0;
+	return larger;
+}
+
 void cfs_sizes_before_attr(struct cfs_op *op, struct cfs_entry *entry, bool reading)
 {
 	struct cfs_inode *inode = cfs_inode_find(op->c, cfs_attr_ino(&entry->attr));
@@ -145,6 +159,11 @@ void cfs_sizes_before_attr(struct cfs_op *op, struct cfs_entry *entry, bool read
 	announce = (reading || !new_access) && size > view.size;
 	if (new_access || view.written)
 		op->after.mirror_ino = 0; /* the BPF program takes none of these precautions */
+	if (view.cached && view.written && size > view.size && cfs_task_is_own(op->tid) &&
+	    void_if_larger(op, inode, entry)) {
+		cfs_inode_put(op->c, inode);
+		return;
+	}
 	if (view.cached && view.inherited && !cfs_task_is_own(op->tid))
 		verify_inherited(op, inode, entry);
 	if (view.cached && size != view.size && !cfs_task_is_own(op->tid)) {

@@ -1,4 +1,4 @@
-"""contended.py ROUNDS MOUNT...: upgrades mounts that all append to one file and read its end."""
+"""contended.py VERB MOUNT...: runs claudefs VERB on mounts that append to and tail a file."""
 
 import mmap
 import os
@@ -7,9 +7,10 @@ import sys
 import time
 
 SIZE = 128  # divides a page, so the kernel splits no record
-rounds, *mounts = sys.argv[1:]
+verb, *mounts = sys.argv[1:]
 finished = mmap.mmap(-1, 1)
 counts = memoryview(mmap.mmap(-1, 8 * len(mounts))).cast("q")
+seen = [0] * len(mounts)  # by one reader
 
 
 def record(writer, number):
@@ -22,7 +23,13 @@ def append(fd, writer):
 
 
 def read(fd, _writer):
-    os.pread(fd, 8192, max(sum(counts) - 1, 0) * SIZE)
+    acknowledged = sum(counts)
+    length = max(acknowledged - sum(seen), 0) * SIZE + 8192
+    for line in os.pread(fd, length, sum(seen) * SIZE).splitlines(keepends=True):
+        writer = int(line[:1])
+        assert line == record(writer, seen[writer]), f"{line.strip()} follows {seen}"
+        seen[writer] += 1
+    assert sum(seen) >= acknowledged
     time.sleep(0.0003)
 
 
@@ -38,9 +45,9 @@ def start(step, writer):
 
 pids = [start(step, writer) for step in (append, read) for writer in range(len(mounts))]
 try:
-    for mount in mounts * int(rounds):
+    for mount in mounts * 6:
         time.sleep(0.3)
-        subprocess.run([f"{os.environ['T_BIN']}/claudefs", "upgrade", mount], check=True)
+        subprocess.check_output([f"{os.environ['T_BIN']}/claudefs", verb, f"./{mount}"])
 finally:
     finished[0] = 1
 statuses = [os.waitpid(pid, 0)[1] for pid in pids]

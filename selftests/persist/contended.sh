@@ -12,7 +12,12 @@ cluster_start
 for mount in a b c; do
 	cluster_mount "$mount" persist
 done
-try "each record is stored once and in order" python3 "$T_TOP/selftests/persist/contended.py" 6 a b c
+try "each record is stored and read once and in order" python3 "$T_TOP/selftests/persist/contended.py" upgrade a b c
+rm a/log
+for mount in d e f; do
+	cluster_mount "$mount"
+done
+try "and on ordinary mounts" python3 "$T_TOP/selftests/persist/contended.py" status d e f
 fails "no client was evicted" grep fenced claudefsd.log
 cluster_end
 done_testing
