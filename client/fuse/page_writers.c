@@ -12,6 +12,8 @@
 #include <string.h>
 #include <sys/syscall.h>
 
+#define UNOBSERVED_WAIT_NS (50 * CFS_NSEC_PER_MSEC)
+
 static void remember(struct cfs_page_writers *writers, uint32_t tid)
 {
 	unsigned at = 0;
@@ -54,6 +56,7 @@ void cfs_page_writers_written(struct cfs_inode *inode, uint32_t tid)
 	}
 	writers->answered_writes = events.writes;
 	writers->timed_out = false;
+	writers->unobserved_ns = tid || writers->tids[0] ? 0 : cfs_boot_ns();
 	if (tid)
 		writers->checked_drops = events.drops_ended;
 	remember(writers, tid);
@@ -173,6 +176,20 @@ void cfs_page_writers_await_idle(struct cfs_client *c, struct cfs_inode *inode)
 		await_writers(c, inode, &known, GOAL_ANSWERED);
 }
 
+/* Gives a recent writer that cannot be observed the time to send its next WRITE. */
+static void await_unobserved(struct cfs_client *c, struct cfs_inode *inode,
+			     const struct cfs_page_writers *known)
+{
+	const uint64_t since_ns = cfs_boot_ns();
+	struct cfs_task_wait wait = cfs_task_wait_begin(cfs_thread_self(c));
+
+	if (since_ns - known->unobserved_ns > CFS_NSEC_PER_SEC)
+		return;
+	while (writes_at(inode, GOAL_BEGUN) == known->answered_writes &&
+	       cfs_boot_ns() - since_ns < UNOBSERVED_WAIT_NS && cfs_task_wait_pause(&wait))
+		;
+}
+
 uint32_t cfs_page_writers_pause(struct cfs_client *c, struct cfs_inode *inode)
 {
 	struct cfs_page_writers known;
@@ -181,8 +198,10 @@ uint32_t cfs_page_writers_pause(struct cfs_client *c, struct cfs_inode *inode)
 	cfs_fuse_inode(inode)->writers.pauses_asked++;
 	known = cfs_fuse_inode(inode)->writers;
 	pthread_mutex_unlock(&inode->lock);
-	if (known.any)
+	if (known.any) {
+		await_unobserved(c, inode, &known);
 		await_writers(c, inode, &known, GOAL_ANSWERED);
+	}
 	return known.pause_seq;
 }
 

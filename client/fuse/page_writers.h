@@ -28,6 +28,7 @@ struct cfs_page_writers {
 	uint32_t checked_drops;
 	uint32_t pauses_asked, pauses_due; /* of the next answer, and of the current one */
 	uint32_t pause_seq;
+	uint64_t unobserved_ns; /* the last answer while no thread was known */
 	bool any; /* also if its thread is unknown */
 	bool timed_out; /* and no WRITE has been answered since */
 };
