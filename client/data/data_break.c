@@ -106,10 +106,12 @@ static bool inval_beside_write(struct cfs_data *d, uint64_t off, uint64_t end, b
 	bool done;
 
 	if (*exact) {
+		const uint64_t until_ms = cfs_data_now_ms() + BESIDE_WAIT_MS;
+
 		set_sweep(d, off, end);
-		*exact = cfs_data_drop_beside_write(d, off, end, cfs_data_now_ms() + BESIDE_WAIT_MS);
+		*exact = cfs_data_drop_beside_write(d, off, end, until_ms);
 		set_sweep(d, 0, 0);
-		if (!*exact && !d->mapping_blocked && d->lease != CFS_LEASE_NONE)
+		if (!*exact && cfs_data_now_ms() >= until_ms)
 			cfs_warn("inode %" PRIu64 ": a recall is slow, so the pages of a waiting write stay until it ends", d->ino);
 		return *exact;
 	}

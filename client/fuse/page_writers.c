@@ -126,7 +126,7 @@ static bool await_writers(struct cfs_client *c, struct cfs_inode *inode,
 	const uint32_t caller =
 		self && self->req ? (uint32_t)fuse_req_ctx((fuse_req_t)self->req)->pid : 0;
 	const uint32_t device = __atomic_load_n(&c->kernel->device, __ATOMIC_RELAXED);
-	struct cfs_task_wait wait = cfs_task_wait_begin(self);
+	struct cfs_task_wait wait = cfs_task_wait_begin(c, self);
 	struct cfs_task_watch left[CFS_PAGE_WRITERS_MAX];
 	unsigned n = 0;
 
@@ -144,7 +144,6 @@ static bool await_writers(struct cfs_client *c, struct cfs_inode *inode,
 		    (!n && writes_at(inode, GOAL_BEGUN) == known->answered_writes))
 			return true;
 	} while (cfs_task_wait_pause(&wait));
-	cfs_count(c, thread_waits_expired);
 	return false;
 }
 
@@ -181,7 +180,7 @@ static void await_unobserved(struct cfs_client *c, struct cfs_inode *inode,
 			     const struct cfs_page_writers *known)
 {
 	const uint64_t since_ns = cfs_boot_ns();
-	struct cfs_task_wait wait = cfs_task_wait_begin(cfs_thread_self(c));
+	struct cfs_task_wait wait = cfs_task_wait_begin(c, cfs_thread_self(c));
 
 	if (since_ns - known->unobserved_ns > CFS_NSEC_PER_SEC)
 		return;
@@ -223,7 +222,7 @@ bool cfs_page_writers_await_resume(const struct cfs_op *op, struct cfs_inode *in
 
 	if (!copy_of(inode).pauses_due)
 		return false;
-	wait = cfs_task_wait_begin(op->t);
+	wait = cfs_task_wait_begin(op->c, op->t);
 	while (copy_of(inode).pauses_due && cfs_task_wait_pause(&wait))
 		;
 	return true;

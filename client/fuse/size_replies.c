@@ -161,7 +161,7 @@ bool cfs_size_replies_pending(struct cfs_inode *inode, uint32_t tid, uint64_t si
 static void await_threads(struct cfs_client *c, struct cfs_inode *inode,
 			  struct cfs_size_reply *left, unsigned n, bool voided)
 {
-	struct cfs_task_wait wait = cfs_task_wait_begin(cfs_thread_self(c));
+	struct cfs_task_wait wait = cfs_task_wait_begin(c, cfs_thread_self(c));
 	struct cfs_task_watch watches[CFS_SIZE_REPLIES_MAX];
 
 	for (unsigned i = 0; i < n; i++)
@@ -178,8 +178,6 @@ static void await_threads(struct cfs_client *c, struct cfs_inode *inode,
 			watches[i] = watches[n];
 		}
 	} while (n && cfs_task_wait_pause(&wait));
-	if (n)
-		cfs_count(c, thread_waits_expired);
 	for (unsigned i = 0; i < n; i++)
 		forget(inode, &left[i]);
 }
@@ -285,7 +283,7 @@ static bool may_set_size(const struct cfs_size_reply *reply)
 
 void cfs_size_replies_await_forced(struct cfs_client *c, struct cfs_inode *inode, uint64_t end)
 {
-	struct cfs_task_wait wait = cfs_task_wait_begin(cfs_thread_self(c));
+	struct cfs_task_wait wait = cfs_task_wait_begin(c, cfs_thread_self(c));
 	struct cfs_size_replies copy;
 
 	pthread_mutex_lock(&inode->lock);

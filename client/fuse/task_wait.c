@@ -27,17 +27,20 @@ bool cfs_task_has_run(struct cfs_task_watch *watch)
 	return watch->base_cpu_ns && cpu_ns >= watch->base_cpu_ns + STEP_CPU_NS;
 }
 
-struct cfs_task_wait cfs_task_wait_begin(const struct cfs_thread *self)
+struct cfs_task_wait cfs_task_wait_begin(struct cfs_client *c, const struct cfs_thread *self)
 {
-	return (struct cfs_task_wait){ .chan = self && self->req ? self->chan : NULL,
+	return (struct cfs_task_wait){ .client = c,
+				       .chan = self && self->req ? self->chan : NULL,
 				       .deadline_ns = cfs_boot_ns() + CFS_NSEC_PER_SEC,
 				       .pause_us = PAUSE_MIN_US };
 }
 
 bool cfs_task_wait_pause(struct cfs_task_wait *wait)
 {
-	if (cfs_boot_ns() >= wait->deadline_ns)
+	if (cfs_boot_ns() >= wait->deadline_ns) {
+		cfs_count(wait->client, thread_waits_expired);
 		return false;
+	}
 	cfs_chan_waiting(wait->chan, true);
 	usleep(wait->pause_us);
 	cfs_chan_waiting(wait->chan, false);

@@ -7,6 +7,7 @@
 #include <stdint.h>
 
 struct cfs_chan;
+struct cfs_client;
 struct cfs_thread;
 
 struct cfs_task_watch {
@@ -16,6 +17,7 @@ struct cfs_task_watch {
 };
 
 struct cfs_task_wait {
+	struct cfs_client *client;
 	struct cfs_chan *chan;
 	uint64_t deadline_ns;
 	unsigned pause_us;
@@ -25,8 +27,11 @@ struct cfs_task_watch cfs_task_watch(uint32_t tid);
 /* Whether the thread has used 2 ms of CPU time since the watch began. */
 bool cfs_task_has_run(struct cfs_task_watch *watch);
 
-struct cfs_task_wait cfs_task_wait_begin(const struct cfs_thread *self);
-/* Sleeps for up to a millisecond, while other workers take over. False after a second in all. */
+struct cfs_task_wait cfs_task_wait_begin(struct cfs_client *c, const struct cfs_thread *self);
+/*
+ * Sleeps for up to a millisecond, while other workers take over. After a second in all, it counts
+ * the wait in thread_waits_expired and returns false.
+ */
 bool cfs_task_wait_pause(struct cfs_task_wait *wait);
 
 #endif
