@@ -14,17 +14,17 @@ RDMA_FAR=10.78.0.2
 rdma_start_pair() {
 	guest_modules veth rdma_rxe rdma_ucm sch_ingress cls_u32 act_gact && ip netns add far &&
 		ip link add roce0 mtu 9000 type veth peer name roce1 mtu 9000 netns far &&
+		tc qdisc add dev roce0 ingress &&
 		ip addr add "$RDMA_HOST/24" dev roce0 && ip link set roce0 up &&
 		ip -n far addr add "$RDMA_FAR/24" dev roce1 && ip -n far link set roce1 up &&
 		ip -n far link set lo up && rdma link add rxe0 type rxe netdev roce0 &&
 		nsenter --net=/run/netns/far rdma link add rxe1 type rxe netdev roce1
 }
 # Silently drops RoCE, which is UDP, on its way from "far". TCP is not affected.
-rdma_cut() {
-	tc qdisc add dev roce0 ingress &&
-		tc filter add dev roce0 ingress protocol ip u32 match ip protocol 17 0xff action drop
-}
-rdma_mend() { tc qdisc del dev roce0 ingress; }
+# Only the filter may change: sends fail while a qdisc is added or deleted, and soft-RoCE then stops
+# the sender's queue pair. If that is the connection manager's, the device never connects again.
+rdma_cut() { tc filter add dev roce0 ingress protocol ip u32 match ip protocol 17 0xff action drop; }
+rdma_mend() { tc filter del dev roce0 ingress; }
 
 rdma_counter() { cat "/sys/class/infiniband/rxe0/ports/1/hw_counters/$1"; }
 rdma_mark() {

@@ -11,6 +11,6 @@
 # shellcheck source=selftests/lib/vm.sh
 . "$T_TOP/selftests/lib/vm.sh"
 vm_need 7
-vm_tap --timeout 800 --cpus 1 --disk "$T_DIR/scratch,size=6G,cache=unsafe" -- \
+vm_tap_steady --timeout 800 --disk "$T_DIR/scratch,size=6G,cache=unsafe" -- \
 	"$T_TOP/selftests/vm/guest/rdma.sh" cluster
 done_testing

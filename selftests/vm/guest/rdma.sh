@@ -186,6 +186,7 @@ part_cluster() {
 	wait $load
 	is $? 0 "fio saw no error" || diag "$(tail fio.out)"
 	try "it returns between the servers too" wait_for 40 far_has peer rdma
+	is "$(rdma_counter send_err)" 0 "the cut lost packets without failing a send"
 	cp /mnt/data a/more # a backfill starts on TCP
 	cluster_umount a
 
