@@ -15,6 +15,8 @@ _libc = ctypes.CDLL(None, use_errno=True)
 _IO_SETUP, _IO_SUBMIT, _IO_GETEVENTS = (206, 209, 208) if platform.machine() == "x86_64" else (0, 2, 4)
 _PIPE_BYTES = 32768
 _context = ctypes.c_ulong(0)
+libc_mmap = ctypes.CFUNCTYPE(ctypes.c_void_p, ctypes.c_void_p, ctypes.c_size_t, ctypes.c_int, ctypes.c_int,
+                             ctypes.c_int, ctypes.c_long, use_errno=True)(("mmap", _libc))
 
 
 def _syscall(*args):
@@ -99,10 +101,16 @@ def read_aio(fd, off, length):
 
 
 def read_mapped(fd, off, length):
-    if not os.fstat(fd).st_size:
+    """The mmap module would close a duplicate of fd, which releases the process's POSIX locks."""
+    size = os.fstat(fd).st_size
+    if off >= size:
         return b""
-    with mmap.mmap(fd, 0, prot=mmap.PROT_READ) as mapping:
-        return mapping[off:off + length]
+    address = libc_mmap(None, size, mmap.PROT_READ, mmap.MAP_SHARED, fd, 0)
+    if address == ctypes.c_void_p(-1).value:
+        raise OSError(ctypes.get_errno(), "mmap")
+    data = ctypes.string_at(address + off, min(length, size - off))
+    _libc.munmap(ctypes.c_void_p(address), ctypes.c_size_t(size))
+    return data
 
 
 def _drain(move, off, length):

@@ -201,6 +201,8 @@ def turns_under_locks():
         waiter = threading.Thread(target=lock, args=(fds[following], fcntl.LOCK_EX))
         waiter.start()
         waiter.join(rng.choice((0, 0.02)))
+        if not waiter.is_alive():
+            sys.exit(f"{mounts[following]} has not waited for the lock of {mounts[holder]}")
         lock(fds[holder], fcntl.LOCK_UN)
         waiter.join()
         holder = following
