@@ -117,6 +117,8 @@ again:
 	cfs_data_blocks_add(d, off, off + size);
 	cfs_data_valid_add(d, off, off + size);
 	cfs_data_dirty_add(d, off, off + size);
+	if (cfs_data_tracked(d) && off > d->size)	/* it stays current: programs can write the gap at once */
+		cfs_data_hole_add(d, d->size, off);
 	d->heat += size;
 	d->size = cfs_max(d->size, off + size);
 	if (cfs_data_tracked(d))

@@ -6,13 +6,10 @@ import mmap
 import os
 import subprocess
 
-from file_calls import read_sendfile, write_aio_aligned
+from file_calls import libc_mmap, read_sendfile, write_aio_aligned
 from passthrough import KIB, MIB, check, counter, create, done, error_of, eventually, patch, read, released, write
 
-# The mmap module would keep a descriptor open.
 _libc = ctypes.CDLL(None)
-_mmap = ctypes.CFUNCTYPE(ctypes.c_void_p, ctypes.c_void_p, ctypes.c_size_t, ctypes.c_int,
-                         ctypes.c_int, ctypes.c_int, ctypes.c_long)(("mmap", _libc))
 
 
 def recovered():
@@ -32,6 +29,30 @@ def interleaved_records():
         os.close(mine)
         check(read(f"s/{name}"), b"".join(b"%200d" % i for i in range(100)),
               f"two mounts write alternate records of a {name} file")
+
+
+def gap_after_dirty_block():
+    fd = create("a/gap")
+    os.write(fd, b"1" * 9000)
+    os.fsync(fd)
+    requests = os.open("a/gap", os.O_WRONLY | os.O_DIRECT)
+    os.write(fd, b"2" * 1000)
+    os.pwrite(requests, mmap.mmap(-1, 4 * KIB), 64 * KIB)
+    os.pwrite(fd, b"3" * 20000, 0)
+    check([error_of(os.close, f) for f in (fd, requests)], [None, None],
+          "a write across a gap that the same mount has left is no conflict")
+    check(read("s/gap") == (b"3" * 20000).ljust(68 * KIB, b"\0"), True, "... and is stored")
+
+
+def store_into_gap():
+    fd = create("a/hole")
+    requests = os.open("a/hole", os.O_RDWR | os.O_DIRECT)
+    os.pwrite(requests, mmap.mmap(-1, 4 * KIB), 64 * KIB)
+    with mmap.mmap(requests, 0) as view:
+        view[:6] = b"stored"
+        check(read("s/hole")[:6], b"stored", "a recall finds a store into such a gap")
+    os.close(requests)
+    os.close(fd)
 
 
 def page_cache():
@@ -73,7 +94,7 @@ def mapped_stores():
     reader = os.open("a/mapped", os.O_RDONLY)
     read("s/mapped")
     with open("a/mapped", "r+b") as f:
-        view = _mmap(None, 4096, mmap.PROT_READ | mmap.PROT_WRITE, mmap.MAP_SHARED, f.fileno(), 0)
+        view = libc_mmap(None, 4096, mmap.PROT_READ | mmap.PROT_WRITE, mmap.MAP_SHARED, f.fileno(), 0)
     ctypes.memmove(view, b"one", 3)
     check(read("s/mapped")[:3], b"one", "another mount sees a store that follows the close")
     ctypes.memmove(view, b"two", 3)
@@ -240,6 +261,7 @@ def clean_data_makes_way():
 
 for case in (interleaved_records, page_cache, locks, times, many_closes, many_fsyncs,
              clean_data_makes_way, becomes_setuid, mapped_stores, torn_write, remote_truncation,
-             late_append_flag, late_direct_flag, same_bytes, becomes_immutable):
+             late_append_flag, late_direct_flag, same_bytes, becomes_immutable, gap_after_dirty_block,
+             store_into_gap):
     case()
 done()

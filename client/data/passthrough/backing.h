@@ -86,6 +86,13 @@ static inline bool cfs_data_tracked(const struct cfs_data *d)
 	return d->backing && d->backing->tracked;
 }
 
+/* Is all of the range dirty, or all of it being written back? */
+static inline bool cfs_data_scheduled(const struct cfs_data *d, uint64_t off, uint64_t end)
+{
+	return cfs_rangeset_covers(&d->dirty, off, end) ||
+	       (d->flight && cfs_rangeset_covers(d->flight, off, end));
+}
+
 /* ---- backing.c ---- */
 /* Part of cfs_data_open(), under a lease: fetches or refreshes the content. Drops the lock. */
 int cfs_backing_prepare_open(struct cfs_data *d, int flags);

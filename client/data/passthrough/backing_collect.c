@@ -77,13 +77,6 @@ static int hash_range(struct cfs_data *d, unsigned char *buf, uint64_t off, size
 	return rc == -ENODATA ? -EIO : rc;
 }
 
-/* Will write-back read all of the range after this collection began? */
-static bool scheduled(const struct cfs_data *d, uint64_t off, uint64_t end)
-{
-	return cfs_rangeset_covers(&d->dirty, off, end) ||
-	       (d->flight && cfs_rangeset_covers(d->flight, off, end));
-}
-
 static int mark_changed(struct collection *c, const struct cfs_rangeset *changed)
 {
 	struct cfs_data *d = c->d;
@@ -112,14 +105,14 @@ static int scan(struct collection *c, unsigned char *buf, uint64_t off, uint64_t
 	struct cfs_rangeset changed = { 0 };
 	int rc;
 
-	if (scheduled(d, off, end))
+	if (cfs_data_scheduled(d, off, end))
 		return 0;
 	rc = hash_range(d, buf, off, end - off, sums);
 	stat_add(d->g, backing_scanned_bytes, end - off);
 	for (uint64_t block = off; !rc && block < end; block += CFS_SUM_BLOCK)
 		if (!cfs_blocksum_equal(sums[(block - off) / CFS_SUM_BLOCK],
 					cfs_blocksums_get(&d->backing->sums, block)) &&
-		    !scheduled(d, block, cfs_min(block + CFS_SUM_BLOCK, end)))
+		    !cfs_data_scheduled(d, block, cfs_min(block + CFS_SUM_BLOCK, end)))
 			cfs_rangeset_add(&changed, block, block + CFS_SUM_BLOCK);
 	if (changed.n)
 		rc = mark_changed(c, &changed);

@@ -139,6 +139,12 @@ static int store_changes(struct cfs_data *d, const struct versions *v)
 	return rc || run <= from ? rc : store_scattered(d, v, from, run);
 }
 
+/* Has this mount extended the file at @pos, in a block that it has yet to store? */
+static bool is_own_extension(const struct cfs_data *d, uint64_t pos)
+{
+	return pos % CFS_SUM_BLOCK && pos >= d->srv_size && cfs_data_scheduled(d, pos - 1, pos);
+}
+
 /* @bytes: the cluster's [from, to) of the block at @off. */
 static int merge_block(struct cfs_data *d, uint64_t off, const unsigned char *bytes, size_t from,
 		       size_t to)
@@ -158,9 +164,9 @@ static int merge_block(struct cfs_data *d, uint64_t off, const unsigned char *by
 		return 0;
 	}
 	mergeable = find_base(d, &v);
-	/* Nothing to store, as when a block that was cut while it was dirty is extended again. */
-	if (!mergeable && !memcmp(v.local, v.remote, CFS_SUM_BLOCK))
-		return 0;
+	if (!mergeable &&
+	    (is_own_extension(d, off + from) || !memcmp(v.local, v.remote, CFS_SUM_BLOCK)))
+		return 0; /* nothing to store */
 	memcpy(v.remote, v.base, from);
 	memcpy(v.remote + known, v.base + known, CFS_SUM_BLOCK - known);
 	if (!mergeable || extensions_collide(d, &v) || would_tear(&v)) {
