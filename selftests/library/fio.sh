@@ -4,10 +4,8 @@
 # net: host
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
-if [ "$T_ISOLATED" != net ]; then # only the build needs the network
-	env -u MAKEFLAGS make -s -C "$T_TOP" VARIANT=release fio-engine >&2 || exit
-	[ -z "$T_ISOLATED" ] || T_ISOLATED=net exec unshare --net "$0"
-fi
+# shellcheck source=selftests/lib/fio_engine.sh
+. "$T_TOP/selftests/lib/fio_engine.sh"
 # shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 cluster_real || skip_all "the library needs a server"
