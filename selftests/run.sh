@@ -12,7 +12,8 @@
 #   guest: yes (needs the VM's kernel: in the vm lane it is run there, by vm/cases)
 #   timeout: SECONDS (300)   parallel: yes (beside others)   variant: asan (which build's programs, release)
 #   parallel: idle (mostly waits for timers: such cases run one after the other beside the first ones, and are none of the JOBS)
-#   parallel: background (only computes: as idle, but in a queue of their own and at the lowest priority)
+#   parallel: background (only computes: as idle, but in a queue of their own and at the lowest priority, so its
+#      timeout must cover the whole lane)
 #   net: host (stay in the machine's network namespace)
 #   tiers: yes (also runs once for each tier in T_TIERS, as NAME@TIER with T_TIER=TIER, see lib/cluster.sh; by default none,
 #      with T_LONG=1 "plain uring passthrough"; the rest is for vm/tiers)

@@ -3,7 +3,7 @@
 # links all of them with both.
 # lane: gate,long
 # parallel: background
-# timeout: 1800
+# timeout: 10800
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 

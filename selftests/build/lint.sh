@@ -1,7 +1,7 @@
 #!/bin/bash
 # `make lint` passes. Each linter rejects a bad new file; released files are exempt, also when moved.
 # lane: gate,long
-# timeout: 1800
+# timeout: 10800
 # parallel: background
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"

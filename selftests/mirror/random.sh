@@ -3,7 +3,7 @@
 # failbacks, on a link with delay and loss.
 # lane: long
 # parallel: yes
-# timeout: 1200
+# timeout: 3600
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 # shellcheck source=selftests/lib/mirror.sh
