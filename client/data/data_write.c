@@ -403,6 +403,8 @@ int cfs_data_setsize(struct cfs_data *d, uint64_t size, bool kill_priv, struct c
 	if (d->pass)
 		return cfs_pass_truncate(d->pass, size);
 	pthread_mutex_lock(&d->lock);
+	if (d->backing)
+		cfs_backing_observe(d);
 	/* the block at the new end needs its base, and a recall cannot scan during a truncation */
 	rc = cfs_data_tracked(d) && size && (size < d->backing->actual || d->backing->scan_owed) ? cfs_backing_collect(d) : 0;
 	if (!rc)

@@ -52,6 +52,7 @@ for ((i = 0; i < series; i++)); do
 	fi
 	tap_from python3 "$T_TOP/selftests/tiers/cto_model.py" $((T_SEED + i)) "$rounds"
 done
+tap_from python3 "$T_TOP/selftests/tiers/cto_single.py" "$T_SEED" "$rounds"
 
 exec {writer}>a/fsx
 tap_from "$T_PROGS/fsx" --seed "$T_SEED" --ops "${T_OPS:-$ops}" a/fsx

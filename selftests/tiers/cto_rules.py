@@ -55,6 +55,17 @@ def store_into_gap():
     os.close(fd)
 
 
+def truncation_without_lease():
+    fd = create("a/shortened")
+    os.write(fd, b"1" * 100)
+    os.fsync(fd)
+    read("s/shortened")
+    os.write(fd, b"2" * 5000)
+    os.ftruncate(fd, 4200)
+    check([error_of(os.close, fd), read("s/shortened") == b"1" * 100 + b"2" * 4100], [None, True],
+          "a truncation keeps the growth that the client has not noticed yet")
+
+
 def page_cache():
     writer = create("a/pages")
     os.write(writer, b"1" * 5000)
@@ -262,6 +273,6 @@ def clean_data_makes_way():
 for case in (interleaved_records, page_cache, locks, times, many_closes, many_fsyncs,
              clean_data_makes_way, becomes_setuid, mapped_stores, torn_write, remote_truncation,
              late_append_flag, late_direct_flag, same_bytes, becomes_immutable, gap_after_dirty_block,
-             store_into_gap):
+             store_into_gap, truncation_without_lease):
     case()
 done()
