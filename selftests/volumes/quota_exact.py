@@ -147,8 +147,21 @@ def set_under_writers():
     check(wrong_files({f"a/late/{mount}": 2 * MIB for mount in MOUNTS}), [], "and keep what was accepted before")
 
 
+def relaxed_for_excess():
+    for limit in "8M", "none":
+        os.mkdir(f"a/{limit}")
+        fd = os.open(f"c/{limit}/file", os.O_WRONLY | os.O_CREAT)
+        claudefs("quota", "set", f"a/{limit}", "--bytes", "64K")
+        error_of(os.write, fd, DATA[:MIB])  # accepted if the file is passed through
+        size = os.fstat(fd).st_size
+        error_of(os.fsync, fd)
+        claudefs("quota", "set", f"a/{limit}", "--bytes", limit)
+        errors = [error_of(os.pwrite, fd, DATA[size : 2 * MIB], size), error_of(os.fsync, fd), error_of(os.close, fd)]
+        check([errors, wrong_files({f"c/{limit}/file": 2 * MIB})], [[0] * 3, []], f"a limit raised to {limit} lets the excess be stored")
+
+
 many_writers("calm")
 many_writers("restarted", restart_server)
-for part in dirty_data_across_restart, inodes, full, shared_appends, set_under_writers:
+for part in dirty_data_across_restart, inodes, full, shared_appends, set_under_writers, relaxed_for_excess:
     part()
 done()

@@ -171,6 +171,10 @@ int cfs_ms_fp_control(struct cfs_tx *t, const uint8_t *body, uint32_t len, struc
 	case CFS_CONTROL_LIMIT_DIR:
 	case CFS_CONTROL_LIMIT_USER:
 	case CFS_CONTROL_LIMIT_GROUP:
+		cfs_ms_fp_key(fp, call.ino, 0, true); /* the compared limit must not change */
+		fp->barrier = cfs_ms_limit_tightens(t, &call) ? call.ino : 0;
+		fp->barrier_kind = CFS_BARRIER_POLICY;
+		return 0;
 	case CFS_CONTROL_TRASH:
 		fp->barrier = call.ino;
 		fp->barrier_kind = CFS_BARRIER_POLICY;

@@ -149,6 +149,37 @@ static int limit_owner(struct cfs_tx *t, const struct cfs_volume_call *call, uin
 	return rc ? rc : cfs_ms_volume_put(t, root, &volume);
 }
 
+static void owner_key(struct cfs_key *k, const struct cfs_volume_call *call)
+{
+	cfs_ms_usage_key(k, call->ino,
+			 call->action == CFS_CONTROL_LIMIT_USER ? CFS_LIMIT_USER : CFS_LIMIT_GROUP,
+			 call->id);
+}
+
+static bool is_tighter(uint64_t limit, uint64_t old)
+{
+	return limit && limit != CFS_LIMIT_KEEP && (!old || limit < old);
+}
+
+bool cfs_ms_limit_tightens(struct cfs_tx *t, const struct cfs_volume_call *call)
+{
+	struct cfs_dirsum sum;
+	struct cfs_usage old;
+	struct cfs_key k;
+
+	if (call->action == CFS_CONTROL_LIMIT_DIR) {
+		if (cfs_ms_dirsum_get(t, call->ino, &sum, NULL))
+			return true;
+		old = cfs_ms_dir_limit(call->ino, &sum).usage;
+	} else {
+		owner_key(&k, call);
+		if (cfs_ms_usage_get(t, &k, &old))
+			return true;
+	}
+	return is_tighter(call->bytes, old.limit_bytes) ||
+	       is_tighter(call->inodes, old.limit_inodes);
+}
+
 int cfs_ms_control_limit(struct cfs_tx *t, const struct cfs_volume_call *call,
 			 struct cfs_inode *dir, struct cfs_control_rep *rep)
 {
@@ -161,9 +192,7 @@ int cfs_ms_control_limit(struct cfs_tx *t, const struct cfs_volume_call *call,
 		return EINVAL;
 	if (cfs_ms_volumes(t)->converting == dir->ino)
 		return EBUSY;
-	cfs_ms_usage_key(&k, dir->ino,
-			 call->action == CFS_CONTROL_LIMIT_USER ? CFS_LIMIT_USER : CFS_LIMIT_GROUP,
-			 call->id);
+	owner_key(&k, call);
 	return limit_owner(t, call, dir->ino, &k);
 }
 

@@ -300,6 +300,8 @@ struct cfs_limit cfs_ms_dir_limit(uint64_t dir, const struct cfs_dirsum *sum);
 int cfs_ms_limits(struct cfs_tx *t, const struct cfs_account *account, struct cfs_limit *ret,
 		  unsigned max, unsigned *ret_n);
 int cfs_ms_limits_drop(struct cfs_tx *t, const struct cfs_inode *dir);
+/* Does @call add or lower a limit? Also true if the current one cannot be read. */
+bool cfs_ms_limit_tightens(struct cfs_tx *t, const struct cfs_volume_call *call);
 /* The account that a change of owner moves the inode to; false if no limit applies there. */
 bool cfs_ms_chown_is_limited(struct cfs_tx *t, const struct cfs_setattr_req *req,
 			     const struct cfs_inode *in, struct cfs_account *ret);
