@@ -1,6 +1,6 @@
 # ClaudeFS: `make help` lists what can be made. Sources are found by wildcard, so adding a file needs
-# no edit here; the rules for objects, libraries and programs are in mk/build.mk, `install` in
-# mk/install.mk, and any other mk/*.mk a subsystem brings along is read as well.
+# no edit here; the rules for objects, libraries and programs are in scripts/mk/build.mk, `install` in
+# scripts/mk/install.mk, and any other scripts/mk/*.mk a subsystem brings along is read as well.
 
 .DEFAULT_GOAL := all
 .DELETE_ON_ERROR:
@@ -32,9 +32,9 @@ build/deps/deps.mk: scripts/deps.sh scripts/deps.versions
 	scripts/deps.sh $(if $(filter test,$(MAKECMDGOALS)),gate)
 endif
 
-include mk/build.mk
-include mk/install.mk
-include $(filter-out mk/build.mk mk/install.mk,$(wildcard mk/*.mk))
+include scripts/mk/build.mk
+include scripts/mk/install.mk
+include $(filter-out scripts/mk/build.mk scripts/mk/install.mk,$(wildcard scripts/mk/*.mk))
 
 .PHONY: all everything deps up down check-build check-includes bench bench-scale sim fuzz install clean distclean help
 
@@ -85,5 +85,5 @@ distclean: clean				## clean, and the libraries of `make deps`
 
 help:						## this text
 	@echo 'make [target] [VARIANT=release|asan|tsan] [CC=gcc|clang] [V=1] [B=build/name]'
-	@sed -n 's/^\([a-z-]*\):[^#]*## /\1\t/p' $(firstword $(MAKEFILE_LIST)) mk/*.mk | \
+	@sed -n 's/^\([a-z-]*\):[^#]*## /\1\t/p' $(firstword $(MAKEFILE_LIST)) scripts/mk/*.mk | \
 		while IFS=$$'\t' read -r t d; do printf '  %-15s %s\n' "$$t" "$$d"; done

@@ -33,7 +33,7 @@ def test_visible_checkpoint_is_complete(fs, url, start, after, visible):
 
 
 def train(*args, status=0):
-    command = [sys.executable, TOP / "examples/train.py", *args]
+    command = [sys.executable, TOP / "docs/examples/train.py", *args]
     done = subprocess.run(command, stdout=subprocess.PIPE, text=True, timeout=2 * HANG_S, check=False)
     assert done.returncode == status
     return done.stdout.splitlines()

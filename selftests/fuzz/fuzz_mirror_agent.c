@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: MIT
 /* lane: gate,long */
 /* Fuzzes what a mirror's agent parses. Each input is tried as frames, as a parcel, and as a map. */
-#include "mirror/translate.h"
-#include "mirror/tunnel.h"
+#include "tools/mirror-agent/translate.h"
+#include "tools/mirror-agent/tunnel.h"
 
 #include <stdlib.h>
 #include <sys/socket.h>

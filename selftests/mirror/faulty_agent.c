@@ -4,7 +4,7 @@
  * directory, a file `stop-after-VERB` makes the agent stop itself once, when that request has
  * succeeded. While a file `corrupt` exists, it stores wrong data.
  */
-#include "mirror/objects.h"
+#include "tools/mirror-agent/objects.h"
 
 #include <signal.h>
 #include <unistd.h>

@@ -10,7 +10,7 @@
 . "$T_TOP/selftests/lib/tier.sh"
 
 command -v promtool >/dev/null || skip_all "no promtool"
-dir=$T_TOP/monitoring
+dir=$T_TOP/deploy/monitoring
 try "the rules are valid" promtool check rules "$dir/alerts.yml"
 try "they fire after their faults, and not before" promtool test rules "$dir/alerts_test.yml"
 is "$(sed -n 's/.*- alert: //p' "$dir/alerts.yml")" "$(sed -n 's/^ *alertname: //p' "$dir/alerts_test.yml")" "each has a test"

@@ -2,7 +2,7 @@
 /* lane: gate */
 /* Checks each row of the role table, and that no pair of states makes the agents disagree. */
 #include "base/base.h"
-#include "mirror/roles.h"
+#include "tools/mirror-agent/roles.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,0 +1,21 @@
+# mirror.mk: claudefs-mirror, which links the client library statically to use its internals.
+SRC_mirror := $(call find_c,tools/mirror-agent)
+MIRROR_AGENT := $(if $(SRC_mirror),$(O)/bin/claudefs-mirror)
+FAULTY_AGENT := $(if $(SRC_mirror),$(O)/selftests/mirror/faulty_agent)
+MIRROR_TESTS := $(filter $(O)/selftests/unit/mirror/% %/fuzz_mirror_agent,$(UNITS) $(FUZZERS))
+-include $(patsubst %.o,%.d,$(call obj,$(SRC_mirror) selftests/mirror/faulty_agent.c))
+
+$(MIRROR_AGENT) $(FAULTY_AGENT) $(MIRROR_TESTS): private LDLIBS_ALL += -lzstd
+$(MIRROR_TESTS): $(call obj,$(patsubst %,tools/mirror-agent/%.c,roles page translate tunnel handshake))
+
+$(FAULTY_AGENT): $(call obj,selftests/mirror/faulty_agent.c)
+$(FAULTY_AGENT): private LDFLAGS_ALL += -Wl,--wrap=cfs_site_control,--wrap=cfs_objects_write
+$(MIRROR_AGENT) $(FAULTY_AGENT): private LDFLAGS_ALL += -Wl,--wrap=pthread_create,--wrap=cfs_assert_fail
+$(MIRROR_AGENT) $(FAULTY_AGENT): $(call obj,$(SRC_mirror) $(SRC_lib)) $(LIB_client) $(LIB_user)
+	$(call say,LD,$@)
+	$(call link)
+
+ifneq ($(VARIANT),fuzz)
+all: $(MIRROR_AGENT)
+everything gate-programs: $(FAULTY_AGENT)
+endif

@@ -1,0 +1,146 @@
+// SPDX-License-Identifier: MIT
+/* end.c - see end.h. */
+#include "tools/mirror-agent/end.h"
+
+#include "base/log.h"
+#include "tools/mirror-agent/wait.h"
+
+#include <errno.h>
+#include <inttypes.h>
+
+enum { TICK_MS = 200, ROUND_REPORT_MS = 1000, IDLE_REPORT_MS = 5000, BUSY_MS = 60000 };
+
+static const char *const purposes[CFS_MIRROR_VERBS] = {
+	[CFS_MIRROR_CONFIGURE] = "set the interval",
+	[CFS_MIRROR_ORDER] = "complete an order",
+	[CFS_MIRROR_CLAIM] = "claim the mirror",
+	[CFS_MIRROR_REVERT] = "revert the replica",
+	[CFS_MIRROR_SNAPSHOT] = "take a snapshot",
+	[CFS_MIRROR_ADVANCE] = "complete the round",
+	[CFS_MIRROR_FREEZE] = "make the primary read-only",
+	[CFS_MIRROR_THAW] = "make the primary writable",
+	[CFS_MIRROR_HAND_OVER] = "demote the primary",
+	[CFS_MIRROR_TAKE_OVER] = "promote the replica",
+	[CFS_MIRROR_YIELD] = "resync",
+	[CFS_MIRROR_BEGIN] = "start a round on the replica",
+	[CFS_MIRROR_RECEIVE] = "update the replica",
+	[CFS_MIRROR_COMMIT] = "commit the round",
+};
+
+int cfs_end_check(struct cfs_end *end, int rc, const char *what)
+{
+	return rc < 0 ?
+		       cfs_tunnel_fail(&end->tunnel, "cannot %s: %s", what, cfs_site_strerror(rc)) :
+		       0;
+}
+
+int cfs_end_read(struct cfs_end *end, struct cfs_site_record *ret_record)
+{
+	const int rc = cfs_site_read(&end->site, ret_record);
+
+	if (rc)
+		return cfs_end_check(end, rc, "continue");
+	return cfs_site_is_agent(&end->site, &ret_record->mirror) ? 0 :
+								    cfs_tunnel_stop(&end->tunnel);
+}
+
+int cfs_end_refused(struct cfs_end *end, enum cfs_mirror_verb verb, int rc, uint64_t ino)
+{
+	struct cfs_site_name name;
+
+	if (!ino)
+		return cfs_end_check(end, rc, purposes[verb]);
+	name = cfs_site_name(&end->site, ino);
+	return cfs_tunnel_fail(&end->tunnel, "cannot %s: %s: %s", purposes[verb], name.text,
+			       cfs_site_strerror(rc));
+}
+
+int cfs_end_control(struct cfs_end *end, enum cfs_mirror_verb verb, struct cfs_site_args args,
+		    struct cfs_site_result *ret_result)
+{
+	const uint64_t until_ms = cfs_agent_now_ms() + BUSY_MS;
+	struct cfs_site_result result;
+
+	while (end->tunnel.state == CFS_TUNNEL_OPEN) {
+		const int rc = cfs_site_control(&end->site, verb, args, &result);
+
+		if (!rc && ret_result)
+			*ret_result = result;
+		if (rc != -EAGAIN || cfs_agent_now_ms() >= until_ms)
+			return rc ? cfs_end_refused(end, verb, rc, result.inodes) : 0;
+		if (verb == CFS_MIRROR_REVERT)
+			args.count = 0;
+		cfs_agent_sleep(end->tunnel.stop_fd, TICK_MS);
+	}
+	return -ECANCELED;
+}
+
+static int report_locked(struct cfs_end *end, const char *error, uint64_t syncs_done)
+{
+	struct cfs_site_args args = { .inodes = syncs_done,
+				      .cursor = end->round_bytes,
+				      .count = end->tunnel.heard_ms >= end->reported_ms };
+	struct cfs_site_record record;
+	const int rc = cfs_end_read(end, &record);
+
+	if (rc)
+		return rc;
+	if (!error)
+		error = record.error;
+	if (strcmp(error, record.error) != 0)
+		cfs_log(*error ? CFS_LOG_WARN : CFS_LOG_INFO, "mirror %016" PRIx64 ": %s",
+			end->site.id, *error ? error : "recovered");
+	args.name = error;
+	args.name_len = strlen(error);
+	args.bytes = atomic_exchange(&end->tunnel.bytes, 0);
+	end->reported_ms = cfs_agent_now_ms();
+	return cfs_end_check(end, cfs_site_control(&end->site, CFS_MIRROR_REPORT, args, NULL),
+			     "record the mirror's status");
+}
+
+int cfs_end_report(struct cfs_end *end, const char *error, uint64_t syncs_done)
+{
+	int rc;
+
+	pthread_mutex_lock(&end->lock);
+	rc = report_locked(end, error, syncs_done);
+	pthread_mutex_unlock(&end->lock);
+	return rc;
+}
+
+void cfs_end_set_in_round(struct cfs_end *end, bool in_round)
+{
+	pthread_mutex_lock(&end->lock);
+	end->in_round = in_round;
+	end->progressed = false;
+	pthread_mutex_unlock(&end->lock);
+}
+
+static bool round_is_outdated(struct cfs_end *end)
+{
+	const struct cfs_mirror *before = &end->own.mirror;
+	struct cfs_site_record now;
+
+	/* A new promotion needs this round anyway. */
+	return cfs_end_read(end, &now) || now.config_hash != end->own.config_hash ||
+	       now.mirror.role != before->role ||
+	       (now.mirror.orders != before->orders &&
+		now.mirror.orders != (before->orders | CFS_ORDER_PROMOTE));
+}
+
+void *cfs_end_monitor(void *arg)
+{
+	struct cfs_end *end = arg;
+
+	while (cfs_agent_sleep(end->tunnel.stop_fd, TICK_MS)) {
+		cfs_tunnel_ping(&end->tunnel);
+		pthread_mutex_lock(&end->lock);
+		if (!cfs_agent_sleep(end->exit_fd, 0) || (end->in_round && round_is_outdated(end)))
+			cfs_tunnel_stop(&end->tunnel);
+		else if (cfs_agent_now_ms() >=
+			 end->reported_ms + (end->in_round ? ROUND_REPORT_MS : IDLE_REPORT_MS))
+			report_locked(end, end->progressed ? "" : NULL, 0);
+		pthread_mutex_unlock(&end->lock);
+	}
+	return NULL;
+}

@@ -1,0 +1,261 @@
+// SPDX-License-Identifier: MIT
+/* objects.c - see objects.h. */
+#include "tools/mirror-agent/objects.h"
+
+#include "client/core/grant.h"
+#include "client/data/objects/object_write.h"
+#include "client/lib/call.h"
+#include "tools/mirror-agent/wait.h"
+
+#include <stdlib.h>
+
+enum {
+	SMALL_PIECE = 1 << 20, /* joins the previous object of its file */
+	PIECE_OVERHEAD = 16384, /* at most, for an object's header and padding */
+	GRANT_WAIT_MS = 10000,
+	GRANT_RETRY_MS = 10,
+};
+
+/* ---- reading ---- */
+
+static struct cfs_data_fetch fetch_of(const struct cfs_extent *extent, void *dst)
+{
+	const uint32_t len = cfs_le32_to_cpu(extent->len),
+		       obj_off = cfs_le32_to_cpu(extent->obj_off);
+	const uint64_t off = cfs_le64_to_cpu(extent->file_off);
+
+	return (struct cfs_data_fetch){
+		.ext = { .off = off,
+			 .end = off + len,
+			 .oid = extent->oid,
+			 .obj_off = obj_off,
+			 .obj_len = cfs_le32_to_cpu(extent->obj_len) },
+		.obj_off = obj_off,
+		.len = len,
+		.dst = dst,
+	};
+}
+
+/* Advances @data. */
+static int read_batch(struct cfs_client *c, const struct cfs_page *page, unsigned first,
+		      uint8_t **data, uint64_t *ret_ino)
+{
+	const unsigned n = cfs_min(page->n_pieces - first, CFS_DATA_FETCH_MAX);
+	struct cfs_data_fetch fetches[CFS_DATA_FETCH_MAX];
+	int rc = 0;
+
+	for (unsigned i = 0; i < n; i++) {
+		fetches[i] = fetch_of(cfs_page_extent(page, first + i), *data);
+		if ((uint64_t)fetches[i].obj_off + fetches[i].len > fetches[i].ext.obj_len)
+			return -EPROTO;
+		*data += fetches[i].len;
+	}
+	cfs_data_fetch(c->data, 0, fetches, n);
+	for (unsigned i = 0; i < n; i++) {
+		free(fetches[i].bounce);
+		if (fetches[i].rc) {
+			rc = fetches[i].rc;
+			*ret_ino = cfs_le64_to_cpu(page->pieces[first + i]->other);
+		}
+	}
+	return rc;
+}
+
+int cfs_objects_read(const struct cfs_site *site, const struct cfs_page *page, uint8_t *data,
+		     uint64_t *ret_ino)
+{
+	struct cfs_lib_call call;
+	int rc = cfs_lib_begin_anonymous(&call, site->fs);
+
+	if (rc)
+		return rc;
+	for (unsigned i = 0; i < page->n_pieces && !rc; i += CFS_DATA_FETCH_MAX)
+		rc = read_batch(site->fs->c, page, i, &data, ret_ino);
+	cfs_lib_end(&call);
+	return rc;
+}
+
+/* ---- space ---- */
+
+int cfs_objects_layout(const struct cfs_site *site, enum cfs_pool_id *ret_layout)
+{
+	struct cfs_lib_call call;
+	struct cfs_attr attr;
+	int rc = cfs_lib_begin_anonymous(&call, site->fs);
+
+	if (rc)
+		return rc;
+	rc = cfs_lib_attr(&call, site->root, &attr);
+	if (!rc)
+		*ret_layout =
+			(cfs_le32_to_cpu(attr.flags) & CFS_IF_LAYOUT_MASK) >> CFS_IF_LAYOUT_SHIFT;
+	cfs_lib_end(&call);
+	return rc;
+}
+
+static uint64_t space_for(const struct cfs_page *page)
+{
+	return page->data_len + (uint64_t)page->n_pieces * PIECE_OVERHEAD;
+}
+
+int cfs_objects_reserve(const struct cfs_site *site, const struct cfs_page *page)
+{
+	const uint64_t until_ms = cfs_agent_now_ms() + GRANT_WAIT_MS;
+	struct cfs_lib_call call;
+	uint64_t since_ns = 0;
+	int rc;
+
+	if (!page->n_pieces || cfs_grant_take(site->fs->c, site->root, space_for(page)))
+		return 0;
+	rc = cfs_lib_begin_anonymous(&call, site->fs);
+	if (rc)
+		return rc;
+	for (;;) {
+		rc = cfs_grant_wait(site->fs->c, site->root, space_for(page), &since_ns, NULL,
+				    NULL);
+		if ((rc != -EAGAIN && rc != -EBUSY) || cfs_agent_now_ms() >= until_ms)
+			break;
+		cfs_agent_sleep(-1, GRANT_RETRY_MS);
+	}
+	cfs_lib_end(&call);
+	return rc == -EBUSY ? -ENOSPC : rc;
+}
+
+void cfs_objects_release(const struct cfs_site *site, const struct cfs_page *page)
+{
+	if (page->n_pieces)
+		cfs_grant_release(site->fs->c, site->root, space_for(page));
+}
+
+/* ---- writing ---- */
+
+/* Consecutive pieces of one file. */
+struct object {
+	unsigned first, end;
+	struct cfs_object_source source;
+};
+
+/* Replicated objects whose first attempts are in flight together. */
+struct batch {
+	struct cfs_client *c;
+	const struct cfs_page *page;
+	unsigned n_objects, n_calls;
+	struct object objects[CFS_FLIGHT_MAX];
+	struct cfs_object_write writes[CFS_FLIGHT_MAX];
+	struct cfs_call calls[CFS_FLIGHT_MAX];
+	uint32_t targets[CFS_FLIGHT_MAX];
+};
+
+/* Moves @object on to the pieces that follow it. */
+static void next_object(const struct cfs_page *page, struct object *object)
+{
+	object->source.data += object->source.len;
+	object->source.len = 0;
+	for (object->first = object->end; object->end < page->n_pieces; object->end++) {
+		const uint32_t len = cfs_le32_to_cpu(cfs_page_extent(page, object->end)->len);
+
+		if (object->source.len &&
+		    (len >= SMALL_PIECE || object->source.len + len > CFS_OBJECT_MAX ||
+		     page->pieces[object->end]->id != page->pieces[object->first]->id))
+			break;
+		object->source.len += len;
+	}
+}
+
+static void name_object(const struct cfs_page *page, const struct object *object,
+			struct cfs_oid oid)
+{
+	uint32_t offset = 0;
+
+	for (unsigned i = object->first; i < object->end; i++) {
+		struct cfs_extent *extent = cfs_page_extent(page, i);
+
+		extent->oid = oid;
+		extent->obj_off = cfs_cpu_to_le32(offset);
+		extent->obj_len = cfs_cpu_to_le32(object->source.len);
+		offset += cfs_le32_to_cpu(extent->len);
+	}
+}
+
+/* This path encodes, and tries other placement groups. */
+static int write_alone(const struct batch *b, const struct object *object)
+{
+	const struct cfs_object_source *src = &object->source;
+	struct cfs_extent stored;
+	const int rc =
+		cfs_data_object_put(b->c->data, src->ino, src->pool, src->data, src->len, &stored);
+
+	if (!rc)
+		name_object(b->page, object, stored.oid);
+	return rc;
+}
+
+static int flush_batch(struct batch *b)
+{
+	int results[CFS_FLIGHT_MAX] = { 0 }, rc = 0;
+
+	if (b->n_calls)
+		cfs_call_targets(b->c, b->targets, b->calls, results, b->n_calls);
+	for (unsigned i = 0, call = 0; i < b->n_objects; i++) {
+		const struct cfs_object_write *write = &b->writes[i];
+		bool stored = write->n_calls;
+
+		for (unsigned k = 0; k < write->n_calls; k++)
+			stored &= !results[call++];
+		if (stored && cfs_object_write_reached_all(b->c, write))
+			name_object(b->page, &b->objects[i], write->oid);
+		else if (!rc)
+			rc = write_alone(b, &b->objects[i]);
+	}
+	b->n_objects = b->n_calls = 0;
+	return rc;
+}
+
+static int add_to_batch(struct batch *b, const struct object *object)
+{
+	const unsigned i = b->n_objects++;
+
+	b->objects[i] = *object;
+	b->n_calls += cfs_object_write_prepare(b->c, &b->writes[i], &b->objects[i].source,
+					       b->calls + b->n_calls, b->targets + b->n_calls);
+	if (b->n_objects < CFS_FLIGHT_MAX && b->n_calls + CFS_OBJECT_CALLS_MAX <= CFS_FLIGHT_MAX)
+		return 0;
+	return flush_batch(b);
+}
+
+int cfs_objects_write(const struct cfs_site *site, const struct cfs_page *page,
+		      enum cfs_pool_id layout)
+{
+	struct object object = { .source = { .ino = site->root, .data = cfs_parcel_data(page) } };
+	struct batch batch = { .c = site->fs->c, .page = page };
+	struct cfs_lib_call call;
+	int rc = cfs_lib_begin_anonymous(&call, site->fs);
+
+	if (rc)
+		return rc;
+	while (!rc && object.end < page->n_pieces) {
+		next_object(page, &object);
+		object.source.pool = cfs_object_pool(layout, object.source.len);
+		rc = object.source.pool == CFS_POOL_REPLICATED ? add_to_batch(&batch, &object) :
+								 write_alone(&batch, &object);
+	}
+	if (!rc)
+		rc = flush_batch(&batch);
+	cfs_lib_end(&call);
+	return rc;
+}
+
+void cfs_objects_delete(const struct cfs_site *site, const struct cfs_page *page)
+{
+	struct cfs_lib_call call;
+
+	if (cfs_lib_begin_anonymous(&call, site->fs))
+		return;
+	for (unsigned i = 0; i < page->n_pieces && cfs_site_is_responsive(site); i++) {
+		const struct cfs_extent *extent = cfs_page_extent(page, i);
+
+		if (extent->obj_len && !extent->obj_off)
+			cfs_object_delete(site->fs->c, &extent->oid);
+	}
+	cfs_lib_end(&call);
+}

@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * objects.h - moves a page's file data from and to objects, without opening files or caching.
+ * 0 or -errno; any thread.
+ */
+#ifndef CFS_MIRROR_OBJECTS_H
+#define CFS_MIRROR_OBJECTS_H
+
+#include "tools/mirror-agent/site.h"
+
+/* Reads all pieces into @data. A failure sets @ret_ino to `other` of a piece that it concerns. */
+int cfs_objects_read(const struct cfs_site *site, const struct cfs_page *page, uint8_t *data,
+		     uint64_t *ret_ino);
+
+/* The layout of the volume's root. */
+int cfs_objects_layout(const struct cfs_site *site, enum cfs_pool_id *ret_layout);
+
+/* Takes a space grant for the page's data, until cfs_objects_release(). */
+int cfs_objects_reserve(const struct cfs_site *site, const struct cfs_page *page);
+void cfs_objects_release(const struct cfs_site *site, const struct cfs_page *page);
+
+/* Stores a parcel's data, and names the new objects in its extents, also after a failure. */
+int cfs_objects_write(const struct cfs_site *site, const struct cfs_page *page,
+		      enum cfs_pool_id layout);
+/* Deletes them sooner than garbage collection would. The shard must not have accepted any. */
+void cfs_objects_delete(const struct cfs_site *site, const struct cfs_page *page);
+
+#endif

@@ -1,0 +1,154 @@
+// SPDX-License-Identifier: MIT
+/* receive.c - see receive.h. */
+#include "tools/mirror-agent/receive.h"
+
+#include "tools/mirror-agent/objects.h"
+#include "tools/mirror-agent/stages.h"
+#include "tools/mirror-agent/wait.h"
+
+#include <errno.h>
+
+enum { PROGRESS_MS = 500 };
+
+struct receiver {
+	struct cfs_end *end;
+	enum cfs_pool_id layout;
+	uint64_t progress_ms; /* when the primary was last told */
+	struct cfs_stages stages;
+};
+
+static int receive_parcel(struct cfs_tunnel *tunnel, struct cfs_page_job *job)
+{
+	size_t plain_len;
+	int len;
+
+	if (cfs_tunnel_peek(tunnel, -1) != CFS_TUNNEL_PARCEL_ZSTD)
+		return cfs_tunnel_receive(tunnel, CFS_TUNNEL_PARCEL, job->plain, CFS_PARCEL_MAX);
+	len = cfs_tunnel_receive(tunnel, CFS_TUNNEL_PARCEL_ZSTD, job->spare, CFS_PARCEL_MAX);
+	if (len < 0)
+		return len;
+	plain_len = ZSTD_decompress(job->plain, CFS_PARCEL_MAX, job->spare, (size_t)len);
+	return ZSTD_isError(plain_len) ? -EPROTO : (int)plain_len;
+}
+
+static int fetch_page(void *arg, struct cfs_page_job *job)
+{
+	const struct receiver *r = arg;
+	const int len = receive_parcel(&r->end->tunnel, job);
+
+	if (len < 0 || cfs_parcel_decode(&job->page, job->plain, (size_t)len) ||
+	    memcmp(&job->page.span.from, &r->stages.cursor, sizeof(r->stages.cursor)) != 0)
+		return cfs_tunnel_reject(&r->end->tunnel, "page");
+	return 0;
+}
+
+static void write_and_verify(const struct receiver *r, struct cfs_page_job *job)
+{
+	struct cfs_end *end = r->end;
+	uint64_t ino;
+
+	if (!job->page.n_pieces ||
+	    cfs_end_check(end, cfs_objects_write(&end->site, &job->page, r->layout),
+			  "store the replica's data"))
+		return;
+	if (cfs_objects_read(&end->site, &job->page, job->spare, &ino))
+		cfs_tunnel_fail(&end->tunnel, "cannot read the replica's new data back");
+	else if (!cfs_parcel_matches(&job->page, job->spare))
+		cfs_tunnel_fail(&end->tunnel, "the replica's new data differs from what was sent");
+}
+
+/* Returns the result of reserving space. Other failures stop the tunnel. */
+static int store_data(const struct receiver *r, struct cfs_page_job *job)
+{
+	const int rc = cfs_objects_reserve(&r->end->site, &job->page);
+
+	job->reserved = !rc;
+	if (!rc)
+		write_and_verify(r, job);
+	return rc;
+}
+
+static void store_page(void *arg, struct cfs_page_job *job)
+{
+	store_data(arg, job);
+}
+
+static int send_progress(struct receiver *r, bool committed)
+{
+	const struct cfs_round_progress progress = { r->end->round_bytes, committed };
+
+	r->progress_ms = cfs_agent_now_ms();
+	r->end->progressed = true;
+	return cfs_tunnel_send_words(&r->end->tunnel, CFS_TUNNEL_PROGRESS, &progress,
+				     sizeof(progress));
+}
+
+/* After a failure some objects may be in use, so only garbage collection can delete them. */
+static void submit(struct receiver *r, const struct cfs_page *page)
+{
+	const struct cfs_site_args args = { .bytes = page->data_len,
+					    .name = page->bytes,
+					    .name_len = page->len };
+
+	if (cfs_end_control(r->end, CFS_MIRROR_RECEIVE, args, NULL))
+		return;
+	r->end->round_bytes += page->data_len;
+	if (cfs_agent_now_ms() >= r->progress_ms + PROGRESS_MS)
+		send_progress(r, false);
+}
+
+static void apply_page(void *arg, struct cfs_page_job *job)
+{
+	struct receiver *r = arg;
+	struct cfs_end *end = r->end;
+
+	/* The earlier pages have returned their grants by now. */
+	if (!job->reserved && end->tunnel.state == CFS_TUNNEL_OPEN)
+		cfs_end_check(end, store_data(r, job), "store the replica's data");
+	if (end->tunnel.state == CFS_TUNNEL_OPEN)
+		submit(r, &job->page);
+	else
+		cfs_objects_delete(&end->site, &job->page);
+	if (job->reserved)
+		cfs_objects_release(&end->site, &job->page);
+}
+
+static int begin(struct cfs_end *end)
+{
+	struct cfs_site_args args = { .seconds = end->peer.mirror.term,
+				      .count = end->own.mirror.base.serial };
+	struct cfs_mirror_point point;
+
+	if (cfs_tunnel_receive_words(&end->tunnel, CFS_TUNNEL_BEGIN, &point, sizeof(point)))
+		return -ECANCELED;
+	args.cursor = point.serial;
+	args.bytes = point.bytes;
+	args.inodes = point.inodes;
+	return cfs_end_control(end, CFS_MIRROR_BEGIN, args, NULL);
+}
+
+int cfs_round_receive(struct cfs_end *end, bool resume)
+{
+	struct receiver r = {
+		.end = end,
+		.progress_ms = cfs_agent_now_ms(),
+		.stages = { .tunnel = &end->tunnel,
+			    .arg = &r,
+			    .fetch = fetch_page,
+			    .process = store_page,
+			    .deliver = apply_page },
+	};
+
+	if (cfs_end_check(end, cfs_objects_layout(&end->site, &r.layout),
+			  "read the replica's layout"))
+		return -ECANCELED;
+	if (resume)
+		r.stages.cursor = end->own.mirror.cursor;
+	else if (begin(end))
+		return -ECANCELED;
+	cfs_stages_start(&r.stages);
+	if (cfs_stages_finish(&r.stages) ||
+	    cfs_end_control(end, CFS_MIRROR_COMMIT, (struct cfs_site_args){ 0 }, NULL))
+		return -ECANCELED;
+	return send_progress(&r, true);
+}

@@ -1,0 +1,167 @@
+// SPDX-License-Identifier: MIT
+/* send.c - see send.h. */
+#include "tools/mirror-agent/send.h"
+
+#include "tools/mirror-agent/objects.h"
+#include "tools/mirror-agent/stages.h"
+#include "tools/mirror-agent/translate.h"
+
+#include <errno.h>
+
+enum { READ_ATTEMPTS = 4 };
+
+struct sender {
+	struct cfs_end *end;
+	struct cfs_mirror mirror; /* with the point to send */
+	struct cfs_stages stages;
+};
+
+static int fail_translation(struct cfs_end *end, const struct cfs_translation *t, int rc)
+{
+	const struct cfs_site_name name = cfs_site_name(&end->site, t->ino);
+
+	if (rc == -ENOENT)
+		return cfs_tunnel_fail(
+			&end->tunnel,
+			"%s: %s %u is not in the %s map; change the file, or extend the map",
+			name.text, t->what, t->id, t->is_group ? "gid" : "uid");
+	return cfs_tunnel_fail(&end->tunnel, "%s: cannot translate its %s: %s", name.text, t->what,
+			       strerror(-rc));
+}
+
+static int load_page(const struct sender *s, struct cfs_diff_cursor cursor,
+		     struct cfs_page_job *job)
+{
+	struct cfs_end *end = s->end;
+	struct cfs_translation t = { .uids = &end->config.uids,
+				     .gids = &end->config.gids,
+				     .from_side = (unsigned)s->mirror.side };
+	uint8_t *translated = job->plain + sizeof(struct cfs_parcel_head);
+	int rc = cfs_site_diff(&end->site, &s->mirror, &cursor, job->spare, &job->page);
+
+	if (!rc) {
+		rc = cfs_translate_page(&t, &job->page, translated);
+		if (rc < 0)
+			return fail_translation(end, &t, rc);
+		rc = cfs_page_decode(&job->page, translated, (size_t)rc);
+	}
+	return cfs_end_check(end, rc, "list the changes");
+}
+
+static int fetch_page(void *arg, struct cfs_page_job *job)
+{
+	const struct sender *s = arg;
+
+	return load_page(s, s->stages.cursor, job);
+}
+
+/* Compaction may have replaced an object since the page was listed. */
+static int read_data(const struct sender *s, struct cfs_page_job *job)
+{
+	const struct cfs_diff_page span = job->page.span;
+	struct cfs_end *end = s->end;
+	struct cfs_site_name name;
+	uint64_t ino = 0;
+	int rc;
+
+	for (unsigned attempt = 1;; attempt++) {
+		rc = cfs_objects_read(&end->site, &job->page, cfs_parcel_data(&job->page), &ino);
+		if (rc != -ESTALE || attempt == READ_ATTEMPTS)
+			break;
+		if (load_page(s, span.from, job) ||
+		    memcmp(&span, &job->page.span, sizeof(span)) != 0)
+			return cfs_tunnel_stop(&end->tunnel);
+	}
+	if (rc != -ESTALE && rc != -EIO)
+		return cfs_end_check(end, rc, "read the primary's data");
+	name = cfs_site_name(&end->site, ino);
+	return cfs_tunnel_fail(&end->tunnel, "cannot read %s: %s; see claudefs health", name.text,
+			       strerror(EIO));
+}
+
+static void pack_page(void *arg, struct cfs_page_job *job)
+{
+	const struct sender *s = arg;
+
+	if (read_data(s, job))
+		return;
+	if (!job->zstd && !s->end->config.local)
+		job->zstd = ZSTD_createCCtx();
+	job->plain_len = cfs_parcel_seal(&job->page);
+	job->packed_len =
+		job->zstd ? cfs_parcel_compress(job->zstd, job->spare, job->plain, job->plain_len) :
+			    0;
+}
+
+static void send_page(void *arg, struct cfs_page_job *job)
+{
+	const struct sender *s = arg;
+
+	if (job->packed_len)
+		cfs_tunnel_send(&s->end->tunnel, CFS_TUNNEL_PARCEL_ZSTD, job->spare,
+				job->packed_len);
+	else
+		cfs_tunnel_send(&s->end->tunnel, CFS_TUNNEL_PARCEL, job->plain, job->plain_len);
+}
+
+/* A round that has begun keeps its point, so correcting a file would no longer help it. */
+static int check_identities(const struct sender *s)
+{
+	_Alignas(uint64_t) uint8_t buffers[2][sizeof(struct cfs_parcel_head) + CFS_PAGE_BYTES_MAX];
+	struct cfs_page_job job = { .plain = buffers[0], .spare = buffers[1] };
+
+	while (job.page.span.to.phase <= CFS_DIFF_CONTENT)
+		if (cfs_tunnel_peek(&s->end->tunnel, 0) < 0 || load_page(s, job.page.span.to, &job))
+			return -ECANCELED;
+	return 0;
+}
+
+static int begin(struct sender *s)
+{
+	struct cfs_end *end = s->end;
+	struct cfs_site_record record;
+
+	if (cfs_end_control(end, CFS_MIRROR_SNAPSHOT, (struct cfs_site_args){ 0 }, NULL) ||
+	    cfs_end_read(end, &record))
+		return -ECANCELED;
+	s->mirror = record.mirror;
+	if ((end->config.uids.n || end->config.gids.n) && check_identities(s))
+		return -ECANCELED;
+	return cfs_tunnel_send_words(&end->tunnel, CFS_TUNNEL_BEGIN, &s->mirror.next,
+				     sizeof(s->mirror.next));
+}
+
+static void await_commit(struct cfs_end *end)
+{
+	struct cfs_round_progress progress = { .committed = false };
+
+	while (!progress.committed && !cfs_tunnel_receive_words(&end->tunnel, CFS_TUNNEL_PROGRESS,
+								&progress, sizeof(progress))) {
+		end->round_bytes = progress.bytes;
+		end->progressed = true;
+	}
+}
+
+int cfs_round_send(struct cfs_end *end, bool resume)
+{
+	struct sender s = {
+		.end = end,
+		.mirror = end->own.mirror,
+		.stages = { .tunnel = &end->tunnel,
+			    .arg = &s,
+			    .fetch = fetch_page,
+			    .process = pack_page,
+			    .deliver = send_page },
+	};
+
+	if (resume)
+		s.stages.cursor = end->peer.mirror.cursor;
+	else if (begin(&s))
+		return -ECANCELED;
+	cfs_stages_start(&s.stages);
+	await_commit(end);
+	if (cfs_stages_finish(&s.stages))
+		return -ECANCELED;
+	return cfs_end_control(end, CFS_MIRROR_ADVANCE,
+			       (struct cfs_site_args){ .cursor = s.mirror.next.serial }, NULL);
+}

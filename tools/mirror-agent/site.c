@@ -1,0 +1,209 @@
+// SPDX-License-Identifier: MIT
+/* site.c - see site.h. */
+#include "tools/mirror-agent/site.h"
+
+#include "client/fs/volume.h"
+#include "client/lib/call.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <xxhash.h>
+
+/* Returns the length of the reply. */
+static int ask(const struct cfs_site *site, enum cfs_volume_action action,
+	       const struct cfs_site_args *args, void *ret_reply, size_t size)
+{
+	const struct cfs_volume_caller caller = { .flags = CFS_VOLUME_PRIVILEGED |
+							   CFS_VOLUME_ADMIN };
+	const struct cfs_volume_req req = {
+		.ino = cfs_cpu_to_le64(site->root),
+		.source = cfs_cpu_to_le64(args->source),
+		.id = cfs_cpu_to_le64(args->id),
+		.cursor = cfs_cpu_to_le64(args->cursor),
+		.bytes = cfs_cpu_to_le64(args->bytes),
+		.inodes = cfs_cpu_to_le64(args->inodes),
+		.seconds = cfs_cpu_to_le64(args->seconds),
+		.count = cfs_cpu_to_le64(args->count),
+		.action = cfs_cpu_to_le32(action),
+		.name_len = cfs_cpu_to_le32((uint32_t)args->name_len),
+	};
+	struct cfs_lib_call call;
+	struct iovec reply;
+	int rc = cfs_lib_begin_anonymous(&call, site->fs);
+
+	if (rc < 0)
+		return rc;
+	rc = -cfs_fs_volume(&call.op, &caller, &req, args->name, &reply);
+	if (!rc)
+		rc = reply.iov_len > size ? -EPROTO : (int)reply.iov_len;
+	if (rc > 0)
+		memcpy(ret_reply, reply.iov_base, reply.iov_len);
+	cfs_lib_end(&call);
+	return rc;
+}
+
+bool cfs_site_has_shard(struct claudefs *fs, uint32_t shard)
+{
+	const cfs_le32 body = cfs_cpu_to_le32(shard);
+	struct cfs_op_req req = { .opcode = CFS_OP_SHARD_ROUTE,
+				  .fixed = &body,
+				  .fixed_len = sizeof(body) };
+	struct cfs_lib_call call;
+	bool found;
+
+	if (!shard)
+		return true;
+	if (!cfs_mds_responsive(&fs->c->mds[0]) || cfs_lib_begin_anonymous(&call, fs))
+		return false;
+	found = !cfs_op_call(&call.op, &req);
+	cfs_lib_end(&call);
+	return found;
+}
+
+struct rows {
+	struct cfs_rows_rep head;
+	char bytes[CFS_ROWS_BYTES_MAX];
+};
+
+/* Advances args->cursor, and returns the length of what follows the head. */
+static int ask_rows(const struct cfs_site *site, enum cfs_volume_action action,
+		    struct cfs_site_args *args, struct rows *ret_rows)
+{
+	const int len = ask(site, action, args, ret_rows, sizeof(*ret_rows));
+
+	if (len < (int)sizeof(ret_rows->head))
+		return len < 0 ? len : -EPROTO;
+	args->cursor = cfs_le64_to_cpu(ret_rows->head.cursor);
+	return len - (int)sizeof(ret_rows->head);
+}
+
+int cfs_site_list(struct claudefs *fs, uint32_t shard, struct cfs_site ret_ends[CFS_MIRRORS_MAX])
+{
+	const struct cfs_site site = {
+		.fs = fs, .root = (uint64_t)shard << CFS_INO_SHARD_SHIFT | CFS_INO_ROOT
+	};
+	struct cfs_site_args args = { .cursor = 0 };
+	struct cfs_volume_row row;
+	struct rows rows;
+	unsigned n = 0;
+
+	do {
+		const int len = ask_rows(&site, CFS_QUERY_MIRRORS, &args, &rows);
+
+		if (len < 0)
+			return len;
+		for (size_t at = 0; at + sizeof(row) <= (size_t)len && n < CFS_MIRRORS_MAX;) {
+			memcpy(&row, rows.bytes + at, sizeof(row));
+			ret_ends[n++] = (struct cfs_site){ fs, cfs_le64_to_cpu(row.ino),
+							   cfs_le64_to_cpu(row.id) };
+			at += cfs_align_up(sizeof(row) + cfs_le16_to_cpu(row.path_len) +
+						   cfs_le16_to_cpu(row.name_len),
+					   8);
+		}
+	} while (args.cursor);
+	return (int)n;
+}
+
+bool cfs_site_is_responsive(const struct cfs_site *site)
+{
+	return cfs_mds_responsive(cfs_mds_of(site->fs->c, site->root));
+}
+
+bool cfs_site_is_agent(const struct cfs_site *site, const struct cfs_mirror *mirror)
+{
+	return mirror->agent == cfs_mds_session(cfs_mds_of(site->fs->c, site->root));
+}
+
+int cfs_site_read(const struct cfs_site *site, struct cfs_site_record *ret_record)
+{
+	struct cfs_mirror_rep rep;
+	char reply[sizeof(rep) + CFS_MIRROR_ERROR_MAX + CFS_MIRROR_CONFIG_MAX];
+	const int len =
+		ask(site, CFS_QUERY_MIRROR, &(struct cfs_site_args){ 0 }, reply, sizeof(reply));
+
+	if (len == -ENOENT || len == -ESTALE)
+		return -ENOKEY;
+	if (len < (int)sizeof(rep))
+		return len < 0 ? len : -EPROTO;
+	cfs_words_convert(&rep, reply, sizeof(rep));
+	if (rep.error_len > CFS_MIRROR_ERROR_MAX || rep.config_len > CFS_MIRROR_CONFIG_MAX ||
+	    sizeof(rep) + rep.error_len + rep.config_len > (size_t)len || rep.mirror.side > 1)
+		return -EPROTO;
+	if (rep.mirror.id != site->id)
+		return -ENOKEY;
+	ret_record->mirror = rep.mirror;
+	ret_record->now_ns = rep.now_ns;
+	memcpy(ret_record->error, reply + sizeof(rep), rep.error_len);
+	ret_record->error[rep.error_len] = '\0';
+	ret_record->config_len = rep.config_len;
+	memcpy(ret_record->config, reply + sizeof(rep) + rep.error_len, rep.config_len);
+	ret_record->config_hash = XXH3_64bits(ret_record->config, rep.config_len) | 1;
+	return 0;
+}
+
+int cfs_site_control(const struct cfs_site *site, enum cfs_mirror_verb verb,
+		     struct cfs_site_args args, struct cfs_site_result *ret_result)
+{
+	struct cfs_control_rep rep = { 0 };
+	int len;
+
+	args.id = verb;
+	len = ask(site, CFS_CONTROL_MIRROR, &args, &rep, sizeof(rep));
+	if (ret_result)
+		cfs_words_convert(ret_result, &rep, sizeof(rep));
+	return len < 0 ? len : -(int)cfs_le64_to_cpu(rep.bytes);
+}
+
+int cfs_site_diff(const struct cfs_site *site, const struct cfs_mirror *mirror,
+		  const struct cfs_diff_cursor *cursor, uint8_t *buf, struct cfs_page *ret_page)
+{
+	struct cfs_diff_cursor words;
+	const struct cfs_site_args args = { .count = mirror->base.serial,
+					    .cursor = mirror->next.serial,
+					    .name = &words,
+					    .name_len = sizeof(words) };
+	int len;
+
+	cfs_words_convert(&words, cursor, sizeof(words));
+	len = ask(site, CFS_QUERY_MIRROR_DIFF, &args, buf, CFS_PAGE_BYTES_MAX);
+	return len < 0 ? len : cfs_page_decode(ret_page, buf, (size_t)len);
+}
+
+struct cfs_site_name cfs_site_name(const struct cfs_site *site, uint64_t ino)
+{
+	struct cfs_site_args args = { .source = ino };
+	struct cfs_site_name name;
+	struct rows rows;
+	int len, shown;
+
+	do
+		len = ask_rows(site, CFS_QUERY_MIRROR_PATH, &args, &rows);
+	while (len >= 0 && args.cursor);
+	shown = cfs_min(len, (int)(sizeof(name.text) - sizeof("...")));
+	if (len > 0)
+		snprintf(name.text, sizeof(name.text), "%s%.*s", shown < len ? "..." : "", shown,
+			 rows.bytes + len - shown);
+	else
+		snprintf(name.text, sizeof(name.text), "inode %" PRIu64, cfs_ino_live(ino));
+	return name;
+}
+
+const char *cfs_site_strerror(int rc)
+{
+	switch (-rc) {
+	case ENOKEY:
+		return "the mirror has been removed";
+	case ESTALE:
+		return "another agent has taken over, or the session has expired";
+	case ETIMEDOUT:
+		return "the cluster does not answer";
+	case ENOTEMPTY:
+		return "it must be removed, but has snapshots; delete them";
+	case EBADMSG:
+		return "it differs from the primary's copy";
+	case EMLINK:
+		return "there are too many snapshots or links";
+	default:
+		return strerror(-rc);
+	}
+}

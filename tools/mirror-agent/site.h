@@ -1,0 +1,60 @@
+/* SPDX-License-Identifier: MIT */
+/* site.h - the agent's requests to its own cluster (wire_mirror.h). 0 or -errno; any thread. */
+#ifndef CFS_MIRROR_SITE_H
+#define CFS_MIRROR_SITE_H
+
+#include "tools/mirror-agent/page.h"
+
+#include <claudefs/claudefs.h>
+
+/* One end, as reached through one session. */
+struct cfs_site {
+	struct claudefs *fs;
+	uint64_t root, id;
+};
+
+struct cfs_site_record {
+	struct cfs_mirror mirror;
+	uint64_t now_ns, config_hash;
+	char error[CFS_MIRROR_ERROR_MAX + 1];
+	size_t config_len;
+	char config[CFS_MIRROR_CONFIG_MAX];
+};
+
+/* The fields of cfs_volume_req, in host order. */
+struct cfs_site_args {
+	uint64_t id, source, cursor, bytes, inodes, seconds, count;
+	const void *name;
+	size_t name_len;
+};
+
+struct cfs_site_result {
+	uint64_t id, bytes, inodes;
+};
+
+bool cfs_site_has_shard(struct claudefs *fs, uint32_t shard);
+/* Returns the number of ends on a shard. -ESTALE: the shard does not exist. */
+int cfs_site_list(struct claudefs *fs, uint32_t shard, struct cfs_site ret_ends[CFS_MIRRORS_MAX]);
+/* Whether a request is likely to be answered. */
+bool cfs_site_is_responsive(const struct cfs_site *site);
+bool cfs_site_is_agent(const struct cfs_site *site, const struct cfs_mirror *mirror);
+
+/* -ENOKEY: the end has been removed. */
+int cfs_site_read(const struct cfs_site *site, struct cfs_site_record *ret_record);
+/* @ret_result may be NULL. A failure that concerns one inode is returned too, and sets it. */
+int cfs_site_control(const struct cfs_site *site, enum cfs_mirror_verb verb,
+		     struct cfs_site_args args, struct cfs_site_result *ret_result);
+/* Reads the page at @cursor into @buf, which has CFS_PAGE_BYTES_MAX bytes. */
+int cfs_site_diff(const struct cfs_site *site, const struct cfs_mirror *mirror,
+		  const struct cfs_diff_cursor *cursor, uint8_t *buf, struct cfs_page *ret_page);
+
+struct cfs_site_name {
+	char text[CFS_MIRROR_ERROR_MAX / 2];
+};
+
+/* For messages: the end of an inode's path, not escaped, or else its number. */
+struct cfs_site_name cfs_site_name(const struct cfs_site *site, uint64_t ino);
+/* Static text for an error of these requests. */
+const char *cfs_site_strerror(int rc);
+
+#endif

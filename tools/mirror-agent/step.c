@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: MIT
+/* step.c - see step.h. */
+#include "tools/mirror-agent/step.h"
+
+#include "base/log.h"
+#include "tools/mirror-agent/receive.h"
+#include "tools/mirror-agent/send.h"
+#include "tools/mirror-agent/wait.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <time.h>
+
+/* A planned promotion freezes the primary after a round this short, or after so many rounds. */
+enum { SHORT_ROUND_MS = 2000, CATCH_UPS_MAX = 4 };
+
+static int run_round(struct cfs_end *end, struct cfs_step step)
+{
+	const uint64_t start_ms = cfs_agent_now_ms();
+	const bool resume = step.serial;
+	int rc;
+
+	if (!resume)
+		end->round_bytes = 0;
+	cfs_end_set_in_round(end, true);
+	rc = step.kind == CFS_STEP_SEND ? cfs_round_send(end, resume) :
+					  cfs_round_receive(end, resume);
+	cfs_end_set_in_round(end, false);
+	if (rc)
+		return rc;
+	end->resynced = false;
+	if (!resume && (end->peer.mirror.orders & CFS_ORDER_PROMOTE))
+		end->caught_up = ++end->catch_ups >= CATCH_UPS_MAX ||
+				 cfs_agent_now_ms() - start_ms <= SHORT_ROUND_MS;
+	/* The point of a resumed round may be older than a sync request. */
+	return cfs_end_report(end, "", resume ? 0 : end->own.mirror.syncs_asked);
+}
+
+static int revert(struct cfs_end *end)
+{
+	struct cfs_site_result result = { .id = 0 };
+
+	do {
+		if (cfs_end_control(end, CFS_MIRROR_REVERT,
+				    (struct cfs_site_args){ .count = result.id }, &result))
+			return -ECANCELED;
+	} while (result.id != CFS_UNDO_DONE);
+	return 0;
+}
+
+static int change_role(struct cfs_end *end, enum cfs_mirror_verb verb, struct cfs_site_args args)
+{
+	const int rc = cfs_end_control(end, verb, args, NULL);
+
+	if (!rc)
+		cfs_info("mirror %016" PRIx64 ": side %" PRIu64 " is now the %s", end->site.id,
+			 end->own.mirror.side,
+			 verb == CFS_MIRROR_TAKE_OVER ? "primary" : "replica");
+	return rc;
+}
+
+static int yield(struct cfs_end *end, struct cfs_site_args args)
+{
+	char seconds[32], name[64];
+	struct timespec now;
+	struct tm utc;
+
+	clock_gettime(CLOCK_REALTIME, &now);
+	strftime(seconds, sizeof(seconds), "%Y%m%dT%H%M%S", gmtime_r(&now.tv_sec, &utc));
+	args.name = name;
+	args.name_len = (size_t)snprintf(name, sizeof(name), CFS_MIRROR_RESYNC_PREFIX "%s.%03lluZ",
+					 seconds, now.tv_nsec / CFS_NSEC_PER_MSEC);
+	return change_role(end, CFS_MIRROR_YIELD, args);
+}
+
+int cfs_step_take(struct cfs_end *end, struct cfs_step step)
+{
+	const struct cfs_site_args args = { .cursor = step.serial,
+					    .seconds = end->peer.mirror.term };
+
+	switch (step.kind) {
+	case CFS_STEP_WAIT:
+		break;
+	case CFS_STEP_CONFLICT:
+		return cfs_end_report(end, step.conflict, 0);
+	case CFS_STEP_REVERT:
+		return revert(end);
+	case CFS_STEP_RESTARTED:
+		return cfs_end_control(end, CFS_MIRROR_ORDER,
+				       (struct cfs_site_args){ .inodes = CFS_ORDER_RESTART }, NULL);
+	case CFS_STEP_ADVANCE:
+		return cfs_end_control(end, CFS_MIRROR_ADVANCE, args, NULL);
+	case CFS_STEP_SEND:
+	case CFS_STEP_RECEIVE:
+		return run_round(end, step);
+	case CFS_STEP_FREEZE:
+		return cfs_end_control(end, CFS_MIRROR_FREEZE, args, NULL);
+	case CFS_STEP_THAW:
+		return cfs_end_control(end, CFS_MIRROR_THAW, args, NULL);
+	case CFS_STEP_HAND_OVER:
+		return change_role(end, CFS_MIRROR_HAND_OVER, args);
+	case CFS_STEP_TAKE_OVER:
+		return change_role(end, CFS_MIRROR_TAKE_OVER, args);
+	case CFS_STEP_YIELD:
+		return yield(end, args);
+	}
+	return 0;
+}
