@@ -9,7 +9,7 @@
 
 #include "base/base.h"
 #include "base/crc32c.h"
-#include "net/rdma_wire.h"
+#include "net/rdma/rdma_wire.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -21,10 +21,10 @@
 #include <unistd.h>
 
 #include "net/net.h"
-#include "net/rdma_direct.h"
-#include "net/rdma_memlock.h"
-#include "net/rdma_policy.h"
-#include "net/rdma_verbs.h"
+#include "net/rdma/rdma_direct.h"
+#include "net/rdma/rdma_memlock.h"
+#include "net/rdma/rdma_policy.h"
+#include "net/rdma/rdma_verbs.h"
 #include "ring/loop.h"
 #include "rpc/codec.h"
 #include "rpc/conn.h"

@@ -4,7 +4,7 @@
  * urgent ones. The leader of shard 0 merges the lists, and derives the problems from the result.
  */
 #include "base/escape.h"
-#include "mirror/summary.h"
+#include "mirror_config/summary.h"
 #include "server/cluster/health_i.h"
 #include "server/meta/mirror/mirror.h"
 

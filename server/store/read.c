@@ -17,7 +17,7 @@
 
 #include "base/crc32c.h"
 #include "base/log.h"
-#include "net/rdma_mem.h"
+#include "net/rdma/rdma_mem.h"
 #include "server/store/store_i.h"
 
 struct cfs_rbuf {

@@ -12,7 +12,7 @@
 
 #include "base/addr.h"
 #include "net/net.h"
-#include "net/rdma_mem.h"
+#include "net/rdma/rdma_mem.h"
 #include "ring/loop.h"
 #include "rpc/codec.h"
 #include "rpc/conn.h"

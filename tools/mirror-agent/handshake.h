@@ -6,7 +6,7 @@
 #ifndef CFS_MIRROR_HANDSHAKE_H
 #define CFS_MIRROR_HANDSHAKE_H
 
-#include "mirror/config.h"
+#include "mirror_config/config.h"
 
 #include <gnutls/gnutls.h>
 

@@ -3,7 +3,7 @@
 #ifndef CFS_MIRROR_TRANSLATE_H
 #define CFS_MIRROR_TRANSLATE_H
 
-#include "mirror/idmap.h"
+#include "mirror_config/idmap.h"
 #include "tools/mirror-agent/page.h"
 
 struct cfs_translation {

@@ -8,7 +8,7 @@
 
 #include "base/version.h"
 #include "base/addr.h"
-#include "net/rdma_direct.h"
+#include "net/rdma/rdma_direct.h"
 #include "rpc/codec.h"
 
 #define CONNECT_DEFAULT_MS	10000u

@@ -6,7 +6,7 @@
 #ifndef CFS_TOOLS_MIRROR_END_H
 #define CFS_TOOLS_MIRROR_END_H
 
-#include "mirror/config.h"
+#include "mirror_config/config.h"
 #include "tools/claudefs/volume/call.h"
 
 #include <claudefs/wire_mirror.h>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* setup.c - `claudefs mirror add` and `set`. Options are checked before anything changes. */
-#include "mirror/token.h"
+#include "mirror_config/token.h"
 #include "tools/claudefs/mirror/actions.h"
 #include "tools/claudefs/volume/create.h"
 

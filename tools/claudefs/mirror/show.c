@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: MIT
 /* show.c - `claudefs mirror ls` and `status`. Neither shows the secret. */
 #include "base/escape.h"
-#include "mirror/summary.h"
+#include "mirror_config/summary.h"
 #include "tools/claudefs/mirror/actions.h"
 
 static const char *state_name(const struct end *end)

@@ -6,8 +6,8 @@
 #include <stddef.h>
 
 #include "base/base.h"
-#include "mirror/summary.h"
-#include "mirror/token.h"
+#include "mirror_config/summary.h"
+#include "mirror_config/token.h"
 
 #include <cmocka.h>
 #include <errno.h>

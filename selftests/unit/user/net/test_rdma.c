@@ -16,9 +16,9 @@
 #include "base/base.h"
 #include "base/log.h"
 #include "net/header.h"
-#include "net/rdma_link.h"
-#include "net/rdma_policy.h"
-#include "net/rdma_wire.h"
+#include "net/rdma/rdma_link.h"
+#include "net/rdma/rdma_policy.h"
+#include "net/rdma/rdma_wire.h"
 
 static void tls_needs_an_explicit_choice(void **state)
 {

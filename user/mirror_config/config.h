@@ -3,7 +3,7 @@
 #ifndef CFS_MIRROR_CONFIG_H
 #define CFS_MIRROR_CONFIG_H
 
-#include "mirror/idmap.h"
+#include "mirror_config/idmap.h"
 
 #define CFS_MIRROR_PORT 9530u
 #define CFS_MIRROR_RESYNC_PREFIX "diverged-" /* of the snapshots with divergent changes */

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* rdma_wire.c - see rdma_wire.h. */
-#include "net/rdma_wire.h"
+#include "net/rdma/rdma_wire.h"
 
 #include <errno.h>
 #include <string.h>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* rdma_policy.c - see rdma_policy.h. */
-#include "net/rdma_policy.h"
+#include "net/rdma/rdma_policy.h"
 
 #include <netdb.h>
 #include <netinet/in.h>
@@ -10,7 +10,7 @@
 
 #include "base/base.h"
 #include "base/log.h"
-#include "net/rdma_verbs.h"
+#include "net/rdma/rdma_verbs.h"
 
 #define HOSTS_MAX 256u /* beyond this, the one whose pause ends first is forgotten */
 

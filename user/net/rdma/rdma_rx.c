@@ -7,8 +7,8 @@
 
 #include "base/log.h"
 #include "net/header.h"
-#include "net/rdma_link_i.h"
-#include "net/rdma_memlock.h"
+#include "net/rdma/rdma_link_i.h"
+#include "net/rdma/rdma_memlock.h"
 
 void rdma_rx_post(struct cfs_rdma_link *link, uint32_t slot)
 {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* token.c - see token.h. */
-#include "mirror/token.h"
+#include "mirror_config/token.h"
 
 #include "base/crc32c.h"
 #include "base/hex.h"

@@ -14,7 +14,7 @@
 #include "base/addr.h"
 #include "base/list.h"
 #include "net/link.h"
-#include "net/rdma_wire.h"
+#include "net/rdma/rdma_wire.h"
 
 struct cfs_rdma_link;
 struct ibv_mr;

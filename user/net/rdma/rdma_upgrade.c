@@ -10,10 +10,10 @@
 
 #include "base/log.h"
 #include "net/header.h"
-#include "net/rdma_memlock.h"
-#include "net/rdma_net_i.h"
-#include "net/rdma_policy.h"
-#include "net/rdma_verbs.h"
+#include "net/rdma/rdma_memlock.h"
+#include "net/rdma/rdma_net_i.h"
+#include "net/rdma/rdma_policy.h"
+#include "net/rdma/rdma_verbs.h"
 
 #define BACKLOG 128
 

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: MIT
 /* rdma_mem.c - see rdma_mem.h. */
-#include "net/rdma_mem.h"
+#include "net/rdma/rdma_mem.h"
 
 #include <pthread.h>
 #include <search.h>
 #include <stdlib.h>
 
 #include "base/list.h"
-#include "net/rdma_verbs.h"
+#include "net/rdma/rdma_verbs.h"
 
 struct buffer {
 	uint8_t *base;

@@ -10,7 +10,7 @@
 #define CFS_NET_RDMA_NET_I_H
 
 #include "net/pool.h"
-#include "net/rdma_direct.h"
+#include "net/rdma/rdma_direct.h"
 #include "ring/loop.h"
 
 #define RDMA_LISTENERS_MAX 8u /* local addresses */

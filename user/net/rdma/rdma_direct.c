@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* rdma_direct.c - see rdma_direct.h. */
-#include "net/rdma_direct.h"
+#include "net/rdma/rdma_direct.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -11,7 +11,7 @@
 
 #include "base/boottime.h"
 #include "net/header.h"
-#include "net/rdma_policy.h"
+#include "net/rdma/rdma_policy.h"
 
 #define STALL_NS (2 * CFS_NSEC_PER_SEC) /* inside a message, until interrupts count */
 #define POLL_MAX_NS CFS_NSEC_PER_SEC /* ppoll's clock stops during suspend; deadlines do not */

@@ -8,7 +8,7 @@
 #ifndef CFS_MIRROR_TOKEN_H
 #define CFS_MIRROR_TOKEN_H
 
-#include "mirror/config.h"
+#include "mirror_config/config.h"
 
 #define CFS_MIRROR_TOKEN_PREFIX "cfsmirror1-"
 #define CFS_MIRROR_TOKEN_SIZE (128u + CFS_MIRROR_ADDRESSES_SIZE)

@@ -10,7 +10,7 @@
 #define CFS_NET_RDMA_DIRECT_H
 
 #include "net/direct.h"
-#include "net/rdma_link.h"
+#include "net/rdma/rdma_link.h"
 
 enum cfs_rdma_phase {
 	CFS_RDMA_OFF,

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* config.c - see config.h. */
-#include "mirror/config.h"
+#include "mirror_config/config.h"
 
 #include "base/hex.h"
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* summary.c - see summary.h. */
-#include "mirror/summary.h"
+#include "mirror_config/summary.h"
 
 #include "base/base.h"
 

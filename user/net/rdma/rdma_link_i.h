@@ -5,8 +5,8 @@
 
 #include <errno.h>
 
-#include "net/rdma_link.h"
-#include "net/rdma_verbs.h"
+#include "net/rdma/rdma_link.h"
+#include "net/rdma/rdma_verbs.h"
 
 #define RDMA_RX_SLOTS (CFS_RDMA_CREDITS + 8u) /* the extra ones are for frames without a credit */
 #define RDMA_TX_SLOTS 32u

@@ -9,10 +9,10 @@
 #include <unistd.h>
 
 #include "base/log.h"
-#include "net/rdma_mem.h"
-#include "net/rdma_memlock.h"
-#include "net/rdma_net_i.h"
-#include "net/rdma_policy.h"
+#include "net/rdma/rdma_mem.h"
+#include "net/rdma/rdma_memlock.h"
+#include "net/rdma/rdma_net_i.h"
+#include "net/rdma/rdma_policy.h"
 
 #define TICK_NS CFS_NSEC_PER_SEC
 #define EVENTS_A_TURN 64

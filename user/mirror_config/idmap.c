@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* idmap.c - see idmap.h. */
-#include "mirror/idmap.h"
+#include "mirror_config/idmap.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "net/header.h"
-#include "net/rdma_net_i.h"
+#include "net/rdma/rdma_net_i.h"
 
 #define DRAIN_S 2u /* at least one whole second, for what is queued at close */
 #define RECEIVE_STALL_S 30u

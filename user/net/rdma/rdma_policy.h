@@ -7,7 +7,7 @@
 
 #include "base/addr.h"
 #include "net/link.h"
-#include "net/rdma_wire.h"
+#include "net/rdma/rdma_wire.h"
 
 #define CFS_RDMA_PAUSE_MIN_S 1u
 #define CFS_RDMA_PAUSE_MAX_S 30u

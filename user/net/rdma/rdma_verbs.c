@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* rdma_verbs.c - see rdma_verbs.h. */
-#include "net/rdma_verbs.h"
+#include "net/rdma/rdma_verbs.h"
 
 #include <dlfcn.h>
 #include <pthread.h>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: MIT
 /* rdma_keys.c - the memory registrations of a link's transfers; see rdma_link_i.h. */
-#include "net/rdma_link_i.h"
-#include "net/rdma_mem.h"
+#include "net/rdma/rdma_link_i.h"
+#include "net/rdma/rdma_mem.h"
 
 struct ibv_mr *cfs_rdma_link_expose(struct cfs_rdma_link *link, const void *bytes, uint32_t len)
 {

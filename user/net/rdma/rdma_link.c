@@ -8,8 +8,8 @@
 #include <unistd.h>
 
 #include "base/log.h"
-#include "net/rdma_link_i.h"
-#include "net/rdma_mem.h"
+#include "net/rdma/rdma_link_i.h"
+#include "net/rdma/rdma_mem.h"
 
 #define RESOLVE_MS 2000
 #define ACK_TIMEOUT 16 /* 4.096 us << 16 is 268 ms; with the retries, a dead link fails in 2 s */

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* rdma_memlock.c - see rdma_memlock.h. */
-#include "net/rdma_memlock.h"
+#include "net/rdma/rdma_memlock.h"
 
 #include <linux/capability.h>
 #include <stdatomic.h>

@@ -5,7 +5,7 @@
  */
 #include <string.h>
 
-#include "net/rdma_link_i.h"
+#include "net/rdma/rdma_link_i.h"
 
 #define SIGNAL_EVERY (RDMA_TX_SLOTS / 4) /* frames; a failure is always signalled */
 
