@@ -198,7 +198,7 @@ CFS_ANSWER_INLINE int cfs_take_name(struct cfs_fuse_req *req, struct cfs_bpf_nam
 	return cfs_copy(h, copy, n, sizeof(*copy)) == copy->sum;
 }
 
-/* the kernel may be about to make this inode: until it has, it can be told nothing of it (client/fuse/notify.c) */
+/* the kernel may be about to make this inode: until it has, it can be told nothing of it (client/fuse/entries/notify.c) */
 CFS_ANSWER_INLINE void cfs_tell(const struct cfs_answer *a, uint64_t ino)
 {
 	volatile uint32_t *told = &a->g->attr_told[cfs_bpf_hash(ino) % CFS_BPF_ATTR_UNTIL];
@@ -283,7 +283,7 @@ CFS_ANSWER_FN int cfs_answer_getattr(struct cfs_fuse_req *req, struct cfs_answer
 	struct fuse_attr_out *out;
 	struct cfs_bpf_attr attr;
 
-	/* the kernel is about to read: the daemon sees to it that it does not miss a larger size (client/fuse/notify.h) */
+	/* the kernel is about to read: the daemon sees to it that it does not miss a larger size (client/fuse/entries/notify.h) */
 	if (req->arg & FUSE_GETATTR_FH)
 		return CFS_FUSE_PASS;
 	if (!cfs_know_attr(req, a, &attr))

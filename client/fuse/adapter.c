@@ -3,8 +3,8 @@
 #include "client/fuse/adapter.h"
 
 #include "base/log.h"
-#include "client/fuse/entries.h"
-#include "client/fuse/notify.h"
+#include "client/fuse/entries/entries.h"
+#include "client/fuse/entries/notify.h"
 
 struct cfs_op cfs_fuse_begin(fuse_req_t req)
 {

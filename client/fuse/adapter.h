@@ -8,15 +8,15 @@
 
 #define FUSE_USE_VERSION FUSE_MAKE_VERSION(3, 18)
 #include "client/fs/fs.h"
-#include "client/fuse/access.h"
-#include "client/fuse/append.h"
-#include "client/fuse/iomode.h"
+#include "client/fuse/pages/access.h"
+#include "client/fuse/pages/append.h"
+#include "client/fuse/pages/iomode.h"
 #include "client/fuse/kernel.h"
-#include "client/fuse/page_writers.h"
-#include "client/fuse/size_replies.h"
-#include "client/fuse/sizes.h"
-#include "client/fuse/tail_page.h"
-#include "client/fuse/write_repair.h"
+#include "client/fuse/pages/page_writers.h"
+#include "client/fuse/pages/size_replies.h"
+#include "client/fuse/pages/sizes.h"
+#include "client/fuse/pages/tail_page.h"
+#include "client/fuse/pages/write_repair.h"
 
 #include <fuse3/fuse_lowlevel.h>
 

@@ -4,13 +4,13 @@
 
 #include "client/data/data_append.h"
 #include "client/fuse/adapter.h"
-#include "client/fuse/caller.h"
-#include "client/fuse/expire.h"
-#include "client/fuse/follow.h"
-#include "client/fuse/fuse_fh.h"
-#include "client/fuse/holds.h"
-#include "client/fuse/inherited.h"
-#include "client/fuse/notify.h"
+#include "client/fuse/caller/caller.h"
+#include "client/fuse/entries/expire.h"
+#include "client/fuse/entries/follow.h"
+#include "client/fuse/ops/fuse_fh.h"
+#include "client/fuse/entries/holds.h"
+#include "client/fuse/entries/inherited.h"
+#include "client/fuse/entries/notify.h"
 
 #include <linux/capability.h>
 #include <stdlib.h>

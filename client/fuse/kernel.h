@@ -4,8 +4,8 @@
 #define CFS_CLIENT_KERNEL_H
 
 #include "client/fs/front.h"
-#include "client/fuse/knfsd.h"
-#include "client/fuse/short_read.h"
+#include "client/fuse/caller/knfsd.h"
+#include "client/fuse/pages/short_read.h"
 
 #define CFS_KERNEL_PAGES 16384u /* words of 64 inodes */
 

@@ -12,7 +12,7 @@
 #include "client/core/client.h"
 #include "client/data/data.h"
 #include "client/data/passthrough/pass.h"
-#include "client/fuse/fuse_fh.h"
+#include "client/fuse/ops/fuse_fh.h"
 #include "client/mount/state.h"
 
 #include <errno.h>

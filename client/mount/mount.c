@@ -24,13 +24,13 @@
 #include "client/data/writeback/data_sync.h"
 #include "client/data/cachefile/file_crcs.h"
 #include "client/fs/parts.h"
-#include "client/fuse/fuse_fh.h"
-#include "client/fuse/fuse_ops.h"
-#include "client/fuse/fuse_sync.h"
-#include "client/fuse/inherited.h"
+#include "client/fuse/ops/fuse_fh.h"
+#include "client/fuse/ops/fuse_ops.h"
+#include "client/fuse/ops/fuse_sync.h"
+#include "client/fuse/entries/inherited.h"
 #include "client/fuse/kernel.h"
-#include "client/fuse/notify.h"
-#include "client/fuse/task.h"
+#include "client/fuse/entries/notify.h"
+#include "client/fuse/caller/task.h"
 #include "client/fs/prefetch.h"
 #include "client/mount/assemble.h"
 #include "client/mount/backing_ops.h"
@@ -761,7 +761,7 @@ static void leave(struct mounted *m)
 	cfs_metrics_stop(c->mount->metrics);
 	if (!cfs_transport_quiesce(c->requests->transport, QUIESCE_MS))
 		cfs_warn("requests that take long are left to the next process");
-	/* Spares NFS clients' writes from depending on the next program (client/fuse/knfsd.h) */
+	/* Spares NFS clients' writes from depending on the next program (client/fuse/caller/knfsd.h) */
 	if (!cfs_data_drain(c, LEAVE_MS))
 		cfs_warn("NFS clients have to resend data that could not be stored");
 	cfs_tiers_stop(c);

@@ -49,7 +49,7 @@ struct cfs_bpf_lease {		/* of the session on one shard */
 struct cfs_bpf_ctl {
 	uint32_t answering;	/* 0: every request goes to the daemon */
 	uint32_t broken;	/* the daemon could not delete something: never answer again */
-	uint32_t hold;		/* look-ups go to the daemon, see client/fuse/fuse_pin.c */
+	uint32_t hold;		/* look-ups go to the daemon, see client/fuse/ops/fuse_pin.c */
 	uint32_t entry_max_ms;	/* the longest timeout of a directory entry; 0: no limit */
 	struct cfs_bpf_lease shards[CFS_BPF_SHARDS];
 };

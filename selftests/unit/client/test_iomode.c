@@ -10,7 +10,7 @@
 #include <cmocka.h>
 
 #include "base/hash.h"
-#include "client/fuse/iomode.h"
+#include "client/fuse/pages/iomode.h"
 
 #include <stdbool.h>
 #include <string.h>

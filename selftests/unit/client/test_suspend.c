@@ -5,8 +5,8 @@
  * tell it of names and attributes again. What the client itself keeps stays; an answer that was on its way is not kept.
  */
 #include "client/mount/assemble.h"
-#include "client/fuse/notify.h"
-#include "client/fuse/suspend.h"
+#include "client/fuse/entries/notify.h"
+#include "client/fuse/entries/suspend.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -2,7 +2,7 @@
 /* lane: gate */
 /* A wait for a thread that reaches its limit shows in the mount's counters. */
 #include "client/core/client.h"
-#include "client/fuse/task_wait.h"
+#include "client/fuse/caller/task_wait.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,0 +1,155 @@
+// SPDX-License-Identifier: MIT
+/* task.c - see task.h and proc(5). */
+#include "client/fuse/caller/task.h"
+
+#include "base/base.h"
+#include "client/fuse/caller/caller.h"
+
+#include <fcntl.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#define STAT_FIELD_STATE 3
+#define STAT_FIELD_UTIME 14 /* followed by stime */
+
+static bool read_task_file(uint32_t tid, const char *file, char *buf, size_t size)
+{
+	char path[64];
+	ssize_t n;
+	int fd;
+
+	snprintf(path, sizeof(path), "/proc/%u/task/%u/%s", tid, tid, file);
+	fd = open(path, O_RDONLY | O_CLOEXEC);
+	if (fd < 0)
+		return false;
+	n = read(fd, buf, size - 1);
+	close(fd);
+	buf[n > 0 ? n : 0] = '\0';
+	return n > 0;
+}
+
+static bool in_read_only_call(uint32_t tid)
+{
+	struct cfs_syscall call;
+
+	if (!cfs_caller_syscall(tid, 0, &call))
+		return false;
+	switch (call.number) {
+	case SYS_openat:
+		return !(call.args[2] & (O_ACCMODE | O_CREAT | O_TRUNC));
+#ifdef SYS_stat
+	case SYS_stat:
+	case SYS_lstat:
+	case SYS_access:
+	case SYS_readlink:
+#endif
+	case SYS_newfstatat:
+	case SYS_statx:
+	case SYS_faccessat:
+	case SYS_faccessat2:
+	case SYS_readlinkat:
+	case SYS_chdir:
+	case SYS_execve:
+		return true;
+	default:
+		return false;
+	}
+}
+
+enum cfs_task_activity cfs_task_activity(uint32_t tid)
+{
+	char stack[4096];
+
+	if (!read_task_file(tid, "stack", stack, sizeof(stack)))
+		return in_read_only_call(tid) ? CFS_TASK_WALKING : CFS_TASK_UNKNOWN;
+	/* The stack of a thread that has not gone to sleep yet is empty or incomplete. */
+	if (!strstr(stack, " fuse_"))
+		return CFS_TASK_UNKNOWN;
+	if (strstr(stack, " link_path_walk"))
+		return CFS_TASK_WALKING;
+	/* nfsd and overlayfs call lookup_one*() both with and without the directory lock. */
+	return strstr(stack, " lookup_one") ? CFS_TASK_UNKNOWN : CFS_TASK_OTHER;
+}
+
+/* Fills @stat, and returns the place of the state's letter in it, or NULL. */
+static char *read_state(uint32_t tid, char *stat, size_t size)
+{
+	char *name_end = read_task_file(tid, "stat", stat, size) ? strrchr(stat, ')') : NULL;
+
+	return name_end && name_end[1] ? name_end + 2 : NULL;
+}
+
+bool cfs_task_runnable(uint32_t tid, uint64_t *ret_ticks)
+{
+	char stat[512], *p = read_state(tid, stat, sizeof(stat));
+
+	if (!p || *p != 'R')
+		return false;
+	for (int field = STAT_FIELD_STATE; p && field < STAT_FIELD_UTIME; field++)
+		p = strchr(p + 1, ' ');
+	if (!p)
+		return false;
+	*ret_ticks = strtoull(p, &p, 10);
+	*ret_ticks += strtoull(p, NULL, 10);
+	return true;
+}
+
+enum cfs_task_state cfs_task_state(uint32_t tid)
+{
+	char stat[512];
+	const char *state = read_state(tid, stat, sizeof(stat));
+
+	switch (state ? *state : '\0') {
+	case 'R':
+		return CFS_TASK_RUNNABLE;
+	case 'D':
+		return CFS_TASK_BLOCKED;
+	case 'S':
+		return CFS_TASK_SLEEPING;
+	default:
+		return CFS_TASK_INACTIVE;
+	}
+}
+
+bool cfs_task_is_own(uint32_t tid)
+{
+	return !tgkill(getpid(), (pid_t)tid, 0);
+}
+
+bool cfs_task_is_blocked(uint32_t tid)
+{
+	return cfs_task_state(tid) == CFS_TASK_BLOCKED;
+}
+
+bool cfs_task_awaits_page(uint32_t tid)
+{
+	char stack[4096];
+
+	return read_task_file(tid, "stack", stack, sizeof(stack)) && strstr(stack, "_bit_common") &&
+	       !strstr(stack, " filemap_read_folio");
+}
+
+bool cfs_task_may_drop_pages(uint32_t tid)
+{
+	char stack[4096];
+
+	/* The stack of a thread that has woken up is empty or incomplete. */
+	return !read_task_file(tid, "stack", stack, sizeof(stack)) || strstr(stack, " truncate_") ||
+	       strstr(stack, " invalidate_inode_pages2") ||
+	       cfs_task_state(tid) == CFS_TASK_RUNNABLE;
+}
+
+uint64_t cfs_task_cpu_ns(uint32_t tid)
+{
+	uint64_t ticks = 0;
+	char text[96];
+
+	if (read_task_file(tid, "schedstat", text, sizeof(text)) && text[0] != '0')
+		return strtoull(text, NULL, 10);
+	cfs_task_runnable(tid, &ticks);
+	return ticks * (CFS_NSEC_PER_SEC / (uint64_t)sysconf(_SC_CLK_TCK));
+}

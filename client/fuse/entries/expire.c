@@ -1,0 +1,380 @@
+// SPDX-License-Identifier: MIT
+/*
+ * expire.c - see expire.h. One lock guards all queues. A queue exists while it has entries and is
+ * served by one thread at a time. Entries are numbered, so that nobody waits for later ones.
+ */
+#include "client/fuse/entries/expire.h"
+
+#include "base/cond.h"
+#include "base/hash.h"
+#include "client/core/chan.h"
+#include "client/core/client.h"
+#include "client/core/persist.h"
+#include "client/fuse/kernel.h"
+#include "client/fuse/caller/task.h"
+#include "client/fuse/entries/notify.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#define THREADS_MAX 16u
+#define BUCKETS 1024u
+#define QUEUE_MAX (4u << 20) /* entries of one directory; any more are left to time out */
+#define FLUSH_MS 100u
+#define BUSY_POLL_US 250u
+#define STALL_MS 150u /* without progress: longer than the fixed waits of entries.c */
+#define RING_THREADS 64u /* of one io_uring queue */
+
+struct queue {
+	struct cfs_list hash_link, ready_link, entries;
+	uint64_t dir;
+	uint64_t added,
+		done; /* the numbers of the last entry queued, and of the last invalidated */
+	uint64_t until_ns; /* when all entries will have timed out */
+	uint64_t added_ns; /* of the last entry */
+	uint64_t progress; /* atomic */
+	unsigned n_entries;
+	bool incomplete; /* an entry could not be queued */
+	bool blocked;
+};
+
+struct cfs_expire {
+	struct cfs_client *c;
+	pthread_mutex_t lock;
+	pthread_cond_t work, done;
+	struct cfs_list ready, buckets[BUCKETS];
+	uint64_t sequence;
+	unsigned n_queues, n_threads, n_waiters;
+	unsigned n_blocked; /* also read without the lock */
+	bool stop;
+	pthread_t threads[THREADS_MAX];
+};
+
+static struct cfs_list *bucket_of(struct cfs_expire *x, uint64_t dir)
+{
+	return &x->buckets[cfs_hash_u64(dir) % BUCKETS];
+}
+
+static struct queue *find_queue(struct cfs_expire *x, uint64_t dir)
+{
+	const struct cfs_list *bucket = bucket_of(x, dir);
+	struct cfs_list *pos;
+
+	cfs_list_for_each(pos, bucket) {
+		struct queue *q = cfs_list_entry(pos, struct queue, hash_link);
+
+		if (q->dir == dir)
+			return q;
+	}
+	return NULL;
+}
+
+/* The queue of @dir, if it still has entries with numbers up to @last. */
+static struct queue *find_unfinished(struct cfs_expire *x, uint64_t dir, uint64_t last)
+{
+	struct queue *q = find_queue(x, dir);
+
+	return q && q->done < last ? q : NULL;
+}
+
+static void set_blocked(struct cfs_expire *x, struct queue *q, bool blocked)
+{
+	if (q->blocked == blocked)
+		return;
+	q->blocked = blocked;
+	cfs_dcache_refuse_attr(x->c->dcache, q->dir, blocked);
+	__atomic_store_n(&x->n_blocked, blocked ? x->n_blocked + 1 : x->n_blocked - 1,
+			 __ATOMIC_SEQ_CST);
+	if (x->c->persist)
+		__atomic_store_n(&x->c->persist->head->dirs_blocked, x->n_blocked > 0,
+				 __ATOMIC_SEQ_CST);
+}
+
+static bool still_matters(const struct cfs_client *c, uint64_t until_ns)
+{
+	return !__atomic_load_n(&c->stopping, __ATOMIC_ACQUIRE) &&
+	       cfs_lease_kernel_keeps(until_ns, cfs_boot_ns());
+}
+
+/* Invalidate what @q holds now. Releases the lock meanwhile. */
+static void serve(struct cfs_expire *x, struct queue *q)
+{
+	const uint64_t last = q->added, until_ns = q->until_ns;
+	const bool incomplete = q->incomplete;
+	struct cfs_list batch;
+
+	cfs_list_add_head(&q->entries, &batch);
+	cfs_list_del(&q->entries);
+	q->n_entries = 0;
+	q->incomplete = false;
+	pthread_mutex_unlock(&x->lock);
+	/* The wait for the kernel's lock is uninterruptible, so wait here where possible. */
+	while ((incomplete || cfs_busy(x->c, q->dir)) && still_matters(x->c, until_ns))
+		usleep(BUSY_POLL_US);
+	cfs_entries_invalidate(x->c, &batch, &q->progress);
+	pthread_mutex_lock(&x->lock);
+	q->done = last;
+	pthread_cond_broadcast(&x->done);
+}
+
+static void *expire_main(void *arg)
+{
+	struct cfs_expire *x = arg;
+
+	pthread_mutex_lock(&x->lock);
+	while (!x->stop || !cfs_list_empty(&x->ready)) {
+		struct queue *q;
+
+		if (cfs_list_empty(&x->ready)) {
+			pthread_cond_wait(&x->work, &x->lock);
+			continue;
+		}
+		q = cfs_list_first(&x->ready, struct queue, ready_link);
+		cfs_list_del(&q->ready_link);
+		serve(x, q);
+		if (q->done < q->added) {
+			cfs_list_add_tail(&x->ready, &q->ready_link);
+			continue;
+		}
+		set_blocked(x, q, false);
+		cfs_list_del(&q->hash_link);
+		x->n_queues--;
+		free(q);
+	}
+	pthread_mutex_unlock(&x->lock);
+	return NULL;
+}
+
+int cfs_expire_create(struct cfs_client *c, struct cfs_expire **ret_x)
+{
+	struct cfs_expire *x = calloc(1, sizeof(*x));
+
+	if (!x)
+		return -ENOMEM;
+	x->c = c;
+	pthread_mutex_init(&x->lock, NULL);
+	cfs_cond_init(&x->work);
+	cfs_cond_init(&x->done);
+	cfs_list_init(&x->ready);
+	for (unsigned i = 0; i < BUCKETS; i++)
+		cfs_list_init(&x->buckets[i]);
+	*ret_x = x;
+	return 0;
+}
+
+void cfs_expire_destroy(struct cfs_expire *x)
+{
+	if (!x)
+		return;
+	pthread_mutex_lock(&x->lock);
+	x->stop = true;
+	pthread_cond_broadcast(&x->work);
+	pthread_mutex_unlock(&x->lock);
+	while (x->n_threads)
+		pthread_join(x->threads[--x->n_threads], NULL);
+	expire_main(x); /* frees the queues if no thread could be started */
+	pthread_cond_destroy(&x->work);
+	pthread_cond_destroy(&x->done);
+	pthread_mutex_destroy(&x->lock);
+	free(x);
+}
+
+static struct queue *get_queue(struct cfs_expire *x, uint64_t dir)
+{
+	struct queue *q = find_queue(x, dir);
+
+	if (!q) {
+		q = calloc(1, sizeof(*q));
+		CFS_ASSERT(q != NULL);
+		q->dir = dir;
+		q->done = x->sequence;
+		cfs_list_init(&q->entries);
+		cfs_list_add_tail(bucket_of(x, dir), &q->hash_link);
+		cfs_list_add_tail(&x->ready, &q->ready_link);
+		x->n_queues++;
+		pthread_cond_signal(&x->work);
+	}
+	if (x->n_threads < cfs_min(x->n_queues, THREADS_MAX) &&
+	    !pthread_create(&x->threads[x->n_threads], NULL, expire_main, x))
+		x->n_threads++;
+	return q;
+}
+
+void cfs_expire_add(struct cfs_client *c, uint64_t dir, const struct cfs_dcache_item *item,
+		    enum cfs_entry_action action)
+{
+	struct cfs_expire *x = cfs_notify_expire(c);
+	struct cfs_stale_entry *e;
+	struct queue *q;
+
+	if (!c->kernel->se || !still_matters(c, item->kernel_until))
+		return;
+	pthread_mutex_lock(&x->lock);
+	q = get_queue(x, dir);
+	q->added = ++x->sequence;
+	q->added_ns = cfs_boot_ns();
+	q->until_ns = cfs_max(q->until_ns, item->kernel_until);
+	e = q->n_entries < QUEUE_MAX ? calloc(1, sizeof(*e) + item->len + 1) : NULL;
+	if (e) {
+		e->dir = item->dir;
+		e->ino = item->ino;
+		e->until_ns = item->kernel_until;
+		e->action = action;
+		e->is_dir = item->is_dir;
+		memcpy(e->name, item->name, item->len);
+		cfs_list_add_tail(&q->entries, &e->link);
+		q->n_entries++;
+	} else {
+		q->incomplete = true;
+	}
+	pthread_mutex_unlock(&x->lock);
+}
+
+bool cfs_expire_pending(struct cfs_client *c, uint64_t dir)
+{
+	struct cfs_expire *x = cfs_notify_expire(c);
+	bool pending;
+
+	pthread_mutex_lock(&x->lock);
+	pending = find_queue(x, dir) != NULL;
+	pthread_mutex_unlock(&x->lock);
+	return pending;
+}
+
+static void flush_until(struct cfs_client *c, uint64_t dir, uint64_t deadline_ns)
+{
+	struct cfs_expire *x = cfs_notify_expire(c);
+	struct queue *q;
+	uint64_t last;
+
+	pthread_mutex_lock(&x->lock);
+	q = find_queue(x, dir);
+	last = q ? q->added : 0;
+	while (q && !cfs_busy(c, dir) && cfs_boot_ns() < deadline_ns) {
+		cfs_cond_wait_ms(&x->done, &x->lock, 1);
+		q = find_unfinished(x, dir, last);
+	}
+	if (q) {
+		q->added_ns = cfs_boot_ns(); /* replies that overlapped the recall have been sent */
+		set_blocked(x, q, true);
+	}
+	pthread_mutex_unlock(&x->lock);
+	if (q)
+		cfs_notify_uncache_attr(c, dir);
+}
+
+void cfs_expire_block(struct cfs_client *c, uint64_t dir)
+{
+	flush_until(c, dir, 0);
+}
+
+void cfs_expire_flush(struct cfs_client *c, uint64_t dir)
+{
+	flush_until(c, dir, cfs_boot_ns() + FLUSH_MS * CFS_NSEC_PER_MSEC);
+}
+
+/* The lowest directory above @after that has a queue in @bucket, or 0. */
+static uint64_t next_dir(struct cfs_expire *x, const struct cfs_list *bucket, uint64_t after)
+{
+	struct cfs_list *pos;
+	uint64_t next = 0;
+
+	pthread_mutex_lock(&x->lock);
+	cfs_list_for_each(pos, bucket) {
+		uint64_t dir = cfs_list_entry(pos, struct queue, hash_link)->dir;
+
+		if (dir > after && (!next || dir < next))
+			next = dir;
+	}
+	pthread_mutex_unlock(&x->lock);
+	return next;
+}
+
+void cfs_expire_flush_all(struct cfs_client *c)
+{
+	const uint64_t deadline_ns = cfs_boot_ns() + FLUSH_MS * CFS_NSEC_PER_MSEC;
+	struct cfs_expire *x = cfs_notify_expire(c);
+
+	for (unsigned i = 0; i < BUCKETS; i++)
+		for (uint64_t dir = 0; (dir = next_dir(x, &x->buckets[i], dir));)
+			flush_until(c, dir, deadline_ns);
+}
+
+/* A GETATTR of a blocked directory. */
+struct waiter {
+	uint32_t tid;
+	enum cfs_task_activity activity;
+	uint64_t progress; /* of the queue, as last seen */
+	unsigned stalled_ms;
+	uint64_t given_ns; /* the stale entries were given to the kernel before this */
+	uint64_t admit_ns; /* when they will have timed out; 0 while the queue may still drain */
+};
+
+/*
+ * Called once a millisecond while no mutation of the directory is being served. The kernel also
+ * checks permissions with the directory locked, and the queue cannot drain while that caller waits.
+ */
+static bool may_admit(struct cfs_client *c, struct waiter *w, unsigned n_waiters)
+{
+	if (w->activity == CFS_TASK_UNKNOWN)
+		w->activity = cfs_task_activity(w->tid);
+	if (w->activity == CFS_TASK_OTHER)
+		return true;
+	/* This may be the lock's holder, or occupy the thread that it needs: wait out the timeouts. */
+	if (!w->admit_ns && ++w->stalled_ms >= STALL_MS &&
+	    (w->activity == CFS_TASK_UNKNOWN || n_waiters + 1 >= RING_THREADS)) {
+		w->admit_ns = cfs_entries_shorten(c, w->given_ns);
+		cfs_count(c, inval_late);
+	}
+	return w->admit_ns && cfs_boot_ns() >= w->admit_ns;
+}
+
+static void set_waiting(struct cfs_client *c, bool begin)
+{
+	cfs_chan_waiting(cfs_thread_self(c)->chan, begin);
+}
+
+int cfs_expire_admit(struct cfs_client *c, uint64_t ino, uint32_t tid)
+{
+	struct cfs_expire *x = cfs_notify_expire(c);
+	struct waiter w = { .tid = tid };
+	uint64_t last, until_ns, start_ns;
+	bool admit = false;
+	struct queue *q;
+	int rc = 0;
+
+	if (cfs_likely(!__atomic_load_n(&x->n_blocked, __ATOMIC_SEQ_CST)))
+		return 0;
+	start_ns = cfs_boot_ns();
+	set_waiting(c, true);
+	pthread_mutex_lock(&x->lock);
+	q = find_queue(x, ino);
+	last = q && q->blocked ? q->added : 0;
+	until_ns = q ? q->until_ns : 0;
+	w.given_ns = q ? q->added_ns : 0;
+	x->n_waiters++;
+	while (!rc && !admit && (q = find_unfinished(x, ino, last)) && still_matters(c, until_ns)) {
+		const uint64_t progress = __atomic_load_n(&q->progress, __ATOMIC_RELAXED);
+		const struct timespec tick = cfs_cond_after(1);
+		const unsigned n_waiters = x->n_waiters;
+		const bool busy = cfs_busy(c, ino);
+
+		pthread_mutex_unlock(&x->lock);
+		if (progress != w.progress)
+			w.stalled_ms = 0;
+		w.progress = progress;
+		admit = !busy && may_admit(c, &w, n_waiters);
+		if (cfs_call_interrupted(c, (cfs_boot_ns() - start_ns) / CFS_NSEC_PER_MSEC))
+			rc = -EINTR;
+		pthread_mutex_lock(&x->lock);
+		while (find_unfinished(x, ino, last) && !admit &&
+		       cfs_cond_wait(&x->done, &x->lock, &tick))
+			;
+	}
+	x->n_waiters--;
+	pthread_mutex_unlock(&x->lock);
+	set_waiting(c, false);
+	return rc;
+}

@@ -1,0 +1,335 @@
+// SPDX-License-Identifier: MIT
+/*
+ * notify.c - see notify.h. The queue belongs to the notifier threads.
+ * More threads are started while all are held up, up to NOTIFIERS_MAX.
+ */
+#define FUSE_USE_VERSION FUSE_MAKE_VERSION(3, 18)
+#include "client/fuse/entries/notify.h"
+
+#include "base/hash.h"
+#include "base/log.h"
+#include "claudefs/bpf_shared.h"
+#include "client/core/baseline.h"
+#include "client/core/client.h"
+#include "client/fuse/entries/expire.h"
+#include "client/fuse/entries/follow.h"
+#include "client/fuse/kernel.h"
+#include "client/fuse/entries/replies.h"
+
+#include <errno.h>
+#include <fuse3/fuse_lowlevel.h>
+#include <linux/fuse.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/uio.h>
+#include <time.h>
+#include <unistd.h>
+
+#define NOTIFIERS_MAX	16u
+#define QUEUED_MAX	4096u
+#define NOTIFY_PRUNE	9		/* enum fuse_notify_code; libfuse lacks it */
+#define FRESH_NAP_NS	200000
+
+struct note_job {
+	struct cfs_list link;
+	uint64_t ino;
+};
+
+struct cfs_notify {
+	struct cfs_client *c;
+	struct cfs_entries *entries;
+	struct cfs_expire *expire;
+	struct cfs_follow *follow;
+	pthread_mutex_t lock;
+	pthread_cond_t work;
+	struct cfs_list queue;
+	unsigned n_queued, n_threads, n_idle;
+	bool stop;
+	pthread_t threads[NOTIFIERS_MAX];
+};
+
+static uint64_t *attr_until(struct cfs_client *c, uint64_t ino)
+{
+	return &c->gate->attr_until[cfs_bpf_hash(ino) % CFS_BPF_ATTR_UNTIL];
+}
+
+static uint64_t *word_of(uint64_t bits[CFS_KERNEL_PAGES], uint64_t ino, uint64_t *ret_bit)
+{
+	uint64_t h = cfs_hash_u64(ino);
+
+	*ret_bit = 1ull << (h & 63);
+	return &bits[(h >> 6) % CFS_KERNEL_PAGES];
+}
+
+static uint32_t *attr_told(struct cfs_client *c, uint64_t ino)
+{
+	return &c->gate->attr_told[cfs_bpf_hash(ino) % CFS_BPF_ATTR_UNTIL];
+}
+
+static bool is_fresh(uint32_t told)
+{
+	return cfs_bpf_told(cfs_boot_ns()) - told <= cfs_bpf_told(CFS_REPLY_APPLY_NS);
+}
+
+bool cfs_kernel_just_told(struct cfs_client *c, uint64_t ino)
+{
+	return is_fresh(__atomic_load_n(attr_told(c, ino), __ATOMIC_SEQ_CST));
+}
+
+void cfs_kernel_has_attr(struct cfs_client *c, const struct cfs_attr *attr, uint64_t until_ns)
+{
+	__atomic_store_n(attr_told(c, cfs_attr_ino(attr)), cfs_bpf_told(cfs_boot_ns()), __ATOMIC_SEQ_CST);
+	cfs_lease_raise(attr_until(c, cfs_attr_ino(attr)), until_ns);
+	cfs_lease_raise(&c->gate->home_until[cfs_bpf_hash(cfs_attr_governor(attr)) % CFS_BPF_BUSY], until_ns);
+}
+
+uint64_t cfs_kernel_attrs_until(struct cfs_client *c, uint64_t dir)
+{
+	return __atomic_load_n(&c->gate->home_until[cfs_bpf_hash(dir) % CFS_BPF_BUSY], __ATOMIC_SEQ_CST);
+}
+
+void cfs_kernel_has_pages(struct cfs_client *c, uint64_t ino)
+{
+	uint64_t bit, *p = word_of(c->kernel->pages, ino, &bit);
+
+	if (!(__atomic_load_n(p, __ATOMIC_RELAXED) & bit))
+		__atomic_or_fetch(p, bit, __ATOMIC_SEQ_CST);
+}
+
+void cfs_kernel_has_acl(struct cfs_client *c, uint64_t ino)
+{
+	uint64_t bit, *word = word_of(c->kernel->acls, ino, &bit);
+
+	__atomic_or_fetch(word, bit, __ATOMIC_SEQ_CST);
+}
+
+bool cfs_kernel_may_have_old_acl(struct cfs_client *c, const struct cfs_attr *attr)
+{
+	uint64_t bit;
+	const uint64_t *word = word_of(c->kernel->acls, cfs_attr_ino(attr), &bit);
+
+	return cfs_le32_to_cpu(attr->flags) & CFS_IF_ACL || __atomic_load_n(word, __ATOMIC_SEQ_CST) & bit;
+}
+
+void cfs_kernel_has_all(struct cfs_client *c, uint64_t until_ns)
+{
+	for (size_t i = 0; i < CFS_KERNEL_PAGES; i++)
+		__atomic_store_n(&c->kernel->pages[i], UINT64_MAX, __ATOMIC_SEQ_CST);
+	for (size_t i = 0; i < CFS_BPF_ATTR_UNTIL; i++)
+		__atomic_store_n(&c->gate->attr_told[i], cfs_bpf_told(cfs_boot_ns()), __ATOMIC_SEQ_CST);
+	cfs_kernel_keeps_all(c, until_ns);
+}
+
+void cfs_kernel_keeps_all(struct cfs_client *c, uint64_t until_ns)
+{
+	for (size_t i = 0; i < CFS_BPF_ATTR_UNTIL; i++)
+		cfs_lease_raise(&c->gate->attr_until[i], until_ns);
+	for (size_t i = 0; i < CFS_BPF_BUSY; i++) {
+		cfs_lease_raise(&c->gate->home_until[i], until_ns);
+		cfs_lease_raise(&c->gate->name_until[i], until_ns);
+	}
+}
+
+void cfs_notify_check(const char *what, int rc)
+{
+	/* ENOENT: the kernel does not have it; ENOTDIR: not a directory any more; ENOTCONN, ENODEV: unmounted */
+	if (rc && rc != -ENOENT && rc != -ENOTDIR && rc != -ENOTCONN && rc != -ENODEV && rc != -ENOSYS)
+		cfs_warn("the kernel refused to forget %s: %s", what, strerror(-rc));
+}
+
+static void *notify_main(void *arg)
+{
+	struct cfs_notify *n = arg;
+
+	pthread_mutex_lock(&n->lock);
+	for (;;) {
+		struct note_job *j;
+
+		if (cfs_list_empty(&n->queue)) {
+			if (n->stop)
+				break;
+			n->n_idle++;
+			pthread_cond_wait(&n->work, &n->lock);
+			n->n_idle--;
+			continue;
+		}
+		j = cfs_list_first(&n->queue, struct note_job, link);
+		cfs_list_del(&j->link);
+		n->n_queued--;
+		pthread_mutex_unlock(&n->lock);
+		cfs_notify_pages(n->c, j->ino, 0, 0);
+		free(j);
+		pthread_mutex_lock(&n->lock);
+	}
+	pthread_mutex_unlock(&n->lock);
+	return NULL;
+}
+
+int cfs_notify_create(struct cfs_client *c, struct cfs_notify **ret_n)
+{
+	struct cfs_notify *n = calloc(1, sizeof(*n));
+
+	if (!n)
+		return -ENOMEM;
+	n->c = c;
+	cfs_list_init(&n->queue);
+	pthread_mutex_init(&n->lock, NULL);
+	pthread_cond_init(&n->work, NULL);
+	if (cfs_entries_create(&n->entries) || cfs_expire_create(c, &n->expire) || cfs_follow_create(&n->follow)) {
+		cfs_notify_destroy(n);
+		return -ENOMEM;
+	}
+	*ret_n = n;
+	return 0;
+}
+
+void cfs_notify_destroy(struct cfs_notify *n)
+{
+	if (!n)
+		return;
+	pthread_mutex_lock(&n->lock);
+	n->stop = true;
+	pthread_cond_broadcast(&n->work);
+	pthread_mutex_unlock(&n->lock);
+	for (unsigned i = 0; i < n->n_threads; i++)
+		pthread_join(n->threads[i], NULL);
+	cfs_follow_destroy(n->follow);
+	cfs_expire_destroy(n->expire);
+	cfs_entries_destroy(n->entries);
+	pthread_cond_destroy(&n->work);
+	pthread_mutex_destroy(&n->lock);
+	free(n);
+}
+
+/* the lock is held; false: the queue is full, or there is no thread */
+static bool enqueue(struct cfs_notify *n, struct note_job *j)
+{
+	if (n->n_queued >= QUEUED_MAX || n->stop)
+		return false;
+	if (n->n_idle <= n->n_queued && n->n_threads < NOTIFIERS_MAX &&
+	    !pthread_create(&n->threads[n->n_threads], NULL, notify_main, n))
+		n->n_threads++;
+	if (!n->n_threads)
+		return false;
+	cfs_list_add_tail(&n->queue, &j->link);
+	n->n_queued++;
+	pthread_cond_signal(&n->work);
+	return true;
+}
+
+struct cfs_entries *cfs_notify_entries(const struct cfs_client *c)
+{
+	return c->kernel->notify->entries;
+}
+
+struct cfs_expire *cfs_notify_expire(const struct cfs_client *c)
+{
+	return c->kernel->notify->expire;
+}
+
+struct cfs_follow *cfs_notify_follow(const struct cfs_client *c)
+{
+	return c->kernel->notify->follow;
+}
+
+bool cfs_notify_prune(struct cfs_client *c, uint64_t ino)
+{
+	const struct {
+		struct fuse_out_header head;
+		uint32_t count, padding;	/* struct fuse_notify_prune_out */
+		uint64_t spare;
+		uint64_t nodeid;
+	} msg = { .head = { .len = sizeof(msg), .error = NOTIFY_PRUNE }, .count = 1, .nodeid = ino };
+
+	return c->kernel->se && !cfs_baseline_forced() && write(fuse_session_fd(c->kernel->se), &msg, sizeof(msg)) == sizeof(msg);
+}
+
+bool cfs_kernel_has_inode(struct cfs_client *c, uint64_t ino)
+{
+	cfs_size_invalidating(c, ino);
+	return c->kernel->se && !fuse_lowlevel_notify_inval_inode(c->kernel->se, ino, -1, 0);
+}
+
+void cfs_notify_void_replies(struct cfs_client *c, uint64_t ino)
+{
+	cfs_kernel_has_inode(c, ino);
+}
+
+void cfs_notify_uncache_attr(struct cfs_client *c, uint64_t ino)
+{
+	cfs_dcache_drop_attr(c->dcache, ino);
+	cfs_reply_barrier(c);
+	cfs_notify_attr(c, ino);
+}
+
+void cfs_notify_attr(struct cfs_client *c, uint64_t ino)
+{
+	uint32_t told;
+	int rc;
+
+	cfs_size_invalidating(c, ino);
+	if (!c->kernel->se || !cfs_lease_kernel_keeps(__atomic_load_n(attr_until(c, ino), __ATOMIC_SEQ_CST), cfs_boot_ns()))
+		return;
+	cfs_count(c, inval_inode);
+	/*
+	 * An inode that the kernel meets for the first time is there only when who looked it up runs again; until then it can be
+	 * told nothing of it (ENOENT), and would keep the attributes of the answer that is on its way. Answers that come later know better.
+	 */
+	told = __atomic_load_n(attr_told(c, ino), __ATOMIC_SEQ_CST);
+	do {
+		rc = fuse_lowlevel_notify_inval_inode(c->kernel->se, ino, -1, 0);
+	} while (rc == -ENOENT && is_fresh(told) && !nanosleep(&(struct timespec){ .tv_nsec = FRESH_NAP_NS }, NULL));
+	cfs_notify_check("attributes", rc);
+}
+
+/*
+ * FUSE_NOTIFY_STORE of the last byte, without the byte: the kernel first raises its size, then locks the page and
+ * finds that the byte cannot be read (EFAULT), so that no content is touched.
+ */
+void cfs_notify_grown(struct cfs_client *c, uint64_t ino, uint64_t size)
+{
+	static void *const nowhere = (void *)(uintptr_t)8;	/* below mmap_min_addr: nothing is ever mapped there */
+	struct {
+		struct fuse_out_header head;
+		struct fuse_notify_store_out store;
+	} msg = {
+		.head = { .len = sizeof(msg) + 1, .error = FUSE_NOTIFY_STORE },
+		.store = { .nodeid = ino, .offset = size - 1, .size = 1 },
+	};
+	struct iovec iov[2] = { { &msg, sizeof(msg) }, { nowhere, 1 } };
+
+	if (!c->kernel->se || !size)
+		return;
+	cfs_count(c, grown);
+	if (writev(fuse_session_fd(c->kernel->se), iov, 2) < 0 && errno != EFAULT)
+		cfs_notify_check("that a file is shorter", -errno);
+}
+
+void cfs_notify_pages(struct cfs_client *c, uint64_t ino, int64_t off, int64_t len)
+{
+	uint64_t bit, *word = word_of(c->kernel->pages, ino, &bit);
+
+	if (!c->kernel->se)
+		return;
+	if (off < 0 || !(__atomic_load_n(word, __ATOMIC_SEQ_CST) & bit)) {
+		cfs_notify_attr(c, ino);
+		return;
+	}
+	cfs_count(c, inval_inode);
+	cfs_size_invalidating(c, ino);
+	cfs_notify_check("pages", fuse_lowlevel_notify_inval_inode(c->kernel->se, ino, off, len));
+}
+
+void cfs_notify_pages_later(struct cfs_client *c, uint64_t ino)
+{
+	struct cfs_notify *n = c->kernel->notify;
+	struct note_job *j = c->kernel->se && n ? malloc(sizeof(*j)) : NULL;
+
+	if (!j)
+		return;
+	j->ino = ino;
+	pthread_mutex_lock(&n->lock);
+	if (!enqueue(n, j))
+		free(j);
+	pthread_mutex_unlock(&n->lock);
+}

@@ -1,0 +1,105 @@
+// SPDX-License-Identifier: MIT
+/*
+ * suspend.c - see suspend.h. The kernel wakes who waits for a timer of the real-time clock that is to be cancelled when that clock jumps:
+ * at the end of a suspend, and when somebody sets it. The two are told apart by the clocks that do and do not count suspend.
+ */
+#include "client/fuse/entries/suspend.h"
+
+#include "client/core/client.h"
+#include "client/fs/breaks.h"
+#include "client/fuse/entries/notify.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <pthread.h>
+#include <stdlib.h>
+#include <sys/eventfd.h>
+#include <sys/timerfd.h>
+#include <time.h>
+#include <unistd.h>
+
+#define NEVER_S		(1ll << 40)
+#define SUSPEND_MIN_NS	(10 * CFS_NSEC_PER_MSEC)	/* less is a thread that was preempted between the clocks */
+
+struct cfs_suspend {
+	struct cfs_client *c;
+	pthread_t thread;
+	int timer_fd, stop_fd;
+};
+
+void cfs_suspend_ended(struct cfs_client *c)
+{
+	/* no timeout is longer than a lease, and none ran meanwhile */
+	cfs_kernel_keeps_all(c, cfs_boot_ns() + (uint64_t)__atomic_load_n(&c->lease_ms, __ATOMIC_RELAXED) * CFS_NSEC_PER_MSEC);
+	cfs_breaks_forget_kernel(c);
+	cfs_session_kick_all(c);
+}
+
+/* how long the machine has been suspended since it was started */
+static uint64_t suspended_ns(void)
+{
+	struct timespec ts;
+
+	clock_gettime(CLOCK_MONOTONIC, &ts);
+	return cfs_boot_ns() - ((uint64_t)ts.tv_sec * CFS_NSEC_PER_SEC + (uint64_t)ts.tv_nsec);
+}
+
+static void *suspend_main(void *arg)
+{
+	struct cfs_suspend *s = arg;
+	struct pollfd p[2] = { { .fd = s->timer_fd, .events = POLLIN }, { .fd = s->stop_fd, .events = POLLIN } };
+	uint64_t before = suspended_ns(), v;
+
+	while (!p[1].revents) {
+		if (poll(p, 2, -1) <= 0 || !p[0].revents || read(s->timer_fd, &v, sizeof(v)) >= 0 || errno != ECANCELED)
+			continue;
+		v = suspended_ns();
+		if (v < before + SUSPEND_MIN_NS)
+			continue;
+		before = v;
+		cfs_suspend_ended(s->c);
+	}
+	cfs_thread_drop(s->c);
+	return NULL;
+}
+
+int cfs_suspend_create(struct cfs_client *c, struct cfs_suspend **ret_s)
+{
+	const struct itimerspec never = { .it_value.tv_sec = NEVER_S };
+	struct cfs_suspend *s = calloc(1, sizeof(*s));
+	int rc = 0;
+
+	if (!s)
+		return -ENOMEM;
+	s->c = c;
+	s->stop_fd = eventfd(0, EFD_CLOEXEC);
+	s->timer_fd = timerfd_create(CLOCK_REALTIME, TFD_CLOEXEC | TFD_NONBLOCK);
+	if (s->stop_fd < 0 || s->timer_fd < 0 ||
+	    timerfd_settime(s->timer_fd, TFD_TIMER_ABSTIME | TFD_TIMER_CANCEL_ON_SET, &never, NULL))
+		rc = -errno;
+	if (!rc)
+		rc = -pthread_create(&s->thread, NULL, suspend_main, s);
+	if (!rc) {
+		*ret_s = s;
+		return 0;
+	}
+	if (s->stop_fd >= 0)
+		close(s->stop_fd);
+	if (s->timer_fd >= 0)
+		close(s->timer_fd);
+	free(s);
+	return rc;
+}
+
+void cfs_suspend_destroy(struct cfs_suspend *s)
+{
+	uint64_t one = 1;
+
+	if (!s)
+		return;
+	CFS_ASSERT(write(s->stop_fd, &one, sizeof(one)) == sizeof(one));
+	pthread_join(s->thread, NULL);
+	close(s->stop_fd);
+	close(s->timer_fd);
+	free(s);
+}

@@ -1,0 +1,232 @@
+// SPDX-License-Identifier: MIT
+/* op_io.c - FUSE handlers for file content. The kernel refuses FICLONE, so cp(1) copies ranges. */
+#include "client/core/persist.h"
+#include "client/data/data_append.h"
+#include "client/data/data_coherence.h"
+#include "client/fuse/adapter.h"
+#include "client/fuse/entries/notify.h"
+
+/*
+ * Read-ahead advice, and splice(2) from a descriptor with FOPEN_DIRECT_IO, fill the page cache even
+ * of a file that is passed through. Nothing would update those pages when the backing file is
+ * written. Only direct reads name a lock owner.
+ */
+static bool would_cache_stale_pages(struct cfs_fh *fh, const struct fuse_file_info *fi)
+{
+	return cfs_fuse_fh(fh)->io == CFS_IO_PASSTHROUGH && !fi->lock_owner &&
+	       (!cfs_fuse_fh(fh)->direct || cfs_data_bypasses_pages(fh->i->data));
+}
+
+static void op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
+		    struct fuse_file_info *fi)
+{
+	struct cfs_op op = cfs_fuse_begin(req);
+	struct cfs_fh *fh = cfs_fuse_file(&op, fi);
+	char *buf = cfs_thread_io_buf(op.t);
+	int64_t n;
+
+	if (!fh)
+		return;
+	if (would_cache_stale_pages(fh, fi)) {
+		cfs_fuse_status(&op, EINVAL); /* callers of sendfile(2) fall back to read(2) */
+		return;
+	}
+	/* Before the lease is checked: a recall during this READ must wait for its pages. */
+	cfs_kernel_has_pages(op.c, ino);
+	if (!fi->lock_owner) {
+		cfs_data_pages_locked(fh->i->data, (uint64_t)off, (uint64_t)off + size, true);
+		cfs_page_writers_wait(&op, fh->i);
+	}
+	if (size > CFS_IO_MAX)
+		n = -EIO;
+	else if (fi->lock_owner)
+		n = cfs_fs_read(&op, fh, buf, size, (uint64_t)off, fi->flags & O_DIRECT);
+	else
+		n = cfs_read_pages(&op, fh, buf, size, (uint64_t)off);
+	if (!fi->lock_owner)
+		cfs_data_pages_locked(fh->i->data, (uint64_t)off, (uint64_t)off + size, false);
+	if (n > 0 && !fi->lock_owner)
+		cfs_tail_page_read(fh->i, (uint64_t)(off + n));
+	if (n >= 0 && (size_t)n < size && !fi->lock_owner)
+		cfs_fuse_told_size(fh->i, (uint64_t)(off + n));
+	cfs_op_finish(&op);
+	if (n < 0)
+		fuse_reply_err(req, (int)-n);
+	else
+		fuse_reply_buf(req, buf, (size_t)n);
+	cfs_op_end(&op);
+}
+
+/* @n: bytes or -errno */
+static void reply_written(struct cfs_op *op, int64_t n)
+{
+	cfs_op_finish(op);
+	if (n < 0)
+		fuse_reply_err(cfs_fuse_req(op), (int)-n);
+	else
+		fuse_reply_write(cfs_fuse_req(op), (size_t)n);
+	cfs_op_end(op);
+}
+
+/* The kernel's offset is final for the pages of a mapping, and for a scratch file. */
+static int64_t place_and_write(struct cfs_op *op, struct cfs_fh *fh, struct cfs_write *w)
+{
+	int64_t n;
+	int err;
+
+	if (w->io.how & CFS_DATA_MAPPED || cfs_data_pass(fh->i->data))
+		return cfs_fs_write(op, fh, &w->io);
+	err = cfs_fs_admit_write(op, fh, &w->io);
+	if (err)
+		return -err;
+	n = cfs_append_write(op, w);
+	return n < 0 ? -cfs_op_errno((int)n) : n;
+}
+
+/* The kernel sends FSYNC after a synchronous write, but not with FOPEN_DIRECT_IO: then @sync. */
+static int finish_write(struct cfs_op *op, struct cfs_fh *fh, bool sync)
+{
+	/* NFS clients resend what a dead daemon had cached, so even a persistent mount may cache. */
+	if (!sync && op->c->persist && cfs_knfsd_is_caller(op->tid))
+		return 0;
+	return cfs_fs_written(op, fh, sync);
+}
+
+static void op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size, off_t off,
+		     struct fuse_file_info *fi)
+{
+	struct cfs_op op = cfs_fuse_begin(req);
+	struct cfs_write_order *order = op.c->kernel->write_order;
+	struct cfs_fh *fh = cfs_fuse_file(&op, fi);
+	struct cfs_payload in_request = { .bytes = buf };
+	struct cfs_write w = {
+		.io = { .payload = op.t->payload ? op.t->payload : &in_request,
+			.size = size,
+			.off = (uint64_t)off,
+			.unprivileged = fi->kill_suidgid },
+		.o_append = fi->flags & O_APPEND,
+		.turn = { .unique = cfs_thread_unique(op.t), .ino = ino },
+	};
+	bool uncached;
+	int64_t n;
+
+	if (!fh)
+		return;
+	cfs_kernel_has_pages(op.c, ino);
+	uncached =
+		!fi->writepage && (cfs_fuse_fh(fh)->io == CFS_IO_DIRECT || cfs_fuse_fh(fh)->direct);
+	w.inode = fh->i;
+	w.io.how = fi->writepage ? CFS_DATA_MAPPED : uncached ? CFS_DATA_DIRECT : 0;
+	w.direct = uncached || (!fi->writepage && (fi->flags & O_DIRECT));
+	if (w.direct)
+		cfs_write_order_enter(order, &w.turn);
+	else
+		cfs_write_order_skip(order, w.turn.unique);
+	if (!w.direct && !fi->writepage)
+		cfs_persist_fh_writer(op.c->persist, fh->id, op.tid);
+	n = w.direct || fi->writepage ? 0 : cfs_write_repair(&op, fh->i, &w.io);
+	if (!n)
+		n = place_and_write(&op, fh, &w);
+	if (w.direct)
+		cfs_write_order_leave(order, &w.turn);
+	if (n > 0) {
+		const int err = finish_write(&op, fh, uncached && (fi->flags & O_DSYNC));
+
+		n = err ? -err : n;
+	}
+	if (!fi->writepage) {
+		cfs_tail_page_extended(fh->i, (uint64_t)off, n > 0 ? (uint64_t)(off + n) : 0, true);
+		cfs_page_writers_written(fh->i, w.direct ? 0 : op.tid);
+		if (!w.direct && cfs_page_writers_await_resume(&op, fh->i))
+			cfs_size_replies_await_forced(op.c, fh->i, (uint64_t)off);
+	}
+	reply_written(&op, n);
+	if (w.io.how & CFS_DATA_APPEND)
+		cfs_persist_append_done(op.c->persist, w.turn.unique);
+	if (n < 0 && fi->writepage) /* the kernel keeps the refused page, as a clean one */
+		cfs_notify_pages_later(op.c, ino);
+	/* A buffered append left its page where the kernel assumed the end. */
+	if (n > 0 && !w.direct &&
+	    (w.io.how & (CFS_DATA_APPEND | CFS_DATA_AT_END)) == CFS_DATA_APPEND)
+		cfs_notify_pages_later(op.c, ino);
+}
+
+static void op_fsync(fuse_req_t req, fuse_ino_t ino, int datasync, struct fuse_file_info *fi)
+{
+	struct cfs_op op = cfs_fuse_begin(req);
+	struct cfs_fh *fh = cfs_fuse_file(&op, fi);
+	int err;
+
+	(void)ino, (void)datasync;
+	if (!fh)
+		return;
+	err = fh->dir ? 0 : cfs_knfsd_admit_fsync(&op.c->kernel->knfsd, op.tid);
+	cfs_fuse_status(&op, err ? err : cfs_fs_fsync(&op, fh));
+}
+
+static void op_fallocate(fuse_req_t req, fuse_ino_t ino, int mode, off_t off, off_t len,
+			 struct fuse_file_info *fi)
+{
+	struct cfs_op op = cfs_fuse_begin(req);
+	struct cfs_fh *fh = cfs_fuse_file(&op, fi);
+	int err;
+
+	(void)ino;
+	if (!fh)
+		return;
+	err = cfs_fs_fallocate(&op, fh, mode, off, len);
+	if (!err && !(mode & FALLOC_FL_KEEP_SIZE)) {
+		cfs_append_extended(fh->i, (uint64_t)(off + len));
+		cfs_sizes_extended(op.c, fh->i, (uint64_t)(off + len), (uint64_t)(off + len));
+	}
+	cfs_fuse_status(&op, err);
+}
+
+static void op_copy_file_range(fuse_req_t req, fuse_ino_t ino_in, off_t off_in,
+			       struct fuse_file_info *fi_in, fuse_ino_t ino_out, off_t off_out,
+			       struct fuse_file_info *fi_out, size_t len, int flags)
+{
+	struct cfs_op op = cfs_fuse_begin(req);
+	struct cfs_fh *in = cfs_fuse_file(&op, fi_in);
+	struct cfs_fh *out = in ? cfs_fuse_file(&op, fi_out) : NULL;
+	int64_t n;
+
+	(void)ino_in, (void)ino_out;
+	if (!out)
+		return;
+	n = flags ? -EINVAL : cfs_fs_copy(&op, in, (uint64_t)off_in, out, (uint64_t)off_out, len);
+	if (n >= 0 && len)
+		cfs_append_extended(out->i, n ? (uint64_t)(off_out + n) : 0);
+	cfs_sizes_extended(op.c, out->i, (uint64_t)off_out, n > 0 ? (uint64_t)(off_out + n) : 0);
+	reply_written(&op, n);
+}
+
+static void op_lseek(fuse_req_t req, fuse_ino_t ino, off_t off, int whence,
+		     struct fuse_file_info *fi)
+{
+	struct cfs_op op = cfs_fuse_begin(req);
+	struct cfs_fh *fh = cfs_fuse_file(&op, fi);
+	int64_t pos;
+
+	(void)ino;
+	if (!fh)
+		return;
+	pos = cfs_fs_seek(&op, fh, off, whence);
+	cfs_op_finish(&op);
+	if (pos < 0)
+		fuse_reply_err(req, (int)-pos);
+	else
+		fuse_reply_lseek(req, (off_t)pos);
+	cfs_op_end(&op);
+}
+
+void cfs_fuse_io_ops(struct fuse_lowlevel_ops *ops)
+{
+	ops->read = op_read;
+	ops->write = op_write;
+	ops->fsync = op_fsync;
+	ops->fsyncdir = op_fsync;
+	ops->fallocate = op_fallocate;
+	ops->copy_file_range = op_copy_file_range;
+	ops->lseek = op_lseek;
+}

@@ -1,0 +1,124 @@
+// SPDX-License-Identifier: MIT
+/* op_ioctl.c - the FUSE handler for ioctl(2). */
+#include "claudefs/ioctl.h"
+#include "client/fuse/adapter.h"
+#include "client/fuse/caller/caller.h"
+#include "client/fuse/ops/fuse_sync.h"
+#include "client/fuse/caller/mounts.h"
+#include "client/fuse/ops/op_volume.h"
+#include "placement/erasure.h"
+
+#include <linux/capability.h>
+#include <linux/fs.h>
+
+union file_flags {
+	uint32_t flags; /* FS_*_FL */
+	struct fsxattr extended;
+};
+
+static int get_flags(struct cfs_op *op, uint64_t ino, bool extended, union file_flags *ret_flags)
+{
+	struct cfs_attr attr;
+	const int err = cfs_op_getattr(op, ino, &attr);
+	const bool immutable = !err && (cfs_le32_to_cpu(attr.flags) & CFS_IF_IMMUTABLE);
+
+	if (extended)
+		ret_flags->extended.fsx_xflags = immutable ? FS_XFLAG_IMMUTABLE : 0;
+	else
+		ret_flags->flags = immutable ? FS_IMMUTABLE_FL : 0;
+	return err;
+}
+
+/* The kernel has checked ownership and CAP_LINUX_IMMUTABLE (vfs_fileattr_set()). */
+static int set_flags(struct cfs_op *op, uint64_t ino, bool extended, const union file_flags *wanted)
+{
+	const struct fsxattr *x = &wanted->extended;
+	const uint32_t flags = extended ? x->fsx_xflags : wanted->flags;
+	const uint32_t immutable = extended ? FS_XFLAG_IMMUTABLE : FS_IMMUTABLE_FL;
+	union file_flags now = { .extended = { 0 } };
+	int err;
+
+	if ((flags & ~immutable) ||
+	    (extended && (x->fsx_extsize || x->fsx_projid || x->fsx_cowextsize)))
+		return EOPNOTSUPP;
+	err = get_flags(op, ino, false, &now);
+	if (err || !now.flags == !flags)
+		return err;
+	return cfs_fs_set_immutable(op, ino, flags);
+}
+
+static int get_layout(struct cfs_op *op, uint64_t ino, uint32_t *ret_pool)
+{
+	struct cfs_attr attr;
+	const int err = cfs_op_getattr(op, ino, &attr);
+
+	if (!err)
+		*ret_pool = cfs_attr_layout(&attr);
+	return err;
+}
+
+/* The kernel checks nothing for an ioctl that it does not know. */
+static int set_layout(struct cfs_op *op, uint64_t ino, uint32_t pool)
+{
+	struct cfs_attr attr;
+	const int err = cfs_op_getattr(op, ino, &attr);
+
+	if (err)
+		return err;
+	if (cfs_mounts_read_only(op->c, op->tid))
+		return EROFS;
+	if (op->uid != cfs_le32_to_cpu(attr.uid) &&
+	    !(op->tid ? cfs_caller_capable(op->tid, CAP_FOWNER) : op->uid == 0))
+		return EPERM;
+	return cfs_fs_set_layout(op, ino, pool);
+}
+
+static void op_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned cmd, void *arg,
+		     struct fuse_file_info *fi, unsigned flags, const void *in, size_t in_size,
+		     size_t out_size)
+{
+	struct cfs_op op = cfs_fuse_begin(req);
+	const bool extended = cmd == FS_IOC_FSGETXATTR || cmd == FS_IOC_FSSETXATTR;
+	union file_flags value = { .extended = { 0 } };
+	size_t reply_size = 0;
+	int err = ENOTTY;
+
+	(void)arg, (void)fi, (void)flags;
+	if (cmd == CFS_IOC_VOLUME) {
+		cfs_fuse_volume(&op, ino, in, in_size);
+		return;
+	}
+	if (cmd == CFS_IOC_TOKEN) {
+		cfs_fuse_token(&op, ino);
+		return;
+	}
+	if (cmd == CFS_IOC_SYNC) {
+		err = cfs_fuse_syncfs(op.c, 0);
+	} else if (cmd == CFS_IOC_GET_LAYOUT) {
+		reply_size = cfs_min(out_size, sizeof(value.flags));
+		err = get_layout(&op, ino, &value.flags);
+	} else if (cmd == CFS_IOC_SET_LAYOUT && in_size == sizeof(value.flags)) {
+		memcpy(&value.flags, in, in_size);
+		err = set_layout(&op, ino, value.flags);
+	} else if (cmd == FS_IOC_GETFLAGS || cmd == FS_IOC_FSGETXATTR) {
+		reply_size =
+			cfs_min(out_size, extended ? sizeof(value.extended) : sizeof(value.flags));
+		err = get_flags(&op, ino, extended, &value);
+	} else if ((cmd == FS_IOC_SETFLAGS || cmd == FS_IOC_FSSETXATTR) &&
+		   in_size >= sizeof(value.flags)) {
+		memcpy(&value, in, cfs_min(in_size, sizeof(value)));
+		err = set_flags(&op, ino, extended, &value);
+	}
+	if (err) {
+		cfs_fuse_status(&op, err);
+		return;
+	}
+	cfs_op_finish(&op);
+	fuse_reply_ioctl(req, 0, &value, reply_size);
+	cfs_op_end(&op);
+}
+
+void cfs_fuse_ioctl_ops(struct fuse_lowlevel_ops *ops)
+{
+	ops->ioctl = op_ioctl;
+}

@@ -1,0 +1,246 @@
+// SPDX-License-Identifier: MIT
+/*
+ * op_open.c - FUSE handlers that open and close files, and the choice of their data path.
+ *
+ * Pages stay in the kernel across close and open, because the data path drops them with the lease.
+ * Files opened for appending bypass them: the kernel would cache the data at the end it assumes.
+ */
+#include "client/core/persist.h"
+#include "client/data/passthrough/pass.h"
+#include "client/fs/privs.h"
+#include "client/fuse/adapter.h"
+#include "client/fuse/ops/fuse_fh.h"
+
+/* With the inode's lock held: the backing file of a file that is being opened, or 0. */
+static int32_t backing_id(const struct cfs_open *open)
+{
+	struct cfs_data *data = open->fh->i->data;
+	struct cfs_pass *pass = cfs_data_pass(data);
+	const enum cfs_iomode mode = cfs_fuse_inode(open->fh->i)->io.mode;
+
+	if (pass)
+		return cfs_pass_id(pass);
+	if (mode == CFS_IO_PASSTHROUGH)
+		return cfs_data_gate_id(data);
+	return mode == CFS_IO_CLOSED ? cfs_data_gate_begin(data, open->flags, &open->attr) : 0;
+}
+
+static bool bypasses_pages(const struct cfs_op *op, const struct cfs_open *open)
+{
+	if (op->c->o.cache_none)
+		return true;
+	/* Only a buffered write makes the kernel replace its cached set-id bits. */
+	if (cfs_privs_runs_setid(cfs_le32_to_cpu(open->attr.mode)))
+		return false;
+	if ((open->flags & O_APPEND) || (open->flags & O_ACCMODE) != O_WRONLY)
+		return open->flags & O_APPEND;
+	/*
+	 * The pages of a write-only, written-through file would be dropped at every write. An NFS
+	 * client has its own copy.
+	 */
+	return cfs_data_is_contended(open->fh->i->data) || cfs_knfsd_is_caller(op->tid);
+}
+
+static void count_open(struct cfs_client *c, enum cfs_iomode mode, int flags)
+{
+	if (mode == CFS_IO_PASSTHROUGH) {
+		__atomic_add_fetch(&c->pass.all_opens, 1, __ATOMIC_RELAXED);
+		cfs_count(c, opens_passthrough);
+	} else if (mode == CFS_IO_DIRECT || (flags & O_DIRECT)) {
+		cfs_count(c, opens_direct);
+	} else {
+		cfs_count(c, opens_cached);
+	}
+}
+
+static void choose_path(struct cfs_op *op, const struct cfs_open *open, struct fuse_file_info *fi)
+{
+	struct cfs_client *c = op->c;
+	struct cfs_fh *fh = open->fh;
+	enum cfs_iomode mode = bypasses_pages(op, open) ? CFS_IO_DIRECT : CFS_IO_CACHED;
+	struct cfs_pst_fh record = { .ino = fh->i->ino,
+				     .flags = (uint32_t)fh->flags,
+				     .kind = CFS_PST_FILE };
+
+	pthread_mutex_lock(&fh->i->lock);
+	fi->backing_id = backing_id(open);
+	if (fi->backing_id)
+		mode = CFS_IO_PASSTHROUGH;
+	cfs_fuse_fh(fh)->io = cfs_iostate_open(&cfs_fuse_inode(fh->i)->io, mode);
+	pthread_mutex_unlock(&fh->i->lock);
+	/* An inode has a backing file from its first open file on, or none. */
+	CFS_ASSERT(cfs_fuse_fh(fh)->io == mode);
+	count_open(c, mode, open->flags);
+	if (mode == CFS_IO_CACHED && (open->flags & O_ACCMODE) != O_RDONLY &&
+	    !(open->flags & O_DIRECT))
+		cfs_page_writers_opened(fh->i, op->tid);
+	fi->fh = fh->id;
+	fi->direct_io = cfs_fuse_fh(fh)->direct =
+		mode == CFS_IO_DIRECT ||
+		(fi->backing_id && cfs_data_gate_direct(fh->i->data, open->flags, &open->attr));
+	/* The kernel refuses this flag together with a backing file. */
+	fi->keep_cache =
+		mode != CFS_IO_PASSTHROUGH && !c->o.cache_none && !cfs_data_inherited(fh->i->data);
+	/* FLUSH releases locks and reports write-back errors. */
+	fi->noflush = c->o.local_posix && c->o.local_flock && (open->flags & O_ACCMODE) == O_RDONLY;
+	record.io = (uint8_t)mode;
+	record.unique = cfs_thread_unique(op->t);
+	cfs_persist_fh_offer(c->persist, fh->id, &record);
+}
+
+/* @rc: of the reply. If the caller was interrupted, no RELEASE will come. */
+static void end_open(struct cfs_op *op, int rc, struct cfs_fh *fh, uint64_t id)
+{
+	cfs_op_end(op);
+	if (rc)
+		cfs_fh_put(op->c, fh);
+	else
+		cfs_persist_fh_opened(op->c->persist, id);
+}
+
+static void op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
+{
+	struct cfs_open open = { .flags = fi->flags, .unprivileged = fi->kill_suidgid };
+	struct cfs_op op = cfs_fuse_begin(req);
+	int err;
+
+	if (fi->flags & O_TRUNC)
+		cfs_size_truncate_begin(op.c, ino);
+	err = cfs_fs_open(&op, ino, &open);
+	if (fi->flags & O_TRUNC)
+		cfs_size_truncate_end(op.c, ino);
+	if (err) {
+		cfs_fuse_status(&op, err);
+		return;
+	}
+	choose_path(&op, &open, fi);
+	if (fi->flags & O_TRUNC) {
+		cfs_fuse_told_size(open.fh->i, 0);
+		cfs_append_truncated(op.c, ino, 0);
+	}
+	/* A size that was sent while the file had no writer could zero this one's first write. */
+	if ((fi->flags & O_ACCMODE) != O_RDONLY && !op.guarded)
+		cfs_size_replies_wait(op.c, open.fh->i, UINT64_MAX);
+	cfs_pin_opened(op.c, op.tid); /* after the reply the process may need another pin */
+	cfs_op_finish(&op);
+	end_open(&op, fuse_reply_open(req, fi), open.fh, fi->fh);
+}
+
+static void op_create(fuse_req_t req, fuse_ino_t dir, const char *name, mode_t mode,
+		      struct fuse_file_info *fi)
+{
+	struct cfs_mk mk = { .dir = dir, .name = name, .mode = S_IFREG | (mode & 07777) };
+	struct cfs_open open = { .flags = fi->flags, .unprivileged = fi->kill_suidgid };
+	struct cfs_op op = cfs_fuse_begin(req);
+	struct fuse_entry_param e;
+	struct cfs_entry entry;
+	int err;
+
+	op.retry = cfs_pin_wanted(op.c, op.tid);
+	err = cfs_fs_create(&op, &mk, &open);
+	if (err) {
+		cfs_fuse_status(&op, err);
+		return;
+	}
+	choose_path(&op, &open, fi);
+	cfs_fs_created(&op, &mk, &entry);
+	e = cfs_fuse_entry_param(&op, &entry);
+	cfs_op_finish(&op);
+	end_open(&op, fuse_reply_create(req, &e, fi), open.fh, fi->fh);
+}
+
+static void op_tmpfile(fuse_req_t req, fuse_ino_t dir, mode_t mode, struct fuse_file_info *fi)
+{
+	op_create(req, dir, NULL, mode, fi);
+}
+
+static void op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
+{
+	struct cfs_op op = cfs_fuse_begin(req);
+	struct cfs_fh *fh = cfs_fuse_file(&op, fi);
+
+	(void)ino;
+	if (fh)
+		cfs_fuse_status(&op, cfs_fs_flush(&op, fh, fi->lock_owner));
+}
+
+/*
+ * A mapping of a backing file does not hold the FUSE file, so the open file is parked until the
+ * last mapping is gone. False if nothing is mapped.
+ */
+static bool park(struct cfs_fuse_fh *fh)
+{
+	struct cfs_inode *base = fh->base.i;
+	struct cfs_fuse_inode *inode = cfs_fuse_inode(base);
+	struct cfs_fuse_fh **link;
+	bool taken;
+
+	if (fh->io != CFS_IO_PASSTHROUGH || !cfs_data_gate_mapped(base->data))
+		return false;
+	pthread_mutex_lock(&base->lock);
+	fh->next_parked = inode->parked;
+	inode->parked = fh;
+	pthread_mutex_unlock(&base->lock);
+	if (cfs_data_gate_mapped(base->data))
+		return true;
+	/* It was unmapped meanwhile: whoever takes the file off the list closes it. */
+	pthread_mutex_lock(&base->lock);
+	for (link = &inode->parked; *link && *link != fh; link = &(*link)->next_parked)
+		;
+	taken = !*link;
+	if (*link)
+		*link = fh->next_parked;
+	pthread_mutex_unlock(&base->lock);
+	return taken;
+}
+
+void cfs_fh_unmapped(struct cfs_client *c, uint64_t ino)
+{
+	struct cfs_inode *base = cfs_inode_find(c, ino);
+	struct cfs_fuse_fh *fh = NULL, *next;
+
+	if (!base)
+		return;
+	if (base->data && !cfs_data_gate_mapped(base->data)) {
+		pthread_mutex_lock(&base->lock);
+		fh = cfs_fuse_inode(base)->parked;
+		cfs_fuse_inode(base)->parked = NULL;
+		pthread_mutex_unlock(&base->lock);
+	}
+	for (; fh; fh = next) {
+		next = fh->next_parked;
+		cfs_fh_put(c, &fh->base);
+	}
+	cfs_inode_put(c, base);
+}
+
+static void op_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
+{
+	struct cfs_op op = cfs_fuse_begin(req);
+	struct cfs_fh *fh = cfs_fuse_released(&op, fi);
+
+	(void)ino;
+	if (!fh)
+		return;
+	cfs_fs_release(&op, fh, fi->flock_release ? &fi->lock_owner : NULL);
+	if (park(cfs_fuse_fh(fh)))
+		cfs_fuse_status(&op, 0);
+	else
+		cfs_fuse_close(&op, fh);
+}
+
+/* RELEASE requests that were still queued at the unmount never come. */
+void cfs_fh_drop_all(struct cfs_client *c)
+{
+	cfs_pins_drop(c);
+	cfs_fh_close_all(c);
+}
+
+void cfs_fuse_open_ops(struct fuse_lowlevel_ops *ops)
+{
+	ops->open = op_open;
+	ops->create = op_create;
+	ops->tmpfile = op_tmpfile;
+	ops->flush = op_flush;
+	ops->release = op_release;
+}

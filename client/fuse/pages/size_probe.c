@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: MIT
+/*
+ * size_probe.c - see size_probe.h.
+ *
+ * A refresh that changes the size then waits for the pages of the READ that asked for it, so one
+ * thread refreshes while another watches the size.
+ */
+#include "client/fuse/pages/size_probe.h"
+
+#include "client/core/chan.h"
+#include "client/fuse/adapter.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define POLL_US 50u
+
+static enum cfs_own_result compare(int fd, uint64_t size, uint64_t *ret_cached)
+{
+	struct statx attr;
+
+	if (statx(fd, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_SIZE, &attr))
+		return CFS_OWN_UNREACHABLE;
+	*ret_cached = attr.stx_size;
+	return attr.stx_size <= size ? CFS_OWN_DONE : CFS_OWN_NOT_DONE;
+}
+
+/* Returns NULL on failure. */
+static void *refresh_main(void *arg)
+{
+	const int *fd = arg;
+	struct statx attr;
+
+	return statx(*fd, "", AT_EMPTY_PATH | AT_STATX_FORCE_SYNC, STATX_SIZE, &attr) ? NULL : arg;
+}
+
+static enum cfs_own_result lower_to(struct cfs_own_call *call, int fd, uint64_t size)
+{
+	const uint64_t deadline_ns = cfs_boot_ns() + CFS_OWN_CALL_TIMEOUT_MS * CFS_NSEC_PER_MSEC;
+	uint64_t before = 0, now = 0;
+	enum cfs_own_result result = compare(fd, size, &before);
+	void *succeeded = NULL;
+	pthread_t thread;
+
+	if (result != CFS_OWN_NOT_DONE || pthread_create(&thread, NULL, refresh_main, &fd))
+		return result;
+	while (pthread_tryjoin_np(thread, &succeeded)) {
+		result = compare(fd, size, &now);
+		if (result != CFS_OWN_NOT_DONE || now != before || cfs_boot_ns() >= deadline_ns) {
+			cfs_own_call_answer(call, result);
+			pthread_join(thread, NULL);
+			return result;
+		}
+		usleep(POLL_US);
+	}
+	return succeeded ? compare(fd, size, &now) : CFS_OWN_UNREACHABLE;
+}
+
+static enum cfs_own_result compare_only(struct cfs_own_call *call, int fd, uint64_t size)
+{
+	uint64_t cached;
+
+	(void)call;
+	return compare(fd, size, &cached);
+}
+
+static enum cfs_own_result probe(const struct cfs_op *op, struct cfs_inode *inode, cfs_own_fn *fn,
+				 uint64_t size)
+{
+	struct cfs_own_file file = { .ino = inode->ino, .tid = op->tid };
+	enum cfs_own_result result;
+
+	pthread_mutex_lock(&inode->lock);
+	file.generation = cfs_fuse_inode(inode)->size_check.generation;
+	pthread_mutex_unlock(&inode->lock);
+	cfs_chan_waiting(op->t->chan, true);
+	result = cfs_own_call(op->c, &file, fn, size);
+	cfs_chan_waiting(op->t->chan, false);
+	return result;
+}
+
+enum cfs_own_result cfs_size_probe(const struct cfs_op *op, struct cfs_inode *inode, uint64_t size)
+{
+	return probe(op, inode, lower_to, size);
+}
+
+bool cfs_size_is_at_most(const struct cfs_op *op, struct cfs_inode *inode, uint64_t size)
+{
+	return probe(op, inode, compare_only, size) == CFS_OWN_DONE;
+}

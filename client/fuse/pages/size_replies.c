@@ -1,0 +1,328 @@
+// SPDX-License-Identifier: MIT
+/*
+ * size_replies.c - see size_replies.h, and fuse_change_attributes() in fs/fuse/inode.c.
+ *
+ * Of two requests that overlap in time, the kernel applies only one reply. A request therefore
+ * waits only for replies that were sent before it arrived.
+ */
+#include "client/fuse/pages/size_replies.h"
+
+#include "client/data/data_append.h"
+#include "client/data/data_coherence.h"
+#include "client/fuse/adapter.h"
+#include "client/fuse/entries/notify.h"
+#include "client/fuse/entries/replies.h"
+#include "client/fuse/caller/task.h"
+#include "client/fuse/caller/task_wait.h"
+
+#include <string.h>
+#include <unistd.h>
+
+static struct cfs_size_replies *replies_of(struct cfs_inode *inode)
+{
+	return &cfs_fuse_inode(inode)->size_replies;
+}
+
+static void remove_at(struct cfs_size_replies *replies, unsigned at)
+{
+	replies->count--;
+	memmove(replies->sent + at, replies->sent + at + 1,
+		(replies->count - at) * sizeof(replies->sent[0]));
+}
+
+static bool is_needed(struct cfs_inode *inode)
+{
+	uint64_t own_size;
+
+	return cfs_fuse_inode(inode)->io.mode == CFS_IO_CACHED &&
+	       !cfs_data_exclusive_size(inode->data, &own_size);
+}
+
+bool cfs_size_replies_needed(struct cfs_inode *inode)
+{
+	bool needed;
+
+	pthread_mutex_lock(&inode->lock);
+	needed = is_needed(inode);
+	pthread_mutex_unlock(&inode->lock);
+	return needed;
+}
+
+/* Replaces the thread's record, unless that is reserved. */
+static void record(struct cfs_inode *inode, struct cfs_size_reply reply)
+{
+	const struct cfs_fuse_inode *fuse = cfs_fuse_inode(inode);
+	struct cfs_size_replies *replies = replies_of(inode);
+
+	for (unsigned i = replies->count; reply.tid && i-- > 0;)
+		if (replies->sent[i].tid == reply.tid && !replies->sent[i].reserved)
+			remove_at(replies, i);
+	if (!reply.forced_size && (reply.tid || reply.reserved || !fuse->writers.any) &&
+	    !(is_needed(inode) || (fuse->writers.any && reply.size != fuse->tail.known_size)))
+		return;
+	if (replies->count == CFS_SIZE_REPLIES_MAX)
+		remove_at(replies, replies->sent[0].reserved ? 1 : 0);
+	reply.sent_ns = cfs_boot_ns();
+	reply.serial = ++replies->serial;
+	replies->sent[replies->count++] = reply;
+}
+
+void cfs_size_replies_add(struct cfs_client *c, struct cfs_inode *inode, uint32_t tid,
+			  uint64_t size)
+{
+	const struct cfs_size_replies *replies = replies_of(inode);
+	bool outdated;
+
+	pthread_mutex_lock(&inode->lock);
+	if (tid)
+		record(inode, (struct cfs_size_reply){ .size = size, .tid = tid });
+	/* After a truncation, constant voiding would keep a size probe from succeeding. */
+	outdated = size < replies->raising_to && size < cfs_data_leased_size(inode->data);
+	pthread_mutex_unlock(&inode->lock);
+	if (outdated && !cfs_task_is_own(tid))
+		cfs_notify_void_replies(c, inode->ino);
+}
+
+void cfs_size_replies_add_unobserved(struct cfs_inode *inode, uint64_t size)
+{
+	pthread_mutex_lock(&inode->lock);
+	record(inode, (struct cfs_size_reply){ .size = size });
+	pthread_mutex_unlock(&inode->lock);
+}
+
+static unsigned find_smaller(struct cfs_inode *inode, uint64_t size,
+			     struct cfs_size_reply ret_found[CFS_SIZE_REPLIES_MAX])
+{
+	const struct cfs_size_replies *replies = replies_of(inode);
+	unsigned n = 0;
+
+	pthread_mutex_lock(&inode->lock);
+	for (unsigned i = 0; i < replies->count; i++)
+		if (replies->sent[i].size < size)
+			ret_found[n++] = replies->sent[i];
+	pthread_mutex_unlock(&inode->lock);
+	return n;
+}
+
+/* Updates a copy of a record. False once its thread has been given another reply. */
+static bool refresh(struct cfs_inode *inode, struct cfs_size_reply *reply)
+{
+	const struct cfs_size_replies *replies = replies_of(inode);
+	bool listed = false;
+
+	pthread_mutex_lock(&inode->lock);
+	for (unsigned i = 0; i < replies->count && !listed; i++) {
+		listed = replies->sent[i].serial == reply->serial;
+		if (listed)
+			*reply = replies->sent[i];
+	}
+	pthread_mutex_unlock(&inode->lock);
+	return listed;
+}
+
+static void forget(struct cfs_inode *inode, const struct cfs_size_reply *reply)
+{
+	struct cfs_size_replies *replies = replies_of(inode);
+
+	pthread_mutex_lock(&inode->lock);
+	for (unsigned i = replies->count; i-- > 0;)
+		if (replies->sent[i].serial == reply->serial)
+			remove_at(replies, i);
+	pthread_mutex_unlock(&inode->lock);
+}
+
+static bool may_be_applying(const struct cfs_size_reply *reply)
+{
+	enum cfs_task_state state;
+
+	if (reply->reserved)
+		return true;
+	if (!reply->tid)
+		return cfs_boot_ns() - reply->sent_ns < CFS_REPLY_APPLY_NS;
+	state = cfs_task_state(reply->tid);
+	return state == CFS_TASK_RUNNABLE ||
+	       (state == CFS_TASK_BLOCKED && cfs_task_may_drop_pages(reply->tid));
+}
+
+bool cfs_size_replies_pending(struct cfs_inode *inode, uint32_t tid, uint64_t size)
+{
+	struct cfs_size_reply found[CFS_SIZE_REPLIES_MAX];
+	const unsigned n = find_smaller(inode, size, found);
+
+	if (!n || cfs_task_is_own(tid))
+		return false;
+	for (unsigned i = 0; i < n; i++)
+		if ((!tid || found[i].tid != tid) && may_be_applying(&found[i]))
+			return true;
+	return false;
+}
+
+/* A sleeping thread may not have got its reply yet, so its record stays unless it is @voided. */
+static void await_threads(struct cfs_client *c, struct cfs_inode *inode,
+			  struct cfs_size_reply *left, unsigned n, bool voided)
+{
+	struct cfs_task_wait wait = cfs_task_wait_begin(c, cfs_thread_self(c));
+	struct cfs_task_watch watches[CFS_SIZE_REPLIES_MAX];
+
+	for (unsigned i = 0; i < n; i++)
+		watches[i] = cfs_task_watch(left[i].tid);
+	do {
+		for (unsigned i = n; i-- > 0;) {
+			const bool has_run = cfs_task_has_run(&watches[i]);
+
+			if (!has_run && refresh(inode, &left[i]) && may_be_applying(&left[i]))
+				continue;
+			if (has_run || voided)
+				forget(inode, &left[i]);
+			left[i] = left[--n];
+			watches[i] = watches[n];
+		}
+	} while (n && cfs_task_wait_pause(&wait));
+	for (unsigned i = 0; i < n; i++)
+		forget(inode, &left[i]);
+}
+
+void cfs_size_replies_wait(struct cfs_client *c, struct cfs_inode *inode, uint64_t size)
+{
+	struct cfs_size_reply found[CFS_SIZE_REPLIES_MAX];
+
+	await_threads(c, inode, found, find_smaller(inode, size, found), false);
+}
+
+void cfs_size_replies_reserve(struct cfs_client *c, struct cfs_inode *inode, uint32_t tid)
+{
+	struct cfs_size_reply found[CFS_SIZE_REPLIES_MAX];
+	unsigned n;
+
+	pthread_mutex_lock(&inode->lock);
+	record(inode, (struct cfs_size_reply){ .tid = tid, .reserved = true });
+	pthread_mutex_unlock(&inode->lock);
+	cfs_notify_void_replies(c, inode->ino);
+	n = find_smaller(inode, UINT64_MAX, found);
+	/* The caller holds the kernel's inode lock, so earlier forced replies are applied. */
+	for (unsigned i = n; i-- > 0;)
+		if ((tid && found[i].tid == tid) || found[i].reserved || found[i].forced_size)
+			found[i] = found[--n];
+	await_threads(c, inode, found, n, false);
+}
+
+void cfs_size_replies_release(struct cfs_inode *inode, uint32_t tid)
+{
+	struct cfs_size_replies *replies = replies_of(inode);
+
+	pthread_mutex_lock(&inode->lock);
+	/* The oldest: the thread may have sent its next request already. */
+	for (unsigned i = 0; i < replies->count; i++) {
+		if (replies->sent[i].tid == tid && replies->sent[i].reserved) {
+			replies->sent[i].reserved = false;
+			replies->sent[i].sent_ns = cfs_boot_ns();
+			break;
+		}
+	}
+	pthread_mutex_unlock(&inode->lock);
+}
+
+/* Under the inode's lock, once the size is on record. */
+static uint64_t limit_by_lease(struct cfs_inode *inode, uint64_t size)
+{
+	struct cfs_fuse_inode *fuse = cfs_fuse_inode(inode);
+
+	if (fuse->io.mode == CFS_IO_CACHED)
+		size = cfs_min(size, cfs_data_leased_size(inode->data));
+	fuse->size_check.size = cfs_max(fuse->size_check.size, size);
+	return size;
+}
+
+static uint64_t notify(struct cfs_client *c, struct cfs_inode *inode, uint64_t size, bool pause)
+{
+	struct cfs_size_reply notice = { .size = UINT64_MAX,
+					 .forced_size = size,
+					 .tid = (uint32_t)gettid() };
+	uint32_t ticket;
+
+	if (!size)
+		return 0;
+	ticket = pause ? cfs_page_writers_pause(c, inode) : 0;
+	pthread_mutex_lock(&inode->lock);
+	record(inode, notice);
+	notice.serial = replies_of(inode)->serial;
+	size = limit_by_lease(inode, size);
+	pthread_mutex_unlock(&inode->lock);
+	cfs_cuts_raise(inode, size);
+	if (pause) /* the notification may wait for the page of that write */
+		cfs_page_writers_resume(inode, ticket);
+	cfs_notify_grown(c, inode->ino, size);
+	forget(inode, &notice);
+	return size;
+}
+
+uint64_t cfs_size_replies_notify(struct cfs_client *c, struct cfs_inode *inode, uint64_t size)
+{
+	return notify(c, inode, size, false);
+}
+
+uint64_t cfs_size_replies_force(struct cfs_inode *inode, uint64_t size)
+{
+	struct cfs_size_replies *replies = replies_of(inode);
+
+	pthread_mutex_lock(&inode->lock);
+	size = limit_by_lease(inode, size);
+	for (unsigned i = 0; i < replies->count; i++)
+		if (replies->sent[i].reserved)
+			replies->sent[i].forced_size = size;
+	pthread_mutex_unlock(&inode->lock);
+	return size;
+}
+
+/* A thread that waits for a page has set the size already. */
+static bool may_set_size(const struct cfs_size_reply *reply)
+{
+	return !cfs_task_is_blocked(reply->tid) &&
+	       (reply->size == UINT64_MAX || may_be_applying(reply));
+}
+
+void cfs_size_replies_await_forced(struct cfs_client *c, struct cfs_inode *inode, uint64_t end)
+{
+	struct cfs_task_wait wait = cfs_task_wait_begin(c, cfs_thread_self(c));
+	struct cfs_size_replies copy;
+
+	pthread_mutex_lock(&inode->lock);
+	copy = *replies_of(inode);
+	pthread_mutex_unlock(&inode->lock);
+	for (struct cfs_size_reply *reply = copy.sent; reply < copy.sent + copy.count; reply++) {
+		struct cfs_task_watch watch;
+
+		if (reply->forced_size <= end)
+			continue;
+		watch = cfs_task_watch(reply->tid);
+		while (refresh(inode, reply) && may_set_size(reply) && !cfs_task_has_run(&watch))
+			if (!cfs_task_wait_pause(&wait))
+				return;
+	}
+}
+
+uint64_t cfs_size_replies_raise(struct cfs_client *c, struct cfs_inode *inode, uint64_t size)
+{
+	struct cfs_size_replies *replies = replies_of(inode);
+	struct cfs_size_reply found[CFS_SIZE_REPLIES_MAX];
+	bool misplaces; /* appends land at the kernel's outdated size */
+	unsigned n;
+
+	pthread_mutex_lock(&inode->lock);
+	misplaces = cfs_fuse_inode(inode)->append.examine;
+	replies->raising++;
+	replies->raising_to = cfs_max(replies->raising_to, size);
+	pthread_mutex_unlock(&inode->lock);
+	n = find_smaller(inode, size, found);
+	if (n) {
+		cfs_notify_void_replies(c, inode->ino);
+		await_threads(c, inode, found, n, true);
+	}
+	cfs_tail_page_raising(inode, size);
+	size = notify(c, inode, size, misplaces || cfs_size_replies_needed(inode));
+	pthread_mutex_lock(&inode->lock);
+	if (!--replies->raising)
+		replies->raising_to = 0;
+	pthread_mutex_unlock(&inode->lock);
+	return size;
+}

@@ -1,0 +1,257 @@
+// SPDX-License-Identifier: MIT
+/* sizes.c - see sizes.h. */
+#include "client/fuse/pages/sizes.h"
+
+#include "client/fuse/adapter.h"
+#include "client/fuse/entries/notify.h"
+#include "client/fuse/pages/size_probe.h"
+#include "client/fuse/caller/task.h"
+
+#include <string.h>
+
+#define SHRINK_TRIES 3u
+
+struct view {
+	bool open; /* as a regular file */
+	bool cached;
+	bool written; /* through the page cache */
+	bool inherited;
+	uint64_t size; /* the kernel has at least this */
+};
+
+static struct view view_of(struct cfs_inode *inode)
+{
+	const struct cfs_fuse_inode *fuse = cfs_fuse_inode(inode);
+	const bool shared = cfs_size_replies_needed(inode);
+	struct view view;
+
+	pthread_mutex_lock(&inode->lock);
+	view.open = fuse->io.mode != CFS_IO_CLOSED;
+	view.cached = fuse->io.mode == CFS_IO_CACHED;
+	view.written = fuse->writers.any;
+	view.inherited = fuse->cuts.inherited;
+	view.size = cfs_max(fuse->kernel_size, shared && view.written ? 0 : fuse->tail.known_size);
+	pthread_mutex_unlock(&inode->lock);
+	return view;
+}
+
+void cfs_sizes_announce(struct cfs_client *c, struct cfs_inode *inode, uint64_t size)
+{
+	struct cfs_fuse_inode *fuse = cfs_fuse_inode(inode);
+	uint64_t gen;
+	bool grown;
+
+	pthread_mutex_lock(&inode->lock);
+	grown = size > fuse->kernel_size;
+	gen = fuse->size_gen;
+	pthread_mutex_unlock(&inode->lock);
+	if (!grown)
+		return;
+	size = cfs_size_replies_raise(c, inode, size);
+	pthread_mutex_lock(&inode->lock);
+	if (fuse->size_gen == gen) {
+		fuse->kernel_size = cfs_max(fuse->kernel_size, size);
+		fuse->tail.shrunk = false;
+	}
+	pthread_mutex_unlock(&inode->lock);
+}
+
+void cfs_sizes_extended(struct cfs_client *c, struct cfs_inode *inode, uint64_t off, uint64_t end)
+{
+	const struct view view = view_of(inode);
+
+	cfs_tail_page_extended(inode, off, end, false);
+	if (view.cached && end && off > view.size)
+		cfs_size_replies_notify(c, inode, end);
+}
+
+bool cfs_sizes_before_xattr(struct cfs_op *op, uint64_t ino, const char *name)
+{
+	struct cfs_inode *inode = cfs_inode_find(op->c, ino);
+	const bool written = inode && view_of(inode).written;
+
+	if (written && !strcmp(name, "security.capability")) {
+		cfs_page_writers_hold(inode, op->tid, true);
+		cfs_cuts_await(op, inode);
+		cfs_page_writers_hold(inode, op->tid, false);
+	}
+	cfs_inode_put(op->c, inode);
+	return written;
+}
+
+bool cfs_sizes_await_smaller(struct cfs_op *op, const struct cfs_attr *attr)
+{
+	struct cfs_inode *inode = cfs_inode_find(op->c, cfs_attr_ino(attr));
+	bool pending;
+
+	if (!inode)
+		return false;
+	pending = cfs_size_replies_pending(inode, op->tid, cfs_le64_to_cpu(attr->size));
+	if (pending) {
+		cfs_op_unguard(op);
+		cfs_size_replies_wait(op->c, inode, UINT64_MAX);
+	}
+	cfs_inode_put(op->c, inode);
+	return pending;
+}
+
+static bool note_reply(const struct cfs_op *op, struct cfs_inode *inode, uint64_t size, bool grows)
+{
+	const bool changes = cfs_cuts_add(op->c, inode, size, grows);
+
+	if (changes && !op->tid)
+		cfs_size_replies_add_unobserved(inode, size);
+	return changes;
+}
+
+/*
+ * If the kernel discarded a smaller size, the next write would not ask for security.capability, and
+ * would look as if it had raced (write_repair.h).
+ */
+static void apply_size(struct cfs_op *op, struct cfs_inode *inode, struct cfs_entry *entry)
+{
+	cfs_op_unguard(op);
+	for (unsigned i = 0; i < SHRINK_TRIES; i++)
+		if (cfs_size_probe(op, inode, cfs_le64_to_cpu(entry->attr.size)) !=
+		    CFS_OWN_NOT_DONE)
+			break;
+	cfs_op_guard(op);
+	entry->attr_timeout = 0;
+}
+
+static void verify_inherited(struct cfs_op *op, struct cfs_inode *inode, struct cfs_entry *entry)
+{
+	pthread_mutex_lock(&inode->lock);
+	cfs_fuse_inode(inode)->size_check.generation = cfs_le64_to_cpu(entry->attr.gen);
+	pthread_mutex_unlock(&inode->lock);
+	cfs_op_unguard(op);
+	cfs_cuts_verify(op, inode, cfs_le64_to_cpu(entry->attr.size));
+	cfs_op_guard(op);
+	entry->attr_timeout = 0;
+	op->after.mirror_ino = 0;
+}
+
+/* A size probe cannot wait for writers, so its reply may only lower the size. */
+static bool void_if_larger(struct cfs_op *op, struct cfs_inode *inode, struct cfs_entry *entry)
+{
+	bool larger;
+
+	cfs_op_unguard(op);
+	larger = cfs_size_is_at_most(op, inode, cfs_le64_to_cpu(entry->attr.size) - 1);
+	if (larger)
+		cfs_notify_void_replies(op->c, inode->ino);
+	cfs_op_guard(op);
+	entry->attr_timeout = 0;
+	return larger;
+}
+
+void cfs_sizes_before_attr(struct cfs_op *op, struct cfs_entry *entry, bool reading)
+{
+	struct cfs_inode *inode = cfs_inode_find(op->c, cfs_attr_ino(&entry->attr));
+	const uint64_t size = cfs_le64_to_cpu(entry->attr.size);
+	struct view view;
+	bool announce, new_access;
+
+	if (!inode)
+		return;
+	view = view_of(inode);
+	new_access = view.open && cfs_told_access_is_new(inode, &entry->attr, !reading);
+	announce = (reading || !new_access) && size > view.size;
+	if (new_access || view.written)
+		op->after.mirror_ino = 0; /* the BPF program takes none of these precautions */
+	if (view.cached && view.written && size > view.size && cfs_task_is_own(op->tid) &&
+	    void_if_larger(op, inode, entry)) {
+		cfs_inode_put(op->c, inode);
+		return;
+	}
+	if (view.cached && view.inherited && !cfs_task_is_own(op->tid))
+		verify_inherited(op, inode, entry);
+	if (view.cached && size != view.size && !cfs_task_is_own(op->tid)) {
+		cfs_op_unguard(op);
+		if (announce)
+			cfs_sizes_announce(op->c, inode, size);
+		else
+			cfs_page_writers_await_idle(op->c, inode);
+		if (announce && size > view_of(inode).size)
+			cfs_notify_void_replies(op->c, inode->ino);
+		cfs_op_guard(op);
+		entry->attr_timeout = 0;
+		op->after.mirror_ino = 0;
+	}
+	if (view.cached && note_reply(op, inode, size, !announce && size > view.size) &&
+	    view.written && !cfs_task_is_own(op->tid))
+		apply_size(op, inode, entry);
+	cfs_inode_put(op->c, inode);
+}
+
+void cfs_sizes_before_entry(struct cfs_op *op, const struct cfs_attr *attr)
+{
+	struct cfs_inode *inode = cfs_inode_find(op->c, cfs_attr_ino(attr));
+	const uint64_t size = cfs_le64_to_cpu(attr->size);
+	struct view view;
+	bool resizes, new_access;
+
+	if (!inode)
+		return;
+	view = view_of(inode);
+	resizes = view.cached && size != view.size;
+	new_access = view.open && cfs_told_access_is_new(inode, attr, false);
+	if (new_access || view.written)
+		op->after.mirror_ino = 0;
+	if ((resizes && !new_access) || cfs_size_replies_pending(inode, op->tid, size)) {
+		cfs_notify_void_replies(op->c, inode->ino);
+		op->after.mirror_ino = 0; /* the BPF program would give the same size */
+	} else if (view.cached) {
+		note_reply(op, inode, size, size > view.size);
+	}
+	cfs_inode_put(op->c, inode);
+}
+
+/* If the reply raised the size, the kernel might zero the bytes in between. A failure keeps @attr. */
+static void send_current_size(struct cfs_op *op, struct cfs_inode *inode, struct cfs_attr *attr)
+{
+	struct cfs_entry current;
+	uint64_t size;
+
+	if (cfs_fs_getattr(op, inode->ino, NULL, &current))
+		return;
+	cfs_op_unguard(op);
+	*attr = current.attr;
+	size = cfs_le64_to_cpu(attr->size);
+	cfs_tail_page_raising(inode, size);
+	size = cfs_size_replies_notify(op->c, inode, size);
+	attr->size = cfs_cpu_to_le64(cfs_size_replies_force(inode, size));
+}
+
+static bool may_change_size(struct cfs_inode *inode, const struct cfs_attr *attr)
+{
+	const struct view view = view_of(inode);
+
+	return cfs_size_replies_needed(inode) ||
+	       (view.written && cfs_le64_to_cpu(attr->size) > view.size);
+}
+
+struct cfs_inode *cfs_sizes_renew(struct cfs_op *op, struct cfs_entry *entry)
+{
+	struct cfs_inode *inode = cfs_inode_find(op->c, cfs_attr_ino(&entry->attr));
+
+	if (!inode || !may_change_size(inode, &entry->attr)) {
+		cfs_inode_put(op->c, inode);
+		return NULL;
+	}
+	if (op->guarded)
+		cfs_op_unguard(op);
+	entry->entry_timeout = entry->attr_timeout = 0;
+	cfs_size_replies_reserve(op->c, inode, op->tid);
+	send_current_size(op, inode, &entry->attr);
+	cfs_op_guard(op);
+	return inode;
+}
+
+void cfs_sizes_sent(const struct cfs_op *op, struct cfs_inode *inode)
+{
+	if (!inode)
+		return;
+	cfs_size_replies_release(inode, op->tid);
+	cfs_inode_put(op->c, inode);
+}
