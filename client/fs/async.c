@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT
-/* async.c - see async.h. Predictions must match server/meta/op_namespace.c and op_attr.c exactly. */
+/* async.c - see async.h. Predictions must match server/meta/ops/op_namespace.c and op_attr.c exactly. */
 #include "client/fs/async.h"
 
 #include "client/fs/intents.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * locktab.h - the locks of one file, of whatever process of this mount: by the rules of fcntl(2) and flock(2), and as the server keeps
- * them (server/meta/op_lock.c). An owner's locks never overlap, and neighbours of a kind are one. Pure: no threads, no requests.
+ * them (server/meta/ops/op_lock.c). An owner's locks never overlap, and neighbours of a kind are one. Pure: no threads, no requests.
  */
 #ifndef CFS_CLIENT_LOCKTAB_H
 #define CFS_CLIENT_LOCKTAB_H

@@ -51,7 +51,7 @@ struct cfs_shard_route {
 _Static_assert(sizeof(struct cfs_shard_route) == 400, "cfs_shard_route");
 
 /* Between servers. HEALTH_REPORT, ACCESS, MEMBER and S3 also go to the leaders of added shards. */
-#define CFS_OP_SHARD_REPORT 123 /* to the leader of shard 0: server/replica/shard_view.h */
+#define CFS_OP_SHARD_REPORT 123 /* to the leader of shard 0: server/member/shard_view.h */
 #define CFS_OP_SHARD_MESSAGE 124 /* from one shard's leader to all members of another; no reply */
 #define CFS_OP_SHARD_OBJECTS 125 /* these two: server/recovery/owners.h */
 #define CFS_OP_SHARD_STATES 126

@@ -3,7 +3,7 @@
 #   user/**        -> libcfs_user.a      server/** but main.c -> libcfs_server.a
 #   selftests/lib  -> libcfs_test.a      client/** but main.c -> libcfs_client.a
 #   client/lib     -> lib/libclaudefs.so.1, by lib.mk; it is not a part of libcfs_client.a
-#   server/main.c  -> bin/claudefsd      tools/claudefs/**    -> bin/claudefs, bin/mount.claudefs
+#   server/node/main.c -> bin/claudefsd      tools/claudefs/**    -> bin/claudefs, bin/mount.claudefs
 #   tools/bench/X.c -> bin/X             docs/man/X.N.scd     -> man/X.N, in $(B)
 #   selftests/unit/**/X.c -> selftests/unit/**/X (cmocka)     selftests/sim/** -> selftests/sim/sim
 #   selftests/progs/X.c   -> selftests/progs/X                selftests/fuzz/X.c -> selftests/fuzz/X
@@ -36,7 +36,7 @@ find_c = $(if $(wildcard $(1)),$(sort $(shell find $(1) -name '*.c')))
 obj = $(patsubst %.c,$(O)/obj/%.o,$(1))
 
 SRC_user := $(call find_c,user)
-SRC_server := $(filter-out server/main.c,$(call find_c,server))
+SRC_server := $(filter-out server/node/main.c,$(call find_c,server))
 SRC_lib := $(call find_c,client/lib)
 SRC_examples := $(call find_c,docs/examples)
 SRC_client := $(filter-out client/main.c client/nfs/% $(SRC_lib),$(call find_c,client))
@@ -48,7 +48,7 @@ SRC_unit := $(call find_c,selftests/unit)
 SRC_progs := $(call find_c,selftests/progs)
 SRC_fuzz := $(call find_c,selftests/fuzz)
 SRC_bench := $(wildcard tools/bench/*.c)
-SRC_main := $(wildcard server/main.c)
+SRC_main := $(wildcard server/node/main.c)
 
 LIB_user := $(O)/libcfs_user.a
 LIB_server := $(O)/libcfs_server.a

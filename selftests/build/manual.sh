@@ -63,7 +63,7 @@ is "$(offers _claudefs claudefs mount -o ro,cachesi)" "ro,cachesize= " "also aft
 is "$(offers _claudefs claudefs mount -o cachesize = 8G,ha)" "8G,hard " "and after a value"
 is "$(offers _claudefs_helper mount.claudefs server:/ /mnt -o cache = '')" "cto none strict " "values, too"
 
-options=$(long_options server/options.c)
+options=$(long_options server/node/options.c)
 is "$(missing "$(page claudefsd.8)" $options)" "" "claudefsd(8): every option"
 is "$(missing "$("$T_BIN/claudefsd" --help)" $options)" "" "claudefsd --help: every option"
 is "$(offers _claudefsd claudefsd --)" "$options" "completion of claudefsd: every option and no other"

@@ -2,7 +2,7 @@
 /* image.c - copies of simulated disks and of state directories; see operator.h. */
 #include "operator.h"
 
-#include "server/cluster/mark_file.h"
+#include "server/cluster/nodes/mark_file.h"
 #include "server/store/codec.h"
 
 #include <fcntl.h>

@@ -2,7 +2,7 @@
 /* moves.c - directed tests of one object whose group moves, or loses a disk. */
 #include "script.h"
 
-#include "server/cluster/map.h"
+#include "server/cluster/map/map.h"
 
 #include <sys/stat.h>
 

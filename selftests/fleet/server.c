@@ -2,8 +2,8 @@
 /* server.c - a simulated node's disks, its start and its crash. */
 #include "bucket.h"
 
-#include "server/cluster/mark_file.h"
-#include "server/meta/proof.h"
+#include "server/cluster/nodes/mark_file.h"
+#include "server/meta/db/proof.h"
 #include "server/target/service_i.h"
 
 #include <unistd.h>

@@ -2,7 +2,7 @@
 /* settle.c - without further faults, the stores end up holding exactly what map and files need. */
 #include "bucket.h"
 
-#include "server/cluster/planner.h"
+#include "server/cluster/map/planner.h"
 
 #define SETTLE_LIMIT_NS (400 * SECOND)
 #define REPLACE_NS (100 * SECOND)

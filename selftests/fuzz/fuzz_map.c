@@ -7,7 +7,7 @@
 #include <errno.h>
 #include <string.h>
 
-#include "server/cluster/roster.h"
+#include "server/cluster/nodes/roster.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

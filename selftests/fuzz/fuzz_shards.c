@@ -5,7 +5,7 @@
  * safe to index, and encodes to the same bytes. An input is decoded as it is, and is also applied to
  * a valid message of each kind as a list of changes: a 16-bit offset and a byte to XOR.
  */
-#include "server/replica/shard_view.h"
+#include "server/member/shard_view.h"
 
 #include <string.h>
 

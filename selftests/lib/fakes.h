@@ -11,7 +11,7 @@
 #include "base/list.h"
 #include "net/net.h"
 #include "ring/mailbox.h"
-#include "server/shard/shard.h"
+#include "server/leader/shard.h"
 
 /* ---- clock -------------------------------------------------------------------------------------- */
 #define FAKE_TIMERS_MAX 64u

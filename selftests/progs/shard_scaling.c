@@ -7,7 +7,7 @@
  */
 #include "selftests/lib/federation.h"
 
-#include "server/meta/image.h"
+#include "server/meta/db/image.h"
 
 #include <stdlib.h>
 #include <time.h>

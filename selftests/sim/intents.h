@@ -3,7 +3,7 @@
 #ifndef CFS_SELFTESTS_SIM_INTENTS_H
 #define CFS_SELFTESTS_SIM_INTENTS_H
 
-#include "server/meta/intent.h"
+#include "server/meta/ops/intent.h"
 
 enum {
 	DELEGATIONS_MAX = 8, /* per client */

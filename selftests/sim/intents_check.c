@@ -6,7 +6,7 @@
  */
 #include "sim_i.h"
 
-#include "server/shard/shard_i.h"
+#include "server/leader/shard_i.h"
 
 struct intent *intent_of(uint32_t id)
 {

@@ -5,8 +5,8 @@
  * what the witness has seen, and nothing else.
  */
 #include "sim_i.h"
-#include "server/cluster/mark_file.h"
-#include "server/meta/proof.h"
+#include "server/cluster/nodes/mark_file.h"
+#include "server/meta/db/proof.h"
 
 #include <unistd.h>
 

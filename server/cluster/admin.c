@@ -3,13 +3,13 @@
  * admin.c - MEMBER requests. Each edits the map or Raft's configuration, and is answered with EAGAIN
  * until a repetition finds the change made. The planner and recovery then move the data.
  */
-#include "server/cluster/coordinator.h"
-#include "server/cluster/maintenance.h"
-#include "server/cluster/members_i.h"
-#include "server/cluster/outsiders.h"
-#include "server/cluster/planner.h"
+#include "server/cluster/shards/coordinator.h"
+#include "server/cluster/map/maintenance.h"
+#include "server/cluster/nodes/members_i.h"
+#include "server/cluster/nodes/outsiders.h"
+#include "server/cluster/map/planner.h"
 #include "server/cluster/stop_check.h"
-#include "server/cluster/target_ids.h"
+#include "server/cluster/nodes/target_ids.h"
 
 #include <errno.h>
 #include <inttypes.h>

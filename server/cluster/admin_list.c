@@ -2,9 +2,9 @@
 /* admin_list.c - the lists of `claudefs node ls` and `claudefs target ls`. */
 #include "base/escape.h"
 #include "base/version.h"
-#include "server/cluster/maintenance.h"
-#include "server/cluster/members_i.h"
-#include "server/cluster/target_ids.h"
+#include "server/cluster/map/maintenance.h"
+#include "server/cluster/nodes/members_i.h"
+#include "server/cluster/nodes/target_ids.h"
 
 #include <jansson.h>
 #include <stdlib.h>

@@ -2,9 +2,9 @@
 /* cluster.c - creates and ends the parts of cluster.h. */
 #include "server/cluster/cluster.h"
 
-#include "server/cluster/coordinator.h"
-#include "server/cluster/fence.h"
-#include "server/cluster/rivals.h"
+#include "server/cluster/shards/coordinator.h"
+#include "server/cluster/nodes/fence.h"
+#include "server/cluster/nodes/rivals.h"
 
 #include <errno.h>
 #include <inttypes.h>

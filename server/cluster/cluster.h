@@ -16,14 +16,14 @@
 #define CFS_SERVER_CLUSTER_CLUSTER_H
 
 #include "rpc/codec.h"
-#include "server/cluster/contacts.h"
-#include "server/cluster/health.h"
-#include "server/cluster/heartbeat.h"
-#include "server/cluster/lineage.h"
-#include "server/cluster/map.h"
-#include "server/cluster/membership.h"
+#include "server/cluster/nodes/contacts.h"
+#include "server/cluster/health/health.h"
+#include "server/cluster/nodes/heartbeat.h"
+#include "server/cluster/nodes/lineage.h"
+#include "server/cluster/map/map.h"
+#include "server/cluster/nodes/membership.h"
 #include "server/recovery/recovery.h"
-#include "server/replica/replica.h"
+#include "server/member/replica.h"
 #include "server/s3/tier.h"
 
 struct cfs_identity;

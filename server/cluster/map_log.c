@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: MIT
 /* map_log.c - the cluster map in the root shard's log and state, and the leadership that waits for it. */
 #include "server/cluster/cluster.h"
-#include "server/cluster/coordinator.h"
+#include "server/cluster/shards/coordinator.h"
 #include "server/cluster/s3.h"
 
 #include <errno.h>

@@ -6,11 +6,11 @@
  * After `down_out_seconds` it is out, and the planner gives its groups to others. So is a
  * target whose writes fail for that long, though it can still be read.
  */
-#include "server/cluster/coordinator.h"
-#include "server/cluster/admission.h"
-#include "server/cluster/maintenance.h"
-#include "server/cluster/members_i.h"
-#include "server/cluster/target_index.h"
+#include "server/cluster/shards/coordinator.h"
+#include "server/cluster/nodes/admission.h"
+#include "server/cluster/map/maintenance.h"
+#include "server/cluster/nodes/members_i.h"
+#include "server/cluster/map/target_index.h"
 
 #include <errno.h>
 #include <inttypes.h>

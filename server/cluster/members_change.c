@@ -11,8 +11,8 @@
  * A leader that leaves has somebody else lead first. For whoever has taken a vote away may be the only one who knows, and then be needed to elect a leader:
  * one without a vote does not stand for that.
  */
-#include "server/cluster/coordinator.h"
-#include "server/cluster/members_i.h"
+#include "server/cluster/shards/coordinator.h"
+#include "server/cluster/nodes/members_i.h"
 
 #include <errno.h>
 #include <inttypes.h>

@@ -5,8 +5,8 @@
 #include <claudefs/wire_s3.h>
 
 #include "server/cluster/cluster.h"
-#include "server/replica/forward.h"
-#include "server/replica/load.h"
+#include "server/member/forward.h"
+#include "server/member/load.h"
 #include "server/s3/locate.h"
 
 #include <errno.h>

@@ -2,8 +2,8 @@
 /* stop_check.c - see stop_check.h. */
 #include "server/cluster/stop_check.h"
 
-#include "server/cluster/coordinator.h"
-#include "server/cluster/members_i.h"
+#include "server/cluster/shards/coordinator.h"
+#include "server/cluster/nodes/members_i.h"
 #include "server/cluster/s3.h"
 
 #include <errno.h>

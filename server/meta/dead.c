@@ -10,7 +10,7 @@
  * list with the time; the leader has the targets delete it after a grace period, and says so with
  * CFS_LOG_DEAD_DONE.
  */
-#include "server/meta/tier_i.h"
+#include "server/meta/tier/tier_i.h"
 #include "server/meta/volume/volume_i.h"
 
 #include "base/hash.h"

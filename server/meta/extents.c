@@ -6,7 +6,7 @@
  * A file has inline bytes or extents, never both. Either way what they do not cover reads as
  * zeros up to the size: a hole costs nothing. See meta_i.h.
  */
-#include "server/meta/tier_i.h"
+#include "server/meta/tier/tier_i.h"
 #include "server/meta/volume/volume_i.h"
 
 #define CUT_BATCH	64u

@@ -14,11 +14,11 @@
 #include "base/base.h"
 #include "rpc/codec.h"
 #include "server/meta/junction/records.h"
-#include "server/meta/keys.h"
+#include "server/meta/db/keys.h"
 #include "server/meta/level.h"
 #include "server/meta/mirror/mirror.h"
-#include "server/meta/proof.h"
-#include "server/meta/tier.h"
+#include "server/meta/db/proof.h"
+#include "server/meta/tier/tier.h"
 #include "server/meta/volume/records.h"
 
 #include <errno.h>

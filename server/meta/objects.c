@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* objects.c - entries of the object table, and queries. See objects.h. */
-#include "server/meta/tier_i.h"
+#include "server/meta/tier/tier_i.h"
 
 #define FRAGMENT_MASK (15ULL << CFS_OID_FRAGMENT_SHIFT)
 

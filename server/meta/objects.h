@@ -10,7 +10,7 @@
 #define CFS_SERVER_META_OBJECTS_H
 
 #include "server/meta/meta.h"
-#include "server/meta/tier.h"
+#include "server/meta/tier/tier.h"
 
 struct cfs_object {
 	struct cfs_oid oid;

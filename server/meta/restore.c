@@ -5,7 +5,7 @@
 #include "placement/map.h"
 #include "server/meta/generation.h"
 #include "server/meta/rewrite_i.h"
-#include "server/meta/tier_i.h"
+#include "server/meta/tier/tier_i.h"
 #include "server/meta/volume/volume_i.h"
 
 #define NAME_MASK ((1ULL << CFS_OID_PG_SHIFT) - 1)

@@ -8,7 +8,7 @@
 #ifndef CFS_SERVER_META_RESTORE_H
 #define CFS_SERVER_META_RESTORE_H
 
-#include "server/meta/tier.h"
+#include "server/meta/tier/tier.h"
 
 #include <sys/uio.h>
 

@@ -7,12 +7,12 @@
  * commit; losing the machine does not, and the `live` file tells (proof.h). One thread;
  * cfs_meta_checkpoint() from any.
  */
-#include "server/meta/tier_i.h"
+#include "server/meta/tier/tier_i.h"
 #include "server/meta/volume/volume_i.h"
 
 #include "base/hash.h"
-#include "server/meta/copier.h"
-#include "server/meta/image.h"
+#include "server/meta/db/copier.h"
+#include "server/meta/db/image.h"
 
 #include <fcntl.h>
 #include <stdio.h>

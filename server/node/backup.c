@@ -2,11 +2,11 @@
 /* backup.c - see backup.h. */
 #include "server/node/backup.h"
 
-#include "server/cluster/coordinator.h"
-#include "server/cluster/outsiders.h"
+#include "server/cluster/shards/coordinator.h"
+#include "server/cluster/nodes/outsiders.h"
 #include "server/meta/generation.h"
 #include "server/node/node_i.h"
-#include "server/replica/forward.h"
+#include "server/member/forward.h"
 
 #include <errno.h>
 #include <jansson.h>

@@ -3,7 +3,7 @@
 #ifndef CFS_SERVER_NODE_BACKUP_H
 #define CFS_SERVER_NODE_BACKUP_H
 
-#include "server/replica/backup.h"
+#include "server/member/backup.h"
 
 #include <claudefs/wire_recover.h>
 

@@ -3,9 +3,9 @@
  * conn.c - connections to a node: HELLO first, in time; then each message to who answers it. See
  * node_i.h.
  */
-#include "server/replica/clients.h"
-#include "server/cluster/coordinator.h"
-#include "server/replica/forward.h"
+#include "server/member/clients.h"
+#include "server/cluster/shards/coordinator.h"
+#include "server/member/forward.h"
 #include "server/node/node_i.h"
 #include "server/node/online_disks.h"
 

@@ -12,7 +12,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#include "server/replica/params.h"
+#include "server/member/params.h"
 
 struct cfs_node;
 

@@ -19,8 +19,8 @@
 #include "server/recovery/compact.h"
 #include "server/recovery/destage.h"
 #include "server/recovery/purge.h"
-#include "server/replica/port.h"
-#include "server/sharding/agent.h"
+#include "server/member/port.h"
+#include "server/node/sharding/agent.h"
 
 #define NODE_HELLO_NS		(5 * CFS_NSEC_PER_SEC)
 

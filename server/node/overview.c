@@ -5,10 +5,10 @@
  */
 #include "server/node/overview.h"
 
-#include "server/cluster/coordinator.h"
-#include "server/cluster/members_i.h"
+#include "server/cluster/shards/coordinator.h"
+#include "server/cluster/nodes/members_i.h"
 #include "server/node/node_i.h"
-#include "server/replica/clients.h"
+#include "server/member/clients.h"
 
 #include <jansson.h>
 #include <stdlib.h>

@@ -3,7 +3,7 @@
 #ifndef CFS_SERVER_NODE_REVOCATION_NOTES_H
 #define CFS_SERVER_NODE_REVOCATION_NOTES_H
 
-#include "server/replica/notes.h"
+#include "server/member/notes.h"
 #include "tls/creds.h"
 
 /* @creds NULL: the node has no TLS. */

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: MIT
 /* root.c - a metadata server's replica of shard 0, which carries the cluster map, and its leader's jobs. */
-#include "server/cluster/capacity.h"
-#include "server/cluster/rivals.h"
+#include "server/cluster/nodes/capacity.h"
+#include "server/cluster/nodes/rivals.h"
 #include "server/cluster/s3.h"
 #include "server/node/node_i.h"
 

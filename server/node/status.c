@@ -4,9 +4,9 @@
  * say.
  */
 #include "server/node/node_i.h"
-#include "server/cluster/fence.h"
+#include "server/cluster/nodes/fence.h"
 #include "server/node/links.h"
-#include "server/meta/numa.h"
+#include "server/meta/db/numa.h"
 #include "server/meta/staged.h"
 
 #include <jansson.h>

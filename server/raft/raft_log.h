@@ -22,7 +22,7 @@
 #include "base/clock.h"
 #include "base/list.h"
 #include "server/raft/raft_wire.h"
-#include "server/shard/shard.h"
+#include "server/leader/shard.h"
 #include "server/store/remote.h"
 
 struct cfs_raft_log;

@@ -44,7 +44,7 @@
 #include "base/errname.h"
 #include "base/hash.h"
 #include "server/meta/staged.h"
-#include "server/meta/tier.h"
+#include "server/meta/tier/tier.h"
 #include "server/meta/volume/kept.h"
 #include "server/meta/volume/volume.h"
 #include "server/store/codec.h"

@@ -3,7 +3,7 @@
 #ifndef CFS_SERVER_RECOVERY_COMPACT_H
 #define CFS_SERVER_RECOVERY_COMPACT_H
 
-#include "server/replica/replica.h"
+#include "server/member/replica.h"
 
 struct cfs_compact;
 

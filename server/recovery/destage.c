@@ -2,8 +2,8 @@
 /* destage.c - see destage.h. */
 #include "server/recovery/destage.h"
 
-#include "server/replica/replica.h"
-#include "server/replica/notes.h"
+#include "server/member/replica.h"
+#include "server/member/notes.h"
 #include "server/meta/staged.h"
 #include "server/target/copies.h"
 

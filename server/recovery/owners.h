@@ -7,7 +7,7 @@
 #define CFS_SERVER_RECOVERY_OWNERS_H
 
 #include "server/meta/objects.h"
-#include "server/replica/directory.h"
+#include "server/member/directory.h"
 
 struct cfs_tier;
 

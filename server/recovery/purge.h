@@ -4,7 +4,7 @@
 #define CFS_SERVER_RECOVERY_PURGE_H
 
 #include "server/recovery/recovery.h"
-#include "server/replica/replica.h"
+#include "server/member/replica.h"
 
 struct cfs_purge {
 	struct cfs_replica *replica;

@@ -4,7 +4,7 @@
 
 #include "base/hash.h"
 #include "server/meta/generation.h"
-#include "server/shard/shard.h"
+#include "server/leader/shard.h"
 #include "server/store/codec.h"
 
 #include <stdlib.h>

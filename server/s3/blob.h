@@ -3,7 +3,7 @@
 #ifndef CFS_SERVER_S3_BLOB_H
 #define CFS_SERVER_S3_BLOB_H
 
-#include "server/meta/tier.h"
+#include "server/meta/tier/tier.h"
 
 #define CFS_BLOB_MAGIC 0x424c4243u /* "CBLB" */
 #define CFS_BLOB_VERSION 1u

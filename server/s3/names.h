@@ -4,7 +4,7 @@
 #define CFS_SERVER_S3_NAMES_H
 
 #include "s3/scoped.h"
-#include "server/shard/shard.h"
+#include "server/leader/shard.h"
 
 /* It holds the UUID of the cluster that may write here, and a newline. */
 #define CFS_S3_OWNER_KEY "owner"

@@ -15,7 +15,7 @@
 #define CFS_SERVER_S3_RECALL_H
 
 #include "s3/bucket.h"
-#include "server/meta/tier.h"
+#include "server/meta/tier/tier.h"
 #include "server/target/request.h"
 
 struct cfs_recall;

@@ -2,7 +2,7 @@
 /*
  * tier.h - the leader moves data between flash and the bucket. docs/reference/s3.md describes the policy.
  *
- * All progress is in the replicated state (server/meta/tier.h), so a new leader resumes from there.
+ * All progress is in the replicated state (server/meta/tier/tier.h), so a new leader resumes from there.
  * Decisions run on the metadata reactor in bounded steps; bulk data passes through the bulk reactor
  * and the bucket's own thread.
  */
@@ -10,8 +10,8 @@
 #define CFS_SERVER_S3_TIER_H
 
 #include "s3/bucket.h"
-#include "server/shard/shard.h"
-#include "server/meta/tier.h"
+#include "server/leader/shard.h"
+#include "server/meta/tier/tier.h"
 #include "server/s3/policy.h"
 #include "server/target/service.h"
 

@@ -3,9 +3,9 @@
 #include "backup_file.h"
 
 #include "cmd.h"
-#include "server/cluster/lineage.h"
+#include "server/cluster/nodes/lineage.h"
 #include "server/meta/history.h"
-#include "server/meta/image.h"
+#include "server/meta/db/image.h"
 
 #include <claudefs/wire_shard.h>
 #include <errno.h>

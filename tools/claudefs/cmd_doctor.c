@@ -23,7 +23,7 @@
 
 #include "net/probe.h"
 #include "sched/sched.h"
-#include "server/config/config_probe.h"
+#include "server/node/config_probe.h"
 
 #define TEXT_MAX 224
 #define LINES_MAX 25

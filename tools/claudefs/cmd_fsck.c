@@ -25,7 +25,7 @@
 #include "server/config/config.h"
 #include "placement/map.h"
 #include "server/meta/generation.h"
-#include "server/meta/proof.h"
+#include "server/meta/db/proof.h"
 #include "server/meta/staged.h"
 #include "server/store/store.h"
 

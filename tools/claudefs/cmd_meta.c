@@ -8,9 +8,9 @@
 #include "recover.h"
 #include "rpc/codec.h"
 #include "rpc/conn.h"
-#include "server/cluster/outsiders.h"
-#include "server/meta/image.h"
-#include "server/replica/shard_table.h"
+#include "server/cluster/nodes/outsiders.h"
+#include "server/meta/db/image.h"
+#include "server/member/shard_table.h"
 
 #include <claudefs/wire_recover.h>
 #include <errno.h>

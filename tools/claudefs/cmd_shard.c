@@ -4,7 +4,7 @@
 #include "cmd.h"
 
 #include "base/boottime.h"
-#include "server/replica/shard_table.h"
+#include "server/member/shard_table.h"
 
 #include <getopt.h>
 #include <jansson.h>

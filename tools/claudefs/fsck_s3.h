@@ -4,7 +4,7 @@
 #define CFS_TOOLS_FSCK_S3_H
 
 #include "s3/options.h"
-#include "server/meta/tier.h"
+#include "server/meta/tier/tier.h"
 
 struct fsck_s3_params {
 	const struct cfs_s3_options *options;

@@ -4,7 +4,7 @@
 
 #include "journal_io.h"
 
-#include "server/replica/shard_table.h"
+#include "server/member/shard_table.h"
 #include "server/store/journals.h"
 
 #include <errno.h>

@@ -2,7 +2,7 @@
 /* journal_io.c - see journal_io.h. */
 #include "journal_io.h"
 
-#include "server/replica/shard_table.h"
+#include "server/member/shard_table.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -4,7 +4,7 @@
 
 #include "admin_call.h"
 #include "cmd.h"
-#include "server/cluster/contacts.h"
+#include "server/cluster/nodes/contacts.h"
 
 #include <errno.h>
 #include <jansson.h>

@@ -4,7 +4,7 @@
 
 #include "base/escape.h"
 #include "server/meta/staged.h"
-#include "server/meta/tier.h"
+#include "server/meta/tier/tier.h"
 
 #include <errno.h>
 #include <inttypes.h>

@@ -4,12 +4,12 @@
 
 #include "blob_match.h"
 #include "lost_files.h"
-#include "server/cluster/map.h"
+#include "server/cluster/map/map.h"
 #include "server/meta/generation.h"
 #include "server/meta/history.h"
 #include "server/meta/level.h"
 #include "server/meta/shards.h"
-#include "server/meta/tier.h"
+#include "server/meta/tier/tier.h"
 #include "server/s3/manifest.h"
 
 #include <inttypes.h>

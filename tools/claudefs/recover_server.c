@@ -5,9 +5,9 @@
 #include "access.h"
 #include "fsck_node.h"
 #include "lost_files.h"
-#include "server/cluster/fence.h"
-#include "server/cluster/mark_file.h"
-#include "server/meta/image.h"
+#include "server/cluster/nodes/fence.h"
+#include "server/cluster/nodes/mark_file.h"
+#include "server/meta/db/image.h"
 
 #include <errno.h>
 #include <fcntl.h>

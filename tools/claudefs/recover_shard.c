@@ -7,7 +7,7 @@
 
 #include "admin_call.h"
 #include "server/meta/shards.h"
-#include "server/replica/seed_file.h"
+#include "server/member/seed_file.h"
 #include "server/store/journals.h"
 
 #include <inttypes.h>

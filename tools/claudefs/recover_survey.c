@@ -4,7 +4,7 @@
 
 #include "base/uuid.h"
 #include "rpc/conn.h"
-#include "server/cluster/contacts.h"
+#include "server/cluster/nodes/contacts.h"
 #include "tls/creds.h"
 
 #include <errno.h>

@@ -17,7 +17,7 @@
 #include "s3_bucket.h"
 #include "s3_verbs.h"
 #include "server/config/config.h"
-#include "server/replica/shard_table.h"
+#include "server/member/shard_table.h"
 #include "server/s3/manifest.h"
 
 #include <inttypes.h>

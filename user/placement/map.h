@@ -4,7 +4,7 @@
  *
  * An object's id names its group for ever; the group's targets change by epoch. A *move* records a
  * previous holder, which stays a source until the new one has been backfilled. A *dirty* group may
- * lack replicas. Only the leader builds maps (server/cluster/map.h). A map in use is immutable, so
+ * lack replicas. Only the leader builds maps (server/cluster/map/map.h). A map in use is immutable, so
  * any thread may read it.
  */
 #ifndef CFS_PLACEMENT_MAP_H

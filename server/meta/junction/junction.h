@@ -8,7 +8,7 @@
 
 #include "server/meta/junction/message.h"
 #include "server/meta/junction/records.h"
-#include "server/meta/keys.h"
+#include "server/meta/db/keys.h"
 #include "server/meta/meta.h"
 
 #include <claudefs/wire_volume.h>

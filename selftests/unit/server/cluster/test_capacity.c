@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "server/cluster/capacity.h"
+#include "server/cluster/nodes/capacity.h"
 
 static void test_capacity(void **state)
 {

@@ -14,7 +14,7 @@
 #include <cmocka.h>
 
 #include "base/base.h"
-#include "server/cluster/planner.h"
+#include "server/cluster/map/planner.h"
 
 static uint8_t bytes[CFS_BODY_MAX];
 

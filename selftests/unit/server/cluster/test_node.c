@@ -22,8 +22,8 @@
 #include "server/node/node_i.h"
 #include "server/store/store_i.h"
 #include "sim/sim.h"
-#include "server/cluster/mark_file.h"
-#include "server/meta/proof.h"
+#include "server/cluster/nodes/mark_file.h"
+#include "server/meta/db/proof.h"
 
 #define DISK_BYTES	(256u << 20)
 #define SERVERS		5u

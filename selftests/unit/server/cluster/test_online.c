@@ -10,9 +10,9 @@
 
 #include <cmocka.h>
 
-#include "server/cluster/contacts.h"
-#include "server/cluster/planner.h"
-#include "server/cluster/roster.h"
+#include "server/cluster/nodes/contacts.h"
+#include "server/cluster/map/planner.h"
+#include "server/cluster/nodes/roster.h"
 
 /* Older decoders ignore these four bytes, and nothing else in the map changes. */
 static void maintenance_takes_the_last_bytes_of_a_target(void **state)

@@ -8,8 +8,8 @@
 
 #include <cmocka.h>
 
-#include "server/cluster/map.h"
-#include "server/cluster/roster.h"
+#include "server/cluster/map/map.h"
+#include "server/cluster/nodes/roster.h"
 #include "sim/sim.h"
 
 /* Neither ids nor addresses follow the order of the map. */

@@ -14,7 +14,7 @@
 #include <cmocka.h>
 
 #include "base/rng.h"
-#include "server/shard/lease.h"
+#include "server/leader/lease.h"
 
 #define MS CFS_NSEC_PER_MSEC
 

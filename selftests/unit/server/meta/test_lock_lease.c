@@ -18,7 +18,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "server/shard/shard_i.h"
+#include "server/leader/shard_i.h"
 
 #define ROOT CFS_INO_ROOT
 #define REG (S_IFREG | 0644)

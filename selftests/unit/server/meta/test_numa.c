@@ -3,7 +3,7 @@
 /* Binding the state to a NUMA node, and finding its pages there. */
 #include "selftests/unit/server/meta/state_test.h"
 
-#include "server/meta/numa.h"
+#include "server/meta/db/numa.h"
 
 #include <numa.h>
 

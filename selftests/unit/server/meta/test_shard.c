@@ -21,7 +21,7 @@
 
 #include "rpc/codec.h"
 #include "server/meta/meta_i.h"
-#include "server/shard/shard_i.h"
+#include "server/leader/shard_i.h"
 
 #define ROOT CFS_INO_ROOT
 #define REG  (S_IFREG | 0644)

@@ -11,7 +11,7 @@
 #include "selftests/lib/shard_world.h"
 #include "server/meta/meta_i.h"
 #include "server/meta/volume/volume.h"
-#include "server/shard/shard_i.h"
+#include "server/leader/shard_i.h"
 #include "tls/creds.h"
 
 #include <errno.h>

@@ -4,9 +4,9 @@
 #include "selftests/unit/server/meta/state_test.h"
 
 #include "base/rng.h"
-#include "server/meta/keys.h"
+#include "server/meta/db/keys.h"
 #include "server/meta/objects.h"
-#include "server/meta/tier.h"
+#include "server/meta/tier/tier.h"
 
 #include <linux/falloc.h>
 

@@ -14,10 +14,10 @@
 
 #include <cmocka.h>
 
-#include "server/cluster/coordinator_i.h"
+#include "server/cluster/shards/coordinator_i.h"
 #include "server/meta/shards.h"
 #include "server/node/node_i.h"
-#include "server/sharding/runner_i.h"
+#include "server/node/sharding/runner_i.h"
 #include "server/store/journals.h"
 #include "sim/sim.h"
 

@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * planner.h - decides which targets each placement group has.
+ *
+ * A target's share of a pool's slots follows its weight. A group has at most one slot on each node,
+ * and is spread over the racks as evenly as their nodes allow. The result depends only on the map.
+ */
+#ifndef CFS_SERVER_CLUSTER_PLANNER_H
+#define CFS_SERVER_CLUSTER_PLANNER_H
+
+#include "server/cluster/map/map.h"
+
+/**
+ * cfs_plan() - one step towards the best placement.
+ * @balance: also move data that is safe where it is, to even out the load
+ *
+ * Adds groups as the cluster grows, and moves slots off targets that are not in. A step's work
+ * and the moves outstanding are bounded, so call it again until it changes nothing.
+ *
+ * Return: 1 if the map has changed, 0, or -ENOMEM.
+ */
+int cfs_plan(struct cfs_map *map, bool balance);
+
+/* These two return 0, -ENOSPC if too few nodes are up, or -ENOMEM. The first creates a pool. */
+int cfs_plan_pool(struct cfs_map *map, enum cfs_pool_id pool);
+/* The same for the replicated pool of a restored file system, whose objects name so many groups. */
+int cfs_plan_restored_pool(struct cfs_map *map, uint32_t n_pgs);
+int cfs_plan_replicas(struct cfs_map *map, uint32_t replicas);
+
+/* How many nodes have a target that is in. */
+uint32_t cfs_plan_nodes(const struct cfs_map *map);
+
+#endif

@@ -1,0 +1,338 @@
+// SPDX-License-Identifier: MIT
+/* heartbeat.c - see heartbeat.h. */
+#include "server/cluster/nodes/heartbeat.h"
+
+#include "base/version.h"
+#include "server/cluster/nodes/fence.h"
+#include "server/cluster/nodes/members_i.h"
+#include "server/cluster/s3.h"
+#include "tls/creds.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define TICK_NS (CFS_REPORT_EVERY_NS / 2)
+#define RECEIVERS_MAX (CFS_MEMBERS_LISTED_MAX + CFS_CONTACTS_MAX)
+#define LEADER_NS (2 * CFS_NODE_DOWN_NS) /* how long the name of the leader is believed */
+
+struct receiver {
+	struct cfs_heartbeat *heartbeat;
+	bool calling;
+	char addr[CFS_ADDR_BYTES];
+	struct cfs_peer_call call;
+	uint32_t flags, short_bytes; /* of the report; its length without the facts */
+	uint8_t body[sizeof(struct cfs_report)];
+};
+
+struct cfs_heartbeat {
+	struct cfs_cluster_node *node;
+	struct cfs_timer timer;
+	uint64_t reported_ns;
+	bool stopping, closed;
+	struct cfs_notes notes;
+	struct receiver receivers[RECEIVERS_MAX];
+	char leader[CFS_ADDR_BYTES];
+	uint64_t leader_ns;
+	/* of a storage node */
+	struct cfs_peer_call map_call;
+	cfs_le32 map_version;
+	bool fetching;
+};
+
+static uint64_t now(const struct cfs_heartbeat *h)
+{
+	return cfs_clock_boot_ns(h->node->host->p.clock);
+}
+
+static struct cfs_target_report target_report(const struct cfs_target_status *t)
+{
+	return (struct cfs_target_report){
+		.id = cfs_cpu_to_le32(t->id),
+		.flags = cfs_cpu_to_le32((t->dev_stat.gone ? 0 : CFS_TARGET_REPORT_UP) |
+					 (t->store.zone_bytes ? CFS_TARGET_REPORT_ZONED : 0) |
+					 (t->untracked ? CFS_TARGET_REPORT_UNTRACKED : 0) |
+					 (t->write_error ? CFS_TARGET_REPORT_FAILING : 0) |
+					 (t->verifying ? CFS_TARGET_REPORT_VERIFYING : 0)),
+		.total_bytes = cfs_cpu_to_le64(t->store.total_bytes),
+		.free_bytes = cfs_cpu_to_le64(t->store.free_bytes),
+		.incarnation = cfs_cpu_to_le64(t->incarnation),
+		.damage = cfs_cpu_to_le64(t->damage),
+		.damaged_groups = cfs_cpu_to_le64(t->damaged_groups),
+	};
+}
+
+/* The end of a long path tells more than its beginning. */
+static void put_device(char name[CFS_DEVICE_NAME_BYTES], const char *path)
+{
+	const size_t len = strlen(path);
+
+	if (len < CFS_DEVICE_NAME_BYTES)
+		memcpy(name, path, len + 1);
+	else
+		snprintf(name, CFS_DEVICE_NAME_BYTES, "...%s",
+			 path + len - (CFS_DEVICE_NAME_BYTES - sizeof("...")));
+}
+
+bool cfs_heartbeat_report(const struct cfs_heartbeat *h, struct cfs_report *ret)
+{
+	const struct cfs_cluster_node *n = h->node;
+	struct cfs_raft_stat raft = { 0 };
+
+	if (n->root->raft)
+		cfs_raft_log_stat(n->root->raft, &raft);
+	ret->head = (struct cfs_node_report){
+		.applied = cfs_cpu_to_le64(raft.applied),
+		.flags = cfs_cpu_to_le32((n->host->p.storage ? CFS_REPORT_STORAGE : 0) |
+					 (raft.rejoining ? CFS_REPORT_REJOINING : 0) |
+					 (n->host->p.tls_migration ? CFS_REPORT_TLS_MIGRATION : 0) |
+					 (h->stopping ? CFS_REPORT_STOPPING : 0)),
+		.n_targets = cfs_cpu_to_le32(cfs_service_n_targets(n->host->service)),
+	};
+	if (n->host->p.creds) {
+		ret->head.cert_expires =
+			cfs_cpu_to_le64((uint64_t)cfs_creds_identity(n->host->p.creds).expires);
+		ret->head.authority_expires =
+			cfs_cpu_to_le64((uint64_t)cfs_creds_authority_expires(n->host->p.creds));
+	}
+	snprintf(ret->head.addr, sizeof(ret->head.addr), "%s", n->host->advertise);
+	snprintf(ret->head.rack, sizeof(ret->head.rack), "%s",
+		 n->host->p.rack ? n->host->p.rack : "");
+	ret->facts = (struct cfs_node_facts){ .level = cfs_cpu_to_le16(CFS_LEVEL_MAX),
+					      .mark = cfs_mark_encode(&n->lineage.mark),
+					      .oldest_mark = cfs_mark_encode(&n->lineage.oldest) };
+	ret->facts.version = cfs_cpu_to_le16(CFS_VERSION_CODE);
+	ret->facts.generation =
+		cfs_cpu_to_le32(cfs_max(cfs_fence_generation(n), n->lineage.fenced_by));
+	ret->facts.s3_mode = cfs_cpu_to_le32(cfs_cluster_s3_mode(n));
+	if (n->host->p.creds)
+		ret->facts.revocations = cfs_cpu_to_le32(cfs_creds_crl_digest(n->host->p.creds));
+	ret->notes.count = h->notes.count;
+	memcpy(ret->notes.items, h->notes.items, h->notes.count * sizeof(h->notes.items[0]));
+	for (unsigned i = 0; i < cfs_report_targets(ret); i++) {
+		struct cfs_target_status status;
+
+		cfs_service_status(n->host->service, i, &status);
+		ret->targets[i] = target_report(&status);
+		ret->facts.inventories[i] = cfs_cpu_to_le64(status.inventory);
+		ret->facts.has_objects |= status.store.objects != 0;
+		put_device(ret->facts.devices[i], status.path);
+	}
+	return !n->root->raft || cfs_raft_log_last(n->root->raft);
+}
+
+const struct cfs_notes *cfs_heartbeat_notes(struct cfs_heartbeat *h)
+{
+	h->notes.count = 0;
+	h->node->hooks->notes(h->node->arg, &h->notes);
+	return &h->notes;
+}
+
+const char *cfs_heartbeat_leader(const struct cfs_heartbeat *h)
+{
+	return now(h) < h->leader_ns + LEADER_NS ? h->leader : "";
+}
+
+static void map_fetched(struct cfs_peer_call *call, int err, struct cfs_msg *reply)
+{
+	struct cfs_heartbeat *h = cfs_container_of(call, struct cfs_heartbeat, map_call);
+	struct cfs_map *map = NULL;
+	const char *why;
+
+	h->fetching = false;
+	if (err || reply->hdr.status || h->closed)
+		return;
+	if (cfs_map_decode(reply->body, cfs_le32_to_cpu(reply->hdr.body_len), &map, &why))
+		cfs_warn("the cluster map cannot be used: %s", why);
+	else if (!h->node->host->map || map->epoch > h->node->host->map->epoch)
+		cfs_cluster_set_map(h->node, map);
+	cfs_map_put(map);
+}
+
+/* A server of format level 1 sends the leader's address alone. */
+static struct cfs_report_reply decode_reply(const struct receiver *to, const struct cfs_msg *msg)
+{
+	const size_t len = cfs_le32_to_cpu(msg->hdr.body_len);
+	struct cfs_report_reply reply = { .verdict = cfs_cpu_to_le32(CFS_VERDICT_NONE) };
+
+	if (len)
+		memcpy(&reply, msg->body,
+		       cfs_min(len, to->call.body_len > to->short_bytes ? sizeof(reply) :
+									  sizeof(reply.leader)));
+	reply.leader[sizeof(reply.leader) - 1] = 0;
+	return reply;
+}
+
+static void report_done(struct cfs_peer_call *call, int err, struct cfs_msg *reply);
+
+static void call_receiver(struct receiver *to, uint32_t len)
+{
+	to->call = (struct cfs_peer_call){
+		.opcode = CFS_OP_NODE_REPORT, .body = to->body, .body_len = len, .done = report_done
+	};
+	to->calling = !cfs_peer_call(to->heartbeat->node->host->peers, to->addr, &to->call);
+}
+
+static void report_done(struct cfs_peer_call *call, int err, struct cfs_msg *reply)
+{
+	struct receiver *to = cfs_container_of(call, struct receiver, call);
+	struct cfs_heartbeat *h = to->heartbeat;
+	const struct cfs_cluster_node *n = h->node;
+	struct cfs_report_reply answer;
+
+	to->calling = false;
+	if (err || h->closed)
+		return;
+	if (cfs_le32_to_cpu(reply->hdr.status) == CFS_E_PROTO && call->body_len > to->short_bytes)
+		call_receiver(to, to->short_bytes);
+	if (reply->hdr.status)
+		return;
+	answer = decode_reply(to, reply);
+	if (cfs_le32_to_cpu(answer.generation) < cfs_fence_generation(n) ||
+	    (cfs_le32_to_cpu(answer.verdict) != CFS_VERDICT_FOREIGN &&
+	     cfs_fence_meet(h->node, cfs_le32_to_cpu(answer.generation))))
+		return;
+	cfs_lineage_take_verdict(h->node, &answer);
+	if (cfs_le32_to_cpu(answer.verdict) > CFS_VERDICT_ACCEPTED)
+		return;
+	if (answer.leader[0]) {
+		memcpy(h->leader, answer.leader, sizeof(h->leader));
+		h->leader_ns = now(h);
+	}
+	if (!n->host->p.storage || n->host->phase != CFS_HOST_SERVING)
+		return;
+	if (h->fetching ||
+	    cfs_le64_to_cpu(reply->hdr.map_epoch) <= (n->host->map ? n->host->map->epoch : 0))
+		return;
+	h->map_version = cfs_cpu_to_le32(CFS_MAP_VERSION);
+	h->map_call = (struct cfs_peer_call){ .opcode = CFS_OP_MAP,
+					      .body = &h->map_version,
+					      .body_len = sizeof(h->map_version),
+					      .done = map_fetched };
+	h->fetching = !cfs_peer_call(n->host->peers, to->addr, &h->map_call);
+}
+
+/* A receiver has one report in flight at most. */
+static void send_report(struct cfs_heartbeat *h, const char *addr, const struct cfs_report *report)
+{
+	struct receiver *idle = NULL;
+
+	for (struct receiver *to = h->receivers; to < h->receivers + RECEIVERS_MAX; to++) {
+		if (!to->calling)
+			idle = to;
+		else if (!strcmp(to->addr, addr) &&
+			 to->flags == cfs_le32_to_cpu(report->head.flags))
+			return;
+	}
+	if (!idle)
+		return;
+	idle->heartbeat = h;
+	snprintf(idle->addr, sizeof(idle->addr), "%s", addr);
+	idle->flags = cfs_le32_to_cpu(report->head.flags);
+	idle->short_bytes = cfs_report_bytes(report);
+	call_receiver(idle, cfs_report_encode(report, idle->body));
+}
+
+/* The leader may have moved. And a copy of the leader has no member to ask but the original. */
+static void report_to_leader(struct cfs_heartbeat *h, const struct cfs_report *report)
+{
+	if (!h->node->root->raft_leads && *cfs_heartbeat_leader(h) &&
+	    strcmp(h->leader, h->node->host->advertise) != 0)
+		send_report(h, h->leader, report);
+}
+
+static void report_to_contacts(struct cfs_heartbeat *h, const struct cfs_report *report)
+{
+	for (unsigned i = 0; i < h->node->contacts.count; i++)
+		send_report(h, h->node->contacts.all[i], report);
+}
+
+/* True if one has not been heard of lately, and so may have moved. */
+static bool report_to_members(struct cfs_heartbeat *h, const struct cfs_report *report)
+{
+	const struct node_members *ms = h->node->members;
+	bool missing = false;
+
+	for (const struct member *m = ms->m + 1; m < ms->m + ms->count; m++) {
+		if (!m->role)
+			continue;
+		send_report(h, cfs_member_address(ms, m), report);
+		missing |= !cfs_member_is_here(ms, m);
+	}
+	return missing;
+}
+
+static void report_to_all(struct cfs_heartbeat *h)
+{
+	const struct cfs_cluster_node *n = h->node;
+	struct cfs_report report;
+	bool lost;
+
+	h->reported_ns = now(h);
+	cfs_heartbeat_notes(h);
+	if (!cfs_heartbeat_report(h, &report))
+		return;
+	lost = n->host->p.storage ? !n->host->map || !*cfs_heartbeat_leader(h) :
+				    report_to_members(h, &report);
+	for (uint32_t i = 0; n->host->p.storage && n->host->map && i < n->host->map->n_nodes; i++)
+		if (n->host->map->nodes[i].metadata)
+			send_report(h, n->host->map->nodes[i].addr, &report);
+	report_to_leader(h, &report);
+	if (lost)
+		report_to_contacts(h, &report);
+}
+
+static void tick(struct cfs_timer *timer)
+{
+	struct cfs_heartbeat *h = cfs_container_of(timer, struct cfs_heartbeat, timer);
+
+	if (now(h) >= h->reported_ns + CFS_REPORT_EVERY_NS - TICK_NS / 2)
+		report_to_all(h);
+	cfs_timer_set(h->node->host->p.clock, timer, now(h) + TICK_NS);
+	cfs_lineage_tick(h->node);
+	cfs_contacts_update(&h->node->contacts, h->node->host);
+	if (!h->node->host->p.storage)
+		cfs_membership_tick(h->node->membership);
+}
+
+bool cfs_heartbeat_retire(struct cfs_heartbeat *h)
+{
+	if (!h->stopping && h->node->host->map && h->node->host->map->n_nodes > 1) {
+		h->stopping = true;
+		report_to_all(h);
+	}
+	for (const struct receiver *to = h->receivers; to < h->receivers + RECEIVERS_MAX; to++)
+		if (to->calling && to->flags & CFS_REPORT_STOPPING)
+			return true;
+	return false;
+}
+
+struct cfs_heartbeat *cfs_heartbeat_new(struct cfs_cluster_node *n)
+{
+	struct cfs_heartbeat *h = calloc(1, sizeof(*h));
+
+	if (h) {
+		h->node = n;
+		h->timer.fn = tick;
+	}
+	return h;
+}
+
+void cfs_heartbeat_start(struct cfs_heartbeat *h)
+{
+	cfs_timer_set(h->node->host->p.clock, &h->timer, now(h));
+}
+
+void cfs_heartbeat_close(struct cfs_heartbeat *h)
+{
+	if (!h)
+		return;
+	h->closed = true;
+	cfs_timer_cancel(h->node->host->p.clock, &h->timer);
+}
+
+void cfs_heartbeat_free(struct cfs_heartbeat *h)
+{
+	cfs_heartbeat_close(h);
+	free(h);
+}

@@ -1,0 +1,100 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * roster.h - the latest NODE_REPORT of every node. Each metadata server keeps one, so a new leader
+ * knows at once which nodes are up. Metadata reactor only.
+ */
+#ifndef CFS_SERVER_CLUSTER_ROSTER_H
+#define CFS_SERVER_CLUSTER_ROSTER_H
+
+#include "base/base.h"
+#include "base/clock.h"
+#include "placement/map.h"
+#include "server/member/notes.h"
+#include "server/meta/level.h"
+
+#define CFS_REPORT_EVERY_NS (500 * CFS_NSEC_PER_MSEC)
+#define CFS_NODE_DOWN_NS (1500 * CFS_NSEC_PER_MSEC) /* without a report */
+#define CFS_ROSTER_MAX (CFS_MAP_NODES_MAX + 64u)
+
+struct cfs_report {
+	struct cfs_node_report head;
+	struct cfs_target_report targets[CFS_MEMBER_TARGETS_MAX];
+	struct cfs_node_facts facts; /* all zero from a node of format level 1 */
+	struct cfs_notes notes;
+};
+
+struct cfs_roster_entry {
+	struct cfs_report report;
+	uint64_t heard_ns, since_ns; /* the last report; the first after a silence */
+	enum cfs_verdict verdict; /* of this server, if it leads. A refused node is down. */
+	bool disconnected; /* since its last report */
+	uint64_t damage_seen[CFS_MEMBER_TARGETS_MAX]; /* what this leader has passed on to recovery */
+};
+
+struct cfs_roster {
+	struct cfs_clock *clock;
+	uint64_t patient_until_ns; /* silence means nothing: we have just started, or were stalled */
+	unsigned count;
+	struct cfs_roster_entry *entries[CFS_ROSTER_MAX]; /* ordered by address */
+};
+
+/* What the reports say of a map's nodes and targets, by index. NULL: nothing. */
+struct cfs_survey {
+	struct cfs_roster_entry *nodes[CFS_MAP_NODES_MAX];
+	const struct cfs_target_report *targets[CFS_MAP_TARGETS_MAX];
+};
+
+enum cfs_liveness { CFS_LIVE_UNKNOWN, CFS_LIVE_DOWN, CFS_LIVE_UP };
+
+static inline uint32_t cfs_report_targets(const struct cfs_report *report)
+{
+	return cfs_le32_to_cpu(report->head.n_targets);
+}
+
+static inline bool cfs_report_has(const struct cfs_report *report, uint32_t flag)
+{
+	return cfs_le32_to_cpu(report->head.flags) & flag;
+}
+
+static inline enum cfs_level cfs_report_level(const struct cfs_report *report)
+{
+	return report->facts.level ? (enum cfs_level)cfs_le16_to_cpu(report->facts.level) :
+				     CFS_LEVEL_1;
+}
+
+/* The length of its encoding up to the facts. */
+static inline uint32_t cfs_report_bytes(const struct cfs_report *report)
+{
+	return (uint32_t)(sizeof(report->head) +
+			  cfs_report_targets(report) * sizeof(report->targets[0]));
+}
+
+/* Return: the length. */
+uint32_t cfs_report_encode(const struct cfs_report *report, uint8_t out[sizeof(*report)]);
+/* Checks untrusted bytes. Return: 0 or -EPROTO. */
+int cfs_report_decode(const void *body, uint32_t len, struct cfs_report *ret);
+/* NULL if the report has no such target. */
+const struct cfs_target_report *cfs_report_target(const struct cfs_report *report, uint32_t id);
+
+void cfs_roster_clear(struct cfs_roster *roster);
+/* True if it says something new about who is there. That outdates every survey. */
+bool cfs_roster_note(struct cfs_roster *roster, const struct cfs_report *report);
+/* NULL if nobody has reported from there. */
+struct cfs_roster_entry *cfs_roster_find(const struct cfs_roster *roster, const char *addr);
+
+/* These accept NULL. */
+bool cfs_roster_is_fresh(const struct cfs_roster *roster, const struct cfs_roster_entry *entry);
+enum cfs_liveness cfs_roster_node_live(const struct cfs_roster *roster,
+				       const struct cfs_roster_entry *entry);
+enum cfs_liveness cfs_roster_target_live(const struct cfs_roster *roster,
+					 const struct cfs_roster_entry *entry,
+					 const struct cfs_target_report *target);
+
+/*
+ * A report speaks for the node that has one of its targets. It may come from a new address, but only
+ * while the old one is silent.
+ */
+void cfs_roster_survey(const struct cfs_roster *roster, const struct cfs_map *map,
+		       struct cfs_survey *ret);
+
+#endif

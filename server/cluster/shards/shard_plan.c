@@ -1,0 +1,316 @@
+// SPDX-License-Identifier: MIT
+/*
+ * shard_plan.c - which nodes run a shard, and which of them leads. The members of a shard change
+ * only while it has a leader, so one without a quorum waits for any of its disks to return.
+ */
+#include "server/cluster/shards/coordinator_i.h"
+
+#include "server/cluster/map/maintenance.h"
+
+#include <claudefs/wire_recover.h>
+#include <inttypes.h>
+#include <string.h>
+
+#define FREE_MIN_BYTES (64 * CFS_MIB) /* of a new member's target */
+#define REPLACE_FAILED_EVERY_NS (60 * CFS_NSEC_PER_SEC)
+#define BALANCE_EVERY_NS (3 * CFS_NSEC_PER_SEC)
+#define STEADY_NS (5 * CFS_NSEC_PER_SEC) /* that a member has run before it is asked to lead */
+
+/* In the order of their weight. */
+enum cost { COST_TARGET = 1, COST_NODE = 1 << 8, COST_RACK = 1 << 16 };
+
+static const struct cfs_target *target_of(const struct cfs_coordinator *c,
+					  const struct cfs_shard_member *m)
+{
+	return cfs_map_target(c->node->host->map, (uint32_t)m->target);
+}
+
+static unsigned count_staying(const struct cfs_shard_entry *e)
+{
+	unsigned count = 0;
+
+	for (uint64_t i = 0; i < e->n_members; i++)
+		count += e->members[i].state == CFS_MEMBER_STAYS;
+	return count;
+}
+
+/* ---- new members ---- */
+
+static bool is_eligible(const struct cfs_coordinator *c, const struct cfs_survey *survey,
+			uint32_t index, bool chosen)
+{
+	const struct cfs_map *map = c->node->host->map;
+	const struct cfs_target *t = &map->targets[index];
+	const struct cfs_target_report *report = survey->targets[index];
+
+	return t->up && report &&
+	       (!c->node->tier || survey->nodes[t->node]->report.facts.s3_mode) &&
+	       (t->state == CFS_TARGET_IN || (chosen && t->state == CFS_TARGET_DRAINED)) &&
+	       !map->nodes[t->node].leaving &&
+	       !(cfs_le32_to_cpu(report->flags) &
+		 (CFS_TARGET_REPORT_ZONED | CFS_TARGET_REPORT_FAILING)) &&
+	       cfs_le64_to_cpu(report->free_bytes) >= FREE_MIN_BYTES;
+}
+
+struct costs {
+	uint32_t nodes[CFS_MAP_NODES_MAX], targets[CFS_MAP_TARGETS_MAX];
+	bool taken[CFS_MAP_NODES_MAX];
+};
+
+static void weigh_member(const struct cfs_coordinator *c, const struct cfs_shard_member *m,
+			 bool same_shard, struct costs *costs)
+{
+	const struct cfs_map *map = c->node->host->map;
+	const struct cfs_target *t = target_of(c, m);
+
+	if (!t)
+		return;
+	costs->taken[t->node] |= same_shard;
+	if (m->state != CFS_MEMBER_STAYS)
+		return;
+	costs->nodes[t->node] += COST_NODE;
+	costs->targets[t - map->targets] += COST_TARGET;
+	for (uint32_t i = 0; same_shard && map->nodes[t->node].rack[0] && i < map->n_nodes; i++)
+		if (!strcmp(map->nodes[i].rack, map->nodes[t->node].rack))
+			costs->nodes[i] += COST_RACK;
+}
+
+static const struct cfs_target *best_target(const struct cfs_coordinator *c, uint32_t shard,
+					    const struct cfs_map_node *only)
+{
+	const struct cfs_survey *survey = cfs_membership_survey(c->node->membership);
+	const struct cfs_map *map = c->node->host->map;
+	const struct cfs_target *best = NULL;
+	uint32_t lowest = UINT32_MAX;
+	struct costs costs = { 0 };
+
+	for (uint32_t i = 1; i < c->draft.n_shards; i++)
+		for (uint64_t k = 0; k < c->draft.shards[i].n_members; k++)
+			weigh_member(c, &c->draft.shards[i].members[k], i == shard, &costs);
+	for (uint32_t i = 0; i < map->n_targets; i++) {
+		const struct cfs_target *t = &map->targets[i];
+		const struct cfs_map_node *node = &map->nodes[t->node];
+		uint32_t cost = costs.nodes[t->node] + costs.targets[i];
+
+		if (node->metadata) /* it runs shard 0 */
+			cost += node->id == t->id ? COST_NODE + COST_TARGET : COST_NODE;
+		if (cost < lowest && !costs.taken[t->node] && (!only || node == only) &&
+		    is_eligible(c, survey, i, only)) {
+			lowest = cost;
+			best = t;
+		}
+	}
+	return best;
+}
+
+bool cfs_shard_plan_member(struct cfs_coordinator *c, uint32_t shard,
+			   const struct cfs_map_node *node)
+{
+	struct cfs_shard_entry *e = &c->draft.shards[shard];
+	const struct cfs_target *t =
+		e->n_members < CFS_SHARD_MEMBERS_MAX ? best_target(c, shard, node) : NULL;
+	struct cfs_clock *clock = c->node->host->p.clock;
+	uint32_t id = 0;
+
+	if (!t)
+		return false;
+	while (id < CFS_SHARDS_MAX || cfs_shard_member(e, id))
+		id = (uint32_t)clock->ops->random(clock) * CFS_SHARDS_MAX + shard;
+	e->members[e->n_members++] =
+		(struct cfs_shard_member){ .id = id,
+					   .target = t->id,
+					   .incarnation = t->incarnation,
+					   .dedicated = t->state == CFS_TARGET_DRAINED };
+	return true;
+}
+
+static void drop_member(struct cfs_shard_entry *e, uint64_t index)
+{
+	for (e->n_members--; index < e->n_members; index++)
+		e->members[index] = e->members[index + 1];
+	e->members[index] = (struct cfs_shard_member){ 0 };
+}
+
+/* Two voters stop when either fails, which is worse than one. */
+void cfs_shard_plan_fill(struct cfs_coordinator *c, uint32_t shard)
+{
+	struct cfs_shard_entry *e = &c->draft.shards[shard];
+	const unsigned before = count_staying(e);
+
+	while (count_staying(e) < e->voters && cfs_shard_plan_member(c, shard, NULL))
+		;
+	if (before < 2 && count_staying(e) == 2)
+		drop_member(e, e->n_members - 1);
+}
+
+/* ---- members that have to go ---- */
+
+static bool is_overdue(const struct cfs_coordinator *c, const struct cfs_target *t,
+		       const struct member_seen *seen)
+{
+	const struct cfs_host *host = c->node->host;
+
+	return host->p.down_out_ms &&
+	       !cfs_maintenance_left_s(&host->map->nodes[t->node], host->p.clock) &&
+	       coordinator_now(c) >
+		       cfs_max(seen->last_ns, c->since_ns) +
+			       cfs_max(host->p.down_out_ms * CFS_NSEC_PER_MSEC, SHARD_PATIENCE_NS);
+}
+
+static void review_member(struct cfs_coordinator *c, uint32_t shard, uint64_t index)
+{
+	const enum member_condition condition = cfs_coordinator_condition(c, shard, index);
+	struct cfs_shard_entry *e = &c->draft.shards[shard];
+	struct cfs_shard_member *m = &e->members[index];
+	const struct cfs_target *t = target_of(c, m);
+	struct shard_seen *s = &c->seen[shard];
+	const bool failed =
+		condition == MEMBER_FAILED &&
+		(!s->replaced_ns || coordinator_now(c) > s->replaced_ns + REPLACE_FAILED_EVERY_NS);
+
+	if (m->state != CFS_MEMBER_STAYS ||
+	    (m->id == s->leader.member && condition != MEMBER_LEADER))
+		return;
+	if (!t || t->state == CFS_TARGET_LOST || !cfs_same_disk(t->incarnation, m->incarnation) ||
+	    failed) {
+		m->state = CFS_MEMBER_IS_LOST;
+		s->replaced_ns = failed ? coordinator_now(c) : s->replaced_ns;
+	} else if (t->state == CFS_TARGET_REMOVED ||
+		   (t->state == CFS_TARGET_DRAINED && !m->dedicated) ||
+		   (condition == MEMBER_DOWN && is_overdue(c, t, &s->members[index]))) {
+		m->state = CFS_MEMBER_LEAVES;
+		/* Only a removal goes ahead without a replacement. */
+		if (!cfs_shard_plan_member(c, shard, NULL) &&
+		    (t->state != CFS_TARGET_REMOVED || !count_staying(e)))
+			m->state = CFS_MEMBER_STAYS;
+	}
+	if (m->state != CFS_MEMBER_STAYS)
+		cfs_info("shard %" PRIu32 " leaves target %" PRIu64, shard, m->target);
+}
+
+static bool is_formed(const struct cfs_coordinator *c, uint32_t shard)
+{
+	const struct cfs_shard_entry *e = &c->table.shards[shard];
+
+	for (uint64_t i = 0; i < e->n_members; i++)
+		if (e->members[i].state == CFS_MEMBER_STAYS &&
+		    cfs_coordinator_condition(c, shard, i) < MEMBER_FOLLOWER)
+			return false;
+	return true;
+}
+
+static void plan_shard(struct cfs_coordinator *c, uint32_t shard)
+{
+	const struct cfs_member_report *leader = &c->seen[shard].leader;
+	struct cfs_shard_entry *e = &c->draft.shards[shard];
+	const struct cfs_shard_member *departed = cfs_shard_member(e, leader->departed);
+
+	if (leader->retired) {
+		cfs_info("shard %" PRIu32 " is removed", shard);
+		*e = (struct cfs_shard_entry){ .state = CFS_SHARD_REMOVED,
+					       .life = e->life,
+					       .journals = e->journals,
+					       .generation = (uint32_t)leader->next_generation };
+	} else if (e->state == CFS_SHARD_FOUNDING) {
+		e->state = leader->founded ? CFS_SHARD_FORMING : CFS_SHARD_FOUNDING;
+	} else if (e->state == CFS_SHARD_FORMING && is_formed(c, shard)) {
+		cfs_info("shard %" PRIu32 " is ready", shard);
+		e->state = CFS_SHARD_ACTIVE;
+	} else if (e->state == CFS_SHARD_RETIRING && leader->load.volumes) {
+		e->state = CFS_SHARD_DRAINING;
+	} else if (departed && departed->state != CFS_MEMBER_STAYS && e->n_members > 1) {
+		drop_member(e, (uint64_t)(departed - e->members));
+	} else if (!leader->load.deletion_held) {
+		/* During the hold, a new member could overwrite a better survivor's checkpoint. */
+		for (uint64_t i = 0; i < c->table.shards[shard].n_members; i++)
+			review_member(c, shard, i);
+		cfs_shard_plan_fill(c, shard);
+	}
+}
+
+/* The former members stop, because they are no longer listed. */
+static void adopt_seed(struct cfs_shard_entry *e, const struct cfs_shard_seed *seed)
+{
+	cfs_warn("shard %" PRIu32 " restarts from the metadata recovered on target %" PRIu64,
+		 cfs_member_shard(seed->member), seed->target);
+	memset(e->members, 0, sizeof(e->members));
+	e->members[0] = (struct cfs_shard_member){ .id = seed->member,
+						   .target = seed->target,
+						   .incarnation = seed->incarnation };
+	e->n_members = 1;
+	if (seed->life != e->life)
+		e->voters = CFS_SHARD_VOTERS_DEFAULT;
+	if (seed->life != e->life || !cfs_shard_may_have_files(e))
+		e->state = CFS_SHARD_ACTIVE;
+	e->life = seed->life;
+	cfs_shard_give_up_unknown(e, &seed->target); /* the recovery has replaced them */
+	e->generation = seed->generation;
+	e->floor = cfs_generation_first_number((uint32_t)seed->generation);
+}
+
+void cfs_shard_plan(struct cfs_coordinator *c)
+{
+	for (uint32_t shard = 1; shard < c->table.n_shards; shard++)
+		if (cfs_seed_supersedes(&c->seen[shard].seed, &c->table.shards[shard]))
+			adopt_seed(&c->draft.shards[shard], &c->seen[shard].seed);
+		else if (cfs_shard_exists(&c->table.shards[shard]) &&
+			 cfs_coordinator_is_up(c, shard))
+			plan_shard(c, shard);
+}
+
+/* ---- leaders ---- */
+
+/* The index of the node that leads the shard, or -1. */
+static int leading_node(const struct cfs_coordinator *c, uint32_t shard)
+{
+	const struct cfs_shard_member *m =
+		cfs_shard_member(&c->table.shards[shard], c->seen[shard].leader.member);
+	const struct cfs_target *t = NULL;
+
+	if (!shard)
+		t = cfs_map_target(c->node->host->map, c->node->root->journal_target.id);
+	else if (m && cfs_coordinator_is_up(c, shard))
+		t = target_of(c, m);
+	return t ? (int)t->node : -1;
+}
+
+/* A handover interrupts its shard briefly, so it must narrow the difference between two nodes. */
+static void choose_successor(struct cfs_coordinator *c, uint32_t shard, uint8_t *leaders)
+{
+	const struct cfs_shard_entry *e = &c->table.shards[shard];
+	const int from = leading_node(c, shard);
+	struct shard_seen *s = &c->seen[shard];
+	const struct cfs_target *best = NULL;
+
+	s->successor = 0;
+	for (uint64_t i = 0; from >= 0 && i < e->n_members; i++) {
+		const struct cfs_target *t = target_of(c, &e->members[i]);
+
+		if (!t || e->members[i].state != CFS_MEMBER_STAYS ||
+		    cfs_coordinator_condition(c, shard, i) != MEMBER_FOLLOWER ||
+		    coordinator_now(c) < s->members[i].first_ns + STEADY_NS ||
+		    leaders[t->node] + 1 >= leaders[from] ||
+		    (best && leaders[t->node] >= leaders[best->node]))
+			continue;
+		best = t;
+		s->successor = e->members[i].id;
+	}
+	if (best) {
+		leaders[from]--;
+		leaders[best->node]++;
+	}
+}
+
+void cfs_shard_plan_leaders(struct cfs_coordinator *c)
+{
+	uint8_t leaders[CFS_MAP_NODES_MAX] = { 0 };
+
+	if (coordinator_now(c) < c->balanced_ns + BALANCE_EVERY_NS)
+		return;
+	c->balanced_ns = coordinator_now(c);
+	for (uint32_t shard = 0; shard < c->table.n_shards; shard++)
+		if (leading_node(c, shard) >= 0)
+			leaders[leading_node(c, shard)]++;
+	for (uint32_t shard = 1; shard < c->table.n_shards; shard++)
+		choose_successor(c, shard, leaders);
+}

@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: MIT
+/* shard_commit.c - the items of a COMMIT as the leader sees them before the log does. */
+#include "server/leader/shard_i.h"
+
+void commit_first(struct shard_commit *c, const struct shard_op *op)
+{
+	commit_first_of(c, op->body, op->len);
+}
+
+void commit_first_of(struct shard_commit *c, const uint8_t *body, uint32_t len)
+{
+	struct cfs_commit_req req = { .n = 0 };
+
+	c->len = len;
+	cfs_cursor_init(&c->cur, body, len);
+	cfs_take_struct(&c->cur, &req);
+	c->left = cfs_le32_to_cpu(req.n);
+}
+
+bool commit_next(struct shard_commit *c)
+{
+	c->at = c->len - (uint32_t)c->cur.left;
+	if (!c->left || !cfs_take_struct(&c->cur, &c->item))
+		return false;
+	c->left--;
+	cfs_take(&c->cur, cfs_le32_to_cpu(c->item.inline_len), "inline data");
+	c->extents = cfs_take_array(&c->cur, cfs_le32_to_cpu(c->item.n_extents),
+				    sizeof(struct cfs_extent), "extents");
+	if (cfs_le32_to_cpu(c->item.flags) & CFS_CI_WRITEBACK)
+		cfs_take_struct(&c->cur, &c->writeback);
+	return !c->cur.err;
+}
+
+bool commit_is_stale(struct cfs_shard *s, const struct shard_op *op)
+{
+	struct shard_commit c;
+
+	if (op->opcode != CFS_OP_COMMIT || op->sess->leases_known)
+		return false;
+	for (commit_first(&c, op); commit_next(&c);) {
+		uint64_t ino = cfs_le64_to_cpu(c.item.ino);
+		const struct cfs_lease_obj *obj = cfs_lease_obj(&s->leases, ino);
+		struct cfs_attr attr;
+
+		if (!(cfs_le32_to_cpu(c.item.flags) & CFS_CI_WRITEBACK) ||
+		    lease_held(s, op->sess, ino) == CFS_LEASE_EXCL ||
+		    cfs_meta_getattr(s->p.meta, ino, &attr))
+			continue;
+		if ((obj && obj->excl) ||
+		    cfs_data_version(cfs_le64_to_cpu(attr.change)) !=
+			    cfs_data_version(cfs_le64_to_cpu(c.writeback.change)))
+			return true;
+	}
+	return false;
+}

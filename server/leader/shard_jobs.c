@@ -1,0 +1,391 @@
+// SPDX-License-Identifier: MIT
+/*
+ * shard_jobs.c - the leader's background work on volumes. All progress is replicated state, so a new
+ * leader simply goes on.
+ *
+ * Each kind of work has a lane with one round of records in the log at a time. A lane starts its next
+ * round at once if the last one advanced, and otherwise at the next tick. Requests run in between.
+ */
+#include "base/errname.h"
+#include "server/leader/shard_volume.h"
+
+#include <inttypes.h>
+
+#define UNLINKS_MAX 128u /* of one round */
+#define LOOKS_MAX 64u /* jobs, schedules or volumes that one round examines */
+#define CLONE_IDLE_NS (60 * CFS_NSEC_PER_SEC)
+#define PRESSURE_DIVISOR 10u /* the trash expires early while less than this part is free */
+#define WARN_EVERY_NS (600 * CFS_NSEC_PER_SEC)
+
+enum lane_id {
+	LANE_SCAN,
+	LANE_CLONE,
+	LANE_REMOVE,
+	LANE_REAP,
+	LANE_FORGET,
+	LANE_SCHEDULE,
+	LANE_TRASH,
+	LANES
+};
+
+struct lane {
+	unsigned busy; /* records in progress */
+	bool resting; /* until the next tick */
+	bool stirred; /* it had work or a kick since its cursor was at the start */
+	uint64_t cursor;
+	uint64_t last; /* of this pass over deleted snapshots, so that new ones cannot prolong it */
+};
+
+struct shard_jobs {
+	struct cfs_shard *shard;
+	struct cfs_timer timer;
+	struct lane lanes[LANES];
+	enum lane_id current; /* whose round is being started */
+	uint64_t removing_dir, schedule_seconds;
+	uint32_t forgotten_slot;
+	uint64_t warned_ns;
+	struct {
+		uint64_t job, polled_ns;
+	} clones[CFS_CLONES_MAX];
+};
+
+/* The record waits on the run list, because this may be called in the middle of a listing. */
+static void submit(struct cfs_shard *s, uint16_t opcode, const void *body, size_t len)
+{
+	struct shard_op *op = op_own(s, opcode, body, (uint32_t)len);
+
+	if (!op)
+		return;
+	op->lane = (uint8_t)(s->jobs->current + 1);
+	op->status = EAGAIN; /* unless it is applied */
+	s->jobs->lanes[s->jobs->current].busy++;
+	s->jobs->lanes[s->jobs->current].stirred = true;
+	cfs_list_add_tail(&s->run, &op->wait_link);
+}
+
+static void step(struct cfs_shard *s, enum cfs_step_kind kind, uint64_t id, uint64_t value)
+{
+	const struct cfs_step body = { cfs_cpu_to_le64(kind), cfs_cpu_to_le64(id),
+				       cfs_cpu_to_le64(value) };
+
+	submit(s, CFS_LOG_STEP, &body, sizeof(body));
+}
+
+static void unlink_entry(void *arg, uint64_t dir, const char *name, uint32_t len, bool is_dir)
+{
+	struct {
+		struct cfs_unlink_req req;
+		char name[CFS_NAME_MAX];
+	} body = { .req = { .dir = cfs_cpu_to_le64(dir),
+			    .name_len = cfs_cpu_to_le32(len),
+			    .rmdir = is_dir } };
+
+	memcpy(body.name, name, len);
+	submit(arg, CFS_LOG_UNLINK, &body, sizeof(body.req) + len);
+}
+
+/* ---- the lanes. Each returns true if it has more to examine ---- */
+
+/* At the end of a pass. False if another one would find nothing. */
+static bool rewind_lane(struct lane *lane)
+{
+	const bool again = lane->stirred;
+
+	lane->cursor = 0;
+	lane->stirred = false;
+	return again;
+}
+
+static bool run_scan(struct cfs_shard *s, struct lane *lane)
+{
+	const struct cfs_volumes_state *state = cfs_meta_volumes(s->p.meta);
+
+	(void)lane;
+	if (state->phase == CFS_COUNT_ENTRIES || state->phase == CFS_COUNT_INODES)
+		step(s, CFS_STEP_COUNT, 0, 0);
+	else if (state->converting)
+		step(s, CFS_STEP_CONVERT, 0, 0);
+	return false;
+}
+
+/* When it was last polled. A new job takes the place that has been idle longest. */
+static uint64_t *polled_ns(struct cfs_shard *s, uint64_t job)
+{
+	struct shard_jobs *j = s->jobs;
+	unsigned oldest = 0;
+
+	for (unsigned i = 0; i < CFS_CLONES_MAX; i++) {
+		if (j->clones[i].job == job)
+			return &j->clones[i].polled_ns;
+		if (j->clones[i].polled_ns < j->clones[oldest].polled_ns)
+			oldest = i;
+	}
+	j->clones[oldest].job = job;
+	j->clones[oldest].polled_ns = s->now_ns;
+	return &j->clones[oldest].polled_ns;
+}
+
+void jobs_clone_polled(struct cfs_shard *s, const struct cfs_msg *msg)
+{
+	struct cfs_volume_req req;
+
+	memcpy(&req, msg->body, sizeof(req));
+	if (cfs_le32_to_cpu(req.action) == CFS_QUERY_CLONE)
+		*polled_ns(s, cfs_le64_to_cpu(req.id)) = s->now_ns;
+}
+
+/* The next job in turn. False once in each pass. */
+static bool next_job(struct cfs_shard *s, struct lane *lane, uint64_t *ret_id,
+		     struct cfs_tree_job *ret)
+{
+	*ret_id = lane->cursor;
+	if (!cfs_meta_next_job(s->p.meta, ret_id, ret))
+		return false;
+	lane->cursor = *ret_id + 1;
+	return true;
+}
+
+static bool run_clone(struct cfs_shard *s, struct lane *lane)
+{
+	struct cfs_tree_job job;
+	uint64_t id;
+
+	if (!cfs_meta_volumes(s->p.meta)->clones)
+		return false;
+	for (unsigned left = LOOKS_MAX; left && !lane->busy; left--) {
+		if (!next_job(s, lane, &id, &job))
+			return rewind_lane(lane);
+		if (job.state == CFS_JOB_REMOVING)
+			continue;
+		shard_space(s);
+		if (s->now_ns - *polled_ns(s, id) > CLONE_IDLE_NS)
+			step(s, CFS_STEP_FAIL, id, 0);
+		else if (job.state == CFS_CLONE_COPYING)
+			step(s, s->state_full ? CFS_STEP_FAIL : CFS_STEP_CLONE, id, ENOSPC);
+	}
+	return true;
+}
+
+static bool run_remove(struct cfs_shard *s, struct lane *lane)
+{
+	struct cfs_tree_job job;
+	uint64_t id;
+
+	for (unsigned left = LOOKS_MAX; left; left--) {
+		int rc;
+
+		if (!next_job(s, lane, &id, &job))
+			return rewind_lane(lane);
+		if (job.state != CFS_JOB_REMOVING)
+			continue;
+		rc = cfs_meta_removable(s->p.meta, id, &s->jobs->removing_dir, UNLINKS_MAX,
+					unlink_entry, s);
+		if (rc == -ENOENT)
+			step(s, CFS_STEP_END, id, 0);
+		else if (!rc)
+			lane->cursor = id;
+		return rc >= 0;
+	}
+	return true;
+}
+
+/* A snapshot that a client keeps open must not delay the others, so they are forgotten in turn. */
+static bool run_deleted(struct cfs_shard *s, struct lane *lane)
+{
+	const bool forgets = s->jobs->current == LANE_FORGET;
+	uint32_t slot;
+	bool reaped;
+
+	if (!lane->cursor)
+		lane->last = cfs_meta_volumes(s->p.meta)->last_id;
+	for (unsigned left = LOOKS_MAX; left; left--, lane->cursor++) {
+		if (!cfs_meta_next_deleted(s->p.meta, &lane->cursor, &slot, &reaped))
+			return rewind_lane(lane);
+		if (lane->cursor > lane->last) {
+			rewind_lane(lane);
+			return true;
+		}
+		if (reaped != forgets)
+			continue;
+		if (forgets)
+			s->jobs->forgotten_slot = slot;
+		step(s, forgets ? CFS_STEP_FORGET : CFS_STEP_REAP, lane->cursor, 0);
+		lane->cursor += forgets;
+		break;
+	}
+	return true;
+}
+
+uint32_t jobs_forgets(const struct cfs_shard *s, const struct shard_op *op)
+{
+	return op->lane == LANE_FORGET + 1 ? s->jobs->forgotten_slot : 0;
+}
+
+static bool run_schedule(struct cfs_shard *s, struct lane *lane)
+{
+	const uint64_t now_s = cfs_clock_real_ns(s->p.clock) / CFS_NSEC_PER_SEC;
+	struct cfs_schedule_state rule = { .dir = lane->cursor,
+					   .seconds = s->jobs->schedule_seconds };
+	const bool found = cfs_meta_next_schedule(s->p.meta, &rule);
+
+	lane->cursor = found ? rule.dir : 0;
+	s->jobs->schedule_seconds = found ? rule.seconds + 1 : 0;
+	if (!found)
+		return false;
+	shard_space(s);
+	if (rule.expired.len) {
+		s->jobs->schedule_seconds--;
+		unlink_entry(s, cfs_ino_in_slot(rule.dir, CFS_SLOT_SNAPDIR), rule.expired.bytes,
+			     rule.expired.len, true);
+	} else if (!s->state_full &&
+		   (!rule.rule.last_ns ||
+		    now_s / rule.seconds > rule.rule.last_ns / CFS_NSEC_PER_SEC / rule.seconds)) {
+		const struct cfs_scheduled body = { cfs_cpu_to_le64(rule.dir),
+						    cfs_cpu_to_le64(rule.seconds),
+						    cfs_cpu_to_le64(now_s) };
+
+		submit(s, CFS_LOG_SNAPSHOT, &body, sizeof(body));
+	}
+	return true;
+}
+
+static bool under_pressure(struct cfs_shard *s)
+{
+	shard_space(s);
+	return s->p.space &&
+	       (space_pool(s) < s->space_total / PRESSURE_DIVISOR ||
+		s->space.state_limit - cfs_min(s->space.state_used, s->space.state_limit) <
+			s->space.state_limit / PRESSURE_DIVISOR);
+}
+
+/* Under pressure the oldest entries go, but only after the last ones have given their space back. */
+static bool run_trash(struct cfs_shard *s, struct lane *lane)
+{
+	const uint64_t now_ns = cfs_clock_real_ns(s->p.clock);
+	uint64_t oldest_ns, seconds, victim = 0, victim_ns = UINT64_MAX;
+	bool more = true;
+
+	for (unsigned left = LOOKS_MAX; left; left--, lane->cursor++) {
+		more = cfs_meta_next_trash(s->p.meta, &lane->cursor, &oldest_ns, &seconds);
+		if (!more) {
+			lane->cursor = 0;
+			break;
+		}
+		if (oldest_ns + seconds * CFS_NSEC_PER_SEC < now_ns) {
+			step(s, CFS_STEP_EXPIRE, lane->cursor, now_ns - seconds * CFS_NSEC_PER_SEC);
+			return true;
+		}
+		if (oldest_ns < victim_ns) {
+			victim = lane->cursor;
+			victim_ns = oldest_ns;
+		}
+	}
+	if (victim && !cfs_meta_dying(s->p.meta) && under_pressure(s)) {
+		cfs_shard_delete_soon(s);
+		step(s, CFS_STEP_EXPIRE, victim, UINT64_MAX);
+	}
+	return more;
+}
+
+/* ---- running them ---- */
+
+static bool has_work(const struct cfs_volumes_state *state)
+{
+	return (state->phase != CFS_COUNT_ABSENT && state->phase != CFS_COUNT_READY) ||
+	       state->converting || state->jobs || state->deleting || state->schedules ||
+	       state->trash_entries;
+}
+
+static void run_soon(struct cfs_shard *s)
+{
+	if (s->ready && has_work(cfs_meta_volumes(s->p.meta)) && !cfs_timer_armed(&s->jobs->timer))
+		cfs_timer_set(s->p.clock, &s->jobs->timer, s->now_ns + 1);
+}
+
+static void run_lanes(struct cfs_timer *timer)
+{
+	static bool (*const run[LANES])(struct cfs_shard *, struct lane *) = {
+		[LANE_SCAN] = run_scan,	     [LANE_CLONE] = run_clone,
+		[LANE_REMOVE] = run_remove,  [LANE_REAP] = run_deleted,
+		[LANE_FORGET] = run_deleted, [LANE_SCHEDULE] = run_schedule,
+		[LANE_TRASH] = run_trash,
+	};
+	struct shard_jobs *j = cfs_container_of(timer, struct shard_jobs, timer);
+	struct cfs_shard *s = j->shard;
+
+	s->now_ns = cfs_clock_boot_ns(s->p.clock);
+	/* During the grace period, not every lease that must be recalled is known. */
+	for (j->current = 0; !s->grace && j->current < LANES; j->current++) {
+		struct lane *lane = &j->lanes[j->current];
+
+		if (lane->busy || lane->resting)
+			continue;
+		lane->resting = !run[j->current](s, lane);
+		if (!lane->busy && !lane->resting)
+			run_soon(s);
+	}
+	shard_run(s);
+}
+
+void jobs_kick(struct cfs_shard *s)
+{
+	for (struct lane *lane = s->jobs->lanes; lane < s->jobs->lanes + LANE_SCHEDULE; lane++) {
+		lane->resting = false;
+		lane->stirred |= lane->cursor != 0;
+	}
+	run_soon(s);
+}
+
+void jobs_tick(struct cfs_shard *s)
+{
+	s->jobs->lanes[LANE_SCHEDULE].resting = s->jobs->lanes[LANE_TRASH].resting = false;
+	jobs_kick(s);
+}
+
+void jobs_op_done(struct cfs_shard *s, const struct shard_op *op)
+{
+	struct shard_jobs *j = s->jobs;
+	struct lane *lane = &j->lanes[op->lane - 1];
+
+	if (op->opcode == CFS_LOG_SNAPSHOT && op->status && op->status != EAGAIN &&
+	    (!j->warned_ns || s->now_ns - j->warned_ns > WARN_EVERY_NS)) {
+		j->warned_ns = s->now_ns;
+		cfs_warn("directory %" PRIu64 ": its scheduled snapshot cannot be taken: %s",
+			 cfs_get_le64(op->body), cfs_error_name(op->status));
+	}
+	lane->busy--;
+	lane->resting = op->status && op->opcode != CFS_LOG_SNAPSHOT;
+	if (op->status)
+		run_soon(s);
+	else
+		jobs_kick(s);
+}
+
+bool jobs_free_space(struct cfs_shard *s)
+{
+	const struct cfs_volumes_state *state = cfs_meta_volumes(s->p.meta);
+
+	return state->jobs > state->clones || s->jobs->lanes[LANE_REAP].busy ||
+	       (state->trash_entries && s->leader && under_pressure(s));
+}
+
+void jobs_stop(struct cfs_shard *s)
+{
+	cfs_timer_cancel(s->p.clock, &s->jobs->timer);
+	memset(s->jobs->clones, 0, sizeof(s->jobs->clones));
+}
+
+int jobs_init(struct cfs_shard *s)
+{
+	s->jobs = calloc(1, sizeof(*s->jobs));
+	if (!s->jobs)
+		return -ENOMEM;
+	s->jobs->shard = s;
+	s->jobs->timer.fn = run_lanes;
+	return 0;
+}
+
+void jobs_free(struct cfs_shard *s)
+{
+	free(s->jobs);
+}

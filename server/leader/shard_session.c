@@ -1,0 +1,461 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * shard_session.c - sessions as the leader knows them: connections, deadlines, fencing, reclaim.
+ *
+ * The table mirrors the sessions of the state; it exists on a leader only, from its first applied entry on.
+ * Deadlines: a heartbeat that is answered renews every lease of its session. It is not answered while the
+ * session owes an answer to a recall for too long: so the deadline of a session that lives but does not
+ * let go comes too. Nothing else ends a lease: a session is fenced only after its deadline, when its
+ * client has dropped everything by itself.
+ */
+#include "server/leader/shard_access.h"
+#include "server/leader/shard_volume.h"
+
+#include <sys/stat.h>
+
+struct shard_sess *sess_find(struct cfs_shard *s, uint64_t id)
+{
+	struct cfs_hnode *n;
+
+	for (n = cfs_htable_chain(&s->sessions, cfs_hash_u64(id)); n; n = n->next) {
+		struct shard_sess *sess = cfs_container_of(n, struct shard_sess, node);
+
+		if (sess->id == id)
+			return sess;
+	}
+	return NULL;
+}
+
+/* a session of the state; the same again is fine */
+int sess_add(struct cfs_shard *s, uint64_t id, uint32_t slots, const char *name, size_t name_len,
+	     struct shard_sess **ret_sess)
+{
+	struct shard_sess *sess = sess_find(s, id);
+
+	if (sess) {
+		*ret_sess = sess;
+		return 0;
+	}
+	CFS_ASSERT(slots <= CFS_SLOTS_MAX);
+	sess = calloc(1, sizeof(*sess) + slots * sizeof(sess->slots[0]));
+	if (!sess)
+		return -ENOMEM;
+	sess->name = strndup(name, name_len);
+	if (!sess->name) {
+		free(sess);
+		return -ENOMEM;
+	}
+	sess->id = id;
+	sess->n_slots = slots;
+	sess->deadline_ns = s->now_ns + s->lease_ns;
+	cfs_list_init(&sess->conns);
+	cfs_list_init(&sess->ops);
+	cfs_list_init(&sess->brks);
+	cfs_lease_owner_init(&sess->leases);
+	cfs_htable_add(&s->sessions, &sess->node, cfs_hash_u64(id));
+	cfs_list_add_tail(&s->sess_list, &sess->link);
+	*ret_sess = sess;
+	return 0;
+}
+
+void sess_bind(struct cfs_shard *s, struct shard_sess *sess, struct shard_conn *c)
+{
+	CFS_ASSERT(!c->sess);
+	c->sess = sess;
+	c->session = sess->id;
+	cfs_list_add_tail(&sess->conns, &c->sess_link);
+	sess->n_conns++;
+	sess->knows_volumes |= c->knows_volumes;
+	sess->follows_junctions |= c->follows_junctions;
+	sess->leases.collects |= c->collects;
+	if (c->role == CFS_ROLE_CALLBACK) {
+		sess->cb = c;
+		break_resend(s, sess, true);
+	}
+}
+
+void sess_unbind(struct shard_conn *c)
+{
+	if (!c->sess)
+		return;
+	if (c->sess->cb == c)
+		c->sess->cb = NULL;
+	cfs_list_del(&c->sess_link);
+	c->sess->n_conns--;
+	c->sess = NULL;
+}
+
+/* requests that are in the log keep going, without a session to remember them */
+static void sess_drop_ops(struct cfs_shard *s, struct shard_sess *sess, uint32_t status)
+{
+	while (!cfs_list_empty(&sess->ops)) {
+		struct shard_op *op = cfs_list_first(&sess->ops, struct shard_op, sess_link);
+
+		if (op->state == OP_LOG || op->state == OP_READY) {
+			cfs_list_del(&op->sess_link);
+			op->sess = NULL;
+			continue;
+		}
+		op_abort(s, op, status);
+	}
+}
+
+static void sess_free(struct cfs_shard *s, struct shard_sess *sess)
+{
+	while (!cfs_list_empty(&sess->conns))
+		sess_unbind(cfs_list_first(&sess->conns, struct shard_conn, sess_link));
+	space_set_grant(s, sess, 0);
+	cfs_lease_drop_owner(&s->leases, &sess->leases);
+	cfs_htable_del(&s->sessions, &sess->node);
+	cfs_list_del(&sess->link);
+	free(sess->name);
+	free(sess);
+}
+
+/* it is closed in the log, and that is applied */
+void sess_drop(struct cfs_shard *s, struct shard_sess *sess)
+{
+	struct cfs_list *pos;
+
+	sess_drop_ops(s, sess, CFS_E_BADSESSION);
+	break_drop_session(s, sess);
+	cfs_list_for_each(pos, &sess->leases.leases)
+		open_kick(s, cfs_list_entry(pos, struct cfs_lease, owner_link)->obj->ino);
+	sess_free(s, sess);
+	lock_recheck(s, 0);
+	sess_end_grace_if_complete(s);
+}
+
+static int load_one(void *arg, uint64_t id, uint32_t slots, const char *name)
+{
+	struct shard_sess *sess;
+	struct cfs_shard *s = arg;
+
+	return sess_add(s, id, slots, name, strlen(name), &sess);
+}
+
+/* all sessions of the state, each with a full lease time from now on */
+int sess_load_all(struct cfs_shard *s)
+{
+	struct cfs_list *pos;
+	int rc;
+
+	rc = cfs_meta_sessions(s->p.meta, load_one, s);
+	if (rc)
+		return rc;
+	cfs_list_for_each(pos, &s->conn_list) {
+		struct shard_conn *c = cfs_list_entry(pos, struct shard_conn, link);
+		struct shard_sess *sess = access_session(s, c, c->session);
+
+		if (sess && !c->sess)
+			sess_bind(s, sess, c);
+	}
+	return 0;
+}
+
+/* not the leader any more: nothing here says anything now */
+void sess_drop_all(struct cfs_shard *s)
+{
+	struct cfs_list *pos;
+
+	/* first all requests, so that nobody is woken by what happens to somebody else's session */
+	cfs_list_for_each(pos, &s->sess_list)
+		sess_drop_ops(s, cfs_list_entry(pos, struct shard_sess, link), CFS_E_NOTLEADER);
+	while (!cfs_list_empty(&s->sess_list)) {
+		struct shard_sess *sess = cfs_list_first(&s->sess_list, struct shard_sess, link);
+
+		break_drop_session(s, sess);
+		sess_free(s, sess);
+	}
+}
+
+/* ---- deadlines --------------------------------------------------------------------------------- */
+/* does it owe an answer that somebody has been waiting for too long? */
+static bool overdue(const struct cfs_shard *s, const struct shard_sess *sess)
+{
+	struct cfs_list *pos;
+
+	cfs_list_for_each(pos, &sess->brks) {
+		struct shard_brk *b = cfs_list_entry(pos, struct shard_brk, sess_link);
+
+		if ((b->op || b->trim) && s->now_ns > b->stale_ns)
+			return true;
+	}
+	return false;
+}
+
+static bool waited_for(const struct shard_sess *sess)
+{
+	struct cfs_list *pos;
+
+	cfs_list_for_each(pos, &sess->brks) {
+		const struct shard_brk *b = cfs_list_entry(pos, struct shard_brk, sess_link);
+
+		if (b->op || b->trim)
+			return true;
+	}
+	return false;
+}
+
+/*
+ * A later leader would take its word for its delegations, although others may have changed those directories by then.
+ * So the grace period ends only after its session has.
+ */
+static bool holds_up_grace(struct cfs_shard *s, const struct shard_sess *sess)
+{
+	return s->grace && s->now_ns >= s->grace_end_ns && !sess->reclaimed && cfs_meta_session_defers(s->p.meta, sess->id);
+}
+
+/* A heartbeat that was delayed on a replaced connection must not shorten the lease again. */
+static void renew(const struct cfs_shard *s, const struct shard_conn *c)
+{
+	const uint64_t short_ns = cfs_min(s->lease_ns, CFS_SHORT_LEASE_MS * CFS_NSEC_PER_MSEC);
+
+	c->sess->lease_ns = cfs_max(c->sess->lease_ns, c->short_lease ? short_ns : s->lease_ns);
+	c->sess->deadline_ns = s->now_ns + c->sess->lease_ns;
+}
+
+void sess_heartbeat(struct cfs_shard *s, struct shard_conn *c, const struct cfs_msg *msg)
+{
+	struct {
+		struct cfs_heartbeat_rep beat;
+		struct cfs_grant_rep grant;
+	} rep = { .beat = { .leader_epoch = cfs_cpu_to_le64(s->epoch), .map_epoch = cfs_cpu_to_le64(s->map_epoch) } };
+	struct cfs_grant_req req;
+	/* a heartbeat that was delayed on a replaced connection reports an old grant */
+	bool grant = cfs_le32_to_cpu(msg->hdr.body_len) == sizeof(req) && (c == c->sess->cb || !c->sess->cb);
+
+	if (c->sess->evicting || overdue(s, c->sess) || holds_up_grace(s, c->sess))
+		return; /* silence: its deadline stands */
+	renew(s, c);
+	c->sess->lock_refused = false;
+	if (grant) {
+		c->sess->follows_moves = true;
+		memcpy(&req, msg->body, sizeof(req));
+		rep.grant = space_grant(s, c->sess, &req);
+	}
+	shard_reply_hdr(s, c, &msg->hdr, 0, &rep, grant ? sizeof(rep) : sizeof(rep.beat));
+}
+
+bool cfs_shard_has_legacy_writer(const struct cfs_shard *s)
+{
+	const struct cfs_list *pos;
+
+	cfs_list_for_each(pos, &s->sess_list)
+		if (!cfs_list_entry(pos, struct shard_sess, link)->follows_moves)
+			return true;
+	return !s->ready;
+}
+
+static void fence(struct cfs_shard *s, struct shard_sess *sess, const char *why)
+{
+	if (op_internal(s, CFS_LOG_FENCE, sess->id, NULL, 0))
+		return; /* no memory: the next sweep tries again */
+	sess->fencing = true;
+	s->st.fenced++;
+	cfs_warn("session %llu (%s): fenced: its lease ended %llu ms ago and it %s", (unsigned long long)sess->id,
+		 sess->name, (unsigned long long)((s->now_ns - sess->deadline_ns) / CFS_NSEC_PER_MSEC),
+		 why);
+}
+
+/*
+ * This server did not run for a while: it was stopped, or the machine slept. What its sessions sent meanwhile has not been read yet, so
+ * they get the time anew. A deadline may always be later here than a client believes.
+ */
+void sess_held_up(struct cfs_shard *s, uint64_t ns)
+{
+	struct cfs_list *pos, *b;
+
+	cfs_warn("shard %u: held up for %llu ms: leases are counted on from now", s->p.shard,
+		 (unsigned long long)(ns / CFS_NSEC_PER_MSEC));
+	cfs_list_for_each(pos, &s->sess_list) {
+		struct shard_sess *sess = cfs_list_entry(pos, struct shard_sess, link);
+
+		sess->deadline_ns += ns;
+		cfs_list_for_each(b, &sess->brks) {
+			cfs_list_entry(b, struct shard_brk, sess_link)->sent_ns += ns;
+			cfs_list_entry(b, struct shard_brk, sess_link)->stale_ns += ns;
+		}
+	}
+	s->grace_end_ns += ns;
+}
+
+void sess_sweep(struct cfs_shard *s)
+{
+	bool held_up = false;
+	struct cfs_list *pos;
+
+	cfs_list_for_each(pos, &s->sess_list) {
+		struct shard_sess *sess = cfs_list_entry(pos, struct shard_sess, link);
+		const uint64_t lease_ns = sess->lease_ns ? sess->lease_ns : s->lease_ns;
+		/* clocks may run differently fast: 1 in 50 is more than any working one */
+		const uint64_t drift_ns = lease_ns / 50;
+		const char *why = NULL;
+
+		held_up |= holds_up_grace(s, sess);
+		if (sess->fencing)
+			continue;
+		break_resend(s, sess, false);
+		if (s->now_ns < sess->deadline_ns + drift_ns)
+			continue;
+		if (sess->evicting)
+			why = "was evicted by the administrator";
+		else if (waited_for(sess))
+			why = "did not answer a recall";
+		else if (sess->lock_refused || lock_awaited(s, sess))
+			why = "holds locks that others want";
+		else if (holds_up_grace(s, sess))
+			why = "missed the grace period, perhaps with pending operations";
+		else if (s->now_ns >= sess->deadline_ns + SHARD_LEASE_LIVES * lease_ns)
+			why = "has not been heard of";
+		if (why)
+			fence(s, sess, why);
+	}
+	if (s->grace && s->now_ns >= s->grace_end_ns && !held_up) {
+		cfs_info("shard %u: grace ends: not every session has come back", s->p.shard);
+		s->grace = false;
+	}
+}
+
+bool cfs_shard_knows_sessions(const struct cfs_shard *s)
+{
+	return s->leader && s->ready;
+}
+
+bool cfs_shard_evict(struct cfs_shard *s, uint64_t session)
+{
+	struct shard_sess *sess = sess_find(s, session);
+
+	if (sess)
+		sess->evicting = true;
+	return sess;
+}
+
+void sess_end_grace_if_complete(struct cfs_shard *s)
+{
+	struct cfs_list *pos;
+
+	if (!s->grace || !s->ready)
+		return;
+	cfs_list_for_each(pos, &s->sess_list) {
+		if (!cfs_list_entry(pos, struct shard_sess, link)->reclaimed)
+			return;
+	}
+	s->grace = false;
+}
+
+/* ---- lists of leases --------------------------------------------------------------------------- */
+/* one claim: what of it is granted. Not in grace: only what it holds anyway */
+static unsigned reclaim(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino, unsigned mode, bool open)
+{
+	struct cfs_lease *l = cfs_lease_get(&s->leases, &sess->leases, ino);
+	struct cfs_lease_obj *obj = cfs_lease_obj(&s->leases, ino);
+	struct cfs_attr attr;
+	struct cfs_list *pos;
+	bool dir;
+	int most;
+
+	if (cfs_meta_getattr(s->p.meta, ino, &attr))
+		return CFS_LEASE_NONE;
+	most = access_lease_max(s, sess, &attr);
+	if (most < 0)
+		return CFS_LEASE_NONE;
+	mode = cfs_min(mode, (unsigned)most);
+	dir = S_ISDIR(cfs_le32_to_cpu(attr.mode));
+	if (dir && mode > CFS_LEASE_SHARED)
+		mode = CFS_LEASE_SHARED;
+	if (!s->grace)
+		mode = cfs_min(mode, cfs_lease_mode(l));
+	if (obj && obj->excl && obj->excl != l)
+		mode = CFS_LEASE_NONE;
+	if (obj && mode == CFS_LEASE_EXCL) {
+		cfs_list_for_each(pos, &obj->holders) {
+			struct cfs_lease *other = cfs_list_entry(pos, struct cfs_lease, obj_link);
+
+			if (other != l && other->mode)
+				mode = CFS_LEASE_NONE;
+		}
+	}
+	if (!mode && !open)
+		return CFS_LEASE_NONE;
+	return cfs_lease_grant(&s->leases, &sess->leases, ino, dir, mode, open) ? mode : CFS_LEASE_NONE;
+}
+
+/* the list of a RECLAIM or LEASE_RETURN; NULL: refused, and answered */
+static const void *take_list(struct cfs_shard *s, struct shard_conn *c, const struct cfs_msg *msg,
+			     struct cfs_lease_list *ret_list, uint32_t *ret_n)
+{
+	const void *items = NULL;
+	struct cfs_cursor cur;
+
+	cfs_cursor_init(&cur, msg->body, cfs_le32_to_cpu(msg->hdr.body_len));
+	if (cfs_take_copy(&cur, ret_list, sizeof(*ret_list), "header")) {
+		*ret_n = cfs_le32_to_cpu(ret_list->n);
+		if (*ret_n > CFS_LEASE_LIST_MAX)
+			cfs_cursor_fail(&cur, "number of leases");
+		items = cfs_take_array(&cur, *ret_n, sizeof(struct cfs_lease_item), "leases");
+		if (cfs_le32_to_cpu(ret_list->flags) & CFS_RECLAIM_GRANT)
+			cfs_take(&cur, sizeof(cfs_le64), "space grant");
+	}
+	if (!cfs_cursor_end(&cur))
+		return items;
+	cfs_warn("session %llu, %s: bad list of leases: %s", (unsigned long long)c->sess->id, c->conn->peer, cur.err);
+	shard_reply_hdr(s, c, &msg->hdr, CFS_E_PROTO, NULL, 0);
+	return NULL;
+}
+
+void sess_reclaim(struct cfs_shard *s, struct shard_conn *c, const struct cfs_msg *msg)
+{
+	struct cfs_lease_item item;
+	struct cfs_lease_list list;
+	struct cfs_builder body;
+	const void *items;
+	uint32_t n;
+
+	items = take_list(s, c, msg, &list, &n);
+	if (!items)
+		return;
+	cfs_builder_init(&body, s->cb_out, CFS_BODY_MAX);
+	cfs_put_struct(&body, &list);
+	for (uint32_t i = 0; i < n; i++) {
+		cfs_copy_elem(&item, items, i);
+		item.mode = (uint8_t)reclaim(s, c->sess, cfs_le64_to_cpu(item.ino),
+					     cfs_min(item.mode, (uint8_t)CFS_LEASE_EXCL), item.open != 0);
+		if (item.mode == CFS_LEASE_EXCL)
+			quota_reclaim(s, c->sess, &item);
+		else if (item.open && c->sess->leases.collects)
+			barrier_note_open(s, cfs_le64_to_cpu(item.ino));
+		cfs_put_struct(&body, &item);
+	}
+	CFS_ASSERT(!cfs_builder_ok(&body));
+	if (cfs_le32_to_cpu(list.flags) & CFS_RECLAIM_GRANT && !c->sess->rights.read_only)
+		space_set_grant(s, c->sess, cfs_get_le64((const uint8_t *)items + n * sizeof(item)));
+	if (cfs_le32_to_cpu(list.flags) & CFS_RECLAIM_LAST) {
+		c->sess->reclaimed = true;
+		c->sess->leases_known |= s->grace;
+	}
+	shard_reply_hdr(s, c, &msg->hdr, 0, s->cb_out, (uint32_t)body.len);
+	sess_end_grace_if_complete(s);
+}
+
+void sess_lease_return(struct cfs_shard *s, struct shard_conn *c, const struct cfs_msg *msg)
+{
+	struct cfs_lease_item item;
+	struct cfs_lease_list list;
+	struct cfs_lease *l;
+	const void *items;
+	uint32_t n;
+
+	items = take_list(s, c, msg, &list, &n);
+	if (!items)
+		return;
+	for (uint32_t i = 0; i < n; i++) {
+		cfs_copy_elem(&item, items, i);
+		l = cfs_lease_get(&s->leases, &c->sess->leases, cfs_le64_to_cpu(item.ino));
+		if (!l)
+			continue;
+		cfs_lease_lower(&s->leases, l, item.mode, item.open != 0);
+		open_kick(s, cfs_le64_to_cpu(item.ino));
+	}
+	shard_reply_hdr(s, c, &msg->hdr, 0, NULL, 0);
+}

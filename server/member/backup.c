@@ -1,0 +1,110 @@
+// SPDX-License-Identifier: MIT
+/* backup.c - see backup.h. */
+#include "server/member/backup.h"
+
+#include "server/meta/history.h"
+#include "server/meta/db/image.h"
+
+#include <errno.h>
+#include <jansson.h>
+#include <string.h>
+
+#define IDLE_NS (15 * CFS_NSEC_PER_SEC)
+
+struct request {
+	struct cfs_backup *backup;
+	const struct cfs_replica *replica;
+	struct cfs_caller *caller;
+	const struct cfs_msg_hdr *hdr;
+	const struct cfs_member_req *body;
+};
+
+static void reply(const struct request *r, uint32_t status, const char *text)
+{
+	cfs_caller_reply(r->caller, r->hdr, status, text, (uint32_t)strlen(text));
+}
+
+void cfs_backup_end(struct cfs_backup *b)
+{
+	if (!b->image)
+		return;
+	cfs_timer_cancel(b->clock, &b->idle);
+	cfs_meta_image_close(b->image);
+	b->image = NULL;
+}
+
+static void on_idle(struct cfs_timer *timer)
+{
+	cfs_warn("a metadata backup was abandoned");
+	cfs_backup_end(cfs_container_of(timer, struct cfs_backup, idle));
+}
+
+static void keep_alive(struct cfs_backup *b)
+{
+	b->idle.fn = on_idle;
+	cfs_timer_set(b->clock, &b->idle, cfs_clock_boot_ns(b->clock) + IDLE_NS);
+}
+
+static void open_image(const struct request *r)
+{
+	struct cfs_backup *b = r->backup;
+	struct cfs_meta *meta = r->replica->meta;
+	int rc;
+
+	if (b->image) {
+		reply(r, EBUSY, "another backup is running, or was interrupted in the last 15 s");
+		return;
+	}
+	rc = cfs_meta_image_open(meta, &b->image);
+	if (rc) {
+		reply(r, (uint32_t)-rc, strerror(-rc));
+		return;
+	}
+	b->token = (uint32_t)b->clock->ops->random(b->clock);
+	keep_alive(b);
+	cfs_host_reply_json(r->caller, r->hdr,
+			    json_pack("{s:I, s:s, s:I, s:I, s:I, s:I}", "token",
+				      (json_int_t)b->token, "address", r->replica->host->advertise,
+				      "bytes", (json_int_t)cfs_meta_image_bytes(b->image),
+				      "founded_ns", (json_int_t)cfs_meta_founded_ns(meta), "index",
+				      (json_int_t)cfs_meta_applied(meta), "time_ns",
+				      (json_int_t)cfs_meta_time_ns(meta)));
+}
+
+/* The image stays valid when this server loses its leadership. */
+static void read_image(const struct request *r)
+{
+	const uint64_t offset = cfs_le64_to_cpu(r->body->member);
+	struct cfs_backup *b = r->backup;
+	uint64_t bytes;
+	uint32_t len;
+	int rc;
+
+	if (!b->image || cfs_le32_to_cpu(r->body->value) != b->token) {
+		reply(r, ESTALE, "the server has ended the backup");
+		return;
+	}
+	bytes = cfs_meta_image_bytes(b->image);
+	len = (uint32_t)cfs_min(bytes - cfs_min(offset, bytes), (uint64_t)CFS_BODY_MAX);
+	rc = len ? cfs_meta_image_read(b->image, offset, r->replica->host->scratch, len) : 0;
+	if (rc || !len)
+		cfs_backup_end(b);
+	else
+		keep_alive(b);
+	if (rc)
+		reply(r, (uint32_t)-rc, strerror(-rc));
+	else
+		cfs_caller_reply(r->caller, r->hdr, 0, r->replica->host->scratch, len);
+}
+
+void cfs_backup_serve(struct cfs_backup *b, const struct cfs_replica *replica,
+		      struct cfs_caller *caller, const struct cfs_msg *msg)
+{
+	const struct request r = { b, replica, caller, &msg->hdr, msg->body };
+
+	b->clock = replica->host->p.clock;
+	if (cfs_le32_to_cpu(r.body->action) == CFS_MEMBER_BACKUP_OPEN)
+		open_image(&r);
+	else
+		read_image(&r);
+}

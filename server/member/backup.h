@@ -1,0 +1,26 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * backup.h - serves a replica's state to `claudefs meta`. One backup runs at a time. Its image keeps
+ * LMDB from reusing pages, so it ends after 15 s without a request.
+ */
+#ifndef CFS_SERVER_REPLICA_BACKUP_H
+#define CFS_SERVER_REPLICA_BACKUP_H
+
+#include "server/member/replica.h"
+
+#include <claudefs/wire_recover.h>
+
+struct cfs_backup {
+	struct cfs_meta_image *image; /* NULL: none is running */
+	struct cfs_clock *clock;
+	uint32_t token;
+	struct cfs_timer idle;
+};
+
+/* Answers BACKUP_READ or, on a confirmed leader, BACKUP_OPEN. Their addr[0] is the shard. */
+void cfs_backup_serve(struct cfs_backup *b, const struct cfs_replica *replica,
+		      struct cfs_caller *caller, const struct cfs_msg *msg);
+/* Before the state is closed. */
+void cfs_backup_end(struct cfs_backup *b);
+
+#endif

@@ -1,0 +1,185 @@
+/* SPDX-License-Identifier: MIT */
+/* log.c - between Raft and the shard: entries to apply, and leadership. See replica.h. */
+#include "server/member/replica_i.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/file.h"
+#include "server/member/load.h"
+
+#define FULL_PROBE_NS	(200 * CFS_NSEC_PER_MSEC)
+#define FULL_WARN_NS	(60 * CFS_NSEC_PER_SEC)
+#define GRACE_DEAD_MS	60000u		/* objects outlive their files: somebody may be reading */
+
+/* ---- what Raft calls ------------------------------------------------------------------------- */
+
+static int on_apply(void *arg, uint64_t index, const void *entry, size_t len)
+{
+	struct cfs_replica *r = arg;
+	struct cfs_log_hdr hdr;
+	struct cfs_log_rec rec = { 0 };
+	int rc;
+
+	rc = cfs_shard_apply(r->shard, index, entry, len);
+	/* LMDB reports a short write as EIO */
+	if (rc == -EDQUOT || (rc == -EIO && cfs_fs_is_full(r->shard_dir)))
+		return -ENOSPC;
+	if (rc)
+		return rc;
+	cfs_replica_settle_soon(r);
+	if (len >= sizeof(hdr)) {
+		memcpy(&hdr, entry, sizeof(hdr));
+		r->log_time = hdr.time;
+	}
+	if (len >= sizeof(hdr) + sizeof(rec))
+		memcpy(&rec, (const uint8_t *)entry + sizeof(hdr), sizeof(rec));
+	return r->hooks->applied(r->arg, index, cfs_le16_to_cpu(rec.opcode));
+}
+
+static bool has_space(void *arg)
+{
+	struct cfs_replica *r = arg;
+	bool was_full = r->state_full;
+	uint64_t now;
+
+	cfs_replica_space_poll(r);
+	if (!was_full && cfs_meta_room(r->meta))
+		return true;
+	now = cfs_clock_boot_ns(r->host->p.clock);
+	if (was_full && now - r->state_probed_ns < FULL_PROBE_NS)
+		return false;
+	r->state_probed_ns = now;
+	r->state_full = !was_full || !cfs_meta_room(r->meta);
+	if (!r->state_full) {
+		cfs_info("state directory %s has free space again", r->host->state_dir);
+	} else if (!was_full || now - r->state_warned_ns > FULL_WARN_NS) {
+		cfs_err("state directory %s is full: the metadata cannot grow on this server until space is freed there", r->host->state_dir);
+		r->state_warned_ns = now;
+	}
+	return !r->state_full;
+}
+
+static void on_leader(void *arg, bool leading, uint64_t term)
+{
+	struct cfs_replica *r = arg;
+
+	r->raft_leads = leading;
+	r->raft_term = term;
+	r->hooks->leadership(r->arg);
+}
+
+/* ---- what the shard calls -------------------------------------------------------------------- */
+
+static void space(void *arg, uint64_t *ret_total, uint64_t *ret_free)
+{
+	struct cfs_replica *r = arg;
+
+	cfs_replica_space_update(r);
+	r->hooks->space(r->arg, ret_total, ret_free);
+}
+
+static void delete_objects(void *arg, const struct cfs_dead *dead, unsigned count)
+{
+	const struct cfs_replica *r = arg;
+
+	r->hooks->delete_objects(r->arg, dead, count);
+}
+
+static uint64_t state_limit(void *arg)
+{
+	const struct cfs_replica *r = arg;
+
+	return cfs_replica_space_limit(r);
+}
+
+static void proposed(void *arg, uint16_t opcode, uint32_t status)
+{
+	struct cfs_replica *r = arg;
+
+	r->hooks->proposed(r->arg, opcode, status);
+}
+
+static bool making_room(void *arg)
+{
+	struct cfs_replica *r = arg;
+	const bool others = cfs_replica_others_make_room(r);
+
+	return r->hooks->making_room(r->arg) || cfs_replica_space_returning(r) || others;
+}
+
+static int place(void *arg, uint32_t wanted, struct cfs_shard_ref *ret)
+{
+	const struct cfs_replica *r = arg;
+
+	return cfs_directory_place(r->host->directory, r->id, wanted, ret);
+}
+
+static bool is_gone(void *arg, struct cfs_shard_ref shard)
+{
+	return cfs_directory_is_gone(((struct cfs_replica *)arg)->host->directory, shard);
+}
+
+static void send_to_shard(void *arg, uint32_t shard, const void *body, uint32_t len)
+{
+	cfs_directory_send(((struct cfs_replica *)arg)->host->directory, shard, body, len);
+}
+
+int cfs_replica_make_shard(struct cfs_replica *r)
+{
+	struct cfs_shard_params p = {
+		.clock = r->host->p.clock,
+		.meta = r->meta,
+		.log_ops = &cfs_raft_log_ops,
+		.log = r->raft,
+		.shard = r->id,
+		.lease_ms = r->host->p.lease_ms,
+		.grace_dead_ms = GRACE_DEAD_MS,
+		.space = space,
+		.state_limit = state_limit,
+		.delete_objects = delete_objects,
+		.proposed = proposed,
+		.making_room = making_room,
+		.place = place,
+		.is_gone = is_gone,
+		.send = send_to_shard,
+		.arg = r,
+	};
+
+	return cfs_shard_create(&p, &r->shard);
+}
+
+static void on_send(void *arg, struct cfs_raft_out *out)
+{
+	struct cfs_replica *r = arg;
+	const char *addr = r->hooks->route ? r->hooks->route(r->arg, out->to, out->addr) : out->addr;
+
+	if (addr)
+		cfs_peer_post(r->host->peers, addr, CFS_OP_RAFT, out->body, out->body_len,
+			      out->payload, out->payload_len);
+	else
+		free(out->payload);
+}
+
+static void on_failed(void *arg, int err, const char *why)
+{
+	const struct cfs_replica *r = arg;
+
+	cfs_host_fail(r->host, err, why);
+}
+
+const struct cfs_raft_user cfs_replica_raft_user = {
+	.apply = on_apply,
+	.leader = on_leader,
+	.checkpoint = cfs_replica_on_checkpoint,
+	.checkpointed = cfs_replica_on_checkpointed,
+	.install = cfs_replica_on_install,
+	.installed = cfs_replica_on_installed,
+	.install_aborted = cfs_replica_on_install_aborted,
+	.has_space = has_space,
+	.send = on_send,
+	.failed = on_failed,
+};

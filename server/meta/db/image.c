@@ -1,0 +1,139 @@
+// SPDX-License-Identifier: MIT
+/*
+ * image.c - see image.h. The read transaction keeps every page of its commit intact, except for the
+ * two meta pages, which are therefore saved. Pages are read from the file and never through the
+ * map, so the map may grow meanwhile.
+ */
+#include "server/meta/db/image.h"
+
+#include "server/meta/db/copier.h"
+#include "server/meta/meta_i.h"
+
+#include <stdlib.h>
+#include <unistd.h>
+
+#define META_PAGES 2UL
+
+struct cfs_meta_image {
+	struct cfs_meta *meta;
+	struct cfs_copier *copier; /* NULL: a plain image, read from `fd` */
+	MDB_txn *pin;
+	int fd;
+	uint64_t bytes;
+	size_t head_len;
+	uint8_t head[];
+};
+
+/* Free pages at the end of the file may never have been written; they read as zeros. */
+static int read_pages(int fd, uint64_t off, uint8_t *buf, size_t len)
+{
+	for (size_t got = 0; got < len;) {
+		const ssize_t n = pread(fd, buf + got, len - got, (off_t)(off + got));
+
+		if (n < 0)
+			return -errno;
+		if (!n) {
+			memset(buf + got, 0, len - got);
+			break;
+		}
+		got += (size_t)n;
+	}
+	return 0;
+}
+
+static struct cfs_meta_image *opened(struct cfs_meta *m, struct cfs_meta_image *image)
+{
+	image->meta = m;
+	m->n_images++;
+	return image;
+}
+
+struct cfs_meta_size cfs_meta_size(const struct cfs_meta *m)
+{
+	MDB_envinfo info;
+	MDB_stat stat;
+
+	CFS_ASSERT(!mdb_env_info(m->env, &info) && !mdb_env_stat(m->env, &stat));
+	return (struct cfs_meta_size){
+		.file_bytes = (info.me_last_pgno + 1) * stat.ms_psize,
+		.used_bytes = stat.ms_psize * (META_PAGES + stat.ms_branch_pages +
+					       stat.ms_leaf_pages + stat.ms_overflow_pages),
+	};
+}
+
+int cfs_meta_image_open_compact(struct cfs_meta *m, struct cfs_meta_image **ret_image)
+{
+	struct cfs_meta_image *image;
+	int rc = cfs_meta_settle(m);
+
+	if (rc)
+		return rc;
+	image = calloc(1, sizeof(*image));
+	if (!image)
+		return -ENOMEM;
+	image->bytes = cfs_meta_size(m).used_bytes;
+	rc = cfs_copier_start(m, image->bytes, &image->copier);
+	if (rc)
+		free(image);
+	else
+		*ret_image = opened(m, image);
+	return rc;
+}
+
+int cfs_meta_image_open(struct cfs_meta *m, struct cfs_meta_image **ret_image)
+{
+	struct cfs_meta_image *image;
+	MDB_envinfo info;
+	MDB_stat stat;
+	int fd, rc = cfs_meta_settle(m);
+
+	if (rc)
+		return rc;
+	if (mdb_env_info(m->env, &info) || mdb_env_stat(m->env, &stat) ||
+	    mdb_env_get_fd(m->env, &fd))
+		return -EIO;
+	image = calloc(1, sizeof(*image) + META_PAGES * stat.ms_psize);
+	if (!image)
+		return -ENOMEM;
+	image->fd = fd;
+	image->bytes = (info.me_last_pgno + 1) * stat.ms_psize;
+	image->head_len = META_PAGES * stat.ms_psize;
+	rc = read_pages(fd, 0, image->head, image->head_len);
+	if (!rc)
+		rc = cfs_ms_db_err(mdb_txn_begin(m->env, NULL, MDB_RDONLY, &image->pin));
+	if (rc) {
+		free(image);
+		return rc > 0 ? -EUCLEAN : rc;
+	}
+	*ret_image = opened(m, image);
+	return 0;
+}
+
+void cfs_meta_image_close(struct cfs_meta_image *image)
+{
+	if (!image)
+		return;
+	image->meta->n_images--;
+	if (image->copier)
+		cfs_copier_free(image->copier);
+	else
+		mdb_txn_abort(image->pin);
+	free(image);
+}
+
+uint64_t cfs_meta_image_bytes(const struct cfs_meta_image *image)
+{
+	return image->bytes;
+}
+
+int cfs_meta_image_read(struct cfs_meta_image *image, uint64_t off, uint8_t *buf, size_t len)
+{
+	int rc;
+
+	if (image->copier)
+		return cfs_copier_read(image->copier, off, buf, len);
+	rc = read_pages(image->fd, off, buf, len);
+	if (off < image->head_len)
+		memcpy(buf, image->head + off, cfs_min(len, image->head_len - off));
+	return rc;
+}

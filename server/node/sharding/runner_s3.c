@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: MIT
+/* runner_s3.c - an added shard's S3 tier, which has its own keys below the cluster's prefix. */
+#include "server/node/sharding/runner_i.h"
+
+#include "server/meta/shards.h"
+#include "server/member/load.h"
+#include "server/s3/names.h"
+
+#define UPLOADS_MAX 2u /* a node may lead many shards */
+
+static bool all_share_mode(void *runner)
+{
+	return cfs_directory_view(((struct cfs_runner *)runner)->host.directory)->head.s3_tiered;
+}
+
+static double flash_share(void *runner)
+{
+	return cfs_replica_flash_share(&((struct cfs_runner *)runner)->replica);
+}
+
+static struct cfs_tier *make_tier(struct cfs_runner *r)
+{
+	struct cfs_tier_params p = { .clock = r->host.p.clock,
+				     .service = r->host.service,
+				     .reactor = r->host.reactor,
+				     .peers = r->data_peers,
+				     .bucket = &r->bucket.bucket,
+				     .policy = r->host.p.s3,
+				     .address = r->host.advertise,
+				     .all_share_mode = all_share_mode,
+				     .flash_share = flash_share,
+				     .arg = r };
+
+	p.policy.uploads_max = UPLOADS_MAX;
+	r->bucket = cfs_s3_shard_bucket(
+		r->host.p.bucket,
+		(struct cfs_shard_ref){ r->replica.id, cfs_meta_shard_life(r->replica.meta) });
+	return cfs_tier_new(&p);
+}
+
+void cfs_runner_s3_tick(struct cfs_runner *r, struct cfs_notes *notes)
+{
+	const struct cfs_view_head *cluster = &cfs_directory_view(r->host.directory)->head;
+
+	if (!cluster->s3)
+		return;
+	if (!r->host.p.bucket) {
+		cfs_notes_add(notes, CFS_NOTE_DEGRADED,
+			      "the cluster uses S3, but this node has no usable [s3] section");
+		return;
+	}
+	if (r->host.p.s3.mode == CFS_S3_TIERED && !cluster->s3_tiered)
+		cfs_notes_add(notes, CFS_NOTE_WARNING,
+			      "its [s3] mode is tiered, but that of a metadata server is not");
+	if (r->tiering || !cfs_replica_leads(&r->replica) || !cfs_meta_shard_life(r->replica.meta))
+		return;
+	if (!r->tier)
+		r->tier = make_tier(r);
+	r->tiering = r->tier;
+	if (r->tiering)
+		cfs_tier_lead(r->tier, r->replica.meta, r->replica.shard);
+}
+
+void cfs_runner_s3_resign(struct cfs_runner *r)
+{
+	r->tiering = false;
+	cfs_tier_resign(r->tier);
+}
