@@ -37,14 +37,15 @@ for verb in "${verbs[@]}" "device ls" "device bench" "s3 restore"; do
 	'device bench') source=device_bench.c ;;
 	fastpath) source=cmd_tier.c ;;
 	's3 restore') source=s3_restore.c ;;
-	volume | du | quota | snapshot | clone | rm | trash) source=volume/cmd_$verb.c ;;
-	mirror) source=mirror/cmd_mirror.c ;;
 	*) source=cmd_${verb%% *}.c ;;
 	esac
 	read -ra words <<<"$verb"
-	options=$(long_options "tools/claudefs/$source")
-	[[ $source != */* ]] || options=$(shared_options "tools/claudefs/$source")
-	short=$(sed -n 's/.*getopt_long(argc, argv, \(helper ? "[^"]*" : \)\?"\([^"]*\)".*/\2/p' "tools/claudefs/$source" | tr -d h: | sed 's/./ -&/g')
+	source=$(find tools/claudefs -name "$source")
+	case $verb in
+	volume | du | quota | snapshot | clone | rm | trash | mirror) options=$(shared_options "$source") ;;
+	*) options=$(long_options "$source") ;;
+	esac
+	short=$(sed -n 's/.*getopt_long(argc, argv, \(helper ? "[^"]*" : \)\?"\([^"]*\)".*/\2/p' "$source" | tr -d h: | sed 's/./ -&/g')
 	case $verb in mount | umount) options=$(sorted <<<"$options $short") ;; esac # elsewhere they stand for long ones
 	synopsis=$(grep "^claudefs $verb" <<<"$man")
 	is "$(missing "$synopsis" ${options//--help/})" "" "claudefs(1), synopsis of $verb: every option"

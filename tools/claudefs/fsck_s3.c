@@ -3,7 +3,7 @@
 #include "fsck_s3.h"
 
 #include "s3_bucket.h"
-#include "s3_verbs.h"
+#include "tools/claudefs/s3/s3_verbs.h"
 
 #include "base/base.h"
 #include "server/meta/shards.h"

@@ -15,7 +15,7 @@
 #include "cmd.h"
 #include "new_target.h"
 #include "s3_bucket.h"
-#include "s3_verbs.h"
+#include "tools/claudefs/s3/s3_verbs.h"
 #include "server/config/config.h"
 #include "server/member/shard_table.h"
 #include "server/s3/manifest.h"

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: MIT
 /* move_agent.c - the agent of a move, which ends with the command. */
 #include "tools/claudefs/mirror/move.h"
-#include "tools/claudefs/setup_start.h"
+#include "tools/claudefs/cluster/setup_start.h"
 #include "tools/claudefs/volume/place.h"
 #include "tools/claudefs/volume/report.h"
 

@@ -1,0 +1,151 @@
+// SPDX-License-Identifier: MIT
+/* cmd_client.c - `claudefs client`: list the sessions of a cluster, and evict one. */
+#include "tools/claudefs/admin_call.h"
+#include "tools/claudefs/cmd.h"
+
+#include <claudefs/wire_shard.h>
+#include <getopt.h>
+#include <jansson.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define VERB "client"
+
+static const struct cmd_column columns[] = {
+	{ "id", "id", CMD_COLUMN_NUMBER, 8 },
+	{ "state", "state", CMD_COLUMN_TEXT, 9 },
+	{ "address", "address", CMD_COLUMN_TEXT, 22 },
+	{ "leases", "leases", CMD_COLUMN_NUMBER, 8 },
+	{ "recalls", "recalls", CMD_COLUMN_NUMBER, 8 },
+	{ "version", "version", CMD_COLUMN_TEXT, 8 },
+	{ "certificate", "certificate", CMD_COLUMN_TEXT, 12 },
+	{ "name", "name", CMD_COLUMN_TEXT, 0 },
+	{ 0 },
+};
+
+static int usage(int code)
+{
+	fputs("Usage: claudefs client ls [--json] [SERVER]\n"
+	      "       claudefs client evict ID [SERVER]\n"
+	      "The clients of the cluster that SERVER belongs to.\n"
+	      "  evict      close its sessions, which releases its locks and leases; takes up to one\n"
+	      "             lease time. A running client opens a new session\n" CMD_ACCESS_HELP,
+	      code == CMD_OK ? stdout : stderr);
+	return code;
+}
+
+/* Appends the sessions of all running shards. */
+static int fetch(const char *server, json_t *rows)
+{
+	struct cfs_member_req req = { .action = cfs_cpu_to_le32(CFS_MEMBER_CLIENT_LIST) };
+	json_t *page = NULL;
+	bool more = true;
+	int rc = CMD_OK;
+
+	while (more && !(rc = cmd_admin_call(VERB, server, &req, "", &page))) {
+		json_t *sessions = json_object_get(page, "sessions");
+		const json_t *last = json_array_get(sessions, json_array_size(sessions) - 1);
+		const uint64_t next_shard =
+			(uint64_t)json_integer_value(json_object_get(page, "next_shard"));
+
+		more = last && json_integer_value(json_object_get(page, "sessions_left_out"));
+		req.member = cfs_cpu_to_le64(
+			(uint64_t)json_integer_value(json_object_get(last, "id")) + 1);
+		if (!more && next_shard) {
+			more = true;
+			req.member = cfs_cpu_to_le64(next_shard << CFS_INO_SHARD_SHIFT);
+		}
+		json_array_extend(rows, sessions);
+		json_decref(page);
+	}
+	return rc;
+}
+
+static int list(const char *server, bool json)
+{
+	json_t *rows = json_array();
+	const int rc = fetch(server, rows);
+
+	if (!rc)
+		cmd_print_rows(columns, rows, json);
+	json_decref(rows);
+	return rc;
+}
+
+static uint64_t id_of(const json_t *row)
+{
+	return (uint64_t)json_integer_value(json_object_get(row, "id"));
+}
+
+/* Whether it is that client's session on another shard. */
+static bool is_sibling(const json_t *row, const json_t *of)
+{
+	return cfs_shard_of(id_of(row)) != cfs_shard_of(id_of(of)) &&
+	       json_equal(json_object_get(row, "client"), json_object_get(of, "client")) &&
+	       json_equal(json_object_get(row, "name"), json_object_get(of, "name"));
+}
+
+static int close_session(const char *server, uint64_t id, bool wait)
+{
+	const struct cfs_member_req req = { .action = cfs_cpu_to_le32(CFS_MEMBER_CLIENT_EVICT),
+					    .member = cfs_cpu_to_le64(id),
+					    .value = cfs_cpu_to_le32(wait) };
+
+	return cmd_admin_call(VERB, server, &req, "", NULL);
+}
+
+static int evict(const char *server, const char *text)
+{
+	const uint64_t id = strtoull(text, NULL, 10);
+	const json_t *named = NULL;
+	json_t *rows;
+	int rc;
+
+	if (!*text || text[strspn(text, "0123456789")])
+		return cmd_fail(CMD_USAGE, VERB, "an ID is a number from claudefs client ls");
+	rows = json_array();
+	rc = fetch(server, rows);
+	for (size_t i = 0; i < json_array_size(rows); i++)
+		if (id_of(json_array_get(rows, i)) == id)
+			named = json_array_get(rows, i);
+	for (int wait = 0; wait < 2 && !rc; wait++) {
+		rc = close_session(server, id, wait);
+		for (size_t i = 0; i < json_array_size(rows) && !rc; i++)
+			if (is_sibling(json_array_get(rows, i), named))
+				rc = close_session(server, id_of(json_array_get(rows, i)), wait);
+	}
+	json_decref(rows);
+	return rc;
+}
+
+int cmd_client(int argc, char **argv)
+{
+	static const struct option options[] = {
+		{ "json", no_argument, NULL, 'j' },
+		{ "tls", required_argument, NULL, 't' },
+		{ "config", required_argument, NULL, 'c' },
+		{ "help", no_argument, NULL, 'h' },
+		{ 0 },
+	};
+	struct cmd_access access = { 0 };
+	const char *server;
+	bool json = false, evicts;
+	int option, operands;
+
+	while ((option = getopt_long(argc, argv, "h", options, NULL)) != -1) {
+		if (option == 'j')
+			json = true;
+		else if (!cmd_access_option(&access, option))
+			return usage(option == 'h' ? CMD_OK : CMD_USAGE);
+	}
+	argc -= optind;
+	argv += optind;
+	evicts = argc && !strcmp(argv[0], "evict");
+	operands = evicts ? 2 : 1;
+	if (argc < operands || argc > operands + 1 || (evicts ? json : strcmp(argv[0], "ls") != 0))
+		return usage(CMD_USAGE);
+	server = cmd_find_cluster(VERB, &access, argc > operands ? argv[operands] : NULL);
+	if (!server)
+		return CMD_FAIL;
+	return evicts ? evict(server, argv[1]) : list(server, json);
+}

@@ -1,0 +1,210 @@
+// SPDX-License-Identifier: MIT
+/* cmd_node.c - `claudefs node`: list and change the nodes of a cluster. */
+#include "tools/claudefs/admin_call.h"
+#include "tools/claudefs/cmd.h"
+
+#include <claudefs/wire_map.h>
+#include <getopt.h>
+#include <jansson.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define VERB "node"
+#define MAINTENANCE_DEFAULT_S 3600u
+
+static const struct cmd_column columns[] = {
+	{ "id", "id", CMD_COLUMN_NUMBER, 6 },
+	{ "address", "address", CMD_COLUMN_TEXT, 22 },
+	{ "role", "role", CMD_COLUMN_TEXT, 8 },
+	{ "rack", "rack", CMD_COLUMN_TEXT, 8 },
+	{ "state", "up", CMD_COLUMN_UP, 6 },
+	{ "placement", "placement", CMD_COLUMN_TEXT, 10 },
+	{ "groups", "groups", CMD_COLUMN_NUMBER, 7 },
+	{ "size", "total_bytes", CMD_COLUMN_BYTES, 10 },
+	{ "free", "free_bytes", CMD_COLUMN_BYTES, 10 },
+	{ "version", "version", CMD_COLUMN_TEXT, 8 },
+	{ "maintenance", "maintenance_until", CMD_COLUMN_TEXT, 0 },
+	{ 0 },
+};
+
+static int usage(int code)
+{
+	fputs("Usage: claudefs node ls [--json] [SERVER]\n"
+	      "       claudefs node add HOST:PORT|ID [SERVER]\n"
+	      "       claudefs node drain ID [SERVER]\n"
+	      "       claudefs node remove [--force] ID [SERVER]\n"
+	      "       claudefs node ok-to-stop ID [SERVER]\n"
+	      "       claudefs node maintenance [--for TIME] ID on|off [SERVER]\n"
+	      "The nodes of the cluster that SERVER belongs to.\n"
+	      "  add         admit a node that was started with \"join\"; with an ID, end its drain\n"
+	      "  drain       move its data to other nodes\n"
+	      "  remove      drain it and remove it; keep it running until ls omits it\n"
+	      "              or shows it as waiting\n"
+	      "  ok-to-stop  exit 0 if all data stays available without it, else 1 with the reason\n"
+	      "  maintenance do not rebuild its targets while they are down, until off or TIME is over\n"
+	      "  --for TIME  such as 90s, 30m, 4h or 2d (default 1h, at most 7d)\n"
+	      "  --force     abandon the data that only this node has, if it is down\n" CMD_ACCESS_HELP,
+	      code == CMD_OK ? stdout : stderr);
+	return code;
+}
+
+static bool parse(const char *what, const char *arg, struct cfs_member_req *req)
+{
+	static const struct {
+		const char *name;
+		enum cfs_member_action action;
+	} actions[] = { { "add", CFS_MEMBER_ADD },
+			{ "drain", CFS_MEMBER_DRAIN },
+			{ "remove", CFS_MEMBER_REMOVE },
+			{ "ok-to-stop", CFS_MEMBER_OK_TO_STOP } };
+
+	for (size_t i = 0; i < CFS_ARRAY_SIZE(actions); i++) {
+		if (strcmp(what, actions[i].name) != 0)
+			continue;
+		req->action = cfs_cpu_to_le32(actions[i].action);
+		if (req->value && actions[i].action != CFS_MEMBER_REMOVE)
+			return false;
+		return cmd_admin_parse_id(arg, req) ||
+		       (actions[i].action == CFS_MEMBER_ADD && cmd_admin_parse_server(arg, req));
+	}
+	return false;
+}
+
+/* 0: it is none, or too long. */
+static uint32_t parse_duration_s(const char *text)
+{
+	static const struct {
+		const char *name;
+		uint32_t seconds;
+	} units[] = { { "s", 1 }, { "m", 60 }, { "h", 3600 }, { "d", 86400 } };
+	const char *unit = text + strspn(text, "0123456789");
+	const unsigned long long count = unit > text ? strtoull(text, NULL, 10) : 0;
+
+	for (size_t i = 0; i < CFS_ARRAY_SIZE(units); i++)
+		if (!strcmp(unit, units[i].name) &&
+		    count <= CFS_MAINTENANCE_MAX_S / units[i].seconds)
+			return (uint32_t)count * units[i].seconds;
+	return 0;
+}
+
+/* @duration: the value of --for, or NULL */
+static int maintenance(const struct cmd_access *access, const char *duration, int argc, char **argv)
+{
+	struct cfs_member_req req = { .action = cfs_cpu_to_le32(CFS_MEMBER_MAINTENANCE) };
+	const uint32_t seconds = duration ? parse_duration_s(duration) : MAINTENANCE_DEFAULT_S;
+	const bool on = argc > 2 && !strcmp(argv[2], "on");
+	const char *server;
+
+	if (argc < 3 || argc > 4 || !cmd_admin_parse_id(argv[1], &req) ||
+	    (!on && (duration || strcmp(argv[2], "off") != 0)))
+		return usage(CMD_USAGE);
+	if (!seconds)
+		return cmd_fail(CMD_USAGE, VERB,
+				"--for takes a time from 1s to 7d, such as 30m or 4h");
+	req.value = cfs_cpu_to_le32(on ? seconds : 0);
+	server = cmd_find_cluster(VERB, access, argc > 3 ? argv[3] : NULL);
+	return server ? cmd_admin_call(VERB, server, &req, "", NULL) : CMD_FAIL;
+}
+
+static int ok_to_stop(const char *server, const struct cfs_member_req *req)
+{
+	const unsigned long long id = cfs_le64_to_cpu(req->member) - 1;
+	char refusal[64];
+
+	snprintf(refusal, sizeof(refusal), "do not stop server %llu: ", id);
+	if (cmd_admin_call(VERB, server, req, refusal, NULL))
+		return CMD_FAIL;
+	printf("server %llu can be stopped\n", id);
+	return CMD_OK;
+}
+
+static bool has_id(const json_t *rows, const char *key, json_int_t id)
+{
+	for (size_t i = 0; i < json_array_size(rows); i++) {
+		const json_t *value = json_object_get(json_array_get(rows, i), key);
+
+		if (json_is_integer(value) && json_integer_value(value) == id)
+			return true;
+	}
+	return false;
+}
+
+/* A metadata server that is being added is not in the map yet. */
+static bool is_member(const char *server, json_int_t id)
+{
+	char *buf = malloc(CFS_BODY_MAX);
+	uint32_t len = 0;
+	json_t *status = buf && !cmd_ask_server(server, buf, CFS_BODY_MAX, &len) ?
+				 json_loadb(buf, len, 0, NULL) :
+				 NULL;
+	const bool found = has_id(json_object_get(status, "members"), "target", id);
+
+	json_decref(status);
+	free(buf);
+	return found;
+}
+
+/* The leader takes a request for an unknown node as the repetition of one that has ended. */
+static int check_exists(const char *server, const struct cfs_member_req *req)
+{
+	const struct cfs_member_req list = { .action = cfs_cpu_to_le32(CFS_MEMBER_LIST) };
+	const json_int_t id = (json_int_t)cfs_le64_to_cpu(req->member) - 1;
+	json_t *rows = NULL;
+	bool listed;
+
+	if (cmd_admin_call(VERB, server, &list, "", &rows))
+		return CMD_FAIL;
+	listed = has_id(rows, "id", id);
+	json_decref(rows);
+	if (listed || is_member(server, id))
+		return CMD_OK;
+	return cmd_fail(CMD_FAIL, VERB, "there is no node %lld; see claudefs node ls", id);
+}
+
+int cmd_node(int argc, char **argv)
+{
+	static const struct option options[] = {
+		{ "json", no_argument, NULL, 'j' },
+		{ "force", no_argument, NULL, 'f' },
+		{ "tls", required_argument, NULL, 't' },
+		{ "config", required_argument, NULL, 'c' },
+		{ "for", required_argument, NULL, 'd' },
+		{ "help", no_argument, NULL, 'h' },
+		{ 0 },
+	};
+	struct cfs_member_req req = { 0 };
+	const char *duration = NULL, *server;
+	struct cmd_access access = { 0 };
+	bool json = false, ls;
+	int option, needed;
+
+	while ((option = getopt_long(argc, argv, "h", options, NULL)) != -1) {
+		if (option == 'j')
+			json = true;
+		else if (option == 'f')
+			req.value = cfs_cpu_to_le32(1);
+		else if (option == 'd')
+			duration = optarg;
+		else if (!cmd_access_option(&access, option))
+			return usage(option == 'h' ? CMD_OK : CMD_USAGE);
+	}
+	argc -= optind;
+	argv += optind;
+	if (argc && !strcmp(argv[0], "maintenance") && !json && !req.value)
+		return maintenance(&access, duration, argc, argv);
+	ls = argc && !strcmp(argv[0], "ls");
+	needed = ls ? 1 : 2;
+	if (duration || argc < needed || argc > needed + 1 ||
+	    (ls ? req.value != 0 : json || !parse(argv[0], argv[1], &req)))
+		return usage(CMD_USAGE);
+	server = cmd_find_cluster(VERB, &access, argc > needed ? argv[needed] : NULL);
+	if (!server)
+		return CMD_FAIL;
+	if (ls)
+		return cmd_admin_list(VERB, server, CFS_MEMBER_LIST, columns, json);
+	if (cfs_le32_to_cpu(req.action) == CFS_MEMBER_OK_TO_STOP)
+		return ok_to_stop(server, &req);
+	if (cfs_le32_to_cpu(req.action) == CFS_MEMBER_REMOVE && check_exists(server, &req))
+		return CMD_FAIL;
+	return cmd_admin_call(VERB, server, &req, "", NULL);
+}

@@ -1,0 +1,261 @@
+// SPDX-License-Identifier: MIT
+/* cmd_shard.c - `claudefs shard`: list, add, drain and remove metadata shards. */
+#include "tools/claudefs/admin_call.h"
+#include "tools/claudefs/cmd.h"
+
+#include "base/boottime.h"
+#include "server/member/shard_table.h"
+
+#include <getopt.h>
+#include <jansson.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/random.h>
+#include <unistd.h>
+
+#define VERB "shard"
+#define FORMING_S 60u
+#define POLL_US 200000u
+
+static const struct cmd_column columns[] = {
+	{ "id", "id", CMD_COLUMN_NUMBER, 3 },
+	{ "state", "up", CMD_COLUMN_UP, 6 },
+	{ "placement", "placement", CMD_COLUMN_TEXT, 10 },
+	{ "leader", "leader", CMD_COLUMN_TEXT, 22 },
+	{ "volumes", "volumes", CMD_COLUMN_NUMBER, 8 },
+	{ "inodes", "inodes", CMD_COLUMN_NUMBER, 11 },
+	{ "size", "state_bytes", CMD_COLUMN_BYTES, 10 },
+	{ "clients", "sessions", CMD_COLUMN_NUMBER, 8 },
+	{ "nodes", "nodes", CMD_COLUMN_TEXT, 0 },
+	{ 0 },
+};
+
+static int usage(int code)
+{
+	fputs("Usage: claudefs shard ls [--json] [SERVER]\n"
+	      "       claudefs shard add [--members 3|5 | --nodes ID,ID,ID] [SERVER]\n"
+	      "       claudefs shard drain [--cancel] ID [SERVER]\n"
+	      "       claudefs shard remove [--force] ID [SERVER]\n"
+	      "       claudefs shard abandon ID [SERVER]\n"
+	      "The metadata shards of the cluster that SERVER belongs to.\n"
+	      "  add        start a shard on the least loaded nodes, or on three or five given ones\n"
+	      "  drain      place no new volumes on it; --cancel ends that\n"
+	      "  remove     remove a shard that has no volumes\n"
+	      "  --force    remove a shard that has no quorum, and destroy its volumes\n"
+	      "  abandon    destroy its journals that a recovered shard 0 does not know\n" CMD_ACCESS_HELP,
+	      code == CMD_OK ? stdout : stderr);
+	return code;
+}
+
+static int fetch(const char *server, json_t **ret_rows)
+{
+	const struct cfs_member_req req = { .action = cfs_cpu_to_le32(CFS_MEMBER_SHARD_LIST) };
+
+	return cmd_admin_call(VERB, server, &req, "", ret_rows);
+}
+
+static json_int_t number(const json_t *row, const char *key)
+{
+	return json_integer_value(json_object_get(row, key));
+}
+
+static const char *text_of(const json_t *row, const char *key)
+{
+	const char *text = json_string_value(json_object_get(row, key));
+
+	return text ? text : "";
+}
+
+/* The caller's row of one shard, or NULL after a message. */
+static json_t *fetch_one(const char *server, json_int_t id)
+{
+	json_t *rows = NULL, *row = NULL;
+
+	if (fetch(server, &rows))
+		return NULL;
+	for (size_t i = 0; i < json_array_size(rows) && !row; i++)
+		if (number(json_array_get(rows, i), "id") == id)
+			row = json_incref(json_array_get(rows, i));
+	json_decref(rows);
+	if (!row)
+		cmd_fail(CMD_FAIL, VERB, "there is no shard %lld; see claudefs shard ls", id);
+	return row;
+}
+
+/* Adds "nodes", such as "1 2 3(down)". */
+static void summarize_members(json_t *row)
+{
+	const json_t *members = json_object_get(row, "members");
+
+	for (size_t i = 0; i < json_array_size(members); i++) {
+		const json_t *m = json_array_get(members, i);
+		const char *state = json_is_true(json_object_get(m, "leaving")) ?
+					    "leaving" :
+					    text_of(m, "state");
+		const bool fine = !strcmp(state, "leader") || !strcmp(state, "follower");
+
+		json_object_set_new(row, "nodes",
+				    json_sprintf("%s%s%lld%s%s%s", text_of(row, "nodes"),
+						 i ? " " : "", number(m, "node"), fine ? "" : "(",
+						 fine ? "" : state, fine ? "" : ")"));
+	}
+}
+
+static int list(const char *server, bool json)
+{
+	json_t *rows = NULL;
+
+	if (fetch(server, &rows))
+		return CMD_FAIL;
+	for (size_t i = 0; !json && i < json_array_size(rows); i++)
+		summarize_members(json_array_get(rows, i));
+	cmd_print_rows(columns, rows, json);
+	json_decref(rows);
+	return CMD_OK;
+}
+
+static bool parse_nodes(char *text, struct cfs_member_req *req)
+{
+	cfs_le32 ids[CFS_SHARD_VOTERS_MAX] = { 0 };
+	uint32_t count = 0;
+
+	for (const char *word; (word = strsep(&text, ",")); count++) {
+		if (count == CFS_SHARD_VOTERS_MAX || !cmd_admin_parse_id(word, req) ||
+		    cfs_le64_to_cpu(req->member) > UINT32_MAX)
+			return false;
+		ids[count] = cfs_cpu_to_le32((uint32_t)cfs_le64_to_cpu(req->member));
+		for (uint32_t i = 0; i < count; i++)
+			if (ids[i] == ids[count])
+				return false;
+	}
+	memcpy(req->addr, ids, sizeof(ids));
+	req->value = cfs_cpu_to_le32(count);
+	return count == CFS_SHARD_VOTERS_DEFAULT || count == CFS_SHARD_VOTERS_MAX;
+}
+
+static int await_formed(const char *server, json_int_t id)
+{
+	const uint64_t end_ns = cfs_boot_ns() + FORMING_S * CFS_NSEC_PER_SEC;
+
+	while (cfs_boot_ns() < end_ns) {
+		json_t *row = fetch_one(server, id);
+		const bool formed = strcmp(text_of(row, "placement"), "forming") != 0;
+
+		if (!row)
+			return CMD_FAIL;
+		summarize_members(row);
+		if (formed)
+			printf("shard %lld runs on node%s %s\n", id,
+			       json_array_size(json_object_get(row, "members")) > 1 ? "s" : "",
+			       text_of(row, "nodes"));
+		json_decref(row);
+		if (formed)
+			return CMD_OK;
+		usleep(POLL_US);
+	}
+	return cmd_fail(CMD_FAIL, VERB,
+			"shard %lld is still forming after %u s: see claudefs health, or remove it",
+			id, FORMING_S);
+}
+
+static int add(const char *server, const char *members, char *nodes)
+{
+	struct cfs_member_req req = { .action = cfs_cpu_to_le32(CFS_MEMBER_SHARD_ADD),
+				      .value = cfs_cpu_to_le32(CFS_SHARD_VOTERS_DEFAULT) };
+	json_t *reply = NULL;
+	json_int_t id;
+
+	if (members && !strcmp(members, "5"))
+		req.value = cfs_cpu_to_le32(CFS_SHARD_VOTERS_MAX);
+	else if (members && strcmp(members, "3") != 0)
+		return cmd_fail(CMD_USAGE, VERB, "a shard has 3 or 5 members");
+	if (nodes && !parse_nodes(nodes, &req))
+		return cmd_fail(
+			CMD_USAGE, VERB,
+			"--nodes takes 3 or 5 different ids from claudefs node ls, such as 1,2,3");
+	if (getrandom(&req.member, sizeof(req.member), 0) != sizeof(req.member))
+		return cmd_fail(CMD_FAIL, VERB, "cannot get random bytes");
+	if (cmd_admin_call(VERB, server, &req, "", &reply))
+		return CMD_FAIL;
+	id = number(reply, "id");
+	json_decref(reply);
+	return await_formed(server, id);
+}
+
+/* The leader takes a request for a removed shard as the repetition of one that has ended. */
+static int change(const char *server, const char *id, enum cfs_shard_action action, bool force)
+{
+	struct cfs_member_req req = { .action = cfs_cpu_to_le32(action),
+				      .value = cfs_cpu_to_le32(force) };
+	json_t *row;
+	int rc;
+
+	if (!cmd_admin_parse_id(id, &req))
+		return cmd_fail(CMD_USAGE, VERB, "an ID is a number from claudefs shard ls");
+	row = fetch_one(server, (json_int_t)cfs_le64_to_cpu(req.member) - 1);
+	if (row && action == CFS_MEMBER_SHARD_ABANDON && !number(row, "unknown_journals"))
+		rc = cmd_fail(CMD_FAIL, VERB, "shard %lld has no unknown journals",
+			      number(row, "id"));
+	else
+		rc = row ? cmd_admin_call(VERB, server, &req, "", NULL) : CMD_FAIL;
+	if (!rc && action == CFS_MEMBER_SHARD_DRAIN)
+		printf("shard %lld gets no new volumes; claudefs volume ls shows those that it has\n",
+		       number(row, "id"));
+	json_decref(row);
+	return rc;
+}
+
+int cmd_shard(int argc, char **argv)
+{
+	static const struct option options[] = {
+		{ "json", no_argument, NULL, 'j' },
+		{ "force", no_argument, NULL, 'f' },
+		{ "cancel", no_argument, NULL, 'x' },
+		{ "members", required_argument, NULL, 'm' },
+		{ "nodes", required_argument, NULL, 'n' },
+		{ "tls", required_argument, NULL, 't' },
+		{ "config", required_argument, NULL, 'c' },
+		{ "help", no_argument, NULL, 'h' },
+		{ 0 },
+	};
+	/* Each takes at most one of its own options. */
+	static const struct subcommand {
+		const char *name, *options;
+		enum cfs_shard_action action;
+		int operands;
+	} subcommands[] = { { "ls", "j", CFS_MEMBER_SHARD_LIST, 1 },
+			    { "add", "mn", CFS_MEMBER_SHARD_ADD, 1 },
+			    { "drain", "x", CFS_MEMBER_SHARD_DRAIN, 2 },
+			    { "remove", "f", CFS_MEMBER_SHARD_REMOVE, 2 },
+			    { "abandon", "", CFS_MEMBER_SHARD_ABANDON, 2 } };
+	const struct subcommand *sub = NULL;
+	struct cmd_access access = { 0 };
+	const char *server;
+	char *value = NULL;
+	int option, own = 0;
+
+	while ((option = getopt_long(argc, argv, "h", options, NULL)) != -1) {
+		if (cmd_access_option(&access, option))
+			continue;
+		if (own || option == 'h')
+			return usage(option == 'h' ? CMD_OK : CMD_USAGE);
+		own = option;
+		value = optarg;
+	}
+	argc -= optind;
+	argv += optind;
+	for (size_t i = 0; argc && i < CFS_ARRAY_SIZE(subcommands); i++)
+		if (!strcmp(argv[0], subcommands[i].name))
+			sub = &subcommands[i];
+	if (!sub || !strchr(sub->options, own) || argc < sub->operands || argc > sub->operands + 1)
+		return usage(CMD_USAGE);
+	server = cmd_find_cluster(VERB, &access, argc > sub->operands ? argv[sub->operands] : NULL);
+	if (!server)
+		return CMD_FAIL;
+	if (sub->action == CFS_MEMBER_SHARD_LIST)
+		return list(server, own);
+	if (sub->action == CFS_MEMBER_SHARD_ADD)
+		return add(server, own == 'm' ? value : NULL, own == 'n' ? value : NULL);
+	return change(server, argv[1], own == 'x' ? CFS_MEMBER_SHARD_RESUME : sub->action,
+		      own == 'f');
+}

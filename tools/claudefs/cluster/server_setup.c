@@ -1,0 +1,258 @@
+// SPDX-License-Identifier: MIT
+/*
+ * server_setup.c - see server_setup.h. The configuration is written to a temporary file and checked
+ * by the server's own parser before any target is formatted. Renaming it is the last step.
+ */
+#include "server_setup.h"
+
+#include "tools/claudefs/cmd.h"
+#include "tools/claudefs/new_target.h"
+#include "setup_address.h"
+#include "setup_tls.h"
+#include "tls/creds.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <libgen.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define VERB "cluster"
+
+/* A quoted value is literal and has no escapes, so it cannot hold its own quote or a line break. */
+static int put_path(FILE *file, const char *key, const char *path)
+{
+	const char quote = strchr(path, '"') ? '\'' : '"';
+
+	for (const char *p = path; *p; p++)
+		if (iscntrl((unsigned char)*p) || *p == quote)
+			return cmd_fail(
+				CMD_USAGE, VERB,
+				"%s: a name cannot contain control characters, or both kinds of quotes",
+				key);
+	fprintf(file, "%s = %c%s%c\n", key, quote, path, quote);
+	return CMD_OK;
+}
+
+int cmd_setup_absolute(const char *path, char *ret, size_t size)
+{
+	char cwd[PATH_MAX] = "";
+
+	if ((path[0] != '/' && !getcwd(cwd, sizeof(cwd))) ||
+	    (size_t)snprintf(ret, size, "%s%s%s", cwd, *cwd ? "/" : "", path) >= size)
+		return cmd_fail(CMD_FAIL, VERB, "%s: cannot make the path absolute", path);
+	return CMD_OK;
+}
+
+/* The server runs in another working directory. @dir need not exist yet. */
+static int put_directory(FILE *file, const char *key, const char *dir)
+{
+	char absolute[PATH_MAX] = "";
+	struct stat st;
+
+	if (!dir)
+		return CMD_OK;
+	if (!stat(dir, &st) && !S_ISDIR(st.st_mode))
+		return cmd_fail(CMD_FAIL, VERB, "%s: not a directory", dir);
+	if (cmd_setup_absolute(dir, absolute, sizeof(absolute)))
+		return CMD_FAIL;
+	return put_path(file, key, absolute);
+}
+
+static void put_cluster(FILE *file, const struct cmd_setup *s)
+{
+	fputs("\n[cluster]\n", file);
+	if (s->n_join) {
+		fputs("join =", file);
+		for (unsigned i = 0; i < s->n_join; i++)
+			fprintf(file, " %s", s->join[i]);
+		fputc('\n', file);
+		return;
+	}
+	fputs("erasure = on\n", file);
+	if (s->n_members) {
+		fputs("members =", file);
+		for (unsigned i = 0; i < s->n_members; i++)
+			fprintf(file, " %u@%s", cmd_setup_first_id(i), s->members[i]);
+		fputc('\n', file);
+	}
+	if (s->copies)
+		fprintf(file, "copies = %u\n", s->copies);
+}
+
+static int put_config(FILE *file, const struct cmd_setup *s, const struct cmd_target *targets)
+{
+	char uuid[37];
+	int rc;
+
+	cmd_print_uuid(uuid, s->cluster);
+	fprintf(file, "# A server of cluster %s; see claudefsd.conf(5).\n\n", uuid);
+	fprintf(file, "[server]\nlisten = %s\n", s->listen);
+	if (s->advertise)
+		fprintf(file, "advertise = %s\n", s->advertise);
+	if (s->storage)
+		fputs("role = storage\n", file);
+	if (s->rack)
+		fprintf(file, "rack = %s\n", s->rack);
+	rc = put_directory(file, "state_dir", s->state_dir);
+	if (!rc)
+		rc = put_directory(file, "tls", s->tls);
+	put_cluster(file, s);
+	for (unsigned i = 0; !rc && i < s->n_targets; i++) {
+		fprintf(file, "\n[target.%u]\n", i);
+		rc = put_path(file, "path", targets[i].name);
+	}
+	return rc;
+}
+
+/* Creates the last directory of the configuration's path if needed, as /etc/claudefs often is. */
+static FILE *create_draft(const char *config, char draft[PATH_MAX])
+{
+	FILE *file;
+	int fd;
+
+	snprintf(draft, PATH_MAX, "%s", config);
+	if (mkdir(dirname(draft), 0755) && errno != EEXIST)
+		return NULL;
+	if (snprintf(draft, PATH_MAX, "%s.XXXXXX", config) >= PATH_MAX) {
+		errno = ENAMETOOLONG;
+		return NULL;
+	}
+	fd = mkostemp(draft, O_CLOEXEC);
+	if (fd < 0)
+		return NULL;
+	file = fchmod(fd, 0644) ? NULL : fdopen(fd, "w");
+	if (!file) {
+		close(fd);
+		unlink(draft);
+	}
+	return file;
+}
+
+static int check_draft(const char *draft, char ret_address[CMD_ADDRESS_BYTES])
+{
+	struct cfs_config config;
+	char why[PATH_MAX + 256] = "out of memory";
+	int rc = cfs_config_init(&config);
+
+	if (!rc)
+		rc = cfs_config_read(&config, draft, why, sizeof(why));
+	if (!rc)
+		rc = cfs_config_check(&config, why, sizeof(why));
+	if (!rc)
+		snprintf(ret_address, CMD_ADDRESS_BYTES, "%s", config.advertise);
+	cfs_config_free(&config);
+	return rc ? cmd_fail(CMD_FAIL, VERB, "the server would refuse this configuration: %s",
+			     why) :
+		    CMD_OK;
+}
+
+/* link(2) fails if the name has been taken meanwhile, for example by one of the targets. */
+static int publish(const struct cmd_setup *s, const char *draft)
+{
+	if (s->force ? rename(draft, s->config) : link(draft, s->config))
+		return cmd_fail(CMD_FAIL, VERB, "%s: %s", s->config, strerror(errno));
+	return CMD_OK;
+}
+
+static int configure_and_format(const struct cmd_setup *s, struct cmd_target *targets,
+				char ret_address[CMD_ADDRESS_BYTES])
+{
+	char draft[PATH_MAX];
+	FILE *file = create_draft(s->config, draft);
+	int rc;
+
+	if (!file)
+		return cmd_fail(CMD_FAIL, VERB, "%s: cannot create: %s", s->config,
+				strerror(errno));
+	rc = put_config(file, s, targets);
+	if (!rc && (fflush(file) || ferror(file) || fsync(fileno(file))))
+		rc = cmd_fail(CMD_FAIL, VERB, "%s: cannot write: %s", s->config, strerror(errno));
+	fclose(file);
+	if (!rc)
+		rc = check_draft(draft, ret_address);
+	if (!rc && s->new_tls)
+		rc = cmd_new_tls_create(s->new_tls, s->force);
+	for (unsigned i = 0; !rc && i < s->n_targets; i++)
+		rc = cmd_target_format(&targets[i], s->cluster, s->first_id + i);
+	if (!rc)
+		rc = publish(s, draft);
+	if (rc && s->new_tls)
+		cmd_new_tls_undo(s->new_tls);
+	unlink(draft);
+	return rc;
+}
+
+static bool same_file(const char *a, const char *b)
+{
+	struct stat sa, sb;
+
+	return !stat(a, &sa) && !stat(b, &sb) && sa.st_dev == sb.st_dev && sa.st_ino == sb.st_ino;
+}
+
+static int open_target(const struct cmd_setup *s, struct cmd_target *targets, unsigned i)
+{
+	const char *path = s->targets[i];
+	int rc;
+
+	targets[i].verb = VERB;
+	targets[i].path = path;
+	for (unsigned j = 0; j < i; j++)
+		if (strcmp(path, s->targets[j]) == 0 || same_file(path, s->targets[j]))
+			return cmd_fail(CMD_USAGE, VERB, "%s is given twice", path);
+	rc = cmd_target_open(&targets[i], s->size, s->force);
+	if (!rc && same_file(path, s->config))
+		return cmd_fail(CMD_USAGE, VERB, "%s is both a target and the configuration", path);
+	return rc;
+}
+
+static int check_files(const struct cmd_setup *s)
+{
+	char why[CFS_CREDS_WHY_MAX];
+	struct cfs_creds *creds = NULL;
+	struct stat st;
+
+	if (!lstat(s->config, &st)) {
+		if (!S_ISREG(st.st_mode) && !S_ISLNK(st.st_mode))
+			return cmd_fail(CMD_FAIL, VERB, "%s: not a regular file", s->config);
+		if (!s->force)
+			return cmd_fail(CMD_FAIL, VERB, "%s exists: --force overwrites it",
+					s->config);
+	}
+	if (s->tls && !s->new_tls && cfs_creds_open(s->tls, CFS_CERT_SERVER, why, &creds))
+		return cmd_fail(CMD_FAIL, VERB, "%s", why);
+	cfs_creds_close(creds);
+	return CMD_OK;
+}
+
+int cmd_setup_server(const struct cmd_setup *setup, char ret_address[CMD_ADDRESS_BYTES])
+{
+	static struct cmd_target targets[CFS_NODE_TARGETS_MAX];
+	sigset_t deferred, old;
+	int rc = cmd_setup_check_reachable(setup);
+
+	if (!rc)
+		rc = check_files(setup);
+
+	/* An interrupt takes effect once the work is either complete or undone. */
+	sigemptyset(&deferred);
+	sigaddset(&deferred, SIGINT);
+	sigaddset(&deferred, SIGTERM);
+	sigaddset(&deferred, SIGHUP);
+	sigprocmask(SIG_BLOCK, &deferred, &old);
+	for (unsigned i = 0; !rc && i < setup->n_targets; i++)
+		rc = open_target(setup, targets, i);
+	if (!rc)
+		rc = configure_and_format(setup, targets, ret_address);
+	for (unsigned i = 0; i < setup->n_targets; i++) {
+		if (!rc)
+			cmd_target_print(&targets[i], setup->cluster, setup->first_id + i);
+		cmd_target_close(&targets[i], rc != CMD_OK);
+	}
+	sigprocmask(SIG_SETMASK, &old, NULL);
+	return rc;
+}

@@ -1,0 +1,23 @@
+/* SPDX-License-Identifier: MIT */
+/* target_change.h - `claudefs target add DEVICE` and `claudefs target replace ID DEVICE`. */
+#ifndef CFS_TOOLS_TARGET_CHANGE_H
+#define CFS_TOOLS_TARGET_CHANGE_H
+
+#include "tools/claudefs/access.h"
+
+#include <stdint.h>
+
+struct cmd_target_change {
+	struct cmd_access access;
+	const char *server; /* NULL: found in the configuration */
+	const char *device;
+	uint64_t size_bytes; /* of a sparse file to create; 0: none */
+	bool force; /* overwrite what the device holds */
+	bool replaces, abandon;
+	uint32_t old_id;
+};
+
+/* Return: an exit code, after a message. */
+int cmd_target_change(const struct cmd_target_change *args);
+
+#endif

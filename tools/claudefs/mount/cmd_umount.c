@@ -1,0 +1,204 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * cmd_umount.c - `claudefs umount DIR`, and the same program as umount.fuse[blk].claudefs, which umount(8) calls with
+ * DIR [-flnrv] [-N ns] [-t type]: unmounts, and returns when all that was written is saved.
+ *
+ * umount(2) cannot report a failed write-back. So the client stores its dirty data first, and the mount stays if it cannot.
+ * When the client ends, it reports on what was written in between.
+ */
+#include "tools/claudefs/cmd.h"
+#include "dirty_data.h"
+#include "remount.h"
+
+#include "base/stdnull.h"
+#include "client/mount/kernel_mount.h"
+#include "client/mount/mount.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <getopt.h>
+#include <limits.h>
+#include <poll.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mount.h>
+#include <sys/socket.h>
+#include <sys/syscall.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#define UMOUNT_OK	0
+#define UMOUNT_USAGE	1
+#define UMOUNT_FAIL	32
+#define TRIES		10u
+#define TRY_MS		100
+#define BEGIN_MS	2000	/* after that a mount that still answers is mounted in another place, too */
+#define END_MS		120000	/* beyond what the mount takes at most: client/mount/mount.c */
+
+static void usage(FILE *f)
+{
+	fputs("Usage: claudefs umount [-f | -l] DIR\n"
+	      "Stores all dirty data and unmounts DIR. If that fails, names the files, exits 32 and leaves DIR mounted.\n"
+	      "  -f    unmount regardless; data that cannot be stored goes to the recovery directory\n"
+	      "  -l    detach it now, finish when nothing uses it any more; does not wait\n", f);
+}
+
+/* the process that serves a mount */
+struct client {
+	int sock;		/* receives the final report; -1: no client is known */
+	int pidfd;		/* -1: not visible from here */
+	char control[108];	/* its socket, which it removes when the mount ends */
+	bool answers, reports;
+};
+
+static struct client client_of(const char *dir)
+{
+	struct client client = { .sock = -1, .pidfd = -1 };
+	struct sockaddr_un sa = { 0 };
+	struct ucred cred = { .pid = 0 };
+	socklen_t cred_len = sizeof(cred), sa_len = sizeof(sa);
+	json_t *status = NULL;
+	int rc;
+
+	/* one that was just mounted in the foreground (-f) listens a moment after it is seen */
+	for (unsigned i = 0; (rc = cmd_call_mount(dir, "await-exit", &client.sock)) == -ENOTCONN && i < TRIES; i++)
+		poll(NULL, 0, TRY_MS);
+	if (rc)
+		return client;
+	if (!getsockopt(client.sock, SOL_SOCKET, SO_PEERCRED, &cred, &cred_len) && cred.pid > 0)
+		client.pidfd = (int)syscall(SYS_pidfd_open, cred.pid, 0);
+	if (!getpeername(client.sock, (struct sockaddr *)&sa, &sa_len))
+		snprintf(client.control, sizeof(client.control), "%s", sa.sun_path);
+	/* requests are served in order, so this reply also confirms the first one */
+	client.answers = !cmd_query_mount(dir, "status", &status);
+	client.reports = cmd_reports_dirty_data(status);
+	json_decref(status);
+	return client;
+}
+
+static int check_report(const struct client *client, const char *dir)
+{
+	json_t *report = cmd_read_reply(client->sock), *stored = json_object_get(report, "stored");
+	int rc = UMOUNT_OK;
+
+	cmd_print_unstored("umount", report);
+	if (!stored)
+		rc = cmd_fail(UMOUNT_FAIL, "umount", "%s is unmounted, but its client did not confirm the write-back: see its log", dir);
+	else if (!json_is_true(stored) || json_integer_value(json_object_get(report, "lost")))
+		rc = cmd_fail(UMOUNT_FAIL, "umount", "%s is unmounted, but data was not stored: see %s/recovered", dir,
+			      json_string_value(json_object_get(report, "cachedir")) ?: "CACHEDIR");
+	else if (json_integer_value(json_object_get(report, "operations")))
+		rc = UMOUNT_FAIL;
+	json_decref(report);
+	return rc;
+}
+
+static int await_end(const struct client *client, const char *dir)
+{
+	struct pollfd p = { .fd = client->pidfd >= 0 ? client->pidfd : client->sock, .events = POLLIN };
+
+	if (!client->answers)
+		return cmd_fail(UMOUNT_FAIL, "umount", "%s is unmounted, but its client does not answer and may have dirty data", dir);
+	if (poll(&p, 1, BEGIN_MS) <= 0 && !access(client->control, F_OK))
+		return UMOUNT_OK;	/* it serves on: a bind mount, or another namespace */
+	if (poll(&p, 1, END_MS) <= 0)
+		return cmd_fail(UMOUNT_FAIL, "umount", "%s is unmounted, but its process has not ended: see its log", dir);
+	return client->reports ? check_report(client, dir) : UMOUNT_OK;
+}
+
+static int unmount_failed(const char *dir, int rc)
+{
+	return cmd_fail(UMOUNT_FAIL, "umount", "%s: %s", dir, strerror(-rc));
+}
+
+/* The last reference to a fuseblk mount waits for write-back. A child holds it until this process has ended */
+static int unmount_lazily(const char *dir, int flags)
+{
+	int reference = open(dir, O_PATH | O_CLOEXEC), rc = cfs_mount_unmount(dir, flags), alive[2];
+
+	if (!rc && reference >= 0 && !pipe(alive) && !fork()) {
+		close(alive[1]);
+		cfs_stdnull(STDERR_FILENO);
+		poll(&(struct pollfd){ .fd = alive[0] }, 1, -1);
+		_exit(0);
+	}
+	if (reference >= 0)
+		close(reference);
+	return rc ? unmount_failed(dir, rc) : UMOUNT_OK;
+}
+
+static int make_read_only(const char *dir)
+{
+	struct cfs_mount_opts o;
+
+	cfs_mount_opts_init(&o);
+	cfs_mount_parse_options(&o, "ro", false, NULL, 0);
+	snprintf(o.mountpoint, sizeof(o.mountpoint), "%s", dir);
+	return cmd_remount("umount", &o, true) ? cmd_fail(UMOUNT_OK, "umount", "%s is busy: remounted read-only", dir) : UMOUNT_FAIL;
+}
+
+static int unmount(const struct client *client, const char *dir, int flags, bool or_read_only)
+{
+	int rc;
+
+	if (!(flags & MNT_FORCE) && client->sock >= 0 && (!client->answers || (client->reports && !cmd_drain("umount", dir))))
+		return cmd_fail(UMOUNT_FAIL, "umount", "%s stays mounted, because %s: try again, or use -f", dir,
+				client->answers ? "it has dirty data" : "its client does not answer");
+	rc = cfs_mount_unmount(dir, flags);
+	if (rc)
+		return rc == -EBUSY && or_read_only ? make_read_only(dir) : unmount_failed(dir, rc);
+	return client->sock >= 0 ? await_end(client, dir) : UMOUNT_OK;
+}
+
+static int run(int argc, char **argv, bool helper)
+{
+	static const struct option long_options[] = { { "help", no_argument, NULL, 'h' }, { 0 } };
+	bool or_read_only = false;
+	struct client client;
+	char dir[PATH_MAX];
+	int c, flags = 0, rc;
+
+	while ((c = getopt_long(argc, argv, helper ? "flnrvN:t:h" : "flh", long_options, NULL)) != -1) {
+		switch (c) {
+		case 'f': flags |= MNT_FORCE; break;
+		case 'l': flags |= MNT_DETACH; break;
+		case 'r': or_read_only = true; break;
+		case 'n': case 'v': case 't': break;
+		case 'N':
+			if (!cmd_enter_namespace("umount", optarg))
+				return UMOUNT_FAIL;
+			break;
+		case 'h':
+			usage(stdout);
+			return UMOUNT_OK;
+		default:
+			usage(stderr);
+			return UMOUNT_USAGE;
+		}
+	}
+	if (argc - optind != 1) {
+		usage(stderr);
+		return UMOUNT_USAGE;
+	}
+	if (!realpath(argv[optind], dir))	/* a mount without its process cannot be looked at, but can be unmounted */
+		snprintf(dir, sizeof(dir), "%s", argv[optind]);
+	if (flags & MNT_DETACH)
+		return unmount_lazily(dir, flags);
+	client = client_of(dir);
+	rc = unmount(&client, dir, flags, or_read_only);
+	if (client.sock >= 0)
+		close(client.sock);
+	if (client.pidfd >= 0)
+		close(client.pidfd);
+	return rc;
+}
+
+int cmd_umount(int argc, char **argv)
+{
+	return run(argc, argv, false);
+}
+
+int cmd_umount_helper(int argc, char **argv)
+{
+	return run(argc, argv, true);
+}
