@@ -2,7 +2,7 @@
 SRC_mirror := $(call find_c,tools/mirror-agent)
 MIRROR_AGENT := $(if $(SRC_mirror),$(O)/bin/claudefs-mirror)
 FAULTY_AGENT := $(if $(SRC_mirror),$(O)/selftests/mirror/faulty_agent)
-MIRROR_TESTS := $(filter $(O)/selftests/unit/mirror/% %/fuzz_mirror_agent,$(UNITS) $(FUZZERS))
+MIRROR_TESTS := $(filter $(O)/selftests/unit/tools/mirror-agent/% %/fuzz_mirror_agent,$(UNITS) $(FUZZERS))
 -include $(patsubst %.o,%.d,$(call obj,$(SRC_mirror) selftests/mirror/faulty_agent.c))
 
 $(MIRROR_AGENT) $(FAULTY_AGENT) $(MIRROR_TESTS): private LDLIBS_ALL += -lzstd

@@ -15,7 +15,7 @@
 
 #include "base/log.h"
 #include "rpc/codec.h"
-#include "selftests/lib/shard_world.h"
+#include "selftests/lib/c/shard_world.h"
 #include "tls/creds.h"
 
 #define STEPS_MAX 24u

@@ -17,7 +17,7 @@
 #include "base/base.h"
 #include "base/crc32c.h"
 #include "base/log.h"
-#include "selftests/lib/crashdev.h"
+#include "selftests/lib/c/crashdev.h"
 #include "server/store/store_i.h"
 
 #define SIZE ((uint32_t)CFS_DISK_SEG_OFF + 8u * CFS_DISK_SEG_MIN)

@@ -176,7 +176,7 @@ def fuzz_csi():
 
 def raft_wire():
     """the golden vector of a vote stands in its unit test, as C: numbers and characters"""
-    test = (GOLDEN.parent / "unit/server/cluster/test_raft_wire.c").read_text()
+    test = (GOLDEN.parent / "unit/server/raft/test_raft_wire.c").read_text()
     items = re.search(r"golden\[\] = \{(.*?)\}", test, re.S)[1].replace("\n", " ").split(",")
     body = bytes(ord(i.strip()[1]) if "'" in i else int(i) for i in items if i.strip())
     yield struct.pack("<H", len(body)) + body

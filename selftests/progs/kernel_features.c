@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* kernel_features.c - prints "NAME yes" or "NAME no" for each feature of kernel_probe.h. */
-#include "selftests/lib/kernel_probe.h"
+#include "selftests/lib/c/kernel_probe.h"
 
 #include <stdio.h>
 

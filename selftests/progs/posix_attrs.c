@@ -4,7 +4,7 @@
  * away, sticky and set-gid directories, ACLs and their inheritance, access by other users, statfs.
  */
 #include "prog.h"
-#include "selftests/lib/kernel_probe.h"
+#include "selftests/lib/c/kernel_probe.h"
 
 #include <acl/libacl.h>
 #include <linux/capability.h>

@@ -5,7 +5,7 @@
  *
  * Each shard has its own virtual CPU, which advances by the thread CPU time that the real code takes.
  */
-#include "selftests/lib/federation.h"
+#include "selftests/lib/c/federation.h"
 
 #include "server/meta/db/image.h"
 

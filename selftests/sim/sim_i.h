@@ -34,7 +34,7 @@
 #include "client/cache/leasecheck.h"
 #include "client/fs/locktab.h"
 #include "rpc/codec.h"
-#include "selftests/lib/shard_world.h"
+#include "selftests/lib/c/shard_world.h"
 #include "selftests/sim/intents.h"
 #include "selftests/sim/staged.h"
 #include "selftests/sim/volumes.h"

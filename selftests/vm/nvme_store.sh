@@ -1,6 +1,6 @@
 #!/bin/bash
 # The store's own tests on real NVMe drives: the same programs and assertions as selftests/unit/server/store, with namespaces of
-# 512 and of 4096 byte blocks and with a zoned one below the model (selftests/lib/realdev.h). Power cuts are made
+# 512 and of 4096 byte blocks and with a zoned one below the model (selftests/lib/c/realdev.h). Power cuts are made
 # by the model and put on the drive. Usually the journal's tests on one, the others on another; T_LONG=1: everything on each.
 # lane: vm
 # timeout: 1700

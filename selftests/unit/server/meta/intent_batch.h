@@ -3,7 +3,7 @@
 #ifndef CFS_SELFTESTS_INTENT_BATCH_H
 #define CFS_SELFTESTS_INTENT_BATCH_H
 
-#include "selftests/lib/shard_world.h"
+#include "selftests/lib/c/shard_world.h"
 
 #include <claudefs/wire_intent.h>
 #include <string.h>

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * world.h - a store on a crashdev, with calls that wait; shared by the store's tests. With T_DEV=NAME in the environment a real
- * device is below, see selftests/lib/realdev.h.
+ * device is below, see selftests/lib/c/realdev.h.
  */
 #ifndef CFS_SELFTESTS_STORE_WORLD_H
 #define CFS_SELFTESTS_STORE_WORLD_H
@@ -18,8 +18,8 @@
 #include "base/base.h"
 #include "base/crc32c.h"
 #include "base/hash.h"
-#include "selftests/lib/crashdev.h"
-#include "selftests/lib/realdev.h"
+#include "selftests/lib/c/crashdev.h"
+#include "selftests/lib/c/realdev.h"
 #include "server/store/store_i.h"
 
 #define UNUSED_OK __attribute__((unused))

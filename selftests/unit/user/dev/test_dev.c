@@ -22,7 +22,7 @@
 #include "base/rng.h"
 #include "dev/dev.h"
 #include "ring/loop.h"
-#include "selftests/lib/kernel_probe.h"
+#include "selftests/lib/c/kernel_probe.h"
 
 #define DEV_BYTES (16u << 20)
 

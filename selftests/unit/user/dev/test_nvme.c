@@ -19,7 +19,7 @@
 
 #include "base/base.h"
 #include "base/log.h"
-#include "selftests/lib/fakenvme.h"
+#include "selftests/lib/c/fakenvme.h"
 
 #define BLOCKS 16384u
 #define DNR CFS_NVME_DNR

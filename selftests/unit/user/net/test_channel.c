@@ -15,7 +15,7 @@
 
 #include "net/channel.h"
 #include "net/header.h"
-#include "selftests/lib/pki.h"
+#include "selftests/lib/c/pki.h"
 
 #define WIRE_BYTES (1u << 20)
 #define DISCARDED 3u /* the tag of the message that a placing receiver skips */

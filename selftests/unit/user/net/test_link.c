@@ -21,7 +21,7 @@
 #include "net/header.h"
 #include "net/probe.h"
 #include "net/tcp_i.h"
-#include "selftests/lib/pki.h"
+#include "selftests/lib/c/pki.h"
 #include "tls/tls_i.h"
 
 #define PAYLOAD_BYTES (1u << 20)

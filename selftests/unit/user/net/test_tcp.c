@@ -26,7 +26,7 @@
 #include "base/log.h"
 #include "net/tcp_i.h"
 #include "rpc/codec.h"
-#include "selftests/lib/pki.h"
+#include "selftests/lib/c/pki.h"
 
 enum mode { MULTI, SINGLE, OWN, ZC, TLS, TLS_ZC, LOOPBACK };
 

@@ -20,7 +20,7 @@
 #include "base/rng.h"
 #include "ring/loop.h"
 #include "ring/timers.h"
-#include "selftests/lib/kernel_probe.h"
+#include "selftests/lib/c/kernel_probe.h"
 
 static int setup(void **state)
 {

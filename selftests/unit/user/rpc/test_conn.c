@@ -27,7 +27,7 @@
 #include "ring/loop.h"
 #include "rpc/codec.h"
 #include "rpc/conn.h"
-#include "selftests/lib/pki.h"
+#include "selftests/lib/c/pki.h"
 
 #define NO_DEADLINE CFS_RPC_NO_DEADLINE
 

@@ -14,7 +14,7 @@
 #include <unistd.h>
 #include <cmocka.h>
 
-#include "selftests/lib/pki.h"
+#include "selftests/lib/c/pki.h"
 #include "tls/stream.h"
 
 #define TEXT_BYTES 40000u
