@@ -1,57 +1,110 @@
 #!/bin/bash
-# check-includes.sh [TREE]: the include graph runs one way,
+# check-includes.sh [TREE]: checks that the include graph runs one way,
 #	include <- user <- { server, client } <- tools,
-# and bpf sees include only; selftests may include anything, and nobody else includes selftests. Server and
-# client never meet. Within them, directories stand on each other in the order of `rooms`. Each violation is printed as file:line, and so is a quoted include that names no file.
-# Includes resolve as the compiler does: beside the including file, then -I. -Iinclude -Iuser.
+# and that the folders within each of these follow the order below. bpf sees only include, and only
+# selftests include selftests. Prints each violation, and each quoted include that names no file,
+# as file:line. Includes resolve as in the compiler: beside the file, then -I. -Iinclude -Iuser.
 set -euo pipefail
 cd "${1:-$(dirname "$0")/..}"
 
-declare -A may=(
-	[include]=" include " [user]=" include user " [bpf]=" include bpf "
-	[server]=" include user server bpf " [client]=" include user client bpf "
-	[tools]=" include user server client bpf tools "
-	[mirror]=" include user client mirror "
-	[selftests]=" include user server client mirror bpf tools selftests ")
-declare -A rooms=( # each may include itself and those before it; files beside them may include all, and no room includes those
-	[user]="base ring dev tls net rpc placement sched obs s3 mirror sim"
-	[server]="store meta shard raft reactor target s3 replica recovery cluster sharding node config web"
-	[client]="cache core data fs lib nfs bpf fuse transport mount")
-bad=0 seen=0
-directive='include[[:space:]]*(["<])([^">]+)[">]'
-areas=()
-for area in "${!may[@]}"; do [ ! -d "$area" ] || areas+=("$area"); done
-[ ${#areas[@]} -gt 0 ] || { echo "check-includes: no sources in $PWD" >&2; exit 2; }
+# A top-level directory, and the others that it may include.
+areas='
+include:
+bpf: include
+user: include
+server: include user bpf
+client: include user bpf
+tools: include user server client bpf
+selftests: include user server client bpf tools'
 
-upwards() { # FILE TARGET, of one area: does it include a room above its own?
-	local area=${1%%/*} from=${1#*/} to=${2#*/} order
-	order=" ${rooms[$area]-} "
-	[ "$order" != "  " ] && [ "$from" != "${from#*/}" ] || return 1
-	[[ ${order#*" ${from%%/*} "} = *" ${to%%/*} "* || $order != *" ${from%%/*} "* || $order != *" ${to%%/*} "* ]]
+# A directory, and its folders from the lowest to the highest. A folder may include lower ones. The
+# directory's own files may include every folder, and only folders after "." may include them.
+orders='
+user: base ring dev tls net rpc placement sched obs s3 mirror_config sim
+user/net: . rdma
+server: store meta leader raft reactor target s3 member recovery cluster config web node offline
+server/meta: . db volume tier junction mirror ops check
+server/cluster: . map nodes shards health
+server/node: sharding
+client: cache core data fs lib nfs bpf fuse transport mount
+client/fuse: . caller entries pages ops
+tools/claudefs: . mount cert cluster s3 nfs volume mirror'
+
+# Files with this prefix, and the prefix of what they must not include.
+bans='
+tools/mirror-agent/ server/
+tools/mirror-agent/ tools/claudefs/'
+
+mapfile -t present < <(for area in $(cut -d: -f1 <<<"$areas"); do [ ! -d "$area" ] || echo "$area"; done)
+[ ${#present[@]} -gt 0 ] || { echo "check-includes: no sources in $PWD" >&2; exit 2; }
+
+awk -v areas="${areas//$'\n'/;}" -v orders="${orders//$'\n'/;}" -v bans="${bans//$'\n'/;}" '
+function read_table(text, table,    rows, words, i, j, n) { # table[NAME, WORD] is the position of WORD
+	for (i = split(text, rows, ";"); i > 0; i--) {
+		n = split(rows[i], words, /:? +|:$/)
+		for (j = 1; j <= n; j++)
+			table[words[1], j == 1 ? "" : words[j]] = j
+	}
 }
-
-while IFS=: read -r file line text; do
-	seen=$((seen + 1)) target=
-	[[ $text =~ $directive ]] || continue # a macro
-	quote=${BASH_REMATCH[1]} name=${BASH_REMATCH[2]}
-	dirs=(./ include/ user/)
-	[ "$quote" = '<' ] || dirs=("${file%/*}/" "${dirs[@]}")
-	for dir in "${dirs[@]}"; do
-		[ ! -f "$dir$name" ] || { target=$(realpath -m --relative-to=. "$dir$name"); break; }
-	done
-	if [ -z "$target" ]; then
-		case $quote$name in
-		'<'* | *.skel.h | *vmlinux.h | *fuse_layout.h) continue ;; # the system's, or generated
-		esac
-		echo "$file:$line: includes \"$name\", which is in none of: ${dirs[*]}"
-	elif [[ ${may[${file%%/*}]} = *" ${target%%/*} "* ]]; then
-		[ "${file%%/*}" = "${target%%/*}" ] && upwards "$file" "$target" || continue
-		echo "$file:$line: $(dirname "$file") must not include $(dirname "$target"): $name"
+function normal(path) {
+	while (sub(/\/\.\//, "/", path) || sub(/^\.\//, "", path) || sub(/[^\/.][^\/]*\/\.\.\//, "", path))
+		;
+	return path
+}
+function folder(path) { return sub(/\/[^\/]*$/, "", path) ? path : "." }
+function resolve(file, quote, name,    bases, i, path) {
+	split(folder(file) " . include user", bases, " ")
+	for (i = quote == "<" ? 2 : 1; i <= 4; i++)
+		if ((path = normal(bases[i] "/" name)) in exists)
+			return path
+	return ""
+}
+function is_allowed(file, target,    from, to, n, m, i, dir, above, key, pair) {
+	for (key in ban) {
+		split(key, pair, SUBSEP)
+		if (pair[2] != "" && index(file, pair[1]) == 1 && index(target, pair[2]) == 1)
+			return 0
+	}
+	n = split(file, from, "/")
+	m = split(target, to, "/")
+	if (from[1] != to[1])
+		return (from[1], to[1]) in area
+	for (i = 1; i < n && i < m && from[i] == to[i]; i++)
+		dir = i == 1 ? from[i] : dir "/" from[i]
+	if (i == n || !((dir, "") in order))
+		return 1
+	above = i == m ? "." : to[i]
+	return (dir, from[i]) in order && (dir, above) in order && order[dir, above] < order[dir, from[i]]
+}
+BEGIN {
+	read_table(areas, area)
+	read_table(orders, order)
+	read_table(bans, ban)
+}
+NR == FNR { exists[$0]; next }
+{ seen++ }
+match($0, /include[ \t]*["<][^">]+/) {
+	name = substr($0, RSTART + 7, RLENGTH - 7)
+	sub(/^[ \t]*/, "", name)
+	quote = substr(name, 1, 1)
+	name = substr(name, 2)
+	split($0, place, ":")
+	target = resolve(place[1], quote, name)
+	if (target == "" && (quote == "<" || name ~ /(\.skel|vmlinux|fuse_layout)\.h$/))
+		next # of the system, or generated
+	if (target == "")
+		print place[1] ":" place[2] ": includes \"" name "\", which does not exist"
+	else if (!is_allowed(place[1], target))
+		print place[1] ":" place[2] ": " folder(place[1]) " must not include " target
 	else
-		echo "$file:$line: ${file%%/*} must not include ${target%%/*}: $name"
-	fi
-	bad=$((bad + 1))
-done < <(grep -rnE --include='*.[ch]' '^[[:space:]]*#[[:space:]]*include' "${areas[@]}" || true)
-
-[ "$bad" = 0 ] || { echo "check-includes: $bad of $seen includes run the wrong way" >&2; exit 1; }
-echo "check-includes: $seen includes, all one way"
+		next
+	bad++
+}
+END {
+	if (bad)
+		print "check-includes: " bad " of " seen " includes run the wrong way" >"/dev/stderr"
+	else
+		print "check-includes: " seen " includes, all one way"
+	exit bad > 0
+}' <(find "${present[@]}" -type f) \
+	<(grep -rnE --include='*.[ch]' '^[[:space:]]*#[[:space:]]*include' "${present[@]}")

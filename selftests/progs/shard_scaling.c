@@ -7,7 +7,7 @@
  */
 #include "selftests/lib/c/federation.h"
 
-#include "server/meta/db/image.h"
+#include "server/meta/file.h"
 
 #include <stdlib.h>
 #include <time.h>

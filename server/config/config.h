@@ -15,7 +15,7 @@
 #include "base/log.h"
 #include "sched/sched.h"
 #include "server/config/config_s3.h"
-#include "server/node/node.h"
+#include "server/member/params.h"
 
 struct cfs_config {
 	char *file;		/* that was read; NULL: none */

@@ -11,7 +11,7 @@
  */
 #include "placement/map.h"
 #include "server/meta/mirror/mirror.h"
-#include "server/meta/db/image.h"
+#include "server/meta/file.h"
 #include "server/leader/shard_i.h"
 #include "server/meta/staged.h"
 

@@ -3,7 +3,7 @@
 #include "server/member/backup.h"
 
 #include "server/meta/history.h"
-#include "server/meta/db/image.h"
+#include "server/meta/file.h"
 
 #include <errno.h>
 #include <jansson.h>

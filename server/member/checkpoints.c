@@ -3,7 +3,7 @@
 #include "server/member/replica_i.h"
 
 #include "base/file.h"
-#include "server/meta/db/image.h"
+#include "server/meta/file.h"
 
 #include <errno.h>
 #include <inttypes.h>

@@ -2,7 +2,7 @@
 /* replica.c - opens, starts and stops a replica. See replica.h. */
 #include "base/file.h"
 #include "server/member/replica_i.h"
-#include "server/meta/db/image.h"
+#include "server/meta/file.h"
 #include "server/meta/db/proof.h"
 #include "server/store/journals.h"
 

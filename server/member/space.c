@@ -5,7 +5,7 @@
 #include "server/member/replica_i.h"
 #include "server/member/notes.h"
 #include "server/raft/raft_space.h"
-#include "server/meta/db/image.h"
+#include "server/meta/file.h"
 #include "server/store/journals.h"
 #include "server/member/directory.h"
 

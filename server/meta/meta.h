@@ -10,6 +10,8 @@
 #ifndef CFS_SERVER_META_META_H
 #define CFS_SERVER_META_META_H
 
+#include "server/meta/db/proof.h"
+
 #include <claudefs/types.h>
 #include <claudefs/wire.h>
 #include <stdbool.h>
@@ -34,8 +36,6 @@ struct cfs_meta_params {
  */
 int cfs_meta_open(const struct cfs_meta_params *p, struct cfs_meta **ret_meta, char *errbuf, size_t errlen);
 void cfs_meta_close(struct cfs_meta *m);
-/* removes the environment's files (it must not be open), leaving an empty directory; fine if absent */
-int cfs_meta_discard(const char *path);
 /* raft index of the last applied entry; stored in the same transaction as its effects */
 uint64_t cfs_meta_applied(struct cfs_meta *m);
 /*

@@ -13,11 +13,10 @@
 
 #include "base/base.h"
 #include "rpc/codec.h"
+#include "server/meta/db/env.h"
 #include "server/meta/junction/records.h"
-#include "server/meta/db/keys.h"
 #include "server/meta/level.h"
 #include "server/meta/mirror/mirror.h"
-#include "server/meta/db/proof.h"
 #include "server/meta/tier/tier.h"
 #include "server/meta/volume/records.h"
 
@@ -26,18 +25,11 @@
 #include <pthread.h>
 #include <sys/stat.h>
 
-#define CFS_EMAPFULL 5000 /* -CFS_EMAPFULL: LMDB's map is full; grow it and do the entry again */
-
 /* extents that a request frees itself; more go to PURGE */
 #define CFS_META_SYNC_EXTENTS	CFS_META_PURGE_MAX
 #define CFS_META_CLOSE_EXTENTS	64u	/* the same for each orphan of a session that ends */
 #define CFS_INO_COUNTER_MAX	((1ull << CFS_INO_VIEW_SHIFT) - 1)
 #define CFS_FALLOC_EXT_LEN	(1u << 30)	/* bytes of one UNWRITTEN extent */
-
-struct cfs_ts {
-	int64_t sec;
-	uint32_t nsec;
-};
 
 struct cfs_objects_state {		/* cfs_objects_rec in host order */
 	enum cfs_objects_phase phase;
@@ -112,32 +104,6 @@ struct cfs_pending {
 	} owners[CFS_PENDING_MAX];
 };
 
-struct cfs_view;
-
-struct cfs_tx {
-	struct cfs_meta *m;
-	MDB_txn *txn;
-	MDB_cursor *cur;
-	uint64_t writes;		/* puts and deletes so far */
-	/* of the entry */
-	uint64_t index;
-	unsigned version;
-	struct cfs_ts now, previous;	/* its time, and that of the entry before it */
-	/* extents, and files without a name, that it may still free where PURGE can do the rest */
-	uint32_t may_free, may_drop;
-	/* of the record */
-	uint64_t session;
-	const uint8_t *holders;		/* le64 each, unaligned */
-	unsigned n_holders;
-	uint8_t *rep;			/* room for CFS_REPLY_MAX */
-	uint32_t rep_len;
-	uint64_t new_ino, new_gen;	/* of the inode that an intent creates; 0: the next number */
-	bool in_job, bypasses_trash;	/* an UNLINK of volume/job.c */
-	uint64_t remote_root;		/* a mkdir or rmdir is that of the junction to it; or 0 */
-	bool makes_volume;		/* a mkdir of volume/create.c */
-	struct cfs_view *view;		/* reads see this snapshot; or NULL */
-};
-
 /* entries that one transaction applies (group.c) */
 struct cfs_group {
 	uint8_t *log;			/* what tx has applied, or what is to be applied again. NULL: each entry has its own */
@@ -149,22 +115,12 @@ struct cfs_group {
 };
 
 struct cfs_meta {
-	MDB_env *env;
-	MDB_dbi dbi;
-	char *path;
-	struct cfs_proof proof;
+	struct cfs_db db;
 	uint8_t cluster[16];
 	uint64_t name_seed;
 	uint32_t shard, entry_extents;
 	bool hold_imposed;		/* see generation.h */
 	struct cfs_state st;		/* as of the open write transaction, or the last commit */
-	pthread_mutex_t map_lock; /* held while the map must not move: checkpoint; and to move it */
-	struct cfs_tx rd;		/* the one read transaction; txn NULL until first used */
-	bool rd_fresh;			/* it shows the last commit */
-	struct cfs_copier *copier;	/* holds map_lock; NULL: none */
-	unsigned n_images;		/* that are open */
-	uint64_t room_end;		/* bytes of LMDB's file that have room below: room.c */
-	bool room_low;			/* and no more is to be found */
 	struct cfs_refs refs;
 	struct cfs_pending pending;
 	uint8_t old_buf[1 + CFS_XATTR_SIZE_MAX];	/* a value that is being preserved */
@@ -180,27 +136,6 @@ struct cfs_meta {
 		size_t off;
 	} replies[CFS_LOG_BATCH_MAX];
 };
-
-/* ---- db.c: LMDB ----------------------------------------------------------------- */
-/* what LMDB gives stays valid until the next write in the transaction. Missing: ENOENT */
-int cfs_ms_db_err(int rc);
-int cfs_ms_db_get(struct cfs_tx *t, const struct cfs_key *k, MDB_val *ret_v);
-int cfs_ms_db_get_fixed(struct cfs_tx *t, const struct cfs_key *k, void *rec,
-			size_t len); /* exactly len bytes */
-int cfs_ms_db_put(struct cfs_tx *t, const struct cfs_key *k, const void *v, size_t len);
-int cfs_ms_db_del(struct cfs_tx *t, const struct cfs_key *k);	/* must exist: else -EUCLEAN */
-/* the first key >= k that shares its first prefix_len bytes; then the following ones */
-int cfs_ms_db_seek(struct cfs_tx *t, const struct cfs_key *k, unsigned prefix_len, MDB_val *ret_k,
-		   MDB_val *ret_v);
-int cfs_ms_db_next(struct cfs_tx *t, const struct cfs_key *k, unsigned prefix_len, MDB_val *ret_k,
-		   MDB_val *ret_v);
-/* these two never see a snapshot */
-int cfs_ms_live_get(struct cfs_tx *t, const struct cfs_key *k, MDB_val *ret_v);
-int cfs_ms_db_move(MDB_cursor *cur, const struct cfs_key *k, unsigned prefix_len, MDB_val *ret_k,
-		   MDB_val *ret_v, MDB_cursor_op op);
-/* the last live key <= k that shares its first prefix_len bytes */
-int cfs_ms_db_seek_le(struct cfs_tx *t, const struct cfs_key *k, unsigned prefix_len,
-		      MDB_val *ret_k, MDB_val *ret_v);
 
 /* ---- apply.c -------------------------------------------------------------------- */
 /* an entry in an open transaction; m->st goes on with it, also if that fails. 0 or -errno */
@@ -227,6 +162,9 @@ int cfs_ms_op_shards(struct cfs_tx *t, const uint8_t *body, uint32_t len);
 int cfs_ms_op_found(struct cfs_tx *t, const uint8_t *body, uint32_t len);
 int cfs_ms_op_retire(struct cfs_tx *t, const uint8_t *body, uint32_t len);
 
+/* ---- junction/ ------------------------------------------------------------------ */
+int cfs_ms_anchor_note_limit(struct cfs_tx *t, uint64_t dir);	/* it has got a limit */
+
 /* ---- mirror/ -------------------------------------------------------------------- */
 int cfs_ms_mirrors_load(struct cfs_tx *t);
 int cfs_ms_writable(struct cfs_tx *t, uint64_t volume);	/* 0, or EROFS for a replica */
@@ -234,26 +172,11 @@ int cfs_ms_unmirrored(struct cfs_tx *t, uint64_t volume, int status);	/* 0, or t
 int cfs_ms_unless_discarded(struct cfs_tx *t, uint64_t dir, int status);	/* that, or ESTALE */
 int cfs_ms_origin_drop(struct cfs_tx *t, const struct cfs_inode *in);	/* when its number ends */
 
-/* ---- seal.c --------------------------------------------------------------------- */
-int cfs_ms_seal(const char *path);	/* the closed state there gets its checksum. 0 or -errno */
-int cfs_ms_seal_check(const char *path);	/* before it is opened: 0, or -EUCLEAN: it has changed */
-int cfs_ms_seal_break(const char *path);	/* from now on it changes */
-
-/* ---- room.c --------------------------------------------------------------------- */
-void cfs_ms_shrink_tidy(const char *dir);	/* removes what a killed cfs_meta_shrink() has left */
-/* goes on in `env`, which has the same content; the caller closes the one that is returned */
-MDB_env *cfs_ms_state_exchange(struct cfs_meta *m, MDB_env *env);
-int cfs_ms_room_prepare(const char *path);	/* before LMDB opens its files there. 0 or -errno */
-int cfs_ms_room_for_lock(const char *file);	/* the same for one lock file */
-void cfs_ms_room_committed(struct cfs_meta *m);	/* the file may have grown */
-bool cfs_ms_room_sure(struct cfs_meta *m);	/* a transaction of 8 MiB of new pages would find room */
-
 /* ---- state.c -------------------------------------------------------------------- */
 int cfs_ms_state_rd(struct cfs_meta *m, struct cfs_tx **ret_t);	/* the read transaction, renewed */
 int cfs_ms_state_begin(struct cfs_meta *m, struct cfs_tx *t);
 int cfs_ms_state_commit(struct cfs_meta *m, struct cfs_tx *t);	/* writes the STATE record, too */
 void cfs_ms_state_abort(struct cfs_meta *m, struct cfs_tx *t);	/* the caller puts m->st back */
-int cfs_ms_state_grow(struct cfs_meta *m);
 
 /* ---- inode.c -------------------------------------------------------------------- */
 int cfs_ms_inode_get(struct cfs_tx *t, uint64_t ino, struct cfs_inode *ret_in);

@@ -29,7 +29,7 @@ int cfs_ms_transact(struct cfs_meta *m, int (*step)(struct cfs_tx *t, void *arg)
 
 	while ((rc = attempt(m, step, arg)) == -CFS_EMAPFULL) {
 		m->st = before;
-		rc = cfs_ms_state_grow(m);
+		rc = cfs_db_grow(&m->db);
 		if (rc)
 			break;
 	}

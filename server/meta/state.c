@@ -1,93 +1,13 @@
 /* SPDX-License-Identifier: MIT */
-/*
- * state.c - the LMDB environment of a shard: opening, transactions, checkpoints, figures.
- *
- * The environment runs with NOSYNC: it is a cache of the Raft log. Killing the process leaves it
- * whole, because its pages are in the page cache and LMDB never overwrites pages of the last
- * commit; losing the machine does not, and the `live` file tells (proof.h). One thread;
- * cfs_meta_checkpoint() from any.
- */
+/* state.c - a shard's state on its LMDB file (db/env.h): opening it, its counters, transactions. */
 #include "server/meta/tier/tier_i.h"
 #include "server/meta/volume/volume_i.h"
 
 #include "base/hash.h"
-#include "server/meta/db/copier.h"
-#include "server/meta/db/image.h"
+#include "server/meta/file.h"
 
-#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <unistd.h>
-
-#define MAP_BYTES_MIN	(8ull << 20)
-#define BOOT_ID_LEN	36
-
-/* ---- the `live` file: which boot has the environment open ----------------------- */
-static int boot_id_read(char id[BOOT_ID_LEN])
-{
-	int fd = open("/proc/sys/kernel/random/boot_id", O_RDONLY | O_CLOEXEC), rc = 0;
-
-	if (fd < 0)
-		return -errno;
-	if (read(fd, id, BOOT_ID_LEN) != BOOT_ID_LEN)
-		rc = -EIO;
-	close(fd);
-	return rc;
-}
-
-static int dir_sync(const char *path)
-{
-	int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC), rc = 0;
-
-	if (fd < 0)
-		return -errno;
-	if (fsync(fd))
-		rc = -errno;
-	close(fd);
-	return rc;
-}
-
-/* durable before the first page is written; true in *ret_stale: left behind by another boot */
-static int live_set(const char *path, bool *ret_stale)
-{
-	char file[4096], id[BOOT_ID_LEN], old[BOOT_ID_LEN];
-	ssize_t n;
-	int fd, rc;
-
-	rc = boot_id_read(id);
-	if (rc)
-		return rc;
-	snprintf(file, sizeof(file), "%s/live", path);
-	fd = open(file, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-	if (fd < 0)
-		return -errno;
-	n = pread(fd, old, BOOT_ID_LEN, 0);
-	*ret_stale = n > 0 && (n != BOOT_ID_LEN || memcmp(old, id, BOOT_ID_LEN));
-	if (n < 0 || (n == BOOT_ID_LEN && !*ret_stale)) {
-		rc = n < 0 ? -errno : 0;
-	} else if (*ret_stale) {
-		rc = 0;		/* the caller discards everything, this file too, and comes again */
-	} else if ((n = pwrite(fd, id, BOOT_ID_LEN, 0)) != BOOT_ID_LEN) {
-		rc = n < 0 ? -errno : -ENOSPC;
-	} else {
-		rc = fsync(fd) ? -errno : dir_sync(path);
-	}
-	close(fd);
-	return rc;
-}
-
-int cfs_meta_discard(const char *path)
-{
-	static const char *const files[] = { "seal", "data.mdb", "lock.mdb", "live" };	/* `live` last */
-	char file[4096];
-
-	for (unsigned i = 0; i < CFS_ARRAY_SIZE(files); i++) {
-		snprintf(file, sizeof(file), "%s/%s", path, files[i]);
-		if (unlink(file) && errno != ENOENT)
-			return -errno;
-	}
-	return 0;
-}
 
 /* ---- transactions --------------------------------------------------------------- */
 static void state_encode(const struct cfs_meta *m, struct cfs_state_rec *r)
@@ -139,16 +59,8 @@ int cfs_ms_state_begin(struct cfs_meta *m, struct cfs_tx *t)
 	int rc;
 
 	CFS_ASSERT(!m->group.tx.txn);
-	memset(t, 0, sizeof(*t));
+	rc = cfs_db_begin(&m->db, t);
 	t->m = m;
-	rc = cfs_ms_db_err(mdb_txn_begin(m->env, NULL, 0, &t->txn));
-	if (rc)
-		return rc;
-	rc = cfs_ms_db_err(mdb_cursor_open(t->txn, m->dbi, &t->cur));
-	if (rc) {
-		mdb_txn_abort(t->txn);
-		t->txn = NULL;
-	}
 	CFS_ASSERT(m->refs.n == 0);
 	return rc;
 }
@@ -173,28 +85,14 @@ int cfs_ms_state_commit(struct cfs_meta *m, struct cfs_tx *t)
 		cfs_ms_state_abort(m, t);
 		return rc;
 	}
-	mdb_cursor_close(t->cur);
-	rc = cfs_ms_db_err(mdb_txn_commit(t->txn));
-	t->txn = NULL;
-	if (!rc) {
-		cfs_ms_room_committed(m);
-		cfs_ms_proof_renew(m);
-	}
-	if (!rc && m->rd.txn && m->rd_fresh) { /* let the pages that it still shows be used again */
-		mdb_txn_reset(m->rd.txn);
-		m->rd_fresh = false;
-	}
-	return rc;
+	return cfs_db_commit(&m->db, t);
 }
 
 void cfs_ms_state_abort(struct cfs_meta *m, struct cfs_tx *t)
 {
 	if (!t->txn)
 		return;
-	if (t->cur)
-		mdb_cursor_close(t->cur);
-	mdb_txn_abort(t->txn);
-	t->txn = NULL;
+	cfs_db_abort(t);
 	cfs_ms_ref_reset(m);
 	m->pending.n_dirs = m->pending.n_owners = 0;
 }
@@ -206,67 +104,14 @@ int cfs_ms_state_rd(struct cfs_meta *m, struct cfs_tx **ret_t)
 	if (m->group.tx.txn)
 		return cfs_ms_group_rd(m, ret_t);
 	rc = cfs_meta_settle(m);	/* nothing, unless applying it had failed */
+	if (!rc)
+		rc = cfs_db_read(&m->db);
 	if (rc)
 		return rc;
-	if (!m->rd.txn) {
-		rc = cfs_ms_db_err(mdb_txn_begin(m->env, NULL, MDB_RDONLY, &m->rd.txn));
-		if (rc)
-			return rc;
-		rc = cfs_ms_db_err(mdb_cursor_open(m->rd.txn, m->dbi, &m->rd.cur));
-		if (rc) {
-			mdb_txn_abort(m->rd.txn);
-			m->rd.txn = NULL;
-			return rc;
-		}
-		m->rd.m = m;
-		m->rd_fresh = true;
-	} else if (!m->rd_fresh) {
-		rc = cfs_ms_db_err(mdb_txn_renew(m->rd.txn));
-		if (!rc)
-			rc = cfs_ms_db_err(mdb_cursor_renew(m->rd.txn, m->rd.cur));
-		if (rc)
-			return rc;
-		m->rd_fresh = true;
-	}
-	m->rd.now = m->st.time;
-	*ret_t = &m->rd;
+	m->db.rd.m = m;
+	m->db.rd.now = m->st.time;
+	*ret_t = &m->db.rd;
 	return 0;
-}
-
-static void rd_close(struct cfs_meta *m)
-{
-	if (!m->rd.txn)
-		return;
-	mdb_cursor_close(m->rd.cur);
-	mdb_txn_abort(m->rd.txn);
-	m->rd.txn = NULL;
-	m->rd_fresh = false;
-}
-
-int cfs_ms_state_grow(struct cfs_meta *m)
-{
-	MDB_envinfo info;
-	int rc;
-
-	rd_close(m);
-	cfs_copier_interrupt(m->copier);
-	pthread_mutex_lock(&m->map_lock);
-	mdb_env_info(m->env, &info);
-	rc = mdb_env_set_mapsize(m->env, info.me_mapsize * 2);
-	pthread_mutex_unlock(&m->map_lock);
-	return cfs_ms_db_err(rc);
-}
-
-MDB_env *cfs_ms_state_exchange(struct cfs_meta *m, MDB_env *env)
-{
-	MDB_env *old = m->env;
-
-	rd_close(m);
-	m->env = env;
-	m->room_end = 0;
-	m->room_low = false;
-	cfs_ms_proof_renew(m);
-	return old;
 }
 
 /* ---- open, close ---------------------------------------------------------------- */
@@ -329,22 +174,22 @@ static int load(struct cfs_meta *m, char *errbuf, size_t errlen)
 		rc = cfs_ms_mirrors_load(&t);
 	cfs_ms_state_abort(m, &t);
 	if (rc) {
-		snprintf(errbuf, errlen, "%s: the state record is damaged (%s)", m->path,
+		snprintf(errbuf, errlen, "%s: the state record is damaged (%s)", m->db.path,
 			 strerror(rc > 0 ? rc : -rc));
 		return rc > 0 ? -rc : rc;
 	}
 	if (cfs_le32_to_cpu(rec.magic) != CFS_STATE_MAGIC) {
-		snprintf(errbuf, errlen, "%s: the state record has no magic", m->path);
+		snprintf(errbuf, errlen, "%s: the state record has no magic", m->db.path);
 		return -EUCLEAN;
 	}
 	if (!rec.version || cfs_le32_to_cpu(rec.version) > CFS_STATE_VERSION) {
-		snprintf(errbuf, errlen, "%s: format version %u, this program knows %u", m->path,
+		snprintf(errbuf, errlen, "%s: format version %u, this program knows %u", m->db.path,
 			 cfs_le32_to_cpu(rec.version), CFS_STATE_VERSION);
 		return -EPROTONOSUPPORT;
 	}
 	if (memcmp(rec.cluster, m->cluster, sizeof(rec.cluster)) ||
 	    cfs_le32_to_cpu(rec.shard) != m->shard) {
-		snprintf(errbuf, errlen, "%s: belongs to another cluster or shard (%u)", m->path,
+		snprintf(errbuf, errlen, "%s: belongs to another cluster or shard (%u)", m->db.path,
 			 cfs_le32_to_cpu(rec.shard));
 		return -EMEDIUMTYPE;
 	}
@@ -352,58 +197,15 @@ static int load(struct cfs_meta *m, char *errbuf, size_t errlen)
 	return 0;
 }
 
-static int env_map(struct cfs_meta *m, uint64_t map_bytes)
-{
-	int rc = mdb_env_create(&m->env);
-
-	if (rc)
-		return rc;
-	rc = mdb_env_set_mapsize(m->env, cfs_align_up(cfs_max(map_bytes, (uint64_t)MAP_BYTES_MIN),
-						      1u << 20));
-	if (!rc)
-		rc = mdb_env_open(m->env, m->path, MDB_NOSYNC | MDB_NOTLS | MDB_NORDAHEAD, 0600);
-	if (rc) {
-		mdb_env_close(m->env);
-		m->env = NULL;
-	}
-	return rc;
-}
-
-static int env_open(struct cfs_meta *m, uint64_t map_bytes)
-{
-	MDB_txn *txn;
-	int rc;
-
-	/* addresses may be scarce (ulimit -v, ThreadSanitizer); the map grows when it is full */
-	while ((rc = env_map(m, map_bytes)) == ENOMEM && map_bytes > MAP_BYTES_MIN)
-		map_bytes /= 4;
-	if (!rc)
-		rc = mdb_txn_begin(m->env, NULL, 0, &txn);
-	if (rc)
-		return rc;
-	rc = mdb_dbi_open(txn, NULL, 0, &m->dbi);
-	if (rc) {
-		mdb_txn_abort(txn);
-		return rc;
-	}
-	return mdb_txn_commit(txn);
-}
-
 int cfs_meta_open(const struct cfs_meta_params *p, struct cfs_meta **ret_meta, char *errbuf,
 		  size_t errlen)
 {
 	struct cfs_meta *m = calloc(1, sizeof(*m));
-	bool stale = false, whole = false;
 	uint64_t seed;
 	int rc = -ENOMEM;
 
 	errbuf[0] = 0;
 	if (!m)
-		goto out;
-	m->proof.fd = -1;
-	pthread_mutex_init(&m->map_lock, NULL);
-	m->path = strdup(p->path);
-	if (!m->path)
 		goto out;
 	rc = -EINVAL;
 	if (strlen(p->path) > 4000 || p->shard > UINT64_MAX >> CFS_INO_SHARD_SHIFT)
@@ -413,80 +215,38 @@ int cfs_meta_open(const struct cfs_meta_params *p, struct cfs_meta **ret_meta, c
 	m->name_seed = le64toh(seed);
 	m->shard = p->shard;
 	m->entry_extents = p->entry_extents ? p->entry_extents : CFS_META_PURGE_MAX;
-	if (mkdir(p->path, 0700) && errno != EEXIST) {
-		rc = -errno;
-		goto out;
-	}
-	whole = cfs_ms_proof_inherit(m);
-	rc = cfs_ms_seal_check(p->path);
-	if (rc == -EUCLEAN)
-		snprintf(errbuf, errlen, "%s/data.mdb has changed since it was closed", p->path);
-	if (!rc)
-		rc = live_set(p->path, &stale);
-	if (!rc)
-		rc = cfs_ms_seal_break(p->path);
-	if (!rc && stale) {
-		whole = true;
-		rc = cfs_meta_discard(p->path);
-		if (!rc)
-			rc = live_set(p->path, &stale);
-	}
-	if (!rc)
-		rc = cfs_ms_room_prepare(p->path);
+	rc = cfs_db_open(&m->db, p->path, p->map_bytes, errbuf, errlen);
 	if (rc)
 		goto out;
-	rc = cfs_ms_db_err(env_open(m, p->map_bytes));
-	if (rc > 0)
-		rc = -EUCLEAN;
-	if (!rc)
-		rc = load(m, errbuf, errlen);
+	rc = load(m, errbuf, errlen);
 	while (rc ==
 	       -CFS_EMAPFULL) { /* a checkpoint larger than map_bytes; ends when memory does */
-		rc = cfs_ms_state_grow(m);
+		rc = cfs_db_grow(&m->db);
 		if (!rc)
 			rc = load(m, errbuf, errlen);
 	}
+	if (rc)
+		cfs_db_close(&m->db, false);
 out:
 	if (rc) {
 		if (!errbuf[0])
 			snprintf(errbuf, errlen, "%s: cannot open the metadata state: %s", p->path,
 				 strerror(-rc));
-		if (m) {
-			if (m->env)
-				mdb_env_close(m->env);
-			pthread_mutex_destroy(&m->map_lock);
-			free(m->path);
-		}
 		free(m);
 		return rc;
 	}
-	if (whole)
-		cfs_ms_proof_open(m);
+	cfs_db_trust(&m->db);
 	*ret_meta = m;
 	return 0;
 }
 
 static void close_state(struct cfs_meta *m, bool seal)
 {
-	char file[4096];
-	bool clean;
-
 	if (!m)
 		return;
 	cfs_ms_group_close(m);
-	rd_close(m);
-	clean = seal && m->proof.fd >= 0 && mdb_env_sync(m->env, 1) == 0;
-	cfs_ms_proof_close(m, !clean);
-	mdb_env_close(m->env);
-	snprintf(file, sizeof(file), "%s/live", m->path);
-	if (clean) {
-		(void)cfs_ms_seal(m->path); /* without one it is taken as it is */
-		if (!unlink(file))
-			dir_sync(m->path);
-	}
-	pthread_mutex_destroy(&m->map_lock);
+	cfs_db_close(&m->db, seal);
 	free(m->arena);
-	free(m->path);
 	free(m);
 }
 
@@ -498,17 +258,6 @@ void cfs_meta_close(struct cfs_meta *m)
 void cfs_meta_close_unsealed(struct cfs_meta *m)
 {
 	close_state(m, false);
-}
-
-int cfs_meta_checkpoint(struct cfs_meta *m, int fd)
-{
-	int rc;
-
-	pthread_mutex_lock(&m->map_lock);
-	rc = mdb_env_copyfd(m->env, fd);
-	pthread_mutex_unlock(&m->map_lock);
-	rc = cfs_ms_db_err(rc);
-	return rc > 0 ? -EUCLEAN : rc;
 }
 
 /* ---- figures -------------------------------------------------------------------- */
@@ -542,9 +291,9 @@ int cfs_meta_stat(struct cfs_meta *m, struct cfs_meta_stat *ret)
 	rc = cfs_meta_settle(m);
 	if (rc)
 		return rc;
-	rc = mdb_env_info(m->env, &info);
+	rc = mdb_env_info(m->db.env, &info);
 	if (!rc)
-		rc = mdb_env_stat(m->env, &stat);
+		rc = mdb_env_stat(m->db.env, &stat);
 	if (rc)
 		return -EIO;
 	*ret = (struct cfs_meta_stat){

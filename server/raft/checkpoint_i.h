@@ -7,7 +7,7 @@
 #include "base/log.h"
 #include "rpc/codec.h"
 #include "server/raft/checkpoint.h"
-#include "server/meta/db/image.h"
+#include "server/meta/file.h"
 
 #include <errno.h>
 #include <inttypes.h>

@@ -12,7 +12,7 @@
  */
 #include "server/s3/tier_i.h"
 
-#include "server/meta/db/image.h"
+#include "server/meta/file.h"
 #include "server/s3/manifest.h"
 
 #include <pthread.h>

@@ -5,7 +5,7 @@
 #include "cmd.h"
 #include "server/cluster/nodes/lineage.h"
 #include "server/meta/history.h"
-#include "server/meta/db/image.h"
+#include "server/meta/file.h"
 
 #include <claudefs/wire_shard.h>
 #include <errno.h>

@@ -9,7 +9,7 @@
 #include "rpc/codec.h"
 #include "rpc/conn.h"
 #include "server/cluster/nodes/outsiders.h"
-#include "server/meta/db/image.h"
+#include "server/meta/file.h"
 #include "server/member/shard_table.h"
 
 #include <claudefs/wire_recover.h>

@@ -2,6 +2,8 @@
 /* fsck_node.c - see fsck_node.h. State: on the stack of each call; one thread. */
 #include "fsck_node.h"
 
+#include "server/node/node.h"
+
 #include "net/net.h"
 
 #include <errno.h>

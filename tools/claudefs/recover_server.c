@@ -7,7 +7,7 @@
 #include "lost_files.h"
 #include "server/cluster/nodes/fence.h"
 #include "server/cluster/nodes/mark_file.h"
-#include "server/meta/db/image.h"
+#include "server/meta/file.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -11,7 +11,7 @@
 #include "lost_files.h"
 #include "server/meta/generation.h"
 #include "server/meta/history.h"
-#include "server/meta/db/image.h"
+#include "server/meta/file.h"
 
 #include <inttypes.h>
 #include <string.h>

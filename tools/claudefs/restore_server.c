@@ -7,7 +7,7 @@
 
 #include "fsck_node.h"
 #include "journal_io.h"
-#include "server/meta/db/image.h"
+#include "server/meta/file.h"
 
 #include <dirent.h>
 #include <fcntl.h>

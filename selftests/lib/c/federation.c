@@ -6,7 +6,7 @@
 #include "base/log.h"
 #include "rpc/codec.h"
 #include "server/meta/generation.h"
-#include "server/meta/db/image.h"
+#include "server/meta/file.h"
 
 #include <fcntl.h>
 #include <stdlib.h>

@@ -489,7 +489,7 @@ int cfs_meta_check(struct cfs_meta *m, bool repair, void (*cb)(void *arg, const 
 	/* one repair may lay bare another fault (a removed entry, its inode): a few rounds */
 	for (unsigned round = 0; round < 8; round++) {
 		while ((rc = pass(m, true, NULL, NULL)) == -CFS_EMAPFULL)
-			if (cfs_ms_state_grow(m))
+			if (cfs_db_grow(&m->db))
 				return -ENOSPC;
 		if (rc <= 0)
 			return rc ? rc : found;

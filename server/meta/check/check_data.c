@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* check_data.c - the check of what hangs on inodes and on sessions. See check_i.h. */
 #include "server/meta/check/check_i.h"
+#include "server/meta/volume/kept.h"
 
 #include "base/hash.h"
 

@@ -95,6 +95,5 @@ int cfs_ck_volumes(struct cfs_ck *c);	/* last; calls the next two */
 int cfs_ck_totals(struct cfs_ck *c);
 int cfs_ck_snapshots(struct cfs_ck *c);
 void cfs_ck_snapshots_free(struct cfs_ck *c);
-int cfs_ms_walk_saved(struct cfs_meta *m, int (*cb)(void *arg, uint64_t ino, const struct cfs_extent *e), void *arg);
 
 #endif

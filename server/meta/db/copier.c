@@ -6,7 +6,7 @@
  */
 #include "server/meta/db/copier.h"
 
-#include "server/meta/meta_i.h"
+#include "server/meta/db/env.h"
 
 #include <fcntl.h>
 #include <poll.h>
@@ -18,7 +18,7 @@
 enum { READ_END, WRITE_END };
 
 struct cfs_copier {
-	struct cfs_meta *meta;
+	struct cfs_db *db;
 	pthread_t thread;
 	int fds[2];
 	uint64_t bytes, off;
@@ -39,9 +39,9 @@ static void *copy(void *arg)
 
 	sigfillset(&all);
 	pthread_sigmask(SIG_BLOCK, &all, NULL);
-	pthread_mutex_lock(&c->meta->map_lock);
-	c->succeeded = !mdb_env_copyfd2(c->meta->env, c->fds[WRITE_END], MDB_CP_COMPACT);
-	pthread_mutex_unlock(&c->meta->map_lock);
+	pthread_mutex_lock(&c->db->map_lock);
+	c->succeeded = !mdb_env_copyfd2(c->db->env, c->fds[WRITE_END], MDB_CP_COMPACT);
+	pthread_mutex_unlock(&c->db->map_lock);
 	end_stream(c);
 	return NULL;
 }
@@ -73,15 +73,15 @@ static void release(struct cfs_copier *c)
 	free(c);
 }
 
-int cfs_copier_start(struct cfs_meta *m, uint64_t bytes, struct cfs_copier **ret_copier)
+int cfs_copier_start(struct cfs_db *db, uint64_t bytes, struct cfs_copier **ret_copier)
 {
 	struct cfs_copier *c = calloc(1, sizeof(*c));
 	int rc;
 
-	CFS_ASSERT(!m->copier);
+	CFS_ASSERT(!db->copier);
 	if (!c)
 		return -ENOMEM;
-	c->meta = m;
+	c->db = db;
 	c->bytes = bytes;
 	if (pipe2(c->fds, O_CLOEXEC)) {
 		rc = -errno;
@@ -98,7 +98,7 @@ int cfs_copier_start(struct cfs_meta *m, uint64_t bytes, struct cfs_copier **ret
 		cfs_copier_free(c);
 		return -EIO;
 	}
-	*ret_copier = m->copier = c;
+	*ret_copier = db->copier = c;
 	return 0;
 }
 
@@ -136,6 +136,6 @@ void cfs_copier_free(struct cfs_copier *c)
 		return;
 	cfs_copier_interrupt(c);
 	pthread_join(c->thread, NULL);
-	c->meta->copier = NULL;
+	c->db->copier = NULL;
 	release(c);
 }

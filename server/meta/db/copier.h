@@ -3,12 +3,15 @@
 #ifndef CFS_SERVER_META_COPIER_H
 #define CFS_SERVER_META_COPIER_H
 
-#include "server/meta/meta.h"
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
 
 struct cfs_copier;
+struct cfs_db;
 
 /* Starts to copy the last commit, which has @bytes of used pages. On the state's thread. */
-int cfs_copier_start(struct cfs_meta *m, uint64_t bytes, struct cfs_copier **ret_copier);
+int cfs_copier_start(struct cfs_db *db, uint64_t bytes, struct cfs_copier **ret_copier);
 /* The next @len bytes; blocking, on any thread. The last read fails unless the copy is valid. */
 int cfs_copier_read(struct cfs_copier *c, uint64_t off, uint8_t *buf, size_t len);
 /* Makes the copy fail soon, which releases the map. Accepts NULL. */

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* db.c - the few LMDB calls the state machine makes, with our keys and our errors. See meta_i.h. */
-#include "server/meta/volume/volume_i.h"
+/* db.c - the few LMDB calls the state machine makes, with our keys and our errors. See db.h. */
+#include "server/meta/db/db.h"
+
+#include "server/meta/db/view.h"
 
 int cfs_ms_db_err(int rc)
 {
@@ -29,7 +31,7 @@ int cfs_ms_live_get(struct cfs_tx *t, const struct cfs_key *k, MDB_val *ret_v)
 {
 	MDB_val key = { k->len, (void *)k->b };
 
-	return cfs_ms_db_err(mdb_get(t->txn, t->m->dbi, &key, ret_v));
+	return cfs_ms_db_err(mdb_get(t->txn, t->dbi, &key, ret_v));
 }
 
 static bool in_view(const struct cfs_tx *t, const struct cfs_key *k)
@@ -61,7 +63,7 @@ int cfs_ms_db_put(struct cfs_tx *t, const struct cfs_key *k, const void *v, size
 
 	CFS_ASSERT(!t->view);
 	t->writes++;
-	return cfs_ms_db_err(mdb_put(t->txn, t->m->dbi, &key, &val, 0));
+	return cfs_ms_db_err(mdb_put(t->txn, t->dbi, &key, &val, 0));
 }
 
 int cfs_ms_db_del(struct cfs_tx *t, const struct cfs_key *k)
@@ -70,7 +72,7 @@ int cfs_ms_db_del(struct cfs_tx *t, const struct cfs_key *k)
 	int rc;
 
 	t->writes++;
-	rc = cfs_ms_db_err(mdb_del(t->txn, t->m->dbi, &key, NULL));
+	rc = cfs_ms_db_err(mdb_del(t->txn, t->dbi, &key, NULL));
 	return rc == ENOENT ? -EUCLEAN : rc;
 }
 

@@ -7,7 +7,7 @@
 #include "server/meta/db/image.h"
 
 #include "server/meta/db/copier.h"
-#include "server/meta/meta_i.h"
+#include "server/meta/db/env.h"
 
 #include <stdlib.h>
 #include <unistd.h>
@@ -15,7 +15,7 @@
 #define META_PAGES 2UL
 
 struct cfs_meta_image {
-	struct cfs_meta *meta;
+	struct cfs_db *db;
 	struct cfs_copier *copier; /* NULL: a plain image, read from `fd` */
 	MDB_txn *pin;
 	int fd;
@@ -41,19 +41,19 @@ static int read_pages(int fd, uint64_t off, uint8_t *buf, size_t len)
 	return 0;
 }
 
-static struct cfs_meta_image *opened(struct cfs_meta *m, struct cfs_meta_image *image)
+static struct cfs_meta_image *opened(struct cfs_db *db, struct cfs_meta_image *image)
 {
-	image->meta = m;
-	m->n_images++;
+	image->db = db;
+	db->n_images++;
 	return image;
 }
 
-struct cfs_meta_size cfs_meta_size(const struct cfs_meta *m)
+struct cfs_meta_size cfs_db_size(const struct cfs_db *db)
 {
 	MDB_envinfo info;
 	MDB_stat stat;
 
-	CFS_ASSERT(!mdb_env_info(m->env, &info) && !mdb_env_stat(m->env, &stat));
+	CFS_ASSERT(!mdb_env_info(db->env, &info) && !mdb_env_stat(db->env, &stat));
 	return (struct cfs_meta_size){
 		.file_bytes = (info.me_last_pgno + 1) * stat.ms_psize,
 		.used_bytes = stat.ms_psize * (META_PAGES + stat.ms_branch_pages +
@@ -61,36 +61,32 @@ struct cfs_meta_size cfs_meta_size(const struct cfs_meta *m)
 	};
 }
 
-int cfs_meta_image_open_compact(struct cfs_meta *m, struct cfs_meta_image **ret_image)
+int cfs_db_image_open_compact(struct cfs_db *db, struct cfs_meta_image **ret_image)
 {
 	struct cfs_meta_image *image;
-	int rc = cfs_meta_settle(m);
+	int rc;
 
-	if (rc)
-		return rc;
 	image = calloc(1, sizeof(*image));
 	if (!image)
 		return -ENOMEM;
-	image->bytes = cfs_meta_size(m).used_bytes;
-	rc = cfs_copier_start(m, image->bytes, &image->copier);
+	image->bytes = cfs_db_size(db).used_bytes;
+	rc = cfs_copier_start(db, image->bytes, &image->copier);
 	if (rc)
 		free(image);
 	else
-		*ret_image = opened(m, image);
+		*ret_image = opened(db, image);
 	return rc;
 }
 
-int cfs_meta_image_open(struct cfs_meta *m, struct cfs_meta_image **ret_image)
+int cfs_db_image_open(struct cfs_db *db, struct cfs_meta_image **ret_image)
 {
 	struct cfs_meta_image *image;
 	MDB_envinfo info;
 	MDB_stat stat;
-	int fd, rc = cfs_meta_settle(m);
+	int fd, rc;
 
-	if (rc)
-		return rc;
-	if (mdb_env_info(m->env, &info) || mdb_env_stat(m->env, &stat) ||
-	    mdb_env_get_fd(m->env, &fd))
+	if (mdb_env_info(db->env, &info) || mdb_env_stat(db->env, &stat) ||
+	    mdb_env_get_fd(db->env, &fd))
 		return -EIO;
 	image = calloc(1, sizeof(*image) + META_PAGES * stat.ms_psize);
 	if (!image)
@@ -100,12 +96,12 @@ int cfs_meta_image_open(struct cfs_meta *m, struct cfs_meta_image **ret_image)
 	image->head_len = META_PAGES * stat.ms_psize;
 	rc = read_pages(fd, 0, image->head, image->head_len);
 	if (!rc)
-		rc = cfs_ms_db_err(mdb_txn_begin(m->env, NULL, MDB_RDONLY, &image->pin));
+		rc = cfs_ms_db_err(mdb_txn_begin(db->env, NULL, MDB_RDONLY, &image->pin));
 	if (rc) {
 		free(image);
 		return rc > 0 ? -EUCLEAN : rc;
 	}
-	*ret_image = opened(m, image);
+	*ret_image = opened(db, image);
 	return 0;
 }
 
@@ -113,7 +109,7 @@ void cfs_meta_image_close(struct cfs_meta_image *image)
 {
 	if (!image)
 		return;
-	image->meta->n_images--;
+	image->db->n_images--;
 	if (image->copier)
 		cfs_copier_free(image->copier);
 	else

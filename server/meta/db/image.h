@@ -1,10 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 /* image.h - a consistent image of the state's LMDB file, read in place while entries are applied. */
-#ifndef CFS_SERVER_META_IMAGE_H
-#define CFS_SERVER_META_IMAGE_H
+#ifndef CFS_SERVER_META_DB_IMAGE_H
+#define CFS_SERVER_META_DB_IMAGE_H
 
-#include "server/meta/meta.h"
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
 
+struct cfs_db;
 struct cfs_meta_image;
 
 /* Sizes as of the last LMDB commit. */
@@ -13,37 +16,20 @@ struct cfs_meta_size {
 	uint64_t used_bytes; /* of a compact one: without free pages */
 };
 
-/* O(1), and commits nothing. */
-struct cfs_meta_size cfs_meta_size(const struct cfs_meta *m);
+/* ../file.h describes these. They see the last commit. */
+struct cfs_meta_size cfs_db_size(const struct cfs_db *db);
+int cfs_db_image_open(struct cfs_db *db, struct cfs_meta_image **ret_image);
+int cfs_db_image_open_compact(struct cfs_db *db, struct cfs_meta_image **ret_image);
+bool cfs_db_can_shrink(const struct cfs_db *db);
+int cfs_db_shrink(struct cfs_db *db);
 
-/*
- * Settles the state and pins it with a read transaction; O(1). Until the image is closed, LMDB
- * reuses no page that is freed. Open and close it on the state's thread. 0 or -errno.
- */
-int cfs_meta_image_open(struct cfs_meta *m, struct cfs_meta_image **ret_image);
-/*
- * The same, but the image is an LMDB file without free pages, and must be read in order. Opening
- * waits for its first MiB. One at a time. Reads fail if the state's map has to grow meanwhile.
- */
-int cfs_meta_image_open_compact(struct cfs_meta *m, struct cfs_meta_image **ret_image);
 /* Accepts NULL. */
 void cfs_meta_image_close(struct cfs_meta_image *image);
 uint64_t cfs_meta_image_bytes(const struct cfs_meta_image *image);
 /* Blocking; any thread. Free pages may differ between two reads. 0 or -errno. */
 int cfs_meta_image_read(struct cfs_meta_image *image, uint64_t off, uint8_t *buf, size_t len);
 
-/* Whether the file is mostly free pages, and the state small enough for cfs_meta_shrink(). */
-bool cfs_meta_can_shrink(const struct cfs_meta *m);
-/*
- * Replaces the file by a compact one. Blocking, and not inside another call on the state.
- * Return: 0; or -errno, and nothing has changed: -EBUSY while an image is open.
- */
-int cfs_meta_shrink(struct cfs_meta *m);
-
 /* Frees enough of the space reserved for the closed state in @path to open it. 0 or -errno. */
 int cfs_meta_unreserve(const char *path);
-
-/* cfs_meta_close() without its sync and checksum of the file, for a state that will be replaced. */
-void cfs_meta_close_unsealed(struct cfs_meta *m);
 
 #endif

@@ -426,4 +426,18 @@ static inline void cfs_key_member(struct cfs_key *k, uint64_t blob, uint32_t off
 #define CFS_COOKIE_MIN		3u
 #define CFS_COOKIE_LOW 255u /* the bits of a cookie that tell names apart whose hashes collide */
 
+/* The record of a snapshot; volume/records.h specifies its key and encoding. */
+struct cfs_snapshot {
+	uint64_t volume, dir;
+	uint64_t frontier; /* it has no inode or extent map with this number or a higher one */
+	uint64_t time_ns;
+	uint64_t slot;
+	uint64_t deleting;
+	uint64_t seconds; /* of the schedule that took it, or 0 */
+	uint64_t held_bytes;
+	uint64_t inodes;
+	uint64_t uid; /* of its directory at that time; 0 for that of a clone */
+};
+_Static_assert(sizeof(struct cfs_snapshot) == 80, "cfs_snapshot");
+
 #endif

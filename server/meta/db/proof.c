@@ -3,7 +3,7 @@
 #include "server/meta/db/proof.h"
 
 #include "base/file.h"
-#include "server/meta/meta_i.h"
+#include "server/meta/db/env.h"
 
 #include <fcntl.h>
 #include <limits.h>
@@ -136,42 +136,42 @@ static int64_t seconds(void)
 	return now.tv_sec;
 }
 
-bool cfs_ms_proof_inherit(struct cfs_meta *m)
+bool cfs_db_proof_inherit(struct cfs_db *db)
 {
 	struct proof_rec rec;
 
-	m->proof.opened_s = seconds();
-	if (!exists(m->path, "data.mdb") || !exists(m->path, "live"))
+	db->proof.opened_s = seconds();
+	if (!exists(db->path, "data.mdb") || !exists(db->path, "live"))
 		return true;
-	if (doubt_after_crash(m->path, &rec))
+	if (doubt_after_crash(db->path, &rec))
 		return false;
-	m->proof.crashes = (uint32_t)rec.crashes;
+	db->proof.crashes = (uint32_t)rec.crashes;
 	return true;
 }
 
-void cfs_ms_proof_open(struct cfs_meta *m)
+void cfs_db_proof_open(struct cfs_db *db)
 {
-	m->proof.fd = open_in(m->path, "live", O_WRONLY);
-	cfs_ms_proof_renew(m);
+	db->proof.fd = open_in(db->path, "live", O_WRONLY);
+	cfs_db_proof_renew(db);
 }
 
 /* If this fails, the old proof no longer matches the file. */
-void cfs_ms_proof_renew(struct cfs_meta *m)
+void cfs_db_proof_renew(struct cfs_db *db)
 {
-	const bool short_run = seconds() < m->proof.opened_s + SHORT_RUN_S;
-	struct proof_rec rec = { .crashes = short_run ? m->proof.crashes + 1 : 0 };
+	const bool short_run = seconds() < db->proof.opened_s + SHORT_RUN_S;
+	struct proof_rec rec = { .crashes = short_run ? db->proof.crashes + 1 : 0 };
 	int fd;
 
-	if (m->proof.fd >= 0 && !mdb_env_get_fd(m->env, &fd) && identify(fd, &rec.file))
-		(void)!pwrite(m->proof.fd, &rec, sizeof(rec), BOOT_ID_BYTES);
+	if (db->proof.fd >= 0 && !mdb_env_get_fd(db->env, &fd) && identify(fd, &rec.file))
+		(void)!pwrite(db->proof.fd, &rec, sizeof(rec), BOOT_ID_BYTES);
 }
 
-void cfs_ms_proof_close(struct cfs_meta *m, bool void_it)
+void cfs_db_proof_close(struct cfs_db *db, bool void_it)
 {
-	if (m->proof.fd < 0)
+	if (db->proof.fd < 0)
 		return;
 	if (void_it)
-		(void)!ftruncate(m->proof.fd, BOOT_ID_BYTES);
-	close(m->proof.fd);
-	m->proof.fd = -1;
+		(void)!ftruncate(db->proof.fd, BOOT_ID_BYTES);
+	close(db->proof.fd);
+	db->proof.fd = -1;
 }

@@ -9,8 +9,12 @@
 #ifndef CFS_SERVER_META_PROOF_H
 #define CFS_SERVER_META_PROOF_H
 
-#include "server/meta/meta.h"
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
 
+/* Removes the files of the closed state at @path, if there are any. The directory stays. */
+int cfs_meta_discard(const char *path);
 /* NULL if the closed state at @path is absent or can be opened; otherwise why not, as static text. */
 const char *cfs_meta_doubt(const char *path);
 /* Empties @path. The LMDB file is kept under another name, if there is space to rebuild beside it. */
@@ -18,18 +22,20 @@ int cfs_meta_set_aside(const char *path);
 /* The state has been rebuilt. */
 void cfs_meta_drop_set_aside(const char *path);
 
-/* For state.c. Without a proof, a state gets neither another one nor a seal. */
+struct cfs_db;
+
+/* For env.c. Without a proof, a state gets neither another one nor a seal. */
 struct cfs_proof {
 	int fd; /* of the file `live`; -1: the state was in doubt when it was opened */
 	uint32_t crashes;
 	int64_t opened_s;
 };
 /* Before `live` is written for this run. */
-bool cfs_ms_proof_inherit(struct cfs_meta *m);
-void cfs_ms_proof_open(struct cfs_meta *m);
+bool cfs_db_proof_inherit(struct cfs_db *db);
+void cfs_db_proof_open(struct cfs_db *db);
 /* After each commit. */
-void cfs_ms_proof_renew(struct cfs_meta *m);
+void cfs_db_proof_renew(struct cfs_db *db);
 /* @void_it: the state may have been damaged in this run. */
-void cfs_ms_proof_close(struct cfs_meta *m, bool void_it);
+void cfs_db_proof_close(struct cfs_db *db, bool void_it);
 
 #endif

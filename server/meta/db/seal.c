@@ -5,7 +5,7 @@
  * again and compares. It is there only while nothing has the state open, and a state without one (of an older server, or a restored checkpoint, whose
  * objects have checksums) is taken as it is.
  */
-#include "server/meta/meta_i.h"
+#include "server/meta/db/env.h"
 
 #include <fcntl.h>
 #include <stdio.h>
@@ -48,7 +48,7 @@ out:
 	return rc;
 }
 
-int cfs_ms_seal(const char *path)
+int cfs_db_seal(const char *path)
 {
 	char file[4096], line[SEAL_MAX];
 	int fd, rc = make_line(path, line);
@@ -69,7 +69,7 @@ int cfs_ms_seal(const char *path)
 	return rc;
 }
 
-int cfs_ms_seal_check(const char *path)
+int cfs_db_seal_check(const char *path)
 {
 	char file[4096], line[SEAL_MAX], old[SEAL_MAX] = "";
 	int fd, rc;
@@ -92,7 +92,7 @@ int cfs_ms_seal_check(const char *path)
 	return strcmp(line, old) ? -EUCLEAN : 0;
 }
 
-int cfs_ms_seal_break(const char *path)
+int cfs_db_seal_break(const char *path)
 {
 	char file[4096];
 

@@ -6,7 +6,7 @@
  * before that changes nothing, and a kill leaves one of the two, with the same content.
  */
 #include "server/meta/db/image.h"
-#include "server/meta/meta_i.h"
+#include "server/meta/db/env.h"
 
 #include <fcntl.h>
 #include <limits.h>
@@ -32,7 +32,7 @@ static void name_copy(const char *dir, struct paths *ret)
 	name_files(dir, "shrink.tmp", "shrink.tmp-lock", ret);
 }
 
-void cfs_ms_shrink_tidy(const char *dir)
+void cfs_db_shrink_tidy(const char *dir)
 {
 	struct paths copy;
 
@@ -41,20 +41,20 @@ void cfs_ms_shrink_tidy(const char *dir)
 	unlink(copy.lock);
 }
 
-static int write_copy(const struct cfs_meta *m, const char *path)
+static int write_copy(const struct cfs_db *db, const char *path)
 {
 	const int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
 	int rc;
 
 	if (fd < 0)
 		return -errno;
-	rc = cfs_ms_db_err(mdb_env_copyfd2(m->env, fd, MDB_CP_COMPACT));
+	rc = cfs_ms_db_err(mdb_env_copyfd2(db->env, fd, MDB_CP_COMPACT));
 	if (close(fd) && !rc)
 		rc = -errno;
 	return rc;
 }
 
-static int open_copy(const struct cfs_meta *m, const char *path, MDB_env **ret_env)
+static int open_copy(const struct cfs_db *db, const char *path, MDB_env **ret_env)
 {
 	MDB_envinfo info;
 	unsigned flags;
@@ -62,7 +62,7 @@ static int open_copy(const struct cfs_meta *m, const char *path, MDB_env **ret_e
 	MDB_dbi dbi;
 	int rc = mdb_env_create(ret_env);
 
-	CFS_ASSERT(!mdb_env_info(m->env, &info) && !mdb_env_get_flags(m->env, &flags));
+	CFS_ASSERT(!mdb_env_info(db->env, &info) && !mdb_env_get_flags(db->env, &flags));
 	if (!rc)
 		rc = mdb_env_set_mapsize(*ret_env, info.me_mapsize);
 	if (!rc)
@@ -71,7 +71,7 @@ static int open_copy(const struct cfs_meta *m, const char *path, MDB_env **ret_e
 		rc = mdb_txn_begin(*ret_env, NULL, MDB_RDONLY, &txn);
 	if (!rc) {
 		rc = mdb_dbi_open(txn, NULL, 0, &dbi); /* sets its comparison function */
-		CFS_ASSERT(rc || dbi == m->dbi);
+		CFS_ASSERT(rc || dbi == db->dbi);
 		mdb_txn_abort(txn);
 	}
 	return cfs_ms_db_err(rc);
@@ -94,36 +94,36 @@ static void close_in_background(MDB_env *env)
 		pthread_detach(thread);
 }
 
-bool cfs_meta_can_shrink(const struct cfs_meta *m)
+bool cfs_db_can_shrink(const struct cfs_db *db)
 {
-	const struct cfs_meta_size size = cfs_meta_size(m);
+	const struct cfs_meta_size size = cfs_db_size(db);
 
 	return size.used_bytes <= USED_BYTES_MAX &&
 	       size.file_bytes >= size.used_bytes + GAIN_BYTES_MIN;
 }
 
-int cfs_meta_shrink(struct cfs_meta *m)
+int cfs_db_shrink(struct cfs_db *db)
 {
 	struct paths copy, live;
 	MDB_env *env = NULL;
-	int rc = m->n_images ? -EBUSY : cfs_meta_settle(m);
+	int rc;
 
-	name_copy(m->path, &copy);
-	name_files(m->path, "data.mdb", "lock.mdb", &live);
+	CFS_ASSERT(!db->n_images);
+	name_copy(db->path, &copy);
+	name_files(db->path, "data.mdb", "lock.mdb", &live);
+	rc = write_copy(db, copy.data);
 	if (!rc)
-		rc = write_copy(m, copy.data);
+		rc = cfs_db_room_for_lock(copy.lock);
 	if (!rc)
-		rc = cfs_ms_room_for_lock(copy.lock);
-	if (!rc)
-		rc = open_copy(m, copy.data, &env);
+		rc = open_copy(db, copy.data, &env);
 	if (!rc && rename(copy.data, live.data))
 		rc = -errno;
 	if (rc) {
 		mdb_env_close(env);
-		cfs_ms_shrink_tidy(m->path);
+		cfs_db_shrink_tidy(db->path);
 		return rc > 0 ? -rc : rc;
 	}
 	(void)rename(copy.lock, live.lock); /* the next open initializes whichever it finds */
-	close_in_background(cfs_ms_state_exchange(m, env));
+	close_in_background(cfs_db_exchange(db, env));
 	return 0;
 }

@@ -20,8 +20,6 @@ int cfs_ms_place_of(struct cfs_tx *t, uint64_t dir, const char *name, uint32_t l
 int cfs_ms_anchor_get(struct cfs_tx *t, const struct cfs_inode *root, struct cfs_anchor *ret);
 /* The anchored root at or above @dir, or ENOENT. */
 int cfs_ms_anchored_root(struct cfs_tx *t, uint64_t dir, uint64_t *ret_root);
-/* @dir has got a limit. */
-int cfs_ms_anchor_note_limit(struct cfs_tx *t, uint64_t dir);
 /* EBUSY if the inode is a junction, or a directory above one. */
 int cfs_ms_without_junctions(struct cfs_tx *t, const struct cfs_inode *in);
 /* Whether the file system has several shards, and the inode is of another one. */

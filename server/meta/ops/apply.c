@@ -291,7 +291,7 @@ int cfs_ms_apply_one(struct cfs_meta *m, uint64_t index, const void *entry, size
 			return 0;
 		m->st = before;
 		if (rc == -CFS_EMAPFULL) {
-			rc = cfs_ms_state_grow(m);
+			rc = cfs_db_grow(&m->db);
 		} else if (rc == -EIO && again) {
 			/* LMDB calls a short write so (0.9.24, mdb_page_flush): with no room at all it is ENOSPC */
 			again = false;

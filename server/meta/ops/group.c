@@ -103,7 +103,7 @@ int cfs_ms_group_open(struct cfs_meta *m, size_t len, bool tells)
 	g->told |= tells;
 	if (g->tx.txn)
 		return 1;
-	if (!fits(g, len, tells) || !cfs_ms_room_sure(m))
+	if (!fits(g, len, tells) || !cfs_db_room_sure(&m->db))
 		return 0;
 	g->before = m->st;
 	rc = cfs_ms_state_begin(m, &g->tx);
@@ -114,7 +114,7 @@ int cfs_ms_group_open(struct cfs_meta *m, size_t len, bool tells)
 static int fresh_cursor(struct cfs_tx *t)
 {
 	mdb_cursor_close(t->cur);
-	return cfs_ms_db_err(mdb_cursor_open(t->txn, t->m->dbi, &t->cur));
+	return cfs_ms_db_err(mdb_cursor_open(t->txn, t->dbi, &t->cur));
 }
 
 int cfs_ms_group_rd(struct cfs_meta *m, struct cfs_tx **ret_t)

@@ -2,7 +2,6 @@
 /* kept.c - finds the extents of the trash and of snapshots; see kept.h. */
 #include "server/meta/volume/kept.h"
 
-#include "server/meta/check/check_i.h"
 #include "server/meta/volume/volume_i.h"
 
 static int next_trashed(struct cfs_tx *t, struct cfs_kept_cursor *c, uint64_t *ret_ino,

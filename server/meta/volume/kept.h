@@ -36,4 +36,8 @@ int cfs_meta_kept_path(struct cfs_meta *m, uint64_t ino, uint64_t *cursor, char 
 /* The same for a directory of the live tree, in one step. */
 int cfs_meta_dir_path(struct cfs_meta *m, uint64_t dir, char *path, size_t size);
 
+/* Calls @cb for each extent that a snapshot has saved, until it returns nonzero. */
+int cfs_ms_walk_saved(struct cfs_meta *m,
+		      int (*cb)(void *arg, uint64_t ino, const struct cfs_extent *e), void *arg);
+
 #endif

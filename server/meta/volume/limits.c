@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* limits.c - sets and finds quotas. The leader enforces them at admission (shard_quota.c). */
-#include "server/meta/junction/junction_i.h"
+#include "server/meta/volume/volume_i.h"
 
 static bool has_limit(const struct cfs_usage *usage)
 {

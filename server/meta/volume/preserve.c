@@ -8,25 +8,6 @@
  */
 #include "server/meta/volume/volume_i.h"
 
-void cfs_ms_old_key(struct cfs_key *ret, const struct cfs_key *k, uint64_t epoch)
-{
-	cfs_key_init(ret, CFS_KEY_OLD);
-	cfs_key_add_bytes(ret, k->b, k->len);
-	cfs_key_add_u8(ret, 0); /* ends the name of an xattr */
-	cfs_key_add_u64(ret, epoch);
-}
-
-int cfs_ms_old_decode(const MDB_val *key, struct cfs_key *ret_k, uint64_t *ret_epoch)
-{
-	if (key->mv_size < 1 + CFS_KEY_ID_LEN + CFS_OLD_SUFFIX_LEN || key->mv_size >= CFS_KEY_MAX)
-		return -EUCLEAN;
-	ret_k->len = 0;
-	cfs_key_add_bytes(ret_k, (const uint8_t *)key->mv_data + 1,
-			  key->mv_size - 1 - CFS_OLD_SUFFIX_LEN);
-	*ret_epoch = cfs_key_get_u64(key->mv_data, (unsigned)(key->mv_size - sizeof(*ret_epoch)));
-	return 0;
-}
-
 void cfs_ms_changed_key(struct cfs_key *ret, const struct cfs_key *k, uint64_t epoch)
 {
 	cfs_key_u64(ret, CFS_KEY_CHANGED, epoch);

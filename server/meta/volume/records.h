@@ -27,6 +27,8 @@
 #ifndef CFS_SERVER_META_VOLUME_RECORDS_H
 #define CFS_SERVER_META_VOLUME_RECORDS_H
 
+#include "server/meta/db/keys.h"
+
 #include <claudefs/wire_volume.h>
 
 /* Inode flags that never leave the server. */
@@ -99,19 +101,6 @@ struct cfs_usage {
 	uint64_t bytes, inodes;
 	uint64_t limit_bytes, limit_inodes;
 };
-
-struct cfs_snapshot {
-	uint64_t volume, dir;
-	uint64_t frontier; /* it has no inode or extent map with this number or a higher one */
-	uint64_t time_ns;
-	uint64_t slot;
-	uint64_t deleting;
-	uint64_t seconds; /* of the schedule that took it, or 0 */
-	uint64_t held_bytes;
-	uint64_t inodes;
-	uint64_t uid; /* of its directory at that time; 0 for that of a clone */
-};
-_Static_assert(sizeof(struct cfs_snapshot) == 80, "cfs_snapshot");
 
 struct cfs_snap_ref {
 	uint64_t count, len;

@@ -3,12 +3,12 @@
 #ifndef CFS_SERVER_META_VOLUME_VOLUME_I_H
 #define CFS_SERVER_META_VOLUME_VOLUME_I_H
 
+#include "server/meta/db/view.h"
 #include "server/meta/meta_i.h"
 #include "server/meta/ops_i.h"
 #include "server/meta/volume/volume.h"
 
 #define CFS_DEPTH_MAX (1u << 24) /* a longer chain of directories is a damaged one */
-#define CFS_KEY_ID_LEN 9u /* a type and one number */
 
 static inline struct cfs_volumes_state *cfs_ms_volumes(const struct cfs_tx *t)
 {
@@ -123,8 +123,8 @@ struct cfs_dir_path {
 /* An anchored root as an entry of `/`, with its whole path as the name. Valid until a write. */
 int cfs_ms_anchor_entry(struct cfs_tx *t, uint64_t root, struct cfs_dent_view *ret);
 /* From @top to @dir. ENOENT if that is not below, or @caller (unless NULL) may not search the way. */
-int cfs_ms_dir_path(struct cfs_tx *t, uint64_t top, uint64_t dir, const struct cfs_caller *caller,
-		    struct cfs_dir_path *ret);
+int cfs_ms_dir_path(struct cfs_tx *t, uint64_t top, uint64_t dir,
+		    const struct cfs_caller *caller, struct cfs_dir_path *ret);
 /*
  * ENOENT unless @dir is at or below @top, and the caller owns or may search each directory between
  * them. That includes those in the trash; one whose inode is gone is not checked.
@@ -152,8 +152,8 @@ struct cfs_volume_call {
 int cfs_ms_req_volume(const uint8_t *body, uint32_t len, struct cfs_volume_call *ret);
 bool cfs_ms_in_group(const struct cfs_caller *caller, uint32_t gid);
 /* @wanted: R_OK, W_OK and X_OK. 0 or EACCES. */
-int cfs_ms_permit(struct cfs_tx *t, const struct cfs_caller *caller, const struct cfs_inode *in,
-		  uint32_t wanted);
+int cfs_ms_permit(struct cfs_tx *t, const struct cfs_caller *caller,
+		  const struct cfs_inode *in, uint32_t wanted);
 
 /* ---- count.c, convert.c ---- */
 
@@ -182,13 +182,6 @@ int cfs_ms_mkdir(struct cfs_tx *t, const struct cfs_volume_call *call);
 
 /* ---- preserve.c ---- */
 
-static inline bool cfs_key_is_preserved(uint8_t type)
-{
-	return (type >= CFS_KEY_INODE && type <= CFS_KEY_DIRSUM) || type == CFS_KEY_PURGE;
-}
-
-#define CFS_OLD_SUFFIX_LEN 9u
-void cfs_ms_old_key(struct cfs_key *ret, const struct cfs_key *k, uint64_t epoch);
 void cfs_ms_changed_key(struct cfs_key *ret, const struct cfs_key *k, uint64_t epoch);
 /* As cfs_ms_db_put() and cfs_ms_db_del(), but the snapshots of @volume keep the previous value. */
 int cfs_ms_vol_put(struct cfs_tx *t, uint64_t volume, const struct cfs_key *k, const void *v,
@@ -201,8 +194,6 @@ int cfs_ms_is_newer(struct cfs_tx *t, const struct cfs_volume *volume, uint64_t 
 int cfs_ms_preserving(struct cfs_tx *t, uint64_t ino, uint64_t *ret_volume);
 /* The written extent that an OLD record holds, or ENOENT. @k is the original key. */
 int cfs_ms_old_extent(const struct cfs_key *k, const MDB_val *old, struct cfs_ext *ret);
-/* Splits an OLD key. */
-int cfs_ms_old_decode(const MDB_val *key, struct cfs_key *ret_k, uint64_t *ret_epoch);
 int cfs_ms_reap_step(struct cfs_tx *t, uint64_t epoch);
 
 /* ---- held.c ---- */
@@ -215,16 +206,8 @@ int cfs_ms_held_update(struct cfs_tx *t, const struct cfs_oid *oid);
 
 /* ---- view.c ---- */
 
-struct cfs_view {
-	uint64_t epoch;
-	struct cfs_snapshot snap;
-	struct cfs_key at; /* the last key found, or skipped */
-	bool plain; /* no OLD record follows in the range */
-	/* A search ends with CFS_META_MORE when it has skipped so many keys that the snapshot lacks. */
-	uint32_t skips_left;
-	uint64_t extents_end; /* where cfs_ms_ext_collect() ended for that reason, or 0 */
-};
 #define CFS_VIEW_SKIPS 4096u
+_Static_assert(CFS_VIEW_MORE == CFS_META_MORE, "a read passes the status on");
 
 /*
  * If *ino is in a snapshot, all reads see that until cfs_ms_view_leave(), and *ino becomes the
@@ -241,10 +224,6 @@ static inline bool cfs_ms_below_snapdir(const struct cfs_tx *t)
 {
 	return t->view && t->view->snap.slot != CFS_SLOT_LIVE;
 }
-int cfs_ms_view_get(struct cfs_tx *t, const struct cfs_key *k, MDB_val *ret_v);
-int cfs_ms_view_seek(struct cfs_tx *t, const struct cfs_key *k, unsigned prefix_len, MDB_val *ret_k,
-		     MDB_val *ret_v);
-int cfs_ms_view_next(struct cfs_tx *t, unsigned prefix_len, MDB_val *ret_k, MDB_val *ret_v);
 int cfs_ms_view_extents(struct cfs_tx *t, uint64_t map, uint64_t off, uint64_t end,
 			struct cfs_ext *ret, unsigned max, unsigned *ret_n);
 /* Completes an inode that was read with the result @rc. */
@@ -253,8 +232,8 @@ void cfs_ms_view_attr(const struct cfs_inode *in, struct cfs_attr *attr);
 /* Any inode: live, in a snapshot, or a `.snap`. */
 int cfs_ms_any_attr(struct cfs_tx *t, uint64_t ino, struct cfs_attr *ret_attr);
 /* A read request whose first field is such a number. */
-int cfs_ms_view_read(struct cfs_tx *t, const struct cfs_op *op, const uint8_t *body, uint32_t len,
-		     struct cfs_ms_out *o);
+int cfs_ms_view_read(struct cfs_tx *t, const struct cfs_op *op, const uint8_t *body,
+		     uint32_t len, struct cfs_ms_out *o);
 
 /* ---- snapshot.c, snapdir.c, schedule.c ---- */
 
@@ -353,7 +332,7 @@ int cfs_ms_clone_size(struct cfs_tx *t, uint64_t source, struct cfs_inode *ret_t
 int cfs_ms_clone_step(struct cfs_tx *t, uint64_t id);
 int cfs_ms_clone_fail(struct cfs_tx *t, uint64_t id, uint32_t status);
 
-/* ---- control.c, query.c ---- */
+/* ---- ops/op_control.c, ops/op_query.c ---- */
 
 /* A record without a slot has changed what the next recovery point must have. */
 void cfs_ms_note_change(struct cfs_tx *t);

@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: MIT
+/* file.c - see file.h. db/ sees only commits, so an open group of entries is committed first. */
+#include "server/meta/file.h"
+
+#include "server/meta/meta_i.h"
+
+struct cfs_meta_size cfs_meta_size(const struct cfs_meta *m)
+{
+	return cfs_db_size(&m->db);
+}
+
+bool cfs_meta_room(struct cfs_meta *m)
+{
+	return cfs_db_has_room(&m->db);
+}
+
+int cfs_meta_checkpoint(struct cfs_meta *m, int fd)
+{
+	return cfs_db_copy(&m->db, fd);
+}
+
+int cfs_meta_image_open(struct cfs_meta *m, struct cfs_meta_image **ret_image)
+{
+	const int rc = cfs_meta_settle(m);
+
+	return rc ? rc : cfs_db_image_open(&m->db, ret_image);
+}
+
+int cfs_meta_image_open_compact(struct cfs_meta *m, struct cfs_meta_image **ret_image)
+{
+	const int rc = cfs_meta_settle(m);
+
+	return rc ? rc : cfs_db_image_open_compact(&m->db, ret_image);
+}
+
+bool cfs_meta_can_shrink(const struct cfs_meta *m)
+{
+	return cfs_db_can_shrink(&m->db);
+}
+
+int cfs_meta_shrink(struct cfs_meta *m)
+{
+	const int rc = m->db.n_images ? -EBUSY : cfs_meta_settle(m);
+
+	return rc ? rc : cfs_db_shrink(&m->db);
+}
