@@ -9,7 +9,7 @@
 #define MESSAGE_MAX (sizeof(struct cfs_msg_hdr) + CFS_BATCH_FIXED_MAX + CFS_NAME_MAX)
 
 struct run {
-	struct cfs_batch *batch;
+	struct cfs_rpc_batch *batch;
 	struct cfs_thread *t;
 	struct cfs_node_conn *nc;
 	uint64_t first_tag, by_ns;
@@ -19,7 +19,7 @@ struct run {
 };
 
 /* Return: the number of parts. */
-static unsigned body_of(const struct cfs_batch *batch, unsigned index, struct iovec *ret_body)
+static unsigned body_of(const struct cfs_rpc_batch *batch, unsigned index, struct iovec *ret_body)
 {
 	const struct cfs_batch_request *r = &batch->requests[index];
 
@@ -126,12 +126,12 @@ static int connect_leader(struct cfs_mds *m, struct run *run)
 			     run->by_ns, &run->nc);
 }
 
-static uint32_t shard_of(const struct cfs_batch *batch, unsigned index)
+static uint32_t shard_of(const struct cfs_rpc_batch *batch, unsigned index)
 {
 	return cfs_shard_of(cfs_get_le64(batch->requests[index].fixed));
 }
 
-static bool run_shard(struct cfs_client *c, struct cfs_batch *batch, uint32_t shard)
+static bool run_shard(struct cfs_client *c, struct cfs_rpc_batch *batch, uint32_t shard)
 {
 	struct run run = { .batch = batch,
 			   .t = cfs_thread_self(c),
@@ -158,7 +158,7 @@ static bool run_shard(struct cfs_client *c, struct cfs_batch *batch, uint32_t sh
 	return !rc;
 }
 
-bool cfs_batch_run(struct cfs_client *c, struct cfs_batch *batch)
+bool cfs_batch_run(struct cfs_client *c, struct cfs_rpc_batch *batch)
 {
 	uint64_t shards = 0;
 	bool complete = true;

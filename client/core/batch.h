@@ -25,7 +25,7 @@ struct cfs_batch_request {
 	uint32_t name_len; /* at most CFS_NAME_MAX */
 };
 
-struct cfs_batch {
+struct cfs_rpc_batch {
 	enum cfs_opcode opcode;
 	uint32_t fixed_len; /* at most CFS_BATCH_FIXED_MAX */
 	unsigned n;
@@ -34,12 +34,12 @@ struct cfs_batch {
 	 * Runs once for each request, and must make no call. @status is the server's, or negative
 	 * if there was no reply: then the request may still be carried out.
 	 */
-	void (*done)(struct cfs_batch *batch, unsigned index, int status, const void *reply,
+	void (*done)(struct cfs_rpc_batch *batch, unsigned index, int status, const void *reply,
 		     uint32_t reply_len);
 	uint64_t break_gen; /* set before the first done(), as in struct cfs_call */
 };
 
 /* Overwrites the thread's buffer. False: a reply is missing. */
-bool cfs_batch_run(struct cfs_client *c, struct cfs_batch *batch);
+bool cfs_batch_run(struct cfs_client *c, struct cfs_rpc_batch *batch);
 
 #endif

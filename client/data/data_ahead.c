@@ -10,7 +10,7 @@
 #include "client/data/data_i.h"
 
 struct ahead {
-	struct cfs_batch batch;
+	struct cfs_rpc_batch batch;
 	struct {
 		struct cfs_data *d;
 		struct cfs_open_req req;
@@ -26,7 +26,7 @@ static bool is_blank(const struct cfs_data *d)
 	       !d->old && !d->pass && !d->gate && !d->backing;
 }
 
-static void opened(struct cfs_batch *batch, unsigned index, int status, const void *reply,
+static void opened(struct cfs_rpc_batch *batch, unsigned index, int status, const void *reply,
 		   uint32_t reply_len)
 {
 	const struct ahead *a = cfs_container_of(batch, struct ahead, batch);

@@ -17,7 +17,7 @@ struct cursor {
 };
 
 struct round {
-	struct cfs_batch batch;
+	struct cfs_rpc_batch batch;
 	struct cfs_client *c;
 	uint64_t mark;
 	struct cfs_lookup_req reqs[CFS_BATCH_MAX];
@@ -73,7 +73,7 @@ static void add_once(struct round *r, const struct cursor *at)
 	r->batch.n++;
 }
 
-static void looked_up(struct cfs_batch *batch, unsigned index, int status, const void *reply,
+static void looked_up(struct cfs_rpc_batch *batch, unsigned index, int status, const void *reply,
 		      uint32_t reply_len)
 {
 	const struct round *r = cfs_container_of(batch, struct round, batch);

@@ -183,7 +183,7 @@ static void check_object(struct cfs_meta *meta, struct object *o)
 	o->blob = where.blob;
 }
 
-static const char *missing_key(const struct cfs_tier_state *state)
+static const char *missing_key(const struct cfs_s3_state *state)
 {
 	for_each_object(o)
 	{
@@ -193,7 +193,7 @@ static const char *missing_key(const struct cfs_tier_state *state)
 	return state->points[0].id ? point_fault(world->bucket->points, state->points[0].id) : NULL;
 }
 
-static const char *unfitness(const struct cfs_tier_state *state)
+static const char *unfitness(const struct cfs_s3_state *state)
 {
 	const struct bucket *b = world->bucket;
 
@@ -205,7 +205,7 @@ static const char *unfitness(const struct cfs_tier_state *state)
 	return b->tampered ? missing_key(state) : NULL;
 }
 
-static void check_health(const struct cfs_tier_state *state)
+static void check_health(const struct cfs_s3_state *state)
 {
 	const char *why = unfitness(state);
 	struct bucket *b = world->bucket;
@@ -222,7 +222,7 @@ static void check_health(const struct cfs_tier_state *state)
 void bucket_watch(void)
 {
 	struct cfs_meta *meta = world->bucket ? newest_state() : NULL;
-	const struct cfs_tier_state *state = meta ? cfs_meta_tier(meta) : NULL;
+	const struct cfs_s3_state *state = meta ? cfs_meta_tier(meta) : NULL;
 	struct bucket *b = world->bucket;
 
 	if (!meta)
@@ -258,7 +258,7 @@ static void on_finding(void *arg, const char *finding)
 const char *bucket_obstacle(void)
 {
 	struct cfs_meta *meta = newest_state();
-	const struct cfs_tier_state *s = meta ? cfs_meta_tier(meta) : NULL;
+	const struct cfs_s3_state *s = meta ? cfs_meta_tier(meta) : NULL;
 	uint64_t keys;
 
 	if (!s)

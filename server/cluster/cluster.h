@@ -55,7 +55,7 @@ struct cfs_cluster_node {
 	struct cfs_health *health;
 	struct cfs_coordinator *coordinator;
 	struct cfs_rivals *rivals; /* only at the first start after a recovery */
-	struct cfs_tier *tier; /* NULL: no bucket is configured */
+	struct cfs_s3_tier *tier; /* NULL: no bucket is configured */
 };
 
 /* cluster.c. The first two return 0, or -errno with one line in the host's `why`. */

@@ -207,7 +207,7 @@ static bool is_failing(const struct update *u, const struct cfs_target *t)
 static void follow_target(struct update *u, uint32_t index)
 {
 	struct cfs_target *t = &u->map->targets[index];
-	const enum cfs_liveness live = cfs_roster_target_live(
+	const enum cfs_node_liveness live = cfs_roster_target_live(
 		&u->ms->roster, u->survey.nodes[t->node], u->survey.targets[index]);
 	const char *addr = cfs_map_addr(u->map, index);
 

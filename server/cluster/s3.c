@@ -288,7 +288,7 @@ enum cfs_s3_access cfs_cluster_s3_access(const struct cfs_cluster_node *n, const
 							   CFS_S3_ACCESS_WORKS;
 }
 
-void cfs_s3_serve(const struct cfs_replica *r, struct cfs_tier *tier, struct cfs_caller *caller,
+void cfs_s3_serve(const struct cfs_replica *r, struct cfs_s3_tier *tier, struct cfs_caller *caller,
 		  const struct cfs_msg *msg)
 {
 	const struct cfs_shard_table *table = &cfs_directory_view(r->host->directory)->table;

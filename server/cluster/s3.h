@@ -28,9 +28,9 @@ enum cfs_s3_access cfs_cluster_s3_access(const struct cfs_cluster_node *n, const
 					 const struct cfs_notes *notes);
 
 struct cfs_replica;
-struct cfs_tier;
+struct cfs_s3_tier;
 /* The leader of any shard answers an authorised request. @tier may be NULL. */
-void cfs_s3_serve(const struct cfs_replica *r, struct cfs_tier *tier, struct cfs_caller *caller,
+void cfs_s3_serve(const struct cfs_replica *r, struct cfs_s3_tier *tier, struct cfs_caller *caller,
 		  const struct cfs_msg *msg);
 /* Whether any shard has blobs, by this server's state. */
 bool cfs_cluster_s3_has_data(const struct cfs_cluster_node *n);

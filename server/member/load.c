@@ -77,7 +77,7 @@ bool cfs_replica_others_make_room(struct cfs_replica *r)
 
 static uint64_t evictable_bytes(const struct cfs_replica *r)
 {
-	const struct cfs_tier_state *s = cfs_meta_tier(r->meta);
+	const struct cfs_s3_state *s = cfs_meta_tier(r->meta);
 	const uint64_t bytes = s->residences[CFS_LOCAL].bytes + s->residences[CFS_CACHED].bytes +
 			       s->residences[CFS_EVICTING].bytes;
 

@@ -45,7 +45,7 @@ struct cfs_state {
 	uint64_t reserved;		/* has a key of its own */
 	uint32_t staged;		/* counted when the state is opened */
 	struct cfs_objects_state objects;
-	struct cfs_tier_state tier;
+	struct cfs_s3_state tier;
 	struct cfs_volumes_state volumes;
 	struct cfs_shards_state shards;
 	struct cfs_mirrors_state mirrors;

@@ -33,7 +33,7 @@ typedef int cfs_op_footprint_fn(struct cfs_tx *t, const uint8_t *body, uint32_t 
 typedef int cfs_op_read_fn(struct cfs_tx *t, const uint8_t *body, uint32_t len,
 			   struct cfs_ms_out *o);
 
-struct cfs_op {
+struct cfs_meta_op {
 	enum cfs_op_kind kind;
 	enum cfs_op_scope scope;
 	bool in_grace; /* served during the grace period */
@@ -47,9 +47,9 @@ struct cfs_op {
 };
 
 /* Never NULL. */
-const struct cfs_op *cfs_op_of(uint16_t opcode);
+const struct cfs_meta_op *cfs_op_of(uint16_t opcode);
 
-static inline bool cfs_op_is_request(const struct cfs_op *op)
+static inline bool cfs_op_is_request(const struct cfs_meta_op *op)
 {
 	return op->kind != CFS_OP_KIND_UNKNOWN && op->kind != CFS_OP_KIND_INTERNAL;
 }

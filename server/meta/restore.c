@@ -60,7 +60,7 @@ static int drop_staged(struct cfs_tx *t, const struct cfs_key *k, const MDB_val 
 
 int cfs_meta_restore_begin(struct cfs_meta *m, uint64_t epoch)
 {
-	struct cfs_tier_state *tier = &m->st.tier;
+	struct cfs_s3_state *tier = &m->st.tier;
 	int rc;
 
 	if (!tier->epoch || tier->adopting || m->st.objects.phase != CFS_OBJECTS_READY)

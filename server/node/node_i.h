@@ -43,7 +43,7 @@ struct cfs_node {
 	struct cfs_backup backup;
 	struct cfs_cluster_node cluster;
 	struct cfs_tasks tasks;
-	struct cfs_agent *agent;
+	struct cfs_shard_agent *agent;
 	struct cfs_replica replica, *root;	/* of shard 0; never opened on a storage node */
 	/* what its leader does */
 	struct cfs_purge purge;

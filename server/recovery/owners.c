@@ -49,7 +49,7 @@ void cfs_owner_serve_objects(struct cfs_meta *meta, struct cfs_caller *caller,
 				 (uint32_t)objects_bytes(cfs_le32_to_cpu(rep.n)));
 }
 
-struct cfs_object_answer cfs_owner_answer(struct cfs_meta *meta, struct cfs_tier *tier,
+struct cfs_object_answer cfs_owner_answer(struct cfs_meta *meta, struct cfs_s3_tier *tier,
 					  const struct cfs_object_question *question)
 {
 	const enum cfs_object_state state = cfs_meta_object_state(meta, &question->oid);
@@ -61,8 +61,8 @@ struct cfs_object_answer cfs_owner_answer(struct cfs_meta *meta, struct cfs_tier
 						      cfs_tier_rescue(tier, &question->oid) };
 }
 
-void cfs_owner_serve_states(struct cfs_meta *meta, struct cfs_tier *tier, struct cfs_caller *caller,
-			    const struct cfs_msg *msg)
+void cfs_owner_serve_states(struct cfs_meta *meta, struct cfs_s3_tier *tier,
+			    struct cfs_caller *caller, const struct cfs_msg *msg)
 {
 	const struct cfs_object_question *questions = msg->body;
 	const size_t len = cfs_le32_to_cpu(msg->hdr.body_len), count = len / sizeof(*questions);

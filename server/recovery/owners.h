@@ -9,7 +9,7 @@
 #include "server/meta/objects.h"
 #include "server/member/directory.h"
 
-struct cfs_tier;
+struct cfs_s3_tier;
 
 #define CFS_OWNER_BATCH 256u
 
@@ -51,8 +51,8 @@ struct cfs_object_answer {
 /* The shard's side. @tier may be NULL. */
 void cfs_owner_serve_objects(struct cfs_meta *meta, struct cfs_caller *caller,
 			     const struct cfs_msg *msg);
-void cfs_owner_serve_states(struct cfs_meta *meta, struct cfs_tier *tier, struct cfs_caller *caller,
-			    const struct cfs_msg *msg);
+void cfs_owner_serve_states(struct cfs_meta *meta, struct cfs_s3_tier *tier,
+			    struct cfs_caller *caller, const struct cfs_msg *msg);
 
 /* Asks about objects of any shards. The caller's memory until done(), which may come at once. */
 struct cfs_inquiry {
@@ -70,7 +70,7 @@ struct cfs_inquiry {
 };
 /* On the leader of shard 0, whose own objects are left to cfs_owner_answer(). */
 void cfs_inquire(struct cfs_directory *directory, struct cfs_inquiry *inquiry);
-struct cfs_object_answer cfs_owner_answer(struct cfs_meta *meta, struct cfs_tier *tier,
+struct cfs_object_answer cfs_owner_answer(struct cfs_meta *meta, struct cfs_s3_tier *tier,
 					  const struct cfs_object_question *question);
 
 static inline uint32_t cfs_oid_shard(const struct cfs_oid *oid)

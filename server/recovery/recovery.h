@@ -35,7 +35,7 @@ struct cfs_recovery_params {
 	struct cfs_tasks *tasks;
 	uint32_t lease_ms;
 	struct cfs_directory *directory;
-	struct cfs_tier *tier; /* of shard 0, or NULL */
+	struct cfs_s3_tier *tier; /* of shard 0, or NULL */
 };
 
 /* NULL if out of memory. */

@@ -14,15 +14,15 @@
 _Static_assert(CFS_S3_INODES_MAX <= CFS_TIER_STEP, "a request fits a record");
 
 /* Whether the bucket has been listed since the last flush began, and what it lacks is repaired. */
-static bool is_checked(const struct cfs_tier *t)
+static bool is_checked(const struct cfs_s3_tier *t)
 {
 	return t->term.audited_ns && t->term.audits_done == t->term.audits_wanted &&
 	       !cfs_upload_is_salvaging(t) && !tier_point_is_broken(t);
 }
 
-static json_t *flush(struct cfs_tier *t, const struct cfs_s3_req *req)
+static json_t *flush(struct cfs_s3_tier *t, const struct cfs_s3_req *req)
 {
-	const struct cfs_tier_state *s = tier_state(t);
+	const struct cfs_s3_state *s = tier_state(t);
 	const uint64_t ticket = req->ticket ? cfs_le64_to_cpu(req->ticket) : s->next_ticket;
 	const uint64_t index = req->ticket ? cfs_le64_to_cpu(req->index) : s->changed_index;
 	const bool covered = t->p.policy.mode != CFS_S3_CACHE || s->points[0].index >= index;
@@ -43,7 +43,7 @@ static json_t *flush(struct cfs_tier *t, const struct cfs_s3_req *req)
 }
 
 /* The first request replaces the term's jobs, so that a new epoch can begin. */
-static uint32_t take_over(struct cfs_tier *t, const struct cfs_s3_req *req, json_t **ret_reply,
+static uint32_t take_over(struct cfs_s3_tier *t, const struct cfs_s3_req *req, json_t **ret_reply,
 			  const char **ret_why)
 {
 	const struct tier_failure *outage = cfs_tier_outage(t);
@@ -141,7 +141,7 @@ static int survey_file(struct survey *s, struct cfs_meta *meta, uint64_t ino, ui
 }
 
 /* While work is pending the command asks again, so only blobs that eviction needs are checked. */
-static enum blob_verdict verdict_of(struct cfs_tier *t, const struct survey *s,
+static enum blob_verdict verdict_of(struct cfs_s3_tier *t, const struct survey *s,
 				    const struct uploaded *u)
 {
 	if (is_damaged(t->meta, &u->object))
@@ -166,7 +166,7 @@ static void apply_verdict(struct survey *s, const struct uploaded *u, enum blob_
 }
 
 /* False while a verdict is outstanding. */
-static bool verify_blobs(struct cfs_tier *t, struct survey *s)
+static bool verify_blobs(struct cfs_s3_tier *t, struct survey *s)
 {
 	const struct uploaded *const end = s->uploaded + s->n_uploaded;
 	bool complete = true;
@@ -182,7 +182,7 @@ static bool verify_blobs(struct cfs_tier *t, struct survey *s)
 	return complete;
 }
 
-static void start_work(struct cfs_tier *t, const struct survey *s)
+static void start_work(struct cfs_s3_tier *t, const struct survey *s)
 {
 	if (s->n_ranges)
 		cfs_tier_log(t, &(struct tier_record){
@@ -197,7 +197,7 @@ static void start_work(struct cfs_tier *t, const struct survey *s)
 		cfs_shard_delete_soon(t->shard);
 }
 
-static uint32_t on_files(struct cfs_tier *t, const struct cfs_s3_req *req, const uint8_t *inodes,
+static uint32_t on_files(struct cfs_s3_tier *t, const struct cfs_s3_req *req, const uint8_t *inodes,
 			 uint32_t count, json_t **ret_reply)
 {
 	struct survey *s = calloc(1, sizeof(*s));
@@ -233,7 +233,7 @@ static uint32_t on_files(struct cfs_tier *t, const struct cfs_s3_req *req, const
 }
 
 /* 0 if the action can start now. */
-static uint32_t obstacle(struct cfs_tier *t, enum cfs_s3_action action, const char **ret_why)
+static uint32_t obstacle(struct cfs_s3_tier *t, enum cfs_s3_action action, const char **ret_why)
 {
 	const struct tier_failure *failure =
 		action == CFS_S3_PIN ? cfs_tier_outage(t) : cfs_tier_failure(t);
@@ -253,8 +253,8 @@ static uint32_t obstacle(struct cfs_tier *t, enum cfs_s3_action action, const ch
 	return 0;
 }
 
-uint32_t cfs_tier_command(struct cfs_tier *t, const uint8_t *body, uint32_t len, json_t **ret_reply,
-			  const char **ret_why)
+uint32_t cfs_tier_command(struct cfs_s3_tier *t, const uint8_t *body, uint32_t len,
+			  json_t **ret_reply, const char **ret_why)
 {
 	struct cfs_s3_req req;
 	uint32_t action, count, status;

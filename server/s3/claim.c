@@ -25,7 +25,7 @@ struct claim {
 	char text[CFS_S3_OWNER_BYTES + 1];
 };
 
-bool cfs_claim_is_fresh(struct cfs_tier *t)
+bool cfs_claim_is_fresh(struct cfs_s3_tier *t)
 {
 	const uint64_t seen_ns = cfs_min(t->term.owner_seen_ns, t->term.token_seen_ns);
 
@@ -74,7 +74,7 @@ static bool look_for_data(struct claim *c)
 	return true;
 }
 
-static void refuse(struct cfs_tier *t, bool final, const char *why)
+static void refuse(struct cfs_s3_tier *t, bool final, const char *why)
 {
 	if (strcmp(t->term.refusal, why) != 0)
 		cfs_err("S3: %s", why);
@@ -84,7 +84,7 @@ static void refuse(struct cfs_tier *t, bool final, const char *why)
 }
 
 /* Only a cluster that has used a prefix can have lost it to a restore. */
-static void refuse_other_owner(struct cfs_tier *t, const char *whose)
+static void refuse_other_owner(struct cfs_s3_tier *t, const char *whose)
 {
 	char why[TIER_WHY_MAX], uuid[CFS_S3_OWNER_BYTES + 1];
 
@@ -103,7 +103,7 @@ static void refuse_other_owner(struct cfs_tier *t, const char *whose)
 static void judge(struct claim *c)
 {
 	const struct cfs_bucket_req *req = &c->call.req;
-	struct cfs_tier *t = c->job.tier;
+	struct cfs_s3_tier *t = c->job.tier;
 	char why[CFS_BUCKET_WHY_MAX];
 
 	if (req->verb == CFS_BUCKET_LIST) {
@@ -146,7 +146,7 @@ static void judge(struct claim *c)
 	}
 }
 
-static uint64_t interval_ns(const struct cfs_tier *t)
+static uint64_t interval_ns(const struct cfs_s3_tier *t)
 {
 	if (t->term.refusal[0])
 		return REFUSED_RETRY_NS;

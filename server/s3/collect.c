@@ -61,7 +61,7 @@ static void submit(struct collector *c)
 }
 
 /* A full bucket may have no space for a token, and must be freed all the same. */
-static bool may_delete(const struct cfs_tier *t)
+static bool may_delete(const struct cfs_s3_tier *t)
 {
 	return (t->term.holds_token || tier_full_for(t, 0)) && !cfs_meta_holds_deletion(t->meta);
 }
@@ -78,7 +78,7 @@ static void delete_key(struct collector *c, const char key[CFS_BUCKET_KEY_MAX])
 /* ---- dead blobs ---- */
 
 /* A recovery point needs the blobs that died after its image was taken. */
-static bool is_retained(const struct cfs_tier *t, const struct cfs_blob *blob)
+static bool is_retained(const struct cfs_s3_tier *t, const struct cfs_blob *blob)
 {
 	const struct cfs_recovery_point *points = tier_state(t)->points;
 
@@ -89,7 +89,7 @@ static bool is_retained(const struct cfs_tier *t, const struct cfs_blob *blob)
 }
 
 /* Internal errors may be an outage, which must not cost the last recovery point. */
-static bool must_give_up_retention(const struct cfs_tier *t)
+static bool must_give_up_retention(const struct cfs_s3_tier *t)
 {
 	return tier_full_for(t, 0) && t->term.stated_full_ns &&
 	       t->term.full.last_ns >= t->term.stated_full_ns + UNRETAIN_NS;
@@ -97,7 +97,7 @@ static bool must_give_up_retention(const struct cfs_tier *t)
 
 static void find_dead(struct collector *c)
 {
-	struct cfs_tier *t = c->job.tier;
+	struct cfs_s3_tier *t = c->job.tier;
 	struct cfs_blob blobs[DEAD_BATCH];
 	const int got = cfs_meta_blobs_in(t->meta, CFS_BLOBS_DEAD, c->next_dead, blobs, DEAD_BATCH);
 
@@ -124,7 +124,7 @@ static void find_dead(struct collector *c)
 
 static void delete_dead(struct collector *c)
 {
-	struct cfs_tier *t = c->job.tier;
+	struct cfs_s3_tier *t = c->job.tier;
 	char key[CFS_BUCKET_KEY_MAX];
 
 	if (c->n_deleted < c->n_dead) {
@@ -160,14 +160,14 @@ static void start_kind(struct collector *c, enum cfs_s3_kind kind)
 }
 
 /* Another history may have repacked live data, so an unknown key may have the last copy. */
-static bool lacks_blobs(const struct cfs_tier *t)
+static bool lacks_blobs(const struct cfs_s3_tier *t)
 {
 	return tier_state(t)->blobs[CFS_BLOBS_DAMAGED];
 }
 
 static bool quarantine_is_over(const struct collector *c)
 {
-	const struct cfs_tier *t = c->job.tier;
+	const struct cfs_s3_tier *t = c->job.tier;
 
 	return c->quarantine.since_ns && may_delete(t) && !lacks_blobs(t) &&
 	       !tier_within(t, c->quarantine.since_ns, TIER_QUARANTINE_NS);
@@ -175,7 +175,7 @@ static bool quarantine_is_over(const struct collector *c)
 
 static bool audit_is_due(const struct collector *c)
 {
-	const struct cfs_tier *t = c->job.tier;
+	const struct cfs_s3_tier *t = c->job.tier;
 	const uint64_t *blobs = tier_state(t)->blobs;
 	const uint64_t interval_ns =
 		AUDIT_MIN_NS + (blobs[CFS_BLOBS_FULL] + blobs[CFS_BLOBS_SPARSE]) * AUDIT_BLOB_NS;
@@ -186,7 +186,7 @@ static bool audit_is_due(const struct collector *c)
 
 static void start_listing(struct collector *c)
 {
-	const struct cfs_tier *t = c->job.tier;
+	const struct cfs_s3_tier *t = c->job.tier;
 	const bool all = audit_is_due(c);
 	bool new_point = false;
 
@@ -206,7 +206,7 @@ static void start_listing(struct collector *c)
 
 static void check_point(struct collector *c)
 {
-	struct cfs_tier *t = c->job.tier;
+	struct cfs_s3_tier *t = c->job.tier;
 	const uint64_t point = c->points_seen[0];
 
 	if (!point || point != tier_state(t)->points[0].id)
@@ -226,7 +226,7 @@ static void check_point(struct collector *c)
 
 static void end_kind(struct collector *c)
 {
-	struct cfs_tier *t = c->job.tier;
+	struct cfs_s3_tier *t = c->job.tier;
 
 	if (c->kind == CFS_S3_STATE)
 		check_point(c);
@@ -247,7 +247,7 @@ static void end_kind(struct collector *c)
 
 static void end_audit(struct collector *c)
 {
-	struct cfs_tier *t = c->job.tier;
+	struct cfs_s3_tier *t = c->job.tier;
 
 	t->term.audits_done = c->audit;
 	if (t->term.audited_ns || c->audit == t->term.audits_wanted)
@@ -266,7 +266,7 @@ static void list_page(struct collector *c)
 }
 
 /* A new recovery point does not need a blob that is dead. */
-static void note_unreadable(struct cfs_tier *t, const struct cfs_blob *blob)
+static void note_unreadable(struct cfs_s3_tier *t, const struct cfs_blob *blob)
 {
 	if (blob->list == CFS_BLOBS_DEAD && blob->since_index > tier_state(t)->points[0].index)
 		tier_break_points(t);
@@ -275,7 +275,7 @@ static void note_unreadable(struct cfs_tier *t, const struct cfs_blob *blob)
 /* Reports the blobs below @id that the listing has skipped. False: there may be more of them. */
 static bool expect_up_to(struct collector *c, uint64_t id)
 {
-	struct cfs_tier *t = c->job.tier;
+	struct cfs_s3_tier *t = c->job.tier;
 	struct cfs_blob blob;
 
 	if (c->kind != CFS_S3_BLOB || cfs_meta_blobs(t->meta, c->next_expected, &blob, 1) != 1 ||
@@ -291,7 +291,7 @@ static bool expect_up_to(struct collector *c, uint64_t id)
 
 static bool point_is_garbage(struct collector *c, uint64_t id, const struct cfs_bucket_entry *entry)
 {
-	const struct cfs_tier *t = c->job.tier;
+	const struct cfs_s3_tier *t = c->job.tier;
 	const bool counts = id == c->points_seen[0] && !entry->archived;
 
 	if (counts && c->kind == CFS_S3_STATE)
@@ -312,7 +312,7 @@ static bool point_is_garbage(struct collector *c, uint64_t id, const struct cfs_
 /* Ids come in ascending order. */
 static bool is_orphan(struct collector *c, uint64_t id, uint64_t size)
 {
-	const struct cfs_tier *t = c->job.tier;
+	const struct cfs_s3_tier *t = c->job.tier;
 	const uint64_t epoch = id >> CFS_TIER_EPOCH_SHIFT;
 	const bool provable = epoch >= t->term.guarded_epoch && epoch <= tier_state(t)->epoch;
 	struct cfs_tier_usage *kept = provable ? &c->quarantined : &c->unproven;
@@ -332,7 +332,7 @@ static bool is_orphan(struct collector *c, uint64_t id, uint64_t size)
 
 static bool is_garbage(struct collector *c, uint64_t id, const struct cfs_bucket_entry *entry)
 {
-	struct cfs_tier *t = c->job.tier;
+	struct cfs_s3_tier *t = c->job.tier;
 	struct cfs_blob blob;
 	int rc;
 
@@ -379,7 +379,7 @@ static void work_off_page(struct collector *c)
 static void take_result(struct collector *c)
 {
 	const struct cfs_bucket_req *req = &c->call.req;
-	struct cfs_tier *t = c->job.tier;
+	struct cfs_s3_tier *t = c->job.tier;
 
 	c->calling = false;
 	if (req->rc) {
@@ -402,7 +402,7 @@ static void take_result(struct collector *c)
 static void step(struct tier_job *job)
 {
 	struct collector *c = cfs_container_of(job, struct collector, job);
-	const struct cfs_tier *t = job->tier;
+	const struct cfs_s3_tier *t = job->tier;
 
 	if (c->calling && !c->call.busy)
 		take_result(c);

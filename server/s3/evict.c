@@ -82,7 +82,7 @@ static void add_question(struct evictor *e, uint32_t node, unsigned place)
 
 static void ask_nodes(struct evictor *e)
 {
-	struct cfs_tier *t = e->job.tier;
+	struct cfs_s3_tier *t = e->job.tier;
 	const struct cfs_map *map = cfs_reactor_map(t->p.reactor);
 	struct cfs_list *pos;
 
@@ -125,7 +125,7 @@ static void release(struct tier_job *job)
 
 /* ---- deciding ---- */
 
-static bool is_starved(const struct cfs_tier *t)
+static bool is_starved(const struct cfs_s3_tier *t)
 {
 	return tier_within(t, t->term.starved_ns, STARVED_NS);
 }
@@ -133,8 +133,8 @@ static bool is_starved(const struct cfs_tier *t)
 /* Beyond what is leaving already. */
 static uint64_t bytes_to_free(struct evictor *e)
 {
-	struct cfs_tier *t = e->job.tier;
-	const struct cfs_tier_state *state = tier_state(t);
+	struct cfs_s3_tier *t = e->job.tier;
+	const struct cfs_s3_state *state = tier_state(t);
 	const struct tier_space space = cfs_tier_space(t);
 	const uint64_t low = space.total / 100 * t->p.policy.low_percent;
 	const uint64_t leaving =
@@ -153,7 +153,7 @@ static uint64_t bytes_to_free(struct evictor *e)
 }
 
 /* In tiered mode, data that has never been uploaded competes with data that was promoted. */
-static enum cfs_tier_queue oldest_queue(const struct cfs_tier *t)
+static enum cfs_tier_queue oldest_queue(const struct cfs_s3_tier *t)
 {
 	struct cfs_tier_queued local, cached;
 
@@ -165,7 +165,7 @@ static enum cfs_tier_queue oldest_queue(const struct cfs_tier *t)
 	return cached.object.ticket < local.object.ticket ? CFS_QUEUE_CACHED : CFS_QUEUE_LOCAL;
 }
 
-static bool is_old(const struct cfs_tier *t, const struct cfs_tier_queued *q)
+static bool is_old(const struct cfs_s3_tier *t, const struct cfs_tier_queued *q)
 {
 	return t->p.policy.mode == CFS_S3_TIERED &&
 	       tier_age_ms(t, q->since_ms) >= t->p.policy.cold_seconds * 1000;
@@ -173,7 +173,7 @@ static bool is_old(const struct cfs_tier *t, const struct cfs_tier_queued *q)
 
 static void choose(struct evictor *e)
 {
-	struct cfs_tier *t = e->job.tier;
+	struct cfs_s3_tier *t = e->job.tier;
 	const enum cfs_tier_queue queue = oldest_queue(t);
 	const uint64_t wanted = bytes_to_free(e);
 	uint64_t bytes = 0;
@@ -194,7 +194,7 @@ static void choose(struct evictor *e)
 /* A recent read spares an object, unless a writer waits and no upload will bring other victims. */
 static bool is_hot(const struct evictor *e, unsigned place)
 {
-	const struct cfs_tier *t = e->job.tier;
+	const struct cfs_s3_tier *t = e->job.tier;
 	const uint64_t queued_ms = tier_age_ms(t, e->batch[place].since_ms);
 	const bool last_resort = is_starved(t) && (t->p.policy.mode == CFS_S3_TIERED ||
 						   !tier_state(t)->residences[CFS_LOCAL].objects);
@@ -207,7 +207,7 @@ static bool is_hot(const struct evictor *e, unsigned place)
 /* Refreshes the batch, whose objects may have moved. False while a verdict is outstanding. */
 static bool verify_batch(struct evictor *e)
 {
-	struct cfs_tier *t = e->job.tier;
+	struct cfs_s3_tier *t = e->job.tier;
 	bool complete = true;
 
 	for (unsigned i = 0; i < e->count; i++) {
@@ -229,7 +229,7 @@ static bool verify_batch(struct evictor *e)
 static void decide(struct evictor *e)
 {
 	struct cfs_oid hot[CFS_TIER_STEP], cold[CFS_TIER_STEP];
-	struct cfs_tier *t = e->job.tier;
+	struct cfs_s3_tier *t = e->job.tier;
 	const struct cfs_tier_usage *queues = tier_state(t)->queues;
 	uint64_t candidates = queues[CFS_QUEUE_CACHED].bytes;
 	unsigned n_hot = 0, n_cold = 0;
@@ -260,7 +260,7 @@ static void decide(struct evictor *e)
 static void step(struct tier_job *job)
 {
 	struct evictor *e = cfs_container_of(job, struct evictor, job);
-	struct cfs_tier *t = job->tier;
+	struct cfs_s3_tier *t = job->tier;
 
 	if (e->phase == EVICT_ASKING && !e->asking) {
 		release(job);

@@ -81,7 +81,7 @@ static void submit(struct fence *f, enum fence_phase phase)
 /* The state changes its blobs only through the tier's records. */
 static uint64_t witness_blob(struct fence *f)
 {
-	const struct cfs_tier *t = f->job.tier;
+	const struct cfs_s3_tier *t = f->job.tier;
 	struct cfs_blob blob;
 
 	if (f->witness_record != t->term.applied)
@@ -92,8 +92,8 @@ static uint64_t witness_blob(struct fence *f)
 
 static struct cfs_s3_token make_token(struct fence *f)
 {
-	const struct cfs_tier *t = f->job.tier;
-	const struct cfs_tier_state *state = tier_state(t);
+	const struct cfs_s3_tier *t = f->job.tier;
+	const struct cfs_s3_state *state = tier_state(t);
 
 	return (struct cfs_s3_token){
 		.writer = t->term.first_id,
@@ -113,7 +113,7 @@ static bool covers_uploads(struct fence *f)
 	return f->stored.writer && f->stored.blob == now.blob && f->stored.point == now.point;
 }
 
-bool cfs_fence_is_current(const struct cfs_tier *t)
+bool cfs_fence_is_current(const struct cfs_s3_tier *t)
 {
 	struct fence *f = cfs_container_of(t->jobs[TIER_FENCE], struct fence, job);
 
@@ -122,7 +122,7 @@ bool cfs_fence_is_current(const struct cfs_tier *t)
 
 static bool token_is_due(struct fence *f)
 {
-	const struct cfs_tier *t = f->job.tier;
+	const struct cfs_s3_tier *t = f->job.tier;
 
 	if (f->must_contest)
 		return t->term.claimed;
@@ -161,7 +161,7 @@ static void store_token(struct fence *f)
 
 static void token_stored(struct fence *f)
 {
-	struct cfs_tier *t = f->job.tier;
+	struct cfs_s3_tier *t = f->job.tier;
 	char key[CFS_BUCKET_KEY_MAX];
 
 	f->failing = f->call.req.rc;
@@ -185,7 +185,7 @@ static void token_stored(struct fence *f)
 /* An older token goes only when a newer one is there, except in a take-over. */
 static bool delete_stale(struct fence *f)
 {
-	const struct cfs_tier *t = f->job.tier;
+	const struct cfs_s3_tier *t = f->job.tier;
 
 	while (f->n_stale && is_stored(f, f->stale[f->n_stale - 1]))
 		f->n_stale--;
@@ -210,7 +210,7 @@ static void stale_deleted(struct fence *f)
 
 static void stop_writing(struct fence *f)
 {
-	struct cfs_tier *t = f->job.tier;
+	struct cfs_s3_tier *t = f->job.tier;
 	const bool is_news = !t->term.fenced[0];
 
 	snprintf(t->term.fenced, sizeof(t->term.fenced),
@@ -232,7 +232,7 @@ static void stop_writing(struct fence *f)
 static void resume_writing(struct fence *f)
 {
 	const struct comparison *c = &f->comparison;
-	struct cfs_tier *t = f->job.tier;
+	struct cfs_s3_tier *t = f->job.tier;
 
 	if (!f->compared) {
 		t->term.guarded_epoch = t->taking_over ? 0 :
@@ -257,7 +257,7 @@ static void resume_writing(struct fence *f)
 
 static void conclude(struct fence *f)
 {
-	struct cfs_tier *t = f->job.tier;
+	struct cfs_s3_tier *t = f->job.tier;
 
 	if (!f->comparison.foreign[0] || t->taking_over) {
 		resume_writing(f);
@@ -277,7 +277,7 @@ static void conclude(struct fence *f)
 static void note_foreign(struct fence *f, const char *evidence, uint64_t id)
 {
 	struct comparison *c = &f->comparison;
-	struct cfs_tier *t = f->job.tier;
+	struct cfs_s3_tier *t = f->job.tier;
 
 	if (!c->foreign[0])
 		snprintf(c->foreign, sizeof(c->foreign), "%s %016" PRIx64, evidence, id);
@@ -302,7 +302,7 @@ static void list(struct fence *f, enum fence_phase phase, const char *prefix, co
  */
 static void scan(struct fence *f, enum cfs_s3_kind kind)
 {
-	const struct cfs_tier *t = f->job.tier;
+	const struct cfs_s3_tier *t = f->job.tier;
 	const uint64_t epoch_start = t->term.base.epoch << CFS_TIER_EPOCH_SHIFT;
 	const bool by_point = kind == CFS_S3_MANIFEST && !f->comparison.saw_past &&
 			      t->p.policy.mode == CFS_S3_CACHE;
@@ -358,7 +358,7 @@ static void next_token(struct fence *f, bool foreign)
 /* False: the bucket has been asked. The state forgets a blob only after its key is deleted. */
 static bool examine_token(struct fence *f, const struct cfs_s3_token *token)
 {
-	const struct cfs_tier *t = f->job.tier;
+	const struct cfs_s3_tier *t = f->job.tier;
 	struct comparison *c = &f->comparison;
 	const char *evidence = NULL;
 	struct cfs_blob blob;
@@ -437,7 +437,7 @@ static void probed(struct fence *f)
 
 static bool comparison_is_due(const struct fence *f)
 {
-	const struct cfs_tier *t = f->job.tier;
+	const struct cfs_s3_tier *t = f->job.tier;
 	uint64_t interval_ns = TIER_CHECK_NS;
 
 	if (t->term.fenced[0])

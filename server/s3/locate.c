@@ -30,7 +30,7 @@ int cfs_locate_in(struct cfs_meta *meta, struct cfs_locate *locate)
 	return rc || locate->objects->blob ? rc : -ENOENT;
 }
 
-int cfs_locate_as_leader(struct cfs_meta *meta, struct cfs_tier *tier, struct cfs_locate *locate)
+int cfs_locate_as_leader(struct cfs_meta *meta, struct cfs_s3_tier *tier, struct cfs_locate *locate)
 {
 	const int rc = cfs_locate_in(meta, locate);
 
@@ -56,7 +56,7 @@ struct cfs_locate_req cfs_locate_request(const struct cfs_locate *locate)
 					cfs_cpu_to_le64(locate->to) };
 }
 
-void cfs_locate_serve(struct cfs_meta *meta, struct cfs_tier *tier, struct cfs_caller *caller,
+void cfs_locate_serve(struct cfs_meta *meta, struct cfs_s3_tier *tier, struct cfs_caller *caller,
 		      const struct cfs_msg *msg)
 {
 	const struct cfs_locate_req *req = msg->body;

@@ -10,7 +10,8 @@
 /* From any replica's state. Return: 0, -ENOENT if it is in no blob, or -errno. */
 int cfs_locate_in(struct cfs_meta *meta, struct cfs_locate *locate);
 /* The final answer, which also takes the read's findings. @tier may be NULL. */
-int cfs_locate_as_leader(struct cfs_meta *meta, struct cfs_tier *tier, struct cfs_locate *locate);
+int cfs_locate_as_leader(struct cfs_meta *meta, struct cfs_s3_tier *tier,
+			 struct cfs_locate *locate);
 
 /* SHARD_LOCATE, to the leader of an added shard. The reply is an array of struct cfs_located. */
 struct cfs_locate_req {
@@ -24,7 +25,7 @@ struct cfs_located {
 	cfs_le32 len, offset;
 };
 struct cfs_locate_req cfs_locate_request(const struct cfs_locate *locate);
-void cfs_locate_serve(struct cfs_meta *meta, struct cfs_tier *tier, struct cfs_caller *caller,
+void cfs_locate_serve(struct cfs_meta *meta, struct cfs_s3_tier *tier, struct cfs_caller *caller,
 		      const struct cfs_msg *msg);
 /* @reply may be NULL. Return: as for done(). */
 int cfs_locate_take_reply(struct cfs_locate *locate, const struct cfs_msg *reply);

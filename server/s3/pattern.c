@@ -76,9 +76,9 @@ static uint64_t window(const struct cfs_pattern *p, const struct stream *of)
 		       p->ahead_bytes / active);
 }
 
-struct cfs_ahead cfs_pattern_follow(struct cfs_pattern *p, const struct cfs_access *a)
+struct cfs_fetch_ahead cfs_pattern_follow(struct cfs_pattern *p, const struct cfs_access *a)
 {
-	struct cfs_ahead ahead = { .sequential = !a->ino && a->len >= STREAM_MIN };
+	struct cfs_fetch_ahead ahead = { .sequential = !a->ino && a->len >= STREAM_MIN };
 	struct stream *s;
 
 	if (!a->ino || a->file_off > CFS_FILE_SIZE_MAX)

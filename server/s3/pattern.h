@@ -18,11 +18,11 @@ struct cfs_access {
 	uint64_t now_ns;
 };
 
-struct cfs_ahead {
+struct cfs_fetch_ahead {
 	bool sequential;
 	uint64_t from, to; /* what to fetch of the file now; may be empty */
 };
-struct cfs_ahead cfs_pattern_follow(struct cfs_pattern *p, const struct cfs_access *access);
+struct cfs_fetch_ahead cfs_pattern_follow(struct cfs_pattern *p, const struct cfs_access *access);
 
 /* Whether the same file has read all of these bytes within the last hour. A scan never has. */
 bool cfs_pattern_repeats(const struct cfs_pattern *p, const struct cfs_access *access);

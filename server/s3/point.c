@@ -71,14 +71,14 @@ static void release(struct tier_job *job)
 	p->buffer = NULL;
 }
 
-static uint64_t log_hold(struct cfs_tier *t, uint64_t ticket)
+static uint64_t log_hold(struct cfs_s3_tier *t, uint64_t ticket)
 {
 	return cfs_tier_log(t, &(struct tier_record){ CFS_TIER_HOLD, .value = ticket });
 }
 
 static void give_up(struct point *p, const char *why)
 {
-	struct cfs_tier *t = p->job.tier;
+	struct cfs_s3_tier *t = p->job.tier;
 
 	cfs_warn("S3: no recovery point for now: %s", why);
 	snprintf(t->term.point_error, sizeof(t->term.point_error), "%s", why);
@@ -88,7 +88,7 @@ static void give_up(struct point *p, const char *why)
 }
 
 /* A bucket that refuses only deletions still takes recovery points. */
-static bool uploads_may_be_stuck(const struct cfs_tier *t)
+static bool uploads_may_be_stuck(const struct cfs_s3_tier *t)
 {
 	const struct tier_term *term = &t->term;
 
@@ -99,8 +99,8 @@ static bool uploads_may_be_stuck(const struct cfs_tier *t)
 
 static bool is_due(struct point *p)
 {
-	struct cfs_tier *t = p->job.tier;
-	const struct cfs_tier_state *state = tier_state(t);
+	struct cfs_s3_tier *t = p->job.tier;
+	const struct cfs_s3_state *state = tier_state(t);
 	const struct cfs_recovery_point *last = state->points;
 	const bool changed = state->changed_index > last->index;
 
@@ -163,7 +163,7 @@ static void next_part(struct point *p)
 
 static int take_image(struct point *p)
 {
-	struct cfs_tier *t = p->job.tier;
+	struct cfs_s3_tier *t = p->job.tier;
 	struct cfs_manifest *m;
 	const int rc = cfs_meta_image_open(t->meta, &p->image);
 
@@ -196,7 +196,7 @@ static void store(struct point *p, enum cfs_s3_kind kind, void *bytes, size_t le
 
 static void await_data(struct point *p)
 {
-	struct cfs_tier *t = p->job.tier;
+	struct cfs_s3_tier *t = p->job.tier;
 	const struct tier_failure *failure = &t->term.failures[CFS_BUCKET_PUT];
 
 	if (cfs_tier_first_local(t) >= p->ticket) {
@@ -214,7 +214,7 @@ static void await_data(struct point *p)
 
 static void commit(struct point *p)
 {
-	struct cfs_tier *t = p->job.tier;
+	struct cfs_s3_tier *t = p->job.tier;
 	const struct tier_record record = { CFS_TIER_POINT, t->term.open_point,
 					    cfs_le64_to_cpu(p->manifest->index),
 					    .time_ms = cfs_le64_to_cpu(p->manifest->time_ms) };
@@ -230,7 +230,7 @@ static void commit(struct point *p)
 /* Repeating the newest point displaces the older one, which frees its image and its blobs. */
 static bool drop_older_point(struct point *p)
 {
-	struct cfs_tier *t = p->job.tier;
+	struct cfs_s3_tier *t = p->job.tier;
 	const struct cfs_recovery_point *points = tier_state(t)->points;
 
 	if (!t->term.owner || !tier_full_for(t, DROP_OLDER_NS) || !points[0].id || !points[1].id ||
@@ -245,7 +245,7 @@ static bool drop_older_point(struct point *p)
 
 static void advance(struct point *p)
 {
-	struct cfs_tier *t = p->job.tier;
+	struct cfs_s3_tier *t = p->job.tier;
 	int rc;
 
 	switch (p->phase) {
@@ -298,7 +298,7 @@ static void advance(struct point *p)
 static void step(struct tier_job *job)
 {
 	struct point *p = cfs_container_of(job, struct point, job);
-	const struct cfs_tier *t = job->tier;
+	const struct cfs_s3_tier *t = job->tier;
 
 	if (p->reading || p->call.busy || !tier_is_applied(t, p->record))
 		return;

@@ -17,7 +17,7 @@
 #define RETRY_MS 3000u
 
 struct tier_probe {
-	struct cfs_tier *tier;
+	struct cfs_s3_tier *tier;
 	struct cfs_bucket_req req;
 	struct iovec body;
 	struct cfs_bucket_entry found;
@@ -30,7 +30,7 @@ struct tier_probe {
 	char why[CFS_BUCKET_WHY_MAX]; /* of the last round; empty: it did not fail */
 };
 
-struct tier_probe *cfs_probe_new(struct cfs_tier *t)
+struct tier_probe *cfs_probe_new(struct cfs_s3_tier *t)
 {
 	struct tier_probe *p = calloc(1, sizeof(*p));
 
@@ -176,7 +176,7 @@ static void start_round(struct tier_probe *p, struct cfs_meta *meta)
 	submit(p, owner_read);
 }
 
-bool cfs_tier_standby_problem(struct cfs_tier *t, struct cfs_meta *meta,
+bool cfs_tier_standby_problem(struct cfs_s3_tier *t, struct cfs_meta *meta,
 			      struct cfs_tier_problem *ret)
 {
 	struct tier_probe *p = t->probe;

@@ -10,7 +10,7 @@
 #define PAUSE_MAX_NS (30 * TIER_SECOND)
 
 struct lane {
-	struct cfs_tier *tier;
+	struct cfs_s3_tier *tier;
 	enum { LANE_FREE, LANE_COPYING, LANE_COPIED, LANE_LOGGING } phase;
 	int err;
 	uint64_t record, map_epoch;
@@ -24,7 +24,7 @@ struct promoter {
 	struct lane lanes[LANES];
 };
 
-static uint64_t map_epoch(const struct cfs_tier *t)
+static uint64_t map_epoch(const struct cfs_s3_tier *t)
 {
 	return cfs_reactor_map(t->p.reactor)->epoch;
 }
@@ -57,7 +57,7 @@ static void was_read(struct cfs_copy_read *r, int err, const uint8_t *data)
 	cfs_copy_write(lane->tier->p.reactor, &lane->write);
 }
 
-static void start(struct cfs_tier *t, struct lane *lane, const struct cfs_tier_object *o)
+static void start(struct cfs_s3_tier *t, struct lane *lane, const struct cfs_tier_object *o)
 {
 	*lane = (struct lane){ .tier = t,
 			       .phase = LANE_COPYING,
@@ -73,7 +73,7 @@ static void start(struct cfs_tier *t, struct lane *lane, const struct cfs_tier_o
 /* After a failure, LOST deletes what was written. Only a pinned object is then queued again. */
 static void step_lane(struct promoter *p, struct lane *lane)
 {
-	struct cfs_tier *t = p->job.tier;
+	struct cfs_s3_tier *t = p->job.tier;
 
 	if (lane->phase == LANE_COPIED) {
 		if (!lane->err && lane->map_epoch != map_epoch(t))
@@ -109,7 +109,7 @@ static struct lane *lane_for(struct promoter *p, const struct cfs_oid *oid)
 }
 
 /* It may pass the high watermark, so that eviction starts, but leaves room for writers. */
-static bool has_room(const struct cfs_tier *t)
+static bool has_room(const struct cfs_s3_tier *t)
 {
 	const struct tier_space space = cfs_tier_space(t);
 
@@ -122,7 +122,7 @@ static void step(struct tier_job *job)
 {
 	struct promoter *p = cfs_container_of(job, struct promoter, job);
 	struct cfs_tier_queued heads[LANES];
-	struct cfs_tier *t = job->tier;
+	struct cfs_s3_tier *t = job->tier;
 	int got;
 
 	for (struct lane *lane = p->lanes; lane < p->lanes + LANES; lane++)

@@ -45,7 +45,7 @@ static void take_result(struct reaper *r)
 /* False: the page is done. */
 static bool delete_next(struct reaper *r)
 {
-	const struct cfs_tier *t = r->job.tier;
+	const struct cfs_s3_tier *t = r->job.tier;
 
 	while (r->at < r->count) {
 		const char *key = r->page[r->at++].key;
@@ -68,7 +68,7 @@ static bool delete_next(struct reaper *r)
 static void step(struct tier_job *job)
 {
 	struct reaper *r = cfs_container_of(job, struct reaper, job);
-	struct cfs_tier *t = job->tier;
+	struct cfs_s3_tier *t = job->tier;
 	const uint64_t digest = t->p.shards ? t->p.shards->digest(t->p.arg) : 0;
 
 	if (!digest || r->call.busy)

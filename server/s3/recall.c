@@ -107,7 +107,7 @@ static void look_ahead(struct cfs_mail *mail)
 	j->recall->p.locate(j->recall->p.arg, &j->locate);
 }
 
-static void read_ahead(struct cfs_recall *recall, uint64_t ino, const struct cfs_ahead *ahead)
+static void read_ahead(struct cfs_recall *recall, uint64_t ino, const struct cfs_fetch_ahead *ahead)
 {
 	struct ahead_job *j = ino && ahead->from < ahead->to ?
 				      cfs_job_new(recall->p.reactor, sizeof(*j), NULL) :
@@ -424,7 +424,7 @@ static void read_here(struct read_job *j)
 	struct cfs_tier_object object;
 
 	if (recall->chunks && !j->query->background) {
-		struct cfs_ahead ahead = { .sequential = true };
+		struct cfs_fetch_ahead ahead = { .sequential = true };
 
 		j->locate.hot = j->query->flags & CFS_OBJ_READ_HOT ||
 				cfs_pattern_repeats(recall->pattern, &j->access);

@@ -15,12 +15,12 @@ static void put(json_t *object, const char *key, uint64_t value)
 	json_object_set_new(object, key, json_integer((json_int_t)value));
 }
 
-static bool leads(const struct cfs_tier *t)
+static bool leads(const struct cfs_s3_tier *t)
 {
 	return t->meta && !t->stale;
 }
 
-static const char *error_of(const struct cfs_tier *t)
+static const char *error_of(const struct cfs_s3_tier *t)
 {
 	const struct tier_failure *failure = cfs_tier_failure(t);
 
@@ -29,12 +29,12 @@ static const char *error_of(const struct cfs_tier *t)
 	return tier_refusal(t) ? tier_refusal(t) : failure ? failure->why : NULL;
 }
 
-static bool is_audited(const struct cfs_tier *t)
+static bool is_audited(const struct cfs_s3_tier *t)
 {
 	return leads(t) && t->term.owner && t->term.audited_ns && !cfs_tier_outage(t);
 }
 
-static json_t *point_json(const struct cfs_tier *t, const struct cfs_tier_state *s)
+static json_t *point_json(const struct cfs_s3_tier *t, const struct cfs_s3_state *s)
 {
 	const struct cfs_recovery_point *point = s->points;
 	const bool broken = leads(t) && tier_point_is_broken(t);
@@ -48,7 +48,7 @@ static json_t *point_json(const struct cfs_tier *t, const struct cfs_tier_state 
 			 broken || is_audited(t) ? json_boolean(!broken) : json_null());
 }
 
-static json_t *blobs_json(const struct cfs_tier_state *s)
+static json_t *blobs_json(const struct cfs_s3_state *s)
 {
 	json_t *blobs = json_object();
 	uint64_t count = 0;
@@ -64,7 +64,7 @@ static json_t *blobs_json(const struct cfs_tier_state *s)
 }
 
 /* The last listing of all keys. */
-static json_t *audit_json(const struct cfs_tier *t)
+static json_t *audit_json(const struct cfs_s3_tier *t)
 {
 	const struct tier_term *term = &t->term;
 	json_t *audit;
@@ -80,7 +80,7 @@ static json_t *audit_json(const struct cfs_tier *t)
 }
 
 /* Of this server, since it started. */
-static json_t *activity_json(const struct cfs_tier *t)
+static json_t *activity_json(const struct cfs_s3_tier *t)
 {
 	static const char *const verbs[CFS_BUCKET_VERBS] = { "put", "get", "delete", "list" };
 	json_t *activity = json_object(), *requests = json_object();
@@ -104,16 +104,16 @@ static json_t *activity_json(const struct cfs_tier *t)
 	return activity;
 }
 
-static const struct cfs_tier_usage *backlog_of(const struct cfs_tier *t,
-					       const struct cfs_tier_state *s)
+static const struct cfs_tier_usage *backlog_of(const struct cfs_s3_tier *t,
+					       const struct cfs_s3_state *s)
 {
 	return t->p.policy.mode == CFS_S3_CACHE ? &s->residences[CFS_LOCAL] :
 						  &s->queues[CFS_QUEUE_LEAVING];
 }
 
-json_t *cfs_tier_json(const struct cfs_tier *t, const struct cfs_meta *meta)
+json_t *cfs_tier_json(const struct cfs_s3_tier *t, const struct cfs_meta *meta)
 {
-	const struct cfs_tier_state *s = cfs_meta_tier(meta);
+	const struct cfs_s3_state *s = cfs_meta_tier(meta);
 	const char *error = error_of(t);
 	const char *state = !t->meta				? "standby" :
 			    error				? "failing" :
@@ -148,7 +148,7 @@ static CFS_PRINTF(3, 4) void describe(struct cfs_tier_problem *problem,
 	va_end(args);
 }
 
-static bool point_is_late(const struct cfs_tier *t)
+static bool point_is_late(const struct cfs_s3_tier *t)
 {
 	const uint64_t limit_s = cfs_max(t->p.policy.checkpoint_seconds * LATE_POINT_INTERVALS,
 					 (uint64_t)LATE_POINT_MIN_S);
@@ -156,7 +156,7 @@ static bool point_is_late(const struct cfs_tier *t)
 	return t->term.point_due_ns && !tier_within(t, t->term.point_due_ns, limit_s * TIER_SECOND);
 }
 
-static const char *consequence_of_error(const struct cfs_tier *t)
+static const char *consequence_of_error(const struct cfs_s3_tier *t)
 {
 	if (t->term.failures[CFS_BUCKET_GET].since_ns)
 		return "evicted data cannot be read";
@@ -168,7 +168,7 @@ static const char *consequence_of_error(const struct cfs_tier *t)
 					"if it lacks space, enlarge it";
 }
 
-static void describe_error(const struct cfs_tier *t, struct cfs_tier_problem *problem)
+static void describe_error(const struct cfs_s3_tier *t, struct cfs_tier_problem *problem)
 {
 	const struct tier_space space = cfs_tier_space(t);
 
@@ -184,25 +184,25 @@ static void describe_error(const struct cfs_tier *t, struct cfs_tier_problem *pr
 }
 
 /* A store that hangs reports no error until its requests time out. */
-static bool is_verified(const struct cfs_tier *t)
+static bool is_verified(const struct cfs_s3_tier *t)
 {
 	const uint64_t seen_ns = cfs_min(t->term.owner_seen_ns, t->term.token_seen_ns);
 
 	return is_audited(t) && t->term.holds_token && tier_within(t, seen_ns, 2 * TIER_CHECK_NS);
 }
 
-bool cfs_tier_lacks_access(const struct cfs_tier *t)
+bool cfs_tier_lacks_access(const struct cfs_s3_tier *t)
 {
 	return leads(t) && (t->term.refusal[0] || cfs_tier_outage(t));
 }
 
-bool cfs_tier_has_access(const struct cfs_tier *t)
+bool cfs_tier_has_access(const struct cfs_s3_tier *t)
 {
 	return leads(t) && t->term.claimed && !cfs_tier_outage(t) &&
 	       tier_within(t, t->term.owner_seen_ns, 2 * TIER_CHECK_NS);
 }
 
-static bool keeps_unexpected_versions(const struct cfs_tier *t)
+static bool keeps_unexpected_versions(const struct cfs_s3_tier *t)
 {
 	struct cfs_bucket_stat stat;
 
@@ -210,10 +210,10 @@ static bool keeps_unexpected_versions(const struct cfs_tier *t)
 	return stat.versioned && t->p.policy.warn_of_versions;
 }
 
-unsigned cfs_tier_problems(const struct cfs_tier *t,
+unsigned cfs_tier_problems(const struct cfs_s3_tier *t,
 			   struct cfs_tier_problem ret[CFS_TIER_PROBLEMS_MAX])
 {
-	const struct cfs_tier_state *s;
+	const struct cfs_s3_state *s;
 	unsigned n = 0;
 
 	if (error_of(t))

@@ -18,17 +18,17 @@ static const struct tier_job_type *const job_types[TIER_JOBS] = {
 	[TIER_REAP] = &cfs_reap_job,
 };
 
-void cfs_tier_kick(struct cfs_tier *t)
+void cfs_tier_kick(struct cfs_s3_tier *t)
 {
 	cfs_timer_set(t->p.clock, &t->timer, tier_now(t));
 }
 
-void cfs_tier_begin(struct cfs_tier *t)
+void cfs_tier_begin(struct cfs_s3_tier *t)
 {
 	t->in_flight++;
 }
 
-void cfs_tier_end(struct cfs_tier *t)
+void cfs_tier_end(struct cfs_s3_tier *t)
 {
 	t->in_flight--;
 	cfs_tier_kick(t);
@@ -36,7 +36,7 @@ void cfs_tier_end(struct cfs_tier *t)
 
 /* ---- the log ---- */
 
-uint64_t cfs_tier_log(struct cfs_tier *t, const struct tier_record *record)
+uint64_t cfs_tier_log(struct cfs_s3_tier *t, const struct tier_record *record)
 {
 	struct cfs_tier_log *body = malloc(sizeof(*body) + record->item_bytes);
 	int rc;
@@ -54,7 +54,7 @@ uint64_t cfs_tier_log(struct cfs_tier *t, const struct tier_record *record)
 	return rc ? 0 : ++t->term.logged;
 }
 
-uint64_t cfs_tier_log_objects(struct cfs_tier *t, enum cfs_tier_action action,
+uint64_t cfs_tier_log_objects(struct cfs_s3_tier *t, enum cfs_tier_action action,
 			      const struct cfs_oid *oids, unsigned count)
 {
 	const struct tier_record record = { action, .items = oids,
@@ -63,7 +63,7 @@ uint64_t cfs_tier_log_objects(struct cfs_tier *t, enum cfs_tier_action action,
 	return count ? cfs_tier_log(t, &record) : 0;
 }
 
-void cfs_tier_applied(struct cfs_tier *t, uint32_t status)
+void cfs_tier_applied(struct cfs_s3_tier *t, uint32_t status)
 {
 	if (status)
 		cfs_err("S3: the state refuses a record: %s", cfs_error_name(status));
@@ -73,20 +73,20 @@ void cfs_tier_applied(struct cfs_tier *t, uint32_t status)
 }
 
 /* Findings come again with the next read, so they are dropped while the log is behind. */
-bool cfs_tier_takes_findings(const struct cfs_tier *t)
+bool cfs_tier_takes_findings(const struct cfs_s3_tier *t)
 {
 	return t->meta && !t->stale && !t->term.restart && t->term.started &&
 	       tier_state(t)->epoch && t->term.logged - t->term.applied < 64;
 }
 
-void cfs_tier_want(struct cfs_tier *t, const struct cfs_tier_object *object)
+void cfs_tier_want(struct cfs_s3_tier *t, const struct cfs_tier_object *object)
 {
 	if (cfs_tier_takes_findings(t) && object->residence == CFS_EVICTED &&
 	    object->queue == CFS_QUEUE_NONE)
 		cfs_tier_log_objects(t, CFS_TIER_WANT, &object->oid, 1);
 }
 
-void cfs_tier_bad_blob(struct cfs_tier *t, uint64_t id)
+void cfs_tier_bad_blob(struct cfs_s3_tier *t, uint64_t id)
 {
 	const cfs_le64 item = cfs_cpu_to_le64(id);
 	struct cfs_blob blob;
@@ -101,7 +101,7 @@ void cfs_tier_bad_blob(struct cfs_tier *t, uint64_t id)
 	t->term.damage_record = t->term.logged;
 }
 
-bool cfs_tier_rescue(struct cfs_tier *t, const struct cfs_oid *oid)
+bool cfs_tier_rescue(struct cfs_s3_tier *t, const struct cfs_oid *oid)
 {
 	struct cfs_tier_object object;
 	struct cfs_blob blob;
@@ -116,7 +116,7 @@ bool cfs_tier_rescue(struct cfs_tier *t, const struct cfs_oid *oid)
 
 /* ---- the bucket ---- */
 
-static void note_failure(const struct cfs_tier *t, struct tier_failure *failure,
+static void note_failure(const struct cfs_s3_tier *t, struct tier_failure *failure,
 			 const struct cfs_bucket_req *req)
 {
 	if (!cfs_tier_failure(t))
@@ -127,7 +127,7 @@ static void note_failure(const struct cfs_tier *t, struct tier_failure *failure,
 }
 
 /* Internal errors count only if they persist while the store answers reads. */
-static bool shows_full(const struct cfs_tier *t, const struct cfs_bucket_req *req,
+static bool shows_full(const struct cfs_s3_tier *t, const struct cfs_bucket_req *req,
 		       const struct tier_failure *failure)
 {
 	if (req->verb != CFS_BUCKET_PUT || req->rc != -EIO)
@@ -141,7 +141,7 @@ static bool shows_full(const struct cfs_tier *t, const struct cfs_bucket_req *re
 }
 
 /* A small key may fit where a blob does not, so only a PUT of that size ends the condition. */
-static void note_space(struct cfs_tier *t, const struct tier_call *call)
+static void note_space(struct cfs_s3_tier *t, const struct tier_call *call)
 {
 	struct tier_term *term = &t->term;
 
@@ -165,14 +165,14 @@ static struct tier_failure *failure_of(const struct tier_call *call)
 	return call->for_token ? &term->token_failure : &term->failures[call->req.verb];
 }
 
-static void expire_failure(const struct cfs_tier *t, struct tier_failure *failure)
+static void expire_failure(const struct cfs_s3_tier *t, struct tier_failure *failure)
 {
 	if (!failure->pending && !tier_within(t, failure->last_ns, FAILURE_NS))
 		failure->since_ns = 0;
 }
 
 /* Jobs repeat a request within seconds, unless they no longer need it. */
-static void expire_failures(struct cfs_tier *t)
+static void expire_failures(struct cfs_s3_tier *t)
 {
 	struct tier_term *term = &t->term;
 
@@ -185,7 +185,7 @@ static void expire_failures(struct cfs_tier *t)
 static void call_done(struct cfs_bucket_req *req)
 {
 	struct tier_call *call = cfs_container_of(req, struct tier_call, req);
-	struct cfs_tier *t = call->tier;
+	struct cfs_s3_tier *t = call->tier;
 	struct tier_failure *failure = failure_of(call);
 	const bool was_failing = cfs_tier_failure(t);
 
@@ -206,7 +206,7 @@ static void call_done(struct cfs_bucket_req *req)
 	cfs_tier_end(t);
 }
 
-void cfs_tier_call(struct cfs_tier *t, struct tier_call *call)
+void cfs_tier_call(struct cfs_s3_tier *t, struct tier_call *call)
 {
 	call->tier = t;
 	call->busy = true;
@@ -225,7 +225,7 @@ void cfs_tier_prepare_put(struct tier_call *call, void *bytes, size_t len)
 					     .put = { .iov = &call->body, .iovcnt = 1 } };
 }
 
-const struct tier_failure *cfs_tier_outage(const struct cfs_tier *t)
+const struct tier_failure *cfs_tier_outage(const struct cfs_s3_tier *t)
 {
 	for (enum cfs_bucket_verb verb = 0; verb < CFS_BUCKET_VERBS; verb++)
 		if (t->term.failures[verb].since_ns)
@@ -233,7 +233,7 @@ const struct tier_failure *cfs_tier_outage(const struct cfs_tier *t)
 	return t->term.token_failure.since_ns ? &t->term.token_failure : NULL;
 }
 
-const struct tier_failure *cfs_tier_failure(const struct cfs_tier *t)
+const struct tier_failure *cfs_tier_failure(const struct cfs_s3_tier *t)
 {
 	const struct tier_failure *outage = cfs_tier_outage(t);
 
@@ -242,7 +242,7 @@ const struct tier_failure *cfs_tier_failure(const struct cfs_tier *t)
 
 /* ---- flash ---- */
 
-struct tier_space cfs_tier_space(const struct cfs_tier *t)
+struct tier_space cfs_tier_space(const struct cfs_s3_tier *t)
 {
 	uint64_t total, free_bytes;
 
@@ -250,7 +250,7 @@ struct tier_space cfs_tier_space(const struct cfs_tier *t)
 	return (struct tier_space){ total - cfs_min(total, free_bytes), total };
 }
 
-uint64_t cfs_tier_first_local(const struct cfs_tier *t)
+uint64_t cfs_tier_first_local(const struct cfs_s3_tier *t)
 {
 	uint64_t first = UINT64_MAX;
 
@@ -264,9 +264,9 @@ uint64_t cfs_tier_first_local(const struct cfs_tier *t)
 	return first;
 }
 
-bool cfs_tier_making_room(struct cfs_tier *t)
+bool cfs_tier_making_room(struct cfs_s3_tier *t)
 {
-	const struct cfs_tier_state *s;
+	const struct cfs_s3_state *s;
 
 	if (!t || !t->meta || tier_refusal(t))
 		return false;
@@ -280,7 +280,7 @@ bool cfs_tier_making_room(struct cfs_tier *t)
 
 /* ---- terms ---- */
 
-static void free_jobs(struct cfs_tier *t)
+static void free_jobs(struct cfs_s3_tier *t)
 {
 	for (enum tier_job_id id = 0; id < TIER_JOBS; id++) {
 		if (t->jobs[id] && job_types[id]->release)
@@ -292,7 +292,7 @@ static void free_jobs(struct cfs_tier *t)
 	t->stale = false;
 }
 
-static bool make_jobs(struct cfs_tier *t)
+static bool make_jobs(struct cfs_s3_tier *t)
 {
 	for (enum tier_job_id id = 0; id < TIER_JOBS; id++) {
 		if (!t->jobs[id])
@@ -304,7 +304,7 @@ static bool make_jobs(struct cfs_tier *t)
 	return true;
 }
 
-static void end_term(struct cfs_tier *t)
+static void end_term(struct cfs_s3_tier *t)
 {
 	for (enum tier_job_id id = 0; id < TIER_JOBS; id++)
 		if (t->jobs[id] && job_types[id]->resign)
@@ -314,9 +314,9 @@ static void end_term(struct cfs_tier *t)
 }
 
 /* Ends the hold of an earlier leader's recovery point, which needs no bucket. */
-static bool start_term(struct cfs_tier *t)
+static bool start_term(struct cfs_s3_tier *t)
 {
-	const struct cfs_tier_state *state = tier_state(t);
+	const struct cfs_s3_state *state = tier_state(t);
 	struct tier_term *term = &t->term;
 
 	if (term->started || !cfs_meta_objects_ready(t->meta))
@@ -338,7 +338,7 @@ static bool start_term(struct cfs_tier *t)
  * old copy cannot overtake the current state by restarting. Ids start at a random value in the
  * lower half of their range, so that two copies in one epoch use different keys.
  */
-static void begin_epoch(struct cfs_tier *t)
+static void begin_epoch(struct cfs_s3_tier *t)
 {
 	const uint64_t epoch = tier_state(t)->epoch;
 	struct tier_term *term = &t->term;
@@ -356,9 +356,9 @@ static void begin_epoch(struct cfs_tier *t)
 }
 
 /* Work on the state alone, which goes on while the bucket is away. */
-static void do_chores(struct cfs_tier *t)
+static void do_chores(struct cfs_s3_tier *t)
 {
-	const struct cfs_tier_state *s = tier_state(t);
+	const struct cfs_s3_state *s = tier_state(t);
 	struct tier_record record = { .action = CFS_TIER_ADOPT };
 
 	if (!tier_is_applied(t, t->term.chore_record))
@@ -376,7 +376,7 @@ static void do_chores(struct cfs_tier *t)
 
 static void step(struct cfs_timer *timer)
 {
-	struct cfs_tier *t = cfs_container_of(timer, struct cfs_tier, timer);
+	struct cfs_s3_tier *t = cfs_container_of(timer, struct cfs_s3_tier, timer);
 
 	if (t->stale && !t->in_flight)
 		free_jobs(t);
@@ -404,9 +404,9 @@ static void step(struct cfs_timer *timer)
 			job_types[id]->step(t->jobs[id]);
 }
 
-struct cfs_tier *cfs_tier_new(const struct cfs_tier_params *p)
+struct cfs_s3_tier *cfs_tier_new(const struct cfs_tier_params *p)
 {
-	struct cfs_tier *t = calloc(1, sizeof(*t));
+	struct cfs_s3_tier *t = calloc(1, sizeof(*t));
 
 	if (!t)
 		return NULL;
@@ -419,14 +419,14 @@ struct cfs_tier *cfs_tier_new(const struct cfs_tier_params *p)
 	return NULL;
 }
 
-void cfs_tier_lead(struct cfs_tier *t, struct cfs_meta *meta, struct cfs_shard *shard)
+void cfs_tier_lead(struct cfs_s3_tier *t, struct cfs_meta *meta, struct cfs_shard *shard)
 {
 	t->meta = meta;
 	t->shard = shard;
 	cfs_tier_kick(t);
 }
 
-void cfs_tier_resign(struct cfs_tier *t)
+void cfs_tier_resign(struct cfs_s3_tier *t)
 {
 	if (!t || !t->meta)
 		return;
@@ -436,12 +436,12 @@ void cfs_tier_resign(struct cfs_tier *t)
 	t->taking_over = false;
 }
 
-bool cfs_tier_busy(const struct cfs_tier *t)
+bool cfs_tier_busy(const struct cfs_s3_tier *t)
 {
 	return t && (t->in_flight || cfs_probe_busy(t->probe));
 }
 
-void cfs_tier_abandon(struct cfs_tier *t)
+void cfs_tier_abandon(struct cfs_s3_tier *t)
 {
 	if (!t)
 		return;
@@ -449,7 +449,7 @@ void cfs_tier_abandon(struct cfs_tier *t)
 	cfs_probe_abandon(t->probe);
 }
 
-void cfs_tier_free(struct cfs_tier *t)
+void cfs_tier_free(struct cfs_s3_tier *t)
 {
 	if (!t)
 		return;

@@ -15,7 +15,7 @@
 #include "server/s3/policy.h"
 #include "server/target/service.h"
 
-struct cfs_tier;
+struct cfs_s3_tier;
 struct json_t;
 
 /* What the tier of shard 0 knows of the others. */
@@ -39,33 +39,33 @@ struct cfs_tier_params {
 };
 
 /* NULL if out of memory. */
-struct cfs_tier *cfs_tier_new(const struct cfs_tier_params *p);
+struct cfs_s3_tier *cfs_tier_new(const struct cfs_tier_params *p);
 /* Both stay valid until cfs_tier_resign(). */
-void cfs_tier_lead(struct cfs_tier *t, struct cfs_meta *meta, struct cfs_shard *shard);
+void cfs_tier_lead(struct cfs_s3_tier *t, struct cfs_meta *meta, struct cfs_shard *shard);
 
 /* These accept NULL. To stop: resign, shut the bucket down, poll until not busy, free. */
-void cfs_tier_resign(struct cfs_tier *t);
-bool cfs_tier_busy(const struct cfs_tier *t);
+void cfs_tier_resign(struct cfs_s3_tier *t);
+bool cfs_tier_busy(const struct cfs_s3_tier *t);
 /* The simulated machine is gone: nothing in flight will end. */
-void cfs_tier_abandon(struct cfs_tier *t);
-void cfs_tier_free(struct cfs_tier *t);
+void cfs_tier_abandon(struct cfs_s3_tier *t);
+void cfs_tier_free(struct cfs_s3_tier *t);
 /* A writer finds no space. True if the tier has data that it can move off flash. */
-bool cfs_tier_making_room(struct cfs_tier *t);
+bool cfs_tier_making_room(struct cfs_s3_tier *t);
 
 /* The oldest outstanding CFS_LOG_TIER record has been applied. */
-void cfs_tier_applied(struct cfs_tier *t, uint32_t status);
+void cfs_tier_applied(struct cfs_s3_tier *t, uint32_t status);
 /* Findings of reads. */
-void cfs_tier_want(struct cfs_tier *t, const struct cfs_tier_object *object);
-void cfs_tier_bad_blob(struct cfs_tier *t, uint64_t id);
+void cfs_tier_want(struct cfs_s3_tier *t, const struct cfs_tier_object *object);
+void cfs_tier_bad_blob(struct cfs_s3_tier *t, uint64_t id);
 /* A finding of recovery. True if the object is in a blob, which then serves it. Accepts NULL. */
-bool cfs_tier_rescue(struct cfs_tier *t, const struct cfs_oid *oid);
+bool cfs_tier_rescue(struct cfs_s3_tier *t, const struct cfs_oid *oid);
 
 /* CFS_OP_S3 (admin.c). Return: 0 with *ret_reply, or the status and perhaps a line in *ret_why. */
-uint32_t cfs_tier_command(struct cfs_tier *t, const uint8_t *body, uint32_t len,
+uint32_t cfs_tier_command(struct cfs_s3_tier *t, const uint8_t *body, uint32_t len,
 			  struct json_t **ret_reply, const char **ret_why);
 
 /* report.c. Every metadata server has the figures of @meta; only the leader knows of errors. */
-struct json_t *cfs_tier_json(const struct cfs_tier *t, const struct cfs_meta *meta);
+struct json_t *cfs_tier_json(const struct cfs_s3_tier *t, const struct cfs_meta *meta);
 /*
  * merge.c. Adds another shard's to the members that @all has, except for `activity`. @part is NULL
  * if that shard has not answered.
@@ -87,20 +87,20 @@ struct cfs_tier_problem {
 #define CFS_TIER_TEXT_UNVERIFIED "its access to S3 is not verified yet"
 #define CFS_TIER_PROBLEMS_MAX 10u
 /* On the leader. Returns how many. */
-unsigned cfs_tier_problems(const struct cfs_tier *t,
+unsigned cfs_tier_problems(const struct cfs_s3_tier *t,
 			   struct cfs_tier_problem ret[CFS_TIER_PROBLEMS_MAX]);
 
 /* On the leader: whether its requests fail, or the prefix is not this cluster's. */
-bool cfs_tier_lacks_access(const struct cfs_tier *t);
+bool cfs_tier_lacks_access(const struct cfs_s3_tier *t);
 /* On the leader: whether it has read the prefix's owner, and no request fails. */
-bool cfs_tier_has_access(const struct cfs_tier *t);
+bool cfs_tier_has_access(const struct cfs_s3_tier *t);
 
 /*
  * probe.c. A metadata server that does not lead calls it at least once a second, which drives the
  * checks of its own access to the bucket. True with *ret unless they have recently succeeded.
  * @meta is NULL while the server follows no leader; no check starts then.
  */
-bool cfs_tier_standby_problem(struct cfs_tier *t, struct cfs_meta *meta,
+bool cfs_tier_standby_problem(struct cfs_s3_tier *t, struct cfs_meta *meta,
 			      struct cfs_tier_problem *ret);
 
 #endif

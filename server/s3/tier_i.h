@@ -41,7 +41,7 @@ enum tier_job_id {
 
 /* The first member of a job, which starts zeroed. */
 struct tier_job {
-	struct cfs_tier *tier;
+	struct cfs_s3_tier *tier;
 };
 
 struct tier_job_type {
@@ -58,7 +58,7 @@ struct tier_counters {
 	uint64_t deleted_blobs, deleted_orphans, unreadable_objects, recovery_points;
 };
 
-struct cfs_tier {
+struct cfs_s3_tier {
 	struct cfs_tier_params p;
 	struct cfs_timer timer;
 	struct cfs_meta *meta; /* NULL: this server does not lead */
@@ -121,49 +121,49 @@ struct cfs_tier {
 	} term;
 };
 
-static inline uint64_t tier_now(const struct cfs_tier *t)
+static inline uint64_t tier_now(const struct cfs_s3_tier *t)
 {
 	return cfs_clock_boot_ns(t->p.clock);
 }
 
-static inline uint64_t tier_real_ms(const struct cfs_tier *t)
+static inline uint64_t tier_real_ms(const struct cfs_s3_tier *t)
 {
 	return cfs_clock_real_ns(t->p.clock) / CFS_NSEC_PER_MSEC;
 }
 
 /* @since_ms is a time of the state, which another leader's clock may have set. */
-static inline uint64_t tier_age_ms(const struct cfs_tier *t, uint64_t since_ms)
+static inline uint64_t tier_age_ms(const struct cfs_s3_tier *t, uint64_t since_ms)
 {
 	return tier_real_ms(t) - cfs_min(tier_real_ms(t), since_ms);
 }
 
-static inline bool tier_within(const struct cfs_tier *t, uint64_t then_ns, uint64_t ns)
+static inline bool tier_within(const struct cfs_s3_tier *t, uint64_t then_ns, uint64_t ns)
 {
 	return then_ns && tier_now(t) - then_ns < ns;
 }
 
-static inline const struct cfs_tier_state *tier_state(const struct cfs_tier *t)
+static inline const struct cfs_s3_state *tier_state(const struct cfs_s3_tier *t)
 {
 	return cfs_meta_tier(t->meta);
 }
 
-static inline bool tier_is_applied(const struct cfs_tier *t, uint64_t record)
+static inline bool tier_is_applied(const struct cfs_s3_tier *t, uint64_t record)
 {
 	return t->term.applied >= record;
 }
 
 /* Why this cluster must not change the bucket, or NULL. */
-static inline const char *tier_refusal(const struct cfs_tier *t)
+static inline const char *tier_refusal(const struct cfs_s3_tier *t)
 {
 	return t->term.refusal[0] ? t->term.refusal : t->term.fenced[0] ? t->term.fenced : NULL;
 }
 
-static inline bool tier_full_for(const struct cfs_tier *t, uint64_t ns)
+static inline bool tier_full_for(const struct cfs_s3_tier *t, uint64_t ns)
 {
 	return t->term.full.since_ns && !tier_within(t, t->term.full.since_ns, ns);
 }
 
-static inline bool tier_point_is_broken(const struct cfs_tier *t)
+static inline bool tier_point_is_broken(const struct cfs_s3_tier *t)
 {
 	const struct cfs_recovery_point *point = tier_state(t)->points;
 
@@ -172,28 +172,28 @@ static inline bool tier_point_is_broken(const struct cfs_tier *t)
 }
 
 /* Recovery points that exist or are being made may refer to a key that is gone. */
-static inline void tier_break_points(struct cfs_tier *t)
+static inline void tier_break_points(struct cfs_s3_tier *t)
 {
 	t->term.broken_index = cfs_meta_applied(t->meta);
 }
 
 /* tier.c */
 /* False while findings would be dropped. */
-bool cfs_tier_takes_findings(const struct cfs_tier *t);
-void cfs_tier_kick(struct cfs_tier *t);
+bool cfs_tier_takes_findings(const struct cfs_s3_tier *t);
+void cfs_tier_kick(struct cfs_s3_tier *t);
 /* Around each operation that completes later. The end steps the jobs. */
-void cfs_tier_begin(struct cfs_tier *t);
-void cfs_tier_end(struct cfs_tier *t);
+void cfs_tier_begin(struct cfs_s3_tier *t);
+void cfs_tier_end(struct cfs_s3_tier *t);
 /* The first kind of request that fails, or NULL. A full bucket is a failure, but no outage. */
-const struct tier_failure *cfs_tier_outage(const struct cfs_tier *t);
-const struct tier_failure *cfs_tier_failure(const struct cfs_tier *t);
+const struct tier_failure *cfs_tier_outage(const struct cfs_s3_tier *t);
+const struct tier_failure *cfs_tier_failure(const struct cfs_s3_tier *t);
 /* The part of flash that is in use. */
 struct tier_space {
 	uint64_t used, total;
 };
-struct tier_space cfs_tier_space(const struct cfs_tier *t);
+struct tier_space cfs_tier_space(const struct cfs_s3_tier *t);
 /* The lowest ticket of the objects that are only on flash; UINT64_MAX if there is none. */
-uint64_t cfs_tier_first_local(const struct cfs_tier *t);
+uint64_t cfs_tier_first_local(const struct cfs_s3_tier *t);
 
 struct tier_record {
 	enum cfs_tier_action action;
@@ -202,46 +202,46 @@ struct tier_record {
 	size_t item_bytes;
 };
 /* Its number for tier_is_applied(), or 0 if it was not proposed. */
-uint64_t cfs_tier_log(struct cfs_tier *t, const struct tier_record *record);
+uint64_t cfs_tier_log(struct cfs_s3_tier *t, const struct tier_record *record);
 /* Does nothing for an empty list. */
-uint64_t cfs_tier_log_objects(struct cfs_tier *t, enum cfs_tier_action action,
+uint64_t cfs_tier_log_objects(struct cfs_s3_tier *t, enum cfs_tier_action action,
 			      const struct cfs_oid *oids, unsigned count);
 
 /* A request to the bucket. Fill in `req` without reply_to and done, and poll `busy`. */
 struct tier_call {
 	struct cfs_bucket_req req;
 	struct iovec body;
-	struct cfs_tier *tier;
+	struct cfs_s3_tier *tier;
 	bool busy, for_token;
 	bool full; /* result: the PUT has failed for lack of space */
 };
-void cfs_tier_call(struct cfs_tier *t, struct tier_call *call);
+void cfs_tier_call(struct cfs_s3_tier *t, struct tier_call *call);
 /* The caller sets the key, and then submits it. */
 void cfs_tier_prepare_put(struct tier_call *call, void *bytes, size_t len);
 
 /* claim.c: whether the owner and the tokens have just been checked. If not, they will be. */
-bool cfs_claim_is_fresh(struct cfs_tier *t);
+bool cfs_claim_is_fresh(struct cfs_s3_tier *t);
 /* fence.c: whether the bucket's only token names the newest blob and recovery point. */
-bool cfs_fence_is_current(const struct cfs_tier *t);
+bool cfs_fence_is_current(const struct cfs_s3_tier *t);
 
 /* verify.c */
 enum blob_verdict { BLOB_PENDING, BLOB_PRESENT, BLOB_DAMAGED, BLOB_UNREACHABLE };
 /* Asks the bucket, unless it has an answer. The jobs are stepped when one arrives. */
-enum blob_verdict cfs_verify_blob(struct cfs_tier *t, uint64_t id);
+enum blob_verdict cfs_verify_blob(struct cfs_s3_tier *t, uint64_t id);
 /* Call it for each blob once its verdict has been used, so that the next decision asks again. */
-void cfs_verify_forget(struct cfs_tier *t, uint64_t id);
+void cfs_verify_forget(struct cfs_s3_tier *t, uint64_t id);
 /* Drops the incomplete flash copies of an object, if its blob is present. */
-void cfs_verify_then_lose(struct cfs_tier *t, const struct cfs_oid *oid);
+void cfs_verify_then_lose(struct cfs_s3_tier *t, const struct cfs_oid *oid);
 
 /* probe.c */
-struct tier_probe *cfs_probe_new(struct cfs_tier *t);
+struct tier_probe *cfs_probe_new(struct cfs_s3_tier *t);
 bool cfs_probe_busy(const struct tier_probe *p);
 void cfs_probe_abandon(struct tier_probe *p);
 
 /* upload.c: no blob with a lower id is on its way into the state. */
-uint64_t cfs_upload_first_open(const struct cfs_tier *t);
-bool cfs_upload_is_open(const struct cfs_tier *t, uint64_t id);
+uint64_t cfs_upload_first_open(const struct cfs_s3_tier *t);
+bool cfs_upload_is_open(const struct cfs_s3_tier *t, uint64_t id);
 /* Whether data of damaged blobs is, or is about to be, uploaded again. */
-bool cfs_upload_is_salvaging(const struct cfs_tier *t);
+bool cfs_upload_is_salvaging(const struct cfs_s3_tier *t);
 
 #endif

@@ -40,7 +40,7 @@ struct uploader {
 	uint64_t next_sparse, next_damaged, damage_seen, flushes_seen;
 };
 
-static struct uploader *uploader_of(const struct cfs_tier *t)
+static struct uploader *uploader_of(const struct cfs_s3_tier *t)
 {
 	return cfs_container_of(t->jobs[TIER_UPLOAD], struct uploader, job);
 }
@@ -73,12 +73,12 @@ static struct load load_of(const struct uploader *u)
 	return load;
 }
 
-uint64_t cfs_upload_first_open(const struct cfs_tier *t)
+uint64_t cfs_upload_first_open(const struct cfs_s3_tier *t)
 {
 	return load_of(uploader_of(t)).first_id;
 }
 
-bool cfs_upload_is_open(const struct cfs_tier *t, uint64_t id)
+bool cfs_upload_is_open(const struct cfs_s3_tier *t, uint64_t id)
 {
 	const struct uploader *u = uploader_of(t);
 
@@ -122,7 +122,7 @@ static bool add_item(struct slot *s, const struct cfs_tier_object *o)
 }
 
 /* Objects with this ticket or a higher one are not uploaded from the queue. */
-static uint64_t ticket_limit(const struct cfs_tier *t, enum cfs_tier_queue queue)
+static uint64_t ticket_limit(const struct cfs_s3_tier *t, enum cfs_tier_queue queue)
 {
 	if (queue == CFS_QUEUE_HELD)
 		return tier_state(t)->hold;
@@ -134,7 +134,7 @@ static uint64_t ticket_limit(const struct cfs_tier *t, enum cfs_tier_queue queue
 /* Return: the ticket of the first object that did not fit, or UINT64_MAX. */
 static uint64_t plan_queue(struct slot *s, enum cfs_tier_queue queue)
 {
-	const struct cfs_tier *t = s->uploader->job.tier;
+	const struct cfs_s3_tier *t = s->uploader->job.tier;
 	struct cfs_tier_queued batch[BATCH];
 	uint64_t from = 0;
 	int got;
@@ -164,12 +164,12 @@ static void plan_new_data(struct slot *s)
 		u->plan_after_ns = tier_now(u->job.tier) + RETRY_NS / 10;
 }
 
-static bool has_waited(const struct cfs_tier *t, uint64_t since_ms)
+static bool has_waited(const struct cfs_s3_tier *t, uint64_t since_ms)
 {
 	return tier_age_ms(t, since_ms) >= t->p.policy.upload_seconds * 1000;
 }
 
-static bool head_is_due(const struct cfs_tier *t, enum cfs_tier_queue queue, uint64_t awaited)
+static bool head_is_due(const struct cfs_s3_tier *t, enum cfs_tier_queue queue, uint64_t awaited)
 {
 	struct cfs_tier_queued head;
 
@@ -182,8 +182,8 @@ static bool head_is_due(const struct cfs_tier *t, enum cfs_tier_queue queue, uin
 /* A partial blob goes only if somebody waits for it, or when it is old and nothing else goes. */
 static bool new_data_is_due(const struct uploader *u, const struct load *load)
 {
-	const struct cfs_tier *t = u->job.tier;
-	const struct cfs_tier_state *state = tier_state(t);
+	const struct cfs_s3_tier *t = u->job.tier;
+	const struct cfs_s3_state *state = tier_state(t);
 	const uint64_t awaited =
 		cfs_max(t->term.flush_ticket, state->hold == UINT64_MAX ? 0 : state->hold);
 	const struct cfs_tier_usage *queued = t->p.policy.mode == CFS_S3_CACHE ?
@@ -222,7 +222,7 @@ static bool plan_blob(struct slot *s, uint64_t id)
 /* A blob that has just become sparse may be about to die, so it waits too. *@next 0: list done. */
 static void plan_list(struct slot *s, enum cfs_blob_list list, uint64_t *next)
 {
-	const struct cfs_tier *t = s->uploader->job.tier;
+	const struct cfs_s3_tier *t = s->uploader->job.tier;
 	struct cfs_blob blobs[BATCH];
 	const int got = cfs_meta_blobs_in(t->meta, list, *next, blobs, BATCH);
 
@@ -243,7 +243,7 @@ static void plan_list(struct slot *s, enum cfs_blob_list list, uint64_t *next)
 
 static bool salvage_is_due(struct uploader *u)
 {
-	const struct cfs_tier *t = u->job.tier;
+	const struct cfs_s3_tier *t = u->job.tier;
 	const uint64_t damaged = tier_state(t)->blobs[CFS_BLOBS_DAMAGED];
 	/* The count would not do: one blob can be repaired while another is reported. */
 	const uint64_t reported = cfs_min(t->term.damage_record, t->term.applied);
@@ -255,7 +255,7 @@ static bool salvage_is_due(struct uploader *u)
 	return damaged && (u->next_damaged || tier_now(t) >= u->salvage_after_ns);
 }
 
-bool cfs_upload_is_salvaging(const struct cfs_tier *t)
+bool cfs_upload_is_salvaging(const struct cfs_s3_tier *t)
 {
 	struct uploader *u = uploader_of(t);
 
@@ -296,7 +296,7 @@ static void packed(struct cfs_pack *pack)
 
 static void start_packing(struct slot *s)
 {
-	struct cfs_tier *t = s->uploader->job.tier;
+	struct cfs_s3_tier *t = s->uploader->job.tier;
 
 	if (!s->pack.bytes)
 		s->pack.bytes = malloc(cfs_blob_bytes_max((uint32_t)t->p.policy.blob_bytes));
@@ -314,7 +314,7 @@ static void start_packing(struct slot *s)
 static void note_unreadable(struct slot *s, const struct cfs_pack_item *item,
 			    struct cfs_oid *requeued, unsigned *n_requeued)
 {
-	struct cfs_tier *t = s->uploader->job.tier;
+	struct cfs_s3_tier *t = s->uploader->job.tier;
 	struct cfs_tier_object now;
 
 	if (cfs_meta_tier_object(t->meta, &item->object.oid, &now) || now.blob != item->object.blob)
@@ -362,7 +362,7 @@ static void commit(struct slot *s)
 {
 	struct cfs_tier_placed *placed = calloc(s->pack.count, sizeof(*placed));
 	struct tier_record record = { CFS_TIER_BLOB, s->pack.id, s->pack.size, .items = placed };
-	struct cfs_tier *t = s->uploader->job.tier;
+	struct cfs_s3_tier *t = s->uploader->job.tier;
 	uint32_t n = 0;
 
 	if (!placed)
@@ -398,7 +398,7 @@ static void abandon_for_space(struct slot *s)
 
 static void step_slot(struct slot *s)
 {
-	struct cfs_tier *t = s->uploader->job.tier;
+	struct cfs_s3_tier *t = s->uploader->job.tier;
 
 	switch (s->phase) {
 	case SLOT_FREE:
@@ -445,7 +445,7 @@ static void step_slot(struct slot *s)
 /* NULL if all are in use. */
 static struct slot *take_slot(struct uploader *u)
 {
-	const struct cfs_tier *t = u->job.tier;
+	const struct cfs_s3_tier *t = u->job.tier;
 
 	for (unsigned i = 0; i < cfs_s3_uploads(&t->p.policy); i++) {
 		struct slot *s = u->slots[i] ? u->slots[i] : calloc(1, sizeof(*s));
@@ -473,7 +473,7 @@ static struct slot *take_slot(struct uploader *u)
 static void step(struct tier_job *job)
 {
 	struct uploader *u = cfs_container_of(job, struct uploader, job);
-	const struct cfs_tier *t = job->tier;
+	const struct cfs_s3_tier *t = job->tier;
 	struct load load;
 	struct slot *s;
 

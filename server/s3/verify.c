@@ -34,7 +34,7 @@ struct verifier {
 	unsigned n_checks, n_lost, n_losing; /* the first n_losing are being verified */
 };
 
-static struct verifier *verifier_of(const struct cfs_tier *t)
+static struct verifier *verifier_of(const struct cfs_s3_tier *t)
 {
 	return cfs_container_of(t->jobs[TIER_VERIFY], struct verifier, job);
 }
@@ -47,7 +47,7 @@ static struct check *find(struct verifier *v, uint64_t id)
 	return NULL;
 }
 
-enum blob_verdict cfs_verify_blob(struct cfs_tier *t, uint64_t id)
+enum blob_verdict cfs_verify_blob(struct cfs_s3_tier *t, uint64_t id)
 {
 	struct verifier *v = verifier_of(t);
 	struct check *check = find(v, id);
@@ -68,7 +68,7 @@ enum blob_verdict cfs_verify_blob(struct cfs_tier *t, uint64_t id)
 	return BLOB_PENDING;
 }
 
-void cfs_verify_forget(struct cfs_tier *t, uint64_t id)
+void cfs_verify_forget(struct cfs_s3_tier *t, uint64_t id)
 {
 	struct verifier *v = verifier_of(t);
 	struct check *check = find(v, id);
@@ -77,7 +77,7 @@ void cfs_verify_forget(struct cfs_tier *t, uint64_t id)
 		*check = v->checks[--v->n_checks];
 }
 
-static enum blob_verdict classify(const struct cfs_tier *t, const struct lane *lane)
+static enum blob_verdict classify(const struct cfs_s3_tier *t, const struct lane *lane)
 {
 	const struct cfs_bucket_req *req = &lane->call.req;
 	struct cfs_blob blob;
@@ -93,7 +93,7 @@ static enum blob_verdict classify(const struct cfs_tier *t, const struct lane *l
 
 static void take_answer(struct verifier *v, struct lane *lane)
 {
-	struct cfs_tier *t = v->job.tier;
+	struct cfs_s3_tier *t = v->job.tier;
 	struct check *check = find(v, lane->id);
 
 	CFS_ASSERT(check);
@@ -131,7 +131,7 @@ static void step_lanes(struct verifier *v)
 
 /* ---- objects whose flash copies are incomplete ---- */
 
-void cfs_verify_then_lose(struct cfs_tier *t, const struct cfs_oid *oid)
+void cfs_verify_then_lose(struct cfs_s3_tier *t, const struct cfs_oid *oid)
 {
 	struct verifier *v = verifier_of(t);
 
@@ -142,7 +142,7 @@ void cfs_verify_then_lose(struct cfs_tier *t, const struct cfs_oid *oid)
 /* What is left of them may be the last copy, on a target that is only down. */
 static void step_lost(struct verifier *v)
 {
-	struct cfs_tier *t = v->job.tier;
+	struct cfs_s3_tier *t = v->job.tier;
 	struct cfs_oid present[CFS_TIER_STEP];
 	uint64_t blobs[CFS_TIER_STEP];
 	unsigned n_present = 0;
@@ -173,7 +173,7 @@ static void step_lost(struct verifier *v)
 static void step(struct tier_job *job)
 {
 	struct verifier *v = cfs_container_of(job, struct verifier, job);
-	struct cfs_tier *t = job->tier;
+	struct cfs_s3_tier *t = job->tier;
 
 	for (unsigned i = v->n_checks; i-- > 0;) {
 		struct check *check = &v->checks[i];

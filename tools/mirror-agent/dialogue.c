@@ -159,8 +159,8 @@ static int await_change(struct dialogue *d)
 static int act(struct dialogue *d)
 {
 	struct cfs_end *end = &d->end;
-	const struct cfs_step own = cfs_roles_decide(&end->own, &end->peer);
-	const struct cfs_step peer = cfs_roles_decide(&end->peer, &end->own);
+	const struct cfs_agent_step own = cfs_roles_decide(&end->own, &end->peer);
+	const struct cfs_agent_step peer = cfs_roles_decide(&end->peer, &end->own);
 	const uint64_t requests = cfs_roles_requests(&end->own, &end->peer);
 
 	if (side_0(end)->held == requests)

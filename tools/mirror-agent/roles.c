@@ -4,14 +4,14 @@
 
 #include <xxhash.h>
 
-static struct cfs_step step(enum cfs_step_kind kind, uint64_t serial)
+static struct cfs_agent_step step(enum cfs_agent_step_kind kind, uint64_t serial)
 {
-	return (struct cfs_step){ .kind = kind, .serial = serial };
+	return (struct cfs_agent_step){ .kind = kind, .serial = serial };
 }
 
-static struct cfs_step conflict(const char *text)
+static struct cfs_agent_step conflict(const char *text)
 {
-	return (struct cfs_step){ .kind = CFS_STEP_CONFLICT, .conflict = text };
+	return (struct cfs_agent_step){ .kind = CFS_STEP_CONFLICT, .conflict = text };
 }
 
 static bool is_replica(const struct cfs_mirror *end)
@@ -66,7 +66,7 @@ static bool must_thaw(const struct cfs_mirror *end, const struct cfs_mirror *oth
 }
 
 /* The steps that precede any round or handover, and for which the other end waits. */
-static struct cfs_step prepare(const struct cfs_mirror *end, const struct cfs_mirror *other)
+static struct cfs_agent_step prepare(const struct cfs_mirror *end, const struct cfs_mirror *other)
 {
 	if (must_revert(end, other))
 		return step(CFS_STEP_REVERT, 0);
@@ -86,8 +86,8 @@ static bool wants_sync(const struct cfs_mirror *end)
 }
 
 /* A command cannot see that the other end is paused. */
-static struct cfs_step while_paused(const struct cfs_mirror *primary,
-				    const struct cfs_mirror *replica)
+static struct cfs_agent_step while_paused(const struct cfs_mirror *primary,
+					  const struct cfs_mirror *replica)
 {
 	if (!is_paused(primary) && wants_sync(primary))
 		return conflict("the replica is paused; run `claudefs mirror resume` on it");
@@ -96,7 +96,8 @@ static struct cfs_step while_paused(const struct cfs_mirror *primary,
 	return step(CFS_STEP_WAIT, 0);
 }
 
-static struct cfs_step lead(const struct cfs_end_state *state, const struct cfs_mirror *replica)
+static struct cfs_agent_step lead(const struct cfs_end_state *state,
+				  const struct cfs_mirror *replica)
 {
 	const struct cfs_mirror *primary = &state->mirror;
 	const bool promote = replica->orders & CFS_ORDER_PROMOTE;
@@ -124,17 +125,18 @@ static struct cfs_step lead(const struct cfs_end_state *state, const struct cfs_
 	return step(CFS_STEP_WAIT, 0);
 }
 
-static struct cfs_step follow(const struct cfs_mirror *replica, const struct cfs_end_state *primary)
+static struct cfs_agent_step follow(const struct cfs_mirror *replica,
+				    const struct cfs_end_state *primary)
 {
-	const struct cfs_step theirs = lead(primary, replica);
+	const struct cfs_agent_step theirs = lead(primary, replica);
 
 	if (theirs.kind == CFS_STEP_SEND)
 		return step(CFS_STEP_RECEIVE, theirs.serial);
 	return theirs.kind == CFS_STEP_CONFLICT ? theirs : step(CFS_STEP_WAIT, 0);
 }
 
-static struct cfs_step between_replicas(const struct cfs_mirror *end,
-					const struct cfs_mirror *other)
+static struct cfs_agent_step between_replicas(const struct cfs_mirror *end,
+					      const struct cfs_mirror *other)
 {
 	if (!end->base.serial || end->base.serial != other->base.serial ||
 	    end->term == other->term || end->work != CFS_MIRROR_IDLE ||
@@ -145,10 +147,11 @@ static struct cfs_step between_replicas(const struct cfs_mirror *end,
 					 step(CFS_STEP_WAIT, 0);
 }
 
-struct cfs_step cfs_roles_decide(const struct cfs_end_state *own, const struct cfs_end_state *peer)
+struct cfs_agent_step cfs_roles_decide(const struct cfs_end_state *own,
+				       const struct cfs_end_state *peer)
 {
 	const struct cfs_mirror *end = &own->mirror, *other = &peer->mirror;
-	const struct cfs_step first = prepare(end, other);
+	const struct cfs_agent_step first = prepare(end, other);
 
 	if (first.kind != CFS_STEP_WAIT || prepare(other, end).kind != CFS_STEP_WAIT)
 		return first;

@@ -14,7 +14,7 @@ struct cfs_end_state {
 	uint64_t held; /* side 0 is backing off for as long as cfs_roles_requests() has this value */
 };
 
-enum cfs_step_kind {
+enum cfs_agent_step_kind {
 	CFS_STEP_WAIT,
 	CFS_STEP_CONFLICT,
 	CFS_STEP_REVERT,
@@ -29,13 +29,14 @@ enum cfs_step_kind {
 	CFS_STEP_YIELD,
 };
 
-struct cfs_step {
-	enum cfs_step_kind kind;
+struct cfs_agent_step {
+	enum cfs_agent_step_kind kind;
 	uint64_t serial; /* the point that it concerns; 0 for a new round */
 	const char *conflict; /* static text */
 };
 
-struct cfs_step cfs_roles_decide(const struct cfs_end_state *own, const struct cfs_end_state *peer);
+struct cfs_agent_step cfs_roles_decide(const struct cfs_end_state *own,
+				       const struct cfs_end_state *peer);
 
 /* A digest of what administrators have asked of one end. */
 uint64_t cfs_roles_end_requests(const struct cfs_end_state *end);

@@ -15,7 +15,7 @@
 /* A planned promotion freezes the primary after a round this short, or after so many rounds. */
 enum { SHORT_ROUND_MS = 2000, CATCH_UPS_MAX = 4 };
 
-static int run_round(struct cfs_end *end, struct cfs_step step)
+static int run_round(struct cfs_end *end, struct cfs_agent_step step)
 {
 	const uint64_t start_ms = cfs_agent_now_ms();
 	const bool resume = step.serial;
@@ -74,7 +74,7 @@ static int yield(struct cfs_end *end, struct cfs_site_args args)
 	return change_role(end, CFS_MIRROR_YIELD, args);
 }
 
-int cfs_step_take(struct cfs_end *end, struct cfs_step step)
+int cfs_step_take(struct cfs_end *end, struct cfs_agent_step step)
 {
 	const struct cfs_site_args args = { .cursor = step.serial,
 					    .seconds = end->peer.mirror.term };

@@ -5,6 +5,6 @@
 
 #include "tools/mirror-agent/end.h"
 
-int cfs_step_take(struct cfs_end *end, struct cfs_step step);
+int cfs_step_take(struct cfs_end *end, struct cfs_agent_step step);
 
 #endif

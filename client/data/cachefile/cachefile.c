@@ -258,7 +258,7 @@ int cfs_cachefile_pread(struct cfs_cachefile *cf, void *buf, uint64_t len, uint6
 	return 0;
 }
 
-struct cfs_slab *cfs_cachefile_slab(struct cfs_cachestore *s, const struct cfs_cachefile *cf, uint64_t off, uint64_t end)
+struct cfs_cache_slab *cfs_cachefile_slab(struct cfs_cachestore *s, const struct cfs_cachefile *cf, uint64_t off, uint64_t end)
 {
 	return off < end && __atomic_load_n(&cf->n_slabs, __ATOMIC_ACQUIRE) ? cfs_slabs_find(s->slabs, cf, off, end) : NULL;
 }
@@ -270,7 +270,7 @@ int cfs_cachefile_read_pinned(struct cfs_cachestore *s, struct cfs_cachefile *cf
 	int rc = 0;
 
 	for (uint64_t pos = off; pos < end && !rc;) {
-		struct cfs_slab *slab = cfs_cachefile_slab(s, cf, pos, end);
+		struct cfs_cache_slab *slab = cfs_cachefile_slab(s, cf, pos, end);
 		struct cfs_range r = slab ? cfs_slab_range(slab) : (struct cfs_range){ end, end };
 
 		r = (struct cfs_range){ cfs_max(r.off, pos), cfs_min(r.end, end) };
@@ -283,7 +283,7 @@ int cfs_cachefile_read_pinned(struct cfs_cachestore *s, struct cfs_cachefile *cf
 	return rc;
 }
 
-static void slab_release(struct cfs_cachefile *cf, struct cfs_slab *slab)
+static void slab_release(struct cfs_cachefile *cf, struct cfs_cache_slab *slab)
 {
 	cfs_slab_disown(slab);
 	__atomic_sub_fetch(&cf->n_slabs, 1, __ATOMIC_RELEASE);
@@ -292,7 +292,7 @@ static void slab_release(struct cfs_cachefile *cf, struct cfs_slab *slab)
 /* those that lie inside the range */
 static void drop_slabs(struct cfs_cachestore *s, struct cfs_cachefile *cf, uint64_t off, uint64_t end)
 {
-	struct cfs_slab *slab;
+	struct cfs_cache_slab *slab;
 
 	for (uint64_t pos = off; (slab = cfs_cachefile_slab(s, cf, pos, end)); cfs_slab_put(slab)) {
 		const struct cfs_range r = cfs_slab_range(slab);
@@ -413,7 +413,7 @@ uint64_t cfs_cachefile_append(struct cfs_cachestore *s, struct cfs_cachefile *cf
 	while (done < len && s->slabs && cf->on_disk && !cf->kept && !cf->exposed && !cf->abandoned && !cf->bypass) {
 		const uint64_t pos = off + done, first = cfs_align_down(pos, CFS_OBJECT_MAX);
 		const uint32_t part = (uint32_t)cfs_min(len - done, first + CFS_OBJECT_MAX - pos);
-		struct cfs_slab *slab = cfs_cachefile_slab(s, cf, first, first + 1);
+		struct cfs_cache_slab *slab = cfs_cachefile_slab(s, cf, first, first + 1);
 
 		if (!slab && pos == first && (slab = cfs_slabs_take(s->slabs, cf, first)))
 			__atomic_add_fetch(&cf->n_slabs, 1, __ATOMIC_RELEASE);
@@ -431,7 +431,7 @@ uint64_t cfs_cachefile_append(struct cfs_cachestore *s, struct cfs_cachefile *cf
 
 int cfs_cachefile_spill_slabs(struct cfs_cachestore *s, struct cfs_cachefile *cf, uint64_t off, uint64_t end)
 {
-	struct cfs_slab *slab;
+	struct cfs_cache_slab *slab;
 	int rc = 0;
 
 	for (; !rc && (slab = cfs_cachefile_slab(s, cf, off, end)); cfs_slab_put(slab)) {

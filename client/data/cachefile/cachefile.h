@@ -118,7 +118,7 @@ int cfs_cachefile_pread(struct cfs_cachefile *cf, void *buf, uint64_t len, uint6
 int cfs_cachefile_read_pinned(struct cfs_cachestore *s, struct cfs_cachefile *cf, void *buf, uint64_t len, uint64_t off);
 
 /* A reference to its first slab with bytes in [off, end), or NULL. Needs no lock */
-struct cfs_slab *cfs_cachefile_slab(struct cfs_cachestore *s, const struct cfs_cachefile *cf, uint64_t off, uint64_t end);
+struct cfs_cache_slab *cfs_cachefile_slab(struct cfs_cachestore *s, const struct cfs_cachefile *cf, uint64_t off, uint64_t end);
 /* Writes to slabs, at the end of one or at a multiple of CFS_OBJECT_MAX. Returns how many of the first bytes it has taken */
 uint64_t cfs_cachefile_append(struct cfs_cachestore *s, struct cfs_cachefile *cf, const void *buf, uint64_t len, uint64_t off);
 /* Moves the slabs that have bytes in [off, end) to the file. 0 or -errno */

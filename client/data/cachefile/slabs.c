@@ -22,7 +22,7 @@
 #define IDLE_NS (3 * CFS_NSEC_PER_SEC)
 #define MOMENT_NS (200 * CFS_NSEC_PER_MSEC)
 
-struct cfs_slab {
+struct cfs_cache_slab {
 	struct cfs_slabs *pool;
 	/* under the pool's lock */
 	const void *owner;
@@ -39,10 +39,10 @@ struct cfs_slabs {
 	unsigned n;
 	pthread_mutex_t lock; /* a leaf */
 	uint64_t taken_ns;
-	struct cfs_slab slabs[CFS_SLABS_MAX];
+	struct cfs_cache_slab slabs[CFS_SLABS_MAX];
 };
 
-static size_t place_of(const struct cfs_slab *slab)
+static size_t place_of(const struct cfs_cache_slab *slab)
 {
 	return (size_t)(slab - slab->pool->slabs) * CFS_OBJECT_MAX;
 }
@@ -109,7 +109,7 @@ static bool map(struct cfs_slabs *pool)
  * Without memory, a store to the mapping would raise SIGBUS. Huge pages make sendfile(2) and the
  * receiver's copy cheaper, and the kernel collapses only a range that has a page.
  */
-static bool populate(const struct cfs_slab *slab)
+static bool populate(const struct cfs_cache_slab *slab)
 {
 	uint8_t *memory = slab->pool->memory + place_of(slab);
 
@@ -136,7 +136,7 @@ void cfs_slabs_idle(struct cfs_slabs *pool)
 	if (!pool)
 		return;
 	pthread_mutex_lock(&pool->lock);
-	for (struct cfs_slab *slab = pool->slabs; slab < pool->slabs + pool->n; slab++)
+	for (struct cfs_cache_slab *slab = pool->slabs; slab < pool->slabs + pool->n; slab++)
 		if (slab->populated && !slab->refs && cfs_boot_ns() > pool->taken_ns + IDLE_NS)
 			slab->populated =
 				fallocate(pool->fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
@@ -145,9 +145,9 @@ void cfs_slabs_idle(struct cfs_slabs *pool)
 }
 
 /* Needs the lock. The first ones are used most, so the last may never need memory. */
-static struct cfs_slab *first_free(struct cfs_slabs *pool)
+static struct cfs_cache_slab *first_free(struct cfs_slabs *pool)
 {
-	for (struct cfs_slab *slab = pool->slabs; slab < pool->slabs + pool->n; slab++)
+	for (struct cfs_cache_slab *slab = pool->slabs; slab < pool->slabs + pool->n; slab++)
 		if (!slab->refs)
 			return slab;
 	return NULL;
@@ -165,16 +165,16 @@ bool cfs_slabs_worth_waiting(struct cfs_slabs *pool)
 	return worth;
 }
 
-struct cfs_slab *cfs_slabs_take(struct cfs_slabs *pool, const void *owner, uint64_t off)
+struct cfs_cache_slab *cfs_slabs_take(struct cfs_slabs *pool, const void *owner, uint64_t off)
 {
-	struct cfs_slab *slab;
+	struct cfs_cache_slab *slab;
 	bool populated;
 
 	pthread_mutex_lock(&pool->lock);
 	slab = pool->memory || map(pool) ? first_free(pool) : NULL;
 	populated = slab && slab->populated;
 	if (slab) {
-		*slab = (struct cfs_slab){
+		*slab = (struct cfs_cache_slab){
 			.pool = pool, .owner = owner, .refs = 2, .populated = true, .off = off
 		};
 		pool->taken_ns = cfs_boot_ns();
@@ -183,18 +183,18 @@ struct cfs_slab *cfs_slabs_take(struct cfs_slabs *pool, const void *owner, uint6
 	if (!slab || populated || populate(slab))
 		return slab;
 	pthread_mutex_lock(&pool->lock);
-	*slab = (struct cfs_slab){ .pool = pool };
+	*slab = (struct cfs_cache_slab){ .pool = pool };
 	pthread_mutex_unlock(&pool->lock);
 	return NULL;
 }
 
-struct cfs_slab *cfs_slabs_find(struct cfs_slabs *pool, const void *owner, uint64_t off,
-				uint64_t end)
+struct cfs_cache_slab *cfs_slabs_find(struct cfs_slabs *pool, const void *owner, uint64_t off,
+				      uint64_t end)
 {
-	struct cfs_slab *first = NULL;
+	struct cfs_cache_slab *first = NULL;
 
 	pthread_mutex_lock(&pool->lock);
-	for (struct cfs_slab *slab = pool->slabs; slab < pool->slabs + pool->n; slab++)
+	for (struct cfs_cache_slab *slab = pool->slabs; slab < pool->slabs + pool->n; slab++)
 		if (slab->owner == owner && slab->off < end &&
 		    cfs_slab_range(slab).end > cfs_max(off, slab->off) &&
 		    (!first || slab->off < first->off))
@@ -207,7 +207,7 @@ struct cfs_slab *cfs_slabs_find(struct cfs_slabs *pool, const void *owner, uint6
 
 /* ---- one slab ---- */
 
-void cfs_slab_put(struct cfs_slab *slab)
+void cfs_slab_put(struct cfs_cache_slab *slab)
 {
 	struct cfs_slabs *pool = slab ? slab->pool : NULL;
 
@@ -218,7 +218,7 @@ void cfs_slab_put(struct cfs_slab *slab)
 	pthread_mutex_unlock(&pool->lock);
 }
 
-void cfs_slab_disown(struct cfs_slab *slab)
+void cfs_slab_disown(struct cfs_cache_slab *slab)
 {
 	struct cfs_slabs *pool = slab->pool;
 
@@ -228,18 +228,18 @@ void cfs_slab_disown(struct cfs_slab *slab)
 	pthread_mutex_unlock(&pool->lock);
 }
 
-struct cfs_range cfs_slab_range(const struct cfs_slab *slab)
+struct cfs_range cfs_slab_range(const struct cfs_cache_slab *slab)
 {
 	return (struct cfs_range){ slab->off,
 				   slab->off + __atomic_load_n(&slab->len, __ATOMIC_ACQUIRE) };
 }
 
-const void *cfs_slab_bytes(const struct cfs_slab *slab, uint64_t off)
+const void *cfs_slab_bytes(const struct cfs_cache_slab *slab, uint64_t off)
 {
 	return slab->pool->memory + place_of(slab) + (off - slab->off);
 }
 
-void cfs_slab_append(struct cfs_slab *slab, const void *bytes, uint32_t len)
+void cfs_slab_append(struct cfs_cache_slab *slab, const void *bytes, uint32_t len)
 {
 	uint8_t *memory = slab->pool->memory + place_of(slab);
 	const uint32_t first = slab->len, end = first + len;
@@ -255,7 +255,7 @@ void cfs_slab_append(struct cfs_slab *slab, const void *bytes, uint32_t len)
 	__atomic_store_n(&slab->len, end, __ATOMIC_RELEASE);
 }
 
-struct cfs_file_range cfs_slab_export(const struct cfs_slab *slab, uint64_t off, uint32_t len,
+struct cfs_file_range cfs_slab_export(const struct cfs_cache_slab *slab, uint64_t off, uint32_t len,
 				      cfs_le32 *ret_crcs)
 {
 	const uint32_t first = (uint32_t)(off - slab->off);

@@ -47,7 +47,7 @@ struct object {
 	unsigned char *data;
 	uint32_t len;
 	struct cfs_file_range file;	/* len is not 0: the bytes are there, pinned, and at data only if it is coded */
-	struct cfs_slab *slab;		/* a reference, if `file` is that and not the cache file */
+	struct cfs_cache_slab *slab;		/* a reference, if `file` is that and not the cache file */
 	enum cfs_pool_id layout;
 	unsigned char *scratch;
 	uint32_t first, n;	/* pieces */
@@ -158,7 +158,7 @@ void cfs_data_objects_free(struct cfs_data_objects *o)
 
 /* ---- sending ------------------------------------------------------------------------------- */
 /* takes the reference */
-static bool leave_in_slab(struct object *obj, struct cfs_slab *slab, uint32_t len, uint64_t off)
+static bool leave_in_slab(struct object *obj, struct cfs_cache_slab *slab, uint32_t len, uint64_t off)
 {
 	const struct cfs_range r = cfs_slab_range(slab);
 
@@ -176,7 +176,7 @@ static bool leave_in_slab(struct object *obj, struct cfs_slab *slab, uint32_t le
 /* fills a new object with one piece, which stays in the cache file or its slab. False: it has to be read */
 static bool leave_in_file(struct object *obj, uint32_t len, uint64_t off)
 {
-	struct cfs_slab *slab = cfs_cachefile_slab(&obj->job->d->g->store, &obj->job->d->cf, off, off + len);
+	struct cfs_cache_slab *slab = cfs_cachefile_slab(&obj->job->d->g->store, &obj->job->d->cf, off, off + len);
 	struct cfs_file_range file = { .len = len, .off = off };
 	bool coded = cfs_object_pool(obj->layout, len) != CFS_POOL_REPLICATED;
 

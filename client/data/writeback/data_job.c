@@ -258,7 +258,7 @@ static void drop_long(struct cfs_data *d, const struct cfs_data_commit *ci)
 static void settle_slabs(struct cfs_data *d)
 {
 	struct cfs_cachestore *s = &d->g->store;
-	struct cfs_slab *slab;
+	struct cfs_cache_slab *slab;
 	struct cfs_range r = { 0, 0 }, dirty;
 
 	while (!d->stranded && (slab = cfs_cachefile_slab(s, &d->cf, r.end, UINT64_MAX))) {

@@ -54,15 +54,15 @@ void cfs_cuts_verify(const struct cfs_op *op, struct cfs_inode *inode, uint64_t 
 	pthread_mutex_unlock(&inode->lock);
 }
 
-static struct cfs_cut *cut_at(struct cfs_cuts *cuts, uint64_t size)
+static struct cfs_page_cut *cut_at(struct cfs_cuts *cuts, uint64_t size)
 {
-	struct cfs_cut *cut;
+	struct cfs_page_cut *cut;
 
 	for (cut = cuts->recent; cut < cuts->recent + CFS_CUTS_MAX; cut++)
 		if (cut->size == size)
 			return cut;
 	cut = &cuts->recent[cuts->next++ % CFS_CUTS_MAX];
-	*cut = (struct cfs_cut){ .size = size };
+	*cut = (struct cfs_page_cut){ .size = size };
 	return cut;
 }
 
@@ -79,7 +79,7 @@ bool cfs_cuts_add(struct cfs_client *c, struct cfs_inode *inode, uint64_t size, 
 	cuts->inherited = false;
 	cuts->resized |= changes;
 	if (cuts->resized && size % (uint64_t)getpagesize()) {
-		struct cfs_cut *cut = cut_at(cuts, size);
+		struct cfs_page_cut *cut = cut_at(cuts, size);
 
 		cut->awaited = false;
 		cut->sent_ns = cfs_boot_ns();
@@ -98,7 +98,7 @@ static struct cfs_cuts copy_cuts(struct cfs_inode *inode)
 	return copy;
 }
 
-static bool is_doubtful(const struct cfs_cut *cut)
+static bool is_doubtful(const struct cfs_page_cut *cut)
 {
 	return !cut->awaited && cut->changed_ns && cfs_boot_ns() - cut->changed_ns <= DOUBT_NS;
 }
@@ -119,7 +119,7 @@ static void await_replies(struct cfs_client *c, struct cfs_inode *inode, uint64_
 
 	cfs_size_replies_wait(c, inode, UINT64_MAX);
 	cuts = lock_cuts(inode);
-	for (struct cfs_cut *cut = cuts->recent; cut < cuts->recent + CFS_CUTS_MAX; cut++) {
+	for (struct cfs_page_cut *cut = cuts->recent; cut < cuts->recent + CFS_CUTS_MAX; cut++) {
 		cut->awaited |= cut->sent_ns <= since_ns;
 		if (taken && cut->changed_ns <= since_ns)
 			cut->changed_ns = 0;
@@ -186,7 +186,7 @@ static bool restore(const struct cfs_op *op, uint64_t ino, char *bytes, uint64_t
 
 /* False if the bytes cannot be trusted. */
 static bool check_cut(const struct cfs_op *op, uint64_t ino, const struct cfs_io *io,
-		      const struct cfs_cut *cut)
+		      const struct cfs_page_cut *cut)
 {
 	const uint64_t off = cfs_max(io->off, cut->size);
 	const uint64_t end =

@@ -20,7 +20,7 @@ struct cfs_op;
 
 /* Of an open inode, under its lock. A cut is a size within a page that a reply has given. */
 struct cfs_cuts {
-	struct cfs_cut {
+	struct cfs_page_cut {
 		uint64_t size; /* 0: unused */
 		uint64_t changed_ns; /* when it differed from the previous size; 0: harmless */
 		uint64_t sent_ns; /* the last time */

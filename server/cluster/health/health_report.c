@@ -55,7 +55,7 @@ static void add_server(const struct cfs_health *h, struct verdict *verdict, stru
 	const struct cfs_membership *ms = h->node->membership;
 	const struct cfs_map_node *node = &h->node->host->map->nodes[index];
 	const struct cfs_roster_entry *entry = ms->survey.nodes[index];
-	const enum cfs_liveness live = cfs_roster_node_live(&ms->roster, entry);
+	const enum cfs_node_liveness live = cfs_roster_node_live(&ms->roster, entry);
 	enum server_state state = live == CFS_LIVE_UP	? SERVER_UP :
 				  live == CFS_LIVE_DOWN ? SERVER_DOWN :
 							  SERVER_UNKNOWN;
@@ -192,7 +192,7 @@ static void add_targets(const struct cfs_health *h, struct verdict *verdict, jso
 	for (uint32_t i = 0; i < map->n_targets; i++) {
 		const struct cfs_target *t = &map->targets[i];
 		const struct cfs_target_report *said = ms->survey.targets[i];
-		const enum cfs_liveness live =
+		const enum cfs_node_liveness live =
 			cfs_roster_target_live(&ms->roster, ms->survey.nodes[t->node], said);
 		const bool is_down = !t->up || live == CFS_LIVE_DOWN,
 			   matters = used[i] || t->state == CFS_TARGET_IN,

@@ -97,7 +97,7 @@ json_t *cfs_health_junctions(const struct cfs_replica *r, uint64_t down)
 			 "warnings");
 }
 
-static void add_s3(const struct cfs_replica *r, const struct cfs_tier *tier, json_t *report)
+static void add_s3(const struct cfs_replica *r, const struct cfs_s3_tier *tier, json_t *report)
 {
 	struct cfs_tier_problem problems[CFS_TIER_PROBLEMS_MAX];
 
@@ -114,7 +114,7 @@ static void add_s3(const struct cfs_replica *r, const struct cfs_tier *tier, jso
 	json_object_set_new(report, "s3", cfs_tier_json(tier, r->meta));
 }
 
-json_t *cfs_shard_health_report(struct cfs_shard_health *h, const struct cfs_tier *tier,
+json_t *cfs_shard_health_report(struct cfs_shard_health *h, const struct cfs_s3_tier *tier,
 				const void *body, size_t len)
 {
 	const struct cfs_shard_health_req *req = body;

@@ -29,7 +29,7 @@ void cfs_shard_health_free(struct cfs_shard_health *h);
  * Has the report's `counting`, `damaged_files`, `files`, `warnings`, `s3` and `volumes`; `problems`, as
  * pairs of an enum severity and a line; and `junctions`. NULL if the request is malformed.
  */
-struct json_t *cfs_shard_health_report(struct cfs_shard_health *h, const struct cfs_tier *tier,
+struct json_t *cfs_shard_health_report(struct cfs_shard_health *h, const struct cfs_s3_tier *tier,
 				       const void *body, size_t len);
 
 #endif

@@ -190,8 +190,8 @@ bool cfs_roster_note(struct cfs_roster *roster, const struct cfs_report *report)
 	return news;
 }
 
-enum cfs_liveness cfs_roster_node_live(const struct cfs_roster *roster,
-				       const struct cfs_roster_entry *entry)
+enum cfs_node_liveness cfs_roster_node_live(const struct cfs_roster *roster,
+					    const struct cfs_roster_entry *entry)
 {
 	if (entry && entry->verdict > CFS_VERDICT_ACCEPTED)
 		return CFS_LIVE_DOWN;
@@ -202,11 +202,11 @@ enum cfs_liveness cfs_roster_node_live(const struct cfs_roster *roster,
 									     CFS_LIVE_DOWN;
 }
 
-enum cfs_liveness cfs_roster_target_live(const struct cfs_roster *roster,
-					 const struct cfs_roster_entry *entry,
-					 const struct cfs_target_report *target)
+enum cfs_node_liveness cfs_roster_target_live(const struct cfs_roster *roster,
+					      const struct cfs_roster_entry *entry,
+					      const struct cfs_target_report *target)
 {
-	const enum cfs_liveness node = cfs_roster_node_live(roster, entry);
+	const enum cfs_node_liveness node = cfs_roster_node_live(roster, entry);
 
 	if (node == CFS_LIVE_UP &&
 	    !(target && cfs_le32_to_cpu(target->flags) & CFS_TARGET_REPORT_UP))

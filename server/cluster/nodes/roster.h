@@ -44,7 +44,7 @@ struct cfs_survey {
 	const struct cfs_target_report *targets[CFS_MAP_TARGETS_MAX];
 };
 
-enum cfs_liveness { CFS_LIVE_UNKNOWN, CFS_LIVE_DOWN, CFS_LIVE_UP };
+enum cfs_node_liveness { CFS_LIVE_UNKNOWN, CFS_LIVE_DOWN, CFS_LIVE_UP };
 
 static inline uint32_t cfs_report_targets(const struct cfs_report *report)
 {
@@ -84,11 +84,11 @@ struct cfs_roster_entry *cfs_roster_find(const struct cfs_roster *roster, const 
 
 /* These accept NULL. */
 bool cfs_roster_is_fresh(const struct cfs_roster *roster, const struct cfs_roster_entry *entry);
-enum cfs_liveness cfs_roster_node_live(const struct cfs_roster *roster,
-				       const struct cfs_roster_entry *entry);
-enum cfs_liveness cfs_roster_target_live(const struct cfs_roster *roster,
-					 const struct cfs_roster_entry *entry,
-					 const struct cfs_target_report *target);
+enum cfs_node_liveness cfs_roster_node_live(const struct cfs_roster *roster,
+					    const struct cfs_roster_entry *entry);
+enum cfs_node_liveness cfs_roster_target_live(const struct cfs_roster *roster,
+					      const struct cfs_roster_entry *entry,
+					      const struct cfs_target_report *target);
 
 /*
  * A report speaks for the node that has one of its targets. It may come from a new address, but only

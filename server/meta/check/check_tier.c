@@ -34,7 +34,7 @@ static const char *object_fault(struct cfs_ck *c, const struct cfs_tier_object *
 	return o->blob && !has_key(c, &k, &o->oid) ? "missing from its blob" : NULL;
 }
 
-static int walk_objects(struct cfs_ck *c, struct cfs_tier_state *seen)
+static int walk_objects(struct cfs_ck *c, struct cfs_s3_state *seen)
 {
 	struct cfs_tier_object o;
 	struct cfs_ck_iter it;
@@ -79,7 +79,7 @@ static uint64_t member_bytes(struct cfs_ck *c, uint64_t blob)
 	return bytes;
 }
 
-static int walk_blobs(struct cfs_ck *c, struct cfs_tier_state *seen)
+static int walk_blobs(struct cfs_ck *c, struct cfs_s3_state *seen)
 {
 	struct cfs_ck_iter it;
 	struct cfs_blob b;
@@ -117,7 +117,7 @@ static uint64_t count_keys(struct cfs_ck *c, enum cfs_key_type type)
 /* Repair corrects only the counters. */
 int cfs_ck_tier(struct cfs_ck *c)
 {
-	struct cfs_tier_state *state = &c->t->m->st.tier, seen = *state;
+	struct cfs_s3_state *state = &c->t->m->st.tier, seen = *state;
 	uint64_t queued = 0;
 	int rc;
 

@@ -100,7 +100,7 @@ int cfs_ms_control_mirror(struct cfs_tx *t, const struct cfs_volume_call *call,
 static int switch_footprint(struct cfs_tx *t, uint64_t root, int too_early,
 			    struct cfs_footprint *fp)
 {
-	struct cfs_end end;
+	struct cfs_meta_end end;
 	const int rc = cfs_ms_end_get(t, root, &end);
 
 	fp->barrier = root;

@@ -211,7 +211,7 @@ static int advance(struct cfs_diff *d)
 	return cfs_ms_optional(rc);
 }
 
-int cfs_ms_diff(struct cfs_tx *t, const struct cfs_end *end, uint64_t from, uint64_t to,
+int cfs_ms_diff(struct cfs_tx *t, const struct cfs_meta_end *end, uint64_t from, uint64_t to,
 		const struct cfs_diff_cursor *cursor, struct cfs_ms_out *page)
 {
 	struct cfs_diff d = { .t = t,

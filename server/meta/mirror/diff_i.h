@@ -17,7 +17,7 @@ struct cfs_diff_side {
 
 struct cfs_diff {
 	struct cfs_tx *t;
-	const struct cfs_end *end;
+	const struct cfs_meta_end *end;
 	struct cfs_diff_side from, to;
 	struct cfs_changes changes;
 	struct cfs_diff_cursor at;

@@ -9,25 +9,25 @@
 
 /* ---- records.c ---- */
 
-struct cfs_end {
+struct cfs_meta_end {
 	uint64_t root;
 	struct cfs_mirror m; /* role 0: it is to be deleted */
 	struct cfs_tail error;
 };
 
 int cfs_ms_mirror_get(struct cfs_tx *t, uint64_t root, struct cfs_mirror *ret);
-int cfs_ms_end_get(struct cfs_tx *t, uint64_t root, struct cfs_end *ret); /* ENOKEY */
-int cfs_ms_end_put(struct cfs_tx *t, const struct cfs_end *end);
+int cfs_ms_end_get(struct cfs_tx *t, uint64_t root, struct cfs_meta_end *ret); /* ENOKEY */
+int cfs_ms_end_put(struct cfs_tx *t, const struct cfs_meta_end *end);
 void cfs_mirrors_count(struct cfs_mirrors_state *s, const struct cfs_mirror *m, int sign);
 int cfs_ms_mirrors_store(struct cfs_tx *t);
 /* Clears `agent` if that session has ended. */
 int cfs_ms_check_agent(struct cfs_tx *t, struct cfs_mirror *m);
 
-int cfs_ms_id_of(struct cfs_tx *t, const struct cfs_end *end, uint64_t ino, uint64_t *ret_id);
+int cfs_ms_id_of(struct cfs_tx *t, const struct cfs_meta_end *end, uint64_t ino, uint64_t *ret_id);
 /* The live inode of this volume that has the id, or ENOENT. */
-int cfs_ms_id_resolve(struct cfs_tx *t, const struct cfs_end *end, uint64_t id,
+int cfs_ms_id_resolve(struct cfs_tx *t, const struct cfs_meta_end *end, uint64_t id,
 		      struct cfs_inode *ret);
-int cfs_ms_origin_put(struct cfs_tx *t, const struct cfs_end *end, uint64_t ino, uint64_t id);
+int cfs_ms_origin_put(struct cfs_tx *t, const struct cfs_meta_end *end, uint64_t ino, uint64_t id);
 int cfs_ms_discarded_put(struct cfs_tx *t, uint64_t dir);
 
 /* ---- changes.c: the keys that may differ between two snapshots, below the older one's frontier ---- */
@@ -60,14 +60,14 @@ void cfs_changes_rewind(struct cfs_changes *c);
 /* ---- diff.c ---- */
 
 /* One page from the snapshot @from to @to, in either order. Epoch 0 is an empty volume. */
-int cfs_ms_diff(struct cfs_tx *t, const struct cfs_end *end, uint64_t from, uint64_t to,
+int cfs_ms_diff(struct cfs_tx *t, const struct cfs_meta_end *end, uint64_t from, uint64_t to,
 		const struct cfs_diff_cursor *cursor, struct cfs_ms_out *page);
 uint64_t cfs_ms_inode_digest(const struct cfs_inode *in);
 
 /* ---- receive.c ---- */
 
 /* Applies a page at the end's cursor, as CFS_MIRROR_RECEIVE describes. The caller writes @end. */
-int cfs_ms_receive(struct cfs_tx *t, struct cfs_end *end, const uint8_t *page, uint32_t len,
+int cfs_ms_receive(struct cfs_tx *t, struct cfs_meta_end *end, const uint8_t *page, uint32_t len,
 		   struct cfs_control_rep *rep);
 
 /* ---- round.c, roles.c, control.c ---- */
@@ -76,7 +76,7 @@ struct cfs_mirror_call {
 	struct cfs_tx *t;
 	const struct cfs_volume_call *args;
 	struct cfs_inode *root;
-	struct cfs_end end; /* written if the verb succeeds */
+	struct cfs_meta_end end; /* written if the verb succeeds */
 	struct cfs_control_rep *rep;
 };
 typedef int cfs_mirror_fn(struct cfs_mirror_call *c);

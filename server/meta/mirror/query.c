@@ -6,7 +6,7 @@
 bool cfs_meta_next_mirror(struct cfs_meta *m, uint64_t *root, struct cfs_mirror *ret,
 			  char error[CFS_MIRROR_ERROR_MAX + 1])
 {
-	struct cfs_end end;
+	struct cfs_meta_end end;
 	struct cfs_tx *t;
 	MDB_val v;
 
@@ -20,7 +20,7 @@ bool cfs_meta_next_mirror(struct cfs_meta *m, uint64_t *root, struct cfs_mirror 
 }
 
 /* The leader fills in the time. */
-static int describe(struct cfs_tx *t, const struct cfs_end *end, struct cfs_ms_out *o)
+static int describe(struct cfs_tx *t, const struct cfs_meta_end *end, struct cfs_ms_out *o)
 {
 	struct cfs_mirror_rep rep = { .mirror = end->m, .error_len = end->error.len };
 	struct cfs_key k;
@@ -40,8 +40,8 @@ static int describe(struct cfs_tx *t, const struct cfs_end *end, struct cfs_ms_o
 	return 0;
 }
 
-static int diff(struct cfs_tx *t, const struct cfs_end *end, const struct cfs_volume_call *call,
-		struct cfs_ms_out *o)
+static int diff(struct cfs_tx *t, const struct cfs_meta_end *end,
+		const struct cfs_volume_call *call, struct cfs_ms_out *o)
 {
 	const struct cfs_mirror *m = &end->m;
 	struct cfs_diff_cursor cursor;
@@ -69,7 +69,7 @@ static int name_inode(struct cfs_tx *t, const struct cfs_volume_call *call, stru
 
 int cfs_ms_query_mirror(struct cfs_tx *t, const struct cfs_volume_call *call, struct cfs_ms_out *o)
 {
-	struct cfs_end end;
+	struct cfs_meta_end end;
 	const int rc = cfs_ms_end_get(t, call->ino, &end);
 
 	if (rc || call->action == CFS_QUERY_MIRROR)

@@ -87,7 +87,7 @@ static int blame(const struct cfs_receiver *r, int status, struct cfs_control_re
 	return cfs_ms_required(rc);
 }
 
-int cfs_ms_receive(struct cfs_tx *t, struct cfs_end *end, const uint8_t *page, uint32_t len,
+int cfs_ms_receive(struct cfs_tx *t, struct cfs_meta_end *end, const uint8_t *page, uint32_t len,
 		   struct cfs_control_rep *rep)
 {
 	struct cfs_receiver r = { .t = t, .end = end };

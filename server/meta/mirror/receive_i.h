@@ -12,7 +12,7 @@
 
 struct cfs_receiver {
 	struct cfs_tx *t;
-	struct cfs_end *end;
+	struct cfs_meta_end *end;
 	struct cfs_inode limbo; /* written at the end of the page */
 	uint32_t inherited; /* flags of the root */
 	/* the current record */

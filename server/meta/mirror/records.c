@@ -30,7 +30,7 @@ int cfs_ms_mirror_get(struct cfs_tx *t, uint64_t root, struct cfs_mirror *ret)
 	return cfs_ms_words_get(t, CFS_KEY_MIRROR, root, ret, sizeof(*ret), NULL);
 }
 
-int cfs_ms_end_get(struct cfs_tx *t, uint64_t root, struct cfs_end *ret)
+int cfs_ms_end_get(struct cfs_tx *t, uint64_t root, struct cfs_meta_end *ret)
 {
 	const int rc =
 		cfs_ms_words_get(t, CFS_KEY_MIRROR, root, &ret->m, sizeof(ret->m), &ret->error);
@@ -48,7 +48,7 @@ void cfs_mirrors_count(struct cfs_mirrors_state *s, const struct cfs_mirror *m, 
 	s->working += m->work == CFS_MIRROR_IDLE ? 0 : one;
 }
 
-int cfs_ms_end_put(struct cfs_tx *t, const struct cfs_end *end)
+int cfs_ms_end_put(struct cfs_tx *t, const struct cfs_meta_end *end)
 {
 	struct cfs_mirror old;
 	struct cfs_key k;
@@ -91,7 +91,7 @@ static int origin_get(struct cfs_tx *t, uint64_t ino, struct cfs_origin *ret)
 		       ENOENT;
 }
 
-int cfs_ms_id_of(struct cfs_tx *t, const struct cfs_end *end, uint64_t ino, uint64_t *ret_id)
+int cfs_ms_id_of(struct cfs_tx *t, const struct cfs_meta_end *end, uint64_t ino, uint64_t *ret_id)
 {
 	struct cfs_origin origin;
 	const int rc = origin_get(t, ino, &origin);
@@ -106,7 +106,7 @@ int cfs_ms_id_of(struct cfs_tx *t, const struct cfs_end *end, uint64_t ino, uint
 }
 
 /* An inode that a revert has brought back has a record, although its id is of this side. */
-int cfs_ms_id_resolve(struct cfs_tx *t, const struct cfs_end *end, uint64_t id,
+int cfs_ms_id_resolve(struct cfs_tx *t, const struct cfs_meta_end *end, uint64_t id,
 		      struct cfs_inode *ret)
 {
 	struct cfs_key k;
@@ -128,7 +128,7 @@ int cfs_ms_id_resolve(struct cfs_tx *t, const struct cfs_end *end, uint64_t id,
 	return rc;
 }
 
-int cfs_ms_origin_put(struct cfs_tx *t, const struct cfs_end *end, uint64_t ino, uint64_t id)
+int cfs_ms_origin_put(struct cfs_tx *t, const struct cfs_meta_end *end, uint64_t ino, uint64_t id)
 {
 	const struct cfs_origin origin = { end->m.self, id };
 	struct cfs_key k;

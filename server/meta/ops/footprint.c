@@ -403,7 +403,7 @@ int cfs_ms_fp_none(struct cfs_tx *t, const uint8_t *body, uint32_t len, struct c
 uint32_t cfs_meta_footprint(struct cfs_meta *m, uint16_t opcode, const void *body, uint32_t len,
 			    struct cfs_footprint *ret_fp)
 {
-	const struct cfs_op *op = cfs_op_of(opcode);
+	const struct cfs_meta_op *op = cfs_op_of(opcode);
 	struct cfs_tx *t;
 	int rc;
 

@@ -115,7 +115,7 @@ static int limit_row(struct listing *l, uint64_t *cursor, struct cfs_volume_row 
 /* A confined client could otherwise learn what other tenants of its volume use. */
 static int owner_row(struct listing *l, uint64_t *cursor, struct cfs_volume_row *row)
 {
-	const struct cfs_caller *caller = &l->call->caller;
+	const struct cfs_meta_caller *caller = &l->call->caller;
 	const bool users = l->call->action == CFS_QUERY_USERS;
 	struct cfs_usage usage;
 	struct cfs_key k;
@@ -188,7 +188,7 @@ static int schedule_row(struct listing *l, uint64_t *cursor, struct cfs_volume_r
 
 static int trash_row(struct listing *l, uint64_t *cursor, struct cfs_volume_row *row)
 {
-	const struct cfs_caller *caller = &l->call->caller;
+	const struct cfs_meta_caller *caller = &l->call->caller;
 	struct cfs_trash_entry e;
 	int rc = cfs_ms_trash_next(l->t, l->top.volume, cursor, &e, &l->name);
 

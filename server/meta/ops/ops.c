@@ -56,7 +56,7 @@ static int fail(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 	return status && status < STATUS_LIMIT ? (int)status : CFS_E_PROTO;
 }
 
-static const struct cfs_op requests[] = {
+static const struct cfs_meta_op requests[] = {
 	[CFS_OP_SESSION_OPEN] = { .kind = CFS_OP_KIND_MUTATION, .in_grace = true, .slotless = true, .footprint = cfs_ms_fp_session_open, .apply = cfs_ms_op_session_open },
 	[CFS_OP_SESSION_CLOSE] = { .kind = CFS_OP_KIND_MUTATION, .scope = CFS_OP_SCOPE_ANY, .in_grace = true, .read_only = true, .no_permission = true, .slotless = true, .footprint = cfs_ms_fp_none, .apply = close_session },
 	[CFS_OP_HEARTBEAT] = { .kind = CFS_OP_KIND_LEASE, .scope = CFS_OP_SCOPE_ANY, .in_grace = true, .read_only = true, .no_permission = true },
@@ -94,7 +94,7 @@ static const struct cfs_op requests[] = {
 	[CFS_OP_INTENTS] = { .kind = CFS_OP_KIND_MUTATION, .scope = CFS_OP_SCOPE_ANY, .in_grace = true, .footprint = cfs_ms_fp_intents, .apply = cfs_ms_op_intents },
 };
 
-static const struct cfs_op records[] = {
+static const struct cfs_meta_op records[] = {
 	[CFS_LOG_FENCE - CFS_LOG_FENCE] = { .kind = CFS_OP_KIND_INTERNAL,
 					    .slotless = true,
 					    .apply = close_session },
@@ -164,9 +164,9 @@ static const struct cfs_op records[] = {
 					     .apply = cfs_ms_op_accept },
 };
 
-const struct cfs_op *cfs_op_of(uint16_t opcode)
+const struct cfs_meta_op *cfs_op_of(uint16_t opcode)
 {
-	static const struct cfs_op unknown;
+	static const struct cfs_meta_op unknown;
 
 	if (opcode < CFS_ARRAY_SIZE(requests))
 		return &requests[opcode];

@@ -532,7 +532,7 @@ int cfs_ms_read_getlk(struct cfs_tx *t, const uint8_t *body, uint32_t len, struc
 uint32_t cfs_meta_read(struct cfs_meta *m, uint16_t opcode, uint64_t session, const void *body,
 		       uint32_t len, void *out, uint32_t *ret_len)
 {
-	const struct cfs_op *op = cfs_op_of(opcode);
+	const struct cfs_meta_op *op = cfs_op_of(opcode);
 	struct cfs_ms_out o = { .p = out, .opcode = opcode, .session = session };
 	struct cfs_tx *t;
 	int rc;

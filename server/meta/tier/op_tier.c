@@ -12,13 +12,13 @@ struct record {
 
 static int lead(struct cfs_tx *t, const struct record *r)
 {
-	struct cfs_tier_state *s = &t->m->st.tier;
+	struct cfs_s3_state *s = &t->m->st.tier;
 
 	(void)r;
 	if (!cfs_ms_tier_on(t))
-		*s = (struct cfs_tier_state){ .next_ticket = 1,
-					      .adopting = true,
-					      .changed_index = t->index };
+		*s = (struct cfs_s3_state){ .next_ticket = 1,
+					    .adopting = true,
+					    .changed_index = t->index };
 	s->epoch++;
 	s->hold = 0;
 	return 0;
@@ -26,7 +26,7 @@ static int lead(struct cfs_tx *t, const struct record *r)
 
 static int adopt(struct cfs_tx *t, const struct record *r)
 {
-	struct cfs_tier_state *s = &t->m->st.tier;
+	struct cfs_s3_state *s = &t->m->st.tier;
 	struct cfs_tier_object o = { .oid = { cfs_cpu_to_le64(s->adopt_owner),
 					      cfs_cpu_to_le64(s->adopt_seq) } };
 	int rc = 0;
@@ -329,7 +329,7 @@ static int release(struct cfs_tx *t, const struct record *r)
 
 static int add_point(struct cfs_tx *t, const struct record *r)
 {
-	struct cfs_tier_state *s = &t->m->st.tier;
+	struct cfs_s3_state *s = &t->m->st.tier;
 
 	memmove(s->points + 1, s->points, sizeof(s->points) - sizeof(s->points[0]));
 	s->points[0] = (struct cfs_recovery_point){ r->id, r->value, r->time_ms };

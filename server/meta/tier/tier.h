@@ -82,7 +82,7 @@ struct cfs_tier_usage {
 };
 
 /* Stored as le64 fields in this order. Times are milliseconds since 1970. */
-struct cfs_tier_state {
+struct cfs_s3_state {
 	uint64_t epoch; /* 0: the tier is off */
 	uint64_t next_ticket;
 	uint64_t hold; /* LOCAL objects with lower tickets must be uploaded, even if they die */
@@ -93,7 +93,7 @@ struct cfs_tier_state {
 	uint64_t blobs[CFS_BLOB_LISTS], blob_bytes;
 	struct cfs_recovery_point points[CFS_RECOVERY_POINTS]; /* newest first */
 };
-_Static_assert(sizeof(struct cfs_tier_state) == 344, "cfs_tier_state");
+_Static_assert(sizeof(struct cfs_s3_state) == 344, "cfs_tier_state");
 
 /* ---- the body of CFS_LOG_TIER: a header and its items ---- */
 
@@ -138,7 +138,7 @@ struct cfs_tier_range {
 /* ---- queries. Those that list return a count or -errno. ---- */
 
 /* O(1); valid while the state is open. */
-const struct cfs_tier_state *cfs_meta_tier(const struct cfs_meta *m);
+const struct cfs_s3_state *cfs_meta_tier(const struct cfs_meta *m);
 /* 0, -ENOENT if the object is dead or unknown, or -errno */
 int cfs_meta_tier_object(struct cfs_meta *m, const struct cfs_oid *oid,
 			 struct cfs_tier_object *ret);

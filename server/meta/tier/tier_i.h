@@ -19,7 +19,7 @@ static inline uint64_t cfs_ms_now_ms(const struct cfs_tx *t)
 int cfs_ms_tier_load(struct cfs_tx *t);
 int cfs_ms_tier_store(struct cfs_tx *t);
 /* Adds an object to the counters (@sign 1), or removes it (-1). */
-void cfs_ms_tier_count(struct cfs_tier_state *state, const struct cfs_tier_object *o, int sign);
+void cfs_ms_tier_count(struct cfs_s3_state *state, const struct cfs_tier_object *o, int sign);
 /* A live object, which it adopts if it is untracked. ENOENT: dead or unknown. */
 int cfs_ms_tier_get(struct cfs_tx *t, const struct cfs_oid *oid, struct cfs_tier_object *ret);
 /* Writes @o in place of @old, with its queue entry, its blob and the counters. */

@@ -2,7 +2,7 @@
 /* tier_object.c - keeps an object's entry, its queue, its blob and the tier's counters in step. */
 #include "server/meta/tier/tier_i.h"
 
-#define STATE_WORDS (sizeof(struct cfs_tier_state) / sizeof(uint64_t))
+#define STATE_WORDS (sizeof(struct cfs_s3_state) / sizeof(uint64_t))
 
 int cfs_ms_tier_load(struct cfs_tx *t)
 {
@@ -38,7 +38,7 @@ static void count_in(struct cfs_tier_usage *usage, uint32_t len, int sign)
 	usage->bytes += (uint64_t)((int64_t)sign * len);
 }
 
-void cfs_ms_tier_count(struct cfs_tier_state *state, const struct cfs_tier_object *o, int sign)
+void cfs_ms_tier_count(struct cfs_s3_state *state, const struct cfs_tier_object *o, int sign)
 {
 	if (o->residence != CFS_UNTRACKED)
 		count_in(&state->residences[o->residence], o->len, sign);

@@ -5,7 +5,7 @@
 
 #define EXTENT_BATCH 16u
 
-const struct cfs_tier_state *cfs_meta_tier(const struct cfs_meta *m)
+const struct cfs_s3_state *cfs_meta_tier(const struct cfs_meta *m)
 {
 	return &m->st.tier;
 }

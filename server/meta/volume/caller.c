@@ -35,7 +35,7 @@ int cfs_ms_req_volume(const uint8_t *body, uint32_t len, struct cfs_volume_call 
 										      0;
 }
 
-bool cfs_ms_in_group(const struct cfs_caller *caller, uint32_t gid)
+bool cfs_ms_in_group(const struct cfs_meta_caller *caller, uint32_t gid)
 {
 	for (uint32_t i = 0; i < caller->n_groups; i++)
 		if (cfs_get_le32(caller->groups + i * sizeof(cfs_le32)) == gid)
@@ -44,7 +44,7 @@ bool cfs_ms_in_group(const struct cfs_caller *caller, uint32_t gid)
 }
 
 /* For a caller who is not the owner. The mode's group bits are the mask, and named users come first. */
-static bool acl_allows(const struct cfs_caller *caller, const struct cfs_inode *in,
+static bool acl_allows(const struct cfs_meta_caller *caller, const struct cfs_inode *in,
 		       const MDB_val *acl, uint32_t wanted)
 {
 	struct posix_acl_xattr_entry entry;
@@ -70,8 +70,8 @@ static bool acl_allows(const struct cfs_caller *caller, const struct cfs_inode *
 	return !matched && !(wanted & ~in->mode);
 }
 
-int cfs_ms_permit(struct cfs_tx *t, const struct cfs_caller *caller, const struct cfs_inode *in,
-		  uint32_t wanted)
+int cfs_ms_permit(struct cfs_tx *t, const struct cfs_meta_caller *caller,
+		  const struct cfs_inode *in, uint32_t wanted)
 {
 	int rc = ENOENT;
 	MDB_val acl;

@@ -16,7 +16,7 @@ struct step {
 	struct cfs_tx *t;
 	uint64_t id;
 	struct cfs_tree_job job;
-	struct cfs_caller caller;
+	struct cfs_meta_caller caller;
 	struct cfs_view view;
 	struct cfs_tail groups, name; /* the latter: of the entry being copied */
 	uint64_t dir; /* that it is copied into */
@@ -176,7 +176,7 @@ static int resume_file(struct step *s)
 static struct cfs_inode blank_copy(const struct step *s, const struct cfs_inode *from,
 				   const struct cfs_inode *dir)
 {
-	const struct cfs_caller *caller = &s->caller;
+	const struct cfs_meta_caller *caller = &s->caller;
 	struct cfs_inode to = {
 		.gen = s->t->index,
 		.size = S_ISDIR(from->mode) ? 0 : from->size,
@@ -394,11 +394,12 @@ int cfs_ms_clone_step(struct cfs_tx *t, uint64_t id)
 
 	if (rc || s.job.state != CFS_CLONE_COPYING)
 		return rc ? rc : EINVAL;
-	s.caller = (struct cfs_caller){ .uid = (uint32_t)s.job.uid,
-					.gid = (uint32_t)s.job.gid,
-					.privileged = s.job.privileged,
-					.groups = (const uint8_t *)s.groups.bytes,
-					.n_groups = s.groups.len / (uint32_t)sizeof(cfs_le32) };
+	s.caller =
+		(struct cfs_meta_caller){ .uid = (uint32_t)s.job.uid,
+					  .gid = (uint32_t)s.job.gid,
+					  .privileged = s.job.privileged,
+					  .groups = (const uint8_t *)s.groups.bytes,
+					  .n_groups = s.groups.len / (uint32_t)sizeof(cfs_le32) };
 	rc = copy_some(&s, &done);
 	if (rc <= 0 && !done)
 		return rc ? rc : cfs_ms_job_put(t, id, &s.job, &s.groups);

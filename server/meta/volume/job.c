@@ -99,7 +99,7 @@ bool cfs_meta_next_job(struct cfs_meta *m, uint64_t *id, struct cfs_tree_job *re
 
 /* ---- starting a removal ---- */
 
-static int may_remove_entry(struct cfs_tx *t, const struct cfs_caller *caller,
+static int may_remove_entry(struct cfs_tx *t, const struct cfs_meta_caller *caller,
 			    const struct cfs_inode *dir, const struct cfs_inode *top)
 {
 	const int rc = cfs_ms_permit(t, caller, dir, W_OK | X_OK);
@@ -113,7 +113,7 @@ static int may_remove_entry(struct cfs_tx *t, const struct cfs_caller *caller,
 }
 
 /* @total includes the top. */
-static int may_remove_tree(struct cfs_tx *t, const struct cfs_caller *caller,
+static int may_remove_tree(struct cfs_tx *t, const struct cfs_meta_caller *caller,
 			   const struct cfs_inode *top, const struct cfs_totals *total)
 {
 	const bool is_volume = top->flags & CFS_IF_VOLUME;

@@ -127,7 +127,7 @@ static void prepend(struct cfs_dir_path *path, const struct cfs_tail *name)
 	memcpy(path->bytes + path->start, name->bytes, name->len);
 }
 
-static int may_search(struct cfs_tx *t, const struct cfs_caller *caller, uint64_t dir)
+static int may_search(struct cfs_tx *t, const struct cfs_meta_caller *caller, uint64_t dir)
 {
 	struct cfs_inode in;
 	int rc;
@@ -140,7 +140,7 @@ static int may_search(struct cfs_tx *t, const struct cfs_caller *caller, uint64_
 	return rc > 0 ? ENOENT : rc;
 }
 
-int cfs_ms_could_reach(struct cfs_tx *t, const struct cfs_caller *caller, uint64_t top,
+int cfs_ms_could_reach(struct cfs_tx *t, const struct cfs_meta_caller *caller, uint64_t top,
 		       uint64_t dir)
 {
 	struct walk w = { .dir = dir };
@@ -156,8 +156,8 @@ int cfs_ms_could_reach(struct cfs_tx *t, const struct cfs_caller *caller, uint64
 	return rc > 0 ? ENOENT : rc;
 }
 
-int cfs_ms_dir_path(struct cfs_tx *t, uint64_t top, uint64_t dir, const struct cfs_caller *caller,
-		    struct cfs_dir_path *ret)
+int cfs_ms_dir_path(struct cfs_tx *t, uint64_t top, uint64_t dir,
+		    const struct cfs_meta_caller *caller, struct cfs_dir_path *ret)
 {
 	struct walk w = { .dir = dir };
 	struct cfs_tail name;

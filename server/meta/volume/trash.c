@@ -167,7 +167,7 @@ int cfs_ms_control_trash(struct cfs_tx *t, const struct cfs_volume_call *call,
 	return rc ? rc : cfs_ms_volume_put(t, dir->ino, &volume);
 }
 
-int cfs_ms_trash_visible(struct cfs_tx *t, const struct cfs_caller *caller, uint64_t top,
+int cfs_ms_trash_visible(struct cfs_tx *t, const struct cfs_meta_caller *caller, uint64_t top,
 			 const struct cfs_trash_entry *entry)
 {
 	if (caller->privileged)

@@ -126,8 +126,8 @@ int cfs_ms_any_attr(struct cfs_tx *t, uint64_t ino, struct cfs_attr *ret_attr)
 	return rc;
 }
 
-int cfs_ms_view_read(struct cfs_tx *t, const struct cfs_op *op, const uint8_t *body, uint32_t len,
-		     struct cfs_ms_out *o)
+int cfs_ms_view_read(struct cfs_tx *t, const struct cfs_meta_op *op, const uint8_t *body,
+		     uint32_t len, struct cfs_ms_out *o)
 {
 	uint8_t request[REQUEST_BYTES_MAX];
 	uint64_t ino = cfs_get_le64(body);

@@ -113,7 +113,7 @@ int cfs_ms_may_cross(struct cfs_tx *t, uint64_t from, uint64_t to, bool sole_nam
 /* A directory of the live tree, else ENOENT, ENOTDIR, EROFS or cfs_ms_junction_error(). */
 int cfs_ms_live_dir(struct cfs_tx *t, uint64_t ino, struct cfs_inode *ret_dir);
 
-struct cfs_caller;
+struct cfs_meta_caller;
 struct cfs_dir_path {
 	uint32_t start; /* it ends with the buffer */
 	bool truncated;
@@ -124,17 +124,17 @@ struct cfs_dir_path {
 int cfs_ms_anchor_entry(struct cfs_tx *t, uint64_t root, struct cfs_dent_view *ret);
 /* From @top to @dir. ENOENT if that is not below, or @caller (unless NULL) may not search the way. */
 int cfs_ms_dir_path(struct cfs_tx *t, uint64_t top, uint64_t dir,
-		    const struct cfs_caller *caller, struct cfs_dir_path *ret);
+		    const struct cfs_meta_caller *caller, struct cfs_dir_path *ret);
 /*
  * ENOENT unless @dir is at or below @top, and the caller owns or may search each directory between
  * them. That includes those in the trash; one whose inode is gone is not checked.
  */
-int cfs_ms_could_reach(struct cfs_tx *t, const struct cfs_caller *caller, uint64_t top,
+int cfs_ms_could_reach(struct cfs_tx *t, const struct cfs_meta_caller *caller, uint64_t top,
 		       uint64_t dir);
 
 /* ---- caller.c ---- */
 
-struct cfs_caller {
+struct cfs_meta_caller {
 	uint32_t uid, gid;
 	bool privileged, admin;
 	const uint8_t *groups; /* le32 each */
@@ -145,14 +145,14 @@ struct cfs_caller {
 struct cfs_volume_call {
 	enum cfs_volume_action action;
 	uint64_t ino, source, id, cursor, bytes, inodes, seconds, count;
-	struct cfs_caller caller;
+	struct cfs_meta_caller caller;
 	const char *name;
 	uint32_t name_len;
 };
 int cfs_ms_req_volume(const uint8_t *body, uint32_t len, struct cfs_volume_call *ret);
-bool cfs_ms_in_group(const struct cfs_caller *caller, uint32_t gid);
+bool cfs_ms_in_group(const struct cfs_meta_caller *caller, uint32_t gid);
 /* @wanted: R_OK, W_OK and X_OK. 0 or EACCES. */
-int cfs_ms_permit(struct cfs_tx *t, const struct cfs_caller *caller,
+int cfs_ms_permit(struct cfs_tx *t, const struct cfs_meta_caller *caller,
 		  const struct cfs_inode *in, uint32_t wanted);
 
 /* ---- count.c, convert.c ---- */
@@ -232,7 +232,7 @@ void cfs_ms_view_attr(const struct cfs_inode *in, struct cfs_attr *attr);
 /* Any inode: live, in a snapshot, or a `.snap`. */
 int cfs_ms_any_attr(struct cfs_tx *t, uint64_t ino, struct cfs_attr *ret_attr);
 /* A read request whose first field is such a number. */
-int cfs_ms_view_read(struct cfs_tx *t, const struct cfs_op *op, const uint8_t *body,
+int cfs_ms_view_read(struct cfs_tx *t, const struct cfs_meta_op *op, const uint8_t *body,
 		     uint32_t len, struct cfs_ms_out *o);
 
 /* ---- snapshot.c, snapdir.c, schedule.c ---- */
@@ -295,7 +295,7 @@ int cfs_ms_trash_expire(struct cfs_tx *t, uint64_t volume, uint64_t before_ns);
 int cfs_ms_trash_find(struct cfs_tx *t, const struct cfs_volume_call *call, uint64_t *ret_volume,
 		      struct cfs_trash_entry *ret);
 /* 0 if the caller may see this entry below @top, else ENOENT. */
-int cfs_ms_trash_visible(struct cfs_tx *t, const struct cfs_caller *caller, uint64_t top,
+int cfs_ms_trash_visible(struct cfs_tx *t, const struct cfs_meta_caller *caller, uint64_t top,
 			 const struct cfs_trash_entry *entry);
 /* The first entry at or after *id. */
 int cfs_ms_trash_next(struct cfs_tx *t, uint64_t root, uint64_t *id, struct cfs_trash_entry *ret,

@@ -15,7 +15,7 @@
 #define CALLS_MAX 4u /* to different servers, so that a silent former leader delays nothing */
 
 struct report_call {
-	struct cfs_agent *agent;
+	struct cfs_shard_agent *agent;
 	struct cfs_shard_view *known; /* NULL: idle */
 	struct cfs_peer_call call;
 	uint64_t sent_ns;
@@ -23,7 +23,7 @@ struct report_call {
 	uint8_t body[sizeof(struct cfs_shard_report)];
 };
 
-struct cfs_agent {
+struct cfs_shard_agent {
 	struct cfs_cluster_node *node;
 	struct cfs_timer timer;
 	struct cfs_eraser *eraser;
@@ -45,7 +45,7 @@ struct cfs_agent {
 	     (slot)++)                                                                     \
 		if ((slot)->runner)
 
-static uint64_t now(const struct cfs_agent *a)
+static uint64_t now(const struct cfs_shard_agent *a)
 {
 	return cfs_clock_boot_ns(a->node->host->p.clock);
 }
@@ -80,7 +80,7 @@ static const struct cfs_shard_member *find_own(const struct cfs_host *host,
 	return NULL;
 }
 
-static void follow_entry(struct cfs_agent *a, const struct disks *disks, uint32_t shard)
+static void follow_entry(struct cfs_shard_agent *a, const struct disks *disks, uint32_t shard)
 {
 	struct cfs_host *host = a->node->host;
 	struct slot *slot = &a->slots[shard];
@@ -111,7 +111,7 @@ static void follow_entry(struct cfs_agent *a, const struct disks *disks, uint32_
 }
 
 /* Meanwhile a former member or the eraser would delete the seed's checkpoint. */
-static bool seed_waits(struct cfs_agent *a, uint32_t shard)
+static bool seed_waits(struct cfs_shard_agent *a, uint32_t shard)
 {
 	const struct cfs_host *host = a->node->host;
 	const struct cfs_shard_entry *e = &cfs_directory_view(host->directory)->table.shards[shard];
@@ -131,7 +131,7 @@ static bool seed_waits(struct cfs_agent *a, uint32_t shard)
 }
 
 /* The file of a rejected seed stays until its journal is given up, so that the note does. */
-static void remove_spent_seed(struct cfs_agent *a, uint32_t shard)
+static void remove_spent_seed(struct cfs_shard_agent *a, uint32_t shard)
 {
 	const struct cfs_host *host = a->node->host;
 
@@ -145,7 +145,7 @@ static void remove_spent_seed(struct cfs_agent *a, uint32_t shard)
 	a->spent[shard] = 0;
 }
 
-static void follow_view(struct cfs_agent *a)
+static void follow_view(struct cfs_shard_agent *a)
 {
 	const struct cfs_host *host = a->node->host;
 	struct disks disks = { .count = cfs_service_n_targets(host->service) };
@@ -192,7 +192,7 @@ static void answered(struct cfs_peer_call *peer_call, int err, struct cfs_msg *r
 	follow_view(call->agent);
 }
 
-static void send_report(struct cfs_agent *a, const struct cfs_shard_report *report)
+static void send_report(struct cfs_shard_agent *a, const struct cfs_shard_report *report)
 {
 	const struct cfs_host *host = a->node->host;
 	struct report_call *idle = NULL;
@@ -222,7 +222,7 @@ static void send_report(struct cfs_agent *a, const struct cfs_shard_report *repo
 
 static void tick(struct cfs_timer *timer)
 {
-	struct cfs_agent *a = cfs_container_of(timer, struct cfs_agent, timer);
+	struct cfs_shard_agent *a = cfs_container_of(timer, struct cfs_shard_agent, timer);
 	const struct cfs_host *host = a->node->host;
 	struct cfs_shard_report report;
 
@@ -257,9 +257,9 @@ static void tick(struct cfs_timer *timer)
 
 /* ---- the node's calls ---- */
 
-struct cfs_agent *cfs_agent_new(struct cfs_cluster_node *node)
+struct cfs_shard_agent *cfs_agent_new(struct cfs_cluster_node *node)
 {
-	struct cfs_agent *a = calloc(1, sizeof(*a));
+	struct cfs_shard_agent *a = calloc(1, sizeof(*a));
 
 	if (!a)
 		return NULL;
@@ -273,7 +273,7 @@ struct cfs_agent *cfs_agent_new(struct cfs_cluster_node *node)
 	return NULL;
 }
 
-void cfs_agent_start(struct cfs_agent *a)
+void cfs_agent_start(struct cfs_shard_agent *a)
 {
 	for (uint32_t i = 1; i < CFS_SHARDS_MAX; i++)
 		a->seeds[i] = cfs_seed_file_read(a->node->host->state_dir, i);
@@ -281,14 +281,14 @@ void cfs_agent_start(struct cfs_agent *a)
 		cfs_timer_set(a->node->host->p.clock, &a->timer, now(a) + TICK_NS);
 }
 
-struct cfs_runner *cfs_agent_runner(const struct cfs_agent *a, uint32_t shard)
+struct cfs_runner *cfs_agent_runner(const struct cfs_shard_agent *a, uint32_t shard)
 {
 	struct cfs_runner *r = a->slots[shard].runner;
 
 	return r && cfs_runner_serves(r) ? r : NULL;
 }
 
-bool cfs_agent_uses_target(const struct cfs_agent *a, uint32_t target)
+bool cfs_agent_uses_target(const struct cfs_shard_agent *a, uint32_t target)
 {
 	for_each_running(slot, a)
 		if (slot->member.target == target && !cfs_runner_has_ended(slot->runner))
@@ -296,7 +296,7 @@ bool cfs_agent_uses_target(const struct cfs_agent *a, uint32_t target)
 	return false;
 }
 
-void cfs_agent_notes(const struct cfs_agent *a, struct cfs_notes *notes)
+void cfs_agent_notes(const struct cfs_shard_agent *a, struct cfs_notes *notes)
 {
 	cfs_eraser_notes(a->eraser, notes);
 	for (uint32_t i = 0; i < CFS_SHARDS_MAX; i++)
@@ -315,13 +315,13 @@ void cfs_agent_notes(const struct cfs_agent *a, struct cfs_notes *notes)
 				      strerror(-a->slots[i].err));
 }
 
-void cfs_agent_checkpoint(const struct cfs_agent *a)
+void cfs_agent_checkpoint(const struct cfs_shard_agent *a)
 {
 	for_each_running(slot, a)
 		cfs_runner_checkpoint(slot->runner);
 }
 
-bool cfs_agent_retire(const struct cfs_agent *a)
+bool cfs_agent_retire(const struct cfs_shard_agent *a)
 {
 	bool under_way = false;
 
@@ -330,7 +330,7 @@ bool cfs_agent_retire(const struct cfs_agent *a)
 	return under_way;
 }
 
-void cfs_agent_stop(struct cfs_agent *a)
+void cfs_agent_stop(struct cfs_shard_agent *a)
 {
 	cfs_timer_cancel(a->node->host->p.clock, &a->timer);
 	cfs_eraser_close(a->eraser);
@@ -338,7 +338,7 @@ void cfs_agent_stop(struct cfs_agent *a)
 		cfs_runner_stop(slot->runner);
 }
 
-bool cfs_agent_busy(const struct cfs_agent *a)
+bool cfs_agent_busy(const struct cfs_shard_agent *a)
 {
 	for_each_running(slot, a)
 		if (!cfs_runner_has_ended(slot->runner))
@@ -346,14 +346,14 @@ bool cfs_agent_busy(const struct cfs_agent *a)
 	return cfs_eraser_busy(a->eraser);
 }
 
-void cfs_agent_abandon(const struct cfs_agent *a)
+void cfs_agent_abandon(const struct cfs_shard_agent *a)
 {
 	cfs_eraser_abandon(a->eraser);
 	for_each_running(slot, a)
 		cfs_runner_abandon(slot->runner);
 }
 
-void cfs_agent_free(struct cfs_agent *a)
+void cfs_agent_free(struct cfs_shard_agent *a)
 {
 	if (!a)
 		return;

@@ -10,24 +10,24 @@
 #include "server/cluster/cluster.h"
 #include "server/node/sharding/runner.h"
 
-struct cfs_agent;
+struct cfs_shard_agent;
 
 /* NULL if out of memory. */
-struct cfs_agent *cfs_agent_new(struct cfs_cluster_node *node);
-void cfs_agent_start(struct cfs_agent *a);
+struct cfs_shard_agent *cfs_agent_new(struct cfs_cluster_node *node);
+void cfs_agent_start(struct cfs_shard_agent *a);
 /* NULL unless this node serves the shard now. */
-struct cfs_runner *cfs_agent_runner(const struct cfs_agent *a, uint32_t shard);
+struct cfs_runner *cfs_agent_runner(const struct cfs_shard_agent *a, uint32_t shard);
 /* Whether a member has its journal open on this target. */
-bool cfs_agent_uses_target(const struct cfs_agent *a, uint32_t target);
-void cfs_agent_notes(const struct cfs_agent *a, struct cfs_notes *notes);
+bool cfs_agent_uses_target(const struct cfs_shard_agent *a, uint32_t target);
+void cfs_agent_notes(const struct cfs_shard_agent *a, struct cfs_notes *notes);
 
 /* Each does to all members what runner.h describes. */
-void cfs_agent_checkpoint(const struct cfs_agent *a);
-bool cfs_agent_retire(const struct cfs_agent *a);
-void cfs_agent_stop(struct cfs_agent *a);
-bool cfs_agent_busy(const struct cfs_agent *a);
-void cfs_agent_abandon(const struct cfs_agent *a);
+void cfs_agent_checkpoint(const struct cfs_shard_agent *a);
+bool cfs_agent_retire(const struct cfs_shard_agent *a);
+void cfs_agent_stop(struct cfs_shard_agent *a);
+bool cfs_agent_busy(const struct cfs_shard_agent *a);
+void cfs_agent_abandon(const struct cfs_shard_agent *a);
 /* Accepts NULL. */
-void cfs_agent_free(struct cfs_agent *a);
+void cfs_agent_free(struct cfs_shard_agent *a);
 
 #endif

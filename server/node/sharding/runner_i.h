@@ -36,7 +36,7 @@ struct cfs_runner {
 	struct cfs_destage *destage;
 	struct cfs_shard_health *health;
 	struct cfs_scoped_bucket bucket;
-	struct cfs_tier *tier; /* NULL until it first leads with a bucket */
+	struct cfs_s3_tier *tier; /* NULL until it first leads with a bucket */
 	struct cfs_list conns;
 	struct cfs_timer timer;
 	bool begun, compacts, tiering;

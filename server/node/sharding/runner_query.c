@@ -50,7 +50,7 @@ void cfs_runner_query(struct cfs_port *port, struct cfs_msg *msg)
 	const uint16_t op = cfs_le16_to_cpu(msg->hdr.opcode);
 	const struct cfs_replica *replica = port->replica;
 	const struct cfs_runner *r = replica->arg;
-	struct cfs_tier *tier = r->tiering ? r->tier : NULL;
+	struct cfs_s3_tier *tier = r->tiering ? r->tier : NULL;
 
 	if (op == CFS_OP_SHARD_OBJECTS)
 		cfs_owner_serve_objects(replica->meta, port->caller, msg);

@@ -18,7 +18,7 @@ static double flash_share(void *runner)
 	return cfs_replica_flash_share(&((struct cfs_runner *)runner)->replica);
 }
 
-static struct cfs_tier *make_tier(struct cfs_runner *r)
+static struct cfs_s3_tier *make_tier(struct cfs_runner *r)
 {
 	struct cfs_tier_params p = { .clock = r->host.p.clock,
 				     .service = r->host.service,

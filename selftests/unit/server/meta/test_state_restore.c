@@ -75,7 +75,7 @@ static void only_named_files_remain(void **arg)
 {
 	static struct cfs_tier_placed placed[OBJECTS];
 	struct cfs_restore_blob blob = { 2, OBJECTS * BLOCK, OBJECTS - 1000, placed, false };
-	const struct cfs_tier_state *tier;
+	const struct cfs_s3_state *tier;
 	struct cfs_tier_object object;
 	struct cfs_blob twin;
 	struct cfs_oid renamed;

@@ -19,7 +19,7 @@
 
 static const struct row {
 	struct cfs_end_state own, peer;
-	enum cfs_step_kind kind;
+	enum cfs_agent_step_kind kind;
 	uint64_t serial;
 } rows[] = {
 	{ END(PRIMARY, 1), END(REPLICA, 1), CFS_STEP_WAIT, 0 },
@@ -50,7 +50,7 @@ static void test_table(void **state)
 {
 	(void)state;
 	for (size_t i = 0; i < CFS_ARRAY_SIZE(rows); i++) {
-		const struct cfs_step step = cfs_roles_decide(&rows[i].own, &rows[i].peer);
+		const struct cfs_agent_step step = cfs_roles_decide(&rows[i].own, &rows[i].peer);
 
 		if (step.kind != rows[i].kind || step.serial != rows[i].serial)
 			fail_msg("row %zu: step %d, serial %d", i, (int)step.kind,
@@ -85,7 +85,7 @@ static struct cfs_end_state nth_state(unsigned n)
 
 static bool is_safe(const struct cfs_end_state *a, const struct cfs_end_state *b)
 {
-	const struct cfs_step own = cfs_roles_decide(a, b), peer = cfs_roles_decide(b, a);
+	const struct cfs_agent_step own = cfs_roles_decide(a, b), peer = cfs_roles_decide(b, a);
 	const bool same_base = a->mirror.base.serial == b->mirror.base.serial;
 
 	switch (own.kind) {

@@ -34,7 +34,7 @@ static void put(uint64_t off, uint64_t len, unsigned *seed, uint64_t *in_slabs)
 
 static void check_export(uint64_t off, uint64_t end)
 {
-	struct cfs_slab *slab = cfs_cachefile_slab(&store, &cf, off, end);
+	struct cfs_cache_slab *slab = cfs_cachefile_slab(&store, &cf, off, end);
 	cfs_le32 crcs[CFS_OBJECT_CRCS];
 	struct cfs_file_range file;
 

@@ -16,7 +16,7 @@ static void test_rows(void **state)
 {
 	(void)state;
 	for (uint32_t opcode = 0; opcode <= UINT16_MAX; opcode++) {
-		const struct cfs_op *op = cfs_op_of((uint16_t)opcode);
+		const struct cfs_meta_op *op = cfs_op_of((uint16_t)opcode);
 		const bool mutation = op->kind == CFS_OP_KIND_MUTATION;
 
 		assert_int_equal(mutation, cfs_op_mutates(opcode));

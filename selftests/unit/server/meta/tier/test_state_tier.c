@@ -264,7 +264,7 @@ static void change_tier(struct cfs_rng *rng)
 /* Entries free few extents, so that PURGE and new extent maps take part. */
 static void test_random(void **unused)
 {
-	const struct cfs_tier_state *tier;
+	const struct cfs_s3_state *tier;
 	uint64_t files[FILES];
 	struct cfs_rng rng;
 
