@@ -40,7 +40,7 @@ install: all				## into DESTDIR, below PREFIX=/usr/local
 	install -D -m 644 deploy/systemd/modules-load.conf $(DESTDIR)$(MODULESLOADDIR)/claudefs.conf
 	install -D -m 755 deploy/systemd/claudefs-generator.sh $(DESTDIR)$(GENERATORDIR)/claudefs-generator
 	$(if $(UNIT_FILES),install -d $(DESTDIR)$(UNITDIR))
-	$(foreach u,$(UNIT_FILES),sed 's|@BINDIR@|$(BINDIR)|g; s|@SBINDIR@|$(SBINDIR)|g' $(u) >$(DESTDIR)$(UNITDIR)/$(notdir $(u))$(newline))
+	$(foreach u,$(UNIT_FILES),sed 's|@BINDIR@|$(BINDIR)|g; s|@SBINDIR@|$(SBINDIR)|g' $(u) | install -m 644 /dev/stdin $(DESTDIR)$(UNITDIR)/$(notdir $(u))$(newline))
 
 define newline
 
