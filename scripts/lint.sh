@@ -1,6 +1,7 @@
 #!/bin/bash
-# lint.sh [--list] (`make lint`): clang-format, clang-tidy, shellcheck and ruff on the files added
+# lint.sh [--changed] [--list] (`make lint`): clang-format, clang-tidy, shellcheck and ruff on the files added
 # since the release (release.sh), untracked ones included. A released file is exempt, also after a move.
+# --changed also leaves out files whose content passed in commit $PASSED, unless the rules have changed.
 # Runs at the top of a checkout. LINT_CFLAGS and LINT_BPF_FLAGS hold the compiler flags.
 # LINT_QUICK=1 leaves out clang-tidy's path-sensitive analyzer. With it, the shell linter reads the
 # files that a script sources only if the script has findings without them.
@@ -8,6 +9,7 @@ set -euo pipefail
 # shellcheck source=scripts/release.sh
 . "$(dirname "$0")/release.sh"
 export LC_ALL=C
+PASSED=${CLAUDEFS_LINT_PASSED:-4779bb0b0776e65dc6bb9930ae3149c824c7a8fc}
 
 git() { command git -c core.quotePath=false "$@"; }
 
@@ -29,6 +31,26 @@ new_files() { # COMMIT
 		while IFS= read -r file; do [ ! -f "$file" ] || printf '%s\n' "$file"; done
 }
 
+changed_only() { # filters a list of files
+	local files
+	mapfile -t files
+	[ ${#files[@]} != 0 ] || return 0
+	paste <(printf '%s\n' "${files[@]}" | git hash-object --stdin-paths) <(printf '%s\n' "${files[@]}") |
+		awk -F'\t' 'NR == FNR {split($1, word, " "); passed[word[3]]; next} !($1 in passed) {print $2}' \
+			<(git ls-tree -r "$PASSED") -
+}
+
+# clang-tidy sees a header only through a source. Adds one for each header that none of them includes.
+add_includers() {
+	local header candidates line
+	mapfile -t candidates < <(new_files "$RELEASE" | grep '\.c$' | grep -vE '^(bpf|client/nfs|tools/fio)/')
+	for header in "${headers[@]}"; do
+		line="^#include [\"<](${header#user/}|${header#include/}|${header##*/})[\">]"
+		grep -qE "$line" "${sources[@]}" /dev/null ||
+			mapfile -t -O ${#sources[@]} -n 1 sources < <(grep -lE "$line" "${candidates[@]}" /dev/null)
+	done
+}
+
 tidy() { # FLAGS FILE...
 	local flags filter
 	read -ra flags <<<"$1"
@@ -42,11 +64,10 @@ tidy() { # FLAGS FILE...
 }
 
 check_scripts() { # FILE...
-	local suspects=() script
-	for script; do
-		[ "${LINT_QUICK-}" ] && shellcheck -e SC1090,SC1091 "$script" >/dev/null || suspects+=("$script")
-	done
-	[ ${#suspects[@]} = 0 ] || shellcheck -x -f gcc "${suspects[@]}"
+	[ $# -gt 0 ] || return 0
+	# shellcheck disable=SC2016 # the inner shell expands them
+	printf '%s\0' "$@" | xargs -0 -n 1 -P "$(nproc)" sh -c \
+		'{ [ "${LINT_QUICK-}" ] && shellcheck -e SC1090,SC1091 "$0" >/dev/null; } || shellcheck -x -f gcc "$0"'
 }
 
 check_python() { # FILE...
@@ -63,8 +84,13 @@ if ! release_in_history .; then
 	echo "lint: commit ${RELEASE:0:7} is not in this checkout: use a full git clone" >&2
 	exit 2
 fi
+select=cat
+if [ "${1-}" = --changed ]; then
+	shift
+	! git diff --quiet "$PASSED" -- .clang-format .clang-tidy .shellcheckrc ruff.toml 2>/dev/null || select=changed_only
+fi
 if [ "${1-}" = --list ]; then
-	new_files "$RELEASE"
+	new_files "$RELEASE" | $select
 	exit
 fi
 
@@ -82,8 +108,9 @@ while IFS= read -r file; do
 	*.sh | *.bash) scripts+=("$file") ;;
 	*) ! grep -qIE '^#!.*[/ ](ba)?sh\b' <(head -n 1 "$file") || scripts+=("$file") ;;
 	esac
-done < <(new_files "$RELEASE")
-mapfile -t python < <(new_files "$RELEASE_LATEST" | grep '\.py$')
+done < <(new_files "$RELEASE" | $select)
+[ $select = cat ] || add_includers
+mapfile -t python < <(new_files "$RELEASE_LATEST" | grep '\.py$' | $select)
 
 failed=()
 [ ${#formatted[@]} = 0 ] || clang-format --dry-run -Werror "${formatted[@]}" || failed+=(clang-format)

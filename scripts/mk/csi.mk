@@ -17,7 +17,7 @@ $(B)/proto/%.pb-c.c $(B)/proto/%.pb-c.h: tools/csi/%.proto
 	$(Q)mkdir -p $(@D) && protoc -Itools/csi -I/usr/include --c_out=$(@D) $<
 $(CSI_MESSAGES): $(O)/obj/proto/%.o: $(B)/proto/%.pb-c.c
 	$(Q)mkdir -p $(@D) && $(CC) $(CPPFLAGS_ALL) $(CFLAGS_ALL) -c $< -o $@
-$(CSI_OBJECTS) $(call obj,selftests/fuzz/fuzz_csi.c) lint check-clang: $(CSI_HEADERS)
+$(CSI_OBJECTS) $(call obj,selftests/fuzz/fuzz_csi.c) check-clang: $(CSI_HEADERS)
 
 $(CSI): private LDLIBS_ALL += $(SHARED_LIB) $(CSI_LIBS) -lmount -Wl,-rpath,'$$ORIGIN/../lib'
 $(CSI): $(call obj,tools/claudefs/volume/call.c)

@@ -1,5 +1,5 @@
 # test.mk: the three test lanes and the linters; see docs/internals/testing.md.
-.PHONY: test test-vm test-long test-tiers tests-build gate-programs check-clang lint
+.PHONY: test test-vm test-long test-tiers tests-build gate-programs check-clang lint lint-changed
 
 TEST_VARIANTS := release asan fuzz tsan
 
@@ -8,16 +8,17 @@ define run_tests
 	+@scripts/deps.sh $(or $(3),test) && $(MAKE) --no-print-directory tests-build TEST_VARIANTS='$(1)' || \
 		{ echo "the build failed"; echo "0 passed, 1 failed, 0 skipped"; exit 1; }
 	$(if $(findstring long,$(2))$(findstring csi,$(T)),@scripts/kubernetes.sh fetch || echo "the csi cases are skipped")
-	@selftests/run.sh $(2) $(if $(T),'$(T)')
+	+$(if $(or $(findstring gate,$(2)),$(findstring ganesha,$(T))),@$(MAKE) --no-print-directory VARIANT=release CC=gcc fsal || true)
+	@selftests/run.sh $(2) $(if $(RESUME),--resume) $(if $(FAILED),--failed) $(if $(T),'$(T)')
 endef
 
 test:						## the test gate; T=pattern runs the matching cases of any lane
 	$(call run_tests,$(if $(T),$(TEST_VARIANTS),gate asan),$(if $(T),,--lane gate),$(if $(T),,gate))
 
-test-vm:					## the tests that boot a virtual machine
+test-vm:					## the tests that boot a virtual machine; T=pattern, RESUME=1 or FAILED=1 runs a part
 	$(call run_tests,release asan,--lane vm)
 
-test-long:					## fresh seeds, fuzzing, TSan, kill loops, packages, upgrade
+test-long:					## fresh seeds, fuzzing, TSan, kill loops, packages, upgrade; T=, RESUME=1, FAILED=1 as above
 	$(call run_tests,$(TEST_VARIANTS),--lane long)
 
 test-tiers:					## the POSIX, model, coherence, kill and crash suites in every tier, at full length
@@ -39,8 +40,15 @@ check-clang: $(SKELETONS)			## every source passes clang without a warning; buil
 	@printf '%s\n' $(OBJECTS:$(O)/obj/%.o=%.c) | xargs -n 16 -P "$$(nproc)" \
 		clang -fsyntax-only $(CPPFLAGS_ALL) $(CFLAGS_ALL)
 
-lint: $(SKELETONS)				## clang-format, clang-tidy, shellcheck and ruff on files added since the release
+define run_lint
 	@hash git clang-format clang-tidy shellcheck 2>/dev/null || scripts/deps.sh gate
-	@LINT_CFLAGS='-std=gnu11 $(CPPFLAGS_ALL)' LINT_BPF_FLAGS='$(BPF_FLAGS)' scripts/lint.sh
+	@LINT_CFLAGS='-std=gnu11 $(CPPFLAGS_ALL)' LINT_BPF_FLAGS='$(BPF_FLAGS)' $(1)
+endef
+
+lint: check-clang				## clang's warnings; clang-format, clang-tidy, shellcheck and ruff on files added since the release
+	$(call run_lint,scripts/lint.sh)
+
+lint-changed: check-clang			## the same for CI: without the static analyzer, and on changed files only
+	$(call run_lint,LINT_QUICK=1 scripts/lint.sh --changed)
 
 $(O)/selftests/fuzz/fuzz_access: LDLIBS_ALL += -lcmocka

@@ -1,15 +1,17 @@
 #!/bin/bash
-# `make lint` passes. Each linter rejects a bad new file; released files are exempt, also when moved.
+# Each linter rejects a bad new file; released files are exempt, also when moved. In the long lane,
+# `make lint` passes.
 # lane: gate,long
-# timeout: 10800
+# timeout: 1200
 # parallel: background
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 # shellcheck source=scripts/release.sh
 . "$T_TOP/scripts/release.sh"
 
-! in_gate || export LINT_QUICK=1
-if release_in_history "$T_TOP"; then
+if in_gate; then
+	export LINT_QUICK=1
+elif release_in_history "$T_TOP"; then
 	try "make lint" env -u MAKEFLAGS -u MAKELEVEL make -s -C "$T_TOP" lint
 else
 	skip "the released commit is not in this checkout" "make lint"
@@ -58,5 +60,18 @@ else
 fi
 echo '#include "bad.h"' >user.c
 rejects clang-tidy bad.h '#define TWICE(x) x * 2\n'
+
+echo '#define TWICE(x) (2 * (x))' >twice.h
+echo '#include "twice.h"' >user.c
+commit passed
+CLAUDEFS_LINT_PASSED=$(git rev-parse HEAD)
+export CLAUDEFS_LINT_PASSED
+git mv old.c elsewhere.c
+echo 'int edited;' >'with space.c'
+is "$(lint --changed --list)" 'with space.c' "--changed leaves out content that has passed"
+echo '#define TWICE(x) x * 2' >twice.h
+fails "and checks a changed header through an unchanged source" 'twice.h:.*findings from clang-tidy$' lint --changed
+echo '# changed' >>.clang-tidy
+like "$(lint --changed --list)" elsewhere.c "changed rules apply to every file"
 like "$(CLAUDEFS_RELEASE=0000000 lint)" "use a full git clone" "missing history is reported"
 done_testing
