@@ -7,7 +7,7 @@
 
 mkdir -p tree/selftests/lib tree/selftests/c
 cp "$T_TOP/selftests/run.sh" tree/selftests/
-cp "$T_TOP"/selftests/lib/{tap,aws_env}.sh tree/selftests/lib/
+cp -r "$T_TOP"/selftests/lib/{tap.sh,aws_env.sh,runner} tree/selftests/lib/
 fresh() { # NAME LINE...: the only case of the tree
 	rm -f tree/selftests/c/*
 	printf '%s\n' '#!/bin/bash' "# lane: ${LANES-gate}" "${@:2}" >"tree/selftests/c/$1.sh"
@@ -76,12 +76,15 @@ fresh again '[ -e "$T_TOP/second" ] || { touch "$T_TOP/second"; echo "a fault be
 expect "1 passed, 0 failed, 0 skipped rc=0" "c/again once more: a fault below" "a fault of the machine below: once more"
 fresh again 'echo "a fault below" >"$T_DIR/again"; echo 1..1; echo "not ok 1"; exit 1'
 expect "0 passed, 1 failed, 0 skipped rc=1" "once more: a fault below" "and no more than that"
-fresh tap '. "$T_TOP/selftests/lib/tap.sh"' 'cleanup echo cleaned' 'is 1 1 a; is 1 2 b; try c true; fails d false' \
-	'fails e sh -c "ulimit -c 0; kill -SEGV \$\$"; skip reason f; done_testing'
+fresh tap '. "$T_TOP/selftests/lib/tap.sh"' 'cleanup echo cleaned' 'is 1 1 a; is 1 2 b; try c true; fails d "" false' \
+	'fails e "" sh -c "ulimit -c 0; kill -SEGV \$\$"; skip reason f; done_testing'
 expect "3 passed, 2 failed, 1 skipped rc=1" "wanted: 2" "tap.sh"
 fresh vacuous '. "$T_TOP/selftests/lib/tap.sh"' 'is "$(exit 2)" "" failed' 'is "$(false)" "" failed' 'is "$(true)" "$(true)" empty' 'like "" "x*" empty' \
 	'like "$(echo x; no-such-command 2>&1)" x missing' 'is "$(grep x /dev/null)" "" "no match"' 'is "$(true)" "" silent' done_testing
 expect "2 passed, 5 failed, 0 skipped rc=1" "both values are empty" "an assertion fails on a failed command or on empty values"
+fresh errors '. "$T_TOP/selftests/lib/tap.sh"' 'fails right "No such" ls none' 'fails other "denied" ls none' 'fails noisy "" grep x none' \
+	'fails hang "" timeout 0.01 sleep 9' 'lacks right x echo y' 'lacks found x echo x' 'lacks failed x false' 'lacks regex "(" true' done_testing
+expect "2 passed, 6 failed, 0 skipped rc=1" "wanted: denied" "fails needs the expected error, and lacks a command that works"
 fresh forgot '. "$T_TOP/selftests/lib/tap.sh"' 'ok a'
 expect "1 passed, 1 failed, 0 skipped rc=1" "without done_testing" "tap.sh notices an early end"
 from() { fresh from '. "$T_TOP/selftests/lib/tap.sh"' "tap_from printf '$1'" 'ok after; done_testing'; }
@@ -108,7 +111,42 @@ try "which is fresh unless it is given" test "$(drawn --lane long)" != "$(drawn 
 is "$(drawn --lane vm)" "" "a case stays out of other lanes"
 like "$(run --lane slow)" "unknown lane 'slow'" "an unknown lane is refused"
 like "$(T_SEED=x run)" "T_SEED must be a number" "so is a bad seed"
+like "$(run --again)" "unknown option '--again'" "and an unknown option"
+
+also() { printf '%s\n' '#!/bin/bash' '# lane: long' "${@:2}" | install /dev/stdin "tree/selftests/c/$1.sh"; } # NAME LINE...
+ran() { : >tree/ran && run --lane long "$@" | tail -n 1 && sort tree/ran | xargs; }
+NOTE='echo "${T_DIR##*/}$T_SEED" >>"$T_TOP/ran"; echo 1..1'
+LANES=long fresh a "$NOTE; echo ok 1"
+also b "$NOTE" '[ -e "$T_TOP/fixed" ] && echo ok 1'
+also c "$NOTE" '[ -e "$T_TOP/fixed" ] || exec sleep 100' 'echo ok 1'
+T_SEED=7 B=$T_DIR/tree/build tree/selftests/run.sh --lane long >/dev/null 2>&1 &
+wait_for 60 grep -q c7 tree/ran
+stop_pid $!
+touch tree/fixed
+is "$(ran --failed)" $'2 passed, 0 failed, 0 skipped\nb7' "--failed repeats only what failed, with its seed"
+is "$(ran --resume)" $'3 passed, 0 failed, 0 skipped\nc7' "--resume runs what an interrupted lane left"
+is "$(T_SEED=8 ran 'c/[ab]')" $'2 passed, 0 failed, 0 skipped\na8 b8' "without them, all matching cases run"
+
+if [ "$T_ISOLATED" ]; then
+	fresh private 'echo 1..1; setpriv --reuid 4711 ls "$T_DIR" "$T_TOP/selftests" && echo ok 1'
+	chmod 700 tree
+	expect "1 passed, 0 failed, 0 skipped rc=0" "" "other users reach a case below a private directory"
+	is "$(stat -c %a tree)" 700 "which stays private outside of the case"
+	chmod 755 tree
+	fresh accounts 'echo 1..1; [ "$(getent passwd root 1001 | cut -d: -f1) $(uname -n)" = "root testhost" ] && echo ok 1'
+	{ cat /etc/passwd && echo 'somebody:x:1001:1001::/:/bin/sh'; } >passwd && mount --bind passwd /etc/passwd
+	expect "1 passed, 0 failed, 0 skipped rc=0" "" "a case sees neither the machine's users nor its name"
+fi
+
+# Each of four cases waits until all have started. The runner's /proc/stat says that the CPUs are free.
+rm tree/selftests/c/*
+for name in a b c d; do
+	also $name '# parallel: yes' '. "$T_TOP/selftests/lib/tap.sh"' 'touch "$T_TOP/up.${T_DIR##*/}"' \
+		'try all wait_for 30 ls "$T_TOP"/up.{a,b,c,d}; done_testing'
+done
+sed -i 's,</proc/stat,<<<"cpu 0 0 0 $now_ms 0 0 0 0",' tree/selftests/lib/runner/queue.sh
+JOBS=2 expect "4 passed, 0 failed, 0 skipped rc=0" "" "a waiting case holds no CPU slot"
 is "$(run nothing-like-it | tail -n 1)" "0 passed, 0 failed, 0 skipped" "a pattern that matches nothing"
-fails "is an error" run nothing-like-it
+fails "is an error" "no case.s name matches" run nothing-like-it
 rm -rf tree # or our own runner would see its crashes
 done_testing

@@ -2,6 +2,7 @@
 # Two mounts, one process: the next call on one mount sees what the last on the other did, in every kind of cache.
 # See selftests/progs/coherence.c.
 # lane: gate,long
+# oldest: gate,long
 # parallel: yes
 # timeout: 400
 # tiers: yes

@@ -3,7 +3,7 @@
 # an old clone and with a wipe; the long lane has new ones.
 # lane: gate,long
 # timeout: 900
-# parallel: yes
+# parallel: background
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 

@@ -2,7 +2,7 @@
 # The fleet simulator with seeds that follow from this run's seed, and its costs by cluster size.
 # lane: long
 # timeout: 900
-# parallel: yes
+# parallel: background
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 

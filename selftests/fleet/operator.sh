@@ -2,7 +2,7 @@
 # The fleet simulator's operator makes mistakes with disks and state directories.
 # lane: gate,long
 # timeout: 900
-# parallel: yes
+# parallel: background
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 

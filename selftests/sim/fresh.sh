@@ -2,7 +2,7 @@
 # The simulator with seeds that follow from this run's seed, in each of its modes.
 # lane: long
 # timeout: 1500
-# parallel: yes
+# parallel: background
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 

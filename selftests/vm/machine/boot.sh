@@ -133,6 +133,7 @@ log=${log:-$work/kernel.log}
 mkdir -p "$work/i/job"
 cp "$here/init" "$work/i/init"
 cp "$here/pid1" "$work/i/job/pid1"
+cp "$top/selftests/lib/runner/identity.sh" "$work/i/job/identity"
 cp "$1" "$work/i/job/script"
 chmod +x "$work/i/job/script"
 script=$1

@@ -1,0 +1,80 @@
+#!/bin/bash
+# sandbox.sh SECONDS NOTE COMMAND...: process 1 of a case's namespaces. Prepares them and runs the
+# command. Writes its status to NOTE.rc, what it left behind to NOTE.left, and its CPU time to NOTE.cpu.
+limit_s=$1 note=$2
+shift 2
+
+# Lets every user search DIR, in this mount namespace only: a tmpfs with the same entries covers it.
+cover() { # DIR
+	local entry new
+	new=$(mktemp -d "$note.XXXXXX") && mount -t tmpfs -o mode=755 cover "$new" &&
+		mount --make-unbindable "$new" || return
+	while IFS= read -rd '' entry; do
+		if [ -L "$entry" ]; then
+			cp -P "$entry" "$new"
+			continue
+		fi
+		if [ -d "$entry" ]; then mkdir "$new/${entry##*/}"; else : >"$new/${entry##*/}"; fi
+		mount --rbind "$entry" "$new/${entry##*/}"
+	done < <(find "$1" -mindepth 1 -maxdepth 1 -print0)
+	mount --make-private "$new" && mount --move "$new" "$1"
+}
+
+make_reachable() { # DIR
+	[ "$1" != / ] || return 0
+	make_reachable "$(dirname "$1")"
+	(($(stat -c 0%a "$1") & 1)) || cover "$1"
+}
+
+use_test_identity() {
+	local file
+	echo testhost >/proc/sys/kernel/hostname
+	for file in "$T_RUN"/etc/*; do [ ! -e "/etc/${file##*/}" ] || mount --bind "$file" "/etc/${file##*/}"; done
+}
+
+bpf_pins() { ls -A /sys/fs/bpf/claudefs 2>/dev/null; }
+fuse_mounts() { awk '/ - fuse(\.|blk)?/ && !/ - fusectl/ {print $5}' /proc/self/mountinfo | sort; }
+
+find_others() { # sets `others` to the case's remaining processes, as PID(NAME)
+	local dir stat
+	others=()
+	for dir in /proc/[0-9]*; do
+		case ${dir#/proc/} in "$$" | "$PPID") continue ;; esac # without namespaces, PPID is the outer timeout
+		[ "$T_ISOLATED" ] || grep -qzxF "T_DIR=$T_DIR" "$dir/environ" || continue
+		read -r stat <"$dir/stat" || continue
+		stat=${stat#*(}
+		[[ ${stat##*) } = Z* ]] || others+=("${dir#/proc/}(${stat%)*})")
+	done 2>/dev/null
+}
+
+if [ "$T_ISOLATED" ]; then
+	mount -t bpf bpf /sys/fs/bpf 2>/dev/null # a private one, if the kernel has any
+	for dir in "$T_BIN" "$T_DIR"; do [ ! -d "$dir" ] || make_reachable "$(realpath "$dir")"; done
+fi
+if [ "$T_ISOLATED" = net ]; then # the other cases may install packages, which adds accounts
+	ip link set lo up
+	use_test_identity
+fi
+mounts=$(fuse_mounts) pins=$(bpf_pins)
+cd "$T_DIR" || exit 1
+if [ "$T_PARALLEL" = background ]; then # with autogroups, the session's priority is what counts
+	renice -n 19 -p $$ >/dev/null
+	[ ! -w /proc/self/autogroup ] || echo 19 >/proc/self/autogroup
+fi
+ulimit -c 1000000
+timeout -k 10 "$limit_s" "$@" </dev/null
+rc=$?
+
+for ((i = 0; i < 30 * ${T_SLOW:-1}; i++)); do # a daemon that was told to stop may take a moment
+	find_others
+	[ ${#others[@]} != 0 ] || break
+	sleep 0.1
+done
+mounts=$(comm -13 <(echo "$mounts") <(fuse_mounts)) pins=$(comm -13 <(echo "$pins") <(bpf_pins))
+if [ -z "$T_ISOLATED" ]; then # no namespace takes them along
+	xargs -r umount -l <<<"$mounts"
+	for process in "${others[@]}"; do kill -KILL "${process%%(*}" 2>/dev/null; done
+fi
+printf '%s' "${others:+ processes ${others[*]}}${mounts:+ mounts $mounts}${pins:+ /sys/fs/bpf/claudefs/$pins}" >"$note.left"
+times >"$note.cpu"
+echo "$rc" >"$note.rc"
