@@ -37,7 +37,7 @@ try "it has the kernel's signature" python3 split.py "$kernel/claudefs_fuse.ko" 
 verify() { openssl cms -verify -binary -inform DER -in signature -content "$1" -certfile cert.pem -noverify -nointern -out /dev/null; }
 try "which is good" verify content
 printf X | dd of=content bs=1 seek=5000 conv=notrunc status=none
-fails "and not for one that was changed" verify content
+fails "and not for one that was changed" "[Vv]erif.* failure" verify content
 
 # ---- DKMS
 dkms_root() { # a root like the one that kernels' modules are built in, with dkms, which we may change

@@ -59,7 +59,7 @@ intact "nothing is lost to the disks"
 diag "a disk that is wiped while in use"
 dd if=/dev/zero of=up/node1/store.img bs=1M count=64 conv=notrunc,fsync status=none
 try "health reports it" wait_for 60 says '^health +degraded'
-fails "no other server may stop" claudefs node ok-to-stop 2 $third
+fails "no other server may stop" "replica|quorum|too few nodes|being recovered" claudefs node ok-to-stop 2 $third
 stop 1 2>/dev/null
 format 1 >format.log
 start 1

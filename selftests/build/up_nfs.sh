@@ -27,5 +27,5 @@ like "$(NFS=1 up)" "^already up.*nfs: " "a second call changes nothing"
 like "$(NFS=0 up)" "run make down first" "the gateway cannot be changed while it runs"
 like "$(down)" "^down" "all stop"
 is "$(pgrep -cf "$UP/")" 0 "no process is left"
-is "$(up | grep -c nfs:)" 0 "the next start has no gateway"
+lacks "the next start has no gateway" nfs: up
 done_testing

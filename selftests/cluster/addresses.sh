@@ -17,7 +17,7 @@
 
 T_TLS=1 SERVER_SIZE=256M
 remembers() { grep -qs ":951$2\$" "state$1/members"; } # SERVER OTHER
-gone() { [ -z "$(node_field "$1" id)" ] || node_is "$1" waiting; }
+gone() { node_is "$1" "" || node_is "$1" waiting; }
 addresses_are() { # of the nodes 2 to 5 in the map, and of the first three in Raft's configuration
 	[ "$(for i in 2 3 5 4; do node_field $i address; done | xargs)" = "$*" ] &&
 		[ "$(CLUSTER_ADDR=$NODES_ADDR cluster_status '*(m["address"] for m in sorted(s["members"], key=lambda m: m["id"]))')" = "${*:1:3}" ]

@@ -55,7 +55,7 @@ is "$(health "$other" | grep '^! unreachable:')" "! unreachable: $path" \
 	"with one replica corrupt and one down, the file is unreachable"
 server_start "${holders[1]}"
 wait "$reader"
-read_finds_loss() { ! cat "$name" && health_is "$other" data_lost 2; }
+read_finds_loss() { [[ $(cat "$name" 2>&1 >/dev/null) = *"Input/output error" ]] && health_is "$other" data_lost 2; }
 try "a read finds the second replica corrupt" wait_for 60 read_finds_loss
 health_expect data_lost 2 1 2 3
 for i in 1 2 3; do

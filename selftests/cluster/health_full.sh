@@ -23,6 +23,6 @@ like "$(dd if=/dev/urandom of=a/rest bs=1M conv=fsync 2>&1)" "No space" "a write
 expect "a full one is degraded" "degraded.*the cluster is full.*exit 1"
 rm a/reserved a/rest
 expect "deleting files ends that" "healthy.*exit 0"
-fails "... and the warning" says "full"
+lacks "... and the warning" full claudefs health "$CLUSTER_ADDR"
 cluster_end
 done_testing

@@ -21,7 +21,7 @@ refused() { # WHAT PATTERN TOKEN
 	local out
 	out=$(join "$3" refused)
 	like "$? $(wc -l <<<"$out") $out" "^[12] 1 claudefs cluster: .*$2" "$1 is refused in one line"
-	fails "and leaves nothing behind" test -e refused
+	fails "and leaves nothing behind" "No such file" stat refused
 }
 guest() { "$T_PROGS/guest" $server "$(token client probe)"; }
 set_up() { # NUMBER TOKEN ARG...
@@ -53,7 +53,7 @@ like "$(openssl x509 -noout -subject -in red/tls.crt)" "CN ?= ?red, .*claudefs-c
 	"the certificate has the token's role and restrictions"
 try "OpenSSL accepts it" openssl verify -x509_strict -CAfile m1/ca/ca.crt red/tls.crt
 is "$(stat -c %a red/tls.key) $(cd red && echo *)" "600 ca.crl ca.crt tls.crt tls.key" "the key is private"
-fails "and stays on its machine" grep -rqF "$(sed -n 2p red/tls.key)" m1/ca m1/state
+fails "and stays on its machine" "" grep -rqF "$(sed -n 2p red/tls.key)" m1/ca m1/state
 refused "a used token" "already been used" "$red"
 gone=$(token admin gone)
 like "$(join "$gone" red)" "red has credentials" "existing credentials are kept"
@@ -78,7 +78,7 @@ is "$(claudefs cert ls --config m1/conf | awk '$3 == "valid" { print $4 }' | xar
 
 python3 -c 'import sys; [print(t.split("-")[1][8:40]) for t in sys.stdin]' <tokens >secrets
 try "the server logs who has joined" grep -q "redeemed a token for the client certificate red" claudefsd1.log
-fails "no log and no file of the CA has a secret" grep -rqFf secrets claudefsd1.log m{2,3}/conf.log m1/ca
+fails "no log and no file of the CA has a secret" "" grep -rqFf secrets claudefsd1.log m{2,3}/conf.log m1/ca
 for i in 3 2; do stop_pid "$(<server$i.pid)"; done
 servers_stop 1
 cluster_end

@@ -107,7 +107,7 @@ cp sums.old sums
 nodes_verify "the other files are as in the backup"
 cluster_mount a
 try "the lost one gives an error" unreadable $'a/dir/gone\n'
-fails "later files are gone" test -e a/new1
+fails "later files are gone" "No such file" stat a/new1
 cluster_umount a
 is "$("$T_BIN/claudefs" meta lost --config 1.conf 2>/dev/null || echo "status $?")" \
 	$'lost: /dir/gone\\x0a\nstatus 1' "meta lost names it too"
@@ -129,7 +129,7 @@ before=$(objects 1)
 cluster_mount a
 rm a/dir/gone*
 cluster_umount a
-fails "another answer than yes accepts nothing" answering y cluster accept
+fails "another answer than yes accepts nothing" "nothing was changed" answering y cluster accept
 try "the restore is accepted" answering yes cluster accept
 try "the later files' data is deleted" wait_for 60 holds_fewer 1 $((before - 15))
 cp sums.old sums

@@ -41,7 +41,7 @@ settled "it is healthy after a restart"
 write_files new
 
 servers_stop 4
-for i in 1 2 3; do fails "server $i is not healthy once a node has stopped" says $i '^health +healthy'; done
+for i in 1 2 3; do like "$(health $i)" '^health +(degraded|unavailable)' "server $i is not healthy once a node has stopped"; done
 put_back old 4.img 4.data
 start 4
 settled "a storage node with old disks is filled again"
@@ -60,7 +60,7 @@ start "$i"
 settled "a voter that is rolled back under the same leader catches up"
 
 cluster_kill9 server4
-fails "right after a kill, no other node can be stopped" node ok-to-stop 3
+fails "right after a kill, no other node can be stopped" "replica|quorum|too few nodes|being recovered" node ok-to-stop 3
 disk_released 4.img
 start 4
 settled "the killed node is back"

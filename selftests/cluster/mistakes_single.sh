@@ -102,7 +102,7 @@ try "a replica is corrupted" cluster_flip "$(grep -al needle-in-a-replica low.im
 server_start 1
 try "the server answers" wait_for 60 servers_led
 cluster_mount a
-fails "a read finds the corruption" sh -c 'cat a/victim >/dev/null'
+fails "a read finds the corruption" "Input/output error" sh -c 'cat a/victim >/dev/null'
 cluster_umount a
 health_expect data_lost 2 1
 servers_stop 1

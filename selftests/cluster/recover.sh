@@ -72,7 +72,7 @@ try "health says so" says 1 "claudefs cluster accept"
 is "$(generation_of 4)" "$(generation_of 1)" "the storage node, which was ahead, follows it"
 nodes_verify "all files from before the tail are intact"
 try "a mounted client drops what it had cached" wait_for 60 shows_first_version
-fails "... and the files of the tail" test -e kept/tail1
+fails "... and the files of the tail" "No such file" stat kept/tail1
 
 cp third kept/changed
 head -c 200000 /dev/urandom >kept/new

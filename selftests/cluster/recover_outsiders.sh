@@ -83,7 +83,7 @@ for i in 4 5; do try "health names node $i" wait_for 60 says 1 "claudefs node ad
 try "it calls no data lost" wait_for 60 says 1 '^health +unavailable'
 lost >listing || true
 like "$(cat listing)" "9514 has data.*unreachable: /" "nor does meta lost"
-fails "... for any file" grep '^lost:' listing
+fails "... for any file" "" grep '^lost:' listing
 declines "is not a member" "the restore cannot be accepted" cluster accept --yes 127.0.0.1:9511
 for i in 4 5; do try "node $i is added again" node add 127.0.0.1:951$i; done
 try "no file is lost" wait_for 120 lost

@@ -66,7 +66,7 @@ cluster_umount a
 cluster_umount b
 servers_stop
 for i in 1 2 3; do
-	is "$(server_fsck $i 2>&1 | grep -c '^error\|no copy here')" 0 "server $i has all its replicas"
+	lacks "server $i has all its replicas" '^error|no copy here' server_fsck $i
 done
 cluster_end
 done_testing

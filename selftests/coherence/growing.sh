@@ -36,7 +36,7 @@ is_public() { (cd b && setpriv --reuid 65534 --regid 65534 --clear-groups cat pr
 try "another user reads a file that is open" is_public
 echo second >>a/private
 chmod 600 a/private
-fails "but not once it has grown and become private" is_public
+fails "but not once it has grown and become private" "Permission denied" is_public
 exec {held}<&-
 
 if ! in_gate; then
@@ -50,7 +50,7 @@ if ! in_gate; then
 	try "and they read a shared page correctly" share_page c
 	try "without EINTR if nothing races" python3 "$T_TOP/selftests/coherence/in_turn.py"
 fi
-fails "the readers do not hold up a recall until their mount is evicted" \
+fails "the readers do not hold up a recall until their mount is evicted" "" \
 	grep "closed session" client-*.log
 cluster_end
 done_testing

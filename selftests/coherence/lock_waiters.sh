@@ -15,6 +15,6 @@ cluster_start
 cluster_mount a
 cluster_mount b
 PYTHONPATH=$T_TOP/selftests/lib tap_from python3 -B "$T_TOP/selftests/coherence/lock_waiters.py" a b $count
-fails "no connection exceeded its credits" grep -s 'more requests in flight' claudefsd.log
+fails "no connection exceeded its credits" "" grep 'more requests in flight' claudefsd.log
 cluster_end
 done_testing

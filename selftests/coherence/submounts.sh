@@ -71,7 +71,7 @@ intact "the loss of the session"
 mkdir -p "$b/never/seen"
 for new in renamed "never/seen/new name"; do
 	(cd / && mv "$b/${top#"$a/"}" "$b/$new")
-	fails "after a remote rename to '$new' the old path is gone" test -e "$top"
+	fails "after a remote rename to '$new' the old path is gone" "No such file" stat "$top"
 	top=$a/$new
 	intact "that rename"
 done

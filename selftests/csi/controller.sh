@@ -96,7 +96,7 @@ is "$(cat a/shared/file $volumes/one/data/file | xargs)" "precious second" "none
 try "or the administrator's directory" rmdir $volumes/manual{/data,}
 
 for i in 1 2; do csi_gives OK "deleting a volume that has a snapshot, call $i" delete "$one"; done
-fails "its data is gone" test -e $volumes/one/data
+fails "its data is gone" "No such file" stat $volumes/one/data
 csi_gives NotFound "expanding it" resize "$one" required 64
 csi_create restored 32 "$(from snapshot "$snap")" >>ids
 is "$(cat $volumes/restored/data/file)" first "its snapshot can still be restored"
@@ -139,7 +139,7 @@ for id in $(<ids) "$odd" "$source" "${one%one}"{late,resumed}; do delete "$id" >
 try "deletion leaves nothing" wait_for 120 csi_is_empty a
 for name in controller{,2,3}; do csi_stop "$name"; done
 csi_start controller
-try "a static volume is withdrawn" wait_for 30 test ! -e a/kubernetes/index/static-shared
+try "a static volume is withdrawn" wait_for 30 is_absent a/kubernetes/index/static-shared
 is "$(cat a/shared/file)" precious "its data stays"
 csi_stop controller
 cluster_end

@@ -82,7 +82,7 @@ kubectl delete pod load >/dev/null
 try "a pod that exits on errors starts" kube_pod healing restored '' "command: [sh, -c, 'while touch /data/alive; do sleep 1; done']"
 kube_sh one 'echo stopped >/data/dirty'
 try "the mounter is replaced" kubectl -n claudefs delete pod -l app=claudefs-mounter --timeout "$(slow 120)s"
-fails "a running pod then cannot write anywhere" kube_sh one 'touch /data/local'
+fails "a running pod then cannot write anywhere" "Read-only|not connected|Permission denied|No such" kube_sh one 'touch /data/local'
 try "a new pod repairs the mount" kube_pod four shared
 is "$(kube_sh four 'cat /data/dirty')" stopped "no data was lost"
 try "a container that restarts gets a working mount" wait_for 240 kube_sh healing 'cat /data/file'

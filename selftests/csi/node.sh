@@ -12,8 +12,8 @@
 stats() { csi_on NodeGetVolumeStats "$one" "\"volume_path\": \"$T_DIR/$1\""; }
 client() { pgrep -P "$(<mounter.pid)" -f "stage/one\$"; }
 lazy() { csi_with_mount '"mount_flags": ["writeback_delay=3600"]' "$@"; }
-expired() { ! openssl x509 -checkend 0 -in "$1"; }
-is_dead() { ! stat -f "$1"; }
+expired() { [ "$(openssl x509 -noout -checkend 0 -in "$1")" = "Certificate will expire" ]; }
+is_dead() { [[ $(stat -f "$1" 2>&1) = *"not connected" ]]; }
 data=a/kubernetes/volumes/one/data
 
 [ -z "${CSI_PLAINTEXT-}" ] || T_TLS=''
@@ -94,7 +94,7 @@ wait_for 30 is_dead victim
 like "$(stats victim | jq -c .volumeCondition)" 'true.*died' "a dead mount is reported"
 csi_stop mounter
 csi_gives Unavailable "publishing it without the mounter" csi_publish "$one" pod
-fails "binds no local directory" test -e pod
+fails "binds no local directory" "No such file" stat pod
 csi_start mounter
 csi_gives OK "publishing it with the mounter" csi_publish "$one" victim
 is "$(cat victim/dirty)" drained "has repaired it"

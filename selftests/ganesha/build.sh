@@ -13,9 +13,10 @@ try "make lint-fsal" run_make lint-fsal
 try "make deb-fsal" run_make deb-fsal || exit
 main=$(echo "$build"/deb/libclaudefs1_*.deb) package=$(echo "$build"/deb/nfs-ganesha-claudefs_*.deb)
 try "apt would install it" apt-get -s -o Debug::NoLocking=1 install "$main" "$package"
-is "$({ dpkg-deb -c "$main" && dpkg-deb -f "$main" Depends; } | grep -c ganesha)" 0 "the library's package has nothing of Ganesha"
+lacks "the library's package has nothing of Ganesha" ganesha dpkg-deb -c "$main"
+lacks "and does not depend on it" ganesha dpkg-deb -f "$main" Depends
 dpkg-deb -x "$main" root && dpkg-deb -x "$package" root
 fsal=root/usr/lib/$(gcc -print-multiarch)/ganesha/libfsalclaudefs.so
-is "$(ldd -r "$fsal" 2>&1 | grep -E 'not found|undefined')" "" "the module finds its libraries and symbols"
+lacks "the module finds its libraries and symbols" 'not found|undefined' ldd -r "$fsal"
 try "its copyright file names the LGPL" grep -q LGPL-3 root/usr/share/doc/nfs-ganesha-claudefs/copyright
 done_testing

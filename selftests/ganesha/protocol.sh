@@ -1,9 +1,9 @@
 #!/bin/bash
 # The NFS-Ganesha FSAL, request by request: handles, verifiers, layouts and a data server's checks.
-# Also its configuration errors. It has no network, so ganesha/build, which precedes it, must have
-# fetched Ganesha.
-# lane: long
+# Also its configuration errors. It has no network, so `make fsal` must have fetched Ganesha.
+# lane: gate
 # timeout: 400
+# parallel: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 # shellcheck source=selftests/lib/cluster.sh
@@ -20,7 +20,7 @@ ganesha_start ds1 20491
 ganesha_start ds2 20492
 NFS_SQUASH=none NFS_DATA_SERVERS="127.0.0.1:20491, 127.0.0.1:20492" \
 	NFS_CONFIG='LOG { COMPONENTS { FSAL_UP = DEBUG; } }' ganesha_start mds 20490
-is "$(ss -Hltn | awk '$4 !~ /127\.0\.0\.1/')" "" "the gateways listen on loopback only"
+is "$(ss -Hltn | grep -oP '^(\S+\s+){3}\K\S+(?=:)' | tr -d '[]' | sed 's/^::ffff://' | sort -u)" 127.0.0.1 "the gateways listen on loopback only"
 PYTHONPATH=$T_TOP/selftests/lib tap_from python3 -B "$T_TOP/selftests/ganesha/versions.py" 20490
 PYTHONPATH=$T_TOP/selftests/lib tap_from python3 -B "$T_TOP/selftests/ganesha/protocol.py" "$GANESHA" "$CLUSTER_ADDR"
 

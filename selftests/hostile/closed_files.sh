@@ -40,9 +40,10 @@ try "another client's changes recall the leases" diff -r plain a/data
 is "$(cat a/more/1)" first "also that of an empty file"
 
 mkdir a/small
-head -c 120M /dev/zero | split -a 4 -b 32K - a/small/
+head -c 120M /dev/urandom >whole
+split -a 4 -b 32K whole a/small/
 in_memory() { [ "$(state 's["data"]["cached_bytes"] - s["data"]["cache_disk_bytes"]')" -le $((64 << 20)) ]; }
 try "the contents of small files take 64 MiB at most" in_memory
-try "and read right" cmp <(head -c 120M /dev/zero) <(cat b/small/*)
+try "and read right" cmp whole <(cat b/small/*)
 cluster_end
 done_testing

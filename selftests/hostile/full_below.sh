@@ -82,7 +82,7 @@ on() { # FILESYSTEM MKFS...
 	cluster_restart
 	try "$fs: after a kill on a full file system, what was synced is intact" intact kept 0 9
 	is "$(cat "$T_DIR/a/small500")" 500 "$fs: small files are, too"
-	try "$fs: what was removed is gone" test ! -e "$T_DIR/a/kept10"
+	try "$fs: what was removed is gone" is_absent "$T_DIR/a/kept10"
 	try "$fs: removing still works" timeout 60 sh -c "cd '$T_DIR/a' && rm kept8 small3??"
 	pid=$(cluster_pid server)
 	sleep 2

@@ -33,7 +33,7 @@ is "$(grep -c 'conf:[35]: .*which exists' server.log)" 2 "with a warning, also f
 
 serve 127.0.0.1:9623 "'$T_DIR/x # fast disk'" "\"$T_DIR/img # first\""
 is "$(state_dir 127.0.0.1:9623)" "$T_DIR/x # fast disk" "quotes name it too"
-fails "without a warning" grep 'which exists' server.log
+fails "without a warning" "" grep 'which exists' server.log
 
 if [ "$T_ISOLATED" = net ]; then
 	addresses=(127.0.0.1 192.0.2.1)

@@ -68,7 +68,7 @@ for reader in "${readers[@]}"; do
 	is $? 0 "a reader has seen no wrong byte"
 done
 
-holds_no_device() { ! find "/proc/$(cluster_pid a)/fd" -lname '*store.img*' | grep -q .; }
+holds_no_device() { local fds; fds=$(ls -l "/proc/$(cluster_pid a)/fd") && [[ $fds != *store.img* ]]; }
 try "an idle client closes the device" wait_for 60 holds_no_device
 cluster_end
 done_testing

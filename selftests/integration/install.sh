@@ -14,7 +14,7 @@ cluster_need
 root=$T_DIR/root mnt=$T_DIR/mnt
 install_it() { (unset MAKEFLAGS MFLAGS MAKELEVEL && make -C "$T_TOP" B="${T_BIN%/release/bin}" DESTDIR="$root" install); }
 try "make install" install_it || exit
-is "$(grep -rl '@[A-Z]*DIR@' "$root" | wc -l)" 0 "no place is left open in what was installed"
+fails "no place is left open in what was installed" "" grep -rl '@[A-Z]*DIR@' "$root"
 # the machine's /usr with ours over it, seen by this case alone
 mount -t overlay -o "lowerdir=$root/usr:/usr" none /usr || skip_all "no overlay over /usr"
 hash -r

@@ -34,12 +34,12 @@ for syncfs in auto off; do
 	like "$(df --output=source "$dir")" "$CLUSTER_ADDR:" "df shows the server"
 	mkdir -p "$dir/sub dir"
 	exec 3>"$dir/sub dir/file"
-	fails "remount,ro fails while a file is open for writing" mount -o remount,ro "$dir"
+	fails "remount,ro fails while a file is open for writing" "busy|open for writing" mount -o remount,ro "$dir"
 	echo data >&3
 	exec 3>&-
 	try "remount,ro by the mount table" mount -o remount,ro "$dir"
 	is "$(flags) $(dirty)" 'ro,nosuid,noatime "dirty_bytes":0' "is read-only and clean"
-	fails "and refuses changes" touch "$dir/new"
+	fails "and refuses changes" "Read-only file system" touch "$dir/new"
 	try "remount,rw by fstab" mount -T fstab -o remount,rw,suid,noexec "$dir"
 	try "allows them" touch "$dir/new"
 	claudefs mount -o remount,nodev none "$dir"
@@ -65,7 +65,7 @@ mount -f -t claudefs -o "$own" "$CLUSTER_ADDR:/" "$dir"
 is "$? $(mounts)" "0 0" "mount -f mounts nothing"
 for _ in 1 2; do claudefs mount -o "$own" "$CLUSTER_ADDR" "$dir" && claudefs umount "$dir"; done
 is "$(grep -c claudefs-helper /run/mount/utab)" 1 "entries in utab do not accumulate"
-fails "a remount needs a mount" claudefs mount -o remount none "$dir"
+fails "a remount needs a mount" "no ClaudeFS mount to remount" claudefs mount -o remount none "$dir"
 
 unshare -m sh -c 'touch ready; exec sleep 1000' &
 other=$!

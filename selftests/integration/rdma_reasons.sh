@@ -1,6 +1,6 @@
 #!/bin/bash
 # Where RDMA is not available, status says why, and transport=rdma logs that once.
-# lane: long
+# lane: gate
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
@@ -31,7 +31,7 @@ is "$(server_status 1 "$reasons")" no_module "a server gives its own reason"
 table=$(claudefs status --links ./rdma)
 like "$table" "data .* tcp +plaintext +no_module" "--links has the reason"
 is "$(grep -c '^no_module: .*modprobe rdma_ucm' <<<"$table")" 1 "and explains it once"
-is "$(cat client-{tcp,auto}.log claudefsd?.log | grep -c rdma:)" 0 "nothing is logged unless it was asked for"
+lacks "nothing is logged unless it was asked for" rdma: cat client-{tcp,auto}.log claudefsd?.log
 is "$(warnings client-rdma.log "to $NETNS_NET.1")" 1 "a mount that asked warns once for each server"
 for transport in tcp auto rdma; do cluster_umount $transport; done
 

@@ -96,7 +96,7 @@ is "$("$raw" $A count crash "$made")" "$made" "which has the old files"
 is "$("$raw" $A count a-rather-long-name-that-fills-the-log-with-its-bytes-so-that-a-checkpoint-is-due-before-long- 6000)" 6000 \
 	"and, with the log, the new ones"
 try "a file is removed" "$raw" $A rm one
-fails "and cannot be read" "$raw" $A check one 9000000 1
+fails "and cannot be read" "LOOKUP one: -?2" "$raw" $A check one 9000000 1
 
 # a target that was put back to an older state has lost what was acknowledged: that must not go unnoticed
 term "SIGTERM ends it again"
@@ -152,7 +152,7 @@ try "SIGTERM ends it" stop_pid "$pid" 15
 wait "$notify"
 is "$(uniq "$T_DIR/notify.log" | tr '\n' ' ')" "EXTEND_TIMEOUT_USEC=600000000 READY=1 WATCHDOG=1 STOPPING=1 " \
 	"the service manager was told, and the watchdog starts after READY"
-fails "the pid file is gone" test -e "$T_DIR/d.pid"
-is "$(grep -c 'assertion failed' "$T_DIR/claudefsd.log" "$T_DIR/d.log" "$T_DIR/d.log.1" | awk -F: '{n += $2} END {print n}')" 0 \
+fails "the pid file is gone" "No such file" stat "$T_DIR/d.pid"
+is "$(grep -hc 'assertion failed' "$T_DIR/claudefsd.log" "$T_DIR/d.log" "$T_DIR/d.log.1" | xargs)" "0 0 0" \
 	"no assertion failed"
 done_testing

@@ -51,7 +51,7 @@ rm {a,plain}/few/106
 try "an open file survives its removal by another client" cmp <(cat <&3) <(cat <&4)
 exec 3<&- 4<&-
 is "$(stat -c %a b/few/105)" 600 "a prefetched file shows a new mode"
-fails "a removed one is gone" cat b/few/104
+fails "a removed one is gone" "No such file" cat b/few/104
 echo own | tee -a plain/few/107 >>b/few/107
 try "and all others show their changes" diff -r plain/few b/few
 try "on both clients" diff -r plain/few a/few

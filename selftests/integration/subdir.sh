@@ -37,6 +37,6 @@ try "unmounted by umount(8)" umount "$sub"
 like "$(sub_mount /x/none)" "cannot mount the directory /x/none: No such file or directory" "what is not there is refused"
 like "$(sub_mount /x/y/f)" "cannot mount the directory /x/y/f: Not a directory" "so is a file"
 like "$(sub_mount /outside)" "cannot mount the directory /outside: No such file or directory" "and what a symlink finds outside"
-fails "nothing is left" cluster_mounted "$sub"
+fails "nothing is left" "" cluster_mounted "$sub"
 cluster_end
 done_testing

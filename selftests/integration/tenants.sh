@@ -1,7 +1,7 @@
 #!/bin/bash
 # Restricted certificates under real mounts, on a metadata server and two storage nodes: two tenants
 # with id-mapped mounts, a read-only client and a root-squashed one.
-# lane: long
+# lane: gate
 # parallel: yes
 # timeout: 300
 # shellcheck source=selftests/lib/tap.sh
@@ -69,7 +69,7 @@ if "$T_PROGS/idmap" "$T_DIR/red" "$T_DIR/red.ids" 100000 65536; then
 	try "... the second too" as 200000 cp data blue.ids/own
 	is "$(stat -c %u red.ids/link blue.ids/own all/tenants/red/link all/tenants/blue/own | xargs)" \
 		"100000 200000 0 0" "the stored ids are those inside the containers"
-	fails "one's root has no rights in the other's mount" as 100000 touch blue.ids/intruder
+	fails "one's root has no rights in the other's mount" "too large|Permission denied" as 100000 touch blue.ids/intruder
 	try "an unconfined client reads their data" cmp data all/tenants/red/link
 	umount red.ids blue.ids
 else
@@ -87,7 +87,7 @@ mv all/tenants/red/log all/home/log
 echo three >&5
 exec 5>&- 6<&-
 is "$(xargs <all/home/log)" "one two three" "an open file that is moved away loses no write"
-fails "... but has no name for the tenant" stat red/log
+fails "... but has no name for the tenant" "No such file" stat red/log
 mv all/tenants/blue/secret all/tenants/red/
 try "a file that is moved in is readable" cmp data red/secret
 cluster_umount red

@@ -122,7 +122,7 @@ cp ca/ca.crl s1/
 reload
 logged "the server ends its connections" '\(node2\): its certificate is revoked'
 logged "... and the mount's log says why it waits" "does not accept our certificate: it is revoked" client-b.log
-fails "it changes nothing any more" mkdir b/revoked
+fails "it changes nothing any more" "Input/output error|Key was rejected|timed out" mkdir b/revoked
 try "the other one goes on" mkdir a/revoked
 claudefs cert issue ca client node2 node2
 try "with new credentials it goes on, too" wait_for 30 rmdir b/revoked

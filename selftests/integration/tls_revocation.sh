@@ -50,7 +50,7 @@ for name in server admin gone bare chained deep; do cat lower.crt middle.crt roo
 { list root -9 -1 && list root 0 7 && list middle 0 7; } >server/ca.crl
 SERVER_SIZE=256M server_make 1 "" "tls = $T_DIR/server"
 try "a server starts with an old and a current list" wait_for 30 health_says "health +healthy"
-fails "and does not warn" health_says revocation
+lacks "and does not warn" revocation health
 for name in bare chained deep; do like "$(health $name)" "health +healthy" "$name is admitted"; done
 
 authority root -revoke middle.crt
@@ -75,7 +75,7 @@ role = storage"
 try "a node with other lists joins" wait_for 30 claudefs node add --tls admin 127.0.0.1:9512 127.0.0.1:9511
 second_refuses() { [[ $(claudefs status --tls gone 127.0.0.1:9512 2>&1) = *"it is revoked"* ]]; }
 try "it gets the missing list" wait_for 30 second_refuses
-lists_agree() { health_says "health +healthy" && ! health_says "revoke different"; }
+lists_agree() { local report; report=$(health) && [[ $report =~ health\ +healthy && $report != *"revoke different"* ]]; }
 try "and then revokes the same" wait_for 30 lists_agree
 
 sed -i '/CN=gone/d' root.index

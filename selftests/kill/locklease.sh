@@ -31,9 +31,9 @@ cluster_mount b
 hold server
 await a server
 cluster_kill9 server
-fails "no server: who tries on the same mount is refused at once" timeout "$(slow 2)" flock -n a/server true
+fails "no server: who tries on the same mount is refused at once" "" timeout "$(slow 2)" flock -n a/server true
 cluster_restart
-fails "a new server: the lock that it was never told of keeps others out" timeout "$(slow 20)" flock -n b/server true
+fails "a new server: the lock that it was never told of keeps others out" "" timeout "$(slow 20)" flock -n b/server true
 touch server.go
 try "who waited for it on its mount gets it" wait_for 10 [ -e server.had ]
 try "and then others" timeout "$(slow 10)" flock b/server true
@@ -42,7 +42,7 @@ hold both
 cluster_kill9 server
 cluster_restart
 await b both
-fails "another mount waits for a lock that its server was not told of before it died" [ -e both.had ]
+fails "another mount waits for a lock that its server was not told of before it died" "" [ -e both.had ]
 touch both.go
 try "and gets it" wait_for 10 [ -e both.had ]
 

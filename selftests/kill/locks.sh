@@ -78,7 +78,7 @@ for then in nothing again; do
 	if [ "$then" = again ]; then
 		try "closed, then again: the lock is had again" wait_for 15 [ -e closer.again ]
 		sleep 2
-		fails "closed, then again: and kept" free
+		fails "closed, then again: and kept" BlockingIOError free
 		touch closer.end
 		wait "$closer"
 	fi

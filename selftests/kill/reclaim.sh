@@ -27,7 +27,7 @@ rm b/dir/removed
 for mount in a small; do
 	is "$(stat -c %a $mount/linked)" 600 "$mount: a file with two names"
 	is "$(stat -c %a $mount/dir/file)" 600 "$mount: a file with one"
-	fails "$mount: a removed name" test -e $mount/dir/removed
+	fails "$mount: a removed name" "No such file" stat $mount/dir/removed
 done
 cluster_end
 done_testing

@@ -95,6 +95,6 @@ fi
 for name in "${written[@]}"; do
 	is "$(cat "b/$name"/* | cksum)" "$(for _ in {1..21}; do cat data; done | cksum)" "$name made every file durable"
 done
-fails "claudefs sync refuses another file system" claudefs sync /proc
+fails "claudefs sync refuses another file system" "not on a ClaudeFS mount" claudefs sync /proc
 cluster_end
 done_testing

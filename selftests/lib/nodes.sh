@@ -9,7 +9,7 @@ node_field() { # ID KEY: nothing if the node is not listed
 	node ls --json | python3 -c 'import json, sys
 print(*(n.get(sys.argv[2]) for n in json.load(sys.stdin) if n["id"] == int(sys.argv[1])))' "$1" "$2"
 }
-node_is() { [ "$(node_field "$1" placement)" = "$2" ]; } # ID PLACEMENT
+node_is() { local placement; placement=$(node_field "$1" placement) && [ "$placement" = "$2" ]; } # ID PLACEMENT
 objects_on() { server_status "$1" 's["targets"][0].get("objects")'; }
 
 nodes_three() { # CLUSTER-LINES: three metadata servers

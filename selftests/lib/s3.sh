@@ -102,6 +102,7 @@ s3_get() { s3_curl "/$1"; }
 s3_put() { s3_curl "/$1" -T "$2"; }
 s3_rm() { s3_curl "/$1" -X DELETE; }
 
+s3_has_none() { local keys; keys=$(s3_ls "$1") && [ -z "$keys" ]; } # PREFIX
 s3_ls() {
 	local prefix=${1-} after='' page entries
 	while :; do

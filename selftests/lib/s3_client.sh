@@ -98,6 +98,6 @@ check_refusals() {
 
 check_secrecy() {
 	client_close
-	fails "no message quotes a credential" grep -F -e "$AWS_ACCESS_KEY_ID" \
+	fails "no message quotes a credential" "" grep -F -e "$AWS_ACCESS_KEY_ID" \
 		-e "$AWS_SECRET_ACCESS_KEY" -e unknownkey -e wrongsecret -e sessiontoken all-answers
 }

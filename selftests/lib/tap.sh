@@ -9,7 +9,10 @@
 #                                 Both fail if GOT is "$(COMMAND)", and COMMAND is missing or crashes, or prints nothing and
 #                                 fails. Only grep may end with 1, for no match.
 #   try "what" COMMAND...         passes if COMMAND exits 0; its output is shown only when it does not
-#   fails "what" COMMAND...       passes if COMMAND exits with 1..125, that is, fails without crashing
+#   fails "what" ERROR COMMAND... passes if COMMAND exits with 1..123 and its output matches the regular expression ERROR.
+#                                 With an empty ERROR, it must exit with 1 and print nothing, as a false predicate does
+#   lacks "what" REGEX COMMAND... passes if COMMAND exits 0, and no line of its output matches
+#   is_absent PATH                true only for ENOENT, unlike `test ! -e`, which a dead mount satisfies
 #   cleanup COMMAND...            runs COMMAND at exit, last registered first, whatever happens
 #   wait_for SECONDS COMMAND...   repeats COMMAND until it succeeds; 1 when time is up: T_SLOW (1) times SECONDS
 #   slow N                        prints N times T_SLOW: a limit of time, on this machine
@@ -75,11 +78,24 @@ try() {
 	if [ "$rc" = 0 ]; then ok "$what"; else not_ok "$what" "exit $rc: $*"$'\n'"$out"; fi
 }
 fails() {
-	local what=$1 out rc
-	shift
+	local what=$1 error=$2 out rc
+	shift 2
 	out=$("$@" 2>&1) && rc=0 || rc=$?
-	if [ "$rc" -ge 1 ] && [ "$rc" -le 125 ]; then ok "$what"; else not_ok "$what" "exit $rc: $*"$'\n'"$out"; fi
+	if [[ -z $error && $rc$out = 1 ]] || [[ $error && $rc -ge 1 && $rc -le 123 && $out =~ $error ]]; then
+		ok "$what"
+	else
+		not_ok "$what" "exit $rc: $*"$'\n'"$out"$'\n'"wanted: ${error:-status 1 and no output}"
+	fi
 }
+lacks() {
+	local what=$1 regex=$2 out rc
+	shift 2
+	out=$("$@" 2>&1) && rc=0 || rc=$?
+	if [ "$rc" != 0 ]; then not_ok "$what" "exit $rc: $*"$'\n'"$out"; return; fi
+	out=$(grep -aE -- "$regex" <<<"$out") && rc=0 || rc=$?
+	if [ "$rc" = 1 ]; then ok "$what"; else not_ok "$what" "$*"$'\n'"$out"; fi
+}
+is_absent() { [[ $(stat -- "$1" 2>&1 >/dev/null) = *"No such file or directory" ]]; }
 done_testing() { [ "$tap_planned" ] || plan "$tap_count"; tap_done=1; }
 slow() { echo $(($1 * ${T_SLOW:-1})); }
 seeds() {

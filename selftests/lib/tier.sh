@@ -42,6 +42,7 @@ tier_expect() { # WHAT EXPRESSION: becomes true of the status
 }
 tier_health() { "$T_BIN/claudefs" health "${TIER_SERVER:-${CLUSTER_ADDR%%,*}}" || true; }
 tier_health_says() { [[ $(tier_health) =~ $1 ]]; }
+tier_health_lacks() { local report; report=$(tier_health); [[ $report = "health "* && ! $report =~ $1 ]]; }
 tier_expect_health() { # WHAT REGEX
 	if wait_for 90 tier_health_says "$2"; then ok "$1"; else not_ok "$1" "$(tier_health)"; fi
 }

@@ -33,8 +33,7 @@ quiet() {
 		not_ok "$what: no request" "requests $quiet_before -> $(asked "$name"): $*"$'\n'"$quiet_out"$'\n'"$(tier "$name")"
 	fi
 }
-absent() { ! stat "$@" >/dev/null 2>&1; }
 kernel_well() {
-	is "$(dmesg | grep -cE 'BUG:|WARNING:|Oops|rcu.*stall|general protection')" 0 "the kernel has nothing to complain of" ||
+	lacks "the kernel has nothing to complain of" 'BUG:|WARNING:|Oops|rcu.*stall|general protection' dmesg ||
 		diag "$(dmesg | grep -E -A25 'BUG:|WARNING:|Oops|stall|general protection' | head -60)"
 }

@@ -19,7 +19,7 @@ try "random writes with fsyncs, verified" engine --rw=randwrite --fsync=200 --en
 try "a mount reads them" fio "${job[@]}" --filename=a/f --rw=read
 for local in 0 1; do try "random reads with local_reads=$local" engine --rw=randread --local_reads=$local; done
 dd if=/dev/urandom of=a/f bs=4k seek=100 count=1 conv=notrunc status=none
-fails "a changed block is noticed" engine --rw=randread
+fails "a changed block is noticed" "verify: bad|bad pattern" engine --rw=randread
 echo host >victim
 mkdir -p "a$PWD"
 try "--unlink" fio --ioengine="external:${T_BIN%/bin}/lib/fio-claudefs.so" "${job[@]}" --size=1M --rw=write \

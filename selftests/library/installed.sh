@@ -26,8 +26,8 @@ is "$(nm -D --defined-only "$lib" | awk '$2 != "A" {print $3}' | sed -E 's/_1\.[
 dynamic() { objdump -p "$lib" | awk -v tag="$1" '$1 == tag && $2 !~ /^ld-/ {print $2}'; }
 is "$(dynamic SONAME)" libclaudefs.so.1 "soname"
 is "$(dynamic NEEDED | sed 's/\.so.*//' | sort | xargs)" "libc libgnutls libisal libjansson" "needed libraries"
-is "$(nm "$lib" | grep -cE ' [TU] (fuse_|io_uring_|libbpf_|mdb_|raft_)')" 0 "no other library is linked in"
-is "$(nm -Du "$lib" | grep -cE ' (_?exit|signal|sigaction)@')" 0 "it neither exits nor handles signals"
+lacks "no other library is linked in" ' [TU] (fuse_|io_uring_|libbpf_|mdb_|raft_)|no symbols' nm "$lib"
+lacks "it neither exits nor handles signals" ' (_?exit|signal|sigaction)@' nm -Du "$lib"
 
 library_build cat "$T_DIR/usr/share/doc/claudefs/examples/claudefs_cat.c"
 mkdir a/dir tmp

@@ -26,7 +26,7 @@ for address in '' 'a b' 10.78.0.2:0 10.78.0.2:65536 '10.78.0.2,' ::1 '[::1' 1,2,
 done
 replica=(--replica --address "${SITE_HOST[b]}")
 refused "added with --to" "a replica has no interval" add b/v "${replica[@]}" --interval 1s
-fails "none of these created the volume" test -e b/v
+fails "none of these created the volume" "No such file" stat b/v
 refused "must start empty" "a replica must be empty" add b/used "${replica[@]}"
 try "and the refused volume stays writable" mv b/used/file b/used/kept
 add b/v "${replica[@]}" >token
@@ -74,7 +74,8 @@ refused paused "sync fails at a paused end" claudefs mirror sync b/v
 refused paused "and at its peer" timeout 60 claudefs mirror sync a/v
 claudefs mirror set a/v --interval 1s
 install -o 77 /dev/null a/v/later
-fails "nothing arrives meanwhile" wait_for 3 test -e b/v/later
+wait_for 3 test -e b/v/later
+try "nothing arrives meanwhile" is_absent b/v/later
 claudefs mirror resume b/v
 try "after resume, rounds run by themselves" wait_for 30 test -e b/v/later
 

@@ -65,7 +65,7 @@ sync b-cto/v/held
 echo closed >b-cto/v/closed
 try "site a is promoted while a close-to-open mount has an open file" claudefs mirror promote a/v
 is "$(cat a/v/held a/v/closed)" $'synced\nclosed' "synced and closed files arrived"
-fails "a later write cannot be synced" python3 -c "import os; os.write($held, b'late'); os.fsync($held)"
+fails "a later write cannot be synced" "Read-only file system|Stale file handle|Input/output error" python3 -c "import os; os.write($held, b'late'); os.fsync($held)"
 exec {held}>&-
 is "$(cat b/v/held)" synced "and does not change the replica"
 
@@ -80,6 +80,6 @@ try "once it is interrupted, the primary is writable" wait_for 30 touch a/v/afte
 site_stop agent-a
 site_stop agent-b
 try "a forced promotion needs no agent" claudefs mirror promote --force b/v
-fails "it undoes the unfinished round" test -e b/v/slow
+fails "it undoes the unfinished round" "No such file" stat b/v/slow
 try "and the volume is writable" touch b/v/slow
 mirror_end

@@ -58,7 +58,7 @@ done
 start_round
 claudefs mirror pause b/v
 expect_status a/v error "replica is paused" "a pause interrupts the round"
-fails "which is incomplete" cmp -s a/v/data b/v/data
+fails "which is incomplete" "differ|EOF on b/v/data|b/v/data: No such file" cmp a/v/data b/v/data
 claudefs mirror resume b/v
 finish_round "and is resumed"
 

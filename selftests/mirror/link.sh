@@ -32,7 +32,7 @@ try "two round trips take 100 ms" test "$(send 1)" -ge 100
 try "two megabytes take two seconds" test "$(send 2000000)" -ge 2000
 try "and are counted" test "$(mirror_link_bytes)" -ge 2000000
 mirror_link down
-fails "nothing crosses a partition" send 1 2
+is "$(send 1 2; echo $?)" 124 "nothing crosses a partition"
 mirror_link up
 try "until it ends" send 1
 mirror_end

@@ -64,7 +64,7 @@ like "$(claudefs status ./a)" 'nowsync +[0-9]+ operations, 0 pending, 0 lost' "s
 touch a/top/shared
 try "a directory that another mount has cached is changed synchronously" test -e b/top/shared
 rm a/top/shared
-try "and the removal is seen at once" test ! -e b/top/shared
+try "and the removal is seen at once" is_absent b/top/shared
 
 # Other mounts reach a file without a path, through a descriptor or another directory.
 nowsync_prepare a/private

@@ -59,7 +59,7 @@ waits_for_server() { # NAME COMMAND...
 	"${@:2}" &
 	waiter=$!
 	sleep 0.5 # a slow machine can only hide a fault
-	fails "$1 waits for the server" tap_gone $waiter
+	fails "$1 waits for the server" "" tap_gone $waiter
 	kill -CONT "$(cluster_pid server)"
 	wait $waiter
 	is "$? $(entries "b/$1")" "0 21" "$1 then succeeds, and every operation is stored"

@@ -31,7 +31,7 @@ like "$("$T_BIN/claudefsd" --check-config --config bad.conf 2>&1)" "metrics_addr
 evicted=$(id_of a)
 exec 5>a/locked
 flock 5
-fails "a lock excludes the other client" flock -n b/locked true
+fails "a lock excludes the other client" "" flock -n b/locked true
 is "$(claudefs client evict "$evicted"; echo "exit $?")" "exit 0" "client evict"
 is "$(claudefs client ls --json | json "[c for c in d if c['id'] == $evicted]")" "[]" "the session is closed when it returns"
 try "its lock is released" flock -n b/locked true
@@ -62,12 +62,12 @@ is "$? $(tail -n 1 out) $(ls -A local)" "1 claudefs bench: interrupted " "a sign
 fails_with "No such file" "a missing directory" bench absent
 fails_with "from 1 to 64" "too many jobs" bench --jobs 65 local
 
-is "$(claudefs doctor | awk 'length > 100')" "" "doctor fits 100 columns"
+lacks "doctor fits 100 columns" '.{101}' claudefs doctor
 is "$(claudefs doctor --json | json "[f['feature'] for f in d['features']
 	if ('is not loaded' in f['kernel'] or 'switched off' in f['kernel']) and not f['note'].endswith(')')]")" "[]" \
 	"and gives a command for whatever is switched off or not loaded"
 
 cluster_end
 like "$(script -qec "'$T_BIN/claudefs' fsck --config claudefsd.conf" /dev/null </dev/null)" '\[#{24}\] 100%' "fsck draws a bar on a terminal"
-is "$(cluster_fsck 2>&1 | grep -c '%')" 0 "and none elsewhere"
+lacks "and none elsewhere" % cluster_fsck
 done_testing

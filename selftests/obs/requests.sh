@@ -133,8 +133,8 @@ ask(sys.argv[1] + 'first')" "$T_DIR/$m/$m-" &
 	rm -r "$T_DIR/$m/link" "$T_DIR/$m/to"
 done
 umount "$T_DIR/deaf"
-fails "trace of a path elsewhere" claudefs trace /tmp
-fails "top of a path elsewhere" claudefs top --once /tmp
+fails "trace of a path elsewhere" "not within a ClaudeFS mount" claudefs trace /tmp
+fails "top of a path elsewhere" "no ClaudeFS mount answers" claudefs top --once /tmp
 try "no program stays attached" wait_for 10 detached
 cluster_end
 done_testing

@@ -101,6 +101,6 @@ try "and all expire when the lease does" wait_for 20 expired
 kill -CONT "$(cluster_pid d)"
 cluster_umount d
 cluster_umount e
-is "$(ls "$base" | grep -c "$(basename "$T_DIR")")" 0 "nothing is left"
+lacks "nothing is left" "$(basename "$T_DIR")" find "${base%/*}"
 cluster_end
 done_testing

@@ -18,6 +18,6 @@ for mount in d e f; do
 	cluster_mount "$mount"
 done
 try "and on ordinary mounts" python3 "$T_TOP/selftests/persist/contended.py" status d e f
-fails "no client was evicted" grep fenced claudefsd.log
+fails "no client was evicted" "" grep fenced claudefsd.log
 cluster_end
 done_testing

@@ -74,6 +74,6 @@ for seed in ${T_SEEDS-41}; do
 	wait $! || rc=$?
 	is "$rc" 0 "fsx on both mounts, seed $seed: $n times killed" || diag "$(grep -v '^ok' "$T_DIR/fsx.out" | head -n 30)"
 done
-! grep -h 'No such device\|not connected\|ENOTCONN' "$T_DIR"/*.out && ok "nobody ever saw the mount disconnected" || not_ok "nobody ever saw the mount disconnected"
+lacks "nobody ever saw the mount disconnected" 'No such device|not connected|ENOTCONN' cat "$T_DIR"/*.out
 cluster_end
 done_testing

@@ -51,7 +51,7 @@ try "locks are held, as another mount sees it" "$T_PROGS/once" held --dir "$T_DI
 out=$(claudefs upgrade "$T_DIR/a" 2>&1)
 like "$?: $out" "^0: .*took over from" "a holder that was started anew upgrades its daemon"
 work_ends a
-! grep -q fenced "$T_DIR/claudefsd.log" && ok "no session was lost" || not_ok "no session was lost" "$(grep fenced "$T_DIR/claudefsd.log")"
+lacks "no session was lost" fenced cat "$T_DIR/claudefsd.log"
 try "umount" umount "$T_DIR/a"
 try "ends the service" wait_for 30 tap_gone $manager
 is "$(tail -n 1 "$log")" "ended 0 keeping 0" "which leaves nothing with the manager" || diag "$(cat "$log")"

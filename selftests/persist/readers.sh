@@ -14,6 +14,6 @@ cluster_mount b
 try "reads follow another mount's writes across upgrades" python3 "$T_TOP/selftests/persist/readers.py"
 try "an inherited file takes a smaller size before the next write" python3 "$T_TOP/selftests/persist/sizes.py"
 is "$(claudefs upgrade a 2>&1 >/dev/null)" "" "a mount of this release needs no remount"
-fails "the client was not evicted" grep fenced claudefsd.log
+fails "the client was not evicted" "" grep fenced claudefsd.log
 cluster_end
 done_testing

@@ -31,8 +31,8 @@ until tap_gone $remover; do
 done
 wait $remover
 is $? 0 "another mount removes a cached directory"
-fails "the client was not evicted" grep fenced claudefsd.log
-fails "the directory is gone on the persistent mount" stat a/dir
+fails "the client was not evicted" "" grep fenced claudefsd.log
+fails "the directory is gone on the persistent mount" "No such file" stat a/dir
 try "caching resumes" wait_for 30 caching
 cluster_end
 done_testing

@@ -73,7 +73,7 @@ if command -v rsync >/dev/null; then
 	try "rsync -aHAX into the mount" rsync -aHAX --numeric-ids src/ b/rsync
 	what b/rsync >got
 	try "the same, by rsync" diff want got
-	is "$(rsync -aHAXn --numeric-ids -i --checksum src/ a/rsync | grep -v '^cd+++++++++')" "" "rsync finds nothing to do, through the other mount"
+	is "$({ rsync -aHAXn --numeric-ids -i --checksum src/ a/rsync || echo failed; } | grep -v '^cd+++++++++')" "" "rsync finds nothing to do, through the other mount"
 	try "rsync from mount to mount, and back" sh -c 'rsync -aHAX --numeric-ids a/rsync/ b/second && rsync -aHAX --numeric-ids b/second/ back'
 	what back >got
 	try "the same, after three copies" diff want got

@@ -59,7 +59,8 @@ tier_expect "the last blob goes with the last file" "s['blobs']['count'] == 0"
 is "$(tier_blobs)" "" "the bucket has no blob"
 two_points() { [ "$(s3_ls fs/points/ | wc -l) $(s3_ls fs/state/ | wc -l)" = "2 2" ]; }
 try "two recovery points are kept" wait_for 30 two_points
-fails "no secret is logged" grep -rF -- "$AWS_SECRET_ACCESS_KEY" claudefsd.log <(cluster_status s)
+try "the server reports its status" eval 'cluster_status s >status'
+fails "no secret is logged" "" grep -F -- "$AWS_SECRET_ACCESS_KEY" claudefsd.log status
 cluster_end
 try "fsck" cluster_fsck
 done_testing

@@ -25,7 +25,7 @@ try "the server claims the prefix" wait_for 30 s3_get fs/owner
 is "$(check)" "$accepted" "a running server's own prefix is accepted"
 is "$(check "prefix = free")" "$accepted" "so is a free one"
 is "$(doctor --config claudefsd.conf)" "[True]" "doctor agrees"
-is "$(s3_ls | grep -c probe/)" 0 "no probe is left"
+lacks "no probe is left" probe/ s3_ls
 
 AWS_ACCESS_KEY_ID=other refused "a wrong key" "access key"
 AWS_SECRET_ACCESS_KEY=other refused "a wrong secret" "secret"

@@ -40,7 +40,7 @@ tier evict a/refused >/dev/null
 tier_expect "a file leaves flash" 'not s["evicting_bytes"]'
 tier_remount a
 s3_fault error verb=GET key=blobs/ status=403 code=InvalidObjectState
-fails "a refused GET fails a read" dd if=a/refused of=/dev/null iflag=direct bs=4k count=1
+fails "a refused GET fails a read" "Input/output error" dd if=a/refused of=/dev/null iflag=direct bs=4k count=1
 tier_expect_health "health names the refusal" "reads of evicted data fail: the object is archived"
 s3_fault_clear
 try "the read works afterwards" tier_verify a/refused 1
@@ -86,7 +86,6 @@ set_mode() { # SERVER MODE
 	server_start "$1"
 	try "server $1 returns in $2 mode" wait_for 60 servers_up
 }
-no_points() { [ -z "$(s3_ls fs/points/)" ]; }
 try "a recovery point is made" tier flush a
 set_mode 1 tiered
 set_mode 2 tiered
@@ -97,7 +96,7 @@ try "the server in cache mode returns" wait_for 60 servers_up
 tier_expect_health "differing modes are reported" "mode is tiered, but 127.0.0.1:9513 has cache"
 is "$(tier_value 's["recovery_point"] is not None')" True "the recovery points are kept"
 set_mode 3 tiered
-try "until all servers are tiered" wait_for 120 no_points
+try "until all servers are tiered" wait_for 120 s3_has_none fs/points/
 cluster_umount a
 servers_stop
 cluster_end

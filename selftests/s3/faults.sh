@@ -94,7 +94,7 @@ is "$(dd if=b/cached bs=1M count=4 iflag=direct status=none | md5sum)" "$(tier_b
 tier_expect_health "health reports it" "data_lost.*missing or corrupt blobs in S3: 1"
 s3_rm "$blob"
 tier_remount b
-fails "a missing blob fails the read" tier_verify b/cached 8
+fails "a missing blob fails the read" "Input/output error" tier_verify b/cached 8
 s3_put "$blob" blob.good
 tier flush b
 tier_expect_health "a blob that is put back is accepted" "health +healthy"

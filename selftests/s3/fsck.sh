@@ -59,7 +59,7 @@ files_are() { [ "$(damaged_files)" = "$1" ]; }
 try "health names the file of a missing blob" wait_for 30 files_are "['/first']"
 s3_rm "${blobs[1]}"
 cluster_mount a
-fails "a read finds another" md5sum a/second
+fails "a read finds another" "Input/output error" md5sum a/second
 try "health names both" wait_for 30 files_are "['/first', '/second']"
 rm a/first a/second
 try "and none once they are deleted" wait_for 30 files_are "[]"

@@ -255,7 +255,7 @@ like "$(restore 7 --take-over --force)" "damaged: /tree/coded/new.*restored reco
 start 7
 tier_expect_health "health names the files" "data_lost.*/tree/evicted"
 cluster_mount a
-fails "they cannot be read" md5sum a/tree/evicted
+fails "they cannot be read" "Input/output error" md5sum a/tree/evicted
 is "$(cat a/tree/inline)" small "others can"
 cluster_umount a
 servers_stop

@@ -14,7 +14,6 @@ tier_restart "checkpoint_seconds = 86400"
 cluster_mount a
 upload() { tier_write "a/$1" 1 && tier flush a >/dev/null && tier_blobs | tail -n 1; } # NAME
 point() { tier_value 's["recovery_point"]["id"]'; }
-is_freed() { [ -z "$(s3_ls "$1")" ]; } # KEY
 
 older=$(upload older)
 id=$(point)
@@ -42,7 +41,7 @@ tier_expect_health "points that are archived at once are not replaced in a loop"
 	"degraded.*incomplete or archived.*next attempt"
 s3_fault_clear
 try "the next attempt succeeds" tier flush a
-try "and the dead blob is freed" wait_for 120 is_freed "$dead"
+try "and the dead blob is freed" wait_for 120 s3_has_none "$dead"
 
 rm a/older
 tier_expect "another deleted file leaves its blob" 's["blobs"]["dead"] == 1'
@@ -51,16 +50,16 @@ s3_fault error verb=PUT key=blobs/ status=507 code=InsufficientStorage
 tier_write a/waiting 1
 tier_expect_health "the store says that it is full" "enlarge it or delete files"
 s3_fault error verb=PUT key=blobs/
-is_unstated() { ! tier_health_says "enlarge it or delete files"; }
+is_unstated() { tier_health_lacks "enlarge it or delete files"; }
 try "internal errors end that" wait_for 60 is_unstated
 rm a/newest
-try "lasting internal errors free what only the older point needs" wait_for 180 is_freed "$older"
+try "lasting internal errors free what only the older point needs" wait_for 180 s3_has_none "$older"
 s3_count_reset
 is_audited_twice() { (($(s3_count LIST blobs/) >= 2)); }
 try "two more audits run" wait_for 120 is_audited_twice
-fails "the newest point keeps its blob" is_freed "$newest"
+like "$(s3_ls "$newest")" "^$newest " "the newest point keeps its blob"
 tier_restart "mode = tiered"
-try "until tiered mode gives it up" wait_for 180 is_freed "$newest"
+try "until tiered mode gives it up" wait_for 180 s3_has_none "$newest"
 s3_fault_clear
 
 tier_restart "checkpoint_seconds = 1"

@@ -41,7 +41,7 @@ check_refresh() {
 	aws_rotate 3600
 	for _ in {1..20}; do ask "delete k"; done
 	like "$answer" "^EACCES .*lack permission" "a missing permission is final"
-	fails "and does not cause a refresh per request" aws_reached issued 10
+	try "and does not cause a refresh per request" test "$(aws_count issued)" -lt 10
 	s3_fault_clear
 	expect_probe ok "another client starts"
 	aws_fault hang
@@ -103,5 +103,5 @@ if ! in_gate; then
 	check_refresh
 	check_faults
 fi
-fails "no message quotes a token" grep hunter2 all-answers
+fails "no message quotes a token" "" grep hunter2 all-answers
 done_testing

@@ -9,7 +9,7 @@
 . "$T_TOP/selftests/lib/aws_mock.sh"
 
 check() { claudefsd --check-config --config claudefsd.conf 2>&1 | tee -a checked; }
-recovered() { tier_health_says healthy && ! tier_health_says credentials; }
+recovered() { tier_health_says healthy && tier_health_lacks credentials; }
 
 s3_start fake
 secret=$AWS_SECRET_ACCESS_KEY
@@ -55,7 +55,7 @@ done
 
 aws_use imds
 aws_rotate -60
-fails "--check-config refuses expired keys" claudefsd --check-config --config claudefsd.conf
+fails "--check-config refuses expired keys" "keys have expired" claudefsd --check-config --config claudefsd.conf
 like "$(check)" "instance metadata .*keys have expired" "and names the cause"
 aws_rotate 3600
 aws_fault error
@@ -74,6 +74,6 @@ aws_fault ''
 try "it recovers with IMDS" wait_for 90 recovered
 try "and uploads" tier evict a/flash
 cluster_umount a
-fails "no secret is printed" grep -F -e hunter2 -e "$secret" claudefsd.log checked
+fails "no secret is printed" "" grep -F -e hunter2 -e "$secret" claudefsd.log checked
 cluster_end
 done_testing

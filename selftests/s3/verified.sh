@@ -43,7 +43,7 @@ s3_get "$blob" >blob.good
 s3_rm "$blob"
 like "$(tier where a/lost 2>&1)" " 0 B only in S3.*1.0 MiB are only in missing or corrupt blobs" \
 	"where notices a missing blob"
-fails "evict does not report success" tier evict a/lost
+fails "evict does not report success" "missing or corrupt" tier evict a/lost
 like "$(tier flush a 2>&1)" "1 blobs are missing or corrupt" "nor does flush"
 s3_put "$blob" blob.good
 try "until the blob is back" tier flush a
@@ -69,8 +69,7 @@ if ! in_gate; then
 	tier_write a/waiting 1
 	tier_expect_health "health reports the refused uploads" "degraded.*QuotaExceeded"
 	rm a/filler
-	is_freed() { [ -z "$(s3_ls "$blob")" ]; }
-	try "a deleted file leaves the full bucket" wait_for 180 is_freed
+	try "a deleted file leaves the full bucket" wait_for 180 s3_has_none "$blob"
 	s3_fault_clear
 	tier_expect_health "the tier recovers by itself" "health +healthy"
 	rm a/waiting
@@ -87,7 +86,7 @@ if ! in_gate; then
 	tier evict a/moved >/dev/null
 	s3_put fs/blobs/0000000100000002 short
 	s3_rm "$blob"
-	fails "a blob is lost" tier flush a
+	fails "a blob is lost" "missing or corrupt" tier flush a
 	audits=$(s3_count LIST blobs/)
 	is_audited_twice() { (($(s3_count LIST blobs/) >= audits + 2)); }
 	try "two more audits run" wait_for 120 is_audited_twice

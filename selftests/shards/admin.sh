@@ -23,7 +23,7 @@ refused() { # PATTERN ARGUMENT...
 	like "$status $text" "^[12] .*$1" "shard ${*:2} is refused"
 }
 keeps() { [ "$(find "state$1" -maxdepth 1 -name 'member-*' | wc -l)" = "$2" ]; } # SERVER MEMBERS
-gone() { [ -z "$(node_field "$1" id)" ] || node_is "$1" waiting; }
+gone() { node_is "$1" "" || node_is "$1" waiting; }
 spread() { shards_are "len({r['leader'] for r in s.values() if r['up']})" 3; }
 
 nodes_three "copies = 2"

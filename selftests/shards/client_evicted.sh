@@ -35,7 +35,7 @@ evict() { # SHARD OTHER
 	like "$({ echo late >&"$lost"; } 2>&1)" "Input/output error" "shard $1: the holder of a lost lock is fenced"
 	echo after >&"$kept"
 	is "$(mount_value a "$untouched, m['data']['dirty_bytes']")" "$before 13" "shard $2: the data stays dirty under its lease"
-	fails "shard $2: the lock is still held" flock -n "b/v$2/kept" true
+	fails "shard $2: the lock is still held" "" flock -n "b/v$2/kept" true
 	is "$(xargs <"b/v$2/kept")" "before after" "shard $2: the data is complete"
 	exec {lost}>&- {kept}>&-
 	is "$(cat "a/v$1/lost")" taken "shard $1: the mount sees the other writer's data"

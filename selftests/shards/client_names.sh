@@ -72,7 +72,7 @@ cluster_umount n
 
 like "$(rmdir a/top/one/two 2>&1)" "not empty" "a volume with files is not removed"
 try "rm -r removes nested volumes" rm -r a/top/one/two
-fails "... also for the other mount" stat b/top/one/two
+fails "... also for the other mount" "No such file" stat b/top/one/two
 try "the shard is drained" claudefs shard drain 2 "$CLUSTER_ADDR"
 try "... and removed" wait_for 60 claudefs shard remove 2 "$CLUSTER_ADDR"
 for name in a b; do

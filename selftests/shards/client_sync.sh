@@ -34,14 +34,15 @@ bounded mkdir n/v1/delegated/pending
 shards_kill 4 5
 
 writers=()
+head -c 4096 /dev/urandom >block
 for way in "${ways[@]}"; do
-	dd if=/dev/zero of="n/v2/$way" bs=4k count=1 conv=notrunc,nocreat "$way" status=none &&
+	dd if=block of="n/v2/$way" bs=4k count=1 conv=notrunc,nocreat "$way" status=none &&
 		nowsync_count n pending >"$way" &
 	writers+=($!)
 done
 for way in "${ways[@]}"; do try "$way: the data is written" wait_for 60 test -s "b/v2/$way"; done
 try "the dead shard's lease ends" wait_for 60 mount_shows n "s[1]['lease_left_ms']" 0
-try "other write-back goes on" bounded cmp -n 4096 /dev/zero b/v2/oflag=sync
+try "other write-back goes on" bounded cmp -n 4096 block b/v2/oflag=sync
 sleep "$(slow 3)" # lets a writer return too early
 is "$(nowsync_count n pending)" 1 "the mkdir is still pending"
 server_start 4

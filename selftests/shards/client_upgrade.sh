@@ -50,7 +50,7 @@ try "it is replaced again" upgrade
 like "$(upgrade)" "remount it" "the command says that the mount keeps the flags of the release"
 try "the volume is readable" wait_for 30 grep -qs new a/volume/file
 like "$(released upgrade)" "laid out differently" "the release now refuses to take over"
-fails "the lock has been held all along" flock -n b/file true
+fails "the lock has been held all along" "" flock -n b/file true
 is "$(cat <&8)" old "the open file works"
 exec 8<&-
 cluster_end

@@ -24,7 +24,7 @@ fill() { # DIRECTORY: files of one object each
 	for i in $(seq $FILES); do head -c 300000 /dev/urandom | dd of="$1/file$i" bs=1M iflag=fullblock conv=fsync status=none; done
 }
 counted() { [ "$(health_value 1 'h["objects"]["checked"]')" = "$1" ]; }
-used_mib() { echo $(($(df -k --output=used a | tail -1) / 1024)); }
+used_mib() { df -k --output=used a | awk 'NR == 2 { print int($1 / 1024) }'; }
 uses_less() { [ "$(used_mib)" -lt "$1" ]; }
 block_shard() { # SHARD SERVER...: they restart with their targets, but cannot run that shard
 	local i dir id=$1
@@ -53,7 +53,7 @@ sessions() { "$T_BIN/claudefs" client ls "$NODES_ADDR" | awk 'NR > 1 { print $1 
 sessions >evicted
 is "$(wc -l <evicted)" 3 "client ls has the mount's three sessions"
 try "it is evicted by one of them" "$T_BIN/claudefs" client evict "$(tail -n 1 evicted)" "$NODES_ADDR"
-is "$(sessions | grep -cFxf evicted)" 0 "... which closes all"
+lacks "... which closes all" "^ *($(paste -sd '|' evicted)) " "$T_BIN/claudefs" client ls "$NODES_ADDR"
 
 try "the cluster settles" wait_for 120 nodes_settled
 servers_stop 2
@@ -72,7 +72,7 @@ before=$(objects_on 1)
 is "$(target drain 1)" "" "a target is drained meanwhile"
 sleep 25 # for sweeps to run
 try "it keeps its objects" test "$(objects_on 1)" -ge $((before - 4))
-fails "... and the drain does not end" nodes_settled
+try "... and the drain does not end" test "$(health_value 1 'h["recovery"]["dirty_groups"]')" -gt 0
 servers_stop 4 5
 find state4 state5 -maxdepth 1 -type f -name 'member-*' -delete
 for i in 4 5; do server_start $i; done

@@ -35,7 +35,7 @@ exec 7<b/v1/file 8<>b/v1/empty
 
 mkdir a/v1/.snap/one
 rm a/v1/file a/v1/empty
-fails "a snapshot keeps its volume" rmdir a/v1
+fails "a snapshot keeps its volume" "Directory not empty|busy" rmdir a/v1
 like "$(shard remove 1)" "still has volumes" "... and its shard"
 rmdir a/v1/.snap/one
 claudefs trash on a/v1

@@ -23,7 +23,7 @@
 
 SERVER_SIZE=256M
 keys() { s3_ls "fs/shards/0$1-" | grep -c "${2-.}"; } # SHARD [PATTERN]
-no_keys() { [ "$(keys "$@")" = 0 ]; }
+no_keys() { local all; all=$(s3_ls "fs/shards/0$1-") && ! grep -q "${2-.}" <<<"$all"; }
 restart_with_s3() { # SERVER...
 	local i
 	servers_stop "$@"
@@ -52,7 +52,7 @@ is "$(tier_value '(s["cached_bytes"] + s["evicted_bytes"]) // M')" 36 "status su
 # Shard 0 changes once more, when its table records the uploads of the other shards.
 is_current() { tier flush a && tier_holds 's["recovery_point"]["current"]'; }
 try "all recovery points are current once the shard table has settled" wait_for 30 is_current
-for id in 1 2; do fails "shard $id has a recovery point" no_keys $id /points/; done
+for id in 1 2; do try "shard $id has a recovery point" test "$(keys $id /points/)" -gt 0; done
 try "evict" tier evict a
 is "$(tier_where 's["evicted_bytes"] // M' a)" 36 "all data has left flash"
 tier_remount a
@@ -84,5 +84,5 @@ cluster_umount a
 servers_stop
 try "fsck on a storage node finds its shard's blobs" "$T_BIN/claudefs" fsck --config 5.conf
 sed '/^\[s3\]/,$d' 5.conf >no-s3.conf
-fails "... and needs the bucket for that" "$T_BIN/claudefs" fsck --config no-s3.conf
+fails "... and needs the bucket for that" "has no .s3. section" "$T_BIN/claudefs" fsck --config no-s3.conf
 done_testing

@@ -17,9 +17,9 @@
 . "$T_TOP/selftests/lib/shards.sh"
 
 SERVER_SIZE=600M CLUSTER_ADDR=$NODES_ADDR
-free_mib() { echo $(($(df -k --output=avail "$1" | tail -1) / 1024)); }
+free_mib() { df -k --output=avail "$1" | awk 'NR == 2 { print int($1 / 1024) }'; }
 less_free() { [ "$(free_mib "$1")" -lt "$2" ]; }
-more_free() { ! less_free "$@"; }
+more_free() { [ "$(free_mib "$1")" -ge "$2" ]; }
 fill() { # FILE: writes until ENOSPC; all that was accepted must then be stored
 	python3 -c 'import errno, os, sys
 fd, size = os.open(sys.argv[1], os.O_CREAT | os.O_WRONLY), 0
@@ -47,7 +47,7 @@ like "$(health_metrics 1)" 'claudefs_meta_shard_volumes\{shard="2"\} 1' "the met
 free=$(free_mib a)
 try "one shard can reserve most of the space" fallocate -l $((free * 3 / 4))M a/v1/reserved
 try "the others see that" wait_for 20 less_free a/v2 $((free / 2))
-fails "... and cannot reserve it again" fallocate -l $((free / 2))M a/v2/reserved
+fails "... and cannot reserve it again" "No space left" fallocate -l $((free / 2))M a/v2/reserved
 rm a/v?/reserved
 try "it comes back" wait_for 30 more_free a/v2 $((free * 3 / 4))
 
@@ -85,7 +85,7 @@ cluster_flip 1.img the-only-marker
 server_start 1
 try "the server starts" wait_for 60 servers_led
 cluster_mount c
-fails "a corrupt file cannot be read" sha1sum c/v2/victim
+fails "a corrupt file cannot be read" "Input/output error" sha1sum c/v2/victim
 shards_expect_health "health names it" "lost: /v2/victim"
 cluster_umount c
 servers_stop

@@ -44,7 +44,8 @@ cluster_mount a
 before=$(objects 1)
 rm a/v1/deleted
 cluster_umount a
-fails "shard 1 frees nothing" wait_for 75 holds_fewer 1 "$before"
+wait_for 75 holds_fewer 1 "$before"
+try "shard 1 frees nothing" test "$(objects 1)" -ge "$before"
 restart_after meta restore saved.shard1
 try "shard 1 runs" wait_for 30 shard_is_on 1 1
 cluster_mount a

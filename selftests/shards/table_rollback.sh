@@ -24,8 +24,7 @@
 . "$T_TOP/selftests/lib/tier.sh"
 
 SERVER_SIZE=1G SERVER_LINES="lease_ms = 3000" CLUSTER_ADDR=$NODES_ADDR
-keys() { s3_ls "fs/shards/0$1-" | wc -l; }
-no_keys() { [ "$(keys "$1")" = 0 ]; }
+no_keys() { s3_has_none "fs/shards/0$1-"; }
 members_are() { [ "$(find state1 -name 'member-*' | wc -l)" = "$1" ]; }
 
 servers_begin

@@ -44,5 +44,5 @@ wait $first && wait $second || status=$?
 is $status 0 "no call has failed"
 is "$(cat b/home/*/file 2>&1 | sort)" "$(sort kept-a kept-b)" "exactly the kept volumes exist, with their files"
 try "no shard has a further root" wait_for 60 has_volumes $(($(kept) + 2))
-fails "none had to be attached again" test -e b/lost+found
+fails "none had to be attached again" "No such file" stat b/lost+found
 commands_end

@@ -9,7 +9,7 @@
 # shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 
-table() { cat /sys/fs/bpf/claudefs/*-a/"$1" 2>/dev/null; }
+table() { cat /sys/fs/bpf/claudefs/*-a/"$1"; }
 # NAME...: all stand in the table of mount a, valid and present
 present() {
 	local name
@@ -35,17 +35,17 @@ ino=$(stat -c %i b/d/f7)
 try "with attributes" wait_for 5 kept "$ino"
 try "their inode number" test "$(table names | awk '$6 == "f7" {print $2}')" = "$ino"
 chmod 600 b/d/f7
-fails "attributes that another mount has changed are gone when its call returns" kept "$ino"
+fails "attributes that another mount has changed are gone when its call returns" "" kept "$ino"
 is "$(stat -c %a a/d/f7)" 600 "and asked for"
 rm b/d/f8
-fails "so is a name" present f8
+fails "so is a name" "" present f8
 stat a/d/nothing 2>/dev/null
 try "an absent name is kept" wait_for 5 sh -c 'cat /sys/fs/bpf/claudefs/*-a/names | grep -q " valid absent nothing$"'
 mv b/d/f9 b/d/nothing
-fails "until there is one" sh -c 'cat /sys/fs/bpf/claudefs/*-a/names | grep -q " valid absent nothing$"'
+fails "until there is one" "" sh -c 'cat /sys/fs/bpf/claudefs/*-a/names | grep -q " valid absent nothing$"'
 is "$(cat a/d/nothing)" 9 "which is seen"
 echo more >>a/d/f10
-fails "what this mount holds exclusively is not there" kept "$(stat -c %i a/d/f10)"
+fails "what this mount holds exclusively is not there" "" kept "$(stat -c %i a/d/f10)"
 
 # ---- not again for a few names that others change, when it may be fetched again: 10 s after it was
 readdirs() { "$T_BIN/claudefs" status --json "$T_DIR/a" | grep -io '"readdir":[0-9]*' | tail -n 1; }

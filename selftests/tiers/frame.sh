@@ -30,7 +30,7 @@ out=$(claudefs tier "$T_DIR/a" warp on 2>&1)
 is "$? $out" "1 claudefs tier: no fast path is called 'warp'" "an unknown tier"
 is "$(claudefs fastpath --json "$T_DIR/a")" "$(claudefs tier --json "$T_DIR/a")" "tier is an alias of fastpath"
 like "$(claudefs fastpath "$T_DIR/a" warp on 2>&1)" "^claudefs fastpath: .*'warp'" "errors name the verb as typed"
-fails "an unknown word" claudefs tier "$T_DIR/a" uring maybe
+fails "an unknown word" "^Usage: " claudefs tier "$T_DIR/a" uring maybe
 cluster_umount a
 
 for tier in uring passthrough bpf; do

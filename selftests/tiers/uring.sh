@@ -37,7 +37,7 @@ is "$(tier a state) $(tier b state)" "on on" "both mounts have their rings"
 before=$(tier a requests)
 try "work on it" sh -c "cd '$T_DIR/a' && mkdir w && cp -r '$T_TOP/selftests/lib' w/ && diff -r '$T_TOP/selftests/lib' w/lib && rm -r w"
 [ $(($(tier a requests) - before)) -ge 50 ] && ok "its requests came by rings" || not_ok "its requests came by rings" "$(tier a requests)"
-fails "the kernel has no way back" claudefs tier "$T_DIR/a" uring off
+fails "the kernel has no way back" "until it is unmounted" claudefs tier "$T_DIR/a" uring off
 is "$(tier a state)" on "so it stays on"
 for prog in posix_names posix_locks; do tap_from "$T_PROGS/$prog" "$T_DIR/a"; done
 mkdir "$T_DIR/oracle"
@@ -65,7 +65,7 @@ is $missed 0 "all the others get the lock"
 # ---- ends -------------------------------------------------------------------------------------------------
 cluster_umount b
 is "${cluster_problems[*]}" "" "unmounted: the client exits with status 0"
-fails "and the mount is gone" cluster_mounted "$T_DIR/b"
+fails "and the mount is gone" "" cluster_mounted "$T_DIR/b"
 open_files a
 kill -TERM "$(cluster_pid a)"
 detached() { ! cluster_mounted "$T_DIR/a"; }
@@ -93,7 +93,7 @@ mount -t fusectl none "$ctl"
 connection=$(awk -v m="$T_DIR/a" '$5 == m {split($3, d, ":"); print d[1] * 2 ^ 20 + d[2]}' /proc/self/mountinfo)
 open_files a
 echo 1 >"$ctl/$connection/abort"
-fails "aborted by the kernel: calls fail" timeout 10 stat "$T_DIR/a/x"
+fails "aborted by the kernel: calls fail" "not connected" timeout 10 stat "$T_DIR/a/x"
 exec {held}>&-
 umount "$ctl"
 wait_for 40 tap_gone "$(cluster_pid a)" && ok "and the client ends by itself" || not_ok "and the client ends by itself"

@@ -1,6 +1,6 @@
 #!/bin/bash
 # claudefs volume, du and quota, as root and as ordinary users, with mistakes.
-# lane: long
+# lane: gate
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
@@ -36,7 +36,7 @@ refused "a volume already" "created twice" claudefs volume create a/new
 refused "Not a directory" "a file" claudefs volume create a/old/small
 mkdir -m 1777 a/tmp
 refused "only an administrator" "by a user" as 1001 claudefs volume create a/tmp/mine
-fails "it leaves no directory" test -e a/tmp/mine
+fails "it leaves no directory" "No such file" stat a/tmp/mine
 echo linked >a/outside
 ln a/outside a/tmp/inside
 refused "hard links" "a hard link across the boundary" claudefs volume create a/tmp
@@ -52,7 +52,7 @@ try "a directory limit" claudefs quota set a/old --bytes 1.5G --inodes 10
 try "one limit changes" claudefs quota set a/old --inodes 11
 is "$(quota b/old/empty)" "[(0, 0, 0), (9, 1610612736, 11)]" "quota get shows the limits above"
 touch a/old/{1,2}
-fails "it is enforced" touch a/old/3
+fails "it is enforced" "quota exceeded" touch a/old/3
 try "removing it" claudefs quota set a/old --inodes none
 try "a user limit" claudefs quota set a/old --user 1001 --inodes 5
 try "a group limit" claudefs quota set a/old --group 1002 --bytes 1M

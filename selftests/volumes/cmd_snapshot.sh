@@ -1,6 +1,6 @@
 #!/bin/bash
 # claudefs snapshot, as root and as ordinary users, with mistakes.
-# lane: long
+# lane: gate
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
@@ -90,7 +90,7 @@ like "$(claudefs snapshot schedule b | xargs)" " 1s 2 .*b/timed$" "is listed"
 has_two() { [ "$(names b/timed | wc -w)" = 2 ]; }
 try "it takes snapshots" wait_for 30 has_two
 first=$(names b/timed | cut -d ' ' -f 1)
-try "and expires them" wait_for 30 test ! -e "b/timed/.snap/$first"
+try "and expires them" wait_for 30 is_absent "b/timed/.snap/$first"
 try "--keep 0 ends it" claudefs snapshot schedule a/timed --every 1s --keep 0
 refused "no rule" "twice" claudefs snapshot schedule a/timed --every 1s --keep 0
 refused "needs" "half a rule" claudefs snapshot schedule a/timed --every 1h
@@ -99,5 +99,5 @@ refused "only its owner" "by another user" as 1001 claudefs snapshot schedule a/
 
 try "rm" claudefs snapshot rm a/d one two
 refused "no such snapshot" "twice" claudefs snapshot rm a/d one
-fails "it is gone" test -e b/d/.snap/one
+fails "it is gone" "No such file" stat b/d/.snap/one
 commands_end

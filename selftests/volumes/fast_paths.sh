@@ -19,7 +19,7 @@ mkdir a/d
 exec 3>a/d/file
 piece 0 >&3
 ls a/d b/d >/dev/null
-fails "a snapshot is absent at first" test -e a/d/.snap/s
+fails "a snapshot is absent at first" "No such file" stat a/d/.snap/s
 mkdir b/d/.snap/s
 piece 1 >&3
 try "then it is found, with the open file's data" cmp <(piece 0) a/d/.snap/s/file
@@ -32,7 +32,7 @@ like "$accepted $(cat error)" "^[45] .*quota exceeded" "a new quota stops that f
 try "and what was accepted is stored" cmp <(head -c ${accepted}M payload) b/d/file
 
 rmdir b/d/.snap/s
-fails "a deleted snapshot is gone" test -e a/d/.snap/s/file
+fails "a deleted snapshot is gone" "No such file" stat a/d/.snap/s/file
 
 claudefs quota set b/d --bytes none
 exec 3>a/d/scheduled

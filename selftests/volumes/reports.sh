@@ -62,7 +62,7 @@ rm -r "a/$odd" a/saved/own
 volumes_expect "the warnings end" "v['quotas_nearly_full'] == 0 and not s['health']['warnings']"
 
 mkdir a/q{1..4}/.snap/{1..920} a/q1/.snap/{a,b}
-is "$(health | grep -c '^warning')" 0 "3,683 snapshots cause no warning"
+lacks "3,683 snapshots cause no warning" '^warning' health
 mkdir a/q1/.snap/c
 like "$(health)" "warning +there are 3684 snapshots; at 4093" "one more does"
 cluster_end

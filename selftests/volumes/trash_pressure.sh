@@ -18,7 +18,7 @@ while [ $stored -lt 50 ] && dd if=payload of=a/file$stored bs=1M conv=fsync stat
 	stored=$((stored + 1))
 done
 is $stored 50 "twice the capacity is written and removed"
-fails "the oldest file has expired" claudefs trash restore a/file0
+fails "the oldest file has expired" "not in your trash" claudefs trash restore a/file0
 try "the newest has not" claudefs trash restore a/file49
 try "and is whole" cmp payload a/file49
 cluster_umount a

@@ -30,7 +30,7 @@ for round in 1 2 3; do
 	wait_for 60 servers_up
 done
 try "syncfs reports no loss" claudefs sync a
-fails "and nothing is to be recovered" test -e cache-a/recovered
+fails "and nothing is to be recovered" "No such file" stat cache-a/recovered
 cluster_umount a
 servers_stop 1 2 3
 cluster_end

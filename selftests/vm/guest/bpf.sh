@@ -14,7 +14,7 @@ export T_DIR=/mnt/t T_ISOLATED=''
 module=$1
 LEASE_MS=45000	# a busy machine must get its questions in while a stopped daemon's lease lasts
 
-fails "without the module bpf=on is refused" "$T_BIN/claudefs" mount -f -o bpf=on 127.0.0.1:1 "$T_DIR"
+fails "without the module bpf=on is refused" "claudefs_fuse" "$T_BIN/claudefs" mount -f -o bpf=on 127.0.0.1:1 "$T_DIR"
 insmod "$module" || { not_ok "the module loads"; exit 1; }
 ok "the module loads"
 
@@ -43,7 +43,7 @@ sleep 1
 quiet a "names and attributes" stat a/d/f{1..40} a/d/sub a/d/link
 quiet a "birth time (statx)" stat -c %w a/d/f{1..40}
 quiet a "a name of 250 bytes" stat "a/d/$long"
-quiet a "an absent name" absent a/d/nothing
+quiet a "an absent name" is_absent a/d/nothing
 quiet a "an absent extended attribute" bash -c '! getfattr -n user.other a/d/f1'
 quiet a "absent where others are present" bash -c '! getfattr -n security.capability a/d/f2'
 is "$(getfattr --only-values -n user.x a/d/f2)" y "an extended attribute that is there is the daemon's to tell"
@@ -97,7 +97,7 @@ tap_from "$T_PROGS/recalls" "$T_DIR/a" "$T_DIR/b" "${RECALL_SECONDS:-15}" "${SEE
 [ "$(hits b)" -gt "$before" ] && ok "with hits: $(($(hits b) - before))" || not_ok "with hits" "$(tier b)"
 
 # ---- ends
-fails "rmmod while it answers is refused" rmmod claudefs_fuse
+fails "rmmod while it answers is refused" "in use" rmmod claudefs_fuse
 ls -ld b b/d b/d/f{10..40} >/dev/null
 sleep 1
 quiet b "after that" stat b/d/f{10..40}
@@ -106,7 +106,7 @@ looker=$!
 sleep 0.5
 cluster_kill9 b
 wait_for 30 tap_gone "$looker" && ok "a daemon killed while hits stream" || not_ok "a daemon killed while hits stream"
-fails "then its mount is dead" timeout 5 stat b/d/f10
+fails "then its mount is dead" "not connected" timeout 5 stat b/d/f10
 umount -l b
 # not in the foreground: the daemon is a child of the process that was started
 mkdir c cache-c

@@ -179,7 +179,7 @@ size=$(stat -c %s b/f)
 is "$(tail -c +$((1048576 + 1)) b/f | tr -d '\0')$size" "$([ "$size" = 1048576 ] || echo longer)$size" "what was not synced is there or not, but not as zeros"
 
 # ---- ends
-fails "rmmod while it is in use is refused" rmmod claudefs_gate
+fails "rmmod while it is in use is refused" "in use" rmmod claudefs_gate
 exec {k_w}>&- {k_r}<&-
 wait "$k_pid"
 cluster_mount a passthrough=on

@@ -78,7 +78,7 @@ nfs rpc.nfsd -N 3 -V 4.2 4
 is "$(cat <&8)" $'one\ntwo' "a file that was open by NFS is read after the exported mount was made anew"
 exec 8<&-
 try "and removed" rm -r "$n/d"
-try "for all" test ! -e "$b/d"
+try "for all" is_absent "$b/d"
 
 try "unmounted" nfs umount.nfs4 "$n"
 nfs rpc.nfsd 0

@@ -21,7 +21,7 @@ like "$list" 'nvme:serial.n512.1 .* pcie .* 512 .* volatile +[0-9]+% +[1-9][0-9]
 like "$list" 'nvme:serial.n4k.1 .* 4096 .* 128.0 KiB .*empty' "device ls: large blocks, and the atomic unit"
 like "$(claudefs device ls --json nvme:serial.n4k.1)" '"atomic_bytes": 131072.*"used_percent": [0-9]+.*"temperature_c": [1-9]' \
 	"device ls --json: the same, with its health"
-fails "a name that no drive has" "$T_BIN/claudefs" format nvme:serial.none.1
+fails "a name that no drive has" "no such NVMe namespace" "$T_BIN/claudefs" format nvme:serial.none.1
 
 # ---- what it holds is safe
 # a partition table of the old kind: one partition of type 83 from sector 2048, and the mark at the end

@@ -21,7 +21,7 @@ OBEY_MEMLOCK=(setpriv --bounding-set -ipc_lock)
 
 begin() { T_DIR=/mnt/$1 && mkdir "$T_DIR" && cd "$T_DIR" || exit 1; }
 on_rdma() { "$T_BIN/claudefs" status --json "$1" | grep -q '"transport": *"rdma"'; }
-off_rdma() { ! on_rdma "$1"; }
+off_rdma() { local status; status=$("$T_BIN/claudefs" status --json "$1") && ! grep -q '"transport": *"rdma"' <<<"$status"; }
 # A mount refreshes the description of a connection when it uses it.
 mount_on_rdma() { rmdir "$(mktemp -d -p a)" && on_rdma "$T_DIR/a"; }
 verify() {
@@ -43,7 +43,7 @@ stays_on_tcp() { # WHAT
 	try "$1: data is written" eval 'write_file && write_file'
 	is "$(rdma_counter sent_pkts)" "$rdma_packets" "$1: no RDMA packet is sent"
 }
-no_warnings() { is "$(grep -hE "(warning|error): " ./*.log | grep -E "rdma|connection")" "" "no link is warned of"; }
+no_warnings() { lacks "no link is warned of" "(warning|error): .*(rdma|connection)" cat ./*.log; }
 
 part_link() {
 	tap_from env CMOCKA_MESSAGE_OUTPUT=TAP prlimit --memlock=unlimited "${OBEY_MEMLOCK[@]}" \

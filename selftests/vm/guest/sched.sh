@@ -37,7 +37,7 @@ try "the mount works under it" cp -r "$T_TOP/user/ring" "$T_DIR/a/"
 sync "$T_DIR/a/ring"/*
 try "what was written is right" diff -r "$T_TOP/user/ring" "$T_DIR/a/ring"
 
-fails "a second server that insists on one does not start" timeout "$(slow 20)" "$T_BIN/claudefsd" --sched ext --listen 127.0.0.1:9600 \
+fails "a second server that insists on one does not start" "no scheduler: " timeout "$(slow 20)" "$T_BIN/claudefsd" --sched ext --listen 127.0.0.1:9600 \
 	--state-dir "$T_DIR/state2" --target "$T_DIR/store.img"
 
 echo S >/proc/sysrq-trigger # the administrator takes all schedulers away

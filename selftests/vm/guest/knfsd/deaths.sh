@@ -27,7 +27,7 @@ os.fsync(fd)" 2>writer.log &
 
 head -c 2M /dev/urandom >payload
 write_uncommitted gp p/resent
-fails "COMMIT waits for the cluster" tap_gone $writer
+fails "COMMIT waits for the cluster" "" tap_gone $writer
 kill -KILL "$(status_of gp pid)"
 kill -CONT "$(cluster_pid server)"
 wait $writer

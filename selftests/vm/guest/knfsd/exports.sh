@@ -33,7 +33,7 @@ open('locked', 'w')
 signal.pause()" &
 holder=$!
 wait_for 60 test -e locked
-fails "a client holds a lock" is_unlocked gp/odd/f
+fails "a client holds a lock" BlockingIOError is_unlocked gp/odd/f
 try "unexport" nfs unexport "$odd"
 try "releases the lock" wait_for 10 is_unlocked gp/odd/f
 try "and the mount" wait_for 10 umount "$odd"

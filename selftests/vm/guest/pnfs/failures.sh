@@ -46,5 +46,5 @@ ganesha_start plain "${port[plain]}"
 try "an open file is written after its gateway was killed and restarted" wait_for 120 grep -q written holder.out ||
 	diag "$(cat holder.out)"
 is "$(cat a/kept)" KEPT "the native mount reads that"
-fails "its lock was reclaimed" python3 -Sc "import fcntl; fcntl.lockf(open('a/kept', 'r+'), fcntl.LOCK_EX | fcntl.LOCK_NB)"
+fails "its lock was reclaimed" BlockingIOError python3 -Sc "import fcntl; fcntl.lockf(open('a/kept', 'r+'), fcntl.LOCK_EX | fcntl.LOCK_NB)"
 stop_pid $pid

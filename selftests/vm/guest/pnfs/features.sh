@@ -56,7 +56,7 @@ for m in p n; do
 	setfattr -n user.nfs -v 1 $f && setfattr -n user.native -v 2 $g
 	is "$(getfattr -d $f | xargs)" "# file: $f user.native=2 user.nfs=1" "$m: extended attributes are shared"
 	setfattr -x user.native $f
-	fails "$m: and can be removed" getfattr -n user.native $g
+	fails "$m: and can be removed" "No such attribute" getfattr -n user.native $g
 
 	f=$d/sparse g=$native/sparse
 	dd if=/dev/urandom of=$f bs=1M seek=4 count=4 status=none && truncate -s 16M $f

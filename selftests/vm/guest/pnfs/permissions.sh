@@ -12,7 +12,7 @@ for m in p n; do
 	mkdir -m 2770 $native && chgrp 3000 $native
 	try "$m: a member creates a file through a supplementary group" as 1001 2000,3000 sh -c "echo x >$d/f"
 	is "$(stat -c %u:%g $native/f)" 1001:3000 "$m: it has the user and the directory's group"
-	fails "$m: another user cannot" as 1002 2000 touch $d/g
+	fails "$m: another user cannot" "Permission denied" as 1002 2000 touch $d/g
 	chmod 775 $native && chmod 640 $native/f
 	is "$(rights 1001 1001 $d/f),$(rights 1002 3000 $d/f),$(rights 1002 2000 $d/f)" rw,r, "$m: owner, group and others"
 	setfacl -m u:1003:rw,g:4000:r,u:1004:- $native/f
@@ -20,13 +20,13 @@ for m in p n; do
 		"$m: a POSIX ACL grants and denies"
 	setfacl -b $native/f
 	is "$(rights 1003 1003 $d/f),$(rights 1004 3000 $d/f)" ,r "$m: until it is removed"
-	fails "$m: only the owner may chmod" as 1002 3000 chmod 666 $d/f
+	fails "$m: only the owner may chmod" "not permitted" as 1002 3000 chmod 666 $d/f
 	try "$m: the owner may chgrp to a supplementary group" as 1001 2000 chgrp 2000 $d/f
-	fails "$m: but not to another" as 1001 2000 chgrp 4000 $d/f
+	fails "$m: but not to another" "not permitted" as 1001 2000 chgrp 4000 $d/f
 	mkdir -m 700 $native/private && setfacl -m u:1003:rwx,d:u:1002:rw $native/private
 	try "$m: a directory's ACL allows creating" as 1003 1003 touch $d/private/f
 	like "$(getfacl -n $native/private/f)" user:1002:rw- "$m: the file inherits the default ACL"
 done
 touch n/squashed p/unsquashed
 is "$(stat -c %u:%g a/squashed a/unsquashed | xargs)" "65534:65534 0:0" "root is squashed unless the export says otherwise"
-fails "squashed root cannot read a private file" cat n/rights-n/f
+fails "squashed root cannot read a private file" "Permission denied" cat n/rights-n/f
