@@ -1,13 +1,17 @@
 # packages.sh: installs Debian packages on first use. The caller defines say and die.
 # shellcheck shell=bash
 
-# As in deps.sh, a temporary policy-rc.d keeps the packages from starting services.
+# As in deps.sh, a temporary policy-rc.d keeps the packages from starting services. A temporary
+# preset keeps systemd from enabling them.
 install_without_services() ( # PACKAGE...
 	policy=/usr/sbin/policy-rc.d
 	[ $# -gt 0 ] || exit 0
 	[ "$(id -u)" = 0 ] || die "must be root to install $*"
+	preset=/run/systemd/system-preset/00-claudefs-deps.preset
+	trap 'rm -f $preset' EXIT
+	mkdir -p ${preset%/*} && echo 'disable *' >$preset
 	if [ ! -e $policy ]; then
-		trap 'rm -f $policy' EXIT
+		trap 'rm -f $policy $preset' EXIT
 		printf '#!/bin/sh\nexit 101\n' >$policy
 		chmod +x $policy
 	fi

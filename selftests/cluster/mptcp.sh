@@ -1,7 +1,7 @@
 #!/bin/bash
 # A mount reaches three servers over two links with MPTCP. Either link is cut while fio writes and
 # verifies: there is no error, and every connection survives.
-# lane: long
+# lane: gate
 # timeout: 300
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh

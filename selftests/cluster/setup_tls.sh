@@ -1,7 +1,7 @@
 #!/bin/bash
 # `claudefs cluster init` sets up TLS by default, and the commands that it prints work as they are.
 # `health` warns of certificates that expire, the same from every server.
-# lane: long
+# lane: gate
 # timeout: 180
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh

@@ -1,7 +1,7 @@
 #!/bin/bash
 # An overlay file system, as container engines make them, with its upper directory on a mount: what is changed, removed and renamed
 # there is right, also after the overlay was mounted again, and on another mount of the same cluster.
-# lane: long
+# lane: gate
 # timeout: 120
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh

@@ -1,6 +1,6 @@
 #!/bin/bash
 # claudefs clone and rm -r, as root and as ordinary users, with mistakes.
-# lane: long
+# lane: gate
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"

@@ -1,0 +1,29 @@
+#!/bin/bash
+# The rules of the tree that includes do not show: its size, which files call which, and struct tags.
+# lane: gate
+# parallel: yes
+# shellcheck source=selftests/lib/tap.sh
+. "$T_TOP/selftests/lib/tap.sh"
+
+sources() { (cd "$T_TOP" && find "$@" -name '*.[ch]' | sort); } # DIRECTORY...
+symbols() { # TYPE DIRECTORY...: lines of "SYMBOL SOURCE"
+	local source
+	for source in $(sources "${@:2}" | grep '\.c$'); do
+		nm -P "$T_BIN/../obj/${source%.c}.o" | awk -v type="$1" -v source="$source" '$2 == type {print $1, source}'
+	done | sort
+}
+
+join -o 1.2,2.2 <(symbols U server/meta/db) <(symbols T server/meta) | sort -u >calls
+try "the call graph of the metadata database is found" grep -qx 'server/meta/db/db.c server/meta/db/view.c' calls
+fails "it calls nothing above it" "" grep -v ' server/meta/db/' calls
+
+code=(bpf client include selftests server tools user)
+is "$(cd "$T_TOP" && find "${code[@]}" scripts -type f ! -name '*.pyc' -printf '%h\n' | sort | uniq -c | awk '$1 > 60')" "" \
+	"no folder has more than 60 files"
+is "$(sources selftests/unit | xargs dirname | sort -u | while read -r dir; do
+	[ -d "$T_TOP/${dir#selftests/unit/}" ] || echo "$dir"
+done)" "" "the folders of the unit tests mirror the source"
+is "$(cd "$T_TOP" && sources client include server tools user | xargs grep -ohE '\b(struct|union|enum) cfs_\w+ \{' |
+	cut -d' ' -f2 | sort | uniq -d | xargs)" "cfs_ext cfs_inode cfs_pool cfs_watch" \
+	"only struct tags of the first release have two definitions"
+done_testing

@@ -1,0 +1,79 @@
+#!/bin/bash
+# A volume's life through the three CSI processes, with TLS. Unlike the other cases, it needs no
+# Kubernetes programs: protoc encodes the messages, and curl carries them.
+# lane: gate
+# parallel: yes
+# shellcheck source=selftests/lib/tap.sh
+. "$T_TOP/selftests/lib/tap.sh"
+# shellcheck source=selftests/lib/cluster.sh
+. "$T_TOP/selftests/lib/cluster.sh"
+# shellcheck source=selftests/lib/csi.sh
+. "$T_TOP/selftests/lib/csi.sh"
+
+# Prints the reply as text. If the call fails, prints its gRPC status instead.
+call() { # PROCESS SERVICE/METHOD FIELDS
+	local proto=(-I "$T_TOP/tools/csi" -I /usr/include csi.proto) request reply bytes
+	read -r request reply < <(sed -n "s/.*rpc ${2#*/}(\(.*\)) returns (\(.*\));/\1 \2/p" "$T_TOP/tools/csi/csi.proto")
+	protoc "${proto[@]}" --encode "csi.v1.$request" <<<"$3" >message || return
+	printf -v bytes '\\0\\0\\0\\x%02x\\x%02x' $(($(stat -c %s message) >> 8)) $(($(stat -c %s message) & 255))
+	{ printf '%b' "$bytes" && cat message; } >framed
+	curl -qsS --noproxy '*' --http2-prior-knowledge --unix-socket "/run/$1.sock" --max-time "$(slow 120)" -D headers -o reply \
+		-H 'content-type: application/grpc' -H 'te: trailers' --data-binary @framed "http://localhost/csi.v1.$2" || return
+	grep -q '^grpc-status: 0' headers || { grep '^grpc-' headers; return 1; }
+	tail -c +6 reply | protoc "${proto[@]}" --decode "csi.v1.$reply"
+}
+field() { sed -n "s/^ *$1: \"\(.*\)\"/\1/p"; } # NAME
+shared='{ mount {} access_mode { mode: MULTI_NODE_MULTI_WRITER } }'
+create() { # NAME MIB [FIELDS]
+	call controller Controller/CreateVolume \
+		"name: '$1' volume_capabilities $shared capacity_range { required_bytes: $(($2 << 20)) } ${3-}"
+}
+attach() { # ID DIRECTORY [FIELDS]
+	local volume="volume_id: '$1' staging_target_path: '$T_DIR/stage/$2' volume_capability $shared"
+	mkdir -p "stage/$2"
+	call node Node/NodeStageVolume "$volume" && call node Node/NodePublishVolume "$volume target_path: '$T_DIR/$2' ${3-}"
+}
+detach() { # ID DIRECTORY
+	call node Node/NodeUnpublishVolume "volume_id: '$1' target_path: '$T_DIR/$2'" &&
+		call node Node/NodeUnstageVolume "volume_id: '$1' staging_target_path: '$T_DIR/stage/$2'"
+}
+save() { dd if=payload of="$1" bs=1M conv=fsync status=none; } # FILE
+
+cluster_real || skip_all "the driver needs a server"
+[ "$T_ISOLATED" = net ] || skip_all "no namespaces"
+cluster_start 512M
+cluster_mount a
+for name in controller node mounter; do csi_start $name; done
+head -c 3M /dev/urandom >payload
+
+one=$(create one 4 | field volume_id)
+like "$one" '^vol-[0-9a-f]{16}-one$' "a volume is created"
+is "$(create one 4 | field volume_id)" "$one" "a repeated call finds it"
+try "it is published" attach "$one" pod
+try "the pod writes" save pod/first
+try "into the volume" cmp payload a/kubernetes/volumes/one/data/first
+fails "its capacity is enforced" "quota exceeded" save pod/second
+try "it is expanded" call controller Controller/ControllerExpandVolume \
+	"volume_id: '$one' capacity_range { required_bytes: $((16 << 20)) }"
+try "and then has space" save pod/second
+fails "its certificate reaches nothing else" confined \
+	claudefs mount -o "tls=/run/claudefs-csi/$one" "$CLUSTER_ADDR:/kubernetes/index" stage
+
+rm pod/second
+snapshot=$(call controller Controller/CreateSnapshot "source_volume_id: '$one' name: 'snap'" | field snapshot_id)
+echo later >pod/first
+try "it is unpublished" detach "$one" pod
+is "$(cat a/kubernetes/volumes/one/data/first)" later "which stores its dirty data"
+copy=$(create copy 16 "volume_content_source { snapshot { snapshot_id: '$snapshot' } }" | field volume_id)
+try "a volume from its snapshot is published read-only" attach "$copy" reader "readonly: true"
+try "and has the earlier content" cmp payload reader/first
+fails "and refuses writes" Read-only touch reader/new
+try "it is unpublished" detach "$copy" reader
+
+try "the snapshot is deleted" call controller Controller/DeleteSnapshot "snapshot_id: '$snapshot'"
+for id in "$one" "$copy"; do try "a volume is deleted" call controller Controller/DeleteVolume "volume_id: '$id'"; done
+try "nothing is left" wait_for 60 csi_is_empty a
+fails "a deleted volume is not found" "grpc-status: 5" attach "$one" pod
+for name in mounter node controller; do csi_stop $name; done
+cluster_end
+done_testing

@@ -1,0 +1,50 @@
+#!/bin/bash
+# The format level rises only on request, and only when every node can follow. Features that need
+# it are refused until then. A server that reports level 1 stands in for the release that
+# upgrade/finalize builds.
+# lane: gate
+# parallel: yes
+# shellcheck source=selftests/lib/tap.sh
+. "$T_TOP/selftests/lib/tap.sh"
+# shellcheck source=selftests/lib/cluster.sh
+. "$T_TOP/selftests/lib/cluster.sh"
+# shellcheck source=selftests/lib/servers.sh
+. "$T_TOP/selftests/lib/servers.sh"
+# shellcheck source=selftests/lib/health.sh
+. "$T_TOP/selftests/lib/health.sh"
+# shellcheck source=selftests/lib/nodes.sh
+. "$T_TOP/selftests/lib/nodes.sh"
+
+older() { T_BIN=$T_PROGS/../level_1 "$@"; }
+finalize() { claudefs cluster finalize "$NODES_ADDR"; }
+level_is() { [ "$(server_status "$1" 's["node"]["format_level"]')" = "$2" ]; } # SERVER LEVEL
+says() { [[ $("${@:2}" 2>&1) =~ $1 ]]; } # REGEX COMMAND...
+
+SERVER_SIZE=256M SERVER_LINES="lease_ms = 3000"
+older nodes_three 'copies = 2'
+try "a cluster of older servers has level 1" level_is 1 1
+cluster_mount a
+mkdir a/dir
+for name in one two three; do head -c 100000 /dev/urandom >a/dir/$name; done
+cluster_sync a
+nodes_sums a/dir >expected
+
+for i in 1 2; do servers_stop $i && server_start $i && health_expect healthy 0 $i; done
+fails "finalize waits for the last older server" "node 3 .* runs an older release" finalize
+servers_stop 3 && server_start 3
+try "then health asks for it" wait_for 60 says "run 'claudefs cluster finalize'" health 1
+try "the level has not risen by itself" level_is 1 1
+fails "snapshots are refused" "cluster finalize" claudefs snapshot create a/dir one
+fails "and so are shards" "cluster finalize" claudefs shard add "$NODES_ADDR"
+
+try "the cluster is finalized" wait_for 60 finalize
+for i in 1 2 3; do try "server $i has level 2" wait_for 30 level_is $i 2; done
+try "the earlier files are counted" wait_for 60 says '"files": 3\b' claudefs du --json a/dir
+try "the mount takes a snapshot" claudefs snapshot create a/dir one
+rm a/dir/*
+is "$(nodes_sums a/dir/.snap/one)" "$(<expected)" "which has them"
+cluster_umount a
+servers_stop
+for i in 1 2 3; do try "fsck finds nothing on server $i" server_fsck $i; done
+cluster_end
+done_testing
