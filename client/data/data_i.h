@@ -31,7 +31,7 @@
 #include "client/data/cachefile/cachefile.h"
 #include "client/data/data.h"
 #include "client/data/data_append.h"
-#include "client/data/extcache.h"
+#include "client/data/extents/extcache.h"
 #include "client/data/rangeset.h"
 #include "placement/erasure.h"
 

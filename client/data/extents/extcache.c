@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* extcache.c - see extcache.h. */
-#include "client/data/extcache.h"
+#include "client/data/extents/extcache.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -10,7 +10,7 @@
 #include <cmocka.h>
 
 #include "base/hash.h"
-#include "client/data/extcache.h"
+#include "client/data/extents/extcache.h"
 
 #include <errno.h>
 #include <string.h>
