@@ -69,10 +69,10 @@ static struct cfs_data *data_new(struct cfs_data_ctx *g, uint64_t ino)
 	d->ino = d->node.ino = ino;
 	d->used_ms = cfs_data_now_ms();
 	if (g->p.inherited) {
-		d->inherited = true;
-		d->dropped_ms = g->inherited_ms;	/* what is being written may be read over: data_order.c */
+		d->lease.inherited = true;
+		cfs_data_pages_inherit(d);
 	}
-	cfs_cachefile_init(&d->cf, ino);
+	cfs_cachefile_init(&d->cache.file, ino);
 	cfs_data_init_in_place(d);
 	__atomic_add_fetch(&g->n_inodes, 1, __ATOMIC_RELAXED);
 	return d;
@@ -82,15 +82,13 @@ void cfs_data_destroy(struct cfs_data *d)
 {
 	struct cfs_data_ctx *g = d->g;
 
-	CFS_ASSERT(!d->n_io && !d->flushing && !d->dirty.n && !d->on_dirty_list && !d->gate && !d->backing);
+	CFS_ASSERT(!cfs_data_cache_busy(d) && !d->wb.dirty.n && !d->wb.queue.listed && !d->pt.gate && !d->pt.backing);
 	cfs_data_unstrand(d);
 	cfs_data_space_release(d);
-	cfs_rangeset_clear(&d->fresh);
+	cfs_rangeset_clear(&d->wb.space.fresh);
 	cfs_data_drop_content(d);
-	cfs_pass_free(d->pass);
-	cfs_rangeset_clear(&d->inval_set);
-	cfs_rangeset_clear(&d->reread);
-	cfs_rangeset_clear(&d->dropping);
+	cfs_pass_free(d->pt.pass);
+	cfs_data_pages_free(d);
 	pthread_mutex_destroy(&d->lock);
 	pthread_cond_destroy(&d->cond);
 	__atomic_sub_fetch(&g->n_inodes, 1, __ATOMIC_RELAXED);
@@ -179,7 +177,7 @@ bool cfs_data_excl(struct cfs_client *c, uint64_t ino)
 	pthread_mutex_lock(&s->lock);
 	node = *slot_of(s, ino);
 	if (node && !node->packed)
-		excl = __atomic_load_n(&cfs_container_of(node, struct cfs_data, node)->lease, __ATOMIC_SEQ_CST) == CFS_LEASE_EXCL;
+		excl = __atomic_load_n(&cfs_container_of(node, struct cfs_data, node)->lease.mode, __ATOMIC_SEQ_CST) == CFS_LEASE_EXCL;
 	else
 		excl = node && node->excl;
 	pthread_mutex_unlock(&s->lock);
@@ -207,8 +205,8 @@ void cfs_data_put(struct cfs_data *d)
 	pthread_mutex_lock(&s->lock);
 	CFS_ASSERT(d->refs > 0);
 	/* with no reference left nobody else can be looking at the content, so its lock is not needed */
-	if (--d->refs || d->lease != CFS_LEASE_NONE || d->n_open || d->kept || d->stranded || (d->err && !d->err_told) ||
-	    (d->old && __atomic_load_n(&d->g->n_inodes, __ATOMIC_RELAXED) <= d->g->p.inodes)) {
+	if (--d->refs || d->lease.mode != CFS_LEASE_NONE || d->n_open || d->lease.kept || d->wb.stranded || cfs_data_loss_unreported(d) ||
+	    (d->cache.old && __atomic_load_n(&d->g->n_inodes, __ATOMIC_RELAXED) <= d->g->p.inodes)) {
 		if (!d->refs && __atomic_load_n(&d->g->n_inodes, __ATOMIC_RELAXED) > d->g->p.inodes / WHOLE_SHARE) {
 			slot = slot_of(s, d->ino);
 			*slot = cfs_data_pack(d);
@@ -225,14 +223,14 @@ void cfs_data_put(struct cfs_data *d)
 void cfs_data_give_pass(struct cfs_data *d, struct cfs_pass *p)
 {
 	pthread_mutex_lock(&d->lock);
-	CFS_ASSERT(!d->pass && !d->valid.n && !cfs_data_is_dirty(d));
-	d->pass = p;
+	CFS_ASSERT(!d->pt.pass && !d->cache.valid.n && !cfs_data_is_dirty(d));
+	d->pt.pass = p;
 	pthread_mutex_unlock(&d->lock);
 }
 
 struct cfs_pass *cfs_data_pass(struct cfs_data *d)
 {
-	return d->pass;
+	return d->pt.pass;
 }
 
 uint64_t cfs_data_ino(const struct cfs_data *d)

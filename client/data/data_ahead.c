@@ -14,16 +14,17 @@ struct ahead {
 	struct {
 		struct cfs_data *d;
 		struct cfs_open_req req;
-		uint32_t break_seq, content_seq;
+		struct cfs_data_seqs seqs;
 	} files[CFS_BATCH_MAX];
 };
 
 static bool is_blank(const struct cfs_data *d)
 {
-	return d->lease == CFS_LEASE_NONE && !d->n_open && !d->opening && !d->recalling &&
-	       !d->truncating && !d->n_through && !d->n_resizing && !d->stranded &&
-	       !d->drop_later && !d->gone && !d->inherited && d->pages == CFS_PAGES_CURRENT &&
-	       !d->old && !d->pass && !d->gate && !d->backing;
+	return d->lease.mode == CFS_LEASE_NONE && !d->n_open && !d->lease.opening &&
+	       !d->lease.recalling && !d->meta.truncating && !d->lease.n_through &&
+	       !d->meta.n_resizing && !d->wb.stranded && !d->cache.drop_later && !d->meta.gone &&
+	       !d->lease.inherited && d->pages.state == CFS_PAGES_CURRENT && !d->cache.old &&
+	       !d->pt.pass && !d->pt.gate && !d->pt.backing;
 }
 
 static void opened(struct cfs_rpc_batch *batch, unsigned index, int status, const void *reply,
@@ -33,13 +34,13 @@ static void opened(struct cfs_rpc_batch *batch, unsigned index, int status, cons
 	struct cfs_data *d = a->files[index].d;
 
 	pthread_mutex_lock(&d->lock);
-	d->opening = false;
-	if (!status && d->break_seq == a->files[index].break_seq &&
-	    d->content_seq == a->files[index].content_seq && d->lease == CFS_LEASE_NONE &&
-	    !d->drop_later && !d->recalling)
+	d->lease.opening = false;
+	if (!status && cfs_data_seqs_match(d, a->files[index].seqs) &&
+	    d->lease.mode == CFS_LEASE_NONE && !d->cache.drop_later && !d->lease.recalling)
 		cfs_data_take_shared(d, reply, reply_len);
 	/* The server may count a lease that was not taken: cfs_data_idle() returns it. */
-	d->kept |= status <= 0 && d->lease == CFS_LEASE_NONE && !d->n_open && !d->gone;
+	d->lease.kept |=
+		status <= 0 && d->lease.mode == CFS_LEASE_NONE && !d->n_open && !d->meta.gone;
 	pthread_cond_broadcast(&d->cond);
 	pthread_mutex_unlock(&d->lock);
 	cfs_data_put(d);
@@ -53,10 +54,9 @@ static bool add(struct ahead *a, struct cfs_data *d)
 	pthread_mutex_lock(&d->lock);
 	blank = is_blank(d);
 	if (blank) {
-		d->opening = true;
+		d->lease.opening = true;
 		a->files[index].d = d;
-		a->files[index].break_seq = d->break_seq;
-		a->files[index].content_seq = d->content_seq;
+		a->files[index].seqs = cfs_data_seqs(d);
 		a->files[index].req = (struct cfs_open_req){
 			.ino = cfs_cpu_to_le64(d->ino),
 			.want = cfs_cpu_to_le32(CFS_LEASE_SHARED),
@@ -94,5 +94,5 @@ bool cfs_data_may_speculate(struct cfs_client *c)
 
 bool cfs_data_is_leased(struct cfs_data *d)
 {
-	return __atomic_load_n(&d->lease, __ATOMIC_RELAXED) != CFS_LEASE_NONE;
+	return __atomic_load_n(&d->lease.mode, __ATOMIC_RELAXED) != CFS_LEASE_NONE;
 }

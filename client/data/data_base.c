@@ -63,22 +63,12 @@ void cfs_data_use(struct cfs_data *d)
 	__atomic_store_n(&d->used, true, __ATOMIC_RELAXED);
 }
 
-void cfs_data_stamp(struct cfs_data *d, struct cfs_time now)
-{
-	/* strictly later, even if the clock that set the last one is ahead of ours */
-	uint32_t nsec = cfs_le32_to_cpu(d->ctime.nsec) + 1;
-
-	d->ctime.sec = cfs_cpu_to_le64(cfs_le64_to_cpu(d->ctime.sec) + nsec / CFS_NSEC_PER_SEC);
-	d->ctime.nsec = cfs_cpu_to_le32(nsec % CFS_NSEC_PER_SEC);
-	d->ctime = cfs_time_max(d->ctime, now);
-}
-
 int cfs_data_wait_idle(struct cfs_data *d)
 {
 	uint64_t since = 0;
 	int rc = 0;
 
-	while (!rc && (d->n_io || d->flushing))
+	while (!rc && cfs_data_cache_busy(d))
 		rc = cfs_data_wait(d->g, &d->cond, &d->lock, &since);
 	return rc;
 }

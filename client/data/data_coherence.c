@@ -11,8 +11,8 @@
 void cfs_data_write_locking(struct cfs_data *d)
 {
 	pthread_mutex_lock(&d->lock);
-	if (d->backing)
-		d->backing->write_locked = true;
+	if (d->pt.backing)
+		d->pt.backing->write_locked = true;
 	pthread_mutex_unlock(&d->lock);
 }
 
@@ -22,7 +22,7 @@ int cfs_data_unlocking(struct cfs_data *d)
 
 	pthread_mutex_lock(&d->lock);
 	/* Readers that merely could map the file must not pay for a scan at every unlock. */
-	if (d->backing && (d->backing->write_locked || d->backing->speculative))
+	if (d->pt.backing && (d->pt.backing->write_locked || d->pt.backing->speculative))
 		rc = cfs_backing_publish(d);
 	pthread_mutex_unlock(&d->lock);
 	return rc;
@@ -59,7 +59,7 @@ int cfs_data_recall_writers(struct cfs_data *d)
 	if (!reply)
 		return -ENOMEM;
 	pthread_mutex_lock(&d->lock);
-	rc = d->backing ? 0 : cfs_data_want(d, CFS_LEASE_SHARED, 0, 0, 0, reply);
+	rc = d->pt.backing ? 0 : cfs_data_want(d, CFS_LEASE_SHARED, 0, 0, 0, reply);
 	pthread_mutex_unlock(&d->lock);
 	free(reply);
 	return rc == CFS_DATA_UNLEASED ? 0 : rc;
@@ -70,7 +70,7 @@ bool cfs_data_needs_size(struct cfs_data *d)
 	bool needs;
 
 	pthread_mutex_lock(&d->lock);
-	needs = d->g->p.cto && !d->pass && (d->n_open > d->n_writers || d->n_mappers);
+	needs = d->g->p.cto && !d->pt.pass && (d->n_open > d->n_writers || d->n_mappers);
 	pthread_mutex_unlock(&d->lock);
 	return needs;
 }
@@ -80,7 +80,7 @@ bool cfs_data_needs_refresh(struct cfs_data *d)
 	bool needs;
 
 	pthread_mutex_lock(&d->lock);
-	needs = d->backing && !(cfs_backing_current(d) && cfs_client_live(d->g->c, d->ino));
+	needs = d->pt.backing && !(cfs_backing_current(d) && cfs_client_live(d->g->c, d->ino));
 	pthread_mutex_unlock(&d->lock);
 	return needs || cfs_data_needs_size(d);
 }
@@ -99,9 +99,10 @@ int cfs_data_take_stores(struct cfs_data *d)
 	int rc = 0;
 
 	pthread_mutex_lock(&d->lock);
-	if (d->backing)
-		rc = d->backing->mappable ? cfs_backing_collect(d) : 0;
-	else if (d->n_mappers && !d->gate && !d->pass) /* invalidation writes dirty pages back */
+	if (d->pt.backing)
+		rc = d->pt.backing->mappable ? cfs_backing_collect(d) : 0;
+	else if (d->n_mappers && !d->pt.gate &&
+		 !d->pt.pass) /* invalidation writes dirty pages back */
 		cfs_data_inval_wait(d, 0, UINT64_MAX, time_left, &until_ms);
 	pthread_mutex_unlock(&d->lock);
 	return rc;
@@ -122,10 +123,10 @@ bool cfs_data_take_unchecked_write(struct cfs_data *d)
 	bool written = false;
 
 	pthread_mutex_lock(&d->lock);
-	if (d->backing && d->backing->speculative) {
+	if (d->pt.backing && d->pt.backing->speculative) {
 		cfs_backing_observe(d);
-		written = d->backing->mode_unchecked;
-		d->backing->mode_unchecked = false;
+		written = d->pt.backing->mode_unchecked;
+		d->pt.backing->mode_unchecked = false;
 	}
 	pthread_mutex_unlock(&d->lock);
 	return written;
@@ -134,9 +135,9 @@ bool cfs_data_take_unchecked_write(struct cfs_data *d)
 struct cfs_page_events cfs_data_page_events(const struct cfs_data *d)
 {
 	return (struct cfs_page_events){
-		.writes = __atomic_load_n(&d->writes_begun, __ATOMIC_SEQ_CST),
-		.drops_begun = __atomic_load_n(&d->drops_begun, __ATOMIC_SEQ_CST),
-		.drops_ended = __atomic_load_n(&d->drops_ended, __ATOMIC_SEQ_CST),
+		.writes = __atomic_load_n(&d->pages.writes_begun, __ATOMIC_SEQ_CST),
+		.drops_begun = __atomic_load_n(&d->pages.drops_begun, __ATOMIC_SEQ_CST),
+		.drops_ended = __atomic_load_n(&d->pages.drops_ended, __ATOMIC_SEQ_CST),
 	};
 }
 
@@ -148,7 +149,7 @@ uint32_t cfs_data_exclusive_seq(struct cfs_client *c, uint64_t ino)
 	if (!d)
 		return 0;
 	pthread_mutex_lock(&d->lock);
-	seq = d->ceiling_seq;
+	seq = d->wb.quota.ceiling_seq;
 	pthread_mutex_unlock(&d->lock);
 	cfs_data_put(d);
 	return seq;
@@ -159,9 +160,9 @@ uint64_t cfs_data_leased_size(struct cfs_data *d)
 	uint64_t size = UINT64_MAX;
 
 	pthread_mutex_lock(&d->lock);
-	if (d->lease != CFS_LEASE_NONE && !d->pass && !d->backing &&
+	if (d->lease.mode != CFS_LEASE_NONE && !d->pt.pass && !d->pt.backing &&
 	    cfs_client_live(d->g->c, d->ino))
-		size = d->size;
+		size = d->meta.size;
 	pthread_mutex_unlock(&d->lock);
 	return size;
 }

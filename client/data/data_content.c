@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: MIT
 /*
  * data_content.c - what an inode has in its cache file: valid, old and dirty ranges with the
- * mount's counters, and the lease they depend on. Under the inode's lock; makes no request.
+ * mount's counters. Under the inode's lock; makes no request.
  */
 #include "client/data/passthrough/backing.h"
 
-#include <claudefs/wire_volume.h>
 #include <errno.h>
 #include <stdlib.h>
 
@@ -38,11 +37,12 @@ void cfs_data_valid_add(struct cfs_data *d, uint64_t off, uint64_t end)
 	uint64_t before = cfs_data_held(d);
 	struct cfs_range r;
 
-	CFS_ASSERT(!d->old || !cfs_rangeset_next(&d->old->valid, off, &r) || r.off >= end);
-	cfs_rangeset_add(&d->valid, off, end);
-	cfs_rangeset_del(&d->holes, off, end);
+	CFS_ASSERT(!d->cache.old || !cfs_rangeset_next(&d->cache.old->valid, off, &r) ||
+		   r.off >= end);
+	cfs_rangeset_add(&d->cache.valid, off, end);
+	cfs_rangeset_del(&d->cache.holes, off, end);
 	valid_changed(d, before);
-	if (d->cf.mem && cfs_data_memory_short(d->g))
+	if (d->cache.file.mem && cfs_data_memory_short(d->g))
 		pthread_cond_signal(&cfs_data_queue_of(d->g, d->ino)
 					     ->flush_cond); /* before new files need the disk */
 }
@@ -52,8 +52,8 @@ void cfs_data_hole_add(struct cfs_data *d, uint64_t off, uint64_t end)
 	uint64_t before = cfs_data_held(d);
 
 	cfs_data_old_del(d, off, end);
-	cfs_rangeset_add(&d->valid, off, end);
-	cfs_rangeset_add(&d->holes, off, end);
+	cfs_rangeset_add(&d->cache.valid, off, end);
+	cfs_rangeset_add(&d->cache.holes, off, end);
 	valid_changed(d, before);
 }
 
@@ -61,8 +61,8 @@ void cfs_data_valid_del(struct cfs_data *d, uint64_t off, uint64_t end)
 {
 	uint64_t before = cfs_data_held(d);
 
-	cfs_rangeset_del(&d->valid, off, end);
-	cfs_rangeset_del(&d->holes, off, end);
+	cfs_rangeset_del(&d->cache.valid, off, end);
+	cfs_rangeset_del(&d->cache.holes, off, end);
 	valid_changed(d, before);
 }
 
@@ -73,9 +73,9 @@ void cfs_data_valid_del_clean(struct cfs_data *d, uint64_t off, uint64_t end)
 	if (off >= end)
 		return;
 	cfs_rangeset_add(&clean, off, end);
-	cfs_rangeset_del_set(&clean, &d->dirty);
-	if (d->flight)
-		cfs_rangeset_del_set(&clean, d->flight);
+	cfs_rangeset_del_set(&clean, &d->wb.dirty);
+	if (d->wb.flight)
+		cfs_rangeset_del_set(&clean, d->wb.flight);
 	for (uint32_t i = 0; i < clean.n; i++)
 		cfs_data_valid_del(d, clean.v[i].off, clean.v[i].end);
 	cfs_rangeset_clear(&clean);
@@ -83,12 +83,13 @@ void cfs_data_valid_del_clean(struct cfs_data *d, uint64_t off, uint64_t end)
 
 void cfs_data_old_add(struct cfs_data *d, uint64_t off, uint64_t end)
 {
-	__atomic_add_fetch(&d->g->cached_bytes, add(&d->old->valid, off, end), __ATOMIC_RELAXED);
+	__atomic_add_fetch(&d->g->cached_bytes, add(&d->cache.old->valid, off, end),
+			   __ATOMIC_RELAXED);
 }
 
 void cfs_data_old_del(struct cfs_data *d, uint64_t off, uint64_t end)
 {
-	struct cfs_data_old *old = d->old;
+	struct cfs_data_old *old = d->cache.old;
 
 	if (!old)
 		return;
@@ -98,26 +99,26 @@ void cfs_data_old_del(struct cfs_data *d, uint64_t off, uint64_t end)
 	cfs_rangeset_clear(&old->valid);
 	cfs_extcache_clear(&old->ext);
 	free(old);
-	d->old = NULL;
+	d->cache.old = NULL;
 }
 
 void cfs_data_dirty_add(struct cfs_data *d, uint64_t off, uint64_t end)
 {
-	if (d->holes.n)
+	if (d->cache.holes.n)
 		cfs_data_valid_add(d, off, end); /* it was valid, but perhaps as a hole */
-	cfs_data_charge_dirty(d, add(&d->dirty, off, end));
+	cfs_data_charge_dirty(d, add(&d->wb.dirty, off, end));
 }
 
 void cfs_data_dirty_del(struct cfs_data *d, uint64_t off, uint64_t end)
 {
-	cfs_data_uncharge_dirty(d, del(&d->dirty, off, end));
+	cfs_data_uncharge_dirty(d, del(&d->wb.dirty, off, end));
 }
 
 void cfs_data_unstrand(struct cfs_data *d)
 {
-	cfs_data_uncharge_dirty(d, d->stranded_dirty.bytes);
-	cfs_rangeset_clear(&d->stranded_dirty);
-	d->stranded = d->evicted = false;
+	cfs_data_uncharge_dirty(d, d->wb.stranded_dirty.bytes);
+	cfs_rangeset_clear(&d->wb.stranded_dirty);
+	d->wb.stranded = d->wb.evicted = false;
 }
 
 bool cfs_data_cache_fits(const struct cfs_data_ctx *g, uint64_t bytes)
@@ -126,58 +127,30 @@ bool cfs_data_cache_fits(const struct cfs_data_ctx *g, uint64_t bytes)
 	return cfs_data_counted(g, &g->store.disk_bytes) + bytes <= g->p.cache_bytes / 16 * 15;
 }
 
-void cfs_data_set_lease(struct cfs_data *d, unsigned mode)
-{
-	CFS_ASSERT(mode <= CFS_LEASE_EXCL);
-	CFS_ASSERT(!d->n_through || mode == CFS_LEASE_NONE);
-	if (mode < d->lease) {
-		d->asked = false;
-		CFS_ASSERT(!cfs_data_is_dirty(d));
-		CFS_ASSERT(mode != CFS_LEASE_NONE || (!d->valid.n && !d->ext.n));
-		d->times_known = false;
-		d->kill_priv = d->kill_pending = false;
-		d->policy = 0;
-		d->ceiling = 0;
-		d->ceiling_seq += d->lease == CFS_LEASE_EXCL;
-	}
-	__atomic_store_n(&d->lease, (uint8_t)mode, __ATOMIC_SEQ_CST);
-	if (mode == CFS_LEASE_EXCL && d->g->p.ahead)
-		d->g->p.ahead(d->g->p.arg, d->ino);
-	pthread_cond_broadcast(&d->cond);
-}
-
-void cfs_data_grant_lease(struct cfs_data *d, unsigned mode, uint32_t valid)
-{
-	if (mode == CFS_LEASE_EXCL)
-		d->policy = valid & (CFS_V_LIMITED | CFS_V_TRASH);
-	if (mode > d->lease)
-		cfs_data_set_lease(d, mode);
-}
-
 void cfs_data_new_content(struct cfs_data *d)
 {
-	CFS_ASSERT(!d->valid.n && !d->ext.n);
-	if (!d->old && !d->stranded)
-		cfs_cachefile_drop(&d->g->store, &d->cf);
-	d->heat = 0;
-	cfs_rangeset_clear(&d->served);
-	cfs_extcache_clear(&d->ext);
-	d->content_seq++;
+	CFS_ASSERT(!d->cache.valid.n && !d->extents.map.n);
+	if (!d->cache.old && !d->wb.stranded)
+		cfs_cachefile_drop(&d->g->store, &d->cache.file);
+	d->pt.heat = 0;
+	cfs_rangeset_clear(&d->lease.served);
+	cfs_extcache_clear(&d->extents.map);
+	d->extents.content_seq++;
 }
 
 void cfs_data_drop_content(struct cfs_data *d)
 {
-	CFS_ASSERT(!d->n_io && !d->flushing && !cfs_data_gate_is_open(d));
+	CFS_ASSERT(!cfs_data_cache_busy(d) && !cfs_data_gate_is_open(d));
 	cfs_data_valid_del(d, 0, UINT64_MAX);
-	cfs_extcache_clear(&d->ext);
+	cfs_extcache_clear(&d->extents.map);
 	cfs_data_old_del(d, 0, UINT64_MAX);
 	cfs_data_new_content(d);
-	d->drop_later = false;
+	d->cache.drop_later = false;
 }
 
 void cfs_data_io_end(struct cfs_data *d)
 {
-	if (d->drop_later && !d->n_io && !d->flushing)
+	if (d->cache.drop_later && !cfs_data_cache_busy(d))
 		cfs_data_drop_content(d);
 	pthread_cond_broadcast(&d->cond);
 }
@@ -188,12 +161,12 @@ int cfs_data_fill(struct cfs_data *d, uint64_t off, uint64_t end, const void *bu
 	uint64_t pos = off;
 	int rc;
 
-	end = cfs_min(end, d->size);
+	end = cfs_min(end, d->meta.size);
 	while (pos < end) {
 		uint64_t stop = end;
 		struct cfs_range r;
 
-		if (cfs_rangeset_next(&d->valid, pos, &r)) {
+		if (cfs_rangeset_next(&d->cache.valid, pos, &r)) {
 			if (r.off <= pos) {
 				pos = r.end;
 				continue;
@@ -201,13 +174,13 @@ int cfs_data_fill(struct cfs_data *d, uint64_t off, uint64_t end, const void *bu
 			stop = cfs_min(stop, r.off);
 		}
 		cfs_data_old_del(d, pos, stop);
-		if (d->backing && d->backing->hashing)
+		if (d->pt.backing && d->pt.backing->hashing)
 			rc = -EAGAIN;
-		else if (d->backing && d->backing->tracked)
+		else if (cfs_data_tracked(d))
 			rc = cfs_backing_merge(d, p + (pos - off), pos, stop);
 		else
-			rc = cfs_cachefile_write(&d->g->store, &d->cf, p + (pos - off), stop - pos,
-						 pos);
+			rc = cfs_cachefile_write(&d->g->store, &d->cache.file, p + (pos - off),
+						 stop - pos, pos);
 		if (rc)
 			return rc;
 		cfs_data_valid_add(d, pos, stop);

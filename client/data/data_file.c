@@ -18,15 +18,16 @@ void cfs_data_granted(struct cfs_data *d, const struct cfs_attr *attr, uint32_t 
 		      uint32_t inline_len)
 {
 	pthread_mutex_lock(&d->lock);
-	if (lease <= d->lease || lease > CFS_LEASE_EXCL || d->recalling || d->n_through ||
-	    d->drop_later || d->stranded || cfs_le64_to_cpu(attr->size) > CFS_FILE_SIZE_MAX ||
+	if (lease <= d->lease.mode || lease > CFS_LEASE_EXCL || d->lease.recalling ||
+	    d->lease.n_through || d->cache.drop_later || d->wb.stranded ||
+	    cfs_le64_to_cpu(attr->size) > CFS_FILE_SIZE_MAX ||
 	    cfs_client_broken_since(d->g->c, d->ino, break_gen))
 		goto out;
-	if (d->lease == CFS_LEASE_NONE) {
+	if (d->lease.mode == CFS_LEASE_NONE) {
 		if (cfs_data_outdated(d, attr))
 			goto out;
 		cfs_data_install_attr(d, attr);
-		if (d->inline_srv && inline_len && inline_len <= CFS_INLINE_MAX)
+		if (d->extents.inline_srv && inline_len && inline_len <= CFS_INLINE_MAX)
 			cfs_data_install_inline(d, inline_data,
 						inline_len); /* else asked for when it is read */
 	}
@@ -60,17 +61,18 @@ int cfs_data_open(struct cfs_data *d, int flags)
 	int rc = 0;
 
 	pthread_mutex_lock(&d->lock);
-	if (cfs_ino_is_view(d->ino) && !d->n_open && d->lease == CFS_LEASE_NONE)
-		d->gen = d->size_change = 0; /* it may be in another snapshot now */
+	if (cfs_ino_is_view(d->ino) && !d->n_open && d->lease.mode == CFS_LEASE_NONE)
+		d->meta.gen = d->meta.size_change = 0; /* it may be in another snapshot now */
 	count_open(d, flags);
 	cfs_data_use(d);
 	if (!(flags & O_TRUNC))
 		cfs_data_verify_restored(d);
-	if (d->lease == CFS_LEASE_NONE || d->recalling || d->lease < mode) {
+	if (d->lease.mode == CFS_LEASE_NONE || d->lease.recalling || d->lease.mode < mode) {
 		rep = malloc(sizeof(*rep));
 		rc = rep ? cfs_data_resolve(d) : -ENOMEM;
 		if (!rc)
-			rc = cfs_data_want(d, mode, 0, 0, d->backing ? 0 : CFS_WANT_THROUGH, rep);
+			rc = cfs_data_want(d, mode, 0, 0, d->pt.backing ? 0 : CFS_WANT_THROUGH,
+					   rep);
 		if (rc > 0) /* contended: the server knows that it is open */
 			rc = 0;
 	}
@@ -87,8 +89,8 @@ void cfs_data_release(struct cfs_data *d, int flags)
 {
 	pthread_mutex_lock(&d->lock);
 	count_close(d, flags);
-	if (!d->n_open && d->lease == CFS_LEASE_NONE)
-		d->kept = true; /* cfs_data_idle() tells the server */
+	if (!d->n_open && d->lease.mode == CFS_LEASE_NONE)
+		d->lease.kept = true; /* cfs_data_idle() tells the server */
 	cfs_data_use(d);
 	pthread_mutex_unlock(&d->lock);
 }
@@ -106,8 +108,8 @@ bool cfs_data_inherited(struct cfs_data *d)
 	bool inherited;
 
 	pthread_mutex_lock(&d->lock);
-	inherited = d->inherited;
-	d->inherited = false;
+	inherited = d->lease.inherited;
+	d->lease.inherited = false;
 	pthread_mutex_unlock(&d->lock);
 	return inherited;
 }
@@ -120,7 +122,7 @@ void cfs_data_claimed(struct cfs_client *c, uint64_t ino)
 	if (!d) /* no memory: it is not told, which costs it a question some day */
 		return;
 	pthread_mutex_lock(&d->lock);
-	d->kept |= !d->n_open && d->lease == CFS_LEASE_NONE;
+	d->lease.kept |= !d->n_open && d->lease.mode == CFS_LEASE_NONE;
 	pthread_mutex_unlock(&d->lock);
 	cfs_data_put(d);
 }
@@ -148,47 +150,49 @@ bool cfs_data_is_open(struct cfs_data *d)
 void cfs_data_reply_begin(struct cfs_data *d)
 {
 	pthread_mutex_lock(&d->lock);
-	d->n_replying++;
+	d->lease.n_replying++;
 	pthread_mutex_unlock(&d->lock);
 }
 
 void cfs_data_reply_end(struct cfs_data *d)
 {
 	pthread_mutex_lock(&d->lock);
-	CFS_ASSERT(d->n_replying > 0);
-	if (!--d->n_replying)
+	CFS_ASSERT(d->lease.n_replying > 0);
+	if (!--d->lease.n_replying)
 		pthread_cond_broadcast(&d->cond);
 	pthread_mutex_unlock(&d->lock);
 }
 
 bool cfs_data_attr(struct cfs_data *d, struct cfs_attr *attr)
 {
-	bool changed = d->pass;
+	bool changed = d->pt.pass;
 
 	pthread_mutex_lock(&d->lock);
-	if (d->pass) {
-		cfs_pass_attr(d->pass, attr);
-	} else if (d->lease == CFS_LEASE_EXCL || (d->stranded && cfs_data_unchanged(d, attr))) {
+	if (d->pt.pass) {
+		cfs_pass_attr(d->pt.pass, attr);
+	} else if (d->lease.mode == CFS_LEASE_EXCL ||
+		   (d->wb.stranded && cfs_data_unchanged(d, attr))) {
 		uint32_t mode = cfs_le32_to_cpu(attr->mode);
 
 		cfs_data_gate_take(d);
-		changed = d->times_known || cfs_le64_to_cpu(attr->size) != d->size;
-		attr->size = cfs_cpu_to_le64(d->size);
-		d->ctime = cfs_time_max(
-			d->ctime, attr->ctime); /* link, rename and the like happen on the server */
-		if (d->times_known || d->stranded) {
-			attr->mtime = d->mtime;
-			attr->ctime = d->ctime;
-			attr->alloc = cfs_cpu_to_le64(d->alloc + d->fresh.bytes);
+		changed = d->meta.times_known || cfs_le64_to_cpu(attr->size) != d->meta.size;
+		attr->size = cfs_cpu_to_le64(d->meta.size);
+		d->meta.ctime = cfs_time_max(
+			d->meta.ctime,
+			attr->ctime); /* link, rename and the like happen on the server */
+		if (d->meta.times_known || d->wb.stranded) {
+			attr->mtime = d->meta.mtime;
+			attr->ctime = d->meta.ctime;
+			attr->alloc = cfs_cpu_to_le64(d->extents.alloc + d->wb.space.fresh.bytes);
 		}
-		if (d->kill_priv) {
+		if (d->meta.kill_priv) {
 			if (mode & 010) /* without group execute it means mandatory locking */
 				mode &= ~02000u;
 			attr->mode = cfs_cpu_to_le32(mode & ~04000u);
 			attr->flags &= ~cfs_cpu_to_le32(CFS_IF_CAPS);
 		}
 	}
-	if (d->backing)
+	if (d->pt.backing)
 		changed |= cfs_backing_attr(d, attr);
 	pthread_mutex_unlock(&d->lock);
 	return changed;
@@ -199,7 +203,7 @@ bool cfs_data_unsaved(struct cfs_data *d)
 	bool unsaved;
 
 	pthread_mutex_lock(&d->lock);
-	unsaved = d->pass || cfs_data_pending(d) || cfs_backing_uncollected(d);
+	unsaved = d->pt.pass || cfs_data_pending(d) || cfs_backing_uncollected(d);
 	pthread_mutex_unlock(&d->lock);
 	return unsaved;
 }
@@ -220,7 +224,7 @@ bool cfs_data_goes_to_trash(struct cfs_data *d)
 	bool kept;
 
 	pthread_mutex_lock(&d->lock);
-	kept = d->policy & CFS_V_TRASH;
+	kept = d->wb.quota.policy & CFS_V_TRASH;
 	pthread_mutex_unlock(&d->lock);
 	return kept;
 }
@@ -232,15 +236,15 @@ bool cfs_data_set_times(struct cfs_data *d, const struct cfs_time *mtime)
 	pthread_mutex_lock(&d->lock);
 	cfs_data_gate_take(d); /* what was written before has an older time */
 	/* meta_dirty: a COMMIT is still to be made, whether or not one is on its way */
-	ok = d->lease == CFS_LEASE_EXCL && d->meta_dirty && !d->kill_priv && !d->pass &&
-	     !d->recalling && !d->gone && !d->truncating;
+	ok = d->lease.mode == CFS_LEASE_EXCL && d->meta.dirty && !d->meta.kill_priv &&
+	     !d->pt.pass && !d->lease.recalling && !d->meta.gone && !d->meta.truncating;
 	if (ok) {
 		cfs_data_stamp(d, cfs_data_time());
 		if (mtime)
-			d->mtime = *mtime;
-		if (mtime && d->backing)
+			d->meta.mtime = *mtime;
+		if (mtime && d->pt.backing)
 			cfs_backing_set_mtime(d, *mtime);
-		d->times_known = true;
+		d->meta.times_known = true;
 	}
 	pthread_mutex_unlock(&d->lock);
 	return ok;
@@ -250,23 +254,23 @@ void cfs_data_setattr_done(struct cfs_data *d, const struct cfs_attr *attr, bool
 {
 	pthread_mutex_lock(&d->lock);
 	cfs_data_note_layout(d, attr);
-	if (d->backing)
+	if (d->pt.backing)
 		cfs_backing_set_mtime(d, attr->mtime);
-	if (d->backing && mode_set)
-		d->backing->mode_unchecked = false;
-	if (d->pass) {
-		cfs_pass_set_mtime(d->pass, &attr->mtime);
-	} else if (d->stranded) {
-		d->mtime = attr->mtime;
-	} else if (d->lease == CFS_LEASE_EXCL) {
+	if (d->pt.backing && mode_set)
+		d->pt.backing->mode_unchecked = false;
+	if (d->pt.pass) {
+		cfs_pass_set_mtime(d->pt.pass, &attr->mtime);
+	} else if (d->wb.stranded) {
+		d->meta.mtime = attr->mtime;
+	} else if (d->lease.mode == CFS_LEASE_EXCL) {
 		cfs_data_gate_take(d);
-		d->mtime = attr->mtime;
-		d->ctime = attr->ctime;
-		d->times_known = true;
+		d->meta.mtime = attr->mtime;
+		d->meta.ctime = attr->ctime;
+		d->meta.times_known = true;
 		if (mode_set)
-			d->kill_priv = d->kill_pending = false;
-		if (d->flushing) { /* a COMMIT with the old time may come after it */
-			d->meta_dirty = true;
+			d->meta.kill_priv = d->meta.kill_pending = false;
+		if (d->wb.flushing) { /* a COMMIT with the old time may come after it */
+			d->meta.dirty = true;
 			cfs_data_mark_dirty(d);
 		}
 	}
@@ -278,10 +282,10 @@ uint32_t cfs_data_error_seen(struct cfs_data *d)
 	uint32_t seen;
 
 	pthread_mutex_lock(&d->lock);
-	seen = d->err_seq;
-	if (d->err && !d->err_told)
+	seen = d->wb.loss.seq;
+	if (cfs_data_loss_unreported(d))
 		seen = ((seen - 1) & CFS_DATA_ERR_SEQ_MASK) |
-		       (d->err_closed ? ~CFS_DATA_ERR_SEQ_MASK : 0);
+		       (d->wb.loss.closed ? ~CFS_DATA_ERR_SEQ_MASK : 0);
 	pthread_mutex_unlock(&d->lock);
 	return seen;
 }
@@ -298,18 +302,19 @@ static int close_error(struct cfs_data *d, uint32_t seen, bool writer)
 	if (writer)
 		rc = cfs_backing_publish(d);
 	/* a round trip would dominate the cost of a small file, and its space grant rules out ENOSPC */
-	write_back = writer && d->g->p.cto && d->size >= CFS_BACKING_SMALL && cfs_data_pending(d);
-	if (!rc && (write_back || d->stranded || cfs_data_over_ceiling(d) ||
-		    (d->uncovered && !cfs_data_space_try(d)))) {
+	write_back =
+		writer && d->g->p.cto && d->meta.size >= CFS_BACKING_SMALL && cfs_data_pending(d);
+	if (!rc && (write_back || d->wb.stranded || cfs_data_over_ceiling(d) ||
+		    (d->wb.space.uncovered && !cfs_data_space_try(d)))) {
 		pthread_mutex_unlock(&d->lock);
 		rc = cfs_data_flush_inode(d, false);
 		pthread_mutex_lock(&d->lock);
 	}
 	if (!rc)
-		rc = d->err_now;
-	if (d->err && seen != d->err_seq) {
-		rc = d->err;
-		d->err_closed = true;
+		rc = d->wb.err_now;
+	if (d->wb.loss.err && seen != d->wb.loss.seq) {
+		rc = d->wb.loss.err;
+		d->wb.loss.closed = true;
 	}
 	pthread_mutex_unlock(&d->lock);
 	return rc;

@@ -20,9 +20,9 @@ void cfs_data_init_in_place(struct cfs_data *d)
 {
 	pthread_mutex_init(&d->lock, NULL);
 	cfs_cond_init(&d->cond);
-	cfs_list_init(&d->dirty_link);
-	cfs_list_init(&d->inval_link);
-	cfs_list_init(&d->cf.link);
+	cfs_list_init(&d->wb.queue.link);
+	cfs_list_init(&d->pages.inval.link);
+	cfs_list_init(&d->cache.file.link);
 }
 
 /* An open cache file is on the store's list, and other threads may close it. */
@@ -30,11 +30,11 @@ static bool has_descriptor(struct cfs_data *d)
 {
 	bool open;
 
-	if (!d->cf.on_disk)
+	if (!d->cache.file.on_disk)
 		return false;
 	if (pthread_mutex_trylock(&d->g->store.lock))
 		return true;
-	open = d->cf.fd >= 0;
+	open = d->cache.file.fd >= 0;
 	pthread_mutex_unlock(&d->g->store.lock);
 	return open;
 }
@@ -42,8 +42,8 @@ static bool has_descriptor(struct cfs_data *d)
 /* Slabs know their owner by its address. */
 static bool can_move(struct cfs_data *d)
 {
-	return !d->n_open && !d->pass && !d->gate && !d->backing && !d->stranded &&
-	       !cfs_data_is_dirty(d) && !d->cf.n_slabs && !has_descriptor(d);
+	return !d->n_open && !d->pt.pass && !d->pt.gate && !d->pt.backing && !d->wb.stranded &&
+	       !cfs_data_is_dirty(d) && !d->cache.file.n_slabs && !has_descriptor(d);
 }
 
 #define CLEAR(words, member)                                           \
@@ -60,10 +60,10 @@ static void copy_state(const struct cfs_data *d, uint64_t *ret_words)
 	CLEAR(ret_words, ino);
 	CLEAR(ret_words, lock);
 	CLEAR(ret_words, cond);
-	CLEAR(ret_words, dirty_link);
-	CLEAR(ret_words, inval_link);
-	CLEAR(ret_words, cf.ino);
-	CLEAR(ret_words, cf.link);
+	CLEAR(ret_words, wb.queue.link);
+	CLEAR(ret_words, pages.inval.link);
+	CLEAR(ret_words, cache.file.ino);
+	CLEAR(ret_words, cache.file.link);
 }
 
 struct cfs_data_node *cfs_data_pack(struct cfs_data *d)
@@ -87,8 +87,8 @@ struct cfs_data_node *cfs_data_pack(struct cfs_data *d)
 		return &d->node;
 	p->node = d->node;
 	p->node.packed = true;
-	p->node.excl = d->lease == CFS_LEASE_EXCL;
-	p->node.cached = d->valid.n || d->old || d->cf.blocks.n;
+	p->node.excl = d->lease.mode == CFS_LEASE_EXCL;
+	p->node.cached = d->cache.valid.n || d->cache.old || d->cache.file.blocks.n;
 	memcpy(p->present, present, sizeof(present));
 	memcpy(p->words, words, n * sizeof(words[0]));
 	pthread_mutex_destroy(&d->lock);
@@ -110,7 +110,7 @@ struct cfs_data *cfs_data_unpack(struct cfs_data_ctx *g, struct cfs_data_node *n
 			       word++, sizeof(*word));
 	d->node = (struct cfs_data_node){ .next = node->next, .ino = node->ino };
 	d->g = g;
-	d->ino = d->cf.ino = node->ino;
+	d->ino = d->cache.file.ino = node->ino;
 	cfs_data_init_in_place(d);
 	d->spare = p;
 	return d;

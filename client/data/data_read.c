@@ -4,11 +4,12 @@
  *
  * Under the inode's lock a plan is made for as much of the range as CFS_DATA_FETCH_MAX pieces cover: zeros and bytes
  * in memory are copied at once, bytes in the cache file and in objects are noted and read without the lock, while
- * d->n_io keeps them from being dropped. What small reads fetch stays in the cache: the exact
+ * d->cache.n_io keeps them from being dropped. What small reads fetch stays in the cache: the exact
  * range of a random read, whole checksum blocks where the neighbours are likely to be read next.
  * Long reads are not kept a second time, the kernel's page cache has them.
  */
 #include "client/data/passthrough/backing.h"
+#include "client/data/objects/data_fetch.h"
 
 #include "base/errname.h"
 #include "base/log.h"
@@ -19,8 +20,6 @@
 #include <string.h>
 
 #define KEEP_MAX	CFS_CRC_BLOCK	/* reads up to this leave their blocks in the cache */
-#define STREAM_READS	3u		/* adjacent reads after which the next one counts as sequential */
-#define STREAM_START	(16u << 10)	/* the kernel's first read-ahead window */
 #define NEAR		512u		/* extents before and behind one that may be in its blocks, too */
 #define COMPLETE_STEP	(1ull << 20)
 #define HOLE_MIN	CFS_CRC_BLOCK	/* smaller ones are filled with zeros */
@@ -51,10 +50,10 @@ static void plan_object(struct plan *p, const struct cfs_ext *e, uint64_t off, u
  */
 static bool may_keep(const struct cfs_data *d)
 {
-	return cfs_data_counted(d->g, &d->g->cached_bytes) <= d->g->p.cache_bytes && !d->backing && !d->cf.bypass &&
+	return cfs_data_counted(d->g, &d->g->cached_bytes) <= d->g->p.cache_bytes && !d->pt.backing && !d->cache.file.bypass &&
 	       cfs_data_cache_fits(d->g, CFS_MIB) &&
-	       (d->valid.n <= CFS_DATA_VALID_RANGES ||
-		(!d->n_io && !d->flushing && d->valid.bytes / d->valid.n >= CFS_CRC_BLOCK / 4));
+	       (d->cache.valid.n <= CFS_DATA_VALID_RANGES ||
+		(!cfs_data_cache_busy(d) && d->cache.valid.bytes / d->cache.valid.n >= CFS_CRC_BLOCK / 4));
 }
 
 /* was a block that has the beginning of this one planned to be fetched already? Then its neighbours come with it: keep_blocks() */
@@ -71,17 +70,6 @@ static bool comes_along(const struct cfs_data *d, const struct plan *p, const st
 	return false;
 }
 
-/* Does a read of [off, end) continue a scan, in either direction? Small reads leave their trace in d->valid. */
-static bool is_sequential(const struct cfs_data *d, uint64_t off, uint64_t end)
-{
-	uint64_t run = cfs_min(STREAM_READS * (end - off), (uint64_t)CFS_CRC_BLOCK);
-
-	if (!off && end >= STREAM_START)
-		return true;
-	return (off >= run && cfs_rangeset_covers(&d->valid, off - run, off)) ||
-	       cfs_rangeset_covers(&d->valid, end, end + run);
-}
-
 /* Choose what the fetch f, a part of the read of [off, end), leaves in the cache: nothing, its range or its blocks. */
 static void plan_caching(const struct cfs_data *d, struct cfs_data_fetch *f, uint64_t off, uint64_t end)
 {
@@ -89,11 +77,11 @@ static void plan_caching(const struct cfs_data *d, struct cfs_data_fetch *f, uin
 	uint32_t last = (uint32_t)cfs_min(cfs_align_up((uint64_t)f->obj_off + f->len, CFS_CRC_BLOCK), f->ext.obj_len);
 	uint64_t ext_len = f->ext.end - f->ext.off;
 	/* a read of many short extents: those of one write-back are packed into the same blocks */
-	bool packed = ext_len < f->ext.obj_len && STREAM_READS * ext_len < end - off;
+	bool packed = ext_len < f->ext.obj_len && CFS_READAHEAD_STREAM_READS * ext_len < end - off;
 
 	if (f->len > KEEP_MAX || last - first == f->len || !may_keep(d))
 		return;
-	if (packed || is_sequential(d, off, end)) {
+	if (packed || cfs_readahead_is_sequential(d, off, end)) {
 		f->blk_off = first;
 		f->blk_len = last - first;
 	} else if (end - off <= KEEP_MAX) {
@@ -108,18 +96,18 @@ static uint64_t zeros_until(const struct cfs_data *d, uint64_t pos, uint64_t end
 	struct cfs_ext e;
 	uint64_t stop;
 
-	if (pos >= d->srv_size)		/* grown here, never written */
+	if (pos >= d->extents.srv_size)		/* grown here, never written */
 		return end;
-	end = cfs_min(end, d->srv_size);
-	if (d->inline_srv)
+	end = cfs_min(end, d->extents.srv_size);
+	if (d->extents.inline_srv)
 		return pos >= CFS_INLINE_MAX ? end : pos;
-	return cfs_extcache_at(&d->ext, pos, &stop, &e) == CFS_EXT_HOLE ? cfs_min(end, stop) : pos;
+	return cfs_extcache_at(&d->extents.map, pos, &stop, &e) == CFS_EXT_HOLE ? cfs_min(end, stop) : pos;
 }
 
 /* lock held, lease held. 0; -EAGAIN: p->end is not known; -errno */
 static int plan_make(struct cfs_data *d, struct plan *p, unsigned char *buf, uint64_t off, uint64_t end)
 {
-	bool in_memory = d->cf.mem || !d->cf.on_disk;
+	bool in_memory = d->cache.file.mem || !d->cache.file.on_disk;
 	uint64_t pos = off;
 	int rc = 0;
 
@@ -130,11 +118,11 @@ static int plan_make(struct cfs_data *d, struct plan *p, unsigned char *buf, uin
 		struct cfs_range r;
 		struct cfs_ext e;
 
-		if (cfs_rangeset_next(&d->valid, pos, &r)) {
+		if (cfs_rangeset_next(&d->cache.valid, pos, &r)) {
 			if (r.off <= pos) {
 				stop = cfs_min(r.end, end);
 				if (in_memory) {
-					rc = cfs_cachefile_read(&d->g->store, &d->cf, dst, stop - pos, pos);
+					rc = cfs_cachefile_read(&d->g->store, &d->cache.file, dst, stop - pos, pos);
 				} else {
 					p->cached[p->n_cached].off = pos;
 					p->cached[p->n_cached].len = stop - pos;
@@ -151,13 +139,13 @@ static int plan_make(struct cfs_data *d, struct plan *p, unsigned char *buf, uin
 			pos = r.end;
 			continue;
 		}
-		if (d->inline_srv || cfs_extcache_at(&d->ext, pos, &r.end, &e) == CFS_EXT_UNKNOWN) {
+		if (d->extents.inline_srv || cfs_extcache_at(&d->extents.map, pos, &r.end, &e) == CFS_EXT_UNKNOWN) {
 			rc = -EAGAIN;
 			continue;
 		}
 		if (comes_along(d, p, &e, pos))
 			break;
-		stop = cfs_min(stop, cfs_min(r.end, d->srv_size));
+		stop = cfs_min(stop, cfs_min(r.end, d->extents.srv_size));
 		plan_object(p, &e, pos, stop, dst);
 		plan_caching(d, &p->f[p->n_f - 1], off, end);
 		pos = stop;
@@ -184,7 +172,7 @@ static void keep_blocks(struct cfs_data *d, const struct plan *p)
 {
 	if (!may_keep(d))
 		return;
-	if (d->valid.n > CFS_DATA_VALID_RANGES)
+	if (d->cache.valid.n > CFS_DATA_VALID_RANGES)
 		cfs_data_drop_clean(d);
 	for (unsigned i = 0; i < p->n_f; i++) {
 		const struct cfs_data_fetch *f = &p->f[i];
@@ -196,11 +184,11 @@ static void keep_blocks(struct cfs_data *d, const struct plan *p)
 			return;
 		if (f->ext.end - f->ext.off == f->ext.obj_len || f->blk_len == f->len)
 			continue;
-		at = cfs_extcache_after(&d->ext, f->ext.off);
-		end = cfs_min(at + NEAR, d->ext.n);
+		at = cfs_extcache_after(&d->extents.map, f->ext.off);
+		end = cfs_min(at + NEAR, d->extents.map.n);
 		for (at = at > NEAR ? at - NEAR : 0; at < end; at++)
-			if (!memcmp(&d->ext.v[at].oid, &f->ext.oid, sizeof(f->ext.oid)) &&
-			    !(d->ext.v[at].flags & CFS_EXT_UNWRITTEN) && !keep_extent(d, f, &d->ext.v[at]))
+			if (!memcmp(&d->extents.map.v[at].oid, &f->ext.oid, sizeof(f->ext.oid)) &&
+			    !(d->extents.map.v[at].flags & CFS_EXT_UNWRITTEN) && !keep_extent(d, f, &d->extents.map.v[at]))
 				return;
 	}
 }
@@ -212,7 +200,7 @@ static int plan_run(struct cfs_data *d, struct plan *p, bool pinned)
 
 	for (unsigned i = 0; i < p->n_cached && !rc; i++) {
 		CFS_ASSERT(pinned);
-		rc = cfs_cachefile_read_pinned(&d->g->store, &d->cf, p->cached[i].dst, p->cached[i].len, p->cached[i].off);
+		rc = cfs_cachefile_read_pinned(&d->g->store, &d->cache.file, p->cached[i].dst, p->cached[i].len, p->cached[i].off);
 		if (rc && rc != -ENODATA)
 			cfs_err("inode %" PRIu64 ": cache file cannot be read at %" PRIu64 ": %s", d->ino,
 				p->cached[i].off, cfs_error_name(rc));
@@ -262,7 +250,7 @@ static void plan_free(struct plan *p)
 /* one step of a read under the lease; lock held, and again on return. 0 with *pos moved on, or -errno */
 static int step(struct cfs_data *d, unsigned char *buf, uint64_t *pos, uint64_t end, struct cfs_oid *gone)
 {
-	uint32_t break_seq, content_seq;
+	struct cfs_data_seqs seqs;
 	bool pinned = false;
 	struct plan p;
 	int rc;
@@ -278,29 +266,28 @@ static int step(struct cfs_data *d, unsigned char *buf, uint64_t *pos, uint64_t 
 		return 0;
 	}
 	if (p.n_cached) {
-		rc = cfs_cachefile_pin(&d->g->store, &d->cf);
+		rc = cfs_cachefile_pin(&d->g->store, &d->cache.file);
 		if (rc)
 			return rc;
 		pinned = true;
 	}
-	break_seq = d->break_seq;
-	content_seq = d->content_seq;
-	d->n_io++;
+	seqs = cfs_data_seqs(d);
+	d->cache.n_io++;
 	pthread_mutex_unlock(&d->lock);
 	rc = plan_run(d, &p, pinned);
 	pthread_mutex_lock(&d->lock);
 	if (pinned)
-		cfs_cachefile_unpin(&d->g->store, &d->cf);
-	d->n_io--;
+		cfs_cachefile_unpin(&d->g->store, &d->cache.file);
+	d->cache.n_io--;
 	if (!rc) {
 		/* the bytes were right when they were planned; as cache content they must be right now */
-		if (d->lease != CFS_LEASE_NONE && d->break_seq == break_seq && d->content_seq == content_seq)
+		if (d->lease.mode != CFS_LEASE_NONE && cfs_data_seqs_match(d, seqs))
 			keep_blocks(d, &p);
 		*pos = p.end;
 	} else if (rc == -ESTALE) {
 		rc = look_again(d, &p, gone);
-		cfs_extcache_clear(&d->ext);
-		d->content_seq++;	/* extents that are on their way to us may be as old */
+		cfs_extcache_clear(&d->extents.map);
+		d->extents.content_seq++;	/* extents that are on their way to us may be as old */
 	}
 	plan_free(&p);
 	cfs_data_io_end(d);
@@ -316,9 +303,9 @@ static uint64_t hole_after(const struct cfs_data *d, uint64_t pos, uint64_t end)
 
 		if (hole - pos >= HOLE_MIN)
 			return pos;
-		if (hole == pos && d->inline_srv)
+		if (hole == pos && d->extents.inline_srv)
 			return cfs_min(end, CFS_INLINE_MAX);
-		if (hole == pos && cfs_extcache_at(&d->ext, pos, &stop, &e) == CFS_EXT_UNKNOWN)
+		if (hole == pos && cfs_extcache_at(&d->extents.map, pos, &stop, &e) == CFS_EXT_UNKNOWN)
 			return end;
 		pos = hole == pos ? stop : hole;
 	}
@@ -330,35 +317,35 @@ static int fill_hole(struct cfs_data *d, uint64_t off, uint64_t end)
 {
 	int rc;
 
-	if (d->backing && d->backing->tracked)
+	if (cfs_data_tracked(d))
 		return cfs_backing_merge_zeros(d, off, end);
-	rc = cfs_cachefile_spill_slabs(&d->g->store, &d->cf, off, end);
+	rc = cfs_cachefile_spill_slabs(&d->g->store, &d->cache.file, off, end);
 	if (!rc)
-		rc = cfs_cachefile_pin(&d->g->store, &d->cf);
+		rc = cfs_cachefile_pin(&d->g->store, &d->cache.file);
 	if (rc)
 		return rc == -EAGAIN ? -EOPNOTSUPP : rc;
-	rc = cfs_cachefile_zero(&d->cf, off, end - off);
-	cfs_cachefile_unpin(&d->g->store, &d->cf);
+	rc = cfs_cachefile_zero(&d->cache.file, off, end - off);
+	cfs_cachefile_unpin(&d->g->store, &d->cache.file);
 	return rc;
 }
 
 /* A merge needs the cluster's version of whole blocks: widens a missing range, except over dirty bytes. */
 static void widen_to_blocks(struct cfs_data *d, uint64_t *pos, uint64_t *end)
 {
-	const uint64_t first = cfs_align_down(*pos, CFS_SUM_BLOCK), last = cfs_min(cfs_align_up(*end, CFS_SUM_BLOCK), d->size);
+	const uint64_t first = cfs_align_down(*pos, CFS_SUM_BLOCK), last = cfs_min(cfs_align_up(*end, CFS_SUM_BLOCK), d->meta.size);
 	struct cfs_range r;
 
 	cfs_data_valid_del_clean(d, first, *pos);
 	cfs_data_valid_del_clean(d, *end, last);
-	if (!cfs_rangeset_next(&d->valid, first, &r) || r.off >= *end)
+	if (!cfs_rangeset_next(&d->cache.valid, first, &r) || r.off >= *end)
 		*pos = first;
-	*end = cfs_rangeset_next(&d->valid, *pos, &r) ? cfs_min(r.off, last) : last;
+	*end = cfs_rangeset_next(&d->cache.valid, *pos, &r) ? cfs_min(r.off, last) : last;
 }
 
 /* step() for a tracked backing file: stops only at `end` or at the end of a block, or without progress */
 static int step_blocks(struct cfs_data *d, unsigned char *buf, uint64_t *pos, uint64_t end, struct cfs_oid *gone)
 {
-	const uint32_t break_seq = d->break_seq, content_seq = d->content_seq;
+	const struct cfs_data_seqs seqs = cfs_data_seqs(d);
 	uint64_t at = *pos, before;
 	struct cfs_range r;
 	int rc;
@@ -366,13 +353,13 @@ static int step_blocks(struct cfs_data *d, unsigned char *buf, uint64_t *pos, ui
 	do {
 		before = at;
 		rc = step(d, buf + (at - *pos), &at, end, gone);
-		if (rc || d->lease == CFS_LEASE_NONE || d->break_seq != break_seq || d->content_seq != content_seq)
+		if (rc || d->lease.mode == CFS_LEASE_NONE || !cfs_data_seqs_match(d, seqs))
 			return rc;
 		if (at == end || cfs_align_down(at, CFS_SUM_BLOCK) > *pos) {
 			*pos = at == end ? at : cfs_align_down(at, CFS_SUM_BLOCK);
 			return 0;
 		}
-	} while (at > before && !(cfs_rangeset_next(&d->valid, at, &r) && r.off < end));
+	} while (at > before && !(cfs_rangeset_next(&d->cache.valid, at, &r) && r.off < end));
 	return 0;
 }
 
@@ -384,12 +371,12 @@ int cfs_data_complete_range(struct cfs_data *d, uint64_t off, uint64_t limit, ui
 	uint64_t pos = off;
 	int rc = 0;
 
-	while (!rc && pos < cfs_min(limit, d->size)) {
-		uint64_t at, end = cfs_min(limit, d->size), hole;
-		uint32_t break_seq = d->break_seq, content_seq = d->content_seq;
+	while (!rc && pos < cfs_min(limit, d->meta.size)) {
+		uint64_t at, end = cfs_min(limit, d->meta.size), hole;
+		uint32_t break_seq = d->lease.break_seq, content_seq = d->extents.content_seq;
 		struct cfs_range r;
 
-		if (cfs_rangeset_next(&d->valid, pos, &r)) {
+		if (cfs_rangeset_next(&d->cache.valid, pos, &r)) {
 			if (r.off <= pos) {
 				pos = r.end;
 				continue;
@@ -420,9 +407,9 @@ int cfs_data_complete_range(struct cfs_data *d, uint64_t off, uint64_t limit, ui
 		rc = !buf ? -ENOMEM : cfs_data_tracked(d) ? step_blocks(d, buf, &at, end, &gone) : step(d, buf, &at, end, &gone);
 		if (rc)
 			break;
-		if (d->lowering || d->drop_later || d->lease == CFS_LEASE_NONE || d->break_seq != break_seq)
+		if (d->lease.lowering || d->cache.drop_later || d->lease.mode == CFS_LEASE_NONE || d->lease.break_seq != break_seq)
 			rc = -EAGAIN;
-		else if (at == pos || d->content_seq != content_seq)	/* look again; a write-back moves the bytes, too */
+		else if (at == pos || d->extents.content_seq != content_seq)	/* look again; a write-back moves the bytes, too */
 			rc = ++looks > LOOKS_MAX ? -EIO : 0;
 		else if (!(rc = cfs_data_fill(d, pos, at, buf)))
 			*fetched += at - pos;
@@ -493,9 +480,9 @@ static bool keeps_reads(const struct cfs_data *d)
 {
 	const struct cfs_data_params *p = &d->g->p;
 
-	return p->backing && (p->cto || d->srv_flags & CFS_IF_IMMUTABLE) && !d->backing && !d->gate && !d->cf.bypass &&
-	       d->lease != CFS_LEASE_NONE && !d->lowering && d->size >= p->pass_min &&
-	       d->size <= cfs_min(p->pass_max, cfs_data_cacheable(d->g)) && d->valid.n < CFS_DATA_VALID_RANGES;
+	return p->backing && (p->cto || d->meta.srv_flags & CFS_IF_IMMUTABLE) && !d->pt.backing && !d->pt.gate && !d->cache.file.bypass &&
+	       d->lease.mode != CFS_LEASE_NONE && !d->lease.lowering && d->meta.size >= p->pass_min &&
+	       d->meta.size <= cfs_min(p->pass_max, cfs_data_cacheable(d->g)) && d->cache.valid.n < CFS_DATA_VALID_RANGES;
 }
 
 /* lock held, dropped while other files are evicted */
@@ -514,8 +501,8 @@ int64_t cfs_data_read_locked(struct cfs_data *d, void *buf, uint64_t size, uint6
 	struct cfs_data_open_buf *rep = NULL;
 	uint64_t pos = off, end = off > CFS_FILE_SIZE_MAX ? off : cfs_min(off + size, CFS_FILE_SIZE_MAX);
 	struct cfs_oid gone = { 0 };
-	const uint32_t sweep_seq = d->sweep_seq;
-	uint32_t break_seq, content_seq;
+	const uint32_t sweep_seq = d->lease.sweep_seq;
+	struct cfs_data_seqs seqs;
 	bool unleased = false;
 	unsigned looks = 0;
 	int rc = 0;
@@ -523,12 +510,11 @@ int64_t cfs_data_read_locked(struct cfs_data *d, void *buf, uint64_t size, uint6
 	cfs_data_use(d);
 	cfs_data_gate_take(d);
 	cfs_data_read_begin(d, off, end);
-	break_seq = d->break_seq;
-	content_seq = d->content_seq;
+	seqs = cfs_data_seqs(d);
 	while (pos < end) {
 		uint64_t before = pos;
 
-		if (d->lease == CFS_LEASE_NONE && !rep) {
+		if (d->lease.mode == CFS_LEASE_NONE && !rep) {
 			rep = malloc(sizeof(*rep));
 			if (!rep) {
 				rc = -ENOMEM;
@@ -547,9 +533,9 @@ int64_t cfs_data_read_locked(struct cfs_data *d, void *buf, uint64_t size, uint6
 			else if (!rc && pos == before)
 				break;	/* the end */
 		} else if (!rc) {
-			if (pos >= d->size)
+			if (pos >= d->meta.size)
 				break;
-			rc = step(d, (unsigned char *)buf + (pos - off), &pos, cfs_min(end, d->size), &gone);
+			rc = step(d, (unsigned char *)buf + (pos - off), &pos, cfs_min(end, d->meta.size), &gone);
 			if (rc == -ENODATA)
 				rc = cfs_data_cache_repair(d);
 			if (!rc && pos == before && ++looks > LOOKS_MAX) {
@@ -560,8 +546,8 @@ int64_t cfs_data_read_locked(struct cfs_data *d, void *buf, uint64_t size, uint6
 		if (rc)
 			break;
 	}
-	d->heat += pos - off;
-	if (!rc && !unleased && d->break_seq == break_seq && d->content_seq == content_seq && keeps_reads(d))
+	d->pt.heat += pos - off;
+	if (!rc && !unleased && cfs_data_seqs_match(d, seqs) && keeps_reads(d))
 		keep_read(d, buf, off, pos);
 	/* the kernel is about to cache what no lease covers */
 	if (unleased && pos > off)

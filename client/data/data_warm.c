@@ -23,9 +23,9 @@ static uint64_t missing(const struct cfs_data *d, uint64_t off, uint64_t end)
 	uint64_t bytes;
 	struct cfs_range r;
 
-	end = cfs_max(off, cfs_min(end, d->size));
+	end = cfs_max(off, cfs_min(end, d->meta.size));
 	bytes = end - off;
-	for (; cfs_rangeset_next(&d->valid, off, &r) && r.off < end && off < end; off = r.end)
+	for (; cfs_rangeset_next(&d->cache.valid, off, &r) && r.off < end && off < end; off = r.end)
 		bytes -= cfs_min(r.end, end) - cfs_max(r.off, off);
 	return bytes;
 }
@@ -33,17 +33,17 @@ static uint64_t missing(const struct cfs_data *d, uint64_t off, uint64_t end)
 static int warm_once(struct cfs_data *d, uint64_t off, uint64_t end, uint64_t *fetched)
 {
 	int rc = cfs_data_want(d, CFS_LEASE_SHARED, off, end, 0, NULL);
-	const uint64_t bytes = cfs_min(missing(d, off, end), d->alloc);
+	const uint64_t bytes = cfs_min(missing(d, off, end), d->extents.alloc);
 
 	if (rc)
 		return rc;
-	if (d->backing)
+	if (d->pt.backing)
 		return cfs_backing_revalidate(d);
 	if (bytes && !cfs_data_cache_fits(d->g, cfs_min(bytes, CFS_DATA_WARM_MAX))) {
 		cfs_data_evict_others(d, cfs_data_cacheable(d->g));
 		if (!cfs_data_cache_fits(d->g, cfs_min(bytes, CFS_MIB)))
 			return -ENOSPC;
-		if (d->lease == CFS_LEASE_NONE || d->lowering || d->backing)
+		if (d->lease.mode == CFS_LEASE_NONE || d->lease.lowering || d->pt.backing)
 			return -EAGAIN;
 	}
 	rc = cfs_data_complete_range(d, off, end, fetched);
@@ -55,10 +55,10 @@ static int warm_once(struct cfs_data *d, uint64_t off, uint64_t end, uint64_t *f
 /* A small file would stay in memory, and so end with the mount. */
 static int move_to_disk(struct cfs_data *d)
 {
-	const int rc = cfs_cachefile_keep(&d->g->store, &d->cf);
+	const int rc = cfs_cachefile_keep(&d->g->store, &d->cache.file);
 
 	if (!rc)
-		cfs_cachefile_let_go(&d->g->store, &d->cf);
+		cfs_cachefile_let_go(&d->g->store, &d->cache.file);
 	return rc;
 }
 
@@ -73,12 +73,12 @@ int cfs_data_warm(struct cfs_client *c, uint64_t ino, uint64_t off, uint64_t end
 		return -EBADF;
 	pthread_mutex_lock(&d->lock);
 	cfs_data_use(d);
-	rc = d->n_open && !d->pass ? -EAGAIN : -EBADF;
+	rc = d->n_open && !d->pt.pass ? -EAGAIN : -EBADF;
 	for (unsigned i = 0; rc == -EAGAIN && i < ATTEMPTS; i++)
 		rc = warm_once(d, off, end, &fetched);
-	if (!rc && d->cf.mem && !d->inline_srv && d->g->p.keep_cache)
+	if (!rc && d->cache.file.mem && !d->extents.inline_srv && d->g->p.keep_cache)
 		rc = move_to_disk(d);
-	if (!rc && cfs_data_held(d) >= cfs_min(d->size, d->alloc))
+	if (!rc && cfs_data_held(d) >= cfs_min(d->meta.size, d->extents.alloc))
 		cfs_data_save(d);
 	pthread_mutex_unlock(&d->lock);
 	cfs_data_put(d);

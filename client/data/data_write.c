@@ -16,13 +16,10 @@
 /* what every local change of content or size does; lock held */
 static void touch(struct cfs_data *d, bool kill_priv)
 {
-	d->mtime = cfs_data_time();
-	cfs_data_stamp(d, d->mtime);
+	d->meta.mtime = cfs_data_time();
+	cfs_data_stamp(d, d->meta.mtime);
 	cfs_backings_advance_clock(&d->g->backings);
-	d->times_known = true;
-	d->meta_dirty = true;
-	d->kill_priv |= kill_priv;
-	d->kill_pending |= kill_priv;
+	cfs_data_modified(d, kill_priv);
 	cfs_data_mark_dirty(d);
 }
 
@@ -52,11 +49,11 @@ int64_t cfs_data_write_payload(struct cfs_data *d, struct cfs_payload *payload, 
 	pthread_mutex_lock(&d->lock);
 	if (!(how & CFS_DATA_MAPPED)) {
 		cfs_data_write_begin(d, append ? 0 : off, append ? UINT64_MAX : off + size);
-		d->held_end = holds ? cfs_data_page_end(d, off + size) : 0;
+		d->pages.held_end = holds ? cfs_data_page_end(d, off + size) : 0;
 	}
 again:
 	cfs_data_use(d);
-	if (through && !d->backing && cfs_data_contended(d)) {
+	if (through && !d->pt.backing && cfs_data_contended(d)) {
 		size = cfs_min(size, CFS_OBJECT_MAX);
 		rc = cfs_payload_load(payload);
 		if (!rc)
@@ -65,10 +62,10 @@ again:
 			goto written;
 		if (rc < 0)
 			goto out;
-		through = d->lease == CFS_LEASE_EXCL;	/* else this one needs it */
+		through = d->lease.mode == CFS_LEASE_EXCL;	/* else this one needs it */
 		goto again;
 	}
-	if (d->backing)
+	if (d->pt.backing)
 		rc = cfs_backing_catch_up(d, CFS_LEASE_EXCL);
 	else
 		rc = cfs_data_want(d, CFS_LEASE_EXCL, kernel_off, kernel_off + size,
@@ -78,7 +75,7 @@ again:
 		goto again;
 	if (!rc && cfs_call_fenced(d->g->c, d->ino))
 		rc = -EIO;
-	if (!rc && how & CFS_DATA_MAPPED && d->pages == CFS_PAGES_OUTDATED) {
+	if (!rc && how & CFS_DATA_MAPPED && d->pages.state == CFS_PAGES_OUTDATED) {
 		rc = -EIO;
 		cfs_err("inode %" PRIu64 ": a mapped page was not written back: the file changed while this client was evicted", d->ino);
 		cfs_data_note_loss(d, rc, size);
@@ -86,17 +83,17 @@ again:
 	if (rc)
 		goto out;
 	cfs_data_gate_take(d);
-	if (how & CFS_DATA_AT_END && kernel_off != d->size) {
+	if (how & CFS_DATA_AT_END && kernel_off != d->meta.size) {
 		rc = -EAGAIN;
 		goto out;
 	}
 	if (append)
-		off = d->size;
-	if (off > d->size)	/* a hole is not in the cache */
+		off = d->meta.size;
+	if (off > d->meta.size)	/* a hole is not in the cache */
 		cfs_data_gate_shut(d);
 	if (append && g->p.appending)
 		g->p.appending(g->p.arg, off);
-	if (off >= CFS_FILE_SIZE_MAX || (d->backing && off + size > CFS_CACHE_FAR)) {
+	if (off >= CFS_FILE_SIZE_MAX || (d->pt.backing && off + size > CFS_CACHE_FAR)) {
 		rc = -EFBIG;
 		goto out;
 	}
@@ -117,16 +114,16 @@ again:
 	cfs_data_blocks_add(d, off, off + size);
 	cfs_data_valid_add(d, off, off + size);
 	cfs_data_dirty_add(d, off, off + size);
-	if (cfs_data_tracked(d) && off > d->size)	/* it stays current: programs can write the gap at once */
-		cfs_data_hole_add(d, d->size, off);
-	d->heat += size;
-	d->size = cfs_max(d->size, off + size);
+	if (cfs_data_tracked(d) && off > d->meta.size)	/* it stays current: programs can write the gap at once */
+		cfs_data_hole_add(d, d->meta.size, off);
+	d->pt.heat += size;
+	d->meta.size = cfs_max(d->meta.size, off + size);
 	if (cfs_data_tracked(d))
-		cfs_backing_mark_range(d, off, cfs_min(cfs_align_up(off + size, CFS_SUM_BLOCK), d->size));
+		cfs_backing_mark_range(d, off, cfs_min(cfs_align_up(off + size, CFS_SUM_BLOCK), d->meta.size));
 	touch(d, how & CFS_DATA_KILLPRIV);
 	cfs_data_stream(d);
-	full = d->dirty.n >= CFS_DATA_DIRTY_RANGES;
-	if (d->valid.n > CFS_DATA_VALID_RANGES && !d->n_io && !d->flushing)
+	full = d->wb.dirty.n >= CFS_DATA_DIRTY_RANGES;
+	if (d->cache.valid.n > CFS_DATA_VALID_RANGES && !cfs_data_cache_busy(d))
 		cfs_data_drop_clean(d);
 	cfs_data_placed(d, kernel_off, off, size, how);
 	if (!(how & CFS_DATA_MAPPED))
@@ -156,16 +153,16 @@ out:
 /* lock held, no flush or read under way: nothing is at or beyond `size` any more */
 static void cut(struct cfs_data *d, uint64_t size)
 {
-	CFS_ASSERT(!d->n_io && !d->flushing);
-	if (size < d->size)
-		cfs_cachefile_punch(&d->g->store, &d->cf, size, d->size - size);
+	CFS_ASSERT(!cfs_data_cache_busy(d));
+	if (size < d->meta.size)
+		cfs_cachefile_punch(&d->g->store, &d->cache.file, size, d->meta.size - size);
 	cfs_data_dirty_del(d, size, UINT64_MAX);
 	cfs_data_valid_del(d, size, UINT64_MAX);
 	cfs_data_old_discard(d, size, UINT64_MAX);
 	cfs_data_blocks_cut(d, size);
 	cfs_data_space_release(d);
-	cfs_extcache_hole(&d->ext, size, INT64_MAX);
-	d->content_seq++;
+	cfs_extcache_hole(&d->extents.map, size, INT64_MAX);
+	d->extents.content_seq++;
 }
 
 /* a truncation that the server is told of */
@@ -206,21 +203,21 @@ static void changed(struct cfs_data *d, uint64_t off, uint64_t end, const struct
 	uint64_t pos = off;
 	struct cfs_range r;
 
-	d->content_seq++;
+	d->extents.content_seq++;
 	if (attr && cfs_data_outdated(d, attr))
 		attr = NULL;
 	if (attr)
-		d->size_change = cfs_le64_to_cpu(attr->change);
-	if (d->old)
-		d->old->keyed = false;
-	if (d->lease == CFS_LEASE_NONE)
+		d->meta.size_change = cfs_le64_to_cpu(attr->change);
+	if (d->cache.old)
+		d->cache.old->keyed = false;
+	if (d->lease.mode == CFS_LEASE_NONE)
 		return;
 	cfs_data_old_discard(d, off, end);
 	/* what was written since is newer than the change */
 	while (pos < end) {
 		uint64_t stop = end;
 
-		if (cfs_rangeset_next(&d->dirty, pos, &r)) {
+		if (cfs_rangeset_next(&d->wb.dirty, pos, &r)) {
 			if (r.off <= pos) {
 				pos = r.end;
 				continue;
@@ -229,29 +226,29 @@ static void changed(struct cfs_data *d, uint64_t off, uint64_t end, const struct
 		}
 		cfs_data_valid_del(d, pos, stop);
 		if (stop != UINT64_MAX)
-			cfs_cachefile_punch(&d->g->store, &d->cf, pos, stop - pos);
+			cfs_cachefile_punch(&d->g->store, &d->cache.file, pos, stop - pos);
 		pos = stop;
 	}
-	cfs_extcache_forget(&d->ext, off, end);
-	if (d->inline_srv)	/* no extents were tracked */
-		cfs_extcache_clear(&d->ext);
+	cfs_extcache_forget(&d->extents.map, off, end);
+	if (d->extents.inline_srv)	/* no extents were tracked */
+		cfs_extcache_clear(&d->extents.map);
 	if (!attr)
 		return;
-	d->srv_size = cfs_le64_to_cpu(attr->size);
-	d->size = cfs_max(d->srv_size, d->dirty.n ? d->dirty.v[d->dirty.n - 1].end : 0);
-	cfs_data_valid_del(d, d->size, UINT64_MAX);
+	d->extents.srv_size = cfs_le64_to_cpu(attr->size);
+	d->meta.size = cfs_max(d->extents.srv_size, d->wb.dirty.n ? d->wb.dirty.v[d->wb.dirty.n - 1].end : 0);
+	cfs_data_valid_del(d, d->meta.size, UINT64_MAX);
 	cfs_data_server_has(d, attr);
-	d->inline_srv = cfs_le32_to_cpu(attr->flags) & CFS_IF_INLINE;
-	if (!d->meta_dirty) {
-		d->mtime = attr->mtime;
-		d->ctime = attr->ctime;
+	d->extents.inline_srv = cfs_le32_to_cpu(attr->flags) & CFS_IF_INLINE;
+	if (!d->meta.dirty) {
+		d->meta.mtime = attr->mtime;
+		d->meta.ctime = attr->ctime;
 	}
 }
 
 void cfs_data_changed(struct cfs_data *d, uint64_t off, uint64_t len, const struct cfs_attr *attr)
 {
 	pthread_mutex_lock(&d->lock);
-	while (d->flushing || d->n_io || d->drop_later)
+	while (cfs_data_cache_busy(d) || d->cache.drop_later)
 		pthread_cond_wait(&d->cond, &d->lock);
 	cfs_data_gate_shut(d);
 	changed(d, off, len ? off + len : UINT64_MAX, attr);
@@ -265,30 +262,30 @@ void cfs_data_changed(struct cfs_data *d, uint64_t off, uint64_t len, const stru
 /* lock held: what became of it */
 static void cut_answered(struct cut *t, int rc)
 {
-	bool alone = t->excl && t->d->break_seq == t->break_seq;
+	bool alone = t->excl && t->d->lease.break_seq == t->break_seq;
 	struct cfs_data *d = t->d;
 
 	if (rc && alone) {
-		d->srv_size = t->old_size;
-		d->size = cfs_max(d->size, t->old_size);
-		cfs_extcache_forget(&d->ext, t->size, INT64_MAX);
-		d->content_seq++;
+		d->extents.srv_size = t->old_size;
+		d->meta.size = cfs_max(d->meta.size, t->old_size);
+		cfs_extcache_forget(&d->extents.map, t->size, INT64_MAX);
+		d->extents.content_seq++;
 	} else if (!rc && alone) {
-		/* d->size may have grown again; extents may have been learned that were cut */
-		cfs_extcache_hole(&d->ext, t->size, INT64_MAX);
+		/* d->meta.size may have grown again; extents may have been learned that were cut */
+		cfs_extcache_hole(&d->extents.map, t->size, INT64_MAX);
 		if (t->size % CFS_ALLOC_BLOCK)	/* the server may have added an extent to keep the last block */
-			cfs_extcache_forget(&d->ext, t->size - 1, t->size);
+			cfs_extcache_forget(&d->extents.map, t->size - 1, t->size);
 		cfs_data_server_has(d, &t->attr);
-		d->inline_srv = cfs_le32_to_cpu(t->attr.flags) & CFS_IF_INLINE;
-		d->content_seq++;
-		if (!memcmp(&d->mtime, &t->mtime, sizeof(t->mtime))) { /* else something was written meanwhile */
-			d->mtime = t->attr.mtime;
-			d->ctime = t->attr.ctime;
-			d->times_known = true;
+		d->extents.inline_srv = cfs_le32_to_cpu(t->attr.flags) & CFS_IF_INLINE;
+		d->extents.content_seq++;
+		if (!memcmp(&d->meta.mtime, &t->mtime, sizeof(t->mtime))) { /* else something was written meanwhile */
+			d->meta.mtime = t->attr.mtime;
+			d->meta.ctime = t->attr.ctime;
+			d->meta.times_known = true;
 		}
 	} else if (!rc) {
 		if (t->size % CFS_ALLOC_BLOCK)
-			cfs_extcache_forget(&d->ext, t->size - 1, t->size);
+			cfs_extcache_forget(&d->extents.map, t->size - 1, t->size);
 		changed(d, t->size, UINT64_MAX, &t->attr);
 	}
 }
@@ -300,9 +297,9 @@ static void cut_there(void *arg)
 
 	t->rc = setattr_size(t);
 	pthread_mutex_lock(&d->lock);
-	while (d->flushing || d->n_io || d->drop_later)
+	while (cfs_data_cache_busy(d) || d->cache.drop_later)
 		pthread_cond_wait(&d->cond, &d->lock);
-	d->truncating = false;
+	d->meta.truncating = false;
 	pthread_cond_broadcast(&d->cond);
 	cut_answered(t, t->rc);
 	pthread_mutex_unlock(&d->lock);
@@ -315,18 +312,18 @@ static void cut_there(void *arg)
 static int shrink(struct cfs_data *d, uint64_t size, bool kill_priv, struct cfs_attr *ret_attr)
 {
 	struct cut t = {
-		.d = d, .size = size, .old_size = d->srv_size, .mtime = d->mtime, .kill_priv = kill_priv,
-		.excl = d->lease == CFS_LEASE_EXCL, .break_seq = d->break_seq,
+		.d = d, .size = size, .old_size = d->extents.srv_size, .mtime = d->meta.mtime, .kill_priv = kill_priv,
+		.excl = d->lease.mode == CFS_LEASE_EXCL, .break_seq = d->lease.break_seq,
 	};
 
 	/*
 	 * A break may come before the SETATTR reaches the server, and must not wait for it: the server holds the SETATTR
 	 * back until the break is answered. So its flush goes ahead; the dirty bytes beyond are given up before.
 	 */
-	d->truncating = true;
+	d->meta.truncating = true;
 	if (t.excl) {
 		cut(d, size);
-		d->size = d->srv_size = size;
+		d->meta.size = d->extents.srv_size = size;
 	}
 	pthread_mutex_unlock(&d->lock);
 	if (cfs_call_steadily(d->g->c, cut_there, &t)) {
@@ -351,28 +348,28 @@ static int set_size(struct cfs_data *d, uint64_t size, bool kill_priv, struct cf
 	cfs_data_use(d);
 	rc = cfs_data_resolve(d);
 	/* a truncation frees space preallocated beyond the end, for which the server needs the true size */
-	trim = d->srv_flags & CFS_IF_PREALLOC && size <= d->size;
-	if (!rc && trim && size > d->srv_size) {
+	trim = d->meta.srv_flags & CFS_IF_PREALLOC && size <= d->meta.size;
+	if (!rc && trim && size > d->extents.srv_size) {
 		pthread_mutex_unlock(&d->lock);
 		rc = cfs_data_flush_inode(d, false);
 		pthread_mutex_lock(&d->lock);
 	}
-	while (!rc && (d->recalling || d->opening || d->truncating || d->flushing || d->n_io || d->drop_later))
+	while (!rc && (d->lease.recalling || d->lease.opening || d->meta.truncating || cfs_data_cache_busy(d) || d->cache.drop_later))
 		rc = cfs_data_wait(d->g, &d->cond, &d->lock, &since);
-	if (!rc && d->lease == CFS_LEASE_EXCL)
+	if (!rc && d->lease.mode == CFS_LEASE_EXCL)
 		rc = cfs_data_want(d, CFS_LEASE_EXCL, 0, 0, 0, NULL);	/* alive? */
-	while (!rc && (d->flushing || d->n_io || d->drop_later))
+	while (!rc && (cfs_data_cache_busy(d) || d->cache.drop_later))
 		rc = cfs_data_wait(d->g, &d->cond, &d->lock, &since);
 	if (!rc && cfs_call_fenced(d->g->c, d->ino))
 		rc = -EIO;
 	if (rc)
 		return rc;
 	cfs_data_gate_shut(d);
-	if (d->lease != CFS_LEASE_EXCL || size < d->srv_size || (trim && size == d->srv_size))
+	if (d->lease.mode != CFS_LEASE_EXCL || size < d->extents.srv_size || (trim && size == d->extents.srv_size))
 		return shrink(d, size, kill_priv, ret_attr);
-	if (size < d->size)
+	if (size < d->meta.size)
 		cut(d, size);
-	d->size = size;
+	d->meta.size = size;
 	touch(d, kill_priv);
 	return 0;
 }
@@ -383,12 +380,12 @@ static int set_backing_size(struct cfs_data *d, uint64_t size, bool kill_priv, s
 	int rc = -EFBIG;
 
 	cfs_backing_take(d);
-	d->backing->resizing = true;
+	d->pt.backing->resizing = true;
 	if (size <= CFS_CACHE_FAR)
 		rc = set_size(d, size, kill_priv, ret_attr);
 	if (!rc)
 		rc = cfs_backing_truncated(d, size);
-	d->backing->resizing = false;
+	d->pt.backing->resizing = false;
 	cfs_backing_leave(d);
 	return rc;
 }
@@ -400,21 +397,21 @@ int cfs_data_setsize(struct cfs_data *d, uint64_t size, bool kill_priv, struct c
 
 	if (size > CFS_FILE_SIZE_MAX)
 		return -EFBIG;
-	if (d->pass)
-		return cfs_pass_truncate(d->pass, size);
+	if (d->pt.pass)
+		return cfs_pass_truncate(d->pt.pass, size);
 	pthread_mutex_lock(&d->lock);
-	if (d->backing)
+	if (d->pt.backing)
 		cfs_backing_observe(d);
 	/* the block at the new end needs its base, and a recall cannot scan during a truncation */
-	rc = cfs_data_tracked(d) && size && (size < d->backing->actual || d->backing->scan_owed) ? cfs_backing_collect(d) : 0;
+	rc = cfs_data_tracked(d) && size && (size < d->pt.backing->actual || d->pt.backing->scan_owed) ? cfs_backing_collect(d) : 0;
 	if (!rc)
 		rc = cfs_backing_enter(d);
 	if (!rc) {
 		rc = set_backing_size(d, size, kill_priv, &got);
 	} else if (rc == -ENOENT) {
-		d->n_resizing++;
+		d->meta.n_resizing++;
 		rc = set_size(d, size, kill_priv, &got);
-		d->n_resizing--;
+		d->meta.n_resizing--;
 	}
 	pthread_mutex_unlock(&d->lock);
 	if (!rc && attr) {

@@ -3,6 +3,7 @@
 #include "tools/mirror-agent/objects.h"
 
 #include "client/core/grant.h"
+#include "client/data/objects/data_fetch.h"
 #include "client/data/objects/object_write.h"
 #include "client/lib/call.h"
 #include "tools/mirror-agent/wait.h"

@@ -21,7 +21,7 @@ int cfs_data_cache_empty(struct cfs_data *d)
 	pthread_mutex_lock(&d->lock);
 	if (!rc)
 		rc = cfs_data_wait_idle(d);
-	if (!rc && !d->stranded)
+	if (!rc && !d->wb.stranded)
 		cfs_data_drop_clean(d);
 	return rc;
 }
@@ -52,26 +52,28 @@ static bool store_in_place(struct cfs_data *d, struct cfs_payload *payload, uint
 	ssize_t n;
 
 	if (payload->bytes || size < IN_PLACE_MIN || off + size > CFS_CACHE_FAR ||
-	    cfs_cachefile_spill_slabs(s, &d->cf, off, off + size) ||
-	    cfs_cachefile_damaged(s, &d->cf, &intact) || cfs_cachefile_pin(s, &d->cf))
+	    cfs_cachefile_spill_slabs(s, &d->cache.file, off, off + size) ||
+	    cfs_cachefile_damaged(s, &d->cache.file, &intact) ||
+	    cfs_cachefile_pin(s, &d->cache.file))
 		return false;
-	n = payload->store(payload, (uint32_t)size, d->cf.fd, off);
+	n = payload->store(payload, (uint32_t)size, d->cache.file.fd, off);
 	if (n > 0)
-		cfs_cachefile_wrote(s, &d->cf, off, off + (uint64_t)n);
-	cfs_cachefile_unpin(s, &d->cf);
+		cfs_cachefile_wrote(s, &d->cache.file, off, off + (uint64_t)n);
+	cfs_cachefile_unpin(s, &d->cache.file);
 	return n == (ssize_t)size;
 }
 
 static bool continues_stream(const struct cfs_data *d, uint64_t off)
 {
-	return off == d->size && off >= CFS_DATA_STREAM_MIN && d->g->store.slabs && !d->cf.kept;
+	return off == d->meta.size && off >= CFS_DATA_STREAM_MIN && d->g->store.slabs &&
+	       !d->cache.file.kept;
 }
 
 /* Waiting for write-back that keeps up costs less than the cache file does. Drops the lock. */
 static bool awaits_slab(struct cfs_data *d, uint64_t size, uint64_t off)
 {
 	if (!continues_stream(d, off) || cfs_align_up(off, CFS_OBJECT_MAX) >= off + size ||
-	    !d->cf.n_slabs || !(d->flushing || d->streaming) || d->recalling ||
+	    !d->cache.file.n_slabs || !(d->wb.flushing || d->wb.streaming) || d->lease.recalling ||
 	    !cfs_slabs_worth_waiting(d->g->store.slabs))
 		return false;
 	cfs_cond_wait_ms(&d->cond, &d->lock, SLAB_WAIT_MS);
@@ -88,9 +90,11 @@ static int store(struct cfs_data *d, struct cfs_payload *payload, uint64_t size,
 	if (!stream && !cfs_data_tracked(d) && store_in_place(d, payload, size, off))
 		return 0;
 	rc = cfs_payload_load(payload);
-	done = !rc && stream ? cfs_cachefile_append(s, &d->cf, payload->bytes, size, off) : 0;
+	done = !rc && stream ? cfs_cachefile_append(s, &d->cache.file, payload->bytes, size, off) :
+			       0;
 	if (!rc)
-		rc = cfs_cachefile_write(s, &d->cf, payload->bytes + done, size - done, off + done);
+		rc = cfs_cachefile_write(s, &d->cache.file, payload->bytes + done, size - done,
+					 off + done);
 	if (cfs_data_tracked(d))
 		cfs_backing_modified(d);
 	return rc;
@@ -104,9 +108,9 @@ int cfs_data_cache_write(struct cfs_data *d, struct cfs_payload *payload, uint64
 
 	if (awaits_slab(d, size, off))
 		return -EAGAIN;
-	if (*remedy >= CFS_CACHE_BYPASS && !d->cf.on_disk)
-		rc = cfs_cachefile_bypass(&g->store, &d->cf);
-	else if (!d->cf.kept && !cfs_data_cache_fits(g, size))
+	if (*remedy >= CFS_CACHE_BYPASS && !d->cache.file.on_disk)
+		rc = cfs_cachefile_bypass(&g->store, &d->cache.file);
+	else if (!d->cache.file.kept && !cfs_data_cache_fits(g, size))
 		rc = -ENOBUFS;
 	if (!rc)
 		rc = store(d, payload, size, off);
@@ -132,7 +136,7 @@ int cfs_data_cache_write(struct cfs_data *d, struct cfs_payload *payload, uint64
 
 int cfs_data_cache_written(struct cfs_data *d)
 {
-	if (!d->cf.bypass)
+	if (!d->cache.file.bypass)
 		return 0;
 	stat_add(d->g, writes_uncached, 1);
 	return cfs_data_cache_empty(d);

@@ -11,10 +11,10 @@
 
 void cfs_data_note_loss(struct cfs_data *d, int err, uint64_t bytes)
 {
-	d->err = err;
-	d->err_seq = (d->err_seq + 1) & CFS_DATA_ERR_SEQ_MASK;
-	d->err_told = d->err_closed = false;
-	d->lost_bytes = bytes;
+	d->wb.loss.err = err;
+	d->wb.loss.seq = (d->wb.loss.seq + 1) & CFS_DATA_ERR_SEQ_MASK;
+	d->wb.loss.told = d->wb.loss.closed = false;
+	d->wb.loss.bytes = bytes;
 	stat_add(d->g, files_lost, 1);
 	pthread_mutex_lock(&d->g->list_lock);
 	d->g->loss_seq++;
@@ -25,23 +25,23 @@ void cfs_data_note_loss(struct cfs_data *d, int err, uint64_t bytes)
 void cfs_data_lose(struct cfs_data *d, int err)
 {
 	cfs_data_gate_shut(d);
-	if (err && (cfs_data_is_dirty(d) || d->flushing)) {
+	if (err && (cfs_data_is_dirty(d) || d->wb.flushing)) {
 		cfs_err("inode %" PRIu64 ": lost %" PRIu64 " bytes that were not yet written back",
-			d->ino, d->dirty.bytes);
-		cfs_data_note_loss(d, err, d->dirty.bytes + d->flight_bytes);
+			d->ino, d->wb.dirty.bytes);
+		cfs_data_note_loss(d, err, d->wb.dirty.bytes + d->wb.flight_bytes);
 	}
-	d->break_seq++;
-	d->lost_seq++;
-	d->content_seq++;
+	d->lease.break_seq++;
+	d->lease.lost_seq++;
+	d->extents.content_seq++;
 	cfs_data_dirty_del(d, 0, UINT64_MAX);
-	d->meta_dirty = false;
-	d->err_now = 0;
+	d->meta.dirty = false;
+	d->wb.err_now = 0;
 	cfs_data_valid_del(d, 0, UINT64_MAX);
-	cfs_extcache_clear(&d->ext);
+	cfs_extcache_clear(&d->extents.map);
 	cfs_data_set_lease(d, CFS_LEASE_NONE);
 	cfs_data_space_release(d);
-	d->through_ms = 0;
-	d->drop_later = true;
+	d->lease.through_ms = 0;
+	d->cache.drop_later = true;
 	cfs_data_io_end(d);
 }
 
@@ -51,24 +51,25 @@ void cfs_data_drop_clean(struct cfs_data *d)
 	struct cfs_range last, k = { 0, 0 };
 	uint64_t pos = 0, end;
 
-	CFS_ASSERT(!d->n_io && !d->flushing);
+	CFS_ASSERT(!cfs_data_cache_busy(d));
 	cfs_data_gate_shut(d);
-	if (!d->dirty.n) {
+	if (!d->wb.dirty.n) {
 		cfs_data_valid_del(d, 0, UINT64_MAX);
 		cfs_data_old_del(d, 0, UINT64_MAX);
-		cfs_cachefile_drop(&d->g->store, &d->cf);
+		cfs_cachefile_drop(&d->g->store, &d->cache.file);
 		return;
 	}
 	cfs_data_old_discard(d, 0, UINT64_MAX);
-	cfs_rangeset_add_set(&keep, &d->dirty);
-	last = d->valid.v[d->valid.n - 1]; /* what is dirty is valid, too */
-	if (d->cf.blocks.n)
-		last.end = cfs_max(last.end, d->cf.blocks.v[d->cf.blocks.n - 1].end);
+	cfs_rangeset_add_set(&keep, &d->wb.dirty);
+	last = d->cache.valid.v[d->cache.valid.n - 1]; /* what is dirty is valid, too */
+	if (d->cache.file.blocks.n)
+		last.end =
+			cfs_max(last.end, d->cache.file.blocks.v[d->cache.file.blocks.n - 1].end);
 	/* all between two dirty ranges at once: there may be very many clean ones */
 	for (; pos < last.end; pos = k.end) {
 		end = cfs_rangeset_next(&keep, pos, &k) ? k.off : last.end;
 		if (end > pos) {
-			cfs_cachefile_punch(&d->g->store, &d->cf, pos, end - pos);
+			cfs_cachefile_punch(&d->g->store, &d->cache.file, pos, end - pos);
 			cfs_data_valid_del(d, pos, end);
 		}
 		if (end == last.end)
@@ -89,10 +90,11 @@ static void evict_one(struct cfs_data *d, bool only_memory)
 {
 	pthread_mutex_lock(&d->lock);
 	/* inline content that is being written must stay complete */
-	if ((cfs_data_held(d) > d->dirty.bytes || d->old || (d->cf.blocks.n && !d->dirty.n)) &&
-	    (d->cf.mem || !only_memory) && !d->n_io && !d->flushing && !d->backing &&
-	    !d->n_filling && !d->recalling && !d->drop_later && !d->stranded &&
-	    !(d->inline_srv && cfs_data_is_dirty(d)))
+	if ((cfs_data_held(d) > d->wb.dirty.bytes || d->cache.old ||
+	     (d->cache.file.blocks.n && !d->wb.dirty.n)) &&
+	    (d->cache.file.mem || !only_memory) && !cfs_data_cache_busy(d) && !d->pt.backing &&
+	    !d->cache.n_filling && !d->lease.recalling && !d->cache.drop_later && !d->wb.stranded &&
+	    !(d->extents.inline_srv && cfs_data_is_dirty(d)))
 		cfs_data_drop_clean(d);
 	pthread_mutex_unlock(&d->lock);
 }
@@ -132,9 +134,9 @@ void cfs_data_evict(struct cfs_data_ctx *g, uint64_t cached_goal, uint64_t mem_g
 
 void cfs_data_evict_others(struct cfs_data *d, uint64_t goal)
 {
-	d->n_filling++;
+	d->cache.n_filling++;
 	pthread_mutex_unlock(&d->lock);
 	cfs_data_evict(d->g, goal, UINT64_MAX);
 	pthread_mutex_lock(&d->lock);
-	d->n_filling--;
+	d->cache.n_filling--;
 }

@@ -21,19 +21,20 @@ static bool out_of_time(const struct cfs_data_ctx *g)
 static int checksum_piece(struct cfs_data *d, unsigned char *buf, uint64_t off, size_t len,
 			  uint64_t *checksum)
 {
-	int rc =
-		d->cf.on_disk && !d->drop_later ? cfs_cachefile_pin(&d->g->store, &d->cf) : -ESTALE;
+	int rc = d->cache.file.on_disk && !d->cache.drop_later ?
+			 cfs_cachefile_pin(&d->g->store, &d->cache.file) :
+			 -ESTALE;
 
 	if (rc)
 		return rc;
-	d->n_io++;
+	d->cache.n_io++;
 	pthread_mutex_unlock(&d->lock);
-	rc = cfs_cachefile_read_pinned(&d->g->store, &d->cf, buf, len, off);
+	rc = cfs_cachefile_read_pinned(&d->g->store, &d->cache.file, buf, len, off);
 	if (!rc)
 		*checksum = cfs_cache_checksum(*checksum, buf, len);
 	pthread_mutex_lock(&d->lock);
-	cfs_cachefile_unpin(&d->g->store, &d->cf);
-	d->n_io--;
+	cfs_cachefile_unpin(&d->g->store, &d->cache.file);
+	d->cache.n_io--;
 	cfs_data_io_end(d);
 	return rc;
 }
@@ -42,7 +43,7 @@ static int checksum_piece(struct cfs_data *d, unsigned char *buf, uint64_t off, 
 static int checksum_ranges(struct cfs_data *d, const struct cfs_rangeset *ranges, bool saving,
 			   uint64_t *ret_checksum)
 {
-	const uint64_t changes = d->cf.changes;
+	const uint64_t changes = d->cache.file.changes;
 	unsigned char *buf = malloc(CFS_CACHE_CHECKSUM_PIECE);
 	uint64_t checksum = 0;
 	struct cfs_range r;
@@ -53,8 +54,8 @@ static int checksum_ranges(struct cfs_data *d, const struct cfs_rangeset *ranges
 
 		pos = cfs_min(r.end, off + CFS_CACHE_CHECKSUM_PIECE);
 		rc = checksum_piece(d, buf, off, pos - off, &checksum);
-		if (!rc &&
-		    (d->cf.changes != changes || (saving && (d->recalling || out_of_time(d->g)))))
+		if (!rc && (d->cache.file.changes != changes ||
+			    (saving && (d->lease.recalling || out_of_time(d->g)))))
 			rc = -ESTALE;
 	}
 	free(buf);
@@ -79,17 +80,17 @@ bool cfs_data_restore(void *arg, int dirfd, uint64_t ino, int fd)
 		return false;
 	if (g->n_inodes < g->p.inodes && record.ranges.v[record.ranges.n - 1].end <= CFS_CACHE_FAR)
 		d = cfs_data_get_ino(g, ino);
-	if (d && !d->old) {
-		cfs_cachefile_adopt(&g->store, &d->cf, fd);
+	if (d && !d->cache.old) {
+		cfs_cachefile_adopt(&g->store, &d->cache.file, fd);
 		if (cfs_data_cache_fits(g, 0))
-			d->old = calloc(1, sizeof(*d->old));
-		kept = d->old != NULL;
+			d->cache.old = calloc(1, sizeof(*d->cache.old));
+		kept = d->cache.old != NULL;
 	}
 	if (kept) {
-		d->old->key = d->saved_key = record.key;
-		d->old->keyed = true;
-		d->old->unverified = !sealed;
-		d->old->checksum = record.checksum;
+		d->cache.old->key = d->cache.saved_key = record.key;
+		d->cache.old->keyed = true;
+		d->cache.old->unverified = !sealed;
+		d->cache.old->checksum = record.checksum;
 		for (uint32_t i = 0; i < record.ranges.n; i++)
 			cfs_data_old_add(d, record.ranges.v[i].off, record.ranges.v[i].end);
 		stat_add(g, bytes_restored, record.ranges.bytes);
@@ -105,20 +106,20 @@ void cfs_data_verify_restored(struct cfs_data *d)
 	uint64_t checksum = 0, since = 0;
 	int rc = 0;
 
-	while (!rc && d->verifying)
+	while (!rc && d->cache.verifying)
 		rc = cfs_data_wait(d->g, &d->cond, &d->lock, &since);
-	if (rc || !d->old || !d->old->unverified)
+	if (rc || !d->cache.old || !d->cache.old->unverified)
 		return;
-	cfs_rangeset_add_set(&ranges, &d->old->valid);
-	d->verifying = true;
+	cfs_rangeset_add_set(&ranges, &d->cache.old->valid);
+	d->cache.verifying = true;
 	rc = checksum_ranges(d, &ranges, false, &checksum);
-	d->verifying = false;
+	d->cache.verifying = false;
 	pthread_cond_broadcast(&d->cond);
 	cfs_rangeset_clear(&ranges);
-	if (!d->old || !d->old->unverified)
+	if (!d->cache.old || !d->cache.old->unverified)
 		return;
-	if (!rc && checksum == d->old->checksum) {
-		d->old->unverified = false;
+	if (!rc && checksum == d->cache.old->checksum) {
+		d->cache.old->unverified = false;
 		return;
 	}
 	cfs_warn("inode %" PRIu64 ": its cache file from an earlier mount is damaged; refetching",
@@ -130,22 +131,24 @@ void cfs_data_verify_restored(struct cfs_data *d)
 /* The key of the data that can be recorded now. False: there is none, or it may be changing. */
 static bool clean_key(const struct cfs_data *d, struct cfs_cache_key *ret_key)
 {
-	if (!d->cf.on_disk || d->cf.n_slabs || d->cf.bypass || d->cf.abandoned || d->n_writers ||
-	    d->n_resizing || d->gone || d->drop_later || d->inline_srv || cfs_data_pending(d) ||
-	    (d->backing && d->backing->tracked) || cfs_data_gate_is_writable(d))
+	if (!d->cache.file.on_disk || d->cache.file.n_slabs || d->cache.file.bypass ||
+	    d->cache.file.abandoned || d->n_writers || d->meta.n_resizing || d->meta.gone ||
+	    d->cache.drop_later || d->extents.inline_srv || cfs_data_pending(d) ||
+	    cfs_data_tracked(d) || cfs_data_gate_is_writable(d))
 		return false;
-	if (d->lease != CFS_LEASE_NONE)
+	if (d->lease.mode != CFS_LEASE_NONE)
 		return cfs_data_key(d, ret_key);
-	if (!d->old || !d->old->keyed || d->old->unverified)
+	if (!d->cache.old || !d->cache.old->keyed || d->cache.old->unverified)
 		return false;
-	*ret_key = d->old->key;
+	*ret_key = d->cache.old->key;
 	return true;
 }
 
 static void clean_ranges(const struct cfs_data *d, struct cfs_rangeset *ret_ranges)
 {
-	cfs_rangeset_add_set(ret_ranges, d->lease != CFS_LEASE_NONE ? &d->valid : &d->old->valid);
-	cfs_rangeset_del_set(ret_ranges, &d->holes);
+	cfs_rangeset_add_set(ret_ranges, d->lease.mode != CFS_LEASE_NONE ? &d->cache.valid :
+									   &d->cache.old->valid);
+	cfs_rangeset_del_set(ret_ranges, &d->cache.holes);
 	cfs_rangeset_del(ret_ranges, CFS_CACHE_FAR, UINT64_MAX);
 	if (ret_ranges->n > CFS_CACHE_RECORD_RANGES)
 		cfs_rangeset_del(ret_ranges, ret_ranges->v[CFS_CACHE_RECORD_RANGES].off,
@@ -155,15 +158,15 @@ static void clean_ranges(const struct cfs_data *d, struct cfs_rangeset *ret_rang
 static void store(struct cfs_data *d, const struct cfs_cache_record *record)
 {
 	struct cfs_data_ctx *g = d->g;
-	int rc = cfs_cachefile_pin(&g->store, &d->cf);
+	int rc = cfs_cachefile_pin(&g->store, &d->cache.file);
 
 	if (rc)
 		return;
-	rc = cfs_cache_record_store(d->cf.fd, record);
-	cfs_cachefile_unpin(&g->store, &d->cf);
+	rc = cfs_cache_record_store(d->cache.file.fd, record);
+	cfs_cachefile_unpin(&g->store, &d->cache.file);
 	if (!rc) {
-		d->cf.recorded = true;
-		d->saved_key = record->key;
+		d->cache.file.recorded = true;
+		d->cache.saved_key = record->key;
 	} else if (rc == -EOPNOTSUPP &&
 		   !__atomic_exchange_n(&g->saver.unsupported, true, __ATOMIC_RELAXED)) {
 		cfs_warn(
@@ -179,7 +182,7 @@ void cfs_data_save(struct cfs_data *d)
 
 	if (!d->g->p.keep_cache || __atomic_load_n(&d->g->saver.unsupported, __ATOMIC_RELAXED) ||
 	    !clean_key(d, &record.key) ||
-	    (d->cf.recorded && cfs_cache_key_equal(&d->saved_key, &record.key)))
+	    (d->cache.file.recorded && cfs_cache_key_equal(&d->cache.saved_key, &record.key)))
 		return;
 	clean_ranges(d, &record.ranges);
 	if (record.ranges.n && !checksum_ranges(d, &record.ranges, true, &record.checksum) &&

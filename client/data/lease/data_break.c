@@ -2,7 +2,7 @@
 /*
  * data_break.c - giving data leases up: recalled by the server, handed back because idle, or lost.
  *
- * While d->recalling, new reads and writes wait (data_lease.c says for how long, and why not for ever). The order
+ * While d->lease.recalling, new reads and writes wait (data_lease.c says for how long, and why not for ever). The order
  * is: kernel pages (dirty ones of shared mappings come back as WRITEs, which are accepted), then what is dirty
  * here, then, if nothing new came meanwhile, the lease, in one step under the inode's lock. A gate is shut before all that.
  */
@@ -47,11 +47,11 @@ static uint32_t recall_patience(const struct cfs_data *d, const void *arg)
 	const struct recall_wait *w = arg;
 	uint64_t now;
 
-	if (d->blocked_seq != w->blocked_seq || d->lost_seq != w->lost_seq)
+	if (d->pages.blocked_seq != w->blocked_seq || d->lease.lost_seq != w->lost_seq)
 		return 0;
-	if (d->lease == CFS_LEASE_NONE && d->locked_reads_seq != w->locked_reads_seq)
+	if (d->lease.mode == CFS_LEASE_NONE && d->pages.locked_reads_seq != w->locked_reads_seq)
 		return 0;
-	if (!d->writers_blocked)
+	if (!d->pages.writers_blocked)
 		return CFS_DATA_FOR_EVER;
 	now = cfs_data_now_ms();
 	return now < w->until ? (uint32_t)(w->until - now) : 0;
@@ -60,9 +60,9 @@ static uint32_t recall_patience(const struct cfs_data *d, const void *arg)
 /* Announces the drop of [off, end), or with an empty range its end: see cfs_data_is_swept(). */
 static void set_sweep(struct cfs_data *d, uint64_t off, uint64_t end)
 {
-	d->sweep_seq++;
-	d->sweep_off = cfs_align_down(off, d->g->page_bytes);
-	d->sweep_end = cfs_data_page_end(d, end);
+	d->lease.sweep_seq++;
+	d->lease.sweep_off = cfs_align_down(off, d->g->page_bytes);
+	d->lease.sweep_end = cfs_data_page_end(d, end);
 	pthread_cond_broadcast(&d->cond);
 }
 
@@ -72,12 +72,12 @@ static bool inval_around_reads(struct cfs_data *d, uint64_t off, uint64_t end, s
 	while (off < end) {
 		struct cfs_range read;
 
-		if (!cfs_rangeset_next(&d->locked_reads, off, &read))
+		if (!cfs_rangeset_next(&d->pages.locked_reads, off, &read))
 			read.off = read.end = end;
-		w->locked_reads_seq = d->locked_reads_seq;
+		w->locked_reads_seq = d->pages.locked_reads_seq;
 		if (cfs_data_inval_wait(d, off, cfs_min(read.off, end), recall_patience, w))
 			off = read.end;
-		else if (w->locked_reads_seq == d->locked_reads_seq)
+		else if (w->locked_reads_seq == d->pages.locked_reads_seq)
 			return false;
 	}
 	return true;
@@ -89,10 +89,10 @@ static bool inval_around_reads(struct cfs_data *d, uint64_t off, uint64_t end, s
  */
 static bool inval_wait(struct cfs_data *d, uint64_t off, uint64_t end)
 {
-	struct recall_wait w = { cfs_data_now_ms() + BLOCKED_WAIT_MS, d->blocked_seq, d->lost_seq, d->locked_reads_seq };
+	struct recall_wait w = { cfs_data_now_ms() + BLOCKED_WAIT_MS, d->pages.blocked_seq, d->lease.lost_seq, d->pages.locked_reads_seq };
 	bool done;
 
-	if (d->lease == CFS_LEASE_NONE)
+	if (d->lease.mode == CFS_LEASE_NONE)
 		return inval_around_reads(d, off, end, &w);
 	set_sweep(d, off, end);
 	done = cfs_data_inval_wait(d, off, end, recall_patience, &w);
@@ -115,8 +115,8 @@ static bool inval_beside_write(struct cfs_data *d, uint64_t off, uint64_t end, b
 			cfs_warn("inode %" PRIu64 ": a recall is slow, so the pages of a waiting write stay until it ends", d->ino);
 		return *exact;
 	}
-	done = inval_wait(d, off, cfs_min(end, d->blocked_off));
-	return inval_wait(d, cfs_max(off, d->blocked_end), end) && done;
+	done = inval_wait(d, off, cfs_min(end, d->pages.blocked_off));
+	return inval_wait(d, cfs_max(off, d->pages.blocked_end), end) && done;
 }
 
 /*
@@ -125,11 +125,11 @@ static bool inval_beside_write(struct cfs_data *d, uint64_t off, uint64_t end, b
  */
 static void take_served(struct cfs_data *d, uint64_t *ret_off, uint64_t *ret_end)
 {
-	const unsigned pause_us = ARRIVAL_US << cfs_min(d->recall_round / 2, ARRIVAL_MORE);
+	const unsigned pause_us = ARRIVAL_US << cfs_min(d->lease.recall_round / 2, ARRIVAL_MORE);
 
-	*ret_off = d->served.v[0].off;
-	*ret_end = d->served.v[d->served.n - 1].end;
-	cfs_rangeset_clear(&d->served);
+	*ret_off = d->lease.served.v[0].off;
+	*ret_end = d->lease.served.v[d->lease.served.n - 1].end;
+	cfs_rangeset_clear(&d->lease.served);
 	pthread_mutex_unlock(&d->lock);
 	usleep(pause_us);
 	pthread_mutex_lock(&d->lock);
@@ -143,42 +143,42 @@ static void take_served(struct cfs_data *d, uint64_t *ret_off, uint64_t *ret_end
 static bool recall_shared(struct cfs_data *d)
 {
 	uint64_t off = 0, end = UINT64_MAX;
-	uint32_t lost_seq = d->lost_seq;
+	uint32_t lost_seq = d->lease.lost_seq;
 	bool exact = d->g->p.is_blocked;
 
-	for (;; d->recall_round++) {
+	for (;; d->lease.recall_round++) {
 		bool done;
 
-		d->holds_reads = exact && d->writers_blocked && d->lease == CFS_LEASE_SHARED;
-		if (d->writers_blocked) {
-			d->suspect = true;
+		d->lease.holds_reads = exact && d->pages.writers_blocked && d->lease.mode == CFS_LEASE_SHARED;
+		if (d->pages.writers_blocked) {
+			d->pages.suspect = true;
 			done = inval_beside_write(d, off, end, &exact);
 		} else {
 			done = inval_wait(d, off, end);
 		}
-		while (d->n_io && d->lost_seq == lost_seq)
+		while (d->cache.n_io && d->lease.lost_seq == lost_seq)
 			pthread_cond_wait(&d->cond, &d->lock);
-		if (d->lost_seq != lost_seq)
+		if (d->lease.lost_seq != lost_seq)
 			return false;
-		if (!done && d->recall_round < ROUNDS_MAX)
+		if (!done && d->lease.recall_round < ROUNDS_MAX)
 			continue;	/* around the write that came */
 		if (!done) {
 			cfs_warn("inode %" PRIu64 ": pages that are being written are in the way of a recall", d->ino);
-			d->suspect = true;
+			d->pages.suspect = true;
 			break;
 		}
-		if (d->suspect && !d->writers_blocked && d->recall_round < ROUNDS_MAX) {	/* they do not wait any more */
-			d->suspect = false;
+		if (d->pages.suspect && !d->pages.writers_blocked && d->lease.recall_round < ROUNDS_MAX) {	/* they do not wait any more */
+			d->pages.suspect = false;
 			off = 0;
 			end = UINT64_MAX;
 			continue;
 		}
-		if (!d->served.n)
+		if (!d->lease.served.n)
 			break;
 		take_served(d, &off, &end);
 	}
-	if (d->suspect && !d->writers_blocked) {	/* given up, and they do not wait any more */
-		d->suspect = false;
+	if (d->pages.suspect && !d->pages.writers_blocked) {	/* given up, and they do not wait any more */
+		d->pages.suspect = false;
 		cfs_data_inval_later(d, 0, UINT64_MAX);
 	}
 	return true;
@@ -186,7 +186,7 @@ static bool recall_shared(struct cfs_data *d)
 
 static uint32_t until_lost(const struct cfs_data *d, const void *lost_seq)
 {
-	return d->lost_seq == *(const uint32_t *)lost_seq && d->lease == CFS_LEASE_EXCL ? CFS_DATA_FOR_EVER : 0;
+	return d->lease.lost_seq == *(const uint32_t *)lost_seq && d->lease.mode == CFS_LEASE_EXCL ? CFS_DATA_FOR_EVER : 0;
 }
 
 /* Once the lease is lost, requests wait for the end of the recall with their pages locked. */
@@ -205,25 +205,25 @@ static bool recall_excl(struct cfs_data *d, unsigned to)
 	/* a closed file is not mapped: nothing that was stored is still in the kernel alone, and its pages are good under SHARED */
 	uint64_t off = 0, end = to == CFS_LEASE_SHARED && !d->n_open ? 0 : UINT64_MAX;
 	uint64_t give_up = cfs_data_now_ms() + FLUSH_GIVE_UP_MS;
-	uint32_t lost_seq = d->lost_seq, pause_ms = 50;
+	uint32_t lost_seq = d->lease.lost_seq, pause_ms = 50;
 
-	for (;; d->recall_round++) {
+	for (;; d->lease.recall_round++) {
 		int rc;
 
 		if (off < end) {
-			d->saving = false;
+			d->lease.saving = false;
 			set_sweep(d, off, end);
 			inval_exclusive(d, off, end, lost_seq);
 			set_sweep(d, 0, 0);
 		}
 		cfs_data_await_append(d);
-		d->saving = to == CFS_LEASE_NONE || d->recall_round >= SAVE_ROUNDS;
+		d->lease.saving = to == CFS_LEASE_NONE || d->lease.recall_round >= SAVE_ROUNDS;
 		pthread_mutex_unlock(&d->lock);
 		rc = cfs_data_flush_inode(d, true);
 		pthread_mutex_lock(&d->lock);
-		while ((d->n_io || d->flushing) && d->lost_seq == lost_seq)
+		while (cfs_data_cache_busy(d) && d->lease.lost_seq == lost_seq)
 			pthread_cond_wait(&d->cond, &d->lock);
-		if (d->lost_seq != lost_seq)
+		if (d->lease.lost_seq != lost_seq)
 			return false;
 		off = end = 0;
 		if (rc && cfs_data_is_dirty(d)) {
@@ -237,37 +237,37 @@ static bool recall_excl(struct cfs_data *d, unsigned to)
 		}
 		if (cfs_data_is_dirty(d) || cfs_data_append_pending(d))
 			continue;
-		if (to == CFS_LEASE_SHARED || !d->served.n)
+		if (to == CFS_LEASE_SHARED || !d->lease.served.n)
 			return true;
 		take_served(d, &off, &end);
 	}
 }
 
-/* d->recalling is ours */
+/* d->lease.recalling is ours */
 static void lower(struct cfs_data *d, unsigned to)
 {
-	unsigned from = d->lease;
+	unsigned from = d->lease.mode;
 
-	CFS_ASSERT(d->recalling && from > to);
-	if (d->backing) {
+	CFS_ASSERT(d->lease.recalling && from > to);
+	if (d->pt.backing) {
 		cfs_backing_observe(d);
 		cfs_backing_take(d);
 	}
-	d->lowering = true;
-	if (d->backing && from == CFS_LEASE_EXCL)
+	d->lease.lowering = true;
+	if (d->pt.backing && from == CFS_LEASE_EXCL)
 		cfs_backing_hand_over(d);
-	if (d->lease != from)	/* lost meanwhile */
+	if (d->lease.mode != from)	/* lost meanwhile */
 		return;
 	cfs_data_gate_shut(d);
-	cfs_rangeset_clear(&d->served);
-	d->recall_round = 0;
+	cfs_rangeset_clear(&d->lease.served);
+	d->lease.recall_round = 0;
 	if (!(from == CFS_LEASE_EXCL ? recall_excl(d, to) : recall_shared(d)))
 		return;
 	if (to == CFS_LEASE_NONE)
 		cfs_data_keep_content(d);
-	cfs_rangeset_clear(&d->served);
+	cfs_rangeset_clear(&d->lease.served);
 	cfs_data_set_lease(d, to);
-	while (d->n_replying)	/* attributes that went out under the lease */
+	while (d->lease.n_replying)	/* attributes that went out under the lease */
 		pthread_cond_wait(&d->cond, &d->lock);
 	if (from == CFS_LEASE_EXCL && d->g->p.inval_pages) {
 		pthread_mutex_unlock(&d->lock);
@@ -278,29 +278,29 @@ static void lower(struct cfs_data *d, unsigned to)
 
 static void recall_begin(struct cfs_data *d)
 {
-	while (d->recalling)
+	while (d->lease.recalling)
 		pthread_cond_wait(&d->cond, &d->lock);
-	d->recalling = true;
+	d->lease.recalling = true;
 }
 
 static void recall_end(struct cfs_data *d)
 {
-	d->break_seq++;
-	d->recalling = d->lowering = d->saving = d->holds_reads = false;
+	d->lease.break_seq++;
+	d->lease.recalling = d->lease.lowering = d->lease.saving = d->lease.holds_reads = false;
 	pthread_cond_broadcast(&d->cond);
 }
 
 /*
- * The process before held a lease, under which the kernel has pages and attributes; we do not know of it. d->recalling is ours.
+ * The process before held a lease, under which the kernel has pages and attributes; we do not know of it. d->lease.recalling is ours.
  * If it was exclusive and is lowered to shared, pages could stay; but they are all that tells the two apart.
  */
 static void lower_inherited(struct cfs_data *d)
 {
 	if (!recall_shared(d))
 		return;
-	d->inherited = false;
-	cfs_rangeset_clear(&d->served);
-	while (d->n_replying)
+	d->lease.inherited = false;
+	cfs_rangeset_clear(&d->lease.served);
+	while (d->lease.n_replying)
 		pthread_cond_wait(&d->cond, &d->lock);
 	if (d->g->p.inval_pages) {
 		pthread_mutex_unlock(&d->lock);
@@ -311,8 +311,8 @@ static void lower_inherited(struct cfs_data *d)
 
 void cfs_data_give_up_shared(struct cfs_data *d)
 {
-	CFS_ASSERT(!d->recalling && d->lease == CFS_LEASE_SHARED);
-	d->recalling = true;
+	CFS_ASSERT(!d->lease.recalling && d->lease.mode == CFS_LEASE_SHARED);
+	d->lease.recalling = true;
 	lower(d, CFS_LEASE_NONE);
 	recall_end(d);
 }
@@ -320,9 +320,9 @@ void cfs_data_give_up_shared(struct cfs_data *d)
 /* how long a break waits for an OPEN whose reply may be arriving, or for a gate that is about to be opened */
 static uint64_t late_ms(const struct cfs_data *d)
 {
-	if (d->filling)
-		return GRANT_LATE_MS << cfs_min(d->lost_fills, FILL_LATE_MORE);
-	return d->opening ? GRANT_LATE_MS << cfs_min(d->lost_grants, GRANT_LATE_MORE) : 0;
+	if (d->lease.filling)
+		return GRANT_LATE_MS << cfs_min(d->lease.lost_fills, FILL_LATE_MORE);
+	return d->lease.opening ? GRANT_LATE_MS << cfs_min(d->lease.lost_grants, GRANT_LATE_MORE) : 0;
 }
 
 bool cfs_data_break(struct cfs_client *c, uint64_t ino, unsigned to_mode)
@@ -344,10 +344,10 @@ bool cfs_data_break(struct cfs_client *c, uint64_t ino, unsigned to_mode)
 	start = cfs_data_now_ms();
 	while ((passed = cfs_data_now_ms() - start) < (limit = late_ms(d)))
 		cfs_cond_wait_ms(&d->cond, &d->lock, (uint32_t)(limit - passed));
-	d->break_seq++;
-	if (d->lease > to_mode)
+	d->lease.break_seq++;
+	if (d->lease.mode > to_mode)
 		lower(d, to_mode);
-	else if (d->inherited && d->lease == CFS_LEASE_NONE)
+	else if (d->lease.inherited && d->lease.mode == CFS_LEASE_NONE)
 		lower_inherited(d);
 	recall_end(d);
 	open = d->n_open > 0;
@@ -365,13 +365,13 @@ static bool is_idle(struct cfs_data *d, uint32_t idle_ms, unsigned *ret_to)
 {
 	uint64_t unused_ms = cfs_data_now_ms() - d->used_ms;
 
-	if (d->n_open || d->recalling || d->opening || d->truncating || d->n_io || d->flushing || d->n_through ||
-	    d->writers_blocked || d->stranded)
+	if (d->n_open || d->lease.recalling || d->lease.opening || d->meta.truncating || cfs_data_cache_busy(d) || d->lease.n_through ||
+	    d->pages.writers_blocked || d->wb.stranded)
 		return false;
-	*ret_to = d->kept || unused_ms >= idle_ms ? CFS_LEASE_NONE : CFS_LEASE_SHARED;
+	*ret_to = d->lease.kept || unused_ms >= idle_ms ? CFS_LEASE_NONE : CFS_LEASE_SHARED;
 	if (*ret_to == CFS_LEASE_NONE)
-		return d->kept || d->lease != CFS_LEASE_NONE;
-	return d->lease == CFS_LEASE_EXCL && unused_ms >= (d->asked ? ASKED_IDLE_MS : EXCL_IDLE_MS);
+		return d->lease.kept || d->lease.mode != CFS_LEASE_NONE;
+	return d->lease.mode == CFS_LEASE_EXCL && unused_ms >= (d->lease.asked ? ASKED_IDLE_MS : EXCL_IDLE_MS);
 }
 
 static void return_leases(struct cfs_data_ctx *g, struct cfs_data **v, const uint8_t *to, unsigned n)
@@ -393,7 +393,7 @@ static void return_leases(struct cfs_data_ctx *g, struct cfs_data **v, const uin
 	cfs_call(g->c, &call);
 	for (unsigned i = 0; i < n; i++) {
 		pthread_mutex_lock(&v[i]->lock);
-		v[i]->kept = false;
+		v[i]->lease.kept = false;
 		recall_end(v[i]);
 		pthread_mutex_unlock(&v[i]->lock);
 		cfs_data_put(v[i]);
@@ -413,8 +413,8 @@ static unsigned keep_idle(struct cfs_data **v, unsigned n, uint32_t idle_ms)
 		idle = is_idle(v[i], idle_ms, &to);
 		/* an unreported loss stays until the table overflows */
 		if (!v[i]->n_open && cfs_data_now_ms() - v[i]->used_ms >= cfs_min(idle_ms, EXCL_IDLE_MS) &&
-		    (v[i]->err_told || __atomic_load_n(&v[i]->g->n_inodes, __ATOMIC_RELAXED) > 2 * CFS_DATA_INODES_MAX))
-			v[i]->err = 0;
+		    (v[i]->wb.loss.told || __atomic_load_n(&v[i]->g->n_inodes, __ATOMIC_RELAXED) > 2 * CFS_DATA_INODES_MAX))
+			v[i]->wb.loss.err = 0;
 		pthread_mutex_unlock(&v[i]->lock);
 		if (idle)
 			v[k++] = v[i];
@@ -439,9 +439,9 @@ static void give_back(struct cfs_data_ctx *g, struct cfs_data **v, unsigned n, u
 		pthread_mutex_lock(&d->lock);
 		take = is_idle(d, idle_ms, &to) && !cfs_data_is_dirty(d);
 		if (take) {
-			d->recalling = true;
-			d->break_seq++;
-			if (d->lease > to)
+			d->lease.recalling = true;
+			d->lease.break_seq++;
+			if (d->lease.mode > to)
 				lower(d, to);
 		}
 		pthread_mutex_unlock(&d->lock);
@@ -458,7 +458,7 @@ static void give_back(struct cfs_data_ctx *g, struct cfs_data **v, unsigned n, u
 bool cfs_data_ask(struct cfs_data *d, struct cfs_attr *attr)
 {
 	pthread_mutex_lock(&d->lock);
-	d->asked = d->lease == CFS_LEASE_EXCL;
+	d->lease.asked = d->lease.mode == CFS_LEASE_EXCL;
 	pthread_mutex_unlock(&d->lock);
 	return cfs_data_attr(d, attr);
 }
@@ -553,14 +553,14 @@ static struct cfs_data_inval *lose_one(struct cfs_data *d, bool evicted)
 	struct cfs_data_inval *iv;
 
 	pthread_mutex_lock(&d->lock);
-	if (d->lease != CFS_LEASE_NONE && d->pages == CFS_PAGES_CURRENT)
-		d->pages = CFS_PAGES_LAPSED;
-	if (d->lease != CFS_LEASE_NONE || d->opening || cfs_data_is_dirty(d) || d->flushing)
+	if (d->lease.mode != CFS_LEASE_NONE && d->pages.state == CFS_PAGES_CURRENT)
+		d->pages.state = CFS_PAGES_LAPSED;
+	if (d->lease.mode != CFS_LEASE_NONE || d->lease.opening || cfs_data_is_dirty(d) || d->wb.flushing)
 		cfs_data_strand(d);
-	if (d->old)	/* after a restore from a backup, the names of objects are used again */
-		cfs_extcache_clear(&d->old->ext);
-	if (d->stranded) {
-		d->evicted |= evicted;
+	if (d->cache.old)	/* after a restore from a backup, the names of objects are used again */
+		cfs_extcache_clear(&d->cache.old->ext);
+	if (d->wb.stranded) {
+		d->wb.evicted |= evicted;
 		cfs_data_due_now(d);
 		cfs_data_mark_dirty(d);
 	}
@@ -581,9 +581,9 @@ static void wait_lost(struct cfs_data *d, struct cfs_data_inval *iv, uint64_t un
 	if (iv)
 		cfs_data_inval_put(iv);
 	/* a COMMIT of what we had must not go out under the next session: calls fail at once until we return */
-	while (d->drop_later && d->flushing && (now = cfs_data_now_ms()) < until + LOST_WAIT_MS)
+	while (d->cache.drop_later && d->wb.flushing && (now = cfs_data_now_ms()) < until + LOST_WAIT_MS)
 		cfs_cond_wait_ms(&d->cond, &d->lock, (uint32_t)(until + LOST_WAIT_MS - now));
-	if (d->drop_later && d->flushing)
+	if (d->cache.drop_later && d->wb.flushing)
 		cfs_warn("inode %" PRIu64 ": its write-back does not end with the session", d->ino);
 	pthread_mutex_unlock(&d->lock);
 }
@@ -629,9 +629,9 @@ void cfs_data_forget(struct cfs_data *d)
 	bool listed;
 
 	pthread_mutex_lock(&d->lock);
-	d->gone = true;
-	d->kept = false;
-	d->err_told = true;
+	d->meta.gone = true;
+	d->lease.kept = false;
+	d->wb.loss.told = true;
 	cfs_data_unstrand(d);
 	cfs_data_lose(d, 0);
 	listed = cfs_data_unlist(d);	/* else memory would grow with the rate of deletions */
@@ -655,7 +655,7 @@ void cfs_data_leases(struct cfs_client *c, uint32_t mds, void (*cb)(void *arg, c
 				cfs_le64 blocks;
 
 				pthread_mutex_lock(&v[i]->lock);
-				item.mode = v[i]->lease;
+				item.mode = v[i]->lease.mode;
 				item.open = v[i]->n_open > 0;
 				blocks = cfs_cpu_to_le64(cfs_align_up(cfs_data_quota_trim(v[i]), CFS_ALLOC_BLOCK) / CFS_ALLOC_BLOCK);
 				pthread_mutex_unlock(&v[i]->lock);

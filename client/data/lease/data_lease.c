@@ -34,14 +34,14 @@
 
 bool cfs_data_contended(const struct cfs_data *d)
 {
-	return d->through_ms && d->lease != CFS_LEASE_EXCL && cfs_data_now_ms() < d->through_ms;
+	return d->lease.through_ms && d->lease.mode != CFS_LEASE_EXCL && cfs_data_now_ms() < d->lease.through_ms;
 }
 
 void cfs_data_told_contended(struct cfs_data *d, bool contended, const struct cfs_attr *attr)
 {
-	d->through_ms = contended ? cfs_data_now_ms() + THROUGH_MS : 0;
-	d->through_inline = cfs_le32_to_cpu(attr->flags) & CFS_IF_INLINE;
-	d->through_empty = !attr->size && !attr->alloc;
+	d->lease.through_ms = contended ? cfs_data_now_ms() + THROUGH_MS : 0;
+	d->lease.through_inline = cfs_le32_to_cpu(attr->flags) & CFS_IF_INLINE;
+	d->lease.through_empty = !attr->size && !attr->alloc;
 	cfs_data_note_layout(d, attr);
 }
 
@@ -71,7 +71,7 @@ static int install_inline_tracked(struct cfs_data *d, const void *inl, uint32_t 
 {
 	unsigned char block[CFS_INLINE_MAX] = { 0 };
 
-	if (cfs_rangeset_covers(&d->valid, 0, cfs_min(d->size, CFS_INLINE_MAX)))
+	if (cfs_rangeset_covers(&d->cache.valid, 0, cfs_min(d->meta.size, CFS_INLINE_MAX)))
 		return 0;
 	memcpy(block, inl, len);
 	cfs_data_valid_del_clean(d, 0, CFS_INLINE_MAX);
@@ -87,10 +87,10 @@ int cfs_data_install_inline(struct cfs_data *d, const void *inl, uint32_t len)
 	if (cfs_data_tracked(d))
 		return install_inline_tracked(d, inl, len);
 	rc = cfs_data_fill(d, 0, len, inl);
-	if (rc && !d->valid.n && !d->n_io && !d->cf.kept) {	/* the cache is full or damaged */
+	if (rc && !d->cache.valid.n && !d->cache.n_io && !d->cache.file.kept) {	/* the cache is full or damaged */
 		cfs_data_old_del(d, 0, UINT64_MAX);
-		cfs_cachefile_drop(&d->g->store, &d->cf);
-		rc = cfs_cachefile_force_memory(&d->g->store, &d->cf, CFS_INLINE_MAX);
+		cfs_cachefile_drop(&d->g->store, &d->cache.file);
+		rc = cfs_cachefile_force_memory(&d->g->store, &d->cache.file, CFS_INLINE_MAX);
 		if (!rc)
 			rc = cfs_data_fill(d, 0, len, inl);
 	}
@@ -103,13 +103,13 @@ static int install_content(struct cfs_data *d, const struct cfs_data_open_buf *b
 	uint64_t end = cfs_le64_to_cpu(b->rep.extents_end);
 	int rc;
 
-	d->inline_srv = cfs_le32_to_cpu(b->rep.attr.flags) & CFS_IF_INLINE;
-	if (d->inline_srv)
+	d->extents.inline_srv = cfs_le32_to_cpu(b->rep.attr.flags) & CFS_IF_INLINE;
+	if (d->extents.inline_srv)
 		return b->inline_len ? cfs_data_install_inline(d, b->inl, b->inline_len) : -EPROTO;
 	/* extents_end == off tells nothing: the size ends before */
 	if (end <= off)
 		return 0;
-	rc = cfs_extcache_put(&d->ext, off, end, b->ext, b->n_ext);
+	rc = cfs_extcache_put(&d->extents.map, off, end, b->ext, b->n_ext);
 	if (!rc)
 		cfs_data_old_match(d, off, end);
 	return rc;
@@ -147,7 +147,7 @@ static int ask(struct cfs_data *d, bool open, unsigned mode, uint64_t off, unsig
 		rc = parse_rep(d, b, call.rep_len);
 	pthread_mutex_lock(&d->lock);
 	/* a later snapshot has taken the inode number */
-	if (rc == ENOENT || (!rc && cfs_ino_is_view(d->ino) && d->gen && d->gen != cfs_le64_to_cpu(b->rep.attr.gen)))
+	if (rc == ENOENT || (!rc && cfs_ino_is_view(d->ino) && d->meta.gen && d->meta.gen != cfs_le64_to_cpu(b->rep.attr.gen)))
 		rc = ESTALE;
 	return cfs_data_errno(rc);
 }
@@ -155,24 +155,24 @@ static int ask(struct cfs_data *d, bool open, unsigned mode, uint64_t off, unsig
 /* one OPEN; 0: *some* lease is held; CFS_DATA_UNLEASED; CFS_DATA_CONTENDED; or -errno */
 static int open_request(struct cfs_data *d, unsigned mode, uint64_t off, unsigned how, struct cfs_data_open_buf *b)
 {
-	uint32_t break_seq = d->break_seq, content_seq = d->content_seq;
+	uint32_t break_seq = d->lease.break_seq, content_seq = d->extents.content_seq;
 	unsigned granted;
 	int rc;
 
-	CFS_ASSERT(!d->opening && !d->n_through);
-	if (d->stranded) {
+	CFS_ASSERT(!d->lease.opening && !d->lease.n_through);
+	if (d->wb.stranded) {
 		mode = CFS_LEASE_EXCL;
 		how &= ~CFS_WANT_THROUGH;
 	}
 	if (mode == CFS_LEASE_EXCL)	/* st_blocks depends on the extents of whole blocks */
 		off = cfs_align_down(off, CFS_ALLOC_BLOCK);
-	d->opening = true;
+	d->lease.opening = true;
 	rc = ask(d, true, mode, off, how, b);
-	d->opening = false;
+	d->lease.opening = false;
 	pthread_cond_broadcast(&d->cond);
-	if (rc == -ESTALE && d->stranded && (d->evicted || d->n_open)) {
+	if (rc == -ESTALE && d->wb.stranded && (d->wb.evicted || d->n_open)) {
 		cfs_data_abandon(d, -ESTALE, "the file was deleted while this client was evicted");
-	} else if (rc == -ESTALE && d->stranded) {
+	} else if (rc == -ESTALE && d->wb.stranded) {
 		/* a new leader has finished its removal: as in a write-back, nobody misses the bytes */
 		cfs_data_unstrand(d);
 		cfs_data_lose(d, 0);
@@ -181,39 +181,39 @@ static int open_request(struct cfs_data *d, unsigned mode, uint64_t off, unsigne
 		return rc;
 	if (mode == CFS_LEASE_EXCL) {
 		cfs_data_told_contended(d, cfs_le32_to_cpu(b->rep.valid) & CFS_V_CONTENDED, &b->rep.attr);
-		if (d->through_ms)
+		if (d->lease.through_ms)
 			return CFS_DATA_CONTENDED;
 	}
 	granted = cfs_le32_to_cpu(b->rep.lease);
 	/* a break that came in between may have been for this grant: then it counts for nothing */
-	if (d->break_seq != break_seq || d->drop_later)
-		d->lost_grants++;
-	if (d->break_seq != break_seq || d->drop_later || granted == CFS_LEASE_NONE)
+	if (d->lease.break_seq != break_seq || d->cache.drop_later)
+		d->lease.lost_grants++;
+	if (d->lease.break_seq != break_seq || d->cache.drop_later || granted == CFS_LEASE_NONE)
 		return CFS_DATA_UNLEASED;
-	d->lost_grants = 0;
-	if (d->lease == CFS_LEASE_NONE && d->content_seq != content_seq && cfs_data_outdated(d, &b->rep.attr))
+	d->lease.lost_grants = 0;
+	if (d->lease.mode == CFS_LEASE_NONE && d->extents.content_seq != content_seq && cfs_data_outdated(d, &b->rep.attr))
 		return CFS_DATA_UNLEASED;
-	if (d->stranded && granted != CFS_LEASE_EXCL)
+	if (d->wb.stranded && granted != CFS_LEASE_EXCL)
 		return CFS_DATA_UNLEASED;
-	if (d->pages == CFS_PAGES_LAPSED && !cfs_data_unchanged(d, &b->rep.attr))
-		d->pages = CFS_PAGES_OUTDATED;
-	if (d->stranded && cfs_data_unchanged(d, &b->rep.attr)) {
+	if (d->pages.state == CFS_PAGES_LAPSED && !cfs_data_unchanged(d, &b->rep.attr))
+		d->pages.state = CFS_PAGES_OUTDATED;
+	if (d->wb.stranded && cfs_data_unchanged(d, &b->rep.attr)) {
 		cfs_data_reinstate(d, &b->rep.attr);
-		content_seq = d->content_seq;
-	} else if (d->stranded) {
+		content_seq = d->extents.content_seq;
+	} else if (d->wb.stranded) {
 		cfs_data_abandon(d, -EIO, "the file changed while this client was evicted");
 	}
-	if (d->lease == CFS_LEASE_NONE) {
+	if (d->lease.mode == CFS_LEASE_NONE) {
 		cfs_data_install_attr(d, &b->rep.attr);
-		content_seq = d->content_seq;
+		content_seq = d->extents.content_seq;
 	}
 	cfs_data_grant_lease(d, granted, cfs_le32_to_cpu(b->rep.valid));
-	if (d->content_seq == content_seq) {
+	if (d->extents.content_seq == content_seq) {
 		rc = install_content(d, b, off);
 		if (rc == -EPROTO)
 			cfs_err("inode %" PRIu64 ": the server sent extents that make no sense", d->ino);
 	}
-	return d->lease >= mode ? 0 : CFS_DATA_UNLEASED;
+	return d->lease.mode >= mode ? 0 : CFS_DATA_UNLEASED;
 }
 
 void cfs_data_take_shared(struct cfs_data *d, const void *reply, uint32_t len)
@@ -226,7 +226,7 @@ void cfs_data_take_shared(struct cfs_data *d, const void *reply, uint32_t len)
 	if (parse_rep(d, &b, len) || cfs_le32_to_cpu(b.rep.lease) != CFS_LEASE_SHARED || !b.rep.attr.nlink ||
 	    cfs_data_outdated(d, &b.rep.attr))
 		return;
-	if (cfs_ino_is_view(d->ino) && d->gen && d->gen != cfs_le64_to_cpu(b.rep.attr.gen))
+	if (cfs_ino_is_view(d->ino) && d->meta.gen && d->meta.gen != cfs_le64_to_cpu(b.rep.attr.gen))
 		return;
 	cfs_data_install_attr(d, &b.rep.attr);
 	cfs_data_set_lease(d, CFS_LEASE_SHARED);
@@ -236,12 +236,12 @@ void cfs_data_take_shared(struct cfs_data *d, const void *reply, uint32_t len)
 /* may a recall be waiting for the pages of a request for this mode? While it saves what is dirty, more of that only keeps it */
 static bool in_the_way(const struct cfs_data *d, unsigned mode)
 {
-	return d->recalling && !(d->saving && mode == CFS_LEASE_EXCL);
+	return d->lease.recalling && !(d->lease.saving && mode == CFS_LEASE_EXCL);
 }
 
 bool cfs_data_is_swept(const struct cfs_data *d, uint32_t sweep_seq, uint64_t off, uint64_t end)
 {
-	return d->sweep_seq != sweep_seq && off >= d->sweep_off && off < end && end <= d->sweep_end;
+	return d->lease.sweep_seq != sweep_seq && off >= d->lease.sweep_off && off < end && end <= d->lease.sweep_end;
 }
 
 /*
@@ -255,22 +255,22 @@ bool cfs_data_is_swept(const struct cfs_data *d, uint32_t sweep_seq, uint64_t of
  */
 static bool wait_recall(struct cfs_data *d, unsigned mode, uint64_t off, uint64_t end, unsigned how)
 {
-	uint64_t until = cfs_data_now_ms() + (SERVE_AFTER_MS << cfs_min(d->recall_round / 2, 6u)), now;
-	const uint32_t sweep_seq = d->sweep_seq;
+	uint64_t until = cfs_data_now_ms() + (SERVE_AFTER_MS << cfs_min(d->lease.recall_round / 2, 6u)), now;
+	const uint32_t sweep_seq = d->lease.sweep_seq;
 	bool swept = how & CFS_WANT_SWEPT;
 
 	while (!swept && in_the_way(d, mode) && (now = cfs_data_now_ms()) < until) {
 		cfs_cond_wait_ms(&d->cond, &d->lock, (uint32_t)(until - now));
 		swept = mode == CFS_LEASE_SHARED && cfs_data_is_swept(d, sweep_seq, off, end);
 	}
-	if (!in_the_way(d, mode) || d->lease < mode)
+	if (!in_the_way(d, mode) || d->lease.mode < mode)
 		return false;
 	if (swept)
 		return true;
 	if (how & CFS_WANT_PART)
 		end = cfs_align_down(end, d->g->page_bytes);
 	if (off < end)
-		cfs_rangeset_add(&d->served, off, d->served.n < SERVED_MAX ? end : UINT64_MAX);
+		cfs_rangeset_add(&d->lease.served, off, d->lease.served.n < SERVED_MAX ? end : UINT64_MAX);
 	return true;
 }
 
@@ -291,33 +291,6 @@ static int wait_live(struct cfs_data *d)
 	return rc;
 }
 
-void cfs_data_blocked_begin(struct cfs_data *d, uint64_t off, uint64_t end)
-{
-	d->blocked_seq++;
-	if (!d->writers_blocked++) {
-		d->blocked_off = UINT64_MAX;
-		d->blocked_end = 0;
-		d->mapping_blocked = false;
-	}
-	d->blocked_off = cfs_min(d->blocked_off, cfs_align_down(off, d->g->page_bytes));
-	d->blocked_end = cfs_max(d->blocked_end, end > INT64_MAX ? UINT64_MAX : cfs_align_up(end, d->g->page_bytes));
-	pthread_cond_broadcast(&d->cond);
-}
-
-void cfs_data_blocked_end(struct cfs_data *d)
-{
-	CFS_ASSERT(d->writers_blocked > 0);
-	if (--d->writers_blocked || !d->suspect)
-		return;
-	/*
-	 * That waits for the page locks of this very write, which is about to be answered. Pages that are not locked could answer reads until
-	 * then: cfs_data_write_end() sees to it that it has happened
-	 */
-	d->suspect = false;
-	cfs_rangeset_add(&d->reread, d->blocked_off, d->blocked_end);
-	cfs_data_inval_later(d, 0, UINT64_MAX);
-}
-
 int cfs_data_want(struct cfs_data *d, unsigned mode, uint64_t off, uint64_t end, unsigned how,
 		  struct cfs_data_open_buf *rep)
 {
@@ -329,27 +302,27 @@ int cfs_data_want(struct cfs_data *d, unsigned mode, uint64_t off, uint64_t end,
 	int rc = 0;
 
 	while (!rc) {
-		if (d->lease < mode && mode == CFS_LEASE_EXCL && data_io && !blocked) {
+		if (d->lease.mode < mode && mode == CFS_LEASE_EXCL && data_io && !blocked) {
 			cfs_data_blocked_begin(d, off, end);
-			d->mapping_blocked |= !(how & CFS_WANT_PART);
+			d->pages.mapping_blocked |= !(how & CFS_WANT_PART);
 			blocked = true;	/* a break does not wait for our pages: data_break.c */
 		}
-		if (in_the_way(d, mode) && data_io && d->lease >= mode) {	/* holds pages, and has something to go on with */
+		if (in_the_way(d, mode) && data_io && d->lease.mode >= mode) {	/* holds pages, and has something to go on with */
 			if (wait_recall(d, mode, off, end, how))
 				break;
 			continue;
 		}
-		if (d->recalling || d->drop_later) {
+		if (d->lease.recalling || d->cache.drop_later) {
 			rc = cfs_data_wait(d->g, &d->cond, &d->lock, &since);
 			continue;
 		}
-		if (d->lease >= mode && cfs_client_live(d->g->c, d->ino))
+		if (d->lease.mode >= mode && cfs_client_live(d->g->c, d->ino))
 			break;
-		if (d->lease >= mode) {
+		if (d->lease.mode >= mode) {
 			rc = wait_live(d);
 			continue;
 		}
-		if (d->opening || d->n_through) {
+		if (d->lease.opening || d->lease.n_through) {
 			rc = cfs_data_wait(d->g, &d->cond, &d->lock, &since);
 			continue;
 		}
@@ -365,7 +338,7 @@ int cfs_data_want(struct cfs_data *d, unsigned mode, uint64_t off, uint64_t end,
 			break;
 		if (!give_up)
 			give_up = cfs_data_now_ms() + GIVE_UP_MS;
-		if (rep && !d->stranded && (!data_io || cfs_data_now_ms() > give_up - GIVE_UP_MS + UNLEASED_MS))
+		if (rep && !d->wb.stranded && (!data_io || cfs_data_now_ms() > give_up - GIVE_UP_MS + UNLEASED_MS))
 			break;
 		rc = 0;
 		if (cfs_data_now_ms() > give_up) {
@@ -384,19 +357,19 @@ int cfs_data_want(struct cfs_data *d, unsigned mode, uint64_t off, uint64_t end,
 
 int cfs_data_learn(struct cfs_data *d, uint64_t pos)
 {
-	uint32_t break_seq = d->break_seq, content_seq = d->content_seq;
+	const struct cfs_data_seqs seqs = cfs_data_seqs(d);
 	struct cfs_data_open_buf *b = malloc(sizeof(*b));
 	int rc;
 
 	if (!b)
 		return -ENOMEM;
 	rc = ask(d, false, 0, pos, 0, b);
-	if (!rc && d->break_seq == break_seq && d->content_seq == content_seq) {
+	if (!rc && cfs_data_seqs_match(d, seqs)) {
 		/* the reply may show our own truncation before srv_size does: no data lies past its size */
-		if (d->truncating && cfs_le64_to_cpu(b->rep.attr.size) <= pos)
+		if (d->meta.truncating && cfs_le64_to_cpu(b->rep.attr.size) <= pos)
 			b->rep.extents_end = cfs_cpu_to_le64(CFS_FILE_SIZE_MAX);
 		rc = install_content(d, b, pos);
-		if (!d->inline_srv && cfs_le64_to_cpu(b->rep.extents_end) <= pos && pos < d->srv_size)
+		if (!d->extents.inline_srv && cfs_le64_to_cpu(b->rep.extents_end) <= pos && pos < d->extents.srv_size)
 			rc = -EPROTO;
 		if (rc == -EPROTO)
 			cfs_err("inode %" PRIu64 ": the server does not say what is at %" PRIu64, d->ino, pos);
@@ -409,14 +382,14 @@ int cfs_data_resolve(struct cfs_data *d)
 {
 	int rc = 0;
 
-	for (unsigned i = 0; d->stranded && !cfs_given_up(rc) && i < SESSION_TRIES; i++) {
+	for (unsigned i = 0; d->wb.stranded && !cfs_given_up(rc) && i < SESSION_TRIES; i++) {
 		pthread_mutex_unlock(&d->lock);
 		rc = cfs_client_await_session(d->g->c, d->ino);
 		pthread_mutex_lock(&d->lock);
-		if ((!rc || rc == -ESTALE) && d->stranded)
+		if ((!rc || rc == -ESTALE) && d->wb.stranded)
 			rc = cfs_data_want(d, CFS_LEASE_EXCL, 0, 0, 0, NULL);
 	}
-	if (!d->stranded)
+	if (!d->wb.stranded)
 		return 0;
 	return rc ? rc : -EIO;
 }

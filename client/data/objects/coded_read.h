@@ -4,6 +4,7 @@
 #define CFS_CLIENT_DATA_CODED_READ_H
 
 #include "client/data/data_i.h"
+#include "client/data/objects/data_fetch.h"
 
 /**
  * cfs_coded_read() - fetch the range blk_off, blk_len of each object into `bounce`, or else `dst`.

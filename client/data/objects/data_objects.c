@@ -14,6 +14,7 @@
  */
 #include "client/data/passthrough/backing.h"
 #include "client/data/objects/object_write.h"
+#include "client/data/writeback/job_i.h"
 
 #include "base/errname.h"
 #include "base/log.h"
@@ -176,7 +177,7 @@ static bool leave_in_slab(struct object *obj, struct cfs_cache_slab *slab, uint3
 /* fills a new object with one piece, which stays in the cache file or its slab. False: it has to be read */
 static bool leave_in_file(struct object *obj, uint32_t len, uint64_t off)
 {
-	struct cfs_cache_slab *slab = cfs_cachefile_slab(&obj->job->d->g->store, &obj->job->d->cf, off, off + len);
+	struct cfs_cache_slab *slab = cfs_cachefile_slab(&obj->job->d->g->store, &obj->job->d->cache.file, off, off + len);
 	struct cfs_file_range file = { .len = len, .off = off };
 	bool coded = cfs_object_pool(obj->layout, len) != CFS_POOL_REPLICATED;
 
@@ -303,22 +304,22 @@ int cfs_data_job_read(struct cfs_data_job *j, void *buf, uint32_t len, uint64_t 
 	int rc;
 
 	pthread_mutex_lock(&d->lock);
-	rc = d->lost_seq == j->lost_seq ? cfs_cachefile_pin(&d->g->store, &d->cf) : -EIO;
+	rc = d->lease.lost_seq == j->lost_seq ? cfs_cachefile_pin(&d->g->store, &d->cache.file) : -EIO;
 	if (rc == -EAGAIN) {
-		rc = cfs_cachefile_read(&d->g->store, &d->cf, buf, len, off);
+		rc = cfs_cachefile_read(&d->g->store, &d->cache.file, buf, len, off);
 		goto out;
 	}
 	if (rc)
 		goto out;
 	pthread_mutex_unlock(&d->lock);
-	rc = cfs_cachefile_read_pinned(&d->g->store, &d->cf, buf, len, off);
+	rc = cfs_cachefile_read_pinned(&d->g->store, &d->cache.file, buf, len, off);
 	pthread_mutex_lock(&d->lock);
-	cfs_cachefile_unpin(&d->g->store, &d->cf);
-	if (!rc && d->backing && d->backing->tracked && d->lost_seq == j->lost_seq)
+	cfs_cachefile_unpin(&d->g->store, &d->cache.file);
+	if (!rc && cfs_data_tracked(d) && d->lease.lost_seq == j->lost_seq)
 		rc = cfs_backing_uploading(d, buf, off, off + len);
 out:
 	/* After an eviction the data is written back later, or its loss is reported then. */
-	cache_failed = rc && d->lost_seq == j->lost_seq;
+	cache_failed = rc && d->lease.lost_seq == j->lost_seq;
 	pthread_mutex_unlock(&d->lock);
 	if (cache_failed)
 		cfs_err("inode %" PRIu64 ": cached bytes at %" PRIu64 " cannot be read back: %s", d->ino, off, cfs_error_name(rc));
@@ -334,16 +335,16 @@ int cfs_data_job_pin(struct cfs_data_job *j, uint32_t len, uint64_t off)
 		return -1;
 	pthread_mutex_lock(&d->lock);
 	/* a tracked backing file needs a stable copy, for the hashes of what was uploaded */
-	if (d->lost_seq == j->lost_seq && !(d->backing && d->backing->tracked) && off + len <= d->cf.length &&
-	    !cfs_cachefile_pin(&d->g->store, &d->cf))
-		fd = d->cf.fd;
+	if (d->lease.lost_seq == j->lost_seq && !cfs_data_tracked(d) && off + len <= d->cache.file.length &&
+	    !cfs_cachefile_pin(&d->g->store, &d->cache.file))
+		fd = d->cache.file.fd;
 	pthread_mutex_unlock(&d->lock);
 	return fd;
 }
 
 void cfs_data_job_unpin(struct cfs_data_job *j)
 {
-	cfs_cachefile_unpin(&j->d->g->store, &j->d->cf);
+	cfs_cachefile_unpin(&j->d->g->store, &j->d->cache.file);
 }
 
 /* ---- filling a round --------------------------------------------------------------------- */

@@ -8,10 +8,12 @@
 /* Is the file's content exactly what the cluster has? */
 static bool is_settled(const struct cfs_data *d)
 {
-	return d->lease != CFS_LEASE_NONE && !d->recalling && !d->lowering && !d->drop_later &&
-	       !d->truncating && !d->n_writing && !d->n_through && !d->n_resizing &&
-	       !d->inline_srv && !d->gone && !d->pass && !d->gate && !d->backing &&
-	       !cfs_data_pending(d) && d->size == d->srv_size && cfs_client_live(d->g->c, d->ino);
+	return d->lease.mode != CFS_LEASE_NONE && !d->lease.recalling && !d->lease.lowering &&
+	       !d->cache.drop_later && !d->meta.truncating && !d->pages.n_writing &&
+	       !d->lease.n_through && !d->meta.n_resizing && !d->extents.inline_srv &&
+	       !d->meta.gone && !d->pt.pass && !d->pt.gate && !d->pt.backing &&
+	       !cfs_data_pending(d) && d->meta.size == d->extents.srv_size &&
+	       cfs_client_live(d->g->c, d->ino);
 }
 
 static bool plan_locked(struct cfs_data *d, unsigned char *buf, uint64_t off,
@@ -21,7 +23,7 @@ static bool plan_locked(struct cfs_data *d, unsigned char *buf, uint64_t off,
 
 	for (uint64_t pos = off, stop; pos < end; pos = stop) {
 		struct cfs_ext e;
-		const enum cfs_ext_kind kind = cfs_extcache_at(&d->ext, pos, &stop, &e);
+		const enum cfs_ext_kind kind = cfs_extcache_at(&d->extents.map, pos, &stop, &e);
 
 		if (kind == CFS_EXT_UNKNOWN ||
 		    (kind == CFS_EXT_DATA && plan->n == CFS_DIRECT_PIECES_MAX))
@@ -47,7 +49,7 @@ bool cfs_direct_plan(struct cfs_data *d, void *buf, uint64_t size, uint64_t off,
 
 	ret->n = 0;
 	pthread_mutex_lock(&d->lock);
-	ret->bytes = (uint32_t)cfs_min(size, d->size - cfs_min(d->size, off));
+	ret->bytes = (uint32_t)cfs_min(size, d->meta.size - cfs_min(d->meta.size, off));
 	planned = size <= CFS_OBJECT_MAX && is_settled(d) && plan_locked(d, buf, off, ret);
 	if (planned)
 		cfs_data_use(d);
@@ -55,18 +57,11 @@ bool cfs_direct_plan(struct cfs_data *d, void *buf, uint64_t size, uint64_t off,
 	return planned;
 }
 
-/* One small read after another is served better by the cache, which fetches whole groups. */
-static bool continues_scan(struct cfs_data *d, uint64_t size, uint64_t off)
-{
-	return __atomic_exchange_n(&d->direct_end, off + size, __ATOMIC_RELAXED) == off && off &&
-	       size < CFS_CRC_BLOCK;
-}
-
 int64_t cfs_data_read_direct(struct cfs_data *d, void *buf, uint64_t size, uint64_t off)
 {
 	struct cfs_direct_plan plan;
 
-	if (continues_scan(d, size, off) || !cfs_direct_plan(d, buf, size, off, &plan))
+	if (cfs_readahead_note_direct(d, size, off) || !cfs_direct_plan(d, buf, size, off, &plan))
 		return cfs_data_read(d, buf, size, off);
 	cfs_data_fetch(d->g, d->ino, plan.pieces, plan.n);
 	for (unsigned i = 0; i < plan.n; i++)

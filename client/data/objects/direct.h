@@ -9,6 +9,7 @@
 #define CFS_CLIENT_DATA_OBJECTS_DIRECT_H
 
 #include "client/data/data_i.h"
+#include "client/data/objects/data_fetch.h"
 
 #define CFS_DIRECT_PIECES_MAX 4u
 

@@ -4,6 +4,7 @@
 #define CFS_CLIENT_DATA_RANGE_READ_H
 
 #include "client/data/data_i.h"
+#include "client/data/objects/data_fetch.h"
 
 struct cfs_stored_range {
 	struct cfs_oid oid;

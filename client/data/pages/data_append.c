@@ -11,9 +11,9 @@ bool cfs_data_exclusive_size(struct cfs_data *d, uint64_t *ret_size)
 	bool exclusive;
 
 	pthread_mutex_lock(&d->lock);
-	exclusive = d->lease == CFS_LEASE_EXCL;
+	exclusive = d->lease.mode == CFS_LEASE_EXCL;
 	if (exclusive)
-		*ret_size = d->size;
+		*ret_size = d->meta.size;
 	pthread_mutex_unlock(&d->lock);
 	return exclusive;
 }
@@ -45,7 +45,7 @@ static void drop_misplaced(struct cfs_data *d, uint64_t off, uint64_t end, unsig
 		end = cfs_align_down(end - 1, d->g->page_bytes);
 	if (first < end)
 		cfs_data_inval_wait(d, first, end, drop_timeout_ms, &deadline_ms);
-	if (holds && d->g->p.is_blocked && (d->pages_read || d->g->p.inherited))
+	if (holds && d->g->p.is_blocked && (d->pages.ever_read || d->g->p.inherited))
 		cfs_data_drop_held_page(d, end, drop_timeout_ms, &deadline_ms);
 }
 
@@ -53,9 +53,9 @@ void cfs_data_placed(struct cfs_data *d, uint64_t kernel_off, uint64_t off, uint
 		     unsigned how)
 {
 	if (how & CFS_DATA_MORE) {
-		d->append_until_ms = cfs_data_now_ms() + HOLD_MS;
-	} else if (d->append_until_ms && (how & CFS_DATA_APPEND)) {
-		d->append_until_ms = 0;
+		d->pages.append_until_ms = cfs_data_now_ms() + HOLD_MS;
+	} else if (d->pages.append_until_ms && (how & CFS_DATA_APPEND)) {
+		d->pages.append_until_ms = 0;
 		pthread_cond_broadcast(&d->cond);
 	}
 	if (off != kernel_off && !(how & CFS_DATA_DIRECT))
@@ -64,16 +64,16 @@ void cfs_data_placed(struct cfs_data *d, uint64_t kernel_off, uint64_t off, uint
 
 bool cfs_data_append_pending(const struct cfs_data *d)
 {
-	return d->append_until_ms && ms_until(d->append_until_ms) &&
-	       !(d->lowering && d->recall_round >= HOLD_ROUNDS);
+	return d->pages.append_until_ms && ms_until(d->pages.append_until_ms) &&
+	       !(d->lease.lowering && d->lease.recall_round >= HOLD_ROUNDS);
 }
 
 void cfs_data_await_append(struct cfs_data *d)
 {
-	const uint64_t deadline_ms = d->append_until_ms;
+	const uint64_t deadline_ms = d->pages.append_until_ms;
 
 	while (cfs_data_append_pending(d) && ms_until(deadline_ms)) {
-		d->saving = false; /* writes wait while it is set */
+		d->lease.saving = false; /* writes wait while it is set */
 		pthread_cond_broadcast(&d->cond);
 		cfs_cond_wait_ms(&d->cond, &d->lock, ms_until(deadline_ms));
 	}

@@ -10,6 +10,33 @@
 
 #define HELD_MS 2u /* a page that is locked for longer belongs to a request */
 
+void cfs_data_blocked_begin(struct cfs_data *d, uint64_t off, uint64_t end)
+{
+	d->pages.blocked_seq++;
+	if (!d->pages.writers_blocked++) {
+		d->pages.blocked_off = UINT64_MAX;
+		d->pages.blocked_end = 0;
+		d->pages.mapping_blocked = false;
+	}
+	d->pages.blocked_off = cfs_min(d->pages.blocked_off, cfs_align_down(off, d->g->page_bytes));
+	d->pages.blocked_end = cfs_max(d->pages.blocked_end, cfs_data_page_end(d, end));
+	pthread_cond_broadcast(&d->cond);
+}
+
+void cfs_data_blocked_end(struct cfs_data *d)
+{
+	CFS_ASSERT(d->pages.writers_blocked > 0);
+	if (--d->pages.writers_blocked || !d->pages.suspect)
+		return;
+	/*
+	 * The drop waits for the page locks of this write, which is about to be answered. Unlocked
+	 * pages could satisfy reads until then, so cfs_data_write_end() drops those first.
+	 */
+	d->pages.suspect = false;
+	cfs_rangeset_add(&d->pages.reread, d->pages.blocked_off, d->pages.blocked_end);
+	cfs_data_inval_later(d, 0, UINT64_MAX);
+}
+
 bool cfs_data_drop_held_page(struct cfs_data *d, uint64_t off, cfs_data_patience *patience,
 			     const void *arg)
 {
@@ -40,12 +67,13 @@ struct attempt {
 /* Under an inherited lease, every READ waits for the recall. */
 static const struct cfs_rangeset *waiting_reads(const struct cfs_data *d)
 {
-	return d->lease == CFS_LEASE_NONE ? &d->locked_reads : &d->waiting_reads;
+	return d->lease.mode == CFS_LEASE_NONE ? &d->pages.locked_reads : &d->pages.waiting_reads;
 }
 
 static uint32_t reads_seq(const struct cfs_data *d)
 {
-	return d->lease == CFS_LEASE_NONE ? d->locked_reads_seq : d->waiting_reads_seq;
+	return d->lease.mode == CFS_LEASE_NONE ? d->pages.locked_reads_seq :
+						 d->pages.waiting_reads_seq;
 }
 
 static uint32_t time_left(const struct cfs_data *d, const void *arg)
@@ -53,7 +81,7 @@ static uint32_t time_left(const struct cfs_data *d, const void *arg)
 	const struct attempt *attempt = arg;
 	const uint64_t now_ms = cfs_data_now_ms();
 
-	if (d->mapping_blocked || d->lost_seq != attempt->lost_seq ||
+	if (d->pages.mapping_blocked || d->lease.lost_seq != attempt->lost_seq ||
 	    reads_seq(d) != attempt->reads_seq || now_ms >= attempt->until_ms)
 		return 0;
 	return (uint32_t)(attempt->until_ms - now_ms);
@@ -63,7 +91,7 @@ static uint32_t time_left(const struct cfs_data *d, const void *arg)
 static uint64_t drop_next(struct cfs_data *d, uint64_t off, uint64_t end,
 			  const struct attempt *attempt)
 {
-	const uint64_t held_end = d->held_end;
+	const uint64_t held_end = d->pages.held_end;
 	struct cfs_range read;
 
 	if (cfs_rangeset_next(waiting_reads(d), off, &read)) {
@@ -77,12 +105,12 @@ static uint64_t drop_next(struct cfs_data *d, uint64_t off, uint64_t end,
 		return cfs_data_inval_wait(d, off, end, time_left, attempt) ? end : off;
 	if (!cfs_data_drop_held_page(d, end, time_left, attempt))
 		return off;
-	return d->held_end == held_end ? held_end : off; /* otherwise the lock was a READ's */
+	return d->pages.held_end == held_end ? held_end : off; /* otherwise the lock was a READ's */
 }
 
 bool cfs_data_drop_beside_write(struct cfs_data *d, uint64_t off, uint64_t end, uint64_t until_ms)
 {
-	struct attempt attempt = { .until_ms = until_ms, .lost_seq = d->lost_seq };
+	struct attempt attempt = { .until_ms = until_ms, .lost_seq = d->lease.lost_seq };
 
 	while (off < end) {
 		attempt.reads_seq = reads_seq(d);

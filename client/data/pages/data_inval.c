@@ -24,23 +24,23 @@ static void drop_begin(struct cfs_data *d, uint64_t off, uint64_t end)
 	struct cfs_range r;
 
 	pthread_mutex_lock(&d->lock);
-	d->dropped_ms = cfs_data_now_ms();
-	d->n_dropping++;
-	__atomic_add_fetch(&d->drops_begun, 1, __ATOMIC_SEQ_CST);
-	for (; cfs_rangeset_next(&d->reread, pos, &r) && r.off < end; pos = r.end)
-		cfs_rangeset_add(&d->dropping, cfs_max(r.off, off), d->dropping.n < CFS_DATA_REREAD_MAX ? cfs_min(r.end, end) : UINT64_MAX);
-	cfs_rangeset_del(&d->reread, off, end);
+	d->pages.dropped_ms = cfs_data_now_ms();
+	d->pages.n_dropping++;
+	__atomic_add_fetch(&d->pages.drops_begun, 1, __ATOMIC_SEQ_CST);
+	for (; cfs_rangeset_next(&d->pages.reread, pos, &r) && r.off < end; pos = r.end)
+		cfs_rangeset_add(&d->pages.dropping, cfs_max(r.off, off), d->pages.dropping.n < CFS_DATA_REREAD_MAX ? cfs_min(r.end, end) : UINT64_MAX);
+	cfs_rangeset_del(&d->pages.reread, off, end);
 	pthread_mutex_unlock(&d->lock);
 }
 
 static void drop_end(struct cfs_data *d)
 {
 	pthread_mutex_lock(&d->lock);
-	CFS_ASSERT(d->n_dropping > 0);
-	__atomic_add_fetch(&d->drops_ended, 1, __ATOMIC_SEQ_CST);
-	if (!--d->n_dropping) {
-		cfs_rangeset_clear(&d->dropping);
-		d->pages = CFS_PAGES_CURRENT;
+	CFS_ASSERT(d->pages.n_dropping > 0);
+	__atomic_add_fetch(&d->pages.drops_ended, 1, __ATOMIC_SEQ_CST);
+	if (!--d->pages.n_dropping) {
+		cfs_rangeset_clear(&d->pages.dropping);
+		d->pages.state = CFS_PAGES_CURRENT;
 	}
 	pthread_mutex_unlock(&d->lock);
 }
@@ -94,19 +94,19 @@ static void run_later(struct cfs_data_ctx *g, struct cfs_data *d)
 {
 	struct cfs_rangeset set = { 0 };
 
-	cfs_list_del(&d->inval_link);
+	cfs_list_del(&d->pages.inval.link);
 	g->n_inval_queued--;
-	d->inval_running = true;
-	while (d->inval_queued) {
-		d->inval_queued = false;
-		cfs_rangeset_move(&set, &d->inval_set);
+	d->pages.inval.running = true;
+	while (d->pages.inval.queued) {
+		d->pages.inval.queued = false;
+		cfs_rangeset_move(&set, &d->pages.inval.set);
 		pthread_mutex_unlock(&g->inval_lock);
 		for (uint32_t i = 0; i < set.n; i++)
 			cfs_data_inval_now(d, set.v[i].off, set.v[i].end);
 		cfs_rangeset_clear(&set);
 		pthread_mutex_lock(&g->inval_lock);
 	}
-	d->inval_running = false;
+	d->pages.inval.running = false;
 	pthread_mutex_unlock(&g->inval_lock);
 	cfs_data_put(d);
 	pthread_mutex_lock(&g->inval_lock);
@@ -122,7 +122,7 @@ static void *inval_main(void *arg)
 		if (!cfs_list_empty(&g->inval_now)) {
 			run_now(g, cfs_list_first(&g->inval_now, struct cfs_data_inval, link), tid);
 		} else if (!cfs_list_empty(&g->inval_later)) {
-			run_later(g, cfs_list_first(&g->inval_later, struct cfs_data, inval_link));
+			run_later(g, cfs_list_first(&g->inval_later, struct cfs_data, pages.inval.link));
 		} else if (g->inval_stop) {
 			break;
 		} else {
@@ -182,13 +182,13 @@ void cfs_data_inval_later(struct cfs_data *d, uint64_t off, uint64_t end)
 	struct cfs_data_ctx *g = d->g;
 
 	pthread_mutex_lock(&g->inval_lock);
-	cfs_rangeset_add(&d->inval_set, off, d->inval_set.n < SET_MAX ? end : UINT64_MAX);
-	if (!d->inval_queued && !d->inval_running) {
+	cfs_rangeset_add(&d->pages.inval.set, off, d->pages.inval.set.n < SET_MAX ? end : UINT64_MAX);
+	if (!d->pages.inval.queued && !d->pages.inval.running) {
 		cfs_data_ref(d);
-		cfs_list_add_tail(&g->inval_later, &d->inval_link);
+		cfs_list_add_tail(&g->inval_later, &d->pages.inval.link);
 		wake(g);
 	}
-	d->inval_queued = true;
+	d->pages.inval.queued = true;
 	pthread_mutex_unlock(&g->inval_lock);
 }
 

@@ -30,28 +30,28 @@ static bool lately(uint64_t ms)
 
 void cfs_data_write_begin(struct cfs_data *d, uint64_t off, uint64_t end)
 {
-	__atomic_add_fetch(&d->writes_begun, 1, __ATOMIC_SEQ_CST);
-	if (!d->n_writing++) {
-		d->writing_off = UINT64_MAX;
-		d->writing_end = 0;
+	__atomic_add_fetch(&d->pages.writes_begun, 1, __ATOMIC_SEQ_CST);
+	if (!d->pages.n_writing++) {
+		d->pages.writing_off = UINT64_MAX;
+		d->pages.writing_end = 0;
 	}
-	d->writing_off = cfs_min(d->writing_off, cfs_align_down(off, d->g->page_bytes));
-	d->writing_end = cfs_max(d->writing_end, cfs_data_page_end(d, end));
+	d->pages.writing_off = cfs_min(d->pages.writing_off, cfs_align_down(off, d->g->page_bytes));
+	d->pages.writing_end = cfs_max(d->pages.writing_end, cfs_data_page_end(d, end));
 }
 
 static bool being_written(const struct cfs_data *d, uint64_t off, uint64_t end)
 {
-	return d->n_writing && off < d->writing_end && end > d->writing_off;
+	return d->pages.n_writing && off < d->pages.writing_end && end > d->pages.writing_off;
 }
 
 /* the write waits for the server without a lease, and a recall must not wait for the pages of this read either */
 static void share_blocked_pages(struct cfs_data *d, uint64_t off, uint64_t end)
 {
-	if (!d->writers_blocked || (off >= d->blocked_off && end <= d->blocked_end))
+	if (!d->pages.writers_blocked || (off >= d->pages.blocked_off && end <= d->pages.blocked_end))
 		return;
-	d->blocked_off = cfs_min(d->blocked_off, off);
-	d->blocked_end = cfs_max(d->blocked_end, end);
-	d->blocked_seq++;
+	d->pages.blocked_off = cfs_min(d->pages.blocked_off, off);
+	d->pages.blocked_end = cfs_max(d->pages.blocked_end, end);
+	d->pages.blocked_seq++;
 	pthread_cond_broadcast(&d->cond);
 }
 
@@ -62,61 +62,61 @@ static void share_blocked_pages(struct cfs_data *d, uint64_t off, uint64_t end)
 static bool should_wait(const struct cfs_data *d, uint64_t off, uint64_t end)
 {
 	/* of what is appended nothing was to be seen, and its place is not known */
-	return being_written(d, off, end) && d->writing_end != UINT64_MAX && !(d->overtaken && d->recalling);
+	return being_written(d, off, end) && d->pages.writing_end != UINT64_MAX && !(d->pages.overtaken && d->lease.recalling);
 }
 
 /* A recall skips the pages of a waiting READ, so it must come back to them if the READ is served first. */
 static void set_waiting(struct cfs_data *d, uint64_t off, uint64_t end, bool waiting)
 {
 	if (waiting) {
-		cfs_rangeset_add(&d->waiting_reads, off, end);
-		d->waiting_reads_seq++;
+		cfs_rangeset_add(&d->pages.waiting_reads, off, end);
+		d->pages.waiting_reads_seq++;
 		pthread_cond_broadcast(&d->cond);
 		return;
 	}
-	cfs_rangeset_del(&d->waiting_reads, off, end);
-	if (!d->waiting_reads.n)
-		cfs_rangeset_clear(&d->waiting_reads);
-	if (d->lowering && d->lease == CFS_LEASE_SHARED)
-		cfs_rangeset_add(&d->served, off, end);
+	cfs_rangeset_del(&d->pages.waiting_reads, off, end);
+	if (!d->pages.waiting_reads.n)
+		cfs_rangeset_clear(&d->pages.waiting_reads);
+	if (d->lease.lowering && d->lease.mode == CFS_LEASE_SHARED)
+		cfs_rangeset_add(&d->lease.served, off, end);
 }
 
 void cfs_data_read_begin(struct cfs_data *d, uint64_t off, uint64_t end)
 {
 	uint64_t until, now, at = cfs_align_down(off, d->g->page_bytes);
-	const bool waits = holds_pages && (d->holds_reads || should_wait(d, off, end));
+	const bool waits = holds_pages && (d->lease.holds_reads || should_wait(d, off, end));
 
-	d->pages_read |= holds_pages;
+	d->pages.ever_read |= holds_pages;
 	if (waits)
 		set_waiting(d, at, cfs_data_page_end(d, end), true);
-	if (holds_pages && d->n_writing && off < d->held_end && cfs_data_page_end(d, end) >= d->held_end)
-		d->held_end = 0;	/* this read holds it */
-	while (waits && d->holds_reads)
+	if (holds_pages && d->pages.n_writing && off < d->pages.held_end && cfs_data_page_end(d, end) >= d->pages.held_end)
+		d->pages.held_end = 0;	/* this read holds it */
+	while (waits && d->lease.holds_reads)
 		pthread_cond_wait(&d->cond, &d->lock);
 	until = cfs_data_now_ms() + OVERTAKE_MS;
 	while (should_wait(d, off, end)) {
 		now = cfs_data_now_ms();
 		if (now >= until) {
-			d->overtaken = true;
+			d->pages.overtaken = true;
 			break;
 		}
 		share_blocked_pages(d, at, cfs_data_page_end(d, end));
-		if (!d->n_overtaking++) {
-			d->overtaking_off = UINT64_MAX;
-			d->overtaking_end = 0;
+		if (!d->pages.n_overtaking++) {
+			d->pages.overtaking_off = UINT64_MAX;
+			d->pages.overtaking_end = 0;
 		}
-		d->overtaking_off = cfs_min(d->overtaking_off, at);
-		d->overtaking_end = cfs_max(d->overtaking_end, cfs_data_page_end(d, end));
+		d->pages.overtaking_off = cfs_min(d->pages.overtaking_off, at);
+		d->pages.overtaking_end = cfs_max(d->pages.overtaking_end, cfs_data_page_end(d, end));
 		pthread_cond_broadcast(&d->cond);	/* a write that drops pages goes around these */
 		cfs_cond_wait_ms(&d->cond, &d->lock, (uint32_t)(until - now));
-		d->n_overtaking--;
+		d->pages.n_overtaking--;
 	}
 	if (waits)
 		set_waiting(d, at, cfs_data_page_end(d, end), false);
-	if (being_written(d, off, end) || lately(d->dropped_ms))
-		cfs_rangeset_add(&d->reread, at, d->reread.n < CFS_DATA_REREAD_MAX ? cfs_data_page_end(d, end) : UINT64_MAX);
-	if (end > cfs_align_down(d->size, d->g->page_bytes))
-		d->tail_read_ms = cfs_data_now_ms();
+	if (being_written(d, off, end) || lately(d->pages.dropped_ms))
+		cfs_rangeset_add(&d->pages.reread, at, d->pages.reread.n < CFS_DATA_REREAD_MAX ? cfs_data_page_end(d, end) : UINT64_MAX);
+	if (end > cfs_align_down(d->meta.size, d->g->page_bytes))
+		d->pages.tail_read_ms = cfs_data_now_ms();
 }
 
 static uint32_t drop_patience(const struct cfs_data *d, const void *arg)
@@ -136,14 +136,14 @@ static uint32_t drop_patience(const struct cfs_data *d, const void *arg)
 static void drop(struct cfs_data *d, uint64_t off, uint64_t end, bool by_write)
 {
 	uint64_t until = cfs_data_now_ms() + DROP_MS;
-	const bool held = by_write && d->g->p.is_blocked && cfs_data_page_end(d, end) == d->held_end;
-	const uint64_t split = held ? d->held_end - d->g->page_bytes : end;
+	const bool held = by_write && d->g->p.is_blocked && cfs_data_page_end(d, end) == d->pages.held_end;
+	const uint64_t split = held ? d->pages.held_end - d->g->page_bytes : end;
 
-	d->write_drops_begun++;
+	d->pages.write_drops_begun++;
 	cfs_data_inval_wait(d, off, split, drop_patience, &until);
 	if (held)
 		cfs_data_drop_held_page(d, split, drop_patience, &until);
-	d->write_drops_ended++;
+	d->pages.write_drops_ended++;
 	pthread_cond_broadcast(&d->cond);
 }
 
@@ -161,13 +161,13 @@ void cfs_data_pages_locked(struct cfs_data *d, uint64_t off, uint64_t end, bool 
 		return;
 	pthread_mutex_lock(&d->lock);
 	if (locked) {
-		cfs_rangeset_add(&d->locked_reads, off, end);
-		d->locked_reads_seq++;
+		cfs_rangeset_add(&d->pages.locked_reads, off, end);
+		d->pages.locked_reads_seq++;
 		pthread_cond_broadcast(&d->cond);
 	} else {
-		cfs_rangeset_del(&d->locked_reads, off, end);
-		if (!d->locked_reads.n)
-			cfs_rangeset_clear(&d->locked_reads);
+		cfs_rangeset_del(&d->pages.locked_reads, off, end);
+		if (!d->pages.locked_reads.n)
+			cfs_rangeset_clear(&d->pages.locked_reads);
 	}
 	pthread_mutex_unlock(&d->lock);
 }
@@ -175,7 +175,7 @@ void cfs_data_pages_locked(struct cfs_data *d, uint64_t off, uint64_t end, bool 
 void cfs_data_await_drops(struct cfs_data *d)
 {
 	pthread_mutex_lock(&d->lock);
-	for (const uint32_t begun = d->write_drops_begun; (int32_t)(begun - d->write_drops_ended) > 0;)
+	for (const uint32_t begun = d->pages.write_drops_begun; (int32_t)(begun - d->pages.write_drops_ended) > 0;)
 		pthread_cond_wait(&d->cond, &d->lock);
 	pthread_mutex_unlock(&d->lock);
 }
@@ -193,12 +193,12 @@ static void span(const struct cfs_rangeset *set, uint64_t off, uint64_t end, uin
 
 void cfs_data_write_end(struct cfs_data *d, uint64_t off, uint64_t end, bool append)
 {
-	bool tail = append && lately(d->tail_read_ms);
+	bool tail = append && lately(d->pages.tail_read_ms);
 	uint64_t first = UINT64_MAX, last = 0;
 
-	CFS_ASSERT(d->n_writing > 0);
-	d->overtaken = false;
-	if (!--d->n_writing)
+	CFS_ASSERT(d->pages.n_writing > 0);
+	d->pages.overtaken = false;
+	if (!--d->pages.n_writing)
 		pthread_cond_broadcast(&d->cond);
 	off = cfs_align_down(off, d->g->page_bytes);
 	end = cfs_data_page_end(d, end);
@@ -206,11 +206,11 @@ void cfs_data_write_end(struct cfs_data *d, uint64_t off, uint64_t end, bool app
 		first = off;
 		last = end;
 	} else if (off < end) {
-		span(&d->reread, off, end, &first, &last);
-		span(&d->dropping, off, end, &first, &last);
+		span(&d->pages.reread, off, end, &first, &last);
+		span(&d->pages.dropping, off, end, &first, &last);
 	}
-	if (!d->n_writing && !lately(d->dropped_ms))
-		cfs_rangeset_clear(&d->reread);
+	if (!d->pages.n_writing && !lately(d->pages.dropped_ms))
+		cfs_rangeset_clear(&d->pages.reread);
 	if (first < last)
 		drop(d, first, last, true);
 }

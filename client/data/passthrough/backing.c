@@ -40,17 +40,18 @@ static bool kernel_may_write(const struct cfs_data_params *p, int flags)
 /* Setting the flag keeps shared leases and clearing it recalls them, so the newer source counts. */
 static bool is_immutable(const struct cfs_data *d, const struct cfs_attr *attr)
 {
-	const bool newer = attr && cfs_le64_to_cpu(attr->change) >= d->change;
+	const bool newer = attr && cfs_le64_to_cpu(attr->change) >= d->meta.change;
 
-	return (newer ? cfs_le32_to_cpu(attr->flags) : d->srv_flags) & CFS_IF_IMMUTABLE;
+	return (newer ? cfs_le32_to_cpu(attr->flags) : d->meta.srv_flags) & CFS_IF_IMMUTABLE;
 }
 
 static bool available(const struct cfs_data *d)
 {
 	const struct cfs_data_params *p = &d->g->p;
 
-	return p->backing && !d->pass && !d->gate && !d->gone && d->lease != CFS_LEASE_NONE &&
-	       !d->lowering && !d->n_resizing && !d->cf.bypass && p->backing->enabled(p->arg);
+	return p->backing && !d->pt.pass && !d->pt.gate && !d->meta.gone &&
+	       d->lease.mode != CFS_LEASE_NONE && !d->lease.lowering && !d->meta.n_resizing &&
+	       !d->cache.file.bypass && p->backing->enabled(p->arg);
 }
 
 static bool may_pass_reads(const struct cfs_data *d, int flags)
@@ -58,7 +59,7 @@ static bool may_pass_reads(const struct cfs_data *d, int flags)
 	const struct cfs_data_params *p = &d->g->p;
 
 	return reads_only(flags) && !(flags & O_DIRECT) && !d->n_writers &&
-	       d->size >= p->pass_min && d->size <= cfs_min(p->pass_max, CFS_CACHE_FAR);
+	       d->meta.size >= p->pass_min && d->meta.size <= cfs_min(p->pass_max, CFS_CACHE_FAR);
 }
 
 /* A small file whose pages the kernel already has would only pay for its backing file. */
@@ -66,7 +67,8 @@ static bool cto_gains(const struct cfs_data *d)
 {
 	const struct cfs_data_params *p = &d->g->p;
 
-	return p->cto && (d->size >= CFS_BACKING_SMALL || d->heat < d->size || !p->pass_min);
+	return p->cto &&
+	       (d->meta.size >= CFS_BACKING_SMALL || d->pt.heat < d->meta.size || !p->pass_min);
 }
 
 /* ---- new files ---- */
@@ -105,9 +107,10 @@ static bool may_pass_writes(const struct cfs_data *d, int flags, const struct cf
 {
 	const struct cfs_data_params *p = &d->g->p;
 
-	return (flags & O_ACCMODE) == O_WRONLY && kernel_may_write(p, flags) && !d->size &&
-	       d->lease == CFS_LEASE_EXCL && !cfs_data_is_limited(d) && !has_setid(attr) &&
-	       !d->n_io && !cfs_backings_avoid(&d->g->backings, cfs_le64_to_cpu(attr->parent)) &&
+	return (flags & O_ACCMODE) == O_WRONLY && kernel_may_write(p, flags) && !d->meta.size &&
+	       d->lease.mode == CFS_LEASE_EXCL && !cfs_data_is_limited(d) && !has_setid(attr) &&
+	       !d->cache.n_io &&
+	       !cfs_backings_avoid(&d->g->backings, cfs_le64_to_cpu(attr->parent)) &&
 	       cfs_data_speculate(d->g) && p->backing->has_space(p->arg) &&
 	       cfs_backings_have_headroom(d->g);
 }
@@ -133,10 +136,10 @@ static void start_writing(struct cfs_data *d)
 {
 	struct cfs_backings *all = &d->g->backings;
 
-	d->backing->tracked = d->backing->speculative = d->backing->quiet = true;
+	d->pt.backing->tracked = d->pt.backing->speculative = d->pt.backing->quiet = true;
 	cfs_backing_flag(d);
 	cfs_backing_modified(d);
-	d->backing->unscanned = false;
+	d->pt.backing->unscanned = false;
 	pthread_mutex_lock(&all->lock);
 	__atomic_add_fetch(&all->n_writable, 1, __ATOMIC_RELAXED);
 	if (all->space_idle)
@@ -168,29 +171,29 @@ static int attach(struct cfs_data *d)
 	if (!b)
 		return -ENOMEM;
 	b->d = d;
-	b->actual = b->common_bytes = d->size;
+	b->actual = b->common_bytes = d->meta.size;
 	b->bases_fd = -1;
-	rc = cfs_cachefile_keep(&g->store, &d->cf);
+	rc = cfs_cachefile_keep(&g->store, &d->cache.file);
 	if (rc)
 		goto free_backing;
-	rc = probe(g, d->cf.fd);
+	rc = probe(g, d->cache.file.fd);
 	if (!rc)
-		rc = cfs_cachefile_resize(&g->store, &d->cf, d->size);
+		rc = cfs_cachefile_resize(&g->store, &d->cache.file, d->meta.size);
 	if (!rc)
-		rc = g->p.backing->add(g->p.arg, d->cf.fd, &b->id);
+		rc = g->p.backing->add(g->p.arg, d->cache.file.fd, &b->id);
 	if (rc)
 		goto let_go;
 	rc = list_add(&g->backings, b);
 	if (rc)
 		goto remove;
 	cfs_data_ref(d);
-	d->cf.exposed = true;
-	d->backing = b;
+	d->cache.file.exposed = true;
+	d->pt.backing = b;
 	return 0;
 remove:
 	g->p.backing->remove(g->p.arg, b->id);
 let_go:
-	cfs_cachefile_let_go(&g->store, &d->cf);
+	cfs_cachefile_let_go(&g->store, &d->cache.file);
 free_backing:
 	cfs_debug("inode %" PRIu64 ": cannot be passed through: %s", d->ino, strerror(-rc));
 	free(b);
@@ -200,7 +203,7 @@ free_backing:
 void cfs_backing_detach(struct cfs_data *d)
 {
 	struct cfs_data_ctx *g = d->g;
-	struct cfs_backing *b = d->backing;
+	struct cfs_backing *b = d->pt.backing;
 
 	CFS_ASSERT(!b->busy);
 	pthread_mutex_lock(&g->backings.lock);
@@ -209,7 +212,7 @@ void cfs_backing_detach(struct cfs_data *d)
 	__atomic_sub_fetch(&g->backings.n_writable, b->speculative, __ATOMIC_RELAXED);
 	pthread_mutex_unlock(&g->backings.lock);
 	if (b->speculative)
-		cfs_data_speculated(g, d->size);
+		cfs_data_speculated(g, d->meta.size);
 	g->p.backing->remove(g->p.arg, b->id);
 	__atomic_sub_fetch(&g->exempt_bytes, b->exempt_bytes, __ATOMIC_RELAXED);
 	cfs_blocksums_cut(&b->sums, 0);
@@ -217,24 +220,24 @@ void cfs_backing_detach(struct cfs_data *d)
 	if (b->bases_fd >= 0)
 		close(b->bases_fd);
 	free(b);
-	d->backing = NULL;
-	d->cf.exposed = false;
+	d->pt.backing = NULL;
+	d->cache.file.exposed = false;
 	cfs_backing_unflag(d);
-	cfs_cachefile_let_go(&g->store, &d->cf);
-	if (!d->valid.n && !d->old && !d->stranded && !d->n_io && !d->flushing)
-		cfs_cachefile_drop(&g->store, &d->cf);
+	cfs_cachefile_let_go(&g->store, &d->cache.file);
+	if (!d->cache.valid.n && !d->cache.old && !d->wb.stranded && !cfs_data_cache_busy(d))
+		cfs_cachefile_drop(&g->store, &d->cache.file);
 	pthread_cond_broadcast(&d->cond);
 	cfs_data_put(d);
 }
 
 bool cfs_backing_in_use(const struct cfs_data *d)
 {
-	return cfs_cachefile_sole_user(d->cf.fd) != 0;
+	return cfs_cachefile_sole_user(d->cache.file.fd) != 0;
 }
 
 bool cfs_backing_try_detach(struct cfs_data *d)
 {
-	struct cfs_backing *b = d->backing;
+	struct cfs_backing *b = d->pt.backing;
 
 	if (b->open || b->busy || cfs_backing_in_use(d))
 		return false;
@@ -243,7 +246,7 @@ bool cfs_backing_try_detach(struct cfs_data *d)
 		b->unscanned = b->scan_owed = true;
 		b->due_ms = 0;
 	}
-	if (!d->gone && cfs_backing_uncollected(d))
+	if (!d->meta.gone && cfs_backing_uncollected(d))
 		return false;
 	cfs_backing_detach(d);
 	return true;
@@ -255,7 +258,7 @@ static void await_release(struct cfs_data *d)
 {
 	const uint64_t until = cfs_data_now_ms() + RELEASE_WAIT_MS;
 
-	while (d->backing && (d->backing->open || !cfs_backing_try_detach(d)) &&
+	while (d->pt.backing && (d->pt.backing->open || !cfs_backing_try_detach(d)) &&
 	       cfs_data_now_ms() < until && !cfs_backing_in_use(d))
 		cfs_cond_wait_ms(&d->cond, &d->lock, 1);
 }
@@ -272,7 +275,7 @@ static int join(struct cfs_data *d, int flags)
 	if (!(flags & O_TRUNC))
 		rc = cfs_backing_refresh(d, may_map ? CFS_LEASE_EXCL : CFS_LEASE_SHARED);
 	/* Writes to a file that was attached for reading come as requests, but stores do not. */
-	if (!rc && !d->backing->tracked && may_map)
+	if (!rc && !d->pt.backing->tracked && may_map)
 		rc = cfs_backing_track(d);
 	cfs_backing_leave(d);
 	return rc;
@@ -281,8 +284,8 @@ static int join(struct cfs_data *d, int flags)
 static bool worth_completing(const struct cfs_data *d)
 {
 	const struct cfs_data_params *p = &d->g->p;
-	const uint64_t held = cfs_data_held(d) + (d->old ? d->old->valid.bytes : 0);
-	const uint64_t stored = cfs_min(d->size, d->alloc);
+	const uint64_t held = cfs_data_held(d) + (d->cache.old ? d->cache.old->valid.bytes : 0);
+	const uint64_t stored = cfs_min(d->meta.size, d->extents.alloc);
 	const uint64_t missing = stored - cfs_min(stored, held);
 	struct cfs_attr attr;
 	const bool immutable =
@@ -290,7 +293,7 @@ static bool worth_completing(const struct cfs_data *d)
 
 	if (stored > cfs_data_cacheable(d->g) && missing)
 		return false;
-	if (immutable && (missing <= FETCH_AT_OPEN_MAX || d->heat >= d->size))
+	if (immutable && (missing <= FETCH_AT_OPEN_MAX || d->pt.heat >= d->meta.size))
 		return true;
 	/* Holes, and the few blocks that another mount has changed, are cheap to fill in. */
 	return cto_gains(d) && (missing <= held / 8 || !p->pass_min);
@@ -301,12 +304,12 @@ int cfs_backing_prepare_open(struct cfs_data *d, int flags)
 	const struct cfs_data_params *p = &d->g->p;
 	int rc;
 
-	if (d->backing && (!reads_only(flags) || !d->backing->open || !p->cto))
+	if (d->pt.backing && (!reads_only(flags) || !d->pt.backing->open || !p->cto))
 		await_release(d);
-	if (d->backing)
+	if (d->pt.backing)
 		return join(d, flags);
 	if (!available(d) || d->n_open > 1 || !may_pass_reads(d, flags) ||
-	    cfs_rangeset_covers(&d->valid, 0, d->size) || !worth_completing(d) ||
+	    cfs_rangeset_covers(&d->cache.valid, 0, d->meta.size) || !worth_completing(d) ||
 	    !p->backing->has_space(p->arg))
 		return 0;
 	rc = cfs_data_complete(d);
@@ -317,17 +320,17 @@ void cfs_backing_begin(struct cfs_data *d, int flags, const struct cfs_attr *att
 {
 	const bool immutable = is_immutable(d, attr);
 
-	if (!d->backing && available(d)) {
+	if (!d->pt.backing && available(d)) {
 		if ((cto_gains(d) || immutable) && may_pass_reads(d, flags) &&
-		    cfs_rangeset_covers(&d->valid, 0, d->size)) {
+		    cfs_rangeset_covers(&d->cache.valid, 0, d->meta.size)) {
 			attach(d);
 		} else if (may_pass_writes(d, flags, attr) && !attach(d)) {
-			d->backing->dir = cfs_le64_to_cpu(attr->parent);
+			d->pt.backing->dir = cfs_le64_to_cpu(attr->parent);
 			start_writing(d);
 		}
 	}
-	if (d->backing)
-		d->backing->open = true;
+	if (d->pt.backing)
+		d->pt.backing->open = true;
 }
 
 bool cfs_data_gate_direct(struct cfs_data *d, int flags, const struct cfs_attr *attr)
@@ -336,10 +339,11 @@ bool cfs_data_gate_direct(struct cfs_data *d, int flags, const struct cfs_attr *
 	bool direct = false;
 
 	pthread_mutex_lock(&d->lock);
-	if (d->backing && reads_only(flags))
+	if (d->pt.backing && reads_only(flags))
 		direct = flags & O_DIRECT || !(p->cto || is_immutable(d, attr));
-	else if (d->backing)
-		direct = !d->backing->speculative || !kernel_may_write(p, flags) || has_setid(attr);
+	else if (d->pt.backing)
+		direct = !d->pt.backing->speculative || !kernel_may_write(p, flags) ||
+			 has_setid(attr);
 	pthread_mutex_unlock(&d->lock);
 	return direct;
 }

@@ -4,11 +4,11 @@
  * file. Private to client/data; docs/reference/passthrough.md states the guarantees.
  *
  * The kernel can use a backing file at any time, with or without a lease, and reports no change.
- * The lease therefore covers only what the client knows: d->valid, d->dirty and d->size keep their
- * meaning, and recalls never wait for an application. While a backing file is attached:
+ * The lease therefore covers only what the client knows: valid and dirty ranges and the size keep
+ * their meaning, and recalls never wait for an application. While a backing file is attached:
  *
  *  - its bytes are never evicted or punched, only replaced by newer ones (refresh);
- *  - cf.length is the length that the client has accounted for, and the file may be longer;
+ *  - cache.file.length is what the client has accounted for, and the file may be longer;
  *  - once the kernel can write it, it is *tracked*: `sums` holds the hash of each block as the
  *    client last fetched, wrote or uploaded it, so a block with another hash has a local change.
  *    Its blocks are fetched and uploaded whole, and are marked dirty only while they are current.
@@ -83,14 +83,14 @@ struct cfs_backing {
 
 static inline bool cfs_data_tracked(const struct cfs_data *d)
 {
-	return d->backing && d->backing->tracked;
+	return d->pt.backing && d->pt.backing->tracked;
 }
 
 /* Is all of the range dirty, or all of it being written back? */
 static inline bool cfs_data_scheduled(const struct cfs_data *d, uint64_t off, uint64_t end)
 {
-	return cfs_rangeset_covers(&d->dirty, off, end) ||
-	       (d->flight && cfs_rangeset_covers(d->flight, off, end));
+	return cfs_rangeset_covers(&d->wb.dirty, off, end) ||
+	       (d->wb.flight && cfs_rangeset_covers(d->wb.flight, off, end));
 }
 
 /* ---- backing.c ---- */

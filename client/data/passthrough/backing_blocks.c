@@ -28,34 +28,34 @@ static struct slice slice_at(uint64_t off, uint64_t end)
 bool cfs_backing_matches(const struct cfs_data *d, const unsigned char *content, uint64_t block)
 {
 	return cfs_blocksum_equal(cfs_blocksum_of(content, CFS_SUM_BLOCK),
-				  cfs_blocksums_get(&d->backing->sums, block));
+				  cfs_blocksums_get(&d->pt.backing->sums, block));
 }
 
 void cfs_backing_keep_bases(struct cfs_data *d)
 {
-	if (d->backing->bases_fd < 0)
-		d->backing->bases_fd = openat(d->g->store.dirfd, ".",
-					      O_TMPFILE | O_EXCL | O_RDWR | O_CLOEXEC, 0600);
+	if (d->pt.backing->bases_fd < 0)
+		d->pt.backing->bases_fd = openat(d->g->store.dirfd, ".",
+						 O_TMPFILE | O_EXCL | O_RDWR | O_CLOEXEC, 0600);
 }
 
 void cfs_backing_store_bases(struct cfs_data *d, const unsigned char *buf, size_t len, uint64_t off)
 {
-	if (d->backing->bases_fd >= 0 && off < CFS_BACKING_BASES_MAX)
-		(void)!pwrite(d->backing->bases_fd, buf, len, (off_t)off);
+	if (d->pt.backing->bases_fd >= 0 && off < CFS_BACKING_BASES_MAX)
+		(void)!pwrite(d->pt.backing->bases_fd, buf, len, (off_t)off);
 }
 
 bool cfs_backing_load_base(const struct cfs_data *d, uint64_t block, unsigned char *ret_base)
 {
 	memset(ret_base, 0, CFS_SUM_BLOCK);
-	return d->backing->bases_fd >= 0 &&
-	       pread(d->backing->bases_fd, ret_base, CFS_SUM_BLOCK, (off_t)block) > 0 &&
+	return d->pt.backing->bases_fd >= 0 &&
+	       pread(d->pt.backing->bases_fd, ret_base, CFS_SUM_BLOCK, (off_t)block) > 0 &&
 	       cfs_backing_matches(d, ret_base, block);
 }
 
 void cfs_backing_record(struct cfs_data *d, const unsigned char *content, size_t len,
 			uint64_t block)
 {
-	cfs_blocksums_set(&d->backing->sums, block, cfs_blocksum_of(content, len));
+	cfs_blocksums_set(&d->pt.backing->sums, block, cfs_blocksum_of(content, len));
 	cfs_backing_store_bases(d, content, len, block);
 	if (len < CFS_SUM_BLOCK)
 		cfs_backing_store_bases(d, zeros, CFS_SUM_BLOCK - len, block + len);
@@ -64,13 +64,13 @@ void cfs_backing_record(struct cfs_data *d, const unsigned char *content, size_t
 bool cfs_backing_next_data(const struct cfs_data *d, uint64_t off, uint64_t end,
 			   struct cfs_range *ret)
 {
-	off_t data = lseek(d->cf.fd, (off_t)off, SEEK_DATA), hole;
+	off_t data = lseek(d->cache.file.fd, (off_t)off, SEEK_DATA), hole;
 
 	if (data < 0 && errno != ENXIO)
 		data = (off_t)off;
 	if (data < 0 || (uint64_t)data >= end)
 		return false;
-	hole = lseek(d->cf.fd, data, SEEK_HOLE);
+	hole = lseek(d->cache.file.fd, data, SEEK_HOLE);
 	ret->off = cfs_align_down((uint64_t)data, CFS_SUM_BLOCK);
 	ret->end = hole > data ? cfs_min(cfs_align_up((uint64_t)hole, CFS_SUM_BLOCK), end) : end;
 	return true;
@@ -84,7 +84,7 @@ bool cfs_backing_zeros(struct cfs_data *d, uint64_t off, uint64_t end)
 	while (off < data.end || cfs_backing_next_data(d, off, end, &data)) {
 		const struct slice s = slice_at(cfs_max(off, data.off), end);
 
-		if (cfs_cachefile_pread(&d->cf, local, CFS_SUM_BLOCK, s.block) ||
+		if (cfs_cachefile_pread(&d->cache.file, local, CFS_SUM_BLOCK, s.block) ||
 		    memcmp(local + s.from, zeros, s.to - s.from))
 			return false;
 		off = s.block + s.to;
@@ -98,7 +98,7 @@ int cfs_backing_cut_sums(struct cfs_data *d, uint64_t size)
 	unsigned char base[CFS_SUM_BLOCK];
 
 	if (tail.from) {
-		const int rc = cfs_cachefile_pread(&d->cf, base, CFS_SUM_BLOCK, tail.block);
+		const int rc = cfs_cachefile_pread(&d->cache.file, base, CFS_SUM_BLOCK, tail.block);
 
 		if (rc)
 			return rc;
@@ -106,9 +106,9 @@ int cfs_backing_cut_sums(struct cfs_data *d, uint64_t size)
 		    cfs_backing_load_base(d, tail.block, base))
 			cfs_backing_record(d, base, tail.from, tail.block);
 		else
-			cfs_blocksums_set(&d->backing->sums, tail.block, CFS_SUM_UNKNOWN);
+			cfs_blocksums_set(&d->pt.backing->sums, tail.block, CFS_SUM_UNKNOWN);
 	}
-	cfs_blocksums_cut(&d->backing->sums, size);
+	cfs_blocksums_cut(&d->pt.backing->sums, size);
 	return 0;
 }
 
@@ -116,14 +116,14 @@ int cfs_backing_cut_sums(struct cfs_data *d, uint64_t size)
 static int uploading_part(struct cfs_data *d, unsigned char *bytes, struct slice s)
 {
 	unsigned char local[CFS_SUM_BLOCK];
-	const int rc = cfs_cachefile_pread(&d->cf, local, CFS_SUM_BLOCK, s.block);
+	const int rc = cfs_cachefile_pread(&d->cache.file, local, CFS_SUM_BLOCK, s.block);
 
 	if (!rc && cfs_backing_matches(d, local, s.block))
 		memcpy(bytes, local + s.from, s.to - s.from);
-	else if (!s.from && s.block + s.to >= d->srv_size) /* zeros follow in the cluster */
+	else if (!s.from && s.block + s.to >= d->extents.srv_size) /* zeros follow in the cluster */
 		cfs_backing_record(d, bytes, s.to, s.block);
 	else
-		cfs_blocksums_set(&d->backing->sums, s.block, CFS_SUM_UNKNOWN);
+		cfs_blocksums_set(&d->pt.backing->sums, s.block, CFS_SUM_UNKNOWN);
 	return rc;
 }
 
@@ -135,7 +135,7 @@ int cfs_backing_uploading(struct cfs_data *d, unsigned char *buf, uint64_t off, 
 	for (uint64_t pos = off; pos < end && !rc;) {
 		const struct slice s = slice_at(pos, end);
 
-		if (!s.from && (s.to == CFS_SUM_BLOCK || end == d->size))
+		if (!s.from && (s.to == CFS_SUM_BLOCK || end == d->meta.size))
 			cfs_backing_record(d, buf + (pos - off), s.to, s.block);
 		else
 			rc = uploading_part(d, buf + (pos - off), s);

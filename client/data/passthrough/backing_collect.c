@@ -56,9 +56,9 @@ static int collect_growth(struct collection *c)
 
 	if (rc)
 		return rc;
-	before = d->size;
+	before = d->meta.size;
 	cfs_backing_grow(d, bytes);
-	if (d->size > before || d->size >= d->backing->actual)
+	if (d->meta.size > before || d->meta.size >= d->pt.backing->actual)
 		return 0;
 	return c->writeback_rc ? c->writeback_rc : -EFBIG;
 }
@@ -70,7 +70,7 @@ static int hash_range(struct cfs_data *d, unsigned char *buf, uint64_t off, size
 	int rc;
 
 	pthread_mutex_unlock(&d->lock);
-	rc = cfs_cachefile_pread(&d->cf, buf, cfs_align_up(len, CFS_SUM_BLOCK), off);
+	rc = cfs_cachefile_pread(&d->cache.file, buf, cfs_align_up(len, CFS_SUM_BLOCK), off);
 	for (size_t at = 0; !rc && at < len; at += CFS_SUM_BLOCK)
 		sums[at / CFS_SUM_BLOCK] = cfs_blocksum_of(buf + at, CFS_SUM_BLOCK);
 	pthread_mutex_lock(&d->lock);
@@ -80,15 +80,16 @@ static int hash_range(struct cfs_data *d, unsigned char *buf, uint64_t off, size
 static int mark_changed(struct collection *c, const struct cfs_rangeset *changed)
 {
 	struct cfs_data *d = c->d;
-	struct cfs_backing *b = d->backing;
+	struct cfs_backing *b = d->pt.backing;
 	uint64_t bytes;
 	const int rc = prepare_marking(c, &bytes);
 
 	if (rc)
 		return rc;
 	cfs_backing_protect(d, changed->v[0].off, changed->v[changed->n - 1].end);
-	for (uint32_t i = 0; i < changed->n && changed->v[i].off < d->size; i++)
-		cfs_backing_mark_range(d, changed->v[i].off, cfs_min(changed->v[i].end, d->size));
+	for (uint32_t i = 0; i < changed->n && changed->v[i].off < d->meta.size; i++)
+		cfs_backing_mark_range(d, changed->v[i].off,
+				       cfs_min(changed->v[i].end, d->meta.size));
 	if (!c->stamped) { /* stores through a mapping: the kernel knows of no new mtime */
 		b->mtime = cfs_data_time();
 		b->written = c->stamped = true;
@@ -111,7 +112,7 @@ static int scan(struct collection *c, unsigned char *buf, uint64_t off, uint64_t
 	stat_add(d->g, backing_scanned_bytes, end - off);
 	for (uint64_t block = off; !rc && block < end; block += CFS_SUM_BLOCK)
 		if (!cfs_blocksum_equal(sums[(block - off) / CFS_SUM_BLOCK],
-					cfs_blocksums_get(&d->backing->sums, block)) &&
+					cfs_blocksums_get(&d->pt.backing->sums, block)) &&
 		    !cfs_data_scheduled(d, block, cfs_min(block + CFS_SUM_BLOCK, end)))
 			cfs_rangeset_add(&changed, block, block + CFS_SUM_BLOCK);
 	if (changed.n)
@@ -126,7 +127,7 @@ static int await_flight(struct cfs_data *d, uint64_t end)
 	uint64_t since = 0;
 	int rc = 0;
 
-	while (!rc && d->flight && d->flight->n && d->flight->v[0].off < end)
+	while (!rc && d->wb.flight && d->wb.flight->n && d->wb.flight->v[0].off < end)
 		rc = cfs_data_wait(d->g, &d->cond, &d->lock, &since);
 	return rc;
 }
@@ -134,26 +135,27 @@ static int await_flight(struct cfs_data *d, uint64_t end)
 static int collect_until(struct collection *c, unsigned char *buf, uint64_t target)
 {
 	struct cfs_data *d = c->d;
-	const struct cfs_backing *b = d->backing;
+	const struct cfs_backing *b = d->pt.backing;
 	struct cfs_range data = { 0, 0 };
 	uint64_t pos = 0;
 	int rc = 0;
 
 	while (!rc && pos < cfs_min(target, b->actual)) {
-		const uint64_t stop = b->grown.off > pos ? b->grown.off : d->cf.length;
+		const uint64_t stop = b->grown.off > pos ? b->grown.off : d->cache.file.length;
 
 		if (pos >= b->grown.off && pos < b->grown.end) {
 			pos = b->grown.end;
-		} else if (pos >= d->cf.length) {
+		} else if (pos >= d->cache.file.length) {
 			rc = collect_growth(c);
 		} else if (pos < data.end ||
-			   cfs_backing_next_data(d, pos, cfs_min(stop, d->cf.length), &data)) {
+			   cfs_backing_next_data(d, pos, cfs_min(stop, d->cache.file.length),
+						 &data)) {
 			const uint64_t off = cfs_align_down(cfs_max(pos, data.off), CFS_SUM_BLOCK);
 
 			pos = cfs_min(off + SCAN_BYTES, data.end);
 			rc = scan(c, buf, off, pos);
 		} else {
-			pos = cfs_min(stop, d->cf.length);
+			pos = cfs_min(stop, d->cache.file.length);
 		}
 	}
 	return rc;
@@ -162,7 +164,7 @@ static int collect_until(struct collection *c, unsigned char *buf, uint64_t targ
 /* The file has become immutable, so its local changes can never be stored. */
 static int reject_changes(struct cfs_data *d, unsigned char *buf)
 {
-	struct cfs_backing *b = d->backing;
+	struct cfs_backing *b = d->pt.backing;
 	struct cfs_blocksum sums[SCAN_BLOCKS] = { 0 };
 	struct cfs_rangeset changed = { 0 };
 	struct cfs_range data = { 0, 0 };
@@ -176,7 +178,7 @@ static int reject_changes(struct cfs_data *d, unsigned char *buf)
 		pos = cfs_min(off + SCAN_BYTES, data.end);
 		rc = hash_range(d, buf, off, pos - off, sums);
 		for (uint64_t block = off; !rc && block < pos; block += CFS_SUM_BLOCK)
-			if (cfs_min(block + CFS_SUM_BLOCK, length) > d->size ||
+			if (cfs_min(block + CFS_SUM_BLOCK, length) > d->meta.size ||
 			    !cfs_blocksum_equal(sums[(block - off) / CFS_SUM_BLOCK],
 						cfs_blocksums_get(&b->sums, block)))
 				cfs_rangeset_add(&changed, block, block + CFS_SUM_BLOCK);
@@ -186,8 +188,9 @@ static int reject_changes(struct cfs_data *d, unsigned char *buf)
 		cfs_rangeset_add_set(&b->rejected, &changed);
 		rc = cfs_backing_revert(d, "the file was made immutable, or its volume a replica");
 	}
-	if (!rc && length > d->cf.length) /* the refresh cuts it off, as after a truncation */
-		cfs_cachefile_wrote(&d->g->store, &d->cf, length - 1, length);
+	if (!rc &&
+	    length > d->cache.file.length) /* the refresh cuts it off, as after a truncation */
+		cfs_cachefile_wrote(&d->g->store, &d->cache.file, length - 1, length);
 	cfs_rangeset_clear(&changed);
 	return rc ? rc : cfs_backing_refresh(d, CFS_LEASE_SHARED);
 }
@@ -203,7 +206,7 @@ static void report_ambiguous_write(struct cfs_data *d)
 
 static int collect(struct cfs_data *d)
 {
-	struct cfs_backing *b = d->backing;
+	struct cfs_backing *b = d->pt.backing;
 	struct collection c = { .d = d, .stamped = b->timed };
 	const bool suspect = b->written_outdated && b->speculative && !b->mappable;
 	unsigned char *buf = malloc(SCAN_BYTES);
@@ -215,11 +218,11 @@ static int collect(struct cfs_data *d)
 	cfs_backing_settle(d);
 	target = b->actual;
 	b->unscanned = b->timed = false;
-	b->grown = (struct cfs_range){ d->cf.length, d->cf.length };
-	if (!rc && target < d->cf.length)
+	b->grown = (struct cfs_range){ d->cache.file.length, d->cache.file.length };
+	if (!rc && target < d->cache.file.length)
 		rc = cfs_backing_refresh(d, CFS_LEASE_SHARED);
 	if (!rc)
-		rc = await_flight(d, d->cf.length);
+		rc = await_flight(d, d->cache.file.length);
 	if (!rc)
 		rc = collect_until(&c, buf, target);
 	if (!rc && b->written)
@@ -242,11 +245,11 @@ static int collect(struct cfs_data *d)
 
 int cfs_backing_collect(struct cfs_data *d)
 {
-	int rc = d->backing && d->backing->tracked ? cfs_backing_enter(d) : -ENOENT;
+	int rc = cfs_data_tracked(d) ? cfs_backing_enter(d) : -ENOENT;
 
 	if (rc)
 		return rc == -ENOENT ? 0 : rc;
-	if (!d->gone && cfs_backing_uncollected(d))
+	if (!d->meta.gone && cfs_backing_uncollected(d))
 		rc = collect(d);
 	cfs_backing_leave(d);
 	return rc;
@@ -254,29 +257,31 @@ int cfs_backing_collect(struct cfs_data *d)
 
 static bool scans_used_up(const struct cfs_data *d)
 {
-	const struct cfs_backing *b = d->backing;
+	const struct cfs_backing *b = d->pt.backing;
 
-	return b->published_bytes + d->cf.length > PUBLISH_SCANS * b->actual + PUBLISH_EXTRA_BYTES;
+	return b->published_bytes + d->cache.file.length >
+	       PUBLISH_SCANS * b->actual + PUBLISH_EXTRA_BYTES;
 }
 
 static bool may_defer_scan(const struct cfs_data *d)
 {
-	return d->lease == CFS_LEASE_EXCL && !d->backing->written_outdated && scans_used_up(d);
+	return d->lease.mode == CFS_LEASE_EXCL && !d->pt.backing->written_outdated &&
+	       scans_used_up(d);
 }
 
 /* No other mount can read the file without a recall, which then does the scan. */
 static int defer_scan(struct cfs_data *d)
 {
-	struct cfs_backing *b = d->backing;
+	struct cfs_backing *b = d->pt.backing;
 	struct collection c = { .d = d };
 	const uint64_t target = b->actual;
 	int rc = 0;
 
-	while (!rc && d->size < cfs_min(target, b->actual))
+	while (!rc && d->meta.size < cfs_min(target, b->actual))
 		rc = collect_growth(&c);
 	if (!rc)
 		rc = cfs_backing_refresh(d, CFS_LEASE_EXCL);
-	if (rc || d->recalling)
+	if (rc || d->lease.recalling)
 		return collect(d);
 	if (b->written)
 		cfs_backing_apply_time(d);
@@ -290,13 +295,14 @@ int cfs_backing_publish(struct cfs_data *d)
 
 	if (rc)
 		return rc == -ENOENT ? 0 : rc;
-	d->backing->unscanned |= d->backing->unsettled && (!scans_used_up(d) || may_defer_scan(d));
-	if (d->gone || !cfs_backing_uncollected(d)) {
+	d->pt.backing->unscanned |=
+		d->pt.backing->unsettled && (!scans_used_up(d) || may_defer_scan(d));
+	if (d->meta.gone || !cfs_backing_uncollected(d)) {
 		rc = 0;
 	} else if (may_defer_scan(d)) {
 		rc = defer_scan(d);
 	} else {
-		d->backing->published_bytes += d->cf.length;
+		d->pt.backing->published_bytes += d->cache.file.length;
 		rc = collect(d);
 	}
 	cfs_backing_leave(d);
@@ -309,8 +315,8 @@ int cfs_backing_publish_at_recall(struct cfs_data *d)
 
 	if (rc)
 		return rc == -ENOENT ? 0 : rc;
-	if (!d->gone && cfs_backing_uncollected(d))
-		rc = d->backing->written_outdated ? collect(d) : defer_scan(d);
+	if (!d->meta.gone && cfs_backing_uncollected(d))
+		rc = d->pt.backing->written_outdated ? collect(d) : defer_scan(d);
 	cfs_backing_leave(d);
 	return rc;
 }
@@ -324,8 +330,9 @@ int cfs_backing_catch_up(struct cfs_data *d, enum cfs_lease_mode mode)
 	if (rc)
 		return rc == -ENOENT ? -EAGAIN : rc;
 	rc = cfs_backing_refresh(d, mode);
-	target = d->backing->actual;
-	while (!rc && d->backing->tracked && d->size < cfs_min(target, d->backing->actual))
+	target = d->pt.backing->actual;
+	while (!rc && d->pt.backing->tracked &&
+	       d->meta.size < cfs_min(target, d->pt.backing->actual))
 		rc = collect_growth(&c);
 	cfs_backing_leave(d);
 	return rc;
@@ -334,7 +341,7 @@ int cfs_backing_catch_up(struct cfs_data *d, enum cfs_lease_mode mode)
 /* No writer exists yet, so the content is what the client stored. Only a refresh can change it. */
 int cfs_backing_track(struct cfs_data *d)
 {
-	struct cfs_backing *b = d->backing;
+	struct cfs_backing *b = d->pt.backing;
 	struct cfs_blocksum sums[SCAN_BLOCKS] = { 0 };
 	unsigned char *buf = malloc(SCAN_BYTES);
 	struct cfs_range data = { 0, 0 };
@@ -343,7 +350,8 @@ int cfs_backing_track(struct cfs_data *d)
 	b->hashing = true;
 	cfs_backing_keep_bases(d);
 	for (uint64_t pos = 0;
-	     !rc && (pos < data.end || cfs_backing_next_data(d, pos, d->cf.length, &data));) {
+	     !rc &&
+	     (pos < data.end || cfs_backing_next_data(d, pos, d->cache.file.length, &data));) {
 		const uint64_t off = cfs_max(pos, data.off);
 
 		pos = cfs_min(off + SCAN_BYTES, data.end);

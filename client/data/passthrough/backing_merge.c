@@ -30,7 +30,7 @@ static bool try_base(const struct cfs_data *d, struct versions *v, const unsigne
 /* The recorded hash verifies every candidate, so a wrong guess does no harm. */
 static bool find_base(const struct cfs_data *d, struct versions *v)
 {
-	const uint64_t common = d->backing->common_bytes;
+	const uint64_t common = d->pt.backing->common_bytes;
 
 	if (try_base(d, v, v->local, CFS_SUM_BLOCK) || try_base(d, v, v->remote, CFS_SUM_BLOCK) ||
 	    try_base(d, v, v->local, 0) || cfs_backing_load_base(d, v->off, v->base))
@@ -52,7 +52,7 @@ static bool extensions_collide(const struct cfs_data *d, const struct versions *
 {
 	for (size_t i = 0; i < CFS_SUM_BLOCK; i++)
 		if (!v->base[i] && v->local[i] && v->remote[i] && v->local[i] != v->remote[i] &&
-		    v->off + i >= d->backing->common_bytes)
+		    v->off + i >= d->pt.backing->common_bytes)
 			return true;
 	return false;
 }
@@ -89,7 +89,7 @@ static bool would_tear(const struct versions *v)
 
 static int store_run(struct cfs_data *d, const struct versions *v, size_t from, size_t to)
 {
-	return cfs_cachefile_write(&d->g->store, &d->cf, v->remote + from, to - from,
+	return cfs_cachefile_write(&d->g->store, &d->cache.file, v->remote + from, to - from,
 				   v->off + from);
 }
 
@@ -98,7 +98,7 @@ static int store_scattered(struct cfs_data *d, const struct versions *v, size_t 
 {
 	const uint64_t page = cfs_align_down(v->off, d->g->page_bytes);
 	unsigned char *map = mmap(NULL, d->g->page_bytes, PROT_READ | PROT_WRITE, MAP_SHARED,
-				  d->cf.fd, (off_t)page);
+				  d->cache.file.fd, (off_t)page);
 	int rc;
 
 	if (map == MAP_FAILED)
@@ -119,7 +119,7 @@ static int store_scattered(struct cfs_data *d, const struct versions *v, size_t 
 
 static int store_changes(struct cfs_data *d, const struct versions *v)
 {
-	struct cfs_backing *b = d->backing;
+	struct cfs_backing *b = d->pt.backing;
 	size_t from = 0, to = CFS_SUM_BLOCK, run;
 	int rc;
 
@@ -133,8 +133,8 @@ static int store_changes(struct cfs_data *d, const struct versions *v)
 	for (run = to; run > from && takes_remote(v, run - 1);)
 		run--;
 	/* Mappings cannot extend the file, and its readers must not see the new end early. */
-	if (!b->speculative && v->off + to > d->cf.length)
-		run = cfs_min(run, (size_t)(cfs_max(d->cf.length, v->off) - v->off));
+	if (!b->speculative && v->off + to > d->cache.file.length)
+		run = cfs_min(run, (size_t)(cfs_max(d->cache.file.length, v->off) - v->off));
 	rc = store_run(d, v, run, to);
 	return rc || run <= from ? rc : store_scattered(d, v, from, run);
 }
@@ -142,16 +142,18 @@ static int store_changes(struct cfs_data *d, const struct versions *v)
 /* Has this mount extended the file at @pos, in a block that it has yet to store? */
 static bool is_own_extension(const struct cfs_data *d, uint64_t pos)
 {
-	return pos % CFS_SUM_BLOCK && pos >= d->srv_size && cfs_data_scheduled(d, pos - 1, pos);
+	return pos % CFS_SUM_BLOCK && pos >= d->extents.srv_size &&
+	       cfs_data_scheduled(d, pos - 1, pos);
 }
 
 /* @bytes: the cluster's [from, to) of the block at @off. */
 static int merge_block(struct cfs_data *d, uint64_t off, const unsigned char *bytes, size_t from,
 		       size_t to)
 {
-	const size_t known = off + to == d->size ? CFS_SUM_BLOCK : to; /* zeros follow the end */
+	const size_t known =
+		off + to == d->meta.size ? CFS_SUM_BLOCK : to; /* zeros follow the end */
 	struct versions v = { .off = off };
-	int rc = cfs_cachefile_pread(&d->cf, v.local, CFS_SUM_BLOCK, off);
+	int rc = cfs_cachefile_pread(&d->cache.file, v.local, CFS_SUM_BLOCK, off);
 	bool mergeable;
 
 	if (rc)
@@ -170,7 +172,7 @@ static int merge_block(struct cfs_data *d, uint64_t off, const unsigned char *by
 	memcpy(v.remote, v.base, from);
 	memcpy(v.remote + known, v.base + known, CFS_SUM_BLOCK - known);
 	if (!mergeable || extensions_collide(d, &v) || would_tear(&v)) {
-		cfs_rangeset_add(&d->backing->rejected, off, off + CFS_SUM_BLOCK);
+		cfs_rangeset_add(&d->pt.backing->rejected, off, off + CFS_SUM_BLOCK);
 		return 0;
 	}
 	rc = store_changes(d, &v);
@@ -210,7 +212,7 @@ int cfs_backing_merge_zeros(struct cfs_data *d, uint64_t off, uint64_t end)
 	int rc = 0;
 
 	cfs_backing_observe(d);
-	while (!rc && (off = cfs_blocksums_next(&d->backing->sums, off, end)) < end) {
+	while (!rc && (off = cfs_blocksums_next(&d->pt.backing->sums, off, end)) < end) {
 		const uint64_t stop =
 			cfs_min(end, cfs_align_down(off, CFS_SUM_BLOCK) + CFS_SUM_BLOCK);
 

@@ -18,8 +18,8 @@
 
 void cfs_backing_account(struct cfs_data *d)
 {
-	struct cfs_backing *b = d->backing;
-	const uint64_t bytes = b->tracked ? d->cf.blocks.bytes : 0;
+	struct cfs_backing *b = d->pt.backing;
+	const uint64_t bytes = b->tracked ? d->cache.file.blocks.bytes : 0;
 
 	__atomic_add_fetch(&d->g->exempt_bytes, bytes - b->exempt_bytes, __ATOMIC_RELAXED);
 	b->exempt_bytes = bytes;
@@ -27,26 +27,27 @@ void cfs_backing_account(struct cfs_data *d)
 
 bool cfs_backing_current(const struct cfs_data *d)
 {
-	return d->lease != CFS_LEASE_NONE && !d->lowering && !d->truncating &&
-	       !d->backing->rejected.n && d->cf.length == d->size &&
-	       d->backing->actual >= d->size && cfs_rangeset_covers(&d->valid, 0, d->size);
+	return d->lease.mode != CFS_LEASE_NONE && !d->lease.lowering && !d->meta.truncating &&
+	       !d->pt.backing->rejected.n && d->cache.file.length == d->meta.size &&
+	       d->pt.backing->actual >= d->meta.size &&
+	       cfs_rangeset_covers(&d->cache.valid, 0, d->meta.size);
 }
 
 static void set_mark(struct cfs_data *d)
 {
 	const struct timespec times[2] = { { .tv_nsec = UTIME_OMIT }, MARK };
 
-	d->backing->marked = cfs_data_time();
-	if (futimens(d->cf.fd, times))
+	d->pt.backing->marked = cfs_data_time();
+	if (futimens(d->cache.file.fd, times))
 		cfs_debug("cannot set the time of a backing file: %s", cfs_error_name(errno));
 }
 
 static void update_length(struct cfs_data *d)
 {
-	const off_t end = lseek(d->cf.fd, 0, SEEK_END);
+	const off_t end = lseek(d->cache.file.fd, 0, SEEK_END);
 
 	if (end >= 0)
-		d->backing->actual = (uint64_t)end;
+		d->pt.backing->actual = (uint64_t)end;
 }
 
 /*
@@ -66,7 +67,7 @@ void cfs_backings_advance_clock(const struct cfs_backings *all)
 
 static void note_write(struct cfs_data *d, struct timespec when)
 {
-	struct cfs_backing *b = d->backing;
+	struct cfs_backing *b = d->pt.backing;
 	const struct cfs_time time = { .sec = cfs_cpu_to_le64((uint64_t)when.tv_sec),
 				       .nsec = cfs_cpu_to_le32((uint32_t)when.tv_nsec) };
 
@@ -79,24 +80,24 @@ static void note_write(struct cfs_data *d, struct timespec when)
 
 void cfs_backing_observe(struct cfs_data *d)
 {
-	struct cfs_backing *b = d->backing;
+	struct cfs_backing *b = d->pt.backing;
 	struct stat st = { 0 };
 
-	if (b->tracked && (fstat(d->cf.fd, &st) || st.st_mtim.tv_sec != MARK.tv_sec))
+	if (b->tracked && (fstat(d->cache.file.fd, &st) || st.st_mtim.tv_sec != MARK.tv_sec))
 		note_write(d, st.st_mtim);
 	update_length(d);
 	if (cfs_backing_current(d))
-		b->common_bytes = d->size;
+		b->common_bytes = d->meta.size;
 }
 
 /* fcntl(2) can add O_DIRECT. Such a write sets the mtime when it starts; fallocate(2) awaits it. */
 void cfs_backing_settle(struct cfs_data *d)
 {
-	struct cfs_backing *b = d->backing;
+	struct cfs_backing *b = d->pt.backing;
 
 	if (!b->speculative || !b->open || !b->actual)
 		return;
-	if (fallocate(d->cf.fd, FALLOC_FL_KEEP_SIZE, 0, 1))
+	if (fallocate(d->cache.file.fd, FALLOC_FL_KEEP_SIZE, 0, 1))
 		cfs_debug("cannot wait for the writes to a backing file: %s",
 			  cfs_error_name(errno));
 	cfs_backing_modified(d);
@@ -105,16 +106,16 @@ void cfs_backing_settle(struct cfs_data *d)
 
 void cfs_backing_protect(const struct cfs_data *d, uint64_t off, uint64_t end)
 {
-	if (d->backing->mappable &&
-	    sync_file_range(d->cf.fd, (off_t)off, (off_t)(end - off), SYNC_FILE_RANGE_WRITE))
+	if (d->pt.backing->mappable && sync_file_range(d->cache.file.fd, (off_t)off,
+						       (off_t)(end - off), SYNC_FILE_RANGE_WRITE))
 		cfs_debug("cannot write-protect a backing file: %s", cfs_error_name(errno));
 }
 
 void cfs_backing_modified(struct cfs_data *d)
 {
-	if (d->backing->tracked) {
+	if (d->pt.backing->tracked) {
 		set_mark(d);
-		d->backing->unscanned = true; /* the mark may hide a concurrent write */
+		d->pt.backing->unscanned = true; /* the mark may hide a concurrent write */
 	}
 	update_length(d);
 	cfs_backing_account(d);

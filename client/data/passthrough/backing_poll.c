@@ -27,15 +27,15 @@ static void run_when_due(struct cfs_data *d, uint32_t delay_ms, int (*work)(stru
 	const uint64_t start = cfs_data_now_ms();
 	int rc;
 
-	if (!d->backing->due_ms)
-		d->backing->due_ms = start + delay_ms;
-	if (start < d->backing->due_ms || !cfs_client_live(d->g->c, d->ino))
+	if (!d->pt.backing->due_ms)
+		d->pt.backing->due_ms = start + delay_ms;
+	if (start < d->pt.backing->due_ms || !cfs_client_live(d->g->c, d->ino))
 		return;
 	rc = work(d);
 	if (rc == -ESTALE && !d->n_open) /* deleted, and only mapped here */
-		d->gone = true;
-	if (d->backing)
-		d->backing->due_ms =
+		d->meta.gone = true;
+	if (d->pt.backing)
+		d->pt.backing->due_ms =
 			cfs_data_now_ms() + cfs_max(cfs_max(delay_ms, RETRY_MS),
 						    (cfs_data_now_ms() - start) * SCAN_DUTY);
 }
@@ -51,9 +51,9 @@ static int synchronise(struct cfs_data *d)
 static void claim_stores(struct cfs_data *d)
 {
 	const uint64_t start = cfs_data_now_ms();
-	struct cfs_backing *b = d->backing;
+	struct cfs_backing *b = d->pt.backing;
 
-	if (!b->mappable || d->lease == CFS_LEASE_EXCL || b->busy || d->gone)
+	if (!b->mappable || d->lease.mode == CFS_LEASE_EXCL || b->busy || d->meta.gone)
 		return;
 	cfs_backing_observe(d);
 	if (!b->written || start < b->claim_ms || !cfs_client_live(d->g->c, d->ino) ||
@@ -69,30 +69,30 @@ static void claim_stores(struct cfs_data *d)
 /* True if the file has a writer. */
 static bool poll_one(struct cfs_data *d)
 {
-	const uint64_t size = d->size;
+	const uint64_t size = d->meta.size;
 	struct cfs_backing *b;
 	bool growing;
 
 	if (cfs_data_tracked(d))
 		cfs_backing_name(d);
-	b = d->backing;
+	b = d->pt.backing;
 	if (!b || (!b->open && !d->n_open && cfs_backing_try_detach(d)))
 		return false;
 	claim_stores(d);
 	cfs_backing_take(d);
-	if (b->busy || d->gone)
+	if (b->busy || d->meta.gone)
 		return b->tracked;
 	/* a scan of a growing file would be repeated at close */
-	growing = d->size != size || (b->actual > d->size && d->flushing);
+	growing = d->meta.size != size || (b->actual > d->meta.size && d->wb.flushing);
 	if (!growing && cfs_backing_uncollected(d))
 		run_when_due(d, b->open || b->mappable ? d->g->p.flush_ms : 0, synchronise);
 	else if (!growing && !cfs_backing_current(d))
 		run_when_due(d, REFRESH_MS, cfs_backing_revalidate);
 	else
 		b->due_ms = 0;
-	if (d->backing && !d->backing->open && !d->n_open)
+	if (d->pt.backing && !d->pt.backing->open && !d->n_open)
 		cfs_backing_try_detach(d);
-	return d->backing && d->backing->tracked;
+	return cfs_data_tracked(d);
 }
 
 /* The lock of @all is held. Each inode in @v has a reference. */
@@ -193,8 +193,8 @@ static void save_content(struct cfs_data *d)
 	struct cfs_rangeset data = { 0 };
 	off_t off = 0;
 
-	while ((off = lseek(d->cf.fd, off, SEEK_DATA)) >= 0) {
-		const off_t end = lseek(d->cf.fd, off, SEEK_HOLE);
+	while ((off = lseek(d->cache.file.fd, off, SEEK_DATA)) >= 0) {
+		const off_t end = lseek(d->cache.file.fd, off, SEEK_HOLE);
 
 		if (end <= off)
 			break;
@@ -231,10 +231,10 @@ unsigned cfs_backings_stop(struct cfs_data_ctx *g)
 			save_content(d);
 			lost++;
 		}
-		while (d->backing && d->backing->busy) /* a refresh for a lock request */
+		while (d->pt.backing && d->pt.backing->busy) /* a refresh for a lock request */
 			pthread_cond_wait(&d->cond, &d->lock);
-		if (d->backing) {
-			d->cf.abandoned = cfs_backing_in_use(d);
+		if (d->pt.backing) {
+			d->cache.file.abandoned = cfs_backing_in_use(d);
 			cfs_backing_detach(d);
 		}
 		pthread_mutex_unlock(&d->lock);

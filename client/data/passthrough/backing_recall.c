@@ -16,17 +16,17 @@
 /* Write-back hashes what it sends some time after reading it. False: the backing file is gone. */
 static bool await_writeback(struct cfs_data *d)
 {
-	while (d->flushing && d->lease == CFS_LEASE_EXCL)
+	while (d->wb.flushing && d->lease.mode == CFS_LEASE_EXCL)
 		pthread_cond_wait(&d->cond, &d->lock);
-	return d->backing && d->lease == CFS_LEASE_EXCL;
+	return d->pt.backing && d->lease.mode == CFS_LEASE_EXCL;
 }
 
 static int scan_piece(struct cfs_data *d, unsigned char *buf, uint64_t off, uint64_t end,
 		      bool first)
 {
-	struct cfs_backing *b = d->backing;
-	const int rc =
-		cfs_cachefile_pread(&d->cf, buf, cfs_align_up(end - off, CFS_SUM_BLOCK), off);
+	struct cfs_backing *b = d->pt.backing;
+	const int rc = cfs_cachefile_pread(&d->cache.file, buf,
+					   cfs_align_up(end - off, CFS_SUM_BLOCK), off);
 	bool changed = false;
 
 	stat_add(d->g, backing_scanned_bytes, end - off);
@@ -34,7 +34,7 @@ static int scan_piece(struct cfs_data *d, unsigned char *buf, uint64_t off, uint
 		const uint64_t stop = cfs_min(block + CFS_SUM_BLOCK, end);
 
 		if (!cfs_backing_matches(d, buf + (block - off), block) &&
-		    cfs_rangeset_covers(&d->valid, block, stop) && !b->rejected.n) {
+		    cfs_rangeset_covers(&d->cache.valid, block, stop) && !b->rejected.n) {
 			cfs_backing_mark_range(d, block, stop);
 			changed = true;
 		}
@@ -66,18 +66,18 @@ static int scan(struct cfs_data *d, unsigned char *buf, uint64_t limit, bool fir
 	struct cfs_range data = { 0, 0 };
 	int rc = 0;
 
-	while (!rc && await_writeback(d) && pos < cfs_min(limit, d->size)) {
+	while (!rc && await_writeback(d) && pos < cfs_min(limit, d->meta.size)) {
 		uint64_t off;
 
 		if (pos >= data.end && !cfs_backing_next_data(d, pos, limit, &data))
 			break;
 		off = cfs_max(pos, data.off);
-		if (off >= d->size)
+		if (off >= d->meta.size)
 			break;
 		pos = cfs_min(off + CFS_BACKING_SCAN_BYTES, data.end);
-		rc = scan_piece(d, buf, off, cfs_min(pos, d->size), first);
+		rc = scan_piece(d, buf, off, cfs_min(pos, d->meta.size), first);
 		unreported += pos - off;
-		if (unreported >= PROGRESS_BYTES || d->dirty.n >= CFS_DATA_DIRTY_RANGES) {
+		if (unreported >= PROGRESS_BYTES || d->wb.dirty.n >= CFS_DATA_DIRTY_RANGES) {
 			report_progress(d);
 			unreported = 0;
 		}
@@ -87,7 +87,7 @@ static int scan(struct cfs_data *d, unsigned char *buf, uint64_t limit, bool fir
 
 void cfs_backing_hand_over(struct cfs_data *d)
 {
-	struct cfs_backing *b = d->backing;
+	struct cfs_backing *b = d->pt.backing;
 	const bool needs_bases = b->tracked && b->bases_fd < 0 && (b->open || b->mappable);
 	const bool owed = b->scan_owed || (b->tracked && b->mappable);
 	unsigned char *buf;
@@ -107,6 +107,6 @@ void cfs_backing_hand_over(struct cfs_data *d)
 	free(buf);
 	if (rc && owed)
 		cfs_data_note_loss(d, -EIO, 0);
-	if (d->backing)
-		d->backing->scan_owed = false;
+	if (d->pt.backing)
+		d->pt.backing->scan_owed = false;
 }

@@ -16,21 +16,22 @@
 
 static int cut(struct cfs_data *d, uint64_t size)
 {
-	int rc = d->backing->tracked ? cfs_backing_cut_sums(d, size) : 0;
+	int rc = d->pt.backing->tracked ? cfs_backing_cut_sums(d, size) : 0;
 
-	if (!rc && ftruncate(d->cf.fd, (off_t)size))
+	if (!rc && ftruncate(d->cache.file.fd, (off_t)size))
 		rc = -errno;
 	if (!rc)
-		cfs_cachefile_shrunk(&d->g->store, &d->cf, cfs_min(size, d->cf.length));
+		cfs_cachefile_shrunk(&d->g->store, &d->cache.file,
+				     cfs_min(size, d->cache.file.length));
 	cfs_backing_modified(d); /* or the new mtime would pass for a program's write */
 	return rc;
 }
 
 static bool has_local_changes(const struct cfs_data *d)
 {
-	const struct cfs_backing *b = d->backing;
+	const struct cfs_backing *b = d->pt.backing;
 
-	return b->tracked && (b->unscanned || b->mappable || b->actual != d->cf.length);
+	return b->tracked && (b->unscanned || b->mappable || b->actual != d->cache.file.length);
 }
 
 /*
@@ -39,21 +40,22 @@ static bool has_local_changes(const struct cfs_data *d)
  */
 static int shrink(struct cfs_data *d)
 {
-	const uint64_t length = d->cf.length;
-	const int rc = cfs_backing_merge_zeros(d, cfs_align_up(d->size, CFS_SUM_BLOCK),
+	const uint64_t length = d->cache.file.length;
+	const int rc = cfs_backing_merge_zeros(d, cfs_align_up(d->meta.size, CFS_SUM_BLOCK),
 					       cfs_align_up(length, CFS_SUM_BLOCK));
 
-	if (rc || d->backing->rejected.n)
+	if (rc || d->pt.backing->rejected.n)
 		return rc;
-	if (cfs_backing_zeros(d, d->size, length) && lseek(d->cf.fd, 0, SEEK_END) == (off_t)length)
-		return cut(d, d->size);
-	cfs_cachefile_shrunk(&d->g->store, &d->cf, d->size);
+	if (cfs_backing_zeros(d, d->meta.size, length) &&
+	    lseek(d->cache.file.fd, 0, SEEK_END) == (off_t)length)
+		return cut(d, d->meta.size);
+	cfs_cachefile_shrunk(&d->g->store, &d->cache.file, d->meta.size);
 	return 0;
 }
 
 int cfs_backing_revert(struct cfs_data *d, const char *why)
 {
-	struct cfs_backing *b = d->backing;
+	struct cfs_backing *b = d->pt.backing;
 	struct cfs_rangeset lost = { 0 };
 	unsigned char local[CFS_SUM_BLOCK];
 	struct cfs_range r;
@@ -65,7 +67,7 @@ int cfs_backing_revert(struct cfs_data *d, const char *why)
 	cfs_data_note_loss(d, -EIO, lost.bytes);
 	for (uint64_t pos = 0; !rc && cfs_rangeset_next(&lost, pos, &r); pos += CFS_SUM_BLOCK) {
 		pos = cfs_max(pos, r.off);
-		rc = cfs_cachefile_pread(&d->cf, local, CFS_SUM_BLOCK, pos);
+		rc = cfs_cachefile_pread(&d->cache.file, local, CFS_SUM_BLOCK, pos);
 		if (rc)
 			break;
 		cfs_backing_record(d, local, CFS_SUM_BLOCK, pos);
@@ -80,25 +82,25 @@ int cfs_backing_revert(struct cfs_data *d, const char *why)
 /* Unlike ftruncate(2), this cannot cut off a concurrent write. */
 static int extend(struct cfs_data *d)
 {
-	if (!d->backing->tracked)
-		return cfs_cachefile_resize(&d->g->store, &d->cf, d->size);
-	if (fallocate(d->cf.fd, 0, (off_t)d->size - 1, 1))
+	if (!d->pt.backing->tracked)
+		return cfs_cachefile_resize(&d->g->store, &d->cache.file, d->meta.size);
+	if (fallocate(d->cache.file.fd, 0, (off_t)d->meta.size - 1, 1))
 		return -errno;
-	cfs_cachefile_wrote(&d->g->store, &d->cf, d->size - 1, d->size);
+	cfs_cachefile_wrote(&d->g->store, &d->cache.file, d->meta.size - 1, d->meta.size);
 	return 0;
 }
 
 /* Another program has truncated the cache file. Uncollected writes may have been cut off. */
 static int repair(struct cfs_data *d)
 {
-	struct cfs_backing *b = d->backing;
+	struct cfs_backing *b = d->pt.backing;
 
 	if (b->tracked) {
 		cfs_err("inode %" PRIu64
 			": its cache file was truncated while it was being written",
 			d->ino);
 		cfs_data_note_loss(d, -EIO, 0);
-		if (ftruncate(d->cf.fd, (off_t)cfs_align_down(b->actual, CFS_SUM_BLOCK)))
+		if (ftruncate(d->cache.file.fd, (off_t)cfs_align_down(b->actual, CFS_SUM_BLOCK)))
 			return -errno;
 		cfs_blocksums_cut(&b->sums, cfs_align_down(b->actual, CFS_SUM_BLOCK));
 	}
@@ -111,35 +113,33 @@ static int refresh_once(struct cfs_data *d, enum cfs_lease_mode mode)
 	uint64_t size;
 	int rc = 0;
 
-	if (d->size > CFS_CACHE_FAR)
+	if (d->meta.size > CFS_CACHE_FAR)
 		return -EFBIG;
-	if (d->backing->actual < d->cf.length)
+	if (d->pt.backing->actual < d->cache.file.length)
 		return repair(d);
-	if (d->size < d->cf.length && !has_local_changes(d)) {
-		rc = cut(d, d->size);
-	} else if (d->size < d->cf.length) {
-		cfs_data_old_del(d, cfs_align_down(d->size, CFS_SUM_BLOCK), UINT64_MAX);
-		cfs_data_valid_del_clean(d, cfs_align_down(d->size, CFS_SUM_BLOCK), d->size);
+	if (d->meta.size < d->cache.file.length && !has_local_changes(d)) {
+		rc = cut(d, d->meta.size);
+	} else if (d->meta.size < d->cache.file.length) {
+		cfs_data_old_del(d, cfs_align_down(d->meta.size, CFS_SUM_BLOCK), UINT64_MAX);
+		cfs_data_valid_del_clean(d, cfs_align_down(d->meta.size, CFS_SUM_BLOCK),
+					 d->meta.size);
 	}
-	size = d->size;
-	d->filling = true; /* a recall waits a bounded time for it */
+	size = d->meta.size;
+	d->lease.filling = true; /* a recall waits a bounded time for it */
 	if (!rc)
 		rc = cfs_data_complete(d);
-	d->filling = false;
+	d->lease.filling = false;
 	pthread_cond_broadcast(&d->cond);
-	if (!rc && (d->lease < mode || d->lowering || d->size != size ||
-		    !cfs_rangeset_covers(&d->valid, 0, d->size)))
+	if (!rc && (d->lease.mode < mode || d->lease.lowering || d->meta.size != size ||
+		    !cfs_rangeset_covers(&d->cache.valid, 0, d->meta.size)))
 		rc = -EAGAIN;
-	if (rc == -EAGAIN)
-		d->lost_fills++;
-	else if (!rc && d->lost_fills)
-		d->lost_fills--;
-	if (!rc && d->size < d->cf.length && !d->backing->rejected.n)
-		rc = d->backing->tracked ? shrink(d) : -EAGAIN;
-	if (!rc && d->size > d->cf.length && !d->backing->rejected.n)
+	cfs_data_count_fill(d, rc);
+	if (!rc && d->meta.size < d->cache.file.length && !d->pt.backing->rejected.n)
+		rc = d->pt.backing->tracked ? shrink(d) : -EAGAIN;
+	if (!rc && d->meta.size > d->cache.file.length && !d->pt.backing->rejected.n)
 		rc = extend(d);
 	cfs_backing_modified(d);
-	if (!d->backing->rejected.n)
+	if (!d->pt.backing->rejected.n)
 		return rc;
 	rc = cfs_backing_revert(d, "another mount has written the same blocks");
 	return rc ? rc : -EAGAIN;
@@ -151,7 +151,7 @@ int cfs_backing_refresh(struct cfs_data *d, enum cfs_lease_mode mode)
 	bool evicted = false;
 	int rc;
 
-	CFS_ASSERT(d->backing->busy);
+	CFS_ASSERT(d->pt.backing->busy);
 	do {
 		rc = cfs_data_want(d, mode, 0, UINT64_MAX, 0, NULL);
 		if (rc)
@@ -191,8 +191,8 @@ int cfs_backing_truncated(struct cfs_data *d, uint64_t size)
 	int rc = 0;
 
 	cfs_backing_observe(d);
-	d->backing->written = false; /* the truncation is the later change */
-	if (size < d->backing->actual)
+	d->pt.backing->written = false; /* the truncation is the later change */
+	if (size < d->pt.backing->actual)
 		rc = cut(d, size);
 	return rc ? rc : cfs_backing_refresh(d, CFS_LEASE_SHARED);
 }

@@ -36,31 +36,32 @@ int cfs_backing_probe_flag(const struct cfs_data_ctx *g, int fd)
 
 void cfs_backing_flag(struct cfs_data *d)
 {
-	d->cf.flagged = !fsetxattr(d->cf.fd, XATTR_NAME, "", 0, 0);
+	d->cache.file.flagged = !fsetxattr(d->cache.file.fd, XATTR_NAME, "", 0, 0);
 }
 
 void cfs_backing_name(struct cfs_data *d)
 {
 	char path[PATH_MAX];
 
-	if (d->backing->named || !d->backing->actual) /* an empty file may not have its name yet */
+	if (d->pt.backing->named ||
+	    !d->pt.backing->actual) /* an empty file may not have its name yet */
 		return;
-	d->backing->named = true;
+	d->pt.backing->named = true;
 	pthread_mutex_unlock(&d->lock);
 	cfs_data_path(d, path, sizeof(path));
 	pthread_mutex_lock(&d->lock);
 	if (cfs_data_tracked(d) &&
-	    fsetxattr(d->cf.fd, XATTR_NAME, path, strlen(path), XATTR_REPLACE))
+	    fsetxattr(d->cache.file.fd, XATTR_NAME, path, strlen(path), XATTR_REPLACE))
 		cfs_debug("cannot record the path of a backing file: %s", cfs_error_name(errno));
 }
 
 void cfs_backing_unflag(struct cfs_data *d)
 {
-	if (!d->cf.flagged || cfs_data_tracked(d) || cfs_data_pending(d) ||
-	    cfs_cachefile_pin(&d->g->store, &d->cf))
+	if (!d->cache.file.flagged || cfs_data_tracked(d) || cfs_data_pending(d) ||
+	    cfs_cachefile_pin(&d->g->store, &d->cache.file))
 		return;
-	d->cf.flagged = fremovexattr(d->cf.fd, XATTR_NAME) && errno != ENODATA;
-	cfs_cachefile_unpin(&d->g->store, &d->cf);
+	d->cache.file.flagged = fremovexattr(d->cache.file.fd, XATTR_NAME) && errno != ENODATA;
+	cfs_cachefile_unpin(&d->g->store, &d->cache.file);
 }
 
 bool cfs_backing_salvage(const struct cfs_data_ctx *g, int dir, uint64_t ino, int fd)

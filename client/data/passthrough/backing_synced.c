@@ -32,10 +32,10 @@ static void avoid(struct cfs_backings *all, uint64_t dir)
 
 int cfs_backing_sync(struct cfs_data *d)
 {
-	struct cfs_backing *b = d->backing;
+	struct cfs_backing *b = d->pt.backing;
 
 	if (b && b->speculative && b->dir && cfs_backing_uncollected(d)) {
-		b->synced_bytes += d->cf.length;
+		b->synced_bytes += d->cache.file.length;
 		if (b->synced_bytes > SCANS * b->actual + EXTRA_BYTES)
 			avoid(&d->g->backings, b->dir);
 	}

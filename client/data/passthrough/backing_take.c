@@ -10,30 +10,30 @@ int cfs_backing_enter(struct cfs_data *d)
 	uint64_t since = 0;
 	int rc = 0;
 
-	while (!rc && d->backing && d->backing->busy)
+	while (!rc && d->pt.backing && d->pt.backing->busy)
 		rc = cfs_data_wait(d->g, &d->cond, &d->lock, &since);
-	if (rc || !d->backing)
+	if (rc || !d->pt.backing)
 		return rc ? rc : -ENOENT;
-	d->backing->busy = true;
+	d->pt.backing->busy = true;
 	return 0;
 }
 
 void cfs_backing_leave(struct cfs_data *d)
 {
-	d->backing->busy = false;
+	d->pt.backing->busy = false;
 	pthread_cond_broadcast(&d->cond);
 }
 
 static bool needs_scan(const struct cfs_data *d)
 {
-	const struct cfs_backing *b = d->backing;
+	const struct cfs_backing *b = d->pt.backing;
 
-	return b->unscanned || b->written || b->mappable || b->actual != d->cf.length;
+	return b->unscanned || b->written || b->mappable || b->actual != d->cache.file.length;
 }
 
 bool cfs_backing_uncollected(struct cfs_data *d)
 {
-	if (!d->backing || !d->backing->tracked)
+	if (!d->pt.backing || !d->pt.backing->tracked)
 		return false;
 	cfs_backing_observe(d);
 	return needs_scan(d);
@@ -41,19 +41,20 @@ bool cfs_backing_uncollected(struct cfs_data *d)
 
 bool cfs_backing_attr(struct cfs_data *d, struct cfs_attr *attr)
 {
-	const struct cfs_backing *b = d->backing;
+	const struct cfs_backing *b = d->pt.backing;
 	bool grown;
 
 	if (!b->tracked)
 		return false;
 	cfs_backing_observe(d);
-	grown = b->actual > d->cf.length && b->actual > cfs_le64_to_cpu(attr->size);
+	grown = b->actual > d->cache.file.length && b->actual > cfs_le64_to_cpu(attr->size);
 	if (grown) {
-		const uint64_t alloc = cfs_le64_to_cpu(attr->alloc) + b->actual - d->cf.length;
+		const uint64_t alloc =
+			cfs_le64_to_cpu(attr->alloc) + b->actual - d->cache.file.length;
 		struct stat st;
 
 		attr->size = cfs_cpu_to_le64(b->actual);
-		if (!fstat(d->cf.fd, &st))
+		if (!fstat(d->cache.file.fd, &st))
 			attr->alloc = cfs_cpu_to_le64(cfs_min(cfs_align_up(alloc, CFS_ALLOC_BLOCK),
 							      (uint64_t)st.st_blocks * 512));
 	}
@@ -67,25 +68,26 @@ bool cfs_backing_attr(struct cfs_data *d, struct cfs_attr *attr)
 void cfs_backing_set_mtime(struct cfs_data *d, struct cfs_time mtime)
 {
 	cfs_backing_observe(d);
-	d->backing->mtime = mtime;
-	d->backing->written = false;
+	d->pt.backing->mtime = mtime;
+	d->pt.backing->written = false;
 }
 
 /* ---- marking dirty; these need the exclusive lease and a current backing file ---- */
 void cfs_backing_apply_time(struct cfs_data *d)
 {
-	struct cfs_backing *b = d->backing;
+	struct cfs_backing *b = d->pt.backing;
 
 	if (b->written) {
 		const struct cfs_time now = cfs_data_time();
 
 		/* Another mount may have written later, but a time in the future was set by hand. */
-		if (cfs_time_cmp(&d->mtime, &b->mtime) < 0 || cfs_time_cmp(&d->mtime, &now) > 0)
-			d->mtime = b->mtime;
+		if (cfs_time_cmp(&d->meta.mtime, &b->mtime) < 0 ||
+		    cfs_time_cmp(&d->meta.mtime, &now) > 0)
+			d->meta.mtime = b->mtime;
 		cfs_data_stamp(d, b->mtime);
 	}
 	b->written = false;
-	d->times_known = d->meta_dirty = true;
+	cfs_data_modified(d, false);
 	cfs_data_space_try(d);
 	cfs_data_mark_dirty(d);
 	cfs_data_stream(d);
@@ -93,12 +95,12 @@ void cfs_backing_apply_time(struct cfs_data *d)
 
 void cfs_backing_mark_range(struct cfs_data *d, uint64_t off, uint64_t end)
 {
-	struct cfs_backing *b = d->backing;
+	struct cfs_backing *b = d->pt.backing;
 
 	off = cfs_align_down(off, CFS_SUM_BLOCK);
 	b->quiet = b->written_outdated = b->ambiguous = false;
 	cfs_data_old_del(d, off, end);
-	cfs_cachefile_wrote(&d->g->store, &d->cf, off, end);
+	cfs_cachefile_wrote(&d->g->store, &d->cache.file, off, end);
 	cfs_data_blocks_add(d, off, end);
 	cfs_data_valid_add(d, off, end);
 	cfs_data_dirty_add(d, off, end);
@@ -107,10 +109,10 @@ void cfs_backing_mark_range(struct cfs_data *d, uint64_t off, uint64_t end)
 /* How many more bytes may become dirty now? */
 uint64_t cfs_backing_budget(const struct cfs_data *d)
 {
-	const uint64_t limit = d->g->p.dirty_bytes, own = d->dirty.bytes + d->flight_bytes;
+	const uint64_t limit = d->g->p.dirty_bytes, own = d->wb.dirty.bytes + d->wb.flight_bytes;
 	const uint64_t share = cfs_max(limit / 2, 2 * (uint64_t)CFS_OBJECT_MAX);
 
-	if (own >= share || d->dirty.n >= CFS_DATA_DIRTY_RANGES ||
+	if (own >= share || d->wb.dirty.n >= CFS_DATA_DIRTY_RANGES ||
 	    (own && !cfs_data_may_dirty(d, 0, limit / 4 * 3)))
 		return 0;
 	return share - own;
@@ -119,11 +121,11 @@ uint64_t cfs_backing_budget(const struct cfs_data *d)
 /* Accounts for growth with about @bytes of data. */
 void cfs_backing_grow(struct cfs_data *d, uint64_t bytes)
 {
-	struct cfs_backing *b = d->backing;
-	const uint64_t from = d->size, limit = cfs_min(b->actual, CFS_CACHE_FAR);
+	struct cfs_backing *b = d->pt.backing;
+	const uint64_t from = d->meta.size, limit = cfs_min(b->actual, CFS_CACHE_FAR);
 	uint64_t pos = from;
 
-	while (pos < limit && bytes && d->dirty.n < 2 * CFS_DATA_DIRTY_RANGES) {
+	while (pos < limit && bytes && d->wb.dirty.n < 2 * CFS_DATA_DIRTY_RANGES) {
 		struct cfs_range r;
 
 		if (!cfs_backing_next_data(d, pos, limit, &r))
@@ -133,13 +135,13 @@ void cfs_backing_grow(struct cfs_data *d, uint64_t bytes)
 		bytes -= cfs_min(bytes, r.end - r.off);
 		if (r.off > pos)
 			cfs_data_hole_add(d, pos, r.off);
-		d->size = pos = r.end;
+		d->meta.size = pos = r.end;
 		if (r.off < r.end)
 			cfs_backing_mark_range(d, r.off, r.end);
 	}
 	if (pos == from)
 		return;
-	cfs_cachefile_wrote(&d->g->store, &d->cf, pos - 1, pos);
+	cfs_cachefile_wrote(&d->g->store, &d->cache.file, pos - 1, pos);
 	if (b->grown.end != from)
 		b->grown.off = from;
 	b->grown.end = pos;
@@ -149,12 +151,12 @@ void cfs_backing_grow(struct cfs_data *d, uint64_t bytes)
 
 void cfs_backing_take(struct cfs_data *d)
 {
-	if (!d->backing->tracked || d->lease != CFS_LEASE_EXCL || d->backing->resizing)
+	if (!d->pt.backing->tracked || d->lease.mode != CFS_LEASE_EXCL || d->pt.backing->resizing)
 		return;
 	cfs_backing_observe(d);
 	if (!cfs_backing_current(d))
 		return;
 	cfs_backing_grow(d, cfs_backing_budget(d));
-	if (d->backing->written)
+	if (d->pt.backing->written)
 		cfs_backing_apply_time(d);
 }

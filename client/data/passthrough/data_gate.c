@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * data_gate.c - an inode that the kernel reads and writes by itself, through a gate over its cache file (gates.h,
- * bpf/kmod/claudefs_gate.h). What a gate lets through needs the same lease as any read or write here; the invariant is in data_i.h.
+ * bpf/kmod/claudefs_gate.h). What a gate lets through needs the same lease as any read or write here; the invariant is in passthrough_i.h.
  *
  *   shut -> READ, WRITE    somebody waits: the lease is had, what it needs of the file is fetched (cfs_data_gate_event)
  *   READ, WRITE -> shut    recall, loss, truncation, eviction: by whoever does it, before
@@ -25,18 +25,18 @@
 /* nobody is about to take away what the gate would stand on */
 static bool may_open(const struct cfs_data *d, unsigned lease)
 {
-	return d->gate && !d->lowering && !d->truncating && !d->drop_later && d->lease >= lease;
+	return d->pt.gate && !d->lease.lowering && !d->meta.truncating && !d->cache.drop_later && d->lease.mode >= lease;
 }
 
 static int wanted_ranges(struct cfs_data *d, bool writing, struct cfs_gate_ranges *ret)
 {
-	int rc = d->g->p.gates->ask(d->gate->fd, CFS_GATE_WANTED, ret);
+	int rc = d->g->p.gates->ask(d->pt.gate->fd, CFS_GATE_WANTED, ret);
 
 	ret->n = rc ? 0 : cfs_min(ret->n, CFS_GATE_WANTED_MAX);
 	for (uint32_t i = 0; i < ret->n; i++)
 		if (writing && ret->range[i].end > CFS_CACHE_FAR)
 			rc = -EFBIG;
-	return d->size > CFS_CACHE_FAR ? -EFBIG : rc;
+	return d->meta.size > CFS_CACHE_FAR ? -EFBIG : rc;
 }
 
 /* lock held, dropped meanwhile. 0; -EAGAIN: look again; or -errno */
@@ -45,7 +45,7 @@ static int open_gate(struct cfs_data *d, unsigned lease)
 	const struct cfs_data_gate_ops *ops = d->g->p.gates;
 	struct cfs_gate_open o = { .mode = lease == CFS_LEASE_EXCL ? CFS_GATE_WRITE : CFS_GATE_READ };
 	struct cfs_gate_ranges wanted, window;
-	int rc = wanted_ranges(d, cfs_max(o.mode, (uint32_t)d->gate->mode) == CFS_GATE_WRITE, &wanted);
+	int rc = wanted_ranges(d, cfs_max(o.mode, (uint32_t)d->pt.gate->mode) == CFS_GATE_WRITE, &wanted);
 
 	if (!rc)
 		rc = cfs_gate_make_space(d, &wanted, o.mode == CFS_GATE_WRITE);
@@ -54,23 +54,23 @@ static int open_gate(struct cfs_data *d, unsigned lease)
 	if (!rc && !may_open(d, lease))
 		rc = -EAGAIN;
 	if (!rc) {
-		o.mode = cfs_max(o.mode, (uint32_t)d->gate->mode);
+		o.mode = cfs_max(o.mode, (uint32_t)d->pt.gate->mode);
 		o.budget = cfs_data_is_limited(d) ? 1 : cfs_gate_budget(d);	/* one write at a time: see serve() */
 		/* what was there when we began may have been evicted, or dropped, while we fetched the rest */
 		rc = cfs_gate_window(d, &wanted, o.mode == CFS_GATE_WRITE, &window) ? 0 : -EAGAIN;
 	}
-	if (!rc && d->gate->mode == CFS_GATE_SHUT)
-		rc = d->size <= CFS_CACHE_FAR ? cfs_cachefile_resize(&d->g->store, &d->cf, d->size) : -EFBIG;
+	if (!rc && d->pt.gate->mode == CFS_GATE_SHUT)
+		rc = d->meta.size <= CFS_CACHE_FAR ? cfs_cachefile_resize(&d->g->store, &d->cache.file, d->meta.size) : -EFBIG;
 	if (rc == -ENODATA)
 		return cfs_data_cache_repair(d) ? -EINTR : -EAGAIN;
 	if (!rc)
-		rc = ops->ask(d->gate->fd, CFS_GATE_WINDOW, &window);
+		rc = ops->ask(d->pt.gate->fd, CFS_GATE_WINDOW, &window);
 	/* also if it is open already: who waits for a deadline, or for its budget, is woken */
 	if (!rc)
-		rc = ops->ask(d->gate->fd, CFS_GATE_OPEN, &o);
+		rc = ops->ask(d->pt.gate->fd, CFS_GATE_OPEN, &o);
 	if (rc)
 		return rc;
-	d->gate->mode = (uint8_t)o.mode;
+	d->pt.gate->mode = (uint8_t)o.mode;
 	stat_add(d->g, gate_opens, 1);
 	return 0;
 }
@@ -89,8 +89,8 @@ static void serve(struct cfs_data *d, unsigned lease)
 		pthread_mutex_lock(&d->lock);
 		rc = rc ? rc : -EAGAIN;
 	}
-	while (rc == -EAGAIN && d->gate) {
-		while (d->recalling || d->truncating || d->drop_later)
+	while (rc == -EAGAIN && d->pt.gate) {
+		while (d->lease.recalling || d->meta.truncating || d->cache.drop_later)
 			pthread_cond_wait(&d->cond, &d->lock);
 		rc = cfs_data_want(d, lease, 0, UINT64_MAX, 0, NULL);
 		if (!rc && cfs_call_fenced(d->g->c, d->ino))
@@ -104,18 +104,15 @@ static void serve(struct cfs_data *d, unsigned lease)
 		if (rc)
 			continue;
 		/* a recall may have come with the grant: it waits a while (data_break.c), the longer the oftener that was too short */
-		d->filling = true;
+		d->lease.filling = true;
 		rc = open_gate(d, lease);
-		d->filling = false;
-		if (rc == -EAGAIN)
-			d->lost_fills++;
-		else if (!rc && d->lost_fills)	/* the next one takes about as long */
-			d->lost_fills--;
+		d->lease.filling = false;
+		cfs_data_count_fill(d, rc);
 		pthread_cond_broadcast(&d->cond);
 	}
-	if (rc && d->gate) {
+	if (rc && d->pt.gate) {
 		cfs_debug("inode %" PRIu64 ": its gate cannot be opened: %s", d->ino, strerror(-rc));
-		d->g->p.gates->ask(d->gate->fd, CFS_GATE_FAIL, &(int32_t){ rc });
+		d->g->p.gates->ask(d->pt.gate->fd, CFS_GATE_FAIL, &(int32_t){ rc });
 	}
 }
 
@@ -124,16 +121,16 @@ void cfs_data_gate_event(struct cfs_data *d, unsigned what)
 	struct cfs_gate_synced synced = { .sync = 0 };
 
 	pthread_mutex_lock(&d->lock);
-	if (d->gate && what & CFS_GATE_WRITTEN)
+	if (d->pt.gate && what & CFS_GATE_WRITTEN)
 		cfs_data_mark_dirty(d);		/* the flusher will ask what it is */
-	if (d->gate && what & (CFS_GATE_WANT_READ | CFS_GATE_WANT_WRITE)) {
-		if (d->gate->mode == CFS_GATE_WRITE)
+	if (d->pt.gate && what & (CFS_GATE_WANT_READ | CFS_GATE_WANT_WRITE)) {
+		if (d->pt.gate->mode == CFS_GATE_WRITE)
 			cfs_data_gate_take(d);	/* perhaps it waits for the budget */
 		serve(d, what & CFS_GATE_WANT_WRITE ? CFS_LEASE_EXCL : CFS_LEASE_SHARED);
 	}
-	if (d->gate && what & CFS_GATE_SYNC) {
+	if (d->pt.gate && what & CFS_GATE_SYNC) {
 		cfs_gate_ask(d, CFS_GATE_TAKE);	/* even of one that was shut since: only so it says who waits */
-		synced.sync = d->gate->sync;
+		synced.sync = d->pt.gate->sync;
 	}
 	pthread_mutex_unlock(&d->lock);
 	/*
@@ -146,8 +143,8 @@ void cfs_data_gate_event(struct cfs_data *d, unsigned what)
 		return;
 	synced.err = cfs_data_fsync(d);
 	pthread_mutex_lock(&d->lock);
-	if (d->gate)
-		d->g->p.gates->ask(d->gate->fd, CFS_GATE_SYNCED, &synced);
+	if (d->pt.gate)
+		d->g->p.gates->ask(d->pt.gate->fd, CFS_GATE_SYNCED, &synced);
 	pthread_mutex_unlock(&d->lock);
 }
 
@@ -156,9 +153,9 @@ static bool size_fits(struct cfs_data *d, int flags)
 {
 	const struct cfs_data_params *p = &d->g->p;
 
-	if (!d->size && (flags & O_ACCMODE) != O_RDONLY)
+	if (!d->meta.size && (flags & O_ACCMODE) != O_RDONLY)
 		return cfs_data_speculate(d->g);
-	return d->size >= p->pass_min && d->size <= cfs_min(p->pass_max, CFS_CACHE_FAR);
+	return d->meta.size >= p->pass_min && d->meta.size <= cfs_min(p->pass_max, CFS_CACHE_FAR);
 }
 
 static int make(struct cfs_data *d)
@@ -169,17 +166,17 @@ static int make(struct cfs_data *d)
 
 	if (!gate)
 		return -ENOMEM;
-	rc = cfs_cachefile_keep(&d->g->store, &d->cf);
+	rc = cfs_cachefile_keep(&d->g->store, &d->cache.file);
 	if (rc)
 		goto fail;
-	rc = p->gates->make(p->arg, d->cf.fd, d->ino, &gate->fd, &gate->id);
+	rc = p->gates->make(p->arg, d->cache.file.fd, d->ino, &gate->fd, &gate->id);
 	if (rc)
 		goto fail_file;
-	gate->speculative = !d->size;
-	d->gate = gate;
+	gate->speculative = !d->meta.size;
+	d->pt.gate = gate;
 	return 0;
 fail_file:
-	cfs_cachefile_let_go(&d->g->store, &d->cf);
+	cfs_cachefile_let_go(&d->g->store, &d->cache.file);
 fail:
 	free(gate);
 	return rc;
@@ -188,18 +185,18 @@ fail:
 /* the backing id for an open, or 0 */
 static int32_t count_open(struct cfs_data *d)
 {
-	if (d->gate) {
+	if (d->pt.gate) {
 		stat_add(d->g, opens_gate, 1);
-		return d->gate->id;
+		return d->pt.gate->id;
 	}
-	if (!d->backing)
+	if (!d->pt.backing)
 		return 0;
 	if (d->g->p.cto)
 		stat_add(d->g, opens_cto, 1);
 	else
 		stat_add(d->g, opens_immutable, 1);
-	d->backing->mappable |= d->n_mappers > 0;
-	return d->backing->id;
+	d->pt.backing->mappable |= d->n_mappers > 0;
+	return d->pt.backing->id;
 }
 
 int32_t cfs_data_gate_begin(struct cfs_data *d, int flags, const struct cfs_attr *attr)
@@ -209,12 +206,12 @@ int32_t cfs_data_gate_begin(struct cfs_data *d, int flags, const struct cfs_attr
 	int rc = 0;
 
 	pthread_mutex_lock(&d->lock);
-	if (!d->gate && !d->backing && p->gates && !d->pass && !d->gone && d->lease != CFS_LEASE_NONE && !cfs_data_contended(d) &&
+	if (!d->pt.gate && !d->pt.backing && p->gates && !d->pt.pass && !d->meta.gone && d->lease.mode != CFS_LEASE_NONE && !cfs_data_contended(d) &&
 	    !cfs_data_is_limited(d) && p->gates->fits(p->arg, flags, attr) && size_fits(d, flags))
 		rc = make(d);
 	if (rc)
 		cfs_debug("inode %" PRIu64 ": cannot be passed through: %s", d->ino, strerror(-rc));
-	if (!d->gate)
+	if (!d->pt.gate)
 		cfs_backing_begin(d, flags, attr);
 	id = count_open(d);
 	pthread_mutex_unlock(&d->lock);
@@ -236,7 +233,7 @@ bool cfs_data_gate_mapped(struct cfs_data *d)
 	uint32_t n = 0;
 
 	pthread_mutex_lock(&d->lock);
-	if (d->gate && d->g->p.gates->ask(d->gate->fd, CFS_GATE_MAPPINGS, &n))
+	if (d->pt.gate && d->g->p.gates->ask(d->pt.gate->fd, CFS_GATE_MAPPINGS, &n))
 		n = 0;
 	pthread_mutex_unlock(&d->lock);
 	return n;
@@ -244,26 +241,26 @@ bool cfs_data_gate_mapped(struct cfs_data *d)
 
 void cfs_data_gate_free(struct cfs_data *d)
 {
-	struct cfs_data_gate *gate = d->gate;
+	struct cfs_data_gate *gate = d->pt.gate;
 
 	if (!gate)
 		return;
 	cfs_data_gate_shut(d);
 	if (gate->speculative)
-		cfs_data_speculated(d->g, d->size);
-	d->gate = NULL;
+		cfs_data_speculated(d->g, d->meta.size);
+	d->pt.gate = NULL;
 	d->g->p.gates->unmake(d->g->p.arg, gate->fd, gate->id);
 	free(gate);
-	cfs_cachefile_let_go(&d->g->store, &d->cf);
+	cfs_cachefile_let_go(&d->g->store, &d->cache.file);
 }
 
 void cfs_data_gate_end(struct cfs_data *d)
 {
 	pthread_mutex_lock(&d->lock);
 	cfs_data_gate_free(d);
-	if (d->backing) {
-		d->backing->open = false;
-		d->backing->due_ms = 0;
+	if (d->pt.backing) {
+		d->pt.backing->open = false;
+		d->pt.backing->due_ms = 0;
 		cfs_backing_try_detach(d);
 	}
 	pthread_mutex_unlock(&d->lock);

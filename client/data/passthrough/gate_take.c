@@ -52,11 +52,11 @@ static void note_range(struct cfs_data *d, uint64_t off, uint64_t end)
 {
 	struct cfs_range valid;
 
-	for (; off < end && cfs_rangeset_next(&d->valid, off, &valid) && valid.off < end;
+	for (; off < end && cfs_rangeset_next(&d->cache.valid, off, &valid) && valid.off < end;
 	     off = valid.end) {
 		uint64_t from = cfs_max(off, valid.off), to = cfs_min(end, valid.end);
 
-		cfs_cachefile_wrote(&d->g->store, &d->cf, from, to);
+		cfs_cachefile_wrote(&d->g->store, &d->cache.file, from, to);
 		cfs_data_blocks_add(d, from, to);
 		cfs_data_dirty_add(d, from, to);
 	}
@@ -67,24 +67,21 @@ static void note(struct cfs_data *d, const struct cfs_gate_taken *t)
 	struct cfs_time mtime = { .sec = cfs_cpu_to_le64(t->mtime / 1000000000u),
 				  .nsec = cfs_cpu_to_le32((uint32_t)(t->mtime % 1000000000u)) };
 
-	d->gate->sync = t->sync;
+	d->pt.gate->sync = t->sync;
 	if (!t->n)
 		return;
-	CFS_ASSERT(d->lease == CFS_LEASE_EXCL);
-	if (t->size > d->size) {
+	CFS_ASSERT(d->lease.mode == CFS_LEASE_EXCL);
+	if (t->size > d->meta.size) {
 		/* a gap before what was written is a hole in the cache file, too */
-		cfs_data_hole_add(d, d->size, t->size);
-		d->size = t->size;
+		cfs_data_hole_add(d, d->meta.size, t->size);
+		d->meta.size = t->size;
 	}
 	for (uint32_t i = 0; i < t->n; i++)
-		note_range(d, t->range[i].off, cfs_min(t->range[i].end, d->size));
+		note_range(d, t->range[i].off, cfs_min(t->range[i].end, d->meta.size));
 	cfs_data_space_try(d);
-	d->mtime = mtime;
+	d->meta.mtime = mtime;
 	cfs_data_stamp(d, mtime);
-	d->times_known = true;
-	d->meta_dirty = true;
-	d->kill_priv |= t->kill;
-	d->kill_pending |= t->kill;
+	cfs_data_modified(d, t->kill);
 	cfs_data_mark_dirty(d);
 	cfs_data_stream(d);
 	if (t->kill) /* the kernel may still believe in suid */
@@ -95,7 +92,7 @@ static void note(struct cfs_data *d, const struct cfs_gate_taken *t)
 bool cfs_gate_ask(struct cfs_data *d, unsigned long how)
 {
 	struct cfs_gate_taken t;
-	int rc = d->g->p.gates->ask(d->gate->fd, how, &t);
+	int rc = d->g->p.gates->ask(d->pt.gate->fd, how, &t);
 
 	/* a gate is ours until we close it: there is no reason why this could fail, and no way to go on */
 	if (rc) {
@@ -111,13 +108,13 @@ void cfs_data_gate_shut(struct cfs_data *d)
 	if (!cfs_data_gate_is_open(d))
 		return;
 	cfs_gate_ask(d, CFS_GATE_CLOSE);
-	d->gate->mode = CFS_GATE_SHUT;
+	d->pt.gate->mode = CFS_GATE_SHUT;
 	stat_add(d->g, gate_shuts, 1);
 }
 
 void cfs_data_gate_take(struct cfs_data *d)
 {
-	if (d->backing)
+	if (d->pt.backing)
 		cfs_backing_take(d);
 	/* taking renews the writers' budget */
 	if (cfs_data_gate_is_writable(d) && cfs_gate_ask(d, CFS_GATE_TAKE) && !may_continue(d))

@@ -7,8 +7,8 @@
 
 static bool is_valid(const struct cfs_data *d, const struct cfs_gate_range *r)
 {
-	return r->off >= d->size ||
-	       cfs_rangeset_covers(&d->valid, r->off, cfs_min(r->end, d->size));
+	return r->off >= d->meta.size ||
+	       cfs_rangeset_covers(&d->cache.valid, r->off, cfs_min(r->end, d->meta.size));
 }
 
 /* Read-ahead grows with the valid run that leads up to the range. */
@@ -20,10 +20,10 @@ static struct cfs_range to_fetch(const struct cfs_data *d, const struct cfs_gate
 
 	if (is_valid(d, r))
 		return (struct cfs_range){ 0, 0 };
-	if (off && cfs_rangeset_next(&d->valid, off - 1, &run) && run.off < off)
+	if (off && cfs_rangeset_next(&d->cache.valid, off - 1, &run) && run.off < off)
 		ahead = cfs_min(off - run.off, cfs_min(AHEAD_MAX, d->g->p.cache_bytes / 32));
 	return (struct cfs_range){ off, cfs_min(cfs_align_up(r->end, d->g->page_bytes) + ahead,
-						d->size) };
+						d->meta.size) };
 }
 
 int cfs_gate_make_space(struct cfs_data *d, const struct cfs_gate_ranges *wanted, bool writing)
@@ -35,13 +35,13 @@ int cfs_gate_make_space(struct cfs_data *d, const struct cfs_gate_ranges *wanted
 
 		bytes += r.end - r.off;
 	}
-	if (d->valid.n <= CFS_DATA_VALID_RANGES) {
+	if (d->cache.valid.n <= CFS_DATA_VALID_RANGES) {
 		if (!bytes || cfs_gate_has_space(d, bytes))
 			return 0;
 		cfs_data_evict_others(d,
 				      cfs_gate_disk_has(d, bytes) ? cfs_data_cacheable(d->g) : 0);
-		if (cfs_gate_has_space(d, bytes) || !d->cf.blocks.bytes ||
-		    (d->cf.blocks.bytes < bytes && cfs_gate_disk_has(d, bytes)))
+		if (cfs_gate_has_space(d, bytes) || !d->cache.file.blocks.bytes ||
+		    (d->cache.file.blocks.bytes < bytes && cfs_gate_disk_has(d, bytes)))
 			return 0;
 	}
 	cfs_data_gate_shut(d);
@@ -71,13 +71,13 @@ bool cfs_gate_window(const struct cfs_data *d, const struct cfs_gate_ranges *wan
 	for (uint32_t i = 0; i < wanted->n; i++)
 		if (!is_valid(d, &wanted->range[i]))
 			return false;
-	if (d->size < limit)
-		cfs_rangeset_add(&window, d->size, limit);
+	if (d->meta.size < limit)
+		cfs_rangeset_add(&window, d->meta.size, limit);
 	for (uint32_t i = 0; i < wanted->n; i++)
-		if (cfs_rangeset_next(&d->valid, wanted->range[i].off, &r))
+		if (cfs_rangeset_next(&d->cache.valid, wanted->range[i].off, &r))
 			cfs_rangeset_add(&window, r.off, r.end);
-	for (uint32_t i = 0; i < d->valid.n && window.n < CFS_GATE_RANGES_MAX; i++)
-		cfs_rangeset_add(&window, d->valid.v[i].off, d->valid.v[i].end);
+	for (uint32_t i = 0; i < d->cache.valid.n && window.n < CFS_GATE_RANGES_MAX; i++)
+		cfs_rangeset_add(&window, d->cache.valid.v[i].off, d->cache.valid.v[i].end);
 	*ret_window = (struct cfs_gate_ranges){ .n = window.n };
 	for (uint32_t i = 0; i < window.n; i++)
 		ret_window->range[i] = (struct cfs_gate_range){ window.v[i].off, window.v[i].end };

@@ -18,12 +18,12 @@ static int know_extents(struct cfs_data *d, uint64_t off, uint64_t end, struct c
 	struct cfs_range known;
 	int rc;
 
-	off = cfs_align_down(off, cfs_alloc_unit(d->srv_flags));
-	if (cfs_rangeset_next(&d->ext.known, off, &known) && known.off <= off)
+	off = cfs_align_down(off, cfs_alloc_unit(d->meta.srv_flags));
+	if (cfs_rangeset_next(&d->extents.map.known, off, &known) && known.off <= off)
 		off = known.end;
-	if (off >= cfs_align_up(end, cfs_alloc_unit(d->srv_flags)) || !d->alloc || d->inline_srv ||
-	    d->recalling || !(cfs_client_features(d->g->c) & CFS_FEAT_WRITEBACK) ||
-	    a->lookups++ >= LOOKUPS_MAX)
+	if (off >= cfs_align_up(end, cfs_alloc_unit(d->meta.srv_flags)) || !d->extents.alloc ||
+	    d->extents.inline_srv || d->lease.recalling ||
+	    !(cfs_client_features(d->g->c) & CFS_FEAT_WRITEBACK) || a->lookups++ >= LOOKUPS_MAX)
 		return 0;
 	rc = cfs_data_learn(d, off);
 	return rc ? rc : -EAGAIN;
@@ -33,12 +33,12 @@ static uint64_t unused_reservation(const struct cfs_data *d, uint64_t off, uint6
 {
 	uint64_t bytes = 0;
 
-	for (uint32_t i = cfs_extcache_after(&d->ext, off); i < d->ext.n && d->ext.v[i].off < end;
-	     i++) {
-		const struct cfs_ext *e = &d->ext.v[i];
+	for (uint32_t i = cfs_extcache_after(&d->extents.map, off);
+	     i < d->extents.map.n && d->extents.map.v[i].off < end; i++) {
+		const struct cfs_ext *e = &d->extents.map.v[i];
 
 		if (e->flags & CFS_EXT_RESERVED)
-			bytes += cfs_rangeset_missing(&d->dirty, cfs_max(off, e->off),
+			bytes += cfs_rangeset_missing(&d->wb.dirty, cfs_max(off, e->off),
 						      cfs_min(end, e->end));
 	}
 	return bytes;
@@ -51,7 +51,7 @@ static bool is_recalled(void *arg)
 	bool recalled;
 
 	pthread_mutex_lock(&d->lock);
-	recalled = d->recalling;
+	recalled = d->lease.recalling;
 	pthread_mutex_unlock(&d->lock);
 	return recalled;
 }
@@ -67,7 +67,7 @@ static int ask_for_grant(struct cfs_data *d, uint64_t bytes, struct cfs_admissio
 		cfs_data_kick(d->g);
 	pthread_mutex_lock(&d->lock);
 	if (!rc)
-		d->granted += bytes;
+		d->wb.space.granted += bytes;
 	a->refused = rc == -ENOSPC;
 	return cfs_given_up(rc) ? rc : -EAGAIN;
 }
@@ -75,7 +75,7 @@ static int ask_for_grant(struct cfs_data *d, uint64_t bytes, struct cfs_admissio
 int cfs_data_space_admit(struct cfs_data *d, uint64_t off, uint64_t end, bool mapped,
 			 struct cfs_admission *a)
 {
-	uint64_t bytes = cfs_rangeset_missing(&d->dirty, off, end),
+	uint64_t bytes = cfs_rangeset_missing(&d->wb.dirty, off, end),
 		 need = bytes ? cfs_data_space_shortfall(d, bytes) : 0, reserved;
 	int rc = cfs_data_is_dense(d) ? 0 : know_extents(d, off, end, a);
 
@@ -90,15 +90,15 @@ int cfs_data_space_admit(struct cfs_data *d, uint64_t off, uint64_t end, bool ma
 	reserved = unused_reservation(d, off, end);
 	reserved = reserved && bytes - reserved < CFS_ALLOC_BLOCK ? need : cfs_min(reserved, need);
 	if (cfs_data_space_take(d, need - reserved)) {
-		d->reserved += reserved;
+		d->wb.space.reserved += reserved;
 		return 0;
 	}
 	if (a->refused && !mapped)
 		return -ENOSPC;
 	/* A recall may be waiting for this write's pages, so the write must not wait for space. */
-	if (!a->refused && !d->recalling)
+	if (!a->refused && !d->lease.recalling)
 		return ask_for_grant(d, need - reserved, a);
-	d->uncovered = true;
+	d->wb.space.uncovered = true;
 	return 0;
 }
 
@@ -110,10 +110,10 @@ int cfs_data_prepare_reservation(struct cfs_data *d, uint64_t end)
 		return rc;
 	pthread_mutex_lock(&d->lock);
 	rc = cfs_data_want(d, CFS_LEASE_SHARED, 0, 0, 0, NULL);
-	if (!rc && d->inline_srv)
+	if (!rc && d->extents.inline_srv)
 		rc = cfs_data_want(d, CFS_LEASE_EXCL, 0, 0, 0, NULL);
-	if (!rc && d->inline_srv) {
-		d->evict_inline = d->meta_dirty = true;
+	if (!rc && d->extents.inline_srv) {
+		d->wb.evict_inline = d->meta.dirty = true;
 		cfs_data_mark_dirty(d);
 	}
 	pthread_mutex_unlock(&d->lock);

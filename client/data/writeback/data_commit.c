@@ -7,6 +7,7 @@
  * Items of one inode never meet here: one write-back has an inode.
  */
 #include "client/data/data_i.h"
+#include "client/data/writeback/job_i.h"
 
 #include "base/errname.h"
 #include "base/log.h"

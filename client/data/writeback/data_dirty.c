@@ -35,16 +35,17 @@ void cfs_data_mark_dirty(struct cfs_data *d)
 	pthread_mutex_lock(&g->list_lock);
 	if (!q->n_flushers)
 		g->start_queue(q); /* after a failure, the next write or heartbeat tries again */
-	first = !d->on_dirty_list;
+	first = !d->wb.queue.listed;
 	if (first) {
 		cfs_data_ref(d);
-		d->on_dirty_list = true;
+		d->wb.queue.listed = true;
 		/* what failed is not tried all the time, not even when too much is dirty */
-		d->backing_off = d->err_now || d->recalling || d->truncating || d->stranded;
-		d->due_ms = cfs_data_now_ms() + (!d->backing_off ? g->p.flush_ms :
-						 d->err_now	 ? d->retry_ms :
-								   BUSY_MS);
-		cfs_list_add_tail(&q->dirty_list, &d->dirty_link);
+		d->wb.queue.backing_off =
+			d->wb.err_now || d->lease.recalling || d->meta.truncating || d->wb.stranded;
+		d->wb.queue.due_ms = cfs_data_now_ms() + (!d->wb.queue.backing_off ? g->p.flush_ms :
+							  d->wb.err_now ? d->wb.retry_ms :
+									  BUSY_MS);
+		cfs_list_add_tail(&q->dirty_list, &d->wb.queue.link);
 		/* a flusher that sleeps without a deadline, or now has enough for a batch */
 		if (!q->n_dirty++)
 			pthread_cond_signal(&q->flush_cond);
@@ -61,10 +62,10 @@ bool cfs_data_unlist(struct cfs_data *d)
 	bool listed;
 
 	pthread_mutex_lock(&g->list_lock);
-	listed = d->on_dirty_list;
+	listed = d->wb.queue.listed;
 	if (listed) {
-		cfs_list_del(&d->dirty_link);
-		d->on_dirty_list = false;
+		cfs_list_del(&d->wb.queue.link);
+		d->wb.queue.listed = false;
 		q->n_dirty--;
 	}
 	pthread_mutex_unlock(&g->list_lock);
@@ -73,8 +74,8 @@ bool cfs_data_unlist(struct cfs_data *d)
 
 bool cfs_data_is_stream(const struct cfs_data *d)
 {
-	return d->dirty.bytes >= cfs_min(CFS_DATA_STREAM_MIN, d->g->p.dirty_bytes / 2) &&
-	       d->dirty.bytes / d->dirty.n >= CFS_OBJECT_MAX;
+	return d->wb.dirty.bytes >= cfs_min(CFS_DATA_STREAM_MIN, d->g->p.dirty_bytes / 2) &&
+	       d->wb.dirty.bytes / d->wb.dirty.n >= CFS_OBJECT_MAX;
 }
 
 void cfs_data_due_now(struct cfs_data *d)
@@ -83,10 +84,10 @@ void cfs_data_due_now(struct cfs_data *d)
 	struct cfs_data_queue *q = cfs_data_queue_of(g, d->ino);
 
 	pthread_mutex_lock(&g->list_lock);
-	if (d->on_dirty_list && !d->backing_off) {
-		d->due_ms = 0;
-		cfs_list_del(&d->dirty_link);
-		cfs_list_add_head(&q->dirty_list, &d->dirty_link);
+	if (d->wb.queue.listed && !d->wb.queue.backing_off) {
+		d->wb.queue.due_ms = 0;
+		cfs_list_del(&d->wb.queue.link);
+		cfs_list_add_head(&q->dirty_list, &d->wb.queue.link);
 		pthread_cond_signal(&q->flush_cond);
 	}
 	pthread_mutex_unlock(&g->list_lock);
@@ -95,9 +96,9 @@ void cfs_data_due_now(struct cfs_data *d)
 /* lock held: to the head of the dirty list. Scattered writes better wait for more of their kind */
 void cfs_data_stream(struct cfs_data *d)
 {
-	if (d->flushing || d->streaming || !cfs_data_is_stream(d))
+	if (d->wb.flushing || d->wb.streaming || !cfs_data_is_stream(d))
 		return;
-	d->streaming = true;
+	d->wb.streaming = true;
 	cfs_data_due_now(d);
 }
 

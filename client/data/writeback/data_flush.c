@@ -5,6 +5,7 @@
  */
 #include "client/data/writeback/data_stage.h"
 #include "client/data/objects/object_write.h"
+#include "client/data/writeback/job_i.h"
 
 #include "client/core/placement.h"
 
@@ -132,7 +133,7 @@ static int flush_once(struct cfs_data *d, bool for_break)
 	bool taken;
 
 	pthread_mutex_lock(&d->lock);
-	while (!rc && (d->flushing || (d->truncating && !for_break)))
+	while (!rc && (d->wb.flushing || (d->meta.truncating && !for_break)))
 		rc = cfs_data_wait(d->g, &d->cond, &d->lock, &since);
 	taken = !rc && cfs_data_job_take(d, false, &job, &rc);
 	pthread_mutex_unlock(&d->lock);
@@ -149,7 +150,7 @@ int cfs_data_flush_inode(struct cfs_data *d, bool for_break)
 	if (for_break)
 		return flush_once(d, true);
 	pthread_mutex_lock(&d->lock);
-	err_seq = d->err_seq;
+	err_seq = d->wb.loss.seq;
 	/* an eviction does not fail the flush: it continues under the next session */
 	for (unsigned i = 0; i < SESSION_TRIES && !cfs_given_up(rc); i++) {
 		bool evicted;
@@ -157,17 +158,17 @@ int cfs_data_flush_inode(struct cfs_data *d, bool for_break)
 		rc = cfs_data_resolve(d);
 		if (rc)
 			break;
-		lost_seq = d->lost_seq;
+		lost_seq = d->lease.lost_seq;
 		pthread_mutex_unlock(&d->lock);
 		rc = flush_once(d, false);
 		evicted = rc == -EIO && !cfs_client_live(d->g->c, d->ino) && !cfs_client_await_session(d->g->c, d->ino);
 		pthread_mutex_lock(&d->lock);
-		if (!evicted && d->lost_seq == lost_seq)
+		if (!evicted && d->lease.lost_seq == lost_seq)
 			break;
 		rc = rc ? rc : -EIO;
 	}
-	if (!rc && d->err_seq != err_seq)
-		rc = d->err;
+	if (!rc && d->wb.loss.seq != err_seq)
+		rc = d->wb.loss.err;
 	pthread_mutex_unlock(&d->lock);
 	return rc;
 }
@@ -177,7 +178,7 @@ static void resolve_stranded(struct cfs_data_ctx *g, struct cfs_data **v, unsign
 {
 	for (unsigned i = 0; i < n; i++) {
 		pthread_mutex_lock(&v[i]->lock);
-		if (v[i]->stranded && cfs_client_live(g->c, v[i]->ino))
+		if (v[i]->wb.stranded && cfs_client_live(g->c, v[i]->ino))
 			cfs_data_resolve(v[i]);
 		pthread_mutex_unlock(&v[i]->lock);
 	}
@@ -199,7 +200,7 @@ static void flush_shard(struct cfs_data_ctx *g, struct cfs_data **v, unsigned n)
 		int rc;
 
 		pthread_mutex_lock(&d->lock);
-		if (!d->flushing && !d->truncating && !d->recalling &&
+		if (!d->wb.flushing && !d->meta.truncating && !d->lease.recalling &&
 		    cfs_data_job_take(d, cfs_data_is_stream(d), &jobs[k], &rc))
 			k++;
 		pthread_mutex_unlock(&d->lock);

@@ -6,6 +6,7 @@
  * in the order of becoming dirty; those that failed wait for a time of their own.
  */
 #include "client/data/data_i.h"
+#include "client/data/writeback/job_i.h"
 
 #include "base/log.h"
 #include "client/core/spawn.h"
@@ -28,19 +29,19 @@ static unsigned collect(struct cfs_data_queue *q, struct cfs_data **v, uint32_t 
 	unsigned n = 0, seen = 0;
 
 	cfs_list_for_each_safe(pos, tmp, &q->dirty_list) {
-		struct cfs_data *d = cfs_list_entry(pos, struct cfs_data, dirty_link);
+		struct cfs_data *d = cfs_list_entry(pos, struct cfs_data, wb.queue.link);
 
 		if (n == CFS_DATA_FLUSH_MANY || seen++ == SCAN_MAX)
 			break;
-		if (d->due_ms > (d->backing_off ? now : due) && (!pressure || d->backing_off)) {
-			next = cfs_min(next, d->due_ms);
+		if (d->wb.queue.due_ms > (d->wb.queue.backing_off ? now : due) && (!pressure || d->wb.queue.backing_off)) {
+			next = cfs_min(next, d->wb.queue.due_ms);
 			continue;
 		}
 		/* those that come next go with it: a COMMIT of one file costs the server as much as one of many */
-		if (!d->backing_off && d->due_ms)
+		if (!d->wb.queue.backing_off && d->wb.queue.due_ms)
 			due = now + g->p.flush_ms / 2;
-		cfs_list_del(&d->dirty_link);
-		d->on_dirty_list = false;
+		cfs_list_del(&d->wb.queue.link);
+		d->wb.queue.listed = false;
 		q->n_dirty--;
 		v[n++] = d;
 	}
@@ -90,7 +91,7 @@ static void *flusher_main(void *arg)
 			for (unsigned i = 0; i < n; i++) {
 				pthread_mutex_lock(&v[i]->lock);
 				/* who is flushing it puts it back himself */
-				if (v[i]->stranded || (cfs_data_is_dirty(v[i]) && !v[i]->flushing))
+				if (v[i]->wb.stranded || (cfs_data_is_dirty(v[i]) && !v[i]->wb.flushing))
 					cfs_data_mark_dirty(v[i]);
 				pthread_mutex_unlock(&v[i]->lock);
 				cfs_data_put(v[i]);
@@ -146,10 +147,10 @@ static void stop_queue(struct cfs_data_queue *q)
 	q->n_flushers = 0;
 	cfs_data_committer_stop(q);
 	while (!cfs_list_empty(&q->dirty_list)) {
-		struct cfs_data *d = cfs_list_first(&q->dirty_list, struct cfs_data, dirty_link);
+		struct cfs_data *d = cfs_list_first(&q->dirty_list, struct cfs_data, wb.queue.link);
 
-		cfs_list_del(&d->dirty_link);
-		d->on_dirty_list = false;
+		cfs_list_del(&d->wb.queue.link);
+		d->wb.queue.listed = false;
 		q->n_dirty--;
 		cfs_data_put(d);
 	}

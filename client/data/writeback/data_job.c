@@ -2,13 +2,14 @@
 /*
  * data_job.c - one inode in a write-back: the snapshot of what is dirty, its extents, and what an answer means.
  *
- * d->flushing says that a job has the inode: nothing is cut, punched or dropped meanwhile. Writes go on; what they
- * dirty again is in d->dirty, so that a range counts as clean only when the bytes that were committed are the last
+ * d->wb.flushing says that a job has the inode: nothing is cut, punched or dropped meanwhile. Writes go on; what they
+ * dirty again is in d->wb.dirty, so that a range counts as clean only when the bytes that were committed are the last
  * ones. A file of which the server has the bytes inside the inode must have all of them replaced at once: either by
  * new inline data, or by objects that cover at least as much.
  */
 #include "client/data/passthrough/backing.h"
 #include "client/data/objects/object_write.h"
+#include "client/data/writeback/job_i.h"
 
 #include "base/log.h"
 
@@ -28,14 +29,14 @@ static int read_inline(struct cfs_data *d, unsigned char *buf)
 	struct cfs_range r;
 	int rc = 0;
 
-	memset(buf, 0, d->size);
-	for (uint64_t pos = 0; !rc && cfs_rangeset_next(&d->valid, pos, &r) && r.off < d->size; pos = r.end) {
-		uint64_t end = cfs_min(r.end, d->size);
+	memset(buf, 0, d->meta.size);
+	for (uint64_t pos = 0; !rc && cfs_rangeset_next(&d->cache.valid, pos, &r) && r.off < d->meta.size; pos = r.end) {
+		uint64_t end = cfs_min(r.end, d->meta.size);
 
-		rc = cfs_cachefile_read(&d->g->store, &d->cf, buf + r.off, end - r.off, r.off);
+		rc = cfs_cachefile_read(&d->g->store, &d->cache.file, buf + r.off, end - r.off, r.off);
 	}
-	if (!rc && d->backing && d->backing->tracked)
-		rc = cfs_backing_uploading(d, buf, 0, d->size);
+	if (!rc && cfs_data_tracked(d))
+		rc = cfs_backing_uploading(d, buf, 0, d->meta.size);
 	return rc;
 }
 
@@ -45,7 +46,7 @@ static int cover(struct cfs_data *d, uint64_t end)
 	static const unsigned char zeros[CFS_INLINE_MAX];
 	int rc;
 
-	CFS_ASSERT(end <= sizeof(zeros) && end <= d->size);
+	CFS_ASSERT(end <= sizeof(zeros) && end <= d->meta.size);
 	rc = cfs_data_fill(d, 0, end, zeros);
 	if (!rc)
 		cfs_data_dirty_add(d, 0, end);
@@ -58,8 +59,8 @@ static int cover(struct cfs_data *d, uint64_t end)
  */
 static bool goes_inline(struct cfs_data *d)
 {
-	return d->dirty.n && !d->evict_inline && d->size <= CFS_INLINE_MAX && (d->inline_srv || !d->alloc) &&
-	       (!d->alloc || cfs_rangeset_covers(&d->valid, 0, d->srv_size));
+	return d->wb.dirty.n && !d->wb.evict_inline && d->meta.size <= CFS_INLINE_MAX && (d->extents.inline_srv || !d->extents.alloc) &&
+	       (!d->extents.alloc || cfs_rangeset_covers(&d->cache.valid, 0, d->extents.srv_size));
 }
 
 /* lock held: the begun object at the end of a file that is being written stays; true if there is one */
@@ -71,28 +72,28 @@ static bool leave_tail(struct cfs_data *d, struct cfs_data_job *j)
 	if (j->inl || cut <= last.off || cut == last.end)
 		return false;
 	cfs_rangeset_del(&j->flight, cut, last.end);
-	cfs_rangeset_add(&d->dirty, cut, last.end);	/* was counted all the time */
+	cfs_rangeset_add(&d->wb.dirty, cut, last.end);	/* was counted all the time */
 	j->size = cut;
 	return true;
 }
 
 bool cfs_data_job_take(struct cfs_data *d, bool stream, struct cfs_data_job *j, int *ret_rc)
 {
-	uint32_t lost_seq = d->lost_seq;
+	uint32_t lost_seq = d->lease.lost_seq;
 	int rc = 0;
 
-	CFS_ASSERT(!d->flushing);
+	CFS_ASSERT(!d->wb.flushing);
 	*ret_rc = 0;
 	cfs_data_gate_take(d);
 	if (!cfs_data_is_dirty(d))
 		return false;
-	CFS_ASSERT(d->lease == CFS_LEASE_EXCL && d->size >= d->srv_size);
+	CFS_ASSERT(d->lease.mode == CFS_LEASE_EXCL && d->meta.size >= d->extents.srv_size);
 	*j = (struct cfs_data_job){ .d = d, .lost_seq = lost_seq, .stream = stream };
-	d->flushing = true;
-	for (unsigned tries = 0; d->inline_srv && !cfs_rangeset_covers(&d->valid, 0, cfs_min(d->srv_size, CFS_INLINE_MAX));
+	d->wb.flushing = true;
+	for (unsigned tries = 0; d->extents.inline_srv && !cfs_rangeset_covers(&d->cache.valid, 0, cfs_min(d->extents.srv_size, CFS_INLINE_MAX));
 	     tries++) {
 		rc = tries < 3 ? cfs_data_learn(d, 0) : -EIO;
-		if (!rc && d->lost_seq != lost_seq)
+		if (!rc && d->lease.lost_seq != lost_seq)
 			rc = -EIO;
 		if (rc)
 			goto fail;
@@ -103,30 +104,30 @@ bool cfs_data_job_take(struct cfs_data *d, bool stream, struct cfs_data_job *j, 
 		if (rc)
 			goto fail;
 		j->inl = true;
-	} else if (d->inline_srv && (d->dirty.n || d->evict_inline)) {
-		rc = cover(d, cfs_min(d->size, CFS_INLINE_MAX));
+	} else if (d->extents.inline_srv && (d->wb.dirty.n || d->wb.evict_inline)) {
+		rc = cover(d, cfs_min(d->meta.size, CFS_INLINE_MAX));
 		if (rc)
 			goto fail;
 	}
-	cfs_rangeset_move(&j->flight, &d->dirty);	/* still counted in g->dirty_bytes */
+	cfs_rangeset_move(&j->flight, &d->wb.dirty);	/* still counted in g->dirty_bytes */
 	j->taken = j->flight.bytes;
-	j->size = d->size;
-	j->mtime = d->mtime;
-	j->ctime = d->ctime;
-	j->pool = d->pool;
-	d->flight = &j->flight;
-	j->kill = d->kill_pending;
-	d->streaming = false;
-	d->meta_dirty = stream && !d->drain_flushes && leave_tail(d, j);
-	d->flight_bytes = j->flight.bytes;
-	d->kill_pending = false;
+	j->size = d->meta.size;
+	j->mtime = d->meta.mtime;
+	j->ctime = d->meta.ctime;
+	j->pool = d->meta.pool;
+	d->wb.flight = &j->flight;
+	j->kill = d->meta.kill_pending;
+	d->wb.streaming = false;
+	d->meta.dirty = stream && !d->wb.drain_flushes && leave_tail(d, j);
+	d->wb.flight_bytes = j->flight.bytes;
+	d->meta.kill_pending = false;
 	stat_add(d->g, flushes, 1);
 	return true;
 fail:
 	free(j->inl_buf);
-	d->flushing = false;
-	d->err_now = d->lost_seq == lost_seq && rc != -EINTR ? rc : 0;
-	d->retry_ms = RETRY_MAX_MS;
+	d->wb.flushing = false;
+	d->wb.err_now = d->lease.lost_seq == lost_seq && rc != -EINTR ? rc : 0;
+	d->wb.retry_ms = RETRY_MAX_MS;
 	if (cfs_data_is_dirty(d))	/* a flusher that came by left it to us */
 		cfs_data_mark_dirty(d);
 	cfs_data_io_end(d);
@@ -148,21 +149,21 @@ bool cfs_data_job_extend(struct cfs_data_job *j)
 	if (!j->stream || j->inl || j->rc || j->taken >= TAKEN_MAX || cfs_rangeset_next(&j->flight, j->pos, &last))
 		return false;
 	pthread_mutex_lock(&d->lock);
-	if (d->backing)
+	if (d->pt.backing)
 		cfs_backing_take(d);
-	last = d->dirty.n ? d->dirty.v[d->dirty.n - 1] : (struct cfs_range){ 0, 0 };
+	last = d->wb.dirty.n ? d->wb.dirty.v[d->wb.dirty.n - 1] : (struct cfs_range){ 0, 0 };
 	cut = cfs_align_down(last.end, CFS_OBJECT_MAX);
-	if (last.off == j->pos && cut > last.off && d->lost_seq == j->lost_seq && !d->recalling && !d->truncating) {
-		cfs_rangeset_del(&d->dirty, last.off, cut);
+	if (last.off == j->pos && cut > last.off && d->lease.lost_seq == j->lost_seq && !d->lease.recalling && !d->meta.truncating) {
+		cfs_rangeset_del(&d->wb.dirty, last.off, cut);
 		cfs_rangeset_add(&j->flight, last.off, cut);	/* was counted all the time */
 		j->taken += cut - last.off;
 		j->size = cut;
-		j->mtime = d->mtime;
-		j->ctime = d->ctime;
-		j->kill |= d->kill_pending;
-		d->kill_pending = false;
-		d->flight_bytes = j->flight.bytes;
-		d->meta_dirty = d->dirty.n || d->size != cut;
+		j->mtime = d->meta.mtime;
+		j->ctime = d->meta.ctime;
+		j->kill |= d->meta.kill_pending;
+		d->meta.kill_pending = false;
+		d->wb.flight_bytes = j->flight.bytes;
+		d->meta.dirty = d->wb.dirty.n || d->meta.size != cut;
 		more = true;
 	}
 	pthread_mutex_unlock(&d->lock);
@@ -172,7 +173,7 @@ bool cfs_data_job_extend(struct cfs_data_job *j)
 void cfs_data_job_check_lost(struct cfs_data_job *j)
 {
 	pthread_mutex_lock(&j->d->lock);
-	if (!j->rc && j->d->lost_seq != j->lost_seq)
+	if (!j->rc && j->d->lease.lost_seq != j->lost_seq)
 		j->rc = -EIO;
 	pthread_mutex_unlock(&j->d->lock);
 }
@@ -185,9 +186,9 @@ static void mark_writeback(const struct cfs_data_job *j, struct cfs_data_commit 
 	if (!(cfs_client_features(d->g->c) & CFS_FEAT_WRITEBACK))
 		return;
 	pthread_mutex_lock(&d->lock);
-	ci->flags |= CFS_CI_WRITEBACK | (!d->uncovered || cfs_data_space_try(d) ? CFS_CI_COVERED : 0);
-	ci->writeback = (struct cfs_commit_writeback){ .ctime = j->ctime, .change = cfs_cpu_to_le64(d->change) };
-	d->sent_ctime = j->ctime;
+	ci->flags |= CFS_CI_WRITEBACK | (!d->wb.space.uncovered || cfs_data_space_try(d) ? CFS_CI_COVERED : 0);
+	ci->writeback = (struct cfs_commit_writeback){ .ctime = j->ctime, .change = cfs_cpu_to_le64(d->meta.change) };
+	d->wb.sent_ctime = j->ctime;
 	pthread_mutex_unlock(&d->lock);
 }
 
@@ -209,28 +210,28 @@ void cfs_data_job_commit(struct cfs_data_job *j, bool last)
 /* lock held: what we know of the server's extents */
 static void install(struct cfs_data *d, const struct cfs_data_commit *ci)
 {
-	d->content_seq++;
-	d->srv_size = cfs_max(d->srv_size, ci->size);
+	d->extents.content_seq++;
+	d->extents.srv_size = cfs_max(d->extents.srv_size, ci->size);
 	cfs_data_server_has(d, &ci->attr);
-	if (!d->meta_dirty && !(ci->flags & CFS_CI_WRITEBACK)) {
-		d->mtime = ci->attr.mtime;
-		d->ctime = ci->attr.ctime;
+	if (!d->meta.dirty && !(ci->flags & CFS_CI_WRITEBACK)) {
+		d->meta.mtime = ci->attr.mtime;
+		d->meta.ctime = ci->attr.ctime;
 	}
 	if (ci->flags & CFS_CI_INLINE) {
-		d->inline_srv = true;
+		d->extents.inline_srv = true;
 		cfs_data_blocks_stored(d, 0, ci->inline_len);
-		cfs_extcache_clear(&d->ext);
+		cfs_extcache_clear(&d->extents.map);
 		return;
 	}
 	if (!ci->n_ext)
 		return;
-	d->inline_srv = d->evict_inline = false;
+	d->extents.inline_srv = d->wb.evict_inline = false;
 	for (uint32_t i = 0; i < ci->n_ext; i++) {
 		uint64_t off = cfs_le64_to_cpu(ci->ext[i].file_off);
 
 		cfs_data_blocks_stored(d, off, off + cfs_le32_to_cpu(ci->ext[i].len));
-		if (cfs_extcache_put(&d->ext, off, off + cfs_le32_to_cpu(ci->ext[i].len), &ci->ext[i], 1))
-			cfs_extcache_clear(&d->ext);
+		if (cfs_extcache_put(&d->extents.map, off, off + cfs_le32_to_cpu(ci->ext[i].len), &ci->ext[i], 1))
+			cfs_extcache_clear(&d->extents.map);
 	}
 }
 
@@ -242,15 +243,15 @@ static void drop_long(struct cfs_data *d, const struct cfs_data_commit *ci)
 {
 	struct cfs_range dirty;
 
-	if (d->n_io || d->cf.mem || d->gate || d->backing || d->g->p.cto)
+	if (d->cache.n_io || d->cache.file.mem || d->pt.gate || d->pt.backing || d->g->p.cto)
 		return;
 	for (uint32_t i = 0; i < ci->n_ext; i++) {
 		uint64_t off = cfs_le64_to_cpu(ci->ext[i].file_off), len = cfs_le32_to_cpu(ci->ext[i].len);
 
-		if (len < KEEP_MAX || (cfs_rangeset_next(&d->dirty, off, &dirty) && dirty.off < off + len))
+		if (len < KEEP_MAX || (cfs_rangeset_next(&d->wb.dirty, off, &dirty) && dirty.off < off + len))
 			continue;
 		cfs_data_valid_del(d, off, off + len);
-		cfs_cachefile_punch(&d->g->store, &d->cf, off, len);
+		cfs_cachefile_punch(&d->g->store, &d->cache.file, off, len);
 	}
 }
 
@@ -261,18 +262,18 @@ static void settle_slabs(struct cfs_data *d)
 	struct cfs_cache_slab *slab;
 	struct cfs_range r = { 0, 0 }, dirty;
 
-	while (!d->stranded && (slab = cfs_cachefile_slab(s, &d->cf, r.end, UINT64_MAX))) {
+	while (!d->wb.stranded && (slab = cfs_cachefile_slab(s, &d->cache.file, r.end, UINT64_MAX))) {
 		r = cfs_slab_range(slab);
 		cfs_slab_put(slab);
-		if (cfs_rangeset_next(&d->dirty, r.off, &dirty) && dirty.off < r.end)
+		if (cfs_rangeset_next(&d->wb.dirty, r.off, &dirty) && dirty.off < r.end)
 			continue;
-		if (d->n_io) {
-			cfs_cachefile_spill_slabs(s, &d->cf, r.off, r.end);
+		if (d->cache.n_io) {
+			cfs_cachefile_spill_slabs(s, &d->cache.file, r.off, r.end);
 			continue;
 		}
 		cfs_data_valid_del(d, r.off, r.end);
 		cfs_data_old_del(d, r.off, r.end);
-		cfs_cachefile_punch(s, &d->cf, r.off, r.end - r.off);
+		cfs_cachefile_punch(s, &d->cache.file, r.off, r.end - r.off);
 	}
 }
 
@@ -292,15 +293,15 @@ static void arrived(struct cfs_data_job *j, const struct cfs_data_commit *ci, ui
 	uint64_t before = j->flight.bytes;
 
 	pthread_mutex_lock(&d->lock);
-	if (d->lost_seq == j->lost_seq) {
+	if (d->lease.lost_seq == j->lost_seq) {
 		install(d, ci);
 		if (j->stream)
 			drop_long(d, ci);
 	}
-	if (d->drain_flushes)
+	if (d->wb.drain_flushes)
 		__atomic_add_fetch(&g->drain_progress, 1, __ATOMIC_RELAXED);
 	cfs_rangeset_del(&j->flight, 0, end);
-	d->flight_bytes = j->flight.bytes;
+	d->wb.flight_bytes = j->flight.bytes;
 	cfs_data_space_release(d);
 	pthread_cond_broadcast(&d->cond);
 	pthread_mutex_unlock(&d->lock);
@@ -389,36 +390,36 @@ void cfs_data_job_end(struct cfs_data_job *j)
 	if (j->rc && !j->maybe_committed)
 		take_back(g, j->ext, j->n_ext);
 	pthread_mutex_lock(&d->lock);
-	CFS_ASSERT(d->flushing);
+	CFS_ASSERT(d->wb.flushing);
 	if (j->rc == -ENOENT || j->rc == -ESTALE) {
 		/* deleted; nobody misses the bytes unless it is open here */
-		if (d->lost_seq == j->lost_seq)
+		if (d->lease.lost_seq == j->lost_seq)
 			cfs_data_lose(d, d->n_open ? j->rc : 0);
 		j->rc = 0;
 	}
 	if (j->rc == -ENODATA || j->rc == -EBUSY) {
-		if (d->lost_seq == j->lost_seq && j->rc == -ENODATA)
+		if (d->lease.lost_seq == j->lost_seq && j->rc == -ENODATA)
 			cfs_data_cache_lost(d);
 		j->rc = -EIO;
 	}
-	if (d->lost_seq == j->lost_seq) {
+	if (d->lease.lost_seq == j->lost_seq) {
 		if (j->rc) {
 			for (uint32_t i = 0; i < j->flight.n; i++)
 				cfs_data_dirty_add(d, j->flight.v[i].off, j->flight.v[i].end);
-			d->meta_dirty = true;
-			d->kill_pending |= j->kill;
-		} else if (d->drain_flushes) {
-			d->drain_flushes--;
+			d->meta.dirty = true;
+			d->meta.kill_pending |= j->kill;
+		} else if (d->wb.drain_flushes) {
+			d->wb.drain_flushes--;
 		}
 		settle_slabs(d);
-		d->err_now = j->rc == -EINTR ? 0 : j->rc;	/* that is not the file's */
-		d->retry_ms = !j->rc ? 0 : d->retry_ms ? cfs_min(d->retry_ms * 2, RETRY_MAX_MS) : RETRY_MIN_MS;
+		d->wb.err_now = j->rc == -EINTR ? 0 : j->rc;	/* that is not the file's */
+		d->wb.retry_ms = !j->rc ? 0 : d->wb.retry_ms ? cfs_min(d->wb.retry_ms * 2, RETRY_MAX_MS) : RETRY_MIN_MS;
 	}
 	cfs_data_uncharge_dirty(d, j->flight.bytes);
-	d->flight_bytes = 0;
-	d->flight = NULL;
+	d->wb.flight_bytes = 0;
+	d->wb.flight = NULL;
 	cfs_data_space_release(d);
-	d->flushing = false;
+	d->wb.flushing = false;
 	if (cfs_data_is_dirty(d))
 		cfs_data_mark_dirty(d);
 	cfs_backing_unflag(d);

@@ -18,7 +18,7 @@ static int ask(struct cfs_data *d, uint64_t need)
 				 .n_body = 1,
 				 .rep = &rep,
 				 .rep_max = sizeof(rep) };
-	const uint32_t seq = d->ceiling_seq;
+	const uint32_t seq = d->wb.quota.ceiling_seq;
 	int rc;
 
 	pthread_mutex_unlock(&d->lock);
@@ -28,17 +28,17 @@ static int ask(struct cfs_data *d, uint64_t need)
 		return rc;
 	if (call.rep_len != sizeof(rep) || cfs_le64_to_cpu(rep.ceiling) < need)
 		return -EPROTO;
-	if (d->ceiling_seq == seq)
-		d->ceiling = cfs_max(d->ceiling, cfs_le64_to_cpu(rep.ceiling));
+	if (d->wb.quota.ceiling_seq == seq)
+		d->wb.quota.ceiling = cfs_max(d->wb.quota.ceiling, cfs_le64_to_cpu(rep.ceiling));
 	return 0;
 }
 
 int cfs_data_quota_admit(struct cfs_data *d, uint64_t bytes, struct cfs_admission *a)
 {
-	const uint64_t need = d->alloc + d->fresh.bytes + bytes;
+	const uint64_t need = d->extents.alloc + d->wb.space.fresh.bytes + bytes;
 	int rc;
 
-	if (!cfs_data_is_limited(d) || !bytes || need <= d->ceiling)
+	if (!cfs_data_is_limited(d) || !bytes || need <= d->wb.quota.ceiling)
 		return 0;
 	rc = ask(d, need);
 	if (!rc)
@@ -48,7 +48,7 @@ int cfs_data_quota_admit(struct cfs_data *d, uint64_t bytes, struct cfs_admissio
 		return cfs_data_errno(rc);
 	if (!a->quota_since_ms)
 		a->quota_since_ms = cfs_data_now_ms();
-	if (cfs_data_now_ms() - a->quota_since_ms > (d->recalling ? RECALL_WAIT_MS : WAIT_MS))
+	if (cfs_data_now_ms() - a->quota_since_ms > (d->lease.recalling ? RECALL_WAIT_MS : WAIT_MS))
 		return rc == EAGAIN ? -EDQUOT : -EIO;
 	cfs_cond_wait_ms(&d->cond, &d->lock, RETRY_MS);
 	return cfs_call_interrupted(d->g->c, cfs_data_now_ms() - a->quota_since_ms) ? -EINTR :
@@ -57,7 +57,10 @@ int cfs_data_quota_admit(struct cfs_data *d, uint64_t bytes, struct cfs_admissio
 
 uint64_t cfs_data_quota_trim(struct cfs_data *d)
 {
-	d->ceiling_seq++;
-	d->ceiling = d->fresh.bytes ? cfs_min(d->ceiling, d->alloc + d->fresh.bytes) : 0;
-	return d->ceiling;
+	d->wb.quota.ceiling_seq++;
+	d->wb.quota.ceiling =
+		d->wb.space.fresh.bytes ?
+			cfs_min(d->wb.quota.ceiling, d->extents.alloc + d->wb.space.fresh.bytes) :
+			0;
+	return d->wb.quota.ceiling;
 }

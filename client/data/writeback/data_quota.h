@@ -16,13 +16,14 @@
 
 static inline bool cfs_data_is_limited(const struct cfs_data *d)
 {
-	return d->policy & CFS_V_LIMITED;
+	return d->wb.quota.policy & CFS_V_LIMITED;
 }
 
 /* Whether the kernel has accepted data for which no allowance exists. */
 static inline bool cfs_data_over_ceiling(const struct cfs_data *d)
 {
-	return cfs_data_is_limited(d) && d->fresh.bytes && d->alloc + d->fresh.bytes > d->ceiling;
+	return cfs_data_is_limited(d) && d->wb.space.fresh.bytes &&
+	       d->extents.alloc + d->wb.space.fresh.bytes > d->wb.quota.ceiling;
 }
 
 /**

@@ -35,13 +35,13 @@ void cfs_data_path(const struct cfs_data *d, char *buf, size_t size)
 void cfs_data_strand(struct cfs_data *d)
 {
 	cfs_data_gate_shut(d);
-	if (d->lease == CFS_LEASE_EXCL && cfs_data_pending(d)) {
-		d->stranded = true;
-		d->stranded_kill = d->kill_priv;
-		cfs_rangeset_add_set(&d->stranded_dirty, &d->dirty);
-		if (d->flight)
-			cfs_rangeset_add_set(&d->stranded_dirty, d->flight);
-		cfs_data_charge_dirty(d, d->stranded_dirty.bytes);
+	if (d->lease.mode == CFS_LEASE_EXCL && cfs_data_pending(d)) {
+		d->wb.stranded = true;
+		d->wb.stranded_kill = d->meta.kill_priv;
+		cfs_rangeset_add_set(&d->wb.stranded_dirty, &d->wb.dirty);
+		if (d->wb.flight)
+			cfs_rangeset_add_set(&d->wb.stranded_dirty, d->wb.flight);
+		cfs_data_charge_dirty(d, d->wb.stranded_dirty.bytes);
 	}
 	cfs_data_lose(d, 0);
 }
@@ -54,7 +54,7 @@ void cfs_data_save_ranges(struct cfs_data *d, const struct cfs_rangeset *ranges,
 
 	cfs_data_path(d, path, sizeof(path));
 	if (bytes)
-		rc = cfs_recovery_save(&d->g->store, &d->cf, ranges, path, entry);
+		rc = cfs_recovery_save(&d->g->store, &d->cache.file, ranges, path, entry);
 	cfs_escape(path, name, sizeof(name));
 	if (!bytes)
 		cfs_err("%s: its size and times were not written back: %s", name, why);
@@ -69,10 +69,10 @@ void cfs_data_save_ranges(struct cfs_data *d, const struct cfs_rangeset *ranges,
 void cfs_data_abandon(struct cfs_data *d, int err, const char *why)
 {
 	cfs_data_strand(d);
-	if (!d->stranded)
+	if (!d->wb.stranded)
 		return;
-	cfs_data_save_ranges(d, &d->stranded_dirty, why);
-	cfs_data_note_loss(d, err, d->stranded_dirty.bytes);
+	cfs_data_save_ranges(d, &d->wb.stranded_dirty, why);
+	cfs_data_note_loss(d, err, d->wb.stranded_dirty.bytes);
 	cfs_data_unstrand(d);
 	cfs_data_lose(d, 0);
 }
@@ -82,27 +82,27 @@ bool cfs_data_unchanged(const struct cfs_data *d, const struct cfs_attr *attr)
 	uint64_t change = cfs_le64_to_cpu(attr->change), steps;
 
 	if (!(cfs_client_features(d->g->c) & CFS_FEAT_WRITEBACK))
-		return change == d->change;
-	steps = cfs_data_version(change) - cfs_data_version(d->change);
+		return change == d->meta.change;
+	steps = cfs_data_version(change) - cfs_data_version(d->meta.change);
 	/* Our last COMMIT may have been applied without a reply. Its ctime identifies it. */
-	return !steps || (steps == 1 && !cfs_time_cmp(&attr->ctime, &d->sent_ctime));
+	return !steps || (steps == 1 && !cfs_time_cmp(&attr->ctime, &d->wb.sent_ctime));
 }
 
 void cfs_data_reinstate(struct cfs_data *d, const struct cfs_attr *attr)
 {
-	struct cfs_time mtime = d->mtime, ctime = d->ctime;
-	uint64_t size = d->size;
+	struct cfs_time mtime = d->meta.mtime, ctime = d->meta.ctime;
+	uint64_t size = d->meta.size;
 
 	cfs_data_install_attr(d, attr);
 	cfs_data_set_lease(d, CFS_LEASE_EXCL);
-	d->size = cfs_max(d->size, size);
+	d->meta.size = cfs_max(d->meta.size, size);
 	if (cfs_time_cmp(&attr->mtime, &ctime) <= 0) /* otherwise it was touched after our write */
-		d->mtime = mtime;
-	d->ctime = cfs_time_max(d->ctime, ctime);
-	d->times_known = d->meta_dirty = true;
-	d->kill_priv = d->kill_pending = d->stranded_kill;
-	for (uint32_t i = 0; i < d->stranded_dirty.n; i++) {
-		const struct cfs_range *r = &d->stranded_dirty.v[i];
+		d->meta.mtime = mtime;
+	d->meta.ctime = cfs_time_max(d->meta.ctime, ctime);
+	d->meta.times_known = d->meta.dirty = true;
+	d->meta.kill_priv = d->meta.kill_pending = d->wb.stranded_kill;
+	for (uint32_t i = 0; i < d->wb.stranded_dirty.n; i++) {
+		const struct cfs_range *r = &d->wb.stranded_dirty.v[i];
 
 		cfs_data_valid_add(d, r->off, r->end);
 		cfs_data_dirty_add(d, r->off, r->end);
@@ -125,16 +125,16 @@ int cfs_data_cache_repair(struct cfs_data *d)
 	int rc = cfs_data_wait_idle(d);
 	uint64_t intact;
 
-	if (rc || d->stranded || !cfs_cachefile_damaged(&d->g->store, &d->cf, &intact))
+	if (rc || d->wb.stranded || !cfs_cachefile_damaged(&d->g->store, &d->cache.file, &intact))
 		return rc;
 	cfs_data_gate_shut(d);
-	if (d->dirty.n && d->dirty.v[d->dirty.n - 1].end > intact) {
+	if (d->wb.dirty.n && d->wb.dirty.v[d->wb.dirty.n - 1].end > intact) {
 		cfs_data_cache_lost(d);
 		return 0;
 	}
 	cfs_warn("inode %" PRIu64 ": its cache file was deleted or truncated; refetching", d->ino);
-	cfs_cachefile_shrunk(&d->g->store, &d->cf, intact);
+	cfs_cachefile_shrunk(&d->g->store, &d->cache.file, intact);
 	cfs_data_drop_clean(d);
-	d->content_seq++;
+	d->extents.content_seq++;
 	return 0;
 }

@@ -27,13 +27,14 @@ static uint64_t cost(uint64_t bytes, uint64_t ranges)
 
 static uint64_t cost_with(const struct cfs_data *d, uint64_t more_bytes)
 {
-	return cost(d->dirty.bytes + d->flight_bytes + more_bytes,
-		    (uint64_t)d->dirty.n + (d->flight ? d->flight->n : 0) + (more_bytes > 0));
+	return cost(d->wb.dirty.bytes + d->wb.flight_bytes + more_bytes,
+		    (uint64_t)d->wb.dirty.n + (d->wb.flight ? d->wb.flight->n : 0) +
+			    (more_bytes > 0));
 }
 
 uint64_t cfs_data_space_shortfall(const struct cfs_data *d, uint64_t more_bytes)
 {
-	uint64_t need = cost_with(d, more_bytes), have = d->granted + d->reserved;
+	uint64_t need = cost_with(d, more_bytes), have = d->wb.space.granted + d->wb.space.reserved;
 
 	return need > have ? need - have : 0;
 }
@@ -42,43 +43,43 @@ bool cfs_data_space_take(struct cfs_data *d, uint64_t bytes)
 {
 	if (bytes && !cfs_grant_take(d->g->c, d->ino, bytes))
 		return false;
-	d->granted += bytes;
+	d->wb.space.granted += bytes;
 	return true;
 }
 
 bool cfs_data_space_try(struct cfs_data *d)
 {
-	d->uncovered = !cfs_data_space_take(d, cfs_data_space_shortfall(d, 0));
-	return !d->uncovered;
+	d->wb.space.uncovered = !cfs_data_space_take(d, cfs_data_space_shortfall(d, 0));
+	return !d->wb.space.uncovered;
 }
 
 void cfs_data_space_release(struct cfs_data *d)
 {
-	uint64_t need = d->lease == CFS_LEASE_EXCL ? cost_with(d, 0) : 0;
+	uint64_t need = d->lease.mode == CFS_LEASE_EXCL ? cost_with(d, 0) : 0;
 
-	if (d->granted > need) {
-		cfs_grant_release(d->g->c, d->ino, d->granted - need);
-		d->granted = need;
+	if (d->wb.space.granted > need) {
+		cfs_grant_release(d->g->c, d->ino, d->wb.space.granted - need);
+		d->wb.space.granted = need;
 	}
-	d->reserved = cfs_min(d->reserved, need - d->granted);
-	if (!need && !d->stranded) {
-		d->uncovered = false;
-		cfs_rangeset_clear(&d->fresh);
+	d->wb.space.reserved = cfs_min(d->wb.space.reserved, need - d->wb.space.granted);
+	if (!need && !d->wb.stranded) {
+		d->wb.space.uncovered = false;
+		cfs_rangeset_clear(&d->wb.space.fresh);
 	}
 }
 
 /* ---- blocks ---- */
 static uint64_t block_bytes(const struct cfs_data *d)
 {
-	return cfs_alloc_unit(d->srv_flags);
+	return cfs_alloc_unit(d->meta.srv_flags);
 }
 
-/* Are exactly the first d->alloc bytes allocated on the server? Then no extent need be known. */
+/* Are exactly the first d->extents.alloc bytes allocated on the server? Then no extent need be known. */
 bool cfs_data_is_dense(const struct cfs_data *d)
 {
-	return !d->alloc || d->inline_srv ||
-	       (!(d->srv_flags & CFS_IF_PREALLOC) &&
-		d->alloc == cfs_align_up(d->srv_size, block_bytes(d)));
+	return !d->extents.alloc || d->extents.inline_srv ||
+	       (!(d->meta.srv_flags & CFS_IF_PREALLOC) &&
+		d->extents.alloc == cfs_align_up(d->extents.srv_size, block_bytes(d)));
 }
 
 /* Adds the whole blocks of a hole to @set, unless that is NULL. Returns the bytes that are not fresh yet. */
@@ -91,7 +92,7 @@ static uint64_t add_hole(const struct cfs_data *d, uint64_t off, uint64_t end,
 	end = cfs_align_down(end, block_bytes(d));
 	if (off >= end)
 		return 0;
-	bytes = cfs_rangeset_missing(&d->fresh, off, end);
+	bytes = cfs_rangeset_missing(&d->wb.space.fresh, off, end);
 	if (set)
 		cfs_rangeset_add(set, off, end);
 	return bytes;
@@ -105,11 +106,11 @@ static uint64_t add_holes(const struct cfs_data *d, uint64_t off, uint64_t end,
 	off = cfs_align_down(off, block_bytes(d));
 	end = cfs_align_up(end, block_bytes(d));
 	if (cfs_data_is_dense(d))
-		return add_hole(d, cfs_max(off, d->alloc), end, set);
-	for (uint32_t i = cfs_extcache_after(&d->ext, off); i < d->ext.n && d->ext.v[i].off < end;
-	     i++) {
-		bytes += add_hole(d, off, d->ext.v[i].off, set);
-		off = d->ext.v[i].end;
+		return add_hole(d, cfs_max(off, d->extents.alloc), end, set);
+	for (uint32_t i = cfs_extcache_after(&d->extents.map, off);
+	     i < d->extents.map.n && d->extents.map.v[i].off < end; i++) {
+		bytes += add_hole(d, off, d->extents.map.v[i].off, set);
+		off = d->extents.map.v[i].end;
 	}
 	return bytes + add_hole(d, off, end, set);
 }
@@ -121,12 +122,12 @@ uint64_t cfs_data_blocks_missing(const struct cfs_data *d, uint64_t off, uint64_
 
 void cfs_data_blocks_add(struct cfs_data *d, uint64_t off, uint64_t end)
 {
-	add_holes(d, off, end, &d->fresh);
+	add_holes(d, off, end, &d->wb.space.fresh);
 }
 
 void cfs_data_blocks_stored(struct cfs_data *d, uint64_t off, uint64_t end)
 {
-	cfs_rangeset_del(&d->fresh, cfs_align_down(off, block_bytes(d)),
+	cfs_rangeset_del(&d->wb.space.fresh, cfs_align_down(off, block_bytes(d)),
 			 cfs_align_up(end, block_bytes(d)));
 }
 
@@ -135,13 +136,13 @@ void cfs_data_blocks_cut(struct cfs_data *d, uint64_t size)
 	uint64_t last = cfs_align_down(size, block_bytes(d));
 	struct cfs_range r;
 
-	cfs_rangeset_del(&d->fresh, cfs_align_up(size, block_bytes(d)), UINT64_MAX);
-	if (last == size || !cfs_rangeset_covers(&d->fresh, last, size) ||
-	    cfs_rangeset_next(&d->dirty, last, &r))
+	cfs_rangeset_del(&d->wb.space.fresh, cfs_align_up(size, block_bytes(d)), UINT64_MAX);
+	if (last == size || !cfs_rangeset_covers(&d->wb.space.fresh, last, size) ||
+	    cfs_rangeset_next(&d->wb.dirty, last, &r))
 		return;
 	/* The new last block lost all its data. It stays allocated: store one of its zeros. */
 	if (cfs_data_fill(d, size - 1, size, ""))
-		cfs_rangeset_del(&d->fresh, last, UINT64_MAX);
+		cfs_rangeset_del(&d->wb.space.fresh, last, UINT64_MAX);
 	else
 		cfs_data_dirty_add(d, size - 1, size);
 }

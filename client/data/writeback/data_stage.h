@@ -4,6 +4,7 @@
 #define CFS_CLIENT_DATA_STAGE_H
 
 #include "client/data/data_i.h"
+#include "client/data/writeback/job_i.h"
 
 /*
  * For a job that has just been taken. True: it is committed, or j->rc says why not; end it.

@@ -26,29 +26,30 @@ int cfs_data_fsync_seen(struct cfs_data *d, uint32_t *seen)
 	int rc;
 
 	pthread_mutex_lock(&d->lock);
-	if (d->backing)
-		d->backing->unscanned |= d->backing->unsettled;
+	if (d->pt.backing)
+		d->pt.backing->unscanned |= d->pt.backing->unsettled;
 	pthread_mutex_unlock(&d->lock);
 	rc = cfs_data_flush(d);
 	if (rc == -EINTR) /* nobody hears of a loss now */
 		return rc;
 	pthread_mutex_lock(&d->lock);
-	if (!rc && d->backing)
-		d->backing->unsettled = false;
-	if (!rc && cfs_data_tracked(d) && !d->gone) /* later writes must meet current content */
+	if (!rc && d->pt.backing)
+		d->pt.backing->unsettled = false;
+	if (!rc && cfs_data_tracked(d) &&
+	    !d->meta.gone) /* later writes must meet current content */
 		cfs_backing_revalidate(d);
-	if (d->err && *seen != d->err_seq) {
-		rc = d->err;
-		d->err_told = true;
+	if (d->wb.loss.err && *seen != d->wb.loss.seq) {
+		rc = d->wb.loss.err;
+		d->wb.loss.told = true;
 	}
-	*seen = d->err_seq;
+	*seen = d->wb.loss.seq;
 	pthread_mutex_unlock(&d->lock);
 	return rc;
 }
 
 int cfs_data_fsync(struct cfs_data *d)
 {
-	return cfs_data_fsync_seen(d, &d->err_seen);
+	return cfs_data_fsync_seen(d, &d->wb.loss.seen);
 }
 
 /* A pass over the inode table. Zero-initialised: at the start. */
@@ -59,18 +60,13 @@ struct scan {
 	struct cfs_data *v[CFS_DATA_FLUSH_MANY];
 };
 
-static bool loss_unreported(const struct cfs_data *d)
-{
-	return d->err && !d->err_told;
-}
-
 static bool needs_attention(struct cfs_data *d)
 {
 	bool needs;
 
 	pthread_mutex_lock(&d->lock);
 	cfs_data_gate_take(d);
-	needs = cfs_data_pending(d) || loss_unreported(d) || cfs_backing_uncollected(d);
+	needs = cfs_data_pending(d) || cfs_data_loss_unreported(d) || cfs_backing_uncollected(d);
 	pthread_mutex_unlock(&d->lock);
 	return needs;
 }
@@ -176,9 +172,9 @@ static uint64_t count_draining(struct cfs_data_ctx *g, bool start)
 
 			pthread_mutex_lock(&d->lock);
 			if (start)
-				d->drain_flushes =
-					d->flushing + (cfs_data_is_dirty(d) || d->stranded);
-			n += d->drain_flushes && cfs_data_pending(d);
+				d->wb.drain_flushes =
+					d->wb.flushing + (cfs_data_is_dirty(d) || d->wb.stranded);
+			n += d->wb.drain_flushes && cfs_data_pending(d);
 			pthread_mutex_unlock(&d->lock);
 		}
 	}
@@ -220,11 +216,11 @@ void cfs_data_unstored(struct cfs_client *c, void (*cb)(void *arg, const struct 
 
 			pthread_mutex_lock(&d->lock);
 			pending = cfs_data_pending(d);
-			file.lost = !pending && loss_unreported(d);
-			file.err = -(pending ? d->err_now : d->err);
-			file.bytes = pending ? d->dirty.bytes + d->flight_bytes +
-						       d->stranded_dirty.bytes :
-					       d->lost_bytes;
+			file.lost = !pending && cfs_data_loss_unreported(d);
+			file.err = -(pending ? d->wb.err_now : d->wb.loss.err);
+			file.bytes = pending ? d->wb.dirty.bytes + d->wb.flight_bytes +
+						       d->wb.stranded_dirty.bytes :
+					       d->wb.loss.bytes;
 			pthread_mutex_unlock(&d->lock);
 			cfs_data_path(d, path, sizeof(path));
 			if (pending || file.lost)

@@ -14,6 +14,7 @@
  */
 #include "client/data/data_i.h"
 #include "client/data/objects/object_write.h"
+#include "client/data/writeback/job_i.h"
 
 #include "base/log.h"
 
@@ -29,7 +30,7 @@
 static uint32_t drop_patience(const struct cfs_data *d, const void *arg)
 {
 	const uint64_t *start_ms = arg;
-	uint64_t limit = *start_ms + (d->n_overtaking ? STUCK_MS : DROP_MS), now = cfs_data_now_ms();
+	uint64_t limit = *start_ms + (d->pages.n_overtaking ? STUCK_MS : DROP_MS), now = cfs_data_now_ms();
 
 	return now < limit ? (uint32_t)(limit - now) : 0;
 }
@@ -48,11 +49,11 @@ static bool drop_wait(struct cfs_data *d, uint64_t off, uint64_t end)
 /* all pages of [off, end), but for those that READs are waiting with */
 static void drop_around(struct cfs_data *d, uint64_t off, uint64_t end)
 {
-	if (drop_wait(d, off, end) || !d->n_overtaking)
+	if (drop_wait(d, off, end) || !d->pages.n_overtaking)
 		return;
-	drop_wait(d, off, cfs_min(end, d->overtaking_off));
-	if (d->n_overtaking)
-		drop_wait(d, cfs_max(off, d->overtaking_end), end);
+	drop_wait(d, off, cfs_min(end, d->pages.overtaking_off));
+	if (d->pages.n_overtaking)
+		drop_wait(d, cfs_max(off, d->pages.overtaking_end), end);
 }
 
 /*
@@ -73,27 +74,27 @@ static int let_go(struct cfs_data *d, uint64_t off, uint64_t end, bool cached, b
 		uint32_t seq;
 
 		/* also while it is recalled: that drops all pages, and waits for one that this write may hold */
-		if (d->lease == CFS_LEASE_EXCL)
+		if (d->lease.mode == CFS_LEASE_EXCL)
 			return CFS_DATA_UNLEASED;
-		if (d->recalling || d->opening || d->drop_later) {
+		if (d->lease.recalling || d->lease.opening || d->cache.drop_later) {
 			int rc = cfs_data_wait(d->g, &d->cond, &d->lock, &since);
 
 			if (rc)
 				return rc;
 			continue;
 		}
-		if (d->lease == CFS_LEASE_SHARED && holds)
+		if (d->lease.mode == CFS_LEASE_SHARED && holds)
 			return CFS_DATA_UNLEASED;
-		if (d->lease == CFS_LEASE_SHARED) {
+		if (d->lease.mode == CFS_LEASE_SHARED) {
 			cfs_data_give_up_shared(d);
 			dropped = !cached || first >= last;
 			continue;
 		}
 		if (dropped)
 			return 0;
-		seq = d->content_seq;	/* a lease that is taken from nothing changes it */
+		seq = d->extents.content_seq;	/* a lease that is taken from nothing changes it */
 		drop_around(d, first, last);
-		dropped = d->content_seq == seq;
+		dropped = d->extents.content_seq == seq;
 		if (!dropped && ++rounds > ROUNDS_MAX)
 			return CFS_DATA_UNLEASED;
 	}
@@ -163,19 +164,19 @@ int cfs_data_through(struct cfs_data *d, const void *buf, uint64_t size, uint64_
 	rc = let_go(d, off, off + size, cached, holds);
 	if (rc)
 		goto out;
-	CFS_ASSERT(d->lease == CFS_LEASE_NONE && !cfs_data_is_dirty(d));
-	d->n_through++;
-	inl = d->through_inline;
-	empty = d->through_empty;
-	layout = d->pool;
+	CFS_ASSERT(d->lease.mode == CFS_LEASE_NONE && !cfs_data_is_dirty(d));
+	d->lease.n_through++;
+	inl = d->lease.through_inline;
+	empty = d->lease.through_empty;
+	layout = d->meta.pool;
 	pthread_mutex_unlock(&d->lock);
 	rc = write_through(d, inl, empty, layout, buf, (uint32_t)size, off, flags, &ci);
 	if (!rc)	/* what was asked before may not know of it */
 		cfs_client_changed(d->g->c, d->ino);
 	pthread_mutex_lock(&d->lock);
-	CFS_ASSERT(d->n_through > 0 && d->lease == CFS_LEASE_NONE);
-	d->n_through--;
-	d->content_seq++;
+	CFS_ASSERT(d->lease.n_through > 0 && d->lease.mode == CFS_LEASE_NONE);
+	d->lease.n_through--;
+	d->extents.content_seq++;
 	pthread_cond_broadcast(&d->cond);
 	if (!rc) {
 		cfs_data_told_contended(d, ci.contended, &ci.attr);
@@ -183,7 +184,7 @@ int cfs_data_through(struct cfs_data *d, const void *buf, uint64_t size, uint64_
 		stat_add(d->g, writes_through, 1);
 	} else if (refused(rc)) {
 		rc = CFS_DATA_UNLEASED;	/* only with the lease */
-		d->through_ms = 0;
+		d->lease.through_ms = 0;
 	} else if (rc == -EPERM) {
 		rc = -EIO;	/* the session that wrote the object has ended */
 	}

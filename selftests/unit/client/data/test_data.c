@@ -207,7 +207,7 @@ static void step(struct cfs_data *d, struct model *m, bool far, unsigned char *b
 	fake_attr(cfs_data_ino(d), &attr);
 	pthread_mutex_unlock(&fake.lock);
 	cfs_data_attr(d, &attr);
-	if (d->lease != CFS_LEASE_NONE)
+	if (d->lease.mode != CFS_LEASE_NONE)
 		assert_int_equal(attr.size, m->size);
 }
 
@@ -247,7 +247,7 @@ static void random_ops(unsigned seed, unsigned steps, bool far)
 				;	/* a refused write is tried again */
 			fake_recall(c, i + 1, CFS_LEASE_NONE);
 		}
-		assert_int_equal(d[1][i]->valid.n, 0);
+		assert_int_equal(d[1][i]->cache.valid.n, 0);
 		/* with what was kept, and without */
 		for (unsigned round = 0; round < 2; round++) {
 			for (uint64_t off = 0; off < model[i].size; off += 1 << 20)
@@ -719,13 +719,13 @@ static void test_handover(void **state)
 	assert_int_equal(attr.size, 3);
 	/* a reader gets it flushed; the holder keeps reading rights */
 	must_read(b, "one", 3, 0);
-	assert_int_equal(a->lease, CFS_LEASE_SHARED);
-	assert_int_equal(b->lease, CFS_LEASE_SHARED);
+	assert_int_equal(a->lease.mode, CFS_LEASE_SHARED);
+	assert_int_equal(b->lease.mode, CFS_LEASE_SHARED);
 	assert_false(cfs_data_attr(a, &attr));
 	/* a writer takes everything, and the kernel's pages go */
 	invals = 0;
 	must_write(b, "TWO", 3, 1);
-	assert_int_equal(a->lease, CFS_LEASE_NONE);
+	assert_int_equal(a->lease.mode, CFS_LEASE_NONE);
 	assert_true(invals >= 1);
 	must_read(a, "oTWO", 4, 0);
 	assert_true(cfs_data_break(&fake.clients[0], 1, CFS_LEASE_NONE));	/* open */
@@ -780,7 +780,7 @@ static void test_recalled_at_end(void **state)
 	t = held_begin(recall, d);
 	assert_int_equal(cfs_data_stop(&fake.clients[0], 5000), 0);
 	held_end(t);
-	assert_int_equal(d->lease, CFS_LEASE_NONE);
+	assert_int_equal(d->lease.mode, CFS_LEASE_NONE);
 	cfs_data_put(d);
 }
 
@@ -827,14 +827,14 @@ static void test_through_meets_recall(void **state)
 
 	(void)state;
 	must_write(d, "old", 3, 0);
-	assert_int_equal(d->lease, CFS_LEASE_EXCL);
+	assert_int_equal(d->lease.mode, CFS_LEASE_EXCL);
 	t = held_begin(recall, d);
 	pthread_mutex_lock(&d->lock);
-	assert_true(d->recalling);
+	assert_true(d->lease.recalling);
 	assert_int_equal(cfs_data_through(d, "new", 3, 0, 0, &off), CFS_DATA_UNLEASED);
 	pthread_mutex_unlock(&d->lock);
 	held_end(t);
-	assert_int_equal(d->lease, CFS_LEASE_NONE);
+	assert_int_equal(d->lease.mode, CFS_LEASE_NONE);
 	fake_file(1)->lease[0] = CFS_LEASE_NONE;
 	must_read(d, "old", 3, 0);
 	cfs_data_put(d);
@@ -870,7 +870,7 @@ static void test_recalled_while_blocked(void **state)
 	pthread_mutex_unlock(&d->lock);
 	recall(d);
 	fake_file(1)->lease[0] = CFS_LEASE_NONE;
-	assert_int_equal(d->lease, CFS_LEASE_NONE);
+	assert_int_equal(d->lease.mode, CFS_LEASE_NONE);
 	t = held_begin(unblock, d);
 	n = invals;
 	pthread_mutex_lock(&d->lock);
@@ -894,9 +894,9 @@ static void test_grant_and_break(void **state)
 	fake_file(1)->broken_gen[0] = ++fake.gen;
 	cfs_data_break(&fake.clients[0], 1, CFS_LEASE_NONE);
 	cfs_data_granted(d, &attr, CFS_LEASE_EXCL, 0, gen, NULL, 0);
-	assert_int_equal(d->lease, CFS_LEASE_NONE);
+	assert_int_equal(d->lease.mode, CFS_LEASE_NONE);
 	cfs_data_granted(d, &attr, CFS_LEASE_SHARED, 0, fake.gen, NULL, 0);
-	assert_int_equal(d->lease, CFS_LEASE_SHARED);
+	assert_int_equal(d->lease.mode, CFS_LEASE_SHARED);
 	cfs_data_put(d);
 }
 
@@ -1138,7 +1138,7 @@ static void test_begun_in_vain(void **state)
 	silence(CFS_OP_EXTENTS);
 	assert_int_equal(pthread_create(&t, NULL, fsync_fails, d), 0);
 	pthread_mutex_lock(&d->lock);
-	while (!d->flushing)
+	while (!d->wb.flushing)
 		cfs_cond_wait_ms(&d->cond, &d->lock, 1);
 	pthread_mutex_unlock(&d->lock);
 	cfs_data_kick(d->g);
@@ -1148,7 +1148,7 @@ static void test_begun_in_vain(void **state)
 	pthread_join(t, &failed);
 	assert_non_null(failed);
 	pthread_mutex_lock(&d->g->list_lock);
-	assert_true(d->on_dirty_list);
+	assert_true(d->wb.queue.listed);
 	pthread_mutex_unlock(&d->g->list_lock);
 	fake.extents_status = 0;
 	assert_int_equal(cfs_data_fsync(d), 0);
@@ -1176,7 +1176,7 @@ static void test_killed_waiting(void **state)
 	silence(CFS_OP_OPEN);
 	assert_int_equal(pthread_create(&t, NULL, read_one, d), 0);
 	pthread_mutex_lock(&d->lock);
-	while (!d->opening)
+	while (!d->lease.opening)
 		cfs_cond_wait_ms(&d->cond, &d->lock, 1);
 	pthread_mutex_unlock(&d->lock);
 	fake_serves = fake_killed = true;
@@ -1226,7 +1226,7 @@ static void test_killed(void **state)
 	silence(CFS_OP_COMMIT);
 	assert_int_equal(pthread_create(&t, NULL, killed_fsync, d), 0);
 	pthread_mutex_lock(&d->lock);
-	while (!d->flushing)
+	while (!d->wb.flushing)
 		cfs_cond_wait_ms(&d->cond, &d->lock, 1);
 	pthread_mutex_unlock(&d->lock);
 	fake_serves = fake_killed = true;
@@ -1244,7 +1244,7 @@ static void test_killed(void **state)
 	n = invals;
 	assert_int_equal(pthread_create(&t, NULL, killed_truncate, d), 0);
 	pthread_mutex_lock(&d->lock);
-	while (!d->truncating)
+	while (!d->meta.truncating)
 		cfs_cond_wait_ms(&d->cond, &d->lock, 1);
 	pthread_mutex_unlock(&d->lock);
 	must_write(d, "after", 5, 2000);
@@ -1506,7 +1506,7 @@ static void test_stream(void **state)
 		must_write(d, buf + off, cfs_min(100000u, len - off), off);
 	for (bool busy = true; busy; usleep(10000)) {
 		pthread_mutex_lock(&d->lock);
-		busy = d->flushing || d->streaming;
+		busy = d->wb.flushing || d->wb.streaming;
 		pthread_mutex_unlock(&d->lock);
 	}
 	assert_true(fake_file(1)->n_ext);
@@ -1616,7 +1616,7 @@ static void test_stream_extended(void **state)
 		must_write(streamed, stream_bytes + off, CFS_MIB, off);
 	for (bool busy = true; busy; usleep(1000)) {
 		pthread_mutex_lock(&streamed->lock);
-		busy = streamed->flushing || streamed->streaming;
+		busy = streamed->wb.flushing || streamed->wb.streaming;
 		pthread_mutex_unlock(&streamed->lock);
 	}
 	assert_null(fake.on_obj_write);

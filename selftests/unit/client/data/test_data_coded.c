@@ -10,6 +10,7 @@
 #include "selftests/unit/client/data/fake_server.h"
 
 #include "client/data/data_i.h"
+#include "client/data/objects/data_fetch.h"
 
 #define INO 1
 #define ODD_LEN (CFS_EC_MIN_BYTES + 4097u)

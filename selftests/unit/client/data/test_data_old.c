@@ -70,7 +70,7 @@ static int setup(void **state)
 	}
 	assert_int_equal(fake_file(1)->n_ext, SIZE / PART);
 	put(b, 5 * PART, 1000);
-	assert_int_equal(a->lease, CFS_LEASE_NONE);
+	assert_int_equal(a->lease.mode, CFS_LEASE_NONE);
 	assert_int_equal(a->g->cached_bytes, SIZE);
 	return 0;
 }
@@ -90,15 +90,15 @@ static void test_used_again(void **state)
 {
 	(void)state;
 	assert_true(look(a, SIZE) <= CFS_CRC_BLOCK);
-	assert_null(a->old);
+	assert_null(a->cache.old);
 	/* a lease that was given back without need */
 	cfs_data_idle(a->g->c, 0, 0);
-	assert_int_equal(a->lease, CFS_LEASE_NONE);
-	assert_non_null(a->old);
+	assert_int_equal(a->lease.mode, CFS_LEASE_NONE);
+	assert_non_null(a->cache.old);
 	assert_true(look(a, SIZE) <= CFS_CRC_BLOCK);
 	/* and how much there is of them is known */
 	cfs_data_idle(a->g->c, 0, 0);
-	assert_int_equal(a->g->cached_bytes, a->old->valid.bytes);
+	assert_int_equal(a->g->cached_bytes, a->cache.old->valid.bytes);
 }
 
 /* a's file, closed, and its lease returned; the flushers may refer to it for a moment more */
@@ -162,10 +162,10 @@ static void test_truncation_overtaken(void **state)
 	fake_file(1)->size = PART;
 	pthread_mutex_unlock(&fake.lock);
 	pthread_mutex_lock(&a->lock);
-	a->truncating = true;
+	a->meta.truncating = true;
 	for (unsigned i = 0; i < 32 && !rc; i++)	/* half of the fake's replies end at the file size */
 		rc = cfs_data_learn(a, 2 * PART);
-	a->truncating = false;
+	a->meta.truncating = false;
 	pthread_mutex_unlock(&a->lock);
 	assert_int_equal(rc, 0);
 }
@@ -213,9 +213,9 @@ static void test_lease_answered_late(void **state)
 /* lock held. A read that waits records its range */
 static bool read_waits(void)
 {
-	a->overtaking_end = 0;
+	a->pages.overtaking_end = 0;
 	cfs_data_read_begin(a, 0, PART);
-	return a->overtaking_end;
+	return a->pages.overtaking_end;
 }
 
 /* a write waits for a recall: only the first read of its pages waits for it, or reads would starve both */
@@ -226,10 +226,10 @@ static void test_reads_in_recall(void **state)
 	(void)state;
 	pthread_mutex_lock(&a->lock);
 	cfs_data_write_begin(a, 0, PART);
-	a->recalling = true;
+	a->lease.recalling = true;
 	first = read_waits();
 	second = read_waits();
-	a->recalling = false;
+	a->lease.recalling = false;
 	without_recall = read_waits();
 	cfs_data_write_end(a, 0, PART, false);
 	pthread_mutex_unlock(&a->lock);
@@ -328,9 +328,9 @@ static void test_evicted(void **state)
 	/* beside bytes that are not on the server yet */
 	fake.extents_max = 1;
 	put(a, 13 * PART, 1000);
-	assert_non_null(a->old);
+	assert_non_null(a->cache.old);
 	cfs_data_evict(a->g, 0, 0);
-	assert_null(a->old);
+	assert_null(a->cache.old);
 	assert_int_equal(a->g->cached_bytes, 1000);
 	look(a, SIZE);
 }
@@ -339,7 +339,7 @@ static void test_evicted_without_lease(void **state)
 {
 	(void)state;
 	cfs_data_evict(a->g, 0, 0);
-	assert_null(a->old);
+	assert_null(a->cache.old);
 	assert_int_equal(a->g->cached_bytes, 0);
 	assert_true(look(a, SIZE) >= SIZE - 1000);
 }
@@ -353,7 +353,7 @@ static void test_inline(void **state)
 	assert_int_equal(cfs_data_fsync(b), 0);
 	assert_int_equal(fake_file(1)->inline_len, 100);
 	look(a, 100);
-	assert_null(a->old);
+	assert_null(a->cache.old);
 }
 
 static void test_session_lost(void **state)
@@ -361,7 +361,7 @@ static void test_session_lost(void **state)
 	(void)state;
 	look(a, SIZE);
 	cfs_data_idle(a->g->c, 0, 0);
-	assert_non_null(a->old);
+	assert_non_null(a->cache.old);
 	fake.clients[0].dead = true;
 	cfs_data_session_lost(&fake.clients[0], 0);
 	fake.clients[0].dead = false;

@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: MIT
+/* lease_state.c - changes of the lease that need no request; see lease_i.h. */
+#include "client/data/data_i.h"
+
+#include <claudefs/wire_volume.h>
+#include <errno.h>
+
+void cfs_data_set_lease(struct cfs_data *d, unsigned mode)
+{
+	CFS_ASSERT(mode <= CFS_LEASE_EXCL);
+	CFS_ASSERT(!d->lease.n_through || mode == CFS_LEASE_NONE);
+	if (mode < d->lease.mode) {
+		d->lease.asked = false;
+		CFS_ASSERT(!cfs_data_is_dirty(d));
+		CFS_ASSERT(mode != CFS_LEASE_NONE || (!d->cache.valid.n && !d->extents.map.n));
+		d->meta.times_known = false;
+		d->meta.kill_priv = d->meta.kill_pending = false;
+		d->wb.quota.policy = 0;
+		d->wb.quota.ceiling = 0;
+		d->wb.quota.ceiling_seq += d->lease.mode == CFS_LEASE_EXCL;
+	}
+	__atomic_store_n(&d->lease.mode, (uint8_t)mode, __ATOMIC_SEQ_CST);
+	if (mode == CFS_LEASE_EXCL && d->g->p.ahead)
+		d->g->p.ahead(d->g->p.arg, d->ino);
+	pthread_cond_broadcast(&d->cond);
+}
+
+void cfs_data_grant_lease(struct cfs_data *d, unsigned mode, uint32_t valid)
+{
+	if (mode == CFS_LEASE_EXCL)
+		d->wb.quota.policy = valid & (CFS_V_LIMITED | CFS_V_TRASH);
+	if (mode > d->lease.mode)
+		cfs_data_set_lease(d, mode);
+}
+
+void cfs_data_count_fill(struct cfs_data *d, int rc)
+{
+	if (rc == -EAGAIN)
+		d->lease.lost_fills++;
+	else if (!rc && d->lease.lost_fills) /* the next one takes about as long */
+		d->lease.lost_fills--;
+}
