@@ -2,11 +2,11 @@
 /* kernel_mount.c - see kernel_mount.h. */
 #include "client/mount/kernel_mount.h"
 
+#include "base/mount_table.h"
 #include "client/mount/mount.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <mntent.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,39 +15,27 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum { LINE_BYTES = 9 * PATH_MAX /* an escaped byte takes four */ };
-
-static bool decode(const struct mntent *line, struct cfs_mount_entry *entry)
-{
-	const char *owner = hasmntopt(line, "user_id");
-
-	entry->fuseblk = !strcmp(line->mnt_type, "fuseblk.claudefs");
-	if (!owner || (!entry->fuseblk && strcmp(line->mnt_type, "fuse.claudefs")))
-		return false;
-	entry->owner = (uint32_t)strtoul(owner + strlen("user_id="), NULL, 10);
-	snprintf(entry->source, sizeof(entry->source), "%s", line->mnt_fsname);
-	snprintf(entry->options, sizeof(entry->options), "%s", line->mnt_opts);
-	return true;
-}
+#define OWNER_OPTION ",user_id="
 
 int cfs_mount_find(const char *dir, struct cfs_mount_entry *ret_entry)
 {
-	FILE *table = setmntent("/proc/self/mounts", "re");
-	struct cfs_mount_entry entry;
-	char buf[LINE_BYTES];
-	struct mntent line;
-	bool found = false;
+	const struct cfs_mount_info *mount;
+	struct cfs_mount_table *table;
+	const char *owner;
+	const int rc = cfs_mount_table_read(CFS_MOUNTINFO, &table);
 
-	if (!table)
-		return -errno;
-	while (getmntent_r(table, &line, buf, sizeof(buf)))
-		if (!strcmp(line.mnt_dir, dir))
-			found = decode(&line, &entry);
-	endmntent(table);
-	if (!found)
-		return -ENOENT;
-	*ret_entry = entry;
-	return 0;
+	if (rc)
+		return rc;
+	mount = cfs_mount_table_find(table, dir);
+	owner = mount && cfs_mount_is_claudefs(mount) ? strstr(mount->options, OWNER_OPTION) : NULL;
+	if (owner) {
+		ret_entry->fuseblk = !strcmp(mount->type, "fuseblk.claudefs");
+		ret_entry->owner = (uint32_t)strtoul(owner + strlen(OWNER_OPTION), NULL, 10);
+		snprintf(ret_entry->source, sizeof(ret_entry->source), "%s", mount->source);
+		snprintf(ret_entry->options, sizeof(ret_entry->options), "%s", mount->options);
+	}
+	cfs_mount_table_free(table);
+	return owner ? 0 : -ENOENT;
 }
 
 int cfs_mount_connection(const char *path, uint32_t *ret_connection)

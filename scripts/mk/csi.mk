@@ -19,7 +19,7 @@ $(CSI_MESSAGES): $(O)/obj/proto/%.o: $(B)/proto/%.pb-c.c
 	$(Q)mkdir -p $(@D) && $(CC) $(CPPFLAGS_ALL) $(CFLAGS_ALL) -c $< -o $@
 $(CSI_OBJECTS) $(call obj,selftests/fuzz/fuzz_csi.c) check-clang: $(CSI_HEADERS)
 
-$(CSI): private LDLIBS_ALL += $(SHARED_LIB) $(CSI_LIBS) -lmount -Wl,-rpath,'$$ORIGIN/../lib'
+$(CSI): private LDLIBS_ALL += $(SHARED_LIB) $(CSI_LIBS) -Wl,-rpath,'$$ORIGIN/../lib'
 $(CSI): $(call obj,tools/claudefs/volume/call.c)
 $(CSI): $(CSI_OBJECTS) $(CSI_MESSAGES) $(LIB_client) $(LIB_user) $(O)/lib/libclaudefs.so.1
 	$(call say,LD,$@)

@@ -6,8 +6,6 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define CFS_MOUNTINFO "/proc/self/mountinfo"
-
 struct cfs_client;
 
 /* @root is the path within the file system that is mounted at @target. Return true to stop. */

@@ -2,6 +2,7 @@
 /* holds.c - see holds.h. Mount sources are matched by a hash of their last component. */
 #include "client/fuse/entries/holds.h"
 
+#include "base/mount_table.h"
 #include "client/cache/paths.h"
 #include "client/fs/op.h"
 #include "client/fuse/kernel.h"

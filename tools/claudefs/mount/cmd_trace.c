@@ -5,6 +5,7 @@
  */
 #include "tools/claudefs/cmd.h"
 
+#include "base/mount_table.h"
 #include "claudefs/bpf_shared.h"
 #include "client/mount/kernel_mount.h"
 #include "client/mount/mount.h"
@@ -49,24 +50,6 @@ static void usage(FILE *f)
 }
 
 /* ---- which mounts ----------------------------------------------------------------------------------------- */
-/* mountinfo writes space, tab, newline and backslash as \ooo */
-static void unescape(char *s)
-{
-	char *to = s;
-
-	for (; *s; s++, to++) {
-		unsigned v;
-
-		if (*s == '\\' && sscanf(s + 1, "%3o", &v) == 1) {
-			*to = (char)v;
-			s += 3;
-		} else {
-			*to = *s;
-		}
-	}
-	*to = 0;
-}
-
 /* a bind mount leads to the same client as its origin */
 static bool is_listed(const struct trace *t, const char *dir)
 {
@@ -83,18 +66,17 @@ static bool is_listed(const struct trace *t, const char *dir)
 /* every ClaudeFS mount, or with `within` the one that this path lies in: the longest that is a prefix */
 static unsigned find_mounts(struct trace *t, const char *within)
 {
-	FILE *f = fopen("/proc/self/mountinfo", "re");
-	char line[3 * PATH_MAX], dir[PATH_MAX];
+	struct cfs_mount_table *table;
 	size_t best = 0;
 
-	while (f && fgets(line, sizeof(line), f) && t->n < MOUNTS_MAX) {
-		size_t len;
+	if (cfs_mount_table_read(CFS_MOUNTINFO, &table))
+		return 0;
+	for (size_t i = 0; i < table->n && t->n < MOUNTS_MAX; i++) {
+		const char *dir = table->mounts[i].target;
+		const size_t len = strlen(dir);
 
-		if ((!strstr(line, " - fuse.claudefs ") && !strstr(line, " - fuseblk.claudefs ")) ||
-		    sscanf(line, "%*u %*u %*u:%*u %*s %4095s", dir) != 1)
+		if (!cfs_mount_is_claudefs(&table->mounts[i]) || len >= PATH_MAX)
 			continue;
-		unescape(dir);
-		len = strlen(dir);
 		if (!within) {
 			if (!is_listed(t, dir))
 				memcpy(t->src[t->n++].dir, dir, len + 1);
@@ -104,8 +86,7 @@ static unsigned find_mounts(struct trace *t, const char *within)
 			t->n = 1;
 		}
 	}
-	if (f)
-		fclose(f);
+	cfs_mount_table_free(table);
 	return t->n;
 }
 

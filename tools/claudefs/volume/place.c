@@ -2,12 +2,12 @@
 /* place.c - see place.h. */
 #include "tools/claudefs/volume/place.h"
 
+#include "base/mount_table.h"
 #include "tools/claudefs/volume/report.h"
 
 #include <fcntl.h>
 #include <libgen.h>
 #include <linux/magic.h>
-#include <mntent.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/vfs.h>
@@ -63,22 +63,20 @@ const char *place_below(const char *path, const char *top)
 bool place_has_mounts(int dir)
 {
 	char link[32], path[PATH_MAX] = "";
-	const struct mntent *mount;
+	struct cfs_mount_table *table;
 	bool found = false;
-	FILE *table;
 
 	snprintf(link, sizeof(link), "/proc/self/fd/%d", dir);
 	if (readlink(link, path, sizeof(path) - 1) <= 0)
 		return false;
-	table = setmntent("/proc/self/mounts", "re");
-	if (!table)
+	if (cfs_mount_table_read(CFS_MOUNTINFO, &table))
 		return false;
-	while (!found && (mount = getmntent(table))) {
-		const char *rest = place_below(mount->mnt_dir, path);
+	for (size_t i = 0; i < table->n && !found; i++) {
+		const char *rest = place_below(table->mounts[i].target, path);
 
 		found = rest && *rest;
 	}
-	endmntent(table);
+	cfs_mount_table_free(table);
 	return found;
 }
 

@@ -2,13 +2,14 @@
 /* kernel.c - see kernel.h. The process ignores SIGCHLD, so no child needs to be reaped. */
 #include "tools/csi/node/kernel.h"
 
+#include "base/mount_table.h"
 #include "tools/claudefs/volume/call.h"
 #include "tools/csi/local.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <libmount/libmount.h>
 #include <linux/magic.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mount.h>
@@ -18,40 +19,42 @@
 #define GUARD_SOURCE "claudefs-csi-guard"
 #define TIMEOUT_S 10
 
-static void describe(struct libmnt_fs *fs, struct csi_mount *mount)
+static void describe(const struct cfs_mount_info *info, struct csi_mount *mount)
 {
-	if (mnt_fs_match_fstype(fs, "fuse.claudefs,fuseblk.claudefs"))
+	if (cfs_mount_is_claudefs(info))
 		mount->kind = CSI_CLAUDEFS;
 	else
-		mount->kind =
-			strcmp(mnt_fs_get_source(fs) ?: "", GUARD_SOURCE) ? CSI_FOREIGN : CSI_GUARD;
-	mount->device = mnt_fs_get_devno(fs);
-	mount->read_only = !strncmp(mnt_fs_get_vfs_options(fs), "ro", 2);
-	mount->is_starting = !strcmp(mnt_fs_get_root(fs), "/");
+		mount->kind = strcmp(info->source, GUARD_SOURCE) ? CSI_FOREIGN : CSI_GUARD;
+	mount->device = info->device;
+	mount->read_only = info->read_only;
+	mount->is_starting = !strcmp(info->root, "/");
 }
 
 /* A kubelet directory that is a bind mount shows each mount twice, under the same last name. */
-static int is_bind_of(struct libmnt_fs *fs, void *origin)
+static bool is_bound(const struct cfs_mount_table *table, const struct cfs_mount_info *origin)
 {
-	return mnt_fs_get_devno(fs) == mnt_fs_get_devno(origin) &&
-	       strcmp(basename(mnt_fs_get_target(fs)), basename(mnt_fs_get_target(origin)));
+	for (size_t i = 0; i < table->n; i++)
+		if (table->mounts[i].device == origin->device &&
+		    strcmp(basename(table->mounts[i].target), basename(origin->target)) != 0)
+			return true;
+	return false;
 }
 
 static int search_table(const char *path, struct csi_mount *mount)
 {
-	struct libmnt_table *table = mnt_new_table_from_file("/proc/self/mountinfo");
-	struct libmnt_iter *iterator = mnt_new_iter(MNT_ITER_FORWARD);
-	const int rc = table && iterator ? 0 : -ENOMEM;
-	struct libmnt_fs *fs = rc ? NULL : mnt_table_find_target(table, path, MNT_ITER_BACKWARD),
-			 *bind;
+	const struct cfs_mount_info *info;
+	struct cfs_mount_table *table;
+	const int rc = cfs_mount_table_read(CFS_MOUNTINFO, &table);
 
-	if (fs) {
-		describe(fs, mount);
-		mount->is_bound = !mnt_table_find_next_fs(table, iterator, is_bind_of, fs, &bind);
+	if (rc)
+		return rc;
+	info = cfs_mount_table_find(table, path);
+	if (info) {
+		describe(info, mount);
+		mount->is_bound = is_bound(table, info);
 	}
-	mnt_free_iter(iterator);
-	mnt_unref_table(table);
-	return rc;
+	cfs_mount_table_free(table);
+	return 0;
 }
 
 /* Only the parent is resolved, because the mount itself may hang. */
@@ -63,7 +66,8 @@ int csi_mount_find(const char *path, struct csi_mount *ret_mount)
 	*ret_mount = (struct csi_mount){ .kind = CSI_UNMOUNTED };
 	if (!realpath(csi_path("%.*s", (int)(name - path), path).text, real))
 		return errno == ENOENT ? 0 : -errno;
-	snprintf(real + strlen(real), PATH_MAX, "/%s", name);
+	if (*name)
+		snprintf(real + strlen(real), PATH_MAX, "%s%s", real[1] ? "/" : "", name);
 	return search_table(real, ret_mount);
 }
 
