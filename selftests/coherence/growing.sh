@@ -23,7 +23,7 @@ try "writes from both mounts are stored beside stat" \
 try "and between truncations" "$T_PROGS/follow_growth" a/cut b/cut 8 "$seconds" stat both
 rewrite() { python3 "$T_TOP/selftests/coherence/rewrite.py" "a/rewrite-$1" "$1/rewrite-$1" "$seconds"; }
 try "and over the place of another mount's truncation" rewrite b
-for how in unaligned preallocated; do
+for how in unaligned preallocated presized locked; do
 	try "both mounts write $how strides and read the newest" \
 		python3 "$T_TOP/selftests/coherence/strides.py" "$seconds" "$how"
 done
