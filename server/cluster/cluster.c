@@ -82,7 +82,6 @@ void cfs_cluster_close(struct cfs_cluster_node *n)
 	cfs_heartbeat_close(n->heartbeat);
 	cfs_rivals_close(n);
 	cfs_recovery_resign(n->recovery);
-	cfs_tier_resign(n->tier);
 	if (n->host->p.bucket)
 		n->host->p.bucket->ops->shutdown(n->host->p.bucket);
 	cfs_members_stop(n);
@@ -95,7 +94,7 @@ const char *cfs_cluster_busy(const struct cfs_cluster_node *n)
 {
 	if (n->recovery_peers && cfs_peers_busy(n->recovery_peers))
 		return "connections to other nodes are closing";
-	return cfs_tier_busy(n->tier) ? "requests to S3 are under way" : NULL;
+	return NULL;
 }
 
 void cfs_cluster_free(struct cfs_cluster_node *n)
@@ -103,7 +102,6 @@ void cfs_cluster_free(struct cfs_cluster_node *n)
 	cfs_members_free(n);
 	free(n->rivals);
 	free(n->coordinator);
-	cfs_tier_free(n->tier);
 	cfs_health_free(n->health);
 	cfs_recovery_free(n->recovery);
 	cfs_peers_destroy(n->recovery_peers);

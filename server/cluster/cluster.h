@@ -32,6 +32,8 @@ struct node_members;
 typedef void cfs_client_visit_fn(void *arg, const struct cfs_identity *who);
 
 struct cfs_cluster_hooks {
+	/* Raft has elected this node, and the map is right: the root's shard and its jobs start. */
+	void (*lead)(void *arg);
 	/* Adds all notes of this node. */
 	void (*notes)(void *arg, struct cfs_notes *notes);
 	/* Visits the certificate of each client that has a session here. */
@@ -55,7 +57,7 @@ struct cfs_cluster_node {
 	struct cfs_health *health;
 	struct cfs_coordinator *coordinator;
 	struct cfs_rivals *rivals; /* only at the first start after a recovery */
-	struct cfs_s3_tier *tier; /* NULL: no bucket is configured */
+	struct cfs_s3_tier *tier; /* the root's, borrowed; NULL: no bucket is configured */
 };
 
 /* cluster.c. The first two return 0, or -errno with one line in the host's `why`. */

@@ -5,7 +5,6 @@
 #include "server/cluster/s3.h"
 
 #include <errno.h>
-#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -113,11 +112,8 @@ static void lead(struct cfs_cluster_node *n)
 			      n->host->why[0] ? n->host->why : "cannot store the cluster map");
 		return;
 	}
-	cfs_info("leading shard 0 in term %" PRIu64, n->root->raft_term);
 	cfs_recovery_lead(n->recovery, n->root->meta, n->root->shard, n->host->map);
-	cfs_shard_become_leader(n->root->shard, n->root->raft_term);
-	if (n->tier)
-		cfs_tier_lead(n->tier, n->root->meta, n->root->shard);
+	n->hooks->lead(n->arg);
 }
 
 void cfs_cluster_look_at_map(struct cfs_cluster_node *n)
@@ -156,9 +152,6 @@ void cfs_cluster_leadership(struct cfs_cluster_node *n)
 		else
 			lead(n);
 	} else if (cfs_shard_is_leader(n->root->shard)) {
-		cfs_warn("no longer leading shard 0");
 		cfs_recovery_resign(n->recovery);
-		cfs_tier_resign(n->tier);
-		cfs_shard_lost_leadership(n->root->shard);
 	}
 }

@@ -8,7 +8,10 @@
 struct cfs_cluster_node;
 struct cfs_notes;
 
-/* After the service is open: every node can pass reads on. 0 or -ENOMEM. */
+/*
+ * After the service is open: every node can pass reads on. 0 or -ENOMEM. In either case the caller
+ * gives `tier` to the member of shard 0, which runs and frees it.
+ */
 int cfs_cluster_s3_open(struct cfs_cluster_node *n);
 /* False, with n->host->why, if the state has data in a bucket and this server has none configured. */
 bool cfs_cluster_s3_can_start(struct cfs_cluster_node *n);

@@ -158,8 +158,7 @@ int cfs_replica_on_installed(void *arg)
 	char err[256] = "";
 	int rc;
 
-	if (r->hooks->replacing)
-		r->hooks->replacing(r->arg);
+	r->jobs->replacing(r);
 	cfs_shard_destroy(r->shard);
 	cfs_meta_close_unsealed(r->meta);
 	r->shard = NULL;

@@ -37,7 +37,8 @@ static int on_apply(void *arg, uint64_t index, const void *entry, size_t len)
 	}
 	if (len >= sizeof(hdr) + sizeof(rec))
 		memcpy(&rec, (const uint8_t *)entry + sizeof(hdr), sizeof(rec));
-	return r->hooks->applied(r->arg, index, cfs_le16_to_cpu(rec.opcode));
+	r->jobs->applied(r);
+	return r->hooks->applied ? r->hooks->applied(r->arg, index, cfs_le16_to_cpu(rec.opcode)) : 0;
 }
 
 static bool has_space(void *arg)
@@ -70,6 +71,8 @@ static void on_leader(void *arg, bool leading, uint64_t term)
 	r->raft_leads = leading;
 	r->raft_term = term;
 	r->hooks->leadership(r->arg);
+	if (!leading && cfs_replica_leads(r))
+		r->jobs->resign(r);
 }
 
 /* ---- what the shard calls -------------------------------------------------------------------- */
@@ -84,9 +87,9 @@ static void space(void *arg, uint64_t *ret_total, uint64_t *ret_free)
 
 static void delete_objects(void *arg, const struct cfs_dead *dead, unsigned count)
 {
-	const struct cfs_replica *r = arg;
+	struct cfs_replica *r = arg;
 
-	r->hooks->delete_objects(r->arg, dead, count);
+	r->jobs->delete_objects(r, dead, count);
 }
 
 static uint64_t state_limit(void *arg)
@@ -100,7 +103,7 @@ static void proposed(void *arg, uint16_t opcode, uint32_t status)
 {
 	struct cfs_replica *r = arg;
 
-	r->hooks->proposed(r->arg, opcode, status);
+	r->jobs->proposed(r, opcode, status);
 }
 
 static bool making_room(void *arg)
@@ -108,7 +111,7 @@ static bool making_room(void *arg)
 	struct cfs_replica *r = arg;
 	const bool others = cfs_replica_others_make_room(r);
 
-	return r->hooks->making_room(r->arg) || cfs_replica_space_returning(r) || others;
+	return r->jobs->making_room(r) || cfs_replica_space_returning(r) || others;
 }
 
 static int place(void *arg, uint32_t wanted, struct cfs_shard_ref *ret)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * replica.h - one shard on one metadata server: its journal, Raft log, checkpoints, state and leases.
- * It knows neither the cluster's members nor the leader's jobs; its owner adds those through hooks.
+ * It knows neither the cluster's members nor the leader's jobs; those are added through hooks.
  *
  *   replica.c      opening, restoring the state, starting and stopping
  *   log.c          between Raft and the shard
@@ -32,12 +32,11 @@ struct cfs_replica_hooks {
 	int (*check_state)(void *arg);
 	/* State and shard exist: cfs_replica_start_log() is due, or the host has to fail. */
 	void (*ready)(void *arg);
-	/* After each entry. @opcode is that of its first record, or 0. */
+	/* After each entry. @opcode is that of its first record, or 0. May be NULL. */
 	int (*applied)(void *arg, uint64_t index, uint16_t opcode);
-	/* `raft_leads` has changed. The owner tells the shard. */
+	/* `raft_leads` has changed. If it is set, the owner makes the shard lead when it is ready. */
 	void (*leadership)(void *arg);
-	/* Before and after the leader's checkpoint replaces the state and the shard. May be NULL. */
-	void (*replacing)(void *arg);
+	/* The leader's checkpoint has replaced the state and the shard. May be NULL. */
 	int (*replaced)(void *arg);
 	/* Whether the server at @addr is up, and has applied entries beyond @index. May be NULL. */
 	bool (*is_ahead)(void *arg, const char *addr, uint64_t index);
@@ -47,9 +46,22 @@ struct cfs_replica_hooks {
 	const char *(*route)(void *arg, uint64_t id, const char *addr);
 	/* as in struct cfs_shard_params */
 	void (*space)(void *arg, uint64_t *ret_total, uint64_t *ret_free);
-	void (*delete_objects)(void *arg, const struct cfs_dead *dead, unsigned count);
-	void (*proposed)(void *arg, uint16_t opcode, uint32_t status);
-	bool (*making_room)(void *arg);
+};
+
+struct cfs_replica;
+
+/* The jobs of a leader, which are the same on every shard. */
+struct cfs_replica_jobs {
+	/* After each entry. */
+	void (*applied)(struct cfs_replica *r);
+	/* Raft no longer leads: ends the leadership of the jobs and of the shard. */
+	void (*resign)(struct cfs_replica *r);
+	/* The leader's checkpoint is about to replace the state and the shard. */
+	void (*replacing)(struct cfs_replica *r);
+	/* as in struct cfs_shard_params */
+	void (*delete_objects)(struct cfs_replica *r, const struct cfs_dead *dead, unsigned count);
+	void (*proposed)(struct cfs_replica *r, uint16_t opcode, uint32_t status);
+	bool (*making_room)(struct cfs_replica *r);
 };
 
 /* The owner zeroes it and sets the members up to `journal_target`. */
@@ -66,6 +78,7 @@ struct cfs_replica {
 		struct cfs_store *store;
 		struct cfs_remote remote;
 	} journal_target;
+	const struct cfs_replica_jobs *jobs; /* set by cfs_member_init() */
 	char *shard_dir;
 	struct cfs_journal *journal;
 	struct cfs_raft_log *raft;

@@ -78,7 +78,7 @@ bool cfs_node_recover_request(struct cfs_node *n, struct cfs_caller *caller,
 	} else if (needs_leader && !cfs_raft_log_lease(n->root->raft)) {
 		reply(&r, EAGAIN, "");
 	} else if (action <= CFS_MEMBER_BACKUP_READ) {
-		cfs_backup_serve(&n->backup, n->root, caller, msg);
+		cfs_backup_serve(&n->member.backup, n->root, caller, msg);
 	} else if (action == CFS_MEMBER_OUTSIDERS) {
 		list_outsiders(&r);
 	} else {

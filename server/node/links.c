@@ -4,7 +4,7 @@
 
 #include "server/node/node_i.h"
 
-static const char *use_of(const struct node_conn *nc)
+static const char *use_of(const struct cfs_member_conn *nc)
 {
 	switch (nc->role) {
 	case CFS_ROLE_CALLBACK:
@@ -22,11 +22,12 @@ void cfs_node_visit_links(const struct cfs_node *n, cfs_link_visit_fn *visit, vo
 {
 	struct cfs_list *pos;
 
-	cfs_list_for_each(pos, &n->conns) {
-		const struct node_conn *nc = cfs_list_entry(pos, struct node_conn, link);
+	cfs_list_for_each(pos, &n->member.conns) {
+		const struct cfs_member_conn *nc =
+			cfs_list_entry(pos, struct cfs_member_conn, link);
 		const struct cfs_conn *conn = nc->caller.conn;
 
-		if (nc->ready && conn && conn->net->ops->describe) {
+		if (nc->greeted && conn && conn->net->ops->describe) {
 			const struct cfs_link_desc desc = cfs_link_desc(
 				conn->net->ops->describe(conn), use_of(nc), conn->peer, conn->who);
 

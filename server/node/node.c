@@ -68,11 +68,8 @@ static void checkpoint_damaged(void *arg, const struct cfs_oid *oid)
 {
 	struct cfs_node *n = arg;
 
-	if (n->host.phase != CFS_HOST_SERVING || !n->root->raft)
-		return;
-	cfs_warn("a part of the checkpoint on %s is damaged: taking another one", n->root->journal_target.path);
-	cfs_ckpt_damaged(n->root->ckpt, oid);
-	cfs_raft_log_checkpoint(n->root->raft);
+	if (n->host.phase == CFS_HOST_SERVING && n->root->raft)
+		cfs_member_checkpoint_damaged(&n->member, oid);
 }
 
 /* without its journal the server stops, and who asked asks again when it is back */
@@ -110,14 +107,19 @@ static void add_notes(void *arg, struct cfs_notes *notes)
 	struct cfs_node *n = arg;
 
 	cfs_disks_notes(n, notes);
-	cfs_node_root_notes(n, notes);
+	cfs_member_notes(&n->member, notes);
 	cfs_agent_notes(n->agent, notes);
 	cfs_cluster_s3_notes(&n->cluster, notes);
 	cfs_revocation_notes(n->host.p.creds, notes);
 	cfs_revocations_notes(n->revocations, notes);
 }
 
-static const struct cfs_cluster_hooks cluster_hooks = { .notes = add_notes, .visit_clients = cfs_node_visit_clients };
+static void lead(void *arg)
+{
+	cfs_member_lead(&((struct cfs_node *)arg)->member);
+}
+
+static const struct cfs_cluster_hooks cluster_hooks = { .lead = lead, .notes = add_notes, .visit_clients = cfs_node_visit_clients };
 
 /* ---- start ----------------------------------------------------------------------------------- */
 
@@ -170,7 +172,10 @@ static int open_service(struct cfs_node *n)
 	memcpy(n->host.cluster, cfs_service_cluster(n->host.service), sizeof(n->host.cluster));
 	cfs_contacts_load(&n->cluster.contacts, &n->host);
 	rc = cfs_host_make_peers(&n->host, false, &n->host.peers);
-	return rc ? rc : cfs_cluster_s3_open(&n->cluster);
+	if (!rc)
+		rc = cfs_cluster_s3_open(&n->cluster);
+	n->member.tier = n->cluster.tier;
+	return rc;
 }
 
 /* everything that blocks happens here, before anybody is served */
@@ -187,7 +192,10 @@ static void start(struct cfs_timer *t)
 		rc = n->host.p.storage ? cfs_node_listen(n) : cfs_node_root_open(n);
 	n->open_ns = now(n) - n->born_ns;
 	if (!rc) {
-		(n->host.p.storage ? cfs_node_serve : cfs_node_root_start)(n);
+		if (n->host.p.storage)
+			cfs_node_serve(n);
+		else
+			cfs_replica_start(n->root);
 		return;
 	}
 	if (!n->host.why[0])
@@ -207,7 +215,6 @@ int cfs_node_create(const struct cfs_node_params *p, struct cfs_node **ret_node)
 	if (!n->host.p.lease_ms)
 		n->host.p.lease_ms = CFS_NODE_LEASE_MS;
 	n->born_ns = now(n);
-	cfs_list_init(&n->conns);
 	n->host.tasks = &n->tasks;
 	n->tasks.rate = p->background_rate ? p->background_rate : CFS_TASKS_RATE_DEFAULT;
 	cfs_node_root_init(n);
@@ -233,9 +240,10 @@ int cfs_node_create(const struct cfs_node_params *p, struct cfs_node **ret_node)
 
 const char *cfs_node_busy(const struct cfs_node *n)
 {
-	const char *busy = n->n_conns ? "connections are closing" :
-			   n->host.peers && cfs_peers_busy(n->host.peers) ? "connections to other nodes are closing" : cfs_node_root_busy(n);
+	const char *busy = cfs_member_busy(&n->member);
 
+	if (!busy && n->host.peers && cfs_peers_busy(n->host.peers))
+		busy = "connections to other nodes are closing";
 	if (!busy && (cfs_agent_busy(n->agent) || cfs_directory_busy(n->host.directory)))
 		busy = "shards are stopping";
 	if (!busy && n->enrolling)
@@ -276,11 +284,10 @@ void cfs_node_stop(struct cfs_node *n, void (*stopped)(void *arg))
 	CFS_ASSERT(n->host.phase != CFS_HOST_STOPPING && n->host.phase != CFS_HOST_STOPPED);
 	n->host.phase = CFS_HOST_STOPPING;
 	n->stopped = stopped;
-	cfs_node_root_stop(n);
+	cfs_member_stop(&n->member);
 	cfs_agent_stop(n->agent);
 	cfs_cluster_close(&n->cluster);
 	cfs_directory_close(n->host.directory);
-	cfs_node_conns_close(n);
 	if (n->host.service)
 		cfs_service_close(n->host.service);
 	if (n->host.peers)
@@ -294,8 +301,7 @@ void cfs_node_abandon(struct cfs_node *n)
 	if (!n)
 		return;
 	CFS_ASSERT(n->host.phase == CFS_HOST_STOPPING || n->host.phase == CFS_HOST_STOPPED);
-	cfs_tier_abandon(n->cluster.tier);
-	cfs_node_root_abandon(n);
+	cfs_member_abandon(&n->member);
 	cfs_agent_abandon(n->agent);
 	if (n->host.service)
 		cfs_service_abandon(n->host.service);
@@ -312,7 +318,7 @@ void cfs_node_destroy(struct cfs_node *n)
 	cfs_timer_cancel(n->host.p.clock, &n->timer);
 	cfs_revocations_free(n->revocations);
 	cfs_cluster_free(&n->cluster);
-	cfs_node_root_free(n);
+	cfs_member_free(&n->member);
 	cfs_agent_free(n->agent);
 	cfs_directory_free(n->host.directory);
 	cfs_peers_destroy(n->host.peers);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT
-/* root.c - a metadata server's replica of shard 0, which carries the cluster map, and its leader's jobs. */
+/* root.c - ties the member of shard 0 to the cluster, whose map and membership it carries. */
 #include "server/cluster/nodes/capacity.h"
 #include "server/cluster/nodes/rivals.h"
 #include "server/cluster/s3.h"
@@ -22,7 +22,7 @@ static void met(void *node, enum cfs_replica_beginning how, uint64_t term)
 
 	if (!cfs_replica_start_log(n->root, how, term))
 		return;
-	cfs_compact_start(n->compact);
+	cfs_member_start_jobs(&n->member);
 	cfs_health_start(n->cluster.health);
 	cfs_members_start(&n->cluster);
 	cfs_node_serve(n);
@@ -60,34 +60,11 @@ static void root_ready(void *node)
 		cfs_rivals_check(cluster, meet_members);
 }
 
-/* ---- hooks ---- */
+/* ---- the replica's hooks ---- */
 
 static void space(void *node, uint64_t *ret_total, uint64_t *ret_free)
 {
 	cfs_cluster_space(cluster_of(node), ret_total, ret_free);
-}
-
-static void delete_objects(void *node, const struct cfs_dead *dead, unsigned count)
-{
-	cfs_purge_objects(&((struct cfs_node *)node)->purge, dead, count);
-}
-
-static void proposed(void *node, uint16_t opcode, uint32_t status)
-{
-	const struct cfs_node *n = node;
-
-	if (opcode == CFS_LOG_TIER)
-		cfs_tier_applied(cluster_of(node)->tier, status);
-	else
-		cfs_compact_proposed(n->compact, opcode, status);
-}
-
-static bool making_room(void *node)
-{
-	const struct cfs_node *n = node;
-	const bool evicting = cfs_tier_making_room(cluster_of(node)->tier);
-
-	return cfs_compact_making_room(n->compact) || evicting;
 }
 
 static bool is_impostor(void *node, uint64_t id, const char *addr)
@@ -102,9 +79,6 @@ static const char *route(void *node, uint64_t id, const char *addr)
 
 static int applied(void *node, uint64_t index, uint16_t opcode)
 {
-	const struct cfs_node *n = node;
-
-	cfs_destage_kick(n->destage);
 	return cfs_cluster_applied(cluster_of(node), index, opcode);
 }
 
@@ -121,14 +95,6 @@ static int check_state(void *node)
 static void root_leadership(void *node)
 {
 	cfs_cluster_leadership(cluster_of(node));
-}
-
-static void replacing(void *node)
-{
-	struct cfs_node *n = node;
-
-	cfs_backup_end(&n->backup);
-	cfs_node_conns_leave_shard(n);
 }
 
 static int replaced(void *node)
@@ -151,34 +117,44 @@ static const struct cfs_replica_hooks root_hooks = {
 	.ready = root_ready,
 	.applied = applied,
 	.leadership = root_leadership,
-	.replacing = replacing,
 	.replaced = replaced,
 	.is_ahead = is_ahead,
 	.is_impostor = is_impostor,
 	.route = route,
 	.space = space,
-	.delete_objects = delete_objects,
-	.proposed = proposed,
-	.making_room = making_room,
 };
 
-/* ---- life ---- */
+/* ---- the member's hooks ---- */
+
+static bool awaits_pool(void *node, enum cfs_pool_id pool)
+{
+	return cfs_membership_awaits_pool(cluster_of(node)->membership, pool);
+}
 
 static void left_over(void *node, uint32_t target)
 {
 	cfs_recovery_note_strays(cluster_of(node)->recovery, target);
 }
 
-void cfs_node_root_init(struct cfs_node *n)
-{
-	n->replica = (struct cfs_replica){ .host = &n->host, .hooks = &root_hooks, .arg = n };
-	n->root = &n->replica;
-	n->purge = (struct cfs_purge){ .replica = n->root, .left_over = left_over };
-}
-
 static const struct cfs_target_report *const *target_reports(void *node)
 {
 	return cfs_membership_survey(cluster_of(node)->membership)->targets;
+}
+
+static const struct cfs_member_hooks member_hooks = {
+	.services = cfs_node_services,
+	.awaits_pool = awaits_pool,
+	.left_over = left_over,
+	.target_reports = target_reports,
+};
+
+/* ---- life ---- */
+
+void cfs_node_root_init(struct cfs_node *n)
+{
+	n->root = &n->member.replica;
+	*n->root = (struct cfs_replica){ .host = &n->host, .hooks = &root_hooks, .arg = n };
+	cfs_member_init(&n->member, &member_hooks);
 }
 
 /* The first target has the journal. */
@@ -193,60 +169,6 @@ int cfs_node_root_open(struct cfs_node *n)
 	n->root->journal_target = (struct cfs_journal_target){
 		.path = first.path, .id = first.id, .dev = first.dev, .store = store
 	};
-	rc = cfs_replica_open(n->root);
-	if (!rc)
-		rc = cfs_cluster_open(&n->cluster);
-	if (rc)
-		return rc;
-	n->compact = cfs_compact_new(n->root, target_reports, n);
-	n->destage = cfs_destage_new(n->root);
-	return n->compact && n->destage ? 0 : -ENOMEM;
-}
-
-void cfs_node_root_start(struct cfs_node *n)
-{
-	cfs_replica_start(n->root);
-}
-
-void cfs_node_root_notes(const struct cfs_node *n, struct cfs_notes *notes)
-{
-	cfs_replica_space_notes(n->root, notes);
-	cfs_destage_notes(n->destage, notes);
-}
-
-void cfs_node_root_stop(struct cfs_node *n)
-{
-	cfs_backup_end(&n->backup);
-	cfs_replica_stop(n->root);
-	n->purge.closed = true;
-	cfs_compact_close(n->compact);
-	cfs_destage_close(n->destage);
-}
-
-const char *cfs_node_root_busy(const struct cfs_node *n)
-{
-	const char *busy = cfs_replica_busy(n->root);
-
-	if (busy)
-		return busy;
-	if (n->purge.rounds)
-		return "deletions are under way";
-	if (cfs_compact_busy(n->compact))
-		return "an object is being moved";
-	return cfs_destage_busy(n->destage) ? "staged objects are being written" : NULL;
-}
-
-void cfs_node_root_abandon(struct cfs_node *n)
-{
-	cfs_compact_abandon(n->compact);
-	cfs_destage_abandon(n->destage);
-	cfs_replica_abandon(n->root);
-}
-
-void cfs_node_root_free(struct cfs_node *n)
-{
-	CFS_ASSERT(!n->purge.rounds);
-	cfs_compact_free(n->compact);
-	cfs_destage_free(n->destage);
-	cfs_replica_free(n->root);
+	rc = cfs_member_open(&n->member);
+	return rc ? rc : cfs_cluster_open(&n->cluster);
 }

@@ -52,7 +52,7 @@ static json_t *node_json(struct cfs_node *n)
 		"state", phase_name(n), "cluster", uuid, "listen", n->host.listen, "address",
 		n->host.advertise, "state_dir", text_json(n->host.state_dir), "wire_version",
 		(int)CFS_WIRE_VERSION, "log_version", (int)CFS_LOG_VERSION, "connections",
-		I(n->n_conns) + COUNT(n, CONNECTIONS), "requests", COUNT(n, REQUESTS), "refused", COUNT(n, REFUSED), "lease_ms",
+		I(n->member.n_conns + cfs_agent_connections(n->agent)) + COUNT(n, CONNECTIONS), "requests", COUNT(n, REQUESTS), "refused", COUNT(n, REFUSED), "lease_ms",
 		I(n->host.p.lease_ms), "uptime_ms", I((now - n->born_ns) / CFS_NSEC_PER_MSEC), "open_ms",
 		I(n->open_ns / CFS_NSEC_PER_MSEC), "restore_ms",
 		I(n->root->restoring ? 0 : n->root->restore_ns / CFS_NSEC_PER_MSEC), "start_ms",
@@ -224,7 +224,7 @@ static void add_metadata(struct cfs_node *n, json_t *root)
 	json_object_set_new(root, "members", cfs_members_json(&n->cluster));
 	json_object_set_new(root, "staged_objects", json_integer(n->root->meta ? cfs_meta_staged_count(n->root->meta) : 0));
 	json_object_set_new(root, "garbage_pending", json_boolean(cfs_recovery_garbage_pending(n->cluster.recovery)));
-	json_object_set_new(root, "compact", cfs_compact_json(n->compact));
+	json_object_set_new(root, "compact", cfs_compact_json(n->member.compact));
 	json_object_set_new(root, "health", cfs_health_json(n->cluster.health));
 	if (n->cluster.tier && n->root->meta)
 		json_object_set_new(root, "s3", cfs_tier_json(n->cluster.tier, n->root->meta));

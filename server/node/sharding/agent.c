@@ -296,6 +296,15 @@ bool cfs_agent_uses_target(const struct cfs_shard_agent *a, uint32_t target)
 	return false;
 }
 
+unsigned cfs_agent_connections(const struct cfs_shard_agent *a)
+{
+	unsigned count = 0;
+
+	for_each_running(slot, a)
+		count += cfs_runner_connections(slot->runner);
+	return count;
+}
+
 void cfs_agent_notes(const struct cfs_shard_agent *a, struct cfs_notes *notes)
 {
 	cfs_eraser_notes(a->eraser, notes);

@@ -19,6 +19,8 @@ void cfs_agent_start(struct cfs_shard_agent *a);
 struct cfs_runner *cfs_agent_runner(const struct cfs_shard_agent *a, uint32_t shard);
 /* Whether a member has its journal open on this target. */
 bool cfs_agent_uses_target(const struct cfs_shard_agent *a, uint32_t target);
+/* How many connections the members have accepted. */
+unsigned cfs_agent_connections(const struct cfs_shard_agent *a);
 void cfs_agent_notes(const struct cfs_shard_agent *a, struct cfs_notes *notes);
 
 /* Each does to all members what runner.h describes. */

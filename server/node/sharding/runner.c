@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: MIT
-/* runner.c - a runner's replica and the jobs of its leader; see runner_i.h. */
+/* runner.c - starts and stops a runner's member, and keeps it informed; see runner_i.h. */
 #include "server/node/sharding/runner_i.h"
 
 #include "server/meta/generation.h"
-#include "server/meta/shards.h"
 #include "server/member/load.h"
 
 #include <errno.h>
@@ -36,11 +35,11 @@ static void failed(void *runner, int err, const char *why)
 	struct cfs_runner *r = runner;
 	struct cfs_notes notes = { 0 };
 
-	cfs_err("shard %" PRIu32 " has failed on this node: %s (%s)", r->replica.id, why,
+	cfs_err("shard %" PRIu32 " has failed on this node: %s (%s)", r->member.replica.id, why,
 		strerror(-err));
 	cfs_notes_add(&notes, CFS_NOTE_DEGRADED, "failed: %s", why);
 	publish(r,
-		&(struct cfs_member_report){ .member = r->replica.member,
+		&(struct cfs_member_report){ .member = r->member.replica.member,
 					     .phase = CFS_MEMBER_FAILED },
 		&notes);
 	tick_in(r, 0);
@@ -52,16 +51,17 @@ static void failed(void *runner, int err, const char *why)
 static int check_log(void *runner)
 {
 	struct cfs_runner *r = runner;
-	const uint64_t floor = runner_status(r)->floor, last = cfs_raft_log_last(r->replica.raft);
+	const uint64_t floor = runner_status(r)->floor,
+		       last = cfs_raft_log_last(r->member.replica.raft);
 
-	cfs_raft_log_set_floor(r->replica.raft, floor);
+	cfs_raft_log_set_floor(r->member.replica.raft, floor);
 	if (last >= floor ||
-	    (!cfs_raft_log_only_voter(r->replica.raft) && runner_entry(r)->n_members > 1))
+	    (!cfs_raft_log_only_voter(r->member.replica.raft) && runner_entry(r)->n_members > 1))
 		return 0;
 	snprintf(r->host.why, sizeof(r->host.why),
 		 "its journal on %s ends at %" PRIu64 ", but entry %" PRIu64
 		 " was committed: put the current disk back",
-		 r->replica.journal_target.path, last, floor);
+		 r->member.replica.journal_target.path, last, floor);
 	return -ESTALE;
 }
 
@@ -69,61 +69,41 @@ static void ready(void *runner)
 {
 	struct cfs_runner *r = runner;
 	const struct cfs_shard_entry *e = runner_entry(r);
-	const bool founds = e->state == CFS_SHARD_FOUNDING && e->members[0].id == r->replica.member;
+	const bool founds =
+		e->state == CFS_SHARD_FOUNDING && e->members[0].id == r->member.replica.member;
 
 	if (r->host.phase != CFS_HOST_STARTING ||
-	    !cfs_replica_start_log(&r->replica, founds ? CFS_REPLICA_FOUNDS : CFS_REPLICA_JOINS, 0))
+	    !cfs_replica_start_log(&r->member.replica,
+				   founds ? CFS_REPLICA_FOUNDS : CFS_REPLICA_JOINS, 0))
 		return;
 	r->host.phase = CFS_HOST_SERVING;
 	tick_in(r, 0);
 }
 
-static int applied(void *runner, uint64_t index, uint16_t opcode)
-{
-	const struct cfs_runner *r = runner;
-
-	(void)index;
-	(void)opcode;
-	cfs_destage_kick(r->destage);
-	return 0;
-}
-
 static void inform_shard(struct cfs_runner *r)
 {
-	cfs_meta_impose_hold(r->replica.meta,
+	cfs_meta_impose_hold(r->member.replica.meta,
 			     cfs_directory_view(r->host.directory)->head.deletion_held ||
 				     runner_entry(r)->journals.n_unknown);
-	cfs_shard_set_map(r->replica.shard, r->host.map);
-	cfs_replica_follow_view(&r->replica);
+	cfs_shard_set_map(r->member.replica.shard, r->host.map);
+	cfs_replica_follow_view(&r->member.replica);
 }
 
 static void leadership(void *runner)
 {
 	struct cfs_runner *r = runner;
 
-	if (r->replica.raft_leads) {
-		cfs_info("leading shard %" PRIu32 " in term %" PRIu64, r->replica.id,
-			 r->replica.raft_term);
+	if (r->member.replica.raft_leads) {
 		inform_shard(r);
-		cfs_shard_become_leader(r->replica.shard, r->replica.raft_term);
-	} else if (cfs_replica_leads(&r->replica)) {
-		cfs_info("no longer leading shard %" PRIu32, r->replica.id);
-		cfs_runner_s3_resign(r);
-		cfs_shard_lost_leadership(r->replica.shard);
+		cfs_member_lead(&r->member);
 	}
 	tick_in(r, 0);
-}
-
-static void replacing(void *runner)
-{
-	cfs_backup_end(&((struct cfs_runner *)runner)->backup);
-	cfs_runner_conns_leave_shard(runner);
 }
 
 static const char *route(void *runner, uint64_t id, const char *addr)
 {
 	const struct cfs_runner *r = runner;
-	const char *current = cfs_directory_address(r->host.directory, r->replica.id, id);
+	const char *current = cfs_directory_address(r->host.directory, r->member.replica.id, id);
 
 	return current ? current : addr;
 }
@@ -136,41 +116,25 @@ static void space(void *runner, uint64_t *ret_total, uint64_t *ret_free)
 	*ret_free = cfs_directory_view(r->host.directory)->head.free_bytes;
 }
 
-static void delete_objects(void *runner, const struct cfs_dead *dead, unsigned count)
-{
-	cfs_purge_objects(&((struct cfs_runner *)runner)->purge, dead, count);
-}
-
-static void proposed(void *runner, uint16_t opcode, uint32_t status)
-{
-	const struct cfs_runner *r = runner;
-
-	if (opcode == CFS_LOG_TIER)
-		cfs_tier_applied(r->tier, status);
-	else
-		cfs_compact_proposed(r->compact, opcode, status);
-}
-
-static bool making_room(void *runner)
-{
-	const struct cfs_runner *r = runner;
-	const bool evicting = cfs_tier_making_room(r->tier);
-
-	return cfs_compact_making_room(r->compact) || evicting;
-}
-
-static const struct cfs_replica_hooks hooks = {
+const struct cfs_replica_hooks cfs_runner_replica_hooks = {
 	.check_log = check_log,
 	.ready = ready,
-	.applied = applied,
 	.leadership = leadership,
-	.replacing = replacing,
 	.route = route,
 	.space = space,
-	.delete_objects = delete_objects,
-	.proposed = proposed,
-	.making_room = making_room,
 };
+
+/* ---- the member's hooks ---- */
+
+static bool awaits_pool(void *runner, enum cfs_pool_id pool)
+{
+	struct cfs_runner *r = runner;
+
+	if (r->host.map->pools[pool].n_pgs || !cfs_map_pool_possible(r->host.map, pool))
+		return false;
+	r->wanted_pools |= 1u << pool;
+	return true;
+}
 
 static void left_over(void *runner, uint32_t target)
 {
@@ -196,6 +160,13 @@ static const struct cfs_target_report *const *target_reports(void *runner)
 	return r->target_reports;
 }
 
+const struct cfs_member_hooks cfs_runner_member_hooks = {
+	.awaits_pool = awaits_pool,
+	.prepare_tier = cfs_runner_prepare_tier,
+	.left_over = left_over,
+	.target_reports = target_reports,
+};
+
 /* ---- life ---- */
 
 static void begin(struct cfs_runner *r)
@@ -205,21 +176,15 @@ static void begin(struct cfs_runner *r)
 	r->begun = true;
 	r->host.p.started = r->host.p.failed = failed;
 	r->host.p.arg = r;
-	r->replica.hooks = &hooks;
-	r->purge = (struct cfs_purge){ .replica = &r->replica, .left_over = left_over };
-	r->compact = cfs_compact_new(&r->replica, target_reports, r);
-	r->destage = cfs_destage_new(&r->replica);
-	r->health = cfs_shard_health_new(&r->replica);
 	(void)mkdir(r->host.state_dir, 0700); /* opening it reports the error */
-	if (r->compact && r->destage && r->health &&
-	    !cfs_host_make_peers(&r->host, true, &r->data_peers) &&
-	    !cfs_host_make_shard_peers(&r->host, r->replica.id, &r->host.peers))
-		rc = cfs_replica_open(&r->replica);
+	if (!cfs_host_make_peers(&r->host, true, &r->data_peers) &&
+	    !cfs_host_make_shard_peers(&r->host, r->member.replica.id, &r->host.peers))
+		rc = cfs_member_open(&r->member);
 	cfs_guest_set_peers(r->host.reactor, r->data_peers);
 	if (rc)
 		cfs_host_fail(&r->host, rc, r->host.why[0] ? r->host.why : "cannot start");
 	else
-		cfs_replica_start(&r->replica);
+		cfs_replica_start(&r->member.replica);
 }
 
 static void take_news(struct cfs_runner *r)
@@ -237,42 +202,32 @@ static void follow_orders(struct cfs_runner *r)
 {
 	struct cfs_oid damaged;
 
-	if (cfs_lent_take_damage(&r->lent, r->replica.id, &damaged)) {
-		cfs_warn("a part of the checkpoint of shard %" PRIu32
-			 " is damaged: taking another one",
-			 r->replica.id);
-		cfs_ckpt_damaged(r->replica.ckpt, &damaged);
-		cfs_raft_log_repair(r->replica.raft);
-	}
+	if (cfs_lent_take_damage(&r->lent, r->member.replica.id, &damaged))
+		cfs_member_checkpoint_damaged(&r->member, &damaged);
 	if (atomic_exchange(&r->checkpoint, false))
-		cfs_raft_log_checkpoint(r->replica.raft);
+		cfs_raft_log_checkpoint(r->member.replica.raft);
 	if (atomic_load(&r->retire))
-		atomic_store(&r->retired, !cfs_raft_log_retire(r->replica.raft));
+		atomic_store(&r->retired, !cfs_raft_log_retire(r->member.replica.raft));
 }
 
 static void serve(struct cfs_runner *r)
 {
-	struct cfs_member_report report = { .member = r->replica.member,
+	struct cfs_member_report report = { .member = r->member.replica.member,
 					    .phase = CFS_MEMBER_FOLLOWING };
 	struct cfs_notes notes = { 0 };
 	struct cfs_raft_stat raft;
 
-	cfs_raft_log_set_floor(r->replica.raft, runner_status(r)->floor);
+	cfs_raft_log_set_floor(r->member.replica.raft, runner_status(r)->floor);
 	inform_shard(r);
 	follow_orders(r);
-	if (!r->compacts &&
-	    cfs_meta_shard_life(r->replica.meta)) { /* its owner id must be of this life */
-		r->compacts = true;
-		cfs_compact_start(r->compact);
-	}
-	cfs_raft_log_stat(r->replica.raft, &raft);
+	cfs_member_start_jobs(&r->member);
+	cfs_raft_log_stat(r->member.replica.raft, &raft);
 	report.term = raft.term;
 	report.applied = raft.applied;
-	if (cfs_replica_leads(&r->replica))
+	if (cfs_replica_leads(&r->member.replica))
 		cfs_runner_lead(r, &report);
-	cfs_runner_s3_tick(r, &notes);
-	cfs_replica_space_notes(&r->replica, &notes);
-	cfs_destage_notes(r->destage, &notes);
+	cfs_runner_s3_notes(r, &notes);
+	cfs_member_notes(&r->member, &notes);
 	if (r->host.phase == CFS_HOST_SERVING)
 		publish(r, &report, &notes);
 }
@@ -280,13 +235,7 @@ static void serve(struct cfs_runner *r)
 static void close_parts(struct cfs_runner *r)
 {
 	r->host.phase = CFS_HOST_STOPPING;
-	cfs_runner_s3_resign(r);
-	cfs_backup_end(&r->backup);
-	cfs_replica_stop(&r->replica);
-	r->purge.closed = true;
-	cfs_compact_close(r->compact);
-	cfs_destage_close(r->destage);
-	cfs_runner_conns_close(r);
+	cfs_member_stop(&r->member);
 	cfs_directory_close(r->host.directory);
 	if (r->host.peers)
 		cfs_peers_close(r->host.peers);
@@ -296,9 +245,7 @@ static void close_parts(struct cfs_runner *r)
 
 static bool is_busy(const struct cfs_runner *r)
 {
-	return !cfs_list_empty(&r->conns) || cfs_replica_busy(&r->replica) || r->purge.rounds ||
-	       cfs_tier_busy(r->tier) || cfs_compact_busy(r->compact) ||
-	       cfs_destage_busy(r->destage) || cfs_directory_busy(r->host.directory) ||
+	return cfs_member_busy(&r->member) || cfs_directory_busy(r->host.directory) ||
 	       cfs_guest_has_jobs(r->host.reactor) ||
 	       (r->host.peers && cfs_peers_busy(r->host.peers)) ||
 	       (r->data_peers && cfs_peers_busy(r->data_peers));
@@ -307,11 +254,7 @@ static bool is_busy(const struct cfs_runner *r)
 static void end(struct cfs_runner *r)
 {
 	cfs_timer_cancel(r->host.p.clock, &r->timer);
-	cfs_shard_health_free(r->health);
-	cfs_tier_free(r->tier);
-	cfs_compact_free(r->compact);
-	cfs_destage_free(r->destage);
-	cfs_replica_free(&r->replica);
+	cfs_member_free(&r->member);
 	cfs_directory_free(r->host.directory);
 	r->host.directory = NULL;
 	cfs_peers_destroy(r->host.peers);
@@ -328,11 +271,7 @@ void cfs_runner_abandon(struct cfs_runner *r)
 {
 	if (atomic_load(&r->ended))
 		return;
-	cfs_backup_end(&r->backup);
-	cfs_tier_abandon(r->tier);
-	cfs_compact_abandon(r->compact);
-	cfs_destage_abandon(r->destage);
-	cfs_replica_abandon(&r->replica);
+	cfs_member_abandon(&r->member);
 	cfs_guest_abandon(r->host.reactor);
 	end(r);
 }
@@ -345,7 +284,7 @@ void cfs_runner_tick(struct cfs_timer *timer)
 		return;
 	if (r->host.phase == CFS_HOST_STOPPING) {
 		tick_in(r, STOP_POLL_NS);
-		if (!is_busy(r) && cfs_replica_quiesce(&r->replica))
+		if (!is_busy(r) && cfs_replica_quiesce(&r->member.replica))
 			end(r);
 	} else if (r->host.phase == CFS_HOST_FAILED || atomic_load(&r->stop)) {
 		close_parts(r);

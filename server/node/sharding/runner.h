@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * runner.h - one member of an added shard, on its own thread. These calls are made on the main
- * reactor, and none waits for that thread. A failure ends the member, and not the node.
+ * runner.h - runs a member of an added shard (member.h) on its own thread. These calls are made on
+ * the main reactor, and none waits for that thread. A failure ends the member, and not the node.
  */
 #ifndef CFS_SERVER_SHARDING_RUNNER_H
 #define CFS_SERVER_SHARDING_RUNNER_H
 
 #include "server/member/directory.h"
-#include "server/member/notes.h"
+#include "server/node/sharding/member_conn.h"
 
 struct cfs_runner;
 
@@ -21,19 +21,13 @@ void cfs_runner_set_view(struct cfs_runner *r, struct cfs_shard_view *view);
 struct cfs_member_report cfs_runner_report(struct cfs_runner *r);
 void cfs_runner_notes(struct cfs_runner *r, struct cfs_notes *notes);
 
-/* A HELLO that the node has checked, and that the runner answers. */
-struct cfs_runner_hello {
-	struct cfs_msg_hdr hdr;
-	enum cfs_role role;
-	uint32_t flags;
-};
 bool cfs_runner_serves(struct cfs_runner *r);
-/* Takes a connection from another thread. */
+unsigned cfs_runner_connections(const struct cfs_runner *r);
+/* Takes a connection from another thread; the member answers its HELLO. */
 void cfs_runner_adopt(struct cfs_runner *r, struct cfs_detached *conn,
-		      const struct cfs_runner_hello *hello);
+		      const struct cfs_hello *hello);
 /* Takes one of its own thread, as in the simulator. False: it stays the caller's. */
-bool cfs_runner_take(struct cfs_runner *r, struct cfs_conn *conn,
-		     const struct cfs_runner_hello *hello);
+bool cfs_runner_take(struct cfs_runner *r, struct cfs_conn *conn, const struct cfs_hello *hello);
 
 void cfs_runner_checkpoint(struct cfs_runner *r);
 /* As cfs_raft_log_retire(). */

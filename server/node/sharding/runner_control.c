@@ -78,20 +78,22 @@ int cfs_runner_start(struct cfs_host *node, uint64_t member, unsigned target_ind
 	}
 	cfs_service_status(node->service, target_index, &target);
 	r->lent = cfs_service_lend(node->service, target_index);
-	r->replica = (struct cfs_replica){ .host = &r->host,
-					   .id = cfs_member_shard(member),
-					   .arg = r,
-					   .member = (uint32_t)member,
-					   .journal_target = { target.path,
-							       target.id,
-							       target.dev,
-							       r->lent.store,
-							       { seams.clock, r->lent.home } } };
+	r->member.replica =
+		(struct cfs_replica){ .host = &r->host,
+				      .id = cfs_member_shard(member),
+				      .hooks = &cfs_runner_replica_hooks,
+				      .arg = r,
+				      .member = (uint32_t)member,
+				      .journal_target = { target.path,
+							  target.id,
+							  target.dev,
+							  r->lent.store,
+							  { seams.clock, r->lent.home } } };
 	r->main_clock = node->p.clock;
 	r->report.member = member;
 	r->timer.fn = cfs_runner_tick;
 	r->wake.fn = woken;
-	cfs_list_init(&r->conns);
+	cfs_member_init(&r->member, &cfs_runner_member_hooks);
 	*ret = r;
 	cfs_runner_set_view(r, cfs_directory_view(node->directory));
 	return 0;
@@ -126,7 +128,8 @@ void cfs_runner_notes(struct cfs_runner *r, struct cfs_notes *notes)
 	pthread_mutex_lock(&r->lock);
 	for (uint32_t i = 0; i < r->notes.count; i++)
 		cfs_notes_add(notes, (enum cfs_note_severity)r->notes.items[i].severity,
-			      "shard %" PRIu32 ": %s", r->replica.id, r->notes.items[i].text);
+			      "shard %" PRIu32 ": %s", r->member.replica.id,
+			      r->notes.items[i].text);
 	pthread_mutex_unlock(&r->lock);
 }
 
@@ -136,6 +139,11 @@ bool cfs_runner_serves(struct cfs_runner *r)
 
 	return !atomic_load(&r->stop) &&
 	       (phase == CFS_MEMBER_FOLLOWING || phase == CFS_MEMBER_LEADING);
+}
+
+unsigned cfs_runner_connections(const struct cfs_runner *r)
+{
+	return r->member.n_conns;
 }
 
 void cfs_runner_checkpoint(struct cfs_runner *r)

@@ -3,23 +3,15 @@
  * runner_i.h - what the files of a runner share. All but the first run on its thread.
  *
  *   runner_control.c  the calls of the main reactor
- *   runner.c          the replica and its leader's jobs: start, tick and stop
+ *   runner.c          the member's start, tick and stop, by the views of the table
  *   runner_lead.c     the leader makes the shard what the table says
- *   runner_conn.c     connections
- *   runner_query.c    requests of other servers
- *   runner_s3.c       the S3 tier
+ *   runner_conn.c     takes connections over
+ *   runner_s3.c       creates the S3 tier
  */
 #ifndef CFS_SERVER_SHARDING_RUNNER_I_H
 #define CFS_SERVER_SHARDING_RUNNER_I_H
 
 #include "s3/scoped.h"
-#include "server/cluster/health/shard_health.h"
-#include "server/recovery/compact.h"
-#include "server/recovery/destage.h"
-#include "server/recovery/purge.h"
-#include "server/member/backup.h"
-#include "server/member/port.h"
-#include "server/s3/tier.h"
 #include "server/node/sharding/runner.h"
 #include "server/target/guest.h"
 
@@ -27,19 +19,12 @@
 
 struct cfs_runner {
 	struct cfs_host host;
-	struct cfs_replica replica;
+	struct cfs_member member;
 	struct cfs_lent_store lent;
 	struct cfs_peers *data_peers;
-	struct cfs_purge purge;
-	struct cfs_backup backup;
-	struct cfs_compact *compact;
-	struct cfs_destage *destage;
-	struct cfs_shard_health *health;
 	struct cfs_scoped_bucket bucket;
-	struct cfs_s3_tier *tier; /* NULL until it first leads with a bucket */
-	struct cfs_list conns;
 	struct cfs_timer timer;
-	bool begun, compacts, tiering;
+	bool begun;
 	uint64_t left_over; /* objects that only a sweep will delete */
 	uint64_t wanted_pools;
 	uint64_t proposed_ns; /* of the last record of runner_lead.c */
@@ -60,29 +45,25 @@ struct cfs_runner {
 
 static inline const struct cfs_shard_entry *runner_entry(const struct cfs_runner *r)
 {
-	return &cfs_directory_view(r->host.directory)->table.shards[r->replica.id];
+	return &cfs_directory_view(r->host.directory)->table.shards[r->member.replica.id];
 }
 
 static inline const struct cfs_shard_status *runner_status(const struct cfs_runner *r)
 {
-	return &cfs_directory_view(r->host.directory)->status[r->replica.id];
+	return &cfs_directory_view(r->host.directory)->status[r->member.replica.id];
 }
 
 /* runner.c */
+extern const struct cfs_replica_hooks cfs_runner_replica_hooks;
+extern const struct cfs_member_hooks cfs_runner_member_hooks;
 void cfs_runner_tick(struct cfs_timer *timer);
 
 /* runner_lead.c: one step, and the leader's part of the report */
 void cfs_runner_lead(struct cfs_runner *r, struct cfs_member_report *report);
 
-/* runner_conn.c */
-void cfs_runner_conns_close(struct cfs_runner *r);
-void cfs_runner_conns_leave_shard(struct cfs_runner *r);
-
 /* runner_s3.c */
-void cfs_runner_s3_tick(struct cfs_runner *r, struct cfs_notes *notes);
-void cfs_runner_s3_resign(struct cfs_runner *r);
-
-/* runner_query.c */
-cfs_port_serve_fn cfs_runner_query;
+/* As `prepare_tier` in struct cfs_member_hooks. */
+bool cfs_runner_prepare_tier(void *runner);
+void cfs_runner_s3_notes(const struct cfs_runner *r, struct cfs_notes *notes);
 
 #endif

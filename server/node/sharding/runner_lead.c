@@ -33,14 +33,14 @@ static bool is_running(const struct group *g, const struct cfs_shard_member *m)
 
 static bool has_caught_up(const struct group *g, const struct cfs_shard_member *m)
 {
-	return m->id == g->runner->replica.member ||
+	return m->id == g->runner->member.replica.member ||
 	       (is_running(g, m) && peer_of(g, m->id)->match >= g->runner->due_index);
 }
 
 /* True once that is committed. */
 static bool change(const struct group *g, uint64_t id, enum cfs_raft_role role)
 {
-	const struct cfs_replica *r = &g->runner->replica;
+	const struct cfs_replica *r = &g->runner->member.replica;
 	const char *addr =
 		role == CFS_RAFT_NONE ? "" : cfs_directory_address(r->host->directory, r->id, id);
 
@@ -85,7 +85,7 @@ static bool can_spare(const struct group *g, const struct cfs_shard_member *spar
 /* True once it has left. */
 static bool dismiss(const struct group *g, const struct cfs_shard_member *m)
 {
-	const struct cfs_replica *r = &g->runner->replica;
+	const struct cfs_replica *r = &g->runner->member.replica;
 	const uint64_t heir = find_heir(g);
 
 	if (m->id == r->member) {
@@ -111,7 +111,7 @@ static void admit(const struct group *g, const struct cfs_shard_member *m)
 /* Raft takes one change at a time, and refuses the others until the next step. */
 static void change_members(const struct group *g, struct cfs_member_report *report)
 {
-	const struct cfs_replica *r = &g->runner->replica;
+	const struct cfs_replica *r = &g->runner->member.replica;
 	const uint64_t successor = runner_status(g->runner)->successor;
 
 	for (unsigned i = 0; i < g->count; i++)
@@ -133,17 +133,17 @@ static void propose(struct cfs_runner *r, uint16_t opcode, const void *body, siz
 	const uint64_t now_ns = cfs_clock_boot_ns(r->host.p.clock);
 
 	if ((!r->proposed_ns || now_ns >= r->proposed_ns + PROPOSE_EVERY_NS) &&
-	    !cfs_shard_propose(r->replica.shard, opcode, body, len))
+	    !cfs_shard_propose(r->member.replica.shard, opcode, body, len))
 		r->proposed_ns = now_ns;
 }
 
 /* Open files can outlive their volume. */
 static void retire(struct cfs_runner *r)
 {
-	struct cfs_meta *meta = r->replica.meta;
+	struct cfs_meta *meta = r->member.replica.meta;
 	struct cfs_meta_stat stat;
 
-	cfs_shard_delete_soon(r->replica.shard);
+	cfs_shard_delete_soon(r->member.replica.shard);
 	if (!cfs_meta_stat(meta, &stat) && !stat.orphans && !cfs_meta_objects_live(meta))
 		propose(r, CFS_LOG_RETIRE, NULL, 0);
 }
@@ -154,15 +154,15 @@ void cfs_runner_lead(struct cfs_runner *r, struct cfs_member_report *report)
 	const struct cfs_found_rec found = { .life = cfs_cpu_to_le64(g.entry->life),
 					     .generation = cfs_cpu_to_le32(
 						     (uint32_t)g.entry->generation) };
-	struct cfs_meta *meta = r->replica.meta;
+	struct cfs_meta *meta = r->member.replica.meta;
 	uint64_t index;
 
-	g.count = cfs_raft_log_members(r->replica.raft, g.peers, &index);
+	g.count = cfs_raft_log_members(r->member.replica.raft, g.peers, &index);
 	report->phase = CFS_MEMBER_LEADING;
 	report->founded = cfs_meta_shard_life(meta) != 0;
 	report->retired = cfs_meta_shard_retired(meta);
 	report->next_generation = cfs_meta_min_generation(meta);
-	report->load = cfs_replica_load(&r->replica);
+	report->load = cfs_replica_load(&r->member.replica);
 	report->load.deletion_held = cfs_meta_awaits_accept(meta);
 	report->load.garbage += r->left_over + !cfs_meta_holds_deletion(meta);
 	report->wanted_pools = r->wanted_pools;

@@ -15,7 +15,7 @@ static bool all_share_mode(void *runner)
 
 static double flash_share(void *runner)
 {
-	return cfs_replica_flash_share(&((struct cfs_runner *)runner)->replica);
+	return cfs_replica_flash_share(&((struct cfs_runner *)runner)->member.replica);
 }
 
 static struct cfs_s3_tier *make_tier(struct cfs_runner *r)
@@ -34,35 +34,32 @@ static struct cfs_s3_tier *make_tier(struct cfs_runner *r)
 	p.policy.uploads_max = UPLOADS_MAX;
 	r->bucket = cfs_s3_shard_bucket(
 		r->host.p.bucket,
-		(struct cfs_shard_ref){ r->replica.id, cfs_meta_shard_life(r->replica.meta) });
+		(struct cfs_shard_ref){ r->member.replica.id,
+					cfs_meta_shard_life(r->member.replica.meta) });
 	return cfs_tier_new(&p);
 }
 
-void cfs_runner_s3_tick(struct cfs_runner *r, struct cfs_notes *notes)
+bool cfs_runner_prepare_tier(void *runner)
+{
+	struct cfs_runner *r = runner;
+
+	if (!cfs_directory_view(r->host.directory)->head.s3 || !r->host.p.bucket)
+		return false;
+	if (!r->member.tier)
+		r->member.tier = make_tier(r);
+	return r->member.tier;
+}
+
+void cfs_runner_s3_notes(const struct cfs_runner *r, struct cfs_notes *notes)
 {
 	const struct cfs_view_head *cluster = &cfs_directory_view(r->host.directory)->head;
 
 	if (!cluster->s3)
 		return;
-	if (!r->host.p.bucket) {
+	if (!r->host.p.bucket)
 		cfs_notes_add(notes, CFS_NOTE_DEGRADED,
 			      "the cluster uses S3, but this node has no usable [s3] section");
-		return;
-	}
-	if (r->host.p.s3.mode == CFS_S3_TIERED && !cluster->s3_tiered)
+	else if (r->host.p.s3.mode == CFS_S3_TIERED && !cluster->s3_tiered)
 		cfs_notes_add(notes, CFS_NOTE_WARNING,
 			      "its [s3] mode is tiered, but that of a metadata server is not");
-	if (r->tiering || !cfs_replica_leads(&r->replica) || !cfs_meta_shard_life(r->replica.meta))
-		return;
-	if (!r->tier)
-		r->tier = make_tier(r);
-	r->tiering = r->tier;
-	if (r->tiering)
-		cfs_tier_lead(r->tier, r->replica.meta, r->replica.shard);
-}
-
-void cfs_runner_s3_resign(struct cfs_runner *r)
-{
-	r->tiering = false;
-	cfs_tier_resign(r->tier);
 }

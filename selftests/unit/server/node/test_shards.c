@@ -1,8 +1,12 @@
 // SPDX-License-Identifier: MIT
 /* lane: gate */
-/* test_shards.c - added shards on simulated nodes: their life cycle under power cuts and lost disks. */
+/*
+ * test_shards.c - added shards on simulated nodes: their life cycle under power cuts and lost disks,
+ * and that their members behave like those of shard 0.
+ */
 #include <errno.h>
 #include <ftw.h>
+#include <jansson.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -19,6 +23,7 @@
 #include "server/node/node_i.h"
 #include "server/node/sharding/runner_i.h"
 #include "server/store/journals.h"
+#include "server/store/store_i.h"
 #include "sim/sim.h"
 
 #define SERVERS 4u
@@ -161,7 +166,9 @@ static struct cfs_replica *replica_on(const struct server *s, uint32_t shard)
 {
 	struct cfs_runner *r = s->node ? cfs_agent_runner(s->node->agent, shard) : NULL;
 
-	return r ? &r->replica : NULL;
+	if (s->node && !shard)
+		return s->node->root->shard ? s->node->root : NULL;
+	return r ? &r->member.replica : NULL;
 }
 
 static struct server *leader_of(uint32_t shard)
@@ -367,6 +374,174 @@ static void test_life_cycle_under_power_cuts(void **state)
 	}
 }
 
+/* ---- one kind of member ---- */
+
+#define UNUSED_OPCODE 250u
+
+struct client {
+	struct cfs_conn *conn;
+	bool answered;
+	uint32_t status;
+};
+
+static void on_reply(struct cfs_conn *conn, struct cfs_msg *msg)
+{
+	struct client *c = conn->user;
+
+	c->answered = true;
+	c->status = cfs_le32_to_cpu(msg->hdr.status);
+}
+
+static void on_hang_up(struct cfs_conn *conn, int err)
+{
+	(void)err;
+	((struct client *)conn->user)->conn = NULL;
+}
+
+static uint32_t call(struct client *c, uint16_t opcode, const void *body, uint32_t len)
+{
+	struct cfs_send send = { .body = body, .body_len = len };
+
+	cfs_hdr_init(&send.hdr, opcode);
+	c->answered = false;
+	assert_non_null(c->conn);
+	assert_int_equal(cfs_conn_send(c->conn, &send), 0);
+	AWAIT(c->answered);
+	return c->status;
+}
+
+static void dial(struct client *c, const struct server *s, uint32_t shard, enum cfs_role role)
+{
+	static const struct cfs_conn_handler handler = { .on_msg = on_reply,
+							 .on_close = on_hang_up };
+	struct cfs_net *net = cfs_sim_node_net(STORAGE->machine);
+	struct cfs_hello_req req = { .version_min = cfs_cpu_to_le32(CFS_WIRE_VERSION),
+				     .version_max = cfs_cpu_to_le32(CFS_WIRE_VERSION),
+				     .role = cfs_cpu_to_le32(role),
+				     .flags = cfs_cpu_to_le32(shard << CFS_HELLO_SHARD_SHIFT) };
+
+	memcpy(req.cluster, s->node->host.cluster, sizeof(req.cluster));
+	assert_int_equal(net->ops->connect(net, s->addr, &handler, c, &c->conn), 0);
+	assert_int_equal(call(c, CFS_OP_HELLO, &req, sizeof(req)), 0);
+}
+
+static void hang_up(struct client *c)
+{
+	cfs_conn_close(c->conn);
+	AWAIT(!c->conn);
+}
+
+/* @as_leader: the status of a request that only the leader answers. */
+static void assert_answers(const struct server *s, uint32_t shard, uint32_t as_leader)
+{
+	const cfs_le32 added = cfs_cpu_to_le32(1);
+	const struct cfs_oid absent = { cfs_cpu_to_le64(1), cfs_cpu_to_le64(1) };
+	struct client c;
+
+	for (enum cfs_role role = CFS_ROLE_WORKER; role <= CFS_ROLE_PEER; role++) {
+		const bool has_status =
+			!shard && (role == CFS_ROLE_WORKER || role == CFS_ROLE_ADMIN);
+
+		dial(&c, s, shard, role);
+		assert_int_equal(call(&c, CFS_OP_MAP, NULL, 0), 0);
+		assert_int_equal(call(&c, CFS_OP_SHARD_ROUTE, &added, sizeof(added)), 0);
+		assert_int_equal(call(&c, UNUSED_OPCODE, NULL, 0), CFS_E_PROTO);
+		assert_int_equal(call(&c, CFS_OP_STATUS, NULL, 0), has_status ? 0 : CFS_E_PROTO);
+		assert_int_equal(call(&c, CFS_OP_SHARD_STAGED, &absent, sizeof(absent)),
+				 role == CFS_ROLE_PEER ? as_leader : CFS_E_PROTO);
+		if (role >= CFS_ROLE_ADMIN)
+			assert_int_equal(call(&c, CFS_OP_STATFS, NULL, 0), CFS_E_PROTO);
+		hang_up(&c);
+	}
+}
+
+static void assert_members_answer(uint32_t shard)
+{
+	unsigned asked = 0;
+
+	add_shard(1);
+	for (const struct server *s = servers; s < servers + SERVERS; s++)
+		if (replica_on(s, shard)) {
+			assert_answers(s, shard, s == leader_of(shard) ? ENOENT : CFS_E_NOTLEADER);
+			asked++;
+		}
+	assert_int_equal(asked, VOTERS);
+}
+
+static void test_requests_to_shard_0(void **state)
+{
+	(void)state;
+	assert_members_answer(0);
+	assert_answers(STORAGE, 0, CFS_E_PROTO);
+}
+
+static void test_requests_to_an_added_shard(void **state)
+{
+	(void)state;
+	assert_members_answer(1);
+}
+
+static json_int_t connections(const struct server *s)
+{
+	char *text = cfs_node_status(s->node);
+	json_t *status = json_loads(text, 0, NULL);
+	json_int_t count;
+
+	assert_int_equal(json_unpack(status, "{s:{s:I}}", "node", "connections", &count), 0);
+	json_decref(status);
+	free(text);
+	return count;
+}
+
+static void test_connections_are_counted(void **state)
+{
+	(void)state;
+	add_shard(1);
+	run_ms(10000); /* until the servers have all their connections to each other */
+	for (uint32_t shard = 0; shard <= 1; shard++) {
+		const json_int_t before = connections(STORAGE);
+		struct client c;
+
+		dial(&c, STORAGE, shard, CFS_ROLE_WORKER);
+		assert_int_equal(connections(STORAGE), before + 1);
+		hang_up(&c);
+		AWAIT(connections(STORAGE) == before);
+	}
+}
+
+static uint64_t checkpoints(const struct cfs_replica *r)
+{
+	struct cfs_raft_stat stat;
+
+	cfs_raft_log_stat(r->raft, &stat);
+	return stat.checkpoints;
+}
+
+static void test_damaged_checkpoints_are_replaced(void **state)
+{
+	(void)state;
+	add_shard(1);
+	assert_mover(
+		take_mover()); /* a checkpoint needs a command after the last change of members */
+	cfs_node_checkpoint(servers[0].node);
+	for (uint32_t shard = 0; shard <= 1; shard++) {
+		const struct cfs_replica *r = replica_on(&servers[0], shard);
+		struct cfs_store *store = r->journal_target.store;
+		uint64_t cursor = 0, before;
+		struct cfs_oid oid;
+		uint32_t len;
+
+		AWAIT(checkpoints(r) && !cfs_ckpt_busy(r->ckpt));
+		before = checkpoints(r);
+		do
+			assert_int_equal(cfs_store_list(store, &cursor, &oid, &len, 1), 1);
+		while (cfs_le64_to_cpu(oid.owner) != CFS_OID_OWNER_META ||
+		       cfs_oid_pg(&oid) != shard);
+		store->damaged(store->arg, store, &oid);
+		AWAIT(checkpoints(r) > before);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -374,6 +549,11 @@ int main(void)
 		cmocka_unit_test_setup_teardown(test_lost_members_are_replaced, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(test_no_quorum_changes_nothing, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(test_life_cycle_under_power_cuts, set_up,
+						tear_down),
+		cmocka_unit_test_setup_teardown(test_requests_to_shard_0, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(test_requests_to_an_added_shard, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(test_connections_are_counted, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(test_damaged_checkpoints_are_replaced, set_up,
 						tear_down),
 	};
 
