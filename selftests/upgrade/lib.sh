@@ -1,8 +1,9 @@
 # lib.sh: what the upgrade cases share. Sourced after cluster.sh.
 # shellcheck shell=bash
 #
-#   upgrade_begin               builds the first release from git history, or with
-#                               UPGRADE_FROM=latest the latest, unless BASE_BIN names its programs
+#   upgrade_begin               builds a release from git history: the first, or as UPGRADE_FROM says
+#                                 latest   $RELEASE_LATEST, unless BASE_BIN names its programs
+#                                 third    $RELEASE_3, unless RELEASE_3_BIN names its programs
 #   released COMMAND...         runs COMMAND with the released programs as $T_BIN
 #   upgrade_write stop|kill     writes every kind of data through the released mount `old`, and
 #                               starts a load that a kill interrupts
@@ -13,19 +14,25 @@
 . "$T_TOP/scripts/release.sh"
 # shellcheck source=selftests/kill/load.sh
 . "$T_TOP/selftests/kill/load.sh"
-[ "${UPGRADE_FROM-}" != latest ] || RELEASE=$RELEASE_LATEST
+release_prebuilt='' release_targets=(bin/claudefs bin/claudefsd)
+case ${UPGRADE_FROM-} in
+latest) RELEASE=$RELEASE_LATEST release_prebuilt=${BASE_BIN-} ;;
+third)
+	RELEASE=$RELEASE_3 release_prebuilt=${RELEASE_3_BIN-}
+	release_targets+=(bin/claudefs-mirror bin/wanlink lib/libclaudefs.so.1)
+	;;
+esac
 release_tree=${T_BIN%/release/bin}/released-${RELEASE:0:7}
-release_bin=$release_tree/build/release/bin
-[ "$RELEASE" != "$RELEASE_LATEST" ] || release_bin=${BASE_BIN:-$release_bin}
+release_bin=${release_prebuilt:-$release_tree/build/release/bin}
 
 release_build() ( # against this build's libraries, so that nothing is downloaded
 	mkdir -p "$release_tree/build" && cd "$release_tree" || exit 1
 	exec 9<. && flock -w 900 9 || exit 1
 	git -C "$T_TOP" archive "$RELEASE" | tar -x || exit 1
-	[ "$release_bin" != "${BASE_BIN-}" ] || exit 0
+	[ -z "$release_prebuilt" ] || exit 0
 	ln -sfn "$T_TOP/build/deps" build/deps
 	env -u MAKEFLAGS -u MAKELEVEL make -s -o build/deps/deps.mk B=build VARIANT=release \
-		build/release/bin/{claudefs,claudefsd}
+		"${release_targets[@]/#/build/release/}"
 )
 
 upgrade_begin() {

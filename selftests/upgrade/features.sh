@@ -1,0 +1,156 @@
+#!/bin/bash
+# The third release stores snapshots, clones, trash, quotas and a mirror, on shard 0 and on an added
+# shard. After a clean stop, all of it is whole and keeps working in this build, through the current
+# and the released client. The mirror also works while only one of its sites is upgraded.
+# lane: long
+# timeout: 1800
+# parallel: yes
+# shellcheck source=selftests/lib/tap.sh
+. "$T_TOP/selftests/lib/tap.sh"
+# shellcheck source=selftests/lib/mirror.sh
+. "$T_TOP/selftests/lib/mirror.sh"
+# shellcheck source=selftests/lib/kept.sh
+. "$T_TOP/selftests/lib/kept.sh"
+UPGRADE_FROM=third
+# shellcheck source=selftests/upgrade/lib.sh
+. "$T_TOP/selftests/upgrade/lib.sh"
+upgrade_begin
+how=${UPGRADE_HOW-stop} current_bin=$T_BIN
+
+use_programs() { T_BIN=$1 PATH=$1:$PATH; } # DIRECTORY
+runs() { [ "/proc/$(cluster_pid "$1")/exe" -ef "$2" ]; } # NAME PROGRAM
+store() { dd if=/dev/urandom of="$1" bs=1M count="$2" conv=fsync status=none 2>&1; } # FILE MIB
+is_healthy() { site_in "$1" claudefs health "$CLUSTER_ADDR"; } # SITE
+
+# The data of the snapshot, the clone and the trash is in no other file.
+fill_volume() { # SHARD
+	local volume=a/v$1 part
+	claudefs volume create --shard "$1" "$volume" || return
+	for part in live snapshot clone trash; do
+		kept_fill "$volume/$part/tree" && kept_describe "$volume/$part/tree" >"$part$1.wanted" ||
+			return
+	done
+	mkdir "$volume/snapshot/.snap/one" && kept_destroy "$volume/snapshot/tree" &&
+		claudefs clone "$volume/clone/tree" "$volume/clone/copy" &&
+		kept_destroy "$volume/clone/tree" &&
+		mkdir "$volume/limited" && claudefs quota set "$volume/limited" --bytes 4M --inodes 3 &&
+		store "$volume/limited/first" 3 &&
+		install -d -o 1001 "$volume/owned" && claudefs quota set "$volume" --user 1001 --inodes 2 &&
+		claudefs trash on "$volume" --keep 2w && rm -r "$volume/trash/tree"
+}
+
+# Only values that the release reports, because later builds may add keys.
+accounts() ( # VOLUME
+	set -o pipefail
+	local quotas='[[q[k] for k in ("bytes", "inodes", "limit_bytes", "limit_inodes")] for q in j["quotas"]]'
+	cd "$1" &&
+		claudefs volume ls --json . | json '[(v["shard"], v["trash_seconds"]) for v in j["volumes"]]' &&
+		claudefs du --json . | json '[j["usage"][0][k] for k in ("bytes", "files", "directories")]' &&
+		claudefs quota get --json limited | json "$quotas" &&
+		claudefs quota get --json . --user 1001 | json "$quotas" &&
+		claudefs trash ls --json . | json 'sorted(e["path"] for e in j["entries"])' &&
+		ls snapshot/.snap
+)
+accounts_match() { accounts "$1/v$2" >accounts.seen && diff "accounts$2.wanted" accounts.seen; } # MOUNT SHARD
+
+verify_volume() { # MOUNT SHARD
+	local volume=$1/v$2
+	try "$volume: the files are intact" kept_matches "live$2" "$volume/live/tree"
+	try "$volume: the snapshot is intact" kept_matches "snapshot$2" "$volume/snapshot/.snap/one/tree"
+	try "$volume: the clone is intact" kept_matches "clone$2" "$volume/clone/copy"
+	try "$volume: totals, quotas and trash entries are unchanged" accounts_match "$1" "$2"
+	load_check "load$2" "$1/busy$2"
+}
+
+use_volume() { # MOUNT SHARD OTHER-MOUNT
+	local volume=$1/v$2
+	try "$volume: the trash restores a tree" claudefs trash restore "$volume/trash/tree"
+	try "$volume: ... which is intact" kept_matches "trash$2" "$3/v$2/trash/tree"
+	like "$(store "$volume/limited/second" 2)" "quota exceeded" "$volume: the byte limit holds"
+	like "$(touch "$volume/limited/"{third,fourth} 2>&1)" "^[^']*'[^']*fourth.*quota exceeded" \
+		"$volume: the inode limit holds"
+	like "$(env -C "$volume/owned" setpriv --reuid 1001 touch first second 2>&1)" \
+		"^[^']*'second.*quota exceeded" "$volume: the user's limit holds"
+	try "$volume: a new snapshot is taken" mkdir "$volume/live/.snap/two"
+	try "$volume: its files are overwritten and removed" kept_destroy "$volume/live/tree"
+	try "$volume: it keeps the released data" kept_matches "live$2" "$3/v$2/live/.snap/two/tree"
+	try "$volume: the released snapshot is deleted" rmdir "$volume/snapshot/.snap/one"
+}
+
+# The mirror's next round has something to send.
+change_mirrors() { # MOUNT NAME
+	local shard
+	for shard in 0 1; do
+		try "$1/m$shard gets the file $2" store "$1/m$shard/sub/$2" 1
+	done
+}
+# A new agent takes over only when the sessions of a killed one are fenced, after about a minute.
+sync_mirrors() { # FROM TO WHAT
+	local shard
+	for shard in 0 1; do
+		try "m$shard: a round completes $3" wait_for 120 claudefs mirror sync "$1/m$shard"
+		mirror_same "$1/m$shard" "$2/m$shard" "m$shard: the replica is equal $3"
+	done
+}
+
+# After a kill, the released mount stays.
+upgrade_site() { # SITE
+	try "site $1 runs the release" runs "server-$1" "$release_bin/claudefsd"
+	[ "$how" = kill ] || cluster_umount "$1"
+	"site_$how" "agent-$1"
+	"site_$how" "server-$1"
+	site_server "$1"
+	site_agent "$1"
+	try "site $1 runs this build" runs "server-$1" "$current_bin/claudefsd"
+	[ "$how" = kill ] || released site_mount "$1"
+	site_mount "$1" "new-$1"
+}
+
+use_programs "$release_bin"
+mirror_begin
+for site in a b; do
+	try "site $site gets a shard" site_in $site claudefs shard add "$CLUSTER_ADDR" || exit
+done
+for shard in 0 1; do
+	try "the release fills a volume on shard $shard" fill_volume $shard || exit
+	try "... and has one for a load" claudefs volume create --shard $shard a/busy$shard
+	try "... and one for a mirror" claudefs volume create --shard $shard a/m$shard
+	make_tree a/m$shard
+	try "... which it mirrors" mirror_pair m$shard --interval 1h || exit
+done
+sync_mirrors a b "on the release"
+change_mirrors a unsent
+cluster_sync a
+for shard in 0 1; do
+	accounts a/v$shard >accounts$shard.wanted || not_ok "the release reports on shard $shard"
+	load_start load$shard a/busy$shard
+	load_advances load$shard "a load runs on the release" 0
+	[ "$how" = kill ] || load_stop load$shard 0
+done
+
+use_programs "$current_bin"
+upgrade_site a
+for shard in 0 1; do
+	if [ "$how" = kill ]; then
+		load_advances load$shard "the released mount goes on with the current server" 0
+		load_stop load$shard 0
+	fi
+	verify_volume new-a $shard
+	PATH=$release_bin:$PATH verify_volume a $shard
+done
+use_volume new-a 0 a
+PATH=$release_bin:$PATH use_volume a 1 new-a
+sync_mirrors new-a b "to a released site"
+
+upgrade_site b
+for shard in 0 1; do
+	mirror_same new-a/m$shard new-b/m$shard "m$shard: the released replica is intact"
+	refused "Read-only" "m$shard: ... and read-only" touch new-b/m$shard/new
+done
+change_mirrors new-a upgraded
+sync_mirrors new-a new-b "between current sites"
+for shard in 0 1; do try "m$shard: the replica is promoted" claudefs mirror promote new-b/m$shard; done
+change_mirrors new-b promoted
+sync_mirrors new-b new-a "in the other direction"
+for site in a b; do try "site $site is healthy" wait_for 60 is_healthy $site; done
+mirror_end

@@ -1,0 +1,6 @@
+#!/bin/bash
+# upgrade/features, with the released servers and agents killed under load.
+# lane: long
+# timeout: 1800
+# parallel: yes
+UPGRADE_HOW="kill" exec "$T_TOP/selftests/upgrade/features.sh"
