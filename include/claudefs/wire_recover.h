@@ -49,5 +49,7 @@ enum cfs_recover_action {
 	/* The reply is a JSON array: the addresses of running nodes that have data and are no members. */
 	CFS_MEMBER_OUTSIDERS = 27,
 };
+/* Follows one of those addresses in messages. */
+#define CFS_OUTSIDER_TEXT "has data of this file system, but is not a member"
 
 #endif

@@ -40,4 +40,9 @@ struct cfs_s3_req { /* followed by le64 inode numbers */
 };
 _Static_assert(sizeof(struct cfs_s3_req) == 32, "cfs_s3_req");
 
+/* Follows the number `archived_blobs` in messages. */
+#define CFS_S3_TEXT_ARCHIVED                                                                  \
+	"blobs in S3 are archived and cannot be read: restore them, copy them to a standard " \
+	"storage class, and exempt the prefix from the lifecycle rule"
+
 #endif

@@ -71,6 +71,8 @@ enum cfs_shard_action {
 	CFS_MEMBER_SHARD_REMOVE, /* value 1: give up a shard that has no quorum */
 	CFS_MEMBER_SHARD_ABANDON, /* give up its journals that the table cannot account for */
 };
+#define CFS_SHARD_VOTERS_DEFAULT 3u
+#define CFS_SHARD_VOTERS_MAX 5u
 
 /* ---- junctions ---- */
 

@@ -73,4 +73,9 @@ int cfs_config_check(struct cfs_config *c, char *errbuf, size_t errlen);
 /* does it listen beyond loopback without TLS? Names are not resolved: only "localhost" is loopback */
 bool cfs_config_is_exposed(const struct cfs_config *c);
 
+static inline bool cfs_config_uses_s3(const struct cfs_config *c)
+{
+	return c->s3.enabled && !c->storage;
+}
+
 #endif

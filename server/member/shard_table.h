@@ -13,8 +13,6 @@
 #include <claudefs/wire_shard.h>
 
 #define CFS_SHARD_TABLE_FORMAT 2u
-#define CFS_SHARD_VOTERS_DEFAULT 3u
-#define CFS_SHARD_VOTERS_MAX 5u
 #define CFS_SHARD_FORMER_MAX 32u
 
 enum cfs_shard_state {

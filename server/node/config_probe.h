@@ -5,11 +5,6 @@
 
 #include "server/config/config.h"
 
-static inline bool cfs_config_uses_s3(const struct cfs_config *c)
-{
-	return c->s3.enabled && !c->storage;
-}
-
 /*
  * Checks that the targets, which may be in use, belong together. Return: 0; or with one line in
  * @why, 1 if one cannot be examined here or none is formatted yet, or -errno.

@@ -18,9 +18,6 @@ struct cfs_s3_policy {
 	bool warn_of_versions; /* versioned = off */
 };
 
-#define CFS_S3_TEXT_ARCHIVED                                                                  \
-	"blobs in S3 are archived and cannot be read: restore them, copy them to a standard " \
-	"storage class, and exempt the prefix from the lifecycle rule"
 #define CFS_S3_TEXT_VERSIONED                                                                      \
 	"the bucket keeps versions, so deleted data still takes space: add a lifecycle rule that " \
 	"expires noncurrent versions and delete markers, then set versioned = on in [s3]"

@@ -2,6 +2,7 @@
 /* report.c - the tier in STATUS and in the health report. */
 #include "server/s3/tier_i.h"
 
+#include <claudefs/wire_s3.h>
 #include <jansson.h>
 #include <stdarg.h>
 #include <stdio.h>

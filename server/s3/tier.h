@@ -66,11 +66,6 @@ uint32_t cfs_tier_command(struct cfs_s3_tier *t, const uint8_t *body, uint32_t l
 
 /* report.c. Every metadata server has the figures of @meta; only the leader knows of errors. */
 struct json_t *cfs_tier_json(const struct cfs_s3_tier *t, const struct cfs_meta *meta);
-/*
- * merge.c. Adds another shard's to the members that @all has, except for `activity`. @part is NULL
- * if that shard has not answered.
- */
-void cfs_tier_json_merge(struct json_t *all, const struct json_t *part);
 
 enum cfs_tier_severity {
 	CFS_TIER_WARNING,

@@ -8,7 +8,6 @@
 #include "recover.h"
 #include "rpc/codec.h"
 #include "rpc/conn.h"
-#include "server/cluster/nodes/outsiders.h"
 #include "server/meta/file.h"
 #include "server/member/shard_table.h"
 

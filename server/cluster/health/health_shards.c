@@ -3,6 +3,7 @@
 #include "server/cluster/shards/coordinator_i.h"
 #include "server/cluster/health/health_i.h"
 #include "server/cluster/health/shard_health.h"
+#include "s3/status.h"
 
 #include <inttypes.h>
 #include <jansson.h>

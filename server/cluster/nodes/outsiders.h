@@ -9,7 +9,6 @@
 #include "server/cluster/cluster.h"
 
 #define CFS_OUTSIDERS_MAX 16u /* that are named at a time */
-#define CFS_OUTSIDER_TEXT "has data of this file system, but is not a member"
 
 struct cfs_outsiders {
 	unsigned count;

@@ -4,8 +4,8 @@
 #include "tools/claudefs/cmd.h"
 
 #include "base/boottime.h"
-#include "server/member/shard_table.h"
 
+#include <claudefs/wire_shard.h>
 #include <getopt.h>
 #include <jansson.h>
 #include <stdlib.h>

@@ -6,7 +6,7 @@
 #include "base/boottime.h"
 #include "tools/claudefs/cmd.h"
 #include "tools/claudefs/health_print.h"
-#include "server/s3/tier.h"
+#include "s3/status.h"
 
 #include <getopt.h>
 #include <inttypes.h>

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT
 /* lane: gate */
 /* When failed reads become errors, and which recovery point stands for several shards. */
+#include "s3/status.h"
 #include "server/s3/read_failures.h"
 #include "server/s3/tier.h"
 

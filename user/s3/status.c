@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: MIT
-/* merge.c - one status for the tiers of several shards. */
-#include "server/s3/tier.h"
+/* status.c - one status for the tiers of several shards. */
+#include "s3/status.h"
+
+#include "base/base.h"
 
 #include <jansson.h>
 #include <string.h>
