@@ -3,9 +3,9 @@
 #include "cmd.h"
 
 #include "base/escape.h"
+#include "base/size.h"
 #include "base/uuid.h"
 
-#include <jansson.h>
 #include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -42,16 +42,7 @@ bool cmd_enter_namespace(const char *verb, const char *path)
 
 const char *cmd_human(uint64_t bytes, char *buf, size_t len)
 {
-	static const char *const units[] = { "B", "KiB", "MiB", "GiB", "TiB", "PiB" };
-	double v = (double)bytes;
-	size_t u = 0;
-
-	while (v >= 1024 && u + 1 < CFS_ARRAY_SIZE(units)) {
-		v /= 1024;
-		u++;
-	}
-	snprintf(buf, len, u ? "%.1f %s" : "%.0f %s", v, units[u]);
-	return buf;
+	return cfs_size_text(bytes, buf, len);
 }
 
 const char *cmd_date(time_t when, char buf[16])
@@ -86,20 +77,6 @@ int cmd_parse_uuid(const char *text, uint8_t uuid[16])
 void cmd_print_uuid(char out[37], const uint8_t u[16])
 {
 	cfs_uuid_text(out, u);
-}
-
-void cmd_make_printable(char *text)
-{
-	json_t *utf8;
-
-	for (char *p = text; *p; p++)
-		if (iscntrl((unsigned char)*p))
-			*p = '?';
-	utf8 = json_string(text);
-	for (char *p = text; *p && !utf8; p++)
-		if (!isascii((unsigned char)*p))
-			*p = '?';
-	json_decref(utf8);
 }
 
 void cmd_print_text(const char *text)

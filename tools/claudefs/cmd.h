@@ -54,8 +54,6 @@ int cmd_bench(int argc, char **argv);
 /* "claudefs VERB: message" on stderr, one line; returns `code` */
 int cmd_fail(int code, const char *verb, const char *fmt, ...) CFS_PRINTF(3, 4);
 
-/* names may hold anything; a line, and JSON, may not */
-void cmd_make_printable(char *text);
 /* prints untrusted text, with control characters as \xNN */
 void cmd_print_text(const char *text);
 /* bytes for people: "1.2 GiB" */

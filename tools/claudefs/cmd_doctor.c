@@ -5,6 +5,7 @@
  */
 #include "cmd.h"
 
+#include "base/escape.h"
 #include "client/mount/fuse_probe.h"
 #include "client/mount/fuseblk.h"
 #include "client/mount/observe.h"
@@ -248,7 +249,7 @@ static void check_s3(struct report *r, const char *path)
 		l = add(r, "s3", !rc, rc || why[0] ? why : "the bucket works, and the prefix is free or this cluster's");
 		l->required = true;
 		snprintf(l->kernel, TEXT_MAX, "not involved");
-		cmd_make_printable(l->note);
+		cfs_make_printable(l->note);
 		if (rc)
 			cmd_fail(CMD_FAIL, "doctor", "s3: %s", why);
 	}

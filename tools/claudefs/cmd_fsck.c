@@ -22,6 +22,7 @@
 #include "fsck_shards.h"
 #include "progress.h"
 
+#include "base/escape.h"
 #include "server/config/config.h"
 #include "placement/map.h"
 #include "server/meta/generation.h"
@@ -100,7 +101,7 @@ CFS_PRINTF(3, 4) static void finding(struct fsck *f, const char *kind, const cha
 	va_start(ap, fmt);
 	vsnprintf(text, sizeof(text), fmt, ap);
 	va_end(ap);
-	cmd_make_printable(text);
+	cfs_make_printable(text);
 	progress_hide(&f->bar);
 	if (!strcmp(kind, "error"))
 		f->errors++;

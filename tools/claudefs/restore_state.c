@@ -2,6 +2,7 @@
 /* restore_state.c - see restore_i.h. */
 #include "restore_i.h"
 
+#include "base/escape.h"
 #include "blob_match.h"
 #include "server/meta/restore.h"
 
@@ -106,7 +107,7 @@ static int check(const struct restore *r)
 
 	if (rc <= 0)
 		return rc ? fail_state(r, rc) : CMD_OK;
-	cmd_make_printable(first);
+	cfs_make_printable(first);
 	restore_fail("the metadata has %d faults, such as: %s; %s", rc, first,
 		     r->force ? "run claudefs fsck --repair" : "--force restores it anyway");
 	return r->force ? CMD_OK : CMD_FAIL;
@@ -133,7 +134,7 @@ static int note_if_lost(void *arg, uint64_t ino, const struct cfs_extent *extent
 		return 0;
 	if (cfs_meta_path(r->meta, ino, path, sizeof(path)))
 		snprintf(path, sizeof(path), "inode %" PRIu64, ino);
-	cmd_make_printable(path);
+	cfs_make_printable(path);
 	fprintf(stderr, "damaged: %s\n", path);
 	return 0;
 }

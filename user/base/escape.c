@@ -2,6 +2,7 @@
 /* escape.c - see escape.h. */
 #include "base/escape.h"
 
+#include <ctype.h>
 #include <jansson.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -37,4 +38,18 @@ const char *cfs_escape(const char *text, char *buf, size_t size)
 const char *cfs_escape_message(const char *text, char *buf, size_t size)
 {
 	return escape(text, false, buf, size);
+}
+
+void cfs_make_printable(char *text)
+{
+	json_t *utf8;
+
+	for (char *p = text; *p; p++)
+		if (iscntrl((unsigned char)*p))
+			*p = '?';
+	utf8 = json_string(text);
+	for (char *p = text; *p && !utf8; p++)
+		if (!isascii((unsigned char)*p))
+			*p = '?';
+	json_decref(utf8);
 }

@@ -12,5 +12,7 @@
 const char *cfs_escape(const char *text, char *buf, size_t size);
 /* The same for a message whose file names are escaped already: backslashes stay. */
 const char *cfs_escape_message(const char *text, char *buf, size_t size);
+/* In place: control characters become '?', as do all non-ASCII bytes if @text is not UTF-8. */
+void cfs_make_printable(char *text);
 
 #endif

@@ -2,7 +2,10 @@
 /* size.c - see size.h. */
 #include "base/size.h"
 
+#include "base/base.h"
+
 #include <errno.h>
+#include <stdio.h>
 #include <string.h>
 
 #define DIGITS "0123456789"
@@ -55,4 +58,18 @@ int cfs_size_parse(const char *text, uint64_t *ret_bytes)
 		fraction_bytes = (fraction_bytes + (fraction[n_fraction] - '0') * unit) / 10;
 	*ret_bytes = bytes + fraction_bytes;
 	return 0;
+}
+
+const char *cfs_size_text(uint64_t bytes, char *buf, size_t len)
+{
+	static const char *const units[] = { "B", "KiB", "MiB", "GiB", "TiB", "PiB" };
+	double v = (double)bytes;
+	size_t u = 0;
+
+	while (v >= 1024 && u + 1 < CFS_ARRAY_SIZE(units)) {
+		v /= 1024;
+		u++;
+	}
+	snprintf(buf, len, u ? "%.1f %s" : "%.0f %s", v, units[u]);
+	return buf;
 }

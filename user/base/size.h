@@ -3,6 +3,7 @@
 #ifndef CFS_BASE_SIZE_H
 #define CFS_BASE_SIZE_H
 
+#include <stddef.h>
 #include <stdint.h>
 
 /**
@@ -15,5 +16,8 @@
  * Return: 0, -EINVAL if @text is not a size, or -ERANGE if the size does not fit in 64 bits.
  */
 int cfs_size_parse(const char *text, uint64_t *ret_bytes);
+
+/* Writes a size for people, such as "1.2 GiB". Returns @buf. */
+const char *cfs_size_text(uint64_t bytes, char *buf, size_t len);
 
 #endif

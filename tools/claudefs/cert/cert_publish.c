@@ -2,6 +2,7 @@
 /* cert_publish.c - see cert_publish.h. */
 #include "cert_publish.h"
 
+#include "base/escape.h"
 #include "tools/claudefs/admin_call.h"
 #include "tools/claudefs/cmd.h"
 #include "placement/map.h"
@@ -97,7 +98,7 @@ static void publish_to(struct publication *p, const struct cfs_map_node *node)
 			     node->id)
 		at--;
 	p->count[outcome]++;
-	cmd_make_printable(p->reply);
+	cfs_make_printable(p->reply);
 	json_array_insert_new(p->rows, at,
 			      json_pack("{s:I, s:s, s:s, s:s}", "id", (json_int_t)node->id,
 					"address", node->addr, "state", names[outcome], "detail",

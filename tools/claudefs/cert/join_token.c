@@ -2,6 +2,7 @@
 /* join_token.c - see join_token.h. */
 #include "join_token.h"
 
+#include "base/escape.h"
 #include "base/addr.h"
 #include "tools/claudefs/cmd.h"
 #include "net/link.h"
@@ -98,7 +99,7 @@ static int explain(struct redemption *r, const struct cfs_token *token)
 	if (token->expires <= time(NULL))
 		return cmd_fail(CMD_FAIL, VERB, "the token has expired" NEW_TOKEN);
 	if (r->rc > 0) {
-		cmd_make_printable(r->reply);
+		cfs_make_printable(r->reply);
 		return cmd_fail(CMD_FAIL, VERB, "%s: %.200s%s", r->server, r->reply,
 				r->rc == EKEYREJECTED ? NEW_TOKEN : "");
 	}

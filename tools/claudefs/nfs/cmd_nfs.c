@@ -2,6 +2,7 @@
 /* cmd_nfs.c - `claudefs nfs`: exports mounts through the kernel's NFS server. */
 #include "nfs_i.h"
 
+#include "base/escape.h"
 #include "client/mount/kernel_mount.h"
 
 #include <errno.h>
@@ -58,7 +59,7 @@ static json_t *describe(const struct nfs_export *export)
 	char printable[NFS_PATH_BYTES];
 
 	snprintf(printable, sizeof(printable), "%s", export->dir);
-	cmd_make_printable(printable);
+	cfs_make_printable(printable);
 	for (unsigned i = 0; i < export->n_clients; i++)
 		json_array_append_new(clients, json_string(export->clients[i]));
 	return json_pack("{s:o, s:s, s:o, s:b, s:b, s:b, s:b, s:b, s:s?}", "dir",
@@ -76,7 +77,7 @@ static void print_text(const struct nfs_export *export)
 	const char *problem = problem_of(export, &mount);
 
 	snprintf(dir, sizeof(dir), "%s", export->dir);
-	cmd_make_printable(dir);
+	cfs_make_printable(dir);
 	cmd_nfs_options(export, options);
 	printf("%s\n  clients", dir);
 	for (unsigned i = 0; i < export->n_clients; i++)

@@ -5,6 +5,7 @@
  */
 #include "nfs_i.h"
 
+#include "base/escape.h"
 #include "client/mount/kernel_mount.h"
 
 #include <arpa/inet.h>
@@ -40,7 +41,7 @@ int cmd_nfs_fail(const char *subject, const char *fmt, ...)
 	va_start(ap, fmt);
 	vsnprintf(line + n, sizeof(line) - (size_t)n, fmt, ap);
 	va_end(ap);
-	cmd_make_printable(line);
+	cfs_make_printable(line);
 	return cmd_fail(CMD_FAIL, "nfs", "%s", line);
 }
 
