@@ -2,7 +2,7 @@
 /* backup_file.c - see backup_file.h. */
 #include "backup_file.h"
 
-#include "cmd.h"
+#include "server/offline/console.h"
 #include "server/cluster/nodes/lineage.h"
 #include "server/meta/history.h"
 #include "server/meta/file.h"
@@ -12,23 +12,24 @@
 #include <fcntl.h>
 #include <libgen.h>
 #include <limits.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 #include <xxhash.h>
 
-static int fail_file(const char *verb, const char *path)
+static int fail_file(const struct cfs_console *console, const char *path)
 {
-	return cmd_fail(CMD_FAIL, verb, "%s: %s", path, strerror(errno));
+	return cfs_console_fail(console, "%s: %s", path, strerror(errno));
 }
 
-static uint32_t version_for(const struct backup_head *head)
+static uint32_t version_for(const struct cfs_backup_head *head)
 {
-	return head->shard ? BACKUP_VERSION_SHARD : BACKUP_VERSION;
+	return head->shard ? CFS_BACKUP_VERSION_SHARD : CFS_BACKUP_VERSION;
 }
 
-static XXH3_state_t *hash_head(const struct backup_head *head)
+static XXH3_state_t *hash_head(const struct cfs_backup_head *head)
 {
 	XXH3_state_t *hash = XXH3_createState();
 
@@ -48,7 +49,8 @@ static XXH128_canonical_t checksum(const XXH3_state_t *hash)
 }
 
 /* @hash may be NULL. */
-static int copy_image(struct backup_source *source, FILE *out, const char *path, XXH3_state_t *hash)
+static int copy_image(struct cfs_backup_source *source, FILE *out, const char *path,
+		      XXH3_state_t *hash)
 {
 	const uint64_t bytes = cfs_le64_to_cpu(source->head.bytes);
 	static uint8_t buf[CFS_BODY_MAX];
@@ -57,20 +59,20 @@ static int copy_image(struct backup_source *source, FILE *out, const char *path,
 		const uint32_t len = (uint32_t)cfs_min(bytes - offset, (uint64_t)sizeof(buf));
 
 		if (source->read(source, offset, buf, len))
-			return CMD_FAIL;
+			return CFS_OFFLINE_FAILED;
 		if (hash)
 			XXH3_128bits_update(hash, buf, len);
 		if (fwrite(buf, len, 1, out) != 1)
-			return fail_file(source->verb, path);
+			return fail_file(source->console, path);
 	}
-	return CMD_OK;
+	return 0;
 }
 
 /* ---- writing ---- */
 
 static bool may_replace(const char *path)
 {
-	char magic[sizeof(BACKUP_MAGIC) - 1];
+	char magic[sizeof(CFS_BACKUP_MAGIC) - 1];
 	struct stat st;
 	bool is_backup;
 	int fd;
@@ -81,29 +83,29 @@ static bool may_replace(const char *path)
 		return S_ISREG(st.st_mode);
 	fd = open(path, O_RDONLY | O_CLOEXEC);
 	is_backup = fd >= 0 && read(fd, magic, sizeof(magic)) == sizeof(magic) &&
-		    !memcmp(magic, BACKUP_MAGIC, sizeof(magic));
+		    !memcmp(magic, CFS_BACKUP_MAGIC, sizeof(magic));
 	if (fd >= 0)
 		close(fd);
 	return is_backup;
 }
 
-static int write_backup(struct backup_source *source, FILE *out, const char *path)
+static int write_backup(struct cfs_backup_source *source, FILE *out, const char *path)
 {
 	XXH3_state_t *hash;
 	int rc;
 
-	memcpy(source->head.magic, BACKUP_MAGIC, sizeof(source->head.magic));
+	memcpy(source->head.magic, CFS_BACKUP_MAGIC, sizeof(source->head.magic));
 	source->head.version = cfs_cpu_to_le32(version_for(&source->head));
 	hash = hash_head(&source->head);
 	if (!hash || fwrite(&source->head, sizeof(source->head), 1, out) != 1)
-		rc = fail_file(source->verb, path);
+		rc = fail_file(source->console, path);
 	else
 		rc = copy_image(source, out, path, hash);
 	if (!rc) {
 		const XXH128_canonical_t sum = checksum(hash);
 
 		if (fwrite(&sum, sizeof(sum), 1, out) != 1 || fflush(out) || fsync(fileno(out)))
-			rc = fail_file(source->verb, path);
+			rc = fail_file(source->console, path);
 	}
 	XXH3_freeState(hash);
 	return rc;
@@ -120,47 +122,47 @@ static bool sync_parent(char *path)
 	return synced;
 }
 
-int backup_save(struct backup_source *source, const char *path)
+int cfs_backup_save(struct cfs_backup_source *source, const char *path)
 {
 	char temporary[PATH_MAX + 16];
 	FILE *out;
 	int fd, rc;
 
 	if (!may_replace(path))
-		return cmd_fail(CMD_FAIL, source->verb,
-				"%s exists and is not a metadata backup: choose another name",
-				path);
+		return cfs_console_fail(
+			source->console,
+			"%s exists and is not a metadata backup: choose another name", path);
 	snprintf(temporary, sizeof(temporary), "%s.tmp-XXXXXX", path);
 	fd = mkostemp(temporary, O_CLOEXEC);
 	if (fd < 0)
-		return fail_file(source->verb, path);
+		return fail_file(source->console, path);
 	out = fdopen(fd, "w");
-	rc = out ? write_backup(source, out, path) : fail_file(source->verb, path);
+	rc = out ? write_backup(source, out, path) : fail_file(source->console, path);
 	if ((out ? fclose(out) : close(fd)) && !rc)
-		rc = fail_file(source->verb, path);
+		rc = fail_file(source->console, path);
 	if (!rc && rename(temporary, path))
-		rc = fail_file(source->verb, path);
+		rc = fail_file(source->console, path);
 	if (rc)
 		unlink(temporary);
-	return rc || sync_parent(temporary) ? rc : fail_file(source->verb, path);
+	return rc || sync_parent(temporary) ? rc : fail_file(source->console, path);
 }
 
 struct state_source {
-	struct backup_source source;
+	struct cfs_backup_source source;
 	struct cfs_meta_image *image;
 };
 
-static int fail_state(const struct backup_source *source, int rc)
+static int fail_state(const struct cfs_backup_source *source, int rc)
 {
-	return cmd_fail(CMD_FAIL, source->verb, "cannot read the metadata: %s", strerror(-rc));
+	return cfs_console_fail(source->console, "cannot read the metadata: %s", strerror(-rc));
 }
 
-static int read_state(struct backup_source *source, uint64_t offset, uint8_t *buf, uint32_t len)
+static int read_state(struct cfs_backup_source *source, uint64_t offset, uint8_t *buf, uint32_t len)
 {
 	const int rc = cfs_meta_image_read(
 		cfs_container_of(source, struct state_source, source)->image, offset, buf, len);
 
-	return rc ? fail_state(source, rc) : CMD_OK;
+	return rc ? fail_state(source, rc) : 0;
 }
 
 static struct cfs_mark_rec mark_of(struct cfs_meta *meta)
@@ -169,10 +171,10 @@ static struct cfs_mark_rec mark_of(struct cfs_meta *meta)
 		cfs_meta_founded_ns(meta), cfs_meta_applied(meta), cfs_meta_time_ns(meta) });
 }
 
-int backup_save_state(const char *verb, struct cfs_meta *meta, const uint8_t cluster[16],
-		      uint32_t shard, const char *path)
+int cfs_backup_save_state(const struct cfs_console *console, struct cfs_meta *meta,
+			  const uint8_t cluster[16], uint32_t shard, const char *path)
 {
-	struct state_source s = { .source = { .verb = verb, .read = read_state } };
+	struct state_source s = { .source = { .console = console, .read = read_state } };
 	int rc = cfs_meta_image_open(meta, &s.image);
 
 	if (rc)
@@ -181,14 +183,15 @@ int backup_save_state(const char *verb, struct cfs_meta *meta, const uint8_t clu
 	s.source.head.shard = cfs_cpu_to_le32(shard);
 	s.source.head.mark = mark_of(meta);
 	s.source.head.bytes = cfs_cpu_to_le64(cfs_meta_image_bytes(s.image));
-	rc = backup_save(&s.source, path);
+	rc = cfs_backup_save(&s.source, path);
 	cfs_meta_image_close(s.image);
 	return rc;
 }
 
 /* ---- reading ---- */
 
-int backup_unpack(struct backup_source *source, const char *dir, struct cfs_meta **ret_meta)
+/* Opens the image as a state in the empty directory @dir. */
+static int unpack(struct cfs_backup_source *source, const char *dir, struct cfs_meta **ret_meta)
 {
 	struct cfs_meta_params params = { .path = dir,
 					  .map_bytes = CFS_GIB,
@@ -201,25 +204,46 @@ int backup_unpack(struct backup_source *source, const char *dir, struct cfs_meta
 	snprintf(path, sizeof(path), "%s/data.mdb", dir);
 	out = fopen(path, "wxe");
 	if (!out)
-		return fail_file(source->verb, path);
+		return fail_file(source->console, path);
 	rc = copy_image(source, out, path, NULL);
 	if (fclose(out) && !rc)
-		rc = fail_file(source->verb, path);
+		rc = fail_file(source->console, path);
 	if (rc)
 		return rc;
 	memcpy(params.cluster, source->head.cluster, sizeof(params.cluster));
 	if (cfs_meta_open(&params, ret_meta, why, sizeof(why)))
-		return cmd_fail(CMD_FAIL, source->verb, "%s", why);
+		return cfs_console_fail(source->console, "%s", why);
 	mark = mark_of(*ret_meta);
 	if (!memcmp(&mark, &source->head.mark, sizeof(mark)))
-		return CMD_OK;
+		return 0;
 	cfs_meta_close_unsealed(*ret_meta);
 	*ret_meta = NULL;
-	return cmd_fail(CMD_FAIL, source->verb, "the image contradicts its header");
+	return cfs_console_fail(source->console, "the image contradicts its header");
+}
+
+int cfs_backup_open(struct cfs_backup_source *source, struct cfs_meta **ret_meta)
+{
+	const char *parent = getenv("TMPDIR");
+	char dir[PATH_MAX];
+	int rc;
+
+	snprintf(dir, sizeof(dir), "%s/claudefs-XXXXXX", parent && *parent ? parent : "/var/tmp");
+	if (!mkdtemp(dir))
+		return fail_file(source->console, dir);
+	rc = unpack(source, dir, ret_meta);
+	/* The open state outlives its files, so an interruption leaves none. */
+	cfs_meta_discard(dir);
+	rmdir(dir);
+	return rc;
+}
+
+void cfs_backup_close(struct cfs_meta *meta)
+{
+	cfs_meta_close_unsealed(meta);
 }
 
 struct file_source {
-	struct backup_source source;
+	struct cfs_backup_source source;
 	const char *path;
 	FILE *in;
 	XXH3_state_t *hash;
@@ -227,12 +251,12 @@ struct file_source {
 
 static int refuse(const struct file_source *f, const char *fault)
 {
-	return ferror(f->in) ? fail_file(f->source.verb, f->path) :
-			       cmd_fail(CMD_FAIL, f->source.verb, "%s %s", f->path, fault);
+	return ferror(f->in) ? fail_file(f->source.console, f->path) :
+			       cfs_console_fail(f->source.console, "%s %s", f->path, fault);
 }
 
 /* The last read fails unless the whole file is right. */
-static int read_file(struct backup_source *source, uint64_t offset, uint8_t *buf, uint32_t len)
+static int read_file(struct cfs_backup_source *source, uint64_t offset, uint8_t *buf, uint32_t len)
 {
 	struct file_source *f = cfs_container_of(source, struct file_source, source);
 	XXH128_canonical_t stored, sum;
@@ -241,21 +265,21 @@ static int read_file(struct backup_source *source, uint64_t offset, uint8_t *buf
 		return refuse(f, "is truncated");
 	XXH3_128bits_update(f->hash, buf, len);
 	if (offset + len < cfs_le64_to_cpu(source->head.bytes))
-		return CMD_OK;
+		return 0;
 	if (fread(&stored, sizeof(stored), 1, f->in) != 1)
 		return refuse(f, "is truncated");
 	sum = checksum(f->hash);
 	if (memcmp(&stored, &sum, sizeof(sum)) != 0 || fgetc(f->in) != EOF)
 		return refuse(f, "is damaged: it does not match its checksum");
-	return CMD_OK;
+	return 0;
 }
 
 static int read_head(struct file_source *f)
 {
-	struct backup_head *head = &f->source.head;
+	struct cfs_backup_head *head = &f->source.head;
 	const size_t got = fread(head, 1, sizeof(*head), f->in);
 
-	if (memcmp(head->magic, BACKUP_MAGIC, sizeof(head->magic)) != 0)
+	if (memcmp(head->magic, CFS_BACKUP_MAGIC, sizeof(head->magic)) != 0)
 		return refuse(f, "is not a metadata backup");
 	if (got < sizeof(*head))
 		return refuse(f, "is truncated");
@@ -263,12 +287,12 @@ static int read_head(struct file_source *f)
 	    cfs_le32_to_cpu(head->shard) >= CFS_SHARDS_MAX || !head->bytes)
 		return refuse(f, "is damaged, or was written by a newer release");
 	f->hash = hash_head(head);
-	return f->hash ? CMD_OK : fail_file(f->source.verb, f->path);
+	return f->hash ? 0 : fail_file(f->source.console, f->path);
 }
 
-uint32_t backup_peek_shard(const char *path)
+uint32_t cfs_backup_peek_shard(const char *path)
 {
-	struct backup_head head;
+	struct cfs_backup_head head;
 	struct stat st;
 	const int fd =
 		!stat(path, &st) && S_ISREG(st.st_mode) ? open(path, O_RDONLY | O_CLOEXEC) : -1;
@@ -277,24 +301,24 @@ uint32_t backup_peek_shard(const char *path)
 	if (fd < 0)
 		return 0;
 	added = read(fd, &head, sizeof(head)) == sizeof(head) &&
-		cfs_le32_to_cpu(head.version) == BACKUP_VERSION_SHARD;
+		cfs_le32_to_cpu(head.version) == CFS_BACKUP_VERSION_SHARD;
 	close(fd);
 	return added ? cfs_le32_to_cpu(head.shard) : 0;
 }
 
-int backup_load(const char *verb, const char *path, const char *dir, struct backup_head *ret_head,
-		struct cfs_meta **ret_meta)
+int cfs_backup_load(const struct cfs_console *console, const char *path, const char *dir,
+		    struct cfs_backup_head *ret_head, struct cfs_meta **ret_meta)
 {
-	struct file_source f = { .source = { .verb = verb, .read = read_file },
+	struct file_source f = { .source = { .console = console, .read = read_file },
 				 .path = path,
 				 .in = fopen(path, "re") };
 	int rc;
 
 	if (!f.in)
-		return fail_file(verb, path);
+		return fail_file(console, path);
 	rc = read_head(&f);
 	if (!rc)
-		rc = backup_unpack(&f.source, dir, ret_meta);
+		rc = unpack(&f.source, dir, ret_meta);
 	*ret_head = f.source.head;
 	XXH3_freeState(f.hash);
 	fclose(f.in);

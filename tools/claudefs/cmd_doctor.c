@@ -24,7 +24,7 @@
 
 #include "net/probe.h"
 #include "sched/sched.h"
-#include "server/node/config_probe.h"
+#include "server/offline/offline.h"
 
 #define TEXT_MAX 224
 #define LINES_MAX 25
@@ -245,7 +245,7 @@ static void check_s3(struct report *r, const char *path)
 	if (cfs_config_uses_s3(&config) || (rc && path)) {
 		struct line *l;
 
-		rc = rc ?: cfs_config_check(&config, why, sizeof(why)) ?: cfs_config_probe_s3(&config, NULL, why, sizeof(why));
+		rc = rc ?: cfs_config_check(&config, why, sizeof(why)) ?: cfs_offline_probe_s3(&config, why, sizeof(why));
 		l = add(r, "s3", !rc, rc || why[0] ? why : "the bucket works, and the prefix is free or this cluster's");
 		l->required = true;
 		snprintf(l->kernel, TEXT_MAX, "not involved");

@@ -7,7 +7,7 @@
 #include "cmd.h"
 
 #include "base/size.h"
-#include "new_target.h"
+#include "cmd_offline.h"
 
 #include <errno.h>
 #include <getopt.h>
@@ -33,7 +33,7 @@ int cmd_format(int argc, char **argv)
 		{ "target-id", required_argument, NULL, 't' }, { "json", no_argument, NULL, 'j' },
 		{ "help", no_argument, NULL, 'h' }, { 0 },
 	};
-	struct cmd_target t = { .verb = "format" };
+	struct cfs_new_target t = { .console = cmd_console("format") };
 	bool force = false, json = false, have_uuid = false;
 	uint64_t size = 0, target = 0;
 	uint8_t cluster[16];
@@ -70,11 +70,11 @@ int cmd_format(int argc, char **argv)
 		return CMD_USAGE;
 	}
 	t.path = argv[optind];
-	if (!have_uuid && cmd_new_uuid("format", cluster))
+	if (!have_uuid && cfs_offline_new_uuid(cmd_console("format"), cluster))
 		return CMD_FAIL;
-	rc = cmd_target_open(&t, size, force);
+	rc = cmd_exit_code(cfs_new_target_open(&t, size, force));
 	if (!rc)
-		rc = cmd_target_format(&t, cluster, (uint32_t)target);
+		rc = cmd_exit_code(cfs_new_target_format(&t, cluster, (uint32_t)target));
 	if (!rc && json) {
 		cmd_print_uuid(uuid, cluster);
 		printf("{\"schema\":1,\"path\":\"%s\",\"name\":\"%s\",\"cluster\":\"%s\",\"target\":%u,\"bytes\":%llu}\n",
@@ -82,6 +82,6 @@ int cmd_format(int argc, char **argv)
 	} else if (!rc) {
 		cmd_target_print(&t, cluster, (uint32_t)target);
 	}
-	cmd_target_close(&t, rc != CMD_OK);
+	cfs_new_target_close(&t, rc != CMD_OK);
 	return rc;
 }

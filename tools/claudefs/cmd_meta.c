@@ -3,29 +3,25 @@
 #include "cmd.h"
 
 #include "admin_call.h"
-#include "backup_file.h"
-#include "lost_files.h"
+#include "cmd_offline.h"
 #include "recover.h"
 #include "rpc/codec.h"
 #include "rpc/conn.h"
-#include "server/meta/file.h"
-#include "server/member/shard_table.h"
 
 #include <claudefs/wire_recover.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <jansson.h>
 #include <limits.h>
-#include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #define VERB "meta"
 
 /* ---- the leader's image ---- */
 
 struct download {
-	struct backup_source source;
+	struct cfs_backup_source source;
+	const char *verb;
 	struct cmd_link link;
 	char addr[CFS_ADDR_BYTES];
 	uint32_t token;
@@ -42,16 +38,20 @@ static int request_bytes(struct download *d, uint64_t offset, uint8_t *buf, uint
 	return cmd_link_call(&d->link, CFS_OP_MEMBER, &req, sizeof(req), buf, *len, len);
 }
 
-static int read_remote(struct backup_source *source, uint64_t offset, uint8_t *buf, uint32_t len)
+static int read_remote(struct cfs_backup_source *source, uint64_t offset, uint8_t *buf,
+		       uint32_t len)
 {
 	struct download *d = cfs_container_of(source, struct download, source);
 	uint32_t got = len;
 	const int rc = request_bytes(d, offset, buf, &got);
 
+	if (!rc && got == len)
+		return 0;
 	if (rc > 0)
-		return cmd_fail(CMD_FAIL, source->verb, "%s: %.*s", d->addr, (int)got, (char *)buf);
-	return rc || got != len ? cmd_fail_server(source->verb, d->addr, rc ? rc : -EPROTO) :
-				  CMD_OK;
+		cmd_fail(CMD_FAIL, d->verb, "%s: %.*s", d->addr, (int)got, (char *)buf);
+	else
+		cmd_fail_server(d->verb, d->addr, rc ? rc : -EPROTO);
+	return CFS_OFFLINE_FAILED;
 }
 
 static cfs_le64 field(const json_t *reply, const char *key)
@@ -64,12 +64,13 @@ static int download_open(struct download *d, const char *verb, const char *serve
 {
 	const struct cfs_member_req req = { .action = cfs_cpu_to_le32(CFS_MEMBER_BACKUP_OPEN),
 					    .addr = { (char)shard } };
-	struct backup_head *head = &d->source.head;
+	struct cfs_backup_head *head = &d->source.head;
 	const char *addr;
 	json_t *reply;
 	int rc;
 
-	*d = (struct download){ .source = { .verb = verb, .read = read_remote } };
+	*d = (struct download){ .source = { .console = cmd_console(verb), .read = read_remote },
+				.verb = verb };
 	if (cmd_admin_call(verb, server, &req, "", &reply))
 		return CMD_FAIL;
 	head->shard = cfs_cpu_to_le32(shard);
@@ -140,7 +141,7 @@ static int save_shard(const char *server, uint32_t shard, const char *path, stru
 	if (download_open(&d, VERB " backup", server, shard))
 		return CMD_FAIL;
 	memcpy(set->leader, d.addr, sizeof(d.addr));
-	rc = backup_save(&d.source, path);
+	rc = cmd_exit_code(cfs_backup_save(&d.source, path));
 	download_close(&d);
 	if (!rc && shard)
 		printf("%s: ", path);
@@ -148,7 +149,7 @@ static int save_shard(const char *server, uint32_t shard, const char *path, stru
 		printf("saved %s of metadata, up to log entry %" PRIu64 " of %s\n",
 		       cmd_human(cfs_le64_to_cpu(d.source.head.bytes), size, sizeof(size)),
 		       cfs_le64_to_cpu(d.source.head.mark.index),
-		       recover_time_text(cfs_le64_to_cpu(d.source.head.mark.time_ns), when));
+		       cfs_offline_time_text(cfs_le64_to_cpu(d.source.head.mark.time_ns), when));
 	return rc;
 }
 
@@ -173,7 +174,8 @@ static int backup(const char *server, const char *path)
 /* ---- meta lost ---- */
 
 /* Return: 0, a status or -errno. */
-static int list_page(struct cmd_link *link, struct cfs_obj_list_req *req, struct lost_files *files)
+static int list_page(struct cmd_link *link, struct cfs_obj_list_req *req,
+		     struct cfs_lost_files *files)
 {
 	static uint8_t body[CFS_BODY_MAX];
 	struct cfs_obj_list_entry entry;
@@ -188,13 +190,13 @@ static int list_page(struct cmd_link *link, struct cfs_obj_list_req *req, struct
 	cfs_take_struct(&c, &rep);
 	while (!rc && !c.err && c.left) {
 		cfs_take_struct(&c, &entry);
-		rc = lost_files_add(files, &entry.oid);
+		rc = cfs_lost_files_add(files, &entry.oid);
 	}
 	req->cursor = rep.cursor;
 	return rc ? rc : cfs_cursor_end(&c);
 }
 
-static int list_target(struct lost_files *files, uint32_t index)
+static int list_target(struct cfs_lost_files *files, uint32_t index)
 {
 	struct cfs_obj_list_req req = { .target = cfs_cpu_to_le32(files->map->targets[index].id),
 					.max = cfs_cpu_to_le32(CFS_OBJ_LIST_MAX) };
@@ -210,7 +212,7 @@ static int list_target(struct lost_files *files, uint32_t index)
 	return rc;
 }
 
-static int ask_for_outsiders(const char *server, struct lost_files *files)
+static int ask_for_outsiders(const char *server, struct cfs_lost_files *files)
 {
 	const struct cfs_member_req req = { .action = cfs_cpu_to_le32(CFS_MEMBER_OUTSIDERS) };
 	json_t *addrs;
@@ -229,28 +231,19 @@ static int ask_for_outsiders(const char *server, struct lost_files *files)
 static int fetch_state(const char *server, uint32_t shard, struct shard_set *set,
 		       struct cfs_meta **ret_meta)
 {
-	const char *parent = getenv("TMPDIR");
-	char dir[PATH_MAX];
 	struct download d;
 	int rc;
 
-	snprintf(dir, sizeof(dir), "%s/claudefs-XXXXXX", parent && *parent ? parent : "/var/tmp");
-	if (!mkdtemp(dir))
-		return cmd_fail(CMD_FAIL, VERB " lost", "%s: %s", dir, strerror(errno));
-	rc = download_open(&d, VERB " lost", server, shard);
-	if (!rc) {
-		rc = backup_unpack(&d.source, dir, ret_meta);
-		memcpy(set->leader, d.addr, sizeof(d.addr));
-		download_close(&d);
-	}
-	/* The open state outlives its files, so an interruption leaves none. */
-	cfs_meta_discard(dir);
-	rmdir(dir);
-	return rc;
+	if (download_open(&d, VERB " lost", server, shard))
+		return CMD_FAIL;
+	rc = cfs_backup_open(&d.source, ret_meta);
+	memcpy(set->leader, d.addr, sizeof(d.addr));
+	download_close(&d);
+	return cmd_exit_code(rc);
 }
 
 /* The targets are listed after the state was fetched, so that no new object seems lost. */
-static int compare_with_targets(struct lost_files *files)
+static int compare_with_targets(struct cfs_lost_files *files)
 {
 	const struct cfs_map *map = files->map;
 	int rc = 0;
@@ -267,18 +260,18 @@ static int compare_with_targets(struct lost_files *files)
 				 map->targets[i].id, cfs_map_addr(map, i));
 	}
 	if (!rc)
-		rc = lost_files_report(files);
+		rc = cfs_lost_files_report(files);
 	return rc ? cmd_fail(CMD_FAIL, VERB " lost", "%s", strerror(-rc)) : CMD_OK;
 }
 
-static int compare_added_shards(struct shard_set *set, struct lost_files *files)
+static int compare_added_shards(struct shard_set *set, struct cfs_lost_files *files)
 {
 	int rc = find_shards(VERB " lost", set);
 
 	for (uint32_t i = 1; i < CFS_SHARDS_MAX; i++) {
 		if (!(set->all >> i & 1))
 			continue;
-		cfs_meta_close_unsealed(files->meta);
+		cfs_backup_close(files->meta);
 		files->meta = NULL;
 		if (!(set->up >> i & 1) || fetch_state(set->leader, i, set, &files->meta) ||
 		    compare_with_targets(files))
@@ -287,16 +280,26 @@ static int compare_added_shards(struct shard_set *set, struct lost_files *files)
 	return rc;
 }
 
+static void add_row(void *rows, const struct cfs_lost_file *file)
+{
+	json_array_append_new(rows,
+			      json_pack("{s:I, s:s, s:s?}", "inode", (json_int_t)file->ino, "state",
+					file->state, "path", file->is_path ? file->name : NULL));
+}
+
 static int lost(const char *server, bool json)
 {
-	struct lost_files files = { .rows = json ? json_array() : NULL };
+	json_t *rows = json_array();
+	struct cfs_lost_files files = { .console = cmd_console(VERB " lost"),
+					.found = json ? add_row : NULL,
+					.arg = rows };
 	struct shard_set set = { 0 };
 	struct cfs_map *map = NULL;
 	int rc = CMD_FAIL;
 
 	if (fetch_state(server, 0, &set, &files.meta) || ask_for_outsiders(server, &files))
 		goto out;
-	rc = cmd_map_of(files.meta, &map);
+	rc = cfs_offline_read_map(files.meta, &map);
 	files.map = map;
 	rc = rc ? cmd_fail(CMD_FAIL, VERB " lost", "%s", strerror(-rc)) :
 		  compare_with_targets(&files);
@@ -304,16 +307,16 @@ static int lost(const char *server, bool json)
 		goto out;
 	rc = compare_added_shards(&set, &files);
 	if (json)
-		cmd_print_rows(NULL, files.rows, true);
+		cmd_print_rows(NULL, rows, true);
 	if (files.lost && cfs_generation_of(map->epoch))
 		cmd_fail(CMD_OK, VERB " lost",
 			 "the recovered metadata does not know nodes that joined later: start all "
 			 "of them before you delete these files");
 out:
-	json_decref(files.rows);
-	lost_files_free(&files);
+	json_decref(rows);
+	cfs_lost_files_free(&files);
 	cfs_map_put(map);
-	cfs_meta_close_unsealed(files.meta);
+	cfs_backup_close(files.meta);
 	return rc || files.lost || files.unreachable ? CMD_FAIL : CMD_OK;
 }
 

@@ -116,7 +116,7 @@ static int take_checkpoint(struct cfs_loop *loop, struct cfs_node *node, struct 
 	return 0;
 }
 
-int fsck_node_run(struct cfs_loop *loop, const struct cfs_config *cfg, enum fsck_run what, char *err, size_t errlen)
+int cfs_fsck_node_run(struct cfs_loop *loop, const struct cfs_config *cfg, enum cfs_fsck_run what, char *err, size_t errlen)
 {
 	struct cfs_node_target targets[CFS_NODE_TARGETS_MAX] = { { 0 } };
 	struct node_run r = { .err = err, .errlen = errlen };
@@ -126,7 +126,7 @@ int fsck_node_run(struct cfs_loop *loop, const struct cfs_config *cfg, enum fsck
 		.clock = cfs_loop_clock(loop), .listen = cfg->listen, .advertise = cfg->advertise,
 		.state_dir = cfg->state_dir, .targets = targets, .lease_ms = cfg->lease_ms,
 		.checkpoint_bytes = cfg->checkpoint_bytes, .no_compact = true, .no_balance = true, .offline = true,
-		.accept_rollback = what == FSCK_RUN_ACCEPT_ROLLBACK, .started = on_started, .failed = on_failed, .arg = &r,
+		.accept_rollback = what == CFS_FSCK_RUN_ACCEPT_ROLLBACK, .started = on_started, .failed = on_failed, .arg = &r,
 	};
 	int rc;
 
@@ -152,7 +152,7 @@ int fsck_node_run(struct cfs_loop *loop, const struct cfs_config *cfg, enum fsck
 	rc = turn_until(loop, &r.started, &r.failed);
 	if (!rc)
 		rc = r.rc;
-	if (!rc && what == FSCK_RUN_CHECKPOINT)
+	if (!rc && what == CFS_FSCK_RUN_CHECKPOINT)
 		rc = take_checkpoint(loop, node, &r);
 	cfs_node_stop(node, on_stopped);
 	if (turn_until(loop, &r.stopped, NULL) && !rc) {
@@ -186,7 +186,7 @@ static void on_deleted(struct cfs_store_delete *d, int rc)
 	w->rc = rc;
 }
 
-int fsck_delete_objects(struct cfs_loop *loop, struct cfs_store *store, const struct cfs_oid *oids, uint32_t n)
+int cfs_fsck_delete_objects(struct cfs_loop *loop, struct cfs_store *store, const struct cfs_oid *oids, uint32_t n)
 {
 	struct delete_wait w = { .del = { .oids = oids, .n = n, .done = on_deleted } };
 	int rc;
@@ -210,7 +210,7 @@ static void on_read(struct cfs_store_read *r, int rc)
 	w->rc = rc;
 }
 
-int fsck_read_object(struct cfs_loop *loop, struct cfs_store *store, const struct cfs_oid *oid, uint32_t len)
+int cfs_fsck_read_object(struct cfs_loop *loop, struct cfs_store *store, const struct cfs_oid *oid, uint32_t len)
 {
 	struct read_wait w = { .read = { .oid = *oid, .len = len, .done = on_read } };
 	int rc;
@@ -227,7 +227,7 @@ static void on_store_stopped(void *arg)
 	*(bool *)arg = true;
 }
 
-void fsck_close_store(struct cfs_loop *loop, struct cfs_store *store)
+void cfs_fsck_close_store(struct cfs_loop *loop, struct cfs_store *store)
 {
 	bool stopped = false;
 

@@ -1,26 +1,26 @@
 /* SPDX-License-Identifier: MIT */
 /* fsck_node.h - what fsck needs of a running node and store, each call turning the loop until it is done. */
-#ifndef CFS_TOOLS_FSCK_NODE_H
-#define CFS_TOOLS_FSCK_NODE_H
+#ifndef CFS_SERVER_OFFLINE_FSCK_NODE_H
+#define CFS_SERVER_OFFLINE_FSCK_NODE_H
 
 #include "ring/loop.h"
 #include "server/config/config.h"
 #include "server/store/store.h"
 
-enum fsck_run { FSCK_RUN_RECOVER, FSCK_RUN_ACCEPT_ROLLBACK, FSCK_RUN_CHECKPOINT };
+enum cfs_fsck_run { CFS_FSCK_RUN_RECOVER, CFS_FSCK_RUN_ACCEPT_ROLLBACK, CFS_FSCK_RUN_CHECKPOINT };
 
 /**
- * fsck_node_run() - start a node on the configured targets without a network, then stop it cleanly.
+ * cfs_fsck_node_run() - start a node on the configured targets without a network, then stop it cleanly.
  * @err: one line, on failure
  * Return: 0 or -errno (-ETIMEDOUT after 10 minutes).
  */
-int fsck_node_run(struct cfs_loop *loop, const struct cfs_config *cfg, enum fsck_run what, char *err, size_t errlen);
+int cfs_fsck_node_run(struct cfs_loop *loop, const struct cfs_config *cfg, enum cfs_fsck_run what, char *err, size_t errlen);
 
 /* all of them; durable. 0 or -errno (-ETIMEDOUT after 10 minutes) */
-int fsck_delete_objects(struct cfs_loop *loop, struct cfs_store *store, const struct cfs_oid *oids, uint32_t n);
+int cfs_fsck_delete_objects(struct cfs_loop *loop, struct cfs_store *store, const struct cfs_oid *oids, uint32_t n);
 /* an object of len bytes, whole. 0, -EBADMSG (rot), or -errno */
-int fsck_read_object(struct cfs_loop *loop, struct cfs_store *store, const struct cfs_oid *oid, uint32_t len);
+int cfs_fsck_read_object(struct cfs_loop *loop, struct cfs_store *store, const struct cfs_oid *oid, uint32_t len);
 /* stop its background work, then close it cleanly */
-void fsck_close_store(struct cfs_loop *loop, struct cfs_store *store);
+void cfs_fsck_close_store(struct cfs_loop *loop, struct cfs_store *store);
 
 #endif

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: MIT
-/* fsck_s3.c - see fsck_s3.h. Memory grows with the number of blobs and of unreadable objects. */
-#include "fsck_s3.h"
+/* fsck_s3.c - see fsck_i.h. Memory grows with the number of blobs and of unreadable objects. */
+#include "fsck_i.h"
 
 #include "s3_bucket.h"
-#include "tools/claudefs/s3/s3_verbs.h"
 
 #include "base/base.h"
 #include "server/meta/shards.h"
+#include "server/meta/tier/tier.h"
 
 #include <inttypes.h>
 #include <search.h>
@@ -15,11 +15,12 @@
 #include <string.h>
 
 struct check {
-	const struct fsck_s3_params *p;
-	struct s3_bucket bucket;
+	struct cfs_fsck_shard *shard;
+	struct cfs_fsck *fsck;
+	struct cfs_s3_bucket bucket;
 	bool request_failed;
-	struct s3_listing listing;
-	struct s3_blob_index index;
+	struct cfs_s3_listing listing;
+	struct cfs_s3_blob_index index;
 	struct cfs_tier_object members[CFS_BLOB_OBJECTS_MAX];
 	void *unreadable; /* a tsearch(3) tree of cfs_tier_object */
 	uint64_t last_ino;
@@ -48,7 +49,7 @@ static int note_unreadable(struct check *c, const struct cfs_tier_object *object
 
 static int take_result(struct check *c, int rc)
 {
-	c->request_failed = rc && !s3_is_damage(rc);
+	c->request_failed = rc && !cfs_s3_is_damage(rc);
 	return rc;
 }
 
@@ -71,11 +72,11 @@ static bool is_indexed(const struct check *c, const struct cfs_tier_object *o, u
 
 /* One request reads the first of @count objects, and the following ones that fit the buffer. */
 static int read_window(struct check *c, const struct cfs_tier_object *objects, size_t count,
-		       struct s3_range *ret_window)
+		       struct cfs_s3_key_range *ret_window)
 {
-	struct s3_range window = { .kind = CFS_S3_BLOB,
-				   .id = objects->blob,
-				   .offset = objects->offset };
+	struct cfs_s3_key_range window = { .kind = CFS_S3_BLOB,
+					   .id = objects->blob,
+					   .offset = objects->offset };
 	int rc;
 
 	for (const struct cfs_tier_object *o = objects; o < objects + count; o++) {
@@ -85,13 +86,13 @@ static int read_window(struct check *c, const struct cfs_tier_object *objects, s
 			break;
 		window.len = len;
 	}
-	rc = take_result(c, s3_bucket_read(&c->bucket, &window, c->data));
-	*ret_window = rc ? (struct s3_range){ .len = 0 } : window;
+	rc = take_result(c, cfs_s3_bucket_read(&c->bucket, &window, c->data));
+	*ret_window = rc ? (struct cfs_s3_key_range){ .len = 0 } : window;
 	return rc;
 }
 
 static int verify_data(struct check *c, const struct cfs_tier_object *o, size_t count,
-		       struct s3_range *window)
+		       struct cfs_s3_key_range *window)
 {
 	struct cfs_blob_span span = { .oid = o->oid,
 				      .obj_len = o->len,
@@ -110,11 +111,10 @@ static int verify_data(struct check *c, const struct cfs_tier_object *o, size_t 
 static int check_members(struct check *c, uint64_t id, const char *fault)
 {
 	const int count =
-		cfs_meta_blob_objects(c->p->meta, id, 0, c->members, CFS_BLOB_OBJECTS_MAX);
+		cfs_meta_blob_objects(c->shard->meta, id, 0, c->members, CFS_BLOB_OBJECTS_MAX);
 	const bool all = fault;
-	struct s3_range window = { .len = 0 };
+	struct cfs_s3_key_range window = { .len = 0 };
 	uint32_t next_entry = 0;
-	char text[128];
 
 	for (int i = 0; i < count; i++) {
 		const struct cfs_tier_object *o = &c->members[i];
@@ -122,25 +122,24 @@ static int check_members(struct check *c, uint64_t id, const char *fault)
 
 		if (rc && !fault)
 			fault = "has an index that contradicts the metadata";
-		if (!rc && c->p->read_data)
+		if (!rc && c->fsck->params->read_s3)
 			rc = verify_data(c, o, (size_t)(count - i), &window);
 		if (rc && !fault)
 			fault = "has corrupt data";
-		if (s3_is_damage(rc))
+		if (cfs_s3_is_damage(rc))
 			rc = note_unreadable(c, o);
 		if (rc)
 			return rc;
 	}
 	if (count < 0 || !fault)
 		return cfs_min(count, 0);
-	snprintf(text, sizeof(text), "blob %016" PRIx64 " %s", id, fault);
-	c->p->fault(c->p->arg, 0, text);
+	cfs_fsck_report(c->fsck, CFS_FSCK_ERROR, "blob %016" PRIx64 " %s", id, fault);
 	return 0;
 }
 
 static int check_blob(struct check *c, const struct cfs_blob *blob)
 {
-	const struct s3_listed *listed = s3_listing_find(&c->listing, blob->id);
+	const struct cfs_s3_listed *listed = cfs_s3_listing_find(&c->listing, blob->id);
 	char text[64];
 	int rc;
 
@@ -149,10 +148,11 @@ static int check_blob(struct check *c, const struct cfs_blob *blob)
 			 listed->size, blob->size);
 		return check_members(c, blob->id, text);
 	}
-	rc = listed ? take_result(c, s3_bucket_read_index(&c->bucket, listed, &c->index)) : -ENOENT;
+	rc = listed ? take_result(c, cfs_s3_bucket_read_index(&c->bucket, listed, &c->index)) :
+		      -ENOENT;
 	if (!rc)
 		return check_members(c, blob->id, NULL);
-	if (!s3_is_damage(rc))
+	if (!cfs_s3_is_damage(rc))
 		return rc;
 	return check_members(c, blob->id, rc == -ENOENT ? "is missing" : "has a corrupt index");
 }
@@ -160,17 +160,16 @@ static int check_blob(struct check *c, const struct cfs_blob *blob)
 /* A dead blob may have been deleted already. */
 static int check_blobs(struct check *c)
 {
-	uint64_t left = cfs_meta_tier(c->p->meta)->blob_bytes;
-	struct s3_progress progress = { 0 };
+	uint64_t left = cfs_meta_tier(c->shard->meta)->blob_bytes;
 	struct cfs_blob blob = { .id = 0 };
 	int rc = 0;
 
-	while (!rc && (rc = cfs_meta_blobs(c->p->meta, blob.id + 1, &blob, 1)) == 1) {
-		s3_progress(&progress, left);
+	while (!rc && (rc = cfs_meta_blobs(c->shard->meta, blob.id + 1, &blob, 1)) == 1) {
+		c->fsck->params->console->progress(left);
 		rc = blob.list == CFS_BLOBS_DEAD ? 0 : check_blob(c, &blob);
 		left -= cfs_min(left, (uint64_t)blob.size);
 	}
-	s3_progress_end(&progress);
+	c->fsck->params->console->progress_end();
 	return rc;
 }
 
@@ -179,21 +178,21 @@ static int name_file(void *arg, uint64_t ino, const struct cfs_extent *extent)
 	struct check *c = arg;
 	const struct cfs_tier_object key = { .oid = extent->oid };
 	struct cfs_tier_object *const *node = tfind(&key, &c->unreadable, compare_objects);
-	char text[128];
 
 	if (!node || !ino || ino == c->last_ino)
 		return 0;
 	/* A later extent may have no other copy. */
 	if (cfs_is_evicted((*node)->residence))
 		c->last_ino = ino;
-	snprintf(text, sizeof(text), "offset %" PRIu64 ": its data in blob %016" PRIx64 " is %s",
-		 cfs_le64_to_cpu(extent->file_off), (*node)->blob,
-		 c->last_ino == ino ? "damaged" : "damaged; flash has a copy");
-	c->p->fault(c->p->arg, ino, text);
+	cfs_fsck_report(c->fsck, CFS_FSCK_ERROR,
+			"%s, offset %" PRIu64 ": its data in blob %016" PRIx64 " is %s",
+			cfs_fsck_file_name(c->shard, ino), cfs_le64_to_cpu(extent->file_off),
+			(*node)->blob,
+			c->last_ino == ino ? "damaged" : "damaged; flash has a copy");
 	return 0;
 }
 
-int fsck_s3(const struct fsck_s3_params *params, char *err, size_t errlen)
+static int check_bucket(struct cfs_fsck_shard *s, char *err, size_t errlen)
 {
 	struct check *c = calloc(1, sizeof(*c));
 	struct cfs_scoped_bucket scoped;
@@ -203,26 +202,43 @@ int fsck_s3(const struct fsck_s3_params *params, char *err, size_t errlen)
 		snprintf(err, errlen, "out of memory");
 		return -ENOMEM;
 	}
-	c->p = params;
-	rc = s3_bucket_open(&c->bucket, params->options);
+	c->shard = s;
+	c->fsck = s->fsck;
+	rc = cfs_s3_bucket_open(&c->bucket, &s->fsck->config->s3.store);
 	scoped = cfs_s3_shard_bucket(c->bucket.client,
-				     (struct cfs_shard_ref){ params->shard,
-							     cfs_meta_shard_life(params->meta) });
-	if (params->shard)
+				     (struct cfs_shard_ref){ s->id, cfs_meta_shard_life(s->meta) });
+	if (s->id)
 		c->bucket.client = &scoped.bucket;
 	if (!rc)
-		rc = s3_bucket_list(&c->bucket, CFS_S3_BLOB, &c->listing);
+		rc = cfs_s3_bucket_list(&c->bucket, CFS_S3_BLOB, &c->listing);
 	c->request_failed = rc;
 	if (!rc)
 		rc = check_blobs(c);
 	if (!rc && c->unreadable)
-		rc = cfs_meta_walk_extents(params->meta, name_file, c);
+		rc = cfs_meta_walk_extents(s->meta, name_file, c);
 	if (rc)
 		snprintf(err, errlen, "%s", c->request_failed ? c->bucket.why : strerror(-rc));
 	c->bucket.client = scoped.parent;
-	s3_bucket_close(&c->bucket);
+	cfs_s3_bucket_close(&c->bucket);
 	tdestroy(c->unreadable, free);
 	free(c->listing.keys);
 	free(c);
 	return rc;
+}
+
+int cfs_fsck_check_s3(struct cfs_fsck_shard *s)
+{
+	struct cfs_fsck *f = s->fsck;
+	const uint64_t errors = f->totals->findings[CFS_FSCK_ERROR];
+	char err[512] = "the configuration has no [s3] section";
+
+	if (!cfs_meta_tier(s->meta)->blob_bytes || f->params->no_s3)
+		return 0;
+	if (!f->config->s3.enabled || check_bucket(s, err, sizeof(err)))
+		return fsck_fail(f, "cannot check the blobs in S3: %s; --no-s3 skips them", err);
+	if ((f->map || f->config->storage) && f->totals->findings[CFS_FSCK_ERROR] > errors)
+		cfs_fsck_report(f, CFS_FSCK_NOTE,
+				"if other servers have run since this one stopped, they may have "
+				"deleted blobs that it still lists");
+	return 0;
 }

@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: MIT
-/* fsck_shards.c - see fsck_shards.h. */
-#include "fsck_shards.h"
+/*
+ * fsck_shards.c - see fsck_i.h. The metadata of an added shard is rebuilt from its checkpoint and
+ * log in a scratch directory, so the member is not changed.
+ */
+#include "fsck_i.h"
 
 #include "journal_io.h"
 
@@ -14,40 +17,64 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-static void visit(const struct fsck_shards_params *p, struct cfs_store *store, uint32_t member)
+static void report_failure(const struct cfs_fsck_shard *s, const char *why)
 {
-	struct journal_io io = {
-		.loop = p->loop, .store = store, .address = p->cfg->listen, .member = member
+	cfs_fsck_report(s->fsck, CFS_FSCK_ERROR, "metadata of shard %" PRIu32 ": %s", s->id, why);
+}
+
+static void check(struct cfs_fsck_shard *s)
+{
+	int rc = cfs_fsck_check_meta(s);
+
+	if (!rc)
+		rc = cfs_fsck_check_extents(s);
+	if (rc)
+		report_failure(s, strerror(-rc));
+	else if (!s->fsck->s3_rc)
+		s->fsck->s3_rc = cfs_fsck_check_s3(s);
+}
+
+static void visit(struct cfs_fsck *f, struct cfs_store *store, uint32_t member)
+{
+	struct cfs_journal_io io = {
+		.loop = f->loop, .store = store, .address = f->config->listen, .member = member
 	};
-	struct cfs_meta *meta = NULL;
+	struct cfs_fsck_shard s = { .fsck = f, .id = cfs_member_shard(member) };
 	char dir[PATH_MAX];
 	int rc;
 
-	snprintf(dir, sizeof(dir), "%s/fsck", p->cfg->state_dir);
+	snprintf(dir, sizeof(dir), "%s/fsck", f->config->state_dir);
 	rc = mkdir(dir, 0700) && errno != EEXIST ? -errno : cfs_meta_discard(dir);
 	if (rc)
 		snprintf(io.why, sizeof(io.why), "%.400s: %s", dir, strerror(-rc));
-	if (rc || journal_io_open(&io) || journal_io_load(&io, dir, &meta))
-		p->fault(p->arg, cfs_member_shard(member), io.why);
+	if (rc || cfs_journal_io_open(&io) || cfs_journal_io_load(&io, dir, &s.meta))
+		report_failure(&s, io.why);
 	else
-		p->check(p->arg, cfs_member_shard(member), meta);
-	cfs_meta_close(meta);
-	journal_io_close(&io);
+		check(&s);
+	cfs_meta_close(s.meta);
+	cfs_journal_io_close(&io);
 	if (!cfs_meta_discard(dir))
 		rmdir(dir);
 }
 
-void fsck_shards(const struct fsck_shards_params *params, struct cfs_store *store)
+static void visit_store(struct cfs_fsck *f, struct cfs_store *store)
 {
 	uint32_t members[CFS_DISK_VOTE_GROUPS];
 	const unsigned count = cfs_store_journals(store, members);
 	struct cfs_shard_table table;
-	const bool has_table = params->root && !cfs_shard_table_read(params->root, &table);
+	const bool has_table = f->root && !cfs_shard_table_read(f->root, &table);
 
 	for (unsigned i = 0; i < count; i++) {
 		const uint32_t shard = cfs_member_shard(members[i]);
 
 		if (shard && (!has_table || cfs_shard_member(&table.shards[shard], members[i])))
-			visit(params, store, members[i]);
+			visit(f, store, members[i]);
 	}
+}
+
+void cfs_fsck_check_shards(struct cfs_fsck *f)
+{
+	for (unsigned i = 0; i < CFS_NODE_TARGETS_MAX; i++)
+		if (f->stores[i])
+			visit_store(f, f->stores[i]);
 }

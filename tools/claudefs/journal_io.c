@@ -10,19 +10,19 @@
 
 static void on_done(void *arg)
 {
-	((struct journal_io *)arg)->done = true;
+	((struct cfs_journal_io *)arg)->done = true;
 }
 
 static void on_failed(void *arg, int err, const char *why)
 {
 	(void)why;
-	((struct journal_io *)arg)->rc = err;
+	((struct cfs_journal_io *)arg)->rc = err;
 	on_done(arg);
 }
 
 static void on_checkpoint(void *arg, int err, const struct cfs_ckpt_manifest *manifest)
 {
-	struct journal_io *io = arg;
+	struct cfs_journal_io *io = arg;
 
 	if (!err)
 		io->manifest = *manifest;
@@ -31,7 +31,7 @@ static void on_checkpoint(void *arg, int err, const struct cfs_ckpt_manifest *ma
 }
 
 /* Ends when the device has answered. */
-static int await(struct journal_io *io)
+static int await(struct cfs_journal_io *io)
 {
 	int rc;
 
@@ -43,14 +43,14 @@ static int await(struct journal_io *io)
 	return rc;
 }
 
-static int explain(struct journal_io *io, const char *what, int rc)
+static int explain(struct cfs_journal_io *io, const char *what, int rc)
 {
 	if (rc)
 		snprintf(io->why, sizeof(io->why), "%s: %s", what, strerror(-rc));
 	return rc;
 }
 
-static struct cfs_store_stat store_stat(const struct journal_io *io)
+static struct cfs_store_stat store_stat(const struct cfs_journal_io *io)
 {
 	struct cfs_store_stat stat;
 
@@ -58,7 +58,7 @@ static struct cfs_store_stat store_stat(const struct journal_io *io)
 	return stat;
 }
 
-int journal_io_open(struct journal_io *io)
+int cfs_journal_io_open(struct cfs_journal_io *io)
 {
 	static const struct cfs_raft_user user = { .checkpointed = on_done, .failed = on_failed };
 	const int rc =
@@ -75,7 +75,7 @@ int journal_io_open(struct journal_io *io)
 	return rc ? rc : cfs_raft_log_create(&params, &io->log, io->why, sizeof(io->why));
 }
 
-void journal_io_close(struct journal_io *io)
+void cfs_journal_io_close(struct cfs_journal_io *io)
 {
 	cfs_raft_log_destroy(io->log);
 	cfs_journal_close(io->journal);
@@ -84,7 +84,7 @@ void journal_io_close(struct journal_io *io)
 }
 
 /* Stores @meta as a checkpoint or, if it is NULL, writes that of `manifest` to @dir. */
-static int transfer(struct journal_io *io, const char *dir, struct cfs_meta *meta)
+static int transfer(struct cfs_journal_io *io, const char *dir, struct cfs_meta *meta)
 {
 	const struct cfs_store_stat stat = store_stat(io);
 	struct cfs_ckpt_params params = { .clock = cfs_loop_clock(io->loop),
@@ -120,7 +120,7 @@ static int apply(void *meta, uint64_t index, const void *entry, size_t len)
 	return cfs_meta_apply(meta, index, entry, len, NULL, NULL);
 }
 
-int journal_io_load(struct journal_io *io, const char *dir, struct cfs_meta **ret_meta)
+int cfs_journal_io_load(struct cfs_journal_io *io, const char *dir, struct cfs_meta **ret_meta)
 {
 	struct cfs_meta_params params = { .path = dir,
 					  .map_bytes = CFS_GIB,
@@ -154,8 +154,8 @@ int journal_io_load(struct journal_io *io, const char *dir, struct cfs_meta **re
 	return explain(io, "cannot apply the log", rc);
 }
 
-int journal_io_seed(struct journal_io *io, const char *dir, struct cfs_meta *meta,
-		    struct cfs_raft_seed seed)
+int cfs_journal_io_seed(struct cfs_journal_io *io, const char *dir, struct cfs_meta *meta,
+			struct cfs_raft_seed seed)
 {
 	int rc = transfer(io, dir, meta);
 
@@ -167,7 +167,7 @@ int journal_io_seed(struct journal_io *io, const char *dir, struct cfs_meta *met
 	return explain(io, "cannot store the metadata", rc ? rc : await(io));
 }
 
-int journal_io_discard(struct journal_io *io)
+int cfs_journal_io_discard(struct cfs_journal_io *io)
 {
 	const int rc = cfs_raft_log_discard(io->log);
 

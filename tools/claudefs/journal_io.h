@@ -3,15 +3,15 @@
  * journal_io.h - reads and replaces the metadata on a journal target, without a server. Calls block,
  * and return 0 or -errno with one line in `why`.
  */
-#ifndef CFS_TOOLS_JOURNAL_IO_H
-#define CFS_TOOLS_JOURNAL_IO_H
+#ifndef CFS_SERVER_OFFLINE_JOURNAL_IO_H
+#define CFS_SERVER_OFFLINE_JOURNAL_IO_H
 
 #include "ring/loop.h"
 #include "server/raft/checkpoint.h"
 #include "server/raft/raft_salvage.h"
 
 /* The caller sets the first four members, and zeroes the rest. */
-struct journal_io {
+struct cfs_journal_io {
 	struct cfs_loop *loop;
 	struct cfs_store *store;
 	const char *address; /* of the server */
@@ -24,15 +24,15 @@ struct journal_io {
 	char why[512];
 };
 
-int journal_io_open(struct journal_io *io);
+int cfs_journal_io_open(struct cfs_journal_io *io);
 /* Also after a failure to open it. */
-void journal_io_close(struct journal_io *io);
+void cfs_journal_io_close(struct cfs_journal_io *io);
 
 /* Builds the state in the empty directory @dir, from the checkpoint and all entries after it. */
-int journal_io_load(struct journal_io *io, const char *dir, struct cfs_meta **ret_meta);
+int cfs_journal_io_load(struct cfs_journal_io *io, const char *dir, struct cfs_meta **ret_meta);
 /* Makes @meta, which is open in @dir, all that the journal has. @seed has the term and the learners. */
-int journal_io_seed(struct journal_io *io, const char *dir, struct cfs_meta *meta,
-		    struct cfs_raft_seed seed);
-int journal_io_discard(struct journal_io *io);
+int cfs_journal_io_seed(struct cfs_journal_io *io, const char *dir, struct cfs_meta *meta,
+			struct cfs_raft_seed seed);
+int cfs_journal_io_discard(struct cfs_journal_io *io);
 
 #endif

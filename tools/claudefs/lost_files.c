@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT
-/* lost_files.c - see lost_files.h. */
-#include "lost_files.h"
+/* lost_files.c - names the files whose objects are on no target; see offline.h. */
+#include "server/offline/console.h"
 
 #include "base/escape.h"
 #include "server/meta/staged.h"
@@ -8,7 +8,6 @@
 
 #include <errno.h>
 #include <inttypes.h>
-#include <jansson.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -17,12 +16,12 @@
 enum damage { INTACT, UNREACHABLE, LOST };
 
 struct walk {
-	struct lost_files *files;
+	struct cfs_lost_files *files;
 	uint64_t ino;
 	enum damage damage;
 };
 
-int cmd_map_of(struct cfs_meta *meta, struct cfs_map **ret_map)
+int cfs_offline_read_map(struct cfs_meta *meta, struct cfs_map **ret_map)
 {
 	static uint8_t bytes[CFS_BODY_MAX];
 	const char *why;
@@ -32,7 +31,7 @@ int cmd_map_of(struct cfs_meta *meta, struct cfs_map **ret_map)
 	return rc ? rc : cfs_map_decode(bytes, len, ret_map, &why);
 }
 
-int lost_files_add(struct lost_files *l, const struct cfs_oid *stored)
+int cfs_lost_files_add(struct cfs_lost_files *l, const struct cfs_oid *stored)
 {
 	if (l->count == l->capacity) {
 		const size_t capacity = l->capacity ? 2 * l->capacity : 1024;
@@ -47,7 +46,7 @@ int lost_files_add(struct lost_files *l, const struct cfs_oid *stored)
 	return 0;
 }
 
-void lost_files_free(struct lost_files *l)
+void cfs_lost_files_free(struct cfs_lost_files *l)
 {
 	free(l->stored);
 }
@@ -67,7 +66,7 @@ static bool is_in_bucket(struct cfs_meta *meta, const struct cfs_oid *oid)
 }
 
 /* Replicas count on any target, because recovery finds them there. */
-static enum damage examine(const struct lost_files *l, const struct cfs_extent *extent)
+static enum damage examine(const struct cfs_lost_files *l, const struct cfs_extent *extent)
 {
 	struct cfs_placement group;
 	uint32_t found = 0, hidden = 0;
@@ -95,7 +94,7 @@ static void finish_file(const struct walk *w)
 {
 	const char *state = w->damage == LOST ? "lost" : "unreachable";
 	char path[PATH_MAX], text[4 * PATH_MAX];
-	struct lost_files *l = w->files;
+	struct cfs_lost_files *l = w->files;
 	int rc;
 
 	if (w->damage == INTACT)
@@ -106,12 +105,10 @@ static void finish_file(const struct walk *w)
 	cfs_escape(path, text, sizeof(text));
 	l->lost += w->damage == LOST;
 	l->unreachable += w->damage == UNREACHABLE;
-	if (l->rows)
-		json_array_append_new(l->rows,
-				      json_pack("{s:I, s:s, s:s?}", "inode", (json_int_t)w->ino,
-						"state", state, "path", rc ? NULL : text));
+	if (l->found)
+		l->found(l->arg, &(struct cfs_lost_file){ w->ino, state, text, !rc });
 	else
-		printf("%s: %s\n", state, text);
+		cfs_console_say(l->console, "%s: %s", state, text);
 }
 
 /* Deleted files have inode 0. */
@@ -131,7 +128,7 @@ static int visit(void *arg, uint64_t ino, const struct cfs_extent *extent)
 	return 0;
 }
 
-int lost_files_report(struct lost_files *l)
+int cfs_lost_files_report(struct cfs_lost_files *l)
 {
 	struct walk w = { .files = l };
 	int rc;

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: MIT
-/* new_target.c - see new_target.h. */
-#include "new_target.h"
+/* new_target.c - checks and formats a new target; see offline.h. */
+#include "server/offline/console.h"
 
 #include "base/file.h"
-#include "cmd.h"
+#include "base/size.h"
 #include "dev/holds.h"
 #include "dev/nvme.h"
 #include "ring/loop.h"
@@ -15,24 +15,26 @@
 #include <glob.h>
 #include <libgen.h>
 #include <linux/loop.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/random.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
 #define SIZE_MIN (256 * CFS_MIB)
 #define LOOP_ENTRIES 64u
 #define LABEL_BYTES (1u << 20) /* what cfs_dev_holds() examines at the start of a device */
 
-int cmd_new_uuid(const char *verb, uint8_t uuid[16])
+int cfs_offline_new_uuid(const struct cfs_console *console, uint8_t uuid[16])
 {
 	if (getrandom(uuid, 16, 0) != 16)
-		return cmd_fail(CMD_FAIL, verb, "no random numbers: %s", strerror(errno));
+		return cfs_console_fail(console, "no random numbers: %s", strerror(errno));
 	uuid[6] = (uuid[6] & 0x0f) | 0x40; /* RFC 4122, version 4 */
 	uuid[8] = (uuid[8] & 0x3f) | 0x80;
-	return CMD_OK;
+	return 0;
 }
 
 static int create_sparse(const char *path, uint64_t size)
@@ -96,14 +98,14 @@ static bool would_be_in_dev(const char *path)
 }
 
 /* A loop device takes no lock on its file. */
-static int check_no_loop(const struct cmd_target *t)
+static int check_no_loop(const struct cfs_new_target *t)
 {
 	struct stat st;
 	glob_t loops;
-	int rc = CMD_OK;
+	int rc = 0;
 
 	if (stat(t->path, &st) || !S_ISREG(st.st_mode) || glob("/dev/loop[0-9]*", 0, NULL, &loops))
-		return CMD_OK;
+		return 0;
 	for (size_t i = 0; !rc && i < loops.gl_pathc; i++) {
 		const int fd = open(loops.gl_pathv[i], O_RDONLY | O_CLOEXEC | O_NONBLOCK);
 		struct loop_info64 info = { 0 };
@@ -112,80 +114,82 @@ static int check_no_loop(const struct cmd_target *t)
 			continue;
 		if (!ioctl(fd, LOOP_GET_STATUS64, &info) && info.lo_device == st.st_dev &&
 		    info.lo_inode == st.st_ino)
-			rc = cmd_fail(CMD_FAIL, t->verb, "%s: is in use by %s", t->path,
-				      loops.gl_pathv[i]);
+			rc = cfs_console_fail(t->console, "%s: is in use by %s", t->path,
+					      loops.gl_pathv[i]);
 		close(fd);
 	}
 	globfree(&loops);
 	return rc;
 }
 
-static int create_if_absent(struct cmd_target *t, uint64_t size)
+static int create_if_absent(struct cfs_new_target *t, uint64_t size)
 {
 	char human[32];
 	struct stat st;
 	int rc;
 
 	if (cfs_dev_is_nvme(t->path))
-		return size ? cmd_fail(CMD_USAGE, t->verb, "--size: %s has the size it has",
-				       t->path) :
-			      CMD_OK;
+		return size ? cfs_console_fail_usage(t->console, "--size: %s has the size it has",
+						     t->path) :
+			      0;
 	if (!stat(t->path, &st)) {
 		if (size && S_ISREG(st.st_mode) && (uint64_t)st.st_size != size)
-			return cmd_fail(CMD_FAIL, t->verb,
-					"%s exists with %s, not the --size given: remove it first",
-					t->path,
-					cmd_human((uint64_t)st.st_size, human, sizeof(human)));
-		return CMD_OK;
+			return cfs_console_fail(
+				t->console,
+				"%s exists with %s, not the --size given: remove it first", t->path,
+				cfs_size_text((uint64_t)st.st_size, human, sizeof(human)));
+		return 0;
 	}
 	if (errno != ENOENT)
-		return cmd_fail(CMD_FAIL, t->verb, "%s: %s", t->path, strerror(errno));
+		return cfs_console_fail(t->console, "%s: %s", t->path, strerror(errno));
 	if (would_be_in_dev(t->path))
-		return cmd_fail(CMD_FAIL, t->verb, "%s: no such device", t->path);
+		return cfs_console_fail(t->console, "%s: no such device", t->path);
 	if (!size)
-		return cmd_fail(CMD_FAIL, t->verb, "%s does not exist: --size makes a sparse file",
-				t->path);
+		return cfs_console_fail(t->console, "%s does not exist: --size makes a sparse file",
+					t->path);
 	if (size < SIZE_MIN)
-		return cmd_fail(CMD_USAGE, t->verb, "--size: a target needs at least %llu MiB",
-				(unsigned long long)(SIZE_MIN / CFS_MIB));
+		return cfs_console_fail_usage(t->console,
+					      "--size: a target needs at least %llu MiB",
+					      (unsigned long long)(SIZE_MIN / CFS_MIB));
 	rc = create_sparse(t->path, size);
 	if (rc)
-		return cmd_fail(CMD_FAIL, t->verb, "%s: cannot create: %s", t->path, strerror(-rc));
+		return cfs_console_fail(t->console, "%s: cannot create: %s", t->path,
+					strerror(-rc));
 	t->created = true;
-	return CMD_OK;
+	return 0;
 }
 
-int cmd_target_check_empty(const struct cmd_target *t)
+int cfs_new_target_check_empty(const struct cfs_new_target *t)
 {
 	char what[160];
 	const int rc = cfs_dev_holds(t->dev, what, sizeof(what));
 
 	if (rc < 0)
-		return cmd_fail(CMD_FAIL, t->verb, "%s: cannot read: %s", t->path, strerror(-rc));
+		return cfs_console_fail(t->console, "%s: cannot read: %s", t->path, strerror(-rc));
 	if (rc)
-		return cmd_fail(CMD_FAIL, t->verb, "%s holds %s: --force overwrites it", t->path,
-				what);
-	return CMD_OK;
+		return cfs_console_fail(t->console, "%s holds %s: --force overwrites it", t->path,
+					what);
+	return 0;
 }
 
-static int check_device(const struct cmd_target *t, bool force)
+static int check_device(const struct cfs_new_target *t, bool force)
 {
 	const struct cfs_dev_info *info = &t->dev->info;
 
 	if (info->size_bytes < SIZE_MIN)
-		return cmd_fail(CMD_FAIL, t->verb,
-				"%s: too small (%llu bytes): a target needs %llu MiB", t->path,
-				(unsigned long long)info->size_bytes,
-				(unsigned long long)(SIZE_MIN / CFS_MIB));
+		return cfs_console_fail(t->console,
+					"%s: too small (%llu bytes): a target needs %llu MiB",
+					t->path, (unsigned long long)info->size_bytes,
+					(unsigned long long)(SIZE_MIN / CFS_MIB));
 	/* An object is at most half a zone, and clients write objects of 4 MiB. */
 	if (info->flags & CFS_DEV_F_ZONED && info->zone_capacity < 2ull * CFS_OBJECT_MAX)
-		return cmd_fail(CMD_FAIL, t->verb,
-				"%s: zones of %llu KiB: files need zones of 8 MiB or more", t->path,
-				(unsigned long long)info->zone_capacity / 1024);
-	return force ? CMD_OK : cmd_target_check_empty(t);
+		return cfs_console_fail(t->console,
+					"%s: zones of %llu KiB: files need zones of 8 MiB or more",
+					t->path, (unsigned long long)info->zone_capacity / 1024);
+	return force ? 0 : cfs_new_target_check_empty(t);
 }
 
-int cmd_target_open(struct cmd_target *t, uint64_t size, bool force)
+int cfs_new_target_open(struct cfs_new_target *t, uint64_t size, bool force)
 {
 	int rc = create_if_absent(t, size);
 
@@ -195,20 +199,20 @@ int cmd_target_open(struct cmd_target *t, uint64_t size, bool force)
 		return rc;
 	rc = cfs_dev_loop_create(LOOP_ENTRIES, &t->path, 1, &t->loop);
 	if (rc)
-		return cmd_fail(CMD_FAIL, t->verb, "io_uring: %s", strerror(-rc));
+		return cfs_console_fail(t->console, "io_uring: %s", strerror(-rc));
 	rc = cfs_dev_open(t->loop, t->path, 0, &t->dev);
 	if (rc == -EBUSY)
-		return cmd_fail(CMD_FAIL, t->verb,
-				"%s: is in use, mounted or held by another process", t->path);
+		return cfs_console_fail(
+			t->console, "%s: is in use, mounted or held by another process", t->path);
 	if (rc == -ENODEV && cfs_dev_is_nvme(t->path))
-		return cmd_fail(CMD_FAIL, t->verb, "%s: no such NVMe namespace here", t->path);
+		return cfs_console_fail(t->console, "%s: no such NVMe namespace here", t->path);
 	if (rc)
-		return cmd_fail(CMD_FAIL, t->verb, "%s: %s", t->path, strerror(-rc));
+		return cfs_console_fail(t->console, "%s: %s", t->path, strerror(-rc));
 	stable_name(t->path, t->name, sizeof(t->name));
 	return check_device(t, force);
 }
 
-int cmd_target_format(struct cmd_target *t, const uint8_t cluster[16], uint32_t id)
+int cfs_new_target_format(struct cfs_new_target *t, const uint8_t cluster[16], uint32_t id)
 {
 	struct cfs_format_params params = { .target_id = id };
 	char why[256] = "";
@@ -220,18 +224,10 @@ int cmd_target_format(struct cmd_target *t, const uint8_t cluster[16], uint32_t 
 	params.label_time_ns = (uint64_t)now.tv_sec * CFS_NSEC_PER_SEC + (uint64_t)now.tv_nsec;
 	rc = cfs_store_format(t->dev, &params, why, sizeof(why));
 	if (rc)
-		return cmd_fail(CMD_FAIL, t->verb, "%s: %s", t->path, why[0] ? why : strerror(-rc));
+		return cfs_console_fail(t->console, "%s: %s", t->path,
+					why[0] ? why : strerror(-rc));
 	t->formatted = true;
-	return CMD_OK;
-}
-
-void cmd_target_print(const struct cmd_target *t, const uint8_t cluster[16], uint32_t id)
-{
-	char uuid[37], human[32];
-
-	cmd_print_uuid(uuid, cluster);
-	printf("%s: target %u of cluster %s, %s\n", t->name, id, uuid,
-	       cmd_human(t->dev->info.size_bytes, human, sizeof(human)));
+	return 0;
 }
 
 static bool erase_label(struct cfs_dev *dev)
@@ -248,10 +244,10 @@ static bool erase_label(struct cfs_dev *dev)
 	return erased;
 }
 
-void cmd_target_close(struct cmd_target *t, bool undo)
+void cfs_new_target_close(struct cfs_new_target *t, bool undo)
 {
 	if (undo && t->formatted && !t->created && !erase_label(t->dev))
-		cmd_fail(CMD_FAIL, t->verb, "%s stays formatted: retry with --force", t->path);
+		cfs_console_warn(t->console, "%s stays formatted: retry with --force", t->path);
 	cfs_dev_close(t->dev);
 	cfs_loop_destroy(t->loop);
 	if (undo && t->created)

@@ -22,7 +22,4 @@ int cmd_cluster_rejoin(const struct recover_options *options);
 int cmd_cluster_accept(const char *server, const struct recover_options *options);
 int cmd_meta_restore(const struct recover_options *options, const char *path);
 
-/* "2027-03-01 12:00:00 UTC" */
-const char *recover_time_text(uint64_t time_ns, char text[32]);
-
 #endif

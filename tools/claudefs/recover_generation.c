@@ -2,8 +2,8 @@
 /* recover_generation.c - see recover_i.h. */
 #include "recover_i.h"
 
+#include "base/escape.h"
 #include "blob_match.h"
-#include "lost_files.h"
 #include "server/cluster/map/map.h"
 #include "server/meta/generation.h"
 #include "server/meta/history.h"
@@ -22,57 +22,60 @@
 #define JUMP_RANDOM 4096u
 #define CLOCK_POLL_US 100000u
 
-static int fail_state(const struct recover *r, int rc)
+static int fail_state(const struct cfs_recover *r, int rc)
 {
 	return recover_fail(r, "cannot convert the metadata: %s", strerror(-rc));
 }
 
+struct examination {
+	const struct cfs_recover *recover;
+	bool printed;
+};
+
 static void print_first_fault(void *arg, const char *finding)
 {
-	bool *printed = arg;
+	struct examination *e = arg;
+	char text[PATH_MAX];
 
-	if (*printed)
-		return;
-	*printed = true;
-	fputs("The metadata is inconsistent: ", stdout);
-	cmd_print_text(finding);
-	putchar('\n');
+	if (!e->printed)
+		recover_say(e->recover, "The metadata is inconsistent: %s",
+			    cfs_escape(finding, text, sizeof(text)));
+	e->printed = true;
 }
 
-int recover_examine(struct recover *r, struct cfs_meta *meta)
+int cfs_recover_examine(struct cfs_recover *r, struct cfs_meta *meta)
 {
 	struct cfs_map *map;
-	bool printed = false;
 	int rc;
 
-	if (!r->shard && cfs_meta_level(meta) < CFS_LEVEL_MAX && !r->options->finalize)
+	if (!r->shard && cfs_meta_level(meta) < CFS_LEVEL_MAX && !r->params->finalize)
 		return recover_fail(r, "the metadata is from before 'claudefs cluster finalize': "
 				       "upgrade or stop all nodes of older releases, and add "
 				       "--finalize");
-	rc = cfs_meta_check(meta, false, print_first_fault, &printed);
+	rc = cfs_meta_check(meta, false, print_first_fault, &(struct examination){ .recover = r });
 	if (rc > 0)
-		printf("It has %d such faults, which a recovery keeps.\n", rc);
+		recover_say(r, "It has %d such faults, which a recovery keeps.", rc);
 	if (rc >= 0 && r->shard)
 		return cfs_meta_shard_life(meta) ?
-			       CMD_OK :
+			       0 :
 			       recover_fail(r, "this copy of the shard is empty: use another");
 	if (rc >= 0)
-		rc = cmd_map_of(meta, &map);
+		rc = cfs_offline_read_map(meta, &map);
 	if (rc)
 		return fail_state(r, rc);
-	recover_offer_map(r, map);
+	cfs_recover_offer_map(r, map);
 	cfs_map_put(map);
-	recover_note_mark(r, 0, cfs_meta_time_ns(meta), 0);
+	cfs_recover_note_mark(r, 0, cfs_meta_time_ns(meta), 0);
 	if (!r->map)
 		return recover_fail(r,
 				    "in this metadata, target %" PRIu32
 				    " does not have the journal of a metadata server: use a server "
 				    "that it knows",
 				    r->journal_disk->peek.target_id);
-	return CMD_OK;
+	return 0;
 }
 
-bool recover_is_unused(const struct recover *r)
+bool cfs_recover_is_unused(const struct cfs_recover *r)
 {
 	struct cfs_raft_stat log;
 
@@ -82,12 +85,12 @@ bool recover_is_unused(const struct recover *r)
 }
 
 /* Repeating a recovery must not make it replace a rival that neither run has seen. */
-static uint32_t newest_used_generation(const struct recover *r)
+static uint32_t newest_used_generation(const struct cfs_recover *r)
 {
 	struct cfs_raft_stat log;
 
 	cfs_raft_log_stat(r->journal.log, &log);
-	if (!recover_is_unused(r) || !r->stored.meta ||
+	if (!cfs_recover_is_unused(r) || !r->stored.meta ||
 	    r->generation != cfs_generation_of(log.last_term))
 		return r->generation;
 	return cfs_max(r->generation_before,
@@ -95,7 +98,7 @@ static uint32_t newest_used_generation(const struct recover *r)
 }
 
 /* Metadata servers take turns, so that no two choose the same number. */
-static uint64_t next_turn(const struct recover *r, uint64_t from)
+static uint64_t next_turn(const struct cfs_recover *r, uint64_t from)
 {
 	uint32_t servers = 1, rank = 0;
 
@@ -116,7 +119,8 @@ static uint64_t age_s(struct cfs_meta *meta, uint64_t time_ns)
  * The command waits for its second, so that any later recovery gets a higher number. If the cluster
  * is far ahead of the clock, either may be wrong, and a random jump keeps clear of unknown numbers.
  */
-static int choose_number(const struct recover *r, struct cfs_meta *meta, struct cfs_generation *g)
+static int choose_number(const struct cfs_recover *r, struct cfs_meta *meta,
+			 struct cfs_generation *g)
 {
 	struct cfs_clock *clock = cfs_loop_clock(r->loop);
 	const uint64_t now_s = age_s(meta, cfs_clock_real_ns(clock));
@@ -128,9 +132,11 @@ static int choose_number(const struct recover *r, struct cfs_meta *meta, struct 
 	if (cfs_max(number, seen_s) > now_s + CLOCK_SLACK_S ||
 	    cfs_clock_real_ns(clock) < cfs_meta_founded_ns(meta)) {
 		if (seen_s > now_s + CLOCK_SLACK_S)
-			printf("The cluster has seen the time %s, which is ahead of this machine's "
-			       "clock. If this clock is wrong, correct it first.\n",
-			       recover_time_text(r->mark.time_ns, text));
+			recover_say(
+				r,
+				"The cluster has seen the time %s, which is ahead of this machine's "
+				"clock. If this clock is wrong, correct it first.",
+				cfs_offline_time_text(r->mark.time_ns, text));
 		number = cfs_max(number, cfs_min(seen_s, (uint64_t)INT32_MAX));
 		number = next_turn(r, number + JUMP_MIN + clock->ops->random(clock) % JUMP_RANDOM);
 	} else {
@@ -142,14 +148,15 @@ static int choose_number(const struct recover *r, struct cfs_meta *meta, struct 
 	}
 	if (number >= UINT32_MAX)
 		return recover_fail(r, "this machine's clock shows %s: correct it",
-				    recover_time_text(cfs_clock_real_ns(clock), text));
+				    cfs_offline_time_text(cfs_clock_real_ns(clock), text));
 	g->number = (uint32_t)number;
 	g->time_ns = cfs_max(cfs_clock_real_ns(clock), cfs_meta_time_ns(meta) + 1);
-	return CMD_OK;
+	return 0;
 }
 
 /* A shard that is added in this second starts at the next one. */
-static int choose_shard_number(struct recover *r, struct cfs_meta *meta, struct cfs_generation *g)
+static int choose_shard_number(struct cfs_recover *r, struct cfs_meta *meta,
+			       struct cfs_generation *g)
 {
 	const uint64_t now_ns = cfs_clock_real_ns(cfs_loop_clock(r->loop));
 	uint64_t number;
@@ -161,11 +168,11 @@ static int choose_shard_number(struct recover *r, struct cfs_meta *meta, struct 
 	if (number >= UINT32_MAX)
 		return recover_fail(r, "this machine's clock is wrong: correct it");
 	r->generation = g->number = (uint32_t)number;
-	return CMD_OK;
+	return 0;
 }
 
 /* Any group may have changed in the part of the history that is lost. */
-static int renew_map(struct recover *r, uint32_t generation)
+static int renew_map(struct cfs_recover *r, uint32_t generation)
 {
 	struct cfs_map *map = cfs_map_copy(r->map);
 
@@ -179,25 +186,25 @@ static int renew_map(struct recover *r, uint32_t generation)
 			map->nodes[i].leaving = false;
 	cfs_map_put(r->map);
 	r->map = map;
-	return CMD_OK;
+	return 0;
 }
 
 /* Objects may have been uploaded or repacked since. Newest first: the last upload was committed. */
-static int match_blobs(const struct recover *r, const struct blob_match *match)
+static int match_blobs(const struct cfs_recover *r, const struct cfs_blob_match *match)
 {
-	int rc = blob_mark_missing(match);
+	int rc = cfs_blob_mark_missing(match);
 
 	if (rc)
 		return fail_state(r, rc);
 	for (size_t i = match->blobs->count; !rc && i-- > 0;)
-		rc = blob_adopt(match, &match->blobs->keys[i]);
+		rc = cfs_blob_adopt(match, &match->blobs->keys[i]);
 	return rc;
 }
 
-static int begin(struct recover *r, const struct blob_match *match)
+static int begin(struct cfs_recover *r, const struct cfs_blob_match *match)
 {
-	struct cfs_generation g = { .tier_epoch =
-					    blob_last_epoch(match->blobs) + BLOB_EPOCH_MARGIN };
+	struct cfs_generation g = { .tier_epoch = cfs_blob_last_epoch(match->blobs) +
+						  CFS_BLOB_EPOCH_MARGIN };
 	const uint32_t replaced = r->shard ? 0 : newest_used_generation(r);
 	int rc;
 
@@ -205,29 +212,29 @@ static int begin(struct recover *r, const struct blob_match *match)
 		return recover_fail(r, "the bucket has a key whose id no cluster can have given");
 	if (r->shard ? choose_shard_number(r, match->meta, &g) :
 		       choose_number(r, match->meta, &g) || renew_map(r, g.number))
-		return CMD_FAIL;
+		return CFS_OFFLINE_FAILED;
 	g.map = r->shard ? NULL : r->map;
 	g.replaced = replaced;
 	rc = cfs_meta_begin_generation(match->meta, &g);
 	if (rc)
 		return fail_state(r, rc);
-	return match->bucket ? match_blobs(r, match) : CMD_OK;
+	return match->bucket ? match_blobs(r, match) : 0;
 }
 
-int recover_begin_generation(struct recover *r, struct cfs_meta *meta)
+int cfs_recover_begin_generation(struct cfs_recover *r, struct cfs_meta *meta)
 {
-	struct s3_listing blobs = { 0 };
-	struct s3_bucket bucket = { 0 }, scoped = { 0 };
+	struct cfs_s3_listing blobs = { 0 };
+	struct cfs_s3_bucket bucket = { 0 }, scoped = { 0 };
 	struct cfs_scoped_bucket scope;
-	struct blob_match match = {
-		.verb = r->verb, .meta = meta, .blobs = &blobs, .keep_flash = true
+	struct cfs_blob_match match = {
+		.console = r->params->console, .meta = meta, .blobs = &blobs, .keep_flash = true
 	};
 	int rc;
 
-	if (!cfs_meta_tier(meta)->epoch || !r->config.s3.enabled || r->options->no_s3)
+	if (!cfs_meta_tier(meta)->epoch || !r->config->s3.enabled || r->params->no_s3)
 		return begin(r, &match);
 	match.bucket = &bucket;
-	rc = s3_bucket_open(&bucket, &r->config.s3.store);
+	rc = cfs_s3_bucket_open(&bucket, &r->config->s3.store);
 	if (!rc && r->shard) {
 		scope = cfs_s3_shard_bucket(bucket.client,
 					    (struct cfs_shard_ref){ r->shard,
@@ -235,17 +242,17 @@ int recover_begin_generation(struct recover *r, struct cfs_meta *meta)
 		scoped.client = &scope.bucket;
 		match.bucket = &scoped;
 	}
-	if (rc || s3_bucket_list(match.bucket, CFS_S3_BLOB, &blobs))
+	if (rc || cfs_s3_bucket_list(match.bucket, CFS_S3_BLOB, &blobs))
 		rc = recover_fail(r, "%s; --no-s3 goes on without the bucket", match.bucket->why);
 	else
 		rc = begin(r, &match);
-	s3_bucket_close(&bucket);
+	cfs_s3_bucket_close(&bucket);
 	free(blobs.keys);
 	return rc;
 }
 
 /* The other metadata servers become learners, so that they can return under their old ids. */
-int recover_store(struct recover *r, const struct recover_state *state)
+int cfs_recover_store(struct cfs_recover *r, const struct cfs_recover_state *state)
 {
 	struct cfs_raft_member learners[CFS_RAFT_SERVERS_MAX - 1];
 	struct cfs_raft_seed seed = {
@@ -256,20 +263,25 @@ int recover_store(struct recover *r, const struct recover_state *state)
 	for (const struct cfs_map_node *node = r->map->nodes;
 	     node < r->map->nodes + r->map->n_nodes; node++)
 		if (node->metadata && node->id != r->journal_disk->peek.target_id &&
-		    strcmp(node->addr, r->config.advertise) != 0 &&
+		    strcmp(node->addr, r->config->advertise) != 0 &&
 		    seed.n_learners < CFS_ARRAY_SIZE(learners))
 			learners[seed.n_learners++] =
 				(struct cfs_raft_member){ (uint64_t)node->id + 1, node->addr };
-	if (journal_io_seed(&r->journal, state->dir, state->meta, seed))
+	if (cfs_journal_io_seed(&r->journal, state->dir, state->meta, seed))
 		return recover_fail(r, "%s: %s", r->journal_disk->path, r->journal.why);
-	puts("Done. Start this server and the storage nodes.");
+	recover_say(r, "Done. Start this server and the storage nodes.");
 	if (seed.n_learners)
-		puts("Run 'claudefs cluster rejoin' on each other metadata server that still has "
-		     "its journal, and start those too.");
-	if (r->config.tls)
-		puts("This server may have missed a revocation: run 'claudefs cert publish' where the "
-		     "CA is, as soon as it runs.");
-	puts("No data is deleted until you have checked the files and run 'claudefs cluster "
-	     "accept'.");
-	return CMD_OK;
+		recover_say(
+			r,
+			"Run 'claudefs cluster rejoin' on each other metadata server that still has "
+			"its journal, and start those too.");
+	if (r->config->tls)
+		recover_say(
+			r,
+			"This server may have missed a revocation: run 'claudefs cert publish' where the "
+			"CA is, as soon as it runs.");
+	recover_say(r,
+		    "No data is deleted until you have checked the files and run 'claudefs cluster "
+		    "accept'.");
+	return 0;
 }

@@ -2,9 +2,7 @@
 /* recover_server.c - see recover_i.h. */
 #include "recover_i.h"
 
-#include "access.h"
 #include "fsck_node.h"
-#include "lost_files.h"
 #include "server/cluster/nodes/fence.h"
 #include "server/cluster/nodes/mark_file.h"
 #include "server/meta/file.h"
@@ -20,26 +18,27 @@
 #define LIST_BATCH 1024u
 #define RING_ENTRIES 256u
 
-static int fail_directory(const struct recover *r, int error)
+static int fail_directory(const struct cfs_recover *r, int error)
 {
-	return recover_fail(r, "state directory %s: %s", r->config.state_dir, strerror(error));
+	return recover_fail(r, "state directory %s: %s", r->config->state_dir, strerror(error));
 }
 
-static int lock_directory(struct recover *r)
+static int lock_directory(struct cfs_recover *r)
 {
-	r->made_state_dir = !mkdir(r->config.state_dir, 0700);
+	r->made_state_dir = !mkdir(r->config->state_dir, 0700);
 	if (!r->made_state_dir && errno != EEXIST)
 		return fail_directory(r, errno);
-	r->state_fd = open(r->config.state_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	r->state_fd = open(r->config->state_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	if (r->state_fd < 0)
 		return fail_directory(r, errno);
 	if (flock(r->state_fd, LOCK_EX | LOCK_NB))
 		return recover_fail(r, "state directory %s is in use: stop the server first",
-				    r->config.state_dir);
-	return CMD_OK;
+				    r->config->state_dir);
+	return 0;
 }
 
-void recover_note_mark(struct recover *r, uint64_t index, uint64_t time_ns, uint32_t generation)
+void cfs_recover_note_mark(struct cfs_recover *r, uint64_t index, uint64_t time_ns,
+			   uint32_t generation)
 {
 	r->mark.index = cfs_max(r->mark.index, index);
 	r->mark.time_ns = cfs_max(r->mark.time_ns, time_ns);
@@ -49,7 +48,7 @@ void recover_note_mark(struct recover *r, uint64_t index, uint64_t time_ns, uint
 	r->generation = cfs_max(r->generation, generation);
 }
 
-static void note_own_marks(struct recover *r)
+static void note_own_marks(struct cfs_recover *r)
 {
 	const uint8_t *cluster = r->journal_disk->peek.cluster;
 	const struct cfs_mark stored = cfs_mark_file_read(r->state_fd, cluster);
@@ -60,16 +59,16 @@ static void note_own_marks(struct recover *r)
 		if (d->error || !label->mark.founded_ns)
 			continue;
 		r->mark.founded_ns = label->mark.founded_ns;
-		recover_note_mark(r, label->mark.index, label->mark.time_ns, label->generation);
+		cfs_recover_note_mark(r, label->mark.index, label->mark.time_ns, label->generation);
 	}
 	if (stored.founded_ns == r->mark.founded_ns)
-		recover_note_mark(r, stored.index, stored.time_ns, 0);
-	recover_note_mark(r, 0, 0, cfs_fence_read(r->state_fd, cluster));
+		cfs_recover_note_mark(r, stored.index, stored.time_ns, 0);
+	cfs_recover_note_mark(r, 0, 0, cfs_fence_read(r->state_fd, cluster));
 }
 
-static int read_labels(struct recover *r)
+static int read_labels(struct cfs_recover *r)
 {
-	const struct cfs_config *c = &r->config;
+	const struct cfs_config *c = r->config;
 	struct cfs_raft_member members[CFS_NODE_MEMBERS_MAX];
 	const struct cfs_node_params params = { .advertise = c->advertise,
 						.members = members,
@@ -102,35 +101,21 @@ static int read_labels(struct recover *r)
 		return recover_fail(r, "%s", why);
 	r->journal_disk = &r->disks.items[rc];
 	note_own_marks(r);
-	return CMD_OK;
+	return 0;
 }
 
-int recover_open(struct recover *r)
+int cfs_recover_open(struct cfs_recover *r)
 {
-	const char *path = r->options->config ? r->options->config : CMD_DEFAULT_CONFIG;
-	char why[512];
 	int rc;
 
-	r->state_fd = -1;
-	umask(077);
-	setvbuf(stdout, NULL, _IOLBF, 0);
-	cfs_log_init("claudefs", NULL, CFS_LOG_ERR);
-	if (cfs_config_init(&r->config))
-		return recover_fail(r, "out of memory");
-	if (cfs_config_read(&r->config, path, why, sizeof(why)) ||
-	    cfs_config_check(&r->config, why, sizeof(why)))
-		return recover_fail(r, "%s", why);
-	if (r->config.storage && !r->shard)
-		return recover_fail(r, "%s is for a storage node: run this on a metadata server",
-				    path);
-	if (cmd_use_tls(r->verb, r->config.tls) || lock_directory(r))
-		return CMD_FAIL;
-	rc = cfs_dev_loop_create(RING_ENTRIES, (const char *const *)r->config.targets,
+	if (lock_directory(r))
+		return CFS_OFFLINE_FAILED;
+	rc = cfs_dev_loop_create(RING_ENTRIES, (const char *const *)r->config->targets,
 				 CFS_NODE_TARGETS_MAX, &r->loop);
 	return rc ? recover_fail(r, "io_uring: %s", strerror(-rc)) : read_labels(r);
 }
 
-int recover_open_store(struct recover *r, size_t index, char *why, size_t len)
+int cfs_recover_open_store(struct cfs_recover *r, size_t index, char *why, size_t len)
 {
 	const struct cfs_store_params params = { .dev = r->devs[index],
 						 .clock = cfs_loop_clock(r->loop) };
@@ -138,18 +123,18 @@ int recover_open_store(struct recover *r, size_t index, char *why, size_t len)
 	return r->stores[index] ? 0 : cfs_store_open(&params, &r->stores[index], why, len);
 }
 
-int recover_open_journal(struct recover *r)
+int cfs_recover_open_journal(struct cfs_recover *r)
 {
 	const size_t index = (size_t)(r->journal_disk - r->disks.items);
-	struct journal_io *io = &r->journal;
+	struct cfs_journal_io *io = &r->journal;
 	struct cfs_raft_stat log;
 	int rc;
 
-	*io = (struct journal_io){ .loop = r->loop, .address = r->config.advertise };
-	rc = recover_open_store(r, index, io->why, sizeof(io->why));
+	*io = (struct cfs_journal_io){ .loop = r->loop, .address = r->config->advertise };
+	rc = cfs_recover_open_store(r, index, io->why, sizeof(io->why));
 	io->store = r->stores[index];
 	if (!rc)
-		rc = journal_io_open(io);
+		rc = cfs_journal_io_open(io);
 	if (rc)
 		return recover_fail(r,
 				    "%s: %s; a disk with a damaged journal must be replaced by one "
@@ -158,25 +143,25 @@ int recover_open_journal(struct recover *r)
 				    r->journal_disk->path, io->why[0] ? io->why : strerror(-rc),
 				    r->journal_disk->peek.target_id);
 	cfs_raft_log_stat(io->log, &log);
-	recover_note_mark(r, 0, 0, cfs_generation_of(log.term));
-	return CMD_OK;
+	cfs_recover_note_mark(r, 0, 0, cfs_generation_of(log.term));
+	return 0;
 }
 
-int recover_make_dir(struct recover *r, struct recover_state *state, const char *name)
+int cfs_recover_make_dir(struct cfs_recover *r, struct cfs_recover_state *state, const char *name)
 {
 	char dir[sizeof(state->dir)];
 	int rc;
 
-	if ((size_t)snprintf(dir, sizeof(dir), "%s/%s", r->config.state_dir, name) >= sizeof(dir))
+	if ((size_t)snprintf(dir, sizeof(dir), "%s/%s", r->config->state_dir, name) >= sizeof(dir))
 		return fail_directory(r, ENAMETOOLONG);
 	if (mkdir(dir, 0700) && errno != EEXIST)
 		return fail_directory(r, errno);
 	memcpy(state->dir, dir, sizeof(dir));
 	rc = cfs_meta_discard(dir);
-	return rc ? fail_directory(r, -rc) : CMD_OK;
+	return rc ? fail_directory(r, -rc) : 0;
 }
 
-static int list_store(struct cfs_store *store, struct lost_files *files)
+static int list_store(struct cfs_store *store, struct cfs_lost_files *files)
 {
 	struct cfs_oid oids[LIST_BATCH];
 	uint32_t lens[LIST_BATCH];
@@ -185,63 +170,67 @@ static int list_store(struct cfs_store *store, struct lost_files *files)
 
 	while (!rc && (got = cfs_store_list(store, &cursor, oids, lens, LIST_BATCH)) > 0)
 		for (int i = 0; i < got && !rc; i++)
-			rc = lost_files_add(files, &oids[i]);
+			rc = cfs_lost_files_add(files, &oids[i]);
 	return rc ? rc : got;
 }
 
-int recover_report_losses(struct recover *r, struct cfs_meta *meta)
+int cfs_recover_report_losses(struct cfs_recover *r, struct cfs_meta *meta)
 {
-	struct lost_files files = { .meta = meta, .map = r->map };
+	struct cfs_lost_files files = { .console = r->params->console,
+					.meta = meta,
+					.map = r->map };
 	int rc = 0;
 
 	if (r->shard || r->map->n_nodes > 1) {
-		puts("Once the nodes run, 'claudefs meta lost' names the files that have lost data.");
-		return CMD_OK;
+		recover_say(
+			r,
+			"Once the nodes run, 'claudefs meta lost' names the files that have lost data.");
+		return 0;
 	}
 	for (unsigned i = 0; i < r->disks.count && !rc; i++) {
 		const struct cfs_disk *d = &r->disks.items[i];
 		const struct cfs_target *t = cfs_map_target(r->map, d->peek.target_id);
 		char why[256];
 
-		if (d->error || recover_open_store(r, i, why, sizeof(why)))
+		if (d->error || cfs_recover_open_store(r, i, why, sizeof(why)))
 			continue;
 		rc = list_store(r->stores[i], &files);
 		if (t)
 			files.listed[t - r->map->targets] = true;
 	}
 	if (!rc)
-		rc = lost_files_report(&files);
-	lost_files_free(&files);
+		rc = cfs_lost_files_report(&files);
+	cfs_lost_files_free(&files);
 	if (rc)
 		return recover_fail(r, "cannot look for lost data: %s", strerror(-rc));
-	printf("Files with lost data: %" PRIu64 "; with data on missing targets: %" PRIu64
-	       ". Reading that data fails.\n",
-	       files.lost, files.unreachable);
-	return CMD_OK;
+	recover_say(r,
+		    "Files with lost data: %" PRIu64 "; with data on missing targets: %" PRIu64
+		    ". Reading that data fails.",
+		    files.lost, files.unreachable);
+	return 0;
 }
 
-static void remove_state(struct recover_state *state)
+static void remove_state(struct cfs_recover_state *state)
 {
 	cfs_meta_close_unsealed(state->meta);
 	if (state->dir[0] && !cfs_meta_discard(state->dir))
 		rmdir(state->dir);
 }
 
-void recover_close(struct recover *r)
+void cfs_recover_close(struct cfs_recover *r)
 {
 	remove_state(&r->stored);
 	remove_state(&r->image);
-	journal_io_close(&r->journal);
+	cfs_journal_io_close(&r->journal);
 	for (unsigned i = 0; i < CFS_NODE_TARGETS_MAX; i++) {
 		if (r->stores[i])
-			fsck_close_store(r->loop, r->stores[i]);
+			cfs_fsck_close_store(r->loop, r->stores[i]);
 		cfs_dev_close(r->devs[i]);
 	}
 	cfs_loop_destroy(r->loop);
 	if (r->state_fd >= 0)
 		close(r->state_fd);
 	if (r->made_state_dir)
-		rmdir(r->config.state_dir);
+		rmdir(r->config->state_dir);
 	cfs_map_put(r->map);
-	cfs_config_free(&r->config);
 }

@@ -5,42 +5,44 @@
  */
 #include "recover_i.h"
 
-#include "admin_call.h"
 #include "server/meta/shards.h"
 #include "server/member/seed_file.h"
 #include "server/store/journals.h"
 
 #include <inttypes.h>
-#include <jansson.h>
 #include <string.h>
 
-void recover_name_shards(struct cfs_meta *meta)
+void cfs_recover_name_shards(const struct cfs_recover *r, struct cfs_meta *meta)
 {
+	char list[CFS_SHARDS_MAX * sizeof(", 63")];
 	struct cfs_shard_table table;
-	bool any = false;
+	size_t len = 0;
 
 	if (cfs_shard_table_read(meta, &table))
 		return;
 	for (uint32_t i = 1; i < table.n_shards; i++)
-		if (cfs_shard_exists(&table.shards[i])) {
-			printf("%s %" PRIu32, any ? "," : "This covers only shard 0, not shard", i);
-			any = true;
-		}
-	if (any)
-		puts(": for those, use 'cluster recover --shard N' or restore FILE.shardN.");
+		if (cfs_shard_exists(&table.shards[i]))
+			len += (size_t)snprintf(list + len, sizeof(list) - len, "%s%" PRIu32,
+						len ? ", " : "", i);
+	if (len)
+		recover_say(
+			r,
+			"This covers only shard 0, not shard %s: for those, use 'cluster recover "
+			"--shard N' or restore FILE.shardN.",
+			list);
 }
 
-static int open_member(struct recover *r, const struct cfs_disk *disk, uint32_t member)
+static int open_member(struct cfs_recover *r, const struct cfs_disk *disk, uint32_t member)
 {
-	journal_io_close(&r->journal);
+	cfs_journal_io_close(&r->journal);
 	r->journal_disk = disk;
-	r->journal = (struct journal_io){ .loop = r->loop,
-					  .store = r->stores[disk - r->disks.items],
-					  .address = r->config.advertise,
-					  .member = member };
-	return journal_io_open(&r->journal) ?
+	r->journal = (struct cfs_journal_io){ .loop = r->loop,
+					      .store = r->stores[disk - r->disks.items],
+					      .address = r->config->advertise,
+					      .member = member };
+	return cfs_journal_io_open(&r->journal) ?
 		       recover_fail(r, "%s: %s", disk->path, r->journal.why) :
-		       CMD_OK;
+		       0;
 }
 
 struct choice {
@@ -48,7 +50,7 @@ struct choice {
 	struct cfs_raft_stat log; /* zeros: the disk has none */
 };
 
-static void consider_disk(struct recover *r, unsigned index, struct choice *best)
+static void consider_disk(struct cfs_recover *r, unsigned index, struct choice *best)
 {
 	const struct cfs_disk *disk = &r->disks.items[index];
 	uint32_t members[CFS_DISK_VOTE_GROUPS];
@@ -63,15 +65,15 @@ static void consider_disk(struct recover *r, unsigned index, struct choice *best
 		if (cfs_member_shard(members[i]) != r->shard || open_member(r, disk, members[i]))
 			continue;
 		cfs_raft_log_stat(r->journal.log, &log);
-		recover_note_mark(r, 0, 0, cfs_generation_of(log.last_term));
+		cfs_recover_note_mark(r, 0, 0, cfs_generation_of(log.last_term));
 		if (log.last_term == best->log.last_term ? log.last > best->log.last :
 							   log.last_term > best->log.last_term)
 			*best = (struct choice){ disk, log };
 	}
-	journal_io_close(&r->journal);
+	cfs_journal_io_close(&r->journal);
 }
 
-int recover_shard_open(struct recover *r)
+int cfs_recover_shard_open(struct cfs_recover *r)
 {
 	struct choice best = { 0 };
 	char why[256] = "";
@@ -81,48 +83,34 @@ int recover_shard_open(struct recover *r)
 	for (unsigned i = 0; i < r->disks.count; i++) {
 		if (r->disks.items[i].error)
 			continue;
-		if (recover_open_store(r, i, why, sizeof(why)))
-			printf("%s is skipped: %s\n", r->disks.items[i].path, why);
+		if (cfs_recover_open_store(r, i, why, sizeof(why)))
+			recover_say(r, "%s is skipped: %s", r->disks.items[i].path, why);
 		else
 			consider_disk(r, i, &best);
 	}
 	if (!best.disk)
 		return recover_fail(r, "a shard needs a readable target that is not zoned");
 	r->journal_disk = best.disk;
-	return best.log.id ? open_member(r, best.disk, (uint32_t)best.log.id) : CMD_OK;
+	return best.log.id ? open_member(r, best.disk, (uint32_t)best.log.id) : 0;
 }
 
-static uint64_t number(const json_t *row, const char *key)
-{
-	return (uint64_t)json_integer_value(json_object_get(row, key));
-}
-
-static const char *text_of(const json_t *row, const char *key)
-{
-	const char *text = json_string_value(json_object_get(row, key));
-
-	return text ? text : "";
-}
-
-static int check_need(const struct recover *r, const json_t *members)
+static int check_need(const struct cfs_recover *r, const struct cfs_shard_survey *shard)
 {
 	const char *better = NULL;
 	struct cfs_raft_stat log;
 	size_t others = 0;
 
 	cfs_raft_log_stat(r->journal.log, &log);
-	for (size_t i = 0; i < json_array_size(members); i++) {
-		const json_t *m = json_array_get(members, i);
-		const char *state = text_of(m, "state");
+	for (unsigned i = 0; i < shard->n_members; i++) {
+		const struct cfs_surveyed_member *m = &shard->members[i];
 
-		if (!strcmp(text_of(m, "address"), r->config.advertise) || !strcmp(state, "down") ||
-		    !strcmp(state, "failed"))
+		if (!m->runs || !strcmp(m->addr, r->config->advertise))
 			continue;
-		others += !strcmp(state, "leader") || !strcmp(state, "follower");
-		if (number(m, "applied") > log.last)
-			better = text_of(m, "address");
+		others += m->votes;
+		if (m->applied > log.last)
+			better = m->addr;
 	}
-	if (others && others + 1 > json_array_size(members) / 2)
+	if (others && others + 1 > shard->n_members / 2)
 		return recover_fail(r,
 				    "shard %" PRIu32
 				    " has a quorum with this node: start it instead",
@@ -130,44 +118,40 @@ static int check_need(const struct recover *r, const json_t *members)
 	return better ?
 		       recover_fail(r, "%s has newer metadata: stop it, and run this command there",
 				    better) :
-		       CMD_OK;
+		       0;
 }
 
-int recover_shard_check(const struct recover *r)
+int cfs_recover_shard_check(const struct cfs_recover *r)
 {
-	const struct cfs_member_req req = { .action = cfs_cpu_to_le32(CFS_MEMBER_SHARD_LIST) };
+	struct cfs_shard_survey shard = { .exists = false };
 	const char *server = NULL;
-	const json_t *row = NULL;
-	json_t *rows;
-	int rc = CMD_OK;
 
 	for (unsigned i = 0; i < r->n_peers; i++)
 		if (r->peers[i].has_leader)
 			server = r->peers[i].addr;
 	if (!server) {
-		puts("Shard 0 has no leader to ask. Make sure that no other node has better metadata.");
-		return CMD_OK;
+		recover_say(
+			r,
+			"Shard 0 has no leader to ask. Make sure that no other node has better metadata.");
+		return 0;
 	}
-	if (cmd_admin_call(r->verb, server, &req, "", &rows))
-		return CMD_FAIL;
-	for (size_t i = 0; i < json_array_size(rows); i++)
-		if (number(json_array_get(rows, i), "id") == r->shard)
-			row = json_array_get(rows, i);
-	if (!row || number(row, "life") >
-			    cfs_meta_shard_life(r->image.meta ? r->image.meta : r->stored.meta))
-		rc = recover_fail(r,
-				  "this shard %" PRIu32
-				  " is no longer part of the cluster: restore shard 0 first",
-				  r->shard);
-	else if (number(row, "unknown_journals"))
-		puts("Shard 0 cannot compare this shard's journals. Make sure that no other node has better metadata.");
-	else if (!r->image.meta)
-		rc = check_need(r, json_object_get(row, "members"));
-	json_decref(rows);
-	return rc;
+	if (r->params->ask_shard(r->params, server, &shard))
+		return CFS_OFFLINE_FAILED;
+	if (!shard.exists ||
+	    shard.life > cfs_meta_shard_life(r->image.meta ? r->image.meta : r->stored.meta))
+		return recover_fail(r,
+				    "this shard %" PRIu32
+				    " is no longer part of the cluster: restore shard 0 first",
+				    r->shard);
+	if (!shard.has_unknown_journals)
+		return r->image.meta ? 0 : check_need(r, &shard);
+	recover_say(
+		r,
+		"Shard 0 cannot compare this shard's journals. Make sure that no other node has better metadata.");
+	return 0;
 }
 
-int recover_shard_store(struct recover *r, const struct recover_state *state)
+int cfs_recover_shard_store(struct cfs_recover *r, const struct cfs_recover_state *state)
 {
 	struct cfs_clock *clock = cfs_loop_clock(r->loop);
 	const struct cfs_raft_seed start = { .term = cfs_generation_start(r->generation) + 1 };
@@ -178,8 +162,8 @@ int recover_shard_store(struct recover *r, const struct recover_state *state)
 	while (member < CFS_SHARDS_MAX || member == r->journal.member)
 		member = (uint32_t)clock->ops->random(clock) * CFS_SHARDS_MAX + r->shard;
 	if (open_member(r, r->journal_disk, member))
-		return CMD_FAIL;
-	if (journal_io_seed(&r->journal, state->dir, state->meta, start))
+		return CFS_OFFLINE_FAILED;
+	if (cfs_journal_io_seed(&r->journal, state->dir, state->meta, start))
 		return recover_fail(r, "%s: %s", r->journal_disk->path, r->journal.why);
 	cfs_store_stat(r->journal.store, &store);
 	rc = cfs_seed_file_write(r->state_fd,
@@ -189,9 +173,11 @@ int recover_shard_store(struct recover *r, const struct recover_state *state)
 							   .target = store.target_id,
 							   .incarnation = store.incarnation });
 	if (rc)
-		return recover_fail(r, "state directory %s: %s", r->config.state_dir,
+		return recover_fail(r, "state directory %s: %s", r->config->state_dir,
 				    strerror(-rc));
-	puts("Done. Start this node. The shard has one member, and deletes no data, until you "
-	     "have checked the files and run 'claudefs cluster accept'.");
-	return CMD_OK;
+	recover_say(
+		r,
+		"Done. Start this node. The shard has one member, and deletes no data, until you "
+		"have checked the files and run 'claudefs cluster accept'.");
+	return 0;
 }

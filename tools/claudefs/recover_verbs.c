@@ -5,44 +5,16 @@
  */
 #include "recover_i.h"
 
-#include "admin_call.h"
 #include "backup_file.h"
 #include "base/uuid.h"
-#include "lost_files.h"
 #include "server/meta/generation.h"
 #include "server/meta/history.h"
 #include "server/meta/file.h"
 
 #include <inttypes.h>
 #include <string.h>
-#include <unistd.h>
 
-const char *recover_time_text(uint64_t time_ns, char text[32])
-{
-	const time_t seconds = (time_t)(time_ns / CFS_NSEC_PER_SEC);
-	struct tm tm;
-
-	if (!gmtime_r(&seconds, &tm) || !strftime(text, 32, "%F %T UTC", &tm))
-		text[0] = 0;
-	return text;
-}
-
-static int confirm(const char *verb, bool yes)
-{
-	char line[16];
-
-	fflush(stdout);
-	if (yes)
-		return CMD_OK;
-	if (!isatty(STDIN_FILENO))
-		return cmd_fail(CMD_FAIL, verb, "nothing was changed: add --yes to go on");
-	fputs("Type yes to go on: ", stderr);
-	if (fgets(line, sizeof(line), stdin) && !strcmp(line, "yes\n"))
-		return CMD_OK;
-	return cmd_fail(CMD_FAIL, verb, "nothing was changed");
-}
-
-static struct cfs_raft_stat log_stat(const struct recover *r)
+static struct cfs_raft_stat log_stat(const struct cfs_recover *r)
 {
 	struct cfs_raft_stat stat;
 
@@ -50,34 +22,32 @@ static struct cfs_raft_stat log_stat(const struct recover *r)
 	return stat;
 }
 
-static bool is_superseded(const struct recover *r)
+static bool is_superseded(const struct cfs_recover *r)
 {
 	return r->generation > cfs_generation_of(log_stat(r).last_term);
 }
 
-static int replace_shard(struct recover *r, const char *path);
-
 /* ---- cluster recover ---- */
 
 /* By Raft's rule. An older release does not tell its last term. */
-static bool has_newer_log(const struct recover_peer *peer, const struct cfs_raft_stat *own)
+static bool has_newer_log(const struct cfs_recover_peer *peer, const struct cfs_raft_stat *own)
 {
 	if (peer->last_term && peer->last_term != own->last_term)
 		return peer->last_term > own->last_term;
 	return peer->last_index > own->last;
 }
 
-static int check_need(const struct recover *r)
+static int check_need(const struct cfs_recover *r)
 {
 	const struct cfs_raft_stat own = log_stat(r);
 	uint64_t voters[CFS_RAFT_SERVERS_MAX];
 	const unsigned n_voters = cfs_raft_log_voters(r->journal.log, voters);
-	const struct recover_peer *better = NULL, *older = NULL;
+	const struct cfs_recover_peer *better = NULL, *older = NULL;
 	unsigned present = 0;
 
 	for (unsigned i = 0; i < n_voters; i++)
 		present += voters[i] == own.id;
-	for (const struct recover_peer *peer = r->peers; peer < r->peers + r->n_peers; peer++) {
+	for (const struct cfs_recover_peer *peer = r->peers; peer < r->peers + r->n_peers; peer++) {
 		if (peer->has_leader)
 			return recover_fail(r, "the cluster has a quorum: %s has a leader",
 					    peer->addr);
@@ -89,7 +59,7 @@ static int check_need(const struct recover *r)
 			present += voters[i] == peer->id && !peer->rejoining;
 	}
 	/* A majority elects nobody if it is fenced, or if its logs end before a mark. */
-	if (present > n_voters / 2 && !is_superseded(r) && !recover_is_unused(r) &&
+	if (present > n_voters / 2 && !is_superseded(r) && !cfs_recover_is_unused(r) &&
 	    r->mark.index <= (better ? better->last_index : own.last))
 		return recover_fail(r,
 				    "%u of %u voters are available, which is a quorum: start this "
@@ -103,72 +73,65 @@ static int check_need(const struct recover *r)
 	if (older)
 		return recover_fail(r, "%s runs an older release, which cannot be fenced: stop it",
 				    older->addr);
-	return CMD_OK;
+	return 0;
 }
 
-static void describe_loss(const struct recover *r, const char *what, struct cfs_meta *meta,
+static void describe_loss(const struct cfs_recover *r, const char *what, struct cfs_meta *meta,
 			  uint64_t last_index)
 {
 	char text[32];
 
-	printf("%s ends at log entry %" PRIu64 ", of %s.\n", what, last_index,
-	       recover_time_text(cfs_meta_time_ns(meta), text));
+	recover_say(r, "%s ends at log entry %" PRIu64 ", of %s.", what, last_index,
+		    cfs_offline_time_text(cfs_meta_time_ns(meta), text));
 	if (!r->shard && r->mark.index > last_index)
-		printf("The cluster is known to have gone on until at least %s.\n",
-		       recover_time_text(r->mark.time_ns, text));
-	puts("All later changes will be lost, even if fsync confirmed them. Clients lose their "
-	     "sessions, locks and dirty data.");
+		recover_say(r, "The cluster is known to have gone on until at least %s.",
+			    cfs_offline_time_text(r->mark.time_ns, text));
+	recover_say(
+		r,
+		"All later changes will be lost, even if fsync confirmed them. Clients lose their "
+		"sessions, locks and dirty data.");
 	if (!r->shard)
-		recover_name_shards(meta);
+		cfs_recover_name_shards(r, meta);
 }
 
-static int recover(struct recover *r)
+static int recover(struct cfs_recover *r)
 {
-	if (recover_open(r) || recover_open_journal(r))
-		return CMD_FAIL;
+	if (cfs_recover_open(r) || cfs_recover_open_journal(r))
+		return CFS_OFFLINE_FAILED;
 	if (!log_stat(r).used)
 		return recover_fail(r,
 				    "%s has no metadata: use another server, or 'claudefs meta "
 				    "restore'",
 				    r->journal_disk->path);
-	if (recover_make_dir(r, &r->stored, "recover"))
-		return CMD_FAIL;
-	if (journal_io_load(&r->journal, r->stored.dir, &r->stored.meta))
+	if (cfs_recover_make_dir(r, &r->stored, "recover"))
+		return CFS_OFFLINE_FAILED;
+	if (cfs_journal_io_load(&r->journal, r->stored.dir, &r->stored.meta))
 		return recover_fail(r, "%s: %s", r->journal_disk->path, r->journal.why);
-	if (recover_examine(r, r->stored.meta) || recover_survey(r) || check_need(r))
-		return CMD_FAIL;
+	if (cfs_recover_examine(r, r->stored.meta) || cfs_recover_survey(r) || check_need(r))
+		return CFS_OFFLINE_FAILED;
 	describe_loss(r, "This server's metadata", r->stored.meta, log_stat(r).last);
-	puts("This server becomes the only voter. Make sure that the others are really down.");
-	if (recover_begin_generation(r, r->stored.meta) ||
-	    recover_report_losses(r, r->stored.meta) || confirm(r->verb, r->options->yes))
-		return CMD_FAIL;
-	return recover_store(r, &r->stored);
-}
-
-int cmd_cluster_recover(const struct recover_options *options)
-{
-	struct recover r = { .verb = "cluster recover",
-			     .options = options,
-			     .shard = options->shard };
-	const int rc = r.shard ? replace_shard(&r, NULL) : recover(&r);
-
-	recover_close(&r);
-	return rc;
+	recover_say(
+		r,
+		"This server becomes the only voter. Make sure that the others are really down.");
+	if (cfs_recover_begin_generation(r, r->stored.meta) ||
+	    cfs_recover_report_losses(r, r->stored.meta) || r->params->confirm(r->params))
+		return CFS_OFFLINE_FAILED;
+	return cfs_recover_store(r, &r->stored);
 }
 
 /* ---- cluster rejoin ---- */
 
 /* The server of the newest generation, preferably its leader. NULL: none replaces this log. */
-static const struct recover_peer *find_successor(const struct recover *r)
+static const struct cfs_recover_peer *find_successor(const struct cfs_recover *r)
 {
 	const uint32_t own = cfs_generation_of(log_stat(r).last_term);
-	const struct recover_peer *best = NULL;
+	const struct cfs_recover_peer *best = NULL;
 	uint32_t newest = 0;
 
-	for (const struct recover_peer *peer = r->peers; peer < r->peers + r->n_peers; peer++) {
+	for (const struct cfs_recover_peer *peer = r->peers; peer < r->peers + r->n_peers; peer++) {
 		const uint32_t theirs = cfs_generation_of(peer->last_term);
 
-		if (theirs <= own && !(theirs && peer->has_leader && recover_is_unused(r)))
+		if (theirs <= own && !(theirs && peer->has_leader && cfs_recover_is_unused(r)))
 			continue;
 		if (theirs > newest || (theirs == newest && peer->leads))
 			best = peer;
@@ -177,11 +140,11 @@ static const struct recover_peer *find_successor(const struct recover *r)
 	return best;
 }
 
-static int fail_without_successor(const struct recover *r)
+static int fail_without_successor(const struct cfs_recover *r)
 {
 	const uint32_t own = cfs_generation_of(log_stat(r).last_term);
 
-	for (const struct recover_peer *peer = r->peers; peer < r->peers + r->n_peers; peer++)
+	for (const struct cfs_recover_peer *peer = r->peers; peer < r->peers + r->n_peers; peer++)
 		if (peer->has_leader && cfs_generation_of(peer->last_term) < own)
 			return recover_fail(r,
 					    "this server has a later recovery than %s, and would "
@@ -194,7 +157,8 @@ static int fail_without_successor(const struct recover *r)
 }
 
 /* Nobody has agreed to lose what was acknowledged after the recovery. */
-static int check_later_changes(const struct recover *r, const struct recover_peer *successor)
+static int check_later_changes(const struct cfs_recover *r,
+			       const struct cfs_recover_peer *successor)
 {
 	const uint64_t recovered_ns =
 		cfs_meta_founded_ns(r->stored.meta) +
@@ -203,8 +167,8 @@ static int check_later_changes(const struct recover *r, const struct recover_pee
 	char text[32];
 	const int rc = cfs_meta_count_changed(r->stored.meta, recovered_ns, &count);
 
-	if (r->options->force || (!rc && !count))
-		return CMD_OK;
+	if (r->params->force || (!rc && !count))
+		return 0;
 	if (rc)
 		return recover_fail(r, "cannot read the metadata: %s; --force discards it",
 				    strerror(-rc));
@@ -212,121 +176,96 @@ static int check_later_changes(const struct recover *r, const struct recover_pee
 			    "%" PRIu64 " files or directories were changed here after the recovery "
 			    "of %s: to keep them, stop the recovered servers and run 'claudefs "
 			    "cluster recover' here; --force discards them",
-			    count, recover_time_text(recovered_ns, text));
+			    count, cfs_offline_time_text(recovered_ns, text));
 }
 
-static int load_discarded(struct recover *r, const struct recover_peer *successor)
+static int load_discarded(struct cfs_recover *r, const struct cfs_recover_peer *successor)
 {
 	char text[32];
 
 	if (!log_stat(r).used)
-		return CMD_OK;
-	if (recover_make_dir(r, &r->stored, "recover"))
-		return CMD_FAIL;
-	if (journal_io_load(&r->journal, r->stored.dir, &r->stored.meta))
-		return r->options->force ?
-			       CMD_OK :
+		return 0;
+	if (cfs_recover_make_dir(r, &r->stored, "recover"))
+		return CFS_OFFLINE_FAILED;
+	if (cfs_journal_io_load(&r->journal, r->stored.dir, &r->stored.meta))
+		return r->params->force ?
+			       0 :
 			       recover_fail(
 				       r, "the metadata cannot be saved (%s): --force discards it",
 				       r->journal.why);
-	printf("This server's metadata ends at log entry %" PRIu64 ", of %s.\n", log_stat(r).last,
-	       recover_time_text(cfs_meta_time_ns(r->stored.meta), text));
+	recover_say(r, "This server's metadata ends at log entry %" PRIu64 ", of %s.",
+		    log_stat(r).last,
+		    cfs_offline_time_text(cfs_meta_time_ns(r->stored.meta), text));
 	return check_later_changes(r, successor);
 }
 
-static int save_discarded(const struct recover *r)
+static int save_discarded(const struct cfs_recover *r)
 {
 	char path[PATH_MAX + 64];
 
 	if (!r->stored.meta)
-		return CMD_OK;
-	snprintf(path, sizeof(path), "%s/discarded-%" PRIu64 ".meta", r->config.state_dir,
+		return 0;
+	snprintf(path, sizeof(path), "%s/discarded-%" PRIu64 ".meta", r->config->state_dir,
 		 log_stat(r).last);
-	if (backup_save_state(r->verb, r->stored.meta, r->journal_disk->peek.cluster, r->shard,
-			      path))
-		return r->options->force ? CMD_OK : CMD_FAIL;
-	printf("The discarded metadata is saved as %s, for 'claudefs meta restore'.\n", path);
-	return CMD_OK;
+	if (cfs_backup_save_state(r->params->console, r->stored.meta, r->journal_disk->peek.cluster,
+				  r->shard, path))
+		return r->params->force ? 0 : CFS_OFFLINE_FAILED;
+	recover_say(r, "The discarded metadata is saved as %s, for 'claudefs meta restore'.", path);
+	return 0;
 }
 
 /* The server would take its generation from the map in that state. */
-static int discard_working_copy(const struct recover *r)
+static int discard_working_copy(const struct cfs_recover *r)
 {
 	char dir[PATH_MAX + 16];
 	int rc;
 
-	snprintf(dir, sizeof(dir), "%s/shard0", r->config.state_dir);
+	snprintf(dir, sizeof(dir), "%s/shard0", r->config->state_dir);
 	rc = cfs_meta_discard(dir);
-	return rc ? recover_fail(r, "%s: %s", dir, strerror(-rc)) : CMD_OK;
+	return rc ? recover_fail(r, "%s: %s", dir, strerror(-rc)) : 0;
 }
 
-static int rejoin(struct recover *r)
+static int rejoin(struct cfs_recover *r)
 {
-	const struct recover_peer *successor;
+	const struct cfs_recover_peer *successor;
 
-	if (recover_open(r) || recover_open_journal(r))
-		return CMD_FAIL;
+	if (cfs_recover_open(r) || cfs_recover_open_journal(r))
+		return CFS_OFFLINE_FAILED;
 	if (!log_stat(r).last) {
-		puts("This server has no metadata to discard: start it.");
-		return CMD_OK;
+		recover_say(r, "This server has no metadata to discard: start it.");
+		return 0;
 	}
-	if (recover_survey(r))
-		return CMD_FAIL;
+	if (cfs_recover_survey(r))
+		return CFS_OFFLINE_FAILED;
 	successor = find_successor(r);
 	if (!successor)
 		return fail_without_successor(r);
 	if (load_discarded(r, successor))
-		return CMD_FAIL;
-	printf("The metadata will be replaced by that of %s, which lacks any change that only this "
-	       "server knows. Its file data stays.\n",
-	       successor->addr);
-	if (confirm(r->verb, r->options->yes) || save_discarded(r) ||
-	    (recover_is_unused(r) && discard_working_copy(r)))
-		return CMD_FAIL;
-	if (journal_io_discard(&r->journal))
+		return CFS_OFFLINE_FAILED;
+	recover_say(
+		r,
+		"The metadata will be replaced by that of %s, which lacks any change that only this "
+		"server knows. Its file data stays.",
+		successor->addr);
+	if (r->params->confirm(r->params) || save_discarded(r) ||
+	    (cfs_recover_is_unused(r) && discard_working_copy(r)))
+		return CFS_OFFLINE_FAILED;
+	if (cfs_journal_io_discard(&r->journal))
 		return recover_fail(r, "%s: %s", r->journal_disk->path, r->journal.why);
-	puts("Done. Start this server.");
-	return CMD_OK;
-}
-
-int cmd_cluster_rejoin(const struct recover_options *options)
-{
-	struct recover r = { .verb = "cluster rejoin", .options = options };
-	const int rc = rejoin(&r);
-
-	recover_close(&r);
-	return rc;
-}
-
-/* ---- cluster accept ---- */
-
-int cmd_cluster_accept(const char *server, const struct recover_options *options)
-{
-	static const char verb[] = "cluster accept";
-	struct cfs_member_req req = { .action = cfs_cpu_to_le32(CFS_MEMBER_ACCEPT),
-				      .member = cfs_cpu_to_le64(options->force) };
-
-	if (cmd_admin_call(verb, server, &req, "", NULL))
-		return CMD_FAIL;
-	puts("All data that the recovered metadata does not refer to will be deleted, also on nodes "
-	     "that return later.");
-	req.value = cfs_cpu_to_le32(1);
-	if (confirm(verb, options->yes) || cmd_admin_call(verb, server, &req, "", NULL))
-		return CMD_FAIL;
-	puts("The recovery is accepted.");
-	return CMD_OK;
+	recover_say(r, "Done. Start this server.");
+	return 0;
 }
 
 /* ---- meta restore ---- */
 
-static int load_image(struct recover *r, const char *path)
+static int load_image(struct cfs_recover *r, const char *path)
 {
 	char theirs[CFS_UUID_TEXT_BYTES], ours[CFS_UUID_TEXT_BYTES];
-	struct backup_head head;
+	struct cfs_backup_head head;
 
-	if (recover_make_dir(r, &r->image, "recover-image") ||
-	    backup_load(r->verb, path, r->image.dir, &head, &r->image.meta))
-		return CMD_FAIL;
+	if (cfs_recover_make_dir(r, &r->image, "recover-image") ||
+	    cfs_backup_load(r->params->console, path, r->image.dir, &head, &r->image.meta))
+		return CFS_OFFLINE_FAILED;
 	cfs_uuid_text(theirs, head.cluster);
 	cfs_uuid_text(ours, r->journal_disk->peek.cluster);
 	if (strcmp(theirs, ours) != 0)
@@ -337,112 +276,138 @@ static int load_image(struct recover *r, const char *path)
 	if (!r->shard && r->mark.founded_ns &&
 	    r->mark.founded_ns != cfs_le64_to_cpu(head.mark.founded_ns))
 		return recover_fail(r, "%s is of another file system with the same UUID", path);
-	return CMD_OK;
+	return 0;
 }
 
 /* The metadata that is replaced may be unreadable, which can be the reason for the restore. */
-static int load_replaced(struct recover *r)
+static int load_replaced(struct cfs_recover *r)
 {
 	struct cfs_map *map;
 
 	if (!r->journal.log || !log_stat(r).used)
-		return CMD_OK;
-	if (recover_make_dir(r, &r->stored, "recover"))
-		return CMD_FAIL;
-	if (journal_io_load(&r->journal, r->stored.dir, &r->stored.meta)) {
-		printf("The present metadata cannot be saved: %s\n", r->journal.why);
-		return CMD_OK;
+		return 0;
+	if (cfs_recover_make_dir(r, &r->stored, "recover"))
+		return CFS_OFFLINE_FAILED;
+	if (cfs_journal_io_load(&r->journal, r->stored.dir, &r->stored.meta)) {
+		recover_say(r, "The present metadata cannot be saved: %s", r->journal.why);
+		return 0;
 	}
-	recover_note_mark(r, cfs_meta_applied(r->stored.meta), cfs_meta_time_ns(r->stored.meta), 0);
-	if (!cmd_map_of(r->stored.meta, &map)) {
-		recover_offer_map(r, map);
+	cfs_recover_note_mark(r, cfs_meta_applied(r->stored.meta), cfs_meta_time_ns(r->stored.meta),
+			      0);
+	if (!cfs_offline_read_map(r->stored.meta, &map)) {
+		cfs_recover_offer_map(r, map);
 		cfs_map_put(map);
 	}
-	return CMD_OK;
+	return 0;
 }
 
-static int save_replaced(const struct recover *r)
+static int save_replaced(const struct cfs_recover *r)
 {
 	char path[PATH_MAX + 64];
 
 	if (!r->stored.meta)
-		return CMD_OK;
-	snprintf(path, sizeof(path), "%s/replaced-%" PRIu32 ".meta", r->config.state_dir,
+		return 0;
+	snprintf(path, sizeof(path), "%s/replaced-%" PRIu32 ".meta", r->config->state_dir,
 		 r->shard ? r->generation : cfs_generation_of(r->map->epoch));
 	if (r->shard)
 		snprintf(path + strlen(path), sizeof(path) - strlen(path), ".shard%" PRIu32,
 			 r->shard);
-	if (backup_save_state(r->verb, r->stored.meta, r->journal_disk->peek.cluster, r->shard,
-			      path))
-		return CMD_FAIL;
-	printf("The replaced metadata is saved as %s\n", path);
+	if (cfs_backup_save_state(r->params->console, r->stored.meta, r->journal_disk->peek.cluster,
+				  r->shard, path))
+		return CFS_OFFLINE_FAILED;
+	recover_say(r, "The replaced metadata is saved as %s", path);
 	if (!r->shard && r->map->n_nodes > 1)
-		printf("It ends at log entry %" PRIu64 ". Other servers may have later entries, "
-		       "which 'claudefs cluster rejoin' saves there.\n",
-		       log_stat(r).last);
-	return CMD_OK;
+		recover_say(r,
+			    "It ends at log entry %" PRIu64
+			    ". Other servers may have later entries, "
+			    "which 'claudefs cluster rejoin' saves there.",
+			    log_stat(r).last);
+	return 0;
 }
 
-static int check_stopped(struct recover *r)
+static int check_stopped(struct cfs_recover *r)
 {
-	if (recover_survey(r))
-		return CMD_FAIL;
+	if (cfs_recover_survey(r))
+		return CFS_OFFLINE_FAILED;
 	return r->n_peers ? recover_fail(r, "%s is running: stop all metadata servers first",
 					 r->peers[0].addr) :
-			    CMD_OK;
+			    0;
 }
 
-static int restore(struct recover *r, const char *path)
+static int restore(struct cfs_recover *r, const char *path)
 {
 	uint64_t surveyed_epoch;
 
-	if (recover_open(r) || load_image(r, path) || recover_examine(r, r->image.meta) ||
+	if (cfs_recover_open(r) || load_image(r, path) || cfs_recover_examine(r, r->image.meta) ||
 	    check_stopped(r))
-		return CMD_FAIL;
+		return CFS_OFFLINE_FAILED;
 	surveyed_epoch = r->map->epoch;
-	if (recover_open_journal(r) || load_replaced(r) ||
+	if (cfs_recover_open_journal(r) || load_replaced(r) ||
 	    (r->map->epoch != surveyed_epoch && check_stopped(r)))
-		return CMD_FAIL;
+		return CFS_OFFLINE_FAILED;
 	describe_loss(r, "The backup", r->image.meta, cfs_meta_applied(r->image.meta));
-	if (recover_begin_generation(r, r->image.meta) || recover_report_losses(r, r->image.meta) ||
-	    confirm(r->verb, r->options->yes) || save_replaced(r))
-		return CMD_FAIL;
-	return recover_store(r, &r->image);
+	if (cfs_recover_begin_generation(r, r->image.meta) ||
+	    cfs_recover_report_losses(r, r->image.meta) || r->params->confirm(r->params) ||
+	    save_replaced(r))
+		return CFS_OFFLINE_FAILED;
+	return cfs_recover_store(r, &r->image);
 }
 
 /* Restarts an added shard from the backup @path or, if that is NULL, from this node's journal. */
-static int replace_shard(struct recover *r, const char *path)
+static int replace_shard(struct cfs_recover *r, const char *path)
 {
-	const struct recover_state *state = path ? &r->image : &r->stored;
+	const struct cfs_recover_state *state = path ? &r->image : &r->stored;
 
-	if (recover_open(r) || (path && load_image(r, path)) || recover_shard_open(r) ||
+	if (cfs_recover_open(r) || (path && load_image(r, path)) || cfs_recover_shard_open(r) ||
 	    load_replaced(r))
-		return CMD_FAIL;
+		return CFS_OFFLINE_FAILED;
 	if (!state->meta)
 		return recover_fail(r,
 				    "this node has no metadata of shard %" PRIu32
 				    ": use another, or 'claudefs meta restore'",
 				    r->shard);
-	if (recover_examine(r, state->meta) || recover_survey(r) || recover_shard_check(r))
-		return CMD_FAIL;
+	if (cfs_recover_examine(r, state->meta) || cfs_recover_survey(r) ||
+	    cfs_recover_shard_check(r))
+		return CFS_OFFLINE_FAILED;
 	describe_loss(r, path ? "The backup" : "This node's metadata", state->meta,
 		      cfs_meta_applied(state->meta));
-	printf("This node becomes the only member of shard %" PRIu32
-	       ". Other shards stay as they are.\n",
-	       r->shard);
-	if (recover_report_losses(r, state->meta) || confirm(r->verb, r->options->yes) ||
-	    recover_begin_generation(r, state->meta) || (path && save_replaced(r)))
-		return CMD_FAIL;
-	return recover_shard_store(r, state);
+	recover_say(r,
+		    "This node becomes the only member of shard %" PRIu32
+		    ". Other shards stay as they are.",
+		    r->shard);
+	if (cfs_recover_report_losses(r, state->meta) || r->params->confirm(r->params) ||
+	    cfs_recover_begin_generation(r, state->meta) || (path && save_replaced(r)))
+		return CFS_OFFLINE_FAILED;
+	return cfs_recover_shard_store(r, state);
 }
 
-int cmd_meta_restore(const struct recover_options *options, const char *path)
-{
-	struct recover r = { .verb = "meta restore",
-			     .options = options,
-			     .shard = backup_peek_shard(path) };
-	const int rc = r.shard ? replace_shard(&r, path) : restore(&r, path);
+/* ---- entry points ---- */
 
-	recover_close(&r);
+static struct cfs_recover recovery_of(const struct cfs_recover_params *params)
+{
+	return (struct cfs_recover){
+		.params = params, .config = params->config, .shard = params->shard, .state_fd = -1
+	};
+}
+
+int cfs_offline_recover(const struct cfs_recover_params *params, const char *backup)
+{
+	struct cfs_recover r = recovery_of(params);
+	int rc;
+
+	if (r.shard)
+		rc = replace_shard(&r, backup);
+	else
+		rc = backup ? restore(&r, backup) : recover(&r);
+	cfs_recover_close(&r);
+	return rc;
+}
+
+int cfs_offline_rejoin(const struct cfs_recover_params *params)
+{
+	struct cfs_recover r = recovery_of(params);
+	const int rc = rejoin(&r);
+
+	cfs_recover_close(&r);
 	return rc;
 }

@@ -16,7 +16,7 @@
 #define WAIT_S 25u /* two of the leader's listings, and an election */
 
 /* 0 if the key is still there at the end, -ENOENT as soon as it is gone, or another -errno. */
-static int watch_key(struct restore *r, const struct cfs_s3_token *token)
+static int watch_key(struct cfs_restore *r, const struct cfs_s3_token *token)
 {
 	const uint64_t end_ns = cfs_boot_ns() + WAIT_S * CFS_NSEC_PER_SEC;
 	int rc = 0;
@@ -28,12 +28,12 @@ static int watch_key(struct restore *r, const struct cfs_s3_token *token)
 
 		sleep(1);
 		cfs_s3_token_key(get.key, token);
-		rc = s3_bucket_call(&r->bucket, &get);
+		rc = cfs_s3_bucket_call(&r->bucket, &get);
 	}
 	return rc;
 }
 
-int restore_check_owner(struct restore *r)
+int cfs_restore_check_owner(struct cfs_restore *r)
 {
 	/* Not the new cluster's either, which then deletes it if this command cannot. */
 	const struct cfs_s3_token token = { .cluster = ~cfs_s3_token_cluster(r->cluster) };
@@ -44,23 +44,24 @@ int restore_check_owner(struct restore *r)
 	struct cfs_bucket_req delete = { .verb = CFS_BUCKET_DELETE };
 	int rc;
 
-	if (r->no_owner_check)
-		return CMD_OK;
-	if (isatty(STDERR_FILENO))
-		fprintf(stderr, "checking for %u s that the old cluster has stopped\n", WAIT_S);
+	if (r->params->no_owner_check)
+		return 0;
+	cfs_console_print(r->params->console, CFS_CONSOLE_WAITING,
+			  "checking for %u s that the old cluster has stopped", WAIT_S);
 	cfs_s3_owner_text(text, r->cluster);
 	cfs_s3_token_key(put.key, &token);
-	if (s3_bucket_call(&r->bucket, &put))
-		return restore_fail("%s", r->bucket.why);
+	if (cfs_s3_bucket_call(&r->bucket, &put))
+		return restore_fail(r, "%s", r->bucket.why);
 	rc = watch_key(r, &token);
 	if (rc == -ENOENT)
 		return restore_fail(
+			r,
 			"the cluster that owns the prefix is running, and would lose data; nothing "
 			"was changed. For a drill, restore from a copy of the prefix; to replace that "
 			"cluster, stop all its servers and repeat this command");
 	if (rc)
-		return restore_fail("%s", r->bucket.why);
+		return restore_fail(r, "%s", r->bucket.why);
 	cfs_s3_token_key(delete.key, &token);
-	s3_bucket_call(&r->bucket, &delete);
-	return CMD_OK;
+	cfs_s3_bucket_call(&r->bucket, &delete);
+	return 0;
 }

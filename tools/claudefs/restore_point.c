@@ -7,15 +7,15 @@
 #include <string.h>
 #include <unistd.h>
 
-int restore_find_points(struct restore *r)
+int cfs_restore_find_points(struct cfs_restore *r)
 {
-	if (s3_bucket_list(&r->bucket, CFS_S3_MANIFEST, &r->points) ||
-	    s3_bucket_list(&r->bucket, CFS_S3_STATE, &r->parts))
-		return restore_fail("%s", r->bucket.why);
-	return CMD_OK;
+	if (cfs_s3_bucket_list(&r->bucket, CFS_S3_MANIFEST, &r->points) ||
+	    cfs_s3_bucket_list(&r->bucket, CFS_S3_STATE, &r->parts))
+		return restore_fail(r, "%s", r->bucket.why);
+	return 0;
 }
 
-void restore_free_listings(struct restore *r)
+void cfs_restore_free_listings(struct cfs_restore *r)
 {
 	free(r->manifest);
 	free(r->points.keys);
@@ -23,7 +23,7 @@ void restore_free_listings(struct restore *r)
 	free(r->blobs.keys);
 }
 
-static bool has_all_parts(const struct restore *r, const struct cfs_manifest *m)
+static bool has_all_parts(const struct cfs_restore *r, const struct cfs_manifest *m)
 {
 	uint64_t bytes = 0;
 
@@ -33,15 +33,16 @@ static bool has_all_parts(const struct restore *r, const struct cfs_manifest *m)
 }
 
 /* Return: 0, or -errno with the bucket's `why`. */
-static int read_manifest(struct restore *r, const struct s3_listed *point,
+static int read_manifest(struct cfs_restore *r, const struct cfs_s3_listed *point,
 			 struct cfs_manifest **ret_manifest)
 {
-	const struct s3_range range = { .kind = CFS_S3_MANIFEST,
-					.id = point->id,
-					.len = cfs_min(point->size, CFS_MANIFEST_BYTES_MAX) };
+	const struct cfs_s3_key_range range = { .kind = CFS_S3_MANIFEST,
+						.id = point->id,
+						.len = cfs_min(point->size,
+							       CFS_MANIFEST_BYTES_MAX) };
 	struct cfs_manifest *m = malloc(sizeof(*m) + range.len);
 	const char *why = m ? NULL : "cannot be read: out of memory";
-	int rc = m ? s3_bucket_read(&r->bucket, &range, (uint8_t *)m) : -ENOMEM;
+	int rc = m ? cfs_s3_bucket_read(&r->bucket, &range, (uint8_t *)m) : -ENOMEM;
 
 	if (!rc) {
 		rc = cfs_manifest_check(m, range.len, point->id);
@@ -61,111 +62,78 @@ static int read_manifest(struct restore *r, const struct s3_listed *point,
 	return rc;
 }
 
-const char *restore_point_time(const struct cfs_manifest *m, char text[32])
+struct cfs_restore_point cfs_restore_describe(const struct cfs_restore *r,
+					      const struct cfs_manifest *m)
 {
-	const time_t seconds = (time_t)(cfs_le64_to_cpu(m->time_ms) / 1000);
-	struct tm tm;
+	struct cfs_restore_point point = { .shard = r->shard,
+					   .id = cfs_le64_to_cpu(m->id),
+					   .time_ms = cfs_le64_to_cpu(m->time_ms),
+					   .metadata_bytes = cfs_le64_to_cpu(m->image_bytes) };
 
-	if (!gmtime_r(&seconds, &tm) || !strftime(text, 32, "%F %T UTC", &tm))
-		return "an unknown time";
-	return text;
+	memcpy(point.cluster, m->cluster, sizeof(point.cluster));
+	return point;
 }
 
-json_t *restore_point_json(const struct restore *r, const struct cfs_manifest *m)
+static int list_point(struct cfs_restore *r, const struct cfs_s3_listed *listed,
+		      cfs_restore_point_fn *found, void *arg)
 {
-	char uuid[37];
-
-	cmd_print_uuid(uuid, m->cluster);
-	return json_pack("{s:o, s:I, s:I, s:s}", "id",
-			 json_sprintf("%s" RESTORE_ID, r->label, cfs_le64_to_cpu(m->id)), "time_ms",
-			 (json_int_t)cfs_le64_to_cpu(m->time_ms), "metadata_bytes",
-			 (json_int_t)cfs_le64_to_cpu(m->image_bytes), "cluster", uuid);
-}
-
-static int list_point(struct restore *r, const struct s3_listed *point, json_t *list)
-{
+	struct cfs_restore_point point = { .shard = r->shard,
+					   .id = listed->id,
+					   .error = r->bucket.why };
 	struct cfs_manifest *m = NULL;
-	char when[32], size[32];
-	const int rc = read_manifest(r, point, &m);
+	const int rc = read_manifest(r, listed, &m);
 
-	if (rc && !s3_is_damage(rc) && rc != -EPROTONOSUPPORT)
-		return restore_fail("%s", r->bucket.why);
-	if (r->json)
-		json_array_append_new(
-			list, rc ? json_pack("{s:o, s:s}", "id",
-					     json_sprintf("%s" RESTORE_ID, r->label, point->id),
-					     "error", r->bucket.why) :
-				   restore_point_json(r, m));
-	else if (rc)
-		printf("%s" RESTORE_ID "  %s\n", r->label, point->id, r->bucket.why);
-	else
-		printf("%s" RESTORE_ID "  %s  %s of metadata\n", r->label, point->id,
-		       restore_point_time(m, when),
-		       cmd_human(cfs_le64_to_cpu(m->image_bytes), size, sizeof(size)));
+	if (rc && !cfs_s3_is_damage(rc) && rc != -EPROTONOSUPPORT)
+		return restore_fail(r, "%s", r->bucket.why);
+	if (!rc)
+		point = cfs_restore_describe(r, m);
+	found(arg, &point);
 	free(m);
-	return CMD_OK;
+	return 0;
 }
 
-int restore_list_shard(struct restore *r, json_t *list)
+int cfs_restore_list_shard(struct cfs_restore *r, cfs_restore_point_fn *found, void *arg)
 {
-	int rc = CMD_OK;
+	int rc = 0;
 
 	for (size_t i = r->points.count; !rc && i-- > 0;)
-		rc = list_point(r, &r->points.keys[i], list);
+		rc = list_point(r, &r->points.keys[i], found, arg);
 	return rc;
 }
 
-int restore_list_points(struct restore *r)
-{
-	json_t *list = json_array();
-	json_t *root = json_pack("{s:i, s:o}", "schema", 1, "points", list);
-	int rc = root ? CMD_OK : restore_fail("out of memory");
-
-	if (!rc)
-		rc = restore_list_shard(r, list);
-	if (!rc)
-		rc = restore_list_shards(r, list);
-	if (!rc && r->json) {
-		json_dumpf(root, stdout, JSON_INDENT(1));
-		putchar('\n');
-	}
-	json_decref(root);
-	return rc;
-}
-
-static int fail_point(const struct restore *r, uint64_t id, int rc)
+static int fail_point(const struct cfs_restore *r, uint64_t id, int rc)
 {
 	char advice[64] = "";
 
-	if (s3_is_damage(rc) && r->older_id)
+	if (cfs_s3_is_damage(rc) && r->older_id)
 		snprintf(advice, sizeof(advice), "; try the older one with --point %s" RESTORE_ID,
 			 r->label, r->older_id);
-	return restore_fail("recovery point %s" RESTORE_ID ": %s%s", r->label, id, r->bucket.why,
+	return restore_fail(r, "recovery point %s" RESTORE_ID ": %s%s", r->label, id, r->bucket.why,
 			    advice);
 }
 
-int restore_choose_point(struct restore *r)
+int cfs_restore_choose_point(struct cfs_restore *r)
 {
-	const uint64_t id = r->root->point_ids[r->shard];
-	const struct s3_listed *point =
-		id ? s3_listing_find(&r->points, id) : &r->points.keys[r->points.count - 1];
+	const uint64_t id = r->params->point_ids[r->shard];
+	const struct cfs_s3_listed *point =
+		id ? cfs_s3_listing_find(&r->points, id) : &r->points.keys[r->points.count - 1];
 	int rc;
 
 	if (!point)
-		return restore_fail("there is no recovery point %s" RESTORE_ID ": see --list",
+		return restore_fail(r, "there is no recovery point %s" RESTORE_ID ": see --list",
 				    r->label, id);
 	r->older_id = point > r->points.keys ? point[-1].id : 0;
 	rc = read_manifest(r, point, &r->manifest);
-	return rc ? fail_point(r, point->id, rc) : CMD_OK;
+	return rc ? fail_point(r, point->id, rc) : 0;
 }
 
-static int download_part(struct restore *r, uint32_t part, uint8_t *buffer, FILE *image)
+static int download_part(struct cfs_restore *r, uint32_t part, uint8_t *buffer, FILE *image)
 {
-	const struct s3_range range = { .kind = CFS_S3_STATE,
-					.id = cfs_le64_to_cpu(r->manifest->id),
-					.part = part,
-					.len = cfs_manifest_part_bytes(r->manifest, part) };
-	int rc = s3_bucket_read(&r->bucket, &range, buffer);
+	const struct cfs_s3_key_range range = { .kind = CFS_S3_STATE,
+						.id = cfs_le64_to_cpu(r->manifest->id),
+						.part = part,
+						.len = cfs_manifest_part_bytes(r->manifest, part) };
+	int rc = cfs_s3_bucket_read(&r->bucket, &range, buffer);
 
 	if (!rc && cfs_manifest_hash(buffer, range.len) != r->manifest->hashes[part]) {
 		snprintf(r->bucket.why, sizeof(r->bucket.why),
@@ -175,30 +143,29 @@ static int download_part(struct restore *r, uint32_t part, uint8_t *buffer, FILE
 	if (rc)
 		return fail_point(r, range.id, rc);
 	if (fwrite(buffer, range.len, 1, image) != 1 || fflush(image))
-		return restore_fail("%s: %s", r->work_dir, strerror(errno));
-	return CMD_OK;
+		return restore_fail(r, "%s: %s", r->work_dir, strerror(errno));
+	return 0;
 }
 
-int restore_download(struct restore *r)
+int cfs_restore_download(struct cfs_restore *r)
 {
 	uint64_t left = cfs_le64_to_cpu(r->manifest->image_bytes);
 	uint8_t *buffer = malloc(CFS_MANIFEST_PART_BYTES_MAX);
-	struct s3_progress progress = { 0 };
 	char path[PATH_MAX + 16];
 	FILE *image;
 	int rc;
 
 	snprintf(path, sizeof(path), "%s/data.mdb", r->work_dir);
 	image = buffer ? fopen(path, "wxe") : NULL;
-	rc = image ? CMD_OK : restore_fail("%s: %s", path, strerror(errno));
+	rc = image ? 0 : restore_fail(r, "%s: %s", path, strerror(errno));
 	for (uint32_t part = 0; image && !rc && part < cfs_manifest_parts(r->manifest); part++) {
-		s3_progress(&progress, left);
+		r->params->console->progress(left);
 		rc = download_part(r, part, buffer, image);
 		left -= cfs_manifest_part_bytes(r->manifest, part);
 	}
-	s3_progress_end(&progress);
+	r->params->console->progress_end();
 	if (image && fclose(image) && !rc)
-		rc = restore_fail("%s: %s", path, strerror(errno));
+		rc = restore_fail(r, "%s: %s", path, strerror(errno));
 	free(buffer);
 	return rc;
 }

@@ -12,62 +12,62 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 #include <unistd.h>
 
-static void close_shard(struct restore *s)
+static void close_shard(struct cfs_restore *s)
 {
 	if (!s)
 		return;
-	restore_drop_work(s);
-	restore_free_listings(s);
+	cfs_restore_drop_work(s);
+	cfs_restore_free_listings(s);
 	free(s);
 }
 
 /* Lists its points. NULL after a message. */
-static struct restore *open_shard(const struct restore *r, struct cfs_shard_ref ref)
+static struct cfs_restore *open_shard(const struct cfs_restore *r, struct cfs_shard_ref ref)
 {
-	struct restore *s = calloc(1, sizeof(*s));
+	struct cfs_restore *s = calloc(1, sizeof(*s));
 
 	if (!s) {
-		restore_fail("out of memory");
+		cfs_console_warn(r->params->console, "out of memory");
 		return NULL;
 	}
+	s->params = r->params;
 	s->root = r;
 	s->shard = ref.id;
-	s->force = r->force;
-	s->json = r->json;
 	s->scope = cfs_s3_shard_bucket(r->bucket.client, ref);
 	s->bucket.client = &s->scope.bucket;
 	snprintf(s->label, sizeof(s->label), "%" PRIu32 ":", ref.id);
 	memcpy(s->cluster, r->cluster, sizeof(s->cluster));
-	if (!restore_find_points(s))
+	if (!cfs_restore_find_points(s))
 		return s;
 	close_shard(s);
 	return NULL;
 }
 
-int restore_list_shards(struct restore *r, json_t *list)
+int cfs_restore_list_shards(struct cfs_restore *r, cfs_restore_point_fn *found, void *arg)
 {
 	struct cfs_bucket_entry entry = { .key = "" };
-	int rc = CMD_OK;
+	int rc = 0;
 
 	while (!rc) {
 		struct cfs_bucket_req req = { .verb = CFS_BUCKET_LIST,
 					      .key = CFS_S3_SHARDS_PREFIX,
 					      .list = { .entries = &entry, .max = 1 } };
 		struct cfs_shard_ref ref;
-		struct restore *s;
+		struct cfs_restore *s;
 
 		memcpy(req.list.after, entry.key, sizeof(req.list.after));
-		if (s3_bucket_call(&r->bucket, &req))
-			return restore_fail("%s", r->bucket.why);
+		if (cfs_s3_bucket_call(&r->bucket, &req))
+			return restore_fail(r, "%s", r->bucket.why);
 		if (!req.list.count)
 			break;
 		ref = cfs_s3_scope_of(entry.key);
 		if (!ref.id)
 			continue;
 		s = open_shard(r, ref);
-		rc = s ? restore_list_shard(s, list) : CMD_FAIL;
+		rc = s ? cfs_restore_list_shard(s, found, arg) : CFS_OFFLINE_FAILED;
 		close_shard(s);
 		cfs_s3_scope(entry.key, ref);
 		entry.key[strlen(entry.key) - 1] = '0'; /* follows '/' */
@@ -76,80 +76,82 @@ int restore_list_shards(struct restore *r, json_t *list)
 }
 
 /* Beyond all numbers that the lost part of any shard's history can have used. */
-static uint32_t next_generation(const struct restore *r)
+static uint32_t next_generation(const struct cfs_restore *r)
 {
 	const uint64_t founded_s = cfs_meta_founded_ns(r->meta) / CFS_NSEC_PER_SEC;
 	uint64_t now_s = cfs_max((uint64_t)time(NULL), founded_s);
 
-	for (const struct restore *s = r; s; s = s->next)
+	for (const struct cfs_restore *s = r; s; s = s->next)
 		now_s = cfs_max(now_s, cfs_le64_to_cpu(s->manifest->time_ms) / 1000);
 	return (uint32_t)(now_s - founded_s + 2);
 }
 
-static int give_up(struct restore *r, uint32_t shard)
+static int give_up(struct cfs_restore *r, uint32_t shard)
 {
 	struct cfs_shard_entry *e = &r->table.shards[shard];
 
 	if (cfs_shard_may_have_files(e)) {
-		restore_fail("shard %" PRIu32 " has no recovery point; %s", shard,
-			     r->force ? "its volumes are lost" :
-					"--force restores the others, and deletes its data");
-		if (!r->force)
-			return CMD_FAIL;
+		cfs_console_warn(r->params->console, "shard %" PRIu32 " has no recovery point; %s",
+				 shard,
+				 r->params->force ?
+					 "its volumes are lost" :
+					 "--force restores the others, and deletes its data");
+		if (!r->params->force)
+			return CFS_OFFLINE_FAILED;
 	}
 	*e = (struct cfs_shard_entry){ .state = CFS_SHARD_REMOVED,
 				       .life = e->life,
 				       .generation = next_generation(r) };
-	return CMD_OK;
+	return 0;
 }
 
-static int make_shard(struct restore *r, uint32_t shard)
+static int make_shard(struct cfs_restore *r, uint32_t shard)
 {
-	struct restore *s =
+	struct cfs_restore *s =
 		open_shard(r, (struct cfs_shard_ref){ shard, r->table.shards[shard].life });
 
 	if (!s)
-		return CMD_FAIL;
+		return CFS_OFFLINE_FAILED;
 	if (!s->points.count) {
 		close_shard(s);
 		return give_up(r, shard);
 	}
 	s->next = r->next;
 	r->next = s;
-	if (restore_choose_point(s) || restore_make_work_dir(s) || restore_download(s) ||
-	    restore_make_state(s))
-		return CMD_FAIL;
+	if (cfs_restore_choose_point(s) || cfs_restore_make_work_dir(s) ||
+	    cfs_restore_download(s) || cfs_restore_make_state(s))
+		return CFS_OFFLINE_FAILED;
 	r->lost_files += s->lost_files;
 	r->lost_bytes += s->lost_bytes;
-	return CMD_OK;
+	return 0;
 }
 
-static int fail_table(int rc)
+static int fail_table(const struct cfs_restore *r, int rc)
 {
-	return restore_fail("cannot restore the shard table: %s", strerror(abs(rc)));
+	return restore_fail(r, "cannot restore the shard table: %s", strerror(abs(rc)));
 }
 
-int restore_make_shards(struct restore *r)
+int cfs_restore_make_shards(struct cfs_restore *r)
 {
 	int rc = cfs_shard_table_read(r->meta, &r->table);
 
 	if (rc)
-		return fail_table(rc);
+		return fail_table(r, rc);
 	for (uint32_t shard = CFS_SHARDS_MAX - 1; shard; shard--) {
 		const bool exists = cfs_shard_exists(&r->table.shards[shard]);
 
-		if (!exists && r->point_ids[shard])
-			return restore_fail("the recovery point of shard 0 has no shard %" PRIu32,
-					    shard);
+		if (!exists && r->params->point_ids[shard])
+			return restore_fail(
+				r, "the recovery point of shard 0 has no shard %" PRIu32, shard);
 		if (exists && make_shard(r, shard))
-			return CMD_FAIL;
+			return CFS_OFFLINE_FAILED;
 	}
-	for (const struct restore *s = r; s && r->table.version && !rc; s = s->next)
+	for (const struct cfs_restore *s = r; s && r->table.version && !rc; s = s->next)
 		rc = cfs_meta_restore_counters(s->meta, next_generation(r));
-	return rc ? fail_table(rc) : CMD_OK;
+	return rc ? fail_table(r, rc) : 0;
 }
 
-int restore_write_shards(struct restore *r)
+int cfs_restore_write_shards(struct cfs_restore *r)
 {
 	const uint32_t random =
 		cfs_get_le32(r->cluster + sizeof(r->cluster) - sizeof(cfs_le32)) | 1;
@@ -158,8 +160,8 @@ int restore_write_shards(struct restore *r)
 	int rc;
 
 	if (!r->table.version)
-		return CMD_OK;
-	for (const struct restore *s = r->next; s; s = s->next) {
+		return 0;
+	for (const struct cfs_restore *s = r->next; s; s = s->next) {
 		struct cfs_shard_entry *e = &r->table.shards[s->shard];
 
 		memset(e->members, 0, sizeof(e->members));
@@ -169,20 +171,20 @@ int restore_write_shards(struct restore *r)
 		e->state = cfs_max(e->state, (uint64_t)CFS_SHARD_ACTIVE);
 		e->has_blobs = cfs_meta_tier(s->meta)->blob_bytes > 0;
 		groups = cfs_max(groups, cfs_meta_tier(s->meta)->min_groups);
-		if (restore_seed(s, &e->members[0]))
-			return CMD_FAIL;
+		if (cfs_restore_seed(s, &e->members[0]))
+			return CFS_OFFLINE_FAILED;
 	}
 	r->table.version = cfs_max(r->table.version, cfs_generation_start(next_generation(r))) + 1;
 	rc = cfs_meta_restore_table(
 		r->meta, &(struct iovec){ encoded, cfs_shard_table_put(encoded, &r->table) },
 		groups);
-	return rc ? fail_table(rc) : CMD_OK;
+	return rc ? fail_table(r, rc) : 0;
 }
 
-void restore_free_shards(struct restore *r)
+void cfs_restore_free_shards(struct cfs_restore *r)
 {
 	while (r->next) {
-		struct restore *s = r->next;
+		struct cfs_restore *s = r->next;
 
 		r->next = s->next;
 		close_shard(s);

@@ -3,6 +3,7 @@
 #include "restore_i.h"
 
 #include "base/escape.h"
+#include "base/size.h"
 #include "blob_match.h"
 #include "server/meta/restore.h"
 
@@ -11,85 +12,87 @@
 
 #define FILES_NAMED_MAX 100u
 
-static int fail_state(const struct restore *r, int rc)
+static int fail_state(const struct cfs_restore *r, int rc)
 {
-	return restore_fail("%s: cannot convert the metadata: %s", r->work_dir,
+	return restore_fail(r, "%s: cannot convert the metadata: %s", r->work_dir,
 			    rc == -EEXIST ? "two objects would get the same name" : strerror(-rc));
 }
 
-static struct blob_match match_of(struct restore *r)
+static struct cfs_blob_match match_of(struct cfs_restore *r)
 {
-	return (struct blob_match){
-		.verb = RESTORE_VERB, .meta = r->meta, .bucket = &r->bucket, .blobs = &r->blobs
-	};
+	return (struct cfs_blob_match){ .console = r->params->console,
+					.meta = r->meta,
+					.bucket = &r->bucket,
+					.blobs = &r->blobs };
 }
 
-static int begin(struct restore *r)
+static int begin(struct cfs_restore *r)
 {
 	struct cfs_meta_params params = { .path = r->work_dir,
 					  .map_bytes = CFS_GIB,
 					  .shard = r->shard };
-	struct s3_listing parts = { 0 };
+	struct cfs_s3_listing parts = { 0 };
 	uint64_t epoch;
 	char why[512];
-	int rc = s3_bucket_list(&r->bucket, CFS_S3_STATE, &parts);
+	int rc = cfs_s3_bucket_list(&r->bucket, CFS_S3_STATE, &parts);
 
 	if (!rc)
-		rc = s3_bucket_list(&r->bucket, CFS_S3_BLOB, &r->blobs);
-	epoch = cfs_max(blob_last_epoch(&parts), blob_last_epoch(&r->blobs)) + BLOB_EPOCH_MARGIN;
-	epoch = cfs_max(epoch, blob_last_epoch(&r->points) + BLOB_EPOCH_MARGIN);
+		rc = cfs_s3_bucket_list(&r->bucket, CFS_S3_BLOB, &r->blobs);
+	epoch = cfs_max(cfs_blob_last_epoch(&parts), cfs_blob_last_epoch(&r->blobs)) +
+		CFS_BLOB_EPOCH_MARGIN;
+	epoch = cfs_max(epoch, cfs_blob_last_epoch(&r->points) + CFS_BLOB_EPOCH_MARGIN);
 	free(parts.keys);
 	if (rc)
-		return restore_fail("%s", r->bucket.why);
+		return restore_fail(r, "%s", r->bucket.why);
 	if (epoch > UINT32_MAX / 2)
-		return restore_fail("the prefix has a key whose id no cluster can have given");
+		return restore_fail(r, "the prefix has a key whose id no cluster can have given");
 	if (cfs_get_le64(r->manifest->cluster) != cfs_get_le64(r->cluster))
-		return restore_fail("the point of shard %" PRIu32 " is of another file system",
+		return restore_fail(r, "the point of shard %" PRIu32 " is of another file system",
 				    r->shard);
 	memcpy(params.cluster, r->manifest->cluster, sizeof(params.cluster));
 	if (cfs_meta_open(&params, &r->meta, why, sizeof(why)))
-		return restore_fail("%s", why);
+		return restore_fail(r, "%s", why);
 	if (cfs_meta_applied(r->meta) != cfs_le64_to_cpu(r->manifest->index))
-		return restore_fail("the metadata of the recovery point contradicts its manifest");
+		return restore_fail(r,
+				    "the metadata of the recovery point contradicts its manifest");
 	if (r->shard)
 		rc = cfs_meta_restore_groups(r->meta, cfs_meta_tier(r->root->meta)->min_groups);
 	if (!rc)
 		rc = cfs_meta_restore_begin(r->meta, epoch);
-	return rc ? fail_state(r, rc) : CMD_OK;
+	return rc ? fail_state(r, rc) : 0;
 }
 
 /* Newest first: if an object was uploaded twice, the first upload is the uncommitted one. */
-static int adopt_blobs(struct restore *r)
+static int adopt_blobs(struct cfs_restore *r)
 {
 	const struct cfs_tier_usage *local = &cfs_meta_tier(r->meta)->residences[CFS_LOCAL];
-	const struct blob_match match = match_of(r);
-	struct s3_progress progress = { 0 };
-	int rc = CMD_OK;
+	const struct cfs_blob_match match = match_of(r);
+	int rc = 0;
 
 	for (size_t i = r->blobs.count; !rc && local->objects && i-- > 0;) {
-		const struct s3_listed *listed = &r->blobs.keys[i];
+		const struct cfs_s3_listed *listed = &r->blobs.keys[i];
 
 		if (listed->id < cfs_le64_to_cpu(r->manifest->first_blob) ||
 		    listed->id > cfs_le64_to_cpu(r->manifest->last_blob))
 			continue;
-		s3_progress(&progress, local->bytes);
-		rc = blob_adopt(&match, listed);
+		r->params->console->progress(local->bytes);
+		rc = cfs_blob_adopt(&match, listed);
 	}
-	s3_progress_end(&progress);
+	r->params->console->progress_end();
 	return rc;
 }
 
-static int finish(struct restore *r)
+static int finish(struct cfs_restore *r)
 {
 	const struct cfs_recovery_point point = { cfs_le64_to_cpu(r->manifest->id),
 						  cfs_le64_to_cpu(r->manifest->index),
 						  cfs_le64_to_cpu(r->manifest->time_ms) };
-	const struct blob_match match = match_of(r);
-	int rc = blob_mark_missing(&match);
+	const struct cfs_blob_match match = match_of(r);
+	int rc = cfs_blob_mark_missing(&match);
 
 	if (!rc)
 		rc = cfs_meta_restore_finish(r->meta, &point, r->cluster);
-	return rc ? fail_state(r, rc) : CMD_OK;
+	return rc ? fail_state(r, rc) : 0;
 }
 
 static void keep_first_finding(void *arg, const char *finding)
@@ -100,28 +103,29 @@ static void keep_first_finding(void *arg, const char *finding)
 		snprintf(first, NAME_MAX, "%s", finding);
 }
 
-static int check(const struct restore *r)
+static int check(const struct cfs_restore *r)
 {
 	char first[NAME_MAX] = "";
 	const int rc = cfs_meta_check(r->meta, false, keep_first_finding, first);
 
 	if (rc <= 0)
-		return rc ? fail_state(r, rc) : CMD_OK;
+		return rc ? fail_state(r, rc) : 0;
 	cfs_make_printable(first);
-	restore_fail("the metadata has %d faults, such as: %s; %s", rc, first,
-		     r->force ? "run claudefs fsck --repair" : "--force restores it anyway");
-	return r->force ? CMD_OK : CMD_FAIL;
+	cfs_console_warn(
+		r->params->console, "the metadata has %d faults, such as: %s; %s", rc, first,
+		r->params->force ? "run claudefs fsck --repair" : "--force restores it anyway");
+	return r->params->force ? 0 : CFS_OFFLINE_FAILED;
 }
 
 struct loss_search {
-	struct restore *restore;
+	struct cfs_restore *restore;
 	uint64_t last_ino;
 };
 
 static int note_if_lost(void *arg, uint64_t ino, const struct cfs_extent *extent)
 {
 	struct loss_search *search = arg;
-	struct restore *r = search->restore;
+	struct cfs_restore *r = search->restore;
 	char path[PATH_MAX];
 
 	if (!cfs_meta_extent_is_lost(r->meta, extent))
@@ -135,44 +139,47 @@ static int note_if_lost(void *arg, uint64_t ino, const struct cfs_extent *extent
 	if (cfs_meta_path(r->meta, ino, path, sizeof(path)))
 		snprintf(path, sizeof(path), "inode %" PRIu64, ino);
 	cfs_make_printable(path);
-	fprintf(stderr, "damaged: %s\n", path);
+	cfs_console_print(r->params->console, CFS_CONSOLE_DETAIL, "damaged: %s", path);
 	return 0;
 }
 
-static int report_losses(struct restore *r)
+static int report_losses(struct cfs_restore *r)
 {
 	struct loss_search search = { .restore = r };
 	char size[32];
 	int rc;
 
 	if (!cfs_meta_tier(r->meta)->blobs[CFS_BLOBS_DAMAGED])
-		return CMD_OK;
+		return 0;
 	rc = cfs_meta_walk_extents(r->meta, note_if_lost, &search);
 	if (rc)
 		return fail_state(r, rc);
-	restore_fail("%s of %" PRIu64 " files are in missing or damaged blobs; %s",
-		     cmd_human(r->lost_bytes, size, sizeof(size)), r->lost_files,
-		     r->force ? "reading them fails" : "--force restores the rest");
-	return r->force ? CMD_OK : CMD_FAIL;
+	cfs_console_warn(r->params->console,
+			 "%s of %" PRIu64 " files are in missing or damaged blobs; %s",
+			 cfs_size_text(r->lost_bytes, size, sizeof(size)), r->lost_files,
+			 r->params->force ? "reading them fails" : "--force restores the rest");
+	return r->params->force ? 0 : CFS_OFFLINE_FAILED;
 }
 
-int restore_make_state(struct restore *r)
+int cfs_restore_make_state(struct cfs_restore *r)
 {
-	return begin(r) || adopt_blobs(r) || finish(r) || check(r) ? CMD_FAIL : report_losses(r);
+	return begin(r) || adopt_blobs(r) || finish(r) || check(r) ? CFS_OFFLINE_FAILED :
+								     report_losses(r);
 }
 
-int restore_recheck_blobs(struct restore *r)
+int cfs_restore_recheck_blobs(struct cfs_restore *r)
 {
-	const struct blob_match match = match_of(r);
+	const struct cfs_blob_match match = match_of(r);
 	uint64_t id = 0;
 	int rc;
 
-	if (s3_bucket_list(&r->bucket, CFS_S3_BLOB, &r->blobs))
-		return restore_fail("%s", r->bucket.why);
-	rc = blob_next_missing(&match, &id);
+	if (cfs_s3_bucket_list(&r->bucket, CFS_S3_BLOB, &r->blobs))
+		return restore_fail(r, "%s", r->bucket.why);
+	rc = cfs_blob_next_missing(&match, &id);
 	if (rc <= 0)
-		return rc ? fail_state(r, rc) : CMD_OK;
-	return restore_fail("the old cluster has deleted blob " RESTORE_ID
+		return rc ? fail_state(r, rc) : 0;
+	return restore_fail(r,
+			    "the old cluster has deleted blob " RESTORE_ID
 			    " meanwhile: stop it, and repeat the restore",
 			    id);
 }

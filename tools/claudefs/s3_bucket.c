@@ -12,31 +12,32 @@
 
 #define RETRY_MS 10000u
 
-int s3_bucket_open(struct s3_bucket *b, const struct cfs_s3_options *options)
+int cfs_s3_bucket_open(struct cfs_s3_bucket *b, const struct cfs_s3_options *options)
 {
 	b->client = NULL;
 	return cfs_s3_client_open(options, &b->client, b->why, sizeof(b->why));
 }
 
-void s3_bucket_close(struct s3_bucket *b)
+void cfs_s3_bucket_close(struct cfs_s3_bucket *b)
 {
 	cfs_s3_client_close(b->client);
 	b->client = NULL;
 }
 
-static int fail(struct s3_bucket *b, int rc, const char *key, const char *why)
+static int fail(struct cfs_s3_bucket *b, int rc, const char *key, const char *why)
 {
 	snprintf(b->why, sizeof(b->why), "%s: %s", key, why);
 	return rc;
 }
 
-int s3_bucket_call(struct s3_bucket *b, struct cfs_bucket_req *req)
+int cfs_s3_bucket_call(struct cfs_s3_bucket *b, struct cfs_bucket_req *req)
 {
 	req->retry_ms = RETRY_MS;
 	return cfs_bucket_call(b->client, req) ? fail(b, req->rc, req->key, req->why) : 0;
 }
 
-int s3_bucket_list(struct s3_bucket *b, enum cfs_s3_kind kind, struct s3_listing *listing)
+int cfs_s3_bucket_list(struct cfs_s3_bucket *b, enum cfs_s3_kind kind,
+		       struct cfs_s3_listing *listing)
 {
 	struct cfs_bucket_entry page[CFS_BUCKET_LIST_MAX];
 	struct cfs_bucket_req req = { .verb = CFS_BUCKET_LIST,
@@ -45,8 +46,8 @@ int s3_bucket_list(struct s3_bucket *b, enum cfs_s3_kind kind, struct s3_listing
 	snprintf(req.key, sizeof(req.key), "%s", cfs_s3_prefix(kind));
 	listing->count = 0;
 	for (;;) {
-		const int rc = s3_bucket_call(b, &req);
-		struct s3_listed *keys;
+		const int rc = cfs_s3_bucket_call(b, &req);
+		struct cfs_s3_listed *keys;
 
 		if (rc || !req.list.count)
 			return rc;
@@ -58,7 +59,7 @@ int s3_bucket_list(struct s3_bucket *b, enum cfs_s3_kind kind, struct s3_listing
 			const uint64_t id = cfs_s3_key_id(page[i].key, kind);
 
 			if (id)
-				keys[listing->count++] = (struct s3_listed){ id, page[i].size };
+				keys[listing->count++] = (struct cfs_s3_listed){ id, page[i].size };
 		}
 		if (!req.list.more)
 			return 0;
@@ -68,19 +69,20 @@ int s3_bucket_list(struct s3_bucket *b, enum cfs_s3_kind kind, struct s3_listing
 
 static int compare_id(const void *wanted, const void *listed)
 {
-	const uint64_t a = *(const uint64_t *)wanted, b = ((const struct s3_listed *)listed)->id;
+	const uint64_t a = *(const uint64_t *)wanted,
+		       b = ((const struct cfs_s3_listed *)listed)->id;
 
 	return (a > b) - (a < b);
 }
 
-const struct s3_listed *s3_listing_find(const struct s3_listing *listing, uint64_t id)
+const struct cfs_s3_listed *cfs_s3_listing_find(const struct cfs_s3_listing *listing, uint64_t id)
 {
 	if (!listing->count)
 		return NULL;
 	return bsearch(&id, listing->keys, listing->count, sizeof(*listing->keys), compare_id);
 }
 
-int s3_bucket_read(struct s3_bucket *b, const struct s3_range *range, uint8_t *buf)
+int cfs_s3_bucket_read(struct cfs_s3_bucket *b, const struct cfs_s3_key_range *range, uint8_t *buf)
 {
 	struct cfs_bucket_req req = { .verb = CFS_BUCKET_GET,
 				      .get = { .offset = range->offset, .len = range->len } };
@@ -88,20 +90,21 @@ int s3_bucket_read(struct s3_bucket *b, const struct s3_range *range, uint8_t *b
 
 	req.get.buf = buf;
 	cfs_s3_key(req.key, range->kind, range->id, range->part);
-	rc = range->len ? s3_bucket_call(b, &req) : -ERANGE;
+	rc = range->len ? cfs_s3_bucket_call(b, &req) : -ERANGE;
 	if (rc == -ERANGE || (!rc && req.get.got < range->len))
 		return fail(b, -EBADMSG, req.key, "it is truncated");
 	return rc == -ENOENT ? fail(b, rc, req.key, "it is missing") : rc;
 }
 
-int s3_bucket_read_index(struct s3_bucket *b, const struct s3_listed *blob,
-			 struct s3_blob_index *ret_index)
+int cfs_s3_bucket_read_index(struct cfs_s3_bucket *b, const struct cfs_s3_listed *blob,
+			     struct cfs_s3_blob_index *ret_index)
 {
-	const struct s3_range range = { .kind = CFS_S3_BLOB,
-					.id = blob->id,
-					.len = cfs_min(blob->size, sizeof(ret_index->bytes)) };
+	const struct cfs_s3_key_range range = { .kind = CFS_S3_BLOB,
+						.id = blob->id,
+						.len = cfs_min(blob->size,
+							       sizeof(ret_index->bytes)) };
 	char key[CFS_BUCKET_KEY_MAX];
-	int rc = s3_bucket_read(b, &range, ret_index->bytes);
+	int rc = cfs_s3_bucket_read(b, &range, ret_index->bytes);
 
 	if (rc)
 		return rc;

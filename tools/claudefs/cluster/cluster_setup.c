@@ -4,7 +4,7 @@
 
 #include "tools/claudefs/admin_call.h"
 #include "tools/claudefs/cmd.h"
-#include "tools/claudefs/new_target.h"
+#include "tools/claudefs/cmd_offline.h"
 #include "placement/map.h"
 #include "setup_address.h"
 #include "setup_start.h"
@@ -258,7 +258,7 @@ int cmd_cluster_init(struct cmd_cluster_args *args)
 	if (!rc)
 		rc = choose_tls(args, position);
 	if (!rc && !args->has_cluster)
-		rc = cmd_new_uuid(VERB, s->cluster);
+		rc = cmd_exit_code(cfs_offline_new_uuid(cmd_console(VERB), s->cluster));
 	s->first_id = cmd_setup_first_id(position);
 	if (!rc)
 		rc = cmd_setup_server(s, address);

@@ -2,9 +2,10 @@
 /* local_server.c - see local_server.h. */
 #include "local_server.h"
 
+#include "dev/nvme.h"
 #include "tools/claudefs/admin_call.h"
 #include "tools/claudefs/cmd.h"
-#include "server/cluster/nodes/contacts.h"
+#include "server/offline/offline.h"
 
 #include <errno.h>
 #include <jansson.h>
@@ -51,11 +52,11 @@ long long cmd_local_id(const struct cmd_local_server *s, unsigned section)
 {
 	const json_t *id = json_object_get(cmd_local_section(s, section), "id");
 	const char *path = cmd_local_path(s, section);
-	struct cfs_store_peek peek;
+	struct cfs_target_identity peek;
 
 	if (path && s->running)
 		return id ? json_integer_value(id) : CMD_NO_ID;
-	return path && !cfs_store_peek_at(path, &peek) ? peek.target_id : CMD_NO_ID;
+	return path && !cfs_offline_identify_at(path, &peek) ? peek.target_id : CMD_NO_ID;
 }
 
 int cmd_local_call(const struct cmd_local_server *s, enum cfs_member_action action, uint32_t id,
@@ -159,17 +160,6 @@ static int read_status(const struct cmd_local_server *s, const char *server, uin
 	return rc ? cmd_fail_server(VERB, server, rc) : CMD_OK;
 }
 
-static void add_remembered(struct cmd_local_server *s, const uint8_t cluster[16])
-{
-	const struct cfs_address_list list = cfs_contacts_read(s->file.config.state_dir, cluster);
-
-	for (unsigned i = 0; i < list.count; i++) {
-		const size_t len = strlen(s->servers);
-
-		snprintf(s->servers + len, sizeof(s->servers) - len, ",%s", list.items[i]);
-	}
-}
-
 /* Return: an exit code. @ret_known: whether any disk is readable, and so has set `cluster`. */
 static int read_labels(struct cmd_local_server *s, bool *ret_known)
 {
@@ -182,10 +172,10 @@ static int read_labels(struct cmd_local_server *s, bool *ret_known)
 				"[target.%u] has a relative path: make it absolute, or start "
 				"the server",
 				i);
-		if (path && !*ret_known && !cfs_store_cluster_at(path, s->cluster)) {
-			add_remembered(s, s->cluster);
+		if (path && !*ret_known &&
+		    !cfs_offline_find_cluster(path, s->file.config.state_dir, s->servers,
+					      sizeof(s->servers), s->cluster))
 			*ret_known = true;
-		}
 	}
 	return CMD_OK;
 }

@@ -6,7 +6,7 @@
 #include "server_setup.h"
 
 #include "tools/claudefs/cmd.h"
-#include "tools/claudefs/new_target.h"
+#include "tools/claudefs/cmd_offline.h"
 #include "setup_address.h"
 #include "setup_tls.h"
 #include "tls/creds.h"
@@ -84,7 +84,7 @@ static void put_cluster(FILE *file, const struct cmd_setup *s)
 		fprintf(file, "copies = %u\n", s->copies);
 }
 
-static int put_config(FILE *file, const struct cmd_setup *s, const struct cmd_target *targets)
+static int put_config(FILE *file, const struct cmd_setup *s, const struct cfs_new_target *targets)
 {
 	char uuid[37];
 	int rc;
@@ -159,7 +159,7 @@ static int publish(const struct cmd_setup *s, const char *draft)
 	return CMD_OK;
 }
 
-static int configure_and_format(const struct cmd_setup *s, struct cmd_target *targets,
+static int configure_and_format(const struct cmd_setup *s, struct cfs_new_target *targets,
 				char ret_address[CMD_ADDRESS_BYTES])
 {
 	char draft[PATH_MAX];
@@ -178,7 +178,7 @@ static int configure_and_format(const struct cmd_setup *s, struct cmd_target *ta
 	if (!rc && s->new_tls)
 		rc = cmd_new_tls_create(s->new_tls, s->force);
 	for (unsigned i = 0; !rc && i < s->n_targets; i++)
-		rc = cmd_target_format(&targets[i], s->cluster, s->first_id + i);
+		rc = cmd_exit_code(cfs_new_target_format(&targets[i], s->cluster, s->first_id + i));
 	if (!rc)
 		rc = publish(s, draft);
 	if (rc && s->new_tls)
@@ -194,17 +194,17 @@ static bool same_file(const char *a, const char *b)
 	return !stat(a, &sa) && !stat(b, &sb) && sa.st_dev == sb.st_dev && sa.st_ino == sb.st_ino;
 }
 
-static int open_target(const struct cmd_setup *s, struct cmd_target *targets, unsigned i)
+static int open_target(const struct cmd_setup *s, struct cfs_new_target *targets, unsigned i)
 {
 	const char *path = s->targets[i];
 	int rc;
 
-	targets[i].verb = VERB;
+	targets[i].console = cmd_console(VERB);
 	targets[i].path = path;
 	for (unsigned j = 0; j < i; j++)
 		if (strcmp(path, s->targets[j]) == 0 || same_file(path, s->targets[j]))
 			return cmd_fail(CMD_USAGE, VERB, "%s is given twice", path);
-	rc = cmd_target_open(&targets[i], s->size, s->force);
+	rc = cmd_exit_code(cfs_new_target_open(&targets[i], s->size, s->force));
 	if (!rc && same_file(path, s->config))
 		return cmd_fail(CMD_USAGE, VERB, "%s is both a target and the configuration", path);
 	return rc;
@@ -231,7 +231,7 @@ static int check_files(const struct cmd_setup *s)
 
 int cmd_setup_server(const struct cmd_setup *setup, char ret_address[CMD_ADDRESS_BYTES])
 {
-	static struct cmd_target targets[CFS_NODE_TARGETS_MAX];
+	static struct cfs_new_target targets[CFS_NODE_TARGETS_MAX];
 	sigset_t deferred, old;
 	int rc = cmd_setup_check_reachable(setup);
 
@@ -251,7 +251,7 @@ int cmd_setup_server(const struct cmd_setup *setup, char ret_address[CMD_ADDRESS
 	for (unsigned i = 0; i < setup->n_targets; i++) {
 		if (!rc)
 			cmd_target_print(&targets[i], setup->cluster, setup->first_id + i);
-		cmd_target_close(&targets[i], rc != CMD_OK);
+		cfs_new_target_close(&targets[i], rc != CMD_OK);
 	}
 	sigprocmask(SIG_SETMASK, &old, NULL);
 	return rc;

@@ -16,7 +16,7 @@
 #include "tools/claudefs/cmd.h"
 #include "dev/nvme.h"
 #include "local_server.h"
-#include "tools/claudefs/new_target.h"
+#include "tools/claudefs/cmd_offline.h"
 
 #include <inttypes.h>
 #include <jansson.h>
@@ -151,12 +151,12 @@ static int find_earlier_work(struct change *c)
 {
 	const struct cmd_local_server *s = &c->server;
 	const struct cmd_target_change *args = c->args;
-	struct cfs_store_peek peek;
+	struct cfs_target_identity peek;
 	unsigned section;
 	bool ours;
 
 	c->section = section_of_device(c, args->device);
-	if (c->section == NO_SECTION || cfs_store_peek_at(args->device, &peek) ||
+	if (c->section == NO_SECTION || cfs_offline_identify_at(args->device, &peek) ||
 	    memcmp(peek.cluster, s->cluster, sizeof(peek.cluster)) != 0)
 		return CMD_OK;
 	section = (unsigned)c->section;
@@ -201,11 +201,10 @@ static int reserve_id(struct change *c, long long *ret_id)
 /* Whether an interrupted run has formatted it. */
 static bool is_our_leftover(const struct change *c, struct cfs_dev *dev, long long id)
 {
-	struct cfs_store_peek peek;
+	struct cfs_target_identity peek;
 	const json_t *row;
-	char why[128];
 
-	if (cfs_store_peek(dev, &peek, why, sizeof(why)) || peek.opened ||
+	if (cfs_offline_identify(dev, &peek) || peek.opened ||
 	    memcmp(peek.cluster, c->server.cluster, sizeof(peek.cluster)) != 0)
 		return false;
 	row = cmd_local_target(&c->server, peek.target_id);
@@ -214,7 +213,7 @@ static bool is_our_leftover(const struct change *c, struct cfs_dev *dev, long lo
 }
 
 /* An interrupt takes effect once the disk is in the configuration. */
-static int format_and_configure(struct change *c, struct cmd_target *t, uint32_t id)
+static int format_and_configure(struct change *c, struct cfs_new_target *t, uint32_t id)
 {
 	const bool polled = c->server.file.config.poll[c->section];
 	sigset_t deferred, old;
@@ -225,7 +224,7 @@ static int format_and_configure(struct change *c, struct cmd_target *t, uint32_t
 	sigaddset(&deferred, SIGTERM);
 	sigaddset(&deferred, SIGHUP);
 	sigprocmask(SIG_BLOCK, &deferred, &old);
-	rc = cmd_target_format(t, c->server.cluster, id);
+	rc = cmd_exit_code(cfs_new_target_format(t, c->server.cluster, id));
 	if (!rc)
 		rc = cmd_config_set_target(&c->server.file, (unsigned)c->section, t->name, c->note);
 	if (!rc) {
@@ -241,20 +240,20 @@ static int format_and_configure(struct change *c, struct cmd_target *t, uint32_t
 /* @id CMD_NO_ID: a new one */
 static int install(struct change *c, long long id)
 {
-	struct cmd_target t = { .verb = VERB, .path = c->args->device };
+	struct cfs_new_target t = { .console = cmd_console(VERB), .path = c->args->device };
 	int rc = take_free_section(c);
 
 	if (!rc)
-		rc = cmd_target_open(&t, c->args->size_bytes, true);
+		rc = cmd_exit_code(cfs_new_target_open(&t, c->args->size_bytes, true));
 	if (!rc)
 		rc = cmd_config_check_name(t.name);
 	if (!rc && !c->args->force && !is_our_leftover(c, t.dev, id))
-		rc = cmd_target_check_empty(&t);
+		rc = cmd_exit_code(cfs_new_target_check_empty(&t));
 	if (!rc && id == CMD_NO_ID)
 		rc = reserve_id(c, &id);
 	if (!rc)
 		rc = format_and_configure(c, &t, (uint32_t)id);
-	cmd_target_close(&t, rc && !c->server.file.previous);
+	cfs_new_target_close(&t, rc && !c->server.file.previous);
 	return rc;
 }
 
@@ -284,11 +283,11 @@ static bool lists_new_device(const struct change *c, const json_t *row)
 static bool is_in_use(const struct change *c)
 {
 	const json_t *row = cmd_local_target(&c->server, c->id);
-	struct cfs_store_peek peek;
+	struct cfs_target_identity peek;
 
 	return c->server.running && cmd_local_id(&c->server, (unsigned)c->section) == c->id &&
 	       is_up(row) && number(row, "node") == c->server.node && lists_new_device(c, row) &&
-	       !cfs_store_peek_at(c->args->device, &peek) && peek.opened;
+	       !cfs_offline_identify_at(c->args->device, &peek) && peek.opened;
 }
 
 static int await_use(struct change *c)

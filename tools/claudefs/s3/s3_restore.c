@@ -1,19 +1,22 @@
 // SPDX-License-Identifier: MIT
-/*
- * s3_restore.c - `claudefs s3 restore`: a single server from a recovery point; see restore_i.h.
- *
- * The prefix changes its owner only once the targets are complete. A server that was started on
- * empty targets of the owning cluster would delete every blob as an orphan.
- */
-#include "tools/claudefs/restore_i.h"
+/* s3_restore.c - `claudefs s3 restore`: its options and output. */
+#include "s3_verbs.h"
 
 #include "base/size.h"
-#include "server/s3/token.h"
+#include "tools/claudefs/cmd.h"
+#include "tools/claudefs/cmd_offline.h"
 
 #include <getopt.h>
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+
+#define VERB "s3 restore"
+
+struct point_text {
+	char id[32], time[32], cluster[37];
+};
 
 static int usage(int code)
 {
@@ -33,111 +36,130 @@ static int usage(int code)
 	return code;
 }
 
-static int take_prefix(struct restore *r)
+static struct point_text text_of(const struct cfs_restore_point *point)
 {
-	char text[CFS_S3_OWNER_BYTES + 1];
-	const struct iovec body = { text, CFS_S3_OWNER_BYTES };
-	struct cfs_bucket_req req = { .verb = CFS_BUCKET_PUT,
-				      .key = CFS_S3_OWNER_KEY,
-				      .put = { .iov = &body, .iovcnt = 1 } };
-	const struct cfs_s3_token token = { .writer = cfs_meta_tier(r->meta)->epoch
-						      << CFS_TIER_EPOCH_SHIFT,
-					    .cluster = cfs_s3_token_cluster(r->cluster) };
+	struct point_text text;
+	const int len = point->shard ? sprintf(text.id, "%" PRIu32 ":", point->shard) : 0;
 
-	cfs_s3_owner_text(text, r->cluster);
-	if (s3_bucket_call(&r->bucket, &req))
-		return restore_fail("%s", r->bucket.why);
-	/* With its first_epoch of 0, what was stored after the point counts as orphans. */
-	cfs_s3_token_key(req.key, &token);
-	return s3_bucket_call(&r->bucket, &req) ? restore_fail("%s", r->bucket.why) : CMD_OK;
+	sprintf(text.id + len, "%016" PRIx64, point->id);
+	cfs_offline_time_text(point->time_ms * CFS_NSEC_PER_MSEC, text.time);
+	cmd_print_uuid(text.cluster, point->cluster);
+	return text;
 }
 
-static int restore(struct restore *r)
+static json_t *json_of(const struct cfs_restore_point *point)
 {
-	int rc;
+	const struct point_text text = text_of(point);
 
-	umask(077);
-	rc = restore_prepare_server(r);
-	if (!rc && (restore_download(r) || restore_make_state(r) || restore_make_shards(r) ||
-		    restore_check_owner(r) || restore_write_targets(r)))
-		rc = CMD_FAIL;
-	for (struct restore *s = r; s && !rc; s = s->next)
-		rc = take_prefix(s);
-	for (struct restore *s = r; s && !rc; s = s->next)
-		rc = restore_recheck_blobs(s);
-	return restore_finish_server(r, rc);
+	if (point->error)
+		return json_pack("{s:s, s:s}", "id", text.id, "error", point->error);
+	return json_pack("{s:s, s:I, s:I, s:s}", "id", text.id, "time_ms",
+			 (json_int_t)point->time_ms, "metadata_bytes",
+			 (json_int_t)point->metadata_bytes, "cluster", text.cluster);
 }
 
-static void print_json(const struct restore *r, const char *uuid)
+/* Takes @root. */
+static void print_json(json_t *root)
 {
-	json_t *root =
-		json_pack("{s:i, s:b, s:o, s:s?, s:I, s:I}", "schema", 1, "restored", r->take_over,
-			  "point", restore_point_json(r, r->manifest), "cluster",
-			  r->take_over ? uuid : NULL, "damaged_files", (json_int_t)r->lost_files,
-			  "damaged_bytes", (json_int_t)r->lost_bytes);
-	json_t *shards = json_array();
-
-	for (const struct restore *s = r->next; s; s = s->next)
-		json_array_append_new(shards, restore_point_json(s, s->manifest));
-	json_object_set_new(root, "shard_points", shards);
 	json_dumpf(root, stdout, JSON_INDENT(1));
 	putchar('\n');
 	json_decref(root);
 }
 
-static int print_result(const struct restore *r)
+/* @rows: a JSON array, or NULL. */
+static void list_point(void *rows, const struct cfs_restore_point *point)
 {
-	const uint64_t id = cfs_le64_to_cpu(r->manifest->id);
-	char when[32], uuid[37];
+	const struct point_text text = text_of(point);
+	char size[32];
 
-	cmd_print_uuid(uuid, r->take_over ? r->cluster : r->manifest->cluster);
-	for (const struct restore *s = r->next; s && !r->json; s = s->next)
-		printf("restored recovery point %s" RESTORE_ID " of %s\n", s->label,
-		       cfs_le64_to_cpu(s->manifest->id), restore_point_time(s->manifest, when));
-	if (r->json)
-		print_json(r, uuid);
-	else if (r->take_over)
-		printf("restored recovery point " RESTORE_ID " of %s as cluster %s\n"
-		       "start claudefsd with this configuration\n",
-		       id, restore_point_time(r->manifest, when), uuid);
+	if (rows)
+		json_array_append_new(rows, json_of(point));
+	else if (point->error)
+		printf("%s  %s\n", text.id, point->error);
 	else
-		printf("would restore recovery point " RESTORE_ID " of %s, from cluster %s\n", id,
-		       restore_point_time(r->manifest, when), uuid);
-	fflush(stdout);
-	return r->take_over ?
-		       CMD_OK :
-		       restore_fail(
-			       "nothing was changed, and its blobs were not checked; with --take-over the old cluster "
-			       "loses the prefix, and later changes are deleted");
+		printf("%s  %s  %s of metadata\n", text.id, text.time,
+		       cmd_human(point->metadata_bytes, size, sizeof(size)));
 }
 
-static int run(struct restore *r, const char *config)
+static int list_points(const struct cfs_restore_params *params, bool json)
 {
-	char why[512];
+	json_t *rows = json_array();
+	const int rc = cfs_offline_list_points(params, list_point, json ? rows : NULL);
+
+	if (!rc && json)
+		print_json(json_pack("{s:i, s:O}", "schema", 1, "points", rows));
+	json_decref(rows);
+	return cmd_exit_code(rc);
+}
+
+/* @uuid: of the new cluster; NULL if nothing was restored. */
+static json_t *json_of_result(const struct cfs_restore_result *result, const char *uuid)
+{
+	json_t *shards = json_array();
+
+	for (unsigned i = 1; i < result->n_points; i++)
+		json_array_append_new(shards, json_of(&result->points[i]));
+	return json_pack("{s:i, s:b, s:o, s:s?, s:I, s:I, s:o}", "schema", 1, "restored",
+			 uuid != NULL, "point", json_of(&result->points[0]), "cluster", uuid,
+			 "damaged_files", (json_int_t)result->lost_files, "damaged_bytes",
+			 (json_int_t)result->lost_bytes, "shard_points", shards);
+}
+
+static void print_result(const struct cfs_restore_result *result, const char *uuid)
+{
+	const struct point_text root = text_of(&result->points[0]);
+
+	for (unsigned i = 1; i < result->n_points; i++) {
+		const struct point_text text = text_of(&result->points[i]);
+
+		printf("restored recovery point %s of %s\n", text.id, text.time);
+	}
+	if (uuid)
+		printf("restored recovery point %s of %s as cluster %s\n"
+		       "start claudefsd with this configuration\n",
+		       root.id, root.time, uuid);
+	else
+		printf("would restore recovery point %s of %s, from cluster %s\n", root.id,
+		       root.time, root.cluster);
+}
+
+static int restore(const struct cfs_restore_params *params, bool json)
+{
+	struct cfs_restore_result result;
+	char uuid[37];
 	int rc;
 
-	if (cfs_config_read(&r->config, config, why, sizeof(why)) ||
-	    cfs_config_check(&r->config, why, sizeof(why)))
-		return restore_fail("%s", why);
-	if (!r->config.s3.enabled)
-		return restore_fail("%s has no [s3] section", config);
-	if (!r->list && (r->config.n_members || r->config.n_join || r->config.storage))
-		return restore_fail("%s has members or join, but a restore makes a single server: "
-				    "remove them, and add servers later with claudefs cluster join",
-				    config);
-	if (s3_bucket_open(&r->bucket, &r->config.s3.store))
-		return restore_fail("%s", r->bucket.why);
-	if (restore_find_points(r))
-		return CMD_FAIL;
-	if (!r->points.count)
-		return restore_fail("the prefix has no recovery point: check bucket and prefix; "
-				    "only mode = cache makes them");
-	if (r->list)
-		return restore_list_points(r);
-	rc = restore_choose_point(r);
-	if (!rc && r->take_over)
-		rc = restore(r);
-	return rc ? rc : print_result(r);
+	umask(077);
+	rc = cfs_offline_restore(params, &result);
+	if (rc)
+		return cmd_exit_code(rc);
+	cmd_print_uuid(uuid, result.cluster);
+	if (json)
+		print_json(json_of_result(&result, params->take_over ? uuid : NULL));
+	else
+		print_result(&result, params->take_over ? uuid : NULL);
+	fflush(stdout);
+	if (params->take_over)
+		return CMD_OK;
+	return cmd_fail(CMD_FAIL, VERB,
+			"nothing was changed, and its blobs were not checked; with --take-over the "
+			"old cluster loses the prefix, and later changes are deleted");
+}
+
+static int run(const struct cfs_restore_params *params, const char *path, bool list, bool json)
+{
+	const struct cfs_config *config = params->config;
+
+	if (!config->s3.enabled)
+		return cmd_fail(CMD_FAIL, VERB, "%s has no [s3] section", path);
+	if (list)
+		return list_points(params, json);
+	if (config->n_members || config->n_join || config->storage)
+		return cmd_fail(CMD_FAIL, VERB,
+				"%s has members or join, but a restore makes a single server: "
+				"remove them, and add servers later with claudefs cluster join",
+				path);
+	return restore(params, json);
 }
 
 /* [SHARD:]ID */
@@ -169,31 +191,31 @@ int s3_restore(int argc, char **argv)
 		{ "help", no_argument, NULL, 'h' },
 		{ 0 },
 	};
-	struct restore r = { .root = &r, .state_fd = -1 };
-	const char *config = NULL;
+	struct cfs_config config;
+	struct cfs_restore_params r = { .console = cmd_console(VERB), .config = &config };
+	bool list = false, json = false;
+	const char *path = NULL;
 	int option, rc;
 
 	while ((option = getopt_long(argc, argv, "c:h", options, NULL)) != -1) {
 		if (option == 'h' || option == '?')
 			return usage(option == 'h' ? CMD_OK : CMD_USAGE);
 		if (option == 'p' && !parse_point(optarg, r.point_ids))
-			return cmd_fail(CMD_USAGE, RESTORE_VERB, "--point takes an id from --list");
-		if (option == 's' && (cfs_size_parse(optarg, &r.size) || r.size > INT64_MAX))
-			return cmd_fail(CMD_USAGE, RESTORE_VERB, "--size takes a size such as 8G");
-		config = option == 'c' ? optarg : config;
-		r.list |= option == 'l';
+			return cmd_fail(CMD_USAGE, VERB, "--point takes an id from --list");
+		if (option == 's' &&
+		    (cfs_size_parse(optarg, &r.size_bytes) || r.size_bytes > INT64_MAX))
+			return cmd_fail(CMD_USAGE, VERB, "--size takes a size such as 8G");
+		path = option == 'c' ? optarg : path;
+		list |= option == 'l';
 		r.force |= option == 'f';
-		r.json |= option == 'j';
+		json |= option == 'j';
 		r.take_over |= option == 'T';
 		r.no_owner_check |= option == 'N';
 	}
-	if (!config || optind != argc || (r.list && r.take_over))
+	if (!path || optind != argc || (list && r.take_over))
 		return usage(CMD_USAGE);
-	cfs_log_init("claudefs " RESTORE_VERB, NULL, CFS_LOG_ERR);
-	rc = cfs_config_init(&r.config) ? restore_fail("out of memory") : run(&r, config);
-	s3_bucket_close(&r.bucket);
-	restore_free_shards(&r);
-	restore_free_listings(&r);
-	cfs_config_free(&r.config);
+	cfs_log_init("claudefs " VERB, NULL, CFS_LOG_ERR);
+	rc = cmd_load_config(VERB, path, &config) ? CMD_FAIL : run(&r, path, list, json);
+	cfs_config_free(&config);
 	return rc;
 }

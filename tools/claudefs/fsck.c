@@ -1,0 +1,249 @@
+// SPDX-License-Identifier: MIT
+/* fsck.c - the order of the steps; see fsck_i.h. */
+#include "fsck_i.h"
+
+#include "base/escape.h"
+#include "fsck_node.h"
+#include "server/meta/db/proof.h"
+
+#include <stdarg.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define RING_ENTRIES 256u
+
+void cfs_fsck_report(struct cfs_fsck *f, enum cfs_fsck_finding kind, const char *fmt, ...)
+{
+	char text[PATH_MAX + 256];
+	va_list ap;
+
+	f->totals->findings[kind]++;
+	if (f->reported++ >= CFS_FSCK_REPORTED_MAX)
+		return;
+	va_start(ap, fmt);
+	vsnprintf(text, sizeof(text), fmt, ap);
+	va_end(ap);
+	cfs_make_printable(text);
+	f->params->finding(f->params->arg, kind, text);
+}
+
+/* The result of a step that has failed, possibly because of damage that was found before. */
+static int failure(const struct cfs_fsck *f)
+{
+	return f->totals->findings[CFS_FSCK_ERROR] || f->n_damaged ? -EUCLEAN : CFS_OFFLINE_FAILED;
+}
+
+static void close_all(struct cfs_fsck *f)
+{
+	cfs_meta_close(f->root);
+	f->root = NULL;
+	cfs_map_put(f->map);
+	f->map = NULL;
+	for (unsigned i = 0; i < CFS_NODE_TARGETS_MAX; i++) {
+		if (f->stores[i])
+			cfs_fsck_close_store(f->loop, f->stores[i]);
+		cfs_dev_close(f->devs[i]);
+		f->stores[i] = NULL;
+		f->devs[i] = NULL;
+	}
+}
+
+static int open_stores(struct cfs_fsck *f)
+{
+	for (unsigned i = 0; i < CFS_NODE_TARGETS_MAX; i++) {
+		struct cfs_store_params sp = { .clock = cfs_loop_clock(f->loop) };
+		struct cfs_store_stat st;
+		char err[512] = "";
+		int rc;
+
+		if (!f->config->targets[i])
+			continue;
+		rc = cfs_dev_open(f->loop, f->config->targets[i], 0, &f->devs[i]);
+		sp.dev = f->devs[i];
+		if (!rc)
+			rc = cfs_store_open(&sp, &f->stores[i], err, sizeof(err));
+		if (rc)
+			return fsck_fail(f, "%s: %s", f->config->targets[i],
+					 err[0] ? err : strerror(-rc));
+		cfs_store_stat(f->stores[i], &st);
+		memcpy(f->totals->cluster, st.cluster, sizeof(f->totals->cluster));
+		f->target_ids[i] = st.target_id;
+	}
+	return 0;
+}
+
+/* Sets `map` if the cluster has targets that are not here. */
+static int read_map(struct cfs_fsck *f)
+{
+	uint8_t *bytes = malloc(CFS_BODY_MAX);
+	const char *why = "";
+	uint32_t len = 0, ours = 0;
+	int rc = bytes ? cfs_meta_map(f->root, bytes, &len) : -ENOMEM;
+
+	if (!rc)
+		rc = cfs_map_decode(bytes, len, &f->map, &why);
+	free(bytes);
+	if (rc == -ENOENT)
+		return 0;
+	if (rc)
+		return fsck_fail(f, "the cluster map in %s cannot be read: %s",
+				 f->config->state_dir, why[0] ? why : strerror(-rc));
+	for (unsigned i = 0; i < CFS_NODE_TARGETS_MAX; i++)
+		ours += f->stores[i] && cfs_map_target(f->map, f->target_ids[i]);
+	if (ours == f->map->n_targets) {
+		cfs_map_put(f->map);
+		f->map = NULL;
+	}
+	return 0;
+}
+
+static int open_meta(struct cfs_fsck *f)
+{
+	struct cfs_meta_params mp = { .map_bytes = CFS_GIB };
+	char err[512] = "", path[PATH_MAX];
+	int rc;
+
+	memcpy(mp.cluster, f->totals->cluster, sizeof(mp.cluster));
+	snprintf(path, sizeof(path), "%s/shard0", f->config->state_dir);
+	mp.path = path;
+	rc = cfs_meta_open(&mp, &f->root, err, sizeof(err));
+	if (rc)
+		return fsck_fail(f, "%s: %s", path, err[0] ? err : strerror(-rc));
+	return read_map(f);
+}
+
+static int check_storage_node(struct cfs_fsck *f)
+{
+	if (open_stores(f) || cfs_fsck_list_objects(f))
+		return failure(f);
+	cfs_fsck_sort_damaged(f);
+	cfs_fsck_check_shards(f);
+	return 0;
+}
+
+static int check_state(struct cfs_fsck_shard *root)
+{
+	struct cfs_fsck *f = root->fsck;
+	int rc = cfs_fsck_list_objects(f);
+
+	if (rc)
+		return rc;
+	cfs_fsck_sort_damaged(f);
+	rc = cfs_fsck_check_meta(root);
+	if (!rc)
+		rc = cfs_fsck_check_extents(root);
+	if (rc)
+		return fsck_fail(f, "%s/shard0: cannot read the metadata: %s", f->config->state_dir,
+				 strerror(-rc));
+	cfs_fsck_check_shards(f);
+	cfs_fsck_report_damaged(f);
+	if (f->missing)
+		cfs_fsck_report(
+			f, CFS_FSCK_NOTE,
+			"%" PRIu64
+			" extents have no copy here that should be: the server gets them from others when it runs",
+			f->missing);
+	if (f->left_over)
+		cfs_fsck_report(
+			f, CFS_FSCK_NOTE,
+			"%" PRIu64
+			" evicted extents still have a copy here: the server deletes it when it runs",
+			f->left_over);
+	cfs_fsck_mark_tracked(root);
+	return f->map ? 0 : cfs_fsck_collect_garbage(f);
+}
+
+static int check_single_server(struct cfs_fsck *f)
+{
+	struct cfs_fsck_shard root = { .fsck = f };
+	char err[512] = "";
+	int rc, s3_rc;
+
+	close_all(f);
+	if (cfs_fsck_node_run(f->loop, f->config,
+			      f->params->accept_rollback ? CFS_FSCK_RUN_ACCEPT_ROLLBACK :
+							   CFS_FSCK_RUN_RECOVER,
+			      err, sizeof(err))) {
+		cfs_console_warn(f->params->console, "recovery failed: %s", err);
+		return failure(f);
+	}
+	if (open_stores(f) || open_meta(f))
+		return CFS_OFFLINE_FAILED;
+	root.meta = f->root;
+	rc = check_state(&root);
+	s3_rc = rc ? 0 : cfs_fsck_check_s3(&root);
+	close_all(f);
+	/* The repair is not in the log, so a restart has to begin with a new checkpoint. */
+	if (!rc && f->repaired &&
+	    cfs_fsck_node_run(f->loop, f->config, CFS_FSCK_RUN_CHECKPOINT, err, sizeof(err)))
+		rc = fsck_fail(f, "repaired, but cannot take a checkpoint: %s", err);
+	return rc ? rc : s3_rc;
+}
+
+/*
+ * One of several servers is not started, because only a majority knows where the log ends. Its
+ * state says which objects should be here; once it runs, it fetches and deletes by itself.
+ */
+static int check_member(struct cfs_fsck *f)
+{
+	struct cfs_fsck_shard root = { .fsck = f, .meta = f->root };
+
+	if (!f->map)
+		return fsck_fail(
+			f,
+			"the targets' own records were checked; there is no metadata here: start the server, and stop it");
+	if (f->params->repair && f->map->n_nodes == 1)
+		return fsck_fail(
+			f,
+			"a target of this server is not in the configuration: list it again, or remove it with 'claudefs target remove'");
+	if (f->params->repair)
+		return fsck_fail(
+			f,
+			"one of several servers cannot be repaired by itself: without %s/shard0 it rebuilds its metadata",
+			f->config->state_dir);
+	return check_state(&root) ?: cfs_fsck_check_s3(&root);
+}
+
+/* Starting a single server rebuilds a state that is in doubt. */
+static bool is_rebuilt_first(struct cfs_fsck *f)
+{
+	char path[PATH_MAX];
+	const char *doubt;
+
+	snprintf(path, sizeof(path), "%s/shard0", f->config->state_dir);
+	doubt = cfs_meta_doubt(path);
+	if (doubt && (f->config->n_members || f->config->n_join))
+		cfs_fsck_report(
+			f, CFS_FSCK_NOTE,
+			"the state in %s may not be whole (%s): the server rebuilds it when it starts",
+			path, doubt);
+	return doubt && !f->config->n_members && !f->config->n_join;
+}
+
+static int check_metadata_server(struct cfs_fsck *f)
+{
+	if (open_stores(f) || (!is_rebuilt_first(f) && open_meta(f)))
+		return CFS_OFFLINE_FAILED;
+	return f->map || f->config->n_members || f->config->n_join ? check_member(f) :
+								     check_single_server(f);
+}
+
+int cfs_offline_fsck(const struct cfs_fsck_params *params, struct cfs_fsck_totals *totals)
+{
+	struct cfs_fsck f = { .params = params, .config = params->config, .totals = totals };
+	int rc = cfs_dev_loop_create(RING_ENTRIES, (const char *const *)f.config->targets,
+				     CFS_NODE_TARGETS_MAX, &f.loop);
+
+	*totals = (struct cfs_fsck_totals){ .objects = 0 };
+	if (rc)
+		return fsck_fail(&f, "io_uring: %s", strerror(-rc));
+	rc = cfs_fsck_scan_targets(&f);
+	if (!rc)
+		rc = f.config->storage ? check_storage_node(&f) : check_metadata_server(&f);
+	close_all(&f);
+	cfs_loop_destroy(f.loop);
+	cfs_fsck_report_damaged(&f); /* unless that was done before */
+	free(f.damaged);
+	free(f.objects);
+	return rc ? rc : f.s3_rc;
+}
