@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* blob_match.c - see blob_match.h. */
-#include "blob_match.h"
+#include "server/offline/blob_match.h"
 
 #include "server/meta/restore.h"
 #include "server/offline/console.h"

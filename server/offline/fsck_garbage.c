@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: MIT
 /* fsck_garbage.c - finds and deletes the objects that nothing refers to; see fsck_i.h. */
-#include "fsck_i.h"
+#include "server/offline/fsck_i.h"
 
-#include "fsck_node.h"
+#include "server/offline/fsck_node.h"
 #include "server/meta/generation.h"
 #include "server/meta/tier/tier.h"
 #include "server/recovery/owners.h"

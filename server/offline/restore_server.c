@@ -3,10 +3,10 @@
  * restore_server.c - see restore_i.h. The work directory records the new cluster's UUID, so that a
  * repeated restore recognizes the targets that an interrupted one has formatted.
  */
-#include "restore_i.h"
+#include "server/offline/restore_i.h"
 
-#include "fsck_node.h"
-#include "journal_io.h"
+#include "server/offline/fsck_node.h"
+#include "server/offline/journal_io.h"
 #include "server/meta/file.h"
 
 #include <dirent.h>

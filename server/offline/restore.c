@@ -5,7 +5,7 @@
  * The prefix changes its owner only once the targets are complete. A server that was started on
  * empty targets of the owning cluster would delete every blob as an orphan.
  */
-#include "restore_i.h"
+#include "server/offline/restore_i.h"
 
 #include "server/s3/token.h"
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* backup_file.c - see backup_file.h. */
-#include "backup_file.h"
+#include "server/offline/backup_file.h"
 
 #include "server/offline/console.h"
 #include "server/cluster/nodes/lineage.h"

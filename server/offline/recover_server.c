@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: MIT
 /* recover_server.c - see recover_i.h. */
-#include "recover_i.h"
+#include "server/offline/recover_i.h"
 
-#include "fsck_node.h"
+#include "server/offline/fsck_node.h"
 #include "server/cluster/nodes/fence.h"
 #include "server/cluster/nodes/mark_file.h"
 #include "server/meta/file.h"

@@ -6,7 +6,7 @@
  * tokens every 10 s, and deletes those of other clusters. A token that disappears therefore proves
  * that the owner runs, without comparing clocks.
  */
-#include "restore_i.h"
+#include "server/offline/restore_i.h"
 
 #include "base/boottime.h"
 #include "server/s3/token.h"

@@ -12,7 +12,7 @@
 #ifndef CFS_SERVER_OFFLINE_RESTORE_I_H
 #define CFS_SERVER_OFFLINE_RESTORE_I_H
 
-#include "s3_bucket.h"
+#include "server/offline/s3_bucket.h"
 #include "server/member/shard_table.h"
 #include "server/offline/console.h"
 #include "server/s3/manifest.h"

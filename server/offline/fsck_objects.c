@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* fsck_objects.c - compares extents with the objects on the targets; see fsck_i.h. */
-#include "fsck_i.h"
+#include "server/offline/fsck_i.h"
 
 #include "server/meta/staged.h"
 #include "server/meta/tier/tier.h"

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* journal_io.c - see journal_io.h. */
-#include "journal_io.h"
+#include "server/offline/journal_io.h"
 
 #include "server/member/shard_table.h"
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* recover_survey.c - see recover_i.h. */
-#include "recover_i.h"
+#include "server/offline/recover_i.h"
 
 #include "server/cluster/nodes/contacts.h"
 

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: MIT
 /* recover_generation.c - see recover_i.h. */
-#include "recover_i.h"
+#include "server/offline/recover_i.h"
 
 #include "base/escape.h"
-#include "blob_match.h"
+#include "server/offline/blob_match.h"
 #include "server/cluster/map/map.h"
 #include "server/meta/generation.h"
 #include "server/meta/history.h"

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* fsck_meta.c - checks and repairs one shard's metadata; see fsck_i.h. */
-#include "fsck_i.h"
+#include "server/offline/fsck_i.h"
 
 #include <jansson.h>
 

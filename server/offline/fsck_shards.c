@@ -3,9 +3,9 @@
  * fsck_shards.c - see fsck_i.h. The metadata of an added shard is rebuilt from its checkpoint and
  * log in a scratch directory, so the member is not changed.
  */
-#include "fsck_i.h"
+#include "server/offline/fsck_i.h"
 
-#include "journal_io.h"
+#include "server/offline/journal_io.h"
 
 #include "server/member/shard_table.h"
 #include "server/store/journals.h"

@@ -3,7 +3,7 @@
 #ifndef CFS_SERVER_OFFLINE_BLOB_MATCH_H
 #define CFS_SERVER_OFFLINE_BLOB_MATCH_H
 
-#include "s3_bucket.h"
+#include "server/offline/s3_bucket.h"
 #include "server/meta/meta.h"
 #include "server/offline/offline.h"
 

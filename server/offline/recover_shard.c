@@ -3,7 +3,7 @@
  * recover_shard.c - see recover_i.h. The recovered state goes into the journal of a new member, and
  * takes effect with the seed file. So shard 0 need not run, and former members are not listed again.
  */
-#include "recover_i.h"
+#include "server/offline/recover_i.h"
 
 #include "server/meta/shards.h"
 #include "server/member/seed_file.h"

@@ -3,9 +3,9 @@
  * recover_verbs.c - see recover_i.h. All work is done on a copy, and one write to the journal makes
  * it the server's metadata.
  */
-#include "recover_i.h"
+#include "server/offline/recover_i.h"
 
-#include "backup_file.h"
+#include "server/offline/backup_file.h"
 #include "base/uuid.h"
 #include "server/meta/generation.h"
 #include "server/meta/history.h"

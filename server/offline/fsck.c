@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: MIT
 /* fsck.c - the order of the steps; see fsck_i.h. */
-#include "fsck_i.h"
+#include "server/offline/fsck_i.h"
 
 #include "base/escape.h"
-#include "fsck_node.h"
+#include "server/offline/fsck_node.h"
 #include "server/meta/db/proof.h"
 
 #include <stdarg.h>

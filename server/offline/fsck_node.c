@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* fsck_node.c - see fsck_node.h. State: on the stack of each call; one thread. */
-#include "fsck_node.h"
+#include "server/offline/fsck_node.h"
 
 #include "server/node/node.h"
 

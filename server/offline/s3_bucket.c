@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* s3_bucket.c - see s3_bucket.h. */
-#include "s3_bucket.h"
+#include "server/offline/s3_bucket.h"
 
 #include "base/base.h"
 #include "s3/blocking.h"

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: MIT
 /* fsck_targets.c - scans the targets, and tracks their damaged records; see fsck_i.h. */
-#include "fsck_i.h"
+#include "server/offline/fsck_i.h"
 
-#include "fsck_node.h"
+#include "server/offline/fsck_node.h"
 #include "server/recovery/owners.h"
 
 #include <stdlib.h>

@@ -12,7 +12,7 @@
 #ifndef CFS_SERVER_OFFLINE_RECOVER_I_H
 #define CFS_SERVER_OFFLINE_RECOVER_I_H
 
-#include "journal_io.h"
+#include "server/offline/journal_io.h"
 #include "placement/map.h"
 #include "server/node/disks.h"
 #include "server/offline/console.h"

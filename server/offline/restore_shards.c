@@ -3,7 +3,7 @@
  * restore_shards.c - see restore_i.h. The shard table in the point of shard 0 says which shards
  * exist. Each returns to a point of its own, and the running shards then reconcile their junctions.
  */
-#include "restore_i.h"
+#include "server/offline/restore_i.h"
 
 #include "server/meta/generation.h"
 #include "server/meta/history.h"

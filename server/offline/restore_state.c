@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: MIT
 /* restore_state.c - see restore_i.h. */
-#include "restore_i.h"
+#include "server/offline/restore_i.h"
 
 #include "base/escape.h"
 #include "base/size.h"
-#include "blob_match.h"
+#include "server/offline/blob_match.h"
 #include "server/meta/restore.h"
 
 #include <stdlib.h>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* restore_point.c - see restore_i.h. */
-#include "restore_i.h"
+#include "server/offline/restore_i.h"
 
 #include <fcntl.h>
 #include <stdlib.h>

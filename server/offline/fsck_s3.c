@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: MIT
 /* fsck_s3.c - see fsck_i.h. Memory grows with the number of blobs and of unreadable objects. */
-#include "fsck_i.h"
+#include "server/offline/fsck_i.h"
 
-#include "s3_bucket.h"
+#include "server/offline/s3_bucket.h"
 
 #include "base/base.h"
 #include "server/meta/shards.h"
