@@ -30,12 +30,14 @@ client: cache core data fs lib nfs bpf fuse transport mount
 client/fuse: . caller entries pages ops
 tools/claudefs: . mount cert cluster s3 nfs volume mirror'
 
-# Files with this prefix, and the prefix of what they must not include.
+# Files with this prefix, the prefix of what they must not include, and exceptions after a "+".
 bans='
+server/offline/offline.h server/ +server/config/
+tools/claudefs/ server/ +server/config/ +server/offline/offline.h
 tools/mirror-agent/ server/
 tools/mirror-agent/ tools/claudefs/'
 
-mapfile -t present < <(for area in $(cut -d: -f1 <<<"$areas"); do [ ! -d "$area" ] || echo "$area"; done)
+mapfile -t present < <(while IFS=: read -r area _; do [ ! -d "$area" ] || echo "$area"; done <<<"$areas")
 [ ${#present[@]} -gt 0 ] || { echo "check-includes: no sources in $PWD" >&2; exit 2; }
 
 awk -v areas="${areas//$'\n'/;}" -v orders="${orders//$'\n'/;}" -v bans="${bans//$'\n'/;}" '
@@ -59,12 +61,20 @@ function resolve(file, quote, name,    bases, i, path) {
 			return path
 	return ""
 }
-function is_allowed(file, target,    from, to, n, m, i, dir, above, key, pair) {
-	for (key in ban) {
-		split(key, pair, SUBSEP)
-		if (pair[2] != "" && index(file, pair[1]) == 1 && index(target, pair[2]) == 1)
-			return 0
+function is_banned(file, target,    i, j, n, words, banned) {
+	for (i in ban) {
+		n = split(ban[i], words, " ")
+		banned = n && index(file, words[1]) == 1 && index(target, words[2]) == 1
+		for (j = 3; j <= n; j++)
+			banned = banned && index("+" target, words[j]) != 1
+		if (banned)
+			return 1
 	}
+	return 0
+}
+function is_allowed(file, target,    from, to, n, m, i, dir, above) {
+	if (is_banned(file, target))
+		return 0
 	n = split(file, from, "/")
 	m = split(target, to, "/")
 	if (from[1] != to[1])
@@ -79,7 +89,7 @@ function is_allowed(file, target,    from, to, n, m, i, dir, above, key, pair) {
 BEGIN {
 	read_table(areas, area)
 	read_table(orders, order)
-	read_table(bans, ban)
+	split(bans, ban, ";")
 }
 NR == FNR { exists[$0]; next }
 { seen++ }
@@ -101,6 +111,7 @@ match($0, /include[ \t]*["<][^">]+/) {
 	bad++
 }
 END {
+	fflush() # the summary follows the violations, also in one pipe
 	if (bad)
 		print "check-includes: " bad " of " seen " includes run the wrong way" >"/dev/stderr"
 	else

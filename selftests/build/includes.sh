@@ -22,7 +22,7 @@ put server/store/store.h '#include "base/log.h"'
 put user/net/tcp.h '#include "base/log.h"'
 put server/main.c '#include "server/store/store.h"' '#include "probe.skel.h"' '#include HEADER'
 put client/fs.h '#include "base/log.h"'
-put tools/claudefs/main.c '#include "client/fs.h"' '#include "server/store/store.h"'
+put tools/bench/main.c '#include "client/fs.h"' '#include "server/store/store.h"'
 put selftests/lib/cluster.h '#include "server/store/store.h"' '#include "client/fs.h"'
 try "a tree in which all run the right way" check tree
 refuses include/claudefs/bad.h '#include "base/log.h"' "include must not include user"
@@ -37,6 +37,31 @@ put client/core/client.h '#include "base/log.h"'
 try "directories of the client stand on each other" check tree
 refuses client/core/bad.c '#include "client/fuse/inode.h"' "a lower one must not include a higher one"
 refuses user/base/bad.c '#include "net/tcp.h"' "nor in user"
+
+put server/meta/meta.h '#include "server/meta/ops/ops.h"'
+put server/meta/db/db.h '#include "server/meta/meta.h"' '#include "server/store/store.h"'
+put server/meta/ops/ops.h '#include "server/meta/db/db.h"'
+put server/node/node.h '#include "server/node/sharding/agent.h"'
+put server/node/sharding/agent.h '#include "server/meta/ops/ops.h"'
+try "nested folders follow their own order, and their parents' order" check tree
+refuses server/meta/db/bad.c '#include "server/meta/ops/ops.h"' "a nested folder must not include a higher one"
+refuses server/meta/ops/bad.c '#include "server/node/sharding/agent.h"' "nor one that is above its parent"
+refuses server/meta/unlisted/bad.c '#include "server/meta/db/db.h"' "a folder that is not in the order includes no other"
+refuses server/node/sharding/bad.c '#include "server/node/node.h"' \
+	"a folder that does not follow '.' must not include its parent's files"
+
+put server/config/config.h '#include "server/store/store.h"'
+put server/offline/fsck_i.h '#include "server/node/node.h"'
+put server/offline/offline.h '#include "server/config/config.h"'
+put tools/claudefs/cmd.h '#include "server/offline/offline.h"' '#include "server/config/config.h"'
+try "the command may include the configuration and offline.h" check tree
+refuses tools/claudefs/bad.c '#include "server/store/store.h"' "but no other header of the server"
+refuses tools/claudefs/s3/bad.c '#include "server/offline/fsck_i.h"' "not even of offline/, or from a folder"
+refuses tools/mirror-agent/bad.c '#include "server/config/config.h"' "an exception holds only for its own ban"
+refuses tools/mirror-agent/bad.c '#include "tools/claudefs/cmd.h"' "one prefix can have several bans"
+refuses server/offline/offline.h '#include "server/store/store.h"' "a ban can name a single file"
+put server/offline/offline.h '#pragma once'
+
 put server/one.c '#include "client/fs.h"'
 put client/two.c '#include "server/store/store.h"'
 is "$(check tree | grep -cE '^(server/one.c|client/two.c):1: ')" 2 "all violations are reported, not the first alone"
