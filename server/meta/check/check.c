@@ -3,8 +3,8 @@
  * check.c - is the state consistent? Entries against inodes against link counts against parents,
  * both ways. What can be repaired is: counts are set to what was counted, entries that lead
  * nowhere and inodes that nothing leads to and nobody holds are removed, files that lost their
- * names get one in /lost+found. Repairing is deterministic, but no log entry: do it on all
- * replicas of a stopped shard, or on one and restore the others from its checkpoint.
+ * names get one in /lost+found. Repairing is no log entry, so the result must become the
+ * snapshot of a stopped shard (repair.h).
  */
 #include "server/meta/check/check_i.h"
 
@@ -200,22 +200,37 @@ static int walk_entries(struct cfs_ck *c)
 	return rc == ENOENT ? 0 : rc;
 }
 
-/* a name for an inode that lost all of its own: /lost+found/#<number> */
+/* 0 with the inode number, ENOENT, or -errno. Both kinds are made at the start of a pass */
+static int find_lost_found(struct cfs_ck *c, uint64_t *ret_ino)
+{
+	struct cfs_dent d;
+	int rc;
+
+	if (c->t->m->shard) {
+		c->lost_found.wanted = !c->t->m->st.shards.retired;
+		*ret_ino = c->lost_found.ino;
+		return *ret_ino ? 0 : ENOENT;
+	}
+	if (!cfs_ck_find(c, CFS_INO_ROOT))
+		return ENOENT;
+	rc = cfs_ms_dent_find(c->t, CFS_INO_ROOT, LOST_FOUND, sizeof(LOST_FOUND) - 1, &d);
+	if (!rc)
+		*ret_ino = d.ino;
+	return rc;
+}
+
+/* a name for an inode that lost all of its own: #<number> in lost+found */
 static int adopt(struct cfs_ck *c, struct cfs_ck_inode *p)
 {
-	struct cfs_ck_inode *root = cfs_ck_find(c, CFS_INO_ROOT), *lf;
+	struct cfs_ck_inode *lf;
 	struct cfs_dent d;
+	uint64_t dir = 0;
 	char name[32];
-	int rc, len;
+	int len, rc = find_lost_found(c, &dir);
 
-	if (!root)
-		return 0;
-	rc = cfs_ms_dent_find(c->t, CFS_INO_ROOT, LOST_FOUND, sizeof(LOST_FOUND) - 1, &d);
-	if (rc == ENOENT)	/* made by repair_prepare() */
-		return 0;
 	if (rc)
-		return rc;
-	lf = cfs_ck_find(c, d.ino);
+		return rc == ENOENT ? 0 : rc;
+	lf = cfs_ck_find(c, dir);
 	if (!lf || !S_ISDIR(lf->in.mode) || lf == p || lf->in.flags & CFS_IF_JUNCTION)
 		return 0;
 	len = snprintf(name, sizeof(name), "#%lx", (unsigned long)p->in.ino);
@@ -236,20 +251,17 @@ static int adopt(struct cfs_ck *c, struct cfs_ck_inode *p)
 	return 0;
 }
 
-/* /lost+found, before anything is counted, when there is something to repair */
-static int repair_prepare(struct cfs_ck *c)
+/* an empty directory in the root, yet to be written */
+static int new_lost_found(struct cfs_tx *t, struct cfs_inode *ret_in)
 {
-	struct cfs_tx *t = c->t;
-	struct cfs_inode root, in = { 0 };
-	struct cfs_dent d;
-	int rc;
+	uint64_t ino;
+	int rc = cfs_ms_inode_new_ino(t, &ino);
 
-	rc = cfs_ms_inode_get(t, CFS_INO_ROOT, &root);
-	if (!rc)
-		rc = cfs_ms_dent_find(t, CFS_INO_ROOT, LOST_FOUND, sizeof(LOST_FOUND) - 1, &d);
-	if (rc != ENOENT || !d.cookie)
-		return rc > 0 ? 0 : rc;
-	in = (struct cfs_inode){
+	if (rc)
+		return rc;
+	*ret_in = (struct cfs_inode){
+		.ino = ino,
+		.map = ino,
 		.gen = t->m->st.applied,
 		.change = 1,
 		.parent = CFS_INO_ROOT,
@@ -260,10 +272,43 @@ static int repair_prepare(struct cfs_ck *c)
 		.ctime = t->m->st.time,
 		.btime = t->m->st.time,
 	};
-	rc = cfs_ms_inode_new_ino(t, &in.ino);
+	t->m->st.inodes++;
+	t->m->st.dirs++;
+	return 0;
+}
+
+/* lost+found of an added shard, before anything is counted, if the previous pass has missed it */
+static int repair_prepare_added(struct cfs_ck *c)
+{
+	struct cfs_inode in;
+	int rc;
+
+	if (!c->lost_found.wanted || c->lost_found.ino)
+		return 0;
+	rc = new_lost_found(c->t, &in);
 	if (rc)
 		return rc > 0 ? 0 : rc;
-	in.map = in.ino;
+	c->lost_found.ino = in.ino;
+	return cfs_ck_anchor_lost_found(c, &in);
+}
+
+/* /lost+found, before anything is counted, when there is something to repair */
+static int repair_prepare(struct cfs_ck *c)
+{
+	struct cfs_tx *t = c->t;
+	struct cfs_inode root, in;
+	struct cfs_dent d;
+	int rc;
+
+	rc = cfs_ms_inode_get(t, CFS_INO_ROOT, &root);
+	if (rc)
+		return rc > 0 ? 0 : rc;
+	rc = cfs_ms_dent_find(t, CFS_INO_ROOT, LOST_FOUND, sizeof(LOST_FOUND) - 1, &d);
+	if (rc != ENOENT || !d.cookie)
+		return rc > 0 ? 0 : rc;
+	rc = new_lost_found(t, &in);
+	if (rc)
+		return rc > 0 ? 0 : rc;
 	d.ino = in.ino;
 	d.mode = in.mode;
 	root.size++;
@@ -273,8 +318,6 @@ static int repair_prepare(struct cfs_ck *c)
 		rc = cfs_ms_inode_put(t, &root);
 	if (!rc)
 		rc = cfs_ms_dent_put(t, CFS_INO_ROOT, &d, LOST_FOUND, sizeof(LOST_FOUND) - 1);
-	t->m->st.inodes++;
-	t->m->st.dirs++;
 	return rc;
 }
 
@@ -313,8 +356,9 @@ static int judge_names(struct cfs_ck *c, struct cfs_ck_inode *p)
 			p->gone = true;
 			return cfs_ms_inode_destroy(c->t, &p->in, CFS_META_CLOSE_EXTENTS);
 		}
+		/* without a name it keeps its link count, or the next pass would destroy it */
 		rc = adopt(c, p);
-		if (rc)
+		if (rc || !p->links)
 			return rc;
 	}
 	if (p->orphan && p->links)
@@ -400,8 +444,8 @@ static int run(struct cfs_ck *c)
 	struct cfs_state *st = &c->t->m->st;
 	int rc;
 
-	if (c->repair && !c->t->m->shard) {
-		rc = repair_prepare(c);
+	if (c->repair) {
+		rc = c->t->m->shard ? repair_prepare_added(c) : repair_prepare(c);
 		if (rc)
 			return rc;
 	}
@@ -447,9 +491,9 @@ static int run(struct cfs_ck *c)
 
 /* one pass; how many findings, or -errno */
 static int pass(struct cfs_meta *m, bool repair, void (*cb)(void *arg, const char *finding),
-		void *arg)
+		void *arg, struct cfs_ck_lost_found *lost_found)
 {
-	struct cfs_ck c = { .repair = repair, .cb = cb, .arg = arg };
+	struct cfs_ck c = { .repair = repair, .cb = cb, .arg = arg, .lost_found = *lost_found };
 	struct cfs_state before = m->st;
 	struct cfs_tx t;
 	int rc;
@@ -471,6 +515,8 @@ static int pass(struct cfs_meta *m, bool repair, void (*cb)(void *arg, const cha
 		cfs_ms_state_abort(m, &t);
 	else if (repair)
 		rc = cfs_ms_state_commit(m, &t);
+	if (!rc)
+		*lost_found = c.lost_found;
 	free(c.inodes);
 	free(c.maps);
 	free(c.objs);
@@ -482,13 +528,14 @@ static int pass(struct cfs_meta *m, bool repair, void (*cb)(void *arg, const cha
 int cfs_meta_check(struct cfs_meta *m, bool repair, void (*cb)(void *arg, const char *finding),
 		   void *arg)
 {
-	int found = pass(m, false, cb, arg), rc;
+	struct cfs_ck_lost_found lost_found = { .wanted = false };
+	int found = pass(m, false, cb, arg, &lost_found), rc;
 
 	if (!repair || found <= 0)
 		return found;
 	/* one repair may lay bare another fault (a removed entry, its inode): a few rounds */
 	for (unsigned round = 0; round < 8; round++) {
-		while ((rc = pass(m, true, NULL, NULL)) == -CFS_EMAPFULL)
+		while ((rc = pass(m, true, NULL, NULL, &lost_found)) == -CFS_EMAPFULL)
 			if (cfs_db_grow(&m->db))
 				return -ENOSPC;
 		if (rc <= 0)

@@ -40,6 +40,12 @@ struct cfs_ck_link {		/* one name of a file without `parent` */
 	uint64_t ino, dir;
 };
 
+/* An added shard has no root directory, so a repair makes a volume for its inodes without a name. */
+struct cfs_ck_lost_found {
+	bool wanted;			/* the next pass makes it */
+	uint64_t ino;			/* of its root; 0: not made */
+};
+
 struct cfs_ck {
 	struct cfs_tx *t;
 	bool repair;
@@ -56,6 +62,7 @@ struct cfs_ck {
 	size_t n_links, cap_links;
 	struct cfs_ck_snapshots *snapshots;
 	uint64_t junctions_to[CFS_SHARDS_MAX];
+	struct cfs_ck_lost_found lost_found;
 	struct cfs_state seen;		/* the counters as they should be */
 };
 
@@ -85,6 +92,8 @@ int cfs_ck_object_seen(struct cfs_ck *c, const struct cfs_oid *oid, uint32_t len
 void cfs_ck_counter(struct cfs_ck *c, const char *what, uint64_t *have, uint64_t want);
 
 int cfs_ck_junctions(struct cfs_ck *c);	/* junction/check.c; after all names were seen */
+/* Writes a new directory as the root of a volume that reconciliation attaches under /lost+found. */
+int cfs_ck_anchor_lost_found(struct cfs_ck *c, struct cfs_inode *root);
 
 /* volume/check_*.c */
 int cfs_ck_each(struct cfs_ck *c, enum cfs_key_type type, int (*check)(struct cfs_ck *c, struct cfs_ck_iter *it));

@@ -4,6 +4,7 @@
 #include "server/meta/junction/junction_i.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 
 static int decode(const struct cfs_ck_iter *it, void *words, size_t size, uint64_t *ret_id)
 {
@@ -97,6 +98,27 @@ static int check_inode(struct cfs_ck *c, struct cfs_ck_inode *p)
 	p->in.parent = CFS_INO_ROOT;
 	c->seen.shards.anchors++;
 	return cfs_ms_put_pair(c->t, CFS_KEY_ANCHOR, 0, p->in.ino, &lost, sizeof(lost), NULL);
+}
+
+int cfs_ck_anchor_lost_found(struct cfs_ck *c, struct cfs_inode *root)
+{
+	const struct cfs_anchor unattached = { .dir = 0 };
+	struct cfs_tx *t = c->t;
+	char path[32];
+	const int len =
+		snprintf(path, sizeof(path), "lost+found/shard%" PRIu32, cfs_shard_of(root->ino));
+	int rc = cfs_ms_volume_begin(t, &(struct cfs_volume){ .trash_on = false }, root);
+
+	root->home = CFS_DIR_ANCHORS;
+	t->m->st.shards.anchors++;
+	if (!rc)
+		rc = cfs_ms_inode_put(t, root);
+	if (!rc)
+		rc = cfs_ms_dir_named(t, root->ino, path, (uint32_t)len);
+	if (!rc)
+		rc = cfs_ms_put_pair(t, CFS_KEY_ANCHOR, 0, root->ino, &unattached,
+				     sizeof(unattached), NULL);
+	return rc ? rc : cfs_ms_shards_store(t);
 }
 
 static int check_peer(struct cfs_ck *c, uint32_t shard)

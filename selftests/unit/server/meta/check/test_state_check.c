@@ -176,6 +176,30 @@ static void test_names(void **arg)
 	assert_int_equal(ino, w.f);
 	state_stop(&w.s);
 
+	/* a file that cannot get a name, because lost+found is no directory, is kept */
+	world_start(&w);
+	{
+		struct cfs_tx tx;
+
+		assert_int_equal(cfs_ms_state_begin(w.s.m, &tx), 0);
+		assert_int_equal(cfs_ms_dent_find(&tx, ROOT, "lost+found", 10, &d), ENOENT);
+		d.ino = w.g;
+		d.mode = S_IFREG;
+		assert_int_equal(cfs_ms_dent_put(&tx, ROOT, &d, "lost+found", 10), 0);
+		assert_int_equal(cfs_ms_dent_find(&tx, w.d, "f", 1, &d), 0);
+		assert_int_equal(cfs_ms_dent_del(&tx, w.d, d.cookie), 0);
+		assert_int_equal(cfs_ms_state_commit(w.s.m, &tx), 0);
+	}
+	assert_true(cfs_meta_check(w.s.m, true, NULL, NULL) > 0);
+	assert_int_equal(cfs_le64_to_cpu(state_attr(&w.s, w.f).size), 100);
+	assert_int_equal(cfs_meta_check(w.s.m, false, NULL, NULL), 1);
+	assert_int_equal(cfs_ms_state_rd(w.s.m, &t), 0);
+	assert_int_equal(cfs_ms_dent_find(t, ROOT, "lost+found", 10, &d), 0);
+	cfs_key_u64x2(&k, CFS_KEY_DENTRY, ROOT, d.cookie);
+	damage(&w.s, &k, NULL, 0);
+	assert_true(cfs_meta_check(w.s.m, true, NULL, NULL) > 0);
+	state_stop(&w.s);
+
 	/*
 	 * names that lead nowhere: the inode is gone; the place is wrong; a directory with two
 	 * names
