@@ -539,14 +539,17 @@ given address, only if that server requires TLS. *status*, *health*, *top*, *mem
 *fsck*
 	Checks a stopped server: the consistency of the metadata, the checksums of every object, and
 	the references between the two in both directions. It names the files that have lost data.
-	*--repair* fixes unambiguous errors: wrong counts and unreferenced objects. In a cluster,
-	*fsck* checks one server and repairs nothing, because the other servers hold the missing
-	data. The target's lock prevents a check of a running server. On a terminal, a progress bar
-	follows the scan of each target.
+	*--repair* fixes unambiguous errors on every shard: wrong counts, unreferenced objects, and
+	files without a name, which it links below _/lost+found_. It repairs a copy of the shard's
+	metadata, which needs free space in the state directory and on the journal's target. An added
+	shard is skipped, with a note, unless its journal is known to be the only current one. In a
+	cluster, *fsck* checks one server and repairs nothing, because the other servers hold the
+	missing data. The target's lock prevents a check of a running server. On a terminal, a
+	progress bar follows the scan of each target.
 
 	A single server refuses to start if its journal is older than its other disks or its state
 	directory. *--repair --accept-rollback* makes that journal count, and deletes all data that
-	was written after it.
+	was written after it. The same holds for the journal of an added shard.
 
 	With data in S3, it also compares the presence, size and index of every blob with the
 	metadata. *--read-s3* downloads all live data as well and verifies its checksums. *--no-s3*

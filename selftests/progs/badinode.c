@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * badinode.c - `badinode NUMBER nlink|size STATE_DIR CLUSTER`: damages an inode in the metadata of a server that is not running:
- * a link count that is wrong, which can be mended, or a size beyond all files, of which nobody knows what it was.
+ * badinode.c - `badinode NUMBER nlink|size|name STATE_DIR CLUSTER`: damages an inode in the metadata of a server that is not
+ * running: a link count that is wrong, which can be mended, a size beyond all files, of which nobody knows what it was, or its
+ * only directory entry, which is deleted. For an added shard, STATE_DIR is the directory of its member.
  */
 #include <err.h>
 #include <stdio.h>
@@ -9,6 +10,17 @@
 #include <string.h>
 
 #include "server/meta/meta_i.h"
+#include "server/meta/volume/volume_i.h"
+
+static int delete_entry(struct cfs_tx *t, const struct cfs_inode *in)
+{
+	MDB_val v;
+
+	for (uint64_t cookie = 0; !cfs_ms_next_pair(t, CFS_KEY_DENTRY, in->parent, &cookie, &v); cookie++)
+		if (cfs_get_le64(v.mv_data) == in->ino)
+			return cfs_ms_del_pair(t, CFS_KEY_DENTRY, in->parent, cookie);
+	return ENOENT;
+}
 
 int main(int argc, char **argv)
 {
@@ -20,14 +32,15 @@ int main(int argc, char **argv)
 	struct cfs_tx t;
 
 	if (argc != 5)
-		errx(2, "usage: badinode NUMBER nlink|size STATE_DIR CLUSTER");
+		errx(2, "usage: badinode NUMBER nlink|size|name STATE_DIR CLUSTER");
 	uuid = argv[4];
 	for (unsigned i = 0; i < sizeof(p.cluster); i++, uuid += 2) {
 		uuid += *uuid == '-';
 		if (sscanf(uuid, "%2hhx", &p.cluster[i]) != 1)
 			errx(2, "%s is no uuid", argv[4]);
 	}
-	snprintf(path, sizeof(path), "%s/shard0", argv[3]);
+	p.shard = cfs_shard_of(strtoull(argv[1], NULL, 0));
+	snprintf(path, sizeof(path), "%s/shard%u", argv[3], (unsigned)p.shard);
 	p.path = path;
 	if (cfs_meta_open(&p, &m, why, sizeof(why)))
 		errx(1, "%s: %s", path, why);
@@ -35,8 +48,10 @@ int main(int argc, char **argv)
 		errx(1, "no inode %s", argv[1]);
 	if (!strcmp(argv[2], "nlink"))
 		in.nlink += 3;
-	else
+	else if (!strcmp(argv[2], "size"))
 		in.size = CFS_FILE_SIZE_MAX + 1;
+	else if (delete_entry(&t, &in))
+		errx(1, "inode %s has no single entry", argv[1]);
 	if (cfs_ms_inode_put(&t, &in) || cfs_ms_state_commit(m, &t))
 		errx(1, "cannot write");
 	cfs_meta_close(m);

@@ -2,7 +2,7 @@
 /*
  * garbage.c - objects against the metadata, on the target of a server that is not running.
  *
- *   garbage N TARGET          makes N small ones that no file will ever refer to, as a client leaves them that dies between its
+ *   garbage N TARGET [SHARD]  makes N small ones that no file will ever refer to, as a client leaves them that dies between its
  *                             writes and their commit. 64 writes are under way at a time.
  *   garbage OWNER.SEQ TARGET  deletes the one of this name (as fsck prints it), whatever refers to it
  */
@@ -23,7 +23,7 @@
 
 static uint8_t *data;
 static uint32_t crc;
-static uint64_t made, wanted, running;
+static uint64_t made, wanted, running, session = OWNER;
 static struct cfs_store *store;
 
 static void put(struct cfs_store_write *w);
@@ -39,7 +39,7 @@ static void put_done(struct cfs_store_write *w, int rc)
 
 static void put(struct cfs_store_write *w)
 {
-	*w = (struct cfs_store_write){ .oid = { cfs_cpu_to_le64(OWNER), cfs_cpu_to_le64(++made << 16) }, .data = data, .len = LEN,
+	*w = (struct cfs_store_write){ .oid = { cfs_cpu_to_le64(session), cfs_cpu_to_le64(++made << 16) }, .data = data, .len = LEN,
 				       .n_crcs = 1, .crcs = &crc, .done = put_done };
 	running++;
 	cfs_store_write(store, w);
@@ -69,8 +69,10 @@ int main(int argc, char **argv)
 	bool over = false;
 	char why[256] = "";
 
-	if (argc != 3)
-		errx(2, "usage: garbage N|OWNER.SEQ TARGET");
+	if (argc != 3 && argc != 4)
+		errx(2, "usage: garbage N|OWNER.SEQ TARGET [SHARD]");
+	if (argc == 4)
+		session |= strtoull(argv[3], NULL, 10) << CFS_INO_SHARD_SHIFT;
 	if (posix_memalign((void **)&data, 4096, LEN))
 		err(1, "memory");
 	memset(data, 'g', LEN);

@@ -5,6 +5,7 @@
 #include "base/escape.h"
 #include "server/offline/fsck_node.h"
 #include "server/meta/db/proof.h"
+#include "server/node/disks.h"
 
 #include <stdarg.h>
 #include <stdlib.h>
@@ -35,8 +36,7 @@ static int failure(const struct cfs_fsck *f)
 
 static void close_all(struct cfs_fsck *f)
 {
-	cfs_meta_close(f->root);
-	f->root = NULL;
+	cfs_fsck_close_shard(&f->root);
 	cfs_map_put(f->map);
 	f->map = NULL;
 	for (unsigned i = 0; i < CFS_NODE_TARGETS_MAX; i++) {
@@ -78,7 +78,7 @@ static int read_map(struct cfs_fsck *f)
 	uint8_t *bytes = malloc(CFS_BODY_MAX);
 	const char *why = "";
 	uint32_t len = 0, ours = 0;
-	int rc = bytes ? cfs_meta_map(f->root, bytes, &len) : -ENOMEM;
+	int rc = bytes ? cfs_meta_map(f->root.meta, bytes, &len) : -ENOMEM;
 
 	if (!rc)
 		rc = cfs_map_decode(bytes, len, &f->map, &why);
@@ -99,17 +99,37 @@ static int read_map(struct cfs_fsck *f)
 
 static int open_meta(struct cfs_fsck *f)
 {
-	struct cfs_meta_params mp = { .map_bytes = CFS_GIB };
-	char err[512] = "", path[PATH_MAX];
-	int rc;
+	char path[PATH_MAX];
 
-	memcpy(mp.cluster, f->totals->cluster, sizeof(mp.cluster));
 	snprintf(path, sizeof(path), "%s/shard0", f->config->state_dir);
-	mp.path = path;
-	rc = cfs_meta_open(&mp, &f->root, err, sizeof(err));
-	if (rc)
-		return fsck_fail(f, "%s: %s", path, err[0] ? err : strerror(-rc));
+	if (cfs_fsck_open_root(&f->root, path))
+		return fsck_fail(f, "%s: %s", path, f->root.journal.why);
 	return read_map(f);
+}
+
+/* Of a single server, by the rule that its start has followed. */
+static int find_root_journal(struct cfs_fsck *f)
+{
+	const struct cfs_node_params params = { .advertise = f->config->advertise };
+	struct cfs_store *stores[CFS_NODE_TARGETS_MAX];
+	struct cfs_disks disks = { .count = 0 };
+	char why[1024];
+	int index;
+
+	for (unsigned i = 0; i < CFS_NODE_TARGETS_MAX; i++) {
+		if (!f->stores[i])
+			continue;
+		stores[disks.count] = f->stores[i];
+		cfs_disks_add(&disks, &(struct cfs_node_target){ .path = f->config->targets[i],
+								 .dev = f->devs[i] });
+	}
+	index = cfs_disks_find_journal(&disks, &params, why, sizeof(why));
+	if (index < 0)
+		return fsck_fail(f, "%s", why);
+	f->root.journal = (struct cfs_journal_io){ .loop = f->loop,
+						   .store = stores[index],
+						   .address = f->config->advertise };
+	return 0;
 }
 
 static int check_storage_node(struct cfs_fsck *f)
@@ -121,17 +141,16 @@ static int check_storage_node(struct cfs_fsck *f)
 	return 0;
 }
 
-static int check_state(struct cfs_fsck_shard *root)
+static int check_state(struct cfs_fsck *f)
 {
-	struct cfs_fsck *f = root->fsck;
 	int rc = cfs_fsck_list_objects(f);
 
 	if (rc)
 		return rc;
 	cfs_fsck_sort_damaged(f);
-	rc = cfs_fsck_check_meta(root);
-	if (!rc)
-		rc = cfs_fsck_check_extents(root);
+	rc = cfs_fsck_check_shard(&f->root);
+	if (rc == CFS_OFFLINE_FAILED)
+		return rc;
 	if (rc)
 		return fsck_fail(f, "%s/shard0: cannot read the metadata: %s", f->config->state_dir,
 				 strerror(-rc));
@@ -149,35 +168,23 @@ static int check_state(struct cfs_fsck_shard *root)
 			"%" PRIu64
 			" evicted extents still have a copy here: the server deletes it when it runs",
 			f->left_over);
-	cfs_fsck_mark_tracked(root);
-	return f->map ? 0 : cfs_fsck_collect_garbage(f);
+	return cfs_fsck_collect_garbage(f) ?: cfs_fsck_check_s3(&f->root);
 }
 
+/* The server's start applies its log, and refuses one that has other voters or was rolled back. */
 static int check_single_server(struct cfs_fsck *f)
 {
-	struct cfs_fsck_shard root = { .fsck = f };
 	char err[512] = "";
-	int rc, s3_rc;
 
 	close_all(f);
-	if (cfs_fsck_node_run(f->loop, f->config,
-			      f->params->accept_rollback ? CFS_FSCK_RUN_ACCEPT_ROLLBACK :
-							   CFS_FSCK_RUN_RECOVER,
-			      err, sizeof(err))) {
+	if (cfs_fsck_node_run(f->loop, f->config, f->params->accept_rollback, err, sizeof(err))) {
 		cfs_console_warn(f->params->console, "recovery failed: %s", err);
 		return failure(f);
 	}
-	if (open_stores(f) || open_meta(f))
+	if (open_stores(f) || open_meta(f) || (f->params->repair && find_root_journal(f)))
 		return CFS_OFFLINE_FAILED;
-	root.meta = f->root;
-	rc = check_state(&root);
-	s3_rc = rc ? 0 : cfs_fsck_check_s3(&root);
-	close_all(f);
-	/* The repair is not in the log, so a restart has to begin with a new checkpoint. */
-	if (!rc && f->repaired &&
-	    cfs_fsck_node_run(f->loop, f->config, CFS_FSCK_RUN_CHECKPOINT, err, sizeof(err)))
-		rc = fsck_fail(f, "repaired, but cannot take a checkpoint: %s", err);
-	return rc ? rc : s3_rc;
+	f->root.authoritative = !f->map;
+	return check_state(f);
 }
 
 /*
@@ -186,8 +193,6 @@ static int check_single_server(struct cfs_fsck *f)
  */
 static int check_member(struct cfs_fsck *f)
 {
-	struct cfs_fsck_shard root = { .fsck = f, .meta = f->root };
-
 	if (!f->map)
 		return fsck_fail(
 			f,
@@ -201,7 +206,7 @@ static int check_member(struct cfs_fsck *f)
 			f,
 			"one of several servers cannot be repaired by itself: without %s/shard0 it rebuilds its metadata",
 			f->config->state_dir);
-	return check_state(&root) ?: cfs_fsck_check_s3(&root);
+	return check_state(f);
 }
 
 /* Starting a single server rebuilds a state that is in doubt. */
@@ -230,7 +235,9 @@ static int check_metadata_server(struct cfs_fsck *f)
 
 int cfs_offline_fsck(const struct cfs_fsck_params *params, struct cfs_fsck_totals *totals)
 {
-	struct cfs_fsck f = { .params = params, .config = params->config, .totals = totals };
+	struct cfs_fsck f = {
+		.params = params, .config = params->config, .totals = totals, .root.fsck = &f
+	};
 	int rc = cfs_dev_loop_create(RING_ENTRIES, (const char *const *)f.config->targets,
 				     CFS_NODE_TARGETS_MAX, &f.loop);
 
@@ -245,5 +252,5 @@ int cfs_offline_fsck(const struct cfs_fsck_params *params, struct cfs_fsck_total
 	cfs_fsck_report_damaged(&f); /* unless that was done before */
 	free(f.damaged);
 	free(f.objects);
-	return rc ? rc : f.s3_rc;
+	return rc ? rc : f.shards_rc;
 }

@@ -16,6 +16,7 @@
 
 struct collection {
 	struct cfs_fsck *fsck;
+	uint64_t shards; /* a bit for each */
 	uint64_t objects, bytes, deleted, reported_ns;
 };
 
@@ -34,9 +35,9 @@ static void mark_dead(const struct cfs_fsck_shard *s)
 	free(dead);
 }
 
-void cfs_fsck_mark_tracked(const struct cfs_fsck_shard *s)
+void cfs_fsck_find_garbage(const struct cfs_fsck_shard *s)
 {
-	const struct cfs_fsck *f = s->fsck;
+	struct cfs_fsck *f = s->fsck;
 	struct cfs_tier_object tier;
 
 	mark_dead(s);
@@ -45,13 +46,29 @@ void cfs_fsck_mark_tracked(const struct cfs_fsck_shard *s)
 		if (!o->used && cfs_oid_shard(&o->oid) == s->id)
 			o->used = !cfs_meta_tier_object(s->meta, &o->oid, &tier) &&
 				  tier.queue == CFS_QUEUE_HELD;
+	/* Members follow the hold of shard 0 too. */
+	if (cfs_meta_holds_deletion(s->meta) || cfs_meta_holds_deletion(f->root.meta))
+		f->shards_held |= 1ull << s->id;
+	else
+		f->shards_collected |= 1ull << s->id;
 }
 
-/* The running cluster collects the garbage of added shards. */
-static bool is_garbage(const struct cfs_fsck_object *o)
+static bool is_garbage(const struct collection *c, const struct cfs_fsck_object *o)
 {
 	return !o->used && cfs_le64_to_cpu(o->oid.owner) != CFS_OID_OWNER_META &&
-	       !cfs_oid_shard(&o->oid);
+	       c->shards >> cfs_oid_shard(&o->oid) & 1;
+}
+
+static struct collection count_garbage(struct cfs_fsck *f, uint64_t shards)
+{
+	struct collection c = { .fsck = f, .shards = shards };
+
+	for (size_t i = 0; i < f->n_objects; i++)
+		if (is_garbage(&c, &f->objects[i])) {
+			c.objects++;
+			c.bytes += f->objects[i].len;
+		}
+	return c;
 }
 
 static void report_progress(struct collection *c)
@@ -75,7 +92,7 @@ static int delete_garbage(struct collection *c, unsigned target)
 	for (size_t i = 0; i < f->n_objects && !rc; i++) {
 		const struct cfs_fsck_object *o = &f->objects[i];
 
-		if (o->target == target && is_garbage(o))
+		if (o->target == target && is_garbage(c, o))
 			oids[n++] = o->oid;
 		if (n < DELETE_BATCH && (i + 1 < f->n_objects || !n))
 			continue;
@@ -90,23 +107,17 @@ static int delete_garbage(struct collection *c, unsigned target)
 
 int cfs_fsck_collect_garbage(struct cfs_fsck *f)
 {
-	struct collection c = { .fsck = f };
+	const struct collection held = count_garbage(f, f->shards_held);
+	struct collection c = count_garbage(f, f->shards_collected);
 
-	for (size_t i = 0; i < f->n_objects; i++)
-		if (is_garbage(&f->objects[i])) {
-			c.objects++;
-			c.bytes += f->objects[i].len;
-		}
-	f->totals->unreferenced_objects = c.objects;
-	if (!c.objects)
-		return 0;
-	if (cfs_meta_holds_deletion(f->root)) {
+	f->totals->unreferenced_objects = held.objects + c.objects;
+	if (held.objects)
 		cfs_fsck_report(f, CFS_FSCK_NOTE,
 				"%" PRIu64 " objects (%" PRIu64
 				" bytes) belong to no file: kept until 'claudefs cluster accept'",
-				c.objects, c.bytes);
+				held.objects, held.bytes);
+	if (!c.objects)
 		return 0;
-	}
 	c.reported_ns = cfs_clock_boot_ns(cfs_loop_clock(f->loop));
 	for (unsigned t = 0; t < CFS_NODE_TARGETS_MAX && f->params->repair; t++) {
 		int rc = f->stores[t] ? delete_garbage(&c, t) : 0;

@@ -5,10 +5,11 @@
  *   fsck.c          the order of the steps, for each kind of server
  *   fsck_targets.c  every target by itself, and whether its damaged records are still needed
  *   fsck_node.c     starts a single server without a network, which applies its log
- *   fsck_meta.c     a shard's metadata by itself
+ *   fsck_state.c    opens a shard's state, and stores a repaired one
+ *   fsck_meta.c     checks and repairs it, by the same steps for every shard
  *   fsck_objects.c  its extents against the objects on the targets
  *   fsck_s3.c       its blobs against the bucket
- *   fsck_shards.c   finds the metadata of added shards
+ *   fsck_shards.c   finds the added shards, and decides which may be repaired
  *   fsck_garbage.c  objects that nothing refers to
  *
  * Memory grows with the number of objects, and with the number of inodes of the largest shard.
@@ -19,6 +20,7 @@
 #include "ring/loop.h"
 #include "server/meta/meta.h"
 #include "server/offline/console.h"
+#include "server/offline/journal_io.h"
 #include "server/store/store.h"
 
 #include <inttypes.h>
@@ -39,6 +41,19 @@ struct cfs_fsck_damage {
 	bool needed; /* by a file or a checkpoint */
 };
 
+struct cfs_fsck_shard {
+	struct cfs_fsck *fsck;
+	uint32_t id;
+	struct cfs_meta *meta;
+	bool is_private; /* `meta` is a copy in `scratch`, and not the member's working copy */
+	bool authoritative; /* the shard's only current metadata: it may be repaired, and defines garbage */
+	struct cfs_journal_io journal; /* that of shard 0 is opened only to store a repair */
+	uint64_t committed; /* the highest index that the table or the working copy has seen */
+	char scratch[PATH_MAX]; /* empty: not made */
+	uint64_t named; /* the inode whose path is in `name` */
+	char name[PATH_MAX];
+};
+
 struct cfs_fsck {
 	const struct cfs_fsck_params *params;
 	const struct cfs_config *config; /* that of `params` */
@@ -48,25 +63,19 @@ struct cfs_fsck {
 	struct cfs_store *stores[CFS_NODE_TARGETS_MAX];
 	struct cfs_dev *devs[CFS_NODE_TARGETS_MAX];
 	uint32_t target_ids[CFS_NODE_TARGETS_MAX];
-	struct cfs_meta *root; /* shard 0 */
+	struct cfs_fsck_shard root; /* shard 0; without `meta` on a storage node */
 	struct cfs_map *map; /* NULL: all targets of the cluster are here */
-	bool repaired; /* shard 0 */
-	int s3_rc; /* the first failure to check the blobs of an added shard */
-	uint64_t shards_checked; /* a bit for each shard whose extents were compared */
+	int shards_rc; /* a failure to repair an added shard, or to check its blobs */
+	/* A bit for each shard. */
+	uint64_t shards_checked; /* its extents were compared */
+	uint64_t shards_collected; /* its unused objects are garbage */
+	uint64_t shards_held; /* they are, but await the acceptance of a recovery */
 	uint64_t missing; /* extents without the replica that should be here */
 	uint64_t left_over; /* extents whose object is evicted, but still here */
 	struct cfs_fsck_damage *damaged;
 	size_t n_damaged, cap_damaged;
 	struct cfs_fsck_object *objects; /* sorted */
 	size_t n_objects, cap_objects;
-};
-
-struct cfs_fsck_shard {
-	struct cfs_fsck *fsck;
-	uint32_t id;
-	struct cfs_meta *meta;
-	uint64_t named; /* the inode whose path is in `name` */
-	char name[PATH_MAX];
 };
 
 /* fsck.c */
@@ -82,8 +91,22 @@ void cfs_fsck_sort_damaged(struct cfs_fsck *f);
 bool cfs_fsck_need_object(struct cfs_fsck *f, const struct cfs_oid *oid);
 void cfs_fsck_report_damaged(struct cfs_fsck *f);
 
-/* fsck_meta.c. Return: 0 or -errno, without a line. */
-int cfs_fsck_check_meta(struct cfs_fsck_shard *s);
+/* fsck_state.c. These return 0, or -errno with one line in the `why` of `journal`. */
+int cfs_fsck_open_root(struct cfs_fsck_shard *s, const char *dir);
+/* Of an added shard: with all entries of its log, committed or not. Raises `committed`. */
+int cfs_fsck_open_member(struct cfs_fsck_shard *s);
+/* Before `meta` is changed. It replaces `meta`. */
+int cfs_fsck_make_private(struct cfs_fsck_shard *s);
+/* Makes a private `meta` all that the journal of an only voter has. */
+int cfs_fsck_store_state(struct cfs_fsck_shard *s);
+/* Also after a failure to open it. */
+void cfs_fsck_close_shard(struct cfs_fsck_shard *s);
+
+/* fsck_meta.c */
+/* Return: 0, CFS_OFFLINE_FAILED, or another -errno without a line if the metadata is unreadable. */
+int cfs_fsck_check_shard(struct cfs_fsck_shard *s);
+/* Prints the `why` of `journal`. */
+int cfs_fsck_fail_repair(const struct cfs_fsck_shard *s);
 
 /* fsck_objects.c */
 int cfs_fsck_list_objects(struct cfs_fsck *f);
@@ -100,9 +123,9 @@ int cfs_fsck_check_s3(struct cfs_fsck_shard *s);
 void cfs_fsck_check_shards(struct cfs_fsck *f);
 
 /* fsck_garbage.c */
-/* Marks the objects that have no extent, but which the shard still tracks, as used. */
-void cfs_fsck_mark_tracked(const struct cfs_fsck_shard *s);
-/* Reports the remaining ones, and deletes them in a repair. */
+/* For an authoritative shard, after its extents: the objects that it does not track are garbage. */
+void cfs_fsck_find_garbage(const struct cfs_fsck_shard *s);
+/* Reports that of all shards, and deletes it in a repair. */
 int cfs_fsck_collect_garbage(struct cfs_fsck *f);
 
 #endif

@@ -39,31 +39,45 @@ static void report_remaining(void *arg, const char *text)
 	report_fault(faults->shard, CFS_FSCK_ERROR, text);
 }
 
+int cfs_fsck_fail_repair(const struct cfs_fsck_shard *s)
+{
+	return fsck_fail(s->fsck, "cannot repair shard %" PRIu32 ": %s", s->id, s->journal.why);
+}
+
 static int repair(struct faults *faults)
 {
 	struct cfs_fsck_shard *s = faults->shard;
 	const char *text;
 	json_t *value;
-	int rc = cfs_meta_check(s->meta, true, note_fault, faults);
+	int rc = cfs_meta_check(s->meta, false, note_fault, faults);
 
 	if (rc <= 0)
 		return rc;
-	s->fsck->repaired = true;
-	rc = cfs_meta_check(s->meta, false, report_remaining, faults);
+	if (cfs_fsck_make_private(s))
+		return cfs_fsck_fail_repair(s);
+	rc = cfs_meta_check(s->meta, true, NULL, NULL);
+	if (rc >= 0)
+		rc = cfs_meta_check(s->meta, false, report_remaining, faults);
 	if (rc < 0)
 		return rc;
+	if (cfs_fsck_store_state(s))
+		return cfs_fsck_fail_repair(s);
 	json_object_foreach(faults->texts, text, value) report_fault(s, CFS_FSCK_FIXED, text);
 	s->fsck->totals->findings[CFS_FSCK_FIXED] += faults->unlisted;
 	return 0;
 }
 
-int cfs_fsck_check_meta(struct cfs_fsck_shard *s)
+int cfs_fsck_check_shard(struct cfs_fsck_shard *s)
 {
 	struct faults faults = { .shard = s, .texts = json_object() };
-	const int rc = s->fsck->params->repair && !s->id ?
-			       repair(&faults) :
-			       cfs_meta_check(s->meta, false, report_remaining, &faults);
+	int rc = s->fsck->params->repair && s->authoritative ?
+			 repair(&faults) :
+			 cfs_meta_check(s->meta, false, report_remaining, &faults);
 
 	json_decref(faults.texts);
-	return cfs_min(rc, 0);
+	if (rc >= 0)
+		rc = cfs_fsck_check_extents(s);
+	if (!rc && s->authoritative)
+		cfs_fsck_find_garbage(s);
+	return rc;
 }

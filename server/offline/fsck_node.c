@@ -7,7 +7,6 @@
 #include "net/net.h"
 
 #include <errno.h>
-#include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -63,60 +62,7 @@ static int turn_until(struct cfs_loop *loop, const bool *flag, const bool *or_fl
 	return rc;
 }
 
-/* an integer of the status document, wherever it stands; -1 if it does not */
-static json_int_t find_int(json_t *v, const char *name)
-{
-	json_int_t found = -1;
-	const char *key;
-	json_t *item;
-	size_t i;
-
-	json_object_foreach(v, key, item) {
-		if (!strcmp(key, name) && json_is_integer(item))
-			return json_integer_value(item);
-		found = find_int(item, name);
-		if (found >= 0)
-			return found;
-	}
-	json_array_foreach(v, i, item) {
-		found = find_int(item, name);
-		if (found >= 0)
-			return found;
-	}
-	return found;
-}
-
-static json_int_t checkpoints(struct cfs_node *node)
-{
-	char *text = cfs_node_status(node);
-	json_t *root = text ? json_loads(text, 0, NULL) : NULL;
-	json_int_t n = root ? find_int(root, "checkpoints") : -1;
-
-	json_decref(root);
-	free(text);
-	return n;
-}
-
-static int take_checkpoint(struct cfs_loop *loop, struct cfs_node *node, struct node_run *r)
-{
-	struct cfs_clock *clock = cfs_loop_clock(loop);
-	uint64_t end = cfs_clock_boot_ns(clock) + RUN_MAX_NS;
-	json_int_t before = checkpoints(node);
-
-	cfs_node_checkpoint(node);
-	while (checkpoints(node) <= before) {
-		if (r->failed)
-			return r->rc;
-		if (cfs_clock_boot_ns(clock) > end) {
-			snprintf(r->err, r->errlen, "no checkpoint within 10 minutes");
-			return -ETIMEDOUT;
-		}
-		cfs_loop_turn(loop, TURN_NS);
-	}
-	return 0;
-}
-
-int cfs_fsck_node_run(struct cfs_loop *loop, const struct cfs_config *cfg, enum cfs_fsck_run what, char *err, size_t errlen)
+int cfs_fsck_node_run(struct cfs_loop *loop, const struct cfs_config *cfg, bool accept_rollback, char *err, size_t errlen)
 {
 	struct cfs_node_target targets[CFS_NODE_TARGETS_MAX] = { { 0 } };
 	struct node_run r = { .err = err, .errlen = errlen };
@@ -126,7 +72,7 @@ int cfs_fsck_node_run(struct cfs_loop *loop, const struct cfs_config *cfg, enum 
 		.clock = cfs_loop_clock(loop), .listen = cfg->listen, .advertise = cfg->advertise,
 		.state_dir = cfg->state_dir, .targets = targets, .lease_ms = cfg->lease_ms,
 		.checkpoint_bytes = cfg->checkpoint_bytes, .no_compact = true, .no_balance = true, .offline = true,
-		.accept_rollback = what == CFS_FSCK_RUN_ACCEPT_ROLLBACK, .started = on_started, .failed = on_failed, .arg = &r,
+		.accept_rollback = accept_rollback, .started = on_started, .failed = on_failed, .arg = &r,
 	};
 	int rc;
 
@@ -152,8 +98,6 @@ int cfs_fsck_node_run(struct cfs_loop *loop, const struct cfs_config *cfg, enum 
 	rc = turn_until(loop, &r.started, &r.failed);
 	if (!rc)
 		rc = r.rc;
-	if (!rc && what == CFS_FSCK_RUN_CHECKPOINT)
-		rc = take_checkpoint(loop, node, &r);
 	cfs_node_stop(node, on_stopped);
 	if (turn_until(loop, &r.stopped, NULL) && !rc) {
 		snprintf(err, errlen, "does not stop: %s", cfs_node_busy(node) ? cfs_node_busy(node) : "unknown");

@@ -7,14 +7,12 @@
 #include "server/config/config.h"
 #include "server/store/store.h"
 
-enum cfs_fsck_run { CFS_FSCK_RUN_RECOVER, CFS_FSCK_RUN_ACCEPT_ROLLBACK, CFS_FSCK_RUN_CHECKPOINT };
-
 /**
  * cfs_fsck_node_run() - start a node on the configured targets without a network, then stop it cleanly.
  * @err: one line, on failure
  * Return: 0 or -errno (-ETIMEDOUT after 10 minutes).
  */
-int cfs_fsck_node_run(struct cfs_loop *loop, const struct cfs_config *cfg, enum cfs_fsck_run what, char *err, size_t errlen);
+int cfs_fsck_node_run(struct cfs_loop *loop, const struct cfs_config *cfg, bool accept_rollback, char *err, size_t errlen);
 
 /* all of them; durable. 0 or -errno (-ETIMEDOUT after 10 minutes) */
 int cfs_fsck_delete_objects(struct cfs_loop *loop, struct cfs_store *store, const struct cfs_oid *oids, uint32_t n);

@@ -120,6 +120,17 @@ static int apply(void *meta, uint64_t index, const void *entry, size_t len)
 	return cfs_meta_apply(meta, index, entry, len, NULL, NULL);
 }
 
+int cfs_journal_io_replay(struct cfs_journal_io *io, struct cfs_meta *meta)
+{
+	int rc = cfs_meta_group(meta, true);
+
+	if (!rc)
+		rc = cfs_raft_log_replay(io->log, apply, meta);
+	if (!rc)
+		rc = cfs_meta_group(meta, false);
+	return explain(io, "cannot apply the log", rc);
+}
+
 int cfs_journal_io_load(struct cfs_journal_io *io, const char *dir, struct cfs_meta **ret_meta)
 {
 	struct cfs_meta_params params = { .path = dir,
@@ -142,16 +153,12 @@ int cfs_journal_io_load(struct cfs_journal_io *io, const char *dir, struct cfs_m
 		rc = cfs_meta_open(&params, &meta, io->why, sizeof(io->why));
 	if (rc)
 		return rc;
-	rc = cfs_meta_group(meta, true);
-	if (!rc)
-		rc = cfs_raft_log_replay(io->log, apply, meta);
-	if (!rc)
-		rc = cfs_meta_group(meta, false);
+	rc = cfs_journal_io_replay(io, meta);
 	if (rc)
 		cfs_meta_close(meta);
 	else
 		*ret_meta = meta;
-	return explain(io, "cannot apply the log", rc);
+	return rc;
 }
 
 int cfs_journal_io_seed(struct cfs_journal_io *io, const char *dir, struct cfs_meta *meta,

@@ -28,6 +28,8 @@ int cfs_journal_io_open(struct cfs_journal_io *io);
 /* Also after a failure to open it. */
 void cfs_journal_io_close(struct cfs_journal_io *io);
 
+/* Applies the entries that @meta, which is not behind the checkpoint, lacks. */
+int cfs_journal_io_replay(struct cfs_journal_io *io, struct cfs_meta *meta);
 /* Builds the state in the empty directory @dir, from the checkpoint and all entries after it. */
 int cfs_journal_io_load(struct cfs_journal_io *io, const char *dir, struct cfs_meta **ret_meta);
 /* Makes @meta, which is open in @dir, all that the journal has. @seed has the term and the learners. */
