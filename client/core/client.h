@@ -4,8 +4,8 @@
  * what is being changed, calls, the session.
  *
  * Who runs: FUSE workers (transport/), for each shard in use a session thread (session.c) and a pool of job
- * threads that handle breaks and whatever else may block (jobs.c), notifier threads (fuse/notify.c), one lock-wait
- * thread (fs/locks.c), one that waits for the machine to wake up (fuse/suspend.c), one control thread (mount/control.c), and the
+ * threads that handle breaks and whatever else may block (jobs.c), notifier threads (fuse/entries/notify.c), one lock-wait
+ * thread (fs/locks.c), one that waits for the machine to wake up (fuse/entries/suspend.c), one control thread (mount/control.c), and the
  * threads of the data path. Locks are leaves unless said otherwise: none is held while another of these is taken, or
  * across a request.
  */
@@ -81,7 +81,7 @@ struct cfs_client_counters {
 };
 #define cfs_count(c, field) __atomic_add_fetch(&(c)->n.field, 1, __ATOMIC_RELAXED)
 
-/* passed through, by themselves (data/pass.h) and by gates (mount/gates.h); atomic */
+/* passed through, by themselves (data/passthrough/pass.h) and by gates (mount/gates.h); atomic */
 struct cfs_pass_stats {
 	uint64_t files, opens;		/* so far */
 	uint64_t all_opens;		/* of scratch files and of files behind a gate */
@@ -129,7 +129,7 @@ struct cfs_client {
 	struct cfs_persist *persist;	/* NULL: the mount ends with this process */
 	struct cfs_takeover *takeover;	/* NULL: this process mounted, and knows all that the kernel was told */
 	uint64_t heard_ns;		/* atomic: when a server last answered a request, other than the session's own */
-	uint64_t short_entries_ns;	/* atomic: until then directory entries get CFS_SHORT_ENTRY_MS (fuse/entries.h) */
+	uint64_t short_entries_ns;	/* atomic: until then directory entries get CFS_SHORT_ENTRY_MS (fuse/entries/entries.h) */
 	bool entries_inherited;		/* atomic: nothing is cached until the previous daemon's entries have timed out */
 	uint64_t oid_seq_own, *oid_seq;	/* atomic; persist's, or our own */
 	pthread_rwlock_t map_lock;

@@ -94,7 +94,7 @@ struct cfs_pst_head {
 	uint8_t init_out[CFS_PST_INIT_MAX];	/* its answer, header included; its length is set last */
 	uint32_t own_cachedir;		/* made by us: removed at the end */
 	uint16_t limited_life;		/* low bits of the last life that limits entry timeouts and sets entries_end_ms */
-	uint16_t dirs_blocked;		/* 1: recalled entries may still be in the kernel (fuse/expire.h) */
+	uint16_t dirs_blocked;		/* 1: recalled entries may still be in the kernel (fuse/entries/expire.h) */
 	char cachedir[PATH_MAX];
 };
 

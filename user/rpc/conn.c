@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* conn.c - see conn.h. Requests and replies over a directly driven channel (net/direct.h) or RDMA link (net/rdma_direct.h). */
+/* conn.c - see conn.h. Requests and replies over a directly driven channel (net/direct.h) or RDMA link (net/rdma/rdma_direct.h). */
 #include "rpc/conn.h"
 
 #include <errno.h>

@@ -91,11 +91,11 @@ int cfs_ck_sessions(struct cfs_ck *c);	/* sessions, slots, locks, orphan indexes
 int cfs_ck_object_seen(struct cfs_ck *c, const struct cfs_oid *oid, uint32_t len, bool pinned);
 void cfs_ck_counter(struct cfs_ck *c, const char *what, uint64_t *have, uint64_t want);
 
-int cfs_ck_junctions(struct cfs_ck *c);	/* junction/check.c; after all names were seen */
+int cfs_ck_junctions(struct cfs_ck *c);	/* check_junctions.c; after all names were seen */
 /* Writes a new directory as the root of a volume that reconciliation attaches under /lost+found. */
 int cfs_ck_anchor_lost_found(struct cfs_ck *c, struct cfs_inode *root);
 
-/* volume/check_*.c */
+/* check_snapshots.c, check_totals.c, check_volumes.c */
 int cfs_ck_each(struct cfs_ck *c, enum cfs_key_type type, int (*check)(struct cfs_ck *c, struct cfs_ck_iter *it));
 int cfs_ck_keepers(struct cfs_ck *c);	/* trash entries and jobs, before inodes are judged */
 int cfs_ck_saved(struct cfs_ck *c);	/* counts the references of snapshots */

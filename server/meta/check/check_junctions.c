@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT
-/* check.c - checks the records of junctions and anchors against their inodes, in both directions. */
+/* check_junctions.c - checks the records of junctions and anchors against their inodes, in both directions. */
 #include "server/meta/check/check_i.h"
 #include "server/meta/junction/junction_i.h"
 

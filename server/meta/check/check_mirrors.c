@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT
-/* check.c - checks that the records of mirrors refer to what exists. */
+/* check_mirrors.c - checks that the records of mirrors refer to what exists. */
 #include "server/meta/check/check_i.h"
 #include "server/meta/mirror/mirror_i.h"
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT
-/* control.c - dispatches CONTROL and the leader's steps, and computes what CONTROL touches. */
+/* op_control.c - dispatches CONTROL and the leader's steps, and computes what CONTROL touches. */
 #include "server/meta/junction/junction_i.h"
 #include "server/meta/tier/tier_i.h"
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT
-/* query.c - answers QUERY: the totals of a directory, and the lists of wire_volume.h. */
+/* op_query.c - answers QUERY: the totals of a directory, and the lists of wire_volume.h. */
 #include "server/meta/junction/junction_i.h"
 
 #define SCAN_KEYS 1024u /* that one request examines */
