@@ -2,7 +2,11 @@
 # `root`, `work`, `isolate` and `fixed`.
 # shellcheck shell=bash disable=SC2154
 
-tag() { sed -n "1,12s|^[#/* ]*$2: *\([^ ]*\).*|\1|p" "$1" | head -n 1; } # SOURCE NAME
+tag() { # SOURCE NAME
+	local lines line regex="^[#/* ]*$2: *([^ ]*)"
+	mapfile -t -n 12 lines <"$1"
+	for line in "${lines[@]}"; do [[ ! $line =~ $regex ]] || { echo "${BASH_REMATCH[1]}" && break; }; done
+}
 
 # The file with a case's last result in its lane: "PASSED FAILED SKIPPED NAME SEED". Until the case
 # has ended, the counts are "-".
