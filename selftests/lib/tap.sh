@@ -106,12 +106,14 @@ in_gate() { [ "$T_LANE" = gate ] && [ "${T_LONG:-0}" = 0 ]; }
 by_kernel() { if ! in_gate; then echo "$1"; elif [ -z "${CLAUDEFS_TEST_KERNEL-}" ]; then echo "$2"; else echo "$3"; fi; }
 long() { if [ "${T_LONG:-0}" != 0 ]; then echo "$2"; else echo "$1"; fi; }
 cleanup() { tap_cleanups+=("$(printf '%q ' "$@")"); }
-wait_for() {
-	local end=$((SECONDS + $1 * ${T_SLOW:-1}))
+wait_for() { # the pause grows from 50 to 500 ms, so that a long wait leaves the processors to other cases
+	local end=$((SECONDS + $1 * ${T_SLOW:-1})) tap_pause_ms=50 tap_pause
 	shift
 	until "$@" >/dev/null 2>&1; do
 		[ "$SECONDS" -lt "$end" ] || return 1
-		sleep "${T_POLL_SECONDS:-0.05}"
+		printf -v tap_pause 0.%03d "$tap_pause_ms"
+		sleep "${T_POLL_SECONDS:-$tap_pause}"
+		tap_pause_ms=$((tap_pause_ms < 450 ? tap_pause_ms * 11 / 10 : 500))
 	done
 }
 stop_pid() {
