@@ -542,10 +542,11 @@ given address, only if that server requires TLS. *status*, *health*, *top*, *mem
 	*--repair* fixes unambiguous errors on every shard: wrong counts, unreferenced objects, and
 	files without a name, which it links below _/lost+found_. It repairs a copy of the shard's
 	metadata, which needs free space in the state directory and on the journal's target. An added
-	shard is skipped, with a note, unless its journal is known to be the only current one. In a
-	cluster, *fsck* checks one server and repairs nothing, because the other servers hold the
-	missing data. The target's lock prevents a check of a running server. On a terminal, a
-	progress bar follows the scan of each target.
+	shard is skipped, with a note, unless its journal is known to be the only current one. Clients
+	may stay mounted: what an open session has written but not committed is kept. In a cluster,
+	*fsck* checks one server and refuses *--repair*, because the other servers hold the missing
+	data. The target's lock prevents a check of a running server. On a terminal, a progress bar
+	follows the scan of each target.
 
 	A single server refuses to start if its journal is older than its other disks or its state
 	directory. *--repair --accept-rollback* makes that journal count, and deletes all data that

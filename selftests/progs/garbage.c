@@ -4,6 +4,7 @@
  *
  *   garbage N TARGET [SHARD]  makes N small ones that no file will ever refer to, as a client leaves them that dies between its
  *                             writes and their commit. 64 writes are under way at a time.
+ *                             They belong to the session $GARBAGE_SESSION, if that is set.
  *   garbage OWNER.SEQ TARGET  deletes the one of this name (as fsck prints it), whatever refers to it
  */
 #include <err.h>
@@ -73,6 +74,8 @@ int main(int argc, char **argv)
 		errx(2, "usage: garbage N|OWNER.SEQ TARGET [SHARD]");
 	if (argc == 4)
 		session |= strtoull(argv[3], NULL, 10) << CFS_INO_SHARD_SHIFT;
+	if (getenv("GARBAGE_SESSION"))
+		session = strtoull(getenv("GARBAGE_SESSION"), NULL, 10);
 	if (posix_memalign((void **)&data, 4096, LEN))
 		err(1, "memory");
 	memset(data, 'g', LEN);

@@ -67,6 +67,19 @@ try "... and that of shard 1" cmp linked a/v1/linked
 try "the file without a name appears in /lost+found" wait_for 30 found nameless "$(printf '#%x' "$nameless")"
 try "... and so does the directory" found inside "$(printf '#%x' "$dir")/inside"
 try "the repaired shard takes changes" sh -c 'mv a/lost+found/shard1#*/#*/inside a/v1/ && cmp inside a/v1/inside'
+
+# The mount outlives the server, and may yet commit what it has written.
+objects() { "$T_BIN/claudefs" fsck --json --config 1.conf | grep -oP '"objects": *\K[0-9]+'; }
+mapfile -t sessions < <("$T_BIN/claudefs" client ls "$CLUSTER_ADDR" | awk 'NR > 1 { print $1 }')
+is ${#sessions[@]} 2 "the mount has a session on each shard"
+servers_stop
+for session in "${sessions[@]}"; do
+	GARBAGE_SESSION=$session try "session $session has uncommitted objects" "$T_PROGS/garbage" 3 1.img
+done
+before=$(objects)
+like "$(fsck --repair)" "^cluster .*: 0 errors, 0 fixed.exit 0$" "--repair does not take them for garbage"
+is "$(objects)" "$before" "... and keeps them"
+server_start 1
 cluster_umount a
 servers_stop
 like "$(fsck)" ": 0 errors, 0 fixed.exit 0$" "it is clean in the end"

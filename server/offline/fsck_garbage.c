@@ -35,17 +35,28 @@ static void mark_dead(const struct cfs_fsck_shard *s)
 	free(dead);
 }
 
+/* A session outlives a stop of the server, and its client then commits what it had written. */
+static bool is_pending(const struct cfs_fsck_shard *s, const struct cfs_oid *oid)
+{
+	return cfs_meta_session_exists(s->meta, cfs_le64_to_cpu(oid->owner));
+}
+
+/* A recovery point may wait for the upload of an object that no file has any more. */
+static bool awaits_upload(const struct cfs_fsck_shard *s, const struct cfs_oid *oid)
+{
+	struct cfs_tier_object tier;
+
+	return !cfs_meta_tier_object(s->meta, oid, &tier) && tier.queue == CFS_QUEUE_HELD;
+}
+
 void cfs_fsck_find_garbage(const struct cfs_fsck_shard *s)
 {
 	struct cfs_fsck *f = s->fsck;
-	struct cfs_tier_object tier;
 
 	mark_dead(s);
-	/* A recovery point may wait for the upload of an object that no file has any more. */
 	for (struct cfs_fsck_object *o = f->objects; o < f->objects + f->n_objects; o++)
 		if (!o->used && cfs_oid_shard(&o->oid) == s->id)
-			o->used = !cfs_meta_tier_object(s->meta, &o->oid, &tier) &&
-				  tier.queue == CFS_QUEUE_HELD;
+			o->used = is_pending(s, &o->oid) || awaits_upload(s, &o->oid);
 	/* Members follow the hold of shard 0 too. */
 	if (cfs_meta_holds_deletion(s->meta) || cfs_meta_holds_deletion(f->root.meta))
 		f->shards_held |= 1ull << s->id;
