@@ -33,6 +33,7 @@ stop() {
 servers_begin
 SERVER_SIZE=512M server_make 1 "" "lease_ms = 1000"
 try "the server starts" wait_for 60 servers_led
+try "shard 0 is backed up" "$T_BIN/claudefs" meta backup saved "$CLUSTER_ADDR"
 is "$(shard add)" "shard 1 runs on node 1" "it takes a shard"
 cluster_mount a
 shards_volumes a 1
@@ -80,4 +81,9 @@ try "the recovered shard has its files" cmp data a/v1/later
 stop
 like "$(fsck --repair)" "note: 7 objects .* kept until 'claudefs cluster accept'.* 0 fixed.exit 0$" \
 	"garbage stays until the recovery is accepted"
+
+try "shard 0 is restored from before shard 1" "$T_BIN/claudefs" meta restore --config 1.conf --yes saved
+before=$(objects)
+like "$(fsck --repair)" "note: a journal of shard 1 is skipped.* 0 fixed.exit 0$" "--repair names the shard that it cannot check"
+is "$(objects)" "$before" "... and deletes nothing"
 done_testing

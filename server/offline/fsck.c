@@ -204,7 +204,8 @@ static int check_member(struct cfs_fsck *f)
 	if (f->params->repair)
 		return fsck_fail(
 			f,
-			"one of several servers cannot be repaired by itself: without %s/shard0 it rebuilds its metadata",
+			"one of several servers cannot be repaired by itself: check it without --repair; "
+			"if its metadata is damaged, remove the shard's directory below %s and start it",
 			f->config->state_dir);
 	return check_state(f);
 }

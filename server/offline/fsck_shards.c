@@ -131,6 +131,12 @@ static void visit(struct cfs_fsck *f, const struct cfs_shard_table *table, struc
 						 .address = f->config->advertise,
 						 .member = member } };
 
+	if (s.id && table && cfs_journal_standing(table, member) >= CFS_JOURNAL_UNKNOWN)
+		cfs_fsck_report(
+			f, CFS_FSCK_NOTE,
+			"a journal of shard %" PRIu32
+			" is skipped, because shard 0 does not list it: see 'claudefs health'",
+			s.id);
 	if (!s.id || (table && !cfs_shard_member(&table->shards[s.id], member)))
 		return;
 	s.committed = table ? table->shards[s.id].floor : 0;
