@@ -98,6 +98,11 @@ mount --bind local a/src/empty
 refused "mount point" "a mount inside" claudefs rm -r a/src
 refused "mount point" "nor is it cloned" claudefs clone a/src a/x
 umount a/src/empty
+mkdir alias && mount --bind a/src alias && mount --make-private alias && mount --bind local alias/empty
+refused "mount point" "a mount that is inside through a bind mount" claudefs rm -r a/src
+mkdir -p a/src2/empty
+try "which does not protect another tree" claudefs rm -r a/src2
+umount alias/empty alias
 chattr +i a/src/small
 refused "immutable" "an immutable file" claudefs rm -r a/src
 chattr -i a/src/small

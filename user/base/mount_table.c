@@ -79,6 +79,7 @@ static struct cfs_mount_info describe(struct libmnt_fs *fs)
 
 	return (struct cfs_mount_info){
 		.id = mnt_fs_get_id(fs),
+		.parent_id = mnt_fs_get_parent_id(fs),
 		.device = mnt_fs_get_devno(fs),
 		.root = mnt_fs_get_root(fs) ?: "",
 		.target = mnt_fs_get_target(fs) ?: "",
@@ -127,6 +128,14 @@ void cfs_mount_table_free(struct cfs_mount_table *table)
 	if (table)
 		mnt_unref_table(table->parsed);
 	free(table);
+}
+
+const struct cfs_mount_info *cfs_mount_table_get(const struct cfs_mount_table *table, int id)
+{
+	for (size_t i = 0; i < table->n; i++)
+		if (table->mounts[i].id == id)
+			return &table->mounts[i];
+	return NULL;
 }
 
 const struct cfs_mount_info *cfs_mount_table_find(const struct cfs_mount_table *table,

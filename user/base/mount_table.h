@@ -19,7 +19,7 @@ struct libmnt_table;
 
 /* The strings are unescaped, never NULL, and belong to the table. */
 struct cfs_mount_info {
-	int id;
+	int id, parent_id;
 	dev_t device;
 	const char *root; /* within the file system; the kernel appends "//deleted" once removed */
 	const char *target;
@@ -44,6 +44,8 @@ struct cfs_mount_table {
 int cfs_mount_table_read(const char *path, struct cfs_mount_table **ret_table);
 void cfs_mount_table_free(struct cfs_mount_table *table);
 
+/* The mount with this ID, or NULL. */
+const struct cfs_mount_info *cfs_mount_table_get(const struct cfs_mount_table *table, int id);
 /* The last, and so the topmost, mount at @target, which must be a canonical path; or NULL. */
 const struct cfs_mount_info *cfs_mount_table_find(const struct cfs_mount_table *table,
 						  const char *target);

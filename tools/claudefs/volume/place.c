@@ -60,16 +60,23 @@ const char *place_below(const char *path, const char *top)
 	return path[len] == '/' ? path + len + 1 : NULL;
 }
 
-bool place_has_mounts(int dir)
+static bool read_mounts(int dir, char path[PATH_MAX], struct cfs_mount_table **ret_table)
 {
-	char link[32], path[PATH_MAX] = "";
-	struct cfs_mount_table *table;
-	bool found = false;
+	char link[32];
 
 	snprintf(link, sizeof(link), "/proc/self/fd/%d", dir);
-	if (readlink(link, path, sizeof(path) - 1) <= 0)
-		return false;
-	if (cfs_mount_table_read(CFS_MOUNTINFO, &table))
+	memset(path, 0, PATH_MAX);
+	return readlink(link, path, PATH_MAX - 1) > 0 &&
+	       !cfs_mount_table_read(CFS_MOUNTINFO, ret_table);
+}
+
+bool place_has_mounts(int dir)
+{
+	struct cfs_mount_table *table;
+	char path[PATH_MAX];
+	bool found = false;
+
+	if (!read_mounts(dir, path, &table))
 		return false;
 	for (size_t i = 0; i < table->n && !found; i++) {
 		const char *rest = place_below(table->mounts[i].target, path);
@@ -78,6 +85,52 @@ bool place_has_mounts(int dir)
 	}
 	cfs_mount_table_free(table);
 	return found;
+}
+
+/* @path, which is on @mount, from the root of its file system. The caller frees it. */
+static char *path_within(const struct cfs_mount_info *mount, const char *path)
+{
+	const char *rest = place_below(path, mount->target) ?: "";
+	char *text = NULL;
+
+	if (asprintf(&text, "%s%s%s", mount->root, *rest && mount->root[1] ? "/" : "", rest) < 0)
+		text = NULL;
+	return report_need(text);
+}
+
+/* Whether something is mounted directly on @view, at or below @top within the file system. */
+static bool view_holds_mounts(const struct cfs_mount_table *table,
+			      const struct cfs_mount_info *view, const char *top)
+{
+	for (size_t i = 0; i < table->n; i++) {
+		if (table->mounts[i].parent_id != view->id)
+			continue;
+		REPORT_TEXT *point = path_within(view, table->mounts[i].target);
+
+		if (place_below(point, top))
+			return true;
+	}
+	return false;
+}
+
+bool place_holds_mounts(int dir)
+{
+	const struct cfs_mount_info *own;
+	struct cfs_mount_table *table;
+	char path[PATH_MAX];
+	bool found = false;
+	struct statx st;
+
+	if (statx(dir, "", AT_EMPTY_PATH, STATX_MNT_ID, &st) || !read_mounts(dir, path, &table))
+		return false;
+	own = cfs_mount_table_get(table, (int)st.stx_mnt_id);
+	REPORT_TEXT *top = own ? path_within(own, path) : NULL;
+
+	for (size_t i = 0; own && i < table->n && !found; i++)
+		found = table->mounts[i].device == own->device &&
+			view_holds_mounts(table, &table->mounts[i], top);
+	cfs_mount_table_free(table);
+	return own ? found : place_has_mounts(dir); /* a chroot hides the mount that it is in */
 }
 
 char *place_resolve(const char *path)

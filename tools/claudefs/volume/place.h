@@ -23,6 +23,8 @@ int place_open(const char *path, struct place *ret_place);
 
 /* Whether something is mounted below the open directory. */
 bool place_has_mounts(int dir);
+/* Whether it or a directory below it is a mount point, as seen through any of its bind mounts. */
+bool place_holds_mounts(int dir);
 
 /* @path without symbolic links in its existing directories. The caller frees it. NULL: see errno. */
 char *place_resolve(const char *path);

@@ -143,7 +143,7 @@ int tree_remove(const struct tree *tree, struct volume_result *size)
 
 	if (faccessat(tree->parent, ".", W_OK | X_OK, AT_EACCESS))
 		return args_status(tree->path, errno);
-	if (top >= 0 && place_has_mounts(top))
+	if (top >= 0 && place_holds_mounts(top))
 		return args_fail(tree->path, "it contains a mount point: unmount that first");
 	walk_trees(&r.walk, -1, "", tree->parent, tree->name);
 	return r.walk.errors ? CMD_FAIL : CMD_OK;
