@@ -63,6 +63,6 @@ try "SIGTERM ends it all the same, and does not wait for files that nobody has o
 ended a
 try "all of it is there" cmp "$T_DIR/data" "$T_DIR/b/data"
 stop_pid $copy # it has one of b, too
-fails "a place where nothing is mounted" "umount: .*/a: " "$T_BIN/claudefs" umount "$T_DIR/a"
+fails "a place where nothing is mounted" "/a: not mounted" "$T_BIN/claudefs" umount "$T_DIR/a"
 cluster_end
 done_testing

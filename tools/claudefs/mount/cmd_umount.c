@@ -108,7 +108,7 @@ static int await_end(const struct client *client, const char *dir)
 
 static int unmount_failed(const char *dir, int rc)
 {
-	return cmd_fail(UMOUNT_FAIL, "umount", "%s: %s", dir, strerror(-rc));
+	return cmd_fail(UMOUNT_FAIL, "umount", "%s: %s", dir, rc == -EINVAL ? "not mounted" : strerror(-rc));
 }
 
 /* The last reference to a fuseblk mount waits for write-back. A child holds it until this process has ended */
