@@ -952,6 +952,31 @@ static void three_slow_journal(void **state)
 		same_state(&m[i], lead);
 }
 
+/* Entries that still wait for the journal are replaced by those of a new leader. */
+static void three_replace_waiting_entries(void **state)
+{
+	struct member *old, *lead;
+
+	(void)state;
+	three_start();
+	old = wait_leader(5000);
+	ticks(300);
+	old->cut = old->j.slow = true;
+	propose_all(old, 0, 3); /* the first is being written, and the others wait */
+	lead = wait_leader(10000);
+	propose_all(lead, 100, 105);
+	old->cut = false;
+	ticks(500);
+	assert_int_equal(cfs_raft_log_last(old->l), cfs_raft_log_last(lead->l));
+	old->j.slow = false;
+	ticks(500);
+	assert_int_equal(old->j.n, lead->j.n);
+	for (unsigned i = 0; i < lead->j.n; i++)
+		assert_int_equal(old->j.e[i].term, lead->j.e[i].term);
+	assert_int_equal(lead->state.n, 5);
+	same_state(old, lead);
+}
+
 /* a member of several still has them all, and writes them again; while there is no space, later */
 static void three_repair(void **state)
 {
@@ -1702,6 +1727,7 @@ int main(void)
 		cmocka_unit_test_setup_teardown(one_repair, setup, teardown),
 		cmocka_unit_test_setup_teardown(three_replicate, setup, teardown),
 		cmocka_unit_test_setup_teardown(three_slow_journal, setup, teardown),
+		cmocka_unit_test_setup_teardown(three_replace_waiting_entries, setup, teardown),
 		cmocka_unit_test_setup_teardown(three_repair, setup, teardown),
 		cmocka_unit_test_setup_teardown(follower_journal_full, setup, teardown),
 		cmocka_unit_test_setup_teardown(state_limit, setup, teardown),
