@@ -96,6 +96,24 @@ static void symlinks_keep_their_targets(void **unused)
 	expect_target(clone_as(saved, ROOT, "copy", 0));
 }
 
+/* Nothing changes between the two snapshots, so the saved records belong to the newer one. */
+static void a_snapshot_outlives_a_newer_one(UNUSED void **unused)
+{
+	const uint64_t file = state_file(s, ROOT, "f");
+	struct ext e = { .len = LEN, .seq = 1 };
+	uint32_t older;
+
+	assert_int_equal(state_commit(s, file, 0, 0, &e, 1), 0);
+	older = volume_snapshot(s, ROOT, "older");
+	volume_snapshot(s, ROOT, "newer");
+	assert_int_equal(state_remove(s, ROOT, "f", false), 0);
+	assert_int_equal(state_remove(s, snapdir_of(ROOT), "newer", true), 0);
+	volume_settle(s);
+	assert_int_equal(state_extents(s, find(cfs_ino_in_slot(ROOT, older), "f"), 0, &e, 1), 1);
+	assert_int_equal(e.seq, 1);
+	assert_int_equal(state_stat(s).dead_objects, 0);
+}
+
 /* ---- large files ---- */
 
 /* Each extent is an object of its own. */
@@ -189,6 +207,32 @@ static void a_clone_follows_cp(void **unused)
 	assert_int_equal(CALL(s, CFS_CONTROL_CLONE_FINISH, .ino = home, .id = job, .name = "second",
 			      .caller.uid = USER),
 			 EBUSY);
+}
+
+static uint32_t clone_status(uint64_t source)
+{
+	const uint64_t job = start_clone(source, ROOT, 0);
+
+	volume_settle(s);
+	CALL(s, CFS_QUERY_CLONE, .ino = ROOT, .id = job);
+	return cfs_le32_to_cpu(volume_first_row(s).status);
+}
+
+/* Root's clone keeps the owners. Each limit has room for one copy. */
+static void a_clone_obeys_the_quotas_of_owners(UNUSED void **unused)
+{
+	const uint64_t empty = make(ROOT, "empty", S_IFREG | 0644, USER);
+	const uint64_t full = make(ROOT, "full", S_IFREG | 0644, OTHER);
+	struct ext e = { .len = LEN, .seq = 1 };
+
+	assert_int_equal(state_commit(s, full, 0, 0, &e, 1), 0);
+	assert_int_equal(CALL(s, CFS_CONTROL_LIMIT_USER, .ino = ROOT, .id = USER, .inodes = 2), 0);
+	assert_int_equal(
+		CALL(s, CFS_CONTROL_LIMIT_GROUP, .ino = ROOT, .id = OTHER, .bytes = 2ull * LEN), 0);
+	clone_as(empty, ROOT, "empty2", 0);
+	assert_int_equal(clone_status(empty), EDQUOT);
+	clone_as(full, ROOT, "full2", 0);
+	assert_int_equal(clone_status(full), EDQUOT);
 }
 
 static void users_remove_and_restore_only_their_own(void **unused)
@@ -367,8 +411,10 @@ int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 		TEST(symlinks_keep_their_targets),
+		TEST(a_snapshot_outlives_a_newer_one),
 		TEST(a_large_file_stays_whole),
 		TEST(a_clone_follows_cp),
+		TEST(a_clone_obeys_the_quotas_of_owners),
 		TEST(users_remove_and_restore_only_their_own),
 		TEST(a_clone_outlives_its_directory),
 		TEST(a_removed_link_reaches_the_trash),
