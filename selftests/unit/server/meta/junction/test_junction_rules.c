@@ -10,6 +10,8 @@
 #include "server/meta/volume/kept.h"
 #include "tls/creds.h"
 
+#include <linux/fs.h>
+
 #define expect(request, status) assert_int_equal(fed_wait(request), status)
 
 static uint64_t first_listed(struct fed_session *c, uint64_t dir)
@@ -17,6 +19,15 @@ static uint64_t first_listed(struct fed_session *c, uint64_t dir)
 	expect(fed_inode_op(c, CFS_OP_READDIR, dir), 0);
 	return cfs_get_le64(c->reply.bytes + sizeof(struct cfs_readdir_rep) +
 			    offsetof(struct cfs_dirent, ino));
+}
+
+static struct fed_session *exchange(struct fed_session *c, uint64_t dir, const char *from,
+				    const char *to)
+{
+	uint8_t body[FED_BODY_MAX];
+
+	fed_start(c, CFS_OP_RENAME, body, body_rename(body, dir, from, dir, to, RENAME_EXCHANGE));
+	return c;
 }
 
 static void test_released_client(void **state)
@@ -58,6 +69,9 @@ static void test_ancestors(void **state)
 	expect(fed_rename(c, CFS_INO_ROOT, "top", "other"), EBUSY);
 	expect(fed_rename(c, dir, "v", "other"), EBUSY);
 	expect(fed_rename(c, dir, "local", "v"), EBUSY);
+	fed_mkdir(f, CFS_INO_ROOT, "plain");
+	expect(exchange(c, CFS_INO_ROOT, "top", "plain"), EBUSY);
+	expect(exchange(c, CFS_INO_ROOT, "plain", "top"), EBUSY);
 	expect(fed_remove(c, dir, "v", false), EISDIR);
 	expect(fed_control(c, CFS_CONTROL_REMOVE, CFS_INO_ROOT, "top", 0), EBUSY);
 
