@@ -11,8 +11,8 @@
 
 tier_start 256M "checkpoint_seconds = 86400"
 cluster_mount a
-upload() { # NAME: sets $blob
-	tier_write "a/$1" 1
+upload() { # NAME [MIB]: sets $blob
+	tier_write "a/$1" "${2-1}"
 	tier flush a
 	blob=$(tier_blobs | tail -n 1)
 }
@@ -94,6 +94,15 @@ if ! in_gate; then
 	rm a/moved
 	tier_expect "and goes with the lost file" 's["activity"]["deleted_orphans"] == 2'
 fi
+
+# The blob keeps its size, so the audit's listing does not reveal the damage.
+upload pressed 8
+truncate -s "$(s3_get "$blob" | wc -c)" zeros
+s3_put "$blob" zeros
+tier_restart "high_percent = 2" "low_percent = 1"
+tier_expect "the watermark evicts a file whose blob is unusable" 's["evicted_bytes"] > 4 * M'
+tier_remount a
+try "after it has been uploaded again" tier_verify a/pressed 8
 cluster_end
 try "fsck" cluster_fsck
 done_testing
