@@ -23,7 +23,7 @@ call() { # PROCESS SERVICE/METHOD FIELDS
 	tail -c +6 reply | protoc "${proto[@]}" --decode "csi.v1.$reply"
 }
 field() { sed -n "s/^ *$1: \"\(.*\)\"/\1/p"; } # NAME
-shared='{ mount {} access_mode { mode: MULTI_NODE_MULTI_WRITER } }'
+shared='{ mount { mount_flags: "writeback_delay=3600" } access_mode { mode: MULTI_NODE_MULTI_WRITER } }'
 create() { # NAME MIB [FIELDS]
 	call controller Controller/CreateVolume \
 		"name: '$1' volume_capabilities $shared capacity_range { required_bytes: $(($2 << 20)) } ${3-}"
@@ -33,10 +33,9 @@ attach() { # ID DIRECTORY [FIELDS]
 	mkdir -p "stage/$2"
 	call node Node/NodeStageVolume "$volume" && call node Node/NodePublishVolume "$volume target_path: '$T_DIR/$2' ${3-}"
 }
-detach() { # ID DIRECTORY
-	call node Node/NodeUnpublishVolume "volume_id: '$1' target_path: '$T_DIR/$2'" &&
-		call node Node/NodeUnstageVolume "volume_id: '$1' staging_target_path: '$T_DIR/stage/$2'"
-}
+unpublish() { call node Node/NodeUnpublishVolume "volume_id: '$1' target_path: '$T_DIR/$2'"; } # ID DIRECTORY
+unstage() { call node Node/NodeUnstageVolume "volume_id: '$1' staging_target_path: '$T_DIR/stage/$2'"; }
+dirty_bytes() { claudefs status --json "stage/$1" | sed -n 's/.*"dirty_bytes": *\([0-9]*\).*/\1/p'; } # DIRECTORY
 save() { dd if=payload of="$1" bs=1M conv=fsync status=none; } # FILE
 
 cluster_real || skip_all "the driver needs a server"
@@ -62,13 +61,18 @@ fails "its certificate reaches nothing else" confined \
 rm pod/second
 snapshot=$(call controller Controller/CreateSnapshot "source_volume_id: '$one' name: 'snap'" | field snapshot_id)
 echo later >pod/first
-try "it is unpublished" detach "$one" pod
-is "$(cat a/kubernetes/volumes/one/data/first)" later "which stores its dirty data"
+echo dirty >pod/last
+like "$(dirty_bytes pod)" '^[1-9]' "the pod leaves dirty data"
+try "the volume is unpublished" unpublish "$one" pod
+is "$(dirty_bytes pod)" 0 "which stores that, because a drain does not wait for the unstaging"
+try "it is unstaged" unstage "$one" pod
+is "$(cat a/kubernetes/volumes/one/data/{first,last})" $'later\ndirty' "another mount has the data"
 copy=$(create copy 16 "volume_content_source { snapshot { snapshot_id: '$snapshot' } }" | field volume_id)
 try "a volume from its snapshot is published read-only" attach "$copy" reader "readonly: true"
 try "and has the earlier content" cmp payload reader/first
 fails "and refuses writes" Read-only touch reader/new
-try "it is unpublished" detach "$copy" reader
+try "it is unpublished" unpublish "$copy" reader
+try "and unstaged" unstage "$copy" reader
 
 try "the snapshot is deleted" call controller Controller/DeleteSnapshot "snapshot_id: '$snapshot'"
 for id in "$one" "$copy"; do try "a volume is deleted" call controller Controller/DeleteVolume "volume_id: '$id'"; done
