@@ -44,7 +44,11 @@ try "the mount takes a snapshot" claudefs snapshot create a/dir one
 rm a/dir/*
 is "$(nodes_sums a/dir/.snap/one)" "$(<expected)" "which has them"
 cluster_umount a
-servers_stop
+
+servers_stop 3
+fails "an older server is refused from now on" "cannot follow the cluster's format level" \
+	timeout "$(slow 60)" "$T_PROGS/../level_1/claudefsd" --config 3.conf
+servers_stop 1 2
 for i in 1 2 3; do try "fsck finds nothing on server $i" server_fsck $i; done
 cluster_end
 done_testing
