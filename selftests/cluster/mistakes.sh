@@ -41,7 +41,7 @@ settled "it is healthy after a restart"
 write_files new
 
 servers_stop 4
-for i in 1 2 3; do like "$(health $i)" '^health +(degraded|unavailable)' "server $i is not healthy once a node has stopped"; done
+for i in 1 2 3; do like "$(health $i)" '^health +(degraded|unknown)' "server $i is not healthy once a node has stopped"; done
 put_back old 4.img 4.data
 start 4
 settled "a storage node with old disks is filled again"
