@@ -84,7 +84,7 @@ if ! release_in_history .; then
 	echo "lint: commit ${RELEASE:0:7} is not in this checkout: use a full git clone" >&2
 	exit 2
 fi
-select=cat
+select="cat"
 if [ "${1-}" = --changed ]; then
 	shift
 	! git diff --quiet "$PASSED" -- .clang-format .clang-tidy .shellcheckrc ruff.toml 2>/dev/null || select=changed_only
