@@ -14,11 +14,12 @@ export T_DIR=/mnt/t T_ISOLATED=''
 module=$1
 LEASE_MS=45000	# a busy machine must get its questions in while a stopped daemon's lease lasts
 
-fails "without the module bpf=on is refused" "claudefs_fuse" "$T_BIN/claudefs" mount -f -o bpf=on 127.0.0.1:1 "$T_DIR"
+cluster_start
+mkdir w
+fails "without the module bpf=on is refused" "claudefs_fuse" timeout "$(slow 60)" "$T_BIN/claudefs" mount -f -o bpf=on "$CLUSTER_ADDR" w
 insmod "$module" || { not_ok "the module loads"; exit 1; }
 ok "the module loads"
 
-cluster_start
 cluster_mount w bpf=off
 mkdir w/d
 long=$(printf 'n%.0s' {1..250})
@@ -36,8 +37,8 @@ like "$(tier a)" '"state":"on"' "the program is loaded and attached"
 # ---- answered without the daemon
 ls -lR a/d >/dev/null
 stat a/d/f1 a/d/"$long" >/dev/null
-absent a/d/nothing
-absent a/d/"${long}x"
+is_absent a/d/nothing
+is_absent a/d/"${long}x"
 getfattr -n user.none a/d/f1 >/dev/null 2>&1
 sleep 1
 quiet a "names and attributes" stat a/d/f{1..40} a/d/sub a/d/link
@@ -80,12 +81,12 @@ ls -l a/d b/d >/dev/null
 chmod 600 b/d/f3
 is "$(stat -c %a a/d/f3)" 600 "chmod on the other mount is seen at once"
 rm b/d/f4
-absent a/d/f4 && ok "so is rm" || not_ok "so is rm"
-absent a/d/new
+is_absent a/d/f4 && ok "so is rm" || not_ok "so is rm"
+is_absent a/d/new
 echo hello >b/d/new
 is "$(cat a/d/new)" hello "and a name that was absent"
 mv b/d/f5 b/d/sub/f5
-absent a/d/f5 && is "$(cat a/d/sub/f5)" 5 "and a rename"
+is_absent a/d/f5 && is "$(cat a/d/sub/f5)" 5 "and a rename"
 chmod 640 a/d/f6
 is "$(stat -c %a a/d/f6)" 640 "a change of its own"
 echo more >>a/d/f7
@@ -104,10 +105,13 @@ quiet b "after that" stat b/d/f{10..40}
 (while stat b/d/f1{0..9} >/dev/null 2>&1; do :; done) &
 looker=$!
 sleep 0.5
-cluster_kill9 b
+kill -KILL "$(cluster_pid b)"
+cluster_reap b 137
+cold
 wait_for 30 tap_gone "$looker" && ok "a daemon killed while hits stream" || not_ok "a daemon killed while hits stream"
 fails "then its mount is dead" "not connected" timeout 5 stat b/d/f10
 umount -l b
+cluster_forget b
 # not in the foreground: the daemon is a child of the process that was started
 mkdir c cache-c
 try "a mount that goes to the background" "$T_BIN/claudefs" mount -o "cachedir=$T_DIR/cache-c,bpf=on" "$CLUSTER_ADDR" "$T_DIR/c"

@@ -50,7 +50,7 @@ cold
 stat a/d/p{1..20} >/dev/null
 try "what is asked for again is answered again" wait_for 20 is_quiet a stat a/d/p{1..20}
 rm b/d/p5
-absent a/d/p5 && ok "what another mount removes is gone, from a full map, too" || not_ok "what another mount removes is gone, from a full map, too"
+is_absent a/d/p5 && ok "what another mount removes is gone, from a full map, too" || not_ok "what another mount removes is gone, from a full map, too"
 
 eval "stat a/many/{1..$DIRS}/p" >/dev/null
 n=$(dirs_in_map)
