@@ -78,6 +78,7 @@ fuzz:						## every fuzz target, FUZZ_SECONDS=60 each
 	@FUZZ_SECONDS=$(FUZZ_SECONDS) selftests/run.sh --lane long fuzz/
 
 clean:						## what was compiled; keeps build/deps and the data in build/up
+	case $$(readlink $(B)/test-run) in /var/tmp/claudefs-test.*) rm -rf "$$(readlink $(B)/test-run)" ;; esac
 	rm -rf $(addprefix $(B)/,release* asan* tsan* fuzz* bpf man proto claudefs-csi.tar deb test-run)
 
 distclean: clean				## clean, and the libraries of `make deps`

@@ -36,6 +36,7 @@ libs_hash=$(sed -n '/^# ---- static libraries/,$p' scripts/deps.sh | cat - scrip
 . scripts/deps-pin.sh
 say() { echo "deps: $*"; }
 die() { echo "deps: $*" >&2; exit 1; }
+[[ $PWD != *[[:space:]]* ]] || die "the libraries do not build below a path with white space: move the checkout"
 
 net=(-qq -o DPkg::Lock::Timeout=600 -o Acquire::Retries=2
 	-o Acquire::http::Timeout=20 -o Acquire::https::Timeout=20)

@@ -29,7 +29,8 @@
 #   $T_TOP   this checkout     $T_BIN   its programs (first in $PATH)     $T_PROGS   its selftests/progs
 #   $T_LANE  its lane     $T_SEED  the seed of this run: 1, or a fresh one in the long lane and with T_LONG=1, unless it is set
 # T_LONG=1 lets cases do more than fits into a usual run, and gives each five times its time. T_SLOW=n: this machine is so many times
-# slower than most; every limit of time is n times as long. T_ROOT: where the directories of cases go, instead of $B/test-run.
+# slower than most; every limit of time is n times as long. T_ROOT: where the directories of cases go, instead of $B/test-run,
+# which is a link into /var/tmp if its path is long or unusual.
 # It fails, too, when it leaves a FUSE mount, a process, a loop device or a pinned BPF object behind, when it dumps
 # core, or when a sanitizer speaks. A case that leaves $T_DIR/again, one line that says which fault of the machine below it that is (an emulator's),
 # is run once more, and the line is printed. JOBS (2) is the number of CPU slots (lib/runner/queue.sh), and B (build) says
@@ -67,6 +68,13 @@ export T_SEED=${T_SEED:-1}
 echo "# lane ${lane:-any}, T_SEED=$T_SEED${repeat:+ for cases without an earlier one}"
 [[ $B = /* ]] || B=$PWD/$B
 root=${T_ROOT:-$B/test-run} pattern=${1-}
+# Socket addresses and client names are short, and cases put their directory into regular expressions.
+if [[ -z ${T_ROOT-} && ! $root =~ ^[A-Za-z0-9/._-]{1,48}$ ]]; then
+	if [[ ! -L $root || ! -O $root/ ]]; then
+		mkdir -p "$B" && rm -rf --one-file-system "$root" && ln -s "$(mktemp -d /var/tmp/claudefs-test.XXXXXX)" "$root" || exit 1
+	fi
+	root=$(readlink "$root")
+fi
 mkdir -p "$root"/.results/{gate,vm,long}
 work=$(mktemp -d "$root/.run.XXXXXX")
 # The distribution's Python has the modules that deps.sh installs, and starts faster than a version manager's shim.

@@ -13,7 +13,8 @@ fresh() { # NAME LINE...: the only case of the tree
 	printf '%s\n' '#!/bin/bash' "# lane: ${LANES-gate}" "${@:2}" >"tree/selftests/c/$1.sh"
 	chmod +x "tree/selftests/c/$1.sh"
 }
-unset T_SEED T_LONG T_SLOW T_ROOT
+unset T_SEED T_LONG T_SLOW
+export T_ROOT=$T_DIR/tree/build/test-run
 run() { B=$T_DIR/tree/build tree/selftests/run.sh "$@" 2>&1; }
 expect() { # LAST-LINE REGEX WHAT: what the runner says about the tree's case
 	local out rc
@@ -137,6 +138,12 @@ if [ "$T_ISOLATED" ]; then
 	{ cat /etc/passwd && echo 'somebody:x:1001:1001::/:/bin/sh'; } >passwd && mount --bind passwd /etc/passwd
 	expect "1 passed, 0 failed, 0 skipped rc=0" "" "a case sees neither the machine's users nor its name"
 fi
+
+fresh short 'echo 1..1; [ ${#T_DIR} -lt 48 ] && echo ok 1'
+deep=$T_DIR/tree/$(printf %060d 0)
+like "$(T_ROOT='' B=$deep tree/selftests/run.sh)" "1 passed, 0 failed" "a case has a short path in a deep checkout"
+try "and its log is in the usual place" test -s "$deep/test-run/c/short/log"
+rm -r "$(readlink -f "$deep/test-run")"
 
 # Each of four cases waits until all have started. The runner's /proc/stat says that the CPUs are free.
 rm tree/selftests/c/*
