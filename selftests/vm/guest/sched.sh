@@ -37,8 +37,9 @@ try "the mount works under it" cp -r "$T_TOP/user/ring" "$T_DIR/a/"
 sync "$T_DIR/a/ring"/*
 try "what was written is right" diff -r "$T_TOP/user/ring" "$T_DIR/a/ring"
 
+"$T_BIN/claudefs" format --size 256M "$T_DIR/second.img" >/dev/null
 fails "a second server that insists on one does not start" "no scheduler: " timeout "$(slow 20)" "$T_BIN/claudefsd" --sched ext --listen 127.0.0.1:9600 \
-	--state-dir "$T_DIR/state2" --target "$T_DIR/store.img"
+	--state-dir "$T_DIR/state2" --target "$T_DIR/second.img"
 
 echo S >/proc/sysrq-trigger # the administrator takes all schedulers away
 touch "$T_DIR/a/after"
