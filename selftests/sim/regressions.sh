@@ -9,4 +9,6 @@
 tap_from "$T_PROGS/../sim/sim" --nodes 3 --snapshots --start 1049 --seeds 1
 # A staged object stays readable after a power cut has torn its destage.
 tap_from "$T_PROGS/../sim/sim" --volumes --ms 3000 --start 639886550 --seeds 1
+# A seed replays although a fetched checkpoint has heap addresses in its pages.
+tap_from "$T_PROGS/../sim/sim" --volumes --nodes 3 --ms 3000 --start 777812639 --seeds 1
 done_testing

@@ -179,6 +179,16 @@ static void conn_end(struct sim_event *e)
 	free(c);
 }
 
+/* These two can carry a checkpoint or its checksum, and LMDB leaves heap addresses in the unused parts of pages. */
+static uint32_t fingerprint(const struct cfs_msg_hdr *hdr)
+{
+	const uint16_t opcode = cfs_le16_to_cpu(hdr->opcode);
+
+	if (opcode == CFS_OP_RAFT || opcode == CFS_OP_OBJ_READ)
+		return cfs_le32_to_cpu(hdr->body_len) + cfs_le32_to_cpu(hdr->payload_len);
+	return cfs_le32_to_cpu(hdr->hdr_crc);
+}
+
 static void conn_pump(struct sim_event *e)
 {
 	struct sim_conn *c = cfs_container_of(e, struct sim_conn, pump);
@@ -195,8 +205,7 @@ static void conn_pump(struct sim_event *e)
 	if (p->eof) {
 		conn_break(c, 0, sim->now);
 	} else {
-		cfs_sim_trace_add(sim, cfs_le64_to_cpu(p->msg.hdr.tag) ^
-				       (uint64_t)cfs_le32_to_cpu(p->msg.hdr.hdr_crc) << 32);
+		cfs_sim_trace_add(sim, cfs_le64_to_cpu(p->msg.hdr.tag) ^ (uint64_t)fingerprint(&p->msg.hdr) << 32);
 		pump_start(c);
 		c->conn.handler->on_msg(&c->conn, &p->msg);
 		/* c is still there: connections are freed by events of their own only, or with the world */
