@@ -67,6 +67,8 @@ try "the cluster settles" wait_for 120 nodes_settled
 block_shard 1 4 5
 shards_expect_health "a shard is down while all targets are up" "shard 1 has no quorum; volumes affected: 1 \(/v1\)"
 shards_expect_health "... and health says why" "9515: shard 1: failed: state directory"
+like "$("$T_BIN/claudefs" client ls "$NODES_ADDR" 2>&1)" "shard 1 is down: its sessions are left out.* live " \
+	"client ls names it, and lists the other shards' sessions"
 try "other volumes are writable" dd if=/dev/urandom of=a/v0/meanwhile bs=1M count=2 conv=fsync status=none
 before=$(objects_on 1)
 is "$(target drain 1)" "" "a target is drained meanwhile"

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define LIST_BYTES (CFS_BODY_MAX - 64u) /* leaves room for `next_shard` */
+#define LIST_BYTES (CFS_BODY_MAX - 512u) /* leaves room for add_next_shard() */
 
 struct json_t *cfs_replica_clients_json(const struct cfs_replica *r, uint64_t first_id)
 {
@@ -22,15 +22,19 @@ struct json_t *cfs_replica_clients_json(const struct cfs_replica *r, uint64_t fi
 	return doc;
 }
 
-/* Where the list goes on; 0: nowhere. */
-static uint32_t next_shard(const struct cfs_replica *r)
+/* Says where the list goes on (0: nowhere), and which shards before that are not known to be up. */
+static void add_next_shard(const struct cfs_replica *r, json_t *page)
 {
 	const struct cfs_shard_view *view = cfs_directory_view(r->host->directory);
+	json_t *skipped = json_array();
+	uint32_t next = r->id + 1;
 
-	for (uint32_t i = r->id + 1; i < view->table.n_shards; i++)
-		if (view->status[i].up)
-			return i;
-	return 0;
+	for (; next < view->table.n_shards && !view->status[next].up; next++)
+		if (cfs_shard_exists(&view->table.shards[next]))
+			json_array_append_new(skipped, json_integer(next));
+	json_object_set_new(page, "next_shard",
+			    json_integer(next < view->table.n_shards ? next : 0));
+	json_object_set_new(page, "skipped_shards", skipped);
 }
 
 void cfs_replica_clients_request(const struct cfs_replica *r, struct cfs_caller *caller,
@@ -45,7 +49,7 @@ void cfs_replica_clients_request(const struct cfs_replica *r, struct cfs_caller 
 	} else if (cfs_le32_to_cpu(req->action) == CFS_MEMBER_CLIENT_LIST) {
 		json_t *page = cfs_replica_clients_json(r, id);
 
-		json_object_set_new(page, "next_shard", json_integer(next_shard(r)));
+		add_next_shard(r, page);
 		cfs_host_reply_json(caller, hdr, page);
 		return;
 	} else if (cfs_shard_evict(r->shard, id)) {

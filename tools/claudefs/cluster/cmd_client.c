@@ -3,13 +3,19 @@
 #include "tools/claudefs/admin_call.h"
 #include "tools/claudefs/cmd.h"
 
+#include "base/boottime.h"
+
 #include <claudefs/wire_shard.h>
 #include <getopt.h>
 #include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #define VERB "client"
+/* A shard serves clients before its first report has reached shard 0 and the other shards. */
+#define REPORT_WAIT_NS (3 * CFS_NSEC_PER_SEC)
+#define RETRY_US 100000u
 
 static const struct cmd_column columns[] = {
 	{ "id", "id", CMD_COLUMN_NUMBER, 8 },
@@ -34,8 +40,8 @@ static int usage(int code)
 	return code;
 }
 
-/* Appends the sessions of all running shards. */
-static int fetch(const char *server, json_t *rows)
+/* Appends the sessions of the shards that are up to @rows, and the other shards to @skipped. */
+static int fetch_once(const char *server, json_t *rows, json_t *skipped)
 {
 	struct cfs_member_req req = { .action = cfs_cpu_to_le32(CFS_MEMBER_CLIENT_LIST) };
 	json_t *page = NULL;
@@ -47,8 +53,10 @@ static int fetch(const char *server, json_t *rows)
 		const json_t *last = json_array_get(sessions, json_array_size(sessions) - 1);
 		const uint64_t next_shard =
 			(uint64_t)json_integer_value(json_object_get(page, "next_shard"));
+		const bool last_page =
+			!last || !json_integer_value(json_object_get(page, "sessions_left_out"));
 
-		more = last && json_integer_value(json_object_get(page, "sessions_left_out"));
+		more = !last_page;
 		req.member = cfs_cpu_to_le64(
 			(uint64_t)json_integer_value(json_object_get(last, "id")) + 1);
 		if (!more && next_shard) {
@@ -56,8 +64,30 @@ static int fetch(const char *server, json_t *rows)
 			req.member = cfs_cpu_to_le64(next_shard << CFS_INO_SHARD_SHIFT);
 		}
 		json_array_extend(rows, sessions);
+		if (last_page)
+			json_array_extend(skipped, json_object_get(page, "skipped_shards"));
 		json_decref(page);
 	}
+	return rc;
+}
+
+/* Fills @rows with the sessions of all shards, and names each shard that stays down. */
+static int fetch(const char *server, json_t *rows)
+{
+	const uint64_t end_ns = cfs_boot_ns() + REPORT_WAIT_NS;
+	json_t *skipped = json_array();
+	int rc;
+
+	while (!(rc = fetch_once(server, rows, skipped)) && json_array_size(skipped) &&
+	       cfs_boot_ns() < end_ns) {
+		json_array_clear(rows);
+		json_array_clear(skipped);
+		usleep(RETRY_US);
+	}
+	for (size_t i = 0; !rc && i < json_array_size(skipped); i++)
+		cmd_fail(CMD_OK, VERB, "shard %lld is down: its sessions are left out",
+			 json_integer_value(json_array_get(skipped, i)));
+	json_decref(skipped);
 	return rc;
 }
 
