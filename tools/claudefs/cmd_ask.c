@@ -2,6 +2,7 @@
 /* cmd_ask.c - one question to a mount on this machine through its control socket (client/mount/control.h). */
 #include "cmd.h"
 
+#include "base/mount_table.h"
 #include "client/mount/kernel_mount.h"
 #include "client/mount/mount.h"
 
@@ -10,6 +11,7 @@
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <sys/sysmacros.h>
 #include <sys/time.h>
 #include <sys/uio.h>
 #include <sys/un.h>
@@ -40,6 +42,36 @@ static bool connect_by_device(int fd, const char *dir)
 	return false;
 }
 
+static bool is_mounted(uint32_t connection)
+{
+	const dev_t device = makedev(connection >> CFS_MINOR_BITS, connection % (1u << CFS_MINOR_BITS));
+	struct cfs_mount_table *table;
+	bool found = false;
+
+	if (cfs_mount_table_read(CFS_MOUNTINFO, &table))
+		return false;
+	for (size_t i = 0; i < table->n && !found; i++)
+		found = table->mounts[i].device == device && cfs_mount_is_claudefs(&table->mounts[i]);
+	cfs_mount_table_free(table);
+	return found;
+}
+
+/*
+ * The socket that is named after @dir is that of the last client to start with this mount point, perhaps in another
+ * mount namespace. Its second link names its device. The first release makes no such link.
+ */
+static bool is_of_other_mount(const char *path, const char *dir)
+{
+	struct stat named, aliased;
+	uint32_t connection;
+	char alias[160];
+
+	if (lstat(path, &named) || named.st_nlink < 2 || cfs_mount_connection(dir, &connection))
+		return false;
+	snprintf(alias, sizeof(alias), "%.*s/" CFS_CONTROL_ALIAS, (int)(strrchr(path, '/') - path), path, connection);
+	return (lstat(alias, &aliased) || aliased.st_ino != named.st_ino) && is_mounted(connection);
+}
+
 int cmd_call_mount(const char *dir, const char *line, int *ret_fd)
 {
 	struct sockaddr_un sa = { .sun_family = AF_UNIX };
@@ -54,7 +86,9 @@ int cmd_call_mount(const char *dir, const char *line, int *ret_fd)
 	if (fd < 0)
 		return -errno;
 	setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof(timeout));	/* bounds connect(2), too */
-	if (connect(fd, (struct sockaddr *)&sa, sizeof(sa)))
+	if (is_of_other_mount(sa.sun_path, dir))
+		rc = -ENOTCONN;
+	else if (connect(fd, (struct sockaddr *)&sa, sizeof(sa)))
 		rc = errno == ENOENT || errno == ECONNREFUSED ? -ENOTCONN : -errno;
 	if (rc == -ENOTCONN && connect_by_device(fd, dir))
 		rc = 0;
