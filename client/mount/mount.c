@@ -604,6 +604,9 @@ static int go_on(struct mounted *m)
 
 	if (!rc && !cfs_mount_find(m->o->mountpoint, &entry) && !cfs_mount_connection(m->o->mountpoint, &m->connection))
 		m->c->fs->has_syncfs = entry.fuseblk;
+	/* after a lazy unmount, the mount point may lead to another mount */
+	if (!rc && !cfs_mount_connection_of(m->persist->fuse_fd, &m->connection))
+		m->c->fs->has_syncfs = m->connection >> CFS_MINOR_BITS != 0;	/* only fuseblk has a block device */
 	__atomic_store_n(&m->c->kernel->device, m->connection, __ATOMIC_RELEASE);
 	if (!rc)
 		rc = start_data(m);
