@@ -37,17 +37,17 @@ extern __u8 *cfs_fuse_reply(struct cfs_fuse_req *req, const __kernel_size_t rdwr
 #endif
 #define cfs_key(req, size) ((const void *)cfs_fuse_key(req, size))
 #define cfs_room(req, size) ((void *)cfs_fuse_reply(req, size))
-#define cfs_find_name(key) bpf_map_lookup_elem(&names, key)
-#define cfs_find_long(key) bpf_map_lookup_elem(&long_names, key)
+#define cfs_find_name(key) bpf_map_lookup_elem(&claudefs_names, key)
+#define cfs_find_long(key) bpf_map_lookup_elem(&claudefs_long_names, key)
 
 static __always_inline struct cfs_bpf_attr *cfs_find_attr(__u64 ino)
 {
-	return bpf_map_lookup_elem(&attrs, &ino);
+	return bpf_map_lookup_elem(&claudefs_attrs, &ino);
 }
 
 static __always_inline struct cfs_bpf_dir *cfs_find_dir(__u64 ino)
 {
-	return bpf_map_lookup_elem(&dirs, &ino);
+	return bpf_map_lookup_elem(&claudefs_dirs, &ino);
 }
 
 #include "bpf/fuse_answer.h"
@@ -56,9 +56,9 @@ SEC("struct_ops/handle")
 int BPF_PROG(handle, struct cfs_fuse_req *req)
 {
 	__u32 zero = 0, stale = 0, op = req->opcode;
-	struct cfs_bpf_ctl *c = bpf_map_lookup_elem(&ctl, &zero);
+	struct cfs_bpf_ctl *c = bpf_map_lookup_elem(&claudefs_ctl, &zero);
 	struct cfs_bpf_gate *g = bpf_map_lookup_elem(&gate, &zero);
-	struct cfs_bpf_stats *s = bpf_map_lookup_elem(&stats, &zero);
+	struct cfs_bpf_stats *s = bpf_map_lookup_elem(&claudefs_stats, &zero);
 	int r;
 
 	if (!c || !g || !s || op >= CFS_BPF_OPS)

@@ -15,6 +15,6 @@ struct {
 	__uint(map_flags, BPF_F_NO_PREALLOC);
 	__type(key, __u64);
 	__type(value, struct cfs_bpf_req);
-} inflight SEC(".maps");
+} claudefs_inflight SEC(".maps");
 
 #endif

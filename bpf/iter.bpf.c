@@ -12,6 +12,7 @@
 
 #include "bpf/inflight.h"
 #include "bpf/maps.h"
+#include "bpf/metadata.h"
 
 char LICENSE[] SEC("license") = "GPL";
 
@@ -21,7 +22,7 @@ struct {
 	__uint(map_flags, BPF_F_MMAPABLE);
 	__type(key, __u32);
 	__type(value, struct cfs_bpf_session);
-} sessions SEC(".maps");
+} claudefs_sessions SEC(".maps");
 
 struct {
 	__uint(type, BPF_MAP_TYPE_ARRAY);
@@ -29,7 +30,29 @@ struct {
 	__uint(map_flags, BPF_F_MMAPABLE);
 	__type(key, __u32);
 	__type(value, struct cfs_bpf_req);
-} serving SEC(".maps");
+} claudefs_serving SEC(".maps");
+
+/* These three are for bpftool. No program uses them. */
+struct {
+	__uint(type, BPF_MAP_TYPE_ARRAY);
+	__uint(max_entries, 1);
+	__type(key, __u32);
+	__type(value, struct cfs_bpf_mount);
+} claudefs_mount SEC(".maps");
+
+struct {
+	__uint(type, BPF_MAP_TYPE_HASH);
+	__uint(max_entries, CFS_BPF_OPS);
+	__type(key, struct cfs_bpf_op_key);
+	__type(value, struct cfs_bpf_hits);
+} claudefs_hits SEC(".maps");
+
+struct {
+	__uint(type, BPF_MAP_TYPE_HASH);
+	__uint(max_entries, CFS_BPF_OPS);
+	__type(key, struct cfs_bpf_op_key);
+	__type(value, struct cfs_bpf_latency);
+} claudefs_latency SEC(".maps");
 
 /*
  * Before the first element; or, when there is none at all, at the end, which is a call with key NULL. There seq_num does not tell
@@ -45,8 +68,8 @@ struct {
 static const char *validity(__u64 dir, __u64 epoch)
 {
 	__u32 zero = 0;
-	struct cfs_bpf_ctl *c = bpf_map_lookup_elem(&ctl, &zero);
-	struct cfs_bpf_dir *d = bpf_map_lookup_elem(&dirs, &dir);
+	struct cfs_bpf_ctl *c = bpf_map_lookup_elem(&claudefs_ctl, &zero);
+	struct cfs_bpf_dir *d = bpf_map_lookup_elem(&claudefs_dirs, &dir);
 
 	if (!c || !d || d->epoch != epoch || epoch <= c->shards[cfs_bpf_shard(dir)].floor)
 		return "void";
@@ -56,7 +79,7 @@ static const char *validity(__u64 dir, __u64 epoch)
 }
 
 SEC("iter/bpf_map_elem")
-int iter__dirs(struct bpf_iter__bpf_map_elem *ctx)
+int claudefs_table_dirs(struct bpf_iter__bpf_map_elem *ctx)
 {
 	const struct cfs_bpf_dir *d = ctx->value;
 	const __u64 *ino = ctx->key;
@@ -90,7 +113,7 @@ static __always_inline void print_name(struct seq_file *seq, __u64 dir, const st
 }
 
 SEC("iter/bpf_map_elem")
-int iter__names(struct bpf_iter__bpf_map_elem *ctx)
+int claudefs_table_names(struct bpf_iter__bpf_map_elem *ctx)
 {
 	const struct cfs_bpf_name *n = ctx->value;
 	const struct cfs_bpf_name_key *key = ctx->key;
@@ -106,7 +129,7 @@ int iter__names(struct bpf_iter__bpf_map_elem *ctx)
 }
 
 SEC("iter/bpf_map_elem")
-int iter__long_names(struct bpf_iter__bpf_map_elem *ctx)
+int claudefs_table_long_names(struct bpf_iter__bpf_map_elem *ctx)
 {
 	const struct cfs_bpf_name *n = ctx->value;
 	const struct cfs_bpf_long_key *key = ctx->key;
@@ -132,7 +155,7 @@ static __always_inline __u32 as_octal(__u32 mode)
 }
 
 SEC("iter/bpf_map_elem")
-int iter__attrs(struct bpf_iter__bpf_map_elem *ctx)
+int claudefs_table_attrs(struct bpf_iter__bpf_map_elem *ctx)
 {
 	const struct cfs_bpf_attr *a = ctx->value;
 	const __u64 *ino = ctx->key;
@@ -161,7 +184,7 @@ static bool is_served(__u64 unique)
 {
 	for (__u32 i = 0; i < CFS_BPF_SERVING_MAX; i++) {
 		__u32 key = i;
-		const struct cfs_bpf_req *r = bpf_map_lookup_elem(&serving, &key);
+		const struct cfs_bpf_req *r = bpf_map_lookup_elem(&claudefs_serving, &key);
 
 		if (r && r->unique == unique)
 			return true;
@@ -179,7 +202,7 @@ static __always_inline __u64 unique_now(const struct fuse_req *req, const struct
 
 /* what the kernel's view has and no thread of the client is at; then, at the end, what these are at */
 SEC("iter/bpf_map_elem")
-int iter__inflight(struct bpf_iter__bpf_map_elem *ctx)
+int claudefs_table_inflight(struct bpf_iter__bpf_map_elem *ctx)
 {
 	const struct cfs_bpf_req *r = ctx->value;
 	const __u64 *key = ctx->key;
@@ -195,7 +218,7 @@ int iter__inflight(struct bpf_iter__bpf_map_elem *ctx)
 	for (__u32 i = 0; i < CFS_BPF_SERVING_MAX; i++) {
 		__u32 at = i;
 
-		r = bpf_map_lookup_elem(&serving, &at);
+		r = bpf_map_lookup_elem(&claudefs_serving, &at);
 		if (r && r->unique)
 			print_request(ctx->meta->seq, r->unique, r);
 	}
@@ -203,7 +226,7 @@ int iter__inflight(struct bpf_iter__bpf_map_elem *ctx)
 }
 
 SEC("iter/bpf_map_elem")
-int iter__sessions(struct bpf_iter__bpf_map_elem *ctx)
+int claudefs_table_sessions(struct bpf_iter__bpf_map_elem *ctx)
 {
 	const struct cfs_bpf_session *s = ctx->value;
 	const __u32 *key = ctx->key;

@@ -13,6 +13,7 @@
 #include <stdbool.h>
 
 #include "bpf/inflight.h"
+#include "bpf/metadata.h"
 
 char LICENSE[] SEC("license") = "GPL";
 
@@ -22,32 +23,32 @@ struct {
 	__uint(map_flags, BPF_F_MMAPABLE);
 	__type(key, __u32);
 	__type(value, struct cfs_bpf_obs_ctl);
-} obs_ctl SEC(".maps");
+} claudefs_obs_ctl SEC(".maps");
 
 struct {
 	__uint(type, BPF_MAP_TYPE_PERCPU_ARRAY);
 	__uint(max_entries, CFS_BPF_OPS);
 	__type(key, __u32);
 	__type(value, struct cfs_bpf_op);
-} ops SEC(".maps");
+} claudefs_ops SEC(".maps");
 
 struct {
 	__uint(type, BPF_MAP_TYPE_LRU_HASH);
 	__uint(max_entries, 4096);
 	__type(key, __u64);
 	__type(value, struct cfs_bpf_heat);
-} heat SEC(".maps");
+} claudefs_heat SEC(".maps");
 
 struct {
 	__uint(type, BPF_MAP_TYPE_RINGBUF);
 	__uint(max_entries, 256 * 1024);
-} events SEC(".maps");
+} claudefs_events SEC(".maps");
 
 static __always_inline struct cfs_bpf_obs_ctl *get_ctl(void)
 {
 	__u32 zero = 0;
 
-	return bpf_map_lookup_elem(&obs_ctl, &zero);
+	return bpf_map_lookup_elem(&claudefs_obs_ctl, &zero);
 }
 
 /* which mount a request belongs to */
@@ -71,7 +72,7 @@ static __always_inline __u32 process_of(const struct cfs_bpf_obs_ctl *c, __u32 p
 }
 
 SEC("tp_btf/fuse_request_send")
-int BPF_PROG(observe__send, const struct fuse_req *req)
+int BPF_PROG(claudefs_request_send, const struct fuse_req *req)
 {
 	struct cfs_bpf_obs_ctl *c = get_ctl();
 	__u64 key = (__u64)req;
@@ -87,7 +88,7 @@ int BPF_PROG(observe__send, const struct fuse_req *req)
 	r.uid = req->in.h.uid == ~0u ? (__u32)bpf_get_current_uid_gid() : req->in.h.uid; /* Linux 6.12 names who makes something, only */
 	r.len = req->in.h.len;
 	r.tgid = process_of(c, r.pid);
-	bpf_map_update_elem(&inflight, &key, &r, BPF_ANY);
+	bpf_map_update_elem(&claudefs_inflight, &key, &r, BPF_ANY);
 	return 0;
 }
 
@@ -96,7 +97,7 @@ static __always_inline void count(const struct cfs_bpf_req *r, __u64 took, __s32
 	struct cfs_bpf_op *op;
 	__u32 key = r->opcode, b;
 
-	op = bpf_map_lookup_elem(&ops, &key);
+	op = bpf_map_lookup_elem(&claudefs_ops, &key);
 	if (!op)
 		return;
 	b = cfs_bpf_lat_bucket(took);
@@ -115,9 +116,9 @@ static __always_inline void warm(const struct cfs_bpf_req *r, __u64 now, __u64 r
 	struct cfs_bpf_heat *h, first = { .ops = 1, .read_bytes = read, .write_bytes = written, .last_ns = now };
 	__u64 key = r->nodeid;
 
-	h = bpf_map_lookup_elem(&heat, &key);
+	h = bpf_map_lookup_elem(&claudefs_heat, &key);
 	if (!h) {
-		bpf_map_update_elem(&heat, &key, &first, BPF_NOEXIST);
+		bpf_map_update_elem(&claudefs_heat, &key, &first, BPF_NOEXIST);
 		return;
 	}
 	__sync_fetch_and_add(&h->ops, 1);
@@ -203,7 +204,7 @@ static __always_inline void trace(struct cfs_bpf_obs_ctl *c, const struct fuse_r
 
 	if (!wanted(c, req, r))
 		return;
-	e = bpf_ringbuf_reserve(&events, sizeof(*e), 0);
+	e = bpf_ringbuf_reserve(&claudefs_events, sizeof(*e), 0);
 	if (!e) {
 		__sync_fetch_and_add(&c->lost, 1);
 		return;
@@ -225,7 +226,7 @@ static __always_inline void trace(struct cfs_bpf_obs_ctl *c, const struct fuse_r
 }
 
 SEC("tp_btf/fuse_request_end")
-int BPF_PROG(observe__end, const struct fuse_req *req)
+int BPF_PROG(claudefs_request_end, const struct fuse_req *req)
 {
 	struct cfs_bpf_obs_ctl *c = get_ctl();
 	__u64 key = (__u64)req, now, read = 0, written = 0;
@@ -234,11 +235,11 @@ int BPF_PROG(observe__end, const struct fuse_req *req)
 
 	if (!c || conn_dev(req) != c->conn_dev)
 		return 0;
-	found = bpf_map_lookup_elem(&inflight, &key);
+	found = bpf_map_lookup_elem(&claudefs_inflight, &key);
 	if (!found)
 		return 0;
 	r = *found;
-	bpf_map_delete_elem(&inflight, &key);
+	bpf_map_delete_elem(&claudefs_inflight, &key);
 	now = bpf_ktime_get_boot_ns();
 	len = req->out.h.len;
 	if (r.opcode == FUSE_READ && len > sizeof(struct fuse_out_header))

@@ -10,13 +10,18 @@
 
 #include "base/base.h"
 #include "base/log.h"
+#include "base/mount_table.h"
 #include "client/bpf/bpf_pins.h"
 #include "iter.skel.h"
 
 #include <bpf/bpf.h>
+#include <linux/capability.h>
 #include <pthread.h>
 #include <stdlib.h>
 #include <sys/mman.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <sys/sysmacros.h>
 #include <unistd.h>
 
 /*
@@ -32,6 +37,9 @@
 struct cfs_bpf_maps {
 	struct iter_bpf *skel;
 	struct cfs_bpf_pins pins;
+	const char *mountpoint;
+	dev_t device;
+	struct cfs_bpf_mount mount;
 	struct cfs_bpf_ctl *ctl;
 	struct cfs_bpf_session *session;
 	struct cfs_bpf_req *serving;
@@ -42,7 +50,8 @@ struct cfs_bpf_maps {
 static const char *const map_names[CFS_BPF_MAPS] = {
 	[CFS_BPF_CTL] = "ctl", [CFS_BPF_DIRS] = "dirs", [CFS_BPF_NAMES] = "names", [CFS_BPF_LONG_NAMES] = "long_names",
 	[CFS_BPF_ATTRS] = "attrs", [CFS_BPF_STATS] = "stats", [CFS_BPF_INFLIGHT] = "inflight",
-	[CFS_BPF_SERVING] = "serving", [CFS_BPF_SESSIONS] = "sessions",
+	[CFS_BPF_SERVING] = "serving", [CFS_BPF_SESSIONS] = "sessions", [CFS_BPF_MOUNT] = "mount", [CFS_BPF_HITS] = "hits",
+	[CFS_BPF_LATENCY] = "latency",
 };
 
 static int print_libbpf(enum libbpf_print_level level, const char *fmt, va_list ap)
@@ -61,9 +70,17 @@ static void quiet_libbpf(void)
 	libbpf_set_print(print_libbpf);
 }
 
+static struct bpf_map *find_map(const struct bpf_object *obj, enum cfs_bpf_map which)
+{
+	char name[32];
+
+	snprintf(name, sizeof(name), "claudefs_%s", map_names[which]);
+	return bpf_object__find_map_by_name(obj, name);
+}
+
 static struct bpf_map *map_of(const struct cfs_bpf_maps *m, enum cfs_bpf_map which)
 {
-	return bpf_object__find_map_by_name(m->skel->obj, map_names[which]);
+	return find_map(m->skel->obj, which);
 }
 
 static int set_sizes(struct cfs_bpf_maps *m, uint64_t mem)
@@ -102,19 +119,71 @@ static int map_memory(int fd, size_t size, void *ret_mem)
 	return 0;
 }
 
+static bool is_plain(char c)
+{
+	return c >= ' ' && c <= '~' && c != '\\' && c != '%';
+}
+
+/* Writes other bytes as %HH: bpftool 7.1 prints a backslash as \n. A path that does not fit keeps its end, after "...". */
+static void escape_path(const char *path, char *out, size_t len)
+{
+	const char *from = path + strlen(path);
+	size_t width = sizeof("..."), n = 0;
+
+	while (from > path && (width += is_plain(from[-1]) ? 1 : 3) <= len)
+		from--;
+	if (from > path)
+		n = (size_t)snprintf(out, len, "...");
+	for (; *from; from++)
+		n += (size_t)snprintf(out + n, len - n, is_plain(*from) ? "%c" : "%%%02X", (unsigned char)*from);
+}
+
+static void describe(struct cfs_bpf_maps *m, const struct cfs_bpf_owner *owner)
+{
+	struct stat ns;
+
+	m->mountpoint = owner->mountpoint;
+	m->device = makedev(owner->device >> 20, owner->device & 0xfffff);
+	escape_path(owner->mountpoint, m->mount.mountpoint, sizeof(m->mount.mountpoint));
+	snprintf(m->mount.device, sizeof(m->mount.device), "%u:%u", major(m->device), minor(m->device));
+	m->mount.pid = (uint32_t)getpid();
+	if (!stat("/proc/self/ns/mnt", &ns))
+		m->mount.mount_namespace = (uint32_t)ns.st_ino;
+}
+
+/* False after a lazy unmount, or under another mount. */
+static bool is_at_mountpoint(const struct cfs_bpf_maps *m)
+{
+	const struct cfs_mount_info *top;
+	struct cfs_mount_table *table;
+	bool is;
+
+	if (!m->device || cfs_mount_table_read(CFS_MOUNTINFO, &table))
+		return true;
+	top = cfs_mount_table_find(table, m->mountpoint);
+	is = top && top->device == m->device;
+	cfs_mount_table_free(table);
+	return is;
+}
+
 /* pin the iterators' links and the maps */
-static int show(struct cfs_bpf_maps *m, const char *mountpoint, char *why, size_t len)
+static int show(struct cfs_bpf_maps *m, int gate_fd, char *why, size_t len)
 {
 	const struct {
 		struct bpf_program *prog;
 		enum cfs_bpf_map map;
 	} tables[] = {
-		{ m->skel->progs.iter__dirs, CFS_BPF_DIRS }, { m->skel->progs.iter__names, CFS_BPF_NAMES },
-		{ m->skel->progs.iter__long_names, CFS_BPF_LONG_NAMES }, { m->skel->progs.iter__attrs, CFS_BPF_ATTRS },
-		{ m->skel->progs.iter__inflight, CFS_BPF_INFLIGHT }, { m->skel->progs.iter__sessions, CFS_BPF_SESSIONS },
+		{ m->skel->progs.claudefs_table_dirs, CFS_BPF_DIRS },
+		{ m->skel->progs.claudefs_table_names, CFS_BPF_NAMES },
+		{ m->skel->progs.claudefs_table_long_names, CFS_BPF_LONG_NAMES },
+		{ m->skel->progs.claudefs_table_attrs, CFS_BPF_ATTRS },
+		{ m->skel->progs.claudefs_table_inflight, CFS_BPF_INFLIGHT },
+		{ m->skel->progs.claudefs_table_sessions, CFS_BPF_SESSIONS },
 	};
-	int rc = cfs_bpf_pins_make(&m->pins, mountpoint, why, len);
+	int rc = cfs_bpf_pins_make(&m->pins, m->mountpoint, why, len);
 
+	if (!rc && gate_fd >= 0)
+		rc = cfs_bpf_pins_map(&m->pins, gate_fd, "gate", why, len);
 	for (int i = 0; i < CFS_BPF_MAPS && !rc; i++)
 		rc = cfs_bpf_pins_map(&m->pins, bpf_map__fd(map_of(m, i)), map_names[i], why, len);
 	for (size_t i = 0; i < CFS_ARRAY_SIZE(tables) && !rc && m->tables; i++)
@@ -122,7 +191,33 @@ static int show(struct cfs_bpf_maps *m, const char *mountpoint, char *why, size_
 					map_names[tables[i].map], why, len);
 	if (rc)
 		cfs_bpf_pins_remove(&m->pins);
+	else
+		cfs_bpf_pins_claim(&m->pins, is_at_mountpoint(m) ? &m->mount : NULL);
 	return rc;
+}
+
+static bool is_capable(unsigned capability)
+{
+	struct __user_cap_header_struct header = { .version = _LINUX_CAPABILITY_VERSION_3 };
+	struct __user_cap_data_struct data[_LINUX_CAPABILITY_U32S_3];
+
+	return !syscall(SYS_capget, &header, data) &&
+	       ((data[CAP_TO_INDEX(capability)].effective & CAP_TO_MASK(capability)) ||
+		(data[CAP_TO_INDEX(CAP_SYS_ADMIN)].effective & CAP_TO_MASK(CAP_SYS_ADMIN)));
+}
+
+/* The one place where the error of a load becomes text. Iterators are reported only if maps load. */
+static void explain_refusal(int rc, bool tables, char *why, size_t len)
+{
+	const char *cause = "";
+
+	if (rc == -ESRCH)
+		cause = " (no /sys/kernel/btf/vmlinux)";
+	else if (rc == -EPERM && !(is_capable(CAP_BPF) && is_capable(CAP_PERFMON)))
+		cause = " (needs CAP_BPF, CAP_PERFMON)";
+	else if (rc == -EPERM)
+		cause = tables ? " (by its security policy, even for root)" : " (by its security policy, or in a user namespace)";
+	snprintf(why, len, "the kernel does not take BPF %s: %s%s", tables ? "iterators" : "maps", strerror(-rc), cause);
 }
 
 static int load(struct cfs_bpf_maps *m, uint64_t mem, bool tables, char *why, size_t len)
@@ -139,17 +234,17 @@ static int load(struct cfs_bpf_maps *m, uint64_t mem, bool tables, char *why, si
 	}
 	bpf_object__for_each_program(prog, m->skel->obj)
 		bpf_program__set_autoload(prog, tables);
+	m->skel->rodata->bpf_metadata_claudefs = m->mount;
 	rc = set_sizes(m, mem);
 	if (!rc)
 		rc = iter_bpf__load(m->skel);
 	if (rc)
-		snprintf(why, len, "the kernel does not take BPF %s: %s%s", tables ? "iterators" : "maps", strerror(-rc),
-			 rc == -EPERM ? " (needs CAP_BPF, CAP_PERFMON)" : rc == -ESRCH ? " (no /sys/kernel/btf/vmlinux)" : "");
+		explain_refusal(rc, tables, why, len);
 	m->tables = tables && !rc;
 	return rc;
 }
 
-int cfs_bpf_maps_create(const char *mountpoint, uint64_t mem_bytes, struct cfs_bpf_maps **ret_m, char *why, size_t len)
+int cfs_bpf_maps_create(const struct cfs_bpf_owner *owner, uint64_t mem_bytes, struct cfs_bpf_maps **ret_m, char *why, size_t len)
 {
 	static pthread_once_t once = PTHREAD_ONCE_INIT;
 	struct cfs_bpf_maps *m = calloc(1, sizeof(*m));
@@ -161,23 +256,26 @@ int cfs_bpf_maps_create(const char *mountpoint, uint64_t mem_bytes, struct cfs_b
 	pthread_once(&once, quiet_libbpf);
 	snprintf(why, len, "%s", "");
 	m->pins.fd = -1;
+	if (owner)
+		describe(m, owner);
 	/* a kernel, or who keeps its rights, may refuse iterators alone: then there are no tables, but all the rest */
 	rc = load(m, mem_bytes, true, no_tables, sizeof(no_tables));
 	if (rc)
 		rc = load(m, mem_bytes, false, why, len);
 	if (rc)
 		goto fail;
-	rc = map_memory(bpf_map__fd(m->skel->maps.ctl), sizeof(*m->ctl), &m->ctl);
+	rc = map_memory(bpf_map__fd(m->skel->maps.claudefs_ctl), sizeof(*m->ctl), &m->ctl);
 	if (!rc)
-		rc = map_memory(bpf_map__fd(m->skel->maps.sessions), CFS_BPF_SHARDS * sizeof(*m->session), &m->session);
+		rc = map_memory(bpf_map__fd(m->skel->maps.claudefs_sessions), CFS_BPF_SHARDS * sizeof(*m->session), &m->session);
 	if (!rc)
-		rc = map_memory(bpf_map__fd(m->skel->maps.serving), SERVING_BYTES, &m->serving);
+		rc = map_memory(bpf_map__fd(m->skel->maps.claudefs_serving), SERVING_BYTES, &m->serving);
 	if (rc) {
 		snprintf(why, len, "cannot map BPF maps into memory: %s", strerror(-rc));
 		goto fail;
 	}
+	bpf_map_update_elem(cfs_bpf_maps_fd(m, CFS_BPF_MOUNT), &(uint32_t){ 0 }, &m->mount, BPF_ANY);
 	/* without tables it is as fast */
-	if ((!mountpoint || !show(m, mountpoint, why, len)) && !m->tables)
+	if ((!owner || !show(m, owner->gate_fd, why, len)) && !m->tables)
 		snprintf(why, len, "no tables: %s", no_tables);
 	*ret_m = m;
 	return 0;
@@ -201,6 +299,26 @@ void cfs_bpf_maps_destroy(struct cfs_bpf_maps *m)
 	free(m);
 }
 
+const char *cfs_bpf_maps_dir(const struct cfs_bpf_maps *m)
+{
+	return m->pins.fd < 0 ? NULL : cfs_bpf_pins_path(&m->pins);
+}
+
+void cfs_bpf_maps_update_dir(const struct cfs_bpf_maps *m)
+{
+	if (m->pins.fd < 0)
+		return;
+	if (access(m->pins.usual, F_OK) && errno == ENOENT && is_at_mountpoint(m))
+		cfs_bpf_pins_claim(&m->pins, NULL);
+	else if (cfs_bpf_pins_is_contested(&m->pins) && !is_at_mountpoint(m))
+		cfs_bpf_pins_yield(&m->pins);
+}
+
+const struct cfs_bpf_mount *cfs_bpf_maps_mount(const struct cfs_bpf_maps *m)
+{
+	return &m->mount;
+}
+
 int cfs_bpf_maps_fd(const struct cfs_bpf_maps *m, enum cfs_bpf_map which)
 {
 	return bpf_map__fd(map_of(m, which));
@@ -214,7 +332,7 @@ uint32_t cfs_bpf_maps_max_entries(const struct cfs_bpf_maps *m, enum cfs_bpf_map
 int cfs_bpf_maps_reuse(const struct cfs_bpf_maps *m, struct bpf_object *obj)
 {
 	for (int i = 0; i < CFS_BPF_MAPS; i++) {
-		struct bpf_map *map = bpf_object__find_map_by_name(obj, map_names[i]);
+		struct bpf_map *map = find_map(obj, i);
 		int rc = map ? bpf_map__reuse_fd(map, cfs_bpf_maps_fd(m, i)) : 0;
 
 		if (rc)
@@ -240,14 +358,25 @@ void cfs_bpf_maps_session(struct cfs_bpf_maps *m, uint32_t shard, const struct c
 
 #else /* !CFS_HAVE_BPF */
 
-int cfs_bpf_maps_create(const char *mountpoint, uint64_t mem_bytes, struct cfs_bpf_maps **ret_m, char *why, size_t len)
+int cfs_bpf_maps_create(const struct cfs_bpf_owner *owner, uint64_t mem_bytes, struct cfs_bpf_maps **ret_m, char *why, size_t len)
 {
-	(void)mountpoint, (void)mem_bytes, (void)ret_m;
+	(void)owner, (void)mem_bytes, (void)ret_m;
 	snprintf(why, len, "this claudefs was built without BPF (clang-19 or bpftool were missing)");
 	return -EOPNOTSUPP;
 }
 
 void cfs_bpf_maps_destroy(struct cfs_bpf_maps *m)
+{
+	(void)m;
+}
+
+const char *cfs_bpf_maps_dir(const struct cfs_bpf_maps *m)
+{
+	(void)m;
+	return NULL;
+}
+
+void cfs_bpf_maps_update_dir(const struct cfs_bpf_maps *m)
 {
 	(void)m;
 }

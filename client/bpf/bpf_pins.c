@@ -9,7 +9,9 @@
 
 #include <ctype.h>
 #include <errno.h>
+#include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #define BPFFS		"/sys/fs/bpf"
@@ -43,6 +45,7 @@ void cfs_bpf_maps_path(const char *mountpoint, char *path, size_t len)
 #include <bpf/libbpf.h>
 #include <dirent.h>
 #include <fcntl.h>
+#include <glob.h>
 #include <linux/magic.h>
 #include <poll.h>
 #include <sys/file.h>
@@ -94,7 +97,7 @@ static void unlink_all(int dirfd)
 }
 
 /* what make(), map() and table() made, and nothing else */
-static void remove_dir(int dirfd, const char *path)
+static void empty_dir(int dirfd)
 {
 	int maps = openat(dirfd, "maps", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 
@@ -104,14 +107,12 @@ static void remove_dir(int dirfd, const char *path)
 		unlinkat(dirfd, "maps", AT_REMOVEDIR);
 	}
 	unlink_all(dirfd);
-	rmdir(path);
 }
 
 /* the base is locked: a directory that nobody has locked is not one that is just being made */
 static void remove_leftovers(int base)
 {
 	DIR *d = fdopendir(dup(base));
-	char path[PATH_MAX];
 	struct dirent *e;
 	int n = 0;
 
@@ -123,15 +124,16 @@ static void remove_leftovers(int base)
 
 		if (fd < 0)
 			continue;
-		snprintf(path, sizeof(path), BASE "/%s", e->d_name);
-		if (!flock(fd, LOCK_EX | LOCK_NB))
-			remove_dir(fd, path);
+		if (!flock(fd, LOCK_EX | LOCK_NB)) {
+			empty_dir(fd);
+			unlinkat(base, e->d_name, AT_REMOVEDIR);
+		}
 		close(fd);
 	}
 	closedir(d);
 }
 
-static int lock_base(int *ret_fd, char *why, size_t len)
+static int lock_base(int tries, int *ret_fd, char *why, size_t len)
 {
 	int fd, rc = -EAGAIN;
 
@@ -140,7 +142,7 @@ static int lock_base(int *ret_fd, char *why, size_t len)
 	fd = open(BASE, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	if (fd < 0)
 		return fail(-errno, why, len, "no tables: cannot open " BASE);
-	for (int i = 0; i < LOCK_TRIES && rc; i++) {
+	for (int i = 0; i < tries && rc; i++) {
 		if (i)
 			poll(NULL, 0, 20);
 		rc = flock(fd, LOCK_EX | LOCK_NB) ? -errno : 0;
@@ -153,33 +155,40 @@ static int lock_base(int *ret_fd, char *why, size_t len)
 	return 0;
 }
 
+static void aside_path(const char *usual, ino_t ino, char path[CFS_BPF_PATH_MAX])
+{
+	snprintf(path, CFS_BPF_PATH_MAX, "%.*s@%llu", (int)(sizeof(BASE) + NAME_BYTES), usual, (unsigned long long)ino);
+}
+
 int cfs_bpf_pins_make(struct cfs_bpf_pins *p, const char *mountpoint, char *why, size_t len)
 {
-	char maps[PATH_MAX + 8];
+	char fresh[] = BASE "/@XXXXXX";
 	int rc, base = -1, fd;
+	struct stat st;
 
 	rc = have_bpffs(why, len);
 	if (!rc)
-		rc = lock_base(&base, why, len);
+		rc = lock_base(LOCK_TRIES, &base, why, len);
 	if (rc)
 		return rc;
 	remove_leftovers(base);
-	cfs_bpf_maps_path(mountpoint, p->dir, sizeof(p->dir));
-	snprintf(maps, sizeof(maps), "%s/maps", p->dir);
-	if (mkdir(p->dir, 0700)) {
-		rc = errno == EEXIST ? -EBUSY : -errno;
-		fail(rc, why, len, "no tables: cannot make %s", p->dir);
+	cfs_bpf_maps_path(mountpoint, p->usual, sizeof(p->usual));
+	if (!mkdtemp(fresh)) {
+		rc = fail(-errno, why, len, "no tables: cannot make a directory in " BASE);
 		goto out;
 	}
-	fd = open(p->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	if (fd < 0 || flock(fd, LOCK_EX | LOCK_NB) || mkdir(maps, 0700)) {
-		rc = fail(-errno, why, len, "no tables: %s", p->dir);
-		rmdir(p->dir);
-		if (fd >= 0)
-			close(fd);
-		goto out;
+	fd = open(fresh, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	if (fd >= 0 && !flock(fd, LOCK_EX | LOCK_NB) && !fstat(fd, &st) && !mkdirat(fd, "maps", 0700)) {
+		aside_path(p->usual, st.st_ino, p->aside);
+		if (!rename(fresh, p->aside)) {
+			p->fd = fd;
+			goto out;
+		}
 	}
-	p->fd = fd;
+	rc = fail(-errno, why, len, "no tables: %s", fresh);
+	if (fd >= 0)
+		close(fd);
+	remove_leftovers(base);
 out:
 	close(base);
 	return rc;
@@ -189,7 +198,7 @@ int cfs_bpf_pins_map(struct cfs_bpf_pins *p, int fd, const char *name, char *why
 {
 	char path[PATH_MAX + 64];
 
-	snprintf(path, sizeof(path), "%s/maps/%s", p->dir, name);
+	snprintf(path, sizeof(path), "%s/maps/%s", p->aside, name);
 	return bpf_obj_pin(fd, path) ? fail(-errno, why, len, "no tables: cannot pin %s", path) : 0;
 }
 
@@ -203,7 +212,7 @@ int cfs_bpf_pins_table(struct cfs_bpf_pins *p, struct bpf_program *prog, int map
 
 	if (!link)
 		return fail(-errno, why, len, "no tables: cannot make the iterator %s", name);
-	snprintf(path, sizeof(path), "%s/%s", p->dir, name);
+	snprintf(path, sizeof(path), "%s/%s", p->aside, name);
 	rc = bpf_link__pin(link, path);
 	if (rc)
 		fail(rc, why, len, "no tables: cannot pin %s", path);
@@ -211,13 +220,92 @@ int cfs_bpf_pins_table(struct cfs_bpf_pins *p, struct bpf_program *prog, int map
 	return rc;
 }
 
+/* Earlier releases pin no map `mount`, and are assumed to share the namespace. */
+static bool is_in_namespace(const char *dir, uint32_t mount_namespace)
+{
+	char path[CFS_BPF_PATH_MAX + 16];
+	struct bpf_map_info info = { 0 };
+	uint32_t zero = 0, size = sizeof(info);
+	struct cfs_bpf_mount owner;
+	bool known;
+	int fd;
+
+	snprintf(path, sizeof(path), "%s/maps/mount", dir);
+	fd = bpf_obj_get(path);
+	if (fd < 0)
+		return true;
+	known = !bpf_obj_get_info_by_fd(fd, &info, &size) && info.key_size == sizeof(zero) &&
+		info.value_size == sizeof(owner) && !bpf_map_lookup_elem(fd, &zero, &owner);
+	close(fd);
+	return !known || owner.mount_namespace == mount_namespace;
+}
+
+void cfs_bpf_pins_claim(const struct cfs_bpf_pins *p, const struct cfs_bpf_mount *replacing)
+{
+	char aside[CFS_BPF_PATH_MAX], why[1];
+	struct stat st;
+	int base = -1;
+
+	if (lock_base(replacing ? LOCK_TRIES : 1, &base, why, sizeof(why)))
+		return;
+	if (replacing && !stat(p->usual, &st) && is_in_namespace(p->usual, replacing->mount_namespace)) {
+		/* An earlier release ends with rmdir() of the usual path, which fails: it is not empty. */
+		aside_path(p->usual, st.st_ino, aside);
+		rename(p->usual, aside);
+	}
+	renameat2(AT_FDCWD, p->aside, AT_FDCWD, p->usual, RENAME_NOREPLACE);
+	close(base);
+}
+
+bool cfs_bpf_pins_is_contested(const struct cfs_bpf_pins *p)
+{
+	char pattern[CFS_BPF_PATH_MAX + 2];
+	glob_t others;
+
+	snprintf(pattern, sizeof(pattern), "%s@*", p->usual);
+	if (cfs_bpf_pins_path(p) != p->usual || glob(pattern, GLOB_NOESCAPE | GLOB_NOSORT, NULL, &others))
+		return false;
+	globfree(&others);
+	return true;
+}
+
+void cfs_bpf_pins_yield(const struct cfs_bpf_pins *p)
+{
+	char why[1];
+	int base = -1;
+
+	if (lock_base(1, &base, why, sizeof(why)))
+		return;
+	if (cfs_bpf_pins_path(p) == p->usual)
+		rename(p->usual, p->aside);
+	close(base);
+}
+
+const char *cfs_bpf_pins_path(const struct cfs_bpf_pins *p)
+{
+	struct stat own, usual;
+
+	return !fstat(p->fd, &own) && !stat(p->usual, &usual) && own.st_ino == usual.st_ino ? p->usual : p->aside;
+}
+
 void cfs_bpf_pins_remove(struct cfs_bpf_pins *p)
 {
+	char why[1];
+	int base = -1;
+
 	if (p->fd < 0)
 		return;
-	remove_dir(p->fd, p->dir);
+	/* If another client takes the usual path meanwhile, its directory is not empty and stays. */
+	empty_dir(p->fd);
+	if (rmdir(cfs_bpf_pins_path(p)))
+		rmdir(p->aside);
 	close(p->fd);
 	p->fd = -1;
+	/* An earlier release that was moved aside leaves its directory. */
+	if (!lock_base(1, &base, why, sizeof(why))) {
+		remove_leftovers(base);
+		close(base);
+	}
 }
 
 #endif

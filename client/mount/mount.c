@@ -735,7 +735,7 @@ static bool serve(struct mounted *m)
 	struct signalfd_siginfo si;
 
 	while (!p[1].revents) {
-		if (poll(p, 3, -1) < 0 && errno != EINTR)
+		if (poll(p, 3, cfs_observe_refresh(m->c)) < 0 && errno != EINTR)
 			break;
 		if (p[2].revents && hear_holder(m))
 			return true;

@@ -6,8 +6,9 @@
 #include "client/bpf/bpf_maps.h"
 #include "client/bpf/state.h"
 #include "client/core/client.h"
-#include "client/mount/kernel_mount.h"
+#include "client/fuse/kernel.h"
 #include "client/mount/mount.h"
+#include "client/mount/observe_summary.h"
 #include "client/mount/state.h"
 #include "client/transport/opstat.h"
 #include "client/transport/state.h"
@@ -21,6 +22,7 @@
 #include <unistd.h>
 
 #define POLL_MS 200	/* of the thread that takes the kernel's events */
+#define REFRESH_MS 1000	/* of the maps hits and latency */
 
 void cfs_observe_session(struct cfs_mds *m)
 {
@@ -150,6 +152,7 @@ static void make_maps(struct cfs_client *c, const struct cfs_mount_opts *o)
 {
 	bool answering = cfs_tier_ready(c, CFS_TIER_BPF);
 	uint64_t mem = o->bpf_mem ? o->bpf_mem : answering ? CFS_BPF_MEM_DEFAULT : 0;
+	const struct cfs_bpf_owner owner = { .mountpoint = o->mountpoint, .device = c->kernel->device, .gate_fd = c->bpf->gate_fd };
 	struct cfs_bpf_maps *m = NULL;
 	int rc;
 
@@ -157,7 +160,7 @@ static void make_maps(struct cfs_client *c, const struct cfs_mount_opts *o)
 		snprintf(c->bpf->why, sizeof(c->bpf->why), "off by option");
 		return;
 	}
-	rc = cfs_bpf_maps_create(o->mountpoint, mem, &m, c->bpf->why, sizeof(c->bpf->why));
+	rc = cfs_bpf_maps_create(&owner, mem, &m, c->bpf->why, sizeof(c->bpf->why));
 	if (c->bpf->why[0])
 		cfs_info("BPF: %s", c->bpf->why);
 	if (rc)
@@ -181,11 +184,27 @@ void cfs_observe_start(struct cfs_client *c, const struct cfs_mount_opts *o)
 	}
 	ob->c = c;
 	ob->o = o;
-	cfs_mount_connection(o->mountpoint, &ob->conn_dev);
+	ob->conn_dev = c->kernel->device;
 	pthread_mutex_init(&ob->lock, NULL);
 	for (unsigned i = 0; i < CFS_OBSERVERS_MAX; i++)
 		ob->observers[i].fd = -1;
 	__atomic_store_n(&c->mount->observe, ob, __ATOMIC_RELEASE);
+}
+
+int cfs_observe_refresh(struct cfs_client *c)
+{
+	struct cfs_bpf_op *ops;
+
+	if (!c->bpf->maps)
+		return -1;
+	cfs_bpf_maps_update_dir(c->bpf->maps);
+	ops = malloc(CFS_BPF_OPS * sizeof(*ops));
+	if (ops) {
+		cfs_opstat_sum(c->requests->opstat, ops);
+		cfs_observe_summarize(c->bpf->maps, ops);
+	}
+	free(ops);
+	return REFRESH_MS;
 }
 
 void cfs_observe_disconnect(struct cfs_client *c)

@@ -8,7 +8,7 @@
  * machine something and is attached only while somebody is connected. Where it cannot be had the first one stands in, and
  * says why. A connection that breaks, however, takes its programs with it.
  *
- * start, disconnect and stop are the main thread's, connect the control thread's.
+ * start, refresh, disconnect and stop are the main thread's, connect the control thread's.
  */
 #ifndef CFS_CLIENT_OBSERVE_H
 #define CFS_CLIENT_OBSERVE_H
@@ -26,6 +26,8 @@ struct cfs_mount_opts;
  * to be loaded, or if the user names a size; with bpf=off none. Never fails: c->bpf->why then says what is missing.
  */
 void cfs_observe_start(struct cfs_client *c, const struct cfs_mount_opts *o);
+/* Updates what bpftool shows. Returns the milliseconds until the next call, or -1 if none is needed */
+int cfs_observe_refresh(struct cfs_client *c);
 /* ends all connections; no new ones come */
 void cfs_observe_disconnect(struct cfs_client *c);
 /* the tiers are stopped, the transport is gone */

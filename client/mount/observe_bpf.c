@@ -71,12 +71,14 @@ int cfs_obs_bpf_open(const struct cfs_bpf_maps *maps, uint32_t conn_dev, struct 
 	b->n_cpus = libbpf_num_possible_cpus();
 	b->inflight_fd = cfs_bpf_maps_fd(maps, CFS_BPF_INFLIGHT);
 	b->skel = observe_bpf__open();
+	if (b->skel)
+		b->skel->rodata->bpf_metadata_claudefs = *cfs_bpf_maps_mount(maps);
 	rc = b->skel ? cfs_bpf_maps_reuse(maps, b->skel->obj) : -errno;
 	if (!rc)
 		rc = observe_bpf__load(b->skel);
 	if (rc)
 		goto fail;
-	mem = mmap(NULL, sizeof(*b->ctl), PROT_READ | PROT_WRITE, MAP_SHARED, bpf_map__fd(b->skel->maps.obs_ctl), 0);
+	mem = mmap(NULL, sizeof(*b->ctl), PROT_READ | PROT_WRITE, MAP_SHARED, bpf_map__fd(b->skel->maps.claudefs_obs_ctl), 0);
 	if (mem == MAP_FAILED) {
 		rc = -errno;
 		goto fail;
@@ -84,7 +86,7 @@ int cfs_obs_bpf_open(const struct cfs_bpf_maps *maps, uint32_t conn_dev, struct 
 	b->ctl = mem;
 	b->ctl->conn_dev = conn_dev;
 	set_pidns(b->ctl);
-	b->events = ring_buffer__new(bpf_map__fd(b->skel->maps.events), on_event, b, NULL);
+	b->events = ring_buffer__new(bpf_map__fd(b->skel->maps.claudefs_events), on_event, b, NULL);
 	rc = b->events ? 0 : -errno;
 	if (rc)
 		goto fail;
@@ -115,7 +117,7 @@ void cfs_obs_bpf_close(struct cfs_obs_bpf *b)
 void cfs_obs_bpf_ops(const struct cfs_obs_bpf *b, struct cfs_bpf_op ret_sum[CFS_BPF_OPS])
 {
 	struct cfs_bpf_op *per_cpu = calloc((size_t)b->n_cpus, sizeof(*per_cpu));
-	int fd = bpf_map__fd(b->skel->maps.ops);
+	int fd = bpf_map__fd(b->skel->maps.claudefs_ops);
 
 	memset(ret_sum, 0, sizeof(*ret_sum) * CFS_BPF_OPS);
 	for (uint32_t op = 0; per_cpu && op < CFS_BPF_OPS; op++) {
@@ -143,7 +145,7 @@ unsigned cfs_obs_bpf_heat(const struct cfs_obs_bpf *b, struct cfs_obs_hot *ret_h
 	int rc = -ENOMEM;
 
 	if (keys && values && all)
-		rc = bpf_map_lookup_batch(bpf_map__fd(b->skel->maps.heat), NULL, &at, keys, values, &n, NULL);
+		rc = bpf_map_lookup_batch(bpf_map__fd(b->skel->maps.claudefs_heat), NULL, &at, keys, values, &n, NULL);
 	if (rc && rc != -ENOENT) /* that is: this was all */
 		n = 0;
 	for (uint32_t i = 0; i < n; i++)

@@ -177,18 +177,18 @@ json_t *cfs_report_tiers(struct cfs_client *c)
 	return all;
 }
 
-static json_t *bpf_state(struct cfs_client *c, const struct cfs_mount_opts *mo)
+static json_t *bpf_state(struct cfs_client *c)
 {
+	const char *dir = c->bpf->maps ? cfs_bpf_maps_dir(c->bpf->maps) : NULL;
 	json_t *o = json_object();
-	char path[PATH_MAX];
 
 	/* either there are tables, or there is a reason why not */
-	if (c->bpf->why[0] || !c->bpf->maps) {
+	if (c->bpf->why[0] || !dir)
 		json_object_set_new(o, "why", json_string(c->bpf->why));
-		return o;
-	}
-	cfs_bpf_maps_path(mo->mountpoint, path, sizeof(path));
-	json_object_set_new(o, "tables", json_string(path));
+	else
+		json_object_set_new(o, "tables", json_string(dir));
+	if (dir)
+		json_object_set_new(o, "maps", json_sprintf("%s/maps", dir));
 	return o;
 }
 
@@ -306,7 +306,7 @@ json_t *cfs_report(struct cfs_client *c, const struct cfs_mount_opts *mo)
 	json_object_set_new(o, "tiers", cfs_report_tiers(c));
 	json_object_set_new(o, "syncfs", syncfs_state(c, mo));
 	json_object_set_new(o, "options", cfs_mount_client_options(mo, false));
-	json_object_set_new(o, "bpf", bpf_state(c, mo));
+	json_object_set_new(o, "bpf", bpf_state(c));
 	add_links(c, o);
 	return o;
 }

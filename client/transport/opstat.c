@@ -91,6 +91,7 @@ void cfs_opstat_sum(const struct cfs_opstat *s, struct cfs_bpf_op ret_sum[CFS_BP
 	for (unsigned op = 0; op < CFS_BPF_OPS; op++) {
 		ret_sum[op] = (struct cfs_bpf_op){ 0 };
 		for (unsigned i = 0; i < SHARDS; i++)
-			cfs_opstat_add(&ret_sum[op], &s->op[i][op]);
+			if (get(&s->op[i][op].count))
+				cfs_opstat_add(&ret_sum[op], &s->op[i][op]);
 	}
 }

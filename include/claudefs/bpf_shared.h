@@ -312,4 +312,31 @@ struct cfs_bpf_session {
 };
 _Static_assert(sizeof(struct cfs_bpf_session) == 104, "cfs_bpf_session");
 
+/* ---- for bpftool, which prints the members' names ---- */
+/* map mount: array of one; also the metadata of every program */
+struct cfs_bpf_mount {
+	char mountpoint[512];	/* printable ASCII, or bpftool would print an array: see docs/reference/observability.md */
+	char device[16];	/* MAJOR:MINOR */
+	uint32_t pid;		/* of the client */
+	uint32_t mount_namespace;	/* its inode number */
+};
+_Static_assert(sizeof(struct cfs_bpf_mount) == 536, "cfs_bpf_mount");
+
+/* maps hits and latency: the name of a FUSE operation -> totals since the client started */
+struct cfs_bpf_op_key {
+	char op[24];
+};
+
+struct cfs_bpf_hits {
+	uint64_t hit, miss, stale;	/* as in cfs_bpf_stats */
+	uint64_t hit_percent;
+};
+_Static_assert(sizeof(struct cfs_bpf_hits) == 32, "cfs_bpf_hits");
+
+struct cfs_bpf_latency {
+	uint64_t count, errors;
+	uint64_t mean_us, p50_us, p90_us, p99_us, max_us;
+};
+_Static_assert(sizeof(struct cfs_bpf_latency) == 56, "cfs_bpf_latency");
+
 #endif

@@ -21,6 +21,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/file.h>
 #include <sys/prctl.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
@@ -43,6 +44,8 @@ static int destroy_all(void **state)
 	return 0;
 }
 
+#define OWNER(path) (&(const struct cfs_bpf_owner){ .mountpoint = (path), .gate_fd = -1 })
+
 /* @tables: they are what the test is about; a kernel may take maps alone */
 static struct cfs_bpf_maps *make(const char *where, uint64_t mem, bool tables)
 {
@@ -53,7 +56,7 @@ static struct cfs_bpf_maps *make(const char *where, uint64_t mem, bool tables)
 
 	if (!cfs_kernel_has(CFS_KERNEL_BPF_MAPS) || (tables && !iterators))
 		skip();
-	rc = cfs_bpf_maps_create(where, mem, &m, why, sizeof(why));
+	rc = cfs_bpf_maps_create(OWNER(where), mem, &m, why, sizeof(why));
 	live[live[0] ? 1 : 0] = m;
 	if (rc || (iterators && why[0]))
 		fail_msg("%s", why);
@@ -221,29 +224,94 @@ static void test_leftovers(void **state)
 		struct cfs_bpf_maps *mine = NULL;
 
 		prctl(PR_SET_PDEATHSIG, SIGKILL);
-		ok = !cfs_bpf_maps_create(other, 0, &mine, why, sizeof(why));
+		ok = !cfs_bpf_maps_create(OWNER(other), 0, &mine, why, sizeof(why));
 		if (write(fds[1], &ok, 1) == 1)
 			pause();
 		_exit(1);
 	}
 	assert_int_equal(read(fds[0], &ok, 1), 1);
 	assert_int_equal(ok, 1);
-	/* who lives is left alone, under his own name or another */
-	assert_int_equal(cfs_bpf_maps_create(other, 0, &second, why, sizeof(why)), 0);
-	assert_non_null(strstr(why, "no tables"));
+	/* a live client's directory survives another's start and end */
+	assert_int_equal(cfs_bpf_maps_create(OWNER("/selftest/third"), 0, &second, why, sizeof(why)), 0);
 	cfs_bpf_maps_destroy(second);
 	assert_true(there(other));
 	assert_true(there(mountpoint));
 	kill(pid, SIGKILL);
 	waitpid(pid, &status, 0);
 	assert_true(there(other)); /* pins outlive the process: that is why this test is here */
-	destroy_all(NULL);
 	make(mountpoint, 0, false);
 	assert_false(there(other));
 	destroy_all(NULL);
 	assert_false(there(mountpoint));
 	close(fds[0]);
 	close(fds[1]);
+}
+
+/* A second client at the same mount point gets the usual directory, whichever of the two ends first. */
+static void test_same_mountpoint(void **state)
+{
+	char usual[PATH_MAX], aside[PATH_MAX];
+
+	(void)state;
+	cfs_bpf_maps_path(mountpoint, usual, sizeof(usual));
+	for (int first = 0; first < 2; first++) {
+		make(mountpoint, 0, false);
+		make(mountpoint, 0, false);
+		assert_string_equal(cfs_bpf_maps_dir(live[1]), usual);
+		snprintf(aside, sizeof(aside), "%s", cfs_bpf_maps_dir(live[0]));
+		assert_int_equal(aside[strlen(usual)], '@');
+		cfs_bpf_maps_update_dir(live[0]);
+		assert_int_equal(access(aside, F_OK), 0);
+		cfs_bpf_maps_destroy(live[first]);
+		live[first] = NULL;
+		cfs_bpf_maps_update_dir(live[!first]);
+		assert_string_equal(cfs_bpf_maps_dir(live[!first]), usual);
+		assert_int_equal(access(aside, F_OK), -1);
+		destroy_all(NULL);
+		assert_false(there(mountpoint));
+	}
+}
+
+/* What earlier releases do: lock the usual directory, and at exit empty it by descriptor and remove it by path. */
+static void test_released_client(void **state)
+{
+	char usual[PATH_MAX];
+	struct stat st;
+	int fd;
+
+	(void)state;
+	make(other, 0, false);
+	cfs_bpf_maps_path(mountpoint, usual, sizeof(usual));
+	assert_int_equal(mkdir(usual, 0700), 0);
+	fd = open(usual, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	assert_int_equal(flock(fd, LOCK_EX), 0);
+	assert_int_equal(mkdirat(fd, "maps", 0700), 0);
+	assert_string_equal(cfs_bpf_maps_dir(make(mountpoint, 0, false)), usual);
+	assert_int_equal(unlinkat(fd, "maps", AT_REMOVEDIR), 0);
+	assert_int_equal(rmdir(usual), -1);
+	assert_int_equal(fstat(fd, &st), 0);
+	close(fd);
+	snprintf(usual + strlen(usual), 32, "@%llu", (unsigned long long)st.st_ino);
+	assert_int_equal(access(usual, F_OK), 0);
+	destroy_all(NULL);
+	assert_int_equal(access(usual, F_OK), -1);
+}
+
+static void test_odd_mountpoints(void **state)
+{
+	static char longest[PATH_MAX];
+	const char *shown;
+
+	(void)state;
+	assert_string_equal(cfs_bpf_maps_mount(make("/a b\n\\\xc3\xa9@%", 0, false))->mountpoint, "/a b%0A%5C%C3%A9@%25");
+	memset(longest, 0xff, sizeof(longest) - 1);
+	longest[0] = '/';
+	strcpy(longest + sizeof(longest) - sizeof("/end"), "/end");
+	shown = cfs_bpf_maps_mount(make(longest, 0, false))->mountpoint;
+	assert_int_equal(strlen(shown), 511);
+	assert_memory_equal(shown, "...%FF", 6);
+	assert_string_equal(shown + 504, "%FF/end");
+	assert_true(there(longest));
 }
 
 static void test_path(void **state)
@@ -270,6 +338,9 @@ int main(void)
 		cmocka_unit_test(test_path), cmocka_unit_test_teardown(test_tables, destroy_all),
 		cmocka_unit_test_teardown(test_ceiling, destroy_all),
 		cmocka_unit_test_teardown(test_leftovers, destroy_all),
+		cmocka_unit_test_teardown(test_same_mountpoint, destroy_all),
+		cmocka_unit_test_teardown(test_released_client, destroy_all),
+		cmocka_unit_test_teardown(test_odd_mountpoints, destroy_all),
 	};
 
 	snprintf(mountpoint, sizeof(mountpoint), "/selftest/maps-%d", (int)getpid());
