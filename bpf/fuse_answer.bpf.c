@@ -12,6 +12,7 @@
 
 #include "bpf/kmod/claudefs_fuse.h"
 #include "bpf/maps.h"
+#include "bpf/metadata.h"
 #include "uapi/fuse_statx.h"
 
 char LICENSE[] SEC("license") = "GPL";
@@ -22,7 +23,7 @@ struct {
 	__uint(map_flags, BPF_F_MMAPABLE);
 	__type(key, __u32);
 	__type(value, struct cfs_bpf_gate);
-} gate SEC(".maps");
+} claudefs_gate SEC(".maps");
 
 extern __u8 *cfs_fuse_key(struct cfs_fuse_req *req, const __kernel_size_t rdwr_buf_size) __ksym;
 extern __u8 *cfs_fuse_reply(struct cfs_fuse_req *req, const __kernel_size_t rdwr_buf_size) __ksym;
@@ -53,11 +54,11 @@ static __always_inline struct cfs_bpf_dir *cfs_find_dir(__u64 ino)
 #include "bpf/fuse_answer.h"
 
 SEC("struct_ops/handle")
-int BPF_PROG(handle, struct cfs_fuse_req *req)
+int BPF_PROG(claudefs_handle, struct cfs_fuse_req *req)
 {
 	__u32 zero = 0, stale = 0, op = req->opcode;
 	struct cfs_bpf_ctl *c = bpf_map_lookup_elem(&claudefs_ctl, &zero);
-	struct cfs_bpf_gate *g = bpf_map_lookup_elem(&gate, &zero);
+	struct cfs_bpf_gate *g = bpf_map_lookup_elem(&claudefs_gate, &zero);
 	struct cfs_bpf_stats *s = bpf_map_lookup_elem(&claudefs_stats, &zero);
 	int r;
 
@@ -75,4 +76,4 @@ int BPF_PROG(handle, struct cfs_fuse_req *req)
 }
 
 SEC(".struct_ops.link")
-struct claudefs_fuse_ops answer = { .handle = (void *)handle, .abi = CFS_FUSE_ABI };
+struct claudefs_fuse_ops claudefs_answer = { .handle = (void *)claudefs_handle, .abi = CFS_FUSE_ABI };

@@ -104,7 +104,7 @@ static size_t map_len(size_t len)
 int cfs_gate_create(bool shared, struct cfs_bpf_gate **ret_g, int *ret_fd)
 {
 	LIBBPF_OPTS(bpf_map_create_opts, opts, .map_flags = BPF_F_MMAPABLE);
-	int fd = shared ? bpf_map_create(BPF_MAP_TYPE_ARRAY, "gate", sizeof(uint32_t), sizeof(struct cfs_bpf_gate), 1, &opts) : -1;
+	int fd = shared ? bpf_map_create(BPF_MAP_TYPE_ARRAY, "claudefs_gate", sizeof(uint32_t), sizeof(struct cfs_bpf_gate), 1, &opts) : -1;
 	struct cfs_bpf_gate *g = fd >= 0 ? map_shared(fd, map_len(sizeof(*g))) : NULL;
 
 	if (!g && fd >= 0)
@@ -241,12 +241,13 @@ static int load(struct cfs_client *c, struct cfs_accel *a)
 	a->skel = fuse_answer_bpf__open();
 	if (!a->skel)
 		return -errno;
+	a->skel->rodata->bpf_metadata_claudefs = *cfs_bpf_maps_mount(c->bpf->maps);
 	rc = cfs_bpf_maps_reuse(c->bpf->maps, a->skel->obj);
-	gate = bpf_object__find_map_by_name(a->skel->obj, "gate");
+	gate = bpf_object__find_map_by_name(a->skel->obj, "claudefs_gate");
 	if (!rc)
 		rc = bpf_map__reuse_fd(gate, c->bpf->gate_fd);
 	/* not by the skeleton's own members: an older bpftool leaves this kind out */
-	ops = bpf_object__find_map_by_name(a->skel->obj, "answer");
+	ops = bpf_object__find_map_by_name(a->skel->obj, "claudefs_answer");
 	init = ops ? bpf_map__initial_value(ops, &size) : NULL;
 	if (!init || size < sizeof(*init))
 		return rc ? rc : -EINVAL;
