@@ -156,6 +156,23 @@ static void print_fast_path_use(const json_t *tiers)
 		printf("served    %lld BPF hits, %lld passthrough opens, %lld io_uring requests\n", hits, opens, requests);
 }
 
+static void print_tables(json_t *root)
+{
+	static const char prefix[] = "no tables: ";
+	const char *tables = NULL, *maps = NULL, *why = "";
+
+	if (json_unpack(root, "{s:{s?s, s?s, s?s}}", "bpf", "tables", &tables, "maps", &maps, "why", &why))
+		return;
+	if (!strncmp(why, prefix, strlen(prefix)))
+		why += strlen(prefix);
+	if (tables)
+		printf("tables    %s\n", tables);
+	else if (maps)
+		printf("tables    none, only %s: %s\n", maps, why);
+	else
+		printf("tables    none: %s\n", why);
+}
+
 static void print_opens(const json_t *root)
 {
 	const json_t *opens = json_object_get(root, "opens");
@@ -232,6 +249,7 @@ void status_print_mount(json_t *root)
 		printf("fastpath  %s: %s%s%s\n", key, is, *why ? ", " : "", why);
 	}
 	print_fast_path_use(tiers);
+	print_tables(root);
 	print_opens(root);
 	if (!left && !strcmp(state, "live"))
 		puts("! the lease has expired: the server does not answer, and nothing is served from caches");
