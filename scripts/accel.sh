@@ -13,11 +13,12 @@ module_loaded() { [ -d "/sys/module/$1" ]; }
 
 # Builds both modules into build/kmod/KERNEL, or prints why it cannot.
 build_modules() { # KERNEL
-	local out=build/kmod/$1 headers=/lib/modules/$1/build log=$UP/kmod.log
+	local out=build/kmod/$1 headers=/lib/modules/$1/build log=$UP/kmod.log sources
 	if [[ $1 =~ ^[0-9.]+\+deb13-amd64$ ]] && scripts/kmod.sh "$1" >"$log" 2>&1; then
 		return 0
 	elif [ -d "$headers" ]; then
-		mkdir -p "$out" && cp -p bpf/kmod/{*.[ch],Makefile} "$out" &&
+		read -ra sources < <(MAKEFLAGS='' make -s --no-print-directory -C bpf/kmod sources)
+		mkdir -p "$out" && cp -p "${sources[@]/#/bpf/kmod/}" "$out" &&
 			MAKEFLAGS='' timeout 900 make -C "$out" KDIR="$headers" >>"$log" 2>&1 && return 0
 	elif [ ! -e "$log" ]; then
 		echo "the headers of kernel $1 are not installed"

@@ -6,7 +6,8 @@ cd "$(dirname "$0")/.."
 want=${1-}
 scripts/kmod-root.sh ${want:+"$want"}
 root=$PWD/build/kmod/root
-sources=(bpf/kmod/claudefs_fuse.c bpf/kmod/claudefs_fuse.h bpf/kmod/claudefs_gate.c bpf/kmod/claudefs_gate.h bpf/kmod/claudefs_nfsd.c bpf/kmod/layout.c bpf/kmod/Makefile)
+read -ra sources < <(MAKEFLAGS='' make -s --no-print-directory -C bpf/kmod sources)
+sources=("${sources[@]/#/bpf/kmod/}")
 sum=$(cat "${sources[@]}" scripts/kmod.sh build/kmod/stamp ${SIGN_KEY:+"$SIGN_KEY" "$SIGN_CERT"} | sha256sum)
 exec 9>build/kmod/lock
 flock -w 900 9 || { echo "kmod: another build has held build/kmod/lock for 15 minutes: gave up" >&2; exit 1; }

@@ -6,7 +6,10 @@ KDIR ?= /lib/modules/$(shell uname -r)/build
 BTF ?= $(firstword $(wildcard $(KDIR)/vmlinux) /sys/kernel/btf/vmlinux)
 
 obj-m := claudefs_fuse.o claudefs_gate.o claudefs_nfsd.o
+claudefs_gate-y := $(patsubst $(src)/%.c,%.o,$(sort $(wildcard $(src)/gate_*.c)))
 ccflags-y := -I$(src)
+
+GENERATED := vmlinux.h fuse_layout.h layout.s
 
 # resolve_btfids and pahole look for vmlinux beside the headers, which is where Debian puts it
 all: fuse_layout.h
@@ -22,6 +25,10 @@ fuse_layout.h: layout.c vmlinux.h
 
 clean:
 	$(MAKE) -C $(KDIR) M=$(CURDIR) clean
-	rm -f vmlinux.h fuse_layout.h layout.s
+	rm -f $(GENERATED)
 
-.PHONY: all clean
+# Prints the files that a copy of this directory needs.
+sources:
+	@echo $(filter-out %.mod.c $(GENERATED),$(sort $(wildcard *.[ch] *.sh))) Makefile dkms.conf
+
+.PHONY: all clean sources

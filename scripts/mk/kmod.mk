@@ -8,6 +8,6 @@ kmod:						## the kernel modules of two tiers, for Debian 13's kernels
 DKMS_SRC := /usr/src/claudefs-fuse-$(shell sed -n 's/^PACKAGE_VERSION="\(.*\)"/\1/p' bpf/kmod/dkms.conf)
 install-dkms:					## the sources of those modules, for DKMS
 	install -d $(DESTDIR)$(DKMS_SRC)
-	install -m 644 bpf/kmod/claudefs_fuse.c bpf/kmod/claudefs_fuse.h bpf/kmod/claudefs_gate.c bpf/kmod/claudefs_gate.h \
-		bpf/kmod/claudefs_nfsd.c bpf/kmod/layout.c bpf/kmod/Makefile bpf/kmod/dkms.conf $(DESTDIR)$(DKMS_SRC)
+	cd bpf/kmod && install -m 644 $$(MAKEFLAGS= make -s --no-print-directory sources) \
+		$(abspath $(DESTDIR)$(DKMS_SRC))
 	@echo "now: dkms install claudefs-fuse/$(notdir $(subst claudefs-fuse-,,$(DKMS_SRC)))"
