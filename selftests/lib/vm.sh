@@ -14,7 +14,13 @@
 #   vm_start [OPTION...] -- SCRIPT [ARGUMENT...]  boots in the background: $vm_pid; the output goes to $T_DIR/${VM_LOG:-vm.log}
 #   vm_cut                              cuts the power of what vm_start booted: no byte is written after this returns
 # OPTIONs are those of selftests/vm/machine/boot.sh.
+# The case fails if any guest's kernel logs a fault or cannot unload a ClaudeFS module, even if it ignores that guest's status.
 VM_BOOT=$T_TOP/selftests/vm/machine/boot.sh
+
+vm_check_kernels() {
+	[ ! -e "$T_DIR/kernel-faults" ] || not_ok "no guest's kernel logged a fault" "$(head -n 1 "$T_DIR/kernel-faults")"
+}
+cleanup vm_check_kernels # runs after the cleanups that stop guests
 
 vm_need() {
 	[ $# -gt 0 ] || set -- 7
@@ -45,5 +51,5 @@ vm_cut() { # boot.sh kills QEMU and waits until it is gone
 	local rc=0
 	kill -TERM "$vm_pid"
 	wait "$vm_pid" || rc=$?
-	[ "$rc" = 143 ] || not_ok "the VM ran until its power was cut" "status $rc"$'\n'"$(tail -n 20 "$T_DIR/vm.log")"
+	[ "$rc" = 143 ] || not_ok "the VM ran until its power was cut" "status $rc"$'\n'"$(tail -n 70 "$T_DIR/vm.log")"
 }

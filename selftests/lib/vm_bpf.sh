@@ -8,7 +8,6 @@
 #   cold                        empties the kernel's own caches
 #   quiet NAME WHAT COMMAND...  a result: COMMAND succeeds with cold caches, its daemon is asked nothing, and the program answers
 #   is_quiet NAME COMMAND...    the same without a result, for wait_for
-#   kernel_well                 a result: the kernel's log has nothing to complain of
 state() { "$T_BIN/claudefs" status --json "$T_DIR/$1"; }
 asked() {
 	state "$1" | sed 's/.*"fuse":{\([^}]*\)}.*/\1/' | tr , '\n' |
@@ -32,8 +31,4 @@ quiet() {
 	else
 		not_ok "$what: no request" "requests $quiet_before -> $(asked "$name"): $*"$'\n'"$quiet_out"$'\n'"$(tier "$name")"
 	fi
-}
-kernel_well() {
-	lacks "the kernel has nothing to complain of" 'BUG:|WARNING:|Oops|rcu.*stall|general protection' dmesg ||
-		diag "$(dmesg | grep -E -A25 'BUG:|WARNING:|Oops|stall|general protection' | head -60)"
 }

@@ -36,7 +36,7 @@ prepare() {
 	done
 	mkdir -p etc/systemd/system/multi-user.target.wants usr/lib/systemd/system-shutdown
 	ln -s ../checks.service /lib/systemd/system/remote-fs.target etc/systemd/system/multi-user.target.wants
-	printf '%s\n' '#!/bin/sh' 'echo status=0 >/dev/hvc1' >usr/lib/systemd/system-shutdown/status
+	printf '%s\n' '#!/bin/sh' 'exec /run/job/finish 0' >usr/lib/systemd/system-shutdown/status
 	chmod +x usr/lib/systemd/system-shutdown/status
 }
 if [ "$boot" = first ]; then prepare; else rm -rf srv/{a,b}; fi # the caches must not help

@@ -20,16 +20,17 @@
 # The guest's root is the host's, read only, below a tmpfs: what it writes is gone afterwards. There is no
 # network but its own loopback and --cable. SCRIPT finds $T_TOP, $T_BIN, $T_PROGS, any other T_* and $PATH as they are here, but
 # no $T_DIR. Its output is ours; the kernel's log goes to a file, its end is shown when the guest dies.
-# If SCRIPT succeeds and leaves /run/job/next-init, that becomes process 1, and must write "status=N" to /dev/hvc1.
-# Ends with: SCRIPT's status; 124 when time was up; 125 when the guest ended before SCRIPT did; 126 when the
-# machine's parts cannot be had; 143 when we got SIGTERM, which cuts the guest's power at once.
+# If SCRIPT succeeds and leaves /run/job/next-init, that becomes process 1, and must end with /run/job/finish STATUS.
+# Ends with: 123 if the kernel logged a fault or a ClaudeFS module could not be unloaded (the report also goes to
+# $T_DIR/kernel-faults); otherwise SCRIPT's status; 124 when time was up; 125 when the guest ended before SCRIPT
+# did; 126 when the machine's parts cannot be had; 143 when we got SIGTERM, which cuts the guest's power at once.
 # Environment: VM_ACCEL (tcg,thread=multi), VM_CPU (max, less what is slow), VM_CACHE (build/dl/vm).
 set -uo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 top=$(cd "$here/../../.." && pwd)
 vm=${VM_CACHE:-$top/build/dl/vm}
 die() { echo "vm: $*" >&2; exit 126; }
-usage() { sed -n 2,29p "$0" >&2; exit 2; }
+usage() { sed -n 2,27p "$0" >&2; exit 2; }
 
 accel=${VM_ACCEL:-tcg,thread=multi}
 # The emulator does "rep movsb" a byte at a time: kernel and libc must not be told that it is fast. With --icount the code is to be a real CPU's.
@@ -120,19 +121,39 @@ busybox=$vm/guest/usr/bin/busybox
 
 work=$(mktemp -d "${T_DIR:-${TMPDIR:-/tmp}}/vm.XXXXXX") || die "no place for temporary files"
 machine='' # the process that runs QEMU; the latter dies with it, and both with us
+# The log is the serial console, which ignore_loglevel makes complete. It survives restarts, power cuts and dmesg -C.
+faults='\bBUG\b|\bWARNING:|\bOops\b|Kernel panic|\] general protection fault|UBSAN:|VFS: Busy inodes'
+faults+='|rcu.*detected (expedited )?stall|blocked for more than [0-9]+ seconds'
+check_log() { # prints the first report
+	local report
+	report=$(grep -asE -m 1 -A 60 "$faults" "$log" | tr -d '\r' | sed '/---\[ end /q')
+	[ "$report" ] || return 0
+	printf 'vm: Linux %s logged a fault:\n%s\n' "$release" "$report" >&2
+	[ -d "${T_DIR-}" ] || return 1
+	echo "Linux $release: ${report%%$'\n'*}" >>"$T_DIR/kernel-faults"
+	# The kernel patches its text behind breakpoints, tells all CPUs, and takes them away. With a thread for each CPU, QEMU now and then
+	# runs one that is not there any more; then nobody knows it.
+	[[ ${report%%$'\n'*} != *'Oops: int3'* ]] ||
+		echo "the emulator ran a breakpoint that the guest's kernel had taken away" >"$T_DIR/again"
+	return 1
+}
 power_off() {
+	local rc=$?
+	trap '' TERM INT HUP
 	[ -z "$machine" ] || { kill -KILL "$machine" && wait "$machine"; } 2>/dev/null
 	while [ -e "$work/pid" ] && [ -d "/proc/$(cat "$work/pid")" ]; do sleep 0.02; done # its files are closed
+	check_log || rc=123
 	rm -rf "$work"
+	exit "$rc"
 }
+log=${log:-$work/kernel.log}
 trap power_off EXIT
 trap 'exit 143' TERM INT HUP
-log=${log:-$work/kernel.log}
 
 # ---- the job: a second initial ramdisk --------------------------------------------------------------------
 mkdir -p "$work/i/job"
 cp "$here/init" "$work/i/init"
-cp "$here/pid1" "$work/i/job/pid1"
+cp "$here/pid1" "$here/finish" "$work/i/job/"
 cp "$top/selftests/lib/runner/identity.sh" "$work/i/job/identity"
 cp "$1" "$work/i/job/script"
 chmod +x "$work/i/job/script"
@@ -174,7 +195,7 @@ deathsig=(setpriv --pdeathsig KILL)
 	-device virtio-serial-pci -chardev stdio,id=c0,signal=off -device virtconsole,chardev=c0 \
 	-chardev "file,id=c1,path=$work/status" -device virtconsole,chardev=c1 \
 	"${shares[@]}" "${devices[@]}" -kernel "$vm/$kernel/vmlinux" -initrd "$work/initrd" \
-	-append "console=ttyS0 panic=-1 mitigations=off nokaslr random.trust_cpu=on tsc=reliable no_timer_check quiet loglevel=4$append" \
+	-append "console=ttyS0 panic=-1 mitigations=off nokaslr random.trust_cpu=on tsc=reliable no_timer_check ignore_loglevel$append" \
 	<"$([ "$shell" ] && echo /dev/stdin || echo /dev/null)" &
 machine=$!
 wait "$machine"
@@ -190,11 +211,5 @@ else
 	echo "vm: the guest ended before $script did (QEMU: $rc) on $release; its kernel log ends:" >&2
 	rc=125
 fi
-fatal='Oops: |BUG: |Kernel panic'
-if grep -qE "$fatal" "$log"; then sed -nE "/$fatal/,\$p" "$log" | head -n 40; else tail -n 20 "$log"; fi >&2
-# The kernel patches its text behind breakpoints, tells all CPUs, and takes them away. With a thread for each CPU, QEMU now and then
-# runs one that is not there any more; then nobody knows it.
-if [ "$rc" = 125 ] && grep -q 'Oops: int3' "$log" && [ -d "${T_DIR-}" ]; then
-	echo "the emulator ran a breakpoint that the guest's kernel had taken away" >"$T_DIR/again"
-fi
+tail -n 20 "$log" >&2
 exit "$rc"
