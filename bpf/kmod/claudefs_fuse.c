@@ -8,8 +8,8 @@
  * mounts pay nothing. The program runs in the context of the process that asks; what it answers wakes nobody, what it
  * passes on goes to the operation that was there before.
  *
- * The structures of fs/fuse are private. fuse_layout.h, made from the target kernel's BTF by layout.c, has their offsets; sizes
- * are checked once more against the running kernel where that is possible (7.x), elsewhere vermagic must do.
+ * The structures of fs/fuse are private. fuse_layout.h, made from the target kernel's BTF by layout.c, has their offsets;
+ * check_kernel.h keeps the module out of other kernels.
  *
  * Life of a hook: the table lies inside it, so it is freed when nobody can be between reading fiq->ops and the end of
  * our send_req: synchronize_rcu_tasks() waits for who has read it, and is in the program now. When
@@ -24,8 +24,14 @@
 #include <linux/fuse.h>
 #include <linux/module.h>
 
+#include "check_kernel.h"
 #include "claudefs_fuse.h"
 #include "fuse_layout.h"
+#include "have.h"
+
+#if !defined(HAVE_FD_EMPTY) || !defined(HAVE_MODULE_STRUCT_OPS)
+#error "claudefs modules: this kernel is too old or has no BPF JIT: install Linux 6.12 or later"
+#endif
 
 #define FIELD(p, s, m, t)	(*(t *)((char *)(p) + OFF_##s##__##m))
 #define HOOKS_MAX		256
@@ -150,12 +156,12 @@ static bool describe(struct kern_req *k, void *args)
 	k->r.name_len = k->r.arg = k->r.out_size = 0;
 	switch (k->r.opcode) {
 	case FUSE_LOOKUP:
-		/* 6.12: the name and its NUL; 7.x: nothing, the name, the NUL */
+		/* the name may follow an empty argument, and its NUL may be an argument of its own */
 		name_arg = in_size(args, 0) ? 0 : 1;
 		if (name_arg >= in_numargs)
 			return false;
-		k->r.name_len = in_size(args, name_arg) - (name_arg == 0);
 		k->name = in_value(args, name_arg);
+		k->r.name_len = strnlen(k->name, in_size(args, name_arg));
 		k->r.out_size = sizeof(struct fuse_entry_out);
 		break;
 	case FUSE_GETATTR:
@@ -222,40 +228,10 @@ static void send_req(struct fuse_iqueue *fiq, struct fuse_req *req)
 }
 
 /* ---- registering -------------------------------------------------------------------------------------------- */
-/* refuse to work on a kernel whose structures are not the ones we were built for */
-static int check_layout(struct btf *unused)
-{
-#ifdef HAVE_CHAN	/* bpf_find_btf_id() is not exported by 6.12 */
-	static const struct {
-		const char *name;
-		u32 size;
-	} built_for[] = {
-		{ "fuse_args", SZ_fuse_args }, { "fuse_in_arg", SZ_fuse_in_arg }, { "fuse_arg", SZ_fuse_arg },
-		{ "fuse_req", SZ_fuse_req }, { "fuse_iqueue", SZ_fuse_iqueue }, { "fuse_dev", SZ_fuse_dev },
-		{ "fuse_chan", SZ_top },
-	};
-	unsigned int i;
-
-	for (i = 0; i < ARRAY_SIZE(built_for); i++) {
-		struct btf *btf;
-		s32 id = bpf_find_btf_id(built_for[i].name, BTF_KIND_STRUCT, &btf);
-		const struct btf_type *t = id > 0 ? btf_type_by_id(btf, id) : NULL;
-
-		/* btf_put() is not exported; one reference on the kernel's own BTF, which is never freed, stays */
-		if (!t || t->size != built_for[i].size) {
-			pr_err("struct %s has %u bytes in this kernel, not %u: build the module for it\n", built_for[i].name,
-			       t ? t->size : 0, built_for[i].size);
-			return -EINVAL;
-		}
-	}
-#endif
-	return 0;
-}
-
 static int init_ops(struct btf *btf)
 {
 	own_btf = btf;
-	return check_layout(btf);
+	return 0;
 }
 
 static int check_member(const struct btf_type *t, const struct btf_member *member, const struct bpf_prog *prog)
@@ -296,7 +272,8 @@ static int reg(void *kdata, struct bpf_link *link)
 	if (fd_empty(f) || fd_file(f)->f_op != &fuse_dev_operations)
 		return -EBADF;
 	top = fd_file(f)->private_data;
-	top = top ? smp_load_acquire(&FIELD(top, fuse_dev, top, void *)) : NULL;
+	/* from 6.18, a device that is not mounted may hold a small number here too */
+	top = (unsigned long)top >= PAGE_SIZE ? smp_load_acquire(&FIELD(top, fuse_dev, top, void *)) : NULL;
 	if ((unsigned long)top < PAGE_SIZE)	/* not mounted yet, or no more: NULL and small numbers */
 		return -ENOTCONN;
 	h = kzalloc(sizeof(*h), GFP_KERNEL);
@@ -372,9 +349,15 @@ static struct bpf_struct_ops bpf_claudefs_fuse_ops = {
 
 static int __init claudefs_fuse_init(void)
 {
-	int err = register_btf_kfunc_id_set(BPF_PROG_TYPE_STRUCT_OPS, &cfs_kfunc_set);
+	int err = cfs_check_kernel() ?: cfs_check_fuse();
 
-	return err ?: register_bpf_struct_ops(&bpf_claudefs_fuse_ops, claudefs_fuse_ops);
+	err = err ?: register_btf_kfunc_id_set(BPF_PROG_TYPE_STRUCT_OPS, &cfs_kfunc_set);
+	err = err ?: register_bpf_struct_ops(&bpf_claudefs_fuse_ops, claudefs_fuse_ops);
+	if (!err && !own_btf) {	/* the kernel then registers nothing, and reports success */
+		pr_err(KBUILD_MODNAME ": built without BTF: rebuild it\n");
+		return -ENODATA;
+	}
+	return err;
 }
 
 /* a registered struct_ops holds the module: there is nothing left to take down */

@@ -12,6 +12,8 @@
 #include <linux/module.h>
 #include <linux/ptrace.h>
 
+#include "check_kernel.h"
+
 /* Calls in progress at once. The function does not sleep, so only preempted threads add up. */
 #define CALLS_MAX 1024
 
@@ -40,7 +42,7 @@ static struct kretprobe probe = {
 
 static int __init claudefs_nfsd_init(void)
 {
-	return register_kretprobe(&probe);
+	return cfs_check_kernel() ?: register_kretprobe(&probe);
 }
 
 static void __exit claudefs_nfsd_exit(void)
