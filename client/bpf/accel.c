@@ -10,6 +10,7 @@
  */
 #include "client/bpf/accel.h"
 
+#include "base/load_error.h"
 #include "base/log.h"
 #include "claudefs/bpf_shared.h"
 #include "client/bpf/bpf_maps.h"
@@ -187,23 +188,26 @@ void cfs_accel_destroy(struct cfs_accel *a)
 }
 
 /* ---- the tier ----------------------------------------------------------------------------------------------------- */
+/* false while another mount is still loading it: modprobe waits for that */
 static bool module_loaded(void)
 {
-	return !access("/sys/kernel/btf/" MODULE, R_OK);
+	FILE *f = fopen("/sys/module/" MODULE "/initstate", "re");
+	char state[8];
+	const bool live = f && fgets(state, sizeof(state), f) && !strcmp(state, "live\n");
+
+	if (f)
+		fclose(f);
+	return live;
 }
 
-static int tier_probe(const struct cfs_tier_env *env, char *why, size_t len)
+static int load_module(char *why, size_t len)
 {
-	(void)env;
-	if (cfs_baseline_forced()) {
-		snprintf(why, len, "needs Linux 6.12");
-		return -EOPNOTSUPP;
-	}
-	if (cfs_kmod_other_clock()) {
-		snprintf(why, len, "this is a time namespace, whose boot-time clock is not the kernel's");
-		return -EOPNOTSUPP;
-	}
-	return module_loaded() ? 0 : cfs_kmod_load(MODULE, true, why, len);
+	const int rc = module_loaded() ? 0 : cfs_kmod_load(MODULE, false, why, len);
+
+	if (rc || !access("/sys/kernel/btf/" MODULE, F_OK))
+		return rc;
+	cfs_explain_module(MODULE, -ENODATA, why, len);	/* an older module loads without BTF */
+	return -ENODATA;
 }
 
 /* the last line of libbpf's that is an error: usually the verifier's or the kernel's own words */
@@ -227,6 +231,7 @@ static int remember(enum libbpf_print_level level, const char *fmt, va_list ap)
 	return 0;
 }
 
+/* Without a client, the program gets maps of its own and no connection: the module then says -EBADF. */
 static int load(struct cfs_client *c, struct cfs_accel *a)
 {
 	struct bpf_map *ops, *gate;
@@ -241,17 +246,18 @@ static int load(struct cfs_client *c, struct cfs_accel *a)
 	a->skel = fuse_answer_bpf__open();
 	if (!a->skel)
 		return -errno;
-	a->skel->rodata->bpf_metadata_claudefs = *cfs_bpf_maps_mount(c->bpf->maps);
-	rc = cfs_bpf_maps_reuse(c->bpf->maps, a->skel->obj);
+	if (c)
+		a->skel->rodata->bpf_metadata_claudefs = *cfs_bpf_maps_mount(c->bpf->maps);
+	rc = c ? cfs_bpf_maps_reuse(c->bpf->maps, a->skel->obj) : 0;
 	gate = bpf_object__find_map_by_name(a->skel->obj, "claudefs_gate");
-	if (!rc)
+	if (!rc && c)
 		rc = bpf_map__reuse_fd(gate, c->bpf->gate_fd);
 	/* not by the skeleton's own members: an older bpftool leaves this kind out */
 	ops = bpf_object__find_map_by_name(a->skel->obj, "claudefs_answer");
 	init = ops ? bpf_map__initial_value(ops, &size) : NULL;
 	if (!init || size < sizeof(*init))
 		return rc ? rc : -EINVAL;
-	init->fuse_fd = c->fuse_fd;
+	init->fuse_fd = c ? c->fuse_fd : -1;
 	if (!rc)
 		rc = fuse_answer_bpf__load(a->skel);
 	if (rc)
@@ -269,27 +275,56 @@ static void unload(struct cfs_accel *a)
 	a->skel = NULL;
 }
 
-static int tier_start(struct cfs_client *c, char *why, size_t len)
+static int load_or_explain(struct cfs_client *c, struct cfs_accel *a, char *why, size_t len)
 {
-	struct cfs_accel *a = accel_of(c);
-	libbpf_print_fn_t old;
+	const libbpf_print_fn_t old = libbpf_set_print(remember);
 	int rc;
 
-	if (!a || c->bpf->gate_fd < 0) {
-		snprintf(why, len, "no BPF maps: %.120s", c->bpf->why[0] ? c->bpf->why : "not permitted");
-		return -EPERM;
-	}
-	if (!module_loaded()) {
-		rc = cfs_kmod_load(MODULE, false, why, len);
-		if (rc)
-			return rc;
-	}
-	old = libbpf_set_print(remember);
 	bpf_said[0] = 0;
 	rc = load(c, a);
 	libbpf_set_print(old);
+	if (!rc || (!c && rc == -EBADF))
+		return 0;
+	if (rc == -EPROTONOSUPPORT)
+		snprintf(why, len, "kernel module " MODULE " is from another version of ClaudeFS");
+	else if (!cfs_explain_bpf(rc, "6.12", why, len) && bpf_said[0])
+		snprintf(why, len, "%.150s", bpf_said);
+	return rc;
+}
+
+static int tier_probe(const struct cfs_tier_env *env, char *why, size_t len)
+{
+	struct cfs_accel trial = { 0 };
+	int rc;
+
+	if (cfs_baseline_forced()) {
+		snprintf(why, len, "needs Linux 6.12");
+		return -EOPNOTSUPP;
+	}
+	if (cfs_kmod_other_clock()) {
+		snprintf(why, len, "this is a time namespace, whose boot-time clock is not the kernel's");
+		return -EOPNOTSUPP;
+	}
+	rc = load_module(why, len);
+	if (rc || !env->no_start)
+		return rc;
+	rc = load_or_explain(NULL, &trial, why, len);
+	fuse_answer_bpf__destroy(trial.skel);
+	return rc;
+}
+
+static int tier_start(struct cfs_client *c, char *why, size_t len)
+{
+	struct cfs_accel *a = accel_of(c);
+	int rc;
+
+	if (!a || c->bpf->gate_fd < 0) {
+		if (!cfs_explain_privileges(why, len))
+			snprintf(why, len, "no BPF maps: %.120s", c->bpf->why[0] ? c->bpf->why : "not permitted");
+		return -EPERM;
+	}
+	rc = load_or_explain(c, a, why, len);
 	if (rc) {
-		snprintf(why, len, "%.150s", bpf_said[0] ? bpf_said : strerror(-rc));
 		unload(a);
 		return rc;
 	}

@@ -524,7 +524,8 @@ given address, only if that server requires TLS. *status*, *health*, *top*, *mem
 *doctor*
 	Probes the running kernel and lists its features, which of them are used, and why the others
 	are not. This includes RDMA devices, kTLS, MPTCP, zero-copy send and receive, busy polling and
-	device-memory TCP. Exits 1 if a required feature is missing.
+	device-memory TCP. Exits 1 if a required feature is missing. It needs root to try the fast
+	paths, and loads the installed ClaudeFS kernel modules, as a mount does.
 
 	If _FILE_ (default /etc/claudefs/claudefsd.conf) has an [s3] section, it also tries the
 	bucket, as *claudefsd --check-config* does.

@@ -6,6 +6,9 @@
 #include "cmd.h"
 
 #include "base/escape.h"
+#include "base/load_error.h"
+#include "client/bpf/bpf_maps.h"
+#include "client/bpf/kmod.h"
 #include "client/mount/fuse_probe.h"
 #include "client/mount/fuseblk.h"
 #include "client/mount/observe.h"
@@ -27,7 +30,7 @@
 #include "server/offline/offline.h"
 
 #define TEXT_MAX 224
-#define LINES_MAX 25
+#define LINES_MAX 27
 #define DEFAULT_CONFIG "/etc/claudefs/claudefsd.conf"
 #define FEATURE_COLUMNS 19	/* with USED and the gaps, the three make 100 */
 #define KERNEL_COLUMNS 26
@@ -91,12 +94,29 @@ static const char *remedy(const char *why)
 		{ "enable_uring=N", " (echo Y | tee /sys/module/fuse/parameters/enable_uring)" },
 		{ "claudefs_gate is not loaded", " (modprobe claudefs_gate)" },
 		{ "claudefs_fuse is not loaded", " (modprobe claudefs_fuse)" },
+		{ "is not installed", " (install claudefs-fuse-dkms and the kernel's headers)" },
+		{ "was built", " (dkms build --force claudefs-fuse/1, then dkms install --force)" },
+		{ "enrolled key", " (enroll DKMS's key with mokutil --import)" },
 	};
 
 	for (size_t i = 0; i < CFS_ARRAY_SIZE(remedies); i++)
 		if (strstr(why, remedies[i].reason))
 			return remedies[i].command;
 	return "";
+}
+
+/* @missing: why there is no passthrough at all, or NULL */
+static void check_gate(struct report *r, const char *missing)
+{
+	char why[TEXT_MAX] = "this is a time namespace";
+	const int fd = missing || cfs_kmod_other_clock() ? -1 : cfs_kmod_open_gate(why, sizeof(why));
+	const char *says = fd >= 0 ? "yes" : missing ?: why;
+	struct line *l = add(r, "gate", fd >= 0, "");
+
+	snprintf(l->kernel, TEXT_MAX, "%s", says);
+	snprintf(l->note, TEXT_MAX, "passthrough for ordinary files%s", remedy(says));
+	if (fd >= 0)
+		close(fd);
 }
 
 static void check_fuse(struct report *r)
@@ -124,10 +144,14 @@ static void check_fuse(struct report *r)
 		char feature[24], why[TEXT_MAX] = "";
 		int rc = p.err ? -p.err : cfs_tier_probe(cfs_all_tiers[i], &p.env, why, sizeof(why));
 
+		if (!rc && i == CFS_TIER_PASSTHROUGH && cfs_explain_privileges(why, sizeof(why)))
+			rc = -EPERM;
 		snprintf(feature, sizeof(feature), "tier %s", cfs_tier_name(i));
 		l = add(r, feature, !rc, "");
 		snprintf(l->note, TEXT_MAX, "%s%s", gives, remedy(why));
 		snprintf(l->kernel, TEXT_MAX, "%s", p.err ? "not known" : why[0] ? why : rc ? strerror(-rc) : "yes");
+		if (i == CFS_TIER_PASSTHROUGH)
+			check_gate(r, rc ? l->kernel : NULL);
 	}
 }
 
@@ -146,9 +170,24 @@ static void check_observe(struct report *r)
 	char why[TEXT_MAX] = "";
 	int rc = cfs_observe_probe(why, sizeof(why));
 	struct line *l = add(r, "bpf observing", !rc, rc ? "top and trace show the client's own view" :
-			     why[0] ? "the kernel's view in top and trace" : "tables in the BPF file system, the kernel's view in top and trace");
+			     "the kernel's view in top and trace");
 
-	snprintf(l->kernel, TEXT_MAX, "%s", why[0] ? why : "yes");
+	if (!rc)
+		snprintf(l->kernel, TEXT_MAX, "yes");
+	else if (rc == -EOPNOTSUPP || !cfs_explain_bpf(rc, "6.12", l->kernel, TEXT_MAX))
+		snprintf(l->kernel, TEXT_MAX, "%s", why);
+}
+
+static void check_tables(struct report *r)
+{
+	struct cfs_bpf_maps *maps = NULL;
+	char why[TEXT_MAX] = "";
+	const bool used = !cfs_bpf_maps_create(NULL, 0, &maps, why, sizeof(why)) && !why[0];
+	struct line *l = add(r, "bpf tables", used, "a mount's tables in the BPF file system");
+
+	cfs_bpf_maps_destroy(maps);
+	if (used || !cfs_explain_privileges(l->kernel, TEXT_MAX))
+		snprintf(l->kernel, TEXT_MAX, "%s", used ? "yes" : why);
 }
 
 static void check_io_uring(struct report *r)
@@ -171,17 +210,23 @@ static void check_io_uring(struct report *r)
 	snprintf(l->kernel, TEXT_MAX, "%s", !rc ? "yes, deferred task work" : plain ? "yes, older" : strerror(-rc));
 }
 
-static void check_rest(struct report *r)
+static void check_sched(struct report *r)
 {
-	struct line *l;
-	char word[128] = "";
-	bool have, at_work;
+	char why[TEXT_MAX] = "";
+	const bool possible = !cfs_explain_privileges(why, sizeof(why)) && cfs_sched_possible(why, sizeof(why));
+	const bool at_work = strstr(why, "claudefs_meta");
+	struct line *l = add(r, "sched_ext", possible || at_work,
+			     "only with claudefsd --sched ext, for dedicated servers: it schedules the whole machine, "
+			     "metadata first");
 
-	have = cfs_sched_possible(word, sizeof(word));
-	at_work = strstr(word, "claudefs_meta");
-	l = add(r, "sched_ext", have || at_work, have || at_work ? "claudefsd --sched: metadata goes before bulk work" : word);
-	snprintf(l->kernel, TEXT_MAX, "%s", at_work ? "yes, at work" : have ? "yes" : "no");
-	have = dir_has("/dev", "ng");
+	snprintf(l->kernel, TEXT_MAX, "%s", at_work ? "yes, at work" : possible ? "yes" : why);
+}
+
+static void check_nvme(struct report *r)
+{
+	const bool have = dir_has("/dev", "ng");
+	struct line *l;
+
 	l = add(r, "nvme passthrough", have, have ? "NVMe passthrough commands: claudefs device ls" :
 		"needs an NVMe drive and its driver (modprobe nvme)");
 	snprintf(l->kernel, TEXT_MAX, "%s", have ? "generic devices present" : "no /dev/ng*");
@@ -339,6 +384,7 @@ int cmd_doctor(int argc, char **argv)
 		}
 		fputs("Usage: claudefs doctor [--config FILE] [--json]\nChecks this machine's kernel features. "
 		      "Exits 1 if something needed is missing.\n"
+		      "As root it loads the installed ClaudeFS kernel modules, as a mount does.\n"
 		      "  --config FILE  also try its [s3] section (default: " DEFAULT_CONFIG ")\n", c == 'h' ? stdout : stderr);
 		return c == 'h' ? CMD_OK : CMD_USAGE;
 	}
@@ -346,8 +392,10 @@ int cmd_doctor(int argc, char **argv)
 	check_fuse(&r);
 	check_syncfs(&r);
 	check_observe(&r);
+	check_tables(&r);
 	check_io_uring(&r);
-	check_rest(&r);
+	check_sched(&r);
+	check_nvme(&r);
 	check_network(&r);
 	check_s3(&r, config);
 	for (unsigned i = 0; i < r.n; i++)
