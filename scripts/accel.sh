@@ -11,20 +11,39 @@ declare -A module_error=()
 
 module_loaded() { [ -d "/sys/module/$1" ]; }
 
-# Builds both modules into build/kmod/KERNEL, or prints why it cannot.
+# Builds the modules into build/kmod/KERNEL, or prints why it cannot.
 build_modules() { # KERNEL
-	local out=build/kmod/$1 headers=/lib/modules/$1/build log=$UP/kmod.log sources
+	local out=build/kmod/$1 headers=/lib/modules/$1/build log=$UP/kmod.log sources cause
 	if [[ $1 =~ ^[0-9.]+\+deb13-amd64$ ]] && scripts/kmod.sh "$1" >"$log" 2>&1; then
 		return 0
 	elif [ -d "$headers" ]; then
 		read -ra sources < <(MAKEFLAGS='' make -s --no-print-directory -C bpf/kmod sources)
-		mkdir -p "$out" && cp -p "${sources[@]/#/bpf/kmod/}" "$out" &&
-			MAKEFLAGS='' timeout 900 make -C "$out" KDIR="$headers" >>"$log" 2>&1 && return 0
+		mkdir -p "$out" && rm -f "$out"/*.[ch] && cp -p "${sources[@]/#/bpf/kmod/}" "$out" &&
+			MAKEFLAGS='' timeout 900 make -C "$out" KDIR="$headers" >"$log" 2>&1 && return 0
 	elif [ ! -e "$log" ]; then
 		echo "the headers of kernel $1 are not installed"
 		return 1
 	fi
-	echo "the build failed, see ${log#"$PWD/"}"
+	cause=$(sed -n '/claudefs modules: /{s/.*claudefs modules: //; s/"$//; p; q}' "$log")
+	echo "${cause:-the build failed, see ${log#"$PWD/"}}"
+	return 1
+}
+
+# Loads a module that was built here, or prints why the kernel refuses it.
+insert_module() { # FILE
+	local error lockdown
+	error=$(LC_ALL=C insmod "$1" 2>&1) && return 0
+	lockdown=$(grep -osE '\[(integrity|confidentiality)\]' /sys/kernel/security/lockdown | tr -d '[]')
+	case $error:$lockdown in
+	*'Key was rejected'* | *'Required key'* | *'not permitted:'?*)
+		echo "this kernel loads only signed modules (Secure Boot or lockdown${lockdown:+ in $lockdown mode}):" \
+			"install claudefs-fuse-dkms and enroll its key"
+		;;
+	*'Invalid module format'* | *'Invalid parameters'* | *'Unknown symbol'*)
+		echo "it was built for another build of this kernel: boot the installed one"
+		;;
+	*) echo "$error" ;;
+	esac
 	return 1
 }
 
@@ -34,9 +53,13 @@ load_module() { # NAME
 	kernel=$(uname -r)
 	if [ ! -e /proc/modules ]; then
 		echo "this kernel cannot load modules"
-	elif ! printf '6.12\n%s\n' "$kernel" | sort -VC; then
-		echo "it needs Linux 6.12 or later"
-	elif modprobe -q "$1" || { build_modules "$kernel" && insmod "build/kmod/$kernel/$1.ko"; }; then
+	elif modprobe -q "$1"; then
+		return 0
+	elif [ ! -e /sys/kernel/btf/vmlinux ]; then
+		echo "this kernel has no BTF (/sys/kernel/btf/vmlinux)"
+	elif ! grep -qsaw send_interrupt /sys/kernel/btf/{vmlinux,fuse}; then # in struct fuse_iqueue_ops
+		echo "this kernel is too old: it needs the FUSE of Linux 6.12"
+	elif build_modules "$kernel" && insert_module "build/kmod/$kernel/$1.ko"; then
 		return 0
 	fi
 	return 1

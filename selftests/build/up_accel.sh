@@ -8,9 +8,10 @@
 . "$T_TOP/selftests/lib/cluster.sh"
 cluster_need
 
-# The gate must not load modules into the host: it claims a kernel that is too old for them.
+# The gate must not load modules into the host: it claims a kernel that has neither modules nor headers.
+mkdir shim && printf '%s\n' '#!/bin/sh' 'echo 2.6-none' >shim/uname && chmod +x shim/uname
 export UP=$T_DIR/up MNT=$T_DIR/mnt BIN=$T_BIN PORT=19512
-up() { ACCEL=$1 setarch --uname-2.6 "$T_TOP/scripts/up.sh" 2>&1; }
+up() { ACCEL=$1 PATH=$T_DIR/shim:$PATH setarch --uname-2.6 "$T_TOP/scripts/up.sh" 2>&1; }
 down() { "$T_TOP/scripts/down.sh" 2>&1; }
 cleanup down
 
