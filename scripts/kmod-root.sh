@@ -57,7 +57,11 @@ if ! complete; then
 fi
 [ -z "$want" ] || add "$want"
 say "fetching a compiler and headers of ${headers[*]}"
-for release in "${headers[@]}"; do packages+=("linux-headers-$release"); done
+# With the boot image, as on a machine that builds with DKMS. Older headers depend on it.
+for release in "${headers[@]}"; do
+	packages+=("linux-headers-$release")
+	! apt-cache "${own[@]}" show "linux-binary-$release" >/dev/null 2>&1 || packages+=("linux-binary-$release")
+done
 timeout 900 apt-get "${own[@]}" install -y -d --no-install-recommends "${packages[@]}" >"$work/apt.log" 2>&1 </dev/null ||
 	{ tail -n 5 "$work/apt.log" >&2; die "could not fetch the packages, see $work/apt.log"; }
 

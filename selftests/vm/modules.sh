@@ -21,7 +21,7 @@ mount -t overlay -o "lowerdir=$T_TOP/build/kmod/root,upperdir=$T_DIR/upper,workd
 	{ not_ok "the build root can be changed"; exit 1; }
 cleanup umount -l "$T_DIR/root"
 mkdir -p root/{boot,shim,sys/kernel/btf}
-rm -f root/boot/vmlinuz-*
+mv "$(find root/boot root/usr/lib/modules -type f -path "*$release*" -name 'vmlinuz*')" vmlinuz
 objcopy --dump-section .BTF=right.btf "root$headers/vmlinux" unused && rm "root$headers/vmlinux"
 
 copy_sources() { mkdir "root/src/$1" && cp "$T_TOP"/bpf/kmod/* "root/src/$1"; }
@@ -57,7 +57,7 @@ mkdir -p root/usr/lib/debug/boot && cp "$vm/7/vmlinux" "root/usr/lib/debug/boot/
 finds "a debug package"
 rm -r root/usr/lib/debug/boot
 
-cp "$(find "$vm/7/" -name 'vmlinuz*' -type f)" "$image"
+cp vmlinuz "$image"
 for tool in bpftool pahole; do
 	shim $tool 'exit 127'
 	stops "without $tool" "install $tool"
