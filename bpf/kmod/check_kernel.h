@@ -51,11 +51,13 @@ static inline int cfs_check_btf(const char *path, size_t bytes, u32 built_for)
 	const int err = cfs_cksum_file(path, bytes, &cksum);
 
 	if (err) {
-		pr_err(KBUILD_MODNAME ": cannot read %s to identify the kernel: error %d\n", path, err);
+		pr_err(KBUILD_MODNAME ": cannot read %s to identify the kernel: error %d\n", path,
+		       err);
 		return -EIO;
 	}
 	if (cksum != built_for) {
-		pr_err(KBUILD_MODNAME ": built for another kernel (%s differs): rebuild it\n", path);
+		pr_err(KBUILD_MODNAME ": built for another kernel (%s differs): rebuild it\n",
+		       path);
 		return -ENOEXEC;
 	}
 	return 0;

@@ -31,7 +31,7 @@ unload() { [ ! -d "/sys/module/$1" ] || wait_for 30 rmmod "$1"; }
 # depmod sees only our modules and FUSE: all of them take minutes.
 install_modules() { # DIR
 	local dir=lib/modules/$release
-	unload claudefs_fuse && unload claudefs_gate || not_ok "the previous modules can be unloaded"
+	{ unload claudefs_fuse && unload claudefs_gate; } || not_ok "the previous modules can be unloaded"
 	mkdir -p "/$dir/updates" "index/$dir/updates"
 	cp "$1"/*.ko "/$dir/updates" && cp "$1"/*.ko "index/$dir/updates"
 	[ ! -d "/$dir/kernel/fs/fuse" ] || cp -r --parents "/$dir/kernel/fs/fuse" index
