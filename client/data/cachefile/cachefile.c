@@ -611,7 +611,12 @@ void cfs_cachefile_drop(struct cfs_cachestore *s, struct cfs_cachefile *cf)
 	cf->n_far = 0;
 	cfs_cachefile_shrunk(s, cf, 0);
 	if (cf->kept) {
-		(void)!ftruncate(cf->fd, 0);	/* else its bytes are anything, which is as good */
+		/*
+		 * Truncation would also discard the pages that programs have changed in private mappings, such as their
+		 * own data segments. Up to a block boundary, or the last block is only zeroed.
+		 */
+		(void)!fallocate(cf->fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, 0,
+				 (off_t)cfs_align_up(actual_length(cf), s->block_bytes));
 		return;
 	}
 	pthread_mutex_lock(&s->lock);
