@@ -15,6 +15,10 @@ ifdef obj # ---- read by Kbuild ------------------------------------------------
 # For example: compiles-FOO_FLAGS := linux/fs.h linux/foo.h; foo((struct file *)NULL, 0);
 # The compiler's messages are in generated/have-NAME.log.
 compiles-FD_EMPTY := linux/file.h; struct fd f = fdget(0); (void)fd_empty(f);
+compiles-BACKING_CTX_USER_FILE := linux/backing-file.h; (void)sizeof(((struct backing_file_ctx *)0)->user_file);
+compiles-BACKING_FILE_OPEN_USER_FILE := linux/backing-file.h; backing_file_open((struct file *)0, 0, NULL, NULL);
+compiles-HRTIMER_SETUP := linux/hrtimer.h; (void)hrtimer_setup;
+compiles-MMAP_PREPARE := linux/fs.h; (void)sizeof(((struct file_operations *)0)->mmap_prepare);
 exported-MODULE_STRUCT_OPS := __register_bpf_struct_ops
 
 obj-m := claudefs_fuse.o claudefs_gate.o claudefs_nfsd.o
@@ -39,7 +43,7 @@ $(call probes,exported): $(obj)/generated/have-%.h: $(probe_inputs)
 $(obj)/generated/have.h: $(call probes,compiles) $(call probes,exported)
 	@cat $^ >$@
 
-$(addprefix $(obj)/,claudefs_fuse.o claudefs_nfsd.o $(or $(claudefs_gate-y),claudefs_gate.o)): \
+$(addprefix $(obj)/,claudefs_fuse.o claudefs_nfsd.o $(claudefs_gate-y)): \
 	$(obj)/generated/have.h
 
 else # ---- read by the user's make -----------------------------------------------------------------

@@ -12,7 +12,7 @@
 #include <linux/types.h>
 
 /* raised with every change of what is below; CFS_GATE_ABI says the module's */
-#define CFS_GATE_ABI_NOW	3
+#define CFS_GATE_ABI_NOW	4
 #define CFS_GATE_DEVICE		"/dev/claudefs_gate"
 #define CFS_GATE_GATES_MAX	65536u	/* of one open device */
 
@@ -21,10 +21,10 @@ enum cfs_gate_mode { CFS_GATE_SHUT = 0, CFS_GATE_READ, CFS_GATE_WRITE };
 
 /* what read(2) on the device gives, one or more at a time; it waits for the first, O_NONBLOCK: EAGAIN */
 #define CFS_GATE_WANT_READ	1u	/* somebody waits to read */
-#define CFS_GATE_WANT_WRITE	2u	/* or to write: also when `budget` bytes were written and not taken */
+#define CFS_GATE_WANT_WRITE	2u	/* or to write: also when `budget` bytes or CFS_GATE_WRITTEN_MAX ranges were written and not taken */
 #define CFS_GATE_WRITTEN	4u	/* the first bytes since CFS_GATE_TAKE or CFS_GATE_CLOSE were written */
 #define CFS_GATE_SYNC		8u	/* a write with O_SYNC or RWF_DSYNC waits for CFS_GATE_SYNCED */
-#define CFS_GATE_UNMAPPED	16u	/* the last mapping is gone */
+#define CFS_GATE_UNMAPPED	16u	/* the last detached mapping is gone; see CFS_GATE_MAPPINGS */
 #define CFS_GATE_STORED		32u	/* as CFS_GATE_WRITTEN, by way of a mapping: FUSE knows of no new mtime */
 struct cfs_gate_event {
 	__u64 cookie;
@@ -44,14 +44,16 @@ struct cfs_gate_open {
 	__u64 budget;		/* bytes, counted as often as written, beyond which writes wait; 0: none */
 };
 
-/* what was written since the last time. Ranges are in order and apart; they may cover a little more than was written */
-#define CFS_GATE_RANGES_MAX	128u
+/* what was written since the last time. Ranges are in order, apart and exact; a store covers its page */
+#define CFS_GATE_RANGES_MAX	128u	/* in one call */
+#define CFS_GATE_WRITTEN_MAX	16384u	/* writers wait at so many; those that are inside may add one each */
 struct cfs_gate_range {
 	__u64 off, end;
 };
 struct cfs_gate_taken {
 	__u32 n;
-	__u32 kill;		/* a writer had no CAP_FSETID: suid, sgid and capabilities end */
+	__u16 more;		/* further ranges follow: CFS_GATE_MORE */
+	__u16 kill;		/* a writer had no CAP_FSETID: suid, sgid and capabilities end */
 	__u64 size;		/* of the real file */
 	__u64 mtime;		/* real-time clock, of the last write or first store into a page; 0: none */
 	__u64 sync;		/* what CFS_GATE_SYNC asked for, see CFS_GATE_SYNCED */
@@ -60,7 +62,7 @@ struct cfs_gate_taken {
 
 /*
  * The window of a gate: the ranges in which the real file's content is right, in order and apart. I/O elsewhere waits as at a shut
- * gate. A read or write needs its first CFS_GATE_SPAN bytes in the window, a fault the aligned PMD_SIZE bytes around it. Changing
+ * gate. A read or write needs its first CFS_GATE_SPAN bytes in the window, a fault as many aligned bytes around it. Changing
  * the window unmaps nothing: shut the gate before content becomes wrong. A new gate's window is the whole file.
  */
 #define CFS_GATE_SPAN		(1u << 20)
@@ -88,8 +90,10 @@ struct cfs_gate_synced {
 #define CFS_GATE_TAKE		_IOR(CFS_GATE_IOC, 5, struct cfs_gate_taken)	/* the same, and stays open */
 #define CFS_GATE_SYNCED		_IOW(CFS_GATE_IOC, 6, struct cfs_gate_synced)
 #define CFS_GATE_FAIL		_IOW(CFS_GATE_IOC, 7, __s32)	/* -errno for who waits now: it cannot be opened */
-#define CFS_GATE_MAPPINGS	_IOR(CFS_GATE_IOC, 8, __u32)	/* how many there are; not 0: CFS_GATE_UNMAPPED will come */
+/* how many mappings are detached: they hold no open file of FUSE's, as those of execve(2). Not 0: CFS_GATE_UNMAPPED will come */
+#define CFS_GATE_MAPPINGS	_IOR(CFS_GATE_IOC, 8, __u32)
 #define CFS_GATE_WINDOW		_IOW(CFS_GATE_IOC, 9, struct cfs_gate_ranges)
 #define CFS_GATE_WANTED		_IOR(CFS_GATE_IOC, 10, struct cfs_gate_ranges)	/* the ranges of those who wait, oldest first */
+#define CFS_GATE_MORE		_IOR(CFS_GATE_IOC, 11, struct cfs_gate_taken)	/* the next ranges of the last taking, and nothing else */
 
 #endif

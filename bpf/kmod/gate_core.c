@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * claudefs_gate.c - backing files that can be taken back. claudefs_gate.h is the contract.
+ * gate_core.c - backing files that can be taken back. claudefs_gate.h is the contract.
  *
  * FUSE passthrough leaves reads, writes and mappings to a backing file that nobody can take back. So the client gives FUSE
  * a gate: an inode of a pseudo file system of ours, whose operations go through to the real file while the gate is open.
@@ -11,21 +11,13 @@
  * mapping of B, another host may wait the other way round, and neither gate could be shut. Who finds the gate shut
  * holds nothing of ours, nor an mmap lock if the fault may be retried; it tells the client, and waits killably.
  *
- * Mappings are of the real file, with our vm_ops around its own: map_pages and the handlers of faults run inside. Shutting then
- * zaps all page table entries of the real file. A handler returns a locked folio, and the entry is made by its caller, outside:
- * the zap could come before it. So each folio that a handler has returned since the last time (gate->faulted bounds them) is
- * locked once, after the mode was changed and before the zap. The caller makes the entry under the folio's lock, or finds that the
- * folio was truncated and makes none, so after we had the lock the entry is there to be zapped, or will never be; a private copy is
- * made under that lock, too. map_pages makes its entries inside. No new handler gets inside meanwhile, and nobody who holds a folio's
- * lock waits to get inside. Nothing else makes entries: VM_MIXEDMAP keeps khugepaged away, fork copies under the page table's
- * lock with the child already in the interval tree, where the zap finds parent and child in that order.
+ * Mappings (gate_mmap.c) get their page table entries inside, so shutting can remove them all. Stores are learned from the first one
+ * into each page. Taking what was written zaps the entries of these pages with nobody inside: a store before the zap is part of what
+ * is taken, one after it faults, and is recorded anew.
  * What is still pinned (I/O to or from a mapped page, under way) is not waited for, as nowhere in the kernel.
  *
- * Stores are learned from page_mkwrite, the first one into each folio. Taking what was written zaps the entries of these
- * folios with nobody inside: a store before the zap is part of what is taken, one after it faults, and is recorded anew.
- *
  * The window. The real file may hold only a part of the content. Being in the window is one more condition for getting inside; it
- * changes with nobody inside. A fault needs a whole PMD_SIZE, because the kernel may map all of a large folio.
+ * changes with nobody inside.
  *
  * The deadline. It is compared inside; a reader compares it once more when it has read, which is the comparison that counts (see
  * may_try()). A timer zaps what is mapped.
@@ -35,7 +27,6 @@
  *
  * Life: a mapping holds the gate's file, a file its inode, and that the module and the device's set.
  */
-#include <linux/backing-file.h>
 #include <linux/capability.h>
 #include <linux/cred.h>
 #include <linux/file.h>
@@ -52,10 +43,10 @@
 #include <linux/rcupdate.h>
 #include <linux/splice.h>
 #include <linux/uio.h>
-#include <linux/version.h>
 #include <linux/wait.h>
 
-#include "claudefs_gate.h"
+#include "check_kernel.h"
+#include "gate_i.h"
 
 #define GATE_MAGIC	0x63667367
 #define SERVE_MS	10	/* who waited while it was shut is let in before it is shut again, if this is enough; */
@@ -85,46 +76,9 @@ struct gate_set {
 	wait_queue_head_t ev_wait;
 };
 
-struct gate {
-	struct inode inode;
-	struct gate_set *set;
-	struct list_head link;		/* set->lock */
-	u64 cookie;
-	struct path real_path;
-	struct address_space *mapping;	/* the real file's */
-	const struct cred *cred;	/* of who made it: the real file is opened with it */
-	struct rw_semaphore sem;	/* held for reading: inside */
-	unsigned int mode;		/* enum cfs_gate_mode; written under sem */
-	u64 budget;
-	wait_queue_head_t wait;		/* for mode, deadline, budget, synced */
-	atomic_t waiting[CFS_GATE_WRITE + 1];
-	atomic_t retrying[CFS_GATE_WRITE + 1];	/* 1: a fault that had waited is about to come again */
-	unsigned int unserved;		/* shut so often in a row before who waited was let in */
-	unsigned int fails;
-	int fail_err;
-	unsigned long fail_jiffies;
-	atomic_t maps;
-	u32 ev;				/* to be told */
-	struct list_head ev_link;
-	spinlock_t lock;		/* all below */
-	struct cfs_gate_ranges window;	/* written under sem, too */
-	struct list_head waiters;
-	u64 written;			/* bytes since they were taken */
-	struct cfs_gate_taken taken;
-	pgoff_t fault_from, fault_to;	/* folios that handlers have returned: [from, to) */
-	pgoff_t store_from, store_to;	/* of those, for stores */
-	u64 synced;
-	int sync_err;
-};
-
 static struct vfsmount *mnt;
 static struct kmem_cache *gate_cache;
 static const struct file_operations gate_fops;
-
-static struct gate *gate_of(const struct inode *inode)
-{
-	return container_of(inode, struct gate, inode);
-}
 
 static void set_put(struct gate_set *set)
 {
@@ -138,7 +92,7 @@ static struct file *real_open(const struct gate *g, unsigned int flags)
 }
 
 /* ---- what the client is told ----------------------------------------------------------------------------- */
-static void tell(struct gate *g, u32 what)
+void cfs_gate_tell(struct gate *g, u32 what)
 {
 	struct gate_set *set = g->set;
 
@@ -160,7 +114,8 @@ static bool set_alive(const struct gate_set *set)
 
 static bool budget_left(const struct gate *g)
 {
-	return !READ_ONCE(g->budget) || READ_ONCE(g->written) < READ_ONCE(g->budget);
+	return READ_ONCE(g->ranges.n_recent) < CFS_GATE_WRITTEN_MAX &&
+	       (!READ_ONCE(g->budget) || READ_ONCE(g->written) < READ_ONCE(g->budget));
 }
 
 static bool may_enter(struct gate *g, unsigned int mode)
@@ -231,20 +186,19 @@ static struct cfs_gate_range io_span(u64 pos, size_t len)
 	return (struct cfs_gate_range){ pos, pos + min_t(size_t, len, CFS_GATE_SPAN) };
 }
 
-static struct cfs_gate_range page_span(pgoff_t first, pgoff_t last)
+static struct cfs_gate_range page_span(pgoff_t index)
 {
-	return (struct cfs_gate_range){ round_down((u64)first << PAGE_SHIFT, PMD_SIZE),
-					round_down((u64)last << PAGE_SHIFT, PMD_SIZE) + PMD_SIZE };
+	return io_span(round_down((u64)index << PAGE_SHIFT, CFS_GATE_SPAN), CFS_GATE_SPAN);
 }
 
-static void leave(struct gate *g)
+void cfs_gate_leave(struct gate *g)
 {
 	up_read(&g->sem);
 }
 
 static void want(struct gate *g, unsigned int mode)
 {
-	tell(g, mode == CFS_GATE_WRITE ? CFS_GATE_WANT_WRITE : CFS_GATE_WANT_READ);
+	cfs_gate_tell(g, mode == CFS_GATE_WRITE ? CFS_GATE_WANT_WRITE : CFS_GATE_WANT_READ);
 }
 
 /* who had waited is in, or will not come in */
@@ -324,47 +278,20 @@ static int enter(struct gate *g, unsigned int mode, struct cfs_gate_range span, 
 }
 
 /* ---- what was written ----------------------------------------------------------------------------------------- */
-/* into the ordered set of ranges; when that is full, the gap that costs least is closed */
-static void range_add(struct cfs_gate_taken *t, u64 off, u64 end)
-{
-	struct cfs_gate_range *r = t->range;
-	u32 i, k;
-
-	for (i = 0; i < t->n && r[i].end < off; i++)
-		;
-	for (k = i; k < t->n && r[k].off <= end; k++) {	/* [i, k) are one with it */
-		off = min(off, r[k].off);
-		end = max(end, r[k].end);
-	}
-	if (k == i && t->n == CFS_GATE_RANGES_MAX) {
-		if (i < t->n && (!i || r[i].off - end <= off - r[i - 1].end)) {
-			r[i].off = off;
-			return;
-		}
-		r[i - 1].end = end;
-		return;
-	}
-	memmove(&r[i + 1], &r[k], (t->n - k) * sizeof(*r));
-	t->n = t->n - (k - i) + 1;
-	r[i] = (struct cfs_gate_range){ off, end };
-}
-
-/* inside, or the folio that was stored to is locked */
-static void record(struct gate *g, u64 off, u64 end)
+void cfs_gate_record(struct gate *g, u64 off, u64 end, u64 charge)
 {
 	const struct cred *cred = current_real_cred();
 	/* as capable(): the root of a user namespace has no such privilege */
-	bool kill = cred->user_ns != &init_user_ns || !cap_raised(cred->cap_effective, CAP_FSETID), first;
+	bool kill = cred->user_ns != &init_user_ns || !cap_raised(cred->cap_effective, CAP_FSETID);
+	bool first = cfs_gate_ranges_add(&g->ranges, off, end);
 
 	spin_lock(&g->lock);
-	first = !g->taken.n;
-	range_add(&g->taken, off, end);
-	WRITE_ONCE(g->written, g->written + (end - off));
-	g->taken.mtime = ktime_get_real_ns();
-	g->taken.kill |= kill;
+	WRITE_ONCE(g->written, g->written + charge);
+	g->mtime = ktime_get_real_ns();
+	g->kill |= kill;
 	spin_unlock(&g->lock);
 	if (first)
-		tell(g, CFS_GATE_WRITTEN);
+		cfs_gate_tell(g, CFS_GATE_WRITTEN);
 }
 
 /* ---- read and write ----------------------------------------------------------------------------------------------- */
@@ -388,6 +315,7 @@ static ssize_t gate_read_iter(struct kiocb *iocb, struct iov_iter *to)
 
 	while (iov_iter_count(to)) {
 		size_t want = iov_iter_count(to), piece;
+		loff_t left;
 
 		n = enter(g, CFS_GATE_READ, io_span(iocb->ki_pos, want), nowait, !late);
 		if (n)
@@ -404,13 +332,13 @@ static ssize_t gate_read_iter(struct kiocb *iocb, struct iov_iter *to)
 		late = n >= 0 && !set_alive(g->set);
 		if (late) {
 			iov_iter_revert(to, n);
-			leave(g);
+			cfs_gate_leave(g);
 			if (!nowait)
 				continue;
 			n = -EAGAIN;
 			break;
 		}
-		leave(g);
+		cfs_gate_leave(g);
 		if (n > 0) {
 			iocb->ki_pos = k.ki_pos;
 			done += n;
@@ -420,9 +348,11 @@ static ssize_t gate_read_iter(struct kiocb *iocb, struct iov_iter *to)
 		if (!n || (n < 0 && n != -EFAULT) || !user_backed_iter(to) || nowait)
 			break;
 		/* the end of the file, or a page of the buffer that is not there */
-		if (n > 0 && k.ki_pos >= i_size_read(g->mapping->host))
+		left = i_size_read(g->mapping->host) - iocb->ki_pos;
+		if (left <= 0)
 			break;
-		want = min_t(size_t, iov_iter_count(to), SZ_1M);
+		/* no more than will be filled: the buffer may be a mapping, which this makes dirty */
+		want = min_t(u64, iov_iter_count(to), min_t(u64, left, SZ_1M));
 		if (fault_in_iov_iter_writeable(to, want) == want) {
 			n = -EFAULT;
 			break;
@@ -432,15 +362,15 @@ static ssize_t gate_read_iter(struct kiocb *iocb, struct iov_iter *to)
 }
 
 /* a write that is to be durable when it returns: the client makes it so */
-static int wait_synced(struct gate *g)
+int cfs_gate_wait_synced(struct gate *g)
 {
 	u64 mine;
 	int err;
 
 	spin_lock(&g->lock);
-	mine = ++g->taken.sync;
+	mine = ++g->sync;
 	spin_unlock(&g->lock);
-	tell(g, CFS_GATE_SYNC);
+	cfs_gate_tell(g, CFS_GATE_SYNC);
 	err = wait_event_killable(g->wait, READ_ONCE(g->synced) >= mine || READ_ONCE(g->set->dead));
 	if (err)
 		return -EINTR;
@@ -499,10 +429,10 @@ static ssize_t gate_write_iter(struct kiocb *iocb, struct iov_iter *from)
 			pagefault_enable();
 		iov_iter_reexpand(from, iov_iter_count(from) + (want - piece));
 		if (n > 0)
-			record(g, k.ki_pos - n, k.ki_pos);
+			cfs_gate_record(g, k.ki_pos - n, k.ki_pos, n);
 		full = n == -ENOSPC ? full + 1 : 0;
 		again = n == piece || (full && full <= FULL_TRIES && spend_budget(g));
-		leave(g);
+		cfs_gate_leave(g);
 		if (n > 0) {
 			iocb->ki_pos = k.ki_pos;
 			done += n;
@@ -511,7 +441,7 @@ static ssize_t gate_write_iter(struct kiocb *iocb, struct iov_iter *from)
 			break;
 	}
 	if (done > 0 && is_dsync(iocb)) {
-		int err = wait_synced(g);
+		int err = cfs_gate_wait_synced(g);
 
 		if (err)
 			return err;
@@ -519,72 +449,11 @@ static ssize_t gate_write_iter(struct kiocb *iocb, struct iov_iter *from)
 	return done ?: n;
 }
 
-/* ---- mappings -------------------------------------------------------------------------------------------------------- */
-/*
- * A mapping's vm_file: the real file, opened for it alone, so that the operations that go by vm_file can be ours too. Those are msync,
- * which means the cluster, and what would go around the gate: MADV_REMOVE, remap_file_pages. Frees all of this with itself.
- */
-struct gate_vma {
-	struct vm_operations_struct ops;	/* vma->vm_ops */
-	struct file_operations fops;		/* vma->vm_file->f_op */
-	const struct vm_operations_struct *real;
-	const struct file_operations *real_fops;
-	struct file *file;			/* the gate's */
-};
-
-static struct gate_vma *gate_vma(const struct vm_area_struct *vma)
-{
-	return container_of(vma->vm_ops, struct gate_vma, ops);
-}
-
-static struct gate *vma_gate(const struct vm_area_struct *vma)
-{
-	return gate_of(file_inode(gate_vma(vma)->file));
-}
-
-static void vma_open(struct vm_area_struct *vma)
-{
-	atomic_inc(&vma_gate(vma)->maps);
-	if (gate_vma(vma)->real->open)
-		gate_vma(vma)->real->open(vma);
-}
-
-static void vma_close(struct vm_area_struct *vma)
-{
-	struct gate *g = vma_gate(vma);
-
-	if (gate_vma(vma)->real->close)
-		gate_vma(vma)->real->close(vma);
-	if (atomic_dec_and_test(&g->maps))
-		tell(g, CFS_GATE_UNMAPPED);
-}
-
-static int vma_file_fsync(struct file *file, loff_t start, loff_t end, int datasync)
-{
-	return wait_synced(gate_of(file_inode(container_of(file->f_op, struct gate_vma, fops)->file)));
-}
-
-static int vma_file_mmap(struct file *file, struct vm_area_struct *vma)
-{
-	return -ENODEV;
-}
-
-static int vma_file_release(struct inode *inode, struct file *file)
-{
-	struct gate_vma *v = container_of(file->f_op, struct gate_vma, fops);
-	int ret;
-
-	file->f_op = v->real_fops;	/* fput() goes on with it */
-	ret = file->f_op->release ? file->f_op->release(inode, file) : 0;
-	fput(v->file);
-	kfree(v);
-	return ret;
-}
-
+/* ---- faults ---------------------------------------------------------------------------------------------------------- */
 /* a fault finds the gate shut; 0: look again, else what the fault returns. VM_FAULT_RETRY: the vma may be gone */
 static vm_fault_t fault_wait(struct gate *g, struct vm_fault *vmf, unsigned int mode)
 {
-	struct cfs_gate_range span = page_span(vmf->pgoff, vmf->pgoff);
+	struct cfs_gate_range span = page_span(vmf->pgoff);
 
 	/* what it could not be told when it had dropped its lock, it is told when it comes again */
 	if (READ_ONCE(g->set->dead) || (READ_ONCE(g->fails) && time_before(jiffies, READ_ONCE(g->fail_jiffies) + FAIL_JIFFIES)))
@@ -607,16 +476,22 @@ static vm_fault_t fault_wait(struct gate *g, struct vm_fault *vmf, unsigned int 
 	return VM_FAULT_RETRY;
 }
 
-static vm_fault_t fault_enter(struct gate *g, struct vm_fault *vmf, unsigned int mode)
+static void retried(struct gate *g, enum cfs_gate_mode mode)
+{
+	if (atomic_read(&g->retrying[mode]) && atomic_xchg(&g->retrying[mode], 0))
+		wake_up_all(&g->wait);
+}
+
+vm_fault_t cfs_gate_enter_fault(struct gate *g, struct vm_fault *vmf, enum cfs_gate_mode mode)
 {
 	for (;;) {
 		vm_fault_t ret;
 
 		if (may_enter(g, mode)) {
 			down_read(&g->sem);	/* who has it for writing waits for nobody who waits for us */
-			if (may_enter(g, mode) && in_window(g, page_span(vmf->pgoff, vmf->pgoff))) {
-				if (atomic_xchg(&g->retrying[mode], 0))
-					wake_up_all(&g->wait);
+			if (may_enter(g, mode) && in_window(g, page_span(vmf->pgoff))) {
+				if (mode == CFS_GATE_READ)	/* a store is served by its second fault */
+					retried(g, mode);
 				return 0;
 			}
 			up_read(&g->sem);
@@ -627,197 +502,46 @@ static vm_fault_t fault_enter(struct gate *g, struct vm_fault *vmf, unsigned int
 	}
 }
 
-#define NO_FOLIO (VM_FAULT_ERROR | VM_FAULT_NOPAGE | VM_FAULT_RETRY | VM_FAULT_DONE_COW)
-
-/* inside: the caller would lock the folio when we are outside */
-static vm_fault_t lock_folio(const struct gate *g, struct folio *folio, vm_fault_t ret)
+bool cfs_gate_try_load(struct gate *g, struct cfs_gate_range span)
 {
-	if (ret & VM_FAULT_LOCKED)
-		return ret;
-	folio_lock(folio);
-	if (folio->mapping == g->mapping)
-		return ret | VM_FAULT_LOCKED;
-	folio_unlock(folio);
-	return VM_FAULT_NOPAGE;
-}
-
-static void note(pgoff_t *from, pgoff_t *to, pgoff_t index, unsigned long n)
-{
-	*from = min(*from, index);
-	*to = max(*to, index + n);
-}
-
-static vm_fault_t vma_fault(struct vm_fault *vmf)
-{
-	struct gate_vma *v = gate_vma(vmf->vma);
-	struct gate *g = vma_gate(vmf->vma);
-	struct file *file = get_file(v->file);	/* the vma may go away when its lock is dropped */
-	bool store = vmf->flags & FAULT_FLAG_WRITE && vmf->vma->vm_flags & VM_SHARED;
-	vm_fault_t ret = fault_enter(g, vmf, store ? CFS_GATE_WRITE : CFS_GATE_READ);
-
-	if (ret)
-		goto out;
-	ret = v->real->fault(vmf);
-	if (!(ret & NO_FOLIO)) {
-		struct page *page = vmf->page;
-
-		ret = lock_folio(g, page_folio(page), ret);
-		if (ret & VM_FAULT_NOPAGE) {
-			put_page(page);
-			vmf->page = NULL;
-		} else {
-			spin_lock(&g->lock);
-			note(&g->fault_from, &g->fault_to, vmf->pgoff, 1);
-			spin_unlock(&g->lock);
-		}
+	if (!down_read_trylock(&g->sem))
+		return false;
+	if (!may_enter(g, CFS_GATE_READ) || !in_window(g, span)) {
+		up_read(&g->sem);
+		return false;
 	}
-	leave(g);
-out:
-	fput(file);
-	return ret;
+	retried(g, CFS_GATE_READ);
+	return true;
 }
 
-/* under RCU: does not wait. No entry is made: the fault goes on to vma_fault() */
-static vm_fault_t vma_map_pages(struct vm_fault *vmf, pgoff_t start, pgoff_t end)
+bool cfs_gate_enter_store(struct gate *g)
 {
-	struct gate *g = vma_gate(vmf->vma);
-	vm_fault_t ret = 0;
-
-	if (!may_enter(g, CFS_GATE_READ) || !down_read_trylock(&g->sem))
-		return 0;
-	if (may_enter(g, CFS_GATE_READ) && in_window(g, page_span(start, end)))
-		ret = gate_vma(vmf->vma)->real->map_pages(vmf, start, end);
-	leave(g);
-	return ret;
-}
-
-/*
- * The caller holds the mmap lock, and cannot be told to let it go: so nobody waits here. What is mapped is taken away instead, and the
- * store comes again, to vma_fault(), which can wait.
- */
-static vm_fault_t vma_page_mkwrite(struct vm_fault *vmf)
-{
-	struct gate_vma *v = gate_vma(vmf->vma);
-	struct gate *g = vma_gate(vmf->vma);
-	struct folio *folio = page_folio(vmf->page);	/* the caller has a reference */
-	bool entered = false;
-	vm_fault_t ret = 0;
-
-	if (may_enter(g, CFS_GATE_WRITE)) {
-		down_read(&g->sem);	/* who has it for writing waits for nobody who waits for us */
-		entered = may_enter(g, CFS_GATE_WRITE);
-		if (!entered)
-			up_read(&g->sem);
+	if (!may_enter(g, CFS_GATE_WRITE))
+		return false;
+	down_read(&g->sem);	/* who has it for writing waits for nobody who waits for us */
+	if (!may_enter(g, CFS_GATE_WRITE)) {
+		up_read(&g->sem);
+		return false;
 	}
-	if (!entered) {
-		unmap_mapping_range(g->mapping, (loff_t)vmf->pgoff << PAGE_SHIFT, PAGE_SIZE, 0);
-		return VM_FAULT_NOPAGE;
-	}
-	if (v->real->page_mkwrite)
-		ret = v->real->page_mkwrite(vmf);
-	else
-		file_update_time(vmf->vma->vm_file);
-	if (!(ret & NO_FOLIO))
-		ret = lock_folio(g, folio, ret);
-	if (!(ret & NO_FOLIO)) {
-		/* entries of all of the folio may be made, writable */
-		pgoff_t index = folio->index;
-		unsigned long n = folio_nr_pages(folio);
-		bool first;
-
-		spin_lock(&g->lock);
-		first = g->store_from >= g->store_to;
-		note(&g->fault_from, &g->fault_to, index, n);
-		note(&g->store_from, &g->store_to, index, n);
-		spin_unlock(&g->lock);
-		record(g, (u64)index << PAGE_SHIFT, (u64)(index + n) << PAGE_SHIFT);
-		if (first)
-			tell(g, CFS_GATE_STORED);
-	}
-	leave(g);
-	return ret;
-}
-
-static int real_mmap(struct file *real, struct vm_area_struct *vma)
-{
-#if LINUX_VERSION_CODE >= KERNEL_VERSION(6, 17, 0)
-	int err = can_mmap_file(real) ? vfs_mmap(real, vma) : -ENODEV;
-#else
-	int err = real->f_op->mmap ? call_mmap(real, vma) : -ENODEV;
-#endif
-
-	return err ?: vma->vm_ops && vma->vm_ops->fault ? 0 : -ENODEV;
-}
-
-static int gate_mmap(struct file *file, struct vm_area_struct *vma)
-{
-	struct gate *g = gate_of(file_inode(file));
-	struct gate_vma *v = kzalloc(sizeof(*v), GFP_KERNEL_ACCOUNT);
-	struct file *real;
-	int err;
-
-	if (!v)
-		return -ENOMEM;
-	real = real_open(g, file->f_flags);
-	if (IS_ERR(real)) {
-		kfree(v);
-		return PTR_ERR(real);
-	}
-	v->file = get_file(file);
-	vma_set_file(vma, real);
-	err = real_mmap(real, vma);
-	v->real_fops = real->f_op;
-	v->fops = *real->f_op;
-	v->fops.mmap = vma_file_mmap;
-#if LINUX_VERSION_CODE >= KERNEL_VERSION(6, 16, 0)
-	v->fops.mmap_prepare = NULL;
-#endif
-	v->fops.fallocate = NULL;
-	v->fops.fsync = vma_file_fsync;
-	v->fops.release = vma_file_release;
-	real->f_op = &v->fops;		/* v is its own from here on */
-	fput(real);			/* the vma has one */
-	if (err)
-		return err;
-	v->real = vma->vm_ops;
-	v->ops.open = vma_open;
-	v->ops.close = vma_close;
-	v->ops.fault = vma_fault;
-	v->ops.map_pages = v->real->map_pages ? vma_map_pages : NULL;
-	v->ops.page_mkwrite = vma_page_mkwrite;
-	vma->vm_ops = &v->ops;
-	vm_flags_set(vma, VM_MIXEDMAP);
-	atomic_inc(&g->maps);
-	return 0;
+	retried(g, CFS_GATE_WRITE);
+	return true;
 }
 
 /* ---- taking back ---------------------------------------------------------------------------------------------------------- */
-/* nobody is inside: see at the top */
-static void zap(struct gate *g, pgoff_t from, pgoff_t to, bool all)
+/* nobody is inside: see at the top. Private copies stay */
+static void zap_stored(struct gate *g)
 {
-	struct folio_batch batch;
-	pgoff_t next = from;
-
-	folio_batch_init(&batch);
-	while (next < to && filemap_get_folios(g->mapping, &next, to - 1, &batch)) {
-		for (unsigned int i = 0; i < folio_batch_count(&batch); i++) {
-			folio_lock(batch.folios[i]);
-			folio_unlock(batch.folios[i]);
-		}
-		folio_batch_release(&batch);
-		cond_resched();
-	}
-	if (all)
-		unmap_mapping_range(g->mapping, 0, 0, 0);
-	else if (from < to)
-		unmap_mapping_range(g->mapping, (loff_t)from << PAGE_SHIFT, (loff_t)(to - from) << PAGE_SHIFT, 0);
+	if (g->store_from < g->store_to)
+		unmap_mapping_range(g->mapping, (loff_t)g->store_from << PAGE_SHIFT,
+				    (loff_t)(g->store_to - g->store_from) << PAGE_SHIFT, 0);
+	g->store_from = ULONG_MAX;
+	g->store_to = 0;
 }
 
 static void zap_all(struct gate *g)
 {
-	zap(g, g->fault_from, g->fault_to, atomic_read(&g->maps));
-	g->fault_from = g->store_from = ULONG_MAX;
-	g->fault_to = g->store_to = 0;
+	zap_stored(g);
+	unmap_mapping_range(g->mapping, 0, 0, 0);
 }
 
 static bool comes(struct gate *g, unsigned int mode)
@@ -868,43 +592,48 @@ static void shut(struct gate *g)
 	want_again(g);
 }
 
-static int take(struct gate *g, bool close, struct cfs_gate_taken __user *to)
+/* ends the current collection: fills in all of @t but its ranges */
+static void collect(struct gate *g, bool close, struct cfs_gate_taken *t)
 {
-	struct cfs_gate_taken *t = kmalloc(sizeof(*t), GFP_KERNEL);
-	int err = 0;
-
-	if (!t)
-		return -ENOMEM;
 	if (close)
 		serve(g);
 	down_write(&g->sem);
 	if (close) {
 		WRITE_ONCE(g->mode, CFS_GATE_SHUT);
 		zap_all(g);
-	} else if (g->store_from < g->store_to) {
-		zap(g, g->store_from, g->store_to, false);
-		g->store_from = ULONG_MAX;
-		g->store_to = 0;
+	} else {
+		zap_stored(g);
 	}
+	cfs_gate_ranges_collect(&g->ranges);
 	spin_lock(&g->lock);
-	*t = g->taken;
 	t->size = i_size_read(g->mapping->host);
-	g->taken = (struct cfs_gate_taken){ .sync = t->sync };
+	t->sync = g->sync;
+	swap(t->mtime, g->mtime);
+	t->kill = g->kill;
+	g->kill = false;
 	g->written = 0;
 	spin_unlock(&g->lock);
 	up_write(&g->sem);
-	if (copy_to_user(to, t, sizeof(*t))) {	/* not lost */
-		spin_lock(&g->lock);
-		for (u32 i = 0; i < t->n; i++)
-			range_add(&g->taken, t->range[i].off, t->range[i].end);
-		g->taken.kill |= t->kill;
-		g->taken.mtime = max(g->taken.mtime, t->mtime);
-		spin_unlock(&g->lock);
-		err = -EFAULT;
-	}
-	kfree(t);
 	wake_up_all(&g->wait);
 	want_again(g);
+}
+
+static int take(struct gate *g, unsigned int cmd, struct cfs_gate_taken __user *to)
+{
+	/* the client cannot go on without the answer */
+	struct cfs_gate_taken *t = kzalloc(sizeof(*t), GFP_KERNEL | __GFP_NOFAIL);
+	int err;
+
+	if (cmd != CFS_GATE_MORE)
+		collect(g, cmd == CFS_GATE_CLOSE, t);
+	err = cfs_gate_ranges_read(&g->ranges, t, to);
+	if (err) {	/* not lost */
+		spin_lock(&g->lock);
+		g->kill |= t->kill;
+		g->mtime = max(g->mtime, t->mtime);
+		spin_unlock(&g->lock);
+	}
+	kfree(t);
 	return err;
 }
 
@@ -977,7 +706,8 @@ static long gate_ioctl(struct file *file, unsigned int cmd, unsigned long arg)
 		return 0;
 	case CFS_GATE_CLOSE:
 	case CFS_GATE_TAKE:
-		return take(g, cmd == CFS_GATE_CLOSE, p);
+	case CFS_GATE_MORE:
+		return take(g, cmd, p);
 	case CFS_GATE_SYNCED:
 		if (copy_from_user(&synced, p, sizeof(synced)))
 			return -EFAULT;
@@ -1002,7 +732,7 @@ static long gate_ioctl(struct file *file, unsigned int cmd, unsigned long arg)
 	case CFS_GATE_WANTED:
 		return get_wanted(g, p);
 	case CFS_GATE_MAPPINGS:
-		return put_user((u32)atomic_read(&g->maps), (u32 __user *)p);
+		return put_user((u32)atomic_read(&g->detached_maps), (u32 __user *)p);
 	}
 	return -ENOTTY;
 }
@@ -1039,7 +769,7 @@ static const struct file_operations gate_fops = {
 	.write_iter = gate_write_iter,
 	.splice_read = copy_splice_read,	/* no page of the real file leaves the gate */
 	.splice_write = iter_file_splice_write,
-	.mmap = gate_mmap,
+	.mmap = cfs_gate_mmap,
 	.fsync = gate_fsync,
 	.llseek = noop_llseek,
 	.unlocked_ioctl = gate_ioctl,
@@ -1098,7 +828,7 @@ static long gate_new(struct gate_set *set, const struct cfs_gate_new *n)
 		return -EBADF;
 	file = fd_file(real);
 	if (!S_ISREG(file_inode(file)->i_mode) || (file->f_mode & (FMODE_READ | FMODE_WRITE)) != (FMODE_READ | FMODE_WRITE) ||
-	    !file->f_op->read_iter || !file->f_op->write_iter)
+	    !file->f_op->read_iter || !file->f_op->write_iter || IS_DAX(file_inode(file)))	/* DAX has no pages to map */
 		return -EINVAL;
 	if (file_inode(file)->i_sb->s_stack_depth || file_inode(file)->i_sb == mnt->mnt_sb)
 		return -ELOOP;
@@ -1122,6 +852,7 @@ static long gate_new(struct gate_set *set, const struct cfs_gate_new *n)
 	g->real_path = file->f_path;
 	path_get(&g->real_path);
 	g->mapping = file->f_mapping;
+	cfs_gate_limit_folios(g->mapping);
 	g->cred = get_current_cred();
 	inode->i_ino = get_next_ino();
 	inode->i_mode = S_IFREG | 0600;
@@ -1219,7 +950,7 @@ static int dev_open(struct inode *inode, struct file *file)
 	refcount_set(&set->refs, 1);
 	mutex_init(&set->lock);
 	INIT_LIST_HEAD(&set->gates);
-#if LINUX_VERSION_CODE >= KERNEL_VERSION(6, 15, 0)
+#ifdef HAVE_HRTIMER_SETUP
 	hrtimer_setup(&set->timer, set_timer, CLOCK_BOOTTIME, HRTIMER_MODE_ABS);
 #else
 	hrtimer_init(&set->timer, CLOCK_BOOTTIME, HRTIMER_MODE_ABS);
@@ -1287,7 +1018,8 @@ static struct inode *gate_alloc_inode(struct super_block *sb)
 	init_rwsem(&g->sem);
 	init_waitqueue_head(&g->wait);
 	spin_lock_init(&g->lock);
-	g->fault_from = g->store_from = ULONG_MAX;
+	cfs_gate_ranges_init(&g->ranges);
+	g->store_from = ULONG_MAX;
 	return &g->inode;
 }
 
@@ -1318,6 +1050,7 @@ static void gate_evict_inode(struct inode *inode)
 	spin_lock(&set->ev_lock);
 	list_del_init(&g->ev_link);
 	spin_unlock(&set->ev_lock);
+	cfs_gate_ranges_free(&g->ranges);
 	path_put(&g->real_path);
 	put_cred(g->cred);
 	set_put(set);
@@ -1354,8 +1087,10 @@ static void gate_once(void *g)
 
 static int __init claudefs_gate_init(void)
 {
-	int err;
+	int err = cfs_check_kernel();
 
+	if (err)
+		return err;
 	gate_cache = kmem_cache_create("claudefs_gate", sizeof(struct gate), 0, SLAB_ACCOUNT, gate_once);
 	if (!gate_cache)
 		return -ENOMEM;

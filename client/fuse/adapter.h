@@ -42,7 +42,6 @@ struct cfs_fuse_fh {
 	struct cfs_fh base;
 	enum cfs_iomode io; /* CFS_IO_CLOSED: the kernel does not have it */
 	bool direct; /* FOPEN_DIRECT_IO, which a passed-through file can have too */
-	struct cfs_fuse_fh *next_parked;
 };
 
 static inline struct cfs_fuse_inode *cfs_fuse_inode(struct cfs_inode *inode)

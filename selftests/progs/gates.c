@@ -19,6 +19,9 @@
 #define PAGE	4096u
 #define PAGES	64u
 #define SOON_MS	3000
+#ifndef MADV_COLLAPSE
+#define MADV_COLLAPSE 25
+#endif
 
 static int dev, file, gate;
 
@@ -264,31 +267,41 @@ CHECK(namespaced, "a write by the root of a user namespace ends set-id bits, as 
 	IS(gate_take(gate, false).kill, 1);
 }
 
-CHECK(many, "more ranges than there is room for: none is lost")
+CHECK(many, "ranges are exact however many there are, and at their limit a write waits")
 {
-	bool written[4 * CFS_GATE_RANGES_MAX] = { false };
+	static bool written[8 * CFS_GATE_WRITTEN_MAX];
+	uint64_t random_state = 1, at = 0;
 	struct cfs_gate_taken t;
+	struct later l;
+	unsigned n = 0;
 
 	begin();
 	gate_open(gate, CFS_GATE_WRITE, 0);
-	srand(1);
-	for (unsigned i = 0; i < 2 * CFS_GATE_RANGES_MAX; i++) {
-		unsigned at = (unsigned)rand() % N_OF(written);
+	IS(pwrite(gate, "r", 1, 0), 1);
+	written[0] = true;
+	for (n = 1; n < CFS_GATE_WRITTEN_MAX;) {
+		const uint64_t i = 1 + rnd_below(&random_state, N_OF(written) - 2);
 
-		written[at] = true;
-		IS(pwrite(gate, "r", 1, at * 10), 1);
+		if (!written[i])
+			n += 1u - written[i - 1] - written[i + 1];
+		written[i] = true;
+		IS(pwrite(gate, "r", 1, (off_t)i), 1);
 	}
-	t = gate_take(gate, false);
-	EXPECT(t.n <= CFS_GATE_RANGES_MAX);
-	for (unsigned i = 0; i < N_OF(written); i++) {
-		unsigned k;
-
-		for (k = 0; k < t.n && !(t.range[k].off <= i * 10 && t.range[k].end > i * 10); k++)
-			;
-		EXPECT(!written[i] || k < t.n);
-	}
-	for (unsigned k = 1; k < t.n; k++)
-		EXPECT(t.range[k - 1].end < t.range[k].off);
+	later(&l, do_write, gate, NULL);
+	waits(&l);
+	expect_event(CFS_GATE_WANT_WRITE);
+	ERR(ioctl(gate, CFS_GATE_TAKE, NULL), EFAULT);
+	ends(&l);
+	do {
+		OK(ioctl(gate, CFS_GATE_MORE, &t));
+		for (unsigned k = 0; k < t.n; k++, n--) {
+			for (; at < t.range[k].end; at++)
+				IS(written[at], at >= t.range[k].off);
+			IS(written[at], false);
+		}
+	} while (t.more);
+	IS(n, 0);
+	IS(gate_take(gate, false).n, 1);
 }
 
 CHECK(budget, "beyond the budget writes wait until what was written is taken")
@@ -367,7 +380,7 @@ CHECK(stores, "a mapping: a store waits for a gate that is open for writing; eac
 		expect_event(CFS_GATE_STORED);
 		t = gate_take(gate, false);
 		IS(t.n, 1);
-		EXPECT(t.range[0].off <= 2 * PAGE && t.range[0].end >= 3 * PAGE);
+		EXPECT(t.range[0].off == 2 * PAGE && t.range[0].end == 3 * PAGE);
 		IS(gate_take(gate, false).n, 0);
 		p[2 * PAGE + 7] = (char)('0' + i);
 		IS(pread(file, &c, 1, 2 * PAGE + 7), 1);
@@ -405,7 +418,28 @@ CHECK(synced, "msync waits for the client; nothing goes around the gate by way o
 	IS(l.result, -1);
 	IS(l.err, EDQUOT);
 	ERR(madvise(p, PAGE, MADV_REMOVE), EOPNOTSUPP);
-	ERR(syscall(SYS_remap_file_pages, p, PAGE, 0, 1, 0), ENODEV);
+	gate_take(gate, true);
+	OK(syscall(SYS_remap_file_pages, p, PAGE, 0, 1, MAP_NONBLOCK));
+	later(&l, do_load, gate, p);
+	waits(&l);
+	gate_open(gate, CFS_GATE_READ, 0);
+	ends(&l);
+}
+
+CHECK(collapsed, "MADV_COLLAPSE maps nothing past a shut gate")
+{
+	static char content[4 << 20];
+	char *p;
+
+	begin();
+	IS(pwrite(file, content, sizeof(content), 0), sizeof(content));
+	OK(fsync(file));
+	p = mmap(NULL, 2 * sizeof(content), PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+	EXPECT(p != MAP_FAILED);
+	p += sizeof(content) - (uintptr_t)p % sizeof(content);
+	EXPECT(mmap(p, sizeof(content), PROT_READ, MAP_PRIVATE | MAP_FIXED, gate, 0) == p);
+	(void)madvise(p, sizeof(content), MADV_HUGEPAGE);
+	ERR(madvise(p, sizeof(content), MADV_COLLAPSE), EINVAL);
 }
 
 CHECK(private, "a private mapping: what was copied stays, what was not is the file's")

@@ -84,7 +84,11 @@ static void serve(struct cfs_data *d, unsigned lease)
 	stat_add(d->g, gate_wants, 1);
 	cfs_data_use(d);
 	if (lease == CFS_LEASE_EXCL) {
+		const bool fragmented = d->wb.dirty.n >= CFS_DATA_DIRTY_RANGES;
+
 		pthread_mutex_unlock(&d->lock);
+		if (fragmented)		/* an error is the next fsync's */
+			cfs_data_flush_inode(d, false);
 		rc = cfs_data_throttle(d, 0);
 		pthread_mutex_lock(&d->lock);
 		rc = rc ? rc : -EAGAIN;

@@ -44,10 +44,10 @@ bool cfs_gate_has_space(const struct cfs_data *d, uint64_t bytes)
 static bool may_continue(const struct cfs_data *d)
 {
 	return !cfs_data_is_limited(d) && cfs_data_may_dirty(d, 0, d->g->p.dirty_bytes) &&
-	       cfs_gate_has_space(d, cfs_gate_budget(d));
+	       d->wb.dirty.n < CFS_DATA_DIRTY_RANGES && cfs_gate_has_space(d, cfs_gate_budget(d));
 }
 
-/* a gate that has more ranges than it can report closes gaps between them, which may lie outside of its window */
+/* only what is valid: the rest of the cache file may hold anything */
 static void note_range(struct cfs_data *d, uint64_t off, uint64_t end)
 {
 	struct cfs_range valid;
@@ -59,6 +59,30 @@ static void note_range(struct cfs_data *d, uint64_t off, uint64_t end)
 		cfs_cachefile_wrote(&d->g->store, &d->cache.file, from, to);
 		cfs_data_blocks_add(d, from, to);
 		cfs_data_dirty_add(d, from, to);
+	}
+}
+
+static void take(const struct cfs_data *d, unsigned long how, struct cfs_gate_taken *ret_taken)
+{
+	const int rc = d->g->p.gates->ask(d->pt.gate->fd, how, ret_taken);
+
+	/* a gate is ours until we close it: there is no reason why this could fail, and no way to go on */
+	if (rc) {
+		cfs_err("inode %" PRIu64 ": its gate does not answer: %s", d->ino, strerror(-rc));
+		abort();
+	}
+}
+
+static void note_ranges(struct cfs_data *d, const struct cfs_gate_taken *t)
+{
+	struct cfs_gate_taken next;
+
+	for (;; t = &next) {
+		for (uint32_t i = 0; i < t->n; i++)
+			note_range(d, t->range[i].off, cfs_min(t->range[i].end, d->meta.size));
+		if (!t->more)
+			return;
+		take(d, CFS_GATE_MORE, &next);
 	}
 }
 
@@ -76,8 +100,7 @@ static void note(struct cfs_data *d, const struct cfs_gate_taken *t)
 		cfs_data_hole_add(d, d->meta.size, t->size);
 		d->meta.size = t->size;
 	}
-	for (uint32_t i = 0; i < t->n; i++)
-		note_range(d, t->range[i].off, cfs_min(t->range[i].end, d->meta.size));
+	note_ranges(d, t);
 	cfs_data_space_try(d);
 	d->meta.mtime = mtime;
 	cfs_data_stamp(d, mtime);
@@ -92,13 +115,8 @@ static void note(struct cfs_data *d, const struct cfs_gate_taken *t)
 bool cfs_gate_ask(struct cfs_data *d, unsigned long how)
 {
 	struct cfs_gate_taken t;
-	int rc = d->g->p.gates->ask(d->pt.gate->fd, how, &t);
 
-	/* a gate is ours until we close it: there is no reason why this could fail, and no way to go on */
-	if (rc) {
-		cfs_err("inode %" PRIu64 ": its gate does not answer: %s", d->ino, strerror(-rc));
-		abort();
-	}
+	take(d, how, &t);
 	note(d, &t);
 	return t.n;
 }

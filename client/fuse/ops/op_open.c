@@ -165,52 +165,42 @@ static void op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 }
 
 /*
- * A mapping of a backing file does not hold the FUSE file, so the open file is parked until the
- * last mapping is gone. False if nothing is mapped.
+ * A detached mapping of a gate does not hold the FUSE file. One open file is therefore parked until
+ * the last such mapping is gone. False if this one is not needed.
  */
 static bool park(struct cfs_fuse_fh *fh)
 {
 	struct cfs_inode *base = fh->base.i;
 	struct cfs_fuse_inode *inode = cfs_fuse_inode(base);
-	struct cfs_fuse_fh **link;
-	bool taken;
+	bool needed;
 
-	if (fh->io != CFS_IO_PASSTHROUGH || !cfs_data_gate_mapped(base->data))
+	if (fh->io != CFS_IO_PASSTHROUGH)
 		return false;
 	pthread_mutex_lock(&base->lock);
-	fh->next_parked = inode->parked;
-	inode->parked = fh;
+	needed = !inode->parked && cfs_data_gate_mapped(base->data);
+	if (needed)
+		inode->parked = fh;
 	pthread_mutex_unlock(&base->lock);
-	if (cfs_data_gate_mapped(base->data))
-		return true;
-	/* It was unmapped meanwhile: whoever takes the file off the list closes it. */
-	pthread_mutex_lock(&base->lock);
-	for (link = &inode->parked; *link && *link != fh; link = &(*link)->next_parked)
-		;
-	taken = !*link;
-	if (*link)
-		*link = fh->next_parked;
-	pthread_mutex_unlock(&base->lock);
-	return taken;
+	return needed;
 }
 
 void cfs_fh_unmapped(struct cfs_client *c, uint64_t ino)
 {
 	struct cfs_inode *base = cfs_inode_find(c, ino);
-	struct cfs_fuse_fh *fh = NULL, *next;
+	struct cfs_fuse_inode *inode;
+	struct cfs_fuse_fh *fh = NULL;
 
 	if (!base)
 		return;
-	if (base->data && !cfs_data_gate_mapped(base->data)) {
-		pthread_mutex_lock(&base->lock);
-		fh = cfs_fuse_inode(base)->parked;
-		cfs_fuse_inode(base)->parked = NULL;
-		pthread_mutex_unlock(&base->lock);
+	inode = cfs_fuse_inode(base);
+	pthread_mutex_lock(&base->lock);
+	if (inode->parked && !cfs_data_gate_mapped(base->data)) {
+		fh = inode->parked;
+		inode->parked = NULL;
 	}
-	for (; fh; fh = next) {
-		next = fh->next_parked;
+	pthread_mutex_unlock(&base->lock);
+	if (fh)
 		cfs_fh_put(c, &fh->base);
-	}
 	cfs_inode_put(c, base);
 }
 

@@ -18,6 +18,7 @@
 #include "bpf/kmod/claudefs_gate.h"
 #include "client/data/data_i.h"
 
+#include <sys/mman.h>
 #include <sys/stat.h>
 
 #define CLIENTS		2
@@ -38,7 +39,8 @@ static struct gate {
 	uint64_t budget, written;
 	uint32_t ev;
 	uint64_t fails;
-	struct cfs_gate_taken taken;
+	struct cfs_gate_taken taken;	/* but for its ranges */
+	struct cfs_rangeset recent, collected;
 	struct cfs_gate_ranges window;
 	const struct cfs_gate_range *waiters[8];
 } gates[GATES];
@@ -121,20 +123,10 @@ static void record(struct gate *g, uint64_t off, uint64_t end)
 	bool first;
 
 	pthread_mutex_lock(&g->lock);
-	first = !t->n;
+	first = !g->recent.n;
 	t->mtime = 1;
 	g->written += end - off;
-	if (t->n == CFS_GATE_RANGES_MAX) {	/* one that covers all */
-		t->range[0].off = cfs_min(t->range[0].off, off);
-		for (uint32_t i = 1; i < t->n; i++) {
-			t->range[0].off = cfs_min(t->range[0].off, t->range[i].off);
-			t->range[0].end = cfs_max(t->range[0].end, t->range[i].end);
-		}
-		t->range[0].end = cfs_max(t->range[0].end, end);
-		t->n = 1;
-	} else {
-		t->range[t->n++] = (struct cfs_gate_range){ off, end };
-	}
+	cfs_rangeset_add(&g->recent, off, end);
 	pthread_mutex_unlock(&g->lock);
 	if (first)
 		tell(g, CFS_GATE_WRITTEN);
@@ -167,6 +159,17 @@ static void unmake(void *arg, int gate, int32_t id)
 	(void)arg, (void)id;
 	close(gates[gate].fd);
 	__atomic_store_n(&gates[gate].used, false, __ATOMIC_SEQ_CST);
+}
+
+static void read_ranges(struct gate *g, struct cfs_gate_taken *t)
+{
+	for (t->n = 0; t->n < cfs_min(g->collected.n, CFS_GATE_RANGES_MAX); t->n++)
+		t->range[t->n] = (struct cfs_gate_range){ g->collected.v[t->n].off, g->collected.v[t->n].end };
+	t->more = t->n < g->collected.n;
+	if (t->more)
+		cfs_rangeset_del(&g->collected, 0, t->range[t->n - 1].end);
+	else
+		cfs_rangeset_clear(&g->collected);
 }
 
 static int ask(int gate, unsigned long what, void *p)
@@ -202,7 +205,13 @@ static int ask(int gate, unsigned long what, void *p)
 		t->size = (uint64_t)st.st_size;
 		g->taken = (struct cfs_gate_taken){ .sync = t->sync };
 		g->written = 0;
+		cfs_rangeset_add_set(&g->collected, &g->recent);
+		cfs_rangeset_clear(&g->recent);
+		read_ranges(g, t);
 		__atomic_add_fetch(&n_shuts, what == CFS_GATE_CLOSE, __ATOMIC_RELAXED);
+		break;
+	case CFS_GATE_MORE:
+		read_ranges(g, t);
 		break;
 	case CFS_GATE_FAIL:
 		FAKE_FATAL("a gate cannot be opened: %d", *(int32_t *)p);
@@ -573,6 +582,64 @@ static void test_sparse(void **state)
 	end();
 }
 
+/* more ranges than one call reports: each is stored, and nothing between them */
+static void test_scattered(void **state)
+{
+	const uint64_t n = 2 * CFS_GATE_RANGES_MAX + 1, step = 16 * PAGE;
+	const struct cfs_data *d;
+	pthread_t ev[2];
+	struct gate *g;
+
+	(void)state;
+	begin(0, 0);
+	g = kernels[0].gate[0];
+	d = kernels[0].d[0];
+	for (unsigned i = 0; i < 2; i++)
+		assert_int_equal(pthread_create(&ev[i], NULL, events, &kernels[0]), 0);
+	enter(g, CFS_GATE_WRITE, 0, n * step);
+	for (uint64_t i = 0; i < n; i++) {
+		assert_int_equal(pwrite(g->fd, "x", 1, (off_t)(i * step)), 1);
+		record(g, i * step, i * step + 1);
+	}
+	leave(g);
+	pthread_mutex_lock(&kernels[0].d[0]->lock);
+	cfs_data_gate_take(kernels[0].d[0]);
+	assert_int_equal(d->meta.size, (n - 1) * step + 1);
+	assert_int_equal(d->cache.file.blocks.n, n);
+	pthread_mutex_unlock(&kernels[0].d[0]->lock);
+	assert_int_equal(cfs_data_fsync(kernels[0].d[0]), 0);
+	events_end(&kernels[0], ev, 2);
+	end();
+}
+
+/* emptying a cache file leaves the pages that a program has changed in a private mapping */
+static void test_private_copy(void **state)
+{
+	pthread_t ev[2];
+	struct gate *g;
+	char *copy;
+
+	(void)state;
+	begin(0, 0);
+	g = kernels[0].gate[0];
+	for (unsigned i = 0; i < 2; i++)
+		assert_int_equal(pthread_create(&ev[i], NULL, events, &kernels[0]), 0);
+	kernel_write(&kernels[0], 0, 0, 1);
+	assert_int_equal(cfs_data_fsync(kernels[0].d[0]), 0);
+	copy = mmap(NULL, PAGE, PROT_READ | PROT_WRITE, MAP_PRIVATE, g->fd, 0);
+	assert_ptr_not_equal(copy, MAP_FAILED);
+	*copy = 'p';
+	pthread_mutex_lock(&kernels[0].d[0]->lock);
+	assert_int_equal(cfs_data_cache_empty(kernels[0].d[0]), 0);
+	pthread_mutex_unlock(&kernels[0].d[0]->lock);
+	assert_int_equal(host_bytes(g), 0);
+	assert_int_equal(kernel_read(&kernels[0], 0, 0), 1);
+	assert_int_equal(*copy, 'p');
+	munmap(copy, PAGE);
+	events_end(&kernels[0], ev, 2);
+	end();
+}
+
 static void fill_piece(uint64_t *piece, uint64_t off)
 {
 	for (uint64_t i = 0; i < CFS_MIB / 8; i++)
@@ -632,6 +699,8 @@ int main(void)
 		cmocka_unit_test(test_attr_drops),
 		cmocka_unit_test(test_sync_of_a_shut_gate),
 		cmocka_unit_test(test_sparse),
+		cmocka_unit_test(test_scattered),
+		cmocka_unit_test(test_private_copy),
 		cmocka_unit_test(test_larger_than_cache),
 	};
 
