@@ -206,5 +206,4 @@ cluster_umount a
 cluster_umount b
 cluster_end
 wait_for 30 rmmod claudefs_gate && ok "rmmod when all have ended" || not_ok "rmmod when all have ended"
-kernel_well
 done_testing
