@@ -50,13 +50,18 @@ about twice the size of the metadata.
 	Serve Prometheus metrics and the status page on this port, by default on 127.0.0.1.
 
 *--sched* auto | ext | off
-	Run the server's threads under its own sched_ext scheduler (Linux 6.13 or newer), which
-	prioritizes metadata, then I/O completions, then bulk work. auto (default) uses it if the
-	kernel allows, ext refuses to start without it, and off disables it.
+	With ext, the server schedules the whole machine through sched_ext (Linux 6.12 or newer),
+	or refuses to start. This is for dedicated servers, and for one server per machine. auto
+	(default) and off leave scheduling to the kernel. *claudefs status* shows the state and
+	its reason.
 
-	Other programs' threads are unaffected and take priority. If they occupy all CPUs for 0.5 s,
-	or after any error, the server's threads return to the kernel's default class.
-	*claudefs status* shows the current state and its reason.
+	Metadata threads run first, but leave a fifth of a CPU to threads that wait for it. All
+	other threads share the rest by nice value and SCHED_IDLE. Real-time policies, CPU
+	affinity and cpusets still apply. The cgroup settings cpu.max, cpu.weight and cpu.idle,
+	and autogroups, have no effect on any program; the log and the status warn of a cpu.max.
+
+	The scheduler returns after a CPU hotplug. After an error, the kernel's watchdog or
+	SysRq-S, the kernel's scheduler takes over until the server is restarted.
 
 *--pid-file* _FILE_
 	Write the process ID to _FILE_ while serving.

@@ -96,7 +96,8 @@ Quote the whole name, or rename the file.
 	The IP address for *metrics_port*, which has no authentication. Default: 127.0.0.1.
 
 *sched* = auto | ext | off
-	The server's sched_ext scheduler; see *claudefsd*(8). Default: auto.
+	ext schedules the whole machine, metadata first; see *claudefsd*(8). Default: auto, which
+	means off.
 
 *data_threads* = _NUMBER_
 	The number of threads that serve file data, from 0 to 16. With 0 the metadata thread does

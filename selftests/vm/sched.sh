@@ -1,6 +1,7 @@
 #!/bin/bash
-# The server's scheduler (sched_ext, bpf/meta_sched.bpf.c) on Debian's newest kernel: claudefsd loads it for its own threads only; when it is
-# taken away or the server ends, the default class has all threads.
+# The server's sched_ext scheduler: off unless asked for; with sched = ext it runs metadata first and
+# the rest of the machine by weight, warns of CPU limits, returns after a CPU hotplug, and names what
+# keeps it from loading. SCHED_KERNEL chooses another kernel series than 7.
 # lane: vm
 # timeout: 900
 # net: host
@@ -12,6 +13,7 @@
 . "$T_TOP/selftests/lib/vm.sh"
 [ -e "$T_TOP/build/bpf/meta_sched.skel.h" ] || [ -e "${B:-build}/bpf/meta_sched.skel.h" ] ||
 	skip_all "built without BPF programs: clang-19 or bpftool are missing"
-vm_need 7
-vm_tap --timeout 600 --disk "$T_DIR/scratch,size=8G" -- "$T_TOP/selftests/vm/guest/sched.sh"
+kernel=${SCHED_KERNEL:-7}
+vm_need "$kernel"
+vm_tap --kernel "$kernel" --icount --timeout 800 -- "$T_TOP/selftests/vm/guest/sched.sh"
 done_testing

@@ -51,7 +51,7 @@ struct cfs_node_params {
 	bool accept_rollback; /* offline: the journal counts, even if other disks or the state are ahead of it */
 	uint32_t lease_ms; /* 0: CFS_NODE_LEASE_MS */
 	/* for STATUS only; NULL: none */
-	const struct cfs_sched *sched;
+	struct cfs_sched *sched;
 	const struct cfs_loop *loop;
 	struct cfs_creds *creds;
 	bool tls_migration;

@@ -165,9 +165,6 @@ static int start_thread(struct cfs_data_threads *all, char *errbuf, size_t errle
 		return t->rc;
 	}
 	all->seams[t->number - 1] = (struct cfs_reactor_seams){ cfs_loop_clock(t->loop), t->net };
-	rc = all->p.sched ? cfs_sched_thread(all->p.sched, t->tid, CFS_SCHED_BULK) : 0;
-	if (rc)
-		cfs_warn("the scheduler does not take a data thread: %s", strerror(-rc));
 	return 0;
 }
 
@@ -225,7 +222,7 @@ static int start_shard_thread(struct cfs_data_threads *all, uint32_t shard)
 	}
 	if (rc)
 		t->all = NULL;
-	else if (all->p.sched && cfs_sched_thread(all->p.sched, t->tid, CFS_SCHED_META))
+	else if (all->p.sched && cfs_sched_add_meta_thread(all->p.sched, t->tid))
 		cfs_warn("the scheduler does not take the thread of shard %u", shard);
 	return rc;
 }

@@ -55,7 +55,7 @@ struct server {
 	struct cfs_node *node;
 	struct cfs_server_metrics *metrics;
 	struct cfs_sched *sched;
-	struct cfs_timer sched_look, peers_look;
+	struct cfs_timer peers_look;
 	struct cfs_watch watch;
 	struct cfs_trim trim;
 	struct cfs_reload reload;
@@ -68,16 +68,6 @@ struct server {
 
 static volatile sig_atomic_t want_stop, want_reopen;
 static struct cfs_loop *signal_loop;
-
-/* the kernel ends a scheduler without a word to us */
-static void on_sched_look(struct cfs_timer *t)
-{
-	struct server *s = cfs_container_of(t, struct server, sched_look);
-
-	if (cfs_sched_check(s->sched))
-		cfs_warn("scheduler %s", cfs_sched_text(s->sched));
-	cfs_timer_set(s->clock, t, cfs_clock_boot_ns(s->clock) + CFS_NSEC_PER_SEC);
-}
 
 /* Who started this server may be the one to start the others, so it must not wait for them. */
 static void on_peers_look(struct cfs_timer *t)
@@ -260,7 +250,6 @@ static int open_bucket(struct server *s)
 {
 	struct cfs_s3_options options = s->config.s3.store;
 	struct cfs_bucket_stat stat;
-	int rc;
 
 	if (!s->config.s3.enabled)
 		return 0;
@@ -276,9 +265,6 @@ static int open_bucket(struct server *s)
 	cfs_info("S3 credentials from %s", stat.credentials);
 	if (stat.warning[0])
 		cfs_warn("%s", stat.warning);
-	rc = s->sched ? cfs_sched_thread(s->sched, cfs_s3_client_tid(s->bucket), CFS_SCHED_BULK) : 0;
-	if (rc)
-		cfs_warn("the scheduler does not take the S3 thread: %s", strerror(-rc));
 	return 0;
 }
 
@@ -348,7 +334,7 @@ static int start(struct server *s)
 		return cfs_process_complain(&s->process, "cannot set up the network: %s", strerror(-rc));
 	rc = cfs_sched_start(s->config.sched, s->why, sizeof(s->why), &s->sched);
 	if (rc)
-		return cfs_process_complain(&s->process, "no scheduler: %s", rc == -ENOMEM ? strerror(ENOMEM) : s->why);
+		return cfs_process_complain(&s->process, "no scheduler: %s", s->why);
 	rc = start_threads(s, &p);
 	if (!rc)
 		rc = open_bucket(s);
@@ -370,8 +356,6 @@ static int start(struct server *s)
 	rc = cfs_node_create(&p, &s->node);
 	if (rc)
 		return cfs_process_complain(&s->process, "cannot start: %s", strerror(-rc));
-	s->sched_look.fn = on_sched_look;
-	on_sched_look(&s->sched_look);
 	s->peers_look.fn = on_peers_look;
 	cfs_timer_set(s->clock, &s->peers_look, cfs_clock_boot_ns(s->clock) + PEERS_LOOK_NS);
 	while (!rc && !s->started && !s->failed && !want_stop)
@@ -434,10 +418,12 @@ static void on_hangup(struct server *s)
 
 static int serve(struct server *s)
 {
+	struct cfs_sched_status sched;
 	int rc;
 
+	cfs_sched_status(s->sched, &sched);
 	cfs_info("claudefsd %s serving on %s%s, scheduler %s", CFS_VERSION, s->config.listen, s->creds ? " with TLS" : "",
-		 cfs_sched_text(s->sched));
+		 sched.state);
 	cfs_manager_notify("READY=1");
 	cfs_watchdog_start(&s->watchdog, s->clock);
 	cfs_trim_start(&s->trim, s->clock);
@@ -529,9 +515,8 @@ static void stop(struct server *s)
 		if (!s->targets[i].reactor)
 			cfs_dev_close(s->targets[i].dev);
 	cfs_trim_stop(&s->trim);
-	if (s->sched_look.fn)
-		cfs_timer_cancel(s->clock, &s->sched_look);
 	cfs_sched_stop(s->sched);
+	s->sched = NULL;
 	signal_loop = NULL;
 	if (s->loop)
 		cfs_loop_destroy(s->loop);

@@ -24,7 +24,7 @@ static void usage(FILE *f)
 	      "      --log-file FILE     log there instead of stderr; SIGHUP opens it anew\n"
 	      "      --log-level LEVEL   error, warning, info (default) or debug\n"
 	      "      --metrics-port PORT metrics for Prometheus on 127.0.0.1:PORT (default: none)\n"
-	      "      --sched MODE        threads by class with sched_ext: auto (default), ext or off\n"
+	      "      --sched MODE        ext: schedule the whole machine, metadata first; auto, off: do not\n"
 	      "      --pid-file FILE     write the process id there while serving\n"
 	      "      --foreground        stay in the foreground (default)\n"
 	      "      --daemon            go to the background; return when serving, or with the error\n"

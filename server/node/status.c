@@ -256,13 +256,23 @@ static char *dump_within_reply(json_t *root)
 	return json_dumps(root, JSON_INDENT(1));
 }
 
+static void add_scheduler(json_t *node, const struct cfs_node *n)
+{
+	struct cfs_sched_status sched;
+
+	cfs_sched_status(n->host.p.sched, &sched);
+	json_object_set_new(node, "scheduler", text_json(sched.state));
+	if (sched.warning[0])
+		json_object_set_new(node, "scheduler_warning", text_json(sched.warning));
+}
+
 char *cfs_node_status(struct cfs_node *n)
 {
 	json_t *targets = json_array(), *objects, *root;
 	json_t *node = node_json(n);
 	char *text;
 
-	json_object_set_new(node, "scheduler", text_json(cfs_sched_text(n->host.p.sched)));
+	add_scheduler(node, n);
 	json_object_set_new(node, "ring", ring_json(n));
 	add_placement(node, n);
 	json_object_set_new(node, "version", json_string(CFS_VERSION));

@@ -17,7 +17,7 @@ usage() {
 		  moved     data moved by adding a node
 		  messages  messages per operation, in the simulator
 		  scale     10 million files and 1,000 clients
-		  sched     metadata p99 with sched_ext, in the test VM
+		  sched     the metadata threads' wait for a CPU with sched_ext, in the test VM
 		Default: all. Needs root. A missed target does not affect the exit status.
 		ARGS="-r ROUNDS" compares three servers with one instead, and ARGS=-s TLS with plain TCP.
 	END
@@ -49,10 +49,6 @@ isolated() { # PART: its results arrive on descriptor 3
 	fi
 }
 
-in_vm() {
-	selftests/vm/machine/boot.sh --icount --timeout 900 -- tools/bench/cluster.d/sched_guest.sh
-}
-
 echo "$(nproc) CPUs, Linux $(uname -r), load $(cut -d' ' -f1 /proc/loadavg), $(date -u +%F)"
 status=0
 for part; do
@@ -61,7 +57,7 @@ for part; do
 	stalls) tools/bench/stalls.sh ;;
 	messages) "$T_BIN/../selftests/fleet/fleet" --report ;;
 	scale) tools/bench/metadata_scale.sh ;;
-	sched) in_vm ;;
+	sched) tools/bench/sched.sh ;;
 	*) isolated "$part" ;;
 	esac || { echo "bench-cluster: $part failed" >&2; status=1; }
 done

@@ -110,6 +110,17 @@ static void print_members(json_t *root)
 	}
 }
 
+static void print_scheduler(json_t *root)
+{
+	const char *state = NULL, *warning = NULL;
+
+	json_unpack(root, "{s?{s?s, s?s}}", "node", "scheduler", &state, "scheduler_warning", &warning);
+	if (state)
+		printf("scheduler %s\n", state);
+	if (warning)
+		printf("! scheduler: %s\n", warning);
+}
+
 void status_print_server(const char *addr, json_t *root)
 {
 	json_int_t uptime = 0, total = 0, free_bytes = 0, sessions = 0, inodes = 0, data = 0;
@@ -131,6 +142,7 @@ void status_print_server(const char *addr, json_t *root)
 	printf("space     %s free of %s\n", size(free_bytes, a), size(total, b));
 	printf("contents  %lld files and directories, %s of data\n", (long long)inodes, size(data, a));
 	printf("mounts    %lld\n", (long long)sessions);
+	print_scheduler(root);
 	print_tls(root);
 	status_print_link_counts(root);
 	json_array_foreach(targets, i, t)
@@ -240,6 +252,7 @@ void status_print_mount(json_t *root)
 		printf("nowsync   %lld operations, %lld pending, %lld lost, %lld recalls\n",
 		       tier_counter(root, "nowsync", "operations"), tier_counter(root, "nowsync", "pending"),
 		       tier_counter(root, "nowsync", "lost"), tier_counter(root, "nowsync", "recalls"));
+	print_scheduler(root);
 	print_tls(root);
 	status_print_link_counts(root);
 	json_object_foreach(tiers, key, t) {

@@ -1,46 +1,40 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * sched.c - see sched.h. The maps `tunables` and `ended` are read and written through memory; threads are known to the
- * program by task storage, which the kernel drops with the thread. The link is not pinned: the scheduler ends with this process.
+ * sched.c - see sched.h. Once the supervisor runs, only it loads and unloads the program, and it
+ * never holds the lock while it does.
  */
 #include "sched/sched.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <sched.h>
-#include <stdarg.h>
+#include <pthread.h>
+#include <semaphore.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/syscall.h>
+#include <time.h>
 #include <unistd.h>
 
-#include "base/base.h"
 #include "base/log.h"
+#include "sched/cpu_limits_i.h"
+#include "sched/program_i.h"
 
-#define STATE_FILE "/sys/kernel/sched_ext/state"
-#define OPS_FILE "/sys/kernel/sched_ext/root/ops"
-#define POLICY_EXT 7		/* SCHED_EXT of uapi/linux/sched.h, since 6.12 */
-#define PIDFD_OF_THREAD O_EXCL	/* PIDFD_THREAD, since 6.9 */
-
-struct thread {			/* as in bpf/meta_sched.bpf.c */
-	uint32_t class, pad;
-	uint64_t ready_ns;
-};
+#define PIDFD_OF_THREAD O_EXCL /* PIDFD_THREAD, since Linux 6.9 */
+#define RELOAD_ATTEMPTS 5u /* after 1, 2, 4, 8 and 16 s */
+#define WHY_MAX 200
 
 struct cfs_sched {
-	char text[CFS_SCHED_WHY + 32];
-	struct cfs_sched_tunables *tunables;	/* NULL: no scheduler */
-	struct cfs_sched_ended *ended;
-	struct meta_sched_bpf *skel;
-	struct bpf_link *link;
-};
+	pthread_mutex_t lock; /* for the next four members */
+	struct cfs_sched_status status;
+	struct cfs_sched_program *program;
+	int meta_pidfds[CFS_SCHED_THREADS_MAX];
+	unsigned n_meta;
 
-static const struct cfs_sched_tunables defaults = {
-	.slice_ns = { 3 * CFS_NSEC_PER_MSEC, 3 * CFS_NSEC_PER_MSEC, 4 * CFS_NSEC_PER_MSEC },
-	.starve_ns = 20 * CFS_NSEC_PER_MSEC,
-	.give_up_ns = 500 * CFS_NSEC_PER_MSEC,
+	bool supervised;
+	pthread_t supervisor;
+	sem_t stop;
 };
 
 bool cfs_sched_mode_parse(const char *word, enum cfs_sched_mode *ret_mode)
@@ -55,267 +49,257 @@ bool cfs_sched_mode_parse(const char *word, enum cfs_sched_mode *ret_mode)
 	return false;
 }
 
-const char *cfs_sched_text(const struct cfs_sched *s)
-{
-	return s ? s->text : "off";
-}
-
-struct cfs_sched_tunables *cfs_sched_tunables(struct cfs_sched *s)
-{
-	return s->tunables;
-}
-
-#if CFS_HAVE_BPF
-#include <bpf/bpf.h>
-#include <bpf/libbpf.h>
-#include <sys/mman.h>
-
-#include "meta_sched.skel.h"
-
-static void first_line(const char *path, char *buf, size_t size)
-{
-	FILE *f = fopen(path, "re");
-
-	buf[0] = '\0';
-	if (!f)
-		return;
-	if (fgets(buf, (int)size, f))
-		buf[strcspn(buf, "\n")] = '\0';
-	fclose(f);
-}
-
 bool cfs_sched_possible(char *why, size_t size)
 {
-	char state[64], ops[64];
+	struct cfs_sched_program *program;
 
-	first_line(STATE_FILE, state, sizeof(state));
-	first_line(OPS_FILE, ops, sizeof(ops));
-	if (!state[0])
-		snprintf(why, size, "this kernel has no sched_ext (6.13 with CONFIG_SCHED_CLASS_EXT)");
-	else if (strcmp(state, "disabled"))
-		snprintf(why, size, "another sched_ext scheduler is loaded: %s", ops[0] ? ops : state);
-	else
-		return true;
-	return false;
+	if (cfs_sched_program_load(why, size, &program))
+		return false;
+	cfs_sched_program_destroy(program);
+	return true;
 }
 
-static void set_policy_of_all(int policy)
+void cfs_sched_status(struct cfs_sched *s, struct cfs_sched_status *ret_status)
 {
-	static const struct sched_param none = { 0 };
-	DIR *d = opendir("/proc/self/task");
-	struct dirent *e;
-
-	while (d && (e = readdir(d))) {
-		pid_t tid = (pid_t)atoi(e->d_name);
-
-		if (tid > 0 && sched_setscheduler(tid, policy, &none) && errno != ESRCH)
-			cfs_debug("scheduler: thread %d keeps its class: %s", (int)tid, strerror(errno));
+	if (!s) {
+		*ret_status = (struct cfs_sched_status){ .state = "off" };
+		return;
 	}
-	if (d)
-		closedir(d);
+	pthread_mutex_lock(&s->lock);
+	*ret_status = s->status;
+	pthread_mutex_unlock(&s->lock);
 }
 
-static void *map_value(struct bpf_map *map)
+/* @remedy may be NULL. */
+static void set_off(struct cfs_sched *s, const char *why, const char *remedy)
 {
-	size_t page = (size_t)sysconf(_SC_PAGESIZE);
-	void *p = mmap(NULL, page, PROT_READ | PROT_WRITE, MAP_SHARED, bpf_map__fd(map), 0);
+	pthread_mutex_lock(&s->lock);
+	snprintf(s->status.state, sizeof(s->status.state), "off: %s%s%s", why, remedy ? "; " : "",
+		 remedy ?: "");
+	s->status.warning[0] = '\0';
+	pthread_mutex_unlock(&s->lock);
+}
 
-	return p == MAP_FAILED ? NULL : p;
+static int add_meta_thread(struct cfs_sched *s, pid_t tid)
+{
+	const int fd = (int)syscall(SYS_pidfd_open, tid ?: gettid(), PIDFD_OF_THREAD);
+	int rc = 0;
+
+	if (fd < 0)
+		return -errno;
+	pthread_mutex_lock(&s->lock);
+	if (s->n_meta == CFS_SCHED_THREADS_MAX)
+		rc = -ENOSPC;
+	else if (s->program)
+		rc = cfs_sched_program_mark(s->program, fd);
+	if (rc)
+		close(fd);
+	else
+		s->meta_pidfds[s->n_meta++] = fd;
+	pthread_mutex_unlock(&s->lock);
+	return rc;
+}
+
+int cfs_sched_add_meta_thread(struct cfs_sched *s, pid_t tid)
+{
+	return s->supervised ? add_meta_thread(s, tid) : 0;
 }
 
 static void unload(struct cfs_sched *s)
 {
-	size_t page = (size_t)sysconf(_SC_PAGESIZE);
+	struct cfs_sched_program *program = s->program;
 
-	if (s->tunables)
-		munmap(s->tunables, page);
-	if (s->ended)
-		munmap(s->ended, page);
-	s->tunables = NULL;
-	s->ended = NULL;
-	bpf_link__destroy(s->link);
-	s->link = NULL;
-	meta_sched_bpf__destroy(s->skel);
-	s->skel = NULL;
+	pthread_mutex_lock(&s->lock);
+	s->program = NULL;
+	pthread_mutex_unlock(&s->lock);
+	cfs_sched_program_destroy(program);
 }
 
-/* libbpf's own words are for who develops the program */
-static int log_libbpf(enum libbpf_print_level level, const char *fmt, va_list ap)
+static int load(struct cfs_sched *s, char *why, size_t size)
 {
-	char *text = NULL, *rest, *line;
+	struct cfs_sched_program *program;
+	int rc = cfs_sched_program_load(why, size, &program);
 
-	if (level == LIBBPF_DEBUG || vasprintf(&text, fmt, ap) < 0)
-		return 0;
-	for (line = strtok_r(text, "\n", &rest); line; line = strtok_r(NULL, "\n", &rest)) /* a verifier's log has many */
-		cfs_debug("%s", line);
-	free(text);
+	if (rc)
+		return rc;
+	pthread_mutex_lock(&s->lock);
+	s->program = program;
+	for (unsigned i = 0; i < s->n_meta && !rc; i++) {
+		rc = cfs_sched_program_mark(program, s->meta_pidfds[i]);
+		if (rc == -ENOENT) /* the thread has exited */
+			rc = 0;
+	}
+	pthread_mutex_unlock(&s->lock);
+	if (rc)
+		snprintf(why, size, "cannot mark the metadata threads: %s", strerror(-rc));
+	else
+		rc = cfs_sched_program_attach(program, why, size);
+	if (rc) {
+		unload(s);
+		return rc;
+	}
+	pthread_mutex_lock(&s->lock);
+	snprintf(s->status.state, sizeof(s->status.state), "ext");
+	pthread_mutex_unlock(&s->lock);
 	return 0;
 }
 
-static int load(struct cfs_sched *s)
+/* Returns false if the supervisor is to stop. */
+static bool pause_for(struct cfs_sched *s, unsigned seconds)
 {
-	struct bpf_map *ops;
+	struct timespec deadline;
+
+	clock_gettime(CLOCK_MONOTONIC, &deadline);
+	deadline.tv_sec += seconds;
+	while (sem_clockwait(&s->stop, CLOCK_MONOTONIC, &deadline))
+		if (errno != EINTR)
+			return true;
+	return false;
+}
+
+/* Switching SMT is a series of hotplugs, each of which would end the scheduler again. */
+static bool await_stable_cpus(struct cfs_sched *s, unsigned seconds)
+{
+	uint64_t count;
+
+	do {
+		count = cfs_sched_hotplug_count();
+		if (!pause_for(s, seconds))
+			return false;
+	} while (count != cfs_sched_hotplug_count());
+	return true;
+}
+
+static void report_off(struct cfs_sched *s, const char *why, bool final)
+{
+	set_off(s, why, final ? "restart the server to load it again" : "reloading");
+	cfs_warn("scheduler %s", s->status.state);
+}
+
+static bool reload(struct cfs_sched *s)
+{
+	char why[WHY_MAX];
+
+	for (unsigned i = 0; i < RELOAD_ATTEMPTS && await_stable_cpus(s, 1u << i); i++) {
+		if (!load(s, why, sizeof(why))) {
+			cfs_info("scheduler ext: reloaded");
+			return true;
+		}
+		report_off(s, why, i + 1 == RELOAD_ATTEMPTS);
+	}
+	return false;
+}
+
+static void look_for_limits(struct cfs_sched *s, struct cfs_cpu_limits *search)
+{
+	const enum cfs_cpu_limits_result result = cfs_cpu_limits_step(search);
+	char warning[CFS_SCHED_TEXT_MAX] = "";
+
+	if (result == CFS_CPU_LIMITS_SEARCHING)
+		return;
+	if (result == CFS_CPU_LIMITS_FOUND) {
+		snprintf(
+			warning, sizeof(warning),
+			"CPU limits are not enforced, such as %s/%s; set sched = off if they matter",
+			search->path, search->file);
+		if (!s->status.warning[0])
+			cfs_warn("scheduler ext: %s", warning);
+	}
+	pthread_mutex_lock(&s->lock);
+	memcpy(s->status.warning, warning, sizeof(warning));
+	pthread_mutex_unlock(&s->lock);
+}
+
+/* A scheduler that failed would fail again, and one that the administrator ended is not wanted. */
+static void *supervise(void *arg)
+{
+	struct cfs_cpu_limits search = { .depth = 0 };
+	struct cfs_sched *s = arg;
+	char why[WHY_MAX];
+
+	pthread_setname_np(pthread_self(), "cfs-sched");
+	do {
+		const enum cfs_sched_program_state state =
+			cfs_sched_program_state(s->program, why, sizeof(why));
+
+		if (state != CFS_SCHED_RUNNING) {
+			unload(s);
+			report_off(s, why, state == CFS_SCHED_ENDED);
+			if (state == CFS_SCHED_ENDED || !reload(s))
+				break;
+		}
+		look_for_limits(s, &search);
+	} while (pause_for(s, 1));
+	cfs_cpu_limits_reset(&search);
+	return NULL;
+}
+
+/* Signals go to the other threads. */
+static int start_supervisor(struct cfs_sched *s)
+{
+	sigset_t all, old;
 	int rc;
 
-	libbpf_set_print(log_libbpf);
-	s->skel = meta_sched_bpf__open();
-	if (!s->skel)
-		return -errno;
-	rc = meta_sched_bpf__load(s->skel);
+	sigfillset(&all);
+	pthread_sigmask(SIG_SETMASK, &all, &old);
+	rc = -pthread_create(&s->supervisor, NULL, supervise, s);
+	pthread_sigmask(SIG_SETMASK, &old, NULL);
+	s->supervised = !rc;
+	return rc;
+}
+
+static int start_ext(struct cfs_sched *s, char *why, size_t size)
+{
+	int rc = load(s, why, size);
+
 	if (rc)
 		return rc;
-	s->tunables = map_value(s->skel->maps.tunables);
-	s->ended = map_value(s->skel->maps.ended);
-	/* not in the skeletons of older bpftools, see mk/bpf.mk */
-	ops = bpf_object__find_map_by_name(s->skel->obj, "claudefs_meta");
-	if (!s->tunables || !s->ended || !ops)
-		return -ENOMEM;
-	*s->tunables = defaults;
-	s->link = bpf_map__attach_struct_ops(ops);
-	return s->link ? 0 : -errno;
+	rc = add_meta_thread(s, 0) ?: start_supervisor(s);
+	if (rc)
+		snprintf(why, size, "cannot set up its threads: %s", strerror(-rc));
+	return rc;
 }
 
 int cfs_sched_start(enum cfs_sched_mode mode, char *why, size_t why_size, struct cfs_sched **ret_s)
 {
 	struct cfs_sched *s = calloc(1, sizeof(*s));
-	char reason[CFS_SCHED_WHY] = "it was switched off";
-	int rc = -EOPNOTSUPP;
+	char obstacle[WHY_MAX];
+	int rc = 0;
 
-	if (!s)
+	if (!s) {
+		snprintf(why, why_size, "out of memory");
 		return -ENOMEM;
-	if (mode != CFS_SCHED_OFF && cfs_sched_possible(reason, sizeof(reason))) {
-		rc = load(s);
-		if (!rc)
-			rc = cfs_sched_thread(s, 0, CFS_SCHED_META);
-		if (rc) {
-			snprintf(reason, sizeof(reason), "the scheduler cannot be loaded: %s%s", strerror(-rc),
-				 rc == -EPERM ? " (it needs CAP_SYS_ADMIN)" : "");
-			unload(s);
-		}
 	}
-	if (rc && mode == CFS_SCHED_EXT) {
-		snprintf(why, why_size, "%s", reason);
-		free(s);
-		return rc;
-	}
-	if (rc) {
-		snprintf(s->text, sizeof(s->text), "off: %s", reason);
-	} else {
-		snprintf(s->text, sizeof(s->text), "ext");
-		set_policy_of_all(POLICY_EXT);
-	}
-	*ret_s = s;
-	return 0;
-}
-
-int cfs_sched_thread(struct cfs_sched *s, pid_t tid, enum cfs_sched_class class)
-{
-	struct thread t = { .class = class };
-	int fd, rc;
-
-	if (!s->skel)
-		return 0;
-	fd = (int)syscall(SYS_pidfd_open, tid ? tid : (pid_t)syscall(SYS_gettid), PIDFD_OF_THREAD);
-	if (fd < 0)
-		return -errno;
-	rc = bpf_map_update_elem(bpf_map__fd(s->skel->maps.threads), &fd, &t, BPF_ANY);
-	close(fd);
+	pthread_mutex_init(&s->lock, NULL);
+	sem_init(&s->stop, 0, 0);
+	if (mode == CFS_SCHED_EXT)
+		rc = start_ext(s, why, why_size);
+	else if (mode == CFS_SCHED_OFF)
+		set_off(s, "it was switched off", NULL);
+	else if (cfs_sched_check_machine(obstacle, sizeof(obstacle)))
+		set_off(s, obstacle, NULL);
+	else
+		set_off(s, "it would schedule the whole machine",
+			"on a dedicated server, set sched = ext");
+	if (rc)
+		cfs_sched_stop(s);
+	else
+		*ret_s = s;
 	return rc;
-}
-
-int cfs_sched_stats(struct cfs_sched *s, enum cfs_sched_class class, struct cfs_sched_stats *ret_st)
-{
-	int n = s->skel ? libbpf_num_possible_cpus() : -ENOENT, rc;
-	struct cfs_sched_stats *per_cpu, sum = { 0 };
-	uint32_t key = class;
-
-	if (n <= 0)
-		return n;
-	per_cpu = calloc((size_t)n, sizeof(*per_cpu));
-	if (!per_cpu)
-		return -ENOMEM;
-	rc = bpf_map_lookup_elem(bpf_map__fd(s->skel->maps.stats), &key, per_cpu);
-	for (int i = 0; i < n && !rc; i++) {
-		sum.runs += per_cpu[i].runs;
-		sum.waited_ns += per_cpu[i].waited_ns;
-		sum.preempts += per_cpu[i].preempts;
-		sum.starved += per_cpu[i].starved;
-	}
-	free(per_cpu);
-	if (!rc)
-		*ret_st = sum;
-	return rc;
-}
-
-bool cfs_sched_check(struct cfs_sched *s)
-{
-	if (!s || !s->ended || !__atomic_load_n(&s->ended->kind, __ATOMIC_ACQUIRE))
-		return false;
-	snprintf(s->text, sizeof(s->text), "off: the kernel ended it: %.*s", (int)sizeof(s->ended->why), s->ended->why);
-	unload(s);
-	set_policy_of_all(SCHED_OTHER);	/* else the next scheduler that somebody loads would have them */
-	return true;
 }
 
 void cfs_sched_stop(struct cfs_sched *s)
 {
 	if (!s)
 		return;
-	if (s->skel) {
-		set_policy_of_all(SCHED_OTHER);
-		unload(s);
+	if (s->supervised) {
+		sem_post(&s->stop);
+		pthread_join(s->supervisor, NULL);
 	}
+	unload(s);
+	while (s->n_meta)
+		close(s->meta_pidfds[--s->n_meta]);
+	sem_destroy(&s->stop);
+	pthread_mutex_destroy(&s->lock);
 	free(s);
 }
-
-#else
-
-bool cfs_sched_possible(char *why, size_t size)
-{
-	snprintf(why, size, "built without BPF (clang-19 or bpftool were missing)");
-	return false;
-}
-
-int cfs_sched_start(enum cfs_sched_mode mode, char *why, size_t why_size, struct cfs_sched **ret_s)
-{
-	struct cfs_sched *s = calloc(1, sizeof(*s));
-
-	if (!s)
-		return -ENOMEM;
-	cfs_sched_possible(why, why_size);
-	if (mode == CFS_SCHED_EXT) {
-		free(s);
-		return -EOPNOTSUPP;
-	}
-	snprintf(s->text, sizeof(s->text), "off: %s", mode == CFS_SCHED_OFF ? "it was switched off" : why);
-	*ret_s = s;
-	return 0;
-}
-
-int cfs_sched_thread(struct cfs_sched *s, pid_t tid, enum cfs_sched_class class)
-{
-	(void)s;
-	(void)tid;
-	(void)class;
-	return 0;
-}
-
-int cfs_sched_stats(struct cfs_sched *s, enum cfs_sched_class class, struct cfs_sched_stats *ret_st)
-{
-	(void)s;
-	(void)class;
-	(void)ret_st;
-	return -ENOENT;
-}
-
-bool cfs_sched_check(struct cfs_sched *s)
-{
-	(void)s;
-	return false;
-}
-
-void cfs_sched_stop(struct cfs_sched *s)
-{
-	free(s);
-}
-#endif

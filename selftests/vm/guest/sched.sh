@@ -1,70 +1,155 @@
 #!/bin/bash
-# sched.sh: runs in the guest, speaks TAP: claudefsd under its own scheduler, and what ends that. See ../sched.sh.
+# sched.sh: runs in the guest, on two CPUs, and speaks TAP. See ../sched.sh.
 # shellcheck source=selftests/lib/vm_guest.sh
 . "$T_TOP/selftests/lib/vm_guest.sh"
-guest_modules fuse && guest_scratch scratch /mnt && mkdir /mnt/t && cd /mnt/t || exit 1
-export T_DIR=/mnt/t T_ISOLATED=''
+guest_modules fuse && mount -t tmpfs tmpfs /mnt && mkdir /mnt/t && cd /mnt/t || exit 1
+export T_DIR=/mnt/t T_ISOLATED='' PATH=$PATH:/usr/sbin:/sbin
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"
 # shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
+SCX=/sys/kernel/sched_ext CGROUPS=/sys/fs/cgroup CPU1=/sys/devices/system/cpu/cpu1/online
+SECOND=("$T_BIN/claudefsd" --listen 127.0.0.1:9600 --state-dir "$T_DIR/state2" --target "$T_DIR/second.img")
 
-scheduler() { "$T_BIN/claudefs" status --json "$CLUSTER_ADDR" | sed -n 's/^ *"scheduler": "\(.*\)",*$/\1/p'; }
-scheduler_is() { [[ $(scheduler) = $1* ]]; }
-policies() { # of the server's threads, as the kernel numbers them: 0 default, 7 sched_ext
-	local t
-	for t in "/proc/$(cluster_pid server)"/task/*/stat; do awk '{sub(/.*\) /, ""); print $39}' "$t"; done | sort -u | xargs
+status() { "$T_BIN/claudefs" status "$CLUSTER_ADDR" | grep -E '^(! )?scheduler'; }
+status_is() { [[ $(status) =~ $1 ]]; } # REGEX
+expect_status() { # REGEX WHAT
+	wait_for 10 status_is "$1"
+	like "$(status)" "$1" "$2"
 }
-ops() { cat /sys/kernel/sched_ext/root/ops 2>/dev/null; }
-
-tune() { # SLICES... STARVE GIVE_UP, in ns: the scheduler's settings, as an administrator changes them
-	local v out= i
-	for v in "$@"; do for i in 0 8 16 24 32 40 48 56; do out+=" $((v >> i & 255))"; done; done
-	# shellcheck disable=SC2086 # bytes
-	PATH=$PATH:/usr/sbin:/sbin bpftool map update name tunables key 0 0 0 0 value $out
+policies() { # of the server's threads, as the kernel numbers them
+	awk '{sub(/.*\) /, ""); print $39}' "/proc/$(cluster_pid server)"/task/*/stat | sort -u | xargs
+}
+restart_as_batch() { chrt -b -p 0 $$ && cluster_restart && chrt -o -p 0 $$; }
+meta_count() { # COUNTER
+	bpftool map lookup name cfs_scx_stats key 1 0 0 0 | awk -v name="\"$1\":" '$1 == name { n += $2 } END { print n + 0 }'
+}
+# With a nice 19 job on each CPU, the server must take a CPU for each request that wakes it.
+busy_machine() { # WHAT
+	local cpu before jobs=()
+	for cpu in 0 1; do
+		taskset -c $cpu nice -n 19 bash -c 'while :; do :; done' &
+		jobs+=($!)
+	done
+	before=$(meta_count preemptions)
+	try "$1: a busy machine serves requests" mkdir "$(mktemp -d a/XXXXXX)"/{1..30}
+	try "$1: metadata threads preempt other programs" test $(($(meta_count preemptions) - before)) -ge 30
+	kill "${jobs[@]}"
+	wait "${jobs[@]}" 2>/dev/null
+}
+hotplug() { echo 0 >$CPU1 && echo 1 >$CPU1; }
+loads_after() { [ "$(<$SCX/enable_seq)" -gt "$1" ]; }
+is_throttled() { mkdir a/d && rmdir a/d && grep -q '^nr_throttled [1-9]' $CGROUPS/server/cpu.stat; }
+is_unloaded() { [ "$(<$SCX/state)" = disabled ] && ! bpftool prog show | grep -q ' cfs_scx_'; }
+is_unsupervised() { ! grep -qsx cfs-sched "/proc/$(cluster_pid server)"/task/*/comm; }
+refuses() { # WHAT CAUSE [COMMAND...]: the server and doctor, run through COMMAND, name the cause
+	fails "$1: a server with sched = ext does not start" "no scheduler: .*$2" \
+		timeout "$(slow 20)" "${@:3}" "${SECOND[@]}" --sched ext
+	like "$("${@:3}" "$T_BIN/claudefs" doctor | grep '^sched_ext')" "$2" "$1: doctor says so too"
 }
 
-cluster_start
-# An emulated CPU may stand still for longer than any real one, so it must not give up for that.
-try "its settings can be changed while it is at work" tune 3000000 3000000 4000000 20000000 0
-cluster_mount a
-is "$(scheduler)" ext "claudefsd uses its scheduler, and its status says so"
-is "$(ops)" claudefs_meta "the kernel has it loaded"
-is "$(cat /sys/kernel/sched_ext/switch_all)" 0 "it has no threads but those that asked for it"
-is "$(policies)" 7 "all threads of the server did"
-like "$("$T_BIN/claudefs" doctor)" 'sched_ext +yes, at work' "claudefs doctor sees it at work"
-try "the mount works under it" cp -r "$T_TOP/user/ring" "$T_DIR/a/"
-sync "$T_DIR/a/ring"/*
-try "what was written is right" diff -r "$T_TOP/user/ring" "$T_DIR/a/ring"
+default_mode() {
+	cluster_start 1G
+	cluster_stop
+	restart_as_batch
+	cluster_mount a
+	like "$(status)" '^scheduler off: .*whole machine.*sched = ext$' "by default it is off, and status says why"
+	is "$(policies)" 3 "the server keeps the policy that it was started with"
+	like "$("$T_BIN/claudefs" doctor)" 'sched_ext +yes' "doctor finds that it would load"
+	is "$(<$SCX/enable_seq)" 0 "neither has attached a scheduler"
+	echo +cpu >$CGROUPS/cgroup.subtree_control
+	mkdir $CGROUPS/server
+	cluster_pid server >$CGROUPS/server/cgroup.procs
+	echo '1000 100000' >$CGROUPS/server/cpu.max
+	try "the server's cpu.max is enforced" wait_for 10 is_throttled
+	echo max >$CGROUPS/server/cpu.max
+	cluster_umount a
+	cluster_stop
+}
 
-"$T_BIN/claudefs" format --size 256M "$T_DIR/second.img" >/dev/null
-fails "a second server that insists on one does not start" "no scheduler: " timeout "$(slow 20)" "$T_BIN/claudefsd" --sched ext --listen 127.0.0.1:9600 \
-	--state-dir "$T_DIR/state2" --target "$T_DIR/second.img"
+whole_machine() {
+	sed -i '/^\[server\]/a sched = ext' claudefsd.conf
+	restart_as_batch
+	cluster_mount a
+	is "$(status)" "scheduler ext" "sched = ext loads it"
+	is "$(<$SCX/root/ops) $(<$SCX/switch_all)" "claudefs_meta 1" "for the whole machine"
+	is "$(policies)" 3 "and changes no policy"
+	is "$(bpftool prog show | awk '$2 == "struct_ops" { print substr($4, 1, 8) }' | sort -u)" cfs_scx_ \
+		"its programs bear the product's name"
+	busy_machine ext
+	try "files can be written" cp -r "$T_TOP/user/sched" a/
+	try "and read" diff -r "$T_TOP/user/sched" a/sched
+	fails "a second server with sched = ext does not start" "no scheduler: another .*claudefs_meta" \
+		timeout "$(slow 20)" "${SECOND[@]}" --sched ext
+	try "one with the default does" "${SECOND[@]}" --daemon --pid-file "$T_DIR/second.pid" --log-file "$T_DIR/second.log"
+	stop_pid "$(<second.pid)"
+}
 
-echo S >/proc/sysrq-trigger # the administrator takes all schedulers away
-touch "$T_DIR/a/after"
-if wait_for 20 scheduler_is 'off: the kernel ended it'; then
-	ok "taken away: status says so"
-else
-	not_ok "taken away: status says so" "$(scheduler)"
-fi
-is "$(policies)" 0 "all threads are in the default class again"
-try "the mount still works" diff -r "$T_TOP/user/ring" "$T_DIR/a/ring"
-cluster_end
+cpu_limits() { # with more cgroups than one step of the search visits
+	mkdir $CGROUPS/many $CGROUPS/other{1..150}
+	echo +cpu >$CGROUPS/many/cgroup.subtree_control
+	mkdir $CGROUPS/many/{1..150}
+	echo '50000 100000' >$CGROUPS/many/77/cpu.max
+	expect_status "! scheduler: CPU limits are not enforced, such as $CGROUPS/many/77/cpu.max" \
+		"status warns of a CPU limit that is set later"
+	echo max >$CGROUPS/many/77/cpu.max
+	expect_status '^scheduler ext$' "until it is lifted"
+	is "$(grep -c 'CPU limits are not enforced' claudefsd.log)" 1 "the log has the warning once"
+	rmdir $CGROUPS/many/{1..150} $CGROUPS/many $CGROUPS/other{1..150}
+}
 
-cluster_restart
-tune 3000000 3000000 4000000 20000000 0
-is "$(scheduler)" ext "after a restart it is there again"
-cluster_stop
-is "$(cat /sys/kernel/sched_ext/state)" disabled "and it ends with the server"
+interruptions() {
+	local loads
+	loads=$(<$SCX/enable_seq)
+	try "a CPU goes offline and online" hotplug
+	try "the scheduler is loaded again" wait_for 10 loads_after "$loads"
+	expect_status '^scheduler ext$' "and status says so"
+	busy_machine reloaded
 
+	mount -t tmpfs tmpfs /sys/kernel/btf
+	echo 0 >$CPU1
+	expect_status 'off: .*BTF is missing.*; reloading$' "a reload that fails says why"
+	umount /sys/kernel/btf
+	expect_status '^scheduler ext$' "and is repeated, here with a CPU offline"
+	try "which serves requests" mkdir a/offline
+	loads=$(<$SCX/enable_seq)
+	echo 1 >$CPU1
+	try "it follows the CPU's return" wait_for 10 loads_after "$loads"
 
-cluster_restart
-tune 3000000 3000000 4000000 20000000 0
-is "$(scheduler)" ext "started once more"
-cluster_kill9 server
-default_again() { [ "$(cat /sys/kernel/sched_ext/state)" = disabled ]; }
-try "it ends with a server that is killed, too" wait_for 20 default_again
+	echo S >/proc/sysrq-trigger
+	expect_status 'off: the kernel ended it: .*sysrq.*; restart the server' "status reports SysRq-S"
+	try "after which it is not reloaded" wait_for 10 is_unsupervised
+	try "and nothing of it remains" wait_for 10 is_unloaded
+	try "the mount still works" mkdir a/after
+	cluster_end
+}
 
-tap_from "$T_PROGS/schedstall"
+endings() {
+	cluster_restart
+	is "$(status)" "scheduler ext" "a restart loads it again"
+	cluster_stop
+	try "it ends with the server" wait_for 10 is_unloaded
+	cluster_restart
+	cluster_kill9 server
+	try "also with one that is killed" wait_for 10 is_unloaded
+}
+
+obstacles() {
+	refuses "without capabilities" CAP_SYS_ADMIN setpriv --bounding-set -all
+	mount -t tmpfs tmpfs $SCX
+	refuses "without sched_ext" "has no sched_ext"
+	umount $SCX
+	mountpoint -q /sys/kernel/security || mount -t securityfs securityfs /sys/kernel/security
+	echo confidentiality >/sys/kernel/security/lockdown # lasts until the reboot
+	refuses "under lockdown" lockdown
+}
+
+"$T_BIN/claudefs" format --size 256M second.img >/dev/null
+default_mode
+whole_machine
+cpu_limits
+interruptions
+endings
+tap_from "$T_PROGS/schedshares"
+obstacles
 done_testing

@@ -30,13 +30,12 @@ upgrade() {
 	must "the current packages replace it" dpkg -i --no-triggers --auto-deconfigure /share/new/*.deb
 	is "$(property claudefsd MainPID)" "$pid" "which leaves the server running"
 	echo AWS_PROFILE=test >/etc/claudefs/claudefsd.env
+	sed -i '/^\[server\]/a sched = ext' /etc/claudefs/claudefsd.conf
 	must "it restarts" systemctl restart claudefsd
 	try "as the new program" cmp "/proc/$(property claudefsd MainPID)/exe" /usr/sbin/claudefsd
 	try "with its environment file" grep -qz AWS_PROFILE=test "/proc/$(property claudefsd MainPID)/environ"
-	# The scheduler may have ended itself since: this machine is slow, and has one CPU.
 	like "$(grep 'serving on' server.log | tail -n 1)" 'scheduler ext$' "its scheduler loads under the unit"
-	like "$(awk '{sub(/.*\) /, ""); print $39}' "/proc/$(property claudefsd MainPID)"/task/*/stat | sort -u | xargs) $(
-		cat /sys/kernel/sched_ext/state)" '^(7 enabled|[07]( 7)? disabl(ed|ing))$' "and takes all its threads"
+	is "$(cat /sys/kernel/sched_ext/{state,switch_all} | xargs)" "enabled 1" "and schedules the whole machine"
 	try "the released client continues" dd if=data of=/mnt/b/upgraded bs=1M conv=fsync
 	must "the mount restarts" systemctl restart claudefs-mount@b
 }
