@@ -9,6 +9,7 @@
 # NFS=1 also starts an NFS gateway on 127.0.0.1:$NFS_PORT (2049); NFS=knfsd|ganesha chooses it (up-nfs.sh).
 # MIRROR=1 also starts a second site, and mirrors a volume to it, from then on (up-mirror.sh).
 # ACCEL=1 also turns on every fast path that this kernel allows, and reports each (accel.sh).
+# The first server then schedules the whole machine, if the kernel has sched_ext (up-sched.sh).
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/up-common.sh
@@ -17,6 +18,7 @@ cd "$(dirname "$0")/.."
 . scripts/up-mirror.sh
 . scripts/up-nfs.sh
 . scripts/up-s3.sh
+. scripts/up-sched.sh
 . scripts/up-shards.sh
 . scripts/up-tls.sh
 
@@ -49,8 +51,11 @@ format_store() { # FILE OPTION...: unless it exists. An interrupted format leave
 		die "cannot format $1: $(tail -n 1 "$UP/format.log")"
 	mv "$1.new" "$1"
 }
+run_server() { # DIR OPTION...
+	timeout 60 "$BIN/claudefsd" --config "$1/claudefsd.conf" --daemon "${@:2}" >"$1/start.log" 2>&1 </dev/null
+}
 start_server() { # DIR
-	timeout 60 "$BIN/claudefsd" --config "$1/claudefsd.conf" --daemon >"$1/start.log" 2>&1 </dev/null ||
+	sched_run_server "$1" ||
 		die "claudefsd did not start: $(tail -qn 1 "$1/start.log" "$1/claudefsd.log" 2>/dev/null | grep . | tail -n 1)"
 }
 mount_with() { # MORE-OPTIONS
@@ -120,6 +125,7 @@ address=
 echo "${already}mounted at ${MNT#"$PWD/"}"
 "$BIN/claudefs" status "$MNT" | sed -nE 's/^cache +(.*)/cache:      \1 (the default of mount is strict)/p'
 [ "$ACCEL" = 0 ] || accel_report
+[ "$ACCEL" = 0 ] || sched_report
 if [ "$TLS" = 1 ]; then
 	tls_report
 	address=" --tls ${UP#"$PWD/"}/tls/admin$address"
