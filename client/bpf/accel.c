@@ -202,7 +202,7 @@ static bool module_loaded(void)
 
 static int load_module(char *why, size_t len)
 {
-	const int rc = module_loaded() ? 0 : cfs_kmod_load(MODULE, false, why, len);
+	const int rc = module_loaded() ? 0 : cfs_kmod_load(MODULE, why, len);
 
 	if (rc || !access("/sys/kernel/btf/" MODULE, F_OK))
 		return rc;

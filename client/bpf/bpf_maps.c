@@ -9,18 +9,17 @@
 #if CFS_HAVE_BPF
 
 #include "base/base.h"
+#include "base/load_error.h"
 #include "base/log.h"
 #include "base/mount_table.h"
 #include "client/bpf/bpf_pins.h"
 #include "iter.skel.h"
 
 #include <bpf/bpf.h>
-#include <linux/capability.h>
 #include <pthread.h>
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
-#include <sys/syscall.h>
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
@@ -196,28 +195,13 @@ static int show(struct cfs_bpf_maps *m, int gate_fd, char *why, size_t len)
 	return rc;
 }
 
-static bool is_capable(unsigned capability)
-{
-	struct __user_cap_header_struct header = { .version = _LINUX_CAPABILITY_VERSION_3 };
-	struct __user_cap_data_struct data[_LINUX_CAPABILITY_U32S_3];
-
-	return !syscall(SYS_capget, &header, data) &&
-	       ((data[CAP_TO_INDEX(capability)].effective & CAP_TO_MASK(capability)) ||
-		(data[CAP_TO_INDEX(CAP_SYS_ADMIN)].effective & CAP_TO_MASK(CAP_SYS_ADMIN)));
-}
-
-/* The one place where the error of a load becomes text. Iterators are reported only if maps load. */
+/* Iterators are reported only if maps load. */
 static void explain_refusal(int rc, bool tables, char *why, size_t len)
 {
-	const char *cause = "";
+	char cause[128];
 
-	if (rc == -ESRCH)
-		cause = " (no /sys/kernel/btf/vmlinux)";
-	else if (rc == -EPERM && !(is_capable(CAP_BPF) && is_capable(CAP_PERFMON)))
-		cause = " (needs CAP_BPF, CAP_PERFMON)";
-	else if (rc == -EPERM)
-		cause = tables ? " (by its security policy, even for root)" : " (by its security policy, or in a user namespace)";
-	snprintf(why, len, "the kernel does not take BPF %s: %s%s", tables ? "iterators" : "maps", strerror(-rc), cause);
+	cfs_explain_bpf(rc, "5.14", cause, sizeof(cause));
+	snprintf(why, len, "the kernel does not take BPF %s: %s", tables ? "iterators" : "maps", cause);
 }
 
 static int load(struct cfs_bpf_maps *m, uint64_t mem, bool tables, char *why, size_t len)

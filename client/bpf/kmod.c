@@ -19,12 +19,10 @@
 #define MESSAGE_BYTES 512
 
 /* Return: modprobe's wait status, with the start of its messages in @said, or -errno. */
-static int run_modprobe(const char *name, bool dry, char said[MESSAGE_BYTES])
+static int run_modprobe(const char *name, char said[MESSAGE_BYTES])
 {
-	char *const load_argv[] = { (char *)"modprobe", (char *)(uintptr_t)name, NULL };
-	char *const dry_argv[] = { (char *)"modprobe", (char *)"-n", (char *)(uintptr_t)name, NULL };
+	char *const argv[] = { (char *)"modprobe", (char *)(uintptr_t)name, NULL };
 	char *const env[] = { (char *)"PATH=/usr/sbin:/usr/bin:/sbin:/bin", (char *)"LC_ALL=C", NULL };
-	char *const *argv = dry ? dry_argv : load_argv;
 	posix_spawn_file_actions_t fa;
 	int fds[2], status = -ECHILD, error;
 	size_t n = 0;
@@ -70,10 +68,10 @@ static int modprobe_error(const char *said)
 	return -EIO;
 }
 
-int cfs_kmod_load(const char *name, bool dry, char *why, size_t len)
+int cfs_kmod_load(const char *name, char *why, size_t len)
 {
 	char said[MESSAGE_BYTES] = "";
-	const int status = run_modprobe(name, dry, said);
+	const int status = run_modprobe(name, said);
 
 	if (!status)
 		return 0;
@@ -89,7 +87,7 @@ int cfs_kmod_load(const char *name, bool dry, char *why, size_t len)
 
 int cfs_kmod_open_gate(char *why, size_t len)
 {
-	int rc = access(CFS_GATE_DEVICE, F_OK) ? cfs_kmod_load("claudefs_gate", false, why, len) : 0;
+	int rc = access(CFS_GATE_DEVICE, F_OK) ? cfs_kmod_load("claudefs_gate", why, len) : 0;
 	uint32_t abi = 0;
 	int fd;
 

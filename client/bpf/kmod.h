@@ -6,8 +6,8 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-/* 0, or -ENOENT with the cause in why. dry: only check that it is installed */
-int cfs_kmod_load(const char *name, bool dry, char *why, size_t len);
+/* 0, or -ENOENT with the cause in why */
+int cfs_kmod_load(const char *name, char *why, size_t len);
 /* Loads claudefs_gate and checks its interface's version. Return: its open device, or -errno with the cause in why */
 int cfs_kmod_open_gate(char *why, size_t len);
 /* deadlines are compared with the kernel's own boot-time clock: is ours another, as in a time namespace? */

@@ -25,7 +25,6 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-#define MODULE		"claudefs_gate"
 #define WITHOUT		"only scratch files, immutable files and cache=cto"
 #define EVENTS		64u
 #define MARGIN_DIV	50u	/* of the lease: mappings take a moment to be taken back */
@@ -46,19 +45,21 @@ struct job {
 	uint32_t what;
 };
 
+static int open_device(char *why, size_t len)
+{
+	char cause[CFS_TIER_WHY_MAX] = "this is a time namespace, whose boot-time clock is not the kernel's";
+	const int fd = cfs_kmod_other_clock() ? -EOPNOTSUPP : cfs_kmod_open_gate(cause, sizeof(cause));
+
+	if (fd < 0)
+		snprintf(why, len, WITHOUT ": %.100s", cause);
+	return fd;
+}
+
 int cfs_gates_probe(char *why, size_t len)
 {
-	char said[128] = "";
-	int rc = 0;
+	const int fd = open_device(why, len);
 
-	if (cfs_kmod_other_clock())
-		rc = -EOPNOTSUPP;
-	else if (access(CFS_GATE_DEVICE, F_OK))
-		rc = cfs_kmod_load(MODULE, true, said, sizeof(said));
-	if (rc)
-		snprintf(why, len, WITHOUT ": %.100s",
-			 said[0] ? said : "this is a time namespace, whose boot-time clock is not the kernel's");
-	return rc;
+	return fd < 0 ? fd : close(fd);
 }
 
 static struct cfs_gates *gates_of(struct cfs_client *c, uint32_t shard)
@@ -111,31 +112,6 @@ static void *gates_main(void *arg)
 }
 
 /* ---- start and stop ------------------------------------------------------------------------------- */
-static int open_device(char *why, size_t len)
-{
-	uint32_t abi = 0;
-	int fd, rc = 0;
-
-	if (cfs_gates_probe(why, len))
-		return -ENOENT;
-	if (access(CFS_GATE_DEVICE, F_OK))
-		rc = cfs_kmod_load(MODULE, false, why, len);
-	if (rc)
-		return rc;
-	fd = open(CFS_GATE_DEVICE, O_RDWR | O_CLOEXEC | O_NONBLOCK);
-	if (fd < 0 || ioctl(fd, CFS_GATE_ABI, &abi)) {
-		rc = -errno;
-		snprintf(why, len, WITHOUT ": %s: %s", CFS_GATE_DEVICE, strerror(-rc));
-	} else if (abi != CFS_GATE_ABI_NOW) {
-		rc = -EPROTONOSUPPORT;
-		snprintf(why, len, WITHOUT ": the module %s has version %u of its interface, not %u", MODULE, abi,
-			 CFS_GATE_ABI_NOW);
-	}
-	if (rc && fd >= 0)
-		close(fd);
-	return rc ? rc : fd;
-}
-
 static int start_shard(struct cfs_client *c, uint32_t shard, char *why, size_t len)
 {
 	struct cfs_gates *g = calloc(1, sizeof(*g));

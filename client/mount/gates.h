@@ -16,7 +16,7 @@
 struct cfs_client;
 struct cfs_data_gate_ops;
 
-/* is the module there, or could be loaded? 0 or -errno; why: one line */
+/* loads the module, and checks that it can be used. 0 or -errno; why: one line */
 int cfs_gates_probe(char *why, size_t len);
 /* 0, or -errno and one line: then c->mount->gates stays NULL */
 int cfs_gates_start(struct cfs_client *c, char *why, size_t len);

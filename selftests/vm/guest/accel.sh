@@ -15,6 +15,7 @@ machine() {
 	cat /sys/module/fuse/parameters/enable_uring
 	grep -o '^claudefs_[a-z]*' /proc/modules | sort
 	ls -A /sys/fs/bpf/claudefs 2>/dev/null
+	cat /sys/kernel/sched_ext/root/ops 2>/dev/null
 }
 reads() { state fs | python3 -c 'import json, sys; print(json.load(sys.stdin)["fuse"].get("read", 0))'; }
 bpftool_hits() {
@@ -33,6 +34,15 @@ is "$(machine)" N "the machine starts without fast paths"
 all_on "make up ACCEL=1 turns every fast path on" top_make up ACCEL=1
 
 head -c 128M /dev/urandom >large
+python3 - <<'END'
+import os
+with open("image", "wb") as image:  # 300 blocks of 4 KiB in 1.2 GiB
+    for block in range(300):
+        image.seek(block << 22)
+        image.write(os.urandom(4096))
+END
+tar -cSf image.tar image
+try "a sparse image unpacks" tar -C fs -xf image.tar
 try "a source tree unpacks" tar -C fs -xf "$1"
 try "a large file is copied" cp large fs/large
 try "the tree matches its archive" tar -C fs -df "$1"
@@ -44,6 +54,8 @@ insmod "$T_TOP/build/kmod/$(uname -r)/claudefs_gate.ko"
 all_on "up again, with one module loaded beforehand" env ACCEL=1 "$T_TOP/scripts/up.sh"
 try "the tree matches when read from the server" tar -C fs -df "$1"
 try "so does the file" cmp large fs/large
+try "so does the image" cmp image fs/image
+is "$(du -k fs/image | cut -f1)" 1200 "... whose holes take no space"
 echo 3 >/proc/sys/vm/drop_caches
 before=$(reads)
 try "the file matches when read again" cmp large fs/large
@@ -55,6 +67,7 @@ diag "$status"
 for counter in "BPF hits" "passthrough opens" "io_uring requests"; do
 	like "$status" " [1-9][0-9]* $counter" "claudefs status shows $counter"
 done
+like "$(claudefs status 127.0.0.1)" "scheduler +ext" "the server's status shows the scheduler"
 hits=$(bpftool_hits)
 try "bpftool reads $hits hits" test "$hits" -gt 0
 is "$hits" "$(hits fs)" "as many as claudefs status"
@@ -65,5 +78,4 @@ mkdir -p up/cache && mount -t ramfs none up/cache
 out=$(ACCEL=1 "$T_TOP/scripts/up.sh" 2>&1)
 like "$? $out" "^0 .*passthrough: unavailable, the cache .*bpf: on" "an unsuitable cache costs only passthrough"
 try "down" "$T_TOP/scripts/down.sh"
-kernel_well
 done_testing

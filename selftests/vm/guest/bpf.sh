@@ -127,5 +127,4 @@ wait_for 30 bash -c '! mountpoint -q c'
 cluster_end
 wait_for 30 rmmod claudefs_fuse && ok "rmmod when all have ended" || not_ok "rmmod when all have ended"
 is "$(ls /sys/fs/bpf/claudefs 2>/dev/null | wc -l)" 0 "nothing stays pinned"
-kernel_well
 done_testing

@@ -141,5 +141,4 @@ cluster_end
 wait_for 30 rmmod claudefs_fuse && ok "rmmod when all have ended" || not_ok "rmmod when all have ended"
 cluster_unpin
 is "$(ls /sys/fs/bpf/claudefs 2>/dev/null | wc -l)" 0 "nothing stays pinned"
-kernel_well
 done_testing

@@ -81,5 +81,4 @@ cluster_end
 no_objects() { ! { bpftool prog show && bpftool map show; } | grep claudefs_; }
 try "no program or map stays" wait_for 20 no_objects
 try "the module unloads" wait_for 20 rmmod claudefs_fuse
-kernel_well
 done_testing

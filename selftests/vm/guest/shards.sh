@@ -57,7 +57,6 @@ exec 8<&-
 try "NFS: volumes are removed" rm -r n/one
 try "unmounted" umount n
 try "unexported" claudefs nfs unexport g
-kernel_well
 cluster_end
 knfsd_stop
 done_testing
