@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/load_error.h"
 #include "base/log.h"
 #include "claudefs/sched_shared.h"
 #include "sched/sysfs_i.h"
@@ -55,7 +56,6 @@ int cfs_sched_check_machine(char *why, size_t size)
 
 #include "meta_sched.skel.h"
 
-#define KERNEL_BTF "/sys/kernel/btf/vmlinux"
 #define SCX_ECODE_ACT_RESTART (1ull << 48)
 
 struct cfs_sched_program {
@@ -77,17 +77,9 @@ CFS_PRINTF(2, 0) static int log_libbpf(enum libbpf_print_level level, const char
 
 static void explain_refusal(int error, char *why, size_t size)
 {
-	char line[64];
-
-	cfs_sysfs_line(AT_FDCWD, "/sys/kernel/security/lockdown", line, sizeof(line));
-	if (strstr(line, "[confidentiality]"))
-		snprintf(why, size,
-			 "kernel lockdown (confidentiality) forbids BPF to read kernel memory");
-	else if (error == -EPERM)
+	if (error == -EPERM && cfs_explain_privileges(why, size))
 		snprintf(why, size, "loading it needs CAP_SYS_ADMIN, or CAP_BPF and CAP_PERFMON");
-	else if (!cfs_sysfs_line(AT_FDCWD, KERNEL_BTF, line, sizeof(line)))
-		snprintf(why, size, "the kernel's BTF is missing (" KERNEL_BTF ")");
-	else
+	else if (!cfs_explain_bpf(error, "6.12", why, size))
 		snprintf(why, size,
 			 "the kernel refuses it: %s (claudefsd --log-level debug shows why)",
 			 strerror(-error));

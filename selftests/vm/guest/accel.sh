@@ -27,6 +27,7 @@ all_on() { # WHAT COMMAND...
 	out=$("${@:2}" 2>&1)
 	is "$? $(grep -cE '^fast path: +[a-z]+: on' <<<"$out") $(grep -cE '^module:|scratch files' <<<"$out")" \
 		"0 3 0" "$1"
+	like "$out" "scheduler: +ext: it schedules the whole machine" "... and says what the scheduler does"
 	diag "$out"
 }
 

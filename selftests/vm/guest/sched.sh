@@ -108,7 +108,7 @@ interruptions() {
 
 	mount -t tmpfs tmpfs /sys/kernel/btf
 	echo 0 >$CPU1
-	expect_status 'off: .*BTF is missing.*; reloading$' "a reload that fails says why"
+	expect_status 'off: .*has no BTF.*; reloading$' "a reload that fails says why"
 	umount /sys/kernel/btf
 	expect_status '^scheduler ext$' "and is repeated, here with a CPU offline"
 	try "which serves requests" mkdir a/offline
