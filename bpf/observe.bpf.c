@@ -71,6 +71,7 @@ static __always_inline __u32 process_of(const struct cfs_bpf_obs_ctl *c, __u32 p
 	return ns.tgid;
 }
 
+/* With FUSE as a module, the verifier of Linux 6.12 takes the argument for possibly NULL. */
 SEC("tp_btf/fuse_request_send")
 int BPF_PROG(claudefs_request_send, const struct fuse_req *req)
 {
@@ -78,7 +79,7 @@ int BPF_PROG(claudefs_request_send, const struct fuse_req *req)
 	__u64 key = (__u64)req;
 	struct cfs_bpf_req r = {};
 
-	if (!c || conn_dev(req) != c->conn_dev)
+	if (!c || !req || conn_dev(req) != c->conn_dev)
 		return 0;
 	r.start_ns = bpf_ktime_get_boot_ns();
 	r.unique = req->in.h.unique;
@@ -233,7 +234,7 @@ int BPF_PROG(claudefs_request_end, const struct fuse_req *req)
 	struct cfs_bpf_req *found, r;
 	__u32 len;
 
-	if (!c || conn_dev(req) != c->conn_dev)
+	if (!c || !req || conn_dev(req) != c->conn_dev)
 		return 0;
 	found = bpf_map_lookup_elem(&claudefs_inflight, &key);
 	if (!found)
