@@ -37,9 +37,9 @@ all_on "make up ACCEL=1 turns every fast path on" top_make up ACCEL=1
 head -c 128M /dev/urandom >large
 python3 - <<'END'
 import os
-with open("image", "wb") as image:  # 300 blocks of 4 KiB in 1.2 GiB
+with open("image", "wb") as image:  # 300 blocks of 4 KiB in 75 MiB
     for block in range(300):
-        image.seek(block << 22)
+        image.seek(block << 18)
         image.write(os.urandom(4096))
 END
 tar -cSf image.tar image
