@@ -482,8 +482,21 @@ static void retried(struct gate *g, enum cfs_gate_mode mode)
 		wake_up_all(&g->wait);
 }
 
-vm_fault_t cfs_gate_enter_fault(struct gate *g, struct vm_fault *vmf, enum cfs_gate_mode mode)
+/*
+ * An instruction that loads before it stores, such as a string move or an atomic operation, restarts with a load fault. If that only
+ * mapped the page again, nobody would ever wait for the gate to be opened for writing.
+ */
+static bool retries_store(struct gate *g)
 {
+	return READ_ONCE(g->storer) == current && cmpxchg(&g->storer, current, NULL) == current;
+}
+
+vm_fault_t cfs_gate_enter_fault(struct gate *g, struct vm_fault *vmf)
+{
+	const bool stores = retries_store(g) || vmf->flags & FAULT_FLAG_WRITE;
+	const bool shared = (vmf->vma->vm_flags & (VM_SHARED | VM_WRITE)) == (VM_SHARED | VM_WRITE);
+	const enum cfs_gate_mode mode = stores && shared ? CFS_GATE_WRITE : CFS_GATE_READ;
+
 	for (;;) {
 		vm_fault_t ret;
 
@@ -504,7 +517,7 @@ vm_fault_t cfs_gate_enter_fault(struct gate *g, struct vm_fault *vmf, enum cfs_g
 
 bool cfs_gate_try_load(struct gate *g, struct cfs_gate_range span)
 {
-	if (!down_read_trylock(&g->sem))
+	if (READ_ONCE(g->storer) == current || !down_read_trylock(&g->sem))
 		return false;
 	if (!may_enter(g, CFS_GATE_READ) || !in_window(g, span)) {
 		up_read(&g->sem);
@@ -516,15 +529,16 @@ bool cfs_gate_try_load(struct gate *g, struct cfs_gate_range span)
 
 bool cfs_gate_enter_store(struct gate *g)
 {
-	if (!may_enter(g, CFS_GATE_WRITE))
-		return false;
-	down_read(&g->sem);	/* who has it for writing waits for nobody who waits for us */
-	if (!may_enter(g, CFS_GATE_WRITE)) {
+	if (may_enter(g, CFS_GATE_WRITE)) {
+		down_read(&g->sem);	/* who has it for writing waits for nobody who waits for us */
+		if (may_enter(g, CFS_GATE_WRITE)) {
+			retried(g, CFS_GATE_WRITE);
+			return true;
+		}
 		up_read(&g->sem);
-		return false;
 	}
-	retried(g, CFS_GATE_WRITE);
-	return true;
+	WRITE_ONCE(g->storer, current);
+	return false;
 }
 
 /* ---- taking back ---------------------------------------------------------------------------------------------------------- */

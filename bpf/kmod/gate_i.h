@@ -38,6 +38,7 @@ struct gate {
 	unsigned int fails;
 	int fail_err;
 	unsigned long fail_jiffies;
+	const struct task_struct *storer; /* whose store was last refused; only compared */
 	atomic_t detached_maps; /* mappings that do not hold the user's open file */
 	u32 ev; /* pending events */
 	struct list_head ev_link;
@@ -67,10 +68,10 @@ void cfs_gate_tell(struct gate *g, u32 what);
  * around the page are in the window. Otherwise the fault's result; after VM_FAULT_RETRY the
  * mapping may be gone.
  */
-vm_fault_t cfs_gate_enter_fault(struct gate *g, struct vm_fault *vmf, enum cfs_gate_mode mode);
+vm_fault_t cfs_gate_enter_fault(struct gate *g, struct vm_fault *vmf);
 /* Enters for loads from @span if that needs no sleep. */
 bool cfs_gate_try_load(struct gate *g, struct cfs_gate_range span);
-/* Enters for a store into a page that is already mapped. Does not wait for the client. */
+/* Enters for a store into a mapped page. False: unmap it, and the caller's next fault waits. */
 bool cfs_gate_enter_store(struct gate *g);
 void cfs_gate_leave(struct gate *g);
 /* Inside: [off, end) was written, which costs @charge bytes of the budget. */

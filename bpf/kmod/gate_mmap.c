@@ -182,11 +182,10 @@ static vm_fault_t map_page(const struct gate_map *map, struct vm_fault *vmf)
 static vm_fault_t vma_fault(struct vm_fault *vmf)
 {
 	const struct gate_map *map = map_of_vma(vmf->vma);
-	const bool store = vmf->flags & FAULT_FLAG_WRITE && vmf->vma->vm_flags & VM_SHARED;
 	/* Waiting drops the mapping's lock, after which the mapping may go away. */
 	struct file *gate_file = get_file(map->gate_file);
 	struct gate *g = gate_of_map(map);
-	vm_fault_t ret = cfs_gate_enter_fault(g, vmf, store ? CFS_GATE_WRITE : CFS_GATE_READ);
+	vm_fault_t ret = cfs_gate_enter_fault(g, vmf);
 
 	if (!ret) {
 		ret = map_page(map, vmf);

@@ -394,6 +394,35 @@ CHECK(stores, "a mapping: a store waits for a gate that is open for writing; eac
 	IS(gate_take(gate, true).n, 1);
 }
 
+/* x86 faults for the load first in a string move; emulated, and on other processors, in an atomic operation too */
+static void do_update(struct later *l)
+{
+#ifdef __x86_64__
+	char *to = l->mem + 100, *from = l->mem;
+	size_t n = 8;
+
+	asm volatile("rep movsb" : "+D"(to), "+S"(from), "+c"(n) : : "memory");
+#endif
+	__atomic_add_fetch(l->mem, 1, __ATOMIC_SEQ_CST);
+}
+
+CHECK(updates, "an instruction that loads and stores waits as a store does")
+{
+	struct later l;
+	char *p;
+
+	begin();
+	p = map(gate, PROT_READ | PROT_WRITE);
+	gate_open(gate, CFS_GATE_READ, 0);
+	later(&l, do_update, gate, p);
+	expect_event(CFS_GATE_WANT_WRITE);
+	waits(&l);
+	gate_open(gate, CFS_GATE_WRITE, 0);
+	ends(&l);
+	IS(p[0], 1);
+	IS(gate_take(gate, true).n, 1);
+}
+
 static void do_msync(struct later *l)
 {
 	l->result = msync(l->mem, PAGES * PAGE, MS_SYNC);

@@ -359,8 +359,10 @@ static int store(char *at, uint64_t word)
 {
 	const int sig = sigsetjmp(at_fault, 0);
 
-	if (!sig)
+	if (!sig && word & 1)
 		*(volatile uint64_t *)at = word;
+	else if (!sig) /* may fault as a load first */
+		__atomic_add_fetch((uint64_t *)at, word, __ATOMIC_SEQ_CST);
 	return sig;
 }
 

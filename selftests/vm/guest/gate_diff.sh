@@ -30,7 +30,7 @@ guest_scratch ext4 cache-ext4
 chmod 700 cache-*
 for cache in xfs ext4 tmpfs; do
 	mkdir cache-$cache/alone
-	tap_from "$T_PROGS/gates" "$T_DIR/cache-$cache/alone" collapsed stores synced
+	tap_from "$T_PROGS/gates" "$T_DIR/cache-$cache/alone" collapsed stores synced updates
 done
 cluster_start
 cluster_mount plain passthrough=off
