@@ -31,7 +31,7 @@ static bool within(long long rc, off_t end)
 }
 
 static const off_t places[] = {
-	4096, 1ll << 31, 1ll << 32, (1ll << 40) + 5, 1ll << 43, (1ll << 44) - 1, 1ll << 50, (1ll << 59) + 4097, LIMIT - 1,
+	4096, 1ll << 31, 1ll << 32, (1ll << 40) + 5, 3ll << 42, (1ll << 44) - 1, 1ll << 50, (1ll << 59) + 4097, LIMIT - 1,
 	LIMIT, LIMIT + 1, 1ll << 61, 1ll << 62, (1ll << 62) + (1ll << 61), LLONG_MAX - 4096, LLONG_MAX - 1, LLONG_MAX
 };
 

@@ -214,6 +214,21 @@ CHECK(sparse, "scattered stores and writes allocate only their own blocks")
 	IS(fstat_of(fd).st_blocks * 512, n / 2 * (page_bytes() + 4096));
 }
 
+CHECK(large, "a new file grows to 10 TB, and is written and mapped there")
+{
+	const off_t end = 10000000000000 / (off_t)MIB * (off_t)MIB;
+	const int fd = make_file("f", MIB);
+	char *at;
+
+	OK(ftruncate(fd, end));
+	IS(pwrite(fd, "w", 1, end - 1), 1);
+	at = mmap(NULL, MIB, PROT_READ | PROT_WRITE, MAP_SHARED, fd, end - (off_t)MIB);
+	EXPECT(at != MAP_FAILED);
+	*at = at[MIB - 1];
+	OK(fsync(fd));
+	IS(*at, 'w');
+}
+
 CHECK(private, "a private copy survives I/O on more data than the cache may hold")
 {
 	const int fd = make_file("f", MIB);

@@ -23,9 +23,9 @@
  * Host file systems end at 16 TiB or so, our files do not: bytes from CFS_CACHE_FAR on are kept in slots behind it, one for each
  * CFS_CACHE_FAR_CHUNK of the file that has any. More than CFS_CACHE_FAR_SLOTS of them: -EFBIG.
  */
-#define CFS_CACHE_FAR		(8ull << 40)
+#define CFS_CACHE_FAR		(12ull << 40)
 #define CFS_CACHE_FAR_CHUNK	(1ull << 30)
-#define CFS_CACHE_FAR_SLOTS	4096u
+#define CFS_CACHE_FAR_SLOTS	4095u	/* ext4 ends one block before 16 TiB */
 
 struct cfs_cachestore {
 	int dirfd;

@@ -683,14 +683,14 @@ static void test_hole(void **state)
 	struct cfs_data *d = fake_get(0, 1);
 
 	(void)state;
-	must_write(d, "x", 1, 1ull << 43);
+	must_write(d, "x", 1, 1ull << 44);
 	must_read(d, zeros, 8192, 1ull << 40);
 	assert_int_equal(cfs_data_fsync(d), 0);
-	assert_int_equal(fake_file(1)->size, (1ull << 43) + 1);
+	assert_int_equal(fake_file(1)->size, (1ull << 44) + 1);
 	assert_int_equal(fake_file(1)->n_ext, 1);
 	cfs_data_idle(&fake.clients[0], 0, 0);
 	must_read(d, zeros, 8192, 1ull << 40);
-	must_read(d, "x", 1, 1ull << 43);
+	must_read(d, "x", 1, 1ull << 44);
 	assert_int_equal(cfs_data_write(d, "x", 1, CFS_FILE_SIZE_MAX, 0), -EFBIG);
 	assert_int_equal(cfs_data_truncate(d, CFS_FILE_SIZE_MAX + 1), -EFBIG);
 	/* further than a host's file system may go */
@@ -699,7 +699,7 @@ static void test_hole(void **state)
 	assert_int_equal(cfs_data_fsync(d), 0);
 	cfs_data_idle(&fake.clients[0], 0, 0);
 	must_read(d, "yz", 2, CFS_FILE_SIZE_MAX - 2);
-	must_read(d, "x", 1, 1ull << 43);
+	must_read(d, "x", 1, 1ull << 44);
 	cfs_data_put(d);
 }
 
