@@ -119,6 +119,10 @@ int cmd_status(int argc, char **argv)
 		rc = cmd_fail(CMD_FAIL, "status", "%s: no ClaudeFS mount answers there", target);
 		goto out;
 	}
+	if (rc == -EACCES && is_dir) {
+		rc = cmd_fail(CMD_FAIL, "status", "%s: Permission denied: only root and the user who mounted it may ask", target);
+		goto out;
+	}
 	if (rc) {
 		rc = cmd_fail_server("status", target, rc);
 		goto out;
