@@ -429,6 +429,7 @@ static uint64_t call_key(const struct cfs_call *call)
 		{ CFS_OP_UNLINK, offsetof(struct cfs_unlink_req, hint_open), 1 },
 		{ CFS_OP_RENAME, offsetof(struct cfs_rename_req, hint_ino), 8 },
 		{ CFS_OP_RENAME, offsetof(struct cfs_rename_req, hint_open), 1 },
+		{ CFS_OP_RENAME, offsetof(struct cfs_rename_req, stored), 1 },
 		{ CFS_OP_SETATTR, offsetof(struct cfs_setattr_req, atime), 3 * sizeof(struct cfs_time) },
 	};
 	uint8_t fixed[256];

@@ -108,6 +108,45 @@ int cfs_data_take_stores(struct cfs_data *d)
 	return rc;
 }
 
+static bool has_silent_loss(const struct cfs_data *d)
+{
+	return cfs_data_loss_unreported(d) && !d->wb.loss.closed;
+}
+
+int cfs_data_store_replacement(struct cfs_client *c, uint64_t ino)
+{
+	struct cfs_data *d = ino ? cfs_data_find(c, ino) : NULL;
+	int rc;
+
+	if (!d)
+		return 0;
+	rc = cfs_data_take_stores(d);
+	if (!rc)
+		rc = cfs_data_flush(d);
+	pthread_mutex_lock(&d->lock);
+	if (!cfs_given_up(rc) && has_silent_loss(d)) {
+		rc = d->wb.loss.err;
+		d->wb.loss.closed = true;
+	}
+	pthread_mutex_unlock(&d->lock);
+	cfs_data_put(d);
+	return rc;
+}
+
+bool cfs_data_lacks_writes(struct cfs_client *c, uint64_t ino)
+{
+	struct cfs_data *d = cfs_data_find(c, ino);
+	bool lacks;
+
+	if (!d)
+		return false;
+	pthread_mutex_lock(&d->lock);
+	lacks = d->wb.stranded || has_silent_loss(d);
+	pthread_mutex_unlock(&d->lock);
+	cfs_data_put(d);
+	return lacks;
+}
+
 bool cfs_data_bypasses_pages(struct cfs_data *d)
 {
 	bool bypasses;

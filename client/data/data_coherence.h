@@ -34,6 +34,14 @@ void cfs_data_collect(struct cfs_client *c, uint64_t ino);
 int cfs_data_take_stores(struct cfs_data *d);
 
 /*
+ * Before a rename makes @ino replace another file: stores all its data. An earlier loss that no
+ * call has reported fails it once.
+ */
+int cfs_data_store_replacement(struct cfs_client *c, uint64_t ino);
+/* After a recall: are accepted writes missing from the cluster, without the writer knowing? */
+bool cfs_data_lacks_writes(struct cfs_client *c, uint64_t ino);
+
+/*
  * Makes the kernel drop the pages of [off, end). Waits up to 100 ms; locked ones follow later.
  * @by_write: for the latest write, which is not answered yet and may hold its last page.
  */

@@ -249,7 +249,8 @@ static bool rename_entry(struct attempt *a, const struct cfs_rename_req *req)
 	    a->intent.victim != cfs_le64_to_cpu(req->hint_ino) ||
 	    !take_child(a, a->intent.ino, 1, &out.rep.attr))
 		return false;
-	if ((a->intent.victim && (flags || !may_replace(a, &out.rep.attr, &out.rep.other))) ||
+	if ((a->intent.victim &&
+	     (flags || !req->stored || !may_replace(a, &out.rep.attr, &out.rep.other))) ||
 	    !commit(a))
 		return false;
 	touch(a, &out.rep.attr);

@@ -298,6 +298,8 @@ static void forget_in_kernel(struct cfs_client *c, struct item *it)
 		cfs_front(c)->cache.inval_attr(c, it->ino);
 	if ((it->flags & CFS_BRK_DATA) && cfs_has_data(c) && cfs_data_break(c, it->ino, it->to_mode))
 		it->answer |= CFS_BRKR_OPEN;
+	if ((it->flags & CFS_BRK_DATA) && cfs_has_data(c) && cfs_data_lacks_writes(c, it->ino))
+		it->answer |= CFS_BRKR_UNSTORED;
 	if (it->flags & (CFS_BRK_DATA | CFS_BRK_UNLINK)) {
 		bool making, open, hold;
 

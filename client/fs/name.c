@@ -6,6 +6,7 @@
  * here, so that older replies that are still on their way to their workers do not bring the old state back.
  */
 #include "client/core/path.h"
+#include "client/data/data_coherence.h"
 #include "client/fs/breaks.h"
 #include "client/fs/fs.h"
 #include "client/fs/intents.h"
@@ -519,6 +520,29 @@ static void renamed(struct cfs_client *c, const struct rename_args *a, const str
 		lost_name(c, &rep->other, valid, since, rep->orphan, after);
 }
 
+/*
+ * If the new name exists, stores the file that is to replace it, or both files of an exchange. 0 or an errno. Unless the cache
+ * vouches for their names, *@ret_stored stays 0, and the leader recalls whatever they turn out to be.
+ */
+static int store_moved(struct cfs_client *c, const struct rename_args *a, uint64_t moved, uint8_t *ret_stored)
+{
+	uint64_t other = 0;
+	const enum cfs_dcache_hit hit = cfs_dcache_name(c->dcache, a->new_dir, a->new_name, a->new_len, 0, &other);
+	int rc;
+
+	if (hit == CFS_DC_MISS)
+		other = cfs_hint_get(c, a->new_dir, a->new_name, a->new_len);
+	if (!other)
+		return 0;
+	*ret_stored = moved && (!a->exchange || hit == CFS_DC_PRESENT);
+	if (!cfs_has_data(c))
+		return 0;
+	rc = cfs_data_store_replacement(c, moved ? moved : cfs_hint_get(c, a->old_dir, a->old_name, a->old_len));
+	if (!rc && a->exchange)
+		rc = cfs_data_store_replacement(c, other);
+	return cfs_op_errno(rc);
+}
+
 int cfs_fs_rename(struct cfs_op *op, uint64_t parent, const char *name, uint64_t newparent, const char *newname,
 		  unsigned flags)
 {
@@ -551,6 +575,11 @@ int cfs_fs_rename(struct cfs_op *op, uint64_t parent, const char *name, uint64_t
 	r.more[1] = (struct iovec){ (void *)(uintptr_t)newname, a.new_len };
 	if (a.whiteout)
 		r.more[2] = (struct iovec){ &who, sizeof(who) };
+	if (cfs_dcache_name(c->dcache, parent, name, a.old_len, 0, &moved) != CFS_DC_PRESENT)
+		moved = 0;
+	rc = flags & RENAME_NOREPLACE_ ? 0 : store_moved(c, &a, moved, &body.stored);
+	if (rc)
+		return rc;
 	victim = hint_begin(c, newparent, newname, a.new_len, &body.hint_open);
 	rc = cfs_is_snapdir_name(name, a.old_len) && cfs_ino_is_view(cfs_hint_get(c, parent, name, a.old_len)) ? EROFS :
 													      prepare_removal(c, victim);
@@ -562,8 +591,6 @@ int cfs_fs_rename(struct cfs_op *op, uint64_t parent, const char *name, uint64_t
 	body.hint_open |= after.hold;
 	cfs_front(c)->refs.renaming(c, name, newname);
 	body.hint_ino = cfs_cpu_to_le64(cfs_same_shard(newparent, victim) ? victim : 0);
-	if (cfs_dcache_name(c->dcache, parent, name, a.old_len, 0, &moved) != CFS_DC_PRESENT)
-		moved = 0;
 	rc = cfs_op_mutate(op, &r, sizeof(rep), (const uint64_t[]){ parent, newparent, moved, victim }, 4);
 	if (rc) {
 		hint_end(c, victim);

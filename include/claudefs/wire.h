@@ -383,6 +383,7 @@ struct cfs_break_rep {		/* followed by n bytes: CFS_BRKR_* per item */
 	cfs_le32 pad;
 };
 #define CFS_BRKR_OPEN	1u	/* the client has ino open and wants it kept */
+#define CFS_BRKR_UNSTORED 2u	/* DATA: it has accepted writes to ino that it could not store */
 
 /* ASK: "you hold ino exclusively: what are its size and times now?" */
 struct cfs_ask_req {
@@ -600,7 +601,8 @@ struct cfs_rename_req {		/* followed by old name, new name, and for a whiteout a
 	cfs_le32 old_len, new_len;
 	cfs_le32 flags;		/* RENAME_NOREPLACE 1, RENAME_EXCHANGE 2, RENAME_WHITEOUT 4, as renameat2(2) */
 	uint8_t  hint_open;
-	uint8_t  pad[3];
+	uint8_t  stored;	/* the sender has written back what it moves; else a replacement recalls its lease too */
+	uint8_t  pad[2];
 };
 _Static_assert(sizeof(struct cfs_rename_req) == 40, "cfs_rename_req");
 struct cfs_rename_rep {

@@ -94,6 +94,12 @@ static inline unsigned cfs_lease_mode(const struct cfs_lease *l)
 	return !l ? CFS_LEASE_NONE : l->breaking && l->keep < l->mode ? l->keep : l->mode;
 }
 
+/* Can a holder's kernel have written the file without the exclusive lease? */
+static inline bool cfs_lease_may_hide_writes(const struct cfs_lease_obj *obj)
+{
+	return obj->collected || (obj->excl && obj->excl->owner->collects);
+}
+
 /**
  * cfs_lease_grant() - raise (never lower) what an owner holds; `open` is set, never cleared.
  * The caller has made sure that nobody holds what conflicts (asserted).

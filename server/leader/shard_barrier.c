@@ -86,11 +86,6 @@ void barrier_note_open(struct cfs_shard *s, uint64_t ino)
 	}
 }
 
-static bool may_hide_writes(const struct cfs_lease_obj *obj)
-{
-	return obj->collected || (obj->excl && obj->excl->owner->collects);
-}
-
 static int recall(struct cfs_shard *s, struct shard_op *op, unsigned item,
 		  struct cfs_lease_obj *obj, unsigned *recalls)
 {
@@ -107,7 +102,7 @@ static int recall(struct cfs_shard *s, struct shard_op *op, unsigned item,
 		what.to_mode = CFS_LEASE_NONE;
 		if (obj->dir)
 			what = (struct cfs_fp_break){ .dir = obj->ino, .flags = CFS_BRK_DIR };
-	} else if (!(b->pass == PASS_COLLECT ? may_hide_writes(obj) : obj->excl != NULL) ||
+	} else if (!(b->pass == PASS_COLLECT ? cfs_lease_may_hide_writes(obj) : obj->excl != NULL) ||
 		   !cfs_meta_is_below(s->p.meta, obj->ino, b->top, true)) {
 		return 0;
 	}

@@ -277,6 +277,8 @@ int break_collect(struct cfs_shard *s, struct shard_op *op, unsigned i, struct c
 	cfs_list_for_each(pos, &obj->holders) {
 		struct cfs_lease *l = cfs_list_entry(pos, struct cfs_lease, obj_link);
 
+		if (op->sess && l->owner == &op->sess->leases && !reaches_own(op, CFS_BRK_DATA))
+			continue;
 		if (!rc && l->owner->collects)
 			rc = item_add(s, op, i, &fb, l, CFS_BRK_COLLECT);
 	}
@@ -390,6 +392,8 @@ static void item_done(struct cfs_shard *s, struct shard_brk *b, const struct cfs
 			cfs_lease_lower(&s->leases, l, l->mode, open);
 		open_kick(s, ino);
 	}
+	if (b->op && (flags & CFS_BRK_DATA) && (how & CFS_BRKR_UNSTORED))
+		b->op->unstored = true;
 	if (b->op && (flags & CFS_BRK_UNLINK) && ino == b->op->victim && open) {
 		/* more than 65534 sessions with the same file open: the others' will be deleted under them */
 		if (op_add_holder(b->op, b->sess->id))

@@ -187,6 +187,8 @@ struct shard_op {
 	uint16_t n_holders, cap_holders;
 	bool victim_dir;
 	bool recalls_own;     /* cfs_footprint.recalls_own */
+	bool collected;	      /* RENAME: it has sent its CFS_BRK_COLLECT */
+	bool unstored;	      /* a holder could not store its dirty data */
 	enum cfs_fp_reach reach;
 	/* OPEN, GETATTR, LOCK */
 	struct shard_inoq *q; /* OPEN: its queue, whatever else it waits for; LOCK: while it waits */

@@ -141,6 +141,34 @@ static void save_victim(struct cfs_shard *s, const struct shard_op *op, struct c
 	};
 }
 
+/*
+ * Has `cache=cto` clients take the exclusive lease of a file that replaces another, if their kernels wrote it. That
+ * needs the file's key, so it comes first. True if the request now waits, or was refused.
+ */
+static bool collect_moved(struct cfs_shard *s, struct shard_op *op, const struct cfs_footprint *fp)
+{
+	int rc = 0;
+
+	if (op->opcode != CFS_OP_RENAME || op->collected)
+		return false;
+	for (unsigned i = 0; i < fp->n_breaks && !rc; i++) {
+		struct cfs_lease_obj *obj = fp->breaks[i].flags & CFS_BRK_DATA ? cfs_lease_obj(&s->leases, fp->breaks[i].ino) : NULL;
+
+		if (obj && cfs_lease_may_hide_writes(obj))
+			rc = break_collect(s, op, i, obj);
+	}
+	break_send_built(s, op);
+	if (rc) {
+		op_abort(s, op, CFS_E_GRACE);
+		return true;
+	}
+	if (!op->pending)
+		return false;
+	op->collected = op->restarts = true;
+	op->state = OP_BREAK;
+	return true;
+}
+
 /* a record of the leader's own that passes through op_start(); its outcome is in `status` */
 static bool is_background(const struct shard_op *op)
 {
@@ -187,7 +215,8 @@ void op_start(struct cfs_shard *s, struct shard_op *op)
 	if (s->fp.barrier && barrier_pass(s, op, &s->fp))
 		return;
 	op->reach = s->fp.reach;
-	if (delegate_recall_footprint(s, op, &s->fp))
+	op->recalls_own = s->fp.recalls_own;
+	if (delegate_recall_footprint(s, op, &s->fp) || collect_moved(s, op, &s->fp))
 		return;
 	share_key(s, op, &s->fp);
 	save_victim(s, op, &s->fp);
@@ -219,7 +248,9 @@ void op_log(struct cfs_shard *s, struct shard_op *op)
 {
 	uint32_t status = 0;
 
-	if (op->sess && !op->admitted && op->opcode != CFS_LOG_FAIL && !(status = barrier_admit(s, op)))
+	if (op->opcode == CFS_OP_RENAME && op->unstored)
+		status = EIO;
+	else if (op->sess && !op->admitted && op->opcode != CFS_LOG_FAIL && !(status = barrier_admit(s, op)))
 		status = quota_admit(s, op);
 	op->admitted = true;
 	if (status == CFS_E_GRACE) {

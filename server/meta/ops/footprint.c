@@ -175,6 +175,15 @@ int cfs_ms_fp_unlink(struct cfs_tx *t, const uint8_t *body, uint32_t len, struct
 	return 0;
 }
 
+/* A file that replaces another is stored first, so that a crash leaves one of the two contents. */
+static void break_moved(struct cfs_footprint *fp, const struct cfs_inode *in, bool replaces)
+{
+	if (replaces && S_ISREG(in->mode))
+		cfs_ms_fp_break_inode(fp, in, CFS_BRK_ATTR | CFS_BRK_DATA, CFS_LEASE_SHARED);
+	else
+		cfs_ms_fp_break_inode(fp, in, CFS_BRK_ATTR, CFS_LEASE_NONE);
+}
+
 int cfs_ms_fp_rename(struct cfs_tx *t, const uint8_t *body, uint32_t len, struct cfs_footprint *fp)
 {
 	uint32_t old_len, new_len, flags;
@@ -216,9 +225,10 @@ int cfs_ms_fp_rename(struct cfs_tx *t, const uint8_t *body, uint32_t len, struct
 	cfs_ms_fp_break_name(fp, od, old, old_len);
 	if (od != nd || old_len != new_len || memcmp(old, new, old_len))
 		cfs_ms_fp_break_name(fp, nd, new, new_len);
-	cfs_ms_fp_break_inode(fp, &a, CFS_BRK_ATTR, CFS_LEASE_NONE);
+	fp->recalls_own = have_b && !req.stored;
+	break_moved(fp, &a, have_b);
 	if (have_b && flags & RENAME_EXCHANGE)
-		cfs_ms_fp_break_inode(fp, &b, CFS_BRK_ATTR, CFS_LEASE_NONE);
+		break_moved(fp, &b, true);
 	else if (have_b)
 		cfs_ms_fp_lose_name(fp, &b);
 	return 0;

@@ -146,7 +146,7 @@ static void test_names(void **arg)
 	assert_true(fp.n_keys == 5 && has_name(&s, a, "f") && has_name(&s, a, "two") &&
 		    has_key(a, 0, false));
 	assert_true(fp.n_breaks == 4 && breaks_name(a, "f") && breaks_name(a, "two") &&
-		    break_of(f, a, CFS_BRK_ATTR));
+		    break_of(f, a, CFS_BRK_ATTR | CFS_BRK_DATA));
 	assert_true(fp.victim == two && break_of(two, two, gone));
 	footprint(&s, CFS_OP_RENAME, body, rename_body(body, a, "f", b, "new", 0));
 	assert_true(fp.n_keys == 5 && fp.n_breaks == 3 && fp.victim == 0 && has_key(b, 0, false));
