@@ -40,6 +40,27 @@ void cfs_data_collect(struct cfs_client *c, uint64_t ino)
 	cfs_data_put(d);
 }
 
+bool cfs_data_seal(struct cfs_client *c, uint64_t ino)
+{
+	struct cfs_data *d = cfs_data_find(c, ino);
+	bool writable = false;
+
+	if (!d)
+		return false;
+	pthread_mutex_lock(&d->lock);
+	if (cfs_data_tracked(d)) {
+		struct cfs_backing *b = d->pt.backing;
+
+		cfs_backing_observe(d);
+		writable = d->n_writers || b->mappable || b->scan_owed ||
+			   b->actual > d->cache.file.length;
+		b->sealed |= !writable;
+	}
+	pthread_mutex_unlock(&d->lock);
+	cfs_data_put(d);
+	return writable;
+}
+
 int cfs_data_locked(struct cfs_data *d)
 {
 	int rc;

@@ -30,6 +30,12 @@ int cfs_data_recall_writers(struct cfs_data *d);
 /* For CFS_BRK_COLLECT. The writer learns of a failure when it closes or syncs the file. */
 void cfs_data_collect(struct cfs_client *c, uint64_t ino);
 
+/*
+ * For CFS_BRK_WRITERS. True if the kernel can write the backing file, or has and still needs the
+ * exclusive lease for that. Otherwise later opens write through requests.
+ */
+bool cfs_data_seal(struct cfs_client *c, uint64_t ino);
+
 /* Before an mtime is set: takes the stores through mappings, which would replace it later. */
 int cfs_data_take_stores(struct cfs_data *d);
 

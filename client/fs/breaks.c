@@ -296,6 +296,9 @@ static void forget_in_kernel(struct cfs_client *c, struct item *it)
 		cfs_front(c)->cache.inval_attr(c, it->dir);
 	if (it->flags & (CFS_BRK_ATTR | CFS_BRK_DATA | CFS_BRK_UNLINK))
 		cfs_front(c)->cache.inval_attr(c, it->ino);
+	/* first, so that the recall stores what a writer closes meanwhile */
+	if (it->flags & CFS_BRK_WRITERS)
+		it->answer |= cfs_has_data(c) && cfs_data_seal(c, it->ino) ? CFS_BRKR_OPEN : CFS_BRKR_NO_WRITER;
 	if ((it->flags & CFS_BRK_DATA) && cfs_has_data(c) && cfs_data_break(c, it->ino, it->to_mode))
 		it->answer |= CFS_BRKR_OPEN;
 	if ((it->flags & CFS_BRK_DATA) && cfs_has_data(c) && cfs_data_lacks_writes(c, it->ino))

@@ -378,12 +378,14 @@ _Static_assert(sizeof(struct cfs_break_item) == 24, "cfs_break_item");
 #define CFS_BRK_LOCKS	64u	/* tell the locks on ino and return its lock lease, then answer */
 #define CFS_BRK_DELEGATION 128u	/* send all intents, keep only the shared lease on dir, then answer */
 #define CFS_BRK_COLLECT	256u	/* if the kernel has written ino, hold its exclusive lease, so that a recall stores it all */
+#define CFS_BRK_WRITERS	512u	/* with DATA: admit no new passthrough writer of ino without the exclusive lease */
 struct cfs_break_rep {		/* followed by n bytes: CFS_BRKR_* per item */
 	cfs_le32 n;
 	cfs_le32 pad;
 };
 #define CFS_BRKR_OPEN	1u	/* the client has ino open and wants it kept */
 #define CFS_BRKR_UNSTORED 2u	/* DATA: it has accepted writes to ino that it could not store */
+#define CFS_BRKR_NO_WRITER 4u	/* WRITERS: none has it open. Older clients tell only CFS_BRKR_OPEN */
 
 /* ASK: "you hold ino exclusively: what are its size and times now?" */
 struct cfs_ask_req {

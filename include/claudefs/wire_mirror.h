@@ -116,6 +116,12 @@ struct cfs_mirror_rep {
 
 /* ---- changes: CFS_CONTROL_MIRROR with one of these as `id`. EINVAL: not in this role or state ---- */
 
+/*
+ * The `cursor` of a move's ADD of side 0 and of its FREEZE; older leaders ignore it. ETXTBSY: a
+ * passthrough writer has a file open. ENOLCK: a client has lost its lease before it stored its writes.
+ */
+#define CFS_MIRROR_LOSSLESS 1u
+
 enum cfs_mirror_verb {
 	/*
 	 * Makes side `count` of the mirror `bytes`, called `inodes`, with `seconds` and the name as its

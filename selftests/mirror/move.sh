@@ -33,6 +33,34 @@ refused "not on a ClaudeFS mount" "the root" move a --shard 1
 like "$(claudefs volume move a/top/v --shard 1 2>&1 </dev/null)" "become stale: open files.*--yes" "it says what becomes stale, and asks"
 is "$(volumes)" b/top/v:0 "none of that changes anything"
 
+if kernel_allows passthrough; then
+	cluster_mount cto cache=cto
+	mkdir a/job
+	claudefs volume create --shard 0 a/job/v
+	exec 7>cto/job/v/open
+	echo accepted >&7
+	refused "open for writing" "a passthrough writer" move a/job/v --shard 1
+	is "$(ls -A a/job)" v "... is refused before anything is copied"
+	echo later >&7
+	exec 8<cto/job/v/open 7>&-
+	try "once it has closed the file, the volume moves under a reader" move a/job/v --shard 1
+	is "$(xargs <b/job/v/open)" "accepted later" "... with all writes"
+	exec 8<&-
+
+	# The agent is the writer: it starts after the first check, so only the freeze can find it.
+	ln -s "$T_BIN/claudefs-mirror" real-agent
+	mv bin/claudefs-mirror saved-agent
+	printf '#!/bin/bash\nexec 7>cto/job/v/late\necho accepted >&7\nexec ./real-agent "$@"\n' >bin/claudefs-mirror
+	chmod +x bin/claudefs-mirror
+	fails "a later writer stops the move too" "open for writing" move a/job/v --shard 0
+	mv saved-agent bin/claudefs-mirror
+	try "which can be repeated" move a/job/v --shard 0
+	is "$(cat b/job/v/late)" accepted "... and has lost nothing"
+	cluster_umount cto
+else
+	skip "the kernel does not allow passthrough" "a passthrough writer"
+fi
+
 for id in 1 2 0; do
 	exec 7<>b/top/v/sub/big 8<b/top/v 9<a/top/v/sub
 	try "it moves to shard $id" move a/top/v --shard $id

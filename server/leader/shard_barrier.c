@@ -15,13 +15,23 @@
 #define ROUND_SCAN 1024u
 #define ROUND_RECALLS 128u
 
-enum pass { PASS_DELEGATIONS, PASS_COLLECT, PASS_FILES, PASS_VIEWS, PASS_OUTDATED, PASS_DONE };
+enum pass {
+	PASS_DELEGATIONS,
+	PASS_COLLECT,
+	PASS_FILES,
+	PASS_WRITERS, /* of a lossless barrier: asks for open passthrough writers */
+	PASS_VIEWS,
+	PASS_OUTDATED,
+	PASS_DONE
+};
 
 /* Its markers are objects with inode number 0 in the lease table's lists. */
 struct shard_barrier {
 	struct cfs_list link; /* in shard.barriers */
+	struct shard_op *op;
 	uint64_t top;
 	enum cfs_barrier_kind kind;
+	bool lossless;
 	uint64_t next_ino; /* of PASS_OUTDATED */
 	uint32_t slot;
 	bool found; /* a client knew that slot */
@@ -60,6 +70,7 @@ static struct shard_barrier *begin(struct cfs_shard *s, struct shard_op *op, enu
 	cfs_list_init(&b->end.kind_link);
 	cfs_list_add_tail(&s->barriers, &b->link);
 	enter(s, b, pass);
+	b->op = op;
 	op->barrier = b;
 	return b;
 }
@@ -102,13 +113,17 @@ static int recall(struct cfs_shard *s, struct shard_op *op, unsigned item,
 		what.to_mode = CFS_LEASE_NONE;
 		if (obj->dir)
 			what = (struct cfs_fp_break){ .dir = obj->ino, .flags = CFS_BRK_DIR };
-	} else if (!(b->pass == PASS_COLLECT ? cfs_lease_may_hide_writes(obj) : obj->excl != NULL) ||
+	} else if (!(b->pass == PASS_COLLECT || b->pass == PASS_WRITERS ?
+			     cfs_lease_may_hide_writes(obj) :
+			     obj->excl != NULL) ||
 		   !cfs_meta_is_below(s->p.meta, obj->ino, b->top, true)) {
 		return 0;
 	}
 	++*recalls;
 	if (b->pass == PASS_COLLECT)
-		return break_collect(s, op, item, obj);
+		return break_collectors(s, op, item, obj, CFS_BRK_COLLECT);
+	if (b->pass == PASS_WRITERS)
+		return break_collectors(s, op, item, obj, CFS_BRK_WRITERS | CFS_BRK_DATA);
 	return b->pass == PASS_DELEGATIONS ? break_delegation(s, op, obj->excl) :
 					     break_item(s, op, item, &what);
 }
@@ -128,7 +143,9 @@ static int run_round(struct cfs_shard *s, struct shard_op *op)
 		if (next == list_of(s, b->pass) || obj == &b->end) {
 			if (op->pending)
 				break;
-			enter(s, b, b->pass < PASS_FILES ? b->pass + 1 : PASS_DONE);
+			enter(s, b,
+			      b->pass < (b->lossless ? PASS_WRITERS : PASS_FILES) ? b->pass + 1 :
+										    PASS_DONE);
 			continue;
 		}
 		cfs_list_del(&b->cursor.kind_link);
@@ -198,8 +215,33 @@ bool barrier_pass(struct cfs_shard *s, struct shard_op *op, const struct cfs_foo
 					   volume_of(s, fp->barrier) :
 					   fp->barrier;
 		op->barrier->kind = kind;
+		op->barrier->lossless = fp->lossless;
 	}
-	return advance(s, op);
+	if (advance(s, op))
+		return true;
+	if (!op->barrier->lossless || !(op->has_writer || op->unstored))
+		return false;
+	op_fail(s, op, op->has_writer ? ETXTBSY : ENOLCK);
+	return true;
+}
+
+void barrier_note_eviction(struct cfs_shard *s, struct shard_sess *sess)
+{
+	struct cfs_list *pos, *held;
+
+	cfs_list_for_each(pos, &s->barriers) {
+		const struct shard_barrier *b = cfs_list_entry(pos, struct shard_barrier, link);
+
+		for (held = sess->leases.leases.next;
+		     b->top && !b->op->unstored && held != &sess->leases.leases;
+		     held = held->next) {
+			const struct cfs_lease *l =
+				cfs_list_entry(held, struct cfs_lease, owner_link);
+
+			b->op->unstored = l->mode == CFS_LEASE_EXCL &&
+					  cfs_meta_is_below(s->p.meta, l->obj->ino, b->top, true);
+		}
+	}
 }
 
 bool barrier_forget(struct cfs_shard *s, struct shard_op *op, uint32_t slot)

@@ -268,9 +268,9 @@ int break_item(struct cfs_shard *s, struct shard_op *op, unsigned i, const struc
 	return rc;
 }
 
-int break_collect(struct cfs_shard *s, struct shard_op *op, unsigned i, struct cfs_lease_obj *obj)
+int break_collectors(struct cfs_shard *s, struct shard_op *op, unsigned i, struct cfs_lease_obj *obj, uint32_t flags)
 {
-	const struct cfs_fp_break fb = { .ino = obj->ino };
+	const struct cfs_fp_break fb = { .ino = obj->ino, .to_mode = CFS_LEASE_SHARED };
 	struct cfs_list *pos;
 	int rc = 0;
 
@@ -280,7 +280,7 @@ int break_collect(struct cfs_shard *s, struct shard_op *op, unsigned i, struct c
 		if (op->sess && l->owner == &op->sess->leases && !reaches_own(op, CFS_BRK_DATA))
 			continue;
 		if (!rc && l->owner->collects)
-			rc = item_add(s, op, i, &fb, l, CFS_BRK_COLLECT);
+			rc = item_add(s, op, i, &fb, l, flags);
 	}
 	return rc;
 }
@@ -394,6 +394,8 @@ static void item_done(struct cfs_shard *s, struct shard_brk *b, const struct cfs
 	}
 	if (b->op && (flags & CFS_BRK_DATA) && (how & CFS_BRKR_UNSTORED))
 		b->op->unstored = true;
+	if (b->op && (flags & CFS_BRK_WRITERS) && !(how & CFS_BRKR_NO_WRITER) && open)
+		b->op->has_writer = true;
 	if (b->op && (flags & CFS_BRK_UNLINK) && ino == b->op->victim && open) {
 		/* more than 65534 sessions with the same file open: the others' will be deleted under them */
 		if (op_add_holder(b->op, b->sess->id))

@@ -189,6 +189,7 @@ struct shard_op {
 	bool recalls_own;     /* cfs_footprint.recalls_own */
 	bool collected;	      /* RENAME: it has sent its CFS_BRK_COLLECT */
 	bool unstored;	      /* a holder could not store its dirty data */
+	bool has_writer;      /* a CFS_BRK_WRITERS has found one */
 	enum cfs_fp_reach reach;
 	/* OPEN, GETATTR, LOCK */
 	struct shard_inoq *q; /* OPEN: its queue, whatever else it waits for; LOCK: while it waits */
@@ -409,9 +410,9 @@ bool keys_foreign(struct cfs_shard *s, uint64_t ino, const struct shard_sess *se
 int break_footprint(struct cfs_shard *s, struct shard_op *op, const struct cfs_footprint *fp);
 int break_item(struct cfs_shard *s, struct shard_op *op, unsigned i, const struct cfs_fp_break *b);
 void break_send_built(struct cfs_shard *s, struct shard_op *op);
+/* adds an item for each holder that collects, as break_item() does; DATA leaves the shared lease */
+int break_collectors(struct cfs_shard *s, struct shard_op *op, unsigned i, struct cfs_lease_obj *obj, uint32_t flags);
 /* have `to` tell its locks on an inode, and return its lock lease */
-/* adds a CFS_BRK_COLLECT for each holder that collects, as break_item() does */
-int break_collect(struct cfs_shard *s, struct shard_op *op, unsigned i, struct cfs_lease_obj *obj);
 int break_locks(struct cfs_shard *s, struct shard_op *op, struct shard_sess *to, uint64_t ino);
 int break_delegation(struct cfs_shard *s, struct shard_op *op, struct cfs_lease *l);
 int ask_send(struct cfs_shard *s, struct shard_op *op, struct shard_sess *to, uint64_t ino);

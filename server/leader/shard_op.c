@@ -155,7 +155,7 @@ static bool collect_moved(struct cfs_shard *s, struct shard_op *op, const struct
 		struct cfs_lease_obj *obj = fp->breaks[i].flags & CFS_BRK_DATA ? cfs_lease_obj(&s->leases, fp->breaks[i].ino) : NULL;
 
 		if (obj && cfs_lease_may_hide_writes(obj))
-			rc = break_collect(s, op, i, obj);
+			rc = break_collectors(s, op, i, obj, CFS_BRK_COLLECT);
 	}
 	break_send_built(s, op);
 	if (rc) {

@@ -118,6 +118,8 @@ void sess_drop(struct cfs_shard *s, struct shard_sess *sess)
 	struct cfs_list *pos;
 
 	sess_drop_ops(s, sess, CFS_E_BADSESSION);
+	if (sess->fencing)
+		barrier_note_eviction(s, sess);
 	break_drop_session(s, sess);
 	cfs_list_for_each(pos, &sess->leases.leases)
 		open_kick(s, cfs_list_entry(pos, struct cfs_lease, owner_link)->obj->ino);

@@ -21,6 +21,8 @@ bool barrier_pass(struct cfs_shard *s, struct shard_op *op, const struct cfs_foo
 bool barrier_forget(struct cfs_shard *s, struct shard_op *op, uint32_t slot);
 /* A client that collects has reclaimed an open file, which it may have written. */
 void barrier_note_open(struct cfs_shard *s, uint64_t ino);
+/* Before a fenced session loses its leases: notes which barriers miss its dirty data. */
+void barrier_note_eviction(struct cfs_shard *s, struct shard_sess *sess);
 /* Before a request is logged: 0, or CFS_E_GRACE if it would move something into a barrier. */
 uint32_t barrier_admit(struct cfs_shard *s, struct shard_op *op);
 void barrier_end(struct cfs_shard *s, struct shard_op *op);

@@ -232,6 +232,7 @@ enum cfs_fp_reach {
 enum cfs_barrier_kind {
 	CFS_BARRIER_FLUSH,
 	CFS_BARRIER_POLICY,	/* quotas or the trash change */
+	CFS_BARRIER_PROBE,	/* only finds out whether a lossless freeze would be refused */
 	CFS_BARRIER_FREEZE,	/* the volume becomes read-only, so no writer may follow the recalls */
 	CFS_BARRIER_SWITCH,	/* a replica shows a new state: instead, all that has changed is recalled */
 };
@@ -243,6 +244,7 @@ struct cfs_footprint {
 	enum cfs_fp_reach reach;
 	uint64_t barrier;	/* first all dirty data and intents at or below this inode are recalled; or 0 */
 	enum cfs_barrier_kind barrier_kind;
+	bool lossless;		/* CFS_MIRROR_LOSSLESS */
 	struct cfs_entry_name name;	/* for a break whose name is not in the body */
 	struct cfs_fp_key keys[CFS_FP_KEYS_MAX];
 	struct cfs_fp_break breaks[CFS_FP_BREAKS_MAX];

@@ -201,6 +201,10 @@ const char *cfs_site_strerror(int rc)
 		return "it must be removed, but has snapshots; delete them";
 	case EBADMSG:
 		return "it differs from the primary's copy";
+	case ETXTBSY:
+		return "a cache=cto mount has a file in it open for writing";
+	case ENOLCK:
+		return "a client has lost its lease before it stored its writes";
 	case EMLINK:
 		return "there are too many snapshots or links";
 	default:

@@ -60,6 +60,14 @@ static int change_role(struct cfs_end *end, enum cfs_mirror_verb verb, struct cf
 	return rc;
 }
 
+/* After a move, a writer's descriptor would lead nowhere. */
+static int freeze(struct cfs_end *end)
+{
+	const struct cfs_site_args args = { .cursor = end->config.local ? CFS_MIRROR_LOSSLESS : 0 };
+
+	return cfs_end_control(end, CFS_MIRROR_FREEZE, args, NULL);
+}
+
 static int yield(struct cfs_end *end, struct cfs_site_args args)
 {
 	char seconds[32], name[64];
@@ -95,7 +103,7 @@ int cfs_step_take(struct cfs_end *end, struct cfs_agent_step step)
 	case CFS_STEP_RECEIVE:
 		return run_round(end, step);
 	case CFS_STEP_FREEZE:
-		return cfs_end_control(end, CFS_MIRROR_FREEZE, args, NULL);
+		return freeze(end);
 	case CFS_STEP_THAW:
 		return cfs_end_control(end, CFS_MIRROR_THAW, args, NULL);
 	case CFS_STEP_HAND_OVER:

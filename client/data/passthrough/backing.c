@@ -342,8 +342,8 @@ bool cfs_data_gate_direct(struct cfs_data *d, int flags, const struct cfs_attr *
 	if (d->pt.backing && reads_only(flags))
 		direct = flags & O_DIRECT || !(p->cto || is_immutable(d, attr));
 	else if (d->pt.backing)
-		direct = !d->pt.backing->speculative || !kernel_may_write(p, flags) ||
-			 has_setid(attr);
+		direct = !d->pt.backing->speculative || d->pt.backing->sealed ||
+			 !kernel_may_write(p, flags) || has_setid(attr);
 	pthread_mutex_unlock(&d->lock);
 	return direct;
 }

@@ -45,6 +45,7 @@ struct cfs_backing {
 	int32_t id; /* FUSE backing id */
 	bool open; /* the kernel has open files; otherwise only mappings can remain */
 	bool speculative; /* attached to a new file; only such a file is written by write(2) */
+	bool sealed; /* but not by later opens: its volume is about to move */
 	bool busy; /* a thread refreshes, collects or truncates, at times without d->lock */
 	bool resizing; /* that thread sets the size: the length of the file is not growth */
 	bool hashing; /* that thread starts tracking: the content must not change */

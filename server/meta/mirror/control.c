@@ -113,8 +113,12 @@ int cfs_ms_fp_mirror(struct cfs_tx *t, const struct cfs_volume_call *call, struc
 	switch (call->id) {
 	case CFS_MIRROR_ADD:
 	case CFS_MIRROR_FREEZE:
-		fp->barrier = call->id == CFS_MIRROR_FREEZE || call->count ? call->ino : 0;
-		fp->barrier_kind = CFS_BARRIER_FREEZE;
+		fp->lossless = call->cursor == CFS_MIRROR_LOSSLESS;
+		fp->barrier_kind = call->id == CFS_MIRROR_FREEZE || call->count ?
+					   CFS_BARRIER_FREEZE :
+					   CFS_BARRIER_PROBE;
+		if (fp->barrier_kind == CFS_BARRIER_FREEZE || fp->lossless)
+			fp->barrier = call->ino;
 		return 0;
 	case CFS_MIRROR_SNAPSHOT:
 		fp->barrier = call->ino;

@@ -94,6 +94,8 @@ int end_add(struct end *end, uint64_t id, unsigned side, uint64_t seconds)
 	struct volume_request request = { .bytes = id, .count = side, .seconds = seconds };
 	const int err = draw_id(&request.inodes);
 
+	if (end->config.local && !side)
+		request.cursor = CFS_MIRROR_LOSSLESS;
 	return err ? err : store_config(end, CFS_MIRROR_ADD, request);
 }
 
@@ -267,6 +269,10 @@ static const char *explain(const struct end *end, int err)
 		return "the replica has no complete round yet, so there is nothing to promote";
 	case ENOTEMPTY:
 		return "a directory that must be deleted has snapshots: see claudefs snapshot ls";
+	case ETXTBSY:
+		return "a cache=cto mount has a file in it open for writing: close that, and try again";
+	case ENOLCK:
+		return "a client has lost its lease before it stored its writes: let it reconnect, and try again";
 	case EMSGSIZE:
 		return "the identity maps and addresses are too long: merge some ranges";
 	default:

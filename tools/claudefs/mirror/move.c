@@ -108,11 +108,9 @@ static int confirm(const struct move *m)
 		       CMD_FAIL;
 }
 
-static int add_ends(struct move *m)
+static int add_spare(struct move *m)
 {
 	uint32_t layout;
-	uint64_t id;
-	int err;
 
 	if (volume_create(&(struct args){ .path = m->spare_path, .shard = m->args->shard }) ||
 	    look(m))
@@ -120,13 +118,27 @@ static int add_ends(struct move *m)
 	if (ioctl(m->named.dir, CFS_IOC_GET_LAYOUT, &layout) ||
 	    ioctl(m->spare.dir, CFS_IOC_SET_LAYOUT, &layout))
 		return args_status(m->spare_path, errno);
+	m->spare.config = m->named.config;
+	return end_fail(&m->spare, end_add(&m->spare, m->named.state.id, 1, INTERVAL_SECONDS));
+}
+
+/* The first end checks the volume's writers, before anything else can evict a stalled one. */
+static int add_ends(struct move *m)
+{
+	uint64_t id;
+	int err;
+
 	m->named.config.local = true;
 	err = end_draw_identity(&id, m->named.config.secret);
 	if (!err)
 		err = end_add(&m->named, id, 0, INTERVAL_SECONDS);
-	m->spare.config = m->named.config;
-	return err ? end_fail(&m->named, err) :
-		     end_fail(&m->spare, end_add(&m->spare, id, 1, INTERVAL_SECONDS));
+	if (err)
+		return end_fail(&m->named, err);
+	if (!add_spare(m))
+		return CMD_OK;
+	if (m->spare.dir < 0)
+		end_fail(&m->named, end_undo(&m->named, CFS_MIRROR_REMOVE));
+	return CMD_FAIL;
 }
 
 /* ---- switching ---- */
