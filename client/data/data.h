@@ -220,6 +220,12 @@ void cfs_data_forget(struct cfs_data *d);
 
 /* break handler: lower to to_mode; flushes when EXCL; then invalidates pages. Returns whether open */
 bool cfs_data_break(struct cfs_client *c, uint64_t ino, unsigned to_mode);
+/*
+ * CFS_BRK_DRAIN: the slow parts of the recalls of one message, while writes go on. A writer whose lease is lowered waits for the
+ * whole message, so all files come before the first cfs_data_break_drained()
+ */
+void cfs_data_drain_recalled(struct cfs_client *c, const uint64_t *inos, unsigned n);
+bool cfs_data_break_drained(struct cfs_client *c, uint64_t ino, unsigned to_mode);
 /* session lost: leases and clean data go; dirty data is written back later if its file is unchanged (data_recover.c) */
 void cfs_data_session_lost(struct cfs_client *c, uint32_t mds);
 /* the same for one inode: RECLAIM did not grant its lease again */

@@ -255,6 +255,11 @@ static inline bool cfs_data_is_dirty(const struct cfs_data *d)
 	return d->wb.dirty.n || d->meta.dirty;
 }
 
+static inline uint64_t cfs_data_pending_bytes(const struct cfs_data *d)
+{
+	return d->wb.dirty.bytes + d->wb.flight_bytes;
+}
+
 /* is anything not stored yet? */
 static inline bool cfs_data_pending(const struct cfs_data *d)
 {

@@ -47,6 +47,7 @@ int64_t cfs_data_write_payload(struct cfs_data *d, struct cfs_payload *payload, 
 	if (rc)
 		return rc;
 	pthread_mutex_lock(&d->lock);
+	cfs_data_pace(d);
 	if (!(how & CFS_DATA_MAPPED)) {
 		cfs_data_write_begin(d, append ? 0 : off, append ? UINT64_MAX : off + size);
 		d->pages.held_end = holds ? cfs_data_page_end(d, off + size) : 0;

@@ -299,7 +299,8 @@ static void forget_in_kernel(struct cfs_client *c, struct item *it)
 	/* first, so that the recall stores what a writer closes meanwhile */
 	if (it->flags & CFS_BRK_WRITERS)
 		it->answer |= cfs_has_data(c) && cfs_data_seal(c, it->ino) ? CFS_BRKR_OPEN : CFS_BRKR_NO_WRITER;
-	if ((it->flags & CFS_BRK_DATA) && cfs_has_data(c) && cfs_data_break(c, it->ino, it->to_mode))
+	if ((it->flags & CFS_BRK_DATA) && cfs_has_data(c) &&
+	    (it->flags & CFS_BRK_DRAIN ? cfs_data_break_drained : cfs_data_break)(c, it->ino, it->to_mode))
 		it->answer |= CFS_BRKR_OPEN;
 	if ((it->flags & CFS_BRK_DATA) && cfs_has_data(c) && cfs_data_lacks_writes(c, it->ino))
 		it->answer |= CFS_BRKR_UNSTORED;
@@ -390,6 +391,18 @@ static void follow_rename(struct cfs_client *c, const struct cb_job *j)
 		cfs_front(c)->cache.dir_moving(c, &from, to);
 }
 
+static void drain_files(struct cfs_client *c, const struct cb_job *j)
+{
+	uint64_t inos[CFS_BREAK_MAX];
+	unsigned n = 0;
+
+	for (uint32_t i = 0; i < j->n; i++)
+		if (j->items[i].flags & CFS_BRK_DRAIN)
+			inos[n++] = j->items[i].ino;
+	if (n && cfs_has_data(c))
+		cfs_data_drain_recalled(c, inos, n);
+}
+
 static void handle_break(struct cfs_client *c, void *arg)
 {
 	struct cb_job *j = arg;
@@ -398,6 +411,7 @@ static void handle_break(struct cfs_client *c, void *arg)
 		uint8_t answers[CFS_BREAK_MAX];
 	} out = { .rep.n = cfs_cpu_to_le32(j->n) };
 
+	drain_files(c, j);
 	for (uint32_t i = 0; i < j->n; i++)
 		forget_here(c, &j->items[i]);
 	cfs_reply_barrier(c);

@@ -379,6 +379,7 @@ _Static_assert(sizeof(struct cfs_break_item) == 24, "cfs_break_item");
 #define CFS_BRK_DELEGATION 128u	/* send all intents, keep only the shared lease on dir, then answer */
 #define CFS_BRK_COLLECT	256u	/* if the kernel has written ino, hold its exclusive lease, so that a recall stores it all */
 #define CFS_BRK_WRITERS	512u	/* with DATA: admit no new passthrough writer of ino without the exclusive lease */
+#define CFS_BRK_DRAIN	1024u	/* with DATA: first write most of it back while writes go on. Older clients ignore it */
 struct cfs_break_rep {		/* followed by n bytes: CFS_BRKR_* per item */
 	cfs_le32 n;
 	cfs_le32 pad;

@@ -125,6 +125,7 @@ static void set_mode(struct cfs_leases *t, struct cfs_lease *l, unsigned mode)
 	}
 	if (mode == CFS_LEASE_EXCL) {
 		l->obj->excl = l;
+		cfs_list_del(&l->obj->kind_link); /* a barrier may have passed its old place */
 		cfs_lease_note_written(t, l->obj);
 	} else if (l->obj->excl == l) {
 		l->obj->excl = NULL;

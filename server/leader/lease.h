@@ -69,7 +69,7 @@ struct cfs_leases {
 	struct cfs_htable objs, leases;
 	struct cfs_slab obj_slab, lease_slab;
 	struct cfs_list storms;
-	struct cfs_list delegated, written, viewed; /* exclusive directories and files; all in snapshots */
+	struct cfs_list delegated, written, viewed; /* exclusive directories and files, by grant; all in snapshots */
 	void (*exclusive_ended)(struct cfs_leases *t, uint64_t ino); /* on a file; may be NULL */
 	uint64_t max;
 	uint64_t dir_leases, file_leases; /* records with a mode */

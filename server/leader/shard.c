@@ -54,6 +54,7 @@ struct shard_op *op_new(struct cfs_shard *s, struct shard_conn *c, const struct 
 	cfs_list_init(&op->wait_link);
 	cfs_list_init(&op->q_link);
 	cfs_list_init(&op->brks);
+	cfs_list_init(&op->move_link);
 	op->keys = op->ikeys;
 	op->hdr = *hdr;
 	op->opcode = cfs_le16_to_cpu(hdr->opcode);
@@ -115,6 +116,7 @@ void op_unpark(struct cfs_shard *s, struct shard_op *op)
 		if (ino) /* woken for a key and dropped before its turn: the next one gets it */
 			keys_kick(s, ino, hash);
 		break;
+	case OP_PAUSED:
 	case OP_READY:
 	case OP_SEEK:
 		cfs_list_del(&op->wait_link);
@@ -157,7 +159,7 @@ void op_free(struct cfs_shard *s, struct shard_op *op)
 	}
 	space_op_done(s, op);
 	quota_op_done(s, op);
-	barrier_end(s, op);
+	barrier_end(op);
 	if (op->lane)
 		jobs_op_done(s, op);
 	peer_op_done(s, op);
@@ -726,6 +728,8 @@ int cfs_shard_create(const struct cfs_shard_params *p, struct cfs_shard **ret_sh
 	cfs_list_init(&s->seeks);
 	cfs_list_init(&s->own_ops);
 	cfs_list_init(&s->barriers);
+	cfs_list_init(&s->moves);
+	cfs_list_init(&s->paused);
 	s->seek.fn = seek_next;
 	cfs_slab_init(&s->op_pool, sizeof(struct shard_op));
 	cfs_slab_init(&s->key_pool, sizeof(struct shard_key));

@@ -7,81 +7,180 @@
  * exclusive file leases that exist by that time. It runs before the request takes any key, and a new
  * leader repeats it when the client repeats the request.
  *
- * A rename or link could bring in dirty data behind its back. New ones are therefore refused until it
- * ends, and if any is already on its way to the log, the barrier covers the whole volume.
+ * A cut or a freeze must leave no writer. Exclusive leases are listed in the order of their grants, so
+ * it catches up with the new ones in laps, and withholds further ones only during the last.
+ *
+ * A rename or link could bring in dirty data behind its back. Those that cross the boundary of its
+ * tree are therefore refused, and if one is already on its way to the log, it covers the whole volume.
+ * A cut admits them until its first lap ends, which may take long, and then starts again.
  */
-#include "server/leader/shard_volume.h"
+#include "server/leader/shard_barrier.h"
 
 #define ROUND_SCAN 1024u
 #define ROUND_RECALLS 128u
+#define LAPS_MAX 4u /* before the last one */
+#define SHORT_LAP_NS (50 * CFS_NSEC_PER_MSEC) /* has left little to catch up with */
 
-enum pass {
-	PASS_DELEGATIONS,
-	PASS_COLLECT,
-	PASS_FILES,
-	PASS_WRITERS, /* of a lossless barrier: asks for open passthrough writers */
-	PASS_VIEWS,
-	PASS_OUTDATED,
-	PASS_DONE
-};
+/* ---- its tree ---- */
 
-/* Its markers are objects with inode number 0 in the lease table's lists. */
-struct shard_barrier {
-	struct cfs_list link; /* in shard.barriers */
-	struct shard_op *op;
-	uint64_t top;
-	enum cfs_barrier_kind kind;
-	bool lossless;
-	uint64_t next_ino; /* of PASS_OUTDATED */
-	uint32_t slot;
-	bool found; /* a client knew that slot */
-	bool verifying; /* this is the second pass, after the recalls */
-	enum pass pass;
-	struct cfs_lease_obj cursor, end;
-};
-
-static struct cfs_list *list_of(struct cfs_shard *s, enum pass pass)
+static uint64_t volume_of(struct cfs_shard *s, uint64_t ino)
 {
-	return pass == PASS_DELEGATIONS ? &s->leases.delegated :
-	       pass == PASS_VIEWS	? &s->leases.viewed :
-					  &s->leases.written;
+	struct cfs_demand d;
+
+	return cfs_meta_volumes(s->p.meta)->converting || !cfs_meta_account(s->p.meta, ino, &d) ||
+			       !d.account.volume ?
+		       CFS_INO_ROOT :
+		       d.account.volume;
+}
+
+/* A snapshot leaves out nested volumes. */
+bool barrier_includes(const struct shard_barrier *b, uint64_t ino)
+{
+	struct cfs_meta *m = b->shard->p.meta;
+
+	return cfs_meta_is_below(m, ino, b->top, true) &&
+	       (b->kind != CFS_BARRIER_CUT || cfs_meta_volumes(m)->converting ||
+		cfs_meta_volume_of(m, ino) == cfs_meta_volume_of(m, b->top));
+}
+
+/* Both bodies begin with where the inode is, and the directory that it goes to. */
+_Static_assert(offsetof(struct cfs_rename_req, new_dir) == sizeof(cfs_le64) &&
+		       offsetof(struct cfs_link_req, dir) == sizeof(cfs_le64),
+	       "the second field");
+
+static uint64_t move_source(const struct shard_op *op)
+{
+	return cfs_get_le64(op->body);
+}
+
+static uint64_t move_target(const struct shard_op *op)
+{
+	return cfs_get_le64((const uint8_t *)op->body + sizeof(cfs_le64));
+}
+
+/* In either direction, since an exchange moves both ways. */
+static bool crosses(const struct shard_barrier *b, const struct shard_op *move)
+{
+	struct cfs_meta *m = b->shard->p.meta;
+
+	return b->top && cfs_meta_is_below(m, move_source(move), b->top, false) !=
+				 cfs_meta_is_below(m, move_target(move), b->top, false);
+}
+
+static bool is_being_crossed(const struct shard_barrier *b)
+{
+	struct cfs_list *pos;
+
+	cfs_list_for_each(pos, &b->shard->moves)
+		if (crosses(b, cfs_list_entry(pos, struct shard_op, move_link)))
+			return true;
+	return false;
+}
+
+static void cover_moves(struct shard_barrier *b)
+{
+	if (is_being_crossed(b))
+		b->top = volume_of(b->shard, b->top);
+}
+
+uint32_t barrier_admit(struct cfs_shard *s, struct shard_op *op)
+{
+	struct cfs_list *pos;
+
+	if ((op->opcode != CFS_OP_RENAME && op->opcode != CFS_OP_LINK) ||
+	    op->len < 2 * sizeof(cfs_le64) || move_source(op) == move_target(op))
+		return 0;
+	cfs_list_for_each(pos, &s->barriers) {
+		struct shard_barrier *b = cfs_list_entry(pos, struct shard_barrier, link);
+
+		if (!crosses(b, op))
+			continue;
+		if (!b->admits_moves)
+			return CFS_E_GRACE;
+		b->disturbed = true;
+	}
+	cfs_list_add_tail(&s->moves, &op->move_link);
+	return 0;
+}
+
+/* ---- passes ---- */
+
+static struct cfs_list *list_of(const struct shard_barrier *b)
+{
+	struct cfs_leases *leases = &b->shard->leases;
+
+	return b->pass == PASS_DELEGATIONS ? &leases->delegated :
+	       b->pass == PASS_VIEWS	   ? &leases->viewed :
+					     &leases->written;
 }
 
 /* Recalls can lead to further delegations, so that pass has no end marker. */
-static void enter(struct cfs_shard *s, struct shard_barrier *b, enum pass pass)
+void barrier_enter(struct shard_barrier *b, enum barrier_pass pass)
 {
 	cfs_list_del(&b->cursor.kind_link);
 	cfs_list_del(&b->end.kind_link);
 	b->pass = pass;
+	b->lap_ns = b->shard->now_ns;
 	if (pass >= PASS_OUTDATED)
 		return;
-	cfs_list_add_head(list_of(s, pass), &b->cursor.kind_link);
+	cfs_list_add_head(list_of(b), &b->cursor.kind_link);
 	if (pass != PASS_DELEGATIONS)
-		cfs_list_add_tail(list_of(s, pass), &b->end.kind_link);
+		cfs_list_add_tail(list_of(b), &b->end.kind_link);
 }
 
-static struct shard_barrier *begin(struct cfs_shard *s, struct shard_op *op, enum pass pass)
+void barrier_next_lap(struct shard_barrier *b)
+{
+	b->pass = PASS_FILES;
+	b->lap_ns = b->shard->now_ns;
+	cfs_list_del(&b->end.kind_link);
+	cfs_list_add_tail(list_of(b), &b->end.kind_link);
+}
+
+static void end_lap(struct shard_barrier *b)
+{
+	const bool catches_up =
+		!b->closed && (b->kind == CFS_BARRIER_CUT || b->kind == CFS_BARRIER_FREEZE);
+
+	b->admits_moves = false;
+	if (b->disturbed) {
+		b->disturbed = false;
+		cover_moves(b);
+		barrier_enter(b, PASS_DELEGATIONS);
+	} else if (!catches_up) {
+		barrier_enter(b, b->lossless ? PASS_WRITERS : PASS_DONE);
+	} else if (++b->laps < LAPS_MAX && b->shard->now_ns - b->lap_ns > SHORT_LAP_NS) {
+		barrier_next_lap(b);
+	} else if (b->kind == CFS_BARRIER_CUT) {
+		b->pass = PASS_READY;
+	} else {
+		b->closed = true;
+		barrier_next_lap(b);
+	}
+}
+
+static struct shard_barrier *begin(struct cfs_shard *s, struct shard_op *op, enum barrier_pass pass)
 {
 	struct shard_barrier *b = calloc(1, sizeof(*b));
 
 	if (!b)
 		return NULL;
+	b->shard = s;
+	b->op = op;
 	cfs_list_init(&b->cursor.kind_link);
 	cfs_list_init(&b->end.kind_link);
 	cfs_list_add_tail(&s->barriers, &b->link);
-	enter(s, b, pass);
-	b->op = op;
+	barrier_enter(b, pass);
 	op->barrier = b;
 	return b;
 }
 
-void barrier_end(struct cfs_shard *s, struct shard_op *op)
+void barrier_end(struct shard_op *op)
 {
-	s->moves -= op->moves;
-	op->moves = false;
+	cfs_list_del(&op->move_link);
 	if (!op->barrier)
 		return;
-	enter(s, op->barrier, PASS_DONE);
+	cut_resume(op->barrier);
+	barrier_enter(op->barrier, PASS_DONE);
 	cfs_list_del(&op->barrier->link);
 	free(op->barrier);
 	op->barrier = NULL;
@@ -101,6 +200,7 @@ static int recall(struct cfs_shard *s, struct shard_op *op, unsigned item,
 		  struct cfs_lease_obj *obj, unsigned *recalls)
 {
 	struct shard_barrier *b = op->barrier;
+	const bool to_collectors = b->pass == PASS_COLLECT || b->pass == PASS_WRITERS;
 	struct cfs_fp_break what = { .ino = obj->ino,
 				     .governor = obj->ino,
 				     .flags = CFS_BRK_DATA,
@@ -113,11 +213,11 @@ static int recall(struct cfs_shard *s, struct shard_op *op, unsigned item,
 		what.to_mode = CFS_LEASE_NONE;
 		if (obj->dir)
 			what = (struct cfs_fp_break){ .dir = obj->ino, .flags = CFS_BRK_DIR };
-	} else if (!(b->pass == PASS_COLLECT || b->pass == PASS_WRITERS ?
-			     cfs_lease_may_hide_writes(obj) :
-			     obj->excl != NULL) ||
-		   !cfs_meta_is_below(s->p.meta, obj->ino, b->top, true)) {
+	} else if (!(to_collectors ? cfs_lease_may_hide_writes(obj) : obj->excl != NULL) ||
+		   !barrier_includes(b, obj->ino)) {
 		return 0;
+	} else if (b->kind != CFS_BARRIER_POLICY) {
+		what.flags |= CFS_BRK_DRAIN;
 	}
 	++*recalls;
 	if (b->pass == PASS_COLLECT)
@@ -136,16 +236,17 @@ static int run_round(struct cfs_shard *s, struct shard_op *op)
 	int rc = 0;
 
 	for (unsigned i = 0;
-	     !rc && b->pass != PASS_DONE && i < ROUND_SCAN && recalls < ROUND_RECALLS; i++) {
+	     !rc && b->pass < PASS_READY && i < ROUND_SCAN && recalls < ROUND_RECALLS; i++) {
 		struct cfs_list *next = b->cursor.kind_link.next;
 		struct cfs_lease_obj *obj = cfs_list_entry(next, struct cfs_lease_obj, kind_link);
 
-		if (next == list_of(s, b->pass) || obj == &b->end) {
+		if (next == list_of(b) || obj == &b->end) {
 			if (op->pending)
 				break;
-			enter(s, b,
-			      b->pass < (b->lossless ? PASS_WRITERS : PASS_FILES) ? b->pass + 1 :
-										    PASS_DONE);
+			if (b->pass == PASS_FILES)
+				end_lap(b);
+			else
+				barrier_enter(b, b->pass < PASS_FILES ? b->pass + 1 : PASS_DONE);
 			continue;
 		}
 		cfs_list_del(&b->cursor.kind_link);
@@ -168,26 +269,26 @@ static int recall_outdated(struct cfs_shard *s, struct shard_op *op)
 		rc = break_item(s, op, (unsigned)i, &items[i]);
 	break_send_built(s, op);
 	if (b->next_ino == UINT64_MAX && !op->pending)
-		enter(s, b, PASS_DONE);
+		barrier_enter(b, PASS_DONE);
 	return rc;
 }
 
-static bool advance(struct cfs_shard *s, struct shard_op *op)
+bool barrier_advance(struct shard_barrier *b, bool holds_keys)
 {
-	int rc = op->barrier ? 0 : -ENOMEM;
+	struct cfs_shard *s = b->shard;
+	struct shard_op *op = b->op;
 
-	if (!rc && op->barrier->pass == PASS_DONE)
+	if (b->pass >= PASS_READY)
 		return false;
 	op->reach = CFS_REACH_ALL;
-	if (!rc)
-		rc = op->barrier->pass == PASS_OUTDATED ? recall_outdated(s, op) : run_round(s, op);
-	if (rc) {
+	if (b->pass == PASS_OUTDATED ? recall_outdated(s, op) : run_round(s, op)) {
 		op_abort(s, op, CFS_E_GRACE);
 		return true;
 	}
-	if (op->barrier->pass == PASS_DONE)
+	if (b->pass >= PASS_READY)
 		return false;
-	op->restarts = true;
+	op->restarts = !holds_keys;
+	op->answered = holds_keys;
 	if (op->pending)
 		op->state = OP_BREAK;
 	else
@@ -195,14 +296,27 @@ static bool advance(struct cfs_shard *s, struct shard_op *op)
 	return true;
 }
 
-static uint64_t volume_of(struct cfs_shard *s, uint64_t ino)
+static bool advance(struct cfs_shard *s, struct shard_op *op)
 {
-	struct cfs_demand d;
+	if (op->barrier)
+		return barrier_advance(op->barrier, false);
+	op_abort(s, op, CFS_E_GRACE); /* no memory */
+	return true;
+}
 
-	return cfs_meta_volumes(s->p.meta)->converting || !cfs_meta_account(s->p.meta, ino, &d) ||
-			       !d.account.volume ?
-		       CFS_INO_ROOT :
-		       d.account.volume;
+/* ---- requests ---- */
+
+/* Such a session is fenced soon, so the list is rarely examined. */
+bool barrier_misses_session(const struct cfs_shard *s)
+{
+	const struct cfs_list *pos;
+
+	if (s->now_ns > s->grace_end_ns + (SHARD_LEASE_LIVES + 1) * s->lease_ns)
+		return false;
+	cfs_list_for_each(pos, &s->sess_list)
+		if (!cfs_list_entry(pos, struct shard_sess, link)->reclaimed)
+			return true;
+	return false;
 }
 
 bool barrier_pass(struct cfs_shard *s, struct shard_op *op, const struct cfs_footprint *fp)
@@ -211,15 +325,20 @@ bool barrier_pass(struct cfs_shard *s, struct shard_op *op, const struct cfs_foo
 
 	if (!op->barrier &&
 	    begin(s, op, kind == CFS_BARRIER_SWITCH ? PASS_OUTDATED : PASS_DELEGATIONS)) {
-		op->barrier->top = s->moves && kind < CFS_BARRIER_FREEZE ?
-					   volume_of(s, fp->barrier) :
-					   fp->barrier;
-		op->barrier->kind = kind;
-		op->barrier->lossless = fp->lossless;
+		struct shard_barrier *b = op->barrier;
+
+		b->top = fp->barrier;
+		b->kind = kind;
+		b->lossless = fp->lossless;
+		b->admits_moves = kind == CFS_BARRIER_CUT;
+		b->disturbed = b->admits_moves && is_being_crossed(b);
+		if (kind == CFS_BARRIER_POLICY)
+			cover_moves(b);
 	}
 	if (advance(s, op))
 		return true;
-	if (!op->barrier->lossless || !(op->has_writer || op->unstored))
+	if (!op->barrier->lossless ||
+	    !(op->has_writer || op->unstored || barrier_misses_session(s)))
 		return false;
 	op_fail(s, op, op->has_writer ? ETXTBSY : ENOLCK);
 	return true;
@@ -238,8 +357,8 @@ void barrier_note_eviction(struct cfs_shard *s, struct shard_sess *sess)
 			const struct cfs_lease *l =
 				cfs_list_entry(held, struct cfs_lease, owner_link);
 
-			b->op->unstored = l->mode == CFS_LEASE_EXCL &&
-					  cfs_meta_is_below(s->p.meta, l->obj->ino, b->top, true);
+			b->op->unstored =
+				l->mode == CFS_LEASE_EXCL && barrier_includes(b, l->obj->ino);
 		}
 	}
 }
@@ -255,7 +374,7 @@ bool barrier_forget(struct cfs_shard *s, struct shard_op *op, uint32_t slot)
 	if (!op->barrier->verifying) {
 		op->barrier->found = false;
 		op->barrier->verifying = op->restarts = true;
-		enter(s, op->barrier, PASS_VIEWS);
+		barrier_enter(op->barrier, PASS_VIEWS);
 		op_yield(s, op);
 		return true;
 	}
@@ -271,13 +390,12 @@ bool barrier_covers(struct cfs_shard *s, uint64_t ino, bool policy_only)
 		const struct shard_barrier *b = cfs_list_entry(pos, struct shard_barrier, link);
 
 		if (b->top && (b->kind == CFS_BARRIER_POLICY || !policy_only) &&
-		    cfs_meta_is_below(s->p.meta, ino, b->top, true))
+		    barrier_includes(b, ino))
 			return true;
 	}
 	return false;
 }
 
-/* Collecting takes exclusive leases, so a freeze withholds them only afterwards. */
 bool barrier_withholds(struct cfs_shard *s, uint64_t ino, enum cfs_lease_mode mode)
 {
 	struct cfs_list *pos;
@@ -285,40 +403,11 @@ bool barrier_withholds(struct cfs_shard *s, uint64_t ino, enum cfs_lease_mode mo
 	cfs_list_for_each(pos, &s->barriers) {
 		const struct shard_barrier *b = cfs_list_entry(pos, struct shard_barrier, link);
 
-		if ((b->kind == CFS_BARRIER_SWITCH ||
-		     (b->kind == CFS_BARRIER_FREEZE && mode == CFS_LEASE_EXCL &&
-		      b->pass >= PASS_FILES)) &&
-		    cfs_meta_volume_of(s->p.meta, ino) == b->top)
+		if (b->kind != CFS_BARRIER_SWITCH && !(b->closed && mode == CFS_LEASE_EXCL))
+			continue;
+		if (b->kind == CFS_BARRIER_CUT ? barrier_includes(b, ino) :
+						 cfs_meta_volume_of(s->p.meta, ino) == b->top)
 			return true;
 	}
 	return false;
-}
-
-/* Both bodies begin with where the inode is, and the directory that it goes to. */
-_Static_assert(offsetof(struct cfs_rename_req, new_dir) == sizeof(cfs_le64) &&
-		       offsetof(struct cfs_link_req, dir) == sizeof(cfs_le64),
-	       "the second field");
-
-uint32_t barrier_admit(struct cfs_shard *s, struct shard_op *op)
-{
-	struct cfs_list *pos;
-	uint64_t from, to;
-
-	if ((op->opcode != CFS_OP_RENAME && op->opcode != CFS_OP_LINK) ||
-	    op->len < 2 * sizeof(cfs_le64))
-		return 0;
-	from = cfs_get_le64(op->body);
-	to = cfs_get_le64((const uint8_t *)op->body + sizeof(cfs_le64));
-	if (from == to)
-		return 0;
-	cfs_list_for_each(pos, &s->barriers) {
-		const uint64_t top = cfs_list_entry(pos, struct shard_barrier, link)->top;
-
-		if (top && cfs_meta_is_below(s->p.meta, to, top, false) &&
-		    !cfs_meta_is_below(s->p.meta, from, top, false))
-			return CFS_E_GRACE;
-	}
-	op->moves = true;
-	s->moves++;
-	return 0;
 }

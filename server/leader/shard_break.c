@@ -227,7 +227,7 @@ static int item_add_all(struct cfs_shard *s, struct shard_op *op, unsigned i, co
 			continue;
 		if (!(flags & CFS_BRK_UNLINK) && l->mode == CFS_LEASE_NONE)
 			continue;
-		if (!noted && !(flags & CFS_BRK_UNLINK)) {
+		if (!noted && !(flags & (CFS_BRK_UNLINK | CFS_BRK_DRAIN))) {
 			noted = true;
 			cfs_lease_note_break(&s->leases, obj, s->now_ns);
 		}
@@ -258,7 +258,7 @@ int break_item(struct cfs_shard *s, struct shard_op *op, unsigned i, const struc
 	if (excl && op->sess && excl->owner == &op->sess->leases && op->reach == CFS_REACH_OTHERS)
 		return !rc && op->recalls_own && (fb->flags & CFS_BRK_DATA) ? item_add_all(s, op, i, fb, fb->ino, CFS_BRK_DATA) : rc;
 	if (!rc && (fb->flags & CFS_BRK_DATA))
-		rc = item_add_all(s, op, i, fb, fb->ino, CFS_BRK_DATA);
+		rc = item_add_all(s, op, i, fb, fb->ino, fb->flags & (CFS_BRK_DATA | CFS_BRK_DRAIN));
 	/* of a file that is written through nobody has the attributes */
 	if (!rc && (fb->flags & CFS_BRK_ATTR) && !cfs_lease_through(obj, s->now_ns))
 		rc = item_add_all(s, op, i, fb, fb->governor, CFS_BRK_ATTR);

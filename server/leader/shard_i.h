@@ -63,6 +63,7 @@ enum shard_op_state {
 	OP_OPENQ,    /* OPEN: waits for its turn on the inode */
 	OP_LOCKWAIT, /* LOCK: waits for a lock to be released; GETLK too: for a lock lease to be returned */
 	OP_PEER,     /* waits for another shard; holds no key */
+	OP_PAUSED,   /* OPEN: waits for a cut */
 	OP_READY,    /* waits for room in a batch */
 	OP_SEEK,     /* goes on when others have had their turn: op_yield() */
 	OP_LOG,	     /* in a batch, proposed or about to be */
@@ -165,9 +166,9 @@ struct shard_op {
 	uint64_t reserving; /* FALLOCATE: its part of shard_space.reserving */
 	/* shard_volume.h */
 	struct shard_barrier *barrier;
+	struct cfs_list move_link; /* in shard.moves */
 	struct shard_hold *holds;
 	bool admitted; /* by its quotas */
-	bool moves;    /* counted in shard.moves */
 	uint8_t lane;  /* of the leader's background work, plus one; its outcome is in `status` */
 	/* shard_junction.h */
 	struct shard_intent *intent;
@@ -279,7 +280,8 @@ struct cfs_shard {
 
 	struct cfs_list own_ops; /* op.sess_link: the leader's own */
 	struct cfs_list barriers;
-	uint64_t moves;	/* admitted renames and links between directories */
+	struct cfs_list moves;	 /* op.move_link: admitted renames and links between directories */
+	struct cfs_list paused;	 /* op.wait_link */
 	struct shard_quota *quota;
 	struct shard_jobs *jobs;
 	struct shard_peers *peers; /* NULL unless it is ready */

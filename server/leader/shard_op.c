@@ -248,6 +248,8 @@ void op_log(struct cfs_shard *s, struct shard_op *op)
 {
 	uint32_t status = 0;
 
+	if (cut_pass(s, op))
+		return;
 	if (op->opcode == CFS_OP_RENAME && op->unstored)
 		status = EIO;
 	else if (op->sess && !op->admitted && op->opcode != CFS_LOG_FAIL && !(status = barrier_admit(s, op)))
@@ -282,7 +284,7 @@ void op_fail(struct cfs_shard *s, struct shard_op *op, uint32_t status)
 	}
 	op_unpark(s, op);
 	quota_op_done(s, op);
-	barrier_end(s, op);
+	barrier_end(op);
 	break_drop_op(s, op);
 	keys_release(s, op);
 	_Static_assert(sizeof(body) <= SHARD_OP_INLINE, "fits");

@@ -327,6 +327,8 @@ void open_try(struct cfs_shard *s, struct shard_op *op)
 	}
 	if (delegate_recall(s, op, op->ino))
 		return;
+	if (op->want == CFS_LEASE_EXCL && !(l && l->mode == CFS_LEASE_EXCL) && cut_delay_open(s, op))
+		return;
 	refusal = open_refusal(s, op, &attr, l);
 	if (refusal) {
 		op_reply(s, op, refusal, NULL, 0);

@@ -3,6 +3,7 @@
  * shard_volume.h - the leader's part of volumes (docs/internals/volumes.md).
  *
  *   shard_barrier.c  recalls all dirty data below a directory, or all leases in a snapshot
+ *   shard_cut.c      pauses the writers there until a snapshot has its place in the log
  *   shard_quota.c    admits requests against limits, and keeps the allowances of writers
  *   shard_jobs.c     logs the background work: counting, removals, clones, schedules and expiry
  */
@@ -23,13 +24,23 @@ bool barrier_forget(struct cfs_shard *s, struct shard_op *op, uint32_t slot);
 void barrier_note_open(struct cfs_shard *s, uint64_t ino);
 /* Before a fenced session loses its leases: notes which barriers miss its dirty data. */
 void barrier_note_eviction(struct cfs_shard *s, struct shard_sess *sess);
-/* Before a request is logged: 0, or CFS_E_GRACE if it would move something into a barrier. */
+/* Before a request is logged: 0, or CFS_E_GRACE if it would move something across a barrier. */
 uint32_t barrier_admit(struct cfs_shard *s, struct shard_op *op);
-void barrier_end(struct cfs_shard *s, struct shard_op *op);
+void barrier_end(struct shard_op *op);
 /* Whether a barrier, or one that sets a policy, is under way above the inode. */
 bool barrier_covers(struct cfs_shard *s, uint64_t ino, bool policy_only);
-/* Whether a mirror is about to change the inode or make it read-only, so that it gets no such lease. */
+/* Whether a snapshot, a freeze or a replica's new state is imminent, so the inode gets no such lease. */
 bool barrier_withholds(struct cfs_shard *s, uint64_t ino, enum cfs_lease_mode mode);
+
+/* ---- shard_cut.c ---- */
+
+#define SHARD_PAUSE_MS 150u /* the first pause of a cut; each further one may take twice as long */
+#define SHARD_PAUSES_MAX 5u
+
+/* Before a request with its keys is logged. True while it has to wait, or if it was aborted. */
+bool cut_pass(struct cfs_shard *s, struct shard_op *op);
+/* For an OPEN that needs the exclusive lease. True if it now waits for the end of a pause. */
+bool cut_delay_open(struct cfs_shard *s, struct shard_op *op);
 
 /* ---- shard_quota.c ---- */
 

@@ -230,7 +230,7 @@ enum cfs_fp_reach {
 	CFS_REACH_ALL,
 };
 enum cfs_barrier_kind {
-	CFS_BARRIER_FLUSH,
+	CFS_BARRIER_CUT,	/* a snapshot: no client may have dirty data when its record is logged */
 	CFS_BARRIER_POLICY,	/* quotas or the trash change */
 	CFS_BARRIER_PROBE,	/* only finds out whether a lossless freeze would be refused */
 	CFS_BARRIER_FREEZE,	/* the volume becomes read-only, so no writer may follow the recalls */

@@ -30,6 +30,8 @@
 #define SAVE_ROUNDS	4u		/* of a recall for somebody who reads, in which writes are let past all the time */
 #define FLUSH_GIVE_UP_MS 60000u		/* as long as the server waits at most */
 #define LOST_WAIT_MS	2000u
+#define TRUNCATION_WAIT_MS 100u
+#define STORES_WAIT_MS	5000u		/* in a drain: a write may hold its page while it waits for space */
 #define BATCH		256u
 #define EXCL_IDLE_MS	60000u
 #define ASKED_IDLE_MS	1000u
@@ -200,10 +202,10 @@ static void inval_exclusive(struct cfs_data *d, uint64_t off, uint64_t end, uint
 }
 
 /* EXCL -> to. False: the lease was lost meanwhile */
-static bool recall_excl(struct cfs_data *d, unsigned to)
+static bool recall_excl(struct cfs_data *d, unsigned to, bool drained)
 {
 	/* a closed file is not mapped: nothing that was stored is still in the kernel alone, and its pages are good under SHARED */
-	uint64_t off = 0, end = to == CFS_LEASE_SHARED && !d->n_open ? 0 : UINT64_MAX;
+	uint64_t off = 0, end = to == CFS_LEASE_SHARED && (!d->n_open || drained) ? 0 : UINT64_MAX;
 	uint64_t give_up = cfs_data_now_ms() + FLUSH_GIVE_UP_MS;
 	uint32_t lost_seq = d->lease.lost_seq, pause_ms = 50;
 
@@ -243,8 +245,8 @@ static bool recall_excl(struct cfs_data *d, unsigned to)
 	}
 }
 
-/* d->lease.recalling is ours */
-static void lower(struct cfs_data *d, unsigned to)
+/* d->lease.recalling is ours. @drained: drain() has just taken the stores through mappings */
+static void lower(struct cfs_data *d, unsigned to, bool drained)
 {
 	unsigned from = d->lease.mode;
 
@@ -261,7 +263,7 @@ static void lower(struct cfs_data *d, unsigned to)
 	cfs_data_gate_shut(d);
 	cfs_rangeset_clear(&d->lease.served);
 	d->lease.recall_round = 0;
-	if (!(from == CFS_LEASE_EXCL ? recall_excl(d, to) : recall_shared(d)))
+	if (!(from == CFS_LEASE_EXCL ? recall_excl(d, to, drained) : recall_shared(d)))
 		return;
 	if (to == CFS_LEASE_NONE)
 		cfs_data_keep_content(d);
@@ -313,7 +315,7 @@ void cfs_data_give_up_shared(struct cfs_data *d)
 {
 	CFS_ASSERT(!d->lease.recalling && d->lease.mode == CFS_LEASE_SHARED);
 	d->lease.recalling = true;
-	lower(d, CFS_LEASE_NONE);
+	lower(d, CFS_LEASE_NONE, false);
 	recall_end(d);
 }
 
@@ -325,7 +327,7 @@ static uint64_t late_ms(const struct cfs_data *d)
 	return d->lease.opening ? GRANT_LATE_MS << cfs_min(d->lease.lost_grants, GRANT_LATE_MORE) : 0;
 }
 
-bool cfs_data_break(struct cfs_client *c, uint64_t ino, unsigned to_mode)
+static bool break_lease(struct cfs_client *c, uint64_t ino, unsigned to_mode, bool drained)
 {
 	struct cfs_attr attr = { .ino = cfs_cpu_to_le64(ino) };
 	struct cfs_data_ctx *g = cfs_data_ctx_of(c);
@@ -346,12 +348,85 @@ bool cfs_data_break(struct cfs_client *c, uint64_t ino, unsigned to_mode)
 		cfs_cond_wait_ms(&d->cond, &d->lock, (uint32_t)(limit - passed));
 	d->lease.break_seq++;
 	if (d->lease.mode > to_mode)
-		lower(d, to_mode);
+		lower(d, to_mode, drained);
 	else if (d->lease.inherited && d->lease.mode == CFS_LEASE_NONE)
 		lower_inherited(d);
 	recall_end(d);
 	open = d->n_open > 0;
 	pthread_mutex_unlock(&d->lock);
+	cfs_data_put(d);
+	return open;
+}
+
+bool cfs_data_break(struct cfs_client *c, uint64_t ino, unsigned to_mode)
+{
+	return break_lease(c, ino, to_mode, false);
+}
+
+static uint32_t while_exclusive(const struct cfs_data *d, const void *until_ms)
+{
+	const uint64_t until = *(const uint64_t *)until_ms, now = cfs_data_now_ms();
+
+	return d->lease.mode == CFS_LEASE_EXCL && now < until ? (uint32_t)(until - now) : 0;
+}
+
+/* Only invalidation makes the kernel write mapped pages back. */
+static void drain(struct cfs_data *d)
+{
+	uint64_t until_ms;
+
+	cfs_data_preflush(d);
+	if (d->lease.mode != CFS_LEASE_EXCL || !(d->n_mappers || (d->n_open && d->g->p.inherited)))
+		return;
+	until_ms = cfs_data_now_ms() + STORES_WAIT_MS;
+	cfs_data_inval_wait(d, 0, UINT64_MAX, while_exclusive, &until_ms);
+	cfs_data_preflush(d);
+}
+
+static void for_each_locked(struct cfs_data *const *v, unsigned n, void (*fn)(struct cfs_data *d))
+{
+	for (unsigned i = 0; i < n; i++) {
+		pthread_mutex_lock(&v[i]->lock);
+		fn(v[i]);
+		pthread_mutex_unlock(&v[i]->lock);
+	}
+}
+
+void cfs_data_drain_recalled(struct cfs_client *c, const uint64_t *inos, unsigned n)
+{
+	struct cfs_data *v[CFS_BREAK_MAX];
+	unsigned found = 0;
+
+	CFS_ASSERT(n <= CFS_BREAK_MAX);
+	for (unsigned i = 0; i < n; i++)
+		if ((v[found] = cfs_data_find(c, inos[i])))
+			found++;
+	for_each_locked(v, found, cfs_data_pace_begin);
+	for_each_locked(v, found, drain);
+	for_each_locked(v, found, cfs_data_pace_end);
+	while (found)
+		cfs_data_put(v[--found]);
+}
+
+/* It has already discarded dirty data, so a snapshot must follow it. It may itself be waiting for this recall, though. */
+static void await_truncation(struct cfs_data *d)
+{
+	const uint64_t until = cfs_data_now_ms() + TRUNCATION_WAIT_MS;
+	uint64_t now;
+
+	pthread_mutex_lock(&d->lock);
+	while (d->meta.truncating && (now = cfs_data_now_ms()) < until)
+		cfs_cond_wait_ms(&d->cond, &d->lock, (uint32_t)(until - now));
+	pthread_mutex_unlock(&d->lock);
+}
+
+bool cfs_data_break_drained(struct cfs_client *c, uint64_t ino, unsigned to_mode)
+{
+	const bool open = break_lease(c, ino, to_mode, true);
+	struct cfs_data *d = cfs_data_find(c, ino);
+
+	if (d)
+		await_truncation(d);
 	cfs_data_put(d);
 	return open;
 }
@@ -442,7 +517,7 @@ static void give_back(struct cfs_data_ctx *g, struct cfs_data **v, unsigned n, u
 			d->lease.recalling = true;
 			d->lease.break_seq++;
 			if (d->lease.mode > to)
-				lower(d, to);
+				lower(d, to, false);
 		}
 		pthread_mutex_unlock(&d->lock);
 		if (take) {

@@ -6,6 +6,8 @@
 
 #define STUCK_MS 10000u /* writers fail when write-back fails, and nothing moved for that long */
 #define BUSY_MS 50u /* being recalled or truncated: that will flush it, or soon be over */
+#define PACE_WAIT_MS 50u
+#define PACE_LINGER_MS 1000u /* for the snapshot's other recalls */
 
 static void kick_locked(struct cfs_data_ctx *g)
 {
@@ -100,6 +102,40 @@ void cfs_data_stream(struct cfs_data *d)
 		return;
 	d->wb.streaming = true;
 	cfs_data_due_now(d);
+}
+
+void cfs_data_pace_begin(struct cfs_data *d)
+{
+	d->wb.pace.drains++;
+	d->wb.pace.ceiling_bytes = cfs_data_pending_bytes(d);
+}
+
+void cfs_data_pace_end(struct cfs_data *d)
+{
+	d->wb.pace.drains--;
+	d->wb.pace.ceiling_bytes = 0;
+	d->wb.pace.until_ms = d->n_writers ? cfs_data_now_ms() + PACE_LINGER_MS : 0;
+}
+
+static bool exceeds_pace(const struct cfs_data *d)
+{
+	return cfs_data_pending_bytes(d) > CFS_DATA_PACED_BYTES + d->wb.pace.ceiling_bytes &&
+	       (d->wb.pace.drains ||
+		(d->wb.pace.until_ms && cfs_data_now_ms() < d->wb.pace.until_ms)) &&
+	       !d->lease.recalling; /* that may be waiting for the write's page */
+}
+
+void cfs_data_pace(struct cfs_data *d)
+{
+	uint64_t until_ms, now_ms;
+
+	if (!exceeds_pace(d))
+		return;
+	until_ms = cfs_data_now_ms() + PACE_WAIT_MS;
+	while (exceeds_pace(d) && (now_ms = cfs_data_now_ms()) < until_ms) {
+		cfs_data_due_now(d);
+		cfs_cond_wait_ms(&d->cond, &d->lock, (uint32_t)(until_ms - now_ms));
+	}
 }
 
 int cfs_data_throttle(const struct cfs_data *d, uint64_t size)

@@ -173,6 +173,27 @@ int cfs_data_flush_inode(struct cfs_data *d, bool for_break)
 	return rc;
 }
 
+void cfs_data_preflush(struct cfs_data *d)
+{
+	uint64_t before = UINT64_MAX;
+	struct cfs_data_job job;
+	int rc = 0;
+
+	/* each round must gain a quarter, so their number is logarithmic */
+	while (!rc && cfs_data_pending_bytes(d) < before / 4 * 3) {
+		before = cfs_data_pending_bytes(d);
+		while (d->wb.flushing)
+			pthread_cond_wait(&d->cond, &d->lock);
+		if (d->meta.truncating || !cfs_data_job_take(d, false, &job, &rc))
+			return;
+		pthread_mutex_unlock(&d->lock);
+		rc = cfs_call_steadily(d->g->c, run_one, &job) ? -EINTR : job.rc;
+		pthread_mutex_lock(&d->lock);
+		if (cfs_data_pending_bytes(d) <= CFS_DATA_PACED_BYTES)
+			return;
+	}
+}
+
 /* before any job is taken: an OPEN may wait for a recall, and a job must not */
 static void resolve_stranded(struct cfs_data_ctx *g, struct cfs_data **v, unsigned n)
 {

@@ -302,6 +302,7 @@ static void arrived(struct cfs_data_job *j, const struct cfs_data_commit *ci, ui
 		__atomic_add_fetch(&g->drain_progress, 1, __ATOMIC_RELAXED);
 	cfs_rangeset_del(&j->flight, 0, end);
 	d->wb.flight_bytes = j->flight.bytes;
+	d->wb.pace.ceiling_bytes -= cfs_min(d->wb.pace.ceiling_bytes, (before - j->flight.bytes) / 2);
 	cfs_data_space_release(d);
 	pthread_cond_broadcast(&d->cond);
 	pthread_mutex_unlock(&d->lock);

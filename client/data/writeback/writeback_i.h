@@ -27,6 +27,7 @@
 #define CFS_DATA_FLUSHERS 2u
 #define CFS_DATA_FLUSH_MANY 256u
 #define CFS_DATA_STREAM_MIN (16ull << 20)
+#define CFS_DATA_PACED_BYTES (4ull << 20) /* of a file: what a snapshot's pause has to flush */
 /* Of an open file's `seen`. Its top bit means that only fsync reports that loss. */
 #define CFS_DATA_ERR_SEQ_MASK 0x7fffffffu
 
@@ -56,6 +57,12 @@ struct cfs_data_writeback {
 		uint64_t due_ms; /* 0: at once, without taking other files along */
 		bool listed, backing_off;
 	} queue;
+
+	struct { /* while a snapshot is being taken, writers must not outrun write-back */
+		uint64_t until_ms;
+		unsigned drains; /* under way */
+		uint64_t ceiling_bytes; /* of pending data beyond CFS_DATA_PACED_BYTES */
+	} pace;
 
 	struct { /* data_space.c, data_admit.c */
 		uint64_t granted, reserved; /* bytes, from the grant and from fallocate */
@@ -131,6 +138,11 @@ bool cfs_data_is_stream(const struct cfs_data *d);
 void cfs_data_stream(struct cfs_data *d);
 /* Waits until @size more bytes may become dirty. The caller holds no lock. 0 or -errno. */
 int cfs_data_throttle(const struct cfs_data *d, uint64_t size);
+/* Between these two, and a little longer, writers go at half the speed of write-back. */
+void cfs_data_pace_begin(struct cfs_data *d);
+void cfs_data_pace_end(struct cfs_data *d);
+/* Delays a write while it would exceed the file's pace, for 50 ms at most. Drops the lock. */
+void cfs_data_pace(struct cfs_data *d);
 /* Wakes the flushers. Works with or without d->lock. */
 void cfs_data_kick(struct cfs_data_ctx *g);
 
@@ -169,6 +181,8 @@ void cfs_data_blocks_cut(struct cfs_data *d, uint64_t size);
  * truncation, which waits for the break. 0 or -errno.
  */
 int cfs_data_flush_inode(struct cfs_data *d, bool for_break);
+/* Flushes until little is dirty, or that gains nothing. Needs the lock, and drops it. */
+void cfs_data_preflush(struct cfs_data *d);
 /* Flushes up to CFS_DATA_FLUSH_MANY inodes in few requests, and skips busy ones. */
 void cfs_data_flush_many(struct cfs_data_ctx *g, struct cfs_data **v, unsigned n);
 int cfs_data_flusher_start(struct cfs_data_ctx *g);

@@ -420,7 +420,7 @@ uint32_t cfs_meta_footprint(struct cfs_meta *m, uint16_t opcode, const void *bod
 	ret_fp->n_keys = ret_fp->n_breaks = 0;
 	ret_fp->victim = ret_fp->barrier = 0;
 	ret_fp->victim_dir = ret_fp->recalls_own = ret_fp->lossless = false;
-	ret_fp->barrier_kind = CFS_BARRIER_FLUSH;
+	ret_fp->barrier_kind = CFS_BARRIER_CUT;
 	ret_fp->reach = CFS_REACH_OTHERS;
 	rc = cfs_ms_state_rd(m, &t);
 	if (!rc)
