@@ -10,6 +10,17 @@
 #include "server/meta/level.h"
 #include "server/leader/shard_junction.h"
 
+void cfs_shard_raise_level(struct cfs_shard *s, uint64_t level)
+{
+	if (level > s->cluster_level && level <= CFS_LEVEL_MAX)
+		s->cluster_level = (enum cfs_level)level;
+}
+
+enum cfs_level batch_level(const struct cfs_shard *s)
+{
+	return cfs_max(cfs_meta_level(s->p.meta), s->cluster_level);
+}
+
 /* append the record of `op` to the entry being built. false: there is no room left in it */
 bool batch_add(struct cfs_shard *s, struct shard_op *op)
 {
@@ -68,7 +79,7 @@ static int propose(struct cfs_shard *s)
 	uint64_t ns = cfs_max(cfs_clock_real_ns(s->p.clock), s->last_ns + 1);
 	struct cfs_log_hdr hdr = {
 		.magic = cfs_cpu_to_le32(CFS_LOG_MAGIC),
-		.version = cfs_cpu_to_le16(cfs_level_log_version(cfs_meta_level(s->p.meta))),
+		.version = cfs_cpu_to_le16(cfs_level_log_version(batch_level(s))),
 		.n = cfs_cpu_to_le16((uint16_t)s->batch.n),
 		.time.sec = cfs_cpu_to_le64(ns / CFS_NSEC_PER_SEC),
 		.time.nsec = cfs_cpu_to_le32((uint32_t)(ns % CFS_NSEC_PER_SEC)),

@@ -119,6 +119,8 @@ void cfs_shard_dead_done(struct cfs_shard *s, const uint64_t *keys, unsigned n);
  * (yet) the leader, -ENOMEM. CFS_LOG_DESTAGED, ACCEPT and those of meta/shards.h can be logged, too, and have no such call.
  */
 int cfs_shard_propose(struct cfs_shard *s, uint16_t opcode, const void *body, size_t len);
+/* An added shard follows the cluster's format level (level.h) from its next log entry on. */
+void cfs_shard_raise_level(struct cfs_shard *s, uint64_t level);
 
 /* Whether requests that grow a state of @used_bytes are refused at this limit. */
 bool cfs_shard_state_is_full(uint64_t used_bytes, uint64_t limit_bytes);

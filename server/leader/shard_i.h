@@ -29,6 +29,7 @@
 #include "rpc/codec.h"
 #include "server/leader/budget.h"
 #include "server/leader/lease.h"
+#include "server/meta/level.h"
 #include "server/meta/ops.h"
 #include "server/leader/shard.h"
 #include "tls/rights.h"
@@ -287,6 +288,7 @@ struct cfs_shard {
 	struct shard_peers *peers; /* NULL unless it is ready */
 
 	/* batch.c */
+	enum cfs_level cluster_level; /* as far as an added shard has been told; else 0 */
 	uint8_t *batch_buf;
 	size_t batch_len;
 	struct shard_entry batch;
@@ -473,6 +475,7 @@ void lock_refused(struct cfs_shard *s, const struct shard_op *op); /* note whose
 bool lock_awaited(struct cfs_shard *s, const struct shard_sess *sess); /* does a LOCK wait for one of its locks? */
 
 /* batch.c */
+enum cfs_level batch_level(const struct cfs_shard *s); /* of the next entry */
 bool batch_add(struct cfs_shard *s, struct shard_op *op);
 void batch_kick(struct cfs_shard *s);
 int batch_apply(struct cfs_shard *s, uint64_t index, const void *entry, size_t len);

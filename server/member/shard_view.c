@@ -75,6 +75,8 @@ size_t cfs_shard_view_encode(void *out, const struct cfs_shard_view *view,
 		at += cfs_shard_table_put(at, &view->table);
 	at += cfs_words_put(at, view->status, view->table.n_shards * sizeof(view->status[0]));
 	at = mempcpy(at, view->targets, head.n_targets * sizeof(view->targets[0]));
+	if (view->level)
+		at += cfs_words_put(at, &view->level, sizeof(view->level));
 	return (size_t)(at - (uint8_t *)out);
 }
 
@@ -100,6 +102,8 @@ struct cfs_shard_view *cfs_shard_view_decode(const void *body, size_t len,
 		cfs_shard_table_take(&c, &view->table);
 	cfs_words_take(&c, view->status, view->table.n_shards * sizeof(view->status[0]));
 	targets = cfs_take(&c, head.n_targets * sizeof(view->targets[0]), "targets");
+	if (c.left == sizeof(view->level))
+		cfs_words_take(&c, &view->level, sizeof(view->level));
 	if (cfs_cursor_end(&c)) {
 		cfs_shard_view_put(view);
 		return NULL;

@@ -146,7 +146,8 @@ int cfs_meta_begin_generation(struct cfs_meta *m, const struct cfs_generation *g
 		return rc;
 	CFS_ASSERT(g->number >= cfs_meta_min_generation(m) &&
 		   (!g->map || cfs_generation_of(g->map->epoch) == g->number));
-	s->level = CFS_LEVEL_MAX;
+	if (s->level < CFS_LEVEL_2) /* which has generations */
+		s->level = CFS_LEVEL_2;
 	s->applied = cfs_generation_first_number(g->number);
 	cfs_ms_advance_counters(m, g->number);
 	s->time = (struct cfs_ts){ (int64_t)(g->time_ns / CFS_NSEC_PER_SEC),

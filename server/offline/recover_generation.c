@@ -48,7 +48,7 @@ int cfs_recover_examine(struct cfs_recover *r, struct cfs_meta *meta)
 	struct cfs_map *map;
 	int rc;
 
-	if (!r->shard && cfs_meta_level(meta) < CFS_LEVEL_MAX && !r->params->finalize)
+	if (!r->shard && cfs_meta_level(meta) < CFS_LEVEL_2 && !r->params->finalize)
 		return recover_fail(r, "the metadata is from before 'claudefs cluster finalize': "
 				       "upgrade or stop all nodes of older releases, and add "
 				       "--finalize");

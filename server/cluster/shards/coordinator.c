@@ -5,6 +5,7 @@
 #include "server/cluster/nodes/capacity.h"
 #include "server/cluster/s3.h"
 #include "server/meta/generation.h"
+#include "server/meta/level.h"
 #include "server/meta/history.h"
 #include "server/meta/shards.h"
 #include "server/member/load.h"
@@ -217,6 +218,8 @@ static int publish(struct cfs_coordinator *c)
 	view->table = c->table;
 	view->head.table_version = c->table.version;
 	view->head.deletion_held = cfs_meta_holds_deletion(n->root->meta);
+	if (cfs_meta_level(n->root->meta) >= CFS_LEVEL_3) /* older nodes refuse a longer view */
+		view->level = cfs_meta_level(n->root->meta);
 	view->head.s3 = n->tier != NULL;
 	view->head.s3_tiered = cfs_cluster_s3_is_tiered(n);
 	cfs_cluster_space(n, &view->head.total_bytes, &view->head.free_bytes);

@@ -69,7 +69,7 @@
  * no lock leases, version 4 no RESERVED, CFS_EXT_RESERVED, CFS_IF_BLOCKS or CFS_IF_PREALLOC, version 5 no
  * RANGE, STAGED or CFS_IF_IMMUTABLE, version 6 no OBJECTS, OBJECT or CFS_IF_LAYOUT_MASK, version 7 no LINK,
  * version 8 nothing of the S3 tier. They are read as they are. Version 9 has no GAP and nothing of
- * volumes, and is written at format level 1 (level.h).
+ * volumes, and is written at format level 1 (level.h). Version 10 is written at level 2.
  */
 #ifndef CFS_SERVER_META_KEYS_H
 #define CFS_SERVER_META_KEYS_H
@@ -79,8 +79,9 @@
 #include <string.h>
 
 #define CFS_STATE_MAGIC		0x54454d43u	/* "CMET" */
-#define CFS_STATE_VERSION	10u
+#define CFS_STATE_VERSION	11u
 #define CFS_STATE_VERSION_LEVEL_1 9u
+#define CFS_STATE_VERSION_LEVEL_2 10u
 
 enum cfs_key_type {
 	CFS_KEY_STATE = 0x00,

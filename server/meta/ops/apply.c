@@ -234,9 +234,9 @@ int cfs_ms_run_entry(struct cfs_tx *t, uint64_t index, const uint8_t *entry, siz
 	m->arena_len = 0;
 	m->n_replies = n;
 	t->index = index;
-	if (version >= CFS_LOG_VERSION_LEVEL_2)
-		m->st.level = CFS_LEVEL_2;
-	t->version = version == CFS_LOG_VERSION_LEVEL_1 ? cfs_level_log_version(m->st.level) : version;
+	while (m->st.level < CFS_LEVEL_MAX && version >= cfs_level_log_version(m->st.level + 1))
+		m->st.level++;
+	t->version = version >= CFS_LOG_VERSION_LEVEL_1 ? cfs_level_log_version(m->st.level) : version;
 	t->may_free = version == 1 ? UINT32_MAX : m->entry_extents;
 	t->may_drop = version == 1 ? UINT32_MAX : CFS_META_PURGE_MAX;
 	t->previous = m->st.time;

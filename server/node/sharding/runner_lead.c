@@ -157,6 +157,8 @@ void cfs_runner_lead(struct cfs_runner *r, struct cfs_member_report *report)
 	struct cfs_meta *meta = r->member.replica.meta;
 	uint64_t index;
 
+	cfs_shard_raise_level(r->member.replica.shard,
+			      cfs_directory_view(r->host.directory)->level);
 	g.count = cfs_raft_log_members(r->member.replica.raft, g.peers, &index);
 	report->phase = CFS_MEMBER_LEADING;
 	report->founded = cfs_meta_shard_life(meta) != 0;

@@ -55,7 +55,7 @@ static void test_generation(void **arg)
 
 	begin(&s);
 	state_log_version = CFS_LOG_VERSION;
-	assert_int_equal(cfs_meta_level(s.m), CFS_LEVEL_MAX);
+	assert_int_equal(cfs_meta_level(s.m), CFS_LEVEL_2);
 	assert_int_equal(cfs_meta_applied(s.m), first);
 	assert_int_equal(cfs_meta_min_generation(s.m), GENERATION + 1);
 	assert_false(cfs_meta_session_exists(s.m, old_session));
