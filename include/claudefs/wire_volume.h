@@ -260,6 +260,7 @@ enum cfs_clone_state { CFS_CLONE_COPYING = 1, CFS_CLONE_COPIED, CFS_CLONE_FAILED
  */
 #define CFS_ROW_TRUNCATED 1u /* the start of the path is missing */
 #define CFS_ROW_LINK 2u /* a trash entry for a name that was not its file's last one */
+#define CFS_ROW_INCOMPLETE 4u /* a snapshot or clone that may lack writes of a stalled client */
 struct cfs_volume_row { /* followed by the path, the name, and zeros up to a multiple of 8 bytes */
 	cfs_le64 id;
 	cfs_le64 ino; /* TRASH: the same for all names of one file */

@@ -71,10 +71,13 @@ bool cut_pass(struct cfs_shard *s, struct shard_op *op)
 		return true;
 	cut_resume(b);
 	op->unstored |= barrier_misses_session(s);
-	if (op->unstored)
-		cfs_warn("inode %" PRIu64 ": its snapshot may lack writes of a stalled client",
-			 b->top);
-	return false;
+	if (!op->unstored)
+		return false;
+	cfs_warn("inode %" PRIu64 ": its snapshot may lack writes of a stalled client", b->top);
+	if (batch_level(s) < CFS_LEVEL_3 || !op_add_holder(op, 0)) /* CFS_SNAP_INCOMPLETE */
+		return false;
+	op_abort(s, op, CFS_E_GRACE);
+	return true;
 }
 
 static bool is_paused(struct cfs_shard *s, uint64_t ino)

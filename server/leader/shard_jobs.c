@@ -44,8 +44,9 @@ struct shard_jobs {
 	uint64_t removing_dir, schedule_seconds;
 	uint32_t forgotten_slot;
 	uint64_t warned_ns;
-	struct {
+	struct clone {
 		uint64_t job, polled_ns;
+		bool incomplete; /* its snapshot is, and may be gone before the last poll */
 	} clones[CFS_CLONES_MAX];
 };
 
@@ -108,30 +109,40 @@ static bool run_scan(struct cfs_shard *s, struct lane *lane)
 	return false;
 }
 
-/* When it was last polled. A new job takes the place that has been idle longest. */
-static uint64_t *polled_ns(struct cfs_shard *s, uint64_t job)
+/* A new job takes the place that has been idle longest. */
+static struct clone *clone_of(struct cfs_shard *s, uint64_t job)
 {
 	struct shard_jobs *j = s->jobs;
 	unsigned oldest = 0;
 
 	for (unsigned i = 0; i < CFS_CLONES_MAX; i++) {
 		if (j->clones[i].job == job)
-			return &j->clones[i].polled_ns;
+			return &j->clones[i];
 		if (j->clones[i].polled_ns < j->clones[oldest].polled_ns)
 			oldest = i;
 	}
-	j->clones[oldest].job = job;
-	j->clones[oldest].polled_ns = s->now_ns;
-	return &j->clones[oldest].polled_ns;
+	j->clones[oldest] = (struct clone){ .job = job, .polled_ns = s->now_ns };
+	return &j->clones[oldest];
+}
+
+void jobs_clone_incomplete(struct cfs_shard *s, uint64_t job)
+{
+	clone_of(s, job)->incomplete = true;
 }
 
 void jobs_clone_polled(struct cfs_shard *s, const struct cfs_msg *msg)
 {
+	struct cfs_volume_row *row = (void *)(s->out + sizeof(struct cfs_rows_rep));
 	struct cfs_volume_req req;
+	struct clone *clone;
 
 	memcpy(&req, msg->body, sizeof(req));
-	if (cfs_le32_to_cpu(req.action) == CFS_QUERY_CLONE)
-		*polled_ns(s, cfs_le64_to_cpu(req.id)) = s->now_ns;
+	if (cfs_le32_to_cpu(req.action) != CFS_QUERY_CLONE)
+		return;
+	clone = clone_of(s, cfs_le64_to_cpu(req.id));
+	clone->polled_ns = s->now_ns;
+	if (clone->incomplete)
+		row->flags |= cfs_cpu_to_le32(CFS_ROW_INCOMPLETE);
 }
 
 /* The next job in turn. False once in each pass. */
@@ -158,7 +169,7 @@ static bool run_clone(struct cfs_shard *s, struct lane *lane)
 		if (job.state == CFS_JOB_REMOVING)
 			continue;
 		shard_space(s);
-		if (s->now_ns - *polled_ns(s, id) > CLONE_IDLE_NS)
+		if (s->now_ns - clone_of(s, id)->polled_ns > CLONE_IDLE_NS)
 			step(s, CFS_STEP_FAIL, id, 0);
 		else if (job.state == CFS_CLONE_COPYING)
 			step(s, s->state_full ? CFS_STEP_FAIL : CFS_STEP_CLONE, id, ENOSPC);

@@ -407,6 +407,9 @@ int op_applied(struct cfs_shard *s, struct shard_op *op, uint32_t status, const 
 	if (opcode == CFS_OP_CONTROL && !status && s->peers &&
 	    cfs_get_le32((const uint8_t *)op->body + offsetof(struct cfs_volume_req, action)) == CFS_CONTROL_EXCHANGE)
 		audit_restart(s);
+	if (opcode == CFS_OP_CONTROL && !status && op->unstored &&
+	    cfs_get_le32((const uint8_t *)op->body + offsetof(struct cfs_volume_req, action)) == CFS_CONTROL_CLONE)
+		jobs_clone_incomplete(s, cfs_get_le64(body));
 	if (opcode == CFS_OP_SESSION_OPEN && !status)
 		rc = session_opened(s, op, body, len);
 	if (opcode == CFS_OP_LOCK && !status) {

@@ -73,6 +73,8 @@ void jobs_kick(struct cfs_shard *s);
 void jobs_op_done(struct cfs_shard *s, const struct shard_op *op);
 /* The snapshot whose slot a CFS_LOG_STEP frees, or 0. */
 uint32_t jobs_forgets(const struct cfs_shard *s, const struct shard_op *op);
+void jobs_clone_incomplete(struct cfs_shard *s, uint64_t job);
+/* For each QUERY, whose reply is in s->out. */
 void jobs_clone_polled(struct cfs_shard *s, const struct cfs_msg *msg);
 /* Whether some of the work is about to free space. */
 bool jobs_free_space(struct cfs_shard *s);

@@ -437,8 +437,10 @@ struct cfs_snapshot {
 	uint64_t seconds; /* of the schedule that took it, or 0 */
 	uint64_t held_bytes;
 	uint64_t inodes;
-	uint64_t uid; /* of its directory at that time; 0 for that of a clone */
+	uint64_t uid; /* of its directory at that time; 0 for that of a clone. Flags are above it */
 };
+/* Since version 11. The record that takes such a snapshot has a holder, whose value means nothing. */
+#define CFS_SNAP_INCOMPLETE (1ull << 32)
 _Static_assert(sizeof(struct cfs_snapshot) == 80, "cfs_snapshot");
 
 #endif

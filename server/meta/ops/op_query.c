@@ -156,6 +156,8 @@ static int snapshot_row(struct listing *l, uint64_t *cursor, struct cfs_volume_r
 					.inodes = cfs_cpu_to_le64(snap.inodes),
 					.seconds = cfs_cpu_to_le64(snap.seconds),
 					.time_ns = cfs_cpu_to_le64(snap.time_ns) };
+	if (snap.uid & CFS_SNAP_INCOMPLETE)
+		row->flags = cfs_cpu_to_le32(CFS_ROW_INCOMPLETE);
 	return locate(l, snap.dir);
 }
 

@@ -97,7 +97,7 @@ int cfs_ms_user_may_snapshot(struct cfs_tx *t, uint32_t uid)
 	for (uint64_t epoch = 0; !rc && !(rc = cfs_ms_next_id(t, CFS_KEY_SNAP, &epoch, &v));
 	     epoch++) {
 		rc = cfs_ms_words_decode(&v, &snap, sizeof(snap), NULL);
-		count += !rc && snap.uid == uid;
+		count += !rc && (uint32_t)snap.uid == uid;
 	}
 	return rc < 0 ? rc : count >= CFS_USER_SNAPSHOTS_MAX ? EMLINK : 0;
 }
@@ -124,6 +124,8 @@ int cfs_ms_snapshot_take(struct cfs_tx *t, const struct cfs_inode *top, const ch
 		rc = take_slot(t, epoch, &snap.slot);
 	if (rc)
 		return rc;
+	if (t->n_holders && t->version >= CFS_LOG_VERSION_LEVEL_3)
+		snap.uid |= CFS_SNAP_INCOMPLETE;
 	snap.inodes = sum.total.v[CFS_TOTAL_FILES] + sum.total.v[CFS_TOTAL_DIRS];
 	cfs_ms_tail_set(&tail, name, len);
 	cfs_ms_volumes(t)->snapshots++;

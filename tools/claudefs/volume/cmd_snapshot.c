@@ -27,13 +27,14 @@ static int create(const struct args *args)
 	const struct cell now = snapdir_timestamp();
 	const char *name = args->count > 1 ? args->operands[1] : now.text;
 	REPORT_TEXT *path = report_join(args->path, CFS_SNAPDIR_NAME, name);
+	bool incomplete = false;
 	json_t *result;
 
-	if (snapdir_create(args->path, name))
+	if (snapdir_create(args->path, name, &incomplete))
 		return CMD_FAIL;
 	if (!args->json)
 		report_path(path);
-	result = json_object();
+	result = json_pack("{s:b}", "incomplete", incomplete);
 	report_set_name(result, "name", name);
 	return report_result(args, result, path);
 }
@@ -75,6 +76,7 @@ static int print_snapshot(void *arg, const struct volume_row *row)
 	struct report *report = arg;
 	REPORT_TEXT *dir = report_row_path(report->args->path, row, false);
 	REPORT_TEXT *path = report_join(dir, CFS_SNAPDIR_NAME, row->name);
+	const bool incomplete = row->flags & CFS_ROW_INCOMPLETE;
 
 	if (report->args->json) {
 		json_t *object =
@@ -83,6 +85,7 @@ static int print_snapshot(void *arg, const struct volume_row *row)
 				  (json_int_t)row->bytes, "inodes", (json_int_t)row->inodes,
 				  "schedule_seconds", (json_int_t)row->seconds);
 
+		json_object_set_new(object, "incomplete", json_boolean(incomplete));
 		report_set_name(object, "directory", dir);
 		report_set_name(object, "name", row->name);
 		report_json(report, object, path);
@@ -91,6 +94,8 @@ static int print_snapshot(void *arg, const struct volume_row *row)
 	report_line(report);
 	printf("%-19s %10s %10" PRIu64 "  ", report_time(row->time_ns).text,
 	       report_bytes(row->bytes).text, row->inodes);
+	if (incomplete)
+		fputs("(incomplete) ", stdout);
 	report_path(path);
 	return 0;
 }

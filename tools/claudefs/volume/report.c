@@ -113,6 +113,11 @@ int report_result(const struct args *args, json_t *object, const char *path)
 	return CMD_OK;
 }
 
+void report_incomplete(const char *path)
+{
+	args_fail(path, "warning: it is incomplete, and may lack writes of a stalled client");
+}
+
 json_t *report_size(const struct volume_result *size)
 {
 	return json_pack("{s:I,s:I}", "bytes", (json_int_t)size->bytes, "inodes",

@@ -29,6 +29,9 @@ int report_list(struct report *report, enum cfs_volume_action action, volume_row
 /* With --json, prints the result of a command that is otherwise silent. Releases @object. */
 int report_result(const struct args *args, json_t *object, const char *path);
 
+/* Warns that a new snapshot or clone has CFS_ROW_INCOMPLETE. */
+void report_incomplete(const char *path);
+
 /* The "bytes" and "inodes" of a result. */
 json_t *report_size(const struct volume_result *size);
 const char *report_type(uint32_t mode);

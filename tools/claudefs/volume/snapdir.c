@@ -48,7 +48,40 @@ int snapdir_open(const char *dir, int *ret_snapdir)
 	return args_status(dir, *ret_snapdir < 0 ? errno : 0);
 }
 
-int snapdir_create(const char *dir, const char *name)
+struct search {
+	const char *name;
+	bool incomplete;
+};
+
+static int match_incomplete(void *arg, const struct volume_row *row)
+{
+	struct search *search = arg;
+
+	search->incomplete |= (row->flags & CFS_ROW_INCOMPLETE) && !*row->path &&
+			      strcmp(row->name, search->name) == 0;
+	return 0;
+}
+
+static int check_complete(const char *dir, const char *name, const char *path, bool *ret_incomplete)
+{
+	const struct volume_request request = { .action = CFS_QUERY_SNAPSHOTS };
+	struct search search = { .name = name };
+	VOLUME_FD fd = -1;
+	int err = volume_open(dir, &fd);
+
+	if (!err)
+		err = volume_list(fd, &request, match_incomplete, &search);
+	if (err)
+		args_fail(path, "warning: cannot tell whether it is complete: %s",
+			  args_explain(err));
+	if (search.incomplete)
+		report_incomplete(path);
+	if (ret_incomplete)
+		*ret_incomplete = search.incomplete;
+	return CMD_OK;
+}
+
+int snapdir_create(const char *dir, const char *name, bool *ret_incomplete)
 {
 	REPORT_TEXT *path = report_join(dir, CFS_SNAPDIR_NAME, name);
 	VOLUME_FD snapdir = -1;
@@ -56,7 +89,7 @@ int snapdir_create(const char *dir, const char *name)
 	if (snapdir_check_name(name) || snapdir_open(dir, &snapdir))
 		return CMD_FAIL;
 	if (!mkdirat(snapdir, name, 0777))
-		return CMD_OK;
+		return check_complete(dir, name, path, ret_incomplete);
 	switch (errno) {
 	case EEXIST:
 		return args_fail(path, "this snapshot exists: give another name");

@@ -12,7 +12,8 @@ int snapdir_check_name(const char *name);
 struct cell snapdir_timestamp(void);
 /* Opens the `.snap` of a directory. */
 int snapdir_open(const char *dir, int *ret_snapdir);
-int snapdir_create(const char *dir, const char *name);
+/* Warns if it is incomplete. @ret_incomplete may be NULL. */
+int snapdir_create(const char *dir, const char *name, bool *ret_incomplete);
 /*
  * Finds the nearest directory at or above @path, in the same volume, that has the snapshot @name.
  * *@ret_copy is where @path would be in that snapshot. The caller frees it.

@@ -37,7 +37,7 @@ static char *take_backup(const char *dir)
 		snprintf(name, sizeof(name), "before-restore-%s-%u", now.text, n);
 		path = report_join(dir, CFS_SNAPDIR_NAME, name);
 		if (n > CFS_DIR_SNAPSHOTS_MAX || access(path, F_OK)) {
-			if (!snapdir_create(dir, name))
+			if (!snapdir_create(dir, name, NULL))
 				return path;
 			report_free(&path);
 			return NULL;

@@ -20,6 +20,7 @@ struct job {
 	const struct tree *from, *to;
 	struct progress progress;
 	enum cfs_clone_state state;
+	bool incomplete;
 	char *culprit; /* the source that could not be copied */
 };
 
@@ -49,6 +50,7 @@ static int note_state(void *arg, const struct volume_row *row)
 	struct job *job = arg;
 
 	job->state = (enum cfs_clone_state)row->mode;
+	job->incomplete |= (row->flags & CFS_ROW_INCOMPLETE) != 0;
 	if (job->state == CFS_CLONE_COPYING)
 		progress_count(&job->progress, row->inodes, row->count);
 	if (job->state != CFS_CLONE_FAILED)
@@ -91,6 +93,8 @@ static int run_job(struct job *job, int source, struct volume_result *ret_size)
 	request = (struct volume_request){ .action = CFS_CONTROL_CLONE_CANCEL, .id = started.id };
 	if (err)
 		(void)volume_control(dir, &request, NULL);
+	else if (job->incomplete)
+		report_incomplete(job->to->path);
 	return err;
 }
 
