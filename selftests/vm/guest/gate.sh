@@ -126,6 +126,13 @@ tell h msync >/dev/null
 [[ $(stat -c %.9Y b/f) > $mtime ]] && ok "a store is a change: mtime" || not_ok "a store is a change: mtime"
 fallocate -p -o 4096 -l 8192 a/f
 is "$(tell k load 4096 2)" 00 "a hole"
+tell h write 300000 WRITTEN >/dev/null
+tell h store 400000 STORED >/dev/null
+mkdir b/.snap/now
+tell h write 300000 LATER.. >/dev/null
+is "$(dd if=b/.snap/now/f bs=1 skip=300000 count=7 status=none)$(dd if=b/.snap/now/f bs=1 skip=400000 count=6 status=none)" \
+	WRITTENSTORED "a snapshot has what an open gate let through before it"
+rmdir b/.snap/now
 
 # ---- all files, from their first byte on
 cluster_mount c passthrough=on,pass_min=0

@@ -45,7 +45,7 @@ is_unsupervised() { ! grep -qsx cfs-sched "/proc/$(cluster_pid server)"/task/*/c
 refuses() { # WHAT CAUSE [COMMAND...]: the server and doctor, run through COMMAND, name the cause
 	fails "$1: a server with sched = ext does not start" "no scheduler: .*$2" \
 		timeout "$(slow 20)" "${@:3}" "${SECOND[@]}" --sched ext
-	like "$("${@:3}" "$T_BIN/claudefs" doctor | grep '^sched_ext')" "$2" "$1: doctor says so too"
+	like "$("${@:3}" "$T_BIN/claudefs" doctor --json | grep -A 2 '"sched_ext"')" "$2" "$1: doctor says so too"
 }
 
 default_mode() {
