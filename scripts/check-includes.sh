@@ -100,7 +100,7 @@ match($0, /include[ \t]*["<][^">]+/) {
 	name = substr(name, 2)
 	split($0, place, ":")
 	target = resolve(place[1], quote, name)
-	if (target == "" && (quote == "<" || name ~ /(\.skel|vmlinux|fuse_layout)\.h$/))
+	if (target == "" && (quote == "<" || name ~ /(\.skel|vmlinux|fuse_layout|kernel_btf|^have)\.h$/))
 		next # of the system, or generated
 	if (target == "")
 		print place[1] ":" place[2] ": includes \"" name "\", which does not exist"

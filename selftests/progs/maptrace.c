@@ -216,7 +216,7 @@ static void op_peer(void)
 	else
 		read_from(peer, off, len);
 	OK(close(peer));
-	print_result((int64_t)file_bytes()); /* a plain mount's mappings learn a new size only now */
+	print_result((int64_t)file_bytes()); /* plain mappings learn a new size only now */
 }
 
 /* ---- mappings ---- */
