@@ -42,6 +42,8 @@ count_existing() { # PATH...
 	for path; do [ ! -e "$path" ] || n=$((n + 1)); done
 	echo $n
 }
+# kill(2) returns before the threads have stopped, and one may still answer a recall.
+is_stopped() { awk '$1 == "State:" && $2 != "T" { exit 1 }' /proc/"$1"/task/*/status; } # PID
 cleanup vacate
 
 occupy "$a/root"
@@ -60,8 +62,10 @@ wait $!
 intact "changes of an ancestor by two mounts at once"
 
 mkdir "$a/fence"
+is "$(count_existing "$a/fence/file")" 0 "a lookup takes the lease of a new directory"
 client=$(cluster_pid a)
 kill -STOP "$client"
+try "the client stops" wait_for 30 is_stopped "$client"
 (cd / && touch "$b/fence/file")
 kill -CONT "$client"
 try "a stopped client loses its session" wait_for 30 grep -q 'closed session' "$T_DIR/client-a.log"
