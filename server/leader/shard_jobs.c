@@ -7,14 +7,12 @@
  * round at once if the last one advanced, and otherwise at the next tick. Requests run in between.
  */
 #include "base/errname.h"
-#include "server/leader/shard_volume.h"
+#include "server/leader/jobs_i.h"
 
 #include <inttypes.h>
 
 #define UNLINKS_MAX 128u /* of one round */
-#define LOOKS_MAX 64u /* jobs, schedules or volumes that one round examines */
 #define CLONE_IDLE_NS (60 * CFS_NSEC_PER_SEC)
-#define PRESSURE_DIVISOR 10u /* the trash expires early while less than this part is free */
 #define WARN_EVERY_NS (600 * CFS_NSEC_PER_SEC)
 
 enum lane_id {
@@ -28,20 +26,12 @@ enum lane_id {
 	LANES
 };
 
-struct lane {
-	unsigned busy; /* records in progress */
-	bool resting; /* until the next tick */
-	bool stirred; /* it had work or a kick since its cursor was at the start */
-	uint64_t cursor;
-	uint64_t last; /* of this pass over deleted snapshots, so that new ones cannot prolong it */
-};
-
 struct shard_jobs {
 	struct cfs_shard *shard;
 	struct cfs_timer timer;
 	struct lane lanes[LANES];
 	enum lane_id current; /* whose round is being started */
-	uint64_t removing_dir, schedule_seconds;
+	uint64_t removing_dir;
 	uint32_t forgotten_slot;
 	uint64_t warned_ns;
 	struct clone {
@@ -50,8 +40,7 @@ struct shard_jobs {
 	} clones[CFS_CLONES_MAX];
 };
 
-/* The record waits on the run list, because this may be called in the middle of a listing. */
-static void submit(struct cfs_shard *s, uint16_t opcode, const void *body, size_t len)
+void jobs_submit(struct cfs_shard *s, uint16_t opcode, const void *body, size_t len)
 {
 	struct shard_op *op = op_own(s, opcode, body, (uint32_t)len);
 
@@ -64,15 +53,15 @@ static void submit(struct cfs_shard *s, uint16_t opcode, const void *body, size_
 	cfs_list_add_tail(&s->run, &op->wait_link);
 }
 
-static void step(struct cfs_shard *s, enum cfs_step_kind kind, uint64_t id, uint64_t value)
+void jobs_step(struct cfs_shard *s, enum cfs_step_kind kind, uint64_t id, uint64_t value)
 {
 	const struct cfs_step body = { cfs_cpu_to_le64(kind), cfs_cpu_to_le64(id),
 				       cfs_cpu_to_le64(value) };
 
-	submit(s, CFS_LOG_STEP, &body, sizeof(body));
+	jobs_submit(s, CFS_LOG_STEP, &body, sizeof(body));
 }
 
-static void unlink_entry(void *arg, uint64_t dir, const char *name, uint32_t len, bool is_dir)
+void jobs_unlink(void *arg, uint64_t dir, const char *name, uint32_t len, bool is_dir)
 {
 	struct {
 		struct cfs_unlink_req req;
@@ -82,7 +71,7 @@ static void unlink_entry(void *arg, uint64_t dir, const char *name, uint32_t len
 			    .rmdir = is_dir } };
 
 	memcpy(body.name, name, len);
-	submit(arg, CFS_LOG_UNLINK, &body, sizeof(body.req) + len);
+	jobs_submit(arg, CFS_LOG_UNLINK, &body, sizeof(body.req) + len);
 }
 
 /* ---- the lanes. Each returns true if it has more to examine ---- */
@@ -103,9 +92,9 @@ static bool run_scan(struct cfs_shard *s, struct lane *lane)
 
 	(void)lane;
 	if (state->phase == CFS_COUNT_ENTRIES || state->phase == CFS_COUNT_INODES)
-		step(s, CFS_STEP_COUNT, 0, 0);
+		jobs_step(s, CFS_STEP_COUNT, 0, 0);
 	else if (state->converting)
-		step(s, CFS_STEP_CONVERT, 0, 0);
+		jobs_step(s, CFS_STEP_CONVERT, 0, 0);
 	return false;
 }
 
@@ -163,16 +152,16 @@ static bool run_clone(struct cfs_shard *s, struct lane *lane)
 
 	if (!cfs_meta_volumes(s->p.meta)->clones)
 		return false;
-	for (unsigned left = LOOKS_MAX; left && !lane->busy; left--) {
+	for (unsigned left = JOBS_LOOKS_MAX; left && !lane->busy; left--) {
 		if (!next_job(s, lane, &id, &job))
 			return rewind_lane(lane);
 		if (job.state == CFS_JOB_REMOVING)
 			continue;
 		shard_space(s);
 		if (s->now_ns - clone_of(s, id)->polled_ns > CLONE_IDLE_NS)
-			step(s, CFS_STEP_FAIL, id, 0);
+			jobs_step(s, CFS_STEP_FAIL, id, 0);
 		else if (job.state == CFS_CLONE_COPYING)
-			step(s, s->state_full ? CFS_STEP_FAIL : CFS_STEP_CLONE, id, ENOSPC);
+			jobs_step(s, s->state_full ? CFS_STEP_FAIL : CFS_STEP_CLONE, id, ENOSPC);
 	}
 	return true;
 }
@@ -182,7 +171,7 @@ static bool run_remove(struct cfs_shard *s, struct lane *lane)
 	struct cfs_tree_job job;
 	uint64_t id;
 
-	for (unsigned left = LOOKS_MAX; left; left--) {
+	for (unsigned left = JOBS_LOOKS_MAX; left; left--) {
 		int rc;
 
 		if (!next_job(s, lane, &id, &job))
@@ -190,9 +179,9 @@ static bool run_remove(struct cfs_shard *s, struct lane *lane)
 		if (job.state != CFS_JOB_REMOVING)
 			continue;
 		rc = cfs_meta_removable(s->p.meta, id, &s->jobs->removing_dir, UNLINKS_MAX,
-					unlink_entry, s);
+					jobs_unlink, s);
 		if (rc == -ENOENT)
-			step(s, CFS_STEP_END, id, 0);
+			jobs_step(s, CFS_STEP_END, id, 0);
 		else if (!rc)
 			lane->cursor = id;
 		return rc >= 0;
@@ -209,7 +198,7 @@ static bool run_deleted(struct cfs_shard *s, struct lane *lane)
 
 	if (!lane->cursor)
 		lane->last = cfs_meta_volumes(s->p.meta)->last_id;
-	for (unsigned left = LOOKS_MAX; left; left--, lane->cursor++) {
+	for (unsigned left = JOBS_LOOKS_MAX; left; left--, lane->cursor++) {
 		if (!cfs_meta_next_deleted(s->p.meta, &lane->cursor, &slot, &reaped))
 			return rewind_lane(lane);
 		if (lane->cursor > lane->last) {
@@ -220,7 +209,7 @@ static bool run_deleted(struct cfs_shard *s, struct lane *lane)
 			continue;
 		if (forgets)
 			s->jobs->forgotten_slot = slot;
-		step(s, forgets ? CFS_STEP_FORGET : CFS_STEP_REAP, lane->cursor, 0);
+		jobs_step(s, forgets ? CFS_STEP_FORGET : CFS_STEP_REAP, lane->cursor, 0);
 		lane->cursor += forgets;
 		break;
 	}
@@ -230,72 +219,6 @@ static bool run_deleted(struct cfs_shard *s, struct lane *lane)
 uint32_t jobs_forgets(const struct cfs_shard *s, const struct shard_op *op)
 {
 	return op->lane == LANE_FORGET + 1 ? s->jobs->forgotten_slot : 0;
-}
-
-static bool run_schedule(struct cfs_shard *s, struct lane *lane)
-{
-	const uint64_t now_s = cfs_clock_real_ns(s->p.clock) / CFS_NSEC_PER_SEC;
-	struct cfs_schedule_state rule = { .dir = lane->cursor,
-					   .seconds = s->jobs->schedule_seconds };
-	const bool found = cfs_meta_next_schedule(s->p.meta, &rule);
-
-	lane->cursor = found ? rule.dir : 0;
-	s->jobs->schedule_seconds = found ? rule.seconds + 1 : 0;
-	if (!found)
-		return false;
-	shard_space(s);
-	if (rule.expired.len) {
-		s->jobs->schedule_seconds--;
-		unlink_entry(s, cfs_ino_in_slot(rule.dir, CFS_SLOT_SNAPDIR), rule.expired.bytes,
-			     rule.expired.len, true);
-	} else if (!s->state_full &&
-		   (!rule.rule.last_ns ||
-		    now_s / rule.seconds > rule.rule.last_ns / CFS_NSEC_PER_SEC / rule.seconds)) {
-		const struct cfs_scheduled body = { cfs_cpu_to_le64(rule.dir),
-						    cfs_cpu_to_le64(rule.seconds),
-						    cfs_cpu_to_le64(now_s) };
-
-		submit(s, CFS_LOG_SNAPSHOT, &body, sizeof(body));
-	}
-	return true;
-}
-
-static bool under_pressure(struct cfs_shard *s)
-{
-	shard_space(s);
-	return s->p.space &&
-	       (space_pool(s) < s->space_total / PRESSURE_DIVISOR ||
-		s->space.state_limit - cfs_min(s->space.state_used, s->space.state_limit) <
-			s->space.state_limit / PRESSURE_DIVISOR);
-}
-
-/* Under pressure the oldest entries go, but only after the last ones have given their space back. */
-static bool run_trash(struct cfs_shard *s, struct lane *lane)
-{
-	const uint64_t now_ns = cfs_clock_real_ns(s->p.clock);
-	uint64_t oldest_ns, seconds, victim = 0, victim_ns = UINT64_MAX;
-	bool more = true;
-
-	for (unsigned left = LOOKS_MAX; left; left--, lane->cursor++) {
-		more = cfs_meta_next_trash(s->p.meta, &lane->cursor, &oldest_ns, &seconds);
-		if (!more) {
-			lane->cursor = 0;
-			break;
-		}
-		if (oldest_ns + seconds * CFS_NSEC_PER_SEC < now_ns) {
-			step(s, CFS_STEP_EXPIRE, lane->cursor, now_ns - seconds * CFS_NSEC_PER_SEC);
-			return true;
-		}
-		if (oldest_ns < victim_ns) {
-			victim = lane->cursor;
-			victim_ns = oldest_ns;
-		}
-	}
-	if (victim && !cfs_meta_dying(s->p.meta) && under_pressure(s)) {
-		cfs_shard_delete_soon(s);
-		step(s, CFS_STEP_EXPIRE, victim, UINT64_MAX);
-	}
-	return more;
 }
 
 /* ---- running them ---- */
@@ -318,8 +241,8 @@ static void run_lanes(struct cfs_timer *timer)
 	static bool (*const run[LANES])(struct cfs_shard *, struct lane *) = {
 		[LANE_SCAN] = run_scan,	     [LANE_CLONE] = run_clone,
 		[LANE_REMOVE] = run_remove,  [LANE_REAP] = run_deleted,
-		[LANE_FORGET] = run_deleted, [LANE_SCHEDULE] = run_schedule,
-		[LANE_TRASH] = run_trash,
+		[LANE_FORGET] = run_deleted, [LANE_SCHEDULE] = schedule_run,
+		[LANE_TRASH] = trash_run,
 	};
 	struct shard_jobs *j = cfs_container_of(timer, struct shard_jobs, timer);
 	struct cfs_shard *s = j->shard;
@@ -377,7 +300,7 @@ bool jobs_free_space(struct cfs_shard *s)
 	const struct cfs_volumes_state *state = cfs_meta_volumes(s->p.meta);
 
 	return state->jobs > state->clones || s->jobs->lanes[LANE_REAP].busy ||
-	       (state->trash_entries && s->leader && under_pressure(s));
+	       (state->trash_entries && s->leader && trash_under_pressure(s));
 }
 
 void jobs_stop(struct cfs_shard *s)

@@ -1,0 +1,36 @@
+/* SPDX-License-Identifier: MIT */
+/* jobs_i.h - what the lanes of the leader's background work share. shard_jobs.c runs them. */
+#ifndef CFS_SERVER_LEADER_JOBS_I_H
+#define CFS_SERVER_LEADER_JOBS_I_H
+
+#include "server/leader/shard_volume.h"
+
+#define JOBS_LOOKS_MAX 64u /* jobs, schedules or volumes that one round examines */
+
+struct lane {
+	unsigned busy; /* records in progress */
+	bool resting; /* until the next tick */
+	bool stirred; /* it had work or a kick since its cursor was at the start */
+	uint64_t cursor, subcursor;
+	uint64_t last; /* of this pass over deleted snapshots, so that new ones cannot prolong it */
+};
+
+/* The record waits on the run list, so these may be called in the middle of a listing. */
+void jobs_submit(struct cfs_shard *s, uint16_t opcode, const void *body, size_t len);
+void jobs_step(struct cfs_shard *s, enum cfs_step_kind kind, uint64_t id, uint64_t value);
+/* @arg is the shard. */
+cfs_removable_fn jobs_unlink;
+
+/* Starts a round of a lane. True if the lane has more to examine. */
+typedef bool lane_fn(struct cfs_shard *s, struct lane *lane);
+
+/* ---- shard_schedule.c ---- */
+
+lane_fn schedule_run;
+
+/* ---- shard_trash.c ---- */
+
+lane_fn trash_run;
+bool trash_under_pressure(struct cfs_shard *s);
+
+#endif
