@@ -139,6 +139,10 @@ if [ "$T_ISOLATED" ]; then
 	expect "1 passed, 0 failed, 0 skipped rc=0" "" "a case sees neither the machine's users nor its name"
 fi
 
+fresh killed '. "$T_TOP/selftests/lib/tap.sh"; cleanup rm file; touch file' \
+	'for _ in {1..20}; do sleep 0.1 & kill $!; done; wait' 'try intact test -e file; done_testing'
+expect "1 passed, 0 failed, 0 skipped rc=0" "" "a command that is killed before its exec does not run the clean-up"
+
 fresh short 'echo 1..1; [ ${#T_DIR} -lt 48 ] && echo ok 1'
 deep=$T_DIR/tree/$(printf %060d 0)
 like "$(T_ROOT='' B=$deep tree/selftests/run.sh)" "1 passed, 0 failed" "a case has a short path in a deep checkout"

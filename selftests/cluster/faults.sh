@@ -20,7 +20,7 @@ fault() { # SERVER KIND
 	echo "$(date +%T.%N | cut -c1-12) server $1: $2" >>"$T_DIR/faults.log"
 	case $2 in
 	killed) cluster_kill9 "server$1" 137; nap 0 30; server_start "$1" ;;
-	silent) kill -STOP "$pid"; nap 5 60; kill -CONT "$pid" ;;
+	silent) suspend_pid "$pid"; nap 5 60; kill -CONT "$pid" ;;
 	stopped) servers_stop "$1"; server_start "$1" ;;
 	esac
 	wait_for 30 servers_up || echo "... not all are back after 30 s" >>"$T_DIR/faults.log"

@@ -24,7 +24,7 @@ cluster_umount a
 
 leader=$(servers_leader)
 follower=$((leader % 3 + 1))
-kill -STOP "$(cluster_pid "server$follower")"
+suspend_pid "$(cluster_pid "server$follower")"
 health_expect degraded 1 "$leader"
 like "$(health "$leader")" "! server 127.0.0.1:951$follower is down" "a hung server is down"
 is "$(health_value "$leader" 'h["objects"]["checked"]')" 601 "the scan counts each object once"

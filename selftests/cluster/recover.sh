@@ -45,7 +45,7 @@ write_files old
 declines "stop the server first" "a running server is refused" cluster recover --config 1.conf --yes
 servers_stop 1
 declines "has a quorum" "so is a cluster with a quorum" cluster recover --config 1.conf --yes
-kill -STOP "$(cluster_pid server2)" "$(cluster_pid server3)"
+suspend_pid "$(cluster_pid server2)" "$(cluster_pid server3)"
 declines "cannot be asked" "... also if that hangs" cluster recover --config 1.conf --yes
 kill -CONT "$(cluster_pid server2)" "$(cluster_pid server3)"
 

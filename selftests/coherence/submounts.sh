@@ -43,7 +43,6 @@ count_existing() { # PATH...
 	echo $n
 }
 # kill(2) returns before the threads have stopped, and one may still answer a recall.
-is_stopped() { awk '$1 == "State:" && $2 != "T" { exit 1 }' /proc/"$1"/task/*/status; } # PID
 cleanup vacate
 
 occupy "$a/root"
@@ -64,8 +63,7 @@ intact "changes of an ancestor by two mounts at once"
 mkdir "$a/fence"
 is "$(count_existing "$a/fence/file")" 0 "a lookup takes the lease of a new directory"
 client=$(cluster_pid a)
-kill -STOP "$client"
-try "the client stops" wait_for 30 is_stopped "$client"
+try "the client stops" suspend_pid "$client"
 (cd / && touch "$b/fence/file")
 kill -CONT "$client"
 try "a stopped client loses its session" wait_for 30 grep -q 'closed session' "$T_DIR/client-a.log"

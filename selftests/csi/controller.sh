@@ -107,7 +107,7 @@ source=$(csi_create source)
 echo kept >$volumes/source/data/file && sync $volumes/source/data/file
 cluster_mount b writeback_delay=3600
 echo dirty >b/kubernetes/volumes/source/data/dirty
-kill -STOP "$(cluster_pid b)"
+suspend_pid "$(cluster_pid b)"
 csi_create resumed 16 "$(from volume "$source")" >/dev/null 2>&1 &
 wait_for 30 test -e "a/kubernetes/index/${one%one}resumed"
 csi_kill controller

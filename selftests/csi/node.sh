@@ -107,7 +107,7 @@ is "$(cat $data/last)" stopped "a mounter that stops stores dirty data"
 csi_start mounter
 csi_gives OK "publishing after the mounter's restart" csi_publish "$one" victim
 pid=$(client)
-kill -STOP "$pid"
+suspend_pid "$pid"
 like "$(stats victim | jq -c .volumeCondition)" 'true.*do not answer' "a client that hangs is reported"
 csi_gives OK "publishing it again" csi_publish "$one" victim
 kill -CONT "$pid"

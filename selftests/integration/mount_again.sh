@@ -13,7 +13,7 @@ cluster_real || skip_all "there is no client process"
 unmount_early() {
 	mv a.pid previous.pid
 	previous=$(cluster_pid previous)
-	kill -STOP "$previous"
+	suspend_pid "$previous"
 	try "unmounted while the client is stopped" umount -ic "$T_DIR/a"
 	cluster_forget a
 }

@@ -8,7 +8,7 @@
 export T_TLS=1
 cluster_start
 was_abandoned() { [ "$(ss -Htn state close-wait "sport = :${CLUSTER_ADDR##*:}")" ]; }
-kill -STOP "$(cluster_pid server)"
+suspend_pid "$(cluster_pid server)"
 (
 	wait_for 60 was_abandoned && touch abandoned
 	kill -CONT "$(cluster_pid server)"

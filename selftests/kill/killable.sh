@@ -30,7 +30,7 @@ declare -A fd
 for f in cut written.{1,2,3} synced.{1,2,3,4,5,6}; do exec {n}<>"a/$f"; fd[$f]=$n; done
 for n in 1 2 3 4 5 6; do echo dirty >&"${fd[synced.$n]}"; done
 
-kill -STOP "$(cluster_pid server)"
+suspend_pid "$(cluster_pid server)"
 start truncation cut perl -e 'truncate(STDOUT, 10)'
 for n in 1 2 3 4 5 6; do start "fsync $n" "synced.$n" dd if=/dev/null conv=fsync,notrunc; done
 start "fsync 6, too" synced.6 dd if=/dev/null conv=fsync,notrunc

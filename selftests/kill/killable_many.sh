@@ -9,7 +9,7 @@
 # shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 cluster_real || skip_all "there is no server to stop"
-silent() { kill -STOP "$(cluster_pid server)"; }
+silent() { suspend_pid "$(cluster_pid server)"; }
 speaks() { kill -CONT "$(cluster_pid server)"; }
 
 cluster_start

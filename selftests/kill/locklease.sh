@@ -63,7 +63,7 @@ fi
 
 hold stopped
 await a stopped
-kill -STOP "$(cluster_pid a)"
+suspend_pid "$(cluster_pid a)"
 try "a client that is stopped: others get its locks after its lease" timeout "$(slow 20)" flock b/stopped true
 kill -CONT "$(cluster_pid a)"
 try "who waited there is told" wait_for 15 [ -e stopped.refused ]

@@ -25,7 +25,7 @@ await() { # NAME: sets waiter, which waits for it
 silent() { # until the client of a has given its connections up
 	local before
 	before=$(grep -c 'connecting anew' client-a.log)
-	kill -STOP "$(cluster_pid server)"
+	suspend_pid "$(cluster_pid server)"
 	wait_for 30 more_than "$before" || not_ok "the client notices that the server is silent"
 	kill -CONT "$(cluster_pid server)"
 }
@@ -91,7 +91,7 @@ done
 cluster_mount b
 hold grace
 await grace
-kill -STOP "$(cluster_pid b)"
+suspend_pid "$(cluster_pid b)"
 cluster_kill9 server
 cluster_restart
 sleep 2

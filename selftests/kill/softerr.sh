@@ -22,7 +22,7 @@ head -c 300000 /dev/urandom >&5
 rm "$T_DIR/a/f" "$T_DIR/a/g"
 is "$(inodes)" $((before + 2)) "files without names stay while they are open"
 server=$(cluster_pid server)
-kill -STOP "$server"
+suspend_pid "$server"
 like "$(python3 -c "import os
 os.write(6, b'x' * 100000)
 os.fsync(6)" 2>&1)" "TimeoutError" "fsync: the time is over"

@@ -52,7 +52,7 @@ if kernel_has_syncfs; then
 	like "$(claudefs status ./a)" 'syncfs +durable' "status says that syncfs is durable"
 	like "$(claudefs doctor)" 'syncfs +yes +yes' "so does doctor"
 	echo dirty >a/stuck
-	kill -STOP "$(cluster_pid server)"
+	suspend_pid "$(cluster_pid server)"
 	timeout 0.5 sync -f a
 	is $? 124 "syncfs waits for a silent server, until a signal"
 	kill -CONT "$(cluster_pid server)"
@@ -68,7 +68,7 @@ fi
 cluster_mount a
 cluster_mount b
 echo mine >a/conflict
-kill -STOP "$(cluster_pid a)"
+suspend_pid "$(cluster_pid a)"
 echo theirs >b/conflict && sync b/conflict
 kill -CONT "$(cluster_pid a)"
 wait_for 30 grep -q 'conflict: .* not written back' client-a.log

@@ -94,7 +94,7 @@ netns_fault() {
 	case $kind in
 	stop) servers_stop "$server" ;;
 	kill) cluster_kill9 "server$server" ;;
-	hang) kill -STOP "$(cluster_pid "server$server")" ;;
+	hang) suspend_pid "$(cluster_pid "server$server")" ;;
 	*)
 		for host in "${NETNS_SERVERS[@]}" $NETNS_CLIENT; do
 			[[ $host != "$server" && $kind$host != "peers$NETNS_CLIENT" ]] || continue

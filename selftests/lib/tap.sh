@@ -22,13 +22,14 @@
 #   by_kernel FULL GATE OLDEST    prints FULL, or in the gate GATE, or there with CLAUDEFS_TEST_KERNEL OLDEST
 #   tap_from COMMAND...           the TAP results of COMMAND become ours; fails unless it exits 0 and meets its plan
 #   stop_pid PID [SECONDS]        TERM, wait, then KILL (returns 1 if it came to that)
+#   suspend_pid PID...            STOP, and waits until it has taken effect: kill(2) returns while other threads still run
 #   diag TEXT...                  a comment in the output
 # A script that dies half way fails: its plan is not met, or its exit status is not 0.
 set -u
 : "${T_DIR:?run this through selftests/run.sh}"
 : "${T_SEED:=1}" "${T_LANE:=}"
 RANDOM=$T_SEED # bash reseeds in every subshell, background commands included: draw numbers outside of them
-tap_count=0 tap_planned='' tap_failed=0 tap_done='' tap_cleanups=()
+tap_count=0 tap_planned='' tap_failed=0 tap_done='' tap_cleanups=() tap_pid=$BASHPID
 
 diag() { printf '%s\n' "$*" | sed 's/^/# /'; }
 plan() { tap_planned=$1; echo "1..$1"; }
@@ -123,6 +124,13 @@ stop_pid() {
 	wait_for 5 tap_gone "$1"
 	return 1
 }
+suspend_pid() {
+	local pid
+	kill -STOP "$@" || return
+	for pid; do T_POLL_SECONDS=0.005 wait_for 10 tap_suspended "$pid" || return; done
+}
+# Once one thread has stopped, none returns to user space. The others may be in an uninterruptible call.
+tap_suspended() { grep -qs '^State:.[Tt]' /proc/"$1"/task/*/status && ! grep -qs '^State:.R' /proc/"$1"/task/*/status; }
 tap_gone() { [ ! -e "/proc/$1" ] || grep -q '^State:.*Z' "/proc/$1/status"; }
 tap_from() { # several plans add up: a guest that restarts prints one for each boot
 	local line last='' bad=$tap_failed seen=0 planned=''
@@ -152,6 +160,8 @@ tap_from() { # several plans add up: a guest that restarts prints one for each b
 tap_exit() {
 	local rc=$? i
 	trap - EXIT
+	# A background command that gets a signal before its exec still has the script's traps.
+	[ "$BASHPID" = "$tap_pid" ] || exit "$rc"
 	for ((i = ${#tap_cleanups[@]} - 1; i >= 0; i--)); do
 		eval "${tap_cleanups[i]}" >"$T_DIR/cleanup.log" 2>&1 || diag "cleanup failed: ${tap_cleanups[i]}: $(tail -n 1 "$T_DIR/cleanup.log")"
 	done

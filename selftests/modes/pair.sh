@@ -110,7 +110,7 @@ strike_eviction() {
 	local pid
 	pid=$(client_pid)
 	is "$(ask "create shared" "finish shared")" ok "$pair: the client holds a lease"
-	kill -STOP "$pid"
+	suspend_pid "$pid"
 	rm other/shared
 	is "$(ask_mount other "create shared" "write shared 1" "finish shared")" ok "$pair: another mount replaces that file"
 	kill -CONT "$pid"

@@ -51,7 +51,7 @@ stats() { (cd "$1" && stat -c '%n %i %f %h %u %g %s %x %y %z' . d d/{renamed,lin
 
 nowsync_prepare a/top
 before=$(nowsync_count a operations)
-kill -STOP "$(cluster_pid server)"
+suspend_pid "$(cluster_pid server)"
 try "operations complete while the server is stopped" workload a/top
 seen=$(stats a/top)
 kill -CONT "$(cluster_pid server)"

@@ -53,7 +53,7 @@ long_lease_from_now
 waits_for_server() { # NAME COMMAND...
 	local waiter
 	nowsync_prepare "a/$1"
-	kill -STOP "$(cluster_pid server)"
+	suspend_pid "$(cluster_pid server)"
 	mkdir "a/$1/"{1..20}
 	touch "a/$1/file"
 	"${@:2}" &
@@ -69,7 +69,7 @@ waits_for_server fsync-file sync a/fsync-file/file
 waits_for_server syncfs claudefs sync a
 
 nowsync_prepare a/restart
-kill -STOP "$(cluster_pid server)"
+suspend_pid "$(cluster_pid server)"
 mkdir a/restart/{1..300}
 echo data >a/restart/300/file
 seen=$(stat -c '%i %z' a/restart/{1,300})
@@ -80,9 +80,9 @@ is "$(nowsync_count a lost)" 0 "none is counted as lost"
 
 # The client stops with operations pending, misses the new server's grace period and is evicted.
 evict() { # DIR
-	kill -STOP "$(cluster_pid server)"
+	suspend_pid "$(cluster_pid server)"
 	mkdir "a/$1/lost"
-	kill -STOP "$(cluster_pid a)"
+	suspend_pid "$(cluster_pid a)"
 	restart_with_lease 2000
 	mkdir "b/$1/lost" "b/$1/lost/theirs"
 	kill -CONT "$(cluster_pid a)"

@@ -111,7 +111,7 @@ like "$out" "metrics=0" "port 0 is refused"
 ring() { "$T_BIN/claudefs" status --json "$CLUSTER_ADDR" | json "d['node']['ring']['$1']"; }
 ring_is() { [ "$(ring entries)" "$1" "$entries" ]; }
 entries=$(ring entries)
-kill -STOP "$(cluster_pid server)"
+suspend_pid "$(cluster_pid server)"
 python3 -c 'import socket, sys, time
 host, port = sys.argv[1].rsplit(":", 1)
 all = [socket.create_connection((host, int(port))) for i in range(900)]

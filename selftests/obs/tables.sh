@@ -32,19 +32,19 @@ for table in attrs dirs inflight long_names names sessions; do
 done
 session=$(status a "['session']") pid=$(cluster_pid a)
 like "$(sed -n 2p "$dir/sessions")" "^$session live $pid [0-9]+ [0-9]+ [0-9]+ $CLUSTER_ADDR\$" "sessions shows the session"
-kill -STOP "$pid"
+suspend_pid "$pid"
 like "$(timeout 10 cat "$dir/sessions" | sed -n 2p)" "^$session live $pid " "also while the daemon is stopped"
 kill -CONT "$pid"
 
 mkdir "$T_DIR/a/sub"
 stat "$T_DIR/a/hangs" "$T_DIR/a/sub/too" 2>/dev/null # cached as absent, or the LOOKUP would hang instead of the MKDIR
-kill -STOP "$(cluster_pid server)"
+suspend_pid "$(cluster_pid server)"
 mkdir "$T_DIR/a/hangs" &
 maker=$!
 hanging() { timeout 10 cat "$dir/inflight" | awk -v pid="$maker" '$2 == 9 && $3 == 1 && $4 == pid && $1 > 0 && $7 > 0' | wc -l; }
 hangs() { [ "$(hanging)" = 1 ]; }
 try "a mkdir that hangs is in inflight, with its age" wait_for 10 hangs
-kill -STOP "$pid"
+suspend_pid "$pid"
 is "$(hanging)" 1 "also while the daemon is stopped"
 kill -CONT "$pid"
 rm -f "$T_DIR/top"
@@ -95,7 +95,7 @@ is "$(names valid present) $(names valid absent)" "20 1" "names shows what is th
 is "$(awk -v d="$ino" '$2 == d && $4 == "valid"' "$dir/attrs" | wc -l)" 21 "attrs shows the directory's own and its files'"
 rm "$T_DIR/e/dir/file7"
 is "$(names valid present)" 19 "a name that another mount removed is recalled"
-kill -STOP "$(cluster_pid d)"
+suspend_pid "$(cluster_pid d)"
 expired() { [ "$(names valid present)" = 0 ] && [ "$(names expired present)" = 19 ]; }
 try "and all expire when the lease does" wait_for 20 expired
 kill -CONT "$(cluster_pid d)"

@@ -27,7 +27,7 @@ evict() { # SHARD OTHER
 	flock "$kept"
 	echo before >&"$kept"
 	session=$(mount_value a "s[$1]['session']")
-	kill -STOP "$client"
+	suspend_pid "$client"
 	echo taken >"b/v$1/lost"
 	kill -CONT "$client"
 	try "shard $1 has evicted the mount" wait_for 60 mount_shows a "s[$1]['session'] > $session" True

@@ -69,7 +69,7 @@ nowsync_prepare n/v1/delegated
 echo dirty >n/v2/recalled
 touch n/v1/delegated/first
 sync n/v1/delegated
-kill -STOP "$(cluster_pid server4)" "$(cluster_pid server5)"
+suspend_pid "$(cluster_pid server4)" "$(cluster_pid server5)"
 bounded mkdir n/v1/delegated/pending
 shards_kill 4 5
 try "nowsync: write-back does not wait for the operations of a dead shard" bounded grep -q dirty b/v2/recalled

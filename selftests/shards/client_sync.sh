@@ -29,7 +29,7 @@ shards_volumes n 1 2
 ways=(conv=fsync oflag=sync "oflag=direct,sync" "oflag=append,sync" "oflag=append,dsync")
 for way in "${ways[@]}"; do touch "n/v2/$way"; done
 nowsync_prepare n/v1/delegated
-kill -STOP "$(cluster_pid server4)" "$(cluster_pid server5)"
+suspend_pid "$(cluster_pid server4)" "$(cluster_pid server5)"
 bounded mkdir n/v1/delegated/pending
 shards_kill 4 5
 

@@ -112,7 +112,7 @@ ask() { # COMMAND WANTED NAME
 	is "$answer" "$2" "$3"
 }
 ask io ok "reads, writes and mappings see each other"
-kill -STOP "$(cluster_pid a)"
+suspend_pid "$(cluster_pid a)"
 ask io ok "also while the client is stopped"
 kill -CONT "$(cluster_pid a)"
 ask attrs ok "size, times and mode are those of any file"

@@ -45,7 +45,7 @@ digests_at_one_index() {
 compare_states() { # WHAT
 	local pids
 	read -ra pids <<<"${load_pids[$round]}"
-	kill -STOP "${pids[@]}"
+	suspend_pid "${pids[@]}"
 	try "$1: the servers reach one index" wait_for 120 digests_at_one_index
 	is "$(sort -u digests | wc -l)" 1 "$1: their states are equal" || diag "$(cat digests)"
 	kill -CONT "${pids[@]}"

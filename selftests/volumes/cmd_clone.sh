@@ -66,11 +66,13 @@ signal.pause()' &
 writer=$!
 cleanup stop_pid $writer
 wait_for 10 test -e written
-kill -STOP "$(cluster_pid b)"
+suspend_pid "$(cluster_pid b)"
 claudefs clone a/slow a/tmp/cancelled 2>cancel.log &
 clone=$!
-catches_term() { (($(awk '/^SigCgt/ {print "0x" $2}' "/proc/$clone/status") & 1 << 14)); }
-wait_for 5 catches_term
+catches_term() { # as the shell does before its exec
+	[ "/proc/$clone/exe" -ef bin/claudefs ] && (($(awk '/^SigCgt/ {print "0x" $2}' "/proc/$clone/status") & 1 << 14))
+}
+wait_for 30 catches_term
 kill -TERM $clone
 kill -CONT "$(cluster_pid b)"
 wait $clone

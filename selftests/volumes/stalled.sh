@@ -24,6 +24,8 @@ import os, signal, sys, time
 file = os.open(f"stalled/{sys.argv[1]}/file", os.O_WRONLY | os.O_CREAT | os.O_APPEND)
 os.write(file, b"dirty\n")
 os.kill(int(sys.argv[2]), signal.SIGSTOP)
+while "stopped" not in open(f"/proc/{sys.argv[2]}/status").read():
+    time.sleep(0.005)
 os.mknod("stopped")
 while not os.path.exists("resumed"):
     time.sleep(0.05)

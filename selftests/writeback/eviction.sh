@@ -21,7 +21,7 @@ echo 0123456789 >a/patched
 sync a/patched
 printf xx | dd of=a/patched bs=1 seek=3 conv=notrunc status=none
 for name in fsynced untouched renamed 'dir/in conflict' deleted; do cp payload "a/$name"; done
-kill -STOP "$(cluster_pid a)"
+suspend_pid "$(cluster_pid a)"
 echo theirs >'b/dir/in conflict' # waits for the eviction
 mv b/renamed b/moved
 rm b/deleted
@@ -59,6 +59,8 @@ kept, refused = mapped("kept"), mapped("refused")
 log = os.open("a/log", os.O_WRONLY | os.O_CREAT)
 os.write(log, b"before ")
 os.kill(int(sys.argv[1]), signal.SIGSTOP)
+while "stopped" not in open(f"/proc/{sys.argv[1]}/status").read():
+    pass
 try:
     with open("b/refused", "r+b") as f:
         f.write(b"your")

@@ -18,7 +18,7 @@ for round in 1 2 3; do
 	followers=("$(cluster_pid "server$((leader % 3 + 1))")" "$(cluster_pid "server$(((leader + 1) % 3 + 1))")")
 	echo old >"a/state$round"
 	echo new >"a/next$round"
-	kill -STOP "${followers[@]}" # they find the rename in their sockets
+	suspend_pid "${followers[@]}" # they find the rename in their sockets
 	mv "a/next$round" "a/state$round" &
 	mover=$!
 	sleep 0.3 # a slow machine can only hide the fault

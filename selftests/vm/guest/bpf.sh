@@ -63,7 +63,7 @@ date -s '-1 hour' >/dev/null
 # ---- a daemon that is stopped answers, until the lease ends
 pid=$(cluster_pid a)
 cold
-kill -STOP "$pid"
+suspend_pid "$pid"
 try "a stopped daemon: hits go on" timeout 20 stat a/d/f{1..40}
 cold
 like "$(timeout 20 stat a/d/nothing 2>&1)" "No such file" "also for an absent name"

@@ -91,7 +91,7 @@ tell h store 600001 x >/dev/null
 is "$(data_requests a)" "$before" "reads, writes, loads and stores: the client is asked nothing"
 [ "$(field a gates)" -gt 0 ] && ok "by a gate" || not_ok "by a gate" "$(state a)"
 pid=$(cluster_pid a)
-kill -STOP "$pid"
+suspend_pid "$pid"
 is "$(tell h read 500000 7)$(tell h load 600000 6)$(tell h write 700000 STOPPED)" WxITTENSxORED7 "a stopped client: all goes on"
 sleep $((LEASE_MS / 1000 + 1))
 echo "load 600000 6" >&"$h_w"

@@ -20,7 +20,7 @@ os.fsync(fd)" 2>writer.log &
 	writer=$!
 	wait_for 60 test -e ready
 	writes=$(knfsd_count "${2%%/*}" WRITE)
-	kill -STOP "$(cluster_pid server)"
+	suspend_pid "$(cluster_pid server)"
 	touch go
 	try "$1 has acknowledged writes that the cluster lacks" wait_for 2 has_dirty_data "$1"
 }
