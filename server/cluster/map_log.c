@@ -3,6 +3,8 @@
 #include "server/cluster/cluster.h"
 #include "server/cluster/shards/coordinator.h"
 #include "server/cluster/s3.h"
+#include "server/meta/elapsed.h"
+#include "server/meta/history.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -59,7 +61,6 @@ int cfs_cluster_propose_map(struct cfs_cluster_node *n, const struct cfs_map *ma
 	const bool noop = level > CFS_LEVEL_1 && !cfs_shard_is_leader(n->root->shard);
 	size_t len = cfs_align_up(
 		sizeof(struct cfs_log_hdr) + (1u + noop) * sizeof(struct cfs_log_rec) + body, 8);
-	uint64_t ns = cfs_clock_real_ns(n->host->p.clock), last;
 	struct cfs_log_rec *rec;
 	struct cfs_log_hdr *hdr;
 	uint8_t *buf;
@@ -68,16 +69,11 @@ int cfs_cluster_propose_map(struct cfs_cluster_node *n, const struct cfs_map *ma
 	buf = calloc(1, len);
 	if (!buf)
 		return -ENOMEM;
-	/* time stamps never go back from entry to entry, whatever our clock says */
-	last = cfs_le64_to_cpu(n->root->log_time.sec) * CFS_NSEC_PER_SEC +
-	       cfs_le32_to_cpu(n->root->log_time.nsec);
-	ns = cfs_max(ns, last + 1);
 	hdr = (struct cfs_log_hdr *)(void *)buf;
 	hdr->magic = cfs_cpu_to_le32(CFS_LOG_MAGIC);
 	hdr->version = cfs_cpu_to_le16(cfs_level_log_version(level));
 	hdr->n = cfs_cpu_to_le16(1 + noop);
-	hdr->time.sec = cfs_cpu_to_le64(ns / CFS_NSEC_PER_SEC);
-	hdr->time.nsec = cfs_cpu_to_le32((uint32_t)(ns % CFS_NSEC_PER_SEC));
+	cfs_log_hdr_stamp(hdr, cfs_clock_real_ns(n->host->p.clock), cfs_meta_time_ns(n->root->meta));
 	rec = (struct cfs_log_rec *)(void *)(buf + sizeof(*hdr));
 	rec->opcode = cfs_cpu_to_le16(CFS_LOG_MAP);
 	rec->body_len = cfs_cpu_to_le32((uint32_t)body);

@@ -7,8 +7,12 @@
  * the one before, so that a slow journal never idles while a fast one gets large batches. Entries are known
  * by their time stamps, which grow strictly from entry to entry of a leader.
  */
-#include "server/meta/level.h"
+#include "server/meta/elapsed.h"
+#include "server/meta/history.h"
 #include "server/leader/shard_junction.h"
+
+/* An idle leader logs an empty entry this often, so a restart loses no more elapsed time. */
+#define IDLE_NS (60 * CFS_NSEC_PER_SEC)
 
 void cfs_shard_raise_level(struct cfs_shard *s, uint64_t level)
 {
@@ -19,6 +23,25 @@ void cfs_shard_raise_level(struct cfs_shard *s, uint64_t level)
 enum cfs_level batch_level(const struct cfs_shard *s)
 {
 	return cfs_max(cfs_meta_level(s->p.meta), s->cluster_level);
+}
+
+/* An entry is applied after it was dated, so counting from then cannot run ahead of real time. */
+static void rebase_elapsed(struct cfs_shard *s)
+{
+	s->elapsed_base_ns = cfs_max(cfs_meta_elapsed_ns(s->p.meta), (uint64_t)1);
+	s->elapsed_boot_ns = cfs_clock_boot_ns(s->p.clock);
+}
+
+uint64_t batch_elapsed_ns(struct cfs_shard *s)
+{
+	uint64_t ns = s->elapsed_base_ns + cfs_clock_boot_ns(s->p.clock) - s->elapsed_boot_ns;
+
+	if (batch_level(s) < CFS_LEVEL_3)
+		return 0;
+	if (s->elapsed_base_ns && ns >= cfs_meta_elapsed_ns(s->p.meta))
+		return ns;
+	rebase_elapsed(s);
+	return s->elapsed_base_ns;
 }
 
 /* append the record of `op` to the entry being built. false: there is no room left in it */
@@ -69,21 +92,24 @@ static void batch_reset(struct cfs_shard *s)
 
 static bool worth_it(const struct cfs_shard *s)
 {
-	if (!s->batch.n || s->n_inflight == SHARD_INFLIGHT_MAX)
+	if (!s->batch.n)
+		return s->ready && !s->n_inflight && s->now_ns >= s->proposed_ns + IDLE_NS &&
+		       cfs_meta_level(s->p.meta) >= CFS_LEVEL_3;
+	if (s->n_inflight == SHARD_INFLIGHT_MAX)
 		return false;
 	return !s->n_inflight || s->batch.n >= SHARD_PIPELINE_MIN || !cfs_list_empty(&s->ready_q);
 }
 
 static int propose(struct cfs_shard *s)
 {
-	uint64_t ns = cfs_max(cfs_clock_real_ns(s->p.clock), s->last_ns + 1);
 	struct cfs_log_hdr hdr = {
 		.magic = cfs_cpu_to_le32(CFS_LOG_MAGIC),
 		.version = cfs_cpu_to_le16(cfs_level_log_version(batch_level(s))),
 		.n = cfs_cpu_to_le16((uint16_t)s->batch.n),
-		.time.sec = cfs_cpu_to_le64(ns / CFS_NSEC_PER_SEC),
-		.time.nsec = cfs_cpu_to_le32((uint32_t)(ns % CFS_NSEC_PER_SEC)),
+		.elapsed_ns = cfs_cpu_to_le64(batch_elapsed_ns(s)),
 	};
+	const uint64_t ns = cfs_log_hdr_stamp(&hdr, cfs_clock_real_ns(s->p.clock),
+					      cfs_max(s->last_ns, cfs_meta_time_ns(s->p.meta)));
 	struct shard_entry *e;
 	int rc;
 
@@ -92,6 +118,7 @@ static int propose(struct cfs_shard *s)
 	if (rc)
 		return rc;
 	s->last_ns = ns;
+	s->proposed_ns = cfs_clock_boot_ns(s->p.clock);
 	e = &s->inflight[(s->inflight_head + s->n_inflight++) % SHARD_INFLIGHT_MAX];
 	e->time = hdr.time;
 	e->n = s->batch.n;
@@ -179,6 +206,8 @@ int batch_apply(struct cfs_shard *s, uint64_t index, const void *entry, size_t l
 			CFS_ASSERT(!e->ops[i]); /* each record was reported */
 		s->inflight_head = (s->inflight_head + 1) % SHARD_INFLIGHT_MAX;
 		s->n_inflight--;
+	} else if (hdr.elapsed_ns) {
+		rebase_elapsed(s);
 	}
 	return a.rc;
 }

@@ -295,6 +295,8 @@ struct cfs_shard {
 	struct shard_entry inflight[SHARD_INFLIGHT_MAX]; /* a ring */
 	unsigned inflight_head, n_inflight;
 	uint64_t last_ns; /* time stamp of the newest entry seen */
+	uint64_t proposed_ns; /* boot time of our last entry */
+	uint64_t elapsed_base_ns, elapsed_boot_ns; /* the elapsed time at a boot time; 0: unknown */
 
 	/* dead objects; rounds go on behind those that could not be deleted, and begin anew a while after the last one */
 	bool dead_full; /* the last round was: more are waiting */
@@ -477,6 +479,8 @@ bool lock_awaited(struct cfs_shard *s, const struct shard_sess *sess); /* does a
 /* batch.c */
 enum cfs_level batch_level(const struct cfs_shard *s); /* of the next entry */
 bool batch_add(struct cfs_shard *s, struct shard_op *op);
+/* the elapsed time (meta/elapsed.h) now, which no later entry of this leader is below; 0 below level 3 */
+uint64_t batch_elapsed_ns(struct cfs_shard *s);
 void batch_kick(struct cfs_shard *s);
 int batch_apply(struct cfs_shard *s, uint64_t index, const void *entry, size_t len);
 void batch_drop(struct cfs_shard *s); /* answers NOTLEADER to all of them */

@@ -20,7 +20,6 @@
 static int on_apply(void *arg, uint64_t index, const void *entry, size_t len)
 {
 	struct cfs_replica *r = arg;
-	struct cfs_log_hdr hdr;
 	struct cfs_log_rec rec = { 0 };
 	int rc;
 
@@ -31,12 +30,8 @@ static int on_apply(void *arg, uint64_t index, const void *entry, size_t len)
 	if (rc)
 		return rc;
 	cfs_replica_settle_soon(r);
-	if (len >= sizeof(hdr)) {
-		memcpy(&hdr, entry, sizeof(hdr));
-		r->log_time = hdr.time;
-	}
-	if (len >= sizeof(hdr) + sizeof(rec))
-		memcpy(&rec, (const uint8_t *)entry + sizeof(hdr), sizeof(rec));
+	if (len >= sizeof(struct cfs_log_hdr) + sizeof(rec))
+		memcpy(&rec, (const uint8_t *)entry + sizeof(struct cfs_log_hdr), sizeof(rec));
 	r->jobs->applied(r);
 	return r->hooks->applied ? r->hooks->applied(r->arg, index, cfs_le16_to_cpu(rec.opcode)) : 0;
 }

@@ -87,7 +87,6 @@ struct cfs_replica {
 	struct cfs_shard *shard;
 	bool raft_leads;
 	uint64_t raft_term;
-	struct cfs_time log_time; /* of the last entry applied */
 	struct cfs_timer settle; /* what is applied is to be committed to LMDB */
 	bool restoring; /* the state is being made from a checkpoint */
 	uint64_t restore_ns, restore_bytes; /* bytes: size of the checkpoint being fetched */

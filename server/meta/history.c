@@ -60,7 +60,7 @@ int cfs_ms_op_noop(struct cfs_tx *t)
 	int rc;
 
 	if (t->version < CFS_LOG_VERSION_LEVEL_2 || !t->m->st.applied ||
-	    cfs_ts_cmp(t->now, t->previous) <= 0)
+	    cfs_ts_cmp(t->m->st.time, t->previous) <= 0)
 		return 0;
 	rc = find_gap(t, cfs_ms_db_seek_le, UINT64_MAX, &newest);
 	if (!rc)
@@ -69,8 +69,8 @@ int cfs_ms_op_noop(struct cfs_tx *t)
 		return rc;
 	rec = (struct cfs_gap_rec){ cfs_cpu_to_le64(nanoseconds(t->previous)),
 				    cfs_cpu_to_le64(newest.number + 1) };
-	t->previous = t->now;
-	cfs_key_u64(&k, CFS_KEY_GAP, nanoseconds(t->now));
+	t->previous = t->m->st.time;
+	cfs_key_u64(&k, CFS_KEY_GAP, nanoseconds(t->m->st.time));
 	rc = cfs_ms_db_put(t, &k, &rec, sizeof(rec));
 	if (rc || newest.number + 1 - oldest.number < CFS_META_GAPS_MAX)
 		return rc;

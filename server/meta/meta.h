@@ -73,8 +73,8 @@ struct cfs_log_hdr {		/* followed by n records, each padded to 8 bytes */
 	cfs_le32 magic;
 	cfs_le16 version;
 	cfs_le16 n;
-	struct cfs_time time;	/* the leader's realtime: never goes back from entry to entry */
-	cfs_le64 pad;
+	struct cfs_time time;	/* the stamp (elapsed.h). Since version 10, `pad` has its seconds ahead of the wall time */
+	cfs_le64 elapsed_ns;	/* since version 10; 0: as in the entry before */
 };
 _Static_assert(sizeof(struct cfs_log_hdr) == 32, "cfs_log_hdr");
 struct cfs_log_rec {		/* followed by body, then n_holders le64 sessions */

@@ -14,6 +14,7 @@
 #include "base/base.h"
 #include "rpc/codec.h"
 #include "server/meta/db/env.h"
+#include "server/meta/elapsed.h"
 #include "server/meta/junction/records.h"
 #include "server/meta/level.h"
 #include "server/meta/mirror/mirror.h"
@@ -40,6 +41,7 @@ struct cfs_state {
 	enum cfs_level level;
 	uint64_t applied;
 	struct cfs_ts time;
+	struct cfs_clocks_state clocks;
 	uint64_t next_ino, next_session, next_dead;
 	uint64_t inodes, dirs, extents, data_bytes, dead_objects, orphans, sessions, locks, purging;
 	uint64_t reserved;		/* has a key of its own */

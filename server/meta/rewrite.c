@@ -11,7 +11,7 @@ static int attempt(struct cfs_meta *m, int (*step)(struct cfs_tx *t, void *arg),
 		return rc;
 	t.index = m->st.applied;
 	t.version = cfs_level_log_version(m->st.level);
-	t.now = m->st.time;
+	t.now = cfs_meta_wall(m);
 	t.may_free = t.may_drop = CFS_META_PURGE_MAX;
 	rc = step(&t, arg);
 	if (!rc)

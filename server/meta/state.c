@@ -78,6 +78,8 @@ int cfs_ms_state_commit(struct cfs_meta *m, struct cfs_tx *t)
 	state_encode(m, &rec);
 	rc = cfs_ms_db_put(t, &k, &rec, sizeof(rec));
 	if (!rc)
+		rc = cfs_ms_clocks_store(t);
+	if (!rc)
 		rc = cfs_ms_objects_store(t);
 	if (!rc)
 		rc = cfs_ms_tier_store(t);
@@ -111,7 +113,7 @@ int cfs_ms_state_rd(struct cfs_meta *m, struct cfs_tx **ret_t)
 	if (rc)
 		return rc;
 	m->db.rd.m = m;
-	m->db.rd.now = m->st.time;
+	m->db.rd.now = cfs_meta_wall(m);
 	*ret_t = &m->db.rd;
 	return 0;
 }
@@ -160,6 +162,8 @@ static int load(struct cfs_meta *m, char *errbuf, size_t errlen)
 		if (!rc)
 			return cfs_ms_state_commit(m, &t);
 	}
+	if (!rc)
+		rc = cfs_ms_clocks_load(&t);
 	if (!rc)
 		rc = cfs_ms_reserved_load(&t);
 	if (!rc)

@@ -96,6 +96,7 @@ enum cfs_key_type {
 	CFS_KEY_SHARD_TABLE = 0x09,
 	CFS_KEY_HOLD = 0x0c,
 	CFS_KEY_MIRRORS = 0x0d,
+	CFS_KEY_CLOCKS = 0x0e, /* elapsed.h */
 	CFS_KEY_INODE = 0x10,
 	CFS_KEY_INLINE = 0x11,
 	CFS_KEY_XATTR = 0x12,

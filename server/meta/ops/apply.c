@@ -50,7 +50,7 @@ static bool rec_decode(const uint8_t *entry, size_t len, size_t *pos, struct rec
 }
 
 static int entry_check(const uint8_t *entry, size_t len, unsigned *ret_n, unsigned *ret_version,
-		       struct cfs_ts *ret_time)
+		       struct cfs_log_hdr *ret_hdr)
 {
 	struct cfs_log_hdr h;
 	size_t pos = sizeof(h);
@@ -61,10 +61,10 @@ static int entry_check(const uint8_t *entry, size_t len, unsigned *ret_n, unsign
 	memcpy(&h, entry, sizeof(h));
 	*ret_n = cfs_le16_to_cpu(h.n);
 	*ret_version = cfs_le16_to_cpu(h.version);
-	*ret_time = cfs_ts_get(&h.time);
+	*ret_hdr = h;
 	if (cfs_le32_to_cpu(h.magic) != CFS_LOG_MAGIC || !*ret_version ||
 	    *ret_version > CFS_LOG_VERSION || *ret_n > CFS_LOG_BATCH_MAX ||
-	    ret_time->nsec >= CFS_NSEC_PER_SEC || ret_time->sec < 0)
+	    cfs_ts_get(&h.time).nsec >= CFS_NSEC_PER_SEC || cfs_ts_get(&h.time).sec < 0)
 		return -EBADMSG;
 	for (unsigned i = 0; i < *ret_n; i++)
 		if (!rec_decode(entry, len, &pos, &r))
@@ -223,12 +223,12 @@ int cfs_ms_run_entry(struct cfs_tx *t, uint64_t index, const uint8_t *entry, siz
 {
 	size_t pos = sizeof(struct cfs_log_hdr);
 	struct cfs_meta *m = t->m;
-	struct cfs_ts time;
+	struct cfs_log_hdr hdr;
 	unsigned n, version;
 	struct rec r;
 	int rc;
 
-	rc = entry_check(entry, len, &n, &version, &time);
+	rc = entry_check(entry, len, &n, &version, &hdr);
 	if (rc)
 		return rc;
 	m->arena_len = 0;
@@ -239,10 +239,7 @@ int cfs_ms_run_entry(struct cfs_tx *t, uint64_t index, const uint8_t *entry, siz
 	t->version = version >= CFS_LOG_VERSION_LEVEL_1 ? cfs_level_log_version(m->st.level) : version;
 	t->may_free = version == 1 ? UINT32_MAX : m->entry_extents;
 	t->may_drop = version == 1 ? UINT32_MAX : CFS_META_PURGE_MAX;
-	t->previous = m->st.time;
-	if (cfs_ts_cmp(time, m->st.time) > 0) /* a new leader's clock may be behind the old one's */
-		m->st.time = time;
-	t->now = m->st.time;
+	cfs_ms_clocks_advance(t, &hdr);
 	cfs_ms_objects_begin(t);
 	rc = date_root(t);
 	if (!rc)

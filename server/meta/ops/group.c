@@ -127,7 +127,7 @@ int cfs_ms_group_rd(struct cfs_meta *m, struct cfs_tx **ret_t)
 		give_up(m);
 		return rc;
 	}
-	t->now = m->st.time;
+	t->now = cfs_meta_wall(m);
 	*ret_t = t;
 	return 0;
 }

@@ -86,6 +86,8 @@ UNUSED static void entry_init(struct entry *e, int64_t sec)
 				 .version = cfs_cpu_to_le16(state_log_version) };
 
 	h.time.sec = cfs_cpu_to_le64((uint64_t)sec);
+	if (state_log_version >= CFS_LOG_VERSION_LEVEL_3) /* the clock is right */
+		h.elapsed_ns = cfs_cpu_to_le64((uint64_t)sec * CFS_NSEC_PER_SEC);
 	memcpy(e->buf, &h, sizeof(h));
 	e->len = sizeof(h);
 	e->n = 0;

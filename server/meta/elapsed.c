@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: MIT
+/* elapsed.c - see elapsed.h. */
+#include "server/meta/elapsed.h"
+
+#include "server/meta/volume/volume_i.h"
+
+/* After a smaller step back, such as the skew between two leaders, wall time waits for the clock. */
+#define SKEW_NS (250 * CFS_NSEC_PER_MSEC)
+
+uint64_t cfs_meta_elapsed_ns(const struct cfs_meta *m)
+{
+	return m->st.level < CFS_LEVEL_3 ? 0 : cfs_max(m->st.clocks.elapsed_ns, (uint64_t)1);
+}
+
+uint64_t cfs_ms_elapsed_ns(const struct cfs_tx *t)
+{
+	return cfs_meta_elapsed_ns(t->m);
+}
+
+struct cfs_ts cfs_meta_wall(const struct cfs_meta *m)
+{
+	return (struct cfs_ts){ m->st.time.sec - (int64_t)m->st.clocks.ahead_s, m->st.time.nsec };
+}
+
+uint64_t cfs_log_hdr_stamp(struct cfs_log_hdr *hdr, uint64_t wall_ns, uint64_t last_ns)
+{
+	uint64_t ahead_s = 0, stamp_ns;
+
+	if (cfs_le16_to_cpu(hdr->version) >= CFS_LOG_VERSION_LEVEL_3 && last_ns > wall_ns + SKEW_NS)
+		ahead_s = cfs_min((last_ns - wall_ns - SKEW_NS) / CFS_NSEC_PER_SEC + 1,
+				  (uint64_t)UINT32_MAX);
+	stamp_ns = cfs_max(wall_ns + ahead_s * CFS_NSEC_PER_SEC, last_ns + 1);
+	cfs_ts_put(&hdr->time, cfs_ns_ts(stamp_ns));
+	hdr->time.pad = cfs_cpu_to_le32((uint32_t)ahead_s);
+	return stamp_ns;
+}
+
+/* A leader's first entry, and a cluster map, may be dated without knowledge of the one before. */
+void cfs_ms_clocks_advance(struct cfs_tx *t, const struct cfs_log_hdr *hdr)
+{
+	const bool has_clocks = cfs_le16_to_cpu(hdr->version) >= CFS_LOG_VERSION_LEVEL_3;
+	const struct cfs_ts stamp = cfs_ts_get(&hdr->time);
+	struct cfs_state *s = &t->m->st;
+
+	t->previous = s->time;
+	if (cfs_ts_cmp(stamp, s->time) > 0) {
+		s->time = stamp;
+		s->clocks.ahead_s = has_clocks ? cfs_le32_to_cpu(hdr->time.pad) : 0;
+		s->clocks.ahead_s = cfs_min(s->clocks.ahead_s, (uint64_t)stamp.sec);
+	}
+	if (has_clocks)
+		s->clocks.elapsed_ns =
+			cfs_max(s->clocks.elapsed_ns, cfs_le64_to_cpu(hdr->elapsed_ns));
+	t->now = cfs_meta_wall(t->m);
+}
+
+int cfs_ms_clocks_load(struct cfs_tx *t)
+{
+	struct cfs_clocks_state *s = &t->m->st.clocks;
+	struct cfs_key k;
+
+	cfs_key_init(&k, CFS_KEY_CLOCKS);
+	return cfs_ms_optional(cfs_ms_words_at(t, &k, s, sizeof(*s), NULL));
+}
+
+int cfs_ms_clocks_store(struct cfs_tx *t)
+{
+	const struct cfs_clocks_state *s = &t->m->st.clocks;
+	struct cfs_key k;
+
+	if (t->m->st.level < CFS_LEVEL_3)
+		return 0;
+	cfs_key_init(&k, CFS_KEY_CLOCKS);
+	return cfs_ms_words_put(t, &k, s, sizeof(*s), NULL);
+}
