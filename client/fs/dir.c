@@ -11,6 +11,7 @@
 #include "client/fs/junction.h"
 #include "client/fs/orphans.h"
 #include "client/fs/prefetch.h"
+#include "client/fs/snapdir.h"
 #include "client/fs/removed.h"
 
 #include "base/log.h"
@@ -130,6 +131,8 @@ static int fetch(struct cfs_op *op, uint64_t dir, struct cfs_dirbuf *b, uint64_t
 
 	b->filled = b->whole = false;
 	rc = cfs_op_call_want(op, &r, sizeof(rep));
+	if (rc == ENOENT && cfs_ino_is_view(dir))
+		return ESTALE;
 	if (rc == ENOENT) { /* removed while it is open: empty from now on */
 		memset(&rep, 0, sizeof(rep));
 		rep.flags = cfs_cpu_to_le32(CFS_READDIR_EOF);

@@ -129,7 +129,8 @@ int cfs_fs_lookup(struct cfs_op *op, uint64_t parent, const char *name, struct c
 	for (unsigned tries = 0; tries < PIN_TRIES; tries++) {
 		rc = cfs_op_call_want(op, &r, sizeof(rep));
 		if (rc && !(rc == ENOENT && r.rep_len >= sizeof(rep)))
-			return rc == ESTALE ? ENOENT : cfs_op_errno(rc); /* a removed directory is empty */
+			/* a removed directory is empty, but a deleted snapshot must not look so */
+			return rc == ESTALE && !cfs_ino_is_view(parent) ? ENOENT : cfs_op_errno(rc);
 		memcpy(&rep, cfs_thread_buf(op->t), sizeof(rep));
 		if (rc)
 			rep.attr.ino = 0;
@@ -197,6 +198,7 @@ int cfs_op_mknode(struct cfs_op *op, struct cfs_mk *mk)
 		.mode = cfs_cpu_to_le32(mk->mode), .rdev = cfs_cpu_to_le32(mk->rdev),
 		.flags = cfs_cpu_to_le32(mk->flags), .name_len = cfs_cpu_to_le32((uint32_t)mk->len),
 		.target_len = cfs_cpu_to_le32((uint32_t)target_len),
+		.pad = cfs_cpu_to_le32(cfs_snapdir_caller(op, mk->dir)),
 	};
 	struct cfs_op_req r = {
 		.opcode = CFS_OP_MKNODE, .mutating = true, .fixed = &body, .fixed_len = sizeof(body),
@@ -418,7 +420,7 @@ int cfs_fs_remove(struct cfs_op *op, uint64_t dir, const char *name, bool rmdir)
 	size_t len;
 	int err = cfs_op_name_len(name, &len);
 	struct cfs_unlink_req body = { .dir = cfs_cpu_to_le64(dir), .name_len = cfs_cpu_to_le32((uint32_t)len),
-				       .rmdir = rmdir };
+				       .rmdir = rmdir, .pad = { (uint8_t)cfs_snapdir_caller(op, dir) } };
 	struct cfs_op_req r = {
 		.opcode = CFS_OP_UNLINK, .mutating = true, .fixed = &body, .fixed_len = sizeof(body),
 		.more = { { (void *)(uintptr_t)name, len } },
@@ -461,7 +463,7 @@ int cfs_fs_remove(struct cfs_op *op, uint64_t dir, const char *name, bool rmdir)
 	cfs_op_changed_name(c, dir, name, len, 0, valid, r.break_gen, &ttl);
 	cfs_op_changed_dir(c, dir, &rep.dirattr, valid, r.break_gen);
 	lost_name(c, &rep.attr, valid, r.break_gen, rep.orphan, &after);
-	if (!rep.attr.nlink || rmdir)
+	if ((!rep.attr.nlink || rmdir) && !cfs_ino_is_view(dir))
 		cfs_removed_add(c, &rep.attr);
 	if (victim && !cfs_same_shard(dir, victim))
 		cfs_junction_removed(c, victim);

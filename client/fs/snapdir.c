@@ -21,3 +21,13 @@ int cfs_snapdir_may_change(struct cfs_op *op, uint64_t dir)
 		return err;
 	return cfs_front(op->c)->acts_as_owner(op, cfs_le32_to_cpu(attr.uid)) ? 0 : EPERM;
 }
+
+enum cfs_snap_caller cfs_snapdir_caller(const struct cfs_op *op, uint64_t dir)
+{
+	const struct cfs_front_ops *front = cfs_front(op->c);
+
+	if (cfs_ino_slot(dir) != CFS_SLOT_SNAPDIR)
+		return CFS_SNAP_BY_UNKNOWN;
+	return front->acts_as_owner(op, 0) && !front->unprivileged(op) ? CFS_SNAP_BY_ROOT :
+									 CFS_SNAP_BY_OWNER;
+}

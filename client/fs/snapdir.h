@@ -12,5 +12,7 @@ uint32_t cfs_snapdir_lookup_flags(struct cfs_client *c, const char *name, size_t
 
 /* 0, or the errno that refuses to add or remove an entry of @dir, which may be any directory. */
 int cfs_snapdir_may_change(struct cfs_op *op, uint64_t dir);
+/* For a request that makes or removes an entry of @dir. */
+enum cfs_snap_caller cfs_snapdir_caller(const struct cfs_op *op, uint64_t dir);
 
 #endif

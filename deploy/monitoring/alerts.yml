@@ -61,11 +61,17 @@ groups:
         annotations:
           summary: "A {{ $labels.kind }} quota of {{ $labels.path }} is at least 90% full."
       - alert: ClaudeFSSnapshotLimitNear
-        expr: claudefs_snapshots / claudefs_snapshots_max >= 0.9
+        expr: claudefs_snapshots_fullest_shard / claudefs_snapshots_max >= 0.9
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "The snapshots have reached 90% of their limit. Delete some, or keep fewer."
+      - alert: ClaudeFSSnapshotsMissed
+        expr: claudefs_snapshots_missed > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Scheduled snapshots are late or missing. See claudefs health."
       - alert: ClaudeFSLeaderChanges
         expr: changes(claudefs_raft_term[15m]) > 3
         labels: {severity: warning}

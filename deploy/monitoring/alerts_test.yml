@@ -137,7 +137,7 @@ tests:
               summary: "A user quota of / is at least 90% full."
   - interval: 1m
     input_series:
-      - series: 'claudefs_snapshots{instance="a"}'
+      - series: 'claudefs_snapshots_fullest_shard{instance="a"}'
         values: 3683x9 3684x30
       - series: 'claudefs_snapshots_max{instance="a"}'
         values: 4093x40
@@ -149,6 +149,18 @@ tests:
           - exp_labels: {severity: "warning", instance: "a"}
             exp_annotations:
               summary: "The snapshots have reached 90% of their limit. Delete some, or keep fewer."
+  - interval: 1m
+    input_series:
+      - series: 'claudefs_snapshots_missed{instance="a"}'
+        values: 0x9 1x30
+    alert_rule_test:
+      - {eval_time: 9m, alertname: ClaudeFSSnapshotsMissed}
+      - eval_time: 20m
+        alertname: ClaudeFSSnapshotsMissed
+        exp_alerts:
+          - exp_labels: {severity: "warning", instance: "a"}
+            exp_annotations:
+              summary: "Scheduled snapshots are late or missing. See claudefs health."
   - interval: 1m
     input_series:
       - series: 'claudefs_raft_term{instance="a"}'

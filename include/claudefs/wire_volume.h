@@ -14,14 +14,23 @@
 #include <string.h>
 
 #define CFS_VOLUMES_MAX 1000000u /* EMLINK, as for all of these */
-#define CFS_SNAPSHOTS_MAX 4093u /* including those being deleted, and one for each running clone */
+/* Snapshots include those being deleted, one for each running clone, and the points of mirrors. */
+#define CFS_SNAPSHOTS_MAX 4093u /* slots; of a shard below format level 3, and then of a volume */
+#define CFS_SHARD_SNAPSHOTS_MAX 1000000u /* from format level 3 on */
 #define CFS_DIR_SNAPSHOTS_MAX 1024u
-#define CFS_USER_SNAPSHOTS_MAX 1024u /* of the directories of one user other than root */
 #define CFS_DIR_SCHEDULES_MAX 4u
-#define CFS_SCHEDULES_MAX 4096u
+#define CFS_SCHEDULES_MAX 4096u /* below format level 3 */
+#define CFS_SHARD_SCHEDULES_MAX 65536u
 #define CFS_OWNER_LIMITS_MAX 16384u /* user and group limits of one volume */
 #define CFS_CLONES_MAX 64u /* at a time */
 #define CFS_JOBS_MAX 65536u /* clones and unfinished removals */
+
+/* The shares of those tables that one user can have on a shard. */
+#define CFS_USER_SNAPSHOTS_MAX 1024u
+#define CFS_USER_SCHEDULED_DIRS_MAX 256u
+#define CFS_USER_CLONES_MAX 32u
+#define CFS_USER_JOBS_MAX 1024u
+#define CFS_USER_VOLUMES_MAX 1024u
 
 /* Of a volume that is on another shard than its directory (wire_shard.h); ENAMETOOLONG. */
 #define CFS_JUNCTION_PATH_MAX 1024u /* bytes of its absolute path */
@@ -36,8 +45,19 @@
  *
  * CFS_SLOT_SNAPDIR makes the number of a directory's `.snap`, which lists its snapshots. MKNODE of a
  * directory there takes one, and UNLINK deletes one. Its mode is 01777, and the client allows both
- * only to the owner of the real directory.
+ * only to the owner of the real directory. It tells which of the following asks, in `pad` of
+ * cfs_mknode_req and `pad[0]` of cfs_unlink_req. Older clients leave those 0.
  */
+enum cfs_snap_caller { CFS_SNAP_BY_UNKNOWN, CFS_SNAP_BY_OWNER, CFS_SNAP_BY_ROOT };
+
+/* Who else than an administrator may take snapshots. A directory inherits it from those above. */
+enum cfs_snap_policy {
+	CFS_SNAP_POLICY_INHERIT, /* at the top, it stands for the next one */
+	CFS_SNAP_POLICY_OWNERS, /* the directory's owner */
+	CFS_SNAP_POLICY_VOLUME_OWNERS, /* if that user also owns the root of its volume */
+	CFS_SNAP_POLICY_ADMIN, /* nobody */
+};
+
 #define CFS_SNAPDIR_NAME ".snap"
 #define CFS_INO_VIEW_SHIFT 46
 #define CFS_INO_VIEW_MASK (63ull << CFS_INO_VIEW_SHIFT | 63ull << 58)
@@ -133,6 +153,7 @@ enum cfs_volume_action {
 	CFS_QUERY_MIRROR,
 	CFS_QUERY_MIRROR_DIFF,
 	CFS_QUERY_MIRROR_PATH,
+	CFS_QUERY_SETTINGS = 16, /* of directories; with `count` 1, only of `ino` */
 
 	/* CONTROL; reply: cfs_control_rep. These need CFS_VOLUME_ADMIN: */
 	/*
@@ -160,8 +181,14 @@ enum cfs_volume_action {
 	 * trade names. They must contain no junctions.
 	 */
 	CFS_CONTROL_EXCHANGE,
+	/* These two need format level 3. */
+	CFS_CONTROL_SNAPSHOT_POLICY = 76, /* `count`: enum cfs_snap_policy */
+	CFS_CONTROL_LIMIT_DEFAULT, /* as LIMIT_DIR, for each volume that is later made in `ino` */
 
-	/* For the owner of `ino`: a snapshot every `seconds`, of which `count` are kept; 0 ends that. */
+	/*
+	 * For the owner of `ino`: a snapshot every `seconds`, of which `count` are kept; 0 ends that.
+	 * EPERM also if an administrator has set that rule, or if the policy forbids snapshots.
+	 */
 	CFS_CONTROL_SCHEDULE = 80,
 	/*
 	 * Removes the entry `name` of `ino` with all below it. The tree must hold no snapshot (ENOTEMPTY),
@@ -219,6 +246,8 @@ struct cfs_control_rep {
 #define CFS_TOTALS_CONVERTING 2u
 #define CFS_TOTALS_TRASH_ON 4u
 #define CFS_TOTALS_AUTO_VOLUMES 8u
+#define CFS_TOTALS_COVERS 256u /* its snapshots are also taken of the volumes below it */
+#define CFS_TOTALS_POLICY_SHIFT 9 /* two bits: the enum cfs_snap_policy that applies */
 struct cfs_totals_rep { /* of what is below the directory, nested volumes included */
 	cfs_le64 bytes, files, dirs;
 	cfs_le64 detached_bytes,
@@ -252,6 +281,7 @@ enum cfs_clone_state { CFS_CLONE_COPYING = 1, CFS_CLONE_COPIED, CFS_CLONE_FAILED
  * USERS      uid        usage
  * SNAPSHOTS  epoch      held, total        schedule              taken     its own
  * SCHEDULES  directory                     interval     kept     last run
+ * SETTINGS   directory                                  policy; the limits are the default ones
  * TRASH      entry      allocated, parent               size     removed   its own
  * CLONE      job        copied                          inodes             what failed
  *
@@ -261,6 +291,8 @@ enum cfs_clone_state { CFS_CLONE_COPYING = 1, CFS_CLONE_COPIED, CFS_CLONE_FAILED
 #define CFS_ROW_TRUNCATED 1u /* the start of the path is missing */
 #define CFS_ROW_LINK 2u /* a trash entry for a name that was not its file's last one */
 #define CFS_ROW_INCOMPLETE 4u /* a snapshot or clone that may lack writes of a stalled client */
+#define CFS_ROW_PROTECTED 256u /* an administrator's snapshot or schedule */
+#define CFS_ROW_PARTIAL 512u /* a snapshot that could not be taken of some volume below */
 struct cfs_volume_row { /* followed by the path, the name, and zeros up to a multiple of 8 bytes */
 	cfs_le64 id;
 	cfs_le64 ino; /* TRASH: the same for all names of one file */

@@ -4,11 +4,16 @@
 #define CFS_SERVER_LEADER_JOBS_I_H
 
 #include "server/leader/shard_volume.h"
+#include "server/meta/junction/message.h"
+#include "server/meta/volume/cover.h"
 
 #define JOBS_LOOKS_MAX 64u /* jobs, schedules or volumes that one round examines */
+#define JOBS_CUTS_MAX 16u /* snapshots that a lane takes or deletes at a time */
 
 struct lane {
 	unsigned busy; /* records in progress */
+	unsigned slack; /* a round may start while no more than these are */
+	bool fresh; /* a tick has passed or a record has succeeded since its last pass began */
 	bool resting; /* until the next tick */
 	bool stirred; /* it had work or a kick since its cursor was at the start */
 	uint64_t cursor, subcursor;
@@ -27,6 +32,23 @@ typedef bool lane_fn(struct cfs_shard *s, struct lane *lane);
 /* ---- shard_schedule.c ---- */
 
 lane_fn schedule_run;
+
+/* ---- shard_cover.c ---- */
+
+struct cover_work {
+	struct cfs_cover_id id; /* whose volumes the lane's cursor passes over */
+	bool dropping;
+	bool found; /* that pass has had work */
+	struct cover_peer {
+		uint64_t epoch, sent_ns; /* of the last request */
+		bool dropping;
+	} peers[CFS_SHARDS_MAX];
+};
+
+lane_fn cover_run;
+/* For the cover lane, at any time. False if it has no room. */
+bool jobs_enter_covers(struct cfs_shard *s);
+struct cover_work *jobs_cover_work(struct cfs_shard *s);
 
 /* ---- shard_trash.c ---- */
 

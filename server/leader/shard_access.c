@@ -50,6 +50,18 @@ static uint32_t read_only_admit(const struct access_request *r)
 	}
 }
 
+/* Root on a restricted client is no administrator. */
+static void demote_snapshot_caller(const struct access_request *r)
+{
+	if (r->len < sizeof(cfs_le64) || cfs_ino_slot(cfs_get_le64(r->body)) != CFS_SLOT_SNAPDIR)
+		return;
+	if (r->opcode == CFS_OP_MKNODE && r->len >= sizeof(struct cfs_mknode_req))
+		((struct cfs_mknode_req *)(void *)r->body)->pad =
+			cfs_cpu_to_le32(CFS_SNAP_BY_OWNER);
+	if (r->opcode == CFS_OP_UNLINK && r->len >= sizeof(struct cfs_unlink_req))
+		((struct cfs_unlink_req *)(void *)r->body)->pad[0] = CFS_SNAP_BY_OWNER;
+}
+
 uint32_t access_admit(struct cfs_shard *s, const struct shard_conn *c, struct cfs_msg *msg)
 {
 	const struct access_request r = { .s = s,
@@ -73,6 +85,7 @@ uint32_t access_admit(struct cfs_shard *s, const struct shard_conn *c, struct cf
 	    r.len >= sizeof(struct cfs_volume_req))
 		((struct cfs_volume_req *)(void *)r.body)->flags &=
 			~cfs_cpu_to_le32(CFS_VOLUME_ADMIN);
+	demote_snapshot_caller(&r);
 	if (rights->read_only)
 		status = read_only_admit(&r);
 	if (!status && rights->dir[0])

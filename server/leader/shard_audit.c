@@ -2,8 +2,8 @@
 /*
  * shard_audit.c - see shard_junction.h.
  *
- * Junctions and anchors can disagree only after a restore, a repair, an exchange or the removal of a
- * shard. So a pass runs after an exchange, or when either shard has a new leader or is gone, and is
+ * Junctions and anchors can disagree only after a restore, a repair, a rename or the removal of a
+ * shard. So a pass runs after a rename, or when either shard has a new leader or is gone, and is
  * repeated until it finds nothing.
  * Otherwise an empty audit probes the other shard once per lease time.
  *
@@ -216,6 +216,23 @@ void audit_restart(struct cfs_shard *s)
 	for (unsigned side = 0; side < CFS_SIDES; side++)
 		for (unsigned shard = 0; shard < CFS_SHARDS_MAX; shard++)
 			restart(&s->peers->audits[side][shard]);
+}
+
+void audit_renamed(struct cfs_shard *s, const void *reply, uint32_t len)
+{
+	struct cfs_junction_end junction;
+	struct cfs_attr attr;
+	uint64_t root;
+
+	if (len < sizeof(attr))
+		return;
+	memcpy(&attr, reply, sizeof(attr));
+	root = cfs_le64_to_cpu(attr.size);
+	if (!(cfs_le32_to_cpu(attr.flags) & CFS_IF_JUNCTION) ||
+	    find_end(s, CFS_SIDE_JUNCTION, cfs_shard_of(root), root, &junction))
+		return;
+	(void)match_anchor(s, &junction, &(struct cfs_audit_item){ .place = 0 });
+	restart(&s->peers->audits[CFS_SIDE_JUNCTION][cfs_shard_of(root)]);
 }
 
 static void end_round(const struct cfs_shard *s, struct shard_audit *audit)

@@ -17,6 +17,7 @@
 #include "server/leader/shard_barrier.h"
 
 #define ROUND_SCAN 1024u
+#define ROUND_SKIPS 16384u /* leases that are known to be in another volume */
 #define ROUND_RECALLS 128u
 #define LAPS_MAX 4u /* before the last one */
 #define SHORT_LAP_NS (50 * CFS_NSEC_PER_MSEC) /* has left little to catch up with */
@@ -110,7 +111,7 @@ static struct cfs_list *list_of(const struct shard_barrier *b)
 	struct cfs_leases *leases = &b->shard->leases;
 
 	return b->pass == PASS_DELEGATIONS ? &leases->delegated :
-	       b->pass == PASS_VIEWS	   ? &leases->viewed :
+	       b->pass == PASS_VIEWS	   ? &leases->viewed[b->slot] :
 					     &leases->written;
 }
 
@@ -207,7 +208,9 @@ static int recall(struct cfs_shard *s, struct shard_op *op, unsigned item,
 				     .to_mode = CFS_LEASE_SHARED };
 
 	if (b->pass == PASS_VIEWS) {
-		if (cfs_ino_slot(obj->ino) != b->slot || cfs_list_empty(&obj->holders))
+		const uint64_t epoch = cfs_meta_epoch_of(s->p.meta, obj->ino);
+
+		if ((epoch && epoch != b->epoch) || cfs_list_empty(&obj->holders))
 			return 0;
 		b->found = true;
 		what.to_mode = CFS_LEASE_NONE;
@@ -228,18 +231,52 @@ static int recall(struct cfs_shard *s, struct shard_op *op, unsigned item,
 					     break_item(s, op, item, &what);
 }
 
+/* The only volume that the barrier covers, or 0. Volumes change only during a conversion. */
+static uint64_t sole_volume(const struct shard_barrier *b)
+{
+	struct cfs_meta *m = b->shard->p.meta;
+
+	return b->kind == CFS_BARRIER_CUT && b->top && !cfs_meta_volumes(m)->converting ?
+		       cfs_meta_volume_of(m, b->top) :
+		       0;
+}
+
+/* A round over thousands of homes must not look up every lease for each. False if *skips ran out. */
+static bool skip_other_volumes(struct shard_barrier *b, uint64_t volume, unsigned *skips)
+{
+	struct cfs_list *const end = list_of(b), *last = &b->cursor.kind_link;
+
+	for (; *skips && last->next != end; --*skips, last = last->next) {
+		const struct cfs_lease_obj *obj =
+			cfs_list_entry(last->next, struct cfs_lease_obj, kind_link);
+
+		if (!obj->volume || obj->volume == volume)
+			break;
+	}
+	if (last != &b->cursor.kind_link) {
+		cfs_list_del(&b->cursor.kind_link);
+		cfs_list_add_head(last, &b->cursor.kind_link);
+	}
+	return *skips;
+}
+
 /* Ends a pass only when all its recalls have been answered. */
 static int run_round(struct cfs_shard *s, struct shard_op *op)
 {
 	struct shard_barrier *b = op->barrier;
-	unsigned recalls = 0;
+	const uint64_t volume = sole_volume(b);
+	unsigned recalls = 0, skips = ROUND_SKIPS;
 	int rc = 0;
 
 	for (unsigned i = 0;
 	     !rc && b->pass < PASS_READY && i < ROUND_SCAN && recalls < ROUND_RECALLS; i++) {
-		struct cfs_list *next = b->cursor.kind_link.next;
-		struct cfs_lease_obj *obj = cfs_list_entry(next, struct cfs_lease_obj, kind_link);
+		struct cfs_lease_obj *obj;
+		struct cfs_list *next;
 
+		if (volume && !skip_other_volumes(b, volume, &skips))
+			break;
+		next = b->cursor.kind_link.next;
+		obj = cfs_list_entry(next, struct cfs_lease_obj, kind_link);
 		if (next == list_of(b) || obj == &b->end) {
 			if (op->pending)
 				break;
@@ -251,6 +288,8 @@ static int run_round(struct cfs_shard *s, struct shard_op *op)
 		}
 		cfs_list_del(&b->cursor.kind_link);
 		cfs_list_add_head(next, &b->cursor.kind_link);
+		if (obj->ino && volume && !obj->volume)
+			obj->volume = cfs_meta_volume_of(s->p.meta, obj->ino);
 		if (obj->ino)
 			rc = recall(s, op, i, obj, &recalls);
 	}
@@ -365,8 +404,12 @@ void barrier_note_eviction(struct cfs_shard *s, struct shard_sess *sess)
 
 bool barrier_forget(struct cfs_shard *s, struct shard_op *op, uint32_t slot)
 {
-	if (!op->barrier && begin(s, op, PASS_VIEWS))
+	if (!op->barrier && begin(s, op, PASS_DONE)) {
 		op->barrier->slot = slot;
+		op->barrier->epoch =
+			cfs_get_le64((const uint8_t *)op->body + offsetof(struct cfs_step, id));
+		barrier_enter(op->barrier, PASS_VIEWS);
+	}
 	if (advance(s, op))
 		return true;
 	if (!op->barrier->found)

@@ -39,7 +39,8 @@ struct shard_barrier {
 	struct cfs_timer expiry;
 
 	uint64_t next_ino; /* of PASS_OUTDATED */
-	uint32_t slot; /* of PASS_VIEWS */
+	uint64_t epoch; /* of PASS_VIEWS */
+	uint32_t slot; /* of that snapshot */
 	bool found; /* a client knew that slot */
 	bool verifying; /* this is the second pass, after the recalls */
 };

@@ -9,6 +9,7 @@
  * what they are about is marked by keys, and gets no bit until they are released.
  */
 #include "server/leader/shard_access.h"
+#include "server/leader/shard_junction.h"
 #include "server/leader/shard_volume.h"
 
 #include <claudefs/wire_intent.h>
@@ -179,7 +180,8 @@ static void reply_rename(struct cfs_shard *s, struct shard_op *op, bool replay, 
 	cfs_take_struct(&cur, &req);
 	old_name = cfs_take(&cur, cfs_le32_to_cpu(req.old_len), "old name");
 	new_name = cfs_take(&cur, cfs_le32_to_cpu(req.new_len), "new name");
-	if (!replay && new_name) {
+	/* the client would cache a junction in place of its root */
+	if (!replay && new_name && !(cfs_le32_to_cpu(rep->attr.flags) & CFS_IF_JUNCTION)) {
 		if (grant_name(s, op->sess, cfs_le64_to_cpu(req.old_dir), old_name, cfs_le32_to_cpu(req.old_len), op) &&
 		    grant_name(s, op->sess, cfs_le64_to_cpu(req.new_dir), new_name, cfs_le32_to_cpu(req.new_len), op))
 			valid |= CFS_V_ENTRY;

@@ -3,8 +3,9 @@
  * shard_jobs.c - the leader's background work on volumes. All progress is replicated state, so a new
  * leader simply goes on.
  *
- * Each kind of work has a lane with one round of records in the log at a time. A lane starts its next
- * round at once if the last one advanced, and otherwise at the next tick. Requests run in between.
+ * Each kind of work has a lane with one round of records in the log at a time, or with a few if they
+ * can wait for clients. A lane starts its next round at once if the last one advanced, and otherwise
+ * at the next tick. Requests run in between.
  */
 #include "base/errname.h"
 #include "server/leader/jobs_i.h"
@@ -21,6 +22,7 @@ enum lane_id {
 	LANE_REMOVE,
 	LANE_REAP,
 	LANE_FORGET,
+	LANE_COVER,
 	LANE_SCHEDULE,
 	LANE_TRASH,
 	LANES
@@ -32,7 +34,7 @@ struct shard_jobs {
 	struct lane lanes[LANES];
 	enum lane_id current; /* whose round is being started */
 	uint64_t removing_dir;
-	uint32_t forgotten_slot;
+	struct cover_work covers;
 	uint64_t warned_ns;
 	struct clone {
 		uint64_t job, polled_ns;
@@ -68,7 +70,8 @@ void jobs_unlink(void *arg, uint64_t dir, const char *name, uint32_t len, bool i
 		char name[CFS_NAME_MAX];
 	} body = { .req = { .dir = cfs_cpu_to_le64(dir),
 			    .name_len = cfs_cpu_to_le32(len),
-			    .rmdir = is_dir } };
+			    .rmdir = is_dir,
+			    .pad = { CFS_SNAP_BY_ROOT } } };
 
 	memcpy(body.name, name, len);
 	jobs_submit(arg, CFS_LOG_UNLINK, &body, sizeof(body.req) + len);
@@ -196,6 +199,8 @@ static bool run_deleted(struct cfs_shard *s, struct lane *lane)
 	uint32_t slot;
 	bool reaped;
 
+	if (!lane->cursor && lane->busy) /* a pass must not repeat what the last one has begun */
+		return false;
 	if (!lane->cursor)
 		lane->last = cfs_meta_volumes(s->p.meta)->last_id;
 	for (unsigned left = JOBS_LOOKS_MAX; left; left--, lane->cursor++) {
@@ -207,32 +212,49 @@ static bool run_deleted(struct cfs_shard *s, struct lane *lane)
 		}
 		if (reaped != forgets)
 			continue;
-		if (forgets)
-			s->jobs->forgotten_slot = slot;
-		jobs_step(s, forgets ? CFS_STEP_FORGET : CFS_STEP_REAP, lane->cursor, 0);
+		jobs_step(s, forgets ? CFS_STEP_FORGET : CFS_STEP_REAP, lane->cursor, slot);
 		lane->cursor += forgets;
 		break;
 	}
 	return true;
 }
 
-uint32_t jobs_forgets(const struct cfs_shard *s, const struct shard_op *op)
+uint32_t jobs_forgets(const struct shard_op *op)
 {
-	return op->lane == LANE_FORGET + 1 ? s->jobs->forgotten_slot : 0;
+	const uint8_t *body = op->body;
+
+	return op->lane == LANE_FORGET + 1 ?
+		       (uint32_t)cfs_get_le64(body + offsetof(struct cfs_step, value)) :
+		       0;
+}
+
+bool jobs_enter_covers(struct cfs_shard *s)
+{
+	s->jobs->current = LANE_COVER;
+	return s->jobs->lanes[LANE_COVER].busy < JOBS_CUTS_MAX + 2 * CFS_SHARDS_MAX;
+}
+
+struct cover_work *jobs_cover_work(struct cfs_shard *s)
+{
+	return &s->jobs->covers;
 }
 
 /* ---- running them ---- */
 
-static bool has_work(const struct cfs_volumes_state *state)
+static bool has_work(struct cfs_meta *meta)
 {
+	const struct cfs_volumes_state *state = cfs_meta_volumes(meta);
+	struct cfs_cover_state first;
+
+	first.id = (struct cfs_cover_id){ 0 };
 	return (state->phase != CFS_COUNT_ABSENT && state->phase != CFS_COUNT_READY) ||
 	       state->converting || state->jobs || state->deleting || state->schedules ||
-	       state->trash_entries;
+	       state->trash_entries || cfs_meta_next_cover(meta, &first);
 }
 
 static void run_soon(struct cfs_shard *s)
 {
-	if (s->ready && has_work(cfs_meta_volumes(s->p.meta)) && !cfs_timer_armed(&s->jobs->timer))
+	if (s->ready && !cfs_timer_armed(&s->jobs->timer) && has_work(s->p.meta))
 		cfs_timer_set(s->p.clock, &s->jobs->timer, s->now_ns + 1);
 }
 
@@ -242,7 +264,7 @@ static void run_lanes(struct cfs_timer *timer)
 		[LANE_SCAN] = run_scan,	     [LANE_CLONE] = run_clone,
 		[LANE_REMOVE] = run_remove,  [LANE_REAP] = run_deleted,
 		[LANE_FORGET] = run_deleted, [LANE_SCHEDULE] = schedule_run,
-		[LANE_TRASH] = trash_run,
+		[LANE_TRASH] = trash_run,    [LANE_COVER] = cover_run,
 	};
 	struct shard_jobs *j = cfs_container_of(timer, struct shard_jobs, timer);
 	struct cfs_shard *s = j->shard;
@@ -252,10 +274,10 @@ static void run_lanes(struct cfs_timer *timer)
 	for (j->current = 0; !s->grace && j->current < LANES; j->current++) {
 		struct lane *lane = &j->lanes[j->current];
 
-		if (lane->busy || lane->resting)
+		if (lane->busy > lane->slack || lane->resting)
 			continue;
 		lane->resting = !run[j->current](s, lane);
-		if (!lane->busy && !lane->resting)
+		if (lane->busy <= lane->slack && !lane->resting)
 			run_soon(s);
 	}
 	shard_run(s);
@@ -272,6 +294,7 @@ void jobs_kick(struct cfs_shard *s)
 
 void jobs_tick(struct cfs_shard *s)
 {
+	s->jobs->lanes[LANE_SCHEDULE].fresh = true;
 	s->jobs->lanes[LANE_SCHEDULE].resting = s->jobs->lanes[LANE_TRASH].resting = false;
 	jobs_kick(s);
 }
@@ -288,6 +311,7 @@ void jobs_op_done(struct cfs_shard *s, const struct shard_op *op)
 			 cfs_get_le64(op->body), cfs_error_name(op->status));
 	}
 	lane->busy--;
+	lane->fresh |= !op->status;
 	lane->resting = op->status && op->opcode != CFS_LOG_SNAPSHOT;
 	if (op->status)
 		run_soon(s);
@@ -307,6 +331,7 @@ void jobs_stop(struct cfs_shard *s)
 {
 	cfs_timer_cancel(s->p.clock, &s->jobs->timer);
 	memset(s->jobs->clones, 0, sizeof(s->jobs->clones));
+	s->jobs->covers.found = true;
 }
 
 int jobs_init(struct cfs_shard *s)
@@ -316,6 +341,8 @@ int jobs_init(struct cfs_shard *s)
 		return -ENOMEM;
 	s->jobs->shard = s;
 	s->jobs->timer.fn = run_lanes;
+	s->jobs->lanes[LANE_COVER].slack = s->jobs->lanes[LANE_SCHEDULE].slack =
+		s->jobs->lanes[LANE_FORGET].slack = JOBS_CUTS_MAX - 1;
 	return 0;
 }
 

@@ -116,6 +116,8 @@ void junction_show_entry(struct cfs_shard *s, const struct shard_sess *sess,
 
 void audit_tick(struct cfs_shard *s);
 void audit_restart(struct cfs_shard *s);
+/* With the reply to a RENAME: if that was of a junction, tells the child the new path. */
+void audit_renamed(struct cfs_shard *s, const void *reply, uint32_t len);
 void audit_answer(struct cfs_shard *s, const struct cfs_junction_msg *msg);
 void audit_verdicts(struct cfs_shard *s, const struct cfs_junction_msg *msg);
 /* Starts the record that attaches an adopted root. NULL if there is no place for it on this shard. */

@@ -12,9 +12,14 @@
 /* the applied reply of a slot, once more; leases are reported as they are now */
 static void replay(struct cfs_shard *s, struct shard_conn *c, const struct cfs_msg *msg, uint32_t status, uint32_t len)
 {
-	/* only as a reader of the request: it enters no list but its connection's */
-	struct shard_op *op = op_new(s, NULL, &msg->hdr, msg->body);
+	struct shard_op *op;
 
+	if (cover_delays(s, cfs_le16_to_cpu(msg->hdr.opcode), status, s->out, len)) {
+		shard_reply_hdr(s, c, &msg->hdr, CFS_E_GRACE, NULL, 0);
+		return;
+	}
+	/* only as a reader of the request: it enters no list but its connection's */
+	op = op_new(s, NULL, &msg->hdr, msg->body);
 	s->st.replays++;
 	if (op) {
 		op->sess = c->sess;
@@ -187,7 +192,7 @@ void op_start(struct cfs_shard *s, struct shard_op *op)
 		lock_start(s, op);
 		return;
 	}
-	if (jobs_forgets(s, op) && barrier_forget(s, op, jobs_forgets(s, op)))
+	if (jobs_forgets(op) && barrier_forget(s, op, jobs_forgets(op)))
 		return;
 	if (is_background(op) ? op->opcode == CFS_LOG_STEP :
 		       !op->sess || op->opcode == CFS_OP_SESSION_OPEN || op->opcode == CFS_OP_SESSION_CLOSE) {
@@ -407,6 +412,9 @@ int op_applied(struct cfs_shard *s, struct shard_op *op, uint32_t status, const 
 	if (opcode == CFS_OP_CONTROL && !status && s->peers &&
 	    cfs_get_le32((const uint8_t *)op->body + offsetof(struct cfs_volume_req, action)) == CFS_CONTROL_EXCHANGE)
 		audit_restart(s);
+	if (opcode == CFS_OP_CONTROL && !status &&
+	    cfs_get_le32((const uint8_t *)op->body + offsetof(struct cfs_volume_req, action)) == CFS_CONTROL_VOLUME)
+		cfs_leases_forget_volumes(&s->leases);
 	if (opcode == CFS_OP_CONTROL && !status && op->unstored &&
 	    cfs_get_le32((const uint8_t *)op->body + offsetof(struct cfs_volume_req, action)) == CFS_CONTROL_CLONE)
 		jobs_clone_incomplete(s, cfs_get_le64(body));
@@ -418,7 +426,11 @@ int op_applied(struct cfs_shard *s, struct shard_op *op, uint32_t status, const 
 	}
 	if (op->sess && op->slot != CFS_SLOT_NONE)
 		op->sess->slots[op->slot].seq = cfs_le64_to_cpu(op->hdr.seq);
-	if (op->conn || op->sess) {
+	if (opcode == CFS_OP_RENAME && !status && s->peers)
+		audit_renamed(s, body, len);
+	if (cover_delays(s, opcode, status, body, len)) {
+		op_reply(s, op, CFS_E_GRACE, NULL, 0);
+	} else if (op->conn || op->sess) {
 		CFS_ASSERT(len <= CFS_BODY_MAX);
 		if (len)
 			memcpy(s->out, body, len);

@@ -5,6 +5,7 @@
  */
 #include "server/meta/shards.h"
 #include "server/leader/shard_junction.h"
+#include "server/leader/shard_volume.h"
 
 bool peer_is_gone(const struct cfs_shard *s, uint64_t shard, uint64_t life)
 {
@@ -142,7 +143,11 @@ static void dispatch(struct cfs_shard *s, const void *body, uint32_t len)
 {
 	struct cfs_junction_msg msg;
 
-	if (!cfs_junction_decode(body, len, &msg) || msg.to_life != cfs_meta_shard_life(s->p.meta))
+	if (!cfs_junction_decode(body, len, &msg))
+		return;
+	if (msg.kind >= CFS_JUNCTION_COVER && msg.kind <= CFS_JUNCTION_COVERED)
+		cover_receive(s, &msg);
+	if (msg.to_life != cfs_meta_shard_life(s->p.meta))
 		return;
 	if (msg.kind >= CFS_JUNCTION_CREATE && msg.kind < CFS_JUNCTION_REPLY)
 		serve(s, &msg);

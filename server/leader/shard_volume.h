@@ -5,7 +5,8 @@
  *   shard_barrier.c  recalls all dirty data below a directory, or all leases in a snapshot
  *   shard_cut.c      pauses the writers there until a snapshot has its place in the log
  *   shard_quota.c    admits requests against limits, and keeps the allowances of writers
- *   shard_jobs.c     logs the background work: counting, removals, clones, schedules and expiry
+ *   shard_jobs.c     logs the background work: counting, removals, clones, and the next three
+ *   shard_schedule.c, shard_cover.c, shard_trash.c
  */
 #ifndef CFS_SERVER_SHARD_SHARD_VOLUME_H
 #define CFS_SERVER_SHARD_SHARD_VOLUME_H
@@ -61,6 +62,14 @@ void quota_reclaim(struct cfs_shard *s, struct shard_sess *sess, const struct cf
 void quota_trimmed(struct cfs_shard *s, const struct shard_brk *b, const struct cfs_ask_rep *rep);
 void quota_statfs(struct cfs_shard *s, uint64_t ino, struct cfs_statfs_rep *rep);
 
+/* ---- shard_cover.c ---- */
+
+struct cfs_junction_msg;
+void cover_receive(struct cfs_shard *s, const struct cfs_junction_msg *msg);
+/* Whether a request has made a snapshot whose cover is unfinished, so that it must be repeated. */
+bool cover_delays(struct cfs_shard *s, uint16_t opcode, uint32_t status, const void *reply,
+		  uint32_t len);
+
 /* ---- shard_jobs.c ---- */
 
 int jobs_init(struct cfs_shard *s);
@@ -71,8 +80,8 @@ void jobs_tick(struct cfs_shard *s);
 void jobs_kick(struct cfs_shard *s);
 /* One of its records was applied with that status, or dropped. */
 void jobs_op_done(struct cfs_shard *s, const struct shard_op *op);
-/* The snapshot whose slot a CFS_LOG_STEP frees, or 0. */
-uint32_t jobs_forgets(const struct cfs_shard *s, const struct shard_op *op);
+/* The slot that a CFS_LOG_STEP frees, or 0. */
+uint32_t jobs_forgets(const struct shard_op *op);
 void jobs_clone_incomplete(struct cfs_shard *s, uint64_t job);
 /* For each QUERY, whose reply is in s->out. */
 void jobs_clone_polled(struct cfs_shard *s, const struct cfs_msg *msg);

@@ -10,7 +10,9 @@
 struct stored {
 	struct cfs_inode_rec rec;
 	struct cfs_inode_home home;
+	struct cfs_inode_extra extra;
 };
+#define COUNTED_BYTES offsetof(struct stored, extra)
 
 int cfs_ms_inode_get_any(struct cfs_tx *t, uint64_t ino, struct cfs_inode *ret_in)
 {
@@ -24,7 +26,7 @@ int cfs_ms_inode_get_any(struct cfs_tx *t, uint64_t ino, struct cfs_inode *ret_i
 	rc = cfs_ms_db_get(t, &k, &v);
 	if (rc)
 		return rc;
-	if (v.mv_size != sizeof(stored) && v.mv_size != sizeof(r))
+	if (v.mv_size != sizeof(stored) && v.mv_size != COUNTED_BYTES && v.mv_size != sizeof(r))
 		return -EUCLEAN;
 	memcpy(&stored, v.mv_data, v.mv_size);
 	r = stored.rec;
@@ -51,6 +53,8 @@ int cfs_ms_inode_get_any(struct cfs_tx *t, uint64_t ino, struct cfs_inode *ret_i
 		.n_xattrs = cfs_le32_to_cpu(r.n_xattrs),
 		.xattr_list_len = cfs_le32_to_cpu(r.xattr_list_len),
 		.worn = cfs_le32_to_cpu(r.worn),
+		.xattr_bytes = cfs_le32_to_cpu(stored.extra.xattr_bytes),
+		.meta_blocks = cfs_le32_to_cpu(stored.extra.meta_blocks),
 		.volume = cfs_le64_to_cpu(stored.home.volume),
 		.home = cfs_le64_to_cpu(stored.home.home),
 	};
@@ -98,14 +102,16 @@ static int store(struct cfs_tx *t, const struct cfs_inode *in, uint64_t preserve
 		.xattr_list_len = cfs_cpu_to_le32(in->xattr_list_len),
 		.worn = cfs_cpu_to_le32(in->worn),
 	};
-	const struct stored stored = { r, { cfs_cpu_to_le64(in->volume), cfs_cpu_to_le64(in->home) } };
+	const struct stored stored = { r, { cfs_cpu_to_le64(in->volume), cfs_cpu_to_le64(in->home) },
+				       { cfs_cpu_to_le32(in->xattr_bytes), cfs_cpu_to_le32(in->meta_blocks) } };
+	const size_t len = in->xattr_bytes || in->meta_blocks ? sizeof(stored) : COUNTED_BYTES;
 	struct cfs_key k;
 
 	CFS_ASSERT(in->map && in->inline_len <= CFS_INLINE_MAX);
 	CFS_ASSERT(!(in->inline_len && in->n_extents));
 	CFS_ASSERT(!in->n_xattrs == !(in->flags & CFS_IF_XATTR));
 	cfs_key_u64(&k, CFS_KEY_INODE, in->ino);
-	return cfs_ms_vol_put(t, preserve_in, &k, &stored, in->volume ? sizeof(stored) : sizeof(r));
+	return cfs_ms_vol_put(t, preserve_in, &k, &stored, in->volume ? len : sizeof(r));
 }
 
 int cfs_ms_inode_put(struct cfs_tx *t, const struct cfs_inode *in)

@@ -57,6 +57,7 @@ struct cfs_inode_view {		/* zeros in the live tree */
 	uint64_t epoch;
 	uint32_t slot;
 	bool is_root;
+	bool is_stub;		/* it stands for a nested volume */
 };
 
 struct cfs_inode {
@@ -66,6 +67,7 @@ struct cfs_inode {
 	uint32_t mode, nlink, uid, gid, rdev, flags;
 	uint32_t inline_len, n_xattrs, xattr_list_len;
 	uint32_t worn;			/* relocate.c */
+	uint32_t xattr_bytes, meta_blocks; /* cfs_inode_extra */
 	uint64_t volume, home;		/* volume/totals.c */
 	struct cfs_inode_view view;
 };

@@ -34,6 +34,8 @@ int cfs_ms_xattr_put(struct cfs_tx *t, struct cfs_inode *in, const char *name, u
 
 	cfs_key_xattr(&k, in->ino, name, name_len);
 	rc = cfs_ms_db_get(t, &k, &old);
+	if (rc >= 0)
+		cfs_ms_xattr_resized(t, in, rc ? 0 : old.mv_size, len);
 	if (rc == ENOENT) {
 		in->n_xattrs++;
 		in->xattr_list_len += name_len + 1;
@@ -52,7 +54,11 @@ int cfs_ms_xattr_del(struct cfs_tx *t, struct cfs_inode *in, const char *name, u
 	int rc;
 
 	cfs_key_xattr(&k, in->ino, name, name_len);
-	rc = cfs_ms_vol_del(t, in->volume, &k);
+	rc = cfs_ms_db_get(t, &k, &v);
+	if (!rc)
+		cfs_ms_xattr_resized(t, in, v.mv_size, 0);
+	if (rc >= 0)
+		rc = cfs_ms_vol_del(t, in->volume, &k);
 	if (rc)
 		return rc;
 	in->n_xattrs--;

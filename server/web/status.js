@@ -96,7 +96,7 @@ function showVolumes({ health }) {
 
   setText("volumes", v ? `Volumes: ${count(v.count)}. Clones and removals under way: ${count(v.jobs)}.` : "unknown");
   setText("snapshots",
-    v ? `Snapshots: ${count(v.snapshots)} of ${count(v.snapshots_max)}, holding ${bytes(v.snapshot_bytes)}.` : "");
+    v ? `Snapshots: ${count(v.snapshots)}, holding ${bytes(v.snapshot_bytes)}.` : "");
   setText("trash", v ? `Trash: ${count(v.trash_entries)} entries, holding ${bytes(v.trash_bytes)}.` : "");
   byId("limits").hidden = !quotas.length;
   showTable("quotas", [["Kind", "kind"], ["ID", "owner"], ["Full", "full", (n) => `${count(100 * n)}%`],

@@ -89,9 +89,9 @@ static void print_volumes(const json_t *volumes)
 		       number(volumes, "count"), number(volumes, "quotas"),
 		       number(volumes, "jobs"));
 	if (snapshots)
-		printf("snapshots %lld of %lld, holding %s\n", snapshots,
-		       number(volumes, "snapshots_max"),
-		       cmd_human((uint64_t)number(volumes, "snapshot_bytes"), size, sizeof(size)));
+		printf("snapshots %lld, holding %s; each shard can have %lld\n", snapshots,
+		       cmd_human((uint64_t)number(volumes, "snapshot_bytes"), size, sizeof(size)),
+		       number(volumes, "snapshots_max"));
 	if (trash)
 		printf("trash     %lld entries, holding %s\n", trash,
 		       cmd_human((uint64_t)number(volumes, "trash_bytes"), size, sizeof(size)));

@@ -101,6 +101,7 @@ static void tick(struct cfs_timer *timer)
 
 	cfs_timer_set(h->node->host->p.clock, timer, now(h) + TICK_NS);
 	cfs_health_survey_tick(&h->scans, leads(h));
+	cfs_health_protection_tick(&h->scans, leads(h));
 	if (!leads(h)) {
 		fetch_report(h);
 		return;

@@ -6,6 +6,7 @@
  *   health_files.c   the leader's search for the files that own damaged objects
  *   health_report.c  the report; health_warnings.c its warnings
  *   health_volumes.c its part on volumes, and the leader's scan for the fullest quotas
+ *   health_snapshots.c the leader's scan for schedules and covers that are late or fail
  *   health_mirrors.c its part on mirrors
  *   health_shards.c  its part on added shards, whose own parts shard_health.c makes
  */
@@ -70,6 +71,25 @@ struct health_survey {
 	struct health_quotas next, last;
 };
 
+#define HEALTH_LAPSES_MAX 8u /* that the report of a shard names */
+
+struct health_lapses {
+	uint64_t count;
+	unsigned n_listed;
+	struct health_lapse {
+		enum { LAPSE_SCHEDULE, LAPSE_COVER, LAPSE_MISSED } kind;
+		bool serious; /* of an administrator's schedule or cover */
+		uint64_t dir, seconds, late_s;
+		int status;
+	} listed[HEALTH_LAPSES_MAX]; /* the serious ones first */
+};
+
+struct health_protection {
+	uint64_t dir, seconds, root; /* the next schedule, and the next missed volume */
+	bool schedules_done;
+	struct health_lapses next, last;
+};
+
 typedef enum cfs_object_damage health_damage_fn(const void *arg, const struct cfs_oid *oid);
 
 /* What the leader of each shard finds in its state. */
@@ -79,6 +99,7 @@ struct health_scans {
 	const void *damage_arg;
 	struct health_search search;
 	struct health_survey survey;
+	struct health_protection protection;
 };
 
 /* An added shard's last report. */
@@ -127,6 +148,12 @@ void cfs_health_survey_init(struct health_scans *h);
 void cfs_health_survey_tick(struct health_scans *h, bool leads);
 /* Adds `volumes`, and appends to `warnings`. */
 void cfs_health_add_volumes(const struct health_scans *h, struct json_t *report);
+
+/* health_snapshots.c */
+void cfs_health_protection_tick(struct health_scans *h, bool leads);
+/* Adds to `volumes` and `warnings`, and appends pairs of a severity and a line to @problems. */
+void cfs_health_add_protection(const struct health_scans *h, struct json_t *report,
+			       struct json_t *problems);
 
 /* health_mirrors.c */
 /* Adds `mirrors`, with the ends on one shard. */

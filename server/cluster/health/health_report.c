@@ -391,6 +391,21 @@ static bool add_outsiders(const struct cfs_cluster_node *n, struct verdict *verd
 	return true;
 }
 
+static void add_protection(const struct cfs_health *h, struct verdict *verdict, json_t *report)
+{
+	json_t *problems = json_array();
+
+	cfs_health_add_protection(&h->scans, report, problems);
+	for (size_t i = 0; i < json_array_size(problems); i++) {
+		const char *text;
+		int severity;
+
+		if (!json_unpack(json_array_get(problems, i), "[is]", &severity, &text))
+			add_problem(verdict, (enum severity)severity, "%s", text);
+	}
+	json_decref(problems);
+}
+
 json_t *cfs_health_leader_report(struct cfs_health *h)
 {
 	static const char *const states[] = { "healthy", "unknown", "degraded", "unavailable",
@@ -419,6 +434,7 @@ json_t *cfs_health_leader_report(struct cfs_health *h)
 	add_space(h->node, &verdict, report);
 	add_s3(h->node, &verdict, report);
 	cfs_health_add_volumes(&h->scans, report);
+	add_protection(h, &verdict, report);
 	cfs_health_add_mirrors(h->node->root, report);
 	cfs_health_add_shards(h, &verdict, report);
 	cfs_health_assess_mirrors(&verdict, report);

@@ -138,9 +138,19 @@ static void merge_volumes(json_t *all, json_t *part)
 	const json_t *quotas = json_object_get(part, "fullest_quotas");
 	json_t *fullest = json_object_get(all, "fullest_quotas");
 
-	for (void *it = json_object_iter(part); it; it = json_object_iter_next(part, it))
-		add_number(json_object_get(all, json_object_iter_key(it)),
-			   json_object_iter_value(it));
+	for (void *it = json_object_iter(part); it; it = json_object_iter_next(part, it)) {
+		const char *key = json_object_iter_key(it);
+		json_t *to = json_object_get(all, key), *from = json_object_iter_value(it);
+
+		if (strcmp(key, "by_shard") == 0)
+			extend(to, from, CFS_SHARDS_MAX);
+		else if (strcmp(key, "snapshots_max") == 0 ||
+			 strcmp(key, "snapshots_fullest_shard") == 0)
+			json_integer_set(to,
+					 cfs_max(json_integer_value(to), json_integer_value(from)));
+		else
+			add_number(to, from);
+	}
 	for (size_t i = 0, at = 0; i < json_array_size(quotas); i++) {
 		json_t *row = json_array_get(quotas, i);
 

@@ -159,6 +159,40 @@ static void add_quotas(const struct health_quotas *quotas, json_t *volumes, json
 	json_object_set_new(volumes, "fullest_quotas", rows);
 }
 
+/* Each shard has tables of its own. */
+static void add_tables(const struct cfs_replica *r, json_t *volumes, json_t *warnings)
+{
+	const struct cfs_volumes_state *s = cfs_meta_volumes(r->meta);
+	const enum cfs_level level = cfs_meta_level(r->meta);
+	const struct {
+		const char *key, *max_key, *effect;
+		uint64_t used, max;
+	} tables[] = {
+		{ "snapshots", "snapshots_max", "snapshots and clones", s->snapshots,
+		  cfs_snapshots_max(level) },
+		{ "schedules", "schedules_max", "schedules", s->schedules,
+		  cfs_schedules_max(level) },
+		{ "volumes", "volumes_max", "volumes", s->volumes, CFS_VOLUMES_MAX },
+		{ "jobs", "jobs_max", "clones and removals", s->jobs, CFS_JOBS_MAX },
+	};
+	json_t *row = json_pack("{s:I}", "shard", (json_int_t)r->id);
+
+	for (size_t i = 0; i < CFS_ARRAY_SIZE(tables); i++) {
+		json_object_set_new(row, tables[i].key, json_integer((json_int_t)tables[i].used));
+		json_object_set_new(row, tables[i].max_key,
+				    json_integer((json_int_t)tables[i].max));
+		if (share(tables[i].used, tables[i].max) >= NEARLY_FULL)
+			json_array_append_new(warnings,
+					      json_sprintf("shard %" PRIu32 " has %" PRIu64
+							   " %s; at %" PRIu64 ", new %s fail",
+							   r->id, tables[i].used, tables[i].key,
+							   tables[i].max, tables[i].effect));
+	}
+	json_object_set_new(volumes, "snapshots_fullest_shard",
+			    json_integer((json_int_t)s->snapshots));
+	json_object_set_new(volumes, "by_shard", json_pack("[o]", row));
+}
+
 void cfs_health_add_volumes(const struct health_scans *h, json_t *report)
 {
 	static const struct health_quotas none;
@@ -173,19 +207,15 @@ void cfs_health_add_volumes(const struct health_scans *h, json_t *report)
 						      "and snapshots are available after that"));
 		return;
 	}
-	volumes =
-		json_pack("{s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I}", "count",
-			  (json_int_t)s->volumes, "snapshots", (json_int_t)s->snapshots,
-			  "snapshots_max", (json_int_t)CFS_SNAPSHOTS_MAX, "snapshots_deleting",
-			  (json_int_t)s->deleting, "snapshot_bytes", (json_int_t)s->snapshot_bytes,
-			  "trash_entries", (json_int_t)s->trash_entries, "trash_bytes",
-			  (json_int_t)cfs_meta_trash_bytes(meta), "jobs", (json_int_t)s->jobs,
-			  "quotas", (json_int_t)s->limits);
-	if (share(s->snapshots, CFS_SNAPSHOTS_MAX) >= NEARLY_FULL)
-		json_array_append_new(warnings,
-				      json_sprintf("there are %" PRIu64 " snapshots; at %u, new "
-						   "snapshots and clones fail",
-						   s->snapshots, CFS_SNAPSHOTS_MAX));
+	volumes = json_pack("{s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I}", "count",
+			    (json_int_t)s->volumes, "snapshots", (json_int_t)s->snapshots,
+			    "snapshots_max", (json_int_t)cfs_snapshots_max(cfs_meta_level(meta)),
+			    "snapshots_deleting", (json_int_t)s->deleting, "snapshot_bytes",
+			    (json_int_t)s->snapshot_bytes, "trash_entries",
+			    (json_int_t)s->trash_entries, "trash_bytes",
+			    (json_int_t)cfs_meta_trash_bytes(meta), "jobs", (json_int_t)s->jobs,
+			    "quotas", (json_int_t)s->limits);
+	add_tables(h->replica, volumes, warnings);
 	if (!s->limits || h->survey.known)
 		add_quotas(s->limits ? &h->survey.last : &none, volumes, warnings);
 	json_object_set_new(report, "volumes", volumes);

@@ -14,21 +14,47 @@ struct saved_ref {
 struct cfs_ck_snapshots {
 	struct saved_ref *refs;
 	size_t n_refs, cap_refs;
-	uint64_t held[CFS_SLOT_FIRST + CFS_SNAPSHOTS_MAX]; /* by slot */
+	struct held {
+		uint64_t epoch, bytes;
+	} * held; /* of each snapshot, in order */
+	size_t n_held, cap_held;
 };
 
 void cfs_ck_snapshots_free(struct cfs_ck *c)
 {
-	if (c->snapshots)
+	if (c->snapshots) {
 		free(c->snapshots->refs);
+		free(c->snapshots->held);
+	}
 	free(c->snapshots);
 }
 
-static int snapshot_get(struct cfs_ck *c, uint64_t epoch, struct cfs_snapshot *ret)
+static int note_snapshot(struct cfs_ck *c, struct cfs_ck_iter *it)
 {
-	const int rc = cfs_ms_snapshot_get(c->t, epoch, ret, NULL);
+	struct cfs_ck_snapshots *s = c->snapshots;
+	struct held *held = cfs_ck_grow(s->held, s->n_held, &s->cap_held, sizeof(*held));
 
-	return !rc && ret->slot >= CFS_ARRAY_SIZE(c->snapshots->held) ? -EUCLEAN : rc;
+	if (!held)
+		return -ENOMEM;
+	s->held = held;
+	held[s->n_held++] = (struct held){ .epoch = cfs_key_get_u64(it->k.b, 1) };
+	return 0;
+}
+
+static int compare_held(const void *left, const void *right)
+{
+	const struct held *a = left, *b = right;
+
+	return (a->epoch > b->epoch) - (a->epoch < b->epoch);
+}
+
+/* NULL if there is no such snapshot. */
+static struct held *held_by(const struct cfs_ck *c, uint64_t epoch)
+{
+	const struct cfs_ck_snapshots *s = c->snapshots;
+	const struct held key = { .epoch = epoch };
+
+	return s->n_held ? bsearch(&key, s->held, s->n_held, sizeof(key), compare_held) : NULL;
 }
 
 static int add_ref(struct cfs_ck *c, const struct cfs_ext *e, uint64_t epoch)
@@ -47,8 +73,8 @@ static int add_ref(struct cfs_ck *c, const struct cfs_ext *e, uint64_t epoch)
 
 static int check_record(struct cfs_ck *c, struct cfs_ck_iter *it)
 {
-	struct cfs_snapshot snap;
 	struct cfs_key k, changed;
+	struct held *held;
 	struct cfs_ext e;
 	uint64_t epoch;
 	MDB_val v;
@@ -56,15 +82,14 @@ static int check_record(struct cfs_ck *c, struct cfs_ck_iter *it)
 
 	if (rc)
 		return rc;
-	rc = snapshot_get(c, epoch, &snap);
-	if (rc == ENOENT) {
+	held = held_by(c, epoch);
+	if (!held) {
 		cfs_ck_say(c, "snapshot %" PRIu64 ": is gone, but has a saved record", epoch);
 		return cfs_ck_iter_del(c, it);
 	}
-	if (!rc && k.b[0] == CFS_KEY_INLINE)
-		c->snapshots->held[snap.slot] += it->v.mv_size - 1;
-	if (!rc)
-		rc = cfs_ms_old_extent(&k, &it->v, &e);
+	if (k.b[0] == CFS_KEY_INLINE)
+		held->bytes += it->v.mv_size - 1;
+	rc = cfs_ms_old_extent(&k, &it->v, &e);
 	rc = rc ? cfs_ms_optional(rc) : add_ref(c, &e, epoch);
 	cfs_ms_changed_key(&changed, &k, epoch);
 	if (!rc)
@@ -100,7 +125,9 @@ int cfs_ck_saved(struct cfs_ck *c)
 	int rc;
 
 	c->snapshots = calloc(1, sizeof(*c->snapshots));
-	rc = c->snapshots ? cfs_ck_each(c, CFS_KEY_OLD, check_record) : -ENOMEM;
+	rc = c->snapshots ? cfs_ck_each(c, CFS_KEY_SNAP, note_snapshot) : -ENOMEM;
+	if (!rc)
+		rc = cfs_ck_each(c, CFS_KEY_OLD, check_record);
 	return rc ? rc : cfs_ck_each(c, CFS_KEY_CHANGED, check_index);
 }
 
@@ -152,7 +179,7 @@ static int judge_object(struct cfs_ck *c, const struct saved_ref *refs, size_t n
 	const struct cfs_ck_obj *object = cfs_ck_object(c, &oid);
 	const struct saved_ref *newest = &refs[n - 1];
 	const bool held = object && object->count == n;
-	struct cfs_snapshot snap;
+	struct held *holder = held_by(c, newest->key[2]);
 	int rc = 0;
 
 	for (size_t first = 0, end = 0; !rc && first < n; first = end) {
@@ -161,11 +188,9 @@ static int judge_object(struct cfs_ck *c, const struct saved_ref *refs, size_t n
 		rc = expect_ref(c, &oid, refs[first].key[2],
 				(struct cfs_snap_ref){ end - first, refs[first].len });
 	}
-	if (!rc)
-		rc = cfs_ms_required(snapshot_get(c, newest->key[2], &snap));
-	if (rc)
-		return rc;
-	c->snapshots->held[snap.slot] += held ? newest->len : 0;
+	if (rc || !holder)
+		return rc ? rc : -EUCLEAN;
+	holder->bytes += held ? newest->len : 0;
 	return expect_ref(c, &oid, 0,
 			  (struct cfs_snap_ref){ held ? newest->key[2] : 0, newest->len });
 }
@@ -187,17 +212,28 @@ static int check_stray_ref(struct cfs_ck *c, struct cfs_ck_iter *it)
 		ref.key[2], (struct cfs_snap_ref){ 0 });
 }
 
+static bool has_slot(struct cfs_ck *c, uint64_t epoch, const struct cfs_snapshot *snap)
+{
+	uint64_t found;
+
+	return !cfs_ms_slot_epoch(c->t, cfs_ino_in_slot(snap->volume, snap->slot), &found) &&
+	       found == epoch;
+}
+
 static int check_held(struct cfs_ck *c, struct cfs_ck_iter *it)
 {
 	const uint64_t epoch = cfs_key_get_u64(it->k.b, 1);
 	struct cfs_snapshot snap;
 	struct cfs_tail name;
+	const struct held *held = held_by(c, epoch);
 	uint64_t counted;
 	const int rc = cfs_ms_words_decode(&it->v, &snap, sizeof(snap), &name);
 
-	if (rc || snap.slot >= CFS_ARRAY_SIZE(c->snapshots->held))
+	if (rc || !held || snap.slot >= CFS_SLOT_FIRST + CFS_SNAPSHOTS_MAX)
 		return -EUCLEAN;
-	counted = c->snapshots->held[snap.slot];
+	if (!snap.deleting && snap.slot && !has_slot(c, epoch, &snap))
+		cfs_ck_say(c, "snapshot %" PRIu64 ": its slot leads elsewhere", epoch);
+	counted = held->bytes;
 	c->seen.volumes.snapshots++;
 	c->seen.volumes.deleting += snap.deleting;
 	c->seen.volumes.snapshot_bytes += counted;

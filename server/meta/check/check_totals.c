@@ -123,9 +123,10 @@ static int add_owner(struct recount *r, const struct cfs_inode *in, enum cfs_lim
 	if (!owners)
 		return -ENOMEM;
 	r->owners = owners;
-	owners[r->n_owners++] = (struct owner){
-		{ in->volume, kind, kind == CFS_LIMIT_USER ? in->uid : in->gid }, in->alloc, 1
-	};
+	owners[r->n_owners++] =
+		(struct owner){ { in->volume, kind, kind == CFS_LIMIT_USER ? in->uid : in->gid },
+				cfs_ms_charged_bytes(in),
+				1 };
 	return 0;
 }
 

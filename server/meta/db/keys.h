@@ -19,7 +19,8 @@
  * SHARD    -                                     cfs_shards_state as le64 words; absent: zeros. Since version 10
  * SHARD_TABLE -                                  body of CFS_LOG_SHARDS (shards.h). Since version 10
  * HOLD     -                                     nothing: no data may be deleted (generation.h). Since version 10
- * INODE    ino                                   cfs_inode_rec; once it is counted, a cfs_inode_home follows
+ * INODE    ino                                   cfs_inode_rec; once it is counted, a cfs_inode_home follows;
+ *                                                since version 11 also a cfs_inode_extra, unless that is zero
  * INLINE   ino                                   bytes of a small file, or a symlink's target
  * XATTR    ino, name                             value
  * EXTENT   map, file offset                      cfs_ext_rec
@@ -147,6 +148,11 @@ enum cfs_key_type {
 	CFS_KEY_MIRROR_CONFIG = 0x91,
 	CFS_KEY_RECEIVED = 0x92,
 	CFS_KEY_DISCARDED = 0x93,
+	CFS_KEY_OWNED = 0xb0,
+	CFS_KEY_SETTINGS = 0xb1,
+	CFS_KEY_COVER = 0xb2,
+	CFS_KEY_COVERED = 0xb3,
+	CFS_KEY_MISSED = 0xb4,
 };
 
 struct cfs_state_rec {
@@ -197,6 +203,11 @@ _Static_assert(sizeof(struct cfs_inode_rec) == 144, "cfs_inode_rec");
 struct cfs_inode_home {
 	cfs_le64 volume;		/* its root */
 	cfs_le64 home;			/* the directory that the inode is charged to */
+};
+
+struct cfs_inode_extra {
+	cfs_le32 xattr_bytes;		/* of the values that were set since version 11 */
+	cfs_le32 meta_blocks;		/* charged for xattrs and further names, in CFS_ALLOC_BLOCK */
 };
 
 struct cfs_ext_rec {
@@ -438,10 +449,17 @@ struct cfs_snapshot {
 	uint64_t seconds; /* of the schedule that took it, or 0 */
 	uint64_t held_bytes;
 	uint64_t inodes;
-	uint64_t uid; /* of its directory at that time; 0 for that of a clone. Flags are above it */
+	uint64_t uid; /* who took it, else the directory's owner; 0 for a clone. Flags are above it */
 };
 /* Since version 11. The record that takes such a snapshot has a holder, whose value means nothing. */
 #define CFS_SNAP_INCOMPLETE (1ull << 32)
+#define CFS_SNAP_PROTECTED (1ull << 33) /* an administrator's */
+#define CFS_SNAP_CHARGED (1ull << 34) /* a user's; it has an OWNED record */
+#define CFS_SNAP_MANAGED (1ull << 35) /* a schedule or a cover took it */
+#define CFS_SNAP_COVERS (1ull << 36) /* volume/cover.h */
+#define CFS_SNAP_SPANS (1ull << 37) /* that cover involves other shards */
+#define CFS_SNAP_PARTIAL (1ull << 38) /* it has missed a volume */
+#define CFS_SNAP_COVERED (1ull << 39) /* a cover took it */
 _Static_assert(sizeof(struct cfs_snapshot) == 80, "cfs_snapshot");
 
 #endif

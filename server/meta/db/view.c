@@ -35,6 +35,22 @@ static int seek_old(struct cfs_tx *t, const struct cfs_key *from, unsigned prefi
 	return rc;
 }
 
+int cfs_ms_first_saved(struct cfs_tx *t, const struct cfs_key *k, uint64_t *ret_epoch)
+{
+	for (*ret_epoch = 0;; ++*ret_epoch) {
+		struct cfs_key from, found;
+		MDB_val key, old;
+		int rc;
+
+		cfs_ms_old_key(&from, k, *ret_epoch);
+		rc = seek_old(t, &from, from.len - (unsigned)sizeof(uint64_t), &key, &old);
+		if (!rc)
+			rc = cfs_ms_old_decode(&key, &found, ret_epoch);
+		if (rc || old.mv_size > 1)
+			return rc;
+	}
+}
+
 /* 0 with the saved value; ENOENT: saved as absent; EAGAIN: not saved. */
 static int get_saved(struct cfs_tx *t, const struct cfs_key *k, MDB_val *ret_v)
 {

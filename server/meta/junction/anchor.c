@@ -131,6 +131,34 @@ static int add_root(struct request *r, const struct cfs_root_seed *seed)
 	return cfs_ms_volume_begin(t, &outer, &r->root);
 }
 
+static int may_create(const struct request *r, const struct cfs_root_seed *seed)
+{
+	if (r->t->m->st.shards.retired)
+		return ESHUTDOWN;
+	/* A shard learns of a new format level a moment after its parent may have. */
+	if (!cfs_ms_level_3(r->t) && (r->msg.value || r->msg.request))
+		return EHOSTDOWN;
+	if (cfs_ms_volumes(r->t)->volumes >= CFS_VOLUMES_MAX)
+		return EMLINK;
+	return cfs_ms_user_may_add_volume(r->t, cfs_le32_to_cpu(seed->uid));
+}
+
+static int inherit_settings(const struct request *r, const struct cfs_root_seed *seed)
+{
+	const struct cfs_dir_settings own = { .policy = cfs_le32_to_cpu(seed->flags) >>
+							CFS_SEED_POLICY_SHIFT };
+	const struct cfs_dir_settings parent = { .default_bytes = r->msg.value,
+						 .default_inodes = r->msg.request };
+	int rc;
+
+	if (!cfs_ms_level_3(r->t))
+		return 0;
+	rc = store_root(r);
+	if (!rc)
+		rc = cfs_ms_settings_put(r->t, r->root.ino, &own);
+	return rc ? rc : cfs_ms_volume_made(r->t, &r->root, &parent);
+}
+
 static int create(struct request *r)
 {
 	struct cfs_root_seed seed = { .path_len = 0 };
@@ -146,12 +174,18 @@ static int create(struct request *r)
 	if (!path || !is_place(&r->msg, path, path_len) || cur.left > CFS_XATTR_SIZE_MAX ||
 	    (cur.left && cfs_ms_acl_check(path + path_len, cur.left)))
 		return CFS_E_PROTO;
-	if (r->t->m->st.shards.retired)
-		return ESHUTDOWN;
-	rc = cfs_ms_volumes(r->t)->volumes < CFS_VOLUMES_MAX ? add_root(r, &seed) : EMLINK;
+	rc = may_create(r, &seed);
+	if (!rc)
+		rc = add_root(r, &seed);
 	if (!rc && cur.left)
 		rc = store_acls(r->t, &r->root, path + path_len, cur.left);
-	return rc ? rc : cfs_ms_dir_named(r->t, r->root.ino, path, path_len);
+	if (!rc)
+		rc = cfs_ms_dir_named(r->t, r->root.ino, path, path_len);
+	if (!rc)
+		rc = inherit_settings(r, &seed);
+	if (!rc && (r->msg.value || r->msg.request)) /* the limit has changed the stored anchor */
+		rc = cfs_ms_required(cfs_ms_anchor_get(r->t, &r->root, &r->anchor));
+	return rc;
 }
 
 static int may_remove(const struct request *r)

@@ -33,6 +33,7 @@ struct cfs_junction_plan {
 	uint32_t obstacle; /* 0, or why the volume cannot be on another shard */
 	struct cfs_junction_place place;
 	struct cfs_root_seed seed;
+	uint64_t limit_bytes, limit_inodes;
 	const void *acl; /* valid until the state changes */
 	uint32_t acl_len;
 };

@@ -15,7 +15,8 @@
 
 enum cfs_junction_kind {
 	/* From the parent; logged as CFS_LOG_ANCHOR. */
-	CFS_JUNCTION_CREATE = 1, /* tail: cfs_root_seed */
+	CFS_JUNCTION_CREATE =
+		1, /* tail: cfs_root_seed; `value` bytes and `request` inodes limit it */
 	CFS_JUNCTION_SEAL,
 	CFS_JUNCTION_ADOPT, /* the reply has the stored `dir`, and the path as its tail */
 	CFS_JUNCTION_ABORT,
@@ -28,6 +29,12 @@ enum cfs_junction_kind {
 	CFS_JUNCTION_AUDIT_JUNCTIONS = 16, /* tail: cfs_audit_item[] */
 	CFS_JUNCTION_AUDIT_ANCHORS,
 	CFS_JUNCTION_VERDICTS, /* the same items; `value` identifies the sender's leadership */
+
+	/* Not logged, and for any life of the receiver. `id` is an epoch: see volume/cover.h. */
+	CFS_JUNCTION_COVER =
+		24, /* `value`: seconds; tail: `request` bytes of name, then the path */
+	CFS_JUNCTION_UNCOVER,
+	CFS_JUNCTION_COVERED, /* answers `request`; `value`: the result */
 
 	/* CFS_LOG_JUNCTION */
 	CFS_JUNCTION_BEGIN =
@@ -54,8 +61,10 @@ struct cfs_junction_msg {
 };
 #define CFS_JUNCTION_HEAD_BYTES 80u
 
+#define CFS_SEED_POLICY_SHIFT 30
 struct cfs_root_seed { /* followed by the path, and then the default ACL */
-	cfs_le32 mode, uid, gid, flags;
+	cfs_le32 mode, uid, gid;
+	cfs_le32 flags; /* of the inode; from CFS_SEED_POLICY_SHIFT on, an enum cfs_snap_policy */
 	cfs_le64 trash_seconds;
 	cfs_le32 trash_on;
 	cfs_le32 path_len;

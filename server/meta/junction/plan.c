@@ -83,12 +83,18 @@ static int plan_create(struct cfs_tx *t, const struct cfs_volume_call *call, uin
 {
 	struct cfs_inode dir, root = { .mode = S_IFDIR | (mode & 07777), .gid = call->caller.gid };
 	size_t access_len, default_len;
+	enum cfs_snap_policy policy = CFS_SNAP_POLICY_INHERIT;
+	struct cfs_dir_settings settings;
 	struct cfs_volume outer;
 	MDB_val acl = { 0, "" };
 	int rc = may_add(t, call, &dir);
 
 	if (!rc)
 		rc = cfs_ms_volume_get(t, dir.volume, &outer);
+	if (!rc)
+		rc = cfs_ms_settings_get(t, dir.ino, &settings);
+	if (!rc && cfs_ms_level_3(t))
+		rc = cfs_ms_snap_policy(t, dir.ino, &policy);
 	if (!rc)
 		rc = cfs_ms_inherit(t, &dir, &root, (uint32_t)call->count, &access_len,
 				    &default_len);
@@ -98,6 +104,8 @@ static int plan_create(struct cfs_tx *t, const struct cfs_volume_call *call, uin
 		return rc;
 	*plan = (struct cfs_junction_plan){ .kind = CFS_JUNCTION_CREATE,
 					    .shard = call->id,
+					    .limit_bytes = settings.default_bytes,
+					    .limit_inodes = settings.default_inodes,
 					    .acl = acl.mv_data,
 					    .acl_len = (uint32_t)acl.mv_size };
 	rc = find_obstacle(t, call, &plan->place);
@@ -108,12 +116,14 @@ static int plan_create(struct cfs_tx *t, const struct cfs_volume_call *call, uin
 		.mode = cfs_cpu_to_le32(root.mode),
 		.uid = cfs_cpu_to_le32(call->caller.uid),
 		.gid = cfs_cpu_to_le32(root.gid),
-		.flags = cfs_cpu_to_le32(dir.flags & CFS_IF_INHERITED),
+		.flags = cfs_cpu_to_le32((dir.flags & CFS_IF_INHERITED) |
+					 (uint32_t)policy << CFS_SEED_POLICY_SHIFT),
 		.trash_seconds = cfs_cpu_to_le64(outer.trash_seconds),
 		.trash_on = cfs_cpu_to_le32((uint32_t)outer.trash_on),
 		.path_len = cfs_cpu_to_le32(plan->place.path_len),
 	};
 	plan->digest = cfs_junction_place_digest(&plan->place) + plan->obstacle;
+	plan->digest += plan->limit_bytes + plan->limit_inodes * UINT32_MAX;
 	plan->digest = cfs_hash64(&plan->seed, sizeof(plan->seed), plan->digest);
 	plan->digest = cfs_hash64(plan->acl, plan->acl_len, plan->digest);
 	return 0;

@@ -82,7 +82,7 @@ struct cfs_mirror_call {
 typedef int cfs_mirror_fn(struct cfs_mirror_call *c);
 
 /* 0, or why the shard cannot take so many more snapshots. */
-int cfs_ms_points_fit(const struct cfs_tx *t, unsigned count);
+int cfs_ms_points_fit(struct cfs_tx *t, unsigned count);
 int cfs_ms_point_take(struct cfs_mirror_call *c, uint64_t serial, struct cfs_mirror_point *ret);
 /* Deletes its snapshot unless clients see that, and clears it. */
 int cfs_ms_point_drop(struct cfs_mirror_call *c, struct cfs_mirror_point *point);

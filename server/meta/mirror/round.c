@@ -6,9 +6,9 @@
 
 #define LIMITS_MAX 64u /* the innermost directory quotas above a replica apply to it */
 
-int cfs_ms_points_fit(const struct cfs_tx *t, unsigned count)
+int cfs_ms_points_fit(struct cfs_tx *t, unsigned count)
 {
-	return cfs_ms_volumes(t)->snapshots + count <= CFS_SNAPSHOTS_MAX ? 0 : EMLINK;
+	return cfs_ms_slots_free(t, NULL, count);
 }
 
 static int usage_of(const struct cfs_mirror_call *c, struct cfs_usage *ret)

@@ -15,6 +15,8 @@ static cfs_control_fn *const actions[] = {
 	[CFS_CONTROL_AUTO_VOLUMES] = cfs_ms_control_auto,
 	[CFS_CONTROL_MIRROR] = cfs_ms_control_mirror,
 	[CFS_CONTROL_EXCHANGE] = cfs_ms_control_exchange,
+	[CFS_CONTROL_SNAPSHOT_POLICY] = cfs_ms_control_settings,
+	[CFS_CONTROL_LIMIT_DEFAULT] = cfs_ms_control_settings,
 	[CFS_CONTROL_SCHEDULE] = cfs_ms_control_schedule,
 	[CFS_CONTROL_REMOVE] = cfs_ms_control_remove,
 	[CFS_CONTROL_CLONE] = cfs_ms_control_clone,
@@ -102,13 +104,11 @@ static int prepare(struct cfs_tx *t, const uint8_t *body, uint32_t len,
 
 int cfs_ms_op_control(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 {
-	const uint64_t writes = t->writes;
 	struct cfs_control_rep rep = { .id = 0 };
 	struct cfs_volume_call call;
 	struct cfs_inode dir;
-	int rc = cfs_ms_totals_flush(t);
+	int rc = cfs_ms_totals_settle(t);
 
-	t->writes = writes; /* those belong to earlier records, so this one may still fail */
 	if (!rc)
 		rc = prepare(t, body, len, &call, &dir);
 	if (!rc)

@@ -103,6 +103,7 @@ static int store_acls(struct cfs_tx *t, const struct cfs_inode *dir, struct cfs_
 /* a new inode in `dir`, or of nowhere; the caller has filled in what is its own */
 static int add_inode(struct cfs_tx *t, const struct cfs_inode *dir, struct cfs_inode *in, uint32_t umask_bits)
 {
+	struct cfs_dir_settings settings = { 0 };
 	size_t acl_len, default_len;
 	int rc;
 
@@ -122,6 +123,8 @@ static int add_inode(struct cfs_tx *t, const struct cfs_inode *dir, struct cfs_i
 	if (!rc && !in->ino)
 		rc = cfs_ms_inode_new_ino(t, &in->ino);
 	if (!rc && in->flags & CFS_IF_VOLUME)
+		rc = cfs_ms_settings_get(t, dir->ino, &settings);
+	if (!rc && in->flags & CFS_IF_VOLUME)
 		rc = cfs_ms_volume_nest(t, dir, in);
 	if (rc)
 		return rc;
@@ -129,6 +132,8 @@ static int add_inode(struct cfs_tx *t, const struct cfs_inode *dir, struct cfs_i
 	rc = store_acls(t, dir, in, acl_len, default_len);
 	if (!rc)
 		rc = cfs_ms_inode_put(t, in);
+	if (!rc && in->flags & CFS_IF_VOLUME)
+		rc = cfs_ms_volume_made(t, in, &settings);
 	if (!rc) {
 		t->m->st.inodes++;
 		t->m->st.dirs += S_ISDIR(in->mode);
@@ -398,7 +403,24 @@ static int below(struct cfs_tx *t, uint64_t dir, uint64_t top)
 	return -EUCLEAN;
 }
 
-static int rename_check(struct cfs_tx *t, struct rename *r)
+/* A junction can get another name in its directory. With EXDEV, mv(1) copies for the other cases. */
+static int check_junctions(struct cfs_tx *t, const struct rename *r, const char *name, uint32_t len)
+{
+	struct cfs_junction_place place;
+	int rc;
+
+	if (cfs_ms_level_3(t) && (r->a.flags | r->b.flags) & CFS_IF_JUNCTION) {
+		if (r->nd != &r->od || r->b.flags & CFS_IF_JUNCTION || r->flags & ~(uint32_t)RENAME_NOREPLACE)
+			return EXDEV;
+		return cfs_ms_place_of(t, r->od.ino, name, len, &place);
+	}
+	rc = cfs_ms_without_junctions(t, &r->a);
+	if (!rc && (r->flags & RENAME_EXCHANGE || r->b.flags & CFS_IF_JUNCTION))
+		rc = cfs_ms_without_junctions(t, &r->b);
+	return rc;
+}
+
+static int rename_check(struct cfs_tx *t, struct rename *r, const char *new_name, uint32_t new_len)
 {
 	bool exchange = r->flags & RENAME_EXCHANGE, a_dir = S_ISDIR(r->a.mode),
 	     b_dir = S_ISDIR(r->b.mode);
@@ -414,12 +436,10 @@ static int rename_check(struct cfs_tx *t, struct rename *r)
 	}
 	if (r->b.ino == r->a.ino)
 		return 0;
-	rc = cfs_ms_without_junctions(t, &r->a);
-	if (!rc && (exchange || r->b.flags & CFS_IF_JUNCTION))
-		rc = cfs_ms_without_junctions(t, &r->b);
+	rc = check_junctions(t, r, new_name, new_len);
 	if (rc)
 		return rc;
-	if (cfs_ms_inode_may_change(&r->a) || cfs_ms_inode_may_change(&r->b))
+	if ((!(r->a.flags & CFS_IF_JUNCTION) && cfs_ms_inode_may_change(&r->a)) || cfs_ms_inode_may_change(&r->b))
 		return EPERM;
 	if (a_dir && r->nd->ino != r->od.ino)
 		rc = below(t, r->nd->ino, r->a.ino);
@@ -556,7 +576,7 @@ int cfs_ms_op_rename(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 	if (!rc)
 		rc = target_get(t, r.db.ino, &r.b);
 	if (!rc || rc == ENOENT)
-		rc = rename_check(t, &r);
+		rc = rename_check(t, &r, new, new_len);
 	if (rc)
 		return rc;
 

@@ -8,6 +8,7 @@ struct listing {
 	struct cfs_tx *t;
 	const struct cfs_volume_call *call;
 	struct cfs_inode top;
+	bool one_volume; /* no other volume of this shard is below the top */
 	struct cfs_dir_path path;
 	struct cfs_tail name;
 };
@@ -144,10 +145,12 @@ static int snapshot_row(struct listing *l, uint64_t *cursor, struct cfs_volume_r
 {
 	struct cfs_snapshot snap;
 	MDB_val v;
-	int rc = cfs_ms_next_id(l->t, CFS_KEY_SNAP, cursor, &v);
+	int rc = l->one_volume ?
+			 cfs_ms_next_pair(l->t, CFS_KEY_VOLUME_SNAP, l->top.volume, cursor, &v) :
+			 cfs_ms_next_id(l->t, CFS_KEY_SNAP, cursor, &v);
 
 	if (!rc)
-		rc = cfs_ms_words_decode(&v, &snap, sizeof(snap), &l->name);
+		rc = cfs_ms_required(cfs_ms_snapshot_get(l->t, *cursor, &snap, &l->name));
 	if (rc || snap.deleting || !l->name.len)
 		return rc ? rc : EAGAIN;
 	*row = (struct cfs_volume_row){ .id = cfs_cpu_to_le64(*cursor),
@@ -156,8 +159,9 @@ static int snapshot_row(struct listing *l, uint64_t *cursor, struct cfs_volume_r
 					.inodes = cfs_cpu_to_le64(snap.inodes),
 					.seconds = cfs_cpu_to_le64(snap.seconds),
 					.time_ns = cfs_cpu_to_le64(snap.time_ns) };
-	if (snap.uid & CFS_SNAP_INCOMPLETE)
-		row->flags = cfs_cpu_to_le32(CFS_ROW_INCOMPLETE);
+	row->flags = cfs_cpu_to_le32((snap.uid & CFS_SNAP_INCOMPLETE ? CFS_ROW_INCOMPLETE : 0) |
+				     (snap.uid & CFS_SNAP_PROTECTED ? CFS_ROW_PROTECTED : 0) |
+				     (snap.uid & CFS_SNAP_PARTIAL ? CFS_ROW_PARTIAL : 0));
 	return locate(l, snap.dir);
 }
 
@@ -177,7 +181,7 @@ static int schedule_row(struct listing *l, uint64_t *cursor, struct cfs_volume_r
 		rc = cfs_ms_next_pair(l->t, CFS_KEY_SCHEDULE, dir, &seconds, &v);
 	}
 	if (!rc)
-		rc = cfs_ms_words_decode(&v, &rule, sizeof(rule), NULL);
+		rc = cfs_ms_schedule_decode(&v, &rule);
 	if (rc)
 		return rc == ENOENT ? EAGAIN : rc;
 	*row = (struct cfs_volume_row){ .id = cfs_cpu_to_le64(dir),
@@ -185,7 +189,26 @@ static int schedule_row(struct listing *l, uint64_t *cursor, struct cfs_volume_r
 					.seconds = cfs_cpu_to_le64(seconds),
 					.count = cfs_cpu_to_le64(rule.keep),
 					.time_ns = cfs_cpu_to_le64(rule.last_ns) };
+	row->flags = cfs_cpu_to_le32(rule.author == CFS_AUTHOR_ADMIN ? CFS_ROW_PROTECTED : 0);
 	return locate(l, dir);
+}
+
+static int settings_row(struct listing *l, uint64_t *cursor, struct cfs_volume_row *row)
+{
+	struct cfs_dir_settings settings;
+	MDB_val v;
+	int rc = cfs_ms_next_id(l->t, CFS_KEY_SETTINGS, cursor, &v);
+
+	if (!rc)
+		rc = cfs_ms_words_decode(&v, &settings, sizeof(settings), NULL);
+	if (rc || (l->call->count == 1 && *cursor != l->top.ino))
+		return rc ? rc : ENOENT;
+	*row = (struct cfs_volume_row){ .id = cfs_cpu_to_le64(*cursor),
+					.ino = cfs_cpu_to_le64(*cursor),
+					.limit_bytes = cfs_cpu_to_le64(settings.default_bytes),
+					.limit_inodes = cfs_cpu_to_le64(settings.default_inodes),
+					.count = cfs_cpu_to_le64(settings.policy) };
+	return locate(l, *cursor);
 }
 
 static int trash_row(struct listing *l, uint64_t *cursor, struct cfs_volume_row *row)
@@ -260,21 +283,27 @@ static bool add_row(const struct listing *l, struct cfs_volume_row *row, struct 
  * The last cursor that can have a row; may advance *cursor. A command lists each anchored volume
  * separately, so that must not scan the records of all the others.
  */
-static uint64_t narrow(const struct listing *l, uint64_t *cursor)
+static uint64_t narrow(struct listing *l, uint64_t *cursor)
 {
 	const enum cfs_volume_action action = l->call->action;
 	struct cfs_anchor anchor;
 	struct cfs_totals total;
 
-	if (!cfs_ms_is_anchored(&l->top) || cfs_ms_anchor_get(l->t, &l->top, &anchor) ||
-	    cfs_ms_tree_totals(l->t, &l->top, &total))
+	if (action == CFS_QUERY_SETTINGS && l->call->count == 1) {
+		*cursor = cfs_max(*cursor, l->top.ino);
+		return l->top.ino;
+	}
+	if (!l->top.ino || cfs_ms_tree_totals(l->t, &l->top, &total))
+		return UINT64_MAX;
+	l->one_volume = total.v[CFS_TOTAL_VOLUMES] % CFS_TOTAL_JUNCTION_UNIT ==
+			!!(l->top.flags & CFS_IF_VOLUME);
+	if (!cfs_ms_is_anchored(&l->top) || cfs_ms_anchor_get(l->t, &l->top, &anchor))
 		return UINT64_MAX;
 	if (action == CFS_QUERY_LIMITS) {
 		*cursor = cfs_max(*cursor, anchor.first_limited);
 		return anchor.last_limited;
 	}
-	if (action == CFS_QUERY_VOLUMES &&
-	    total.v[CFS_TOTAL_VOLUMES] % CFS_TOTAL_JUNCTION_UNIT == 1) {
+	if (action == CFS_QUERY_VOLUMES && l->one_volume) {
 		*cursor = cfs_max(*cursor, l->top.ino);
 		return l->top.ino;
 	}
@@ -316,6 +345,7 @@ static int totals(struct cfs_tx *t, const struct cfs_inode *dir, struct cfs_ms_o
 	const struct cfs_volumes_state *s = cfs_ms_volumes(t);
 	const bool converting = s->converting == dir->ino, live = !cfs_ms_below_snapdir(t);
 	struct cfs_volume volume = { 0 };
+	enum cfs_snap_policy policy = CFS_SNAP_POLICY_INHERIT;
 	struct cfs_totals_rep rep;
 	struct cfs_dirsum sum = { 0 };
 	const uint64_t *v = sum.total.v;
@@ -324,6 +354,8 @@ static int totals(struct cfs_tx *t, const struct cfs_inode *dir, struct cfs_ms_o
 
 	if (!rc && live)
 		rc = cfs_ms_volume_get(t, dir->volume, &volume);
+	if (!rc && live)
+		rc = cfs_ms_snap_policy(t, dir->ino, &policy);
 	rep = (struct cfs_totals_rep){
 		.bytes = cfs_cpu_to_le64(v[CFS_TOTAL_BYTES]),
 		.files = cfs_cpu_to_le64(v[CFS_TOTAL_FILES]),
@@ -343,6 +375,8 @@ static int totals(struct cfs_tx *t, const struct cfs_inode *dir, struct cfs_ms_o
 		.flags = cfs_cpu_to_le64(
 			(dir->volume == dir->ino && live ? CFS_TOTALS_VOLUME : 0) |
 			(dir->flags & CFS_IF_AUTO_VOLUMES && live ? CFS_TOTALS_AUTO_VOLUMES : 0) |
+			(cfs_ms_covers(t, dir) && live ? CFS_TOTALS_COVERS : 0) |
+			(uint32_t)policy << CFS_TOTALS_POLICY_SHIFT |
 			(converting ? CFS_TOTALS_CONVERTING : 0) |
 			(volume.trash_on ? CFS_TOTALS_TRASH_ON : 0)),
 	};
@@ -357,7 +391,7 @@ int cfs_ms_read_query(struct cfs_tx *t, const uint8_t *body, uint32_t len, struc
 		[CFS_QUERY_USERS] = owner_row,	      [CFS_QUERY_GROUPS] = owner_row,
 		[CFS_QUERY_SNAPSHOTS] = snapshot_row, [CFS_QUERY_SCHEDULES] = schedule_row,
 		[CFS_QUERY_TRASH] = trash_row,	      [CFS_QUERY_CLONE] = clone_row,
-		[CFS_QUERY_JUNCTIONS] = junction_row,
+		[CFS_QUERY_JUNCTIONS] = junction_row, [CFS_QUERY_SETTINGS] = settings_row,
 	};
 	struct cfs_volume_call call;
 	struct listing l = { .t = t, .call = &call };

@@ -5,6 +5,7 @@
 #include "server/meta/ops_i.h"
 #include "server/meta/shards.h"
 #include "server/meta/tier/tier_i.h"
+#include "server/meta/volume/cover.h"
 #include "server/meta/volume/volume_i.h"
 
 #define STATUS_LIMIT 1024u
@@ -159,6 +160,10 @@ static const struct cfs_meta_op records[] = {
 					       .apply = cfs_ms_op_junction },
 	[CFS_LOG_DECIDE -
 		CFS_LOG_FENCE] = { .kind = CFS_OP_KIND_INTERNAL, .apply = cfs_ms_op_decide },
+	[CFS_LOG_COVER - CFS_LOG_FENCE] = { .kind = CFS_OP_KIND_INTERNAL,
+					    .slotless = true,
+					    .footprint = cfs_ms_fp_cover,
+					    .apply = cfs_ms_op_cover },
 	[CFS_LOG_ACCEPT - CFS_LOG_FENCE] = { .kind = CFS_OP_KIND_INTERNAL,
 					     .slotless = true,
 					     .apply = cfs_ms_op_accept },

@@ -26,21 +26,40 @@ int cfs_ms_clone_size(struct cfs_tx *t, uint64_t source, struct cfs_inode *ret_t
 	return rc;
 }
 
+static int user_may_clone(struct cfs_tx *t, uint32_t uid)
+{
+	struct cfs_tree_job job;
+	uint32_t clones = 0;
+	uint64_t unused;
+	int rc = 0;
+
+	for (uint64_t id = 0; !rc && !(rc = cfs_ms_owned_next(t, CFS_OWNED_JOB, uid, &id, &unused));
+	     id++) {
+		rc = cfs_ms_job_get(t, id, &job, NULL);
+		clones += job.state != CFS_JOB_REMOVING;
+	}
+	if (rc < 0 || clones >= CFS_USER_CLONES_MAX)
+		return rc < 0 ? rc : EMLINK;
+	return cfs_ms_owned_below(t, CFS_OWNED_JOB, uid, CFS_USER_JOBS_MAX);
+}
+
 static int may_start(struct cfs_tx *t, const struct cfs_volume_call *call,
 		     const struct cfs_inode *dir, const struct cfs_inode *top,
 		     const struct cfs_totals *total)
 {
-	const int rc = cfs_ms_permit(t, &call->caller, dir, W_OK | X_OK);
+	int rc = cfs_ms_permit(t, &call->caller, dir, W_OK | X_OK);
 
+	if (!rc && !call->caller.admin)
+		rc = user_may_clone(t, call->caller.uid);
 	if (rc || cfs_ms_inode_may_change(dir))
 		return rc ? rc : EPERM;
 	if (cfs_ms_volumes(t)->clones >= CFS_CLONES_MAX)
 		return EMLINK;
-	if (top->view.epoch)
+	if (top->view.epoch && !cfs_ms_level_3(t))
 		return 0;
-	if (total->v[CFS_TOTAL_VOLUMES] > !!(top->flags & CFS_IF_VOLUME))
+	if (top->view.is_stub || total->v[CFS_TOTAL_VOLUMES] > !!(top->flags & CFS_IF_VOLUME))
 		return EXDEV;
-	return cfs_ms_may_snapshot(t, top->volume);
+	return top->view.epoch ? 0 : cfs_ms_may_snapshot(t, top->volume);
 }
 
 int cfs_ms_control_clone(struct cfs_tx *t, const struct cfs_volume_call *call,
@@ -75,6 +94,8 @@ int cfs_ms_control_clone(struct cfs_tx *t, const struct cfs_volume_call *call,
 			call->caller.n_groups * (uint32_t)sizeof(cfs_le32));
 	if (job.own_epoch)
 		rc = cfs_ms_snapshot_take(t, &top, NULL, 0, 0, &job.epoch);
+	if (!rc && !call->caller.admin)
+		rc = cfs_ms_owned_add(t, CFS_OWNED_JOB, call->caller.uid, container.ino);
 	return rc ? rc : cfs_ms_job_put(t, container.ino, &job, &groups);
 }
 

@@ -17,6 +17,8 @@ static int count_inode(struct cfs_tx *t, uint64_t ino)
 
 int cfs_ms_count_begin(struct cfs_tx *t)
 {
+	static const struct cfs_dir_settings of_new_cluster = { CFS_SNAP_POLICY_VOLUME_OWNERS, 0,
+								0 };
 	struct cfs_volumes_state *s = cfs_ms_volumes(t);
 	int rc;
 
@@ -25,6 +27,8 @@ int cfs_ms_count_begin(struct cfs_tx *t)
 	s->phase = t->m->st.inodes > 1 ? CFS_COUNT_ENTRIES : CFS_COUNT_READY;
 	s->volumes = 1;
 	rc = cfs_ms_volume_put(t, CFS_INO_ROOT, &(struct cfs_volume){ 0 });
+	if (!rc && s->phase == CFS_COUNT_READY && cfs_ms_level_3(t))
+		rc = cfs_ms_settings_put(t, CFS_INO_ROOT, &of_new_cluster);
 	return rc ? rc : count_inode(t, CFS_INO_ROOT);
 }
 

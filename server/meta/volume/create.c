@@ -14,6 +14,30 @@ int cfs_ms_volume_begin(struct cfs_tx *t, const struct cfs_volume *outer, struct
 	return cfs_ms_volume_put(t, root->ino, &volume);
 }
 
+int cfs_ms_user_may_add_volume(struct cfs_tx *t, uint32_t uid)
+{
+	const int rc = uid ? cfs_ms_owned_below(t, CFS_OWNED_VOLUME, uid, CFS_USER_VOLUMES_MAX) : 0;
+
+	return rc == EMLINK ? EDQUOT : rc;
+}
+
+int cfs_ms_volume_made(struct cfs_tx *t, const struct cfs_inode *root,
+		       const struct cfs_dir_settings *parent)
+{
+	const int rc = root->uid ? cfs_ms_owned_add(t, CFS_OWNED_VOLUME, root->uid, root->ino) : 0;
+
+	return rc ? rc : cfs_ms_limit_new_volume(t, root->ino, parent);
+}
+
+/* A plain directory will do, unless it would evade the default quota. */
+static int without_volume(struct cfs_tx *t, const struct cfs_inode *dir)
+{
+	struct cfs_dir_settings settings;
+	const int rc = cfs_ms_settings_get(t, dir->ino, &settings);
+
+	return !rc && (settings.default_bytes || settings.default_inodes) ? EDQUOT : rc;
+}
+
 int cfs_ms_classify_subdir(struct cfs_tx *t, const struct cfs_inode *dir, struct cfs_inode *in)
 {
 	uint64_t job;
@@ -32,6 +56,9 @@ int cfs_ms_classify_subdir(struct cfs_tx *t, const struct cfs_inode *dir, struct
 	rc = cfs_ms_container_of(t, dir->ino, &job);
 	if (rc != ENOENT) /* a volume could stall the removal of that tree */
 		return rc;
+	rc = t->makes_volume ? 0 : cfs_ms_user_may_add_volume(t, in->uid);
+	if (rc)
+		return rc < 0 ? rc : without_volume(t, dir);
 	in->flags |= CFS_IF_VOLUME;
 	return cfs_ms_volumes(t)->volumes < CFS_VOLUMES_MAX ? 0 : EMLINK;
 }

@@ -205,8 +205,59 @@ static void chown_demand(struct cfs_tx *t, const uint8_t *body, uint32_t len,
 	    cfs_ms_inode_get(t, cfs_le64_to_cpu(req.ino), &in) ||
 	    !cfs_ms_chown_is_limited(t, &req, &in, &ret->account))
 		return;
-	ret->bytes = in.alloc;
+	ret->bytes = cfs_ms_charged_bytes(&in);
 	ret->inodes = 1;
+}
+
+/* @in has been changed, but still has its old charge. */
+static void metadata_demand(const struct cfs_tx *t, const struct cfs_inode *in,
+			    struct cfs_demand *ret)
+{
+	const uint32_t blocks = cfs_ms_meta_blocks(t, in);
+
+	ret->account = (struct cfs_account){ in->home, in->volume, in->uid, in->gid };
+	if (blocks > in->meta_blocks)
+		ret->bytes = (uint64_t)(blocks - in->meta_blocks) * CFS_ALLOC_BLOCK;
+}
+
+static void link_demand(struct cfs_tx *t, const uint8_t *body, uint32_t len, struct cfs_demand *ret)
+{
+	struct cfs_link_req req;
+	struct cfs_inode in;
+	const char *name;
+
+	if (cfs_ms_req_link(body, len, &req, &name) ||
+	    cfs_ms_inode_get(t, cfs_le64_to_cpu(req.ino), &in))
+		return;
+	in.nlink++;
+	metadata_demand(t, &in, ret);
+}
+
+static void xattr_demand(struct cfs_tx *t, const uint8_t *body, uint32_t len,
+			 struct cfs_demand *ret)
+{
+	struct cfs_setxattr_req req;
+	const uint8_t *value;
+	struct cfs_inode in;
+	const char *name;
+	struct cfs_key k;
+	uint32_t name_len;
+	MDB_val old;
+	bool exists;
+
+	if (cfs_ms_req_setxattr(body, len, &req, &name, &value) ||
+	    cfs_le32_to_cpu(req.flags) & CFS_XATTR_REMOVE ||
+	    cfs_ms_inode_get(t, cfs_le64_to_cpu(req.ino), &in))
+		return;
+	name_len = cfs_le32_to_cpu(req.name_len);
+	if (cfs_ms_xattr_name_check(name, name_len))
+		return;
+	cfs_key_xattr(&k, in.ino, name, name_len);
+	exists = !cfs_ms_db_get(t, &k, &old);
+	cfs_ms_xattr_resized(t, &in, exists ? old.mv_size : 0, cfs_le32_to_cpu(req.value_len));
+	in.n_xattrs += !exists;
+	in.xattr_list_len += exists ? 0 : name_len + 1;
+	metadata_demand(t, &in, ret);
 }
 
 static void control_demand(struct cfs_tx *t, const uint8_t *body, uint32_t len,
@@ -236,7 +287,7 @@ static void control_demand(struct cfs_tx *t, const uint8_t *body, uint32_t len,
 		   !cfs_ms_inode_get_any(t, entry.ino, &in)) {
 		ret->account.uid = in.uid;
 		ret->account.gid = in.gid;
-		ret->bytes = in.alloc;
+		ret->bytes = cfs_ms_charged_bytes(&in);
 		ret->inodes = 1;
 	}
 }
@@ -249,6 +300,7 @@ bool cfs_meta_demand(struct cfs_meta *m, uint16_t opcode, const void *body, uint
 		[CFS_OP_SETATTR] = chown_demand,       [CFS_OP_MKNODE] = mknode_demand,
 		[CFS_OP_RENAME] = whiteout_demand,     [CFS_OP_COPY] = copy_demand,
 		[CFS_OP_FALLOCATE] = fallocate_demand, [CFS_OP_CONTROL] = control_demand,
+		[CFS_OP_LINK] = link_demand,	       [CFS_OP_SETXATTR] = xattr_demand,
 	};
 	struct cfs_tx *t;
 

@@ -112,6 +112,14 @@ static int may_remove_entry(struct cfs_tx *t, const struct cfs_meta_caller *call
 	return 0;
 }
 
+/* Beyond the user's share of the jobs, the command removes the files one by one. */
+static int user_may_remove(struct cfs_tx *t, uint32_t uid)
+{
+	const int rc = cfs_ms_owned_below(t, CFS_OWNED_JOB, uid, CFS_USER_JOBS_MAX);
+
+	return rc == EMLINK ? EACCES : rc;
+}
+
 /* @total includes the top. */
 static int may_remove_tree(struct cfs_tx *t, const struct cfs_meta_caller *caller,
 			   const struct cfs_inode *top, const struct cfs_totals *total)
@@ -130,7 +138,7 @@ static int may_remove_tree(struct cfs_tx *t, const struct cfs_meta_caller *calle
 	if (!caller->privileged &&
 	    v[CFS_TOTAL_OWNERS] != v[CFS_TOTAL_DIRS] * cfs_ms_owner_hash(t, caller->uid, S_IRWXU))
 		return EACCES;
-	return 0;
+	return caller->admin ? 0 : user_may_remove(t, caller->uid);
 }
 
 int cfs_ms_tree_totals(struct cfs_tx *t, const struct cfs_inode *top, struct cfs_totals *ret)
@@ -205,6 +213,8 @@ int cfs_ms_control_remove(struct cfs_tx *t, const struct cfs_volume_call *call,
 		.inodes = cfs_cpu_to_le64(total.v[CFS_TOTAL_FILES] + total.v[CFS_TOTAL_DIRS]),
 	};
 	rc = cfs_ms_job_put(t, container.ino, &job, NULL);
+	if (!rc && !call->caller.admin)
+		rc = cfs_ms_owned_add(t, CFS_OWNED_JOB, call->caller.uid, container.ino);
 	return rc ? rc :
 		    cfs_ms_move_entry(t, dir, d.cookie, &top, &container, call->name,
 				      call->name_len);

@@ -2,6 +2,10 @@
 /* limits.c - sets and finds quotas. The leader enforces them at admission (shard_quota.c). */
 #include "server/meta/volume/volume_i.h"
 
+/* A limit on bytes alone also bounds the metadata of empty files. */
+#define BYTES_PER_INODE 2048u
+#define IMPLIED_INODES_MIN 16384u
+
 static bool has_limit(const struct cfs_usage *usage)
 {
 	return usage->limit_bytes || usage->limit_inodes;
@@ -23,9 +27,15 @@ struct cfs_limit cfs_ms_dir_limit(uint64_t dir, const struct cfs_dirsum *sum)
 	};
 }
 
-static void collect(const struct cfs_limit *limit, struct cfs_limit *ret, unsigned max, unsigned *n)
+static void collect(const struct cfs_tx *t, struct cfs_limit *limit, struct cfs_limit *ret,
+		    unsigned max, unsigned *n)
 {
-	if (has_limit(&limit->usage) && (*n)++ < max)
+	struct cfs_usage *usage = &limit->usage;
+
+	if (usage->limit_bytes && !usage->limit_inodes && cfs_ms_level_3(t))
+		usage->limit_inodes =
+			cfs_max(usage->limit_bytes / BYTES_PER_INODE, (uint64_t)IMPLIED_INODES_MIN);
+	if (has_limit(usage) && (*n)++ < max)
 		ret[*n - 1] = *limit;
 }
 
@@ -45,7 +55,7 @@ int cfs_ms_limits(struct cfs_tx *t, const struct cfs_account *account, struct cf
 
 		rc = left ? cfs_ms_optional(cfs_ms_dirsum_get(t, dir, &sum, NULL)) : -EUCLEAN;
 		limit = cfs_ms_dir_limit(dir, &sum);
-		collect(&limit, ret, max, ret_n);
+		collect(t, &limit, ret, max, ret_n);
 	}
 	for (enum cfs_limit_kind kind = CFS_LIMIT_USER; !rc && kind <= CFS_LIMIT_GROUP; kind++) {
 		limit = (struct cfs_limit){ .kind = kind,
@@ -58,7 +68,7 @@ int cfs_ms_limits(struct cfs_tx *t, const struct cfs_account *account, struct cf
 			rc = cfs_ms_optional(cfs_ms_dirsum_get(t, limit.volume, &sum, NULL));
 			limit.changing = sum.total.v[CFS_TOTAL_DETACHED_INODES];
 		}
-		collect(&limit, ret, max, ret_n);
+		collect(t, &limit, ret, max, ret_n);
 	}
 	return rc;
 }
@@ -127,6 +137,14 @@ static int limit_dir(struct cfs_tx *t, const struct cfs_volume_call *call, uint6
 	if (!rc && more > 0)
 		rc = cfs_ms_anchor_note_limit(t, dir);
 	return rc ? rc : cfs_ms_dirsum_put(t, dir, &sum, &name);
+}
+
+int cfs_ms_limit_new_volume(struct cfs_tx *t, uint64_t root, const struct cfs_dir_settings *parent)
+{
+	const struct cfs_volume_call call = { .bytes = parent->default_bytes,
+					      .inodes = parent->default_inodes };
+
+	return limit_dir(t, &call, root);
 }
 
 static int limit_owner(struct cfs_tx *t, const struct cfs_volume_call *call, uint64_t root,

@@ -8,6 +8,8 @@
  */
 #include "server/meta/volume/volume_i.h"
 
+#define RECORD_BYTES 48u /* what an OLD record and its CHANGED key take besides the key and value */
+
 void cfs_ms_changed_key(struct cfs_key *ret, const struct cfs_key *k, uint64_t epoch)
 {
 	cfs_key_u64(ret, CFS_KEY_CHANGED, epoch);
@@ -24,6 +26,16 @@ int cfs_ms_old_extent(const struct cfs_key *k, const MDB_val *old, struct cfs_ex
 	rc = cfs_ms_ext_decode(&(MDB_val){ copy.len, copy.b },
 			       &(MDB_val){ old->mv_size - 1, (uint8_t *)old->mv_data + 1 }, ret);
 	return !rc && ret->flags & CFS_EXT_UNWRITTEN ? ENOENT : rc;
+}
+
+/* Inline bytes count as data. */
+static int count_metadata(struct cfs_tx *t, const struct cfs_key *k, uint64_t epoch,
+			  const MDB_val *old, int delta)
+{
+	const size_t bytes =
+		RECORD_BYTES + 2 * (size_t)k->len + (k->b[0] == CFS_KEY_INLINE ? 0 : old->mv_size);
+
+	return cfs_ms_owned_charge(t, epoch, delta * (int64_t)bytes);
 }
 
 /* Accounts for the data of a record that is added or removed. */
@@ -48,6 +60,8 @@ static int add_record(struct cfs_tx *t, const struct cfs_key *k, uint64_t epoch,
 	struct cfs_key key;
 	int rc = count_data(t, k, epoch, old, 1);
 
+	if (!rc)
+		rc = count_metadata(t, k, epoch, old, 1);
 	cfs_ms_old_key(&key, k, epoch);
 	if (!rc)
 		rc = cfs_ms_db_put(t, &key, old->mv_data, old->mv_size);
@@ -121,7 +135,10 @@ static int preserve(struct cfs_tx *t, uint64_t root, const struct cfs_key *k, bo
 		return rc;
 	/* It was absent and is absent again, so temporary files leave nothing behind. */
 	rc = find_record(t, k, volume.newest + 1, &epoch, &old);
-	return rc == ENOENT ? delete_record(t, k, volume.newest) : rc;
+	if (rc != ENOENT)
+		return rc;
+	rc = count_metadata(t, k, volume.newest, &(MDB_val){ 1, NULL }, -1);
+	return rc ? rc : delete_record(t, k, volume.newest);
 }
 
 int cfs_ms_preserve(struct cfs_tx *t, uint64_t volume, const struct cfs_key *k)

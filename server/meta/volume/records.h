@@ -14,15 +14,20 @@
  * VOLUME_SNAP  volume, epoch            nothing. Volume 0 has those that are being deleted
  * DIR_SNAP     directory, epoch         slot, name: the entries of `.snap`
  * VIEW         slot                     epoch
+ * VIEW         slot, volume             epoch, if volumes share the slot. Since version 11
  * OLD          key, 0 (8 bits), epoch   one byte, 1 if the key existed in that snapshot; then its value
  * CHANGED      epoch, key               nothing: OLD the other way round
  * SNAP_REF     owner, seq, epoch        cfs_snap_ref: OLD extents of an object. With epoch 0, `count` is
  *                                       the epoch that holds the object, if only snapshots refer to it
- * SCHEDULE     directory, seconds       cfs_schedule
+ * SCHEDULE     directory, seconds       cfs_schedule; before version 11 only its first two words
  * TRASH        volume, id               cfs_trash_entry, its name
  * JOB          container                cfs_tree_job; the caller's groups as le32, or the name that failed
  * JOB_DIR      job, directory           cfs_job_dir: still to be scanned. Job 0 is the conversion
  * JOB_LINK     job, source inode        the inode of its clone
+ *
+ * Since version 11, besides those of cover.h:
+ * OWNED        kind (8), uid, id        bytes of saved metadata for a snapshot, else 0. It may be stale
+ * SETTINGS     directory                cfs_dir_settings; absent if all zero
  */
 #ifndef CFS_SERVER_META_VOLUME_RECORDS_H
 #define CFS_SERVER_META_VOLUME_RECORDS_H
@@ -107,7 +112,27 @@ struct cfs_snap_ref {
 };
 
 struct cfs_schedule {
-	uint64_t keep, last_ns;
+	uint64_t keep, last_ns; /* the time is a label, once the rule has `due_ns` */
+	uint64_t author; /* enum cfs_schedule_author */
+	uint64_t uid; /* of a user */
+	uint64_t ran_ns, due_ns; /* in elapsed time */
+	uint64_t expiry_ns; /* the surplus snapshots are kept until then */
+};
+#define CFS_SCHEDULE_LEVEL_2_BYTES (2 * sizeof(uint64_t))
+
+enum cfs_schedule_author { CFS_AUTHOR_UNKNOWN, CFS_AUTHOR_USER, CFS_AUTHOR_ADMIN };
+
+/* What a user has of a shared table. The id is an epoch, a directory, a container or a root. */
+enum cfs_owned_kind {
+	CFS_OWNED_SNAPSHOT,
+	CFS_OWNED_SCHEDULED_DIR,
+	CFS_OWNED_JOB,
+	CFS_OWNED_VOLUME
+};
+
+struct cfs_dir_settings {
+	uint64_t policy; /* enum cfs_snap_policy */
+	uint64_t default_bytes, default_inodes;
 };
 
 struct cfs_trash_entry {

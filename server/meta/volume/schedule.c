@@ -1,5 +1,10 @@
 // SPDX-License-Identifier: MIT
-/* schedule.c - the rules by which the leader takes and expires snapshots. */
+/*
+ * schedule.c - the rules by which the leader takes and expires snapshots.
+ *
+ * From format level 3 on they run on elapsed time. The wall clock only stretches or shortens an
+ * interval by a tenth, which aligns the snapshots with its multiples, and never hastens an expiry.
+ */
 #include "server/meta/volume/volume_i.h"
 
 #include <inttypes.h>
@@ -7,6 +12,7 @@
 #include <time.h>
 
 #define SECONDS_MAX (3660ull * 86400)
+#define ALIGN_DIVISOR 10u
 
 /* The name depends only on the rule, so that the footprint and the record agree on it. */
 static uint32_t make_name(char name[CFS_NAME_MAX], uint64_t seconds, uint64_t due_s)
@@ -29,56 +35,135 @@ static uint32_t make_name(char name[CFS_NAME_MAX], uint64_t seconds, uint64_t du
 				  tm.tm_min, tm.tm_sec);
 }
 
-static int decode(struct cfs_tx *t, const uint8_t *body, uint32_t len, struct cfs_key *ret_k,
-		  struct cfs_schedule *ret_rule, struct cfs_entry_name *ret_name)
+int cfs_ms_schedule_decode(const MDB_val *v, struct cfs_schedule *ret)
+{
+	*ret = (struct cfs_schedule){ 0 };
+	return cfs_ms_words_decode(
+		v, ret, v->mv_size < sizeof(*ret) ? CFS_SCHEDULE_LEVEL_2_BYTES : sizeof(*ret),
+		NULL);
+}
+
+static int rule_get(struct cfs_tx *t, struct cfs_schedule_state *s)
+{
+	struct cfs_key k;
+	MDB_val v;
+	int rc;
+
+	cfs_key_u64x2(&k, CFS_KEY_SCHEDULE, s->dir, s->seconds);
+	rc = cfs_ms_db_get(t, &k, &v);
+	s->rule = (struct cfs_schedule){ 0 };
+	return rc ? rc : cfs_ms_schedule_decode(&v, &s->rule);
+}
+
+static int rule_put(struct cfs_tx *t, const struct cfs_schedule_state *s)
+{
+	return cfs_ms_put_pair(t, CFS_KEY_SCHEDULE, s->dir, s->seconds, &s->rule,
+			       cfs_ms_level_3(t) ? sizeof(s->rule) : CFS_SCHEDULE_LEVEL_2_BYTES,
+			       NULL);
+}
+
+/* A rule from before format level 3 belongs to the directory's owner. */
+static struct cfs_taker taker_of(struct cfs_tx *t, const struct cfs_schedule_state *s)
+{
+	struct cfs_taker taker = { .admin = s->rule.author == CFS_AUTHOR_ADMIN,
+				   .managed = true,
+				   .uid = (uint32_t)s->rule.uid };
+	struct cfs_inode dir;
+
+	if (s->rule.author == CFS_AUTHOR_UNKNOWN && !cfs_ms_inode_get(t, s->dir, &dir)) {
+		taker.uid = dir.uid;
+		taker.admin = !dir.uid;
+	}
+	return taker;
+}
+
+/* ---- taking ---- */
+
+static int decode(struct cfs_tx *t, const uint8_t *body, uint32_t len,
+		  struct cfs_schedule_state *ret, struct cfs_entry_name *ret_name)
 {
 	struct cfs_scheduled req;
 	int rc = cfs_ms_req_fixed(body, len, &req, sizeof(req));
 
 	if (rc)
 		return rc;
-	cfs_key_u64x2(ret_k, CFS_KEY_SCHEDULE, cfs_le64_to_cpu(req.dir),
-		      cfs_le64_to_cpu(req.seconds));
-	rc = cfs_ms_words_at(t, ret_k, ret_rule, sizeof(*ret_rule), NULL);
-	if (!rc)
-		ret_name->len = make_name(ret_name->bytes, cfs_le64_to_cpu(req.seconds),
-					  (uint32_t)cfs_le64_to_cpu(req.due_s));
-	return rc;
+	ret->dir = cfs_le64_to_cpu(req.dir);
+	ret->seconds = cfs_le64_to_cpu(req.seconds);
+	rc = rule_get(t, ret);
+	if (rc)
+		return rc;
+	ret_name->len =
+		make_name(ret_name->bytes, ret->seconds, (uint32_t)cfs_le64_to_cpu(req.due_s));
+	return cfs_ms_level_3(t) ? cfs_ms_snapdir_free_name(t, ret->dir, ret_name) : 0;
 }
 
+static int find_obstacle(struct cfs_tx *t, const struct cfs_schedule_state *s,
+			 struct cfs_inode *ret_dir)
+{
+	const struct cfs_taker taker = taker_of(t, s);
+
+	return cfs_ms_snapdir_may_take(t, s->dir, &taker, ret_dir);
+}
+
+/* A rule that is bound to fail pauses no writer. */
 int cfs_ms_fp_scheduled(struct cfs_tx *t, const uint8_t *body, uint32_t len,
 			struct cfs_footprint *fp)
 {
-	struct cfs_schedule rule;
-	struct cfs_key k;
-	const int rc = decode(t, body, len, &k, &rule, &fp->name);
+	struct cfs_schedule_state s;
+	struct cfs_inode dir;
+	int rc = decode(t, body, len, &s, &fp->name);
 
-	return rc ? rc :
-		    cfs_ms_snapdir_footprint(t, cfs_key_get_u64(k.b, 1), fp->name.bytes,
-					     fp->name.len, true, fp);
+	if (!rc)
+		rc = find_obstacle(t, &s, &dir);
+	return rc ? rc : cfs_ms_snapdir_footprint(t, s.dir, fp->name.bytes, fp->name.len, true, fp);
+}
+
+static void plan_next(const struct cfs_tx *t, struct cfs_schedule_state *s)
+{
+	const uint64_t interval = s->seconds * CFS_NSEC_PER_SEC, leeway = interval / ALIGN_DIVISOR;
+	const uint64_t now = cfs_ms_elapsed_ns(t);
+	struct cfs_schedule *rule = &s->rule;
+	uint64_t wait = interval - cfs_ts_ns(t->now) % interval;
+
+	if (rule->last_ns) {
+		wait += wait < interval / 2 ? interval : 0;
+		wait = cfs_min(cfs_max(wait, interval - leeway), interval + leeway);
+	}
+	rule->last_ns = cfs_ts_ns(t->now);
+	rule->expiry_ns = rule->ran_ns ? rule->ran_ns + interval : now;
+	rule->ran_ns = now;
+	rule->due_ns = now + wait;
 }
 
 int cfs_ms_op_scheduled(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 {
+	struct cfs_schedule_state s;
 	struct cfs_entry_name name;
-	struct cfs_schedule rule;
+	struct cfs_taker taker;
 	struct cfs_inode dir;
-	struct cfs_key k;
-	uint64_t epoch;
-	int rc = decode(t, body, len, &k, &rule, &name);
+	uint64_t epoch, slot;
+	int rc = decode(t, body, len, &s, &name);
 
+	if (rc || cfs_ms_elapsed_ns(t) < s.rule.due_ns)
+		return rc ? rc : EALREADY;
+	taker = taker_of(t, &s);
+	rc = cfs_ms_snapdir_find(t, s.dir, name.bytes, name.len, &epoch, &slot);
+	if (rc == ENOENT) {
+		rc = find_obstacle(t, &s, &dir);
+		if (!rc)
+			rc = cfs_ms_snapdir_take(t, &dir, name.bytes, name.len, s.seconds, &taker,
+						 &epoch);
+		if (!rc && cfs_ms_covers(t, &dir))
+			rc = cfs_ms_cover_begin(t, epoch);
+	}
 	if (rc)
 		return rc;
-	rc = cfs_ms_snapdir_may_add(t, cfs_key_get_u64(k.b, 1), name.bytes, name.len, &dir);
-	if (!rc)
-		rc = cfs_ms_snapdir_add(t, &dir, name.bytes, name.len,
-					cfs_key_get_u64(k.b, CFS_KEY_ID_LEN), &epoch);
-	if (rc && rc != EEXIST)
-		return rc;
 	cfs_ms_note_change(t);
-	rule.last_ns = cfs_ts_ns(t->now);
-	return cfs_ms_words_put(t, &k, &rule, sizeof(rule), NULL);
+	plan_next(t, &s);
+	return rule_put(t, &s);
 }
+
+/* ---- setting ---- */
 
 static int count_rules(struct cfs_tx *t, uint64_t dir, uint32_t *ret_count)
 {
@@ -92,13 +177,44 @@ static int count_rules(struct cfs_tx *t, uint64_t dir, uint32_t *ret_count)
 	return cfs_ms_optional(rc);
 }
 
+static int may_add_rule(struct cfs_tx *t, uint64_t dir, const struct cfs_taker *taker)
+{
+	uint32_t rules;
+	const int rc = count_rules(t, dir, &rules);
+
+	if (rc || rules >= CFS_DIR_SCHEDULES_MAX ||
+	    cfs_ms_volumes(t)->schedules >= cfs_schedules_max(t->m->st.level))
+		return rc ? rc : EMLINK;
+	if (taker->admin || rules)
+		return 0;
+	return cfs_ms_owned_below(t, CFS_OWNED_SCHEDULED_DIR, taker->uid,
+				  CFS_USER_SCHEDULED_DIRS_MAX);
+}
+
+static int set_rule(struct cfs_tx *t, const struct cfs_inode *dir, const struct cfs_taker *taker,
+		    struct cfs_schedule_state *s, bool is_new)
+{
+	int rc = cfs_ms_taker_allowed(t, dir, taker);
+
+	if (!rc && is_new)
+		rc = may_add_rule(t, dir->ino, taker);
+	if (rc)
+		return rc;
+	cfs_ms_volumes(t)->schedules += is_new;
+	s->rule.author = taker->admin ? CFS_AUTHOR_ADMIN : CFS_AUTHOR_USER;
+	s->rule.uid = taker->admin ? 0 : taker->uid;
+	s->rule.expiry_ns = cfs_ms_elapsed_ns(t);
+	rc = rule_put(t, s);
+	if (rc || taker->admin)
+		return rc;
+	return cfs_ms_owned_add(t, CFS_OWNED_SCHEDULED_DIR, taker->uid, dir->ino);
+}
+
 int cfs_ms_control_schedule(struct cfs_tx *t, const struct cfs_volume_call *call,
 			    struct cfs_inode *dir, struct cfs_control_rep *rep)
 {
-	struct cfs_volumes_state *s = cfs_ms_volumes(t);
-	struct cfs_schedule rule;
-	uint32_t rules;
-	struct cfs_key k;
+	const struct cfs_taker taker = { .admin = call->caller.admin, .uid = call->caller.uid };
+	struct cfs_schedule_state s = { .dir = dir->ino, .seconds = call->seconds };
 	int rc;
 
 	(void)rep;
@@ -106,20 +222,16 @@ int cfs_ms_control_schedule(struct cfs_tx *t, const struct cfs_volume_call *call
 		return EPERM;
 	if (!call->seconds || call->seconds > SECONDS_MAX || call->count >= CFS_DIR_SNAPSHOTS_MAX)
 		return EINVAL;
-	cfs_key_u64x2(&k, CFS_KEY_SCHEDULE, dir->ino, call->seconds);
-	rc = cfs_ms_words_at(t, &k, &rule, sizeof(rule), NULL);
-	if (!rc && !call->count) {
-		s->schedules--;
-		return cfs_ms_db_del(t, &k);
-	}
-	if (rc == ENOENT && call->count) {
-		rc = count_rules(t, dir->ino, &rules);
-		if (!rc && (rules >= CFS_DIR_SCHEDULES_MAX || s->schedules >= CFS_SCHEDULES_MAX))
-			return EMLINK;
-		s->schedules++;
-	}
-	rule.keep = call->count;
-	return rc ? rc : cfs_ms_words_put(t, &k, &rule, sizeof(rule), NULL);
+	rc = rule_get(t, &s);
+	if (rc < 0 || (rc && !call->count))
+		return rc;
+	if (s.rule.author == CFS_AUTHOR_ADMIN && !taker.admin)
+		return EPERM;
+	s.rule.keep = call->count;
+	if (call->count)
+		return set_rule(t, dir, &taker, &s, rc == ENOENT);
+	cfs_ms_volumes(t)->schedules--;
+	return cfs_ms_del_pair(t, CFS_KEY_SCHEDULE, s.dir, s.seconds);
 }
 
 int cfs_ms_schedules_drop(struct cfs_tx *t, uint64_t dir)
@@ -137,25 +249,7 @@ int cfs_ms_schedules_drop(struct cfs_tx *t, uint64_t dir)
 	return cfs_ms_optional(rc);
 }
 
-static void find_expired(struct cfs_tx *t, struct cfs_schedule_state *s)
-{
-	struct cfs_snapshot snap;
-	struct cfs_tail name;
-	uint64_t count = 0;
-	MDB_val v;
-
-	for (uint64_t epoch = 0;
-	     count <= s->rule.keep && !cfs_ms_next_pair(t, CFS_KEY_DIR_SNAP, s->dir, &epoch, &v);
-	     epoch++) {
-		if (cfs_ms_snapshot_get(t, epoch, &snap, &name) || snap.seconds != s->seconds ||
-		    name.len > CFS_NAME_MAX || count++)
-			continue;
-		s->expired.len = name.len;
-		memcpy(s->expired.bytes, name.bytes, name.len);
-	}
-	if (count <= s->rule.keep)
-		s->expired.len = 0;
-}
+/* ---- for the leader ---- */
 
 bool cfs_meta_next_schedule(struct cfs_meta *m, struct cfs_schedule_state *s)
 {
@@ -165,10 +259,91 @@ bool cfs_meta_next_schedule(struct cfs_meta *m, struct cfs_schedule_state *s)
 
 	cfs_key_u64x2(&k, CFS_KEY_SCHEDULE, s->dir, s->seconds);
 	if (cfs_ms_state_rd(m, &t) || cfs_ms_db_seek(t, &k, 1, &key, &v) || key.mv_size != k.len ||
-	    cfs_ms_words_decode(&v, &s->rule, sizeof(s->rule), NULL))
+	    cfs_ms_schedule_decode(&v, &s->rule))
 		return false;
 	s->dir = cfs_key_get_u64(key.mv_data, 1);
 	s->seconds = cfs_key_get_u64(key.mv_data, CFS_KEY_ID_LEN);
-	find_expired(t, s);
 	return s->seconds;
+}
+
+/*
+ * A rule without elapsed times runs once in each interval of the wall clock. If its last run seems
+ * to be in the future, the snapshot's name tells whether this interval has one.
+ */
+bool cfs_meta_schedule_due(struct cfs_meta *m, const struct cfs_schedule_state *s, uint64_t wall_ns,
+			   uint64_t elapsed_ns, uint64_t *ret_due_s, uint64_t *ret_late_ns)
+{
+	const uint64_t interval = s->seconds * CFS_NSEC_PER_SEC, now = wall_ns / interval;
+	const uint64_t last = s->rule.last_ns / interval;
+	char name[CFS_NAME_MAX];
+	uint64_t epoch, slot;
+	struct cfs_tx *t;
+
+	*ret_due_s = wall_ns / CFS_NSEC_PER_SEC;
+	if (s->rule.due_ns || (!s->rule.last_ns && s->rule.expiry_ns)) {
+		const uint64_t due_ns = s->rule.due_ns ? s->rule.due_ns : s->rule.expiry_ns;
+
+		*ret_late_ns = elapsed_ns - due_ns;
+		return elapsed_ns >= due_ns;
+	}
+	*ret_late_ns = s->rule.last_ns && last < now ? wall_ns - (last + 1) * interval : 0;
+	if (last <= now)
+		return !s->rule.last_ns || last < now;
+	*ret_due_s = now * s->seconds;
+	return !cfs_ms_state_rd(m, &t) &&
+	       cfs_ms_snapdir_find(t, s->dir, name, make_name(name, s->seconds, *ret_due_s), &epoch,
+				   &slot) == ENOENT;
+}
+
+int cfs_meta_schedule_obstacle(struct cfs_meta *m, const struct cfs_schedule_state *s)
+{
+	struct cfs_inode dir;
+	struct cfs_tx *t;
+	int rc = cfs_ms_state_rd(m, &t);
+
+	if (!rc)
+		rc = find_obstacle(t, s, &dir);
+	return !rc && dir.flags & CFS_IF_AUTO_VOLUMES && !cfs_ms_level_3(t) ? EOPNOTSUPP : rc;
+}
+
+bool cfs_meta_schedule_is_protected(struct cfs_meta *m, const struct cfs_schedule_state *s)
+{
+	struct cfs_tx *t;
+
+	return !cfs_ms_state_rd(m, &t) && taker_of(t, s).admin;
+}
+
+/* A user's rule leaves an administrator's snapshots alone, and any rule those of a cover. */
+static bool belongs_to(const struct cfs_snapshot *snap, const struct cfs_schedule_state *s,
+		       bool admin)
+{
+	return snap->seconds == s->seconds && !(snap->uid & CFS_SNAP_COVERED) &&
+	       (admin || !(snap->uid & CFS_SNAP_PROTECTED));
+}
+
+bool cfs_meta_schedule_surplus(struct cfs_meta *m, const struct cfs_schedule_state *s,
+			       struct cfs_entry_name *ret_name)
+{
+	struct cfs_snapshot snap;
+	struct cfs_dirsum sum;
+	struct cfs_tail name;
+	uint64_t count = 0;
+	struct cfs_tx *t;
+	bool admin;
+	MDB_val v;
+
+	if (cfs_ms_state_rd(m, &t) || cfs_ms_dirsum_get(t, s->dir, &sum, NULL) ||
+	    sum.snapshots <= s->rule.keep)
+		return false;
+	admin = taker_of(t, s).admin;
+	for (uint64_t epoch = 0;
+	     count <= s->rule.keep && !cfs_ms_next_pair(t, CFS_KEY_DIR_SNAP, s->dir, &epoch, &v);
+	     epoch++) {
+		if (cfs_ms_snapshot_get(t, epoch, &snap, &name) || !belongs_to(&snap, s, admin) ||
+		    name.len > CFS_NAME_MAX || count++)
+			continue;
+		ret_name->len = name.len;
+		memcpy(ret_name->bytes, name.bytes, name.len);
+	}
+	return count > s->rule.keep;
 }

@@ -5,6 +5,8 @@
  */
 #include "server/meta/volume/volume_i.h"
 
+#include <stdio.h>
+
 int cfs_ms_snapdir_attr(struct cfs_tx *t, uint64_t dir, struct cfs_attr *ret_attr)
 {
 	struct cfs_dirsum sum;
@@ -151,39 +153,84 @@ static int count_entries(struct cfs_tx *t, struct cfs_inode *dir, int more)
 	return rc ? rc : cfs_ms_inode_put(t, dir);
 }
 
+int cfs_ms_snapdir_may_take(struct cfs_tx *t, uint64_t dir, const struct cfs_taker *taker,
+			    struct cfs_inode *ret_dir)
+{
+	int rc = cfs_ms_level_3(t) ? cfs_ms_totals_settle(t) : 0;
+
+	if (!rc)
+		rc = cfs_ms_live_dir(t, dir, ret_dir);
+	if (!rc)
+		rc = cfs_ms_boundary_error(ret_dir);
+	if (!rc)
+		rc = cfs_ms_may_snapshot(t, ret_dir->volume);
+	return rc ? rc : cfs_ms_taker_may_add(t, ret_dir, taker);
+}
+
+/* Ends, because a directory has a limited number of snapshots. */
+int cfs_ms_snapdir_free_name(struct cfs_tx *t, uint64_t dir, struct cfs_entry_name *name)
+{
+	char suffix[sizeof("~4294967295")];
+	const uint32_t stem = cfs_min(name->len, CFS_NAME_MAX - (uint32_t)sizeof(suffix));
+	uint64_t epoch, slot;
+	int rc;
+
+	for (uint32_t n = 2;
+	     !(rc = cfs_ms_snapdir_find(t, dir, name->bytes, name->len, &epoch, &slot)); n++) {
+		name->len = stem + (uint32_t)snprintf(suffix, sizeof(suffix), "~%u", n);
+		memcpy(name->bytes + stem, suffix, name->len - stem);
+	}
+	return cfs_ms_optional(rc);
+}
+
+int cfs_ms_snapdir_take(struct cfs_tx *t, struct cfs_inode *dir, const char *name, uint32_t len,
+			uint64_t seconds, const struct cfs_taker *taker, uint64_t *ret_epoch)
+{
+	int rc = count_entries(t, dir, 1);
+
+	if (!rc)
+		rc = cfs_ms_snapshot_take(t, dir, name, len, seconds, ret_epoch);
+	return rc ? rc : cfs_ms_snapshot_claim(t, *ret_epoch, taker);
+}
+
+int cfs_ms_snapdir_remove(struct cfs_tx *t, uint64_t dir, uint64_t epoch)
+{
+	struct cfs_inode in;
+	int rc = cfs_ms_required(cfs_ms_inode_get(t, dir, &in));
+
+	if (!rc)
+		rc = cfs_ms_snapshot_delete(t, epoch);
+	return rc ? rc : count_entries(t, &in, -1);
+}
+
+static int may_mkdir(struct cfs_tx *t, uint64_t ino, const char *name, uint32_t len,
+		     const struct cfs_taker *taker, struct cfs_inode *ret_dir)
+{
+	uint64_t epoch, slot;
+	const int rc = cfs_ms_snapdir_find(t, ino, name, len, &epoch, &slot);
+
+	return rc == ENOENT ? cfs_ms_snapdir_may_take(t, ino, taker, ret_dir) : rc ? rc : EEXIST;
+}
+
+static const struct cfs_taker admin = { .admin = true };
+
 int cfs_ms_snapdir_may_add(struct cfs_tx *t, uint64_t dir, const char *name, uint32_t len,
 			   struct cfs_inode *ret_dir)
 {
-	struct cfs_dirsum sum;
-	uint64_t epoch, slot;
-	int rc = cfs_ms_live_dir(t, dir, ret_dir);
-
-	if (!rc)
-		rc = cfs_ms_boundary_error(ret_dir);
-	if (rc)
-		return rc;
-	rc = cfs_ms_snapdir_find(t, dir, name, len, &epoch, &slot);
-	if (rc != ENOENT)
-		return rc ? rc : EEXIST;
-	rc = cfs_ms_may_snapshot(t, ret_dir->volume);
-	if (!rc)
-		rc = cfs_ms_user_may_snapshot(t, ret_dir->uid);
-	if (!rc)
-		rc = cfs_ms_required(cfs_ms_dirsum_get(t, dir, &sum, NULL));
-	return !rc && sum.snapshots >= CFS_DIR_SNAPSHOTS_MAX ? EMLINK : rc;
+	return may_mkdir(t, dir, name, len, &admin, ret_dir);
 }
 
 int cfs_ms_snapdir_add(struct cfs_tx *t, struct cfs_inode *dir, const char *name, uint32_t len,
 		       uint64_t seconds, uint64_t *ret_epoch)
 {
-	const int rc = count_entries(t, dir, 1);
-
-	return rc ? rc : cfs_ms_snapshot_take(t, dir, name, len, seconds, ret_epoch);
+	return cfs_ms_snapdir_take(t, dir, name, len, seconds, &admin, ret_epoch);
 }
 
 int cfs_ms_snapdir_mkdir(struct cfs_tx *t, const struct cfs_mknode_req *req, const char *name)
 {
 	const uint32_t len = cfs_le32_to_cpu(req->name_len);
+	const uint32_t uid = cfs_le32_to_cpu(req->cred.uid), by = cfs_le32_to_cpu(req->pad);
+	const struct cfs_taker taker = { .admin = by ? by == CFS_SNAP_BY_ROOT : !uid, .uid = uid };
 	struct cfs_make_rep rep = { .entry.valid = 0 };
 	struct cfs_snapshot snap;
 	struct cfs_inode dir;
@@ -191,11 +238,12 @@ int cfs_ms_snapdir_mkdir(struct cfs_tx *t, const struct cfs_mknode_req *req, con
 	int rc = S_ISDIR(cfs_le32_to_cpu(req->mode)) ? 0 : EROFS;
 
 	if (!rc)
-		rc = cfs_ms_snapdir_may_add(t, cfs_ino_live(cfs_le64_to_cpu(req->dir)), name, len,
-					    &dir);
+		rc = may_mkdir(t, cfs_ino_live(cfs_le64_to_cpu(req->dir)), name, len, &taker, &dir);
 	if (rc)
 		return rc;
-	rc = cfs_ms_snapdir_add(t, &dir, name, len, 0, &epoch);
+	rc = cfs_ms_snapdir_take(t, &dir, name, len, 0, &taker, &epoch);
+	if (!rc && cfs_ms_covers(t, &dir))
+		rc = cfs_ms_cover_begin(t, epoch);
 	if (!rc)
 		rc = cfs_ms_snapshot_get(t, epoch, &snap, NULL);
 	if (!rc)
@@ -219,11 +267,12 @@ int cfs_ms_snapdir_rmdir(struct cfs_tx *t, const struct cfs_unlink_req *req, con
 					 &slot);
 	if (rc || !req->rmdir)
 		return rc ? rc : EISDIR;
+	rc = cfs_ms_may_delete_snapshot(t, epoch, (enum cfs_snap_caller)req->pad[0]);
+	if (rc)
+		return rc;
 	rc = cfs_ms_any_attr(t, cfs_ino_in_slot(dir.ino, slot), &rep.attr);
 	if (!rc)
-		rc = cfs_ms_snapshot_delete(t, epoch);
-	if (!rc)
-		rc = count_entries(t, &dir, -1);
+		rc = cfs_ms_snapdir_remove(t, dir.ino, epoch);
 	if (!rc)
 		rc = cfs_ms_snapdir_attr(t, dir.ino, &rep.dirattr);
 	rep.attr.nlink = 0;

@@ -52,54 +52,20 @@ static int update_volume(struct cfs_tx *t, uint64_t root, int more)
 	return cfs_ms_volume_put(t, root, &volume);
 }
 
-/* The slots are taken in turn, so that a number is reused as late as possible. */
-static int take_slot(struct cfs_tx *t, uint64_t epoch, uint64_t *ret_slot)
-{
-	struct cfs_volumes_state *s = cfs_ms_volumes(t);
-	struct cfs_key k;
-	MDB_val v;
-	int rc = 0;
-
-	for (uint32_t left = CFS_SNAPSHOTS_MAX; !rc && left; left--) {
-		*ret_slot = CFS_SLOT_FIRST + s->last_slot;
-		s->last_slot = (s->last_slot + 1) % CFS_SNAPSHOTS_MAX;
-		cfs_key_u64(&k, CFS_KEY_VIEW, *ret_slot);
-		rc = cfs_ms_db_get(t, &k, &v);
-	}
-	return rc == ENOENT ? cfs_ms_words_put(t, &k, &epoch, sizeof(epoch), NULL) :
-	       rc	    ? rc :
-			      -EUCLEAN;
-}
-
 int cfs_ms_may_snapshot(struct cfs_tx *t, uint64_t volume)
 {
 	struct cfs_view shown;
 	int rc = cfs_ms_volumes_ready(t);
 
-	if (rc || cfs_ms_volumes(t)->snapshots >= CFS_SNAPSHOTS_MAX)
-		return rc ? rc : EMLINK;
+	if (!rc)
+		rc = cfs_ms_slots_free(t, &(struct cfs_inode){ .volume = volume }, 1);
+	if (rc)
+		return rc;
 	/* The scan that builds the object table would miss saved extents. */
 	if (t->m->st.objects.phase != CFS_OBJECTS_READY)
 		return EINPROGRESS;
 	rc = cfs_ms_shown_open(t, volume, &shown); /* a replica is incomplete during a round */
 	return rc == ENOENT ? cfs_ms_outside_conversion(t, volume) : rc ? rc : EAGAIN;
-}
-
-int cfs_ms_user_may_snapshot(struct cfs_tx *t, uint32_t uid)
-{
-	struct cfs_snapshot snap;
-	uint32_t count = 0;
-	MDB_val v;
-	int rc = 0;
-
-	if (!uid || cfs_ms_volumes(t)->snapshots < CFS_USER_SNAPSHOTS_MAX)
-		return 0;
-	for (uint64_t epoch = 0; !rc && !(rc = cfs_ms_next_id(t, CFS_KEY_SNAP, &epoch, &v));
-	     epoch++) {
-		rc = cfs_ms_words_decode(&v, &snap, sizeof(snap), NULL);
-		count += !rc && (uint32_t)snap.uid == uid;
-	}
-	return rc < 0 ? rc : count >= CFS_USER_SNAPSHOTS_MAX ? EMLINK : 0;
 }
 
 int cfs_ms_snapshot_take(struct cfs_tx *t, const struct cfs_inode *top, const char *name,
@@ -121,7 +87,7 @@ int cfs_ms_snapshot_take(struct cfs_tx *t, const struct cfs_inode *top, const ch
 	if (!rc)
 		rc = cfs_ms_optional(cfs_ms_dirsum_get(t, top->ino, &sum, NULL));
 	if (!rc)
-		rc = take_slot(t, epoch, &snap.slot);
+		rc = cfs_ms_slot_take(t, epoch, &snap);
 	if (rc)
 		return rc;
 	if (t->n_holders && t->version >= CFS_LOG_VERSION_LEVEL_3)
@@ -156,6 +122,8 @@ int cfs_ms_snapshot_delete(struct cfs_tx *t, uint64_t epoch)
 		rc = cfs_ms_del_pair(t, CFS_KEY_VOLUME_SNAP, snap.volume, epoch);
 	if (!rc)
 		rc = cfs_ms_put_pair(t, CFS_KEY_VOLUME_SNAP, DELETED, epoch, NULL, 0, NULL);
+	if (!rc && snap.uid & CFS_SNAP_COVERS)
+		rc = cfs_ms_cover_drop(t, epoch, &snap);
 	return rc ? rc : update_volume(t, snap.volume, 0);
 }
 
@@ -183,7 +151,7 @@ int cfs_ms_snapshot_forget(struct cfs_tx *t, uint64_t epoch)
 	s->deleting--;
 	rc = cfs_ms_del_id(t, CFS_KEY_SNAP, epoch);
 	if (!rc)
-		rc = cfs_ms_del_id(t, CFS_KEY_VIEW, snap.slot);
+		rc = cfs_ms_slot_free(t, &snap);
 	if (!rc)
 		rc = cfs_ms_del_pair(t, CFS_KEY_VOLUME_SNAP, DELETED, epoch);
 	return rc ? rc : update_volume(t, snap.volume, -1);

@@ -9,6 +9,9 @@
 #include "base/hash.h"
 #include "server/meta/volume/volume_i.h"
 
+#define XATTR_KEY_BYTES 32u
+#define LINK_BYTES 320u /* an entry with the longest name, and its LINK record */
+
 void cfs_totals_add(struct cfs_totals *to, const struct cfs_totals *more, int sign)
 {
 	for (unsigned i = 0; i < CFS_TOTALS; i++)
@@ -28,6 +31,24 @@ uint64_t cfs_ms_owner_hash(const struct cfs_tx *t, uint32_t uid, uint32_t mode)
 	return cfs_hash_u64(t->m->name_seed + ((uint64_t)(mode & S_IRWXU) << 32 | uid));
 }
 
+void cfs_ms_xattr_resized(const struct cfs_tx *t, struct cfs_inode *in, size_t from, size_t to)
+{
+	const size_t rest = in->n_xattrs && in->xattr_bytes > from ? in->xattr_bytes - from : 0;
+
+	if (cfs_ms_level_3(t))
+		in->xattr_bytes = (uint32_t)(rest + to);
+}
+
+/* Rounded down, so that an ACL or a few links cost nothing. */
+uint32_t cfs_ms_meta_blocks(const struct cfs_tx *t, const struct cfs_inode *in)
+{
+	const uint64_t links = S_ISDIR(in->mode) || !in->nlink ? 0 : in->nlink - 1;
+	const uint64_t xattrs = (uint64_t)in->n_xattrs * XATTR_KEY_BYTES + in->xattr_list_len +
+				(in->n_xattrs ? in->xattr_bytes : 0);
+
+	return cfs_ms_level_3(t) ? (uint32_t)((links * LINK_BYTES + xattrs) / CFS_ALLOC_BLOCK) : 0;
+}
+
 struct cfs_totals cfs_ms_charge_of(const struct cfs_tx *t, const struct cfs_inode *in)
 {
 	struct cfs_totals charge = { { 0 } };
@@ -35,7 +56,7 @@ struct cfs_totals cfs_ms_charge_of(const struct cfs_tx *t, const struct cfs_inod
 	charge.v[CFS_TOTAL_JOBS] = !!(in->flags & CFS_IF_CONTAINER);
 	if (!in->volume || in->flags & (CFS_IF_HIDDEN | CFS_IF_CONTAINER))
 		return charge;
-	charge.v[CFS_TOTAL_BYTES] = in->alloc;
+	charge.v[CFS_TOTAL_BYTES] = cfs_ms_charged_bytes(in);
 	charge.v[S_ISDIR(in->mode) ? CFS_TOTAL_DIRS : CFS_TOTAL_FILES] = 1;
 	charge.v[CFS_TOTAL_VOLUMES] = in->flags & CFS_IF_JUNCTION ? CFS_TOTAL_JUNCTION_UNIT :
 								    !!(in->flags & CFS_IF_VOLUME);
@@ -126,6 +147,15 @@ int cfs_ms_totals_flush(struct cfs_tx *t)
 	return rc;
 }
 
+int cfs_ms_totals_settle(struct cfs_tx *t)
+{
+	const uint64_t writes = t->writes;
+	const int rc = cfs_ms_totals_flush(t);
+
+	t->writes = writes;
+	return rc;
+}
+
 int cfs_ms_totals_add(struct cfs_tx *t, uint64_t dir, const struct cfs_totals *more, int sign)
 {
 	struct cfs_pending *p = &t->m->pending;
@@ -164,7 +194,7 @@ static int owner_add(struct cfs_tx *t, const struct cfs_inode *in, enum cfs_limi
 		*change =
 			(struct cfs_pending_owner){ .volume = in->volume, .kind = kind, .id = id };
 	}
-	change->bytes += (uint64_t)sign * in->alloc;
+	change->bytes += (uint64_t)sign * cfs_ms_charged_bytes(in);
 	change->inodes += (uint64_t)sign;
 	return 0;
 }
@@ -187,8 +217,9 @@ static int charge(struct cfs_tx *t, const struct cfs_inode *in, int sign)
 
 static bool same_charge(const struct cfs_inode *a, const struct cfs_inode *b)
 {
-	return a->volume == b->volume && a->home == b->home && a->alloc == b->alloc &&
-	       a->uid == b->uid && a->gid == b->gid && a->mode == b->mode && a->flags == b->flags;
+	return a->volume == b->volume && a->home == b->home &&
+	       cfs_ms_charged_bytes(a) == cfs_ms_charged_bytes(b) && a->uid == b->uid &&
+	       a->gid == b->gid && a->mode == b->mode && a->flags == b->flags;
 }
 
 /* A file with several names stays at home while it has a name there. */
@@ -274,6 +305,7 @@ int cfs_ms_account(struct cfs_tx *t, const struct cfs_inode *old, struct cfs_ino
 	}
 	if (!in->volume)
 		in->volume = CFS_INO_ROOT;
+	in->meta_blocks = cfs_ms_meta_blocks(t, in);
 	if (in->flags & CFS_IF_HIDDEN)
 		return old ? cfs_ms_unaccount(t, old) : 0;
 	rc = choose_home(t, in);

@@ -22,7 +22,7 @@ int cfs_ms_view_enter(struct cfs_tx *t, uint64_t *ino, struct cfs_view *view)
 
 	if (!cfs_ino_is_view(*ino))
 		return cfs_ms_shown_enter(t, *ino, view);
-	rc = cfs_ms_words_get(t, CFS_KEY_VIEW, cfs_ino_slot(*ino), &epoch, sizeof(epoch), NULL);
+	rc = cfs_ms_slot_epoch(t, *ino, &epoch);
 	if (!rc)
 		rc = cfs_ms_view_open(t, epoch, view);
 	if (rc)
@@ -64,17 +64,18 @@ int cfs_ms_view_extents(struct cfs_tx *t, uint64_t map, uint64_t off, uint64_t e
 	return rc < 0 ? rc : 0;
 }
 
-/* A nested volume is not preserved. Its root shows as an empty directory, also after its removal. */
+/* A nested volume is not preserved. Its root shows as a stub, also after its removal. */
 int cfs_ms_view_inode(struct cfs_tx *t, uint64_t ino, int rc, struct cfs_inode *in)
 {
 	const struct cfs_snapshot *snap = &t->view->snap;
 	const struct cfs_ts time = cfs_ns_ts(snap->time_ns);
+	const bool is_stub = rc || in->volume != snap->volume || in->flags & CFS_IF_JUNCTION;
 
 	if (snap->slot == CFS_SLOT_LIVE)
 		return cfs_ms_shown_inode(t, ino, rc, in);
 	if (rc < 0 || !ino || ino >= snap->frontier)
 		return rc < 0 ? rc : ENOENT;
-	if (rc || in->volume != snap->volume || in->flags & CFS_IF_JUNCTION)
+	if (is_stub)
 		*in = (struct cfs_inode){ .ino = ino,
 					  .map = ino,
 					  .parent = snap->dir,
@@ -87,7 +88,8 @@ int cfs_ms_view_inode(struct cfs_tx *t, uint64_t ino, int rc, struct cfs_inode *
 					  .btime = time };
 	in->view = (struct cfs_inode_view){ .epoch = t->view->epoch,
 					    .slot = (uint32_t)snap->slot,
-					    .is_root = ino == snap->dir };
+					    .is_root = ino == snap->dir,
+					    .is_stub = is_stub };
 	return in->nlink ? 0 : ENOENT;
 }
 
@@ -140,8 +142,10 @@ int cfs_ms_view_read(struct cfs_tx *t, const struct cfs_meta_op *op, const uint8
 	if (cfs_ino_slot(ino) == CFS_SLOT_SNAPDIR)
 		return cfs_ms_snapdir_read(t, cfs_ino_live(ino), body, len, o);
 	rc = cfs_ms_view_enter(t, &ino, &view);
+	if (rc == ENOENT && (o->opcode == CFS_OP_LOOKUP || o->opcode == CFS_OP_READDIR))
+		return ESTALE; /* a client would take ENOENT for an empty directory */
 	if (rc)
-		return rc == ENOENT && o->opcode == CFS_OP_LOOKUP ? ESTALE : rc;
+		return rc;
 	live = cfs_cpu_to_le64(ino);
 	memcpy(request, body, len);
 	memcpy(request, &live, sizeof(live));

@@ -6,6 +6,7 @@
 #ifndef CFS_SERVER_META_VOLUME_VOLUME_H
 #define CFS_SERVER_META_VOLUME_VOLUME_H
 
+#include "server/meta/level.h"
 #include "server/meta/meta.h"
 #include "server/meta/volume/records.h"
 
@@ -28,7 +29,7 @@ enum cfs_step_kind {
 	CFS_STEP_FAIL, /* fails that clone with the status `value`, or cancels it if that is 0 */
 	CFS_STEP_END, /* of a job whose container is empty */
 	CFS_STEP_REAP, /* of the deleted snapshot `id` */
-	CFS_STEP_FORGET, /* frees its slot, once no client has a lease there */
+	CFS_STEP_FORGET, /* frees its slot `value`, once no client has a lease there */
 	CFS_STEP_EXPIRE, /* trash of the volume `id` from before the time `value` */
 	CFS_STEP_KINDS,
 };
@@ -58,6 +59,19 @@ bool cfs_meta_is_below(struct cfs_meta *m, uint64_t ino, uint64_t top, bool any_
 uint32_t cfs_meta_policy(struct cfs_meta *m, uint64_t ino);
 /* Whether a snapshot has some of the file's extents, so that replacing them frees nothing. */
 bool cfs_meta_in_snapshot(struct cfs_meta *m, uint64_t ino);
+
+/* The epoch of the snapshot that an inode number belongs to, or 0. */
+uint64_t cfs_meta_epoch_of(struct cfs_meta *m, uint64_t ino);
+
+static inline uint64_t cfs_snapshots_max(enum cfs_level level)
+{
+	return level >= CFS_LEVEL_3 ? CFS_SHARD_SNAPSHOTS_MAX : CFS_SNAPSHOTS_MAX;
+}
+
+static inline uint64_t cfs_schedules_max(enum cfs_level level)
+{
+	return level >= CFS_LEVEL_3 ? CFS_SHARD_SCHEDULES_MAX : CFS_SCHEDULES_MAX;
+}
 
 /* ---- limits ---- */
 
@@ -106,9 +120,18 @@ bool cfs_meta_next_trash(struct cfs_meta *m, uint64_t *id, uint64_t *ret_oldest_
 struct cfs_schedule_state {
 	uint64_t dir, seconds; /* in and out */
 	struct cfs_schedule rule;
-	struct cfs_entry_name expired; /* its oldest snapshot if it has too many, else empty */
 };
 bool cfs_meta_next_schedule(struct cfs_meta *m, struct cfs_schedule_state *s);
+/* Whether its next snapshot is due; if so, the record's `due_s`, and for how long it has been. */
+bool cfs_meta_schedule_due(struct cfs_meta *m, const struct cfs_schedule_state *s, uint64_t wall_ns,
+			   uint64_t elapsed_ns, uint64_t *ret_due_s, uint64_t *ret_late_ns);
+/* 0, or why its next snapshot would fail. */
+int cfs_meta_schedule_obstacle(struct cfs_meta *m, const struct cfs_schedule_state *s);
+/* Whether it has too many snapshots; if so, the oldest. */
+bool cfs_meta_schedule_surplus(struct cfs_meta *m, const struct cfs_schedule_state *s,
+			       struct cfs_entry_name *ret_name);
+/* Whether an administrator has set it. */
+bool cfs_meta_schedule_is_protected(struct cfs_meta *m, const struct cfs_schedule_state *s);
 
 typedef void cfs_removable_fn(void *arg, uint64_t dir, const char *name, uint32_t len, bool is_dir);
 /**

@@ -4,6 +4,7 @@
 #define CFS_SERVER_META_VOLUME_VOLUME_I_H
 
 #include "server/meta/db/view.h"
+#include "server/meta/elapsed.h"
 #include "server/meta/meta_i.h"
 #include "server/meta/ops_i.h"
 #include "server/meta/volume/volume.h"
@@ -13,6 +14,17 @@
 static inline struct cfs_volumes_state *cfs_ms_volumes(const struct cfs_tx *t)
 {
 	return &t->m->st.volumes;
+}
+
+/* Also for reads. The entry that is being applied has raised the level already. */
+static inline bool cfs_ms_level_3(const struct cfs_tx *t)
+{
+	return t->m->st.level >= CFS_LEVEL_3;
+}
+
+static inline uint64_t cfs_ms_charged_bytes(const struct cfs_inode *in)
+{
+	return in->alloc + (uint64_t)in->meta_blocks * CFS_ALLOC_BLOCK;
 }
 
 static inline uint64_t cfs_ts_ns(struct cfs_ts ts)
@@ -100,6 +112,12 @@ uint64_t cfs_ms_owner_hash(const struct cfs_tx *t, uint32_t uid, uint32_t mode);
 /* Changes are collected, and written at the end of the entry. Flush before reading totals or usage. */
 int cfs_ms_totals_add(struct cfs_tx *t, uint64_t dir, const struct cfs_totals *more, int sign);
 int cfs_ms_totals_flush(struct cfs_tx *t);
+/* The same at the start of a record, which may then still fail. */
+int cfs_ms_totals_settle(struct cfs_tx *t);
+/* Before an xattr's value changes its length; 0 for an absent one. */
+void cfs_ms_xattr_resized(const struct cfs_tx *t, struct cfs_inode *in, size_t from, size_t to);
+/* What the inode is to be charged for its xattrs and further names. */
+uint32_t cfs_ms_meta_blocks(const struct cfs_tx *t, const struct cfs_inode *in);
 int cfs_ms_dir_named(struct cfs_tx *t, uint64_t dir, const char *name, uint32_t len);
 
 /* ---- position.c. These follow DIRSUM, and so also lead through removed directories ---- */
@@ -180,6 +198,71 @@ int cfs_ms_classify_subdir(struct cfs_tx *t, const struct cfs_inode *dir, struct
 /* The MKNODE that a CFS_CONTROL_NEW_VOLUME with a valid name stands for. */
 int cfs_ms_mkdir(struct cfs_tx *t, const struct cfs_volume_call *call);
 
+/* Once the new root is written: its default quota, and its place among its creator's volumes. */
+int cfs_ms_volume_made(struct cfs_tx *t, const struct cfs_inode *root,
+		       const struct cfs_dir_settings *parent);
+/* EDQUOT if the user has no share left for another automatic volume. */
+int cfs_ms_user_may_add_volume(struct cfs_tx *t, uint32_t uid);
+
+/* ---- settings.c ---- */
+
+/* The directory's own; zeros if it has none. */
+int cfs_ms_settings_get(struct cfs_tx *t, uint64_t dir, struct cfs_dir_settings *ret);
+int cfs_ms_settings_put(struct cfs_tx *t, uint64_t dir, const struct cfs_dir_settings *settings);
+/* The policy that applies to the directory; never CFS_SNAP_POLICY_INHERIT. */
+int cfs_ms_snap_policy(struct cfs_tx *t, uint64_t dir, enum cfs_snap_policy *ret);
+
+/* ---- owned.c. Below format level 3 nothing is owned ---- */
+
+/* The user's first item at or after *id that still exists. */
+int cfs_ms_owned_next(struct cfs_tx *t, enum cfs_owned_kind kind, uint32_t uid, uint64_t *id,
+		      uint64_t *ret_bytes);
+/* EMLINK if the user has @max of them. */
+int cfs_ms_owned_below(struct cfs_tx *t, enum cfs_owned_kind kind, uint32_t uid, uint32_t max);
+int cfs_ms_owned_add(struct cfs_tx *t, enum cfs_owned_kind kind, uint32_t uid, uint64_t id);
+/* Counts saved metadata against the user who took the snapshot, if one did. */
+int cfs_ms_owned_charge(struct cfs_tx *t, uint64_t epoch, int64_t bytes);
+
+/* ---- slot.c ---- */
+
+/* EMLINK unless @count more snapshots of @top find a slot. NULL stands for any directory. */
+int cfs_ms_slots_free(struct cfs_tx *t, const struct cfs_inode *top, uint32_t count);
+/* Sets snap->slot. The totals must be flushed. */
+int cfs_ms_slot_take(struct cfs_tx *t, uint64_t epoch, struct cfs_snapshot *snap);
+int cfs_ms_slot_free(struct cfs_tx *t, const struct cfs_snapshot *snap);
+/* The snapshot that an inode number belongs to, or ENOENT. It may be deleted. */
+int cfs_ms_slot_epoch(struct cfs_tx *t, uint64_t ino, uint64_t *ret_epoch);
+
+/* ---- snapshot_rights.c ---- */
+
+struct cfs_taker {
+	bool admin;
+	bool managed; /* a schedule or a cover */
+	uint32_t uid; /* of a user */
+};
+/* 0, or why the taker may not have snapshots of @dir at all. */
+int cfs_ms_taker_allowed(struct cfs_tx *t, const struct cfs_inode *dir,
+			 const struct cfs_taker *taker);
+/* 0, or why not another one. */
+int cfs_ms_taker_may_add(struct cfs_tx *t, const struct cfs_inode *dir,
+			 const struct cfs_taker *taker);
+/* Records who has taken a new snapshot. */
+int cfs_ms_snapshot_claim(struct cfs_tx *t, uint64_t epoch, const struct cfs_taker *taker);
+int cfs_ms_may_delete_snapshot(struct cfs_tx *t, uint64_t epoch, enum cfs_snap_caller caller);
+
+/* ---- cover.c ---- */
+
+/* Whether a snapshot of the directory is also taken of the volumes below it. */
+static inline bool cfs_ms_covers(const struct cfs_tx *t, const struct cfs_inode *dir)
+{
+	return cfs_ms_level_3(t) && dir->flags & CFS_IF_AUTO_VOLUMES;
+}
+/* Start the work for a new snapshot of such a directory, and for a deleted one. */
+int cfs_ms_cover_begin(struct cfs_tx *t, uint64_t epoch);
+int cfs_ms_cover_drop(struct cfs_tx *t, uint64_t epoch, const struct cfs_snapshot *snap);
+cfs_op_apply_fn cfs_ms_op_cover;
+cfs_op_footprint_fn cfs_ms_fp_cover;
+
 /* ---- preserve.c ---- */
 
 void cfs_ms_changed_key(struct cfs_key *ret, const struct cfs_key *k, uint64_t epoch);
@@ -246,8 +329,6 @@ int cfs_ms_snapshot_before(struct cfs_tx *t, uint64_t volume, uint64_t epoch, ui
 			   struct cfs_snapshot *ret);
 /* 0, or why the volume cannot have another one. */
 int cfs_ms_may_snapshot(struct cfs_tx *t, uint64_t volume);
-/* The same for the owner of a directory. Those being deleted count, because he can keep them open. */
-int cfs_ms_user_may_snapshot(struct cfs_tx *t, uint32_t uid);
 /* One without a name is in no `.snap`. */
 int cfs_ms_snapshot_take(struct cfs_tx *t, const struct cfs_inode *top, const char *name,
 			 uint32_t len, uint64_t seconds, uint64_t *ret_epoch);
@@ -259,11 +340,20 @@ int cfs_ms_snapdir_find(struct cfs_tx *t, uint64_t dir, const char *name, uint32
 			uint64_t *ret_epoch, uint64_t *ret_slot);
 int cfs_ms_snapdir_read(struct cfs_tx *t, uint64_t dir, const uint8_t *body, uint32_t len,
 			struct cfs_ms_out *o);
-/* 0, or why the directory cannot have a new snapshot of that name. */
+/* 0, or why the taker cannot have another snapshot of the directory. */
+int cfs_ms_snapdir_may_take(struct cfs_tx *t, uint64_t dir, const struct cfs_taker *taker,
+			    struct cfs_inode *ret_dir);
+/* If @name is in use, gives it a suffix that makes it free. */
+int cfs_ms_snapdir_free_name(struct cfs_tx *t, uint64_t dir, struct cfs_entry_name *name);
+int cfs_ms_snapdir_take(struct cfs_tx *t, struct cfs_inode *dir, const char *name, uint32_t len,
+			uint64_t seconds, const struct cfs_taker *taker, uint64_t *ret_epoch);
+/* The same two for an administrator, with a name that must be free. */
 int cfs_ms_snapdir_may_add(struct cfs_tx *t, uint64_t dir, const char *name, uint32_t len,
 			   struct cfs_inode *ret_dir);
 int cfs_ms_snapdir_add(struct cfs_tx *t, struct cfs_inode *dir, const char *name, uint32_t len,
 		       uint64_t seconds, uint64_t *ret_epoch);
+/* Deletes a snapshot that has a name. */
+int cfs_ms_snapdir_remove(struct cfs_tx *t, uint64_t dir, uint64_t epoch);
 int cfs_ms_snapdir_mkdir(struct cfs_tx *t, const struct cfs_mknode_req *req, const char *name);
 int cfs_ms_snapdir_rmdir(struct cfs_tx *t, const struct cfs_unlink_req *req, const char *name);
 int cfs_ms_snapdir_footprint(struct cfs_tx *t, uint64_t dir, const char *name, uint32_t len,
@@ -271,6 +361,7 @@ int cfs_ms_snapdir_footprint(struct cfs_tx *t, uint64_t dir, const char *name, u
 
 cfs_op_apply_fn cfs_ms_op_scheduled;
 cfs_op_footprint_fn cfs_ms_fp_scheduled;
+int cfs_ms_schedule_decode(const MDB_val *v, struct cfs_schedule *ret);
 int cfs_ms_schedules_drop(struct cfs_tx *t, uint64_t dir);
 
 /* ---- limits.c ---- */
@@ -278,6 +369,7 @@ int cfs_ms_schedules_drop(struct cfs_tx *t, uint64_t dir);
 struct cfs_limit cfs_ms_dir_limit(uint64_t dir, const struct cfs_dirsum *sum);
 int cfs_ms_limits(struct cfs_tx *t, const struct cfs_account *account, struct cfs_limit *ret,
 		  unsigned max, unsigned *ret_n);
+int cfs_ms_limit_new_volume(struct cfs_tx *t, uint64_t root, const struct cfs_dir_settings *parent);
 int cfs_ms_limits_drop(struct cfs_tx *t, const struct cfs_inode *dir);
 /* Does @call add or lower a limit? Also true if the current one cannot be read. */
 bool cfs_ms_limit_tightens(struct cfs_tx *t, const struct cfs_volume_call *call);
@@ -346,7 +438,7 @@ int cfs_ms_entry_add(struct cfs_tx *t, struct cfs_inode *dir, struct cfs_dent *d
 typedef int cfs_control_fn(struct cfs_tx *t, const struct cfs_volume_call *call,
 			   struct cfs_inode *dir, struct cfs_control_rep *rep);
 cfs_control_fn cfs_ms_control_volume, cfs_ms_control_limit, cfs_ms_control_trash;
-cfs_control_fn cfs_ms_control_new_volume, cfs_ms_control_auto;
+cfs_control_fn cfs_ms_control_new_volume, cfs_ms_control_auto, cfs_ms_control_settings;
 cfs_control_fn cfs_ms_control_schedule, cfs_ms_control_remove;
 cfs_control_fn cfs_ms_control_clone, cfs_ms_control_clone_finish, cfs_ms_control_clone_cancel;
 cfs_control_fn cfs_ms_control_undelete, cfs_ms_control_trash_drop;

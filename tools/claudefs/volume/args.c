@@ -35,6 +35,7 @@ static const struct option options[] = {
 	{ "since", required_argument, NULL, 's' },
 	{ "shard", required_argument, NULL, 'n' },
 	{ "yes", no_argument, NULL, 'y' },
+	{ "default", no_argument, NULL, 'd' },
 	{ "off", no_argument, NULL, 'o' },
 	{ "replica", no_argument, NULL, 'p' },
 	{ "restart", no_argument, NULL, 'z' },
@@ -210,6 +211,7 @@ static void set_option(struct args *args, int letter)
 	args->replica |= letter == 'p';
 	args->restart |= letter == 'z';
 	args->yes |= letter == 'y';
+	args->is_default |= letter == 'd';
 }
 
 static int run_action(const struct action *action, struct args *args, const bool given[UCHAR_MAX])

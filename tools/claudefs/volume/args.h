@@ -10,7 +10,7 @@
 #define ARGS_SECONDS_MAX (3660ull * 86400)
 
 struct args {
-	bool json, force, recursive, off, replica, restart, yes;
+	bool json, force, recursive, off, replica, restart, yes, is_default;
 	const char *shard, *address, *interval, *bandwidth, *uid_map, *gid_map;
 	const char *bytes, *inodes, *user, *group, *every, *keep, *to, *since; /* NULL: not given */
 	int count;

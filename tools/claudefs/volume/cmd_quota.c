@@ -9,17 +9,18 @@
 #include <unistd.h>
 
 static const char usage[] =
-	"Usage: claudefs quota set DIR [--user USER | --group GROUP] [--bytes SIZE] [--inodes N]\n"
-	"       claudefs quota get [DIR] [--user USER | --group GROUP]\n"
+	"Usage: claudefs quota set DIR [WHOSE] [--bytes SIZE] [--inodes N]\n"
+	"       claudefs quota get [DIR] [WHOSE]\n"
 	"       claudefs quota ls [DIR]\n"
 	"  set  limits what is below DIR, or what a user or group owns in the volume DIR.\n"
 	"       0 or 'none' removes a limit. Only administrators set limits.\n"
 	"  get  shows the usage and limits of DIR and of the limited directories above it,\n"
 	"       or those of a user or group in the volume that contains DIR\n"
 	"  ls   lists the limited directories at and below DIR, and its volume's users and groups\n"
+	"WHOSE is --user USER, --group GROUP, or --default: each volume later made in DIR.\n"
 	"All take --json.\n";
 
-enum kind { KIND_DIRECTORY, KIND_USER, KIND_GROUP };
+enum kind { KIND_DIRECTORY, KIND_USER, KIND_GROUP, KIND_DEFAULT };
 
 static const struct {
 	const char *name;
@@ -28,7 +29,13 @@ static const struct {
 	[KIND_DIRECTORY] = { "directory", CFS_QUERY_LIMITS, CFS_CONTROL_LIMIT_DIR },
 	[KIND_USER] = { "user", CFS_QUERY_USERS, CFS_CONTROL_LIMIT_USER },
 	[KIND_GROUP] = { "group", CFS_QUERY_GROUPS, CFS_CONTROL_LIMIT_GROUP },
+	[KIND_DEFAULT] = { "default", CFS_QUERY_SETTINGS, CFS_CONTROL_LIMIT_DEFAULT },
 };
+
+static bool is_owner(enum kind kind)
+{
+	return kind == KIND_USER || kind == KIND_GROUP;
+}
 
 struct listing {
 	struct report report;
@@ -44,15 +51,16 @@ static bool begin(const struct args *args, struct listing *ret_listing)
 			    .key = "quotas",
 			    .heading =
 				    "KIND            SIZE      LIMIT     INODES      LIMIT  NAME" },
-		.kind = args->user  ? KIND_USER :
-			args->group ? KIND_GROUP :
-				      KIND_DIRECTORY,
+		.kind = args->user	 ? KIND_USER :
+			args->group	 ? KIND_GROUP :
+			args->is_default ? KIND_DEFAULT :
+					   KIND_DIRECTORY,
 	};
-	if (args->user && args->group) {
-		args_misuse("give either --user or --group");
+	if (!!args->user + !!args->group + args->is_default > 1) {
+		args_misuse("give either --user or --group or --default");
 		return false;
 	}
-	return ret_listing->kind == KIND_DIRECTORY ||
+	return !is_owner(ret_listing->kind) ||
 	       args_owner(args->user ? args->user : args->group, !args->user, &ret_listing->id);
 }
 
@@ -60,7 +68,7 @@ static void print(struct listing *l, const char *path, const struct volume_row *
 {
 	struct cell owner = { "" }, inodes = { "-" };
 
-	if (l->kind != KIND_DIRECTORY)
+	if (is_owner(l->kind))
 		owner = report_owner((uint32_t)row->id, l->kind == KIND_GROUP);
 	if (l->report.args->json) {
 		json_t *object =
@@ -69,7 +77,7 @@ static void print(struct listing *l, const char *path, const struct volume_row *
 				  "limit_bytes", (json_int_t)row->limit_bytes, "limit_inodes",
 				  (json_int_t)row->limit_inodes);
 
-		if (l->kind != KIND_DIRECTORY)
+		if (is_owner(l->kind))
 			json_object_update_new(object,
 					       json_pack("{s:I,s:s}", "id", (json_int_t)row->id,
 							 "name", owner.text));
@@ -83,7 +91,7 @@ static void print(struct listing *l, const char *path, const struct volume_row *
 	       report_bytes(row->bytes).text,
 	       row->limit_bytes ? report_bytes(row->limit_bytes).text : "-", row->inodes,
 	       inodes.text);
-	if (l->kind == KIND_DIRECTORY)
+	if (!is_owner(l->kind))
 		report_path(path);
 	else
 		puts(owner.text);
@@ -150,6 +158,20 @@ static int print_owner(struct listing *l, int dir)
 	return print_row(l, &(const struct volume_row){ .id = l->id, .path = "", .name = "" });
 }
 
+static int print_if_limited(void *arg, const struct volume_row *row)
+{
+	return row->limit_bytes || row->limit_inodes ? print_row(arg, row) : 0;
+}
+
+/* An older server has no defaults. */
+static int print_defaults(struct listing *l, int dir, bool below)
+{
+	const struct volume_request request = { .action = CFS_QUERY_SETTINGS, .count = !below };
+	const int err = volume_list(dir, &request, print_if_limited, l);
+
+	return err == EINVAL ? 0 : err;
+}
+
 static int get(const struct args *args)
 {
 	struct volume_totals totals;
@@ -163,7 +185,7 @@ static int get(const struct args *args)
 	if (!err)
 		err = volume_totals(dir, true, &totals);
 	if (!err && l.kind != KIND_DIRECTORY)
-		err = print_owner(&l, dir);
+		err = is_owner(l.kind) ? print_owner(&l, dir) : print_defaults(&l, dir, false);
 	if (err)
 		return args_status(args->path, err);
 	if (l.kind == KIND_DIRECTORY) {
@@ -187,6 +209,9 @@ static int list(const struct args *args)
 		err = volume_totals(dir, true, &totals);
 	if (!err)
 		err = parts_list(&parts, CFS_QUERY_LIMITS, print_row, &l);
+	l.kind = KIND_DEFAULT;
+	if (!err)
+		err = print_defaults(&l, dir, true);
 	for (l.kind = KIND_USER; !err && l.kind <= KIND_GROUP; l.kind++)
 		err = volume_list(dir,
 				  &(const struct volume_request){ .action = kinds[l.kind].query },
@@ -227,7 +252,9 @@ static int set(const struct args *args)
 	err = volume_open(args->path, &dir);
 	if (!err)
 		err = volume_control(dir, &request, NULL);
-	if (err == EINVAL && l.kind != KIND_DIRECTORY)
+	if (err == EINVAL && l.kind == KIND_DEFAULT)
+		err = EOPNOTSUPP;
+	if (err == EINVAL && is_owner(l.kind))
 		return args_fail(
 			args->path,
 			"user and group limits apply to a volume: name its root, or run claudefs volume create");
@@ -246,8 +273,8 @@ static int set(const struct args *args)
 int cmd_quota(int argc, char **argv)
 {
 	static const struct action actions[] = {
-		{ "set", set, "biug", 1, 1 },
-		{ "get", get, "ug", 0, 1 },
+		{ "set", set, "biugd", 1, 1 },
+		{ "get", get, "ugd", 0, 1 },
 		{ "ls", list, "", 0, 1 },
 	};
 

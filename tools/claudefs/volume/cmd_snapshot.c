@@ -12,6 +12,7 @@ static const char usage[] =
 	"       claudefs snapshot diff PATH NAME [LATER_NAME]\n"
 	"       claudefs snapshot restore PATH NAME [--to NEW_PATH] [--force]\n"
 	"       claudefs snapshot schedule [DIR] [--every TIME --keep N]\n"
+	"       claudefs snapshot allow DIR [admin | volume-owners | owners]\n"
 	"A snapshot is a read-only image of a tree, in DIR/.snap/NAME.\n"
 	"  create    takes one; the default NAME is the time in UTC\n"
 	"  ls        lists those of DIR and below, with the space that each holds\n"
@@ -20,6 +21,7 @@ static const char usage[] =
 	"            snapshot and then replaces what differs\n"
 	"  schedule  takes one every TIME (30m, 12h, 7d), and keeps the last N; --keep 0 ends\n"
 	"            that rule. Without options, it lists the rules of DIR and below\n"
+	"  allow     shows or sets who else than root may take snapshots at and below DIR\n"
 	"All take --json.\n";
 
 static int create(const struct args *args)
@@ -32,6 +34,7 @@ static int create(const struct args *args)
 
 	if (snapdir_create(args->path, name, &incomplete))
 		return CMD_FAIL;
+	snapdir_warn_of_volumes(args->path);
 	if (!args->json)
 		report_path(path);
 	result = json_pack("{s:b}", "incomplete", incomplete);
@@ -50,8 +53,9 @@ static int remove_one(struct report *report, int snapdir, const char *name)
 	if (err == ENOENT)
 		return args_fail(path, "no such snapshot: see claudefs snapshot ls");
 	if (err == EPERM || err == EACCES)
-		return args_fail(path,
-				 "only the directory's owner and root may delete its snapshots");
+		return args_fail(
+			path,
+			"only the directory's owner and root may delete its snapshots, and only an administrator those that one took");
 	if (!err && report->args->json)
 		report_json(report, json_object(), path);
 	return args_status(path, err);
@@ -86,6 +90,9 @@ static int print_snapshot(void *arg, const struct volume_row *row)
 				  "schedule_seconds", (json_int_t)row->seconds);
 
 		json_object_set_new(object, "incomplete", json_boolean(incomplete));
+		json_object_set_new(object, "partial", json_boolean(row->flags & CFS_ROW_PARTIAL));
+		json_object_set_new(object, "protected",
+				    json_boolean(row->flags & CFS_ROW_PROTECTED));
 		report_set_name(object, "directory", dir);
 		report_set_name(object, "name", row->name);
 		report_json(report, object, path);
@@ -96,6 +103,8 @@ static int print_snapshot(void *arg, const struct volume_row *row)
 	       report_bytes(row->bytes).text, row->inodes);
 	if (incomplete)
 		fputs("(incomplete) ", stdout);
+	if (row->flags & CFS_ROW_PARTIAL)
+		fputs("(partial) ", stdout);
 	report_path(path);
 	return 0;
 }
@@ -116,9 +125,10 @@ static int print_rule(void *arg, const struct volume_row *row)
 
 	if (report->args->json) {
 		report_json(report,
-			    json_pack("{s:I,s:I,s:I}", "every_seconds", (json_int_t)row->seconds,
-				      "keep", (json_int_t)row->count, "last_time",
-				      (json_int_t)(row->time_ns / CFS_NSEC_PER_SEC)),
+			    json_pack("{s:b,s:I,s:I,s:I}", "protected",
+				      !!(row->flags & CFS_ROW_PROTECTED), "every_seconds",
+				      (json_int_t)row->seconds, "keep", (json_int_t)row->count,
+				      "last_time", (json_int_t)(row->time_ns / CFS_NSEC_PER_SEC)),
 			    path);
 		return 0;
 	}
@@ -146,13 +156,15 @@ static int set_rule(const struct args *args)
 	if (err == ENOENT && dir >= 0 && !request.count)
 		return args_fail(args->path, "it has no rule with that interval");
 	if (err == EPERM)
-		return args_fail(args->path,
-				 "only its owner and root may schedule snapshots of it");
+		return snapdir_refuse_caller(args->path,
+					     "change a rule that an administrator has set");
 	if (err == EMLINK)
 		return args_fail(
 			args->path,
-			"the limit of %u rules per directory or %u in all is reached: end one with --keep 0",
-			CFS_DIR_SCHEDULES_MAX, CFS_SCHEDULES_MAX);
+			"the limit of %u rules per directory, %u directories per user or the shard's is reached: end one with --keep 0",
+			CFS_DIR_SCHEDULES_MAX, CFS_USER_SCHEDULED_DIRS_MAX);
+	if (!err && request.count)
+		snapdir_warn_of_volumes(args->path);
 	return args_status(args->path, err);
 }
 
@@ -180,6 +192,7 @@ int cmd_snapshot(int argc, char **argv)
 		{ "diff", snapshot_diff, "", 2, 3 },
 		{ "restore", snapshot_restore, "tf", 2, 2 },
 		{ "schedule", schedule, "ek", 0, 1 },
+		{ "allow", snapshot_allow, "", 1, 2 },
 	};
 
 	return args_run(argc, argv, usage, actions, CFS_ARRAY_SIZE(actions));

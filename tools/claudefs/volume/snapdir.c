@@ -50,15 +50,15 @@ int snapdir_open(const char *dir, int *ret_snapdir)
 
 struct search {
 	const char *name;
-	bool incomplete;
+	uint32_t flags;
 };
 
-static int match_incomplete(void *arg, const struct volume_row *row)
+static int match_name(void *arg, const struct volume_row *row)
 {
 	struct search *search = arg;
 
-	search->incomplete |= (row->flags & CFS_ROW_INCOMPLETE) && !*row->path &&
-			      strcmp(row->name, search->name) == 0;
+	if (!*row->path && strcmp(row->name, search->name) == 0)
+		search->flags = row->flags;
 	return 0;
 }
 
@@ -70,14 +70,17 @@ static int check_complete(const char *dir, const char *name, const char *path, b
 	int err = volume_open(dir, &fd);
 
 	if (!err)
-		err = volume_list(fd, &request, match_incomplete, &search);
+		err = volume_list(fd, &request, match_name, &search);
 	if (err)
 		args_fail(path, "warning: cannot tell whether it is complete: %s",
 			  args_explain(err));
-	if (search.incomplete)
+	if (search.flags & CFS_ROW_INCOMPLETE)
 		report_incomplete(path);
 	if (ret_incomplete)
-		*ret_incomplete = search.incomplete;
+		*ret_incomplete = search.flags & CFS_ROW_INCOMPLETE;
+	if (search.flags & CFS_ROW_PARTIAL)
+		return args_fail(
+			path, "it could not be taken of every volume below: see claudefs health");
 	return CMD_OK;
 }
 
@@ -95,14 +98,18 @@ int snapdir_create(const char *dir, const char *name, bool *ret_incomplete)
 		return args_fail(path, "this snapshot exists: give another name");
 	case EPERM:
 	case EACCES:
-		return args_fail(dir, "only its owner and root may take snapshots of it");
+		return snapdir_refuse_caller(dir, "take this snapshot");
+	case EDQUOT:
+		return args_fail(
+			dir,
+			"your snapshots and the files exceed twice the quota: delete some of either");
 	case EBUSY:
 		return args_fail(dir, "a volume is being converted: try again later");
 	case EMLINK:
 		return args_fail(
 			dir,
-			"the limit of %u snapshots per directory, %u per user or %u in all is reached: delete some",
-			CFS_DIR_SNAPSHOTS_MAX, CFS_USER_SNAPSHOTS_MAX, CFS_SNAPSHOTS_MAX);
+			"the limit of %u snapshots per directory, %u per user, or that of the volume or shard is reached: delete some",
+			CFS_DIR_SNAPSHOTS_MAX, CFS_USER_SNAPSHOTS_MAX);
 	default:
 		return args_status(path, errno);
 	}

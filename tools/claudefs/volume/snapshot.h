@@ -25,4 +25,10 @@ int snapdir_find(const char *path, const char *name, char **ret_copy);
 int snapshot_diff(const struct args *args);
 int snapshot_restore(const struct args *args);
 
+/* Explains an EPERM, and returns CMD_FAIL. @otherwise is what else only an administrator may do. */
+int snapdir_refuse_caller(const char *dir, const char *otherwise);
+/* Warns if snapshots of the directory leave out volumes. */
+void snapdir_warn_of_volumes(const char *dir);
+int snapshot_allow(const struct args *args);
+
 #endif

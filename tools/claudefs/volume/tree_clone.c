@@ -116,8 +116,8 @@ static int refuse(const struct job *job, int err)
 	case EMLINK:
 		return args_fail(
 			to,
-			"the limit of %u running clones or of %u snapshots is reached: try again later, or delete snapshots",
-			CFS_CLONES_MAX, CFS_SNAPSHOTS_MAX);
+			"the limit of %u running clones, %u per user, or that on snapshots is reached: try again later, or delete snapshots",
+			CFS_CLONES_MAX, CFS_USER_CLONES_MAX);
 	case ECANCELED:
 		return args_fail(to, "cancelled; nothing was cloned");
 	default:
