@@ -52,7 +52,7 @@ struct cfs_map_target_rec {
 	cfs_le16 node; /* index */
 	uint8_t state; /* enum cfs_target_state */
 	uint8_t flags; /* CFS_MAP_TARGET_* */
-	cfs_le32 maintenance_end; /* of its node, in seconds since 1970; 0: none. From format level 2 */
+	cfs_le32 maintenance_end; /* of its node, in seconds (see maintenance.h); 0: none. From level 2 */
 };
 _Static_assert(sizeof(struct cfs_map_target_rec) == 24, "cfs_map_target_rec");
 #define CFS_MAINTENANCE_MAX_S (7u * 86400)

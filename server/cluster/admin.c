@@ -282,7 +282,7 @@ static int set_maintenance(const struct admin *a)
 		return REFUSE(
 			a, EPERM,
 			"older servers would ignore it: run 'claudefs cluster finalize' first");
-	return cfs_maintenance_set(node, seconds, a->node->host->p.clock) ? propose(a) : 0;
+	return cfs_maintenance_set(node, seconds, a->node) ? propose(a) : 0;
 }
 
 /* ---- targets ---- */

@@ -185,7 +185,7 @@ json_t *cfs_membership_nodes_json(struct cfs_membership *ms)
 	for (uint32_t i = 0; i < map->n_nodes; i++) {
 		json_t *row = member_json(ms, i, usage);
 
-		cfs_maintenance_describe(&map->nodes[i], ms->roster.clock, row);
+		cfs_maintenance_describe(&map->nodes[i], ms->node, row);
 		json_array_append_new(rows, row);
 	}
 	free(usage);

@@ -249,7 +249,7 @@ static void mark_out(struct update *u)
 		since = since_ns[t - u->map->targets];
 		out_ns = limit_ns ? since + limit_ns : 0;
 		maintenance_s =
-			cfs_maintenance_left_s(&u->map->nodes[t->node], u->ms->roster.clock);
+			cfs_maintenance_left_s(&u->map->nodes[t->node], u->ms->node);
 		if (out_ns && maintenance_s)
 			out_ns = cfs_max(out_ns, u->now_ns + maintenance_s * CFS_NSEC_PER_SEC);
 		down[n_down++] = (struct cfs_down_target){ t->id, since, out_ns };
@@ -335,7 +335,7 @@ int cfs_map_update(struct cfs_membership *ms, struct cfs_map *map)
 		cfs_roster_survey(&ms->roster, map, &u.survey);
 	for (uint32_t i = 0; i < map->n_targets; i++)
 		follow_target(&u, i);
-	u.changed |= cfs_maintenance_expire(map, ms->roster.clock);
+	u.changed |= cfs_maintenance_expire(map, ms->node);
 	mark_out(&u);
 	drop_removed_targets(&u);
 	drop_departed_nodes(&u);

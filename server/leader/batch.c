@@ -44,6 +44,11 @@ uint64_t batch_elapsed_ns(struct cfs_shard *s)
 	return s->elapsed_base_ns;
 }
 
+uint64_t cfs_shard_elapsed_ns(struct cfs_shard *s)
+{
+	return batch_elapsed_ns(s);
+}
+
 /* append the record of `op` to the entry being built. false: there is no room left in it */
 bool batch_add(struct cfs_shard *s, struct shard_op *op)
 {

@@ -441,7 +441,7 @@ void shard_dead_next(struct cfs_shard *s)
 
 static void sweep_dead(struct cfs_shard *s)
 {
-	uint64_t real_ns = cfs_clock_real_ns(s->p.clock), grace_ns = s->p.grace_dead_ms * CFS_NSEC_PER_MSEC, before_ns;
+	uint64_t now_ns = batch_elapsed_ns(s), grace_ns = s->p.grace_dead_ms * CFS_NSEC_PER_MSEC, before_ns;
 	uint64_t every_ms = SHARD_DEAD_EVERY_MS;
 	struct cfs_time before = { .pad = 0 };
 	int n;
@@ -453,7 +453,9 @@ static void sweep_dead(struct cfs_shard *s)
 		grace_ns = 0;
 		every_ms = SHARD_DEAD_TIGHT_MS;
 	}
-	before_ns = real_ns > grace_ns ? real_ns - grace_ns : 0;
+	if (cfs_meta_level(s->p.meta) < CFS_LEVEL_3)
+		now_ns = cfs_clock_real_ns(s->p.clock);
+	before_ns = now_ns > grace_ns ? now_ns - grace_ns : 0;
 	before.sec = cfs_cpu_to_le64(before_ns / CFS_NSEC_PER_SEC);
 	before.nsec = cfs_cpu_to_le32((uint32_t)(before_ns % CFS_NSEC_PER_SEC));
 	if (s->dead_again_ns && s->now_ns >= s->dead_again_ns)

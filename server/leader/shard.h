@@ -119,6 +119,8 @@ void cfs_shard_dead_done(struct cfs_shard *s, const uint64_t *keys, unsigned n);
  * (yet) the leader, -ENOMEM. CFS_LOG_DESTAGED, ACCEPT and those of meta/shards.h can be logged, too, and have no such call.
  */
 int cfs_shard_propose(struct cfs_shard *s, uint16_t opcode, const void *body, size_t len);
+/* the elapsed time (meta/elapsed.h) now, also on a follower; 0 below level 3 */
+uint64_t cfs_shard_elapsed_ns(struct cfs_shard *s);
 /* An added shard follows the cluster's format level (level.h) from its next log entry on. */
 void cfs_shard_raise_level(struct cfs_shard *s, uint64_t level);
 

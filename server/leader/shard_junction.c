@@ -2,6 +2,8 @@
 /* shard_junction.c - see shard_junction.h. A request holds no key while it waits for another shard. */
 #include "server/leader/shard_junction.h"
 
+#include "server/meta/elapsed.h"
+
 #include <sys/stat.h>
 
 /* Whether the request has to wait for the decision on a root. After the wait it fails with EBUSY. */
@@ -9,9 +11,10 @@ static bool meets_seal(struct cfs_shard *s, const struct cfs_footprint *fp)
 {
 	for (unsigned i = 0; i < fp->n_keys && cfs_meta_shards(s->p.meta)->sealed; i++) {
 		const uint64_t sealed_ns = cfs_meta_sealed_ns(s->p.meta, fp->keys[i].ino);
+		const uint64_t now = cfs_moment(batch_elapsed_ns(s), cfs_clock_real_ns(s->p.clock));
 
-		if (sealed_ns && cfs_clock_real_ns(s->p.clock) <
-					 sealed_ns + (JUNCTION_WAIT_LEASES + 1) * s->lease_ns)
+		if (sealed_ns &&
+		    cfs_moment_age(sealed_ns, now) < (JUNCTION_WAIT_LEASES + 1) * s->lease_ns)
 			return true;
 	}
 	return false;

@@ -42,6 +42,10 @@ int cfs_ms_object_dead(struct cfs_tx *t, const struct cfs_oid *oid)
 	if (rc || held)
 		return rc;
 	cfs_ts_put(&r.died, t->now);
+	if (cfs_ms_elapsed_ns(t)) {
+		cfs_ts_put(&r.died, cfs_ns_ts(cfs_ms_elapsed_ns(t)));
+		r.died.pad = cfs_cpu_to_le32(CFS_DIED_ELAPSED);
+	}
 	return add_dead(t, &r);
 }
 
@@ -276,6 +280,13 @@ int cfs_ms_op_dead_done(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 	return 0;
 }
 
+static bool died_before(const struct cfs_meta *m, const struct cfs_time *died, struct cfs_ts limit)
+{
+	const bool dated = m->st.level < CFS_LEVEL_3 || cfs_le32_to_cpu(died->pad) == CFS_DIED_ELAPSED;
+
+	return cfs_died_evicted(died) || cfs_ts_cmp(dated ? cfs_ts_get(died) : cfs_ns_ts(0), limit) < 0;
+}
+
 int cfs_meta_dead(struct cfs_meta *m, uint64_t from, const struct cfs_time *before, struct cfs_dead *ret,
 		  unsigned max)
 {
@@ -296,7 +307,7 @@ int cfs_meta_dead(struct cfs_meta *m, uint64_t from, const struct cfs_time *befo
 		if (key.mv_size != 9 || v.mv_size != sizeof(r))
 			return -EUCLEAN;
 		memcpy(&r, v.mv_data, sizeof(r));
-		if (cfs_ts_cmp(cfs_ts_get(&r.died), limit) >= 0)
+		if (!died_before(m, &r.died, limit))
 			break;
 		ret[n++] = (struct cfs_dead){
 			.key = cfs_key_get_u64(key.mv_data, 1), .oid = r.oid, .died = r.died,

@@ -7,6 +7,11 @@
 /* After a smaller step back, such as the skew between two leaders, wall time waits for the clock. */
 #define SKEW_NS (250 * CFS_NSEC_PER_MSEC)
 
+const struct cfs_clocks_state *cfs_meta_clocks(const struct cfs_meta *m)
+{
+	return &m->st.clocks;
+}
+
 uint64_t cfs_meta_elapsed_ns(const struct cfs_meta *m)
 {
 	return m->st.level < CFS_LEVEL_3 ? 0 : cfs_max(m->st.clocks.elapsed_ns, (uint64_t)1);
@@ -20,6 +25,11 @@ uint64_t cfs_ms_elapsed_ns(const struct cfs_tx *t)
 struct cfs_ts cfs_meta_wall(const struct cfs_meta *m)
 {
 	return (struct cfs_ts){ m->st.time.sec - (int64_t)m->st.clocks.ahead_s, m->st.time.nsec };
+}
+
+uint64_t cfs_meta_wall_ns(const struct cfs_meta *m)
+{
+	return cfs_ts_ns(cfs_meta_wall(m));
 }
 
 uint64_t cfs_log_hdr_stamp(struct cfs_log_hdr *hdr, uint64_t wall_ns, uint64_t last_ns)
@@ -41,6 +51,7 @@ void cfs_ms_clocks_advance(struct cfs_tx *t, const struct cfs_log_hdr *hdr)
 	const bool has_clocks = cfs_le16_to_cpu(hdr->version) >= CFS_LOG_VERSION_LEVEL_3;
 	const struct cfs_ts stamp = cfs_ts_get(&hdr->time);
 	struct cfs_state *s = &t->m->st;
+	const uint64_t was_ahead_s = s->clocks.ahead_s;
 
 	t->previous = s->time;
 	if (cfs_ts_cmp(stamp, s->time) > 0) {
@@ -51,6 +62,8 @@ void cfs_ms_clocks_advance(struct cfs_tx *t, const struct cfs_log_hdr *hdr)
 	if (has_clocks)
 		s->clocks.elapsed_ns =
 			cfs_max(s->clocks.elapsed_ns, cfs_le64_to_cpu(hdr->elapsed_ns));
+	if (s->clocks.ahead_s >= was_ahead_s + CFS_CLOCK_STEP_S)
+		s->clocks.set_back_ns = cfs_ms_elapsed_ns(t);
 	t->now = cfs_meta_wall(t->m);
 }
 

@@ -25,20 +25,46 @@ struct cfs_tx;
 struct cfs_clocks_state {
 	uint64_t elapsed_ns;
 	uint64_t ahead_s; /* of the stamp over the wall time */
+	uint64_t set_back_ns; /* the elapsed time when that last grew by CFS_CLOCK_STEP_S, or 0 */
+	uint64_t point_ns; /* the elapsed time of the newest S3 recovery point's image */
 };
+#define CFS_CLOCK_STEP_S 300u
+
+const struct cfs_clocks_state *cfs_meta_clocks(const struct cfs_meta *m);
 
 /* Elapsed time of the entry being applied, or of the last one. 0 below level 3, else positive. */
 uint64_t cfs_ms_elapsed_ns(const struct cfs_tx *t);
 uint64_t cfs_meta_elapsed_ns(const struct cfs_meta *m);
 
 /* The wall time of the last entry. */
-struct cfs_ts cfs_meta_wall(const struct cfs_meta *m);
+uint64_t cfs_meta_wall_ns(const struct cfs_meta *m);
+
+/*
+ * A moment is the start of an interval, in a field that level 2 fills with the wall time. From
+ * level 3 on it is the elapsed time, with this bit. Older moments then count as the start of level
+ * 3, because their clock may have been wrong. The arguments have any one unit.
+ */
+#define CFS_MOMENT_ELAPSED (1ull << 63)
+
+static inline uint64_t cfs_moment(uint64_t elapsed, uint64_t wall)
+{
+	return elapsed ? elapsed | CFS_MOMENT_ELAPSED : wall;
+}
+
+/* The time from @then to @now, or 0 if that is negative. */
+static inline uint64_t cfs_moment_age(uint64_t then, uint64_t now)
+{
+	if (now & CFS_MOMENT_ELAPSED && !(then & CFS_MOMENT_ELAPSED))
+		then = CFS_MOMENT_ELAPSED;
+	return now > then ? now - then : 0;
+}
 
 /* Sets the time of @hdr, which has its version, to a stamp after @last_ns. Returns the stamp. */
 uint64_t cfs_log_hdr_stamp(struct cfs_log_hdr *hdr, uint64_t wall_ns, uint64_t last_ns);
 
 /* ---- for the state machine ---- */
 
+struct cfs_ts cfs_meta_wall(const struct cfs_meta *m);
 void cfs_ms_clocks_advance(struct cfs_tx *t, const struct cfs_log_hdr *hdr);
 int cfs_ms_clocks_load(struct cfs_tx *t);
 int cfs_ms_clocks_store(struct cfs_tx *t);

@@ -258,13 +258,14 @@ struct cfs_footprint {
 uint32_t cfs_meta_footprint(struct cfs_meta *m, uint16_t opcode, const void *body, uint32_t len,
 			    struct cfs_footprint *ret_fp);
 
-/* dead objects with this key or a higher one, oldest first, whose time of death is before `before` */
+/* dead objects with this key or a higher one, oldest first, whose time of death is before `before`: from level 3 on, an elapsed time */
 struct cfs_dead {
 	uint64_t key;		/* for CFS_LOG_DEAD_DONE */
 	struct cfs_oid oid;
 	struct cfs_time died;
 };
 #define CFS_DIED_EVICTED 1u	/* in died.pad, with time 0: only the flash copies go, and the object may be live */
+#define CFS_DIED_ELAPSED 2u	/* in died.pad: it is an elapsed time. At level 3, others count as 0 */
 static inline bool cfs_died_evicted(const struct cfs_time *died)
 {
 	return cfs_le32_to_cpu(died->pad) == CFS_DIED_EVICTED;

@@ -7,6 +7,7 @@
 
 #include "server/offline/backup_file.h"
 #include "base/uuid.h"
+#include "server/meta/elapsed.h"
 #include "server/meta/generation.h"
 #include "server/meta/history.h"
 #include "server/meta/file.h"
@@ -82,7 +83,7 @@ static void describe_loss(const struct cfs_recover *r, const char *what, struct 
 	char text[32];
 
 	recover_say(r, "%s ends at log entry %" PRIu64 ", of %s.", what, last_index,
-		    cfs_offline_time_text(cfs_meta_time_ns(meta), text));
+		    cfs_offline_time_text(cfs_meta_wall_ns(meta), text));
 	if (!r->shard && r->mark.index > last_index)
 		recover_say(r, "The cluster is known to have gone on until at least %s.",
 			    cfs_offline_time_text(r->mark.time_ns, text));
@@ -195,7 +196,7 @@ static int load_discarded(struct cfs_recover *r, const struct cfs_recover_peer *
 				       r->journal.why);
 	recover_say(r, "This server's metadata ends at log entry %" PRIu64 ", of %s.",
 		    log_stat(r).last,
-		    cfs_offline_time_text(cfs_meta_time_ns(r->stored.meta), text));
+		    cfs_offline_time_text(cfs_meta_wall_ns(r->stored.meta), text));
 	return check_later_changes(r, successor);
 }
 

@@ -35,7 +35,7 @@ enum point_phase {
 struct point {
 	struct tier_job job;
 	enum point_phase phase;
-	uint64_t record, ticket, after_ns;
+	uint64_t record, ticket, after_ns, taken_ns;
 	struct tier_call call;
 	struct cfs_manifest *manifest;
 	uint32_t part;
@@ -116,7 +116,7 @@ static bool is_due(struct point *p)
 		return !cfs_upload_is_salvaging(t) && tier_now(t) >= t->term.repair_after_ns;
 	return t->term.point_index > last->index || (t->term.blobs_wait && tier_full_for(t, 0)) ||
 	       ((changed || t->term.blobs_wait) &&
-		tier_age_ms(t, last->time_ms) >= t->p.policy.checkpoint_seconds * 1000);
+		(!last->id || tier_point_age_ms(t, last) >= t->p.policy.checkpoint_seconds * 1000));
 }
 
 static void read_part(void *arg)
@@ -180,6 +180,7 @@ static int take_image(struct point *p)
 	m->id = cfs_cpu_to_le64(t->term.open_point);
 	m->index = cfs_cpu_to_le64(cfs_meta_applied(t->meta));
 	m->time_ms = cfs_cpu_to_le64(tier_real_ms(t));
+	p->taken_ns = tier_now(t);
 	p->ticket = tier_state(t)->next_ticket;
 	p->part = 0;
 	return log_hold(t, p->ticket) ? 0 : -ENOMEM;
@@ -217,7 +218,8 @@ static void commit(struct point *p)
 	struct cfs_s3_tier *t = p->job.tier;
 	const struct tier_record record = { CFS_TIER_POINT, t->term.open_point,
 					    cfs_le64_to_cpu(p->manifest->index),
-					    .time_ms = cfs_le64_to_cpu(p->manifest->time_ms) };
+					    .time_ms = cfs_le64_to_cpu(p->manifest->time_ms),
+					    .age_ms = (tier_now(t) - p->taken_ns) / CFS_NSEC_PER_MSEC };
 
 	p->record = cfs_tier_log(t, &record);
 	t->counters.recovery_points++;

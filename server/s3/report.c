@@ -44,7 +44,7 @@ static json_t *point_json(const struct cfs_s3_tier *t, const struct cfs_s3_state
 		return json_null();
 	return json_pack("{s:o, s:I, s:I, s:b, s:o}", "id", json_sprintf("%016" PRIx64, point->id),
 			 "time", (json_int_t)(point->time_ms / 1000), "age_seconds",
-			 (json_int_t)(tier_age_ms(t, point->time_ms) / 1000), "current",
+			 (json_int_t)(tier_point_age_ms(t, point) / 1000), "current",
 			 s->changed_index <= point->index && !broken, "complete",
 			 broken || is_audited(t) ? json_boolean(!broken) : json_null());
 }

@@ -44,6 +44,8 @@ uint64_t cfs_tier_log(struct cfs_s3_tier *t, const struct tier_record *record)
 	if (!body)
 		return 0;
 	*body = (struct cfs_tier_log){ .action = cfs_cpu_to_le32(record->action),
+				       .age_ms = cfs_cpu_to_le32(
+					       (uint32_t)cfs_min(record->age_ms, (uint64_t)UINT32_MAX)),
 				       .id = cfs_cpu_to_le64(record->id),
 				       .value = cfs_cpu_to_le64(record->value),
 				       .time_ms = cfs_cpu_to_le64(record->time_ms) };

@@ -10,6 +10,7 @@
 #define CFS_SERVER_S3_TIER_I_H
 
 #include "base/log.h"
+#include "server/meta/elapsed.h"
 #include "server/s3/names.h"
 #include "server/s3/tier.h"
 #include "server/target/request.h"
@@ -131,10 +132,27 @@ static inline uint64_t tier_real_ms(const struct cfs_s3_tier *t)
 	return cfs_clock_real_ns(t->p.clock) / CFS_NSEC_PER_MSEC;
 }
 
-/* @since_ms is a time of the state, which another leader's clock may have set. */
+/* 0 below level 3, and on a server that does not lead. */
+static inline uint64_t tier_elapsed_ms(const struct cfs_s3_tier *t)
+{
+	const uint64_t ns = t->meta ? cfs_shard_elapsed_ns(t->shard) : 0;
+
+	return (ns + CFS_NSEC_PER_MSEC - 1) / CFS_NSEC_PER_MSEC;
+}
+
+/* @since_ms is a moment of the state. */
 static inline uint64_t tier_age_ms(const struct cfs_s3_tier *t, uint64_t since_ms)
 {
-	return tier_real_ms(t) - cfs_min(tier_real_ms(t), since_ms);
+	return cfs_moment_age(since_ms, cfs_moment(tier_elapsed_ms(t), tier_real_ms(t)));
+}
+
+/* Of the newest recovery point, which is @point. */
+static inline uint64_t tier_point_age_ms(const struct cfs_s3_tier *t,
+					 const struct cfs_recovery_point *point)
+{
+	const uint64_t taken_ns = t->meta ? cfs_meta_clocks(t->meta)->point_ns : 0;
+
+	return tier_age_ms(t, cfs_moment(taken_ns / CFS_NSEC_PER_MSEC, point->time_ms));
 }
 
 static inline bool tier_within(const struct cfs_s3_tier *t, uint64_t then_ns, uint64_t ns)
@@ -197,7 +215,7 @@ uint64_t cfs_tier_first_local(const struct cfs_s3_tier *t);
 
 struct tier_record {
 	enum cfs_tier_action action;
-	uint64_t id, value, time_ms;
+	uint64_t id, value, time_ms, age_ms;
 	const void *items;
 	size_t item_bytes;
 };

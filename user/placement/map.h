@@ -37,7 +37,7 @@ enum cfs_target_state {
 
 struct cfs_map_node {
 	uint32_t id; /* that of its first target when it joined */
-	uint32_t maintenance_end_s; /* since 1970; 0: none */
+	uint32_t maintenance_end_s; /* see maintenance.h; 0: none */
 	bool metadata, leaving;
 	char addr[CFS_ADDR_BYTES];
 	char rack[CFS_RACK_BYTES]; /* empty: a failure domain of its own */

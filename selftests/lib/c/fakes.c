@@ -20,7 +20,7 @@ static uint64_t boot_ns(struct cfs_clock *c)
 
 static uint64_t real_ns(struct cfs_clock *c)
 {
-	return fake(c)->now_ns + FAKE_REAL_NS;
+	return fake(c)->now_ns + FAKE_REAL_NS + (uint64_t)fake(c)->wrong_s * CFS_NSEC_PER_SEC;
 }
 
 static void timer_cancel(struct cfs_clock *c, struct cfs_timer *t)

@@ -19,6 +19,7 @@
 struct fake_clock {
 	struct cfs_clock clock;
 	uint64_t now_ns;      /* boot time; real time is FAKE_REAL_NS later */
+	int64_t wrong_s;      /* ... and so much more */
 	uint64_t random;
 	struct cfs_timer *timers[FAKE_TIMERS_MAX];
 	unsigned n;

@@ -3,13 +3,15 @@
 #include "server/cluster/health/health_i.h"
 #include "server/cluster/map/maintenance.h"
 #include "server/cluster/nodes/target_ids.h"
+#include "server/meta/elapsed.h"
 #include "server/meta/history.h"
 
 #include <inttypes.h>
 #include <jansson.h>
 
 #define LISTED_MAX 16u /* nodes, and clients, that get a line each */
-#define CLOCK_AHEAD_NS (300 * CFS_NSEC_PER_SEC)
+#define CLOCK_AHEAD_NS (CFS_CLOCK_STEP_S * CFS_NSEC_PER_SEC)
+#define SET_BACK_NOTICE_NS (86400 * CFS_NSEC_PER_SEC)
 
 struct expiring {
 	json_t *lines;
@@ -126,15 +128,22 @@ static void check_clock(const struct cfs_cluster_node *n, json_t *lines)
 {
 	const uint64_t seen_ns = cfs_meta_time_ns(n->root->meta);
 	const time_t seen = (time_t)(seen_ns / CFS_NSEC_PER_SEC);
+	const uint64_t elapsed_ns = cfs_meta_elapsed_ns(n->root->meta);
+	const uint64_t set_back_ns = cfs_meta_clocks(n->root->meta)->set_back_ns;
 	char date[32];
 	struct tm tm;
 
+	if (elapsed_ns && (!set_back_ns || elapsed_ns > set_back_ns + SET_BACK_NOTICE_NS))
+		return;
 	if (seen_ns > cfs_clock_real_ns(n->host->p.clock) + CLOCK_AHEAD_NS &&
 	    gmtime_r(&seen, &tm) && strftime(date, sizeof(date), "%F %R UTC", &tm))
 		json_array_append_new(
 			lines, json_sprintf("a leader's clock has shown %s, which is ahead of that "
-					    "of %s: changes get this timestamp until then",
-					    date, n->host->advertise));
+					    "of %s: %s",
+					    date, n->host->advertise,
+					    elapsed_ns ? "one of them has given files wrong timestamps" :
+							 "changes get this timestamp until then, or until "
+							 "claudefs cluster finalize"));
 }
 
 json_t *cfs_health_warnings(const struct cfs_health *h)
@@ -146,6 +155,6 @@ json_t *cfs_health_warnings(const struct cfs_health *h)
 	check_clock(h->node, e.lines);
 	check_clients(h->node, &e);
 	check_reservations(h->node->host->map, e.lines);
-	cfs_maintenance_warn(h->node->host->map, h->node->host->p.clock, e.lines);
+	cfs_maintenance_warn(h->node->host->map, h->node, e.lines);
 	return e.lines;
 }

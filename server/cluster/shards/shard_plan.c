@@ -151,7 +151,7 @@ static bool is_overdue(const struct cfs_coordinator *c, const struct cfs_target 
 	const struct cfs_host *host = c->node->host;
 
 	return host->p.down_out_ms &&
-	       !cfs_maintenance_left_s(&host->map->nodes[t->node], host->p.clock) &&
+	       !cfs_maintenance_left_s(&host->map->nodes[t->node], c->node) &&
 	       coordinator_now(c) >
 		       cfs_max(seen->last_ns, c->since_ns) +
 			       cfs_max(host->p.down_out_ms * CFS_NSEC_PER_MSEC, SHARD_PATIENCE_NS);

@@ -267,10 +267,10 @@ static int new_lost_found(struct cfs_tx *t, struct cfs_inode *ret_in)
 		.parent = CFS_INO_ROOT,
 		.mode = S_IFDIR | 0700,
 		.nlink = 2,
-		.atime = t->m->st.time,
-		.mtime = t->m->st.time,
-		.ctime = t->m->st.time,
-		.btime = t->m->st.time,
+		.atime = cfs_meta_wall(t->m),
+		.mtime = cfs_meta_wall(t->m),
+		.ctime = cfs_meta_wall(t->m),
+		.btime = cfs_meta_wall(t->m),
 	};
 	t->m->st.inodes++;
 	t->m->st.dirs++;

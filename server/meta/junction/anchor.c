@@ -74,7 +74,7 @@ static void set_seal(struct request *r, uint64_t intent)
 {
 	r->t->m->st.shards.sealed += (uint64_t)(!!intent - !!r->anchor.seal);
 	r->anchor.seal = intent;
-	r->anchor.sealed_ns = intent ? cfs_ts_ns(r->t->now) : 0;
+	r->anchor.sealed_ns = intent ? cfs_moment(cfs_ms_elapsed_ns(r->t), cfs_ts_ns(r->t->now)) : 0;
 	r->root.flags = (r->root.flags & ~CFS_IF_SEALED) | (intent ? CFS_IF_SEALED : 0);
 }
 

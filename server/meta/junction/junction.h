@@ -47,7 +47,7 @@ bool cfs_meta_may_attach(struct cfs_meta *m, uint64_t dir, const char *name, uin
 
 /* False if junctions or automatic volumes could make the directory's nowsync intents fail. */
 bool cfs_meta_may_delegate(struct cfs_meta *m, uint64_t dir);
-/* The real time at which the inode was sealed, or 0. */
+/* The moment (elapsed.h) at which the inode was sealed, or 0. */
 uint64_t cfs_meta_sealed_ns(struct cfs_meta *m, uint64_t ino);
 
 /* No later intent has this number or a lower one. */

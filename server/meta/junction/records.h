@@ -53,7 +53,7 @@ struct cfs_anchor {
 	uint64_t life; /* of the parent */
 	uint64_t dir; /* of its junction; 0: it belongs in /lost+found */
 	uint64_t intent; /* that created or adopted it */
-	uint64_t seal, sealed_ns; /* the intent that sealed it, or 0 */
+	uint64_t seal, sealed_ns; /* the intent that sealed it, or 0; a moment (elapsed.h) */
 	uint64_t moved; /* orders changes of its path */
 	uint64_t first_limited,
 		last_limited; /* bound the numbers of its directories with a limit */

@@ -5,7 +5,7 @@
 #define EXTENT_BATCH 64u
 
 struct record {
-	uint64_t id, value, time_ms;
+	uint64_t id, value, time_ms, age_ms;
 	const uint8_t *items;
 	uint32_t count;
 };
@@ -330,7 +330,11 @@ static int release(struct cfs_tx *t, const struct record *r)
 static int add_point(struct cfs_tx *t, const struct record *r)
 {
 	struct cfs_s3_state *s = &t->m->st.tier;
+	const uint64_t now_ns = cfs_ms_elapsed_ns(t);
 
+	if (r->id != s->points[0].id)
+		t->m->st.clocks.point_ns =
+			now_ns - cfs_min(now_ns, (uint64_t)(r->age_ms * CFS_NSEC_PER_MSEC));
 	memmove(s->points + 1, s->points, sizeof(s->points) - sizeof(s->points[0]));
 	s->points[0] = (struct cfs_recovery_point){ r->id, r->value, r->time_ms };
 	s->hold = 0;
@@ -398,6 +402,7 @@ int cfs_ms_op_tier(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 	r = (struct record){ .id = cfs_le64_to_cpu(head.id),
 			     .value = cfs_le64_to_cpu(head.value),
 			     .time_ms = cfs_le64_to_cpu(head.time_ms),
+			     .age_ms = cfs_le32_to_cpu(head.age_ms),
 			     .items = body + sizeof(head),
 			     .count = len / actions[action].item_bytes };
 	return actions[action].apply(t, &r);

@@ -65,7 +65,7 @@ struct cfs_blob {
 	uint32_t size; /* in the bucket */
 	uint32_t payload, live; /* bytes of its objects: at first, and now */
 	enum cfs_blob_list list;
-	uint64_t since_index, since_ms; /* when it entered that list */
+	uint64_t since_index, since_ms; /* when it entered that list; a moment (elapsed.h) */
 };
 
 /* The ids of blobs and recovery points: the leader's epoch, then its own counter. */
@@ -116,7 +116,8 @@ enum cfs_tier_action {
 };
 
 struct cfs_tier_log {
-	cfs_le32 action, pad;
+	cfs_le32 action;
+	cfs_le32 age_ms; /* of a recovery point's image; since log version 10 */
 	cfs_le64 id, value, time_ms;
 };
 _Static_assert(sizeof(struct cfs_tier_log) == 32, "cfs_tier_log");
@@ -145,7 +146,7 @@ int cfs_meta_tier_object(struct cfs_meta *m, const struct cfs_oid *oid,
 
 struct cfs_tier_queued {
 	struct cfs_tier_object object;
-	uint64_t since_ms;
+	uint64_t since_ms; /* a moment (elapsed.h) */
 };
 int cfs_meta_tier_queue(struct cfs_meta *m, enum cfs_tier_queue queue, uint64_t from_ticket,
 			struct cfs_tier_queued *ret, unsigned max);

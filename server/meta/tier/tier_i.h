@@ -10,9 +10,11 @@ static inline bool cfs_ms_tier_on(const struct cfs_tx *t)
 	return t->m->st.tier.epoch;
 }
 
+/* A moment (elapsed.h). */
 static inline uint64_t cfs_ms_now_ms(const struct cfs_tx *t)
 {
-	return (uint64_t)t->now.sec * 1000 + t->now.nsec / CFS_NSEC_PER_MSEC;
+	return cfs_moment((cfs_ms_elapsed_ns(t) + CFS_NSEC_PER_MSEC - 1) / CFS_NSEC_PER_MSEC,
+			  (uint64_t)t->now.sec * 1000 + t->now.nsec / CFS_NSEC_PER_MSEC);
 }
 
 /* tier_object.c */
