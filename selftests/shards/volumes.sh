@@ -34,7 +34,10 @@ refused "number from 0 to 63" "an impossible one" claudefs volume create --shard
 refused "stays on shard 1" "moving by conversion" claudefs volume create --shard 2 a/top/v/tree
 refused "a volume already" "created twice" claudefs volume create a/top/v
 refused "only an administrator" "auto by a user" as 1001 claudefs volume auto a/top
-refused "busy" "renaming a junction" rename a/top/v a/top/other
+try "a junction is renamed" rename a/top/v a/top/other
+is "$(describe a/top/other/tree) $(ls b/top)" "$expected other" "and both mounts follow"
+try "and renamed back" rename b/top/other b/top/v
+refused "cross-device" "moving it to another directory" rename a/top/v a/other
 refused "busy" "renaming its ancestor" rename a/top a/other
 refused "not empty" "rmdir of a used volume" rmdir a/top/v
 deep=a/$(printf 'd/%.0s' {1..70})

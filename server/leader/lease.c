@@ -26,6 +26,7 @@ int cfs_leases_init(struct cfs_leases *t, uint64_t max)
 	cfs_list_init(&t->written);
 	for (size_t slot = 0; slot < CFS_ARRAY_SIZE(t->viewed); slot++)
 		cfs_list_init(&t->viewed[slot]);
+	t->conversions = 1;
 	cfs_slab_init(&t->obj_slab, sizeof(struct cfs_lease_obj));
 	cfs_slab_init(&t->lease_slab, sizeof(struct cfs_lease));
 	rc = cfs_htable_init(&t->objs, OBJ_BUCKETS);
@@ -106,20 +107,8 @@ static struct cfs_lease_obj *obj_make(struct cfs_leases *t, uint64_t ino, bool d
 
 void cfs_lease_note_written(struct cfs_leases *t, struct cfs_lease_obj *obj)
 {
-	if (!cfs_list_empty(&obj->kind_link))
-		return;
-	obj->volume = 0;
-	cfs_list_add_tail(obj->dir ? &t->delegated : &t->written, &obj->kind_link);
-}
-
-void cfs_leases_forget_volumes(struct cfs_leases *t)
-{
-	struct cfs_list *pos;
-
-	cfs_list_for_each(pos, &t->delegated)
-		cfs_list_entry(pos, struct cfs_lease_obj, kind_link)->volume = 0;
-	cfs_list_for_each(pos, &t->written)
-		cfs_list_entry(pos, struct cfs_lease_obj, kind_link)->volume = 0;
+	if (cfs_list_empty(&obj->kind_link))
+		cfs_list_add_tail(obj->dir ? &t->delegated : &t->written, &obj->kind_link);
 }
 
 static void set_mode(struct cfs_leases *t, struct cfs_lease *l, unsigned mode)

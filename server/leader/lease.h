@@ -4,7 +4,7 @@
  *
  * Pure bookkeeping: no clock, no messages, nothing durable. A record says that a session holds a mode on
  * an inode (shared or exclusive; the exclusive lease on a directory is a delegation) or has it open, or both. Memory is
- * O(records), about 190 bytes for the only holder of an inode and 80 for each further one. Records
+ * O(records), about 180 bytes for the only holder of an inode and 80 for each further one. Records
  * whose recall is under way (`breaking`) are never granted more, and stay until it is answered.
  * One thread.
  */
@@ -39,7 +39,6 @@ struct cfs_lease_obj {
 	struct cfs_list storm_link; /* in the table's list while it must not be forgotten */
 	struct cfs_list kind_link; /* in one of the table's lists for barriers, or in none */
 	struct cfs_lease *excl; /* who holds it exclusively, or NULL */
-	uint64_t volume; /* in the first two of those lists: as a barrier has found it, or 0 */
 	uint64_t storm_ns;  /* no grants before this time */
 	/* files: */
 	uint64_t writer;     /* session that was given the exclusive lease last, or wrote through */
@@ -64,6 +63,7 @@ struct cfs_lease {
 	uint8_t keep;	   /* while breaking: the least that these recalls leave */
 	uint8_t open;
 	uint8_t told : 1, policy : 7; /* the CFS_V_LIMITED and CFS_V_TRASH of an exclusive lease */
+	uint32_t volume_hash, conversions; /* of its inode, as a barrier found it after so many */
 };
 
 struct cfs_leases {
@@ -72,6 +72,7 @@ struct cfs_leases {
 	struct cfs_list storms;
 	struct cfs_list delegated, written; /* exclusive directories and files, by grant */
 	struct cfs_list viewed[CFS_SLOT_FIRST + CFS_SNAPSHOTS_MAX]; /* all in snapshots, by slot */
+	uint32_t conversions; /* odd; grows whenever inodes may change their volume */
 	void (*exclusive_ended)(struct cfs_leases *t, uint64_t ino); /* on a file; may be NULL */
 	uint64_t max;
 	uint64_t dir_leases, file_leases; /* records with a mode */
@@ -144,8 +145,6 @@ static inline bool cfs_lease_through(const struct cfs_lease_obj *obj, uint64_t n
 void cfs_leases_sweep(struct cfs_leases *t, uint64_t now_ns);
 uint64_t cfs_leases_bytes(const struct cfs_leases *t);
 
-/* Inodes may have changed their volume. */
-void cfs_leases_forget_volumes(struct cfs_leases *t);
 /* Enters it in the list for barriers, where it keeps its place. */
 void cfs_lease_note_written(struct cfs_leases *t, struct cfs_lease_obj *obj);
 

@@ -138,8 +138,6 @@ struct cfs_shard_stat {
 	bool leader, grace;
 };
 void cfs_shard_stat(struct cfs_shard *s, struct cfs_shard_stat *ret);
-/* the elapsed time now (meta/elapsed.h) */
-uint64_t cfs_shard_elapsed_ns(struct cfs_shard *s);
 
 /**
  * cfs_shard_json() - the same for scripts and people, and each session from @first_id on (as many as fit): one JSON object, NUL-terminated.

@@ -241,16 +241,38 @@ static uint64_t sole_volume(const struct shard_barrier *b)
 		       0;
 }
 
+/* The record in which the object's volume is noted; NULL for a marker. */
+static struct cfs_lease *first_holder(const struct cfs_lease_obj *obj)
+{
+	return obj->ino && !cfs_list_empty(&obj->holders) ?
+		       cfs_list_first(&obj->holders, struct cfs_lease, obj_link) :
+		       NULL;
+}
+
+static void note_volume(struct cfs_shard *s, const struct cfs_lease_obj *obj)
+{
+	struct cfs_lease *l = first_holder(obj);
+	const uint64_t volume = l && l->conversions != s->leases.conversions ?
+					cfs_meta_volume_of(s->p.meta, obj->ino) :
+					0;
+
+	if (!volume)
+		return;
+	l->volume_hash = (uint32_t)cfs_hash_u64(volume);
+	l->conversions = s->leases.conversions;
+}
+
 /* A round over thousands of homes must not look up every lease for each. False if *skips ran out. */
 static bool skip_other_volumes(struct shard_barrier *b, uint64_t volume, unsigned *skips)
 {
 	struct cfs_list *const end = list_of(b), *last = &b->cursor.kind_link;
+	const uint32_t hash = (uint32_t)cfs_hash_u64(volume);
 
 	for (; *skips && last->next != end; --*skips, last = last->next) {
-		const struct cfs_lease_obj *obj =
-			cfs_list_entry(last->next, struct cfs_lease_obj, kind_link);
+		const struct cfs_lease *l =
+			first_holder(cfs_list_entry(last->next, struct cfs_lease_obj, kind_link));
 
-		if (!obj->volume || obj->volume == volume)
+		if (!l || l->conversions != b->shard->leases.conversions || l->volume_hash == hash)
 			break;
 	}
 	if (last != &b->cursor.kind_link) {
@@ -288,8 +310,8 @@ static int run_round(struct cfs_shard *s, struct shard_op *op)
 		}
 		cfs_list_del(&b->cursor.kind_link);
 		cfs_list_add_head(next, &b->cursor.kind_link);
-		if (obj->ino && volume && !obj->volume)
-			obj->volume = cfs_meta_volume_of(s->p.meta, obj->ino);
+		if (volume)
+			note_volume(s, obj);
 		if (obj->ino)
 			rc = recall(s, op, i, obj, &recalls);
 	}

@@ -414,7 +414,7 @@ int op_applied(struct cfs_shard *s, struct shard_op *op, uint32_t status, const 
 		audit_restart(s);
 	if (opcode == CFS_OP_CONTROL && !status &&
 	    cfs_get_le32((const uint8_t *)op->body + offsetof(struct cfs_volume_req, action)) == CFS_CONTROL_VOLUME)
-		cfs_leases_forget_volumes(&s->leases);
+		s->leases.conversions += 2;
 	if (opcode == CFS_OP_CONTROL && !status && op->unstored &&
 	    cfs_get_le32((const uint8_t *)op->body + offsetof(struct cfs_volume_req, action)) == CFS_CONTROL_CLONE)
 		jobs_clone_incomplete(s, cfs_get_le64(body));

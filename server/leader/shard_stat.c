@@ -143,8 +143,3 @@ int cfs_shard_json(struct cfs_shard *s, uint64_t first_id, char *buf, size_t len
 	CFS_ASSERT(!b.err);
 	return (int)b.len;
 }
-
-uint64_t cfs_shard_elapsed_ns(struct cfs_shard *s)
-{
-	return batch_elapsed_ns(s);
-}

@@ -2,6 +2,8 @@
 /* federation.c - see federation.h. */
 #include "selftests/lib/c/federation.h"
 
+#include "server/meta/level.h"
+
 #include "base/hash.h"
 #include "base/log.h"
 #include "rpc/codec.h"
@@ -298,6 +300,7 @@ void fed_crash(struct fed_shard *s, bool commits)
 	cfs_shard_destroy(s->shard);
 	assert_int_equal(cfs_shard_create(&params, &s->shard), 0);
 	s->log.shard = s->shard;
+	cfs_shard_raise_level(s->shard, CFS_LEVEL_MAX);
 	if (commits)
 		fake_log_commit_all(&s->log);
 	fake_log_drop(&s->log);

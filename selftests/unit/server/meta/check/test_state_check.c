@@ -33,15 +33,19 @@ static void damage_inode(struct state *s, uint64_t ino, void (*change)(struct cf
 	struct {
 		struct cfs_inode_rec rec;
 		struct cfs_inode_home home;
+		struct cfs_inode_extra extra;
 	} r;
 	struct cfs_key k;
 	struct cfs_tx t;
+	MDB_val v;
 
 	assert_int_equal(cfs_ms_state_begin(s->m, &t), 0);
 	cfs_key_u64(&k, CFS_KEY_INODE, ino);
-	assert_int_equal(cfs_ms_db_get_fixed(&t, &k, &r, sizeof(r)), 0);
+	assert_int_equal(cfs_ms_db_get(&t, &k, &v), 0);
+	assert_true(v.mv_size <= sizeof(r));
+	memcpy(&r, v.mv_data, v.mv_size);
 	change(&r.rec);
-	assert_int_equal(cfs_ms_db_put(&t, &k, &r, sizeof(r)), 0);
+	assert_int_equal(cfs_ms_db_put(&t, &k, &r, v.mv_size), 0);
 	assert_int_equal(cfs_ms_state_commit(s->m, &t), 0);
 }
 

@@ -67,8 +67,7 @@ static void test_ancestors(void **state)
 	assert_true(c->recalled & CFS_BRK_DELEGATION);
 	expect(fed_inode_op(c, CFS_OP_DELEGATE, top), EBUSY);
 	expect(fed_rename(c, CFS_INO_ROOT, "top", "other"), EBUSY);
-	expect(fed_rename(c, dir, "v", "other"), EBUSY);
-	expect(fed_rename(c, dir, "local", "v"), EBUSY);
+	expect(fed_rename(c, dir, "local", "v"), EXDEV);
 	fed_mkdir(f, CFS_INO_ROOT, "plain");
 	expect(exchange(c, CFS_INO_ROOT, "top", "plain"), EBUSY);
 	expect(exchange(c, CFS_INO_ROOT, "plain", "top"), EBUSY);

@@ -10,7 +10,7 @@
 
 #include "server/meta/junction/message.h"
 #include "server/meta/ops.h"
-#include "server/meta/volume/volume.h"
+#include "server/meta/volume/cover.h"
 
 static void test_rows(void **state)
 {
@@ -20,10 +20,10 @@ static void test_rows(void **state)
 		const bool mutation = op->kind == CFS_OP_KIND_MUTATION;
 
 		assert_int_equal(mutation, cfs_op_mutates(opcode));
-		assert_int_equal(op->footprint != NULL, mutation || opcode == CFS_LOG_UNLINK ||
-								opcode == CFS_LOG_SNAPSHOT ||
-								opcode == CFS_LOG_ANCHOR ||
-								opcode == CFS_LOG_JUNCTION);
+		assert_int_equal(op->footprint != NULL,
+				 mutation || opcode == CFS_LOG_UNLINK ||
+					 opcode == CFS_LOG_SNAPSHOT || opcode == CFS_LOG_COVER ||
+					 opcode == CFS_LOG_ANCHOR || opcode == CFS_LOG_JUNCTION);
 		assert_int_equal(op->apply != NULL, mutation || op->kind == CFS_OP_KIND_INTERNAL);
 		assert_true(op->read || op->kind != CFS_OP_KIND_READ);
 		assert_true(opcode < CFS_LOG_FENCE || !cfs_op_is_request(op));

@@ -19,6 +19,7 @@ static uint32_t try_snapshot(uint64_t dir, uint32_t number)
 
 static void snapshots_are_limited_and_slots_reused(void **unused)
 {
+	static uint32_t slots[CFS_SNAPSHOTS_MAX];
 	uint64_t dirs[4], file, oldest, newest;
 	struct cfs_attr was;
 
@@ -34,7 +35,7 @@ static void snapshots_are_limited_and_slots_reused(void **unused)
 		assert_int_equal(try_snapshot(dirs[i / CFS_DIR_SNAPSHOTS_MAX], i), 0);
 		newest = cfs_get_le64(s->rep);
 		assert_true(cfs_ino_is_view(newest));
-		assert_int_equal(cfs_ino_slot(newest), CFS_SLOT_FIRST + i);
+		slots[i] = cfs_ino_slot(newest);
 	}
 	assert_int_equal(try_snapshot(ROOT, 0), EMLINK);
 	assert_int_equal(CALL(s, CFS_CONTROL_CLONE, .ino = ROOT, .source = file), EMLINK);
@@ -50,9 +51,71 @@ static void snapshots_are_limited_and_slots_reused(void **unused)
 	assert_int_equal(cfs_le64_to_cpu(state_attr(s, oldest).size), CFS_SNAPSHOTS_MAX - 1);
 	for (uint32_t i = 1; i < CFS_DIR_SNAPSHOTS_MAX; i++)
 		assert_int_equal(
-			cfs_le64_to_cpu(
-				state_attr(s, cfs_ino_in_slot(file, CFS_SLOT_FIRST + i)).size),
-			i);
+			cfs_le64_to_cpu(state_attr(s, cfs_ino_in_slot(file, slots[i])).size), i);
+	state_stop(s);
+}
+
+static uint32_t make_numbered(uint32_t uid, uint64_t dir, uint32_t number, uint64_t *ret_ino)
+{
+	char name[16];
+
+	snprintf(name, sizeof(name), "%u", number);
+	return state_mknode(s, &(struct mk){ dir, name, S_IFDIR | 0700, .uid = uid }, ret_ino);
+}
+
+static void homes_have_more_snapshots_than_there_are_slots(void **unused)
+{
+	enum { HOMES = 700, DAYS = 8 };
+	static uint64_t roots[HOMES], files[HOMES][DAYS];
+	uint64_t top;
+
+	(void)unused;
+	state_start(s);
+	top = state_mkdir(s, ROOT, "home");
+	assert_int_equal(CALL(s, CFS_CONTROL_AUTO_VOLUMES, .ino = top, .count = 1), 0);
+	for (uint32_t i = 0; i < HOMES; i++)
+		assert_int_equal(make_numbered(i, top, i, &roots[i]), 0);
+	for (uint32_t i = 0; i < HOMES * DAYS; i++) {
+		const uint32_t home = i % HOMES, day = i / HOMES;
+		const uint64_t file = state_file(s, roots[home], "f");
+
+		assert_int_equal(state_truncate(s, file, i), 0);
+		assert_int_equal(try_snapshot(roots[home], day), 0);
+		files[home][day] = cfs_ino_in_slot(file, cfs_ino_slot(cfs_get_le64(s->rep)));
+		assert_int_equal(state_remove(s, roots[home], "f", false), 0);
+	}
+	for (uint32_t i = 0; i < HOMES * DAYS; i++)
+		assert_int_equal(cfs_le64_to_cpu(state_attr(s, files[i % HOMES][i / HOMES]).size),
+				 i);
+	assert_int_equal(try_snapshot(ROOT, 0), 0);
+	state_stop(s);
+}
+
+static void a_user_has_a_share_of_volumes_and_jobs(void **unused)
+{
+	enum { ANN = 1001 };
+	uint64_t top, dir = 0;
+	char name[16];
+
+	(void)unused;
+	state_start(s);
+	top = state_mkdir(s, ROOT, "scratch");
+	assert_int_equal(CALL(s, CFS_CONTROL_AUTO_VOLUMES, .ino = top, .count = 1), 0);
+	for (uint32_t i = 0; i <= CFS_USER_VOLUMES_MAX; i++) {
+		assert_int_equal(make_numbered(ANN, top, i, &dir), 0);
+		assert_int_equal(!!(cfs_le32_to_cpu(state_attr(s, dir).flags) & CFS_IF_VOLUME),
+				 i < CFS_USER_VOLUMES_MAX);
+	}
+	assert_int_equal(CALL(s, CFS_CONTROL_LIMIT_DEFAULT, .ino = top, .inodes = 5), 0);
+	assert_int_equal(make_numbered(ANN, top, UINT32_MAX, NULL), EDQUOT);
+	assert_int_equal(make_numbered(ANN + 1, top, UINT32_MAX, NULL), 0);
+	for (uint32_t i = 0; i <= CFS_USER_JOBS_MAX; i++) {
+		assert_int_equal(make_numbered(ANN, dir, i, NULL), 0);
+		snprintf(name, sizeof(name), "%u", i);
+		assert_int_equal(CALL(s, CFS_CONTROL_REMOVE, .ino = dir, .name = name,
+				      .caller.uid = ANN),
+				 i < CFS_USER_JOBS_MAX ? 0 : EACCES);
+	}
 	state_stop(s);
 }
 
@@ -181,6 +244,8 @@ int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test(snapshots_are_limited_and_slots_reused),
+		cmocka_unit_test(homes_have_more_snapshots_than_there_are_slots),
+		cmocka_unit_test(a_user_has_a_share_of_volumes_and_jobs),
 		cmocka_unit_test(clones_are_limited),
 		cmocka_unit_test(an_old_state_is_counted_online),
 	};
