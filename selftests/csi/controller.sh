@@ -116,9 +116,9 @@ csi_start controller --static shared=/shared
 try "a clone is repeated after the controller's death" wait_for 60 csi_create resumed 16 "$(from volume "$source")"
 is "$(cat $volumes/resumed/data/file) $(field resumed limit_bytes)" "kept 16777216" "and is complete"
 
-large=$(csi_create large)
+large=$(csi_create large 128)
 csi_populate $volumes/large/data 100
-csi_create raced 16 "$(from volume "$large")" >>ids &
+csi_create raced 128 "$(from volume "$large")" >>ids &
 wait_for 30 test -e "a/kubernetes/index/${one%one}raced"
 VIA=controller2 try "a clone's source is deleted meanwhile" wait_for 120 delete "$large"
 wait $!

@@ -3,7 +3,7 @@
 #include "server/meta/volume/volume_i.h"
 
 /* A limit on bytes alone also bounds the metadata of empty files. */
-#define BYTES_PER_INODE 2048u
+#define BYTES_PER_INODE 1024u
 #define IMPLIED_INODES_MIN 16384u
 
 static bool has_limit(const struct cfs_usage *usage)

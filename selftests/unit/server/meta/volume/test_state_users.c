@@ -225,7 +225,7 @@ static void xattrs_links_and_empty_files_are_charged(void **unused)
 	assert_int_equal(CALL(s, CFS_CONTROL_LIMIT_DIR, .ino = ann, .bytes = 1024 * MIB), 0);
 	assert_int_equal(
 		cfs_meta_limits(s->m, &(struct cfs_account){ ann, ann, ANN, ANN }, &limit, 1), 1);
-	assert_int_equal(limit.usage.limit_inodes, MIB / 2);
+	assert_int_equal(limit.usage.limit_inodes, MIB);
 }
 
 static void a_user_has_a_share_of_the_clones(void **unused)
