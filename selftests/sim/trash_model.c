@@ -5,7 +5,7 @@
  */
 #include "witness.h"
 
-#include "server/meta/meta_i.h"
+#include "server/meta/volume/trash_i.h"
 
 #define FIELD(record, name) cfs_get_le64((record) + offsetof(struct cfs_trash_entry, name))
 
@@ -30,20 +30,35 @@ void trash_name_lost(struct inode *dir, struct inode *in, unsigned name)
 }
 
 /* `trash_seconds` is the shortest time that the volume has had. */
-void trash_expire(const struct apply *a, uint64_t volume, uint64_t before_ns)
+void trash_expire(const struct apply *a, uint64_t volume, uint64_t before_ns, bool by_wall)
 {
-	const uint64_t now_s = cfs_le64_to_cpu(a->entry->time.sec);
+	const uint64_t now_s = by_wall ? cfs_le64_to_cpu(a->entry->time.sec) :
+					 cfs_le64_to_cpu(a->entry->elapsed_ns) / CFS_NSEC_PER_SEC;
 
 	if (before_ns / CFS_NSEC_PER_SEC + inode_of(volume)->trash_seconds > now_s && !W->full)
 		fail("entry %" PRIu64 ": the trash of %" PRIu64 " expires early", a->index, volume);
 	for (struct trash_entry *t = W->volumes.trash; t < W->volumes.trash + W->volumes.n_trash;
 	     t++) {
-		if (t->volume != volume || t->time_ns >= before_ns || (!t->id && !W->full))
+		if (t->volume != volume || (by_wall ? t->time_ns : t->elapsed_ns) >= before_ns ||
+		    (!t->id && !W->full))
 			continue;
 		if (!t->droppable)
 			volumes_count(EV_EXPIRED);
 		t->droppable = true;
 	}
+}
+
+/* For space, any entry may go. The state counts those that a quota has cost. */
+void trash_expire_early(const struct apply *a, bool for_space)
+{
+	struct volumes *v = &W->volumes;
+	const uint64_t trimmed = cfs_meta_trash_state(a->m).early[CFS_TRASH_QUOTA].entries;
+
+	if (for_space && !W->full)
+		fail("entry %" PRIu64 ": the trash expires although there is space", a->index);
+	for (struct trash_entry *t = v->trash; t < v->trash + v->n_trash; t++)
+		t->droppable |= for_space || trimmed != v->trash_trimmed;
+	v->trash_trimmed = trimmed;
 }
 
 static bool is_under(const struct trash_entry *t, const struct inode *top)
@@ -124,8 +139,13 @@ static bool matches(const struct trash_entry *t, uint64_t id, const uint8_t *rec
 	       name_index((const char *)record + sizeof(struct cfs_trash_entry), 2) == (int)t->name;
 }
 
-static void match_entry(uint64_t volume, uint64_t id, const uint8_t *record, bool *seen)
+static void match_entry(struct cfs_tx *tx, uint64_t volume, uint64_t id, const uint8_t *record,
+			bool *seen)
 {
+	struct cfs_trash_item item = { volume, id, .entry.uid = FIELD(record, uid) };
+
+	if (cfs_ms_trash_load(tx, &item))
+		abort();
 	for (unsigned i = 0; i < W->volumes.n_trash; i++) {
 		struct trash_entry *t = &W->volumes.trash[i];
 
@@ -134,6 +154,7 @@ static void match_entry(uint64_t volume, uint64_t id, const uint8_t *record, boo
 		*t = (struct trash_entry){
 			id, volume, t->dir, t->ino, FIELD(record, time_ns), t->name, .link = t->link
 		};
+		t->elapsed_ns = item.info.elapsed_ns;
 		seen[i] = true;
 		return;
 	}
@@ -153,7 +174,7 @@ void trash_compare(struct cfs_meta *m)
 	cfs_key_init(&first, CFS_KEY_TRASH);
 	for (int rc = cfs_ms_db_seek(tx, &first, 1, &key, &value); !rc;
 	     rc = cfs_ms_db_next(tx, &first, 1, &key, &value))
-		match_entry(cfs_key_get_u64(key.mv_data, 1), cfs_key_get_u64(key.mv_data, 9),
+		match_entry(tx, cfs_key_get_u64(key.mv_data, 1), cfs_key_get_u64(key.mv_data, 9),
 			    value.mv_data, seen);
 	for (unsigned i = W->volumes.n_trash; i--;) {
 		struct trash_entry *t = &W->volumes.trash[i];

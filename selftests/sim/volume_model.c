@@ -575,8 +575,10 @@ static void step(struct apply *a)
 		convert_step(a);
 	else if (kind == CFS_STEP_FAIL && !body->value)
 		end_clone(a, &unused, id, NULL, -1);
-	else if (kind == CFS_STEP_EXPIRE)
-		trash_expire(a, id, cfs_le64_to_cpu(body->value));
+	else if (kind == CFS_STEP_EXPIRE || kind == CFS_STEP_TRASH_AGE)
+		trash_expire(a, id, cfs_le64_to_cpu(body->value), kind == CFS_STEP_EXPIRE);
+	else if (kind >= CFS_STEP_TRASH_DATA && kind <= CFS_STEP_TRASH_UPKEEP)
+		trash_expire_early(a, kind != CFS_STEP_TRASH_UPKEEP);
 }
 
 bool volumes_leader_record(struct apply *a)

@@ -101,6 +101,7 @@ struct trash_entry {
 	bool link;
 	bool optional; /* the model does not know whether the trash was on */
 	bool droppable;
+	uint64_t elapsed_ns;
 };
 
 struct limit {
@@ -116,6 +117,7 @@ struct volumes {
 	struct snapshot **snapshots;
 	struct clone *clones;
 	struct trash_entry *trash;
+	uint64_t trash_trimmed;
 	uint64_t *touched;
 	unsigned n_snapshots, n_clones, n_trash, n_touched;
 	struct limit limits[LIMITS_MAX];
@@ -167,7 +169,8 @@ const struct snapshot *snapshot_in_slot(uint32_t slot); /* NULL: none, or delete
 
 /* trash_model.c */
 void trash_name_lost(struct inode *dir, struct inode *in, unsigned name);
-void trash_expire(const struct apply *a, uint64_t volume, uint64_t before_ns);
+void trash_expire(const struct apply *a, uint64_t volume, uint64_t before_ns, bool by_wall);
+void trash_expire_early(const struct apply *a, bool for_space);
 void trash_drop(const struct inode *top, uint64_t id);
 void trash_undelete(struct apply *a, struct errs *e, struct inode *dir, int name);
 void trash_compare(struct cfs_meta *m);

@@ -219,7 +219,8 @@ static void commit(struct point *p)
 	const struct tier_record record = { CFS_TIER_POINT, t->term.open_point,
 					    cfs_le64_to_cpu(p->manifest->index),
 					    .time_ms = cfs_le64_to_cpu(p->manifest->time_ms),
-					    .age_ms = (tier_now(t) - p->taken_ns) / CFS_NSEC_PER_MSEC };
+					    .age_ms = (tier_now(t) - p->taken_ns) /
+						      CFS_NSEC_PER_MSEC };
 
 	p->record = cfs_tier_log(t, &record);
 	t->counters.recovery_points++;

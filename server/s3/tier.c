@@ -43,12 +43,13 @@ uint64_t cfs_tier_log(struct cfs_s3_tier *t, const struct tier_record *record)
 
 	if (!body)
 		return 0;
-	*body = (struct cfs_tier_log){ .action = cfs_cpu_to_le32(record->action),
-				       .age_ms = cfs_cpu_to_le32(
-					       (uint32_t)cfs_min(record->age_ms, (uint64_t)UINT32_MAX)),
-				       .id = cfs_cpu_to_le64(record->id),
-				       .value = cfs_cpu_to_le64(record->value),
-				       .time_ms = cfs_cpu_to_le64(record->time_ms) };
+	*body = (struct cfs_tier_log){
+		.action = cfs_cpu_to_le32(record->action),
+		.age_ms = cfs_cpu_to_le32((uint32_t)cfs_min(record->age_ms, (uint64_t)UINT32_MAX)),
+		.id = cfs_cpu_to_le64(record->id),
+		.value = cfs_cpu_to_le64(record->value),
+		.time_ms = cfs_cpu_to_le64(record->time_ms)
+	};
 	if (record->item_bytes)
 		memcpy(body + 1, record->items, record->item_bytes);
 	rc = cfs_shard_propose(t->shard, CFS_LOG_TIER, body, sizeof(*body) + record->item_bytes);

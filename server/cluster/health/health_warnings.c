@@ -138,12 +138,13 @@ static void check_clock(const struct cfs_cluster_node *n, json_t *lines)
 	if (seen_ns > cfs_clock_real_ns(n->host->p.clock) + CLOCK_AHEAD_NS &&
 	    gmtime_r(&seen, &tm) && strftime(date, sizeof(date), "%F %R UTC", &tm))
 		json_array_append_new(
-			lines, json_sprintf("a leader's clock has shown %s, which is ahead of that "
-					    "of %s: %s",
-					    date, n->host->advertise,
-					    elapsed_ns ? "one of them has given files wrong timestamps" :
-							 "changes get this timestamp until then, or until "
-							 "claudefs cluster finalize"));
+			lines,
+			json_sprintf("a leader's clock has shown %s, which is ahead of that "
+				     "of %s: %s",
+				     date, n->host->advertise,
+				     elapsed_ns ? "one of them has given files wrong timestamps" :
+						  "changes get this timestamp until then, or until "
+						  "claudefs cluster finalize"));
 }
 
 json_t *cfs_health_warnings(const struct cfs_health *h)

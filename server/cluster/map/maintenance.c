@@ -36,7 +36,8 @@ uint32_t cfs_maintenance_left_s(const struct cfs_map_node *node, const struct cf
 	return left <= CFS_MAINTENANCE_MAX_S + SKEW_S ? (uint32_t)left : 0;
 }
 
-bool cfs_maintenance_set(struct cfs_map_node *node, uint32_t seconds, const struct cfs_cluster_node *n)
+bool cfs_maintenance_set(struct cfs_map_node *node, uint32_t seconds,
+			 const struct cfs_cluster_node *n)
 {
 	const uint64_t end_s = seconds ? cfs_min(now_s(n, 0) + seconds, (uint64_t)UINT32_MAX) : 0;
 
@@ -62,7 +63,8 @@ bool cfs_maintenance_expire(struct cfs_map *map, const struct cfs_cluster_node *
 	return changed;
 }
 
-static const char *end_text(const struct cfs_map_node *node, const struct cfs_cluster_node *n, char text[DATE_BYTES])
+static const char *end_text(const struct cfs_map_node *node, const struct cfs_cluster_node *n,
+			    char text[DATE_BYTES])
 {
 	const time_t end = (time_t)(wall_s(n) + cfs_maintenance_left_s(node, n));
 	struct tm tm;
@@ -70,7 +72,8 @@ static const char *end_text(const struct cfs_map_node *node, const struct cfs_cl
 	return gmtime_r(&end, &tm) && strftime(text, DATE_BYTES, "%FT%TZ", &tm) ? text : "";
 }
 
-void cfs_maintenance_describe(const struct cfs_map_node *node, const struct cfs_cluster_node *n, json_t *row)
+void cfs_maintenance_describe(const struct cfs_map_node *node, const struct cfs_cluster_node *n,
+			      json_t *row)
 {
 	const uint32_t left_s = cfs_maintenance_left_s(node, n);
 	char text[DATE_BYTES];
@@ -80,7 +83,8 @@ void cfs_maintenance_describe(const struct cfs_map_node *node, const struct cfs_
 			    left_s ? json_string(end_text(node, n, text)) : json_null());
 }
 
-void cfs_maintenance_warn(const struct cfs_map *map, const struct cfs_cluster_node *n, json_t *lines)
+void cfs_maintenance_warn(const struct cfs_map *map, const struct cfs_cluster_node *n,
+			  json_t *lines)
 {
 	char text[DATE_BYTES];
 	unsigned count = 0;

@@ -15,7 +15,8 @@ struct json_t;
 /* 0 if the node is not in maintenance. */
 uint32_t cfs_maintenance_left_s(const struct cfs_map_node *node, const struct cfs_cluster_node *n);
 /* 0 seconds end it. False if the node is so already, as for a repeated request. */
-bool cfs_maintenance_set(struct cfs_map_node *node, uint32_t seconds, const struct cfs_cluster_node *n);
+bool cfs_maintenance_set(struct cfs_map_node *node, uint32_t seconds,
+			 const struct cfs_cluster_node *n);
 /* Ends those that have run out. True if that changes the map. */
 bool cfs_maintenance_expire(struct cfs_map *map, const struct cfs_cluster_node *n);
 
@@ -23,6 +24,7 @@ bool cfs_maintenance_expire(struct cfs_map *map, const struct cfs_cluster_node *
 void cfs_maintenance_describe(const struct cfs_map_node *node, const struct cfs_cluster_node *n,
 			      struct json_t *row);
 /* Appends lines to the warnings of the health report. */
-void cfs_maintenance_warn(const struct cfs_map *map, const struct cfs_cluster_node *n, struct json_t *lines);
+void cfs_maintenance_warn(const struct cfs_map *map, const struct cfs_cluster_node *n,
+			  struct json_t *lines);
 
 #endif

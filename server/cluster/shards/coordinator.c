@@ -200,6 +200,9 @@ static struct cfs_shard_status status_of(const struct cfs_coordinator *c, uint32
 					   .budget = s->budget,
 					   .load = s->leader.load };
 
+	if (shard)
+		status.load.trash =
+			cfs_trash_offer_later(status.load.trash, coordinator_now(c) - s->leader_ns);
 	for (uint64_t i = 0; i < c->table.shards[shard].n_members; i++)
 		if (cfs_coordinator_condition(c, shard, i) >= MEMBER_LEARNER)
 			status.running |= 1u << i;

@@ -6,6 +6,7 @@
  * passed it. A root is deleted only while it is empty, and only by the intent that created or sealed it.
  */
 #include "server/meta/junction/junction_i.h"
+#include "server/meta/volume/trash_i.h"
 
 #define PRUNE_MAX 8u /* old receipts that each new one removes */
 
@@ -74,7 +75,8 @@ static void set_seal(struct request *r, uint64_t intent)
 {
 	r->t->m->st.shards.sealed += (uint64_t)(!!intent - !!r->anchor.seal);
 	r->anchor.seal = intent;
-	r->anchor.sealed_ns = intent ? cfs_moment(cfs_ms_elapsed_ns(r->t), cfs_ts_ns(r->t->now)) : 0;
+	r->anchor.sealed_ns =
+		intent ? cfs_moment(cfs_ms_elapsed_ns(r->t), cfs_ts_ns(r->t->now)) : 0;
 	r->root.flags = (r->root.flags & ~CFS_IF_SEALED) | (intent ? CFS_IF_SEALED : 0);
 }
 
@@ -188,22 +190,31 @@ static int create(struct request *r)
 	return rc;
 }
 
+/* Only a seal says whether the parent keeps the volume's trash. */
 static int may_remove(const struct request *r)
 {
+	struct cfs_trash_removed removed = { .seconds = r->msg.value };
+
 	if (!r->root.ino)
 		return ENOENT;
 	if (r->root.flags & CFS_IF_IMMUTABLE)
 		return EPERM;
-	return r->root.size ? ENOTEMPTY : cfs_ms_may_rmdir(r->t, &r->root);
+	if (r->msg.kind != CFS_JUNCTION_SEAL &&
+	    cfs_ms_trash_removed_get(r->t, r->root.ino, &removed) < 0)
+		return -EIO;
+	if (r->root.size)
+		return ENOTEMPTY;
+	return cfs_ms_may_end(r->t, &r->root, removed.seconds && cfs_ms_level_3(r->t));
 }
 
 static int seal(struct request *r)
 {
 	const int rc = may_remove(r);
 
-	if (!rc)
-		set_seal(r, r->msg.id);
-	return rc;
+	if (rc)
+		return rc;
+	set_seal(r, r->msg.id);
+	return cfs_ms_level_3(r->t) ? cfs_ms_trash_seal(r->t, r->root.ino, r->msg.value) : 0;
 }
 
 static int adopt(struct request *r)

@@ -6,7 +6,7 @@
  * directory that does so is queued for a scan. A rename writes the inode, so nothing evades the scan.
  * If a hard link crosses the boundary, the root returns to the enclosing volume and floods again.
  */
-#include "server/meta/volume/volume_i.h"
+#include "server/meta/volume/trash_i.h"
 
 enum { CONVERSION = 0 }; /* its job number */
 enum crossing { CROSSING_NONE, CROSSING_FOUND, CROSSING_UNDOING };
@@ -178,7 +178,7 @@ int cfs_ms_outside_conversion(struct cfs_tx *t, uint64_t volume)
 	return rc ? cfs_ms_required(rc) : sum.volume == volume ? EBUSY : 0;
 }
 
-int cfs_ms_may_rmdir(struct cfs_tx *t, const struct cfs_inode *dir)
+int cfs_ms_may_end(struct cfs_tx *t, const struct cfs_inode *dir, bool keeps_trash)
 {
 	struct cfs_volume volume;
 	struct cfs_totals total;
@@ -197,7 +197,22 @@ int cfs_ms_may_rmdir(struct cfs_tx *t, const struct cfs_inode *dir)
 		rc = cfs_ms_tree_totals(t, dir, &total);
 	if (!rc && volume.trash_on && total.v[CFS_TOTAL_DETACHED_INODES])
 		return ENOTEMPTY; /* a removal is about to fill the trash */
-	return rc ? rc : volume.trash_entries ? ENOTEMPTY : volume.newest ? EBUSY : 0;
+	if (rc || (volume.trash_entries && !keeps_trash))
+		return rc ? rc : ENOTEMPTY;
+	rc = cfs_ms_trash_is_host(t, dir->ino);
+	if (rc != ENOENT)
+		return rc ? rc : ENOTEMPTY;
+	return volume.newest ? EBUSY : 0;
+}
+
+int cfs_ms_may_rmdir(struct cfs_tx *t, const struct cfs_inode *dir)
+{
+	uint64_t seconds = 0;
+	const int rc = dir->flags & CFS_IF_VOLUME ?
+			       cfs_ms_trash_keeps_volumes(t, dir->parent, &seconds) :
+			       0;
+
+	return rc ? rc : cfs_ms_may_end(t, dir, seconds);
 }
 
 int cfs_ms_dir_removed(struct cfs_tx *t, struct cfs_inode *dir)
@@ -211,5 +226,6 @@ int cfs_ms_dir_removed(struct cfs_tx *t, struct cfs_inode *dir)
 	if (rc || !(dir->flags & CFS_IF_VOLUME))
 		return rc;
 	dir->flags &= ~CFS_IF_VOLUME;
-	return end_volume(t, dir->ino);
+	rc = end_volume(t, dir->ino);
+	return rc ? rc : cfs_ms_trash_bequeath(t, dir);
 }

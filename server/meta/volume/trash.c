@@ -7,9 +7,7 @@
  * to its directory, which keeps the DIRSUM records of its path. A restored inode gets a new number,
  * because clients know that the old one is gone.
  */
-#include "server/meta/volume/volume_i.h"
-
-#define SECONDS_MAX (3660ull * 86400)
+#include "server/meta/volume/trash_i.h"
 
 struct cfs_totals cfs_ms_trash_charge(const struct cfs_trash_entry *entry)
 {
@@ -27,12 +25,17 @@ static int count_entry(struct cfs_tx *t, uint64_t root, const struct cfs_trash_e
 
 	cfs_ms_volumes(t)->trash_entries += (uint64_t)sign;
 	volume.trash_entries += (uint64_t)sign;
-	rc = rc ? cfs_ms_optional(rc) : cfs_ms_volume_put(t, root, &volume);
+	if (!rc)
+		rc = cfs_ms_volume_put(t, root, &volume);
+	else if (rc == ENOENT)
+		rc = sign < 0 ? cfs_ms_trash_removed_check(t, root) : 0;
 	return rc ? rc : cfs_ms_totals_add(t, entry->dir, &charge, sign);
 }
 
+/* ---- reading ---- */
+
 /* A conversion may be undone, so until its end the entries go to the enclosing volume. */
-static int trash_of(struct cfs_tx *t, uint64_t volume, uint64_t *ret_root)
+int cfs_ms_trash_of(struct cfs_tx *t, uint64_t volume, uint64_t *ret_root)
 {
 	struct cfs_dirsum sum = { .volume = volume };
 	int rc = 0;
@@ -46,62 +49,6 @@ static int trash_of(struct cfs_tx *t, uint64_t volume, uint64_t *ret_root)
 	return cfs_ms_required(rc);
 }
 
-int cfs_ms_trash_add(struct cfs_tx *t, const struct cfs_inode *dir, struct cfs_inode *in,
-		     const char *name, uint32_t len)
-{
-	const bool link = !S_ISDIR(in->mode) && in->nlink > 1;
-	const struct cfs_trash_entry entry = { .ino = in->ino,
-					       .dir = dir->ino,
-					       .time_ns = cfs_ts_ns(t->m->st.time),
-					       .uid = in->uid,
-					       .gid = in->gid,
-					       .mode = in->mode,
-					       .bytes = link ? 0 : in->alloc,
-					       .size = in->size,
-					       .link = link };
-	struct cfs_volume volume;
-	struct cfs_tail tail;
-	uint64_t root;
-	int rc;
-
-	if (!cfs_ms_volumes(t)->trash_volumes || t->bypasses_trash)
-		return 0;
-	rc = trash_of(t, dir->volume, &root);
-	if (!rc)
-		rc = cfs_ms_volume_get(t, root, &volume);
-	if (rc || !volume.trash_on)
-		return cfs_ms_optional(rc);
-	in->flags |= link ? 0 : CFS_IF_TRASHED;
-	cfs_ms_tail_set(&tail, name, len);
-	rc = cfs_ms_put_pair(t, CFS_KEY_TRASH, root, cfs_ms_new_id(t), &entry, sizeof(entry),
-			     &tail);
-	return rc ? rc : count_entry(t, root, &entry, 1);
-}
-
-static int remove_entry(struct cfs_tx *t, uint64_t root, uint64_t id,
-			const struct cfs_trash_entry *entry)
-{
-	const int rc = cfs_ms_del_pair(t, CFS_KEY_TRASH, root, id);
-
-	return rc ? rc : count_entry(t, root, entry, -1);
-}
-
-static int drop_entry(struct cfs_tx *t, uint64_t root, uint64_t id,
-		      const struct cfs_trash_entry *entry)
-{
-	struct cfs_inode in;
-	int rc = remove_entry(t, root, id, entry);
-
-	if (!rc && !entry->link)
-		rc = cfs_ms_inode_get_any(t, entry->ino, &in);
-	if (rc || entry->link || !(in.flags & CFS_IF_TRASHED))
-		return cfs_ms_optional(rc);
-	in.flags &= ~CFS_IF_TRASHED;
-	if (in.flags & CFS_IF_HIDDEN)
-		return cfs_ms_inode_destroy(t, &in, CFS_META_CLOSE_EXTENTS);
-	return cfs_ms_inode_put(t, &in);
-}
-
 int cfs_ms_trash_next(struct cfs_tx *t, uint64_t root, uint64_t *id, struct cfs_trash_entry *ret,
 		      struct cfs_tail *ret_name)
 {
@@ -111,211 +58,271 @@ int cfs_ms_trash_next(struct cfs_tx *t, uint64_t root, uint64_t *id, struct cfs_
 	return rc ? rc : cfs_ms_words_decode(&v, ret, sizeof(*ret), ret_name);
 }
 
-int cfs_ms_trash_expire(struct cfs_tx *t, uint64_t volume, uint64_t before_ns)
+/* An id is never below the index of its log entry. */
+int cfs_ms_trash_load(struct cfs_tx *t, struct cfs_trash_item *item)
 {
-	struct cfs_trash_entry entry;
-	uint64_t id = 0, bytes = 0;
-	int rc = 0;
+	const int rc = cfs_ms_trash_pair(t, CFS_KEY_TRASH_INFO, item->entry.uid, item->id,
+					 &item->info, sizeof(item->info));
 
-	for (uint32_t left = cfs_ms_step_items(t); !rc && left && bytes < CFS_EXPIRE_BYTES;
-	     left--) {
-		rc = cfs_ms_trash_next(t, volume, &id, &entry, NULL);
-		if (rc || entry.time_ns >= before_ns)
-			break;
-		bytes += entry.bytes;
-		rc = drop_entry(t, volume, id, &entry);
-	}
+	item->indexed = !rc;
+	if (rc == ENOENT)
+		item->info = (struct cfs_trash_info){ .volume = item->volume,
+						      .index = cfs_min(item->id, t->m->st.applied),
+						      .dir_uid = CFS_NO_OWNER,
+						      .dir_gid = CFS_NO_OWNER };
 	return cfs_ms_optional(rc);
 }
 
-bool cfs_meta_next_trash(struct cfs_meta *m, uint64_t *id, uint64_t *ret_oldest_ns,
-			 uint64_t *ret_seconds)
+int cfs_ms_trash_first(struct cfs_tx *t, uint64_t volume, uint64_t id, struct cfs_trash_item *ret)
 {
-	struct cfs_trash_entry entry;
-	struct cfs_volume volume;
-	struct cfs_tx *t;
+	int rc;
+
+	*ret = (struct cfs_trash_item){ .volume = volume, .id = id };
+	rc = cfs_ms_trash_next(t, volume, &ret->id, &ret->entry, NULL);
+	return rc ? rc : cfs_ms_trash_load(t, ret);
+}
+
+int cfs_ms_trash_first_of(struct cfs_tx *t, uint64_t uid, uint64_t id, struct cfs_trash_item *ret)
+{
 	MDB_val v;
-
-	if (cfs_ms_state_rd(m, &t) || cfs_ms_next_id(t, CFS_KEY_TRASH, id, &v) ||
-	    cfs_ms_words_decode(&v, &entry, sizeof(entry), NULL) ||
-	    cfs_ms_volume_get(t, *id, &volume) < 0)
-		return false;
-	*ret_oldest_ns = entry.time_ns;
-	*ret_seconds = volume.trash_seconds;
-	return true;
-}
-
-/* ---- requests ---- */
-
-int cfs_ms_control_trash(struct cfs_tx *t, const struct cfs_volume_call *call,
-			 struct cfs_inode *dir, struct cfs_control_rep *rep)
-{
-	const bool on = call->seconds;
-	struct cfs_volume volume;
 	int rc;
 
-	(void)rep;
-	if (dir->volume != dir->ino || call->seconds > SECONDS_MAX)
-		return EINVAL;
-	if (cfs_ms_volumes(t)->converting == dir->ino)
-		return EBUSY;
-	rc = cfs_ms_required(cfs_ms_volume_get(t, dir->ino, &volume));
-	cfs_ms_volumes(t)->trash_volumes += on - volume.trash_on;
-	volume.trash_on = on;
-	if (on)
-		volume.trash_seconds = call->seconds;
-	return rc ? rc : cfs_ms_volume_put(t, dir->ino, &volume);
-}
-
-int cfs_ms_trash_visible(struct cfs_tx *t, const struct cfs_meta_caller *caller, uint64_t top,
-			 const struct cfs_trash_entry *entry)
-{
-	if (caller->privileged)
-		return cfs_ms_is_below(t, entry->dir, top);
-	return caller->uid == entry->uid ? cfs_ms_could_reach(t, caller, top, entry->dir) : ENOENT;
-}
-
-int cfs_ms_control_trash_drop(struct cfs_tx *t, const struct cfs_volume_call *call,
-			      struct cfs_inode *dir, struct cfs_control_rep *rep)
-{
-	uint64_t id = call->id ? call->id : call->cursor, bytes = 0, entries = 0;
-	struct cfs_trash_entry entry;
-	int rc = 0;
-
-	for (uint32_t left = call->id ? 1 : cfs_ms_step_items(t); !rc && left; left--, id++) {
-		rc = cfs_ms_trash_next(t, dir->volume, &id, &entry, NULL);
-		if (rc || (call->id && id != call->id))
-			break;
-		rc = cfs_ms_trash_visible(t, &call->caller, dir->ino, &entry);
-		if (!rc) {
-			bytes += entry.bytes;
-			entries++;
-			rc = drop_entry(t, dir->volume, id, &entry);
-		}
-		rc = cfs_ms_optional(rc);
-	}
-	*rep = (struct cfs_control_rep){ .id = cfs_cpu_to_le64(rc || call->id ? 0 : id),
-					 .bytes = cfs_cpu_to_le64(bytes),
-					 .inodes = cfs_cpu_to_le64(entries) };
-	return rc < 0 ? rc : call->id && !entries ? ENOENT : 0;
-}
-
-int cfs_ms_trash_find(struct cfs_tx *t, const struct cfs_volume_call *call, uint64_t *ret_volume,
-		      struct cfs_trash_entry *ret)
-{
-	struct cfs_inode top;
-	struct cfs_key k;
-	int rc = cfs_ms_live_dir(t, call->source ? call->source : call->ino, &top);
-
+	*ret = (struct cfs_trash_item){ .id = id, .indexed = true };
+	rc = cfs_ms_next_pair(t, CFS_KEY_TRASH_INFO, uid, &ret->id, &v);
+	if (!rc)
+		rc = cfs_ms_words_decode(&v, &ret->info, sizeof(ret->info), NULL);
 	if (rc)
 		return rc;
-	*ret_volume = top.volume;
-	cfs_key_u64x2(&k, CFS_KEY_TRASH, top.volume, call->id);
-	rc = cfs_ms_words_at(t, &k, ret, sizeof(*ret), NULL);
-	return rc ? rc : cfs_ms_trash_visible(t, &call->caller, top.ino, ret);
+	ret->volume = ret->info.volume;
+	return cfs_ms_required(cfs_ms_trash_pair(t, CFS_KEY_TRASH, ret->volume, ret->id,
+						 &ret->entry, sizeof(ret->entry)));
 }
 
-/* Moves the keys of one type that begin with the inode's number. */
-static int move_keys(struct cfs_tx *t, enum cfs_key_type type, const struct cfs_inode *from,
-		     uint64_t to)
+/* ---- adding ---- */
+
+/* The end of the nonce is the same in all sessions of a mount. */
+uint64_t cfs_ms_trash_removal(struct cfs_tx *t, uint16_t number)
 {
-	struct cfs_key prefix, old, new;
-	MDB_val key, v;
-	int rc = 0;
+	struct cfs_session_rec session;
 
-	cfs_key_u64(&prefix, type, from->ino);
-	while (!rc && !(rc = cfs_ms_db_seek(t, &prefix, prefix.len, &key, &v))) {
-		if (key.mv_size >= CFS_KEY_MAX || v.mv_size > sizeof(t->m->xattr_buf))
-			return -EUCLEAN;
-		old.len = 0;
-		cfs_key_add_bytes(&old, key.mv_data, key.mv_size);
-		cfs_key_u64(&new, type, to);
-		cfs_key_add_bytes(&new, old.b + prefix.len, old.len - prefix.len);
-		memcpy(t->m->xattr_buf, v.mv_data, v.mv_size);
-		rc = cfs_ms_db_put(t, &new, t->m->xattr_buf, v.mv_size);
-		if (!rc)
-			rc = cfs_ms_vol_del(t, from->volume, &old);
-	}
-	return cfs_ms_optional(rc);
-}
-
-/* A snapshot of another volume would not see later changes to the extent map. */
-static int may_revive(struct cfs_tx *t, const struct cfs_inode *in, const struct cfs_inode *dir)
-{
-	struct cfs_volume volume;
-	int rc;
-
-	if (!(in->flags & CFS_IF_HIDDEN))
-		return EBUSY;
-	if (in->volume == dir->volume)
+	if (!number || !cfs_ms_level_3(t) || cfs_ms_session_get(t, t->session, &session))
 		return 0;
-	rc = cfs_ms_optional(cfs_ms_volume_get(t, in->volume, &volume));
-	return !rc && volume.snapshots ? EXDEV : rc;
+	return (uint64_t)cfs_get_le32(session.nonce + sizeof(session.nonce) - 4) << 16 | number;
 }
 
-static int revive(struct cfs_tx *t, const struct cfs_inode *dir, struct cfs_inode *in)
+/* A job's tree was deleted when it was moved into the container. */
+static int date_by_job(struct cfs_tx *t, uint64_t dir, struct cfs_trash_info *info)
 {
-	struct cfs_inode old;
-	struct cfs_key k;
-	int rc = may_revive(t, in, dir);
+	struct cfs_inode container;
+	struct cfs_tree_job job;
+	uint64_t id;
+	int rc = cfs_ms_container_of(t, dir, &id);
 
 	if (!rc)
-		rc = cfs_ms_ext_settle(t, in);
-	old = *in;
+		rc = cfs_ms_job_get(t, id, &job, NULL);
 	if (!rc)
-		rc = cfs_ms_inode_new_ino(t, &in->ino);
+		rc = cfs_ms_inode_get(t, id, &container);
 	if (rc)
-		return rc;
-	in->gen = t->index;
-	in->flags &= ~CFS_IF_PRIVATE;
-	in->nlink = S_ISDIR(in->mode) ? 2 : 1;
-	in->parent = in->home = dir->ino;
-	in->volume = dir->volume;
-	cfs_ms_inode_touch(t, in);
-	rc = move_keys(t, CFS_KEY_INLINE, &old, in->ino);
-	if (!rc)
-		rc = move_keys(t, CFS_KEY_XATTR, &old, in->ino);
-	if (!rc)
-		rc = cfs_ms_origin_drop(t, &old);
-	cfs_key_u64(&k, CFS_KEY_INODE, old.ino);
-	if (!rc)
-		rc = cfs_ms_vol_del(t, old.volume, &k);
-	return rc ? rc : cfs_ms_inode_put(t, in);
+		return cfs_ms_required(rc);
+	info->index = container.gen;
+	info->removal = job.offset ? job.offset : 1ull << 63 | id;
+	return 0;
 }
 
-static int relink(struct cfs_tx *t, const struct cfs_volume_call *call, struct cfs_inode *in)
+/* With an ACL, the group's bits of the mode are only its mask. */
+static int is_shared(struct cfs_tx *t, const struct cfs_inode *dir)
 {
+	MDB_val acl;
 	int rc;
 
-	if (!in->nlink)
-		return ESTALE;
-	if (cfs_ms_inode_may_change(in) ||
-	    (!call->caller.privileged && call->caller.uid != in->uid))
-		return EPERM;
-	rc = in->nlink >= CFS_LINK_MAX ? EMLINK : cfs_ms_may_cross(t, in->home, call->ino, false);
-	return rc ? rc : cfs_ms_link_more(t, in, call->ino);
+	if ((dir->mode & (S_IRWXG | S_ISVTX)) != S_IRWXG)
+		return ENOENT;
+	rc = dir->n_xattrs ? cfs_ms_xattr_get(t, dir->ino, CFS_XATTR_ACL_ACCESS, &acl) : ENODATA;
+	return rc > 0 ? 0 : rc ? rc : ENOENT;
 }
 
-int cfs_ms_control_undelete(struct cfs_tx *t, const struct cfs_volume_call *call,
-			    struct cfs_inode *dir, struct cfs_control_rep *rep)
+static int add_info(struct cfs_tx *t, const struct cfs_inode *dir, const struct cfs_inode *in,
+		    struct cfs_trash_item *item)
+{
+	const bool automatic = dir->flags & CFS_IF_AUTO_VOLUMES && S_ISDIR(in->mode) &&
+			       (t->remote_root || in->volume == in->ino);
+	const struct cfs_trash_ref ref = { in->uid, item->id };
+	struct cfs_key k;
+	int rc = is_shared(t, dir);
+
+	item->info = (struct cfs_trash_info){
+		.volume = item->volume,
+		.elapsed_ns = cfs_ms_elapsed_ns(t),
+		.index = t->index,
+		.removal = cfs_ms_trash_removal(t, t->removal),
+		.flags = (t->replaces ? CFS_TRASH_REPLACED : 0) | (rc ? 0 : CFS_TRASH_SHARED) |
+			 (automatic ? CFS_TRASH_AUTOMATIC : 0),
+		.dir_uid = dir->uid,
+		.dir_gid = dir->gid,
+		.root = automatic ? t->remote_root : 0,
+	};
+	rc = cfs_ms_optional(rc);
+	if (!rc && t->in_job)
+		rc = date_by_job(t, dir->ino, &item->info);
+	if (!rc)
+		rc = cfs_ms_trash_weigh(t, in, item);
+	cfs_key_u64(&k, CFS_KEY_TRASH_OPEN, in->ino);
+	if (!rc && t->n_holders && !item->entry.link)
+		rc = cfs_ms_words_put(t, &k, &ref, sizeof(ref), NULL);
+	return rc ? rc : cfs_ms_trash_admit(t, dir->volume, item);
+}
+
+static int put_entry(struct cfs_tx *t, const struct cfs_trash_item *item,
+		     const struct cfs_tail *name)
+{
+	const int rc = cfs_ms_put_pair(t, CFS_KEY_TRASH, item->volume, item->id, &item->entry,
+				       sizeof(item->entry), name);
+
+	return rc ? rc : count_entry(t, item->volume, &item->entry, 1);
+}
+
+int cfs_ms_trash_insert(struct cfs_tx *t, uint64_t volume, const struct cfs_inode *dir,
+			struct cfs_inode *in, const struct cfs_tail *name, uint64_t *ret_id)
+{
+	const bool link = !S_ISDIR(in->mode) && in->nlink > 1;
+	struct cfs_trash_item item = { .volume = volume,
+				       .id = cfs_ms_new_id(t),
+				       .entry = { .ino = in->ino,
+						  .dir = dir->ino,
+						  .time_ns = cfs_meta_wall_ns(t->m),
+						  .uid = in->uid,
+						  .gid = in->gid,
+						  .mode = in->mode,
+						  .bytes = link ? 0 : in->alloc,
+						  .size = in->size,
+						  .link = link } };
+	const int rc = put_entry(t, &item, name);
+
+	*ret_id = item.id;
+	in->flags |= link ? 0 : CFS_IF_TRASHED;
+	return rc || !cfs_ms_level_3(t) ? rc : add_info(t, dir, in, &item);
+}
+
+int cfs_ms_trash_add(struct cfs_tx *t, const struct cfs_inode *dir, struct cfs_inode *in,
+		     const char *name, uint32_t len)
+{
+	struct cfs_volume volume;
+	struct cfs_tail tail;
+	uint64_t root, id;
+	int rc;
+
+	if (!cfs_ms_volumes(t)->trash_volumes || t->bypasses_trash)
+		return 0;
+	rc = cfs_ms_trash_of(t, dir->volume, &root);
+	if (!rc)
+		rc = cfs_ms_volume_get(t, root, &volume);
+	if (rc || !volume.trash_on)
+		return cfs_ms_optional(rc);
+	cfs_ms_tail_set(&tail, name, len);
+	return cfs_ms_trash_insert(t, root, dir, in, &tail, &id);
+}
+
+/* ---- changing ---- */
+
+/* The new charge comes first, so that no record that depends on it ends in between. */
+static int replace(struct cfs_tx *t, const struct cfs_trash_item *old,
+		   const struct cfs_trash_item *new)
 {
 	struct cfs_trash_entry entry;
-	struct cfs_inode in;
-	struct cfs_dent d;
-	uint64_t root;
-	int rc = cfs_ms_trash_find(t, call, &root, &entry);
+	struct cfs_tail name;
+	uint64_t id = old->id;
+	int rc = cfs_ms_required(cfs_ms_trash_next(t, old->volume, &id, &entry, &name));
 
 	if (!rc)
-		rc = cfs_ms_may_add(t, call, dir, &d);
-	if (rc)
-		return rc;
-	rc = cfs_ms_inode_get_any(t, entry.ino, &in);
-	if (rc)
-		return rc == ENOENT ? ESTALE : rc;
-	rc = entry.link ? relink(t, call, &in) : revive(t, dir, &in);
+		rc = cfs_ms_del_pair(t, CFS_KEY_TRASH, old->volume, id);
 	if (!rc)
-		rc = cfs_ms_entry_add(t, dir, &d, &in, call->name, call->name_len);
-	rep->bytes = cfs_cpu_to_le64(entry.bytes);
-	rep->inodes = cfs_cpu_to_le64(1);
-	return rc ? rc : remove_entry(t, root, call->id, &entry);
+		rc = put_entry(t, new, &name);
+	if (!rc)
+		rc = count_entry(t, old->volume, &old->entry, -1);
+	if (!rc)
+		rc = cfs_ms_trash_account(t, new, 1);
+	if (!rc)
+		rc = cfs_ms_trash_account(t, old, -1);
+	return rc ? rc :
+		    cfs_ms_put_pair(t, CFS_KEY_TRASH_INFO, new->entry.uid, id, &new->info,
+				    sizeof(new->info), NULL);
+}
+
+int cfs_ms_trash_move(struct cfs_tx *t, struct cfs_trash_item *item, uint64_t volume)
+{
+	const int rc = cfs_ms_trash_index(t, item);
+	struct cfs_trash_item moved = *item;
+
+	moved.volume = moved.info.volume = volume;
+	return rc ? rc : replace(t, item, &moved);
+}
+
+/* A file that was written after its deletion must not escape the bounds. */
+int cfs_ms_trash_closed(struct cfs_tx *t, const struct cfs_inode *in)
+{
+	struct cfs_trash_item old, item;
+	struct cfs_trash_ref ref;
+	int rc = cfs_ms_words_get(t, CFS_KEY_TRASH_OPEN, in->ino, &ref, sizeof(ref), NULL);
+
+	if (!rc)
+		rc = cfs_ms_del_id(t, CFS_KEY_TRASH_OPEN, in->ino);
+	if (!rc)
+		rc = cfs_ms_trash_first_of(t, ref.uid, ref.id, &old);
+	if (rc || old.id != ref.id)
+		return cfs_ms_optional(rc);
+	item = old;
+	item.entry.bytes = in->alloc;
+	item.entry.size = in->size;
+	rc = cfs_ms_trash_weigh(t, in, &item);
+	return rc ? rc : replace(t, &old, &item);
+}
+
+/* ---- removing ---- */
+
+int cfs_ms_trash_forget(struct cfs_tx *t, const struct cfs_inode *in)
+{
+	return S_ISDIR(in->mode) ? cfs_ms_trash_clear(t, CFS_KEY_TRASH_LOSS, in->ino) : 0;
+}
+
+int cfs_ms_trash_remove(struct cfs_tx *t, const struct cfs_trash_item *item)
+{
+	int rc = cfs_ms_del_pair(t, CFS_KEY_TRASH, item->volume, item->id);
+
+	if (!rc && item->indexed)
+		rc = cfs_ms_trash_account(t, item, -1);
+	return rc ? rc : count_entry(t, item->volume, &item->entry, -1);
+}
+
+static int note_loss(struct cfs_tx *t, const struct cfs_trash_item *item)
+{
+	const struct cfs_trash_loss loss = { item->info.index, item->info.removal };
+	struct cfs_trash_loss known;
+	struct cfs_inode dir;
+	struct cfs_key k;
+	int rc = cfs_ms_inode_get_any(t, item->entry.dir, &dir);
+
+	if (rc || item->info.flags & CFS_TRASH_REPLACED)
+		return cfs_ms_optional(rc);
+	cfs_key_u64(&k, CFS_KEY_TRASH_LOSS, dir.ino);
+	rc = cfs_ms_optional(cfs_ms_words_at(t, &k, &known, sizeof(known), NULL));
+	return rc || known.index > loss.index ? rc :
+						cfs_ms_words_put(t, &k, &loss, sizeof(loss), NULL);
+}
+
+int cfs_ms_trash_drop(struct cfs_tx *t, const struct cfs_trash_item *item, bool lost)
+{
+	struct cfs_inode in;
+	int rc = cfs_ms_trash_remove(t, item);
+
+	if (!rc && lost && cfs_ms_level_3(t))
+		rc = note_loss(t, item);
+	if (!rc && !item->entry.link)
+		rc = cfs_ms_inode_get_any(t, item->entry.ino, &in);
+	if (rc || item->entry.link || !(in.flags & CFS_IF_TRASHED))
+		return cfs_ms_optional(rc);
+	in.flags &= ~CFS_IF_TRASHED;
+	if (in.flags & CFS_IF_HIDDEN)
+		return cfs_ms_inode_destroy(t, &in, CFS_META_CLOSE_EXTENTS);
+	rc = cfs_ms_trash_clear(t, CFS_KEY_TRASH_OPEN, in.ino);
+	return rc ? rc : cfs_ms_inode_put(t, &in);
 }

@@ -15,9 +15,10 @@ static const char usage[] =
 	"), space permitting\n"
 	"  off      adds no more; the entries stay until they expire\n"
 	"  ls       lists what was removed at and below PATH, with --since only in the last TIME\n"
-	"  restore  puts the latest version of each such file back, and overwrites nothing\n"
+	"  restore  puts PATH back as it was removed, and overwrites nothing; with --since, also\n"
+	"           what was deleted from it earlier in that TIME\n"
 	"  empty    deletes those entries for good\n"
-	"Users see only their own files. All take --json.\n";
+	"Users list and delete only their own files. All take --json.\n";
 
 struct listing {
 	struct report report;
@@ -111,7 +112,8 @@ static int list(const struct args *args)
 	const bool is_on = scope.totals.flags & CFS_TOTALS_TRASH_ON;
 
 	while (!code) {
-		code = args_status(args->path, trash_scope_list(&scope, print_entry, &l));
+		code = args_status(args->path,
+				   trash_scope_list(&scope, CFS_QUERY_TRASH, print_entry, &l));
 		if (!trash_scope_widen(&scope))
 			break;
 	}
@@ -172,7 +174,8 @@ static int empty(const struct args *args)
 	if (code)
 		return code;
 	do
-		err = *scope.below ? trash_scope_list(&scope, drop_entry, &l) : drop_all(&l);
+		err = *scope.below ? trash_scope_list(&scope, CFS_QUERY_TRASH, drop_entry, &l) :
+				     drop_all(&l);
 	while (!err && trash_scope_widen(&scope));
 	progress_hide(&l.progress);
 	if (err)

@@ -5,6 +5,8 @@
 
 #include "tools/claudefs/volume/report.h"
 
+#include <claudefs/wire_trash.h>
+
 /*
  * The entries at and below a path, which need not exist. They are listed from the top of its volume,
  * because a directory that was removed and made again has a new identity.
@@ -16,6 +18,7 @@ struct trash_scope {
 	uint64_t since_ns; /* older entries are left out */
 	struct volume_totals totals; /* of the top */
 	bool stalled; /* a removal or clone was still running when the wait for it ended */
+	bool moving; /* so was the arrival of a removed volume's entries */
 	bool has_outer; /* the mount shows a volume that encloses the top */
 };
 
@@ -28,8 +31,11 @@ void trash_scope_close(const struct trash_scope *scope);
 int trash_scope_open(const struct args *args, struct trash_scope *ret_scope);
 /* Goes on to the enclosing volume, which keeps what was removed before the top became a volume. */
 bool trash_scope_widen(struct trash_scope *scope);
-/* Lists the whole volume as far as the caller may see it. Returns 0 or an errno. */
-int trash_scope_list(const struct trash_scope *scope, volume_row_fn *fn, void *arg);
+/* Lists the whole volume, with CFS_QUERY_TRASH or CFS_QUERY_TRASH_TREE. Returns 0 or an errno. */
+int trash_scope_list(const struct trash_scope *scope, enum cfs_volume_action action,
+		     volume_row_fn *fn, void *arg);
+/* The row of CFS_QUERY_TRASH_LOSS, without texts; zeros from an older server. 0 or an errno. */
+int trash_scope_loss(const struct trash_scope *scope, uint64_t dir, struct volume_row *ret_row);
 /* With @path from report_row_path("", ...): its part below the scope's path, or NULL if not selected. */
 const char *trash_scope_match(const struct trash_scope *scope, const struct volume_row *row,
 			      const char *path);

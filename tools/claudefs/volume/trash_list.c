@@ -70,9 +70,10 @@ static int take_row(void *arg, const struct volume_row *row)
 	return 0;
 }
 
-int trash_scope_list(const struct trash_scope *scope, volume_row_fn *fn, void *arg)
+int trash_scope_list(const struct trash_scope *scope, enum cfs_volume_action action,
+		     volume_row_fn *fn, void *arg)
 {
-	const struct volume_request request = { .action = CFS_QUERY_TRASH };
+	const struct volume_request request = { .action = action };
 	struct listing l = { .fn = fn, .arg = arg };
 	int err = volume_list(scope->top, &request, take_row, &l);
 	uint64_t unplaced = 0;
@@ -97,4 +98,22 @@ int trash_scope_list(const struct trash_scope *scope, volume_row_fn *fn, void *a
 				"directories to a path shorter than %u bytes",
 				unplaced, CFS_ROW_PATH_MAX);
 	return err;
+}
+
+static int copy_row(void *arg, const struct volume_row *row)
+{
+	*(struct volume_row *)arg = (struct volume_row){ .limit_bytes = row->limit_bytes,
+							 .seconds = row->seconds,
+							 .flags = row->flags };
+	return 0;
+}
+
+int trash_scope_loss(const struct trash_scope *scope, uint64_t dir, struct volume_row *ret_row)
+{
+	const struct volume_request request = { .action = CFS_QUERY_TRASH_LOSS, .id = dir };
+	int err;
+
+	*ret_row = (struct volume_row){ .id = 0 };
+	err = volume_list(scope->top, &request, copy_row, ret_row);
+	return err == EINVAL ? 0 : err;
 }

@@ -32,10 +32,22 @@ static int collect(void *arg, const struct volume_row *row)
 	const char *rest = place_below(plan->scope->below, path);
 	struct trash_entry entry = { .id = row->id,
 				     .ino = row->ino,
+				     .dir = row->inodes,
+				     .index = row->limit_bytes,
+				     .born = row->limit_inodes,
+				     .removal = row->seconds,
+				     .root = row->flags & CFS_ROW_JUNCTION ? row->count : 0,
 				     .mode = row->mode,
+				     .uid = row->uid,
+				     .gid = row->gid,
+				     .flags = row->flags,
 				     .is_link = row->flags & CFS_ROW_LINK,
 				     .is_ancestor = rest && *rest && S_ISDIR(row->mode) };
 
+	if (row->flags & CFS_ROW_WITHHELD) {
+		append(&plan->withheld, entry);
+		return 0;
+	}
 	if (!entry.is_link && !S_ISDIR(entry.mode))
 		append(&plan->last_names, entry);
 	if (entry.is_ancestor || trash_scope_match(plan->scope, row, path)) {
@@ -84,7 +96,7 @@ static int by_turn(const void *a, const void *b)
 	return x->ino != y->ino ? by_inode(x, y) : x->is_link - y->is_link;
 }
 
-/* Returns whether any entry in the scope itself was chosen. */
+/* Returns whether any entry in the scope itself was chosen, or a volume that may have some. */
 static bool choose(const struct trash_entries *list)
 {
 	struct trash_entry *latest = NULL;
@@ -105,7 +117,7 @@ static bool choose(const struct trash_entries *list)
 		entry->chosen = entry->id > entry->floor;
 		if (!S_ISDIR(entry->mode))
 			entry->floor = cfs_max(entry->floor, entry->id);
-		found |= entry->chosen && !entry->is_ancestor;
+		found |= entry->chosen && (!entry->is_ancestor || entry->root);
 		latest = entry;
 	}
 	return found;
@@ -130,12 +142,15 @@ int trash_plan_make(const struct trash_scope *scope, struct trash_plan *ret_plan
 	int err;
 
 	*ret_plan = (struct trash_plan){ .scope = scope };
-	err = trash_scope_list(scope, collect, ret_plan);
+	err = trash_scope_list(scope, CFS_QUERY_TRASH_TREE, collect, ret_plan);
+	if (err == EINVAL) /* an older server */
+		err = trash_scope_list(scope, CFS_QUERY_TRASH, collect, ret_plan);
 	if (err)
 		return err;
 	sort(&ret_plan->entries, by_path_latest_first);
 	if (!choose(&ret_plan->entries))
 		return ENOENT;
+	trash_plan_narrow(ret_plan);
 	for (size_t i = 0; i < ret_plan->entries.count; i++) {
 		const struct trash_entry *entry = &ret_plan->entries.items[i];
 
@@ -153,6 +168,10 @@ void trash_plan_free(const struct trash_plan *plan)
 		free(plan->entries.items[i].path);
 	free(plan->entries.items);
 	free(plan->last_names.items);
+	free(plan->withheld.items);
+	for (size_t i = 0; i < plan->n_dirs; i++)
+		free(plan->dirs[i].path);
+	free(plan->dirs);
 }
 
 uint64_t trash_plan_last_name(const struct trash_plan *plan, uint64_t ino)

@@ -5,10 +5,22 @@
 
 #include "tools/claudefs/volume/trash.h"
 
+/* Orders deletions. A job adds its entries after the log index at which it has deleted them. */
+struct trash_position {
+	uint64_t index, id;
+};
+
+struct trash_removal {
+	uint64_t number; /* see wire_trash.h; 0: unknown */
+	struct trash_position start;
+};
+
 struct trash_entry {
-	uint64_t id, ino;
+	uint64_t id, ino, dir;
+	uint64_t index, born, removal; /* as in CFS_QUERY_TRASH_TREE */
+	uint64_t root; /* of a CFS_ROW_JUNCTION */
 	char *path; /* from the scope's top */
-	uint32_t mode;
+	uint32_t mode, uid, gid, flags;
 	bool is_link; /* CFS_ROW_LINK */
 	bool is_ancestor; /* a directory above the scope's path */
 	bool chosen;
@@ -22,17 +34,36 @@ struct trash_entries {
 	size_t count, capacity;
 };
 
+/* A directory that a chosen removal has emptied. */
+struct trash_dir {
+	uint64_t ino;
+	char *path;
+	struct trash_removal removal;
+	size_t withheld; /* entries that the caller cannot restore */
+};
+
 struct trash_plan {
 	const struct trash_scope *scope;
 	struct trash_entries entries; /* directories from the top down, then files by inode */
 	struct trash_entries last_names; /* of all files in the trash, by inode, without paths */
-	size_t older; /* entries in the scope that a later version of their path or directory hides */
+	struct trash_entries withheld; /* of the whole trash, without paths */
+	struct trash_dir *dirs; /* by inode */
+	size_t n_dirs, dirs_capacity;
+	size_t older; /* entries in the scope that were deleted before the chosen ones */
 };
 
-/* Takes about 150 bytes for each entry. Returns 0 or an errno; ENOENT: nothing is in the scope. */
+/* Takes about 300 bytes for each entry. Returns 0 or an errno; ENOENT: nothing is in the scope. */
 int trash_plan_make(const struct trash_scope *scope, struct trash_plan *ret_plan);
 void trash_plan_free(const struct trash_plan *plan);
 /* The id of the entry that keeps the file @ino, or 0. */
 uint64_t trash_plan_last_name(const struct trash_plan *plan, uint64_t ino);
+
+/* ---- trash_removal.c ---- */
+
+/* Leaves earlier deletions out of the chosen entries, which are sorted by path, and fills `dirs`. */
+void trash_plan_narrow(struct trash_plan *plan);
+/* Whether a deletion with this removal number and position is part of @removal. */
+bool trash_removal_has(const struct trash_removal *removal, uint64_t number,
+		       struct trash_position position);
 
 #endif

@@ -7,11 +7,13 @@
 #include "tools/claudefs/volume/place.h"
 #include "tools/claudefs/volume/trash_plan.h"
 
+#include <claudefs/wire_shard.h>
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
+#define LOST_TEXT "entries are missing: they have expired, or were deleted from the trash"
 #define DIR_FLAGS (O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)
 
 struct restore {
@@ -20,20 +22,44 @@ struct restore {
 	const struct place *to; /* NULL: the original place */
 	struct progress progress;
 	struct volume_result size;
-	uint64_t errors;
+	uint64_t errors, older;
 	uint32_t waited_us;
+	struct nested { /* a volume on another shard whose entries are still to be restored */
+		struct nested *next;
+		char *path;
+		bool is_whole, has_losses;
+	} * nested;
 };
 
+/* As the user would type a path of the plan. */
+static char *shown_path(const struct restore *r, const char *path)
+{
+	const char *below = place_below(path, r->plan.scope->below);
+
+	return report_join(r->args->to ? r->args->to : r->args->path, below ? below : "", "");
+}
+
+static void complain(struct restore *r, const char *path, const char *text)
+{
+	REPORT_TEXT *shown = shown_path(r, path);
+
+	progress_hide(&r->progress);
+	args_fail(shown, "%s", text);
+	r->errors++;
+}
+
 /* Missing directories are not in the caller's trash. They are made private, to expose nothing. */
-static int descend(int *dir, const char *name, bool last)
+static int descend(int *dir, const char *name, bool last, bool *ret_made)
 {
 	const int flags = last ? DIR_FLAGS : DIR_FLAGS | O_PATH;
 	int next = openat(*dir, name, flags);
 
 	if (next < 0 && errno == EACCES)
 		next = openat(*dir, name, DIR_FLAGS | O_PATH);
-	if (next < 0 && errno == ENOENT && !mkdirat(*dir, name, S_IRWXU))
+	if (next < 0 && errno == ENOENT && !mkdirat(*dir, name, S_IRWXU)) {
+		*ret_made = true;
 		next = openat(*dir, name, flags);
+	}
 	if (next < 0)
 		return errno;
 	close(*dir);
@@ -42,13 +68,14 @@ static int descend(int *dir, const char *name, bool last)
 }
 
 /* Opens the place to which an entry goes. */
-static int locate(const struct restore *r, const struct trash_entry *entry, struct place *ret_place)
+static int locate(struct restore *r, const struct trash_entry *entry, struct place *ret_place)
 {
 	const struct trash_scope *scope = r->plan.scope;
 	REPORT_TEXT *path =
 		r->to ? report_join(r->to->name, place_below(entry->path, scope->below), "") :
 			report_join(entry->path, "", "");
 	char *rest = path;
+	bool made = false;
 	int err = 0;
 
 	ret_place->dir = fcntl(r->to ? r->to->dir : scope->top, F_DUPFD_CLOEXEC, 0);
@@ -57,8 +84,12 @@ static int locate(const struct restore *r, const struct trash_entry *entry, stru
 	while (!err && strchr(rest, '/')) {
 		const char *name = strsep(&rest, "/");
 
-		err = descend(&ret_place->dir, name, !strchr(rest, '/'));
+		err = descend(&ret_place->dir, name, !strchr(rest, '/'), &made);
 	}
+	if (made)
+		complain(
+			r, entry->path,
+			"a directory above it is not in your trash, and was created with mode 0700");
 	snprintf(ret_place->name, sizeof(ret_place->name), "%s", rest);
 	return err;
 }
@@ -82,7 +113,9 @@ static int undelete(struct restore *r, uint64_t id, const struct place *place)
 
 static void drop(const struct restore *r, uint64_t id)
 {
-	const struct volume_request request = { .action = CFS_CONTROL_TRASH_DROP, .id = id };
+	const struct volume_request request = { .action = CFS_CONTROL_TRASH_DROP,
+						.id = id,
+						.count = 1 };
 
 	(void)volume_control(r->plan.scope->top, &request, NULL);
 }
@@ -113,6 +146,10 @@ static int restore_file(struct restore *r, const struct trash_entry *entry,
 
 static const char *explain(const struct trash_entry *entry, int err)
 {
+	if (entry->root && (err == ENOENT || err == ENXIO || err == ESHUTDOWN))
+		return "the volume's files have expired, or their shard has been removed";
+	if (entry->root && (err == EXDEV || err == EPERM))
+		return "it was a volume on another shard: its owner can restore it in its old directory";
 	switch (err) {
 	case EEXIST:
 		return "it exists, so the removed one stays in the trash: restore that with --to";
@@ -133,13 +170,43 @@ static const char *explain(const struct trash_entry *entry, int err)
 
 static void fail(struct restore *r, const struct trash_entry *entry, int err)
 {
-	const char *below = place_below(entry->path, r->plan.scope->below);
-	REPORT_TEXT *path =
-		report_join(r->args->to ? r->args->to : r->args->path, below ? below : "", "");
+	complain(r, entry->path, explain(entry, err));
+}
 
-	progress_hide(&r->progress);
-	args_fail(path, "%s", explain(entry, err));
-	r->errors++;
+/* The entry stays until the new volume has the trash, so an interrupted restore can be repeated. */
+static int restore_volume(struct restore *r, const struct trash_entry *entry,
+			  const struct place *place)
+{
+	const struct volume_request create = { .action = CFS_CONTROL_NEW_VOLUME,
+					       .source = &r->plan.scope->top,
+					       .id = cfs_shard_of(entry->root),
+					       .cursor = entry->id,
+					       .count = S_IRWXG | S_IRWXO,
+					       .name = place->name };
+	const struct volume_request inherit = { .action = CFS_CONTROL_TRASH_INHERIT,
+						.id = entry->root };
+	const int created = volume_control(place->dir, &create, NULL);
+	struct volume_result result;
+	struct nested *nested;
+	VOLUME_FD root = -1;
+	int err;
+
+	if (created && created != EEXIST)
+		return created;
+	root = openat(place->dir, place->name, DIR_FLAGS);
+	do
+		err = root < 0 ? errno : volume_control(root, &inherit, &result);
+	while (err == EBUSY && volume_retry(&r->waited_us));
+	if (err && !created)
+		(void)unlinkat(place->dir, place->name, AT_REMOVEDIR);
+	if (err)
+		return created ? created : err;
+	drop(r, entry->id);
+	nested = report_need(malloc(sizeof(*nested)));
+	*nested = (struct nested){ r->nested, shown_path(r, entry->path), !entry->is_ancestor,
+				   result.inodes };
+	r->nested = nested;
+	return 0;
 }
 
 /* EALREADY: it exists, and is used as it is. */
@@ -148,8 +215,15 @@ static int restore_dir(struct restore *r, struct trash_entry *entry, const struc
 	struct stat st;
 	int err;
 
-	if (!fstatat(place->dir, place->name, &st, AT_SYMLINK_NOFOLLOW) && S_ISDIR(st.st_mode))
+	if (entry->root)
+		return restore_volume(r, entry, place);
+	if (!fstatat(place->dir, place->name, &st, AT_SYMLINK_NOFOLLOW) && S_ISDIR(st.st_mode)) {
+		if (!entry->is_ancestor && (st.st_mode != entry->mode || st.st_uid != entry->uid ||
+					    st.st_gid != entry->gid))
+			complain(r, entry->path,
+				 "it exists with another owner or mode, which is not changed");
 		return EALREADY;
+	}
 	err = undelete(r, entry->id, place);
 	entry->made_writable = !err && geteuid() && ~entry->mode & S_IRWXU &&
 			       !fchmodat(place->dir, place->name,
@@ -175,6 +249,32 @@ static void reset_modes(struct restore *r)
 	}
 }
 
+/* Before the restore, which ends the records of the old directories. */
+static void report_missing(struct restore *r)
+{
+	for (const struct trash_dir *dir = r->plan.dirs; dir < r->plan.dirs + r->plan.n_dirs;
+	     dir++) {
+		struct volume_row loss;
+		char text[128];
+		int err = trash_scope_loss(r->plan.scope, dir->ino, &loss);
+
+		if (!err && !loss.limit_bytes && !*dir->path) /* see CFS_CONTROL_TRASH_INHERIT */
+			err = trash_scope_loss(r->plan.scope, r->plan.scope->totals.volume, &loss);
+		if (err)
+			complain(r, dir->path, args_explain(err));
+		else if (loss.limit_bytes &&
+			 trash_removal_has(&dir->removal, loss.seconds,
+					   (struct trash_position){ loss.limit_bytes, UINT64_MAX }))
+			complain(r, dir->path, LOST_TEXT);
+		if (!dir->withheld)
+			continue;
+		snprintf(text, sizeof(text),
+			 "entries of other users are missing: %zu; they or root can restore them",
+			 dir->withheld);
+		complain(r, dir->path, text);
+	}
+}
+
 static void restore_all(struct restore *r)
 {
 	const struct trash_entry *first = NULL;
@@ -184,6 +284,9 @@ static void restore_all(struct restore *r)
 		PLACE(place);
 		int err;
 
+		if (entry->is_ancestor && entry->root && r->to)
+			complain(r, entry->path,
+				 "its volume was on another shard: restore it without --to");
 		if (entry->is_ancestor && r->to)
 			continue;
 		if (first && first->ino != entry->ino)
@@ -218,34 +321,85 @@ static int open_destination(const char *path, const struct trash_scope *scope,
 	return args_status(path, err);
 }
 
+/* ENOENT: nothing is in the scope. With @widens, the enclosing volumes are searched too. */
+static int restore_scope(struct restore *r, struct trash_scope *scope, bool widens)
+{
+	int err;
+
+	while ((err = trash_plan_make(scope, &r->plan)) == ENOENT && widens && !scope->moving &&
+	       trash_scope_widen(scope))
+		trash_plan_free(&r->plan);
+	if (scope->moving)
+		err = EAGAIN;
+	if (!err) {
+		report_missing(r);
+		restore_all(r);
+		r->older += r->plan.older;
+	}
+	trash_plan_free(&r->plan);
+	return err;
+}
+
+static int status_of(const char *path, int err)
+{
+	if (err == ENOENT)
+		return args_fail(path, "not in your trash: see claudefs trash ls");
+	if (err == EAGAIN)
+		return args_fail(path,
+				 "a removed volume is still entering the trash: try again later");
+	return args_status(path, err);
+}
+
+static void restore_nested(struct restore *r, const struct nested *nested)
+{
+	const struct args *outer = r->args;
+	const struct args args = { .path = nested->path, .since = outer->since };
+	TRASH_SCOPE(scope);
+	int err;
+
+	if (trash_scope_open(&args, &scope)) {
+		r->errors++;
+		return;
+	}
+	r->args = &args;
+	r->to = NULL;
+	err = restore_scope(r, &scope, false);
+	r->args = outer;
+	if (err == ENOENT && nested->is_whole)
+		r->errors += nested->has_losses && args_fail(args.path, LOST_TEXT);
+	else
+		r->errors += status_of(args.path, err) != CMD_OK;
+}
+
 int trash_restore(const struct args *args)
 {
 	TRASH_SCOPE(scope);
 	PLACE(to);
 	struct restore r = { .args = args, .to = args->to ? &to : NULL };
-	int err, code = trash_scope_open(args, &scope);
+	int code = trash_scope_open(args, &scope);
 	json_t *result;
 
 	if (!code && args->to)
 		code = open_destination(args->to, &scope, &to);
+	if (!code)
+		code = status_of(args->path, restore_scope(&r, &scope, true));
+	while (r.nested) {
+		struct nested *nested = r.nested;
+
+		r.nested = nested->next;
+		restore_nested(&r, nested);
+		free(nested->path);
+		free(nested);
+	}
 	if (code)
 		return code;
-	while ((err = trash_plan_make(&scope, &r.plan)) == ENOENT && trash_scope_widen(&scope))
-		trash_plan_free(&r.plan);
-	if (!err)
-		restore_all(&r);
-	trash_plan_free(&r.plan);
-	if (err == ENOENT)
-		return args_fail(args->path, "not in your trash: see claudefs trash ls");
-	if (err)
-		return args_status(args->path, err);
 	if (!args->json && r.size.inodes)
 		printf("Entries restored: %" PRIu64 " (%s)\n", r.size.inodes,
 		       report_bytes(r.size.bytes).text);
-	if (!args->json && r.plan.older)
-		printf("Entries of older versions left in the trash: %zu\n", r.plan.older);
+	if (!args->json && r.older)
+		printf("Entries of older versions left in the trash: %" PRIu64 "\n", r.older);
 	result = report_size(&r.size);
-	json_object_set_new(result, "older_entries", json_integer((json_int_t)r.plan.older));
+	json_object_set_new(result, "older_entries", json_integer((json_int_t)r.older));
 	report_result(args, result, args->to ? args->to : args->path);
 	return r.errors ? CMD_FAIL : CMD_OK;
 }

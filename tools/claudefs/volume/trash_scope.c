@@ -33,6 +33,17 @@ static bool await_removals(int dir, struct volume_totals totals)
 	return !totals.detached_inodes;
 }
 
+static bool await_moves(const struct trash_scope *scope)
+{
+	struct volume_row row;
+	uint32_t waited_us = 0;
+
+	while (!trash_scope_loss(scope, 0, &row) && row.flags & CFS_ROW_MOVING)
+		if (!volume_retry(&waited_us))
+			return false;
+	return true;
+}
+
 /* Searches upwards from @path, which it shortens. */
 static int find_top(struct trash_scope *scope, char *path)
 {
@@ -66,6 +77,7 @@ static int find_top(struct trash_scope *scope, char *path)
 		if (totals.flags & CFS_TOTALS_VOLUME || st.stx_attributes & STATX_ATTR_MOUNT_ROOT)
 			break;
 	} while (place_ascend(path));
+	scope->moving = scope->top >= 0 && !await_moves(scope);
 	return scope->top < 0 ? err : 0;
 }
 

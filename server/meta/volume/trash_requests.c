@@ -1,0 +1,315 @@
+// SPDX-License-Identifier: MIT
+/* trash_requests.c - the requests that switch, list, empty and restore the trash. */
+#include "server/meta/volume/trash_i.h"
+
+#include <claudefs/wire_trash.h>
+#include <unistd.h>
+
+#define SECONDS_MAX (3660ull * 86400)
+
+int cfs_ms_control_trash(struct cfs_tx *t, const struct cfs_volume_call *call,
+			 struct cfs_inode *dir, struct cfs_control_rep *rep)
+{
+	const bool on = call->seconds;
+	struct cfs_volume volume;
+	int rc;
+
+	(void)rep;
+	if (dir->volume != dir->ino || call->seconds > SECONDS_MAX)
+		return EINVAL;
+	if (cfs_ms_volumes(t)->converting == dir->ino)
+		return EBUSY;
+	rc = cfs_ms_required(cfs_ms_volume_get(t, dir->ino, &volume));
+	cfs_ms_volumes(t)->trash_volumes += on - volume.trash_on;
+	volume.trash_on = on;
+	if (on)
+		volume.trash_seconds = call->seconds;
+	return rc ? rc : cfs_ms_volume_put(t, dir->ino, &volume);
+}
+
+/* ---- rights ---- */
+
+int cfs_ms_trash_visible(struct cfs_tx *t, const struct cfs_meta_caller *caller, uint64_t top,
+			 const struct cfs_trash_entry *entry)
+{
+	if (caller->privileged)
+		return cfs_ms_is_below(t, entry->dir, top);
+	return caller->uid == entry->uid ? cfs_ms_could_reach(t, caller, top, entry->dir) : ENOENT;
+}
+
+static int is_gone(struct cfs_tx *t, uint64_t dir)
+{
+	struct cfs_inode in;
+	const int rc = cfs_ms_inode_get(t, dir, &in);
+
+	return rc ? cfs_ms_optional(rc) : in.nlink ? ENOENT : 0;
+}
+
+/*
+ * Another user's entry comes back with a removed tree, if the caller could have renamed it when it
+ * was deleted. A file whose directory still exists is left to its owner. 0 or ENOENT.
+ */
+static int may_take_along(struct cfs_tx *t, const struct cfs_meta_caller *caller,
+			  const struct cfs_trash_item *item)
+{
+	const struct cfs_trash_info *info = &item->info;
+	struct cfs_inode in;
+	int rc;
+
+	if (caller->uid != info->dir_uid &&
+	    !(info->flags & CFS_TRASH_SHARED && cfs_ms_in_group(caller, (uint32_t)info->dir_gid)))
+		return ENOENT;
+	if (!S_ISDIR(item->entry.mode))
+		return is_gone(t, item->entry.dir);
+	rc = cfs_ms_inode_get_any(t, item->entry.ino, &in);
+	if (!rc)
+		rc = cfs_ms_permit(t, caller, &in, R_OK | W_OK | X_OK);
+	return rc > 0 ? ENOENT : rc;
+}
+
+/* ENOENT: the caller cannot reach it below @top. EPERM: he can, but may not restore it. */
+static int may_restore(struct cfs_tx *t, const struct cfs_meta_caller *caller, uint64_t top,
+		       const struct cfs_trash_item *item)
+{
+	int rc;
+
+	if (caller->privileged || caller->uid == item->entry.uid)
+		return cfs_ms_trash_visible(t, caller, top, &item->entry);
+	rc = cfs_ms_could_reach(t, caller, top, item->entry.dir);
+	if (rc)
+		return rc;
+	rc = may_take_along(t, caller, item);
+	return rc == ENOENT ? EPERM : rc;
+}
+
+int cfs_ms_trash_lookup(struct cfs_tx *t, const struct cfs_volume_call *call, uint64_t id,
+			struct cfs_trash_item *ret)
+{
+	struct cfs_inode top;
+	int rc = cfs_ms_live_dir(t, call->source ? call->source : call->ino, &top);
+
+	if (!rc)
+		rc = cfs_ms_trash_first(t, top.volume, id, ret);
+	if (!rc)
+		rc = ret->id == id ? may_restore(t, &call->caller, top.ino, ret) : ENOENT;
+	return rc == EPERM ? ENOENT : rc;
+}
+
+int cfs_ms_trash_find(struct cfs_tx *t, const struct cfs_volume_call *call, uint64_t *ret_volume,
+		      struct cfs_trash_entry *ret)
+{
+	struct cfs_trash_item item;
+	const int rc = cfs_ms_trash_lookup(t, call, call->id, &item);
+
+	if (rc)
+		return rc;
+	*ret_volume = item.volume;
+	*ret = item.entry;
+	return 0;
+}
+
+/* ---- listing ---- */
+
+int cfs_ms_trash_describe(struct cfs_tx *t, const struct cfs_meta_caller *caller,
+			  const struct cfs_inode *top, const struct cfs_trash_entry *entry,
+			  struct cfs_volume_row *row)
+{
+	struct cfs_trash_item item = { top->volume, cfs_le64_to_cpu(row->id), .entry = *entry };
+	struct cfs_inode in;
+	uint32_t flags;
+	int rc = cfs_ms_trash_load(t, &item);
+
+	if (!rc)
+		rc = may_restore(t, caller, top->ino, &item);
+	if (rc && rc != EPERM)
+		return rc;
+	flags = item.info.flags & CFS_TRASH_REPLACED ? CFS_ROW_REPLACED : 0;
+	if (rc) {
+		*row = (struct cfs_volume_row){ .id = row->id, .inodes = row->inodes };
+		flags |= CFS_ROW_WITHHELD;
+	} else {
+		if (!cfs_ms_inode_get_any(t, entry->ino, &in))
+			row->limit_inodes = cfs_cpu_to_le64(in.gen);
+		if (item.info.root)
+			row->count = cfs_cpu_to_le64(item.info.root);
+		flags |= (item.info.root ? CFS_ROW_JUNCTION : 0) |
+			 (is_gone(t, entry->dir) ? 0 : CFS_ROW_DIR_GONE);
+	}
+	row->seconds = cfs_cpu_to_le64(item.info.removal);
+	row->limit_bytes = cfs_cpu_to_le64(item.info.index);
+	row->flags |= cfs_cpu_to_le32(flags);
+	return 0;
+}
+
+int cfs_ms_trash_loss_row(struct cfs_tx *t, const struct cfs_volume_call *call,
+			  const struct cfs_inode *top, struct cfs_volume_row *row)
+{
+	struct cfs_trash_loss loss = { 0 };
+	struct cfs_inode dir;
+	int rc = cfs_ms_trash_is_host(t, top->volume);
+
+	row->flags = cfs_cpu_to_le32(rc ? 0 : CFS_ROW_MOVING);
+	if (rc >= 0)
+		rc = cfs_ms_inode_get_any(t, call->id, &dir);
+	if (!rc && dir.ino != top->ino)
+		rc = call->caller.privileged ?
+			     cfs_ms_is_below(t, dir.home, top->ino) :
+			     cfs_ms_could_reach(t, &call->caller, top->ino, dir.home);
+	if (!rc)
+		rc = cfs_ms_words_get(t, CFS_KEY_TRASH_LOSS, dir.ino, &loss, sizeof(loss), NULL);
+	row->seconds = cfs_cpu_to_le64(loss.removal);
+	row->limit_bytes = cfs_cpu_to_le64(loss.index);
+	return cfs_ms_optional(rc);
+}
+
+/* ---- emptying ---- */
+
+int cfs_ms_control_trash_drop(struct cfs_tx *t, const struct cfs_volume_call *call,
+			      struct cfs_inode *dir, struct cfs_control_rep *rep)
+{
+	uint64_t id = call->id ? call->id : call->cursor, bytes = 0, entries = 0;
+	struct cfs_trash_item item;
+	int rc = 0;
+
+	for (uint32_t left = call->id ? 1 : cfs_ms_step_items(t); !rc && left; left--, id++) {
+		rc = cfs_ms_trash_first(t, dir->volume, id, &item);
+		id = item.id;
+		if (rc || (call->id && id != call->id))
+			break;
+		rc = cfs_ms_trash_visible(t, &call->caller, dir->ino, &item.entry);
+		if (!rc) {
+			bytes += item.entry.bytes;
+			entries++;
+			rc = cfs_ms_trash_drop(t, &item, call->count != 1);
+		}
+		rc = cfs_ms_optional(rc);
+	}
+	*rep = (struct cfs_control_rep){ .id = cfs_cpu_to_le64(rc || call->id ? 0 : id),
+					 .bytes = cfs_cpu_to_le64(bytes),
+					 .inodes = cfs_cpu_to_le64(entries) };
+	return rc < 0 ? rc : call->id && !entries ? ENOENT : 0;
+}
+
+/* ---- restoring ---- */
+
+/* Moves the keys of one type that begin with the inode's number. */
+static int move_keys(struct cfs_tx *t, enum cfs_key_type type, const struct cfs_inode *from,
+		     uint64_t to)
+{
+	struct cfs_key prefix, old, new;
+	MDB_val key, v;
+	int rc = 0;
+
+	cfs_key_u64(&prefix, type, from->ino);
+	while (!rc && !(rc = cfs_ms_db_seek(t, &prefix, prefix.len, &key, &v))) {
+		if (key.mv_size >= CFS_KEY_MAX || v.mv_size > sizeof(t->m->xattr_buf))
+			return -EUCLEAN;
+		old.len = 0;
+		cfs_key_add_bytes(&old, key.mv_data, key.mv_size);
+		cfs_key_u64(&new, type, to);
+		cfs_key_add_bytes(&new, old.b + prefix.len, old.len - prefix.len);
+		memcpy(t->m->xattr_buf, v.mv_data, v.mv_size);
+		rc = cfs_ms_db_put(t, &new, t->m->xattr_buf, v.mv_size);
+		if (!rc)
+			rc = cfs_ms_vol_del(t, from->volume, &old);
+	}
+	return cfs_ms_optional(rc);
+}
+
+/* A snapshot of another volume would not see later changes to the extent map. */
+static int may_revive(struct cfs_tx *t, const struct cfs_inode *in, const struct cfs_inode *dir)
+{
+	struct cfs_volume volume;
+	int rc;
+
+	if (!(in->flags & CFS_IF_HIDDEN))
+		return EBUSY;
+	if (in->volume == dir->volume)
+		return 0;
+	rc = cfs_ms_optional(cfs_ms_volume_get(t, in->volume, &volume));
+	return !rc && volume.snapshots ? EXDEV : rc;
+}
+
+static int revive(struct cfs_tx *t, const struct cfs_inode *dir, struct cfs_inode *in,
+		  bool as_volume)
+{
+	struct cfs_inode old;
+	struct cfs_key k;
+	int rc = may_revive(t, in, dir);
+
+	if (!rc)
+		rc = cfs_ms_ext_settle(t, in);
+	old = *in;
+	if (!rc && as_volume)
+		rc = cfs_ms_classify_subdir(t, dir, in);
+	if (!rc)
+		rc = cfs_ms_inode_new_ino(t, &in->ino);
+	if (rc)
+		return rc;
+	in->gen = t->index;
+	in->flags &= ~CFS_IF_PRIVATE;
+	in->nlink = S_ISDIR(in->mode) ? 2 : 1;
+	in->parent = in->home = dir->ino;
+	in->volume = dir->volume;
+	cfs_ms_inode_touch(t, in);
+	rc = as_volume && in->flags & CFS_IF_VOLUME ? cfs_ms_volume_nest(t, dir, in) : 0;
+	if (!rc)
+		rc = cfs_ms_trash_forget(t, &old);
+	if (!rc)
+		rc = move_keys(t, CFS_KEY_INLINE, &old, in->ino);
+	if (!rc)
+		rc = move_keys(t, CFS_KEY_XATTR, &old, in->ino);
+	if (!rc)
+		rc = cfs_ms_origin_drop(t, &old);
+	cfs_key_u64(&k, CFS_KEY_INODE, old.ino);
+	if (!rc)
+		rc = cfs_ms_vol_del(t, old.volume, &k);
+	return rc ? rc : cfs_ms_inode_put(t, in);
+}
+
+static int relink(struct cfs_tx *t, const struct cfs_volume_call *call, struct cfs_inode *in)
+{
+	int rc;
+
+	if (!in->nlink)
+		return ESTALE;
+	if (cfs_ms_inode_may_change(in) ||
+	    (!call->caller.privileged && call->caller.uid != in->uid))
+		return EPERM;
+	rc = in->nlink >= CFS_LINK_MAX ? EMLINK : cfs_ms_may_cross(t, in->home, call->ino, false);
+	return rc ? rc : cfs_ms_link_more(t, in, call->ino);
+}
+
+int cfs_ms_control_undelete(struct cfs_tx *t, const struct cfs_volume_call *call,
+			    struct cfs_inode *dir, struct cfs_control_rep *rep)
+{
+	struct cfs_dir_settings settings;
+	struct cfs_trash_item item;
+	struct cfs_inode in;
+	struct cfs_dent d;
+	bool as_volume;
+	int rc = cfs_ms_trash_lookup(t, call, call->id, &item);
+
+	if (!rc)
+		rc = cfs_ms_settings_get(t, dir->ino, &settings);
+	if (!rc)
+		rc = cfs_ms_may_add(t, call, dir, &d);
+	if (rc)
+		return rc;
+	rc = cfs_ms_inode_get_any(t, item.entry.ino, &in);
+	if (rc)
+		return rc == ENOENT ? ESTALE : rc;
+	if (item.info.root) /* a plain directory would cut the volume's entries off */
+		return EREMOTE;
+	/* A plain directory would evade the default quota. */
+	as_volume = S_ISDIR(in.mode) && (item.info.flags & CFS_TRASH_AUTOMATIC ||
+					 settings.default_bytes || settings.default_inodes);
+	rc = item.entry.link ? relink(t, call, &in) : revive(t, dir, &in, as_volume);
+	if (!rc)
+		rc = cfs_ms_entry_add(t, dir, &d, &in, call->name, call->name_len);
+	if (!rc && as_volume && in.flags & CFS_IF_VOLUME)
+		rc = cfs_ms_volume_made(t, &in, &settings);
+	rep->bytes = cfs_cpu_to_le64(item.entry.bytes);
+	rep->inodes = cfs_cpu_to_le64(1);
+	return rc ? rc : cfs_ms_trash_remove(t, &item);
+}
