@@ -427,6 +427,7 @@ static uint64_t call_key(const struct cfs_call *call)
 	} masked[] = {
 		{ CFS_OP_UNLINK, offsetof(struct cfs_unlink_req, hint_ino), 8 },
 		{ CFS_OP_UNLINK, offsetof(struct cfs_unlink_req, hint_open), 1 },
+		{ CFS_OP_UNLINK, offsetof(struct cfs_unlink_req, removal), 2 },
 		{ CFS_OP_RENAME, offsetof(struct cfs_rename_req, hint_ino), 8 },
 		{ CFS_OP_RENAME, offsetof(struct cfs_rename_req, hint_open), 1 },
 		{ CFS_OP_RENAME, offsetof(struct cfs_rename_req, stored), 1 },

@@ -13,6 +13,7 @@
 #include "client/fs/junction.h"
 #include "client/fs/orphans.h"
 #include "client/fs/prefetch.h"
+#include "client/fs/removals.h"
 #include "client/fs/snapdir.h"
 
 #include "base/log.h"
@@ -212,6 +213,7 @@ int cfs_op_mknode(struct cfs_op *op, struct cfs_mk *mk)
 	rc = cfs_snapdir_may_change(op, mk->dir);
 	if (rc)
 		return rc;
+	cfs_removal_end(op->tid);
 	rc = cfs_op_mutate(op, &r, sizeof(rep), &mk->dir, 1);
 	mk->break_gen = r.break_gen;
 	if (!rc) {
@@ -437,6 +439,8 @@ int cfs_fs_remove(struct cfs_op *op, uint64_t dir, const char *name, bool rmdir)
 		err = cfs_snapdir_may_change(op, dir);
 	if (err)
 		return err;
+	if (!cfs_ino_is_view(dir))
+		body.removal = cfs_cpu_to_le16(cfs_removal_number(op->tid));
 	victim = hint_begin(c, dir, name, len, &body.hint_open);
 	err = prepare_removal(c, victim);
 	if (err) {
@@ -562,6 +566,7 @@ int cfs_fs_rename(struct cfs_op *op, uint64_t parent, const char *name, uint64_t
 	struct cfs_rename_rep rep;
 	int rc;
 
+	cfs_removal_end(op->tid);
 	rc = cfs_op_name_len(name, &a.old_len);
 	if (!rc)
 		rc = cfs_op_name_len(newname, &a.new_len);

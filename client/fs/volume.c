@@ -4,6 +4,7 @@
 
 #include "client/fs/fs.h"
 #include "client/fs/intents.h"
+#include "client/fs/removals.h"
 
 #include <claudefs/wire_mirror.h>
 
@@ -46,6 +47,8 @@ int cfs_fs_volume(struct cfs_op *op, const struct cfs_volume_caller *caller,
 	body.gid = cfs_cpu_to_le32(caller->gid);
 	body.flags = cfs_cpu_to_le32(caller->flags);
 	body.n_groups = cfs_cpu_to_le32(caller->n_groups);
+	if (cfs_le32_to_cpu(req->action) == CFS_CONTROL_REMOVE)
+		body.count = cfs_cpu_to_le64(cfs_removal_number(op->tid));
 	if (control) /* no later intent may rely on the directory as it is now */
 		cfs_intents_revoke(op->c, cfs_le64_to_cpu(req->ino));
 	rc = cfs_op_call_want(op, &r, reply_size(req));

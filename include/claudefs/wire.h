@@ -587,7 +587,10 @@ struct cfs_unlink_req {		/* followed by name; reply: cfs_unlink_rep */
 	cfs_le32 name_len;
 	uint8_t  rmdir;		/* 1: the name must be a directory, and empty */
 	uint8_t  hint_open;
-	uint8_t  pad[2];
+	union {
+		uint8_t  pad[2];	/* in a `.snap` */
+		cfs_le16 removal;	/* elsewhere: wire_trash.h */
+	};
 };
 _Static_assert(sizeof(struct cfs_unlink_req) == 24, "cfs_unlink_req");
 struct cfs_unlink_rep {

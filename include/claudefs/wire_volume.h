@@ -153,6 +153,8 @@ enum cfs_volume_action {
 	CFS_QUERY_MIRROR,
 	CFS_QUERY_MIRROR_DIFF,
 	CFS_QUERY_MIRROR_PATH,
+	CFS_QUERY_TRASH_TREE = 20, /* for these two see wire_trash.h */
+	CFS_QUERY_TRASH_LOSS,
 	CFS_QUERY_SETTINGS = 16, /* of directories; with `count` 1, only of `ino` */
 
 	/* CONTROL; reply: cfs_control_rep. These need CFS_VOLUME_ADMIN: */
@@ -160,7 +162,7 @@ enum cfs_volume_action {
 	 * Makes `ino` a volume, in the background: see CFS_TOTALS_CONVERTING. If a hard link crosses the
 	 * boundary, that ends without a volume. EEXIST: it is one. EBUSY: another conversion is running.
 	 * ETXTBSY: the enclosing volume has snapshots, and `ino` is not both newer and empty.
-	 * rmdir removes a volume that has neither snapshots nor trash.
+	 * rmdir removes a volume that has neither snapshots nor trash. An automatic one may have trash.
 	 */
 	CFS_CONTROL_VOLUME = 64,
 	CFS_CONTROL_LIMIT_DIR, /* `bytes` and `inodes`; 0: none; CFS_LIMIT_KEEP: as before */
@@ -215,6 +217,7 @@ enum cfs_volume_action {
 	 * reply has the next cursor, or 0 at the end.
 	 */
 	CFS_CONTROL_TRASH_DROP,
+	CFS_CONTROL_TRASH_INHERIT = 96, /* wire_trash.h */
 };
 
 #define CFS_LIMIT_KEEP UINT64_MAX

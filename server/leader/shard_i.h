@@ -32,6 +32,7 @@
 #include "server/meta/level.h"
 #include "server/meta/ops.h"
 #include "server/leader/shard.h"
+#include "server/leader/shard_trash.h"
 #include "tls/rights.h"
 
 /* bounds */
@@ -285,6 +286,7 @@ struct cfs_shard {
 	struct cfs_list paused;	 /* op.wait_link */
 	struct shard_quota *quota;
 	struct shard_jobs *jobs;
+	struct shard_trash trash;
 	struct shard_peers *peers; /* NULL unless it is ready */
 
 	/* batch.c */

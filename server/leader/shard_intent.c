@@ -127,7 +127,8 @@ uint32_t intent_begin(struct cfs_shard *s, struct shard_op *op,
 					      .root = plan->root,
 					      .dir = plan->place.dir,
 					      .request = plan->limit_inodes,
-					      .value = plan->limit_bytes,
+					      .value = creates ? plan->limit_bytes :
+								 plan->trash_seconds,
 					      .tail_len = creates ? acl_at + plan->acl_len : 0 };
 	const uint32_t status = admit(s, plan->shard, subject);
 	struct shard_intent *intent = status ? NULL : intent_new(s, &msg, wait_ns);

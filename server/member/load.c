@@ -37,6 +37,21 @@ static bool sum_others(const struct cfs_replica *r, struct cfs_shard_load *ret)
 	return any;
 }
 
+static void pass_trash_offers(struct cfs_replica *r)
+{
+	const struct cfs_shard_view *view = cfs_directory_view(r->host->directory);
+	const bool fresh = cfs_directory_is_fresh(r->host->directory);
+
+	for (uint32_t i = 0; i < CFS_SHARDS_MAX; i++) {
+		struct cfs_trash_offer offer = { 0 };
+
+		if (fresh && i != r->id && i < view->table.n_shards && view->status[i].up)
+			offer = cfs_trash_offer_later(view->status[i].load.trash,
+						      now(r) - view->made_ns);
+		cfs_shard_set_trash_offer(r->shard, i, offer);
+	}
+}
+
 void cfs_replica_follow_view(struct cfs_replica *r)
 {
 	const struct cfs_directory *d = r->host->directory;
@@ -48,6 +63,7 @@ void cfs_replica_follow_view(struct cfs_replica *r)
 					       .stale = r->id && !cfs_directory_is_fresh(d),
 					       .limit = cfs_directory_view(d)->status[r->id].budget,
 					       .others_reserved = others.claim.reserved });
+	pass_trash_offers(r);
 	r->shortage.helping = true;
 	if (cfs_replica_leads(r) &&
 	    (others.short_of_space ?
@@ -115,5 +131,6 @@ struct cfs_shard_load cfs_replica_load(struct cfs_replica *r)
 		.short_of_space = is_short(r),
 		.frees_space = now(r) < r->shortage.frees_until_ns,
 		.claim = cfs_shard_claim(r->shard),
+		.trash = cfs_shard_trash_offer(r->shard),
 	};
 }

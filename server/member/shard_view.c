@@ -7,19 +7,39 @@
 #include <string.h>
 
 #define REPORT_HEAD_BYTES offsetof(struct cfs_shard_report, members)
+#define MEMBER_BYTES offsetof(struct cfs_member_report, load.trash)
+#define STATUS_BYTES offsetof(struct cfs_shard_status, load.trash)
+#define OFFER_BYTES sizeof(struct cfs_trash_offer)
 
+_Static_assert(MEMBER_BYTES + OFFER_BYTES == sizeof(struct cfs_member_report) &&
+		       STATUS_BYTES + OFFER_BYTES == sizeof(struct cfs_shard_status),
+	       "the offer is last");
 _Static_assert(sizeof(struct cfs_shard_view) +
 			       CFS_MAP_TARGETS_MAX * sizeof(struct cfs_target_report) <=
 		       CFS_BODY_MAX,
 	       "a view fits");
 
+/* Older nodes refuse a longer report. They are gone when a shard has its first offer. */
+static bool has_offers(const struct cfs_shard_report *report)
+{
+	for (uint64_t i = 0; i < report->n_members; i++)
+		if (report->members[i].load.trash.bytes)
+			return true;
+	return false;
+}
+
 size_t cfs_shard_report_encode(void *out, const struct cfs_shard_report *report)
 {
-	const size_t len = cfs_words_put(
-		out, report, REPORT_HEAD_BYTES + report->n_members * sizeof(report->members[0]));
+	const uint64_t n_offers = has_offers(report) ? report->n_members : 0;
+	uint8_t *at = out;
 
-	return len + cfs_words_put((uint8_t *)out + len, report->unknown,
-				   report->n_unknown * sizeof(report->unknown[0]));
+	at += cfs_words_put(at, report, REPORT_HEAD_BYTES);
+	for (uint64_t i = 0; i < report->n_members; i++)
+		at += cfs_words_put(at, &report->members[i], MEMBER_BYTES);
+	at += cfs_words_put(at, report->unknown, report->n_unknown * sizeof(report->unknown[0]));
+	for (uint64_t i = 0; i < n_offers; i++)
+		at += cfs_words_put(at, &report->members[i].load.trash, OFFER_BYTES);
+	return (size_t)(at - (uint8_t *)out);
 }
 
 int cfs_shard_report_decode(const void *body, size_t len, struct cfs_shard_report *ret)
@@ -31,8 +51,16 @@ int cfs_shard_report_decode(const void *body, size_t len, struct cfs_shard_repor
 	if (c.err || ret->n_members > CFS_SHARDS_MAX ||
 	    ret->n_unknown > CFS_ARRAY_SIZE(ret->unknown))
 		return -EPROTO;
-	cfs_words_take(&c, ret->members, ret->n_members * sizeof(ret->members[0]));
+	memset(ret->members, 0, ret->n_members * sizeof(ret->members[0]));
+	for (uint64_t i = 0; i < ret->n_members; i++)
+		cfs_words_take(&c, &ret->members[i], MEMBER_BYTES);
 	cfs_words_take(&c, ret->unknown, ret->n_unknown * sizeof(ret->unknown[0]));
+	if (c.left) {
+		for (uint64_t i = 0; i < ret->n_members; i++)
+			cfs_words_take(&c, &ret->members[i].load.trash, OFFER_BYTES);
+		if (!has_offers(ret))
+			return -EPROTO;
+	}
 	return cfs_cursor_end(&c) ? -EPROTO : 0;
 }
 
@@ -73,10 +101,13 @@ size_t cfs_shard_view_encode(void *out, const struct cfs_shard_view *view,
 	at += cfs_words_put(at, &head, sizeof(head));
 	if (report->table_version != head.table_version)
 		at += cfs_shard_table_put(at, &view->table);
-	at += cfs_words_put(at, view->status, view->table.n_shards * sizeof(view->status[0]));
+	for (uint64_t i = 0; i < view->table.n_shards; i++)
+		at += cfs_words_put(at, &view->status[i], STATUS_BYTES);
 	at = mempcpy(at, view->targets, head.n_targets * sizeof(view->targets[0]));
 	if (view->level)
 		at += cfs_words_put(at, &view->level, sizeof(view->level));
+	for (uint64_t i = 0; view->level && i < view->table.n_shards; i++)
+		at += cfs_words_put(at, &view->status[i].load.trash, OFFER_BYTES);
 	return (size_t)(at - (uint8_t *)out);
 }
 
@@ -100,10 +131,13 @@ struct cfs_shard_view *cfs_shard_view_decode(const void *body, size_t len,
 		view->table = *known;
 	else
 		cfs_shard_table_take(&c, &view->table);
-	cfs_words_take(&c, view->status, view->table.n_shards * sizeof(view->status[0]));
+	for (uint64_t i = 0; i < view->table.n_shards; i++)
+		cfs_words_take(&c, &view->status[i], STATUS_BYTES);
 	targets = cfs_take(&c, head.n_targets * sizeof(view->targets[0]), "targets");
-	if (c.left == sizeof(view->level))
+	if (c.left)
 		cfs_words_take(&c, &view->level, sizeof(view->level));
+	for (uint64_t i = 0; view->level && i < view->table.n_shards; i++)
+		cfs_words_take(&c, &view->status[i].load.trash, OFFER_BYTES);
 	if (cfs_cursor_end(&c)) {
 		cfs_shard_view_put(view);
 		return NULL;

@@ -9,6 +9,7 @@
 #include "placement/map.h"
 #include "server/member/shard_table.h"
 #include "server/leader/budget.h"
+#include "server/leader/shard_trash.h"
 
 #include <stdatomic.h>
 
@@ -28,6 +29,8 @@ struct cfs_shard_load {
 	uint64_t deletion_held; /* it was recovered, and that is not accepted yet */
 	uint64_t short_of_space, frees_space;
 	struct cfs_claim claim;
+	/* From level 3 on. It is not sent here, but with those of the others at the message's end. */
+	struct cfs_trash_offer trash;
 };
 
 /* A journal that a recovery has written. It asks to replace all members of its shard. */

@@ -2,7 +2,7 @@
 /*
  * inode.c - inode records: reading, writing, times, and the end of an inode's life. See meta_i.h.
  */
-#include "server/meta/volume/volume_i.h"
+#include "server/meta/volume/trash_i.h"
 
 #include <claudefs/wire_intent.h>
 
@@ -236,8 +236,10 @@ int cfs_ms_inode_kill_priv(struct cfs_tx *t, struct cfs_inode *in)
 /* ---- orphans and the end -------------------------------------------------------- */
 static int hide(struct cfs_tx *t, struct cfs_inode *in)
 {
-	const int rc = t->m->st.locks ? cfs_ms_lock_drop_ino(t, in->ino) : 0;
+	int rc = t->m->st.locks ? cfs_ms_lock_drop_ino(t, in->ino) : 0;
 
+	if (!rc)
+		rc = cfs_ms_trash_closed(t, in);
 	in->flags |= CFS_IF_HIDDEN;
 	if (!S_ISDIR(in->mode))
 		in->parent = 0;
@@ -266,6 +268,8 @@ int cfs_ms_inode_destroy(struct cfs_tx *t, struct cfs_inode *in, unsigned sync_e
 	}
 	if (!rc)
 		rc = cfs_ms_origin_drop(t, in);
+	if (!rc)
+		rc = cfs_ms_trash_forget(t, in);
 	if (!rc && in->n_xattrs)
 		rc = cfs_ms_xattr_del_all(t, in);
 	if (!rc && t->m->st.locks)

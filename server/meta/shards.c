@@ -60,7 +60,9 @@ int cfs_ms_op_retire(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 	if (len || !t->m->shard)
 		return CFS_E_PROTO;
 	/* Snapshots and trash entries keep their volume. Open files and removals can outlive it. */
-	if (cfs_ms_volumes(t)->volumes || s->intents || t->m->st.orphans || cfs_ms_volumes(t)->jobs)
+	if (cfs_ms_volumes(t)->volumes || s->intents || t->m->st.orphans ||
+	    cfs_ms_volumes(t)->jobs ||
+	    (t->m->st.level >= CFS_LEVEL_3 && cfs_ms_volumes(t)->trash_entries))
 		return EBUSY;
 	s->retired = 1;
 	return cfs_ms_shards_store(t);

@@ -148,6 +148,8 @@ void cfs_health_survey_init(struct health_scans *h);
 void cfs_health_survey_tick(struct health_scans *h, bool leads);
 /* Adds `volumes`, and appends to `warnings`. */
 void cfs_health_add_volumes(const struct health_scans *h, struct json_t *report);
+/* health_trash.c; after the volumes */
+void cfs_health_add_trash(const struct health_scans *h, struct json_t *report);
 
 /* health_snapshots.c */
 void cfs_health_protection_tick(struct health_scans *h, bool leads);

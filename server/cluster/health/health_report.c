@@ -434,6 +434,7 @@ json_t *cfs_health_leader_report(struct cfs_health *h)
 	add_space(h->node, &verdict, report);
 	add_s3(h->node, &verdict, report);
 	cfs_health_add_volumes(&h->scans, report);
+	cfs_health_add_trash(&h->scans, report);
 	add_protection(h, &verdict, report);
 	cfs_health_add_mirrors(h->node->root, report);
 	cfs_health_add_shards(h, &verdict, report);

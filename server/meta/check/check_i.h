@@ -100,6 +100,7 @@ int cfs_ck_each(struct cfs_ck *c, enum cfs_key_type type, int (*check)(struct cf
 int cfs_ck_keepers(struct cfs_ck *c);	/* trash entries and jobs, before inodes are judged */
 int cfs_ck_saved(struct cfs_ck *c);	/* counts the references of snapshots */
 int cfs_ck_mirrors(struct cfs_ck *c);
+int cfs_ck_trash(struct cfs_ck *c);
 int cfs_ck_volumes(struct cfs_ck *c);	/* last; calls the next two */
 int cfs_ck_totals(struct cfs_ck *c);
 int cfs_ck_snapshots(struct cfs_ck *c);

@@ -132,6 +132,8 @@ int cfs_ck_volumes(struct cfs_ck *c)
 	if (!rc)
 		rc = cfs_ck_each(c, CFS_KEY_VOLUME, check_volume);
 	if (!rc)
+		rc = cfs_ck_trash(c);
+	if (!rc)
 		rc = cfs_ck_each(c, CFS_KEY_LIMITED, note_limit);
 	if (!rc)
 		rc = cfs_ck_each(c, CFS_KEY_SCHEDULE, note_schedule);

@@ -98,6 +98,7 @@ enum cfs_key_type {
 	CFS_KEY_HOLD = 0x0c,
 	CFS_KEY_MIRRORS = 0x0d,
 	CFS_KEY_CLOCKS = 0x0e, /* elapsed.h */
+	CFS_KEY_TRASH_STATE = 0x0f, /* volume/trash.h */
 	CFS_KEY_INODE = 0x10,
 	CFS_KEY_INLINE = 0x11,
 	CFS_KEY_XATTR = 0x12,
@@ -153,6 +154,13 @@ enum cfs_key_type {
 	CFS_KEY_COVER = 0xb2,
 	CFS_KEY_COVERED = 0xb3,
 	CFS_KEY_MISSED = 0xb4,
+	CFS_KEY_TRASH_INFO = 0xa0,
+	CFS_KEY_TRASH_USAGE = 0xa1,
+	CFS_KEY_TRASH_EXCESS = 0xa2,
+	CFS_KEY_TRASH_LOSS = 0xa3,
+	CFS_KEY_TRASH_OPEN = 0xa4,
+	CFS_KEY_TRASH_REMOVED = 0xa5,
+	CFS_KEY_TRASH_MOVING = 0xa6,
 };
 
 struct cfs_state_rec {

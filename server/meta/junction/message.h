@@ -17,7 +17,7 @@ enum cfs_junction_kind {
 	/* From the parent; logged as CFS_LOG_ANCHOR. */
 	CFS_JUNCTION_CREATE =
 		1, /* tail: cfs_root_seed; `value` bytes and `request` inodes limit it */
-	CFS_JUNCTION_SEAL,
+	CFS_JUNCTION_SEAL, /* `value`: seconds that the volume's trash may outlive it; level 3 */
 	CFS_JUNCTION_ADOPT, /* the reply has the stored `dir`, and the path as its tail */
 	CFS_JUNCTION_ABORT,
 	CFS_JUNCTION_RELEASE,

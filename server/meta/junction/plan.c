@@ -7,6 +7,7 @@
  */
 #include "base/hash.h"
 #include "server/meta/junction/junction_i.h"
+#include "server/meta/volume/trash_i.h"
 
 _Static_assert(CFS_JUNCTION_DEPTH_MAX + 2 <= CFS_FP_KEYS_MAX, "a key for each ancestor");
 
@@ -162,7 +163,7 @@ static int plan_control(struct cfs_tx *t, const uint8_t *body, uint32_t len,
 	struct cfs_volume_call call;
 
 	if (cfs_ms_req_volume(body, len, &call) || call.action != CFS_CONTROL_NEW_VOLUME ||
-	    !call.caller.admin)
+	    (!cfs_ms_trash_restores_volume(t, &call) && !call.caller.admin))
 		return ENOENT;
 	return plan_create(t, &call, ACCESSPERMS, plan);
 }
@@ -192,6 +193,9 @@ static int plan_rmdir(struct cfs_tx *t, const uint8_t *body, uint32_t len,
 					    .shard = cfs_shard_of(in.size),
 					    .life = junction.life,
 					    .root = in.size };
+	if (!rc)
+		rc = cfs_ms_trash_keeps_volumes(t, cfs_le64_to_cpu(req.dir), &plan->trash_seconds);
+	plan->digest += plan->trash_seconds;
 	return rc;
 }
 

@@ -2,6 +2,7 @@
 /* op_control.c - dispatches CONTROL and the leader's steps, and computes what CONTROL touches. */
 #include "server/meta/junction/junction_i.h"
 #include "server/meta/tier/tier_i.h"
+#include "server/meta/volume/trash_i.h"
 
 #include <unistd.h>
 
@@ -24,6 +25,7 @@ static cfs_control_fn *const actions[] = {
 	[CFS_CONTROL_CLONE_CANCEL] = cfs_ms_control_clone_cancel,
 	[CFS_CONTROL_UNDELETE] = cfs_ms_control_undelete,
 	[CFS_CONTROL_TRASH_DROP] = cfs_ms_control_trash_drop,
+	[CFS_CONTROL_TRASH_INHERIT] = cfs_ms_control_trash_inherit,
 };
 
 void cfs_ms_note_change(struct cfs_tx *t)
@@ -90,7 +92,8 @@ static int prepare(struct cfs_tx *t, const uint8_t *body, uint32_t len,
 		return rc;
 	if (ret_call->action >= CFS_ARRAY_SIZE(actions) || !actions[ret_call->action])
 		return EINVAL;
-	if (ret_call->action < CFS_CONTROL_SCHEDULE && !ret_call->caller.admin)
+	if (ret_call->action < CFS_CONTROL_SCHEDULE && !cfs_ms_trash_restores_volume(t, ret_call) &&
+	    !ret_call->caller.admin)
 		return EPERM;
 	if (ret_call->action == CFS_CONTROL_CLONE_CANCEL) /* its directory may be gone */
 		return 0;
@@ -167,6 +170,7 @@ int cfs_ms_fp_control(struct cfs_tx *t, const uint8_t *body, uint32_t len, struc
 	switch (call.action) {
 	case CFS_CONTROL_VOLUME:
 	case CFS_CONTROL_AUTO_VOLUMES:
+	case CFS_CONTROL_TRASH_INHERIT:
 		return touch_inode(t, fp, call.ino, false);
 	case CFS_CONTROL_LIMIT_DIR:
 	case CFS_CONTROL_LIMIT_USER:
@@ -219,6 +223,11 @@ static int run_step(struct cfs_tx *t, enum cfs_step_kind kind, uint64_t id, uint
 		return cfs_ms_snapshot_forget(t, id);
 	case CFS_STEP_EXPIRE:
 		return cfs_ms_trash_expire(t, id, value);
+	case CFS_STEP_TRASH_AGE:
+	case CFS_STEP_TRASH_DATA:
+	case CFS_STEP_TRASH_STATE:
+	case CFS_STEP_TRASH_UPKEEP:
+		return cfs_ms_trash_step(t, kind, id, value);
 	case CFS_STEP_KINDS:
 		break;
 	}

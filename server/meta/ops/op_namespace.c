@@ -359,8 +359,10 @@ int cfs_ms_op_unlink(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 		return rc;
 
 	rc = cfs_ms_dent_del(t, dir.ino, d.cookie);
+	t->removal = cfs_le16_to_cpu(req.removal);
 	if (!rc)
 		rc = lose_name(t, &dir, &in, name, cfs_le32_to_cpu(req.name_len), &mine);
+	t->removal = 0;
 	if (rc)
 		return rc;
 	dir.size--;
@@ -512,10 +514,12 @@ static int rename_write(struct cfs_tx *t, struct rename *r, const char *new_name
 		r->od.size--;
 		if (!rc && r->flags & RENAME_WHITEOUT)
 			rc = whiteout(t, r, old_name, old_len);
+		t->replaces = true;
 		if (r->b.ino && !rc)
 			rc = lose_name(t, r->nd, &r->b, new_name, new_len, ret_mine);
 		else
 			r->nd->size++;
+		t->replaces = false;
 	}
 	if (rc)
 		return rc;

@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: MIT
 /* op_query.c - answers QUERY: the totals of a directory, and the lists of wire_volume.h. */
 #include "server/meta/junction/junction_i.h"
+#include "server/meta/volume/trash_i.h"
+
+#include <claudefs/wire_trash.h>
 
 #define SCAN_KEYS 1024u /* that one request examines */
 
@@ -229,10 +232,21 @@ static int trash_row(struct listing *l, uint64_t *cursor, struct cfs_volume_row 
 					.gid = cfs_cpu_to_le32((uint32_t)e.gid),
 					.mode = cfs_cpu_to_le32((uint32_t)e.mode),
 					.flags = cfs_cpu_to_le32(e.link ? CFS_ROW_LINK : 0) };
-	rc = caller->privileged ? 0 : cfs_ms_trash_visible(l->t, caller, l->top.ino, &e);
-	if (!rc)
+	if (l->call->action == CFS_QUERY_TRASH_TREE)
+		rc = cfs_ms_trash_describe(l->t, caller, &l->top, &e, row);
+	else if (!caller->privileged)
+		rc = cfs_ms_trash_visible(l->t, caller, l->top.ino, &e);
+	if (cfs_le32_to_cpu(row->flags) & CFS_ROW_WITHHELD)
+		l->name.len = 0;
+	else if (!rc)
 		rc = cfs_ms_dir_path(l->t, l->top.ino, e.dir, NULL, &l->path);
 	return rc == ENOENT ? EAGAIN : rc;
+}
+
+/* NOLINTNEXTLINE(readability-non-const-parameter): all lists have this signature */
+static int loss_row(struct listing *l, uint64_t *cursor, struct cfs_volume_row *row)
+{
+	return *cursor ? ENOENT : cfs_ms_trash_loss_row(l->t, l->call, &l->top, row);
 }
 
 /* NOLINTNEXTLINE(readability-non-const-parameter): all lists have this signature */
@@ -391,7 +405,8 @@ int cfs_ms_read_query(struct cfs_tx *t, const uint8_t *body, uint32_t len, struc
 		[CFS_QUERY_USERS] = owner_row,	      [CFS_QUERY_GROUPS] = owner_row,
 		[CFS_QUERY_SNAPSHOTS] = snapshot_row, [CFS_QUERY_SCHEDULES] = schedule_row,
 		[CFS_QUERY_TRASH] = trash_row,	      [CFS_QUERY_CLONE] = clone_row,
-		[CFS_QUERY_JUNCTIONS] = junction_row, [CFS_QUERY_SETTINGS] = settings_row,
+		[CFS_QUERY_JUNCTIONS] = junction_row, [CFS_QUERY_TRASH_TREE] = trash_row,
+		[CFS_QUERY_TRASH_LOSS] = loss_row,    [CFS_QUERY_SETTINGS] = settings_row,
 	};
 	struct cfs_volume_call call;
 	struct listing l = { .t = t, .call = &call };

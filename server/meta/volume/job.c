@@ -7,7 +7,7 @@
  * it. The leader removes it entry by entry with CFS_LOG_UNLINK, which recalls leases and keeps open
  * files as UNLINK does.
  */
-#include "server/meta/volume/volume_i.h"
+#include "server/meta/volume/trash_i.h"
 
 #include <unistd.h>
 
@@ -179,7 +179,10 @@ int cfs_ms_move_entry(struct cfs_tx *t, struct cfs_inode *from, uint64_t cookie,
 int cfs_ms_control_remove(struct cfs_tx *t, const struct cfs_volume_call *call,
 			  struct cfs_inode *dir, struct cfs_control_rep *rep)
 {
-	const struct cfs_tree_job job = { .state = CFS_JOB_REMOVING, .to_trash = true };
+	const struct cfs_tree_job job = { .state = CFS_JOB_REMOVING,
+					  .to_trash = true,
+					  .offset =
+						  cfs_ms_trash_removal(t, (uint16_t)call->count) };
 	struct cfs_inode top, container;
 	struct cfs_totals total;
 	struct cfs_dent d;

@@ -155,6 +155,7 @@ struct cfs_tree_job {
 	uint64_t bytes, inodes, total_inodes;
 	uint64_t from, to,
 		offset; /* the file being copied; after a failure `to` is the directory */
+	/* From level 3 on, a removal has its cfs_trash_info.removal in `offset`. */
 };
 _Static_assert(sizeof(struct cfs_tree_job) == 112, "cfs_tree_job");
 

@@ -31,6 +31,11 @@ enum cfs_step_kind {
 	CFS_STEP_REAP, /* of the deleted snapshot `id` */
 	CFS_STEP_FORGET, /* frees its slot `value`, once no client has a lease there */
 	CFS_STEP_EXPIRE, /* trash of the volume `id` from before the time `value` */
+	/* Level 3 (trash.h). Times are elapsed ones. */
+	CFS_STEP_TRASH_AGE, /* as CFS_STEP_EXPIRE */
+	CFS_STEP_TRASH_DATA, /* expires trash of the user `id` up to the time `value`, for space */
+	CFS_STEP_TRASH_STATE, /* the same for metadata space */
+	CFS_STEP_TRASH_UPKEEP, /* indexes old entries, moves those of removed volumes, and trims */
 	CFS_STEP_KINDS,
 };
 
@@ -113,7 +118,7 @@ bool cfs_meta_commit_demand(struct cfs_meta *m, const struct cfs_commit_item *it
 
 bool cfs_meta_next_job(struct cfs_meta *m, uint64_t *id, struct cfs_tree_job *ret);
 bool cfs_meta_next_deleted(struct cfs_meta *m, uint64_t *id, uint32_t *ret_slot, bool *ret_reaped);
-/* A volume with trash: when its oldest entry was removed, and how long entries are kept. */
+/* A volume with trash: how long it keeps entries, and the oldest one's wall or elapsed time. */
 bool cfs_meta_next_trash(struct cfs_meta *m, uint64_t *id, uint64_t *ret_oldest_ns,
 			 uint64_t *ret_seconds);
 

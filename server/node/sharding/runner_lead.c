@@ -143,6 +143,7 @@ static void retire(struct cfs_runner *r)
 	struct cfs_meta *meta = r->member.replica.meta;
 	struct cfs_meta_stat stat;
 
+	cfs_shard_abandon_trash(r->member.replica.shard);
 	cfs_shard_delete_soon(r->member.replica.shard);
 	if (!cfs_meta_stat(meta, &stat) && !stat.orphans && !cfs_meta_objects_live(meta))
 		propose(r, CFS_LOG_RETIRE, NULL, 0);

@@ -79,7 +79,16 @@ static int detach(struct removal *r, const struct walk_entry *entry)
 	return err;
 }
 
-/* The volume of a junction is emptied entry by entry, so what would stop that is checked first. */
+/* Whether rmdir hands the trash of a volume there to its directory. */
+static bool parent_takes_trash(const struct walk_entry *entry)
+{
+	const uint64_t both = CFS_TOTALS_AUTO_VOLUMES | CFS_TOTALS_TRASH_ON;
+	struct volume_totals totals;
+
+	return !volume_totals(entry->parent, false, &totals) && (totals.flags & both) == both;
+}
+
+/* Such a volume, or that of a junction, is emptied entry by entry, so obstacles come first. */
 static int may_empty(const struct walk_entry *entry)
 {
 	VOLUME_FD dir = open_dir(entry, O_RDONLY);
@@ -88,7 +97,8 @@ static int may_empty(const struct walk_entry *entry)
 
 	if (err)
 		return err;
-	if (totals.flags & CFS_TOTALS_TRASH_ON || totals.trash_entries ||
+	if (((totals.flags & CFS_TOTALS_TRASH_ON || totals.trash_entries) &&
+	     !parent_takes_trash(entry)) ||
 	    volume_count_snapshots(dir))
 		return ENOTEMPTY;
 	return totals.volumes ? EBUSY : 0;
@@ -109,7 +119,7 @@ static bool visit(struct walk *walk, const struct walk_pair *pair)
 		return false;
 	}
 	err = detach(r, entry);
-	if (err == EREMOTE) {
+	if (err == EREMOTE || (err == ENOTEMPTY && parent_takes_trash(entry))) {
 		err = may_empty(entry);
 		if (!err)
 			return true;
@@ -121,11 +131,33 @@ static bool visit(struct walk *walk, const struct walk_pair *pair)
 	return false;
 }
 
+/* A volume stays until its removals have filled the trash. False if they make no progress. */
+static bool await_trash(const struct walk_entry *entry)
+{
+	VOLUME_FD dir = open_dir(entry, O_RDONLY);
+	struct volume_totals totals;
+	uint32_t waited_us = 0;
+
+	for (uint64_t least = UINT64_MAX; dir >= 0 && !volume_totals(dir, false, &totals);) {
+		if (!totals.detached_inodes)
+			return true;
+		if (totals.detached_inodes < least)
+			waited_us = 0;
+		least = cfs_min(least, totals.detached_inodes);
+		if (!volume_retry(&waited_us))
+			break;
+	}
+	return false;
+}
+
 /* A directory that stays because of an entry has been reported with that entry. */
 static void leave(struct walk *walk, const struct walk_pair *pair)
 {
-	const int err = unlink_entry(cfs_container_of(walk, struct removal, walk), &pair->new);
+	struct removal *r = cfs_container_of(walk, struct removal, walk);
+	int err = unlink_entry(r, &pair->new);
 
+	if (err == ENOTEMPTY && parent_takes_trash(&pair->new) && await_trash(&pair->new))
+		err = unlink_entry(r, &pair->new);
 	walk_check(walk, pair, err == ENOTEMPTY && walk->errors ? 0 : err);
 }
 
