@@ -32,8 +32,8 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 *claudefs* volume rm [--json] _DIR_++
 *claudefs* volume ls [--json] [_DIR_]++
 *claudefs* du [--json] [_DIR_]...++
-*claudefs* quota set [--user _USER_ | --group _GROUP_] [--bytes _SIZE_] [--inodes _N_] [--json] _DIR_++
-*claudefs* quota get [--user _USER_ | --group _GROUP_] [--json] [_DIR_]++
+*claudefs* quota set [--user _USER_ | --group _GROUP_ | --default] [--bytes _SIZE_] [--inodes _N_] [--json] _DIR_++
+*claudefs* quota get [--user _USER_ | --group _GROUP_ | --default] [--json] [_DIR_]++
 *claudefs* quota ls [--json] [_DIR_]++
 *claudefs* snapshot create [--json] _DIR_ [_NAME_]++
 *claudefs* snapshot rm [--json] _DIR_ _NAME_...++
@@ -41,6 +41,7 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 *claudefs* snapshot diff [--json] _PATH_ _NAME_ [_LATER_]++
 *claudefs* snapshot restore [--to _NEW_] [--force] [--json] _PATH_ _NAME_++
 *claudefs* snapshot schedule [--every _TIME_ --keep _N_] [--json] [_DIR_]++
+*claudefs* snapshot allow [--json] _DIR_ [admin | volume-owners | owners]++
 *claudefs* clone [--json] _SOURCE_ _COPY_++
 *claudefs* rm -r|--recursive [-f|--force] [--json] _PATH_...++
 *claudefs* trash on [--keep _TIME_] [--json] _VOLUME_++
@@ -249,12 +250,18 @@ given address, only if that server requires TLS. *status*, *health*, *top*, *mem
 	volume _DIR_. *0* or *none* removes a limit. Limits are exact: a write or create that does
 	not fit fails with EDQUOT. *get* shows the usage and limits of one owner, or of _DIR_ and
 	the limited directories above it. *ls* lists the limited directories at and below _DIR_,
-	and the users and groups of its volume. Users see only their own usage.
+	and the users and groups of its volume. Users see only their own usage. *--default* is
+	the limit of each volume that is later made in _DIR_.
 
-*snapshot* *create*|*rm*|*ls*|*diff*|*restore*|*schedule*
+*snapshot* *create*|*rm*|*ls*|*diff*|*restore*|*schedule*|*allow*
 	A snapshot is a read-only image of a directory, in _DIR_/.snap/_NAME_. *create* and *rm*
 	are *mkdir*(1) and *rmdir*(1) there, for the directory's owner and root. *ls* lists those
 	at and below _DIR_, with the data that no file, trash entry or later snapshot has.
+	A snapshot of a directory of automatic volumes is also taken of each volume below it.
+
+	*allow* shows or sets which users may take snapshots at and below _DIR_: none (*admin*),
+	those who own both the directory and its volume (*volume-owners*), or the *owners* of any
+	directory. Only an administrator deletes an administrator's snapshots and rules.
 
 	*diff* lists what was added (+), removed (-) or changed (M) at and below _PATH_ since the
 	snapshot, or up to the snapshot _LATER_. *restore* clones _PATH_ back from it, with *--to*

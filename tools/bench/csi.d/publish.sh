@@ -21,7 +21,7 @@ csi_need
 cluster_start "$((4096 + 12 * THOUSANDS))M"
 cluster_mount a
 for role in controller mounter node; do csi_start $role --period 300; done
-empty=$(csi_create empty) && full=$(csi_create full) || exit 1
+empty=$(csi_create empty) && full=$(csi_create full $((16 + THOUSANDS))) || exit 1
 csi_populate a/kubernetes/volumes/full/data "$THOUSANDS" || exit 1
 cluster_umount a
 csi_stage "$empty" && csi_stage "$full" || exit 1
