@@ -192,12 +192,15 @@ static bool run_remove(struct cfs_shard *s, struct lane *lane)
 	return true;
 }
 
-/* A snapshot that a client keeps open must not delay the others, so they are forgotten in turn. */
+/*
+ * A snapshot that a client keeps open must not delay the others, so they are forgotten in turn.
+ * Small ones are reaped together, up to the size of one step.
+ */
 static bool run_deleted(struct cfs_shard *s, struct lane *lane)
 {
 	const bool forgets = s->jobs->current == LANE_FORGET;
 	uint32_t slot;
-	bool reaped;
+	bool reaped, alone;
 
 	if (!lane->cursor && lane->busy) /* a pass must not repeat what the last one has begun */
 		return false;
@@ -212,9 +215,17 @@ static bool run_deleted(struct cfs_shard *s, struct lane *lane)
 		}
 		if (reaped != forgets)
 			continue;
+		alone = !forgets &&
+			cfs_meta_saves_more(s->p.meta, lane->cursor, CFS_STEP_ITEMS / JOBS_CUTS_MAX);
+		if (alone && lane->busy)
+			return false;
 		jobs_step(s, forgets ? CFS_STEP_FORGET : CFS_STEP_REAP, lane->cursor, slot);
-		lane->cursor += forgets;
-		break;
+		if (alone)
+			return false;
+		if (lane->busy > lane->slack) {
+			lane->cursor++;
+			break;
+		}
 	}
 	return true;
 }
@@ -341,8 +352,8 @@ int jobs_init(struct cfs_shard *s)
 		return -ENOMEM;
 	s->jobs->shard = s;
 	s->jobs->timer.fn = run_lanes;
-	s->jobs->lanes[LANE_COVER].slack = s->jobs->lanes[LANE_SCHEDULE].slack =
-		s->jobs->lanes[LANE_FORGET].slack = JOBS_CUTS_MAX - 1;
+	for (enum lane_id id = LANE_REAP; id <= LANE_SCHEDULE; id++)
+		s->jobs->lanes[id].slack = JOBS_CUTS_MAX - 1;
 	return 0;
 }
 

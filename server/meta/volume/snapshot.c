@@ -170,3 +170,18 @@ bool cfs_meta_next_deleted(struct cfs_meta *m, uint64_t *id, uint32_t *ret_slot,
 	*ret_reaped = !is_reaped(t, *id);
 	return true;
 }
+
+bool cfs_meta_saves_more(struct cfs_meta *m, uint64_t epoch, unsigned records)
+{
+	struct cfs_tx *t;
+	struct cfs_key k;
+	MDB_val key, v;
+	int rc = cfs_ms_state_rd(m, &t);
+
+	cfs_key_u64(&k, CFS_KEY_CHANGED, epoch);
+	if (!rc)
+		rc = cfs_ms_db_seek(t, &k, k.len, &key, &v);
+	for (; !rc && records; records--)
+		rc = cfs_ms_db_next(t, &k, k.len, &key, &v);
+	return rc != ENOENT;
+}

@@ -118,6 +118,8 @@ bool cfs_meta_commit_demand(struct cfs_meta *m, const struct cfs_commit_item *it
 
 bool cfs_meta_next_job(struct cfs_meta *m, uint64_t *id, struct cfs_tree_job *ret);
 bool cfs_meta_next_deleted(struct cfs_meta *m, uint64_t *id, uint32_t *ret_slot, bool *ret_reaped);
+/* Whether the snapshot has more than @records saved records. */
+bool cfs_meta_saves_more(struct cfs_meta *m, uint64_t epoch, unsigned records);
 /* A volume with trash: how long it keeps entries, and the oldest one's wall or elapsed time. */
 bool cfs_meta_next_trash(struct cfs_meta *m, uint64_t *id, uint64_t *ret_oldest_ns,
 			 uint64_t *ret_seconds);
