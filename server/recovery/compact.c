@@ -228,14 +228,15 @@ static uint64_t rest_ns(const struct cfs_compact *c)
 /* A file stays on the waiting list until its snapshots are gone, and is then examined again. */
 static bool at_rest(const struct cfs_compact *c, const struct cfs_worn *w)
 {
+	const uint64_t now_s = cfs_clock_real_ns(c->r->host->p.clock) / CFS_NSEC_PER_SEC, rest_s = rest_ns(c) / CFS_NSEC_PER_SEC;
 	struct cfs_attr a;
 
 	if (cfs_meta_volumes(c->r->meta)->deleting ||
 	    cfs_meta_in_snapshot(c->r->meta, cfs_le64_to_cpu(w->ino)))
 		return false;
+	/* A wrong clock may have dated it in the future. */
 	return !cfs_meta_getattr(c->r->meta, cfs_le64_to_cpu(w->ino), &a) &&
-	       cfs_le64_to_cpu(a.ctime.sec) + rest_ns(c) / CFS_NSEC_PER_SEC <
-		       cfs_clock_real_ns(c->r->host->p.clock) / CFS_NSEC_PER_SEC;
+	       (cfs_le64_to_cpu(a.ctime.sec) + rest_s < now_s || cfs_le64_to_cpu(a.ctime.sec) > now_s + rest_s + 1);
 }
 
 /* it has been written over since the last look, or has come to rest */

@@ -147,6 +147,8 @@ static int count_entries(struct cfs_tx *t, struct cfs_inode *dir, int more)
 		return rc;
 	sum.snapshots += (uint64_t)more;
 	sum.snap_change++;
+	if (cfs_ms_level_3(t) && sum.snap_time_ns > cfs_ts_ns(t->now) + CFS_NSEC_PER_SEC)
+		sum.snap_time_ns = 0; /* the clock was set back */
 	sum.snap_time_ns = cfs_max(cfs_ts_ns(t->now), sum.snap_time_ns + 1);
 	dir->flags = (dir->flags & ~CFS_IF_SNAPSHOTS) | (sum.snapshots ? CFS_IF_SNAPSHOTS : 0);
 	rc = cfs_ms_dirsum_put(t, dir->ino, &sum, &name);
