@@ -896,7 +896,8 @@ static void finish(void)
 
 static void begin(uint64_t seed, const struct options *o)
 {
-	struct cfs_sim_params sp = { .skew_ppm = seed % 5 ? 100 : 8000 };
+	struct cfs_sim_params sp = { .skew_ppm = seed % 5 ? 100 : 8000,
+				     .wall_step_ns = seed % 7 == 3 ? CFS_NSEC_PER_SEC * 30 * 86400 : 0 };
 
 	W = xcalloc(sizeof(*W));
 	W->seed = seed;

@@ -155,8 +155,9 @@ static uint64_t virtual_time(const struct sim_life *l, uint64_t boot_ns)
 static uint64_t sim_real_ns(struct cfs_clock *clock)
 {
 	struct sim_life *l = life_of(clock);
+	const uint64_t error = cfs_hash_u64(l->node->real_base + l->sim->now / CFS_NSEC_PER_SEC) % 3;
 
-	return l->node->real_base + l->sim->now;
+	return l->node->real_base + l->sim->now + (error - 1) * l->sim->p.wall_step_ns;
 }
 
 static void sim_timer_set(struct cfs_clock *clock, struct cfs_timer *timer, uint64_t deadline_ns)

@@ -38,6 +38,7 @@ struct cfs_sim_params {
 	uint64_t disk_min_ns, disk_max_ns;	/* one request; 10 us .. 200 us */
 	uint64_t dead_ns;			/* a silent peer's connections break after: 30 s */
 	uint32_t skew_ppm;			/* clocks run up to this much too fast or too slow; 100 */
+	uint64_t wall_step_ns;			/* each second, a wall clock is right or this much ahead or behind; 0 */
 };
 
 /* ---- the world --------------------------------------------------------------------------------- */

@@ -1,0 +1,81 @@
+#!/bin/bash
+# The wall clocks of three running servers step by 30 days, ahead and back, across a failover.
+# Nothing expires early, expiry goes on, and timestamps are right again afterwards.
+# lane: long
+# parallel: yes
+# shellcheck source=selftests/lib/tap.sh
+. "$T_TOP/selftests/lib/tap.sh"
+# shellcheck source=selftests/lib/cluster.sh
+. "$T_TOP/selftests/lib/cluster.sh"
+# shellcheck source=selftests/lib/servers.sh
+. "$T_TOP/selftests/lib/servers.sh"
+
+servers_begin
+[ -z "${T_TLS-}" ] || skip_all "certificates need the right date"
+cat >step.c <<'EOF'
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <time.h>
+#include <unistd.h>
+/* The size of the file $DAYS is the error in days, plus 30. */
+int clock_gettime(clockid_t clock, struct timespec *time)
+{
+	const int rc = (int)syscall(SYS_clock_gettime, clock, time);
+	struct stat st;
+
+	if (!rc && clock == CLOCK_REALTIME && !stat(getenv("DAYS"), &st))
+		time->tv_sec += (st.st_size - 30) * 86400;
+	return rc;
+}
+EOF
+cc -shared -fPIC -o step.so step.c || skip_all "this needs a C compiler"
+step() { truncate -s $(($1 + 30)) days; } # DAYS
+start() {
+	DAYS=$T_DIR/days LD_PRELOAD=$T_DIR/step.so \
+		ASAN_OPTIONS=${ASAN_OPTIONS-}:verify_asan_link_order=0 server_start "$1"
+}
+cfs() { "$T_BIN/claudefs" "$@"; }
+# The error of a new directory's time, in days.
+dated() { echo $((($(stat -c %Y "$(mktemp -d -p a)") - EPOCHSECONDS + 30 * 86400 + 43200) / 86400 - 30)); }
+is_empty() { ! cfs trash ls a/short | grep -q file; }
+survives() { # WHEN
+	touch a/short/file && rm a/short/file
+	try "$1: the trash goes on expiring" wait_for 60 is_empty
+	like "$(cfs trash ls a/long)" file "$1: the 7-day trash is kept"
+	like "$(cfs health "$CLUSTER_ADDR")" "in maintenance until" "$1: so is a maintenance"
+}
+
+step 0
+servers_three
+servers_stop
+for i in 1 2 3; do start $i; done
+try "the servers run on the test's clock" wait_for 60 servers_up
+cluster_mount a
+for volume in long:7d short:2s; do
+	cfs volume create "a/${volume%:*}"
+	cfs trash on "a/${volume%:*}" --keep "${volume#*:}"
+done
+touch a/long/file && rm a/long/file
+try "a maintenance begins" cfs node maintenance 1 on "$CLUSTER_ADDR"
+
+step 30
+is "$(dated)" 30 "timestamps follow the clock ahead"
+survives "30 days ahead"
+step -30
+is "$(dated)" -30 "and back"
+survives "30 days behind"
+
+leader=$(servers_leader)
+servers_stop "$leader"
+step 0
+start "$leader"
+try "all servers are back" wait_for 60 servers_up
+is "$(dated)" 0 "timestamps are right again"
+survives "after a failover"
+like "$(cfs health "$CLUSTER_ADDR")" "clock has shown" "health says what has happened"
+
+cluster_umount a
+servers_stop
+try "the state is consistent" server_fsck 1
+done_testing
