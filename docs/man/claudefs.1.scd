@@ -286,14 +286,17 @@ given address, only if that server requires TLS. *status*, *health*, *top*, *mem
 	With *--force*, a missing _PATH_ is not an error.
 
 *trash* *on*|*off*|*ls*|*restore*|*empty*
-	*on* makes a volume keep removed files for _TIME_ (default 7d), or until space is short.
+	*on* makes a volume keep removed files for _TIME_ (default 7d), or until space is short
+	or a user's trash has reached twice the quota.
 	After *off*, the entries stay until they expire. The other actions apply to what was
 	removed at and below _PATH_, with *--since* only in the last _TIME_, and for users other
 	than root only to their own files.
 
-	*restore* puts back the latest version of each path, with its owner, mode and hard links,
-	or with *--to* under a new name. It overwrites nothing, and exits 1 if an entry had to stay
-	in the trash. *empty* deletes the entries for good.
+	*restore* puts a file or tree back as it was removed, with owners, modes and hard links, or
+	with *--to* under a new name. *--since* adds what was deleted from the tree earlier in that
+	_TIME_. A user also gets other users' files, from removed directories that he owned or that
+	his group shared. It overwrites nothing, and exits 1 if anything is missing. *empty* deletes
+	the entries for good.
 
 *mirror* *add*|*set*|*ls*|*status*|*sync*|*pause*|*resume*|*promote*|*resync*|*remove*
 	Mirrors a volume to another cluster. Both sites run *claudefs-mirror*(8). At the second site,
