@@ -301,6 +301,7 @@ static bool stays(const MDB_val *key)
 	case CFS_KEY_DIRSUM:
 	case CFS_KEY_VOLUME:
 	case CFS_KEY_USAGE:
+	case CFS_KEY_TRASH_LOSS:
 		return cfs_key_get_u64(bytes, 1) == CFS_INO_ROOT;
 	case CFS_KEY_WORN: /* the compactor looks again after minutes */
 		return true;
