@@ -215,8 +215,8 @@ static bool run_deleted(struct cfs_shard *s, struct lane *lane)
 		}
 		if (reaped != forgets)
 			continue;
-		alone = !forgets &&
-			cfs_meta_saves_more(s->p.meta, lane->cursor, CFS_STEP_ITEMS / JOBS_CUTS_MAX);
+		alone = !forgets && cfs_meta_saves_more(s->p.meta, lane->cursor,
+							CFS_STEP_ITEMS / JOBS_CUTS_MAX);
 		if (alone && lane->busy)
 			return false;
 		jobs_step(s, forgets ? CFS_STEP_FORGET : CFS_STEP_REAP, lane->cursor, slot);
