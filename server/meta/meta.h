@@ -138,7 +138,7 @@ _Static_assert(sizeof(struct cfs_worn) == 16, "cfs_worn");
 /* limits of the state; beyond: the status named */
 #define CFS_META_SESSIONS_MAX	65536u	/* ENFILE */
 #define CFS_META_LOCKS_INO_MAX	65536u	/* byte-range locks of one inode; ENOLCK. Unlocking may go to twice that */
-#define CFS_META_LOCKS_MAX	(1u << 20)	/* of the shard; ENOLCK */
+#define CFS_META_LOCKS_MAX	(1u << 20)	/* of the shard; ENOLCK, except for clients with few */
 #define CFS_META_FALLOC_EXT_MAX	65536u	/* extents that one FALLOCATE makes, each at most 1 GiB; ENOSPC */
 #define CFS_META_COPY_EXT_MAX	4096u	/* extents that one COPY shares: it then copies less than asked for */
 

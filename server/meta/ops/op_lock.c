@@ -10,7 +10,10 @@
  * lock there then, and what the session itself has, it knows; it tells its locks before it returns the lease.
  */
 #include "server/meta/meta_i.h"
+#include "server/meta/volume/volume_i.h"
 
+#define FEW_LOCKS	64u
+#define FEW_FILES	256u
 #define LOCK_END	INT64_MAX	/* to the end of the file */
 
 int cfs_ms_lock_check(const struct cfs_lock_req *req)
@@ -353,6 +356,25 @@ static int tell(struct cfs_tx *t, const uint8_t *body, uint32_t n)
 	return rc;
 }
 
+/*
+ * 0 or ENOLCK. A full table still has room for a client with few locked files, on a file with few
+ * locks, so that one program cannot take locking away from all others.
+ */
+static int table_has_room(struct cfs_tx *t, uint32_t inode_locks)
+{
+	uint64_t ino = 0;
+	MDB_val v;
+	int rc = 0;
+
+	if (t->m->st.locks + 2 <= CFS_META_LOCKS_MAX)
+		return 0;
+	if (!cfs_ms_level_3(t) || inode_locks >= FEW_LOCKS || t->m->st.locks + 2 > 3 * CFS_META_LOCKS_MAX)
+		return ENOLCK;
+	for (unsigned left = FEW_FILES; !rc && left; left--, ino++)
+		rc = cfs_ms_next_pair(t, CFS_KEY_LOCKED, t->session, &ino, &v);
+	return rc ? cfs_ms_optional(rc) : ENOLCK;
+}
+
 int cfs_ms_op_lock(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 {
 	struct cfs_lock want, other;
@@ -385,9 +407,11 @@ int cfs_ms_op_lock(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 	if (rc)
 		return rc;
 	/* a request adds at most two; giving up must stay possible at the limit */
-	if (n + 2 > CFS_META_LOCKS_INO_MAX * (req.kind == CFS_LOCK_UNLOCK ? 2 : 1) ||
-	    (req.kind != CFS_LOCK_UNLOCK && t->m->st.locks + 2 > CFS_META_LOCKS_MAX))
+	if (n + 2 > CFS_META_LOCKS_INO_MAX * (req.kind == CFS_LOCK_UNLOCK ? 2 : 1))
 		return ENOLCK;
+	rc = req.kind == CFS_LOCK_UNLOCK ? 0 : table_has_room(t, n);
+	if (rc)
+		return rc;
 	if (req.flags & CFS_LF_LEASE && req.kind != CFS_LOCK_UNLOCK) {
 		rc = lease_grant(t, ino, &leased);
 		if (rc || leased)

@@ -260,6 +260,32 @@ static void a_user_has_a_share_of_the_schedules(void **unused)
 	assert_int_equal(volume_count_keys(s, CFS_KEY_OWNED), CFS_USER_SCHEDULED_DIRS_MAX + 1);
 }
 
+static uint32_t lock_byte(uint64_t ino, uint64_t at)
+{
+	const struct cfs_lock_req req = { .ino = cfs_cpu_to_le64(ino),
+					  .start = cfs_cpu_to_le64(at),
+					  .end = cfs_cpu_to_le64(at),
+					  .space = CFS_LOCK_POSIX,
+					  .kind = CFS_LOCK_WRITE };
+
+	return state_req(s, CFS_OP_LOCK, &req, sizeof(req));
+}
+
+static void a_full_lock_table_has_room_for_modest_clients(void **unused)
+{
+	const uint64_t hoard = state_file(s, ROOT, "hoard"), other = state_file(s, ROOT, "other");
+	uint32_t granted = 0;
+
+	(void)unused;
+	s->m->st.locks += CFS_META_LOCKS_MAX;
+	while (granted < 100 && !lock_byte(hoard, 2 * (uint64_t)granted))
+		granted++;
+	assert_int_equal(s->status, ENOLCK);
+	assert_int_equal(lock_byte(other, 0), 0);
+	s->m->st.locks -= CFS_META_LOCKS_MAX;
+	assert_int_equal(lock_byte(hoard, 1000), 0);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -279,6 +305,8 @@ int main(void)
 						tear_down),
 		cmocka_unit_test_setup_teardown(a_user_has_a_share_of_the_schedules, set_up,
 						tear_down),
+		cmocka_unit_test_setup_teardown(a_full_lock_table_has_room_for_modest_clients,
+						set_up, tear_down),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
