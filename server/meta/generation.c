@@ -111,9 +111,10 @@ static int advance_version(struct cfs_tx *t, const struct cfs_key *k, const MDB_
 	struct {
 		struct cfs_inode_rec rec;
 		struct cfs_inode_home home;
+		struct cfs_inode_extra extra;
 	} in;
 
-	if (v->mv_size != sizeof(in) && v->mv_size != sizeof(in.rec))
+	if (v->mv_size > sizeof(in) || v->mv_size < sizeof(in.rec))
 		return -EUCLEAN;
 	memcpy(&in, v->mv_data, v->mv_size);
 	in.rec.change = cfs_cpu_to_le64(
