@@ -156,6 +156,9 @@ enum cfs_volume_action {
 	CFS_QUERY_TRASH_TREE = 20, /* for these two see wire_trash.h */
 	CFS_QUERY_TRASH_LOSS,
 	CFS_QUERY_SETTINGS = 16, /* of directories; with `count` 1, only of `ino` */
+	CFS_QUERY_MIRROR_STATUS = 24, /* for these three see wire_mirror.h */
+	CFS_QUERY_MIRROR_DAMAGE,
+	CFS_QUERY_MIRROR_RANGES,
 
 	/* CONTROL; reply: cfs_control_rep. These need CFS_VOLUME_ADMIN: */
 	/*
@@ -180,7 +183,7 @@ enum cfs_volume_action {
 	CFS_CONTROL_MIRROR, /* wire_mirror.h */
 	/*
 	 * The name is "A/B". These volumes in `ino`, whose roots are `bytes` and `inodes` (else ESTALE),
-	 * trade names. They must contain no junctions.
+	 * trade names. Only the ends of a move may contain junctions.
 	 */
 	CFS_CONTROL_EXCHANGE,
 	/* These two need format level 3. */
@@ -190,6 +193,7 @@ enum cfs_volume_action {
 	/*
 	 * For the owner of `ino`: a snapshot every `seconds`, of which `count` are kept; 0 ends that.
 	 * EPERM also if an administrator has set that rule, or if the policy forbids snapshots.
+	 * With `id` 1, an administrator sets it as the user `bytes`.
 	 */
 	CFS_CONTROL_SCHEDULE = 80,
 	/*
@@ -279,7 +283,7 @@ enum cfs_clone_state { CFS_CLONE_COPYING = 1, CFS_CLONE_COPIED, CFS_CLONE_FAILED
 /*
  * list       id         bytes, inodes      seconds      count    time_ns   name
  * VOLUMES    root       totals             trash, or 0  snapshots
- * JUNCTIONS  root
+ * JUNCTIONS  root       -, parent
  * LIMITS     directory  usage
  * USERS      uid        usage
  * SNAPSHOTS  epoch      held, total        schedule              taken     its own
@@ -288,6 +292,7 @@ enum cfs_clone_state { CFS_CLONE_COPYING = 1, CFS_CLONE_COPIED, CFS_CLONE_FAILED
  * TRASH      entry      allocated, parent               size     removed   its own
  * CLONE      job        copied                          inodes             what failed
  *
+ * A schedule's `uid` is the user who has set it, or UINT32_MAX.
  * A snapshot holds the objects that no file, trash entry or later snapshot refers to. A clone has its
  * enum cfs_clone_state in `mode`, and an errno in `status`.
  */

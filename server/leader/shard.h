@@ -76,6 +76,8 @@ void cfs_shard_destroy(struct cfs_shard *s);
 void cfs_shard_become_leader(struct cfs_shard *s, uint64_t epoch);
 void cfs_shard_lost_leadership(struct cfs_shard *s);
 bool cfs_shard_is_leader(struct cfs_shard *s);
+/* On the leader: the elapsed time since the last applied entry; 0 below format level 3. */
+uint64_t cfs_shard_idle_ns(struct cfs_shard *s);
 uint64_t cfs_shard_leader_epoch(struct cfs_shard *s);	/* 0: it does not lead */
 
 /* does the leader know that there is no such session? False while it is not one, or does not know everything yet */

@@ -6,6 +6,7 @@
 #include "server/leader/shard_access.h"
 #include "server/leader/shard_junction.h"
 #include "server/leader/shard_volume.h"
+#include "server/meta/elapsed.h"
 #include "server/meta/subtree.h"
 #include "server/meta/tier/tier.h"
 
@@ -121,12 +122,20 @@ static void patch_statfs(struct cfs_shard *s, struct shard_sess *sess, const str
 	quota_statfs(s, ino, rep);
 }
 
+uint64_t cfs_shard_idle_ns(struct cfs_shard *s)
+{
+	const uint64_t applied_ns = cfs_meta_elapsed_ns(s->p.meta);
+
+	return applied_ns ? batch_elapsed_ns(s) - applied_ns : 0;
+}
+
 static void patch_query(struct cfs_shard *s, const struct cfs_msg *msg)
 {
 	struct cfs_mirror_rep *rep = (void *)s->out;
 
 	if (cfs_get_le32((const uint8_t *)msg->body + offsetof(struct cfs_volume_req, action)) == CFS_QUERY_MIRROR)
-		rep->now_ns = cfs_cpu_to_le64(cfs_max(cfs_clock_real_ns(s->p.clock), s->last_ns));
+		rep->now_ns = cfs_cpu_to_le64(rep->now_ns ? cfs_le64_to_cpu(rep->now_ns) + cfs_shard_idle_ns(s) :
+							    cfs_max(cfs_clock_real_ns(s->p.clock), s->last_ns));
 	jobs_clone_polled(s, msg);
 }
 

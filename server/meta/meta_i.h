@@ -124,6 +124,7 @@ struct cfs_meta {
 	uint64_t name_seed;
 	uint32_t shard, entry_extents;
 	bool hold_imposed;		/* see generation.h */
+	const struct cfs_damage_source *damage;	/* see mirror/damage.h; may be NULL */
 	struct cfs_state st;		/* as of the open write transaction, or the last commit */
 	struct cfs_refs refs;
 	struct cfs_pending pending;
@@ -174,6 +175,9 @@ int cfs_ms_mirrors_load(struct cfs_tx *t);
 int cfs_ms_writable(struct cfs_tx *t, uint64_t volume);	/* 0, or EROFS for a replica */
 int cfs_ms_unmirrored(struct cfs_tx *t, uint64_t volume, int status);	/* 0, or that for an end of a mirror */
 int cfs_ms_unless_discarded(struct cfs_tx *t, uint64_t dir, int status);	/* that, or ESTALE */
+int cfs_ms_unless_incomplete(struct cfs_tx *t, const struct cfs_inode *dir);	/* 0, or ENOLINK */
+int cfs_ms_unless_moving(struct cfs_tx *t, uint64_t volume, int status);	/* 0, or that for an end of a move */
+int cfs_ms_mirrors_restored(struct cfs_meta *m);	/* fences all ends of a private copy. 0 or -errno */
 int cfs_ms_origin_drop(struct cfs_tx *t, const struct cfs_inode *in);	/* when its number ends */
 
 /* ---- state.c -------------------------------------------------------------------- */
@@ -388,6 +392,9 @@ int cfs_ms_op_destaged(struct cfs_tx *t, const uint8_t *body, uint32_t len);
 /* `bytes` of an object's room serve this file no more, or never did, while the object stays; writes nothing */
 void cfs_ms_worn_add(struct cfs_inode *in, uint32_t bytes);
 /* after a change of data, before the inode is written: is the file due for a look? */
+/* repack.c: the map has got this extent of an existing object; a snapshot has dropped this OLD record */
+int cfs_ms_sparse_shared(struct cfs_tx *t, uint64_t map, const struct cfs_ext *e);
+int cfs_ms_sparse_dropped(struct cfs_tx *t, const struct cfs_key *k, const MDB_val *old);
 int cfs_ms_worn_note(struct cfs_tx *t, struct cfs_inode *in);
 int cfs_ms_mover_get(struct cfs_tx *t, uint64_t *ret_owner);	/* 0; ENOENT: there was none yet */
 int cfs_ms_op_mover(struct cfs_tx *t, uint32_t len);

@@ -260,6 +260,7 @@ static void put_mirrors(struct cfs_prom *p, json_t *mirrors)
 		GAUGE("failing", "mirror_failing", "Whether the end has an error or no agent."),
 		GAUGE("lagging", "mirror_lagging", "Whether its lag is excessive."),
 		GAUGE("paused", "mirror_paused", "Whether it is paused."),
+		GAUGE("held_bytes", "mirror_held_bytes", "Data that only the end's own snapshots keep."),
 		COUNTER("rounds", "mirror_rounds_total", "Complete rounds."),
 		COUNTER("link_bytes", "mirror_link_bytes_total", "Traffic between the sites."),
 	};

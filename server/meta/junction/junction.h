@@ -69,6 +69,7 @@ struct cfs_junction_end {
 	uint64_t life; /* of the other shard */
 	uint64_t intent, seal; /* of an anchor */
 	bool dangling; /* of a junction */
+	bool moving; /* a junction in either copy of a volume that moves, which no audit may correct */
 	struct cfs_junction_place place; /* the path is empty if it has become too long */
 };
 /* The first one with the other end on @shard, from the root @from on. */

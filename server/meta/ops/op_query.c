@@ -92,6 +92,7 @@ static int junction_row(struct listing *l, uint64_t *cursor, struct cfs_volume_r
 		return rc;
 	*cursor = cfs_key_get_u64(key.mv_data, CFS_KEY_ID_LEN);
 	row->ino = row->id = cfs_cpu_to_le64(*cursor);
+	row->inodes = cfs_cpu_to_le64(in.parent);
 	rc = locate(l, in.parent);
 	return rc ? rc : cfs_ms_dir_path(l->t, l->top.ino, in.ino, NULL, &l->path);
 }
@@ -417,7 +418,8 @@ int cfs_ms_read_query(struct cfs_tx *t, const uint8_t *body, uint32_t len, struc
 		rc = cfs_ms_volumes_ready(t);
 	if (rc)
 		return rc;
-	if (call.action >= CFS_QUERY_MIRRORS && call.action <= CFS_QUERY_MIRROR_PATH) {
+	if ((call.action >= CFS_QUERY_MIRRORS && call.action <= CFS_QUERY_MIRROR_PATH) ||
+	    (call.action >= CFS_QUERY_MIRROR_STATUS && call.action <= CFS_QUERY_MIRROR_RANGES)) {
 		if (!call.caller.admin)
 			return EPERM;
 		return call.action == CFS_QUERY_MIRRORS ? list(&l, mirror_row, o) :
