@@ -35,7 +35,7 @@ enum cfs_mirror_role {
 	CFS_MIRROR_REPLICA,
 };
 
-/* Of a replica. Unless it is idle, clients see a snapshot instead of the live tree. */
+/* Of a replica. While it works, clients see the snapshot `shown` instead of the live tree. */
 enum cfs_mirror_work {
 	CFS_MIRROR_IDLE,
 	CFS_MIRROR_RECEIVING,
@@ -43,12 +43,14 @@ enum cfs_mirror_work {
 	CFS_MIRROR_REVERTING,
 };
 
-/* What the administrator asks of the agents. Reaching another role clears the last three. */
+/* What the administrator asks of the agents. A new role clears RESTART, PROMOTE and RESYNC. */
 enum cfs_mirror_order {
 	CFS_ORDER_PAUSE = 1,
 	CFS_ORDER_RESTART = 2, /* give up the unfinished round */
 	CFS_ORDER_PROMOTE = 4,
 	CFS_ORDER_RESYNC = 8,
+	/* Set by every restore and forced recovery, since the original may still serve the peer. */
+	CFS_ORDER_RESTORED = 16,
 };
 
 enum cfs_diff_phase {
@@ -88,7 +90,7 @@ struct cfs_mirror {
 	uint64_t final; /* its newest point was taken while it was frozen */
 	uint64_t work; /* enum cfs_mirror_work */
 	struct cfs_diff_cursor cursor; /* of that work */
-	uint64_t shown; /* the epoch that clients see meanwhile */
+	uint64_t shown; /* the epoch that clients see instead of the live tree, or 0 */
 	uint64_t limbo; /* a replica's container for inodes without a name */
 	uint64_t added_ns, contact_ns, round_ns; /* local times; the last two are 0 for never */
 	uint64_t rounds;
@@ -105,12 +107,51 @@ struct cfs_mirror {
  */
 struct cfs_mirror_rep {
 	struct cfs_mirror mirror;
-	uint64_t now_ns;
+	uint64_t now_ns; /* base.serial, or added_ns if that is 0, plus the lag */
 	uint64_t error_len, config_len;
 };
 
+/* CFS_QUERY_MIRROR_STATUS replies with this, as words. Older leaders answer EINVAL. */
+struct cfs_mirror_status {
+	uint64_t data_ns; /* when the state that a replica shows was taken; 0: it has none */
+	uint64_t held_bytes; /* by the end's own snapshots */
+	uint64_t move; /* it is an end of a move that carries settings and junctions */
+	uint64_t life; /* of its shard */
+};
+
+/* A part of a file. */
+struct cfs_mirror_range {
+	uint64_t id, off, len;
+};
+
 /*
- * CFS_QUERY_MIRROR_PATH names the inode `source` of one of its snapshots. The reply is a
+ * CFS_QUERY_MIRROR_DAMAGE lists the extents of the volume's files whose objects are lost. It starts
+ * at the inode `cursor` and the offset `bytes`, and has these flags in `count`. The reply is a
+ * cfs_damage_rep as words, without its unused items.
+ */
+enum cfs_damage_flag {
+	CFS_DAMAGE_THOROUGH = 1, /* also where the leader's search for damaged files has not been yet */
+	CFS_DAMAGE_FILES = 2, /* one extent for each file, and unreachable ones too */
+};
+
+#define CFS_DAMAGE_ITEMS_MAX 256u
+struct cfs_damage_rep {
+	uint64_t ino, off; /* for the next request; 0: the end */
+	uint64_t n;
+	struct cfs_damage_item {
+		struct cfs_mirror_range range;
+		uint64_t ino; /* in the base, for CFS_QUERY_MIRROR_PATH */
+	} items[CFS_DAMAGE_ITEMS_MAX];
+};
+
+/*
+ * CFS_QUERY_MIRROR_RANGES takes up to CFS_DAMAGE_ITEMS_MAX ranges as words in the name, and the serial
+ * of `base` as `count`, else ESTALE. It replies with a page that has their data in the base. In its
+ * `to`, `ino` counts the finished ranges, and `at` the finished bytes of the next one.
+ */
+
+/*
+ * CFS_QUERY_MIRROR_PATH names the inode `source`, or else `id`, of one of its snapshots. The reply is a
  * cfs_rows_rep without rows. If its cursor is 0, the absolute path follows, or nothing if there is none.
  */
 
@@ -121,6 +162,7 @@ struct cfs_mirror_rep {
  * passthrough writer has a file open. ENOLCK: a client has lost its lease before it stored its writes.
  */
 #define CFS_MIRROR_LOSSLESS 1u
+#define CFS_MIRROR_MOVE_COPY 2u /* the `cursor` of a move's ADD of side 1 */
 
 enum cfs_mirror_verb {
 	/*
@@ -133,7 +175,8 @@ enum cfs_mirror_verb {
 	CFS_MIRROR_ORDER, /* sets the orders `bytes`, clears `inodes`, and adds `count` to syncs_asked */
 	/*
 	 * Makes the caller the agent, and the end `bytes` the peer unless that is 0. EBUSY: another
-	 * session is the agent, and `count` is 0. EKEYREJECTED: it has another peer.
+	 * session is the agent, and `count` is 0. EKEYREJECTED: it has another peer. EKEYREVOKED: it
+	 * has CFS_ORDER_RESTORED.
 	 */
 	CFS_MIRROR_CLAIM,
 	/*
@@ -164,7 +207,8 @@ enum cfs_mirror_verb {
 	/*
 	 * With CFS_ORDER_RESYNC, and frozen or an idle replica: keeps the tree in a snapshot with the
 	 * name, and becomes a replica of term `seconds` that reverts to its point with the serial
-	 * `cursor`, or with 0 to nothing. EAGAIN as for a snapshot.
+	 * `cursor`, or with 0 to nothing. From format level 3 on it then shows that tree until its next
+	 * commit, and FORCE and REMOVE return to it. EAGAIN as for a snapshot.
 	 */
 	CFS_MIRROR_YIELD,
 	/*
@@ -182,6 +226,12 @@ enum cfs_mirror_verb {
 	 */
 	CFS_MIRROR_RECEIVE,
 	CFS_MIRROR_COMMIT, /* at CFS_DIFF_END: shows the new state to all clients at once */
+
+	/*
+	 * For a volume behind a junction, which need not be an end. A move has copied its junction into
+	 * the directory `bytes`, on a shard with the life `count`. Format level 3.
+	 */
+	CFS_MIRROR_REANCHOR,
 	CFS_MIRROR_VERBS,
 };
 
@@ -198,6 +248,8 @@ static inline uint32_t cfs_volume_name_max(enum cfs_volume_action action)
 {
 	if (action == CFS_CONTROL_EXCHANGE)
 		return 2 * CFS_NAME_MAX + 1;
+	if (action == CFS_QUERY_MIRROR_RANGES)
+		return CFS_DAMAGE_ITEMS_MAX * sizeof(struct cfs_mirror_range);
 	return action == CFS_CONTROL_MIRROR ? CFS_PAGE_BYTES_MAX : CFS_NAME_MAX;
 }
 
@@ -221,7 +273,7 @@ enum cfs_diff_kind {
 	CFS_DIFF_REC_XATTR,
 	CFS_DIFF_REC_DATA, /* value: cfs_extent */
 	CFS_DIFF_REC_HOLE, /* the same, without an object */
-	CFS_DIFF_REC_ATTACH,
+	CFS_DIFF_REC_ATTACH, /* of a junction: `other` is its root, and the value that shard's le64 life */
 	CFS_DIFF_REC_VERIFY, /* value: a le64 digest of what no identity map changes */
 };
 
@@ -253,7 +305,7 @@ struct cfs_diff_inode {
 	struct cfs_time atime, mtime, ctime, btime;
 	cfs_le32 mode, uid, gid, rdev;
 	cfs_le32 flags; /* enum cfs_diff_flag */
-	cfs_le32 pad;
+	cfs_le32 settings; /* the inode's layout, pin and CFS_IF_AUTO_VOLUMES, which only a move applies */
 };
 _Static_assert(sizeof(struct cfs_diff_inode) == 96, "cfs_diff_inode");
 

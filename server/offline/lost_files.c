@@ -3,8 +3,10 @@
 #include "server/offline/console.h"
 
 #include "base/escape.h"
+#include "server/meta/mirror/mirror.h"
 #include "server/meta/staged.h"
 #include "server/meta/tier/tier.h"
+#include "server/meta/volume/kept.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -90,25 +92,48 @@ static enum damage examine(const struct cfs_lost_files *l, const struct cfs_exte
 	return found + hidden >= group.data || l->outsiders ? UNREACHABLE : LOST;
 }
 
+/* @path is NULL if it is unknown. */
+static void report(const struct cfs_lost_files *l, uint64_t ino, const char *state,
+		   const char *path)
+{
+	char text[4 * PATH_MAX];
+
+	if (path)
+		cfs_escape(path, text, sizeof(text));
+	else
+		snprintf(text, sizeof(text), "inode %" PRIu64, ino);
+	if (l->found)
+		l->found(l->arg, &(struct cfs_lost_file){ ino, state, text, path != NULL });
+	else
+		cfs_console_say(l->console, "%s: %s", state, text);
+}
+
 static void finish_file(const struct walk *w)
 {
-	const char *state = w->damage == LOST ? "lost" : "unreachable";
-	char path[PATH_MAX], text[4 * PATH_MAX];
 	struct cfs_lost_files *l = w->files;
-	int rc;
+	char path[PATH_MAX];
 
 	if (w->damage == INTACT)
 		return;
-	rc = cfs_meta_path(l->meta, w->ino, path, sizeof(path));
-	if (rc)
-		snprintf(path, sizeof(path), "inode %" PRIu64, w->ino);
-	cfs_escape(path, text, sizeof(text));
 	l->lost += w->damage == LOST;
 	l->unreachable += w->damage == UNREACHABLE;
-	if (l->found)
-		l->found(l->arg, &(struct cfs_lost_file){ w->ino, state, text, !rc });
-	else
-		cfs_console_say(l->console, "%s: %s", state, text);
+	report(l, w->ino, w->damage == LOST ? "lost" : "unreachable",
+	       cfs_meta_path(l->meta, w->ino, path, sizeof(path)) ? NULL : path);
+}
+
+/* The original of such a copy may have been discarded since the backup. */
+static void report_moves(struct cfs_lost_files *l)
+{
+	struct cfs_mirror_view end;
+	char path[PATH_MAX];
+
+	for (uint64_t root = 0; cfs_meta_next_mirror(l->meta, &root, &end); root++) {
+		if (!end.local || !end.incomplete)
+			continue;
+		l->lost++;
+		report(l, root, "incomplete",
+		       cfs_meta_dir_path(l->meta, root, path, sizeof(path)) ? NULL : path);
+	}
 }
 
 /* Deleted files have inode 0. */
@@ -136,7 +161,9 @@ int cfs_lost_files_report(struct cfs_lost_files *l)
 	if (l->count)
 		qsort(l->stored, l->count, sizeof(*l->stored), compare);
 	rc = cfs_meta_walk_extents(l->meta, visit, &w);
-	if (!rc)
-		finish_file(&w);
-	return rc;
+	if (rc)
+		return rc;
+	finish_file(&w);
+	report_moves(l);
+	return 0;
 }

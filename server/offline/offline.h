@@ -133,7 +133,7 @@ uint32_t cfs_backup_peek_shard(const char *path);
 
 struct cfs_lost_file {
 	uint64_t ino;
-	const char *state; /* "lost" or "unreachable" */
+	const char *state; /* "lost", "unreachable", or "incomplete" for the copy of a move */
 	const char *name; /* escaped */
 	bool is_path; /* or "inode N" */
 };

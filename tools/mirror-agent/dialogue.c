@@ -3,6 +3,7 @@
 #include "tools/mirror-agent/dialogue.h"
 
 #include "base/log.h"
+#include "mirror_config/summary.h"
 #include "tools/mirror-agent/step.h"
 #include "tools/mirror-agent/wait.h"
 
@@ -10,6 +11,7 @@
 #include <inttypes.h>
 
 enum { PROTOCOL_VERSION = 1, POLL_MS = 100, BACKOFF_MIN_MS = 2000, BACKOFF_MAX_MS = 120000 };
+enum { MSEC_PER_SEC = 1000 };
 
 struct hello {
 	uint64_t version, id, side, self, peer;
@@ -33,6 +35,8 @@ static int greet(struct dialogue *d)
 	if (cfs_end_check(&d->end, cfs_site_read(&d->end.site, &d->record), "continue"))
 		return -ECANCELED;
 	d->end.round_bytes = m->round_bytes;
+	d->end.round_ms =
+		cfs_agent_now_ms() - cfs_mirror_lag_seconds(m, d->record.now_ns) * MSEC_PER_SEC;
 	hello = (struct hello){ PROTOCOL_VERSION, m->id, m->side, m->self, m->peer };
 	if (cfs_tunnel_send_words(tunnel, CFS_TUNNEL_HELLO, &hello, sizeof(hello)) ||
 	    cfs_tunnel_receive_words(tunnel, CFS_TUNNEL_HELLO, &hello, sizeof(hello)))
@@ -53,13 +57,10 @@ static int greet(struct dialogue *d)
 			       NULL);
 }
 
-/* After a promotion the base has the other site's time, which may be ahead. */
-static bool is_due(const struct cfs_site_record *record)
+/* By the agent's monotonic clock, because the lag of an unfinalized cluster is wall time. */
+static bool is_due(const struct dialogue *d)
 {
-	const struct cfs_mirror *m = &record->mirror;
-	const uint64_t last_ns = cfs_min(m->base.serial, m->round_ns);
-
-	return (record->now_ns - last_ns) / CFS_NSEC_PER_SEC >= m->seconds;
+	return (cfs_agent_now_ms() - d->end.round_ms) / MSEC_PER_SEC >= d->record.mirror.seconds;
 }
 
 /* Without the counters, whose changes need no exchange. */
@@ -72,7 +73,7 @@ static int read_state(struct dialogue *d, struct cfs_end_state *ret_state)
 	*ret_state = (struct cfs_end_state){
 		.mirror = d->record.mirror,
 		.due = d->record.mirror.role == CFS_MIRROR_PRIMARY &&
-		       (d->end.resynced || is_due(&d->record)),
+		       (d->end.resynced || is_due(d)),
 		.caught_up = d->end.caught_up,
 		.config_hash = d->record.config_hash,
 		.held = cfs_agent_now_ms() < d->backoff->until_ms ? d->backoff->requests : 0,

@@ -32,7 +32,7 @@ static void attend(struct cfs_agent_end *end, struct cfs_dialer *dialer,
 	if (config.local != (end->agent->local_id != 0))
 		return;
 	end->accepts = record->mirror.side;
-	if (record->mirror.agent)
+	if (record->mirror.agent || record->mirror.orders & CFS_ORDER_RESTORED)
 		return;
 	if (!record->mirror.side)
 		cfs_dial(dialer, end, record, &config);

@@ -25,6 +25,7 @@ struct cfs_end {
 	struct cfs_end_state own, peer;
 	struct cfs_mirror_config config; /* of side 0 */
 
+	uint64_t round_ms; /* when the last complete round began, modulo 2^64 */
 	unsigned catch_ups; /* rounds since a promotion was ordered */
 	bool caught_up;
 	bool resynced; /* the peer has given way since the last round */

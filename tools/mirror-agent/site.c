@@ -195,6 +195,8 @@ const char *cfs_site_strerror(int rc)
 		return "the mirror has been removed";
 	case ESTALE:
 		return "another agent has taken over, or the session has expired";
+	case EKEYREVOKED:
+		return "this end was restored from a backup; see claudefs mirror status there";
 	case ETIMEDOUT:
 		return "the cluster does not answer";
 	case ENOTEMPTY:

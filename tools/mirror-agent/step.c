@@ -30,6 +30,8 @@ static int run_round(struct cfs_end *end, struct cfs_agent_step step)
 	if (rc)
 		return rc;
 	end->resynced = false;
+	if (!resume)
+		end->round_ms = start_ms;
 	if (!resume && (end->peer.mirror.orders & CFS_ORDER_PROMOTE))
 		end->caught_up = ++end->catch_ups >= CATCH_UPS_MAX ||
 				 cfs_agent_now_ms() - start_ms <= SHORT_ROUND_MS;

@@ -7,6 +7,7 @@
 
 #define CFS_MIRROR_PORT 9530u
 #define CFS_MIRROR_RESYNC_PREFIX "diverged-" /* of the snapshots with divergent changes */
+#define CFS_MIRROR_MOVE_PREFIX ".move-" /* and 16 hex digits: the hidden copy of a move */
 #define CFS_MIRROR_SECRET_BYTES 32u
 #define CFS_MIRROR_ADDRESSES_MAX 8u
 #define CFS_MIRROR_ADDRESS_SIZE 264u /* HOST:PORT with its NUL */

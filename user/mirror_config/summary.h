@@ -6,8 +6,12 @@
 #include <claudefs/wire_mirror.h>
 
 const char *cfs_mirror_role_name(const struct cfs_mirror *mirror);
-/* The age of the last complete round's data, or before the first one the age of the end. */
+/* The wall time of the last complete round's data, or before the first one that of the end. */
+uint64_t cfs_mirror_lag_origin_ns(const struct cfs_mirror *mirror);
+/* The age of that, where @now_ns is as in cfs_mirror_rep. */
 uint64_t cfs_mirror_lag_seconds(const struct cfs_mirror *mirror, uint64_t now_ns);
+/* What to do about an end with CFS_ORDER_RESTORED. */
+const char *cfs_mirror_restored_text(bool local);
 /* More lag than this is a problem. */
 uint64_t cfs_mirror_lag_limit_seconds(const struct cfs_mirror *mirror);
 

@@ -6,7 +6,7 @@
 #include "base/escape.h"
 #include "mirror_config/summary.h"
 #include "server/cluster/health/health_i.h"
-#include "server/meta/mirror/mirror.h"
+#include "server/meta/mirror/verdict.h"
 
 #include <inttypes.h>
 #include <jansson.h>
@@ -58,38 +58,56 @@ static void list_end(json_t *mirrors, json_t *row)
 	json_array_remove(ends, LISTED_MAX);
 }
 
-static json_t *end_json(const struct cfs_replica *r, uint64_t root, const struct cfs_mirror *m,
-			const char *error)
+/* Turns the ages into those of the present. Below format level 3 only the lag is known. */
+static void update_ages(const struct cfs_replica *r, struct cfs_mirror_view *end)
 {
-	const uint64_t lag = cfs_mirror_lag_seconds(m, cfs_clock_real_ns(r->host->p.clock));
-	const bool agent = m->agent && cfs_meta_session_exists(r->meta, m->agent);
-	const bool paused = m->orders & CFS_ORDER_PAUSE, awaits_peer = m->side && !m->peer;
+	const uint64_t idle_ns = cfs_shard_idle_ns(r->shard);
+	const uint64_t wall_ns = cfs_clock_real_ns(r->host->p.clock);
+
+	if (!end->has_ages) {
+		end->lag_ns = cfs_mirror_lag_seconds(&end->mirror, wall_ns) * CFS_NSEC_PER_SEC;
+		end->silent_ns = end->stalled_ns = end->frozen_ns = 0;
+		return;
+	}
+	end->lag_ns += idle_ns;
+	end->silent_ns += idle_ns;
+	end->stalled_ns += idle_ns;
+	end->frozen_ns += idle_ns;
+}
+
+static json_t *end_json(const struct cfs_replica *r, uint64_t root,
+			const struct cfs_mirror_view *end)
+{
+	const struct cfs_mirror *m = &end->mirror;
+	const char *fault = cfs_mirror_fault(end);
 	char path[HEALTH_QUOTA_PATH_BYTES], shown_path[sizeof(path) + sizeof("\\xNN")],
 		shown_error[ERROR_BYTES];
 
 	if (cfs_meta_dir_path(r->meta, root, path, sizeof(path)))
 		snprintf(path, sizeof(path), "inode %" PRIu64, root);
-	return json_pack("{s:s, s:I, s:s, s:I, s:I, s:I, s:I, s:b, s:b, s:b, s:b, s:s}", "path",
+	return json_pack("{s:s, s:I, s:s, s:I, s:I, s:I, s:I, s:I, s:b, s:b, s:b, s:b, s:s}", "path",
 			 cfs_escape(path, shown_path, sizeof(shown_path)), "inode",
 			 (json_int_t)root, "role", cfs_mirror_role_name(m), "lag_seconds",
-			 (json_int_t)lag, "interval_seconds", (json_int_t)m->seconds, "rounds",
-			 (json_int_t)m->rounds, "link_bytes", (json_int_t)m->link_bytes, "agent",
-			 agent, "paused", paused, "failing",
-			 !paused && (*error || (!agent && !awaits_peer)), "lagging",
-			 lag > cfs_mirror_lag_limit_seconds(m), "error",
-			 cfs_escape_message(error, shown_error, sizeof(shown_error)));
+			 (json_int_t)(end->lag_ns / CFS_NSEC_PER_SEC), "interval_seconds",
+			 (json_int_t)m->seconds, "rounds", (json_int_t)m->rounds, "link_bytes",
+			 (json_int_t)m->link_bytes, "held_bytes", (json_int_t)end->status.held_bytes,
+			 "agent", m->agent != 0, "paused", !!(m->orders & CFS_ORDER_PAUSE), "failing",
+			 fault != NULL, "lagging", cfs_mirror_is_late(end), "error",
+			 cfs_escape_message(fault ? fault : end->error, shown_error,
+					    sizeof(shown_error)));
 }
 
 void cfs_health_add_mirrors(const struct cfs_replica *r, json_t *report)
 {
 	json_t *mirrors = json_pack("{s:i, s:i, s:i, s:i, s:[]}", "count", 0, "failing", 0,
 				    "lagging", 0, "max_lag_seconds", 0, "ends");
-	char error[CFS_MIRROR_ERROR_MAX + 1];
-	struct cfs_mirror mirror;
+	struct cfs_mirror_view end;
 
-	for (uint64_t root = 0; cfs_meta_next_mirror(r->meta, &root, &mirror, error); root++) {
-		json_auto_t *row = end_json(r, root, &mirror, error);
+	for (uint64_t root = 0; cfs_meta_next_mirror(r->meta, &root, &end); root++) {
+		json_auto_t *row = NULL;
 
+		update_ages(r, &end);
+		row = end_json(r, root, &end);
 		add_count(mirrors, "count", 1);
 		add_count(mirrors, "failing", flag(row, "failing"));
 		add_count(mirrors, "lagging", flag(row, "lagging"));

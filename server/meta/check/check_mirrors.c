@@ -37,6 +37,21 @@ static int check_end(struct cfs_ck *c, struct cfs_ck_iter *it)
 	return rc ? rc : check_epoch(c, root, m.shown);
 }
 
+static int check_extra(struct cfs_ck *c, struct cfs_ck_iter *it)
+{
+	const uint64_t root = cfs_key_get_u64(it->k.b, 1);
+	struct cfs_mirror_extra extra;
+	struct cfs_mirror m;
+	int rc = cfs_ms_words_decode(&it->v, &extra, sizeof(extra), NULL);
+
+	if (!rc)
+		rc = cfs_ms_mirror_get(c->t, root, &m);
+	if (rc < 0 || (!rc && (!extra.kept.serial || extra.kept.epoch == m.shown)))
+		return rc;
+	cfs_ck_say(c, "mirror of volume %" PRIu64 ": its two records disagree", root);
+	return cfs_ck_iter_del(c, it);
+}
+
 static int check_origin(struct cfs_ck *c, struct cfs_ck_iter *it)
 {
 	uint64_t ino = cfs_key_get_u64(it->k.b, 1);
@@ -56,6 +71,8 @@ int cfs_ck_mirrors(struct cfs_ck *c)
 	const struct cfs_mirrors_state before = *have;
 	int rc = cfs_ck_each(c, CFS_KEY_MIRROR, check_end);
 
+	if (!rc)
+		rc = cfs_ck_each(c, CFS_KEY_MIRROR_EXTRA, check_extra);
 	if (!rc)
 		rc = cfs_ck_each(c, CFS_KEY_ORIGIN, check_origin);
 	if (!rc)

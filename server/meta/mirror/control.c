@@ -2,6 +2,8 @@
 /* control.c - dispatches CFS_CONTROL_MIRROR, and has the verbs that change only the end's record. */
 #include "server/meta/mirror/mirror_i.h"
 
+#define IDLE_LINK_BYTES 512u /* more in one report are not just keepalives */
+
 int cfs_ms_mirror_configure(struct cfs_mirror_call *c)
 {
 	const struct cfs_volume_call *args = c->args;
@@ -54,8 +56,12 @@ static int report(struct cfs_mirror_call *c)
 	m->syncs_done = cfs_max(m->syncs_done, cfs_min(args->inodes, m->syncs_asked));
 	if (m->role != CFS_MIRROR_REPLICA)
 		m->round_bytes = cfs_max(m->round_bytes, args->cursor);
-	if (args->count)
+	if (m->role != CFS_MIRROR_REPLICA && m->next.serial && args->bytes > IDLE_LINK_BYTES)
+		c->end.extra.progress_ns = cfs_ms_elapsed_ns(c->t);
+	if (args->count) {
 		m->contact_ns = cfs_ts_ns(c->t->now);
+		c->end.extra.contact_ns = cfs_ms_elapsed_ns(c->t);
+	}
 	return 0;
 }
 
@@ -108,6 +114,15 @@ static int switch_footprint(struct cfs_tx *t, uint64_t root, int too_early,
 	return !rc && end.m.cursor.phase != CFS_DIFF_END ? too_early : rc;
 }
 
+/* The leader refuses, so that an unfinalized cluster is fenced too. */
+static int claim_footprint(struct cfs_tx *t, uint64_t root)
+{
+	struct cfs_mirror m;
+	const int rc = cfs_ms_mirror_get(t, root, &m);
+
+	return !rc && m.orders & CFS_ORDER_RESTORED ? EKEYREVOKED : cfs_ms_optional(rc);
+}
+
 int cfs_ms_fp_mirror(struct cfs_tx *t, const struct cfs_volume_call *call, struct cfs_footprint *fp)
 {
 	switch (call->id) {
@@ -120,6 +135,8 @@ int cfs_ms_fp_mirror(struct cfs_tx *t, const struct cfs_volume_call *call, struc
 		if (fp->barrier_kind == CFS_BARRIER_FREEZE || fp->lossless)
 			fp->barrier = call->ino;
 		return 0;
+	case CFS_MIRROR_CLAIM:
+		return claim_footprint(t, call->ino);
 	case CFS_MIRROR_SNAPSHOT:
 		fp->barrier = call->ino;
 		return 0;

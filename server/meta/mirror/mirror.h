@@ -6,6 +6,7 @@
  * type           key       value
  * MIRRORS        -         cfs_mirrors_state; absent: zeros
  * MIRROR         root      cfs_mirror, its last error
+ * MIRROR_EXTRA   root      cfs_mirror_extra. Since state version 11, from the end's next change on
  * MIRROR_CONFIG  root      the bytes of its configuration
  * ORIGIN         inode     cfs_origin. Snapshots preserve it, and it lasts as long as the inode
  * RECEIVED       end, id   the inode with that origin
@@ -21,18 +22,38 @@
 /* These spare other shards all lookups. */
 struct cfs_mirrors_state {
 	uint64_t ends;
-	uint64_t read_only, working; /* those that are not primary; that are not idle */
+	uint64_t read_only, working; /* those that are not primary; that show a snapshot */
 	uint64_t has_origins;
 };
+
+struct cfs_mirror_extra {
+	struct cfs_mirror_point kept; /* what a replica shows until a resync has copied everything */
+	uint64_t move; /* it belongs to a `volume move` */
+	/* Elapsed times (elapsed.h), modulo 2^64. */
+	uint64_t base_ns, next_ns; /* when those points were taken, or their rounds began */
+	uint64_t contact_ns, progress_ns;
+	uint64_t frozen_ns; /* when it last became CFS_MIRROR_FROZEN */
+};
+_Static_assert(sizeof(struct cfs_mirror_extra) == 80, "cfs_mirror_extra");
 
 struct cfs_origin {
 	uint64_t end; /* `self` of the one that received the inode; other ends ignore the record */
 	uint64_t id;
 };
 
-/* The first end at or after *root. Its `agent` is 0 if that session has ended. */
-bool cfs_meta_next_mirror(struct cfs_meta *m, uint64_t *root, struct cfs_mirror *ret,
-			  char error[CFS_MIRROR_ERROR_MAX + 1]);
+struct cfs_mirror_view {
+	struct cfs_mirror mirror; /* its `agent` is 0 if that session has ended */
+	struct cfs_mirror_status status;
+	/* As of the last log entry. Below format level 3 there are none. */
+	bool has_ages;
+	uint64_t lag_ns, silent_ns, stalled_ns, frozen_ns;
+	bool local; /* its configuration is that of a move */
+	bool incomplete; /* it was restored without a complete round, so it cannot be read */
+	char error[CFS_MIRROR_ERROR_MAX + 1];
+};
+
+/* The first end at or after *root. */
+bool cfs_meta_next_mirror(struct cfs_meta *m, uint64_t *root, struct cfs_mirror_view *ret);
 
 /* Also of an inode that a replica still shows. 0 if there is none. */
 uint64_t cfs_meta_volume_of(struct cfs_meta *m, uint64_t ino);

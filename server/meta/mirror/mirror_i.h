@@ -3,6 +3,7 @@
 #ifndef CFS_SERVER_META_MIRROR_MIRROR_I_H
 #define CFS_SERVER_META_MIRROR_MIRROR_I_H
 
+#include "server/meta/elapsed.h"
 #include "server/meta/volume/volume_i.h"
 
 #define CFS_LIMBO_RDEV 1u /* tells a limbo from the containers of jobs */
@@ -12,6 +13,7 @@
 struct cfs_meta_end {
 	uint64_t root;
 	struct cfs_mirror m; /* role 0: it is to be deleted */
+	struct cfs_mirror_extra extra; /* not stored below format level 3 */
 	struct cfs_tail error;
 };
 
@@ -70,6 +72,10 @@ uint64_t cfs_ms_inode_digest(const struct cfs_inode *in);
 int cfs_ms_receive(struct cfs_tx *t, struct cfs_meta_end *end, const uint8_t *page, uint32_t len,
 		   struct cfs_control_rep *rep);
 
+/* ---- restored.c ---- */
+
+bool cfs_mirror_is_incomplete(const struct cfs_meta_end *end);
+
 /* ---- round.c, roles.c, control.c ---- */
 
 struct cfs_mirror_call {
@@ -89,6 +95,8 @@ int cfs_ms_point_drop(struct cfs_mirror_call *c, struct cfs_mirror_point *point)
 /* EAGAIN while a clone or removal runs in the volume. */
 int cfs_ms_without_jobs(const struct cfs_mirror_call *c);
 cfs_mirror_fn cfs_ms_revert_begin;
+/* Makes what a replica still shows during a resync, if anything, the state that it reverts to. */
+cfs_mirror_fn cfs_ms_return_to_kept;
 
 cfs_mirror_fn cfs_ms_mirror_snapshot, cfs_ms_mirror_advance, cfs_ms_mirror_begin;
 cfs_mirror_fn cfs_ms_mirror_receive, cfs_ms_mirror_commit, cfs_ms_mirror_revert;

@@ -1,43 +1,97 @@
 // SPDX-License-Identifier: MIT
 /* query.c - answers the queries about one end of a mirror. */
+#include "mirror_config/config.h"
+#include "mirror_config/summary.h"
 #include "server/meta/mirror/mirror_i.h"
 #include "server/meta/volume/kept.h"
 
-bool cfs_meta_next_mirror(struct cfs_meta *m, uint64_t *root, struct cfs_mirror *ret,
-			  char error[CFS_MIRROR_ERROR_MAX + 1])
+static int config_get(struct cfs_tx *t, uint64_t root, MDB_val *ret)
 {
+	struct cfs_key k;
+	int rc;
+
+	cfs_key_u64(&k, CFS_KEY_MIRROR_CONFIG, root);
+	rc = cfs_ms_required(cfs_ms_db_get(t, &k, ret));
+	return !rc && ret->mv_size > CFS_MIRROR_CONFIG_MAX ? -EUCLEAN : rc;
+}
+
+static int status_of(struct cfs_tx *t, const struct cfs_meta_end *end,
+		     struct cfs_mirror_status *ret)
+{
+	const struct cfs_mirror *m = &end->m;
+	const bool shows_other = m->shown != m->base.epoch && m->shown != m->next.epoch;
+	const uint64_t epochs[] = { m->base.epoch, m->next.epoch, shows_other ? m->shown : 0 };
+	struct cfs_snapshot snap;
+	int rc = 0;
+
+	*ret = (struct cfs_mirror_status){
+		.data_ns = m->base.serial ? m->base.serial : end->extra.kept.serial,
+		.move = end->extra.move,
+		.life = t->m->st.shards.life,
+	};
+	for (size_t i = 0; !rc && i < CFS_ARRAY_SIZE(epochs); i++) {
+		rc = cfs_ms_optional(cfs_ms_snapshot_get(t, epochs[i], &snap, NULL));
+		ret->held_bytes += snap.held_bytes;
+	}
+	return rc;
+}
+
+bool cfs_meta_next_mirror(struct cfs_meta *m, uint64_t *root, struct cfs_mirror_view *ret)
+{
+	const uint64_t now_ns = cfs_meta_elapsed_ns(m);
+	struct cfs_mirror_config config;
 	struct cfs_meta_end end;
 	struct cfs_tx *t;
 	MDB_val v;
 
 	if (cfs_ms_state_rd(m, &t) || cfs_ms_next_id(t, CFS_KEY_MIRROR, root, &v) ||
-	    cfs_ms_end_get(t, *root, &end) || cfs_ms_check_agent(t, &end.m))
+	    cfs_ms_end_get(t, *root, &end) || cfs_ms_check_agent(t, &end.m) ||
+	    config_get(t, *root, &v))
 		return false;
-	*ret = end.m;
-	memcpy(error, end.error.bytes, end.error.len);
-	error[end.error.len] = '\0';
-	return true;
+	*ret = (struct cfs_mirror_view){
+		.mirror = end.m,
+		.has_ages = now_ns,
+		.lag_ns = now_ns - end.extra.base_ns,
+		.silent_ns = now_ns - end.extra.contact_ns,
+		.stalled_ns = now_ns - end.extra.progress_ns,
+		.frozen_ns = now_ns - end.extra.frozen_ns,
+		.local = !cfs_mirror_config_decode(v.mv_data, v.mv_size, &config) && config.local,
+		.incomplete = cfs_mirror_is_incomplete(&end),
+	};
+	memcpy(ret->error, end.error.bytes, end.error.len);
+	return !status_of(t, &end, &ret->status);
 }
 
-/* The leader fills in the time. */
+/* The leader adds the time since the last entry, or below format level 3 fills in its clock. */
 static int describe(struct cfs_tx *t, const struct cfs_meta_end *end, struct cfs_ms_out *o)
 {
 	struct cfs_mirror_rep rep = { .mirror = end->m, .error_len = end->error.len };
-	struct cfs_key k;
+	const uint64_t now_ns = cfs_ms_elapsed_ns(t);
 	MDB_val config;
 	int rc = cfs_ms_check_agent(t, &rep.mirror);
 
-	cfs_key_u64(&k, CFS_KEY_MIRROR_CONFIG, end->root);
 	if (!rc)
-		rc = cfs_ms_required(cfs_ms_db_get(t, &k, &config));
-	if (rc || config.mv_size > CFS_MIRROR_CONFIG_MAX)
-		return rc ? rc : -EUCLEAN;
+		rc = config_get(t, end->root, &config);
+	if (rc)
+		return rc;
+	if (now_ns)
+		rep.now_ns = cfs_mirror_lag_origin_ns(&end->m) + (now_ns - end->extra.base_ns);
 	rep.config_len = config.mv_size;
 	cfs_words_convert(&rep, &rep, sizeof(rep));
 	cfs_ms_out_add(o, &rep, sizeof(rep));
 	cfs_ms_out_add(o, end->error.bytes, end->error.len);
 	cfs_ms_out_add(o, config.mv_data, config.mv_size);
 	return 0;
+}
+
+static int status(struct cfs_tx *t, const struct cfs_meta_end *end, struct cfs_ms_out *o)
+{
+	struct cfs_mirror_status rep;
+	const int rc = status_of(t, end, &rep);
+
+	cfs_words_convert(&rep, &rep, sizeof(rep));
+	cfs_ms_out_add(o, &rep, sizeof(rep));
+	return rc;
 }
 
 static int diff(struct cfs_tx *t, const struct cfs_meta_end *end,
@@ -59,7 +113,7 @@ static int name_inode(struct cfs_tx *t, const struct cfs_volume_call *call, stru
 {
 	char path[CFS_ROW_PATH_MAX];
 	uint64_t cursor = call->cursor;
-	const int rc = cfs_meta_kept_path(t->m, call->source, &cursor, path, sizeof(path));
+	const int rc = cfs_meta_kept_path(t->m, call->source ? call->source : call->id, &cursor, path, sizeof(path));
 	const struct cfs_rows_rep rep = { .cursor = cfs_cpu_to_le64(rc == -EAGAIN ? cursor : 0) };
 
 	cfs_ms_out_add(o, &rep, sizeof(rep));
@@ -72,8 +126,18 @@ int cfs_ms_query_mirror(struct cfs_tx *t, const struct cfs_volume_call *call, st
 	struct cfs_meta_end end;
 	const int rc = cfs_ms_end_get(t, call->ino, &end);
 
-	if (rc || call->action == CFS_QUERY_MIRROR)
-		return rc ? rc : describe(t, &end, o);
-	return call->action == CFS_QUERY_MIRROR_DIFF ? diff(t, &end, call, o) :
-						       name_inode(t, call, o);
+	if (rc)
+		return rc;
+	switch (call->action) {
+	case CFS_QUERY_MIRROR:
+		return describe(t, &end, o);
+	case CFS_QUERY_MIRROR_STATUS:
+		return status(t, &end, o);
+	case CFS_QUERY_MIRROR_DIFF:
+		return diff(t, &end, call, o);
+	case CFS_QUERY_MIRROR_PATH:
+		return name_inode(t, call, o);
+	default:
+		return EINVAL;
+	}
 }

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* records.c - reads and writes the keys of mirror.h. */
+#include "mirror_config/summary.h"
 #include "server/meta/mirror/mirror_i.h"
 
 _Static_assert(sizeof(struct cfs_mirror) == 264, "cfs_mirror is stored");
@@ -30,12 +31,40 @@ int cfs_ms_mirror_get(struct cfs_tx *t, uint64_t root, struct cfs_mirror *ret)
 	return cfs_ms_words_get(t, CFS_KEY_MIRROR, root, ret, sizeof(*ret), NULL);
 }
 
+/* For an end from before level 3, only the wall clock knows the age of its data. */
+static int extra_get(struct cfs_tx *t, struct cfs_meta_end *end)
+{
+	const uint64_t elapsed_ns = cfs_ms_elapsed_ns(t), wall_ns = cfs_ts_ns(t->now);
+	const uint64_t since_ns = cfs_mirror_lag_origin_ns(&end->m);
+	struct cfs_mirror_extra *x = &end->extra;
+	const int rc = cfs_ms_words_get(t, CFS_KEY_MIRROR_EXTRA, end->root, x, sizeof(*x), NULL);
+
+	if (rc != ENOENT)
+		return rc;
+	x->base_ns = elapsed_ns - (wall_ns - cfs_min(since_ns, wall_ns));
+	x->next_ns = elapsed_ns - (wall_ns - cfs_min(cfs_max(end->m.next.serial, since_ns), wall_ns));
+	x->contact_ns = x->progress_ns = x->frozen_ns = elapsed_ns;
+	return 0;
+}
+
+static int extra_put(struct cfs_tx *t, const struct cfs_meta_end *end)
+{
+	struct cfs_key k;
+
+	if (t->version < CFS_LOG_VERSION_LEVEL_3)
+		return 0;
+	cfs_key_u64(&k, CFS_KEY_MIRROR_EXTRA, end->root);
+	return end->m.role ? cfs_ms_words_put(t, &k, &end->extra, sizeof(end->extra), NULL) :
+			     cfs_ms_optional(cfs_ms_db_del(t, &k));
+}
+
 int cfs_ms_end_get(struct cfs_tx *t, uint64_t root, struct cfs_meta_end *ret)
 {
-	const int rc =
-		cfs_ms_words_get(t, CFS_KEY_MIRROR, root, &ret->m, sizeof(ret->m), &ret->error);
+	int rc = cfs_ms_words_get(t, CFS_KEY_MIRROR, root, &ret->m, sizeof(ret->m), &ret->error);
 
 	ret->root = root;
+	if (!rc)
+		rc = extra_get(t, ret);
 	return rc == ENOENT ? ENOKEY : ret->error.len > CFS_MIRROR_ERROR_MAX ? -EUCLEAN : rc;
 }
 
@@ -45,7 +74,7 @@ void cfs_mirrors_count(struct cfs_mirrors_state *s, const struct cfs_mirror *m, 
 
 	s->ends += one;
 	s->read_only += m->role == CFS_MIRROR_PRIMARY ? 0 : one;
-	s->working += m->work == CFS_MIRROR_IDLE ? 0 : one;
+	s->working += m->work == CFS_MIRROR_IDLE && !m->shown ? 0 : one;
 }
 
 int cfs_ms_end_put(struct cfs_tx *t, const struct cfs_meta_end *end)
@@ -61,6 +90,8 @@ int cfs_ms_end_put(struct cfs_tx *t, const struct cfs_meta_end *end)
 	cfs_key_u64(&k, CFS_KEY_MIRROR, end->root);
 	rc = end->m.role ? cfs_ms_words_put(t, &k, &end->m, sizeof(end->m), &end->error) :
 			   cfs_ms_db_del(t, &k);
+	if (!rc)
+		rc = extra_put(t, end);
 	return rc ? rc : cfs_ms_mirrors_store(t);
 }
 
@@ -80,6 +111,16 @@ int cfs_ms_unmirrored(struct cfs_tx *t, uint64_t volume, int status)
 	const int rc = t->m->st.mirrors.ends ? cfs_ms_mirror_get(t, volume, &m) : ENOENT;
 
 	return rc ? cfs_ms_optional(rc) : status;
+}
+
+int cfs_ms_unless_moving(struct cfs_tx *t, uint64_t volume, int status)
+{
+	struct cfs_mirror_extra x;
+	const int rc = t->m->st.mirrors.ends ? cfs_ms_words_get(t, CFS_KEY_MIRROR_EXTRA, volume, &x,
+								sizeof(x), NULL) :
+					       ENOENT;
+
+	return !rc && x.move ? status : cfs_ms_optional(rc);
 }
 
 /* ---- ids ---- */

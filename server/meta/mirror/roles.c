@@ -7,7 +7,7 @@ static void enter(struct cfs_mirror_call *c, enum cfs_mirror_role role, uint64_t
 	c->end.m.role = role;
 	c->end.m.term = term;
 	c->end.m.final = false;
-	c->end.m.orders &= CFS_ORDER_PAUSE;
+	c->end.m.orders &= CFS_ORDER_PAUSE | CFS_ORDER_RESTORED;
 }
 
 /* Fails before it writes. A limbo has no job, and is not counted as one. */
@@ -44,6 +44,12 @@ static int become_primary(struct cfs_mirror_call *c, uint64_t term)
 
 /* ---- adding and removing ---- */
 
+static bool adds_move(const struct cfs_mirror_call *c)
+{
+	return c->t->version >= CFS_LOG_VERSION_LEVEL_3 &&
+	       c->args->cursor == (c->args->count ? CFS_MIRROR_MOVE_COPY : CFS_MIRROR_LOSSLESS);
+}
+
 static int may_add(const struct cfs_mirror_call *c)
 {
 	const struct cfs_volume_call *args = c->args;
@@ -69,9 +75,14 @@ static int may_add(const struct cfs_mirror_call *c)
 
 int cfs_ms_mirror_add(struct cfs_mirror_call *c)
 {
+	const uint64_t now_ns = cfs_ms_elapsed_ns(c->t);
 	struct cfs_mirror *m = &c->end.m;
 	int rc = may_add(c);
 
+	c->end.extra = (struct cfs_mirror_extra){ .move = adds_move(c),
+						  .base_ns = now_ns,
+						  .contact_ns = now_ns,
+						  .progress_ns = now_ns };
 	*m = (struct cfs_mirror){ .id = c->args->bytes,
 				  .side = c->args->count,
 				  .self = c->args->inodes,
@@ -85,8 +96,10 @@ int cfs_ms_mirror_add(struct cfs_mirror_call *c)
 int cfs_ms_mirror_remove(struct cfs_mirror_call *c)
 {
 	struct cfs_mirror *m = &c->end.m;
-	int rc = cfs_ms_mirror_revert(c);
+	int rc = cfs_ms_return_to_kept(c);
 
+	if (!rc)
+		rc = cfs_ms_mirror_revert(c);
 	if (rc || m->work != CFS_MIRROR_IDLE)
 		return rc;
 	rc = become_primary(c, 0);
@@ -104,6 +117,8 @@ int cfs_ms_mirror_freeze(struct cfs_mirror_call *c)
 {
 	if (c->end.m.role == CFS_MIRROR_REPLICA)
 		return EINVAL;
+	if (c->end.m.role != CFS_MIRROR_FROZEN)
+		c->end.extra.frozen_ns = cfs_ms_elapsed_ns(c->t);
 	c->end.m.role = CFS_MIRROR_FROZEN;
 	return 0;
 }
@@ -139,9 +154,11 @@ int cfs_ms_mirror_take_over(struct cfs_mirror_call *c)
 int cfs_ms_mirror_force(struct cfs_mirror_call *c)
 {
 	const struct cfs_mirror *m = &c->end.m;
-	const int rc = m->role == CFS_MIRROR_REPLICA && !m->base.serial ? ENODATA :
-									  cfs_ms_mirror_revert(c);
+	int rc = cfs_ms_return_to_kept(c);
 
+	if (!rc)
+		rc = m->role == CFS_MIRROR_REPLICA && !m->base.serial ? ENODATA :
+									cfs_ms_mirror_revert(c);
 	if (rc || m->work != CFS_MIRROR_IDLE || m->role == CFS_MIRROR_PRIMARY)
 		return rc;
 	return become_primary(c, m->term + 1);
@@ -157,6 +174,8 @@ static int may_yield(const struct cfs_mirror_call *c)
 	    m->work != CFS_MIRROR_IDLE ||
 	    (serial && serial != m->base.serial && serial != m->next.serial))
 		return EINVAL;
+	if (c->end.extra.kept.serial)
+		return 0;
 	rc = cfs_ms_without_jobs(c);
 	if (!rc)
 		rc = cfs_ms_points_fit(c->t, 2);
@@ -169,22 +188,31 @@ int cfs_ms_mirror_yield(struct cfs_mirror_call *c)
 {
 	struct cfs_mirror *m = &c->end.m;
 	const uint64_t serial = c->args->cursor;
+	const bool was_replica = m->role == CFS_MIRROR_REPLICA;
+	const uint64_t data_ns = was_replica ? m->base.serial : cfs_ts_ns(c->t->now);
+	struct cfs_mirror_extra *x = &c->end.extra;
 	uint64_t diverged;
 	int rc = may_yield(c);
 
 	if (!rc)
 		rc = become_replica(c, c->args->seconds);
-	if (!rc)
-		rc = cfs_ms_snapdir_add(c->t, c->root, c->args->name, c->args->name_len, 0,
-					&diverged);
+	if (rc || x->kept.serial) /* an interrupted resync has saved the tree already */
+		return rc;
+	rc = cfs_ms_snapdir_add(c->t, c->root, c->args->name, c->args->name_len, 0, &diverged);
 	if (!rc && serial != m->base.serial)
 		rc = cfs_ms_point_drop(c, &m->base);
 	if (serial && serial == m->next.serial) {
 		m->base = m->next;
 		m->next = (struct cfs_mirror_point){ 0 };
+		x->base_ns = x->next_ns;
 	}
 	if (!rc)
 		rc = cfs_ms_revert_begin(c);
 	m->shown = m->next.epoch;
+	if (!serial && data_ns && c->t->version >= CFS_LOG_VERSION_LEVEL_3) {
+		x->kept = m->next;
+		x->kept.serial = data_ns;
+		x->base_ns = was_replica ? x->base_ns : cfs_ms_elapsed_ns(c->t);
+	}
 	return rc;
 }

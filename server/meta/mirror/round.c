@@ -58,19 +58,36 @@ int cfs_ms_without_jobs(const struct cfs_mirror_call *c)
 
 static void count_round(struct cfs_mirror_call *c)
 {
+	struct cfs_mirror_extra *x = &c->end.extra;
+
+	x->base_ns = x->next_ns;
+	x->contact_ns = x->progress_ns = cfs_ms_elapsed_ns(c->t);
 	c->end.m.rounds++;
 	c->end.m.round_ns = c->end.m.contact_ns = cfs_ts_ns(c->t->now);
 }
 
 /* ---- the primary ---- */
 
+/* Serials need only differ, so one from a wrong clock does not hold up the later ones. */
+static uint64_t new_serial(const struct cfs_mirror_call *c)
+{
+	const struct cfs_mirror *m = &c->end.m;
+	uint64_t serial = cfs_ts_ns(c->t->now);
+
+	if (c->t->version < CFS_LOG_VERSION_LEVEL_3)
+		return cfs_max(serial, cfs_max(m->base.serial, m->next.serial) + 1);
+	while (!serial || serial == m->base.serial || serial == m->next.serial)
+		serial++;
+	return serial;
+}
+
 int cfs_ms_mirror_snapshot(struct cfs_mirror_call *c)
 {
 	struct cfs_mirror *m = &c->end.m;
-	const uint64_t serial =
-		cfs_max(cfs_ts_ns(c->t->now), cfs_max(m->base.serial, m->next.serial) + 1);
+	const uint64_t serial = new_serial(c);
 	int rc = m->role == CFS_MIRROR_REPLICA ? EINVAL : 0;
 
+	c->end.extra.next_ns = c->end.extra.progress_ns = cfs_ms_elapsed_ns(c->t);
 	m->final = m->role == CFS_MIRROR_FROZEN;
 	m->round_bytes = 0;
 	if (m->final)
@@ -142,8 +159,9 @@ int cfs_ms_mirror_begin(struct cfs_mirror_call *c)
 					     .inodes = args->inodes };
 	m->term = args->seconds;
 	m->work = CFS_MIRROR_RECEIVING;
-	m->shown = m->base.epoch;
+	m->shown = m->shown ? m->shown : m->base.epoch;
 	m->round_bytes = 0;
+	c->end.extra.next_ns = c->end.extra.progress_ns = cfs_ms_elapsed_ns(c->t);
 	return check_quotas(c, &now,
 			    (struct cfs_usage){ .bytes = args->bytes, .inodes = args->inodes });
 }
@@ -155,6 +173,7 @@ int cfs_ms_mirror_receive(struct cfs_mirror_call *c)
 	struct cfs_usage now;
 	int rc = m->work == CFS_MIRROR_RECEIVING ? usage_of(c, &now) : EINVAL;
 
+	c->end.extra.progress_ns = cfs_ms_elapsed_ns(c->t);
 	if (!rc)
 		rc = check_quotas(
 			c, &now,
@@ -166,7 +185,7 @@ int cfs_ms_mirror_receive(struct cfs_mirror_call *c)
 				   c->rep);
 }
 
-/* The live tree becomes the base, and clients see it again. */
+/* The live tree becomes the base. Clients see it again, unless a resync has emptied it. */
 static int finish(struct cfs_mirror_call *c, uint64_t serial)
 {
 	struct cfs_mirror *m = &c->end.m;
@@ -174,11 +193,13 @@ static int finish(struct cfs_mirror_call *c, uint64_t serial)
 
 	if (!rc)
 		rc = cfs_ms_point_drop(c, &m->next);
-	if (!rc)
-		rc = cfs_ms_snapshot_delete(c->t, m->shown);
-	m->shown = 0;
 	m->work = CFS_MIRROR_IDLE;
 	m->cursor = (struct cfs_diff_cursor){ 0 };
+	if (rc || (!serial && c->end.extra.kept.serial))
+		return rc;
+	rc = cfs_ms_snapshot_delete(c->t, m->shown);
+	m->shown = 0;
+	c->end.extra.kept = (struct cfs_mirror_point){ 0 };
 	return rc;
 }
 
@@ -201,12 +222,28 @@ int cfs_ms_revert_begin(struct cfs_mirror_call *c)
 	return point_replace(c, 0, &c->end.m.next);
 }
 
+int cfs_ms_return_to_kept(struct cfs_mirror_call *c)
+{
+	struct cfs_mirror_point *kept = &c->end.extra.kept;
+	int rc;
+
+	if (!kept->serial)
+		return 0;
+	rc = cfs_ms_revert_begin(c);
+	if (!rc)
+		rc = cfs_ms_point_drop(c, &c->end.m.base);
+	c->end.m.base = *kept;
+	*kept = (struct cfs_mirror_point){ 0 };
+	return rc;
+}
+
 int cfs_ms_mirror_discard(struct cfs_mirror_call *c)
 {
 	struct cfs_mirror *m = &c->end.m;
 	int rc = m->role == CFS_MIRROR_REPLICA ? cfs_ms_revert_begin(c) : EINVAL;
 
 	m->shown = m->shown ? m->shown : m->base.epoch;
+	c->end.extra.kept = (struct cfs_mirror_point){ 0 };
 	if (!rc)
 		rc = cfs_ms_point_drop(c, &m->base);
 	if (!rc)
@@ -237,6 +274,7 @@ int cfs_ms_mirror_revert(struct cfs_mirror_call *c)
 
 	if (m->work == CFS_MIRROR_IDLE)
 		return 0;
+	c->end.extra.progress_ns = cfs_ms_elapsed_ns(c->t);
 	if (m->work != CFS_MIRROR_REVERTING)
 		rc = cfs_ms_revert_begin(c);
 	else if (m->cursor.phase != CFS_DIFF_END)

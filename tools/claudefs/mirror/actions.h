@@ -14,9 +14,9 @@ int mirror_set(const struct args *args);
 int mirror_list(const struct args *args);
 int mirror_status(const struct args *args);
 /* Explains @err, or else with --json prints the end's status. */
-int mirror_result(const struct args *args, const struct end *end, int err);
+int mirror_result(const struct args *args, struct end *end, int err);
 /* The status as an object, which the caller owns. */
-json_t *mirror_describe(const struct end *end);
+json_t *mirror_describe(struct end *end);
 /* Such as "3m 20s". */
 struct cell mirror_lag(const struct end *end);
 

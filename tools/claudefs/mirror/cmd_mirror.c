@@ -8,14 +8,15 @@ static const char usage[] =
 	"       claudefs mirror set SETTING... DIR\n"
 	"       claudefs mirror ls|status [DIR]\n"
 	"       claudefs mirror sync [--restart] DIR\n"
-	"       claudefs mirror pause|resume|resync DIR\n"
-	"       claudefs mirror promote|remove [--force] DIR\n"
+	"       claudefs mirror pause|resync DIR\n"
+	"       claudefs mirror promote|remove|resume [--force] DIR\n"
 	"Mirrors a volume to another cluster. Both sites run claudefs-mirror(8).\n"
 	"  add      makes an empty replica and prints its token, or mirrors DIR to that replica\n"
 	"  sync     waits for a new round; --restart gives up an unfinished one first\n"
 	"  promote  makes the replica the primary; --force does not wait for the latest changes\n"
 	"  resync   makes DIR the replica after a conflict, and keeps its files in a snapshot\n"
 	"  remove   makes this end an ordinary volume; a replica needs --force\n"
+	"  resume   ends a pause; --force lets a restored cluster take the original's place\n"
 	"All actions take --json. Settings:\n"
 	"  --interval TIME                 between rounds (default 1m)\n"
 	"  --bandwidth SIZE                per second (default 0: no limit)\n"
@@ -35,22 +36,26 @@ static int sync_now(const struct args *args)
 	return mirror_result(args, &end, err ? err : end_sync(&end, args->restart));
 }
 
-static int change_orders(const struct args *args, uint64_t set, uint64_t clear)
-{
-	MIRROR_END(end);
-	const int err = end_open(&end, args->path);
-
-	return mirror_result(args, &end, err ? err : end_order(&end, set, clear));
-}
-
 static int pause_end(const struct args *args)
 {
-	return change_orders(args, CFS_ORDER_PAUSE, CFS_ORDER_PROMOTE | CFS_ORDER_RESYNC);
+	MIRROR_END(end);
+	int err = end_open(&end, args->path);
+
+	if (!err)
+		err = end_order(&end, CFS_ORDER_PAUSE, CFS_ORDER_PROMOTE | CFS_ORDER_RESYNC);
+	return mirror_result(args, &end, err);
 }
 
 static int resume_end(const struct args *args)
 {
-	return change_orders(args, 0, CFS_ORDER_PAUSE);
+	MIRROR_END(end);
+	int err = end_open(&end, args->path);
+
+	if (!err && end.state.orders & CFS_ORDER_RESTORED && (!args->force || end.config.local))
+		err = EKEYREVOKED;
+	if (!err)
+		err = end_order(&end, 0, CFS_ORDER_PAUSE | CFS_ORDER_RESTORED);
+	return mirror_result(args, &end, err);
 }
 
 static int remove_end(const struct args *args)
@@ -150,7 +155,7 @@ int cmd_mirror(int argc, char **argv)
 		{ "add", mirror_add, "ptavwmq", 1, 1 }, { "set", mirror_set, "avwmq", 1, 1 },
 		{ "ls", mirror_list, "", 0, 1 },	{ "status", mirror_status, "", 0, 1 },
 		{ "sync", sync_now, "z", 1, 1 },	{ "pause", pause_end, "", 1, 1 },
-		{ "resume", resume_end, "", 1, 1 },	{ "remove", remove_end, "f", 1, 1 },
+		{ "resume", resume_end, "f", 1, 1 },	{ "remove", remove_end, "f", 1, 1 },
 		{ "promote", promote, "f", 1, 1 },	{ "resync", resync, "", 1, 1 },
 	};
 

@@ -5,6 +5,7 @@
 #include "base/boottime.h"
 #include "base/escape.h"
 #include "claudefs/ioctl.h"
+#include "mirror_config/summary.h"
 #include "tools/claudefs/volume/report.h"
 
 #include <signal.h>
@@ -58,6 +59,16 @@ int end_query(struct end *end)
 	return 0;
 }
 
+void end_query_status(struct end *end)
+{
+	const struct volume_request request = { .action = CFS_QUERY_MIRROR_STATUS };
+	struct cfs_ioc_volume io;
+
+	end->status = (struct cfs_mirror_status){ .data_ns = end->state.base.serial };
+	if (!volume_call(end->dir, &request, &io) && io.len >= sizeof(end->status))
+		cfs_words_convert(&end->status, io.bytes, sizeof(end->status));
+}
+
 static int control(struct end *end, enum cfs_mirror_verb verb, struct volume_request request)
 {
 	int err;
@@ -94,8 +105,8 @@ int end_add(struct end *end, uint64_t id, unsigned side, uint64_t seconds)
 	struct volume_request request = { .bytes = id, .count = side, .seconds = seconds };
 	const int err = draw_id(&request.inodes);
 
-	if (end->config.local && !side)
-		request.cursor = CFS_MIRROR_LOSSLESS;
+	if (end->config.local)
+		request.cursor = side ? CFS_MIRROR_MOVE_COPY : CFS_MIRROR_LOSSLESS;
 	return err ? err : store_config(end, CFS_MIRROR_ADD, request);
 }
 
@@ -203,6 +214,8 @@ int end_sync(struct end *end, bool restart)
 	struct sigaction saved[CFS_ARRAY_SIZE(stop_signals)];
 	int err;
 
+	if (end->state.orders & CFS_ORDER_RESTORED)
+		return EKEYREVOKED;
 	if (end->state.orders & CFS_ORDER_PAUSE)
 		return ECANCELED;
 	catch_signals(saved);
@@ -231,6 +244,8 @@ int end_change_role(struct end *end, enum cfs_mirror_order order)
 	struct sigaction saved[CFS_ARRAY_SIZE(stop_signals)];
 	int err;
 
+	if (end->state.orders & CFS_ORDER_RESTORED)
+		return EKEYREVOKED;
 	if (end->state.orders & CFS_ORDER_PAUSE)
 		return ECANCELED;
 	catch_signals(saved);
@@ -255,6 +270,8 @@ static const char *explain(const struct end *end, int err)
 		return "not the root of a mirrored volume: see claudefs mirror ls";
 	case ECANCELED:
 		return "the mirror is paused: run claudefs mirror resume";
+	case EKEYREVOKED:
+		return cfs_mirror_restored_text(end->config.local);
 	case EUNATCH:
 		return end->state.side ?
 			       "no agent serves it, or the peer is unreachable: check claudefs-mirror at both sites" :

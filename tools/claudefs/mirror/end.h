@@ -17,6 +17,7 @@ struct end {
 	/* As of the last query: */
 	struct cfs_mirror state;
 	struct cfs_mirror_config config;
+	struct cfs_mirror_status status; /* from end_query_status() */
 	uint64_t now_ns;
 	char error[CFS_MIRROR_ERROR_MAX + 1];
 };
@@ -28,6 +29,8 @@ void end_close(const struct end *end);
 /* Opens and queries it. After ENOKEY, for a directory that is no end, end_add() can follow. */
 int end_open(struct end *end, const char *path);
 int end_query(struct end *end);
+/* After a query. What an older leader cannot tell is left 0. */
+void end_query_status(struct end *end);
 
 /* Draws the id and the secret of a new mirror. */
 int end_draw_identity(uint64_t *ret_id, uint8_t ret_secret[CFS_MIRROR_SECRET_BYTES]);
@@ -42,6 +45,7 @@ int end_undo(struct end *end, enum cfs_mirror_verb verb);
 /*
  * These wait as long as the agents work. Their errors:
  *   ECANCELED     the end is paused
+ *   EKEYREVOKED   it was restored
  *   EUNATCH       no agent serves it
  *   EHOSTUNREACH  the peer is silent
  *   EREMOTEIO     the agent reports end->error, and makes no progress

@@ -143,11 +143,22 @@ static int add_ends(struct move *m)
 
 /* ---- switching ---- */
 
+/* Both ends are in this cluster, so a restored one cannot reach another's. */
+static int lift_fence(struct end *end)
+{
+	return end->state.orders & CFS_ORDER_RESTORED ?
+		       end_fail(end, end_order(end, 0, CFS_ORDER_RESTORED)) :
+		       CMD_OK;
+}
+
 static int promote_copy(struct move *m)
 {
-	const pid_t agent = move_agent_start(m->args->path, m->named.state.id);
+	pid_t agent;
 	int err;
 
+	if (lift_fence(&m->named) || lift_fence(&m->spare))
+		return CMD_FAIL;
+	agent = move_agent_start(m->args->path, m->named.state.id);
 	if (agent < 0)
 		return CMD_FAIL;
 	err = end_change_role(&m->spare, CFS_ORDER_PROMOTE);
@@ -225,6 +236,8 @@ static int run(struct move *m)
 		return CMD_FAIL;
 	if (cfs_shard_of(root_of(&m->named)) == m->shard && named->role != CFS_MIRROR_REPLICA)
 		return conclude(m);
+	if (named->side && named->role == CFS_MIRROR_REPLICA && named->orders & CFS_ORDER_RESTORED)
+		return end_fail(&m->named, EKEYREVOKED);
 	if (named->side && (conclude(m) || look(m)))
 		return CMD_FAIL;
 	if (spare->id && cfs_shard_of(root_of(&m->spare)) != m->shard)
@@ -263,7 +276,7 @@ int volume_move(const struct args *args)
 	if (err)
 		return args_status(args->path, err);
 	place_ascend(parent);
-	snprintf(m.spare_name, sizeof(m.spare_name), ".move-%016" PRIx64,
+	snprintf(m.spare_name, sizeof(m.spare_name), CFS_MIRROR_MOVE_PREFIX "%016" PRIx64,
 		 cfs_hash64(place.name, strlen(place.name), 0));
 	if (snprintf(m.spare_path, PATH_MAX, "%s/%s", parent, m.spare_name) >= PATH_MAX)
 		return args_status(args->path, ENAMETOOLONG);

@@ -8,6 +8,8 @@ static const char *state_name(const struct end *end)
 {
 	const struct cfs_mirror *m = &end->state;
 
+	if (m->orders & CFS_ORDER_RESTORED)
+		return "restored";
 	if (m->orders & CFS_ORDER_PAUSE)
 		return "paused";
 	if (*end->error)
@@ -51,7 +53,8 @@ static void add_numbers(json_t *object, const struct end *end)
 		{ "term", m->term },
 		{ "interval_seconds", m->seconds },
 		{ "lag_seconds", cfs_mirror_lag_seconds(m, end->now_ns) },
-		{ "data_time_ns", m->base.serial },
+		{ "data_time_ns", end->status.data_ns },
+		{ "held_bytes", end->status.held_bytes },
 		{ "contact_time_ns", m->contact_ns },
 		{ "round_time_ns", m->round_ns },
 		{ "bytes", m->base.bytes },
@@ -77,7 +80,7 @@ static void add_settings(json_t *object, const struct end *end)
 		json_object_set(object, public_keys[i], json_object_get(config, public_keys[i]));
 }
 
-json_t *mirror_describe(const struct end *end)
+json_t *mirror_describe(struct end *end)
 {
 	const struct cfs_mirror *m = &end->state;
 	json_t *object = report_need(json_pack(
@@ -87,12 +90,13 @@ json_t *mirror_describe(const struct end *end)
 		"resyncing", !!(m->orders & CFS_ORDER_RESYNC)));
 
 	report_set_name(object, "error", end->error);
+	end_query_status(end);
 	add_numbers(object, end);
 	add_settings(object, end);
 	return object;
 }
 
-int mirror_result(const struct args *args, const struct end *end, int err)
+int mirror_result(const struct args *args, struct end *end, int err)
 {
 	return err ? end_fail(end, err) : report_result(args, mirror_describe(end), end->path);
 }
@@ -158,23 +162,27 @@ int mirror_status(const struct args *args)
 
 	if (err || args->json)
 		return mirror_result(args, &end, err);
+	end_query_status(&end);
 	printf("mirror:       %016" PRIx64 "\n", m->id);
 	printf("role:         %s\n", cfs_mirror_role_name(m));
 	printf("state:        %s\n", state_name(&end));
 	if (m->orders & (CFS_ORDER_PROMOTE | CFS_ORDER_RESYNC))
 		printf("pending:      %s\n", m->orders & CFS_ORDER_PROMOTE ? "promote" : "resync");
+	if (m->orders & CFS_ORDER_RESTORED)
+		printf("note:         %s\n", cfs_mirror_restored_text(end.config.local));
 	if (*end.error) {
 		char text[4 * sizeof(end.error)];
 
 		printf("last error:   %s\n", cfs_escape_message(end.error, text, sizeof(text)));
 	}
 	printf("lag:          %s\n", mirror_lag(&end).text);
-	printf("data as of:   %s\n", report_time(m->base.serial).text);
+	printf("data as of:   %s\n", report_time(end.status.data_ns).text);
 	printf("last contact: %s\n", report_time(m->contact_ns).text);
 	printf("rounds:       %" PRIu64 "\n", m->rounds);
 	printf("%s round:   %s of file data\n", m->next.serial ? "this" : "last",
 	       report_bytes(m->round_bytes).text);
 	printf("link traffic: %s\n", report_bytes(m->link_bytes).text);
+	printf("held space:   %s\n", report_bytes(end.status.held_bytes).text);
 	print_settings(&end);
 	return CMD_OK;
 }
