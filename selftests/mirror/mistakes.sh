@@ -70,7 +70,7 @@ try "its primary is removed" claudefs mirror remove a/w
 refused "" "the replica then fails" claudefs mirror sync b/w
 is "$(mirror_get b/w role) $(cat b/w/file)" "replica common" "and keeps its data"
 
-for volume in keep drop; do try "the volume $volume is mirrored" pair $volume; done
+for volume in keep drop drill; do try "the volume $volume is mirrored" pair $volume; done
 try "the primary's metadata is backed up" site_in a claudefs meta backup image "$CLUSTER_ADDR"
 for volume in keep drop; do echo newer >a/$volume/file && claudefs mirror sync a/$volume; done
 cluster_umount a
@@ -80,6 +80,12 @@ try "and restored" site_in a claudefs meta restore --config site-a/claudefsd.con
 site_server a
 site_mount a
 site_agent a
+rm a/drill/file
+for action in sync resume; do
+	refused "restored from a backup.*resume --force" "a restored end refuses $action" claudefs mirror $action a/drill
+done
+like "$(site_in a claudefs health "$CLUSTER_ADDR")" "! mirror /drill: it was restored" "health says so"
+for volume in keep drop; do claudefs mirror resume --force a/$volume; done
 refused "resync" "an older primary is a conflict" claudefs mirror sync a/keep
 is "$(cat a/keep/file) $(cat b/keep/file)" "common newer" "the replica keeps the newer data"
 claudefs mirror promote --force b/keep >/dev/null
@@ -87,4 +93,19 @@ try "the primary can give way" claudefs mirror resync a/keep
 is "$(cat a/keep/file)" newer "and gets it back"
 snapshot=$(resync b/drop)
 is "$(cat b/drop/file) $(cat "b/drop/.snap/$snapshot/file")" "common newer" "or the replica, with a snapshot"
+is "$(mirror_get a/drill state) $(cat b/drill/file)" "restored common" "the agent has left the third replica alone"
+
+try "the replica's metadata is backed up" site_in b claudefs meta backup image "$CLUSTER_ADDR"
+cluster_umount b
+site_stop agent-b
+site_stop server-b
+try "and restored" site_in b claudefs meta restore --config site-b/claudefsd.conf --yes image
+site_server b
+site_mount b
+site_agent b
+claudefs mirror resume --force a/drill
+try "a restored replica turns its primary away" wait_for 60 mirror_has a/drill error "other end.*restored"
+claudefs mirror resume --force b/drill
+try "until it is resumed" wait_for 60 claudefs mirror sync a/drill
+is "$(ls b/drill)" "" "and then follows"
 mirror_end

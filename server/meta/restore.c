@@ -71,6 +71,8 @@ int cfs_meta_restore_begin(struct cfs_meta *m, uint64_t epoch)
 	rc = cfs_ms_for_each(m, CFS_KEY_MAP, 1, drop_map);
 	if (!rc)
 		rc = cfs_ms_end_sessions(m);
+	if (!rc)
+		rc = cfs_ms_mirrors_restored(m);
 	while (!rc && m->st.purging)
 		rc = cfs_ms_transact(m, purge, NULL);
 	if (!rc)

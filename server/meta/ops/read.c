@@ -56,6 +56,8 @@ static int find_name(struct cfs_tx *t, const struct cfs_inode *dir, const char *
 	rc = cfs_ms_dent_name_check(name, len);
 	if (!rc)
 		rc = cfs_ms_junction_error(dir);
+	if (!rc)
+		rc = cfs_ms_unless_incomplete(t, dir);
 	if (!rc && t->view && !dir->size)
 		rc = dir->view.is_stub ? EXDEV : ENOENT;
 	if (!rc)
@@ -170,6 +172,8 @@ int cfs_ms_read_readdir(struct cfs_tx *t, const uint8_t *body, uint32_t len, str
 	rc = cfs_ms_readdir_check(&req, &max);
 	if (!rc)
 		rc = in.view.is_stub ? EXDEV : cfs_ms_junction_error(&in);
+	if (!rc)
+		rc = cfs_ms_unless_incomplete(t, &in);
 	if (rc)
 		return rc;
 	if (cfs_le32_to_cpu(req.flags) & CFS_READDIR_PLUS)
