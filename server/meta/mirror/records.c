@@ -50,12 +50,16 @@ static int extra_get(struct cfs_tx *t, struct cfs_meta_end *end)
 static int extra_put(struct cfs_tx *t, const struct cfs_meta_end *end)
 {
 	struct cfs_key k;
+	MDB_val v;
+	int rc;
 
 	if (t->version < CFS_LOG_VERSION_LEVEL_3)
 		return 0;
 	cfs_key_u64(&k, CFS_KEY_MIRROR_EXTRA, end->root);
-	return end->m.role ? cfs_ms_words_put(t, &k, &end->extra, sizeof(end->extra), NULL) :
-			     cfs_ms_optional(cfs_ms_db_del(t, &k));
+	if (end->m.role)
+		return cfs_ms_words_put(t, &k, &end->extra, sizeof(end->extra), NULL);
+	rc = cfs_ms_db_get(t, &k, &v);
+	return rc ? cfs_ms_optional(rc) : cfs_ms_db_del(t, &k);
 }
 
 int cfs_ms_end_get(struct cfs_tx *t, uint64_t root, struct cfs_meta_end *ret)

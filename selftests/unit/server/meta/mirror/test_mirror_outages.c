@@ -238,6 +238,13 @@ static void lag_is_elapsed_time(UNUSED void **state)
 	assert_in_range(lag_of(b), 0, 100);
 }
 
+static void an_end_from_level_2_can_be_removed(UNUSED void **state)
+{
+	round_from_tomorrow();
+	site_undo(a, CFS_MIRROR_REMOVE);
+	assert_int_equal(volume_count_keys(&a->s, CFS_KEY_MIRROR), 0);
+}
+
 static void every_stop_is_noticed(UNUSED void **state)
 {
 	struct cfs_mirror_view view;
@@ -282,6 +289,7 @@ int main(void)
 		TEST(a_restored_first_round_is_not_an_empty_volume),
 		TEST(lag_is_elapsed_time),
 		TEST_LEVEL_2(lag_is_elapsed_time),
+		TEST_LEVEL_2(an_end_from_level_2_can_be_removed),
 		TEST(every_stop_is_noticed),
 	};
 
