@@ -3,6 +3,7 @@
 #include "tools/mirror-agent/receive.h"
 
 #include "tools/mirror-agent/objects.h"
+#include "tools/mirror-agent/repair.h"
 #include "tools/mirror-agent/stages.h"
 #include "tools/mirror-agent/wait.h"
 
@@ -119,7 +120,8 @@ static int begin(struct cfs_end *end)
 				      .count = end->own.mirror.base.serial };
 	struct cfs_mirror_point point;
 
-	if (cfs_tunnel_receive_words(&end->tunnel, CFS_TUNNEL_BEGIN, &point, sizeof(point)))
+	if (cfs_repair_ask(end) ||
+	    cfs_tunnel_receive_words(&end->tunnel, CFS_TUNNEL_BEGIN, &point, sizeof(point)))
 		return -ECANCELED;
 	args.cursor = point.serial;
 	args.bytes = point.bytes;

@@ -5,9 +5,11 @@
 
 #include <claudefs/wire_mirror.h>
 
+#define CFS_AGENT_REPAIRS 1u
+
 /* What the agents exchange, as words. */
 struct cfs_end_state {
-	struct cfs_mirror mirror;
+	struct cfs_mirror mirror; /* its `agent` has the sender's features, CFS_AGENT_* */
 	uint64_t due; /* a primary's interval has passed */
 	uint64_t caught_up; /* a primary's final round would be short */
 	uint64_t config_hash;

@@ -3,16 +3,19 @@
 #include "tools/mirror-agent/send.h"
 
 #include "tools/mirror-agent/objects.h"
+#include "tools/mirror-agent/repair.h"
 #include "tools/mirror-agent/stages.h"
 #include "tools/mirror-agent/translate.h"
 
 #include <errno.h>
+#include <stdlib.h>
 
 enum { READ_ATTEMPTS = 4 };
 
 struct sender {
 	struct cfs_end *end;
 	struct cfs_mirror mirror; /* with the point to send */
+	struct cfs_repair *repair; /* or NULL */
 	struct cfs_stages stages;
 };
 
@@ -52,6 +55,10 @@ static int fetch_page(void *arg, struct cfs_page_job *job)
 {
 	const struct sender *s = arg;
 
+	job->repairs = s->repair && s->repair->next < s->repair->n;
+	if (job->repairs)
+		return cfs_repair_list(s->end, s->repair,
+				       job->plain + sizeof(struct cfs_parcel_head), &job->page);
 	return load_page(s, s->stages.cursor, job);
 }
 
@@ -83,7 +90,7 @@ static void pack_page(void *arg, struct cfs_page_job *job)
 {
 	const struct sender *s = arg;
 
-	if (read_data(s, job))
+	if (job->repairs ? cfs_repair_read(s->end, &job->page) : read_data(s, job))
 		return;
 	if (!job->zstd && !s->end->config.local)
 		job->zstd = ZSTD_createCCtx();
@@ -121,7 +128,8 @@ static int begin(struct sender *s)
 	struct cfs_end *end = s->end;
 	struct cfs_site_record record;
 
-	if (cfs_end_control(end, CFS_MIRROR_SNAPSHOT, (struct cfs_site_args){ 0 }, NULL) ||
+	if (cfs_repair_receive(end, &s->repair) ||
+	    cfs_end_control(end, CFS_MIRROR_SNAPSHOT, (struct cfs_site_args){ 0 }, NULL) ||
 	    cfs_end_read(end, &record))
 		return -ECANCELED;
 	s->mirror = record.mirror;
@@ -153,15 +161,18 @@ int cfs_round_send(struct cfs_end *end, bool resume)
 			    .process = pack_page,
 			    .deliver = send_page },
 	};
+	int rc = resume ? 0 : begin(&s);
 
 	if (resume)
 		s.stages.cursor = end->peer.mirror.cursor;
-	else if (begin(&s))
-		return -ECANCELED;
-	cfs_stages_start(&s.stages);
-	await_commit(end);
-	if (cfs_stages_finish(&s.stages))
-		return -ECANCELED;
+	if (!rc) {
+		cfs_stages_start(&s.stages);
+		await_commit(end);
+		rc = cfs_stages_finish(&s.stages);
+	}
+	free(s.repair);
+	if (rc)
+		return rc;
 	return cfs_end_control(end, CFS_MIRROR_ADVANCE,
 			       (struct cfs_site_args){ .cursor = s.mirror.next.serial }, NULL);
 }

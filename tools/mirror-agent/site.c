@@ -169,6 +169,34 @@ int cfs_site_diff(const struct cfs_site *site, const struct cfs_mirror *mirror,
 	return len < 0 ? len : cfs_page_decode(ret_page, buf, (size_t)len);
 }
 
+int cfs_site_ranges(const struct cfs_site *site, const struct cfs_mirror *mirror,
+		    const struct cfs_mirror_range *ranges, unsigned n, uint8_t *buf,
+		    struct cfs_page *ret_page)
+{
+	struct cfs_mirror_range words[CFS_DAMAGE_ITEMS_MAX];
+	const struct cfs_site_args args = { .count = mirror->base.serial,
+					    .name = words,
+					    .name_len = n * sizeof(words[0]) };
+	int len;
+
+	CFS_ASSERT(n <= CFS_DAMAGE_ITEMS_MAX);
+	cfs_words_convert(words, ranges, args.name_len);
+	len = ask(site, CFS_QUERY_MIRROR_RANGES, &args, buf, CFS_PAGE_BYTES_MAX);
+	return len < 0 ? len : cfs_page_decode(ret_page, buf, (size_t)len);
+}
+
+int cfs_site_damage(const struct cfs_site *site, uint64_t flags, struct cfs_damage_rep *rep)
+{
+	const struct cfs_site_args args = { .cursor = rep->ino, .bytes = rep->off, .count = flags };
+	const size_t head = offsetof(struct cfs_damage_rep, items);
+	const int len = ask(site, CFS_QUERY_MIRROR_DAMAGE, &args, rep, sizeof(*rep));
+
+	if (len < (int)head)
+		return len < 0 ? len : -EPROTO;
+	cfs_words_convert(rep, rep, (size_t)len);
+	return rep->n == ((size_t)len - head) / sizeof(rep->items[0]) ? 0 : -EPROTO;
+}
+
 struct cfs_site_name cfs_site_name(const struct cfs_site *site, uint64_t ino)
 {
 	struct cfs_site_args args = { .source = ino };

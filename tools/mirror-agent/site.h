@@ -48,6 +48,13 @@ int cfs_site_control(const struct cfs_site *site, enum cfs_mirror_verb verb,
 int cfs_site_diff(const struct cfs_site *site, const struct cfs_mirror *mirror,
 		  const struct cfs_diff_cursor *cursor, uint8_t *buf, struct cfs_page *ret_page);
 
+/* The same for the data that @n ranges have in the base. */
+int cfs_site_ranges(const struct cfs_site *site, const struct cfs_mirror *mirror,
+		    const struct cfs_mirror_range *ranges, unsigned n, uint8_t *buf,
+		    struct cfs_page *ret_page);
+/* Replaces @rep, at first zeros, by the next part of the list. @flags: enum cfs_damage_flag. */
+int cfs_site_damage(const struct cfs_site *site, uint64_t flags, struct cfs_damage_rep *rep);
+
 struct cfs_site_name {
 	char text[CFS_MIRROR_ERROR_MAX / 2];
 };

@@ -27,6 +27,7 @@ enum cfs_tunnel_type {
 	CFS_TUNNEL_PARCEL,
 	CFS_TUNNEL_PARCEL_ZSTD,
 	CFS_TUNNEL_PROGRESS, /* cfs_round_progress */
+	CFS_TUNNEL_REPAIR, /* repair.h; only between agents with CFS_AGENT_REPAIRS */
 	CFS_TUNNEL_TYPES,
 };
 

@@ -178,6 +178,8 @@ void cfs_health_scans_init(struct health_scans *scans, struct cfs_replica *repli
 
 void cfs_health_scans_close(struct health_scans *scans)
 {
+	if (scans->replica && scans->replica->meta)
+		cfs_meta_set_damage(scans->replica->meta, NULL);
 	cfs_task_close(&scans->search.task);
 	cfs_task_close(&scans->survey.task);
 }

@@ -45,6 +45,19 @@ static void examine(const struct health_scans *h, struct health_search *s,
 		note_file(s, true);
 	else if (damage && !(cfs_le32_to_cpu(extent->flags) & CFS_EXT_UNWRITTEN))
 		note_file(s, damage == CFS_DAMAGE_LOST);
+	else
+		return;
+	cfs_damage_spans_add(&s->next_spans, h->replica->meta, s->ino);
+}
+
+static bool is_damaged(const struct cfs_damage_source *source, const struct cfs_oid *oid,
+		       bool or_unreachable)
+{
+	const struct health_scans *h =
+		cfs_container_of(source, const struct health_scans, search.for_mirrors);
+	const enum cfs_object_damage damage = h->damage(h->damage_arg, oid);
+
+	return damage == CFS_DAMAGE_LOST || (damage && or_unreachable);
 }
 
 /* Return: 0, -ENOENT after the last file, or another -errno. */
@@ -132,6 +145,7 @@ static void step(struct cfs_task *task)
 		name_next_file(h, s);
 	} else {
 		s->last = s->next;
+		s->for_mirrors.spans = s->next_spans;
 		s->phase = SEARCH_IDLE;
 	}
 	if (s->phase != SEARCH_IDLE)
@@ -157,16 +171,18 @@ bool cfs_health_search_update(struct health_scans *h, const struct cfs_census *c
 	struct health_search *s = &h->search;
 
 	if (!census->counts.lost && !census->counts.unreachable && !in_blobs) {
-		s->last.count = s->last.n_listed = 0;
+		s->last.count = s->last.n_listed = s->for_mirrors.spans.n = 0;
 		s->last.version = version;
 	}
+	s->for_mirrors.outdated = s->last.version != version;
+	cfs_meta_set_damage(h->replica->meta, &s->for_mirrors);
 	if (s->last.version == version)
 		return false;
 	if (s->phase == SEARCH_IDLE && !census->counting) {
 		s->phase = SEARCH_EXTENTS;
 		s->ino = s->off = s->last_ino = s->named = s->name_steps = 0;
 		s->kept = (struct cfs_kept_cursor){ 0 };
-		s->next.count = s->next.n_listed = 0;
+		s->next.count = s->next.n_listed = s->next_spans.n = 0;
 		s->next.version = version;
 		cfs_task_run(&s->task, 0, 0);
 	}
@@ -175,5 +191,6 @@ bool cfs_health_search_update(struct health_scans *h, const struct cfs_census *c
 
 void cfs_health_search_init(struct health_scans *h)
 {
+	h->search.for_mirrors.is_damaged = is_damaged;
 	cfs_task_init(&h->search.task, h->replica->host->tasks, h->replica->host->p.clock, step);
 }

@@ -15,6 +15,7 @@
 
 #include "server/cluster/health/health.h"
 #include "server/cluster/cluster.h"
+#include "server/meta/mirror/damage.h"
 #include "server/meta/path_walk.h"
 #include "server/meta/volume/kept.h"
 #include "server/meta/volume/survey.h"
@@ -51,6 +52,8 @@ struct health_search {
 	unsigned named, name_steps;
 	struct cfs_path_walk walk;
 	struct health_files next, last;
+	struct cfs_damage_spans next_spans;
+	struct cfs_damage_source for_mirrors;
 };
 
 struct health_quotas {

@@ -72,6 +72,13 @@ uint64_t cfs_ms_inode_digest(const struct cfs_inode *in);
 int cfs_ms_receive(struct cfs_tx *t, struct cfs_meta_end *end, const uint8_t *page, uint32_t len,
 		   struct cfs_control_rep *rep);
 
+/* ---- damage.c: CFS_QUERY_MIRROR_DAMAGE and CFS_QUERY_MIRROR_RANGES ---- */
+
+int cfs_ms_list_damage(struct cfs_tx *t, const struct cfs_meta_end *end,
+		       const struct cfs_volume_call *call, struct cfs_ms_out *o);
+int cfs_ms_list_ranges(struct cfs_tx *t, const struct cfs_meta_end *end,
+		       const struct cfs_volume_call *call, struct cfs_ms_out *page);
+
 /* ---- restored.c ---- */
 
 bool cfs_mirror_is_incomplete(const struct cfs_meta_end *end);

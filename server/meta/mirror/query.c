@@ -137,6 +137,10 @@ int cfs_ms_query_mirror(struct cfs_tx *t, const struct cfs_volume_call *call, st
 		return diff(t, &end, call, o);
 	case CFS_QUERY_MIRROR_PATH:
 		return name_inode(t, call, o);
+	case CFS_QUERY_MIRROR_DAMAGE:
+		return cfs_ms_list_damage(t, &end, call, o);
+	case CFS_QUERY_MIRROR_RANGES:
+		return cfs_ms_list_ranges(t, &end, call, o);
 	default:
 		return EINVAL;
 	}

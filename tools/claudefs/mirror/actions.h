@@ -10,6 +10,9 @@
 int mirror_add(const struct args *args);
 int mirror_set(const struct args *args);
 
+/* damage.c: warns of each file that lacks data, and adds `damaged_files` and `files` to @result */
+void mirror_report_damage(const struct end *end, json_t *result);
+
 /* show.c */
 int mirror_list(const struct args *args);
 int mirror_status(const struct args *args);
