@@ -20,6 +20,7 @@
  * wrote and did not bring into a file never will be there, and is garbage (objects.h). An object
  * comes with one RELOCATE, as dead.c wants it.
  */
+#include "server/meta/repack.h"
 #include "server/meta/volume/volume_i.h"
 
 #define WORN_MIN 16u /* blocks: less is not worth a look */
@@ -37,14 +38,17 @@ int cfs_ms_worn_note(struct cfs_tx *t, struct cfs_inode *in)
 {
 	cfs_le64 index = cfs_cpu_to_le64(t->index);
 	struct cfs_key k;
+	int rc;
 
 	if (!in->n_extents)
 		in->worn = 0;
 	if (in->worn < WORN_MIN || in->worn * 4096ull <= in->alloc / 8)
 		return 0;
 	in->worn = 0;
+	/* if only snapshots have it by then, nothing leads from the inode's number to such a map */
+	rc = in->map != in->ino ? cfs_ms_sparse_mark(t, in->map) : 0;
 	cfs_key_u64(&k, CFS_KEY_WORN, in->ino);
-	return cfs_ms_db_put(t, &k, &index, sizeof(index));
+	return rc ? rc : cfs_ms_db_put(t, &k, &index, sizeof(index));
 }
 
 int cfs_ms_op_looked(struct cfs_tx *t, const uint8_t *body, uint32_t len)
@@ -196,7 +200,8 @@ static int relocate_piece(struct run *r, const struct cfs_relocate_piece *p, uin
 	return rc;
 }
 
-static uint32_t relocate_check(const uint8_t *body, uint32_t len, struct cfs_relocate *req)
+static uint32_t relocate_check(const struct cfs_tx *t, const uint8_t *body, uint32_t len,
+			       struct cfs_relocate *req, bool *ret_in_place)
 {
 	struct cfs_relocate_piece p;
 	uint64_t end = 0, sum = 0;
@@ -206,6 +211,10 @@ static uint32_t relocate_check(const uint8_t *body, uint32_t len, struct cfs_rel
 		return CFS_E_PROTO;
 	memcpy(req, body, sizeof(*req));
 	n = cfs_le32_to_cpu(req->n);
+	*ret_in_place = n & CFS_RELOCATE_IN_PLACE && t->version >= CFS_LOG_VERSION_LEVEL_3;
+	if (*ret_in_place)
+		n &= ~CFS_RELOCATE_IN_PLACE;
+	req->n = cfs_cpu_to_le32(n);
 	if (n > CFS_RELOCATE_MAX || len != sizeof(*req) + n * sizeof(p))
 		return CFS_E_PROTO;
 	for (uint32_t i = 0; i < n; i++) {
@@ -218,10 +227,24 @@ static uint32_t relocate_check(const uint8_t *body, uint32_t len, struct cfs_rel
 		    obj_off + cfs_le32_to_cpu(p.len) > CFS_OBJECT_MAX ||
 		    !memcmp(&p.oid, &req->oid, sizeof(p.oid)))
 			return CFS_E_PROTO;
-		end = off + cfs_le32_to_cpu(p.len);
+		end = *ret_in_place ? 0 : off + cfs_le32_to_cpu(p.len);
 		sum += cfs_le32_to_cpu(p.len);
 	}
 	return sum > CFS_OBJECT_MAX || (n && sum != cfs_le32_to_cpu(req->len)) ? CFS_E_PROTO : 0;
+}
+
+/* EEXIST if a mirror's point has come to include the file: the next round would send the pieces */
+static int check_points(struct cfs_tx *t, const struct cfs_inode *in)
+{
+	struct cfs_volume volume;
+	int rc;
+
+	if (t->version < CFS_LOG_VERSION_LEVEL_3 || !t->m->st.mirrors.ends)
+		return 0;
+	rc = cfs_ms_volume_get(t, in->volume, &volume);
+	if (rc || in->map >= volume.frontier)
+		return cfs_ms_optional(rc);
+	return cfs_ms_unmirrored(t, in->volume, EEXIST);
 }
 
 int cfs_ms_op_relocate(struct cfs_tx *t, const uint8_t *body, uint32_t len)
@@ -233,18 +256,25 @@ int cfs_ms_op_relocate(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 	struct run r = { .t = t, .in = &in };
 	uint32_t new_off = 0, worn;
 	uint64_t mover;
+	bool in_place;
 	int rc;
 
-	rc = (int)relocate_check(body, len, &req);
+	rc = (int)relocate_check(t, body, len, &req, &in_place);
 	if (rc)
 		return rc;
 	rc = cfs_ms_mover_get(t, &mover);
 	if (rc == ENOENT || (!rc && mover != cfs_le64_to_cpu(req.oid.owner)))
 		return EPERM; /* garbage by now, and maybe deleted */
+	if (!rc && in_place)
+		return cfs_ms_repack(t, &req, body + sizeof(req));
 	if (!rc)
 		rc = cfs_ms_inode_get(t, cfs_le64_to_cpu(req.ino), &in);
 	if (rc == ENOENT || (!rc && !in.n_extents))
 		return cfs_ms_object_dead(t, &req.oid);
+	if (!rc && (rc = check_points(t, &in)) == EEXIST) {
+		rc = cfs_ms_sparse_mark(t, in.map);
+		return rc ? rc : cfs_ms_object_dead(t, &req.oid);
+	}
 	/* a part of it is a hole that is still being freed: no extent may get across its ends */
 	if (!rc) {
 		rc = cfs_ms_ext_dying(t, &in, &dying);

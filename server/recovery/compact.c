@@ -20,8 +20,11 @@
  * Bytes are read from this server's copy of an object, if it has one; a new object is written to
  * all targets of its group before the file gets it.
  *
- * What is left alone: objects that another file or a snapshot shares, since that would keep them
- * anyway; what cannot be read, so rot is never copied as good data. A file with more objects than
+ * A file that a snapshot or the trash has is compacted in place, together with its saved extents
+ * (server/meta/repack.h). That needs format level 3, and joins nothing.
+ *
+ * What is left alone: objects that another file shares, unless this one has only a sliver of
+ * them; what cannot be read, so rot is never copied as good data. A file with more objects than
  * the largest table holds is done in parts, by the objects' names, and its pieces are not joined.
  *
  * It is a task of the server's runner, and throttled as such, unless less than a quarter of the
@@ -43,6 +46,7 @@
 
 #include "base/errname.h"
 #include "base/hash.h"
+#include "server/meta/repack.h"
 #include "server/meta/staged.h"
 #include "server/meta/tier/tier.h"
 #include "server/meta/volume/kept.h"
@@ -61,6 +65,7 @@
 #define RETRY_NS	(60 * CFS_NSEC_PER_SEC)	/* after one that came to nothing */
 #define REST_NS		(300 * CFS_NSEC_PER_SEC)	/* no change for so long: pieces are joined */
 #define SCAN_PAUSE_NS	CFS_NSEC_PER_MSEC
+#define MAP_RECORD_NS	100000u			/* of pause before CFS_WORN_MAP keys, for each record that their last scan read */
 #define ALIVE_NS	CFS_NSEC_PER_SEC	/* waiting for the log: do we still lead? */
 #define GAIN_MIN	(64 * CFS_KIB)		/* of a part of a file */
 #define SHARES		8u
@@ -72,6 +77,7 @@ struct object {
 	uint32_t len;				/* 0: a free place */
 	uint32_t live;				/* bytes that the file has of it */
 	uint32_t extents;
+	uint64_t run_end, run_shift;		/* its last range in the file, which later records may repeat */
 	bool move;
 	bool bad;				/* another file's, too, or damaged */
 	bool sure;				/* that it is not bad */
@@ -88,6 +94,7 @@ struct work {
 	struct piece pieces[CFS_RELOCATE_MAX];
 	uint16_t order[CFS_RELOCATE_MAX];	/* by the old objects */
 	struct cfs_extent ext[SCAN_EXTENTS];
+	struct cfs_map_cursor after[SCAN_EXTENTS];
 	struct {
 		struct cfs_relocate hdr;
 		struct cfs_relocate_piece pieces[CFS_RELOCATE_MAX];
@@ -112,8 +119,11 @@ struct cfs_compact {
 	bool short_of_room, failed, moved;	/* in this round */
 	bool stuck;				/* the last one could not do what there was to do */
 	bool hurry;				/* there is little room */
+	bool in_maps;				/* this round has reached the CFS_WORN_MAP keys */
+	uint64_t maps_due_ns;
 	/* the file */
 	struct cfs_worn file;
+	struct cfs_repack_plan plan;
 	bool again;				/* it is not done with */
 	bool rest;				/* nobody writes to it */
 	bool join;				/* its pieces are being joined */
@@ -122,10 +132,11 @@ struct cfs_compact {
 	uint32_t places, n_objects;		/* of the table */
 	uint32_t parts, part;
 	uint64_t off;				/* looked at up to here */
+	uint64_t off_epoch;			/* and in place, the records at `off` up to this one */
 	/* the new object */
 	uint8_t *buf;				/* CFS_OBJECT_MAX */
 	uint32_t len, len_max;			/* len_max: of any */
-	uint64_t batch_off;			/* where it was begun */
+	uint64_t batch_off, batch_epoch;	/* where it was begun */
 	unsigned n_pieces;
 	unsigned read;				/* of `order` */
 	unsigned span;				/* how many of them the present request brings */
@@ -174,6 +185,7 @@ static void round_over(struct cfs_compact *c)
 	work_free(c);
 	c->what = C_IDLE;
 	c->next_ino = 0;
+	c->in_maps = false;
 	if (c->closed)
 		return;
 	tell_looked(c);
@@ -190,7 +202,7 @@ static int scan_begin(struct cfs_compact *c)
 {
 	free(c->table);
 	c->table = calloc(c->places, sizeof(c->table[0]));
-	c->off = 0;
+	c->off = c->off_epoch = 0;
 	c->n_objects = 0;
 	c->what = C_SCAN;
 	later(c, SCAN_PAUSE_NS);
@@ -244,10 +256,27 @@ static bool is_due(struct cfs_compact *c, const struct cfs_worn *w)
 {
 	const struct cfs_worn *was = waits(c, w);
 
-	c->rest = at_rest(c, w);
-	if (cfs_meta_shrinks(c->r->meta, cfs_le64_to_cpu(w->ino)))
+	c->plan = cfs_meta_repack_plan(c->r->meta, cfs_le64_to_cpu(w->ino));
+	c->rest = c->plan.has_file && at_rest(c, w);
+	if (c->plan.purging || (c->plan.has_file && cfs_meta_shrinks(c->r->meta, cfs_le64_to_cpu(w->ino))))
 		return false;	/* nothing of it can be moved at the moment */
-	return !was || was->index != w->index || c->rest;
+	return !was || was->index != w->index || c->rest || !c->plan.has_file;
+}
+
+static uint64_t room_look(struct cfs_compact *c);
+
+/* Each deleted snapshot marks its maps again, so their scans are paced. Their keys come last. */
+static bool maps_are_due(struct cfs_compact *c)
+{
+	const uint64_t now_ns = cfs_clock_boot_ns(c->r->host->p.clock);
+
+	if (c->in_maps)
+		return true;
+	room_look(c);
+	c->in_maps = c->hurry || now_ns >= c->maps_due_ns;
+	if (c->in_maps)
+		c->maps_due_ns = now_ns;
+	return c->in_maps;
 }
 
 /* the next file that is due, or the end of the round */
@@ -260,6 +289,10 @@ static void next_file(struct cfs_compact *c)
 		cfs_err("files that are to be compacted cannot be read: %s", strerror(-n));
 	for (int i = 0; i < n; i++) {
 		c->next_ino = cfs_le64_to_cpu(w[i].ino) + 1;
+		if (c->next_ino & CFS_WORN_MAP && !maps_are_due(c)) {
+			n = 0;
+			break;
+		}
 		if (!is_due(c, &w[i]))
 			continue;
 		c->file = w[i];
@@ -285,7 +318,7 @@ static void file_over(struct cfs_compact *c)
 	struct cfs_worn *was = waits(c, &c->file);
 
 	c->files++;
-	if (!c->again && !c->rest && (was || c->n_waiting < WAITING_MAX)) {
+	if (!c->again && !c->rest && c->plan.has_file && (was || c->n_waiting < WAITING_MAX)) {
 		*(was ? was : &c->waiting[c->n_waiting++]) = c->file;
 	} else if (!c->again) {
 		if (was)
@@ -347,14 +380,51 @@ static bool in_part(const struct cfs_compact *c, const struct cfs_extent *x)
 
 static bool snapshot_has(const struct cfs_compact *c, const struct cfs_extent *x)
 {
-	return cfs_meta_extent_in_snapshot(c->r->meta, cfs_le64_to_cpu(c->file.ino),
-					   cfs_le64_to_cpu(x->file_off));
+	return !c->plan.map && cfs_meta_extent_in_snapshot(c->r->meta, cfs_le64_to_cpu(c->file.ino),
+							   cfs_le64_to_cpu(x->file_off));
+}
+
+/* the next SCAN_EXTENTS; as cfs_meta_file_extents() */
+static int list_extents(struct cfs_compact *c)
+{
+	if (!c->plan.map)
+		return cfs_meta_file_extents(c->r->meta, cfs_le64_to_cpu(c->file.ino), c->off, c->w->ext,
+					     SCAN_EXTENTS);
+	return cfs_meta_map_extents(c->r->meta, c->plan.map, (struct cfs_map_cursor){ c->off, c->off_epoch },
+				    c->w->ext, c->w->after, SCAN_EXTENTS);
+}
+
+static void pass_extent(struct cfs_compact *c, int i)
+{
+	const struct cfs_extent *x = &c->w->ext[i];
+
+	c->off = c->plan.map ? c->w->after[i].off : cfs_le64_to_cpu(x->file_off) + cfs_le32_to_cpu(x->len);
+	c->off_epoch = c->plan.map ? c->w->after[i].epoch : 0;
+}
+
+/* how much of x earlier records have not had. Extents only shrink, so the longest comes first */
+static uint32_t cover(struct object *o, const struct cfs_extent *x)
+{
+	const uint64_t off = cfs_le64_to_cpu(x->file_off), end = off + cfs_le32_to_cpu(x->len);
+	const uint64_t shift = off - cfs_le32_to_cpu(x->obj_off);
+	const uint64_t from = shift == o->run_shift ? cfs_max(off, o->run_end) : off;
+
+	o->run_shift = shift;
+	o->run_end = cfs_max(from, end);
+	return (uint32_t)(o->run_end - from);
+}
+
+static void forget_runs(struct cfs_compact *c)
+{
+	for (uint32_t i = 0; i < c->places; i++)
+		c->table[i].run_end = 0;
 }
 
 /* false: the table is full */
 static bool add_up(struct cfs_compact *c, const struct cfs_extent *x)
 {
 	struct object *o = find(c, &x->oid);
+	uint32_t fresh;
 
 	if (!o->len) {
 		if (c->n_objects == c->places / 2)
@@ -363,8 +433,8 @@ static bool add_up(struct cfs_compact *c, const struct cfs_extent *x)
 		o->oid = x->oid;
 		o->len = cfs_le32_to_cpu(x->obj_len);
 	}
-	o->live += cfs_min(cfs_le32_to_cpu(x->len),
-			   o->len - o->live); /* a file may have bytes of an object twice */
+	fresh = cover(o, x);
+	o->live += cfs_min(fresh, o->len - o->live); /* a file may have bytes of an object twice */
 	o->extents++;
 	o->bad = o->bad || snapshot_has(c, x);
 	return true;
@@ -390,6 +460,7 @@ static uint64_t room_look(struct cfs_compact *c)
 static void batch_begin(struct cfs_compact *c)
 {
 	c->batch_off = c->off;
+	c->batch_epoch = c->off_epoch;
 	c->n_pieces = c->read = c->span = 0;
 	c->len = 0;
 	room_look(c);
@@ -443,14 +514,15 @@ static void choose(struct cfs_compact *c)
 	uint64_t gain = choose_objects(c, free_bytes);
 	struct cfs_attr a;
 
-	c->join = c->rest && c->parts == 1 && !c->again &&
+	c->join = c->rest && !c->plan.map && c->parts == 1 && !c->again &&
 		  !cfs_meta_getattr(c->r->meta, cfs_le64_to_cpu(c->file.ino), &a) &&
 		  cfs_le64_to_cpu(a.alloc) <= free_bytes / 4;
 	if (!c->join && gain < (c->r->host->p.compact_ms ? 1 : GAIN_MIN)) {
 		next_part(c);
 		return;
 	}
-	c->off = 0;
+	c->off = c->off_epoch = 0;
+	forget_runs(c);
 	batch_begin(c);
 	c->what = C_MOVE;
 	later(c, SCAN_PAUSE_NS);
@@ -458,8 +530,7 @@ static void choose(struct cfs_compact *c)
 
 static void scan_some(struct cfs_compact *c)
 {
-	int n = cfs_meta_file_extents(c->r->meta, cfs_le64_to_cpu(c->file.ino), c->off, c->w->ext,
-				      SCAN_EXTENTS);
+	int n = list_extents(c);
 
 	if (n == -ENOENT) {
 		file_over(c);
@@ -469,10 +540,12 @@ static void scan_some(struct cfs_compact *c)
 		give_up(c, "its extents cannot be read", n);
 		return;
 	}
+	if (c->in_maps)
+		c->maps_due_ns += (uint64_t)n * MAP_RECORD_NS;
 	for (int i = 0; i < n; i++) {
 		const struct cfs_extent *x = &c->w->ext[i];
 
-		c->off = cfs_le64_to_cpu(x->file_off) + cfs_le32_to_cpu(x->len);
+		pass_extent(c, i);
 		if (!in_part(c, x) || add_up(c, x))
 			continue;
 		if (c->places < TABLE_MAX)
@@ -491,6 +564,13 @@ static void scan_some(struct cfs_compact *c)
 
 /* ---- pieces for one new object ----------------------------------------------- */
 
+/* so a shared object stays only while some file is charged for a fair part of it */
+static bool is_sliver(const struct cfs_compact *c, const struct object *o)
+{
+	return o->move && o->live <= o->len / CFS_SLIVER_DIVISOR &&
+	       (c->plan.map || !cfs_meta_in_snapshot(c->r->meta, cfs_le64_to_cpu(c->file.ino)));
+}
+
 /* join: whatever is left of its object */
 static bool may_move(struct cfs_compact *c, const struct cfs_extent *x, bool join)
 {
@@ -500,7 +580,7 @@ static bool may_move(struct cfs_compact *c, const struct cfs_extent *x, bool joi
 		return false;
 	if (!o->sure) {
 		o->sure = true;
-		o->bad = cfs_meta_object_extents(c->r->meta, &o->oid) > o->extents;
+		o->bad = cfs_meta_object_extents(c->r->meta, &o->oid) > o->extents && !is_sliver(c, o);
 	}
 	o->bad = o->bad || snapshot_has(c, x); /* one that was taken since the scan */
 	return !o->bad;
@@ -542,6 +622,24 @@ static bool add_piece(struct cfs_compact *c, const struct cfs_extent *x)
 	return c->off == off + cfs_le32_to_cpu(x->len);
 }
 
+/* the same in place, where an extent is never split */
+static bool add_record(struct cfs_compact *c, int i)
+{
+	const struct cfs_extent *x = &c->w->ext[i];
+	struct object *o = find(c, &x->oid), covered = *o;
+	const uint32_t len = cfs_le32_to_cpu(x->len);
+
+	if (cover(&covered, x) && len <= c->len_max) {
+		if (len > c->len_max - c->len || c->n_pieces == CFS_RELOCATE_MAX)
+			return false;
+		c->off = cfs_le64_to_cpu(x->file_off);
+		add_piece(c, x);
+		*o = covered;
+	}
+	pass_extent(c, i);
+	return true;
+}
+
 static int by_object(const void *a, const void *b, void *arg)
 {
 	const struct piece *pieces = arg, *x = &pieces[*(const uint16_t *)a],
@@ -553,8 +651,7 @@ static int by_object(const void *a, const void *b, void *arg)
 
 static void collect_some(struct cfs_compact *c)
 {
-	int n = cfs_meta_file_extents(c->r->meta, cfs_le64_to_cpu(c->file.ino), c->off, c->w->ext,
-				      SCAN_EXTENTS);
+	int n = list_extents(c);
 	bool full = false, join;
 
 	if (n == -ENOENT) {
@@ -570,9 +667,9 @@ static void collect_some(struct cfs_compact *c)
 		const struct cfs_extent *x = &c->w->ext[i];
 
 		if (in_part(c, x) && may_move(c, x, join))
-			full = !add_piece(c, x);
+			full = !(c->plan.map ? add_record(c, i) : add_piece(c, x));
 		else
-			c->off = cfs_le64_to_cpu(x->file_off) + cfs_le32_to_cpu(x->len);
+			pass_extent(c, i);
 	}
 	if (!full && n == (int)SCAN_EXTENTS) {
 		later(c, SCAN_PAUSE_NS);
@@ -589,6 +686,8 @@ static void collect_some(struct cfs_compact *c)
 static void collect_again(struct cfs_compact *c)
 {
 	c->off = c->batch_off;
+	c->off_epoch = c->batch_epoch;
+	forget_runs(c);
 	batch_begin(c);
 	c->what = C_MOVE;
 	later(c, SCAN_PAUSE_NS);
@@ -677,10 +776,10 @@ static void relocate(struct cfs_compact *c, bool used)
 	unsigned n = used ? c->n_pieces : 0;
 
 	c->w->body.hdr = (struct cfs_relocate){
-		.ino = c->file.ino,
+		.ino = c->plan.map ? cfs_cpu_to_le64(c->plan.map) : c->file.ino,
 		.oid = c->wr.oid,
 		.len = cfs_cpu_to_le32(c->len),
-		.n = cfs_cpu_to_le32(n),
+		.n = cfs_cpu_to_le32(n | (c->plan.map ? CFS_RELOCATE_IN_PLACE : 0)),
 	};
 	for (unsigned i = 0; i < n; i++) {
 		const struct piece *p = &c->w->pieces[i];
@@ -759,12 +858,14 @@ static bool place(struct cfs_compact *c, enum cfs_pool_id pool, struct cfs_oid *
 	return false;
 }
 
-/* by the file's layout */
+/* by the file's layout, or without a file as before */
 static enum cfs_pool_id pool_of_batch(const struct cfs_compact *c)
 {
 	struct cfs_attr a;
 	uint32_t pool;
 
+	if (c->len >= CFS_EC_MIN_BYTES && !c->plan.has_file)
+		return cfs_pg_pool(cfs_oid_pg(&c->w->pieces[0].oid));
 	if (c->len < CFS_EC_MIN_BYTES || cfs_meta_getattr(c->r->meta, cfs_le64_to_cpu(c->file.ino), &a))
 		return CFS_POOL_REPLICATED;
 	pool = (cfs_le32_to_cpu(a.flags) & CFS_IF_LAYOUT_MASK) >> CFS_IF_LAYOUT_SHIFT;
@@ -888,6 +989,7 @@ bool cfs_compact_making_room(struct cfs_compact *c)
 
 	if (r->host->p.no_compact || c->closed || !c->epoch || c->stuck)
 		return false;
+	c->maps_due_ns = 0;
 	if (c->what != C_IDLE)
 		return true;
 	/* Ends within WAITING_MAX files, because any other one is due. */

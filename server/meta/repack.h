@@ -1,0 +1,52 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * repack.h - compaction of an extent map together with its saved extents. Format level 3.
+ *
+ * An ordinary RELOCATE is a write, so snapshots would keep the old objects and a mirror would send
+ * the data again. With CFS_RELOCATE_IN_PLACE in its `n`, `ino` is a map, and pieces may overlap. Each
+ * live or saved extent that lies within a piece then gets the new object, and no key is added or
+ * preserved. Extents that had the same bytes of one object still do, so differences do not change.
+ */
+#ifndef CFS_SERVER_META_REPACK_H
+#define CFS_SERVER_META_REPACK_H
+
+#include "server/meta/meta.h"
+
+#define CFS_RELOCATE_IN_PLACE (1u << 31)
+
+/* In the number of a WORN key: the rest is a map, which may use little of some of its objects. */
+#define CFS_WORN_MAP (1ull << 63)
+
+/* A map gives up an object that it shares once it uses at most this part of it. */
+#define CFS_SLIVER_DIVISOR 4u
+
+/* Records are ordered by offset, and then from the oldest snapshot to the live file. */
+struct cfs_map_cursor {
+	uint64_t off, epoch;
+};
+
+/**
+ * cfs_meta_map_extents() - list a map's live and saved extents from @from on.
+ * @ret: a record without an object has obj_len 0
+ * @ret_after: the cursor after each
+ * Return: the count, which is below @max only at the end; or -errno.
+ */
+int cfs_meta_map_extents(struct cfs_meta *m, uint64_t map, struct cfs_map_cursor from,
+			 struct cfs_extent *ret, struct cfs_map_cursor *ret_after, unsigned max);
+
+struct cfs_repack_plan {
+	uint64_t map; /* 0: the file takes an ordinary RELOCATE */
+	bool has_file; /* that is live, and may come to rest */
+	bool purging; /* some of its extents are about to go */
+};
+/* For the number of a WORN key. */
+struct cfs_repack_plan cfs_meta_repack_plan(struct cfs_meta *m, uint64_t worn);
+
+/* ---- for relocate.c. Results are as in meta_i.h ---- */
+
+struct cfs_tx;
+int cfs_ms_sparse_mark(struct cfs_tx *t, uint64_t map);
+/* @req has been checked, and its `n` is the count of @pieces. */
+int cfs_ms_repack(struct cfs_tx *t, const struct cfs_relocate *req, const uint8_t *pieces);
+
+#endif
