@@ -1,6 +1,6 @@
 #!/bin/bash
-# Compaction copies nothing that a snapshot has, goes on with newer data, changes no snapshot,
-# clone or trash, and returns the space once the snapshot is gone.
+# Compaction shrinks what a snapshot has, goes on with newer data, changes no snapshot, clone or
+# trash, and returns the space once the snapshot is gone.
 # lane: long
 # parallel: idle
 # timeout: 900
@@ -34,11 +34,12 @@ mkdir a/snapshot/db/.snap/worn
 cluster_umount a
 restart_with on
 try "compaction examines both" wait_for 60 is_idle_after files 1
-is "$(compacted written_bytes)" 0 "it copies nothing that the snapshot has"
+before=$(compacted written_bytes)
+try "it copies what the snapshot has, once" test "$before" -gt 0 -a "$before" -le $((16 << 20))
 
 cluster_mount a
 try "one is overwritten again" rewrite a/snapshot/db/busy busy 48 3
-try "its new data is compacted" wait_for 60 is_idle_after written_bytes 0
+try "its new data is compacted" wait_for 60 is_idle_after written_bytes "$before"
 cluster_mount b
 try "the file is intact" cmp busy b/snapshot/db/busy
 try "so is its snapshot" cmp busy.then b/snapshot/db/.snap/worn/busy

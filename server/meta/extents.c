@@ -194,7 +194,7 @@ int cfs_ms_ext_cut(struct cfs_tx *t, struct cfs_inode *in, uint64_t off, uint64_
 int cfs_ms_ext_insert(struct cfs_tx *t, struct cfs_inode *in, const struct cfs_ext *ext, bool live)
 {
 	struct cfs_ext own = *ext, *e = &own;
-	int rc = live ? 0 : index_object(t, e);
+	int rc = live ? cfs_ms_sparse_shared(t, in->map, e) : index_object(t, e);
 	uint64_t bytes;
 
 	own.pinned = in->flags & CFS_IF_PINNED && !(e->flags & CFS_EXT_UNWRITTEN);

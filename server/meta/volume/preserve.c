@@ -202,6 +202,8 @@ static int reap_record(struct cfs_tx *t, const struct cfs_key *k, uint64_t epoch
 	old.mv_data = memcpy(t->m->old_buf, old.mv_data, old.mv_size);
 	if (first == epoch)
 		rc = add_record(t, k, before, &old);
+	else
+		rc = cfs_ms_sparse_dropped(t, k, &old);
 	if (!rc)
 		rc = count_data(t, k, epoch, &old, -1);
 	return rc ? rc : delete_record(t, k, epoch);
