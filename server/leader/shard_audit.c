@@ -45,7 +45,7 @@ static bool set_dangling(struct cfs_shard *s, const struct cfs_junction_end *jun
 					       .root = junction->root,
 					       .value = dangling };
 
-	if (junction->dangling == dangling)
+	if (junction->dangling == dangling || junction->moving)
 		return true;
 	cfs_warn("shard %u: the volume of junction /%.*s on shard %u %s", s->p.shard,
 		 (int)junction->place.path_len, junction->place.path, cfs_shard_of(junction->root),
@@ -78,7 +78,8 @@ static bool match_anchor(struct cfs_shard *s, const struct cfs_junction_end *jun
 			peer_send(s, &msg);
 		return false;
 	}
-	if (!place->path_len || cfs_junction_place_digest(place) == cfs_le64_to_cpu(anchor->place))
+	if (!place->path_len || junction->moving ||
+	    cfs_junction_place_digest(place) == cfs_le64_to_cpu(anchor->place))
 		return set_dangling(s, junction, false);
 	msg.kind = CFS_JUNCTION_MOVE;
 	msg.id = cfs_meta_intent_horizon(s->p.meta);

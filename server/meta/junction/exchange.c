@@ -27,8 +27,10 @@ static int find(struct cfs_tx *t, uint64_t dir, struct party *p)
 		rc = cfs_ms_required(cfs_ms_inode_get(t, p->d.ino, &in));
 	if (rc || in.flags & CFS_IF_JUNCTION)
 		return !rc && in.size != p->root ? ESTALE : rc;
-	return in.flags & CFS_IF_VOLUME && in.ino == p->root ? cfs_ms_without_junctions(t, &in) :
-							       ESTALE;
+	if (!(in.flags & CFS_IF_VOLUME) || in.ino != p->root)
+		return ESTALE;
+	rc = cfs_ms_unless_moving(t, in.ino, EEXIST); /* the other tree has the same junctions */
+	return rc ? cfs_min(rc, 0) : cfs_ms_without_junctions(t, &in);
 }
 
 static int find_both(struct cfs_tx *t, const struct cfs_volume_call *call, struct party ret[2])

@@ -31,6 +31,15 @@ static int count_junction(struct cfs_tx *t, uint64_t root, int sign)
 	return rc ? rc : cfs_ms_shards_store(t);
 }
 
+int cfs_ms_junction_add(struct cfs_tx *t, uint64_t root, uint64_t life, uint64_t ino)
+{
+	const struct cfs_junction junction = { .life = life, .ino = ino };
+	const int rc = cfs_ms_put_pair(t, CFS_KEY_JUNCTION, cfs_shard_of(root), root, &junction,
+				       sizeof(junction), NULL);
+
+	return rc ? rc : count_junction(t, root, 1);
+}
+
 int cfs_ms_junction_drop(struct cfs_tx *t, struct cfs_inode *in)
 {
 	const uint64_t root = in->size;
@@ -95,12 +104,8 @@ static int may_publish(struct cfs_tx *t, const struct cfs_junction_msg *msg)
 /* The replies of MKNODE and of CONTROL both begin with the new directory's number. */
 static int publish(struct cfs_tx *t, const struct cfs_junction_msg *msg)
 {
-	const struct cfs_junction junction = { .life = msg->life, .ino = cfs_get_le64(t->rep) };
-	int rc = cfs_ms_put_pair(t, CFS_KEY_JUNCTION, msg->shard, msg->root, &junction,
-				 sizeof(junction), NULL);
+	int rc = cfs_ms_junction_add(t, msg->root, msg->life, cfs_get_le64(t->rep));
 
-	if (!rc)
-		rc = count_junction(t, msg->root, 1);
 	if (!rc) /* a rename in the same entry must see it */
 		rc = cfs_ms_totals_flush(t);
 	return rc ? rc : cfs_ms_required(end(t, msg));

@@ -202,6 +202,7 @@ static int next_junction(struct cfs_tx *t, uint32_t shard, struct cfs_junction_e
 		return rc;
 	end->life = junction.life;
 	end->dangling = in.flags & CFS_IF_DANGLING;
+	end->moving = cfs_ms_unless_moving(t, in.volume, EBUSY);
 	return locate(t, in.ino, in.parent, &end->place);
 }
 

@@ -414,7 +414,8 @@ static int check_junctions(struct cfs_tx *t, const struct rename *r, const char 
 	if (cfs_ms_level_3(t) && (r->a.flags | r->b.flags) & CFS_IF_JUNCTION) {
 		if (r->nd != &r->od || r->b.flags & CFS_IF_JUNCTION || r->flags & ~(uint32_t)RENAME_NOREPLACE)
 			return EXDEV;
-		return cfs_ms_place_of(t, r->od.ino, name, len, &place);
+		rc = cfs_ms_unless_moving(t, r->od.volume, EBUSY); /* no audit would correct the anchor */
+		return rc ? rc : cfs_ms_place_of(t, r->od.ino, name, len, &place);
 	}
 	rc = cfs_ms_without_junctions(t, &r->a);
 	if (!rc && (r->flags & RENAME_EXCHANGE || r->b.flags & CFS_IF_JUNCTION))

@@ -194,6 +194,8 @@ static int schedule_row(struct listing *l, uint64_t *cursor, struct cfs_volume_r
 					.count = cfs_cpu_to_le64(rule.keep),
 					.time_ns = cfs_cpu_to_le64(rule.last_ns) };
 	row->flags = cfs_cpu_to_le32(rule.author == CFS_AUTHOR_ADMIN ? CFS_ROW_PROTECTED : 0);
+	row->uid =
+		cfs_cpu_to_le32(rule.author == CFS_AUTHOR_USER ? (uint32_t)rule.uid : UINT32_MAX);
 	return locate(l, dir);
 }
 

@@ -45,6 +45,9 @@ int cfs_ms_classify_subdir(struct cfs_tx *t, const struct cfs_inode *dir, struct
 
 	if (!t->remote_root && !t->makes_volume && !(dir->flags & CFS_IF_AUTO_VOLUMES))
 		return 0;
+	rc = cfs_ms_unless_moving(t, dir->volume, EBUSY);
+	if (rc)
+		return rc;
 	rc = cfs_ms_unmirrored(t, dir->volume, EMEDIUMTYPE);
 	if (rc) /* an automatic volume becomes a plain directory */
 		return rc < 0 || t->remote_root || t->makes_volume ? rc : 0;

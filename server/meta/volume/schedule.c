@@ -191,13 +191,13 @@ static int may_add_rule(struct cfs_tx *t, uint64_t dir, const struct cfs_taker *
 				  CFS_USER_SCHEDULED_DIRS_MAX);
 }
 
-static int set_rule(struct cfs_tx *t, const struct cfs_inode *dir, const struct cfs_taker *taker,
-		    struct cfs_schedule_state *s, bool is_new)
+static int set_rule(struct cfs_tx *t, const struct cfs_inode *dir, const struct cfs_taker *caller,
+		    const struct cfs_taker *taker, struct cfs_schedule_state *s, bool is_new)
 {
-	int rc = cfs_ms_taker_allowed(t, dir, taker);
+	int rc = cfs_ms_taker_allowed(t, dir, caller);
 
 	if (!rc && is_new)
-		rc = may_add_rule(t, dir->ino, taker);
+		rc = may_add_rule(t, dir->ino, caller);
 	if (rc)
 		return rc;
 	cfs_ms_volumes(t)->schedules += is_new;
@@ -214,6 +214,7 @@ int cfs_ms_control_schedule(struct cfs_tx *t, const struct cfs_volume_call *call
 			    struct cfs_inode *dir, struct cfs_control_rep *rep)
 {
 	const struct cfs_taker taker = { .admin = call->caller.admin, .uid = call->caller.uid };
+	const struct cfs_taker user = { .uid = (uint32_t)call->bytes };
 	struct cfs_schedule_state s = { .dir = dir->ino, .seconds = call->seconds };
 	int rc;
 
@@ -229,7 +230,8 @@ int cfs_ms_control_schedule(struct cfs_tx *t, const struct cfs_volume_call *call
 		return EPERM;
 	s.rule.keep = call->count;
 	if (call->count)
-		return set_rule(t, dir, &taker, &s, rc == ENOENT);
+		return set_rule(t, dir, &taker, taker.admin && call->id ? &user : &taker, &s,
+				rc == ENOENT);
 	cfs_ms_volumes(t)->schedules--;
 	return cfs_ms_del_pair(t, CFS_KEY_SCHEDULE, s.dir, s.seconds);
 }
