@@ -130,7 +130,8 @@ struct cfs_mirror_range {
  * cfs_damage_rep as words, without its unused items.
  */
 enum cfs_damage_flag {
-	CFS_DAMAGE_THOROUGH = 1, /* also where the leader's search for damaged files has not been yet */
+	CFS_DAMAGE_THOROUGH =
+		1, /* also where the leader's search for damaged files has not been yet */
 	CFS_DAMAGE_FILES = 2, /* one extent for each file, and unreachable ones too */
 };
 

@@ -1,7 +1,7 @@
 #!/bin/bash
 # The agent reads staged, fragmented, erasure-coded and evicted data, writes in the replica's
 # layout, finds a shard that is added while it runs, and continues without a storage node. Both
-# ends are in one cluster.
+# ends are in one cluster. A move keeps layouts and pins.
 # lane: long
 # parallel: yes
 # timeout: 900
@@ -60,6 +60,21 @@ done
 fallocate -l 3M a/from/reserved
 fallocate -p -o 1M -l 5M a/from/evicted
 expect_sync a/from a/to "small synchronous writes, a reservation and a hole"
+
+claudefs volume create a/moving --shard 1
+mkdir a/moving/{coded,pinned}
+claudefs layout set a/moving/coded 2+1
+random_file a/moving/coded/file 32
+random_file a/moving/pinned/file 2
+tier pin a/moving/pinned >/dev/null
+stored_mib() { coded_sum 'sum(t["live_bytes"] for t in s["targets"]) >> 20'; }
+before=$(stored_mib)
+try "a volume moves" claudefs volume move --yes a/moving --shard 0
+try "its data stays erasure-coded" test $(($(stored_mib) - before)) -lt 62
+random_file a/moving/pinned/later 1
+is "$(for path in . coded coded/file; do claudefs layout get a/moving/$path; done | xargs)" \
+	"replicated 2+1 2+1" "it keeps its layouts"
+is "$(tier_where 's["pinned_bytes"] // M' a/moving)" 3 "and its pins"
 
 try "the replica is promoted" claudefs mirror promote a/to
 random_file a/to/later 30

@@ -6,6 +6,7 @@
 #include "client/data/objects/data_fetch.h"
 #include "client/data/objects/object_write.h"
 #include "client/lib/call.h"
+#include "placement/map.h"
 #include "tools/mirror-agent/wait.h"
 
 #include <stdlib.h>
@@ -13,6 +14,7 @@
 enum {
 	SMALL_PIECE = 1 << 20, /* joins the previous object of its file */
 	PIECE_OVERHEAD = 16384, /* at most, for an object's header and padding */
+	POOL_SHIFT = 24, /* in the flags of a parcel's extent: its pool plus one, or 0 */
 	GRANT_WAIT_MS = 10000,
 	GRANT_RETRY_MS = 10,
 };
@@ -78,7 +80,7 @@ int cfs_objects_read(const struct cfs_site *site, const struct cfs_page *page, u
 
 /* ---- space ---- */
 
-int cfs_objects_layout(const struct cfs_site *site, enum cfs_pool_id *ret_layout)
+int cfs_objects_settings(const struct cfs_site *site, uint32_t *ret_settings)
 {
 	struct cfs_lib_call call;
 	struct cfs_attr attr;
@@ -88,10 +90,26 @@ int cfs_objects_layout(const struct cfs_site *site, enum cfs_pool_id *ret_layout
 		return rc;
 	rc = cfs_lib_attr(&call, site->root, &attr);
 	if (!rc)
-		*ret_layout =
-			(cfs_le32_to_cpu(attr.flags) & CFS_IF_LAYOUT_MASK) >> CFS_IF_LAYOUT_SHIFT;
+		*ret_settings = cfs_le32_to_cpu(attr.flags) & (CFS_IF_LAYOUT_MASK | CFS_IF_PINNED);
 	cfs_lib_end(&call);
 	return rc;
+}
+
+void cfs_objects_keep_pools(const struct cfs_page *page)
+{
+	for (unsigned i = 0; i < page->n_pieces; i++) {
+		struct cfs_extent *extent = cfs_page_extent(page, i);
+		const uint32_t pool = cfs_pg_pool(cfs_oid_pg(&extent->oid));
+
+		extent->flags |= cfs_cpu_to_le32((pool + 1) << POOL_SHIFT);
+	}
+}
+
+static enum cfs_pool_id layout_of(const struct cfs_extent *extent, enum cfs_pool_id otherwise)
+{
+	const uint32_t noted = cfs_le32_to_cpu(extent->flags) >> POOL_SHIFT;
+
+	return noted && noted <= CFS_POOLS ? (enum cfs_pool_id)(noted - 1) : otherwise;
 }
 
 static uint64_t space_for(const struct cfs_page *page)
@@ -172,6 +190,7 @@ static void name_object(const struct cfs_page *page, const struct object *object
 		struct cfs_extent *extent = cfs_page_extent(page, i);
 
 		extent->oid = oid;
+		extent->flags &= cfs_cpu_to_le32((1u << POOL_SHIFT) - 1);
 		extent->obj_off = cfs_cpu_to_le32(offset);
 		extent->obj_len = cfs_cpu_to_le32(object->source.len);
 		offset += cfs_le32_to_cpu(extent->len);
@@ -236,7 +255,8 @@ int cfs_objects_write(const struct cfs_site *site, const struct cfs_page *page,
 		return rc;
 	while (!rc && object.end < page->n_pieces) {
 		next_object(page, &object);
-		object.source.pool = cfs_object_pool(layout, object.source.len);
+		object.source.pool = cfs_object_pool(
+			layout_of(cfs_page_extent(page, object.first), layout), object.source.len);
 		rc = object.source.pool == CFS_POOL_REPLICATED ? add_to_batch(&batch, &object) :
 								 write_alone(&batch, &object);
 	}

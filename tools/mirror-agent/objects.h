@@ -12,8 +12,10 @@
 int cfs_objects_read(const struct cfs_site *site, const struct cfs_page *page, uint8_t *data,
 		     uint64_t *ret_ino);
 
-/* The layout of the volume's root. */
-int cfs_objects_layout(const struct cfs_site *site, enum cfs_pool_id *ret_layout);
+/* The layout and pin of the volume's root, as inode flags. */
+int cfs_objects_settings(const struct cfs_site *site, uint32_t *ret_settings);
+/* Notes each piece's pool in its extent, so that a move stores it in the same one. */
+void cfs_objects_keep_pools(const struct cfs_page *page);
 
 /* Takes a space grant for the page's data, until cfs_objects_release(). */
 int cfs_objects_reserve(const struct cfs_site *site, const struct cfs_page *page);

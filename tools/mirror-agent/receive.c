@@ -8,12 +8,14 @@
 #include "tools/mirror-agent/wait.h"
 
 #include <errno.h>
+#include <sys/stat.h>
 
 enum { PROGRESS_MS = 500 };
 
 struct receiver {
 	struct cfs_end *end;
-	enum cfs_pool_id layout;
+	uint32_t settings; /* of the root */
+	bool drops_settings; /* a move that gives every file those */
 	uint64_t progress_ms; /* when the primary was last told */
 	struct cfs_stages stages;
 };
@@ -32,6 +34,22 @@ static int receive_parcel(struct cfs_tunnel *tunnel, struct cfs_page_job *job)
 	return ZSTD_isError(plain_len) ? -EPROTO : (int)plain_len;
 }
 
+static int check_settings(const struct receiver *r, const struct cfs_page *page)
+{
+	for (unsigned i = 0; i < page->n_records; i++) {
+		const struct cfs_diff_inode *in = (const void *)(page->records[i] + 1);
+
+		if (cfs_le16_to_cpu(page->records[i]->kind) == CFS_DIFF_REC_INODE &&
+		    (S_ISREG(cfs_le32_to_cpu(in->mode)) || S_ISDIR(cfs_le32_to_cpu(in->mode))) &&
+		    cfs_le32_to_cpu(in->settings) != r->settings)
+			return cfs_tunnel_fail(
+				&r->end->tunnel,
+				"it has layouts, pins or automatic volumes, which move only from format level 3 on; "
+				"cancel the move, and run claudefs cluster finalize");
+	}
+	return 0;
+}
+
 static int fetch_page(void *arg, struct cfs_page_job *job)
 {
 	const struct receiver *r = arg;
@@ -40,16 +58,17 @@ static int fetch_page(void *arg, struct cfs_page_job *job)
 	if (len < 0 || cfs_parcel_decode(&job->page, job->plain, (size_t)len) ||
 	    memcmp(&job->page.span.from, &r->stages.cursor, sizeof(r->stages.cursor)) != 0)
 		return cfs_tunnel_reject(&r->end->tunnel, "page");
-	return 0;
+	return r->drops_settings ? check_settings(r, &job->page) : 0;
 }
 
 static void write_and_verify(const struct receiver *r, struct cfs_page_job *job)
 {
+	const enum cfs_pool_id layout = (r->settings & CFS_IF_LAYOUT_MASK) >> CFS_IF_LAYOUT_SHIFT;
 	struct cfs_end *end = r->end;
 	uint64_t ino;
 
 	if (!job->page.n_pieces ||
-	    cfs_end_check(end, cfs_objects_write(&end->site, &job->page, r->layout),
+	    cfs_end_check(end, cfs_objects_write(&end->site, &job->page, layout),
 			  "store the replica's data"))
 		return;
 	if (cfs_objects_read(&end->site, &job->page, job->spare, &ino))
@@ -140,8 +159,11 @@ int cfs_round_receive(struct cfs_end *end, bool resume)
 			    .process = store_page,
 			    .deliver = apply_page },
 	};
+	struct cfs_mirror_status status;
 
-	if (cfs_end_check(end, cfs_objects_layout(&end->site, &r.layout),
+	r.drops_settings =
+		end->config.local && !cfs_site_status(&end->site, &status) && !status.move;
+	if (cfs_end_check(end, cfs_objects_settings(&end->site, &r.settings),
 			  "read the replica's layout"))
 		return -ECANCELED;
 	if (resume)

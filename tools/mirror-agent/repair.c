@@ -23,7 +23,8 @@ static bool peer_repairs(const struct cfs_end *end)
 static int find_lost(struct cfs_end *end, struct cfs_repair *repair)
 {
 	const struct cfs_mirror *own = &end->own.mirror, *peer = &end->peer.mirror;
-	const bool syncs = own->syncs_asked > own->syncs_done || peer->syncs_asked > peer->syncs_done;
+	const bool syncs =
+		own->syncs_asked > own->syncs_done || peer->syncs_asked > peer->syncs_done;
 	struct cfs_damage_rep rep = { .ino = 0 };
 
 	do {

@@ -92,7 +92,9 @@ static void pack_page(void *arg, struct cfs_page_job *job)
 
 	if (job->repairs ? cfs_repair_read(s->end, &job->page) : read_data(s, job))
 		return;
-	if (!job->zstd && !s->end->config.local)
+	if (s->end->config.local)
+		cfs_objects_keep_pools(&job->page);
+	else if (!job->zstd)
 		job->zstd = ZSTD_createCCtx();
 	job->plain_len = cfs_parcel_seal(&job->page);
 	job->packed_len =

@@ -141,6 +141,17 @@ int cfs_site_read(const struct cfs_site *site, struct cfs_site_record *ret_recor
 	return 0;
 }
 
+int cfs_site_status(const struct cfs_site *site, struct cfs_mirror_status *ret_status)
+{
+	const int len = ask(site, CFS_QUERY_MIRROR_STATUS, &(struct cfs_site_args){ 0 }, ret_status,
+			    sizeof(*ret_status));
+
+	if (len != (int)sizeof(*ret_status))
+		return len < 0 ? len : -EPROTO;
+	cfs_words_convert(ret_status, ret_status, sizeof(*ret_status));
+	return 0;
+}
+
 int cfs_site_control(const struct cfs_site *site, enum cfs_mirror_verb verb,
 		     struct cfs_site_args args, struct cfs_site_result *ret_result)
 {

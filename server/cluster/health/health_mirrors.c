@@ -85,16 +85,16 @@ static json_t *end_json(const struct cfs_replica *r, uint64_t root,
 
 	if (cfs_meta_dir_path(r->meta, root, path, sizeof(path)))
 		snprintf(path, sizeof(path), "inode %" PRIu64, root);
-	return json_pack("{s:s, s:I, s:s, s:I, s:I, s:I, s:I, s:I, s:b, s:b, s:b, s:b, s:s}", "path",
-			 cfs_escape(path, shown_path, sizeof(shown_path)), "inode",
-			 (json_int_t)root, "role", cfs_mirror_role_name(m), "lag_seconds",
-			 (json_int_t)(end->lag_ns / CFS_NSEC_PER_SEC), "interval_seconds",
-			 (json_int_t)m->seconds, "rounds", (json_int_t)m->rounds, "link_bytes",
-			 (json_int_t)m->link_bytes, "held_bytes", (json_int_t)end->status.held_bytes,
-			 "agent", m->agent != 0, "paused", !!(m->orders & CFS_ORDER_PAUSE), "failing",
-			 fault != NULL, "lagging", cfs_mirror_is_late(end), "error",
-			 cfs_escape_message(fault ? fault : end->error, shown_error,
-					    sizeof(shown_error)));
+	return json_pack(
+		"{s:s, s:I, s:s, s:I, s:I, s:I, s:I, s:I, s:b, s:b, s:b, s:b, s:s}", "path",
+		cfs_escape(path, shown_path, sizeof(shown_path)), "inode", (json_int_t)root, "role",
+		cfs_mirror_role_name(m), "lag_seconds",
+		(json_int_t)(end->lag_ns / CFS_NSEC_PER_SEC), "interval_seconds",
+		(json_int_t)m->seconds, "rounds", (json_int_t)m->rounds, "link_bytes",
+		(json_int_t)m->link_bytes, "held_bytes", (json_int_t)end->status.held_bytes,
+		"agent", m->agent != 0, "paused", !!(m->orders & CFS_ORDER_PAUSE), "failing",
+		fault != NULL, "lagging", cfs_mirror_is_late(end), "error",
+		cfs_escape_message(fault ? fault : end->error, shown_error, sizeof(shown_error)));
 }
 
 void cfs_health_add_mirrors(const struct cfs_replica *r, json_t *report)

@@ -91,8 +91,11 @@ int cfs_ms_control_mirror(struct cfs_tx *t, const struct cfs_volume_call *call,
 			  struct cfs_inode *dir, struct cfs_control_rep *rep)
 {
 	struct cfs_mirror_call c = { .t = t, .args = call, .root = dir, .rep = rep };
-	int rc = call->id < CFS_MIRROR_VERBS ? cfs_ms_end_get(t, dir->ino, &c.end) : EINVAL;
+	int rc;
 
+	if (call->id == CFS_MIRROR_REANCHOR)
+		return cfs_ms_mirror_reanchor(t, call, dir);
+	rc = call->id < CFS_MIRROR_VERBS ? cfs_ms_end_get(t, dir->ino, &c.end) : EINVAL;
 	if (call->id == CFS_MIRROR_ADD)
 		rc = rc == ENOKEY ? 0 : rc ? rc : EEXIST;
 	if (!rc && call->id >= CFS_MIRROR_REPORT && c.end.m.agent != t->session)
@@ -123,6 +126,17 @@ static int claim_footprint(struct cfs_tx *t, uint64_t root)
 	return !rc && m.orders & CFS_ORDER_RESTORED ? EKEYREVOKED : cfs_ms_optional(rc);
 }
 
+static int reanchor_footprint(struct cfs_tx *t, uint64_t ino, struct cfs_footprint *fp)
+{
+	struct cfs_inode root;
+	const int rc = cfs_ms_inode_get(t, ino, &root);
+
+	cfs_ms_fp_key(fp, ino, 0, true);
+	if (!rc)
+		cfs_ms_fp_break_inode(fp, &root, CFS_BRK_ATTR, CFS_LEASE_NONE);
+	return rc;
+}
+
 int cfs_ms_fp_mirror(struct cfs_tx *t, const struct cfs_volume_call *call, struct cfs_footprint *fp)
 {
 	switch (call->id) {
@@ -135,6 +149,8 @@ int cfs_ms_fp_mirror(struct cfs_tx *t, const struct cfs_volume_call *call, struc
 		if (fp->barrier_kind == CFS_BARRIER_FREEZE || fp->lossless)
 			fp->barrier = call->ino;
 		return 0;
+	case CFS_MIRROR_REANCHOR:
+		return reanchor_footprint(t, call->ino, fp);
 	case CFS_MIRROR_CLAIM:
 		return claim_footprint(t, call->ino);
 	case CFS_MIRROR_SNAPSHOT:

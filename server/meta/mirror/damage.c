@@ -84,8 +84,9 @@ static int scan_file(struct scan *s, const struct cfs_inode *in)
 		rep->off = e[i].off + e[i].len;
 		if (!is_damaged(s, &e[i]))
 			continue;
-		rep->items[rep->n++] = (struct cfs_damage_item){ { id, e[i].off, e[i].len },
-								 cfs_ino_in_slot(in->ino, s->slot) };
+		rep->items[rep->n++] =
+			(struct cfs_damage_item){ { id, e[i].off, e[i].len },
+						  cfs_ino_in_slot(in->ino, s->slot) };
 		if (s->by_file)
 			return ENOENT;
 	}

@@ -79,6 +79,14 @@ int cfs_ms_list_damage(struct cfs_tx *t, const struct cfs_meta_end *end,
 int cfs_ms_list_ranges(struct cfs_tx *t, const struct cfs_meta_end *end,
 		       const struct cfs_volume_call *call, struct cfs_ms_out *page);
 
+/* ---- move.c ---- */
+
+/* Adds settings and, for a move, junctions to a page of a difference to the snapshot @epoch. */
+int cfs_ms_complete_page(struct cfs_tx *t, const struct cfs_meta_end *end, uint64_t epoch,
+			 struct cfs_ms_out *page);
+int cfs_ms_mirror_reanchor(struct cfs_tx *t, const struct cfs_volume_call *call,
+			   struct cfs_inode *root);
+
 /* ---- restored.c ---- */
 
 bool cfs_mirror_is_incomplete(const struct cfs_meta_end *end);

@@ -99,6 +99,7 @@ static int diff(struct cfs_tx *t, const struct cfs_meta_end *end,
 {
 	const struct cfs_mirror *m = &end->m;
 	struct cfs_diff_cursor cursor;
+	int rc;
 
 	if (call->name_len != sizeof(cursor))
 		return EINVAL;
@@ -106,14 +107,16 @@ static int diff(struct cfs_tx *t, const struct cfs_meta_end *end,
 	    call->cursor != m->next.serial)
 		return ESTALE;
 	cfs_words_convert(&cursor, call->name, sizeof(cursor));
-	return cfs_ms_diff(t, end, m->base.epoch, m->next.epoch, &cursor, o);
+	rc = cfs_ms_diff(t, end, m->base.epoch, m->next.epoch, &cursor, o);
+	return rc ? rc : cfs_ms_complete_page(t, end, m->next.epoch, o);
 }
 
 static int name_inode(struct cfs_tx *t, const struct cfs_volume_call *call, struct cfs_ms_out *o)
 {
 	char path[CFS_ROW_PATH_MAX];
 	uint64_t cursor = call->cursor;
-	const int rc = cfs_meta_kept_path(t->m, call->source ? call->source : call->id, &cursor, path, sizeof(path));
+	const int rc = cfs_meta_kept_path(t->m, call->source ? call->source : call->id, &cursor,
+					  path, sizeof(path));
 	const struct cfs_rows_rep rep = { .cursor = cfs_cpu_to_le64(rc == -EAGAIN ? cursor : 0) };
 
 	cfs_ms_out_add(o, &rep, sizeof(rep));

@@ -122,6 +122,8 @@ int cfs_receive_inode(struct cfs_receiver *r)
 		rc = clear_xattrs(r->t, in);
 	if (!rc && u.flags & CFS_DIFF_DATA && S_ISREG(u.mode))
 		rc = resize(r->t, in, &u);
+	if (!rc)
+		rc = cfs_receive_settings(r, cfs_le32_to_cpu(u.head.settings));
 	if (rc)
 		return rc;
 	in->mode = u.mode;

@@ -28,6 +28,11 @@ typedef int cfs_receive_fn(struct cfs_receiver *r);
 cfs_receive_fn cfs_receive_detach, cfs_receive_delete, cfs_receive_attach;
 cfs_receive_fn cfs_receive_inode, cfs_receive_xattr, cfs_receive_range;
 
+/* For a move. The caller writes the inode, and sees to the junction's name. */
+int cfs_receive_settings(struct cfs_receiver *r, uint32_t settings);
+int cfs_receive_new_junction(struct cfs_receiver *r, struct cfs_inode *ret);
+int cfs_receive_end_junction(struct cfs_receiver *r, struct cfs_inode *in);
+
 /* Writes an inode that has no name, and gives it one in limbo. */
 int cfs_receive_park(struct cfs_receiver *r, struct cfs_inode *in);
 

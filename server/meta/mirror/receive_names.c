@@ -73,14 +73,39 @@ static int unpark(struct cfs_receiver *r, const struct cfs_inode *in)
 	return rc ? rc : drop(r->t, &e, in);
 }
 
+/* A junction has no id, and never goes to limbo. ENOENT: the entry is none. */
+static int detach_junction(struct cfs_receiver *r, const struct entry *e)
+{
+	struct cfs_inode in;
+	int rc = r->end->extra.move ? cfs_ms_inode_get(r->t, e->d.ino, &in) : ENOENT;
+
+	if (rc || !(in.flags & CFS_IF_JUNCTION))
+		return rc ? rc : ENOENT;
+	rc = drop(r->t, e, &in);
+	if (!rc)
+		rc = cfs_ms_inode_put(r->t, e->dir);
+	return cfs_ms_required(rc ? rc : cfs_receive_end_junction(r, &in));
+}
+
+static int attach_junction(struct cfs_receiver *r, struct entry *e)
+{
+	struct cfs_inode in;
+	int rc = cfs_receive_new_junction(r, &in);
+
+	if (!rc)
+		rc = add(r->t, e, &in);
+	return rc ? rc : cfs_ms_inode_put(r->t, e->dir);
+}
+
 int cfs_receive_detach(struct cfs_receiver *r)
 {
 	struct cfs_inode in;
 	struct entry e;
 	int rc = find(r, &e);
 
-	if (!rc)
-		rc = cfs_ms_id_resolve(r->t, r->end, r->other, &in);
+	if (rc || (rc = detach_junction(r, &e)) != ENOENT)
+		return rc;
+	rc = cfs_ms_id_resolve(r->t, r->end, r->other, &in);
 	if (rc || in.ino != e.d.ino)
 		return rc ? rc : EBADMSG;
 	rc = drop(r->t, &e, &in);
@@ -127,6 +152,8 @@ int cfs_receive_attach(struct cfs_receiver *r)
 
 	if (rc != ENOENT || !e.d.cookie)
 		return rc ? rc : EEXIST;
+	if (r->end->extra.move && r->value_len)
+		return attach_junction(r, &e);
 	rc = cfs_ms_id_resolve(r->t, r->end, r->other, &in);
 	if (!rc)
 		rc = may_attach(r, &in);

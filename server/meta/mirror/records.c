@@ -42,7 +42,8 @@ static int extra_get(struct cfs_tx *t, struct cfs_meta_end *end)
 	if (rc != ENOENT)
 		return rc;
 	x->base_ns = elapsed_ns - (wall_ns - cfs_min(since_ns, wall_ns));
-	x->next_ns = elapsed_ns - (wall_ns - cfs_min(cfs_max(end->m.next.serial, since_ns), wall_ns));
+	x->next_ns =
+		elapsed_ns - (wall_ns - cfs_min(cfs_max(end->m.next.serial, since_ns), wall_ns));
 	x->contact_ns = x->progress_ns = x->frozen_ns = elapsed_ns;
 	return 0;
 }

@@ -53,7 +53,7 @@ static bool adds_move(const struct cfs_mirror_call *c)
 static int may_add(const struct cfs_mirror_call *c)
 {
 	const struct cfs_volume_call *args = c->args;
-	struct cfs_totals total;
+	struct cfs_totals total = { { 0 } };
 	int rc;
 
 	if (args->count > 1 || !args->bytes || !args->inodes || !args->name_len)
@@ -67,6 +67,8 @@ static int may_add(const struct cfs_mirror_call *c)
 	if (args->count && c->root->size)
 		return ENOTEMPTY;
 	rc = cfs_ms_tree_totals(c->t, c->root, &total);
+	if (adds_move(c))
+		total.v[CFS_TOTAL_VOLUMES] %= CFS_TOTAL_JUNCTION_UNIT;
 	if (rc || total.v[CFS_TOTAL_VOLUMES] > 1)
 		return rc ? rc : EXDEV;
 	/* A tree that is being removed may be a nested volume. */
@@ -79,10 +81,9 @@ int cfs_ms_mirror_add(struct cfs_mirror_call *c)
 	struct cfs_mirror *m = &c->end.m;
 	int rc = may_add(c);
 
-	c->end.extra = (struct cfs_mirror_extra){ .move = adds_move(c),
-						  .base_ns = now_ns,
-						  .contact_ns = now_ns,
-						  .progress_ns = now_ns };
+	c->end.extra = (struct cfs_mirror_extra){
+		.move = adds_move(c), .base_ns = now_ns, .contact_ns = now_ns, .progress_ns = now_ns
+	};
 	*m = (struct cfs_mirror){ .id = c->args->bytes,
 				  .side = c->args->count,
 				  .self = c->args->inodes,

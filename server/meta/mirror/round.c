@@ -260,6 +260,8 @@ static int revert_page(struct cfs_mirror_call *c)
 				      &page) :
 			  -ENOMEM;
 
+	if (!rc && c->end.extra.move)
+		rc = cfs_ms_complete_page(c->t, &c->end, m->base.epoch, &page);
 	if (!rc)
 		rc = cfs_ms_receive(c->t, &c->end, page.p, page.len, c->rep);
 	free(page.p);

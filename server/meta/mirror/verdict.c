@@ -34,8 +34,8 @@ bool cfs_mirror_is_late(const struct cfs_mirror_view *end)
 {
 	const struct cfs_mirror *m = &end->mirror;
 	const uint64_t lag = end->lag_ns / CFS_NSEC_PER_SEC;
-	const bool due = lag > m->seconds + STALLED_SECONDS || m->work != CFS_MIRROR_IDLE ||
-			 m->next.serial;
+	const bool due =
+		lag > m->seconds + STALLED_SECONDS || m->work != CFS_MIRROR_IDLE || m->next.serial;
 
 	if (lag > cfs_mirror_lag_limit_seconds(m))
 		return true;

@@ -17,6 +17,7 @@
 #include <claudefs/ioctl.h>
 #include <claudefs/wire_shard.h>
 #include <fcntl.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #define INTERVAL_SECONDS 86400u /* the command asks for each round */
@@ -65,6 +66,38 @@ static int look(struct move *m)
 
 /* ---- starting ---- */
 
+static int check_history(const struct move *m, const struct volume_totals *totals)
+{
+	const int err = move_check_snapshots(m->named.dir);
+
+	if (err == ENOTEMPTY && totals->junctions)
+		return args_fail(
+			m->args->path,
+			"its snapshots cannot be moved: --force deletes them, also in the volumes below that they cover");
+	if (err == ENOTEMPTY || (!err && totals->trash_entries))
+		return args_fail(
+			m->args->path,
+			"its snapshots and trash cannot be moved: --force deletes them afterwards");
+	return args_status(m->args->path, err);
+}
+
+/* The totals count each clone in full, as the copy will store it. */
+static int check_space(const struct move *m, const struct volume_totals *totals)
+{
+	struct statvfs fs;
+	uint64_t free_bytes;
+
+	if (fstatvfs(m->place->dir, &fs))
+		return args_status(m->args->path, errno);
+	free_bytes = (uint64_t)fs.f_bavail * fs.f_frsize;
+	if (totals->bytes <= free_bytes)
+		return CMD_OK;
+	return args_fail(
+		m->args->path,
+		"its copy needs %s, since clones no longer share data, but only %s is free",
+		report_bytes(totals->bytes).text, report_bytes(free_bytes).text);
+}
+
 static int check_volume(const struct move *m)
 {
 	const char *path = m->args->path;
@@ -75,16 +108,17 @@ static int check_volume(const struct move *m)
 		return args_status(path, err);
 	if (!(totals.flags & CFS_TOTALS_VOLUME))
 		return args_fail(path, "not a volume: convert it with claudefs volume create");
-	if (totals.volumes)
-		return args_fail(path, "it contains other volumes, and cannot be moved");
+	if (totals.volumes > totals.junctions)
+		return args_fail(path, "it contains other volumes on its shard: move those first");
 	if (place_has_mounts(m->named.dir))
 		return args_fail(path, "it contains a mount point: unmount that first");
-	err = m->args->force ? 0 : move_check_history(m->named.dir);
-	if (err == ENOTEMPTY)
-		return args_fail(
-			path,
-			"its snapshots and trash cannot be moved: --force deletes them afterwards");
-	return args_status(path, err);
+	err = move_check_settings(m->named.dir);
+	if (err == ENAMETOOLONG)
+		return args_fail(path,
+				 "a directory with a quota, schedule or policy is too deep in it");
+	if (err)
+		return args_status(path, err);
+	return (!m->args->force && check_history(m, &totals)) || check_space(m, &totals);
 }
 
 static int confirm(const struct move *m)
@@ -95,7 +129,8 @@ static int confirm(const struct move *m)
 		puts("The volume stays in use while it is copied. For the last changes it is read-only, and\n"
 		     "writes fail with EROFS. Then its inode numbers change, and these become stale: open files,\n"
 		     "locks, working directories, NFS handles, and mounts of the volume or a part of it.\n"
-		     "All files get the root's layout, and lose their pins, reservations and shared data.");
+		     "Files lose their reservations and shared data. What is removed meanwhile does not reach\n"
+		     "the new trash.");
 	fflush(stdout);
 	if (m->args->yes)
 		return CMD_OK;
@@ -110,7 +145,9 @@ static int confirm(const struct move *m)
 
 static int add_spare(struct move *m)
 {
+	const struct volume_request no_default_quota = { .action = CFS_CONTROL_LIMIT_DIR };
 	uint32_t layout;
+	int err;
 
 	if (volume_create(&(struct args){ .path = m->spare_path, .shard = m->args->shard }) ||
 	    look(m))
@@ -119,19 +156,32 @@ static int add_spare(struct move *m)
 	    ioctl(m->spare.dir, CFS_IOC_SET_LAYOUT, &layout))
 		return args_status(m->spare_path, errno);
 	m->spare.config = m->named.config;
-	return end_fail(&m->spare, end_add(&m->spare, m->named.state.id, 1, INTERVAL_SECONDS));
+	err = volume_control(m->spare.dir, &no_default_quota, NULL);
+	if (!err)
+		err = end_add(&m->spare, m->named.state.id, 1, INTERVAL_SECONDS);
+	return end_fail(&m->spare, err);
 }
 
 /* The first end checks the volume's writers, before anything else can evict a stalled one. */
 static int add_ends(struct move *m)
 {
+	uint32_t waited_us = 0;
 	uint64_t id;
 	int err;
 
 	m->named.config.local = true;
 	err = end_draw_identity(&id, m->named.config.secret);
-	if (!err)
+	if (err)
+		return end_fail(&m->named, err);
+	do
 		err = end_add(&m->named, id, 0, INTERVAL_SECONDS);
+	while (err == EBUSY && volume_retry(&waited_us));
+	if (err == EBUSY)
+		return args_fail(m->args->path,
+				 "a clone or removal is running in it: try again later");
+	if (err == EXDEV)
+		return args_fail(m->args->path,
+				 "it contains other volumes: run claudefs cluster finalize first");
 	if (err)
 		return end_fail(&m->named, err);
 	if (!add_spare(m))
@@ -189,6 +239,41 @@ static int exchange(struct move *m)
 
 /* ---- ending ---- */
 
+/*
+ * What needs the copy to have the name: a schedule finds the volumes below it by their paths.
+ * Repeating it does no harm.
+ */
+static int take_over(struct move *m)
+{
+	int err;
+
+	if (!m->named.state.side || m->named.state.role != CFS_MIRROR_PRIMARY)
+		return CMD_OK;
+	err = move_junctions(&m->named, m->spare_name);
+	if (!err && m->spare.state.id)
+		err = move_schedules(m->spare.dir, m->named.dir);
+	return err ? args_fail(m->args->path, "%s: repeat the move", args_explain(err)) : CMD_OK;
+}
+
+/* The trash was empty when the move began, unless --force has given it up. */
+static int drop_history(const struct move *m)
+{
+	const struct end *spare = &m->spare;
+	const uint64_t snapshots = volume_count_snapshots(spare->dir);
+	struct volume_totals totals;
+	int err = m->args->force ? move_delete_snapshots(spare->dir) :
+				   move_check_snapshots(spare->dir);
+
+	if (!err && snapshots)
+		args_fail(m->args->path, "deleted its %" PRIu64 " snapshots", snapshots);
+	if (!err)
+		err = volume_totals(spare->dir, false, &totals);
+	if (err || !totals.trash_entries)
+		return err;
+	args_fail(m->args->path, "deleting its %" PRIu64 " trash entries", totals.trash_entries);
+	return move_empty_trash(spare->dir);
+}
+
 /* It stays read-only until it is empty, so nothing can be written to it and lost. */
 static int remove_spare(struct move *m)
 {
@@ -202,12 +287,11 @@ static int remove_spare(struct move *m)
 			return args_fail(
 				spare->path,
 				"it may have the newest data, and stays: see claudefs mirror status");
-		err = m->args->force ? move_delete_history(spare->dir) :
-				       move_check_history(spare->dir);
+		err = drop_history(m);
 		if (err == ENOTEMPTY)
 			return args_fail(
 				spare->path,
-				"this former copy has snapshots or trash: repeat the move with --force to delete it");
+				"this former copy has snapshots: repeat the move with --force to delete it");
 		if (!err && !(err = end_undo(spare, CFS_MIRROR_DISCARD)))
 			err = end_undo(spare, CFS_MIRROR_REMOVE);
 	}
@@ -224,7 +308,7 @@ static int remove_spare(struct move *m)
 /* After the exchange this completes the move, and before it, it cancels it. */
 static int conclude(struct move *m)
 {
-	return remove_spare(m) ||
+	return take_over(m) || remove_spare(m) ||
 	       (m->named.state.id && end_fail(&m->named, end_undo(&m->named, CFS_MIRROR_REMOVE)));
 }
 

@@ -18,10 +18,23 @@ void move_agent_stop(pid_t agent);
 
 /* ---- move_settings.c: what a mirror leaves out. These take open roots, and return 0 or an errno ---- */
 
-/* Quotas and the trash setting are copied, and snapshot schedules moved. The trees must be equal. */
+/* Returns a descriptor, or -1 with errno. */
+int move_open_below(int root, const char *path);
+/* Fails if some directory's settings could not be copied, because its path is too long. */
+int move_check_settings(int root);
+/* Copies quotas, snapshot policies and the trash setting. The trees must be equal. */
 int move_settings(int from, int to);
-/* ENOTEMPTY if it has snapshots or trash. */
-int move_check_history(int root);
-int move_delete_history(int root);
+/* Sets the rules in @to, and ends them in @from. */
+int move_schedules(int from, int to);
+/* ENOTEMPTY if it has any. */
+int move_check_snapshots(int root);
+int move_delete_snapshots(int root);
+int move_empty_trash(int root);
+
+/* ---- move_junctions.c ---- */
+
+struct end;
+/* Once the copy has given up the name @hidden. Returns 0 or an errno. */
+int move_junctions(struct end *copy, const char *hidden);
 
 #endif

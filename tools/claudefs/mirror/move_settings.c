@@ -13,7 +13,7 @@ struct transfer {
 	enum cfs_volume_action action;
 };
 
-static int open_below(int root, const char *path)
+int move_open_below(int root, const char *path)
 {
 	const struct open_how how = { .flags = O_RDONLY | O_DIRECTORY | O_CLOEXEC,
 				      .resolve = RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS |
@@ -22,22 +22,18 @@ static int open_below(int root, const char *path)
 	return (int)syscall(SYS_openat2, root, *path ? path : ".", &how, sizeof(how));
 }
 
-static int copy_row(void *arg, const struct volume_row *row)
+static int copy_limit(void *arg, const struct volume_row *row)
 {
 	const struct transfer *transfer = arg;
 	const struct volume_request request = { .action = transfer->action,
 						.id = row->id,
 						.bytes = row->limit_bytes,
-						.inodes = row->limit_inodes,
-						.seconds = row->seconds,
-						.count = row->count };
-	VOLUME_FD dir = open_below(transfer->to, row->path);
+						.inodes = row->limit_inodes };
+	VOLUME_FD dir = move_open_below(transfer->to, row->path);
 
 	if (dir < 0)
 		return errno;
-	return request.bytes || request.inodes || request.count ?
-		       volume_control(dir, &request, NULL) :
-		       0;
+	return request.bytes || request.inodes ? volume_control(dir, &request, NULL) : 0;
 }
 
 /* The list counts positions, so it must start again. */
@@ -45,7 +41,7 @@ static int end_schedule(void *root, const struct volume_row *row)
 {
 	const struct volume_request request = { .action = CFS_CONTROL_SCHEDULE,
 						.seconds = row->seconds };
-	VOLUME_FD dir = open_below(*(const int *)root, row->path);
+	VOLUME_FD dir = move_open_below(*(const int *)root, row->path);
 	const int err = dir < 0 ? errno : volume_control(dir, &request, NULL);
 
 	return err ? err : ERESTART;
@@ -61,13 +57,62 @@ static int each(int root, enum cfs_volume_action list, volume_row_fn *fn, void *
 	return err;
 }
 
+static int copy_dir_settings(void *to, const struct volume_row *row)
+{
+	const struct volume_request policy = { .action = CFS_CONTROL_SNAPSHOT_POLICY,
+					       .count = row->count };
+	const struct volume_request limit = { .action = CFS_CONTROL_LIMIT_DEFAULT,
+					      .bytes = row->limit_bytes,
+					      .inodes = row->limit_inodes };
+	VOLUME_FD dir = move_open_below(*(const int *)to, row->path);
+	const int err = dir < 0 ? errno : volume_control(dir, &policy, NULL);
+
+	return err ? err : volume_control(dir, &limit, NULL);
+}
+
+/* A volume on another shard than its directory inherits no policy, so it may need its own. */
+static int copy_inherited_policy(const struct volume_totals *from, int to)
+{
+	const struct volume_request request = { .action = CFS_CONTROL_SNAPSHOT_POLICY,
+						.count = from->flags >> CFS_TOTALS_POLICY_SHIFT &
+							 3 };
+	struct volume_totals totals;
+	const int err = volume_totals(to, false, &totals);
+
+	if (err || (totals.flags >> CFS_TOTALS_POLICY_SHIFT & 3) == request.count)
+		return err;
+	return volume_control(to, &request, NULL);
+}
+
+/* Older leaders do not know the list of settings. */
+static int each_setting(int root, volume_row_fn *fn, void *arg)
+{
+	const int err = each(root, CFS_QUERY_SETTINGS, fn, arg);
+
+	return err == EINVAL ? 0 : err;
+}
+
+static int check_path(void *arg, const struct volume_row *row)
+{
+	(void)arg;
+	return row->flags & CFS_ROW_TRUNCATED || strlen(row->path) >= PATH_MAX ? ENAMETOOLONG : 0;
+}
+
+int move_check_settings(int root)
+{
+	int err = each(root, CFS_QUERY_LIMITS, check_path, NULL);
+
+	if (!err)
+		err = each(root, CFS_QUERY_SCHEDULES, check_path, NULL);
+	return err ? err : each_setting(root, check_path, NULL);
+}
+
 int move_settings(int from, int to)
 {
 	static const enum cfs_volume_action kinds[][2] = {
 		{ CFS_QUERY_LIMITS, CFS_CONTROL_LIMIT_DIR },
 		{ CFS_QUERY_USERS, CFS_CONTROL_LIMIT_USER },
 		{ CFS_QUERY_GROUPS, CFS_CONTROL_LIMIT_GROUP },
-		{ CFS_QUERY_SCHEDULES, CFS_CONTROL_SCHEDULE },
 	};
 	struct volume_request trash = { .action = CFS_CONTROL_TRASH };
 	struct volume_totals totals;
@@ -78,7 +123,33 @@ int move_settings(int from, int to)
 	trash.seconds = totals.flags & CFS_TOTALS_TRASH_ON ? totals.trash_seconds : 0;
 	err = volume_control(to, &trash, NULL);
 	for (size_t i = 0; !err && i < CFS_ARRAY_SIZE(kinds); i++)
-		err = each(from, kinds[i][0], copy_row, &(struct transfer){ to, kinds[i][1] });
+		err = each(from, kinds[i][0], copy_limit, &(struct transfer){ to, kinds[i][1] });
+	if (!err)
+		err = each_setting(from, copy_dir_settings, &to);
+	return err ? err : copy_inherited_policy(&totals, to);
+}
+
+/* A rule without an author is the owner's. Its directory may have gone since the switch. */
+static int copy_schedule(void *to, const struct volume_row *row)
+{
+	struct volume_request request = { .action = CFS_CONTROL_SCHEDULE,
+					  .seconds = row->seconds,
+					  .count = row->count };
+	VOLUME_FD dir = move_open_below(*(const int *)to, row->path);
+	const bool has_author = row->uid != UINT32_MAX;
+	struct stat st;
+
+	if (dir < 0 || fstat(dir, &st))
+		return errno == ENOENT || errno == ENOTDIR || errno == ELOOP ? 0 : errno;
+	request.bytes = has_author ? row->uid : st.st_uid;
+	request.id = !(row->flags & CFS_ROW_PROTECTED) && (has_author || st.st_uid);
+	return volume_control(dir, &request, NULL);
+}
+
+int move_schedules(int from, int to)
+{
+	const int err = each(from, CFS_QUERY_SCHEDULES, copy_schedule, &to);
+
 	return err ? err : each(from, CFS_QUERY_SCHEDULES, end_schedule, &from);
 }
 
@@ -88,28 +159,31 @@ static int found(void *arg, const struct volume_row *row)
 	return ENOTEMPTY;
 }
 
-int move_check_history(int root)
+int move_check_snapshots(int root)
 {
-	const int err = each(root, CFS_QUERY_SNAPSHOTS, found, NULL);
-
-	return err ? err : each(root, CFS_QUERY_TRASH, found, NULL);
+	return each(root, CFS_QUERY_SNAPSHOTS, found, NULL);
 }
 
 static int delete_snapshot(void *root, const struct volume_row *row)
 {
-	VOLUME_FD dir = open_below(*(const int *)root, row->path);
-	VOLUME_FD snapshots = dir < 0 ? -1 : open_below(dir, CFS_SNAPDIR_NAME);
+	VOLUME_FD dir = move_open_below(*(const int *)root, row->path);
+	VOLUME_FD snapshots = dir < 0 ? -1 : move_open_below(dir, CFS_SNAPDIR_NAME);
 
 	return snapshots < 0 || unlinkat(snapshots, row->name, AT_REMOVEDIR) ? errno : 0;
 }
 
-int move_delete_history(int root)
+int move_delete_snapshots(int root)
+{
+	return each(root, CFS_QUERY_SNAPSHOTS, delete_snapshot, &root);
+}
+
+int move_empty_trash(int root)
 {
 	struct volume_request drop = { .action = CFS_CONTROL_TRASH_DROP };
 	struct volume_result result;
-	int err = each(root, CFS_QUERY_SNAPSHOTS, delete_snapshot, &root);
+	int err;
 
-	while (!err && !(err = volume_control(root, &drop, &result)) && result.id)
+	while (!(err = volume_control(root, &drop, &result)) && result.id)
 		drop.cursor = result.id;
 	return err;
 }
