@@ -54,8 +54,8 @@ claudefs - format, mount, inspect and check a ClaudeFS file system
 *claudefs* mirror set [--interval _TIME_] [--bandwidth _SIZE_] [--uid-map _FILE_] [--gid-map _FILE_] [--address _LIST_] _VOLUME_++
 *claudefs* mirror ls|status [--json] [_DIR_]++
 *claudefs* mirror sync [--restart] [--json] _VOLUME_++
-*claudefs* mirror pause|resume|resync [--json] _VOLUME_++
-*claudefs* mirror promote|remove [--force] [--json] _VOLUME_++
+*claudefs* mirror pause|resync [--json] _VOLUME_++
+*claudefs* mirror promote|remove|resume [--force] [--json] _VOLUME_++
 *claudefs* status [--all | --json | --links] [--config _FILE_] [--tls _DIR_] [_HOST:PORT_ | _MOUNTPOINT_]++
 *claudefs* health [--json] [--config _FILE_] [--tls _DIR_] [_HOST:PORT_]++
 *claudefs* member ls [--json] [--config _FILE_] [--tls _DIR_] [_HOST:PORT_]++
@@ -308,6 +308,8 @@ given address, only if that server requires TLS. *status*, *health*, *top*, *mem
 	*--bandwidth* in bytes per second (default 0, no limit), and *--uid-map* and *--gid-map*. Each
 	line of a map has an ID at the first site, the ID at the second site, and a count. Once files
 	have been sent, *set* can only extend a map.
+
+	After a restore or a forced recovery, a cluster's ends stay disconnected until *resume --force*.
 
 	*sync* waits for a new round; *--restart* gives up an unfinished one first. *promote*, on the
 	replica, swaps the roles and loses nothing. With *--force* it needs neither the peer nor an
