@@ -713,15 +713,15 @@ static void do_relocate(struct apply *a)
 {
 	const struct cfs_relocate *q = (const void *)a->body;
 	const struct cfs_relocate_piece *p = (const void *)(q + 1);
-	uint8_t bytes[FILE_MAX];
+	static uint8_t bytes[CFS_OBJECT_MAX]; /* with its snapshots, a file has more than FILE_MAX */
 	struct object *o, like = { 0 };
 	uint32_t len = 0;
 
-	for (uint32_t i = 0; i < cfs_le32_to_cpu(q->n); i++) {
+	for (uint32_t i = 0; i < (cfs_le32_to_cpu(q->n) & ~CFS_RELOCATE_IN_PLACE); i++) {
 		uint32_t n = cfs_le32_to_cpu(p[i].len);
 
 		o = object_of(&p[i].oid);
-		if (!o || cfs_le32_to_cpu(p[i].obj_off) + n > o->len || len + n > FILE_MAX) {
+		if (!o || cfs_le32_to_cpu(p[i].obj_off) + n > o->len || len + n > sizeof(bytes)) {
 			fail("entry %" PRIu64 ": RELOCATE takes bytes that nobody wrote", a->index);
 			return;
 		}
