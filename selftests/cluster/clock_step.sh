@@ -9,32 +9,13 @@
 . "$T_TOP/selftests/lib/cluster.sh"
 # shellcheck source=selftests/lib/servers.sh
 . "$T_TOP/selftests/lib/servers.sh"
+# shellcheck source=selftests/lib/wall_clock.sh
+. "$T_TOP/selftests/lib/wall_clock.sh"
 
 servers_begin
-[ -z "${T_TLS-}" ] || skip_all "certificates need the right date"
-cat >step.c <<'EOF'
-#include <stdlib.h>
-#include <sys/stat.h>
-#include <sys/syscall.h>
-#include <time.h>
-#include <unistd.h>
-/* The size of the file $DAYS is the error in days, plus 30. */
-int clock_gettime(clockid_t clock, struct timespec *time)
-{
-	const int rc = (int)syscall(SYS_clock_gettime, clock, time);
-	struct stat st;
-
-	if (!rc && clock == CLOCK_REALTIME && !stat(getenv("DAYS"), &st))
-		time->tv_sec += (st.st_size - 30) * 86400;
-	return rc;
-}
-EOF
-cc -shared -fPIC -o step.so step.c || skip_all "this needs a C compiler"
-step() { truncate -s $(($1 + 30)) days; } # DAYS
-start() {
-	DAYS=$T_DIR/days LD_PRELOAD=$T_DIR/step.so \
-		ASAN_OPTIONS=${ASAN_OPTIONS-}:verify_asan_link_order=0 server_start "$1"
-}
+wall_begin
+step() { wall_step all "$1"; } # DAYS
+start() { wall_with all server_start "$1"; }
 cfs() { "$T_BIN/claudefs" "$@"; }
 # The error of a new directory's time, in days.
 dated() { echo $((($(stat -c %Y "$(mktemp -d -p a)") - EPOCHSECONDS + 30 * 86400 + 43200) / 86400 - 30)); }

@@ -195,6 +195,26 @@ static inline uint32_t round_begin(struct site *from, struct site *to)
 		    .bytes = m.next.bytes, .inodes = m.next.inodes, .seconds = m.term);
 }
 
+static inline void page_copy_objects(const struct site *from, struct site *to, struct page *page)
+{
+	struct cfs_diff_rec *rec;
+
+	for (size_t at = sizeof(struct cfs_diff_page); at < page->len;
+	     at += cfs_diff_rec_size(rec)) {
+		struct cfs_extent *e = (void *)(page->bytes + at + sizeof(*rec));
+
+		rec = (void *)(page->bytes + at);
+		if (cfs_le16_to_cpu(rec->kind) != CFS_DIFF_REC_DATA)
+			continue;
+		e->oid.seq =
+			cfs_cpu_to_le64(site_object(to, from->content[cfs_le64_to_cpu(e->oid.seq)] +
+								cfs_le32_to_cpu(e->obj_off)));
+		e->oid.owner = cfs_cpu_to_le64(to->s.session);
+		e->obj_off = 0;
+		e->obj_len = e->len;
+	}
+}
+
 /* The next page with copies of its objects, or NULL at the end. */
 static inline struct page *round_page(struct site *from, struct site *to)
 {
@@ -210,7 +230,6 @@ static inline struct page *round_page(struct site *from, struct site *to)
 		     .flags = cfs_cpu_to_le32(CFS_VOLUME_ADMIN),
 		     .name_len = cfs_cpu_to_le32(sizeof(body.cursor)) },
 		   site_end(to).cursor };
-	struct cfs_diff_rec *rec;
 
 	if (body.cursor.phase == CFS_DIFF_END)
 		return NULL;
@@ -218,20 +237,7 @@ static inline struct page *round_page(struct site *from, struct site *to)
 	assert_int_equal(cfs_meta_read(from->s.m, CFS_OP_QUERY, 0, &body, sizeof(body), page.bytes,
 				       &page.len),
 			 0);
-	for (size_t at = sizeof(struct cfs_diff_page); at < page.len;
-	     at += cfs_diff_rec_size(rec)) {
-		struct cfs_extent *e = (void *)(page.bytes + at + sizeof(*rec));
-
-		rec = (void *)(page.bytes + at);
-		if (cfs_le16_to_cpu(rec->kind) != CFS_DIFF_REC_DATA)
-			continue;
-		e->oid.seq =
-			cfs_cpu_to_le64(site_object(to, from->content[cfs_le64_to_cpu(e->oid.seq)] +
-								cfs_le32_to_cpu(e->obj_off)));
-		e->oid.owner = cfs_cpu_to_le64(to->s.session);
-		e->obj_off = 0;
-		e->obj_len = e->len;
-	}
+	page_copy_objects(from, to, &page);
 	return &page;
 }
 
