@@ -10,6 +10,7 @@
 #include "witness.h"
 
 #include "server/meta/staged.h"
+#include "server/meta/repack.h"
 
 int __real_cfs_meta_apply(struct cfs_meta *m, uint64_t index, const void *entry, size_t len,
 			  void (*sink)(void *arg, unsigned rec, uint32_t status, const void *body, uint32_t body_len),
