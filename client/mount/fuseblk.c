@@ -181,9 +181,9 @@ static bool join_unless_blocked(pthread_t thread, int fuse_fd)
 	if (access("/sys/fs/selinux/enforce", F_OK))
 		return !pthread_join(thread, NULL);
 	do {
-		clock_gettime(CLOCK_REALTIME, &until);
+		clock_gettime(CLOCK_MONOTONIC, &until);
 		until.tv_sec += BLOCKED_S;
-		if (!pthread_timedjoin_np(thread, NULL, &until))
+		if (!pthread_clockjoin_np(thread, NULL, CLOCK_MONOTONIC, &until))
 			return true;
 	} while (poll(&request, 1, 0) != 1 || request.revents != POLLIN);
 	return false;

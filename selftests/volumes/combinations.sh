@@ -80,6 +80,7 @@ quietly as 1001 claudefs clone a/r/new/nested/file a/shared/clone
 is "$(stat -c %u:%g b/shared/clone)" 1001:55 "a clone takes the group of a set-group-ID directory"
 
 install -d -o 1001 a/many a/more
+claudefs snapshot allow a owners
 is "$(seq -f a/many/.snap/%g 1000 | as 1001 xargs mkdir && seq -f a/more/.snap/%g 25 | as 1001 xargs mkdir 2>&1 | wc -l)" 1 \
 	"a user has at most 1,024 snapshots"
 try "which leaves some for others" mkdir a/shared/.snap/s

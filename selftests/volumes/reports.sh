@@ -32,7 +32,7 @@ rm a/saved/file a/bin/file
 volumes_expect "status has the space of both" "v['snapshot_bytes'] == 2 << 20 and v['trash_bytes'] == 3 << 20"
 is "$(metric volumes) $(metric snapshots) $(metric snapshot_bytes) $(metric trash_entries) $(metric trash_bytes)" \
 	"3 1 2097152 1 3145728" "so do the metrics"
-like "$(health)" "snapshots 1 of 4093, holding 2.0 MiB.trash +1 entries, holding 3.0 MiB" "and health"
+like "$(health)" "snapshots 1, holding 2.0 MiB; each shard can have 1000000.trash +1 entries, holding 3.0 MiB" "and health"
 
 for i in {1..20}; do
 	mkdir a/q"$i" && touch a/q"$i"/file && claudefs quota set a/q"$i" --inodes $((23 - i)) >/dev/null
@@ -53,7 +53,7 @@ is "$(metrics | grep '^claudefs_quota_limit_bytes')" \
 	"a path is escaped in its label"
 is "$(metric 'quota_used_inodes{kind="user",owner="1234",.*,path="\/saved"}')" 1 "a user's quota has its owner"
 if command -v node >/dev/null; then
-	is "$(page 9520 | grep -cF -e "|90%|" -e "Snapshots: 1 of 4,093, holding 2.0 MiB" -e "6 more")" 3 "the page shows them"
+	is "$(page 9520 | grep -cF -e "|90%|" -e "Snapshots: 1, holding 2.0 MiB" -e "6 more")" 3 "the page shows them"
 	is "$(page 9520 | grep '^quotas' | grep -oF "$escaped")" "$escaped" "with the path as text"
 else
 	skip "no node" "the page shows them"
@@ -61,10 +61,9 @@ fi
 rm -r "a/$odd" a/saved/own
 volumes_expect "the warnings end" "v['quotas_nearly_full'] == 0 and not s['health']['warnings']"
 
-mkdir a/q{1..4}/.snap/{1..920} a/q1/.snap/{a,b}
-lacks "3,683 snapshots cause no warning" '^warning' health
-mkdir a/q1/.snap/c
-like "$(health)" "warning +there are 3684 snapshots; at 4093" "one more does"
+mkdir a/q1/.snap/{a,b}
+volumes_expect "each shard has its own tables" "v['snapshots_fullest_shard'] == 3 and
+	[(t['shard'], t['snapshots'], t['volumes']) for t in v['by_shard']] == [(0, 3, 3)]"
 cluster_end
 try "fsck" cluster_fsck
 done_testing

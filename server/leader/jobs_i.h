@@ -5,7 +5,7 @@
 
 #include "server/leader/shard_volume.h"
 #include "server/meta/junction/message.h"
-#include "server/meta/volume/cover.h"
+#include "server/meta/cover/cover.h"
 
 #define JOBS_LOOKS_MAX 64u /* jobs, schedules or volumes that one round examines */
 #define JOBS_CUTS_MAX 16u /* snapshots that a lane takes or deletes at a time */

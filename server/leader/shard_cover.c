@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT
 /*
- * shard_cover.c - the lane that carries out covers (server/meta/volume/cover.h).
+ * shard_cover.c - the lane that carries out covers (server/meta/cover/cover.h).
  *
  * It passes over the volumes of one cover at a time, until a pass finds nothing left. The origin's
  * leader repeats its request to each other shard once a tick, until that has finished.

@@ -66,7 +66,7 @@ _claudefs()
 	volume:2:*) _claudefs_words "$cur" 'create auto ls move rm'; return ;;
 	mirror:2:*) _claudefs_words "$cur" 'add set ls status sync pause resume promote resync remove'; return ;;
 	quota:2:*) _claudefs_words "$cur" 'set get ls'; return ;;
-	snapshot:2:*) _claudefs_words "$cur" 'create rm ls diff restore schedule'; return ;;
+	snapshot:2:*) _claudefs_words "$cur" 'create rm ls diff restore schedule allow'; return ;;
 	trash:2:*) _claudefs_words "$cur" 'on off ls restore empty'; return ;;
 	esac
 	case $prev in
@@ -122,7 +122,7 @@ _claudefs()
 	volume:-*) _claudefs_words "$cur" '--shard --off --yes --force --json --help' ;;
 	mirror:-*) _claudefs_words "$cur" '--replica --address --to --interval --bandwidth --uid-map --gid-map --restart --force
 		--json --help' ;;
-	quota:-*) _claudefs_words "$cur" '--bytes --inodes --user --group --json --help' ;;
+	quota:-*) _claudefs_words "$cur" '--bytes --inodes --user --group --default --json --help' ;;
 	snapshot:-*) _claudefs_words "$cur" '--to --force --every --keep --json --help' ;;
 	rm:-*) _claudefs_words "$cur" '--recursive --force --json --help' ;;
 	trash:-*) _claudefs_words "$cur" '--keep --since --to --json --help' ;;

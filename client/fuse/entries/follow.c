@@ -183,9 +183,9 @@ static bool resolve_below(void *arg, const char *root, const char *target)
 		free(path);
 		return true;
 	}
-	clock_gettime(CLOCK_REALTIME, &until);
+	clock_gettime(CLOCK_MONOTONIC, &until);
 	until.tv_sec += FOLLOW_MS / 1000;
-	if (pthread_timedjoin_np(thread, NULL, &until))
+	if (pthread_clockjoin_np(thread, NULL, CLOCK_MONOTONIC, &until))
 		pthread_detach(thread);
 	return true;
 }

@@ -8,7 +8,7 @@
 #include "base/errname.h"
 #include "server/cluster/health/health_i.h"
 #include "server/meta/elapsed.h"
-#include "server/meta/volume/cover.h"
+#include "server/meta/cover/cover.h"
 
 #include <errno.h>
 #include <inttypes.h>

@@ -465,7 +465,7 @@ struct cfs_snapshot {
 #define CFS_SNAP_PROTECTED (1ull << 33) /* an administrator's */
 #define CFS_SNAP_CHARGED (1ull << 34) /* a user's; it has an OWNED record */
 #define CFS_SNAP_MANAGED (1ull << 35) /* a schedule or a cover took it */
-#define CFS_SNAP_COVERS (1ull << 36) /* volume/cover.h */
+#define CFS_SNAP_COVERS (1ull << 36) /* cover/cover.h */
 #define CFS_SNAP_SPANS (1ull << 37) /* that cover involves other shards */
 #define CFS_SNAP_PARTIAL (1ull << 38) /* it has missed a volume */
 #define CFS_SNAP_COVERED (1ull << 39) /* a cover took it */

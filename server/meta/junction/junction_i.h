@@ -8,9 +8,6 @@
 
 /* ---- records.c ---- */
 
-/* Zeros with ENOENT if it is absent. */
-int cfs_ms_get_pair(struct cfs_tx *t, enum cfs_key_type type, uint64_t shard, uint64_t id,
-		    void *words, size_t size);
 /* Zeros if it is absent. */
 int cfs_ms_peer_get(struct cfs_tx *t, uint64_t shard, struct cfs_peer_shard *ret);
 int cfs_ms_peer_put(struct cfs_tx *t, uint64_t shard, const struct cfs_peer_shard *peer);

@@ -30,7 +30,7 @@ enum cfs_junction_kind {
 	CFS_JUNCTION_AUDIT_ANCHORS,
 	CFS_JUNCTION_VERDICTS, /* the same items; `value` identifies the sender's leadership */
 
-	/* Not logged, and for any life of the receiver. `id` is an epoch: see volume/cover.h. */
+	/* Not logged, and for any life of the receiver. `id` is an epoch: see cover/cover.h. */
 	CFS_JUNCTION_COVER =
 		24, /* `value`: seconds; tail: `request` bytes of name, then the path */
 	CFS_JUNCTION_UNCOVER,

@@ -5,15 +5,6 @@
 #include "server/meta/shards.h"
 #include "server/meta/volume/kept.h"
 
-int cfs_ms_get_pair(struct cfs_tx *t, enum cfs_key_type type, uint64_t shard, uint64_t id,
-		    void *words, size_t size)
-{
-	struct cfs_key k;
-
-	cfs_key_u64x2(&k, type, shard, id);
-	return cfs_ms_words_at(t, &k, words, size, NULL);
-}
-
 static int next_record(struct cfs_tx *t, enum cfs_key_type type, uint64_t shard, uint64_t *id,
 		       void *words, size_t size)
 {

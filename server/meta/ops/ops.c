@@ -5,7 +5,7 @@
 #include "server/meta/ops_i.h"
 #include "server/meta/shards.h"
 #include "server/meta/tier/tier_i.h"
-#include "server/meta/volume/cover.h"
+#include "server/meta/cover/cover.h"
 #include "server/meta/volume/volume_i.h"
 
 #define STATUS_LIMIT 1024u

@@ -114,6 +114,15 @@ int cfs_ms_del_pair(struct cfs_tx *t, enum cfs_key_type type, uint64_t first, ui
 	return cfs_ms_db_del(t, &k);
 }
 
+int cfs_ms_get_pair(struct cfs_tx *t, enum cfs_key_type type, uint64_t first, uint64_t id,
+		    void *words, size_t size)
+{
+	struct cfs_key k;
+
+	cfs_key_u64x2(&k, type, first, id);
+	return cfs_ms_words_at(t, &k, words, size, NULL);
+}
+
 int cfs_ms_put_pair(struct cfs_tx *t, enum cfs_key_type type, uint64_t first, uint64_t id,
 		    const void *words, size_t size, const struct cfs_tail *tail)
 {

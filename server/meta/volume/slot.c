@@ -7,7 +7,7 @@
  * volume's root as its number. A snapshot with stubs therefore has an exclusive slot, as all have
  * below format level 3. The upper slots are never shared, so some always remain for those.
  */
-#include "server/meta/junction/junction_i.h"
+#include "server/meta/volume/volume_i.h"
 
 #define SHARED_SLOTS 2048u
 #define UPPER_SLOTS (CFS_SNAPSHOTS_MAX - SHARED_SLOTS)

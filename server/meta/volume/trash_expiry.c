@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: MIT
 /* trash_expiry.c - the steps that expire and index trash entries. shard_trash.c chooses them. */
-#include "server/meta/tier/tier_i.h"
 #include "server/meta/volume/trash_i.h"
 
 #define LOOKAHEAD 64u /* entries without data that are skipped to find an owner's oldest data */
@@ -104,7 +103,7 @@ static bool is_in_bucket(struct cfs_tx *t, const struct cfs_trash_item *item)
 	unsigned n;
 	MDB_val v;
 
-	if (!cfs_ms_tier_on(t) || !item->info.data_bytes ||
+	if (!t->m->st.tier.epoch || !item->info.data_bytes ||
 	    cfs_ms_inode_get_any(t, item->entry.ino, &in) ||
 	    cfs_ms_ext_collect(t, in.map, 0, UINT64_MAX, &e, 1, &n) || !n)
 		return false;
@@ -123,7 +122,7 @@ bool cfs_meta_oldest_trash(struct cfs_meta *m, uint64_t uid, bool frees_data, ui
 	if (cfs_ms_state_rd(m, &t) || cfs_ms_trash_first_of(t, uid, 0, &item))
 		return false;
 	*ret_ns = item.info.elapsed_ns;
-	if (!frees_data || !cfs_ms_tier_on(t))
+	if (!frees_data || !t->m->st.tier.epoch)
 		return true;
 	for (unsigned left = LOOKAHEAD; left && !item.info.data_bytes; left--)
 		if (cfs_ms_trash_first_of(t, uid, item.id + 1, &item))

@@ -76,6 +76,9 @@ int cfs_ms_next_pair(struct cfs_tx *t, enum cfs_key_type type, uint64_t first, u
 		     MDB_val *ret_v);
 int cfs_ms_del_id(struct cfs_tx *t, enum cfs_key_type type, uint64_t id);
 int cfs_ms_del_pair(struct cfs_tx *t, enum cfs_key_type type, uint64_t first, uint64_t id);
+/* Zeros with ENOENT if it is absent. */
+int cfs_ms_get_pair(struct cfs_tx *t, enum cfs_key_type type, uint64_t first, uint64_t id,
+		    void *words, size_t size);
 int cfs_ms_put_pair(struct cfs_tx *t, enum cfs_key_type type, uint64_t first, uint64_t id,
 		    const void *words, size_t size, const struct cfs_tail *tail);
 /* Never repeats, also after a forced recovery. */
@@ -250,7 +253,7 @@ int cfs_ms_taker_may_add(struct cfs_tx *t, const struct cfs_inode *dir,
 int cfs_ms_snapshot_claim(struct cfs_tx *t, uint64_t epoch, const struct cfs_taker *taker);
 int cfs_ms_may_delete_snapshot(struct cfs_tx *t, uint64_t epoch, enum cfs_snap_caller caller);
 
-/* ---- cover.c ---- */
+/* ---- ../cover/ ---- */
 
 /* Whether a snapshot of the directory is also taken of the volumes below it. */
 static inline bool cfs_ms_covers(const struct cfs_tx *t, const struct cfs_inode *dir)

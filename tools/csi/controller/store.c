@@ -72,12 +72,14 @@ enum grpc_code csi_store_open(struct grpc_call *call)
 {
 	static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 	static atomic_bool is_open;
+	struct timespec until;
 	enum grpc_code code = GRPC_OK;
 
 	if (is_open)
 		return GRPC_OK;
-	if (pthread_mutex_timedlock(&mutex,
-				    &(struct timespec){ .tv_sec = time(NULL) + OPEN_WAIT_S }))
+	clock_gettime(CLOCK_MONOTONIC, &until);
+	until.tv_sec += OPEN_WAIT_S;
+	if (pthread_mutex_clocklock(&mutex, CLOCK_MONOTONIC, &until))
 		return grpc_fail(call, GRPC_UNAVAILABLE, "still connecting to %s",
 				 csi_config.servers);
 	if (!csi_fs) {

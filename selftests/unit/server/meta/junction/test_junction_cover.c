@@ -4,7 +4,7 @@
 /* Snapshots and schedules of a directory of automatic volumes reach those volumes on all shards. */
 #include "selftests/lib/c/federation.h"
 
-#include "server/meta/volume/cover.h"
+#include "server/meta/cover/cover.h"
 
 #include <stdlib.h>
 

@@ -10,7 +10,7 @@
 
 #include "server/meta/junction/message.h"
 #include "server/meta/ops.h"
-#include "server/meta/volume/cover.h"
+#include "server/meta/cover/cover.h"
 
 static void test_rows(void **state)
 {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: MIT
 /* cover_read.c - finds the work of covers; see cover.h. */
 #include "server/meta/mirror/mirror_i.h"
-#include "server/meta/volume/cover_i.h"
+#include "server/meta/cover/cover_i.h"
 
 void cfs_ms_covered_key(struct cfs_key *k, struct cfs_cover_id id, uint64_t root)
 {

@@ -6,7 +6,7 @@
  * arrived tells a new cover from a repeated message. A volume whose snapshot cannot be taken is
  * recorded as missed, and does not hold up the others.
  */
-#include "server/meta/volume/cover_i.h"
+#include "server/meta/cover/cover_i.h"
 
 #define RESULT_FLAGS (CFS_SNAP_INCOMPLETE | CFS_SNAP_PARTIAL)
 

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /* cover_i.h - the records of cover.h, for cover.c and cover_read.c. Results are as in meta_i.h. */
-#ifndef CFS_SERVER_META_VOLUME_COVER_I_H
-#define CFS_SERVER_META_VOLUME_COVER_I_H
+#ifndef CFS_SERVER_META_COVER_COVER_I_H
+#define CFS_SERVER_META_COVER_COVER_I_H
 
 #include "server/meta/junction/junction_i.h"
-#include "server/meta/volume/cover.h"
+#include "server/meta/cover/cover.h"
 
 void cfs_ms_covered_key(struct cfs_key *k, struct cfs_cover_id id, uint64_t root);
 /* These give zeros with ENOENT. */

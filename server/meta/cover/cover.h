@@ -11,8 +11,8 @@
  *                               With epoch 0 too, `epoch` is the origin's highest that has arrived
  * MISSED   root                 cfs_missed: the last cover could not take this volume's snapshot
  */
-#ifndef CFS_SERVER_META_VOLUME_COVER_H
-#define CFS_SERVER_META_VOLUME_COVER_H
+#ifndef CFS_SERVER_META_COVER_COVER_H
+#define CFS_SERVER_META_COVER_COVER_H
 
 #include "server/meta/volume/volume.h"
 
