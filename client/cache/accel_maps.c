@@ -10,6 +10,7 @@
 #include "claudefs/bpf_shared.h"
 #include "claudefs/wire_shard.h"
 #include "client/cache/leasecheck.h"
+#include "client/cache/numbering.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -199,7 +200,8 @@ void cfs_accel_put_attr(struct cfs_accel_maps *m, const struct cfs_attr *attr, u
 {
 	uint64_t ino = cfs_le64_to_cpu(attr->ino);
 	struct cfs_bpf_attr a = {
-		.ino = ino, .home = cfs_le64_to_cpu(attr->parent), .epoch = epoch, .gen = cfs_le64_to_cpu(attr->gen),
+		.ino = cfs_reported_ino(ino),
+		.home = cfs_le64_to_cpu(attr->parent), .epoch = epoch, .gen = cfs_le64_to_cpu(attr->gen),
 		.size = cfs_le64_to_cpu(attr->size), .alloc = cfs_le64_to_cpu(attr->alloc),
 		.change = cfs_le64_to_cpu(attr->change), .atime = time_of(&attr->atime), .mtime = time_of(&attr->mtime),
 		.ctime = time_of(&attr->ctime), .btime = time_of(&attr->btime), .mode = cfs_le32_to_cpu(attr->mode),

@@ -102,6 +102,8 @@ _Static_assert(sizeof(struct cfs_pst_head) == 160 + 2 * CFS_PST_INIT_MAX + PATH_
 
 /* cfs_client.nonce_tail lies in the padding behind the head. Releases without shards leave zeros there. */
 #define CFS_PST_NONCE_TAIL_OFF	sizeof(struct cfs_pst_head)
+/* One byte with the mount's enum cfs_numbering follows. Earlier releases leave CFS_NUMBERING_OWN. */
+#define CFS_PST_NUMBERING_OFF	(CFS_PST_NONCE_TAIL_OFF + 4)
 
 /*
  * The sessions on further shards, at total_bytes. The memfd grows by this when the first one is opened, so a release without shards can

@@ -3,6 +3,7 @@
 #include "client/fuse/adapter.h"
 
 #include "base/log.h"
+#include "client/cache/numbering.h"
 #include "client/fuse/entries/entries.h"
 #include "client/fuse/entries/notify.h"
 
@@ -80,7 +81,7 @@ static struct timespec timespec_of(const struct cfs_time *time)
 struct stat cfs_fuse_stat(const struct cfs_attr *attr)
 {
 	return (struct stat){
-		.st_ino = cfs_attr_ino(attr),
+		.st_ino = cfs_reported_ino(cfs_attr_ino(attr)),
 		.st_mode = cfs_le32_to_cpu(attr->mode),
 		.st_nlink = cfs_le32_to_cpu(attr->nlink),
 		.st_uid = cfs_le32_to_cpu(attr->uid),

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * adapter.h - what the FUSE handlers share. A handler decodes a request, calls client/fs and
- * replies exactly once. Node ids are inode numbers.
+ * replies exactly once. Node ids are inode numbers; st_ino can differ (claudefs/st_ino.h).
  */
 #ifndef CFS_CLIENT_ADAPTER_H
 #define CFS_CLIENT_ADAPTER_H

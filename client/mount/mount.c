@@ -6,6 +6,7 @@
  * connection (umount) or a signal comes (lazy unmount). Then all data is flushed, unless write-back stalls, and the session closed.
  */
 #define FUSE_USE_VERSION FUSE_MAKE_VERSION(3, 18)
+#include "client/cache/numbering.h"
 #include "client/mount/mount_i.h"
 
 #include "base/cond.h"
@@ -625,10 +626,40 @@ static int go_on(struct mounted *m)
 	return rc;
 }
 
+/* A mount keeps its numbering for life, so a successor takes the saved one. */
+static void set_numbering(struct mounted *m, enum cfs_numbering numbering)
+{
+	uint8_t *saved = m->persist ? (uint8_t *)m->persist->head + CFS_PST_NUMBERING_OFF : NULL;
+
+	if (saved && m->persist->takeover)
+		numbering = *saved;
+	else if (saved)
+		*saved = (uint8_t)numbering;
+	cfs_numbering_set(numbering);
+}
+
+/* Only the kernel's walk tells whether a path leads into a snapshot. It has one such inode by now, whose number it fetches again. */
+static int number_snapshot(struct mounted *m)
+{
+	struct statx root;
+	uint64_t ino;
+
+	if (statx(AT_FDCWD, m->o->mountpoint, AT_STATX_DONT_SYNC, STATX_INO, &root))
+		return -errno;
+	ino = cfs_st_ino(CFS_NUMBERING_COMPACT, root.stx_ino);	/* it is its own inverse */
+	if (cfs_ino_slot(ino) < CFS_SLOT_FIRST)
+		return 0;
+	set_numbering(m, CFS_NUMBERING_SNAPSHOT);
+	cfs_accel_ahead(m->c, ino);
+	return statx(AT_FDCWD, m->o->mountpoint, AT_STATX_FORCE_SYNC, STATX_BASIC_STATS, &root) ? -errno : 0;
+}
+
 static int show_subdir(struct mounted *m)
 {
 	int rc = cfs_mount_subdir(m->o->mountpoint, m->o->subdir);
 
+	if (!rc)
+		rc = number_snapshot(m);
 	return !rc ? 0 : fail(m, rc, "cannot mount the directory %s: %s", m->o->subdir,
 			      rc == -EPERM ? "only root may do that, others mount the whole file system" : strerror(-rc));
 }
@@ -649,6 +680,8 @@ static int set_up(struct mounted *m)
 	if (m->signal_fd < 0)
 		return fail(m, -errno, "signalfd: %s", strerror(errno));
 	rc = make_client(m);
+	if (!rc)
+		set_numbering(m, CFS_NUMBERING_COMPACT);
 	if (!rc && m->persist)
 		rc = cfs_holder_watch_me(m->persist->holder);
 	if (!rc)

@@ -3,6 +3,7 @@
  * observe_conn.c - one connection of `claudefs top` or `claudefs trace`: a thread that writes lines of JSON until the other side goes or
  * does not read for SEND_MS. docs/reference/observability.md documents the lines.
  */
+#include "client/cache/numbering.h"
 #include "client/mount/observe_i.h"
 
 #include "client/bpf/bpf_maps.h"
@@ -126,7 +127,7 @@ static json_t *hot_json(struct cfs_client *c, const struct cfs_observe_sample *s
 	find_paths(c, p);
 	for (unsigned i = 0; i < p->n; i++) {
 		const struct cfs_bpf_heat *h = &s->hot[i].heat;
-		json_t *o = json_pack("{s:o, s:o, s:o, s:o}", "inode", integer(s->hot[i].ino), "ops", integer(h->ops),
+		json_t *o = json_pack("{s:o, s:o, s:o, s:o}", "inode", integer(cfs_reported_ino(s->hot[i].ino)), "ops", integer(h->ops),
 				      "read_bytes", integer(h->read_bytes), "write_bytes", integer(h->write_bytes));
 
 		/* from the root, or from wherever the cache ends */
@@ -185,7 +186,7 @@ static json_t *event_json(const struct cfs_bpf_event *e)
 	now = (uint64_t)ts.tv_sec * CFS_NSEC_PER_SEC + (uint64_t)ts.tv_nsec;
 	o = json_pack("{s:o, s:o, s:o, s:o, s:s, s:o, s:i, s:o}", "time_ns", integer(now - ago), "latency_ns",
 		      integer(e->latency_ns), "pid", integer(e->tgid), "tid", integer(e->pid), "op", cfs_opstat_name(e->opcode, buf),
-		      "inode", integer(e->nodeid), "error", e->error, "bytes", integer(e->bytes));
+		      "inode", integer(cfs_reported_ino(e->nodeid)), "error", e->error, "bytes", integer(e->bytes));
 	if (e->name_len)
 		json_object_set_new(o, "name", name_json(e->name, strnlen(e->name, cfs_min(e->name_len, CFS_BPF_EVENT_NAME))));
 	if (e->to_name[0])

@@ -158,7 +158,7 @@ struct cfs_bpf_time {
 /* map attrs: inode number -> this */
 struct cfs_bpf_attr {
 	uint64_t sum;
-	uint64_t ino;
+	uint64_t ino;		/* for st_ino (st_ino.h); the key is the node ID */
 	uint64_t home;		/* what governs the attributes: its epoch in dirs counts */
 	uint64_t epoch;		/* of home */
 	uint64_t gen;

@@ -1,7 +1,11 @@
 # shellcheck shell=bash
 # shard_client.sh - a mount's view of shards. Source it after cluster.sh.
 
-shard_of() { echo $(($(stat -c %i "$1") >> 52 & 63)); } # PATH
+shard_of() { # PATH: see include/claudefs/st_ino.h. Released mounts report the shard itself
+	local ino
+	ino=$(stat -c %i "$1")
+	echo $((ino >> 52 == 1 && (ino >> 46 & 63) > 1 ? ino >> 46 & 63 : ino >> 52 & 63))
+}
 mount_value() { # MOUNT EXPRESSION: of its status `m`, and `s`, its sessions by shard
 	claudefs status --json "$T_DIR/$1" | python3 -c "import json, sys
 m = json.load(sys.stdin)

@@ -3,6 +3,7 @@
  * create_load.c ADDRESS DIR-INODE SECONDS: keeps durable creates in flight at the leader of the
  * directory's shard, and prints how many it has completed. It takes far less CPU time than mounts.
  */
+#include <claudefs/st_ino.h>
 #include <claudefs/wire_shard.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -88,7 +89,8 @@ static void open_session(struct load *l, const char *addr, uint32_t shard)
 
 int main(int argc, char **argv)
 {
-	const uint64_t top = argc == 4 ? strtoull(argv[2], NULL, 10) : 0;
+	const uint64_t top = cfs_st_ino(CFS_NUMBERING_COMPACT, /* it is its own inverse */
+					argc == 4 ? strtoull(argv[2], NULL, 10) : 0);
 	const uint64_t seconds = top ? strtoull(argv[3], NULL, 10) : 0;
 	uint64_t done = 0, end_ns;
 	struct load l = { 0 };

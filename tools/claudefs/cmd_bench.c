@@ -6,6 +6,7 @@
 #include "base/boottime.h"
 #include "obs/latency.h"
 #include "server/config/config_value.h"
+#include "tools/claudefs/inode_number.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -87,7 +88,7 @@ static void uncache(const char *dir, int fd)
 	struct stat st;
 	char line[32];
 
-	if (fstat(fd, &st))
+	if (inode_stat(fd, "", &st, 0))
 		return;
 	snprintf(line, sizeof(line), "uncache %ju", (uintmax_t)st.st_ino);
 	cmd_query_mount(dir, line, &reply);

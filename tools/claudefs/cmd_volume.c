@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT
 /* cmd_volume.c - `claudefs volume`: creates, lists and removes volumes. */
 #include "base/boottime.h"
+#include "tools/claudefs/inode_number.h"
 #include "tools/claudefs/mirror/move.h"
 #include "tools/claudefs/progress.h"
 #include "tools/claudefs/volume/create.h"
@@ -133,7 +134,7 @@ int volume_create(const struct args *args)
 {
 	uint64_t shard = CFS_VOLUME_ANY_SHARD;
 	struct stat st;
-	const bool exists = !stat(args->path, &st);
+	const bool exists = !inode_stat(AT_FDCWD, args->path, &st, 0);
 	int err;
 
 	if (args->shard && !args_number("--shard", args->shard, CFS_SHARDS_MAX - 1, &shard))
@@ -146,7 +147,7 @@ int volume_create(const struct args *args)
 	err = exists ? convert(args->path) : make(args->path, shard);
 	if (err)
 		return exists ? refuse_create(args->path, err) : refuse_make(args, err);
-	if (args->json && stat(args->path, &st))
+	if (args->json && inode_stat(AT_FDCWD, args->path, &st, 0))
 		return args_status(args->path, errno);
 	return !args->json ? CMD_OK :
 			     report_result(args,

@@ -3,6 +3,7 @@
 #include "client/fuse/caller/caller.h"
 
 #include "base/proc.h"
+#include "client/cache/numbering.h"
 #include "client/core/client.h"
 
 #include <dirent.h>
@@ -94,7 +95,7 @@ bool cfs_caller_has_open(uint32_t tid, unsigned fd, uint64_t ino)
 	char name[32], text[TEXT_MAX], line[40];
 
 	snprintf(name, sizeof(name), "fdinfo/%u", fd);
-	snprintf(line, sizeof(line), "\nino:\t%llu\n", (unsigned long long)ino);
+	snprintf(line, sizeof(line), "\nino:\t%llu\n", (unsigned long long)cfs_reported_ino(ino));
 	return read_proc(tid, name, text) && strstr(text, line);
 }
 
@@ -155,7 +156,7 @@ long cfs_caller_ioctl_mount(uint32_t tid, uint64_t ino)
 	if (!cfs_caller_syscall(tid, CFS_CALLER_SLEEP_MS, &call) || call.number != SYS_ioctl)
 		return -1;
 	snprintf(name, sizeof(name), "fdinfo/%u", (unsigned)call.args[0]);
-	snprintf(line, sizeof(line), "\nino:\t%llu\n", (unsigned long long)ino);
+	snprintf(line, sizeof(line), "\nino:\t%llu\n", (unsigned long long)cfs_reported_ino(ino));
 	id = read_proc(tid, name, text) && strstr(text, line) ? strstr(text, key) : NULL;
 	return id ? strtol(id + strlen(key), NULL, 10) : -1;
 }

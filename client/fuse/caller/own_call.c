@@ -9,6 +9,7 @@
 #include "client/fuse/caller/own_call.h"
 
 #include "base/cond.h"
+#include "client/cache/numbering.h"
 #include "client/core/client.h"
 #include "client/fuse/caller/caller.h"
 #include "client/fuse/kernel.h"
@@ -106,7 +107,8 @@ static void *call_main(void *arg)
 				   open_by_handle(call) :
 				   (int)syscall(SYS_openat, AT_FDCWD, call->path, O_PATH);
 	if (call->fd >= 0) {
-		if (cached_attr(call, call->fd, &attr) && attr.stx_ino == call->file.ino) {
+		if (cached_attr(call, call->fd, &attr) &&
+		    attr.stx_ino == cfs_reported_ino(call->file.ino)) {
 			report(call, CFS_OWN_NOT_DONE, false);
 			answer = call->fn(call, call->fd, call->arg);
 		}

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* op_dir.c - FUSE handlers for open directories. */
+#include "client/cache/numbering.h"
 #include "client/core/persist.h"
 #include "client/fuse/adapter.h"
 
@@ -69,7 +70,8 @@ static void add(struct cfs_listing *listing, const struct cfs_listed *item)
 {
 	struct dirents *d = (struct dirents *)listing;
 	/* With node id 0 the kernel uses an entry for the listing only. */
-	struct fuse_entry_param e = { .attr = { .st_ino = item->ino, .st_mode = item->mode } };
+	struct fuse_entry_param e = { .attr = { .st_ino = cfs_reported_ino(item->ino),
+						.st_mode = item->mode } };
 	fuse_req_t req = cfs_fuse_req(d->op);
 	const size_t room = d->size - d->used;
 	char *at = d->buf + d->used;

@@ -28,6 +28,8 @@ cluster_mount a bpf=on
 paths=(a/one a/one/f a/one/two a/one/two/f)
 stat "${paths[@]}" >/dev/null
 try "BPF answers across two junctions" wait_for 10 is_quiet a stat "${paths[@]}"
+cold
+is "$(stat -c %i "${paths[@]}" | xargs)" "$(stat -c %i "${paths[@]/#a/w}" | xargs)" "... with the daemon's inode numbers"
 chmod 600 w/one/two/f
 chmod 751 w/one/two
 cold

@@ -9,6 +9,7 @@
 #include "tools/claudefs/mirror/move.h"
 
 #include "base/hash.h"
+#include "tools/claudefs/inode_number.h"
 #include "tools/claudefs/mirror/end.h"
 #include "tools/claudefs/volume/create.h"
 #include "tools/claudefs/volume/place.h"
@@ -35,7 +36,7 @@ static uint64_t root_of(const struct end *end)
 {
 	struct stat st;
 
-	return fstat(end->dir, &st) ? 0 : st.st_ino;
+	return inode_stat(end->dir, "", &st, 0) ? 0 : st.st_ino;
 }
 
 static int reopen(const struct move *m, const char *name, const char *path, struct end *end)

@@ -9,6 +9,7 @@
 #include "claudefs/bpf_shared.h"
 #include "client/mount/kernel_mount.h"
 #include "client/mount/mount.h"
+#include "tools/claudefs/inode_number.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -104,7 +105,7 @@ static void choose_name(struct trace *t, char *full)
 
 	memcpy(e.name, slash + 1, strnlen(slash + 1, sizeof(e.name)));
 	*slash = 0;
-	if (stat(full, &st))
+	if (inode_stat(AT_FDCWD, full, &st, 0))
 		return;	/* removed meanwhile */
 	t->dir = st.st_ino;
 	t->name_sum = cfs_bpf_event_sum(e.name);
@@ -127,7 +128,7 @@ static int choose(struct trace *t, const char *what)
 		return cmd_fail(CMD_FAIL, "trace", "%s: not within a ClaudeFS mount", what);
 	if (!strcmp(full, t->src[0].dir))
 		return CMD_OK; /* all of it */
-	if (stat(full, &st))
+	if (inode_stat(AT_FDCWD, full, &st, 0))
 		return cmd_fail(CMD_FAIL, "trace", "%s: %s", what, strerror(errno));
 	t->ino = st.st_ino;
 	choose_name(t, full);

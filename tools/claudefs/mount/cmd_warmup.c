@@ -5,6 +5,7 @@
  */
 #include "base/escape.h"
 #include "tools/claudefs/cmd.h"
+#include "tools/claudefs/inode_number.h"
 #include "tools/claudefs/progress.h"
 
 #include "base/cond.h"
@@ -233,7 +234,7 @@ static int fetch(const struct worker *worker, const struct segment *s, uint64_t 
 
 	if (fd < 0)
 		return errno;
-	err = fstat(fd, &st) ? errno : request(worker->fd, st.st_ino, s, ret_fetched);
+	err = inode_stat(fd, "", &st, 0) ? errno : request(worker->fd, st.st_ino, s, ret_fetched);
 	close(fd);
 	return err;
 }

@@ -4,6 +4,7 @@
 
 #include "claudefs/types.h"
 #include "client/mount/kernel_mount.h"
+#include "tools/claudefs/inode_number.h"
 
 #include <endian.h>
 #include <errno.h>
@@ -39,7 +40,7 @@ static const char *derive_fsid(const char *dir, const uint8_t cluster[16], char 
 	if (!S_ISDIR(st.stx_mode))
 		return "not a directory";
 	/* The kernel has no number for the file system's root until it has fetched attributes. */
-	ino = htole64(st.stx_ino ? st.stx_ino : CFS_INO_ROOT);
+	ino = htole64(st.stx_ino ? inode_number(AT_FDCWD, dir, 0, st.stx_ino) : CFS_INO_ROOT);
 	memcpy(input, cluster, 16);
 	memcpy(input + 16, &ino, sizeof(ino));
 	if (gnutls_hash_fast(GNUTLS_DIG_SHA256, input, sizeof(input), digest))

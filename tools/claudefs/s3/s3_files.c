@@ -7,6 +7,7 @@
 
 #include "base/boottime.h"
 #include "tools/claudefs/cmd.h"
+#include "tools/claudefs/inode_number.h"
 
 #include <claudefs/wire_shard.h>
 #include <errno.h>
@@ -63,6 +64,8 @@ static int send_inodes(struct pass *p)
 
 static int visit(struct pass *p, FTS *walk, FTSENT *entry)
 {
+	uint64_t ino;
+
 	switch (entry->fts_info) {
 	case FTS_DNR:
 	case FTS_ERR:
@@ -83,12 +86,12 @@ static int visit(struct pass *p, FTS *walk, FTSENT *entry)
 					  cmd_fail(CMD_FAIL, "s3", "%s: not on the mount %s",
 						   entry->fts_path, p->cluster->mount);
 	}
-	if (cfs_le32_to_cpu(p->req.head.shard) != cfs_shard_of(entry->fts_statp->st_ino) &&
-	    send_inodes(p))
+	ino = inode_number(AT_FDCWD, entry->fts_accpath, 0, entry->fts_statp->st_ino);
+	if (cfs_le32_to_cpu(p->req.head.shard) != cfs_shard_of(ino) && send_inodes(p))
 		return CMD_FAIL;
-	p->req.head.shard = cfs_cpu_to_le32(cfs_shard_of(entry->fts_statp->st_ino));
+	p->req.head.shard = cfs_cpu_to_le32(cfs_shard_of(ino));
 	p->files += entry->fts_info == FTS_F;
-	p->req.inodes[p->count++] = cfs_cpu_to_le64(entry->fts_statp->st_ino);
+	p->req.inodes[p->count++] = cfs_cpu_to_le64(ino);
 	return p->count == CFS_S3_INODES_MAX ? send_inodes(p) : CMD_OK;
 }
 

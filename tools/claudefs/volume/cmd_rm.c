@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* cmd_rm.c - `claudefs rm -r`: removes trees at once. */
+#include "tools/claudefs/inode_number.h"
 #include "tools/claudefs/volume/place.h"
 #include "tools/claudefs/volume/report.h"
 #include "tools/claudefs/volume/tree.h"
@@ -35,7 +36,7 @@ static int remove_path(struct report *report, const char *path)
 	if (err != ENOTDIR && is_mount_point(path))
 		return args_fail(path,
 				 "it is a mount point, and is not removed: name what is in it");
-	if (!err && fstatat(place.dir, place.name, &st, AT_SYMLINK_NOFOLLOW))
+	if (!err && inode_stat(place.dir, place.name, &st, AT_SYMLINK_NOFOLLOW))
 		err = errno;
 	if (err)
 		return args_status(path, err == ENOENT && report->args->force ? 0 : err);

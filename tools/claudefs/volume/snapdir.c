@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* snapdir.c - finds and creates snapshots in `.snap` directories. */
+#include "tools/claudefs/inode_number.h"
 #include "tools/claudefs/volume/place.h"
 #include "tools/claudefs/volume/snapshot.h"
 
@@ -33,11 +34,11 @@ int snapdir_open(const char *dir, int *ret_snapdir)
 	struct stat st;
 	int err = volume_open(dir, &fd);
 
-	if (!err && !fstat(fd, &st) && cfs_ino_is_view(st.st_ino))
+	if (!err && !inode_stat(fd, "", &st, 0) && cfs_ino_is_view(st.st_ino))
 		err = EROFS;
 	if (!err)
 		err = volume_totals(fd, false, &totals);
-	if (!err && fstatat(fd, CFS_SNAPDIR_NAME, &st, AT_SYMLINK_NOFOLLOW))
+	if (!err && inode_stat(fd, CFS_SNAPDIR_NAME, &st, AT_SYMLINK_NOFOLLOW))
 		err = errno;
 	if (err)
 		return args_status(dir, err);
@@ -132,7 +133,7 @@ int snapdir_find(const char *path, const char *name, char **ret_copy)
 		struct stat st;
 		int err;
 
-		if (lstat(dir, &st) || !S_ISDIR(st.st_mode))
+		if (inode_stat(AT_FDCWD, dir, &st, AT_SYMLINK_NOFOLLOW) || !S_ISDIR(st.st_mode))
 			continue;
 		if (inside && cfs_ino_slot(st.st_ino) == CFS_SLOT_SNAPDIR)
 			return args_fail(path, "it is in a snapshot: name the live path");
@@ -144,7 +145,8 @@ int snapdir_find(const char *path, const char *name, char **ret_copy)
 		if (err && err != EACCES)
 			return args_status(path, err);
 		inside = true;
-		if (!lstat(root, &st) && cfs_ino_is_view(st.st_ino)) {
+		if (!inode_stat(AT_FDCWD, root, &st, AT_SYMLINK_NOFOLLOW) &&
+		    cfs_ino_is_view(st.st_ino)) {
 			*ret_copy = report_join(root, place_below(real, dir), "");
 			return CMD_OK;
 		}

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* tree_clone.c - starts a clone job, follows it, and gives the copy its name. */
+#include "tools/claudefs/inode_number.h"
 #include "tools/claudefs/progress.h"
 #include "tools/claudefs/volume/place.h"
 #include "tools/claudefs/volume/report.h"
@@ -161,7 +162,8 @@ static int clone_tree(const struct tree *from, const struct tree *to, bool may_l
 
 	if (!fstatat(to->parent, to->name, &st, AT_SYMLINK_NOFOLLOW))
 		return refuse(&job, EEXIST);
-	if (fstatat(from->parent, from->name, &st, AT_SYMLINK_NOFOLLOW) || fstat(to->parent, &dir))
+	if (inode_stat(from->parent, from->name, &st, AT_SYMLINK_NOFOLLOW) ||
+	    inode_stat(to->parent, "", &dir, 0))
 		return args_status(from->path, errno);
 	if (st.st_dev != dir.st_dev)
 		return args_fail(from->path, "not on the same mount as the copy: use cp -a");

@@ -2,6 +2,7 @@
 /* walk.c - see walk.h. */
 #include "tools/claudefs/volume/walk.h"
 
+#include "tools/claudefs/inode_number.h"
 #include "tools/claudefs/volume/report.h"
 
 #include <dirent.h>
@@ -89,11 +90,14 @@ bool walk_unchanged(const struct walk_pair *pair)
 static int examine(struct walk_entry *entry)
 {
 	entry->self = -1;
-	if (entry->parent == -1 ||
-	    !statx(entry->parent, entry->name, AT_SYMLINK_NOFOLLOW | AT_NO_AUTOMOUNT,
-		   STATX_BASIC_STATS, &entry->st))
+	if (entry->parent == -1)
 		return 0;
-	return errno == ENOENT ? 0 : errno;
+	if (statx(entry->parent, entry->name, AT_SYMLINK_NOFOLLOW | AT_NO_AUTOMOUNT,
+		  STATX_BASIC_STATS, &entry->st))
+		return errno == ENOENT ? 0 : errno;
+	entry->st.stx_ino =
+		inode_number(entry->parent, entry->name, AT_SYMLINK_NOFOLLOW, entry->st.stx_ino);
+	return 0;
 }
 
 static int is_entry(const struct dirent *entry)

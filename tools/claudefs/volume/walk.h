@@ -13,7 +13,7 @@
 struct walk_entry {
 	int parent; /* -1: this tree does not have the directory */
 	const char *name;
-	struct statx st; /* zeros if it does not exist */
+	struct statx st; /* with inode_number(); zeros if it does not exist */
 	int self; /* a directory that was entered, else -1 */
 };
 
