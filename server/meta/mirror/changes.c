@@ -9,26 +9,46 @@
 
 #include <stdlib.h>
 
+#define GROWTH 64u /* of the array of epochs */
+
 static const struct cfs_change the_end = { UINT64_MAX, UINT64_MAX };
 
+/* Those of the volume's snapshots that are listed under @list. */
+static int add_epochs(struct cfs_tx *t, uint64_t list, uint64_t volume, uint64_t epoch,
+		      uint64_t newer, struct cfs_changes *c)
+{
+	struct cfs_snapshot snap;
+	MDB_val v;
+	int rc;
+
+	for (; !(rc = cfs_ms_next_pair(t, CFS_KEY_VOLUME_SNAP, list, &epoch, &v)) && epoch < newer;
+	     epoch++) {
+		rc = cfs_ms_required(cfs_ms_snapshot_get(t, epoch, &snap, NULL));
+		if (rc)
+			return rc;
+		if (snap.volume != volume)
+			continue;
+		if (c->n % GROWTH == 0) {
+			void *more = reallocarray(c->epochs, c->n + GROWTH, sizeof(*c->epochs));
+
+			if (!more)
+				return -ENOMEM;
+			c->epochs = more;
+		}
+		c->epochs[c->n++] = (struct cfs_changed_epoch){ .epoch = epoch };
+	}
+	return cfs_ms_optional(rc);
+}
+
+/* Snapshots that are being deleted are listed under volume 0, and may still have records. */
 int cfs_ms_changes_open(struct cfs_tx *t, uint64_t volume, uint64_t older, uint64_t newer,
 			struct cfs_changes *ret)
 {
-	const uint64_t room = cfs_ms_volumes(t)->snapshots + 1;
-	struct cfs_snapshot snap;
-	MDB_val v;
-	int rc = 0;
+	int rc;
 
-	*ret = (struct cfs_changes){ .epochs = calloc(room, sizeof(*ret->epochs)) };
-	if (!ret->epochs || !older)
-		return ret->epochs ? 0 : -ENOMEM;
-	for (uint64_t epoch = older;
-	     !rc && !(rc = cfs_ms_next_id(t, CFS_KEY_SNAP, &epoch, &v)) && epoch < newer; epoch++) {
-		rc = ret->n < room ? cfs_ms_words_decode(&v, &snap, sizeof(snap), NULL) : -EUCLEAN;
-		if (!rc && snap.volume == volume)
-			ret->epochs[ret->n++].epoch = epoch;
-	}
-	return cfs_ms_optional(rc);
+	*ret = (struct cfs_changes){ .n = 0 };
+	rc = older ? add_epochs(t, volume, volume, older, newer, ret) : 0;
+	return rc || !older ? rc : add_epochs(t, 0, volume, older, newer, ret);
 }
 
 void cfs_changes_rewind(struct cfs_changes *c)
@@ -71,7 +91,8 @@ int cfs_ms_changes_next(struct cfs_tx *t, struct cfs_changes *c, enum cfs_change
 {
 	struct cfs_change first = the_end;
 
-	for (struct cfs_changed_epoch *e = c->epochs; e < c->epochs + c->n; e++) {
+	for (unsigned i = 0; i < c->n; i++) {
+		struct cfs_changed_epoch *e = &c->epochs[i];
 		struct cfs_change *next = &e->next[kind];
 		const int rc =
 			!next->ino || precedes(*next, *at) ? seek(t, e->epoch, kind, *at, next) : 0;

@@ -8,7 +8,7 @@
 enum part { PART_INODE, PART_XATTRS, PART_DATA };
 
 /* A clone adds extents without a new data version. */
-static bool data_differs(const struct cfs_inode *a, const struct cfs_inode *b)
+bool cfs_ms_data_differs(const struct cfs_inode *a, const struct cfs_inode *b)
 {
 	return !a->ino ||
 	       (S_ISREG(b->mode) &&
@@ -30,7 +30,7 @@ static int xattrs_differ(struct cfs_diff *d, bool *ret)
 static int add_inode(struct cfs_diff *d)
 {
 	const struct cfs_inode *in = &d->to.in;
-	const bool data = data_differs(&d->from.in, in);
+	const bool data = cfs_ms_data_differs(&d->from.in, in);
 	const uint64_t len = !data ? 0 : S_ISLNK(in->mode) ? in->size : in->inline_len;
 	struct {
 		struct cfs_diff_inode head;
@@ -160,6 +160,13 @@ static int add_range(struct cfs_diff *d, const struct cfs_ext *e, uint64_t end)
 		range.obj_len = cfs_cpu_to_le32(e->obj_len);
 		d->data_bytes += len;
 	}
+	if (d->ranges) {
+		if (d->ranges->n == CFS_DIFF_RANGES_MAX)
+			return EMSGSIZE;
+		range.flags = cfs_cpu_to_le32(e ? 0 : CFS_EXT_UNWRITTEN);
+		cfs_ms_ext_load(&d->ranges->e[d->ranges->n++], (const uint8_t *)&range);
+		return 0;
+	}
 	if (d->data_bytes > CFS_PAGE_DATA_MAX)
 		return EMSGSIZE;
 	return cfs_diff_add(d, (struct cfs_diff_item){ .kind = e ? CFS_DIFF_REC_DATA :
@@ -190,19 +197,13 @@ static int compare_range(struct cfs_diff *d, const struct cfs_ext *old, const st
 	return rc;
 }
 
-/* The inode's record has truncated the file, and replaced all its data if that is inline now. */
-static int add_ranges(struct cfs_diff *d)
+static int compare_windows(struct cfs_diff *d)
 {
 	struct cfs_ext olds[WINDOW_EXTENTS + 1], news[WINDOW_EXTENTS + 1];
 	const struct cfs_ext *old = olds, *new = news;
-	const struct cfs_inode *in = &d->to.in;
-	uint64_t end = in->size;
-	int rc;
+	uint64_t end = d->to.in.size;
+	int rc = read_window(d, &d->to, news, &end);
 
-	if (!S_ISREG(in->mode) || in->inline_len || d->at.at >= end ||
-	    !data_differs(&d->from.in, in))
-		return ENOENT;
-	rc = read_window(d, &d->to, news, &end);
 	if (!rc)
 		rc = read_window(d, &d->from, olds, &end);
 	while (!rc && d->at.at < end) {
@@ -213,6 +214,36 @@ static int add_ranges(struct cfs_diff *d)
 		rc = compare_range(d, old, new, end);
 	}
 	return rc;
+}
+
+/* The inode's record has truncated the file, and replaced all its data if that is inline now. */
+static int add_ranges(struct cfs_diff *d)
+{
+	const struct cfs_inode *in = &d->to.in;
+
+	if (!S_ISREG(in->mode) || in->inline_len || d->at.at >= in->size ||
+	    !cfs_ms_data_differs(&d->from.in, in))
+		return ENOENT;
+	return compare_windows(d);
+}
+
+int cfs_ms_diff_ranges(struct cfs_tx *t, const struct cfs_inode *live, const struct cfs_view *view,
+		       const struct cfs_inode *saved, struct cfs_diff_ranges *ranges)
+{
+	struct cfs_diff d = { .t = t,
+			      .from.in = *live,
+			      .to = { *view, *saved },
+			      .at.at = ranges->at,
+			      .ranges = ranges };
+	int rc;
+
+	ranges->n = 0;
+	d.to.view.extents_end = 0;
+	rc = d.at.at < saved->size ? compare_windows(&d) : 0;
+	cfs_ms_view_leave(t);
+	ranges->at = d.at.at;
+	ranges->examined = 1 + (uint32_t)-d.left;
+	return rc == EMSGSIZE ? 0 : rc;
 }
 
 int cfs_diff_content_step(struct cfs_diff *d)

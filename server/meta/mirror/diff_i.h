@@ -11,8 +11,15 @@
 #include "server/meta/mirror/mirror_i.h"
 
 struct cfs_diff_side {
-	struct cfs_view view; /* zeros for an empty volume */
+	struct cfs_view view; /* zeros for an empty volume, or for a live file */
 	struct cfs_inode in; /* zeros if the snapshot lacks it */
+};
+
+#define CFS_DIFF_RANGES_MAX 512u
+struct cfs_diff_ranges {
+	uint64_t at; /* the offset to go on from */
+	uint32_t n, examined;
+	struct cfs_ext e[CFS_DIFF_RANGES_MAX]; /* CFS_EXT_UNWRITTEN: a hole */
 };
 
 struct cfs_diff {
@@ -24,6 +31,7 @@ struct cfs_diff {
 	bool loaded; /* the sides and `id` are of the cursor's inode */
 	uint64_t id;
 	struct cfs_ms_out *page;
+	struct cfs_diff_ranges *ranges; /* instead of a page, or NULL */
 	uint32_t records, data_bytes;
 	int32_t left; /* keys that the page may still examine */
 };
@@ -42,10 +50,16 @@ static inline struct cfs_tx *cfs_diff_enter(struct cfs_diff *d, struct cfs_diff_
 					    bool may_pause)
 {
 	side->view.skips_left = may_pause ? cfs_ms_step_items(d->t) : UINT32_MAX;
-	d->t->view = &side->view;
+	d->t->view = side->view.epoch ? &side->view : NULL;
 	return d->t;
 }
 
 int cfs_diff_content_step(struct cfs_diff *d);
+
+/* For two states of one inode. */
+bool cfs_ms_data_differs(const struct cfs_inode *a, const struct cfs_inode *b);
+/* The next ranges that turn the extents of a live file into those of @saved, which is in @view. */
+int cfs_ms_diff_ranges(struct cfs_tx *t, const struct cfs_inode *live, const struct cfs_view *view,
+		       const struct cfs_inode *saved, struct cfs_diff_ranges *ranges);
 
 #endif
