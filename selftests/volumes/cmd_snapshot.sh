@@ -82,7 +82,7 @@ for path in q q/sub q/sub/file; do
 	is "$(cat b/q/sub/file)" live "and stays as it is"
 done
 mv a/q/sub a/q/moved
-like "$(claudefs snapshot restore a/q large --force 2>&1)" "a/q/moved: its quota ends" "a lost quota is reported"
+like "$(claudefs snapshot restore a/q large --force 2>&1)" "a/q/sub/file: .*does not fit" "a renamed directory keeps its quota"
 
 mkdir a/timed
 try "a schedule" claudefs snapshot schedule a/timed --every 1s --keep 2

@@ -10,6 +10,7 @@
  */
 #include "tools/claudefs/volume/rollback.h"
 
+#include "tools/claudefs/inode_number.h"
 #include "tools/claudefs/volume/report.h"
 #include "tools/claudefs/volume/rollback_quota.h"
 #include "tools/claudefs/volume/walk.h"
@@ -44,6 +45,28 @@ struct link {
 static struct rollback *rollback_of(struct walk *walk)
 {
 	return cfs_container_of(walk, struct rollback, walk);
+}
+
+/* ---- owners ---- */
+
+static bool check_owner(struct walk *walk, const struct walk_pair *pair)
+{
+	const struct statx *old = &pair->old.st, *new = &pair->new.st;
+
+	if (!walk_exists(&pair->old) || !walk_exists(&pair->new))
+		return false;
+	if (old->stx_uid == new->stx_uid && old->stx_gid == new->stx_gid)
+		return true;
+	walk_fail(walk, pair, "its owner and group cannot be restored: ask its owner or root");
+	return false;
+}
+
+int rollback_check_owners(const struct tree *source, const struct tree *clone)
+{
+	struct walk check = { .visit = check_owner, .top = clone->path };
+
+	walk_trees(&check, source->parent, source->name, clone->parent, clone->name);
+	return check.errors ? CMD_FAIL : CMD_OK;
 }
 
 /* ---- files and subtrees ---- */
@@ -94,13 +117,15 @@ static int replace(struct rollback *r, const struct walk_pair *pair)
 		return code;
 	if (walk_is_dir(new))
 		rollback_warn_of_quotas(path);
-	if (walk_exists(new) && !is_saved(r, pair, path))
+	if ((walk_exists(old) &&
+	     rollback_check_owners(&from, walk_exists(new) ? &temporary : &to)) ||
+	    (walk_exists(new) && !is_saved(r, pair, path)))
 		code = CMD_FAIL;
 	else if (walk_exists(new) && (!walk_exists(old) || walk_is_dir(old) || walk_is_dir(new)))
 		code = tree_remove(&to, &removed);
 	if (!code && walk_exists(old) && walk_exists(new))
 		code = args_status(path, put_in_place(r, new));
-	if (code && walk_exists(old))
+	if (code && walk_exists(old) && walk_exists(new))
 		(void)tree_remove(&temporary, &removed);
 	r->size->bytes += size.bytes;
 	r->size->inodes += size.inodes;
@@ -207,7 +232,7 @@ static int join(const struct rollback *r, const struct link *first, const struct
 	struct stat st;
 	int err;
 
-	if (file < 0 || fstat(file, &st))
+	if (file < 0 || inode_stat(file, "", &st, 0))
 		return errno;
 	if (st.st_ino != first->ino)
 		return ESTALE;

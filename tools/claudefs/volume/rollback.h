@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* rollback.h - makes an existing tree equal to its copy in a snapshot. */
+/*
+ * rollback.h - makes an existing tree equal to its copy in a snapshot, with a walk and clones. This
+ * is for what no server job can do: below format level 3, with --to, and around mount points.
+ */
 #ifndef CFS_TOOLS_VOLUME_ROLLBACK_H
 #define CFS_TOOLS_VOLUME_ROLLBACK_H
 
@@ -12,5 +15,8 @@
  */
 int rollback(const char *source, const struct tree *tree, const char *backup,
 	     struct volume_result *size);
+
+/* Reports the entries of a new clone that have not kept their owners. Returns an exit code. */
+int rollback_check_owners(const struct tree *source, const struct tree *clone);
 
 #endif

@@ -2,6 +2,7 @@
 /* snapshot_restore.c - `claudefs snapshot restore`. It replaces nothing without a backup snapshot. */
 #include "tools/claudefs/volume/place.h"
 #include "tools/claudefs/volume/rollback.h"
+#include "tools/claudefs/volume/rollback_job.h"
 #include "tools/claudefs/volume/snapshot.h"
 
 #include <fcntl.h>
@@ -9,18 +10,21 @@
 #include <string.h>
 #include <unistd.h>
 
-static int restore_missing(const struct args *args, const char *source, const char *path)
+/* @job is NULL if the command has to do the work: see rollback.h. */
+static int restore_missing(const struct args *args, const char *source, const char *path,
+			   struct rollback_job *job)
 {
 	struct volume_result size;
 	PLACE(place);
 	const int err = place_open(path, &place);
+	const struct tree from = { AT_FDCWD, source, source }, to = { place.dir, place.name, path };
 
 	if (err == ENOENT)
 		return args_fail(path, "its directory is missing too: restore that, or use --to");
 	if (err)
 		return args_status(path, err);
-	if (tree_clone(&(const struct tree){ AT_FDCWD, source, source },
-		       &(const struct tree){ place.dir, place.name, path }, &size))
+	if (job ? rollback_job_start(job, NULL) || rollback_job_follow(job, &size) :
+		  tree_clone(&from, &to, &size) || rollback_check_owners(&from, &to))
 		return CMD_FAIL;
 	return report_result(args, report_size(&size), path);
 }
@@ -46,15 +50,41 @@ static char *take_backup(const char *dir)
 	}
 }
 
-static int restore_over(const struct args *args, const char *source, const char *path, bool is_dir)
+static void announce(const struct args *args, const char *backup)
+{
+	if (args->json || !backup)
+		return;
+	fputs("The previous state is kept in ", stdout);
+	report_path(backup);
+	fflush(stdout);
+}
+
+static int conclude(const struct args *args, const char *path, const char *backup, int code,
+		    const struct volume_result *size)
+{
+	json_t *result;
+
+	if (code && backup)
+		args_fail(backup, "the restore is incomplete; this has the previous state");
+	if (code)
+		return CMD_FAIL;
+	result = report_size(size);
+	if (backup)
+		report_set_name(result, "backup", backup);
+	return report_result(args, result, path);
+}
+
+static int restore_over(const struct args *args, const char *source, const char *path, bool is_dir,
+			struct rollback_job *job)
 {
 	REPORT_TEXT *copy = report_need(strdup(path));
 	REPORT_TEXT *snapshot = NULL;
 	REPORT_TEXT *backup = NULL;
 	struct volume_result size = { 0 };
-	json_t *result;
 	PLACE(place);
 	const int err = is_dir ? volume_open(path, &place.dir) : place_open(path, &place);
+	const struct tree tree = { place.dir, is_dir ? "." : place.name, path };
+	int code;
 
 	if (err)
 		return args_status(path, err);
@@ -62,32 +92,44 @@ static int restore_over(const struct args *args, const char *source, const char 
 	if (!snapshot)
 		return CMD_FAIL;
 	backup = report_join(snapshot, place.name, "");
-	if (!args->json) {
-		fputs("The previous state is kept in ", stdout);
-		report_path(backup);
-		fflush(stdout);
-	}
-	if (rollback(source, &(const struct tree){ place.dir, is_dir ? "." : place.name, path },
-		     backup, &size))
-		return args_fail(backup, "the restore is incomplete; this has the previous state");
-	result = report_size(&size);
-	report_set_name(result, "backup", backup);
-	return report_result(args, result, path);
+	announce(args, backup);
+	code = job ? rollback_job_start(job, snapshot) || rollback_job_follow(job, &size) :
+		     rollback(source, &tree, backup, &size);
+	return conclude(args, path, backup, code, &size);
+}
+
+/* The job of an earlier command that has lost its terminal or its mount. */
+static int resume(const struct args *args, const struct rollback_job *job)
+{
+	REPORT_TEXT *copy = report_need(strdup(job->path));
+	REPORT_TEXT *snapshot =
+		report_join(*job->live.name ? dirname(copy) : copy, CFS_SNAPDIR_NAME, job->backup);
+	REPORT_TEXT *backup = *job->backup ? report_join(snapshot, job->live.name, "") : NULL;
+	struct volume_result size = { 0 };
+
+	announce(args, backup);
+	return conclude(args, job->path, backup, rollback_job_follow(job, &size), &size);
 }
 
 int snapshot_restore(const struct args *args)
 {
 	const char *path = args->to ? args->to : args->path;
 	REPORT_TEXT *source = NULL;
+	struct rollback_job *job;
 	struct stat old, new;
+	ROLLBACK_JOB(entry);
+	ROLLBACK_JOB(dir);
 
 	if (snapdir_find(args->path, args->operands[1], &source))
 		return CMD_FAIL;
 	if (lstat(source, &old))
 		return errno == ENOENT ? args_fail(args->path, "it is not in that snapshot") :
 					 args_status(source, errno);
+	job = !args->to && rollback_job_open(&entry, source, path, true) ? &entry : NULL;
+	if (entry.id)
+		return resume(args, &entry);
 	if (lstat(path, &new))
-		return errno == ENOENT ? restore_missing(args, source, path) :
+		return errno == ENOENT ? restore_missing(args, source, path, job) :
 					 args_status(path, errno);
 	if (!args->force)
 		return args_fail(
@@ -99,5 +141,9 @@ int snapshot_restore(const struct args *args)
 			"only one of it and the snapshot's copy is a directory: move it away first");
 	if (old.st_dev != new.st_dev)
 		return args_fail(path, "not on the same mount as the snapshot: use cp -a");
-	return restore_over(args, source, path, S_ISDIR(new.st_mode));
+	if (S_ISDIR(new.st_mode))
+		job = !args->to && rollback_job_open(&dir, source, path, false) ? &dir : NULL;
+	if (dir.id)
+		return resume(args, &dir);
+	return restore_over(args, source, path, S_ISDIR(new.st_mode), job);
 }
