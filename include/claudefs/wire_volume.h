@@ -159,6 +159,7 @@ enum cfs_volume_action {
 	CFS_QUERY_MIRROR_STATUS = 24, /* for these three see wire_mirror.h */
 	CFS_QUERY_MIRROR_DAMAGE,
 	CFS_QUERY_MIRROR_RANGES,
+	CFS_QUERY_ROLLBACK = 28, /* wire_rollback.h */
 
 	/* CONTROL; reply: cfs_control_rep. These need CFS_VOLUME_ADMIN: */
 	/*
@@ -222,6 +223,8 @@ enum cfs_volume_action {
 	 */
 	CFS_CONTROL_TRASH_DROP,
 	CFS_CONTROL_TRASH_INHERIT = 96, /* wire_trash.h */
+	CFS_CONTROL_ROLLBACK = 88, /* for these two see wire_rollback.h */
+	CFS_CONTROL_ROLLBACK_END,
 };
 
 #define CFS_LIMIT_KEEP UINT64_MAX

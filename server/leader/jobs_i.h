@@ -29,6 +29,11 @@ cfs_removable_fn jobs_unlink;
 /* Starts a round of a lane. True if the lane has more to examine. */
 typedef bool lane_fn(struct cfs_shard *s, struct lane *lane);
 
+/* ---- shard_rollback.c ---- */
+
+lane_fn rollback_run;
+bool rollback_has_work(struct cfs_meta *meta);
+
 /* ---- shard_schedule.c ---- */
 
 lane_fn schedule_run;

@@ -15,6 +15,7 @@
  * A cut admits them until its first lap ends, which may take long, and then starts again.
  */
 #include "server/leader/shard_barrier.h"
+#include "server/meta/rollback/rollback.h"
 
 #define ROUND_SCAN 1024u
 #define ROUND_SKIPS 16384u /* leases that are known to be in another volume */
@@ -88,7 +89,8 @@ uint32_t barrier_admit(struct cfs_shard *s, struct shard_op *op)
 {
 	struct cfs_list *pos;
 
-	if ((op->opcode != CFS_OP_RENAME && op->opcode != CFS_OP_LINK) ||
+	if ((op->opcode != CFS_OP_RENAME && op->opcode != CFS_OP_LINK &&
+	     op->opcode != CFS_LOG_ROLLBACK) ||
 	    op->len < 2 * sizeof(cfs_le64) || move_source(op) == move_target(op))
 		return 0;
 	cfs_list_for_each(pos, &s->barriers) {

@@ -9,6 +9,7 @@
  */
 #include "base/errname.h"
 #include "server/leader/jobs_i.h"
+#include "server/meta/rollback/rollback.h"
 
 #include <inttypes.h>
 
@@ -20,6 +21,7 @@ enum lane_id {
 	LANE_SCAN,
 	LANE_CLONE,
 	LANE_REMOVE,
+	LANE_ROLLBACK,
 	LANE_REAP,
 	LANE_FORGET,
 	LANE_COVER,
@@ -260,7 +262,7 @@ static bool has_work(struct cfs_meta *meta)
 	first.id = (struct cfs_cover_id){ 0 };
 	return (state->phase != CFS_COUNT_ABSENT && state->phase != CFS_COUNT_READY) ||
 	       state->converting || state->jobs || state->deleting || state->schedules ||
-	       state->trash_entries || cfs_meta_next_cover(meta, &first);
+	       state->trash_entries || cfs_meta_next_cover(meta, &first) || rollback_has_work(meta);
 }
 
 static void run_soon(struct cfs_shard *s)
@@ -272,10 +274,11 @@ static void run_soon(struct cfs_shard *s)
 static void run_lanes(struct cfs_timer *timer)
 {
 	static bool (*const run[LANES])(struct cfs_shard *, struct lane *) = {
-		[LANE_SCAN] = run_scan,	     [LANE_CLONE] = run_clone,
-		[LANE_REMOVE] = run_remove,  [LANE_REAP] = run_deleted,
-		[LANE_FORGET] = run_deleted, [LANE_SCHEDULE] = schedule_run,
-		[LANE_TRASH] = trash_run,    [LANE_COVER] = cover_run,
+		[LANE_SCAN] = run_scan,		[LANE_CLONE] = run_clone,
+		[LANE_REMOVE] = run_remove,	[LANE_REAP] = run_deleted,
+		[LANE_FORGET] = run_deleted,	[LANE_SCHEDULE] = schedule_run,
+		[LANE_TRASH] = trash_run,	[LANE_COVER] = cover_run,
+		[LANE_ROLLBACK] = rollback_run,
 	};
 	struct shard_jobs *j = cfs_container_of(timer, struct shard_jobs, timer);
 	struct cfs_shard *s = j->shard;
@@ -323,7 +326,8 @@ void jobs_op_done(struct cfs_shard *s, const struct shard_op *op)
 	}
 	lane->busy--;
 	lane->fresh |= !op->status;
-	lane->resting = op->status && op->opcode != CFS_LOG_SNAPSHOT;
+	lane->resting = op->status && op->opcode != CFS_LOG_SNAPSHOT &&
+			!(op->opcode == CFS_LOG_ROLLBACK && op->status == ESTALE);
 	if (op->status)
 		run_soon(s);
 	else

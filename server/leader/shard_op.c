@@ -6,6 +6,7 @@
 #include "server/leader/shard_access.h"
 #include "server/leader/shard_junction.h"
 #include "server/leader/shard_volume.h"
+#include "server/meta/rollback/rollback.h"
 
 #include <errno.h>
 
@@ -259,6 +260,8 @@ void op_log(struct cfs_shard *s, struct shard_op *op)
 		status = EIO;
 	else if (op->sess && !op->admitted && op->opcode != CFS_LOG_FAIL && !(status = barrier_admit(s, op)))
 		status = quota_admit(s, op);
+	else if (op->opcode == CFS_LOG_ROLLBACK && !op->admitted)
+		status = barrier_admit(s, op);
 	op->admitted = true;
 	if (status == CFS_E_GRACE) {
 		op_abort(s, op, status);

@@ -126,6 +126,8 @@ int cfs_ms_inode_put(struct cfs_tx *t, const struct cfs_inode *in)
 	}
 	rc = cfs_ms_inode_get_any(t, in->ino, &old);
 	exists = !rc;
+	if (exists && (old.mode != in->mode || old.uid != in->uid || old.gid != in->gid))
+		rc = cfs_ms_preserve_access(t, &old);
 	if (rc >= 0)
 		rc = cfs_ms_account(t, exists ? &old : NULL, &counted);
 	return rc ? rc : store(t, &counted, exists ? old.volume : counted.volume);

@@ -17,6 +17,11 @@ static uint32_t flag_of(const char *name, uint32_t len)
 	return 0;
 }
 
+static int note_access(struct cfs_tx *t, const struct cfs_inode *in, const char *name, uint32_t len)
+{
+	return len >= 5 && !memcmp(name, "user.", 5) ? 0 : cfs_ms_preserve_access(t, in);
+}
+
 int cfs_ms_xattr_get(struct cfs_tx *t, uint64_t ino, const char *name, MDB_val *ret_v)
 {
 	struct cfs_key k;
@@ -43,7 +48,8 @@ int cfs_ms_xattr_put(struct cfs_tx *t, struct cfs_inode *in, const char *name, u
 	} else if (rc) {
 		return rc;
 	}
-	return cfs_ms_vol_put(t, in->volume, &k, v, len);
+	rc = cfs_ms_vol_put(t, in->volume, &k, v, len);
+	return rc ? rc : note_access(t, in, name, name_len);
 }
 
 int cfs_ms_xattr_del(struct cfs_tx *t, struct cfs_inode *in, const char *name, uint32_t name_len)
@@ -59,6 +65,8 @@ int cfs_ms_xattr_del(struct cfs_tx *t, struct cfs_inode *in, const char *name, u
 		cfs_ms_xattr_resized(t, in, v.mv_size, 0);
 	if (rc >= 0)
 		rc = cfs_ms_vol_del(t, in->volume, &k);
+	if (!rc)
+		rc = note_access(t, in, name, name_len);
 	if (rc)
 		return rc;
 	in->n_xattrs--;

@@ -101,6 +101,7 @@ int cfs_ck_keepers(struct cfs_ck *c);	/* trash entries and jobs, before inodes a
 int cfs_ck_saved(struct cfs_ck *c);	/* counts the references of snapshots */
 int cfs_ck_mirrors(struct cfs_ck *c);
 int cfs_ck_trash(struct cfs_ck *c);
+int cfs_ck_rollbacks(struct cfs_ck *c);
 int cfs_ck_volumes(struct cfs_ck *c);	/* last; calls the next two */
 int cfs_ck_totals(struct cfs_ck *c);
 int cfs_ck_snapshots(struct cfs_ck *c);

@@ -59,6 +59,8 @@ int cfs_ck_keepers(struct cfs_ck *c)
 		rc = cfs_ck_each(c, CFS_KEY_JOB, note_job);
 	if (!rc)
 		rc = cfs_ck_mirrors(c);
+	if (!rc)
+		rc = cfs_ck_rollbacks(c);
 	for (struct cfs_ck_inode *p = c->inodes; !rc && p < c->inodes + c->n_inodes; p++) {
 		if (p->kept || !(p->in.flags & CFS_IF_PRIVATE))
 			continue;

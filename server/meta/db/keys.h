@@ -52,7 +52,7 @@
  * BLOB_LIST list (8), blob                       nothing
  *
  * volume/records.h lists the keys of volumes, totals, snapshots, trash and jobs, junction/records.h those of junctions,
- * and mirror/mirror.h those of mirrors.
+ * mirror/mirror.h those of mirrors, and rollback/rollback.h those of rollbacks.
  *
  * Extents hang on a map number and not on the inode number, so that a huge file is truncated by
  * giving it a new map and leaving the old one to PURGE. A file's first map number is its inode
@@ -162,6 +162,9 @@ enum cfs_key_type {
 	CFS_KEY_TRASH_OPEN = 0xa4,
 	CFS_KEY_TRASH_REMOVED = 0xa5,
 	CFS_KEY_TRASH_MOVING = 0xa6,
+	CFS_KEY_ACCESS = 0xa8,
+	CFS_KEY_ROLLBACK = 0xa9,
+	CFS_KEY_ROLLBACK_ITEM = 0xaa,
 };
 
 struct cfs_state_rec {

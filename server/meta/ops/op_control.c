@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT
 /* op_control.c - dispatches CONTROL and the leader's steps, and computes what CONTROL touches. */
 #include "server/meta/junction/junction_i.h"
+#include "server/meta/rollback/rollback_i.h"
 #include "server/meta/tier/tier_i.h"
 #include "server/meta/volume/trash_i.h"
 
@@ -26,6 +27,8 @@ static cfs_control_fn *const actions[] = {
 	[CFS_CONTROL_UNDELETE] = cfs_ms_control_undelete,
 	[CFS_CONTROL_TRASH_DROP] = cfs_ms_control_trash_drop,
 	[CFS_CONTROL_TRASH_INHERIT] = cfs_ms_control_trash_inherit,
+	[CFS_CONTROL_ROLLBACK] = cfs_ms_control_rollback,
+	[CFS_CONTROL_ROLLBACK_END] = cfs_ms_control_rollback_end,
 };
 
 void cfs_ms_note_change(struct cfs_tx *t)
@@ -228,6 +231,8 @@ static int run_step(struct cfs_tx *t, enum cfs_step_kind kind, uint64_t id, uint
 	case CFS_STEP_TRASH_STATE:
 	case CFS_STEP_TRASH_UPKEEP:
 		return cfs_ms_trash_step(t, kind, id, value);
+	case CFS_STEP_ROLLBACK:
+		return cfs_ms_rollback_step(t, id, (uint16_t)value);
 	case CFS_STEP_KINDS:
 		break;
 	}

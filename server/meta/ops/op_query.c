@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: MIT
 /* op_query.c - answers QUERY: the totals of a directory, and the lists of wire_volume.h. */
 #include "server/meta/junction/junction_i.h"
+#include "server/meta/rollback/rollback_i.h"
 #include "server/meta/volume/trash_i.h"
 
 #include <claudefs/wire_trash.h>
@@ -420,6 +421,8 @@ int cfs_ms_read_query(struct cfs_tx *t, const uint8_t *body, uint32_t len, struc
 		rc = cfs_ms_volumes_ready(t);
 	if (rc)
 		return rc;
+	if (call.action == CFS_QUERY_ROLLBACK)
+		return cfs_ms_query_rollback(t, &call, o);
 	if ((call.action >= CFS_QUERY_MIRRORS && call.action <= CFS_QUERY_MIRROR_PATH) ||
 	    (call.action >= CFS_QUERY_MIRROR_STATUS && call.action <= CFS_QUERY_MIRROR_RANGES)) {
 		if (!call.caller.admin)

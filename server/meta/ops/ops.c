@@ -3,6 +3,7 @@
 #include "server/meta/generation.h"
 #include "server/meta/junction/junction_i.h"
 #include "server/meta/ops_i.h"
+#include "server/meta/rollback/rollback_i.h"
 #include "server/meta/shards.h"
 #include "server/meta/tier/tier_i.h"
 #include "server/meta/cover/cover.h"
@@ -167,6 +168,10 @@ static const struct cfs_meta_op records[] = {
 	[CFS_LOG_ACCEPT - CFS_LOG_FENCE] = { .kind = CFS_OP_KIND_INTERNAL,
 					     .slotless = true,
 					     .apply = cfs_ms_op_accept },
+	[CFS_LOG_ROLLBACK - CFS_LOG_FENCE] = { .kind = CFS_OP_KIND_INTERNAL,
+					       .slotless = true,
+					       .footprint = cfs_ms_fp_rollback,
+					       .apply = cfs_ms_op_rollback },
 };
 
 const struct cfs_meta_op *cfs_op_of(uint16_t opcode)

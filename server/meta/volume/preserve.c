@@ -146,6 +146,14 @@ int cfs_ms_preserve(struct cfs_tx *t, uint64_t volume, const struct cfs_key *k)
 	return preserve(t, volume, k, false);
 }
 
+int cfs_ms_preserve_access(struct cfs_tx *t, const struct cfs_inode *in)
+{
+	struct cfs_key k;
+
+	cfs_key_u64(&k, CFS_KEY_ACCESS, in->ino);
+	return t->version >= CFS_LOG_VERSION_LEVEL_3 ? preserve(t, in->volume, &k, false) : 0;
+}
+
 int cfs_ms_vol_put(struct cfs_tx *t, uint64_t volume, const struct cfs_key *k, const void *v,
 		   size_t len)
 {

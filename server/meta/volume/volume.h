@@ -36,6 +36,7 @@ enum cfs_step_kind {
 	CFS_STEP_TRASH_DATA, /* expires trash of the user `id` up to the time `value`, for space */
 	CFS_STEP_TRASH_STATE, /* the same for metadata space */
 	CFS_STEP_TRASH_UPKEEP, /* indexes old entries, moves those of removed volumes, and trims */
+	CFS_STEP_ROLLBACK, /* of the job `id`, which stops with the status `value` unless that is 0 */
 	CFS_STEP_KINDS,
 };
 

@@ -274,6 +274,8 @@ int cfs_ms_vol_put(struct cfs_tx *t, uint64_t volume, const struct cfs_key *k, c
 		   size_t len);
 int cfs_ms_vol_del(struct cfs_tx *t, uint64_t volume, const struct cfs_key *k);
 int cfs_ms_preserve(struct cfs_tx *t, uint64_t volume, const struct cfs_key *k);
+/* Its owner, mode or an xattr outside `user.` changes: see ACCESS in rollback/rollback.h. */
+int cfs_ms_preserve_access(struct cfs_tx *t, const struct cfs_inode *in);
 /* 0 if the inode was created after the volume's newest snapshot, else ENOENT. */
 int cfs_ms_is_newer(struct cfs_tx *t, const struct cfs_volume *volume, uint64_t ino);
 /* The volume of an inode; 0 if it is absent or nothing is preserved. */

@@ -10,6 +10,7 @@
 
 #include "selftests/lib/c/shard_world.h"
 #include "server/meta/meta_i.h"
+#include "server/meta/rollback/rollback.h"
 #include "server/meta/volume/volume.h"
 #include "server/leader/shard_i.h"
 #include "tls/creds.h"
@@ -207,9 +208,28 @@ static void a_clone_recalls_the_delegation_above_a_file(void **state)
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
+static void test_rollback(void **state)
+{
+	struct cfs_rollback job;
+	uint64_t id = 0, inner, outer;
+
+	(void)state;
+	f.w->meta->st.level = CFS_LEVEL_3;
+	assert_int_equal(snapshot(f.admin, f.out), 0);
+	outer = cfs_le64_to_cpu(f.rep.attr.ino);
+	assert_int_equal(call(f.tenant, CFS_CONTROL_ROLLBACK, f.out, outer, ""), ENOENT);
+	assert_int_equal(call(f.tenant, CFS_CONTROL_ROLLBACK, f.in, outer, ""), EXDEV);
+	assert_int_equal(snapshot(f.admin, f.in), 0);
+	inner = cfs_le64_to_cpu(f.rep.attr.ino);
+	assert_int_equal(call(f.nobody, CFS_CONTROL_ROLLBACK, f.in, inner, ""), 0);
+	assert_true(cfs_meta_next_rollback(f.w->meta, &id, &job));
+	assert_true(job.uid && !job.privileged);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup_teardown(test_rollback, setup, teardown),
 		TEST(only_an_administrator_sets_policy),
 		TEST(a_tenant_sees_only_its_own_snapshots),
 		TEST(a_tenant_stays_inside),
