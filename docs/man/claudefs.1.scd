@@ -264,12 +264,14 @@ given address, only if that server requires TLS. *status*, *health*, *top*, *mem
 	directory. Only an administrator deletes an administrator's snapshots and rules.
 
 	*diff* lists what was added (+), removed (-) or changed (M) at and below _PATH_ since the
-	snapshot, or up to the snapshot _LATER_. *restore* clones _PATH_ back from it, with *--to*
+	snapshot, or up to the snapshot _LATER_. *restore* brings _PATH_ back from it, with *--to*
 	under another name. For both, the snapshot may belong to a directory above _PATH_.
 
 	*restore* overwrites only with *--force*. It then takes a snapshot named
 	before-restore-..., replaces what differs, and removes what is newer. Snapshots, quotas and
-	nested volumes stay. This is not atomic, so stop the tree's writers first.
+	nested volumes stay. This is not atomic, so stop the tree's writers first. It exits 1 after
+	naming what it could not restore with its owner. SIGINT and SIGTERM stop it. If the command
+	ends in another way, the server goes on, and the same command waits for the result.
 
 	*schedule* takes a snapshot every _TIME_, and keeps the last _N_. *--keep 0* ends the rule
 	with that interval. Without options, it lists the rules at and below _DIR_.
