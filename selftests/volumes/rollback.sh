@@ -33,6 +33,7 @@ is "$(stat -c %i b/d/sub b/d/sub/big)" "$numbers" "renamed and written files kee
 is "$(claudefs snapshot restore --json a/d s --force | json 'j["inodes"]')" 0 "a second one changes nothing"
 
 install -d -o 1001 -g 55 -m 2777 a/team
+claudefs snapshot allow a/team owners
 as 1002 sh -c 'umask 022; cd a/team; mkdir dir; for f in written removed dir/file locked; do echo 1 >$f; done'
 chmod 666 a/team/locked
 mkdir a/team/.snap/s
@@ -51,4 +52,10 @@ refused "owner and group cannot be restored" "a copy that has another owner is r
 like "$(as 1001 claudefs snapshot restore a/team/written s --to a/team/locked --force 2>&1; echo "exit $?")" \
 	"owner and group cannot be restored.*exit 1$" "and replaces nothing"
 is "$(stat -c %u b/team/locked) $(find b/team -name '.claudefs*')" "1002 " "not even in part"
+
+mkdir a/homes
+claudefs volume auto a/homes
+mkdir a/homes/ann a/homes/.snap/s
+like "$(claudefs snapshot restore a/homes s --force 2>&1; echo "exit $?")" \
+	"volumes below it are not restored.*exit 1$" "automatic volumes are reported"
 commands_end

@@ -1,6 +1,6 @@
 #!/bin/bash
 # A rollback outlives its command and its server, and Ctrl-C stops it. A stopped mount that has one of
-# the files open holds the job up meanwhile.
+# the files cached holds the job up meanwhile.
 # lane: long
 # timeout: 600
 # parallel: yes
@@ -19,7 +19,6 @@ ln a/outside/held a/d/held
 for i in $(seq 300); do echo "$i" >"a/d/sub/$i"; done
 mkdir a/d/.snap/s
 expected=$(describe a/d)
-exec 8<b/outside/held
 
 backups() { find a/d/.snap -maxdepth 1 -name 'before-*' | wc -l; }
 is_stopped() { ! grep -hs '^State:' "/proc/$1"/task/*/status | grep -qv stopped; }
@@ -28,10 +27,10 @@ start_held() { # leaves the command in $restore
 	sync a/d/held
 	rm a/d/sub/*
 	touch a/d/begun
-	cat /dev/fd/8 >/dev/null
+	cat b/outside/held >/dev/null
 	kill -STOP "$(cluster_pid b)"
 	wait_for 30 is_stopped "$(cluster_pid b)"
-	env --default-signal=INT claudefs snapshot restore a/d s --force >out 2>&1 8<&- &
+	env --default-signal=INT claudefs snapshot restore a/d s --force >out 2>&1 &
 	restore=$!
 	try "the job has begun" wait_for 30 is_absent a/d/begun
 }
@@ -42,7 +41,7 @@ start_held
 refused "another restore is running" "a second job in the tree is refused" claudefs snapshot restore a/d/sub/1 s
 kill -KILL "$restore"
 wait "$restore" 2>/dev/null
-claudefs snapshot restore a/d s --force >again 2>&1 8<&- &
+claudefs snapshot restore a/d s --force >again 2>&1 &
 restore=$!
 wait_for 30 grep -q 'previous state' again
 release
@@ -68,6 +67,5 @@ wait "$server" 2>/dev/null
 release
 cluster_restart
 try "a new leader completes the job by itself" wait_for 60 is_restored
-is "$(cat <&8)" old "and has recalled the open file"
-exec 8<&-
+is "$(cat b/outside/held)" old "and has recalled the cached file"
 commands_end

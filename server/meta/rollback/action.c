@@ -274,11 +274,9 @@ static int perform(struct actor *a)
 
 int cfs_ms_op_rollback(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 {
-	const uint64_t writes = t->writes;
 	struct actor a;
-	int rc = cfs_ms_totals_flush(t);
+	int rc = cfs_ms_totals_settle(t);
 
-	t->writes = writes; /* those belong to earlier records, so this one may still fail */
 	if (!rc)
 		rc = confirm(t, body, len, &a);
 	if (!rc)

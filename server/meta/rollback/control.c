@@ -172,7 +172,7 @@ int cfs_ms_control_rollback(struct cfs_tx *t, const struct cfs_volume_call *call
 {
 	struct cfs_entry_name name;
 	struct cfs_rb r;
-	int rc = t->version >= CFS_LOG_VERSION_LEVEL_3 ? describe(t, call, &r, &name) : EINVAL;
+	int rc = cfs_ms_level_3(t) ? describe(t, call, &r, &name) : EINVAL;
 
 	if (!rc)
 		rc = cfs_ms_writable(t, dir->volume);
@@ -229,7 +229,7 @@ int cfs_ms_control_rollback_end(struct cfs_tx *t, const struct cfs_volume_call *
 				struct cfs_inode *dir, struct cfs_control_rep *rep)
 {
 	struct cfs_rb r;
-	const int rc = t->version >= CFS_LOG_VERSION_LEVEL_3 ? find_job(t, call, &r) : EINVAL;
+	const int rc = cfs_ms_level_3(t) ? find_job(t, call, &r) : EINVAL;
 
 	(void)dir, (void)rep;
 	if (rc || r.job.phase >= CFS_ROLLBACK_DONE)
@@ -278,9 +278,9 @@ int cfs_ms_query_rollback(struct cfs_tx *t, const struct cfs_volume_call *call,
 {
 	struct cfs_rollback_rep rep;
 	struct cfs_rb r;
-	int rc = t->m->st.level < CFS_LEVEL_3 ? EINVAL :
-		 call->id		      ? find_job(t, call, &r) :
-						find_running(t, call, &r);
+	int rc = !cfs_ms_level_3(t) ? EINVAL :
+		 call->id	    ? find_job(t, call, &r) :
+				      find_running(t, call, &r);
 
 	if (rc)
 		return rc;

@@ -97,12 +97,17 @@ static bool grants_privilege(const struct cfs_rb *r, const struct cfs_inode *in)
 
 int cfs_rb_may_link(struct cfs_rb *r, const struct cfs_inode *in, const struct cfs_inode *dir)
 {
+	struct cfs_inode linked = *in;
 	int rc;
 
 	if (grants_privilege(r, in) || cfs_ms_inode_may_change(in))
 		return EPERM;
 	rc = in->nlink < CFS_LINK_MAX ? cfs_ms_may_cross(r->t, in->home, dir->ino, false) : EMLINK;
-	return rc > 0 ? EMLINK : rc;
+	if (rc)
+		return rc > 0 ? EMLINK : rc;
+	linked.nlink++;
+	linked.meta_blocks = cfs_ms_meta_blocks(r->t, &linked);
+	return cfs_rb_fits(r, in->home, &linked, in);
 }
 
 /* ---- the inodes of other users ---- */
@@ -201,7 +206,8 @@ int cfs_rb_fits(struct cfs_rb *r, uint64_t dir, const struct cfs_inode *saved,
 		const bool frees = replaced->ino && (l->kind == CFS_LIMIT_DIR || l->id == owner);
 		const struct cfs_usage *u = &l->usage;
 
-		if (exceeds(u->limit_bytes, u->bytes, saved->alloc, frees ? replaced->alloc : 0) ||
+		if (exceeds(u->limit_bytes, u->bytes, cfs_ms_charged_bytes(saved),
+			    frees ? cfs_ms_charged_bytes(replaced) : 0) ||
 		    exceeds(u->limit_inodes, u->inodes, 1, frees))
 			return EDQUOT;
 	}
