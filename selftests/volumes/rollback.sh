@@ -21,7 +21,7 @@ mv a/d/sub a/d/moved
 rm a/d/small
 echo newer >a/d/newer
 describe b/d >/dev/null
-exec 7<b/d/newer 8<b/d/moved/big 9>>b/d/moved/big
+exec 7<b/d/newer 8<b/d/moved/big 9>>b/d/moved/deep/link
 echo dirty >&9
 backup=$(claudefs snapshot restore --json a/d s --force | json 'j["backup"]')
 is "$(describe b/d)" "$expected" "another mount sees the result at once"
@@ -34,7 +34,7 @@ is "$(claudefs snapshot restore --json a/d s --force | json 'j["inodes"]')" 0 "a
 
 install -d -o 1001 -g 55 -m 2777 a/team
 claudefs snapshot allow a/team owners
-as 1002 sh -c 'umask 022; cd a/team; mkdir dir; for f in written removed dir/file locked; do echo 1 >$f; done'
+as 1002 sh -c 'umask 022; cd a/team; mkdir dir; echo 1 | tee written removed dir/file >locked'
 chmod 666 a/team/locked
 mkdir a/team/.snap/s
 expected=$(describe a/team)

@@ -45,7 +45,9 @@ claudefs snapshot restore a/d s --force >again 2>&1 &
 restore=$!
 wait_for 30 grep -q 'previous state' again
 release
-try "a repeated command follows the running job" wait "$restore"
+status=0
+wait "$restore" || status=$?
+is "$status" 0 "a repeated command follows the running job"
 is "$(backups) $(cat again)" "1 $(cat out)" "with the first one's backup"
 try "to its end" is_restored
 

@@ -22,18 +22,19 @@ static uint32_t name_len_of(const struct xattr *x)
 /* x->key.len is 0 for the first one. */
 static int next_xattr(struct cfs_rb *r, enum cfs_rb_side side, uint64_t ino, struct xattr *x)
 {
-	MDB_val key;
+	MDB_val key, v;
 	int rc;
 
 	if (x->key.len)
 		cfs_key_add_u8(&x->key, 1); /* no name has a NUL */
 	else
 		cfs_key_u64(&x->key, CFS_KEY_XATTR, ino);
-	rc = cfs_ms_db_seek(cfs_rb_enter(r, side), &x->key, CFS_KEY_ID_LEN, &key, &x->value);
+	rc = cfs_ms_db_seek(cfs_rb_enter(r, side), &x->key, CFS_KEY_ID_LEN, &key, &v);
 	cfs_ms_view_leave(r->t);
 	if (rc || key.mv_size > CFS_KEY_ID_LEN + CFS_XATTR_NAME_MAX ||
-	    x->value.mv_size > CFS_XATTR_SIZE_MAX)
+	    v.mv_size > CFS_XATTR_SIZE_MAX)
 		return rc < 0 ? rc : -EUCLEAN;
+	x->value = v;
 	x->key.len = 0;
 	cfs_key_add_bytes(&x->key, key.mv_data, key.mv_size);
 	r->work += 1 + x->value.mv_size / CFS_INLINE_MAX;
