@@ -6,6 +6,7 @@
 #include "client/cache/numbering.h"
 #include "client/fuse/entries/entries.h"
 #include "client/fuse/entries/notify.h"
+#include "client/fuse/snapshot_nodes.h"
 
 struct cfs_op cfs_fuse_begin(fuse_req_t req)
 {
@@ -109,6 +110,7 @@ struct fuse_entry_param cfs_fuse_entry_param(struct cfs_op *op, const struct cfs
 		e.attr_timeout =
 			cfs_kernel_may_have_old_acl(c, &entry->attr) ? 0 : entry->attr_timeout;
 		cfs_sizes_before_entry(op, &entry->attr);
+		cfs_snapshot_node_given(&entry->attr);
 		cfs_fuse_told(op, &entry->attr);
 	}
 	cfs_entry_limit(c, &e);

@@ -47,7 +47,7 @@ is "$(mount_value b 'm["requests"]["lookup"]')" "$before" "... without a request
 
 like "$(py 'os.rename("a/top/large", "a/top/one/x")')" "cross-device" "rename across shards fails"
 like "$(py 'os.link("a/top/one/large", "a/top/x")')" "cross-device" "so does link"
-like "$(py 'os.rename("a/top/one", "a/top/x")')" "busy" "a junction cannot be renamed"
+like "$(py 'os.rename("a/top/one", "a/x")')" "cross-device" "and so does moving a junction to another directory"
 is "$(py 'print(os.copy_file_range(os.open("a/top/large", 0), os.open("a/top/one/copy", 0o101), 9 << 20))')" \
 	$((9 << 20)) "copy_file_range copies across shards"
 try "so does mv" mv a/top/one/copy a/top/one/two/

@@ -14,6 +14,7 @@ names() { claudefs snapshot ls --json "$1" | json '" ".join(s["name"] for s in j
 
 make_tree a/d
 chown -R 1001:1001 a/d
+claudefs snapshot allow a owners
 setfattr -n user.kept -v 1 a/d/sub
 expected=$(describe a/d)
 is "$(claudefs snapshot create a/d one)" a/d/.snap/one "create"

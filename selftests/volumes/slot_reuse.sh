@@ -23,6 +23,10 @@ mkdir a/d/.snap/s
 number=$(stat -c %i a/d/.snap/s)
 for m in strict cto; do try "$m caches the first snapshot" cmp old $m/d/.snap/s/closed; done
 ls -l {strict,cto}/d/.snap/s >/dev/null
+cluster_mount backup
+mkdir source
+mount --bind backup/d/.snap/s source
+cleanup sh -c "! mountpoint -q '$T_DIR/source' || umount '$T_DIR/source'"
 exec 3<strict/d/.snap/s/open
 rmdir a/d/.snap/s
 fill new
@@ -43,11 +47,14 @@ END
 exec 3<&-
 wait $!
 is $? 0 "the numbers come round again"
+fails "a mount of the first one stays stale" "Stale file handle" cat source/closed
+umount source
+is "$(ls backup/d/.snap/s | xargs)" "closed only-new open" "and its client finds the new one"
 for m in strict cto; do
 	is "$(cd $m/d/.snap/s && echo *)" "closed only-new open" "$m lists the new snapshot"
 	for name in closed open; do try "and reads its file '$name'" cmp new $m/d/.snap/s/$name; done
 done
-for m in a strict cto; do cluster_umount $m; done
+for m in a backup strict cto; do cluster_umount $m; done
 cluster_stop
 try "the state is consistent" cluster_fsck
 cluster_end

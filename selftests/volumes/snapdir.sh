@@ -80,6 +80,7 @@ is "$(ls a/e/.snap) $(stat -c %s c/e/.snap/{1,3}/cto | xargs)" $'1\n3 3145728 94
 try "then the directory can go" rmdir n/e/.snap/{1,3} n/e
 
 install -d -o 1000 -m 755 a/own
+"$T_BIN/claudefs" snapshot allow a/own owners
 install -m 600 payload a/own/secret
 like "$(as_user mkdir a/d/.snap/two 2>&1)" "not permitted" "only the owner takes a snapshot"
 like "$(as_user rmdir a/d/.snap/one 2>&1)" "not permitted" "or deletes one"

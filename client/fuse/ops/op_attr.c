@@ -7,6 +7,7 @@
 #include "client/fuse/entries/expire.h"
 #include "client/fuse/entries/follow.h"
 #include "client/fuse/entries/notify.h"
+#include "client/fuse/snapshot_nodes.h"
 
 #include <linux/capability.h>
 #include <sys/syscall.h>
@@ -44,6 +45,12 @@ static bool get_attr(struct cfs_op *op, uint64_t ino, const struct fuse_file_inf
 		err = cfs_fs_getattr(op, ino, fh, ret_entry);
 	if (!err && cfs_sizes_await_smaller(op, &ret_entry->attr))
 		err = cfs_fs_getattr(op, ino, fh, ret_entry);
+	if (!err && cfs_snapshot_node_is_stale(&ret_entry->attr)) {
+		op->after.mirror_ino = 0; /* the BPF program must not answer for it either */
+		cfs_op_unguard(op);
+		cfs_dcache_drop_attr(op->c->dcache, ino);
+		err = ESTALE;
+	}
 	if (!err)
 		cfs_sizes_before_attr(op, ret_entry, fh);
 	if (err)
