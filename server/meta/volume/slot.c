@@ -32,10 +32,17 @@ static int is_unused(struct cfs_tx *t, uint64_t slot)
 	return rc ? cfs_ms_optional(rc) : EBUSY;
 }
 
+int cfs_ms_slot_is_exclusive(struct cfs_tx *t, uint64_t slot)
+{
+	uint64_t epoch;
+
+	return cfs_ms_words_get(t, CFS_KEY_VIEW, slot, &epoch, sizeof(epoch), NULL);
+}
+
 static int may_share(struct cfs_tx *t, uint64_t slot, uint64_t volume)
 {
 	uint64_t epoch;
-	int rc = cfs_ms_words_get(t, CFS_KEY_VIEW, slot, &epoch, sizeof(epoch), NULL);
+	int rc = cfs_ms_slot_is_exclusive(t, slot);
 
 	if (rc == ENOENT)
 		rc = cfs_ms_get_pair(t, CFS_KEY_VIEW, slot, volume, &epoch, sizeof(epoch));
@@ -123,8 +130,7 @@ int cfs_ms_slot_take(struct cfs_tx *t, uint64_t epoch, struct cfs_snapshot *snap
 
 int cfs_ms_slot_free(struct cfs_tx *t, const struct cfs_snapshot *snap)
 {
-	uint64_t epoch;
-	const int rc = cfs_ms_words_get(t, CFS_KEY_VIEW, snap->slot, &epoch, sizeof(epoch), NULL);
+	const int rc = cfs_ms_slot_is_exclusive(t, snap->slot);
 
 	if (rc == ENOENT)
 		return cfs_ms_del_pair(t, CFS_KEY_VIEW, snap->slot, snap->volume);

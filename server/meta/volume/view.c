@@ -75,6 +75,9 @@ int cfs_ms_view_inode(struct cfs_tx *t, uint64_t ino, int rc, struct cfs_inode *
 		return cfs_ms_shown_inode(t, ino, rc, in);
 	if (rc < 0 || !ino || ino >= snap->frontier)
 		return rc < 0 ? rc : ENOENT;
+	rc = rc ? cfs_ms_slot_is_exclusive(t, snap->slot) : 0; /* only those have such stubs */
+	if (rc)
+		return rc;
 	if (is_stub)
 		*in = (struct cfs_inode){ .ino = ino,
 					  .map = ino,

@@ -231,6 +231,8 @@ int cfs_ms_owned_charge(struct cfs_tx *t, uint64_t epoch, int64_t bytes);
 /* EMLINK unless @count more snapshots of @top find a slot. NULL stands for any directory. */
 int cfs_ms_slots_free(struct cfs_tx *t, const struct cfs_inode *top, uint32_t count);
 /* Sets snap->slot. The totals must be flushed. */
+/* 0, or ENOENT if volumes share the slot or it is free. */
+int cfs_ms_slot_is_exclusive(struct cfs_tx *t, uint64_t slot);
 int cfs_ms_slot_take(struct cfs_tx *t, uint64_t epoch, struct cfs_snapshot *snap);
 int cfs_ms_slot_free(struct cfs_tx *t, const struct cfs_snapshot *snap);
 /* The snapshot that an inode number belongs to, or ENOENT. It may be deleted. */

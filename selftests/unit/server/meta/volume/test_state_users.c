@@ -93,6 +93,22 @@ static void volumes_share_slots(void **unused)
 	assert_false(state_gone(s, cfs_ino_in_slot(of_bob, slot)));
 }
 
+/* An older snapshot still has the inode, so its number leads to the slot's next user. */
+static void a_reused_slot_lacks_a_removed_file(void **unused)
+{
+	const uint64_t ann = new_home(ANN), file = state_file(s, ann, "f");
+	uint32_t slot;
+
+	(void)unused;
+	volume_snapshot(s, ann, "0");
+	slot = volume_snapshot(s, ann, "1");
+	assert_int_equal(state_remove(s, ann, "f", false), 0);
+	assert_int_equal(delete_as(CFS_SNAP_BY_ROOT, ann, '1'), 0);
+	volume_settle(s);
+	assert_int_equal(volume_snapshot(s, ann, "2"), slot);
+	assert_true(state_gone(s, cfs_ino_in_slot(file, slot)));
+}
+
 static void the_policy_says_who_takes_snapshots(void **unused)
 {
 	const uint64_t ann = new_home(ANN);
@@ -290,6 +306,8 @@ int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(volumes_share_slots, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(a_reused_slot_lacks_a_removed_file, set_up,
+						tear_down),
 		cmocka_unit_test_setup_teardown(the_policy_says_who_takes_snapshots, set_up,
 						tear_down),
 		cmocka_unit_test_setup_teardown(an_upgraded_cluster_allows_owners, set_up,
