@@ -214,7 +214,8 @@ static int recall(struct cfs_shard *s, struct shard_op *op, unsigned item,
 
 		if ((epoch && epoch != b->epoch) || cfs_list_empty(&obj->holders))
 			return 0;
-		b->found = true;
+		/* No later snapshot can have an inode that is gone, so that need not keep the slot. */
+		b->found |= epoch != 0;
 		what.to_mode = CFS_LEASE_NONE;
 		if (obj->dir)
 			what = (struct cfs_fp_break){ .dir = obj->ino, .flags = CFS_BRK_DIR };

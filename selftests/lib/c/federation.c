@@ -166,6 +166,8 @@ static void answer_recall(struct fed_session *c, const struct fake_sent *m)
 		c->recalled |= cfs_le32_to_cpu(item.flags);
 	}
 	memcpy(body, m->body, sizeof(cfs_le32));
+	if (c->keeps_open)
+		memset(body + sizeof(struct cfs_break_rep), CFS_BRKR_OPEN, cfs_get_le32(body));
 	cfs_hdr_init_reply(&hdr, &m->hdr, 0);
 	fake_msg(&hdr, body, (uint32_t)sizeof(struct cfs_break_rep) + cfs_get_le32(body), submit,
 		 c);

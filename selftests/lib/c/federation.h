@@ -69,6 +69,7 @@ struct fed_session {
 	uint32_t hello;
 	uint64_t id, seq[FED_SLOTS];
 	bool reclaims, busy, repeats;
+	bool keeps_open; /* whatever is recalled */
 	uint32_t recalled; /* all CFS_BRK_* so far */
 	uint16_t opcode;
 	uint32_t len, status;

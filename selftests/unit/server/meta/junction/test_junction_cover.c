@@ -267,6 +267,35 @@ static void a_renamed_home_takes_its_volumes_along(void **unused)
 	end_site(&s);
 }
 
+/* Once the file is gone everywhere, its number no longer tells whose snapshot had it. */
+static void an_open_file_keeps_no_other_volumes_snapshot(void **unused)
+{
+	const struct site s = new_site();
+	struct fed_session *c = fed_at(s.f, s.top);
+	const struct cfs_volumes_state *state = cfs_meta_volumes(s.f->shards[0].meta);
+	const uint64_t mine = s.roots[0], other = s.roots[2];
+	uint8_t body[FED_BODY_MAX];
+	uint64_t file;
+	uint32_t slot;
+
+	(void)unused;
+	expect(take(&s, mine, "first"), 0);
+	slot = cfs_ino_slot(fed_result(take(&s, other, "x")));
+	file = fed_result(fed_make(c, mine, "f", S_IFREG));
+	assert_int_equal(cfs_ino_slot(fed_result(take(&s, mine, "x"))), slot);
+	fed_start(c, CFS_OP_OPEN, body,
+		  body_open(body, cfs_ino_in_slot(file, slot), CFS_LEASE_SHARED, 0));
+	expect(c, 0);
+	c->keeps_open = true;
+	expect(fed_remove(c, mine, "f", false), 0);
+	expect(fed_remove(c, snapdir(mine), "x", true), 0);
+	expect(fed_remove(c, snapdir(other), "x", true), 0);
+	fed_run_ms(s.f, FED_LEASE_MS);
+	assert_int_equal(state->deleting, 0);
+	expect(fed_inode_op(c, CFS_OP_GETATTR, cfs_ino_in_slot(file, slot)), ENOENT);
+	end_site(&s);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -277,6 +306,7 @@ int main(void)
 		cmocka_unit_test(a_wrong_clock_neither_expires_nor_stops),
 		cmocka_unit_test(new_volumes_get_the_parents_settings),
 		cmocka_unit_test(a_renamed_home_takes_its_volumes_along),
+		cmocka_unit_test(an_open_file_keeps_no_other_volumes_snapshot),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
