@@ -65,6 +65,18 @@ static void ask(struct cfs_shard *s, const struct cfs_cover_state *c, uint32_t s
 	peer_send(s, &msg);
 }
 
+/* Whether volumes below may still have the path from before the rename of a junction above. */
+static bool paths_may_be_stale(struct cfs_shard *s, const struct cfs_cover_state *c)
+{
+	bool settled = true;
+
+	if (!s->peers || !cfs_meta_shards(s->p.meta)->junctions)
+		return false;
+	for (uint32_t shard = 0; shard < CFS_SHARDS_MAX; shard++)
+		settled &= s->peers->audits[CFS_SIDE_JUNCTION][shard].settled;
+	return !settled && c->cover.by_path && cfs_meta_cover_is_anchored(s->p.meta, c);
+}
+
 /* Each shard gets only the oldest cover that it has not answered. */
 static void ask_all(struct cfs_shard *s, const struct lane *lane)
 {
@@ -73,9 +85,9 @@ static void ask_all(struct cfs_shard *s, const struct lane *lane)
 
 	for (c.id = (struct cfs_cover_id){ 0 }; cfs_meta_next_cover(s->p.meta, &c) && !c.id.origin;
 	     c.id.epoch++) {
-		uint64_t absent = 0;
+		uint64_t absent = 0, left = paths_may_be_stale(s, &c) ? 0 : c.cover.shards & ~asked;
 
-		for (uint64_t left = c.cover.shards & ~asked; left; left &= left - 1) {
+		for (; left; left &= left - 1) {
 			const uint32_t shard = (uint32_t)__builtin_ctzll(left);
 
 			if (exists(s, shard))

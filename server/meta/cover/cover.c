@@ -219,6 +219,18 @@ static int drop(struct cfs_tx *t, const struct step *step)
 
 /* ---- ending ---- */
 
+/* After the rename of a junction above, other shards may not have known the directory's path. */
+static int check_path(struct cfs_tx *t, struct cfs_cover_state *s)
+{
+	struct cfs_junction_place place;
+	const int rc = cfs_ms_place_of(t, s->cover.dir, "", 0, &place);
+
+	if (rc || place.path_len != s->text_len - s->cover.name_len ||
+	    memcmp(place.path, s->text + s->cover.name_len, place.path_len) != 0)
+		s->cover.result |= CFS_SNAP_PARTIAL;
+	return rc < 0 ? rc : 0;
+}
+
 static int advance(struct cfs_tx *t, struct step *step)
 {
 	const struct cfs_cover_id id = step->s.id;
@@ -235,6 +247,9 @@ static int advance(struct cfs_tx *t, struct step *step)
 	}
 	if (cover->local || cover->shards)
 		return store(t, &step->s);
+	rc = cover->dir && cover->by_path ? check_path(t, &step->s) : 0;
+	if (rc)
+		return rc;
 	cfs_ms_covered_key(&k, id, 0);
 	if (cover->dropping)
 		rc = del_if_present(t, &k);

@@ -82,6 +82,8 @@ bool cfs_meta_next_cover(struct cfs_meta *m, struct cfs_cover_state *s);
  * Return: 1 if the cover has work there, 0 if not, or -ENOENT at the end.
  */
 int cfs_meta_cover_next_volume(struct cfs_meta *m, const struct cfs_cover_state *s, uint64_t *root);
+/* Whether the cover's directory is behind a junction, whose rename would change its path. */
+bool cfs_meta_cover_is_anchored(struct cfs_meta *m, const struct cfs_cover_state *s);
 
 enum cfs_cover_progress { CFS_COVER_UNKNOWN, CFS_COVER_RUNNING, CFS_COVER_FINISHED };
 /* Of a request from another shard. */

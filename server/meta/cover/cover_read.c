@@ -58,7 +58,16 @@ bool cfs_meta_next_cover(struct cfs_meta *m, struct cfs_cover_state *s)
 
 /* ---- volumes ---- */
 
-/* A directory above a junction cannot be renamed, so its path identifies it on every shard. */
+bool cfs_meta_cover_is_anchored(struct cfs_meta *m, const struct cfs_cover_state *s)
+{
+	struct cfs_tx *t;
+	uint64_t root;
+
+	return s->cover.dir && !cfs_ms_state_rd(m, &t) &&
+	       !cfs_ms_anchored_root(t, s->cover.dir, &root);
+}
+
+/* Only junctions can be renamed above a junction, so the path identifies it on every shard. */
 static int is_below_path(struct cfs_tx *t, const struct cfs_cover_state *s, uint64_t volume)
 {
 	const uint32_t len = s->text_len - (uint32_t)s->cover.name_len;

@@ -296,6 +296,53 @@ static void an_open_file_keeps_no_other_volumes_snapshot(void **unused)
 	end_site(&s);
 }
 
+static bool is_partial(const struct site *s, uint64_t dir)
+{
+	struct fed_session *c = fed_at(s->f, dir);
+	const struct cfs_volume_req req = {
+		.ino = cfs_cpu_to_le64(dir),
+		.action = cfs_cpu_to_le32(CFS_QUERY_SNAPSHOTS),
+		.flags = cfs_cpu_to_le32(CFS_VOLUME_ADMIN | CFS_VOLUME_PRIVILEGED),
+	};
+	struct cfs_volume_row row;
+
+	fed_start(c, CFS_OP_QUERY, &req, sizeof(req));
+	expect(c, 0);
+	memcpy(&row, c->reply.bytes + sizeof(struct cfs_rows_rep), sizeof(row));
+	assert_int_equal(cfs_le64_to_cpu(row.ino), dir);
+	return cfs_le32_to_cpu(row.flags) & CFS_ROW_PARTIAL;
+}
+
+/* The home on shard 1 is renamed while shard 2 cannot learn of it, before or after the request. */
+static void a_rename_hides_no_volume_from_a_cover(void **unused)
+{
+	(void)unused;
+	for (unsigned during = 0; during < 2; during++) {
+		const struct site s = new_site();
+		const uint64_t home = s.roots[1];
+		struct fed_session *c = fed_session(&s.f->shards[1], FED_CURRENT, NULL);
+
+		expect(fed_control(c, CFS_CONTROL_AUTO_VOLUMES, home, "", 1), 0);
+		fed_run_ms(s.f, 2 * FED_LEASE_MS);
+		s.f->shards[2].cut_off = true;
+		if (during)
+			fed_make(c, snapdir(home), "x", S_IFDIR);
+		fed_run_ms(s.f, FED_TICK_MS);
+		expect(fed_rename(fed_at(s.f, s.top), s.top, "b", "renamed"), 0);
+		fed_run_ms(s.f, FED_LEASE_MS);
+		if (!during)
+			fed_make(c, snapdir(home), "x", S_IFDIR);
+		fed_run_ms(s.f, FED_LEASE_MS);
+		s.f->shards[2].cut_off = false;
+		expect(c, 0);
+		for (unsigned i = HOMES; !during && i < HOMES + 2; i++)
+			assert_int_equal(count_snapshots(s.f, s.roots[i]), 1);
+		assert_int_equal(is_partial(&s, home), during);
+		fed_run_ms(s.f, 2 * FED_LEASE_MS);
+		end_site(&s);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -307,6 +354,7 @@ int main(void)
 		cmocka_unit_test(new_volumes_get_the_parents_settings),
 		cmocka_unit_test(a_renamed_home_takes_its_volumes_along),
 		cmocka_unit_test(an_open_file_keeps_no_other_volumes_snapshot),
+		cmocka_unit_test(a_rename_hides_no_volume_from_a_cover),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
