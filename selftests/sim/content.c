@@ -148,6 +148,7 @@ static void apply_xattr(const struct apply *a, struct errs *e)
 	*value = flags == CFS_XATTR_REMOVE ?
 			 0 :
 			 xattr_hash(a->body + sizeof(*req) + len, cfs_le32_to_cpu(req->value_len));
+	in->extras.xattr_lens[value - in->extras.xattrs] = cfs_le32_to_cpu(req->value_len);
 	volumes_touch(a, in->ino);
 }
 
@@ -171,14 +172,13 @@ static void apply_fallocate(const struct apply *a, struct errs *e)
 /* The bytes of a live file, or of one in a snapshot. */
 static const uint8_t *source_bytes(struct errs *e, uint64_t ino, uint64_t *ret_size)
 {
-	const struct snapshot *s = snapshot_in_slot(cfs_ino_slot(ino));
-	const struct frozen_node *node;
+	const struct frozen *tree;
 	struct inode *in;
+	unsigned node;
 
-	if (s) {
-		node = &s->tree.nodes[frozen_find(&s->tree, cfs_ino_live(ino))];
-		*ret_size = node->size;
-		return node->data;
+	if (snapshot_of(ino, &tree, &node)) {
+		*ret_size = tree->nodes[node].size;
+		return tree->nodes[node].data;
 	}
 	in = existing(e, ino);
 	*ret_size = in ? in->size : 0;

@@ -112,6 +112,7 @@ static unsigned add_node(const struct apply *a, struct frozen *tree, struct inod
 	node.data = S_ISREG(in->mode) ? memcpy(xcalloc(in->size), content(in), in->size) : NULL;
 	if (tree->n && in->is_volume) {
 		node = (struct frozen_node){ .ino = in->ino, .mode = S_IFDIR | 0555, .nlink = 2 };
+		node.stub = true;
 	} else if (cfs_le16_to_cpu(a->entry->n) == 1 && !cfs_meta_getattr(a->m, in->ino, &attr)) {
 		node.stamps = stamps_of(&attr);
 		node.layout = S_ISREG(in->mode) ? read_file(a->m, in->ino, NULL) : 0;
@@ -121,11 +122,8 @@ static unsigned add_node(const struct apply *a, struct frozen *tree, struct inod
 	return tree->n++;
 }
 
-struct frozen frozen_take(const struct apply *a, uint64_t top)
+static struct frozen add_descendants(const struct apply *a, struct frozen tree)
 {
-	struct frozen tree = { .n = 0 };
-
-	add_node(a, &tree, inode_of(top));
 	for (unsigned i = 0; i < tree.n; i++) {
 		const struct inode *dir = inode_of(tree.nodes[i].ino);
 
@@ -134,9 +132,44 @@ struct frozen frozen_take(const struct apply *a, uint64_t top)
 				dir->ents[name] ? add_node(a, &tree, inode_of(dir->ents[name])) : 0;
 
 			tree.nodes[i].ents[name] = child;
+			if (child)
+				tree.nodes[child].above = i;
 		}
 	}
 	return tree;
+}
+
+struct frozen frozen_take(const struct apply *a, uint64_t top)
+{
+	struct frozen tree = { .n = 0 };
+
+	add_node(a, &tree, inode_of(top));
+	return add_descendants(a, tree);
+}
+
+struct frozen frozen_take_volume(const struct apply *a, uint64_t root)
+{
+	struct frozen tree = { .n = 0 };
+
+	add_node(a, &tree, inode_of(root));
+	for (struct inode *in = W->inos; in <= W->inos + W->volumes.last_index; in++)
+		for (unsigned name = 0; in->container_in && name < NAMES; name++)
+			if (in->ents[name] && volume_of(in)->ino == root)
+				add_node(a, &tree, inode_of(in->ents[name]));
+	return add_descendants(a, tree);
+}
+
+bool frozen_has_stub(const struct frozen *tree, unsigned top)
+{
+	for (const struct frozen_node *stub = tree->nodes; stub < tree->nodes + tree->n; stub++) {
+		unsigned at = (unsigned)(stub - tree->nodes);
+
+		while (stub->stub && at > top)
+			at = tree->nodes[at].above;
+		if (stub->stub && at == top)
+			return true;
+	}
+	return false;
 }
 
 void frozen_free(struct frozen *tree)
@@ -254,12 +287,27 @@ static const char *entries_differ(struct cfs_meta *m, const struct frozen *tree,
 	return NULL;
 }
 
+static const char *stub_differs(struct cfs_meta *m, uint64_t ino)
+{
+	const struct cfs_readdir_req req = { .dir = cfs_cpu_to_le64(ino),
+					     .max_bytes = cfs_cpu_to_le32(CFS_BODY_MAX) };
+	uint64_t body[16];
+	uint32_t len = (uint32_t)body_lookup(body, ino, name_text(0), 0);
+
+	if (cfs_meta_read(m, CFS_OP_LOOKUP, 0, body, len, reply, &len) != EXDEV ||
+	    cfs_meta_read(m, CFS_OP_READDIR, 0, &req, sizeof(req), reply, &len) != EXDEV)
+		return "being a stub";
+	return NULL;
+}
+
 void frozen_compare(struct cfs_meta *m, const struct frozen *tree, uint32_t slot)
 {
 	for (const struct frozen_node *node = tree->nodes; node < tree->nodes + tree->n; node++) {
 		const char *what = node_differs(m, cfs_ino_in_slot(node->ino, slot), node);
 
-		if (!what && S_ISDIR(node->mode))
+		if (!what && node->stub)
+			what = stub_differs(m, cfs_ino_in_slot(node->ino, slot));
+		else if (!what && S_ISDIR(node->mode))
 			what = entries_differ(m, tree, node, slot);
 		if (what)
 			fail("entry %" PRIu64 ": in snapshot %u, inode %" PRIu64 " differs in %s",

@@ -11,6 +11,8 @@
 
 #define IN_FLIGHT_NS (500 * MS) /* a request sent this long after a limit was admitted against it */
 
+enum { LINK_BYTES = 320, XATTR_KEY_BYTES = 32 };
+
 struct count {
 	uint64_t bytes, files, dirs, detached_bytes, detached_inodes, trash_entries;
 	struct cfs_usage owners[2][OWNERS]; /* of a volume: users and groups */
@@ -49,6 +51,17 @@ static struct inode *home_of(const struct inode *in, const struct cfs_account *a
 	return named ? home : NULL;
 }
 
+static uint64_t metadata_bytes(const struct inode *in)
+{
+	uint64_t bytes = S_ISDIR(in->mode) || !in->nlink ? 0 : (in->nlink - 1ull) * LINK_BYTES;
+
+	for (unsigned i = 0; i < XATTRS; i++)
+		if (in->extras.xattrs[i])
+			bytes += XATTR_KEY_BYTES + strlen(xattr_names[i]) + 1 +
+				 in->extras.xattr_lens[i];
+	return cfs_align_down(bytes, CFS_ALLOC_BLOCK);
+}
+
 static void count_inode(struct cfs_meta *m, struct count *counts, struct inode *in)
 {
 	struct cfs_demand own = { .alloc = 0 };
@@ -56,6 +69,7 @@ static void count_inode(struct cfs_meta *m, struct count *counts, struct inode *
 	bool detached = false;
 
 	cfs_meta_account(m, in->ino, &own);
+	own.alloc += metadata_bytes(in);
 	home = home_of(in, &own.account);
 	for (const struct inode *at = home; at; at = dir_above(at)) {
 		struct count *c = &counts[at - W->inos];
@@ -177,6 +191,12 @@ void limit_set(const struct inode *dir, enum cfs_limit_kind kind, const struct c
 	W->volumes.unadmitted = true;
 }
 
+uint64_t limit_inodes(const struct limit *l)
+{
+	return l->usage.limit_inodes ? l->usage.limit_inodes :
+				       cfs_max(l->usage.limit_bytes / 1024, (uint64_t)16384);
+}
+
 static bool is_under_limit(const struct inode *file, const struct limit *l)
 {
 	const struct inode *dir = inode_of(file->parent);
@@ -219,6 +239,7 @@ void limits_record(const struct apply *a)
 {
 	struct volumes *v = &W->volumes;
 
+	v->put_off |= a->status == CFS_META_MORE;
 	switch (cfs_le16_to_cpu(a->rec->opcode)) {
 	case CFS_LOG_FAIL:
 		if (a->status == EDQUOT)
@@ -237,6 +258,8 @@ void limits_record(const struct apply *a)
 	case CFS_OP_FALLOCATE:
 	case CFS_OP_COPY:
 	case CFS_OP_SETATTR:
+	case CFS_OP_SETXATTR:
+	case CFS_OP_LINK:
 	case CFS_OP_CONTROL:
 		v->promised_ns = cfs_min(v->promised_ns, promised_ns(a));
 		break;
@@ -259,19 +282,25 @@ static void compare_limit(struct cfs_meta *m, struct limit *l)
 
 	if (cfs_meta_limits(m, &account, &have, 1) < 1 || have.id != l->id ||
 	    have.usage.limit_bytes != was.limit_bytes ||
-	    have.usage.limit_inodes != was.limit_inodes) {
+	    have.usage.limit_inodes != limit_inodes(l)) {
 		fail("entry %" PRIu64 ": a limit of %" PRIu64 " is lost", cfs_meta_applied(m),
 		     l->dir);
 		return;
 	}
 	l->usage = have.usage;
+	if (now() > l->lent_ns + IN_FLIGHT_NS)
+		l->lent_bytes = 0;
+	if (W->volumes.put_off && u->bytes < was.bytes) {
+		l->lent_bytes += was.bytes - u->bytes;
+		l->lent_ns = now();
+	}
 	if (u->bytes <= was.bytes && u->inodes <= was.inodes)
 		return;
 	if (W->volumes.unadmitted)
 		l->since_ns = now();
 	if (W->volumes.unadmitted || W->volumes.promised_ns <= l->since_ns + IN_FLIGHT_NS)
 		return;
-	if ((u->limit_bytes && u->bytes > cfs_max(u->limit_bytes, was.bytes)) ||
+	if ((u->limit_bytes && u->bytes > cfs_max(u->limit_bytes, was.bytes + l->lent_bytes)) ||
 	    (u->limit_inodes && u->inodes > cfs_max(u->limit_inodes, was.inodes)))
 		fail("entry %" PRIu64 ": %" PRIu64 " bytes in %" PRIu64
 		     " inodes exceed a limit of %" PRIu64 " and %" PRIu64
@@ -286,6 +315,7 @@ void limits_compare(struct cfs_meta *m)
 		if (l->dir)
 			compare_limit(m, l);
 	W->volumes.promised_ns = UINT64_MAX;
+	W->volumes.put_off = false;
 }
 
 /* ---- leaks ---- */
@@ -301,6 +331,7 @@ static bool stays(const MDB_val *key)
 	case CFS_KEY_DIRSUM:
 	case CFS_KEY_VOLUME:
 	case CFS_KEY_USAGE:
+	case CFS_KEY_SETTINGS:
 	case CFS_KEY_TRASH_LOSS:
 		return cfs_key_get_u64(bytes, 1) == CFS_INO_ROOT;
 	case CFS_KEY_WORN: /* the compactor looks again after minutes */

@@ -101,8 +101,9 @@ struct inode {
 	struct extras extras;
 	uint64_t moved_ns, flushed_ns;	/* when it last got a name, and data */
 	/* of a directory */
-	bool is_volume, trash_on, has_schedule;
-	uint64_t trash_seconds;
+	bool is_volume, trash_on, has_schedule, auto_volumes;
+	uint64_t trash_host;		/* of a removed volume: the one that its trash moves to */
+	uint64_t trash_seconds, volume_ns;	/* the latter: when it became a volume */
 	unsigned n_snapshots;
 	uint64_t container_in;		/* it holds a tree that was removed from there; it is never `born` */
 };

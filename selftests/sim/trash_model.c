@@ -9,11 +9,105 @@
 
 #define FIELD(record, name) cfs_get_le64((record) + offsetof(struct cfs_trash_entry, name))
 
+bool trash_is_on(struct cfs_meta *m, uint64_t volume)
+{
+	struct cfs_volume record;
+	struct cfs_tx *tx;
+
+	return !cfs_ms_state_rd(m, &tx) && !cfs_ms_volume_get(tx, volume, &record) &&
+	       record.trash_on;
+}
+
+struct inode *trash_heir(const struct inode *volume)
+{
+	struct inode *dir = inode_of(volume->dotdot);
+
+	return dir->auto_volumes && volume_of(dir)->trash_on ? volume_of(dir) : NULL;
+}
+
+bool trash_reaches(uint64_t from, uint64_t to)
+{
+	while (from && from != to)
+		from = inode_of(from)->trash_host;
+	return from;
+}
+
+/* ---- the bound that quotas set ---- */
+
+static bool limit_applies(const struct limit *l, const struct trash_entry *t)
+{
+	const struct extras *owner = &inode_of(t->ino)->extras;
+	const struct inode *at = inode_of(t->dir);
+
+	if (l->kind != CFS_LIMIT_DIR)
+		return l->dir == t->volume &&
+		       l->id == (l->kind == CFS_LIMIT_USER ? owner->uid : owner->gid);
+	while (at && at->ino != l->dir)
+		at = dir_above(at);
+	return at;
+}
+
+/* The newest entry sets the bounds of its scope. */
+static void set_scope(struct trash_entry *t)
+{
+	struct volumes *v = &W->volumes;
+	const uint64_t owner = cfs_hash_u64(inode_of(t->ino)->extras.uid + 1);
+
+	t->max_entries = t->max_bytes = UINT64_MAX;
+	for (const struct limit *l = v->limits; l < v->limits + LIMITS_MAX; l++) {
+		v->scopes_unknown |= l->dir && (v->converting || v->reshaped);
+		if (!l->dir || !limit_applies(l, t))
+			continue;
+		t->scope += cfs_hash_u64(cfs_hash_u64(owner + l->dir * 4 + l->kind) + l->id);
+		t->max_entries = cfs_min(t->max_entries, 2 * limit_inodes(l));
+		if (l->usage.limit_bytes)
+			t->max_bytes = cfs_min(t->max_bytes, 2 * l->usage.limit_bytes);
+	}
+	for (struct trash_entry *older = v->trash; older < t; older++) {
+		if (older->scope == t->scope) {
+			older->max_entries = t->max_entries;
+			older->max_bytes = t->max_bytes;
+		}
+	}
+}
+
+/* Whether the entry and the newer ones of its scope may be too much. */
+static bool is_beyond_bound(const struct trash_entry *t)
+{
+	uint64_t entries = 0, bytes = 0;
+	bool may_grow = false;
+
+	for (const struct trash_entry *newer = t; newer < W->volumes.trash + W->volumes.n_trash;
+	     newer++) {
+		if (newer->scope != t->scope)
+			continue;
+		entries++;
+		bytes += newer->bytes;
+		may_grow |= newer->may_grow;
+	}
+	return t->scope && (may_grow || entries > t->max_entries || bytes > t->max_bytes);
+}
+
+void trash_check_bounds(void)
+{
+	const struct volumes *v = &W->volumes;
+
+	for (const struct trash_entry *t = v->trash; t < v->trash + v->n_trash; t++)
+		if (!v->scopes_unknown && is_beyond_bound(t))
+			fail("the trash keeps inode %" PRIu64 " beyond twice the quota", t->ino);
+}
+
+/* ---- entries ---- */
+
 void trash_name_lost(struct inode *dir, struct inode *in, unsigned name)
 {
 	struct volumes *v = &W->volumes;
 	const struct inode *volume = v->on ? volume_of(dir) : NULL;
 
+	if (in->is_volume && trash_heir(in)) {
+		in->trash_host = trash_heir(in)->ino;
+		in->trash_seconds = cfs_min(in->trash_seconds, trash_heir(in)->trash_seconds);
+	}
 	if (S_ISDIR(in->mode))
 		in->trash_on = in->has_schedule = false;
 	for (struct limit *l = v->limits; l < v->limits + LIMITS_MAX; l++)
@@ -21,12 +115,16 @@ void trash_name_lost(struct inode *dir, struct inode *in, unsigned name)
 	if (!volume || (!volume->trash_on && !v->reshaped))
 		return;
 	v->trash = xrealloc(v->trash, (v->n_trash + 1) * sizeof(*v->trash));
-	v->trash[v->n_trash++] = (struct trash_entry){ .volume = volume->ino,
-						       .dir = dir->ino,
-						       .ino = in->ino,
-						       .name = name,
-						       .link = !S_ISDIR(in->mode) && in->nlink > 1,
-						       .optional = v->reshaped };
+	v->trash[v->n_trash++] =
+		(struct trash_entry){ .volume = volume->ino,
+				      .dir = dir->ino,
+				      .ino = in->ino,
+				      .name = name,
+				      .link = !S_ISDIR(in->mode) && in->nlink > 1,
+				      .automatic = in->is_volume && dir->auto_volumes,
+				      .optional = v->reshaped,
+				      .may_grow = true };
+	set_scope(&v->trash[v->n_trash - 1]);
 }
 
 /* `trash_seconds` is the shortest time that the volume has had. */
@@ -39,8 +137,8 @@ void trash_expire(const struct apply *a, uint64_t volume, uint64_t before_ns, bo
 		fail("entry %" PRIu64 ": the trash of %" PRIu64 " expires early", a->index, volume);
 	for (struct trash_entry *t = W->volumes.trash; t < W->volumes.trash + W->volumes.n_trash;
 	     t++) {
-		if (t->volume != volume || (by_wall ? t->time_ns : t->elapsed_ns) >= before_ns ||
-		    (!t->id && !W->full))
+		if (!trash_reaches(t->volume, volume) ||
+		    (by_wall ? t->time_ns : t->elapsed_ns) >= before_ns || (!t->id && !W->full))
 			continue;
 		if (!t->droppable)
 			volumes_count(EV_EXPIRED);
@@ -57,7 +155,10 @@ void trash_expire_early(const struct apply *a, bool for_space)
 	if (for_space && !W->full)
 		fail("entry %" PRIu64 ": the trash expires although there is space", a->index);
 	for (struct trash_entry *t = v->trash; t < v->trash + v->n_trash; t++)
-		t->droppable |= for_space || trimmed != v->trash_trimmed;
+		t->droppable |= for_space || (trimmed != v->trash_trimmed &&
+					      (v->scopes_unknown || is_beyond_bound(t)));
+	if (trimmed != v->trash_trimmed && !v->scopes_unknown)
+		volumes_count(EV_OVER_BOUND);
 	v->trash_trimmed = trimmed;
 }
 
@@ -93,6 +194,11 @@ static void restore(struct apply *a, const struct trash_entry *t, struct inode *
 	if (!t->link) {
 		node.data = content(in);
 		frozen_adopt(a, &(struct frozen){ &node, 1 }, 0, dir, name);
+		if (W->failed)
+			return;
+		inode_of(dir->ents[name])->auto_volumes = in->auto_volumes;
+		if (t->automatic)
+			volumes_made_dir(a, dir, inode_of(dir->ents[name]));
 		return;
 	}
 	in->nlink++;
@@ -116,7 +222,9 @@ void trash_undelete(struct apply *a, struct errs *e, struct inode *dir, int name
 		return;
 	}
 	in = inode_of(t->ino);
-	if (t->droppable || !is_under(t, inode_of(t->volume)) || is_detached(inode_of(t->volume)))
+	if (t->droppable || inode_of(t->volume)->trash_host ||
+	    !inode_of(cfs_le64_to_cpu(req->source))->nlink || !is_under(t, inode_of(t->volume)) ||
+	    is_detached(inode_of(t->volume)))
 		maybe(e, ENOENT);
 	if (dir->ents[name])
 		err(e, EEXIST);
@@ -143,17 +251,24 @@ static void match_entry(struct cfs_tx *tx, uint64_t volume, uint64_t id, const u
 			bool *seen)
 {
 	struct cfs_trash_item item = { volume, id, .entry.uid = FIELD(record, uid) };
+	struct cfs_inode open;
 
 	if (cfs_ms_trash_load(tx, &item))
 		abort();
 	for (unsigned i = 0; i < W->volumes.n_trash; i++) {
 		struct trash_entry *t = &W->volumes.trash[i];
 
-		if (seen[i] || !matches(t, id, record) || (t->volume != volume && !t->optional))
+		if (seen[i] || !matches(t, id, record) ||
+		    (!trash_reaches(t->volume, volume) && !t->optional))
 			continue;
-		*t = (struct trash_entry){
-			id, volume, t->dir, t->ino, FIELD(record, time_ns), t->name, .link = t->link
-		};
+		if (t->volume != volume && !t->optional)
+			volumes_count(EV_BEQUEATHED);
+		t->id = id;
+		t->volume = volume;
+		t->time_ns = FIELD(record, time_ns);
+		t->optional = t->droppable = false;
+		t->bytes = item.info.data_bytes + item.info.state_bytes;
+		t->may_grow = !t->link && !cfs_ms_inode_get(tx, t->ino, &open);
 		t->elapsed_ns = item.info.elapsed_ns;
 		seen[i] = true;
 		return;

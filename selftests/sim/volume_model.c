@@ -7,6 +7,8 @@
  */
 #include "witness.h"
 
+#include "server/meta/volume/cover.h"
+
 #include <time.h>
 
 enum { COMPARE_EVERY = 16, CHECK_EVERY = 64 }; /* log entries */
@@ -26,12 +28,17 @@ bool volumes_report(void)
 		[EV_SNAPSHOT_DIRTY] = "files flushed for one",
 		[EV_SNAPSHOT_COPY] = "copies from one",
 		[EV_SCHEDULED] = "scheduled",
+		[EV_SHARED_SLOT] = "in a shared slot",
+		[EV_COVERED] = "taken by a cover",
+		[EV_UNCOVERED] = "dropped by one",
 		[EV_CONVERTED] = "conversions",
 		[EV_UNDONE] = "undone",
 		[EV_REMOVED] = "removals",
 		[EV_CLONED] = "clones",
 		[EV_UNDELETED] = "undeletions",
 		[EV_EXPIRED] = "expired entries",
+		[EV_OVER_BOUND] = "beyond the trash's bound",
+		[EV_BEQUEATHED] = "moved to another trash",
 		[EV_REFUSED] = "refusals by a quota",
 		[EV_ALLOWED] = "allowances",
 		[EV_TRIMMED] = "trimmed",
@@ -63,6 +70,8 @@ void volumes_free(void)
 
 	for (unsigned i = 0; i < v->n_snapshots; i++) {
 		frozen_free(&v->snapshots[i]->tree);
+		frozen_free(&v->snapshots[i]->volume);
+		free(v->snapshots[i]->visited);
 		free(v->snapshots[i]);
 	}
 	for (unsigned i = 0; i < v->n_clones; i++)
@@ -173,7 +182,11 @@ void volumes_may_rmdir(const struct inode *dir, struct errs *e)
 	if (dir->n_snapshots)
 		err(e, ENOTEMPTY);
 	for (unsigned i = 0; dir->is_volume && i < W->volumes.n_trash; i++) {
-		if (W->volumes.trash[i].volume == dir->ino) {
+		const uint64_t volume = W->volumes.trash[i].volume;
+
+		if ((volume == dir->ino && !trash_heir(dir)) ||
+		    (volume != dir->ino && trash_reaches(volume, dir->ino)) ||
+		    (volume == dir->ino && W->volumes.reshaped)) {
 			maybe(e, ENOTEMPTY); /* or the entry is dropped by the same log entry */
 			break;
 		}
@@ -186,11 +199,26 @@ void volumes_may_rmdir(const struct inode *dir, struct errs *e)
 
 /* ---- snapshots ---- */
 
-const struct snapshot *snapshot_in_slot(uint32_t slot)
+const struct snapshot *snapshot_of(uint64_t ino, const struct frozen **ret_tree, unsigned *ret_node)
 {
-	for (unsigned i = W->volumes.n_snapshots; slot && i--;)
-		if (W->volumes.snapshots[i]->slot == slot)
-			return W->volumes.snapshots[i]->deleted ? NULL : W->volumes.snapshots[i];
+	for (unsigned i = 0; cfs_ino_is_view(ino) && i < W->volumes.n_snapshots; i++) {
+		const struct snapshot *s = W->volumes.snapshots[i];
+		const struct frozen *tree = &s->tree;
+		int node;
+
+		if (s->deleted || s->slot != cfs_ino_slot(ino))
+			continue;
+		node = frozen_find(tree, cfs_ino_live(ino));
+		if (node < 0) {
+			tree = &s->volume;
+			node = frozen_find(tree, cfs_ino_live(ino));
+		}
+		if (node < 0 || (tree == &s->volume && tree->nodes[node].stub))
+			continue;
+		*ret_tree = tree;
+		*ret_node = (unsigned)node;
+		return s;
+	}
 	return NULL;
 }
 
@@ -205,13 +233,20 @@ static struct snapshot *snapshot_named(uint64_t dir, const char *name)
 	return NULL;
 }
 
+void snapshot_free_name(uint64_t dir, char name[SNAPSHOT_NAME_BYTES])
+{
+	const size_t stem = strlen(name);
+
+	for (unsigned n = 2; snapshot_named(dir, name); n++)
+		snprintf(name + stem, SNAPSHOT_NAME_BYTES - stem, "~%u", n);
+}
+
 /*
  * A copy has all that any client had written or completed when it was requested. Only what was moved
  * into the tree after that may be older.
  */
-static void check_complete(const struct apply *a, const struct frozen *tree)
+static void check_complete(const struct apply *a, const struct frozen *tree, uint64_t from)
 {
-	const uint64_t from = requested_ns(a);
 	bool *moved = xcalloc(tree->n);
 
 	for (unsigned i = 0; from && i < tree->n; i++) {
@@ -236,20 +271,47 @@ static void check_complete(const struct apply *a, const struct frozen *tree)
 	free(moved);
 }
 
-static struct snapshot *take_snapshot(const struct apply *a, struct inode *dir, const char *name)
+/* Only snapshots of different volumes, and without stubs, may share a slot. */
+static void note_slot(const struct apply *a, struct snapshot *s)
 {
-	const uint64_t snapdir = cfs_ino_in_slot(dir->ino, CFS_SLOT_SNAPDIR);
+	const struct inode *volume = volume_of(inode_of(s->dir));
+
+	for (unsigned i = 0; i < W->volumes.n_snapshots; i++) {
+		const struct snapshot *other = W->volumes.snapshots[i];
+
+		if (other->slot != s->slot)
+			continue;
+		if (other->deleted) {
+			if (!s->volume.n)
+				s->volume = frozen_take_volume(a, volume->ino);
+			continue;
+		}
+		if (volume_of(inode_of(other->dir)) == volume || frozen_has_stub(&s->tree, 0) ||
+		    frozen_has_stub(&other->tree, 0))
+			fail("entry %" PRIu64 ": the slot %u cannot be shared", a->index, s->slot);
+		volumes_count(EV_SHARED_SLOT);
+	}
+}
+
+struct snapshot *snapshot_take(const struct apply *a, struct inode *dir, const char *name,
+			       uint64_t from_ns)
+{
+	const uint64_t root = state_lookup(a->m, cfs_ino_in_slot(dir->ino, CFS_SLOT_SNAPDIR), name);
 	struct volumes *v = &W->volumes;
 	struct snapshot *s = xcalloc(sizeof(*s));
 
 	*s = (struct snapshot){ .dir = dir->ino,
-				.slot = cfs_ino_slot(state_lookup(a->m, snapdir, name)),
+				.slot = cfs_ino_slot(root),
+				.epoch = cfs_meta_epoch_of(a->m, root),
+				.requested_ns = from_ns,
+				.taken_ns = now(),
 				.tree = frozen_take(a, dir->ino) };
 	snprintf(s->name, sizeof(s->name), "%s", name);
 	if (!s->slot)
 		fail("entry %" PRIu64 ": the new snapshot is not in its .snap", a->index);
 	trace("  snapshot %u of %" PRIu64 " has %u inodes", s->slot, dir->ino, s->tree.n);
-	check_complete(a, &s->tree);
+	check_complete(a, &s->tree, from_ns);
+	note_slot(a, s);
 	dir->n_snapshots++;
 	v->snapshots = xrealloc(v->snapshots, (v->n_snapshots + 1) * sizeof(struct snapshot *));
 	v->snapshots[v->n_snapshots++] = s;
@@ -268,27 +330,42 @@ static void make_snapshot(const struct apply *a, struct errs *e)
 		maybe(e, EBUSY);
 	if (!dir || e->n || a->status)
 		return;
-	take_snapshot(a, dir, name);
+	cover_begin(snapshot_take(a, dir, name, requested_ns(a)));
 	volumes_count(EV_SNAPSHOT);
+}
+
+void snapshot_delete(struct snapshot *s)
+{
+	trace("  snapshot %u of %" PRIu64 " is deleted", s->slot, s->dir);
+	s->deleted = true;
+	s->covering |= s->n_visited != 0;
+	inode_of(s->dir)->n_snapshots--;
+}
+
+/* All are an administrator's. An older client cannot delete those of rules and covers. */
+static bool may_delete(const struct snapshot *s, enum cfs_snap_caller caller)
+{
+	return caller == CFS_SNAP_BY_ROOT ||
+	       (caller == CFS_SNAP_BY_UNKNOWN && !s->scheduled && !s->original);
 }
 
 static void delete_snapshot(const struct apply *a, struct errs *e)
 {
 	const struct cfs_unlink_req *req = (const void *)a->body;
-	char name[sizeof(((struct snapshot *)NULL)->name)] = "";
+	char name[SNAPSHOT_NAME_BYTES] = "";
 	struct snapshot *s;
 
 	memcpy(name, req + 1, cfs_min(sizeof(name) - 1, (size_t)cfs_le32_to_cpu(req->name_len)));
 	s = snapshot_named(cfs_ino_live(cfs_le64_to_cpu(req->dir)), name);
 	if (!s)
 		err(e, ENOENT);
+	else if (!may_delete(s, (enum cfs_snap_caller)req->pad[0]))
+		err(e, EPERM);
 	if (!s || a->status)
 		return;
-	trace("  snapshot %u is deleted", s->slot);
 	if (!a->rec->session && !s->scheduled)
 		fail("entry %" PRIu64 ": the leader deletes a user's snapshot", a->index);
-	s->deleted = true;
-	inode_of(s->dir)->n_snapshots--;
+	snapshot_delete(s);
 }
 
 void volumes_snapdir(struct apply *a, struct errs *e)
@@ -301,13 +378,13 @@ static void take_scheduled(const struct apply *a)
 	const struct cfs_scheduled *req = (const void *)a->body;
 	const time_t due = (time_t)cfs_le64_to_cpu(req->due_s);
 	struct inode *dir = inode_of(cfs_le64_to_cpu(req->dir));
-	char name[sizeof(((struct snapshot *)NULL)->name)];
+	char name[SNAPSHOT_NAME_BYTES];
+	struct snapshot *taken;
 	unsigned kept = 0;
 	struct tm tm;
 
 	strftime(name, sizeof(name), "auto-1s-%Y%m%dT%H%M%SZ", gmtime_r(&due, &tm));
-	if (snapshot_named(dir->ino, name))
-		return;
+	snapshot_free_name(dir->ino, name);
 	for (unsigned i = 0; i < W->volumes.n_snapshots; i++) {
 		const struct snapshot *s = W->volumes.snapshots[i];
 
@@ -315,7 +392,9 @@ static void take_scheduled(const struct apply *a)
 	}
 	if (kept > SCHEDULE_KEEP_MAX || !dir->has_schedule)
 		fail("entry %" PRIu64 ": a snapshot of %" PRIu64 " is not due", a->index, dir->ino);
-	take_snapshot(a, dir, name)->scheduled = true;
+	taken = snapshot_take(a, dir, name, 0);
+	taken->scheduled = true;
+	cover_begin(taken);
 	volumes_count(EV_SCHEDULED);
 }
 
@@ -325,6 +404,10 @@ static void make_volume(const struct apply *a, struct errs *e, struct inode *dir
 {
 	struct volumes *v = &W->volumes;
 
+	if (v->stepped && v->converting == dir->ino && !a->status) { /* that step has undone it */
+		dir->is_volume = false;
+		v->converting = 0;
+	}
 	maybe(e, EBUSY);
 	if (v->n_snapshots || v->n_clones)
 		maybe(e, ETXTBSY);
@@ -337,8 +420,26 @@ static void make_volume(const struct apply *a, struct errs *e, struct inode *dir
 	dir->trash_on = volume_of(dir)->trash_on;
 	dir->trash_seconds = volume_of(dir)->trash_seconds;
 	dir->is_volume = v->reshaped = true;
+	dir->volume_ns = now();
 	if (dir->n_ents)
 		v->converting = dir->ino;
+}
+
+void volumes_made_dir(const struct apply *a, struct inode *dir, struct inode *in)
+{
+	const struct inode *outer;
+
+	if (!dir->auto_volumes || is_detached(dir))
+		return;
+	outer = volume_of(dir);
+	in->is_volume = true;
+	in->volume_ns = now();
+	in->trash_on = outer->trash_on;
+	in->trash_seconds = outer->trash_seconds;
+	if (W->volumes.converting || W->volumes.reshaped) { /* it may inherit from either volume */
+		in->trash_on = trash_is_on(a->m, in->ino);
+		in->trash_seconds = 0;
+	}
 }
 
 static void convert_step(const struct apply *a)
@@ -346,6 +447,7 @@ static void convert_step(const struct apply *a)
 	struct volumes *v = &W->volumes;
 	struct cfs_attr attr;
 
+	v->stepped = true;
 	if (!v->converting || cfs_meta_volumes(a->m)->converting == v->converting)
 		return;
 	if (!cfs_meta_getattr(a->m, v->converting, &attr) && attr.nlink)
@@ -431,9 +533,12 @@ static void start_clone(const struct apply *a, struct errs *e, const struct inod
 	const uint64_t source =
 		cfs_le64_to_cpu(((const struct cfs_volume_req *)(const void *)a->body)->source);
 	const struct inode *in = inode_of(source);
-	struct clone clone = { .dir = dir->ino, .source = snapshot_in_slot(cfs_ino_slot(source)) };
+	struct clone clone = { .dir = dir->ino };
 	struct volumes *v = &W->volumes;
 
+	clone.source = snapshot_of(source, &clone.tree, &clone.top);
+	if (clone.source && frozen_has_stub(clone.tree, clone.top))
+		err(e, EXDEV);
 	if (!clone.source && (!in || !in->exists || !in->nlink))
 		err(e, ENOENT);
 	if (v->features & USE_VOLUMES)
@@ -441,11 +546,9 @@ static void start_clone(const struct apply *a, struct errs *e, const struct inod
 	if (e->n || a->status)
 		return;
 	clone.id = cfs_get_le64(a->rep);
-	if (clone.source) {
-		clone.top = (unsigned)frozen_find(&clone.source->tree, cfs_ino_live(source));
-	} else {
+	if (!clone.source) {
 		clone.own = frozen_take(a, source);
-		check_complete(a, &clone.own);
+		check_complete(a, &clone.own, requested_ns(a));
 	}
 	v->clones = xrealloc(v->clones, (v->n_clones + 1) * sizeof(clone));
 	v->clones[v->n_clones++] = clone;
@@ -475,8 +578,7 @@ static void end_clone(struct apply *a, struct errs *e, uint64_t id, struct inode
 	clone->ended = true;
 	if (!dir)
 		return;
-	frozen_adopt(a, clone->source ? &clone->source->tree : &clone->own, clone->top, dir,
-		     (unsigned)name);
+	frozen_adopt(a, clone->source ? clone->tree : &clone->own, clone->top, dir, (unsigned)name);
 	volumes_count(EV_CLONED);
 }
 
@@ -519,6 +621,10 @@ void volumes_control(struct apply *a, struct errs *e)
 	switch (dir ? action : CFS_QUERY_TOTALS) {
 	case CFS_CONTROL_VOLUME:
 		make_volume(a, e, dir);
+		break;
+	case CFS_CONTROL_AUTO_VOLUMES:
+		dir->auto_volumes = req->count;
+		volumes_touch(a, dir->ino);
 		break;
 	case CFS_CONTROL_LIMIT_DIR:
 		limit_set(dir, CFS_LIMIT_DIR, req);
@@ -588,12 +694,15 @@ bool volumes_leader_record(struct apply *a)
 
 	if (W->volumes.on)
 		limits_record(a);
-	if (opcode != CFS_LOG_STEP && opcode != CFS_LOG_UNLINK && opcode != CFS_LOG_SNAPSHOT)
+	if (opcode != CFS_LOG_STEP && opcode != CFS_LOG_UNLINK && opcode != CFS_LOG_SNAPSHOT &&
+	    opcode != CFS_LOG_COVER)
 		return false;
 	if (a->status)
 		return true;
 	if (opcode == CFS_LOG_STEP)
 		step(a);
+	else if (opcode == CFS_LOG_COVER)
+		cover_record(a);
 	else if (opcode == CFS_LOG_SNAPSHOT)
 		take_scheduled(a);
 	else if (cfs_ino_is_view(cfs_get_le64(a->body)))
@@ -635,7 +744,7 @@ void volumes_entry_applied(struct cfs_meta *m, uint64_t index)
 	}
 	trash_compare(m);
 	limits_compare(m);
-	v->reshaped = v->unadmitted = false;
+	v->reshaped = v->stepped = v->unadmitted = false;
 	if (index % COMPARE_EVERY == 0) {
 		compare_snapshots(m);
 		recount(m);

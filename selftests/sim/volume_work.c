@@ -74,10 +74,16 @@ static unsigned some_snapshot(const struct snapshot **ret)
 static bool delete_snapshot(struct client_s *c, unsigned t, const struct snapshot *s)
 {
 	const uint64_t snapdir = cfs_ino_in_slot(s->dir, CFS_SLOT_SNAPDIR);
+	size_t len;
 
-	if (c)
-		start(c, t, CFS_OP_UNLINK,
-		      body_unlink(c->th[t].r.body, snapdir, s->name, true, 0, false));
+	if (!c)
+		return true;
+	len = body_unlink(c->th[t].r.body, snapdir, s->name, true, 0, false);
+	c->th[t].r.body[offsetof(struct cfs_unlink_req, pad)] =
+		(uint8_t)(pick(4) ? CFS_SNAP_BY_ROOT :
+			  pick(2) ? CFS_SNAP_BY_OWNER :
+				    CFS_SNAP_BY_UNKNOWN);
+	start(c, t, CFS_OP_UNLINK, len);
 	return true;
 }
 
@@ -100,14 +106,21 @@ static void read_snapshot(struct client_s *c, unsigned t, const struct snapshot 
 static void snapshot_read(const struct req *r, const struct cfs_msg *msg)
 {
 	const uint64_t ino = cfs_get_le64(r->body);
-	const struct snapshot *s = snapshot_in_slot(cfs_ino_slot(ino));
+	const struct frozen *tree;
+	unsigned node;
+	const struct snapshot *s = snapshot_of(ino, &tree, &node);
 	const struct cfs_readdir_rep *list = msg->body;
 	const struct cfs_attr *attr = msg->body;
 	uint64_t size;
 
-	if (!s)
+	if (!s || s->taken_ns > r->inv_ns) /* the request was for an earlier user of the slot */
 		return;
-	size = s->tree.nodes[frozen_find(&s->tree, cfs_ino_live(ino))].size;
+	if (tree->nodes[node].stub) {
+		if (cfs_le32_to_cpu(msg->hdr.status) != EXDEV)
+			fail("the stub %" PRIx64 " can be listed", ino);
+		return;
+	}
+	size = tree->nodes[node].size;
 	if (msg->hdr.status ||
 	    (r->op == CFS_OP_OPEN			    ? cfs_le64_to_cpu(attr->size) != size :
 	     cfs_le32_to_cpu(list->flags) & CFS_READDIR_EOF ? cfs_le32_to_cpu(list->n) != size :
@@ -144,8 +157,14 @@ static void use_schedules(struct client_s *c, unsigned t)
 
 static void use_volumes(struct client_s *c, unsigned t)
 {
-	if (!pick(2))
-		send_call(c, t, (struct call){ CFS_CONTROL_VOLUME, .dir = c->th[t].dir });
+	const uint64_t dir = c->th[t].dir;
+
+	if (W->seed & 4 && !pick(4))
+		send_call(c, t,
+			  (struct call){ CFS_CONTROL_AUTO_VOLUMES, pick(2) ? CFS_INO_ROOT : dir,
+					 .count = pick(4) != 0 });
+	else if (!pick(2))
+		send_call(c, t, (struct call){ CFS_CONTROL_VOLUME, .dir = dir });
 }
 
 static struct call limit_call(const struct limit *l)
@@ -385,6 +404,8 @@ void volumes_reply(struct client_s *c, unsigned t, const struct cfs_msg *msg)
 		snapshot_read(&th->r, msg);
 	else if (th->r.op != CFS_OP_CONTROL && !msg->hdr.status)
 		forget_attr(c, cfs_ino_live(cfs_get_le64(th->r.body)));
+	if (th->r.op == CFS_OP_MKNODE && !msg->hdr.status)
+		cover_check_reply(cfs_ino_live(cfs_get_le64(th->r.body)), th->r.inv_ns);
 }
 
 /* ---- deleting everything ---- */

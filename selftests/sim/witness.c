@@ -315,6 +315,8 @@ static void do_mknode(struct apply *a, struct errs *e)
 	ino = cfs_get_le64(a->rep);
 	born(a, ino, cfs_le32_to_cpu(q->mode), dir->ino);
 	set_ent(dir, (unsigned)n, ino);
+	if (S_ISDIR(cfs_le32_to_cpu(q->mode)))
+		volumes_made_dir(a, dir, inode_of(ino));
 	trace("  made %" PRIu64 " as %" PRIu64 "/%s", ino, dir->ino, names[n]);
 }
 

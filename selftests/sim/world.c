@@ -876,6 +876,8 @@ static void finish(void)
 	staged_check_drained();
 	if (cfs_meta_volumes(s->node->root->meta)->jobs || cfs_meta_volumes(s->node->root->meta)->converting)
 		fail("a clone, a removal or a conversion does not end");
+	cover_check_ended();
+	trash_check_bounds();
 	if (W->volumes.features & USE_CLEANUP)
 		check_no_key_is_left(s->node->root->meta);
 	if (!W->failed && !cfs_meta_stat(s->node->root->meta, &st) && (st.sessions || st.locks || st.orphans || st.dead_objects || st.purging))
