@@ -106,14 +106,15 @@ void cover_record(const struct apply *a)
 	}
 }
 
-void cover_check_reply(uint64_t dir, uint64_t from_ns)
+void cover_check_reply(uint64_t root, uint64_t from_ns)
 {
 	for (unsigned i = 0; i < W->volumes.n_snapshots; i++) {
 		const struct snapshot *s = W->volumes.snapshots[i];
 
-		if (s->dir == dir && s->requested_ns == from_ns && s->covering && !s->deleted)
+		if (cfs_ino_in_slot(s->dir, s->slot) == root && s->requested_ns == from_ns &&
+		    s->covering && !s->deleted)
 			fail("a snapshot of %" PRIu64 " is reported before its cover has ended",
-			     dir);
+			     s->dir);
 	}
 }
 

@@ -334,6 +334,8 @@ static bool stays(const MDB_val *key)
 	case CFS_KEY_SETTINGS:
 	case CFS_KEY_TRASH_LOSS:
 		return cfs_key_get_u64(bytes, 1) == CFS_INO_ROOT;
+	case CFS_KEY_OWNED: /* of a restored volume; only its owner's next one deletes it */
+		return bytes[1] == CFS_OWNED_VOLUME;
 	case CFS_KEY_WORN: /* the compactor looks again after minutes */
 		return true;
 	default:

@@ -405,7 +405,7 @@ void volumes_reply(struct client_s *c, unsigned t, const struct cfs_msg *msg)
 	else if (th->r.op != CFS_OP_CONTROL && !msg->hdr.status)
 		forget_attr(c, cfs_ino_live(cfs_get_le64(th->r.body)));
 	if (th->r.op == CFS_OP_MKNODE && !msg->hdr.status)
-		cover_check_reply(cfs_ino_live(cfs_get_le64(th->r.body)), th->r.inv_ns);
+		cover_check_reply(cfs_get_le64(msg->body), th->r.inv_ns);
 }
 
 /* ---- deleting everything ---- */

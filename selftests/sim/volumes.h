@@ -205,7 +205,7 @@ void snapshot_delete(struct snapshot *s);
 /* cover_model.c */
 void cover_begin(struct snapshot *s);
 void cover_record(const struct apply *a);
-void cover_check_reply(uint64_t dir, uint64_t from_ns); /* to the request for a snapshot */
+void cover_check_reply(uint64_t root, uint64_t from_ns); /* to the request for a snapshot */
 void cover_check_ended(void);
 
 /* trash_model.c */
