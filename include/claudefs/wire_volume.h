@@ -215,6 +215,7 @@ enum cfs_volume_action {
 	/*
 	 * Restores the entry `id`, listed for the directory `source`, as `name` in `ino`. A directory comes
 	 * back empty. EBUSY: the file is still open. ESTALE: the other names of this CFS_ROW_LINK are gone.
+	 * From format level 3 on, `count` 1 keeps a file's entry, as a link to the restored file.
 	 */
 	CFS_CONTROL_UNDELETE,
 	/*

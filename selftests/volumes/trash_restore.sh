@@ -83,6 +83,14 @@ claudefs trash empty b/whole >/dev/null
 rm -r b/whole
 restores "only earlier deletions are lost" b/whole
 
+mkdir b/origin b/twin
+echo shared >b/origin/file
+ln b/origin/file b/twin/file
+rm -r b/origin b/twin
+try "one tree of a hard link is restored" claudefs trash restore b/origin
+try "and then the other" claudefs trash restore b/twin
+is "$(stat -c %h b/origin/file) $(cat b/twin/file)" "2 shared" "both have the file"
+
 prepare b/again
 rm -r b/again
 mkdir -m 700 b/again

@@ -257,6 +257,19 @@ int cfs_ms_trash_move(struct cfs_tx *t, struct cfs_trash_item *item, uint64_t vo
 	return rc ? rc : replace(t, item, &moved);
 }
 
+int cfs_ms_trash_relink(struct cfs_tx *t, struct cfs_trash_item *item, const struct cfs_inode *in)
+{
+	int rc = cfs_ms_trash_index(t, item);
+	struct cfs_trash_item link = *item;
+
+	link.entry.ino = in->ino;
+	link.entry.bytes = 0;
+	link.entry.link = true;
+	if (!rc)
+		rc = cfs_ms_trash_weigh(t, in, &link);
+	return rc ? rc : replace(t, item, &link);
+}
+
 /* A file that was written after its deletion must not escape the bounds. */
 int cfs_ms_trash_closed(struct cfs_tx *t, const struct cfs_inode *in)
 {

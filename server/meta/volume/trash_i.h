@@ -26,6 +26,8 @@ int cfs_ms_trash_first_of(struct cfs_tx *t, uint64_t uid, uint64_t id, struct cf
 int cfs_ms_trash_insert(struct cfs_tx *t, uint64_t volume, const struct cfs_inode *dir,
 			struct cfs_inode *in, const struct cfs_tail *name, uint64_t *ret_id);
 int cfs_ms_trash_move(struct cfs_tx *t, struct cfs_trash_item *item, uint64_t volume);
+/* Makes the item a removed link to the live inode @in. */
+int cfs_ms_trash_relink(struct cfs_tx *t, struct cfs_trash_item *item, const struct cfs_inode *in);
 /* The first leaves the inode alone. @lost: a restore of its directory has to report it. */
 int cfs_ms_trash_remove(struct cfs_tx *t, const struct cfs_trash_item *item);
 int cfs_ms_trash_drop(struct cfs_tx *t, const struct cfs_trash_item *item, bool lost);

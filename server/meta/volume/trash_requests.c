@@ -307,9 +307,11 @@ int cfs_ms_control_undelete(struct cfs_tx *t, const struct cfs_volume_call *call
 	rc = item.entry.link ? relink(t, call, &in) : revive(t, dir, &in, as_volume);
 	if (!rc)
 		rc = cfs_ms_entry_add(t, dir, &d, &in, call->name, call->name_len);
-	if (!rc && as_volume && in.flags & CFS_IF_VOLUME)
+	if (!rc && as_volume)
 		rc = cfs_ms_volume_made(t, &in, &settings);
 	rep->bytes = cfs_cpu_to_le64(item.entry.bytes);
 	rep->inodes = cfs_cpu_to_le64(1);
+	if (!rc && call->count && !S_ISDIR(in.mode) && cfs_ms_level_3(t))
+		return cfs_ms_trash_relink(t, &item, &in);
 	return rc ? rc : cfs_ms_trash_remove(t, &item);
 }

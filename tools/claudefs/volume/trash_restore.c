@@ -94,12 +94,13 @@ static int locate(struct restore *r, const struct trash_entry *entry, struct pla
 	return err;
 }
 
-/* EBUSY lasts a moment after the last close. */
-static int undelete(struct restore *r, uint64_t id, const struct place *place)
+/* EBUSY lasts a moment after the last close. @stays: the entry is for another name of the file. */
+static int undelete(struct restore *r, uint64_t id, const struct place *place, bool stays)
 {
 	const struct volume_request request = { .action = CFS_CONTROL_UNDELETE,
 						.source = &r->plan.scope->top,
 						.id = id,
+						.count = stays,
 						.name = place->name };
 	struct volume_result result;
 	int err;
@@ -133,11 +134,11 @@ static int restore_file(struct restore *r, const struct trash_entry *entry,
 		if (!err && linkat(other.dir, other.name, place->dir, place->name, 0))
 			err = errno;
 	} else {
-		err = undelete(r, entry->id, place);
+		err = undelete(r, entry->id, place, false);
 		last_name = trash_plan_last_name(&r->plan, entry->ino);
 		if (err != ESTALE || !entry->is_link || !last_name)
 			return err;
-		err = undelete(r, last_name, place);
+		err = undelete(r, last_name, place, true);
 	}
 	if (!err)
 		drop(r, entry->id);
@@ -224,7 +225,7 @@ static int restore_dir(struct restore *r, struct trash_entry *entry, const struc
 				 "it exists with another owner or mode, which is not changed");
 		return EALREADY;
 	}
-	err = undelete(r, entry->id, place);
+	err = undelete(r, entry->id, place, false);
 	entry->made_writable = !err && geteuid() && ~entry->mode & S_IRWXU &&
 			       !fchmodat(place->dir, place->name,
 					 (entry->mode & ALLPERMS) | S_IRWXU, AT_SYMLINK_NOFOLLOW);
