@@ -86,6 +86,8 @@ bool batch_add(struct cfs_shard *s, struct shard_op *op)
 	s->batch_len += padded;
 	s->batch.ops[s->batch.n++] = op;
 	op->state = OP_LOG;
+	if (op->sess)
+		s->request_ns = s->now_ns;
 	return true;
 }
 

@@ -16,6 +16,7 @@ struct lane {
 	bool fresh; /* a tick has passed or a record has succeeded since its last pass began */
 	bool resting; /* until the next tick */
 	bool stirred; /* it had work or a kick since its cursor was at the start */
+	uint64_t turn; /* in which it last started a record */
 	uint64_t cursor, subcursor;
 	uint64_t last; /* of this pass over deleted snapshots, so that new ones cannot prolong it */
 };

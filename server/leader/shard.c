@@ -659,6 +659,8 @@ static void request(struct cfs_shard *s, struct shard_conn *c, const struct cfs_
 		return;
 	}
 	s->st.requests++;
+	if (opcode != CFS_OP_HEARTBEAT && !cfs_op_mutates(opcode))
+		s->request_ns = s->now_ns;
 	status = access_admit(s, c, msg);
 	if (status && !cfs_op_mutates(opcode)) {
 		shard_reply_hdr(s, c, &msg->hdr, status, NULL, 0);

@@ -50,6 +50,7 @@
 #define SHARD_SPACE_TIGHT_MS 20u	    /* while it is short: a drive writes much in a second */
 #define SHARD_ROOM_WAIT_MS   10000u	    /* requests are held for room that is about to come back */
 #define SHARD_DEAD_TIGHT_MS  250u	    /* between rounds while space is short */
+#define SHARD_EVICTION_BUCKETS 4096u
 #define SHARD_LEASE_LIVES    6u		    /* lease times for which COMMITs keep a recall alive, and after which
 					     * a silent session is fenced though nobody waits for it */
 #define SHARD_ASKS_MAX	     3u		    /* holders that one GETATTR asks, when the lease moves on each time */
@@ -263,6 +264,8 @@ struct cfs_shard {
 	bool grace;
 	uint64_t epoch;
 	uint64_t grace_end_ns;
+	uint64_t request_ns;	/* of a client's last read or logged change; 0: none */
+	uint64_t evicted_writer_ns[SHARD_EVICTION_BUCKETS];	/* the last such time, by a hash of the volume; 0: never */
 	uint64_t map_epoch;
 	struct cfs_timer tick;
 	uint64_t lease_ns, tick_ns;

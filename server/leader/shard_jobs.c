@@ -6,6 +6,9 @@
  * Each kind of work has a lane with one round of records in the log at a time, or with a few if they
  * can wait for clients. A lane starts its next round at once if the last one advanced, and otherwise
  * at the next tick. Requests run in between.
+ *
+ * The lanes for snapshots have a record for each of thousands of homes. While clients are active, each
+ * starts one record in PACE_NS, so that no request waits behind a large entry.
  */
 #include "base/errname.h"
 #include "server/leader/jobs_i.h"
@@ -15,6 +18,8 @@
 
 #define UNLINKS_MAX 128u /* of one round */
 #define CLONE_IDLE_NS (60 * CFS_NSEC_PER_SEC)
+#define PACE_NS (2 * CFS_NSEC_PER_MSEC)
+#define ACTIVE_NS (250 * CFS_NSEC_PER_MSEC) /* after a client's request */
 #define WARN_EVERY_NS (600 * CFS_NSEC_PER_SEC)
 
 enum lane_id {
@@ -32,7 +37,7 @@ enum lane_id {
 
 struct shard_jobs {
 	struct cfs_shard *shard;
-	struct cfs_timer timer;
+	struct cfs_timer timer, next_turn;
 	struct lane lanes[LANES];
 	enum lane_id current; /* whose round is being started */
 	uint64_t removing_dir;
@@ -271,6 +276,30 @@ static void run_soon(struct cfs_shard *s)
 		cfs_timer_set(s->p.clock, &s->jobs->timer, s->now_ns + 1);
 }
 
+/* False if the lane has to wait for its next turn. */
+static bool pace(struct cfs_shard *s, struct lane *lane)
+{
+	const uint64_t turn = s->now_ns / PACE_NS;
+
+	lane->slack = JOBS_CUTS_MAX - 1;
+	if (!s->request_ns || s->now_ns - s->request_ns > ACTIVE_NS)
+		return true;
+	if (lane->turn == turn) {
+		cfs_timer_set(s->p.clock, &s->jobs->next_turn, (turn + 1) * PACE_NS);
+		return false;
+	}
+	lane->slack = cfs_min(lane->slack, lane->busy);
+	return true;
+}
+
+static void begin_turn(struct cfs_timer *timer)
+{
+	struct cfs_shard *s = cfs_container_of(timer, struct shard_jobs, next_turn)->shard;
+
+	s->now_ns = cfs_clock_boot_ns(s->p.clock);
+	run_soon(s);
+}
+
 static void run_lanes(struct cfs_timer *timer)
 {
 	static bool (*const run[LANES])(struct cfs_shard *, struct lane *) = {
@@ -287,11 +316,15 @@ static void run_lanes(struct cfs_timer *timer)
 	/* During the grace period, not every lease that must be recalled is known. */
 	for (j->current = 0; !s->grace && j->current < LANES; j->current++) {
 		struct lane *lane = &j->lanes[j->current];
+		const bool paced = j->current >= LANE_REAP && j->current <= LANE_SCHEDULE;
+		const unsigned before = lane->busy;
 
-		if (lane->busy > lane->slack || lane->resting)
+		if (lane->resting || (paced && !pace(s, lane)) || lane->busy > lane->slack)
 			continue;
 		lane->resting = !run[j->current](s, lane);
-		if (lane->busy <= lane->slack && !lane->resting)
+		if (lane->busy > before)
+			lane->turn = s->now_ns / PACE_NS;
+		if (lane->busy < (paced ? JOBS_CUTS_MAX : 1) && !lane->resting)
 			run_soon(s);
 	}
 	shard_run(s);
@@ -345,6 +378,7 @@ bool jobs_free_space(struct cfs_shard *s)
 void jobs_stop(struct cfs_shard *s)
 {
 	cfs_timer_cancel(s->p.clock, &s->jobs->timer);
+	cfs_timer_cancel(s->p.clock, &s->jobs->next_turn);
 	memset(s->jobs->clones, 0, sizeof(s->jobs->clones));
 	s->jobs->covers.found = true;
 }
@@ -356,8 +390,7 @@ int jobs_init(struct cfs_shard *s)
 		return -ENOMEM;
 	s->jobs->shard = s;
 	s->jobs->timer.fn = run_lanes;
-	for (enum lane_id id = LANE_REAP; id <= LANE_SCHEDULE; id++)
-		s->jobs->lanes[id].slack = JOBS_CUTS_MAX - 1;
+	s->jobs->next_turn.fn = begin_turn;
 	return 0;
 }
 
