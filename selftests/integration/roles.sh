@@ -15,6 +15,7 @@ T_TLS=1
 cluster_start
 cluster_mount a
 mkdir a/mine a/theirs
+claudefs snapshot allow a owners >/dev/null
 cluster_umount a
 claudefs cert issue tls admin operator tls/operator
 claudefs cert issue --read-only tls client reader tls/reader

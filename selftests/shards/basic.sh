@@ -60,6 +60,7 @@ cluster_umount b
 try "all members are back" wait_for 60 shard_is_on 1 "1 2 3"
 shards_kill 1 2 3
 for i in 1 2 3; do disk_released $i.img && server_start $i; done
+try "they start" wait_for 60 servers_led
 nodes_verify "everything survives a crash of all servers"
 health_expect healthy 0 1
 servers_stop

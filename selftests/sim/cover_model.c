@@ -5,7 +5,7 @@
  */
 #include "witness.h"
 
-#include "server/meta/volume/cover.h"
+#include "server/meta/cover/cover.h"
 
 static bool is_inside(const struct inode *dir, uint64_t top)
 {

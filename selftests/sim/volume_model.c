@@ -7,7 +7,7 @@
  */
 #include "witness.h"
 
-#include "server/meta/volume/cover.h"
+#include "server/meta/cover/cover.h"
 
 #include <time.h>
 
