@@ -29,6 +29,12 @@ for shard in 0 1 2; do
 	rm "a/home/100$shard/big"
 done
 
+mkdir a/staged
+mv a/staged a/home/
+is "$(claudefs quota get --json b/home/staged | json 'j["quotas"][0]["limit_bytes"]')" 4194304 \
+	"a directory that is moved in gets it too"
+rmdir a/home/staged
+
 # ---- the administrator's snapshots ----
 exec 3>b/home/1001/open
 echo dirty >&3
@@ -37,6 +43,7 @@ rm a/home/*/thesis
 is "$(cat b/home/*/.snap/monday/thesis b/home/1001/.snap/monday/open | xargs)" "old old old dirty" \
 	"each user finds the old files at home"
 exec 3>&-
+refused "3 volumes below it are not compared" "diff says what it leaves out" claudefs snapshot diff a/home monday
 refused "cross-device" "the parent's snapshot does not show a home as empty" ls b/home/.snap/monday/1000
 refused "not permitted" "the owner cannot delete it" as 1001 rmdir a/home/1001/.snap/monday
 refused "administrator" "nor with the command" as 1001 claudefs snapshot rm a/home/1001 monday

@@ -56,5 +56,15 @@ stall v0
 refused "lost its lease" "a move is refused" claudefs volume move --yes --json --force b/v0 --shard 1
 resume
 is "$(wc -l <b/v0/file)" 3 "so that no write is lost"
+
+# The parent's snapshot waits for the client's eviction, before the home's cut begins.
+mkdir b/homes
+claudefs volume auto b/homes
+claudefs volume create --shard 0 b/homes/user
+ls -a stalled/homes stalled/homes/.snap >/dev/null
+stall homes/user
+like "$(claudefs snapshot create b/homes one 2>&1)" "warning: it is incomplete" "a snapshot of all homes warns"
+is "$(marks b/homes/user)" "[('one', True)]" "and the home's is marked"
+resume
 cluster_umount stalled
 commands_end

@@ -15,12 +15,14 @@
  * A cut admits them until its first lap ends, which may take long, and then starts again.
  */
 #include "server/leader/shard_barrier.h"
+#include "server/meta/cover/cover.h"
 #include "server/meta/rollback/rollback.h"
 
 #define ROUND_SCAN 1024u
 #define ROUND_SKIPS 16384u /* leases that are known to be in another volume */
 #define ROUND_RECALLS 128u
 #define LAPS_MAX 4u /* before the last one */
+#define COVER_LEASES 3u /* lease times from the request for a cover to its last cut */
 #define SHORT_LAP_NS (50 * CFS_NSEC_PER_MSEC) /* has left little to catch up with */
 
 /* ---- its tree ---- */
@@ -408,10 +410,32 @@ bool barrier_pass(struct cfs_shard *s, struct shard_op *op, const struct cfs_foo
 	return true;
 }
 
+static uint64_t *evicted_writer_ns(struct cfs_shard *s, uint64_t ino)
+{
+	return &s->evicted_writer_ns[cfs_hash_u64(cfs_meta_volume_of(s->p.meta, ino)) %
+				     SHARD_EVICTION_BUCKETS];
+}
+
+/* Whoever stalled the cuts before this one has been evicted by now. */
+bool barrier_follows_eviction(struct shard_barrier *b)
+{
+	struct cfs_shard *s = b->shard;
+	const uint64_t evicted_ns = *evicted_writer_ns(s, b->top);
+
+	return b->op->opcode == CFS_LOG_COVER && evicted_ns &&
+	       s->now_ns - evicted_ns < COVER_LEASES * s->lease_ns;
+}
+
 void barrier_note_eviction(struct cfs_shard *s, struct shard_sess *sess)
 {
 	struct cfs_list *pos, *held;
 
+	cfs_list_for_each(held, &sess->leases.leases) {
+		const struct cfs_lease *l = cfs_list_entry(held, struct cfs_lease, owner_link);
+
+		if (l->mode == CFS_LEASE_EXCL)
+			*evicted_writer_ns(s, l->obj->ino) = s->now_ns;
+	}
 	cfs_list_for_each(pos, &s->barriers) {
 		const struct shard_barrier *b = cfs_list_entry(pos, struct shard_barrier, link);
 

@@ -52,6 +52,8 @@ bool barrier_advance(struct shard_barrier *b, bool holds_keys);
 bool barrier_includes(const struct shard_barrier *b, uint64_t ino);
 /* Whether a session has not told this leader which leases it held. */
 bool barrier_misses_session(const struct cfs_shard *s);
+/* Whether this is a cover's cut of a volume in which a writer has just been evicted. */
+bool barrier_follows_eviction(struct shard_barrier *b);
 
 /* Ends the pause of a cut, if it is in one. */
 void cut_resume(struct shard_barrier *b);

@@ -9,6 +9,7 @@
 #include "server/leader/shard_junction.h"
 #include "server/meta/shards.h"
 
+#define REPLY_DELAY_MAX_NS (60 * CFS_NSEC_PER_SEC) /* of the mkdir; the cover goes on */
 #define VOLUMES_MAX 512u /* that one round examines */
 
 static void submit_step(struct cfs_shard *s, enum cfs_cover_step_kind kind,
@@ -202,6 +203,9 @@ bool cover_run(struct cfs_shard *s, struct lane *lane)
 bool cover_delays(struct cfs_shard *s, uint16_t opcode, uint32_t status, const void *reply,
 		  uint32_t len)
 {
+	uint64_t since_ns;
+
 	return opcode == CFS_OP_MKNODE && !status && len >= sizeof(struct cfs_make_rep) &&
-	       cfs_meta_is_covering(s->p.meta, cfs_get_le64(reply));
+	       cfs_meta_is_covering(s->p.meta, cfs_get_le64(reply), &since_ns) &&
+	       cfs_shard_elapsed_ns(s) < since_ns + REPLY_DELAY_MAX_NS;
 }

@@ -18,7 +18,7 @@
 #define RECORDS_PER_TICK 2048u
 #define LATE_NS (30 * CFS_NSEC_PER_SEC) /* exceeds a failover and an eviction */
 #define FAILING_NS (2 * CFS_NSEC_PER_SEC) /* suffices if the cause is known */
-#define COVER_LATE_NS (300 * CFS_NSEC_PER_SEC)
+#define COVER_LATE_NS (60 * CFS_NSEC_PER_SEC)
 
 static void note(struct health_lapses *lapses, struct health_lapse lapse)
 {

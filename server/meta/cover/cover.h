@@ -89,8 +89,8 @@ enum cfs_cover_progress { CFS_COVER_UNKNOWN, CFS_COVER_RUNNING, CFS_COVER_FINISH
 /* Of a request from another shard. */
 enum cfs_cover_progress cfs_meta_cover_progress(struct cfs_meta *m, struct cfs_cover_id id,
 						bool dropping, uint64_t *ret_result);
-/* Whether @ino is the root of a snapshot that has yet to be taken of some volume below. */
-bool cfs_meta_is_covering(struct cfs_meta *m, uint64_t ino);
+/* Whether @ino is the root of a snapshot that has yet to be taken of some volume, and since when. */
+bool cfs_meta_is_covering(struct cfs_meta *m, uint64_t ino, uint64_t *ret_since_ns);
 /* The first volume at or after *root that the last cover has missed, and why; 0: it is gone. */
 bool cfs_meta_next_missed(struct cfs_meta *m, uint64_t *root, uint32_t *ret_status);
 

@@ -85,7 +85,7 @@ static int is_below_path(struct cfs_tx *t, const struct cfs_cover_state *s, uint
 		       ENOENT;
 }
 
-/* A replica gets its protection from the primary, and the target of a move must stay as it is. */
+/* The target of a move must stay as it is. */
 static bool lacks_snapshot(struct cfs_tx *t, const struct cfs_cover_state *s, uint64_t root)
 {
 	struct cfs_covered covered;
@@ -96,7 +96,8 @@ static bool lacks_snapshot(struct cfs_tx *t, const struct cfs_cover_state *s, ui
 		return false;
 	if ((!s->cover.dir || cfs_ms_is_below(t, root, s->cover.dir)) && is_below_path(t, s, root))
 		return false;
-	if (!cfs_ms_mirror_get(t, root, &mirror) && mirror.role == CFS_MIRROR_REPLICA)
+	if (!cfs_ms_mirror_get(t, root, &mirror) && mirror.role == CFS_MIRROR_REPLICA &&
+	    cfs_ms_unless_moving(t, root, EBUSY))
 		return false;
 	return !cfs_ms_live_dir(t, root, &in);
 }
@@ -153,15 +154,22 @@ enum cfs_cover_progress cfs_meta_cover_progress(struct cfs_meta *m, struct cfs_c
 									CFS_COVER_FINISHED;
 }
 
-bool cfs_meta_is_covering(struct cfs_meta *m, uint64_t ino)
+bool cfs_ms_is_covering(struct cfs_tx *t, uint64_t epoch, uint64_t *ret_since_ns)
 {
-	const struct cfs_cover_id id = { .epoch = cfs_ino_is_view(ino) ? cfs_meta_epoch_of(m, ino) :
-									 0 };
 	struct cfs_cover_state s;
+
+	if (!epoch || cfs_ms_cover_get(t, (struct cfs_cover_id){ .epoch = epoch }, &s))
+		return false;
+	*ret_since_ns = s.cover.since_ns;
+	return !s.cover.dropping;
+}
+
+bool cfs_meta_is_covering(struct cfs_meta *m, uint64_t ino, uint64_t *ret_since_ns)
+{
+	const uint64_t epoch = cfs_ino_is_view(ino) ? cfs_meta_epoch_of(m, ino) : 0;
 	struct cfs_tx *t;
 
-	return id.epoch && !cfs_ms_state_rd(m, &t) && !cfs_ms_cover_get(t, id, &s) &&
-	       !s.cover.dropping;
+	return epoch && !cfs_ms_state_rd(m, &t) && cfs_ms_is_covering(t, epoch, ret_since_ns);
 }
 
 bool cfs_meta_next_missed(struct cfs_meta *m, uint64_t *root, uint32_t *ret_status)

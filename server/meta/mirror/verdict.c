@@ -22,6 +22,8 @@ const char *cfs_mirror_fault(const struct cfs_mirror_view *end)
 		return "it has been frozen, and so read-only, for over a minute: see claudefs mirror status";
 	if (paused || awaits_peer)
 		return NULL;
+	if (end->local && (!m->agent || end->silent_ns > SILENT_NS))
+		return "its move was interrupted: repeat claudefs volume move";
 	if (!m->agent)
 		return "no agent serves it: check claudefs-mirror at both sites";
 	if (end->silent_ns > SILENT_NS)

@@ -105,6 +105,7 @@ static int add_inode(struct cfs_tx *t, const struct cfs_inode *dir, struct cfs_i
 {
 	struct cfs_dir_settings settings = { 0 };
 	size_t acl_len, default_len;
+	bool takes_defaults;
 	int rc;
 
 	in->ino = t->new_ino;
@@ -122,7 +123,8 @@ static int add_inode(struct cfs_tx *t, const struct cfs_inode *dir, struct cfs_i
 		rc = cfs_ms_classify_subdir(t, dir, in);
 	if (!rc && !in->ino)
 		rc = cfs_ms_inode_new_ino(t, &in->ino);
-	if (!rc && in->flags & CFS_IF_VOLUME)
+	takes_defaults = in->flags & CFS_IF_VOLUME || (S_ISDIR(in->mode) && dir->flags & CFS_IF_AUTO_VOLUMES && !t->remote_root);
+	if (!rc && takes_defaults)
 		rc = cfs_ms_settings_get(t, dir->ino, &settings);
 	if (!rc && in->flags & CFS_IF_VOLUME)
 		rc = cfs_ms_volume_nest(t, dir, in);
@@ -132,7 +134,7 @@ static int add_inode(struct cfs_tx *t, const struct cfs_inode *dir, struct cfs_i
 	rc = store_acls(t, dir, in, acl_len, default_len);
 	if (!rc)
 		rc = cfs_ms_inode_put(t, in);
-	if (!rc && in->flags & CFS_IF_VOLUME)
+	if (!rc && takes_defaults)
 		rc = cfs_ms_volume_made(t, in, &settings);
 	if (!rc) {
 		t->m->st.inodes++;
@@ -454,6 +456,10 @@ static int rename_check(struct cfs_tx *t, struct rename *r, const char *new_name
 		rc = cfs_ms_may_cross(t, r->od.ino, r->nd->ino, !a_dir && r->a.nlink == 1);
 	if (!rc && exchange)
 		rc = cfs_ms_may_cross(t, r->nd->ino, r->od.ino, !b_dir && r->b.nlink == 1);
+	if (!rc && r->nd != &r->od)
+		rc = cfs_ms_may_adopt(t, r->nd, &r->a);
+	if (!rc && r->nd != &r->od && exchange)
+		rc = cfs_ms_may_adopt(t, &r->od, &r->b);
 	if (rc || !r->b.ino || exchange)
 		return rc;
 	if (a_dir && !b_dir)

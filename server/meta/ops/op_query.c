@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* op_query.c - answers QUERY: the totals of a directory, and the lists of wire_volume.h. */
+#include "server/meta/cover/cover_i.h"
 #include "server/meta/junction/junction_i.h"
 #include "server/meta/rollback/rollback_i.h"
 #include "server/meta/volume/trash_i.h"
@@ -167,6 +168,8 @@ static int snapshot_row(struct listing *l, uint64_t *cursor, struct cfs_volume_r
 	row->flags = cfs_cpu_to_le32((snap.uid & CFS_SNAP_INCOMPLETE ? CFS_ROW_INCOMPLETE : 0) |
 				     (snap.uid & CFS_SNAP_PROTECTED ? CFS_ROW_PROTECTED : 0) |
 				     (snap.uid & CFS_SNAP_PARTIAL ? CFS_ROW_PARTIAL : 0));
+	if (snap.uid & CFS_SNAP_COVERS && cfs_ms_is_covering(l->t, *cursor, &(uint64_t){ 0 }))
+		row->flags |= cfs_cpu_to_le32(CFS_ROW_PARTIAL);
 	return locate(l, snap.dir);
 }
 

@@ -24,7 +24,9 @@ int cfs_ms_user_may_add_volume(struct cfs_tx *t, uint32_t uid)
 int cfs_ms_volume_made(struct cfs_tx *t, const struct cfs_inode *root,
 		       const struct cfs_dir_settings *parent)
 {
-	const int rc = root->uid ? cfs_ms_owned_add(t, CFS_OWNED_VOLUME, root->uid, root->ino) : 0;
+	const int rc = root->uid && root->flags & CFS_IF_VOLUME ?
+			       cfs_ms_owned_add(t, CFS_OWNED_VOLUME, root->uid, root->ino) :
+			       0;
 
 	return rc ? rc : cfs_ms_limit_new_volume(t, root->ino, parent);
 }
@@ -36,6 +38,16 @@ static int without_volume(struct cfs_tx *t, const struct cfs_inode *dir)
 	const int rc = cfs_ms_settings_get(t, dir->ino, &settings);
 
 	return !rc && (settings.default_bytes || settings.default_inodes) ? EDQUOT : rc;
+}
+
+int cfs_ms_may_adopt(struct cfs_tx *t, const struct cfs_inode *dir, const struct cfs_inode *in)
+{
+	const int rc = dir->flags & CFS_IF_AUTO_VOLUMES && S_ISDIR(in->mode) &&
+				       !(in->flags & CFS_IF_VOLUME) ?
+			       without_volume(t, dir) :
+			       0;
+
+	return rc == EDQUOT ? EXDEV : rc;
 }
 
 int cfs_ms_classify_subdir(struct cfs_tx *t, const struct cfs_inode *dir, struct cfs_inode *in)

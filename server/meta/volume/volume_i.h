@@ -201,7 +201,12 @@ int cfs_ms_classify_subdir(struct cfs_tx *t, const struct cfs_inode *dir, struct
 /* The MKNODE that a CFS_CONTROL_NEW_VOLUME with a valid name stands for. */
 int cfs_ms_mkdir(struct cfs_tx *t, const struct cfs_volume_call *call);
 
-/* Once the new root is written: its default quota, and its place among its creator's volumes. */
+/* EXDEV if @in would evade the default quota by a rename into @dir, so that mv(1) copies it. */
+int cfs_ms_may_adopt(struct cfs_tx *t, const struct cfs_inode *dir, const struct cfs_inode *in);
+/*
+ * Once the new root is written: its default quota, and its place among its creator's volumes. In a
+ * mirrored volume it is a plain directory.
+ */
 int cfs_ms_volume_made(struct cfs_tx *t, const struct cfs_inode *root,
 		       const struct cfs_dir_settings *parent);
 /* EDQUOT if the user has no share left for another automatic volume. */

@@ -157,3 +157,15 @@ int snapdir_find(const char *path, const char *name, char **ret_copy)
 		path,
 		"neither it nor a directory above it in its volume has that snapshot: see claudefs snapshot ls");
 }
+
+int snapdir_report_covered(const char *path, const char *participle)
+{
+	struct volume_totals totals;
+	VOLUME_FD dir = -1;
+
+	if (volume_open(path, &dir) || volume_totals(dir, false, &totals) ||
+	    !(totals.flags & CFS_TOTALS_COVERS) || !totals.volumes)
+		return CMD_OK;
+	return args_fail(path, "the %" PRIu64 " volumes below it are not %s: name each one",
+			 totals.volumes, participle);
+}

@@ -14,6 +14,8 @@ struct cell snapdir_timestamp(void);
 int snapdir_open(const char *dir, int *ret_snapdir);
 /* Warns if it is incomplete. @ret_incomplete may be NULL. */
 int snapdir_create(const char *dir, const char *name, bool *ret_incomplete);
+/* Fails if snapshots of @path cover volumes, which a command for one volume leaves out. */
+int snapdir_report_covered(const char *path, const char *participle);
 /*
  * Finds the nearest directory at or above @path, in the same volume, that has the snapshot @name.
  * *@ret_copy is where @path would be in that snapshot. The caller frees it.

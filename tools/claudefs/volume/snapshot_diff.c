@@ -65,5 +65,5 @@ int snapshot_diff(const struct args *args)
 	    faccessat(AT_FDCWD, old, F_OK, AT_SYMLINK_NOFOLLOW))
 		return args_status(args->path, errno);
 	report_end(&diff.report);
-	return diff.walk.errors ? CMD_FAIL : CMD_OK;
+	return diff.walk.errors ? CMD_FAIL : snapdir_report_covered(args->path, "compared");
 }

@@ -59,26 +59,13 @@ static void announce(const struct args *args, const char *backup)
 	fflush(stdout);
 }
 
-/* Their snapshots look like a part of this one, so leaving them alone is no complete restore. */
-static int report_covered(const char *path)
-{
-	struct volume_totals totals;
-	VOLUME_FD dir = -1;
-
-	if (volume_open(path, &dir) || volume_totals(dir, false, &totals) ||
-	    !(totals.flags & CFS_TOTALS_COVERS) || !totals.volumes)
-		return CMD_OK;
-	return args_fail(path, "the %" PRIu64 " volumes below it are not restored: name each one",
-			 totals.volumes);
-}
-
 static int conclude(const struct args *args, const char *path, const char *backup, int code,
 		    const struct volume_result *size)
 {
 	json_t *result;
 
 	if (backup)
-		code |= report_covered(path);
+		code |= snapdir_report_covered(path, "restored");
 	if (code && backup)
 		args_fail(backup, "the restore is incomplete; this has the previous state");
 	if (code)

@@ -109,9 +109,8 @@ static int refuse(const struct job *job, int err)
 	case EEXIST:
 		return args_fail(to, "it exists: give a new name");
 	case EXDEV:
-		return args_fail(
-			job->from->path,
-			"it contains another volume: clone the parts separately, or use cp -a");
+		return args_fail(job->from->path,
+				 "it contains another volume: copy each volume separately");
 	case EBUSY:
 		return args_fail(to, "a volume is being converted: try again later");
 	case EMLINK:
