@@ -63,6 +63,10 @@ is "$(stat -c %h b/v/last)" 2 "is linked again"
 rm b/v/dir/first b/v/last
 try "a link to a file in the trash" claudefs trash restore a/v/dir/first
 is "$(cat b/v/dir/first)" linked "has the data"
+try "and its other name can follow" claudefs trash restore a/v/last
+is "$(stat -c %h b/v/last)" 2 "as a link"
+rm b/v/last
+claudefs trash empty a/v/last >/dev/null
 
 mkdir -m 1777 b/v/tmp
 as 1001 sh -c 'mkdir b/v/tmp/mine && echo 1 >b/v/tmp/mine/file && chmod 555 b/v/tmp/mine'
