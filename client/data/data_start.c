@@ -5,7 +5,6 @@
 #include "base/log.h"
 #include "client/data/cachefile/data_saved.h"
 #include "client/data/objects/local.h"
-#include "net/send_buffer.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -43,7 +42,7 @@ static void ctx_free(struct cfs_data_ctx *g)
 		pthread_mutex_destroy(&g->shards[i].lock);
 	}
 	for (unsigned i = 0; i < g->n_bufs; i++)
-		cfs_send_buffer_free(g->bufs[i]);
+		cfs_data_buffer_free(g->bufs[i]);
 	for (uint32_t mds = 0; mds < CFS_SHARDS_MAX; mds++)
 		queue_destroy(&g->queues[mds]);
 	pthread_mutex_destroy(&g->list_lock);

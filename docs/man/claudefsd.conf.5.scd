@@ -63,6 +63,11 @@ Quote the whole name, or rename the file.
 	Use Multipath TCP, and plain TCP with peers that lack it. MPTCP connections cannot use kTLS.
 	See docs/guide/network.md. Default: off.
 
+*rdma_traffic_class* = _NUMBER_
+	The type of service, from 0 to 255, of RDMA links to this server; clients follow it. On
+	RoCE it is four times the DSCP plus the ECN bits, so 106 is DSCP 26. Default: 0, which
+	keeps the default of each client's host.
+
 *busy_poll_us* = _NUMBER_
 	Poll the network device for up to this many microseconds before sleeping, from 0 to 1000.
 	This trades CPU time for latency, and needs Linux 6.9. Default: 0, no polling.

@@ -20,7 +20,8 @@ struct cfs_rdma_token {
 struct cfs_rdma_offer {
 	struct cfs_rdma_token token;
 	cfs_le32 port; /* of rdma_cm, at the address that the TCP connection reached */
-	cfs_le32 pad;
+	uint8_t traffic_class; /* for the link, in both directions; 0: the connector's default */
+	uint8_t pad[3];
 };
 _Static_assert(sizeof(struct cfs_rdma_offer) == 24, "cfs_rdma_offer");
 

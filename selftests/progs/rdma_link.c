@@ -22,6 +22,7 @@
 
 #include "net/net.h"
 #include "net/rdma/rdma_direct.h"
+#include "net/rdma/rdma_mem.h"
 #include "net/rdma/rdma_memlock.h"
 #include "net/rdma/rdma_policy.h"
 #include "net/rdma/rdma_verbs.h"
@@ -32,6 +33,7 @@
 #define OP_ECHO CFS_OP_OBJ_READ
 #define OP_SILENT CFS_OP_OBJ_WRITE /* is not answered */
 #define OP_LAST CFS_OP_OBJ_DELETE /* is answered, then the server closes */
+#define TRAFFIC_CLASS 106
 #define PATIENCE_NS (120 * CFS_NSEC_PER_SEC)
 
 static const uint32_t body_sizes[] = { 0, 1, 920, 921, 5000, CFS_BODY_MAX };
@@ -78,9 +80,10 @@ static void closed(struct cfs_conn *conn, int err)
 static void *run_server(void *arg)
 {
 	static const struct cfs_conn_handler handler = { .on_msg = serve, .on_close = closed };
+	static const struct cfs_link_opts link = { .rdma_traffic_class = TRAFFIC_CLASS };
 	struct cfs_net *net;
 
-	CFS_ASSERT(!cfs_loop_create(64, &server_loop) && !cfs_net_create(server_loop, NULL, &net));
+	CFS_ASSERT(!cfs_loop_create(64, &server_loop) && !cfs_net_create(server_loop, &link, &net));
 	CFS_ASSERT(!net->ops->listen(net, addr, &handler, NULL));
 	pthread_barrier_wait(&listening);
 	cfs_loop_run(server_loop);
@@ -323,6 +326,7 @@ static void a_token_is_valid_once(void **state)
 static struct cfs_verbs real_verbs;
 static atomic_uint vectors_used;
 static atomic_bool receive_buffers_fail;
+static atomic_uint sink_registrations, sink_access, traffic_class_set;
 
 /* Soft-RoCE has one vector for each CPU, so this simulates more. */
 static struct ibv_cq *create_cq(struct ibv_context *device, int entries, void *context,
@@ -334,12 +338,57 @@ static struct ibv_cq *create_cq(struct ibv_context *device, int entries, void *c
 }
 
 /* Both ends share this process's limit, so only a simulated failure can single out the server. */
-static struct ibv_mr *register_memory(struct ibv_pd *pd, void *bytes, size_t len, int access)
+static struct ibv_mr *register_memory(struct ibv_pd *pd, void *bytes, size_t len, uint64_t iova,
+				      unsigned access)
 {
-	if (!receive_buffers_fail || access != IBV_ACCESS_LOCAL_WRITE)
-		return real_verbs.ibv_reg_mr(pd, bytes, len, access);
+	assert_true(access & IBV_ACCESS_RELAXED_ORDERING);
+	if (bytes >= (void *)payload_in && bytes < (void *)(payload_in + sizeof(payload_in))) {
+		sink_registrations++;
+		sink_access = access;
+	}
+	if (!receive_buffers_fail ||
+	    access != (IBV_ACCESS_LOCAL_WRITE | IBV_ACCESS_RELAXED_ORDERING))
+		return real_verbs.ibv_reg_mr_iova2(pd, bytes, len, iova, access);
 	errno = ENOMEM;
 	return NULL;
+}
+
+static int set_option(struct rdma_cm_id *id, int level, int name, void *value, size_t len)
+{
+	if (name == RDMA_OPTION_ID_TOS)
+		traffic_class_set = *(const uint8_t *)value;
+	return real_verbs.rdma_set_option(id, level, name, value, len);
+}
+
+static void the_client_follows_the_traffic_class(void **state)
+{
+	(void)state;
+	assert_int_equal(traffic_class_set, TRAFFIC_CLASS);
+}
+
+/* It takes more rounds than a window has keys. A new buffer at the same address is not the old one. */
+static void a_buffer_is_registered_once(void **state)
+{
+	cfs_rdma_mem_add(payload_in, sizeof(payload_in));
+	sink_registrations = 0;
+	for (uint32_t i = 0; i < 300; i++) {
+		const uint32_t len = CFS_RDMA_INLINE_MAX + 1 + i;
+
+		cfs_rpc_lend(*state, payload_in, len);
+		ask(*state, request(OP_ECHO, i, len), 0, 0);
+		expect(*state, i, 0, len);
+	}
+	assert_int_equal(sink_registrations, 1);
+	assert_false(sink_access & (IBV_ACCESS_REMOTE_READ | IBV_ACCESS_REMOTE_WRITE));
+	assert_int_equal(cfs_rpc_describe(*state).kind, CFS_LINK_RDMA);
+
+	cfs_rdma_mem_del(payload_in);
+	cfs_rdma_mem_add(payload_in, sizeof(payload_in));
+	cfs_rpc_lend(*state, payload_in, 20000);
+	ask(*state, request(OP_ECHO, 1, 20000), 0, 0);
+	expect(*state, 1, 0, 20000);
+	assert_int_equal(sink_registrations, 2);
+	cfs_rdma_mem_del(payload_in);
 }
 
 static void links_use_every_vector(void **state)
@@ -436,7 +485,9 @@ int main(int argc, char **argv)
 	const struct CMUnitTest tests[] = {
 		OVER_RDMA(an_exhausted_limit_stops_offers_until_raised),
 		OVER_RDMA(links_use_every_vector),
+		OVER_RDMA(the_client_follows_the_traffic_class),
 		OVER_RDMA(every_size_arrives),
+		OVER_RDMA(a_buffer_is_registered_once),
 		OVER_RDMA(more_requests_than_credits),
 		OVER_RDMA(a_reply_is_dropped),
 		OVER_RDMA(a_short_loan_is_not_overrun),
@@ -455,7 +506,8 @@ int main(int argc, char **argv)
 	}
 	real_verbs = cfs_verbs;
 	cfs_verbs.ibv_create_cq = create_cq;
-	cfs_verbs.ibv_reg_mr = register_memory;
+	cfs_verbs.ibv_reg_mr_iova2 = register_memory;
+	cfs_verbs.rdma_set_option = set_option;
 	snprintf(addr, sizeof(addr), "%s:%u", argv[1], CFS_DEFAULT_PORT - 1);
 	for (size_t i = 0; i < sizeof(pattern); i++)
 		pattern[i] = (uint8_t)(1 + i % 251);

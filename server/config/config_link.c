@@ -51,6 +51,10 @@ const char *cfs_config_link_set(struct cfs_link_opts *link, const char *key, con
 		why = cfs_config_number(&v, value, 0, CFS_BUSY_POLL_MAX_US, false);
 		link->busy_poll_us = (uint32_t)v;
 	}
+	if (!strcmp(key, "rdma_traffic_class")) {
+		why = cfs_config_number(&v, value, 0, UINT8_MAX, false);
+		link->rdma_traffic_class = (uint8_t)v;
+	}
 	return why;
 }
 

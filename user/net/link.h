@@ -33,6 +33,7 @@ struct cfs_link_opts {
 	enum cfs_tls_migration migration; /* servers only */
 	uint32_t busy_poll_us; /* servers only; 0: off */
 	uint32_t key_records; /* for tests: see cfs_tls_limit_key(); 0: the default */
+	uint8_t rdma_traffic_class; /* servers only; 0: the default of each client's host */
 	bool no_ktls;
 	bool no_zero_copy;
 	bool mptcp;

@@ -19,6 +19,7 @@
 #include "base/errname.h"
 #include "base/log.h"
 #include "client/core/placement.h"
+#include "net/rdma/rdma_mem.h"
 #include "net/send_buffer.h"
 
 #include <errno.h>
@@ -89,12 +90,20 @@ static unsigned char *buf_get(struct cfs_data_queue *q, bool wait)
 		buf = g->bufs[--g->n_bufs];
 	} else if (g->n_bufs_made < CFS_DATA_BUFS || !q->n_bufs) {
 		buf = cfs_send_buffer_alloc(CFS_OBJECT_MAX + cfs_object_scratch_len(CFS_OBJECT_MAX));
-		if (buf)
+		if (buf) {
 			g->n_bufs_made++;
+			cfs_rdma_mem_add(buf, CFS_OBJECT_MAX + cfs_object_scratch_len(CFS_OBJECT_MAX));
+		}
 	}
 	q->n_bufs += buf != NULL;
 	pthread_mutex_unlock(&g->buf_lock);
 	return buf;
+}
+
+void cfs_data_buffer_free(unsigned char *buf)
+{
+	cfs_rdma_mem_del(buf);
+	cfs_send_buffer_free(buf);
 }
 
 static void buf_put(struct cfs_data_queue *q, unsigned char *buf)
@@ -105,7 +114,7 @@ static void buf_put(struct cfs_data_queue *q, unsigned char *buf)
 	q->n_bufs--;
 	if (g->n_bufs_made > CFS_DATA_BUFS) {
 		g->n_bufs_made--;
-		cfs_send_buffer_free(buf);
+		cfs_data_buffer_free(buf);
 	} else {
 		g->bufs[g->n_bufs++] = buf;
 	}

@@ -15,7 +15,7 @@
 #define ACK_TIMEOUT 16 /* 4.096 us << 16 is 268 ms; with the retries, a dead link fails in 2 s */
 #define RETRIES 7
 #define RNR_RETRY_ALWAYS 7
-#define SEND_QUEUE (2 * RDMA_TX_SLOTS + 1) /* a WRITE before each frame, and one READ */
+#define SEND_QUEUE (3 * RDMA_TX_SLOTS + 2) /* two binds before each frame, and two invalidations */
 #define COMPLETIONS (SEND_QUEUE + RDMA_RX_SLOTS)
 #define POLL_BATCH 16
 
@@ -116,6 +116,7 @@ int cfs_rdma_link_connect(const struct cfs_addr *host, const struct cfs_rdma_off
 	const in_port_t port = htons((uint16_t)cfs_le32_to_cpu(offer->port));
 	struct cfs_rdma_link *link = link_new(CFS_RDMA_CONNECTOR);
 	struct sockaddr_storage to = host->ss;
+	uint8_t traffic_class = offer->traffic_class;
 
 	if (!link)
 		return -ENODEV;
@@ -125,6 +126,9 @@ int cfs_rdma_link_connect(const struct cfs_addr *host, const struct cfs_rdma_off
 	else
 		((struct sockaddr_in6 *)&to)->sin6_port = port;
 	if (cfs_verbs.rdma_create_id(link->manager, &link->id, NULL, RDMA_PS_TCP) ||
+	    (traffic_class &&
+	     cfs_verbs.rdma_set_option(link->id, RDMA_OPTION_ID, RDMA_OPTION_ID_TOS, &traffic_class,
+				       sizeof(traffic_class))) ||
 	    cfs_verbs.rdma_resolve_addr(link->id, NULL, (struct sockaddr *)&to, RESOLVE_MS)) {
 		const int rc = last_error();
 
@@ -178,6 +182,7 @@ void cfs_rdma_link_destroy(struct cfs_rdma_link *link)
 {
 	if (!link)
 		return;
+	rdma_fail(link, -ECONNRESET); /* nothing more is posted */
 	if (link->id && link->id->qp)
 		cfs_verbs.rdma_destroy_qp(
 			link->id); /* the device touches none of our memory after this */
@@ -185,6 +190,7 @@ void cfs_rdma_link_destroy(struct cfs_rdma_link *link)
 	rdma_revoke(link, &link->rx.pull.temporary);
 	rdma_revoke(link, &link->slots_mr);
 	rdma_loans_revoke(link);
+	rdma_windows_free(link);
 	rdma_tx_abandon(link);
 	if (link->cq)
 		cfs_verbs.ibv_destroy_cq(link->cq);
@@ -285,7 +291,11 @@ static void complete(struct cfs_rdma_link *link, const struct ibv_wc *wc)
 		if (wc->status != IBV_WC_WR_FLUSH_ERR)
 			cfs_info("rdma: a link failed: %s",
 				 cfs_verbs.ibv_wc_status_str(wc->status));
+		if (wc->status != IBV_WC_WR_FLUSH_ERR && kind >= RDMA_WR_BIND)
+			rdma_windows_give_up();
 		rdma_fail(link, -ECONNRESET);
+	} else if (kind == RDMA_WR_INVALIDATE) {
+		rdma_window_closed(link);
 	} else if (kind == RDMA_WR_RECV) {
 		/* A peer can also consume a receive with an empty WRITE with immediate data. */
 		rdma_rx_arrived(link, (uint32_t)wc->wr_id,

@@ -11,12 +11,15 @@
 #define RDMA_RX_SLOTS (CFS_RDMA_CREDITS + 8u) /* the extra ones are for frames without a credit */
 #define RDMA_TX_SLOTS 32u
 #define RDMA_LOANS_MAX CFS_CREDITS_DEFAULT
+#define RDMA_REGIONS_MAX 32u /* buffers that a connector's link keeps registered */
 
 /* A work request's id is its kind, plus a receive slot or a send sequence number. */
 #define RDMA_WR_RECV (1ull << 32)
 #define RDMA_WR_SEND (2ull << 32)
 #define RDMA_WR_READ (3ull << 32)
 #define RDMA_WR_WRITE (4ull << 32)
+#define RDMA_WR_BIND (5ull << 32)
+#define RDMA_WR_INVALIDATE (6ull << 32)
 #define RDMA_WR_KIND (7ull << 32)
 
 struct rdma_slots {
@@ -24,11 +27,37 @@ struct rdma_slots {
 	uint8_t tx[RDMA_TX_SLOTS][CFS_RDMA_FRAME_BYTES];
 };
 
-/* Memory that the connector has lent until the reply with `tag`. */
+/* A long-lived buffer's registration, which itself allows no remote access. */
+struct rdma_pinned {
+	struct ibv_mr *mr; /* NULL: unused */
+	uint64_t serial; /* of the buffer */
+	uint64_t used; /* rdma_windows.uses at that time */
+	unsigned n_windows;
+};
+
+struct rdma_windows {
+	bool off;
+	uint64_t uses;
+	struct rdma_pinned pinned[RDMA_REGIONS_MAX];
+	struct ibv_mw *spare[2 * RDMA_LOANS_MAX];
+	unsigned n_spare;
+	struct rdma_pinned *closing[2]; /* of the one reply that is being received */
+	unsigned n_invalidating;
+};
+
+/* Bytes that the acceptor may access: through their own registration, a window, or not at all. */
+struct rdma_exposure {
+	const void *bytes;
+	struct cfs_rdma_region region;
+	struct ibv_mr *mr;
+	struct ibv_mw *window;
+	struct rdma_pinned *pinned; /* below the window */
+};
+
+/* Memory that the connector has lent until the reply with `tag`. The acceptor has only a region. */
 struct rdma_loan {
 	cfs_le64 tag;
-	struct ibv_mr *source, *sink; /* the connector's */
-	struct cfs_rdma_region region; /* the acceptor's view of `sink` */
+	struct rdma_exposure source, sink;
 };
 
 /* The acceptor's end of a one-sided transfer. */
@@ -101,6 +130,7 @@ struct cfs_rdma_link {
 	struct ibv_mr *slots_mr;
 	struct rdma_loan loans[RDMA_LOANS_MAX];
 	unsigned n_loans;
+	struct rdma_windows windows;
 	struct rdma_tx tx;
 	struct rdma_rx rx;
 };
@@ -114,11 +144,29 @@ struct cfs_rdma_region rdma_region_of(const struct ibv_mr *mr);
 void rdma_revoke(struct cfs_rdma_link *link, struct ibv_mr **mr);
 bool rdma_local_get(struct cfs_rdma_link *link, const void *bytes, uint32_t len,
 		    enum ibv_wr_opcode use, struct rdma_local *ret_local);
+/* For a request that is about to be posted. @access is one IBV_ACCESS_REMOTE_* flag. */
+struct rdma_exposure rdma_lend(struct cfs_rdma_link *link, const void *bytes, size_t len,
+			       unsigned access);
+/* The bytes are inaccessible once `windows.n_invalidating` is 0. */
+void rdma_reclaim(struct cfs_rdma_link *link, struct rdma_exposure *exposure);
 /* Removes the loan with @tag and returns it; all zero if there is none. */
 struct rdma_loan rdma_loan_take(struct cfs_rdma_link *link, cfs_le64 tag);
 void rdma_loans_revoke(struct cfs_rdma_link *link);
 
+/* rdma_window.c */
+bool rdma_window_open(struct cfs_rdma_link *link, const void *bytes, size_t len, unsigned access,
+		      struct rdma_exposure *ret_exposure);
+void rdma_window_close(struct cfs_rdma_link *link, const struct rdma_exposure *exposure);
+void rdma_window_closed(struct cfs_rdma_link *link);
+/* Ends the registrations that have no open window. False if there was none. */
+bool rdma_windows_unpin(struct cfs_rdma_link *link);
+/* After the queue pair is gone, and all are closed. */
+void rdma_windows_free(struct cfs_rdma_link *link);
+/* A device has failed a bind: no later link of this process tries one. */
+void rdma_windows_give_up(void);
+
 /* rdma_tx.c */
+void rdma_post(struct cfs_rdma_link *link, struct ibv_send_wr *wr);
 void rdma_transfer(struct cfs_rdma_link *link, enum ibv_wr_opcode opcode, const void *bytes,
 		   uint32_t len, uint32_t key, const struct cfs_rdma_region *remote);
 void rdma_tx_control(struct cfs_rdma_link *link);

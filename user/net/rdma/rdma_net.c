@@ -462,6 +462,7 @@ int cfs_net_create(struct cfs_loop *loop, const struct cfs_link_opts *link,
 	n->net.ops = &rdma_ops;
 	n->loop = loop;
 	n->requested = requested;
+	n->traffic_class = link ? link->rdma_traffic_class : 0;
 	n->poll_op.done = polled;
 	n->timer.fn = tick;
 	cfs_list_init(&n->conns);

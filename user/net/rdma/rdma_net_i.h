@@ -38,6 +38,7 @@ struct rdma_net {
 	struct cfs_ring_op poll_op;
 	struct cfs_timer timer;
 	bool polling, wake_posted, closing;
+	uint8_t traffic_class; /* that it offers */
 	bool requested; /* transport=rdma: obstacles are logged */
 	struct rdma_listener listeners[RDMA_LISTENERS_MAX];
 };

@@ -74,7 +74,7 @@ static void borrow_sink(struct cfs_rdma_link *link, const struct cfs_rdma_first 
 {
 	if (first->sink.len && link->n_loans < RDMA_LOANS_MAX)
 		link->loans[link->n_loans++] =
-			(struct rdma_loan){ .tag = first->hdr.tag, .region = first->sink };
+			(struct rdma_loan){ .tag = first->hdr.tag, .sink.region = first->sink };
 }
 
 /* A reply invalidates the keys of its request before the caller sees it. */
@@ -84,12 +84,13 @@ static void end_loan(struct cfs_rdma_link *link, const struct cfs_msg_hdr *hdr)
 
 	if (hdr->flags & CFS_MSG_REPLY)
 		loan = rdma_loan_take(link, hdr->tag);
-	if (loan.sink && loan.sink->length >= cfs_le32_to_cpu(hdr->payload_len))
-		link->rx.placed_at = loan.sink->addr;
+	if (loan.sink.region.len &&
+	    cfs_le32_to_cpu(loan.sink.region.len) >= cfs_le32_to_cpu(hdr->payload_len))
+		link->rx.placed_at = loan.sink.bytes;
 	else if (link->rx.mode == CFS_RDMA_PLACED)
 		rdma_fail(link, -EPROTO);
-	rdma_revoke(link, &loan.source);
-	rdma_revoke(link, &loan.sink);
+	rdma_reclaim(link, &loan.source);
+	rdma_reclaim(link, &loan.sink);
 }
 
 int cfs_rdma_link_header(struct cfs_rdma_link *link, struct cfs_msg_hdr *ret_hdr)
@@ -207,7 +208,7 @@ int cfs_rdma_link_finish(struct cfs_rdma_link *link)
 		consume(link);
 	}
 	rdma_tx_control(link);
-	if (link->err || rx->at < rx->end || rx->pulling)
+	if (link->err || rx->at < rx->end || rx->pulling || link->windows.n_invalidating)
 		return link->err;
 	rdma_revoke(link, &rx->granted);
 	if (rx->body && cfs_body_check(&rx->first.hdr, rx->body))

@@ -9,7 +9,7 @@
 
 #define SIGNAL_EVERY (RDMA_TX_SLOTS / 4) /* frames; a failure is always signalled */
 
-static void post(struct cfs_rdma_link *link, struct ibv_send_wr *wr)
+void rdma_post(struct cfs_rdma_link *link, struct ibv_send_wr *wr)
 {
 	struct ibv_send_wr *bad;
 
@@ -31,7 +31,7 @@ void rdma_transfer(struct cfs_rdma_link *link, enum ibv_wr_opcode opcode, const 
 		.wr.rdma = { cfs_le64_to_cpu(remote->addr), cfs_le32_to_cpu(remote->key) },
 	};
 
-	post(link, &wr);
+	rdma_post(link, &wr);
 }
 
 /* ---- frames ---- */
@@ -75,7 +75,7 @@ static void post_frame(struct cfs_rdma_link *link, enum cfs_rdma_frame_type type
 		tx->credits--;
 		tx->progress++;
 	}
-	post(link, &wr);
+	rdma_post(link, &wr);
 }
 
 void rdma_tx_control(struct cfs_rdma_link *link)
@@ -157,7 +157,7 @@ static enum cfs_rdma_mode begin_as_acceptor(struct cfs_rdma_link *link,
 		loan = rdma_loan_take(link, out->hdr.tag);
 	if (payload_len_of(out) <= CFS_RDMA_INLINE_MAX)
 		return CFS_RDMA_INLINE;
-	return push(link, out, &loan.region) ? CFS_RDMA_PLACED : CFS_RDMA_ASK;
+	return push(link, out, &loan.sink.region) ? CFS_RDMA_PLACED : CFS_RDMA_ASK;
 }
 
 static enum cfs_rdma_mode begin_as_connector(struct cfs_rdma_link *link, struct cfs_rdma_out *out,
@@ -165,19 +165,25 @@ static enum cfs_rdma_mode begin_as_connector(struct cfs_rdma_link *link, struct 
 {
 	struct rdma_loan loan = { .tag = out->hdr.tag };
 
-	if (!out->source && payload_len_of(out) > CFS_RDMA_INLINE_MAX)
-		out->source = cfs_rdma_link_expose(link, out->payload, payload_len_of(out));
-	first->source = rdma_region_of(out->source);
-	if (!out->lent || link->n_loans == RDMA_LOANS_MAX)
+	if (!out->lent || link->n_loans == RDMA_LOANS_MAX) {
+		if (!out->source && payload_len_of(out) > CFS_RDMA_INLINE_MAX)
+			out->source = cfs_rdma_link_expose(link, out->payload, payload_len_of(out));
+		first->source = rdma_region_of(out->source);
 		return out->source ? CFS_RDMA_PULL : CFS_RDMA_INLINE;
-	if (out->sink.iov_len > CFS_RDMA_INLINE_MAX)
-		loan.sink = rdma_expose_sink(link, out->sink.iov_base, out->sink.iov_len);
-	first->sink = rdma_region_of(loan.sink);
-	loan.source = out->source;
+	}
+	if (out->source)
+		loan.source = (struct rdma_exposure){ .region = rdma_region_of(out->source),
+						      .mr = out->source };
+	else
+		loan.source =
+			rdma_lend(link, out->payload, payload_len_of(out), IBV_ACCESS_REMOTE_READ);
 	out->source = NULL;
-	if (loan.source || loan.sink)
+	loan.sink = rdma_lend(link, out->sink.iov_base, out->sink.iov_len, IBV_ACCESS_REMOTE_WRITE);
+	first->source = loan.source.region;
+	first->sink = loan.sink.region;
+	if (first->source.len || first->sink.len)
 		link->loans[link->n_loans++] = loan;
-	return loan.source ? CFS_RDMA_PULL_LENT : CFS_RDMA_INLINE;
+	return first->source.len ? CFS_RDMA_PULL_LENT : CFS_RDMA_INLINE;
 }
 
 static void end_message(struct cfs_rdma_link *link, struct cfs_rdma_out *out)

@@ -235,6 +235,7 @@ static void make_offer(struct rdma_conn *c, const struct cfs_msg_hdr *req)
 		status = ENOMEM;
 	} else if (l && getrandom(&c->token, sizeof(c->token), 0) == sizeof(c->token)) {
 		offer.token = c->token;
+		offer.traffic_class = c->n->traffic_class;
 		offer.port = cfs_cpu_to_le32(be16toh(cfs_verbs.rdma_get_src_port(l->id)));
 		send.body_len = sizeof(offer);
 		c->phase = CFS_RDMA_ASKED;

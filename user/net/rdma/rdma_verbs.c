@@ -36,10 +36,12 @@ static void load(void)
 
 	loaded = library;
 	CFS_VERBS(RESOLVE)
-	if (loaded)
-		load_providers();
-	else
+	if (!loaded) {
 		cfs_debug("rdma: %s", dlerror());
+		return;
+	}
+	cfs_verbs.ibv_reg_mr_iova2 = dlsym(library, "ibv_reg_mr_iova2");
+	load_providers();
 }
 
 bool cfs_verbs_load(void)
@@ -48,4 +50,15 @@ bool cfs_verbs_load(void)
 
 	pthread_once(&once, load);
 	return loaded;
+}
+
+/* A payload is read only after a completion, which orders it. Devices may ignore the flag. */
+struct ibv_mr *cfs_verbs_register(struct ibv_pd *pd, const void *bytes, size_t len, unsigned access)
+{
+	void *const at = (void *)bytes;
+
+	if (!cfs_verbs.ibv_reg_mr_iova2)
+		return cfs_verbs.ibv_reg_mr(pd, at, len, (int)access);
+	return cfs_verbs.ibv_reg_mr_iova2(pd, at, len, (uintptr_t)at,
+					  access | IBV_ACCESS_RELAXED_ORDERING);
 }

@@ -29,11 +29,15 @@
 
 struct cfs_verbs {
 	CFS_VERBS(CFS_VERBS_MEMBER)
+	CFS_VERBS_MEMBER(ibv_reg_mr_iova2) /* NULL before rdma-core 28 */
 };
 
 /* Valid once cfs_verbs_load() has returned true. */
 extern struct cfs_verbs cfs_verbs;
 
 bool cfs_verbs_load(void);
+/* Registers a payload's memory, with relaxed ordering on PCIe where that is available. */
+struct ibv_mr *cfs_verbs_register(struct ibv_pd *pd, const void *bytes, size_t len,
+				  unsigned access);
 
 #endif

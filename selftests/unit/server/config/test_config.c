@@ -337,6 +337,7 @@ static void network_keys(void **state)
 		{ "zerocopy =", "on or off" },
 		{ "mptcp = 2", "on or off" },
 		{ "busy_poll_us = 1001", "from 0 to 1000" },
+		{ "rdma_traffic_class = 256", "from 0 to 255" },
 		{ "busy_poll_us = -1", "a number" },
 		{ "tls_migration = on", "off, accept or connect" },
 	};
