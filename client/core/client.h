@@ -337,6 +337,10 @@ int cfs_session_wait_live(struct cfs_mds *m);
 /* an answer to a callback; from any thread. Dropped when the connection it came by is gone */
 void cfs_session_answer(struct cfs_mds *m, uint64_t conn_gen, const struct cfs_msg_hdr *req, uint32_t status,
 			const void *body, uint32_t len);
+/* a callback was dropped: the leader is to repeat it */
+void cfs_session_cannot_answer(struct cfs_mds *m);
+/* over which the leader's sessions spread their return after a failover: crowd.h */
+uint32_t cfs_session_spread_ms(const struct cfs_mds *m);
 
 /* helpers for attributes and names */
 static inline uint64_t cfs_attr_ino(const struct cfs_attr *a)

@@ -11,8 +11,8 @@
 
 #include "base/log.h"
 #include "client/core/conns.h"
+#include "client/core/crowd.h"
 #include "client/core/interrupt.h"
-#include "client/core/conns.h"
 #include "client/core/persist.h"
 #include "client/core/route.h"
 
@@ -21,6 +21,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/random.h>
 #include <unistd.h>
 
 #define ANSWERS_MAX	4096u
@@ -229,7 +230,7 @@ static int connect_callback(struct cfs_session *s)
 
 	s->node = leader;
 	s->short_lease = cfs_session_wants_short_lease(c);
-	flags = cfs_client_hello_flags(c, s->m->shard) | (s->short_lease ? CFS_HELLO_SHORT_LEASE : 0);
+	flags = cfs_client_hello_flags(c, s->m->shard) | CFS_HELLO_ANSWERS | (s->short_lease ? CFS_HELLO_SHORT_LEASE : 0);
 	s->cert_expires = cert_expires(c);
 	rc = cfs_rpc_connect(c->nodes.addr[leader], link,
 			     cfs_node_patience_ms(c, leader, CONNECT_MS), &s->conn);
@@ -290,8 +291,31 @@ static void refresh_map(struct cfs_client *c, void *arg)
 		cfs_warn("cannot fetch the cluster map: %s", strerror(rc < 0 ? -rc : rc < 512 ? rc : EPROTO));
 }
 
+uint32_t cfs_session_spread_ms(const struct cfs_mds *m)
+{
+	const struct cfs_session *s = __atomic_load_n(&m->sess, __ATOMIC_ACQUIRE);
+
+	return s ? cfs_crowd_spread_ms(__atomic_load_n(&s->crowd, __ATOMIC_RELAXED), __atomic_load_n(&m->lease_ms, __ATOMIC_RELAXED)) : 0;
+}
+
+/* A small cluster's pause is a few milliseconds at most. */
+static void yield_to_crowd(struct cfs_session *s)
+{
+	uint32_t random = 0, left_ms;
+
+	if (getrandom(&random, sizeof(random), GRND_NONBLOCK) < 0)
+		random = (uint32_t)cfs_boot_ns();
+	left_ms = cfs_crowd_pause_ms(cfs_session_spread_ms(s->m), !s->has_paused, random);
+	s->has_paused = true;
+	for (uint32_t ms; left_ms && !__atomic_load_n(&s->stop, __ATOMIC_ACQUIRE); left_ms -= ms) {
+		ms = cfs_min(left_ms, WATCH_SLICE_MS);
+		poll(NULL, 0, (int)ms);
+	}
+}
+
 static void pause_longer(struct cfs_session *s)
 {
+	yield_to_crowd(s);
 	if (!s->backoff_ms)
 		s->backoff_since_ns = cfs_boot_ns();
 	s->backoff_ms = s->backoff_ms ? cfs_min(2 * s->backoff_ms, cfs_backoff_max_ms(s->backoff_since_ns)) : 20;
@@ -330,6 +354,8 @@ static void pong(struct cfs_session *s, const struct cfs_rpc_reply *r)
 	}
 	see_epoch(s, cfs_le64_to_cpu(rep.leader_epoch));
 	cfs_grant_reply(&s->grant, &grant);
+	__atomic_store_n(&s->crowd, cfs_le32_to_cpu(grant.sessions), __ATOMIC_RELAXED);
+	s->has_paused = false;
 	if (s->reclaim_epoch) /* another leader: it renews nothing before it knows what we hold */
 		s->next_ping_ns = 0;
 	else
@@ -400,8 +426,9 @@ static bool knows_others(const struct cfs_client *c)
 static uint64_t ping_due_ns(struct cfs_session *s)
 {
 	uint64_t due_ns = cfs_min(s->next_ping_ns, cfs_grant_due_ns(&s->grant));
+	const uint32_t watch_ms = cfs_max(WATCH_PING_MS, cfs_crowd_ping_ms(s->crowd));
 
-	return knows_others(s->c) ? cfs_min(due_ns, s->ping_sent_ns + ms_ns(WATCH_PING_MS)) : due_ns;
+	return knows_others(s->c) ? cfs_min(due_ns, s->ping_sent_ns + ms_ns(watch_ms)) : due_ns;
 }
 
 /* a heartbeat is late. True: the server is silent, and all threads turn to the next one */
@@ -459,8 +486,15 @@ void cfs_session_answer(struct cfs_mds *m, uint64_t conn_gen, const struct cfs_m
 		a = NULL;
 	}
 	pthread_mutex_unlock(&s->answers_lock);
-	free(a); /* the server will ask again, or fence us */
+	if (a)
+		cfs_session_cannot_answer(m);
+	free(a);
 	cfs_session_kick(m);
+}
+
+void cfs_session_cannot_answer(struct cfs_mds *m)
+{
+	__atomic_store_n(&m->sess->answer_lost, true, __ATOMIC_RELEASE);
 }
 
 static int send_answers(struct cfs_session *s)
@@ -598,6 +632,8 @@ static void turn(struct cfs_session *s)
 	if (c->up->callbacks_pending(s->m))
 		silent_ns = ms_ns(s->full_lease_ms);
 	rc = send_answers(s);
+	if (!rc && !s->ping_tag && !c->up->callbacks_pending(s->m) && __atomic_exchange_n(&s->answer_lost, false, __ATOMIC_ACQ_REL))
+		rc = -ECONNRESET;
 	/* the leader reports a client's expiry by this connection: show it a renewed certificate */
 	if (!rc && !s->ping_tag && s->cert_expires != cert_expires(c) && !c->up->callbacks_pending(s->m))
 		rc = -ECONNRESET;
@@ -617,7 +653,7 @@ static void turn(struct cfs_session *s)
 	}
 	until = s->ping_tag ? s->ping_sent_ns + silent_ns : ping_due_ns(s);
 	watching = s->ping_tag && knows_others(c);
-	late_ns = s->ping_sent_ns + ms_ns(CFS_QUIET_MS);
+	late_ns = s->ping_sent_ns + ms_ns(CFS_QUIET_MS + cfs_session_spread_ms(s->m) / 2);
 	if (watching)
 		until = cfs_min(until, cfs_max(late_ns, cfs_boot_ns() + ms_ns(WATCH_SLICE_MS)));
 	rc = receive(s, &r, until);
@@ -625,8 +661,10 @@ static void turn(struct cfs_session *s)
 		dispatch(s, &r);
 	else if (rc != -EINTR && rc != -ETIMEDOUT)
 		drop_conn(s);
-	else if (watching && cfs_boot_ns() >= late_ns && leaves_silent_leader(s))
+	else if (watching && cfs_boot_ns() >= late_ns && leaves_silent_leader(s)) {
 		drop_conn(s);
+		yield_to_crowd(s);
+	}
 }
 
 static void say_goodbye(struct cfs_session *s)

@@ -56,12 +56,15 @@ struct cfs_session {
 	uint64_t locate_ns;		/* the members are not asked for before then */
 	uint32_t locate_cursor;
 	uint32_t backoff_ms;
+	uint32_t crowd;			/* atomic: the leader's sessions at the last heartbeat */
+	bool has_paused;		/* since then */
 	uint64_t backoff_since_ns;
 	bool chores_running;		/* atomic */
 	void *rx;			/* CFS_BODY_MAX */
 	pthread_mutex_t answers_lock;
 	struct cfs_list answers;
 	unsigned n_answers;
+	bool answer_lost;		/* a new connection makes the leader repeat its recalls */
 };
 
 static inline uint32_t cfs_session_lease_ms(const struct cfs_hello_rep *hello, bool short_lease)

@@ -205,7 +205,7 @@ void cfs_data_put(struct cfs_data *d)
 	pthread_mutex_lock(&s->lock);
 	CFS_ASSERT(d->refs > 0);
 	/* with no reference left nobody else can be looking at the content, so its lock is not needed */
-	if (--d->refs || d->lease.mode != CFS_LEASE_NONE || d->n_open || d->lease.kept || d->wb.stranded || cfs_data_loss_unreported(d) ||
+	if (--d->refs || d->lease.mode != CFS_LEASE_NONE || d->n_open || d->lease.kept || d->wb.stranded || (d->pages.kept && !d->meta.gone) || cfs_data_loss_unreported(d) ||
 	    (d->cache.old && __atomic_load_n(&d->g->n_inodes, __ATOMIC_RELAXED) <= d->g->p.inodes)) {
 		if (!d->refs && __atomic_load_n(&d->g->n_inodes, __ATOMIC_RELAXED) > d->g->p.inodes / WHOLE_SHARE) {
 			slot = slot_of(s, d->ino);
@@ -218,6 +218,11 @@ void cfs_data_put(struct cfs_data *d)
 	s->n--;
 	pthread_mutex_unlock(&s->lock);
 	cfs_data_destroy(d);
+}
+
+bool cfs_data_is_crowded(struct cfs_data_ctx *g)
+{
+	return __atomic_load_n(&g->n_inodes, __ATOMIC_RELAXED) > g->p.inodes / 8 * 7;
 }
 
 void cfs_data_give_pass(struct cfs_data *d, struct cfs_pass *p)

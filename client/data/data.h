@@ -220,6 +220,13 @@ void cfs_data_forget(struct cfs_data *d);
 
 /* break handler: lower to to_mode; flushes when EXCL; then invalidates pages. Returns whether open */
 bool cfs_data_break(struct cfs_client *c, uint64_t ino, unsigned to_mode);
+/* before that, for CFS_BRK_SHED: ends the lease of a file that is not in use, and keeps its content */
+enum cfs_shed {
+	CFS_SHED_IN_USE,
+	CFS_SHED_DONE,
+	CFS_SHED_CLOSED,	/* done, and the file has been closed, so no create is about to open it */
+};
+enum cfs_shed cfs_data_shed(struct cfs_client *c, uint64_t ino);
 /*
  * CFS_BRK_DRAIN: the slow parts of the recalls of one message, while writes go on. A writer whose lease is lowered waits for the
  * whole message, so all files come before the first cfs_data_break_drained()

@@ -77,6 +77,8 @@ int cfs_data_open(struct cfs_data *d, int flags)
 			rc = 0;
 	}
 	if (!rc)
+		cfs_data_drop_kept_pages(d);
+	if (!rc)
 		rc = cfs_backing_prepare_open(d, flags);
 	if (rc)
 		count_close(d, flags);
@@ -89,6 +91,7 @@ void cfs_data_release(struct cfs_data *d, int flags)
 {
 	pthread_mutex_lock(&d->lock);
 	count_close(d, flags);
+	d->was_closed = true;
 	if (!d->n_open && d->lease.mode == CFS_LEASE_NONE)
 		d->lease.kept = true; /* cfs_data_idle() tells the server */
 	cfs_data_use(d);

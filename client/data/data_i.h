@@ -123,6 +123,7 @@ struct cfs_data {
 	pthread_cond_t cond;		/* anything under that lock changed */
 	/* data_file.c */
 	unsigned n_open;
+	bool was_closed;		/* at least once */
 	unsigned n_writers;		/* of those, open for writing */
 	unsigned n_mappers;		/* and of those, for reading too, which allows writable mappings */
 	/* cfs_data_use() */
@@ -197,6 +198,8 @@ int cfs_data_wait_idle(struct cfs_data *d);	/* d->lock held: until no read or wr
 struct cfs_data_ctx *cfs_data_ctx_of(struct cfs_client *c);
 struct cfs_data *cfs_data_get_ino(struct cfs_data_ctx *g, uint64_t ino);	/* as cfs_data_get() */
 void cfs_data_ref(struct cfs_data *d);
+void cfs_data_buffer_free(unsigned char *buf);	/* one of `bufs`: data_objects.c */
+bool cfs_data_is_crowded(struct cfs_data_ctx *g);	/* inodes are to leave the table */
 /* up to max inodes of a shard from a position on, each with a reference; *pos starts at 0; 0: the end */
 unsigned cfs_data_walk(struct cfs_data_ctx *g, unsigned shard, uint32_t *pos, struct cfs_data **ret, unsigned max);
 /* the same, but it may leave out inodes with nothing to evict */

@@ -33,6 +33,7 @@ struct item {
 	uint8_t name_len;
 	uint8_t answer;
 	bool claimed;			/* said to be open without knowing it */
+	bool was_closed;		/* so it is not being created */
 	char name[CFS_NAME_MAX];
 };
 
@@ -309,7 +310,7 @@ static void forget_in_kernel(struct cfs_client *c, struct item *it)
 
 		/* first look who is making files, then whether this one is open: it may change from one to the other */
 		cfs_victim_begin(c, it->ino);
-		making = cfs_making(cfs_mds_of(c, it->ino));
+		making = !it->was_closed && cfs_making(cfs_mds_of(c, it->ino));
 		open = cfs_inode_is_open(c, it->ino);
 		it->claimed = !open && making;
 		hold = (it->flags & CFS_BRK_UNLINK) && it->dir != it->ino && cfs_front(c)->refs.hold_remote(c, it->ino, open);
@@ -403,6 +404,21 @@ static void drain_files(struct cfs_client *c, const struct cb_job *j)
 		cfs_data_drain_recalled(c, inos, n);
 }
 
+/* The rest of the recall then finds the lease gone, or leaves the shared one. */
+static void shed(struct cfs_client *c, struct item *it)
+{
+	enum cfs_shed result;
+
+	if (it->flags != (CFS_BRK_SHED | CFS_BRK_DATA) || !cfs_has_data(c))
+		return;
+	result = cfs_data_shed(c, it->ino);
+	it->was_closed = result == CFS_SHED_CLOSED;
+	if (result == CFS_SHED_IN_USE) {
+		it->to_mode = CFS_LEASE_SHARED;
+		it->answer = CFS_BRKR_KEPT;
+	}
+}
+
 static void handle_break(struct cfs_client *c, void *arg)
 {
 	struct cb_job *j = arg;
@@ -412,6 +428,8 @@ static void handle_break(struct cfs_client *c, void *arg)
 	} out = { .rep.n = cfs_cpu_to_le32(j->n) };
 
 	drain_files(c, j);
+	for (uint32_t i = 0; i < j->n; i++)
+		shed(c, &j->items[i]);
 	for (uint32_t i = 0; i < j->n; i++)
 		forget_here(c, &j->items[i]);
 	cfs_reply_barrier(c);
@@ -537,8 +555,9 @@ void cfs_breaks_message(struct cfs_mds *m, uint64_t conn_gen, const struct cfs_m
 	}
 	__atomic_add_fetch(&c->fs->breaks_pending[m->shard], 1, __ATOMIC_ACQ_REL);
 	rc = cfs_jobs_submit(m->jobs, ask ? handle_ask : handle_break, j);
-	if (rc) { /* not answered: the server fences us, and then nothing of it counts any more */
+	if (rc) {
 		cfs_err("cannot handle a break: %s", strerror(-rc));
+		cfs_session_cannot_answer(m);
 		free_job(c, j);
 	}
 }

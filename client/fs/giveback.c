@@ -7,7 +7,7 @@
 #include "client/fs/locallocks.h"
 #include "client/fs/parts.h"
 
-#define DATA_IDLE_MS	3600000u	/* with a lease go the kernel's pages; who is in its way has it recalled */
+#define DATA_IDLE_MS	3600000u	/* who is in a lease's way has it recalled */
 #define RETURN_MAX	1024u		/* leases returned at a time, of those that nothing stands under any more, */
 #define RETURN_ROUNDS	256u		/* so often after one heartbeat */
 #define CLAIM_ROUNDS	8u		/* of files: so many at most wait for it in memory */

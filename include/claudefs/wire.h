@@ -189,6 +189,8 @@ struct cfs_hello_req {
  */
 #define CFS_HELLO_SHORT_LEASE	8u
 #define CFS_SHORT_LEASE_MS	1000u
+/* The client answers each recall that arrives on this connection, or closes it. Its heartbeats show that it is at work. */
+#define CFS_HELLO_ANSWERS	128u
 #define CFS_HELLO_VERSION_SHIFT	16	/* the upper half of `flags` is the client's version: major << 8 | minor */
 _Static_assert(sizeof(struct cfs_hello_req) == 40, "cfs_hello_req");
 
@@ -328,7 +330,7 @@ struct cfs_grant_rep {
 	cfs_le64 more;
 	cfs_le64 share;		/* the client returns what is unused beyond this */
 	cfs_le32 verdict;
-	cfs_le32 pad;
+	cfs_le32 sessions;	/* of the shard, for client/core/crowd.h; 0 from older servers */
 };
 _Static_assert(sizeof(struct cfs_grant_rep) == 24, "cfs_grant_rep");
 
@@ -380,6 +382,7 @@ _Static_assert(sizeof(struct cfs_break_item) == 24, "cfs_break_item");
 #define CFS_BRK_COLLECT	256u	/* if the kernel has written ino, hold its exclusive lease, so that a recall stores it all */
 #define CFS_BRK_WRITERS	512u	/* with DATA: admit no new passthrough writer of ino without the exclusive lease */
 #define CFS_BRK_DRAIN	1024u	/* with DATA: first write most of it back while writes go on. Older clients ignore it */
+#define CFS_BRK_SHED	2048u	/* with DATA or DIR: only the lease table needs it, so CFS_BRKR_KEPT is allowed */
 struct cfs_break_rep {		/* followed by n bytes: CFS_BRKR_* per item */
 	cfs_le32 n;
 	cfs_le32 pad;
@@ -387,6 +390,7 @@ struct cfs_break_rep {		/* followed by n bytes: CFS_BRKR_* per item */
 #define CFS_BRKR_OPEN	1u	/* the client has ino open and wants it kept */
 #define CFS_BRKR_UNSTORED 2u	/* DATA: it has accepted writes to ino that it could not store */
 #define CFS_BRKR_NO_WRITER 4u	/* WRITERS: none has it open. Older clients tell only CFS_BRKR_OPEN */
+#define CFS_BRKR_KEPT	8u	/* SHED: the file is in use, so the shared lease stays */
 
 /* ASK: "you hold ino exclusively: what are its size and times now?" */
 struct cfs_ask_req {

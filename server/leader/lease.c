@@ -164,6 +164,7 @@ struct cfs_lease *cfs_lease_grant(struct cfs_leases *t, struct cfs_lease_owner *
 		cfs_list_add_tail(&obj->holders, &l->obj_link);
 		cfs_list_add_tail(&o->leases, &l->owner_link);
 		o->n++;
+		o->dirs += obj->dir;
 		cfs_htable_add(&t->leases, &l->node, lease_hash(o, ino));
 	}
 	if (mode > l->mode) {
@@ -191,6 +192,7 @@ static void lease_free(struct cfs_leases *t, struct cfs_lease *l)
 	cfs_list_del(&l->obj_link);
 	cfs_list_del(&l->owner_link);
 	l->owner->n--;
+	l->owner->dirs -= obj->dir;
 	cfs_htable_del(&t->leases, &l->node);
 	cfs_slab_put(&t->lease_slab, l);
 	obj_put(t, obj);

@@ -16,6 +16,8 @@
 #include "server/leader/shard_mem.h"
 
 #define CFS_LEASES_MAX	     (8u << 20) /* records of one shard: about 1 GiB */
+#define CFS_LEASES_MIN	     (64u << 10)
+#define CFS_LEASE_BYTES	     180u
 #define CFS_STORM_BREAKS     8u		/* more than this ... */
 #define CFS_STORM_WINDOW_NS  CFS_NSEC_PER_SEC /* ... within this, and nothing is granted ... */
 #define CFS_STORM_QUIET_NS   CFS_NSEC_PER_SEC /* ... for this long */
@@ -27,7 +29,7 @@
 /* a holder of leases: embedded in a session */
 struct cfs_lease_owner {
 	struct cfs_list leases; /* struct cfs_lease.owner_link */
-	uint64_t n, delegations;
+	uint64_t n, dirs, delegations;
 	bool collects; /* CFS_HELLO_COLLECTS: its files stay in `written` after the exclusive lease */
 };
 
@@ -79,13 +81,21 @@ struct cfs_leases {
 	uint64_t delegations;
 };
 
+/* A shard's table takes a sixteenth of the memory, and no more than a new leader can take back in its grace period. */
+static inline uint64_t cfs_leases_for_memory(uint64_t bytes)
+{
+	const uint64_t fit = cfs_max(bytes / 16 / CFS_LEASE_BYTES, (uint64_t)CFS_LEASES_MIN);
+
+	return cfs_min(fit, (uint64_t)CFS_LEASES_MAX);
+}
+
 int cfs_leases_init(struct cfs_leases *t, uint64_t max);
 void cfs_leases_free(struct cfs_leases *t); /* every owner dropped before */
 
 static inline void cfs_lease_owner_init(struct cfs_lease_owner *o)
 {
 	cfs_list_init(&o->leases);
-	o->n = o->delegations = 0;
+	o->n = o->dirs = o->delegations = 0;
 }
 
 struct cfs_lease_obj *cfs_lease_obj(const struct cfs_leases *t, uint64_t ino);

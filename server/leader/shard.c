@@ -7,6 +7,7 @@
 #include "server/meta/generation.h"
 #include "server/leader/shard_access.h"
 #include "server/leader/shard_junction.h"
+#include "server/leader/shard_share.h"
 #include "server/leader/shard_volume.h"
 
 #include "placement/map.h"
@@ -317,6 +318,7 @@ void cfs_shard_become_leader(struct cfs_shard *s, uint64_t epoch)
 	s->epoch = epoch;
 	/* what the one before us granted may be valid for so long; and clocks differ */
 	s->grace_end_ns = s->now_ns + s->lease_ns + s->lease_ns / 10;
+	s->grace_limit_ns = s->now_ns + SHARD_GRACE_LIVES * s->lease_ns;
 	s->purge_busy = s->index_busy = false;
 	s->dead_next_ns = s->now_ns + SHARD_DEAD_EVERY_MS * CFS_NSEC_PER_MSEC;
 	s->dead_from = s->dead_again_ns = 0;
@@ -589,6 +591,7 @@ void cfs_shard_conn_hello(struct cfs_shard *s, struct cfs_conn *conn, uint32_t f
 	c->follows_junctions = flags & CFS_HELLO_SHARDS;
 	c->collects = flags & CFS_HELLO_COLLECTS;
 	c->short_lease = flags & CFS_HELLO_SHORT_LEASE;
+	c->answers = flags & CFS_HELLO_ANSWERS;
 	if (c->sess) {
 		c->sess->knows_volumes |= c->knows_volumes;
 		c->sess->follows_junctions |= c->follows_junctions;
@@ -654,6 +657,8 @@ static void request(struct cfs_shard *s, struct shard_conn *c, const struct cfs_
 		status = CFS_E_BADSESSION;
 	else if (s->grace && !cfs_op_of(opcode)->in_grace)
 		status = CFS_E_GRACE;
+	else if (opcode == CFS_OP_MKNODE && share_delays_open(s, c->sess))
+		status = CFS_E_GRACE;
 	if (status) {
 		shard_reply_hdr(s, c, &msg->hdr, status, NULL, 0);
 		return;
@@ -704,10 +709,13 @@ void cfs_shard_msg(struct cfs_shard *s, struct cfs_conn *conn, struct cfs_msg *m
 	if (!c)
 		return; /* no memory at its opening: it is closing */
 	s->now_ns = cfs_clock_boot_ns(s->p.clock);
-	if (!(msg->hdr.flags & CFS_MSG_REPLY))
+	if (!(msg->hdr.flags & CFS_MSG_REPLY)) {
+		if (c->sess)	/* first: the request may end the connection */
+			share_enforce(s, c->sess);
 		request(s, c, msg);
-	else if (s->leader && c->sess)
+	} else if (s->leader && c->sess) {
 		break_answer(s, c, msg);
+	}
 	shard_run(s);
 }
 
@@ -755,7 +763,7 @@ int cfs_shard_create(const struct cfs_shard_params *p, struct cfs_shard **ret_sh
 	s->cb_out = aligned_alloc(8, CFS_BODY_MAX);
 	if (!s->batch_buf || !s->in || !s->out || !s->cb_out)
 		goto fail;
-	rc = cfs_leases_init(&s->leases, CFS_LEASES_MAX);
+	rc = cfs_leases_init(&s->leases, p->leases_max ? p->leases_max : CFS_LEASES_MAX);
 	if (!rc)
 		rc = quota_init(s);
 	if (!rc)

@@ -43,6 +43,7 @@ struct cfs_shard_params {
 	void *log;
 	uint32_t shard;
 	uint32_t lease_ms;		/* 10000 */
+	uint64_t leases_max;		/* 0: CFS_LEASES_MAX */
 	uint32_t grace_dead_ms;		/* dead objects are deleted this long after: 60000 */
 	/* space of the targets, for STATFS and early ENOSPC; may be NULL in tests */
 	void (*space)(void *arg, uint64_t *ret_total, uint64_t *ret_free);
@@ -135,7 +136,7 @@ void cfs_shard_space(struct cfs_shard *s, uint64_t *ret_total, uint64_t *ret_fre
 struct cfs_shard_stat {
 	uint64_t sessions, conns, dir_leases, file_leases, requests, batches, batched_requests;
 	uint64_t breaks_sent, asks_sent, fenced, replays, waits, lock_waiters, lease_bytes;
-	uint64_t granted_bytes;
+	uint64_t granted_bytes, leases_max, leases_shed;
 	uint64_t dangling_junctions, unattached_volumes;
 	bool leader, grace;
 };

@@ -372,17 +372,9 @@ static bool advance(struct cfs_shard *s, struct shard_op *op)
 
 /* ---- requests ---- */
 
-/* Such a session is fenced soon, so the list is rarely examined. */
 bool barrier_misses_session(const struct cfs_shard *s)
 {
-	const struct cfs_list *pos;
-
-	if (s->now_ns > s->grace_end_ns + (SHARD_LEASE_LIVES + 1) * s->lease_ns)
-		return false;
-	cfs_list_for_each(pos, &s->sess_list)
-		if (!cfs_list_entry(pos, struct shard_sess, link)->reclaimed)
-			return true;
-	return false;
+	return s->n_absent && s->now_ns <= s->grace_end_ns + (SHARD_LEASE_LIVES + 1) * s->lease_ns;
 }
 
 bool barrier_pass(struct cfs_shard *s, struct shard_op *op, const struct cfs_footprint *fp)

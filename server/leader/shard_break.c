@@ -6,7 +6,7 @@
  * waits for it (which may go away first). It is sent on the session's CALLBACK connection, and
  * again on the next one if that breaks, with the same tag.
  */
-#include "server/leader/shard_i.h"
+#include "server/leader/shard_share.h"
 #include "server/leader/shard_volume.h"
 #include "base/errname.h"
 
@@ -36,6 +36,10 @@ static void brk_free(struct cfs_shard *s, struct shard_brk *b)
 	if (b->data) {
 		b->sess->data_breaks--;
 		s->data_breaks--;
+	}
+	if (b->shed) {
+		b->sess->shedding -= b->n;
+		s->shedding -= b->n;
 	}
 	cfs_htable_del(&s->brks, &b->node);
 	cfs_list_del(&b->sess_link);
@@ -339,6 +343,29 @@ int break_delegation(struct cfs_shard *s, struct shard_op *op, struct cfs_lease 
 	return 0;
 }
 
+int break_shed(struct cfs_shard *s, struct shard_sess *to, struct cfs_lease *const *leases, unsigned n)
+{
+	struct shard_brk *b = s->brks.n < SHARD_BRKS_MAX / 2 ? brk_new(s, NULL, to) : NULL;
+
+	if (!b)
+		return -ENOMEM;
+	for (; b->n < n; b->n++) {
+		struct cfs_lease *l = leases[b->n];
+		struct cfs_break_item *it = &b->items[b->n];
+
+		*(l->obj->dir ? &it->dir : &it->ino) = cfs_cpu_to_le64(l->obj->ino);
+		it->flags = cfs_cpu_to_le32(CFS_BRK_SHED | (l->obj->dir ? CFS_BRK_DIR : CFS_BRK_DATA));
+		cfs_lease_break_begin(l, CFS_LEASE_NONE);
+		if (l->mode == CFS_LEASE_EXCL)
+			item_data(s, b);
+	}
+	b->shed = true;
+	to->shedding += n;
+	s->shedding += n;
+	brk_send(s, b);
+	return 0;
+}
+
 /* ---- answers ----------------------------------------------------------------------------------- */
 int op_add_holder(struct shard_op *op, uint64_t session)
 {
@@ -386,7 +413,9 @@ static void item_done(struct cfs_shard *s, struct shard_brk *b, const struct cfs
 	}
 	if (flags & (CFS_BRK_DATA | CFS_BRK_UNLINK)) {
 		l = cfs_lease_get(&s->leases, &b->sess->leases, ino);
-		if (l && (flags & CFS_BRK_DATA) && l->breaking)
+		if (l && b->shed && (how & CFS_BRKR_KEPT) && l->breaking)
+			cfs_lease_break_end(&s->leases, l, CFS_LEASE_SHARED, open);
+		else if (l && (flags & CFS_BRK_DATA) && l->breaking)
 			cfs_lease_break_end(&s->leases, l, it->to_mode, open);
 		else if (l)
 			cfs_lease_lower(&s->leases, l, l->mode, open);
@@ -422,6 +451,8 @@ void break_answer(struct cfs_shard *s, struct shard_conn *c, const struct cfs_ms
 	struct cfs_ask_rep ask;
 	struct cfs_cursor cur;
 	struct shard_op *op;
+	uint64_t held;
+	bool shed;
 	const uint8_t *how;
 
 	if (!b || b->sess != c->sess)
@@ -446,11 +477,15 @@ void break_answer(struct cfs_shard *s, struct shard_conn *c, const struct cfs_ms
 	if (cfs_le16_to_cpu(msg->hdr.opcode) != CFS_OP_CB_BREAK || msg->hdr.status || cfs_cursor_end(&cur) ||
 	    cfs_le32_to_cpu(rep.n) != b->n || keeps_lease(s, b))
 		goto refuse;
+	held = c->sess->leases.n;
 	for (unsigned i = 0; i < b->n; i++)
 		item_done(s, b, &b->items[i], how[i]);
+	shed = b->shed;
 	brk_free(s, b);
 	if (op)
 		op_one_answer(s, op);
+	if (shed)
+		share_answered(s, c->sess, held - c->sess->leases.n);
 	return;
 refuse:
 	cfs_warn("session %llu, %s: bad answer to a %s: %s, %u bytes, %s", (unsigned long long)b->sess->id,

@@ -10,6 +10,7 @@
  */
 #include "server/leader/shard_access.h"
 #include "server/leader/shard_junction.h"
+#include "server/leader/shard_share.h"
 #include "server/leader/shard_volume.h"
 
 #include <claudefs/wire_intent.h>
@@ -25,7 +26,7 @@ static struct cfs_lease *hold_shared(struct cfs_shard *s, struct shard_sess *ses
 	if (l ? l->breaking : !confine_covers(s, sess, ino)) /* recalls tell names */
 		return NULL;
 	/* replies are right without it; the last records are for who opens files */
-	if (!l && s->leases.leases.n >= s->leases.max - s->leases.max / 8)
+	if (!l && share_is_exhausted(s, sess))
 		return NULL;
 	if (!l || !l->mode)
 		l = cfs_lease_grant(&s->leases, &sess->leases, ino, dir, CFS_LEASE_SHARED, false);

@@ -9,6 +9,7 @@
  *   shard_break.c    recalls: which session must forget what, its answer, ASK
  *   shard_op.c       a mutating request from footprint to log
  *   shard_grant.c    leases and CFS_V_ bits of replies
+ *   shard_share.h    each session's share of the lease table
  *   shard_read.c     reads, OPEN, GETATTR that asks
  *   shard_space.c    space grants, and which requests are refused for lack of space
  *   shard_commit.c   the items of a COMMIT
@@ -53,6 +54,8 @@
 #define SHARD_EVICTION_BUCKETS 4096u
 #define SHARD_LEASE_LIVES    6u		    /* lease times for which COMMITs keep a recall alive, and after which
 					     * a silent session is fenced though nobody waits for it */
+#define SHARD_RECALL_LIVES   60u	    /* lease times for which a client with CFS_HELLO_ANSWERS may work on a recall */
+#define SHARD_GRACE_LIVES    3u		    /* lease times for which returning sessions can prolong the grace period */
 #define SHARD_ASKS_MAX	     3u		    /* holders that one GETATTR asks, when the lease moves on each time */
 #define SHARD_OP_INLINE	     448u	    /* body bytes kept in the request itself */
 #define SHARD_OP_KEYS	     8u		    /* keys kept in the request itself */
@@ -86,6 +89,7 @@ struct shard_conn {
 	bool follows_junctions;	   /* CFS_HELLO_SHARDS */
 	bool collects;		   /* CFS_HELLO_COLLECTS */
 	bool short_lease;	   /* CFS_HELLO_SHORT_LEASE */
+	bool answers;		   /* CFS_HELLO_ANSWERS */
 };
 
 struct shard_shortage {	   /* of a quota, for which a session's requests are repeated */
@@ -109,6 +113,9 @@ struct shard_sess {
 	struct shard_conn *cb;	/* its CALLBACK connection, or NULL */
 	struct shard_brk *brk;	/* being built for it (shard_break.c), else NULL */
 	uint32_t data_breaks;	/* of brks: those that make it flush */
+	uint32_t shedding;	/* leases in those with CFS_BRK_SHED */
+	uint64_t shed_after_ns;	/* the last attempt has freed none */
+	uint64_t delayed_ns;	/* since when its opens wait for that; 0: they do not */
 	uint32_t n_ops, n_conns;
 	uint32_t n_slots;
 	uint64_t granted;	/* bytes of its space grant */
@@ -217,6 +224,8 @@ struct shard_brk {
 	bool sent;	   /* on the present callback connection */
 	bool data;	   /* its holder may flush before it answers */
 	bool trim;	   /* an ASK for an allowance: no request has it, but some are waiting */
+	bool shed;	   /* its items have CFS_BRK_SHED */
+	bool slow;	   /* it has been logged as that */
 	uint64_t ask_ino;  /* not 0: an ASK */
 	uint32_t n;
 	uint32_t cur; /* while it is built: footprint item of the last one */
@@ -263,7 +272,9 @@ struct cfs_shard {
 	bool ready;	 /* our own first entry is applied: so is everything before it */
 	bool grace;
 	uint64_t epoch;
-	uint64_t grace_end_ns;
+	uint64_t grace_end_ns, grace_limit_ns;
+	uint64_t n_absent;	/* sessions that are not `reclaimed` */
+	uint64_t n_returned;	/* those that have become it since the last tick */
 	uint64_t request_ns;	/* of a client's last read or logged change; 0: none */
 	uint64_t evicted_writer_ns[SHARD_EVICTION_BUCKETS];	/* the last such time, by a hash of the volume; 0: never */
 	uint64_t map_epoch;
@@ -276,6 +287,7 @@ struct cfs_shard {
 	struct cfs_slab op_pool, key_pool;
 	uint32_t data_breaks; /* of all sessions */
 	struct cfs_leases leases;
+	uint64_t share, share_until_ns, shedding;	/* shard_share.c; the last is of all sessions */
 	uint64_t next_order, next_tag;
 	uint64_t op_bytes;
 	struct cfs_list run;	 /* op.wait_link */
@@ -401,6 +413,7 @@ int sess_load_all(struct cfs_shard *s);
 void sess_drop_all(struct cfs_shard *s);
 void sess_bind(struct cfs_shard *s, struct shard_sess *sess, struct shard_conn *c);
 void sess_unbind(struct shard_conn *c);
+void sess_note_reclaimed(struct cfs_shard *s, struct shard_sess *sess);
 void sess_sweep(struct cfs_shard *s);
 void sess_held_up(struct cfs_shard *s, uint64_t ns);
 void sess_end_grace_if_complete(struct cfs_shard *s);
@@ -426,6 +439,8 @@ int break_collectors(struct cfs_shard *s, struct shard_op *op, unsigned i, struc
 /* have `to` tell its locks on an inode, and return its lock lease */
 int break_locks(struct cfs_shard *s, struct shard_op *op, struct shard_sess *to, uint64_t ino);
 int break_delegation(struct cfs_shard *s, struct shard_op *op, struct cfs_lease *l);
+/* ends up to CFS_BREAK_MAX leases of `to`, for which no request waits */
+int break_shed(struct cfs_shard *s, struct shard_sess *to, struct cfs_lease *const *leases, unsigned n);
 int ask_send(struct cfs_shard *s, struct shard_op *op, struct shard_sess *to, uint64_t ino);
 uint64_t trim_send(struct cfs_shard *s, struct shard_sess *to, uint64_t ino); /* its tag, or 0 */
 void break_answer(struct cfs_shard *s, struct shard_conn *c, const struct cfs_msg *msg);

@@ -353,7 +353,8 @@ static int session_opened(struct cfs_shard *s, struct shard_op *op, const void *
 		      cfs_le32_to_cpu(req.name_len), &sess);
 	if (rc)
 		return rc;
-	sess->reclaimed = sess->leases_known = true;
+	sess_note_reclaimed(s, sess);
+	sess->leases_known = true;
 	if (op->conn && !op->conn->sess && access_session(s, op->conn, sess->id))
 		sess_bind(s, sess, op->conn);
 	return 0;

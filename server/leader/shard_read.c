@@ -5,6 +5,7 @@
  */
 #include "server/leader/shard_access.h"
 #include "server/leader/shard_junction.h"
+#include "server/leader/shard_share.h"
 #include "server/leader/shard_volume.h"
 #include "server/meta/elapsed.h"
 #include "server/meta/subtree.h"
@@ -318,6 +319,8 @@ static uint32_t open_refusal(struct cfs_shard *s, const struct shard_op *op, con
 		return EROFS;
 	if (op->want == CFS_LEASE_EXCL && cfs_le32_to_cpu(attr->flags) & CFS_IF_IMMUTABLE)
 		return EPERM;
+	if (!l && (op->want || op->keep) && share_delays_open(s, op->sess))
+		return CFS_E_GRACE;
 	return op->want > (l ? l->mode : CFS_LEASE_NONE) && barrier_withholds(s, op->ino, op->want) ? CFS_E_GRACE : 0;
 }
 

@@ -4,11 +4,12 @@
  *
  * The table mirrors the sessions of the state; it exists on a leader only, from its first applied entry on.
  * Deadlines: a heartbeat that is answered renews every lease of its session. It is not answered while the
- * session owes an answer to a recall for too long: so the deadline of a session that lives but does not
+ * session owes an answer to a recall for too long (see overdue()): so the deadline of a session that lives but does not
  * let go comes too. Nothing else ends a lease: a session is fenced only after its deadline, when its
  * client has dropped everything by itself.
  */
 #include "server/leader/shard_access.h"
+#include "server/leader/shard_share.h"
 #include "server/leader/shard_volume.h"
 
 #include <sys/stat.h>
@@ -54,8 +55,15 @@ int sess_add(struct cfs_shard *s, uint64_t id, uint32_t slots, const char *name,
 	cfs_lease_owner_init(&sess->leases);
 	cfs_htable_add(&s->sessions, &sess->node, cfs_hash_u64(id));
 	cfs_list_add_tail(&s->sess_list, &sess->link);
+	s->n_absent++;
 	*ret_sess = sess;
 	return 0;
+}
+
+void sess_note_reclaimed(struct cfs_shard *s, struct shard_sess *sess)
+{
+	s->n_absent -= !sess->reclaimed;
+	sess->reclaimed = true;
 }
 
 void sess_bind(struct cfs_shard *s, struct shard_sess *sess, struct shard_conn *c)
@@ -105,6 +113,7 @@ static void sess_free(struct cfs_shard *s, struct shard_sess *sess)
 	while (!cfs_list_empty(&sess->conns))
 		sess_unbind(cfs_list_first(&sess->conns, struct shard_conn, sess_link));
 	space_set_grant(s, sess, 0);
+	s->n_absent -= !sess->reclaimed;
 	cfs_lease_drop_owner(&s->leases, &sess->leases);
 	cfs_htable_del(&s->sessions, &sess->node);
 	cfs_list_del(&sess->link);
@@ -172,16 +181,26 @@ void sess_drop_all(struct cfs_shard *s)
 }
 
 /* ---- deadlines --------------------------------------------------------------------------------- */
-/* does it owe an answer that somebody has been waiting for too long? */
-static bool overdue(const struct cfs_shard *s, const struct shard_sess *sess)
+/*
+ * Does it owe an answer that somebody has been waiting for too long? A client that is at work on it gets far more time: dropping
+ * a terabyte of mapped pages takes minutes, and delays only the requests for that file.
+ */
+static bool overdue(const struct cfs_shard *s, const struct shard_conn *c)
 {
 	struct cfs_list *pos;
 
-	cfs_list_for_each(pos, &sess->brks) {
+	cfs_list_for_each(pos, &c->sess->brks) {
 		struct shard_brk *b = cfs_list_entry(pos, struct shard_brk, sess_link);
 
-		if ((b->op || b->trim) && s->now_ns > b->stale_ns)
+		if (!(b->op || b->trim) || s->now_ns <= b->stale_ns)
+			continue;
+		if (!c->answers || c != c->sess->cb || s->now_ns > b->sent_ns + SHARD_RECALL_LIVES * s->lease_ns)
 			return true;
+		if (!b->slow)
+			cfs_warn("session %llu (%s): it is slow to answer a recall of inode %llu", (unsigned long long)c->sess->id,
+				 c->sess->name, (unsigned long long)(b->ask_ino ? b->ask_ino :
+								     cfs_le64_to_cpu(b->items[0].ino ? b->items[0].ino : b->items[0].dir)));
+		b->slow = true;
 	}
 	return false;
 }
@@ -227,7 +246,7 @@ void sess_heartbeat(struct cfs_shard *s, struct shard_conn *c, const struct cfs_
 	/* a heartbeat that was delayed on a replaced connection reports an old grant */
 	bool grant = cfs_le32_to_cpu(msg->hdr.body_len) == sizeof(req) && (c == c->sess->cb || !c->sess->cb);
 
-	if (c->sess->evicting || overdue(s, c->sess) || holds_up_grace(s, c->sess))
+	if (c->sess->evicting || overdue(s, c) || holds_up_grace(s, c->sess))
 		return; /* silence: its deadline stands */
 	renew(s, c);
 	c->sess->lock_refused = false;
@@ -235,6 +254,7 @@ void sess_heartbeat(struct cfs_shard *s, struct shard_conn *c, const struct cfs_
 		c->sess->follows_moves = true;
 		memcpy(&req, msg->body, sizeof(req));
 		rep.grant = space_grant(s, c->sess, &req);
+		rep.grant.sessions = cfs_cpu_to_le32((uint32_t)s->sessions.n);
 	}
 	shard_reply_hdr(s, c, &msg->hdr, 0, &rep, grant ? sizeof(rep) : sizeof(rep.beat));
 }
@@ -280,6 +300,17 @@ void sess_held_up(struct cfs_shard *s, uint64_t ns)
 		}
 	}
 	s->grace_end_ns += ns;
+	s->grace_limit_ns += ns;
+}
+
+/* While a crowd is still returning, those at the end of the queue would lose their leases. */
+static void prolong_grace(struct cfs_shard *s)
+{
+	const uint64_t until_ns = cfs_min(s->now_ns + s->lease_ns / 10, s->grace_limit_ns);
+
+	if (s->grace && s->n_returned > 1)
+		s->grace_end_ns = cfs_max(s->grace_end_ns, until_ns);
+	s->n_returned = 0;
 }
 
 void sess_sweep(struct cfs_shard *s)
@@ -287,6 +318,7 @@ void sess_sweep(struct cfs_shard *s)
 	bool held_up = false;
 	struct cfs_list *pos;
 
+	prolong_grace(s);
 	cfs_list_for_each(pos, &s->sess_list) {
 		struct shard_sess *sess = cfs_list_entry(pos, struct shard_sess, link);
 		const uint64_t lease_ns = sess->lease_ns ? sess->lease_ns : s->lease_ns;
@@ -298,6 +330,7 @@ void sess_sweep(struct cfs_shard *s)
 		if (sess->fencing)
 			continue;
 		break_resend(s, sess, false);
+		share_enforce(s, sess);
 		if (s->now_ns < sess->deadline_ns + drift_ns)
 			continue;
 		if (sess->evicting)
@@ -335,15 +368,8 @@ bool cfs_shard_evict(struct cfs_shard *s, uint64_t session)
 
 void sess_end_grace_if_complete(struct cfs_shard *s)
 {
-	struct cfs_list *pos;
-
-	if (!s->grace || !s->ready)
-		return;
-	cfs_list_for_each(pos, &s->sess_list) {
-		if (!cfs_list_entry(pos, struct shard_sess, link)->reclaimed)
-			return;
-	}
-	s->grace = false;
+	if (s->ready && !s->n_absent)
+		s->grace = false;
 }
 
 /* ---- lists of leases --------------------------------------------------------------------------- */
@@ -433,7 +459,8 @@ void sess_reclaim(struct cfs_shard *s, struct shard_conn *c, const struct cfs_ms
 	if (cfs_le32_to_cpu(list.flags) & CFS_RECLAIM_GRANT && !c->sess->rights.read_only)
 		space_set_grant(s, c->sess, cfs_get_le64((const uint8_t *)items + n * sizeof(item)));
 	if (cfs_le32_to_cpu(list.flags) & CFS_RECLAIM_LAST) {
-		c->sess->reclaimed = true;
+		s->n_returned += !c->sess->reclaimed;
+		sess_note_reclaimed(s, c->sess);
 		c->sess->leases_known |= s->grace;
 	}
 	shard_reply_hdr(s, c, &msg->hdr, 0, s->cb_out, (uint32_t)body.len);

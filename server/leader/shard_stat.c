@@ -17,6 +17,7 @@ void cfs_shard_stat(struct cfs_shard *s, struct cfs_shard_stat *ret)
 	ret->dir_leases = s->leases.dir_leases;
 	ret->file_leases = s->leases.file_leases;
 	ret->lease_bytes = cfs_leases_bytes(&s->leases);
+	ret->leases_max = s->leases.max;
 	ret->granted_bytes = s->space.granted;
 	ret->dangling_junctions = cfs_meta_shards(s->p.meta)->dangling;
 	ret->unattached_volumes = audit_unattached(s);
@@ -109,6 +110,8 @@ int cfs_shard_json(struct cfs_shard *s, uint64_t first_id, char *buf, size_t len
 	PUT(dir_leases);
 	PUT(file_leases);
 	PUT(lease_bytes);
+	PUT(leases_max);
+	PUT(leases_shed);
 	PUT(requests);
 	PUT(batches);
 	PUT(batched_requests);

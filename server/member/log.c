@@ -135,6 +135,7 @@ int cfs_replica_make_shard(struct cfs_replica *r)
 		.log = r->raft,
 		.shard = r->id,
 		.lease_ms = r->host->p.lease_ms,
+		.leases_max = r->host->p.leases_max,
 		.grace_dead_ms = GRACE_DEAD_MS,
 		.space = space,
 		.state_limit = state_limit,

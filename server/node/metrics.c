@@ -96,6 +96,8 @@ static const struct cfs_prom_row rows[] = {
 	COUNTER("shard.batches", "meta_batches_total", "Log entries made of them."),
 	COUNTER("shard.batched_requests", "meta_batched_requests_total", "Requests in those entries."),
 	COUNTER("shard.breaks_sent", "meta_recalls_total", "Recalls sent."),
+	GAUGE("shard.leases_max", "meta_leases_limit", "Size of the lease table."),
+	COUNTER("shard.leases_shed", "meta_leases_shed_total", "Leases taken from sessions beyond their share."),
 	COUNTER("shard.asks_sent", "meta_questions_total", "Questions to holders of exclusive leases."),
 	COUNTER("shard.fenced", "meta_sessions_fenced_total", "Sessions closed because they did not answer."),
 	COUNTER("shard.replays", "meta_replays_total", "Requests that came again and had their first answer."),

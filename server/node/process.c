@@ -14,6 +14,8 @@
 #include <unistd.h>
 
 #include "base/log.h"
+#include "base/machine.h"
+#include "server/leader/lease.h"
 #include "base/stdnull.h"
 
 void cfs_process_init(struct cfs_process *p)
@@ -139,4 +141,12 @@ void cfs_process_remove_pid(struct cfs_process *p)
 	if (p->pid_file)
 		unlink(p->pid_file);
 	p->pid_file = NULL;
+}
+
+uint64_t cfs_process_leases_max(void)
+{
+	const char *scaled_down = secure_getenv("CLAUDEFS_TEST_LEASES");
+
+	return scaled_down ? strtoull(scaled_down, NULL, 10) :
+			     cfs_leases_for_memory(cfs_machine_memory());
 }

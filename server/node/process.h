@@ -39,4 +39,7 @@ void cfs_process_raise_limits(void);
 int cfs_process_write_pid(struct cfs_process *p, const char *path);
 void cfs_process_remove_pid(struct cfs_process *p);
 
+/* The size of a shard's lease table. Tests scale it down with CLAUDEFS_TEST_LEASES. */
+uint64_t cfs_process_leases_max(void);
+
 #endif

@@ -110,11 +110,11 @@ static json_t *shard_json(struct cfs_node *n)
 	cfs_shard_stat(n->root->shard, &s);
 	return json_pack(
 		"{s:i, s:b, s:b, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, "
-		"s:I, s:I, s:I, s:I, s:I, s:I}",
+		"s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I}",
 		"shard", 0, "leader", s.leader, "grace", s.grace, "epoch",
 		I(cfs_shard_leader_epoch(n->root->shard)), "sessions", I(m.sessions), "connections",
 		I(s.conns), "dir_leases", I(s.dir_leases), "file_leases", I(s.file_leases),
-		"lease_bytes", I(s.lease_bytes), "requests", I(s.requests), "batches", I(s.batches),
+		"lease_bytes", I(s.lease_bytes), "leases_max", I(s.leases_max), "leases_shed", I(s.leases_shed), "requests", I(s.requests), "batches", I(s.batches),
 		"batched_requests", I(s.batched_requests), "breaks_sent", I(s.breaks_sent),
 		"asks_sent", I(s.asks_sent), "fenced", I(s.fenced), "replays", I(s.replays),
 		"waits", I(s.waits), "lock_waiters", I(s.lock_waiters), "inodes", I(m.inodes),

@@ -20,12 +20,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define KEEP_MIN	65536u	/* fewer bytes come with one request anyway */
 #define WORTH		1024u	/* bytes to each range and extent that we remember for their sake */
 
 static bool worth(const struct cfs_data *d)
 {
-	return !d->extents.inline_srv && !d->meta.gone && (cfs_data_held(d) >= KEEP_MIN || d->cache.file.recorded) &&
+	return !d->extents.inline_srv && !d->meta.gone && (cfs_data_held(d) || d->cache.file.recorded) &&
 	       cfs_data_held(d) / WORTH >= (uint64_t)d->extents.map.n + d->extents.map.known.n + d->cache.valid.n;
 }
 
@@ -176,4 +175,5 @@ void cfs_data_install_attr(struct cfs_data *d, const struct cfs_attr *attr)
 	d->meta.gone = false;
 	d->meta.gen = cfs_le64_to_cpu(attr->gen);
 	cfs_data_old_revalidate(d);
+	cfs_data_validate_pages(d);
 }

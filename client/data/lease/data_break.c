@@ -278,6 +278,22 @@ static void lower(struct cfs_data *d, unsigned to, bool drained)
 	}
 }
 
+/* To NONE, when no other client waits for the file. d->lease.recalling is ours. */
+static void retire(struct cfs_data *d)
+{
+	if (d->lease.mode == CFS_LEASE_EXCL && cfs_data_may_keep_pages(d))
+		lower(d, CFS_LEASE_SHARED, false);
+	if (d->lease.mode == CFS_LEASE_SHARED && cfs_data_may_keep_pages(d)) {
+		cfs_data_keep_pages(d);
+		cfs_data_keep_content(d);
+		cfs_data_set_lease(d, CFS_LEASE_NONE);
+		while (d->lease.n_replying)
+			pthread_cond_wait(&d->cond, &d->lock);
+	} else if (d->lease.mode != CFS_LEASE_NONE) {
+		lower(d, CFS_LEASE_NONE, false);
+	}
+}
+
 static void recall_begin(struct cfs_data *d)
 {
 	while (d->lease.recalling)
@@ -361,6 +377,26 @@ static bool break_lease(struct cfs_client *c, uint64_t ino, unsigned to_mode, bo
 bool cfs_data_break(struct cfs_client *c, uint64_t ino, unsigned to_mode)
 {
 	return break_lease(c, ino, to_mode, false);
+}
+
+enum cfs_shed cfs_data_shed(struct cfs_client *c, uint64_t ino)
+{
+	struct cfs_data *d = cfs_data_find(c, ino);
+	enum cfs_shed result = CFS_SHED_IN_USE;
+
+	if (!d)
+		return CFS_SHED_DONE;
+	pthread_mutex_lock(&d->lock);
+	if (!d->n_open && !d->lease.recalling && !d->lease.opening && !d->meta.truncating && !d->wb.stranded) {
+		result = d->was_closed ? CFS_SHED_CLOSED : CFS_SHED_DONE;
+		recall_begin(d);
+		d->lease.break_seq++;
+		retire(d);
+		recall_end(d);
+	}
+	pthread_mutex_unlock(&d->lock);
+	cfs_data_put(d);
+	return result;
 }
 
 static uint32_t while_exclusive(const struct cfs_data *d, const void *until_ms)
@@ -485,6 +521,8 @@ static unsigned keep_idle(struct cfs_data **v, unsigned n, uint32_t idle_ms)
 		bool idle;
 
 		pthread_mutex_lock(&v[i]->lock);
+		if (cfs_data_is_crowded(v[i]->g) && !v[i]->n_open && cfs_data_now_ms() - v[i]->used_ms >= idle_ms)
+			cfs_data_drop_kept_pages(v[i]);
 		idle = is_idle(v[i], idle_ms, &to);
 		/* an unreported loss stays until the table overflows */
 		if (!v[i]->n_open && cfs_data_now_ms() - v[i]->used_ms >= cfs_min(idle_ms, EXCL_IDLE_MS) &&
@@ -516,7 +554,9 @@ static void give_back(struct cfs_data_ctx *g, struct cfs_data **v, unsigned n, u
 		if (take) {
 			d->lease.recalling = true;
 			d->lease.break_seq++;
-			if (d->lease.mode > to)
+			if (to == CFS_LEASE_NONE && !cfs_data_is_crowded(g))
+				retire(d);
+			else if (d->lease.mode > to)
 				lower(d, to, false);
 		}
 		pthread_mutex_unlock(&d->lock);

@@ -15,6 +15,7 @@
 #define CFS_CLIENT_DATA_PAGES_I_H
 
 #include "base/list.h"
+#include "client/data/cachefile/cache_record.h"
 #include "client/data/rangeset.h"
 
 #define CFS_DATA_INVAL_MIN 2u /* threads that notify the kernel */
@@ -37,6 +38,10 @@ struct cfs_data_pages {
 	bool suspect; /* pages outlive the lease until the blocked writes have ended */
 	bool mapping_blocked; /* one of those writes comes from a mapping */
 	bool overtaken; /* a read timed out waiting for a write, and no write has ended since */
+
+	/* The pages of a closed file have outlived its lease, and have not been validated since. */
+	bool kept;
+	struct cfs_cache_key kept_key;
 
 	/* Writes that wait without the exclusive lease, and the pages that they hold locked */
 	unsigned writers_blocked;
@@ -77,6 +82,15 @@ struct cfs_data_pages {
 /* ---- pages_state.c: for an inode that no other thread sees, without its lock ---- */
 void cfs_data_pages_inherit(struct cfs_data *d);
 void cfs_data_pages_free(struct cfs_data *d);
+
+/* ---- data_kept.c ---- */
+bool cfs_data_may_keep_pages(const struct cfs_data *d);
+/* Before the lease ends, instead of dropping them. */
+void cfs_data_keep_pages(struct cfs_data *d);
+/* With a new lease's attributes. */
+void cfs_data_validate_pages(struct cfs_data *d);
+/* Before an open returns, and before the inode is forgotten. Drops the lock. */
+void cfs_data_drop_kept_pages(struct cfs_data *d);
 
 /* ---- data_inval.c: dedicated threads drop the pages ---- */
 struct cfs_data_inval {

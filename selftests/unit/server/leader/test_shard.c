@@ -631,7 +631,7 @@ static void test_leases_full(void **state)
 		assert_int_equal(client_lookup(t->b, ROOT, name, &e), 0);
 	}
 	assert_false(le32(e.valid) & CFS_V_ATTR);
-	assert_int_equal(t->w->shard->leases.leases.n, 140);
+	assert_int_equal(t->w->shard->leases.leases.n, 150);
 	assert_int_equal(client_open(t->c, file, CFS_LEASE_SHARED, CFS_OPEN_KEEP, &o), 0);
 	assert_int_equal(le32(o.lease), CFS_LEASE_SHARED);
 	t->w->shard->leases.max = CFS_LEASES_MAX;

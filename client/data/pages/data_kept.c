@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: MIT
+/*
+ * data_kept.c - the kernel's pages of a closed file outlive a lease that is merely given back.
+ *
+ * Only an open file can reach them, and an open takes a lease first. If the file's key is unchanged
+ * by then, they are valid again. Otherwise they are dropped before the open returns. No request has
+ * one of them locked, so that cannot block. The inode stays in the table until one of the two.
+ */
+#include "client/core/client.h"
+#include "client/data/data_i.h"
+
+/* A process that takes the mount over would not know of them. */
+bool cfs_data_may_keep_pages(const struct cfs_data *d)
+{
+	struct cfs_cache_key key;
+
+	return d->g->p.inval_pages && !d->g->c->persist && !d->n_open && !d->pt.backing &&
+	       !d->pt.gate && !d->pt.pass && !d->meta.gone && !d->pages.suspect &&
+	       d->pages.state == CFS_PAGES_CURRENT && !d->cache.drop_later &&
+	       !cfs_data_cache_busy(d) && cfs_data_key(d, &key);
+}
+
+/* Pages that have failed a validation keep their key, which never matches again. */
+void cfs_data_keep_pages(struct cfs_data *d)
+{
+	if (!d->pages.kept)
+		d->pages.kept = cfs_data_key(d, &d->pages.kept_key);
+}
+
+static void forget(struct cfs_data *d)
+{
+	d->pages.kept = false;
+	d->pages.kept_key = (struct cfs_cache_key){ 0 };
+}
+
+void cfs_data_validate_pages(struct cfs_data *d)
+{
+	struct cfs_cache_key key;
+
+	if (d->pages.kept && cfs_data_key(d, &key) && cfs_cache_key_equal(&key, &d->pages.kept_key))
+		forget(d);
+}
+
+/* It counts as a recall, so that other opens wait. */
+void cfs_data_drop_kept_pages(struct cfs_data *d)
+{
+	while (d->pages.kept && d->lease.recalling)
+		pthread_cond_wait(&d->cond, &d->lock);
+	if (!d->pages.kept)
+		return;
+	d->lease.recalling = true;
+	pthread_mutex_unlock(&d->lock);
+	cfs_data_inval_now(d, 0, UINT64_MAX);
+	pthread_mutex_lock(&d->lock);
+	forget(d);
+	d->lease.recalling = false;
+	pthread_cond_broadcast(&d->cond);
+}
