@@ -146,9 +146,6 @@ struct cfs_lock_waiter *cfs_lock_waiter_new(struct cfs_client *c, struct cfs_req
 		free(w);
 		return NULL;
 	}
-	/* a ring's thread sleeps until the answer: thousands of them must not keep a connection each */
-	for (unsigned i = 0; c->fs->waits_hold_threads && n > CFS_LOCK_WINDOW_MAX && i < CFS_THREAD_CONNS; i++)
-		cfs_node_conn_retire(&t->nodes[i]);
 	cfs_list_init(&w->link);
 	w->req = req;
 	w->fh_id = fh_id;
