@@ -2,7 +2,7 @@
 /*
  * batch.h - many read-only requests in one round trip per shard, to fill caches ahead of use.
  *
- * They are ordinary requests, pipelined on the calling thread's connection, so every server accepts
+ * They are ordinary requests, pipelined on a shared connection, so every server accepts
  * them. A batch makes one attempt and ends within CFS_BATCH_MS per shard.
  * Whoever needs a result that is
  * missing then makes the ordinary call, which retries and reports errors.
@@ -39,7 +39,7 @@ struct cfs_rpc_batch {
 	uint64_t break_gen; /* set before the first done(), as in struct cfs_call */
 };
 
-/* Overwrites the thread's buffer. False: a reply is missing. */
+/* False: a reply is missing. */
 bool cfs_batch_run(struct cfs_client *c, struct cfs_rpc_batch *batch);
 
 #endif

@@ -44,6 +44,8 @@ int cfs_client_new(const struct cfs_client_opts *o, struct cfs_bpf_gate *gate, s
 	c->o = *o;
 	snprintf(c->name, sizeof(c->name), "%s", o->name ? o->name : "client");
 	pthread_mutex_init(&c->nodes.lock, NULL);
+	c->sizing = cfs_sizing_here();
+	cfs_conn_reaper_init(&c->nodes.reaper);
 	cfs_link_table_init(&c->nodes.links);
 	pthread_mutex_init(&c->lock, NULL);
 	pthread_mutex_init(&c->breaks_lock, NULL);
@@ -74,6 +76,7 @@ void cfs_client_free(struct cfs_client *c)
 		cfs_slots_destroy(&m->slots);
 	}
 	cfs_thread_drop(c);
+	cfs_conn_pools_close(c);
 	CFS_ASSERT(cfs_list_empty(&c->threads.all));
 	cfs_dcache_destroy(c->dcache);
 	cfs_client_map_free(c);
@@ -268,6 +271,7 @@ int cfs_client_node(struct cfs_client *c, const char *addr)
 			found = (int)i;
 	if (found < 0 && c->nodes.n < CFS_NODES_MAX) {
 		found = (int)c->nodes.n;
+		cfs_conn_pool_init(&c->nodes.pools[found]);
 		snprintf(c->nodes.addr[found], sizeof(c->nodes.addr[found]), "%s", addr);
 		__atomic_store_n(&c->nodes.n, c->nodes.n + 1, __ATOMIC_RELEASE);
 	}

@@ -17,10 +17,12 @@
 #include "claudefs/bpf_shared.h"
 #include "client/cache/dcache.h"
 #include "client/cache/leasecheck.h"
+#include "client/core/conn_pool.h"
 #include "client/core/jobs.h"
 #include "client/core/liveness.h"
 #include "client/core/mds.h"
 #include "client/core/rpc.h"
+#include "client/core/sizing.h"
 #include "client/core/thread.h"
 #include "client/core/tier.h"
 #include "client/core/upward.h"
@@ -92,6 +94,9 @@ struct cfs_pass_stats {
 struct cfs_nodes {
 	char addr[CFS_NODES_MAX][256];	/* only ever added to */
 	struct cfs_liveness liveness[CFS_NODES_MAX];
+	struct cfs_conn_pool pools[CFS_NODES_MAX];
+	struct cfs_conn_reaper reaper;
+	uint64_t refusal_log_ns;	/* atomic: no refused connection is logged before */
 	struct cfs_link_table links;
 	uint32_t n_conns;		/* atomic: open in all threads */
 	uint32_t n;			/* atomic */
@@ -113,6 +118,7 @@ struct cfs_client {
 	struct cfs_client_opts o;
 	const struct cfs_upward_ops *up;
 	char name[CFS_NAME_MAX + 1];
+	struct cfs_sizing sizing;
 	struct cfs_nodes nodes;
 
 	pthread_mutex_t lock;		/* state, and waiting for it */
@@ -284,7 +290,7 @@ int cfs_call_slot(struct cfs_client *c, struct cfs_call *call, const struct cfs_
  * over: cfs_interrupt_again()
  */
 bool cfs_pause_ms(struct cfs_thread *t, uint32_t ms);
-/* the thread's control connection to a node, with HELLO said for `session`, by then (boot time); 0, CFS_E_*, or -errno */
+/* a connection to a leader that this thread has to itself, with HELLO said for `session`, by then (boot time); 0, CFS_E_*, or -errno */
 int cfs_node_conn(struct cfs_client *c, struct cfs_thread *t, uint32_t node, uint64_t session, uint64_t by_ns,
 		  struct cfs_node_conn **ret_nc);
 /* It broke or is abandoned, and counts as lost. */

@@ -2,17 +2,15 @@
 /* conns.c - see conns.h. */
 #include "client/core/conns.h"
 
+#include <claudefs/wire_conn.h>
 #include <string.h>
-#include <sys/resource.h>
 
+#include "base/log.h"
 #include "client/core/client.h"
 
 #define CONNECT_MS 2000u
-#define HELLO_MS 3000u
-#define IDLE_NS (60 * CFS_NSEC_PER_SEC)
-
-_Static_assert(CFS_THREAD_CONNS > CFS_FLIGHT_MAX + 1,
-	       "a flight and the leader leave a slot to evict");
+#define HELLO_MS (CFS_CONN_OPEN_MS - CONNECT_MS)
+#define REFUSAL_LOG_NS (10 * CFS_NSEC_PER_SEC)
 
 struct cfs_link_entry *cfs_conns_publish(struct cfs_client *c, const struct cfs_rpc_conn *conn,
 					 const char *use)
@@ -43,9 +41,12 @@ static bool is_shared(const struct cfs_node_conn *nc)
 	return nc->kind != CFS_CONN_SHARD && cfs_shard_of(nc->session);
 }
 
-static bool serves_shard(const struct cfs_node_conn *nc, uint32_t shard)
+bool cfs_node_conn_serves(const struct cfs_node_conn *nc, const struct cfs_conn_key *key)
 {
-	return is_shared(nc) ? shard != 0 : cfs_shard_of(nc->session) == shard;
+	const uint32_t shard = cfs_shard_of(key->session);
+
+	return nc->node == key->node && nc->kind == key->kind &&
+	       (is_shared(nc) ? shard != 0 : cfs_shard_of(nc->session) == shard);
 }
 
 bool cfs_node_conn_current(const struct cfs_node_conn *nc, uint64_t session)
@@ -56,139 +57,98 @@ bool cfs_node_conn_current(const struct cfs_node_conn *nc, uint64_t session)
 	return is_shared(nc) || (nc->session == session && nc->gen == gen);
 }
 
-struct cfs_node_conn *cfs_conns_find(struct cfs_thread *t, uint32_t node, enum cfs_conn_kind kind,
-				     uint64_t session)
-{
-	for (struct cfs_node_conn *nc = t->nodes; nc < t->nodes + t->n_slots; nc++) {
-		if (!nc->conn || nc->node != node || nc->kind != kind ||
-		    !serves_shard(nc, cfs_shard_of(session)))
-			continue;
-		if (!cfs_rpc_broken(nc->conn) && cfs_node_conn_current(nc, session)) {
-			if (cfs_link_entry_due(nc->entry))
-				cfs_link_entry_update(nc->entry, cfs_rpc_describe(nc->conn));
-			return nc;
-		}
-		/* The flight still collects its replies from an outdated connection. */
-		if (!nc->in_flight)
-			cfs_node_conn_close(nc);
-	}
-	return NULL;
-}
-
-static bool short_of_descriptors(const struct cfs_client *c)
-{
-	struct rlimit limit;
-
-	return !getrlimit(RLIMIT_NOFILE, &limit) &&
-	       __atomic_load_n(&c->nodes.n_conns, __ATOMIC_RELAXED) >= limit.rlim_cur / 2;
-}
-
-static struct cfs_node_conn *free_slot(struct cfs_thread *t, uint64_t now_ns)
-{
-	uint32_t leader = __atomic_load_n(&t->c->mds[0].leader, __ATOMIC_ACQUIRE);
-	struct cfs_node_conn *slot = NULL, *oldest = NULL;
-
-	for (struct cfs_node_conn *nc = t->nodes; nc < t->nodes + CFS_THREAD_CONNS; nc++) {
-		if (nc->in_flight || (nc->conn && nc->node == leader &&
-				      nc->kind == CFS_CONN_CONTROL && !is_shared(nc)))
-			continue;
-		if (now_ns - nc->used_ns > IDLE_NS)
-			cfs_node_conn_retire(nc);
-		if (!nc->conn && !slot)
-			slot = nc;
-		if (nc->conn && (!oldest || nc->used_ns < oldest->used_ns))
-			oldest = nc;
-	}
-	if (oldest && (!slot || short_of_descriptors(t->c))) {
-		cfs_node_conn_retire(oldest);
-		slot = oldest;
-	}
-	CFS_ASSERT(slot);
-	t->n_slots = cfs_max(t->n_slots, (unsigned)(slot - t->nodes) + 1);
-	return slot;
-}
-
 uint32_t cfs_client_hello_flags(const struct cfs_client *c, uint32_t shard)
 {
 	return CFS_HELLO_VOLUMES | CFS_HELLO_SHARDS | shard << CFS_HELLO_SHARD_SHIFT |
 	       (c->o.cache_cto ? CFS_HELLO_COLLECTS : 0);
 }
 
-int cfs_node_conn_open(struct cfs_client *c, struct cfs_node_conn *slot, uint32_t node,
-		       enum cfs_conn_kind kind, uint64_t session, uint64_t by_ns)
+static void log_refusal(struct cfs_client *c, uint32_t node)
+{
+	const uint64_t now_ns = cfs_boot_ns();
+	uint64_t due_ns = __atomic_load_n(&c->nodes.refusal_log_ns, __ATOMIC_RELAXED);
+
+	if (now_ns >= due_ns &&
+	    __atomic_compare_exchange_n(&c->nodes.refusal_log_ns, &due_ns, now_ns + REFUSAL_LOG_NS,
+					false, __ATOMIC_RELAXED, __ATOMIC_RELAXED))
+		cfs_warn("%s has too many connections, so requests wait: see claudefs health",
+			 c->nodes.addr[node]);
+}
+
+int cfs_node_conn_open(struct cfs_client *c, struct cfs_node_conn *nc,
+		       const struct cfs_conn_key *key, bool spare, uint64_t by_ns)
 {
 	static const uint8_t any[sizeof(c->cluster)];
-	const uint32_t shard = kind == CFS_CONN_SHARD ? cfs_shard_of(session) : 0;
+	const uint32_t shard = key->kind == CFS_CONN_SHARD ? cfs_shard_of(key->session) : 0;
+	const bool data = key->kind == CFS_CONN_DATA;
 	const struct cfs_rpc_hello hello = {
 		.role = CFS_ROLE_WORKER,
-		.flags = kind == CFS_CONN_DATA ? CFS_HELLO_DATA : cfs_client_hello_flags(c, shard),
-		.session = session,
+		.flags = (data ? CFS_HELLO_DATA : cfs_client_hello_flags(c, shard)) |
+			 (spare ? CFS_HELLO_SPARE : 0),
+		.session = key->session,
 		.cluster = memcmp(c->cluster, any, sizeof(any)) != 0 ? c->cluster : NULL,
 	};
 	struct cfs_node_conn fresh = {
 		.c = c,
-		.node = node,
-		.kind = kind,
-		.session = session,
-		.gen = __atomic_load_n(&cfs_mds_of(c, session)->conn_gen, __ATOMIC_ACQUIRE),
-		.used_ns = cfs_boot_ns(),
+		.node = key->node,
+		.kind = key->kind,
+		.session = key->session,
+		.gen = __atomic_load_n(&cfs_mds_of(c, key->session)->conn_gen, __ATOMIC_ACQUIRE),
 	};
+	const uint64_t now_ns = cfs_boot_ns();
 	struct cfs_hello_rep rep;
 	uint64_t left_ms;
 	int rc;
 
-	CFS_ASSERT(node < CFS_NODES_MAX);
-	if (fresh.used_ns >= by_ns)
+	CFS_ASSERT(key->node < CFS_NODES_MAX);
+	if (now_ns >= by_ns)
 		return -ETIMEDOUT;
-	left_ms = (by_ns - fresh.used_ns) / CFS_NSEC_PER_MSEC + 1;
-	rc = cfs_rpc_connect(c->nodes.addr[node], cfs_client_link(c),
+	left_ms = (by_ns - now_ns) / CFS_NSEC_PER_MSEC + 1;
+	rc = cfs_rpc_connect(c->nodes.addr[key->node], cfs_client_link(c),
 			     (uint32_t)cfs_min(CONNECT_MS, left_ms), &fresh.conn);
 	if (rc)
 		return rc;
 	fresh.id = cfs_count(c, reconnects);
 	rc = cfs_rpc_hello_with(fresh.conn, &hello, &rep, -1,
 				cfs_min(by_ns, cfs_boot_ns() + HELLO_MS * CFS_NSEC_PER_MSEC));
+	if (rc == CFS_E_GRACE && !spare)
+		log_refusal(c, key->node);
 	if (rc) {
 		cfs_rpc_close(fresh.conn);
 		return rc;
 	}
-	cfs_node_answered(c, node);
+	cfs_node_answered(c, key->node);
 	__atomic_add_fetch(&c->nodes.n_conns, 1, __ATOMIC_RELAXED);
 	fresh.credits = cfs_max(1u, cfs_le32_to_cpu(rep.credits));
-	fresh.entry = cfs_conns_publish(c, fresh.conn, kind == CFS_CONN_DATA ? "data" : "control");
-	*slot = fresh;
-	cfs_list_init(&slot->queued);
-	cfs_list_init(&slot->sent);
+	fresh.entry = cfs_conns_publish(c, fresh.conn, data ? "data" : "control");
+	*nc = fresh;
+	cfs_list_init(&nc->queued);
+	cfs_list_init(&nc->sent);
 	return 0;
 }
 
-int cfs_conns_open(struct cfs_thread *t, uint32_t node, enum cfs_conn_kind kind, uint64_t session,
-		   uint64_t by_ns, struct cfs_node_conn **ret_nc)
+uint64_t cfs_leader_deadline_ns(const struct cfs_client *c, uint32_t node, uint64_t by_ns)
 {
-	struct cfs_node_conn *slot = free_slot(t, cfs_boot_ns());
-	const int rc = cfs_node_conn_open(t->c, slot, node, kind, session, by_ns);
+	const uint64_t limit_ns = cfs_node_patience_ms(c, node, CFS_CONN_OPEN_MS) * CFS_NSEC_PER_MSEC;
 
-	if (rc)
-		return rc;
-	slot->last_tag = &t->tag;
-	*ret_nc = slot;
-	return 0;
+	return cfs_min(by_ns, cfs_boot_ns() + limit_ns);
 }
 
 int cfs_node_conn(struct cfs_client *c, struct cfs_thread *t, uint32_t node, uint64_t session,
 		  uint64_t by_ns, struct cfs_node_conn **ret_nc)
 {
-	const enum cfs_conn_kind kind = cfs_shard_of(session) ? CFS_CONN_SHARD : CFS_CONN_CONTROL;
-	struct cfs_node_conn *nc = cfs_conns_find(t, node, kind, session);
-	uint64_t patience_ns;
+	const struct cfs_conn_key key = cfs_leader_key(node, session);
+	struct cfs_node_conn *nc = &t->own;
+	int rc = 0;
 
-	if (nc) {
-		if (kind == CFS_CONN_SHARD)
-			nc->used_ns = cfs_boot_ns();
+	if (nc->conn && (cfs_rpc_broken(nc->conn) || !cfs_node_conn_serves(nc, &key) ||
+			 !cfs_node_conn_current(nc, session)))
+		cfs_node_conn_close(nc);
+	if (!nc->conn)
+		rc = cfs_node_conn_open(c, nc, &key, false, cfs_leader_deadline_ns(c, node, by_ns));
+	else if (cfs_link_entry_due(nc->entry))
+		cfs_link_entry_update(nc->entry, cfs_rpc_describe(nc->conn));
+	if (!rc)
 		*ret_nc = nc;
-		return 0;
-	}
-	patience_ns = cfs_node_patience_ms(c, node, CONNECT_MS + HELLO_MS) * CFS_NSEC_PER_MSEC;
-	return cfs_conns_open(t, node, kind, session, cfs_min(by_ns, cfs_boot_ns() + patience_ns),
-			      ret_nc);
+	return rc;
 }

@@ -1,30 +1,49 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * conns.h - a thread's connections to nodes: at most one of each kind per node, opened on demand.
+ * conns.h - a connection to a node that has said HELLO.
  *
- * A thread has CFS_THREAD_CONNS slots. Before it opens a connection it closes those of its own that
- * have been idle for a minute, and its least recently used one if the slots are full or the client
- * has used half of RLIMIT_NOFILE. Those with requests in flight, and the leader's, stay open.
+ * Calls share theirs (conn_pool.h). Only the engine and the lock thread, which keep many requests in
+ * flight by themselves, own one.
  *
- * Shard 0 has its own connections. Each other shard has its own for metadata, and they all share
- * those for objects, which therefore outlive the session that opened them.
+ * Each shard has its own connections for metadata. Shard 0 also has its own for objects. The others
+ * share those, which therefore outlive the session that opened them.
  */
 #ifndef CFS_CLIENT_CONNS_H
 #define CFS_CLIENT_CONNS_H
 
+#include <claudefs/wire_shard.h>
+
 #include "client/core/thread.h"
 
+#define CFS_CONN_OPEN_MS 5000u /* for connecting and HELLO together */
+
+/* What a request needs of a connection. */
+struct cfs_conn_key {
+	uint32_t node;
+	enum cfs_conn_kind kind;
+	uint64_t session;
+};
+
+/* For requests to @node as the leader of the session's shard. */
+static inline struct cfs_conn_key cfs_leader_key(uint32_t node, uint64_t session)
+{
+	return (struct cfs_conn_key){ node, cfs_shard_of(session) ? CFS_CONN_SHARD : CFS_CONN_CONTROL,
+				      session };
+}
+
+/* Whether it is of the key's kind and shard, whatever the session. */
+bool cfs_node_conn_serves(const struct cfs_node_conn *nc, const struct cfs_conn_key *key);
 /* False if the connection was made for an earlier session or leader. */
 bool cfs_node_conn_current(const struct cfs_node_conn *nc, uint64_t session);
-/* The thread's connection if it is open and usable under @session, else NULL. */
-struct cfs_node_conn *cfs_conns_find(struct cfs_thread *t, uint32_t node, enum cfs_conn_kind kind,
-				     uint64_t session);
-/* After cfs_conns_find() found none: connects and says HELLO by @by_ns. 0, CFS_E_* or -errno. */
-int cfs_conns_open(struct cfs_thread *t, uint32_t node, enum cfs_conn_kind kind, uint64_t session,
-		   uint64_t by_ns, struct cfs_node_conn **ret_nc);
-/* The same into a free @slot that belongs to no thread. The caller then sets its last_tag. */
-int cfs_node_conn_open(struct cfs_client *c, struct cfs_node_conn *slot, uint32_t node,
-		       enum cfs_conn_kind kind, uint64_t session, uint64_t by_ns);
+/**
+ * cfs_node_conn_open() - connect a closed @nc, and say HELLO by @by_ns.
+ * @spare: see CFS_HELLO_SPARE
+ * Return: 0, the server's status, or -errno.
+ */
+int cfs_node_conn_open(struct cfs_client *c, struct cfs_node_conn *nc,
+		       const struct cfs_conn_key *key, bool spare, uint64_t by_ns);
+/* @by_ns, or the earlier time at which a search for the leader gives up connecting to @node. */
+uint64_t cfs_leader_deadline_ns(const struct cfs_client *c, uint32_t node, uint64_t by_ns);
 
 /* Lists a connection that has said HELLO in the client's status, until cfs_link_entry_free(). */
 struct cfs_link_entry *cfs_conns_publish(struct cfs_client *c, const struct cfs_rpc_conn *conn,

@@ -4,8 +4,8 @@
  * wait for another session, which may wait for another job here; so a thread is added whenever none is idle,
  * up to JOB_THREADS_MAX, and threads stay. They serve no FUSE request, so they may notify the kernel.
  *
- * Each thread has its own connections. The one that became idle last is therefore woken first, so that those which
- * only a burst needed stay idle, and close theirs.
+ * The thread that became idle last is woken first, so that those which only a burst needed stay idle, and free their
+ * buffers.
  */
 #include "client/core/jobs.h"
 
@@ -20,7 +20,7 @@
 
 #define JOB_THREADS_MAX	32u
 #define JOBS_QUEUED_MAX	4096u
-#define IDLE_MS		10000u		/* before a thread releases its connections and buffers */
+#define IDLE_MS		10000u		/* before a thread releases its buffers */
 
 struct job {
 	struct cfs_list link;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT
 /*
- * rpc.c - see rpc.h: requests to the leader of the metadata shard, on the calling thread's own connection.
+ * rpc.c - see rpc.h: requests to the leader of the metadata shard.
  *
  * A request is in one of three hands: ours (nothing was sent), the server's (sent, no answer yet), or nobody's (answered). Only
  * what is in ours may simply be dropped; a mutating one in the server's hands that its caller gives up is parked: its slot is
@@ -14,6 +14,7 @@
 
 #include "base/hash.h"
 #include "base/log.h"
+#include "net/direct.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -21,10 +22,10 @@
 #include <string.h>
 #include <unistd.h>
 
-#define SEND_MS		10000u	/* the peer must take a request within this */
 #define SLICE_MS	250u	/* how often a waiting thread looks at things other than its socket */
 #define GRACE_RETRY_MS	50u
 #define BACKOFF_MIN_MS	10u
+#define DECLINED_MAX_MS	1000u	/* between attempts of a mutation that waits without a slot */
 
 #define ms_ns(ms) ((uint64_t)(ms) * CFS_NSEC_PER_MSEC)
 
@@ -83,15 +84,11 @@ struct attempt {
 	uint64_t unique;		/* of the kernel's request that it is for; 0: none, or nobody would take over */
 	bool maybe_done;		/* it may be in the server's hands, or carried out */
 	bool interrupted;
+	bool may_yield_slot;
+	bool slot_unused;		/* as the last reply said (wire_conn.h) */
+	struct cfs_direct_watch watch;
+	const struct cfs_mux *mux;	/* during an exchange */
 };
-
-static void pick_reply(struct cfs_rpc_reply *r)
-{
-	struct attempt *a = r->user;
-
-	if (cfs_le64_to_cpu(r->hdr.tag) != a->t->tag || !(r->hdr.flags & CFS_MSG_REPLY))
-		r->drop = true;
-}
 
 /* may an interrupt end this wait now? */
 static bool gives_in(const struct attempt *a)
@@ -100,65 +97,38 @@ static bool gives_in(const struct attempt *a)
 				  cfs_boot_ns() - a->start_ns >= ms_ns(CFS_SILENT_MS));
 }
 
-static void fill_header(struct attempt *a, struct cfs_msg_hdr *hdr)
+static int keeps_waiting(struct cfs_direct_watch *watch, uint64_t quiet_ns)
 {
-	cfs_hdr_init(hdr, a->call->opcode);
-	hdr->tag = cfs_cpu_to_le64(++a->t->tag);
-	hdr->session = cfs_cpu_to_le64(a->session);
-	if (a->slot.slot != CFS_SLOT_NONE) {
-		hdr->slot = cfs_cpu_to_le32(a->slot.slot);
-		hdr->seq = cfs_cpu_to_le64(a->slot.seq);
-	}
+	struct attempt *a = cfs_container_of(watch, struct attempt, watch);
+
+	(void)quiet_ns;
+	a->interrupted |= cfs_interrupted(a->t);
+	if (gives_in(a))
+		return -EINTR;
+	/* the session thread found the server silent, or the session has gone */
+	if (a->mux->nc.gen != __atomic_load_n(&a->m->conn_gen, __ATOMIC_ACQUIRE) || stopping(a->c))
+		return -ECONNRESET;
+	return 0;
 }
 
-/* send and wait: 0 and the status, -EINTR (given up), -ETIMEDOUT (give_up_ns), or an error of the connection */
-static int exchange(struct attempt *a, struct cfs_node_conn *nc, uint32_t *ret_status)
+/* send and wait: the status, -EINTR (given up), -ETIMEDOUT (give_up_ns), or an error of the connection */
+static int exchange(struct attempt *a, struct cfs_mux *mux)
 {
-	struct cfs_client *c = a->c;
-	struct cfs_call *call = a->call;
-	bool maybe_before = a->maybe_done; /* an answer tells nothing of what was sent before, unless it is the result */
-	struct cfs_msg_hdr hdr;
-	int rc;
+	const struct cfs_mux_wait how = { &a->watch, SLICE_MS, a->give_up_ns };
+	struct cfs_mux_request r = {
+		.transfer = { .call = a->call, .session = a->session, .slot = a->slot.slot == CFS_SLOT_NONE ? NULL : &a->slot },
+	};
 
-	fill_header(a, &hdr);
-	rc = cfs_rpc_send(nc->conn, &hdr, call->body, call->n_body, call->payload, call->payload_len,
-			  cfs_min(a->give_up_ns, cfs_boot_ns() + ms_ns(SEND_MS)));
-	if (rc == -EMSGSIZE)
-		return rc;
-	a->maybe_done = true; /* even a broken send may have got through */
-	if (rc)
-		return rc;
-	for (;;) {
-		struct cfs_rpc_reply r = {
-			.pick = pick_reply, .user = a, .body = call->rep, .body_max = call->rep_max,
-			.payload = call->rep_payload, .payload_max = call->rep_payload_max,
-		};
-		uint64_t now;
-
-		rc = cfs_rpc_recv(nc->conn, &r, a->interrupted ? -1 : a->t->intr_fd,
-				  cfs_min(a->give_up_ns, cfs_boot_ns() + ms_ns(SLICE_MS)));
-		if (!rc) {
-			if (r.drop || cfs_le64_to_cpu(r.hdr.tag) != a->t->tag)
-				continue; /* of a request given up before */
-			call->rep_len = r.body_len;
-			call->rep_payload_len = r.payload_len;
-			a->maybe_done = maybe_before;
-			*ret_status = cfs_le32_to_cpu(r.hdr.status);
-			return 0;
-		}
-		if (rc == -EINTR && take_interrupt(a->t))
-			a->interrupted = true;
-		if (gives_in(a))
-			return -EINTR;
-		if (cfs_rpc_broken(nc->conn) || (rc != -EINTR && rc != -ETIMEDOUT))
-			return rc == -EINTR || rc == -ETIMEDOUT ? -ECONNRESET : rc;
-		now = cfs_boot_ns();
-		if (now >= a->give_up_ns)
-			return -ETIMEDOUT;
-		/* the session thread found the server silent, or the session has gone */
-		if (nc->gen != __atomic_load_n(&a->m->conn_gen, __ATOMIC_ACQUIRE) || stopping(c))
-			return -ECONNRESET;
-	}
+	a->mux = mux;
+	a->watch.quiet = keeps_waiting;
+	cfs_mux_queue(mux, &r);
+	if (cfs_mux_await(mux, &r, &how) == -ECONNRESET)
+		cfs_mux_abandon(mux);
+	cfs_conn_pool_put(mux);
+	/* even a broken send may have got through; an answer tells nothing of what was sent before, unless it is the result */
+	a->maybe_done |= r.rc < 0 && r.transfer.tag;
+	a->slot_unused = r.slot_unused;
+	return r.rc;
 }
 
 /* ---- giving up ------------------------------------------------------------------------------------ */
@@ -329,20 +299,33 @@ static int back_off(struct attempt *a, uint32_t ms)
 	return cfs_boot_ns() >= a->give_up_ns ? -ETIMEDOUT : 0;
 }
 
+/*
+ * A declined mutation gives its slot back, and run_call() takes another. Not after an ordinary CFS_E_GRACE, which may follow the
+ * mutation: but then the leader finds the reply, and declines nothing.
+ */
+static int wait_out_grace(struct attempt *a)
+{
+	const uint64_t waited_ms = (cfs_boot_ns() - a->start_ns) / CFS_NSEC_PER_MSEC;
+
+	if (!a->slot_unused || !a->may_yield_slot || a->maybe_done || a->slot.slot == CFS_SLOT_NONE)
+		return back_off(a, GRACE_RETRY_MS);
+	cfs_slots_put(&a->m->slots, &a->slot, false);
+	a->slot.slot = CFS_SLOT_NONE;
+	return back_off(a, (uint32_t)cfs_min(GRACE_RETRY_MS + waited_ms / 2, (uint64_t)DECLINED_MAX_MS));
+}
+
 /* one attempt at the leader: true when the call is over, with *ret */
 static bool try_leader(struct attempt *a, int *ret)
 {
 	struct cfs_client *c = a->c;
-	uint32_t leader = __atomic_load_n(&a->m->leader, __ATOMIC_ACQUIRE), status = 0;
-	struct cfs_node_conn *nc = NULL;
-	bool from_hello = true;
-	int rc;
+	const uint32_t leader = __atomic_load_n(&a->m->leader, __ATOMIC_ACQUIRE);
+	const struct cfs_conn_key key = cfs_leader_key(leader, a->session);
+	struct cfs_mux *mux;
+	int rc = cfs_conn_pool_get(c, &key, cfs_leader_deadline_ns(c, leader, a->give_up_ns), &mux);
+	const bool connected = !rc;
 
-	rc = cfs_node_conn(c, a->t, leader, a->session, a->give_up_ns, &nc);
-	if (!rc) {
-		from_hello = false;
-		rc = exchange(a, nc, &status);
-	}
+	if (connected)
+		rc = exchange(a, mux);
 	if (rc == -EINTR || rc == -ETIMEDOUT) {
 		if (rc == -ETIMEDOUT && cfs_boot_ns() < a->give_up_ns)
 			goto unreachable;
@@ -350,18 +333,14 @@ static bool try_leader(struct attempt *a, int *ret)
 		return true;
 	}
 	if (rc == -EMSGSIZE || rc == -EPROTO) {
-		if (nc)
-			cfs_node_conn_close(nc);
-		*ret = rc == -EMSGSIZE ? -EMSGSIZE : -EPROTO;
+		*ret = rc;
 		return true;
 	}
 	if (rc < 0)
 		goto unreachable;
-	if (from_hello)
-		status = (uint32_t)rc;
-	switch (status) {
+	switch (rc) {
 	case CFS_E_GRACE:
-		*ret = back_off(a, GRACE_RETRY_MS);
+		*ret = connected ? wait_out_grace(a) : back_off(a, 0);
 		return *ret != 0;
 	case CFS_E_NOTLEADER:
 		cfs_mds_next_leader(a->m, leader);
@@ -381,13 +360,11 @@ static bool try_leader(struct attempt *a, int *ret)
 			*ret = back_off(a, 0);
 		return *ret != 0;
 	default:
-		*ret = (int)status;
+		*ret = rc;
 		return true;
 	}
 
 unreachable:
-	if (nc)
-		cfs_node_conn_close(nc);
 	cfs_session_kick(a->m);
 	if (stopping(c)) {
 		*ret = -ESHUTDOWN;
@@ -507,10 +484,13 @@ static int run_call(struct cfs_client *c, struct cfs_call *call, bool *ret_maybe
 		rc = -EIO;
 	if (!rc && call->mutating)
 		rc = take_slot(&a);
+	a.may_yield_slot = true;
 	while (!rc) {
 		if (try_leader(&a, &rc))
 			break;
 		rc = get_session(&a);
+		if (!rc && call->mutating && a.slot.slot == CFS_SLOT_NONE)
+			rc = take_slot(&a);
 	}
 	cfs_interrupt_again(a.t);
 	if (rc >= 0)

@@ -2,8 +2,8 @@
 /*
  * rpc.h - requests of a client's threads to the servers.
  *
- * Each thread that calls has its own connections (conns.h) and waits on them itself (poll on
- * socket and interrupt eventfd), so that a request that misses every cache costs no hand-off.
+ * Threads share a few connections (conn_pool.h) and wait on them themselves (mux.h), so that a lone
+ * request that misses every cache costs no hand-off.
  * The call hides what may go wrong in between: it reconnects, says HELLO again, repeats the request
  * with the same slot and seq, waits out CFS_E_GRACE and follows CFS_E_NOTLEADER, until the
  * deadline of the mount's options (-o hard: for ever, but see below).
@@ -17,7 +17,7 @@
 #include <stdint.h>
 #include <sys/uio.h>
 
-#include "client/core/pipeline.h"
+#include "client/core/mux.h"
 
 struct cfs_client;
 struct cfs_data_ctx;
@@ -102,12 +102,11 @@ static inline bool cfs_given_up(int rc)
 }
 
 /*
- * Several requests to targets on the calling thread's connections, on their way at the same time. The thread makes no other
+ * Several requests to targets, on their way at the same time. The thread makes no other
  * call between the first send and the finish, which waits for all; results are then in rc[]. calls, rc: room for as
  * many as are sent, at most CFS_FLIGHT_MAX, kept until the finish.
  */
 #define CFS_FLIGHT_MAX 80u
-struct cfs_node_conn;
 struct cfs_flight {			/* private */
 	struct cfs_client *c;
 	struct cfs_thread *t;
@@ -116,8 +115,8 @@ struct cfs_flight {			/* private */
 	unsigned n;
 	uint64_t deadline;
 	uint32_t target[CFS_FLIGHT_MAX];
-	struct cfs_node_conn *nc[CFS_FLIGHT_MAX];	/* NULL: not on its way */
-	struct cfs_transfer transfer[CFS_FLIGHT_MAX];
+	struct cfs_mux *mux[CFS_FLIGHT_MAX];	/* NULL: not on its way */
+	struct cfs_mux_request request[CFS_FLIGHT_MAX];
 };
 void cfs_flight_init(struct cfs_flight *f, struct cfs_client *c, struct cfs_call *calls, int *rc);
 /* the next of calls[]; returns when it was sent, or its rc[] says why not */

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: MIT
 /* rpc_targets.c - requests to the nodes that hold targets. */
 #include "client/core/client.h"
-#include "client/core/conns.h"
 #include "client/core/failover.h"
 #include "client/core/interrupt.h"
 #include "client/core/route.h"
@@ -10,6 +9,7 @@
 #include <errno.h>
 
 #define TARGET_PATIENCE_MS 3000u	/* for a target of several: another one may have the same bytes */
+#define ABORTS_MAX 4u		/* failures in other threads' hands that do not count against a call */
 #define OPEN_MS		1200u		/* for a new connection if others can serve; covers one lost SYN */
 
 /* ---- failing over ---- */
@@ -23,7 +23,7 @@ static bool abandons(struct cfs_client *c, const struct cfs_call *call, const st
 struct flight_watch {
 	struct cfs_direct_watch watch;
 	const struct cfs_flight *f;
-	const struct cfs_node_conn *nc;
+	const struct cfs_mux *mux;
 };
 
 /* the socket is polled once more between a probe and its consequence */
@@ -36,7 +36,7 @@ static int flight_quiet(struct cfs_direct_watch *watch, uint64_t quiet_ns)
 	for (unsigned i = 0; i < f->n; i++) {
 		struct cfs_route route;
 
-		if (f->nc[i] != w->nc || cfs_client_route(f->c, f->target[i], &route))
+		if (f->mux[i] != w->mux || cfs_client_route(f->c, f->target[i], &route))
 			continue;
 		if (abandons(f->c, &f->calls[i], &route))
 			return -EHOSTDOWN;
@@ -45,64 +45,79 @@ static int flight_quiet(struct cfs_direct_watch *watch, uint64_t quiet_ns)
 	if (f->c->o.softerr && quiet_ns >= f->c->o.timeo_ms * CFS_NSEC_PER_MSEC)
 		return -ETIMEDOUT;
 	if (has_peers && quiet_ns >= CFS_QUIET_MS * CFS_NSEC_PER_MSEC)
-		cfs_node_probe(f->c, w->nc->node);
+		cfs_node_probe(f->c, w->mux->nc.node);
 	return 0;
 }
 
 static enum cfs_conn_kind kind_of(const struct cfs_call *call)
 {
-	uint32_t bytes = call->payload_file ? call->payload_file->len : cfs_max(call->payload_len, call->rep_payload_max);
+	uint32_t bytes = call->payload_file ? call->payload_file->len : call->payload_len;
 
-	return bytes >= CFS_CONN_DATA_MIN_BYTES ? CFS_CONN_DATA : CFS_CONN_CONTROL;
+	return call->opcode == CFS_OP_OBJ_READ || bytes >= CFS_CONN_DATA_MIN_BYTES ? CFS_CONN_DATA : CFS_CONN_CONTROL;
+}
+
+/* The requests of a flight to one node stay together, to leave in one system call. */
+static struct cfs_mux *connection_in_use(const struct cfs_flight *f, const struct cfs_conn_key *key)
+{
+	for (unsigned i = f->n; i--;)
+		if (f->mux[i] && cfs_conn_pool_get_more(f->mux[i], key))
+			return f->mux[i];
+	return NULL;
 }
 
 static int connection(struct cfs_flight *f, const struct cfs_call *call, const struct cfs_route *route,
-		      uint64_t session, struct cfs_node_conn **ret_nc)
+		      uint64_t session, struct cfs_mux **ret_mux)
 {
-	bool others;
+	const struct cfs_conn_key key = { route->node, kind_of(call), session };
 	int rc;
 
 	if (abandons(f->c, call, route))
 		return -EHOSTDOWN;
-	*ret_nc = cfs_conns_find(f->t, route->node, kind_of(call), session);
-	if (*ret_nc)
+	*ret_mux = connection_in_use(f, &key);
+	if (*ret_mux)
 		return 0;
-	others = route->has_peers && cfs_can_fail_over(f->c, call, route->node);
-	rc = cfs_conns_open(f->t, route->node, kind_of(call), session,
-			    others ? cfs_boot_ns() + OPEN_MS * CFS_NSEC_PER_MSEC : f->deadline, ret_nc);
-	if (!others || (rc != -ETIMEDOUT && rc != -ECONNREFUSED && rc != -EHOSTUNREACH && rc != -ENETUNREACH))
+	rc = cfs_conn_pool_get(f->c, &key, route->has_peers ? cfs_boot_ns() + OPEN_MS * CFS_NSEC_PER_MSEC : f->deadline, ret_mux);
+	if (!route->has_peers || (rc != -ETIMEDOUT && rc != -ECONNREFUSED && rc != -EHOSTUNREACH && rc != -ENETUNREACH))
 		return rc;
+	if (!cfs_can_fail_over(f->c, call, route->node))
+		return rc == -ETIMEDOUT ? cfs_conn_pool_get(f->c, &key, f->deadline, ret_mux) : rc;
 	if (rc == -ETIMEDOUT)
 		cfs_node_mark_silent(f->c, route->node);
 	return -EHOSTDOWN;
 }
 
 /* ---- flights ---- */
-static void land(struct cfs_transfer *transfer, int rc)
+static void land(struct cfs_flight *f, unsigned i)
 {
-	struct cfs_flight *f = transfer->owner;
-
-	f->nc[transfer - f->transfer] = NULL;
-	f->rc[transfer - f->transfer] = rc;
+	f->rc[i] = f->request[i].rc;
+	if (f->rc[i] >= 0) {
+		cfs_node_answered(f->c, f->mux[i]->nc.node);
+		cfs_client_heard(f->t);
+	}
+	cfs_conn_pool_put(f->mux[i]);
+	f->mux[i] = NULL;
 }
 
-/* send all that is queued on this connection, and take replies until at most `left` requests are on their way */
-static void collect(struct cfs_flight *f, struct cfs_node_conn *nc, unsigned left)
+/* If it gives up, so do the flight's other requests on that connection. */
+static void attend(struct cfs_flight *f, unsigned i, bool to_the_end)
 {
-	struct flight_watch w = { { flight_quiet }, f, nc };
-	int rc = 0;
+	struct cfs_mux *mux = f->mux[i];
+	struct flight_watch w = { { flight_quiet }, f, mux };
+	const struct cfs_mux_wait how = { &w.watch, CFS_DIRECT_WATCH_MS, f->deadline };
+	int rc;
 
-	cfs_rpc_watch(nc->conn, &w.watch);
-	while (rc >= 0 && !(rc = cfs_pipeline_send(nc, f->deadline)) && nc->in_flight > cfs_min(left, nc->n_sent)) {
-		rc = cfs_pipeline_receive(nc, true, f->deadline);
-		if (rc > 0) {
-			cfs_node_answered(f->c, nc->node);
-			cfs_client_heard(f->t);
+	if (!mux)
+		return;
+	rc = to_the_end ? cfs_mux_await(mux, &f->request[i], &how) : cfs_mux_launch(mux, &f->request[i], &how);
+	if (rc)
+		cfs_mux_abandon(mux);
+	for (unsigned k = 0; rc && k < f->n; k++)
+		if (k != i && f->mux[k] == mux) {
+			cfs_mux_cancel(mux, &f->request[k], rc);
+			land(f, k);
 		}
-	}
-	cfs_rpc_watch(nc->conn, NULL);
-	if (rc < 0)
-		cfs_pipeline_end(nc, rc);
+	if (rc || to_the_end)
+		land(f, i);
 }
 
 #define FLIGHT_MS 15000u	/* since the last send: 64 objects of 4 MiB through a slow link still fit */
@@ -120,48 +135,38 @@ static void enqueue(struct cfs_flight *f, uint32_t target)
 {
 	const unsigned i = f->n++;
 	const uint64_t session = cfs_mds_session(cfs_call_mds(f->c, &f->calls[i]));
-	struct cfs_node_conn *nc = NULL;
 	struct cfs_route route;
 
 	CFS_ASSERT(i < CFS_FLIGHT_MAX);
 	f->deadline = cfs_boot_ns() + FLIGHT_MS * CFS_NSEC_PER_MSEC;
 	f->target[i] = target;
-	f->nc[i] = NULL;
+	f->mux[i] = NULL;
 	f->rc[i] = cfs_client_route(f->c, target, &route);
 	if (!f->rc[i])
-		f->rc[i] = connection(f, &f->calls[i], &route, session, &nc);
+		f->rc[i] = connection(f, &f->calls[i], &route, session, &f->mux[i]);
 	if (f->rc[i])
 		return;
-	f->nc[i] = nc;
-	f->transfer[i] = (struct cfs_transfer){ .call = &f->calls[i], .session = session, .map_epoch = route.epoch, .done = land, .owner = f };
-	nc->used_ns = cfs_boot_ns();
-	cfs_pipeline_queue(nc, &f->transfer[i]);
-}
-
-static void launch(struct cfs_flight *f, unsigned i)
-{
-	if (f->nc[i])
-		collect(f, f->nc[i], CFS_FLIGHT_MAX);
+	f->request[i] = (struct cfs_mux_request){ .transfer = { .call = &f->calls[i], .session = session, .map_epoch = route.epoch } };
+	cfs_count(f->c, rpc[f->calls[i].opcode % CFS_RPC_OPS_MAX]);
+	cfs_mux_queue(f->mux[i], &f->request[i]);
 }
 
 void cfs_flight_send(struct cfs_flight *f, uint32_t target)
 {
 	enqueue(f, target);
-	launch(f, f->n - 1);
+	attend(f, f->n - 1, false);
 }
 
 static void land_all(struct cfs_flight *f)
 {
 	for (unsigned i = 0; i < f->n; i++)
-		if (f->nc[i])
-			collect(f, f->nc[i], 0);
+		attend(f, i, true);
 }
 
 int cfs_flight_wait(struct cfs_flight *f, unsigned i)
 {
 	CFS_ASSERT(i < f->n);
-	while (f->nc[i])
-		collect(f, f->nc[i], f->nc[i]->in_flight - 1);
+	attend(f, i, true);
 	return f->rc[i];
 }
 
@@ -226,7 +231,7 @@ int cfs_call_targets(struct cfs_client *c, const uint32_t *targets, struct cfs_c
 			else
 				enqueue(&f, targets[at]);
 		for (unsigned i = 0; i < f.n; i++)
-			launch(&f, i);
+			attend(&f, i, false);
 		cfs_flight_finish(&f);
 	}
 	return 0;
@@ -242,16 +247,17 @@ static void review_map(struct cfs_mds *m, struct cfs_thread *t, uint32_t refusin
 	struct cfs_node_conn *nc;
 
 	if (leader != refusing_node &&
-	    !cfs_node_conn(m->c, t, leader, cfs_mds_session(m), cfs_boot_ns() + OPEN_MS * CFS_NSEC_PER_MSEC, &nc) &&
-	    cfs_client_map_ask(m->c, nc->conn) < 0)
-		cfs_node_conn_close(nc);
+	    !cfs_node_conn(m->c, t, leader, cfs_mds_session(m), cfs_boot_ns() + OPEN_MS * CFS_NSEC_PER_MSEC, &nc)) {
+		cfs_client_map_ask(m->c, nc->conn);
+		cfs_node_conn_retire(nc);
+	}
 }
 
 static int insist(struct cfs_client *c, struct cfs_thread *t, uint32_t target, struct cfs_call *call)
 {
 	struct cfs_mds *m = cfs_call_mds(c, call);
 	uint64_t start = cfs_boot_ns(), gen = __atomic_load_n(&m->session_gen, __ATOMIC_ACQUIRE);
-	uint32_t patience = 0, pause = 10;
+	uint32_t patience = 0, pause = 10, aborts = 0;
 	struct cfs_flight f;
 	bool interrupted = false;
 	int rc;
@@ -271,6 +277,8 @@ static int insist(struct cfs_client *c, struct cfs_thread *t, uint32_t target, s
 			cfs_session_report_lost(m, cfs_mds_session(m));
 		if (!rc || !transient(c, rc))
 			return rc;
+		if (rc == -ECONNABORTED && aborts++ < ABORTS_MAX)
+			continue;
 		if (!cfs_client_route(c, target, &route) && rc == -EHOSTDOWN && cfs_can_fail_over(c, call, route.node))
 			return rc;
 		if (rc == -ECONNREFUSED && call->opcode == CFS_OP_OBJ_WRITE && route.has_peers)

@@ -24,8 +24,7 @@ static void thread_free(void *arg)
 	if (t->place < CFS_BPF_SERVING_MAX)
 		t->c->threads.places[t->place] = false;
 	pthread_mutex_unlock(&t->c->threads.lock);
-	for (unsigned i = 0; i < CFS_THREAD_CONNS; i++)
-		cfs_node_conn_retire(&t->nodes[i]);
+	cfs_node_conn_retire(&t->own);
 	if (t->intr_fd >= 0)
 		close(t->intr_fd);
 	free(t->buf);

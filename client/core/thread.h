@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * thread.h - what belongs to one calling thread: its connections and buffers, the request that it serves; and the sections in which
+ * thread.h - what belongs to one calling thread: its buffers, the request that it serves; and the sections in which
  * threads tell the kernel something that it may keep.
  */
 #ifndef CFS_CLIENT_THREAD_H
@@ -15,7 +15,6 @@
 #include <stdint.h>
 
 #define CFS_NODES_MAX	1280u	/* addresses, ever: 1,024 nodes, and aliases and former nodes */
-#define CFS_THREAD_CONNS		96u		/* connections of one thread (conns.h) */
 #define CFS_SILENT_MS		2000u	/* a signal ends what had no answer for so long */
 #define CFS_SLOTS_HELD		8u		/* for one request of the kernel; with more, the oldest are let go */
 #define CFS_BUSY_LATER		8u		/* directories and inodes that one operation changes */
@@ -27,20 +26,19 @@ struct cfs_link_entry;
 struct cfs_mds;
 struct cfs_rpc_conn;
 
-#define CFS_CONN_DATA_MIN_BYTES	(64u << 10)	/* requests that move so much use the data connection */
+#define CFS_CONN_DATA_MIN_BYTES	(64u << 10)	/* writes of so much use a data connection, as all reads do */
 enum cfs_conn_kind {
-	CFS_CONN_CONTROL,		/* metadata and small objects */
-	CFS_CONN_DATA,			/* large objects; CFS_HELLO_DATA */
+	CFS_CONN_CONTROL,		/* metadata and small writes */
+	CFS_CONN_DATA,			/* reads and large writes; CFS_HELLO_DATA */
 	CFS_CONN_SHARD,			/* metadata of a shard other than 0 */
 };
 
 struct cfs_node_conn {
-	struct cfs_rpc_conn *conn;	/* NULL: the slot is free */
+	struct cfs_rpc_conn *conn;	/* NULL: it is closed */
 	struct cfs_link_entry *entry;
 	struct cfs_client *c;
 	uint32_t node;
 	enum cfs_conn_kind kind;
-	uint64_t used_ns;		/* when it was opened, or last used by a flight */
 	uint64_t session;		/* said in its HELLO */
 	uint64_t gen;			/* cfs_mds.conn_gen when it was made */
 	uint64_t id;			/* no other connection of this client has or had it; 0: there is none */
@@ -48,7 +46,7 @@ struct cfs_node_conn {
 	/* pipeline.h */
 	uint32_t in_flight, n_sent;	/* transfers in both lists; in `sent` */
 	struct cfs_list queued, sent;
-	uint64_t *last_tag;		/* the owner's counter */
+	uint64_t last_tag;
 };
 
 /* what belongs to one calling thread; found by cfs_thread_self(), freed when the thread ends */
@@ -59,7 +57,7 @@ struct cfs_thread {
 	uint64_t making;		/* atomic: odd while a file is being created that will be open */
 	uint32_t making_shard;		/* atomic: of that file */
 	uint64_t tag;
-	int intr_fd;			/* eventfd: a request was interrupted, maybe this one */
+	int intr_fd;			/* eventfd: a request was interrupted, maybe this one; mux.c wakes by it too */
 	void *req;			/* fuse_req_t being served, or NULL */
 	const void *in;			/* its bytes as they came from the kernel */
 	size_t in_len;
@@ -88,8 +86,7 @@ struct cfs_thread {
 	struct cfs_fh *fhs[2];
 	struct cfs_payload *payload;	/* of the WRITE that is being served, if its bytes do not follow `in`; or NULL */
 	void *ring_buf;			/* the same in the entry of a ring that is being served, or NULL */
-	unsigned n_slots;		/* nodes[] from here on have never been used */
-	struct cfs_node_conn nodes[CFS_THREAD_CONNS];
+	struct cfs_node_conn own;	/* cfs_node_conn() */
 };
 #define CFS_IO_MAX (1u << 20)
 /* cfs_thread.standin */

@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/socket.h>
 
 #include "base/version.h"
 #include "base/addr.h"
@@ -131,6 +132,23 @@ unsigned cfs_rpc_fds(const struct cfs_rpc_conn *conn, int ret_fds[CFS_RPC_FDS_MA
 	ret_fds[1] = cfs_rdma_link_completion_fd(conn->rdma.link);
 	ret_fds[2] = cfs_rdma_link_manager_fd(conn->rdma.link);
 	return 3;
+}
+
+bool cfs_rpc_hides_input(const struct cfs_rpc_conn *conn)
+{
+	return conn->rdma.phase >= CFS_RDMA_SWITCHING || cfs_channel_offloaded(&conn->direct.channel, CFS_TLS_RECEIVE);
+}
+
+void cfs_rpc_shutdown(const struct cfs_rpc_conn *conn)
+{
+	shutdown(conn->direct.fd, SHUT_RDWR);
+}
+
+void cfs_rpc_break(struct cfs_rpc_conn *conn)
+{
+	cfs_rdma_direct_close(&conn->rdma);
+	cfs_direct_break(&conn->direct, -ECONNABORTED);
+	cfs_rpc_shutdown(conn);
 }
 
 bool cfs_rpc_can_batch(const struct cfs_rpc_conn *conn)

@@ -103,6 +103,12 @@ int cfs_rpc_recv(struct cfs_rpc_conn *conn, struct cfs_rpc_reply *r, int interru
 unsigned cfs_rpc_fds(const struct cfs_rpc_conn *conn, int ret_fds[CFS_RPC_FDS_MAX]);
 /* as cfs_rpc_recv(), but -EAGAIN if no header is there */
 int cfs_rpc_try_recv(struct cfs_rpc_conn *conn, struct cfs_rpc_reply *r, uint64_t deadline_boot_ns);
+/* true if a send can leave input behind that polling does not report: with RDMA and kTLS */
+bool cfs_rpc_hides_input(const struct cfs_rpc_conn *conn);
+/* from any thread: makes the owner's present or next wait fail */
+void cfs_rpc_shutdown(const struct cfs_rpc_conn *conn);
+/* ends the connection, and all loans; the socket's descriptor stays until cfs_rpc_close() */
+void cfs_rpc_break(struct cfs_rpc_conn *conn);
 /* false if the connection uses RDMA or may yet, which rules out the next call */
 bool cfs_rpc_can_batch(const struct cfs_rpc_conn *conn);
 /* as cfs_direct_send_sealed() */

@@ -9,7 +9,7 @@
 
 #include <liburing.h>
 
-#define CFS_ENGINE_LANES 64u
+#define CFS_ENGINE_LANES 256u
 
 /* The part of a read that lies in one replica or fragment. */
 struct cfs_piece {
@@ -23,10 +23,9 @@ struct cfs_piece {
 	bool failed; /* one of them */
 };
 
-/* One connection. Large reads have their own, which the server moves to a data thread. */
+/* One connection, which the server moves to a data thread. */
 struct cfs_lane {
 	uint32_t node;
-	enum cfs_conn_kind kind;
 	bool shared; /* by the shards other than 0 (core/conns.h) */
 	struct cfs_node_conn nc; /* zeroed when it is closed */
 	unsigned n_fds;
@@ -42,7 +41,6 @@ struct cfs_engine {
 	unsigned n_pieces;
 	struct cfs_piece *pieces;
 	struct cfs_list free;
-	uint64_t last_tag;
 	bool has_ring;
 	struct io_uring ring;
 	unsigned n_local; /* requests in the ring */

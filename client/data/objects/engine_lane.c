@@ -54,22 +54,20 @@ static void lane_break(struct cfs_engine *e, struct cfs_lane *lane)
 
 static void lane_open(struct cfs_engine *e, struct cfs_lane *lane, uint64_t session)
 {
-	if (!cfs_node_conn_open(e->g->c, &lane->nc, lane->node, lane->kind, session, deadline()) &&
-	    !watch(e, lane)) {
-		lane->nc.last_tag = &e->last_tag;
+	const struct cfs_conn_key key = { lane->node, CFS_CONN_DATA, session };
+
+	if (!cfs_node_conn_open(e->g->c, &lane->nc, &key, false, deadline()) && !watch(e, lane))
 		return;
-	}
 	cfs_lane_close(e, lane);
 	lane->retry_ms = cfs_data_now_ms() + RETRY_MS;
 }
 
-static struct cfs_lane *lane_of(struct cfs_engine *e, uint32_t node, bool shared,
-				enum cfs_conn_kind kind)
+static struct cfs_lane *lane_of(struct cfs_engine *e, uint32_t node, bool shared)
 {
 	struct cfs_lane *spare = NULL;
 
 	for (struct cfs_lane *lane = e->lanes; lane < e->lanes + e->n_lanes; lane++) {
-		if (lane->node == node && lane->kind == kind && lane->shared == shared)
+		if (lane->node == node && lane->shared == shared)
 			return lane;
 		if (!lane->nc.conn)
 			spare = lane;
@@ -77,7 +75,7 @@ static struct cfs_lane *lane_of(struct cfs_engine *e, uint32_t node, bool shared
 	if (e->n_lanes < CFS_ENGINE_LANES)
 		spare = &e->lanes[e->n_lanes++];
 	if (spare)
-		*spare = (struct cfs_lane){ .node = node, .kind = kind, .shared = shared };
+		*spare = (struct cfs_lane){ .node = node, .shared = shared };
 	return spare;
 }
 
@@ -99,9 +97,7 @@ bool cfs_lane_queue(struct cfs_engine *e, struct cfs_piece *piece, uint32_t targ
 
 	if (cfs_client_route(c, target, &route) || !route.up)
 		return false;
-	lane = lane_of(e, route.node, cfs_shard_of(session) != 0,
-		       piece->remote.range.len >= CFS_CONN_DATA_MIN_BYTES ? CFS_CONN_DATA :
-									    CFS_CONN_CONTROL);
+	lane = lane_of(e, route.node, cfs_shard_of(session) != 0);
 	if (!lane)
 		return false;
 	if (lane->nc.conn && !cfs_node_conn_current(&lane->nc, session))
@@ -142,7 +138,7 @@ void cfs_lane_receive(struct cfs_engine *e, struct cfs_lane *lane)
 	if (!lane->nc.conn)
 		return;
 	do {
-		rc = cfs_pipeline_receive(&lane->nc, false, deadline());
+		rc = cfs_pipeline_receive(&lane->nc, deadline());
 		if (rc == 1)
 			lane->active_ms = cfs_data_now_ms();
 	} while (rc == 1 && lane->nc.n_sent);

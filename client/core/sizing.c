@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: MIT
+/* sizing.c - see sizing.h. */
+#include "client/core/sizing.h"
+
+#include <sys/resource.h>
+
+#include "base/base.h"
+#include "base/machine.h"
+
+#define WORKER_BYTES (8 * CFS_MIB) /* four times the buffers of one that moves data */
+#define WORKER_DESCRIPTORS 8u /* four times its own */
+#define FLUSHER_BUFFERS 10u /* a round takes eight */
+#define FLUSHER_BYTES (2048 * CFS_MIB) /* 25 times its buffers */
+#define BACKGROUND_MIN 64u
+
+static unsigned within(uint64_t value, unsigned low, unsigned high)
+{
+	return value < low ? low : value > high ? high : (unsigned)value;
+}
+
+struct cfs_sizing cfs_sizing_for(struct cfs_resources resources)
+{
+	const uint64_t cores = resources.cores, memory = resources.memory_bytes;
+	const uint64_t workers =
+		cfs_min(memory / WORKER_BYTES, resources.descriptors / WORKER_DESCRIPTORS);
+	const unsigned flushers =
+		within(cfs_min(cores / 8, memory / FLUSHER_BYTES), 2, CFS_FLUSHERS_MAX);
+
+	return (struct cfs_sizing){
+		.workers = within(workers, 64, CFS_WORKERS_MAX),
+		.idle_workers = within(cores, 64, 256),
+		.flushers = flushers,
+		.write_buffers = flushers * FLUSHER_BUFFERS,
+		.engines = within(cores / 16, 1, CFS_ENGINES_MAX),
+		.data_conns = within(cores / 4, 4, 16),
+	};
+}
+
+_Static_assert(CFS_WRITE_BUFFERS_MAX == CFS_FLUSHERS_MAX * FLUSHER_BUFFERS, "they fit");
+
+struct cfs_sizing cfs_sizing_here(void)
+{
+	struct rlimit files;
+
+	return cfs_sizing_for((struct cfs_resources){
+		.cores = cfs_machine_cores(),
+		.memory_bytes = cfs_machine_memory(),
+		.descriptors = getrlimit(RLIMIT_NOFILE, &files) ? 0 : files.rlim_cur });
+}
+
+unsigned cfs_sizing_background(const struct cfs_sizing *sizing)
+{
+	return cfs_max(sizing->workers / 4 * 3, BACKGROUND_MIN);
+}

@@ -1,0 +1,34 @@
+/* SPDX-License-Identifier: MIT */
+/* sizing.h - how many threads, buffers and connections a client allows itself on this machine. */
+#ifndef CFS_CLIENT_CORE_SIZING_H
+#define CFS_CLIENT_CORE_SIZING_H
+
+#include <stdint.h>
+
+#define CFS_WORKERS_MAX 4096u
+#define CFS_FLUSHERS_MAX 16u
+#define CFS_WRITE_BUFFERS_MAX 160u
+#define CFS_ENGINES_MAX 8u
+
+struct cfs_resources {
+	unsigned cores;
+	uint64_t memory_bytes;
+	uint64_t descriptors;
+};
+
+struct cfs_sizing {
+	unsigned workers; /* threads that serve the kernel, most of which may be waiting */
+	unsigned idle_workers; /* that stay after a burst */
+	unsigned flushers; /* of each shard */
+	unsigned write_buffers;
+	unsigned engines;
+	unsigned data_conns; /* to one server, before threads share them */
+};
+
+struct cfs_sizing cfs_sizing_for(struct cfs_resources resources);
+/* For this process. Reads a few files. */
+struct cfs_sizing cfs_sizing_here(void);
+/* The kernel's budget of background requests. It leaves workers for the other requests. */
+unsigned cfs_sizing_background(const struct cfs_sizing *sizing);
+
+#endif
