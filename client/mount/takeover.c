@@ -100,6 +100,15 @@ static bool keep_explicit_inval(const uint8_t *then, uint8_t *now)
 	return true;
 }
 
+/* The budget of background requests depends on the release and on the daemon's resources. */
+static void keep_background(const uint8_t *then, uint8_t *now)
+{
+	const size_t at = sizeof(struct fuse_out_header) + offsetof(struct fuse_init_out, max_background);
+	const size_t end = sizeof(struct fuse_out_header) + offsetof(struct fuse_init_out, max_write);
+
+	memcpy(now + at, then + at, end - at);
+}
+
 int cfs_takeover_init(struct cfs_client *c, char *why, size_t len)
 {
 	struct init_chan ic = { .base = { .refs = 1, .reply = keep_reply, .destroy = keep_forever } };
@@ -120,6 +129,7 @@ int cfs_takeover_init(struct cfs_client *c, char *why, size_t len)
 	memcpy(in, h->init_in, h->init_in_len);
 	cfs_transport_serve(c, &ic.base, in, h->init_in_len);
 	c->kernel->explicit_inval = keep_explicit_inval(h->init_out, ic.out);
+	keep_background(h->init_out, ic.out);
 	if (ic.len == h->init_out_len && !memcmp(ic.out, h->init_out, ic.len))
 		return 0;
 	if (ic.len == h->init_out_len)
