@@ -193,6 +193,11 @@ static inline unsigned cfs_client_thread_limit(const struct cfs_client *c, unsig
 	return cfs_client_sharded(c) ? CFS_SHARDED_THREADS_FACTOR * for_one_shard : for_one_shard;
 }
 
+static inline unsigned cfs_client_workers_max(const struct cfs_client *c)
+{
+	return cfs_min(cfs_client_thread_limit(c, c->sizing.workers), CFS_WORKERS_MAX);
+}
+
 /* is the data path there? Not yet while the first session is being opened, and not any more at the end */
 static inline bool cfs_has_data(const struct cfs_client *c)
 {

@@ -38,9 +38,9 @@ struct cfs_jobs {
 	struct cfs_client *c;
 	pthread_mutex_t lock;
 	struct cfs_list queue, sleepers;
-	unsigned n_queued, n_threads, n_idle;
+	unsigned n_queued, n_threads, n_idle, threads_max;
 	bool stop;
-	pthread_t threads[JOB_THREADS_MAX];
+	pthread_t threads[];
 };
 
 static bool wake_one(struct cfs_jobs *j)
@@ -107,11 +107,17 @@ static void *job_main(void *arg)
 
 int cfs_jobs_create(struct cfs_client *c, struct cfs_jobs **ret_jobs)
 {
-	struct cfs_jobs *j = calloc(1, sizeof(*j));
+	return cfs_jobs_create_with(c, JOB_THREADS_MAX, ret_jobs);
+}
+
+int cfs_jobs_create_with(struct cfs_client *c, unsigned threads_max, struct cfs_jobs **ret_jobs)
+{
+	struct cfs_jobs *j = calloc(1, sizeof(*j) + threads_max * sizeof(j->threads[0]));
 
 	if (!j)
 		return -ENOMEM;
 	j->c = c;
+	j->threads_max = threads_max;
 	cfs_list_init(&j->queue);
 	pthread_mutex_init(&j->lock, NULL);
 	cfs_list_init(&j->sleepers);
@@ -133,7 +139,7 @@ int cfs_jobs_submit(struct cfs_jobs *j, void (*fn)(struct cfs_client *c, void *a
 		rc = -EBUSY;
 	} else {
 		/* a woken thread still counts as idle until it runs: compare with what is queued */
-		if (j->n_idle <= j->n_queued && j->n_threads < JOB_THREADS_MAX) {
+		if (j->n_idle <= j->n_queued && j->n_threads < j->threads_max) {
 			rc = -pthread_create(&j->threads[j->n_threads], NULL, job_main, j);
 			if (!rc)
 				j->n_threads++;

@@ -7,6 +7,8 @@ struct cfs_client;
 struct cfs_jobs;
 
 int cfs_jobs_create(struct cfs_client *c, struct cfs_jobs **ret_jobs);
+/* the same with another limit of threads */
+int cfs_jobs_create_with(struct cfs_client *c, unsigned threads_max, struct cfs_jobs **ret_jobs);
 /* run fn(arg) on a pool thread; -EBUSY when too many wait */
 int cfs_jobs_submit(struct cfs_jobs *j, void (*fn)(struct cfs_client *c, void *arg), void *arg);
 /* runs what is queued, joins; later jobs are refused */

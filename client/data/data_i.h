@@ -44,7 +44,6 @@
 #define CFS_DATA_SHARDS		64u
 #define CFS_DATA_INODES_MAX	262144u		/* cfs_data_params.inodes, at most */
 #define CFS_DATA_REPLICAS_MAX	8u
-#define CFS_DATA_BUFS		20u		/* write-back buffers of CFS_OBJECT_MAX, and scratch for parity */
 
 /* an inode in the table: a struct cfs_data, or its packed form (data_pack.h). Under the shard's lock */
 struct cfs_data_node {
@@ -101,7 +100,9 @@ struct cfs_data_ctx {
 
 	pthread_mutex_t buf_lock;
 	pthread_cond_t buf_cond;
-	void *bufs[CFS_DATA_BUFS];	/* free ones. Beyond the limit, a queue that has none gets a temporary one */
+	struct cfs_sizing sizing;
+	/* write-back buffers of CFS_OBJECT_MAX, and scratch for parity */
+	void *bufs[CFS_WRITE_BUFFERS_MAX];	/* free ones. Beyond the limit, a queue that has none gets a temporary one */
 	unsigned n_bufs, n_bufs_made;
 
 	uint32_t evict_shard;		/* atomic: clock hand */

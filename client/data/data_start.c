@@ -92,6 +92,7 @@ static struct cfs_data_ctx *ctx_new(struct cfs_client *c, const struct cfs_data_
 	cfs_cond_init(&g->inval_cond);
 	cfs_list_init(&g->inval_now);
 	cfs_list_init(&g->inval_later);
+	g->sizing = cfs_sizing_here();
 	pthread_mutex_init(&g->buf_lock, NULL);
 	cfs_cond_init(&g->buf_cond);
 	pthread_mutex_init(&g->evict_lock, NULL);

@@ -163,7 +163,8 @@ static void start_thread(struct cfs_async_reads *a)
 	int rc;
 
 	a->wake_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
-	rc = a->wake_fd < 0 ? -errno : cfs_jobs_create(a->c, &a->fallback);
+	/* No read queues behind others that wait for a bucket. */
+	rc = a->wake_fd < 0 ? -errno : cfs_jobs_create_with(a->c, DEPTH, &a->fallback);
 	if (!rc)
 		rc = cfs_engine_create(a->c, DEPTH, a->wake_fd, &a->engine);
 	if (!rc)
@@ -209,7 +210,7 @@ bool cfs_async_read_take(struct cfs_async_reads *a, struct cfs_chan *chan, const
 	return r;
 }
 
-bool cfs_async_reads_busy(const struct cfs_async_reads *a)
+unsigned cfs_async_reads_taken(const struct cfs_async_reads *a)
 {
 	return __atomic_load_n(&a->n_taken, __ATOMIC_RELAXED);
 }

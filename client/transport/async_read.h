@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * async_read.h - READ requests of O_DIRECT go to one thread with an engine (data/objects/engine.h),
+ * async_read.h - READ requests of O_DIRECT go to a thread with an engine (data/objects/engine.h),
  * which also answers them, so that their number in flight does not depend on the workers.
  * A request that the engine cannot finish is served like any other, by a pool of threads.
  */
@@ -23,7 +23,7 @@ void cfs_async_reads_free(struct cfs_async_reads *a);
 bool cfs_async_read_fits(const void *request, size_t len);
 /* Copies such a request, and answers it later on @chan. False: serve it as usual. */
 bool cfs_async_read_take(struct cfs_async_reads *a, struct cfs_chan *chan, const void *request);
-/* Whether any request that was taken is unanswered. */
-bool cfs_async_reads_busy(const struct cfs_async_reads *a);
+/* The requests that were taken and are unanswered. */
+unsigned cfs_async_reads_taken(const struct cfs_async_reads *a);
 
 #endif

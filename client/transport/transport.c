@@ -28,6 +28,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <fuse3/fuse_lowlevel.h>
+#include <limits.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
@@ -38,10 +39,11 @@
 #include <unistd.h>
 
 #define NAP_MS		20u
-#define IDLE_MAX	8u		/* readers that stay; more end, one a second */
+#define IDLE_MAX	8u		/* readers that stay; more end, one a second, or at once beyond cfs_sizing.idle_workers */
 #define OVERFLOW_MAX	1024u		/* requests queued at the limit ... */
 #define OVERFLOW_BYTES	(64u << 20)	/* ... and their bytes */
 #define AWAY_MAX	64u		/* workers beyond the limit, for those that a stand-in answered for */
+#define ENGINE_BUSY_READS 32u
 #define BUF_HEADER	4096u		/* before the data: headers end at its end */
 #define BUF_BYTES	(BUF_HEADER + CFS_IO_MAX + 65536u)
 #define WRITE_HEADER	(sizeof(struct fuse_in_header) + sizeof(struct fuse_write_in))
@@ -75,7 +77,6 @@ struct worker {
 struct cfs_transport {
 	struct cfs_client *c;
 	int fd;				/* libfuse's own; notifications go here */
-	unsigned workers_max;
 	pthread_mutex_t lock;
 	pthread_cond_t changed;
 	struct cfs_list workers, overflow;
@@ -86,7 +87,7 @@ struct cfs_transport {
 	time_t last_end;
 	bool stop, gone;		/* gone: the kernel has ended the connection */
 	int end_fd;
-	struct cfs_async_reads *async;	/* or NULL */
+	struct cfs_async_reads *async[CFS_ENGINES_MAX];	/* cfs_sizing.engines of them; any may be NULL */
 	unsigned n_direct;		/* atomic: workers that serve a read which it could have taken */
 };
 
@@ -97,11 +98,12 @@ static ssize_t fd_reply(struct cfs_chan *ch, struct iovec *iov, int count)
 }
 
 static int worker_start(struct cfs_transport *tr);
+static void join_ended(struct cfs_transport *tr);
 
 /* the lock is held */
 static bool at_limit(const struct cfs_transport *tr)
 {
-	return tr->n_workers - tr->n_ended >= cfs_client_thread_limit(tr->c, tr->workers_max) + cfs_min(tr->n_away, AWAY_MAX);
+	return tr->n_workers - tr->n_ended >= cfs_client_workers_max(tr->c) + cfs_min(tr->n_away, AWAY_MAX);
 }
 
 static void fd_waiting(struct cfs_chan *ch, bool begin)
@@ -462,15 +464,27 @@ bool cfs_transport_forsake(struct cfs_transport *tr)
 static bool may_add_worker(const struct cfs_transport *tr, const struct fuse_in_header *in)
 {
 	return !at_limit(tr) || (in->opcode == FUSE_WRITE && in->unique < tr->newest &&
-				 tr->n_workers - tr->n_ended < cfs_client_thread_limit(tr->c, tr->workers_max) + AWAY_MAX);
+				 tr->n_workers - tr->n_ended < cfs_client_workers_max(tr->c) + AWAY_MAX);
 }
 
 /* A lone read is served faster by the thread that has it. A successor could not answer for the engine */
 static bool hand_off(struct cfs_transport *tr, struct worker *w, const struct fuse_in_header *in)
 {
-	if (tr->c->persist || !tr->async ||
-	    (!cfs_async_reads_busy(tr->async) && !__atomic_load_n(&tr->n_direct, __ATOMIC_RELAXED)) ||
-	    !cfs_async_read_take(tr->async, &w->chan->base, in))
+	bool lone = !__atomic_load_n(&tr->n_direct, __ATOMIC_RELAXED);
+	struct cfs_async_reads *best = NULL;
+	unsigned least = UINT_MAX;
+
+	/* a further engine, with its thread and connections, starts only when the others are busy */
+	for (unsigned i = 0; i < CFS_ENGINES_MAX && tr->async[i] && least >= ENGINE_BUSY_READS; i++) {
+		const unsigned taken = cfs_async_reads_taken(tr->async[i]);
+
+		lone &= !taken;
+		if (taken < least) {
+			least = taken;
+			best = tr->async[i];
+		}
+	}
+	if (tr->c->persist || lone || !best || !cfs_async_read_take(best, &w->chan->base, in))
 		return false;
 	cfs_write_order_skip(tr->c->kernel->write_order, in->unique);
 	return true;
@@ -513,7 +527,7 @@ static bool handle(struct cfs_transport *tr, struct worker *w, char *bytes, size
 	tr->n_away -= forsaken;
 	serve_overflow(tr);
 	clock_gettime(CLOCK_MONOTONIC, &ts);
-	if (tr->readers >= IDLE_MAX && ts.tv_sec != tr->last_end) {
+	if (tr->readers >= tr->c->sizing.idle_workers || (tr->readers >= IDLE_MAX && ts.tv_sec != tr->last_end)) {
 		tr->last_end = ts.tv_sec;
 		stay = false;
 	} else {
@@ -561,6 +575,7 @@ static void *worker_main(void *arg)
 			CFS_ASSERT(write(tr->end_fd, &one, sizeof(one)) == sizeof(one));
 		}
 	}
+	join_ended(tr);
 	w->ended = true;
 	tr->n_ended++;
 	pthread_cond_broadcast(&tr->changed);
@@ -576,17 +591,17 @@ static void worker_free(struct worker *w)
 	free(w);
 }
 
-/* the lock is held; those that have ended are joined on the way */
-static int worker_start(struct cfs_transport *tr)
+/* the lock is held */
+static void join_ended(struct cfs_transport *tr)
 {
-	struct worker *w = calloc(1, sizeof(*w));
 	struct cfs_list *pos, *tmp;
-	int rc = -ENOMEM;
 
 	cfs_list_for_each_safe(pos, tmp, &tr->workers) {
 		struct worker *old = cfs_list_entry(pos, struct worker, link);
 
-		if (!old->ended || tr->stop)
+		if (!tr->n_ended || tr->stop)
+			break;
+		if (!old->ended)
 			continue;
 		pthread_join(old->thread, NULL);
 		cfs_list_del(&old->link);
@@ -594,6 +609,15 @@ static int worker_start(struct cfs_transport *tr)
 		tr->n_ended--;
 		worker_free(old);
 	}
+}
+
+/* the lock is held */
+static int worker_start(struct cfs_transport *tr)
+{
+	struct worker *w = calloc(1, sizeof(*w));
+	int rc = -ENOMEM;
+
+	join_ended(tr);
 	if (!w)
 		return rc;
 	w->t = tr;
@@ -632,7 +656,8 @@ int cfs_transport_create(struct cfs_client *c, int fd, unsigned workers_max, str
 	if (!t)
 		return -ENOMEM;
 	t->c = c;
-	t->workers_max = cfs_max(workers_max, 2u);
+	if (workers_max)
+		c->sizing.workers = cfs_max(workers_max, 2u);
 	t->fd = c->fuse_fd = fd;
 	cfs_list_init(&t->workers);
 	cfs_list_init(&t->overflow);
@@ -645,7 +670,8 @@ int cfs_transport_create(struct cfs_client *c, int fd, unsigned workers_max, str
 		free(t);
 		return rc;
 	}
-	t->async = cfs_async_reads_new(c);
+	for (unsigned i = 0; i < c->sizing.engines; i++)
+		t->async[i] = cfs_async_reads_new(c);
 	*ret_t = t;
 	return 0;
 }
@@ -706,7 +732,8 @@ void cfs_transport_destroy(struct cfs_transport *t)
 		return;
 	while (!cfs_transport_quiesce(t, 10000))
 		;
-	cfs_async_reads_free(t->async);
+	for (unsigned i = 0; i < CFS_ENGINES_MAX; i++)
+		cfs_async_reads_free(t->async[i]);
 	cfs_standin_stop(t->c->requests->standin);
 	t->c->requests->standin = NULL;
 	while (!cfs_list_empty(&t->workers)) {

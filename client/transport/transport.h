@@ -23,7 +23,7 @@ struct fuse_session;
 /**
  * cfs_transport_create() - between c->kernel->se and /dev/fuse.
  * @fd: of /dev/fuse, from now on c->kernel->se's
- * @workers_max: threads that serve requests, at least 2
+ * @workers_max: threads that serve requests, at least 2; 0: as the machine allows
  */
 int cfs_transport_create(struct cfs_client *c, int fd, unsigned workers_max, struct cfs_transport **ret_t);
 /* start serving; 0 or -errno */

@@ -7,8 +7,8 @@
  * one request. It serves what it took, as a worker of transport.c does, and gives the answer and asks for the next request in
  * one system call (COMMIT_AND_FETCH). So a caller is answered from its own CPU, by the thread that took the request; and a thread
  * that is busy never has an entry that the kernel could put another request into, where it would have to wait for it. Each queue
- * has one thread too many: when the last that waits for requests takes one, another is started, up to QUEUE_THREADS_MAX;
- * then requests queue up in the kernel. The kernel has no way to take an entry back, so threads stay, and there is no way back to
+ * has one thread too many: when the last that waits for requests takes one, another is started, up to QUEUE_THREADS_MAX or the mount's
+ * limit of workers; then requests queue up in the kernel. The kernel has no way to take an entry back, so threads stay, and there is no way back to
  * /dev/fuse before the unmount. It prefers the entry that was used last: those that a peak left behind sleep.
  *
  * A request that finds no entry waiting is queued, and the kernel hands queued requests out only when an answer is given in

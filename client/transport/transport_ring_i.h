@@ -26,7 +26,7 @@
 #include <stdint.h>
 
 #define START_MS		5000u	/* for the kernel to be ready for REGISTER */
-#define QUEUE_THREADS_MAX	64u	/* that serve; waits for locks come on top */
+#define QUEUE_THREADS_MAX	64u	/* that serve, whatever the other queues have; waits for locks come on top */
 
 struct ring_thread;
 

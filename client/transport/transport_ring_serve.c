@@ -14,12 +14,24 @@
 
 #define KICK_UNIQUE		(1ull << 62)	/* and more; the kernel's own count never gets there */
 
+/* beyond their own threads, the queues share as many as /dev/fuse would have. The lock is held */
+static bool may_grow(const struct cfs_rings *r, const struct ring_queue *q)
+{
+	const unsigned own = cfs_client_thread_limit(r->c, QUEUE_THREADS_MAX);
+	unsigned serving = 0;
+
+	if (q->threads - q->parked - q->away < own)
+		return true;
+	for (const struct ring_queue *any = r->queues; any < r->queues + r->n_queues; any++)
+		serving += any->threads - any->parked - any->away;
+	return serving < cfs_client_workers_max(r->c);
+}
+
 /* if nobody waits for requests in this queue any more: have somebody. The lock is held */
 static void need_thread(struct cfs_rings *r, struct ring_queue *q)
 {
 	if (!__atomic_load_n(&q->idle, __ATOMIC_SEQ_CST) && !q->starting && !r->stop) {
-		q->starting = q->threads - q->parked - q->away < cfs_client_thread_limit(r->c, QUEUE_THREADS_MAX) &&
-			      !cfs_ring_thread_start(r, q, NULL);
+		q->starting = may_grow(r, q) && !cfs_ring_thread_start(r, q, NULL);
 		r->full += !q->starting;
 	}
 }

@@ -84,11 +84,11 @@ static unsigned char *buf_get(struct cfs_data_queue *q, bool wait)
 	unsigned char *buf = NULL;
 
 	pthread_mutex_lock(&g->buf_lock);
-	while (!g->n_bufs && g->n_bufs_made >= CFS_DATA_BUFS && q->n_bufs && wait)
+	while (!g->n_bufs && g->n_bufs_made >= g->sizing.write_buffers && q->n_bufs && wait)
 		pthread_cond_wait(&g->buf_cond, &g->buf_lock);
 	if (g->n_bufs) {
 		buf = g->bufs[--g->n_bufs];
-	} else if (g->n_bufs_made < CFS_DATA_BUFS || !q->n_bufs) {
+	} else if (g->n_bufs_made < g->sizing.write_buffers || !q->n_bufs) {
 		buf = cfs_send_buffer_alloc(CFS_OBJECT_MAX + cfs_object_scratch_len(CFS_OBJECT_MAX));
 		if (buf) {
 			g->n_bufs_made++;
@@ -112,7 +112,7 @@ static void buf_put(struct cfs_data_queue *q, unsigned char *buf)
 
 	pthread_mutex_lock(&g->buf_lock);
 	q->n_bufs--;
-	if (g->n_bufs_made > CFS_DATA_BUFS) {
+	if (g->n_bufs_made > g->sizing.write_buffers) {
 		g->n_bufs_made--;
 		cfs_data_buffer_free(buf);
 	} else {

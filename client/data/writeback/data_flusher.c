@@ -115,7 +115,7 @@ static int start_queue(struct cfs_data_queue *q)
 	if (q->g->stop)
 		return -ESHUTDOWN;
 	q->g->queues_started |= 1ULL << q->mds;
-	while (q->n_flushers < CFS_DATA_FLUSHERS && !rc) {
+	while (q->n_flushers < q->g->sizing.flushers && !rc) {
 		rc = cfs_spawn(flusher_main, q, &q->flushers[q->n_flushers]);
 		q->n_flushers += !rc;
 	}

@@ -18,13 +18,13 @@
 #define CFS_CLIENT_DATA_WRITEBACK_I_H
 
 #include "base/list.h"
+#include "client/core/sizing.h"
 #include "client/data/rangeset.h"
 
 #include <claudefs/wire.h>
 #include <pthread.h>
 
 #define CFS_DATA_DIRTY_RANGES 4096u /* of one inode; beyond that, its writer flushes */
-#define CFS_DATA_FLUSHERS 2u
 #define CFS_DATA_FLUSH_MANY 256u
 #define CFS_DATA_STREAM_MIN (16ull << 20)
 #define CFS_DATA_PACED_BYTES (4ull << 20) /* of a file: what a snapshot's pause has to flush */
@@ -103,7 +103,7 @@ struct cfs_data_queue {
 	unsigned n_dirty;
 	bool kick;
 	pthread_cond_t flush_cond; /* the flushers wait */
-	pthread_t flushers[CFS_DATA_FLUSHERS];
+	pthread_t flushers[CFS_FLUSHERS_MAX];
 	unsigned n_flushers;
 	bool uncrowding; /* one of them is in cfs_data_crowded() */
 	uint64_t uncrowd_ms; /* not before */

@@ -72,8 +72,8 @@ static void op_init(void *userdata, struct fuse_conn_info *conn)
 	}
 	conn->max_write = CFS_IO_MAX;
 	conn->max_readahead = 16u << 20;
-	conn->max_background = 64;
-	conn->congestion_threshold = 48;
+	conn->max_background = cfs_sizing_background(&c->sizing);
+	conn->congestion_threshold = conn->max_background / 4 * 3;
 	conn->time_gran = 1;
 	cfs_info("kernel speaks FUSE %u.%u", conn->proto_major, conn->proto_minor);
 	c->kernel->agreed = true;
