@@ -32,7 +32,7 @@ struct cfs_mount_opts {
 	char logfile[PATH_MAX];		/* empty: stderr in the foreground, else below the run directory */
 	uint64_t cache_bytes, dirty_bytes, cache_entries;
 	uint32_t timeo_s;		/* softerr: calls fail with ETIMEDOUT after this */
-	uint32_t workers_max;		/* threads that serve FUSE requests */
+	uint32_t workers_max;		/* threads that serve FUSE requests; 0: automatic */
 	bool foreground, debug;
 	bool ro, nosuid, nodev, noexec, sync, dirsync, nosymfollow, remount;	/* generic: from ro to remount */
 	char contexts[2048];		/* SELinux options for the kernel, each after a comma */

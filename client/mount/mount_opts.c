@@ -127,7 +127,6 @@ void cfs_mount_opts_init(struct cfs_mount_opts *o)
 	o->pass_max = 1ull << 50;
 	o->timeo_s = 60;
 	o->umount_timeo_s = 30;
-	o->workers_max = 64;
 	o->allow_other = geteuid() == 0;
 	o->nosuid = o->nodev = geteuid() != 0;
 }

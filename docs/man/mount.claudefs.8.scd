@@ -208,8 +208,8 @@ These isolate a fault or measure one mechanism. Ordinary mounts do not need them
 *workers_max=*_N_
 	The maximum number of threads that serve kernel requests, from 2 to 4096. Up to 64 more
 	complete the requests of killed processes or hold path walks that wait for an invalidation.
-	Default: 64.
-	A mount that uses several metadata shards allows eight times as many.
+	Default: one for each 8 MiB of memory and 8 file descriptors, at least 64.
+	A mount that uses several metadata shards allows eight times as many, up to 4096.
 
 *debug*
 	Enables debug logging.
