@@ -237,6 +237,12 @@ void cfs_tls_limit_key(struct cfs_tls *tls, uint32_t records)
 	tls->traffic.key_records = records;
 }
 
+void cfs_tls_trim(struct cfs_tls *tls)
+{
+	if (!tls->plain.left)
+		cfs_traffic_trim(&tls->traffic);
+}
+
 bool cfs_tls_ready(const struct cfs_tls *tls)
 {
 	return tls->shaken && !tls->err;

@@ -46,6 +46,9 @@ void cfs_tls_destroy(struct cfs_tls *tls);
 /* Replace the sending key after fewer records than CFS_TLS_KEY_RECORDS. */
 void cfs_tls_limit_key(struct cfs_tls *tls, uint32_t records);
 
+/* Frees the buffers that large records needed, unless plaintext is waiting in them. */
+void cfs_tls_trim(struct cfs_tls *tls);
+
 /* is the handshake over, and has nothing failed since? */
 bool cfs_tls_ready(const struct cfs_tls *tls);
 /* the other end. Proved where cfs_tls_ready(); otherwise what it has claimed, if anything, for messages */

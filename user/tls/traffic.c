@@ -10,6 +10,7 @@
 #include "tls/tls_i.h"
 
 #define PENDING_MAX_BYTES (64u << 10)
+#define SMALL_RECORD_BYTES 1024u
 #define KEY_UPDATE 24u /* HandshakeType */
 /* RFC 8446 5.5 allows 2^24.5. A key that could not be replaced by then ends the connection. */
 #define KEY_RECORDS_MAX (1u << 24)
@@ -23,6 +24,17 @@ void cfs_traffic_fini(struct cfs_traffic *t)
 	free(t->out.pending);
 	free(t->opened);
 	free(t->pieces);
+}
+
+void cfs_traffic_trim(struct cfs_traffic *t)
+{
+	free(t->opened);
+	t->opened = NULL;
+	t->opened_room = 0;
+	if (t->gathered)
+		return;
+	free(t->pieces);
+	t->pieces = NULL;
 }
 
 static int broken(struct cfs_traffic *t, gnutls_alert_description_t alert)
@@ -200,6 +212,10 @@ static ssize_t next_record(struct cfs_traffic *t, struct cfs_tls_input *in,
 		in->left -= size;
 		return (ssize_t)size;
 	}
+	if (!t->pieces)
+		t->pieces = malloc(CFS_RECORD_WIRE_MAX);
+	if (!t->pieces)
+		return -ENOMEM;
 	*ret_record = t->pieces;
 	if (!gather(t, in, CFS_RECORD_HEADER))
 		return 0;
@@ -212,6 +228,19 @@ static ssize_t next_record(struct cfs_traffic *t, struct cfs_tls_input *in,
 	return (ssize_t)size;
 }
 
+/* Small while only small records come, as on an idle connection. */
+static uint8_t *own_place(struct cfs_traffic *t, size_t room)
+{
+	if (room > t->opened_room) {
+		room = room <= SMALL_RECORD_BYTES ? SMALL_RECORD_BYTES :
+						    cfs_record_room(CFS_RECORD_WIRE_MAX);
+		free(t->opened);
+		t->opened = malloc(room);
+		t->opened_room = t->opened ? room : 0;
+	}
+	return t->opened;
+}
+
 ssize_t cfs_traffic_open(struct cfs_traffic *t, struct cfs_tls_input *in, struct iovec place,
 			 const uint8_t **ret_plain)
 {
@@ -219,16 +248,13 @@ ssize_t cfs_traffic_open(struct cfs_traffic *t, struct cfs_tls_input *in, struct
 	uint8_t *plain, type;
 	ssize_t n;
 
-	if (!t->opened) {
-		t->opened = malloc(cfs_record_room(CFS_RECORD_WIRE_MAX));
-		t->pieces = malloc(CFS_RECORD_WIRE_MAX);
-	}
-	if (!t->opened || !t->pieces)
-		return -ENOMEM;
 	n = next_record(t, in, &record);
 	if (n <= 0)
 		return n;
-	plain = cfs_record_room((size_t)n) <= place.iov_len ? place.iov_base : t->opened;
+	plain = cfs_record_room((size_t)n) <= place.iov_len ? place.iov_base :
+							      own_place(t, cfs_record_room((size_t)n));
+	if (!plain)
+		return -ENOMEM;
 	n = cfs_record_open(&t->key[CFS_TLS_RECEIVE], record, (size_t)n, plain, &type);
 	if (n < 0)
 		return broken(t, GNUTLS_A_BAD_RECORD_MAC);

@@ -44,11 +44,14 @@ struct cfs_traffic {
 	int alert; /* to be sent for the error that was returned; 0: none */
 	struct cfs_tls_output out;
 	uint8_t *opened; /* the plaintext of one record */
+	size_t opened_room;
 	uint8_t *pieces; /* `gathered` bytes of an incomplete record */
 	size_t gathered;
 };
 
 void cfs_traffic_fini(struct cfs_traffic *t);
+/* Frees the receive buffers. The plaintext of the last record must not be in use. */
+void cfs_traffic_trim(struct cfs_traffic *t);
 
 /* All errors are final, and those of the stream.h function with the same job. */
 
