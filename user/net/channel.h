@@ -117,6 +117,13 @@ int cfs_channel_recheck(struct cfs_channel *ch);
 
 /* ---- receiving ---- */
 
+/* Frees the buffers that only large messages need. */
+static inline void cfs_channel_trim(struct cfs_channel *ch)
+{
+	if (ch->tls)
+		cfs_tls_trim(ch->tls);
+}
+
 /**
  * cfs_channel_feed() - consume received bytes up to the next event.
  * @wire, @at, @len: wire[*at, len) has been received, possibly nothing; *at advances

@@ -4,7 +4,7 @@
  *
  * A message sent is copied (the payload into a buffer of the pool, as if it had come from the wire) and delivered
  * on the loop's next turn, in the order of sending over all connections. Addresses are any text. Bounds as
- * for tcp: CFS_NET_CONNS_MAX, CFS_NET_QUEUE_MSGS per connection.
+ * for tcp: CONNS_MAX, CFS_NET_QUEUE_MSGS per connection.
  */
 #include <errno.h>
 #include <stdio.h>
@@ -16,6 +16,8 @@
 #include "net/pool.h"
 #include "ring/loop.h"
 #include "net/header.h"
+
+#define CONNS_MAX 4096u
 
 struct lb_listener {
 	struct cfs_list link;
@@ -190,7 +192,7 @@ static int conn_new(struct lb_net *n, const struct cfs_conn_handler *handler, vo
 {
 	struct lb_conn *c;
 
-	if (n->n_conns >= CFS_NET_CONNS_MAX)
+	if (n->n_conns >= CONNS_MAX)
 		return -EMFILE;
 	c = calloc(1, sizeof(*c));
 	if (!c)

@@ -91,6 +91,11 @@ struct cfs_net_ops {
 		     void *user, struct cfs_conn **ret_conn);
 	/* NULL in nets whose connections do not leave the process */
 	struct cfs_link_info (*describe)(const struct cfs_conn *conn);
+	/*
+	 * An idle connection may be closed when connections are scarce. NULL in nets whose connections do not
+	 * count in budget.h.
+	 */
+	void (*set_idle)(struct cfs_conn *conn, bool idle);
 };
 #define CFS_NET_OPS_VERSION 1u
 
@@ -116,6 +121,12 @@ static inline void cfs_conn_close(struct cfs_conn *conn)
 	conn->net->ops->conn_close(conn);
 }
 
+static inline void cfs_conn_set_idle(struct cfs_conn *conn, bool idle)
+{
+	if (conn->net->ops->set_idle)
+		conn->net->ops->set_idle(conn, idle);
+}
+
 /** cfs_detached_free() - close a connection that no net adopts; from any thread. NULL is fine. */
 void cfs_detached_free(struct cfs_detached *d);
 
@@ -124,7 +135,6 @@ struct cfs_msg *cfs_msg_take(struct cfs_msg *msg);
 /** cfs_msg_free() - release a taken message; NULL is fine. */
 void cfs_msg_free(struct cfs_msg *msg);
 
-#define CFS_NET_CONNS_MAX	4096u		/* of one net; more are refused */
 #define CFS_NET_QUEUE_MSGS	1024u		/* waiting to be sent on one connection */
 #define CFS_NET_QUEUE_BYTES	(32u << 20)	/* of their headers and bodies */
 #define CFS_NET_PAYLOAD_BYTES	(256ull << 20)	/* of received payloads; when they are all in use, receiving waits */

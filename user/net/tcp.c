@@ -94,10 +94,17 @@ static void conn_shut(struct tcp_conn *c)
 	}
 }
 
+static bool needs_tick(const struct tcp_conn *c)
+{
+	return c->closing || c->detaching || c->tx || c->rx_wide || !tcp_conn_ready(c) || cfs_channel_partial(&c->channel);
+}
+
 void tcp_conn_settle(struct tcp_conn *c)
 {
 	bool abort = c->err || c->t->ticks - c->since_tick > TCP_ABORT_TICKS;
 
+	if (needs_tick(c))
+		tcp_conn_watch(c);
 	if (c->detaching && !c->closing)
 		tcp_move_settle(c);
 	if (!c->closing)
@@ -130,15 +137,21 @@ static void conn_free(struct tcp_conn *c)
 	free(c);
 }
 
-static void conn_end(struct tcp_conn *c)
+static void conn_unlist(struct tcp_conn *c)
 {
-	struct tcp_net *t = c->t;
-
-	CFS_ASSERT(!c->ops && !c->tx && !c->txq && cfs_list_empty(&c->dirty_link));
 	tcp_rx_fini(c);
 	tcp_admit_forget(c);
 	cfs_list_del(&c->link);
-	t->n_conns--;
+	cfs_list_del(&c->watch_link);
+	cfs_list_del(&c->idle_link);
+	c->t->n_conns--;
+	cfs_conn_budget_count(-1);
+}
+
+static void conn_end(struct tcp_conn *c)
+{
+	CFS_ASSERT(!c->ops && !c->tx && !c->txq && cfs_list_empty(&c->dirty_link));
+	conn_unlist(c);
 	if (!c->detaching || !tcp_move_hand_over(c)) {
 		if (c->fd >= 0)
 			close(c->fd);
@@ -190,7 +203,7 @@ int tcp_conn_new(struct tcp_net *t, const struct cfs_link_opts *link, enum cfs_c
 {
 	struct tcp_conn *c;
 
-	if (tcp_admit_is_full(t))
+	if (tcp_admit_is_full())
 		return -EMFILE;
 	c = calloc(1, sizeof(*c));
 	if (!c)
@@ -202,6 +215,8 @@ int tcp_conn_new(struct tcp_net *t, const struct cfs_link_opts *link, enum cfs_c
 	c->fd = -1;
 	c->since_tick = c->rx_tick = t->ticks;
 	cfs_list_init(&c->end_link);
+	cfs_list_init(&c->watch_link);
+	cfs_list_init(&c->idle_link);
 	cfs_list_init(&c->stranger_link);
 	tcp_tx_init(c);
 	if (cfs_channel_init_link(&c->channel, link, side, t->pool) || tcp_rx_init(c)) {
@@ -211,6 +226,8 @@ int tcp_conn_new(struct tcp_net *t, const struct cfs_link_opts *link, enum cfs_c
 	c->conn.who = cfs_channel_peer(&c->channel);
 	cfs_list_add_tail(&t->conns, &c->link);
 	t->n_conns++;
+	cfs_conn_budget_count(1);
+	tcp_conn_watch(c);
 	tick_arm(t);
 	*ret_c = c;
 	return 0;
@@ -264,6 +281,7 @@ static void accepted(struct tcp_listener *l, int fd)
 	}
 	if (tcp_conn_new(t, &t->link, CFS_CHANNEL_ACCEPTING, l->handler, l->user, &c)) {
 		t->refused++;
+		cfs_conn_budget_note_refusal();
 		close(fd);
 		return;
 	}
@@ -288,6 +306,8 @@ static void accept_done(struct cfs_ring_op *op, int32_t res, uint32_t flags)
 		t->multi_accept = false;	/* before 5.19 */
 	} else if (res != -ECANCELED && res != -ECONNABORTED && res != -EINTR && !t->closing) {
 		/* out of descriptors, mostly: try again at the next tick */
+		if (res == -EMFILE || res == -ENFILE)
+			cfs_conn_budget_note_refusal();
 		cfs_warn("net: accepting connections on port %u: %s", l->port, strerror(-res));
 		return;
 	}
@@ -432,9 +452,7 @@ static int tcp_connect(struct cfs_net *net, const char *addr, const struct cfs_c
 	*ret_conn = &c->conn;
 	return 0;
 err:
-	tcp_rx_fini(c);
-	cfs_list_del(&c->link);
-	t->n_conns--;
+	conn_unlist(c);
 	conn_free(c);
 	return rc;
 }
@@ -455,7 +473,10 @@ static void conn_tick(struct tcp_conn *c)
 		cfs_warn("net: closing connection with %s: it takes nothing any more", c->conn.peer);
 		tcp_conn_fail(c, -ETIMEDOUT);
 	}
+	tcp_rx_tick(c);
 	tcp_conn_settle(c);
+	if (!needs_tick(c))
+		cfs_list_del(&c->watch_link);
 }
 
 /* true: that took time */
@@ -468,21 +489,30 @@ static bool conn_recheck(struct tcp_conn *c)
 	return rc;
 }
 
+/* the list of connections rotates, so that the next tick goes on where this one ends */
+static void recheck_some(struct tcp_net *t)
+{
+	const unsigned visits = t->link.creds ? cfs_min(t->n_conns, TCP_RECHECK_VISITS) : 0;
+
+	for (unsigned i = 0, rechecks = 0; i < visits && rechecks < TCP_RECHECKS_A_TICK; i++) {
+		struct tcp_conn *c = cfs_list_first(&t->conns, struct tcp_conn, link);
+
+		cfs_list_del(&c->link);
+		cfs_list_add_tail(&t->conns, &c->link);
+		rechecks += conn_recheck(c);
+	}
+}
+
 static void tcp_tick(struct cfs_timer *timer)
 {
 	struct tcp_net *t = cfs_container_of(timer, struct tcp_net, timer);
-	struct cfs_list *pos;
-	unsigned rechecks = 0;
+	struct cfs_list *pos, *next;
 
 	t->ticks++;
 	tcp_admit_tick(t);
-	cfs_list_for_each(pos, &t->conns) {
-		struct tcp_conn *c = cfs_list_entry(pos, struct tcp_conn, link);
-
-		if (rechecks < TCP_RECHECKS_A_TICK)
-			rechecks += conn_recheck(c);
-		conn_tick(c);
-	}
+	recheck_some(t);
+	cfs_list_for_each_safe(pos, next, &t->watched)
+		conn_tick(cfs_list_entry(pos, struct tcp_conn, watch_link));
 	cfs_list_for_each(pos, &t->listeners) {
 		struct tcp_listener *l = cfs_list_entry(pos, struct tcp_listener, link);
 
@@ -492,7 +522,7 @@ static void tcp_tick(struct cfs_timer *timer)
 	if (!cfs_list_empty(&t->starved))	/* memory may be back that no buffer of ours stood for */
 		tcp_wake_later(t);
 	if (t->refused)
-		cfs_warn("net: refused %u connections: %u are open", t->refused, t->n_conns);
+		cfs_warn("net: refused %u connections: %u are open", t->refused, cfs_conn_budget().open);
 	t->refused = 0;
 	tick_arm(t);
 }
@@ -592,6 +622,7 @@ static const struct cfs_net_ops tcp_ops = {
 	.detach = tcp_move_detach,
 	.adopt = tcp_move_adopt,
 	.describe = tcp_describe,
+	.set_idle = tcp_admit_set_idle,
 };
 
 int tcp_net_create(struct cfs_loop *loop, const struct cfs_link_opts *link, uint64_t payload_bytes, bool provided_buffers,
@@ -613,6 +644,9 @@ int tcp_net_create(struct cfs_loop *loop, const struct cfs_link_opts *link, uint
 	cfs_list_init(&t->nobufs);
 	cfs_list_init(&t->shaking);
 	cfs_list_init(&t->ending);
+	cfs_list_init(&t->watched);
+	cfs_list_init(&t->deferred);
+	cfs_list_init(&t->idle);
 	cfs_list_init(&t->quick);
 	t->timer.fn = tcp_tick;
 	t->hook.fn = tcp_hook;

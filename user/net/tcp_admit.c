@@ -3,8 +3,10 @@
  * tcp_admit.c - bounds strangers: accepted connections that have not finished their handshake or,
  * in plaintext, their first message. A guest (tls/token.h) stays one. See tcp_i.h.
  *
- * Strangers do not count towards CFS_NET_CONNS_MAX. When there are too many, a new one displaces
+ * Strangers do not count in the budget (budget.h). When there are too many, a new one displaces
  * the oldest of the source that has the most, so a flood displaces its own connections.
+ *
+ * When the budget runs short, each net closes its idle connections, the longest idle first.
  */
 #include <errno.h>
 #include <sys/resource.h>
@@ -22,6 +24,7 @@ void tcp_admit_init(struct tcp_net *t)
 	struct cfs_clock *clock = cfs_loop_clock(t->loop);
 	struct rlimit files;
 
+	cfs_conn_budget_refresh();
 	cfs_list_init(&s->waiting);
 	s->seed = clock->ops->random(clock);
 	s->max = TCP_STRANGERS_MAX;
@@ -79,7 +82,7 @@ void tcp_admit_arrived(struct tcp_conn *c, const struct sockaddr_storage *from)
 	c->stranger = true;
 	c->source = (uint16_t)(cfs_socket_hash_host(from, s->seed) % TCP_SOURCES);
 	cfs_list_add_tail(&s->waiting, &c->stranger_link);
-	s->n++;
+	cfs_conn_budget_count(-1);
 	s->n_waiting++;
 	s->of_source[c->source]++;
 }
@@ -87,13 +90,42 @@ void tcp_admit_arrived(struct tcp_conn *c, const struct sockaddr_storage *from)
 void tcp_admit_forget(struct tcp_conn *c)
 {
 	stop_waiting(c);
-	c->t->strangers.n -= c->stranger;
+	cfs_conn_budget_count(c->stranger);
 	c->stranger = false;
 }
 
-bool tcp_admit_is_full(const struct tcp_net *t)
+bool tcp_admit_is_full(void)
 {
-	return t->n_conns - t->strangers.n >= CFS_NET_CONNS_MAX;
+	return cfs_conn_budget_left(CFS_CLASS_PEER) <= 0;
+}
+
+void tcp_admit_set_idle(struct cfs_conn *conn, bool idle)
+{
+	struct tcp_conn *c = tcp_conn_of(conn);
+
+	cfs_list_del(&c->idle_link);
+	if (!idle || c->closing || c->detaching)
+		return;
+	c->idle_tick = c->t->ticks;
+	cfs_list_add_tail(&c->t->idle, &c->idle_link);
+}
+
+static void reclaim_idle(struct tcp_net *t)
+{
+	int64_t due = cfs_min(-cfs_conn_budget_left(CFS_CLASS_SPARE), (int64_t)TCP_RECLAIMS_A_TICK);
+
+	for (; due > 0 && !cfs_list_empty(&t->idle); due--) {
+		struct tcp_conn *c = cfs_list_first(&t->idle, struct tcp_conn, idle_link);
+
+		if (t->ticks - c->idle_tick < TCP_IDLE_TICKS)
+			break;
+		if (cfs_channel_partial(&c->channel) || !tcp_tx_idle(c)) {
+			tcp_admit_set_idle(&c->conn, true);
+			continue;
+		}
+		cfs_list_del(&c->idle_link);
+		cfs_conn_close(&c->conn);
+	}
 }
 
 bool tcp_admit_is_guest(const struct tcp_conn *c)
@@ -107,11 +139,12 @@ void tcp_admit(struct tcp_conn *c)
 {
 	if (tcp_admit_is_guest(c))
 		return;
-	if (!tcp_admit_is_full(c->t)) {
+	if (!tcp_admit_is_full()) {
 		tcp_admit_forget(c);
 		return;
 	}
 	c->t->refused++;
+	cfs_conn_budget_note_refusal();
 	tcp_conn_fail(c, -ECONNRESET);
 }
 
@@ -142,6 +175,8 @@ void tcp_admit_tick(struct tcp_net *t)
 {
 	struct tcp_strangers *s = &t->strangers;
 
+	cfs_conn_budget_refresh();
+	reclaim_idle(t);
 	while (s->n_waiting) {
 		struct tcp_conn *oldest =
 			cfs_list_first(&s->waiting, struct tcp_conn, stranger_link);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * tcp_i.h - private to tcp.c (life of nets and connections), tcp_rx.c (receiving), tcp_tx.c (sending),
- * tcp_admit.c (strangers) and tcp_move.c (changing nets). Together they are the reactor's driver of a channel (channel.h).
+ * tcp_admit.c (strangers and the limit) and tcp_move.c (changing nets). Together they are the reactor's driver of a channel (channel.h).
  *
  * All of it belongs to the loop's thread. A connection counts its requests in the ring (`ops`); it ends in
  * steps (tcp_conn_settle): what is queued is sent; shutdown() of the socket makes all requests complete; when also
@@ -16,6 +16,7 @@
 #include "base/base.h"
 #include "base/list.h"
 #include "base/addr.h"
+#include "net/budget.h"
 #include "net/channel.h"
 #include "net/net.h"
 #include "ring/busy_poll.h"
@@ -26,9 +27,13 @@
 #define TCP_DRAIN_TICKS		2u	/* at least one whole second, for what is queued at close */
 #define TCP_ABORT_TICKS		4u	/* then what the peer has not acknowledged is dropped */
 #define TCP_STALL_TICKS		30u
+#define TCP_HOARD_TICKS		3u	/* for a stalled payload whose buffer others wait for */
 /* signatures take a millisecond, and thousands of mounts may come at once: Raft's heartbeats must not wait for them all */
 #define TCP_SHAKES_A_TURN	2u
 #define TCP_RECHECKS_A_TICK	128u
+#define TCP_RECHECK_VISITS	4096u	/* connections that a tick asks whether a recheck is due */
+#define TCP_RECLAIMS_A_TICK	4096u
+#define TCP_IDLE_TICKS		2u	/* at least one whole second */
 #define TCP_BULK_MIN		(16u << 10)	/* payloads from here on: zero-copy send, direct receive */
 #define TCP_STRANGERS_MAX	1024u
 #define TCP_STRANGER_BYTES	(32u << 20)	/* that the first messages of all strangers may hold */
@@ -86,6 +91,9 @@ struct tcp_conn {
 	bool connected, closing, draining, shut, resolving, detaching, ended;
 	uint32_t since_tick;		/* when connecting, detaching or closing began */
 	struct cfs_list end_link;	/* in t->ending */
+	struct cfs_list watch_link;	/* in t->watched, while the tick may have work for it */
+	struct cfs_list idle_link;	/* in t->idle */
+	uint32_t idle_tick;
 
 	/* receiving */
 	struct cfs_ring_op rx_op;
@@ -94,8 +102,12 @@ struct tcp_conn {
 	bool rx_cancelling, rx_bulk;
 	uint8_t rx_small;		/* messages without bulk since the last one */
 	uint32_t rx_tick;		/* of the last byte */
-	struct cfs_list wait_link;	/* in t->starved, t->nobufs or t->shaking */
-	bool starved;
+	struct cfs_list wait_link;	/* in t->starved, t->deferred, t->nobufs or t->shaking */
+	bool starved;			/* received bytes wait to be parsed: for a payload buffer, or */
+	bool deferred;			/* for its next turn */
+	uint32_t quantum;		/* messages that it may still deliver in this turn */
+	bool rx_wide;			/* it has lately needed more than an idle one's buffers */
+	uint32_t wide_tick;
 	uint16_t pend_head, pend_tail;	/* chunks that wait for a payload buffer, by buffer number */
 	uint8_t *own_buf;		/* when there is no ring of provided buffers, and for TLS */
 	uint32_t own_size, own_at, own_len;
@@ -147,7 +159,6 @@ struct rx_chunk {
 
 struct tcp_strangers {
 	struct cfs_list waiting;	/* oldest first */
-	uint32_t n;			/* includes those that were turned away and have not ended yet */
 	uint32_t n_waiting, max, bytes;
 	uint32_t turned_away;		/* since the last log line */
 	uint64_t seed;
@@ -160,7 +171,9 @@ struct tcp_net {
 	struct cfs_pool *pool;
 	struct cfs_link_opts link;
 	enum cfs_no_rdma no_rdma;
-	struct cfs_list conns, listeners, dirty, starved, nobufs, shaking, ending;
+	struct cfs_list conns, listeners, dirty, starved, nobufs, shaking, ending, watched;
+	struct cfs_list deferred, idle;	/* longest waiting first */
+	uint32_t n_deferred;
 	struct cfs_loop_hook hook;
 	struct cfs_timer timer;
 	uint32_t n_conns, ticks;
@@ -196,6 +209,12 @@ static inline bool tcp_conn_ready(const struct tcp_conn *c)
 	return c->connected && cfs_channel_ready(&c->channel);
 }
 
+static inline void tcp_conn_watch(struct tcp_conn *c)
+{
+	if (cfs_list_empty(&c->watch_link))
+		cfs_list_add_tail(&c->t->watched, &c->watch_link);
+}
+
 /* tcp.c */
 /* cfs_net_tcp_create() with a choice: a small pool, a kernel without provided buffers (tests) */
 int tcp_net_create(struct cfs_loop *loop, const struct cfs_link_opts *link, uint64_t payload_bytes, bool provided_buffers,
@@ -211,7 +230,8 @@ void tcp_conn_start(struct tcp_conn *c);			/* its socket is connected */
 
 /* tcp_admit.c */
 void tcp_admit_init(struct tcp_net *t);
-bool tcp_admit_is_full(const struct tcp_net *t);
+bool tcp_admit_is_full(void);
+void tcp_admit_set_idle(struct cfs_conn *conn, bool idle);
 void tcp_admit_arrived(struct tcp_conn *c, const struct sockaddr_storage *from);
 void tcp_admit_progress(struct tcp_conn *c);	/* a stranger's bytes have been parsed; may fail it */
 void tcp_admit(struct tcp_conn *c);		/* a stranger has proved itself; fails it if the net is full */
@@ -237,6 +257,7 @@ void tcp_rx_arm(struct tcp_conn *c);
 void tcp_rx_cancel(struct tcp_conn *c);		/* end the receive that is armed, if any */
 void tcp_rx_wake(struct tcp_net *t);		/* buffers may have come back */
 bool tcp_rx_stalled(const struct tcp_conn *c);
+void tcp_rx_tick(struct tcp_conn *c);		/* shrinks the buffers of a connection that has become quiet */
 
 /* tcp_tx.c */
 void tcp_tx_init(struct tcp_conn *c);

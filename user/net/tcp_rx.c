@@ -9,6 +9,10 @@
  *
  * With TLS in user space nothing is received in place. With any TLS, each connection receives into a buffer of its own, a large one while bulk comes. With
  * shared ones, those who wait for a payload buffer could hold all that the others need to finish theirs.
+ * That buffer, and those of TLS, shrink when the connection has carried only small messages for a second or two.
+ *
+ * A connection delivers RX_QUANTUM messages of a burst at once. The rest is deferred, and in each turn of the loop one deferred
+ * connection delivers another quantum. A client with few requests therefore does not wait for the others' deep pipelines.
  */
 #include <errno.h>
 #include <stdlib.h>
@@ -22,6 +26,10 @@
 #define RX_BULK_HEADER	4096u		/* bytes asked for while bulk is expected behind a header */
 #define RX_BULK_QUIET	16u		/* messages without bulk after which multishot returns */
 #define RX_DIRECT_MAX	(128u << 10)	/* bytes of one receive: 1 MiB was a third slower on loopback */
+#define RX_IDLE_BYTES	1024u		/* of a quiet connection's own buffer */
+#define RX_QUANTUM	4u
+#define RX_DEFERRED_MAX	128u		/* connections, and the provided buffers that they hold; beyond that, no burst is cut */
+#define RX_DEFERRED_CHUNKS 4u		/* after which a deferred connection stops receiving */
 
 /* ---- provided buffers ---------------------------------------------------------------------------- */
 
@@ -78,6 +86,46 @@ static void own_resize(struct tcp_conn *c, uint32_t size)
 	c->own_size = size;
 }
 
+static void widen(struct tcp_conn *c)
+{
+	c->rx_wide = c->own_buf != NULL;
+	c->wide_tick = c->t->ticks;
+}
+
+static uint32_t own_size_wanted(const struct tcp_conn *c)
+{
+	if (cfs_channel_decrypts(&c->channel) && (c->rx_bulk || cfs_channel_payload_left(&c->channel) >= TCP_BULK_MIN))
+		return CFS_CHANNEL_SLICE_BYTES;
+	return c->rx_wide ? RX_BUF_BYTES : RX_IDLE_BYTES;
+}
+
+static void own_prepare(struct tcp_conn *c, struct io_uring_sqe *sqe)
+{
+	const bool header_only = c->rx_bulk && !cfs_channel_decrypts(&c->channel);
+
+	own_resize(c, own_size_wanted(c));
+	if (c->own_size > RX_BUF_BYTES && !c->rx_wide)
+		widen(c);
+	c->rx = RX_SINGLE;
+	io_uring_prep_recv(sqe, c->fd, c->own_buf, header_only ? cfs_min(c->own_size, RX_BULK_HEADER) : c->own_size, 0);
+}
+
+void tcp_rx_tick(struct tcp_conn *c)
+{
+	if (!c->rx_wide || c->t->ticks - c->wide_tick < TCP_IDLE_TICKS || c->closing || c->starved ||
+	    !tcp_conn_ready(c) || cfs_channel_partial(&c->channel))
+		return;
+	c->rx_wide = c->rx_bulk = false;
+	cfs_channel_trim(&c->channel);
+	tcp_rx_cancel(c);	/* the next receive resizes the buffer */
+}
+
+static void set_deferred(struct tcp_conn *c, bool deferred)
+{
+	c->t->n_deferred += (uint32_t)(deferred - c->deferred);
+	c->deferred = deferred;
+}
+
 int tcp_rx_init(struct tcp_conn *c)
 {
 	c->rx_op.done = rx_done;
@@ -88,6 +136,7 @@ int tcp_rx_init(struct tcp_conn *c)
 		own_resize(c, RX_BUF_BYTES);
 		if (!c->own_buf)
 			return -ENOMEM;
+		widen(c);
 	}
 	return 0;
 }
@@ -110,6 +159,7 @@ void tcp_rx_fini(struct tcp_conn *c)
 {
 	cfs_list_del(&c->wait_link);
 	c->starved = false;
+	set_deferred(c, false);
 	pend_drop(c);
 	free(c->own_buf);
 	c->own_buf = NULL;
@@ -117,8 +167,10 @@ void tcp_rx_fini(struct tcp_conn *c)
 
 bool tcp_rx_stalled(const struct tcp_conn *c)
 {
+	const bool hoards = cfs_channel_payload_left(&c->channel) && !cfs_list_empty(&c->t->starved);
+
 	return !c->starved && cfs_channel_partial(&c->channel) && cfs_list_empty(&c->wait_link) &&
-	       c->t->ticks - c->rx_tick > TCP_STALL_TICKS;
+	       c->t->ticks - c->rx_tick > (hoards ? TCP_HOARD_TICKS : TCP_STALL_TICKS);
 }
 
 /* ---- arming --------------------------------------------------------------------------------------- */
@@ -162,11 +214,7 @@ void tcp_rx_arm(struct tcp_conn *c)
 	sqe = cfs_loop_sqe(t->loop);
 	n = cfs_channel_direct(&c->channel, &place);
 	if (cfs_channel_decrypts(&c->channel)) {
-		bool bulk = c->rx_bulk || cfs_channel_payload_left(&c->channel) >= TCP_BULK_MIN;
-
-		c->rx = RX_SINGLE;
-		own_resize(c, bulk ? CFS_CHANNEL_SLICE_BYTES : RX_BUF_BYTES);
-		io_uring_prep_recv(sqe, c->fd, c->own_buf, c->own_size, 0);
+		own_prepare(c, sqe);
 	} else if (n >= TCP_BULK_MIN) {
 		/* kTLS does not signal a key update that follows data: only a new receive finds it */
 		int flags = cfs_channel_offloaded(&c->channel, CFS_TLS_RECEIVE) ? 0 : MSG_WAITALL;
@@ -174,8 +222,7 @@ void tcp_rx_arm(struct tcp_conn *c)
 		c->rx = RX_DIRECT;
 		io_uring_prep_recv(sqe, c->fd, place, cfs_min(n, (size_t)RX_DIRECT_MAX), flags);
 	} else if (!t->bufs) {
-		c->rx = RX_SINGLE;
-		io_uring_prep_recv(sqe, c->fd, c->own_buf, c->rx_bulk ? RX_BULK_HEADER : RX_BUF_BYTES, 0);
+		own_prepare(c, sqe);
 	} else if (c->rx_bulk || !t->multi_recv) {
 		c->rx = RX_SINGLE;
 		io_uring_prep_recv(sqe, c->fd, NULL, c->rx_bulk ? RX_BULK_HEADER : RX_BUF_BYTES, 0);
@@ -200,6 +247,7 @@ static void deliver(struct tcp_conn *c)
 	if (cfs_le32_to_cpu(msg->hdr.payload_len) >= TCP_BULK_MIN) {
 		c->rx_bulk = true;
 		c->rx_small = 0;
+		widen(c);
 	} else if (c->rx_bulk && ++c->rx_small >= RX_BULK_QUIET) {
 		c->rx_bulk = false;
 	}
@@ -233,13 +281,29 @@ static int rx_feed(struct tcp_conn *c, const uint8_t *buf, uint32_t *at, uint32_
 	return rc;
 }
 
+/* after a message: is its turn over? */
+static bool must_yield(struct tcp_conn *c)
+{
+	if (c->quantum > 1) {
+		c->quantum--;
+		return false;
+	}
+	return !c->closing && !c->detaching && c->t->n_deferred < RX_DEFERRED_MAX && c->t->bufs_held < RX_DEFERRED_MAX;
+}
+
 /* parse buf[at, len); returns true when all was consumed or the connection is closing */
 static bool rx_parse(struct tcp_conn *c, const uint8_t *buf, uint32_t *at, uint32_t len)
 {
 	int rc = CFS_FRAME_MORE;
 
-	while (!c->closing && (rc = rx_feed(c, buf, at, len)) == CFS_FRAME_MESSAGE)
+	while (!c->closing && (rc = rx_feed(c, buf, at, len)) == CFS_FRAME_MESSAGE) {
 		deliver(c);
+		if (must_yield(c)) {
+			set_deferred(c, true);
+			rc = -EAGAIN;
+			break;
+		}
+	}
 	if (rc == -EAGAIN)
 		c->starved = true;
 	else if (rc < 0)
@@ -251,13 +315,24 @@ static bool rx_parse(struct tcp_conn *c, const uint8_t *buf, uint32_t *at, uint3
 	return rc != -EAGAIN;
 }
 
-/* out of payload buffers: stop the stream, and wait in the queue for one */
+static unsigned pend_count(const struct tcp_conn *c)
+{
+	unsigned n = 0;
+
+	for (uint16_t bid = c->pend_head; bid != RX_CHUNK_NONE; bid = c->t->chunks[bid].next)
+		n++;
+	return n;
+}
+
+/* out of payload buffers, or deferred: stop the stream, and wait in the queue */
 static void rx_starve(struct tcp_conn *c)
 {
-	if (c->rx == RX_MULTI)
+	if (c->rx == RX_MULTI && (!c->deferred || pend_count(c) >= RX_DEFERRED_CHUNKS))
 		tcp_rx_cancel(c);
 	if (cfs_list_empty(&c->wait_link))
-		cfs_list_add_tail(&c->t->starved, &c->wait_link);
+		cfs_list_add_tail(c->deferred ? &c->t->deferred : &c->t->starved, &c->wait_link);
+	if (c->deferred)
+		tcp_wake_later(c->t);
 }
 
 static void rx_chunk(struct tcp_conn *c, uint16_t bid, uint32_t len)
@@ -298,13 +373,14 @@ static void rx_shake_some(struct tcp_net *t)
 		tcp_wake_later(t);
 }
 
-/* a starved connection goes on; false when there is still no payload buffer */
-static bool rx_unstarve(struct tcp_conn *c)
+/* a starved connection goes on; false when there is still no payload buffer, or it is deferred */
+static bool rx_unstarve(struct tcp_conn *c, uint32_t quantum)
 {
 	struct tcp_net *t = c->t;
 	uint32_t none = 0;
 
 	c->starved = false;
+	c->quantum = quantum;
 	if (c->pend_head == RX_CHUNK_NONE && c->own_at == c->own_len &&
 	    !rx_parse(c, (const uint8_t *)"", &none, 0))
 		return false;
@@ -325,6 +401,29 @@ static bool rx_unstarve(struct tcp_conn *c)
 	return true;
 }
 
+static void rx_resume(struct tcp_conn *c, uint32_t quantum)
+{
+	cfs_list_del(&c->wait_link);
+	set_deferred(c, false);
+	if (!rx_unstarve(c, quantum))
+		rx_starve(c);
+	tcp_tx_dirty(c);
+}
+
+static void rx_resume_next(struct tcp_net *t)
+{
+	struct tcp_conn *c;
+
+	if (cfs_list_empty(&t->deferred))
+		return;
+	c = cfs_list_first(&t->deferred, struct tcp_conn, wait_link);
+	rx_resume(c, RX_QUANTUM);
+	tcp_rx_arm(c);
+	tcp_conn_settle(c);
+	if (!cfs_list_empty(&t->deferred))
+		tcp_wake_later(t);
+}
+
 void tcp_rx_wake(struct tcp_net *t)
 {
 	/* each at most once a turn: a handler may free buffers and starve again for ever */
@@ -332,6 +431,7 @@ void tcp_rx_wake(struct tcp_net *t)
 	bool stop = false;
 
 	rx_shake_some(t);
+	rx_resume_next(t);
 	cfs_list_init(&starved);
 	while (!cfs_list_empty(&t->starved)) {
 		pos = t->starved.next;
@@ -342,7 +442,7 @@ void tcp_rx_wake(struct tcp_net *t)
 		struct tcp_conn *c = cfs_list_first(&starved, struct tcp_conn, wait_link);
 
 		cfs_list_del(&c->wait_link);
-		if (stop || !rx_unstarve(c)) {
+		if (stop || !rx_unstarve(c, UINT32_MAX)) {
 			stop = true;	/* first come, first served */
 			cfs_list_add_tail(&t->starved, &c->wait_link);
 			continue;
@@ -381,6 +481,8 @@ static void rx_failed(struct tcp_conn *c, enum rx_kind was, int32_t res)
 		c->t->multi_recv = false;	/* before 6.0 */
 		return;
 	}
+	if (c->deferred)	/* what the peer sent before its end */
+		rx_resume(c, UINT32_MAX);
 	if (res < 0 && !c->closing && cfs_channel_offloaded(&c->channel, CFS_TLS_RECEIVE)) {
 		res = cfs_channel_receive_failed(&c->channel, res);
 		if (res)
@@ -406,6 +508,7 @@ static void rx_done(struct cfs_ring_op *op, int32_t res, uint32_t flags)
 		c->ops--;
 	}
 	c->rx_tick = c->t->ticks;
+	c->quantum = RX_QUANTUM;
 	cfs_busy_poll_event(&c->t->busy_poll);
 	if (res <= 0) {
 		if (flags & IORING_CQE_F_BUFFER)
@@ -420,6 +523,8 @@ static void rx_done(struct cfs_ring_op *op, int32_t res, uint32_t flags)
 	} else {
 		c->own_at = 0;
 		c->own_len = (uint32_t)res;
+		if (c->own_len >= RX_IDLE_BYTES)
+			widen(c);
 		if (tcp_conn_ready(c) || c->closing) {
 			rx_own(c);
 		} else {

@@ -25,6 +25,7 @@
 #define TX_INLINE	(sizeof(struct cfs_msg_hdr) + 448u)	/* of messages that are recycled */
 #define TX_QUICK_BYTES	(32u << 10)
 #define TX_FREE_MAX	4096u
+#define TX_FREE_BATCHES_MAX 256u
 #define TX_BATCH_BYTES	(16u << 20)	/* of one sendmsg, but for its last message */
 #define TX_FIXED_MIN	(128u << 10)	/* payloads for which not pinning pages outweighs a send of their own */
 #define TX_NOTIFS_MAX	16u		/* batches of a connection that the kernel still refers to */
@@ -87,7 +88,7 @@ static struct tx_batch *batch_alloc(struct tcp_net *t)
 static void batch_release(struct tcp_net *t, struct tx_batch *b)
 {
 	msgs_release(t, b->msgs);
-	if (t->n_free_batches < CFS_NET_CONNS_MAX / 16) {
+	if (t->n_free_batches < TX_FREE_BATCHES_MAX) {
 		b->next = t->free_batches;
 		t->free_batches = b;
 		t->n_free_batches++;
@@ -162,6 +163,9 @@ static bool tx_more(const struct tcp_conn *c)
 
 void tcp_tx_dirty(struct tcp_conn *c)
 {
+	/* the replies to one burst of requests leave together, however many turns it takes */
+	if (c->deferred && !c->closing && c->tx_queued < TX_IOV_MAX - 2)
+		return;
 	if (cfs_list_empty(&c->dirty_link) && !c->tx && tx_more(c))
 		cfs_list_add_tail(&c->t->dirty, &c->dirty_link);
 }
@@ -327,6 +331,8 @@ static void batch_start(struct tcp_conn *c, struct tx_batch *b)
 		sqe->flags |= IOSQE_CQE_SKIP_SUCCESS;
 		b->mark = cfs_loop_mark(c->t->loop);
 		cfs_list_add_tail(&c->t->quick, &b->quick_link);
+	} else {
+		tcp_conn_watch(c);
 	}
 }
 
