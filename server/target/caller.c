@@ -41,6 +41,7 @@ bool cfs_caller_admit(struct cfs_caller *c, const struct cfs_msg_hdr *req)
 		cfs_caller_refuse(c, "more requests in flight than granted");
 		return false;
 	}
+	cfs_conn_set_idle(c->conn, false);
 	cfs_op_started(&c->starts, req, cfs_clock_boot_ns(c->reactor->clock));
 	return true;
 }
@@ -49,6 +50,8 @@ void cfs_caller_answered(struct cfs_caller *c, const struct cfs_msg_hdr *reply)
 {
 	if (c->in_flight)
 		c->in_flight--;
+	if (!c->in_flight && c->conn && !c->pinned && !c->is_server)
+		cfs_conn_set_idle(c->conn, true);
 	cfs_op_answered(c->reactor->opstat, &c->starts, reply,
 			cfs_clock_boot_ns(c->reactor->clock));
 }

@@ -16,6 +16,7 @@ struct cfs_caller {
 	struct cfs_reactor *reactor;
 	struct cfs_conn *conn; /* NULL: it has ended */
 	bool is_server, closing;
+	bool pinned; /* it is not reclaimed when idle; nor is a server's */
 	unsigned refs;
 	uint32_t in_flight;
 	struct cfs_op_starts starts;

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/log.h"
+#include "net/budget.h"
 #include "net/rdma/rdma_mem.h"
 #include "net/rdma/rdma_memlock.h"
 #include "net/rdma/rdma_net_i.h"
@@ -344,6 +345,12 @@ static void conn_detach(struct cfs_conn *conn)
 		c->anchor->net->ops->detach(c->anchor);
 }
 
+static void conn_set_idle(struct cfs_conn *conn, bool idle)
+{
+	if (conn_of(conn)->anchor)
+		cfs_conn_set_idle(conn_of(conn)->anchor, idle);
+}
+
 static struct cfs_link_info conn_describe(const struct cfs_conn *conn)
 {
 	const struct rdma_conn *c = cfs_container_of(conn, const struct rdma_conn, conn);
@@ -425,6 +432,7 @@ static const struct cfs_net_ops rdma_ops = {
 	.detach = conn_detach,
 	.adopt = net_adopt,
 	.describe = conn_describe,
+	.set_idle = conn_set_idle,
 };
 
 static void buffer_added(struct cfs_loop *loop, void *base, size_t len)
@@ -477,6 +485,7 @@ int cfs_net_create(struct cfs_loop *loop, const struct cfs_link_opts *link,
 		net_free(n);
 		return rc;
 	}
+	cfs_conn_budget_expect_descriptors(3); /* the anchor, completions and the manager */
 	cfs_pool_set_waiter(n->pool, feed_starved, n);
 	cfs_pool_set_registrar(n->pool,
 			       (struct cfs_pool_registrar){ loop, buffer_added, buffer_removed });
