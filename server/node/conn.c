@@ -5,11 +5,13 @@
  */
 #include "server/node/node_i.h"
 
+#include <claudefs/wire_conn.h>
 #include <claudefs/wire_tls.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "net/budget.h"
 #include "server/node/enrol.h"
 #include "tls/creds.h"
 #include "base/errname.h"
@@ -116,6 +118,27 @@ static void on_detach(struct cfs_conn *conn, struct cfs_detached *detached)
 	release(nc, 0);
 }
 
+static enum cfs_conn_class class_of(const struct cfs_hello *hello)
+{
+	if (hello->role == CFS_ROLE_PEER)
+		return CFS_CLASS_PEER;
+	if (hello->role == CFS_ROLE_ADMIN)
+		return CFS_CLASS_ADMIN;
+	if (hello->flags & CFS_HELLO_SPARE)
+		return CFS_CLASS_SPARE;
+	return hello->hdr.session ? CFS_CLASS_SESSION : CFS_CLASS_MOUNT;
+}
+
+/* health reports this, so it is not logged */
+static bool turn_away(struct node_conn *nc, const struct cfs_hello *hello)
+{
+	if (!nc->conn.caller.conn->net->ops->set_idle || cfs_conn_budget_admits(class_of(hello)))
+		return false;
+	cfs_caller_reply(&nc->conn.caller, &hello->hdr, hello->hdr.session ? CFS_E_GRACE : EUSERS, NULL, 0);
+	cfs_caller_close(&nc->conn.caller);
+	return true;
+}
+
 static void on_hello(struct node_conn *nc, const struct cfs_msg *msg)
 {
 	static const uint8_t any[16];
@@ -150,7 +173,7 @@ static void on_hello(struct node_conn *nc, const struct cfs_msg *msg)
 	else if (role == CFS_ROLE_PEER && memcmp(req.cluster, n->host.cluster, sizeof(any)))
 		status = CFS_E_CLUSTER;
 	hello = (struct cfs_hello){ msg->hdr, (enum cfs_role)role, flags };
-	if (!status && hand_over(nc, &hello))
+	if (!status && (turn_away(nc, &hello) || hand_over(nc, &hello)))
 		return;
 	if (!status && !cfs_hello_shard(flags)) {
 		cfs_timer_cancel(n->host.p.clock, &nc->hello);
