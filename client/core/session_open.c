@@ -15,6 +15,7 @@
 #include <sys/random.h>
 
 #define OPEN_PATIENCE_MS 30000u		/* at mount, for a server that answers but is not ready */
+#define OPEN_FULL_RETRIES 3u		/* a second apart: the server reclaims idle connections meanwhile */
 #define OPEN_TLS_RETRIES 2u		/* after timeouts: a busy server is slow to finish a handshake */
 
 static int session_open_request(struct cfs_mds *m, struct cfs_rpc_conn *conn, struct cfs_session_open_rep *rep)
@@ -108,7 +109,9 @@ const char *cfs_session_why(int rc)
 	case CFS_E_NOTLEADER:
 		return "it is not the leader";
 	case CFS_E_GRACE:
-		return "it is starting up";
+		return "it is starting up, or has too many connections";
+	case EUSERS:
+		return "it has too many connections: see claudefs health";
 	default:
 		return rc < 0 ? cfs_tls_strerror(rc) : strerror(rc < 512 ? rc : EPROTO);
 	}
@@ -118,9 +121,12 @@ int cfs_session_open_first(struct cfs_client *c, char *err, size_t errlen)
 {
 	uint64_t give_up = cfs_boot_ns() + ms_ns(OPEN_PATIENCE_MS);
 	unsigned retries = c->o.link.creds ? OPEN_TLS_RETRIES : 0;
+	unsigned full_retries = OPEN_FULL_RETRIES;
 	int rc = -EIO, soft;
 
 	do {
+		bool full = false;
+
 		soft = 0;
 		for (uint32_t i = 0; i < __atomic_load_n(&c->nodes.n, __ATOMIC_ACQUIRE); i++) {
 			rc = cfs_session_open_at(&c->mds[0], i);
@@ -135,11 +141,18 @@ int cfs_session_open_first(struct cfs_client *c, char *err, size_t errlen)
 				retries--;
 				soft = rc;
 			}
+			if (full)	/* the others' answers would hide the cause */
+				continue;
+			full = rc == EUSERS;
 			snprintf(err, errlen, "cannot reach %s: %s%s", c->nodes.addr[i], cfs_session_why(rc),
 				 rc == -ECONNREFUSED ? ": is claudefsd running?" : "");
 		}
+		if (full && !full_retries--)
+			return -EUSERS;
+		if (full)
+			soft = EUSERS;
 		if (soft)
-			poll(NULL, 0, 100);
+			poll(NULL, 0, full ? 1000 : 100);
 	} while (soft && cfs_boot_ns() < give_up);
 	return rc < 0 ? rc : -EIO;
 }

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* node.c - a node's life: its parts are made, started and stopped; see node.h and node_i.h. */
+#include "server/cluster/health/health_connections.h"
 #include "server/node/node_i.h"
 
 #include "server/node/access_check.h"
@@ -107,6 +108,7 @@ static void add_notes(void *arg, struct cfs_notes *notes)
 	struct cfs_node *n = arg;
 
 	cfs_disks_notes(n, notes);
+	cfs_connection_notes(notes);
 	cfs_member_notes(&n->member, notes);
 	cfs_agent_notes(n->agent, notes);
 	cfs_cluster_s3_notes(&n->cluster, notes);

@@ -107,7 +107,7 @@ int cmd_link_open(struct cmd_link *link, const char *addr, uint32_t role)
 		cfs_rpc_close(link->conn);
 	else
 		memcpy(link->cluster, hello.cluster, sizeof(link->cluster));
-	return rc > 0 ? -EPROTO : rc;
+	return rc == EUSERS ? -EUSERS : rc > 0 ? -EPROTO : rc;
 }
 
 int cmd_link_call(struct cmd_link *link, uint16_t opcode, const void *req, uint32_t req_len,
