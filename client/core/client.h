@@ -350,8 +350,10 @@ void cfs_session_answer(struct cfs_mds *m, uint64_t conn_gen, const struct cfs_m
 			const void *body, uint32_t len);
 /* a callback was dropped: the leader is to repeat it */
 void cfs_session_cannot_answer(struct cfs_mds *m);
-/* over which the leader's sessions spread their return after a failover: crowd.h */
-uint32_t cfs_session_spread_ms(const struct cfs_mds *m);
+/* among many sessions (crowd.h): requests leave the search for a leader to the session's thread, */
+bool cfs_session_is_searching(const struct cfs_mds *m);
+/* and pause this much longer during its grace period */
+uint32_t cfs_session_extra_pause_ms(const struct cfs_mds *m);
 
 /* helpers for attributes and names */
 static inline uint64_t cfs_attr_ino(const struct cfs_attr *a)

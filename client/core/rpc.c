@@ -281,14 +281,9 @@ static int get_session(struct attempt *a)
 	}
 }
 
-/* pause before another attempt; doubles each time, and ends with the time of the call */
-static int back_off(struct attempt *a, uint32_t ms)
+/* it ends with the time of the call */
+static int pause_call(struct attempt *a, uint32_t ms)
 {
-	if (!ms) {
-		ms = a->backoff_ms ? 2 * a->backoff_ms : BACKOFF_MIN_MS;
-		ms = a->backoff_ms = cfs_min(cfs_backoff_max_ms(a->start_ns), ms);
-		cfs_count(a->c, retries);
-	}
 	ms = (uint32_t)cfs_min(ms, ms_until(a->give_up_ns));
 	if (a->interrupted) /* its eventfd has been emptied: plain sleep */
 		poll(NULL, 0, (int)ms);
@@ -297,6 +292,24 @@ static int back_off(struct attempt *a, uint32_t ms)
 	if (gives_in(a))
 		return -EINTR;
 	return cfs_boot_ns() >= a->give_up_ns ? -ETIMEDOUT : 0;
+}
+
+/* pause before another attempt; with @ms 0 it doubles each time */
+static int back_off(struct attempt *a, uint32_t ms)
+{
+	int rc;
+
+	if (ms) {
+		ms += cfs_session_extra_pause_ms(a->m);
+	} else {
+		ms = a->backoff_ms ? 2 * a->backoff_ms : BACKOFF_MIN_MS;
+		ms = a->backoff_ms = cfs_min(cfs_backoff_max_ms(a->start_ns), ms);
+		cfs_count(a->c, retries);
+	}
+	rc = pause_call(a, ms);
+	while (!rc && cfs_session_is_searching(a->m))
+		rc = pause_call(a, GRACE_RETRY_MS);
+	return rc;
 }
 
 /*

@@ -21,7 +21,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/random.h>
 #include <unistd.h>
 
 #define ANSWERS_MAX	4096u
@@ -175,6 +174,8 @@ static void drop_conn(struct cfs_session *s)
 
 static void see_epoch(struct cfs_session *s, uint64_t epoch)
 {
+	if (epoch)
+		__atomic_store_n(&s->searching, false, __ATOMIC_RELAXED);
 	if (epoch) /* if it is the one we know: whom we still wanted to tell does not lead */
 		s->reclaim_epoch = epoch != __atomic_load_n(&s->m->leader_epoch, __ATOMIC_ACQUIRE) ? epoch : 0;
 }
@@ -291,31 +292,9 @@ static void refresh_map(struct cfs_client *c, void *arg)
 		cfs_warn("cannot fetch the cluster map: %s", strerror(rc < 0 ? -rc : rc < 512 ? rc : EPROTO));
 }
 
-uint32_t cfs_session_spread_ms(const struct cfs_mds *m)
-{
-	const struct cfs_session *s = __atomic_load_n(&m->sess, __ATOMIC_ACQUIRE);
-
-	return s ? cfs_crowd_spread_ms(__atomic_load_n(&s->crowd, __ATOMIC_RELAXED), __atomic_load_n(&m->lease_ms, __ATOMIC_RELAXED)) : 0;
-}
-
-/* A small cluster's pause is a few milliseconds at most. */
-static void yield_to_crowd(struct cfs_session *s)
-{
-	uint32_t random = 0, left_ms;
-
-	if (getrandom(&random, sizeof(random), GRND_NONBLOCK) < 0)
-		random = (uint32_t)cfs_boot_ns();
-	left_ms = cfs_crowd_pause_ms(cfs_session_spread_ms(s->m), !s->has_paused, random);
-	s->has_paused = true;
-	for (uint32_t ms; left_ms && !__atomic_load_n(&s->stop, __ATOMIC_ACQUIRE); left_ms -= ms) {
-		ms = cfs_min(left_ms, WATCH_SLICE_MS);
-		poll(NULL, 0, (int)ms);
-	}
-}
-
 static void pause_longer(struct cfs_session *s)
 {
-	yield_to_crowd(s);
+	cfs_session_yield(s);
 	if (!s->backoff_ms)
 		s->backoff_since_ns = cfs_boot_ns();
 	s->backoff_ms = s->backoff_ms ? cfs_min(2 * s->backoff_ms, cfs_backoff_max_ms(s->backoff_since_ns)) : 20;
@@ -653,7 +632,7 @@ static void turn(struct cfs_session *s)
 	}
 	until = s->ping_tag ? s->ping_sent_ns + silent_ns : ping_due_ns(s);
 	watching = s->ping_tag && knows_others(c);
-	late_ns = s->ping_sent_ns + ms_ns(CFS_QUIET_MS + cfs_session_spread_ms(s->m) / 2);
+	late_ns = s->ping_sent_ns + ms_ns(CFS_QUIET_MS + cfs_session_spread_ms(s) / 2);
 	if (watching)
 		until = cfs_min(until, cfs_max(late_ns, cfs_boot_ns() + ms_ns(WATCH_SLICE_MS)));
 	rc = receive(s, &r, until);
@@ -663,7 +642,7 @@ static void turn(struct cfs_session *s)
 		drop_conn(s);
 	else if (watching && cfs_boot_ns() >= late_ns && leaves_silent_leader(s)) {
 		drop_conn(s);
-		yield_to_crowd(s);
+		cfs_session_yield(s);
 	}
 }
 

@@ -5,6 +5,7 @@
  *	session.c		the thread, the callback connection, heartbeats, answers
  *	session_start.c		starting and stopping the threads, one for each shard in use
  *	session_open.c		opening one: at mount, after a loss, or the one of the process before
+ *	session_crowd.c		pacing the return to a new leader
  *	session_reclaim.c	telling a new leader what is held
  *
  * All of it runs in the session thread, but for opening at the start.
@@ -57,7 +58,9 @@ struct cfs_session {
 	uint32_t locate_cursor;
 	uint32_t backoff_ms;
 	uint32_t crowd;			/* atomic: the leader's sessions at the last heartbeat */
-	bool has_paused;		/* since then */
+	bool searching;			/* atomic: it has paused, and not reached a leader since */
+	uint64_t reclaimed_ns;		/* atomic: when it last told a new leader its leases */
+	bool has_paused;		/* since that heartbeat */
 	uint64_t backoff_since_ns;
 	bool chores_running;		/* atomic */
 	void *rx;			/* CFS_BODY_MAX */
@@ -89,6 +92,11 @@ void cfs_session_set_state(struct cfs_mds *m, enum cfs_session_state state);
 void cfs_session_renew(struct cfs_mds *m, uint64_t sent_ns);
 /* the reply to what was sent with this tag; everything else that comes is dispatched. 0 or -errno */
 int cfs_session_await_reply(struct cfs_session *s, uint64_t tag, struct cfs_rpc_reply *r);
+
+/* ---- session_crowd.c ---- */
+uint32_t cfs_session_spread_ms(const struct cfs_session *s);
+/* after a failed attempt to reach the leader */
+void cfs_session_yield(struct cfs_session *s);
 
 /* ---- grant.c ---- */
 void cfs_grant_init(struct cfs_grant *g);

@@ -130,6 +130,7 @@ int cfs_session_reclaim(struct cfs_session *s)
 		cfs_info("%zu leases told to the new leader (epoch %llu)", h.n, (unsigned long long)epoch);
 		__atomic_store_n(&s->m->leader_epoch, epoch, __ATOMIC_SEQ_CST);
 		cfs_persist_leader_epoch(s->m);
+		__atomic_store_n(&s->reclaimed_ns, cfs_boot_ns(), __ATOMIC_RELAXED);
 		if (s->reclaim_epoch == epoch)
 			s->reclaim_epoch = 0;
 	}

@@ -4,6 +4,7 @@
 
 #include "client/core/client.h"
 #include "client/core/persist.h"
+#include "net/rdma/rdma_mem.h"
 
 #include <errno.h>
 #include <sched.h>
@@ -28,6 +29,8 @@ static void thread_free(void *arg)
 	if (t->intr_fd >= 0)
 		close(t->intr_fd);
 	free(t->buf);
+	if (t->io_buf)
+		cfs_rdma_mem_del(t->io_buf);
 	free(t->io_buf);
 	free(t);
 }
@@ -135,9 +138,11 @@ void *cfs_thread_io_buf(struct cfs_thread *t)
 {
 	if (t->ring_buf)
 		return t->ring_buf;
-	if (!t->io_buf)
-		t->io_buf = aligned_alloc(4096, CFS_IO_MAX);
+	if (t->io_buf)
+		return t->io_buf;
+	t->io_buf = aligned_alloc(4096, CFS_IO_MAX);
 	CFS_ASSERT(t->io_buf != NULL);
+	cfs_rdma_mem_add(t->io_buf, CFS_IO_MAX);
 	return t->io_buf;
 }
 
