@@ -10,6 +10,8 @@
 
 #include <errno.h>
 
+#define CROWDED_SLOTS_MIN 128u
+
 /* the applied reply of a slot, once more; leases are reported as they are now */
 static void replay(struct cfs_shard *s, struct shard_conn *c, const struct cfs_msg *msg, uint32_t status, uint32_t len)
 {
@@ -181,6 +183,39 @@ static bool is_background(const struct shard_op *op)
 	return op->lane || peer_is_record(op);
 }
 
+/* The last quarter of a session's slots is for requests that need not wait (wire_conn.h), and for write-back. */
+static bool is_crowded(const struct shard_op *op)
+{
+	return op->sess && op->slot != CFS_SLOT_NONE && op->opcode != CFS_OP_COMMIT && op->opcode != CFS_OP_INTENTS &&
+	       op->sess->n_slots >= CROWDED_SLOTS_MIN && op->sess->n_ops > op->sess->n_slots / 4 * 3;
+}
+
+/* does another session that has a lease on this inode still owe an answer? */
+static bool has_slow_holder(struct cfs_shard *s, const struct shard_op *op, uint64_t ino)
+{
+	const struct cfs_lease_obj *obj = ino ? cfs_lease_obj(&s->leases, ino) : NULL;
+	struct cfs_list *pos;
+
+	if (!obj)
+		return false;
+	cfs_list_for_each(pos, &obj->holders) {
+		const struct shard_sess *holder =
+			cfs_container_of(cfs_list_entry(pos, struct cfs_lease, obj_link)->owner, struct shard_sess, leases);
+
+		if (holder != op->sess && !cfs_list_empty(&holder->brks))
+			return true;
+	}
+	return false;
+}
+
+static bool meets_slow_holder(struct cfs_shard *s, const struct shard_op *op, const struct cfs_footprint *fp)
+{
+	for (const struct cfs_fp_break *b = fp->breaks; b < fp->breaks + fp->n_breaks; b++)
+		if (has_slow_holder(s, op, b->dir) || has_slow_holder(s, op, b->ino) || has_slow_holder(s, op, b->governor))
+			return true;
+	return false;
+}
+
 /* step 2: from the beginning, or again after it waited for a key */
 void op_start(struct cfs_shard *s, struct shard_op *op)
 {
@@ -227,6 +262,11 @@ void op_start(struct cfs_shard *s, struct shard_op *op)
 	share_key(s, op, &s->fp);
 	save_victim(s, op, &s->fp);
 	rc = keys_acquire(s, op, s->fp.keys, s->fp.n_keys);
+	if (is_crowded(op) && (rc == -EAGAIN || meets_slow_holder(s, op, &s->fp))) {
+		op->hdr.slot = cfs_cpu_to_le32(CFS_SLOT_NONE);
+		op_abort(s, op, CFS_E_GRACE);
+		return;
+	}
 	if (rc == -EAGAIN)
 		return;
 	op->state = OP_BREAK;
