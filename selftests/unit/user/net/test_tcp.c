@@ -10,6 +10,7 @@
 #include <errno.h>
 #include <endian.h>
 #include <fcntl.h>
+#include <linux/sockios.h>
 #include <netinet/in.h>
 #include <pthread.h>
 #include <setjmp.h>
@@ -18,6 +19,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 #include <cmocka.h>
@@ -381,6 +383,92 @@ static void test_burst(void **state)
 	TURN_UNTIL(f, server.closed);
 }
 
+static void raw_send_headers(int fd, unsigned n, uint32_t payload_len)
+{
+	struct cfs_msg_hdr hdrs[256];
+
+	for (unsigned i = 0; i < n; i++) {
+		cfs_hdr_init(&hdrs[i], CFS_OP_LOOKUP);
+		cfs_hdr_seal(&hdrs[i], NULL, 0, payload_len);
+	}
+	assert_int_equal(send(fd, hdrs, n * sizeof(hdrs[0]), 0), n * sizeof(hdrs[0]));
+}
+
+static int raw_accepted(struct fixture *f, struct end *server)
+{
+	int fd;
+
+	*server = (struct end){ .unchecked = true };
+	assert_int_equal(f->net->ops->listen(f->net, "127.0.0.1:0", &handler, server), 0);
+	fd = raw_connect(f);
+	TURN_UNTIL(f, server->conn);
+	return fd;
+}
+
+/* a deep pipeline gets a few messages a turn, so a single request overtakes it; none is lost at its end */
+static void test_fair_turns(void **state)
+{
+	struct fixture *f = *state;
+	struct end flood, quiet;
+	const int flood_fd = raw_accepted(f, &flood), quiet_fd = raw_accepted(f, &quiet);
+
+	raw_send_headers(flood_fd, 256, 0);
+	TURN_UNTIL(f, flood.received);
+	assert_in_range(flood.received, 1, 8);
+	raw_send_headers(quiet_fd, 1, 0);
+	/* the acknowledgement shows that it has arrived */
+	for (int unsent = 1; unsent; usleep(100))
+		assert_int_equal(ioctl(quiet_fd, SIOCOUTQ, &unsent), 0);
+	TURN_UNTIL(f, quiet.received);
+	assert_in_range(flood.received, 1, 64);
+	close(flood_fd);
+	close(quiet_fd);
+	TURN_UNTIL(f, flood.closed && quiet.closed);
+	assert_int_equal(flood.received, 256);
+}
+
+/* those who stall inside a payload lose their buffers to one who waits */
+static void test_stalled_payloads(void **state)
+{
+	struct fixture *f = *state;
+	struct tcp_net *t = cfs_container_of(f->net, struct tcp_net, net);
+	struct end ends[3];
+	int fds[3];
+
+	for (unsigned i = 0; i < 3; i++) {
+		fds[i] = raw_accepted(f, &ends[i]);
+		raw_send_headers(fds[i], 1, CFS_PAYLOAD_MAX);
+		TURN_UNTIL(f, cfs_channel_partial(&tcp_conn_of(ends[i].conn)->channel));
+	}
+	assert_true(tcp_conn_of(ends[2].conn)->starved);
+	t->ticks += TCP_HOARD_TICKS;
+	TURN_UNTIL(f, ends[0].closed && !tcp_conn_of(ends[2].conn)->starved);
+	assert_true(t->ticks < TCP_STALL_TICKS);
+	for (unsigned i = 0; i < 3; i++)
+		close(fds[i]);
+	close_net(f);
+}
+
+/* after bulk, a quiet connection gives its buffers back and costs the tick nothing; then it works on */
+static void test_quiet(void **state)
+{
+	struct fixture *f = *state;
+	struct tcp_net *t = cfs_container_of(f->net, struct tcp_net, net);
+	struct end server = { 0 }, client = { 0 };
+
+	listen_and_connect(f, &server, &client);
+	for (unsigned round = 1; round <= 2; round++) {
+		for (unsigned i = 0; i < N_SHAPES; i++)
+			assert_int_equal(send_n(&client, client.sent++), 0);
+		TURN_UNTIL(f, server.received == round * N_SHAPES);
+		if (round == 2)
+			break;
+		t->ticks += TCP_IDLE_TICKS;
+		TURN_UNTIL(f, cfs_list_empty(&t->watched) && tcp_conn_of(server.conn)->own_size <= 1024);
+	}
+	close_net(f);
+}
+
 /* who speaks something else is thrown out; who leaves in the middle of a message is noticed */
 static void test_garbage(void **state)
 {
@@ -742,6 +830,11 @@ int main(void)
 		T(test_refused, multi),
 		T(test_by_name, multi),
 		T(test_burst, multi),
+		T(test_fair_turns, multi),
+		T(test_fair_turns, single),
+		T(test_fair_turns, own),
+		T(test_stalled_payloads, multi_small),
+		T(test_quiet, tls),
 		ON_TCP(test_garbage),
 		T(test_full_socket, multi),
 		T(test_peer_dies, multi),

@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: MIT
+/* lane: gate */
+/* Proves that the limits of clients and servers follow the scarcest resource, within their bounds. */
+#include "client/core/sizing.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+#include "base/base.h"
+#include "net/budget.h"
+
+#define GIB (1024 * CFS_MIB)
+
+static void large_client(void **state)
+{
+	const struct cfs_sizing s = cfs_sizing_for((struct cfs_resources){ 256, 1024 * GIB, 65536 });
+
+	(void)state;
+	assert_int_equal(s.workers, CFS_WORKERS_MAX);
+	assert_int_equal(cfs_sizing_background(&s), 3072);
+	assert_int_equal(s.flushers, CFS_FLUSHERS_MAX);
+	assert_int_equal(s.write_buffers, CFS_WRITE_BUFFERS_MAX);
+	assert_int_equal(s.engines, CFS_ENGINES_MAX);
+	assert_int_equal(s.data_conns, 16);
+}
+
+static void confined_client(void **state)
+{
+	struct cfs_sizing s = cfs_sizing_for((struct cfs_resources){ 256, GIB / 4, 65536 });
+
+	(void)state;
+	assert_int_equal(s.workers, 64);
+	assert_int_equal(cfs_sizing_background(&s), 64);
+	assert_int_equal(s.write_buffers, 20);
+	s = cfs_sizing_for((struct cfs_resources){ 1, 1024 * GIB, 1024 });
+	assert_int_equal(s.workers, 128);
+	assert_int_equal(s.flushers, 2);
+	assert_int_equal(s.engines, 1);
+}
+
+static void server_connections(void **state)
+{
+	(void)state;
+	assert_int_equal(cfs_conn_limit_for((struct cfs_conn_resources){ 1048576, 256 * GIB, 3 }),
+			 348842);
+	assert_int_equal(cfs_conn_limit_for((struct cfs_conn_resources){ 1048576, GIB, 1 }), 16384);
+	assert_int_equal(cfs_conn_limit_for((struct cfs_conn_resources){ 1024, GIB, 1 }), 512);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(large_client),
+		cmocka_unit_test(confined_client),
+		cmocka_unit_test(server_connections),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
