@@ -33,6 +33,7 @@
 #include <unistd.h>
 
 #define SEND_MS		5000u
+#define IDLE_CONN_MS 2000
 #define RETRY_MS	100u
 
 /* The waiters at one shard. */
@@ -465,6 +466,7 @@ static void serve(struct lane *l)
 static void *locks_main(void *arg)
 {
 	struct lane *l = arg;
+	struct cfs_node_conn *own = &cfs_thread_self(l->c)->own;
 	uint64_t v;
 
 	for (;;) {
@@ -477,7 +479,8 @@ static void *locks_main(void *arg)
 		}
 		if (stop)
 			break;
-		poll(&(struct pollfd){ .fd = l->wake_fd, .events = POLLIN }, 1, -1);
+		if (!poll(&(struct pollfd){ .fd = l->wake_fd, .events = POLLIN }, 1, own->conn ? IDLE_CONN_MS : -1))
+			cfs_node_conn_retire(own);
 		if (read(l->wake_fd, &v, sizeof(v)) < 0 && errno != EAGAIN)
 			break;
 	}
