@@ -67,16 +67,27 @@ static void on_close(struct cfs_conn *conn, int err)
 		release(conn->user, err);
 }
 
+static void note_expiry(struct cfs_node *n, const struct cfs_identity *who)
+{
+	if (who && (!n->client_expiry || who->expires < n->client_expiry))
+		n->client_expiry = who->expires;
+}
+
 void cfs_node_visit_clients(void *node, cfs_client_visit_fn *visit, void *arg)
 {
-	const struct cfs_node *n = node;
+	struct cfs_node *n = node;
 	struct cfs_list *pos;
 
+	if (!n->client_expiry || n->client_expiry > time(NULL) + CFS_CERT_RENEW_S)
+		return;
+	n->client_expiry = 0;
 	cfs_list_for_each(pos, &n->member.conns) {
 		const struct cfs_member_conn *c = cfs_list_entry(pos, struct cfs_member_conn, link);
 
-		if (c->role == CFS_ROLE_CALLBACK && c->caller.conn && c->caller.conn->who)
-			visit(arg, c->caller.conn->who);
+		if (c->role != CFS_ROLE_CALLBACK || !c->caller.conn || !c->caller.conn->who)
+			continue;
+		note_expiry(n, c->caller.conn->who);
+		visit(arg, c->caller.conn->who);
 	}
 }
 
@@ -177,6 +188,8 @@ static void on_hello(struct node_conn *nc, const struct cfs_msg *msg)
 		return;
 	if (!status && !cfs_hello_shard(flags)) {
 		cfs_timer_cancel(n->host.p.clock, &nc->hello);
+		if (role == CFS_ROLE_CALLBACK)
+			note_expiry(n, who);
 		cfs_member_conn_greet(&nc->conn, &hello);
 		return;
 	}

@@ -44,6 +44,7 @@ struct cfs_node {
 	uint64_t born_ns, open_ns;
 	struct cfs_overview overview;
 	struct cfs_revocations *revocations;	/* NULL: no TLS */
+	time_t client_expiry;		/* no client's certificate expires earlier; 0: none has one */
 	bool enrolling;			/* see enrol.h */
 };
 
