@@ -48,7 +48,8 @@ static int await_own_changes(struct cfs_client *c, const struct run *run)
 		if (now_ns >= run->how.deadline_ns)
 			return -ETIMEDOUT;
 		call.n_body = body_of(run->batch, run->items[i].index, body);
-		call.timeout_ms = (uint32_t)((run->how.deadline_ns - now_ns) / CFS_NSEC_PER_MSEC + 1);
+		call.timeout_ms =
+			(uint32_t)((run->how.deadline_ns - now_ns) / CFS_NSEC_PER_MSEC + 1);
 		rc = c->up->order(c, &call);
 	}
 	return rc;

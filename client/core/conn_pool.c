@@ -42,8 +42,8 @@ static unsigned orphans_of(const struct cfs_mux *m)
 
 static bool is_usable(const struct cfs_mux *m, const struct cfs_conn_key *key)
 {
-	return !__atomic_load_n(&m->retired, __ATOMIC_RELAXED) && cfs_node_conn_serves(&m->nc, key) &&
-	       cfs_node_conn_current(&m->nc, key->session);
+	return !__atomic_load_n(&m->retired, __ATOMIC_RELAXED) &&
+	       cfs_node_conn_serves(&m->nc, key) && cfs_node_conn_current(&m->nc, key->session);
 }
 
 static bool has_credit(const struct cfs_mux *m)
@@ -203,9 +203,9 @@ static int add(struct cfs_client *c, const struct cfs_conn_key *key, bool spare,
 	       struct cfs_mux **ret_mux)
 {
 	struct cfs_conn_pool *pool = &c->nodes.pools[key->node];
-	struct opening opening = { .nc = { .node = key->node,
-					   .kind = key->kind,
-					   .session = key->session } };
+	struct opening opening = {
+		.nc = { .node = key->node, .kind = key->kind, .session = key->session }
+	};
 	int rc;
 
 	cfs_list_add_tail(&pool->opening, &opening.link);

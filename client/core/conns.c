@@ -129,7 +129,8 @@ int cfs_node_conn_open(struct cfs_client *c, struct cfs_node_conn *nc,
 
 uint64_t cfs_leader_deadline_ns(const struct cfs_client *c, uint32_t node, uint64_t by_ns)
 {
-	const uint64_t limit_ns = cfs_node_patience_ms(c, node, CFS_CONN_OPEN_MS) * CFS_NSEC_PER_MSEC;
+	const uint64_t limit_ns =
+		cfs_node_patience_ms(c, node, CFS_CONN_OPEN_MS) * CFS_NSEC_PER_MSEC;
 
 	return cfs_min(by_ns, cfs_boot_ns() + limit_ns);
 }

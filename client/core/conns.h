@@ -27,7 +27,8 @@ struct cfs_conn_key {
 /* For requests to @node as the leader of the session's shard. */
 static inline struct cfs_conn_key cfs_leader_key(uint32_t node, uint64_t session)
 {
-	return (struct cfs_conn_key){ node, cfs_shard_of(session) ? CFS_CONN_SHARD : CFS_CONN_CONTROL,
+	return (struct cfs_conn_key){ node,
+				      cfs_shard_of(session) ? CFS_CONN_SHARD : CFS_CONN_CONTROL,
 				      session };
 }
 

@@ -48,7 +48,8 @@ bool cfs_transfer_fits(const struct cfs_transfer *transfer)
 	const struct cfs_call *call = transfer->call;
 
 	return call->n_body <= CFS_RPC_IOV_MAX && body_bytes(call) <= CFS_BODY_MAX &&
-	       (call->payload_file ? call->payload_file->len : call->payload_len) <= CFS_PAYLOAD_MAX;
+	       (call->payload_file ? call->payload_file->len : call->payload_len) <=
+		       CFS_PAYLOAD_MAX;
 }
 
 static int send_batch(struct cfs_rpc_conn *conn, struct batch *batch, uint64_t deadline_ns)

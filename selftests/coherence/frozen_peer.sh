@@ -17,10 +17,10 @@ links() { of_mount 'sum(l["use"] != "data" for l in s["links"])'; }
 links_at_most() { [ "$(links)" -le "$1" ]; }
 mutations() { of_mount '{op.lower(): n for op, n in s["requests"].items()}["mknode"]'; }
 begun() { [ "$(mutations)" -ge $((before + $1)) ]; }
-create() { # OFFSET COUNT
-	python3 "$T_TOP/selftests/lib/waiters.py" "$2" "open(f'a/job/{i + $1}/out', 'w').close()" &
+create() { # TOTAL PATH...
+	python3 "$T_TOP/selftests/lib/waiters.py" create "${@:2}" &
 	waiters+=($!)
-	try "$(($1 + $2)) calls wait" wait_for 30 begun $(($1 + $2))
+	try "$1 calls wait" wait_for 30 begun "$1"
 }
 unrelated() { mkdir a/other/dir && echo text >a/other/dir/file && sync a/other/dir/file; }
 
@@ -33,9 +33,9 @@ before=$(mutations) waiters=()
 suspend_pid "$(cluster_pid b)"
 cleanup kill -CONT "$(cluster_pid b)"
 
-create 0 64
+create 64 a/job/{1..64}/out
 try "on at most 4 connections" links_at_most 4
-create 64 336
+create 400 a/job/{65..400}/out
 try "on at most 8" links_at_most 8
 export -f unrelated
 try "other calls proceed" timeout "$(slow 30)" bash -c unrelated

@@ -1,11 +1,18 @@
-"""Usage: waiters.py COUNT STATEMENT. Runs a Python statement in COUNT threads, with `i` from 1.
-
-Fails if one of them raises an exception.
-"""
+"""Usage: waiters.py create|read PATH... Creates the files, or reads a byte of each, all at once."""
 import os
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
-count, statement = int(sys.argv[1]), compile(sys.argv[2], "statement", "exec")
-with ThreadPoolExecutor(count) as pool:
-    list(pool.map(lambda i: exec(statement, {"os": os, "i": i}), range(1, count + 1)))
+
+def create(path):
+    os.close(os.open(path, os.O_CREAT | os.O_WRONLY, 0o644))
+
+
+def read(path):
+    if not os.read(os.open(path, os.O_RDONLY), 1):
+        raise EOFError(path)
+
+
+paths = sys.argv[2:]
+with ThreadPoolExecutor(len(paths)) as pool:
+    list(pool.map({"create": create, "read": read}[sys.argv[1]], paths))

@@ -26,7 +26,8 @@ int main(int argc, char **argv)
 		return 2;
 	}
 	for (size_t i = 0; i < sizeof(cluster); i++)
-		cluster[i] = (uint8_t)strtoul((char[]){ argv[2][2 * i], argv[2][2 * i + 1], 0 }, NULL, 16);
+		cluster[i] = (uint8_t)strtoul((char[]){ argv[2][2 * i], argv[2][2 * i + 1], 0 },
+					      NULL, 16);
 	while (!rc && n < strtoul(argv[5], NULL, 0)) {
 		struct cfs_rpc_conn *conn;
 		struct cfs_hello_rep rep;

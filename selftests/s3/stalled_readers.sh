@@ -27,7 +27,7 @@ tier_write a/hot 8
 cluster_umount a
 cluster_mount a nolocal_reads
 s3_fault hang verb=GET key=blobs/
-python3 "$T_TOP/selftests/lib/waiters.py" $READERS 'os.read(os.open(f"a/cold/{i}", os.O_RDONLY), 1)' &
+python3 "$T_TOP/selftests/lib/waiters.py" read a/cold/* &
 readers=$!
 try "all readers' requests reach the client" wait_for 30 taken
 try "a file on flash is read" tier_verify a/hot 8

@@ -21,7 +21,8 @@ static _Atomic uint64_t memory_bytes, refusing_until_ns;
 uint32_t cfs_conn_limit_for(struct cfs_conn_resources resources)
 {
 	const uint64_t others = cfs_min(resources.descriptors / 2, (uint64_t)OTHER_DESCRIPTORS);
-	const uint64_t by_descriptors = (resources.descriptors - others) / resources.descriptors_each;
+	const uint64_t by_descriptors =
+		(resources.descriptors - others) / resources.descriptors_each;
 	const uint64_t fit = cfs_min(by_descriptors, resources.memory_bytes / CONN_BYTES);
 
 	return (uint32_t)cfs_min(fit, (uint64_t)LIMIT_MAX);
@@ -34,8 +35,8 @@ void cfs_conn_budget_refresh(void)
 	if (!memory_bytes)
 		memory_bytes = cfs_machine_memory();
 	if (!getrlimit(RLIMIT_NOFILE, &files))
-		limit = cfs_conn_limit_for((struct cfs_conn_resources){ files.rlim_cur, memory_bytes,
-									descriptors_each });
+		limit = cfs_conn_limit_for((struct cfs_conn_resources){
+			files.rlim_cur, memory_bytes, descriptors_each });
 }
 
 void cfs_conn_budget_expect_descriptors(unsigned each)

@@ -251,8 +251,9 @@ ssize_t cfs_traffic_open(struct cfs_traffic *t, struct cfs_tls_input *in, struct
 	n = next_record(t, in, &record);
 	if (n <= 0)
 		return n;
-	plain = cfs_record_room((size_t)n) <= place.iov_len ? place.iov_base :
-							      own_place(t, cfs_record_room((size_t)n));
+	plain = cfs_record_room((size_t)n) <= place.iov_len ?
+			place.iov_base :
+			own_place(t, cfs_record_room((size_t)n));
 	if (!plain)
 		return -ENOMEM;
 	n = cfs_record_open(&t->key[CFS_TLS_RECEIVE], record, (size_t)n, plain, &type);

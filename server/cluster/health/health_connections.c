@@ -15,6 +15,6 @@ void cfs_connection_notes(struct cfs_notes *notes)
 			      budget.mount_limit, remedy);
 	else if (budget.open > budget.limit / 2)
 		cfs_notes_add(notes, CFS_NOTE_WARNING,
-			      "it has %u connections, and will refuse mounts at %u: %s", budget.open,
-			      budget.mount_limit, remedy);
+			      "it has %u connections, and will refuse mounts at %u: %s",
+			      budget.open, budget.mount_limit, remedy);
 }

@@ -16,7 +16,8 @@
 
 static void large_client(void **state)
 {
-	const struct cfs_sizing s = cfs_sizing_for((struct cfs_resources){ 256, 1024 * GIB, 65536 });
+	const struct cfs_sizing s =
+		cfs_sizing_for((struct cfs_resources){ 256, 1024 * GIB, 65536 });
 
 	(void)state;
 	assert_int_equal(s.workers, CFS_WORKERS_MAX);
