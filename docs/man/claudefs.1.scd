@@ -118,7 +118,7 @@ given address, only if that server requires TLS. *status*, *health*, *top*, *mem
 # VERBS
 
 *cluster init* _TARGET_...
-	Sets up this server for a new cluster: formats up to 16 targets as *format* does, writes the
+	Sets up this server for a new cluster: formats up to 64 targets as *format* does, writes the
 	configuration to _FILE_ (default /etc/claudefs/claudefsd.conf), and prints the next commands.
 	*--start* also starts the server: with systemd and the default _FILE_ as the enabled unit
 	claudefsd.service, otherwise as a daemon that logs to /var/log/claudefsd.log or _FILE_.log.
@@ -137,7 +137,8 @@ given address, only if that server requires TLS. *status*, *health*, *top*, *mem
 	must be running, and writes them to the directory of *--tls* (default: tls beside _FILE_).
 	A _TOKEN_ of - is read from standard input. After a failure, the same machine can use the token
 	again.
-	Target IDs start at 0 on the first member, 16 on the second, and so on.
+	Target IDs start at 0 on the first member, 16 on the second, and so on. A member with more
+	than 16 targets continues after the last member's 16.
 
 	An existing configuration or a target that holds data needs *--force*. Everything is checked
 	before a target is written, and a failure removes the files and labels that the command

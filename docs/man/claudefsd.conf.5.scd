@@ -105,7 +105,7 @@ Quote the whole name, or rename the file.
 	means off.
 
 *data_threads* = _NUMBER_
-	The number of threads that serve file data, from 0 to 16. With 0 the metadata thread does
+	The number of threads that serve file data, from 0 to 64. With 0 the metadata thread does
 	it. Default: one for each target, but fewer than the CPUs, and at least one.
 
 *meta_numa_node* = _NUMBER_
@@ -179,7 +179,7 @@ that it remembers in *state_dir*, when it knows of no others or they have moved.
 
 # [target.N]
 
-N is from 0 to 15 and only distinguishes the sections. A target's ID is set by *claudefs format*.
+N is from 0 to 63 and only distinguishes the sections. A target's ID is set by *claudefs format*.
 *claudefs target add* and *replace* write these sections themselves.
 
 *path* = _PATH_

@@ -23,8 +23,9 @@
 #include "server/reactor/task.h"
 #include "server/store/label.h"
 
-#define CFS_NODE_TARGETS_MAX 16u
-#define CFS_DATA_REACTORS_MAX 16u
+#define CFS_NODE_TARGETS_MAX 64u
+#define CFS_DATA_REACTORS_MAX 64u
+#define CFS_TARGET_ID_BLOCK 16u /* target ids are given to nodes in blocks of this size */
 
 struct cfs_service;
 struct cfs_reactor;

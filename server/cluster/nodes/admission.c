@@ -48,7 +48,7 @@ static uint64_t proven_inventory(struct cfs_membership *ms)
 bool cfs_admission_is_complete(const struct cfs_membership *ms, const struct cfs_report *report,
 			       const struct cfs_target_report *target)
 {
-	const uint64_t held = cfs_le64_to_cpu(report->facts.inventories[target - report->targets]);
+	const uint64_t held = cfs_report_inventory(report, (size_t)(target - report->targets));
 
 	return held && held == inventory(ms->node);
 }

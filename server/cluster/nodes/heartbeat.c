@@ -114,8 +114,18 @@ bool cfs_heartbeat_report(const struct cfs_heartbeat *h, struct cfs_report *ret)
 
 		cfs_service_status(n->host->service, i, &status);
 		ret->targets[i] = target_report(&status);
-		ret->facts.inventories[i] = cfs_cpu_to_le64(status.inventory);
 		ret->facts.has_objects |= status.store.objects != 0;
+		if (i >= CFS_MEMBER_TARGETS_MAX) {
+			struct cfs_extra_target *extra = &ret->extra[i - CFS_MEMBER_TARGETS_MAX];
+
+			*extra = (struct cfs_extra_target){
+				.report = ret->targets[i],
+				.inventory = cfs_cpu_to_le64(status.inventory)
+			};
+			put_device(extra->device, status.path);
+			continue;
+		}
+		ret->facts.inventories[i] = cfs_cpu_to_le64(status.inventory);
 		put_device(ret->facts.devices[i], status.path);
 	}
 	return !n->root->raft || cfs_raft_log_last(n->root->raft);

@@ -306,7 +306,7 @@ static void tell(const struct node_members *ms, const struct member *to, const s
 		.yours = (uint8_t)to->role,
 		.empty_voters = empty_voters(ms, to),
 	};
-	const unsigned n_targets = self->role ? 0 : cfs_service_n_targets(ms->n->host->service);
+	const unsigned n_targets = self->role ? 0 : cfs_min(cfs_service_n_targets(ms->n->host->service), CFS_MEMBER_TARGETS_MAX);
 	uint8_t body[sizeof(msg) + CFS_MEMBER_TARGETS_MAX * sizeof(struct cfs_target_info) +
 		     CFS_MEMBERS_LISTED_MAX * sizeof(struct cfs_member_info)];
 	struct cfs_member_info members[CFS_MEMBERS_LISTED_MAX] = { 0 };

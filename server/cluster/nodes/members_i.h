@@ -38,7 +38,7 @@ struct node_members {
 	unsigned count;
 	struct member m[CFS_NODE_MEMBERS_MAX + CFS_STRANGERS_MAX]; /* the first is this node */
 };
-_Static_assert(CFS_MEMBER_TARGETS_MAX == CFS_NODE_TARGETS_MAX, "all of a node's targets fit");
+_Static_assert(CFS_REPORT_TARGETS_MAX == CFS_NODE_TARGETS_MAX, "all of a node's targets fit");
 
 /* members.c */
 bool cfs_member_is_here(const struct node_members *ms, const struct member *m);

@@ -52,7 +52,7 @@ bool cfs_outsider_conflicts(const struct cfs_cluster_node *n, const char *addr, 
 {
 	const struct cfs_roster_entry *entry = cfs_roster_find(&n->membership->roster, addr);
 	const struct node_members *members = n->members;
-	uint32_t ids[CFS_MEMBER_TARGETS_MAX], count = 0;
+	uint32_t ids[CFS_REPORT_TARGETS_MAX], count = 0;
 
 	cfs_membership_survey(n->membership);
 	if (entry && is_outside_storage(n, entry))

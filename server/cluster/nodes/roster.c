@@ -21,20 +21,38 @@ static bool addr_valid(const char addr[CFS_ADDR_BYTES])
 
 uint32_t cfs_report_encode(const struct cfs_report *report, uint8_t out[sizeof(*report)])
 {
+	const uint32_t listed = cfs_min(cfs_report_targets(report), CFS_MEMBER_TARGETS_MAX);
+	const uint32_t n_extra = cfs_report_targets(report) - listed;
 	const size_t facts_bytes = offsetof(struct cfs_node_facts, devices) +
-				   cfs_report_targets(report) * sizeof(report->facts.devices[0]);
+				   listed * sizeof(report->facts.devices[0]);
+	struct cfs_node_report head = report->head;
 	struct cfs_node_facts facts = report->facts;
 	struct cfs_builder b;
 
-	facts.bytes = cfs_cpu_to_le32((uint32_t)facts_bytes);
+	head.n_targets = cfs_cpu_to_le32(listed);
+	facts.bytes = cfs_cpu_to_le32((uint32_t)(facts_bytes + n_extra * sizeof(report->extra[0])));
 	facts.n_notes = cfs_cpu_to_le16((uint16_t)report->notes.count);
 	cfs_builder_init(&b, out, sizeof(*report));
-	cfs_put(&b, report, cfs_report_bytes(report), "report");
+	cfs_put_struct(&b, &head);
+	cfs_put(&b, report->targets, listed * sizeof(report->targets[0]), "targets");
 	cfs_put(&b, &facts, facts_bytes, "facts");
+	cfs_put(&b, report->extra, n_extra * sizeof(report->extra[0]), "extra targets");
 	cfs_put(&b, report->notes.items, report->notes.count * sizeof(struct cfs_node_note),
 		"notes");
 	CFS_ASSERT(cfs_builder_ok(&b) == 0);
 	return (uint32_t)b.len;
+}
+
+static void take_extra_targets(const uint8_t *records, size_t bytes, struct cfs_report *ret)
+{
+	const size_t count = cfs_min(bytes / sizeof(ret->extra[0]), (size_t)CFS_EXTRA_TARGETS_MAX);
+
+	memcpy(ret->extra, records, count * sizeof(ret->extra[0]));
+	for (size_t i = 0; i < count; i++) {
+		ret->extra[i].device[CFS_DEVICE_NAME_BYTES - 1] = 0;
+		ret->targets[CFS_MEMBER_TARGETS_MAX + i] = ret->extra[i].report;
+	}
+	ret->head.n_targets = cfs_cpu_to_le32(CFS_MEMBER_TARGETS_MAX + (uint32_t)count);
 }
 
 static void take_facts(struct cfs_cursor *c, struct cfs_report *ret)
@@ -56,6 +74,10 @@ static void take_facts(struct cfs_cursor *c, struct cfs_report *ret)
 	       cfs_min((size_t)bytes, sizeof(ret->facts)) - offsetof(struct cfs_node_facts, mark));
 	for (unsigned i = 0; i < CFS_MEMBER_TARGETS_MAX; i++)
 		ret->facts.devices[i][CFS_DEVICE_NAME_BYTES - 1] = 0;
+	if (cfs_report_targets(ret) == CFS_MEMBER_TARGETS_MAX && bytes > sizeof(ret->facts))
+		take_extra_targets(rest + sizeof(ret->facts) -
+					   offsetof(struct cfs_node_facts, mark),
+				   bytes - sizeof(ret->facts), ret);
 	ret->notes.count = cfs_le16_to_cpu(ret->facts.n_notes);
 	cfs_take_copy(c, ret->notes.items, ret->notes.count * sizeof(struct cfs_node_note),
 		      "notes");
@@ -181,7 +203,11 @@ bool cfs_roster_note(struct cfs_roster *roster, const struct cfs_report *report)
 	if (!entry->heard_ns || !cfs_roster_is_fresh(roster, entry))
 		entry->since_ns = cfs_clock_boot_ns(roster->clock);
 	entry->disconnected = false;
-	memcpy(&entry->report, report, cfs_report_bytes(report));
+	entry->report.head = report->head;
+	for (uint32_t i = 0; i < cfs_report_targets(report); i++)
+		entry->report.targets[i] = report->targets[i];
+	for (uint32_t i = 0; i + CFS_MEMBER_TARGETS_MAX < cfs_report_targets(report); i++)
+		entry->report.extra[i] = report->extra[i];
 	entry->report.facts = report->facts;
 	entry->report.notes.count = report->notes.count;
 	memcpy(entry->report.notes.items, report->notes.items,

@@ -12,14 +12,18 @@
 #include "server/member/notes.h"
 #include "server/meta/level.h"
 
+#include <claudefs/wire_targets.h>
+
 #define CFS_REPORT_EVERY_NS (500 * CFS_NSEC_PER_MSEC)
 #define CFS_NODE_DOWN_NS (1500 * CFS_NSEC_PER_MSEC) /* without a report */
+#define CFS_REPORT_TARGETS_MAX (CFS_MEMBER_TARGETS_MAX + CFS_EXTRA_TARGETS_MAX)
 #define CFS_ROSTER_MAX (CFS_MAP_NODES_MAX + 64u)
 
 struct cfs_report {
 	struct cfs_node_report head;
-	struct cfs_target_report targets[CFS_MEMBER_TARGETS_MAX];
+	struct cfs_target_report targets[CFS_REPORT_TARGETS_MAX];
 	struct cfs_node_facts facts; /* all zero from a node of format level 1 */
+	struct cfs_extra_target extra[CFS_EXTRA_TARGETS_MAX]; /* their `report` is in `targets` */
 	struct cfs_notes notes;
 };
 
@@ -28,7 +32,7 @@ struct cfs_roster_entry {
 	uint64_t heard_ns, since_ns; /* the last report; the first after a silence */
 	enum cfs_verdict verdict; /* of this server, if it leads. A refused node is down. */
 	bool disconnected; /* since its last report */
-	uint64_t damage_seen[CFS_MEMBER_TARGETS_MAX]; /* what this leader has passed on to recovery */
+	uint64_t damage_seen[CFS_REPORT_TARGETS_MAX]; /* what this leader has passed on to recovery */
 };
 
 struct cfs_roster {
@@ -66,7 +70,22 @@ static inline enum cfs_level cfs_report_level(const struct cfs_report *report)
 static inline uint32_t cfs_report_bytes(const struct cfs_report *report)
 {
 	return (uint32_t)(sizeof(report->head) +
-			  cfs_report_targets(report) * sizeof(report->targets[0]));
+			  cfs_min(cfs_report_targets(report), CFS_MEMBER_TARGETS_MAX) *
+				  sizeof(report->targets[0]));
+}
+
+static inline uint64_t cfs_report_inventory(const struct cfs_report *report, size_t index)
+{
+	return cfs_le64_to_cpu(index < CFS_MEMBER_TARGETS_MAX ?
+				       report->facts.inventories[index] :
+				       report->extra[index - CFS_MEMBER_TARGETS_MAX].inventory);
+}
+
+static inline const char *cfs_report_device(const struct cfs_report *report, size_t index)
+{
+	return index < CFS_MEMBER_TARGETS_MAX ?
+		       report->facts.devices[index] :
+		       report->extra[index - CFS_MEMBER_TARGETS_MAX].device;
 }
 
 /* Return: the length. */

@@ -6,7 +6,7 @@
 
 #include <errno.h>
 
-#define BLOCK CFS_NODE_TARGETS_MAX /* ids that `claudefs cluster init` and `join` give to a node */
+#define BLOCK CFS_TARGET_ID_BLOCK /* ids that `claudefs cluster init` and `join` give to a node */
 
 struct census {
 	uint32_t block; /* the first id of the node's */

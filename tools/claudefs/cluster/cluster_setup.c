@@ -369,7 +369,7 @@ static void skip_lost_ids(struct id_survey *ids)
 
 	(void)!getrandom(&random, sizeof(random), 0);
 	ids->end += (uint64_t)(SKIPPED_NODES_MIN + random % SKIPPED_NODES_RANDOM) *
-		    CFS_NODE_TARGETS_MAX;
+		    CFS_TARGET_ID_BLOCK;
 }
 
 static int read_map(struct cmd_setup *s, const char *server, struct id_survey *ids)
@@ -401,8 +401,7 @@ static int ask_cluster(struct cmd_setup *s, const char *server, bool has_first_i
 	free(buf);
 	if (rc)
 		return rc;
-	next_free =
-		(ids.end + CFS_NODE_TARGETS_MAX - 1) / CFS_NODE_TARGETS_MAX * CFS_NODE_TARGETS_MAX;
+	next_free = (ids.end + CFS_TARGET_ID_BLOCK - 1) / CFS_TARGET_ID_BLOCK * CFS_TARGET_ID_BLOCK;
 	if (has_first_id && ids.conflict)
 		return cmd_fail(CMD_FAIL, VERB,
 				"--first-id %u: an id is in use; those from %llu are free",

@@ -178,7 +178,8 @@ static int configure_and_format(const struct cmd_setup *s, struct cfs_new_target
 	if (!rc && s->new_tls)
 		rc = cmd_new_tls_create(s->new_tls, s->force);
 	for (unsigned i = 0; !rc && i < s->n_targets; i++)
-		rc = cmd_exit_code(cfs_new_target_format(&targets[i], s->cluster, s->first_id + i));
+		rc = cmd_exit_code(
+			cfs_new_target_format(&targets[i], s->cluster, cmd_setup_target_id(s, i)));
 	if (!rc)
 		rc = publish(s, draft);
 	if (rc && s->new_tls)
@@ -250,7 +251,8 @@ int cmd_setup_server(const struct cmd_setup *setup, char ret_address[CMD_ADDRESS
 		rc = configure_and_format(setup, targets, ret_address);
 	for (unsigned i = 0; i < setup->n_targets; i++) {
 		if (!rc)
-			cmd_target_print(&targets[i], setup->cluster, setup->first_id + i);
+			cmd_target_print(&targets[i], setup->cluster,
+					 cmd_setup_target_id(setup, i));
 		cfs_new_target_close(&targets[i], rc != CMD_OK);
 	}
 	sigprocmask(SIG_SETMASK, &old, NULL);

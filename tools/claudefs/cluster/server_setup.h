@@ -24,10 +24,17 @@ struct cmd_setup {
 	bool storage, force;
 };
 
-/* Each server gets a block of target ids that is large enough for any number of targets. */
 static inline uint32_t cmd_setup_first_id(unsigned position)
 {
-	return position * CFS_NODE_TARGETS_MAX;
+	return position * CFS_TARGET_ID_BLOCK;
+}
+
+/* Founding members take blocks of ids in turn, so that none needs to know the others' drives. */
+static inline uint32_t cmd_setup_target_id(const struct cmd_setup *s, unsigned index)
+{
+	const unsigned others = s->n_members && !s->n_join ? s->n_members - 1 : 0;
+
+	return s->first_id + index + index / CFS_TARGET_ID_BLOCK * others * CFS_TARGET_ID_BLOCK;
 }
 
 /*

@@ -12,6 +12,7 @@
 
 #include "server/cluster/nodes/contacts.h"
 #include "server/cluster/map/planner.h"
+#include "rpc/codec.h"
 #include "server/cluster/nodes/roster.h"
 
 /* Older decoders ignore these four bytes, and nothing else in the map changes. */
@@ -62,6 +63,36 @@ static void a_report_has_one_terminated_device_for_each_target(void **state)
 	assert_string_equal(back.facts.devices[0], "");
 }
 
+/* Earlier releases refuse more than 16 targets, and skip the part of the facts that is new. */
+static void a_report_of_64_targets_is_one_of_16_to_earlier_releases(void **state)
+{
+	static struct cfs_report report = { .head.addr = "a:1" }, back;
+	static uint8_t bytes[sizeof(report)];
+	const size_t facts_at = sizeof(report.head) + 16 * sizeof(report.targets[0]);
+	uint32_t len;
+
+	(void)state;
+	report.head.n_targets = cfs_cpu_to_le32(64);
+	for (uint32_t i = 0; i < 64; i++)
+		report.targets[i].id = cfs_cpu_to_le32(100 + i);
+	for (uint32_t i = 0; i < 48; i++)
+		report.extra[i] = (struct cfs_extra_target){ report.targets[16 + i],
+							     cfs_cpu_to_le64(i), "/dev/b" };
+	cfs_notes_add(&report.notes, CFS_NOTE_WARNING, "note");
+	len = cfs_report_encode(&report, bytes);
+	assert_int_equal(cfs_get_le32(bytes + offsetof(struct cfs_node_report, n_targets)), 16);
+	assert_int_equal(len,
+			 facts_at + cfs_get_le32(bytes + facts_at) + sizeof(struct cfs_node_note));
+	assert_int_equal(cfs_report_decode(bytes, len, &back), 0);
+	assert_int_equal(cfs_report_targets(&back), 64);
+	assert_memory_equal(back.targets, report.targets, sizeof(report.targets));
+	assert_int_equal(cfs_report_inventory(&back, 63), 47);
+	assert_string_equal(cfs_report_device(&back, 63), "/dev/b");
+	assert_string_equal(back.notes.items[0].text, "note");
+	assert_int_equal(cfs_report_decode(bytes, cfs_report_bytes(&report), &back), 0);
+	assert_int_equal(cfs_report_targets(&back), 16);
+}
+
 static void only_whole_addresses_of_this_cluster_are_remembered(void **state)
 {
 	static const uint8_t ours[16] = { 0 }, theirs[16] = { 1 };
@@ -92,6 +123,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(maintenance_takes_the_last_bytes_of_a_target),
 		cmocka_unit_test(a_report_has_one_terminated_device_for_each_target),
+		cmocka_unit_test(a_report_of_64_targets_is_one_of_16_to_earlier_releases),
 		cmocka_unit_test(only_whole_addresses_of_this_cluster_are_remembered),
 	};
 
