@@ -106,7 +106,8 @@ Quote the whole name, or rename the file.
 
 *data_threads* = _NUMBER_
 	The number of threads that serve file data, from 0 to 64. With 0 the metadata thread does
-	it. Default: one for each target, but fewer than the CPUs, and at least one.
+	it. Default: one for each target or for every four cores, whichever is more, but fewer than
+	the cores, and at least one. A cgroup's CPU quota counts as the number of cores.
 
 *meta_numa_node* = _NUMBER_
 	Keep the metadata in the memory of this NUMA node, which may be CXL memory without CPUs

@@ -3,6 +3,7 @@
 #include "server/node/data_threads.h"
 
 #include "base/log.h"
+#include "base/machine.h"
 #include "ring/loop.h"
 #include "sched/sched.h"
 #include "server/node/process.h"
@@ -14,7 +15,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/sysinfo.h>
 #include <unistd.h>
 
 #define RING_ENTRIES 128u
@@ -124,13 +124,12 @@ static int spawn(struct thread *t)
 
 static unsigned thread_count(const struct cfs_data_threads_params *p)
 {
-	cpu_set_t cpus;
-	const int n_cpus =
-		sched_getaffinity(0, sizeof(cpus), &cpus) ? get_nprocs() : CPU_COUNT(&cpus);
+	const unsigned cores = cfs_machine_cores();
+	const unsigned wanted = cfs_min(cfs_max(p->n_targets, cores / 4), CFS_DATA_REACTORS_MAX);
 
 	if (p->count >= 0)
 		return (unsigned)p->count;
-	return (unsigned)cfs_max(cfs_min((int)p->n_targets, n_cpus - 1), 1);
+	return cfs_max(cfs_min(wanted, cores - 1), 1u);
 }
 
 static void assign_targets(const struct cfs_data_threads_params *p, unsigned threads)

@@ -9,7 +9,7 @@ struct cfs_data_threads;
 struct cfs_sched;
 
 struct cfs_data_threads_params {
-	int count; /* -1: one for each target, but fewer than the CPUs, and at least one */
+	int count; /* -1: one for each target or four cores, but fewer than the cores; at least one */
 	bool stays[CFS_NODE_TARGETS_MAX]; /* with the caller: the journal's target, and unusable ones */
 	struct cfs_link_opts link;
 	struct cfs_sched *sched;

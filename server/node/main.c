@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/log.h"
+#include "base/machine.h"
 #include "base/manager.h"
 #include "ring/loop.h"
 #include "s3/client.h"
@@ -33,6 +34,7 @@
 #include "tls/creds.h"
 
 #define RING_ENTRIES	128u	/* at least: it follows the load */
+#define CACHE_PART	8u	/* of the memory, at most, for all targets' read buffers and cached headers */
 #define SLOW_START_NS	(2 * CFS_NSEC_PER_SEC)	/* longer ones are told */
 #define PEERS_LOOK_NS	(2 * CFS_NSEC_PER_SEC)
 #define RETIRE_MAX_NS	CFS_NSEC_PER_SEC
@@ -354,6 +356,7 @@ static int start(struct server *s)
 	p.net = s->net;
 	p.local_net = s->local_net;
 	p.n_targets = s->n_targets;
+	p.target_cache_bytes = cfs_machine_memory() / CACHE_PART / s->n_targets;
 	rc = cfs_node_create(&p, &s->node);
 	if (rc)
 		return cfs_process_complain(&s->process, "cannot start: %s", strerror(-rc));

@@ -10,16 +10,36 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define SETS 1024u
-#define WAYS 4u /* 16 MiB in all, which covers 16 GiB of large objects */
+#define WAYS 4u
+#define SETS_MIN 64u
+#define SETS_MAX (1u << 18) /* 4 GiB of headers, which cover 4 TiB of large objects */
 
 struct cfs_header_cache {
+	size_t n_sets;
 	struct set {
 		struct cfs_oid oids[WAYS];
 		void *blocks[WAYS];
 		unsigned next; /* the way that is replaced next */
-	} sets[SETS];
+	} sets[];
 };
+
+/* Takes half of the store's memory that read buffers cannot use. */
+static struct cfs_header_cache *create(const struct cfs_store *st)
+{
+	const uint64_t left = st->cache_bytes - cfs_min(cfs_read_bytes_max(st), st->cache_bytes);
+	const size_t n_sets =
+		cfs_min(cfs_max(left / 2 / WAYS / BLK, (uint64_t)SETS_MIN), (uint64_t)SETS_MAX);
+	struct cfs_header_cache *cache = calloc(1, sizeof(*cache) + n_sets * sizeof(struct set));
+
+	if (cache)
+		cache->n_sets = n_sets;
+	return cache;
+}
+
+static struct set *set_of(struct cfs_header_cache *cache, const struct cfs_oid *oid)
+{
+	return &cache->sets[cfs_oid_hash(oid) % cache->n_sets];
+}
 
 static void **find(struct set *set, const struct cfs_oid *oid)
 {
@@ -33,7 +53,7 @@ const void *cfs_headers_get(struct cfs_store *st, const struct cfs_oid *oid,
 			    const struct cfs_loc *loc)
 {
 	const struct cfs_seg_id id = cfs_seg_ident(st, loc->seg);
-	void **block = st->headers ? find(&st->headers->sets[cfs_oid_hash(oid) % SETS], oid) : NULL;
+	void **block = st->headers ? find(set_of(st->headers, oid), oid) : NULL;
 
 	return block ? cfs_obj_header(*block, &id, loc->block, 0) : NULL;
 }
@@ -44,10 +64,10 @@ void cfs_headers_put(struct cfs_store *st, const struct cfs_oid *oid, const void
 	void **block;
 
 	if (!st->headers)
-		st->headers = calloc(1, sizeof(*st->headers));
+		st->headers = create(st);
 	if (!st->headers)
 		return;
-	set = &st->headers->sets[cfs_oid_hash(oid) % SETS];
+	set = set_of(st->headers, oid);
 	block = find(set, oid);
 	if (!block) {
 		const unsigned way = set->next++ % WAYS;
@@ -63,7 +83,7 @@ void cfs_headers_put(struct cfs_store *st, const struct cfs_oid *oid, const void
 
 void cfs_headers_free(struct cfs_store *st)
 {
-	for (unsigned i = 0; st->headers && i < SETS * WAYS; i++)
+	for (size_t i = 0; st->headers && i < st->headers->n_sets * WAYS; i++)
 		free(st->headers->sets[i / WAYS].blocks[i % WAYS]);
 	free(st->headers);
 	st->headers = NULL;

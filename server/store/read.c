@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * read.c - reading objects, whole crc blocks, verified. Buffers come from three pools of bounded
- * size; who finds them empty waits in line. State: st->rclass.
+ * size, of which each client gets a share. State: st->rclass.
  *
  * A buffer is one block for the record's header, then the data. A read from the object's start
  * is one device request; one from further on is two, side by side, unless all it wants is the tail, which comes with the
@@ -23,6 +23,7 @@
 struct cfs_rbuf {
 	struct cfs_list node;
 	struct cfs_rclass *cls;
+	struct cfs_share *share;
 	struct cfs_rjob *job;
 	struct cfs_dev_req req[2];
 	struct iovec iov[2];
@@ -32,8 +33,12 @@ struct cfs_rbuf {
 	struct cfs_rbuf *next;	/* in `all` of its class */
 };
 
+#define POOL_MIN	2u
+#define POOL_SHARES_MAX	8u
+
+/* A pool has two of the largest shares with CFS_STORE_CACHE_DEFAULT, and follows the memory. */
 static const struct {
-	uint32_t size, max;
+	uint32_t size, share_max;
 } classes[CFS_RCLASSES] = {
 	{ CFS_CRC_BLOCK, 64 },
 	{ 1u << 20, 16 },
@@ -52,12 +57,23 @@ static void start(struct cfs_rjob *job);
 int cfs_read_init(struct cfs_store *st)
 {
 	for (uint32_t i = 0; i < CFS_RCLASSES; i++) {
+		const uint64_t share = classes[i].share_max;
+		const uint64_t pool = cfs_min(2 * share * st->cache_bytes / CFS_STORE_CACHE_DEFAULT, POOL_SHARES_MAX * share);
+
 		st->rclass[i].size = classes[i].size;
-		st->rclass[i].max = classes[i].max;
 		cfs_list_init(&st->rclass[i].free);
-		cfs_list_init(&st->rclass[i].queue);
+		cfs_shares_init(&st->rclass[i].shares, cfs_max((uint32_t)pool, POOL_MIN), (uint32_t)share);
 	}
 	return 0;
+}
+
+uint64_t cfs_read_bytes_max(const struct cfs_store *st)
+{
+	uint64_t bytes = 0;
+
+	for (const struct cfs_rclass *c = st->rclass; c < st->rclass + CFS_RCLASSES; c++)
+		bytes += 2ull * c->shares.pool * (BLK + c->size);
+	return bytes;
 }
 
 void cfs_store_abandon_reads(struct cfs_store *st)
@@ -75,6 +91,7 @@ void cfs_read_exit(struct cfs_store *st)
 	for (uint32_t i = 0; i < CFS_RCLASSES; i++) {
 		struct cfs_rclass *c = &st->rclass[i];
 
+		cfs_shares_exit(&c->shares);
 		while (c->free.next && !cfs_list_empty(&c->free)) {
 			struct cfs_rbuf *rb = cfs_list_first(&c->free, struct cfs_rbuf, node);
 
@@ -172,8 +189,6 @@ static struct cfs_rbuf *rbuf_take(struct cfs_store *st, struct cfs_rclass *c)
 		cfs_list_del(&rb->node);
 		return rb;
 	}
-	if (c->n == c->max)
-		return NULL;
 	rb = calloc(1, sizeof(*rb));
 	if (!rb)
 		return NULL;
@@ -188,7 +203,6 @@ static struct cfs_rbuf *rbuf_take(struct cfs_store *st, struct cfs_rclass *c)
 	rb->cls = c;
 	rb->next = c->all;
 	c->all = rb;
-	c->n++;
 	return rb;
 }
 
@@ -196,16 +210,14 @@ void cfs_rjob_release(struct cfs_rjob *job)
 {
 	struct cfs_rbuf *rb = job->rb;
 	struct cfs_rclass *c = rb->cls;
+	struct cfs_list *next;
 
 	job->rb = NULL;
 	cfs_list_add_head(&c->free, &rb->node);
+	cfs_shares_give(&c->shares, rb->share);
 	/* one that has been deleted meanwhile needs no buffer: the next can have it */
-	while (!cfs_list_empty(&c->queue) && !cfs_list_empty(&c->free)) {
-		struct cfs_rjob *next = cfs_list_first(&c->queue, struct cfs_rjob, node);
-
-		cfs_list_del(&next->node);
-		start(next);
-	}
+	while ((next = cfs_shares_next(&c->shares)))
+		start(cfs_list_entry(next, struct cfs_rjob, node));
 }
 
 /* ---- one job ---------------------------------------------------------------------------- */
@@ -343,8 +355,10 @@ static void start(struct cfs_rjob *job)
 	struct cfs_store *st = job->st;
 	uint32_t off, end, blocks, i = 0;
 	const void *header = NULL;
+	struct cfs_share *share = NULL;
 	struct cfs_span span;
 	struct cfs_rbuf *rb;
+	int rc;
 
 	if (!cfs_index_get(st->index, &job->oid, &job->loc)) {
 		fail_later(job, absent(st, &job->oid));
@@ -366,14 +380,17 @@ static void start(struct cfs_rjob *job)
 	}
 	while (i < CFS_RCLASSES - 1 && end - off > classes[i].size)
 		i++;
-	rb = rbuf_take(st, &st->rclass[i]);
+	rc = cfs_shares_take(&st->rclass[i].shares, job->client, &job->node, &share);
+	if (rc == -EAGAIN)
+		return;
+	rb = rc ? NULL : rbuf_take(st, &st->rclass[i]);
 	if (!rb) {
-		if (!st->rclass[i].n)
-			fail_later(job, -ENOMEM); /* nobody holds one: none would ever come back */
-		else
-			cfs_list_add_tail(&st->rclass[i].queue, &job->node);
+		if (!rc)
+			cfs_shares_give(&st->rclass[i].shares, share);
+		fail_later(job, -ENOMEM);
 		return;
 	}
+	rb->share = share;
 	job->rb = rb;
 	job->off = off;
 	job->end = end;
@@ -465,6 +482,7 @@ void cfs_store_read(struct cfs_store *st, struct cfs_store_read *r)
 		return;
 	}
 	p->job = (struct cfs_rjob){ .st = st,
+				    .client = r->client,
 				    .oid = r->oid,
 				    .off = r->off,
 				    .end = r->off + cfs_min(r->len, CFS_OBJECT_MAX - r->off),

@@ -161,6 +161,7 @@ int cfs_store_open(const struct cfs_store_params *p, struct cfs_store **ret_stor
 	st->arg = p->arg;
 	st->shares_thread = p->shares_thread;
 	st->fresh = p->fresh;
+	st->cache_bytes = p->cache_bytes ? p->cache_bytes : CFS_STORE_CACHE_DEFAULT;
 	rc = cfs_super_load(&st->root, st->dev, &st->sb, errbuf, errlen);
 	if (rc)
 		goto out;

@@ -18,11 +18,15 @@
 struct cfs_store;
 struct cfs_journal;
 
+#define CFS_STORE_CACHE_DEFAULT (256 * CFS_MIB)
+
 struct cfs_store_params {
 	struct cfs_dev *dev;		/* borrowed until close */
 	struct cfs_clock *clock;
 	/* kept free for cleaning, journal and deletion; 0: default */
 	uint64_t reserve_bytes;
+	/* the most for read buffers and cached headers, if that is 32 MiB or more; 0: the default */
+	uint64_t cache_bytes;
 	/* the thread also does latency-critical work: kernel workers submit large object I/O */
 	bool shares_thread;
 	/* it has just been formatted: if the superblock agrees, the unused segments are not read */
@@ -191,6 +195,7 @@ bool cfs_store_write_verify(struct cfs_store_write *w);
 struct cfs_store_read {
 	struct cfs_oid oid;
 	uint32_t off, len;
+	uint64_t client;	/* whose share of the buffers it uses (shares.h); 0: the server's own */
 	/* skip the data crcs: the caller checks them, and on a mismatch reads again without this */
 	bool unverified;
 	bool narrow;		/* the result may be less than whole crc blocks; not with `unverified` */

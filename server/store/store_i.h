@@ -23,6 +23,7 @@
 #include "base/list.h"
 #include "server/store/codec.h"
 #include "server/store/index.h"
+#include "server/store/shares.h"
 #include "server/store/store.h"
 
 #define BLK			CFS_DISK_BLOCK
@@ -180,6 +181,7 @@ struct cfs_rjob {		/* one read of an object, or of its header alone */
 	struct cfs_defer defer;
 	struct cfs_store *st;
 	struct cfs_rbuf *rb;
+	uint64_t client;	/* see cfs_store_read */
 	struct cfs_oid oid;
 	struct cfs_loc loc;
 	/* wanted bytes, widened to crc blocks at start; equal: header only */
@@ -190,10 +192,10 @@ struct cfs_rjob {		/* one read of an object, or of its header alone */
 	void (*done)(struct cfs_rjob *job, int err);
 };
 struct cfs_rclass {
-	uint32_t size, max, n;	/* bytes of data in a buffer, how many may exist, how many do */
+	uint32_t size;		/* bytes of data in a buffer */
 	struct cfs_rbuf *all;
 	struct cfs_list free;	/* of cfs_rbuf */
-	struct cfs_list queue;	/* of cfs_rjob */
+	struct cfs_shares shares;	/* its requests are cfs_rjob */
 };
 #define CFS_RCLASSES	3u
 
@@ -366,6 +368,7 @@ struct cfs_store {
 	uint64_t ckpt_live, ckpt_room;	/* blocks of checkpoint objects; those that they are to have: cfs_store_keep_room() */
 	uint32_t growth_segs;	/* cfs_store_keep_growth() */
 	struct cfs_index *index;
+	uint64_t cache_bytes;	/* see cfs_store_params */
 	struct cfs_header_cache *headers;	/* or NULL */
 
 	struct cfs_oseg osegs[CFS_OSEGS];
@@ -380,6 +383,7 @@ struct cfs_store {
 	struct cfs_list wq, wq_ckpt;	/* writes waiting for a batch: users', and pieces of a checkpoint */
 	struct cfs_list whash[CFS_WHASH];	/* all writes under way, by oid */
 	uint32_t w_inflight;
+	uint64_t w_turn;	/* of the last write that left wq: see enqueue() */
 	bool want_space;	/* writes wait for the cleaner */
 	struct cfs_patience no_room;	/* they wait for deletions */
 	struct cfs_timer room_timer;
@@ -637,6 +641,8 @@ void cfs_headers_free(struct cfs_store *st);
 
 int cfs_read_init(struct cfs_store *st);
 void cfs_read_exit(struct cfs_store *st);
+/* the most that read buffers can take */
+uint64_t cfs_read_bytes_max(const struct cfs_store *st);
 void cfs_rjob_start(struct cfs_rjob *job);
 const struct cfs_disk_rec *cfs_rjob_header(const struct cfs_rjob *job);
 void cfs_rjob_release(struct cfs_rjob *job);

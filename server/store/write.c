@@ -20,6 +20,7 @@ struct wpriv {
 	int err;
 	uint32_t pad;
 	union {
+		uint64_t turn; /* while in st->wq: see enqueue() */
 		struct cfs_defer defer;
 		struct cfs_rjob job; /* looking at the header of an object that exists */
 	};
@@ -172,6 +173,24 @@ static int check_request(const struct cfs_store *st, struct cfs_store_write *w)
 	return w->verified || cfs_marks_make(shape_of(w), w->data, w->crcs, &w->marks) ? 0 : -EBADMSG;
 }
 
+/*
+ * Self-clocked fair queueing (Golestani 1994) among the sessions that own the objects: a write's turn comes its own size
+ * after the session's last queued write, or after the one being served. The search ends at once for a session that floods.
+ */
+static void enqueue(struct cfs_store *st, struct wpriv *p)
+{
+	const cfs_le64 owner = w_of(p)->oid.owner;
+	struct cfs_list *pos = st->wq.prev;
+
+	while (pos != &st->wq && w_of(cfs_list_entry(pos, struct wpriv, q))->oid.owner != owner)
+		pos = pos->prev;
+	p->turn = pos == &st->wq ? st->w_turn : cfs_list_entry(pos, struct wpriv, q)->turn;
+	p->turn += cfs_new_blocks(w_of(p)->len);
+	while (pos->next != &st->wq && cfs_list_entry(pos->next, struct wpriv, q)->turn <= p->turn)
+		pos = pos->next;
+	cfs_list_add_head(pos, &p->q);
+}
+
 void cfs_store_write(struct cfs_store *st, struct cfs_store_write *w)
 {
 	struct wpriv *p = wpriv(w);
@@ -204,7 +223,10 @@ void cfs_store_write(struct cfs_store *st, struct cfs_store_write *w)
 		return;
 	}
 	cfs_list_add_tail(head, &p->hash);
-	cfs_list_add_tail(cfs_oid_is_ckpt(&w->oid) ? &st->wq_ckpt : &st->wq, &p->q);
+	if (cfs_oid_is_ckpt(&w->oid))
+		cfs_list_add_tail(&st->wq_ckpt, &p->q);
+	else
+		enqueue(st, p);
 	cfs_write_pump(st);
 }
 
@@ -293,6 +315,7 @@ static void send_batch(struct cfs_store *st, struct cfs_list *wq, struct cfs_ose
 			      !cfs_oseg_room(st, os, b->blocks + blocks, wb->n + 1)))
 			break;
 		cfs_list_del(&p->q);
+		st->w_turn = cfs_max(st->w_turn, p->turn);
 		encode_object(st, os, os->head + b->blocks, w, hdr);
 		b->iov[b->iovcnt++] = (struct iovec){ hdr, BLK };
 		if (blocks > 1)

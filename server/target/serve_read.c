@@ -253,6 +253,12 @@ static void store_done(struct cfs_request *r)
 	}
 }
 
+/* A session may have many connections. Servers have no session. */
+static uint64_t client_of(const struct object_op *op)
+{
+	return op->hdr.session ? cfs_le64_to_cpu(op->hdr.session) : (uintptr_t)op->caller;
+}
+
 static void read_store(struct object_op *op)
 {
 	op->request = (struct cfs_request){
@@ -260,6 +266,7 @@ static void read_store(struct object_op *op)
 		.target = op->target,
 		.done = store_done,
 		.read = { .oid = op->read.oid,
+			  .client = client_of(op),
 			  .off = cfs_le32_to_cpu(op->read.off),
 			  .len = cfs_le32_to_cpu(op->read.len),
 			  .unchecked = op->read_flags & CFS_OBJ_READ_UNCHECKED,

@@ -94,6 +94,7 @@ struct cfs_service_params {
 	unsigned n_targets;
 	struct cfs_tasks *tasks;
 	uint64_t scrub_ms;
+	uint64_t cache_bytes; /* of each store; see cfs_store_params */
 	const struct cfs_service_hooks *hooks;
 	void *arg;
 };

@@ -95,6 +95,7 @@ int cfs_target_open(struct cfs_local_target *t, char *errbuf, size_t errlen)
 						 .written = cfs_target_label_written,
 						 .arg = t,
 						 .fresh = t->fresh,
+						 .cache_bytes = t->service->p.cache_bytes,
 						 .shares_thread = cfs_reactor_is_main(t->home) &&
 								  t->service->p.n_data };
 	const int rc = cfs_store_open(&params, &t->store, errbuf, errlen);

@@ -1,0 +1,130 @@
+// SPDX-License-Identifier: MIT
+/* lane: gate */
+/*
+ * Proves: clients that never release their read buffers do not stall another, within the memory
+ * that the store was given; and a client that floods a target does not starve a quiet one.
+ */
+#include "selftests/unit/server/store/world.h"
+
+#define OBJECT_BYTES (128u << 10)
+#define FLOOD 200u
+
+static void open_with(struct world *w, uint64_t cache_bytes)
+{
+	struct cfs_store_params p = { .cache_bytes = cache_bytes };
+
+	world_format(w, 32 * CFS_MIB, 1u << 20, 0);
+	p.dev = cfs_crashdev_dev(w->cd);
+	p.clock = cfs_crashdev_clock(w->cd);
+	assert_int_equal(cfs_store_open(&p, &w->st, w->err, sizeof(w->err)), 0);
+	assert_int_equal(put_obj(w, 1, OBJECT_BYTES), 0);
+}
+
+static void start_read(struct world *w, struct rd *read, uint64_t client)
+{
+	*read = (struct rd){
+		.r = { .oid = oid_of(1), .len = OBJECT_BYTES, .client = client, .done = rd_done }
+	};
+	cfs_store_read(w->st, &read->r);
+}
+
+static unsigned count_done(const struct rd *reads, unsigned count)
+{
+	unsigned done = 0;
+
+	for (unsigned i = 0; i < count; i++)
+		done += reads[i].done;
+	return done;
+}
+
+static void drain(struct world *w, struct rd *reads, unsigned count)
+{
+	for (unsigned rounds = 0; count_done(reads, count) < count; rounds++) {
+		assert_true(rounds < count);
+		for (unsigned i = 0; i < count; i++)
+			cfs_store_read_release(w->st, &reads[i].r);
+		world_idle(w, 1000);
+	}
+	for (unsigned i = 0; i < count; i++) {
+		assert_int_equal(reads[i].err, 0);
+		cfs_store_read_release(w->st, &reads[i].r);
+	}
+}
+
+static void dead_readers_hold_only_their_shares(void **state)
+{
+	enum { DEAD = 20, EACH = 32 };
+	static struct rd reads[DEAD * EACH];
+	struct world w;
+
+	(void)state;
+	open_with(&w, 0);
+	for (unsigned i = 0; i < DEAD * EACH; i++)
+		start_read(&w, &reads[i], 1 + i / EACH);
+	world_idle(&w, 1000);
+	assert_int_equal(count_done(reads, EACH), 16);
+	assert_int_equal(count_done(reads + EACH, EACH), 8);
+	assert_true(count_done(reads, DEAD * EACH) < 64);
+	for (unsigned i = 0; i < 3; i++)
+		assert_int_equal(get_obj(&w, 1, OBJECT_BYTES), 0);
+	drain(&w, reads, DEAD * EACH);
+	world_end(&w);
+}
+
+static void buffers_follow_the_memory(void **state)
+{
+	static const struct {
+		uint64_t mib;
+		unsigned buffers;
+	} sizes[] = { { 32, 8 }, { 256, 64 }, { 512, 128 } };
+	static struct rd reads[FLOOD];
+
+	(void)state;
+	for (unsigned s = 0; s < CFS_ARRAY_SIZE(sizes); s++) {
+		struct world w;
+
+		open_with(&w, sizes[s].mib * CFS_MIB);
+		assert_true(cfs_read_bytes_max(w.st) < sizes[s].mib * CFS_MIB);
+		for (unsigned i = 0; i < FLOOD; i++)
+			start_read(&w, &reads[i], 1 + i);
+		world_idle(&w, 1000);
+		assert_int_equal(count_done(reads, FLOOD), sizes[s].buffers);
+		drain(&w, reads, FLOOD);
+		world_end(&w);
+	}
+}
+
+static void a_quiet_writer_overtakes_a_flood(void **state)
+{
+	struct obj *flood[FLOOD];
+	unsigned before = 0;
+	struct world w;
+
+	(void)state;
+	open_with(&w, 0);
+	for (uint64_t i = 0; i < FLOOD; i++) {
+		flood[i] = obj_new(3 * (i + 1), 32768); /* all of one owner */
+		cfs_store_write(w.st, &flood[i]->w);
+	}
+	assert_int_equal(put_obj(&w, 2, 32768), 0);
+	for (unsigned i = 0; i < FLOOD; i++)
+		before += flood[i]->done;
+	assert_in_range(before, 0, CFS_WBATCHES + CFS_BATCH_OBJECTS);
+	for (unsigned i = 0; i < FLOOD; i++) {
+		world_wait(&w, &flood[i]->done);
+		assert_int_equal(flood[i]->err, 0);
+		obj_free(flood[i]);
+	}
+	world_end(&w);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(dead_readers_hold_only_their_shares),
+		cmocka_unit_test(buffers_follow_the_memory),
+		cmocka_unit_test(a_quiet_writer_overtakes_a_flood),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
