@@ -17,6 +17,7 @@
 
 #define LOOK_NS		CFS_NSEC_PER_SEC
 #define WARN_NS		(60 * CFS_NSEC_PER_SEC)
+#define PROBES_MAX	4096u		/* free segments that a start asks about; the lowest are backed first */
 #define LEAVE_BYTES	(64 * CFS_MIB)	/* below, when room is taken for users */
 
 static void look(struct cfs_store *st);
@@ -163,6 +164,7 @@ static void end(struct cfs_store *st, bool backed)
 			st->n_free++;
 			b->n_backed += backed;
 		}
+		cfs_seg_classify(st, b->seg);
 	}
 	if (backed)
 		cfs_store_kick(st);
@@ -217,25 +219,14 @@ static uint32_t pick(const struct cfs_store *st)
 	/* an attempt that must fail would take all that others have left, if only for a moment */
 	bool room = !r->missing || r->free >= st->seg_bytes;
 	bool may = b->n_backed < cfs_seg_reserved(st) ? room : findable(st) && b->n_backed < wanted(st);
-	uint32_t found = UINT32_MAX - 1;
+	uint32_t found = room ? cfs_seg_first(st, CFS_SET_UNBACKED, CFS_SET_POOL) : CFS_BITSET_NONE;
 
 	if (!b->head)
 		return UINT32_MAX;
-	for (uint32_t i = 0; i < st->n_segs; i++) {
-		const struct cfs_seg *s = &st->segs[i];
-
-		if (s->flags & CFS_SF_BACKED)
-			continue;
-		if (room && (s->state == CFS_SS_JOURNAL || s->state == CFS_SS_POOL || s->state == CFS_SS_OPEN ||
-			     s->state == CFS_SS_BUSY))
-			return i;
-		/* of those that are free, one that was written before has most of it already */
-		if (s->state == CFS_SS_FREE && may &&
-		    (found == UINT32_MAX - 1 || s->flags & CFS_SF_FILLED) &&
-		    !(found != UINT32_MAX - 1 && st->segs[found].flags & CFS_SF_FILLED))
-			found = i;
-	}
-	return found;
+	/* of those that are free, one that was written before has most of it already */
+	if (found == CFS_BITSET_NONE && may)
+		found = cfs_bitset_next(&st->sets[st->sets[CFS_SET_FREE_FILLED].count ? CFS_SET_FREE_FILLED : CFS_SET_FREE], 0);
+	return found == CFS_BITSET_NONE ? UINT32_MAX - 1 : found;
 }
 
 static void next(struct cfs_store *st)
@@ -264,6 +255,7 @@ static void next(struct cfs_store *st)
 	if (b->was_free) {
 		st->segs[seg].state = CFS_SS_BUSY;
 		st->n_free--;
+		cfs_seg_classify(st, seg);
 	}
 	reserve_range(st, CFS_DEV_RESERVE, cfs_seg_off(st, seg, 0), st->seg_bytes, reserved);
 }
@@ -289,6 +281,7 @@ static bool is_backed(const struct cfs_store *st, uint64_t off, uint64_t len)
 void cfs_below_start(struct cfs_store *st)
 {
 	struct cfs_below *b = &st->below;
+	uint32_t probes = 0;
 
 	if (!b->on)
 		return;
@@ -298,11 +291,12 @@ void cfs_below_start(struct cfs_store *st)
 
 		/* sealed ones are not written to any more; of the free ones, as many as are wanted */
 		if (s->state == CFS_SS_SEALED || s->state == CFS_SS_BAD ||
-		    (s->state == CFS_SS_FREE && b->n_backed >= wanted(st)) ||
+		    (s->state == CFS_SS_FREE && (b->n_backed >= wanted(st) || probes++ >= PROBES_MAX)) ||
 		    !is_backed(st, cfs_seg_off(st, i, 0), st->seg_bytes))
 			continue;
 		s->flags |= CFS_SF_BACKED;
 		b->n_backed += s->state == CFS_SS_FREE;
+		cfs_seg_classify(st, i);
 	}
 	look(st);
 }

@@ -20,6 +20,7 @@
 #define IDLE_NS (200 * CFS_NSEC_PER_MSEC)
 #define ERROR_NS CFS_NSEC_PER_SEC
 #define NS_PER_BYTE 5u /* 200 MB/s when there is no hurry */
+#define SAMPLE 64u /* candidates compared for a victim, of each degree of deadness */
 #define WARM_MAX 8u /* freed segments kept undiscarded for quick reuse */
 
 static void step(struct cfs_store *st);
@@ -73,33 +74,39 @@ static bool urgent(const struct cfs_store *st)
  * (cost-benefit of the log-structured file system, Rosenblum and Ousterhout 1992). UINT32_MAX: nothing is worth
  * the copying.
  */
-static uint32_t pick(const struct cfs_store *st, bool hurry)
+static uint32_t pick(struct cfs_store *st, bool hurry)
 {
 	/* without hurry only what is nearly empty: what is alive in the others may yet die by itself */
 	uint32_t best = UINT32_MAX, min = hurry ? cfs_dead_least(st) : st->seg_blocks - st->seg_blocks / 4;
 	double best_score = 0;
 
-	for (uint32_t i = 0; i < st->n_segs; i++) {
-		const struct cfs_seg *s = &st->segs[i];
-		uint32_t dead;
-		double score;
+	if (st->sets[CFS_SET_MOVE].count)
+		return cfs_bitset_next(&st->sets[CFS_SET_MOVE], 0);
+	for (uint32_t part = min * CFS_DEAD_STEPS / st->seg_blocks; part <= CFS_DEAD_STEPS; part++) {
+		const struct cfs_bitset *set = &st->sets[CFS_SET_DEAD + part];
 
-		if (s->state != CFS_SS_SEALED || !cfs_seg_listed(s) || cfs_seg_kept(s))
-			continue;
-		if (s->flags & (CFS_SF_DUP | CFS_SF_MOVE))
-			return i;
-		dead = cfs_seg_dead(s);
-		if (!s->objects && !s->tombs)
-			dead = st->seg_blocks;
-		if (dead < min)
-			continue;
-		score = (double)dead * (double)(st->n_sealed - s->sealed_at + 1) / (s->live + 1);
-		if (best == UINT32_MAX || score > best_score) {
-			best = i;
-			best_score = score;
+		for (uint32_t left = cfs_min(set->count, SAMPLE); left; left--) {
+			const uint32_t i = cfs_bitset_next(set, st->cleaner.sampled[part]);
+			const struct cfs_seg *s = &st->segs[i];
+			const uint32_t dead = cfs_seg_gain(st, s);
+			const double score = (double)dead * (double)(st->n_sealed - s->sealed_at + 1) / (s->live + 1);
+
+			st->cleaner.sampled[part] = i + 1;
+			if (dead >= min && (best == UINT32_MAX || score > best_score)) {
+				best = i;
+				best_score = score;
+			}
 		}
 	}
 	return best;
+}
+
+static bool has_victim(const struct cfs_store *st)
+{
+	for (unsigned set = CFS_SET_MOVE; set < CFS_SEG_SETS; set++)
+		if (st->sets[set].count)
+			return true;
+	return false;
 }
 
 /* a segment will be there to choose soon; cfs_store_kick() then follows */
@@ -137,7 +144,7 @@ bool cfs_clean_can_gain(const struct cfs_store *st)
 {
 	if (st->cleaner.stuck)
 		return false;
-	return st->cleaner.state != CFS_CL_IDLE || sealing(st) || pick(st, true) != UINT32_MAX || pick_open(st) != CFS_OS_CLASSES;
+	return st->cleaner.state != CFS_CL_IDLE || sealing(st) || has_victim(st) || pick_open(st) != CFS_OS_CLASSES;
 }
 
 void cfs_clean_kick(struct cfs_store *st)
@@ -707,7 +714,7 @@ static void free_victim(struct cfs_store *st)
 {
 	struct cfs_cleaner *c = &st->cleaner;
 	struct cfs_seg *s = &st->segs[c->victim];
-	uint32_t warm = 0;
+	const uint32_t warm = st->sets[CFS_SET_FREE_FILLED].count + st->sets[CFS_SET_FREE_BACKED_FILLED].count;
 
 	if (s->objects) {
 		if (!c->rot)
@@ -720,8 +727,6 @@ static void free_victim(struct cfs_store *st)
 	}
 	if (s->readers)
 		return; /* the last one kicks us */
-	for (uint32_t i = 0; i < st->n_segs && !st->zoned; i++)
-		warm += st->segs[i].state == CFS_SS_FREE && st->segs[i].flags & CFS_SF_FILLED;
 	if (!st->zoned)
 		s->flags = (uint16_t)(warm < WARM_MAX ? s->flags | CFS_SF_FILLED :
 							s->flags & ~CFS_SF_FILLED);

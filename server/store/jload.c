@@ -472,6 +472,7 @@ static int settle(struct walk *w)
 
 		rc = cfs_seg_hdr_write_sync(st, seg, CFS_SEG_POOL);
 		st->segs[seg].state = st->zoned ? CFS_SS_FREE : CFS_SS_POOL;
+		cfs_seg_classify(st, seg);
 		st->n_free += st->zoned;
 		st->n_pool += !st->zoned;
 		st->n_journal--;

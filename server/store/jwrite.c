@@ -230,8 +230,7 @@ int cfs_journal_take_segment(struct cfs_journal *j, enum cfs_alloc who, uint64_t
 	int rc;
 
 	if (st->n_pool) {
-		while (st->segs[seg].state != CFS_SS_POOL)
-			seg++;
+		seg = cfs_seg_first(st, CFS_SET_POOL, CFS_SET_POOL_BACKED);
 		rc = cfs_jseg_add(j, seg);
 		if (rc)
 			return rc;
@@ -249,6 +248,7 @@ int cfs_journal_take_segment(struct cfs_journal *j, enum cfs_alloc who, uint64_t
 		j->segs[j->n_segs - 1].seg = seg;
 	}
 	st->segs[seg].state = CFS_SS_JOURNAL;
+	cfs_seg_classify(st, seg);
 	st->segs[seg].owner = j->group;
 	st->segs[seg].first_seq = first_seq;
 	st->n_journal++;
@@ -593,6 +593,7 @@ static void released(struct cfs_seg_io *io, int err)
 	s->first_seq = 0;
 	if (j->to_pool) {
 		s->state = CFS_SS_POOL;
+		cfs_seg_classify(st, io->seg);
 		st->n_pool++;
 	} else {
 		s->state = CFS_SS_FREE;

@@ -47,6 +47,7 @@ static void end(struct cfs_store *st, int err)
 		cfs_seg_spoilt(st, p->seg, err);
 	} else {
 		st->segs[p->seg].state = CFS_SS_POOL;
+		cfs_seg_classify(st, p->seg);
 		st->n_pool++;
 		cfs_store_kick(st);
 	}

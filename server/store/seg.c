@@ -194,44 +194,32 @@ uint32_t cfs_seg_available(const struct cfs_store *st, enum cfs_alloc who)
 	return n > left ? n - left : 0;
 }
 
-static bool seg_usable(const struct cfs_seg *s, bool backed)
-{
-	return s->state == CFS_SS_FREE && (!backed || s->flags & CFS_SF_BACKED);
-}
-
 int cfs_seg_alloc(struct cfs_store *st, enum cfs_alloc who, uint32_t *ret_seg)
 {
 	bool backed = st->below.n_backed;
-	uint32_t found = UINT32_MAX;
+	/* one that was written before costs a file system least */
+	enum cfs_seg_set set = backed ? CFS_SET_FREE_BACKED_FILLED : CFS_SET_FREE_FILLED;
 	struct cfs_seg *s;
+	uint32_t found;
 
 	if (!cfs_seg_available(st, who))
 		return -ENOSPC;
-	/* one that was written before costs a file system least */
-	for (uint32_t i = 0; i < st->n_segs; i++) {
-		uint32_t k = (st->alloc_hint + i) % st->n_segs;
-
-		if (!seg_usable(&st->segs[k], backed))
-			continue;
-		if (found == UINT32_MAX)
-			found = k;
-		if (st->segs[k].flags & CFS_SF_FILLED) {
-			found = k;
-			break;
-		}
-	}
-	CFS_ASSERT(found != UINT32_MAX);
+	if (!st->sets[set].count)
+		set = backed ? CFS_SET_FREE_BACKED : CFS_SET_FREE;
+	found = cfs_bitset_next(&st->sets[set], st->alloc_hint[set]);
+	CFS_ASSERT(found != CFS_BITSET_NONE && st->segs[found].state == CFS_SS_FREE);
 	s = &st->segs[found];
 	CFS_ASSERT(!s->objects && !s->live && !s->readers && !s->n_homes);
 	st->n_free--;
 	st->below.n_backed -= backed;
-	st->alloc_hint = found;
+	st->alloc_hint[set] = found;
 	s->state = CFS_SS_BUSY;
 	s->seq = st->next_seg_seq++;
 	s->salt = st->clock->ops->random(st->clock);
 	s->owner = 0;
 	s->first_seq = 0;
 	s->after = 0;
+	cfs_seg_classify(st, found);
 	cfs_below_kick(st);
 	*ret_seg = found;
 	return 0;
@@ -272,6 +260,7 @@ void cfs_seg_live(struct cfs_store *st, const struct cfs_loc *loc, int sign)
 	s->live = (uint32_t)((int64_t)s->live + blocks);
 	st->live = (uint64_t)((int64_t)st->live + blocks);
 	st->reclaim += seg_reclaim(st, s);
+	cfs_seg_classify(st, loc->seg);
 	if (sign < 0)
 		st->cleaner.stuck = false;
 }
@@ -288,6 +277,7 @@ void cfs_seg_keep(struct cfs_store *st, uint32_t seg, bool for_good)
 		s->ents = NULL;
 	}
 	st->reclaim += seg_reclaim(st, s);
+	cfs_seg_classify(st, seg);
 }
 
 void cfs_seg_set_ents(struct cfs_store *st, uint32_t seg, struct cfs_disk_ent *ents, uint32_t n)
@@ -300,6 +290,7 @@ void cfs_seg_set_ents(struct cfs_store *st, uint32_t seg, struct cfs_disk_ent *e
 	s->n_ents = n;
 	s->flags |= CFS_SF_MOVE;
 	st->reclaim += seg_reclaim(st, s);
+	cfs_seg_classify(st, seg);
 }
 
 void cfs_seg_sealed(struct cfs_store *st, uint32_t seg, uint32_t used, uint32_t sum_block,
@@ -315,6 +306,7 @@ void cfs_seg_sealed(struct cfs_store *st, uint32_t seg, uint32_t used, uint32_t 
 	s->sealed_at = st->n_sealed++;
 	st->used += used;
 	st->reclaim += seg_reclaim(st, s);
+	cfs_seg_classify(st, seg);
 }
 
 static void seg_tombs(struct cfs_store *st, uint32_t seg, int64_t n)
@@ -325,6 +317,7 @@ static void seg_tombs(struct cfs_store *st, uint32_t seg, int64_t n)
 	CFS_ASSERT((int64_t)s->tombs + n >= 0);
 	s->tombs = (uint32_t)((int64_t)s->tombs + n);
 	st->reclaim += seg_reclaim(st, s);
+	cfs_seg_classify(st, seg);
 }
 
 void cfs_seg_release(struct cfs_store *st, uint32_t seg)
@@ -348,6 +341,7 @@ void cfs_seg_release(struct cfs_store *st, uint32_t seg)
 	else
 		st->n_free++;
 	st->below.n_backed += s->state == CFS_SS_FREE && s->flags & CFS_SF_BACKED;
+	cfs_seg_classify(st, seg);
 	st->cleaner.stuck = false;
 	/* tombstones that named its records have done their work */
 	for (uint32_t i = 0; i < s->n_homes; i++) {
@@ -366,6 +360,7 @@ void cfs_seg_spoilt(struct cfs_store *st, uint32_t seg, int err)
 	if (err != -ENOSPC) {
 		/* not usable, and not free either: what its header says now is unknown until next start */
 		st->segs[seg].state = CFS_SS_BAD;
+		cfs_seg_classify(st, seg);
 		st->n_spoilt++;
 		return;
 	}

@@ -54,6 +54,7 @@ static void store_free(struct cfs_store *st)
 	cfs_write_exit(st);
 	cfs_index_destroy(st->index);
 	cfs_zones_exit(st);
+	cfs_seg_sets_exit(st);
 	free(st->segs);
 	free(st->cut);
 	free(st->label.super);
@@ -109,6 +110,8 @@ static int store_setup(struct cfs_store *st, uint64_t reserve_bytes)
 		st->segs[i].end = st->seg_blocks;
 	rc = cfs_index_create(bits_of(st->seg_blocks),
 			      st->packs ? bits_of(CFS_BLOCK_SECTORS - 1) : 0, &st->index);
+	if (!rc)
+		rc = cfs_seg_sets_init(st);
 	if (!rc && st->zoned)
 		rc = cfs_zones_init(st);
 	if (!rc)
@@ -211,6 +214,8 @@ int cfs_store_open(const struct cfs_store_params *p, struct cfs_store **ret_stor
 		rc = cfs_store_recover(st, errbuf, errlen);
 	if (rc)
 		goto out;
+	for (uint32_t i = 0; i < st->n_segs; i++)
+		cfs_seg_classify(st, i);
 	rc = st->zoned ? cfs_zones_start(st) : 0;
 	if (rc) {
 		snprintf(errbuf, errlen, "out of memory");

@@ -23,6 +23,7 @@
 #include "base/list.h"
 #include "server/store/codec.h"
 #include "server/store/index.h"
+#include "server/store/seg_sets.h"
 #include "server/store/shares.h"
 #include "server/store/store.h"
 
@@ -91,6 +92,7 @@ struct cfs_seg {
 	/* live objects when the cleaner met damage; it waits until some are gone */
 	uint32_t rot_live;
 	uint8_t state;
+	uint8_t set;		/* enum cfs_seg_set */
 	uint16_t flags;		/* CFS_SF_* */
 	uint16_t n_homes, cap_homes;
 	struct cfs_seg_home *homes;
@@ -231,6 +233,7 @@ struct cfs_cleaner {
 	bool stuck;		/* no segment to move things to */
 	bool retry;		/* no space or slot just now: try the same step again */
 	uint32_t victim;
+	uint32_t sampled[CFS_DEAD_STEPS + 1];	/* where pick() goes on in each set */
 	void *sum;		/* its summary record */
 	struct cfs_disk_ent *ents;
 	uint32_t n_ents, pos;
@@ -359,9 +362,11 @@ struct cfs_store {
 	uint64_t format_id, epoch;
 
 	struct cfs_seg *segs;
+	struct cfs_bitset sets[CFS_SEG_SETS];
 	uint32_t n_spoilt;	/* see segments_failed in cfs_store_stat */
 	uint64_t n_sealed;	/* segments, since the store was opened */
-	uint32_t n_free, n_pool, n_journal, reserve, alloc_hint, n_dup;
+	uint32_t n_free, n_pool, n_journal, reserve, n_dup;
+	uint32_t alloc_hint[CFS_SET_FREE_BACKED_FILLED + 1];	/* the last one taken from each set */
 	uint64_t next_seg_seq, next_rec_seq;
 	uint64_t reclaim;	/* blocks that cleaning can give back: see seg_reclaim() */
 	uint64_t live, used;	/* blocks, over all data segments */

@@ -142,6 +142,7 @@ static void deal_with(struct cfs_store *st, uint32_t seg)
 	} else if (s->state == CFS_SS_SEALED && st->cleaner.victim != seg) {
 		cfs_seg_keep(st, seg, true); /* there is nothing to be read for the cleaner */
 	}
+	cfs_seg_classify(st, seg);
 	/* what a journal had there is written again first */
 	if (s->flags & CFS_SF_LOST && s->state != CFS_SS_JOURNAL && cfs_zone_retire(st, seg))
 		s->flags &= (uint16_t)~CFS_SF_LOST;
