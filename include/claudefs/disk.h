@@ -81,6 +81,8 @@
  * It needs no version of its own: a server that does not know it writes it back unchanged, and every
  * field stays true, or is seen to be outdated, after such a server has run.
  *
+ * A large target also has a saved index, which needs no version either: see disk_index.h.
+ *
  * All integers are little-endian. Unused bytes are zero. A reader refuses a superblock with
  * unknown bits in `incompat`, and opens read-only (for checking) with unknown bits in
  * `ro_compat`.

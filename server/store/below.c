@@ -158,6 +158,8 @@ static void end(struct cfs_store *st, bool backed)
 	} else {
 		struct cfs_seg *s = &st->segs[b->seg];
 
+		/* one that was in use may have been freed meanwhile */
+		b->n_backed += backed && s->state == CFS_SS_FREE && !(s->flags & CFS_SF_BACKED);
 		s->flags |= backed ? CFS_SF_BACKED : 0;
 		if (b->was_free) {
 			s->state = CFS_SS_FREE;

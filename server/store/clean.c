@@ -168,6 +168,7 @@ static void give_up(struct cfs_store *st, uint64_t delay_ns)
 
 	c->copying = c->retry = false;
 	c->state = CFS_CL_IDLE;
+	cfs_saved_changed(st, c->victim);
 	free(c->sum);
 	c->sum = NULL;
 	arm(st, delay_ns);
@@ -248,6 +249,7 @@ static void begin(struct cfs_store *st)
 	}
 	s = &st->segs[v];
 	c->victim = v;
+	cfs_saved_announce(st, v);
 	c->rot = false;
 	if (!s->objects && !s->tombs && !(s->flags & CFS_SF_DUP)) {
 		c->state = CFS_CL_READERS;

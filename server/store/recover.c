@@ -3,7 +3,7 @@
  * recover.c - what a store holds, found out from its device. Blocking, at start-up. State: struct
  * opening, on the stack.
  *
- * All segment headers; the summaries of sealed data segments; a scan of what no summary covers;
+ * The saved index; then, of the segments that it does not cover, the headers; the summaries of sealed data segments; a scan of what no summary covers;
  * then tombstones take out of the index what they name. What lies above every watermark was
  * perhaps never durable although we can read it (the process died, not the machine): it is
  * written again in place before it counts. Cut-off records lose their headers, so that no later
@@ -15,6 +15,7 @@
 #include <string.h>
 
 #include "base/log.h"
+#include "dev/batch.h"
 #include "server/store/store_i.h"
 
 struct tomb {
@@ -154,29 +155,31 @@ static bool reclaim_zone(struct cfs_store *st, uint32_t seg, bool damaged)
 	return !cfs_zone_sync(st, seg, CFS_DEV_ZONE_RESET);
 }
 
-static void load_header(struct opening *o, uint32_t i, uint8_t *buf, uint64_t *max_seq)
+/* false: what the segment is has been settled without it */
+static bool needs_header(struct cfs_store *st, uint32_t i)
 {
-	struct cfs_store *st = o->st;
+	struct cfs_seg *s = &st->segs[i];
+
+	if (s->state == CFS_SS_BAD || s->flags & CFS_SF_COVERED)
+		return false; /* retired, or in the saved index */
+	if (i && st->fresh && st->epoch == 1 && !st->zoned) /* a format writes only the first */
+		s->state = CFS_SS_FREE;
+	else if (!s->end && !(s->flags & CFS_SF_RAGGED))
+		s->state = s->flags & CFS_SF_DEAD ? CFS_SS_BAD : CFS_SS_FREE;
+	else if (s->end < CFS_DISK_SEG_HDR_BLOCKS) /* a zone cut off within its header: nothing was promised */
+		s->state = reclaim_zone(st, i, false) ? CFS_SS_FREE : CFS_SS_BAD;
+	else
+		return true;
+	return false;
+}
+
+/* @rc: of reading it */
+static void take_header(struct cfs_store *st, uint32_t i, const uint8_t *buf, int rc)
+{
 	struct cfs_seg *s = &st->segs[i];
 	struct cfs_disk_seg hdr;
 	bool any = false, damaged;
-	int rc;
 
-	if (s->state == CFS_SS_BAD)
-		return; /* retired */
-	if (i && st->fresh && st->epoch == 1 && !st->zoned) { /* a format writes only the first */
-		s->state = CFS_SS_FREE;
-		return;
-	}
-	if (!s->end && !(s->flags & CFS_SF_RAGGED)) {
-		s->state = s->flags & CFS_SF_DEAD ? CFS_SS_BAD : CFS_SS_FREE;
-		return;
-	}
-	if (s->end < CFS_DISK_SEG_HDR_BLOCKS) { /* a zone cut off within its header: nothing was promised */
-		s->state = reclaim_zone(st, i, false) ? CFS_SS_FREE : CFS_SS_BAD;
-		return;
-	}
-	rc = st->dev->ops->read_sync(st->dev, cfs_seg_off(st, i, 0), buf, CFS_DISK_SEG_HDR_BLOCKS * BLK);
 	for (int c = 0; c < 2 && !rc && !any; c++) {
 		any = cfs_seg_hdr_check(buf + c * BLK, st->format_id, i, &hdr);
 		if (!any && !c && !cfs_bytes_zero(buf, BLK) &&
@@ -189,14 +192,11 @@ static void load_header(struct opening *o, uint32_t i, uint8_t *buf, uint64_t *m
 		s->salt = cfs_le64_to_cpu(hdr.salt);
 		s->owner = cfs_le32_to_cpu(hdr.owner);
 		s->first_seq = cfs_le64_to_cpu(hdr.first_seq);
-		s->flags |= cfs_le16_to_cpu(hdr.flags) & CFS_SEGF_FILLED ? CFS_SF_FILLED : 0;
-		s->flags |= cfs_le16_to_cpu(hdr.flags) & CFS_SEGF_TAILS ? CFS_SF_TAILS : 0;
-		s->flags |= cfs_le16_to_cpu(hdr.flags) & CFS_SEGF_CLEANER ? CFS_SF_CLEANER : 0;
+		s->flags |= cfs_seg_flags_of(cfs_le16_to_cpu(hdr.flags));
 		s->state = hdr.type == CFS_SEG_DATA    ? CFS_SS_OPEN :
 			   hdr.type == CFS_SEG_POOL    ? CFS_SS_POOL :
 			   hdr.type == CFS_SEG_JOURNAL ? CFS_SS_JOURNAL :
 							 CFS_SS_FREE;
-		*max_seq = cfs_max(*max_seq, s->seq);
 		return;
 	}
 	damaged = rc || cfs_seg_hdr_damaged(buf, st->format_id) ||
@@ -214,25 +214,51 @@ static void load_header(struct opening *o, uint32_t i, uint8_t *buf, uint64_t *m
 		i, (unsigned long long)cfs_seg_off(st, i, 0), rc ? "unreadable" : "damaged");
 }
 
+static int read_headers(struct cfs_store *st)
+{
+	const uint32_t bytes = CFS_DISK_SEG_HDR_BLOCKS * BLK, batch = cfs_min(st->n_segs, CFS_SCAN_BATCH);
+	struct cfs_dev_read *reads = calloc(batch, sizeof(*reads));
+	uint8_t *buf = cfs_aligned_raw((size_t)batch * bytes);
+	int rc = reads && buf ? 0 : -ENOMEM;
+
+	for (uint32_t seg = 0, n; seg < st->n_segs && !rc;) {
+		for (n = 0; seg < st->n_segs && n < batch; seg++)
+			if (needs_header(st, seg)) {
+				reads[n] = (struct cfs_dev_read){ cfs_seg_off(st, seg, 0), buf + (size_t)n * bytes, bytes, 0 };
+				n++;
+			}
+		cfs_dev_read_batch(st->dev, reads, n);
+		if (st->dev->stat.gone)
+			rc = -ENODEV;
+		for (uint32_t i = 0; i < n && !rc; i++)
+			take_header(st, (uint32_t)((reads[i].offset - st->seg_base) / st->seg_stride), reads[i].buf, reads[i].err);
+		cfs_store_progress(st, CFS_OPEN_HEADERS, seg);
+	}
+	free(buf);
+	free(reads);
+	return rc;
+}
+
 static int load_headers(struct opening *o)
 {
 	struct cfs_store *st = o->st;
-	uint8_t *buf = cfs_aligned_raw(CFS_DISK_SEG_HDR_BLOCKS * BLK);
+	const int rc = read_headers(st);
 	uint64_t max_seq = 0;
 	uint32_t bad = 0;
 
-	if (!buf)
-		return -ENOMEM;
+	if (rc) {
+		snprintf(o->errbuf, o->errlen, "reading the segment headers failed: %s", strerror(-rc));
+		return rc;
+	}
 	for (uint32_t i = 0; i < st->n_segs; i++) {
 		const struct cfs_seg *s = &st->segs[i];
 
-		load_header(o, i, buf, &max_seq);
+		max_seq = cfs_max(max_seq, s->seq);
 		st->n_free += s->state == CFS_SS_FREE;
 		st->n_pool += s->state == CFS_SS_POOL;
 		st->n_journal += s->state == CFS_SS_JOURNAL;
 		bad += s->state == CFS_SS_BAD;
 	}
-	free(buf);
 	st->next_seg_seq = max_seq + 1;
 	/* a zone that was reset has forgotten which incarnation it was: the epoch keeps them apart */
 	if (st->zoned)
@@ -681,6 +707,36 @@ out:
 	return rc;
 }
 
+static int take_sealed(void *arg, const struct cfs_sealed *sealed)
+{
+	struct opening *o = arg;
+	int rc = 0;
+
+	cfs_seg_sealed(o->st, sealed->seg, used_blocks(o->st, sealed->sum_block), sealed->sum_block, sealed->sum_blocks);
+	for (uint32_t i = 0; i < sealed->n_ents && !rc; i++)
+		rc = add_ent(o, sealed->seg, &sealed->ents[i]);
+	return rc;
+}
+
+/* only reads, unless it has to discard the saved index */
+static int load_segments(struct opening *o)
+{
+	struct cfs_store *st = o->st;
+	int rc = cfs_saved_load(st, take_sealed, o);
+
+	if (!rc)
+		rc = load_headers(o);
+	if (!rc)
+		rc = cfs_saved_claim(st);
+	if (rc != -EBADMSG)
+		return rc || st->zoned ? rc : cfs_scan_sealed(st, take_sealed, o);
+	cfs_warn("store: target %u: its saved index is damaged; all segments are scanned", cfs_le32_to_cpu(st->sb.target_id));
+	rc = cfs_saved_discard(st);
+	if (rc)
+		snprintf(o->errbuf, o->errlen, "discarding the saved index failed: %s", strerror(-rc));
+	return rc ? rc : -ESTALE;
+}
+
 static int recover(struct opening *o)
 {
 	struct cfs_store *st = o->st;
@@ -688,10 +744,12 @@ static int recover(struct opening *o)
 	int rc = st->zoned ? cfs_zones_load(st) : 0;
 
 	if (!rc)
-		rc = load_headers(o);
+		rc = load_segments(o);
 	for (uint32_t i = 0; i < st->n_segs && !rc; i++)
-		if (st->segs[i].state == CFS_SS_OPEN)
+		if (st->segs[i].state == CFS_SS_OPEN) {
 			rc = load_data(o, i);
+			cfs_store_progress(st, CFS_OPEN_RECORDS, i);
+		}
 	if (!rc)
 		apply_tombs(o);
 	for (uint32_t i = st->n_cut; i-- > 0;) /* what was cut off of those was a copy */

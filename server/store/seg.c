@@ -74,8 +74,6 @@ static void end_later(struct cfs_store *st, struct cfs_dev_req *req, int result)
 
 void cfs_store_submit(struct cfs_store *st, struct cfs_dev_req *req)
 {
-	int rc;
-
 	st->inflight++;
 	req->background = st->shares_thread && req->len >= BACKGROUND_MIN_BYTES;
 	if (req->op == CFS_DEV_WRITE)
@@ -84,9 +82,17 @@ void cfs_store_submit(struct cfs_store *st, struct cfs_dev_req *req)
 		cfs_zone_submit(st, req);
 		return;
 	}
-	rc = cfs_dev_submit(st->dev, req);
-	if (rc)
-		end_later(st, req, rc);
+	cfs_store_dispatch(st, req, 0);
+}
+
+void cfs_store_dispatch(struct cfs_store *st, struct cfs_dev_req *req, int err)
+{
+	if (!err && req->op == CFS_DEV_WRITE && cfs_saved_hold(st, req))
+		return;
+	if (!err)
+		err = cfs_dev_submit(st->dev, req);
+	if (err)
+		end_later(st, req, err);
 }
 
 void cfs_store_submitted(struct cfs_store *st)
@@ -102,6 +108,7 @@ void cfs_store_kick(struct cfs_store *st)
 	cfs_write_pump(st);
 	cfs_journal_pump_all(st);
 	cfs_clean_kick(st);
+	cfs_saved_kick(st);
 }
 
 /* ---- space ------------------------------------------------------------------------------ */
@@ -220,6 +227,7 @@ int cfs_seg_alloc(struct cfs_store *st, enum cfs_alloc who, uint32_t *ret_seg)
 	s->first_seq = 0;
 	s->after = 0;
 	cfs_seg_classify(st, found);
+	cfs_saved_allocated(st, found);
 	cfs_below_kick(st);
 	*ret_seg = found;
 	return 0;
@@ -307,6 +315,7 @@ void cfs_seg_sealed(struct cfs_store *st, uint32_t seg, uint32_t used, uint32_t 
 	st->used += used;
 	st->reclaim += seg_reclaim(st, s);
 	cfs_seg_classify(st, seg);
+	cfs_saved_changed(st, seg);
 }
 
 static void seg_tombs(struct cfs_store *st, uint32_t seg, int64_t n)
@@ -332,7 +341,7 @@ void cfs_seg_release(struct cfs_store *st, uint32_t seg)
 	s->state = CFS_SS_FREE;
 	if (s->flags & CFS_SF_DUP)
 		st->n_dup--;
-	s->flags &= (uint16_t)~(CFS_SF_DUP | CFS_SF_MOVE | CFS_SF_TAILS | CFS_SF_CLEANER);
+	s->flags &= (uint16_t)~(CFS_SF_DUP | CFS_SF_MOVE | CFS_SF_TAILS | CFS_SF_CLEANER | CFS_SF_UNSAVED);
 	free(s->ents);
 	s->ents = NULL;
 	s->used = s->tombs = s->sum_block = s->sum_blocks = s->rot_live = 0;
@@ -443,12 +452,9 @@ void cfs_object_forget(struct cfs_store *st, const struct cfs_oid *oid, const st
 void cfs_seg_hdr_fill(struct cfs_store *st, uint32_t seg, enum cfs_seg_type type, void *buf)
 {
 	const struct cfs_seg *s = &st->segs[seg];
-	uint32_t flags = (s->flags & CFS_SF_FILLED ? CFS_SEGF_FILLED : 0) |
-			 (type == CFS_SEG_DATA && s->flags & CFS_SF_TAILS ? CFS_SEGF_TAILS : 0) |
-			 (type == CFS_SEG_DATA && s->flags & CFS_SF_CLEANER ? CFS_SEGF_CLEANER : 0);
 	struct cfs_disk_seg hdr = {
 		.type = (uint8_t)type,
-		.flags = cfs_cpu_to_le16((uint16_t)flags),
+		.flags = cfs_cpu_to_le16(cfs_seg_disk_flags(s, type == CFS_SEG_DATA)),
 		.segment = cfs_cpu_to_le32(seg),
 		.owner = cfs_cpu_to_le32(type == CFS_SEG_JOURNAL ? s->owner : 0),
 		.format_id = cfs_cpu_to_le64(st->format_id),

@@ -67,6 +67,7 @@ void cfs_seg_classify(struct cfs_store *st, uint32_t seg)
 	if (set)
 		cfs_bitset_add(&st->sets[set], seg);
 	s->set = (uint8_t)set;
+	cfs_saved_changed(st, seg);
 }
 
 uint32_t cfs_seg_first(const struct cfs_store *st, enum cfs_seg_set a, enum cfs_seg_set b)

@@ -20,6 +20,7 @@ static void open_flushed(struct cfs_dev_req *req)
 		cfs_err("store: flush failed: %s; no more writes are accepted",
 			strerror((int)-req->result));
 		st->failed = true;
+		cfs_saved_kick(st);
 		return;
 	}
 	st->settled = true;
@@ -55,6 +56,7 @@ static void store_free(struct cfs_store *st)
 	cfs_index_destroy(st->index);
 	cfs_zones_exit(st);
 	cfs_seg_sets_exit(st);
+	cfs_saved_exit(st);
 	free(st->segs);
 	free(st->cut);
 	free(st->label.super);
@@ -84,8 +86,9 @@ void cfs_store_geometry(struct cfs_store *st)
 		CFS_INDEX_PLACE_BITS;
 }
 
-static int store_setup(struct cfs_store *st, uint64_t reserve_bytes)
+static int store_setup(struct cfs_store *st, const struct cfs_store_params *p)
 {
+	const uint64_t reserve_bytes = p->reserve_bytes;
 	int rc;
 
 	cfs_store_geometry(st);
@@ -112,6 +115,8 @@ static int store_setup(struct cfs_store *st, uint64_t reserve_bytes)
 			      st->packs ? bits_of(CFS_BLOCK_SECTORS - 1) : 0, &st->index);
 	if (!rc)
 		rc = cfs_seg_sets_init(st);
+	if (!rc)
+		rc = cfs_saved_init(st, !st->zoned && (p->save_index || st->n_segs >= CFS_SAVED_SEGMENTS_MIN));
 	if (!rc && st->zoned)
 		rc = cfs_zones_init(st);
 	if (!rc)
@@ -144,10 +149,8 @@ int cfs_store_cluster_at(const char *path, uint8_t ret_cluster[16])
 	return rc;
 }
 
-int cfs_store_open(const struct cfs_store_params *p, struct cfs_store **ret_store, char *errbuf,
-		   size_t errlen)
+static int load(const struct cfs_store_params *p, struct cfs_store **ret_store, char *errbuf, size_t errlen)
 {
-	uint64_t start_ns = cfs_clock_boot_ns(p->clock);
 	struct cfs_store *st = calloc(1, sizeof(*st));
 	int rc = -ENOMEM;
 	bool old;
@@ -163,7 +166,7 @@ int cfs_store_open(const struct cfs_store_params *p, struct cfs_store **ret_stor
 	st->written = p->written;
 	st->arg = p->arg;
 	st->shares_thread = p->shares_thread;
-	st->fresh = p->fresh;
+	st->progress = p->progress;
 	st->cache_bytes = p->cache_bytes ? p->cache_bytes : CFS_STORE_CACHE_DEFAULT;
 	rc = cfs_super_load(&st->root, st->dev, &st->sb, errbuf, errlen);
 	if (rc)
@@ -183,9 +186,10 @@ int cfs_store_open(const struct cfs_store_params *p, struct cfs_store **ret_stor
 	}
 	if (cfs_le64_to_cpu(st->sb.incompat) & CFS_INCOMPAT_ZONED)
 		cfs_root_mirror(&st->root);
-	rc = store_setup(st, p->reserve_bytes);
+	rc = store_setup(st, p);
 	if (rc)
 		goto out;
+	st->fresh = p->fresh || st->n_segs >= CFS_SAVED_SEGMENTS_MIN;
 	st->was_clean = cfs_le32_to_cpu(st->sb.state) & CFS_SUPER_CLEAN;
 	old = cfs_le32_to_cpu(st->sb.version) < CFS_DISK_VERSION;
 	/* from here on the target counts as not closed in order */
@@ -199,6 +203,8 @@ int cfs_store_open(const struct cfs_store_params *p, struct cfs_store **ret_stor
 		rc = cfs_super_write(&st->root, &st->sb);
 	if (!rc && st->zoned)
 		rc = cfs_root_tidy(&st->root);
+	if (!rc)
+		rc = cfs_saved_open(st);
 	if (rc) {
 		snprintf(errbuf, errlen, "writing the superblock failed: %s", strerror(-rc));
 		goto out;
@@ -216,18 +222,8 @@ int cfs_store_open(const struct cfs_store_params *p, struct cfs_store **ret_stor
 		goto out;
 	for (uint32_t i = 0; i < st->n_segs; i++)
 		cfs_seg_classify(st, i);
-	rc = st->zoned ? cfs_zones_start(st) : 0;
-	if (rc) {
-		snprintf(errbuf, errlen, "out of memory");
-		goto out;
-	}
 	cfs_label_opened(st, st->epoch - 1);
 	st->suspect |= st->checksum_errors || st->n_cut || st->altered;
-	st->open_ns = cfs_clock_boot_ns(p->clock) - start_ns;
-	/* what an earlier process wrote may still sit in the drive's cache */
-	st->open_flush = (struct cfs_dev_req){ .op = CFS_DEV_FLUSH, .done = open_flushed };
-	cfs_store_submit(st, &st->open_flush);
-	cfs_below_start(st);
 	if (errlen)
 		errbuf[0] = '\0';
 	*ret_store = st;
@@ -237,9 +233,45 @@ out:
 	return rc;
 }
 
+int cfs_store_load(const struct cfs_store_params *p, struct cfs_store **ret_store, char *errbuf, size_t errlen)
+{
+	const uint64_t start_ns = cfs_clock_boot_ns(p->clock);
+	int rc = load(p, ret_store, errbuf, errlen);
+
+	if (rc == -ESTALE)
+		rc = load(p, ret_store, errbuf, errlen);
+	if (!rc)
+		(*ret_store)->open_ns = cfs_clock_boot_ns(p->clock) - start_ns;
+	return rc;
+}
+
+void cfs_store_start(struct cfs_store *st)
+{
+	st->started = true;
+	if (st->zoned)
+		cfs_zones_start(st);
+	for (uint32_t i = 0; st->saved.enabled && i < st->n_segs; i++)
+		cfs_saved_changed(st, i);
+	/* what an earlier process wrote may still sit in the drive's cache */
+	st->open_flush = (struct cfs_dev_req){ .op = CFS_DEV_FLUSH, .done = open_flushed };
+	cfs_store_submit(st, &st->open_flush);
+	cfs_below_start(st);
+}
+
+int cfs_store_open(const struct cfs_store_params *p, struct cfs_store **ret_store, char *errbuf,
+		   size_t errlen)
+{
+	const int rc = cfs_store_load(p, ret_store, errbuf, errlen);
+
+	if (!rc)
+		cfs_store_start(*ret_store);
+	return rc;
+}
+
 void cfs_store_stop(struct cfs_store *st, void (*fn)(void *arg), void *arg)
 {
 	st->stopping = true;
+	cfs_saved_stop(st);
 	cfs_below_exit(st);
 	cfs_timer_cancel(st->clock, &st->cleaner.timer);
 	cfs_timer_cancel(st->clock, &st->room_timer);

@@ -20,6 +20,8 @@ struct cfs_journal;
 
 #define CFS_STORE_CACHE_DEFAULT (256 * CFS_MIB)
 
+enum cfs_open_phase { CFS_OPEN_INDEX, CFS_OPEN_HEADERS, CFS_OPEN_SUMMARIES, CFS_OPEN_RECORDS };
+
 struct cfs_store_params {
 	struct cfs_dev *dev;		/* borrowed until close */
 	struct cfs_clock *clock;
@@ -31,6 +33,10 @@ struct cfs_store_params {
 	bool shares_thread;
 	/* it has just been formatted: if the superblock agrees, the unused segments are not read */
 	bool fresh;
+	/* save its index (claudefs/disk_index.h) even if it is small enough for a scan */
+	bool save_index;
+	/* called often while it is loaded, on that thread; may be NULL */
+	void (*progress)(void *arg, enum cfs_open_phase phase, uint32_t percent);
 	/*
 	 * A zone has failed that held objects or parts of a journal: see cfs_journal_lost(); and what the caller needs of
 	 * objects that are nowhere else should be written again. Never inside a call. NULL: the caller does not care.
@@ -70,13 +76,19 @@ int cfs_store_format(struct cfs_dev *dev, const struct cfs_format_params *p, cha
 int cfs_store_cluster_at(const char *path, uint8_t ret_cluster[16]);
 
 /**
- * cfs_store_open() - read superblock, segment summaries and index checkpoint; blocking (start-up).
+ * cfs_store_open() - read superblock, saved index and segment summaries; blocking (start-up).
  * @errbuf: one line that names what was wrong and where, on failure
  * Return: 0; -EUCLEAN damaged beyond use; -EMEDIUMTYPE not a ClaudeFS target; -EPROTONOSUPPORT a
  * newer format; other -errno of the device.
  */
 int cfs_store_open(const struct cfs_store_params *p, struct cfs_store **ret_store,
 		   char *errbuf, size_t errlen);
+/*
+ * The two halves of that. The first arms no timer and queues no request, so any thread may call it if the device has
+ * CFS_DEV_OPS_THREADS. The second must follow, on the device's thread.
+ */
+int cfs_store_load(const struct cfs_store_params *p, struct cfs_store **ret_store, char *errbuf, size_t errlen);
+void cfs_store_start(struct cfs_store *store);
 /**
  * cfs_store_stop() - end background work; fn(arg) runs once no device request is left. Callers'
  * requests must have been completed; new ones fail with -ESHUTDOWN.

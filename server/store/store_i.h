@@ -7,7 +7,7 @@
  *   below.c    room for segments in the file system below a sparse target
  *   seg.c      segment table: space, headers, accounting; deferred calls, device requests
  *   store.c    opening, stopping, closing, statistics; recover.c  what is on the device
- *   scan.c     reading records at start-up
+ *   scan.c     reading records at start-up; scan_sealed.c  summaries; saved.h  the saved index
  *   data.c     open data segments, batches, shared flushes
  *   write.c read.c delete.c   the object calls
  *   clean.c    the cleaner
@@ -23,6 +23,7 @@
 #include "base/list.h"
 #include "server/store/codec.h"
 #include "server/store/index.h"
+#include "server/store/saved.h"
 #include "server/store/seg_sets.h"
 #include "server/store/shares.h"
 #include "server/store/store.h"
@@ -54,6 +55,7 @@ enum cfs_seg_state {
 	CFS_SS_SEALED,
 	CFS_SS_JOURNAL,
 	CFS_SS_POOL,
+	CFS_SS_INDEX,		/* holds the saved index; free by its header */
 	/* both copies of the header are damaged: left alone, nothing is known of it */
 	CFS_SS_BAD,
 };
@@ -67,6 +69,9 @@ enum cfs_seg_state {
 #define CFS_SF_BACKED	256u	/* sparse targets: the file system below has found room for all of it */
 #define CFS_SF_TAILS	512u	/* data: CFS_SEGF_TAILS */
 #define CFS_SF_CLEANER	1024u	/* data: CFS_SEGF_CLEANER */
+#define CFS_SF_COVERED	2048u	/* the saved index may describe it: see saved.h */
+#define CFS_SF_AHEAD	4096u	/* free, and soon allocated: it is not to be covered */
+#define CFS_SF_UNSAVED	8192u	/* its summary could not be read for the saved index */
 #define CFS_SF_DEAD	16u	/* zones: cannot be written or reset, for ever */
 
 /* where tombstones live that name records of a segment */
@@ -398,6 +403,7 @@ struct cfs_store {
 	struct cfs_cleaner cleaner;
 	struct cfs_pool pool;
 	struct cfs_below below;
+	struct cfs_saved saved;
 
 	struct cfs_list journals;
 	uint32_t n_journals;
@@ -412,6 +418,8 @@ struct cfs_store {
 	void (*stopped)(void *arg);
 	void *stopped_arg;
 	struct cfs_dev_req open_flush;
+	void (*progress)(void *arg, enum cfs_open_phase phase, uint32_t percent);
+	bool started;		/* cfs_store_start() has been called: the clock may be used */
 	bool was_clean;		/* closed in order the last time */
 	bool settled;		/* what recovery found has been flushed: the cleaner may run */
 
@@ -431,6 +439,24 @@ static inline struct cfs_seg_id cfs_seg_ident(const struct cfs_store *st, uint32
 {
 	return (struct cfs_seg_id){ st->segs[seg].seq, st->segs[seg].salt, st->seg_blocks,
 				    st->segs[seg].flags & CFS_SF_TAILS };
+}
+
+static inline uint16_t cfs_seg_disk_flags(const struct cfs_seg *s, bool data)
+{
+	return (uint16_t)((s->flags & CFS_SF_FILLED ? CFS_SEGF_FILLED : 0) | (data && s->flags & CFS_SF_TAILS ? CFS_SEGF_TAILS : 0) |
+			  (data && s->flags & CFS_SF_CLEANER ? CFS_SEGF_CLEANER : 0));
+}
+
+static inline uint16_t cfs_seg_flags_of(uint16_t disk)
+{
+	return (uint16_t)((disk & CFS_SEGF_FILLED ? CFS_SF_FILLED : 0) | (disk & CFS_SEGF_TAILS ? CFS_SF_TAILS : 0) |
+			  (disk & CFS_SEGF_CLEANER ? CFS_SF_CLEANER : 0));
+}
+
+static inline void cfs_store_progress(const struct cfs_store *st, enum cfs_open_phase phase, uint32_t segments)
+{
+	if (st->progress)
+		st->progress(st->arg, phase, (uint32_t)(segments * 100ull / st->n_segs));
 }
 
 static inline struct cfs_loc cfs_ent_loc(const struct cfs_disk_ent *ent)
@@ -546,7 +572,7 @@ void cfs_zones_exit(struct cfs_store *st);
 int cfs_zones_load(struct cfs_store *st);
 int cfs_zone_pad(struct cfs_store *st, uint32_t seg);
 int cfs_zone_sync(struct cfs_store *st, uint32_t seg, enum cfs_dev_op op);
-int cfs_zones_start(struct cfs_store *st);
+void cfs_zones_start(struct cfs_store *st);
 void cfs_zones_stop(struct cfs_store *st);
 /* journals are known to have lost nothing in them: offline zones are nothing to wonder at any more */
 void cfs_zones_explain(struct cfs_store *st);
@@ -578,6 +604,8 @@ void cfs_below_refused(struct cfs_store *st);
 void cfs_store_later(struct cfs_store *st, struct cfs_defer *d);
 /* done() comes later, whatever happens */
 void cfs_store_submit(struct cfs_store *st, struct cfs_dev_req *req);
+/* passes on a request that cfs_store_submit() has counted, or fails it with @err */
+void cfs_store_dispatch(struct cfs_store *st, struct cfs_dev_req *req, int err);
 void cfs_store_submitted(struct cfs_store *st);		/* first thing in each done() */
 /* space, a slot or a segment has become available */
 void cfs_store_kick(struct cfs_store *st);
@@ -632,7 +660,7 @@ void cfs_oseg_end(struct cfs_store *st, enum cfs_oseg_class cls);
 /* blocking: summary and footer at os->head; sealed or to be continued */
 int cfs_oseg_write_summary_sync(struct cfs_store *st, struct cfs_oseg *os, bool sealed);
 
-/* recover.c */
+/* recover.c. -ESTALE: the saved index was damaged and has been discarded; the store must be loaded again */
 int cfs_store_recover(struct cfs_store *st, char *errbuf, size_t errlen);
 
 /* write.c read.c delete.c */
@@ -678,6 +706,10 @@ int cfs_journal_inspect(struct cfs_store *st, uint32_t group, char *errbuf, size
 
 /* jwrite.c */
 void cfs_journal_pump_all(struct cfs_store *st);
+
+/* scan_sealed.c: passes on those data segments that are sealed and intact. 0, or -errno */
+#define CFS_SCAN_BATCH	1024u	/* segments that a start reads at a time */
+int cfs_scan_sealed(struct cfs_store *st, cfs_sealed_fn *take, void *arg);
 
 /* scan.c */
 struct cfs_scan {		/* a window onto a segment, for blocking reads */

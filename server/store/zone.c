@@ -59,7 +59,8 @@ int cfs_zones_init(struct cfs_store *st)
 		cfs_list_init(&st->zq[i].queue);
 		cfs_list_init(&st->zq[i].sent);
 	}
-	return st->zq ? 0 : -ENOMEM;
+	st->watch_iov = (struct iovec){ cfs_aligned_raw(BLK), BLK };
+	return st->zq && st->watch_iov.iov_base ? 0 : -ENOMEM;
 }
 
 void cfs_zones_exit(struct cfs_store *st)
@@ -377,16 +378,11 @@ static void on_watch(struct cfs_timer *timer)
 	cfs_store_submit(st, &st->watch_req);
 }
 
-/* 0, or -ENOMEM */
-int cfs_zones_start(struct cfs_store *st)
+void cfs_zones_start(struct cfs_store *st)
 {
-	st->watch_iov = (struct iovec){ cfs_aligned_raw(BLK), BLK };
-	if (!st->watch_iov.iov_base)
-		return -ENOMEM;
 	st->running = true;
 	st->watch.fn = on_watch;
 	cfs_timer_set(st->clock, &st->watch, cfs_clock_boot_ns(st->clock) + WATCH_NS);
-	return 0;
 }
 
 void cfs_zones_stop(struct cfs_store *st)

@@ -450,6 +450,7 @@ static void block_close(struct cfs_dev *dev)
 static const struct cfs_dev_ops block_ops = {
 	.name = "block",
 	.version = CFS_DEV_OPS_VERSION,
+	.flags = CFS_DEV_OPS_THREADS,
 	.submit = block_submit,
 	.write_sync = block_write_sync,
 	.read_sync = block_read_sync,

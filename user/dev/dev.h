@@ -128,7 +128,7 @@ struct cfs_zone {
 struct cfs_dev_ops {
 	const char *name;
 	uint32_t version;	/* CFS_DEV_OPS_VERSION */
-	uint32_t flags;
+	uint32_t flags;		/* CFS_DEV_OPS_* */
 	/* queue one request; 0, or -EINVAL for one that breaks the rules above */
 	int (*submit)(struct cfs_dev *dev, struct cfs_dev_req *req);
 	/*
@@ -164,6 +164,8 @@ struct cfs_dev_ops {
 	void (*close)(struct cfs_dev *dev);
 };
 #define CFS_DEV_OPS_VERSION 3u
+/* while no request is queued, any thread may make the blocking calls, and several may read at once */
+#define CFS_DEV_OPS_THREADS 1u
 
 /* what happened since it was opened; back ends count what they can see */
 struct cfs_dev_stat {

@@ -500,6 +500,7 @@ static void nvme_close(struct cfs_dev *dev)
 static const struct cfs_dev_ops nvme_ops = {
 	.name = "nvme",
 	.version = CFS_DEV_OPS_VERSION,
+	.flags = CFS_DEV_OPS_THREADS,
 	.submit = nvme_submit,
 	.write_sync = nvme_write_sync,
 	.read_sync = nvme_read_sync,
@@ -512,6 +513,7 @@ static const struct cfs_dev_ops nvme_ops = {
 static const struct cfs_dev_ops nvme_zoned_ops = {
 	.name = "nvme",
 	.version = CFS_DEV_OPS_VERSION,
+	.flags = CFS_DEV_OPS_THREADS,
 	.submit = nvme_submit,
 	.write_sync = nvme_write_sync,
 	.read_sync = nvme_read_sync,

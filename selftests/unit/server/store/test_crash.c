@@ -13,7 +13,7 @@
  *   CRASH_FIRST, CRASH_SEEDS  other lives: the number of the first, and how many
  *   CRASH_CUTS                at how many moments of each; 0: at every event
  *   CRASH_AT                  at this event only, and the store's log is shown
- *   CRASH_KIND                one kind of device (0 plain, 1 zoned, 2 atomic)
+ *   CRASH_KIND                one kind of device (0 plain, 1 zoned, 2 atomic, 3 with a saved index)
  *
  * Two cuts may leave the same bytes. What a store makes of them is found out once, and held against what was
  * acknowledged at either moment; and an object is read again only where a page under it has changed.
@@ -563,7 +563,7 @@ static void test_cuts(void **state)
 {
 	/* by default one plain life, and three that have found mistakes */
 	static const uint32_t chosen[] = { 1, 11, 33, 47 };
-	uint32_t first = env("CRASH_FIRST", 0), cuts = env("CRASH_CUTS", env("T_LONG", 0) ? 20 : world_kind == ATOMIC ? 2 : 4);
+	uint32_t first = env("CRASH_FIRST", 0), cuts = env("CRASH_CUTS", env("T_LONG", 0) ? 20 : world_kind >= ATOMIC ? 2 : 4);
 	uint32_t seeds = env("CRASH_SEEDS", first ? 3 : CFS_ARRAY_SIZE(chosen)), at = env("CRASH_AT", 0);
 	uint64_t cleaned = 0;
 
@@ -598,7 +598,7 @@ int main(void)
 	mallopt(M_TRIM_THRESHOLD, INT_MAX);
 	if (!getenv("CRASH_AT"))
 		cfs_log_set_level((enum cfs_log_level)0);
-	for (world_kind = (int)env("CRASH_KIND", PLAIN); world_kind <= (int)env("CRASH_KIND", ATOMIC);
+	for (world_kind = (int)env("CRASH_KIND", PLAIN); world_kind <= (int)env("CRASH_KIND", INDEXED);
 	     world_kind++)
 		if (world_kind_wanted())
 			failed += cmocka_run_group_tests(tests, NULL, NULL);

@@ -25,7 +25,7 @@
 #define UNUSED_OK __attribute__((unused))
 
 /* what kind of device the worlds of a test have; main() runs the tests once for each */
-enum { PLAIN, ZONED, ATOMIC };
+enum { PLAIN, ZONED, ATOMIC, INDEXED };	/* the last is plain, with a saved index */
 static int world_kind = PLAIN;
 
 /* a number from the environment */
@@ -36,7 +36,7 @@ UNUSED_OK static uint32_t env(const char *name, uint32_t def)
 	return v ? (uint32_t)strtoul(v, NULL, 10) : def;
 }
 
-/* T_KIND=0, 1 or 2 runs one kind only; a real device below is of one sort */
+/* T_KIND=0 to 3 runs one kind only; a real device below is of one sort */
 UNUSED_OK static bool world_kind_wanted(void)
 {
 	const char *only = getenv("T_KIND");
@@ -103,7 +103,8 @@ static void world_damaged(void *arg, const struct cfs_store *st, const struct cf
 UNUSED_OK static int world_try_open(struct world *w)
 {
 	struct cfs_store_params p = { .dev = cfs_crashdev_dev(w->cd),
-				      .clock = cfs_crashdev_clock(w->cd), .damaged = world_damaged, .arg = w };
+				      .clock = cfs_crashdev_clock(w->cd), .damaged = world_damaged, .arg = w,
+				      .save_index = world_kind == INDEXED };
 
 	w->st = NULL;
 	return cfs_store_open(&p, &w->st, w->err, sizeof(w->err));
