@@ -113,11 +113,16 @@ static void on_watchdog(struct cfs_timer *t)
 	cfs_timer_set(w->clock, t, cfs_clock_boot_ns(w->clock) + w->ns);
 }
 
+void cfs_manager_extend_timeout(void)
+{
+	cfs_manager_notify(EXTEND_TIMEOUT);
+}
+
 static void on_starting(struct cfs_timer *t)
 {
 	struct cfs_watchdog *w = cfs_container_of(t, struct cfs_watchdog, timer);
 
-	cfs_manager_notify(EXTEND_TIMEOUT);
+	cfs_manager_extend_timeout();
 	cfs_timer_set(w->clock, t, cfs_clock_boot_ns(w->clock) + EXTEND_EVERY_NS);
 }
 

@@ -20,6 +20,8 @@ struct cfs_watchdog {
 
 /* such as "READY=1". 0 or -errno; -ENOTCONN: nobody listens */
 int cfs_manager_notify(const char *state);
+/* a start or stop that blocks the loop is making progress: it gets ten more minutes. Any thread */
+void cfs_manager_extend_timeout(void);
 
 /* does it keep at least n descriptors for us (systemd 254 says so in $FDSTORE)? */
 bool cfs_manager_keeps(unsigned n);

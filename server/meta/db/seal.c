@@ -14,8 +14,10 @@
 #include <unistd.h>
 
 #include "base/crc32c.h"
+#include "base/manager.h"
 
 #define READ_BYTES	(1u << 20)
+#define PROGRESS_BYTES	(256u << 20)
 #define SEAL_MAX	64u
 
 static int make_line(const char *path, char line[SEAL_MAX])
@@ -38,6 +40,8 @@ static int make_line(const char *path, char line[SEAL_MAX])
 	while ((n = read(fd, buf, READ_BYTES)) > 0) {
 		crc = cfs_crc32c(crc, buf, (size_t)n);
 		bytes += (uint64_t)n;
+		if (bytes % PROGRESS_BYTES < (uint64_t)n)
+			cfs_manager_extend_timeout();
 	}
 	if (n < 0)
 		rc = -errno;
