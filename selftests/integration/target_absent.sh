@@ -52,10 +52,14 @@ cluster_kill9 server
 rm "$T_DIR/second.img"
 cluster_restart
 server=$(cluster_pid server)
+starts() { grep -c ' serving on ' "$T_DIR/claudefsd.log"; }
+wait_for 60 serves
+starts_before=$(starts)
 mv "$T_DIR/away.img" "$T_DIR/second.img"
 whole() { [ "$(status "[t['state'] for t in d['targets']]")" = "['up', 'up']" ]; }
 try "the target is taken in when it is back" wait_for 60 whole
 is "$(cluster_pid server)" "$server" "by the same process" && tap_gone "$server" && not_ok "it lives"
+is "$(starts)" "$starts_before" "which has not reopened its other target"
 intact() { for i in {21..40}; do cmp "$T_DIR/random" "$T_DIR/a/old$i" || return 1; done; }
 try "with all it holds" intact
 try "what was written meanwhile is there, too" bash -c "for i in 1 2 3 4 5 6; do cmp '$T_DIR/random' '$T_DIR/a/new'\$i || exit 1; done"

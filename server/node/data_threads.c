@@ -49,13 +49,13 @@ static int open_thread(struct thread *t)
 	int rc;
 
 	for (unsigned i = 0; t->number && i < p->n_targets; i++)
-		paths[i] = p->targets[i].reactor == t->number ? p->targets[i].path : NULL;
+		paths[i] = p->targets[i].path; /* any of them may come here when it returns */
 	t->failed = "a data thread's io_uring";
 	rc = cfs_dev_loop_create(RING_ENTRIES, paths, p->n_targets, &t->loop);
 	if (!rc)
 		rc = cfs_net_create(t->loop, &p->link, &t->net);
 	for (unsigned i = 0; i < p->n_targets && !rc; i++)
-		if (paths[i]) {
+		if (paths[i] && p->targets[i].reactor == t->number) {
 			t->failed = paths[i];
 			rc = cfs_dev_open(t->loop, paths[i], p->dev_flags[i], &p->targets[i].dev);
 		}

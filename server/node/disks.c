@@ -3,6 +3,7 @@
 #include "server/node/disks.h"
 
 #include "base/uuid.h"
+#include "server/node/drive_health.h"
 #include "server/node/node_i.h"
 
 #include <errno.h>
@@ -256,6 +257,7 @@ void cfs_disks_notes(struct cfs_node *n, struct cfs_notes *notes)
 				"target %" PRIu32
 				" cannot be written (%s): replace %s, or repair it and restart this server",
 				t.id, strerror(-t.write_error), t.path);
+		cfs_drive_health_note(&t, notes);
 		if (t.verifying)
 			cfs_notes_add(notes, CFS_NOTE_UNKNOWN,
 				      "target %" PRIu32

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * main.c - claudefsd: signals, devices, network and scheduler around one struct cfs_node; started anew when the device of
- * a target went away and came back. Without the one that has the journal it waits, without others it serves.
+ * a journal went away and came back. Without the one that has the journal it waits, without others it serves.
  */
 #include <errno.h>
 #include <signal.h>
@@ -147,8 +147,8 @@ static void on_back(void *arg)
 
 static void watch_targets(struct server *s)
 {
-	cfs_watch_stop(&s->watch);
-	s->watch = (struct cfs_watch){ .clock = s->clock, .targets = s->targets, .n_targets = s->n_targets,
+	s->watch = (struct cfs_watch){ .clock = s->clock, .node = s->node, .loop = s->loop, .threads = s->threads,
+				       .targets = s->targets, .dev_flags = s->dev_flags, .n_targets = s->n_targets,
 				       .back = on_back, .arg = s };
 	cfs_watch_start(&s->watch);
 }
@@ -157,7 +157,7 @@ static struct json_t *on_reload_targets(void *arg, char *why, size_t len)
 {
 	struct server *s = arg;
 	struct cfs_reload *r = &s->reload;
-	const size_t n_dropped = r->n_old_paths, n_targets = s->n_targets;
+	const bool watching = s->watch.clock;
 	struct json_t *reply;
 
 	r->node = s->node;
@@ -166,8 +166,9 @@ static struct json_t *on_reload_targets(void *arg, char *why, size_t len)
 	r->targets = s->targets;
 	r->dev_flags = s->dev_flags;
 	r->n_targets = &s->n_targets;
+	cfs_watch_stop(&s->watch);
 	reply = cfs_reload_targets(r, why, len);
-	if (r->n_old_paths != n_dropped || s->n_targets != n_targets)
+	if (watching)
 		watch_targets(s);
 	return reply;
 }

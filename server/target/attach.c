@@ -72,6 +72,13 @@ static void detach(struct cfs_service *s, unsigned index)
 	cfs_info("target %" PRIu32 " on %s is no longer used", t->id, t->path);
 }
 
+static void forget_absence(struct cfs_service *s, const char *path)
+{
+	for (unsigned i = 0; i < s->n_absent; i++)
+		if (s->absent[i] == path)
+			s->absent[i] = s->absent[--s->n_absent];
+}
+
 bool cfs_service_detach(struct cfs_service *s, const char *path)
 {
 	for (unsigned i = 0; i < s->n_targets; i++)
@@ -81,10 +88,16 @@ bool cfs_service_detach(struct cfs_service *s, const char *path)
 			cfs_service_publish_targets(s);
 			return true;
 		}
-	for (unsigned i = 0; i < s->n_absent; i++)
-		if (s->absent[i] == path)
-			s->absent[i] = s->absent[--s->n_absent];
+	forget_absence(s, path);
 	return false;
+}
+
+bool cfs_service_set_absent(struct cfs_service *s, const char *path)
+{
+	const bool was_open = cfs_service_detach(s, path);
+
+	s->absent[s->n_absent++] = path;
+	return was_open;
 }
 
 unsigned cfs_service_closing(const struct cfs_service *s)
@@ -112,11 +125,18 @@ static void start_scrub(void *target)
 int cfs_service_attach(struct cfs_service *s, const struct cfs_node_target *config, char *errbuf,
 		       size_t errlen)
 {
+	return cfs_service_attach_opening(s, cfs_opening_begin(s, config, true), errbuf, errlen);
+}
+
+int cfs_service_attach_opening(struct cfs_service *s, struct cfs_opening *opening, char *errbuf,
+			       size_t errlen)
+{
 	struct cfs_local_target *t = NULL;
-	const int rc = cfs_service_open_target(s, config, true, &t, errbuf, errlen);
+	const int rc = cfs_opening_end(opening, &t, errbuf, errlen);
 
 	if (rc)
 		return rc;
+	forget_absence(s, t->path);
 	for (unsigned i = s->n_targets; i-- > 0;)
 		if (s->targets[i]->id == t->id) {
 			CFS_ASSERT(i >= s->n_fixed);

@@ -117,10 +117,7 @@ void cfs_job_free(struct cfs_job *job)
 struct step {
 	void (*fn)(struct step *step);
 	struct cfs_reactor *reactor;
-	struct cfs_local_target *target;
-	int rc;
 	const char *busy;
-	char why[256];
 };
 
 static void run_step(void *arg)
@@ -204,11 +201,6 @@ struct cfs_service *cfs_service_new(const struct cfs_service_params *p)
 	return s;
 }
 
-static void open_store(struct step *step)
-{
-	step->rc = cfs_target_open(step->target, step->why, sizeof(step->why));
-}
-
 struct visit {
 	struct step step;
 	void (*fn)(void *arg, const struct cfs_node_target *target);
@@ -249,48 +241,14 @@ void cfs_service_insert_target(struct cfs_service *s, struct cfs_local_target *t
 	s->targets[at] = t;
 }
 
-static void free_target(struct cfs_local_target *t)
-{
-	pthread_mutex_destroy(&t->status_lock);
-	free(t);
-}
-
-int cfs_service_open_target(struct cfs_service *s, const struct cfs_node_target *config, bool fresh,
-			    struct cfs_local_target **ret_target, char *why, size_t len)
-{
-	struct cfs_local_target *t = calloc(1, sizeof(*t));
-	struct step step = { .fn = open_store, .target = t, .rc = -ENODEV };
-	int rc;
-
-	if (!t) {
-		snprintf(why, len, "out of memory");
-		return -ENOMEM;
-	}
-	t->service = s;
-	t->home = &s->reactors[config->reactor];
-	t->path = config->path;
-	t->dev = config->dev;
-	t->fresh = fresh;
-	pthread_mutex_init(&t->status_lock, NULL);
-	if (t->dev)
-		run_on(t->home, &step);
-	rc = step.rc;
-	if (rc) {
-		snprintf(why, len, "%s", step.why[0] ? step.why : strerror(-rc));
-		free_target(t);
-		return rc;
-	}
-	*ret_target = t;
-	return 0;
-}
-
 static int open_target(struct cfs_service *s, const struct cfs_node_target *config,
-		       const struct cfs_node_target *first, char *errbuf, size_t errlen)
+		       struct cfs_opening *opening, const struct cfs_node_target *first,
+		       char *errbuf, size_t errlen)
 {
 	struct cfs_target_status status;
 	struct cfs_local_target *t = NULL;
 	char why[256];
-	const int rc = cfs_service_open_target(s, config, false, &t, why, sizeof(why));
+	const int rc = cfs_opening_end(opening, &t, why, sizeof(why));
 
 	if (!rc) {
 		cfs_target_snapshot(t, &status);
@@ -321,12 +279,22 @@ static void copy_targets(struct step *step)
 int cfs_service_open(struct cfs_service *s, const struct cfs_node_target *first, char *errbuf,
 		     size_t errlen)
 {
-	int rc = first ? open_target(s, first, first, errbuf, errlen) : 0;
+	struct cfs_opening *openings[CFS_NODE_TARGETS_MAX] = { NULL };
+	int rc = 0;
 
+	for (unsigned i = 0; i < s->p.n_targets; i++)
+		openings[i] = cfs_opening_begin(s, &s->p.targets[i], false);
+	if (first)
+		rc = open_target(s, first, openings[first - s->p.targets], first, errbuf, errlen);
 	s->n_fixed = first != NULL;
-	for (unsigned i = 0; i < s->p.n_targets && !rc; i++)
-		if (&s->p.targets[i] != first)
-			rc = open_target(s, &s->p.targets[i], first, errbuf, errlen);
+	for (unsigned i = 0; i < s->p.n_targets; i++) {
+		if (&s->p.targets[i] == first)
+			continue;
+		if (rc)
+			cfs_opening_cancel(openings[i]);
+		else
+			rc = open_target(s, &s->p.targets[i], openings[i], first, errbuf, errlen);
+	}
 	run_everywhere(s, copy_targets);
 	for (unsigned i = 0; i < s->n_reactors && !rc; i++) {
 		struct cfs_reactor *r = &s->reactors[i];
@@ -489,10 +457,10 @@ void cfs_service_free(struct cfs_service *s)
 			cfs_server_opstat_free(s->guests[i].opstat);
 		}
 	for (unsigned i = 0; i < s->n_targets; i++)
-		free_target(s->targets[i]);
+		cfs_target_free(s->targets[i]);
 	for (struct cfs_local_target *t = s->detached, *next; t; t = next) {
 		next = t->next_detached;
-		free_target(t);
+		cfs_target_free(t);
 	}
 	cfs_map_put(s->map);
 	pthread_mutex_destroy(&s->map_lock);
@@ -518,6 +486,15 @@ void cfs_service_status(struct cfs_service *s, unsigned index, struct cfs_target
 	if (cfs_reactor_is_main(s->targets[index]->home))
 		cfs_target_publish(s->targets[index]);
 	cfs_target_snapshot(s->targets[index], ret);
+	ret->smart = s->targets[index]->smart;
+}
+
+void cfs_service_set_smart(struct cfs_service *s, const char *path,
+			   const struct cfs_nvme_health *smart)
+{
+	for (unsigned i = 0; i < s->n_targets; i++)
+		if (!strcmp(s->targets[i]->path, path))
+			s->targets[i]->smart = *smart;
 }
 
 struct cfs_store *cfs_service_store(struct cfs_service *s, unsigned index)

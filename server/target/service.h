@@ -16,6 +16,7 @@
 #include <claudefs/wire_access.h>
 #include <claudefs/wire_shard.h>
 
+#include "dev/nvme.h"
 #include "net/link_table.h"
 #include "net/net.h"
 #include "placement/map.h"
@@ -108,7 +109,7 @@ void cfs_service_visit_devices(struct cfs_service *s,
 /* Whether this error of one target among several leaves the others usable. */
 bool cfs_target_is_broken(int err);
 /*
- * Opens the stores, blocking. They must be of one cluster and have different ids. A broken one is
+ * Opens the stores in parallel, and waits. They must be of one cluster and have different ids. A broken one is
  * left out, unless it is @first (the journal's, or NULL) or the only one. 0, or -errno and one line.
  */
 int cfs_service_open(struct cfs_service *s, const struct cfs_node_target *first, char *errbuf,
@@ -128,6 +129,19 @@ int cfs_service_attach(struct cfs_service *s, const struct cfs_node_target *conf
  * device in the background. False if it was not open: then only its absence is forgotten.
  */
 bool cfs_service_detach(struct cfs_service *s, const char *path);
+/* The same, but it is then reported as absent. */
+bool cfs_service_set_absent(struct cfs_service *s, const char *path);
+
+/* Attaching without waiting for the store. It begins with NULL if out of memory. */
+struct cfs_opening;
+struct cfs_opening *cfs_opening_begin(struct cfs_service *s, const struct cfs_node_target *config,
+				      bool fresh);
+bool cfs_opening_is_ready(const struct cfs_opening *opening);
+/* Both wait until it is ready, and free it. */
+void cfs_opening_cancel(struct cfs_opening *opening);
+int cfs_service_attach_opening(struct cfs_service *s, struct cfs_opening *opening, char *errbuf,
+			       size_t errlen);
+
 /* How many detached targets still have their devices. */
 unsigned cfs_service_closing(const struct cfs_service *s);
 
@@ -171,6 +185,7 @@ struct cfs_target_status {
 	const char *path;
 	const struct cfs_dev *dev; /* only `ops` and `info` may be read on the main reactor */
 	struct cfs_dev_stat dev_stat;
+	struct cfs_nvme_health smart; /* only from cfs_service_status() */
 	struct cfs_store_stat store;
 	uint64_t incarnation, damage, damaged_groups; /* as in cfs_target_report */
 	uint64_t inventory; /* that it was complete for when it was opened; 0: none */
@@ -181,6 +196,8 @@ struct cfs_target_status {
 unsigned cfs_service_n_targets(const struct cfs_service *s);
 /* For a store on a data reactor, as of its last completed change or 250 ms ago. */
 void cfs_service_status(struct cfs_service *s, unsigned index, struct cfs_target_status *ret);
+void cfs_service_set_smart(struct cfs_service *s, const char *path,
+			   const struct cfs_nvme_health *smart);
 /* NULL unless the store lives on the main reactor. */
 struct cfs_store *cfs_service_store(struct cfs_service *s, unsigned index);
 /* How many configured targets are not open, and the path of the last of them. */

@@ -3,7 +3,8 @@
  * service_i.h - what the files of the target service share.
  *
  *   service.c    reactors and their life cycle
- *   target.c     opening a store, and publishing its status
+ *   open.c       opening targets in parallel
+ *   target.c     loading a store, and publishing its status
  *   attach.c     targets that come and go while the service runs
  *   relabel.c    keeping its label current, and noticing failed writes
  *   damage.c     a store's corrupt replicas
@@ -68,6 +69,8 @@ struct cfs_local_target {
 	struct cfs_dev *dev;
 	bool fresh; /* as in cfs_store_params */
 	struct cfs_local_target *next_detached;
+	struct cfs_nvme_health smart; /* the main reactor's */
+	uint64_t progress_ns; /* of its last report while it is loaded */
 	/* home's */
 	struct cfs_store *store;
 	struct cfs_list changes; /* cfs_request.change_link: writes and deletions in flight */
@@ -132,18 +135,22 @@ struct cfs_reactor *cfs_service_next_worker(struct cfs_service *s);
 struct cfs_node_label cfs_service_label(struct cfs_service *s);
 /* Where the bulk work for a target runs. */
 struct cfs_reactor *cfs_target_worker(const struct cfs_local_target *t);
-/* Opens the store on its home, blocking. 0, or -errno and the reason. */
-int cfs_service_open_target(struct cfs_service *s, const struct cfs_node_target *config, bool fresh,
-			    struct cfs_local_target **ret_target, char *why, size_t len);
 void cfs_service_insert_target(struct cfs_service *s, struct cfs_local_target *t);
 /* Copies the table of targets to every reactor. */
 void cfs_service_publish_targets(struct cfs_service *s);
 
+/* open.c: waits, starts the store on its home, and frees @o. 0, or -errno and the reason. */
+int cfs_opening_end(struct cfs_opening *o, struct cfs_local_target **ret_target, char *why,
+		    size_t len);
+void cfs_target_progress(void *target, enum cfs_open_phase phase, uint32_t percent);
+
 /* attach.c: at home. Closes store and device. */
 void cfs_detached_close(struct cfs_local_target *t);
 
-/* target.c: at home, except for cfs_target_snapshot() */
-int cfs_target_open(struct cfs_local_target *t, char *errbuf, size_t errlen);
+/* target.c: at home, except for loading, cfs_target_snapshot() and freeing */
+int cfs_target_load(struct cfs_local_target *t, char *errbuf, size_t errlen);
+void cfs_target_start(struct cfs_local_target *t);
+void cfs_target_free(struct cfs_local_target *t);
 void cfs_target_publish(struct cfs_local_target *t);
 void cfs_target_snapshot(struct cfs_local_target *t, struct cfs_target_status *ret);
 void cfs_target_stop(struct cfs_local_target *t);

@@ -2,6 +2,8 @@
 /* target.c - one store on its home reactor: opening, its callbacks, and its published status. */
 #include "server/target/service_i.h"
 
+#include <stdlib.h>
+
 #define PUBLISH_NS (250 * CFS_NSEC_PER_MSEC)
 
 void cfs_target_publish(struct cfs_local_target *t)
@@ -85,7 +87,7 @@ static bool room_coming(void *arg)
 	return atomic_load(&t->service->room_coming);
 }
 
-int cfs_target_open(struct cfs_local_target *t, char *errbuf, size_t errlen)
+int cfs_target_load(struct cfs_local_target *t, char *errbuf, size_t errlen)
 {
 	const struct cfs_store_params params = { .dev = t->dev,
 						 .clock = t->home->clock,
@@ -93,17 +95,22 @@ int cfs_target_open(struct cfs_local_target *t, char *errbuf, size_t errlen)
 						 .damaged = on_damaged,
 						 .room_coming = room_coming,
 						 .written = cfs_target_label_written,
+						 .progress = cfs_target_progress,
 						 .arg = t,
 						 .fresh = t->fresh,
 						 .cache_bytes = t->service->p.cache_bytes,
 						 .shares_thread = cfs_reactor_is_main(t->home) &&
 								  t->service->p.n_data };
-	const int rc = cfs_store_open(&params, &t->store, errbuf, errlen);
+
+	return cfs_store_load(&params, &t->store, errbuf, errlen);
+}
+
+void cfs_target_start(struct cfs_local_target *t)
+{
 	struct cfs_clock *clock = t->home->clock;
 	struct cfs_label label;
 
-	if (rc)
-		return rc;
+	cfs_store_start(t->store);
 	label = cfs_store_label(t->store);
 	t->label.generation = label.generation;
 	t->inventory = label.inventory_digest == cfs_store_digest(t->store) ? label.inventory : 0;
@@ -113,7 +120,12 @@ int cfs_target_open(struct cfs_local_target *t, char *errbuf, size_t errlen)
 	t->publish.fn = publish_regularly;
 	publish_regularly(&t->publish);
 	t->id = t->status.id;
-	return 0;
+}
+
+void cfs_target_free(struct cfs_local_target *t)
+{
+	pthread_mutex_destroy(&t->status_lock);
+	free(t);
 }
 
 static void store_stopped(void *arg)

@@ -178,7 +178,7 @@ static uint32_t decode_format(const struct cfs_nvme_pages *p, struct cfs_nvme_ns
 			ns->formats[n++] = size;
 	}
 	if (f->ms)
-		unusable(ns, "formatted with %u bytes of metadata per block", le16toh(f->ms));
+		unusable(ns, "formatted with %u bytes of metadata per block: use its block device instead", le16toh(f->ms));
 	if (f->ds < 9 || f->ds > 12) {
 		unusable(ns, "blocks of 2^%u bytes: only 512 to 4096 are supported", f->ds);
 		return f->ds < 32 ? 1u << f->ds : 0;

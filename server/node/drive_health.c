@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: MIT
+/* drive_health.c - see drive_health.h. Source: NVMe Base Specification 2.0, the SMART log page. */
+#include "server/node/drive_health.h"
+
+#include <inttypes.h>
+
+#define WORN_PERCENT 90u
+
+/* The most serious of the critical warnings. */
+static const char *warning_text(uint8_t bits)
+{
+	static const struct {
+		uint8_t bit;
+		const char *text;
+	} warnings[] = {
+		{ 0x08, "is read-only: replace it" },
+		{ 0x10, "has lost its power-loss protection: replace it" },
+		{ 0x04, "reports degraded reliability: replace it" },
+		{ 0x01, "is low on spare capacity: replace it" },
+		{ 0x02, "is outside its temperature range: check the cooling" },
+	};
+
+	for (unsigned i = 0; i < CFS_ARRAY_SIZE(warnings); i++)
+		if (bits & warnings[i].bit)
+			return warnings[i].text;
+	return "has a critical warning: check its SMART log";
+}
+
+void cfs_drive_health_note(const struct cfs_target_status *target, struct cfs_notes *notes)
+{
+	const struct cfs_nvme_health *smart = &target->smart;
+
+	if (!smart->known || (!smart->critical_warning && smart->used_percent < WORN_PERCENT))
+		return;
+	cfs_notes_add(notes, CFS_NOTE_WARNING,
+		      "the drive of target %" PRIu32
+		      " %s (SMART warning 0x%02x, %u%% of its endurance used; %s)",
+		      target->id,
+		      smart->critical_warning ? warning_text(smart->critical_warning) :
+						"is nearly worn out: plan its replacement",
+		      smart->critical_warning, smart->used_percent, target->path);
+}

@@ -1,0 +1,12 @@
+/* SPDX-License-Identifier: MIT */
+/* drive_health.h - what a drive's SMART log means for the health report. */
+#ifndef CFS_SERVER_NODE_DRIVE_HEALTH_H
+#define CFS_SERVER_NODE_DRIVE_HEALTH_H
+
+#include "server/member/notes.h"
+#include "server/target/service.h"
+
+/* Adds one warning if the drive has a critical warning, or is nearly worn out. */
+void cfs_drive_health_note(const struct cfs_target_status *target, struct cfs_notes *notes);
+
+#endif

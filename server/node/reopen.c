@@ -1,0 +1,153 @@
+// SPDX-License-Identifier: MIT
+/* reopen.c - see reopen.h. */
+#include "server/node/reopen.h"
+
+#include "base/log.h"
+#include "server/node/node_i.h"
+
+#include <string.h>
+
+#define CLOSING_NS (120 * CFS_NSEC_PER_SEC) /* a dead reader holds its buffers for a minute */
+#define VERDICTS 2u /* the first may answer a report from before the drive was back */
+
+static struct cfs_service *service_of(const struct cfs_reopen *r)
+{
+	return r->node->host.service;
+}
+
+static uint64_t now_ns(const struct cfs_reopen *r)
+{
+	return cfs_clock_boot_ns(r->node->host.p.clock);
+}
+
+/* Whether the disk claims nothing that the node does not know already. */
+static bool is_plain_data_disk(const struct cfs_reopen *r)
+{
+	const struct cfs_node *n = r->node;
+	const struct cfs_lineage *lineage = &n->cluster.lineage;
+	const struct cfs_label *label = &r->peek.label;
+
+	return !memcmp(r->peek.cluster, n->host.cluster, sizeof(n->host.cluster)) &&
+	       !r->peek.has_journal &&
+	       label->role == (n->host.p.storage ? CFS_LABEL_STORAGE : CFS_LABEL_METADATA) &&
+	       (n->host.p.storage || label->journal_target == n->root->journal_target.id) &&
+	       label->mark.founded_ns && label->mark.founded_ns == lineage->mark.founded_ns &&
+	       label->mark.index <= lineage->mark.index &&
+	       label->generation == lineage->generation &&
+	       !cfs_agent_uses_target(n->agent, r->peek.target_id);
+}
+
+/* Whether it replaces only itself, and another target stays open meanwhile. */
+static bool has_own_place(const struct cfs_reopen *r)
+{
+	unsigned others = 0;
+
+	for (unsigned i = 0; i < cfs_service_n_targets(service_of(r)); i++) {
+		struct cfs_target_status open;
+
+		cfs_service_status(service_of(r), i, &open);
+		if ((open.path == r->target->path) != (open.id == r->peek.target_id))
+			return false;
+		others += open.path != r->target->path;
+	}
+	return others && (!r->target->dev || r->target->dev != cfs_node_journal_dev(r->node));
+}
+
+static void close_device(void *dev)
+{
+	cfs_dev_close(dev);
+}
+
+static void give_up_device(struct cfs_reopen *r)
+{
+	if (!cfs_service_set_absent(service_of(r), r->target->path))
+		cfs_service_run(service_of(r), r->target->reactor, close_device, r->target->dev);
+	r->target->dev = NULL;
+}
+
+/* True once the leader has accepted the disk's mark. If it refuses it, the node stops. */
+static bool is_accepted(struct cfs_reopen *r)
+{
+	if (r->node->cluster.lineage.oldest.index)
+		return false;
+	if (r->verdicts++ == VERDICTS)
+		return true;
+	cfs_lineage_note_disk(&r->node->cluster, r->target->path, &r->peek);
+	return false;
+}
+
+/* Another disk may have taken the name since the label was read. */
+static void open_device(void *arg)
+{
+	const struct cfs_reopen *r = arg;
+	const struct cfs_store_peek *was = &r->peek;
+	struct cfs_dev *dev = NULL;
+	struct cfs_store_peek is;
+	char ignored[128];
+
+	if (cfs_dev_open(r->loop, r->target->path, r->dev_flags, &dev))
+		return;
+	if (cfs_store_peek(dev, &is, ignored, sizeof(ignored)) || is.target_id != was->target_id ||
+	    memcmp(is.cluster, was->cluster, sizeof(is.cluster)) != 0 ||
+	    memcmp(&is.label.mark, &was->label.mark, sizeof(is.label.mark)) != 0)
+		cfs_dev_close(dev);
+	else
+		r->target->dev = dev;
+}
+
+static enum cfs_reopen_result begin_loading(struct cfs_reopen *r)
+{
+	r->target->reactor = r->reactor;
+	cfs_service_run(service_of(r), r->reactor, open_device, r);
+	if (!r->target->dev)
+		return CFS_REOPEN_ENDED;
+	r->opening = cfs_opening_begin(service_of(r), r->target, false);
+	r->phase = CFS_REOPEN_LOADING;
+	return r->opening ? CFS_REOPEN_RUNNING : CFS_REOPEN_RESTART;
+}
+
+static void attach(struct cfs_reopen *r)
+{
+	char why[256];
+
+	if (cfs_service_attach_opening(service_of(r), r->opening, why, sizeof(why)))
+		cfs_err("target %s is not used until the next start: %s", r->target->path, why);
+	r->opening = NULL;
+}
+
+enum cfs_reopen_result cfs_reopen_step(struct cfs_reopen *r)
+{
+	switch (r->phase) {
+	case CFS_REOPEN_CHECKING:
+		if (!is_plain_data_disk(r) || !has_own_place(r))
+			return CFS_REOPEN_RESTART;
+		cfs_info("the device of target %s is back", r->target->path);
+		give_up_device(r);
+		r->closed_by_ns = now_ns(r) + CLOSING_NS;
+		r->phase = CFS_REOPEN_CLOSING;
+		break;
+	case CFS_REOPEN_CLOSING:
+		if (!cfs_service_closing(service_of(r)))
+			r->phase = CFS_REOPEN_JUDGING;
+		else if (now_ns(r) > r->closed_by_ns)
+			return CFS_REOPEN_RESTART;
+		break;
+	case CFS_REOPEN_JUDGING:
+		return is_accepted(r) ? begin_loading(r) : CFS_REOPEN_RUNNING;
+	case CFS_REOPEN_LOADING:
+		if (!cfs_opening_is_ready(r->opening))
+			break;
+		attach(r);
+		return CFS_REOPEN_ENDED;
+	}
+	return CFS_REOPEN_RUNNING;
+}
+
+void cfs_reopen_cancel(struct cfs_reopen *r)
+{
+	if (!r->opening)
+		return;
+	cfs_opening_cancel(r->opening);
+	r->opening = NULL;
+	give_up_device(r);
+}

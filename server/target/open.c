@@ -1,0 +1,150 @@
+// SPDX-License-Identifier: MIT
+/*
+ * open.c - opens a target. A thread of its own loads the store, so that all drives load at once, and
+ * no reactor waits for a returning one. A simulated device is loaded on its reactor instead.
+ */
+#include "server/target/service_i.h"
+
+#include "base/log.h"
+#include "base/manager.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define PROGRESS_NS (5 * CFS_NSEC_PER_SEC)
+
+struct cfs_opening {
+	struct cfs_local_target *target;
+	pthread_t thread;
+	bool has_thread;
+	_Atomic bool loaded;
+	int rc;
+	char why[256];
+};
+
+void cfs_target_progress(void *target, enum cfs_open_phase phase, uint32_t percent)
+{
+	static const char *const names[] = { [CFS_OPEN_INDEX] = "saved index",
+					     [CFS_OPEN_HEADERS] = "segment headers",
+					     [CFS_OPEN_SUMMARIES] = "segment summaries",
+					     [CFS_OPEN_RECORDS] = "unsealed segments" };
+	struct cfs_local_target *t = target;
+	const uint64_t now_ns = cfs_clock_boot_ns(t->home->clock);
+
+	if (now_ns < t->progress_ns + PROGRESS_NS)
+		return;
+	t->progress_ns = now_ns;
+	cfs_info("opening %s: %" PRIu32 " %% of its %s", t->path, percent, names[phase]);
+	cfs_manager_extend_timeout();
+}
+
+static void *load(void *arg)
+{
+	struct cfs_opening *o = arg;
+
+	o->rc = cfs_target_load(o->target, o->why, sizeof(o->why));
+	atomic_store(&o->loaded, true);
+	return NULL;
+}
+
+/* Signals go to the main thread. */
+static bool spawn(struct cfs_opening *o)
+{
+	sigset_t all, old;
+	int rc;
+
+	sigfillset(&all);
+	pthread_sigmask(SIG_SETMASK, &all, &old);
+	rc = pthread_create(&o->thread, NULL, load, o);
+	pthread_sigmask(SIG_SETMASK, &old, NULL);
+	return !rc;
+}
+
+struct cfs_opening *cfs_opening_begin(struct cfs_service *s, const struct cfs_node_target *config,
+				      bool fresh)
+{
+	struct cfs_local_target *t = calloc(1, sizeof(*t));
+	struct cfs_opening *o = t ? calloc(1, sizeof(*o)) : NULL;
+
+	if (!o) {
+		free(t);
+		return NULL;
+	}
+	t->service = s;
+	t->home = &s->reactors[config->reactor];
+	t->path = config->path;
+	t->dev = config->dev;
+	t->fresh = fresh;
+	t->progress_ns = cfs_clock_boot_ns(s->p.main.clock);
+	pthread_mutex_init(&t->status_lock, NULL);
+	o->target = t;
+	o->rc = -ENODEV;
+	o->has_thread = t->dev && t->dev->ops->flags & CFS_DEV_OPS_THREADS && spawn(o);
+	return o;
+}
+
+bool cfs_opening_is_ready(const struct cfs_opening *o)
+{
+	return !o->has_thread || atomic_load(&o->loaded);
+}
+
+static void start(void *arg)
+{
+	struct cfs_opening *o = arg;
+
+	if (!o->has_thread)
+		load(o);
+	if (!o->rc)
+		cfs_target_start(o->target);
+}
+
+static void close_store(void *arg)
+{
+	const struct cfs_opening *o = arg;
+
+	cfs_store_close(o->target->store, false);
+}
+
+static void join_and_run(struct cfs_opening *o, void (*fn)(void *arg))
+{
+	struct cfs_service *s = o->target->service;
+
+	if (o->has_thread)
+		pthread_join(o->thread, NULL);
+	if (o->target->dev)
+		cfs_service_run(s, (unsigned)(o->target->home - s->reactors), fn, o);
+}
+
+void cfs_opening_cancel(struct cfs_opening *o)
+{
+	if (!o)
+		return;
+	join_and_run(o, close_store);
+	cfs_target_free(o->target);
+	free(o);
+}
+
+int cfs_opening_end(struct cfs_opening *o, struct cfs_local_target **ret_target, char *why,
+		    size_t len)
+{
+	int rc;
+
+	if (!o) {
+		snprintf(why, len, "out of memory");
+		return -ENOMEM;
+	}
+	join_and_run(o, start);
+	rc = o->rc;
+	if (rc) {
+		snprintf(why, len, "%s", o->why[0] ? o->why : strerror(-rc));
+		cfs_target_free(o->target);
+	} else {
+		*ret_target = o->target;
+	}
+	free(o);
+	return rc;
+}
