@@ -57,6 +57,7 @@ struct cfs_node_params {
 	struct cfs_creds *creds;
 	bool tls_migration;
 	uint64_t checkpoint_bytes; /* most log between two checkpoints; 0: by the size of the state alone */
+	bool save_index; /* for tests: as in cfs_store_params */
 	uint64_t target_cache_bytes; /* `cache_bytes` of cfs_store_params */
 	uint64_t scrub_ms; /* all objects are read once in that time, to find rot; 0: never */
 	bool no_compact; /* leave files that are written over in small pieces as they are */

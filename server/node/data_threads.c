@@ -40,6 +40,7 @@ struct cfs_data_threads {
 	struct thread threads[CFS_DATA_REACTORS_MAX];
 	struct thread shards[CFS_SHARDS_MAX]; /* not started without `all` */
 	struct cfs_reactor_seams seams[CFS_DATA_REACTORS_MAX];
+	struct cfs_dev *readers[CFS_DATA_REACTORS_MAX];
 };
 
 static int open_thread(struct thread *t)
@@ -59,6 +60,11 @@ static int open_thread(struct thread *t)
 			t->failed = paths[i];
 			rc = cfs_dev_open(t->loop, paths[i], p->dev_flags[i], &p->targets[i].dev);
 		}
+	if (!rc && t->number && p->journal &&
+	    cfs_dev_open(t->loop, p->journal->path, CFS_DEV_F_READONLY,
+			 &t->all->readers[t->number - 1]))
+		cfs_warn("%s cannot open %s: the metadata thread reads for it", t->name,
+			 p->journal->path);
 	return rc;
 }
 
@@ -68,6 +74,8 @@ static void close_thread(struct thread *t)
 
 	if (t->net)
 		t->net->ops->close(t->net);
+	if (t->number)
+		cfs_dev_close(t->all->readers[t->number - 1]);
 	for (unsigned i = 0; t->number && i < CFS_NODE_TARGETS_MAX; i++)
 		if (p->targets[i].reactor == t->number)
 			cfs_dev_close(p->targets[i].dev);
@@ -180,6 +188,8 @@ int cfs_data_threads_start(const struct cfs_data_threads_params *p,
 		return -ENOMEM;
 	}
 	all->p = *p;
+	if (p->journal)
+		p->journal->readers = all->readers;
 	assign_targets(p, count);
 	while (all->count < count && !rc)
 		rc = start_thread(all, errbuf, errlen);

@@ -11,6 +11,7 @@ struct cfs_sched;
 struct cfs_data_threads_params {
 	int count; /* -1: one for each target or four cores, but fewer than the cores; at least one */
 	bool stays[CFS_NODE_TARGETS_MAX]; /* with the caller: the journal's target, and unusable ones */
+	struct cfs_node_target *journal; /* or NULL; its `readers` is set */
 	struct cfs_link_opts link;
 	struct cfs_sched *sched;
 	/*

@@ -243,8 +243,10 @@ static int start_threads(struct server *s, const struct cfs_node_params *node)
 		s->has_served |= !disks.items[i].error && disks.items[i].peek.opened;
 	}
 	rc = node->storage ? -ENOENT : cfs_disks_find_journal(&disks, node, s->why, sizeof(s->why));
-	if (rc >= 0)
+	if (rc >= 0) {
 		p.stays[rc] = true;
+		p.journal = &s->targets[rc];
+	}
 	rc = cfs_data_threads_start(&p, &s->threads, s->why, sizeof(s->why));
 	return rc ? cfs_process_complain(&s->process, "%s", s->why) : 0;
 }

@@ -312,7 +312,7 @@ static void copies_landed(struct cfs_batch *b, int err)
 		cfs_oseg_add_ent(b->os, &it->to);
 		CFS_ASSERT(is_live(st, it->ent, &old));
 		/* replaces: cannot fail */
-		CFS_ASSERT(!cfs_index_put(st->index, &it->to.oid, &loc));
+		CFS_ASSERT(!cfs_object_place(st, &it->to.oid, &loc));
 		cfs_seg_live(st, &old, -1);
 		cfs_seg_live(st, &loc, 1);
 	}

@@ -50,12 +50,11 @@ static void **find(struct set *set, const struct cfs_oid *oid)
 }
 
 const void *cfs_headers_get(struct cfs_store *st, const struct cfs_oid *oid,
-			    const struct cfs_loc *loc)
+			    const struct cfs_loc *loc, const struct cfs_seg_id *id)
 {
-	const struct cfs_seg_id id = cfs_seg_ident(st, loc->seg);
 	void **block = st->headers ? find(set_of(st->headers, oid), oid) : NULL;
 
-	return block ? cfs_obj_header(*block, &id, loc->block, 0) : NULL;
+	return block ? cfs_obj_header(*block, id, loc->block, 0) : NULL;
 }
 
 void cfs_headers_put(struct cfs_store *st, const struct cfs_oid *oid, const void *header)

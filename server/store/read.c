@@ -25,6 +25,7 @@ struct cfs_rbuf {
 	struct cfs_rclass *cls;
 	struct cfs_share *share;
 	struct cfs_rjob *job;
+	struct cfs_seg_id id;	/* of the object's segment */
 	struct cfs_dev_req req[2];
 	struct iovec iov[2];
 	uint32_t pending;
@@ -243,15 +244,14 @@ const struct cfs_disk_rec *cfs_rjob_header(const struct cfs_rjob *job)
 
 static struct cfs_object_shape shape_of(const struct cfs_rjob *job)
 {
-	return (struct cfs_object_shape){ job->loc.len, cfs_obj_tail(job->loc.len, job->st->segs[job->loc.seg].flags & CFS_SF_TAILS) };
+	return (struct cfs_object_shape){ job->loc.len, cfs_obj_tail(job->loc.len, job->tails) };
 }
 
 static bool verify_narrow(struct cfs_rjob *job)
 {
-	const struct cfs_seg_id id = cfs_seg_ident(job->st, job->loc.seg);
 	const struct cfs_object_shape shape = shape_of(job);
 	uint8_t *header = job->rb->buf, *data = header + BLK;
-	const struct cfs_disk_rec *rec = cfs_obj_header(header, &id, job->loc.block, 0);
+	const struct cfs_disk_rec *rec = cfs_obj_header(header, &job->rb->id, job->loc.block, 0);
 
 	if (!rec || !cfs_oid_eq(&cfs_rec_obj(rec)->oid, &job->oid) || cfs_le32_to_cpu(rec->body_len) != shape.len)
 		return false;
@@ -268,9 +268,8 @@ static int verify(struct cfs_rjob *job)
 {
 	struct cfs_store *st = job->st;
 	struct cfs_rbuf *rb = job->rb;
-	struct cfs_seg_id id = cfs_seg_ident(st, job->loc.seg);
 	const struct cfs_disk_rec *rec =
-		cfs_obj_header(rb->buf, &id, job->loc.block, job->loc.sector);
+		cfs_obj_header(rb->buf, &rb->id, job->loc.block, job->loc.sector);
 	int bad = -1;
 
 	if (!rec || !cfs_oid_eq(&cfs_rec_obj(rec)->oid, &job->oid) ||
@@ -287,8 +286,18 @@ static int verify(struct cfs_rjob *job)
 	}
 	return 0;
 rot:
-	cfs_rot_report(st, &job->oid, &job->loc, bad);
+	if (!st->origin)
+		cfs_rot_report(st, &job->oid, &job->loc, bad);
 	return -EBADMSG;
+}
+
+/* of a reader: if not, its segment may have been freed during the read */
+static bool is_in_place(const struct cfs_rjob *job)
+{
+	struct cfs_seg_id id;
+	struct cfs_loc loc;
+
+	return cfs_object_find(job->st, &job->oid, &loc, &id) && loc.seg == job->loc.seg && id.seg_seq == job->rb->id.seg_seq;
 }
 
 static void part_done(struct cfs_rbuf *rb, const struct cfs_dev_req *req)
@@ -298,8 +307,9 @@ static void part_done(struct cfs_rbuf *rb, const struct cfs_dev_req *req)
 	int err;
 
 	cfs_store_submitted(st);
-	if (req->result < 0) {
+	if (req->result < 0)
 		rb->err = (int)req->result;
+	if (req->result < 0 && !st->origin) {
 		cfs_err("store: target %u: reading object %llx.%llx failed at device offset %llu: %s",
 			cfs_le32_to_cpu(st->sb.target_id),
 			(unsigned long long)cfs_le64_to_cpu(job->oid.owner),
@@ -308,10 +318,12 @@ static void part_done(struct cfs_rbuf *rb, const struct cfs_dev_req *req)
 	}
 	if (--rb->pending)
 		return;
+	if (st->origin && !is_in_place(job))
+		rb->err = -EAGAIN;
 	if (rb->err == -EIO)
 		cfs_rot_tell(st, &job->oid);
 	err = rb->err ? rb->err : !job->narrow ? verify(job) : verify_narrow(job) ? 0 : -EBADMSG;
-	if (!--st->segs[job->loc.seg].readers)
+	if (!st->origin && !--st->segs[job->loc.seg].readers)
 		cfs_clean_kick(st);
 	if (err)
 		cfs_rjob_release(job);
@@ -356,14 +368,16 @@ static void start(struct cfs_rjob *job)
 	uint32_t off, end, blocks, i = 0;
 	const void *header = NULL;
 	struct cfs_share *share = NULL;
+	struct cfs_seg_id id;
 	struct cfs_span span;
 	struct cfs_rbuf *rb;
 	int rc;
 
-	if (!cfs_index_get(st->index, &job->oid, &job->loc)) {
+	if (!cfs_object_find(st, &job->oid, &job->loc, &id)) {
 		fail_later(job, absent(st, &job->oid));
 		return;
 	}
+	job->tails = id.tails;
 	off = job->off;
 	end = job->end;
 	if (off != end) {
@@ -371,7 +385,7 @@ static void start(struct cfs_rjob *job)
 			fail_later(job, -EINVAL);
 			return;
 		}
-		header = job->narrow && !job->loc.sector ? cfs_headers_get(st, &job->oid, &job->loc) : NULL;
+		header = job->narrow && !job->loc.sector ? cfs_headers_get(st, &job->oid, &job->loc, &id) : NULL;
 		job->narrow &= !job->loc.sector && job->loc.len > BLK && (!header || cfs_marks_present(shape_of(job), header));
 		span = cfs_marks_widen(shape_of(job), (struct cfs_span){ off, cfs_min(end, job->loc.len) }, job->narrow);
 		job->unchecked &= span.off == off && span.end == cfs_min(end, job->loc.len);
@@ -396,14 +410,16 @@ static void start(struct cfs_rjob *job)
 	job->end = end;
 	rb->job = job;
 	rb->err = 0;
-	st->segs[job->loc.seg].readers++;
+	rb->id = id;
+	if (!st->origin)
+		st->segs[job->loc.seg].readers++;
 	if (job->loc.sector) {
 		rb->pending = 1;
 		send_part(job, 0, 0, 0, off == end ? 1 : cfs_loc_span(st, &job->loc));
 		return;
 	}
 	/* of the range, behind the header block */
-	blocks = cfs_min(cfs_blocks_of(end), cfs_loc_blocks(st, &job->loc) - 1) - off / BLK;
+	blocks = cfs_min(cfs_blocks_of(end), cfs_obj_blocks(job->loc.len, id.tails) - 1) - off / BLK;
 	job->header_cached = job->narrow && header && blocks;
 	if (job->header_cached) {
 		memcpy(rb->buf, header, BLK);

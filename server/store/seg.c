@@ -429,9 +429,19 @@ static uint32_t ckpt_blocks(const struct cfs_oid *oid, const struct cfs_loc *loc
 	return cfs_oid_is_ckpt(oid) ? cfs_new_blocks(loc->len) : 0;
 }
 
+int cfs_object_place(struct cfs_store *st, const struct cfs_oid *oid, const struct cfs_loc *loc)
+{
+	int rc;
+
+	pthread_mutex_lock(&st->index_lock);
+	rc = cfs_index_put(st->index, oid, loc);
+	pthread_mutex_unlock(&st->index_lock);
+	return rc;
+}
+
 int cfs_object_add(struct cfs_store *st, const struct cfs_oid *oid, const struct cfs_loc *loc)
 {
-	int rc = cfs_index_put(st->index, oid, loc);
+	int rc = cfs_object_place(st, oid, loc);
 
 	if (rc)
 		return rc;
@@ -443,7 +453,9 @@ int cfs_object_add(struct cfs_store *st, const struct cfs_oid *oid, const struct
 void cfs_object_forget(struct cfs_store *st, const struct cfs_oid *oid, const struct cfs_loc *loc)
 {
 	st->ckpt_live -= ckpt_blocks(oid, loc);
+	pthread_mutex_lock(&st->index_lock);
 	cfs_index_del(st->index, oid);
+	pthread_mutex_unlock(&st->index_lock);
 	cfs_seg_live(st, loc, -1);
 }
 

@@ -60,6 +60,7 @@ static void store_free(struct cfs_store *st)
 	free(st->segs);
 	free(st->cut);
 	free(st->label.super);
+	pthread_mutex_destroy(&st->index_lock);
 	free(st);
 }
 
@@ -158,6 +159,7 @@ static int load(const struct cfs_store_params *p, struct cfs_store **ret_store, 
 	snprintf(errbuf, errlen, "out of memory");
 	if (!st)
 		return rc;
+	pthread_mutex_init(&st->index_lock, NULL);
 	st->dev = p->dev;
 	st->clock = p->clock;
 	st->lost = p->lost;

@@ -20,6 +20,8 @@
 #ifndef CFS_SERVER_STORE_STORE_I_H
 #define CFS_SERVER_STORE_STORE_I_H
 
+#include <pthread.h>
+
 #include "base/list.h"
 #include "server/store/codec.h"
 #include "server/store/index.h"
@@ -195,7 +197,7 @@ struct cfs_rjob {		/* one read of an object, or of its header alone */
 	uint32_t off, end;
 	int err;
 	bool unverified, narrow, unchecked;	/* see cfs_store_read */
-	bool header_cached;
+	bool header_cached, tails;
 	void (*done)(struct cfs_rjob *job, int err);
 };
 struct cfs_rclass {
@@ -378,6 +380,8 @@ struct cfs_store {
 	uint64_t ckpt_live, ckpt_room;	/* blocks of checkpoint objects; those that they are to have: cfs_store_keep_room() */
 	uint32_t growth_segs;	/* cfs_store_keep_growth() */
 	struct cfs_index *index;
+	pthread_mutex_t index_lock;	/* held to change the index, and by readers (reader.h) */
+	struct cfs_store *origin;	/* of a reader; else NULL */
 	uint64_t cache_bytes;	/* see cfs_store_params */
 	struct cfs_header_cache *headers;	/* or NULL */
 
@@ -438,7 +442,7 @@ static inline uint64_t cfs_seg_off(const struct cfs_store *st, uint32_t seg, uin
 static inline struct cfs_seg_id cfs_seg_ident(const struct cfs_store *st, uint32_t seg)
 {
 	return (struct cfs_seg_id){ st->segs[seg].seq, st->segs[seg].salt, st->seg_blocks,
-				    st->segs[seg].flags & CFS_SF_TAILS };
+				    __atomic_load_n(&st->segs[seg].flags, __ATOMIC_RELAXED) & CFS_SF_TAILS };
 }
 
 static inline uint16_t cfs_seg_disk_flags(const struct cfs_seg *s, bool data)
@@ -637,6 +641,10 @@ bool cfs_tomb_needed(const struct cfs_store *st, const struct cfs_disk_ent *ent)
 void cfs_tomb_add(struct cfs_store *st, uint32_t home, const struct cfs_disk_ent *ent);
 /* a stored object gets its index entry. 0 or -ENOMEM */
 int cfs_object_add(struct cfs_store *st, const struct cfs_oid *oid, const struct cfs_loc *loc);
+/* its entry names another place. 0 or -ENOMEM, which cannot be if it had one */
+int cfs_object_place(struct cfs_store *st, const struct cfs_oid *oid, const struct cfs_loc *loc);
+/* reader.c: where it is, for a store or a reader */
+bool cfs_object_find(struct cfs_store *st, const struct cfs_oid *oid, struct cfs_loc *ret_loc, struct cfs_seg_id *ret_id);
 /* the index entry goes, and its space is dead */
 void cfs_object_forget(struct cfs_store *st, const struct cfs_oid *oid, const struct cfs_loc *loc);
 
@@ -668,7 +676,8 @@ int cfs_write_init(struct cfs_store *st);
 void cfs_write_exit(struct cfs_store *st);
 void cfs_write_pump(struct cfs_store *st);
 /* headers.c: the header block of the record at @loc, until the next put; or NULL */
-const void *cfs_headers_get(struct cfs_store *st, const struct cfs_oid *oid, const struct cfs_loc *loc);
+const void *cfs_headers_get(struct cfs_store *st, const struct cfs_oid *oid, const struct cfs_loc *loc,
+			    const struct cfs_seg_id *id);
 void cfs_headers_put(struct cfs_store *st, const struct cfs_oid *oid, const void *header);
 void cfs_headers_free(struct cfs_store *st);
 

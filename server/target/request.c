@@ -265,6 +265,8 @@ static void execute(struct cfs_mail *mail)
 	case CFS_REQUEST_READ:
 		r->read.done = read_done;
 		r->target->n_reads++;
+		if (cfs_reactor_is_main(r->executor))
+			cfs_reactor_count(r->executor, CFS_COUNT_MAIN_READS, 1);
 		cfs_store_read(r->target->store, &r->read);
 		break;
 	case CFS_REQUEST_LIST:
@@ -310,6 +312,11 @@ static void release_buffer(struct cfs_mail *mail)
 
 void cfs_request_release(struct cfs_request *r, void (*released)(struct cfs_request *r))
 {
+	if (r->reader) {
+		cfs_store_read_release(r->reader, &r->read);
+		released(r);
+		return;
+	}
 	r->released = released;
 	send_to(r->executor, r, release_buffer);
 }
@@ -346,11 +353,11 @@ static struct cfs_reactor *executor_of(struct cfs_reactor *origin, const struct 
 	return r->target->home;
 }
 
-void cfs_request_submit(struct cfs_reactor *origin, struct cfs_request *r)
+static void submit(struct cfs_reactor *origin, struct cfs_request *r)
 {
 	bool verify_here;
 
-	r->origin = origin;
+	r->reader = NULL;
 	r->executor = executor_of(origin, r);
 	verify_here = r->executor != origin && cfs_reactor_is_main(r->executor);
 	if (r->type == CFS_REQUEST_READ)
@@ -364,4 +371,29 @@ void cfs_request_submit(struct cfs_reactor *origin, struct cfs_request *r)
 		}
 	}
 	send_to(r->executor, r, execute);
+}
+
+static void reader_done(struct cfs_store_read *rd, int err)
+{
+	struct cfs_request *r = cfs_container_of(rd, struct cfs_request, read);
+
+	r->status = 0;
+	if (err)
+		submit(r->origin, r);
+	else
+		r->done(r);
+}
+
+void cfs_request_submit(struct cfs_reactor *origin, struct cfs_request *r)
+{
+	r->origin = origin;
+	if (r->type != CFS_REQUEST_READ || !origin->journal_reader || origin->closed ||
+	    r->target != origin->targets[0]) {
+		submit(origin, r);
+		return;
+	}
+	r->reader = origin->journal_reader;
+	r->read.unverified = false;
+	r->read.done = reader_done;
+	cfs_store_read(r->reader, &r->read);
 }

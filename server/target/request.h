@@ -3,7 +3,8 @@
  * request.h - work on a reactor, and operations on a local store from any reactor.
  *
  * A request runs on the store's home reactor and completes on the one that submitted it. It goes by
- * mail if they differ. A data reactor verifies the checksums for a store on the main reactor.
+ * mail if they differ. For a store on the main reactor, a data reactor verifies the checksums, and
+ * first tries each read itself.
  */
 #ifndef CFS_SERVER_TARGET_REQUEST_H
 #define CFS_SERVER_TARGET_REQUEST_H
@@ -80,6 +81,7 @@ struct cfs_request {
 	} batch;
 	/* private */
 	struct cfs_reactor *origin, *executor;
+	struct cfs_store *reader; /* the origin's, if that has the read's buffer */
 	struct cfs_mail mail;
 	struct cfs_store_delete deletion;
 	struct cfs_list change_link;

@@ -3,6 +3,7 @@
 #include "server/target/service_i.h"
 
 #include "base/log.h"
+#include "server/store/reader.h"
 #include "server/store/remote.h"
 
 #include <errno.h>
@@ -12,6 +13,7 @@
 #include <string.h>
 
 #define ROOM_POLL_NS (250 * CFS_NSEC_PER_MSEC)
+#define READER_CACHE_MIN (64 * CFS_MIB) /* less would leave a client one large buffer */
 #define NEARLY_FULL_PART 16u
 
 /* ---- reactors ---- */
@@ -339,10 +341,27 @@ void cfs_service_publish_targets(struct cfs_service *s)
 	poll_room(&s->room_timer);
 }
 
+/* The data reactors divide the memory of the journal's target among them. */
+static void open_reader(struct cfs_reactor *r)
+{
+	const struct cfs_service *s = r->service;
+	struct cfs_store_params p = { .clock = r->clock };
+
+	for (const struct cfs_node_target *t = s->p.targets; t < s->p.targets + s->p.n_targets; t++)
+		if (s->n_fixed && t->dev == s->targets[0]->dev && t->readers)
+			p.dev = t->readers[r - s->reactors - 1];
+	p.cache_bytes = cfs_max(s->p.cache_bytes / s->p.n_data,
+				cfs_min(s->p.cache_bytes, READER_CACHE_MIN));
+	if (p.dev)
+		r->journal_reader = cfs_store_reader_open(s->targets[0]->store, &p);
+}
+
 static void start_targets(struct step *step)
 {
 	const struct cfs_service *s = step->reactor->service;
 
+	if (!cfs_reactor_is_main(step->reactor))
+		open_reader(step->reactor);
 	for (unsigned i = 0; i < s->n_targets; i++) {
 		struct cfs_local_target *t = s->targets[i];
 
@@ -435,6 +454,7 @@ static void free_reactor(struct step *step)
 {
 	struct cfs_reactor *r = step->reactor;
 
+	cfs_store_reader_close(r->journal_reader);
 	for (unsigned i = 0; i < r->service->n_targets; i++)
 		if (r->service->targets[i]->home == r)
 			cfs_target_close(r->service->targets[i]);

@@ -5,7 +5,8 @@
  * The *main* reactor accepts connections and, on a metadata server, runs Raft. *Data* reactors take
  * over data connections and do the bulk work: socket copies, TLS, checksums, scrub and backfill.
  * Each store has one reactor as its home, and other reactors reach it by mail (request.h). The store
- * with the journal stays on the main reactor, because journal and objects share its segments.
+ * with the journal stays on the main reactor, because journal and objects share its segments, but
+ * each data reactor reads its objects directly (server/store/reader.h).
  *
  * The service knows the cluster map, and nothing of the metadata. Unless a function says otherwise,
  * it is called on the main reactor.
@@ -43,6 +44,7 @@ struct cfs_node_target {
 	struct cfs_dev *dev; /* borrowed; NULL: the device is missing */
 	const char *path;
 	unsigned reactor; /* that the device was opened on: 0 main, or 1 + an index into `data` */
+	struct cfs_dev *const *readers; /* the journal's: a read-only handle for each of `data` */
 };
 
 /* Asks the metadata for an object that is still staged there. The caller's memory until done(). */
@@ -95,6 +97,7 @@ struct cfs_service_params {
 	unsigned n_targets;
 	struct cfs_tasks *tasks;
 	uint64_t scrub_ms;
+	bool save_index; /* as in cfs_store_params */
 	uint64_t cache_bytes; /* of each store; see cfs_store_params */
 	const struct cfs_service_hooks *hooks;
 	void *arg;
@@ -212,6 +215,7 @@ enum cfs_service_counter {
 	CFS_COUNT_UNDER_WAY,
 	CFS_COUNT_WRITES,
 	CFS_COUNT_READS,
+	CFS_COUNT_MAIN_READS, /* of a store, that the main reactor has executed */
 	CFS_COUNT_BYTES_IN,
 	CFS_COUNT_BYTES_OUT,
 	CFS_COUNT_BACKFILLED,

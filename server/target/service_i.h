@@ -34,6 +34,7 @@ struct cfs_reactor {
 	struct cfs_map *map; /* see cfs_reactor_map() */
 	unsigned n_targets; /* its copy of the service's table */
 	struct cfs_local_target *targets[CFS_NODE_TARGETS_MAX];
+	struct cfs_store *journal_reader; /* of targets[0], or NULL */
 	struct cfs_list jobs, conns;
 	unsigned n_pulls;
 	bool closed;

@@ -98,6 +98,7 @@ int cfs_target_load(struct cfs_local_target *t, char *errbuf, size_t errlen)
 						 .progress = cfs_target_progress,
 						 .arg = t,
 						 .fresh = t->fresh,
+						 .save_index = t->service->p.save_index,
 						 .cache_bytes = t->service->p.cache_bytes,
 						 .shares_thread = cfs_reactor_is_main(t->home) &&
 								  t->service->p.n_data };

@@ -3,8 +3,10 @@
 /*
  * Proves: clients that never release their read buffers do not stall another, within the memory
  * that the store was given; and a client that floods a target does not starve a quiet one.
+ * Another thread's reader pins nothing, and returns nothing stale.
  */
 #include "selftests/unit/server/store/world.h"
+#include "server/store/reader.h"
 
 #define OBJECT_BYTES (128u << 10)
 #define FLOOD 200u
@@ -118,12 +120,41 @@ static void a_quiet_writer_overtakes_a_flood(void **state)
 	world_end(&w);
 }
 
+/* Without the check, unverified bytes of a freed segment would pass for the object. */
+static void a_reader_notices_that_its_object_has_gone(void **state)
+{
+	struct cfs_store *reader;
+	struct cfs_loc loc;
+	struct world w;
+
+	(void)state;
+	open_with(&w, 0);
+	reader = cfs_store_reader_open(
+		w.st, &(struct cfs_store_params){ .dev = w.st->dev, .clock = w.st->clock });
+	for (unsigned gone = 0; gone < 2; gone++) {
+		struct rd read = { .r = { .oid = oid_of(1), .len = 100, .done = rd_done } };
+
+		cfs_store_read(reader, &read.r);
+		assert_true(cfs_index_get(w.st->index, &read.r.oid, &loc));
+		assert_int_equal(w.st->segs[loc.seg].readers, 0);
+		if (gone)
+			cfs_object_forget(w.st, &read.r.oid, &loc);
+		world_wait(&w, &read.done);
+		assert_int_equal(read.err, gone ? -EAGAIN : 0);
+		cfs_store_read_release(reader, &read.r);
+	}
+	assert_int_equal(w.st->checksum_errors, 0);
+	cfs_store_reader_close(reader);
+	world_end(&w);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(dead_readers_hold_only_their_shares),
 		cmocka_unit_test(buffers_follow_the_memory),
 		cmocka_unit_test(a_quiet_writer_overtakes_a_flood),
+		cmocka_unit_test(a_reader_notices_that_its_object_has_gone),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
