@@ -149,6 +149,7 @@ void server_start(struct server *s)
 	struct cfs_node_params p = { .listen = s->addr, .state_dir = s->dir, .targets = &s->target, .n_targets = 1,
 		.lease_ms = LEASE_MS, .checkpoint_bytes = 60000, .compact_ms = 100, .scrub_ms = 2000, .started = on_started, .failed = on_failed, .arg = s,
 		.members = s->members, .n_members = W->n_founders, .copies = 1 + W->n_founders / 2,
+		.save_index = W->seed % 5 == 3,
 		.log_trailing = W->snapshots || W->seed % 4 ? SHORT_TRAILING : 0 };
 
 	if (s->node && !cfs_sim_node_alive(s->sn))	/* a torn vote was its end */

@@ -157,7 +157,7 @@ static int open_service(struct cfs_node *n)
 		.main = { n->host.p.clock, n->host.p.net }, .data = n->host.p.data, .n_data = n->host.p.n_data,
 		.local_net = n->host.p.local_net, .advertise = n->host.advertise, .local_listen = CFS_HOST_LOCAL_ADDR,
 		.targets = n->host.p.targets, .n_targets = n->host.p.n_targets,
-		.cache_bytes = n->host.p.target_cache_bytes,
+		.cache_bytes = n->host.p.target_cache_bytes, .save_index = n->host.p.save_index,
 		.tasks = n->host.tasks, .scrub_ms = n->host.p.scrub_ms, .hooks = &service_hooks, .arg = n,
 	};
 	int rc;

@@ -298,7 +298,8 @@ char *cfs_node_status(struct cfs_node *n)
 	for (uint32_t i = 0; n->host.map && i < n->host.map->n_targets; i++)
 		if (!n->host.map->targets[i].up)
 			json_array_append_new(targets, away_json(n, n->host.map->targets[i].id));
-	objects = json_pack("{s:I, s:I, s:I, s:I, s:I}", "writes", COUNT(n, WRITES), "reads", COUNT(n, READS), "received_bytes",
+	objects = json_pack("{s:I, s:I, s:I, s:I, s:I, s:I}", "writes", COUNT(n, WRITES), "reads", COUNT(n, READS),
+			    "metadata_thread_reads", COUNT(n, MAIN_READS), "received_bytes",
 			    COUNT(n, BYTES_IN), "sent_bytes", COUNT(n, BYTES_OUT), "under_way", COUNT(n, UNDER_WAY));
 	root = json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "space", space_json(n), "node", node, "raft",
 			 raft_json(n), "shard", shard_json(n), "map", map_json(n), "objects",
