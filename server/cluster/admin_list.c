@@ -86,7 +86,8 @@ static json_t *device_json(const struct cfs_membership *ms, uint32_t index)
 	const struct cfs_roster_entry *entry =
 		ms->survey.nodes[ms->node->host->map->targets[index].node];
 	const struct cfs_target_report *t = ms->survey.targets[index];
-	const char *name = t ? cfs_report_device(&entry->report, (size_t)(t - entry->report.targets)) : "";
+	const char *name =
+		t ? cfs_report_device(&entry->report, (size_t)(t - entry->report.targets)) : "";
 	char text[4 * CFS_DEVICE_NAME_BYTES];
 
 	return *name ? json_string(cfs_escape(name, text, sizeof(text))) : json_null();

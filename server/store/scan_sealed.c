@@ -69,11 +69,10 @@ static int run_round(struct batch *b, examine_fn *examine)
 		     n++) {
 			const struct extent *e = &b->extents[first + n];
 
-			b->reads[n] =
-				(struct cfs_dev_read){ .offset =
-							       cfs_seg_off(b->st, e->seg, e->block),
-						       .buf = b->buffer + (size_t)used * BLK,
-						       .len = e->blocks * BLK };
+			b->reads[n] = (struct cfs_dev_read){ .offset = cfs_seg_off(b->st, e->seg,
+										   e->block),
+							     .buf = b->buffer + (size_t)used * BLK,
+							     .len = e->blocks * BLK };
 			used += e->blocks;
 		}
 		cfs_dev_read_batch(b->st->dev, b->reads, n);

@@ -324,10 +324,9 @@ void cfs_request_release(struct cfs_request *r, void (*released)(struct cfs_requ
 /* The store has to find the corruption itself, to log and record it. */
 static void read_again(struct cfs_request *r)
 {
-	r->read = (struct cfs_store_read){ .oid = r->read.oid,
-					   .client = r->read.client,
-					   .off = r->read.off,
-					   .len = r->read.len };
+	r->read = (struct cfs_store_read){
+		.oid = r->read.oid, .client = r->read.client, .off = r->read.off, .len = r->read.len
+	};
 	send_to(r->executor, r, execute);
 }
 

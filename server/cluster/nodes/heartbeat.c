@@ -118,10 +118,9 @@ bool cfs_heartbeat_report(const struct cfs_heartbeat *h, struct cfs_report *ret)
 		if (i >= CFS_MEMBER_TARGETS_MAX) {
 			struct cfs_extra_target *extra = &ret->extra[i - CFS_MEMBER_TARGETS_MAX];
 
-			*extra = (struct cfs_extra_target){
-				.report = ret->targets[i],
-				.inventory = cfs_cpu_to_le64(status.inventory)
-			};
+			*extra = (struct cfs_extra_target){ .report = ret->targets[i],
+							    .inventory = cfs_cpu_to_le64(
+								    status.inventory) };
 			put_device(extra->device, status.path);
 			continue;
 		}

@@ -368,8 +368,8 @@ static void skip_lost_ids(struct id_survey *ids)
 	uint16_t random = 0;
 
 	(void)!getrandom(&random, sizeof(random), 0);
-	ids->end += (uint64_t)(SKIPPED_NODES_MIN + random % SKIPPED_NODES_RANDOM) *
-		    CFS_TARGET_ID_BLOCK;
+	ids->end +=
+		(uint64_t)(SKIPPED_NODES_MIN + random % SKIPPED_NODES_RANDOM) * CFS_TARGET_ID_BLOCK;
 }
 
 static int read_map(struct cmd_setup *s, const char *server, struct id_survey *ids)

@@ -129,8 +129,8 @@ static void a_reader_notices_that_its_object_has_gone(void **state)
 
 	(void)state;
 	open_with(&w, 0);
-	reader = cfs_store_reader_open(
-		w.st, &(struct cfs_store_params){ .dev = w.st->dev, .clock = w.st->clock });
+	reader = cfs_store_reader_open(w.st, &(struct cfs_store_params){ .dev = w.st->dev,
+									 .clock = w.st->clock });
 	for (unsigned gone = 0; gone < 2; gone++) {
 		struct rd read = { .r = { .oid = oid_of(1), .len = 100, .done = rd_done } };
 
