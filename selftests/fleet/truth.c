@@ -88,14 +88,25 @@ static bool is_stored_as(const struct object *o, const struct cfs_oid *stored)
 	return cfs_oid_eq(&o->oid, &oid);
 }
 
+/* Whether the leader may be about to forget the previous holders, as far as this object goes. */
+static bool has_arrived(const struct object *o, const struct cfs_placement *group)
+{
+	for (const struct cfs_holder *h = group->holders; h < group->holders + group->width; h++)
+		if (!h->up || (is_reachable(server_of(h->target)) &&
+			       !is_good(o, h, &(struct harm){ .ignore_rot = true })))
+			return false;
+	return true;
+}
+
 uint32_t truth_good(const struct object *o, const struct harm *harm)
 {
 	struct cfs_placement group;
 	uint32_t good = 0;
 
 	CFS_ASSERT(cfs_map_locate(world->map, cfs_oid_pg(&o->oid), &group));
-	/* A move can end before anyone finds new rot, so its sources are no redundancy against that. */
-	if (harm->rot && is_stored_as(o, &harm->rot->stored))
+	/* A move can end before anyone notices new harm, so its sources are no redundancy against that. */
+	if ((harm->rot && is_stored_as(o, &harm->rot->stored)) ||
+	    (harm->server && has_arrived(o, &group)))
 		group.n_holders = group.width;
 	for (uint32_t i = 0; i < group.n_holders; i++)
 		if (is_good(o, &group.holders[i], harm))
