@@ -82,6 +82,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The certificate of {{ $labels.instance }} expires within 14 days."
+      - alert: ClaudeFSScrubLate
+        expr: claudefs_scrub_late_targets > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The scrub on {{ $labels.instance }} is late. Run claudefs health."
       - alert: ClaudeFSS3Failing
         expr: claudefs_s3_failing == 1
         for: 5m

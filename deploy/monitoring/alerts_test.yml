@@ -211,6 +211,18 @@ tests:
               summary: "Blobs in S3 are missing or corrupt. claudefs health names the files."
   - interval: 1m
     input_series:
+      - series: 'claudefs_scrub_late_targets{instance="a"}'
+        values: 0x9 2x30
+    alert_rule_test:
+      - {eval_time: 15m, alertname: ClaudeFSScrubLate}
+      - eval_time: 25m
+        alertname: ClaudeFSScrubLate
+        exp_alerts:
+          - exp_labels: {severity: "warning", instance: "a"}
+            exp_annotations:
+              summary: "The scrub on a is late. Run claudefs health."
+  - interval: 1m
+    input_series:
       - series: 'claudefs_s3_recovery_point_age_seconds{instance="a"}'
         values: 30000x40
       - series: 'claudefs_s3_recovery_point_current{instance="a"}'

@@ -94,8 +94,8 @@ SIGTERM, SIGINT
 	server to return.
 
 SIGHUP
-	Reopen the log file, reload the TLS credentials, and close connections that they no longer
-	allow.
+	Reopen the log file, reload *background_rate*, *drive_rate* and the TLS credentials, and
+	close connections that those no longer allow.
 
 SIGKILL
 	No acknowledged operation is lost.

@@ -114,8 +114,14 @@ Quote the whole name, or rename the file.
 	(docs/reference/metadata.md). Default: none.
 
 *background_rate* = _SIZE_
-	The bytes per second that backfill, scrub and compaction may process together, from 4M to
-	1024G. It is eight times as much while no client uses the node. Default: 128M.
+	The bytes per second for compaction and for the leader's scans, from 4M to 1024G. If it is
+	set, backfill and scrub of all drives count against it too. It is eight times as much while
+	no client uses the node. SIGHUP reloads it. Default: 128M.
+
+*drive_rate* = _SIZE_
+	The bytes per second that backfill and scrub may read and write on each drive, from 4M to
+	1024G. It is eight times as much while no client uses the node. SIGHUP reloads it. Default:
+	256M, or *background_rate* if that is more.
 
 *lease_ms* = _NUMBER_
 	The lease time in milliseconds, from 1000 to 300000: how long a client may use its cache

@@ -166,6 +166,7 @@ enum cfs_replica_state { CFS_REPLICA_MISSING, CFS_REPLICA_GOOD, CFS_REPLICA_CORR
 /*
  * OBJ_PULL: struct cfs_obj_write_req without checksums or payload. The target copies the replica, or
  * rebuilds the fragment, from the other holders. EBUSY: it is throttled.
+ * Its reads, unlike others between servers, have a map epoch in the header. They may get EBUSY too.
  */
 
 #endif

@@ -283,6 +283,8 @@ static const char *set(struct cfs_config *c, const char *key, const char *value)
 		return *value && cfs_rack_valid(value) ? set_text(&c->rack, value) : "a rack's name has 1 to 23 letters, digits, dots, dashes or underscores";
 	if (!strcmp(key, "background_rate"))
 		return cfs_config_number(&c->background_rate, value, RATE_MIN, RATE_MAX, true);
+	if (!strcmp(key, "drive_rate"))
+		return cfs_config_number(&c->drive_rate, value, RATE_MIN, RATE_MAX, true);
 	if (!strcmp(key, "data_threads")) {
 		why = cfs_config_number(&v, value, 0, CFS_DATA_REACTORS_MAX, false);
 		if (!why)

@@ -37,7 +37,7 @@ struct cfs_config {
 	bool storage;		/* role: it has no metadata */
 	char *rack;		/* NULL: none */
 	int data_threads;	/* -1: by the targets and the CPUs */
-	uint64_t background_rate;
+	uint64_t background_rate, drive_rate;
 	uint32_t down_out_seconds;
 	bool erasure;
 	struct cfs_config_s3 s3;	/* a storage node ignores it */

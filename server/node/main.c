@@ -297,6 +297,7 @@ static int start(struct server *s)
 		.no_compact = s->config.no_compact, .no_balance = s->config.no_balance, .scrub_ms = s->config.scrub_hours * 3600000ull,
 		.storage = s->config.storage, .rack = s->config.rack, .erasure = s->config.erasure,
 		.down_out_ms = s->config.down_out_seconds * 1000ull, .background_rate = s->config.background_rate,
+		.drive_rate = s->config.drive_rate,
 		.started = on_started,
 		.failed = on_failed,
 		.reload_targets = on_reload_targets,
@@ -421,6 +422,7 @@ static void on_hangup(struct server *s)
 	want_reopen = 0;
 	reopen_log(s);
 	reload_creds(s);
+	cfs_reload_rates(&s->reload, s->node);
 }
 
 static int serve(struct server *s)

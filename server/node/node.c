@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* node.c - a node's life: its parts are made, started and stopped; see node.h and node_i.h. */
 #include "server/cluster/health/health_connections.h"
+#include "server/target/backfill.h"
 #include "server/node/node_i.h"
 
 #include "server/node/access_check.h"
@@ -109,6 +110,7 @@ static void add_notes(void *arg, struct cfs_notes *notes)
 
 	cfs_disks_notes(n, notes);
 	cfs_connection_notes(notes);
+	cfs_scrub_notes(n->host.service, notes);
 	cfs_member_notes(&n->member, notes);
 	cfs_agent_notes(n->agent, notes);
 	cfs_cluster_s3_notes(&n->cluster, notes);
@@ -219,7 +221,7 @@ int cfs_node_create(const struct cfs_node_params *p, struct cfs_node **ret_node)
 		n->host.p.lease_ms = CFS_NODE_LEASE_MS;
 	n->born_ns = now(n);
 	n->host.tasks = &n->tasks;
-	n->tasks.rate = p->background_rate ? p->background_rate : CFS_TASKS_RATE_DEFAULT;
+	cfs_tasks_set_rates(&n->tasks, p->background_rate, p->drive_rate);
 	cfs_node_root_init(n);
 	n->cluster = (struct cfs_cluster_node){ .host = &n->host, .root = n->root, .hooks = &cluster_hooks, .arg = n };
 	n->host.directory = cfs_directory_new(&n->host);

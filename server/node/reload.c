@@ -3,6 +3,7 @@
 #include "server/node/reload.h"
 
 #include "base/escape.h"
+#include "server/node/node_i.h"
 #include "server/node/online_disks.h"
 
 #include <errno.h>
@@ -34,7 +35,7 @@ static int make_absolute(const struct cfs_reload *r, char **path)
 int cfs_reload_init(struct cfs_reload *r, struct cfs_config *config)
 {
 	*r = (struct cfs_reload){ .config = config };
-	if (!config->file || config->targets_set)
+	if (!config->file)
 		return 0;
 	r->cwd = getcwd(NULL, 0);
 	r->file = strdup(config->file);
@@ -278,7 +279,7 @@ json_t *cfs_reload_targets(struct cfs_reload *r, char *why, size_t len)
 	json_t *reply = NULL;
 	struct stat st;
 
-	if (!r->file) {
+	if (!r->file || r->config->targets_set) {
 		snprintf(why, len,
 			 "the server was started with --target, so its disks cannot change");
 		return NULL;
@@ -295,4 +296,23 @@ json_t *cfs_reload_targets(struct cfs_reload *r, char *why, size_t len)
 	}
 	cfs_config_free(&file);
 	return reply;
+}
+
+void cfs_reload_rates(struct cfs_reload *r, struct cfs_node *node)
+{
+	char why[PATH_MAX + WHY_BYTES] = "out of memory";
+	struct cfs_config file, *c = r->config;
+
+	if (!r->file)
+		return;
+	if (cfs_config_init(&file) || cfs_config_read(&file, r->file, why, sizeof(why))) {
+		cfs_err("the rates are not reloaded: %s", why);
+	} else if (file.background_rate != c->background_rate || file.drive_rate != c->drive_rate) {
+		c->background_rate = file.background_rate;
+		c->drive_rate = file.drive_rate;
+		if (node)
+			cfs_tasks_set_rates(&node->tasks, c->background_rate, c->drive_rate);
+		cfs_info("background_rate and drive_rate have been reloaded");
+	}
+	cfs_config_free(&file);
 }

@@ -14,7 +14,7 @@ struct json_t;
 struct cfs_reload {
 	/* cfs_reload_init() */
 	struct cfs_config *config; /* its targets stay those below, for the next start of the node */
-	char *file, *cwd; /* NULL: the targets do not come from a file */
+	char *file, *cwd; /* NULL: there is no file */
 	char **old_paths; /* that the node may still refer to */
 	size_t n_old_paths;
 	/* The caller sets these at each start of the node. */
@@ -36,5 +36,7 @@ void cfs_reload_free(struct cfs_reload *r);
  * Returns the reply to CFS_MEMBER_TARGET_RELOAD, or NULL with one line in @why.
  */
 struct json_t *cfs_reload_targets(struct cfs_reload *r, char *why, size_t len);
+/* Takes over the budgets of background work from the file. @node may be NULL. */
+void cfs_reload_rates(struct cfs_reload *r, struct cfs_node *node);
 
 #endif

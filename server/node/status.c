@@ -3,6 +3,7 @@
  * status.c - the STATUS document: one JSON object. Numbers named *_bytes and *_ns are what they
  * say.
  */
+#include "server/target/backfill.h"
 #include "server/node/node_i.h"
 #include "server/cluster/nodes/fence.h"
 #include "server/node/links.h"
@@ -215,7 +216,11 @@ static json_t *map_json(const struct cfs_node *n)
 
 static json_t *scrub_json(const struct cfs_node *n)
 {
-	return json_pack("{s:I, s:I, s:I, s:I, s:I, s:I}", "period_ms", I(n->host.p.scrub_ms), "passes", I(cfs_service_scrub_passes(n->host.service)), "objects",
+	const struct cfs_scrub_lag lag = cfs_scrub_lag(n->host.service);
+
+	return json_pack("{s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I}", "drive_rate", I(n->tasks.drive_rate),
+			 "lag_ms", I(lag.ns / CFS_NSEC_PER_MSEC), "late_targets", I(lag.late),
+			 "period_ms", I(n->host.p.scrub_ms), "passes", I(cfs_service_scrub_passes(n->host.service)), "objects",
 			 COUNT(n, SCRUBBED), "bytes", COUNT(n, SCRUBBED_BYTES), "damaged", COUNT(n, SCRUB_DAMAGED), "mended", COUNT(n, MENDED));
 }
 

@@ -2,9 +2,10 @@
 /*
  * task.h - the runner of a server's background jobs: backfill, scans, scrub and compaction.
  *
- * A task is a timer with a cost in bytes. All tasks of a server, on whichever reactor, draw on one
- * budget in the order in which they become due. The budget is CFS_TASKS_IDLE_FACTOR times as large
- * while no client does I/O.
+ * A task is a timer with a cost in bytes. Backfill and scrub draw on the budget of their drive, and
+ * all other tasks of a server, on whichever reactor, on one budget of the node. Tasks draw in the
+ * order in which they become due. Every budget is CFS_TASKS_IDLE_FACTOR times as large while no
+ * client does I/O.
  */
 #ifndef CFS_SERVER_REACTOR_TASK_H
 #define CFS_SERVER_REACTOR_TASK_H
@@ -13,19 +14,32 @@
 #include "base/clock.h"
 
 #define CFS_TASKS_RATE_DEFAULT (128 * CFS_MIB)
+#define CFS_DRIVE_RATE_DEFAULT (256 * CFS_MIB) /* under a tenth of what a large drive writes */
 #define CFS_TASKS_IDLE_FACTOR 8u
 #define CFS_TASKS_ENTRY_COST CFS_KIB /* of looking at one entry of a table */
 
 /* Any thread. */
 struct cfs_tasks {
-	uint64_t rate; /* bytes per second */
-	_Atomic uint64_t spent_ns; /* the budget is used up until then */
+	_Atomic uint64_t rate, drive_rate; /* bytes per second */
+	_Atomic bool caps_drives; /* the drives' tasks draw on the node's budget as well */
+	_Atomic uint64_t spent_ns; /* the node's budget is used up until then */
 	_Atomic uint64_t client_ns; /* the last client I/O */
 };
 
+/* Any thread. It starts zeroed. */
+struct cfs_drive_budget {
+	_Atomic uint64_t spent_ns;
+	_Atomic uint64_t rebuild_until_ns; /* the scrub waits until then */
+};
+
+/* At any time. 0 selects a default; any other @node_rate also limits the sum of the drives. */
+void cfs_tasks_set_rates(struct cfs_tasks *tasks, uint64_t node_rate, uint64_t drive_rate);
 void cfs_tasks_note_client(struct cfs_tasks *tasks, uint64_t now_ns);
 /* How long a task that became due now would wait. */
 uint64_t cfs_tasks_backlog_ns(struct cfs_tasks *tasks, uint64_t now_ns);
+/* The same for a task of the drive. */
+uint64_t cfs_drive_backlog_ns(struct cfs_tasks *tasks, struct cfs_drive_budget *drive,
+			      uint64_t now_ns);
 
 /* Belongs to the thread of its clock. */
 struct cfs_task {
@@ -33,6 +47,7 @@ struct cfs_task {
 	struct cfs_clock *clock;
 	void (*fn)(struct cfs_task *task);
 	struct cfs_timer timer;
+	struct cfs_drive_budget *drive; /* NULL: the task is the node's */
 	uint64_t cost;
 	bool closed;
 };

@@ -76,6 +76,7 @@ static void pull_succeeded(struct pull *p)
 	if (!r->meta)
 		return;
 	if (counts->repairable) {
+		r->rebuilt += counts->degraded != 0;
 		counts->repairable--;
 		r->repaired++;
 	}

@@ -96,19 +96,13 @@ static void outdate(struct cfs_recovery *r, uint32_t pg, const struct cfs_placem
 		       cfs_map_group_up(r->map, pg) < group->width;
 	if (!g->uncounted)
 		forget_findings(r, g);
+	if (g->uncounted || g->rechecks)
+		cfs_recovery_activate(r, pg);
 }
 
 static uint64_t late_write_ns(const struct cfs_recovery *r)
 {
 	return (uint64_t)LATE_WRITE_LEASES * r->p.lease_ms * CFS_NSEC_PER_MSEC;
-}
-
-static bool has_only_moved(const struct cfs_placement *group)
-{
-	for (uint32_t i = 0; i < group->n_holders; i++)
-		if (!group->holders[i].up)
-			return false;
-	return group->n_holders > group->width;
 }
 
 static void follow_map(struct cfs_recovery *r)
@@ -123,11 +117,12 @@ static void follow_map(struct cfs_recovery *r)
 		CFS_ASSERT(cfs_map_locate(r->map, pg, &group));
 		if (g->signature == signature(r->map, &group))
 			continue;
+		g->rechecks |= g->verified;
 		if (g->verified)
 			g->recheck_ns = now + late_write_ns(r);
 		else if (!g->recheck_ns)
 			g->recheck_ns = now + DAY_NS / 24 + cfs_hash_u64(now + pg) % DAY_NS;
-		g->exposed = group.dirty && !(g->was_whole && has_only_moved(&group));
+		g->exposed = group.dirty && !(g->was_whole && cfs_group_only_moves(&group));
 		g->was_whole = !group.dirty;
 		g->signature = signature(r->map, &group);
 		g->epoch = r->map->epoch;
@@ -216,6 +211,12 @@ void cfs_recovery_suspect(struct cfs_recovery *r, uint32_t target, uint64_t grou
 	cfs_recovery_kick(r);
 }
 
+const uint32_t *cfs_recovery_active(const struct cfs_recovery *r, uint32_t *ret_count)
+{
+	*ret_count = r->n_active;
+	return r->active;
+}
+
 enum cfs_group_verdict cfs_recovery_verdict(const struct cfs_recovery *r,
 					    const struct cfs_map *next, uint32_t pg)
 {
@@ -241,69 +242,6 @@ bool cfs_recovery_is_intact(const struct cfs_recovery *r, uint32_t pg)
 }
 
 /* ---- scheduling ---- */
-
-enum urgency {
-	URGENCY_COUNT,
-	URGENCY_REPAIR, /* plus the margin */
-	URGENCY_VERIFY = URGENCY_REPAIR + CFS_EC_WIDTH_MAX + 1,
-	URGENCY_REFRESH,
-	URGENCY_NONE
-};
-
-static unsigned urgency(const struct group *g, uint64_t now)
-{
-	if (g->scanning)
-		return URGENCY_NONE;
-	if (g->uncounted)
-		return URGENCY_COUNT;
-	if (g->found.counts.repairable && g->retry_ns <= now)
-		return URGENCY_REPAIR + g->found.margin;
-	if (g->unverified)
-		return URGENCY_VERIFY;
-	if (((g->found.gaps || g->found.counts.down || g->found.partial) && g->retry_ns <= now) ||
-	    g->recheck_ns <= now)
-		return URGENCY_REFRESH;
-	return URGENCY_NONE;
-}
-
-/* Counting comes first, so that repairs start with the least redundant group. */
-static uint32_t most_urgent(const struct cfs_recovery *r)
-{
-	const uint64_t now = recovery_now(r);
-	unsigned best = URGENCY_NONE;
-	uint32_t best_pg = CFS_PG_END;
-
-	for_each_group(pg, r->map)
-	{
-		const unsigned rank = urgency(group_of(r, pg), now);
-
-		if (rank < best) {
-			best = rank;
-			best_pg = pg;
-		}
-		if (best == URGENCY_COUNT)
-			break;
-	}
-	return best_pg;
-}
-
-static void start_scans(struct cfs_recovery *r)
-{
-	const uint32_t parallel = cfs_min(cfs_max(r->map->n_targets, SCANS_MIN), SCANS_MAX);
-
-	for (uint32_t i = 0; i < parallel; i++) {
-		uint32_t pg;
-
-		if (r->scans[i] && cfs_scan_busy(r->scans[i]))
-			continue;
-		pg = most_urgent(r);
-		if (pg != CFS_PG_END && !r->scans[i])
-			r->scans[i] = cfs_scan_new(r);
-		if (pg == CFS_PG_END || !r->scans[i])
-			return;
-		cfs_scan_start(r->scans[i], pg);
-	}
-}
 
 /*
  * An uncommitted object might be only on previous holders that are down, and a clean group forgets
@@ -335,12 +273,12 @@ static void start_group_sweep(struct cfs_recovery *r)
 	bool listed[CFS_MAP_TARGETS_MAX] = { false };
 	uint32_t targets[CFS_MAP_TARGETS_MAX], count = 0;
 
-	for_each_group(pg, r->map)
+	for_each_active(pg, r)
 	{
 		struct group *g = group_of(r, pg);
 		struct cfs_placement group;
 
-		if (!r->map->pools[cfs_pg_pool(pg)].dirty[cfs_pg_index(pg)] || g->swept ||
+		if (!cfs_map_is_dirty(r->map, pg) || g->swept ||
 		    g->uncounted || g->found.partial || g->found.counts.repairable ||
 		    !cfs_map_locate(r->map, pg, &group) || !may_sweep(r, g, &group))
 			continue;
@@ -402,6 +340,10 @@ static void track_progress(struct cfs_recovery *r)
 	struct cfs_census census;
 
 	cfs_recovery_census(r, &census);
+	if (!census.to_rebuild || !r->rebuilt) {
+		r->rebuilt = 0;
+		r->rebuild_started_ns = recovery_now(r);
+	}
 	if (census.counts.repairable)
 		return;
 	r->repaired = 0;
@@ -417,10 +359,11 @@ static void step(struct cfs_task *task)
 	cfs_task_run(task, TICK_NS, 0);
 	if (!cfs_meta_objects_ready(r->meta))
 		return;
-	start_scans(r);
+	cfs_recovery_start_scans(r);
 	if (recovery_now(r) < r->next_tick_ns)
 		return;
 	r->next_tick_ns = recovery_now(r) + TICK_NS / 2;
+	cfs_recovery_prune(r);
 	track_progress(r);
 	if (!cfs_sweep_busy(r->group_sweep))
 		start_group_sweep(r);
@@ -453,19 +396,21 @@ void cfs_recovery_census(const struct cfs_recovery *r, struct cfs_census *ret)
 				    .uncounted = !r->meta,
 				    .repaired = r->repaired,
 				    .elapsed_ns = now - r->started_ns,
+				    .rebuilt = r->rebuilt,
+				    .rebuild_ns = now - r->rebuild_started_ns,
 				    .damage_version = r->damage_version,
 				    .blocked_target = r->blocked_target };
 	if (!r->meta)
 		return;
 	ret->counts.checked = cfs_recovery_live_objects(r);
-	for_each_group(pg, r->map)
+	for_each_active(pg, r)
 	{
 		const struct group *g = group_of(r, pg);
 
 		ret->partial |= g->found.partial;
 		ret->uncounted |= g->uncounted;
 		ret->counting |= g->uncounted || awaits_sweep(r, pg);
-		ret->dirty_groups += r->map->pools[cfs_pg_pool(pg)].dirty[cfs_pg_index(pg)];
+		ret->dirty_groups += cfs_map_is_dirty(r->map, pg);
 		ret->counts.degraded += g->found.counts.degraded;
 		ret->counts.unreachable += g->found.counts.unreachable;
 		ret->counts.lost += g->found.counts.lost;
@@ -473,6 +418,7 @@ void cfs_recovery_census(const struct cfs_recovery *r, struct cfs_census *ret)
 		ret->counts.missing += g->found.counts.missing;
 		ret->counts.corrupt += g->found.counts.corrupt;
 		ret->counts.repairable += g->found.counts.repairable;
+		ret->to_rebuild += is_rebuild(g) ? g->found.counts.repairable : 0;
 	}
 	ret->blocked = ret->counts.repairable && r->blocked_ns && now < r->blocked_ns + BLOCKED_NS;
 }
@@ -499,7 +445,7 @@ unsigned cfs_recovery_list_damage(const struct cfs_recovery *r, uint32_t shard,
 {
 	unsigned count = 0;
 
-	for_each_group(pg, r->map)
+	for_each_active(pg, r)
 	{
 		const struct damaged *damaged = group_of(r, pg)->damaged;
 		const struct cfs_oid group = cfs_whole_group(pg);
@@ -541,8 +487,9 @@ void cfs_recovery_lead(struct cfs_recovery *r, struct cfs_meta *meta, const stru
 	r->map = cfs_map_get(map);
 	r->term++;
 	r->sessions_ended = r->repaired = r->blocked_ns = r->n_stray_targets = r->n_found = 0;
-	r->held = false;
-	r->started_ns = recovery_now(r);
+	r->held = r->rebuilding = false;
+	r->rebuilt = r->n_active = r->routine_pg = 0;
+	r->started_ns = r->rebuild_started_ns = recovery_now(r);
 	postpone_garbage(r);
 	r->routine_ns = r->garbage_ns;
 	follow_map(r);
@@ -559,6 +506,7 @@ void cfs_recovery_resign(struct cfs_recovery *r)
 		forget_findings(r, g);
 		*g = (struct group){ .scanning = g->scanning };
 	}
+	r->n_active = 0;
 	r->meta = NULL;
 	cfs_map_put(r->map);
 	r->map = NULL;
@@ -575,7 +523,8 @@ struct cfs_recovery *cfs_recovery_new(const struct cfs_recovery_params *p)
 	cfs_task_init(&r->task, p->tasks, p->clock, step);
 	r->group_sweep = cfs_sweep_new(r);
 	r->garbage_sweep = cfs_sweep_new(r);
-	ok = r->group_sweep && r->garbage_sweep;
+	r->active = calloc(CFS_PG_END, sizeof(*r->active));
+	ok = r->group_sweep && r->garbage_sweep && r->active;
 	for (unsigned i = 0; i < CFS_POOLS; i++) {
 		r->groups[i] = calloc(CFS_MAP_PGS_MAX, sizeof(struct group));
 		ok = ok && r->groups[i];
@@ -598,5 +547,6 @@ void cfs_recovery_free(struct cfs_recovery *r)
 		cfs_scan_free(r->scans[i]);
 	for (unsigned i = 0; i < CFS_POOLS; i++)
 		free(r->groups[i]);
+	free(r->active);
 	free(r);
 }

@@ -29,6 +29,14 @@ struct cfs_meta;
 struct cfs_recovery;
 struct cfs_shard;
 
+#define CFS_RECOVERY_GROUPS_MAX 256u /* repaired at once */
+#define CFS_RECOVERY_PULLS 4u /* in flight for one group */
+
+static inline uint32_t cfs_recovery_parallel(const struct cfs_map *map)
+{
+	return cfs_min(cfs_max(map->n_targets, 4u), CFS_RECOVERY_GROUPS_MAX);
+}
+
 struct cfs_recovery_params {
 	struct cfs_clock *clock;
 	struct cfs_peers *peers;
@@ -63,6 +71,8 @@ struct cfs_found_holder {
 bool cfs_recovery_take_found(struct cfs_recovery *r, struct cfs_found_holder *ret);
 
 enum cfs_group_verdict { CFS_GROUP_AS_IT_IS, CFS_GROUP_IS_CLEAN, CFS_GROUP_IS_DIRTY };
+/* The groups that can have another verdict than the first; valid until the next event. */
+const uint32_t *cfs_recovery_active(const struct cfs_recovery *r, uint32_t *ret_count);
 /* What @next, a successor of the current map, should say of a group. */
 enum cfs_group_verdict cfs_recovery_verdict(const struct cfs_recovery *r,
 					    const struct cfs_map *next, uint32_t pg);
@@ -82,6 +92,7 @@ struct cfs_census {
 	bool partial; /* they lack a shard that has not answered */
 	uint32_t dirty_groups;
 	uint64_t repaired, elapsed_ns; /* of the current recovery */
+	uint64_t to_rebuild, rebuilt, rebuild_ns; /* the same without groups that only move */
 	uint64_t damage_version; /* changes with the set of lost and unreachable objects */
 	bool blocked; /* a target has no space for its backfill: */
 	uint32_t blocked_target;

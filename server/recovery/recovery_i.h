@@ -2,7 +2,8 @@
 /*
  * recovery_i.h - what the files of the recovery share.
  *
- *   recovery.c  the state of each group, and which is worked on next
+ *   recovery.c  the state of each group
+ *   schedule.c  which groups are scanned next
  *   scan.c      walks the live objects of one group
  *   sweep.c     walks the stored objects of targets
  *   audit.c     for both: probes the holders of a batch, and has them pull what they lack
@@ -16,9 +17,9 @@
 #include "server/recovery/recovery.h"
 
 #define AUDIT_BATCH CFS_OWNER_BATCH
-#define AUDIT_PULLS 4u /* in flight for one batch */
-#define SCANS_MIN 4u /* in parallel; one for each target in between */
-#define SCANS_MAX 64u
+#define AUDIT_PULLS CFS_RECOVERY_PULLS
+#define COUNT_SCANS 16u /* in addition to those of cfs_recovery_parallel() */
+#define SCANS_MAX (CFS_RECOVERY_GROUPS_MAX + COUNT_SCANS)
 #define FOUND_MAX 256u /* a later sweep finds the rest */
 #define RECOVERY_RETRY_NS (100 * CFS_NSEC_PER_MSEC)
 
@@ -47,6 +48,8 @@ struct group {
 	bool was_whole; /* not dirty in the last map that changed it */
 	bool exposed; /* dirty, and not only by a move: uncommitted objects may lack replicas */
 	bool unverified; /* swept, and not scanned since */
+	bool rechecks; /* for late writes, at recheck_ns */
+	bool active; /* it is in the list */
 	uint64_t retry_ns, recheck_ns;
 	struct findings found;
 	struct damaged *damaged; /* NULL: none */
@@ -102,7 +105,15 @@ struct cfs_recovery {
 	uint64_t term, versions; /* both only count up */
 	uint64_t next_tick_ns;
 	struct group *groups[CFS_POOLS]; /* CFS_MAP_PGS_MAX each */
+	/* The groups that may need work or have findings. Periodic passes look at no others. */
+	uint32_t *active, n_active, next_active;
+	uint32_t routine_pg; /* where the search for a routine check goes on */
+	bool rebuilding; /* rebalancing waits */
 	struct scan *scans[SCANS_MAX];
+	struct running {
+		uint32_t pg;
+		unsigned rank;
+	} running[SCANS_MAX]; /* of the busy ones */
 	struct sweep *group_sweep, *garbage_sweep;
 	/* garbage collection */
 	uint32_t stray_targets[CFS_MAP_TARGETS_MAX], n_stray_targets; /* ids */
@@ -112,7 +123,7 @@ struct cfs_recovery {
 	struct cfs_found_holder found[FOUND_MAX];
 	uint32_t n_found;
 	/* progress */
-	uint64_t repaired, started_ns, damage_version;
+	uint64_t repaired, started_ns, rebuilt, rebuild_started_ns, damage_version;
 	uint64_t blocked_ns;
 	uint32_t blocked_target;
 };
@@ -133,6 +144,21 @@ uint32_t cfs_recovery_next_group(const struct cfs_map *map, uint32_t pg);
 #define for_each_group(pg, map)                                                 \
 	for (uint32_t pg = cfs_recovery_next_group(map, 0); (pg) != CFS_PG_END; \
 	     (pg) = cfs_recovery_next_group(map, (pg) + 1))
+
+#define for_each_active(pg, r) \
+	for (uint32_t pg##_at = 0, pg; pg##_at < (r)->n_active && ((pg) = (r)->active[pg##_at], true); pg##_at++)
+
+/* Whether its repair restores redundancy, and does not only move data. */
+static inline bool is_rebuild(const struct group *g)
+{
+	return g->found.counts.repairable && g->found.counts.degraded;
+}
+
+/* schedule.c */
+void cfs_recovery_activate(struct cfs_recovery *r, uint32_t pg);
+/* Drops the groups that have come to rest from the list, and sets `rebuilding`. */
+void cfs_recovery_prune(struct cfs_recovery *r);
+void cfs_recovery_start_scans(struct cfs_recovery *r);
 
 /* recovery.c */
 uint64_t cfs_recovery_live_objects(const struct cfs_recovery *r);
@@ -155,6 +181,8 @@ uint32_t cfs_audit_gaps(const struct audit *a, const struct audit_item *item);
 struct scan *cfs_scan_new(struct cfs_recovery *r);
 void cfs_scan_free(struct scan *s);
 bool cfs_scan_busy(const struct scan *s);
+/* False if it is about to end, because its group has changed. */
+bool cfs_scan_is_current(const struct scan *s);
 void cfs_scan_start(struct scan *s, uint32_t pg);
 
 /* sweep.c */

@@ -15,7 +15,7 @@
 struct scan {
 	struct audit audit;
 	struct cfs_task task;
-	bool busy, last_batch, counts_only, after_sweep;
+	bool busy, last_batch, counts_only, after_sweep, only_moves;
 	uint32_t shard;
 	unsigned tries;
 	struct cfs_objects_req list;
@@ -135,8 +135,10 @@ static void publish(struct scan *s)
 	g->suspect &= !all_up || s->found.partial;
 	g->unverified &= !s->after_sweep;
 	g->verified = s->after_sweep && all_up && !s->found.gaps && !s->found.partial;
-	if (g->recheck_ns <= now)
+	if (g->recheck_ns <= now) {
 		g->recheck_ns = now + ROUTINE_NS;
+		g->rechecks = false;
+	}
 	if (s->counts_only && s->found.counts.repairable)
 		g->retry_ns = now;
 	else if (!s->counts_only && !s->audit.repair)
@@ -272,6 +274,8 @@ static void step(struct cfs_task *task)
 
 	if (!cfs_audit_is_current(&s->audit))
 		finish(s);
+	else if (s->only_moves && s->audit.recovery->rebuilding)
+		cfs_task_run(task, RECOVERY_RETRY_NS, 0);
 	else if (s->shard)
 		ask_shard(s);
 	else if (cfs_owner_objects(s->audit.recovery->meta, &s->list, &batch))
@@ -287,6 +291,7 @@ void cfs_scan_start(struct scan *s, uint32_t pg)
 	g->scanning = s->busy = true;
 	s->counts_only = g->uncounted;
 	s->after_sweep = g->swept;
+	s->only_moves = !g->uncounted && g->found.counts.repairable && !is_rebuild(g);
 	s->shard = s->tries = 0;
 	s->list = (struct cfs_objects_req){ .pg = cfs_cpu_to_le32(pg) };
 	s->found = (struct findings){ .margin = CFS_EC_WIDTH_MAX };
@@ -300,6 +305,11 @@ void cfs_scan_start(struct scan *s, uint32_t pg)
 bool cfs_scan_busy(const struct scan *s)
 {
 	return s->busy;
+}
+
+bool cfs_scan_is_current(const struct scan *s)
+{
+	return cfs_audit_is_current(&s->audit);
 }
 
 struct scan *cfs_scan_new(struct cfs_recovery *r)

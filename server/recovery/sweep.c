@@ -79,7 +79,7 @@ static void skip_target(struct sweep *s)
 	struct cfs_placement group;
 
 	if (s->for_groups)
-		for_each_group(pg, r->map) if (cfs_map_locate(r->map, pg, &group) &&
+		for_each_active(pg, r) if (cfs_map_locate(r->map, pg, &group) &&
 					       is_holder(&group, s->targets[s->at], NULL))
 			group_of(r, pg)
 				->sweeping = false;
@@ -293,7 +293,7 @@ static void finish(struct sweep *s)
 	s->busy = false;
 	if (!s->for_groups || !is_current(s))
 		return;
-	for_each_group(pg, r->map)
+	for_each_active(pg, r)
 	{
 		struct group *g = group_of(r, pg);
 

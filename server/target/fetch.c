@@ -109,6 +109,7 @@ static int ask_remote(struct cfs_fetch *f, uint32_t id)
 						  .len = cfs_cpu_to_le32(f->len) };
 	f->body.opts = (struct cfs_obj_read_opts){ .flags = cfs_cpu_to_le32(CFS_OBJ_READ_DIRECT) };
 	f->call = (struct cfs_peer_call){ .opcode = CFS_OP_OBJ_READ,
+					  .map_epoch = f->backfill ? map->epoch : 0,
 					  .body = &f->body,
 					  .body_len = sizeof(f->body),
 					  .done = remote_done };

@@ -12,6 +12,7 @@ struct cfs_fetch {
 	uint32_t off, len;
 	const struct cfs_local_target *except; /* a holder that is not asked, or NULL */
 	bool only_previous;
+	bool backfill; /* a remote holder reads within its drive's budget, or gives -EBUSY */
 	/* @err: 0; -ENOENT: no holder has it; -ENODEV: one is down; otherwise the last failure */
 	void (*done)(struct cfs_fetch *f, int err);
 	/* Results: the whole checksum blocks of the range, verified. The caller frees `data`. */

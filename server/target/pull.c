@@ -3,6 +3,7 @@
  * pull.c - OBJ_PULL: a target fetches a replica that it lacks, or whose copy is corrupt. A fragment
  * comes from its previous holder if possible, and is otherwise computed from others.
  */
+#include "server/target/backfill.h"
 #include "server/target/fetch.h"
 #include "server/target/service_i.h"
 
@@ -14,6 +15,7 @@
 #include <stdlib.h>
 
 #define PULLS_MAX 24u /* of a reactor; each holds up to one object and one fragment */
+#define SCRUB_PAUSE_NS (2 * CFS_NSEC_PER_SEC) /* after each request of a rebuild */
 #define BACKLOG_MAX_NS CFS_NSEC_PER_SEC /* keeps a pull well within the leader's deadline */
 
 struct pull {
@@ -22,6 +24,7 @@ struct pull {
 	struct cfs_task task;
 	struct cfs_fetch copy;
 	struct cfs_request store;
+	bool throttled; /* a source has answered EBUSY */
 	/* rebuilding */
 	enum cfs_pool_id pool;
 	uint32_t next_slot, pending, have;
@@ -105,9 +108,10 @@ static void rebuild(struct pull *p)
 	store(p);
 }
 
-static bool is_whole(struct cfs_fetch *f, int err, uint32_t len)
+static bool is_whole(struct pull *p, struct cfs_fetch *f, int err)
 {
-	if (!err && f->obj_len == len)
+	p->throttled |= err == -EBUSY;
+	if (!err && f->obj_len == p->asked->write.len)
 		return true;
 	cfs_page_buffer_free(f->data);
 	f->data = NULL;
@@ -120,7 +124,7 @@ static void source_done(struct cfs_fetch *f, int err)
 {
 	struct pull *p = cfs_container_of(f, struct source, fetch)->pull;
 
-	p->have += is_whole(f, err, p->asked->write.len);
+	p->have += is_whole(p, f, err);
 	p->pending--;
 	cfs_task_run(&p->task, 0, 0);
 }
@@ -138,6 +142,7 @@ static void gather(struct pull *p)
 		source->fetch =
 			(struct cfs_fetch){ .oid = cfs_oid_stored(&want->oid, p->next_slot++),
 					    .len = want->len,
+					    .backfill = true,
 					    .done = source_done };
 		if (source->fetch.oid.seq == want->oid.seq)
 			continue;
@@ -150,17 +155,17 @@ static void gather(struct pull *p)
 	if (p->have == code.data)
 		rebuild(p);
 	else
-		finish(p, CFS_E_NOOBJECT);
+		finish(p, p->throttled ? EBUSY : CFS_E_NOOBJECT);
 }
 
 static void copy_done(struct cfs_fetch *f, int err)
 {
 	struct pull *p = cfs_container_of(f, struct pull, copy);
 
-	if (is_whole(f, err, p->asked->write.len))
+	if (is_whole(p, f, err))
 		store(p);
 	else if (p->pool == CFS_POOL_REPLICATED)
-		finish(p, CFS_E_NOOBJECT);
+		finish(p, p->throttled ? EBUSY : CFS_E_NOOBJECT);
 	else
 		gather(p);
 }
@@ -174,16 +179,33 @@ static void step(struct cfs_task *task)
 		gather(p);
 		return;
 	}
-	p->copy = (struct cfs_fetch){
-		.oid = want->oid, .len = want->len, .except = p->asked->target, .done = copy_done
-	};
+	p->copy = (struct cfs_fetch){ .oid = want->oid,
+				      .len = want->len,
+				      .except = p->asked->target,
+				      .backfill = true,
+				      .done = copy_done };
 	cfs_fetch(p->job.reactor, &p->copy);
+}
+
+bool cfs_backfill_admit(struct cfs_reactor *r, struct cfs_local_target *t,
+			const struct cfs_oid *oid, struct cfs_task *task,
+			void (*fn)(struct cfs_task *task))
+{
+	const uint64_t now_ns = cfs_clock_boot_ns(r->clock);
+	const struct cfs_map *map = cfs_reactor_map(r);
+	struct cfs_tasks *tasks = r->service->p.tasks;
+	struct cfs_placement group;
+
+	if (map && cfs_map_locate(map, cfs_oid_pg(oid), &group) && !cfs_group_only_moves(&group))
+		atomic_store(&t->budget.rebuild_until_ns, now_ns + SCRUB_PAUSE_NS);
+	cfs_task_init(task, tasks, r->clock, fn);
+	task->drive = &t->budget;
+	return cfs_drive_backlog_ns(tasks, &t->budget, now_ns) <= BACKLOG_MAX_NS;
 }
 
 void cfs_pull_execute(struct cfs_request *request)
 {
 	struct cfs_reactor *r = request->executor;
-	struct cfs_tasks *tasks = r->service->p.tasks;
 	const struct cfs_map *map = cfs_reactor_map(r);
 	struct cfs_placement group;
 	struct pull *p;
@@ -196,8 +218,7 @@ void cfs_pull_execute(struct cfs_request *request)
 		cfs_request_finish(request, EINVAL);
 		return;
 	}
-	if (r->n_pulls == PULLS_MAX ||
-	    cfs_tasks_backlog_ns(tasks, cfs_clock_boot_ns(r->clock)) > BACKLOG_MAX_NS) {
+	if (r->n_pulls == PULLS_MAX) {
 		cfs_request_finish(request, EBUSY);
 		return;
 	}
@@ -209,6 +230,8 @@ void cfs_pull_execute(struct cfs_request *request)
 	r->n_pulls++;
 	p->asked = request;
 	p->pool = group.pool;
-	cfs_task_init(&p->task, tasks, r->clock, step);
-	cfs_task_run(&p->task, 0, (uint64_t)request->write.len * group.data);
+	if (cfs_backfill_admit(r, request->target, &request->write.oid, &p->task, step))
+		cfs_task_run(&p->task, 0, request->write.len);
+	else
+		finish(p, EBUSY);
 }

@@ -4,18 +4,24 @@
  * what is corrupt (damage.c), and the leader has it repaired. The first pass starts at a random
  * place, so that a server that restarts often still covers everything.
  *
+ * It waits while its drive takes part in a rebuild, and then catches up within the drive's budget.
+ *
  * A verification goes first: it reads the objects that damage.c doubts, without pauses.
  */
+#include "server/target/backfill.h"
 #include "server/target/service_i.h"
 
 #include "base/hash.h"
 
 #include <errno.h>
+#include <inttypes.h>
 
 #define BATCH 256u
 #define IDLE_NS (60 * CFS_NSEC_PER_SEC)
 #define WATCH_NS CFS_NSEC_PER_SEC
 #define PAUSE_MIN_NS CFS_NSEC_PER_MSEC
+#define GAP_BYTES (16 * CFS_KIB) /* of budget, left unused between the reads that catch up */
+#define LATE_PART 10u /* of the period */
 
 struct cfs_scrub {
 	struct cfs_job job;
@@ -24,6 +30,7 @@ struct cfs_scrub {
 	struct cfs_request request;
 	bool requesting, verifying;
 	uint64_t cursor, batch_bytes;
+	uint64_t due_ns; /* when the next object should be read */
 	struct cfs_oid oids[BATCH];
 	uint32_t lens[BATCH], count, at;
 };
@@ -36,6 +43,24 @@ static uint64_t period_ns(const struct cfs_scrub *s)
 static uint64_t idle_ns(const struct cfs_scrub *s)
 {
 	return cfs_min(IDLE_NS, period_ns(s) / 16);
+}
+
+static uint64_t now(const struct cfs_scrub *s)
+{
+	return cfs_clock_boot_ns(s->task.clock);
+}
+
+static uint64_t late_ns(const struct cfs_service *service)
+{
+	return cfs_max(service->p.scrub_ms * CFS_NSEC_PER_MSEC / LATE_PART, (uint64_t)IDLE_NS);
+}
+
+/* One pass makes up for any delay, so the debt is limited. */
+static uint64_t lag_ns(const struct cfs_scrub *s)
+{
+	const uint64_t most_ns = cfs_max(period_ns(s), 2 * late_ns(s->target->service));
+
+	return period_ns(s) && now(s) > s->due_ns ? cfs_min(now(s) - s->due_ns, most_ns) : 0;
 }
 
 static void go_on(struct cfs_scrub *s, uint64_t delay_ns)
@@ -61,7 +86,12 @@ static void next_object(struct cfs_request *r)
 	/* The status may predate the batch, which must never take longer than a period. */
 	cfs_target_snapshot(s->target, &status);
 	share = (double)len / (double)cfs_max(status.store.live_bytes, s->batch_bytes);
-	go_on(s, cfs_max((uint64_t)((double)period_ns(s) * share), PAUSE_MIN_NS));
+	s->due_ns = cfs_max(s->due_ns, now(s) - lag_ns(s)) +
+		    (uint64_t)((double)period_ns(s) * share);
+	if (lag_ns(s) > WATCH_NS)
+		go_on(s, GAP_BYTES * CFS_NSEC_PER_SEC / s->task.tasks->drive_rate);
+	else
+		go_on(s, cfs_max(s->due_ns, now(s) + PAUSE_MIN_NS) - now(s));
 }
 
 static void read_done(struct cfs_request *r)
@@ -111,6 +141,8 @@ static void listed(struct cfs_request *r)
 		keep_doubtful(s, r);
 		return;
 	}
+	if (r->status || (!s->cursor && !r->batch.count))
+		s->due_ns = now(s) + idle_ns(s); /* there is nothing to read */
 	s->at = 0;
 	s->count = r->status ? 0 : r->batch.count;
 	s->cursor = r->status ? 0 : r->batch.cursor;
@@ -125,7 +157,12 @@ static void listed(struct cfs_request *r)
 static void step(struct cfs_task *task)
 {
 	struct cfs_scrub *s = cfs_container_of(task, struct cfs_scrub, task);
+	const uint64_t resume_ns = atomic_load(&s->target->budget.rebuild_until_ns), now_ns = now(s);
 
+	if (resume_ns > now_ns && !s->verifying) {
+		cfs_task_run(task, resume_ns - now_ns, 0);
+		return;
+	}
 	if (s->at < s->count)
 		s->request = (struct cfs_request){ .type = CFS_REQUEST_READ,
 						   .done = read_done,
@@ -149,6 +186,7 @@ static void watch(struct cfs_task *task)
 	struct cfs_scrub *s = cfs_container_of(task, struct cfs_scrub, watch);
 	const bool wanted = !s->verifying && atomic_load(&s->target->verifying);
 
+	atomic_store(&s->target->scrub_lag_ns, lag_ns(s));
 	cfs_task_run(task, wanted ? PAUSE_MIN_NS : WATCH_NS, 0);
 	if (!wanted || s->requesting)
 		return;
@@ -169,6 +207,8 @@ int cfs_scrub_start(struct cfs_local_target *t)
 	s->cursor = cfs_hash_u64(cfs_clock_real_ns(r->clock));
 	cfs_task_init(&s->task, t->service->p.tasks, r->clock, step);
 	cfs_task_init(&s->watch, t->service->p.tasks, r->clock, watch);
+	s->task.drive = &t->budget;
+	s->due_ns = now(s) + idle_ns(s);
 	if (period_ns(s))
 		cfs_task_run(&s->task, idle_ns(s), 0);
 	watch(&s->watch);
@@ -186,4 +226,31 @@ void cfs_scrub_close(struct cfs_local_target *t)
 	cfs_task_close(&s->watch);
 	if (!s->requesting)
 		cfs_job_free(&s->job);
+}
+
+struct cfs_scrub_lag cfs_scrub_lag(const struct cfs_service *s)
+{
+	struct cfs_scrub_lag lag = { .ns = 0 };
+
+	for (unsigned i = 0; i < s->n_targets; i++) {
+		const uint64_t ns = atomic_load(&s->targets[i]->scrub_lag_ns);
+
+		lag.late += ns > late_ns(s);
+		if (ns > lag.ns) {
+			lag.ns = ns;
+			lag.target = s->targets[i]->id;
+		}
+	}
+	return lag;
+}
+
+void cfs_scrub_notes(const struct cfs_service *s, struct cfs_notes *notes)
+{
+	const struct cfs_scrub_lag lag = cfs_scrub_lag(s);
+
+	if (lag.late)
+		cfs_notes_add(notes, CFS_NOTE_WARNING,
+			      "the scrub of %u target(s) is late, that of target %" PRIu32
+			      " by %.1f hours: raise drive_rate, background_rate or scrub_hours",
+			      lag.late, lag.target, (double)lag.ns / CFS_NSEC_PER_SEC / 3600);
 }

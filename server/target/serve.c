@@ -20,6 +20,7 @@ static void release(struct cfs_job *job)
 {
 	struct object_op *op = cfs_container_of(job, struct object_op, job);
 
+	cfs_task_close(&op->backfill);
 	cfs_msg_free(op->msg);
 	free(op->buffer);
 	if (op->request.type == CFS_REQUEST_RECALL)

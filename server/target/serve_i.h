@@ -29,6 +29,7 @@ struct object_op {
 	struct cfs_file_pos pos;
 	uint32_t miss_status; /* the answer if the store lacks the object; 0: look elsewhere first */
 	struct read_through *through;
+	struct cfs_task backfill;
 };
 
 /* Replies with a status and no body, and frees the operation. */

@@ -4,6 +4,7 @@
  * holders and then among the staged objects. The store is read once more after that, because a
  * backfill or a destage may have moved the object there meanwhile. The S3 tier comes last.
  */
+#include "server/target/backfill.h"
 #include "server/target/serve_i.h"
 
 #include "base/crc32c.h"
@@ -276,6 +277,20 @@ static void read_store(struct object_op *op)
 	cfs_request_submit(op->job.reactor, &op->request);
 }
 
+static void backfill_due(struct cfs_task *task)
+{
+	read_store(cfs_container_of(task, struct object_op, backfill));
+}
+
+static uint32_t read_for_pull(struct object_op *op)
+{
+	if (!cfs_backfill_admit(op->job.reactor, op->target, &op->read.oid, &op->backfill,
+				backfill_due))
+		return EBUSY;
+	cfs_task_run(&op->backfill, 0, cfs_le32_to_cpu(op->read.len));
+	return 0;
+}
+
 bool cfs_object_read_decode(struct cfs_cursor *c, struct object_read *ret_read)
 {
 	*ret_read = (struct object_read){ 0 };
@@ -310,6 +325,9 @@ uint32_t cfs_serve_read(struct object_op *op, struct cfs_cursor *c)
 	if (op->read_flags & CFS_OBJ_READ_DIRECT || op->read.oid.owner == CFS_OID_OWNER_META)
 		op->miss_status = CFS_E_NOOBJECT;
 	cfs_reactor_count(op->job.reactor, CFS_COUNT_READS, 1);
+	if (op->target && op->caller->is_server && op->hdr.map_epoch &&
+	    op->read_flags == CFS_OBJ_READ_DIRECT)
+		return read_for_pull(op);
 	if (op->target)
 		read_store(op);
 	else if (op->read_flags & CFS_OBJ_READ_BLOB)

@@ -84,7 +84,8 @@ struct cfs_local_target {
 	bool was_suspect, detached, stopping, stopped;
 	/* any thread's */
 	struct cfs_scrub *scrub;
-	_Atomic uint64_t scrub_passes;
+	struct cfs_drive_budget budget;
+	_Atomic uint64_t scrub_passes, scrub_lag_ns;
 	_Atomic unsigned lent; /* see guest.h */
 	_Atomic uint64_t damaged_chunks[CFS_SHARDS_MAX]; /* the same; `seq` of the object, or 0 */
 	_Atomic bool closed; /* a detached one has neither store nor device any more */

@@ -40,20 +40,31 @@ static void print_counts(const json_t *report)
 		       number(replicas, "corrupt"));
 }
 
-static void print_recovery(const json_t *recovery)
+static void print_estimate(const json_t *eta_ms)
 {
-	long long done = number(recovery, "done"), remaining = number(recovery, "remaining");
-	long long eta_s = number(recovery, "eta_ms") / 1000 + 1;
+	const long long eta_s = json_integer_value(eta_ms) / 1000 + 1;
 
-	if (!remaining)
-		return;
-	printf("recovery  %lld of %lld replicas restored, ", done, done + remaining);
-	if (!json_is_integer(json_object_get(recovery, "eta_ms")))
+	if (!json_is_integer(eta_ms))
 		puts("no estimate yet");
 	else if (eta_s < 120)
 		printf("about %lld s left\n", eta_s);
 	else
 		printf("about %lld min left\n", eta_s / 60);
+}
+
+static void print_recovery(const json_t *recovery)
+{
+	long long done = number(recovery, "done"), remaining = number(recovery, "remaining");
+	const long long rebuild = number(recovery, "rebuild_remaining");
+
+	if (!remaining)
+		return;
+	printf("recovery  %lld of %lld replicas restored, ", done, done + remaining);
+	print_estimate(json_object_get(recovery, "eta_ms"));
+	if (!rebuild || rebuild == remaining)
+		return;
+	printf("rebuild   %lld replicas come before rebalancing, ", rebuild);
+	print_estimate(json_object_get(recovery, "rebuild_eta_ms"));
 }
 
 static void print_files(const json_t *report)

@@ -117,6 +117,14 @@ bool cfs_map_locate(const struct cfs_map *map, uint32_t pg, struct cfs_placement
 	return true;
 }
 
+bool cfs_group_only_moves(const struct cfs_placement *group)
+{
+	for (uint32_t i = 0; i < group->n_holders; i++)
+		if (!group->holders[i].up)
+			return false;
+	return group->n_holders > group->width;
+}
+
 uint32_t cfs_map_group_up(const struct cfs_map *map, uint32_t pg)
 {
 	const struct cfs_map_pool *pool = &map->pools[cfs_pg_pool(pg)];

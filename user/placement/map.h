@@ -149,10 +149,19 @@ struct cfs_placement {
 	struct cfs_holder holders[CFS_MAP_HOLDERS_MAX];
 };
 
+/* Of an existing group. */
+static inline bool cfs_map_is_dirty(const struct cfs_map *map, uint32_t pg)
+{
+	return map->pools[cfs_pg_pool(pg)].dirty[cfs_pg_index(pg)];
+}
+
 /* False if the map has no such group. */
 bool cfs_map_locate(const struct cfs_map *map, uint32_t pg, struct cfs_placement *ret);
 /* Whether @stored is an id that this holder keeps. */
 bool cfs_holder_keeps(const struct cfs_holder *holder, const struct cfs_oid *stored);
+
+/* Whether it has previous holders, and all holders are up: its backfill restores no redundancy. */
+bool cfs_group_only_moves(const struct cfs_placement *group);
 
 enum cfs_group_access {
 	CFS_GROUP_UNWRITABLE,

@@ -259,21 +259,27 @@ static void call_unreachable(const json_t *files)
 		json_object_set_new(json_array_get(files, i), "state", json_string("unreachable"));
 }
 
-/* The estimate extrapolates the mean rate since the recovery began. */
+/* It extrapolates the mean rate so far. */
+static json_t *estimate_ms(uint64_t done, uint64_t remaining, uint64_t elapsed_ns)
+{
+	if (!remaining)
+		return json_integer(0);
+	return done ? json_integer((json_int_t)((double)elapsed_ns / CFS_NSEC_PER_MSEC /
+						(double)done * (double)remaining)) :
+		      json_null();
+}
+
 static json_t *recovery_json(const struct cfs_census *census)
 {
 	const uint64_t remaining = census->counts.repairable,
 		       done = remaining ? census->repaired : 0;
-	json_t *eta = json_null();
 
-	if (!remaining)
-		eta = json_integer(0);
-	else if (done)
-		eta = json_integer((json_int_t)((double)census->elapsed_ns / CFS_NSEC_PER_MSEC /
-						(double)done * (double)remaining));
-	return json_pack("{s:I, s:I, s:o, s:I}", "done", (json_int_t)done, "remaining",
-			 (json_int_t)remaining, "eta_ms", eta, "dirty_groups",
-			 (json_int_t)census->dirty_groups);
+	return json_pack("{s:I, s:I, s:o, s:I, s:I, s:o}", "done", (json_int_t)done, "remaining",
+			 (json_int_t)remaining, "eta_ms",
+			 estimate_ms(done, remaining, census->elapsed_ns), "dirty_groups",
+			 (json_int_t)census->dirty_groups, "rebuild_remaining",
+			 (json_int_t)census->to_rebuild, "rebuild_eta_ms",
+			 estimate_ms(census->rebuilt, census->to_rebuild, census->rebuild_ns));
 }
 
 static void add_census(const struct cfs_census *census, struct verdict *verdict, json_t *report)

@@ -91,19 +91,19 @@ int cfs_membership_propose_at(struct cfs_membership *ms, struct cfs_map *map, en
 /* Records what recovery has found. True if that changes the map. */
 static bool settle(const struct cfs_recovery *recovery, struct cfs_map *map)
 {
+	uint32_t count;
+	const uint32_t *groups = cfs_recovery_active(recovery, &count);
 	bool changed = false;
 
-	for (enum cfs_pool_id pool = 0; pool < CFS_POOLS; pool++)
-		for (uint32_t i = 0; i < map->pools[pool].n_pgs; i++) {
-			const enum cfs_group_verdict verdict =
-				cfs_recovery_verdict(recovery, map, cfs_pg_make(pool, i));
+	for (const uint32_t *pg = groups; pg < groups + count; pg++) {
+		const enum cfs_group_verdict verdict = cfs_recovery_verdict(recovery, map, *pg);
 
-			if (verdict == CFS_GROUP_IS_CLEAN)
-				cfs_map_clean(map, cfs_pg_make(pool, i));
-			if (verdict == CFS_GROUP_IS_DIRTY)
-				map->pools[pool].dirty[i] = true;
-			changed |= verdict != CFS_GROUP_AS_IT_IS;
-		}
+		if (verdict == CFS_GROUP_IS_CLEAN)
+			cfs_map_clean(map, *pg);
+		if (verdict == CFS_GROUP_IS_DIRTY)
+			map->pools[cfs_pg_pool(*pg)].dirty[cfs_pg_index(*pg)] = true;
+		changed |= verdict != CFS_GROUP_AS_IT_IS;
+	}
 	return changed;
 }
 

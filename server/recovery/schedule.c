@@ -1,0 +1,180 @@
+// SPDX-License-Identifier: MIT
+/*
+ * schedule.c - which groups are scanned next.
+ *
+ * Counting comes first, so that repairs start with the least redundant group. The repair of a large
+ * group takes many minutes, so it gives way to a more urgent one, and resumes later.
+ */
+#include "server/recovery/recovery_i.h"
+
+#define ROUTINE_SCANS 4u
+#define ROUTINE_SEARCH 4096u /* groups looked at in one step */
+
+enum rank {
+	RANK_COUNT,
+	RANK_REBUILD, /* plus the margin */
+	RANK_VERIFY = RANK_REBUILD + CFS_EC_WIDTH_MAX + 1,
+	RANK_MOVE,
+	RANK_REFRESH,
+	RANK_ROUTINE,
+	RANK_NONE
+};
+
+void cfs_recovery_activate(struct cfs_recovery *r, uint32_t pg)
+{
+	if (!group_of(r, pg)->active)
+		r->active[r->n_active++] = pg;
+	group_of(r, pg)->active = true;
+}
+
+static bool is_at_rest(const struct cfs_recovery *r, uint32_t pg)
+{
+	const struct group *g = group_of(r, pg);
+	const struct cfs_replica_counts *counts = &g->found.counts;
+
+	return !(g->uncounted || g->suspect || g->scanning || g->sweeping || g->unverified ||
+		 g->rechecks || g->damaged || g->found.gaps || g->found.partial || counts->down ||
+		 counts->degraded || counts->unreachable || counts->lost || counts->repairable ||
+		 cfs_map_is_dirty(r->map, pg));
+}
+
+void cfs_recovery_prune(struct cfs_recovery *r)
+{
+	const uint64_t now = recovery_now(r);
+	uint32_t kept = 0;
+
+	r->rebuilding = false;
+	for_each_active(pg, r)
+	{
+		struct group *g = group_of(r, pg);
+
+		/* A rebuild that makes no progress may need the space that rebalancing frees. */
+		r->rebuilding |= is_rebuild(g) && (g->scanning || g->retry_ns <= now);
+		g->active = !is_at_rest(r, pg);
+		if (g->active)
+			r->active[kept++] = pg;
+	}
+	r->n_active = kept;
+}
+
+static unsigned rank_of(const struct group *g, uint64_t now)
+{
+	if (g->scanning)
+		return RANK_NONE;
+	if (g->uncounted)
+		return RANK_COUNT;
+	if (g->found.counts.repairable && g->retry_ns <= now)
+		return is_rebuild(g) ? RANK_REBUILD + g->found.margin : RANK_MOVE;
+	if (g->unverified)
+		return RANK_VERIFY;
+	if (((g->found.gaps || g->found.counts.down || g->found.partial) && g->retry_ns <= now) ||
+	    (g->rechecks && g->recheck_ns <= now))
+		return RANK_REFRESH;
+	return RANK_NONE;
+}
+
+/* Up to @max groups that wait, the most urgent first. Returns how many. */
+static unsigned find_waiting(struct cfs_recovery *r, struct running *ret, unsigned max)
+{
+	const uint64_t now = recovery_now(r);
+	unsigned count = 0;
+
+	for (uint32_t i = 0; i < r->n_active; i++) {
+		const uint32_t pg = r->active[r->next_active++ % r->n_active];
+		const unsigned rank = rank_of(group_of(r, pg), now);
+		unsigned at;
+
+		if (rank == RANK_NONE || (count == max && rank >= ret[max - 1].rank))
+			continue;
+		count += count < max;
+		for (at = count - 1; at && ret[at - 1].rank > rank; at--)
+			ret[at] = ret[at - 1];
+		ret[at] = (struct running){ pg, rank };
+		if (count == max && ret[max - 1].rank == RANK_COUNT)
+			break;
+	}
+	return count;
+}
+
+static bool is_busy(const struct cfs_recovery *r, unsigned slot)
+{
+	return r->scans[slot] && cfs_scan_busy(r->scans[slot]);
+}
+
+static bool start(struct cfs_recovery *r, struct running job)
+{
+	unsigned slot = 0;
+
+	while (is_busy(r, slot))
+		slot++;
+	if (!r->scans[slot])
+		r->scans[slot] = cfs_scan_new(r);
+	if (!r->scans[slot])
+		return false;
+	r->running[slot] = job;
+	r->rebuilding |= job.rank >= RANK_REBUILD && job.rank < RANK_VERIFY;
+	cfs_recovery_activate(r, job.pg);
+	cfs_scan_start(r->scans[slot], job.pg);
+	return true;
+}
+
+/* Ends the least urgent scan, if it is less urgent than @rank. Its slot is free a little later. */
+static bool preempt(struct cfs_recovery *r, unsigned rank)
+{
+	const struct running *victim = NULL;
+
+	for (unsigned slot = 0; slot < SCANS_MAX; slot++)
+		if (is_busy(r, slot) && cfs_scan_is_current(r->scans[slot]) &&
+		    r->running[slot].rank > (victim ? victim->rank : rank))
+			victim = &r->running[slot];
+	if (victim)
+		group_of(r, victim->pg)->version = ++r->versions;
+	return victim != NULL;
+}
+
+static void start_routine(struct cfs_recovery *r, unsigned free_slots)
+{
+	const uint64_t now = recovery_now(r);
+
+	for (uint32_t i = 0; i < ROUTINE_SEARCH && free_slots; i++) {
+		const uint32_t pg = cfs_recovery_next_group(r->map, r->routine_pg);
+
+		r->routine_pg = pg == CFS_PG_END ? 0 : pg + 1;
+		if (pg == CFS_PG_END)
+			return;
+		if (!group_of(r, pg)->scanning && group_of(r, pg)->recheck_ns <= now)
+			free_slots -= start(r, (struct running){ pg, RANK_ROUTINE });
+	}
+}
+
+void cfs_recovery_start_scans(struct cfs_recovery *r)
+{
+	const unsigned parallel = cfs_recovery_parallel(r->map);
+	unsigned busy = 0, ending = 0, routine = 0, count;
+	struct running waiting[COUNT_SCANS];
+
+	for (unsigned slot = 0; slot < SCANS_MAX; slot++)
+		if (is_busy(r, slot)) {
+			busy++;
+			ending += !cfs_scan_is_current(r->scans[slot]);
+			routine += r->running[slot].rank == RANK_ROUTINE;
+		}
+	count = find_waiting(r, waiting, COUNT_SCANS);
+	for (const struct running *job = waiting; job < waiting + count; job++) {
+		if (busy < parallel + (job->rank == RANK_COUNT ? COUNT_SCANS : 0)) {
+			if (!start(r, *job))
+				return;
+			busy++;
+		} else if (job->rank == RANK_COUNT || job->rank >= RANK_VERIFY) {
+			return;
+		} else if (ending) {
+			ending--;
+		} else if (!preempt(r, job->rank)) {
+			return;
+		}
+	}
+	if (count == COUNT_SCANS && busy < parallel)
+		cfs_recovery_kick(r);
+	else if (busy < parallel)
+		start_routine(r, cfs_min(parallel - busy, ROUTINE_SCANS - routine));
+}

@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: MIT */
+/* backfill.h - how the drives at both ends of a pull, and their scrubs, share their budgets. */
+#ifndef CFS_SERVER_TARGET_BACKFILL_H
+#define CFS_SERVER_TARGET_BACKFILL_H
+
+#include "server/member/notes.h"
+#include "server/target/service.h"
+
+struct cfs_local_target;
+
+/*
+ * Prepares @task, which will read or write @oid on the target for a pull. A rebuild suspends the
+ * target's scrub. False if the drive's budget is too far ahead: the answer is then EBUSY.
+ */
+bool cfs_backfill_admit(struct cfs_reactor *r, struct cfs_local_target *t,
+			const struct cfs_oid *oid, struct cfs_task *task,
+			void (*fn)(struct cfs_task *task));
+
+struct cfs_scrub_lag {
+	uint64_t ns; /* how far the slowest target is behind its schedule */
+	uint32_t target; /* that one */
+	unsigned late; /* how many targets are too far behind */
+};
+/* These two on the main reactor. */
+struct cfs_scrub_lag cfs_scrub_lag(const struct cfs_service *s);
+void cfs_scrub_notes(const struct cfs_service *s, struct cfs_notes *notes);
+
+#endif
