@@ -3,6 +3,7 @@
 #include "client/core/conns.h"
 
 #include <claudefs/wire_conn.h>
+#include <claudefs/wire_map_delta.h>
 #include <string.h>
 
 #include "base/log.h"
@@ -60,7 +61,7 @@ bool cfs_node_conn_current(const struct cfs_node_conn *nc, uint64_t session)
 uint32_t cfs_client_hello_flags(const struct cfs_client *c, uint32_t shard)
 {
 	return CFS_HELLO_VOLUMES | CFS_HELLO_SHARDS | shard << CFS_HELLO_SHARD_SHIFT |
-	       (c->o.cache_cto ? CFS_HELLO_COLLECTS : 0);
+	       CFS_HELLO_LARGE_MAP | (c->o.cache_cto ? CFS_HELLO_COLLECTS : 0);
 }
 
 static void log_refusal(struct cfs_client *c, uint32_t node)

@@ -9,7 +9,7 @@
 
 #include "base/hash.h"
 #include "base/log.h"
-#include "placement/map.h"
+#include "placement/map_feed.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -78,18 +78,11 @@ uint64_t cfs_client_starts(struct cfs_client *c)
 	return starts;
 }
 
-static int map_decode(struct cfs_client *c, const void *body, uint32_t len,
-		      struct cfs_cmap **ret_map)
+/* Takes @placement. */
+static int map_route(struct cfs_client *c, struct cfs_map *placement, struct cfs_cmap **ret_map)
 {
-	struct cfs_map *placement;
 	struct cfs_cmap *m;
-	const char *why;
-	int rc = cfs_map_decode(body, len, &placement, &why);
 
-	if (rc == -EPROTO)
-		cfs_warn("the server sent a malformed cluster map: %s", why);
-	if (rc)
-		return rc;
 	m = calloc(1, sizeof(*m) + placement->n_targets * sizeof(m->routes[0]));
 	if (!m) {
 		cfs_map_put(placement);
@@ -98,7 +91,9 @@ static int map_decode(struct cfs_client *c, const void *body, uint32_t len,
 	m->placement = placement;
 	for (uint32_t i = 0; i < placement->n_targets; i++) {
 		const char *rack = placement->nodes[placement->targets[i].node].rack;
-		int node = cfs_client_node(c, cfs_map_addr(placement, i));
+		const bool same = i && placement->targets[i].node == placement->targets[i - 1].node;
+		const int node = same ? (int)m->routes[i - 1].node :
+					cfs_client_node(c, cfs_map_addr(placement, i));
 
 		if (node < 0) {
 			map_free(m);
@@ -112,11 +107,22 @@ static int map_decode(struct cfs_client *c, const void *body, uint32_t len,
 	return 0;
 }
 
-static int map_take(struct cfs_client *c, const void *body, uint32_t len)
+static int map_fetch(struct cfs_client *c, cfs_map_call_fn *call, void *arg)
 {
+	struct cfs_map *known, *placement = NULL;
 	struct cfs_cmap *fresh = NULL, *old;
-	int rc = map_decode(c, body, len, &fresh);
+	const char *why = NULL;
+	int rc;
 
+	pthread_rwlock_rdlock(&c->map_lock);
+	known = cfs_map_get(c->map ? c->map->placement : NULL);
+	pthread_rwlock_unlock(&c->map_lock);
+	rc = cfs_map_fetch(known, call, arg, &placement, &why);
+	cfs_map_put(known);
+	if (rc == -EPROTO && why)
+		cfs_warn("the server sent a malformed cluster map: %s", why);
+	if (!rc)
+		rc = map_route(c, placement, &fresh);
 	if (rc)
 		return rc;
 	pthread_rwlock_wrlock(&c->map_lock);
@@ -131,26 +137,26 @@ static int map_take(struct cfs_client *c, const void *body, uint32_t len)
 	return 0;
 }
 
-int cfs_mds_map_refresh(const struct cfs_mds *m)
+static int call_leader(void *mds, const void *request, uint32_t len, void *reply, uint32_t *ret_len)
 {
-	cfs_le32 version = cfs_cpu_to_le32(CFS_MAP_VERSION);
-	const struct iovec body = { &version, sizeof(version) };
+	const struct cfs_mds *m = mds;
+	const struct iovec body = { (void *)request, len };
 	struct cfs_call call = { .opcode = CFS_OP_MAP,
 				 .shard = m->shard,
 				 .body = &body,
 				 .n_body = 1,
+				 .rep = reply,
 				 .rep_max = CFS_BODY_MAX,
 				 .timeout_ms = MAP_MS };
-	int rc;
+	const int rc = cfs_call(m->c, &call);
 
-	call.rep = malloc(CFS_BODY_MAX);
-	if (!call.rep)
-		return -ENOMEM;
-	rc = cfs_call(m->c, &call);
-	if (!rc)
-		rc = map_take(m->c, call.rep, call.rep_len);
-	free(call.rep);
+	*ret_len = call.rep_len;
 	return rc;
+}
+
+int cfs_mds_map_refresh(const struct cfs_mds *m)
+{
+	return map_fetch(m->c, call_leader, (void *)m);
 }
 
 /* Shard 0 has the newest map, but I/O on other shards must not wait for it. */
@@ -163,27 +169,24 @@ int cfs_client_map_refresh(struct cfs_client *c)
 	return cfs_mds_map_refresh(m ? m : c->mds);
 }
 
-int cfs_client_map_ask(struct cfs_client *c, struct cfs_rpc_conn *conn)
+static int call_conn(void *conn, const void *request, uint32_t len, void *reply, uint32_t *ret_len)
 {
-	cfs_le32 version = cfs_cpu_to_le32(CFS_MAP_VERSION);
-	const struct iovec body = { &version, sizeof(version) };
-	struct cfs_rpc_reply r = { .body_max = CFS_BODY_MAX };
+	const struct iovec body = { (void *)request, len };
+	struct cfs_rpc_reply r = { .body = reply, .body_max = CFS_BODY_MAX };
 	struct cfs_msg_hdr hdr;
 	int rc;
 
-	r.body = malloc(CFS_BODY_MAX);
-	if (!r.body)
-		return -ENOMEM;
 	cfs_hdr_init(&hdr, CFS_OP_MAP);
 	hdr.tag = cfs_cpu_to_le64(UINT64_MAX); /* others count up from 1 */
 	rc = cfs_rpc_call(conn, &hdr, &body, 1, NULL, 0, &r, -1,
 			  cfs_boot_ns() + MAP_ASK_MS * CFS_NSEC_PER_MSEC);
-	if (!rc)
-		rc = (int)cfs_le32_to_cpu(r.hdr.status);
-	if (!rc)
-		rc = map_take(c, r.body, r.body_len);
-	free(r.body);
-	return rc;
+	*ret_len = r.body_len;
+	return rc ? rc : (int)cfs_le32_to_cpu(r.hdr.status);
+}
+
+int cfs_client_map_ask(struct cfs_client *c, struct cfs_rpc_conn *conn)
+{
+	return map_fetch(c, call_conn, conn);
 }
 
 /* Whether the map has it as a metadata server. map_lock is held. */
@@ -251,21 +254,30 @@ static enum pg_state pg_state(const struct cfs_cmap *m, uint32_t pg, uint64_t no
 	return *ret_until_ns > now_ns ? PG_AVOIDED : PG_GOOD;
 }
 
+static struct cfs_oid in_group(const struct cfs_oid *unnamed, uint32_t pg)
+{
+	return (struct cfs_oid){ .owner = unnamed->owner,
+				 .seq = unnamed->seq |
+					cfs_cpu_to_le64((uint64_t)pg << CFS_OID_PG_SHIFT) };
+}
+
 /*
  * The first good group of a pool from a random one on. Otherwise the writable one that failed
  * longest ago, so that the retries of a write go to different targets, or any.
  */
 static enum pg_state choose_pg(const struct cfs_cmap *m, enum cfs_pool_id pool, uint64_t hash,
-			       uint32_t *ret_pg)
+			       const struct cfs_oid *unnamed, uint32_t *ret_pg)
 {
-	const uint32_t n_pgs = m->placement->pools[pool].n_pgs;
+	const uint32_t n_pgs = cfs_pool_names(&m->placement->pools[pool]);
 	const uint64_t now_ns = cfs_boot_ns();
 	enum pg_state best = PG_DOWN;
 	uint64_t best_until_ns = 0, until_ns;
 
 	for (uint32_t i = 0; i < n_pgs && best != PG_GOOD; i++) {
 		const uint32_t pg = cfs_pg_make(pool, (uint32_t)((hash % n_pgs + i) % n_pgs));
-		const enum pg_state state = pg_state(m, pg, now_ns, &until_ns);
+		const struct cfs_oid oid = in_group(unnamed, pg);
+		const enum pg_state state =
+			pg_state(m, cfs_map_group(m->placement, &oid), now_ns, &until_ns);
 
 		if (state > best || (state == best && until_ns < best_until_ns) || !i) {
 			best_until_ns = until_ns;
@@ -325,17 +337,17 @@ bool cfs_client_new_oid_in(struct cfs_client *c, uint64_t ino, enum cfs_pool_id 
 {
 	const uint64_t seq = __atomic_add_fetch(c->oid_seq, 1, __ATOMIC_RELAXED);
 	const uint64_t session = cfs_client_session(c, ino);
+	const struct cfs_oid unnamed = { cfs_cpu_to_le64(session), cfs_cpu_to_le64(seq) };
 	enum pg_state state = PG_DOWN;
 	uint32_t pg = 0;
 
 	CFS_ASSERT(seq < 1ull << CFS_OID_FRAGMENT_SHIFT);
 	pthread_rwlock_rdlock(&c->map_lock);
 	if (c->map)
-		state = choose_pg(c->map, pool, cfs_hash_u64(seq ^ cfs_hash_u64(session)), &pg);
+		state = choose_pg(c->map, pool, cfs_hash_u64(seq ^ cfs_hash_u64(session)), &unnamed,
+				  &pg);
 	pthread_rwlock_unlock(&c->map_lock);
-	*ret_oid =
-		(struct cfs_oid){ .owner = cfs_cpu_to_le64(session),
-				  .seq = cfs_cpu_to_le64(seq | (uint64_t)pg << CFS_OID_PG_SHIFT) };
+	*ret_oid = in_group(&unnamed, pg);
 	return state != PG_DOWN;
 }
 
@@ -353,9 +365,11 @@ static bool locate(struct cfs_client *c, const struct cfs_oid *oid, struct cfs_l
 	bool found;
 
 	pthread_rwlock_rdlock(&c->map_lock);
-	found = c->map && cfs_map_locate(c->map->placement, cfs_oid_pg(oid), &ret->group);
+	found = c->map && cfs_map_locate(c->map->placement, cfs_map_group(c->map->placement, oid),
+					 &ret->group);
 	if (found)
-		ret->access = cfs_map_access(c->map->placement, cfs_oid_pg(oid));
+		ret->access =
+			cfs_map_access(c->map->placement, cfs_map_group(c->map->placement, oid));
 	pthread_rwlock_unlock(&c->map_lock);
 	return found;
 }

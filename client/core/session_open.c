@@ -8,6 +8,7 @@
 #include "client/core/conns.h"
 #include "client/core/persist.h"
 
+#include <claudefs/wire_map_delta.h>
 #include <errno.h>
 #include <poll.h>
 #include <stdio.h>
@@ -47,7 +48,7 @@ int cfs_session_open_at(struct cfs_mds *m, uint32_t node)
 	struct cfs_client *c = m->c;
 	static const uint8_t any[16];
 	const struct cfs_rpc_hello greeting = {
-		.role = CFS_ROLE_WORKER, .flags = m->shard ? cfs_client_hello_flags(c, m->shard) : 0,
+		.role = CFS_ROLE_WORKER, .flags = m->shard ? cfs_client_hello_flags(c, m->shard) : CFS_HELLO_LARGE_MAP,
 		.cluster = memcmp(c->cluster, any, 16) ? c->cluster : NULL,
 	};
 	struct cfs_session_open_rep rep;

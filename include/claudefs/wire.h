@@ -280,7 +280,7 @@ enum cfs_member_action {
 	CFS_MEMBER_TARGET_REMOVE = 8,
 	CFS_MEMBER_TARGET_DRAIN = 9,
 	CFS_MEMBER_TARGET_WEIGHT = 10,
-	CFS_MEMBER_TARGET_LIST = 11,
+	CFS_MEMBER_TARGET_LIST = 11,	/* value 1: a page from index `member` on, as {"rows": [], "more": bool} */
 	CFS_MEMBER_ENABLE_ERASURE = 12,
 	CFS_MEMBER_CLIENT_LIST = 13,	/* member: the first session id to list; reply: JSON text */
 	CFS_MEMBER_CLIENT_EVICT = 14,	/* member: the session id; value 1: EAGAIN until it is closed */

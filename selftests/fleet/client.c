@@ -81,6 +81,7 @@ static void link_failed(struct link *l)
 
 void client_reset(struct client *c)
 {
+	cfs_map_fetch_end(&c->fetch);
 	work_abandon(c);
 	change_leader(c, 0);
 	for (unsigned i = 0; i < SERVERS_MAX; i++)
@@ -166,8 +167,10 @@ static void dial(struct client *c, struct link *l, unsigned server)
 		.version_min = cfs_cpu_to_le32(CFS_WIRE_VERSION),
 		.version_max = cfs_cpu_to_le32(CFS_WIRE_VERSION),
 		.role = cfs_cpu_to_le32(l == &c->callback ? CFS_ROLE_CALLBACK : CFS_ROLE_WORKER),
-		.flags = cfs_cpu_to_le32(
-			c->legacy || l == &c->worker || l == &c->callback ? 0 : CFS_HELLO_DATA),
+		.flags =
+			cfs_cpu_to_le32(c->legacy			     ? 0 :
+					l == &c->worker || l == &c->callback ? CFS_HELLO_LARGE_MAP :
+									       CFS_HELLO_DATA),
 	};
 	struct cfs_net *net = cfs_sim_node_net(c->machine);
 
@@ -219,26 +222,30 @@ void client_pause(struct client *c, uint64_t ns, void (*next)(struct client *c))
 
 static void map_fetched(struct client *c, uint32_t status, const struct cfs_msg *reply)
 {
-	struct cfs_map *map = NULL;
 	const char *why = "refused";
+	const int rc = status ? -EPROTO :
+				cfs_map_fetch_take(&c->fetch, reply->body,
+						   cfs_le32_to_cpu(reply->hdr.body_len), &why);
 
-	if (status ||
-	    cfs_map_decode(reply->body, cfs_le32_to_cpu(reply->hdr.body_len), &map, &why)) {
-		fail("client %u gets no map: %s", c->index, why);
-	} else if (c->map && c->map->epoch > map->epoch) {
-		cfs_map_put(map);
-	} else {
-		cfs_map_put(c->map);
-		c->map = map;
+	if (rc > 0) {
+		call_leader(c, CFS_OP_MAP, &c->fetch.req, c->fetch.req_len, map_fetched);
+		return;
 	}
+	if (rc) {
+		fail("client %u gets no map: %s", c->index, why);
+	} else if (!c->map || c->map->epoch <= c->fetch.map->epoch) {
+		cfs_map_put(c->map);
+		c->map = cfs_map_get(c->fetch.map);
+	}
+	cfs_map_fetch_end(&c->fetch);
 }
 
 void client_fetch_map(struct client *c, void (*next)(struct client *c))
 {
-	const cfs_le32 version = cfs_cpu_to_le32(CFS_MAP_VERSION);
-
 	client_pause(c, 0, next);
-	call_leader(c, CFS_OP_MAP, &version, c->legacy ? 0 : sizeof(version), map_fetched);
+	cfs_map_fetch_end(&c->fetch);
+	cfs_map_fetch_begin(&c->fetch, c->map);
+	call_leader(c, CFS_OP_MAP, &c->fetch.req, c->legacy ? 0 : c->fetch.req_len, map_fetched);
 }
 
 static void session_opened(struct client *c, uint32_t status, const struct cfs_msg *reply)

@@ -64,7 +64,7 @@ static void rot(void)
 	uint32_t slot, index;
 
 	if (!o || world->n_rots == ROTS_MAX ||
-	    !cfs_map_locate(world->map, cfs_oid_pg(&o->oid), &group))
+	    !cfs_map_locate(world->map, cfs_map_group(world->map, &o->oid), &group))
 		return;
 	/* Other fragments may be padding, which cannot be found on the disk. */
 	slot = group.pool ? 0 : pick(group.width);

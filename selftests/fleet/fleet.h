@@ -16,6 +16,7 @@
 #ifndef CFS_SELFTESTS_FLEET_FLEET_H
 #define CFS_SELFTESTS_FLEET_FLEET_H
 
+#include "placement/map_feed.h"
 #include "server/node/node_i.h"
 #include "sim/sim.h"
 
@@ -106,6 +107,7 @@ struct client {
 	unsigned leader;
 	uint64_t session, seq, tag, leader_epoch, beat_ns, beat_tag, heard_epoch;
 	struct cfs_map *map;
+	struct cfs_map_fetch fetch;
 	struct call {
 		reply_fn *done; /* NULL: idle */
 		struct link *link;
@@ -161,6 +163,7 @@ struct world {
 	const struct server *failing; /* whose disk fails writes, or NULL */
 	bool outage; /* more is down than the redundancy covers, though nothing is destroyed */
 	uint64_t down_out_ms, background_rate, harmed_ns;
+	uint32_t split_slots;
 	struct cfs_raft_member members[METADATA_MAX];
 	const char *join[METADATA_MAX];
 	unsigned n_servers, n_objects, n_rots, filled;
@@ -294,6 +297,8 @@ void watch_start(void);
 /* Before a fault, so that two shortages with a repair in between do not count as one. */
 void watch_now(void);
 bool says_healthy(const struct server *s);
+/* Whether a warning of the leader's health report contains @text. */
+bool warns_of(const char *text);
 
 /* settle.c */
 /* Runs until redundancy and placement are right and, with @no_leaks, nothing else is stored. */
@@ -305,8 +310,16 @@ void verify_stored_bytes(void);
 void scenario_storm(uint64_t seed, unsigned nodes);
 void scenario_repair_order(uint64_t seed);
 void scenario_quiet_restart(uint64_t seed);
+struct shape storm_shape(uint64_t seed, unsigned nodes);
 void fill_groups(void);
 void dismiss_clients(void);
+
+/* split.c: @nodes as above */
+void scenario_split(uint64_t seed, unsigned nodes);
+
+/* budget.c */
+void scenario_drive_budget(uint64_t seed);
+void scenario_rebuild_first(uint64_t seed);
 
 /* collision.c */
 void scenario_collision(uint64_t seed);

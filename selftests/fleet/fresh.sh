@@ -12,5 +12,7 @@ simulate --seeds 2 --replay
 simulate --seeds "$(long 1 5)" --nodes 50
 simulate --s3 --seeds "$(long 60 300)"
 simulate --s3 --seeds 2 --replay
+simulate --split --seeds "$(long 10 60)"
+simulate --split --seeds 1 --replay
 simulate --directed --costs
 done_testing

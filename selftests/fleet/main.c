@@ -15,6 +15,7 @@ static const char usage[] =
 	"  --operator   make mistakes with disks and state directories; fill disks every fourth seed\n"
 	"               with --s3: clone the cluster, and damage, roll back and fill its bucket\n"
 	"  --fill       only fill them, in every seed\n"
+	"  --split      split the placement groups meanwhile\n"
 	"  --replay     run each seed twice, and compare the events\n"
 	"  --trace      print every event, and the servers' logs\n"
 	"  --directed   run the directed tests of recovery\n"
@@ -23,7 +24,7 @@ static const char usage[] =
 
 struct options {
 	uint64_t start, seeds, nodes;
-	bool s3, mistakes, fill, replay, directed, costs, report;
+	bool s3, mistakes, fill, split, replay, directed, costs, report;
 };
 
 static unsigned tests, failures;
@@ -41,7 +42,8 @@ static void run_seed(uint64_t seed, const struct options *o)
 		{ scenario_storm, scenario_operator },
 		{ scenario_bucket_storm, scenario_bucket_operator },
 	};
-	void (*const storm)(uint64_t, unsigned) = storms[o->s3][o->mistakes];
+	void (*const storm)(uint64_t, unsigned) =
+		o->split ? scenario_split : storms[o->s3][o->mistakes];
 	char text[384];
 	uint64_t hash;
 
@@ -59,8 +61,9 @@ static void run_seed(uint64_t seed, const struct options *o)
 		 o->mistakes ? operator_summary() :
 			       "");
 	if (world->failed)
-		printf("# to replay: fleet --trace --start %" PRIu64 " --nodes %u%s%s\n", seed,
-		       world->shape.nodes, o->s3 ? " --s3" : "", o->mistakes ? " --operator" : "");
+		printf("# to replay: fleet --trace --start %" PRIu64 " --nodes %u%s%s%s\n", seed,
+		       world->shape.nodes, o->s3 ? " --s3" : "", o->mistakes ? " --operator" : "",
+		       o->split ? " --split" : "");
 	result(world_end(), text);
 	if (!o->replay)
 		return;
@@ -119,6 +122,7 @@ static bool parse_options(int argc, char **argv, struct options *o)
 						 { "s3", no_argument, NULL, '3' },
 						 { "operator", no_argument, NULL, 'o' },
 						 { "fill", no_argument, NULL, 'f' },
+						 { "split", no_argument, NULL, 'S' },
 						 { "replay", no_argument, NULL, 'p' },
 						 { "trace", no_argument, NULL, 't' },
 						 { "directed", no_argument, NULL, 'd' },
@@ -140,6 +144,7 @@ static bool parse_options(int argc, char **argv, struct options *o)
 		o->s3 |= c == '3';
 		o->mistakes |= c == 'o';
 		o->fill |= c == 'f';
+		o->split |= c == 'S';
 		o->replay |= c == 'p';
 		o->directed |= c == 'd';
 		o->costs |= c == 'c' || c == 'r';
@@ -148,6 +153,8 @@ static bool parse_options(int argc, char **argv, struct options *o)
 	}
 	if (optind < argc)
 		fprintf(stderr, "fleet: unexpected argument '%s'; see --help\n", argv[optind]);
+	else if (o->split && (o->s3 || o->mistakes || o->fill))
+		fputs("fleet: --split does not go with --s3, --operator or --fill\n", stderr);
 	else if (o->nodes && o->nodes < 3 && (o->nodes > 1 || !o->mistakes || o->s3))
 		fputs("fleet: --nodes takes 3 to 50, or 1 with --operator\n", stderr);
 	else
@@ -185,6 +192,11 @@ int main(int argc, char **argv)
 		scenario_collision(o.start);
 		result(world_end(), "a map's log entry is not taken for a client's");
 		run_move_tests(o.start);
+		scenario_drive_budget(o.start);
+		result(world_end(),
+		       "each drive scrubs within its budget, and health reports a delay");
+		scenario_rebuild_first(o.start);
+		result(world_end(), "a drain waits for a rebuild");
 	}
 	if (o.costs)
 		result(measure_costs(o.report), "costs do not grow with the cluster");

@@ -4,7 +4,7 @@
 
 #include "base/rng.h"
 
-static struct shape choose_shape(uint64_t seed, unsigned nodes)
+struct shape storm_shape(uint64_t seed, unsigned nodes)
 {
 	static const unsigned sizes[] = { 3, 5, 5, 6, 7, 8, 9, 12, 13, 16, 24 };
 	static const unsigned copies[] = { 1, 2, 2, 2, 3, 3, 3 };
@@ -39,7 +39,7 @@ void dismiss_clients(void)
 
 void scenario_storm(uint64_t seed, unsigned nodes)
 {
-	const struct shape shape = choose_shape(seed, nodes);
+	const struct shape shape = storm_shape(seed, nodes);
 
 	world_begin(seed, &shape);
 	if (world->failed)

@@ -121,6 +121,7 @@ void server_start(struct server *s)
 				     .erasure = true,
 				     .down_out_ms = world->down_out_ms,
 				     .background_rate = world->background_rate,
+				     .split_slots = world->split_slots,
 				     .lease_ms = LEASE_MS,
 				     .scrub_ms = world->shape.uniform ? 0 : SCRUB_MS,
 				     .no_compact = true,

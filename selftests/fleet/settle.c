@@ -83,7 +83,7 @@ static bool groups_are_placed(void)
 		const uint32_t per_rack = rack_limit(map, map->pools[pool].width);
 
 		for (uint32_t i = 0; i < map->pools[pool].n_pgs; i++)
-			if (!group_is_placed(cfs_pg_make(pool, i), per_rack))
+			if (!group_is_placed(cfs_map_pg(map, pool, i), per_rack))
 				return false;
 	}
 	for (uint32_t i = 0; i < map->n_nodes; i++)
@@ -125,7 +125,7 @@ static bool is_needed(uint32_t target, const struct cfs_oid *stored)
 	struct cfs_placement group;
 
 	if (!o || o->state != OBJECT_LIVE || o->evicted ||
-	    !cfs_map_locate(world->map, cfs_oid_pg(&oid), &group))
+	    !cfs_map_locate(world->map, cfs_map_group(world->map, &oid), &group))
 		return stored->owner == CFS_OID_OWNER_META;
 	for (uint32_t slot = 0; slot < group.width; slot++)
 		if (group.holders[slot].target == target)
@@ -239,7 +239,7 @@ void verify_stored_bytes(void)
 
 		if (world->failed || o->state != OBJECT_LIVE || o->evicted)
 			continue;
-		CFS_ASSERT(cfs_map_locate(world->map, cfs_oid_pg(&o->oid), &group));
+		CFS_ASSERT(cfs_map_locate(world->map, cfs_map_group(world->map, &o->oid), &group));
 		for (uint32_t slot = 0; slot < group.width; slot++)
 			verify_replica(o, &group.holders[slot]);
 	}

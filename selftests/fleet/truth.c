@@ -103,7 +103,7 @@ uint32_t truth_good(const struct object *o, const struct harm *harm)
 	struct cfs_placement group;
 	uint32_t good = 0;
 
-	CFS_ASSERT(cfs_map_locate(world->map, cfs_oid_pg(&o->oid), &group));
+	CFS_ASSERT(cfs_map_locate(world->map, cfs_map_group(world->map, &o->oid), &group));
 	/* A move can end before anyone notices new harm, so its sources are no redundancy against that. */
 	if ((harm->rot && is_stored_as(o, &harm->rot->stored)) ||
 	    (harm->server && has_arrived(o, &group)))

@@ -19,6 +19,18 @@ bool says_healthy(const struct server *s)
 	return healthy;
 }
 
+bool warns_of(const char *text)
+{
+	json_t *report = leader() ? cfs_health_json(leader()->node->cluster.health) : NULL;
+	const json_t *warnings = json_object_get(report, "warnings");
+	bool found = false;
+
+	for (size_t i = 0; i < json_array_size(warnings); i++)
+		found |= strstr(json_string_value(json_array_get(warnings, i)), text) != NULL;
+	json_decref(report);
+	return found;
+}
+
 /* True if the object has lacked a replica for longer than a report may be stale. */
 static bool check_object(struct object *o)
 {
@@ -43,7 +55,8 @@ static bool is_beyond_map(const struct object *o)
 {
 	struct cfs_placement group;
 
-	return world->outage && !cfs_map_locate(world->map, cfs_oid_pg(&o->oid), &group);
+	return world->outage &&
+	       !cfs_map_locate(world->map, cfs_map_group(world->map, &o->oid), &group);
 }
 
 void watch_now(void)

@@ -127,7 +127,7 @@ static void start_read(struct client *c)
 		rest(c);
 	else if (now() > c->began_ns + READ_LIMIT_NS)
 		fail("client %u cannot read " OID_FORMAT, c->index, OID_ARGS(c->object->oid));
-	else if (cfs_map_locate(c->map, cfs_oid_pg(&c->object->oid), &c->group))
+	else if (cfs_map_locate(c->map, cfs_map_group(c->map, &c->object->oid), &c->group))
 		read_next(c);
 	else
 		client_fetch_map(c, start_read);
@@ -171,7 +171,7 @@ static bool targets_changed(const struct client *c)
 {
 	struct cfs_placement group;
 
-	CFS_ASSERT(cfs_map_locate(c->map, cfs_oid_pg(&c->object->oid), &group));
+	CFS_ASSERT(cfs_map_locate(c->map, cfs_map_group(c->map, &c->object->oid), &group));
 	for (uint32_t slot = 0; slot < group.width; slot++)
 		if (group.holders[slot].target != c->group.holders[slot].target)
 			return true;
@@ -263,14 +263,17 @@ static void write_next(struct client *c)
 }
 
 /* False if the pool has no writable group. */
-static bool choose_group(const struct client *c, enum cfs_pool_id pool, uint32_t *ret)
+static bool name_object(const struct client *c, enum cfs_pool_id pool, struct cfs_oid *ret)
 {
-	const uint32_t n_pgs = c->map->pools[pool].n_pgs;
+	const uint32_t names = cfs_pool_names(&c->map->pools[pool]);
 	const uint32_t first = world->workload == WORK_FILL ? c->at : pick(CFS_MAP_PGS_MAX);
 
-	for (uint32_t i = 0; i < n_pgs; i++) {
-		*ret = cfs_pg_make(pool, (first + i) % n_pgs);
-		if (cfs_map_access(c->map, *ret) != CFS_GROUP_UNWRITABLE)
+	ret->owner = cfs_cpu_to_le64(c->session);
+	for (uint32_t i = 0; i < names; i++) {
+		const uint64_t named = cfs_pg_make(pool, (first + i) % names);
+
+		ret->seq = cfs_cpu_to_le64(named << CFS_OID_PG_SHIFT | (c->oid_seq + 1));
+		if (cfs_map_access(c->map, cfs_map_group(c->map, ret)) != CFS_GROUP_UNWRITABLE)
 			return true;
 	}
 	return false;
@@ -278,17 +281,17 @@ static bool choose_group(const struct client *c, enum cfs_pool_id pool, uint32_t
 
 static void start_write(struct client *c)
 {
-	uint32_t pg;
+	struct cfs_oid oid;
 
 	if (world->n_objects == OBJECTS_MAX ||
-	    (!choose_group(c, c->file->pool, &pg) && !choose_group(c, CFS_POOL_REPLICATED, &pg))) {
+	    (!name_object(c, c->file->pool, &oid) && !name_object(c, CFS_POOL_REPLICATED, &oid))) {
 		rest(c);
 		return;
 	}
-	CFS_ASSERT(cfs_map_locate(c->map, pg, &c->group));
+	CFS_ASSERT(cfs_map_locate(c->map, cfs_map_group(c->map, &oid), &c->group));
 	c->object = &world->objects[world->n_objects++];
-	c->object->oid.owner = cfs_cpu_to_le64(c->session);
-	c->object->oid.seq = cfs_cpu_to_le64((uint64_t)pg << CFS_OID_PG_SHIFT | ++c->oid_seq);
+	c->object->oid = oid;
+	c->oid_seq++;
 	c->object->len = c->file->len;
 	for (uint32_t slot = 0; slot < c->group.width; slot++)
 		c->object->unsent |= (uint32_t)c->group.holders[slot].up << slot;

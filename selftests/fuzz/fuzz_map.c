@@ -7,6 +7,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "placement/map_feed.h"
 #include "server/cluster/nodes/roster.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -16,7 +17,7 @@ static void check_groups(const struct cfs_map *map, enum cfs_pool_id pool)
 	for (uint32_t i = 0; i < map->pools[pool].n_pgs; i++) {
 		struct cfs_placement group;
 
-		CFS_ASSERT(cfs_map_locate(map, cfs_pg_make(pool, i), &group));
+		CFS_ASSERT(cfs_map_locate(map, cfs_map_pg(map, pool, i), &group));
 		for (uint32_t k = 0; k < group.n_holders; k++)
 			CFS_ASSERT(strlen(cfs_map_addr(map, group.holders[k].index)) <
 				   CFS_ADDR_BYTES);
@@ -30,17 +31,27 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	struct cfs_report report;
 	const char *why = NULL;
 	const int rc = cfs_map_decode(data, size, &map, &why);
+	struct cfs_map_fetch fetch;
+	const char *part_why;
 	uint32_t len;
 
 	if (!cfs_report_decode(data, (uint32_t)size, &report))
 		CFS_ASSERT(report.facts.bytes ? cfs_report_bytes(&report) < size :
 						cfs_report_bytes(&report) == size);
+	cfs_map_fetch_begin(&fetch, NULL);
+	for (int i = 0; i < 2 && cfs_map_fetch_take(&fetch, data, size, &part_why) > 0;)
+		i++;
+	cfs_map_fetch_end(&fetch);
 	if (rc) {
 		CFS_ASSERT(rc == -EPROTO && why && !map);
 		return 0;
 	}
 	for (enum cfs_pool_id pool = 0; pool < CFS_POOLS; pool++)
 		check_groups(map, pool);
+	if (map->large) {
+		cfs_map_put(map);
+		return 0;
+	}
 	cfs_map_encode(map, CFS_MAP_V1, first);
 	len = cfs_map_encode(map, CFS_MAP_V2, first);
 	CFS_ASSERT(!cfs_map_decode(first, len, &again, &why));

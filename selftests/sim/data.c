@@ -460,7 +460,7 @@ static unsigned holders(const struct cfs_oid *oid, bool previous, uint32_t at[NO
 	struct cfs_placement group;
 	unsigned n = 0;
 
-	if (!map || !cfs_map_locate(map, cfs_oid_pg(oid), &group))
+	if (!map || !cfs_map_locate(map, cfs_map_group(map, oid), &group))
 		return 0;
 	for (; n < (previous ? group.n_holders : group.width) && n < NODES_MAX; n++)
 		at[n] = group.holders[n].target;	/* a server's number is its target's */

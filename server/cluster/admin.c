@@ -61,6 +61,13 @@ static int no_such_node(const struct admin *a)
 	return REFUSE(a, ENOENT, "node %" PRIu32 " is not a member; see claudefs node ls", a->id);
 }
 
+static int refuse_targets(const struct admin *a, const char *prefix)
+{
+	return REFUSE(a, ENOSPC, "%sa cluster has at most %u targets%s", prefix,
+		      cfs_map_targets_max(a->map),
+		      a->map->large ? "" : " until its map is enlarged; see claudefs health");
+}
+
 /* ---- whether the cluster can do without something ---- */
 
 /* Whether a group on the target has too few other holders up to be copied elsewhere. */
@@ -72,7 +79,7 @@ static bool holds_last_replica(const struct cfs_map *map, uint32_t target)
 			uint32_t up = 0;
 			bool holds = false;
 
-			CFS_ASSERT(cfs_map_locate(map, cfs_pg_make(pool, i), &group));
+			CFS_ASSERT(cfs_map_locate(map, cfs_map_pg(map, pool, i), &group));
 			for (uint32_t k = 0; k < group.n_holders; k++) {
 				up += group.holders[k].up && group.holders[k].target != target;
 				holds |= group.holders[k].target == target;
@@ -212,7 +219,7 @@ static int add_storage_node(const struct admin *a, const struct cfs_roster_entry
 			      "a target of %s has an id that is in use: format it with a free one",
 			      a->req->addr);
 	if (rc == -ENOSPC)
-		return REFUSE(a, ENOSPC, "a cluster has at most %u targets", CFS_MAP_TARGETS_MAX);
+		return refuse_targets(a, "");
 	return rc ? REFUSE(a, -rc, "%s", strerror(-rc)) : propose(a);
 }
 
@@ -304,8 +311,7 @@ static int reserve_target(const struct admin *a)
 	}
 	rc = cfs_target_reserve(a->node, a->map, (uint32_t)(node - a->map->nodes));
 	if (rc == -ENOSPC)
-		return REFUSE(a, ENOSPC, "no target id is left; a cluster has at most %u targets",
-			      CFS_MAP_TARGETS_MAX);
+		return refuse_targets(a, "no target id is left; ");
 	return rc ? REFUSE(a, -rc, "%s", strerror(-rc)) : propose(a);
 }
 
@@ -429,6 +435,8 @@ static int set_copies(const struct admin *a)
 		return REFUSE(a, EINVAL, "with %" PRIu32 " servers at most %" PRIu32 "%s", nodes,
 			      most,
 			      nodes == 2 ? ", or nothing could be written when one is away" : "");
+	if (a->map->pools[CFS_POOL_REPLICATED].n_pgs * (copies - now) > CFS_MAP_ROWS_MAX)
+		return REFUSE(a, EINVAL, "a cluster of this size adds one copy at a time");
 	rc = cfs_plan_replicas(a->map, copies);
 	if (rc)
 		return REFUSE(a, -rc, "%s",

@@ -10,6 +10,8 @@
 #include <stdlib.h>
 
 /* Of a target, or summed over a node. */
+#define PAGE_ROWS 100u /* each of about 1 KiB at most, with an escaped device name */
+
 struct usage {
 	uint32_t groups, moving;
 	uint64_t total_bytes, free_bytes;
@@ -63,8 +65,8 @@ static json_t *with_usage(json_t *row, const struct usage *usage)
 	return row;
 }
 
-/* Of the targets that are down and still in. @rows is in the order of the map. */
-static void add_rebuild_times(const struct cfs_membership *ms, json_t *rows)
+/* Of the targets that are down and still in. @rows follows the map from @first on. */
+static void add_rebuild_times(const struct cfs_membership *ms, json_t *rows, uint32_t first)
 {
 	const struct cfs_map *map = ms->node->host->map;
 	const uint64_t now = cfs_clock_boot_ns(ms->node->host->p.clock);
@@ -72,9 +74,10 @@ static void add_rebuild_times(const struct cfs_membership *ms, json_t *rows)
 	for (const struct cfs_down_target *d = ms->down; d < ms->down + ms->n_down; d++) {
 		const struct cfs_target *t = cfs_map_target(map, d->id);
 
-		if (t && t->state == CFS_TARGET_IN && d->out_ns)
+		if (t && t >= map->targets + first && t->state == CFS_TARGET_IN && d->out_ns)
 			json_object_set_new(
-				json_array_get(rows, (size_t)(t - map->targets)), "rebuild_in_ms",
+				json_array_get(rows, (size_t)(t - map->targets) - first),
+				"rebuild_in_ms",
 				json_integer((json_int_t)((d->out_ns - cfs_min(d->out_ns, now)) /
 							  CFS_NSEC_PER_MSEC)));
 	}
@@ -93,13 +96,13 @@ static json_t *device_json(const struct cfs_membership *ms, uint32_t index)
 	return *name ? json_string(cfs_escape(name, text, sizeof(text))) : json_null();
 }
 
-json_t *cfs_membership_targets_json(struct cfs_membership *ms)
+static json_t *targets_json(struct cfs_membership *ms, uint32_t first, uint32_t end)
 {
 	const struct cfs_map *map = ms->node->host->map;
 	struct usage *usage = target_usage(map, cfs_membership_survey(ms));
 	json_t *rows = usage ? json_array() : NULL;
 
-	for (uint32_t i = 0; usage && i < map->n_targets; i++) {
+	for (uint32_t i = first; usage && i < end; i++) {
 		const struct cfs_target *t = &map->targets[i];
 		json_t *row = json_pack("{s:I, s:I, s:b, s:I, s:I, s:o?}", "id", (json_int_t)t->id,
 					"node", (json_int_t)map->nodes[t->node].id, "up", t->up,
@@ -111,9 +114,23 @@ json_t *cfs_membership_targets_json(struct cfs_membership *ms)
 			json_object_set_new(row, "placement", json_string("reserved"));
 		json_array_append_new(rows, row);
 	}
-	add_rebuild_times(ms, rows);
+	add_rebuild_times(ms, rows, first);
 	free(usage);
 	return rows;
+}
+
+json_t *cfs_membership_targets_json(struct cfs_membership *ms)
+{
+	return targets_json(ms, 0, ms->node->host->map->n_targets);
+}
+
+json_t *cfs_membership_targets_page(struct cfs_membership *ms, uint64_t from)
+{
+	const uint32_t count = ms->node->host->map->n_targets;
+	const uint32_t first = (uint32_t)cfs_min(from, (uint64_t)count);
+	const uint32_t end = cfs_min(first + PAGE_ROWS, count);
+
+	return json_pack("{s:o, s:b}", "rows", targets_json(ms, first, end), "more", end < count);
 }
 
 static json_t *node_json(uint32_t id, const char *addr, const char *role, const char *rack, bool up)

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: MIT
 /* map_log.c - the cluster map in the root shard's log and state, and the leadership that waits for it. */
 #include "server/cluster/cluster.h"
+#include "placement/map_delta.h"
+#include "placement/map_feed.h"
 #include "server/cluster/shards/coordinator.h"
 #include "server/cluster/s3.h"
 #include "server/meta/elapsed.h"
@@ -12,25 +14,23 @@
 
 void cfs_cluster_set_map(struct cfs_cluster_node *n, struct cfs_map *map)
 {
+	if (cfs_map_feed_init(map, n->host->map))
+		cfs_warn("out of memory: this node cannot pass on the cluster map");
 	cfs_map_put(n->host->map);
 	n->host->map = cfs_map_get(map);
 	cfs_service_set_map(n->host->service, map);
-	if (n->recovery)
-		cfs_recovery_set_map(n->recovery, map);
+	if (n->recovery && cfs_recovery_set_map(n->recovery, map))
+		cfs_host_fail(n->host, -ENOMEM, "cannot follow the cluster map");
 }
 
 int cfs_cluster_load_map(struct cfs_cluster_node *n)
 {
 	struct cfs_map *map = NULL;
 	const char *why = "";
-	uint32_t len = 0;
-	int rc;
+	const int rc = cfs_meta_map(n->root->meta, &map, &why);
 
-	rc = cfs_meta_map(n->root->meta, n->host->scratch, &len);
 	if (rc == -ENOENT)
 		return 0;
-	if (!rc)
-		rc = cfs_map_decode(n->host->scratch, len, &map, &why);
 	if (rc) {
 		cfs_err("the cluster map in the state is malformed: %s", why);
 		return rc;
@@ -41,11 +41,11 @@ int cfs_cluster_load_map(struct cfs_cluster_node *n)
 }
 
 /* what nobody could apply must not get into the log: it would be there for ever */
-static bool is_sound(const void *bytes, size_t len)
+static bool is_sound(const struct cfs_map *base, const void *bytes, size_t len)
 {
 	struct cfs_map *map = NULL;
 	const char *why = "out of memory";
-	bool sound = !cfs_map_decode(bytes, len, &map, &why);
+	bool sound = !cfs_map_apply(base, bytes, len, &map, &why);
 
 	if (!sound)
 		cfs_err("a new cluster map is not used: %s", why);
@@ -53,10 +53,10 @@ static bool is_sound(const void *bytes, size_t len)
 	return sound;
 }
 
-int cfs_cluster_propose_map(struct cfs_cluster_node *n, const struct cfs_map *map,
-			    enum cfs_level level, uint64_t *ret_index)
+static int propose(struct cfs_cluster_node *n, const struct cfs_map_bytes *bytes,
+		   enum cfs_level level, uint64_t *ret_index)
 {
-	size_t body = cfs_map_encode(map, CFS_MAP_V2, n->host->scratch);
+	const size_t body = bytes->len;
 	/* It may be this leader's first entry, which has to record the gap before it: see history.h. */
 	const bool noop = level > CFS_LEVEL_1 && !cfs_shard_is_leader(n->root->shard);
 	size_t len = cfs_align_up(
@@ -66,6 +66,8 @@ int cfs_cluster_propose_map(struct cfs_cluster_node *n, const struct cfs_map *ma
 	uint8_t *buf;
 	int rc;
 
+	if (len > CFS_LOG_ENTRY_MAX)
+		return -E2BIG;
 	buf = calloc(1, len);
 	if (!buf)
 		return -ENOMEM;
@@ -78,14 +80,25 @@ int cfs_cluster_propose_map(struct cfs_cluster_node *n, const struct cfs_map *ma
 	rec->opcode = cfs_cpu_to_le16(CFS_LOG_MAP);
 	rec->body_len = cfs_cpu_to_le32((uint32_t)body);
 	rec->slot = cfs_cpu_to_le32(CFS_SLOT_NONE);
-	memcpy(rec + 1, n->host->scratch, body);
+	memcpy(rec + 1, bytes->data, body);
 	if (noop)
 		((struct cfs_log_rec *)(void *)(buf + len))[-1] =
 			(struct cfs_log_rec){ .opcode = cfs_cpu_to_le16(CFS_LOG_NOOP),
 					      .slot = rec->slot };
-	rc = is_sound(rec + 1, body) ? cfs_raft_log_propose(n->root->raft, buf, len, ret_index) :
-				       -EINVAL;
+	rc = is_sound(n->host->map, rec + 1, body) ?
+		     cfs_raft_log_propose(n->root->raft, buf, len, ret_index) :
+		     -EINVAL;
 	free(buf);
+	return rc;
+}
+
+int cfs_cluster_propose_map(struct cfs_cluster_node *n, const struct cfs_map *map,
+			    enum cfs_level level, uint64_t *ret_index)
+{
+	struct cfs_map_bytes *bytes = cfs_map_pack(n->host->map, map);
+	const int rc = bytes ? propose(n, bytes, level, ret_index) : -ENOMEM;
+
+	cfs_map_bytes_put(bytes);
 	return rc;
 }
 
@@ -108,8 +121,10 @@ static void lead(struct cfs_cluster_node *n)
 			      n->host->why[0] ? n->host->why : "cannot store the cluster map");
 		return;
 	}
-	cfs_recovery_lead(n->recovery, n->root->meta, n->root->shard, n->host->map);
-	n->hooks->lead(n->arg);
+	if (cfs_recovery_lead(n->recovery, n->root->meta, n->root->shard, n->host->map))
+		cfs_host_fail(n->host, -ENOMEM, "cannot follow the cluster map");
+	else
+		n->hooks->lead(n->arg);
 }
 
 void cfs_cluster_look_at_map(struct cfs_cluster_node *n)

@@ -24,7 +24,8 @@ struct update {
 	struct cfs_map *map;
 	struct cfs_survey survey;
 	struct cfs_target_index index;
-	uint64_t now_ns;
+	uint64_t now_ns, inventory;
+	bool incomplete[CFS_MAP_TARGETS_MAX]; /* it may have lost replicas */
 	bool changed;
 };
 
@@ -63,7 +64,7 @@ int cfs_map_admit(struct cfs_map *map, const struct cfs_report *report)
 	for (uint32_t i = 0; i < cfs_report_targets(report); i++)
 		if (cfs_map_target(map, cfs_le32_to_cpu(report->targets[i].id)))
 			return -EEXIST;
-	if (map->n_targets + cfs_report_targets(report) > CFS_MAP_TARGETS_MAX)
+	if (map->n_targets + cfs_report_targets(report) > cfs_map_targets_max(map))
 		return -ENOSPC;
 	snprintf(node.addr, sizeof(node.addr), "%s", report->head.addr);
 	snprintf(node.rack, sizeof(node.rack), "%s", report->head.rack);
@@ -173,8 +174,9 @@ static void follow_device(struct update *u, uint32_t index, const struct cfs_tar
 			 cfs_map_addr(u->map, index));
 	if (t->incarnation != incarnation && (replaced || !u->ms->node->host->p.offline)) {
 		t->incarnation = incarnation;
-		if (!cfs_admission_is_complete(u->ms, &u->survey.nodes[t->node]->report, report))
-			cfs_map_dirty_target(u->map, index);
+		u->incomplete[index] =
+			!cfs_admission_is_complete(u->ms, &u->survey.nodes[t->node]->report, report,
+						   &u->inventory);
 		u->changed = true;
 	}
 	/* The usable size varies with the journal, so it is taken once. */
@@ -335,6 +337,8 @@ int cfs_map_update(struct cfs_membership *ms, struct cfs_map *map)
 		cfs_roster_survey(&ms->roster, map, &u.survey);
 	for (uint32_t i = 0; i < map->n_targets; i++)
 		follow_target(&u, i);
+	if (u.changed)
+		cfs_map_dirty_targets(map, u.incomplete);
 	u.changed |= cfs_maintenance_expire(map, ms->node);
 	mark_out(&u);
 	drop_removed_targets(&u);

@@ -40,12 +40,13 @@ static int check_groups(struct check *c, enum cfs_pool_id pool)
 	bool writable = pool != CFS_POOL_REPLICATED, settling = false;
 
 	for (uint32_t i = 0; i < map->pools[pool].n_pgs; i++) {
-		const bool intact = cfs_recovery_is_intact(c->n->recovery, cfs_pg_make(pool, i));
+		const bool intact =
+			cfs_recovery_is_intact(c->n->recovery, cfs_map_pg(map, pool, i));
 		uint32_t others = 0, sound = 0;
 		struct cfs_placement group;
 		bool holds = false;
 
-		CFS_ASSERT(cfs_map_locate(map, cfs_pg_make(pool, i), &group));
+		CFS_ASSERT(cfs_map_locate(map, cfs_map_pg(map, pool, i), &group));
 		for (uint32_t k = 0; k < group.n_holders; k++) {
 			const struct cfs_holder *holder = &group.holders[k];
 			const bool here = &map->nodes[map->targets[holder->index].node] == c->node;

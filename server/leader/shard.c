@@ -299,9 +299,8 @@ static void note_map(struct cfs_shard *s)
 {
 	struct cfs_map *map;
 	const char *why;
-	uint32_t len = 0;
 
-	if (cfs_meta_map(s->p.meta, s->cb_out, &len) || cfs_map_decode(s->cb_out, len, &map, &why))
+	if (cfs_meta_map(s->p.meta, &map, &why))
 		return;
 	cfs_shard_set_map(s, map);
 	cfs_map_put(map);
@@ -589,12 +588,14 @@ void cfs_shard_conn_hello(struct cfs_shard *s, struct cfs_conn *conn, uint32_t f
 	c->version = (uint16_t)(flags >> CFS_HELLO_VERSION_SHIFT);
 	c->knows_volumes = flags & CFS_HELLO_VOLUMES;
 	c->follows_junctions = flags & CFS_HELLO_SHARDS;
+	c->follows_large_map = flags & CFS_HELLO_LARGE_MAP;
 	c->collects = flags & CFS_HELLO_COLLECTS;
 	c->short_lease = flags & CFS_HELLO_SHORT_LEASE;
 	c->answers = flags & CFS_HELLO_ANSWERS;
 	if (c->sess) {
 		c->sess->knows_volumes |= c->knows_volumes;
 		c->sess->follows_junctions |= c->follows_junctions;
+		c->sess->follows_large_map |= c->follows_large_map;
 		c->sess->leases.collects |= c->collects;
 	}
 }

@@ -87,6 +87,7 @@ struct shard_conn {
 	uint16_t version;
 	bool knows_volumes;	   /* CFS_HELLO_VOLUMES */
 	bool follows_junctions;	   /* CFS_HELLO_SHARDS */
+	bool follows_large_map;	   /* CFS_HELLO_LARGE_MAP */
 	bool collects;		   /* CFS_HELLO_COLLECTS */
 	bool short_lease;	   /* CFS_HELLO_SHORT_LEASE */
 	bool answers;		   /* CFS_HELLO_ANSWERS */
@@ -124,6 +125,7 @@ struct shard_sess {
 	bool knows_volumes;	/* as its connections say */
 	uint64_t lease_ns;	/* the longest that a heartbeat has asked for; 0 before the first */
 	bool follows_junctions;	/* likewise */
+	bool follows_large_map;	/* likewise */
 	bool reclaimed;
 	bool follows_moves;	/* see cfs_shard_has_legacy_writer() */
 	bool leases_known;	/* it did not miss this leader's grace period */

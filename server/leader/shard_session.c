@@ -75,6 +75,7 @@ void sess_bind(struct cfs_shard *s, struct shard_sess *sess, struct shard_conn *
 	sess->n_conns++;
 	sess->knows_volumes |= c->knows_volumes;
 	sess->follows_junctions |= c->follows_junctions;
+	sess->follows_large_map |= c->follows_large_map;
 	sess->leases.collects |= c->collects;
 	if (c->role == CFS_ROLE_CALLBACK) {
 		sess->cb = c;
@@ -265,6 +266,16 @@ bool cfs_shard_has_legacy_writer(const struct cfs_shard *s)
 
 	cfs_list_for_each(pos, &s->sess_list)
 		if (!cfs_list_entry(pos, struct shard_sess, link)->follows_moves)
+			return true;
+	return !s->ready;
+}
+
+bool cfs_shard_has_small_map_client(const struct cfs_shard *s)
+{
+	const struct cfs_list *pos;
+
+	cfs_list_for_each(pos, &s->sess_list)
+		if (!cfs_list_entry(pos, struct shard_sess, link)->follows_large_map)
 			return true;
 	return !s->ready;
 }

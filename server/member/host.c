@@ -2,6 +2,8 @@
 /* host.c - see host.h. */
 #include "server/member/host.h"
 
+#include "placement/map_feed.h"
+
 #include "rpc/codec.h"
 #include "server/target/serve.h"
 
@@ -53,14 +55,13 @@ int cfs_host_make_shard_peers(struct cfs_host *h, uint32_t shard, struct cfs_pee
 void cfs_host_reply_map(const struct cfs_host *h, struct cfs_caller *caller,
 			const struct cfs_msg *msg)
 {
-	const bool v2 = cfs_le32_to_cpu(msg->hdr.body_len) == sizeof(cfs_le32) &&
-			cfs_get_le32(msg->body) >= CFS_MAP_VERSION;
+	uint32_t status = CFS_E_NOTLEADER,
+		 len = 0; /* the first leader may not have stored one yet */
 
 	if (h->map)
-		cfs_caller_reply(caller, &msg->hdr, 0, h->scratch,
-				 cfs_map_encode(h->map, v2 ? CFS_MAP_V2 : CFS_MAP_V1, h->scratch));
-	else /* the first leader has not stored one yet */
-		cfs_caller_reply(caller, &msg->hdr, CFS_E_NOTLEADER, NULL, 0);
+		status = cfs_map_serve(h->map, msg->body, cfs_le32_to_cpu(msg->hdr.body_len),
+				       h->scratch, &len);
+	cfs_caller_reply(caller, &msg->hdr, status, h->scratch, len);
 }
 
 void cfs_host_reply_json(struct cfs_caller *caller, const struct cfs_msg_hdr *req, json_t *value)

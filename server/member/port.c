@@ -77,6 +77,7 @@ void cfs_port_open(struct cfs_port *port, uint64_t session, enum cfs_role role, 
 	struct cfs_shard *shard = port->replica->shard;
 
 	port->session = session;
+	port->follows_large_map = flags & CFS_HELLO_LARGE_MAP;
 	port->shim.who = port->caller->conn->who;
 	port->caller->is_server = role == CFS_ROLE_PEER;
 	port->in_shard = shard && (role == CFS_ROLE_WORKER || role == CFS_ROLE_CALLBACK);
@@ -148,7 +149,15 @@ void cfs_port_as_leader(struct cfs_port *port, struct cfs_msg *msg, cfs_port_ser
 
 static void deliver(struct cfs_port *port, struct cfs_msg *msg)
 {
-	if (!port->caller->closing)
+	const struct cfs_map *map = port->replica->host->map;
+
+	if (port->caller->closing)
+		return;
+	/* Followers refuse too, since a client reports the answer of the last server that it tries. */
+	if (cfs_le16_to_cpu(msg->hdr.opcode) == CFS_OP_SESSION_OPEN && map && map->large &&
+	    !port->follows_large_map)
+		cfs_caller_reply(port->caller, &msg->hdr, CFS_E_VERSION, NULL, 0);
+	else
 		cfs_shard_msg(port->replica->shard, &port->shim, msg);
 }
 

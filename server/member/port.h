@@ -17,6 +17,7 @@ struct cfs_port {
 	struct cfs_list waiting;
 	uint64_t session;
 	bool in_shard;
+	bool follows_large_map;
 };
 
 void cfs_port_init(struct cfs_port *port, struct cfs_replica *replica, struct cfs_caller *caller);

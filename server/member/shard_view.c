@@ -14,8 +14,15 @@
 _Static_assert(MEMBER_BYTES + OFFER_BYTES == sizeof(struct cfs_member_report) &&
 		       STATUS_BYTES + OFFER_BYTES == sizeof(struct cfs_shard_status),
 	       "the offer is last");
-_Static_assert(sizeof(struct cfs_shard_view) +
-			       CFS_MAP_TARGETS_MAX * sizeof(struct cfs_target_report) <=
+
+/* All that shards use of a target's report. It stands for that where only a large map has so many. */
+struct brief_report {
+	cfs_le32 id;
+	cfs_le32 known;
+	cfs_le64 free_bytes;
+};
+
+_Static_assert(sizeof(struct cfs_shard_view) + CFS_MAP_TARGETS_MAX * sizeof(struct brief_report) <=
 		       CFS_BODY_MAX,
 	       "a view fits");
 
@@ -87,6 +94,42 @@ void cfs_shard_view_put(struct cfs_shard_view *view)
 		free(view);
 }
 
+static size_t target_bytes(uint64_t count)
+{
+	return count > CFS_SMALL_MAP_TARGETS_MAX ? sizeof(struct brief_report) :
+						   sizeof(struct cfs_target_report);
+}
+
+static uint8_t *put_targets(uint8_t *at, const struct cfs_target_report *targets, uint64_t count)
+{
+	if (count <= CFS_SMALL_MAP_TARGETS_MAX)
+		return mempcpy(at, targets, count * sizeof(*targets));
+	for (const struct cfs_target_report *t = targets; t < targets + count; t++) {
+		const struct brief_report brief = { t->id, cfs_cpu_to_le32(t->total_bytes != 0),
+						    t->free_bytes };
+
+		at = mempcpy(at, &brief, sizeof(brief));
+	}
+	return at;
+}
+
+static void take_targets(struct cfs_target_report *targets, const void *from, uint64_t count)
+{
+	if (count <= CFS_SMALL_MAP_TARGETS_MAX) {
+		memcpy(targets, from, count * sizeof(*targets));
+		return;
+	}
+	for (uint64_t i = 0; i < count; i++) {
+		struct brief_report brief;
+
+		cfs_copy_elem(&brief, from, i);
+		targets[i] =
+			(struct cfs_target_report){ .id = brief.id,
+						    .total_bytes = brief.known ? UINT64_MAX : 0,
+						    .free_bytes = brief.free_bytes };
+	}
+}
+
 size_t cfs_shard_view_encode(void *out, const struct cfs_shard_view *view,
 			     const struct cfs_shard_report *report)
 {
@@ -103,7 +146,7 @@ size_t cfs_shard_view_encode(void *out, const struct cfs_shard_view *view,
 		at += cfs_shard_table_put(at, &view->table);
 	for (uint64_t i = 0; i < view->table.n_shards; i++)
 		at += cfs_words_put(at, &view->status[i], STATUS_BYTES);
-	at = mempcpy(at, view->targets, head.n_targets * sizeof(view->targets[0]));
+	at = put_targets(at, view->targets, head.n_targets);
 	if (view->level)
 		at += cfs_words_put(at, &view->level, sizeof(view->level));
 	for (uint64_t i = 0; view->level && i < view->table.n_shards; i++)
@@ -133,7 +176,7 @@ struct cfs_shard_view *cfs_shard_view_decode(const void *body, size_t len,
 		cfs_shard_table_take(&c, &view->table);
 	for (uint64_t i = 0; i < view->table.n_shards; i++)
 		cfs_words_take(&c, &view->status[i], STATUS_BYTES);
-	targets = cfs_take(&c, head.n_targets * sizeof(view->targets[0]), "targets");
+	targets = cfs_take(&c, head.n_targets * target_bytes(head.n_targets), "targets");
 	if (c.left)
 		cfs_words_take(&c, &view->level, sizeof(view->level));
 	for (uint64_t i = 0; view->level && i < view->table.n_shards; i++)
@@ -142,6 +185,6 @@ struct cfs_shard_view *cfs_shard_view_decode(const void *body, size_t len,
 		cfs_shard_view_put(view);
 		return NULL;
 	}
-	memcpy(view->targets, targets, head.n_targets * sizeof(view->targets[0]));
+	take_targets(view->targets, targets, head.n_targets);
 	return view;
 }

@@ -2,6 +2,7 @@
 /* generation.c - see generation.h. */
 #include "server/meta/generation.h"
 
+#include "placement/map_delta.h"
 #include "server/meta/rewrite_i.h"
 
 #include <stdlib.h>
@@ -126,14 +127,13 @@ static int store_map_and_hold(struct cfs_tx *t, void *arg)
 {
 	const struct cfs_generation *g = arg;
 	const cfs_le32 replaced = cfs_cpu_to_le32(g->replaced);
-	uint8_t *bytes = malloc(CFS_BODY_MAX);
+	struct cfs_map_bytes *bytes = g->map ? cfs_map_pack(NULL, g->map) : NULL;
 	struct cfs_key k;
-	int rc = -ENOMEM;
+	int rc = g->map ? -ENOMEM : 0;
 
 	if (bytes)
-		rc = g->map ? cfs_ms_op_map(t, bytes, cfs_map_encode(g->map, CFS_MAP_V2, bytes)) :
-			      0;
-	free(bytes);
+		rc = cfs_ms_op_map(t, bytes->data, bytes->len);
+	cfs_map_bytes_put(bytes);
 	cfs_key_init(&k, CFS_KEY_HOLD);
 	return rc ? rc : cfs_ms_db_put(t, &k, &replaced, sizeof(replaced));
 }

@@ -90,7 +90,7 @@ _Static_assert(sizeof(struct cfs_log_rec) == 32, "cfs_log_rec");
 /* entries a leader makes by itself */
 #define CFS_LOG_FENCE		0x1000u	/* close `session`; no body */
 #define CFS_LOG_DEAD_DONE	0x1001u	/* body: le64 keys of dead objects that targets have deleted */
-#define CFS_LOG_MAP		0x1002u	/* body: cfs_map_rep with its lists: the new cluster map (shard 0) */
+#define CFS_LOG_MAP		0x1002u	/* body: the new cluster map, or from level 3 a delta (shard 0) */
 #define CFS_LOG_NOOP		0x1003u
 #define CFS_LOG_PURGE		0x1005u	/* no body: free extents of files, or parts of them, that are gone */
 #define CFS_META_PURGE_MAX	4096u	/* extents, or files without a name, that one entry frees: CFS_LOG_PURGE has the rest */
@@ -333,7 +333,8 @@ uint64_t cfs_meta_sessions_ended(struct cfs_meta *m);
 int cfs_meta_check(struct cfs_meta *m, bool repair, void (*cb)(void *arg, const char *finding), void *arg);
 /* hash of all keys and values: equal on replicas with the same applied index. Reads everything */
 int cfs_meta_digest(struct cfs_meta *m, uint64_t *ret_digest);
-/* the current cluster map as stored by CFS_LOG_MAP; -ENOENT before the first */
-int cfs_meta_map(struct cfs_meta *m, void *out, uint32_t *ret_len);
+/* the current cluster map as stored by CFS_LOG_MAP; -ENOENT before the first; -EUCLEAN sets @ret_why */
+struct cfs_map;
+int cfs_meta_map(struct cfs_meta *m, struct cfs_map **ret_map, const char **ret_why);
 
 #endif

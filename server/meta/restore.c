@@ -20,7 +20,7 @@ static int drop_map(struct cfs_tx *t, const struct cfs_key *k, const MDB_val *v)
 
 	if (rc)
 		return rc;
-	t->m->st.tier.min_groups = map->pools[CFS_POOL_REPLICATED].n_pgs;
+	t->m->st.tier.min_groups = cfs_pool_names(&map->pools[CFS_POOL_REPLICATED]);
 	cfs_map_put(map);
 	return cfs_ms_db_del(t, k);
 }

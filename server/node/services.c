@@ -153,6 +153,10 @@ static void on_admin(struct cfs_port *port, struct cfs_msg *msg)
 		action == CFS_MEMBER_SHARD_LIST;
 	if (cfs_cursor_end(&c))
 		reply(port, msg, CFS_E_PROTO, "");
+	else if (action == CFS_MEMBER_TARGET_LIST && req.value && leads)
+		cfs_host_reply_json(port->caller, &msg->hdr,
+				    cfs_membership_targets_page(n->cluster.membership,
+								cfs_le64_to_cpu(req.member)));
 	else if (lists && leads)
 		cfs_host_reply_json(port->caller, &msg->hdr, list_json(&n->cluster, action));
 	else if (!lists && action != CFS_MEMBER_OK_TO_STOP && !is_admin(port))

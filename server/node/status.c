@@ -208,7 +208,7 @@ static json_t *map_json(const struct cfs_node *n)
 {
 	if (!n->host.map)
 		return json_null();
-	return json_pack("{s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:b}", "epoch", I(n->host.map->epoch), "targets",
+	return json_pack("{s:b, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:b}", "large", n->host.map->large, "epoch", I(n->host.map->epoch), "targets",
 			 I(n->host.map->n_targets), "pgs", I(n->host.map->pools[CFS_POOL_REPLICATED].n_pgs), "replicas",
 			 I(cfs_map_replicas(n->host.map)), "shards", I(n->host.map->shards), "nodes", I(n->host.map->n_nodes), "moves", I(n->host.map->n_moves),
 			 "erasure", n->host.map->erasure);
@@ -301,7 +301,7 @@ char *cfs_node_status(struct cfs_node *n)
 		json_array_append_new(targets, t);
 	}
 	for (uint32_t i = 0; n->host.map && i < n->host.map->n_targets; i++)
-		if (!n->host.map->targets[i].up)
+		if (!n->host.map->targets[i].up && json_array_size(targets) < CFS_SMALL_MAP_TARGETS_MAX) /* more would not fit a reply */
 			json_array_append_new(targets, away_json(n, n->host.map->targets[i].id));
 	objects = json_pack("{s:I, s:I, s:I, s:I, s:I, s:I}", "writes", COUNT(n, WRITES), "reads", COUNT(n, READS),
 			    "metadata_thread_reads", COUNT(n, MAIN_READS), "received_bytes",

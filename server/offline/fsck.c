@@ -75,14 +75,10 @@ static int open_stores(struct cfs_fsck *f)
 /* Sets `map` if the cluster has targets that are not here. */
 static int read_map(struct cfs_fsck *f)
 {
-	uint8_t *bytes = malloc(CFS_BODY_MAX);
 	const char *why = "";
-	uint32_t len = 0, ours = 0;
-	int rc = bytes ? cfs_meta_map(f->root.meta, bytes, &len) : -ENOMEM;
+	uint32_t ours = 0;
+	const int rc = cfs_meta_map(f->root.meta, &f->map, &why);
 
-	if (!rc)
-		rc = cfs_map_decode(bytes, len, &f->map, &why);
-	free(bytes);
 	if (rc == -ENOENT)
 		return 0;
 	if (rc)

@@ -89,7 +89,7 @@ static bool belongs_here(const struct cfs_fsck *f, const struct cfs_oid *oid,
 	struct cfs_placement group;
 
 	*ret_stored = *oid;
-	if (!f->map || !cfs_map_locate(f->map, cfs_oid_pg(oid), &group))
+	if (!f->map || !cfs_map_locate(f->map, cfs_map_group(f->map, oid), &group))
 		return !f->map;
 	for (uint32_t slot = 0; slot < group.width; slot++)
 		for (unsigned t = 0; t < CFS_NODE_TARGETS_MAX; t++)

@@ -25,12 +25,9 @@ struct walk {
 
 int cfs_offline_read_map(struct cfs_meta *meta, struct cfs_map **ret_map)
 {
-	static uint8_t bytes[CFS_BODY_MAX];
 	const char *why;
-	uint32_t len;
-	const int rc = cfs_meta_map(meta, bytes, &len);
 
-	return rc ? rc : cfs_map_decode(bytes, len, ret_map, &why);
+	return cfs_meta_map(meta, ret_map, &why);
 }
 
 int cfs_lost_files_add(struct cfs_lost_files *l, const struct cfs_oid *stored)
@@ -77,7 +74,7 @@ static enum damage examine(const struct cfs_lost_files *l, const struct cfs_exte
 	    cfs_meta_is_staged(l->meta, &extent->oid) || is_in_bucket(l->meta, &extent->oid))
 		return INTACT;
 	if (cfs_meta_extent_is_lost(l->meta, extent) ||
-	    !cfs_map_locate(l->map, cfs_oid_pg(&extent->oid), &group))
+	    !cfs_map_locate(l->map, cfs_map_group(l->map, &extent->oid), &group))
 		return LOST;
 	for (uint32_t slot = 0; slot < group.width && l->count; slot++) {
 		const struct cfs_oid stored = cfs_oid_stored(&extent->oid, slot);

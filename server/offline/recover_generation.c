@@ -179,8 +179,7 @@ static int renew_map(struct cfs_recover *r, uint32_t generation)
 	if (!map)
 		return recover_fail(r, "out of memory");
 	map->epoch = cfs_generation_start(generation) + 1;
-	for (uint32_t i = 0; i < map->n_targets; i++)
-		cfs_map_dirty_target(map, i);
+	cfs_map_dirty_targets(map, NULL);
 	for (uint32_t i = 0; i < map->n_nodes; i++)
 		if (map->nodes[i].id == r->journal_disk->peek.target_id)
 			map->nodes[i].leaving = false;

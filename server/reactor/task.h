@@ -15,6 +15,7 @@
 
 #define CFS_TASKS_RATE_DEFAULT (128 * CFS_MIB)
 #define CFS_DRIVE_RATE_DEFAULT (256 * CFS_MIB) /* under a tenth of what a large drive writes */
+#define CFS_DRIVE_READS_PER_WRITE 2u /* drives read that much faster, so a pull's reads cost less */
 #define CFS_TASKS_IDLE_FACTOR 8u
 #define CFS_TASKS_ENTRY_COST CFS_KIB /* of looking at one entry of a table */
 

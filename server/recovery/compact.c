@@ -844,7 +844,7 @@ static bool will_do(const struct cfs_compact *c, const struct cfs_target_report 
 static bool place(struct cfs_compact *c, enum cfs_pool_id pool, struct cfs_oid *ret_oid)
 {
 	const struct cfs_target_report *const *reports = c->reports(c->arg);
-	uint32_t n_pgs = c->r->host->map->pools[pool].n_pgs;
+	uint32_t n_pgs = cfs_pool_names(&c->r->host->map->pools[pool]);
 	uint64_t seq = ++c->seq, first = cfs_hash_u64(seq ^ cfs_hash_u64(c->owner)) >> 1;
 
 	ret_oid->owner = cfs_cpu_to_le64(c->owner);
@@ -852,7 +852,7 @@ static bool place(struct cfs_compact *c, enum cfs_pool_id pool, struct cfs_oid *
 		uint32_t pg = cfs_pg_make(pool, (uint32_t)((first + i) % n_pgs));
 
 		ret_oid->seq = cfs_cpu_to_le64(seq | (uint64_t)pg << CFS_OID_PG_SHIFT);
-		if (will_do(c, reports, pg))
+		if (will_do(c, reports, cfs_map_group(c->r->host->map, ret_oid)))
 			return true;
 	}
 	return false;

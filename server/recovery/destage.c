@@ -89,7 +89,8 @@ static bool write_batch(struct cfs_destage *d)
 		d->cursor = staged.oid;
 		taken++;
 		/* If the client made the group up, nobody can read the object. */
-		if (!cfs_map_locate(r->host->map, cfs_oid_pg(&staged.oid), &group)) {
+		if (!cfs_map_locate(r->host->map, cfs_map_group(r->host->map, &staged.oid),
+				    &group)) {
 			d->written[d->n_written++] = staged.oid;
 			continue;
 		}

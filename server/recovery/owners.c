@@ -2,11 +2,15 @@
 /* owners.c - see owners.h. */
 #include "server/recovery/owners.h"
 
+#include "placement/map.h"
 #include "server/meta/generation.h"
 #include "server/meta/staged.h"
 #include "server/s3/tier.h"
 
 #include <errno.h>
+
+/* The table is ordered by named group, so a part of one is filtered out of this many at a time. */
+#define SPLIT_ENTRIES_MAX 16384u
 
 static size_t objects_bytes(uint32_t count)
 {
@@ -20,19 +24,29 @@ int cfs_owner_objects(struct cfs_meta *meta, const struct cfs_objects_req *req,
 {
 	struct cfs_object objects[CFS_OWNER_BATCH];
 	bool end = false;
-	int count;
+	const uint32_t pg = cfs_le32_to_cpu(req->pg);
+	const uint32_t most = pg > UINT16_MAX ? SPLIT_ENTRIES_MAX : CFS_OWNER_BATCH;
+	uint32_t n = 0;
 
 	ret->cursor = req->cursor;
-	count = cfs_meta_objects_after(meta, cfs_le32_to_cpu(req->pg), &ret->cursor, objects,
-				       CFS_OWNER_BATCH, &end);
+	for (uint32_t seen = 0; !end && seen < most && n < CFS_OWNER_BATCH * 7 / 8;) {
+		const uint32_t space = CFS_OWNER_BATCH - n;
+		const int count = cfs_meta_objects_after(meta, (uint16_t)pg, &ret->cursor, objects,
+							 space, &end);
+
+		if (count < 0)
+			return count;
+		seen += space;
+		for (int i = 0; i < count; i++)
+			if (cfs_group_has(pg, &objects[i].oid))
+				ret->objects[n++] = (struct cfs_owned_object){
+					objects[i].oid, cfs_cpu_to_le32(objects[i].len),
+					cfs_cpu_to_le32(cfs_meta_is_staged(meta, &objects[i].oid))
+				};
+	}
 	ret->end = cfs_cpu_to_le32(end);
-	ret->n = cfs_cpu_to_le32((uint32_t)cfs_max(count, 0));
-	for (int i = 0; i < count; i++)
-		ret->objects[i] = (struct cfs_owned_object){
-			objects[i].oid, cfs_cpu_to_le32(objects[i].len),
-			cfs_cpu_to_le32(cfs_meta_is_staged(meta, &objects[i].oid))
-		};
-	return cfs_min(count, 0);
+	ret->n = cfs_cpu_to_le32(n);
+	return 0;
 }
 
 void cfs_owner_serve_objects(struct cfs_meta *meta, struct cfs_caller *caller,

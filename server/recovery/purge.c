@@ -44,7 +44,7 @@ static void leave_to_sweep(const struct cfs_purge *purge, const struct cfs_oid *
 {
 	struct cfs_placement group;
 
-	if (cfs_map_locate(purge->replica->host->map, cfs_oid_pg(oid), &group))
+	if (cfs_map_locate(purge->replica->host->map, cfs_map_group(purge->replica->host->map, oid), &group))
 		for (uint32_t i = 0; i < group.n_holders; i++)
 			purge->left_over(purge->replica->arg, group.holders[i].target);
 }
@@ -177,7 +177,7 @@ void cfs_purge_objects(struct cfs_purge *purge, const struct cfs_dead *dead, uns
 		}
 		/* it is still to be written, so it has to be deleted again after that */
 		r->objects[i].failed = cfs_meta_is_staged(purge->replica->meta, &dead[i].oid);
-		if (!cfs_map_locate(map, cfs_oid_pg(&dead[i].oid), group))
+		if (!cfs_map_locate(map, cfs_map_group(map, &dead[i].oid), group))
 			cfs_err("dead object %" PRIu64 ":%" PRIu64
 				" names a placement group that is not in the map",
 				cfs_le64_to_cpu(dead[i].oid.owner),

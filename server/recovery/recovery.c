@@ -7,6 +7,7 @@
 #include "server/leader/shard.h"
 #include "server/store/codec.h"
 
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -58,9 +59,13 @@ void cfs_recovery_answer(const struct cfs_recovery *r, struct cfs_inquiry *inqui
 
 uint32_t cfs_recovery_next_group(const struct cfs_map *map, uint32_t pg)
 {
-	while (pg < CFS_PG_END && cfs_pg_index(pg) >= map->pools[cfs_pg_pool(pg)].n_pgs)
-		pg = cfs_pg_make(cfs_pg_pool(pg) + 1, 0);
-	return pg;
+	const bool known = cfs_map_has_group(map, pg);
+	uint32_t row = known ? cfs_map_row(map, pg) + 1 : 0;
+
+	for (enum cfs_pool_id pool = known ? cfs_pg_pool(pg) : 0; pool < CFS_POOLS; pool++, row = 0)
+		if (row < map->pools[pool].n_pgs)
+			return cfs_map_pg(map, pool, row);
+	return CFS_PG_END;
 }
 
 static uint64_t signature(const struct cfs_map *map, const struct cfs_placement *group)
@@ -105,40 +110,140 @@ static uint64_t late_write_ns(const struct cfs_recovery *r)
 	return (uint64_t)LATE_WRITE_LEASES * r->p.lease_ms * CFS_NSEC_PER_MSEC;
 }
 
-static void follow_map(struct cfs_recovery *r)
+static void follow_group(struct cfs_recovery *r, uint32_t pg)
 {
 	const uint64_t now = recovery_now(r);
+	struct group *g = group_of(r, pg);
+	struct cfs_placement group;
 
-	for_each_group(pg, r->map)
-	{
-		struct group *g = group_of(r, pg);
-		struct cfs_placement group;
+	if (!cfs_map_locate(r->map, pg, &group) || g->signature == signature(r->map, &group))
+		return;
+	g->rechecks |= g->verified;
+	if (g->verified)
+		g->recheck_ns = now + late_write_ns(r);
+	else if (!g->recheck_ns)
+		g->recheck_ns = now + DAY_NS / 24 + cfs_hash_u64(now + pg) % DAY_NS;
+	g->exposed = group.dirty && !(g->was_whole && cfs_group_only_moves(&group));
+	g->was_whole = !group.dirty;
+	g->signature = signature(r->map, &group);
+	g->epoch = r->map->epoch;
+	g->changed_ns = now;
+	outdate(r, pg, &group);
+}
 
-		CFS_ASSERT(cfs_map_locate(r->map, pg, &group));
-		if (g->signature == signature(r->map, &group))
-			continue;
-		g->rechecks |= g->verified;
-		if (g->verified)
-			g->recheck_ns = now + late_write_ns(r);
-		else if (!g->recheck_ns)
-			g->recheck_ns = now + DAY_NS / 24 + cfs_hash_u64(now + pg) % DAY_NS;
-		g->exposed = group.dirty && !(g->was_whole && cfs_group_only_moves(&group));
-		g->was_whole = !group.dirty;
-		g->signature = signature(r->map, &group);
-		g->epoch = r->map->epoch;
-		g->changed_ns = now;
-		outdate(r, pg, &group);
+/* @same: for each target, whether the old map has it alike at this index. */
+static void follow_pool(struct cfs_recovery *r, const struct cfs_map_pool *old, enum cfs_pool_id id,
+			const bool *same)
+{
+	const struct cfs_map_pool *pool = &r->map->pools[id];
+	const uint32_t kept =
+		old->split == pool->split && old->width == pool->width ? old->n_pgs : 0;
+
+	for (uint32_t row = 0; row < pool->n_pgs; row++) {
+		bool alike = row < kept && old->dirty[row] == pool->dirty[row];
+
+		for (uint32_t i = row * pool->width; alike && i < (row + 1) * pool->width; i++)
+			alike = old->rows[i] == pool->rows[i] && same[pool->rows[i]];
+		if (!alike)
+			follow_group(r, cfs_map_pg(r->map, id, row));
 	}
+}
+
+/* A signature is too costly for every group of a large map, so the tables are compared first. */
+static void follow_map(struct cfs_recovery *r, const struct cfs_map *old)
+{
+	const struct cfs_map *map = r->map;
+	bool same[CFS_MAP_TARGETS_MAX] = { false };
+
+	for (uint32_t i = 0; i < cfs_min(old->n_targets, map->n_targets); i++)
+		same[i] = old->targets[i].id == map->targets[i].id &&
+			  old->targets[i].up == map->targets[i].up &&
+			  old->targets[i].incarnation == map->targets[i].incarnation;
+	for (enum cfs_pool_id id = 0; id < CFS_POOLS; id++)
+		follow_pool(r, &old->pools[id], id, same);
+	for (uint32_t i = 0; i < old->n_moves; i++)
+		follow_group(r, old->moves[i].pg);
+	for (uint32_t i = 0; i < map->n_moves; i++)
+		follow_group(r, map->moves[i].pg);
 	cfs_recovery_kick(r);
+}
+
+static int make_tables(struct cfs_recovery *r, const struct cfs_map *map)
+{
+	uint32_t total = 0, *active;
+
+	for (enum cfs_pool_id id = 0; id < CFS_POOLS; id++) {
+		const struct cfs_map_pool *pool = &map->pools[id];
+
+		total += pool->n_pgs;
+		for (uint32_t row = 0; row < pool->n_pgs; row += cfs_pool_names(pool)) {
+			struct group **table =
+				&r->groups[id][cfs_map_pg(map, id, row) >> CFS_PG_PART_SHIFT];
+
+			if (!*table)
+				*table = calloc(id ? CFS_MAP_EC_PGS_MAX : CFS_MAP_PGS_MAX,
+						sizeof(**table));
+			if (!*table)
+				return -ENOMEM;
+		}
+	}
+	active = reallocarray(r->active, total + 1, sizeof(*active));
+	if (active)
+		r->active = active;
+	return active ? 0 : -ENOMEM;
+}
+
+static void reset_group(struct cfs_recovery *r, struct group *g)
+{
+	forget_findings(r, g);
+	*g = (struct group){ .scanning = g->scanning };
+}
+
+/* The parts take over what is suspected of a group. The work on that ends, and they are counted. */
+static void follow_split(struct cfs_recovery *r, const struct cfs_map *old, enum cfs_pool_id id)
+{
+	const uint32_t n_old = old->pools[id].n_pgs;
+	uint32_t kept = 0;
+
+	if (!n_old || old->pools[id].split == r->map->pools[id].split)
+		return;
+	for (uint32_t row = 0; row < r->map->pools[id].n_pgs; row++) {
+		const struct group *whole = group_of(r, cfs_map_pg(old, id, row % n_old));
+		struct group *part = group_of(r, cfs_map_pg(r->map, id, row));
+
+		part->suspect = whole->suspect || whole->found.gaps || whole->found.partial;
+		part->verified = whole->verified;
+		part->was_whole = whole->was_whole || (!whole->exposed && whole->signature);
+		part->rechecks = whole->rechecks;
+		part->recheck_ns = whole->recheck_ns;
+	}
+	for (uint32_t row = 0; row < n_old; row++)
+		reset_group(r, group_of(r, cfs_map_pg(old, id, row)));
+	for_each_active(pg, r)
+	{
+		if (cfs_pg_pool(pg) != id)
+			r->active[kept++] = pg;
+	}
+	r->n_active = kept;
+}
+
+static void add_target(struct target_set *set, uint32_t id)
+{
+	for (uint32_t i = 0; i < set->count; i++)
+		if (set->ids[i] == id)
+			return;
+	if (set->count < CFS_MAP_TARGETS_MAX)
+		set->ids[set->count++] = id;
 }
 
 void cfs_recovery_note_strays(struct cfs_recovery *r, uint32_t target)
 {
-	for (uint32_t i = 0; i < r->n_stray_targets; i++)
-		if (r->stray_targets[i] == target)
-			return;
-	if (r->n_stray_targets < CFS_MAP_TARGETS_MAX)
-		r->stray_targets[r->n_stray_targets++] = target;
+	add_target(&r->strays, target);
+}
+
+void cfs_recovery_note_vacated(struct cfs_recovery *r, uint32_t target)
+{
+	add_target(r->map && r->map->large ? &r->vacated : &r->strays, target);
 }
 
 /* One map may both clean a group and move it again, so its dirty mark does not tell. */
@@ -147,7 +252,8 @@ static bool has_ended(const struct cfs_move *move, const struct cfs_map *old,
 {
 	struct cfs_placement group;
 
-	CFS_ASSERT(cfs_map_locate(map, move->pg, &group));
+	if (!cfs_map_locate(map, move->pg, &group))
+		return true; /* It has been split, perhaps after its end. */
 	for (uint32_t i = 0; i < group.n_holders; i++)
 		if (group.holders[i].target == old->targets[move->target].id &&
 		    group.holders[i].slot == move->slot)
@@ -161,11 +267,13 @@ static void find_strays(struct cfs_recovery *r, const struct cfs_map *old,
 {
 	for (const struct cfs_move *move = old->moves; move < old->moves + old->n_moves; move++)
 		if (has_ended(move, old, map))
-			cfs_recovery_note_strays(r, old->targets[move->target].id);
+			cfs_recovery_note_vacated(r, old->targets[move->target].id);
 	for (const struct cfs_target *was = old->targets; was < old->targets + old->n_targets;
 	     was++) {
 		const struct cfs_target *t = was->up ? NULL : cfs_map_target(map, was->id);
 
+		if (t && t->up && was->state != CFS_TARGET_IN)
+			cfs_recovery_note_vacated(r, t->id);
 		if (t && t->up && (was->state != CFS_TARGET_IN || r->held))
 			cfs_recovery_note_strays(r, t->id);
 	}
@@ -174,14 +282,23 @@ static void find_strays(struct cfs_recovery *r, const struct cfs_map *old,
 			cfs_recovery_note_strays(r, map->targets[i].id);
 }
 
-void cfs_recovery_set_map(struct cfs_recovery *r, struct cfs_map *map)
+int cfs_recovery_set_map(struct cfs_recovery *r, struct cfs_map *map)
 {
+	struct cfs_map *old = r->map;
+
 	if (!r->meta)
-		return;
-	find_strays(r, r->map, map);
-	cfs_map_put(r->map);
+		return 0;
+	if (make_tables(r, map)) {
+		cfs_recovery_resign(r);
+		return -ENOMEM;
+	}
+	find_strays(r, old, map);
 	r->map = cfs_map_get(map);
-	follow_map(r);
+	for (enum cfs_pool_id id = 0; id < CFS_POOLS; id++)
+		follow_split(r, old, id);
+	follow_map(r, old);
+	cfs_map_put(old);
+	return 0;
 }
 
 bool cfs_recovery_take_found(struct cfs_recovery *r, struct cfs_found_holder *ret)
@@ -192,22 +309,33 @@ bool cfs_recovery_take_found(struct cfs_recovery *r, struct cfs_found_holder *re
 	return true;
 }
 
+static void suspect(struct cfs_recovery *r, uint32_t pg, uint64_t groups)
+{
+	struct cfs_placement group;
+
+	if (groups >> pg % 64 & 1 && cfs_map_locate(r->map, pg, &group)) {
+		group_of(r, pg)->suspect = true;
+		outdate(r, pg, &group);
+	}
+}
+
 void cfs_recovery_suspect(struct cfs_recovery *r, uint32_t target, uint64_t groups)
 {
-	if (!r->meta || !groups)
-		return;
-	for_each_group(pg, r->map)
-	{
-		struct cfs_placement group;
+	const struct cfs_map *map = r->map;
+	const struct cfs_target *t = r->meta && groups ? cfs_map_target(map, target) : NULL;
 
-		if (!(groups >> pg % 64 & 1) || !cfs_map_locate(r->map, pg, &group))
-			continue;
-		for (uint32_t i = 0; i < group.n_holders; i++)
-			if (group.holders[i].target == target) {
-				group_of(r, pg)->suspect = true;
-				outdate(r, pg, &group);
-			}
+	if (!t)
+		return;
+	for (enum cfs_pool_id id = 0; id < CFS_POOLS; id++) {
+		const struct cfs_map_pool *pool = &map->pools[id];
+
+		for (uint32_t i = 0; i < pool->n_pgs * pool->width; i++)
+			if (pool->rows[i] == t - map->targets)
+				suspect(r, cfs_map_pg(map, id, i / pool->width), groups);
 	}
+	for (const struct cfs_move *move = map->moves; move < map->moves + map->n_moves; move++)
+		if (move->target == t - map->targets)
+			suspect(r, move->pg, groups);
 	cfs_recovery_kick(r);
 }
 
@@ -235,9 +363,9 @@ enum cfs_group_verdict cfs_recovery_verdict(const struct cfs_recovery *r,
 
 bool cfs_recovery_is_intact(const struct cfs_recovery *r, uint32_t pg)
 {
-	const struct group *g = group_of(r, pg);
+	const struct group *g = r->meta ? group_of(r, pg) : NULL;
 
-	return r->meta && !g->uncounted && !g->found.partial && !g->found.gaps &&
+	return g && !g->uncounted && !g->found.partial && !g->found.gaps &&
 	       !g->found.counts.unreachable;
 }
 
@@ -278,9 +406,9 @@ static void start_group_sweep(struct cfs_recovery *r)
 		struct group *g = group_of(r, pg);
 		struct cfs_placement group;
 
-		if (!cfs_map_is_dirty(r->map, pg) || g->swept ||
-		    g->uncounted || g->found.partial || g->found.counts.repairable ||
-		    !cfs_map_locate(r->map, pg, &group) || !may_sweep(r, g, &group))
+		if (!cfs_map_is_dirty(r->map, pg) || g->swept || g->uncounted || g->found.partial ||
+		    g->found.counts.repairable || !cfs_map_locate(r->map, pg, &group) ||
+		    !may_sweep(r, g, &group))
 			continue;
 		g->sweeping = true;
 		for (const struct cfs_holder *h = group.holders;
@@ -291,7 +419,7 @@ static void start_group_sweep(struct cfs_recovery *r)
 			}
 	}
 	if (count)
-		cfs_sweep_start(r->group_sweep, targets, count, true);
+		cfs_sweep_start(r->group_sweep, targets, count, CFS_LIST_DIRTY);
 }
 
 static void postpone_garbage(struct cfs_recovery *r)
@@ -300,10 +428,38 @@ static void postpone_garbage(struct cfs_recovery *r)
 			cfs_recovery_live_objects(r) * GARBAGE_NS_PER_OBJECT;
 }
 
+/* Takes the targets that are up out of the set. False if there is none. */
+static bool sweep_set(struct cfs_recovery *r, struct sweep *sweep, struct target_set *set,
+		      enum cfs_list_filter filter)
+{
+	uint32_t targets[CFS_MAP_TARGETS_MAX], count = 0, kept = 0;
+
+	for (uint32_t i = 0; i < set->count; i++) {
+		const struct cfs_target *t = cfs_map_target(r->map, set->ids[i]);
+
+		if (t && t->up)
+			targets[count++] = t->id;
+		else if (t)
+			set->ids[kept++] = t->id;
+	}
+	set->count = kept;
+	if (count)
+		cfs_sweep_start(sweep, targets, count, filter);
+	return count != 0;
+}
+
+/* A sweep of everything takes days in a large cluster, and rebalancing needs the space sooner. */
+static void start_vacated_sweep(struct cfs_recovery *r)
+{
+	if (cfs_sweep_busy(r->vacated_sweep) ||
+	    (recovery_now(r) >= r->vacated_ns &&
+	     sweep_set(r, r->vacated_sweep, &r->vacated, CFS_LIST_STRAYS)))
+		r->vacated_ns = recovery_now(r) + STRAYS_PAUSE_NS;
+}
+
 static void start_garbage_sweep(struct cfs_recovery *r)
 {
 	const uint64_t now = recovery_now(r), ended = garbage_version(r);
-	uint32_t targets[CFS_MAP_TARGETS_MAX], count = 0, kept = 0;
 
 	if (r->held != cfs_meta_holds_deletion(r->meta)) {
 		r->held = !r->held;
@@ -313,26 +469,14 @@ static void start_garbage_sweep(struct cfs_recovery *r)
 		r->sessions_ended = ended;
 		r->routine_ns = now + DAY_NS;
 		postpone_garbage(r);
-		for (r->n_stray_targets = 0; r->n_stray_targets < r->map->n_targets;
-		     r->n_stray_targets++)
-			r->stray_targets[r->n_stray_targets] =
-				r->map->targets[r->n_stray_targets].id;
+		for (r->strays.count = 0; r->strays.count < r->map->n_targets; r->strays.count++)
+			r->strays.ids[r->strays.count] = r->map->targets[r->strays.count].id;
 	} else if (now < r->strays_ns) {
 		return;
 	}
-	for (uint32_t i = 0; i < r->n_stray_targets; i++) {
-		const struct cfs_target *t = cfs_map_target(r->map, r->stray_targets[i]);
-
-		if (t && t->up)
-			targets[count++] = t->id;
-		else if (t)
-			r->stray_targets[kept++] = t->id;
-	}
-	r->n_stray_targets = kept;
-	if (!count)
-		return;
-	r->strays_ns = now + STRAYS_PAUSE_NS + cfs_recovery_live_objects(r) * STRAYS_NS_PER_OBJECT;
-	cfs_sweep_start(r->garbage_sweep, targets, count, false);
+	if (sweep_set(r, r->garbage_sweep, &r->strays, CFS_LIST_ALL))
+		r->strays_ns =
+			now + STRAYS_PAUSE_NS + cfs_recovery_live_objects(r) * STRAYS_NS_PER_OBJECT;
 }
 
 static void track_progress(struct cfs_recovery *r)
@@ -369,6 +513,7 @@ static void step(struct cfs_task *task)
 		start_group_sweep(r);
 	if (!cfs_sweep_busy(r->garbage_sweep))
 		start_garbage_sweep(r);
+	start_vacated_sweep(r);
 }
 
 void cfs_recovery_kick(struct cfs_recovery *r)
@@ -423,11 +568,9 @@ void cfs_recovery_census(const struct cfs_recovery *r, struct cfs_census *ret)
 	ret->blocked = ret->counts.repairable && r->blocked_ns && now < r->blocked_ns + BLOCKED_NS;
 }
 
-enum cfs_object_damage cfs_recovery_damage(const struct cfs_recovery *r, const struct cfs_oid *oid)
+static enum cfs_object_damage damage_in(const struct group *g, const struct cfs_oid *oid)
 {
-	const struct group *g = cfs_oid_pg(oid) < CFS_PG_END ? group_of(r, cfs_oid_pg(oid)) : NULL;
-
-	if (!g || !g->damaged)
+	if (!g->damaged)
 		return CFS_DAMAGE_NONE;
 	for (unsigned i = 0; i < g->damaged->count; i++)
 		if (cfs_oid_eq(&g->damaged->objects[i].oid, oid))
@@ -440,6 +583,14 @@ enum cfs_object_damage cfs_recovery_damage(const struct cfs_recovery *r, const s
 									CFS_DAMAGE_NONE;
 }
 
+enum cfs_object_damage cfs_recovery_damage(const struct cfs_recovery *r, const struct cfs_oid *oid)
+{
+	const uint32_t pg = r->meta ? cfs_map_group(r->map, oid) : 0;
+
+	return r->meta && cfs_map_has_group(r->map, pg) ? damage_in(group_of(r, pg), oid) :
+							  CFS_DAMAGE_NONE;
+}
+
 unsigned cfs_recovery_list_damage(const struct cfs_recovery *r, uint32_t shard,
 				  struct cfs_damaged_object *ret, unsigned max)
 {
@@ -449,7 +600,7 @@ unsigned cfs_recovery_list_damage(const struct cfs_recovery *r, uint32_t shard,
 	{
 		const struct damaged *damaged = group_of(r, pg)->damaged;
 		const struct cfs_oid group = cfs_whole_group(pg);
-		const enum cfs_object_damage whole = cfs_recovery_damage(r, &group);
+		const enum cfs_object_damage whole = damage_in(group_of(r, pg), &group);
 
 		if (whole && count < max)
 			ret[count++] =
@@ -478,21 +629,30 @@ bool cfs_recovery_garbage_pending(const struct cfs_recovery *r)
 
 /* ---- life cycle ---- */
 
-void cfs_recovery_lead(struct cfs_recovery *r, struct cfs_meta *meta, const struct cfs_shard *shard,
-		       struct cfs_map *map)
+int cfs_recovery_lead(struct cfs_recovery *r, struct cfs_meta *meta, const struct cfs_shard *shard,
+		      struct cfs_map *map)
 {
+	static const struct cfs_map no_map;
+
 	CFS_ASSERT(!r->meta);
+	if (make_tables(r, map))
+		return -ENOMEM;
 	r->meta = meta;
 	r->shard = shard;
 	r->map = cfs_map_get(map);
 	r->term++;
-	r->sessions_ended = r->repaired = r->blocked_ns = r->n_stray_targets = r->n_found = 0;
+	r->sessions_ended = r->repaired = r->blocked_ns = r->n_found = 0;
+	r->strays.count = r->vacated.count = 0;
 	r->held = r->rebuilding = false;
-	r->rebuilt = r->n_active = r->routine_pg = 0;
+	r->rebuilt = r->n_active = 0;
+	r->routine_pg = CFS_PG_END;
 	r->started_ns = r->rebuild_started_ns = recovery_now(r);
 	postpone_garbage(r);
 	r->routine_ns = r->garbage_ns;
-	follow_map(r);
+	for (uint32_t i = 0; map->large && i < map->n_targets; i++)
+		r->vacated.ids[r->vacated.count++] = map->targets[i].id;
+	follow_map(r, &no_map);
+	return 0;
 }
 
 void cfs_recovery_resign(struct cfs_recovery *r)
@@ -501,10 +661,7 @@ void cfs_recovery_resign(struct cfs_recovery *r)
 		return;
 	for_each_group(pg, r->map)
 	{
-		struct group *g = group_of(r, pg);
-
-		forget_findings(r, g);
-		*g = (struct group){ .scanning = g->scanning };
+		reset_group(r, group_of(r, pg));
 	}
 	r->n_active = 0;
 	r->meta = NULL;
@@ -515,7 +672,6 @@ void cfs_recovery_resign(struct cfs_recovery *r)
 struct cfs_recovery *cfs_recovery_new(const struct cfs_recovery_params *p)
 {
 	struct cfs_recovery *r = calloc(1, sizeof(*r));
-	bool ok;
 
 	if (!r)
 		return NULL;
@@ -523,13 +679,8 @@ struct cfs_recovery *cfs_recovery_new(const struct cfs_recovery_params *p)
 	cfs_task_init(&r->task, p->tasks, p->clock, step);
 	r->group_sweep = cfs_sweep_new(r);
 	r->garbage_sweep = cfs_sweep_new(r);
-	r->active = calloc(CFS_PG_END, sizeof(*r->active));
-	ok = r->group_sweep && r->garbage_sweep && r->active;
-	for (unsigned i = 0; i < CFS_POOLS; i++) {
-		r->groups[i] = calloc(CFS_MAP_PGS_MAX, sizeof(struct group));
-		ok = ok && r->groups[i];
-	}
-	if (ok)
+	r->vacated_sweep = cfs_sweep_new(r);
+	if (r->group_sweep && r->garbage_sweep && r->vacated_sweep)
 		return r;
 	cfs_recovery_free(r);
 	return NULL;
@@ -543,10 +694,12 @@ void cfs_recovery_free(struct cfs_recovery *r)
 	cfs_task_close(&r->task);
 	cfs_sweep_free(r->group_sweep);
 	cfs_sweep_free(r->garbage_sweep);
+	cfs_sweep_free(r->vacated_sweep);
 	for (unsigned i = 0; i < SCANS_MAX; i++)
 		cfs_scan_free(r->scans[i]);
 	for (unsigned i = 0; i < CFS_POOLS; i++)
-		free(r->groups[i]);
+		for (size_t part = 0; part < CFS_ARRAY_SIZE(r->groups[i]); part++)
+			free(r->groups[i][part]);
 	free(r->active);
 	free(r);
 }

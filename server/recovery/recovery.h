@@ -51,13 +51,13 @@ struct cfs_recovery *cfs_recovery_new(const struct cfs_recovery_params *p);
 /* After the peers have been closed. Accepts NULL. */
 void cfs_recovery_free(struct cfs_recovery *r);
 
-/* Starts from @map's dirty groups. */
-void cfs_recovery_lead(struct cfs_recovery *r, struct cfs_meta *meta, const struct cfs_shard *shard,
-		       struct cfs_map *map);
+/* Starts from @map's dirty groups. Return: 0 or -ENOMEM. */
+int cfs_recovery_lead(struct cfs_recovery *r, struct cfs_meta *meta, const struct cfs_shard *shard,
+		      struct cfs_map *map);
 /* This server no longer leads, or stops. Accepts NULL. */
 void cfs_recovery_resign(struct cfs_recovery *r);
-/* Every map that is applied. */
-void cfs_recovery_set_map(struct cfs_recovery *r, struct cfs_map *map);
+/* Every map that is applied. Return: 0, or -ENOMEM after resigning. */
+int cfs_recovery_set_map(struct cfs_recovery *r, struct cfs_map *map);
 /* A target may have lost replicas, in the groups of this mask (see cfs_target_report). */
 void cfs_recovery_suspect(struct cfs_recovery *r, uint32_t target, uint64_t groups);
 /* The target may hold objects that it should not. */
@@ -112,7 +112,8 @@ struct cfs_damaged_object {
 };
 static inline struct cfs_oid cfs_whole_group(uint32_t pg)
 {
-	return (struct cfs_oid){ .seq = cfs_cpu_to_le64((uint64_t)pg << CFS_OID_PG_SHIFT) };
+	return (struct cfs_oid){ .seq = cfs_cpu_to_le64((uint64_t)pg << CFS_OID_PG_SHIFT |
+							pg >> CFS_PG_PART_SHIFT) };
 }
 /* Returns how many. */
 unsigned cfs_recovery_list_damage(const struct cfs_recovery *r, uint32_t shard,

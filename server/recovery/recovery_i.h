@@ -93,6 +93,10 @@ struct audit {
 	} pulls[AUDIT_PULLS];
 };
 
+struct target_set {
+	uint32_t count, ids[CFS_MAP_TARGETS_MAX];
+};
+
 struct scan;
 struct sweep;
 
@@ -104,20 +108,23 @@ struct cfs_recovery {
 	struct cfs_task task;
 	uint64_t term, versions; /* both only count up */
 	uint64_t next_tick_ns;
-	struct group *groups[CFS_POOLS]; /* CFS_MAP_PGS_MAX each */
+	/* By part and named group. A table stays after a split, for the work that is under way. */
+	struct group *groups[CFS_POOLS][2u << CFS_MAP_SPLIT_MAX];
 	/* The groups that may need work or have findings. Periodic passes look at no others. */
 	uint32_t *active, n_active, next_active;
-	uint32_t routine_pg; /* where the search for a routine check goes on */
+	uint32_t routine_pg; /* where the search for a routine check has stopped */
 	bool rebuilding; /* rebalancing waits */
 	struct scan *scans[SCANS_MAX];
 	struct running {
 		uint32_t pg;
 		unsigned rank;
 	} running[SCANS_MAX]; /* of the busy ones */
-	struct sweep *group_sweep, *garbage_sweep;
+	struct sweep *group_sweep, *garbage_sweep, *vacated_sweep;
 	/* garbage collection */
-	uint32_t stray_targets[CFS_MAP_TARGETS_MAX], n_stray_targets; /* ids */
-	uint64_t strays_ns, garbage_ns, routine_ns; /* the earliest start of each kind of sweep */
+	struct target_set strays;
+	struct target_set vacated; /* of a large map: their strays can be told by the map alone */
+	uint64_t strays_ns, vacated_ns, garbage_ns,
+		routine_ns; /* the earliest start of each sweep */
 	uint64_t sessions_ended, garbage_deleted;
 	bool held; /* deletion was on hold at the last look */
 	struct cfs_found_holder found[FOUND_MAX];
@@ -135,18 +142,19 @@ static inline uint64_t recovery_now(const struct cfs_recovery *r)
 
 static inline struct group *group_of(const struct cfs_recovery *r, uint32_t pg)
 {
-	return &r->groups[cfs_pg_pool(pg)][cfs_pg_index(pg)];
+	return &r->groups[cfs_pg_pool(pg)][pg >> CFS_PG_PART_SHIFT][cfs_pg_index(pg)];
 }
 
-/* The first group of the map from @pg on, or CFS_PG_END. */
-#define CFS_PG_END ((uint32_t)CFS_POOLS << CFS_PG_POOL_SHIFT)
+#define CFS_PG_END UINT32_MAX
+/* In the order of pools and rows. After CFS_PG_END or a group that the map lacks comes the first. */
 uint32_t cfs_recovery_next_group(const struct cfs_map *map, uint32_t pg);
-#define for_each_group(pg, map)                                                 \
-	for (uint32_t pg = cfs_recovery_next_group(map, 0); (pg) != CFS_PG_END; \
-	     (pg) = cfs_recovery_next_group(map, (pg) + 1))
+#define for_each_group(pg, map)                                                          \
+	for (uint32_t pg = cfs_recovery_next_group(map, CFS_PG_END); (pg) != CFS_PG_END; \
+	     (pg) = cfs_recovery_next_group(map, pg))
 
-#define for_each_active(pg, r) \
-	for (uint32_t pg##_at = 0, pg; pg##_at < (r)->n_active && ((pg) = (r)->active[pg##_at], true); pg##_at++)
+#define for_each_active(pg, r)         \
+	for (uint32_t pg##_at = 0, pg; \
+	     pg##_at < (r)->n_active && ((pg) = (r)->active[pg##_at], true); pg##_at++)
 
 /* Whether its repair restores redundancy, and does not only move data. */
 static inline bool is_rebuild(const struct group *g)
@@ -164,6 +172,8 @@ void cfs_recovery_start_scans(struct cfs_recovery *r);
 uint64_t cfs_recovery_live_objects(const struct cfs_recovery *r);
 /* After cfs_inquire(): adds the answers of shard 0. */
 void cfs_recovery_answer(const struct cfs_recovery *r, struct cfs_inquiry *inquiry);
+/* The target may still hold groups that have left it. */
+void cfs_recovery_note_vacated(struct cfs_recovery *r, uint32_t target);
 void cfs_recovery_kick(struct cfs_recovery *r);
 
 /* audit.c */
@@ -189,7 +199,8 @@ void cfs_scan_start(struct scan *s, uint32_t pg);
 struct sweep *cfs_sweep_new(struct cfs_recovery *r);
 void cfs_sweep_free(struct sweep *s);
 bool cfs_sweep_busy(const struct sweep *s);
-/* Lists the targets. With @for_groups, the groups that are `sweeping` become `swept`. */
-void cfs_sweep_start(struct sweep *s, const uint32_t *targets, uint32_t count, bool for_groups);
+/* Lists the targets. With CFS_LIST_DIRTY, the groups that are `sweeping` become `swept`. */
+void cfs_sweep_start(struct sweep *s, const uint32_t *targets, uint32_t count,
+		     enum cfs_list_filter filter);
 
 #endif

@@ -139,7 +139,7 @@ static void start_routine(struct cfs_recovery *r, unsigned free_slots)
 	for (uint32_t i = 0; i < ROUTINE_SEARCH && free_slots; i++) {
 		const uint32_t pg = cfs_recovery_next_group(r->map, r->routine_pg);
 
-		r->routine_pg = pg == CFS_PG_END ? 0 : pg + 1;
+		r->routine_pg = pg;
 		if (pg == CFS_PG_END)
 			return;
 		if (!group_of(r, pg)->scanning && group_of(r, pg)->recheck_ns <= now)

@@ -24,6 +24,7 @@ struct sweep {
 	struct audit audit;
 	struct cfs_task task;
 	bool busy, for_groups;
+	enum cfs_list_filter filter;
 	uint64_t term, epoch;
 	uint32_t targets[CFS_MAP_TARGETS_MAX], n_targets, at;
 	uint64_t cursor, next_cursor, garbage;
@@ -72,6 +73,14 @@ static void next_target(struct sweep *s)
 	cfs_task_run(&s->task, 0, 0);
 }
 
+static void come_again(const struct sweep *s)
+{
+	if (s->filter == CFS_LIST_ALL)
+		cfs_recovery_note_strays(recovery_of(s), s->targets[s->at]);
+	else
+		cfs_recovery_note_vacated(recovery_of(s), s->targets[s->at]);
+}
+
 /* Its groups stay unswept, and its garbage waits for a later sweep. */
 static void skip_target(struct sweep *s)
 {
@@ -80,10 +89,10 @@ static void skip_target(struct sweep *s)
 
 	if (s->for_groups)
 		for_each_active(pg, r) if (cfs_map_locate(r->map, pg, &group) &&
-					       is_holder(&group, s->targets[s->at], NULL))
+					   is_holder(&group, s->targets[s->at], NULL))
 			group_of(r, pg)
 				->sweeping = false;
-	cfs_recovery_note_strays(r, s->targets[s->at]);
+	come_again(s);
 	next_target(s);
 }
 
@@ -128,7 +137,7 @@ static void next_pending(struct sweep *s)
 		return;
 	}
 	entry = &s->pending[--s->n_pending];
-	a->pg = cfs_oid_pg(&entry->oid);
+	a->pg = cfs_map_group(recovery_of(s)->map, &entry->oid);
 	a->version = group_of(recovery_of(s), a->pg)->version;
 	a->repair = true;
 	a->count = 1;
@@ -173,7 +182,7 @@ static void doom(struct sweep *s, const struct cfs_oid *stored)
 /* The group has objects that its holders lack, and this target has one of its objects. */
 static void offer_as_holder(struct cfs_recovery *r, uint32_t target, const struct cfs_oid *stored)
 {
-	const uint32_t pg = cfs_oid_pg(stored);
+	const uint32_t pg = cfs_map_group(r->map, stored);
 	const struct cfs_replica_counts *counts = &group_of(r, pg)->found.counts;
 	const struct cfs_found_holder found = {
 		pg, cfs_pg_pool(pg) == CFS_POOL_REPLICATED ? 0 : cfs_oid_slot(stored), target
@@ -193,14 +202,14 @@ static void classify(struct sweep *s, const struct cfs_obj_list_entry *entry,
 {
 	struct cfs_recovery *r = recovery_of(s);
 	const struct cfs_oid oid = cfs_oid_object(&entry->oid);
-	const uint32_t pg = cfs_oid_pg(&oid), target = s->targets[s->at];
+	const uint32_t pg = cfs_map_group(r->map, &oid), target = s->targets[s->at];
 	const enum cfs_object_state state = (enum cfs_object_state)answer->state;
 	struct cfs_placement group;
 
 	if (!answer->known) {
 		if (s->for_groups && cfs_map_locate(r->map, pg, &group))
 			group_of(r, pg)->sweeping = false;
-		cfs_recovery_note_strays(r, target);
+		come_again(s);
 	} else if (state == CFS_OBJECT_GARBAGE || state == CFS_OBJECT_EVICTED) {
 		if (answer->kept)
 			return;
@@ -216,7 +225,7 @@ static void classify(struct sweep *s, const struct cfs_obj_list_entry *entry,
 	} else {
 		if (state == CFS_OBJECT_LIVE)
 			offer_as_holder(r, target, &entry->oid);
-		cfs_recovery_note_strays(r, target);
+		come_again(s);
 	}
 }
 
@@ -312,9 +321,11 @@ static void step(struct cfs_task *task)
 		finish(s);
 		return;
 	}
-	s->list = (struct cfs_obj_list_req){ .target = cfs_cpu_to_le32(s->targets[s->at]),
-					     .max = cfs_cpu_to_le32(PAGE),
-					     .cursor = cfs_cpu_to_le64(s->cursor) };
+	s->list = (struct cfs_obj_list_req){
+		.target = cfs_cpu_to_le32(s->targets[s->at]),
+		.max = cfs_cpu_to_le32(PAGE | (uint32_t)s->filter << CFS_LIST_FILTER_SHIFT),
+		.cursor = cfs_cpu_to_le64(s->cursor)
+	};
 	s->call = (struct cfs_peer_call){ .opcode = CFS_OP_OBJ_LIST,
 					  .map_epoch = s->epoch,
 					  .body = &s->list,
@@ -323,10 +334,12 @@ static void step(struct cfs_task *task)
 	call_target(s);
 }
 
-void cfs_sweep_start(struct sweep *s, const uint32_t *targets, uint32_t count, bool for_groups)
+void cfs_sweep_start(struct sweep *s, const uint32_t *targets, uint32_t count,
+		     enum cfs_list_filter filter)
 {
 	s->busy = true;
-	s->for_groups = for_groups;
+	s->for_groups = filter == CFS_LIST_DIRTY;
+	s->filter = recovery_of(s)->map->large ? filter : CFS_LIST_ALL;
 	s->term = recovery_of(s)->term;
 	s->epoch = recovery_of(s)->map->epoch;
 	memcpy(s->targets, targets, count * sizeof(*targets));

@@ -91,7 +91,7 @@ static void ask_nodes(struct evictor *e)
 		struct cfs_placement group;
 
 		e->read_ages_ms[i] = CFS_HEAT_NEVER;
-		if (!cfs_map_locate(map, cfs_oid_pg(&e->batch[i].object.oid), &group))
+		if (!cfs_map_locate(map, cfs_map_group(map, &e->batch[i].object.oid), &group))
 			continue;
 		for (uint32_t slot = 0; slot < group.width; slot++)
 			if (group.holders[slot].up)

@@ -281,7 +281,7 @@ static void write_part(struct write_job *j, const struct cfs_map *map,
 static void write_parts(struct write_job *j)
 {
 	const struct cfs_map *map = cfs_reactor_map(j->job.reactor);
-	const uint32_t pg = cfs_oid_pg(&j->asked->oid);
+	const uint32_t pg = cfs_map_group(map, &j->asked->oid);
 	struct cfs_placement group;
 
 	j->pending = 1;

@@ -172,7 +172,7 @@ void cfs_fetch(struct cfs_reactor *reactor, struct cfs_fetch *f)
 	f->data = NULL;
 	f->n_sources = f->tried = 0;
 	f->err = -ENOENT;
-	if (map && cfs_map_locate(map, cfs_oid_pg(&f->oid), &group))
+	if (map && cfs_map_locate(map, cfs_map_group(map, &f->oid), &group))
 		find_sources(f, &group);
 	ask_next(f);
 }

@@ -16,7 +16,6 @@
 
 #define PULLS_MAX 24u /* of a reactor; each holds up to one object and one fragment */
 #define SCRUB_PAUSE_NS (2 * CFS_NSEC_PER_SEC) /* after each request of a rebuild */
-#define BACKLOG_MAX_NS CFS_NSEC_PER_SEC /* keeps a pull well within the leader's deadline */
 
 struct pull {
 	struct cfs_job job;
@@ -129,21 +128,23 @@ static void source_done(struct cfs_fetch *f, int err)
 	cfs_task_run(&p->task, 0, 0);
 }
 
-/* Keeps as many fetches going as fragments are still needed. */
+/* Keeps as many fetches going as fragments are still needed. The holders take turns by object. */
 static void gather(struct pull *p)
 {
 	const struct cfs_store_write *want = &p->asked->write;
 	const struct cfs_code code = cfs_pool_code(p->pool);
+	const uint32_t width = code.data + code.parity;
+	const uint64_t first = cfs_oid_hash(&want->oid) % width;
 
-	while (p->have + p->pending < code.data && p->next_slot < code.data + code.parity) {
-		struct source *source = &p->sources[p->next_slot];
+	while (p->have + p->pending < code.data && p->next_slot < width) {
+		const uint32_t slot = (uint32_t)((first + p->next_slot++) % width);
+		struct source *source = &p->sources[slot];
 
 		source->pull = p;
-		source->fetch =
-			(struct cfs_fetch){ .oid = cfs_oid_stored(&want->oid, p->next_slot++),
-					    .len = want->len,
-					    .backfill = true,
-					    .done = source_done };
+		source->fetch = (struct cfs_fetch){ .oid = cfs_oid_stored(&want->oid, slot),
+						    .len = want->len,
+						    .backfill = true,
+						    .done = source_done };
 		if (source->fetch.oid.seq == want->oid.seq)
 			continue;
 		p->pending++;
@@ -187,20 +188,21 @@ static void step(struct cfs_task *task)
 	cfs_fetch(p->job.reactor, &p->copy);
 }
 
-bool cfs_backfill_admit(struct cfs_reactor *r, struct cfs_local_target *t,
-			const struct cfs_oid *oid, struct cfs_task *task,
-			void (*fn)(struct cfs_task *task))
+uint64_t cfs_backfill_prepare(struct cfs_reactor *r, struct cfs_local_target *t,
+			      const struct cfs_oid *oid, struct cfs_task *task,
+			      void (*fn)(struct cfs_task *task))
 {
 	const uint64_t now_ns = cfs_clock_boot_ns(r->clock);
 	const struct cfs_map *map = cfs_reactor_map(r);
 	struct cfs_tasks *tasks = r->service->p.tasks;
 	struct cfs_placement group;
 
-	if (map && cfs_map_locate(map, cfs_oid_pg(oid), &group) && !cfs_group_only_moves(&group))
+	if (map && cfs_map_locate(map, cfs_map_group(map, oid), &group) &&
+	    !cfs_group_only_moves(&group))
 		atomic_store(&t->budget.rebuild_until_ns, now_ns + SCRUB_PAUSE_NS);
 	cfs_task_init(task, tasks, r->clock, fn);
 	task->drive = &t->budget;
-	return cfs_drive_backlog_ns(tasks, &t->budget, now_ns) <= BACKLOG_MAX_NS;
+	return cfs_drive_backlog_ns(tasks, &t->budget, now_ns);
 }
 
 void cfs_pull_execute(struct cfs_request *request)
@@ -214,7 +216,7 @@ void cfs_pull_execute(struct cfs_request *request)
 		cfs_request_finish(request, EAGAIN);
 		return;
 	}
-	if (!cfs_map_locate(map, cfs_oid_pg(&request->write.oid), &group)) {
+	if (!cfs_map_locate(map, cfs_map_group(map, &request->write.oid), &group)) {
 		cfs_request_finish(request, EINVAL);
 		return;
 	}
@@ -230,7 +232,8 @@ void cfs_pull_execute(struct cfs_request *request)
 	r->n_pulls++;
 	p->asked = request;
 	p->pool = group.pool;
-	if (cfs_backfill_admit(r, request->target, &request->write.oid, &p->task, step))
+	if (cfs_backfill_prepare(r, request->target, &request->write.oid, &p->task, step) <=
+	    CFS_PULL_WAIT_MAX_NS)
 		cfs_task_run(&p->task, 0, request->write.len);
 	else
 		finish(p, EBUSY);

@@ -81,7 +81,7 @@ static bool has_slot(const struct cfs_map *map, uint32_t target, const struct cf
 {
 	struct cfs_placement group;
 
-	if (!cfs_map_locate(map, cfs_oid_pg(stored), &group))
+	if (!cfs_map_locate(map, cfs_map_group(map, stored), &group))
 		return true; /* No reader finds it, and it is collected with its session's garbage. */
 	for (uint32_t slot = 0; slot < group.width; slot++)
 		if (group.holders[slot].target == target &&
@@ -189,6 +189,8 @@ static uint32_t inspect(struct cfs_request *r)
 		return ENODEV;
 	if (!is_settled(r))
 		return EAGAIN;
+	if (r->type == CFS_REQUEST_LIST && r->batch.filter != CFS_LIST_ALL)
+		return cfs_list_filtered(r);
 	if (r->type == CFS_REQUEST_LIST) {
 		got = cfs_store_list(t->store, &r->batch.cursor, r->batch.oids, r->batch.lens,
 				     r->batch.count);

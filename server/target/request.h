@@ -78,6 +78,7 @@ struct cfs_request {
 		uint8_t *states; /* enum cfs_replica_state */
 		uint32_t count;
 		uint64_t cursor;
+		enum cfs_list_filter filter;
 	} batch;
 	/* private */
 	struct cfs_reactor *origin, *executor;

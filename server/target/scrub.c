@@ -20,7 +20,7 @@
 #define IDLE_NS (60 * CFS_NSEC_PER_SEC)
 #define WATCH_NS CFS_NSEC_PER_SEC
 #define PAUSE_MIN_NS CFS_NSEC_PER_MSEC
-#define GAP_BYTES (16 * CFS_KIB) /* of budget, left unused between the reads that catch up */
+#define CATCH_UP_PAUSE_NS (PAUSE_MIN_NS / 10)
 #define LATE_PART 10u /* of the period */
 
 struct cfs_scrub {
@@ -86,10 +86,10 @@ static void next_object(struct cfs_request *r)
 	/* The status may predate the batch, which must never take longer than a period. */
 	cfs_target_snapshot(s->target, &status);
 	share = (double)len / (double)cfs_max(status.store.live_bytes, s->batch_bytes);
-	s->due_ns = cfs_max(s->due_ns, now(s) - lag_ns(s)) +
-		    (uint64_t)((double)period_ns(s) * share);
+	s->due_ns =
+		cfs_max(s->due_ns, now(s) - lag_ns(s)) + (uint64_t)((double)period_ns(s) * share);
 	if (lag_ns(s) > WATCH_NS)
-		go_on(s, GAP_BYTES * CFS_NSEC_PER_SEC / s->task.tasks->drive_rate);
+		go_on(s, CATCH_UP_PAUSE_NS);
 	else
 		go_on(s, cfs_max(s->due_ns, now(s) + PAUSE_MIN_NS) - now(s));
 }
@@ -157,7 +157,8 @@ static void listed(struct cfs_request *r)
 static void step(struct cfs_task *task)
 {
 	struct cfs_scrub *s = cfs_container_of(task, struct cfs_scrub, task);
-	const uint64_t resume_ns = atomic_load(&s->target->budget.rebuild_until_ns), now_ns = now(s);
+	const uint64_t resume_ns = atomic_load(&s->target->budget.rebuild_until_ns),
+		       now_ns = now(s);
 
 	if (resume_ns > now_ns && !s->verifying) {
 		cfs_task_run(task, resume_ns - now_ns, 0);

@@ -187,16 +187,19 @@ static void listed(struct cfs_request *r)
 static uint32_t serve_list(struct object_op *op, struct cfs_cursor *c)
 {
 	struct cfs_obj_list_req req;
-	uint32_t status;
+	uint32_t status, max, filter;
 
 	cfs_take_struct(c, &req);
 	status = cfs_cursor_end(c) ? CFS_E_PROTO : cfs_object_op_target(op, req.target);
 	if (status)
 		return status;
-	if (!req.max || cfs_le32_to_cpu(req.max) > CFS_OBJ_LIST_MAX)
+	max = cfs_le32_to_cpu(req.max) & ((1u << CFS_LIST_FILTER_SHIFT) - 1);
+	filter = cfs_le32_to_cpu(req.max) >> CFS_LIST_FILTER_SHIFT;
+	if (!max || max > CFS_OBJ_LIST_MAX || filter >= CFS_LIST_FILTERS)
 		return CFS_E_PROTO;
-	if (!alloc_batch(op, cfs_le32_to_cpu(req.max)))
+	if (!alloc_batch(op, max))
 		return ENOMEM;
+	op->request.batch.filter = (enum cfs_list_filter)filter;
 	op->request.batch.cursor = cfs_le64_to_cpu(req.cursor);
 	return submit(op, CFS_REQUEST_LIST, listed);
 }

@@ -284,10 +284,10 @@ static void backfill_due(struct cfs_task *task)
 
 static uint32_t read_for_pull(struct object_op *op)
 {
-	if (!cfs_backfill_admit(op->job.reactor, op->target, &op->read.oid, &op->backfill,
-				backfill_due))
+	if (cfs_backfill_prepare(op->job.reactor, op->target, &op->read.oid, &op->backfill,
+				 backfill_due) > CFS_PULL_READ_WAIT_MAX_NS)
 		return EBUSY;
-	cfs_task_run(&op->backfill, 0, cfs_le32_to_cpu(op->read.len));
+	cfs_task_run(&op->backfill, 0, cfs_le32_to_cpu(op->read.len) / CFS_DRIVE_READS_PER_WRITE);
 	return 0;
 }
 

@@ -183,6 +183,9 @@ uint64_t cfs_damage_groups(const struct cfs_damage *damage);
 /* request.c: completes a request, on the reactor that executes it */
 void cfs_request_finish(struct cfs_request *r, uint32_t status);
 
+/* list_filter.c: at home. Returns the status of a CFS_REQUEST_LIST with a filter. */
+uint32_t cfs_list_filtered(struct cfs_request *r);
+
 /* pull.c */
 void cfs_pull_execute(struct cfs_request *request);
 

@@ -7,7 +7,7 @@
 #include "base/addr.h"
 #include "base/boottime.h"
 #include "cmd.h"
-#include "placement/map.h"
+#include "placement/map_feed.h"
 
 #include <errno.h>
 #include <jansson.h>
@@ -69,37 +69,68 @@ int cmd_leader_call(const char *verb, const char *server, const struct cmd_reque
 	return rc ? CMD_FAIL : CMD_OK;
 }
 
+/* An older server sends the whole array at once. */
+static int list_targets(const char *verb, const char *server, const char *refusal,
+			json_t **ret_rows)
+{
+	struct cfs_member_req req = { .action = cfs_cpu_to_le32(CFS_MEMBER_TARGET_LIST),
+				      .value = cfs_cpu_to_le32(1) };
+	const struct cmd_request request = { CFS_OP_MEMBER, &req, sizeof(req) };
+	json_t *rows = json_array();
+
+	for (bool more = true; more && json_array_size(rows) < CFS_MAP_TARGETS_MAX;) {
+		json_t *page = NULL, *some;
+
+		req.member = cfs_cpu_to_le64(json_array_size(rows));
+		if (cmd_leader_call(verb, server, &request, refusal, &page)) {
+			json_decref(rows);
+			return CMD_FAIL;
+		}
+		some = json_is_array(page) ? page : json_object_get(page, "rows");
+		more = !json_array_extend(rows, some) && json_array_size(some) &&
+		       json_is_true(json_object_get(page, "more"));
+		json_decref(page);
+	}
+	*ret_rows = rows;
+	return CMD_OK;
+}
+
 int cmd_admin_call(const char *verb, const char *server, const struct cfs_member_req *req,
 		   const char *refusal, json_t **ret_reply)
 {
 	const struct cmd_request request = { CFS_OP_MEMBER, req, sizeof(*req) };
 
+	if (cfs_le32_to_cpu(req->action) == CFS_MEMBER_TARGET_LIST && ret_reply)
+		return list_targets(verb, server, refusal, ret_reply);
 	return cmd_leader_call(verb, server, &request, refusal, ret_reply);
+}
+
+static int call_map(void *server, const void *request, uint32_t len, void *reply, uint32_t *ret_len)
+{
+	return cmd_call_server(*(const char **)server, CFS_OP_MAP, request, len, reply,
+			       CFS_BODY_MAX, ret_len);
+}
+
+int cmd_try_map(const char *server, struct cfs_map **ret_map)
+{
+	const char *why = NULL;
+	const int rc = cfs_map_fetch(NULL, call_map, (void *)&server, ret_map, &why);
+
+	return why ? CFS_E_PROTO : rc;
 }
 
 int cmd_fetch_map(const char *verb, const char *server, struct cfs_map **ret_map)
 {
-	const cfs_le32 version = cfs_cpu_to_le32(CFS_MAP_VERSION);
-	char *buf = malloc(CFS_BODY_MAX);
-	const char *why = NULL;
-	uint32_t len = 0;
 	const uint64_t end_ns = cfs_boot_ns() + FIRST_MAP_NS;
-	int rc = -ENOMEM;
+	int rc;
 
-	while (buf) {
-		rc = cmd_call_server(server, CFS_OP_MAP, &version, sizeof(version), buf,
-				     CFS_BODY_MAX, &len);
-		if (rc != CFS_E_NOTLEADER || cfs_boot_ns() > end_ns)
-			break;
+	while ((rc = cmd_try_map(server, ret_map)) == CFS_E_NOTLEADER && cfs_boot_ns() <= end_ns)
 		usleep(PAUSE_US);
-	}
 	if (rc < 0)
-		rc = cmd_fail_server(verb, server, rc);
-	else if (rc || cfs_map_decode(buf, len, ret_map, &why))
-		rc = cmd_fail(CMD_FAIL, verb, "%s has no cluster map yet: see claudefs health",
-			      server);
-	free(buf);
-	return rc;
+		return cmd_fail_server(verb, server, rc);
+	return rc ? cmd_fail(CMD_FAIL, verb, "%s has no cluster map yet: see claudefs health",
+			     server) :
+		    CMD_OK;
 }
 
 static const char *parse_id(const char *text, struct cfs_member_req *req)

@@ -32,6 +32,8 @@ int cmd_leader_call(const char *verb, const char *server, const struct cmd_reque
 struct cfs_map;
 /* The cluster map as @server has it, for cfs_map_put(). Return: an exit code, after a message. */
 int cmd_fetch_map(const char *verb, const char *server, struct cfs_map **ret_map);
+/* One attempt, without a message. Return: 0, a status or -errno. */
+int cmd_try_map(const char *server, struct cfs_map **ret_map);
 
 /* Both set req->member. The second takes [ID@]HOST[:PORT], and sets req->addr too. */
 bool cmd_admin_parse_id(const char *text, struct cfs_member_req *req);

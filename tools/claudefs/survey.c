@@ -4,6 +4,7 @@
 
 #include "admin_call.h"
 #include "base/uuid.h"
+#include "admin_call.h"
 #include "cmd.h"
 #include "rpc/conn.h"
 #include "tls/creds.h"
@@ -30,16 +31,9 @@ static const char *text_of(const json_t *object, const char *key)
 /* NULL if the node has none. */
 static struct cfs_map *ask_for_map(const char *addr)
 {
-	const cfs_le32 version = cfs_cpu_to_le32(CFS_MAP_VERSION);
 	struct cfs_map *map;
-	const char *why;
-	uint32_t len;
 
-	if (cmd_call_server(addr, CFS_OP_MAP, &version, sizeof(version), reply, sizeof(reply),
-			    &len) ||
-	    cfs_map_decode(reply, len, &map, &why))
-		return NULL;
-	return map;
+	return cmd_try_map(addr, &map) ? NULL : map;
 }
 
 static void read_status(const json_t *status, const char *addr, struct cfs_node_survey *ret)

@@ -3,6 +3,7 @@
 #include "placement/map.h"
 
 #include "base/base.h"
+#include "placement/map_feed.h"
 
 #include <stdatomic.h>
 #include <stdlib.h>
@@ -28,6 +29,8 @@ void cfs_map_put(struct cfs_map *map)
 	free(map->nodes);
 	free(map->targets);
 	free(map->moves);
+	free(map->by_id);
+	cfs_map_feed_free(map->feed);
 	free(map);
 }
 
@@ -67,11 +70,54 @@ bool cfs_holder_keeps(const struct cfs_holder *holder, const struct cfs_oid *sto
 	return cfs_oid_stored(stored, holder->slot).seq == stored->seq;
 }
 
+/* Stores index their objects by cfs_oid_hash(), so a group's objects must not agree in that. */
+uint64_t cfs_oid_split_hash(const struct cfs_oid *oid)
+{
+	const struct cfs_oid object = cfs_oid_object(oid);
+
+	return cfs_hash_u64(cfs_oid_hash(&object) + 1);
+}
+
+static uint32_t group_at(const struct cfs_oid *oid, uint32_t split)
+{
+	const uint32_t parts = 1u << split;
+
+	if (!split)
+		return cfs_oid_pg(oid);
+	return cfs_oid_pg(oid) | (parts | ((uint32_t)cfs_oid_split_hash(oid) & (parts - 1)))
+					 << CFS_PG_PART_SHIFT;
+}
+
+static uint32_t split_of(uint32_t pg)
+{
+	return 31 - (uint32_t)__builtin_clz(pg >> CFS_PG_PART_SHIFT | 1);
+}
+
+uint32_t cfs_map_group(const struct cfs_map *map, const struct cfs_oid *oid)
+{
+	const enum cfs_pool_id pool = cfs_pg_pool(cfs_oid_pg(oid));
+
+	return group_at(oid, pool < CFS_POOLS ? map->pools[pool].split : 0);
+}
+
+bool cfs_group_has(uint32_t pg, const struct cfs_oid *oid)
+{
+	return group_at(oid, split_of(pg)) == pg;
+}
+
 static const struct cfs_map_pool *pool_of(const struct cfs_map *map, uint32_t pg)
 {
-	if (cfs_pg_pool(pg) >= CFS_POOLS || cfs_pg_index(pg) >= map->pools[cfs_pg_pool(pg)].n_pgs)
+	const struct cfs_map_pool *pool =
+		cfs_pg_pool(pg) < CFS_POOLS ? &map->pools[cfs_pg_pool(pg)] : NULL;
+
+	if (!pool || cfs_pg_index(pg) >= cfs_pool_names(pool))
 		return NULL;
-	return &map->pools[cfs_pg_pool(pg)];
+	return pg >> CFS_PG_PART_SHIFT >> pool->split == (pool->split != 0) ? pool : NULL;
+}
+
+bool cfs_map_has_group(const struct cfs_map *map, uint32_t pg)
+{
+	return pool_of(map, pg) != NULL;
 }
 
 static void add_holder(const struct cfs_map *map, struct cfs_placement *p, uint16_t index,
@@ -84,7 +130,7 @@ static void add_holder(const struct cfs_map *map, struct cfs_placement *p, uint1
 	};
 }
 
-static uint32_t first_move(const struct cfs_map *map, uint32_t pg)
+uint32_t cfs_map_first_move(const struct cfs_map *map, uint32_t pg)
 {
 	uint32_t low = 0, high = map->n_moves;
 
@@ -108,11 +154,12 @@ bool cfs_map_locate(const struct cfs_map *map, uint32_t pg, struct cfs_placement
 	ret->pool = cfs_pg_pool(pg);
 	ret->width = pool->width;
 	ret->data = cfs_pool_code(ret->pool).data;
-	ret->dirty = pool->dirty[cfs_pg_index(pg)];
+	ret->dirty = pool->dirty[cfs_map_row(map, pg)];
 	ret->n_holders = 0;
 	for (uint32_t slot = 0; slot < pool->width; slot++)
-		add_holder(map, ret, pool->rows[cfs_pg_index(pg) * pool->width + slot], slot);
-	for (uint32_t i = first_move(map, pg); i < map->n_moves && map->moves[i].pg == pg; i++)
+		add_holder(map, ret, pool->rows[cfs_map_row(map, pg) * pool->width + slot], slot);
+	for (uint32_t i = cfs_map_first_move(map, pg); i < map->n_moves && map->moves[i].pg == pg;
+	     i++)
 		add_holder(map, ret, map->moves[i].target, map->moves[i].slot);
 	return true;
 }
@@ -131,7 +178,7 @@ uint32_t cfs_map_group_up(const struct cfs_map *map, uint32_t pg)
 	uint32_t up = 0;
 
 	for (uint32_t slot = 0; slot < pool->width; slot++)
-		up += map->targets[pool->rows[cfs_pg_index(pg) * pool->width + slot]].up;
+		up += map->targets[pool->rows[cfs_map_row(map, pg) * pool->width + slot]].up;
 	return up;
 }
 
@@ -152,7 +199,7 @@ enum cfs_group_access cfs_map_access(const struct cfs_map *map, uint32_t pg)
 	up = cfs_map_group_up(map, pg);
 	if (up == pool->width)
 		return CFS_GROUP_COMPLETE;
-	if (!map->legacy && !pool->complete && pool->dirty[cfs_pg_index(pg)] &&
+	if (!map->legacy && !pool->complete && pool->dirty[cfs_map_row(map, pg)] &&
 	    up >= cfs_map_write_quorum(map, cfs_pg_pool(pg)))
 		return CFS_GROUP_DEGRADED;
 	return CFS_GROUP_UNWRITABLE;
@@ -182,13 +229,25 @@ void cfs_map_summarize(struct cfs_map *map)
 
 		pool->complete = false;
 		for (uint32_t i = 0; i < pool->n_pgs && !pool->complete; i++)
-			pool->complete = cfs_map_group_up(map, cfs_pg_make(id, i)) == pool->width;
+			pool->complete =
+				cfs_map_group_up(map, cfs_map_pg(map, id, i)) == pool->width;
 	}
 }
 
 const struct cfs_target *cfs_map_target(const struct cfs_map *map, uint32_t id)
 {
-	for (uint32_t i = 0; i < map->n_targets; i++)
+	for (uint32_t low = 0, high = map->n_targets; map->by_id && low < high;) {
+		const uint32_t middle = (low + high) / 2;
+		const struct cfs_target *t = &map->targets[map->by_id[middle]];
+
+		if (t->id == id)
+			return t;
+		if (t->id < id)
+			low = middle + 1;
+		else
+			high = middle;
+	}
+	for (uint32_t i = 0; !map->by_id && i < map->n_targets; i++)
 		if (map->targets[i].id == id)
 			return &map->targets[i];
 	return NULL;

@@ -2,7 +2,8 @@
 /*
  * map.h - the cluster map: nodes, their targets, and the targets of each placement group.
  *
- * An object's id names its group for ever; the group's targets change by epoch. A *move* records a
+ * An object's id names its group, or in a large map the group that has been split into its own
+ * (claudefs/wire_map_delta.h). A group's targets change by epoch. A *move* records a
  * previous holder, which stays a source until the new one has been backfilled. A *dirty* group may
  * lack replicas. Only the leader builds maps (server/cluster/map/map.h). A map in use is immutable, so
  * any thread may read it.
@@ -10,19 +11,24 @@
 #ifndef CFS_PLACEMENT_MAP_H
 #define CFS_PLACEMENT_MAP_H
 
-#include <claudefs/wire_map.h>
+#include <claudefs/wire_map_delta.h>
 #include <stdbool.h>
 #include <stddef.h>
 
 #include "base/hash.h"
 #include "placement/erasure.h"
 
-#define CFS_MAP_TARGETS_MAX 1024u
+#define CFS_MAP_TARGETS_MAX 8192u
 #define CFS_MAP_NODES_MAX 1024u
-#define CFS_MAP_PGS_MAX (1u << CFS_PG_POOL_SHIFT) /* of the replicated pool */
+#define CFS_MAP_PGS_MAX (1u << CFS_PG_POOL_SHIFT) /* named groups of the replicated pool */
 #define CFS_MAP_EC_PGS_MAX 1024u
+#define CFS_MAP_SPLIT_MAX 8u
+#define CFS_MAP_ROWS_MAX (1u << 18) /* groups of a split pool */
 #define CFS_MAP_REPLICAS_MAX 8u
-#define CFS_MAP_MOVES_MAX 4096u
+#define CFS_MAP_MOVES_MAX 32768u
+#define CFS_SMALL_MAP_TARGETS_MAX 1024u /* these two: unless the map is large */
+#define CFS_SMALL_MAP_MOVES_MAX 4096u
+#define CFS_PG_PART_SHIFT 16
 #define CFS_MAP_PREVIOUS_MAX 12u /* moves of one group */
 #define CFS_MAP_HOLDERS_MAX (CFS_EC_WIDTH_MAX + CFS_MAP_PREVIOUS_MAX)
 
@@ -54,6 +60,7 @@ struct cfs_target {
 
 struct cfs_map_pool {
 	uint32_t n_pgs; /* 0: the pool does not exist */
+	uint32_t split; /* n_pgs >> split groups are named by objects */
 	uint32_t width; /* replicas, or fragments */
 	uint16_t *rows; /* `width` target indexes for each group */
 	bool *dirty;
@@ -61,18 +68,24 @@ struct cfs_map_pool {
 };
 
 struct cfs_move {
-	uint16_t pg, slot, target; /* target: index */
+	uint32_t pg;
+	uint16_t slot, target; /* target: index */
 };
+
+struct cfs_map_feed;
 
 struct cfs_map {
 	uint64_t epoch;
 	uint32_t shards, n_nodes, n_targets, n_moves;
 	bool erasure;
+	bool large; /* only servers and clients that know version 3 can follow it */
 	bool legacy; /* decoded from version 1: no weights or incarnations, and all groups dirty */
 	struct cfs_map_node *nodes;
 	struct cfs_target *targets;
 	struct cfs_map_pool pools[CFS_POOLS];
 	struct cfs_move *moves; /* ordered by group */
+	uint16_t *by_id; /* the targets' indexes in the order of their ids; only in a decoded map */
+	struct cfs_map_feed *feed; /* see map_feed.h */
 	_Atomic unsigned refs;
 };
 
@@ -83,18 +96,29 @@ void cfs_map_put(struct cfs_map *map);
 /* ---- encoding (map_codec.c) ---- */
 
 enum cfs_map_format { CFS_MAP_V1 = 1, CFS_MAP_V2 = CFS_MAP_VERSION };
-/* Writes at most CFS_BODY_MAX bytes, and returns how many. */
+/* Of a map that is not large. Writes at most CFS_BODY_MAX bytes, and returns how many. */
 uint32_t cfs_map_encode(const struct cfs_map *map, enum cfs_map_format format, void *buf);
 
 /**
- * cfs_map_decode() - check and decode untrusted bytes of either version and any alignment.
+ * cfs_map_decode() - check and decode untrusted bytes of any version and alignment.
  * @ret_why: with -EPROTO, static text that names the bad field
  * Return: 0, -EPROTO or -ENOMEM.
  */
 int cfs_map_decode(const void *buf, size_t len, struct cfs_map **ret_map, const char **ret_why);
 
+static inline uint32_t cfs_map_targets_max(const struct cfs_map *map)
+{
+	return map->large ? CFS_MAP_TARGETS_MAX : CFS_SMALL_MAP_TARGETS_MAX;
+}
+
+static inline uint32_t cfs_map_moves_max(const struct cfs_map *map)
+{
+	return map->large ? CFS_MAP_MOVES_MAX : CFS_SMALL_MAP_MOVES_MAX;
+}
+
 /* ---- objects and groups ---- */
 
+/* A named group. */
 static inline uint32_t cfs_pg_make(enum cfs_pool_id pool, uint32_t index)
 {
 	return (uint32_t)pool << CFS_PG_POOL_SHIFT | index;
@@ -103,7 +127,7 @@ static inline uint32_t cfs_pg_make(enum cfs_pool_id pool, uint32_t index)
 /* Possibly CFS_POOLS or more. */
 static inline enum cfs_pool_id cfs_pg_pool(uint32_t pg)
 {
-	return (enum cfs_pool_id)(pg >> CFS_PG_POOL_SHIFT);
+	return (enum cfs_pool_id)((uint16_t)pg >> CFS_PG_POOL_SHIFT);
 }
 
 static inline uint32_t cfs_pg_index(uint32_t pg)
@@ -111,6 +135,7 @@ static inline uint32_t cfs_pg_index(uint32_t pg)
 	return pg & (CFS_MAP_PGS_MAX - 1);
 }
 
+/* The named group, which tells the pool. To find the object, use cfs_map_group(). */
 static inline uint32_t cfs_oid_pg(const struct cfs_oid *oid)
 {
 	return (uint32_t)(cfs_le64_to_cpu(oid->seq) >> CFS_OID_PG_SHIFT);
@@ -120,6 +145,44 @@ static inline uint64_t cfs_oid_hash(const struct cfs_oid *oid)
 {
 	return cfs_hash_u64(cfs_hash_u64(cfs_le64_to_cpu(oid->owner)) ^ cfs_le64_to_cpu(oid->seq));
 }
+
+/* The same for an object and its fragments. It decides where data is stored, and never changes. */
+uint64_t cfs_oid_split_hash(const struct cfs_oid *oid);
+/* The group of an object or a fragment. The map may lack it. */
+uint32_t cfs_map_group(const struct cfs_map *map, const struct cfs_oid *oid);
+/* Whether the object belongs to @pg, in a map that has this group. */
+bool cfs_group_has(uint32_t pg, const struct cfs_oid *oid);
+
+static inline uint32_t cfs_pool_names(const struct cfs_map_pool *pool)
+{
+	return pool->n_pgs >> pool->split;
+}
+
+/* The group in a row of a pool's tables. */
+static inline uint32_t cfs_map_pg(const struct cfs_map *map, enum cfs_pool_id id, uint32_t row)
+{
+	const struct cfs_map_pool *pool = &map->pools[id];
+	const uint32_t names = cfs_pool_names(pool);
+
+	if (!pool->split)
+		return cfs_pg_make(id, row);
+	return cfs_pg_make(id, row % names) | (1u << pool->split | row / names)
+						      << CFS_PG_PART_SHIFT;
+}
+
+/* The inverse, for an existing group. */
+static inline uint32_t cfs_map_row(const struct cfs_map *map, uint32_t pg)
+{
+	const struct cfs_map_pool *pool = &map->pools[cfs_pg_pool(pg)];
+
+	return (pg >> CFS_PG_PART_SHIFT & ((1u << pool->split) - 1)) * cfs_pool_names(pool) +
+	       cfs_pg_index(pg);
+}
+
+/* A group that has been split no longer exists. */
+bool cfs_map_has_group(const struct cfs_map *map, uint32_t pg);
+/* The index of the first move of this or a later group. */
+uint32_t cfs_map_first_move(const struct cfs_map *map, uint32_t pg);
 
 /* The id and length under which the holder of @slot stores its replica or fragment. */
 struct cfs_oid cfs_oid_stored(const struct cfs_oid *object, uint32_t slot);
@@ -152,7 +215,7 @@ struct cfs_placement {
 /* Of an existing group. */
 static inline bool cfs_map_is_dirty(const struct cfs_map *map, uint32_t pg)
 {
-	return map->pools[cfs_pg_pool(pg)].dirty[cfs_pg_index(pg)];
+	return map->pools[cfs_pg_pool(pg)].dirty[cfs_map_row(map, pg)];
 }
 
 /* False if the map has no such group. */

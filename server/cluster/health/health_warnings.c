@@ -147,6 +147,20 @@ static void check_clock(const struct cfs_cluster_node *n, json_t *lines)
 						  "claudefs cluster finalize"));
 }
 
+static void check_map_size(const struct cfs_cluster_node *n, json_t *lines)
+{
+	const enum cfs_enlargement state = cfs_membership_enlargement(n->membership, n->host->map);
+
+	if (state == CFS_ENLARGE_AWAITS_LEVEL || state == CFS_ENLARGE_AWAITS_CLIENTS)
+		json_array_append_new(
+			lines,
+			json_sprintf("the cluster needs more placement groups, which wait %s",
+				     state == CFS_ENLARGE_AWAITS_LEVEL ?
+					     "for 'claudefs cluster finalize'" :
+					     "until no client of an earlier release has a "
+					     "session: see 'claudefs client ls'"));
+}
+
 json_t *cfs_health_warnings(const struct cfs_health *h)
 {
 	struct expiring e = { .lines = json_array(), .now = time(NULL) };
@@ -155,6 +169,7 @@ json_t *cfs_health_warnings(const struct cfs_health *h)
 	check_revocations(h->node, e.lines);
 	check_clock(h->node, e.lines);
 	check_clients(h->node, &e);
+	check_map_size(h->node, e.lines);
 	check_reservations(h->node->host->map, e.lines);
 	cfs_maintenance_warn(h->node->host->map, h->node, e.lines);
 	return e.lines;

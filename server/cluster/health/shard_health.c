@@ -26,7 +26,8 @@ static int compare(const void *a, const void *b)
 static enum cfs_object_damage damage_of(const void *health, const struct cfs_oid *oid)
 {
 	const struct cfs_shard_health *h = health;
-	const struct cfs_oid group = cfs_whole_group(cfs_oid_pg(oid));
+	const struct cfs_oid group =
+		cfs_whole_group(cfs_map_group(h->scans.replica->host->map, oid));
 	const struct cfs_damaged_object *found =
 		bsearch(oid, h->damaged, h->n_damaged, sizeof(*found), compare);
 

@@ -38,6 +38,7 @@ struct cfs_map *cfs_map_copy(const struct cfs_map *map)
 	copy->epoch = map->epoch;
 	copy->shards = map->shards;
 	copy->erasure = map->erasure;
+	copy->large = map->large;
 	copy->n_nodes = map->n_nodes;
 	copy->n_targets = map->n_targets;
 	copy->n_moves = map->n_moves;
@@ -73,14 +74,21 @@ int cfs_map_add_node(struct cfs_map *map, const struct cfs_map_node *node)
 	return (int)map->n_nodes++;
 }
 
+static void forget_index(struct cfs_map *map)
+{
+	free(map->by_id);
+	map->by_id = NULL;
+}
+
 int cfs_map_add_target(struct cfs_map *map, const struct cfs_target *target)
 {
 	struct cfs_target *targets;
 
 	if (cfs_map_target(map, target->id))
 		return -EEXIST;
-	if (map->n_targets == CFS_MAP_TARGETS_MAX)
+	if (map->n_targets == cfs_map_targets_max(map))
 		return -ENOSPC;
+	forget_index(map);
 	targets = realloc(map->targets, (map->n_targets + 1) * sizeof(*targets));
 	if (!targets)
 		return -ENOMEM;
@@ -92,6 +100,7 @@ int cfs_map_add_target(struct cfs_map *map, const struct cfs_target *target)
 void cfs_map_drop_target(struct cfs_map *map, uint32_t index)
 {
 	CFS_ASSERT(!cfs_map_uses(map, index));
+	forget_index(map);
 	memmove(&map->targets[index], &map->targets[index + 1], (--map->n_targets - index) * sizeof(*map->targets));
 	for (struct cfs_map_pool *pool = map->pools; pool < map->pools + CFS_POOLS; pool++)
 		for (uint32_t i = 0; i < pool->n_pgs * pool->width; i++)
@@ -131,11 +140,12 @@ void cfs_map_find_used(const struct cfs_map *map, bool used[CFS_MAP_TARGETS_MAX]
 		used[map->moves[i].target] = true;
 }
 
-void cfs_map_dirty_target(struct cfs_map *map, uint32_t index)
+void cfs_map_dirty_targets(struct cfs_map *map, const bool which[CFS_MAP_TARGETS_MAX])
 {
 	for (struct cfs_map_pool *pool = map->pools; pool < map->pools + CFS_POOLS; pool++)
 		for (uint32_t i = 0; i < pool->n_pgs * pool->width; i++)
-			pool->dirty[i / pool->width] |= pool->rows[i] == index;
+			if (!which || which[pool->rows[i]])
+				pool->dirty[i / pool->width] = true;
 }
 
 bool cfs_map_allow_degraded(struct cfs_map *map)
@@ -147,7 +157,7 @@ bool cfs_map_allow_degraded(struct cfs_map *map)
 		struct cfs_map_pool *pool = &map->pools[id];
 
 		for (uint32_t i = 0; i < pool->n_pgs && !pool->complete; i++)
-			if (!pool->dirty[i] && cfs_map_group_up(map, cfs_pg_make(id, i)) >= cfs_map_write_quorum(map, id))
+			if (!pool->dirty[i] && cfs_map_group_up(map, cfs_map_pg(map, id, i)) >= cfs_map_write_quorum(map, id))
 				changed = pool->dirty[i] = true;
 	}
 	return changed;
@@ -167,20 +177,17 @@ void cfs_map_forget_moves(struct cfs_map *map, uint32_t index)
 
 void cfs_map_clean(struct cfs_map *map, uint32_t pg)
 {
-	for (uint32_t i = map->n_moves; i-- > 0;)
-		if (map->moves[i].pg == pg)
-			drop_move(map, i);
-	map->pools[cfs_pg_pool(pg)].dirty[cfs_pg_index(pg)] = false;
+	for (const uint32_t i = cfs_map_first_move(map, pg); i < map->n_moves && map->moves[i].pg == pg;)
+		drop_move(map, i);
+	map->pools[cfs_pg_pool(pg)].dirty[cfs_map_row(map, pg)] = false;
 }
 
 static int add_move(struct cfs_map *map, struct cfs_move move)
 {
-	uint32_t at = 0, of_group = 0;
+	const uint32_t at = cfs_map_first_move(map, move.pg + 1);
 	struct cfs_move *moves;
 
-	for (; at < map->n_moves && map->moves[at].pg <= move.pg; at++)
-		of_group += map->moves[at].pg == move.pg;
-	if (map->n_moves == CFS_MAP_MOVES_MAX || of_group == CFS_MAP_PREVIOUS_MAX)
+	if (map->n_moves == cfs_map_moves_max(map) || at - cfs_map_first_move(map, move.pg) == CFS_MAP_PREVIOUS_MAX)
 		return -ENOSPC;
 	moves = realloc(map->moves, (map->n_moves + 1) * sizeof(*moves));
 	if (!moves)
@@ -217,30 +224,87 @@ bool cfs_map_add_previous(struct cfs_map *map, uint32_t pg, uint32_t slot, uint3
 	for (const struct cfs_holder *h = group.holders; h < group.holders + group.n_holders; h++)
 		if (h->target == id && (h->slot == slot || group.pool == CFS_POOL_REPLICATED))
 			return false;
-	if (add_move(map, (struct cfs_move){ (uint16_t)pg, (uint16_t)slot, (uint16_t)(t - map->targets) }))
+	if (add_move(map, (struct cfs_move){ pg, (uint16_t)slot, (uint16_t)(t - map->targets) }))
 		return false;
-	map->pools[group.pool].dirty[cfs_pg_index(pg)] = true;
+	map->pools[group.pool].dirty[cfs_map_row(map, pg)] = true;
 	return true;
 }
 
 int cfs_map_move(struct cfs_map *map, uint32_t pg, uint32_t slot, uint32_t to_index)
 {
 	struct cfs_map_pool *pool = &map->pools[cfs_pg_pool(pg)];
-	uint16_t *entry = &pool->rows[cfs_pg_index(pg) * pool->width + slot];
+	uint16_t *entry = &pool->rows[cfs_map_row(map, pg) * pool->width + slot];
 
 	if (map->targets[*entry].state != CFS_TARGET_LOST && !must_forget(map, pg, &map->targets[*entry])) {
-		const int rc = add_move(map, (struct cfs_move){ (uint16_t)pg, (uint16_t)slot, *entry });
+		const int rc = add_move(map, (struct cfs_move){ pg, (uint16_t)slot, *entry });
 
 		if (rc)
 			return rc;
 	}
-	for (uint32_t i = map->n_moves; i-- > 0;) {
+	for (uint32_t i = cfs_map_first_move(map, pg + 1); i-- > 0 && map->moves[i].pg == pg;) {
 		const struct cfs_move *move = &map->moves[i];
 
-		if (move->pg == pg && move->target == to_index && (move->slot == slot || cfs_pg_pool(pg) == CFS_POOL_REPLICATED))
+		if (move->target == to_index && (move->slot == slot || cfs_pg_pool(pg) == CFS_POOL_REPLICATED))
 			drop_move(map, i);
 	}
 	*entry = (uint16_t)to_index;
-	pool->dirty[cfs_pg_index(pg)] = true;
+	pool->dirty[cfs_map_row(map, pg)] = true;
+	return 0;
+}
+
+static int compare_moves(const void *a, const void *b)
+{
+	const struct cfs_move *x = a, *y = b;
+
+	if (x->pg != y->pg)
+		return x->pg < y->pg ? -1 : 1;
+	return x->slot != y->slot ? x->slot - y->slot : x->target - y->target;
+}
+
+static bool double_table(void **table, size_t bytes)
+{
+	uint8_t *doubled = realloc(*table, 2 * bytes + 1);
+
+	if (doubled) {
+		memcpy(doubled + bytes, doubled, bytes);
+		*table = doubled;
+	}
+	return doubled != NULL;
+}
+
+int cfs_map_split(struct cfs_map *map, enum cfs_pool_id id)
+{
+	struct cfs_map_pool *pool = &map->pools[id];
+	const uint32_t old_parts = 1u << pool->split;
+	const uint32_t n_moves = map->n_moves;
+	void *rows = pool->rows, *dirty = pool->dirty, *moves = map->moves;
+	bool ok;
+
+	CFS_ASSERT(map->large && pool->n_pgs);
+	if (pool->split == CFS_MAP_SPLIT_MAX || 2 * pool->n_pgs > CFS_MAP_ROWS_MAX ||
+	    2 * n_moves > CFS_MAP_MOVES_MAX)
+		return -ENOSPC;
+	ok = double_table(&rows, sizeof(*pool->rows) * pool->n_pgs * pool->width) &&
+	     double_table(&dirty, sizeof(*pool->dirty) * pool->n_pgs) &&
+	     double_table(&moves, sizeof(*map->moves) * n_moves);
+	pool->rows = rows;
+	pool->dirty = dirty;
+	map->moves = moves;
+	if (!ok)
+		return -ENOMEM;
+	pool->n_pgs *= 2;
+	pool->split++;
+	for (uint32_t i = 0; i < n_moves; i++) {
+		struct cfs_move *move = &map->moves[i];
+		uint32_t row;
+
+		if (cfs_pg_pool(move->pg) != id)
+			continue;
+		row = (move->pg >> CFS_PG_PART_SHIFT) % old_parts * cfs_pool_names(pool) + cfs_pg_index(move->pg);
+		move->pg = cfs_map_pg(map, id, row);
+		map->moves[map->n_moves] = *move;
+		map->moves[map->n_moves++].pg = cfs_map_pg(map, id, row + pool->n_pgs / 2);
+	}
+	qsort(map->moves, map->n_moves, sizeof(*map->moves), compare_moves);
 	return 0;
 }

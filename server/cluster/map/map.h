@@ -23,8 +23,8 @@ void cfs_map_drop_node(struct cfs_map *map, uint32_t index);
 uint32_t cfs_map_uses(const struct cfs_map *map, uint32_t index);
 /* The same for all targets in one pass: whether any does. */
 void cfs_map_find_used(const struct cfs_map *map, bool used[CFS_MAP_TARGETS_MAX]);
-/* Marks every group with a slot on the target as dirty. */
-void cfs_map_dirty_target(struct cfs_map *map, uint32_t index);
+/* Marks every group with a slot on one of these targets as dirty. NULL: on any. */
+void cfs_map_dirty_targets(struct cfs_map *map, const bool which[CFS_MAP_TARGETS_MAX]);
 /* Forgets the target as a previous holder. */
 void cfs_map_forget_moves(struct cfs_map *map, uint32_t index);
 /* After targets went down: marks the groups that must take degraded writes. True if any is new. */
@@ -40,5 +40,10 @@ int cfs_map_move(struct cfs_map *map, uint32_t pg, uint32_t slot, uint32_t to_in
 bool cfs_map_add_previous(struct cfs_map *map, uint32_t pg, uint32_t slot, uint32_t id);
 /* The group has all its replicas: it is no longer dirty, and has no previous holders. */
 void cfs_map_clean(struct cfs_map *map, uint32_t pg);
+/*
+ * Splits each group of a large map's pool in two, which keep its holders, so no data moves.
+ * Return: 0, -ENOSPC if there would be too many groups or moves, or -ENOMEM.
+ */
+int cfs_map_split(struct cfs_map *map, enum cfs_pool_id id);
 
 #endif

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: MIT
 /* planner.c - see planner.h. */
-#include "server/cluster/map/planner.h"
+#include "server/cluster/map/planner_i.h"
 
-#include "base/base.h"
 #include "base/hash.h"
 
 #include <errno.h>
@@ -12,35 +11,7 @@
 
 #define FIRST_PGS_PER_TARGET 64u
 #define PGS_PER_TARGET_MIN 16u /* below that, a pool's groups double */
-#define BALANCE_MOVES_MAX 256u /* outstanding; leaves most of the table to rebuilds */
 #define STEP_CANDIDATES (1u << 20) /* targets that the evacuations of one step may consider */
-#define BALANCE_SLACK (1 + 1.0 / 64) /* a smaller imbalance is not worth a move */
-#define NONE UINT32_MAX
-
-/* The state of one pool while it is planned. Arrays are indexed like the map's tables. */
-struct plan {
-	struct cfs_map *map;
-	enum cfs_pool_id id;
-	struct cfs_map_pool *pool;
-	uint32_t rack_limit; /* slots of one group in one rack */
-	uint16_t rack[CFS_MAP_NODES_MAX]; /* the index of the rack's first node */
-	uint32_t load[CFS_MAP_TARGETS_MAX]; /* slots */
-	double share[CFS_MAP_TARGETS_MAX]; /* the ideal load */
-	/* The usable targets, rack after rack. Those of a rack end at rack_end[rack]. */
-	uint16_t by_rack[CFS_MAP_TARGETS_MAX], rack_end[CFS_MAP_NODES_MAX];
-	uint32_t n_usable, evacuations_left;
-	bool changed, has_grown;
-};
-
-static bool is_wanted(const struct cfs_target *t)
-{
-	return t->state == CFS_TARGET_IN;
-}
-
-static bool is_usable(const struct cfs_target *t)
-{
-	return is_wanted(t) && t->up && t->weight;
-}
 
 uint32_t cfs_plan_nodes(const struct cfs_map *map)
 {
@@ -125,42 +96,6 @@ static void survey(struct plan *p, enum cfs_pool_id id, uint32_t width)
 				      0;
 }
 
-/*
- * The load relative to the share, halfway through a change by one slot. A move from a higher value
- * to a lower one lowers the sum of load^2 / share, so rebalancing ends. Where racks keep targets
- * from reaching their shares, it still divides a rack's slots by weight.
- */
-static double fill_losing(const struct plan *p, uint32_t target)
-{
-	return (p->load[target] - 0.5) / p->share[target];
-}
-
-static double fill_gaining(const struct plan *p, uint32_t target)
-{
-	return (p->load[target] + 0.5) / p->share[target] * BALANCE_SLACK;
-}
-
-enum fit { FIT_OK, FIT_NODE_TAKEN, FIT_RACK_FULL };
-
-/* Whether @target suits @slot, beside the other slots below @filled. */
-static enum fit fit(const struct plan *p, const uint16_t *row, uint32_t filled, uint32_t slot,
-		    uint32_t target)
-{
-	const uint32_t node = p->map->targets[target].node;
-	uint32_t in_rack = 1;
-	bool taken = false;
-
-	for (uint32_t i = 0; i < filled; i++) {
-		const uint32_t other = p->map->targets[row[i]].node;
-
-		if (i == slot)
-			continue;
-		taken |= other == node;
-		in_rack += p->rack[other] == p->rack[node];
-	}
-	return in_rack > p->rack_limit ? FIT_RACK_FULL : taken ? FIT_NODE_TAKEN : FIT_OK;
-}
-
 /* The position in by_rack to try after @at, whose target fits like this. */
 static uint32_t next_candidate(const struct plan *p, uint32_t at, enum fit how)
 {
@@ -176,8 +111,10 @@ static uint32_t choose(const struct plan *p, uint32_t index, const uint16_t *row
 		       uint32_t slot)
 {
 	double best_fill = INFINITY;
-	uint32_t best = NONE;
+	uint32_t best = p->map->large ? cfs_plan_sample(p, index, row, filled, slot) : NONE;
 
+	if (best != NONE)
+		return best;
 	for (uint32_t at = 0; at < p->n_usable;) {
 		const uint32_t i = p->by_rack[at];
 		const struct cfs_target *t = &p->map->targets[i];
@@ -234,15 +171,10 @@ static int extend(struct plan *p, uint32_t n_pgs, uint32_t width)
 	free(pool->rows);
 	free(pool->dirty);
 	*pool = (struct cfs_map_pool){
-		.n_pgs = n_pgs, .width = width, .rows = rows, .dirty = dirty
+		.n_pgs = n_pgs, .split = pool->split, .width = width, .rows = rows, .dirty = dirty
 	};
 	p->changed = true;
 	return 0;
-}
-
-static uint32_t most_groups(enum cfs_pool_id id)
-{
-	return id == CFS_POOL_REPLICATED ? CFS_MAP_PGS_MAX : CFS_MAP_EC_PGS_MAX;
 }
 
 static uint32_t count_targets(const struct cfs_map *map, bool (*is)(const struct cfs_target *t))
@@ -258,20 +190,22 @@ static uint32_t count_targets(const struct cfs_map *map, bool (*is)(const struct
 static int add_groups(struct plan *p)
 {
 	const uint32_t targets = count_targets(p->map, is_usable), n_pgs = p->pool->n_pgs;
+	const uint32_t wanted = p->map->large ? CFS_PLAN_SLOTS * targets / p->pool->width :
+						PGS_PER_TARGET_MIN * targets;
 	int rc;
 
-	if (n_pgs >= cfs_min(PGS_PER_TARGET_MIN * targets, most_groups(p->id)) || p->map->n_moves ||
+	if (n_pgs >= cfs_min(wanted, most_names(p->id)) || p->pool->split || p->map->n_moves ||
 	    targets < count_targets(p->map, is_wanted) || p->has_grown)
 		return 0;
-	rc = extend(p, cfs_min(2 * n_pgs, most_groups(p->id)), p->pool->width);
+	rc = extend(p, cfs_min(2 * n_pgs, most_names(p->id)), p->pool->width);
 	p->has_grown = !rc;
 	return rc == -ENOSPC ? 0 : rc;
 }
 
-static int move(struct plan *p, uint32_t index, uint32_t slot, uint32_t to)
+int cfs_plan_move(struct plan *p, uint32_t index, uint32_t slot, uint32_t to)
 {
 	const uint32_t from = p->pool->rows[index * p->pool->width + slot];
-	const int rc = cfs_map_move(p->map, cfs_pg_make(p->id, index), slot, to);
+	const int rc = cfs_map_move(p->map, cfs_map_pg(p->map, p->id, index), slot, to);
 
 	if (rc)
 		return rc == -ENOSPC ? 0 : rc;
@@ -290,12 +224,6 @@ static uint32_t holders_up(const struct cfs_placement *group)
 	return up;
 }
 
-static bool is_settled(const struct plan *p, uint32_t index)
-{
-	return !p->pool->dirty[index] &&
-	       cfs_map_group_up(p->map, cfs_pg_make(p->id, index)) == p->pool->width;
-}
-
 /* Moves the group's slots off unwanted targets, and out of crowded nodes and racks. */
 static int evacuate(struct plan *p, uint32_t index)
 {
@@ -312,15 +240,18 @@ static int evacuate(struct plan *p, uint32_t index)
 		    (fit(p, row, width, slot, row[slot]) == FIT_OK || !is_settled(p, index) ||
 		     p->map->n_moves >= BALANCE_MOVES_MAX))
 			continue;
-		if (p->map->n_moves == CFS_MAP_MOVES_MAX && from->state != CFS_TARGET_LOST)
+		if (p->map->n_moves == cfs_map_moves_max(p->map) && from->state != CFS_TARGET_LOST)
 			continue;
-		CFS_ASSERT(cfs_map_locate(p->map, cfs_pg_make(p->id, index), &group));
+		CFS_ASSERT(cfs_map_locate(p->map, cfs_map_pg(p->map, p->id, index), &group));
 		if (holders_up(&group) < group.data && from->state != CFS_TARGET_LOST)
 			continue; /* there is nothing to copy from */
 		to = choose(p, index, row, width, slot);
 		if (to != NONE)
-			rc = move(p, index, slot, to);
-		p->evacuations_left -= row[slot] == to;
+			rc = cfs_plan_move(p, index, slot, to);
+		if (row[slot] == to) {
+			p->evacuations_left--;
+			p->incoming[to]++;
+		}
 	}
 	return rc;
 }
@@ -373,7 +304,7 @@ static int relieve(struct plan *p, uint32_t from)
 			rc = -EAGAIN;
 			continue;
 		}
-		rc = move(p, index, slot, to);
+		rc = cfs_plan_move(p, index, slot, to);
 		return rc ? rc : 1;
 	}
 	return rc;
@@ -414,21 +345,27 @@ static int improve_pool(struct plan *p, enum cfs_pool_id id, bool balance)
 	int rc = 0;
 
 	survey(p, id, p->map->pools[id].width);
+	if (p->map->large)
+		cfs_plan_find_sources(p);
 	for (uint32_t i = 0; i < p->pool->n_pgs && !rc; i++)
 		rc = evacuate(p, i);
-	if (!rc && balance && p->evacuations_left)
+	if (!rc && p->map->large && p->evacuations_left)
+		rc = cfs_plan_large_pool(p, balance);
+	else if (!rc && balance && p->evacuations_left)
 		rc = rebalance(p);
 	return rc ? rc : add_groups(p);
 }
 
 static struct plan *plan_new(struct cfs_map *map)
 {
-	struct plan *p = malloc(sizeof(*p));
+	struct plan *p = calloc(1, sizeof(*p));
 
 	if (p) {
 		p->map = map;
-		p->changed = p->has_grown = false;
-		p->evacuations_left = STEP_CANDIDATES / cfs_max(map->n_targets, 1u);
+		p->evacuations_left = map->large ? LARGE_STEP_MOVES :
+						   STEP_CANDIDATES / cfs_max(map->n_targets, 1u);
+		p->balances_left = LARGE_STEP_MOVES;
+		cfs_plan_count_incoming(p);
 		find_racks(p);
 		order_by_rack(p);
 	}
@@ -437,9 +374,16 @@ static struct plan *plan_new(struct cfs_map *map)
 
 int cfs_plan(struct cfs_map *map, bool balance)
 {
+	return cfs_plan_with(map, balance, 0);
+}
+
+int cfs_plan_with(struct cfs_map *map, bool balance, uint32_t split_slots)
+{
 	struct plan *p = plan_new(map);
 	int rc = p ? 0 : -ENOMEM;
 
+	if (p)
+		p->split_slots = split_slots;
 	for (enum cfs_pool_id id = 0; id < CFS_POOLS && !rc; id++)
 		if (map->pools[id].n_pgs)
 			rc = improve_pool(p, id, balance);
@@ -457,7 +401,7 @@ static int plan_pool(struct cfs_map *map, enum cfs_pool_id pool, uint32_t least_
 		pool == CFS_POOL_REPLICATED ? cfs_map_replicas(map) : code.data + code.parity;
 	const uint32_t n_pgs =
 		cfs_min(FIRST_PGS_PER_TARGET * count_targets(map, is_usable) / code.data,
-			most_groups(pool) / 2);
+			most_names(pool) / (map->large ? 1 : 2));
 	struct plan *p = plan_new(map);
 	int rc;
 

@@ -10,6 +10,13 @@
 
 #include "server/cluster/map/map.h"
 
+/*
+ * A large map splits its groups until a target has this many slots of each pool, on average. That
+ * many drives share its rebuild: 49 TB take 48 minutes at CFS_DRIVE_RATE_DEFAULT. A coded group has
+ * more sources, which other groups need too, so its pool gets twice as many.
+ */
+#define CFS_PLAN_SLOTS 64u
+
 /**
  * cfs_plan() - one step towards the best placement.
  * @balance: also move data that is safe where it is, to even out the load
@@ -20,6 +27,11 @@
  * Return: 1 if the map has changed, 0, or -ENOMEM.
  */
 int cfs_plan(struct cfs_map *map, bool balance);
+
+/* The same. For tests, @split_slots replaces CFS_PLAN_SLOTS, and splits pools of any size. */
+int cfs_plan_with(struct cfs_map *map, bool balance, uint32_t split_slots);
+/* Whether a map that is not large has too few groups for its targets, or is nearly full. */
+bool cfs_plan_needs_large(const struct cfs_map *map, uint32_t split_slots);
 
 /* These two return 0, -ENOSPC if too few nodes are up, or -ENOMEM. The first creates a pool. */
 int cfs_plan_pool(struct cfs_map *map, enum cfs_pool_id pool);

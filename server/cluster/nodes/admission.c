@@ -46,11 +46,13 @@ static uint64_t proven_inventory(struct cfs_membership *ms)
 }
 
 bool cfs_admission_is_complete(const struct cfs_membership *ms, const struct cfs_report *report,
-			       const struct cfs_target_report *target)
+			       const struct cfs_target_report *target, uint64_t *cache)
 {
 	const uint64_t held = cfs_report_inventory(report, (size_t)(target - report->targets));
 
-	return held && held == inventory(ms->node);
+	if (held && !*cache)
+		*cache = inventory(ms->node);
+	return held && held == *cache;
 }
 
 /* ---- verdicts ---- */

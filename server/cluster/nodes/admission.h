@@ -22,9 +22,12 @@ bool cfs_admission_tick(struct cfs_membership *ms);
 /* Fills in all of @reply but the leader's address. */
 void cfs_admission_reply(struct cfs_membership *ms, const struct cfs_roster_entry *entry,
 			 struct cfs_report_reply *reply);
-/* Whether @target, which is one of @report's, is proven to be complete. */
+/*
+ * Whether @target, which is one of @report's, is proven to be complete. @cache, which starts as 0,
+ * saves a pass over all groups for each further target of one update.
+ */
 bool cfs_admission_is_complete(const struct cfs_membership *ms, const struct cfs_report *report,
-			       const struct cfs_target_report *target);
+			       const struct cfs_target_report *target, uint64_t *cache);
 /* With each report, on a server that does not lead. */
 void cfs_admission_follow(struct cfs_membership *ms, const struct cfs_report *report);
 

@@ -45,7 +45,7 @@ uint64_t cfs_cluster_capacity(const struct cfs_map *map, const struct cfs_survey
 	uint16_t groups[CFS_MAP_PGS_MAX];
 	uint32_t n_groups = 0;
 
-	if (pool->width < 2 || map->n_nodes > SERVERS_MAX)
+	if (pool->width < 2 || map->n_nodes > SERVERS_MAX || pool->split)
 		return UINT64_MAX;
 	for (uint32_t i = 0; i < map->n_targets; i++) {
 		if (!map->targets[i].up)

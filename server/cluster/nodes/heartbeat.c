@@ -3,6 +3,7 @@
 #include "server/cluster/nodes/heartbeat.h"
 
 #include "base/version.h"
+#include "placement/map_feed.h"
 #include "server/cluster/nodes/fence.h"
 #include "server/cluster/nodes/members_i.h"
 #include "server/cluster/s3.h"
@@ -36,7 +37,8 @@ struct cfs_heartbeat {
 	uint64_t leader_ns;
 	/* of a storage node */
 	struct cfs_peer_call map_call;
-	cfs_le32 map_version;
+	struct cfs_map_fetch fetch;
+	char map_source[CFS_ADDR_BYTES];
 	bool fetching;
 };
 
@@ -142,20 +144,37 @@ const char *cfs_heartbeat_leader(const struct cfs_heartbeat *h)
 	return now(h) < h->leader_ns + LEADER_NS ? h->leader : "";
 }
 
+static void map_fetched(struct cfs_peer_call *call, int err, struct cfs_msg *reply);
+
+static void ask_for_map(struct cfs_heartbeat *h)
+{
+	h->map_call = (struct cfs_peer_call){ .opcode = CFS_OP_MAP,
+					      .body = &h->fetch.req,
+					      .body_len = h->fetch.req_len,
+					      .done = map_fetched };
+	h->fetching = !cfs_peer_call(h->node->host->peers, h->map_source, &h->map_call);
+}
+
 static void map_fetched(struct cfs_peer_call *call, int err, struct cfs_msg *reply)
 {
 	struct cfs_heartbeat *h = cfs_container_of(call, struct cfs_heartbeat, map_call);
-	struct cfs_map *map = NULL;
+	const struct cfs_map *current = h->node->host->map;
 	const char *why;
+	int rc;
 
 	h->fetching = false;
 	if (err || reply->hdr.status || h->closed)
 		return;
-	if (cfs_map_decode(reply->body, cfs_le32_to_cpu(reply->hdr.body_len), &map, &why))
+	rc = cfs_map_fetch_take(&h->fetch, reply->body, cfs_le32_to_cpu(reply->hdr.body_len), &why);
+	if (rc > 0) {
+		ask_for_map(h);
+		return;
+	}
+	if (rc)
 		cfs_warn("the cluster map cannot be used: %s", why);
-	else if (!h->node->host->map || map->epoch > h->node->host->map->epoch)
-		cfs_cluster_set_map(h->node, map);
-	cfs_map_put(map);
+	else if (!current || h->fetch.map->epoch > current->epoch)
+		cfs_cluster_set_map(h->node, h->fetch.map);
+	cfs_map_fetch_end(&h->fetch);
 }
 
 /* A server of format level 1 sends the leader's address alone. */
@@ -213,12 +232,10 @@ static void report_done(struct cfs_peer_call *call, int err, struct cfs_msg *rep
 	if (h->fetching ||
 	    cfs_le64_to_cpu(reply->hdr.map_epoch) <= (n->host->map ? n->host->map->epoch : 0))
 		return;
-	h->map_version = cfs_cpu_to_le32(CFS_MAP_VERSION);
-	h->map_call = (struct cfs_peer_call){ .opcode = CFS_OP_MAP,
-					      .body = &h->map_version,
-					      .body_len = sizeof(h->map_version),
-					      .done = map_fetched };
-	h->fetching = !cfs_peer_call(n->host->peers, to->addr, &h->map_call);
+	cfs_map_fetch_end(&h->fetch);
+	cfs_map_fetch_begin(&h->fetch, n->host->map);
+	memcpy(h->map_source, to->addr, sizeof(h->map_source));
+	ask_for_map(h);
 }
 
 /* A receiver has one report in flight at most. */
@@ -343,5 +360,7 @@ void cfs_heartbeat_close(struct cfs_heartbeat *h)
 void cfs_heartbeat_free(struct cfs_heartbeat *h)
 {
 	cfs_heartbeat_close(h);
+	if (h)
+		cfs_map_fetch_end(&h->fetch);
 	free(h);
 }

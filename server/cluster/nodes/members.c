@@ -472,9 +472,10 @@ static bool is_filled(const struct cfs_map *map, const struct member *m, int *re
 	for (uint32_t i = 0; i < map->n_targets; i++)
 		*ret_targets += &map->nodes[map->targets[i].node] == node;
 	for (const struct cfs_map_pool *pool = map->pools; pool < map->pools + CFS_POOLS; pool++)
-		for (uint32_t i = 0; i < pool->n_pgs * pool->width; i++)
-			if (pool->dirty[i / pool->width] && &map->nodes[map->targets[pool->rows[i]].node] == node)
-				return false;
+		for (uint32_t row = 0; row < pool->n_pgs; row++)
+			for (uint32_t slot = 0; pool->dirty[row] && slot < pool->width; slot++)
+				if (&map->nodes[map->targets[pool->rows[row * pool->width + slot]].node] == node)
+					return false;
 	return true;
 }
 

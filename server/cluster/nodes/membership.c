@@ -101,7 +101,7 @@ static bool settle(const struct cfs_recovery *recovery, struct cfs_map *map)
 		if (verdict == CFS_GROUP_IS_CLEAN)
 			cfs_map_clean(map, *pg);
 		if (verdict == CFS_GROUP_IS_DIRTY)
-			map->pools[cfs_pg_pool(*pg)].dirty[cfs_pg_index(*pg)] = true;
+			map->pools[cfs_pg_pool(*pg)].dirty[cfs_map_row(map, *pg)] = true;
 		changed |= verdict != CFS_GROUP_AS_IT_IS;
 	}
 	return changed;
@@ -116,6 +116,19 @@ static bool add_found_holders(struct cfs_recovery *recovery, struct cfs_map *map
 	while (cfs_recovery_take_found(recovery, &found))
 		changed |= cfs_map_add_previous(map, found.pg, found.slot, found.target);
 	return changed;
+}
+
+enum cfs_enlargement cfs_membership_enlargement(const struct cfs_membership *ms,
+						const struct cfs_map *map)
+{
+	const struct cfs_cluster_node *n = ms->node;
+
+	if (!cfs_plan_needs_large(map, n->host->p.split_slots))
+		return CFS_ENLARGE_NEEDLESS;
+	if (cfs_meta_level(n->root->meta) < CFS_LEVEL_3)
+		return CFS_ENLARGE_AWAITS_LEVEL;
+	return cfs_shard_has_small_map_client(n->root->shard) ? CFS_ENLARGE_AWAITS_CLIENTS :
+								CFS_ENLARGE_NOW;
 }
 
 /* Return: 1 if it has changed the map, 0 or -errno. */
@@ -143,9 +156,14 @@ static int improve(struct cfs_membership *ms, struct cfs_map *map)
 		return changed;
 	changed |= settle(n->recovery, map);
 	changed |= add_found_holders(n->recovery, map);
+	if (cfs_membership_enlargement(ms, map) == CFS_ENLARGE_NOW) {
+		cfs_info(
+			"the cluster map is enlarged: clients of earlier releases can no longer mount");
+		changed = map->large = true;
+	}
 	if (!changed && ms->planned_epoch == map->epoch)
 		return 0;
-	rc = cfs_plan(map, !n->host->p.no_balance);
+	rc = cfs_plan_with(map, !n->host->p.no_balance, n->host->p.split_slots);
 	if (rc < 0)
 		return rc;
 	if (changed || rc)

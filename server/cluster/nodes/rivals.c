@@ -57,18 +57,12 @@ static void refuse(struct cfs_cluster_node *n, const char *addr)
 	cfs_host_fail(n->host, -ESTALE, n->host->why);
 }
 
+/* Every version of the reply begins with the epoch. */
 static uint32_t generation_in(const struct cfs_msg *reply)
 {
-	struct cfs_map *map;
-	uint32_t generation;
-	const char *why;
-
-	if (reply->hdr.status ||
-	    cfs_map_decode(reply->body, cfs_le32_to_cpu(reply->hdr.body_len), &map, &why))
+	if (reply->hdr.status || cfs_le32_to_cpu(reply->hdr.body_len) < sizeof(cfs_le64))
 		return 0;
-	generation = cfs_generation_of(map->epoch);
-	cfs_map_put(map);
-	return generation;
+	return cfs_generation_of(cfs_get_le64(reply->body));
 }
 
 static void on_answer(struct cfs_peer_call *call, int err, struct cfs_msg *reply)
@@ -129,7 +123,7 @@ void cfs_rivals_check(struct cfs_cluster_node *n, void (*go_on)(void *arg))
 	r->go_on = go_on;
 	r->timer.fn = finish;
 	r->replaced = cfs_meta_replaced_generation(n->root->meta);
-	r->map_version = cfs_cpu_to_le32(CFS_MAP_VERSION);
+	r->map_version = cfs_cpu_to_le32(CFS_MAP_VERSION_LARGE);
 	for (const struct cfs_map_node *node = map->nodes; node < map->nodes + map->n_nodes; node++)
 		if (node->metadata || storage++ < STORAGE_NODES_MAX)
 			ask(r, node->addr);

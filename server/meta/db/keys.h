@@ -10,7 +10,7 @@
  *
  * type     key                                   value
  * STATE    -                                     cfs_state_rec: version, applied index, counters
- * MAP      -                                     body of CFS_LOG_MAP
+ * MAP      -                                     body of CFS_LOG_MAP, or a large map's image
  * MOVER    -                                     le64 owner of the objects that the leader writes itself
  * RESERVED -                                     le64 bytes of all CFS_EXT_RESERVED extents; absent: 0
  * OBJECTS  -                                     cfs_objects_rec; absent: no log entry has started the object table

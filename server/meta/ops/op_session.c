@@ -5,7 +5,7 @@
  */
 #include "server/meta/meta_i.h"
 
-#include "placement/map.h"
+#include "placement/map_delta.h"
 
 int cfs_ms_session_get(struct cfs_tx *t, uint64_t session, struct cfs_session_rec *ret_rec)
 {
@@ -184,63 +184,64 @@ int cfs_ms_op_release(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 }
 
 /* ---- the cluster map ------------------------------------------------------------ */
-/* 0, -EPROTO or -ENOMEM */
-static int map_epoch(const void *bytes, size_t len, uint64_t *ret_epoch)
+static int read_map(struct cfs_tx *t, struct cfs_map **ret_map, const char **ret_why)
 {
-	struct cfs_map *map;
-	const char *why;
-	int rc = cfs_map_decode(bytes, len, &map, &why);
+	struct cfs_key k;
+	MDB_val v;
+	int rc;
 
-	if (rc)
-		return rc;
-	*ret_epoch = map->epoch;
-	cfs_map_put(map);
-	return 0;
+	cfs_key_init(&k, CFS_KEY_MAP);
+	rc = cfs_ms_db_get(t, &k, &v);
+	if (!rc)
+		rc = cfs_map_decode(v.mv_data, v.mv_size, ret_map, ret_why);
+	return rc == -EPROTO ? -EUCLEAN : rc;
+}
+
+/* @body is what has led to @map. */
+static int store_map(struct cfs_tx *t, const struct cfs_map *map, const uint8_t *body, uint32_t len)
+{
+	struct cfs_map_bytes *image = map->large ? cfs_map_pack(NULL, map) : NULL;
+	struct cfs_key k;
+	int rc;
+
+	cfs_key_init(&k, CFS_KEY_MAP);
+	if (!map->large)
+		return cfs_ms_db_put(t, &k, body, len);
+	rc = image ? cfs_ms_db_put(t, &k, image->data, image->len) : -ENOMEM;
+	cfs_map_bytes_put(image);
+	return rc;
 }
 
 int cfs_ms_op_map(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 {
-	uint64_t epoch, old;
-	struct cfs_key k;
-	MDB_val v;
+	struct cfs_map *old = NULL, *map = NULL;
+	const char *why;
 	int rc;
 
-	rc = len > CFS_BODY_MAX ? -EPROTO : map_epoch(body, len, &epoch);
-	if (rc)
-		return rc == -EPROTO ? CFS_E_PROTO : rc;
-	cfs_key_init(&k, CFS_KEY_MAP);
-	rc = cfs_ms_db_get(t, &k, &v);
-	if (!rc) {
-		rc = map_epoch(v.mv_data, v.mv_size, &old);
-		if (rc)
-			return rc == -EPROTO ? -EUCLEAN : rc;
-		if (epoch <= old)
-			return CFS_E_MAPEPOCH;
-	} else if (rc != ENOENT) {
-		return rc;
-	}
-	return cfs_ms_db_put(t, &k, body, len);
+	if (cfs_map_is_large(body, len) ? t->version < CFS_LOG_VERSION_LEVEL_3 : len > CFS_BODY_MAX)
+		return CFS_E_PROTO;
+	rc = read_map(t, &old, &why);
+	if (!rc || rc == ENOENT)
+		rc = cfs_map_apply(old, body, len, &map, &why);
+	if (rc == -ESTALE || (!rc && old && map->epoch <= old->epoch))
+		rc = CFS_E_MAPEPOCH;
+	else if (rc == -EPROTO)
+		rc = CFS_E_PROTO;
+	else if (!rc)
+		rc = store_map(t, map, body, len);
+	cfs_map_put(old);
+	cfs_map_put(map);
+	return rc;
 }
 
-int cfs_meta_map(struct cfs_meta *m, void *out, uint32_t *ret_len)
+int cfs_meta_map(struct cfs_meta *m, struct cfs_map **ret_map, const char **ret_why)
 {
 	struct cfs_tx *t;
-	struct cfs_key k;
-	MDB_val v;
-	int rc;
+	int rc = cfs_ms_state_rd(m, &t);
 
-	rc = cfs_ms_state_rd(m, &t);
-	if (rc)
-		return rc;
-	cfs_key_init(&k, CFS_KEY_MAP);
-	rc = cfs_ms_db_get(t, &k, &v);
-	if (rc)
-		return rc == ENOENT ? -ENOENT : rc;
-	if (v.mv_size > CFS_BODY_MAX)
-		return -EUCLEAN;
-	memcpy(out, v.mv_data, v.mv_size);
-	*ret_len = (uint32_t)v.mv_size;
-	return 0;
+	if (!rc)
+		rc = read_map(t, ret_map, ret_why);
+	return rc == ENOENT ? -ENOENT : rc;
 }
 
 /* ---- reading -------------------------------------------------------------------- */

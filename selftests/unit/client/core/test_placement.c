@@ -39,7 +39,8 @@ static void retries_visit_every_target(void **unused)
 		for (unsigned i = 0; i < TARGETS; i++) {
 			uint32_t pg = 0;
 
-			assert_int_equal(choose_pg(map, CFS_POOL_REPLICATED, ++attempt, &pg),
+			assert_int_equal(choose_pg(map, CFS_POOL_REPLICATED, ++attempt,
+						   &(struct cfs_oid){ 0 }, &pg),
 					 round ? PG_AVOIDED : PG_GOOD);
 			visited |= 1u << rows[cfs_pg_index(pg)];
 			map->routes[rows[cfs_pg_index(pg)]].avoid_until_ns = INT64_MAX + attempt;

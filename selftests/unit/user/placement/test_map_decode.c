@@ -124,7 +124,7 @@ static void test_bad_fields(void **state)
 	} cases[] = {
 		{ AT(rep.epoch), 0, "epoch or shards" },
 		{ AT(rep.shards), 0, "epoch or shards" },
-		{ AT(rep.n_targets), CFS_MAP_TARGETS_MAX + 1, "number of targets" },
+		{ AT(rep.n_targets), CFS_SMALL_MAP_TARGETS_MAX + 1, "number of targets" },
 		{ AT(rep.n_pgs), 0, "number of groups or replicas" },
 		{ AT(rep.n_pgs), CFS_MAP_PGS_MAX + 1, "number of groups or replicas" },
 		{ AT(rep.replicas), 0, "number of groups or replicas" },
@@ -156,7 +156,7 @@ static void test_bad_fields_v2(void **state)
 		uint8_t value;
 		const char *why;
 	} cases[] = {
-		{ 12, 3, "version" },
+		{ 12, 4, "version" },
 		{ 24, 0, "number of nodes" },
 		{ 34, 1, "number of moves" },
 		{ 48, 1, "number of groups or replicas" },

@@ -6,6 +6,8 @@
  * are granted, split, merged and refused as fcntl(2) and flock(2) say - against a model of single
  * bytes.
  */
+#include "placement/map_delta.h"
+#include "selftests/lib/c/big_map.h"
 #include "selftests/unit/server/meta/state_test.h"
 
 #include "base/rng.h"
@@ -113,6 +115,55 @@ static void test_sessions(void **arg)
 	state_stop(&s);
 }
 
+static uint32_t apply_map(struct state *s, const struct cfs_map *base, const struct cfs_map *map)
+{
+	struct cfs_map_bytes *bytes = cfs_map_pack(base, map);
+	const uint32_t status =
+		state_apply(s, CFS_LOG_MAP, 0, CFS_SLOT_NONE, 0, bytes->data, bytes->len);
+
+	cfs_map_bytes_put(bytes);
+	return status;
+}
+
+/* Small deltas build a map that is larger than a log entry, but only from level 3 on. */
+static void test_large_map(void **arg)
+{
+	struct cfs_map *base = cfs_map_new(2), *map, *stored;
+	const char *why;
+	struct state s;
+
+	(void)arg;
+	base->epoch = 1;
+	while (base->n_nodes < 4)
+		big_map_add_node(base, 16, 1000, 4);
+	assert_int_equal(cfs_plan_pool(base, CFS_POOL_REPLICATED), 0);
+	map = cfs_map_copy(base);
+	map->epoch = 2;
+	map->large = true;
+	while (!cfs_map_split(map, CFS_POOL_REPLICATED))
+		;
+	state_log_version = CFS_LOG_VERSION_LEVEL_2;
+	state_start(&s);
+	assert_int_equal(apply_map(&s, NULL, base), 0);
+	assert_int_equal(apply_map(&s, base, map), CFS_E_PROTO);
+	state_log_version = CFS_LOG_VERSION;
+	assert_int_equal(apply_map(&s, base, map), 0);
+	map->epoch = 3;
+	assert_int_equal(apply_map(&s, base, map), CFS_E_MAPEPOCH);
+	for (unsigned i = 0; i < 8; i++) {
+		assert_int_equal(cfs_meta_map(s.m, &stored, &why), 0);
+		assert_int_equal(stored->pools[0].n_pgs, CFS_MAP_ROWS_MAX);
+		assert_int_equal(stored->targets[0].weight, 1000 + i);
+		map->epoch = stored->epoch + 1;
+		map->targets[0].weight++;
+		assert_int_equal(apply_map(&s, stored, map), 0);
+		cfs_map_put(stored);
+	}
+	cfs_map_put(base);
+	cfs_map_put(map);
+	state_stop(&s);
+}
+
 static void test_map(void **arg)
 {
 	struct {
@@ -128,15 +179,19 @@ static void test_map(void **arg)
 	static uint8_t out[CFS_BODY_MAX];
 	struct cfs_statfs_rep fs;
 	struct state s;
+	struct cfs_map *stored;
+	const char *why;
 	uint32_t len;
 
 	(void)arg;
 	state_start(&s);
-	assert_int_equal(cfs_meta_map(s.m, out, &len), -ENOENT);
+	assert_int_equal(cfs_meta_map(s.m, &stored, &why), -ENOENT);
 	assert_int_equal(state_apply(&s, CFS_LOG_MAP, 0, CFS_SLOT_NONE, 0, &map, sizeof(map) - 1),
 			 CFS_E_PROTO);
 	assert_int_equal(state_apply(&s, CFS_LOG_MAP, 0, CFS_SLOT_NONE, 0, &map, sizeof(map)), 0);
-	assert_int_equal(cfs_meta_map(s.m, out, &len), 0);
+	assert_int_equal(cfs_meta_map(s.m, &stored, &why), 0);
+	len = cfs_map_encode(stored, CFS_MAP_V1, out);
+	cfs_map_put(stored);
 	assert_int_equal(len, sizeof(map));
 	assert_memory_equal(out, &map, len);
 	/* epochs grow */
@@ -356,7 +411,7 @@ int main(void)
 		cmocka_unit_test(test_many_held),
 		cmocka_unit_test(test_slots),	   cmocka_unit_test(test_sessions),
 		cmocka_unit_test(test_map),	   cmocka_unit_test(test_locks),
-		cmocka_unit_test(test_lock_model),
+		cmocka_unit_test(test_lock_model), cmocka_unit_test(test_large_map),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
