@@ -37,14 +37,10 @@ make_server() { # SERVER CLUSTER-LINES SERVER-LINES: with 15 targets
 }
 holds() { [ "$(server_status "$1" "$2")" = True ]; } # SERVER EXPRESSION
 says() { [[ $(health 1) = *"$1"* ]]; }
-objects() {
-	local i sum=0
-	for i in "${SERVERS[@]}"; do
-		sum=$((sum + $(server_status "$i" 'sum(t["objects"] for t in s["targets"])')))
-	done
-	echo $sum
+storage_is_empty() { # Metadata servers keep checkpoints.
+	local i
+	for i in 4 5 6 7; do holds $i 'not any(t["objects"] for t in s["targets"])' || return; done
 }
-holds_at_most() { [ "$(objects)" -le "$1" ]; }
 write_and_verify() { # until the file `stop` exists; what it writes through a is read through b
 	local n dir
 	for ((n = 0; n == 0 || $(find . -maxdepth 1 -name stop | wc -l) == 0; n++)); do
@@ -63,7 +59,6 @@ copies = 2
 erasure = on' ''
 done
 health_expect healthy 0 1
-empty=$(objects)
 cluster_mount a
 mkdir a/plain a/coded
 try "a directory is erasure-coded" claudefs layout set a/coded 2+1
@@ -120,8 +115,9 @@ try "fsck finds the objects of the split groups" server_fsck 3
 server_start 3
 try "that server is taken back too" wait_for 300 nodes_settled
 rm a/*/old* a/*/new*
-try "deleted objects leave all targets" wait_for 300 holds_at_most $((empty + 12))
 cluster_umount a
 cluster_umount b
+# Writes that the faults have interrupted are garbage only once their session has ended.
+try "deleted objects and garbage leave the targets" wait_for 300 storage_is_empty
 servers_stop
 done_testing
