@@ -20,6 +20,11 @@ enum rank {
 	RANK_NONE
 };
 
+static bool is_rebuild_rank(unsigned rank)
+{
+	return rank >= RANK_REBUILD && rank < RANK_VERIFY;
+}
+
 void cfs_recovery_activate(struct cfs_recovery *r, uint32_t pg)
 {
 	if (!group_of(r, pg)->active)
@@ -112,7 +117,7 @@ static bool start(struct cfs_recovery *r, struct running job)
 	if (!r->scans[slot])
 		return false;
 	r->running[slot] = job;
-	r->rebuilding |= job.rank >= RANK_REBUILD && job.rank < RANK_VERIFY;
+	r->rebuilding |= is_rebuild_rank(job.rank);
 	cfs_recovery_activate(r, job.pg);
 	cfs_scan_start(r->scans[slot], job.pg);
 	return true;
@@ -165,12 +170,10 @@ void cfs_recovery_start_scans(struct cfs_recovery *r)
 			if (!start(r, *job))
 				return;
 			busy++;
-		} else if (job->rank == RANK_COUNT || job->rank >= RANK_VERIFY) {
+		} else if (!is_rebuild_rank(job->rank) || (!ending && !preempt(r, job->rank))) {
 			return;
 		} else if (ending) {
 			ending--;
-		} else if (!preempt(r, job->rank)) {
-			return;
 		}
 	}
 	if (count == COUNT_SCANS && busy < parallel)
