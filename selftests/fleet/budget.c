@@ -20,16 +20,29 @@ static void set_drive_rate(uint64_t rate)
 	}
 }
 
-static void begin(uint64_t seed)
+static bool is_on_last_node(uint32_t pg)
+{
+	struct cfs_placement group;
+
+	CFS_ASSERT(cfs_map_locate(world->map, pg, &group));
+	return server_of(group.holders[0].target)->index == NODES - 1 ||
+	       server_of(group.holders[1].target)->index == NODES - 1;
+}
+
+/* With @one_group, all objects of the last node are in one, so its rebuild leaves scans free. */
+static void begin(uint64_t seed, bool one_group)
 {
 	const struct shape shape = { .nodes = NODES, .metadata = METADATA, .copies = 2 };
 	static struct file files[OBJECTS];
+	uint32_t chosen = UINT32_MAX;
 
 	world_begin(seed, &shape);
 	script_begin();
 	for (uint32_t i = 0; i < OBJECTS && !world->failed; i++) {
-		const uint32_t pg = i % world->map->pools[CFS_POOL_REPLICATED].n_pgs;
+		uint32_t pg = i % world->map->pools[CFS_POOL_REPLICATED].n_pgs;
 
+		if (one_group && is_on_last_node(pg))
+			pg = chosen = cfs_min(chosen, pg);
 		files[i] = (struct file){ .name = i, .len = OBJECT_BYTES_MAX };
 		if (script_create(&world->clients[1], &files[i], S_IFREG | 0644, NULL) ||
 		    script_write(&world->clients[1], &files[i], pg, shape.copies) ||
@@ -59,7 +72,7 @@ void scenario_drive_budget(uint64_t seed)
 {
 	uint64_t before[NODES];
 
-	begin(seed);
+	begin(seed, false);
 	if (is_late())
 		fail("a scrub that keeps its schedule is called late");
 	set_drive_rate(SLOW_RATE);
@@ -115,7 +128,7 @@ void scenario_rebuild_first(uint64_t seed)
 	struct server *lost;
 	uint64_t left;
 
-	begin(seed);
+	begin(seed, true);
 	if (world->failed)
 		return;
 	lost = &world->servers[NODES - 1];
