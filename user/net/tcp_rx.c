@@ -11,8 +11,8 @@
  * shared ones, those who wait for a payload buffer could hold all that the others need to finish theirs.
  * That buffer, and those of TLS, shrink when the connection has carried only small messages for a second or two.
  *
- * A connection delivers RX_QUANTUM messages of a burst at once. The rest is deferred, and in each turn of the loop one deferred
- * connection delivers another quantum. A client with few requests therefore does not wait for the others' deep pipelines.
+ * A connection delivers RX_FIRST_QUANTUM messages of a burst at once. The rest is deferred, and in each turn of the loop one deferred
+ * connection delivers RX_QUANTUM more. A client with few requests therefore does not wait for the others' deep pipelines.
  */
 #include <errno.h>
 #include <stdlib.h>
@@ -27,7 +27,8 @@
 #define RX_BULK_QUIET	16u		/* messages without bulk after which multishot returns */
 #define RX_DIRECT_MAX	(128u << 10)	/* bytes of one receive: 1 MiB was a third slower on loopback */
 #define RX_IDLE_BYTES	1024u		/* of a quiet connection's own buffer */
-#define RX_QUANTUM	4u
+#define RX_FIRST_QUANTUM 4u
+#define RX_QUANTUM	16u		/* of lookups, about 20 us: three times the cost of a turn */
 #define RX_DEFERRED_MAX	128u		/* connections, and the provided buffers that they hold; beyond that, no burst is cut */
 #define RX_DEFERRED_CHUNKS 4u		/* after which a deferred connection stops receiving */
 
@@ -508,7 +509,7 @@ static void rx_done(struct cfs_ring_op *op, int32_t res, uint32_t flags)
 		c->ops--;
 	}
 	c->rx_tick = c->t->ticks;
-	c->quantum = RX_QUANTUM;
+	c->quantum = RX_FIRST_QUANTUM;
 	cfs_busy_poll_event(&c->t->busy_poll);
 	if (res <= 0) {
 		if (flags & IORING_CQE_F_BUFFER)

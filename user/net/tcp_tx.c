@@ -163,9 +163,6 @@ static bool tx_more(const struct tcp_conn *c)
 
 void tcp_tx_dirty(struct tcp_conn *c)
 {
-	/* the replies to one burst of requests leave together, however many turns it takes */
-	if (c->deferred && !c->closing && c->tx_queued < TX_IOV_MAX - 2)
-		return;
 	if (cfs_list_empty(&c->dirty_link) && !c->tx && tx_more(c))
 		cfs_list_add_tail(&c->t->dirty, &c->dirty_link);
 }
@@ -367,6 +364,9 @@ void tcp_tx_flush(struct tcp_conn *c)
 	int rc;
 
 	if (c->tx || !tx_more(c))
+		return;
+	/* the replies to one burst of requests leave together: each of its turns ends with tcp_tx_dirty() */
+	if (c->deferred && !c->closing && c->tx_queued < CFS_CREDITS_DEFAULT)
 		return;
 	tcp_tx_offload(c);
 	rc = cfs_channel_before_send(&c->channel);

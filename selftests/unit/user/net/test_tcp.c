@@ -414,13 +414,13 @@ static void test_fair_turns(void **state)
 
 	raw_send_headers(flood_fd, 256, 0);
 	TURN_UNTIL(f, flood.received);
-	assert_in_range(flood.received, 1, 8);
+	assert_in_range(flood.received, 1, 20);
 	raw_send_headers(quiet_fd, 1, 0);
 	/* the acknowledgement shows that it has arrived */
 	for (int unsent = 1; unsent; usleep(100))
 		assert_int_equal(ioctl(quiet_fd, SIOCOUTQ, &unsent), 0);
 	TURN_UNTIL(f, quiet.received);
-	assert_in_range(flood.received, 1, 64);
+	assert_in_range(flood.received, 1, 128);
 	close(flood_fd);
 	close(quiet_fd);
 	TURN_UNTIL(f, flood.closed && quiet.closed);
