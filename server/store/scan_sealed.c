@@ -9,8 +9,6 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#define BUFFER_BLOCKS (2 * CFS_SCAN_BATCH)
-
 struct extent {
 	uint32_t seg, block, blocks;
 };
@@ -24,6 +22,11 @@ struct batch {
 	struct extent extents[CFS_SCAN_BATCH];
 	struct cfs_dev_read reads[CFS_SCAN_BATCH];
 };
+
+static uint32_t buffer_blocks(const struct cfs_store *st)
+{
+	return cfs_min(2 * CFS_SCAN_BATCH, 8 * st->n_segs);
+}
 
 /* Returns 1 if it has set *@e to what must be read next, 0 if nothing must, or -errno. */
 typedef int examine_fn(struct batch *b, struct extent *e, const void *data);
@@ -48,7 +51,7 @@ static int examine_summary(struct batch *b, struct extent *e, const void *data)
 		return 0;
 	if (cfs_le32_to_cpu(rec->blocks) != e->blocks) {
 		e->blocks = cfs_le32_to_cpu(rec->blocks);
-		return e->blocks <= BUFFER_BLOCKS;
+		return e->blocks <= buffer_blocks(b->st);
 	}
 	if (!cfs_rec_body_ok(rec))
 		return 0;
@@ -64,8 +67,8 @@ static int run_round(struct batch *b, examine_fn *examine)
 	for (uint32_t first = 0, n; first < b->count; first += n) {
 		uint32_t used = 0;
 
-		for (n = 0;
-		     first + n < b->count && used + b->extents[first + n].blocks <= BUFFER_BLOCKS;
+		for (n = 0; first + n < b->count &&
+			    used + b->extents[first + n].blocks <= buffer_blocks(b->st);
 		     n++) {
 			const struct extent *e = &b->extents[first + n];
 
@@ -94,7 +97,7 @@ int cfs_scan_sealed(struct cfs_store *st, cfs_sealed_fn *take, void *arg)
 {
 	static examine_fn *const rounds[] = { examine_footer, examine_summary, examine_summary };
 	struct batch *b = malloc(sizeof(*b));
-	uint8_t *buffer = cfs_aligned_raw((size_t)BUFFER_BLOCKS * BLK);
+	uint8_t *buffer = cfs_aligned_raw((size_t)buffer_blocks(st) * BLK);
 	int rc = b && buffer ? 0 : -ENOMEM;
 
 	if (!rc) {

@@ -169,7 +169,7 @@ struct cfs_thin *cfs_thin_create(uint64_t size_bytes)
 						.max_io = 8u << 20 };
 	thin->time = cfs_crashdev_create(CFS_MIB, NULL, 0);
 	thin->timer.fn = complete;
-	thin->areas = (struct cfs_thin_extent **)calloc(n_areas(thin), sizeof(*thin->areas));
+	thin->areas = (struct cfs_thin_extent **)calloc(n_areas(thin), sizeof(void *));
 	CFS_ASSERT(thin->areas && !cfs_store_format(&thin->dev, &format, why, sizeof(why)));
 	return thin;
 }

@@ -9,7 +9,7 @@ big_drive=$T_BIN/../selftests/progs/big_drive
 results=$("$big_drive" start 61440 80) || exit 1
 read -r reads bytes cpu_ms objects index_bytes table_bytes <<<"$results"
 row "simulated: reads to start 61 TB, 80 % full, after a crash" "$reads" 20000 '<=' 1
-echo "  $((bytes >> 20)) MiB read and $cpu_ms ms of CPU for $objects objects of 4 MiB;" \
+echo "  $reads reads, $((bytes >> 20)) MiB and $cpu_ms ms of CPU for $objects objects of 4 MiB;" \
 	"memory: $((index_bytes / objects)) bytes for each object," \
 	"$((table_bytes / 61440)) kB for each TB" >&3
 
