@@ -13,8 +13,11 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-/* A buffer for each serving thread and some to spare. A wait for a lock takes none. */
-#define POOL_BYTES ((size_t)(QUEUE_THREADS_MAX + 16) * CFS_IO_MAX)
+/*
+ * A buffer for each serving thread and some to spare. A wait for a lock takes none.
+ * Only those that a peak has used take memory.
+ */
+#define POOL_BYTES ((size_t)(QUEUE_WORKERS_MAX + 16) * CFS_IO_MAX)
 #define PIPE_BYTES (64u << 10)
 #define SLOT 0 /* in the ring's buffer table */
 

@@ -14,7 +14,8 @@
  * A request that finds no entry waiting is queued, and the kernel hands queued requests out only when an answer is given in
  * that queue: never to an entry that is new, nor when all who are busy wait for locks. So a thread that is new makes a request of
  * its own, which it answers at once: a RETRIEVE of nothing, by notification, on its CPU. That needs a regular file which the
- * kernel knows. Whoever waits for a lock has one open, so such waits never keep others; without any, the next answer does it.
+ * kernel knows. Whoever waits for a lock has one open, so such waits never keep others. Otherwise one of the files
+ * that the mount used last serves; without any, the next answer does it.
  *
  * Waits for locks are answered by the lock thread (locks.c, at most CFS_LOCK_RING_WAITS_MAX): the thread that took the request waits for the
  * answer and sends it; it does not count as busy. FORGET, INTERRUPT and notifications stay on /dev/fuse.

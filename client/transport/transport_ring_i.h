@@ -27,6 +27,8 @@
 
 #define START_MS		5000u	/* for the kernel to be ready for REGISTER */
 #define QUEUE_THREADS_MAX	64u	/* that serve, whatever the other queues have; waits for locks come on top */
+#define QUEUE_WORKERS_MAX	1024u	/* that serve, if the others leave so many */
+#define KICK_FILES		64u
 
 struct ring_thread;
 
@@ -85,6 +87,7 @@ struct cfs_rings {
 	uint64_t served, waits;		/* atomic counters */
 	uint64_t full;			/* requests at the limit of threads */
 	uint64_t kicks;			/* atomic */
+	uint64_t files[KICK_FILES];	/* atomic: as ring_queue.file, of all queues, by inode number; 0: none */
 	struct ring_queue queues[];
 };
 

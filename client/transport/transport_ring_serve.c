@@ -17,11 +17,13 @@
 /* beyond their own threads, the queues share as many as /dev/fuse would have. The lock is held */
 static bool may_grow(const struct cfs_rings *r, const struct ring_queue *q)
 {
-	const unsigned own = cfs_client_thread_limit(r->c, QUEUE_THREADS_MAX);
+	const unsigned here = q->threads - q->parked - q->away;
 	unsigned serving = 0;
 
-	if (q->threads - q->parked - q->away < own)
+	if (here < cfs_client_thread_limit(r->c, QUEUE_THREADS_MAX))
 		return true;
+	if (here >= QUEUE_WORKERS_MAX)
+		return false;
 	for (const struct ring_queue *any = r->queues; any < r->queues + r->n_queues; any++)
 		serving += any->threads - any->parked - any->away;
 	return serving < cfs_client_workers_max(r->c);
@@ -112,15 +114,23 @@ void cfs_ring_kick(struct cfs_rings *r, struct ring_queue *q)
 	}
 	pthread_mutex_unlock(&r->lock);
 	rc = file ? retrieve_nothing(r, file) : -ENOENT;
+	for (unsigned i = 0; i < KICK_FILES && rc == -ENOENT; i++) {
+		file = __atomic_load_n(&r->files[i], __ATOMIC_RELAXED);
+		if (file)
+			rc = retrieve_nothing(r, file);
+	}
 	if (rc && rc != -ENOENT && rc != -ENODEV && rc != -ENOTCONN)
 		cfs_warn("the kernel cannot be asked for queued requests: %s", strerror(-rc));
 }
 
 /* remember a file that the kernel knows, and very likely still will */
-static void note_file(struct ring_queue *q, const struct fuse_in_header *in)
+static void note_file(struct cfs_rings *r, struct ring_queue *q, const struct fuse_in_header *in)
 {
-	if (in->opcode == FUSE_READ || in->opcode == FUSE_WRITE || in->opcode == FUSE_FLUSH || in->opcode == FUSE_FSYNC)
-		__atomic_store_n(&q->file, in->nodeid, __ATOMIC_RELAXED);
+	if (in->opcode != FUSE_OPEN && in->opcode != FUSE_READ && in->opcode != FUSE_WRITE && in->opcode != FUSE_FLUSH &&
+	    in->opcode != FUSE_FSYNC)
+		return;
+	if (__atomic_exchange_n(&q->file, in->nodeid, __ATOMIC_RELAXED) != in->nodeid)
+		__atomic_store_n(&r->files[in->nodeid % KICK_FILES], in->nodeid, __ATOMIC_RELAXED);
 }
 
 /*
@@ -139,7 +149,7 @@ static bool serve(struct ring_thread *t, struct ring_ent *e)
 		cfs_ring_ent_commit_empty(e);
 		return true;
 	}
-	note_file(t->q, in);
+	note_file(t->r, t->q, in);
 	if (__atomic_sub_fetch(&t->q->idle, 1, __ATOMIC_SEQ_CST) == 0)
 		have_thread(t);
 	__atomic_add_fetch(&t->r->served, 1, __ATOMIC_RELAXED);

@@ -28,10 +28,10 @@ LEASE_MS=300000 cluster_start
 cluster_mount a
 cluster_mount b
 mkdir -p a/job/{1..400} a/other
+echo text >a/other/file
 find b/job >/dev/null
 before=$(mutations) waiters=()
 suspend_pid "$(cluster_pid b)"
-cleanup kill -CONT "$(cluster_pid b)"
 
 create 64 a/job/{1..64}/out
 try "on at most 4 connections" links_at_most 4
