@@ -31,10 +31,11 @@ fetched=$(mount_counter a read_net_bytes)
 try "a second epoch" dataset_read a/set $FILES
 try "with a file that only the kernel had cached" cmp large a/large
 refetched=$(($(mount_counter a read_net_bytes) - fetched))
-if [ $refetched != 0 ] && [ "$(reclaimed_pages)" != "$reclaimed" ]; then
-	skip "the kernel has reclaimed pages meanwhile" "fetches no data"
+# The kernel may evict any page, and does not count every eviction. Lost leases would cost 11 MiB.
+if [ $refetched -ge 1048576 ] && [ "$(reclaimed_pages)" != "$reclaimed" ]; then
+	skip "the kernel has reclaimed pages meanwhile" "comes from the page cache"
 else
-	is $refetched 0 "fetches no data"
+	is $((refetched >> 20)) 0 "comes from the page cache"
 fi
 exec 3<&-
 

@@ -2,6 +2,8 @@
 /* drive_health.c - see drive_health.h. Source: NVMe Base Specification 2.0, the SMART log page. */
 #include "server/node/drive_health.h"
 
+#include "server/target/backfill.h"
+
 #include <inttypes.h>
 
 #define WORN_PERCENT 90u
@@ -39,4 +41,15 @@ void cfs_drive_health_note(const struct cfs_target_status *target, struct cfs_no
 		      smart->critical_warning ? warning_text(smart->critical_warning) :
 						"is nearly worn out: plan its replacement",
 		      smart->critical_warning, smart->used_percent, target->path);
+}
+
+void cfs_scrub_notes(const struct cfs_service *service, struct cfs_notes *notes)
+{
+	const struct cfs_scrub_lag lag = cfs_scrub_lag(service);
+
+	if (lag.late)
+		cfs_notes_add(notes, CFS_NOTE_WARNING,
+			      "the scrub of %u target(s) is late, that of target %" PRIu32
+			      " by %.1f hours: raise drive_rate, background_rate or scrub_hours",
+			      lag.late, lag.target, (double)lag.ns / CFS_NSEC_PER_SEC / 3600);
 }

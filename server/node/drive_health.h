@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* drive_health.h - what a drive's SMART log means for the health report. */
+/* drive_health.h - what a drive's SMART log and scrub mean for the health report. */
 #ifndef CFS_SERVER_NODE_DRIVE_HEALTH_H
 #define CFS_SERVER_NODE_DRIVE_HEALTH_H
 
@@ -8,5 +8,7 @@
 
 /* Adds one warning if the drive has a critical warning, or is nearly worn out. */
 void cfs_drive_health_note(const struct cfs_target_status *target, struct cfs_notes *notes);
+/* Adds one if the scrub of any target is late. */
+void cfs_scrub_notes(const struct cfs_service *service, struct cfs_notes *notes);
 
 #endif

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /* node.c - a node's life: its parts are made, started and stopped; see node.h and node_i.h. */
-#include "server/cluster/health/health_connections.h"
-#include "server/target/backfill.h"
 #include "server/node/node_i.h"
 
+#include "server/cluster/health/health_connections.h"
 #include "server/node/access_check.h"
+#include "server/node/drive_health.h"
 #include "server/node/disks.h"
 #include "server/cluster/s3.h"
 #include "server/node/revocation_notes.h"

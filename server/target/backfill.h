@@ -3,7 +3,6 @@
 #ifndef CFS_SERVER_TARGET_BACKFILL_H
 #define CFS_SERVER_TARGET_BACKFILL_H
 
-#include "server/member/notes.h"
 #include "server/target/service.h"
 
 /*
@@ -28,8 +27,7 @@ struct cfs_scrub_lag {
 	uint32_t target; /* that one */
 	unsigned late; /* how many targets are too far behind */
 };
-/* These two on the main reactor. */
+/* On the main reactor. */
 struct cfs_scrub_lag cfs_scrub_lag(const struct cfs_service *s);
-void cfs_scrub_notes(const struct cfs_service *s, struct cfs_notes *notes);
 
 #endif

@@ -244,14 +244,3 @@ struct cfs_scrub_lag cfs_scrub_lag(const struct cfs_service *s)
 	}
 	return lag;
 }
-
-void cfs_scrub_notes(const struct cfs_service *s, struct cfs_notes *notes)
-{
-	const struct cfs_scrub_lag lag = cfs_scrub_lag(s);
-
-	if (lag.late)
-		cfs_notes_add(notes, CFS_NOTE_WARNING,
-			      "the scrub of %u target(s) is late, that of target %" PRIu32
-			      " by %.1f hours: raise drive_rate, background_rate or scrub_hours",
-			      lag.late, lag.target, (double)lag.ns / CFS_NSEC_PER_SEC / 3600);
-}

@@ -74,7 +74,7 @@ bool cfs_data_cache_fits(const struct cfs_data_ctx *g, uint64_t bytes);
 /* A lease begins: installs its attributes, and revalidates old bytes. */
 void cfs_data_install_attr(struct cfs_data *d, const struct cfs_attr *attr);
 /* Like cfs_data_drop_content(), but keeps what may become valid again. Nothing may be dirty. */
-void cfs_data_keep_content(struct cfs_data *d);
+void cfs_data_keep_content(struct cfs_data *d, bool unchanged); /* nobody waits to change it */
 /* extents.map now covers [off, end): old bytes with the same extents become valid, others go. */
 void cfs_data_old_match(struct cfs_data *d, uint64_t off, uint64_t end);
 /* The key of the content under the lease. False: the server does not count versions of data. */

@@ -20,11 +20,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#define KEEP_MIN	65536u	/* of a file that is about to change; fewer bytes come with one request anyway */
 #define WORTH		1024u	/* bytes to each range and extent that we remember for their sake */
 
-static bool worth(const struct cfs_data *d)
+static bool worth(const struct cfs_data *d, uint64_t min_bytes)
 {
-	return !d->extents.inline_srv && !d->meta.gone && (cfs_data_held(d) || d->cache.file.recorded) &&
+	return !d->extents.inline_srv && !d->meta.gone && (cfs_data_held(d) >= min_bytes || d->cache.file.recorded) &&
 	       cfs_data_held(d) / WORTH >= (uint64_t)d->extents.map.n + d->extents.map.known.n + d->cache.valid.n;
 }
 
@@ -85,14 +86,14 @@ void cfs_data_old_revalidate(struct cfs_data *d)
 	}
 }
 
-void cfs_data_keep_content(struct cfs_data *d)
+void cfs_data_keep_content(struct cfs_data *d, bool unchanged)
 {
 	struct cfs_rangeset valid = { 0 };
 	struct cfs_range v, k;
 
 	CFS_ASSERT(!cfs_data_cache_busy(d) && !cfs_data_is_dirty(d) && !d->cache.drop_later && !cfs_data_gate_is_open(d));
 	cfs_data_old_discard(d, 0, UINT64_MAX);		/* of places where nobody has looked since */
-	if (worth(d))
+	if (worth(d, unchanged ? 1 : KEEP_MIN))
 		d->cache.old = calloc(1, sizeof(*d->cache.old));
 	if (!d->cache.old) {
 		cfs_data_drop_content(d);
@@ -175,5 +176,4 @@ void cfs_data_install_attr(struct cfs_data *d, const struct cfs_attr *attr)
 	d->meta.gone = false;
 	d->meta.gen = cfs_le64_to_cpu(attr->gen);
 	cfs_data_old_revalidate(d);
-	cfs_data_validate_pages(d);
 }

@@ -266,7 +266,7 @@ static void lower(struct cfs_data *d, unsigned to, bool drained)
 	if (!(from == CFS_LEASE_EXCL ? recall_excl(d, to, drained) : recall_shared(d)))
 		return;
 	if (to == CFS_LEASE_NONE)
-		cfs_data_keep_content(d);
+		cfs_data_keep_content(d, !d->pt.backing && d->lease.retiring);
 	cfs_rangeset_clear(&d->lease.served);
 	cfs_data_set_lease(d, to);
 	while (d->lease.n_replying)	/* attributes that went out under the lease */
@@ -281,11 +281,12 @@ static void lower(struct cfs_data *d, unsigned to, bool drained)
 /* To NONE, when no other client waits for the file. d->lease.recalling is ours. */
 static void retire(struct cfs_data *d)
 {
+	d->lease.retiring = true;
 	if (d->lease.mode == CFS_LEASE_EXCL && cfs_data_may_keep_pages(d))
 		lower(d, CFS_LEASE_SHARED, false);
 	if (d->lease.mode == CFS_LEASE_SHARED && cfs_data_may_keep_pages(d)) {
 		cfs_data_keep_pages(d);
-		cfs_data_keep_content(d);
+		cfs_data_keep_content(d, true);
 		cfs_data_set_lease(d, CFS_LEASE_NONE);
 		while (d->lease.n_replying)
 			pthread_cond_wait(&d->cond, &d->lock);
@@ -304,7 +305,7 @@ static void recall_begin(struct cfs_data *d)
 static void recall_end(struct cfs_data *d)
 {
 	d->lease.break_seq++;
-	d->lease.recalling = d->lease.lowering = d->lease.saving = d->lease.holds_reads = false;
+	d->lease.recalling = d->lease.retiring = d->lease.lowering = d->lease.saving = d->lease.holds_reads = false;
 	pthread_cond_broadcast(&d->cond);
 }
 

@@ -47,6 +47,7 @@ struct cfs_data_lease {
 
 	/* Recall */
 	bool recalling; /* a break, or our own LEASE_RETURN, is under way */
+	bool retiring; /* no other client waits for the file */
 	bool lowering; /* it has begun to take the lease away: no gate is opened any more */
 	bool saving; /* it flushes, and waits for no page: writes need not be let past */
 	bool holds_reads; /* new READs wait, or they could prolong it without end */

@@ -19,6 +19,8 @@ void cfs_data_set_lease(struct cfs_data *d, unsigned mode)
 		d->wb.quota.ceiling = 0;
 		d->wb.quota.ceiling_seq += d->lease.mode == CFS_LEASE_EXCL;
 	}
+	if (mode > d->lease.mode && d->lease.mode == CFS_LEASE_NONE)
+		cfs_data_validate_pages(d);
 	__atomic_store_n(&d->lease.mode, (uint8_t)mode, __ATOMIC_SEQ_CST);
 	if (mode == CFS_LEASE_EXCL && d->g->p.ahead)
 		d->g->p.ahead(d->g->p.arg, d->ino);

@@ -50,6 +50,8 @@ static void assert_same(const struct cfs_map *a, const struct cfs_map *b)
 		const struct cfs_map_pool *x = &a->pools[i], *y = &b->pools[i];
 
 		assert_true(x->n_pgs == y->n_pgs && x->width == y->width && x->split == y->split);
+		if (!x->n_pgs)
+			continue;
 		assert_true(!memcmp(x->rows, y->rows, sizeof(*x->rows) * x->n_pgs * x->width));
 		assert_true(!memcmp(x->dirty, y->dirty, x->n_pgs));
 	}
