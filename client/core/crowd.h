@@ -13,6 +13,7 @@
 #define CFS_CROWD_RETURN_US 400u /* of the leader's time, for one returning session */
 #define CFS_CROWD_PINGS_PER_MS 4u /* extra heartbeats of all sessions together */
 #define CFS_CROWD_ELECTION_MS 1500u
+#define CFS_CROWD_DOUBLINGS 4u
 
 /* The time over which the sessions spread their return. It leaves most of a lease for the rest. */
 static inline uint32_t cfs_crowd_spread_ms(uint32_t sessions, uint32_t lease_ms)
@@ -21,12 +22,15 @@ static inline uint32_t cfs_crowd_spread_ms(uint32_t sessions, uint32_t lease_ms)
 				 (uint64_t)lease_ms * 2 / 5);
 }
 
-/* The pause after a failed attempt to reach the leader. @first: it lets the election finish. */
-static inline uint32_t cfs_crowd_pause_ms(uint32_t spread_ms, bool first, uint32_t random)
+/*
+ * The pause before another attempt to reach the leader, after @pauses earlier ones. The first lets
+ * the election finish. The others double, so that the attempts fall to what the servers can answer.
+ */
+static inline uint32_t cfs_crowd_pause_ms(uint32_t spread_ms, unsigned pauses, uint32_t random)
 {
-	if (!first)
-		return random % (spread_ms / 8 + 1);
-	return cfs_min(spread_ms / 2, CFS_CROWD_ELECTION_MS) + random % (spread_ms + 1);
+	if (!pauses)
+		return cfs_min(spread_ms / 2, CFS_CROWD_ELECTION_MS) + random % (spread_ms + 1);
+	return random % ((spread_ms << cfs_min(pauses - 1, CFS_CROWD_DOUBLINGS)) / 4 + 1);
 }
 
 /* What a request adds to its pause while the new leader is in its grace period. */

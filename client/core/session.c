@@ -334,7 +334,7 @@ static void pong(struct cfs_session *s, const struct cfs_rpc_reply *r)
 	see_epoch(s, cfs_le64_to_cpu(rep.leader_epoch));
 	cfs_grant_reply(&s->grant, &grant);
 	__atomic_store_n(&s->crowd, cfs_le32_to_cpu(grant.sessions), __ATOMIC_RELAXED);
-	s->has_paused = false;
+	s->n_pauses = 0;
 	if (s->reclaim_epoch) /* another leader: it renews nothing before it knows what we hold */
 		s->next_ping_ns = 0;
 	else

@@ -25,9 +25,8 @@ uint32_t cfs_session_spread_ms(const struct cfs_session *s)
 
 void cfs_session_yield(struct cfs_session *s)
 {
-	uint32_t left_ms = cfs_crowd_pause_ms(cfs_session_spread_ms(s), !s->has_paused, draw());
+	uint32_t left_ms = cfs_crowd_pause_ms(cfs_session_spread_ms(s), s->n_pauses++, draw());
 
-	s->has_paused = true;
 	__atomic_store_n(&s->searching, true, __ATOMIC_RELAXED);
 	while (left_ms && !__atomic_load_n(&s->stop, __ATOMIC_ACQUIRE)) {
 		const uint32_t ms = cfs_min(left_ms, SLICE_MS);

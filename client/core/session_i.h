@@ -60,7 +60,7 @@ struct cfs_session {
 	uint32_t crowd;			/* atomic: the leader's sessions at the last heartbeat */
 	bool searching;			/* atomic: it has paused, and not reached a leader since */
 	uint64_t reclaimed_ns;		/* atomic: when it last told a new leader its leases */
-	bool has_paused;		/* since that heartbeat */
+	unsigned n_pauses;		/* since that heartbeat */
 	uint64_t backoff_since_ns;
 	bool chores_running;		/* atomic */
 	void *rx;			/* CFS_BODY_MAX */

@@ -40,7 +40,7 @@
 
 struct session {
 	struct cfs_rpc_conn *conn;
-	uint64_t id, epoch, tag;
+	uint64_t id, tag;
 	uint32_t index, server, crowd, lease_ms;
 };
 
@@ -94,9 +94,9 @@ static int call(struct session *s, uint16_t opcode, const void *body, size_t len
 }
 
 /* Also returns CFS_E_NOTLEADER. */
-static int greet(struct session *s, enum cfs_role role, uint64_t *ret_epoch)
+static int greet(struct session *s)
 {
-	const struct cfs_rpc_hello hello = { .role = role, .session = s->id };
+	const struct cfs_rpc_hello hello = { .role = CFS_ROLE_CALLBACK, .session = s->id };
 	struct cfs_hello_rep rep;
 	int rc;
 
@@ -108,8 +108,7 @@ static int greet(struct session *s, enum cfs_role role, uint64_t *ret_epoch)
 	if (rc)
 		return rc;
 	s->lease_ms = cfs_le32_to_cpu(rep.lease_ms);
-	*ret_epoch = cfs_le64_to_cpu(rep.leader_epoch);
-	return *ret_epoch ? 0 : CFS_E_NOTLEADER;
+	return rep.leader_epoch ? 0 : CFS_E_NOTLEADER;
 }
 
 static int beat(struct session *s)
@@ -136,7 +135,7 @@ static void begin(struct session *s)
 
 	for (unsigned i = 0, first = leader; rc == CFS_E_NOTLEADER && i < n_servers; i++) {
 		s->server = (first + i) % n_servers;
-		rc = greet(s, CFS_ROLE_WORKER, &s->epoch);
+		rc = greet(s);
 	}
 	if (!rc)
 		rc = call(s, CFS_OP_SESSION_OPEN, &req, sizeof(req), &rep, sizeof(rep));
@@ -144,7 +143,6 @@ static void begin(struct session *s)
 		die("opening a session", rc);
 	leader = s->server;
 	s->id = cfs_le64_to_cpu(rep.session);
-	rc = greet(s, CFS_ROLE_CALLBACK, &s->epoch);
 	for (unsigned i = 0; !rc && i < n_leases; i++) {
 		const struct cfs_open_req open = { .ino = inode_of(s, i),
 						   .want = cfs_cpu_to_le32(CFS_LEASE_SHARED) };
@@ -202,12 +200,12 @@ static void rejoin(struct session *s)
 {
 	int rc = -EAGAIN;
 
-	for (bool first = true; rc && rc != CFS_E_BADSESSION; first = false) {
+	for (unsigned pauses = 0; rc && rc != CFS_E_BADSESSION; pauses++) {
 		const uint32_t spread_ms = cfs_crowd_spread_ms(s->crowd, s->lease_ms);
 
-		poll(NULL, 0, (int)(RETRY_MS + cfs_crowd_pause_ms(spread_ms, first, draw())));
+		poll(NULL, 0, (int)(RETRY_MS + cfs_crowd_pause_ms(spread_ms, pauses, draw())));
 		s->server = (s->server + 1) % n_servers;
-		rc = greet(s, CFS_ROLE_CALLBACK, &s->epoch);
+		rc = greet(s);
 		if (!rc)
 			rc = reclaim(s);
 		if (!rc)

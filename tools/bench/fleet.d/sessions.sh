@@ -8,6 +8,8 @@ servers_begin
 servers_three
 cluster_mount a
 crowd_start a "$SESSIONS" 100 || { cat crowd.out; exit 1; }
+# The sessions stand for other machines, so they must not take the servers' CPU time.
+find "/proc/$(cluster_pid crowd)/task" -mindepth 1 -maxdepth 1 -printf '%f\n' | xargs renice -n 19 -p >/dev/null
 leader=$(servers_leader) || exit 1
 pid=$(cluster_pid "server$leader")
 sleep 5

@@ -24,12 +24,14 @@ static void test_many(void **state)
 	(void)state;
 	cfs_rng_seed(&rng, 1);
 	for (unsigned i = 0; i < SESSIONS; i++) {
-		const uint32_t ms =
-			cfs_crowd_pause_ms(spread_ms, true, (uint32_t)cfs_rng_next(&rng));
+		const uint32_t ms = cfs_crowd_pause_ms(spread_ms, 0, (uint32_t)cfs_rng_next(&rng));
 
 		assert_in_range(ms, CFS_CROWD_ELECTION_MS, LEASE_MS * 6 / 10);
 		assert_in_range(++arrivals[ms / SLOT_MS], 1, 320);
 	}
+	assert_int_equal(cfs_crowd_pause_ms(spread_ms, 1, 1001), 0);
+	assert_int_equal(cfs_crowd_pause_ms(spread_ms, 100, 16000), 16000);
+	assert_int_equal(cfs_crowd_pause_ms(spread_ms, 100, 16001), 0);
 	assert_int_equal(cfs_crowd_spread_ms(65536, LEASE_MS), spread_ms);
 	assert_int_equal(SESSIONS * 1000 / cfs_crowd_ping_ms(SESSIONS), 4000);
 }
@@ -40,7 +42,7 @@ static void test_few(void **state)
 
 	(void)state;
 	for (uint32_t random = 0; random < 100; random++) {
-		assert_in_range(cfs_crowd_pause_ms(spread_ms, true, random), 0, 12);
+		assert_in_range(cfs_crowd_pause_ms(spread_ms, 0, random), 0, 12);
 		assert_in_range(cfs_crowd_retry_ms(spread_ms, random), 0, 4);
 	}
 }
