@@ -75,7 +75,8 @@ static int propose(struct cfs_cluster_node *n, const struct cfs_map_bytes *bytes
 	hdr->magic = cfs_cpu_to_le32(CFS_LOG_MAGIC);
 	hdr->version = cfs_cpu_to_le16(cfs_level_log_version(level));
 	hdr->n = cfs_cpu_to_le16(1 + noop);
-	cfs_log_hdr_stamp(hdr, cfs_clock_real_ns(n->host->p.clock), cfs_meta_time_ns(n->root->meta));
+	cfs_log_hdr_stamp(hdr, cfs_clock_real_ns(n->host->p.clock),
+			  cfs_meta_time_ns(n->root->meta));
 	rec = (struct cfs_log_rec *)(void *)(buf + sizeof(*hdr));
 	rec->opcode = cfs_cpu_to_le16(CFS_LOG_MAP);
 	rec->body_len = cfs_cpu_to_le32((uint32_t)body);

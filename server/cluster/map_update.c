@@ -174,9 +174,8 @@ static void follow_device(struct update *u, uint32_t index, const struct cfs_tar
 			 cfs_map_addr(u->map, index));
 	if (t->incarnation != incarnation && (replaced || !u->ms->node->host->p.offline)) {
 		t->incarnation = incarnation;
-		u->incomplete[index] =
-			!cfs_admission_is_complete(u->ms, &u->survey.nodes[t->node]->report, report,
-						   &u->inventory);
+		u->incomplete[index] = !cfs_admission_is_complete(
+			u->ms, &u->survey.nodes[t->node]->report, report, &u->inventory);
 		u->changed = true;
 	}
 	/* The usable size varies with the journal, so it is taken once. */
@@ -250,8 +249,7 @@ static void mark_out(struct update *u)
 			continue;
 		since = since_ns[t - u->map->targets];
 		out_ns = limit_ns ? since + limit_ns : 0;
-		maintenance_s =
-			cfs_maintenance_left_s(&u->map->nodes[t->node], u->ms->node);
+		maintenance_s = cfs_maintenance_left_s(&u->map->nodes[t->node], u->ms->node);
 		if (out_ns && maintenance_s)
 			out_ns = cfs_max(out_ns, u->now_ns + maintenance_s * CFS_NSEC_PER_SEC);
 		down[n_down++] = (struct cfs_down_target){ t->id, since, out_ns };

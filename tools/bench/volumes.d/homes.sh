@@ -13,15 +13,15 @@ claudefs volume auto admin/home || exit 1
 anon_kib() { awk '$1 == "RssAnon:" { print $2 }' "/proc/$(cluster_pid server)/status"; }
 state_kib() { du -sk state | cut -f1; }
 
-for homes in $((HOMES / 10)) "$HOMES"; do
-	python3 "$T_TOP/tools/bench/volumes.d/homes.py" "$homes" "$HOME_SNAPSHOTS" >values || exit 1
-	while read -r key value; do result[$key.$homes]=$value; done <values
-	result[list.$homes]=$(elapsed_us sh -c 'claudefs snapshot ls admin/home >/dev/null')
-	result[own.$homes]=$(elapsed_us sh -c 'claudefs snapshot ls admin/home/0 >/dev/null')
-	result[anon.$homes]=$(anon_kib) result[state.$homes]=$(state_kib)
+for count in $((HOMES / 10)) "$HOMES"; do
+	python3 "$T_TOP/tools/bench/volumes.d/homes.py" "$count" "$HOME_SNAPSHOTS" >values || exit 1
+	while read -r key value; do result[$key.$count]=$value; done <values
+	result[list.$count]=$(elapsed_us sh -c 'claudefs snapshot ls admin/home >/dev/null')
+	result[own.$count]=$(elapsed_us sh -c 'claudefs snapshot ls admin/home/0 >/dev/null')
+	result[anon.$count]=$(anon_kib) result[state.$count]=$(state_kib)
 	for phase in round expiry; do
-		row "$homes homes: p99 of another client in the $phase, ${result[${phase}_p99.$homes]} to ${result[idle_p99.$homes]} us" \
-			"${result[${phase}_p99.$homes]}" "${result[idle_p99.$homes]}" '<=' 2
+		row "$count homes: p99 of another client in the $phase, ${result[${phase}_p99.$count]} to ${result[idle_p99.$count]} us" \
+			"${result[${phase}_p99.$count]}" "${result[idle_p99.$count]}" '<=' 2
 	done
 	rmdir admin/home/.snap/* && all_freed || exit 1
 done
