@@ -40,7 +40,7 @@ static void assert_same(const struct cfs_map *a, const struct cfs_map *b)
 	assert_int_equal(a->n_targets, b->n_targets);
 	assert_int_equal(a->n_nodes, b->n_nodes);
 	assert_int_equal(a->n_moves, b->n_moves);
-	assert_true(!memcmp(a->moves, b->moves, a->n_moves * sizeof(*a->moves)));
+	assert_true(!a->n_moves || !memcmp(a->moves, b->moves, a->n_moves * sizeof(*a->moves)));
 	for (uint32_t i = 0; i < a->n_targets; i++) {
 		assert_int_equal(a->targets[i].id, b->targets[i].id);
 		assert_int_equal(a->targets[i].up, b->targets[i].up);
