@@ -136,6 +136,14 @@ static inline void cfs_channel_trim(struct cfs_channel *ch)
  */
 int cfs_channel_feed(struct cfs_channel *ch, const uint8_t *wire, uint32_t *at, uint32_t len);
 
+/* Does the handshake's part of the next cfs_channel_feed(). It touches no other channel or pool. */
+static inline void cfs_channel_shake(struct cfs_channel *ch, const uint8_t *wire, uint32_t *at,
+				     uint32_t len)
+{
+	if (ch->tls && !ch->undecided)
+		cfs_tls_shake(ch->tls, wire, at, len);
+}
+
 /* Where the next wire bytes can be received in place. Returns how many; 0: feed them instead. */
 static inline size_t cfs_channel_direct(struct cfs_channel *ch, void **ret_place)
 {

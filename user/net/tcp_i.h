@@ -29,7 +29,8 @@
 #define TCP_STALL_TICKS		30u
 #define TCP_HOARD_TICKS		3u	/* for a stalled payload whose buffer others wait for */
 /* signatures take a millisecond, and thousands of mounts may come at once: Raft's heartbeats must not wait for them all */
-#define TCP_SHAKES_A_TURN	2u
+#define TCP_SHAKES_A_TURN	2u	/* for each thread */
+#define TCP_SHAKERS_MAX		16u
 #define TCP_RECHECKS_A_TICK	128u
 #define TCP_RECHECK_VISITS	4096u	/* connections that a tick asks whether a recheck is due */
 #define TCP_RECLAIMS_A_TICK	4096u
@@ -174,6 +175,7 @@ struct tcp_net {
 	struct cfs_list conns, listeners, dirty, starved, nobufs, shaking, ending, watched;
 	struct cfs_list deferred, idle;	/* longest waiting first */
 	uint32_t n_deferred;
+	uint32_t shakers;		/* threads that share a queue of handshakes */
 	struct cfs_loop_hook hook;
 	struct cfs_timer timer;
 	uint32_t n_conns, ticks;
@@ -236,6 +238,8 @@ void tcp_admit_arrived(struct tcp_conn *c, const struct sockaddr_storage *from);
 void tcp_admit_progress(struct tcp_conn *c);	/* a stranger's bytes have been parsed; may fail it */
 void tcp_admit(struct tcp_conn *c);		/* a stranger has proved itself; fails it if the net is full */
 void tcp_admit_forget(struct tcp_conn *c);
+/* Advances the first handshakes in the queue, and returns how many. They stay queued. */
+uint32_t tcp_admit_shake(struct tcp_net *t);
 bool tcp_admit_goes_first(const struct tcp_conn *c);	/* in the queue of handshakes */
 /* Whether the peer has TLS, but no certificate with a role. It may send only ENROL. */
 bool tcp_admit_is_guest(const struct tcp_conn *c);

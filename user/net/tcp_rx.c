@@ -363,7 +363,7 @@ static void rx_own(struct tcp_conn *c)
 
 static void rx_shake_some(struct tcp_net *t)
 {
-	for (unsigned i = 0; i < TCP_SHAKES_A_TURN && !cfs_list_empty(&t->shaking); i++) {
+	for (uint32_t n = tcp_admit_shake(t); n && !cfs_list_empty(&t->shaking); n--) {
 		struct tcp_conn *c = cfs_list_first(&t->shaking, struct tcp_conn, wait_link);
 
 		cfs_list_del(&c->wait_link);

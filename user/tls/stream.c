@@ -284,8 +284,7 @@ static void open_record(struct cfs_tls *tls, struct iovec place)
 		tls->plain.left = (size_t)n;
 }
 
-ssize_t cfs_tls_peek_into(struct cfs_tls *tls, const uint8_t *wire, uint32_t *at, uint32_t len,
-			  struct iovec place, const uint8_t **ret_plain)
+void cfs_tls_shake(struct cfs_tls *tls, const uint8_t *wire, uint32_t *at, uint32_t len)
 {
 	tls->in = (struct cfs_tls_input){ wire + *at, len - *at };
 	if (!tls->heard && tls->in.left >= 2 && !cfs_tls_begins(tls->in.at, tls->in.left)) {
@@ -294,12 +293,20 @@ ssize_t cfs_tls_peek_into(struct cfs_tls *tls, const uint8_t *wire, uint32_t *at
 	}
 	tls->heard |= tls->in.left > 0;
 	/* GnuTLS pulls no further than to the end of the handshake's last record. */
-	while (!tls->err && !tls->plain.left && tls->in.left) {
-		if (tls->shaken)
-			open_record(tls, place);
-		else
-			shake(tls);
-	}
+	while (!tls->err && !tls->shaken && tls->in.left)
+		shake(tls);
+	*at = len - (uint32_t)tls->in.left;
+	tls->in.left = 0;
+}
+
+ssize_t cfs_tls_peek_into(struct cfs_tls *tls, const uint8_t *wire, uint32_t *at, uint32_t len,
+			  struct iovec place, const uint8_t **ret_plain)
+{
+	if (!tls->shaken)
+		cfs_tls_shake(tls, wire, at, len);
+	tls->in = (struct cfs_tls_input){ wire + *at, len - *at };
+	while (!tls->err && !tls->plain.left && tls->in.left)
+		open_record(tls, place);
 	*at = len - (uint32_t)tls->in.left;
 	tls->in.left = 0;
 	if (tls->err)

@@ -56,6 +56,8 @@ const struct cfs_identity *cfs_tls_peer(const struct cfs_tls *tls);
 /* static text; NULL during the handshake */
 const char *cfs_tls_cipher(const struct cfs_tls *tls);
 
+/* Only the handshake of cfs_tls_peek(), which must follow and reports any error. */
+void cfs_tls_shake(struct cfs_tls *tls, const uint8_t *wire, uint32_t *at, uint32_t len);
 /**
  * cfs_tls_peek() - the next plaintext; on the way there, the handshake.
  * @wire, @at, @len: wire[*at, len) has been received; *at is moved over what was needed of it

@@ -669,19 +669,30 @@ static void test_tls_revoked(void **state)
 	other->ops->close(other);
 }
 
-/* many handshakes at once take many turns, in which others are served */
-static void test_tls_crowd(void **state)
+/* A handshake has three steps at both ends together. */
+static unsigned turns_for_crowd(struct fixture *f, uint32_t shakers)
 {
-	struct fixture *f = *state;
 	struct end server[60] = { 0 }, client[60] = { 0 };
 	unsigned turns = 0;
 
+	cfs_container_of(f->net, struct tcp_net, net)->shakers = shakers;
 	for (unsigned i = 0; i < CFS_ARRAY_SIZE(client); i++)
 		connect_nets(f->net, f->net, &client[i], &server[i]);
 	for (unsigned i = 0; i < CFS_ARRAY_SIZE(client); i++)
 		TURN_UNTIL(f, server[i].received || !++turns);
-	assert_true(turns >= CFS_ARRAY_SIZE(client));
 	close_net(f);
+	return turns;
+}
+
+/* many handshakes at once take many turns, in which others are served */
+static void test_tls_crowd(void **state)
+{
+	assert_true(turns_for_crowd(*state, 1) >= 60);
+}
+
+static void test_tls_crowd_with_many_cores(void **state)
+{
+	assert_in_range(turns_for_crowd(*state, 8), 60 / 8, 59);
 }
 
 /* a net that is closed ends everything, and messages taken from it stay */
@@ -847,6 +858,7 @@ int main(void)
 		T(test_tls_one_sided, tls),
 		T(test_tls_revoked, tls),
 		T(test_tls_crowd, tls),
+		T(test_tls_crowd_with_many_cores, tls),
 		ON_TCP(test_move),
 		T(test_move, tls),
 		T(test_move_abandoned, multi),
