@@ -145,6 +145,9 @@ lose 4 5
 reads_back 4+2 "4+2 without two others"
 regain 4 5
 
+# A mount that still takes two nodes to be down would store replicas.
+cluster_umount a
+cluster_mount a
 # The text is in one data fragment, and the other bytes are random, so no parity repeats it.
 { echo "this is rotten"; head -c $((2 * MIB)) /dev/urandom; } >want/4+2/rotten
 dd if=want/4+2/rotten of=a/4+2/rotten bs=4M conv=fsync status=none

@@ -41,14 +41,14 @@ start_held
 refused "another restore is running" "a second job in the tree is refused" claudefs snapshot restore a/d/sub/1 s
 kill -KILL "$restore"
 wait "$restore" 2>/dev/null
-claudefs snapshot restore a/d s --force >again 2>&1 &
+claudefs snapshot restore a/d s --force >repeated 2>&1 &
 restore=$!
-wait_for 30 grep -q 'previous state' again
+wait_for 30 grep -q 'previous state' repeated
 release
 status=0
 wait "$restore" || status=$?
 is "$status" 0 "a repeated command follows the running job"
-is "$(backups) $(cat again)" "1 $(cat out)" "with the first one's backup"
+is "$(backups) $(cat repeated)" "1 $(cat out)" "with the first one's backup"
 try "to its end" is_restored
 
 start_held
