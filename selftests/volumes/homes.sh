@@ -108,7 +108,7 @@ is "$(health '[(s["shard"], s["snapshots_max"]) for s in j["volumes"]["by_shard"
 for shard in 0 1 2; do
 	ls "a/home/100$shard" "b/home/100$shard" >/dev/null
 	try "a home on shard $shard is renamed" mv "a/home/100$shard" "a/home/user$shard"
-	is "$(ls -d {a,b}/home/{100,user}$shard/.snap/ 2>/dev/null | paste -sd " ")" \
+	is "$(stat -c %n {a,b}/home/{100,user}$shard/.snap/ 2>/dev/null | paste -sd " ")" \
 		"a/home/user$shard/.snap/ b/home/user$shard/.snap/" "on both mounts"
 done
 commands_end

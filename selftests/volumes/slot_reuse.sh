@@ -49,7 +49,7 @@ wait $!
 is $? 0 "the numbers come round again"
 fails "a mount of the first one stays stale" "Stale file handle" cat source/closed
 umount source
-is "$(ls backup/d/.snap/s | paste -sd " ")" "closed only-new open" "and its client finds the new one"
+is "$(cd backup/d/.snap/s && echo *)" "closed only-new open" "and its client finds the new one"
 for m in strict cto; do
 	is "$(cd $m/d/.snap/s && echo *)" "closed only-new open" "$m lists the new snapshot"
 	for name in closed open; do try "and reads its file '$name'" cmp new $m/d/.snap/s/$name; done
