@@ -207,18 +207,24 @@ static struct cfs_rbuf *rbuf_take(struct cfs_store *st, struct cfs_rclass *c)
 	return rb;
 }
 
+static void start_waiting(struct cfs_rclass *c)
+{
+	struct cfs_list *next;
+
+	/* one that has been deleted meanwhile needs no buffer: the next can have it */
+	while ((next = cfs_shares_next(&c->shares)))
+		start(cfs_list_entry(next, struct cfs_rjob, node));
+}
+
 void cfs_rjob_release(struct cfs_rjob *job)
 {
 	struct cfs_rbuf *rb = job->rb;
 	struct cfs_rclass *c = rb->cls;
-	struct cfs_list *next;
 
 	job->rb = NULL;
 	cfs_list_add_head(&c->free, &rb->node);
 	cfs_shares_give(&c->shares, rb->share);
-	/* one that has been deleted meanwhile needs no buffer: the next can have it */
-	while ((next = cfs_shares_next(&c->shares)))
-		start(cfs_list_entry(next, struct cfs_rjob, node));
+	start_waiting(c);
 }
 
 /* ---- one job ---------------------------------------------------------------------------- */
@@ -318,6 +324,8 @@ static void part_done(struct cfs_rbuf *rb, const struct cfs_dev_req *req)
 	}
 	if (--rb->pending)
 		return;
+	cfs_share_read_ends(rb->share, job->end - job->off);
+	start_waiting(rb->cls);
 	if (st->origin && !is_in_place(job))
 		rb->err = -EAGAIN;
 	if (rb->err == -EIO)
@@ -405,6 +413,7 @@ static void start(struct cfs_rjob *job)
 		return;
 	}
 	rb->share = share;
+	cfs_share_read_begins(share, end - off);
 	job->rb = rb;
 	job->off = off;
 	job->end = end;

@@ -11,6 +11,7 @@
 struct cfs_share {
 	uint64_t client;
 	uint32_t held;
+	uint32_t at_drive; /* bytes, by drive_charge() */
 	struct cfs_share *next; /* in its bucket, or among the unused */
 	struct cfs_list turn; /* in `waiting`, while it has requests */
 	struct cfs_list requests;
@@ -77,7 +78,8 @@ static bool may_take(const struct cfs_shares *shares, const struct cfs_share *sh
 {
 	if (!share->held)
 		return shares->in_use < 2 * shares->pool;
-	return share->held < shares->share_max && shares->in_use + share->held < shares->pool;
+	return share->held < shares->share_max && shares->in_use + share->held < shares->pool &&
+	       share->at_drive < CFS_SHARE_DRIVE_BYTES;
 }
 
 int cfs_shares_take(struct cfs_shares *shares, uint64_t client, struct cfs_list *request,
@@ -105,6 +107,21 @@ void cfs_shares_give(struct cfs_shares *shares, struct cfs_share *share)
 	share->held--;
 	shares->in_use--;
 	drop_if_idle(shares, share);
+}
+
+static uint32_t drive_charge(uint32_t bytes)
+{
+	return cfs_min(bytes, CFS_SHARE_DRIVE_BYTES / 2);
+}
+
+void cfs_share_read_begins(struct cfs_share *share, uint32_t bytes)
+{
+	share->at_drive += drive_charge(bytes);
+}
+
+void cfs_share_read_ends(struct cfs_share *share, uint32_t bytes)
+{
+	share->at_drive -= drive_charge(bytes);
 }
 
 /* Only clients that hold a buffer are passed over, so the search is bounded by the pool. */

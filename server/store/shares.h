@@ -6,6 +6,9 @@
  * a client holds at most as many buffers as it leaves free: one client half of the pool, two a third
  * each. A client that holds none may overdraw the pool, up to twice its size. Waiting clients are
  * served in turn, and each client's requests in order.
+ *
+ * The drive's own queue is first come, first served. A client therefore has only about
+ * CFS_SHARE_DRIVE_BYTES there, or two larger reads: enough to keep an NVMe drive busy.
  */
 #ifndef CFS_SERVER_STORE_SHARES_H
 #define CFS_SERVER_STORE_SHARES_H
@@ -14,6 +17,7 @@
 #include "base/list.h"
 
 #define CFS_SHARE_BUCKETS 256u
+#define CFS_SHARE_DRIVE_BYTES (512u << 10)
 
 struct cfs_share;
 
@@ -32,6 +36,9 @@ int cfs_shares_take(struct cfs_shares *shares, uint64_t client, struct cfs_list 
 		    struct cfs_share **ret_share);
 /* Afterwards the caller repeats each request of cfs_shares_next(). */
 void cfs_shares_give(struct cfs_shares *shares, struct cfs_share *share);
+/* Bracket the drive's read into a buffer. After its end, the caller goes on as above. */
+void cfs_share_read_begins(struct cfs_share *share, uint32_t bytes);
+void cfs_share_read_ends(struct cfs_share *share, uint32_t bytes);
 /* Dequeues a request that would now get a buffer. NULL if there is none. */
 struct cfs_list *cfs_shares_next(struct cfs_shares *shares);
 

@@ -61,9 +61,11 @@ static void dead_readers_hold_only_their_shares(void **state)
 
 	(void)state;
 	open_with(&w, 0);
-	for (unsigned i = 0; i < DEAD * EACH; i++)
-		start_read(&w, &reads[i], 1 + i / EACH);
-	world_idle(&w, 1000);
+	for (unsigned client = 0; client < DEAD; client++) {
+		for (unsigned i = 0; i < EACH; i++)
+			start_read(&w, &reads[client * EACH + i], 1 + client);
+		world_idle(&w, 1000);
+	}
 	assert_int_equal(count_done(reads, EACH), 16);
 	assert_int_equal(count_done(reads + EACH, EACH), 8);
 	assert_true(count_done(reads, DEAD * EACH) < 64);
@@ -94,6 +96,23 @@ static void buffers_follow_the_memory(void **state)
 		drain(&w, reads, FLOOD);
 		world_end(&w);
 	}
+}
+
+static void a_flood_of_reads_leaves_the_drive_queue_short(void **state)
+{
+	static struct rd reads[FLOOD];
+	struct world w;
+
+	(void)state;
+	open_with(&w, 0);
+	world_idle(&w, 1000);
+	for (unsigned i = 0; i < FLOOD - 1; i++)
+		start_read(&w, &reads[i], 1);
+	assert_int_equal(w.st->inflight, CFS_SHARE_DRIVE_BYTES / OBJECT_BYTES);
+	start_read(&w, &reads[FLOOD - 1], 2);
+	assert_int_equal(w.st->inflight, CFS_SHARE_DRIVE_BYTES / OBJECT_BYTES + 1);
+	drain(&w, reads, FLOOD);
+	world_end(&w);
 }
 
 static void a_quiet_writer_overtakes_a_flood(void **state)
@@ -153,6 +172,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(dead_readers_hold_only_their_shares),
 		cmocka_unit_test(buffers_follow_the_memory),
+		cmocka_unit_test(a_flood_of_reads_leaves_the_drive_queue_short),
 		cmocka_unit_test(a_quiet_writer_overtakes_a_flood),
 		cmocka_unit_test(a_reader_notices_that_its_object_has_gone),
 	};
