@@ -19,18 +19,21 @@ results() { # SYSTEM REGEX: counts its values that match
 	awk -F'\t' -v name="$1" -v value="$2" \
 		'$2 == name && $4 ~ value {n++} END {print n + 0}' raw.tsv
 }
-leftovers() { ls -A state && { pgrep -l '^(claudefs|mfs|ceph|bindfs|databench)' || [ $? = 1 ]; }; }
+leftovers() { ls -A state && { pgrep -l '^(claudefs|mfs|ceph|gluster|weed|wanlink|bindfs|databench)' || [ $? = 1 ]; }; }
 
 try "a quick run succeeds" "${peers[@]}"
-for system in ext4 bindfs moosefs cephfs claudefs; do
+for system in ext4 bindfs moosefs cephfs glusterfs seaweedfs claudefs; do
 	absent=$(missing_packages $system)
 	if [ "$absent" ]; then
 		skip "not installed: $absent" "$system has all rows"
 	else
-		is "$(results $system '^[0-9]')" 18 "$system has all rows"
+		is "$(results $system '^[0-9]')" "$([ $system = seaweedfs ] && echo 27 || echo 29)" "$system has all rows"
 	fi
 done
 is "$(leftovers)" "" "it leaves nothing behind"
+
+try "a run over a link succeeds" "${peers[@]}" --rtt 50 --rows seek --systems claudefs:nolocal_reads
+is "$(awk -F'\t' '$3 == "seek" { print $4 <= 20 }' raw.tsv)" 1 "and its reads cross that link"
 
 "${peers[@]}" --rounds 2 --rows create --systems claudefs:ro,claudefs:bogus,claudefs >output 2>progress
 is $? 1 "a failed job fails the run"

@@ -51,10 +51,15 @@ add write-cpu claudefs 1.1 1.1 1.1
 table
 shows 'CPU of a write, s/GiB default <= 1.05 1.10 not met' "a target without a reference is absolute"
 
+add log claudefs:nolocal_reads 400 400 400
+add followed-log claudefs:nolocal_reads 300 300 300
+table
+shows 'log under tail -f, lines/s TCP >= 0.8 x log 0.75 not met' "a reference can be another row"
+
 add load cephfs 50 failed 50
 table
 is $? 1 "a failed job is an error"
-shows 'checkpoint load, MiB/s 100 failed 300 -' "one failed round hides the other rounds"
+shows 'checkpoint load, MiB/s 100 failed 300 - -' "one failed round hides the other rounds"
 shows 'checkpoint load, MiB/s default >= 2 x best peer - failed' "and the target's ratio"
 
 for value in 0 -1 nan inf fast ''; do
@@ -66,7 +71,7 @@ done
 
 peers() { "$T_TOP/tools/bench/peers.sh" "$@" 2>&1; }
 like "$(peers --help)" '^usage: make bench-peers' "peers.sh --help"
-for arguments in --fast --rounds '--rounds 0' --rows=creat '--systems nfs' '--systems ext4,ext4'; do
+for arguments in --fast --rounds '--rounds 0' --rows=creat '--systems nfs' '--rtt x' '--rtt 1 --systems drive' '--systems ext4,ext4'; do
 	# shellcheck disable=SC2086 # several words
 	output=$(peers $arguments)
 	like "$? $output" '^2 bench-peers: .*; see --help$' "usage error: peers.sh $arguments"

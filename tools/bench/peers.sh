@@ -11,10 +11,13 @@ here=$(dirname "$(realpath "$0")")
 # shellcheck source=tools/bench/peers.d/packages.sh
 . "$here/peers.d/packages.sh"
 
-all_systems=ext4,bindfs,moosefs,cephfs,claudefs,claudefs:nowsync,claudefs:cache=cto
+peer_systems=ext4,bindfs,moosefs,cephfs,glusterfs,seaweedfs
+all_systems=$peer_systems,claudefs,claudefs:nowsync,claudefs:cache=cto
 all_systems+=,claudefs:nolocal_reads,library,library:nolocal_reads,drive
 all_rows=create,unlink,untar,rmtree,fsync,read,write,epoch-cold,epoch-warm,save,load
 all_rows+=,read-cpu,write-cpu,randread,randread-bytes,seqread,seqread-cpu,fsync8
+pattern_rows=mmap,seek,du,images,git,shared-file,shared-dir,shared-blocks,own-blocks,followed-log,log
+all_rows+=,$pattern_rows
 
 usage() {
 	cat <<-EOF
@@ -25,6 +28,8 @@ usage() {
 		  --systems LIST  default: $all_systems
 		                  claudefs:A+B is ClaudeFS mounted with -o A,B
 		  --rows LIST     default: $all_rows
+		  --patterns      only the rows from mmap on, and by default only the peers and a mount over TCP
+		  --rtt MS        put a link with this round-trip time between the mounts and their servers
 		  --quick         small workloads and one round, to check the setup
 		  --dir DIR       keep the temporary state of all systems below DIR (build)
 		  --raw FILE      also write every measurement to FILE, as tab-separated values
@@ -42,19 +47,20 @@ usage_error() {
 
 parse_options() {
 	local name
-	rounds='' systems='' rows=$all_rows scale=full parent=$here/../../build raw='' install=''
+	rounds='' systems='' rows=$all_rows scale=full parent=$here/../../build raw='' install='' rtt=0
 	while [ $# -gt 0 ]; do
 		case $1 in
-		--rounds=* | --systems=* | --rows=* | --dir=* | --raw=*)
+		--rounds=* | --systems=* | --rows=* | --dir=* | --raw=* | --rtt=*)
 			set -- "${1%%=*}" "${1#*=}" "${@:2}"
 			continue
 			;;
-		--rounds | --systems | --rows | --dir | --raw)
+		--rounds | --systems | --rows | --dir | --raw | --rtt)
 			[ -n "${2-}" ] || usage_error "$1 needs a value"
 			name=${1#--}
 			printf -v "${name/dir/parent}" %s "$2"
 			shift
 			;;
+		--patterns) rows=$pattern_rows all_systems=$peer_systems,claudefs:nolocal_reads ;;
 		--quick) scale=quick ;;
 		--install) install=yes ;;
 		-h | --help) usage && exit ;;
@@ -64,9 +70,14 @@ parse_options() {
 	done
 	if [ $scale = quick ]; then : "${rounds:=1}"; else : "${rounds:=3}"; fi
 	[[ $rounds =~ ^[1-9][0-9]{0,2}$ ]] || usage_error "--rounds must be a number from 1 to 999"
+	[[ $rtt =~ ^(0|[1-9][0-9]{0,2})$ ]] || usage_error "--rtt must be a number from 0 to 999"
+	if [ "$rtt" != 0 ]; then
+		[[ $systems != *library* && $systems != *drive* ]] || usage_error "--rtt applies only to mounts"
+		all_systems=${all_systems%%,library*}
+	fi
 	check_list row "$rows" "${all_rows//,/|}"
 	check_list system "${systems:-$all_systems}" \
-		'ext4|bindfs|moosefs|cephfs|drive|library(:nolocal_reads)?|claudefs(:[[:alnum:]_=+.]+)?'
+		"${peer_systems//,/|}"'|drive|library(:nolocal_reads)?|claudefs(:[[:alnum:]_=+.]+)?'
 }
 
 check_list() { # KIND LIST REGEX
@@ -124,7 +135,7 @@ parse_options "$@"
 [ "$(id -u)" = 0 ] || die "needs root, for namespaces and mounts"
 bin=$(realpath -m "${T_BIN:-$here/../../build/release/bin}")
 [ -x "$bin/databench" ] || die "$bin/databench is missing: run make"
-hash python3 ip fio 2>/dev/null || die "needs the packages python3, iproute2 and fio"
+hash python3 ip fio git 2>/dev/null || die "needs the packages python3, iproute2, fio and git"
 [[ ${systems:-$all_systems} != *library* || $rows != *read* || -e $bin/../lib/fio-claudefs.so ]] ||
 	die "the fio engine is missing: run make fio-engine"
 [ -d "$parent" ] || die "$parent is not a directory"
@@ -143,7 +154,7 @@ trap 'exit 130' INT TERM HUP
 # The kernel ends every process of the PID namespace, even if this script is killed. setsid keeps
 # Ctrl-C from reaching the daemons, so that they stop in order.
 setsid setpriv --pdeathsig KILL unshare --net --mount --pid --fork --mount-proc --kill-child \
-	"$here/peers.d/measure.sh" "$bin" "$work" "$scale" "$rounds" "$rows" "${selected[@]}" &
+	"$here/peers.d/measure.sh" "$bin" "$work" "$scale" "$rounds" "$rows" "$rtt" "${selected[@]}" &
 namespace=$!
 wait "$namespace" || status=$?
 namespace=''

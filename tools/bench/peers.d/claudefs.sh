@@ -1,7 +1,7 @@
 # claudefs.sh: one ClaudeFS server with one target. The system claudefs:A+B mounts it with -o A,B.
 # shellcheck shell=bash disable=SC2154 # measure.sh sets the variables
 
-claudefs_server=$address:9510 claudefs_mounts=0
+claudefs_server=$address:9510
 
 claudefs_options() { # SYSTEM
 	[[ $1 != *:* ]] || tr + , <<<",${1#*:}"
@@ -28,8 +28,6 @@ claudefs_start() {
 }
 
 claudefs_mount() {
-	run find "$state/caches" -mindepth 1 -delete || return
-	claudefs_mounts=$((claudefs_mounts + 1))
-	start_client "$bin/claudefs" mount -f "$claudefs_server" "$mnt" \
-		-o "cachedir=$state/caches/$claudefs_mounts$(claudefs_options "$1")"
+	new_cache_dir && start_client "$bin/claudefs" mount -f "$claudefs_server" "$mnt" \
+		-o "cachedir=$cache_dir$(claudefs_options "$1")"
 }

@@ -32,6 +32,8 @@ set_scale() { # full|quick ROWS
 	[[ $2 = *epoch* ]] || samples=0
 	in_list save "$2" || in_list load "$2" || checkpoint_mib=0
 	dataset_mib=$((samples * 100 / 1024))
+	[[ $1 = quick || ! ,$2, =~ ,(mmap|seek|du|images|shared-[a-z]+|own-blocks), ]] ||
+		dataset_mib=$((dataset_mib + 2048))
 }
 
 # A back end stores the data of one or more systems, which then share a data set.
@@ -55,7 +57,7 @@ space_mib() { # BACKEND: an upper bound on its disk space
 	local files_mib=$((checkpoint_mib + large_mib + 256))
 	case $1 in
 	local) echo $((dataset_mib * 11 / 10 + files_mib)) ;;
-	moosefs) echo $((dataset_mib * 3 / 2 + files_mib)) ;;
+	moosefs | glusterfs | seaweedfs) echo $((dataset_mib * 3 / 2 + files_mib)) ;;
 	cephfs) image_mib ;;
 	claudefs) echo $(($(image_mib) + dataset_mib + files_mib)) ;; # with the client's cache
 	esac

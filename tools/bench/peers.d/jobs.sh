@@ -2,7 +2,7 @@
 # measured[ROW] for its rows. It fails at the first error, and otherwise removes its files.
 # shellcheck shell=bash disable=SC2154,SC2034 # the variables are shared with measure.sh
 
-jobs=(metadata tree large direct synced epoch checkpoint)
+jobs=(metadata tree large direct synced epoch checkpoint samples scan git ranks)
 declare -A job_rows=(
 	[metadata]='create unlink'
 	[tree]='untar rmtree'
@@ -11,6 +11,10 @@ declare -A job_rows=(
 	[synced]='fsync8'
 	[epoch]='epoch-cold epoch-warm'
 	[checkpoint]='save load'
+	[samples]='mmap seek'
+	[scan]='du images'
+	[git]='git'
+	[ranks]='shared-file shared-dir shared-blocks own-blocks followed-log log'
 )
 job_dirs=0
 

@@ -1,6 +1,6 @@
 #!/bin/bash
-# measure.sh BIN WORK SCALE ROUNDS ROWS SYSTEM...: starts the systems, runs the rounds and writes
-# WORK/results.tsv. peers.sh runs it as process 1 of new network, mount and PID namespaces.
+# measure.sh BIN WORK SCALE ROUNDS ROWS RTT SYSTEM...: starts the systems, runs the rounds and
+# writes WORK/results.tsv. peers.sh runs it as process 1 of new network, mount and PID namespaces.
 #
 # A back end B keeps its state in WORK/B and its log in WORK/B.log. B.sh defines:
 #   B_start           starts the servers with start_daemon
@@ -12,8 +12,8 @@ here=$(dirname "$0")
 # shellcheck source=tools/bench/peers.d/common.sh
 . "$here/common.sh"
 [ $$ = 1 ] || die "run tools/bench/peers.sh instead of $0"
-bin=$1 work=$2 scale=$3 rounds=$4 rows=$5
-shift 5
+bin=$1 work=$2 scale=$3 rounds=$4 rows=$5 rtt=$6
+shift 6
 systems=("$@")
 # MooseFS rejects 127.0.0.0/8, so the namespace's loopback device gets a second address.
 address=192.0.2.1
@@ -21,18 +21,26 @@ mnt=$work/mnt results=$work/results.tsv
 
 # shellcheck source=tools/bench/peers.d/processes.sh
 . "$here/processes.sh"
+# shellcheck source=tools/bench/peers.d/link.sh
+. "$here/link.sh"
 # shellcheck source=tools/bench/peers.d/local.sh
 . "$here/local.sh"
 # shellcheck source=tools/bench/peers.d/moosefs.sh
 . "$here/moosefs.sh"
 # shellcheck source=tools/bench/peers.d/cephfs.sh
 . "$here/cephfs.sh"
+# shellcheck source=tools/bench/peers.d/glusterfs.sh
+. "$here/glusterfs.sh"
+# shellcheck source=tools/bench/peers.d/seaweedfs.sh
+. "$here/seaweedfs.sh"
 # shellcheck source=tools/bench/peers.d/claudefs.sh
 . "$here/claudefs.sh"
 # shellcheck source=tools/bench/peers.d/jobs.sh
 . "$here/jobs.sh"
 # shellcheck source=tools/bench/peers.d/direct.sh
 . "$here/direct.sh"
+# shellcheck source=tools/bench/peers.d/patterns.sh
+. "$here/patterns.sh"
 
 note() { echo "# $*" >>"$results"; }
 
@@ -68,7 +76,7 @@ set_up_backend() {
 		job_timeout_s=1800 run "$bin/databench" -n "$samples" -t 8 \
 			populate "$mnt/dataset" || return
 	fi
-	unmount_client
+	prepare_patterns && unmount_client
 }
 
 # The jobs of a back end that does not start are recorded as failed; the others still run.
@@ -98,7 +106,7 @@ take_turn() { # JOB
 		! { servers_are_alive && mount_client && "job_$1" && unmount_client; } >>"$log" 2>&1
 	then
 		report_failure "$system: job $1"
-		abort_client
+		abort_clients
 		measured=() # a later error, as from write-back, invalidates the earlier results
 	fi
 	for row in ${job_rows[$1]}; do
@@ -129,6 +137,7 @@ note "$(nproc) CPUs, Linux $(uname -r), $(findmnt -nfo FSTYPE -T "$work")," \
 	"load $(cut -d' ' -f1 /proc/loadavg) at the start, $(date -u +%F)"
 note "$(describe_scale)"
 [ "$scale" = full ] || note "--quick: these results only show that the setup works"
+[ "$rtt" = 0 ] || link_start "$rtt" || die "cannot set up the link"
 drop_refused_variants
 python3 "$here/tree.py" "$tree_files" "$work/tree.tar" || die "cannot create the archive"
 set_up_backends

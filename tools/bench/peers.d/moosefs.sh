@@ -16,7 +16,7 @@ moosefs_start() {
 		'TOPOLOGY_FILENAME = /dev/null' \
 		"MATOCS_LISTEN_PORT = $chunk_port" "MATOCL_LISTEN_PORT = $client_port"
 	moosefs_configure chunkserver "HDD_CONF_FILENAME = $state/disks" "MASTER_HOST = $address"
-	echo "$address / rw,alldirs,admin,maproot=0" >"$state/exports"
+	echo "$client_address / rw,alldirs,admin,maproot=0" >"$state/exports"
 	echo "$state/data" >"$state/disks"
 	printf 'MFSM NEW' >"$state/master/metadata.mfs" # an empty file system
 	start_daemon mfsmaster -f -c "$state/master.cfg" start
@@ -30,7 +30,8 @@ moosefs_start() {
 moosefs_mount() { start_client mfsmount -f -H "$address" -o mfsnice=0 "$mnt"; }
 
 moosefs_prepare() {
-	run mfssetgoal 1 "$mnt" && run mfssettrashtime 0 "$mnt" || return
+	run "${as_client[@]}" mfssetgoal 1 "$mnt" &&
+		run "${as_client[@]}" mfssettrashtime 0 "$mnt" || return
 	# This write waits until the chunk server has registered.
 	run dd if=/dev/zero of="$mnt/first-write" count=1 conv=fsync status=none
 }

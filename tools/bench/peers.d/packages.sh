@@ -1,5 +1,8 @@
-# packages.sh: the Debian packages of the peers.
+# packages.sh: the packages of the peers. They are Debian's, except SeaweedFS from conda-forge.
 # shellcheck shell=bash
+
+seaweedfs_prefix=$(realpath -m "$(dirname "${BASH_SOURCE[0]}")/../../../build/dl/seaweedfs")
+PATH=$PATH:$seaweedfs_prefix/bin
 
 missing_packages() { # SYSTEM: prints them on one line
 	local entry needs=() missing=()
@@ -9,6 +12,8 @@ missing_packages() { # SYSTEM: prints them on one line
 		needs=(mfsmaster:moosefs-master mfschunkserver:moosefs-chunkserver
 			mfsmount:moosefs-client)
 		;;
+	glusterfs) needs=(glusterd:glusterfs-server glusterfs:glusterfs-client) ;;
+	seaweedfs) needs=(weed:seaweedfs) ;;
 	cephfs)
 		needs=(ceph:ceph-common ceph-mon:ceph-mon ceph-osd:ceph-osd ceph-mds:ceph-mds
 			ceph-fuse:ceph-fuse)
@@ -26,5 +31,12 @@ missing_packages() { # SYSTEM: prints them on one line
 install_packages() { # SYSTEM
 	local packages
 	read -ra packages <<<"$(missing_packages "$1")"
-	install_without_services "${packages[@]}"
+	if [ "${packages[*]}" != seaweedfs ]; then
+		install_without_services "${packages[@]}"
+	elif command -v micromamba >/dev/null; then
+		micromamba create -q -y -p "$seaweedfs_prefix" -c conda-forge seaweedfs >&2 ||
+			die "cannot install seaweedfs"
+	else
+		say "seaweedfs is installed with micromamba, which is missing"
+	fi
 }

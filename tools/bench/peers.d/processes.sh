@@ -1,9 +1,11 @@
 # processes.sh: starts and stops the daemons, the mounted client and the jobs of measure.sh.
-# Daemons stay in the foreground, so their process ids are known. One client is mounted at a time.
+# Daemons stay in the foreground, so their process ids are known.
+# One client is mounted at a time, unless a job mounts others beside it.
 # shellcheck shell=bash disable=SC2154 # measure.sh sets the variables
 
 declare -A daemons=() # process id -> back end
-client='' job_timeout_s=600
+client='' job_timeout_s=600 cache_dirs=0
+other_mounts=() other_clients=()
 # shellcheck disable=SC2034 # for the jobs
 ticks_per_s=$(getconf CLK_TCK)
 
@@ -38,9 +40,17 @@ is_mounted() { grep -qF " $mnt " /proc/self/mountinfo; }
 client_has_started() { is_mounted || has_exited "$client"; }
 
 start_client() { # COMMAND...
-	"$@" </dev/null 3>&- &
+	"${as_client[@]}" "$@" </dev/null 3>&- &
 	client=$!
 	wait_until 60 client_has_started && is_mounted && run stat "$mnt"
+}
+
+# Sets $cache_dir to an empty directory in $state/caches. Earlier clients' caches are deleted.
+new_cache_dir() {
+	[ ${#other_mounts[@]} != 0 ] || run find "$state/caches" -mindepth 1 -delete || return
+	cache_dirs=$((cache_dirs + 1))
+	cache_dir=$state/caches/$cache_dirs
+	mkdir "$cache_dir"
 }
 
 mount_client() { "${backend}_mount" "$system"; }
@@ -52,8 +62,32 @@ unmount_client() {
 	[ "$pid" ] || return 0
 	wait_until 120 has_exited "$pid" || return
 	client=''
-	wait "$pid"
+	wait "$pid" || [ "$backend" = glusterfs ] # which ends itself with a signal
 }
+
+mount_other_clients() { # COUNT
+	local i mnt client status=0
+	for ((i = 0; i < $1 && !status; i++)); do
+		mnt=$work/other$i client=''
+		other_mounts+=("$mnt")
+		mkdir -p "$mnt" && mount_client || status=1
+		other_clients+=("$client")
+	done
+	return $status
+}
+
+for_other_clients() { # FUNCTION: one that ends a client
+	local mnt client
+	while [ ${#other_mounts[@]} != 0 ]; do
+		mnt=${other_mounts[-1]} client=${other_clients[-1]}
+		"$1" || return
+		unset 'other_mounts[-1]' 'other_clients[-1]'
+	done
+}
+
+unmount_other_clients() { for_other_clients unmount_client; }
+
+abort_clients() { for_other_clients abort_client && abort_client; }
 
 abort_client() {
 	[ -z "$client" ] || kill -KILL "$client"
@@ -98,7 +132,7 @@ quiesce() {
 # The state is about to be deleted, so no daemon needs a clean shutdown.
 stop_everything() {
 	trap '' TERM
-	abort_client
+	abort_clients
 	[ ${#daemons[@]} = 0 ] || { kill -KILL "${!daemons[@]}"; wait "${!daemons[@]}"; }
 	return 0
 } 2>/dev/null

@@ -29,6 +29,17 @@ ROWS = {
     "seqread-cpu": "CPU of direct reads, s/GiB",
     "read-cpu": "CPU of a cold read, s/GiB",
     "write-cpu": "CPU of a write, s/GiB",
+    "mmap": "samples of a mapped file, per s",
+    "seek": "seek and read in Python, per s",
+    "du": "cold du, files/s",
+    "images": "cold epoch in Python, files/s",
+    "git": "warm git status, per s",
+    "shared-file": "one shared file, records/s",
+    "shared-dir": "one shared directory, files/s",
+    "shared-blocks": "1 MiB blocks of one file, MiB/s",
+    "own-blocks": "1 MiB blocks of a file each, MiB/s",
+    "followed-log": "log under tail -f, lines/s",
+    "log": "log alone, lines/s",
 }
 DURATIONS = ("untar", "rmtree", "seqread-cpu", "read-cpu", "write-cpu")
 COSTS = (*DURATIONS, "randread-bytes")  # lower is better
@@ -37,25 +48,30 @@ SYSTEMS = {
     "bindfs": "bindfs",
     "moosefs": "MooseFS",
     "cephfs": "CephFS",
+    "glusterfs": "GlusterFS",
+    "seaweedfs": "SeaweedFS",
     "claudefs": "ClaudeFS",
     "claudefs:nolocal_reads": "TCP",
     "library:nolocal_reads": "library, TCP",
 }
 DEFAULT, NOWSYNC, CTO = "claudefs", "claudefs:nowsync", "claudefs:cache=cto"
 TCP, LIBRARY, LIBRARY_TCP = "claudefs:nolocal_reads", "library", "library:nolocal_reads"
+PEERS = ("moosefs", "cephfs", "glusterfs", "seaweedfs")
 
 
 @dataclass(frozen=True)
 class Target:
     """The ratio of `system` to the fastest of `references` must reach `bound`.
 
-    Without references, the value itself must.
+    Without references, the value itself must. With `reference_row`, the references are taken
+    from that row.
     """
 
     row: str
     system: str
     bound: float
     references: tuple[str, ...] = ()
+    reference_row: str | None = None
 
 
 TARGETS = (
@@ -87,6 +103,15 @@ TARGETS = (
     Target("seqread-cpu", LIBRARY, 2, ("drive",)),
     Target("read-cpu", TCP, 0.65),
     Target("write-cpu", DEFAULT, 1.05),
+    Target("mmap", TCP, 1.2, PEERS),
+    Target("seek", TCP, 2, PEERS),
+    Target("du", TCP, 2, PEERS),
+    Target("images", TCP, 3, PEERS),
+    Target("git", TCP, 2, PEERS),
+    Target("shared-file", TCP, 1, PEERS[:-1]),
+    Target("shared-dir", TCP, 2, PEERS),
+    Target("shared-blocks", TCP, 0.8, (TCP,), "own-blocks"),
+    Target("followed-log", TCP, 0.8, (TCP,), "log"),
 )
 
 
@@ -163,10 +188,11 @@ def format_cell(row: str, cell: Cell | None) -> str:
 def format_target(target: Target, results: Results) -> list[str]:
     is_cost = target.row in COSTS
     own = results.cells.get((target.row, target.system))
+    reference_row = target.reference_row or target.row
     peers = {
-        system: results.cells[target.row, system]
+        system: results.cells[reference_row, system]
         for system in target.references
-        if (target.row, system) in results.cells
+        if (reference_row, system) in results.cells
     }
     reference = title(target.references[0]) if len(target.references) == 1 else "best peer"
     ratio_text = "-"
@@ -185,6 +211,7 @@ def format_target(target: Target, results: Results) -> list[str]:
             if system not in peers:
                 verdict += f" (without {title(system)})"
     bound = f"{'<=' if is_cost else '>='} {target.bound:g}"
+    reference = target.reference_row or reference
     bound += f" x {reference}" if target.references else ""
     mount = "default" if target.system == DEFAULT else title(target.system)
     return [ROWS[target.row], mount, bound, ratio_text, verdict]

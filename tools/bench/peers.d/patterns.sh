@@ -1,0 +1,35 @@
+# patterns.sh: the jobs that run the access patterns of patterns.py. See jobs.sh.
+# shellcheck shell=bash disable=SC2154 # measure.sh sets the variables
+
+pattern() { run python3 "$here/patterns.py" "$scale" "$@"; } # NAME DIRECTORY...
+
+prepare_patterns() {
+	local job
+	for job in samples scan git; do
+		system='' job_is_selected $job || continue
+		job_timeout_s=1800 pattern "prepare-$job" "$mnt/$job" || return
+	done
+}
+
+measure_pattern() { # ROW DIRECTORY...
+	! row_is_selected "$1" || { quiesce && pattern "$@" && record "$1" '{ print }'; }
+}
+
+measure_cold_pattern() { # ROW DIRECTORY
+	! row_is_selected "$1" || { remount && evict && measure_pattern "$@"; }
+}
+
+job_samples() { measure_cold_pattern mmap "$mnt/samples" && measure_cold_pattern seek "$mnt/samples"; }
+
+job_scan() { measure_cold_pattern du "$mnt/scan" && measure_cold_pattern images "$mnt/scan"; }
+
+job_git() { measure_pattern git "$mnt/git"; }
+
+job_ranks() {
+	local row
+	make_job_dir && mount_other_clients 3 || return
+	for row in ${job_rows[ranks]}; do
+		measure_pattern "$row" "$dir" "${other_mounts[@]/%/${dir#"$mnt"}}" || return
+	done
+	unmount_other_clients && run rm -r "$dir"
+}
