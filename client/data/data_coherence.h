@@ -52,6 +52,8 @@ bool cfs_data_lacks_writes(struct cfs_client *c, uint64_t ino);
  * @by_write: for the latest write, which is not answered yet and may hold its last page.
  */
 void cfs_data_drop_pages(struct cfs_data *d, uint64_t off, uint64_t end, bool by_write);
+/* The same for the bytes that a buffered WRITE has not stored, which the kernel would keep as valid. */
+void cfs_data_drop_refused(struct cfs_data *d, uint64_t off, uint64_t end);
 /* Waits as long for the drops that follow writes. Until then, a page may lack appended bytes. */
 void cfs_data_await_drops(struct cfs_data *d);
 

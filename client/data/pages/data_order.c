@@ -154,6 +154,14 @@ void cfs_data_drop_pages(struct cfs_data *d, uint64_t off, uint64_t end, bool by
 	pthread_mutex_unlock(&d->lock);
 }
 
+void cfs_data_drop_refused(struct cfs_data *d, uint64_t off, uint64_t end)
+{
+	pthread_mutex_lock(&d->lock);
+	d->pages.held_end = cfs_data_holds_page(d, off, end, 0) ? cfs_data_page_end(d, end) : 0;
+	drop(d, cfs_align_down(off, d->g->page_bytes), cfs_data_page_end(d, end), true);
+	pthread_mutex_unlock(&d->lock);
+}
+
 void cfs_data_pages_locked(struct cfs_data *d, uint64_t off, uint64_t end, bool locked)
 {
 	holds_pages = locked;

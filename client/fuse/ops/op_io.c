@@ -134,6 +134,9 @@ static void op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t siz
 
 		n = err ? -err : n;
 	}
+	if (!w.direct && !fi->writepage && n < (int64_t)size)
+		cfs_data_drop_refused(fh->i->data, (uint64_t)(off + cfs_max(n, (int64_t)0)),
+				      (uint64_t)off + size);
 	if (!fi->writepage) {
 		cfs_tail_page_extended(fh->i, (uint64_t)off, n > 0 ? (uint64_t)(off + n) : 0, true);
 		cfs_page_writers_written(fh->i, w.direct ? 0 : op.tid);
