@@ -32,6 +32,7 @@ struct cfs_sizing cfs_sizing_for(struct cfs_resources resources)
 		.flushers = flushers,
 		.write_buffers = flushers * FLUSHER_BUFFERS,
 		.engines = within(cores / 16, 1, CFS_ENGINES_MAX),
+		.cache_descriptors = within(resources.descriptors / 4, 8, 1024),
 		.data_conns = within(cores / 4, 4, 16),
 	};
 }

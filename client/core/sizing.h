@@ -22,6 +22,7 @@ struct cfs_sizing {
 	unsigned flushers; /* of each shard */
 	unsigned write_buffers;
 	unsigned engines;
+	unsigned cache_descriptors; /* of cache files that stay open between uses */
 	unsigned data_conns; /* to one server, before threads share them */
 };
 

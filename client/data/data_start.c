@@ -135,7 +135,7 @@ int cfs_data_start(struct cfs_client *c, const struct cfs_data_params *p)
 	mem = cfs_max(g->p.cache_bytes / 8, 16 * CFS_MIB);
 	mem = cfs_min(mem, 64 * CFS_MIB);
 	rc = cfs_cachestore_open_keeping(&g->store, p->cachedir, p->cache_fd > 0 ? p->cache_fd : -1,
-					 mem, CFS_CACHE_FDS_MAX, cfs_data_restore, g);
+					 mem, g->sizing.cache_descriptors, cfs_data_restore, g);
 	if (rc)
 		goto fail;
 	g->store.slabs = g->p.cto ? NULL : cfs_slabs_new(g->p.dirty_bytes);

@@ -18,7 +18,6 @@
 #include <pthread.h>
 
 #define CFS_CACHE_MEM_MAX	65536u	/* bytes of one file in memory; beyond, it gets a file */
-#define CFS_CACHE_FDS_MAX	1024u
 /*
  * Host file systems end at 16 TiB or so, our files do not: bytes from CFS_CACHE_FAR on are kept in slots behind it, one for each
  * CFS_CACHE_FAR_CHUNK of the file that has any. More than CFS_CACHE_FAR_SLOTS of them: -EFBIG.
