@@ -75,7 +75,7 @@ int cmd_fail_server(const char *verb, const char *addr, int err);
 /* whether an operand is a mount point, and not HOST[:PORT][,...] */
 bool cmd_names_mount(const char *text);
 const char *cmd_server_strerror(int err);
-/* one request to the first server of HOST[:PORT][,...] that accepts, on an ADMIN connection. 0 or its status, with a body in either case; or -errno */
+/* one request to the first server of HOST[:PORT][,...] that answers, on an ADMIN connection. 0 or its status, with a body in either case; or -errno */
 int cmd_call_server(const char *addr, uint16_t opcode, const void *req, uint32_t req_len, char *buf, uint32_t max, uint32_t *ret_len);
 /* The same for many requests. Open returns 0 or -errno; close `conn` with cfs_rpc_close(). */
 struct cmd_link {

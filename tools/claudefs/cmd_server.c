@@ -77,37 +77,35 @@ static int connect_one(const char *addr, size_t len, struct cfs_rpc_conn **ret_c
 	return rc;
 }
 
-/* To the first server of the list that accepts. The error is the last one's. */
-static int connect_any(const char *list, struct cfs_rpc_conn **ret_conn)
-{
-	for (;;) {
-		const size_t len = strcspn(list, ",");
-		const int rc = connect_one(list, len, ret_conn);
-
-		if (!rc || !list[len])
-			return rc;
-		list += len + 1;
-	}
-}
-
 static uint64_t deadline_ns(void)
 {
 	return cfs_boot_ns() + TIMEOUT_MS * CFS_NSEC_PER_MSEC;
 }
 
-int cmd_link_open(struct cmd_link *link, const char *addr, uint32_t role)
+static int greet(struct cmd_link *link, uint32_t role)
 {
 	struct cfs_hello_rep hello;
-	int rc = connect_any(addr, &link->conn);
+	const int rc = cfs_rpc_hello(link->conn, role, 0, NULL, &hello, -1, deadline_ns());
 
-	if (rc)
-		return rc;
-	rc = cfs_rpc_hello(link->conn, role, 0, NULL, &hello, -1, deadline_ns());
 	if (rc)
 		cfs_rpc_close(link->conn);
 	else
 		memcpy(link->cluster, hello.cluster, sizeof(link->cluster));
 	return rc == EUSERS ? -EUSERS : rc > 0 ? -EPROTO : rc;
+}
+
+/* The kernel still accepts connections for a server that hangs. The error is the last server's. */
+int cmd_link_open(struct cmd_link *link, const char *addr, uint32_t role)
+{
+	for (;;) {
+		const size_t len = strcspn(addr, ",");
+		const int refused = connect_one(addr, len, &link->conn);
+		const int rc = refused ? refused : greet(link, role);
+
+		if (!addr[len] || (!refused && rc != -ETIMEDOUT && rc != -EUSERS))
+			return rc;
+		addr += len + 1;
+	}
 }
 
 int cmd_link_call(struct cmd_link *link, uint16_t opcode, const void *req, uint32_t req_len,
@@ -164,6 +162,8 @@ const char *cmd_server_strerror(int err)
 	if (err == -CMD_E_CONFINED)
 		return "a certificate that is confined to a directory may not query the servers: "
 		       "ask the mount (claudefs status MOUNTPOINT), or use other credentials";
+	if (err == -EUSERS)
+		return "it has too many connections: raise its LimitNOFILE, or give it more memory";
 	return cfs_tls_strerror(err);
 }
 

@@ -31,12 +31,16 @@ uint32_t cfs_conn_limit_for(struct cfs_conn_resources resources)
 void cfs_conn_budget_refresh(void)
 {
 	struct rlimit files;
+	uint32_t fit;
 
 	if (!memory_bytes)
 		memory_bytes = cfs_machine_memory();
-	if (!getrlimit(RLIMIT_NOFILE, &files))
-		limit = cfs_conn_limit_for((struct cfs_conn_resources){
-			files.rlim_cur, memory_bytes, descriptors_each });
+	if (getrlimit(RLIMIT_NOFILE, &files))
+		return;
+	fit = cfs_conn_limit_for(
+		(struct cfs_conn_resources){ files.rlim_cur, memory_bytes, descriptors_each });
+	if (atomic_exchange(&limit, fit) < fit)
+		refusing_until_ns = 0;
 }
 
 void cfs_conn_budget_expect_descriptors(unsigned each)

@@ -11,8 +11,8 @@ void cfs_connection_notes(struct cfs_notes *notes)
 
 	if (budget.refusing)
 		cfs_notes_add(notes, CFS_NOTE_DEGRADED,
-			      "it refuses clients, because it has reached %u connections: %s",
-			      budget.mount_limit, remedy);
+			      "it refuses clients at %u connections, and has %u: %s",
+			      budget.mount_limit, budget.open, remedy);
 	else if (budget.open > budget.limit / 2)
 		cfs_notes_add(notes, CFS_NOTE_WARNING,
 			      "it has %u connections, and will refuse mounts at %u: %s",
