@@ -41,12 +41,14 @@ void cfs_log_set_level(enum cfs_log_level level)
 
 /* ---- the limit --------------------------------------------------------------------------- */
 #define FORMATS_MAX 64u			/* counted at a time; others share the last entry */
+#define LAST_BYTES 384
 
 static struct format {
 	const char *fmt;		/* NULL: free */
 	time_t since;			/* monotonic seconds */
 	unsigned n, left_out;
 	unsigned window_s;
+	char last[LAST_BYTES];		/* of the lines left out */
 } formats[FORMATS_MAX];
 static pthread_mutex_t formats_lock = PTHREAD_MUTEX_INITIALIZER;
 
@@ -77,7 +79,7 @@ static bool take_left_out(time_t now, struct format *ret)
 	return found;
 }
 
-static bool may_log(time_t now, const char *fmt)
+static bool may_log(time_t now, const char *fmt, const char *line)
 {
 	struct format *f = NULL;
 	bool ok = true;
@@ -92,6 +94,7 @@ static bool may_log(time_t now, const char *fmt)
 		*f = (struct format){ .fmt = fmt, .since = now, .window_s = CFS_LOG_WINDOW_S };
 	if (++f->n > CFS_LOG_BURST) {
 		f->left_out++;
+		snprintf(f->last, sizeof(f->last), "%.*s", LAST_BYTES - 1, line);
 		ok = false;
 	}
 	pthread_mutex_unlock(&formats_lock);
@@ -119,28 +122,25 @@ void cfs_log(enum cfs_log_level level, const char *fmt, ...)
 	struct format f;
 	char line[1024];
 	va_list ap;
+	time_t now;
 
 	if ((int)level > __atomic_load_n(&log_level, __ATOMIC_RELAXED))
 		return;
-	if (level != CFS_LOG_DEBUG) {
-		time_t now = now_s();
-
-		while (take_left_out(now, &f)) {
-			snprintf(line, sizeof(line), "%u more lines in %u s were left out: %s", f.left_out, f.window_s,
-				 f.fmt);
-			put_line(CFS_LOG_WARN, line);
-		}
-		if (!may_log(now, fmt))
-			goto out;
+	now = now_s();
+	while (level != CFS_LOG_DEBUG && take_left_out(now, &f)) {
+		snprintf(line, sizeof(line), "%u more lines in %u s were left out; the last: %s", f.left_out,
+			 f.window_s, f.last);
+		put_line(CFS_LOG_WARN, line);
 	}
+	errno = saved;
 	va_start(ap, fmt);
 	vsnprintf(line, sizeof(line), fmt, ap);
 	va_end(ap);
 	for (char *c = line; *c; c++)	/* no argument forges a line, or drives a terminal */
 		if ((unsigned char)*c < ' ' || *c == 0x7f)
 			*c = *c == '\t' ? ' ' : '?';
-	put_line(level, line);
-out:
+	if (level == CFS_LOG_DEBUG || may_log(now, fmt, line))
+		put_line(level, line);
 	errno = saved;
 }
 
