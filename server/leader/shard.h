@@ -159,5 +159,7 @@ bool cfs_shard_has_legacy_writer(const struct cfs_shard *s);
 bool cfs_shard_has_small_map_client(const struct cfs_shard *s);
 /* Stops renewing a session's leases, and closes it when they have expired. False: there is no such session. */
 bool cfs_shard_evict(struct cfs_shard *s, uint64_t session);
+/* Before a planned stop: closes the expired sessions that hold nothing. True while that is under way. Accepts NULL. */
+bool cfs_shard_retire(struct cfs_shard *s);
 
 #endif

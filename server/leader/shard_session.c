@@ -377,6 +377,28 @@ bool cfs_shard_evict(struct cfs_shard *s, uint64_t session)
 	return sess;
 }
 
+bool cfs_shard_retire(struct cfs_shard *s)
+{
+	bool closing = false;
+	struct cfs_list *pos;
+
+	if (!s || !s->ready)
+		return false;
+	s->now_ns = cfs_clock_boot_ns(s->p.clock);
+	if (s->now_ns >= s->tick_due_ns + SHARD_HELD_UP_MS * CFS_NSEC_PER_MSEC)
+		return true; /* the next tick extends the deadlines */
+	cfs_list_for_each(pos, &s->sess_list) {
+		struct shard_sess *sess = cfs_list_entry(pos, struct shard_sess, link);
+
+		if (!sess->fencing && s->now_ns >= sess->deadline_ns + s->lease_ns / 50 &&
+		    !cfs_meta_session_holds(s->p.meta, sess->id))
+			fence(s, sess, "would hold up the next leader");
+		closing |= sess->fencing;
+	}
+	shard_run(s);
+	return closing;
+}
+
 void sess_end_grace_if_complete(struct cfs_shard *s)
 {
 	if (s->ready && !s->n_absent)

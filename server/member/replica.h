@@ -117,6 +117,12 @@ static inline bool cfs_replica_leads(const struct cfs_replica *r)
 	return r->shard && cfs_shard_is_leader(r->shard);
 }
 
+/* Before a planned stop, with a Raft log. True while the hand-over is under way. */
+static inline bool cfs_replica_retire(struct cfs_replica *r)
+{
+	return cfs_shard_retire(r->shard) || cfs_raft_log_retire(r->raft);
+}
+
 void cfs_replica_stop(struct cfs_replica *r);
 /* What is still under way after the stop: static text, or NULL. */
 const char *cfs_replica_busy(const struct cfs_replica *r);

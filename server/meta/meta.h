@@ -202,6 +202,8 @@ uint64_t cfs_meta_session_principal(struct cfs_meta *m, uint64_t session);
 uint32_t cfs_meta_session_client(struct cfs_meta *m, uint64_t session);
 /* has it sent RESERVE, which a client does before its first intent? */
 bool cfs_meta_session_defers(struct cfs_meta *m, uint64_t session);
+/* Whether it has locks, or keeps removed files open. True if that cannot be read. */
+bool cfs_meta_session_holds(struct cfs_meta *m, uint64_t session);
 
 /* what a mutating request touches, computed from applied state (docs/internals/leases.md, step 2) */
 struct cfs_fp_key {

@@ -281,7 +281,7 @@ bool cfs_node_retire(struct cfs_node *n)
 	if (n->host.phase != CFS_HOST_SERVING)
 		return false;
 	shards = cfs_agent_retire(n->agent);
-	return (n->root->raft && cfs_raft_log_retire(n->root->raft)) || shards || cfs_heartbeat_retire(n->cluster.heartbeat);
+	return (n->root->raft && cfs_replica_retire(n->root)) || shards || cfs_heartbeat_retire(n->cluster.heartbeat);
 }
 
 void cfs_node_stop(struct cfs_node *n, void (*stopped)(void *arg))

@@ -341,3 +341,15 @@ int cfs_meta_sessions(struct cfs_meta *m,
 			return rc;
 	}
 }
+
+bool cfs_meta_session_holds(struct cfs_meta *m, uint64_t session)
+{
+	struct cfs_key locked, held;
+	struct cfs_tx *t;
+	MDB_val key, v;
+
+	cfs_key_u64(&locked, CFS_KEY_LOCKED, session);
+	cfs_key_u64(&held, CFS_KEY_HELD, session);
+	return cfs_ms_state_rd(m, &t) || cfs_ms_db_seek(t, &locked, locked.len, &key, &v) != ENOENT ||
+	       cfs_ms_db_seek(t, &held, held.len, &key, &v) != ENOENT;
+}

@@ -207,7 +207,7 @@ static void follow_orders(struct cfs_runner *r)
 	if (atomic_exchange(&r->checkpoint, false))
 		cfs_raft_log_checkpoint(r->member.replica.raft);
 	if (atomic_load(&r->retire))
-		atomic_store(&r->retired, !cfs_raft_log_retire(r->member.replica.raft));
+		atomic_store(&r->retired, !cfs_replica_retire(&r->member.replica));
 }
 
 static void serve(struct cfs_runner *r)

@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: MIT
 /* lane: gate */
-/* Proves: sessions get fair shares of the lease table, and a slow recall evicts no live client. */
+/*
+ * Proves: sessions get fair shares of the lease table, a slow recall evicts no live client, and a
+ * planned stop leaves no dead session for the next leader to wait for.
+ */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -146,14 +149,39 @@ static void test_slow_recall_of_released_client(void **state)
 	assert_in_range(stall(*state, 0), 10, 17);
 }
 
+static void test_planned_stop_closes_expired_sessions(void **state)
+{
+	struct shard_test *t = *state;
+	const uint64_t ino = client_create(t->a, CFS_INO_ROOT, "f", S_IFREG | 0644, 0, NULL);
+	const uint64_t alive = t->a->id, locker = t->b->id, dead = t->c->id;
+	const size_t len = body_lock(t->buf, ino, 1, 0, 10, CFS_LOCK_WRITE, false);
+
+	assert_int_equal(client_reply(t->b, client_send(t->b, CFS_OP_LOCK, 0, t->buf, len), NULL),
+			 0);
+	assert_false(cfs_shard_retire(t->w->shard));
+	for (unsigned seconds = 0; seconds < 20; seconds++) {
+		assert_true(beat(t->a));
+		fake_clock_advance_ms(&t->w->clock, 1000);
+		world_settle(t->w);
+	}
+	assert_int_equal(shard_test_stat(t).fenced, 0);
+	assert_true(cfs_shard_retire(t->w->shard));
+	world_settle(t->w);
+	assert_false(cfs_shard_retire(t->w->shard));
+	assert_non_null(sess_find(t->w->shard, alive));
+	assert_non_null(sess_find(t->w->shard, locker));
+	assert_null(sess_find(t->w->shard, dead));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, shard_test_setup, shard_test_teardown)
 
 int main(void)
 {
-	const struct CMUnitTest tests[] = { TEST(test_shares), TEST(test_open_files_stay),
-					    TEST(test_silent_holder_leaves_room),
-					    TEST(test_slow_recall),
-					    TEST(test_slow_recall_of_released_client) };
+	const struct CMUnitTest tests[] = {
+		TEST(test_shares),	    TEST(test_planned_stop_closes_expired_sessions),
+		TEST(test_open_files_stay), TEST(test_silent_holder_leaves_room),
+		TEST(test_slow_recall),	    TEST(test_slow_recall_of_released_client)
+	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
