@@ -422,7 +422,7 @@ int cfs_fs_remove(struct cfs_op *op, uint64_t dir, const char *name, bool rmdir)
 	size_t len;
 	int err = cfs_op_name_len(name, &len);
 	struct cfs_unlink_req body = { .dir = cfs_cpu_to_le64(dir), .name_len = cfs_cpu_to_le32((uint32_t)len),
-				       .rmdir = rmdir, .pad = { (uint8_t)cfs_snapdir_caller(op, dir) } };
+				       .rmdir = rmdir };
 	struct cfs_op_req r = {
 		.opcode = CFS_OP_UNLINK, .mutating = true, .fixed = &body, .fixed_len = sizeof(body),
 		.more = { { (void *)(uintptr_t)name, len } },
@@ -442,6 +442,7 @@ int cfs_fs_remove(struct cfs_op *op, uint64_t dir, const char *name, bool rmdir)
 	if (!cfs_ino_is_view(dir))
 		body.removal = cfs_cpu_to_le16(cfs_removal_number(op->tid));
 	victim = hint_begin(c, dir, name, len, &body.hint_open);
+	body.pad[0] = (uint8_t)cfs_snapdir_remover(op, dir, victim);
 	err = prepare_removal(c, victim);
 	if (err) {
 		hint_end(c, victim);

@@ -31,3 +31,21 @@ enum cfs_snap_caller cfs_snapdir_caller(const struct cfs_op *op, uint64_t dir)
 	return front->acts_as_owner(op, 0) && !front->unprivileged(op) ? CFS_SNAP_BY_ROOT :
 									 CFS_SNAP_BY_OWNER;
 }
+
+static bool belongs_to_root(struct cfs_op *op, uint64_t ino)
+{
+	struct cfs_attr attr;
+
+	return ino && !cfs_op_getattr(op, ino, &attr) && !attr.uid;
+}
+
+/* knfsd does not name who removes. If root owns both, nobody else has passed the sticky bit. */
+enum cfs_snap_caller cfs_snapdir_remover(struct cfs_op *op, uint64_t dir, uint64_t victim)
+{
+	const enum cfs_snap_caller caller = cfs_snapdir_caller(op, dir);
+
+	if (caller == CFS_SNAP_BY_OWNER && cfs_front(op->c)->acts_as_owner(op, 0) &&
+	    belongs_to_root(op, cfs_ino_live(dir)) && belongs_to_root(op, victim))
+		return CFS_SNAP_BY_ROOT;
+	return caller;
+}

@@ -14,5 +14,7 @@ uint32_t cfs_snapdir_lookup_flags(struct cfs_client *c, const char *name, size_t
 int cfs_snapdir_may_change(struct cfs_op *op, uint64_t dir);
 /* For a request that makes or removes an entry of @dir. */
 enum cfs_snap_caller cfs_snapdir_caller(const struct cfs_op *op, uint64_t dir);
+/* The same for the removal of @victim, which may be 0. */
+enum cfs_snap_caller cfs_snapdir_remover(struct cfs_op *op, uint64_t dir, uint64_t victim);
 
 #endif

@@ -15,6 +15,7 @@
 #   --restarts        the guest may restart (sysrq b): SCRIPT runs again, drives go on as they are. Without, that is its end
 #   --icount          the guest's clock counts instructions: its times can be compared, whatever the host does besides
 #   --qemu ARGUMENT   one more argument of QEMU      --log FILE     where the guest's kernel log goes
+#   --expect REGEX    a line of that log which is no fault, although it looks like one
 #   --shell           no SCRIPT: a shell on this terminal, without a time limit
 #
 # The guest's root is the host's, read only, below a tmpfs: what it writes is gone afterwards. There is no
@@ -30,12 +31,12 @@ here=$(cd "$(dirname "$0")" && pwd)
 top=$(cd "$here/../../.." && pwd)
 vm=${VM_CACHE:-$top/build/dl/vm}
 die() { echo "vm: $*" >&2; exit 126; }
-usage() { sed -n 2,27p "$0" >&2; exit 2; }
+usage() { sed -n 2,28p "$0" >&2; exit 2; }
 
 accel=${VM_ACCEL:-tcg,thread=multi}
 # The emulator does "rep movsb" a byte at a time: kernel and libc must not be told that it is fast. With --icount the code is to be a real CPU's.
 no_fast_strings=,erms=off,fsrm=off,fzrm=off,fsrs=off,fsrc=off
-kernel=7 mem=2G cpus=2 limit=300 append='' share='' log='' shell='' restarts='' drives=0 devices=()
+kernel=7 mem=2G cpus=2 limit=300 append='' share='' log='' expected='^$' shell='' restarts='' drives=0 devices=()
 
 bytes() { numfmt --from=iec "$1" || die "not a size: '$1'"; }
 add_drive() { # virtio|nvme FILE,KEY=VALUE...
@@ -96,6 +97,7 @@ while [ $# -gt 0 ]; do
 	--append) append+=" $2" ;;
 	--share) share=$2 ;;
 	--log) log=$2 ;;
+	--expect) expected=$2 ;;
 	--disk) add_drive virtio "$2" ;;
 	--nvme) add_drive nvme "$2" ;;
 	--cable) add_cable "$2" ;;
@@ -126,7 +128,7 @@ faults='\bBUG\b|\bWARNING:|\bOops\b|Kernel panic|\] general protection fault|UBS
 faults+='|rcu.*detected (expedited )?stall|blocked for more than [0-9]+ seconds'
 check_log() { # prints the first report
 	local report
-	report=$(grep -asE -m 1 -A 60 "$faults" "$log" | tr -d '\r' | sed '/---\[ end /q')
+	report=$(grep -asvE "$expected" "$log" | grep -aE -m 1 -A 60 "$faults" | tr -d '\r' | sed '/---\[ end /q')
 	[ "$report" ] || return 0
 	printf 'vm: Linux %s logged a fault:\n%s\n' "$release" "$report" >&2
 	[ -d "${T_DIR-}" ] || return 1
