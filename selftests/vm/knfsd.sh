@@ -15,7 +15,7 @@ vm_need 7 nfs
 vm_kmod 7
 # The part `deaths` kills a client during a COMMIT. FUSE ends that with ECONNABORTED, which knfsd
 # reports as EIO after one warning.
-vm_tap_steady --expect 'WARNING: .*fs/nfsd/vfs.c:[0-9]+ (at )?nfsd_commit' \
+vm_tap_steady --expect 'non-standard errno: -103|WARNING: .*nfsd/vfs.c.* (nfsd_commit|nfserrno)' \
 	--timeout 2400 --append lsm=selinux --disk "$T_DIR/scratch,size=8G" -- \
 	"$T_TOP/selftests/vm/guest/knfsd.sh" "$(readlink -f "${VM_CACHE:-$T_TOP/build/dl/vm}/nfs")" \
 	"${vm_module%/*}/claudefs_nfsd.ko"

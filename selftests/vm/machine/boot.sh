@@ -125,7 +125,7 @@ work=$(mktemp -d "${T_DIR:-${TMPDIR:-/tmp}}/vm.XXXXXX") || die "no place for tem
 machine='' # the process that runs QEMU; the latter dies with it, and both with us
 # The log is the serial console, which ignore_loglevel makes complete. It survives restarts, power cuts and dmesg -C.
 faults='\bBUG\b|\bWARNING:|\bOops\b|Kernel panic|\] general protection fault|UBSAN:|VFS: Busy inodes'
-faults+='|rcu.*detected (expedited )?stall|blocked for more than [0-9]+ seconds'
+faults+='|rcu.*detected (expedited )?stall|blocked for more than [0-9]+ seconds|nfsd: non-standard errno'
 check_log() { # prints the first report
 	local report
 	report=$(grep -asvE "$expected" "$log" | grep -aE -m 1 -A 60 "$faults" | tr -d '\r' | sed '/---\[ end /q')
