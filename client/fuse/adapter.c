@@ -132,6 +132,7 @@ void cfs_fuse_told(const struct cfs_op *op, const struct cfs_attr *attr)
 	struct cfs_inode *base = cfs_inode_find(op->c, cfs_attr_ino(attr));
 	struct cfs_fuse_inode *inode = cfs_fuse_inode(base);
 
+	cfs_dir_access_told(op->c, attr, false);
 	if (!base)
 		return;
 	pthread_mutex_lock(&base->lock);

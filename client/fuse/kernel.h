@@ -5,6 +5,7 @@
 
 #include "client/fs/front.h"
 #include "client/fuse/caller/knfsd.h"
+#include "client/fuse/entries/dir_access.h"
 #include "client/fuse/pages/short_read.h"
 
 #define CFS_KERNEL_PAGES 16384u /* words of 64 inodes */
@@ -21,6 +22,7 @@ struct cfs_kernel {
 	struct cfs_knfsd knfsd;
 	uint64_t pages[CFS_KERNEL_PAGES]; /* notify.c; atomic bits by inode hash: it ever had pages */
 	uint64_t acls[CFS_KERNEL_PAGES]; /* the same: it ever had an ACL */
+	uint64_t dir_access[CFS_DIR_ACCESS_SLOTS]; /* dir_access.c; atomic */
 	struct cfs_size_events size_events[CFS_SIZE_EVENT_SLOTS];
 
 	/* fuse_sync.c; atomic */

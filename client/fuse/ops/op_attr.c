@@ -43,6 +43,8 @@ static bool get_attr(struct cfs_op *op, uint64_t ino, const struct fuse_file_inf
 
 	if (!err && !fh && cfs_told_access_refresh(op, &ret_entry->attr))
 		err = cfs_fs_getattr(op, ino, fh, ret_entry);
+	if (!err && cfs_dir_access_refresh(op, &ret_entry->attr))
+		err = cfs_fs_getattr(op, ino, fh, ret_entry);
 	if (!err && cfs_sizes_await_smaller(op, &ret_entry->attr))
 		err = cfs_fs_getattr(op, ino, fh, ret_entry);
 	if (!err && cfs_snapshot_node_is_stale(&ret_entry->attr)) {
@@ -252,6 +254,7 @@ static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_s
 		renewed = cfs_sizes_renew(&op, &entry);
 	op.after.mirror_ino = 0;
 	cfs_told_access_set(&op, &entry.attr, set.valid);
+	cfs_dir_access_told(op.c, &entry.attr, true);
 	cfs_fuse_told(&op, &entry.attr);
 	reply_attr(&op, &entry);
 	cfs_sizes_sent(&op, renewed);
