@@ -13,7 +13,8 @@ command -v promtool >/dev/null || skip_all "no promtool"
 dir=$T_TOP/deploy/monitoring
 try "the rules are valid" promtool check rules "$dir/alerts.yml"
 try "they fire after their faults, and not before" promtool test rules "$dir/alerts_test.yml"
-is "$(sed -n 's/.*- alert: //p' "$dir/alerts.yml")" "$(sed -n 's/^ *alertname: //p' "$dir/alerts_test.yml")" "each has a test"
+is "$(sed -n 's/.*- alert: //p' "$dir/alerts.yml" | sort)" \
+	"$(sed -n 's/^ *alertname: //p' "$dir/alerts_test.yml" | sort)" "each has a test"
 python3 - "$dir/dashboard.json" >queries.yml <<'END'
 import json, sys
 queries = [t["expr"] for p in json.load(open(sys.argv[1]))["panels"] for t in p["targets"]]
