@@ -124,13 +124,26 @@ stop_pid() {
 	wait_for 5 tap_gone "$1"
 	return 1
 }
+# It starts no process: that would wait for a stopped client when it closes the caller's open files.
 suspend_pid() {
-	local pid
+	local pid deadline=$((SECONDS + 10 * ${T_SLOW:-1}))
 	kill -STOP "$@" || return
-	for pid; do T_POLL_SECONDS=0.005 wait_for 10 tap_suspended "$pid" || return; done
+	for pid; do
+		until tap_suspended "$pid"; do [ $SECONDS -lt $deadline ] || return; done
+	done
 }
 # Once one thread has stopped, none returns to user space. The others may be in an uninterruptible call.
-tap_suspended() { grep -qs '^State:.[Tt]' /proc/"$1"/task/*/status && ! grep -qs '^State:.R' /proc/"$1"/task/*/status; }
+tap_suspended() {
+	local file line status=1
+	for file in /proc/"$1"/task/*/stat; do
+		read -r line 2>/dev/null <"$file" || continue
+		case ${line##*) } in
+		R*) return 1 ;;
+		[Tt]*) status=0 ;;
+		esac
+	done
+	return $status
+}
 tap_gone() { [ ! -e "/proc/$1" ] || grep -q '^State:.*Z' "/proc/$1/status"; }
 tap_from() { # several plans add up: a guest that restarts prints one for each boot
 	local line last='' bad=$tap_failed seen=0 planned=''
