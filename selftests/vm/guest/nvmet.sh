@@ -55,6 +55,12 @@ check_load() { tap_from "$T_PROGS/ackload" check --journal "$T_DIR/journal" --di
 log_says() { grep -q "$1" "$T_DIR/claudefsd.log"; }
 gone_times() { grep -c 'its device is gone: not serving until it is back' "$T_DIR/claudefsd.log"; }
 gone_more() { [ "$(gone_times)" -gt "$1" ]; }
+# this machine is told once that namespaces have changed, and may have looked too early
+there() {
+	local c
+	for c in /sys/class/nvme/*/rescan_controller; do echo 1 >"$c"; done
+	claudefs device ls "$(name_of $t)"
+}
 
 for t in loop tcp rdma; do
 	export T_DIR=/mnt/t/$t
@@ -81,7 +87,7 @@ for t in loop tcp rdma; do
 	is "$(gone_times)" 0 "$t: nothing of this counts as a drive that is gone"
 	nvmet_enable $t 0
 	try "$t: the namespace goes: the server waits" wait_for 30 gone_more 0
-	nvmet_enable $t 1
+	nvmet_enable $t 1 && wait_for 20 there
 	goes_on "after the namespace came back"
 	n=$(gone_times)
 	nvmet_disconnect $t
@@ -103,12 +109,6 @@ t=tcp T_DIR=/mnt/t/tcp
 remake() { # BLOCK: with the namespace away long enough for this machine to notice
 	nvmet_enable $t 0 && wait_for 20 not_there && nvmet_backing "$t" "${number[$t]}" "$(file_of $t)" "$1" &&
 		nvmet_enable $t 1 && wait_for 20 there
-}
-# this machine is told once that namespaces have changed, and may have looked too early
-there() {
-	local c
-	for c in /sys/class/nvme/*/rescan_controller; do echo 1 >"$c"; done
-	claudefs device ls "$(name_of $t)"
 }
 not_there() { ! there; }
 refused() { # REGEX WHAT: neither server nor fsck takes it
