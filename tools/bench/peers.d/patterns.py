@@ -68,7 +68,7 @@ def git(top: Path, *arguments: str) -> bytes:
 
 
 def prepare_samples(scale: Scale, top: Path) -> None:
-    with open(top / "array", "wb") as array:
+    with open(top / "array", "wb", buffering=MIB) as array:
         array.writelines(map(page, range(scale.array_mib * MIB // PAGE)))
 
 

@@ -20,3 +20,6 @@ seaweedfs_mount() {
 	new_cache_dir && start_client weed mount -filer="$seaweedfs_filer" -dir="$mnt" \
 		-cacheDir="$cache_dir" -localSocket="$cache_dir.socket"
 }
+
+# A large file fails if its parallel uploads are a new mount's first.
+seaweedfs_prepare() { run dd if=/dev/zero of="$mnt/first-write" count=1 conv=fsync status=none; }
