@@ -442,7 +442,8 @@ int cfs_fs_remove(struct cfs_op *op, uint64_t dir, const char *name, bool rmdir)
 	if (!cfs_ino_is_view(dir))
 		body.removal = cfs_cpu_to_le16(cfs_removal_number(op->tid));
 	victim = hint_begin(c, dir, name, len, &body.hint_open);
-	body.pad[0] = (uint8_t)cfs_snapdir_remover(op, dir, victim);
+	if (cfs_ino_is_view(dir))
+		body.pad[0] = (uint8_t)cfs_snapdir_remover(op, dir, victim);
 	err = prepare_removal(c, victim);
 	if (err) {
 		hint_end(c, victim);
