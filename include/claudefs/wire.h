@@ -38,6 +38,7 @@
 #define CLAUDEFS_WIRE_H
 
 #include <claudefs/types.h>
+#include <claudefs/wire_listing.h>
 
 #define CFS_WIRE_MAGIC		0x31534643u	/* "CFS1" */
 #define CFS_WIRE_VERSION	1u
@@ -167,7 +168,7 @@ enum cfs_role { CFS_ROLE_WORKER = 1, CFS_ROLE_CALLBACK = 2, CFS_ROLE_ADMIN = 3, 
 #define CFS_FEAT_ALL		(CFS_FEAT_THROUGH | CFS_FEAT_LOCK_LEASE | CFS_FEAT_WRITEBACK | \
 				 CFS_FEAT_EXACT_READ | CFS_FEAT_IMMUTABLE | CFS_FEAT_DELEGATE | \
 				 CFS_FEAT_STAGE | CFS_FEAT_POOLS | CFS_FEAT_UNCHECKED_READ | \
-				 CFS_FEAT_VOLUMES)
+				 CFS_FEAT_VOLUMES | CFS_FEAT_READDIR_LEASES)
 
 struct cfs_hello_req {
 	cfs_le32 version_min, version_max;

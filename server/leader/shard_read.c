@@ -57,12 +57,13 @@ static void patch_readdir(struct cfs_shard *s, struct shard_sess *sess, const st
 	struct cfs_readdir_req req;
 	size_t pos = sizeof(*rep);
 	uint64_t dir;
-	bool held, quiet;
+	bool held, quiet, leases;
 
 	memcpy(&req, msg->body, sizeof(req));
 	dir = cfs_le64_to_cpu(req.dir);
 	held = grant_dir(s, sess, dir) && !keys_busy(s, dir, CFS_FP_ALL_NAMES, NULL);
 	quiet = !keys_busy(s, dir, 0, NULL); /* who changes names has the directory's key, too */
+	leases = held && (cfs_le32_to_cpu(req.flags) & CFS_READDIR_LEASES);
 	if (held && quiet)
 		rep->flags |= cfs_cpu_to_le32(CFS_READDIR_KEEP);
 	for (uint32_t i = 0, n = cfs_le32_to_cpu(rep->n); i < n; i++) {
@@ -80,7 +81,7 @@ static void patch_readdir(struct cfs_shard *s, struct shard_sess *sess, const st
 						 NULL)))
 			de->valid |= CFS_V_ENTRY;
 		if (attr)
-			de->valid |= (uint8_t)grant_attr(s, sess, attr, false, NULL);
+			de->valid |= (uint8_t)grant_attr(s, sess, attr, leases && !(cfs_le32_to_cpu(attr->flags) & CFS_IF_JUNCTION), NULL);
 		junction_show_entry(s, sess, de, attr);
 		pos = (size_t)cfs_align_up(pos + name_len, 8);
 	}

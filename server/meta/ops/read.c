@@ -143,7 +143,8 @@ int cfs_ms_readdir_check(const struct cfs_readdir_req *req, uint32_t *ret_max)
 			     sizeof(struct cfs_attr) + CFS_NAME_MAX + 8;
 
 	*ret_max = cfs_min(cfs_le32_to_cpu(req->max_bytes), OUT_MAX);
-	if (cfs_le32_to_cpu(req->flags) & ~CFS_READDIR_PLUS || cfs_le64_to_cpu(req->cookie) > INT64_MAX)
+	if (cfs_le32_to_cpu(req->flags) & ~(CFS_READDIR_PLUS | CFS_READDIR_LEASES) ||
+	    cfs_le64_to_cpu(req->cookie) > INT64_MAX)
 		return EINVAL;
 	return *ret_max < least ? EINVAL : 0;
 }
