@@ -71,6 +71,7 @@ struct name_node {
 
 struct attr_node {
 	struct node n;
+	uint64_t stamp;
 	union {
 		struct cfs_attr attr;
 		struct {		/* of a ghost */
@@ -90,6 +91,7 @@ struct shard {
 	size_t n_attr_ghosts;
 	struct cfs_list under[KINDS][UNDER];
 	uint64_t kinds[KINDS];
+	uint64_t last_stamp;
 	uint64_t hits, misses, absent_hits, whole_hits, evictions, refused;
 	struct cfs_accel_maps *maps;	/* what changes here changes there, under this lock */
 } __attribute__((aligned(128)));
@@ -755,14 +757,14 @@ enum cfs_dcache_hit cfs_dcache_name(struct cfs_dcache *dc, uint64_t dir, const c
 	return hit;
 }
 
-bool cfs_dcache_attr(struct cfs_dcache *dc, uint64_t ino, struct cfs_attr *ret_attr)
+/* Return: their stamp, or 0 */
+static uint64_t get_attr(struct cfs_dcache *dc, uint64_t ino, struct cfs_attr *ret_attr)
 {
 	uint32_t hash = key_hash(K_ATTR, ino, NULL, 0);
 	struct shard *s = shard_of(dc, hash);
-	uint64_t epoch = 0;
+	uint64_t epoch = 0, stamp = 0;
 	struct attr_node *a;
 	struct cfs_attr attr;
-	bool found = false;
 
 	pthread_mutex_lock(&s->lock);
 	a = (struct attr_node *)find(s, K_ATTR, ino, NULL, 0, hash);
@@ -770,14 +772,25 @@ bool cfs_dcache_attr(struct cfs_dcache *dc, uint64_t ino, struct cfs_attr *ret_a
 		attr = a->attr;
 		epoch = a->n.epoch;
 		touch(s, &a->n);
-		found = true;
+		stamp = a->stamp;
 	}
 	pthread_mutex_unlock(&s->lock);
-	if (found && epoch)
-		found = dir_epoch(dc, governor_of(&attr), 0, NULL) == epoch;
-	if (found)
-		*ret_attr = attr;
-	return found;
+	if (!stamp || (epoch && dir_epoch(dc, governor_of(&attr), 0, NULL) != epoch))
+		return 0;
+	*ret_attr = attr;
+	return stamp;
+}
+
+bool cfs_dcache_attr(struct cfs_dcache *dc, uint64_t ino, struct cfs_attr *ret_attr)
+{
+	return get_attr(dc, ino, ret_attr) != 0;
+}
+
+uint64_t cfs_dcache_stamp(struct cfs_dcache *dc, uint64_t ino)
+{
+	struct cfs_attr attr;
+
+	return get_attr(dc, ino, &attr);
 }
 
 bool cfs_dcache_put_name(struct cfs_dcache *dc, uint64_t dir, const char *name, size_t len, uint64_t ino,
@@ -861,12 +874,15 @@ bool cfs_dcache_put_attr(struct cfs_dcache *dc, const struct cfs_attr *attr, uin
 	} else {
 		a = (struct attr_node *)find(s, K_ATTR, ino, NULL, 0, hash);
 		if (a) {
+			if (a->n.epoch != epoch || memcmp(&a->attr, attr, sizeof(*attr)))
+				a->stamp = ++s->last_stamp;
 			a->n.epoch = epoch;
 			a->attr = *attr;
 			cfs_list_del(&a->n.under);
 			link_under(s, &a->n);
 			touch(s, &a->n);
 		} else {
+			fresh->stamp = ++s->last_stamp;
 			insert(dc, s, &fresh->n);
 			fresh = NULL;
 		}

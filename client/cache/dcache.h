@@ -68,6 +68,8 @@ enum cfs_dcache_hit cfs_dcache_name(struct cfs_dcache *dc, uint64_t dir, const c
 uint64_t cfs_dcache_dir_epoch(struct cfs_dcache *dc, uint64_t dir);
 /* attributes of ino, if kept */
 bool cfs_dcache_attr(struct cfs_dcache *dc, uint64_t ino, struct cfs_attr *ret_attr);
+/* Identifies the cached attributes of ino: once they change or leave the cache, it never comes back. 0: there are none. */
+uint64_t cfs_dcache_stamp(struct cfs_dcache *dc, uint64_t ino);
 
 /*
  * A directory is *whole* while every name in it stands here: then a name that does not is absent, and nobody need be asked.

@@ -2,11 +2,13 @@
 /* attr.c - getattr and setattr. */
 #include "base/errname.h"
 #include "base/log.h"
+#include "client/cache/paths.h"
 #include "client/core/placement.h"
 #include "client/data/data_coherence.h"
 #include "client/fs/fs.h"
 #include "client/fs/privs.h"
 #include "client/fs/removed.h"
+#include "client/fs/statahead.h"
 
 #include <time.h>
 
@@ -65,6 +67,18 @@ static void tell_size(struct cfs_client *c, struct cfs_fh *fh, const struct cfs_
 	cfs_front(c)->size_known(c, fh, cfs_le64_to_cpu(copy.size));
 }
 
+/* The directory in which a listing is likely to have shown the inode, or 0. */
+static uint64_t listed_in(struct cfs_client *c, const struct cfs_attr *attr)
+{
+	struct cfs_path_entry entry;
+
+	if (attr->parent)
+		return cfs_le64_to_cpu(attr->dotdot ? attr->dotdot : attr->parent);
+	if (!cfs_paths_get(cfs_dcache_paths(c->dcache), cfs_attr_ino(attr), &entry))
+		return 0;
+	return entry.parent;
+}
+
 /* `removed`: an inode that was removed a moment ago is still found */
 static int find_attr(struct cfs_op *op, uint64_t ino, struct cfs_fh *fh, bool removed,
 		     struct cfs_entry *e)
@@ -96,6 +110,8 @@ static int find_attr(struct cfs_op *op, uint64_t ino, struct cfs_fh *fh, bool re
 	}
 	if (rc)
 		return cfs_op_errno_stale(rc);
+	if (!fh && (f.valid & CFS_V_ATTR))
+		cfs_statahead_miss(op, listed_in(c, &f.attr));
 	tell_size(c, fh, &f.attr);
 	cfs_op_guard(op);
 	ttl = cfs_op_ttl(c, ino);

@@ -2,37 +2,36 @@
 /*
  * dir.c - open directories and their listings.
  *
- * Listings stream: an open directory keeps one reply of the server (bounded) and where in it the kernel is. Cookies are
- * the server's and stable, so any position can be asked for anew. "." and ".." are ours, with cookies 1 and 2. What an
- * entry of a buffered reply allows to keep is checked when it is handed out: it may be a while later.
+ * Listings stream: an open directory keeps one page (listing.h) and where in it the kernel is. "." and ".." are ours, with
+ * cookies 1 and 2. What an entry of that page allows to keep is checked when it is handed out: it may be a while later.
  */
 #include "client/core/persist.h"
 #include "client/fs/fs.h"
 #include "client/fs/junction.h"
+#include "client/fs/listing.h"
 #include "client/fs/orphans.h"
 #include "client/fs/prefetch.h"
 #include "client/fs/snapdir.h"
 #include "client/fs/removed.h"
-
-#include "base/log.h"
+#include "client/fs/statahead.h"
 
 #include <stdlib.h>
 
-#define FETCH_BYTES	65536u		/* of one READDIR reply */
 #define COOKIE_DOT	1u
 #define COOKIE_DOTDOT	2u
 
 struct cfs_dirbuf {
 	pthread_mutex_t lock;		/* readers of one open directory take turns */
-	bool plus, eof, filled;
+	struct cfs_dir_page page;
+	bool filled;
 	uint64_t at;			/* cookie of the last entry handed out: where `cur` stands */
-	uint64_t since;			/* break_gen of the reply */
 	struct cfs_cursor cur;
 	uint32_t left;			/* entries not handed out */
 	/* this listing so far: every name was kept, and the server said that the list may be. Then it is known what is absent */
 	bool whole;
 	uint64_t whole_since, whole_begun;
-	uint8_t bytes[FETCH_BYTES];
+	uint64_t n_bare, first_bare;	/* entries handed out without cached attributes, and the cookie before the first */
+	uint8_t bytes[CFS_PAGE_BYTES];
 };
 
 struct cfs_dirbuf *cfs_dirbuf_new(void)
@@ -57,6 +56,7 @@ int cfs_fs_opendir(struct cfs_op *op, uint64_t ino, int flags, struct cfs_fh **r
 {
 	struct cfs_fh *fh = cfs_fh_alloc(op->c);
 	struct cfs_dirbuf *b = cfs_dirbuf_new();
+	struct cfs_prefetch *prefetch;
 	struct cfs_attr attr;
 	int err = ENOMEM;
 
@@ -87,7 +87,9 @@ int cfs_fs_opendir(struct cfs_op *op, uint64_t ino, int flags, struct cfs_fh **r
 	fh->i->attr = attr;
 	pthread_mutex_unlock(&fh->i->lock);
 	cfs_fh_list(op->c, fh);
-	cfs_prefetch_want(__atomic_load_n(&op->c->fs->prefetch, __ATOMIC_ACQUIRE), ino, true);
+	prefetch = __atomic_load_n(&op->c->fs->prefetch, __ATOMIC_ACQUIRE);
+	if (prefetch && !cfs_listing_is_cached(op->c, ino))
+		cfs_prefetch_want(prefetch, ino, true);
 	*ret_fh = fh;
 	return 0;
 }
@@ -116,48 +118,61 @@ void cfs_dir_close(struct cfs_client *c, struct cfs_fh *fh)
 }
 
 /* ---- the server's side ------------------------------------------------------------------------ */
+static void rewind_page(struct cfs_dirbuf *b)
+{
+	b->cur = cfs_page_entries(&b->page);
+	b->at = b->page.start;
+	b->left = b->page.n_entries;
+}
+
 static int fetch(struct cfs_op *op, uint64_t dir, struct cfs_dirbuf *b, uint64_t cookie, bool plus)
 {
-	struct cfs_readdir_req body = {
-		.dir = cfs_cpu_to_le64(dir), .cookie = cfs_cpu_to_le64(cookie), .max_bytes = cfs_cpu_to_le32(FETCH_BYTES),
-		.flags = cfs_cpu_to_le32(plus ? CFS_READDIR_PLUS : 0),
-	};
-	struct cfs_op_req r = { .opcode = CFS_OP_READDIR, .fixed = &body, .fixed_len = sizeof(body), .rep = b->bytes,
-				.rep_max = FETCH_BYTES };
 	uint64_t begun = cfs_dcache_whole_begin(op->c->dcache, dir);
 	bool follows = b->whole && b->at == cookie && !b->left;
-	struct cfs_readdir_rep rep;
-	int rc;
+	struct cfs_dir_page *page = &b->page;
+	int rc = 0;
 
 	b->filled = b->whole = false;
-	rc = cfs_op_call_want(op, &r, sizeof(rep));
+	*page = (struct cfs_dir_page){ .dir = dir, .start = cookie, .bytes = b->bytes };
+	if (!cfs_page_cached(op->c, page)) {
+		rc = cfs_page_fetch(op->c, page, plus ? CFS_READDIR_PLUS : 0, 0);
+		if (!rc)
+			cfs_page_store(op, page);
+	}
 	if (rc == ENOENT && cfs_ino_is_view(dir))
 		return ESTALE;
-	if (rc == ENOENT) { /* removed while it is open: empty from now on */
-		memset(&rep, 0, sizeof(rep));
-		rep.flags = cfs_cpu_to_le32(CFS_READDIR_EOF);
-		memcpy(b->bytes, &rep, sizeof(rep));
-		r.rep_len = sizeof(rep);
-		rc = 0;
-	}
-	if (rc)
-		return cfs_op_errno(rc);
-	cfs_cursor_init(&b->cur, b->bytes, r.rep_len);
-	cfs_take_struct(&b->cur, &rep);
-	b->left = cfs_le32_to_cpu(rep.n);
-	b->eof = cfs_le32_to_cpu(rep.flags) & CFS_READDIR_EOF;
-	if (!b->left && !b->eof)
-		return EIO; /* no progress would be made */
-	b->since = r.break_gen;
+	if (rc == ENOENT) /* removed while it is open: empty from now on */
+		page->eof = true;
+	else if (rc)
+		return rc == -EPROTO ? EIO : cfs_op_errno(rc);
 	if (!cookie) {
-		b->whole_since = r.break_gen;
+		b->whole_since = page->since;
 		b->whole_begun = begun;
 	}
-	b->whole = plus && (!cookie || follows) && cfs_le32_to_cpu(rep.flags) & CFS_READDIR_KEEP;
-	b->plus = plus;
-	b->at = cookie;
+	b->whole = page->complete && (!cookie || follows);
+	if (b->whole && page->eof)
+		cfs_dcache_put_whole(op->c->dcache, dir, b->whole_since, b->whole_begun);
+	rewind_page(b);
 	b->filled = true;
 	return 0;
+}
+
+/* The kernel asks again for entries that did not fit the caller's buffer. False: the page cannot continue from @cookie. */
+static bool seek_page(struct cfs_client *c, struct cfs_dirbuf *b, uint64_t cookie)
+{
+	if (!b->filled)
+		return false;
+	if (cookie < b->at && cookie >= b->page.start && b->page.stamp && b->page.stamp == cfs_op_stamp(c, b->page.dir)) {
+		for (rewind_page(b); b->at < cookie; b->left--) {
+			char name[CFS_NAME_MAX + 1];
+			struct cfs_attr attr;
+			struct cfs_dirent de;
+
+			CFS_ASSERT(cfs_dirent_take(&b->cur, b->page.plus, b->at, &de, &attr, name));
+			b->at = cfs_le64_to_cpu(de.cookie);
+		}
+	}
+	return b->at == cookie && (b->left || b->page.eof);
 }
 
 bool cfs_dirent_take(struct cfs_cursor *cur, bool plus, uint64_t after, struct cfs_dirent *de, struct cfs_attr *attr, char *name)
@@ -187,31 +202,64 @@ static void add_dots(struct cfs_listing *l, const char *name, uint64_t ino, uint
 	l->n_added++;
 }
 
-static void add(struct cfs_client *c, struct cfs_listing *l, uint64_t dir, const char *name, const struct cfs_dirent *de,
+static bool entry_from_cache(struct cfs_client *c, uint64_t dir, const struct cfs_listed *item, const struct cfs_ttl *ttl,
+			     struct cfs_entry *e)
+{
+	struct cfs_attr attr;
+	uint64_t ino = 0;
+
+	if (!ttl->until_ns || !cfs_same_shard(dir, item->ino) ||
+	    cfs_dcache_name(c->dcache, dir, item->name, strlen(item->name), ttl->until_ns, &ino) != CFS_DC_PRESENT ||
+	    ino != item->ino || !cfs_dcache_attr(c->dcache, ino, &attr))
+		return false;
+	e->entry_timeout = e->attr_timeout = ttl->seconds;
+	cfs_front(c)->cache.given_attr(c, &attr, ttl->until_ns);
+	cfs_op_deliver(c, &attr, e);
+	return true;
+}
+
+static bool entry_from_page(struct cfs_client *c, const struct cfs_dir_page *page, const struct cfs_listed *item, uint32_t valid,
+			    const struct cfs_attr *attr, const struct cfs_ttl *ttl, struct cfs_entry *e)
+{
+	if (cfs_attr_ino(attr) != item->ino || cfs_is_junction(attr))
+		return false;
+	e->entry_timeout = cfs_op_keep_name(c, page->dir, item->name, strlen(item->name), item->ino, valid, page->since, ttl);
+	if (!(e->entry_timeout > 0))
+		return false;
+	cfs_op_entry(c, attr, valid, page->since, ttl, e);
+	return true;
+}
+
+static void count_bare(struct cfs_client *c, struct cfs_dirbuf *b)
+{
+	if (!b->n_bare++)
+		b->first_bare = b->at;
+	if (b->n_bare == CFS_STATAHEAD_MIN)
+		cfs_statahead_start(c, b->page.dir, b->first_bare);
+}
+
+static void add(struct cfs_client *c, struct cfs_listing *l, const char *name, const struct cfs_dirent *de,
 		const struct cfs_attr *attr, struct cfs_dirbuf *b, const struct cfs_ttl *ttl)
 {
 	struct cfs_listed item = { .name = name, .ino = cfs_le64_to_cpu(de->ino), .mode = cfs_le32_to_cpu(de->mode),
 				   .cookie = cfs_le64_to_cpu(de->cookie) };
-	size_t len = cfs_le16_to_cpu(de->name_len);
 	struct cfs_entry e = { .entry_timeout = 0 };
 
-	if (l->plus) {
-		e.entry_timeout = cfs_op_keep_name(c, dir, name, len, item.ino, de->valid, b->since, ttl);
-		b->whole &= e.entry_timeout > 0;
-	}
-	if (e.entry_timeout > 0 && cfs_attr_ino(attr) == item.ino && !cfs_is_junction(attr)) {
-		cfs_op_entry(c, attr, de->valid, b->since, ttl, &e);
-		cfs_dcache_seen(c->dcache, dir, name, len, attr);
+	if (l->plus && (entry_from_cache(c, b->page.dir, &item, ttl, &e) ||
+			(b->page.plus && entry_from_page(c, &b->page, &item, de->valid, attr, ttl, &e)))) {
+		cfs_dcache_seen(c->dcache, b->page.dir, name, cfs_le16_to_cpu(de->name_len), &e.attr);
 		item.entry = &e;
 	}
+	if (!(e.attr_timeout > 0) && !(b->page.plus && (de->valid & CFS_V_ATTR)))
+		count_bare(c, b);
 	l->add(l, &item);
 	l->n_added++;
 }
 
-/* inside a section: hand out what is buffered and fits. -EPROTO: malformed */
-static int hand_out(struct cfs_client *c, struct cfs_listing *l, uint64_t dir, struct cfs_dirbuf *b)
+/* inside a section: hand out what is buffered and fits */
+static void hand_out(struct cfs_client *c, struct cfs_listing *l, struct cfs_dirbuf *b)
 {
-	struct cfs_ttl ttl = cfs_op_ttl(c, dir);
+	struct cfs_ttl ttl = cfs_op_ttl(c, b->page.dir);
 
 	while (b->left) {
 		struct cfs_cursor before = b->cur;
@@ -219,19 +267,15 @@ static int hand_out(struct cfs_client *c, struct cfs_listing *l, uint64_t dir, s
 		struct cfs_attr attr;
 		struct cfs_dirent de;
 
-		if (!cfs_dirent_take(&b->cur, b->plus, b->at, &de, &attr, name))
-			return -EPROTO;
+		CFS_ASSERT(cfs_dirent_take(&b->cur, b->page.plus, b->at, &de, &attr, name));
 		if (!l->fits(l, name)) {
 			b->cur = before;
-			return 0;
+			return;
 		}
-		add(c, l, dir, name, &de, &attr, b, &ttl);
+		add(c, l, name, &de, &attr, b, &ttl);
 		b->at = cfs_le64_to_cpu(de.cookie);
 		b->left--;
 	}
-	if (b->whole && b->eof)
-		cfs_dcache_put_whole(c->dcache, dir, b->whole_since, b->whole_begun);
-	return 0;
 }
 
 static uint64_t dotdot_of(struct cfs_op *op, uint64_t dir)
@@ -256,29 +300,19 @@ int cfs_fs_readdir(struct cfs_op *op, struct cfs_fh *fh, uint64_t off, struct cf
 	if (off < COOKIE_DOTDOT)
 		add_dots(l, "..", dotdot_of(op, dir), COOKIE_DOTDOT);
 	pthread_mutex_lock(&b->lock);
-	if (off <= COOKIE_DOTDOT) /* from the start means as it is now */
+	if (off <= COOKIE_DOTDOT) { /* from the start means as it is now */
 		b->filled = false;
-	for (;;) {
-		bool fresh = b->filled && b->at == cookie && b->plus == l->plus && (b->left || b->eof);
-
-		if (!fresh)
-			err = fetch(op, dir, b, cookie, l->plus);
-		if (err)
-			break;
-		cfs_op_guard(op);
-		err = -hand_out(op->c, l, dir, b);
-		if (err == EPROTO)
-			cfs_err("directory %llu: the server's listing is malformed", (unsigned long long)dir);
+		b->n_bare = 0;
+	}
+	if (!seek_page(op->c, b, cookie))
+		err = fetch(op, dir, b, cookie, l->plus);
+	if (!err) {
 		/* the guard ends after the reply: nothing handed out may be old by then */
-		if (err || l->n_added || (b->eof && !b->left)) {
-			err = err && !l->n_added ? EIO : 0;
-			break;
-		}
-		cfs_op_unguard(op);
-		cookie = b->at;
-		if (b->left) { /* not even one entry fits */
+		cfs_op_guard(op);
+		hand_out(op->c, l, b);
+		if (!l->n_added && b->left) { /* not even one entry fits */
+			cfs_op_unguard(op);
 			err = EINVAL;
-			break;
 		}
 	}
 	pthread_mutex_unlock(&b->lock);

@@ -15,6 +15,7 @@
 #include "client/fs/prefetch.h"
 #include "client/fs/removals.h"
 #include "client/fs/snapdir.h"
+#include "client/fs/statahead.h"
 
 #include "base/log.h"
 
@@ -140,6 +141,8 @@ int cfs_fs_lookup(struct cfs_op *op, uint64_t parent, const char *name, struct c
 	}
 	if (!rc && cfs_is_junction(&rep.attr))
 		return cfs_junction_lookup(op, parent, name, &rep, r.break_gen, e);
+	if (!rc && !op->retry && (cfs_le32_to_cpu(rep.valid) & CFS_V_ATTR))
+		cfs_statahead_miss(op, parent);
 	if (!rc && cfs_intents_changed_since(c, mark, cfs_attr_ino(&rep.attr))) {
 		rep.valid &= ~cfs_cpu_to_le32(CFS_V_ATTR);
 		if (!cfs_op_getattr(op, cfs_attr_ino(&rep.attr), &attr))
@@ -171,7 +174,7 @@ int cfs_fs_readlink(struct cfs_op *op, uint64_t ino, const char **ret_target)
 {
 	struct cfs_ino_req body = { .ino = cfs_cpu_to_le64(ino) };
 	struct cfs_op_req r = { .opcode = CFS_OP_READLINK, .fixed = &body, .fixed_len = sizeof(body) };
-	int rc = cfs_op_call_want(op, &r, 1);
+	int rc = cfs_op_call_cached(op, &r, 1);
 	char *target = cfs_thread_buf(op->t);
 
 	if (!rc && (r.rep_len > CFS_SYMLINK_MAX || memchr(target, 0, r.rep_len)))

@@ -3,6 +3,7 @@
 #include "client/fs/op.h"
 
 #include "base/log.h"
+#include "client/cache/memo.h"
 #include "client/fs/async.h"
 #include "client/fs/intents.h"
 #include "client/fs/lockstate.h"
@@ -127,6 +128,30 @@ int cfs_op_call_want(struct cfs_op *op, struct cfs_op_req *r, size_t want)
 	return rc;
 }
 
+int cfs_op_call_cached(struct cfs_op *op, struct cfs_op_req *r, size_t want)
+{
+	struct cfs_memo_key key = { .ino = cfs_get_le64(r->fixed),
+				    .opcode = r->opcode,
+				    .name = r->more[0].iov_base,
+				    .name_len = r->more[0].iov_len };
+	struct cfs_memo_value value = { .data = r->rep ? r->rep : cfs_thread_buf(op->t),
+					.len = r->rep ? r->rep_max : CFS_BODY_MAX };
+
+	CFS_ASSERT(r->fixed_len <= sizeof(key.ino) + sizeof(key.args));
+	memcpy(key.args, (const uint8_t *)r->fixed + sizeof(key.ino),
+	       r->fixed_len - sizeof(key.ino));
+	key.stamp = cfs_op_stamp(op->c, key.ino);
+	if (cfs_memo_get(op->c->fs->memo, &key, &value)) {
+		r->rep_len = value.len;
+		return value.status;
+	}
+	value.status = cfs_op_call_want(op, r, want);
+	value.len = r->rep_len;
+	if (!value.status || value.status == ENODATA || value.status == ENXIO)
+		cfs_memo_put(op->c->fs->memo, &key, &value);
+	return value.status;
+}
+
 /*
  * A file that gets a new `parent` may be open on other clients, which a delegation rules out. A
  * rename within a directory also sets it, for a file that once had a second link.
@@ -175,6 +200,11 @@ struct cfs_ttl cfs_op_ttl(struct cfs_client *c, uint64_t ino)
 		ttl = cfs_lease_ttl_ns(now, __atomic_load_n(&m->deadline_ns, __ATOMIC_ACQUIRE),
 				       __atomic_load_n(&m->lease_ms, __ATOMIC_RELAXED));
 	return (struct cfs_ttl){ .seconds = (double)ttl / 1e9, .until_ns = ttl ? now + ttl : 0 };
+}
+
+uint64_t cfs_op_stamp(struct cfs_client *c, uint64_t ino)
+{
+	return cfs_op_ttl(c, ino).until_ns ? cfs_dcache_stamp(c->dcache, ino) : 0;
 }
 
 double cfs_op_keep_attr(struct cfs_client *c, const struct cfs_attr *attr, uint32_t valid,

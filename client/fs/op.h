@@ -129,6 +129,11 @@ struct cfs_op_req {
 int cfs_op_call(struct cfs_op *op, struct cfs_op_req *r);
 /* the same, and the reply must have at least `want` bytes (when the status is 0), else -EPROTO */
 int cfs_op_call_want(struct cfs_op *op, struct cfs_op_req *r, size_t want);
+/*
+ * The same for a question about the inode with which the request begins, whose answer cannot change without a recall of its
+ * attributes. The answer, or ENODATA or ENXIO, is cached (memo.h). The fixed part has 24 bytes at most; more[0] may follow.
+ */
+int cfs_op_call_cached(struct cfs_op *op, struct cfs_op_req *r, size_t want);
 
 /*
  * The same for a mutation of the inodes in `busy` (0: none), which are marked until the operation
@@ -143,6 +148,8 @@ struct cfs_ttl {
 	uint64_t until_ns;
 };
 struct cfs_ttl cfs_op_ttl(struct cfs_client *c, uint64_t ino);
+/* cfs_dcache_stamp(), or 0 while the cache must not be used */
+uint64_t cfs_op_stamp(struct cfs_client *c, uint64_t ino);
 
 /* overlays `attr` with what an exclusive holder knows better */
 void cfs_op_overlay(struct cfs_client *c, struct cfs_attr *attr);

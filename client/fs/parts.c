@@ -2,6 +2,7 @@
 /* parts.c - see parts.h. */
 #include "client/fs/parts.h"
 
+#include "client/cache/memo.h"
 #include "client/data/data.h"
 #include "client/fs/ahead.h"
 #include "client/fs/breaks.h"
@@ -13,9 +14,13 @@
 #include "client/fs/op.h"
 #include "client/fs/orphans.h"
 #include "client/fs/prefetch.h"
+#include "client/fs/statahead.h"
 
 #include <stdio.h>
 #include <stdlib.h>
+
+/* A listed name of 40 bytes takes that much. */
+#define MEMO_BYTES_PER_ENTRY 64u
 
 static void ignore_change(struct cfs_client *c)
 {
@@ -56,7 +61,9 @@ static int create_modules(struct cfs_client *c)
 	if (cfs_inodes_create(c, &fs->inodes) || cfs_open_files_create(&fs->files) ||
 	    cfs_fhtab_create(&fs->fhtab) || cfs_orphans_create(c, &fs->orphans) ||
 	    cfs_locallocks_create(c, &fs->locallocks) || cfs_owed_locks_create(&fs->owed) ||
-	    cfs_statfs_cache_create(&fs->statfs) || cfs_ahead_create(&fs->ahead))
+	    cfs_statfs_cache_create(&fs->statfs) || cfs_ahead_create(&fs->ahead) ||
+	    cfs_statahead_create(&fs->statahead) ||
+	    cfs_memo_create(c->o.cache_entries * MEMO_BYTES_PER_ENTRY, &fs->memo))
 		return -ENOMEM;
 	return c->o.nowsync ? cfs_intents_create(c, &fs->intents) : 0;
 }
@@ -138,6 +145,8 @@ void cfs_fs_destroy(struct cfs_client *c)
 	cfs_inodes_destroy(fs->inodes);
 	cfs_prefetch_destroy(fs->prefetch);
 	cfs_ahead_destroy(fs->ahead);
+	cfs_statahead_destroy(fs->statahead);
+	cfs_memo_destroy(fs->memo);
 	cfs_client_free(c);
 	free(fs);
 }

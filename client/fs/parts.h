@@ -20,6 +20,8 @@ struct cfs_fs {
 	struct cfs_intents *intents; /* NULL without nowsync */
 	struct cfs_prefetch *prefetch; /* atomic; NULL: directories are not fetched whole */
 	struct cfs_ahead *ahead;
+	struct cfs_statahead *statahead;
+	struct cfs_memo *memo;
 	struct cfs_fhtab *fhtab; /* the open files that the front end has */
 	bool has_syncfs; /* the front end passes on syncfs(2) and waits for the unmount */
 	bool waits_hold_threads; /* each wait for a lock keeps a thread of the front end */

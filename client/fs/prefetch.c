@@ -14,7 +14,7 @@
 #include "base/log.h"
 #include "claudefs/bpf_shared.h"
 #include "client/core/client.h"
-#include "client/fs/op.h"
+#include "client/fs/listing.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -25,7 +25,6 @@
 #define AGAIN_MS	10000u		/* after which it may be fetched again ... */
 #define AGAIN_TIMES	10u		/* ... and so many times as long as it took */
 #define JOBS_MAX	2u
-#define FETCH_BYTES	65536u		/* of one reply */
 #define CALL_MS		10000u		/* how long a server may take for one */
 
 struct place {
@@ -47,7 +46,7 @@ struct cfs_prefetch {
 struct job {
 	struct cfs_prefetch *p;
 	uint64_t dir;
-	uint8_t reply[FETCH_BYTES];
+	uint8_t reply[CFS_PAGE_BYTES];
 };
 
 int cfs_prefetch_create(struct cfs_client *c, uint32_t entries_max, struct cfs_prefetch **ret_p)
@@ -70,44 +69,6 @@ void cfs_prefetch_destroy(struct cfs_prefetch *p)
 	CFS_ASSERT(!p->n_jobs);
 	pthread_mutex_destroy(&p->lock);
 	free(p);
-}
-
-/*
- * Keep what one reply brought; the number of entries, or -errno. *cookie goes on, *eof says whether that was all; *whole ends when a
- * name could not be kept.
- */
-static int keep(struct cfs_client *c, uint64_t dir, const void *reply, uint32_t len, uint64_t since, uint64_t *cookie, bool *eof,
-		bool *whole)
-{
-	struct cfs_readdir_rep rep;
-	struct cfs_cursor cur;
-	uint32_t n;
-
-	cfs_cursor_init(&cur, reply, len);
-	cfs_take_struct(&cur, &rep);
-	n = cfs_le32_to_cpu(rep.n);
-	*eof = cfs_le32_to_cpu(rep.flags) & CFS_READDIR_EOF;
-	*whole &= !!(cfs_le32_to_cpu(rep.flags) & CFS_READDIR_KEEP);
-	for (uint32_t i = 0; i < n; i++) {
-		char name[CFS_NAME_MAX + 1];
-		struct cfs_attr attr;
-		struct cfs_dirent de;
-
-		if (!cfs_dirent_take(&cur, true, *cookie, &de, &attr, name))
-			return -EPROTO;
-		*cookie = cfs_le64_to_cpu(de.cookie);
-		if (!(de.valid & CFS_V_ENTRY) || !cfs_client_caching(c, dir)) {
-			*whole = false;
-			continue;
-		}
-		*whole &= cfs_dcache_put_name(c->dcache, dir, name, cfs_le16_to_cpu(de.name_len), cfs_le64_to_cpu(de.ino), since, 0);
-		cfs_hint_put(c, dir, name, cfs_le16_to_cpu(de.name_len), cfs_le64_to_cpu(de.ino));
-		if (attr.ino == de.ino)
-			cfs_dcache_seen(c->dcache, dir, name, cfs_le16_to_cpu(de.name_len), &attr);
-		if ((de.valid & CFS_V_ATTR) && attr.ino == de.ino)
-			cfs_dcache_put_attr(c->dcache, &attr, since);
-	}
-	return n || *eof ? (int)n : -EPROTO;	/* else it would never end */
 }
 
 static struct place *place_of(struct cfs_prefetch *p, uint64_t dir)
@@ -136,36 +97,25 @@ static void fetch(struct cfs_client *c, void *arg)
 {
 	struct job *j = arg;
 	struct cfs_prefetch *p = j->p;
-	uint64_t cookie = 0, entries = 0, since = 0, epoch = 0, begun = cfs_dcache_whole_begin(c->dcache, j->dir);
+	struct cfs_dir_page page = { .dir = j->dir, .bytes = j->reply };
+	uint64_t entries = 0, since = 0, epoch = 0, begun = cfs_dcache_whole_begin(c->dcache, j->dir);
 	uint64_t start_ns = cfs_boot_ns();
 	bool eof = false, whole = true;
 	int rc = 0;
 
 	cfs_dcache_mirror_dir(c->dcache, j->dir);
-	while (!rc && !eof && entries < p->entries_max && !__atomic_load_n(&c->stopping, __ATOMIC_ACQUIRE)) {
-		struct cfs_readdir_req body = {
-			.dir = cfs_cpu_to_le64(j->dir), .cookie = cfs_cpu_to_le64(cookie),
-			.max_bytes = cfs_cpu_to_le32(FETCH_BYTES), .flags = cfs_cpu_to_le32(CFS_READDIR_PLUS),
-		};
-		struct iovec iov = { &body, sizeof(body) };
-		struct cfs_call call = {
-			.opcode = CFS_OP_READDIR, .body = &iov, .n_body = 1, .rep = j->reply, .rep_max = FETCH_BYTES,
-			.timeout_ms = CALL_MS,
-		};
-
-		rc = cfs_call(c, &call);
-		if (!cookie)
-			since = call.break_gen;
-		if (!rc)
-			rc = keep(c, j->dir, j->reply, call.rep_len, call.break_gen, &cookie, &eof, &whole);
-		if (rc == -EPROTO)
-			cfs_err("directory %llu: the server's listing is malformed", (unsigned long long)j->dir);
-		if (rc >= 0) {
-			if (!entries)
-				epoch = cfs_dcache_dir_epoch(c->dcache, j->dir);
-			entries += (uint64_t)rc;
-			rc = 0;
+	while (!eof && entries < p->entries_max && !__atomic_load_n(&c->stopping, __ATOMIC_ACQUIRE)) {
+		page.start = page.last;
+		rc = cfs_page_fetch(c, &page, CFS_READDIR_PLUS, CALL_MS);
+		if (rc)
+			break;
+		if (!entries) {
+			since = page.since;
+			epoch = cfs_dcache_dir_epoch(c->dcache, j->dir);
 		}
+		entries += page.n_entries;
+		eof = page.eof;
+		whole &= page.complete;
 	}
 	if (eof && whole)
 		cfs_dcache_put_whole(c->dcache, j->dir, since, begun);

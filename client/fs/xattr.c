@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT
-/* xattr.c - extended attributes. Only their absence is cached, as flags in the attributes. */
+/* xattr.c - extended attributes. Flags in the attributes often show that they are absent. */
 #include "client/fs/fs.h"
 #include "client/fs/removed.h"
 
@@ -50,7 +50,7 @@ int cfs_fs_getxattr(struct cfs_op *op, uint64_t ino, const char *name, struct io
 		op->after.mirror_ino = ino;
 		return ENODATA;
 	}
-	rc = cfs_op_call(op, &r);
+	rc = cfs_op_call_cached(op, &r, 0);
 	*ret_value = (struct iovec){ cfs_thread_buf(op->t), r.rep_len };
 	return is_removed(op->c, ino, rc) ? ENODATA : cfs_op_errno_stale(rc);
 }
@@ -61,7 +61,7 @@ int cfs_fs_listxattr(struct cfs_op *op, uint64_t ino, struct iovec *ret_names)
 	struct cfs_op_req r = { .opcode = CFS_OP_LISTXATTR,
 				.fixed = &body,
 				.fixed_len = sizeof(body) };
-	const int rc = known_absent(op->c, ino, NULL) ? 0 : cfs_op_call(op, &r);
+	const int rc = known_absent(op->c, ino, NULL) ? 0 : cfs_op_call_cached(op, &r, 0);
 
 	*ret_names = (struct iovec){ cfs_thread_buf(op->t), r.rep_len };
 	return is_removed(op->c, ino, rc) ? 0 : cfs_op_errno_stale(rc);
