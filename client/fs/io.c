@@ -219,6 +219,6 @@ int64_t cfs_fs_seek(struct cfs_op *op, struct cfs_fh *fh, off_t off, int whence)
 	if (!rc)
 		rc = cfs_data_recall_writers(fh->i->data);
 	if (!rc)
-		rc = cfs_op_call_want(op, &r, sizeof(pos));
+		rc = cfs_op_call_cached(op, &r, sizeof(pos));
 	return rc ? -cfs_op_errno(rc) : (int64_t)cfs_le64_to_cpu(pos);
 }
