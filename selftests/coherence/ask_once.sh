@@ -1,0 +1,64 @@
+#!/bin/bash
+# Read-only commands that a user repeats on an unchanged tree send no request, and the caches that
+# allow this show every change.
+# lane: gate
+# parallel: yes
+# shellcheck source=selftests/lib/tap.sh
+. "$T_TOP/selftests/lib/tap.sh"
+# shellcheck source=selftests/lib/cluster.sh
+. "$T_TOP/selftests/lib/cluster.sh"
+# shellcheck source=selftests/lib/volume_commands.sh
+. "$T_TOP/selftests/lib/volume_commands.sh"
+# shellcheck source=selftests/lib/shard_client.sh
+. "$T_TOP/selftests/lib/shard_client.sh"
+# shellcheck source=selftests/lib/ask_once.sh
+. "$T_TOP/selftests/lib/ask_once.sh"
+
+commands_begin
+add_shards 1
+cp "$T_TOP/selftests/coherence/ask_once.py" .
+mkdir -m 2775 a/project
+chgrp 1001 a/project
+setfacl -m u:1002:rx -d -m g:1001:rwx a/project
+volume_on 1 a/project/volume
+for top in a/project a/project/volume; do
+	mkdir -p $top/pkg/{sub,empty}
+	echo "import pkg.sub.two" >$top/pkg/one.py
+	echo "two = 2" >$top/pkg/sub/two.py
+	ln $top/pkg/one.py $top/pkg/sub/link.py
+	ln -s sub/two.py $top/pkg/symlink
+	ln -s nowhere $top/pkg/dangling
+	setfattr -n user.note -v text $top/pkg/{one.py,sub}
+	truncate -s 1M $top/pkg/sparse
+done
+printf 'pkg/one.py: pkg/sub/link.py\n\tfalse\n' >a/project/Makefile
+git -C a/project init -q --template=
+git -C a/project add .
+claudefs snapshot create a/project first >/dev/null
+cluster_umount a # so that it holds no exclusive lease
+cluster_mount a nowsync
+
+cat >commands <<'END'
+set -e
+cd b/project
+ls -lR . .snap/first/pkg
+du -a
+find . -printf '%p %s %l %B@\n'
+GIT_OPTIONAL_LOCKS=0 git status -s
+rsync -naiHAX pkg volume/
+make -q
+python3 -S -B -c 'import pkg.one'
+python3 -S -B ../../ask_once.py describe pkg
+python3 -S -B ../../ask_once.py describe volume
+END
+printf '[safe]\ndirectory = *\n' >gitconfig
+run_commands() { GIT_CONFIG_GLOBAL=$T_DIR/gitconfig as 1001 sh commands; }
+like "$(asked b run_commands)" "^[1-9].* readdir=" "the first run asks the servers"
+mv asked.out first.out
+is "$(asked b run_commands)" 0 "the second run sends no request"
+try "... and prints the same" cmp first.out asked.out
+
+mkdir a/{one,two}
+try "the changes of a mount with nowsync are seen" probe changes a/one b/one
+try "and those of a plain mount" probe changes b/two a/two
+commands_end
