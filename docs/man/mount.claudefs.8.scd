@@ -92,7 +92,8 @@ docs/guide/tuning.md says which options suit which workload.
 
 *cache_entries=*_N_
 	The limit on cached directory entries and attributes. The client also caches the data of up
-	to a quarter as many closed files. Default: 1000000.
+	to a quarter as many closed files. Listings, extended attributes and symbolic links take up
+	to 64 bytes more for each entry. Default: 1000000.
 
 	This option and *cachesize* bound the client's memory. Each entry takes up to 300 bytes, with
 	its share of the closed files, and the contents of small files take an eighth of *cachesize*,
