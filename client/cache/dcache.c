@@ -944,6 +944,26 @@ void cfs_dcache_drop_name(struct cfs_dcache *dc, uint64_t dir, const char *name,
 	pthread_mutex_unlock(&s->lock);
 }
 
+void cfs_dcache_drop_absent(struct cfs_dcache *dc, uint64_t dir)
+{
+	lose_name(dc, dir);	/* before the shards are visited, so that no name follows from its being whole afterwards */
+	for (struct shard *s = dc->shards; s < dc->shards + SHARDS; s++) {
+		struct cfs_list *pos, *tmp;
+
+		pthread_mutex_lock(&s->lock);
+		cfs_list_for_each_safe(pos, tmp, under_of(s, K_NAME, dir)) {
+			struct node *n = cfs_list_entry(pos, struct node, under);
+			const struct name_node *e = (const struct name_node *)n;
+
+			if (n->kind != K_NAME || n->key != dir || n->ghost || e->ino)
+				continue;
+			cfs_accel_drop_name(s->maps, dir, e->name, n->name_len);
+			retire(dc, s, n);
+		}
+		pthread_mutex_unlock(&s->lock);
+	}
+}
+
 static void drop_attr(struct cfs_dcache *dc, uint64_t ino, bool leased)
 {
 	uint32_t hash = key_hash(K_ATTR, ino, NULL, 0);
@@ -1017,6 +1037,7 @@ struct walk {
 	uint64_t dir;			/* what stands under it; 0: everything */
 	uint64_t past, now;		/* of dir: the latest epoch when the walk began, and the one that counts then */
 	uint64_t skipped;		/* a bit for each metadata shard that is left out */
+	bool absent;			/* only absent names */
 	bool own, evicted;		/* see cfs_dcache_walk_own_attrs() */
 	cfs_dcache_walk_fn fn;
 	void *arg;
@@ -1035,6 +1056,8 @@ struct found {
 static bool walk_wants(const struct cfs_dcache *dc, const struct walk *w, const struct node *n)
 {
 	if (n->kind != w->kind || (w->dir && stands_under(n) != w->dir) || (w->skipped >> cfs_shard_of(n->key) & 1))
+		return false;
+	if (w->absent && ((const struct name_node *)n)->ino)
 		return false;
 	if (w->own)
 		return !stands_under(n) && n->ghost == w->evicted;
@@ -1119,6 +1142,11 @@ void cfs_dcache_walk_dir(struct cfs_dcache *dc, uint64_t dir, bool names, cfs_dc
 		walk(dc, &w);
 	w.kind = K_ATTR;
 	walk(dc, &w);
+}
+
+void cfs_dcache_walk_absent(struct cfs_dcache *dc, uint64_t dir, cfs_dcache_walk_fn fn, void *arg)
+{
+	walk(dc, &(struct walk){ .kind = K_NAME, .dir = dir, .absent = true, .fn = fn, .arg = arg });
 }
 
 void cfs_dcache_walk_mds(struct cfs_dcache *dc, uint32_t mds, cfs_dcache_walk_fn fn, void *arg)

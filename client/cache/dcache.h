@@ -110,6 +110,8 @@ void cfs_dcache_returned_attr(struct cfs_dcache *dc, uint64_t ino);
  * Return: until when the kernel may keep its names; UINT64_MAX when that is not known.
  */
 uint64_t cfs_dcache_drop_dir(struct cfs_dcache *dc, uint64_t dir);
+/* Forget the absent names of a directory, and that it is whole. The kernel may know them still: see cfs_dcache_walk_absent(). */
+void cfs_dcache_drop_absent(struct cfs_dcache *dc, uint64_t dir);
 /* everything of the metadata shard `mds`. lost: its leases have ended, too */
 void cfs_dcache_drop_all(struct cfs_dcache *dc, uint32_t mds, bool lost);
 
@@ -122,6 +124,8 @@ void cfs_dcache_drop_all(struct cfs_dcache *dc, uint32_t mds, bool lost);
  */
 typedef void (*cfs_dcache_walk_fn)(void *arg, const struct cfs_dcache_item *item);
 void cfs_dcache_walk_dir(struct cfs_dcache *dc, uint64_t dir, bool names, cfs_dcache_walk_fn fn, void *arg);
+/* the same for the absent names alone */
+void cfs_dcache_walk_absent(struct cfs_dcache *dc, uint64_t dir, cfs_dcache_walk_fn fn, void *arg);
 /* the same with dir 0 and names, for one metadata shard */
 void cfs_dcache_walk_mds(struct cfs_dcache *dc, uint32_t mds, cfs_dcache_walk_fn fn, void *arg);
 /* all inodes with attributes kept */

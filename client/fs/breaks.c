@@ -79,6 +79,19 @@ void cfs_breaks_drop_dir(struct cfs_client *c, uint64_t dir)
 	cfs_inodes_walk(c, forget_open, c);
 }
 
+/* A recall storm: the lease stays for the entries that exist. */
+static void drop_absent(struct cfs_client *c, uint64_t dir)
+{
+	cfs_intents_revoke(c, dir);
+	cfs_dcache_drop_absent(c->dcache, dir);
+	cfs_dcache_drop_attr(c->dcache, dir);
+	cfs_reply_barrier(c);
+	cfs_front(c)->cache.inval_attr(c, dir);
+	cfs_dcache_walk_absent(c->dcache, dir, forget_one, c);
+	cfs_front(c)->cache.await_unknown_entries(c);
+	cfs_front(c)->cache.flush_entries(c, dir);
+}
+
 struct ino_list {
 	uint64_t *v;
 	size_t n, cap;
@@ -285,8 +298,12 @@ static void forget_in_kernel(struct cfs_client *c, struct item *it)
 		cfs_data_collect(c, it->ino);
 	if (it->flags & CFS_BRK_LOCKS)
 		cfs_locallocks_recall(c, it->ino);
-	if (it->flags & CFS_BRK_DIR)
+	if (it->flags == (CFS_BRK_DIR | CFS_BRK_ABSENT)) {
+		drop_absent(c, it->dir);
+		it->answer |= CFS_BRKR_KEPT;
+	} else if (it->flags & CFS_BRK_DIR) {
 		cfs_breaks_drop_dir(c, it->dir);
+	}
 	if (it->flags & CFS_BRK_NAME) {
 		/* A directory may only be moving. A file's entry is dropped, which need not wait for replies. */
 		cfs_front(c)->cache.inval_entry(c, it->dir, &it->entry,

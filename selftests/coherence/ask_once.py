@@ -128,5 +128,47 @@ def scan(top: str, order: str) -> None:
     print(len(names))
 
 
-COMMANDS: dict[str, Callable[..., None]] = {f.__name__: f for f in (describe, changes, fill, scan)}
+def walk(writer: str, reader: str, count: str) -> None:
+    """Walks through a directory ten times for each file that is created in it."""
+    for i in range(int(count)):
+        os.mknod(f"{writer}/job{os.getpid()}.{i}")
+        for _ in range(10):
+            os.lstat(f"{reader}/sub/file")
+            os.lstat(f"{reader}/file")
+
+
+def storm(writer: str, reader: str) -> None:
+    """Whatever a recall storm leaves cached must still be recalled."""
+
+    def state(path: str) -> tuple[int, ...]:
+        st = os.lstat(path)
+        return st.st_ino, st.st_mode, st.st_nlink, st.st_size, st.st_mtime_ns, st.st_ctime_ns
+
+    def check(name: str) -> None:
+        for path in (name, f"{name}.new", "."):
+            got, wanted = (result(state, f"{top}/{path}") for top in (reader, writer))
+            assert got == wanted, f"{path}: {got} instead of {wanted}"
+
+    late = [f"late{i}" for i in range(14)]
+    for name in late:
+        check(name)
+    for make, remove in ((os.mknod, os.unlink), (os.mkdir, os.rmdir)):
+        steps: list[Callable[[str], None]] = [
+            make,
+            lambda path: os.chmod(path, 0o700),
+            lambda path: os.rename(path, f"{path}.new"),
+            lambda path, remove=remove: remove(f"{path}.new"),
+        ]
+        for step in steps:
+            for name in late:
+                step(f"{writer}/{name}")
+                check(name)
+                assert sorted(os.listdir(reader)) == sorted(os.listdir(writer))
+                if step is not make:
+                    check(late[-1])
+
+
+COMMANDS: dict[str, Callable[..., None]] = {
+    f.__name__: f for f in (describe, changes, fill, scan, walk, storm)
+}
 COMMANDS[sys.argv[1]](*sys.argv[2:])

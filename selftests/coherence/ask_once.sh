@@ -51,8 +51,8 @@ python3 -S -B -c 'import pkg.one'
 python3 -S -B ../../ask_once.py describe pkg
 python3 -S -B ../../ask_once.py describe volume
 END
-printf '[safe]\ndirectory = *\n' >gitconfig
-run_commands() { GIT_CONFIG_GLOBAL=$T_DIR/gitconfig as 1001 sh commands; }
+printf '[safe]\ndirectory = *\n' >.gitconfig
+run_commands() { HOME=$T_DIR XDG_CONFIG_HOME=$T_DIR as 1001 sh commands; }
 like "$(asked b run_commands)" "^[1-9].* readdir=" "the first run asks the servers"
 mv asked.out first.out
 is "$(asked b run_commands)" 0 "the second run sends no request"
@@ -61,4 +61,11 @@ try "... and prints the same" cmp first.out asked.out
 mkdir a/{one,two}
 try "the changes of a mount with nowsync are seen" probe changes a/one b/one
 try "and those of a plain mount" probe changes b/two a/two
+
+mkdir -p b/busy/sub b/storm
+mkfifo b/busy/{,sub/}file
+stat a/busy/{,sub/}file >/dev/null
+asks_at_most 70 "1,200 walks through a directory cost a request for each of its 60 changes" \
+	a probe walk b/busy a/busy 60
+try "changes in a recall storm are seen" probe storm b/storm a/storm
 commands_end

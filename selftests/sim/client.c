@@ -108,6 +108,21 @@ void forget_attr(struct client_s *c, uint64_t ino)
 		a->attr.ino = 0;
 }
 
+/* Every other client behaves like a released one. */
+static bool keeps_entries(const struct client_s *c, uint32_t flags)
+{
+	return flags == (CFS_BRK_DIR | CFS_BRK_ABSENT) && c->i % 2;
+}
+
+static void forget_absent(struct client_s *c, uint64_t dir)
+{
+	intents_revoke(c, dir);
+	forget_attr(c, dir);
+	for (unsigned i = 0; i < CACHE; i++)
+		if (c->names[i].dir == dir && !c->names[i].ino)
+			c->names[i].dir = 0;
+}
+
 void forget_dir(struct client_s *c, uint64_t dir)
 {
 	cfs_le64 le = cfs_cpu_to_le64(dir);
@@ -628,7 +643,9 @@ static void on_break(struct client_s *c, struct cfs_msg *msg)
 		}
 		if (flags & CFS_BRK_DIRATTR)
 			forget_attr(c, o->it[i].dir);
-		if (flags & CFS_BRK_DIR)
+		if (keeps_entries(c, flags))
+			forget_absent(c, o->it[i].dir);
+		else if (flags & CFS_BRK_DIR)
 			forget_dir(c, o->it[i].dir);
 		if (flags & (CFS_BRK_ATTR | CFS_BRK_DATA | CFS_BRK_UNLINK))
 			forget_attr(c, o->it[i].ino);
@@ -675,6 +692,8 @@ static void answer(struct client_s *c, const struct owed *o)
 	for (unsigned i = 0; i < o->n; i++) {
 		struct file_ent *f = file_find(c, o->it[i].ino);
 
+		if (keeps_entries(c, o->it[i].flags))
+			b.how[i] |= CFS_BRKR_KEPT;
 		if (o->it[i].flags & CFS_BRK_DATA && f) {
 			if (!o->it[i].to_mode && cfs_sim_chance(W->sim, 250000))
 				f->open = true;

@@ -181,6 +181,7 @@ struct cfs_lease *cfs_lease_grant(struct cfs_leases *t, struct cfs_lease_owner *
 	}
 	if (open)
 		l->open = 1;
+	l->lacks = 0;
 	return l;
 }
 
@@ -233,19 +234,37 @@ static bool in_storm_window(const struct cfs_lease_obj *obj, uint64_t now_ns)
 	return (uint32_t)(now_ns / CFS_NSEC_PER_MSEC) - obj->window_ms < CFS_STORM_WINDOW_NS / CFS_NSEC_PER_MSEC;
 }
 
-void cfs_lease_note_break(struct cfs_leases *t, struct cfs_lease_obj *obj, uint64_t now_ns)
+void cfs_lease_note_break(struct cfs_leases *t, struct cfs_lease_obj *obj, unsigned parts, uint64_t now_ns)
 {
 	if (!in_storm_window(obj, now_ns) || !obj->breaks) {
 		obj->window_ms = (uint32_t)(now_ns / CFS_NSEC_PER_MSEC);
 		obj->breaks = 0;
+		obj->changing = 0;
 	}
+	obj->changing |= parts;
 	if (++obj->breaks > CFS_STORM_BREAKS) {
+		obj->stormy = obj->changing;
 		obj->storm_ns = now_ns + CFS_STORM_QUIET_NS;
 		obj->breaks = 0;
 	}
 	/* the counters must survive the last holder's leaving, or nothing would ever be contended */
 	if (cfs_list_empty(&obj->storm_link))
 		cfs_list_add_tail(&t->storms, &obj->storm_link);
+}
+
+void cfs_lease_note_change(struct cfs_lease_obj *dir, struct cfs_lease_owner *o, uint64_t session, uint64_t now_ns)
+{
+	if (!cfs_lease_storm(dir, now_ns) || !dir->dir)
+		return;
+	if (o->changed_dir != dir->ino) {
+		o->rival_ns = 0;
+	} else if (dir->writer != session && now_ns - o->changed_ns < CFS_RIVAL_NS) {
+		o->rival_ns = now_ns + CFS_RIVAL_NS;
+		dir->storm_ns = now_ns + CFS_STORM_QUIET_NS; /* rivals cause no recalls that would prolong it */
+	}
+	o->changed_dir = dir->ino;
+	o->changed_ns = now_ns;
+	dir->writer = session;
 }
 
 static void set_contended(struct cfs_lease_obj *obj, uint64_t now_ns)

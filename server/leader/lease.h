@@ -21,15 +21,28 @@
 #define CFS_STORM_BREAKS     8u		/* more than this ... */
 #define CFS_STORM_WINDOW_NS  CFS_NSEC_PER_SEC /* ... within this, and nothing is granted ... */
 #define CFS_STORM_QUIET_NS   CFS_NSEC_PER_SEC /* ... for this long */
+#define CFS_RIVAL_NS         (100 * CFS_NSEC_PER_MSEC) /* see cfs_lease_note_change() */
 #define CFS_CONTEND_PASSES   4u		/* an exclusive lease goes to another session more often than this ... */
 #define CFS_CONTEND_WAIT_MS  100u	/* (once more for each time that it was waited for so long) */
 #define CFS_CONTEND_WINDOW_MS 5000u	/* ... within this, and the file is contended (each may take a while) ... */
 #define CFS_CONTEND_QUIET_MS 1000u	/* ... until no two sessions have written it for this long */
 
+/* What a directory's lease covers, as bits. In a recall storm the parts are granted and recalled separately. */
+enum cfs_dir_part {
+	CFS_DIR_ATTR = 1,    /* its own attributes */
+	CFS_DIR_ABSENT = 2,  /* absent names */
+	CFS_DIR_FILES = 4,   /* entries and attributes of non-directories */
+	CFS_DIR_SUBDIRS = 8, /* entries of directories */
+	CFS_DIR_NAMES = CFS_DIR_ABSENT | CFS_DIR_FILES | CFS_DIR_SUBDIRS,
+	CFS_DIR_ALL = CFS_DIR_ATTR | CFS_DIR_NAMES,
+};
+
 /* a holder of leases: embedded in a session */
 struct cfs_lease_owner {
 	struct cfs_list leases; /* struct cfs_lease.owner_link */
 	uint64_t n, dirs, delegations;
+	uint64_t changed_dir, changed_ns; /* its last change of a name in a storm */
+	uint64_t rival_ns; /* it is a rival in that directory until then */
 	bool collects; /* CFS_HELLO_COLLECTS: its files stay in `written` after the exclusive lease */
 };
 
@@ -42,17 +55,19 @@ struct cfs_lease_obj {
 	struct cfs_list kind_link; /* in one of the table's lists for barriers, or in none */
 	struct cfs_lease *excl; /* who holds it exclusively, or NULL */
 	uint64_t storm_ns;  /* no grants before this time */
+	uint64_t writer;     /* session that was given the exclusive lease last, or wrote through, or changed a name in a storm */
 	/* files: */
-	uint64_t writer;     /* session that was given the exclusive lease last, or wrote through */
 	uint32_t pass_ms;    /* boot time, modulo 2^32: start of the window in which passes are counted */
 	uint32_t through_ms; /* contended until then; 0: not */
 	/* all: */
 	uint32_t window_ms;  /* like pass_ms: start of the second in which breaks are counted */
 	uint8_t breaks;
 	uint8_t passes;
+	/* directories, as enum cfs_dir_part: what the breaks that are being counted change, and those that began the storm */
+	uint8_t changing : 4, stormy : 4;
 	bool dir : 1;
 	bool collected : 1; /* a holder that collects has written it */
-	bool through;	    /* while it is contended: its attributes are in nobody's lease */
+	bool through : 1;   /* while it is contended: its attributes are in nobody's lease */
 };
 
 struct cfs_lease {
@@ -63,7 +78,8 @@ struct cfs_lease {
 	uint32_t breaking; /* recalls sent and not answered */
 	uint8_t mode;	   /* enum cfs_lease_mode; as the holder may still believe */
 	uint8_t keep;	   /* while breaking: the least that these recalls leave */
-	uint8_t open;
+	uint8_t open : 1;
+	uint8_t lacks : 4; /* enum cfs_dir_part: what the holder cannot have cached */
 	uint8_t told : 1, policy : 7; /* the CFS_V_LIMITED and CFS_V_TRASH of an exclusive lease */
 	uint32_t volume_hash, conversions; /* of its inode, as a barrier found it after so many */
 };
@@ -129,11 +145,26 @@ void cfs_lease_break_end(struct cfs_leases *t, struct cfs_lease *l, unsigned kee
 /* the owner is gone: all its records end, recalls under way or not */
 void cfs_lease_drop_owner(struct cfs_leases *t, struct cfs_lease_owner *o);
 
-/* a recall of (some of) what this inode's lease covers was necessary: count it. May begin a storm */
-void cfs_lease_note_break(struct cfs_leases *t, struct cfs_lease_obj *obj, uint64_t now_ns);
+/* a recall of (some of) what this inode's lease covers was necessary: count it. May begin a storm. parts: of a directory */
+void cfs_lease_note_break(struct cfs_leases *t, struct cfs_lease_obj *obj, unsigned parts, uint64_t now_ns);
 static inline bool cfs_lease_storm(const struct cfs_lease_obj *obj, uint64_t now_ns)
 {
 	return obj && obj->storm_ns > now_ns;
+}
+/*
+ * A session changes a name in a directory. If it does so in a storm, within CFS_RIVAL_NS of its last change and in turns with
+ * others, it is a rival for as long. Rivals do not get the directory's attributes: recalling them for every change takes longer
+ * than fetching them.
+ */
+void cfs_lease_note_change(struct cfs_lease_obj *dir, struct cfs_lease_owner *o, uint64_t session, uint64_t now_ns);
+static inline bool cfs_lease_is_rival(const struct cfs_lease_owner *o, uint64_t dir, uint64_t now_ns)
+{
+	return o->changed_dir == dir && now_ns < o->rival_ns;
+}
+/* The parts of a directory that nobody is granted now. The attributes are not among them: every path walk needs them. */
+static inline unsigned cfs_lease_withheld(const struct cfs_lease_obj *obj, uint64_t now_ns)
+{
+	return cfs_lease_storm(obj, now_ns) ? obj->stormy & CFS_DIR_NAMES : 0;
 }
 /*
  * Contended files (docs/internals/leases.md). note_writer: `session` gets the exclusive lease, which it has waited for, or writes without: was it another one before?

@@ -166,19 +166,50 @@ static void item_data(struct cfs_shard *s, struct shard_brk *b)
 	}
 }
 
+/* What a recall with these flags changes of the directory `obj`, as enum cfs_dir_part. In doubt, everything. */
+static unsigned changed_parts(const struct shard_op *op, const struct cfs_fp_break *fb, const struct cfs_lease_obj *obj,
+			      uint32_t flags)
+{
+	if (flags == CFS_BRK_ATTR)
+		return fb->ino == obj->ino ? CFS_DIR_ATTR : CFS_DIR_FILES;
+	if (flags != (CFS_BRK_NAME | CFS_BRK_DIRATTR) || cfs_ino_is_view(obj->ino))
+		return CFS_DIR_ALL;
+	switch (op->opcode) {
+	case CFS_OP_MKNODE:
+	case CFS_OP_LINK:
+		return CFS_DIR_ATTR | CFS_DIR_ABSENT;
+	case CFS_OP_UNLINK:
+		return CFS_DIR_ATTR | (op->takes_dir ? CFS_DIR_SUBDIRS : CFS_DIR_FILES);
+	case CFS_OP_RENAME:
+		return op->takes_dir ? CFS_DIR_ALL : CFS_DIR_ATTR | CFS_DIR_ABSENT | CFS_DIR_FILES;
+	default:
+		return CFS_DIR_ALL;
+	}
+}
+
+/*
+ * The recall for a holder that may have `cached` some of what changes. It gives up the parts that a storm keeps changing, and does
+ * not hear of them again.
+ */
+static uint32_t narrow(const struct cfs_shard *s, const struct cfs_lease *l, unsigned cached, uint32_t flags)
+{
+	const unsigned withheld = cached & cfs_lease_withheld(l->obj, s->now_ns);
+
+	if (withheld & ~CFS_DIR_ABSENT)
+		return CFS_BRK_DIR;
+	if (withheld && (cached & CFS_DIR_NAMES) == CFS_DIR_ABSENT)
+		return CFS_BRK_DIR | CFS_BRK_ABSENT;
+	return cached & CFS_DIR_NAMES ? flags : flags & ~CFS_BRK_NAME;
+}
+
 /* one more thing that the holder of `l` must forget */
 static int item_add(struct cfs_shard *s, struct shard_op *op, unsigned i, const struct cfs_fp_break *fb,
 		    struct cfs_lease *l, uint32_t flags)
 {
 	struct shard_sess *to = cfs_container_of(l->owner, struct shard_sess, leases);
-	uint64_t dir = fb->dir;
+	uint64_t dir = flags & CFS_BRK_DIR ? l->obj->ino : fb->dir;
 	struct cfs_break_item *it;
 
-	if ((flags & (CFS_BRK_NAME | CFS_BRK_DIRATTR | CFS_BRK_ATTR)) && l->obj->dir &&
-	    cfs_lease_storm(l->obj, s->now_ns)) {
-		flags = CFS_BRK_DIR; /* it forgets all of it, and will not be asked again */
-		dir = l->obj->ino;
-	}
 	it = item_get(s, op, to, i, fb, false);
 	if (it && it->flags && cfs_le64_to_cpu(it->dir) != dir && (flags & CFS_BRK_DIR))
 		it = item_get(s, op, to, i, fb, true);
@@ -217,11 +248,14 @@ static int item_add_all(struct cfs_shard *s, struct shard_op *op, unsigned i, co
 {
 	struct cfs_lease_obj *obj = cfs_lease_obj(&s->leases, ino);
 	struct cfs_list *pos;
-	bool noted = false;
+	bool noted = false, partial;
+	unsigned changed;
 	int rc = 0;
 
 	if (!obj)
 		return 0;
+	changed = obj->dir ? changed_parts(op, fb, obj, flags) : 0;
+	partial = obj->dir && !(flags & ~(CFS_BRK_NAME | CFS_BRK_DIRATTR | CFS_BRK_ATTR));
 	cfs_list_for_each(pos, &obj->holders) {
 		struct cfs_lease *l = cfs_list_entry(pos, struct cfs_lease, obj_link);
 
@@ -231,11 +265,13 @@ static int item_add_all(struct cfs_shard *s, struct shard_op *op, unsigned i, co
 			continue;
 		if (!(flags & CFS_BRK_UNLINK) && l->mode == CFS_LEASE_NONE)
 			continue;
+		if (partial && !(changed & ~l->lacks))
+			continue;
 		if (!noted && !(flags & (CFS_BRK_UNLINK | CFS_BRK_DRAIN))) {
 			noted = true;
-			cfs_lease_note_break(&s->leases, obj, s->now_ns);
+			cfs_lease_note_break(&s->leases, obj, changed, s->now_ns);
 		}
-		rc = item_add(s, op, i, fb, l, flags);
+		rc = item_add(s, op, i, fb, l, partial ? narrow(s, l, changed & ~l->lacks, flags) : flags);
 		if (rc)
 			break;
 	}
@@ -312,6 +348,11 @@ int break_footprint(struct cfs_shard *s, struct shard_op *op, const struct cfs_f
 {
 	int rc = 0;
 
+	op->takes_dir = false;
+	for (const struct cfs_fp_break *b = fp->breaks; b < fp->breaks + fp->n_breaks; b++)
+		op->takes_dir |= b->ino && b->ino == b->dir;
+	if (op->sess && fp->n_breaks && (fp->breaks[0].flags & CFS_BRK_NAME))
+		cfs_lease_note_change(cfs_lease_obj(&s->leases, fp->breaks[0].dir), &op->sess->leases, op->sess->id, s->now_ns);
 	for (unsigned i = 0; i < fp->n_breaks && !rc; i++)
 		rc = break_item(s, op, i, &fp->breaks[i]);
 	break_send_built(s, op);
@@ -341,6 +382,25 @@ int break_delegation(struct cfs_shard *s, struct shard_op *op, struct cfs_lease 
 	b->n = 1;
 	brk_send(s, b);
 	return 0;
+}
+
+void break_idle_holders(struct cfs_shard *s, const struct shard_sess *sess, struct cfs_lease_obj *dir)
+{
+	struct cfs_list *pos;
+
+	cfs_list_for_each(pos, &dir->holders) {
+		struct cfs_lease *l = cfs_list_entry(pos, struct cfs_lease, obj_link);
+		struct shard_brk *b;
+
+		if (l->owner == &sess->leases || !l->mode || l->breaking || !(l->lacks & CFS_DIR_ATTR))
+			continue;
+		b = s->brks.n < SHARD_BRKS_MAX / 2 ? brk_new(s, NULL, cfs_container_of(l->owner, struct shard_sess, leases)) : NULL;
+		if (!b)
+			return;
+		cfs_lease_break_begin(l, CFS_LEASE_NONE);
+		b->items[b->n++] = (struct cfs_break_item){ .dir = cfs_cpu_to_le64(dir->ino), .flags = cfs_cpu_to_le32(CFS_BRK_DIR) };
+		brk_send(s, b);
+	}
 }
 
 int break_shed(struct cfs_shard *s, struct shard_sess *to, struct cfs_lease *const *leases, unsigned n)
@@ -408,8 +468,17 @@ static void item_done(struct cfs_shard *s, struct shard_brk *b, const struct cfs
 	}
 	if (flags & CFS_BRK_DIR) {
 		l = cfs_lease_get(&s->leases, &b->sess->leases, dir);
-		if (l && l->breaking)
+		if (l && l->breaking && (flags & CFS_BRK_ABSENT) && (how & CFS_BRKR_KEPT)) {
+			l->lacks |= CFS_DIR_ATTR | CFS_DIR_ABSENT;
+			cfs_lease_break_end(&s->leases, l, CFS_LEASE_SHARED, l->open);
+		} else if (l && l->breaking) {
 			cfs_lease_break_end(&s->leases, l, CFS_LEASE_NONE, false);
+		}
+	} else if (b->op && ((flags & CFS_BRK_DIRATTR) || ((flags & CFS_BRK_ATTR) && ino == dir))) {
+		/* the request still holds the directory's key, so the attributes have not been granted again */
+		l = cfs_lease_get(&s->leases, &b->sess->leases, dir);
+		if (l && l->mode == CFS_LEASE_SHARED && b->op->n_keys && cfs_lease_storm(l->obj, s->now_ns))
+			l->lacks |= CFS_DIR_ATTR;
 	}
 	if (flags & (CFS_BRK_DATA | CFS_BRK_UNLINK)) {
 		l = cfs_lease_get(&s->leases, &b->sess->leases, ino);

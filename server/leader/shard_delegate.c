@@ -74,6 +74,7 @@ static bool table_has_room(const struct cfs_shard *s)
 static uint32_t grant(struct cfs_shard *s, struct shard_sess *sess, uint64_t dir)
 {
 	const struct cfs_lease *l = cfs_lease_get(&s->leases, &sess->leases, dir);
+	struct cfs_lease_obj *obj = cfs_lease_obj(&s->leases, dir);
 	struct cfs_attr attr;
 
 	if (cfs_meta_getattr(s->p.meta, dir, &attr) || !attr.nlink)
@@ -88,6 +89,9 @@ static uint32_t grant(struct cfs_shard *s, struct shard_sess *sess, uint64_t dir
 	    (cfs_le32_to_cpu(attr.flags) & (CFS_IF_VOLUME | CFS_IF_SNAPSHOTS) &&
 	     !sess->knows_volumes))
 		return EBUSY;
+	/* Leases that outlast a storm unused would prevent the delegation for good. */
+	if (obj)
+		break_idle_holders(s, sess, obj);
 	/* A holder asks again after it has moved a file in, which others may have open. */
 	if ((l && l->breaking) || !table_has_room(s) || !is_uncontended(s, sess, dir))
 		return EBUSY;

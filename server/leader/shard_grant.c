@@ -16,27 +16,47 @@
 #include <claudefs/wire_intent.h>
 #include <sys/stat.h>
 
-static struct cfs_lease *hold_shared(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino, bool dir)
+/* Whether a storm lets the lease cover `parts` of a directory, or with 0 a file. */
+static bool storm_allows(const struct cfs_shard *s, const struct cfs_lease_obj *obj, unsigned parts)
+{
+	return parts ? !(cfs_lease_withheld(obj, s->now_ns) & parts) : !cfs_lease_storm(obj, s->now_ns);
+}
+
+/* The holder may cache these parts from now on. Without a storm nobody keeps track of them. */
+static void cover(const struct cfs_shard *s, struct cfs_lease *l, unsigned parts)
+{
+	l->lacks &= cfs_lease_storm(l->obj, s->now_ns) ? ~parts : 0;
+}
+
+/* parts: as for storm_allows(). The caller must cover() what it grants */
+static struct cfs_lease *hold_shared(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino, unsigned parts)
 {
 	struct cfs_lease *l = cfs_lease_get(&s->leases, &sess->leases, ino);
 	const struct cfs_lease_obj *obj = l ? l->obj : cfs_lease_obj(&s->leases, ino);
 
-	if (cfs_lease_storm(obj, s->now_ns) || (obj && obj->excl && obj->excl != l) || barrier_withholds(s, ino, CFS_LEASE_SHARED))
+	if (!storm_allows(s, obj, parts) || (obj && obj->excl && obj->excl != l) || barrier_withholds(s, ino, CFS_LEASE_SHARED))
 		return NULL;
 	if (l ? l->breaking : !confine_covers(s, sess, ino)) /* recalls tell names */
 		return NULL;
 	/* replies are right without it; the last records are for who opens files */
 	if (!l && share_is_exhausted(s, sess))
 		return NULL;
-	if (!l || !l->mode)
-		l = cfs_lease_grant(&s->leases, &sess->leases, ino, dir, CFS_LEASE_SHARED, false);
+	if (l && l->mode)
+		return l;
+	l = cfs_lease_grant(&s->leases, &sess->leases, ino, parts != 0, CFS_LEASE_SHARED, false);
+	if (l && cfs_lease_storm(obj, s->now_ns))
+		l->lacks = CFS_DIR_ALL;
 	return l;
 }
 
-/* does the session hold the directory's lease now? */
-bool grant_dir(struct cfs_shard *s, struct shard_sess *sess, uint64_t dir)
+/* does the session's lease on the directory cover these parts now? */
+bool grant_dir(struct cfs_shard *s, struct shard_sess *sess, uint64_t dir, unsigned parts)
 {
-	return hold_shared(s, sess, dir, true) != NULL;
+	struct cfs_lease *l = hold_shared(s, sess, dir, parts);
+
+	if (l)
+		cover(s, l, parts);
+	return l != NULL;
 }
 
 uint32_t lease_held(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino)
@@ -53,7 +73,7 @@ bool lease_share(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino, con
 		return false;
 	if (keys_busy(s, ino, 0, except) || open_queued(s, ino))
 		return false;
-	return hold_shared(s, sess, ino, false) != NULL;
+	return hold_shared(s, sess, ino, 0) != NULL;
 }
 
 /* V_ATTR or 0, for attributes that are those of the applied state. may_grant: the governing lease */
@@ -61,6 +81,7 @@ uint32_t grant_attr(struct cfs_shard *s, struct shard_sess *sess, const struct c
 		    const struct shard_op *except)
 {
 	uint64_t ino = cfs_le64_to_cpu(attr->ino), governor = cfs_le64_to_cpu(attr->parent);
+	const unsigned parts = !governor ? 0 : governor == ino ? CFS_DIR_ATTR : CFS_DIR_FILES;
 	struct cfs_lease_obj *obj;
 	struct cfs_lease *l;
 
@@ -69,23 +90,31 @@ uint32_t grant_attr(struct cfs_shard *s, struct shard_sess *sess, const struct c
 	obj = cfs_lease_obj(&s->leases, ino);
 	if (obj && obj->excl)
 		return obj->excl->owner == &sess->leases && !obj->excl->breaking ? CFS_V_ATTR : 0;
-	if (open_queued(s, ino) || cfs_lease_through(obj, s->now_ns) ||
+	if (open_queued(s, ino) || cfs_lease_through(obj, s->now_ns) || cfs_lease_is_rival(&sess->leases, ino, s->now_ns) ||
 	    cfs_meta_shrinks(s->p.meta, ino))
 		return 0;
 	if (!may_grant) {
 		l = cfs_lease_get(&s->leases, &sess->leases, governor ? governor : ino);
-		return l && l->mode && !l->breaking && !cfs_lease_storm(l->obj, s->now_ns) ? CFS_V_ATTR : 0;
+		if (!l || !l->mode || l->breaking || !storm_allows(s, l->obj, parts))
+			return 0;
+		cover(s, l, parts);
+		return CFS_V_ATTR;
 	}
 	if (!governor)
-		return hold_shared(s, sess, ino, false) ? CFS_V_ATTR : 0;
-	return grant_dir(s, sess, governor) ? CFS_V_ATTR : 0;
+		return hold_shared(s, sess, ino, 0) ? CFS_V_ATTR : 0;
+	return grant_dir(s, sess, governor, parts) ? CFS_V_ATTR : 0;
 }
 
-/* V_ENTRY or 0 */
-uint32_t grant_name(struct cfs_shard *s, struct shard_sess *sess, uint64_t dir, const void *name, size_t len,
-		    const struct shard_op *except)
+unsigned entry_part(cfs_le32 mode)
 {
-	if (!grant_dir(s, sess, dir) || keys_busy(s, dir, CFS_FP_ALL_NAMES, except) ||
+	return S_ISDIR(cfs_le32_to_cpu(mode)) ? CFS_DIR_SUBDIRS : CFS_DIR_FILES;
+}
+
+/* V_ENTRY or 0. parts: those of the directory to which the entry may belong */
+uint32_t grant_name(struct cfs_shard *s, struct shard_sess *sess, uint64_t dir, const void *name, size_t len,
+		    unsigned parts, const struct shard_op *except)
+{
+	if (!grant_dir(s, sess, dir, parts) || keys_busy(s, dir, CFS_FP_ALL_NAMES, except) ||
 	    keys_busy(s, dir, cfs_meta_name_hash(s->p.meta, name, len), except))
 		return 0;
 	return CFS_V_ENTRY;
@@ -124,7 +153,7 @@ static void reply_mknode(struct cfs_shard *s, struct shard_op *op, bool replay, 
 						CFS_LEASE_NONE : CFS_LEASE_EXCL, true);
 		if (name && !(cfs_le32_to_cpu(req.flags) & CFS_MK_TMPFILE))
 			valid |= grant_name(s, op->sess, cfs_le64_to_cpu(req.dir), name,
-					    cfs_le32_to_cpu(req.name_len), op);
+					    cfs_le32_to_cpu(req.name_len), entry_part(rep->entry.attr.mode), op);
 		valid |= grant_attr(s, op->sess, &rep->entry.attr, true, op) | grant_dirattr(s, op, rep);
 	}
 	rep->entry.valid = cfs_cpu_to_le32(valid | quota_lease_bits(s, op->sess, ino));
@@ -142,7 +171,7 @@ static void reply_link(struct cfs_shard *s, struct shard_op *op, bool replay, st
 	cfs_take_struct(&cur, &req);
 	name = cfs_take(&cur, cfs_le32_to_cpu(req.name_len), "name");
 	if (!replay && name)
-		valid = grant_name(s, op->sess, cfs_le64_to_cpu(req.dir), name, cfs_le32_to_cpu(req.name_len), op) |
+		valid = grant_name(s, op->sess, cfs_le64_to_cpu(req.dir), name, cfs_le32_to_cpu(req.name_len), CFS_DIR_FILES, op) |
 			grant_attr(s, op->sess, &rep->entry.attr, true, op) | grant_dirattr(s, op, rep);
 	rep->entry.valid = cfs_cpu_to_le32(valid);
 	rep->entry.lease = cfs_cpu_to_le32(lease_held(s, op->sess, cfs_le64_to_cpu(rep->entry.attr.ino)));
@@ -159,7 +188,7 @@ static void reply_unlink(struct cfs_shard *s, struct shard_op *op, bool replay, 
 	cfs_take_struct(&cur, &req);
 	name = cfs_take(&cur, cfs_le32_to_cpu(req.name_len), "name");
 	if (!replay && name) {
-		valid = grant_name(s, op->sess, cfs_le64_to_cpu(req.dir), name, cfs_le32_to_cpu(req.name_len), op);
+		valid = grant_name(s, op->sess, cfs_le64_to_cpu(req.dir), name, cfs_le32_to_cpu(req.name_len), CFS_DIR_ABSENT, op);
 		if (cfs_le32_to_cpu(rep->attr.nlink))
 			valid |= grant_attr(s, op->sess, &rep->attr, false, op);
 		else if (op->victim)	/* not so a snapshot, whose leases are recalled later */
@@ -183,8 +212,11 @@ static void reply_rename(struct cfs_shard *s, struct shard_op *op, bool replay, 
 	new_name = cfs_take(&cur, cfs_le32_to_cpu(req.new_len), "new name");
 	/* the client would cache a junction in place of its root */
 	if (!replay && new_name && !(cfs_le32_to_cpu(rep->attr.flags) & CFS_IF_JUNCTION)) {
-		if (grant_name(s, op->sess, cfs_le64_to_cpu(req.old_dir), old_name, cfs_le32_to_cpu(req.old_len), op) &&
-		    grant_name(s, op->sess, cfs_le64_to_cpu(req.new_dir), new_name, cfs_le32_to_cpu(req.new_len), op))
+		const unsigned left = req.flags ? CFS_DIR_NAMES : CFS_DIR_ABSENT;
+
+		if (grant_name(s, op->sess, cfs_le64_to_cpu(req.old_dir), old_name, cfs_le32_to_cpu(req.old_len), left, op) &&
+		    grant_name(s, op->sess, cfs_le64_to_cpu(req.new_dir), new_name, cfs_le32_to_cpu(req.new_len),
+			       entry_part(rep->attr.mode), op))
 			valid |= CFS_V_ENTRY;
 		valid |= grant_attr(s, op->sess, &rep->attr, true, op);
 		if (rep->other.ino && !rep->other.nlink)

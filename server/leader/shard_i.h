@@ -167,6 +167,7 @@ struct shard_op {
 	uint16_t opcode;	   /* of its log record */
 	uint8_t state;
 	bool mutates;
+	bool takes_dir; /* UNLINK, RENAME: the name of a directory */
 	bool restarts; /* it waits for a delegation, holds no key, and begins again afterwards */
 	bool answered; /* its recalls are; it holds its keys */
 	bool recalled; /* OPEN: has taken the attributes out of directory leases: of all but its own session, or */
@@ -441,6 +442,8 @@ int break_collectors(struct cfs_shard *s, struct shard_op *op, unsigned i, struc
 /* have `to` tell its locks on an inode, and return its lock lease */
 int break_locks(struct cfs_shard *s, struct shard_op *op, struct shard_sess *to, uint64_t ino);
 int break_delegation(struct cfs_shard *s, struct shard_op *op, struct cfs_lease *l);
+/* ends the other sessions' leases on a directory that have not fetched its attributes since a storm; no request waits */
+void break_idle_holders(struct cfs_shard *s, const struct shard_sess *sess, struct cfs_lease_obj *dir);
 /* ends up to CFS_BREAK_MAX leases of `to`, for which no request waits */
 int break_shed(struct cfs_shard *s, struct shard_sess *to, struct cfs_lease *const *leases, unsigned n);
 int ask_send(struct cfs_shard *s, struct shard_op *op, struct shard_sess *to, uint64_t ino);
@@ -467,11 +470,14 @@ int op_internal(struct cfs_shard *s, uint16_t opcode, uint64_t session, const vo
 struct shard_op *op_own(struct cfs_shard *s, uint16_t opcode, const void *body, uint32_t len);
 
 /* shard_grant.c */
-bool grant_dir(struct cfs_shard *s, struct shard_sess *sess, uint64_t dir);
+/* parts: enum cfs_dir_part */
+bool grant_dir(struct cfs_shard *s, struct shard_sess *sess, uint64_t dir, unsigned parts);
+/* the part to which an entry of this type belongs */
+unsigned entry_part(cfs_le32 mode);
 uint32_t grant_attr(struct cfs_shard *s, struct shard_sess *sess, const struct cfs_attr *attr, bool may_grant,
 		    const struct shard_op *except);
 uint32_t grant_name(struct cfs_shard *s, struct shard_sess *sess, uint64_t dir, const void *name, size_t len,
-		    const struct shard_op *except);
+		    unsigned parts, const struct shard_op *except);
 uint32_t lease_held(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino);
 bool lease_share(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino, const struct shard_op *except);
 /* fill in valid and lease of a mutation's reply, which is in `body` and may be changed */

@@ -36,7 +36,9 @@ static uint32_t patch_lookup(struct cfs_shard *s, struct shard_sess *sess, const
 	/* nor would one tell that an absent `.snap` has appeared, at the end of an upgrade */
 	if (!(name[0] == '.' && (name_len == 1 || (name_len == 2 && name[1] == '.'))) &&
 	    (ino || cfs_ino_is_view(cfs_le64_to_cpu(req.dir)) || !cfs_ms_names_snapdir(&req, name)))
-		valid |= grant_name(s, sess, cfs_le64_to_cpu(req.dir), name, name_len, NULL);
+		valid |= grant_name(s, sess, cfs_le64_to_cpu(req.dir), name, name_len,
+				    !ino ? CFS_DIR_ABSENT : cfs_is_snapdir_name(name, name_len) ? CFS_DIR_NAMES : entry_part(rep->attr.mode),
+				    NULL);
 	if (ino && rep->inline_len && S_ISREG(cfs_le32_to_cpu(rep->attr.mode)) &&
 	    !((cfs_le32_to_cpu(req.flags) & CFS_LOOKUP_DATA) && lease_share(s, sess, ino, NULL))) {
 		rep->inline_len = 0;
@@ -57,14 +59,17 @@ static void patch_readdir(struct cfs_shard *s, struct shard_sess *sess, const st
 	struct cfs_readdir_req req;
 	size_t pos = sizeof(*rep);
 	uint64_t dir;
+	unsigned withheld;
 	bool held, quiet, leases;
 
 	memcpy(&req, msg->body, sizeof(req));
 	dir = cfs_le64_to_cpu(req.dir);
-	held = grant_dir(s, sess, dir) && !keys_busy(s, dir, CFS_FP_ALL_NAMES, NULL);
+	withheld = cfs_lease_withheld(cfs_lease_obj(&s->leases, dir), s->now_ns);
+	held = withheld != CFS_DIR_NAMES && grant_dir(s, sess, dir, CFS_DIR_NAMES & ~withheld) &&
+	       !keys_busy(s, dir, CFS_FP_ALL_NAMES, NULL);
 	quiet = !keys_busy(s, dir, 0, NULL); /* who changes names has the directory's key, too */
 	leases = held && (cfs_le32_to_cpu(req.flags) & CFS_READDIR_LEASES);
-	if (held && quiet)
+	if (held && quiet && !withheld)
 		rep->flags |= cfs_cpu_to_le32(CFS_READDIR_KEEP);
 	for (uint32_t i = 0, n = cfs_le32_to_cpu(rep->n); i < n; i++) {
 		struct cfs_dirent *de = (void *)(s->out + pos);
@@ -77,8 +82,8 @@ static void patch_readdir(struct cfs_shard *s, struct shard_sess *sess, const st
 			pos += sizeof(*attr);
 		}
 		CFS_ASSERT(pos + name_len <= len);
-		if (held && (quiet || !keys_busy(s, dir, cfs_meta_name_hash(s->p.meta, (char *)s->out + pos, name_len),
-						 NULL)))
+		if (held && !(withheld & entry_part(de->mode)) &&
+		    (quiet || !keys_busy(s, dir, cfs_meta_name_hash(s->p.meta, (char *)s->out + pos, name_len), NULL)))
 			de->valid |= CFS_V_ENTRY;
 		if (attr)
 			de->valid |= (uint8_t)grant_attr(s, sess, attr, leases && !(cfs_le32_to_cpu(attr->flags) & CFS_IF_JUNCTION), NULL);

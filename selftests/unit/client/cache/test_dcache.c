@@ -14,6 +14,7 @@
 #include <string.h>
 
 #include "base/base.h"
+#include "base/boottime.h"
 #include "claudefs/bpf_shared.h"
 #include "client/cache/dcache.h"
 
@@ -462,6 +463,60 @@ static void whole_and_full(void **state)
 	assert_true(present > 0 && missed > 0);
 }
 
+static void stamps(void **state)
+{
+	struct cfs_attr a = attr_of(5, 1);
+	uint64_t stamp;
+
+	(void)state;
+	assert_int_equal(cfs_dcache_stamp(dc, 5), 0);
+	assert_true(cfs_dcache_put_attr(dc, &a, 0));
+	stamp = cfs_dcache_stamp(dc, 5);
+	assert_true(cfs_dcache_put_attr(dc, &a, 0));
+	assert_int_equal(cfs_dcache_stamp(dc, 5), stamp);
+	for (unsigned how = 0; how < 4; how++) {
+		if (how == 0)
+			a.change = cfs_cpu_to_le64(2);
+		else if (how == 1)
+			cfs_dcache_drop_attr(dc, 5);
+		else if (how == 2)
+			cfs_dcache_drop_dir(dc, 1);
+		else
+			cfs_dcache_drop_all(dc, 0, true);
+		assert_int_equal(cfs_dcache_stamp(dc, 5), how ? 0 : stamp);
+		assert_true(cfs_dcache_put_attr(dc, &a, 0));
+		assert_true(cfs_dcache_stamp(dc, 5) > stamp);
+		stamp = cfs_dcache_stamp(dc, 5);
+	}
+}
+
+static void add_initial(void *arg, const struct cfs_dcache_item *item)
+{
+	strncat(arg, item->name, 1);
+}
+
+static void dropping_absent(void **state)
+{
+	const uint64_t until = cfs_boot_ns() + 100 * CFS_NSEC_PER_SEC;
+	char told[8] = "";
+
+	(void)state;
+	assert_true(cfs_dcache_put_name(dc, 1, "p", 1, 5, 0, until));
+	assert_true(cfs_dcache_put_name(dc, 1, "a", 1, 0, 0, until));
+	assert_true(cfs_dcache_put_name(dc, 1, "b", 1, 0, 0, 0));
+	assert_true(cfs_dcache_put_name(dc, 2, "c", 1, 0, 0, until));
+	assert_true(cfs_dcache_put_whole(dc, 1, 0, cfs_dcache_whole_begin(dc, 1)));
+	cfs_dcache_drop_absent(dc, 1);
+	assert_int_equal(cfs_dcache_name(dc, 1, "p", 1, 0, NULL), CFS_DC_PRESENT);
+	assert_int_equal(cfs_dcache_name(dc, 1, "a", 1, 0, NULL), CFS_DC_MISS);
+	assert_int_equal(cfs_dcache_name(dc, 1, "b", 1, 0, NULL), CFS_DC_MISS);
+	assert_int_equal(cfs_dcache_name(dc, 1, "x", 1, 0, NULL), CFS_DC_MISS);
+	assert_int_equal(cfs_dcache_name(dc, 2, "c", 1, 0, NULL), CFS_DC_ABSENT);
+	cfs_dcache_walk_absent(dc, 1, add_initial, told);
+	cfs_dcache_walk_absent(dc, 1, add_initial, told);
+	assert_string_equal(told, "a");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -478,6 +533,8 @@ int main(void)
 		cmocka_unit_test_setup_teardown(whole_directory, setup, teardown),
 		cmocka_unit_test_setup_teardown(whole_and_drop_all, setup, teardown),
 		cmocka_unit_test_setup_teardown(whole_and_full, setup, teardown),
+		cmocka_unit_test_setup_teardown(stamps, setup, teardown),
+		cmocka_unit_test_setup_teardown(dropping_absent, setup, teardown),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -106,14 +106,15 @@ static void test_storm(void **state)
 	cfs_lease_grant(&t->l, &t->o[0], 5, true, CFS_LEASE_SHARED, false);
 	obj = cfs_lease_obj(&t->l, 5);
 	for (unsigned i = 0; i < 40; i++) /* eight a second are fine, for ever */
-		cfs_lease_note_break(&t->l, obj, now += 126 * MS);
+		cfs_lease_note_break(&t->l, obj, CFS_DIR_ABSENT, now += 126 * MS);
 	assert_false(cfs_lease_storm(obj, now));
 	now += 2000 * MS;
 	for (unsigned i = 0; i < 8; i++)
-		cfs_lease_note_break(&t->l, obj, now += MS);
+		cfs_lease_note_break(&t->l, obj, CFS_DIR_ABSENT, now += MS);
 	assert_false(cfs_lease_storm(obj, now));
-	cfs_lease_note_break(&t->l, obj, now);
+	cfs_lease_note_break(&t->l, obj, CFS_DIR_ABSENT, now);
 	assert_true(cfs_lease_storm(obj, now));
+	assert_int_equal(cfs_lease_withheld(obj, now), CFS_DIR_ABSENT);
 	/* it outlives the holders */
 	cfs_lease_drop_owner(&t->l, &t->o[0]);
 	cfs_leases_sweep(&t->l, now + 999 * MS);

@@ -2,7 +2,7 @@
 /* lane: gate */
 /*
  * Proves of the shard leader: sessions and slots as wire.h has them, group commit without delay, V bits only under a
- * lease and with nothing under way, anti-storm, rmdir, early ENOSPC, dead objects, bounds, status text. What arrives
+ * lease and with nothing under way, rmdir, early ENOSPC, dead objects, bounds, status text. What arrives
  * and what is sent is real; the log commits and time passes when the test says so.
  */
 #include <setjmp.h>
@@ -302,43 +302,6 @@ static void test_readdir(void **state)
 }
 
 /* ---- the rest -------------------------------------------------------------------------------------------- */
-static void test_storm(void **state)
-{
-	struct shard_test *t = *state;
-	struct cfs_entry_rep e;
-	unsigned asked = 0;
-	char name[8];
-	struct brk b;
-
-	client_create(t->a, ROOT, "f", REG, 0, NULL);
-	for (unsigned i = 0; i < 20; i++) {
-		uint64_t tag;
-
-		client_lookup(t->b, ROOT, "f", &e);
-		snprintf(name, sizeof(name), "n%u", i);
-		tag = client_send(t->a, CFS_OP_MKNODE, 0, t->buf, body_mknode(t->buf, ROOT, name, REG, 0));
-		if (t->b->cb->n_sent) {
-			client_break(t->b, &b);
-			asked++;
-			/* the ninth within a second takes the lease itself */
-			assert_int_equal(b.items[0].flags, asked > 8 ? CFS_BRK_DIR : CFS_BRK_NAME | CFS_BRK_DIRATTR);
-			if (asked > 8) {
-				/* between the recall and its answer the holder gets nothing new */
-				assert_int_equal(client_lookup(t->b, ROOT, "f", &e), 0);
-				assert_int_equal(le32(e.valid), 0);
-			}
-			client_answer(t->b, &b, 0);
-		}
-		assert_int_equal(client_reply(t->a, tag, NULL), 0);
-	}
-	assert_int_equal(asked, 9);
-	assert_int_equal(client_lookup(t->b, ROOT, "f", &e), 0);
-	assert_int_equal(le32(e.valid), 0);
-	fake_clock_advance_ms(&t->w->clock, 1100);
-	assert_int_equal(client_lookup(t->b, ROOT, "f", &e), 0);
-	assert_int_equal(le32(e.valid), CFS_V_ENTRY | CFS_V_ATTR);
-}
-
 static void test_many_items(void **state)
 {
 	struct shard_test *t = *state;
@@ -734,7 +697,7 @@ int main(int argc, char **argv)
 #define T(f) cmocka_unit_test_setup_teardown(f, shard_test_setup, shard_test_teardown)
 	const struct CMUnitTest tests[] = {
 		T(test_sessions), T(test_slots), T(test_batch), T(test_log_busy), T(test_valid_bits),
-		T(test_readdir), T(test_storm), T(test_many_items), T(test_rmdir), T(test_space),
+		T(test_readdir), T(test_many_items), T(test_rmdir), T(test_space),
 		T(test_dead_objects), T(test_dead_behind_failed), T(test_bounds), T(test_hostile), T(test_json), T(test_leases_full),
 		T(test_seek_parts),
 	};
