@@ -9,6 +9,8 @@
 #include "client/fs/lockstate.h"
 #include "client/fs/orphans.h"
 
+#include <claudefs/wire_volume.h>
+
 /* ---- errors and requests ---- */
 int cfs_op_errno(int rc)
 {
@@ -204,6 +206,9 @@ struct cfs_ttl cfs_op_ttl(struct cfs_client *c, uint64_t ino)
 
 uint64_t cfs_op_stamp(struct cfs_client *c, uint64_t ino)
 {
+	/* The leases in a deleted snapshot are recalled only later, but it must give ESTALE at once. */
+	if (cfs_ino_slot(ino) >= CFS_SLOT_FIRST)
+		return 0;
 	return cfs_op_ttl(c, ino).until_ns ? cfs_dcache_stamp(c->dcache, ino) : 0;
 }
 

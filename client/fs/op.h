@@ -148,7 +148,7 @@ struct cfs_ttl {
 	uint64_t until_ns;
 };
 struct cfs_ttl cfs_op_ttl(struct cfs_client *c, uint64_t ino);
-/* cfs_dcache_stamp(), or 0 while the cache must not be used */
+/* cfs_dcache_stamp(), or 0 if no reply about the inode may be cached now */
 uint64_t cfs_op_stamp(struct cfs_client *c, uint64_t ino);
 
 /* overlays `attr` with what an exclusive holder knows better */

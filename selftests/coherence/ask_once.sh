@@ -34,14 +34,15 @@ done
 printf 'pkg/one.py: pkg/sub/link.py\n\tfalse\n' >a/project/Makefile
 git -C a/project init -q --template=
 git -C a/project add .
-claudefs snapshot create a/project first >/dev/null
+mkdir a/project/.snap/first
 cluster_umount a # so that it holds no exclusive lease
 cluster_mount a nowsync
 
 cat >commands <<'END'
 set -e
 cd b/project
-ls -lR . .snap/first/pkg
+ls -lR
+ls .snap
 du -a
 find . -printf '%p %s %l %B@\n'
 GIT_OPTIONAL_LOCKS=0 git status -s
@@ -58,14 +59,19 @@ mv asked.out first.out
 is "$(asked b run_commands)" 0 "the second run sends no request"
 try "... and prints the same" cmp first.out asked.out
 
-mkdir a/{one,two}
-try "the changes of a mount with nowsync are seen" probe changes a/one b/one
-try "and those of a plain mount" probe changes b/two a/two
-
+# First, while a has no lease to return: it caches nothing during that.
 mkdir -p b/busy/sub b/storm
 mkfifo b/busy/{,sub/}file
 stat a/busy/{,sub/}file >/dev/null
 asks_at_most 70 "1,200 walks through a directory cost a request for each of its 60 changes" \
 	a probe walk b/busy a/busy 60
+
+mkdir a/{one,two}
+try "the changes of a mount with nowsync are seen" probe changes a/one b/one
+try "and those of a plain mount" probe changes b/two a/two
 try "changes in a recall storm are seen" probe storm b/storm a/storm
+
+list_deleted() (cd b/project/.snap/first/pkg && ls && rmdir "$T_DIR/a/project/.snap/first" && ls)
+is_stale() { [[ $(list_deleted 2>&1) = *one.py*"Stale file handle" ]]; }
+try "a deleted snapshot cannot be listed again" is_stale
 commands_end

@@ -172,6 +172,10 @@ static void test_follows(void **state)
 	assert_true(name_is(2, "absent", 0));
 	assert_true(name_is(2, longest, 11));
 	assert_true(attr_is(10, 7));
+	cfs_dcache_drop_absent(w.dc, 2);
+	assert_false(name_counts(2, "absent"));
+	assert_true(name_is(2, "before", 10));
+	put_name(2, "absent", 0);
 	cfs_dcache_drop_name(w.dc, 2, "before", 6);
 	cfs_dcache_drop_name(w.dc, 2, longest, 255);
 	cfs_dcache_drop_attr(w.dc, 10);
