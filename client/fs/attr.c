@@ -110,7 +110,7 @@ static int find_attr(struct cfs_op *op, uint64_t ino, struct cfs_fh *fh, bool re
 	}
 	if (rc)
 		return cfs_op_errno_stale(rc);
-	if (!fh && (f.valid & CFS_V_ATTR))
+	if (!fh && ttl.until_ns && (f.valid & CFS_V_ATTR))
 		cfs_statahead_miss(op, listed_in(c, &f.attr));
 	tell_size(c, fh, &f.attr);
 	cfs_op_guard(op);

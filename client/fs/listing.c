@@ -94,6 +94,7 @@ static void cache_entry(struct cfs_client *c, struct cfs_dir_page *page, const c
 	if (!(de->valid & CFS_V_ENTRY) || !cfs_client_caching(c, page->dir) ||
 	    !cfs_dcache_put_name(c->dcache, page->dir, name, len, ino, page->since, 0)) {
 		page->complete = false;
+		page->n_refused += !!(de->valid & CFS_V_ENTRY);
 		return;
 	}
 	if (cfs_attr_ino(attr) != ino || cfs_is_junction(attr))
@@ -109,7 +110,7 @@ static bool take_entries(struct cfs_client *c, struct cfs_dir_page *page)
 	struct cfs_cursor cur = cfs_page_entries(page);
 
 	page->last = page->start;
-	page->n_new = 0;
+	page->n_new = page->n_refused = 0;
 	for (uint32_t i = 0; i < page->n_entries; i++) {
 		char name[CFS_NAME_MAX + 1];
 		struct cfs_attr attr;

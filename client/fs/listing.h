@@ -20,6 +20,7 @@ struct cfs_dir_page {
 	uint8_t *bytes; /* the caller's, CFS_PAGE_BYTES of them */
 	uint32_t len, n_entries;
 	uint32_t n_new; /* attributes that it added to the dcache */
+	uint32_t n_refused; /* cacheable names that the dcache did not take */
 	bool plus; /* its entries have attributes */
 	bool eof;
 	bool complete; /* the server allows caching it, and the dcache took every name */

@@ -104,6 +104,7 @@ int cfs_fs_lookup(struct cfs_op *op, uint64_t parent, const char *name, struct c
 	struct cfs_client *c = op->c;
 	struct cfs_entry_rep rep = { 0 };
 	struct cfs_ttl ttl = cfs_op_ttl(c, parent);
+	const bool usable = ttl.until_ns && !op->retry;	/* the cache */
 	const uint64_t mark = cfs_intents_mark(c);
 	struct cfs_attr attr;
 	size_t len;
@@ -116,7 +117,7 @@ int cfs_fs_lookup(struct cfs_op *op, uint64_t parent, const char *name, struct c
 		return cfs_fs_resolve(op, parent, e);
 	if (!strcmp(name, ".."))
 		return lookup_parent(op, parent, e);
-	if (ttl.until_ns && !op->retry) {
+	if (usable) {
 		cfs_op_guard(op);
 		if (lookup_cached(op, parent, name, len, &ttl, e))
 			return 0;
@@ -141,7 +142,7 @@ int cfs_fs_lookup(struct cfs_op *op, uint64_t parent, const char *name, struct c
 	}
 	if (!rc && cfs_is_junction(&rep.attr))
 		return cfs_junction_lookup(op, parent, name, &rep, r.break_gen, e);
-	if (!rc && !op->retry && (cfs_le32_to_cpu(rep.valid) & CFS_V_ATTR))
+	if (!rc && usable && (cfs_le32_to_cpu(rep.valid) & CFS_V_ATTR))
 		cfs_statahead_miss(op, parent);
 	if (!rc && cfs_intents_changed_since(c, mark, cfs_attr_ino(&rep.attr))) {
 		rep.valid &= ~cfs_cpu_to_le32(CFS_V_ATTR);

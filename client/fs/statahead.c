@@ -12,11 +12,13 @@
 #define WAYS 4u
 #define FIRST_MISSES 3u /* before the first step */
 #define IDLE_MISSES 16u /* after a step that brought next to nothing */
+#define LAPS 4u /* misses after the end mean that the scan has outrun the program */
 #define STEP_TIMEOUT_MS 10000u
 
 struct scan {
-	uint64_t dir, cookie;
+	uint64_t dir, first, cookie;
 	uint64_t used; /* 0: free */
+	uint32_t laps;
 	uint32_t misses_left; /* 0: a step is running */
 };
 
@@ -64,6 +66,7 @@ void cfs_statahead_start(struct cfs_client *c, uint64_t dir, uint64_t cookie)
 
 	pthread_mutex_lock(&statahead->lock);
 	*slot_of(statahead, dir) = (struct scan){ .dir = dir,
+						  .first = cookie,
 						  .cookie = cookie,
 						  .used = ++statahead->clock,
 						  .misses_left = FIRST_MISSES };
@@ -86,17 +89,25 @@ static bool begin_step(struct cfs_statahead *statahead, struct cfs_dir_page *pag
 	return due;
 }
 
+static void advance(struct scan *scan, const struct cfs_dir_page *page)
+{
+	scan->misses_left = page->n_new < CFS_STATAHEAD_MIN || page->eof ? IDLE_MISSES : 1;
+	if (page->n_refused > page->n_entries / 2) /* as while leases are being returned */
+		return;
+	scan->cookie = page->eof ? scan->first : page->last;
+	scan->laps += page->eof;
+}
+
 /* Another listing may have restarted or replaced the scan meanwhile. */
-static void end_step(struct cfs_statahead *statahead, const struct cfs_dir_page *page, bool more)
+static void end_step(struct cfs_statahead *statahead, const struct cfs_dir_page *page, bool failed)
 {
 	struct scan *scan;
 
 	pthread_mutex_lock(&statahead->lock);
 	scan = slot_of(statahead, page->dir);
 	if (scan->dir == page->dir && !scan->misses_left) {
-		scan->cookie = page->last;
-		scan->misses_left = page->n_new < CFS_STATAHEAD_MIN ? IDLE_MISSES : 1;
-		if (!more)
+		advance(scan, page);
+		if (failed || scan->laps == LAPS)
 			*scan = (struct scan){ .used = 0 };
 	}
 	pthread_mutex_unlock(&statahead->lock);
@@ -112,7 +123,5 @@ void cfs_statahead_miss(struct cfs_op *op, uint64_t dir)
 		return;
 	if (cfs_client_features(c) & CFS_FEAT_READDIR_LEASES)
 		flags |= CFS_READDIR_LEASES;
-	const bool more = !cfs_page_fetch(c, &page, flags, STEP_TIMEOUT_MS) && !page.eof;
-
-	end_step(c->fs->statahead, &page, more);
+	end_step(c->fs->statahead, &page, cfs_page_fetch(c, &page, flags, STEP_TIMEOUT_MS) != 0);
 }

@@ -1,6 +1,7 @@
 #!/bin/bash
 # A first scan gets attributes in batches, also in a directory that is larger than the cache. Cached
-# listings and xattrs stay right when the leader restarts, and when the client is evicted.
+# listings and xattrs, and what a recall storm leaves cached, stay right when the leader restarts,
+# when another process takes over the mount, and when the client is evicted.
 # lane: long
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
@@ -12,7 +13,7 @@
 # shellcheck source=selftests/lib/ask_once.sh
 . "$T_TOP/selftests/lib/ask_once.sh"
 
-LEASE_MS=4000
+LEASE_MS=8000
 commands_begin
 probe fill a/tree 3000
 cluster_umount a
@@ -23,8 +24,32 @@ for kind in files dirs links; do
 	is "$(asked b probe scan b/tree/$kind shuffled)" 0 "... and only once"
 done
 is "$(<asked.out)" 6000 "the cached listing is complete"
-cluster_mount small cache_entries=4000
-asks_at_most 300 "so is a directory that exceeds the cache" small probe scan small/tree/links listed
+cluster_mount plain
+touch plain/tree/files/new{1..30}
+asks_at_most 10 "30 new files do not cost the entries of 3,000" b \
+	bash -c 'stat b/tree/files/sample_0000{0000..2999}.jpg'
+
+# In a storm, the kernel of heir has an absent name that its new process has never heard of.
+if kernel_has fuse-resend && kernel_has fuse-epoch; then
+	cluster_mount heir persist
+	mkdir plain/busy
+	touch plain/busy/old
+	is_absent heir/busy/late
+	stat heir/busy/old >/dev/null
+	try "a process takes over" claudefs upgrade "$T_DIR/heir"
+	touch plain/busy/{{1..30},late}
+	try "it sees a name that a storm created" test -e heir/busy/late
+	rm plain/busy/old
+	try "and the removal of one that it kept" is_absent heir/busy/old
+	cluster_umount heir
+else
+	skip "this kernel cannot keep a mount for another process" takeover
+fi
+cluster_umount plain
+
+cluster_mount small cache_entries=3000
+asks_at_most 100 "a directory that exceeds the cache is examined in batches" \
+	small probe scan small/tree/files listed
 mkdir a/changing
 try "a small cache shows every change" probe changes a/changing small/changing
 cluster_umount small
