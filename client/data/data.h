@@ -251,6 +251,7 @@ struct cfs_data_stat {
 	uint64_t bytes_sent_in_place;	/* of the last: straight from a cache file */
 	uint64_t reads_local, bytes_read_local;	/* of reads_net and bytes_read_net: from a device on this machine */
 	uint64_t reads_pipelined;		/* of the callers: finished by an engine (objects/engine.h) */
+	uint64_t bytes_read_ahead, bytes_read_ahead_used;	/* asked for by read-ahead; read from its pool */
 	uint64_t bytes_read_nvme;		/* of bytes_read_local: by NVMe passthrough */
 	uint64_t local_mismatches;	/* local reads that the server had to repeat */
 	uint64_t reads_degraded;	/* ranges of fragments that were rebuilt from others */

@@ -7,13 +7,13 @@
  *   threads, life cycle   data_start, data_flusher, backing_poll, backing_space
  *   operations            data_write, data_through, data_break, data_file, data_ahead, data_warm, data_gate, data_coherence, backing
  *   write-back on demand  gate_window, data_admit, data_cache, data_sync, backing_collect, backing_refresh, backing_recall
- *   write-back            data_flush, data_stage, data_job; reading: data_read, readahead
+ *   write-back            data_flush, data_stage, data_job; reading: data_read, readahead, read_pool
  *   requests              data_objects, data_commit, data_fetch, data_lease, data_quota
  *   replicas, fragments   object_write, coded_read, range_read
  *   loss and eviction     data_recover, data_drop, data_saved
  *   the kernel's side     gate_take, backing_take, data_append, data_order, data_blocked, data_inval
  *   inode state           data_dirty, data, data_pack, data_space, data_old, data_content, lease_state, pages_state, meta, data_base
- *   containers            backing_merge, backing_observe, backing_blocks, cachefile, cache_record, blocksums, file_crcs, extcache, rangeset
+ *   containers            backing_merge, backing_observe, backing_blocks, cachefile, cache_record, blocksums, file_crcs, extcache, read_streams, rangeset
  *
  * Locks, outermost first: cfs_data.lock (one inode; two are never held at once); list_lock (dirty list, throttle)
  * or inval_lock; a hash shard's lock (references). commit_lock and buf_lock are leaves. Requests, notifications
@@ -73,6 +73,7 @@ struct cfs_data_ctx {
 	uint64_t exempt_bytes;		/* atomic: of backing files with writers, which do not count towards p.cache_bytes */
 	struct cfs_backings backings;
 	struct cfs_local *local;	/* objects/local.h */
+	struct cfs_read_pool *read_pool;	/* readahead/read_pool.h */
 	struct {			/* data_saved.c */
 		pthread_cond_t cond;	/* with list_lock */
 		pthread_t thread;
