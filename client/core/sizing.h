@@ -24,6 +24,7 @@ struct cfs_sizing {
 	unsigned engines;
 	unsigned cache_descriptors; /* of cache files that stay open between uses */
 	unsigned data_conns; /* to one server, before threads share them */
+	uint64_t read_ahead_bytes; /* of all streams */
 };
 
 struct cfs_sizing cfs_sizing_for(struct cfs_resources resources);

@@ -10,6 +10,7 @@
  */
 #include "client/data/passthrough/backing.h"
 #include "client/data/objects/data_fetch.h"
+#include "client/data/readahead/read_pool.h"
 
 #include "base/errname.h"
 #include "base/log.h"
@@ -23,6 +24,7 @@
 #define NEAR		512u		/* extents before and behind one that may be in its blocks, too */
 #define COMPLETE_STEP	(1ull << 20)
 #define HOLE_MIN	CFS_CRC_BLOCK	/* smaller ones are filled with zeros */
+#define MAP_UNIT	((uint64_t)CFS_DATA_EXTENTS_ASK * CFS_OBJECT_MAX)	/* what one reply covers of whole objects */
 #define LOOKS_MAX	1000u		/* how often the extents may change under a read */
 
 struct plan {
@@ -34,6 +36,8 @@ struct plan {
 	} cached[CFS_DATA_FETCH_MAX];
 	unsigned n_cached;
 	uint64_t end;		/* covered so far */
+	bool read_ahead;	/* the pool may have some of f */
+	uint64_t latency_ns;	/* of what it had */
 };
 
 static void plan_object(struct plan *p, const struct cfs_ext *e, uint64_t off, uint64_t end, unsigned char *dst)
@@ -112,6 +116,8 @@ static int plan_make(struct cfs_data *d, struct plan *p, unsigned char *buf, uin
 	int rc = 0;
 
 	p->n_f = p->n_cached = 0;
+	p->read_ahead = cfs_readahead_is_active(d);
+	p->latency_ns = 0;
 	while (pos < end && !rc && p->n_f < CFS_DATA_FETCH_MAX && p->n_cached < CFS_DATA_FETCH_MAX) {
 		unsigned char *dst = buf + (pos - off);
 		uint64_t stop = end;
@@ -193,6 +199,21 @@ static void keep_blocks(struct cfs_data *d, const struct plan *p)
 	}
 }
 
+/* Serves fetches from the read-ahead pool, and leaves the rest in the plan. */
+static int take_read_ahead(struct cfs_data *d, struct plan *p)
+{
+	unsigned left = 0;
+	int rc = 0;
+
+	for (unsigned i = 0; i < p->n_f && !rc; i++) {
+		rc = cfs_read_pool_take(d->g->read_pool, d->ino, &p->f[i], &p->latency_ns);
+		if (p->f[i].len)
+			p->f[left++] = p->f[i];
+	}
+	p->n_f = left;
+	return rc;
+}
+
 /* read what was planned, without the lock. -ESTALE: an extent's object is gone everywhere, see look_again() */
 static int plan_run(struct cfs_data *d, struct plan *p, bool pinned)
 {
@@ -205,14 +226,16 @@ static int plan_run(struct cfs_data *d, struct plan *p, bool pinned)
 			cfs_err("inode %" PRIu64 ": cache file cannot be read at %" PRIu64 ": %s", d->ino,
 				p->cached[i].off, cfs_error_name(rc));
 	}
+	if (!rc && !p->n_f)
+		stat_add(d->g, reads_cache, 1);
+	if (!rc && p->read_ahead)
+		rc = take_read_ahead(d, p);
 	if (rc) {
 		p->n_f = 0;	/* nothing was fetched, nothing to free */
 		return rc;
 	}
 	if (p->n_f)
 		cfs_data_fetch(d->g, d->ino, p->f, p->n_f);
-	else
-		stat_add(d->g, reads_cache, 1);
 	for (unsigned i = 0; i < p->n_f && !rc; i++) {
 		rc = p->f[i].rc;
 		if (rc == -EIO)
@@ -247,6 +270,17 @@ static void plan_free(struct plan *p)
 		free(p->f[i].bounce);
 }
 
+/*
+ * Where to ask for the extents at pos. Replies that start at fixed places do not overlap, and also serve a reader that goes
+ * backward. In a fragmented file such a reply ends early, and the next request starts at pos.
+ */
+static uint64_t map_start(const struct cfs_data *d, uint64_t pos)
+{
+	const uint64_t start = cfs_align_down(pos, MAP_UNIT);
+
+	return cfs_rangeset_covers(&d->extents.map.known, start, start + 1) ? pos : start;
+}
+
 /* one step of a read under the lease; lock held, and again on return. 0 with *pos moved on, or -errno */
 static int step(struct cfs_data *d, unsigned char *buf, uint64_t *pos, uint64_t end, struct cfs_oid *gone)
 {
@@ -257,7 +291,7 @@ static int step(struct cfs_data *d, unsigned char *buf, uint64_t *pos, uint64_t 
 
 	rc = plan_make(d, &p, buf, *pos, end);
 	if (rc == -EAGAIN)
-		return cfs_data_learn(d, p.end);
+		return cfs_data_learn(d, map_start(d, p.end));
 	if (rc)
 		return rc;
 	if (!p.n_cached && !p.n_f) {
@@ -279,6 +313,7 @@ static int step(struct cfs_data *d, unsigned char *buf, uint64_t *pos, uint64_t 
 	if (pinned)
 		cfs_cachefile_unpin(&d->g->store, &d->cache.file);
 	d->cache.n_io--;
+	cfs_readahead_note_latency(d, p.latency_ns);
 	if (!rc) {
 		/* the bytes were right when they were planned; as cache content they must be right now */
 		if (d->lease.mode != CFS_LEASE_NONE && cfs_data_seqs_match(d, seqs))
@@ -503,7 +538,7 @@ int64_t cfs_data_read_locked(struct cfs_data *d, void *buf, uint64_t size, uint6
 	struct cfs_oid gone = { 0 };
 	const uint32_t sweep_seq = d->lease.sweep_seq;
 	struct cfs_data_seqs seqs;
-	bool unleased = false;
+	bool unleased = false, noted = false;
 	unsigned looks = 0;
 	int rc = 0;
 
@@ -535,6 +570,9 @@ int64_t cfs_data_read_locked(struct cfs_data *d, void *buf, uint64_t size, uint6
 		} else if (!rc) {
 			if (pos >= d->meta.size)
 				break;
+			if (!noted)
+				cfs_readahead_note(d, off, end);
+			noted = true;
 			rc = step(d, (unsigned char *)buf + (pos - off), &pos, cfs_min(end, d->meta.size), &gone);
 			if (rc == -ENODATA)
 				rc = cfs_data_cache_repair(d);

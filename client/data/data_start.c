@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "client/data/cachefile/data_saved.h"
 #include "client/data/objects/local.h"
+#include "client/data/readahead/read_pool.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -37,6 +38,7 @@ static void queue_destroy(struct cfs_data_queue *q)
 
 static void ctx_free(struct cfs_data_ctx *g)
 {
+	cfs_read_pool_free(g->read_pool);
 	for (unsigned i = 0; i < CFS_DATA_SHARDS; i++) {
 		free(g->shards[i].buckets);
 		pthread_mutex_destroy(&g->shards[i].lock);
@@ -99,7 +101,9 @@ static struct cfs_data_ctx *ctx_new(struct cfs_client *c, const struct cfs_data_
 	cfs_cond_init(&g->saver.cond);
 	cfs_backings_init(&g->backings);
 	g->local = cfs_local_new(p->local_reads);
-	if (!ok || !g->local) {
+	g->read_pool =
+		cfs_read_pool_new(g, cfs_min(g->sizing.read_ahead_bytes, g->p.cache_bytes / 4));
+	if (!ok || !g->local || !g->read_pool) {
 		ctx_free(g);
 		g = NULL;
 	}
@@ -249,6 +253,8 @@ void cfs_data_stat(struct cfs_client *c, struct cfs_data_stat *ret)
 	COPY(reads_local);
 	COPY(bytes_read_local);
 	COPY(reads_pipelined);
+	COPY(bytes_read_ahead);
+	COPY(bytes_read_ahead_used);
 	COPY(bytes_read_nvme);
 	COPY(local_mismatches);
 	COPY(bytes_kept);

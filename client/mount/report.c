@@ -84,6 +84,8 @@ static json_t *data_state(struct cfs_client *c)
 	put(o, "reads_local", st.reads_local);
 	put(o, "read_local_bytes", st.bytes_read_local);
 	put(o, "reads_pipelined", st.reads_pipelined);
+	put(o, "read_ahead_bytes", st.bytes_read_ahead);
+	put(o, "read_ahead_used_bytes", st.bytes_read_ahead_used);
 	put(o, "read_nvme_bytes", st.bytes_read_nvme);
 	put(o, "local_mismatches", st.local_mismatches);
 	put(o, "kept_bytes", st.bytes_kept);

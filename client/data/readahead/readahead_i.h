@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * readahead_i.h - recognizes streams of reads. The kernel issues the read-ahead requests; the data
- * path decides only whether a small read fetches whole checksum blocks into the cache file.
+ * readahead_i.h - fetches ahead of a file's streams (read_streams.h) into the mount's pool
+ * (read_pool.h). The kernel's own window stays small, because every page fault reads all of it.
+ * Also decides whether a small read fetches whole checksum blocks into the cache file.
  *
- * Locking: @direct_end is atomic and needs no lock. Buffered reads have no state of their own,
- * because cache.valid shows what was read before; that needs d->lock.
+ * Locking: d->lock, except that @direct_end is atomic.
  *
- * Writers: readahead.c only.
+ * Writers: readahead.c only. cfs_data_destroy() frees @state.
  */
 #ifndef CFS_CLIENT_DATA_READAHEAD_I_H
 #define CFS_CLIENT_DATA_READAHEAD_I_H
@@ -15,10 +15,24 @@
 #include <stdint.h>
 
 struct cfs_data;
+struct cfs_readahead_state;
 
 struct cfs_data_readahead {
 	uint64_t direct_end; /* of the last read with O_DIRECT */
+	struct cfs_readahead_state *state; /* NULL, or from the first read to the last close */
 };
+
+/*
+ * Records a read of [off, end) under the lease, and starts the fetches that are due. Keeps the
+ * lock, and waits for nothing.
+ */
+void cfs_readahead_note(struct cfs_data *d, uint64_t off, uint64_t end);
+/* May the pool have bytes of this file? */
+bool cfs_readahead_is_active(const struct cfs_data *d);
+/* A batch from the pool had taken this long; 0: none was used. */
+void cfs_readahead_note_latency(struct cfs_data *d, uint64_t latency_ns);
+/* The file is closed. */
+void cfs_readahead_end(struct cfs_data *d);
 
 /* Adjacent reads after which the next one counts as sequential. */
 #define CFS_READAHEAD_STREAM_READS 3u
