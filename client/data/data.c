@@ -92,6 +92,7 @@ void cfs_data_destroy(struct cfs_data *d)
 	pthread_mutex_destroy(&d->lock);
 	pthread_cond_destroy(&d->cond);
 	__atomic_sub_fetch(&g->n_inodes, 1, __ATOMIC_RELAXED);
+	free(d->readahead.state);
 	free(d->spare);
 	free(d);
 }

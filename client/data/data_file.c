@@ -92,6 +92,8 @@ void cfs_data_release(struct cfs_data *d, int flags)
 	pthread_mutex_lock(&d->lock);
 	count_close(d, flags);
 	d->was_closed = true;
+	if (!d->n_open)
+		cfs_readahead_end(d);
 	if (!d->n_open && d->lease.mode == CFS_LEASE_NONE)
 		d->lease.kept = true; /* cfs_data_idle() tells the server */
 	cfs_data_use(d);
