@@ -73,7 +73,6 @@
 #define FLUSH_MS	5000u		/* dirty data is written back after this */
 #define CACHE_MAX	(16ull << 30)
 #define DIRTY_MAX	(1ull << 30)
-#define READ_AHEAD_KB	4096
 #define DATA_ENTRIES	4u		/* what is known of a closed file's data takes as much memory as so many names */
 #define FDS_MAX		65536u
 #define MAP_RETRY_MS	500
@@ -488,21 +487,6 @@ static int check_root(struct mounted *m)
 	return 0;
 }
 
-/* best effort: large sequential reads profit from more than the kernel's 128 KiB */
-static void raise_read_ahead(const struct mounted *m)
-{
-	char path[96];
-	FILE *f;
-
-	snprintf(path, sizeof(path), "/sys/class/bdi/%u:%u%s/read_ahead_kb", m->connection >> CFS_MINOR_BITS,
-		 m->connection % (1u << CFS_MINOR_BITS), m->c->fs->has_syncfs ? "-fuseblk" : "");
-	f = fopen(path, "we");
-	if (f) {
-		fprintf(f, "%d\n", READ_AHEAD_KB);
-		fclose(f);
-	}
-}
-
 /* who ends the connection when we are killed and cannot. The mount does without where it has to */
 static void watch_connection(struct mounted *m)
 {
@@ -698,7 +682,6 @@ static int set_up(struct mounted *m)
 		rc = show_subdir(m);
 	if (rc)
 		return rc;
-	raise_read_ahead(m);
 	if (m->o->metrics_port) {
 		rc = cfs_metrics_start(m->c, m->o, &m->c->mount->metrics);
 		for (unsigned i = 0; rc == -EADDRINUSE && await_previous(m, "metrics port", i); i++)

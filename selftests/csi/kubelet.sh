@@ -38,8 +38,6 @@ try "a pod starts" kube_pod one shared || exit 1
 try "and one without root" kube_pod two shared 'securityContext: {runAsUser: 1000, fsGroup: 2000}'
 kube_sh two 'echo first >/data/file'
 is "$(kube_sh one 'cat /data/file; stat -c %u:%g /data/file' | xargs)" "first 1000:2000" "they share the volume"
-device=$(mountpoint -d /var/lib/kubelet/plugins/kubernetes.io/csi/claudefs/*/globalmount)
-is "$(cat "/sys/class/bdi/$device"{-fuseblk,}/read_ahead_kb 2>/dev/null | head -n 1)" 4096 "its read-ahead is that of any mount"
 try "the kubelet fetches statistics" wait_for 120 has_metric 'volume_stats_capacity_bytes.*shared.* 1.6777216e+07'
 fill='dd if=/dev/zero of=/data/large bs=1M count=24 conv=fsync'
 like "$(kube_sh one "$fill" 2>&1)" 'quota exceeded' "the quota is reached"

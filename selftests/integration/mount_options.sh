@@ -28,9 +28,6 @@ for syncfs in auto off; do
 	printf '%s\n' "$CLUSTER_ADDR:/ $T_DIR/a\\040b\\011c\\134d claudefs $own,nosuid,syncfs=$syncfs 0 0" >fstab
 	mount -a -T fstab && mount -a -T fstab
 	is "$(mounts)" 1 "syncfs=$syncfs: mount -a mounts an escaped mount point once"
-	bdi=/sys/class/bdi/$(mountpoint -d "$dir")
-	[ ! -d "$bdi-fuseblk" ] || bdi+=-fuseblk
-	is "$(cat "$bdi/read_ahead_kb")" 4096 "the client finds its device"
 	like "$(df --output=source "$dir")" "$CLUSTER_ADDR:" "df shows the server"
 	mkdir -p "$dir/sub dir"
 	exec 3>"$dir/sub dir/file"

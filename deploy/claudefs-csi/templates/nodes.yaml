@@ -57,8 +57,6 @@ spec:
             - {name: cache, mountPath: /var/cache/claudefs-csi}
             {{- if eq $role "mounter" }}
             - {name: dev, mountPath: /dev}
-            # Clients raise their read-ahead here, and the runtime may mount /sys read-only.
-            - {name: bdi, mountPath: /sys/devices/virtual/bdi}
             {{- else if $tls }}
             - {name: tls, mountPath: /etc/claudefs/tls, readOnly: true}
             {{- end }}
@@ -69,7 +67,6 @@ spec:
         - {name: cache, hostPath: {path: {{ print $node.cacheDir "/" $driver | quote }}, type: DirectoryOrCreate}}
         {{- if eq $role "mounter" }}
         - {name: dev, hostPath: {path: /dev}}
-        - {name: bdi, hostPath: {path: /sys/devices/virtual/bdi, type: Directory}}
         {{- else if $tls }}
         - {name: tls, secret: {secretName: {{ quote $.Values.tls.nodeSecret }}, defaultMode: 0400}}
         {{- end }}
