@@ -12,6 +12,8 @@
 #ifndef CFS_BPF_FUSE_ANSWER_H
 #define CFS_BPF_FUSE_ANSWER_H
 
+#include <claudefs/blksize.h>
+
 /*
  * From outside:
  *	cfs_now()			boot time in ns
@@ -24,7 +26,6 @@
  */
 #define CFS_ENOENT	2
 #define CFS_ENODATA	61
-#define CFS_BLKSIZE	1048576u		/* st_blksize, as the daemon says */
 #define CFS_TRIES	2		/* once more after the gate was written */
 #define CFS_STATX_BASIC	0xfffu		/* STATX_BASIC_STATS | STATX_BTIME */
 
@@ -167,7 +168,7 @@ CFS_ANSWER_INLINE void cfs_fill_attr(struct fuse_attr *out, const struct cfs_bpf
 	out->uid = v->uid;
 	out->gid = v->gid;
 	out->rdev = v->rdev;
-	out->blksize = CFS_BLKSIZE;
+	out->blksize = cfs_blksize(v->mode, v->size);
 	out->flags = 0;
 }
 
@@ -318,7 +319,7 @@ CFS_ANSWER_FN int cfs_answer_statx(struct cfs_fuse_req *req, struct cfs_answer *
 	out->attr_valid = cfs_ttl_s(a);
 	out->attr_valid_nsec = cfs_ttl_ns(a);
 	out->stat.mask = CFS_STATX_BASIC;
-	out->stat.blksize = CFS_BLKSIZE;
+	out->stat.blksize = cfs_blksize(attr.mode, attr.size);
 	out->stat.nlink = attr.nlink;
 	out->stat.uid = attr.uid;
 	out->stat.gid = attr.gid;

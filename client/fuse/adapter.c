@@ -8,6 +8,8 @@
 #include "client/fuse/entries/notify.h"
 #include "client/fuse/snapshot_nodes.h"
 
+#include <claudefs/blksize.h>
+
 struct cfs_op cfs_fuse_begin(fuse_req_t req)
 {
 	const struct fuse_ctx *ctx = fuse_req_ctx(req);
@@ -91,7 +93,7 @@ struct stat cfs_fuse_stat(const struct cfs_attr *attr)
 			cfs_le32_to_cpu(attr->rdev), /* libfuse passes the kernel's encoding on */
 		.st_size = (off_t)cfs_le64_to_cpu(attr->size),
 		.st_blocks = (blkcnt_t)((cfs_le64_to_cpu(attr->alloc) + 511) / 512),
-		.st_blksize = CFS_IO_MAX, /* one request; bpf/fuse_answer.h must agree */
+		.st_blksize = cfs_blksize(cfs_le32_to_cpu(attr->mode), cfs_le64_to_cpu(attr->size)),
 		.st_atim = timespec_of(&attr->atime),
 		.st_mtim = timespec_of(&attr->mtime),
 		.st_ctim = timespec_of(&attr->ctime),
