@@ -57,6 +57,25 @@ cold_reads direct '[(randrange(64 << 20), randrange(1, 300000)) for _ in range(2
 
 cold_reads buffered '[(off, 1 << 17) for off in range(0, 65 << 20, 1 << 17)]'
 below "$(counter read_net_bytes)" $((65 << 20)) "a sequential read fetches the file once"
+below $(($(counter read_net_bytes) - $(counter read_ahead_used_bytes))) $((32 << 20)) "most of it ahead of the reader"
+
+cold_samples() { # WHAT STATEMENT: of the file f and its mapping m, at 100 random offsets
+	cluster_umount a
+	cluster_mount a
+	try "$1" python3 -Sc "
+import mmap, random, sys
+random.seed(1)
+f = open(sys.argv[1], 'rb')
+m = mmap.mmap(f.fileno(), 0, prot=mmap.PROT_READ)
+for at in random.sample(range(0, 64 << 20, 4096), 100): $2" "$T_DIR/a/big"
+}
+
+cold_samples "a mapping is sampled" 'm[at]'
+below "$(counter read_net_bytes)" $((100 * 160 << 10)) "each page fault fetches about 128 KiB"
+cold_samples "Python seeks and reads" 'f.seek(at), f.read(4096)'
+below "$(counter read_net_bytes)" $((100 * 256 << 10)) "each record fetches about one small buffer"
+touch "$T_DIR/a/new"
+is "$(stat -c %o "$T_DIR"/a/{big,new} | xargs)" "65536 1048576" "only a new file asks for large buffers"
 
 page() { dd if="$1" iflag=direct bs=4096 skip="$2" count=1 status=none; }
 cluster_umount a

@@ -1,0 +1,204 @@
+// SPDX-License-Identifier: MIT
+/* lane: gate */
+/*
+ * test_readahead.c - proves that streams are served from the read-ahead pool, within its memory, and
+ * that what it holds never hides a later change of the file.
+ */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <cmocka.h>
+
+#include "selftests/unit/client/data/fake_server.h"
+
+#include "client/data/data_i.h"
+
+#include <fcntl.h>
+
+#define SIZE (12 * CFS_MIB)
+#define READ (128 * CFS_KIB)
+#define POOL_BYTES (8 * CFS_MIB) /* a quarter of the cache */
+
+static unsigned char want[SIZE], buf[READ];
+static struct cfs_data *reader, *writer;
+
+static struct cfs_data_stat counters(void)
+{
+	struct cfs_data_stat st;
+
+	cfs_data_stat(reader->g->c, &st);
+	return st;
+}
+
+static void put(struct cfs_data *d, uint64_t off, uint64_t len)
+{
+	const uint64_t seed = fake_rand();
+
+	for (uint64_t at = off; at < off + len; at += sizeof(at))
+		memcpy(want + at, &(uint64_t){ cfs_hash_u64(seed << 32 | at) }, sizeof(at));
+	assert_int_equal(cfs_data_write(d, want + off, len, off, 0), len);
+}
+
+static void check(uint64_t off, uint64_t len)
+{
+	assert_int_equal(cfs_data_read(reader, buf, len, off), len);
+	assert_true(!memcmp(buf, want + off, len));
+}
+
+static void scan(uint64_t off, uint64_t end)
+{
+	for (; off < end; off += READ)
+		check(off, READ);
+}
+
+/* Leaves the pool with the bytes from 1 to 5 MiB. */
+static void begin_stream(void)
+{
+	scan(0, CFS_MIB);
+	assert_int_equal(counters().bytes_read_ahead - counters().bytes_read_ahead_used,
+			 4 * CFS_MIB);
+}
+
+static int setup(void **state)
+{
+	static const struct cfs_data_params params = { .cache_bytes = 4 * POOL_BYTES,
+						       .dirty_bytes = 16 * CFS_MIB,
+						       .flush_ms = 60000 };
+
+	(void)state;
+	fake_reset();
+	fake_seed(1);
+	fake_start(0, &params);
+	fake_start(1, &params);
+	reader = fake_get(0, 1);
+	writer = fake_get(1, 1);
+	for (uint64_t off = 0; off < SIZE; off += CFS_MIB)
+		put(writer, off, CFS_MIB);
+	assert_int_equal(cfs_data_fsync(writer), 0);
+	return 0;
+}
+
+static int teardown(void **state)
+{
+	(void)state;
+	cfs_data_put(reader);
+	cfs_data_put(writer);
+	fake_stop(0, 0);
+	fake_stop(1, 0);
+	return 0;
+}
+
+static void forward(void **state)
+{
+	(void)state;
+	scan(0, SIZE);
+	assert_int_equal(counters().bytes_read_net, SIZE);
+	assert_int_equal(counters().bytes_read_ahead_used, SIZE - 2 * READ);
+	assert_int_equal(counters().reads_net, 2 + SIZE / CFS_MIB);
+	assert_int_equal(counters().cache_disk_bytes, 0);
+}
+
+static void backward_and_strided(void **state)
+{
+	(void)state;
+	for (uint64_t i = 32; i--;)
+		check(i * READ, READ);
+	assert_int_equal(counters().bytes_read_ahead_used, 27 * READ);
+	for (uint64_t i = 0; i < 32; i++)
+		check(6 * CFS_MIB + i * READ, 8192);
+	assert_int_equal(counters().bytes_read_ahead_used, 27 * READ + 27 * 8192ull);
+}
+
+static void another_client_writes(void **state)
+{
+	(void)state;
+	begin_stream();
+	put(writer, 2 * CFS_MIB + 4096, 4096);
+	put(writer, 3 * CFS_MIB, CFS_MIB);
+	scan(CFS_MIB, SIZE);
+}
+
+static void this_client_writes(void **state)
+{
+	(void)state;
+	begin_stream();
+	put(reader, 2 * CFS_MIB, CFS_MIB);
+	assert_int_equal(cfs_data_fsync(reader), 0);
+	cfs_data_uncache(reader->g->c, 1);
+	put(reader, 3 * CFS_MIB + 4096, 4096);
+	scan(CFS_MIB, SIZE);
+}
+
+static void truncated(void **state)
+{
+	(void)state;
+	begin_stream();
+	assert_int_equal(cfs_data_truncate(writer, 2 * CFS_MIB + 8), 0);
+	assert_int_equal(cfs_data_truncate(writer, SIZE), 0);
+	memset(want + 2 * CFS_MIB + 8, 0, SIZE - 2 * CFS_MIB - 8);
+	scan(CFS_MIB, SIZE);
+}
+
+static void a_replica_is_down(void **state)
+{
+	(void)state;
+	fake.target_down[0] = true;
+	scan(0, SIZE);
+	assert_int_equal(counters().bytes_read_ahead_used, SIZE - 2 * READ);
+}
+
+static void closing_frees_the_pool(void **state)
+{
+	uint64_t used;
+
+	(void)state;
+	assert_int_equal(cfs_data_open(reader, O_RDONLY), 0);
+	begin_stream();
+	cfs_data_release(reader, O_RDONLY);
+	used = counters().bytes_read_ahead_used;
+	scan(3 * CFS_MIB, 4 * CFS_MIB);
+	assert_true(counters().bytes_read_ahead_used - used <= CFS_MIB / 2);
+}
+
+static void memory_is_bounded(void **state)
+{
+	struct cfs_data *files[8];
+
+	(void)state;
+	for (unsigned i = 0; i < CFS_ARRAY_SIZE(files); i++) {
+		struct fake_file *f = fake_file(2 + i);
+
+		f->size = SIZE;
+		for (unsigned k = 0; k < fake_file(1)->n_ext; k++) {
+			const struct cfs_extent *e = &fake_file(1)->ext[k];
+
+			fake_overlay(f, e->file_off, e->file_off + e->len, e);
+		}
+		files[i] = fake_get(0, 2 + i);
+	}
+	for (unsigned i = 0; i < CFS_ARRAY_SIZE(files); i++)
+		for (uint64_t off = 0; off < CFS_MIB; off += READ)
+			assert_int_equal(cfs_data_read(files[i], buf, READ, off), READ);
+	/* Unbounded, they would be 32 MiB. A stall of seconds lets some expire, and be fetched anew. */
+	assert_in_range(counters().bytes_read_ahead - counters().bytes_read_ahead_used,
+			POOL_BYTES / 2, 3 * POOL_BYTES);
+	for (unsigned i = 0; i < CFS_ARRAY_SIZE(files); i++)
+		cfs_data_put(files[i]);
+}
+
+int main(void)
+{
+#define T(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
+	const struct CMUnitTest tests[] = {
+		T(forward),
+		T(backward_and_strided),
+		T(another_client_writes),
+		T(this_client_writes),
+		T(truncated),
+		T(a_replica_is_down),
+		T(closing_frees_the_pool),
+		T(memory_is_bounded),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
