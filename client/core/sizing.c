@@ -35,6 +35,7 @@ struct cfs_sizing cfs_sizing_for(struct cfs_resources resources)
 		.cache_descriptors = within(resources.descriptors / 4, 8, 1024),
 		.data_conns = within(cores / 4, 4, 16),
 		.read_ahead_bytes = within(memory / 64 / CFS_MIB, 8, 1024) * CFS_MIB,
+		.extent_bytes = cfs_min(memory / 64, 4 * CFS_GIB),
 	};
 }
 

@@ -25,6 +25,7 @@ struct cfs_sizing {
 	unsigned cache_descriptors; /* of cache files that stay open between uses */
 	unsigned data_conns; /* to one server, before threads share them */
 	uint64_t read_ahead_bytes; /* of all streams */
+	uint64_t extent_bytes; /* for the maps of large files; 120 MiB hold that of 10 TiB */
 };
 
 struct cfs_sizing cfs_sizing_for(struct cfs_resources resources);

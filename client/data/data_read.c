@@ -170,6 +170,22 @@ static bool keep_extent(struct cfs_data *d, const struct cfs_data_fetch *f, cons
 	return from >= to || !cfs_data_fill(d, e->off + (from - e->obj_off), e->off + (to - e->obj_off), f->bounce + (from - f->blk_off));
 }
 
+/* the same for the extents around it */
+static bool keep_neighbours(struct cfs_data *d, const struct cfs_data_fetch *f)
+{
+	const struct cfs_extcache *map = &d->extents.map;
+	const struct cfs_ext *e;
+	uint64_t pos = f->ext.off;
+	unsigned n = NEAR;
+
+	for (; n < 2 * NEAR && (e = cfs_extcache_prev(map, pos)); n++)
+		pos = e->off;
+	for (; n && (e = cfs_extcache_next(map, pos)); n--, pos = e->end)
+		if (!memcmp(&e->oid, &f->ext.oid, sizeof(e->oid)) && !(e->flags & CFS_EXT_UNWRITTEN) && !keep_extent(d, f, e))
+			return false;
+	return true;
+}
+
 /*
  * Blocks that had to be fetched whole, with what they have beyond the wanted bytes, also for other extents: pieces that were written
  * together stand together.
@@ -182,7 +198,6 @@ static void keep_blocks(struct cfs_data *d, const struct plan *p)
 		cfs_data_drop_clean(d);
 	for (unsigned i = 0; i < p->n_f; i++) {
 		const struct cfs_data_fetch *f = &p->f[i];
-		uint32_t at, end;
 
 		if (!f->bounce || f->len > KEEP_MAX)
 			continue;
@@ -190,12 +205,8 @@ static void keep_blocks(struct cfs_data *d, const struct plan *p)
 			return;
 		if (f->ext.end - f->ext.off == f->ext.obj_len || f->blk_len == f->len)
 			continue;
-		at = cfs_extcache_after(&d->extents.map, f->ext.off);
-		end = cfs_min(at + NEAR, d->extents.map.n);
-		for (at = at > NEAR ? at - NEAR : 0; at < end; at++)
-			if (!memcmp(&d->extents.map.v[at].oid, &f->ext.oid, sizeof(f->ext.oid)) &&
-			    !(d->extents.map.v[at].flags & CFS_EXT_UNWRITTEN) && !keep_extent(d, f, &d->extents.map.v[at]))
-				return;
+		if (!keep_neighbours(d, f))
+			return;
 	}
 }
 

@@ -95,6 +95,7 @@ static struct cfs_data_ctx *ctx_new(struct cfs_client *c, const struct cfs_data_
 	cfs_list_init(&g->inval_now);
 	cfs_list_init(&g->inval_later);
 	g->sizing = cfs_sizing_here();
+	cfs_extcache_set_budget(cfs_min(g->sizing.extent_bytes, g->p.cache_bytes / 16));
 	pthread_mutex_init(&g->buf_lock, NULL);
 	cfs_cond_init(&g->buf_cond);
 	pthread_mutex_init(&g->evict_lock, NULL);

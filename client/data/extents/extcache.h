@@ -1,8 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * extcache.h - what a client knows of one file's extents at the server: a sorted list and the ranges of the
- * file in which it is complete. Not thread-safe: the inode's lock. Bounded by CFS_EXTCACHE_MAX extents:
- * what does not fit is forgotten and asked for again.
+ * file in which it is complete. Not thread-safe: the inode's lock.
+ *
+ * The list is split into leaves, so that a change moves little even among the 2.6 million extents of a 10 TB file. Each
+ * file may have CFS_EXTCACHE_MAX extents, and more while the process's budget lasts. Beyond that, leaves are forgotten and
+ * asked for again.
  */
 #ifndef CFS_CLIENT_EXTCACHE_H
 #define CFS_CLIENT_EXTCACHE_H
@@ -22,10 +25,17 @@ struct cfs_ext {
 
 /* zero-initialised: nothing known */
 struct cfs_extcache {
-	struct cfs_ext *v;
-	uint32_t n, cap;
+	union {			/* in order; none is empty */
+		struct cfs_ext_leaf *leaf;	/* if there is only one */
+		struct cfs_ext_leaf **leaves;
+	};
+	uint32_t n_leaves;
+	uint32_t n, cap;	/* extents, and room for them, in all leaves */
 	struct cfs_rangeset known;
 };
+
+/* Sets the memory for the extents that files have beyond CFS_EXTCACHE_MAX; at first 0. Any thread. */
+void cfs_extcache_set_budget(uint64_t bytes);
 
 /*
  * The server says: in [off, end) there are exactly these. 0; -EPROTO: they are not sorted, overlap, or
@@ -38,8 +48,9 @@ void cfs_extcache_forget(struct cfs_extcache *x, uint64_t off, uint64_t end);
 void cfs_extcache_hole(struct cfs_extcache *x, uint64_t off, uint64_t end);
 void cfs_extcache_clear(struct cfs_extcache *x);
 
-/* index in x->v of the first extent that ends after pos; x->n: none */
-uint32_t cfs_extcache_after(const struct cfs_extcache *x, uint64_t pos);
+/* The first extent that ends after pos; the last that ends at or before it. NULL: none. Valid until the next change */
+const struct cfs_ext *cfs_extcache_next(const struct cfs_extcache *x, uint64_t pos);
+const struct cfs_ext *cfs_extcache_prev(const struct cfs_extcache *x, uint64_t pos);
 
 enum cfs_ext_kind { CFS_EXT_UNKNOWN, CFS_EXT_HOLE, CFS_EXT_DATA };
 /*

@@ -33,14 +33,11 @@ static uint64_t unused_reservation(const struct cfs_data *d, uint64_t off, uint6
 {
 	uint64_t bytes = 0;
 
-	for (uint32_t i = cfs_extcache_after(&d->extents.map, off);
-	     i < d->extents.map.n && d->extents.map.v[i].off < end; i++) {
-		const struct cfs_ext *e = &d->extents.map.v[i];
-
+	for (const struct cfs_ext *e = cfs_extcache_next(&d->extents.map, off); e && e->off < end;
+	     e = cfs_extcache_next(&d->extents.map, e->end))
 		if (e->flags & CFS_EXT_RESERVED)
 			bytes += cfs_rangeset_missing(&d->wb.dirty, cfs_max(off, e->off),
 						      cfs_min(end, e->end));
-	}
 	return bytes;
 }
 

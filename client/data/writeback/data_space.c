@@ -107,11 +107,9 @@ static uint64_t add_holes(const struct cfs_data *d, uint64_t off, uint64_t end,
 	end = cfs_align_up(end, block_bytes(d));
 	if (cfs_data_is_dense(d))
 		return add_hole(d, cfs_max(off, d->extents.alloc), end, set);
-	for (uint32_t i = cfs_extcache_after(&d->extents.map, off);
-	     i < d->extents.map.n && d->extents.map.v[i].off < end; i++) {
-		bytes += add_hole(d, off, d->extents.map.v[i].off, set);
-		off = d->extents.map.v[i].end;
-	}
+	for (const struct cfs_ext *e; (e = cfs_extcache_next(&d->extents.map, off)) && e->off < end;
+	     off = e->end)
+		bytes += add_hole(d, off, e->off, set);
 	return bytes + add_hole(d, off, end, set);
 }
 

@@ -153,10 +153,86 @@ static void test_bound(void **unused)
 	cfs_extcache_clear(&x);
 }
 
+/* Many leaves: the list stays in order, through splits, merges of ranges and cuts across leaves. */
+static void test_leaves(void **unused)
+{
+	enum { BYTES = 6000 };
+	static uint64_t object_at[BYTES];
+	struct cfs_extcache x = { 0 };
+
+	(void)unused;
+	for (uint64_t k = 1; k <= 40000; k++) {
+		const uint64_t off = rnd() % BYTES, len = k % 4000 ? 1 + rnd() % 3 : rnd() % BYTES;
+		const uint64_t end = cfs_min(off + len, (uint64_t)BYTES);
+		const struct cfs_extent e = { .file_off = off, .len = (uint32_t)(end - off), .obj_off = (uint32_t)off,
+					      .obj_len = BYTES, .oid = { .seq = k } };
+		const struct cfs_ext *last = NULL;
+		uint32_t n = 0;
+
+		if (off < end)
+			assert_int_equal(cfs_extcache_put(&x, off, end, &e, k % 5 != 1), 0);
+		for (uint64_t at = off; at < end; at++)
+			object_at[at] = k % 5 != 1 ? k : 0;
+		for (uint64_t at = 0; k % 1000 == 999 && at < BYTES; at++) {
+			const struct cfs_ext *next = cfs_extcache_next(&x, at);
+
+			assert_int_equal(next && next->off <= at ? next->oid.seq : 0, object_at[at]);
+			if (!next || next == last)
+				continue;
+			assert_int_equal(next->obj_off, next->off);
+			assert_ptr_equal(cfs_extcache_prev(&x, at), last);
+			last = next;
+			n++;
+		}
+		assert_true(!n || n == x.n);
+	}
+	cfs_extcache_clear(&x);
+}
+
+/* Random reads of a file of whole objects; returns how many had to ask. */
+static unsigned read_randomly(struct cfs_extcache *x, unsigned replies, unsigned reads)
+{
+	static struct cfs_extent e[256];
+	unsigned asked = 0;
+
+	while (reads--) {
+		const uint64_t off = rnd() % replies * CFS_GIB;
+		struct cfs_ext got;
+		uint64_t end;
+
+		if (cfs_extcache_at(x, off + rnd() % CFS_GIB, &end, &got) == CFS_EXT_DATA)
+			continue;
+		for (uint64_t i = 0; i < CFS_ARRAY_SIZE(e); i++)
+			e[i] = (struct cfs_extent){ .file_off = off + i * CFS_OBJECT_MAX, .len = CFS_OBJECT_MAX,
+						    .obj_len = CFS_OBJECT_MAX };
+		assert_int_equal(cfs_extcache_put(x, off, off + CFS_GIB, e, CFS_ARRAY_SIZE(e)), 0);
+		asked++;
+	}
+	return asked;
+}
+
+/* The map of a 1 TiB file takes 12 MiB. A second file gets what is left, and all of it after the first. */
+static void test_budget(void **unused)
+{
+	struct cfs_extcache x = { 0 }, y = { 0 };
+
+	(void)unused;
+	cfs_extcache_set_budget(13 * CFS_MIB);
+	assert_int_equal(read_randomly(&x, 1024, 30000), 1024);
+	assert_int_equal(x.cap, 1024 * 256);
+	assert_in_range(read_randomly(&y, 200, 1000), 250, 500);
+	assert_true((x.cap + y.cap - 2 * CFS_EXTCACHE_MAX) * sizeof(struct cfs_ext) <= 13 * CFS_MIB);
+	cfs_extcache_clear(&x);
+	assert_in_range(read_randomly(&y, 200, 5000), 1, 100);
+	cfs_extcache_clear(&y);
+	cfs_extcache_set_budget(0);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_random), cmocka_unit_test(test_lies), cmocka_unit_test(test_bound),
+		cmocka_unit_test(test_leaves), cmocka_unit_test(test_budget),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
