@@ -382,11 +382,34 @@ static void link_lru(struct cfs_dcache *dc, struct shard *s, struct node *n)
 	s->kinds[n->kind]++;
 }
 
+/* Doubles the buckets when the nodes outnumber them. Without memory, the chains get longer. */
+static void grow(struct shard *s)
+{
+	struct node **old = s->buckets, **buckets;
+	const size_t n_old = s->n_buckets;
+
+	if (s->count <= n_old || !(buckets = calloc(2 * n_old, sizeof(struct node *))))
+		return;
+	s->buckets = buckets;
+	s->n_buckets *= 2;
+	for (size_t i = 0; i < n_old; i++)
+		while (old[i]) {
+			struct node *n = old[i], **p = bucket_of(s, n->hash);
+
+			old[i] = n->next;
+			n->next = *p;
+			*p = n;
+		}
+	free(old);
+}
+
 static void insert(struct cfs_dcache *dc, struct shard *s, struct node *n)
 {
-	struct node **p = bucket_of(s, n->hash);
+	struct node **p;
 
 	link_lru(dc, s, n);
+	grow(s);
+	p = bucket_of(s, n->hash);
 	n->next = *p;
 	*p = n;
 	link_under(s, n);
@@ -413,8 +436,6 @@ int cfs_dcache_create(size_t max_entries, const struct cfs_breaks *breaks, struc
 	dc->evicted_max = cfs_max(max_entries, (size_t)1024);
 	dc->breaks = breaks;
 	pthread_mutex_init(&dc->evicted_lock, NULL);
-	while (n_buckets < per_shard)
-		n_buckets *= 2;
 	for (unsigned i = 0; i < SHARDS; i++) {
 		struct shard *s = &dc->shards[i];
 
