@@ -11,6 +11,8 @@
 #define WORKER_DESCRIPTORS 8u /* four times its own */
 #define FLUSHER_BUFFERS 10u /* a round takes eight */
 #define FLUSHER_BYTES (2048 * CFS_MIB) /* 25 times its buffers */
+#define ENTRY_BYTES 4096u /* 13 times its own */
+#define ENTRIES_MAX (32u << 20) /* for as many files as a shard has leases */
 #define BACKGROUND_MIN 64u
 
 static unsigned within(uint64_t value, unsigned low, unsigned high)
@@ -34,6 +36,7 @@ struct cfs_sizing cfs_sizing_for(struct cfs_resources resources)
 		.engines = within(cores / 16, 1, CFS_ENGINES_MAX),
 		.cache_descriptors = within(resources.descriptors / 4, 8, 1024),
 		.data_conns = within(cores / 4, 4, 16),
+		.cache_entries = within(memory / ENTRY_BYTES, 1u << 16, ENTRIES_MAX),
 		.read_ahead_bytes = within(memory / 64 / CFS_MIB, 8, 1024) * CFS_MIB,
 		.extent_bytes = cfs_min(memory / 64, 4 * CFS_GIB),
 	};

@@ -24,6 +24,7 @@ struct cfs_sizing {
 	unsigned engines;
 	unsigned cache_descriptors; /* of cache files that stay open between uses */
 	unsigned data_conns; /* to one server, before threads share them */
+	uint64_t cache_entries; /* the default of that mount option */
 	uint64_t read_ahead_bytes; /* of all streams */
 	uint64_t extent_bytes; /* for the maps of large files; 120 MiB hold that of 10 TiB */
 };

@@ -20,6 +20,7 @@
 #include <unistd.h>
 
 #define WHOLE_SHARE 64u	/* beyond this part of p.inodes, files without references are packed */
+#define WHOLE_MAX   4096u	/* and beyond so many */
 
 /* ---- the table ------------------------------------------------------------------- */
 static struct cfs_data_shard *shard_of(struct cfs_data_ctx *g, uint64_t ino)
@@ -208,7 +209,7 @@ void cfs_data_put(struct cfs_data *d)
 	/* with no reference left nobody else can be looking at the content, so its lock is not needed */
 	if (--d->refs || d->lease.mode != CFS_LEASE_NONE || d->n_open || d->lease.kept || d->wb.stranded || (d->pages.kept && !d->meta.gone) || cfs_data_loss_unreported(d) ||
 	    (d->cache.old && __atomic_load_n(&d->g->n_inodes, __ATOMIC_RELAXED) <= d->g->p.inodes)) {
-		if (!d->refs && __atomic_load_n(&d->g->n_inodes, __ATOMIC_RELAXED) > d->g->p.inodes / WHOLE_SHARE) {
+		if (!d->refs && __atomic_load_n(&d->g->n_inodes, __ATOMIC_RELAXED) > cfs_min(d->g->p.inodes / WHOLE_SHARE, WHOLE_MAX)) {
 			slot = slot_of(s, d->ino);
 			*slot = cfs_data_pack(d);
 		}

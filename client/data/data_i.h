@@ -42,7 +42,7 @@
 #include <pthread.h>
 
 #define CFS_DATA_SHARDS		64u
-#define CFS_DATA_INODES_MAX	262144u		/* cfs_data_params.inodes, at most */
+#define CFS_DATA_INODES_DEFAULT	262144u		/* of cfs_data_params.inodes */
 #define CFS_DATA_REPLICAS_MAX	8u
 
 /* an inode in the table: a struct cfs_data, or its packed form (data_pack.h). Under the shard's lock */

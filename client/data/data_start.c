@@ -70,8 +70,8 @@ static struct cfs_data_ctx *ctx_new(struct cfs_client *c, const struct cfs_data_
 	g->c = c;
 	g->inherited_ms = cfs_data_now_ms();
 	g->p = *p;
-	if (!g->p.inodes || g->p.inodes > CFS_DATA_INODES_MAX)
-		g->p.inodes = CFS_DATA_INODES_MAX;
+	if (!g->p.inodes)
+		g->p.inodes = CFS_DATA_INODES_DEFAULT;
 	snprintf(g->cachedir, sizeof(g->cachedir), "%s", p->cachedir);
 	g->p.cachedir = NULL;
 	g->page_bytes = (uint64_t)sysconf(_SC_PAGESIZE);

@@ -3,6 +3,7 @@
 #include "client/mount/mount.h"
 
 #include "base/addr.h"
+#include "client/core/sizing.h"
 #include "base/base.h"
 #include "base/hash.h"
 #include "base/size.h"
@@ -120,7 +121,7 @@ static const char *const contexts[] = { "context", "fscontext", "defcontext", "r
 void cfs_mount_opts_init(struct cfs_mount_opts *o)
 {
 	memset(o, 0, sizeof(*o));
-	o->cache_entries = 1000000;
+	o->cache_entries = cfs_sizing_here().cache_entries;
 	o->persist = CFS_TIER_WANT_OFF;
 	o->persist_deaths = 5;
 	o->pass_min = 64 << 10;

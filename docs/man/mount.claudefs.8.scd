@@ -93,11 +93,14 @@ docs/guide/tuning.md says which options suit which workload.
 *cache_entries=*_N_
 	The limit on cached directory entries and attributes. The client also caches the data of up
 	to a quarter as many closed files. Listings, extended attributes and symbolic links take up
-	to 64 bytes more for each entry. Default: 1000000.
+	to 64 bytes more for each entry. Default: one for each 4 KiB of the memory that the client's
+	cgroup allows, within 65536 to 32M. That is 1.5 million files with 24 GiB.
 
 	This option and *cachesize* bound the client's memory. Each entry takes up to 300 bytes, with
 	its share of the closed files, and the contents of small files take an eighth of *cachesize*,
-	within 16 MiB to 64 MiB. With TLS, each connection of an active thread adds up to 0.6 MiB.
+	within 16 MiB to 64 MiB. Read-ahead takes up to a quarter of *cachesize*, and the extents of
+	large files a sixteenth, but each at most 1/64 of memory. With TLS, each connection of an active
+	thread adds up to 0.6 MiB.
 
 *tls=*_DIR_
 	Requires TLS, with the credentials in _DIR_, an absolute path (*claudefs cert issue*,

@@ -199,7 +199,7 @@ static void save_idle(struct cfs_data_ctx *g, uint32_t idle_ms)
 		uint32_t pos = 0;
 		unsigned n;
 
-		while ((n = cfs_data_walk(g, shard, &pos, v, CFS_ARRAY_SIZE(v)))) {
+		while ((n = cfs_data_walk_cached(g, shard, &pos, v, CFS_ARRAY_SIZE(v)))) {
 			for (unsigned i = 0; i < n; i++) {
 				pthread_mutex_lock(&v[i]->lock);
 				if (cfs_data_now_ms() - v[i]->used_ms >= idle_ms && !out_of_time(g))

@@ -527,7 +527,8 @@ static unsigned keep_idle(struct cfs_data **v, unsigned n, uint32_t idle_ms)
 		idle = is_idle(v[i], idle_ms, &to);
 		/* an unreported loss stays until the table overflows */
 		if (!v[i]->n_open && cfs_data_now_ms() - v[i]->used_ms >= cfs_min(idle_ms, EXCL_IDLE_MS) &&
-		    (v[i]->wb.loss.told || __atomic_load_n(&v[i]->g->n_inodes, __ATOMIC_RELAXED) > 2 * CFS_DATA_INODES_MAX))
+		    (v[i]->wb.loss.told || __atomic_load_n(&v[i]->g->n_inodes, __ATOMIC_RELAXED) >
+						   2 * cfs_max(v[i]->g->p.inodes, CFS_DATA_INODES_DEFAULT)))
 			v[i]->wb.loss.err = 0;
 		pthread_mutex_unlock(&v[i]->lock);
 		if (idle)

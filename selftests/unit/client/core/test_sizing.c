@@ -26,6 +26,9 @@ static void large_client(void **state)
 	assert_int_equal(s.write_buffers, CFS_WRITE_BUFFERS_MAX);
 	assert_int_equal(s.engines, CFS_ENGINES_MAX);
 	assert_int_equal(s.data_conns, 16);
+	assert_int_equal(s.read_ahead_bytes, GIB);
+	assert_true(cfs_sizing_for((struct cfs_resources){ 2, 23 * GIB, 1024 }).cache_entries / 4 >
+		    1300000);
 }
 
 static void confined_client(void **state)
@@ -36,6 +39,7 @@ static void confined_client(void **state)
 	assert_int_equal(s.workers, 64);
 	assert_int_equal(cfs_sizing_background(&s), 64);
 	assert_int_equal(s.write_buffers, 20);
+	assert_int_equal(s.cache_entries, 65536);
 	s = cfs_sizing_for((struct cfs_resources){ 1, 1024 * GIB, 1024 });
 	assert_int_equal(s.workers, 128);
 	assert_int_equal(s.flushers, 2);

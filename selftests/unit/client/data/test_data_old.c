@@ -146,7 +146,7 @@ static void test_closed(void **state)
 	g->p.inodes = 0;
 	close_it(g);
 	await_none(g);
-	g->p.inodes = CFS_DATA_INODES_MAX;
+	g->p.inodes = CFS_DATA_INODES_DEFAULT;
 	a = fake_get(0, 1);
 }
 
