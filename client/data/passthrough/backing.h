@@ -201,6 +201,8 @@ int cfs_backing_sync(struct cfs_data *d);
 bool cfs_backings_avoid(struct cfs_backings *all, uint64_t dir);
 
 /* ---- backing_salvage.c ---- */
+/* May this cache file of an earlier mount hold data that the cluster lacks? Needs no lock. */
+bool cfs_backing_is_flagged(int fd);
 /* 0 if the cache file @fd can be flagged; otherwise warns. Needs no backing file. */
 int cfs_backing_probe_flag(const struct cfs_data_ctx *g, int fd);
 /* The kernel can write the cache file from now on. */

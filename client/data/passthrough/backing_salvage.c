@@ -34,6 +34,11 @@ int cfs_backing_probe_flag(const struct cfs_data_ctx *g, int fd)
 	return -EOPNOTSUPP;
 }
 
+bool cfs_backing_is_flagged(int fd)
+{
+	return fgetxattr(fd, XATTR_NAME, NULL, 0) >= 0 || (errno != ENODATA && errno != EOPNOTSUPP);
+}
+
 void cfs_backing_flag(struct cfs_data *d)
 {
 	d->cache.file.flagged = !fsetxattr(d->cache.file.fd, XATTR_NAME, "", 0, 0);
