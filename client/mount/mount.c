@@ -35,6 +35,7 @@
 #include "client/fs/prefetch.h"
 #include "client/mount/assemble.h"
 #include "client/mount/backing_ops.h"
+#include "client/mount/cache_place.h"
 #include "client/mount/control.h"
 #include "client/mount/drain.h"
 #include "client/mount/fuseblk.h"
@@ -63,7 +64,6 @@
 #include <sys/resource.h>
 #include <sys/signalfd.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -71,7 +71,6 @@
 #define END_MS		30000u		/* for flushing at the end */
 #define COPY_MS		1000u		/* for the kernel to end a connection that nothing uses */
 #define FLUSH_MS	5000u		/* dirty data is written back after this */
-#define CACHE_MAX	(16ull << 30)
 #define DIRTY_MAX	(1ull << 30)
 #define DATA_ENTRIES	4u		/* what is known of a closed file's data takes as much memory as so many names */
 #define FDS_MAX		65536u
@@ -229,10 +228,9 @@ static void fill_maps(struct cfs_client *c)
 		cfs_warn("BPF: the maps cannot be filled: %s", strerror(-rc));
 }
 
-static int make_cachedir(struct mounted *m)
+/* *ret_fd is set if the directory has no name of its own */
+static int make_cachedir(struct mounted *m, int *ret_fd)
 {
-	const char *tmp = getenv("TMPDIR");
-	char base[PATH_MAX - 16];
 	int rc;
 
 	if (m->c->takeover) {
@@ -248,13 +246,11 @@ static int make_cachedir(struct mounted *m)
 		return !rc ? 0 : fail(m, rc, "cache directory %s: %s", m->o->cachedir,
 				      rc == -EACCES ? "it is shared, and no private subdirectory can be used; name another one" : strerror(-rc));
 	}
-	snprintf(base, sizeof(base), "%s", geteuid() ? tmp && *tmp == '/' ? tmp : "/tmp" : "/var/cache/claudefs");
-	if (!geteuid() && mkdir(base, 0700) && errno != EEXIST)
-		return fail(m, -errno, "cannot make %s: %s", base, strerror(errno));
-	snprintf(m->cachedir, sizeof(m->cachedir), "%s/mount-XXXXXX", base);
-	if (!mkdtemp(m->cachedir))
-		return fail(m, -errno, "cannot make a cache directory in %s: %s", base, strerror(errno));
-	m->own_cachedir = true;
+	rc = cfs_cache_place_create(m->cachedir);
+	if (rc < 0)
+		return fail(m, rc, "cannot make a cache directory in %s: %s; name another one with -o cachedir", m->cachedir, strerror(-rc));
+	m->own_cachedir = !rc;
+	*ret_fd = rc;
 	return 0;
 }
 
@@ -275,7 +271,7 @@ static bool await_previous(const struct mounted *m, const char *resource, unsign
 static int start_data(struct mounted *m)
 {
 	struct cfs_data_params p = { .cachedir = m->cachedir, .cache_fd = m->c->takeover ? m->persist->cache_fd : 0,
-				     .inherited = m->c->takeover != NULL, .cache_bytes = m->o->cache_bytes,
+				     .inherited = m->c->takeover != NULL,
 				     .dirty_bytes = m->o->dirty_bytes,
 				     .flush_ms = m->o->writeback_delay_s ? m->o->writeback_delay_s * 1000 : FLUSH_MS,
 				     .inodes = m->o->cache_entries / DATA_ENTRIES,
@@ -288,8 +284,7 @@ static int start_data(struct mounted *m)
 				     .local_reads = !geteuid() && !m->o->no_local_reads,
 				     .pass_min = m->o->pass_min, .pass_max = m->o->pass_max,
 				     .appending = m->persist ? appending : NULL };
-	struct statvfs sv;
-	int rc = make_cachedir(m);
+	int rc = make_cachedir(m, &p.cache_fd);
 
 	if (rc)
 		return rc;
@@ -297,13 +292,7 @@ static int start_data(struct mounted *m)
 		snprintf(m->persist->head->cachedir, sizeof(m->persist->head->cachedir), "%s", m->cachedir);
 		m->persist->head->own_cachedir = m->own_cachedir;
 	}
-	if (!p.cache_bytes) {
-		p.cache_bytes = CACHE_MAX;
-		/* half of what is free: the rest of the machine needs its disk, too */
-		if (!statvfs(m->cachedir, &sv))
-			p.cache_bytes = cfs_min(CACHE_MAX, (uint64_t)sv.f_bavail * sv.f_frsize / 2);
-		p.cache_bytes = cfs_max(p.cache_bytes, 64ull << 20);
-	}
+	p.cache_bytes = cfs_cache_place_limit(m->cachedir, p.cache_fd, m->o->cache_bytes);
 	if (!p.dirty_bytes)
 		p.dirty_bytes = cfs_min(DIRTY_MAX, p.cache_bytes / 4);
 	rc = cfs_data_start(m->c, &p);

@@ -3,10 +3,10 @@
 #include "client/mount/mount.h"
 
 #include "base/addr.h"
-#include "client/core/sizing.h"
 #include "base/base.h"
 #include "base/hash.h"
 #include "base/size.h"
+#include "client/core/sizing.h"
 
 #include <ctype.h>
 #include <errno.h>

@@ -70,7 +70,10 @@ docs/guide/tuning.md says which options suit which workload.
 	is writable by others or holds other files, its subdirectory claudefs-_UID_ is used instead.
 	If another client holds it, as one does briefly after its unmount, the mount waits
 	up to 10 s and then fails. Default: a temporary directory under /var/cache/claudefs, or
-	under $TMPDIR for non-root users.
+	under $TMPDIR for non-root users. If that is not writable, /var/tmp and /dev/shm are tried,
+	and then, for root, a private tmpfs, whose recovery directory ends with the mount. A new
+	mount removes the temporary directories that killed clients have left in the same place,
+	unless that is on a network file system.
 
 	Data that cannot be written back is kept in the recovery directory,
 	_DIR_/recovered/TIME-INODE-N/{path,ranges,data}. The client never deletes that, so a default
@@ -84,7 +87,8 @@ docs/guide/tuning.md says which options suit which workload.
 *cachesize=*_SIZE_
 	The limit on the disk blocks of the cache files. When it is reached or the disk is full,
 	writes are synchronous. Values below 32M are raised to 32M. Default: half of the free space
-	in *cachedir*, within 64M to 16G.
+	in *cachedir*, within 64M to 16G. A cache on tmpfs is memory: its default is at most an eighth
+	of what the client's cgroup allows, and a value above half of that is lowered.
 
 *dirtysize=*_SIZE_
 	The limit on dirty data, beyond which writers wait. The client uses at least 8M and at most
