@@ -27,6 +27,8 @@
 #define MAP_UNIT	((uint64_t)CFS_DATA_EXTENTS_ASK * CFS_OBJECT_MAX)	/* what one reply covers of whole objects */
 #define LOOKS_MAX	1000u		/* how often the extents may change under a read */
 
+static __thread struct cfs_data_loan *thread_loan;
+
 struct plan {
 	struct cfs_data_fetch f[CFS_DATA_FETCH_MAX];
 	unsigned n_f;
@@ -38,6 +40,7 @@ struct plan {
 	uint64_t end;		/* covered so far */
 	bool read_ahead;	/* the pool may have some of f */
 	uint64_t latency_ns;	/* of what it had */
+	struct cfs_data_loan *loan;	/* or NULL */
 };
 
 static void plan_object(struct plan *p, const struct cfs_ext *e, uint64_t off, uint64_t end, unsigned char *dst)
@@ -217,7 +220,7 @@ static int take_read_ahead(struct cfs_data *d, struct plan *p)
 	int rc = 0;
 
 	for (unsigned i = 0; i < p->n_f && !rc; i++) {
-		rc = cfs_read_pool_take(d->g->read_pool, d->ino, &p->f[i], &p->latency_ns);
+		rc = cfs_read_pool_take(d->g->read_pool, d->ino, &p->f[i], p->loan, &p->latency_ns);
 		if (p->f[i].len)
 			p->f[left++] = p->f[i];
 	}
@@ -293,13 +296,15 @@ static uint64_t map_start(const struct cfs_data *d, uint64_t pos)
 }
 
 /* one step of a read under the lease; lock held, and again on return. 0 with *pos moved on, or -errno */
-static int step(struct cfs_data *d, unsigned char *buf, uint64_t *pos, uint64_t end, struct cfs_oid *gone)
+static int step(struct cfs_data *d, unsigned char *buf, uint64_t *pos, uint64_t end, struct cfs_oid *gone,
+		struct cfs_data_loan *loan)
 {
 	struct cfs_data_seqs seqs;
 	bool pinned = false;
 	struct plan p;
 	int rc;
 
+	p.loan = loan;
 	rc = plan_make(d, &p, buf, *pos, end);
 	if (rc == -EAGAIN)
 		return cfs_data_learn(d, map_start(d, p.end));
@@ -398,7 +403,7 @@ static int step_blocks(struct cfs_data *d, unsigned char *buf, uint64_t *pos, ui
 
 	do {
 		before = at;
-		rc = step(d, buf + (at - *pos), &at, end, gone);
+		rc = step(d, buf + (at - *pos), &at, end, gone, NULL);
 		if (rc || d->lease.mode == CFS_LEASE_NONE || !cfs_data_seqs_match(d, seqs))
 			return rc;
 		if (at == end || cfs_align_down(at, CFS_SUM_BLOCK) > *pos) {
@@ -450,7 +455,7 @@ int cfs_data_complete_range(struct cfs_data *d, uint64_t off, uint64_t limit, ui
 		end = cfs_data_tracked(d) ? cfs_min(end, cfs_align_up(cfs_max(hole, pos + 1), CFS_SUM_BLOCK)) : hole;
 		if (!buf)
 			buf = malloc(COMPLETE_STEP);
-		rc = !buf ? -ENOMEM : cfs_data_tracked(d) ? step_blocks(d, buf, &at, end, &gone) : step(d, buf, &at, end, &gone);
+		rc = !buf ? -ENOMEM : cfs_data_tracked(d) ? step_blocks(d, buf, &at, end, &gone) : step(d, buf, &at, end, &gone, NULL);
 		if (rc)
 			break;
 		if (d->lease.lowering || d->cache.drop_later || d->lease.mode == CFS_LEASE_NONE || d->lease.break_seq != break_seq)
@@ -542,8 +547,30 @@ static void keep_read(struct cfs_data *d, const void *buf, uint64_t off, uint64_
 		cfs_data_evict_others(d, cfs_data_cacheable(g));
 }
 
+void cfs_data_loan_begin(struct cfs_data_loan *loan, const void *buf, uint64_t size)
+{
+	*loan = (struct cfs_data_loan){ .buf = buf, .size = size, .bytes = buf };
+	thread_loan = loan;
+}
+
+void cfs_data_loan_end(struct cfs_data_loan *loan)
+{
+	cfs_read_pool_return(loan);
+	thread_loan = NULL;
+}
+
+/* The thread's loan, if it is for this buffer. A read that is repeated starts without the bytes of the one before. */
+static struct cfs_data_loan *loan_for(const void *buf)
+{
+	if (!thread_loan || thread_loan->buf != buf)
+		return NULL;
+	cfs_read_pool_return(thread_loan);
+	return thread_loan;
+}
+
 int64_t cfs_data_read_locked(struct cfs_data *d, void *buf, uint64_t size, uint64_t off)
 {
+	struct cfs_data_loan *loan = loan_for(buf);
 	struct cfs_data_open_buf *rep = NULL;
 	uint64_t pos = off, end = off > CFS_FILE_SIZE_MAX ? off : cfs_min(off + size, CFS_FILE_SIZE_MAX);
 	struct cfs_oid gone = { 0 };
@@ -584,7 +611,8 @@ int64_t cfs_data_read_locked(struct cfs_data *d, void *buf, uint64_t size, uint6
 			if (!noted)
 				cfs_readahead_note(d, off, end);
 			noted = true;
-			rc = step(d, (unsigned char *)buf + (pos - off), &pos, cfs_min(end, d->meta.size), &gone);
+			rc = step(d, (unsigned char *)buf + (pos - off), &pos, cfs_min(end, d->meta.size), &gone,
+				  keeps_reads(d) ? NULL : loan);
 			if (rc == -ENODATA)
 				rc = cfs_data_cache_repair(d);
 			if (!rc && pos == before && ++looks > LOOKS_MAX) {
@@ -596,7 +624,7 @@ int64_t cfs_data_read_locked(struct cfs_data *d, void *buf, uint64_t size, uint6
 			break;
 	}
 	d->pt.heat += pos - off;
-	if (!rc && !unleased && cfs_data_seqs_match(d, seqs) && keeps_reads(d))
+	if (!rc && !unleased && !(loan && loan->buffer) && cfs_data_seqs_match(d, seqs) && keeps_reads(d))
 		keep_read(d, buf, off, pos);
 	/* the kernel is about to cache what no lease covers */
 	if (unleased && pos > off)

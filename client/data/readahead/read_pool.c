@@ -22,13 +22,14 @@
 
 enum state { STATE_QUEUED, STATE_FETCHING, STATE_DONE };
 
-struct buffer {
+struct cfs_read_buffer {
+	struct cfs_read_pool *pool;
 	struct cfs_list link; /* in a bucket, oldest first, or among the spare ones */
 	struct cfs_list queue_link;
 	pthread_cond_t done;
 	enum state state;
 	bool listed; /* in a bucket */
-	unsigned users; /* threads that fetch, wait or copy */
+	unsigned users; /* threads that fetch, wait, copy or have a loan */
 	uint32_t unread_bytes;
 	uint64_t session;
 	uint64_t used_ms;
@@ -88,12 +89,12 @@ static struct cfs_list *bucket_of(struct cfs_read_pool *pool, uint64_t ino)
 	return &pool->buckets[cfs_hash_u64(ino) % BUCKETS];
 }
 
-static struct buffer *buffer_get(struct cfs_read_pool *pool)
+static struct cfs_read_buffer *buffer_get(struct cfs_read_pool *pool)
 {
-	struct buffer *b;
+	struct cfs_read_buffer *b;
 
 	if (!cfs_list_empty(&pool->spare)) {
-		b = cfs_list_first(&pool->spare, struct buffer, link);
+		b = cfs_list_first(&pool->spare, struct cfs_read_buffer, link);
 		cfs_list_del(&b->link);
 		pool->n_used++;
 		return b;
@@ -108,13 +109,14 @@ static struct buffer *buffer_get(struct cfs_read_pool *pool)
 		return NULL;
 	}
 	cfs_rdma_mem_add(b->memory, CFS_READ_BATCH_BYTES);
+	b->pool = pool;
 	cfs_cond_init(&b->done);
 	pool->n_made++;
 	pool->n_used++;
 	return b;
 }
 
-static void buffer_destroy(struct cfs_read_pool *pool, struct buffer *b)
+static void buffer_destroy(struct cfs_read_pool *pool, struct cfs_read_buffer *b)
 {
 	cfs_list_del(&b->link);
 	cfs_rdma_mem_del(b->memory);
@@ -125,7 +127,7 @@ static void buffer_destroy(struct cfs_read_pool *pool, struct buffer *b)
 }
 
 /* The last one is used first, while the CPU still caches it. */
-static void recycle_if_unused(struct cfs_read_pool *pool, struct buffer *b)
+static void recycle_if_unused(struct cfs_read_pool *pool, struct cfs_read_buffer *b)
 {
 	if (b->listed || b->users)
 		return;
@@ -134,14 +136,14 @@ static void recycle_if_unused(struct cfs_read_pool *pool, struct buffer *b)
 	pool->n_used--;
 }
 
-static void dequeue(struct cfs_read_pool *pool, struct buffer *b, enum state state)
+static void dequeue(struct cfs_read_pool *pool, struct cfs_read_buffer *b, enum state state)
 {
 	cfs_list_del(&b->queue_link);
 	pool->n_queued--;
 	b->state = state;
 }
 
-static void unlist(struct cfs_read_pool *pool, struct buffer *b)
+static void unlist(struct cfs_read_pool *pool, struct cfs_read_buffer *b)
 {
 	if (b->state == STATE_QUEUED)
 		dequeue(pool, b, STATE_DONE);
@@ -151,13 +153,14 @@ static void unlist(struct cfs_read_pool *pool, struct buffer *b)
 }
 
 /* The piece that has the first byte of @f. */
-static struct buffer *find(struct cfs_read_pool *pool, uint64_t ino, uint64_t session,
-			   const struct cfs_data_fetch *f, const struct cfs_data_fetch **ret_piece)
+static struct cfs_read_buffer *find(struct cfs_read_pool *pool, uint64_t ino, uint64_t session,
+				    const struct cfs_data_fetch *f,
+				    const struct cfs_data_fetch **ret_piece)
 {
 	struct cfs_list *pos;
 
 	cfs_list_for_each(pos, bucket_of(pool, ino)) {
-		struct buffer *b = cfs_list_entry(pos, struct buffer, link);
+		struct cfs_read_buffer *b = cfs_list_entry(pos, struct cfs_read_buffer, link);
 
 		if (b->batch.ino != ino || b->session != session)
 			continue;
@@ -184,14 +187,15 @@ static void expire(struct cfs_read_pool *pool)
 		return;
 	pool->tick_ms = now + TICK_MS;
 	cfs_list_for_each_safe(pos, next, &pool->spare) {
-		struct buffer *b = cfs_list_entry(pos, struct buffer, link);
+		struct cfs_read_buffer *b = cfs_list_entry(pos, struct cfs_read_buffer, link);
 
 		if (now > b->used_ms + SPARE_MS)
 			buffer_destroy(pool, b);
 	}
 	for (unsigned i = 0; i < BUCKETS; i++)
 		cfs_list_for_each_safe(pos, next, &pool->buckets[i]) {
-			struct buffer *b = cfs_list_entry(pos, struct buffer, link);
+			struct cfs_read_buffer *b =
+				cfs_list_entry(pos, struct cfs_read_buffer, link);
 
 			if (b->state == STATE_DONE && !b->users && now > b->used_ms + unread_ms)
 				unlist(pool, b);
@@ -201,7 +205,7 @@ static void expire(struct cfs_read_pool *pool)
 /* ---- fetching ---- */
 
 /* Drops the lock. The caller is one of the users. Other threads read the pieces meanwhile. */
-static void fetch(struct cfs_read_pool *pool, struct buffer *b)
+static void fetch(struct cfs_read_pool *pool, struct cfs_read_buffer *b)
 {
 	struct cfs_data_fetch pieces[CFS_DATA_FETCH_MAX];
 	uint64_t start_ns;
@@ -242,13 +246,13 @@ static void *fetcher_main(void *arg)
 
 	pthread_mutex_lock(&pool->lock);
 	while (!pool->stop) {
-		struct buffer *b;
+		struct cfs_read_buffer *b;
 
 		if (!pool->n_queued) {
 			await_work(pool);
 			continue;
 		}
-		b = cfs_list_first(&pool->queue, struct buffer, queue_link);
+		b = cfs_list_first(&pool->queue, struct cfs_read_buffer, queue_link);
 		b->users++;
 		fetch(pool, b);
 		b->users--;
@@ -275,14 +279,14 @@ static bool holds_its_share(struct cfs_read_pool *pool, const struct cfs_read_ba
 	unsigned held = 0;
 
 	cfs_list_for_each(pos, bucket_of(pool, batch->ino)) {
-		const struct buffer *b = cfs_list_entry(pos, struct buffer, link);
+		const struct cfs_read_buffer *b = cfs_list_entry(pos, struct cfs_read_buffer, link);
 
 		held += b->batch.ino == batch->ino && b->batch.stream == batch->stream;
 	}
 	return held >= 2 * (pool->n_max - pool->n_used);
 }
 
-static void enqueue(struct cfs_read_pool *pool, struct buffer *b)
+static void enqueue(struct cfs_read_pool *pool, struct cfs_read_buffer *b)
 {
 	unsigned char *dst = b->memory;
 
@@ -304,7 +308,7 @@ bool cfs_read_pool_submit(struct cfs_read_pool *pool, const struct cfs_read_batc
 {
 	const uint64_t session = cfs_client_session(pool->g->c, batch->ino);
 	struct cfs_read_batch missing = *batch;
-	struct buffer *b = NULL;
+	struct cfs_read_buffer *b = NULL;
 
 	missing.n = 0;
 	pthread_mutex_lock(&pool->lock);
@@ -332,7 +336,7 @@ bool cfs_read_pool_submit(struct cfs_read_pool *pool, const struct cfs_read_batc
 /* ---- reading ---- */
 
 /* No read waits in the queue, where it could be behind fetches from a server that is down. */
-static int await_piece(struct cfs_read_pool *pool, struct buffer *b,
+static int await_piece(struct cfs_read_pool *pool, struct cfs_read_buffer *b,
 		       const struct cfs_data_fetch *piece)
 {
 	const enum state found = b->state;
@@ -354,30 +358,38 @@ static int await_piece(struct cfs_read_pool *pool, struct buffer *b,
 	return -EAGAIN;
 }
 
-static void copy_out(struct cfs_read_pool *pool, struct buffer *b,
-		     const struct cfs_data_fetch *piece, struct cfs_data_fetch *f)
+static void hand_over(struct cfs_read_pool *pool, struct cfs_read_buffer *b,
+		      const struct cfs_data_fetch *piece, struct cfs_data_fetch *f,
+		      struct cfs_data_loan *loan)
 {
 	const uint32_t skip = f->obj_off - piece->obj_off, len = cfs_min(f->len, piece->len - skip);
+	const void *bytes = (const unsigned char *)piece->dst + skip;
 
-	pthread_mutex_unlock(&pool->lock);
-	memcpy(f->dst, (const unsigned char *)piece->dst + skip, len);
+	if (loan && loan->buf == f->dst && loan->size == len) {
+		loan->bytes = bytes;
+		loan->buffer = b;
+		b->users++;
+	} else {
+		pthread_mutex_unlock(&pool->lock);
+		memcpy(f->dst, bytes, len);
+		pthread_mutex_lock(&pool->lock);
+	}
 	f->dst = (unsigned char *)f->dst + len;
 	f->obj_off += len;
 	f->len -= len;
 	f->blk_len = 0;
 	stat_add(pool->g, bytes_read_ahead_used, len);
-	pthread_mutex_lock(&pool->lock);
 	b->unread_bytes -= cfs_min(b->unread_bytes, len);
 	if (!b->unread_bytes && b->listed)
 		unlist(pool, b);
 }
 
 int cfs_read_pool_take(struct cfs_read_pool *pool, uint64_t ino, struct cfs_data_fetch *f,
-		       uint64_t *latency_ns)
+		       struct cfs_data_loan *loan, uint64_t *latency_ns)
 {
 	const uint64_t session = cfs_client_session(pool->g->c, ino);
 	const struct cfs_data_fetch *piece;
-	struct buffer *b;
+	struct cfs_read_buffer *b;
 	int rc = 0;
 
 	pthread_mutex_lock(&pool->lock);
@@ -387,13 +399,28 @@ int cfs_read_pool_take(struct cfs_read_pool *pool, uint64_t ino, struct cfs_data
 		if (!rc) {
 			if (!*latency_ns || b->latency_ns < *latency_ns)
 				*latency_ns = b->latency_ns;
-			copy_out(pool, b, piece, f);
+			hand_over(pool, b, piece, f, loan);
 		}
 		b->users--;
 		recycle_if_unused(pool, b);
 	}
 	pthread_mutex_unlock(&pool->lock);
 	return rc == -EAGAIN ? 0 : rc;
+}
+
+void cfs_read_pool_return(struct cfs_data_loan *loan)
+{
+	struct cfs_read_buffer *b = loan->buffer;
+	struct cfs_read_pool *pool = b ? b->pool : NULL;
+
+	if (!pool)
+		return;
+	pthread_mutex_lock(&pool->lock);
+	b->users--;
+	recycle_if_unused(pool, b);
+	pthread_mutex_unlock(&pool->lock);
+	loan->buffer = NULL;
+	loan->bytes = loan->buf;
 }
 
 void cfs_read_pool_advance(struct cfs_read_pool *pool, uint64_t ino, unsigned stream,
@@ -404,7 +431,7 @@ void cfs_read_pool_advance(struct cfs_read_pool *pool, uint64_t ino, unsigned st
 
 	pthread_mutex_lock(&pool->lock);
 	cfs_list_for_each_safe(pos, next, bucket_of(pool, ino)) {
-		struct buffer *b = cfs_list_entry(pos, struct buffer, link);
+		struct cfs_read_buffer *b = cfs_list_entry(pos, struct cfs_read_buffer, link);
 
 		if (b->batch.ino != ino || b->batch.stream != stream)
 			continue;
@@ -421,7 +448,7 @@ void cfs_read_pool_drop(struct cfs_read_pool *pool, uint64_t ino)
 
 	pthread_mutex_lock(&pool->lock);
 	cfs_list_for_each_safe(pos, next, bucket_of(pool, ino)) {
-		struct buffer *b = cfs_list_entry(pos, struct buffer, link);
+		struct cfs_read_buffer *b = cfs_list_entry(pos, struct cfs_read_buffer, link);
 
 		if (b->batch.ino == ino)
 			unlist(pool, b);
@@ -462,9 +489,9 @@ void cfs_read_pool_free(struct cfs_read_pool *pool)
 		pthread_join(pool->threads[i], NULL);
 	for (unsigned i = 0; i < BUCKETS; i++)
 		cfs_list_for_each_safe(pos, next, &pool->buckets[i])
-			buffer_destroy(pool, cfs_list_entry(pos, struct buffer, link));
+			buffer_destroy(pool, cfs_list_entry(pos, struct cfs_read_buffer, link));
 	cfs_list_for_each_safe(pos, next, &pool->spare)
-		buffer_destroy(pool, cfs_list_entry(pos, struct buffer, link));
+		buffer_destroy(pool, cfs_list_entry(pos, struct cfs_read_buffer, link));
 	pthread_cond_destroy(&pool->work);
 	pthread_mutex_destroy(&pool->lock);
 	free(pool);

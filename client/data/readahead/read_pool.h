@@ -11,6 +11,7 @@
 #ifndef CFS_CLIENT_DATA_READAHEAD_READ_POOL_H
 #define CFS_CLIENT_DATA_READAHEAD_READ_POOL_H
 
+#include "client/data/data_loan.h"
 #include "client/data/objects/data_fetch.h"
 
 #define CFS_READ_BATCH_BYTES (1u << 20)
@@ -48,10 +49,13 @@ void cfs_read_pool_drop(struct cfs_read_pool *pool, uint64_t ino);
 /**
  * cfs_read_pool_take() - copy the first bytes of a fetch from the pool, and wait for those in flight.
  * @f: reduced to the bytes that remain to be fetched, which may be none
+ * @loan: NULL, or one that has no buffer; it gets one if that has all of its bytes
  * @latency_ns: lowered to the time that a batch took, or set if it is 0
  * Return: 0, or an error for which cfs_given_up() is true.
  */
 int cfs_read_pool_take(struct cfs_read_pool *pool, uint64_t ino, struct cfs_data_fetch *f,
-		       uint64_t *latency_ns);
+		       struct cfs_data_loan *loan, uint64_t *latency_ns);
+/* Gives back the buffer of a loan, if it has one. */
+void cfs_read_pool_return(struct cfs_data_loan *loan);
 
 #endif

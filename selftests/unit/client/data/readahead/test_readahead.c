@@ -12,6 +12,7 @@
 #include "selftests/unit/client/data/fake_server.h"
 
 #include "client/data/data_i.h"
+#include "client/data/data_loan.h"
 
 #include <fcntl.h>
 
@@ -139,6 +140,25 @@ static void truncated(void **state)
 	scan(CFS_MIB, SIZE);
 }
 
+/* Lent bytes stay while the stream goes on, and a repeated read does not return them again. */
+static void loans(void **state)
+{
+	static unsigned char mine[READ];
+	struct cfs_data_loan loan;
+
+	(void)state;
+	begin_stream();
+	cfs_data_loan_begin(&loan, mine, READ);
+	assert_int_equal(cfs_data_read(reader, mine, READ, CFS_MIB), READ);
+	assert_ptr_not_equal(loan.bytes, mine);
+	scan(CFS_MIB + READ, SIZE);
+	assert_true(!memcmp(loan.bytes, want + CFS_MIB, READ));
+	put(writer, CFS_MIB, 4096);
+	assert_int_equal(cfs_data_read(reader, mine, READ, CFS_MIB), READ);
+	assert_true(!memcmp(loan.bytes, want + CFS_MIB, READ));
+	cfs_data_loan_end(&loan);
+}
+
 static void a_replica_is_down(void **state)
 {
 	(void)state;
@@ -195,6 +215,7 @@ int main(void)
 		T(another_client_writes),
 		T(this_client_writes),
 		T(truncated),
+		T(loans),
 		T(a_replica_is_down),
 		T(closing_frees_the_pool),
 		T(memory_is_bounded),
