@@ -3,6 +3,7 @@
 #include "client/core/persist.h"
 #include "client/data/data_append.h"
 #include "client/data/data_coherence.h"
+#include "client/data/data_loan.h"
 #include "client/fuse/adapter.h"
 #include "client/fuse/entries/notify.h"
 
@@ -23,6 +24,7 @@ static void op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
 	struct cfs_op op = cfs_fuse_begin(req);
 	struct cfs_fh *fh = cfs_fuse_file(&op, fi);
 	char *buf = cfs_thread_io_buf(op.t);
+	struct cfs_data_loan loan;
 	int64_t n;
 
 	if (!fh)
@@ -37,6 +39,8 @@ static void op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
 		cfs_data_pages_locked(fh->i->data, (uint64_t)off, (uint64_t)off + size, true);
 		cfs_page_writers_wait(&op, fh->i);
 	}
+	/* A ring entry has to get a copy anyway. */
+	cfs_data_loan_begin(&loan, buf, op.t->ring_buf ? 0 : size);
 	if (size > CFS_IO_MAX)
 		n = -EIO;
 	else if (fi->lock_owner)
@@ -53,7 +57,8 @@ static void op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
 	if (n < 0)
 		fuse_reply_err(req, (int)-n);
 	else
-		fuse_reply_buf(req, buf, (size_t)n);
+		fuse_reply_buf(req, loan.bytes, (size_t)n);
+	cfs_data_loan_end(&loan);
 	cfs_op_end(&op);
 }
 
