@@ -38,6 +38,7 @@ struct cfs_sizing cfs_sizing_for(struct cfs_resources resources)
 		.data_conns = within(cores / 4, 4, 16),
 		.cache_entries = within(memory / ENTRY_BYTES, 1u << 16, ENTRIES_MAX),
 		.read_ahead_bytes = within(memory / 64 / CFS_MIB, 8, 1024) * CFS_MIB,
+		.history_bytes = memory / 256,
 		.extent_bytes = cfs_min(memory / 64, 4 * CFS_GIB),
 	};
 }

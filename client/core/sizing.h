@@ -26,6 +26,7 @@ struct cfs_sizing {
 	unsigned data_conns; /* to one server, before threads share them */
 	uint64_t cache_entries; /* the default of that mount option */
 	uint64_t read_ahead_bytes; /* of all streams */
+	uint64_t history_bytes; /* for what was read once */
 	uint64_t extent_bytes; /* for the maps of large files; 120 MiB hold that of 10 TiB */
 };
 

@@ -13,7 +13,7 @@
  *   loss and eviction     data_recover, data_drop, data_saved
  *   the kernel's side     gate_take, backing_take, data_append, data_order, data_blocked, data_inval
  *   inode state           data_dirty, data, data_pack, data_space, data_old, data_content, lease_state, pages_state, meta, data_base
- *   containers            backing_merge, backing_observe, backing_blocks, cachefile, cache_record, blocksums, file_crcs, extcache, read_streams, rangeset
+ *   containers            backing_merge, backing_observe, backing_blocks, cachefile, cache_record, blocksums, file_crcs, extcache, read_streams, read_history, rangeset
  *
  * Locks, outermost first: cfs_data.lock (one inode; two are never held at once); list_lock (dirty list, throttle)
  * or inval_lock; a hash shard's lock (references). commit_lock and buf_lock are leaves. Requests, notifications
@@ -74,6 +74,7 @@ struct cfs_data_ctx {
 	struct cfs_backings backings;
 	struct cfs_local *local;	/* objects/local.h */
 	struct cfs_read_pool *read_pool;	/* readahead/read_pool.h */
+	struct cfs_read_history *history;	/* cachefile/read_history.h */
 	struct {			/* data_saved.c */
 		pthread_cond_t cond;	/* with list_lock */
 		pthread_t thread;

@@ -4,24 +4,30 @@
  *
  * Under the inode's lock a plan is made for as much of the range as CFS_DATA_FETCH_MAX pieces cover: zeros and bytes
  * in memory are copied at once, bytes in the cache file and in objects are noted and read without the lock, while
- * d->cache.n_io keeps them from being dropped. What small reads fetch stays in the cache: the exact
- * range of a random read, whole checksum blocks where the neighbours are likely to be read next.
- * Long reads are not kept a second time, the kernel's page cache has them.
+ * d->cache.n_io keeps them from being dropped.
+ *
+ * What is read enters the cache when it is read again (read_history.h); until then the kernel's page cache has it. Only
+ * the bytes around it that come in the same checksum blocks are kept at once: the rest of a file that fits in memory, and
+ * the other short extents of a fragmented one.
  */
 #include "client/data/passthrough/backing.h"
+#include "client/data/cachefile/read_history.h"
 #include "client/data/objects/data_fetch.h"
 #include "client/data/readahead/read_pool.h"
 
 #include "base/errname.h"
+#include "base/hash.h"
 #include "base/log.h"
 
 #include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/statvfs.h>
 
-#define KEEP_MAX	CFS_CRC_BLOCK	/* reads up to this leave their blocks in the cache */
+#define KEEP_MAX	CFS_CRC_BLOCK	/* fetches up to this may be widened to blocks */
 #define NEAR		512u		/* extents before and behind one that may be in its blocks, too */
+#define PACKED_EXTENTS	3u		/* more in one read make it worth fetching their blocks */
 #define COMPLETE_STEP	(1ull << 20)
 #define HOLE_MIN	CFS_CRC_BLOCK	/* smaller ones are filled with zeros */
 #define MAP_UNIT	((uint64_t)CFS_DATA_EXTENTS_ASK * CFS_OBJECT_MAX)	/* what one reply covers of whole objects */
@@ -77,23 +83,27 @@ static bool comes_along(const struct cfs_data *d, const struct plan *p, const st
 	return false;
 }
 
-/* Choose what the fetch f, a part of the read of [off, end), leaves in the cache: nothing, its range or its blocks. */
+static bool fits_in_memory(const struct cfs_data *d, uint64_t limit)
+{
+	return d->meta.size <= CFS_CACHE_MEM_MAX && !d->cache.file.on_disk &&
+	       __atomic_load_n(&d->g->store.mem_bytes, __ATOMIC_RELAXED) + CFS_CACHE_MEM_MAX <= limit;
+}
+
+/* Choose whether the fetch f, a part of the read of [off, end), leaves its blocks in the cache. */
 static void plan_caching(const struct cfs_data *d, struct cfs_data_fetch *f, uint64_t off, uint64_t end)
 {
 	uint32_t first = (uint32_t)cfs_align_down(f->obj_off, CFS_CRC_BLOCK);
 	uint32_t last = (uint32_t)cfs_min(cfs_align_up((uint64_t)f->obj_off + f->len, CFS_CRC_BLOCK), f->ext.obj_len);
 	uint64_t ext_len = f->ext.end - f->ext.off;
 	/* a read of many short extents: those of one write-back are packed into the same blocks */
-	bool packed = ext_len < f->ext.obj_len && CFS_READAHEAD_STREAM_READS * ext_len < end - off;
+	bool packed = ext_len < f->ext.obj_len &&
+		      (PACKED_EXTENTS * ext_len < end - off || (cfs_readahead_leaves_out(&f->ext) && cfs_readahead_in_scan(d)));
 
 	if (f->len > KEEP_MAX || last - first == f->len || !may_keep(d))
 		return;
-	if (packed || cfs_readahead_is_sequential(d, off, end)) {
+	if (packed || fits_in_memory(d, d->g->store.mem_limit)) {
 		f->blk_off = first;
 		f->blk_len = last - first;
-	} else if (end - off <= KEEP_MAX) {
-		f->blk_off = f->obj_off;
-		f->blk_len = f->len;
 	}
 }
 
@@ -547,6 +557,46 @@ static void keep_read(struct cfs_data *d, const void *buf, uint64_t off, uint64_
 		cfs_data_evict_others(d, cfs_data_cacheable(g));
 }
 
+/* A cache must not fill a disk that others use, too, however much was free at the start. */
+static bool disk_has_room(const struct cfs_data_ctx *g)
+{
+	struct statvfs sv;
+
+	return !fstatvfs(g->store.dirfd, &sv) &&
+	       (uint64_t)sv.f_bavail * sv.f_frsize >= cfs_min((uint64_t)sv.f_blocks * sv.f_frsize / 10, g->p.cache_bytes / 2);
+}
+
+/* Eviction takes whole files, so one that has most of the cache keeps what it has. */
+static bool may_admit(const struct cfs_data *d)
+{
+	return d->lease.mode != CFS_LEASE_NONE && !d->lease.recalling && !d->lease.lowering && !d->cache.drop_later &&
+	       !d->pt.backing && !d->pt.gate && !d->cache.file.bypass && !d->cache.file.kept && !d->extents.inline_srv &&
+	       !d->meta.truncating && d->cache.valid.n < CFS_DATA_VALID_RANGES && cfs_data_held(d) < cfs_data_cacheable(d->g);
+}
+
+/* Records a read that the cache cannot serve. True: this version of the file was read there before. */
+static bool is_read_again(const struct cfs_data *d, uint64_t off, uint64_t end)
+{
+	const uint64_t content = cfs_hash_u64(cfs_hash_u64(d->ino) ^ d->meta.gen) ^ cfs_data_version(d->meta.change);
+
+	return may_admit(d) && !cfs_rangeset_covers(&d->cache.valid, off, end) && zeros_until(d, off, end) < end &&
+	       cfs_read_history_note(d->g->history, content, off, end);
+}
+
+/* Memory holds few small files, so a large set of them goes to the disk. As keep_read() */
+static void admit(struct cfs_data *d, const void *buf, uint64_t off, uint64_t end)
+{
+	struct cfs_cachestore *store = &d->g->store;
+
+	if (!fits_in_memory(d, store->mem_limit / 2)) {
+		if (!disk_has_room(d->g))
+			return;
+		if (!d->cache.file.on_disk && cfs_data_cache_fits(d->g, end - off) && !cfs_cachefile_keep(store, &d->cache.file))
+			cfs_cachefile_let_go(store, &d->cache.file);
+	}
+	keep_read(d, buf, off, end);
+}
+
 void cfs_data_loan_begin(struct cfs_data_loan *loan, const void *buf, uint64_t size)
 {
 	*loan = (struct cfs_data_loan){ .buf = buf, .size = size, .bytes = buf };
@@ -576,7 +626,7 @@ int64_t cfs_data_read_locked(struct cfs_data *d, void *buf, uint64_t size, uint6
 	struct cfs_oid gone = { 0 };
 	const uint32_t sweep_seq = d->lease.sweep_seq;
 	struct cfs_data_seqs seqs;
-	bool unleased = false, noted = false;
+	bool unleased = false, noted = false, again = false;
 	unsigned looks = 0;
 	int rc = 0;
 
@@ -608,11 +658,13 @@ int64_t cfs_data_read_locked(struct cfs_data *d, void *buf, uint64_t size, uint6
 		} else if (!rc) {
 			if (pos >= d->meta.size)
 				break;
-			if (!noted)
+			if (!noted) {
 				cfs_readahead_note(d, off, end);
+				again = is_read_again(d, pos, cfs_min(end, d->meta.size));
+			}
 			noted = true;
 			rc = step(d, (unsigned char *)buf + (pos - off), &pos, cfs_min(end, d->meta.size), &gone,
-				  keeps_reads(d) ? NULL : loan);
+				  again || keeps_reads(d) ? NULL : loan);
 			if (rc == -ENODATA)
 				rc = cfs_data_cache_repair(d);
 			if (!rc && pos == before && ++looks > LOOKS_MAX) {
@@ -624,8 +676,12 @@ int64_t cfs_data_read_locked(struct cfs_data *d, void *buf, uint64_t size, uint6
 			break;
 	}
 	d->pt.heat += pos - off;
-	if (!rc && !unleased && !(loan && loan->buffer) && cfs_data_seqs_match(d, seqs) && keeps_reads(d))
-		keep_read(d, buf, off, pos);
+	if (!rc && !unleased && !(loan && loan->buffer) && cfs_data_seqs_match(d, seqs)) {
+		if (keeps_reads(d))
+			keep_read(d, buf, off, pos);
+		else if (again && may_admit(d))
+			admit(d, buf, off, pos);
+	}
 	/* the kernel is about to cache what no lease covers */
 	if (unleased && pos > off)
 		cfs_data_inval_later(d, off, end);

@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "client/data/cachefile/data_saved.h"
+#include "client/data/cachefile/read_history.h"
 #include "client/data/objects/local.h"
 #include "client/data/readahead/read_pool.h"
 
@@ -39,6 +40,7 @@ static void queue_destroy(struct cfs_data_queue *q)
 static void ctx_free(struct cfs_data_ctx *g)
 {
 	cfs_read_pool_free(g->read_pool);
+	cfs_read_history_free(g->history);
 	for (unsigned i = 0; i < CFS_DATA_SHARDS; i++) {
 		free(g->shards[i].buckets);
 		pthread_mutex_destroy(&g->shards[i].lock);
@@ -104,7 +106,8 @@ static struct cfs_data_ctx *ctx_new(struct cfs_client *c, const struct cfs_data_
 	g->local = cfs_local_new(p->local_reads);
 	g->read_pool =
 		cfs_read_pool_new(g, cfs_min(g->sizing.read_ahead_bytes, g->p.cache_bytes / 4));
-	if (!ok || !g->local || !g->read_pool) {
+	g->history = cfs_read_history_new(g->p.cache_bytes, g->p.inodes, g->sizing.history_bytes);
+	if (!ok || !g->local || !g->read_pool || !g->history) {
 		ctx_free(g);
 		g = NULL;
 	}

@@ -29,7 +29,6 @@
 #define NEW_SECONDS 60 /* for a client to lock the directory that it has made */
 #define DISK_CACHE_MIN (64 * CFS_MIB)
 #define MEMORY_CACHE_MIN (32 * CFS_MIB)
-#define DISK_CACHE_MAX (16 * CFS_GIB)
 
 static const char *prefix_in(const char *base)
 {
@@ -193,8 +192,7 @@ uint64_t cfs_cache_place_limit(const char *dir, int fd, uint64_t given_bytes)
 		return given_bytes ? given_bytes : DISK_CACHE_MIN;
 	half_free = (uint64_t)fs.f_bavail * (uint64_t)fs.f_frsize / 2;
 	if (!is_memory(&fs))
-		return given_bytes ? given_bytes :
-				     cfs_max(cfs_min(half_free, DISK_CACHE_MAX), DISK_CACHE_MIN);
+		return given_bytes ? given_bytes : cfs_max(half_free, DISK_CACHE_MIN);
 	memory = cfs_machine_memory();
 	if (!given_bytes) /* one without a size limit reports no blocks */
 		return cfs_max(cfs_min(fs.f_blocks ? half_free : UINT64_MAX, memory / 8),

@@ -87,7 +87,7 @@ docs/guide/tuning.md says which options suit which workload.
 *cachesize=*_SIZE_
 	The limit on the disk blocks of the cache files. When it is reached or the disk is full,
 	writes are synchronous. Values below 32M are raised to 32M. Default: half of the free space
-	in *cachedir*, within 64M to 16G. A cache on tmpfs is memory: its default is at most an eighth
+	in *cachedir*, at least 64M. A cache on tmpfs is memory: its default is at most an eighth
 	of what the client's cgroup allows, and a value above half of that is lowered.
 
 *dirtysize=*_SIZE_

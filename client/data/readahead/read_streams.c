@@ -11,6 +11,10 @@
 #define RUN_BYTES (512u << 10)
 #define RUN_READS 4u
 #define RAMP_UNIT (256u << 10)
+/* Until then, a scan in small reads gets the rest of a block. */
+#define BLOCK_BYTES (64u << 10)
+#define SCAN_READS 3u
+#define KERNEL_FIRST_BYTES (16u << 10) /* its first window, for a small read at offset 0 */
 #define REORDER_READS 8u /* by which concurrent reads may overtake each other */
 
 #define RECORD_BYTES_MAX (4 * CFS_MIB) /* a longer one is better served as a sequential stream */
@@ -172,6 +176,13 @@ struct cfs_stream *cfs_streams_note(struct cfs_streams *all, uint64_t off, uint6
 	return s;
 }
 
+bool cfs_stream_is_scan(const struct cfs_stream *s)
+{
+	if (s->stride)
+		return (uint64_t)llabs(s->stride) <= s->record_bytes;
+	return s->run_reads >= SCAN_READS || (!s->run.off && s->run.end >= KERNEL_FIRST_BYTES);
+}
+
 /* ---- the window ---- */
 
 /*
@@ -207,6 +218,8 @@ static uint64_t sequential_goal(const struct cfs_stream *s)
 		lead = HEAD_RAMP * cfs_min(run, s->window_bytes);
 	else if (run >= RUN_BYTES && s->run_reads >= RUN_READS)
 		lead = run / 2;
+	else if (cfs_stream_is_scan(s) && run < s->run_reads * BLOCK_BYTES)
+		return cfs_align_up(s->run.end + 1, BLOCK_BYTES);
 	else
 		return 0;
 	lead = cfs_min(lead, s->window_bytes);

@@ -42,6 +42,8 @@ struct cfs_streams {
 
 /* Records a read of [off, end), and returns its stream. */
 struct cfs_stream *cfs_streams_note(struct cfs_streams *all, uint64_t off, uint64_t end);
+/* Do its reads follow each other without gaps, in either direction? */
+bool cfs_stream_is_scan(const struct cfs_stream *s);
 /* Fits the window to the rate of reads. @latency_ns: the least that a fetch has taken, or 0. */
 void cfs_stream_measure(struct cfs_stream *s, uint64_t now_ns, uint64_t latency_ns);
 /* Positions in (*ret_from, *ret_to] are due. False: none is. */

@@ -8,13 +8,10 @@
 
 #include <stdlib.h>
 
-#define FILE_BYTES_MIN (256u << 10) /* the kernel's own read-ahead covers a smaller file */
-#define FIRST_WINDOW_BYTES (16u << 10) /* of the kernel's read-ahead */
-
 struct cfs_readahead_state {
 	struct cfs_streams streams;
 	uint64_t latency_ns; /* the least that a batch has taken */
-	bool active;
+	bool active, in_scan;
 };
 
 /* False: the pool has no memory for it. */
@@ -27,8 +24,7 @@ static bool submit(struct cfs_data *d, struct cfs_read_batch *batch)
 	return true;
 }
 
-/* A read of such an extent fetches whole blocks, with its neighbours, in fewer requests. */
-static bool is_packed(const struct cfs_ext *e)
+bool cfs_readahead_leaves_out(const struct cfs_ext *e)
 {
 	return e->end - e->off < cfs_min(e->obj_len, CFS_CRC_BLOCK / 4);
 }
@@ -50,7 +46,7 @@ static bool add_range(struct cfs_data *d, struct cfs_read_batch *batch, struct c
 		kind = cfs_extcache_at(&d->extents.map, pos, &stop, &e);
 		if (kind == CFS_EXT_UNKNOWN)
 			return false;
-		if (kind == CFS_EXT_HOLE || is_packed(&e))
+		if (kind == CFS_EXT_HOLE || cfs_readahead_leaves_out(&e))
 			continue;
 		stop = cfs_min(stop, cfs_min(end, cached.off));
 		stop = cfs_min(stop, pos + CFS_READ_BATCH_BYTES);
@@ -95,7 +91,7 @@ void cfs_readahead_note(struct cfs_data *d, uint64_t off, uint64_t end)
 	struct cfs_stream *s;
 	uint64_t from, to;
 
-	if (d->extents.srv_size <= FILE_BYTES_MIN || d->extents.inline_srv)
+	if (d->extents.srv_size <= CFS_CACHE_MEM_MAX || d->extents.inline_srv)
 		return;
 	if (!state) {
 		state = d->readahead.state = calloc(1, sizeof(*state));
@@ -104,6 +100,7 @@ void cfs_readahead_note(struct cfs_data *d, uint64_t off, uint64_t end)
 		state->streams.page_bytes = d->g->page_bytes;
 	}
 	s = cfs_streams_note(&state->streams, off, end);
+	state->in_scan = cfs_stream_is_scan(s);
 	batch.stream = (unsigned)(s - state->streams.slots);
 	if (state->active && (s->replaced || s->issued))
 		cfs_read_pool_advance(d->g->read_pool, d->ino, batch.stream,
@@ -123,6 +120,11 @@ bool cfs_readahead_is_active(const struct cfs_data *d)
 	return d->readahead.state && d->readahead.state->active;
 }
 
+bool cfs_readahead_in_scan(const struct cfs_data *d)
+{
+	return d->readahead.state && d->readahead.state->in_scan;
+}
+
 void cfs_readahead_note_latency(struct cfs_data *d, uint64_t latency_ns)
 {
 	struct cfs_readahead_state *state = d->readahead.state;
@@ -137,17 +139,6 @@ void cfs_readahead_end(struct cfs_data *d)
 		cfs_read_pool_drop(d->g->read_pool, d->ino);
 	free(d->readahead.state);
 	d->readahead.state = NULL;
-}
-
-bool cfs_readahead_is_sequential(const struct cfs_data *d, uint64_t off, uint64_t end)
-{
-	const uint64_t run =
-		cfs_min(CFS_READAHEAD_STREAM_READS * (end - off), (uint64_t)CFS_CRC_BLOCK);
-
-	if (!off && end >= FIRST_WINDOW_BYTES)
-		return true;
-	return (off >= run && cfs_rangeset_covers(&d->cache.valid, off - run, off)) ||
-	       cfs_rangeset_covers(&d->cache.valid, end, end + run);
 }
 
 bool cfs_readahead_note_direct(struct cfs_data *d, uint64_t size, uint64_t off)

@@ -2,7 +2,6 @@
 /*
  * readahead_i.h - fetches ahead of a file's streams (read_streams.h) into the mount's pool
  * (read_pool.h). The kernel's own window stays small, because every page fault reads all of it.
- * Also decides whether a small read fetches whole checksum blocks into the cache file.
  *
  * Locking: d->lock, except that @direct_end is atomic.
  *
@@ -15,6 +14,7 @@
 #include <stdint.h>
 
 struct cfs_data;
+struct cfs_ext;
 struct cfs_readahead_state;
 
 struct cfs_data_readahead {
@@ -34,14 +34,13 @@ void cfs_readahead_note_latency(struct cfs_data *d, uint64_t latency_ns);
 /* The file is closed. */
 void cfs_readahead_end(struct cfs_data *d);
 
-/* Adjacent reads after which the next one counts as sequential. */
-#define CFS_READAHEAD_STREAM_READS 3u
-
-/* Does a read of [off, end) continue a scan, in either direction? Needs d->lock. */
-bool cfs_readahead_is_sequential(const struct cfs_data *d, uint64_t off, uint64_t end);
+/* Was the last read part of a scan without gaps, in either direction? */
+bool cfs_readahead_in_scan(const struct cfs_data *d);
+/* Is the extent so short that a read had better fetch its block, with its neighbours? No lock. */
+bool cfs_readahead_leaves_out(const struct cfs_ext *e);
 /*
- * Records a read with O_DIRECT. True: it is small and continues a scan, so the cache, which
- * fetches whole blocks, serves it better.
+ * Records a read with O_DIRECT. True: it is small and continues a scan, so the buffered path,
+ * which reads ahead, serves it better.
  */
 bool cfs_readahead_note_direct(struct cfs_data *d, uint64_t size, uint64_t off);
 

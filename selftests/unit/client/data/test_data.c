@@ -419,14 +419,14 @@ static void test_objects(void **state)
 	assert_int_equal(fake.n_obj_read, 2);
 	cfs_data_stat(&fake.clients[0], &st);
 	assert_int_equal(st.cached_bytes, 0);		/* streaming leaves nothing here */
-	/* a small read stays cached */
-	must_read(d, buf + 8192, 4096, 8192);
-	must_read(d, buf + 8192, 4096, 8192);
-	assert_int_equal(fake.n_obj_read, 3);
-	/* the fourth in sequence fetches the rest of the block */
-	for (unsigned off = 12288; off < CFS_CRC_BLOCK; off += 4096)
+	/* what is read a second time stays cached */
+	for (unsigned i = 0; i < 3; i++)
+		must_read(d, buf + 8192, 4096, 8192);
+	assert_int_equal(fake.n_obj_read, 4);
+	/* the third in sequence has the rest of the block fetched */
+	for (unsigned off = 12288; off < CFS_CRC_BLOCK - 4096; off += 4096)
 		must_read(d, buf + off, 4096, off);
-	assert_int_equal(fake.n_obj_read, 6);
+	assert_int_equal(fake.n_obj_read, 7);
 	cfs_data_put(d);
 	free(buf);
 }

@@ -159,6 +159,58 @@ static void loans(void **state)
 	cfs_data_loan_end(&loan);
 }
 
+static uint64_t fetched_by_scan(uint64_t step)
+{
+	const uint64_t before = counters().bytes_read_net;
+
+	assert_int_equal(cfs_data_open(reader, O_RDONLY), 0);
+	for (uint64_t off = 0; off < 2 * CFS_MIB; off += step)
+		check(off, step);
+	scan(2 * CFS_MIB, SIZE);
+	cfs_data_release(reader, O_RDONLY);
+	return counters().bytes_read_net - before;
+}
+
+static void the_second_pass_is_admitted(void **state)
+{
+	(void)state;
+	assert_int_equal(fetched_by_scan(4096), SIZE);
+	assert_int_equal(counters().cached_bytes, 0);
+	assert_int_equal(fetched_by_scan(4096), SIZE);
+	assert_int_equal(fetched_by_scan(4096), 0);
+	put(writer, CFS_MIB, 4096);
+	assert_int_equal(fetched_by_scan(READ), 4096);
+}
+
+static struct cfs_data *copy_of_file(uint64_t ino)
+{
+	struct fake_file *f = fake_file(ino);
+
+	f->size = SIZE;
+	for (unsigned k = 0; k < fake_file(1)->n_ext; k++) {
+		const struct cfs_extent *e = &fake_file(1)->ext[k];
+
+		fake_overlay(f, e->file_off, e->file_off + e->len, e);
+	}
+	return fake_get(0, ino);
+}
+
+static void a_scan_evicts_nothing(void **state)
+{
+	(void)state;
+	fetched_by_scan(READ);
+	fetched_by_scan(READ);
+	for (uint64_t ino = 2; ino < 5; ino++) {
+		struct cfs_data *d = copy_of_file(ino);
+
+		for (uint64_t off = 0; off < SIZE; off += READ / 2)
+			assert_int_equal(cfs_data_read(d, buf, READ / 2, off), READ / 2);
+		cfs_data_put(d);
+	}
+	assert_int_equal(counters().cache_disk_bytes, SIZE);
+	assert_int_equal(fetched_by_scan(READ), 0);
+}
+
 static void a_replica_is_down(void **state)
 {
 	(void)state;
@@ -185,17 +237,8 @@ static void memory_is_bounded(void **state)
 	struct cfs_data *files[8];
 
 	(void)state;
-	for (unsigned i = 0; i < CFS_ARRAY_SIZE(files); i++) {
-		struct fake_file *f = fake_file(2 + i);
-
-		f->size = SIZE;
-		for (unsigned k = 0; k < fake_file(1)->n_ext; k++) {
-			const struct cfs_extent *e = &fake_file(1)->ext[k];
-
-			fake_overlay(f, e->file_off, e->file_off + e->len, e);
-		}
-		files[i] = fake_get(0, 2 + i);
-	}
+	for (unsigned i = 0; i < CFS_ARRAY_SIZE(files); i++)
+		files[i] = copy_of_file(2 + i);
 	for (unsigned i = 0; i < CFS_ARRAY_SIZE(files); i++)
 		for (uint64_t off = 0; off < CFS_MIB; off += READ)
 			assert_int_equal(cfs_data_read(files[i], buf, READ, off), READ);
@@ -216,6 +259,8 @@ int main(void)
 		T(this_client_writes),
 		T(truncated),
 		T(loans),
+		T(the_second_pass_is_admitted),
+		T(a_scan_evicts_nothing),
 		T(a_replica_is_down),
 		T(closing_frees_the_pool),
 		T(memory_is_bounded),
