@@ -24,6 +24,8 @@
 #define STRIDE_MAX (1ll << 40) /* so that positions cannot overflow */
 
 #define WINDOW_GAIN 3u /* times the bandwidth-delay product; above 1, so that the rate can grow */
+/* A stream that starts on a congested link overrates the latency. This keeps queues below 1 s. */
+#define LATENCY_MAX_NS 300000000ull
 
 static uint64_t length(struct cfs_range r)
 {
@@ -193,6 +195,7 @@ void cfs_stream_measure(struct cfs_stream *s, uint64_t now_ns, uint64_t latency_
 {
 	const uint64_t elapsed_ns = now_ns - s->sample_ns;
 
+	latency_ns = cfs_min(latency_ns, LATENCY_MAX_NS);
 	if (latency_ns && s->sample_ns) {
 		double target;
 

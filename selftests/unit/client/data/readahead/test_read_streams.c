@@ -157,6 +157,7 @@ static void window(void **state)
 	assert_int_equal(window_on(CFS_MIB, MS / 10), CFS_STREAM_WINDOW_MIN);
 	assert_in_range(window_on(CFS_MIB, 10 * MS), 20 * CFS_MIB, 31 * CFS_MIB);
 	assert_in_range(window_on(50000000, MS / 2), 50000000, 76000000);
+	assert_in_range(window_on(10000, 2000 * MS), CFS_STREAM_WINDOW_MIN, 9100000);
 	assert_int_equal(window_on(50000000, 100 * MS), CFS_STREAM_WINDOW_MAX);
 }
 
