@@ -15,11 +15,12 @@ cluster_mount b
 head -c 64M /dev/urandom >source
 
 # Prints the MiB that the last 8 MiB add to the cache files.
-write_stream() { # FILE
-	python3 - "$1" <<-'END'
+write_stream() { # FILE SIZE-IN-ADVANCE
+	python3 - "$@" <<-'END'
 		import glob, os, sys
 		data = open("source", "rb").read()
 		fd = os.open(sys.argv[1], os.O_WRONLY | os.O_CREAT)
+		os.ftruncate(fd, int(sys.argv[2]))
 		os.write(fd, data[:56 << 20])
 		os.fsync(fd)
 		taken = lambda: sum(os.stat(name).st_blocks for name in glob.glob("cache-a/**/0*", recursive=True))
@@ -29,8 +30,38 @@ write_stream() { # FILE
 		os.close(fd)
 	END
 }
-is "$(write_stream a/plain)" 0 "the end of a stream takes no space in the cache directory"
+is "$(write_stream a/plain 0)" 0 "the end of a stream takes no space in the cache directory"
 try "and is stored" cmp source b/plain
+is "$(write_stream a/sized $((64 << 20)))" 0 "nor does it in a file that was sized in advance"
+try "which is stored too" cmp source b/sized
+
+try "a stream over existing data, read and interrupted on the way" python3 - <<-'END'
+	import mmap, os, random
+	random.seed(int(os.environ["T_SEED"]))
+	model = bytearray(open("source", "rb").read())
+	fd = os.open("a/sized", os.O_RDWR)
+	direct = os.open("a/sized", os.O_RDONLY | os.O_DIRECT)
+	for lap in range(4):
+	    at = random.randrange(8 << 20)
+	    while at < 60 << 20:
+	        size, off = random.randrange(1, 1 << 20), max(0, at + random.randrange(-6 << 20, 3 << 20))
+	        choice = random.random()
+	        if choice < 0.7:
+	            model[at:at + size] = random.randbytes(size)
+	            at += os.pwrite(fd, model[at:at + size], at)
+	        elif choice < 0.71:
+	            model[off:off + 999] = random.randbytes(999)
+	            os.pwrite(fd, model[off:off + 999], off)
+	        elif choice < 0.73:
+	            os.fsync(fd)
+	        elif choice < 0.74:
+	            with open("b/sized", "rb") as other:
+	                assert os.pread(other.fileno(), size, off) == model[off:off + size], at
+	        else:
+	            buf = mmap.mmap(-1, size)
+	            assert buf[:os.preadv(direct, [buf], off)] == model[off:off + size], at
+	    assert open("b/sized", "rb").read() == model
+END
 
 try "a stream that is changed and read on the way" python3 - <<-'END'
 	import mmap, os, random

@@ -42,6 +42,7 @@ struct cfs_data_cache {
 	struct cfs_rangeset holes; /* valid zeros that take no space in the file */
 	struct cfs_data_old *old; /* NULL, or not empty */
 	struct cfs_cache_key saved_key; /* of the file's record, if file.recorded */
+	struct cfs_range write_run; /* the last consecutive writes of a large file */
 	unsigned n_io; /* reads without the lock */
 	unsigned n_filling; /* threads that evict other files for this one */
 	bool drop_later; /* lost while in use: cfs_data_io_end() drops the content */

@@ -63,10 +63,23 @@ static bool store_in_place(struct cfs_data *d, struct cfs_payload *payload, uint
 	return n == (ssize_t)size;
 }
 
+/* At the end of the file, or after a long run inside one that was sized in advance. */
 static bool continues_stream(const struct cfs_data *d, uint64_t off)
 {
-	return off == d->meta.size && off >= CFS_DATA_STREAM_MIN && d->g->store.slabs &&
-	       !d->cache.file.kept;
+	const struct cfs_range run = d->cache.write_run;
+
+	return ((off == d->meta.size && off >= CFS_DATA_STREAM_MIN) ||
+		(off == run.end && off - run.off >= CFS_DATA_STREAM_MIN)) &&
+	       d->g->store.slabs && !d->cache.file.kept;
+}
+
+static void note_write(struct cfs_data *d, uint64_t off, uint64_t end)
+{
+	if (d->meta.size < CFS_DATA_STREAM_MIN)
+		return;
+	if (off != d->cache.write_run.end)
+		d->cache.write_run.off = off;
+	d->cache.write_run.end = end;
 }
 
 /* Waiting for write-back that keeps up costs less than the cache file does. Drops the lock. */
@@ -114,8 +127,10 @@ int cfs_data_cache_write(struct cfs_data *d, struct cfs_payload *payload, uint64
 		rc = -ENOBUFS;
 	if (!rc)
 		rc = store(d, payload, size, off);
-	if (!rc)
+	if (!rc) {
+		note_write(d, off, off + size);
 		return 0;
+	}
 	if (rc == -EFBIG || *remedy == CFS_CACHE_GIVE_UP) {
 		cfs_err("inode %" PRIu64 ": cannot write to its cache file: %s", d->ino,
 			strerror(-rc));
