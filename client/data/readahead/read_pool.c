@@ -49,6 +49,7 @@ struct cfs_read_pool {
 	bool ticking; /* an idle thread waits for @tick_ms */
 	bool stop;
 	uint64_t tick_ms;
+	uint64_t n_expired; /* batches */
 	pthread_t threads[CFS_READ_THREADS_MAX];
 };
 
@@ -197,8 +198,10 @@ static void expire(struct cfs_read_pool *pool)
 			struct cfs_read_buffer *b =
 				cfs_list_entry(pos, struct cfs_read_buffer, link);
 
-			if (b->state == STATE_DONE && !b->users && now > b->used_ms + unread_ms)
+			if (b->state == STATE_DONE && !b->users && now > b->used_ms + unread_ms) {
 				unlist(pool, b);
+				pool->n_expired++;
+			}
 		}
 }
 
@@ -423,11 +426,12 @@ void cfs_read_pool_return(struct cfs_data_loan *loan)
 	loan->bytes = loan->buf;
 }
 
-void cfs_read_pool_advance(struct cfs_read_pool *pool, uint64_t ino, unsigned stream,
-			   uint64_t position)
+uint64_t cfs_read_pool_advance(struct cfs_read_pool *pool, uint64_t ino, unsigned stream,
+			       uint64_t position)
 {
 	const uint64_t now = cfs_data_now_ms();
 	struct cfs_list *pos, *next;
+	uint64_t n_expired;
 
 	pthread_mutex_lock(&pool->lock);
 	cfs_list_for_each_safe(pos, next, bucket_of(pool, ino)) {
@@ -439,7 +443,9 @@ void cfs_read_pool_advance(struct cfs_read_pool *pool, uint64_t ino, unsigned st
 		if (b->batch.position < position)
 			unlist(pool, b);
 	}
+	n_expired = pool->n_expired;
 	pthread_mutex_unlock(&pool->lock);
+	return n_expired;
 }
 
 void cfs_read_pool_drop(struct cfs_read_pool *pool, uint64_t ino)

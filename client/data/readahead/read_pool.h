@@ -40,9 +40,12 @@ void cfs_read_pool_free(struct cfs_read_pool *pool);
 
 /* Starts fetching what the pool lacks of @batch. False: the stream has its share of the memory. */
 bool cfs_read_pool_submit(struct cfs_read_pool *pool, const struct cfs_read_batch *batch);
-/* Frees the stream's batches for positions before @position. */
-void cfs_read_pool_advance(struct cfs_read_pool *pool, uint64_t ino, unsigned stream,
-			   uint64_t position);
+/*
+ * Frees the stream's batches for positions before @position. Returns how many batches of any stream
+ * have ever expired unread.
+ */
+uint64_t cfs_read_pool_advance(struct cfs_read_pool *pool, uint64_t ino, unsigned stream,
+			       uint64_t position);
 /* Frees all batches of the file. */
 void cfs_read_pool_drop(struct cfs_read_pool *pool, uint64_t ino);
 

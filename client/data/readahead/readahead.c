@@ -11,6 +11,7 @@
 struct cfs_readahead_state {
 	struct cfs_streams streams;
 	uint64_t latency_ns; /* the least that a batch has taken */
+	uint64_t n_expired[CFS_STREAMS_MAX]; /* in the pool, at the stream's last read */
 	bool active, in_scan;
 };
 
@@ -84,6 +85,18 @@ static void issue_strided(struct cfs_data *d, struct cfs_stream *s, struct cfs_r
 		s->issued = from;
 }
 
+/* After a pause its batches may have expired. Then all are due again, and the pool adds the missing. */
+static void release_passed(struct cfs_data *d, struct cfs_stream *s, unsigned slot)
+{
+	uint64_t *known = &d->readahead.state->n_expired[slot];
+	const uint64_t n_expired = cfs_read_pool_advance(
+		d->g->read_pool, d->ino, slot, s->replaced ? UINT64_MAX : cfs_stream_passed(s));
+
+	if (n_expired != *known)
+		s->issued = 0;
+	*known = n_expired;
+}
+
 void cfs_readahead_note(struct cfs_data *d, uint64_t off, uint64_t end)
 {
 	struct cfs_readahead_state *state = d->readahead.state;
@@ -102,12 +115,11 @@ void cfs_readahead_note(struct cfs_data *d, uint64_t off, uint64_t end)
 	s = cfs_streams_note(&state->streams, off, end);
 	state->in_scan = cfs_stream_is_scan(s);
 	batch.stream = (unsigned)(s - state->streams.slots);
-	if (state->active && (s->replaced || s->issued))
-		cfs_read_pool_advance(d->g->read_pool, d->ino, batch.stream,
-				      s->replaced ? UINT64_MAX : cfs_stream_passed(s));
-	s->replaced = false;
 	if (s->issued)
 		cfs_stream_measure(s, cfs_boot_ns(), state->latency_ns);
+	if (state->active && (s->replaced || s->issued))
+		release_passed(d, s, batch.stream);
+	s->replaced = false;
 	if (d->lease.recalling || !cfs_stream_due(s, &from, &to))
 		return;
 	batch.ino = d->ino;

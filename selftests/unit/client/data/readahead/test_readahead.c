@@ -13,6 +13,7 @@
 
 #include "client/data/data_i.h"
 #include "client/data/data_loan.h"
+#include "client/data/readahead/read_pool.h"
 
 #include <fcntl.h>
 
@@ -60,13 +61,12 @@ static void begin_stream(void)
 			 4 * CFS_MIB);
 }
 
-static int setup(void **state)
+static int setup_with(uint64_t pool_bytes)
 {
-	static const struct cfs_data_params params = { .cache_bytes = 4 * POOL_BYTES,
-						       .dirty_bytes = 16 * CFS_MIB,
-						       .flush_ms = 60000 };
+	const struct cfs_data_params params = { .cache_bytes = 4 * pool_bytes,
+						.dirty_bytes = 16 * CFS_MIB,
+						.flush_ms = 60000 };
 
-	(void)state;
 	fake_reset();
 	fake_seed(1);
 	fake_start(0, &params);
@@ -77,6 +77,19 @@ static int setup(void **state)
 		put(writer, off, CFS_MIB);
 	assert_int_equal(cfs_data_fsync(writer), 0);
 	return 0;
+}
+
+/* The file never fills half of this pool, so a stalled test loses no batch. */
+static int setup(void **state)
+{
+	(void)state;
+	return setup_with(4 * POOL_BYTES);
+}
+
+static int setup_small(void **state)
+{
+	(void)state;
+	return setup_with(POOL_BYTES);
 }
 
 static int teardown(void **state)
@@ -249,9 +262,37 @@ static void memory_is_bounded(void **state)
 		cfs_data_put(files[i]);
 }
 
+static uint64_t ahead_after_one_read(uint64_t off)
+{
+	const uint64_t before = counters().bytes_read_ahead;
+
+	assert_int_equal(cfs_data_read(reader, buf, READ, off), READ);
+	return counters().bytes_read_ahead - before;
+}
+
+/* A second stream makes memory short, so that unread batches expire soon. */
+static void a_stream_resumes_after_a_pause(void **state)
+{
+	struct cfs_data *other = copy_of_file(2);
+	uint64_t unread;
+
+	(void)state;
+	scan(0, CFS_MIB);
+	for (uint64_t off = 0; off < CFS_MIB; off += READ)
+		assert_int_equal(cfs_data_read(other, buf, READ, off), READ);
+	unread = (counters().bytes_read_ahead - counters().bytes_read_ahead_used) / CFS_MIB;
+	for (unsigned i = 0; cfs_read_pool_advance(reader->g->read_pool, 0, 0, 0) < unread; i++) {
+		assert_true(i < 1200);
+		usleep(50000);
+	}
+	assert_true(ahead_after_one_read(CFS_MIB) > 0);
+	cfs_data_put(other);
+}
+
 int main(void)
 {
 #define T(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
+#define SMALL(test) cmocka_unit_test_setup_teardown(test, setup_small, teardown)
 	const struct CMUnitTest tests[] = {
 		T(forward),
 		T(backward_and_strided),
@@ -260,10 +301,11 @@ int main(void)
 		T(truncated),
 		T(loans),
 		T(the_second_pass_is_admitted),
-		T(a_scan_evicts_nothing),
+		SMALL(a_scan_evicts_nothing),
 		T(a_replica_is_down),
 		T(closing_frees_the_pool),
-		T(memory_is_bounded),
+		SMALL(memory_is_bounded),
+		SMALL(a_stream_resumes_after_a_pause),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
