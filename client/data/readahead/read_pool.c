@@ -187,12 +187,6 @@ static void expire(struct cfs_read_pool *pool)
 	if (now < pool->tick_ms)
 		return;
 	pool->tick_ms = now + TICK_MS;
-	cfs_list_for_each_safe(pos, next, &pool->spare) {
-		struct cfs_read_buffer *b = cfs_list_entry(pos, struct cfs_read_buffer, link);
-
-		if (now > b->used_ms + SPARE_MS)
-			buffer_destroy(pool, b);
-	}
 	for (unsigned i = 0; i < BUCKETS; i++)
 		cfs_list_for_each_safe(pos, next, &pool->buckets[i]) {
 			struct cfs_read_buffer *b =
@@ -203,6 +197,12 @@ static void expire(struct cfs_read_pool *pool)
 				pool->n_expired++;
 			}
 		}
+	cfs_list_for_each_safe(pos, next, &pool->spare) {
+		struct cfs_read_buffer *b = cfs_list_entry(pos, struct cfs_read_buffer, link);
+
+		if (now > b->used_ms + SPARE_MS)
+			buffer_destroy(pool, b);
+	}
 }
 
 /* ---- fetching ---- */
@@ -315,7 +315,6 @@ bool cfs_read_pool_submit(struct cfs_read_pool *pool, const struct cfs_read_batc
 
 	missing.n = 0;
 	pthread_mutex_lock(&pool->lock);
-	expire(pool);
 	for (const struct cfs_data_fetch *f = batch->pieces; f < batch->pieces + batch->n; f++) {
 		const struct cfs_data_fetch *p;
 
@@ -330,6 +329,7 @@ bool cfs_read_pool_submit(struct cfs_read_pool *pool, const struct cfs_read_batc
 		b->session = session;
 		enqueue(pool, b);
 	}
+	expire(pool);
 	pthread_mutex_unlock(&pool->lock);
 	if (b)
 		pthread_cond_signal(&pool->work);
