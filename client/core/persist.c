@@ -134,6 +134,8 @@ int cfs_persist_open(int memfd, struct cfs_persist **ret_p, char *why, size_t le
 	p->memfd = memfd;
 	p->holder = p->fuse_fd = p->cache_fd = -1;
 	pthread_mutex_init(&p->owners_lock, NULL);
+	cfs_list_init(&p->writes);
+	cfs_list_init(&p->splits);
 	for (uint32_t i = CFS_PST_OWNERS; i-- > 0;)
 		if (!p->owners[i].fh)
 			p->free_owners[p->n_free++] = i;

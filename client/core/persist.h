@@ -9,14 +9,18 @@
 #ifndef CFS_CLIENT_PERSIST_H
 #define CFS_CLIENT_PERSIST_H
 
+#include "base/list.h"
 #include "client/core/persist_state.h"
+#include "client/data/data_takeover.h"
 
 #include <pthread.h>
 #include <stdbool.h>
 #include <stddef.h>
 
+struct cfs_call;
 struct cfs_client;
 struct cfs_mds;
+struct cfs_slot;
 
 #define CFS_UNIQUE_RESENT	(1ull << 63)	/* the kernel sets it when it sends a request again */
 
@@ -38,6 +42,15 @@ struct cfs_persist {
 	pthread_mutex_t owners_lock;
 	uint32_t n_free;
 	uint32_t free_owners[CFS_PST_OWNERS];
+	/* persist_writes.c, under owners_lock */
+	struct cfs_list writes, splits;
+	uint64_t write_serial;
+	struct cfs_write_note {		/* belongs to the entry of `appends` with the same index */
+		struct cfs_list link;
+		uint64_t ino, off, end;
+		uint64_t serial;	/* 0: it is the predecessor's, and the three above are unknown */
+		bool unclaimed;		/* and its WRITE has not come again */
+	} notes[CFS_PST_APPENDS];
 };
 
 /* The longest timeout of a directory entry in the kernel; 0 (no limit) unless the mount persists. */
@@ -67,6 +80,22 @@ void cfs_persist_owner_del(struct cfs_persist *p, uint32_t record);
 void cfs_persist_append_at(struct cfs_persist *p, uint64_t unique, uint64_t off);
 void cfs_persist_append_done(struct cfs_persist *p, uint64_t unique);
 bool cfs_persist_append_find(struct cfs_persist *p, uint64_t unique, uint64_t *ret_off);
+
+/* persist_writes.c: the state of each unanswered WRITE, and the split appends in progress */
+extern const struct cfs_data_takeover_ops cfs_persist_data_ops;
+/* @call, a COMMIT, has taken @slot. */
+void cfs_persist_commit_sending(struct cfs_persist *p, const struct cfs_call *call, const struct cfs_slot *slot);
+/* The request in @slot has ended with @rc, and its reply is in @call. Call it before the slot is released. */
+void cfs_persist_commit_ended(struct cfs_persist *p, const struct cfs_call *call, const struct cfs_slot *slot, int rc);
+/* The WRITE is answered. @p may be NULL. */
+void cfs_persist_write_done(struct cfs_persist *p, uint64_t unique);
+/* In a takeover, in this order and before any request or recall is served. @resume returns false if the file is not open. */
+void cfs_persist_inherit_writes(struct cfs_persist *p);
+void cfs_persist_inherit_splits(struct cfs_client *c, bool (*resume)(struct cfs_client *c, uint64_t ino, uint32_t tid));
+/* The cfs_pst_write_flag bits of a resent WRITE, once its COMMIT has ended. CFS_PST_PARTLY if it has no record. */
+uint8_t cfs_persist_write_outcome(struct cfs_client *c, uint64_t unique);
+/* Every WRITE that the kernel resends has come: the other records are of answered ones. */
+void cfs_persist_drop_unclaimed(struct cfs_persist *p);
 
 /* INIT and its answer, when it was sent; later: is this the same answer? */
 void cfs_persist_init_done(struct cfs_persist *p, const void *in, size_t in_len, const void *out, size_t out_len);

@@ -69,6 +69,29 @@ struct cfs_pst_append {
 };
 _Static_assert(sizeof(struct cfs_pst_append) == 16, "cfs_pst_append");
 
+/* Two more kinds of record share that table. No request has such a number, so earlier releases pass over them. */
+#define CFS_PST_KEY_WRITE	(1ull << 62)	/* | the unique of an unanswered WRITE; `off` is a cfs_pst_write */
+#define CFS_PST_KEY_SPLIT	(1ull << 61)	/* | the thread that is in a split append; `off` is the inode */
+
+enum cfs_pst_write_flag {
+	CFS_PST_SENT = 1,		/* a COMMIT with all of it holds the slot */
+	CFS_PST_STORED = 2,
+	CFS_PST_IN_DOUBT = 4,		/* the outcome of such a COMMIT cannot be known */
+	CFS_PST_PARTLY = 8,		/* it may have been stored by COMMITs that each had a part */
+	CFS_PST_APPEND = 16,
+	CFS_PST_MORE = 32,		/* its system call continues in another WRITE */
+};
+
+/* Stored as one word. */
+struct cfs_pst_write {
+	uint8_t flags;			/* enum cfs_pst_write_flag */
+	uint8_t shard;			/* this and the rest: with CFS_PST_SENT */
+	uint16_t slot;
+	uint16_t seq;			/* its low bits */
+	uint16_t item;			/* of the COMMIT */
+};
+_Static_assert(sizeof(struct cfs_pst_write) == 8, "cfs_pst_write");
+
 struct cfs_pst_head {
 	uint64_t magic;
 	uint32_t version;

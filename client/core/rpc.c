@@ -478,6 +478,8 @@ static int take_slot(struct attempt *a)
 		rc = have_patience(a);
 	if (use.unique && !cfs_thread_unique(a->t))	/* answered since (standin.c) */
 		cfs_slots_forsake(&a->m->slots, use.unique);
+	if (!rc && a->call->n_covers)
+		cfs_persist_commit_sending(c->persist, a->call, &a->slot);
 	return rc;
 }
 
@@ -508,6 +510,8 @@ static int run_call(struct cfs_client *c, struct cfs_call *call, bool *ret_maybe
 	cfs_interrupt_again(a.t);
 	if (rc >= 0)
 		cfs_client_heard(a.t);
+	if (call->n_covers && a.slot.slot != CFS_SLOT_NONE)
+		cfs_persist_commit_ended(c->persist, call, &a.slot, rc);
 	finish_slot(&a, rc);
 	call->session_gen = a.session_gen;
 	*ret_maybe_done = a.maybe_done;

@@ -24,6 +24,11 @@ struct cfs_data_ctx;
 struct cfs_file_range;
 struct cfs_parked;
 
+/* One item of a COMMIT stores the file's writes up to @serial, as far as they lie below @size (persist.h). */
+struct cfs_commit_cover {
+	uint64_t ino, serial, size;
+};
+
 struct cfs_call {
 	uint16_t opcode;
 	uint32_t shard;			/* of MAP, RESERVE and INTENTS; others are routed by their body (route.h) */
@@ -45,6 +50,8 @@ struct cfs_call {
 	uint64_t session_gen;		/* out: cfs_mds.session_gen of the session that it was made under */
 	uint32_t timeout_ms;		/* 0: as the mount's options say; else give up after this: -ETIMEDOUT */
 	uint64_t fenced_ino;		/* not 0: fails with -EIO, unsent, if cfs_call_fenced() */
+	const struct cfs_commit_cover *covers;	/* of a COMMIT on a persistent mount: one for each item */
+	uint32_t n_covers;
 	bool settles;			/* when it is given up, the caller calls cfs_call_settle() */
 	struct cfs_parked *parked;	/* out, for that */
 };

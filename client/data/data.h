@@ -72,8 +72,7 @@ struct cfs_data_params {
 	void (*ahead)(void *arg, uint64_t ino);
 	/* a change of a file that is not held exclusively goes to the server; was answered (and its result was kept) */
 	void (*changing)(void *arg, uint64_t ino, bool begin);
-	/* this thread's write at the end of a file is placed at off; or NULL */
-	void (*appending)(void *arg, uint64_t off);
+	const struct cfs_data_takeover_ops *takeover;	/* data_takeover.h; NULL unless the mount persists */
 	/* the path of a file, for messages and the recovery directory; takes leaf locks only. Or NULL */
 	void (*path)(struct cfs_client *c, uint64_t ino, char *buf, size_t size);
 	void (*dirtied)(struct cfs_client *c, uint64_t ino);	/* its path may be needed from now on; likewise */

@@ -23,10 +23,13 @@ bool cfs_data_exclusive_size(struct cfs_data *d, uint64_t *ret_size);
 void cfs_data_placed(struct cfs_data *d, uint64_t kernel_off, uint64_t off, uint64_t size,
 		     unsigned how);
 
+/* Recalls wait for the next piece of a split append from now on. */
+void cfs_data_expect_piece(struct cfs_data *d);
+
 /* Whether the rest of a split append is expected. A recall admits it in its first 16 rounds. */
 bool cfs_data_append_pending(const struct cfs_data *d);
 
-/* One round of a recall waits up to 250 ms for it. */
+/* One round of a recall waits up to 250 ms for it, or 6 s on a persistent mount. */
 void cfs_data_await_append(struct cfs_data *d);
 
 #endif

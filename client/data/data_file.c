@@ -19,7 +19,7 @@ void cfs_data_granted(struct cfs_data *d, const struct cfs_attr *attr, uint32_t 
 {
 	pthread_mutex_lock(&d->lock);
 	if (lease <= d->lease.mode || lease > CFS_LEASE_EXCL || d->lease.recalling ||
-	    d->lease.n_through || d->cache.drop_later || d->wb.stranded ||
+	    d->lease.n_through || d->cache.drop_later || d->wb.stranded || d->lease.resumable ||
 	    cfs_le64_to_cpu(attr->size) > CFS_FILE_SIZE_MAX ||
 	    cfs_client_broken_since(d->g->c, d->ino, break_gen))
 		goto out;

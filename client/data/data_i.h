@@ -30,6 +30,7 @@
 #include "client/data/cachefile/cache_i.h"
 #include "client/data/data.h"
 #include "client/data/data_append.h"
+#include "client/data/data_takeover.h"
 #include "client/data/extents/extents_i.h"
 #include "client/data/lease/lease_i.h"
 #include "client/data/meta/meta_i.h"

@@ -48,6 +48,7 @@ int64_t cfs_data_write_payload(struct cfs_data *d, struct cfs_payload *payload, 
 		return rc;
 	pthread_mutex_lock(&d->lock);
 	cfs_data_pace(d);
+	cfs_data_resume(d);
 	if (!(how & CFS_DATA_MAPPED)) {
 		cfs_data_write_begin(d, append ? 0 : off, append ? UINT64_MAX : off + size);
 		d->pages.held_end = holds ? cfs_data_page_end(d, off + size) : 0;
@@ -92,8 +93,6 @@ again:
 		off = d->meta.size;
 	if (off > d->meta.size)	/* a hole is not in the cache */
 		cfs_data_gate_shut(d);
-	if (append && g->p.appending)
-		g->p.appending(g->p.arg, off);
 	if (off >= CFS_FILE_SIZE_MAX || (d->pt.backing && off + size > CFS_CACHE_FAR)) {
 		rc = -EFBIG;
 		goto out;
@@ -115,6 +114,12 @@ again:
 	cfs_data_blocks_add(d, off, off + size);
 	cfs_data_valid_add(d, off, off + size);
 	cfs_data_dirty_add(d, off, off + size);
+	if (g->p.takeover) {
+		const uint64_t serial = g->p.takeover->placed(g->c, d->ino, off, off + size, how);
+
+		d->wb.write_serial = cfs_max(d->wb.write_serial, serial);
+		d->lease.split_recorded |= !!(how & CFS_DATA_MORE);
+	}
 	if (cfs_data_tracked(d) && off > d->meta.size)	/* it stays current: programs can write the gap at once */
 		cfs_data_hole_add(d, d->meta.size, off);
 	d->pt.heat += size;

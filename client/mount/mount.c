@@ -205,16 +205,6 @@ static void changing(void *arg, uint64_t ino, bool begin)
 		cfs_busy_end(arg, ino);
 }
 
-/* should we die before it is answered, it must not be put at the new end a second time */
-static void appending(void *arg, uint64_t off)
-{
-	struct cfs_client *c = arg;
-	uint64_t unique = cfs_thread_unique(cfs_thread_self(c));
-
-	if (unique)
-		cfs_persist_append_at(c->persist, unique, off);
-}
-
 static void fill_maps(struct cfs_client *c)
 {
 	struct cfs_prefetch *p = NULL;
@@ -283,7 +273,7 @@ static int start_data(struct mounted *m)
 				     .cto = m->o->cache == CFS_CACHE_CTO, .sync = m->o->sync, .file_crcs = m->o->tls[0] || m->o->link.no_zero_copy ? NULL : cfs_file_crcs,
 				     .local_reads = !geteuid() && !m->o->no_local_reads,
 				     .pass_min = m->o->pass_min, .pass_max = m->o->pass_max,
-				     .appending = m->persist ? appending : NULL };
+				     .takeover = m->persist ? &cfs_persist_data_ops : NULL };
 	int rc = make_cachedir(m, &p.cache_fd);
 
 	if (rc)

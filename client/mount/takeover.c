@@ -170,6 +170,7 @@ static void resolve(struct cfs_client *c, const struct cfs_slot *slot, struct cf
 	rc = cfs_call_slot(c, &call, slot);
 	if (rc == -ESHUTDOWN)
 		return;		/* the session ends, and with it all its slots */
+	cfs_persist_commit_ended(c->persist, &call, slot, rc);
 	if (waits && !rc)
 		lock_request(c, lock, CFS_LOCK_UNLOCK, true);
 	/* it may have changed what was looked at meanwhile */
@@ -227,8 +228,10 @@ static void *takeover_main(void *arg)
 	bg = resolve_all(t, &t->c->mds[0], true);
 	await_resent(t);
 	others = resolve_all(t, &t->c->mds[0], false);
-	if (!__atomic_load_n(&t->stop, __ATOMIC_ACQUIRE))
+	if (!__atomic_load_n(&t->stop, __ATOMIC_ACQUIRE)) {
 		cfs_offered_accept(t->c);
+		cfs_persist_drop_unclaimed(t->c->persist);
+	}
 	cfs_info("taken over: %u requests of the one before looked after, %u of them its own", bg + others, bg);
 	while (!__atomic_load_n(&t->stop, __ATOMIC_ACQUIRE) && !cfs_inherited_try_end(t->c))
 		poll(NULL, 0, 10);

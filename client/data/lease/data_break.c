@@ -354,7 +354,10 @@ static bool break_lease(struct cfs_client *c, uint64_t ino, unsigned to_mode, bo
 
 	if (!d)
 		return false;
+	if (g->p.inherited && g->p.takeover)	/* a late COMMIT must not follow the next holder's writes */
+		g->p.takeover->await_commits(c, ino);
 	pthread_mutex_lock(&d->lock);
+	cfs_data_resume(d);
 	recall_begin(d);
 	/*
 	 * Is this for a grant whose reply is just arriving? Then let it serve the one who asked for it; which takes longer where a gate
@@ -670,6 +673,7 @@ static struct cfs_data_inval *lose_one(struct cfs_data *d, bool evicted)
 	struct cfs_data_inval *iv;
 
 	pthread_mutex_lock(&d->lock);
+	cfs_data_unrecord_split(d);
 	if (d->lease.mode != CFS_LEASE_NONE && d->pages.state == CFS_PAGES_CURRENT)
 		d->pages.state = CFS_PAGES_LAPSED;
 	if (d->lease.mode != CFS_LEASE_NONE || d->lease.opening || cfs_data_is_dirty(d) || d->wb.flushing)
@@ -772,6 +776,8 @@ void cfs_data_leases(struct cfs_client *c, uint32_t mds, void (*cb)(void *arg, c
 				cfs_le64 blocks;
 
 				pthread_mutex_lock(&v[i]->lock);
+				if (v[i]->lease.resumable)	/* the new leader does not hear of that lease */
+					cfs_data_unrecord_split(v[i]);
 				item.mode = v[i]->lease.mode;
 				item.open = v[i]->n_open > 0;
 				blocks = cfs_cpu_to_le64(cfs_align_up(cfs_data_quota_trim(v[i]), CFS_ALLOC_BLOCK) / CFS_ALLOC_BLOCK);

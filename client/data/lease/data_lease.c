@@ -233,6 +233,45 @@ void cfs_data_take_shared(struct cfs_data *d, const void *reply, uint32_t len)
 	install_content(d, &b, 0);	/* if it fails, a read asks again */
 }
 
+/*
+ * The record of a split append ends before the lease does, so it proves that the session has it. An OPEN would wait for a recall
+ * that is under way; EXTENTS does not.
+ */
+static bool adopt_exclusive(struct cfs_data *d, struct cfs_data_open_buf *b)
+{
+	bool settled;
+
+	pthread_mutex_unlock(&d->lock);
+	settled = d->g->p.takeover->await_commits(d->g->c, d->ino);
+	pthread_mutex_lock(&d->lock);
+	if (!settled || ask(d, false, 0, 0, 0, b) || !d->lease.split_recorded || d->lease.mode != CFS_LEASE_NONE ||
+	    d->cache.drop_later)
+		return false;
+	cfs_data_install_attr(d, &b->rep.attr);
+	cfs_data_grant_lease(d, CFS_LEASE_EXCL, cfs_le32_to_cpu(b->rep.valid));
+	install_content(d, b, 0);	/* if it fails, a read asks again */
+	return true;
+}
+
+void cfs_data_resume(struct cfs_data *d)
+{
+	struct cfs_data_open_buf *b;
+
+	while (d->lease.resuming)
+		pthread_cond_wait(&d->cond, &d->lock);
+	if (!d->lease.resumable)
+		return;
+	d->lease.resuming = true;
+	b = malloc(sizeof(*b));
+	if (b && d->lease.split_recorded && adopt_exclusive(d, b))
+		cfs_data_expect_piece(d);
+	else
+		cfs_data_unrecord_split(d);
+	free(b);
+	d->lease.resumable = d->lease.resuming = false;
+	pthread_cond_broadcast(&d->cond);
+}
+
 /* may a recall be waiting for the pages of a request for this mode? While it saves what is dirty, more of that only keeps it */
 static bool in_the_way(const struct cfs_data *d, unsigned mode)
 {
@@ -301,6 +340,7 @@ int cfs_data_want(struct cfs_data *d, unsigned mode, uint64_t off, uint64_t end,
 	bool blocked = false;
 	int rc = 0;
 
+	cfs_data_resume(d);
 	while (!rc) {
 		if (d->lease.mode < mode && mode == CFS_LEASE_EXCL && data_io && !blocked) {
 			cfs_data_blocked_begin(d, off, end);

@@ -33,6 +33,9 @@ struct cfs_data_queue;
 struct cfs_data_lease {
 	uint8_t mode; /* enum cfs_lease_mode */
 	bool inherited; /* the kernel may cache it under a lease of the previous daemon */
+	bool resumable; /* that daemon held it exclusively, for a split append */
+	bool resuming; /* cfs_data_resume() is at work */
+	bool split_recorded; /* a successor would resume it */
 	bool kept; /* closed without a lease: the server is still to be told */
 	bool asked; /* another client wants the size: return EXCL soon after the close */
 	uint32_t break_seq; /* counts breaks, which void the grants that are on their way */
@@ -69,6 +72,8 @@ struct cfs_data_lease {
 void cfs_data_set_lease(struct cfs_data *d, unsigned mode);
 /* The same for a grant in a reply with these CFS_V_*. */
 void cfs_data_grant_lease(struct cfs_data *d, unsigned mode, uint32_t valid);
+/* A successor must not resume the exclusive lease any more. */
+void cfs_data_unrecord_split(struct cfs_data *d);
 /* Records the result of a fetch under @filling: -EAGAIN means that a break spoiled it. */
 void cfs_data_count_fill(struct cfs_data *d, int rc);
 
@@ -115,6 +120,8 @@ bool cfs_data_is_swept(const struct cfs_data *d, uint32_t sweep_seq, uint64_t of
 int cfs_data_learn(struct cfs_data *d, uint64_t pos);
 /* Installs inline data from a reply. The rest of the first CFS_INLINE_MAX bytes is zeros. */
 int cfs_data_install_inline(struct cfs_data *d, const void *inl, uint32_t len);
+/* Adopts the exclusive lease of the previous daemon's split append, if any. Drops the lock. */
+void cfs_data_resume(struct cfs_data *d);
 /* Reinstates or abandons stranded data. Drops the lock. 0 or -errno. */
 int cfs_data_resolve(struct cfs_data *d);
 

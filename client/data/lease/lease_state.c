@@ -5,12 +5,20 @@
 #include <claudefs/wire_volume.h>
 #include <errno.h>
 
+void cfs_data_unrecord_split(struct cfs_data *d)
+{
+	if (d->lease.split_recorded)
+		d->g->p.takeover->split_ended(d->g->c, d->ino);
+	d->lease.split_recorded = false;
+}
+
 void cfs_data_set_lease(struct cfs_data *d, unsigned mode)
 {
 	CFS_ASSERT(mode <= CFS_LEASE_EXCL);
 	CFS_ASSERT(!d->lease.n_through || mode == CFS_LEASE_NONE);
 	if (mode < d->lease.mode) {
 		d->lease.asked = false;
+		cfs_data_unrecord_split(d);
 		CFS_ASSERT(!cfs_data_is_dirty(d));
 		CFS_ASSERT(mode != CFS_LEASE_NONE || (!d->cache.valid.n && !d->extents.map.n));
 		d->meta.times_known = false;

@@ -4,7 +4,12 @@
 
 #include "client/data/data_i.h"
 
-enum { HOLD_MS = 250, HOLD_ROUNDS = 16, DROP_MS = 100 };
+enum {
+	HOLD_MS = 250,
+	PERSISTENT_HOLD_MS = 6000, /* outlasts a daemon that is leaving, and reads no request */
+	HOLD_ROUNDS = 16,
+	DROP_MS = 100,
+};
 
 bool cfs_data_exclusive_size(struct cfs_data *d, uint64_t *ret_size)
 {
@@ -49,11 +54,34 @@ static void drop_misplaced(struct cfs_data *d, uint64_t off, uint64_t end, unsig
 		cfs_data_drop_held_page(d, end, drop_timeout_ms, &deadline_ms);
 }
 
+void cfs_data_expect_piece(struct cfs_data *d)
+{
+	d->pages.append_until_ms =
+		cfs_data_now_ms() + (d->g->p.takeover ? PERSISTENT_HOLD_MS : HOLD_MS);
+}
+
+void cfs_data_inherit_append(struct cfs_data *d)
+{
+	pthread_mutex_lock(&d->lock);
+	d->lease.resumable = d->lease.split_recorded = true;
+	pthread_mutex_unlock(&d->lock);
+}
+
+void cfs_data_end_append(struct cfs_data *d)
+{
+	pthread_mutex_lock(&d->lock);
+	cfs_data_unrecord_split(d);
+	if (d->pages.append_until_ms)
+		pthread_cond_broadcast(&d->cond);
+	d->pages.append_until_ms = 0;
+	pthread_mutex_unlock(&d->lock);
+}
+
 void cfs_data_placed(struct cfs_data *d, uint64_t kernel_off, uint64_t off, uint64_t size,
 		     unsigned how)
 {
 	if (how & CFS_DATA_MORE) {
-		d->pages.append_until_ms = cfs_data_now_ms() + HOLD_MS;
+		cfs_data_expect_piece(d);
 	} else if (d->pages.append_until_ms && (how & CFS_DATA_APPEND)) {
 		d->pages.append_until_ms = 0;
 		pthread_cond_broadcast(&d->cond);

@@ -63,12 +63,16 @@ static void send(struct cfs_data_ctx *g, struct cfs_data_commit **v, unsigned n,
 		.opcode = CFS_OP_COMMIT, .mutating = true, .body = &iov, .n_body = 1, .rep = rep, .rep_max = rep_len,
 		.fenced_ino = v[0]->may_refuse ? v[0]->ino : 0,	/* write-through, on the writer's thread */
 	};
+	struct cfs_commit_cover covers[CFS_COMMIT_MAX];
 	struct cfs_commit_rep head;
 	int rc = -ENOMEM;
 
 	if (!body || !rep)
 		goto out;
 	encode(body, v, n);
+	for (unsigned i = 0; g->p.takeover && i < n; i++)
+		covers[call.n_covers++] = (struct cfs_commit_cover){ v[i]->ino, v[i]->write_serial, v[i]->size };
+	call.covers = covers;
 	for (unsigned i = 0; i < n; i++) {	/* of a file held exclusively they say nothing */
 		v[i]->busy = g->p.changing && !cfs_data_excl(g->c, v[i]->ino);
 		if (v[i]->busy)

@@ -112,6 +112,7 @@ bool cfs_data_job_take(struct cfs_data *d, bool stream, struct cfs_data_job *j, 
 	cfs_rangeset_move(&j->flight, &d->wb.dirty);	/* still counted in g->dirty_bytes */
 	j->taken = j->flight.bytes;
 	j->size = d->meta.size;
+	j->write_serial = d->wb.write_serial;
 	j->mtime = d->meta.mtime;
 	j->ctime = d->meta.ctime;
 	j->pool = d->meta.pool;
@@ -153,7 +154,8 @@ bool cfs_data_job_extend(struct cfs_data_job *j)
 		cfs_backing_take(d);
 	last = d->wb.dirty.n ? d->wb.dirty.v[d->wb.dirty.n - 1] : (struct cfs_range){ 0, 0 };
 	cut = cfs_align_down(last.end, CFS_OBJECT_MAX);
-	if (last.off == j->pos && cut > last.off && d->lease.lost_seq == j->lost_seq && !d->lease.recalling && !d->meta.truncating) {
+	if (last.off == j->pos && cut > last.off && d->lease.lost_seq == j->lost_seq && !d->lease.recalling && !d->meta.truncating &&
+	    d->wb.write_serial == j->write_serial) {
 		cfs_rangeset_del(&d->wb.dirty, last.off, cut);
 		cfs_rangeset_add(&j->flight, last.off, cut);	/* was counted all the time */
 		j->taken += cut - last.off;
@@ -201,7 +203,7 @@ void cfs_data_job_commit(struct cfs_data_job *j, bool last)
 		.mtime = j->mtime,
 		.flags = CFS_CI_MTIME | (j->kill ? CFS_CI_KILLPRIV : 0) | (j->inl ? CFS_CI_INLINE : 0),
 		.inl = j->inl_buf, .inline_len = j->inl ? (uint32_t)j->size : 0,
-		.ext = j->ext, .n_ext = j->n_ext,
+		.ext = j->ext, .n_ext = j->n_ext, .write_serial = j->write_serial,
 	};
 	mark_writeback(j, &j->ci);
 	j->finished = last;
@@ -349,6 +351,7 @@ void cfs_data_job_part_begin(struct cfs_data_job *j, uint32_t n_ext, uint64_t en
 	j->part.ci = (struct cfs_data_commit){
 		.ino = j->d->ino, .size = cfs_min(end, j->size), .mtime = j->mtime,
 		.flags = CFS_CI_MTIME | (j->kill ? CFS_CI_KILLPRIV : 0), .ext = j->part.ext, .n_ext = n_ext,
+		.write_serial = j->write_serial,
 	};
 	for (uint32_t i = 0; i < n_ext; i++)
 		j->bytes -= cfs_le32_to_cpu(j->ext[i].len);

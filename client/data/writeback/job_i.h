@@ -19,6 +19,7 @@ struct cfs_data_commit {
 	const void *inl;
 	uint32_t inline_len;
 	const struct cfs_extent *ext;
+	uint64_t write_serial; /* it stores the writes up to this one, below @size */
 	uint32_t n_ext; /* <= CFS_DATA_COMMIT_EXTENTS */
 	/* out */
 	int rc; /* 0 or -errno */
@@ -58,6 +59,7 @@ struct cfs_data_job {
 	enum cfs_pool_id pool; /* the layout, at the same time */
 	bool kill;
 	bool stream; /* what is long does not stay in the cache */
+	uint64_t write_serial; /* of the last recorded write that it has taken */
 	uint64_t taken; /* bytes, from the dirty ones */
 	bool inl; /* the whole content travels in the COMMIT: */
 	unsigned char *inl_buf;

@@ -38,6 +38,7 @@ struct cfs_data_writeback {
 	struct cfs_rangeset dirty; /* empty without the exclusive lease */
 	const struct cfs_rangeset *flight; /* the job's ranges; NULL: no write-back */
 	uint64_t flight_bytes;
+	uint64_t write_serial; /* of the last write that is recorded for a takeover */
 	bool flushing; /* a job has the inode */
 	bool streaming; /* at the head of the dirty list because of cfs_data_is_stream() */
 	bool evict_inline; /* the next write-back turns inline data into an extent */

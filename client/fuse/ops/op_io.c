@@ -129,7 +129,9 @@ static void op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t siz
 		cfs_write_order_skip(order, w.turn.unique);
 	if (!w.direct && !fi->writepage)
 		cfs_persist_fh_writer(op.c->persist, fh->id, op.tid);
-	n = w.direct || fi->writepage ? 0 : cfs_write_repair(&op, fh->i, &w.io);
+	n = cfs_append_resent(&op, &w);
+	if (!n && !w.direct && !fi->writepage)
+		n = cfs_write_repair(&op, fh->i, &w.io);
 	if (!n)
 		n = place_and_write(&op, fh, &w);
 	if (w.direct)
@@ -142,6 +144,9 @@ static void op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t siz
 	if (!w.direct && !fi->writepage && n < (int64_t)size)
 		cfs_data_drop_refused(fh->i->data, (uint64_t)(off + cfs_max(n, (int64_t)0)),
 				      (uint64_t)off + size);
+	if (op.c->persist && !fi->writepage &&
+	    (n < 0 || (w.io.how & (CFS_DATA_APPEND | CFS_DATA_MORE)) == CFS_DATA_APPEND))
+		cfs_data_end_append(fh->i->data);
 	if (!fi->writepage) {
 		cfs_tail_page_extended(fh->i, (uint64_t)off, n > 0 ? (uint64_t)(off + n) : 0, true);
 		cfs_page_writers_written(fh->i, w.direct ? 0 : op.tid);
@@ -149,6 +154,7 @@ static void op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t siz
 			cfs_size_replies_await_forced(op.c, fh->i, (uint64_t)off);
 	}
 	reply_written(&op, n);
+	cfs_persist_write_done(op.c->persist, w.turn.unique);
 	if (w.io.how & CFS_DATA_APPEND)
 		cfs_persist_append_done(op.c->persist, w.turn.unique);
 	if (n < 0 && fi->writepage) /* the kernel keeps the refused page, as a clean one */

@@ -92,6 +92,9 @@ int cfs_fh_restore_all(struct cfs_client *c)
 		rc = restore_owners(c);
 	if (!rc)
 		cfs_lockstate_restore(c);
+	cfs_persist_inherit_writes(p);
+	if (!rc)
+		cfs_persist_inherit_splits(c, cfs_append_resume);
 	cfs_info("%u open files and directories are inherited", n);
 	return rc;
 }

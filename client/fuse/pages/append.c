@@ -69,13 +69,11 @@ static int64_t read_stored(const struct cfs_write *w, char *buf, uint64_t off)
 /* Whether the previous daemon stored this append and died before it replied. */
 static bool already_appended(const struct cfs_op *op, const struct cfs_write *w)
 {
-	const struct fuse_in_header *in = op->t->in;
 	uint64_t off;
 	char *stored;
 	bool same;
 
-	if (cfs_likely(!(in->unique & CFS_UNIQUE_RESENT)) || !op->c->takeover ||
-	    w->io.size > CFS_IO_MAX ||
+	if (cfs_likely(!w->maybe_appended) || w->io.size > CFS_IO_MAX ||
 	    !cfs_persist_append_find(op->c->persist, w->turn.unique, &off))
 		return false;
 	stored = malloc(w->io.size);
@@ -84,6 +82,41 @@ static bool already_appended(const struct cfs_op *op, const struct cfs_write *w)
 	       !memcmp(stored, w->io.payload->bytes, w->io.size);
 	free(stored);
 	return same;
+}
+
+int64_t cfs_append_resent(const struct cfs_op *op, struct cfs_write *w)
+{
+	const struct fuse_in_header *in = op->t->in;
+	uint8_t outcome;
+
+	if (cfs_likely(!(in->unique & CFS_UNIQUE_RESENT)) || !op->c->takeover)
+		return 0;
+	outcome = cfs_persist_write_outcome(op->c, w->turn.unique);
+	if (!(outcome & CFS_PST_STORED)) {
+		w->maybe_appended = outcome & (CFS_PST_IN_DOUBT | CFS_PST_PARTLY);
+		return outcome & CFS_PST_IN_DOUBT && !(outcome & CFS_PST_APPEND) ? -EIO : 0;
+	}
+	w->io.how |= (outcome & CFS_PST_APPEND ? CFS_DATA_APPEND : 0) |
+		     (outcome & CFS_PST_MORE ? CFS_DATA_MORE : 0);
+	/* Its pages may be misplaced, or have been read again since the kernel filled them. */
+	if (!w->direct && !(w->io.how & CFS_DATA_MAPPED))
+		cfs_data_drop_pages(w->inode->data, w->io.off, w->io.off + w->io.size, false);
+	return (int64_t)w->io.size;
+}
+
+bool cfs_append_resume(struct cfs_client *c, uint64_t ino, uint32_t tid)
+{
+	struct cfs_inode *inode = cfs_inode_find(c, ino);
+	const bool open = inode && inode->data;
+
+	if (open) {
+		cfs_fuse_inode(inode)->append =
+			(struct cfs_append_state){ .examine = true,
+						   .split = { .tid = tid, .inherited = true } };
+		cfs_data_inherit_append(inode->data);
+	}
+	cfs_inode_put(c, inode);
+	return open;
 }
 
 static int64_t store(struct cfs_write *w, unsigned how)
@@ -188,8 +221,8 @@ static int64_t append_for_call(const struct cfs_op *op, struct cfs_write *w,
 	int64_t n = parallel ? cfs_write_order_wait(op->c, &w->turn) : 0;
 	struct cfs_append_state *state = &cfs_fuse_inode(w->inode)->append;
 	const struct view v = view_of(w->inode);
-	const bool continues =
-		v.state.split.tid == call->tid && v.state.split.next_off == w->io.off;
+	const bool continues = v.state.split.tid == call->tid &&
+			       (v.state.split.inherited || v.state.split.next_off == w->io.off);
 	const uint64_t done_bytes = (continues ? v.state.split.done_bytes : 0) + w->io.size;
 	const bool more = done_bytes < call->total_bytes &&
 			  (w->direct ? w->io.size != call->last_bytes :
@@ -210,6 +243,7 @@ static int64_t append_for_call(const struct cfs_op *op, struct cfs_write *w,
 	state->split.tid = more && n == (int64_t)w->io.size ? call->tid : 0;
 	state->split.next_off = w->io.off + w->io.size;
 	state->split.done_bytes = done_bytes;
+	state->split.inherited = false;
 	pthread_mutex_unlock(&w->inode->lock);
 	return n;
 }

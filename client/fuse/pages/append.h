@@ -27,6 +27,7 @@ struct cfs_append_state {
 	struct {
 		uint32_t tid; /* 0: none */
 		uint64_t next_off, done_bytes;
+		bool inherited; /* from the previous daemon, without those two */
 	} split; /* the append of which more requests will come */
 };
 
@@ -37,7 +38,17 @@ struct cfs_write {
 	bool o_append;
 	bool direct; /* direct I/O, which may be asynchronous: @turn has entered the write order */
 	struct cfs_write_turn turn;
+	bool maybe_appended; /* by the previous daemon: only the file's content can tell */
 };
+
+/*
+ * For a request that the kernel resends after a takeover. Returns its size if the previous daemon
+ * has stored it, 0 if it is to be written, or -EIO if that cannot be known.
+ */
+int64_t cfs_append_resent(const struct cfs_op *op, struct cfs_write *w);
+
+/* Continues the previous daemon's split append by thread @tid. False if the file is not open. */
+bool cfs_append_resume(struct cfs_client *c, uint64_t ino, uint32_t tid);
 
 /* Places and writes @w. Returns as cfs_data_write(). */
 int64_t cfs_append_write(struct cfs_op *op, struct cfs_write *w);
