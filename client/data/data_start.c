@@ -214,6 +214,7 @@ int cfs_data_stop(struct cfs_client *c, uint32_t timeout_ms)
 
 	if (!g)
 		return 0;
+	__atomic_store_n(&g->saved_at_stop, 0, __ATOMIC_RELAXED);
 	cfs_data_saver_stop(g);
 	uncollected = cfs_backings_stop(g);
 	while (cfs_data_now_ms() < end_ms && (left = flush_all(g, false)))
@@ -222,8 +223,7 @@ int cfs_data_stop(struct cfs_client *c, uint32_t timeout_ms)
 		left = flush_all(g, true);
 	left = cfs_max(left, uncollected);
 	if (left)
-		cfs_err("unmount: data of %u files could not be written back; see %s/recovered",
-			left, g->cachedir);
+		cfs_err("unmount: data of %u files could not be written back", left);
 	cfs_data_flusher_stop(g);
 	cfs_data_save_all(g);
 	return left ? -EIO : 0;

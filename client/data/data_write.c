@@ -99,8 +99,8 @@ again:
 	}
 	size = cfs_min(size, CFS_FILE_SIZE_MAX - off);
 	rc = cfs_data_space_admit(d, off, off + size, how & CFS_DATA_MAPPED, &admission);
-	if (rc == -EDQUOT && how & CFS_DATA_MAPPED) {	/* the next msync, fsync or close reports it */
-		cfs_data_note_loss(d, rc, size);
+	if (rc == -EDQUOT && how & CFS_DATA_MAPPED) {
+		cfs_data_note_discard(d, rc, size, "stores through a mapping exceed a quota");
 		cfs_data_inval_later(d, off, off + size);
 	}
 	if (!rc) {

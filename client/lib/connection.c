@@ -346,7 +346,7 @@ static void *watchdog_main(void *arg)
 }
 
 struct unstored {
-	unsigned n_dirty, n_lost;
+	unsigned n_dirty, n_lost, n_saved;
 	char path[PATH_MAX]; /* of a lost file if there is one */
 };
 
@@ -357,6 +357,7 @@ static void count_unstored(void *arg, const struct cfs_unstored *file)
 	if (!unstored->n_lost)
 		cfs_escape(file->path, unstored->path, sizeof(unstored->path));
 	unstored->n_lost += file->lost;
+	unstored->n_saved += file->saved;
 	unstored->n_dirty += !file->lost;
 }
 
@@ -374,6 +375,9 @@ static int stop_data(struct claudefs *fs, struct message *why)
 	__atomic_store_n(&c->data_started, false, __ATOMIC_RELEASE);
 	if (!rc && !unstored.n_lost)
 		return 0;
+	if (!unstored.n_saved && !cfs_data_saved_files(c))
+		return fail(why, -EIO, "data of %u file(s) was not stored, including %s",
+			    unstored.n_lost + (rc ? unstored.n_dirty : 0), unstored.path);
 	return fail(why, -EIO, "data of %u file(s) was not stored, including %s: see %s/recovered",
 		    unstored.n_lost + (rc ? unstored.n_dirty : 0), unstored.path, fs->cache_dir);
 }

@@ -19,7 +19,7 @@ enum { FILES_MAX = 20 };
 
 struct listing {
 	json_t *files;
-	json_int_t dirty, lost;
+	json_int_t dirty, lost, saved;
 };
 
 static json_t *path_string(const char *path)
@@ -33,6 +33,7 @@ static void list_file(void *arg, const struct cfs_unstored *file)
 {
 	struct listing *list = arg;
 
+	list->saved += file->saved;
 	if ((file->lost ? ++list->lost : ++list->dirty) > FILES_MAX)
 		return;
 	json_array_append_new(list->files,
@@ -49,8 +50,16 @@ json_t *cfs_drain_report(struct cfs_client *c)
 	if (cfs_has_data(c))
 		cfs_data_unstored(c, list_file, &list);
 	cfs_intents_unstored(c, &pending, &lost);
-	return json_pack("{s:I, s:I, s:o, s:I}", "dirty", list.dirty, "lost", list.lost, "files",
-			 list.files, "operations", (json_int_t)pending + (json_int_t)lost);
+	return json_pack("{s:I, s:I, s:I, s:o, s:I}", "dirty", list.dirty, "lost", list.lost,
+			 "saved", list.saved, "files", list.files, "operations",
+			 (json_int_t)pending + (json_int_t)lost);
+}
+
+void cfs_drain_note_stop(struct cfs_client *c, json_t *report)
+{
+	json_t *saved = json_object_get(report, "saved");
+
+	json_integer_set(saved, json_integer_value(saved) + (json_int_t)cfs_data_saved_files(c));
 }
 
 static void answer(int fd, json_t *report, bool stored)

@@ -2,9 +2,12 @@
 /*
  * drain.h - control connections that wait for dirty data to be stored. Each gets one document:
  *
- *   {"stored": BOOL, "dirty": N, "lost": N, "files": [{"path", "bytes", "lost", "error"}]}
+ *   {"stored": BOOL, "dirty": N, "lost": N, "saved": N,
+ *    "files": [{"path", "bytes", "lost", "error"}]}
  *
- * "stored" is false if write-back was given up. "files" lists the first 20 dirty files and the
+ * "stored" is false if write-back was given up. "saved" counts the files of which the recovery
+ * directory has data.
+ * "files" lists the first 20 dirty files and the
  * first 20 with an unreported loss. The control thread owns the state, then the main thread.
  */
 #ifndef CFS_CLIENT_DRAIN_H
@@ -36,6 +39,9 @@ struct cfs_drain {
 
 /* The document as of now, without "stored". The caller owns it. */
 json_t *cfs_drain_report(struct cfs_client *c);
+
+/* Adds to @report what cfs_data_stop() has saved since. */
+void cfs_drain_note_stop(struct cfs_client *c, json_t *report);
 
 /* Takes the connection @fd and answers it at @event. Return: 0, or -errno and @fd is not taken. */
 int cfs_drain_add(struct cfs_drain *drain, struct cfs_client *c, int fd,

@@ -823,8 +823,10 @@ static int tear_down(struct mounted *m)
 		cfs_fh_drop_all(c);
 		cfs_session_rest(c);
 		report = cfs_drain_report(c);
-		if (cfs_has_data(c))
+		if (cfs_has_data(c)) {
 			rc = cfs_data_stop(c, flush_ms(c));
+			cfs_drain_note_stop(c, report);
+		}
 		__atomic_store_n(&c->data_started, false, __ATOMIC_RELEASE);
 		if (rc)
 			cfs_err("data that was written could not be saved");

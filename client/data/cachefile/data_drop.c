@@ -14,7 +14,7 @@ void cfs_data_note_loss(struct cfs_data *d, int err, uint64_t bytes)
 	d->wb.loss.err = err;
 	d->wb.loss.seq = (d->wb.loss.seq + 1) & CFS_DATA_ERR_SEQ_MASK;
 	d->wb.loss.told = d->wb.loss.closed = false;
-	d->wb.loss.bytes = bytes;
+	d->wb.loss.bytes += bytes;
 	stat_add(d->g, files_lost, 1);
 	pthread_mutex_lock(&d->g->list_lock);
 	d->g->loss_seq++;

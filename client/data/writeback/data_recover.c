@@ -55,6 +55,10 @@ void cfs_data_save_ranges(struct cfs_data *d, const struct cfs_rangeset *ranges,
 	cfs_data_path(d, path, sizeof(path));
 	if (bytes)
 		rc = cfs_recovery_save(&d->g->store, &d->cache.file, ranges, path, entry);
+	if (bytes && !rc) {
+		d->wb.loss.saved = true;
+		__atomic_add_fetch(&d->g->saved_at_stop, 1, __ATOMIC_RELAXED);
+	}
 	cfs_escape(path, name, sizeof(name));
 	if (!bytes)
 		cfs_err("%s: its size and times were not written back: %s", name, why);
@@ -64,6 +68,17 @@ void cfs_data_save_ranges(struct cfs_data *d, const struct cfs_rangeset *ranges,
 	else
 		cfs_err("%s: %" PRIu64 " bytes were not written back: %s; they are in %s/%s", name,
 			bytes, why, d->g->cachedir, entry);
+}
+
+void cfs_data_note_discard(struct cfs_data *d, int err, uint64_t bytes, const char *why)
+{
+	char path[PATH_MAX], name[LOGGED_NAME_MAX];
+
+	if (!cfs_data_loss_unreported(d) || d->wb.loss.err != err) {
+		cfs_data_path(d, path, sizeof(path));
+		cfs_err("%s: data is discarded: %s", cfs_escape(path, name, sizeof(name)), why);
+	}
+	cfs_data_note_loss(d, err, bytes);
 }
 
 void cfs_data_abandon(struct cfs_data *d, int err, const char *why)

@@ -41,6 +41,8 @@ int cfs_data_fsync_seen(struct cfs_data *d, uint32_t *seen)
 	if (d->wb.loss.err && *seen != d->wb.loss.seq) {
 		rc = d->wb.loss.err;
 		d->wb.loss.told = true;
+		d->wb.loss.saved = false;
+		d->wb.loss.bytes = 0;
 	}
 	*seen = d->wb.loss.seq;
 	pthread_mutex_unlock(&d->lock);
@@ -217,6 +219,7 @@ void cfs_data_unstored(struct cfs_client *c, void (*cb)(void *arg, const struct 
 			pthread_mutex_lock(&d->lock);
 			pending = cfs_data_pending(d);
 			file.lost = !pending && cfs_data_loss_unreported(d);
+			file.saved = file.lost && d->wb.loss.saved;
 			file.err = -(pending ? d->wb.err_now : d->wb.loss.err);
 			file.bytes = pending ? d->wb.dirty.bytes + d->wb.flight_bytes +
 						       d->wb.stranded_dirty.bytes :
@@ -227,6 +230,13 @@ void cfs_data_unstored(struct cfs_client *c, void (*cb)(void *arg, const struct 
 				cb(arg, &file);
 		}
 	}
+}
+
+uint64_t cfs_data_saved_files(struct cfs_client *c)
+{
+	struct cfs_data_ctx *g = cfs_data_ctx_of(c);
+
+	return g ? __atomic_load_n(&g->saved_at_stop, __ATOMIC_RELAXED) : 0;
 }
 
 void cfs_data_start_writeback(struct cfs_data *d)

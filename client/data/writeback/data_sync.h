@@ -31,12 +31,16 @@ struct cfs_unstored {
 	const char *path; /* relative to the mount's root; may hold any byte but NUL */
 	uint64_t bytes;
 	int err; /* positive errno of the last attempt; 0: none has failed */
-	bool lost; /* given up and moved to the recovery directory; otherwise still dirty */
+	bool lost; /* given up; otherwise still dirty */
+	bool saved; /* lost, and the recovery directory has data of it */
 };
 
 /* Call cb for each dirty file, and for each loss that no fsync has reported. Makes no request. */
 void cfs_data_unstored(struct cfs_client *c, void (*cb)(void *arg, const struct cfs_unstored *file),
 		       void *arg);
+
+/* How many files cfs_data_stop() has moved to the recovery directory. */
+uint64_t cfs_data_saved_files(struct cfs_client *c);
 
 /* Schedule the file's write-back now. Does not block. */
 void cfs_data_start_writeback(struct cfs_data *d);

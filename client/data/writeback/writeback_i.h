@@ -83,7 +83,8 @@ struct cfs_data_writeback {
 		uint32_t seen; /* by callers without an open file */
 		bool told; /* reported by fsync: later opens get no report */
 		bool closed; /* reported by close(2) */
-		uint64_t bytes;
+		bool saved; /* some of @bytes are in the recovery directory */
+		uint64_t bytes; /* of all losses that fsync has not reported */
 	} loss;
 };
 
@@ -208,6 +209,8 @@ void cfs_data_reinstate(struct cfs_data *d, const struct cfs_attr *attr);
 /* Gives up the lease, and moves dirty or stranded data to the recovery directory. */
 void cfs_data_abandon(struct cfs_data *d, int err, const char *why);
 void cfs_data_save_ranges(struct cfs_data *d, const struct cfs_rangeset *ranges, const char *why);
+/* A loss of which nothing is kept. Logs the first of those that one fsync reports. */
+void cfs_data_note_discard(struct cfs_data *d, int err, uint64_t bytes, const char *why);
 void cfs_data_note_loss(struct cfs_data *d, int err, uint64_t bytes);
 /* Call after -ENODATA from the cache file. Drops the lock. 0: start again; or -EINTR. */
 int cfs_data_cache_repair(struct cfs_data *d);

@@ -153,7 +153,11 @@ static void op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t siz
 		if (!w.direct && cfs_page_writers_await_resume(&op, fh->i))
 			cfs_size_replies_await_forced(op.c, fh->i, (uint64_t)off);
 	}
-	reply_written(&op, n);
+	/*
+	 * For a refused page, close(2) would return EIO without a FLUSH (mapping_set_error()). The
+	 * data path reports the true error, unless a takeover forgets it.
+	 */
+	reply_written(&op, n == -EDQUOT && fi->writepage && !op.c->persist ? (int64_t)size : n);
 	cfs_persist_write_done(op.c->persist, w.turn.unique);
 	if (w.io.how & CFS_DATA_APPEND)
 		cfs_persist_append_done(op.c->persist, w.turn.unique);

@@ -79,12 +79,15 @@ static struct client client_of(const char *dir)
 static int check_report(const struct client *client, const char *dir)
 {
 	json_t *report = cmd_read_reply(client->sock), *stored = json_object_get(report, "stored");
+	const bool lost = !json_is_true(stored) || json_integer_value(json_object_get(report, "lost"));
 	int rc = UMOUNT_OK;
 
 	cmd_print_unstored("umount", report);
 	if (!stored)
 		rc = cmd_fail(UMOUNT_FAIL, "umount", "%s is unmounted, but its client did not confirm the write-back: see its log", dir);
-	else if (!json_is_true(stored) || json_integer_value(json_object_get(report, "lost")))
+	else if (lost && !json_integer_value(json_object_get(report, "saved")))
+		rc = cmd_fail(UMOUNT_FAIL, "umount", "%s is unmounted, but data was not stored: see its client's log", dir);
+	else if (lost)
 		rc = cmd_fail(UMOUNT_FAIL, "umount", "%s is unmounted, but data was not stored: see %s/recovered", dir,
 			      json_string_value(json_object_get(report, "cachedir")) ?: "CACHEDIR");
 	else if (json_integer_value(json_object_get(report, "operations")))

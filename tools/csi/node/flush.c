@@ -38,10 +38,14 @@ static json_t *drain(dev_t device)
 enum grpc_code csi_flush(struct grpc_call *call, const char *path, const struct csi_mount *mount)
 {
 	json_auto_t *report = drain(mount->device);
+	const long long lost = json_integer_value(json_object_get(report, "lost"));
+	const long long saved = json_integer_value(json_object_get(report, "saved"));
 	const char *why = "the client or the servers do not answer";
 
-	if (json_integer_value(json_object_get(report, "lost")))
-		cfs_err("%s: the client has moved data to its recovery directory", path);
+	if (lost)
+		cfs_err("%s: data of %lld files was not stored: see the client's log", path, lost);
+	if (saved)
+		cfs_err("%s: the client's recovery directory has data of %lld files", path, saved);
 	if (json_is_true(json_object_get(report, "stored")) || csi_mount_is_dead(path))
 		return GRPC_OK;
 	json_unpack(report, "{s:[{s:s}]}", "files", "error", &why);
