@@ -310,6 +310,7 @@ static int close_error(struct cfs_data *d, uint32_t seen, bool writer)
 	write_back =
 		writer && d->g->p.cto && d->meta.size >= CFS_BACKING_SMALL && cfs_data_pending(d);
 	if (!rc && (write_back || d->wb.stranded || cfs_data_over_ceiling(d) ||
+		    d->wb.err_now == -EDQUOT || /* the limit may have been raised since */
 		    (d->wb.space.uncovered && !cfs_data_space_try(d)))) {
 		pthread_mutex_unlock(&d->lock);
 		rc = cfs_data_flush_inode(d, false);

@@ -262,6 +262,18 @@ def many_fsyncs():
     check(read("s/logs/second") == 24 * part, True, "... and is complete")
 
 
+def beyond_largest_size():
+    fd = create("a/far")
+    os.write(fd, b"first")
+    if error_of(os.pwrite, fd, b"far", 13 << 40):
+        return  # the cache's file system has a lower limit
+    check(os.stat("s/far").st_size, 5, "no mount sees the size of a write beyond 12 TiB")
+    check([error_of(os.fsync, fd) for _ in range(2)], ["EFBIG", None], "... which fails one fsync")
+    os.write(fd, b" next")
+    os.close(fd)
+    check(read("s/far"), b"first next", "... and leaves the file usable")
+
+
 def clean_data_makes_way():
     write("small/clean", bytes(range(256)) * (14 * MIB // 256))
     released("small")
@@ -273,6 +285,6 @@ def clean_data_makes_way():
 for case in (interleaved_records, page_cache, locks, times, many_closes, many_fsyncs,
              clean_data_makes_way, becomes_setuid, mapped_stores, torn_write, remote_truncation,
              late_append_flag, late_direct_flag, same_bytes, becomes_immutable, gap_after_dirty_block,
-             store_into_gap, truncation_without_lease):
+             store_into_gap, truncation_without_lease, beyond_largest_size):
     case()
 done()

@@ -229,6 +229,10 @@ static bool recall_excl(struct cfs_data *d, unsigned to, bool drained)
 			return false;
 		off = end = 0;
 		if (rc && cfs_data_is_dirty(d)) {
+			if (rc == -EDQUOT && to == CFS_LEASE_SHARED) {
+				cfs_data_set_aside(d, rc);
+				return false;
+			}
 			if (rc == -EDQUOT || cfs_data_now_ms() > give_up) {
 				cfs_data_abandon(d, rc, "another client needs the file, and write-back keeps failing");
 				return false;

@@ -171,7 +171,8 @@ static int open_request(struct cfs_data *d, unsigned mode, uint64_t off, unsigne
 	d->lease.opening = false;
 	pthread_cond_broadcast(&d->cond);
 	if (rc == -ESTALE && d->wb.stranded && (d->wb.evicted || d->n_open)) {
-		cfs_data_abandon(d, -ESTALE, "the file was deleted while this client was evicted");
+		cfs_data_abandon(d, -ESTALE, d->wb.refused ? "they exceed a quota, and the file was deleted" :
+							     "the file was deleted while this client was evicted");
 	} else if (rc == -ESTALE && d->wb.stranded) {
 		/* a new leader has finished its removal: as in a write-back, nobody misses the bytes */
 		cfs_data_unstrand(d);
@@ -201,7 +202,8 @@ static int open_request(struct cfs_data *d, unsigned mode, uint64_t off, unsigne
 		cfs_data_reinstate(d, &b->rep.attr);
 		content_seq = d->extents.content_seq;
 	} else if (d->wb.stranded) {
-		cfs_data_abandon(d, -EIO, "the file changed while this client was evicted");
+		cfs_data_abandon(d, -EIO, d->wb.refused ? "they exceed a quota, and another client has changed the file" :
+							  "the file changed while this client was evicted");
 	}
 	if (d->lease.mode == CFS_LEASE_NONE) {
 		cfs_data_install_attr(d, &b->rep.attr);

@@ -61,6 +61,7 @@ struct cfs_backing {
 	bool timed; /* the inode's mtime accounts for the changes that the next scan finds */
 	struct cfs_time mtime; /* of the last write(2) */
 	uint64_t actual; /* the file's length when it was last observed */
+	uint64_t excess_bytes; /* cut off beyond CFS_CACHE_FAR, and not reported yet */
 	struct cfs_range grown; /* marked dirty as growth since the current scan began */
 	struct cfs_blocksums sums;
 	struct cfs_time marked; /* when its mtime was last set to the mark */

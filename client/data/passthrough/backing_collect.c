@@ -204,6 +204,16 @@ static void report_ambiguous_write(struct cfs_data *d)
 	cfs_data_note_loss(d, -EIO, 0);
 }
 
+static void report_excess(struct cfs_data *d)
+{
+	struct cfs_backing *b = d->pt.backing;
+
+	if (b->excess_bytes)
+		cfs_data_note_discard(d, -EFBIG, b->excess_bytes,
+				      "a file that is passed through cannot exceed 12 TiB");
+	b->excess_bytes = 0;
+}
+
 static int collect(struct cfs_data *d)
 {
 	struct cfs_backing *b = d->pt.backing;
@@ -216,6 +226,7 @@ static int collect(struct cfs_data *d)
 	cfs_backing_name(d);
 	cfs_backing_observe(d);
 	cfs_backing_settle(d);
+	report_excess(d);
 	target = b->actual;
 	b->unscanned = b->timed = false;
 	b->grown = (struct cfs_range){ d->cache.file.length, d->cache.file.length };
@@ -277,6 +288,7 @@ static int defer_scan(struct cfs_data *d)
 	const uint64_t target = b->actual;
 	int rc = 0;
 
+	report_excess(d);
 	while (!rc && d->meta.size < cfs_min(target, b->actual))
 		rc = collect_growth(&c);
 	if (!rc)

@@ -42,11 +42,47 @@ static void set_mark(struct cfs_data *d)
 		cfs_debug("cannot set the time of a backing file: %s", cfs_error_name(errno));
 }
 
+/* The file system reports data in blocks, so trailing zeros of the last one count as a hole. */
+static uint64_t end_of_data(struct cfs_data *d, uint64_t from, uint64_t limit)
+{
+	unsigned char block[CFS_SUM_BLOCK];
+	struct cfs_range data = { from, from };
+	size_t len = sizeof(block);
+
+	for (struct cfs_range next; cfs_backing_next_data(d, data.end, limit, &next);)
+		data = next;
+	if (data.end == from || data.end == limit ||
+	    cfs_cachefile_pread(&d->cache.file, block, len, data.end - len))
+		return data.end;
+	while (len && !block[len - 1])
+		len--;
+	return cfs_max(from, data.end - sizeof(block) + len);
+}
+
+/* The kernel accepts writes beyond the largest backing file. Nobody may see their size. */
+static uint64_t cut_excess(struct cfs_data *d, uint64_t length)
+{
+	struct cfs_backing *b = d->pt.backing;
+	const uint64_t known = cfs_min(cfs_max(b->actual, d->cache.file.length), CFS_CACHE_FAR);
+	const uint64_t size = end_of_data(d, known, CFS_CACHE_FAR);
+	struct cfs_range data = { CFS_CACHE_FAR, CFS_CACHE_FAR };
+	uint64_t bytes = 0;
+
+	while (cfs_backing_next_data(d, data.end, length, &data))
+		bytes += data.end - data.off;
+	if (ftruncate(d->cache.file.fd, (off_t)size))
+		return length;
+	b->excess_bytes += cfs_max(bytes, (uint64_t)1);
+	return size;
+}
+
 static void update_length(struct cfs_data *d)
 {
 	const off_t end = lseek(d->cache.file.fd, 0, SEEK_END);
 
-	if (end >= 0)
+	if (end > (off_t)CFS_CACHE_FAR && d->pt.backing->tracked)
+		d->pt.backing->actual = cut_excess(d, (uint64_t)end);
+	else if (end >= 0)
 		d->pt.backing->actual = (uint64_t)end;
 }
 

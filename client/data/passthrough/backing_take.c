@@ -28,7 +28,8 @@ static bool needs_scan(const struct cfs_data *d)
 {
 	const struct cfs_backing *b = d->pt.backing;
 
-	return b->unscanned || b->written || b->mappable || b->actual != d->cache.file.length;
+	return b->unscanned || b->written || b->mappable || b->excess_bytes ||
+	       b->actual != d->cache.file.length;
 }
 
 bool cfs_backing_uncollected(struct cfs_data *d)

@@ -5,7 +5,8 @@
  * A cache file that another program has deleted or truncated is repaired here too.
  *
  * When the client is evicted, its dirty data is stranded: it stays in the cache file, but nothing
- * reads it. The next user of the inode, or a flusher, takes the exclusive lease again:
+ * reads it. So is data beyond a quota when its lease is recalled.
+ * The next user of the inode, or a flusher, takes the exclusive lease again:
  *
  *   stranded -> dirty       the file's data is unchanged on the server
  *   stranded -> abandoned   it has changed or the file is gone: the bytes move to the recovery
@@ -44,6 +45,15 @@ void cfs_data_strand(struct cfs_data *d)
 		cfs_data_charge_dirty(d, d->wb.stranded_dirty.bytes);
 	}
 	cfs_data_lose(d, 0);
+}
+
+void cfs_data_set_aside(struct cfs_data *d, int err)
+{
+	cfs_data_strand(d);
+	d->wb.refused = true;
+	d->wb.err_now = err;
+	cfs_data_mark_dirty(d);
+	cfs_data_inval_later(d, 0, UINT64_MAX); /* no lease covers the kernel's pages */
 }
 
 void cfs_data_save_ranges(struct cfs_data *d, const struct cfs_rangeset *ranges, const char *why)
@@ -108,6 +118,7 @@ void cfs_data_reinstate(struct cfs_data *d, const struct cfs_attr *attr)
 	struct cfs_time mtime = d->meta.mtime, ctime = d->meta.ctime;
 	uint64_t size = d->meta.size;
 
+	stat_add(d->g, files_recovered, !d->wb.refused);
 	cfs_data_install_attr(d, attr);
 	cfs_data_set_lease(d, CFS_LEASE_EXCL);
 	d->meta.size = cfs_max(d->meta.size, size);
@@ -126,7 +137,6 @@ void cfs_data_reinstate(struct cfs_data *d, const struct cfs_attr *attr)
 	cfs_data_space_try(d);
 	cfs_data_mark_dirty(d);
 	cfs_data_inval_later(d, 0, UINT64_MAX); /* the kernel may have the server's attributes */
-	stat_add(d->g, files_recovered, 1);
 }
 
 void cfs_data_cache_lost(struct cfs_data *d)

@@ -49,6 +49,7 @@ struct cfs_data_writeback {
 	/* data_recover.c: dirty data that has lost its lease */
 	bool stranded;
 	bool stranded_kill; /* meta.kill_priv at that time */
+	bool refused; /* by a quota, when a reader or a barrier recalled the lease */
 	bool evicted; /* by the end of the session, not by a new leader's refusal of the lease */
 	struct cfs_rangeset stranded_dirty;
 	struct cfs_time sent_ctime; /* of the last COMMIT */
@@ -202,6 +203,8 @@ int cfs_data_through(struct cfs_data *d, const void *buf, uint64_t size, uint64_
 /* ---- data_recover.c; cfs_data_note_loss() is in ../cachefile/data_drop.c ---- */
 /* The lease is lost: sets dirty data aside. */
 void cfs_data_strand(struct cfs_data *d);
+/* The same for data that write-back refuses with @err, for a recall that changes no data. */
+void cfs_data_set_aside(struct cfs_data *d, int err);
 /* Has no other client changed the data since this one last held the lease? */
 bool cfs_data_unchanged(const struct cfs_data *d, const struct cfs_attr *attr);
 /* The exclusive lease was granted again: stranded data becomes dirty. */
