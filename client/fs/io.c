@@ -2,6 +2,7 @@
 /* io.c - operations on the content of open files: read, write, fallocate, copy and seek. */
 #include "client/data/data_coherence.h"
 #include "client/data/passthrough/pass.h"
+#include "client/data/writeback/data_sync.h"
 #include "client/fs/fs.h"
 #include "client/fs/intents.h"
 #include "client/fs/lockstate.h"
@@ -133,7 +134,7 @@ int cfs_fs_fallocate(struct cfs_op *op, struct cfs_fh *fh, int mode, off_t off, 
 	rc = cfs_privs_clear(op, fh->i->ino, unprivileged);
 	if (!rc)
 		rc = mode & FALLOC_FL_PUNCH_HOLE ?
-			     cfs_data_flush(d) :
+			     cfs_data_flush_range(d, (uint64_t)off, (uint64_t)len) :
 			     cfs_data_prepare_reservation(d, (uint64_t)(off + len));
 	if (!rc)
 		rc = fallocate_call(op, d, &body);
@@ -180,9 +181,9 @@ int64_t cfs_fs_copy(struct cfs_op *op, struct cfs_fh *in, uint64_t in_off, struc
 		return 0;
 	rc = cfs_privs_clear(op, out->i->ino, unprivileged);
 	if (!rc)
-		rc = cfs_data_flush(src);
-	if (!rc && src != dst)
-		rc = cfs_data_flush(dst);
+		rc = cfs_data_flush_range(src, in_off, len);
+	if (!rc)
+		rc = cfs_data_flush_range(dst, out_off, len);
 	if (!rc)
 		rc = cfs_op_call_want(op, &r, sizeof(rep));
 	if (rc)

@@ -262,6 +262,24 @@ def many_fsyncs():
     check(read("s/logs/second") == 24 * part, True, "... and is complete")
 
 
+def concatenation():
+    part, count = os.urandom(100001), 20
+    write("s/part", part)
+    source, fd = os.open("a/part", os.O_RDONLY), create("a/whole")
+    before = counter("a", "data.backing_scanned_bytes")
+    for i in range(count):
+        os.copy_file_range(source, fd, len(part), 0)
+        os.pwrite(fd, b"head", i * len(part))
+        os.pwrite(fd, b"tail", (i + 1) * len(part) - 4)
+    os.copy_file_range(source, fd, 2, 0, 0)
+    check(counter("a", "data.backing_scanned_bytes") - before <= 3 * count * len(part), True,
+          "copies into a file do not scan all of it")
+    os.close(fd)
+    os.close(source)
+    check(read("s/whole") == part[:2] + (count * (b"head" + part[4:-4] + b"tail"))[2:], True,
+          "... and stay in order with overwrites")
+
+
 def beyond_largest_size():
     fd = create("a/far")
     os.write(fd, b"first")
@@ -285,6 +303,6 @@ def clean_data_makes_way():
 for case in (interleaved_records, page_cache, locks, times, many_closes, many_fsyncs,
              clean_data_makes_way, becomes_setuid, mapped_stores, torn_write, remote_truncation,
              late_append_flag, late_direct_flag, same_bytes, becomes_immutable, gap_after_dirty_block,
-             store_into_gap, truncation_without_lease, beyond_largest_size):
+             store_into_gap, truncation_without_lease, beyond_largest_size, concatenation):
     case()
 done()

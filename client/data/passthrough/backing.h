@@ -123,6 +123,8 @@ int cfs_backing_track(struct cfs_data *d);
 int cfs_backing_catch_up(struct cfs_data *d, enum cfs_lease_mode mode);
 /* Marks all changes made before the call dirty. 0 without a backing file. Drops the lock. */
 int cfs_backing_collect(struct cfs_data *d);
+/* The same for its growth and the blocks of [off, end). Other changes may stay uncollected. */
+int cfs_backing_collect_range(struct cfs_data *d, uint64_t off, uint64_t end);
 /* Makes them visible to other mounts: the same, but the scan may be left to the next recall. */
 int cfs_backing_publish(struct cfs_data *d);
 /* The same if a recall follows, which reports its progress to the leader. */

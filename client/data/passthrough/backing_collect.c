@@ -321,6 +321,45 @@ int cfs_backing_publish(struct cfs_data *d)
 	return rc;
 }
 
+static int scan_range(struct cfs_data *d, uint64_t off, uint64_t end)
+{
+	struct collection c = { .d = d, .stamped = d->pt.backing->timed };
+	unsigned char *buf = malloc(SCAN_BYTES);
+	struct cfs_range data = { 0, 0 };
+	int rc = buf ? await_flight(d, end) : -ENOMEM;
+
+	while (!rc && (off < data.end || cfs_backing_next_data(d, off, end, &data))) {
+		const uint64_t from = cfs_max(off, data.off);
+
+		off = cfs_min(from + SCAN_BYTES, data.end);
+		rc = scan(&c, buf, from, off);
+	}
+	free(buf);
+	return rc;
+}
+
+int cfs_backing_collect_range(struct cfs_data *d, uint64_t off, uint64_t end)
+{
+	int rc = cfs_data_tracked(d) ? cfs_backing_enter(d) : -ENOENT;
+
+	if (rc)
+		return rc == -ENOENT ? 0 : rc;
+	if (d->meta.gone || !cfs_backing_uncollected(d)) {
+		rc = 0;
+	} else if (d->pt.backing->written_outdated || d->lease.mode != CFS_LEASE_EXCL) {
+		rc = collect(d);
+	} else {
+		cfs_backing_settle(d);
+		rc = defer_scan(d);
+		if (!rc)
+			rc = scan_range(d, cfs_align_down(off, CFS_SUM_BLOCK),
+					cfs_min(cfs_align_up(end, CFS_SUM_BLOCK),
+						d->cache.file.length));
+	}
+	cfs_backing_leave(d);
+	return rc;
+}
+
 int cfs_backing_publish_at_recall(struct cfs_data *d)
 {
 	int rc = cfs_data_tracked(d) ? cfs_backing_enter(d) : -ENOENT;

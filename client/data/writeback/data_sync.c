@@ -8,17 +8,33 @@
 
 #define DRAIN_POLL_MS 20u
 
+/* @rc: of the collection. What it has found is stored even if it failed. */
+static int store_collected(struct cfs_data *d, int rc)
+{
+	const int stored = cfs_given_up(rc) ? 0 : cfs_data_flush_inode(d, false);
+
+	return rc ? rc : stored;
+}
+
 int cfs_data_flush(struct cfs_data *d)
 {
-	int rc, stored;
+	int rc;
 
 	pthread_mutex_lock(&d->lock);
 	rc = cfs_backing_sync(d);
 	pthread_mutex_unlock(&d->lock);
-	if (cfs_given_up(rc))
-		return rc;
-	stored = cfs_data_flush_inode(d, false);
-	return rc ? rc : stored;
+	return store_collected(d, rc);
+}
+
+int cfs_data_flush_range(struct cfs_data *d, uint64_t off, uint64_t len)
+{
+	int rc;
+
+	off = cfs_min(off, CFS_FILE_SIZE_MAX);
+	pthread_mutex_lock(&d->lock);
+	rc = cfs_backing_collect_range(d, off, off + cfs_min(len, CFS_FILE_SIZE_MAX - off));
+	pthread_mutex_unlock(&d->lock);
+	return store_collected(d, rc);
 }
 
 int cfs_data_fsync_seen(struct cfs_data *d, uint32_t *seen)

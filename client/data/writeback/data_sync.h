@@ -17,6 +17,12 @@ struct cfs_data;
  */
 int cfs_data_sync_all(struct cfs_client *c, uint32_t *seen);
 
+/*
+ * cfs_data_flush() before the server reads or replaces @len bytes at @off. Of a backing file, only
+ * that range is scanned for overwrites.
+ */
+int cfs_data_flush_range(struct cfs_data *d, uint64_t off, uint64_t len);
+
 /* Makes cfs_data_sync_all() report a loss of something other than file data. @err: -errno */
 void cfs_data_count_loss(struct cfs_client *c, int err);
 
