@@ -27,7 +27,7 @@ try:
     os.close(fd)
 except OSError as error:
     print(error.strerror)')" "Disk quota exceeded" "close reports refused stores as EDQUOT"
-is "$(grep -c 'mapped/file: data is discarded' mount-m.log)" 1 "the client logs them once"
+is "$(grep -c 'mapped/file: data is discarded' client-m.log)" 1 "the client logs them once"
 out=$(claudefs umount m 2>&1)
 like "$? $out" "^32 .*mapped/file: 2(\.0+)? ?Mi?B? not stored" "umount counts all of them"
 lacks "and names no recovery directory" recovered echo "$out"
