@@ -217,6 +217,8 @@ void cfs_data_uncache(struct cfs_client *c, uint64_t ino);
 /* the inode lost its last name and is not open here, or is gone: drop everything, flush nothing */
 void cfs_data_forget(struct cfs_data *d);
 
+/* before a reader's recall: a busy writer keeps the lease for up to 250 ms (lease/data_turns.c) */
+void cfs_data_defer_recall(struct cfs_client *c, uint64_t ino);
 /* break handler: lower to to_mode; flushes when EXCL; then invalidates pages. Returns whether open */
 bool cfs_data_break(struct cfs_client *c, uint64_t ino, unsigned to_mode);
 /* before that, for CFS_BRK_SHED: ends the lease of a file that is not in use, and keeps its content */

@@ -12,7 +12,7 @@
  *   replicas, fragments   object_write, coded_read, range_read
  *   loss and eviction     data_recover, data_drop, data_saved
  *   the kernel's side     gate_take, backing_take, data_append, data_order, data_blocked, data_inval
- *   inode state           data_dirty, data, data_pack, data_space, data_old, data_content, lease_state, pages_state, meta, data_base
+ *   inode state           data_dirty, data, data_pack, data_space, data_old, data_content, lease_state, data_turns, pages_state, meta, data_base
  *   containers            backing_merge, backing_observe, backing_blocks, cachefile, cache_record, blocksums, file_crcs, extcache, read_streams, read_history, rangeset
  *
  * Locks, outermost first: cfs_data.lock (one inode; two are never held at once); list_lock (dirty list, throttle)

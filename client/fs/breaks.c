@@ -445,6 +445,8 @@ static void handle_break(struct cfs_client *c, void *arg)
 	} out = { .rep.n = cfs_cpu_to_le32(j->n) };
 
 	drain_files(c, j);
+	if (j->n == 1 && j->items[0].flags == CFS_BRK_DATA && j->items[0].to_mode == CFS_LEASE_SHARED && cfs_has_data(c))
+		cfs_data_defer_recall(c, j->items[0].ino);
 	for (uint32_t i = 0; i < j->n; i++)
 		shed(c, &j->items[i]);
 	for (uint32_t i = 0; i < j->n; i++)

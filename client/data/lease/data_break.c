@@ -8,6 +8,7 @@
  */
 #include "client/data/passthrough/backing.h"
 
+#include "base/boottime.h"
 #include "base/log.h"
 #include "client/data/objects/local.h"
 #include "client/data/writeback/data_quota.h"
@@ -348,6 +349,16 @@ static uint64_t late_ms(const struct cfs_data *d)
 	return d->lease.opening ? GRANT_LATE_MS << cfs_min(d->lease.lost_grants, GRANT_LATE_MORE) : 0;
 }
 
+static void lower_recalled(struct cfs_data *d, unsigned to, bool drained)
+{
+	const uint32_t writes_begun = d->pages.writes_begun;
+	const uint64_t since_ns = cfs_boot_ns();
+
+	lower(d, to, drained);
+	if (!drained)
+		cfs_data_turn_given(d, since_ns, writes_begun);
+}
+
 static bool break_lease(struct cfs_client *c, uint64_t ino, unsigned to_mode, bool drained)
 {
 	struct cfs_attr attr = { .ino = cfs_cpu_to_le64(ino) };
@@ -372,7 +383,7 @@ static bool break_lease(struct cfs_client *c, uint64_t ino, unsigned to_mode, bo
 		cfs_cond_wait_ms(&d->cond, &d->lock, (uint32_t)(limit - passed));
 	d->lease.break_seq++;
 	if (d->lease.mode > to_mode)
-		lower(d, to_mode, drained);
+		lower_recalled(d, to_mode, drained);
 	else if (d->lease.inherited && d->lease.mode == CFS_LEASE_NONE)
 		lower_inherited(d);
 	recall_end(d);
@@ -380,6 +391,20 @@ static bool break_lease(struct cfs_client *c, uint64_t ino, unsigned to_mode, bo
 	pthread_mutex_unlock(&d->lock);
 	cfs_data_put(d);
 	return open;
+}
+
+void cfs_data_defer_recall(struct cfs_client *c, uint64_t ino)
+{
+	struct cfs_data *d = cfs_data_find(c, ino);
+
+	if (!d)
+		return;
+	pthread_mutex_lock(&d->lock);
+	/* writes go on during this flush, unlike during that of the recall */
+	if (cfs_data_turn_finish(d) && cfs_data_pending_bytes(d) > CFS_DATA_PACED_BYTES)
+		cfs_data_preflush(d);
+	pthread_mutex_unlock(&d->lock);
+	cfs_data_put(d);
 }
 
 bool cfs_data_break(struct cfs_client *c, uint64_t ino, unsigned to_mode)

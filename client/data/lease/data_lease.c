@@ -368,6 +368,8 @@ int cfs_data_want(struct cfs_data *d, unsigned mode, uint64_t off, uint64_t end,
 			rc = cfs_data_wait(d->g, &d->cond, &d->lock, &since);
 			continue;
 		}
+		if (mode == CFS_LEASE_EXCL && cfs_data_turn_wait(d))
+			continue;
 		if (!rep && !own) {
 			own = malloc(sizeof(*own));
 			if (!own) {

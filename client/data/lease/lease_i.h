@@ -30,6 +30,13 @@
 struct cfs_data;
 struct cfs_data_queue;
 
+struct cfs_data_turn { /* data_turns.c */
+	uint64_t lowered_ns; /* when the readers' turn began; 0: it is not theirs */
+	uint64_t until_ns; /* the end of their turn, or else of the writer's */
+	uint32_t pause_ns; /* the length of theirs, and a pause that ends the writer's */
+	bool deferred; /* the writer has used its turn while a recall waited */
+};
+
 struct cfs_data_lease {
 	uint8_t mode; /* enum cfs_lease_mode */
 	bool inherited; /* the kernel may cache it under a lease of the previous daemon */
@@ -59,6 +66,8 @@ struct cfs_data_lease {
 	uint64_t sweep_off, sweep_end; /* the drop in progress */
 	struct cfs_rangeset served; /* requests that were let past: the next round drops these */
 
+	struct cfs_data_turn turn;
+
 	/* Contention: writes go through to the server, without a lease. */
 	uint64_t through_ms; /* until then; 0: not contended */
 	unsigned n_through; /* such COMMITs on their way; never together with @opening */
@@ -76,6 +85,16 @@ void cfs_data_grant_lease(struct cfs_data *d, unsigned mode, uint32_t valid);
 void cfs_data_unrecord_split(struct cfs_data *d);
 /* Records the result of a fetch under @filling: -EAGAIN means that a break spoiled it. */
 void cfs_data_count_fill(struct cfs_data *d, int rc);
+
+/* ---- data_turns.c ---- */
+/* A recall that began at @since_ns, when pages.writes_begun was @writes_begun, has ended. */
+void cfs_data_turn_given(struct cfs_data *d, uint64_t since_ns, uint32_t writes_begun);
+/* Before a request for the exclusive lease. True: the lock was dropped, look again. */
+bool cfs_data_turn_wait(struct cfs_data *d);
+/* That lease has been granted. */
+void cfs_data_turn_taken(struct cfs_data *d);
+/* Before a reader's recall: waits for the end of the writer's turn. True if it wrote meanwhile. */
+bool cfs_data_turn_finish(struct cfs_data *d);
 
 /* ---- data_lease.c ---- */
 /* Is the file to be written through? Never under the exclusive lease. */

@@ -30,6 +30,8 @@ void cfs_data_set_lease(struct cfs_data *d, unsigned mode)
 	if (mode > d->lease.mode && d->lease.mode == CFS_LEASE_NONE)
 		cfs_data_validate_pages(d);
 	__atomic_store_n(&d->lease.mode, (uint8_t)mode, __ATOMIC_SEQ_CST);
+	if (mode == CFS_LEASE_EXCL && (d->lease.turn.lowered_ns || d->lease.turn.until_ns))
+		cfs_data_turn_taken(d);
 	if (mode == CFS_LEASE_EXCL && d->g->p.ahead)
 		d->g->p.ahead(d->g->p.arg, d->ino);
 	pthread_cond_broadcast(&d->cond);
