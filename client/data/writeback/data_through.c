@@ -24,6 +24,7 @@
 #define DROP_MS		1000u	/* for pages of the write: longer only if the kernel is stuck */
 #define STUCK_MS	3u	/* for pages that a READ may hold while it waits for the write */
 #define ROUNDS_MAX	16u	/* READs that took a lease while the pages went */
+#define UNSTAGED_MS	250u	/* after the leader has refused to stage a write */
 #define PATCH_MAX	1024u	/* longer first writes are likely to be followed by others */
 
 /* since start_ms; not so long while a READ waits for us that may hold the lock of one of the pages */
@@ -136,6 +137,32 @@ static int object(struct cfs_data *d, enum cfs_pool_id layout, const void *buf, 
 	return ci->rc;
 }
 
+static bool may_stage(struct cfs_data *d, uint32_t len)
+{
+	return len <= CFS_STAGE_MAX && cfs_client_features(d->g->c) & CFS_FEAT_STAGE &&
+	       cfs_data_now_ms() >= __atomic_load_n(&cfs_data_queue_of(d->g, d->ino)->stage_after_ms, __ATOMIC_RELAXED);
+}
+
+/* The same in one round trip, with the object inside the COMMIT. -EMSGSIZE: the leader has no space for it */
+static int staged(struct cfs_data *d, const void *buf, uint32_t len, uint64_t off, uint32_t flags, struct cfs_data_commit *ci)
+{
+	const struct cfs_extent ext = {
+		.file_off = cfs_cpu_to_le64(flags & CFS_CI_APPEND ? 0 : off), .len = cfs_cpu_to_le32(len),
+		.oid = cfs_client_new_oid(d->g->c, d->ino), .obj_len = cfs_cpu_to_le32(len),
+	};
+
+	*ci = (struct cfs_data_commit){
+		.ino = d->ino, .flags = flags | CFS_CI_STAGE, .inl = buf, .inline_len = len, .ext = &ext, .n_ext = 1, .may_refuse = true,
+	};
+	cfs_data_commit_alone(d->g, ci);
+	ci->ext = NULL;
+	if (ci->rc == -EMSGSIZE)
+		__atomic_store_n(&cfs_data_queue_of(d->g, d->ino)->stage_after_ms, cfs_data_now_ms() + UNSTAGED_MS, __ATOMIC_RELAXED);
+	else if (!ci->rc)
+		stat_add(d->g, bytes_written_net, len);
+	return ci->rc;
+}
+
 /* without the lock */
 static int write_through(struct cfs_data *d, bool inl, bool empty, enum cfs_pool_id layout, const void *buf, uint32_t len,
 			 uint64_t off, uint32_t flags, struct cfs_data_commit *ci)
@@ -144,6 +171,8 @@ static int write_through(struct cfs_data *d, bool inl, bool empty, enum cfs_pool
 
 	if (len <= CFS_INLINE_MAX && (inl || (empty && len <= PATCH_MAX)))
 		rc = patch(d, buf, len, off, flags, ci);
+	if (rc == -EMSGSIZE && may_stage(d, len))
+		rc = staged(d, buf, len, off, flags, ci);
 	if (rc == -EMSGSIZE)
 		rc = object(d, layout, buf, len, off, flags, ci);
 	return rc;
