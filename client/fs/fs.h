@@ -136,7 +136,7 @@ struct cfs_io {
 };
 
 /* The halves of cfs_fs_write(), for a front end that places appends itself. */
-int cfs_fs_admit_write(struct cfs_op *op, struct cfs_fh *fh, const struct cfs_io *io);
+int cfs_fs_admit_write(struct cfs_op *op, struct cfs_fh *fh, struct cfs_io *io);
 /* With @how added to io->how. Returns as cfs_data_write(). */
 int64_t cfs_fs_store(struct cfs_inode *inode, const struct cfs_io *io, unsigned how);
 

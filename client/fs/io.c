@@ -43,15 +43,18 @@ int64_t cfs_fs_read(struct cfs_op *op, struct cfs_fh *fh, void *buf, size_t size
 	return n < 0 ? -cfs_op_errno((int)n) : n;
 }
 
-int cfs_fs_admit_write(struct cfs_op *op, struct cfs_fh *fh, const struct cfs_io *io)
+int cfs_fs_admit_write(struct cfs_op *op, struct cfs_fh *fh, struct cfs_io *io)
 {
 	int err = cfs_op_use(op, fh);
 
 	if (!err && exceeds_max_size(io->off, io->size))
 		err = EFBIG;
-	if (!err && !(io->how & CFS_DATA_MAPPED))
-		err = cfs_privs_write(op, fh, io->unprivileged);
-	return err;
+	if (err || io->how & CFS_DATA_MAPPED)
+		return err;
+	/* Nobody caches the attributes of a file that is written through. */
+	if (io->unprivileged && cfs_data_is_contended(fh->i->data))
+		io->how |= CFS_DATA_KILLPRIV;
+	return cfs_privs_write(op, fh, io->unprivileged, io->how & CFS_DATA_KILLPRIV);
 }
 
 int64_t cfs_fs_store(struct cfs_inode *inode, const struct cfs_io *io, unsigned how)
@@ -68,8 +71,9 @@ int64_t cfs_fs_store(struct cfs_inode *inode, const struct cfs_io *io, unsigned 
 
 int64_t cfs_fs_write(struct cfs_op *op, struct cfs_fh *fh, const struct cfs_io *io)
 {
-	const int err = cfs_fs_admit_write(op, fh, io);
-	const int64_t n = err ? -err : cfs_fs_store(fh->i, io, 0);
+	struct cfs_io admitted = *io;
+	const int err = cfs_fs_admit_write(op, fh, &admitted);
+	const int64_t n = err ? -err : cfs_fs_store(fh->i, &admitted, 0);
 
 	return n < 0 && !err ? -cfs_op_errno((int)n) : n;
 }

@@ -96,14 +96,14 @@ int cfs_privs_clear(struct cfs_op *op, uint64_t ino, bool unprivileged)
 								  clear_capabilities(op, &attr);
 }
 
-int cfs_privs_write(struct cfs_op *op, struct cfs_fh *fh, bool unprivileged)
+int cfs_privs_write(struct cfs_op *op, struct cfs_fh *fh, bool unprivileged, bool by_commit)
 {
 	struct cfs_attr attr;
 	uint64_t now_ns;
 
-	if (unprivileged)
+	if (unprivileged && (!by_commit || cfs_dcache_attr(op->c->dcache, fh->i->ino, &attr)))
 		return cfs_privs_clear(op, fh->i->ino, true);
-	if (cfs_dcache_attr(op->c->dcache, fh->i->ino, &attr)) {
+	if (!unprivileged && cfs_dcache_attr(op->c->dcache, fh->i->ino, &attr)) {
 		__atomic_store_n(&fh->privs_due_ns, 0, __ATOMIC_RELAXED);
 		return clear_capabilities(op, &attr);
 	}
@@ -112,7 +112,7 @@ int cfs_privs_write(struct cfs_op *op, struct cfs_fh *fh, bool unprivileged)
 		return 0;
 	__atomic_store_n(&fh->privs_due_ns, now_ns + RECHECK_MS * CFS_NSEC_PER_MSEC,
 			 __ATOMIC_RELAXED);
-	return cfs_privs_clear(op, fh->i->ino, false);
+	return cfs_privs_clear(op, fh->i->ino, unprivileged);
 }
 
 int cfs_privs_setattr(struct cfs_op *op, uint64_t ino, const struct cfs_setattr *set)

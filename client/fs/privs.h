@@ -30,7 +30,8 @@ int cfs_privs_clear_all(struct cfs_op *op, const struct cfs_attr *attr);
 int cfs_privs_clear(struct cfs_op *op, uint64_t ino, bool unprivileged);
 
 /* The same for WRITE. A privileged writer fetches uncached attributes ten times a second at most. */
-int cfs_privs_write(struct cfs_op *op, struct cfs_fh *fh, bool unprivileged);
+/* So does any other if @by_commit: its write then carries CFS_DATA_KILLPRIV. */
+int cfs_privs_write(struct cfs_op *op, struct cfs_fh *fh, bool unprivileged, bool by_commit);
 
 /* Before any SETATTR. */
 int cfs_privs_setattr(struct cfs_op *op, uint64_t ino, const struct cfs_setattr *set);

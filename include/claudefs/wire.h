@@ -673,6 +673,7 @@ _Static_assert(sizeof(struct cfs_commit_item) == 48, "cfs_commit_item");
  */
 #define CFS_CI_STAGE	128u
 #define CFS_STAGE_MAX	(32u << 10)	/* bytes of such an object */
+#define CFS_STAGE_LARGE_MAX (64u << 10)	/* the same from format level 3 on; below it, and at older servers, EINVAL */
 struct cfs_commit_writeback {
 	struct cfs_time ctime;	/* of the last write; the inode keeps its own if that is later */
 	cfs_le64 change;	/* as the client knows it. EBUSY if the lease has lapsed and the data has changed */

@@ -46,6 +46,7 @@ struct cfs_state {
 	uint64_t inodes, dirs, extents, data_bytes, dead_objects, orphans, sessions, locks, purging;
 	uint64_t reserved;		/* has a key of its own */
 	uint32_t staged;		/* counted when the state is opened */
+	uint32_t staged_large;		/* of those, above CFS_STAGE_MAX */
 	struct cfs_objects_state objects;
 	struct cfs_s3_state tier;
 	struct cfs_volumes_state volumes;

@@ -11,16 +11,27 @@ static void staged_key(struct cfs_key *k, const struct cfs_oid *oid)
 	cfs_key_u64x2(k, CFS_KEY_STAGED, cfs_le64_to_cpu(oid->owner), cfs_le64_to_cpu(oid->seq));
 }
 
+static bool is_large(size_t len)
+{
+	return len > CFS_STAGE_MAX;
+}
+
+static void count(struct cfs_tx *t, size_t len, int change)
+{
+	t->m->st.staged += (uint32_t)change;
+	t->m->st.staged_large += is_large(len) ? (uint32_t)change : 0;
+}
+
 int cfs_ms_staged_load(struct cfs_tx *t)
 {
 	struct cfs_key k;
 	MDB_val key, v;
 	int rc;
 
-	t->m->st.staged = 0;
+	t->m->st.staged = t->m->st.staged_large = 0;
 	cfs_key_init(&k, CFS_KEY_STAGED);
 	for (rc = cfs_ms_db_seek(t, &k, 1, &key, &v); !rc; rc = cfs_ms_db_next(t, &k, 1, &key, &v))
-		t->m->st.staged++;
+		count(t, v.mv_size, 1);
 	return rc == ENOENT ? 0 : rc;
 }
 
@@ -37,7 +48,9 @@ int cfs_ms_staged_check(const struct cfs_tx *t, const uint8_t *exts, uint32_t n_
 		if (cfs_le32_to_cpu(e.obj_len) != len || e.oid.seq != first.oid.seq)
 			return EINVAL;
 	}
-	return t->m->st.staged < CFS_META_STAGED_MAX ? 0 : EMSGSIZE;
+	return t->m->st.staged + t->m->st.staged_large + is_large(len) < CFS_META_STAGED_MAX ?
+		       0 :
+		       EMSGSIZE;
 }
 
 int cfs_ms_staged_put(struct cfs_tx *t, const struct cfs_oid *oid, const uint8_t *data,
@@ -51,7 +64,7 @@ int cfs_ms_staged_put(struct cfs_tx *t, const struct cfs_oid *oid, const uint8_t
 	rc = cfs_ms_db_get(t, &k, &v);
 	if (rc != ENOENT) /* Objects are immutable: if a client reuses a name, the first stays. */
 		return rc;
-	t->m->st.staged++;
+	count(t, len, 1);
 	return cfs_ms_db_put(t, &k, data, len);
 }
 
@@ -74,7 +87,7 @@ int cfs_ms_op_destaged(struct cfs_tx *t, const uint8_t *body, uint32_t len)
 			rc = cfs_ms_db_del(t, &k);
 		if (rc)
 			return rc;
-		t->m->st.staged--;
+		count(t, v.mv_size, -1);
 	}
 	return 0;
 }
@@ -98,7 +111,7 @@ static int find_from(struct cfs_meta *m, const struct cfs_key *from, struct cfs_
 		rc = cfs_ms_db_seek(t, from, 1, &key, &v);
 	if (rc)
 		return rc > 0 ? -rc : rc;
-	if (key.mv_size != KEY_LEN || !v.mv_size || v.mv_size > CFS_STAGE_MAX)
+	if (key.mv_size != KEY_LEN || !v.mv_size || v.mv_size > CFS_STAGE_LARGE_MAX)
 		return -EUCLEAN;
 	*ret = (struct cfs_staged){
 		.oid = { .owner = cfs_cpu_to_le64(cfs_key_get_u64(key.mv_data, 1)),

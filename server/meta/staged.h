@@ -10,7 +10,8 @@
 
 #include "server/meta/meta.h"
 
-#define CFS_META_STAGED_MAX 1024u /* objects; further ones fail with EMSGSIZE */
+/* Objects; one above CFS_STAGE_MAX counts as two. Further ones fail with EMSGSIZE. */
+#define CFS_META_STAGED_MAX 1024u
 
 struct cfs_staged {
 	struct cfs_oid oid;

@@ -35,7 +35,7 @@ static void leader_answered(struct cfs_peer_call *call, int err, struct cfs_msg 
 
 	if (!err)
 		err = cfs_object_reply(reply, &rep, crcs);
-	if (!err && !rep.off && cfs_le32_to_cpu(rep.len) <= CFS_STAGE_MAX)
+	if (!err && !rep.off && cfs_le32_to_cpu(rep.len) <= CFS_STAGE_LARGE_MAX)
 		finish(r, 0, reply->payload, cfs_le32_to_cpu(rep.len));
 	else
 		finish(r, err == -ENOENT ? err : -EAGAIN, NULL, 0);
@@ -46,7 +46,7 @@ static bool ask_leader(struct staged_read *r)
 	char leader[CFS_ADDR_BYTES];
 
 	r->req.read = (struct cfs_obj_read_req){ .oid = r->query->oid,
-						 .len = cfs_cpu_to_le32(CFS_STAGE_MAX) };
+						 .len = cfs_cpu_to_le32(CFS_STAGE_LARGE_MAX) };
 	r->req.opts = (struct cfs_obj_read_opts){ .flags = cfs_cpu_to_le32(CFS_OBJ_READ_STAGED) };
 	r->call = (struct cfs_peer_call){ .opcode = CFS_OP_OBJ_READ,
 					  .body = &r->req,
@@ -61,7 +61,7 @@ static void shard_answered(struct cfs_shard_call *call, const struct cfs_msg *re
 	struct staged_read *r = cfs_container_of(call, struct staged_read, shard_call);
 	const uint32_t status = reply ? cfs_le32_to_cpu(reply->hdr.status) : EAGAIN;
 
-	if (reply && !status && cfs_le32_to_cpu(reply->hdr.body_len) <= CFS_STAGE_MAX)
+	if (reply && !status && cfs_le32_to_cpu(reply->hdr.body_len) <= CFS_STAGE_LARGE_MAX)
 		finish(r, 0, reply->body, cfs_le32_to_cpu(reply->hdr.body_len));
 	else
 		finish(r, status == ENOENT ? -ENOENT : -EAGAIN, NULL, 0);

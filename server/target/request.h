@@ -61,7 +61,7 @@ struct cfs_request {
 		struct cfs_store_read read;
 		struct {
 			struct cfs_staged_query query;
-			uint8_t *data; /* the caller's CFS_STAGE_MAX bytes */
+			uint8_t *data; /* the caller's CFS_STAGE_LARGE_MAX bytes */
 			uint32_t len;
 		} staged;
 		struct {

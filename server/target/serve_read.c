@@ -116,7 +116,7 @@ static void staged_done(struct cfs_request *r)
 
 static void read_staged(struct object_op *op)
 {
-	op->buffer = malloc(CFS_STAGE_MAX);
+	op->buffer = malloc(CFS_STAGE_LARGE_MAX);
 	if (!op->buffer) {
 		cfs_object_op_end(op, ENOMEM);
 		return;
@@ -132,7 +132,7 @@ static void read_staged(struct object_op *op)
 static bool may_be_staged(const struct object_op *op)
 {
 	return cfs_pg_pool(cfs_oid_pg(&op->read.oid)) == CFS_POOL_REPLICATED &&
-	       cfs_le32_to_cpu(op->read.off) < CFS_STAGE_MAX;
+	       cfs_le32_to_cpu(op->read.off) < CFS_STAGE_LARGE_MAX;
 }
 
 /* A previous holder that is down may have the object, so it must not be reported as missing. */

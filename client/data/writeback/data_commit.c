@@ -260,6 +260,6 @@ void cfs_data_committer_stop(struct cfs_data_queue *q)
 
 void cfs_data_commit_alone(struct cfs_data_ctx *g, struct cfs_data_commit *ci)
 {
-	CFS_ASSERT(ci->n_ext <= CFS_DATA_COMMIT_EXTENTS && ci->inline_len <= CFS_STAGE_MAX);
+	CFS_ASSERT(ci->n_ext <= CFS_DATA_COMMIT_EXTENTS && ci->inline_len <= CFS_STAGE_LARGE_MAX);
 	send(g, &ci, 1, (uint32_t)sizeof(struct cfs_commit_req) + item_len(ci));
 }

@@ -137,10 +137,15 @@ static int object(struct cfs_data *d, enum cfs_pool_id layout, const void *buf, 
 	return ci->rc;
 }
 
+static uint64_t *stage_after_ms(struct cfs_data *d, uint32_t len)
+{
+	return &cfs_data_queue_of(d->g, d->ino)->stage_after_ms[len > CFS_STAGE_MAX];
+}
+
 static bool may_stage(struct cfs_data *d, uint32_t len)
 {
-	return len <= CFS_STAGE_MAX && cfs_client_features(d->g->c) & CFS_FEAT_STAGE &&
-	       cfs_data_now_ms() >= __atomic_load_n(&cfs_data_queue_of(d->g, d->ino)->stage_after_ms, __ATOMIC_RELAXED);
+	return len <= CFS_STAGE_LARGE_MAX && cfs_client_features(d->g->c) & CFS_FEAT_STAGE &&
+	       cfs_data_now_ms() >= __atomic_load_n(stage_after_ms(d, len), __ATOMIC_RELAXED);
 }
 
 /* The same in one round trip, with the object inside the COMMIT. -EMSGSIZE: the leader has no space for it */
@@ -156,8 +161,10 @@ static int staged(struct cfs_data *d, const void *buf, uint32_t len, uint64_t of
 	};
 	cfs_data_commit_alone(d->g, ci);
 	ci->ext = NULL;
+	if (ci->rc == -EINVAL && len > CFS_STAGE_MAX)	/* perhaps an older format */
+		ci->rc = -EMSGSIZE;
 	if (ci->rc == -EMSGSIZE)
-		__atomic_store_n(&cfs_data_queue_of(d->g, d->ino)->stage_after_ms, cfs_data_now_ms() + UNSTAGED_MS, __ATOMIC_RELAXED);
+		__atomic_store_n(stage_after_ms(d, len), cfs_data_now_ms() + UNSTAGED_MS, __ATOMIC_RELAXED);
 	else if (!ci->rc)
 		stat_add(d->g, bytes_written_net, len);
 	return ci->rc;

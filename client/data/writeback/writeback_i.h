@@ -97,7 +97,7 @@ struct cfs_data_queue {
 	struct cfs_data_ctx *g;
 	uint32_t mds;
 	uint64_t dirty_bytes; /* atomic: its part of g->dirty_bytes */
-	uint64_t stage_after_ms; /* atomic: no write-through is staged before then */
+	uint64_t stage_after_ms[2]; /* atomic: no small, no large write-through is staged before */
 	int last_error; /* atomic: of the last write-back, 0 when it worked */
 	unsigned idle_shard; /* where cfs_data_idle() continues; only its thread uses it */
 	unsigned n_bufs; /* in use; under buf_lock */

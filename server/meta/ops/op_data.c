@@ -84,11 +84,12 @@ static int patch_check(struct item *it, const struct cfs_inode *in)
 static int item_check(struct cfs_tx *t, struct item *it, const struct cfs_inode *in)
 {
 	const bool stage = it->flags & CFS_CI_STAGE;
+	const uint32_t stage_max = t->version < CFS_LOG_VERSION_LEVEL_3 ? CFS_STAGE_MAX : CFS_STAGE_LARGE_MAX;
 	struct cfs_ext e;
 
 	if (stage && it->flags & (CFS_CI_PATCH | CFS_CI_INLINE))
 		return EINVAL;
-	if (it->flags & ~CI_ALL || it->inline_len > (stage ? CFS_STAGE_MAX : CFS_INLINE_MAX) ||
+	if (it->flags & ~CI_ALL || it->inline_len > (stage ? stage_max : CFS_INLINE_MAX) ||
 	    it->ctime.nsec >= CFS_NSEC_PER_SEC ||
 	    (it->flags & CFS_CI_MTIME && it->mtime.nsec >= CFS_NSEC_PER_SEC))
 		return EINVAL;

@@ -11,7 +11,7 @@
 #include "server/meta/staged.h"
 
 static struct state fixture, *const s = &fixture;
-static uint8_t bytes[CFS_STAGE_MAX + 1];
+static uint8_t bytes[CFS_STAGE_LARGE_MAX + 1];
 static uint64_t file;
 
 static int setup(void **unused)
@@ -95,11 +95,28 @@ static void test_malformed_items(void **unused)
 	assert_int_equal(send_item(0, 8, two_lengths, 2), EINVAL);
 	assert_int_equal(send_item(CFS_CI_INLINE, 8, NULL, 0), EINVAL);
 	assert_int_equal(send_item(CFS_CI_PATCH, 8, NULL, 0), EINVAL);
-	assert_int_equal(append(1, CFS_STAGE_MAX + 1), EINVAL);
+	assert_int_equal(append(1, CFS_STAGE_LARGE_MAX + 1), EINVAL);
 	assert_int_equal(cfs_meta_staged_count(s->m), 0);
 	assert_int_equal(cfs_le64_to_cpu(state_attr(s, file).size), 0);
 	assert_int_equal(append(1, CFS_STAGE_MAX), 0);
 	expect_staged(1, CFS_STAGE_MAX);
+}
+
+static void test_large_objects_count_twice(void **unused)
+{
+	uint64_t seq = 1;
+
+	(void)unused;
+	while (seq <= CFS_META_STAGED_MAX - 3)
+		assert_int_equal(append(seq++, 1), 0);
+	assert_int_equal(append(seq, CFS_STAGE_LARGE_MAX), 0);
+	reopen();
+	expect_staged(seq, CFS_STAGE_LARGE_MAX);
+	assert_int_equal(append(seq + 1, CFS_STAGE_MAX + 1), EMSGSIZE);
+	assert_int_equal(append(seq + 1, CFS_STAGE_MAX), 0);
+	assert_int_equal(append(seq + 2, 1), EMSGSIZE);
+	destage(seq);
+	assert_int_equal(append(seq + 2, CFS_STAGE_MAX + 1), 0);
 }
 
 static void test_destaged_twice(void **unused)
@@ -176,6 +193,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		T(test_malformed_items),	T(test_destaged_twice),
+		T(test_malformed_items),	T(test_large_objects_count_twice),
 		T(test_limit_survives_restart), T(test_dead_object_stays_staged),
 		T(test_golden_vectors),
 	};
