@@ -123,6 +123,13 @@ static uint32_t remove_link(const struct attempt *a, struct cfs_attr *victim, bo
 	return open ? 0 : CFS_V_GONE;
 }
 
+static void count_inode(struct attempt *a, cfs_le32 uid, cfs_le32 gid)
+{
+	a->intent.counts = true;
+	a->intent.uid = cfs_le32_to_cpu(uid);
+	a->intent.gid = cfs_le32_to_cpu(gid);
+}
+
 static bool commit(struct attempt *a)
 {
 	a->intent.opcode = a->r->opcode;
@@ -190,11 +197,13 @@ static bool make(struct attempt *a, const struct cfs_mknode_req *req)
 	    find(a, name, &ino) != CFS_DC_ABSENT)
 		return false;
 	a->intent.makes_dir = S_ISDIR(mode);
+	count_inode(a, req->cred.uid, mode_of(&a->dir) & S_ISGID ? a->dir.gid : req->cred.gid);
 	if (!commit(a))
 		return false;
 	rep.entry.attr = new_attr(a, req);
 	rep.entry.valid =
-		cfs_cpu_to_le32(CFS_V_ENTRY | CFS_V_ATTR | CFS_V_DIRATTR | a->intent.policy);
+		cfs_cpu_to_le32(CFS_V_ENTRY | CFS_V_ATTR | CFS_V_DIRATTR | a->intent.policy |
+				(a->intent.policy & CFS_V_LIMITED ? CFS_V_CREDITED : 0));
 	if (S_ISREG(mode) && (flags & CFS_MK_LEASE))
 		rep.entry.lease = cfs_cpu_to_le32(CFS_LEASE_EXCL);
 	change_dir(a, 1, S_ISDIR(mode));
@@ -211,6 +220,7 @@ static bool unlink_entry(struct attempt *a, const struct cfs_unlink_req *req)
 	    a->intent.ino != cfs_le64_to_cpu(req->hint_ino) ||
 	    !take_child(a, a->intent.ino, 1, &rep.attr))
 		return false;
+	count_inode(a, rep.attr.uid, rep.attr.gid);
 	/* A directory's size is its number of entries. */
 	if (S_ISDIR(mode_of(&rep.attr)) != req->rmdir || (req->rmdir && rep.attr.size) ||
 	    !commit(a))
@@ -249,9 +259,12 @@ static bool rename_entry(struct attempt *a, const struct cfs_rename_req *req)
 	    a->intent.victim != cfs_le64_to_cpu(req->hint_ino) ||
 	    !take_child(a, a->intent.ino, 1, &out.rep.attr))
 		return false;
-	if ((a->intent.victim &&
-	     (flags || !req->stored || !may_replace(a, &out.rep.attr, &out.rep.other))) ||
-	    !commit(a))
+	if (a->intent.victim &&
+	    (flags || !req->stored || !may_replace(a, &out.rep.attr, &out.rep.other)))
+		return false;
+	if (a->intent.victim)
+		count_inode(a, out.rep.other.uid, out.rep.other.gid);
+	if (!commit(a))
 		return false;
 	touch(a, &out.rep.attr);
 	if (a->intent.victim) {
@@ -297,16 +310,20 @@ static bool has_valid_times(const struct cfs_setattr_req *req)
 	       !((valid & CFS_SA_CTIME) && cfs_le32_to_cpu(req->ctime.nsec) >= CFS_NSEC_PER_SEC);
 }
 
-/* A chown must recall the inode's entry, which a directory's own delegation does not cover. */
-static bool needs_entry_recall(const struct attempt *a, const struct cfs_setattr_req *req,
-			       const struct cfs_attr *attr)
+static bool is_chown(const struct cfs_setattr_req *req, const struct cfs_attr *attr)
 {
 	const uint32_t valid = cfs_le32_to_cpu(req->valid);
-	const uint64_t parent = cfs_le64_to_cpu(attr->dotdot);
-	const bool chown = ((valid & CFS_SA_UID) && req->uid != attr->uid) ||
-			   ((valid & CFS_SA_GID) && req->gid != attr->gid);
 
-	return chown && S_ISDIR(mode_of(attr)) &&
+	return ((valid & CFS_SA_UID) && req->uid != attr->uid) ||
+	       ((valid & CFS_SA_GID) && req->gid != attr->gid);
+}
+
+/* A chown must recall the inode's entry, which a directory's own delegation does not cover. */
+static bool needs_entry_recall(const struct attempt *a, const struct cfs_attr *attr)
+{
+	const uint64_t parent = cfs_le64_to_cpu(attr->dotdot);
+
+	return a->intent.chown && S_ISDIR(mode_of(attr)) &&
 	       !(cfs_same_shard(parent, a->intent.ino) && cfs_intents_delegate(a->op->c, parent));
 }
 
@@ -322,8 +339,10 @@ static bool set_attr(struct attempt *a, const struct cfs_setattr_req *req)
 		return false;
 	a->intent.ino = ino;
 	if (!get_attr(a, ino, &rep.attr) || rep.attr.parent != a->dir.ino ||
-	    has_flag(&rep.attr, CFS_IF_ACL | CFS_IF_CAPS) ||
-	    needs_entry_recall(a, req, &rep.attr) || !commit(a))
+	    has_flag(&rep.attr, CFS_IF_ACL | CFS_IF_CAPS))
+		return false;
+	a->intent.chown = is_chown(req, &rep.attr);
+	if (needs_entry_recall(a, &rep.attr) || !commit(a))
 		return false;
 	change_attr(a, req, &rep.attr);
 	return reply(a, &rep, sizeof(rep));

@@ -514,8 +514,11 @@ static void handle_ask(struct cfs_client *c, void *arg)
 {
 	struct cb_job *j = arg;
 	struct cfs_ask_rep rep = { 0 };
-	struct cfs_data *d = cfs_has_data(c) ? cfs_data_find(c, j->ask_ino) : NULL;
+	struct cfs_data *d;
 
+	if (j->trim)
+		cfs_intents_trim(j->m, j->ask_ino);
+	d = cfs_has_data(c) ? cfs_data_find(c, j->ask_ino) : NULL;
 	if (d) {
 		struct cfs_attr attr;
 

@@ -34,6 +34,7 @@ struct cfs_intents {
 	pthread_mutex_t lock;
 	pthread_cond_t work, progress;
 	struct cfs_delegations delegations;
+	struct cfs_credits credits;
 	struct inode_range {
 		uint64_t next, end, gen;
 		uint64_t retry_ns; /* UINT64_MAX: a request is under way */
@@ -150,6 +151,7 @@ static void lose(struct cfs_intents *x, uint64_t last_applied, int rc)
 	__atomic_add_fetch(&x->losses, 1, __ATOMIC_SEQ_CST);
 	cfs_data_count_loss(c, -EIO);
 	cfs_delegation_revoke(&x->delegations, 0, 0);
+	cfs_credits_revoke(&x->credits, 0);
 	x->ranges[x->mds->shard].end = 0;
 	x->recovering = true;
 	/* Waiters go first: invalidation may need the locks that they hold. */
@@ -263,6 +265,14 @@ static int wait_for(struct cfs_intents *x, uint64_t last, const struct cfs_call 
 	return 0;
 }
 
+static bool is_credit_request(const struct cfs_call *call)
+{
+	const struct cfs_delegate_req *req = call->body[0].iov_base;
+
+	return call->body[0].iov_len == sizeof(*req) &&
+	       cfs_le32_to_cpu(req->slot) != CFS_CREDIT_NONE;
+}
+
 /* The last intent that must be durable before @call is sent. */
 static uint64_t dependency(const struct cfs_intents *x, const struct cfs_call *call)
 {
@@ -271,7 +281,6 @@ static uint64_t dependency(const struct cfs_intents *x, const struct cfs_call *c
 	switch (call->opcode) {
 	case CFS_OP_INTENTS:
 	case CFS_OP_STATFS:
-	case CFS_OP_ALLOWANCE:
 	case CFS_OP_MAP:
 		return 0;
 	case CFS_OP_LOOKUP:
@@ -280,6 +289,11 @@ static uint64_t dependency(const struct cfs_intents *x, const struct cfs_call *c
 			return load(&x->logged);
 		return cfs_max(load(&x->last_change[entry_key(ino, &call->body[1])]),
 			       load(&x->last_change[entry_key(ino, NULL)]));
+	case CFS_OP_DELEGATE:
+		if (is_credit_request(call))
+			return load(&x->logged);
+		/* fall through */
+	case CFS_OP_ALLOWANCE:
 	case CFS_OP_GETATTR:
 	case CFS_OP_READDIR:
 	case CFS_OP_READLINK:
@@ -288,7 +302,6 @@ static uint64_t dependency(const struct cfs_intents *x, const struct cfs_call *c
 	case CFS_OP_OPEN:
 	case CFS_OP_EXTENTS:
 	case CFS_OP_SEEK:
-	case CFS_OP_DELEGATE:
 		return load(&x->last_change[inode_key(cfs_get_le64(call->body[0].iov_base))]);
 	default:
 		return load(&x->logged);
@@ -338,6 +351,8 @@ static void revoke_for(struct cfs_intents *x, uint64_t dir, uint32_t ms)
 {
 	pthread_mutex_lock(&x->lock);
 	cfs_delegation_revoke(&x->delegations, dir, ms);
+	if (!dir) /* a new leader or session has no credits */
+		cfs_credits_revoke(&x->credits, 0);
 	pthread_mutex_unlock(&x->lock);
 }
 
@@ -347,20 +362,42 @@ void cfs_intents_revoke(struct cfs_client *c, uint64_t dir)
 		revoke_for(c->fs->intents, dir, REVOKED_MS);
 }
 
+static void send_all(struct cfs_intents *x, const struct cfs_mds *m)
+{
+	const uint64_t last = load(&x->logged);
+
+	if (pending_mds(x) != m)
+		return;
+	while (!await(x, last, POLL_MS)) /* the sender ends with the session, or when stopping */
+		;
+}
+
 void cfs_intents_recall(struct cfs_client *c, uint64_t dir)
 {
 	struct cfs_intents *x = c->fs->intents;
-	uint64_t last;
 
 	if (!x)
 		return;
 	cfs_count(c, delegation_recalls);
 	revoke_for(x, dir, CONTENDED_MS);
-	last = load(&x->logged);
-	if (pending_mds(x) != cfs_mds_of(c, dir))
+	send_all(x, cfs_mds_of(c, dir));
+}
+
+void cfs_intents_trim(struct cfs_mds *m, uint64_t ino)
+{
+	struct cfs_intents *x = m->c->fs->intents;
+
+	if (!x)
 		return;
-	while (!await(x, last, POLL_MS)) /* the sender ends with the session, or when stopping */
-		;
+	/* The file may be so new that its allowance is not installed yet. That voids the grant. */
+	if (ino != CFS_CREDITS_INO) {
+		cfs_client_note(m->c, CFS_BRK_DATA, 0, ino, NULL, 0);
+		return;
+	}
+	pthread_mutex_lock(&x->lock);
+	cfs_credits_revoke(&x->credits, CONTENDED_MS);
+	pthread_mutex_unlock(&x->lock);
+	send_all(x, m);
 }
 
 bool cfs_intents_drained(struct cfs_mds *m)
@@ -375,20 +412,33 @@ bool cfs_intents_drained(struct cfs_mds *m)
 	return pending_mds(x) != m || await(x, last, 0);
 }
 
-bool cfs_intents_delegate(struct cfs_client *c, uint64_t dir)
+/* Older servers take only the directory, and send less. */
+static bool ask(struct cfs_client *c, struct cfs_delegate_req req, struct cfs_delegate_terms *ret)
 {
-	struct cfs_intents *x = c->fs->intents;
-	struct cfs_ino_req req = { .ino = cfs_cpu_to_le64(dir) };
-	const struct iovec body = { &req, sizeof(req) };
-	struct {
-		struct cfs_delegate_rep head;
-		cfs_le64 policy; /* absent from older servers */
-	} rep = { .policy = 0 };
+	const struct iovec body = { &req, cfs_client_features(c) & CFS_FEAT_CREDITS ?
+						  sizeof(req) :
+						  sizeof(struct cfs_ino_req) };
 	struct cfs_call call = { .opcode = CFS_OP_DELEGATE,
 				 .body = &body,
 				 .n_body = 1,
-				 .rep = &rep,
-				 .rep_max = sizeof(rep) };
+				 .rep = ret,
+				 .rep_max = sizeof(*ret) };
+
+	*ret = (struct cfs_delegate_terms){ .policy = 0 };
+	return !cfs_call(c, &call) && call.rep_len >= sizeof(ret->head);
+}
+
+static bool is_current(struct cfs_client *c, uint64_t dir, const struct cfs_delegate_terms *rep)
+{
+	return cfs_le64_to_cpu(rep->head.leader_epoch) == load(&cfs_mds_of(c, dir)->leader_epoch);
+}
+
+bool cfs_intents_delegate(struct cfs_client *c, uint64_t dir)
+{
+	struct cfs_intents *x = c->fs->intents;
+	const struct cfs_delegate_req req = { .dir = cfs_cpu_to_le64(dir),
+					      .slot = cfs_cpu_to_le32(CFS_CREDIT_NONE) };
+	struct cfs_delegate_terms rep;
 	enum cfs_delegation_state state;
 	uint64_t revocations;
 	bool granted;
@@ -399,14 +449,16 @@ bool cfs_intents_delegate(struct cfs_client *c, uint64_t dir)
 	pthread_mutex_unlock(&x->lock);
 	if (state != CFS_DELEGATION_UNKNOWN)
 		return state == CFS_DELEGATION_HELD;
-	granted = !cfs_call(c, &call) && call.rep_len >= sizeof(rep.head);
+	granted = ask(c, req, &rep);
 	pthread_mutex_lock(&x->lock);
 	if (!granted)
 		cfs_delegation_deny(&x->delegations, dir, CONTENDED_MS);
-	granted = granted && revocations == x->delegations.revocations &&
-		  cfs_le64_to_cpu(rep.head.leader_epoch) == load(&cfs_mds_of(c, dir)->leader_epoch);
+	granted = granted && revocations == x->delegations.revocations && is_current(c, dir, &rep);
 	if (granted)
-		cfs_delegation_grant(&x->delegations, dir, (uint32_t)cfs_le64_to_cpu(rep.policy));
+		cfs_delegation_grant(
+			&x->delegations, dir,
+			(struct cfs_delegation_terms){ (uint32_t)cfs_le64_to_cpu(rep.policy),
+						       cfs_le64_to_cpu(rep.scope) });
 	pthread_mutex_unlock(&x->lock);
 	return granted;
 }
@@ -478,6 +530,65 @@ static struct record *record_new(const struct cfs_new_intent *intent)
 	return r;
 }
 
+/* These three need the lock. The scope is 0 if the intent uses no credit. */
+static struct cfs_credit_key credit_key(const struct cfs_intents *x,
+					const struct cfs_new_intent *intent)
+{
+	const uint64_t dir = intent->dirs[0];
+	const bool held = cfs_delegation_state(&x->delegations, dir) == CFS_DELEGATION_HELD;
+
+	return (struct cfs_credit_key){ held && intent->counts ?
+						cfs_delegation_terms(&x->delegations, dir).scope :
+						0,
+					intent->uid, intent->gid };
+}
+
+/* Drops the lock for a request, if the credit is used up. */
+static void renew_credit(struct cfs_intents *x, const struct cfs_new_intent *intent)
+{
+	const struct cfs_credit_key key = credit_key(x, intent);
+	const uint64_t revocations = x->credits.revocations, dir = intent->dirs[0];
+	struct cfs_credit *credit = key.scope ? cfs_credit_find(&x->credits, &key) : NULL;
+	struct cfs_delegate_terms rep;
+	bool granted;
+
+	if (!key.scope || (credit && credit->left))
+		return;
+	credit = cfs_credit_claim(&x->credits, &key);
+	if (!credit)
+		return;
+	pthread_mutex_unlock(&x->lock);
+	granted = ask(x->c,
+		      (struct cfs_delegate_req){
+			      .dir = cfs_cpu_to_le64(dir),
+			      .slot = cfs_cpu_to_le32((uint32_t)(credit - x->credits.slots)),
+			      .uid = cfs_cpu_to_le32(key.uid),
+			      .gid = cfs_cpu_to_le32(key.gid) },
+		      &rep);
+	pthread_mutex_lock(&x->lock);
+	credit->asking = false;
+	if (granted && revocations == x->credits.revocations && is_current(x->c, dir, &rep))
+		credit->left = cfs_le32_to_cpu(rep.units);
+	if (!credit->left)
+		credit->retry_ns =
+			cfs_boot_ns() + (granted ? CONTENDED_MS : REVOKED_MS) * CFS_NSEC_PER_MSEC;
+}
+
+/* Whether the quota, if any, admits the intent. Uses a unit of its credit. */
+static bool charge(struct cfs_intents *x, const struct cfs_new_intent *intent)
+{
+	const struct cfs_credit_key key = credit_key(x, intent);
+	struct cfs_credit *credit = key.scope ? cfs_credit_find(&x->credits, &key) : NULL;
+
+	if (!key.scope)
+		return !intent->chown ||
+		       !cfs_delegation_terms(&x->delegations, intent->dirs[0]).scope;
+	if (!credit || !credit->left)
+		return false;
+	credit->left--;
+	return true;
+}
+
 static bool may_log(const struct cfs_intents *x, const struct cfs_new_intent *intent)
 {
 	const struct cfs_mds *m = cfs_mds_of(x->c, intent->dirs[0]);
@@ -521,10 +632,12 @@ bool cfs_intents_add(struct cfs_client *c, struct cfs_new_intent *intent)
 	struct cfs_mds *m = cfs_mds_of(c, intent->dirs[0]);
 	struct inode_range *range = &x->ranges[m->shard];
 	struct record *r = record_new(intent);
+	struct cfs_delegation_terms terms;
 	uint64_t number;
 
 	pthread_mutex_lock(&x->lock);
-	if (!r || !may_log(x, intent)) {
+	renew_credit(x, intent);
+	if (!r || !may_log(x, intent) || !charge(x, intent)) {
 		pthread_mutex_unlock(&x->lock);
 		free(r);
 		return false;
@@ -533,11 +646,12 @@ bool cfs_intents_add(struct cfs_client *c, struct cfs_new_intent *intent)
 		intent->ino = range->next++;
 		intent->gen = range->gen;
 	}
-	intent->policy = cfs_delegation_policy(&x->delegations, intent->dirs[0]);
+	terms = cfs_delegation_terms(&x->delegations, intent->dirs[0]);
+	intent->policy = terms.policy;
 	/* It is in use, so it must not be forgotten. */
-	cfs_delegation_grant(&x->delegations, intent->dirs[0], intent->policy);
+	cfs_delegation_grant(&x->delegations, intent->dirs[0], terms);
 	if (intent->makes_dir)
-		cfs_delegation_grant(&x->delegations, intent->ino, intent->policy);
+		cfs_delegation_grant(&x->delegations, intent->ino, terms);
 	r->head.ino = cfs_cpu_to_le64(intent->ino);
 	number = x->logged + 1;
 	x->pending[number % CFS_INTENTS_PENDING_MAX] = r;

@@ -30,7 +30,10 @@ struct cfs_new_intent {
 	uint64_t dotdot; /* of that directory, whose attributes its listing shows */
 	uint64_t ino, victim; /* MKNODE: @ino is set, together with @gen */
 	uint64_t gen;
-	uint32_t policy; /* out: CFS_V_TRASH of its directory */
+	bool counts; /* it creates or removes an inode with this owner and group */
+	uint32_t uid, gid;
+	bool chown;
+	uint32_t policy; /* out: CFS_V_LIMITED and CFS_V_TRASH of its directory */
 	bool makes_dir;
 	struct iovec body[3]; /* the fixed part, then the names or the target */
 };
@@ -48,13 +51,18 @@ bool cfs_intents_delegate(struct cfs_client *c, uint64_t dir);
  * since the range is how a new leader knows that the session may have some.
  */
 bool cfs_intents_reserve(struct cfs_client *c, uint64_t dir);
-/* Appends to the log. False if a delegation has ended meanwhile, or the log or range is full. */
+/*
+ * Appends to the log. Under a quota it may first ask for a credit. False if a delegation has ended
+ * meanwhile, or the log, range or credit is used up.
+ */
 bool cfs_intents_add(struct cfs_client *c, struct cfs_new_intent *intent);
 
 /* Stops using a delegation, or all if @dir is 0. */
 void cfs_intents_revoke(struct cfs_client *c, uint64_t dir);
 /* The same for a recall, which is answered when this returns: all intents are then durable. */
 void cfs_intents_recall(struct cfs_client *c, uint64_t dir);
+/* Before a cfs_trim_req is answered. For CFS_CREDITS_INO, all intents are then durable. */
+void cfs_intents_trim(struct cfs_mds *m, uint64_t ino);
 /* cfs_upward_ops.drained and .order */
 bool cfs_intents_drained(struct cfs_mds *m);
 int cfs_intents_order(struct cfs_client *c, const struct cfs_call *call);

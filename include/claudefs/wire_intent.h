@@ -15,6 +15,40 @@ struct cfs_delegate_rep {
 	cfs_le64 leader_epoch; /* the delegation ends with this leader */
 };
 
+/*
+ * With CFS_FEAT_CREDITS, DELEGATE may have this body instead, and then also succeeds under a quota.
+ * An intent that creates or removes an inode there uses one unit of a *credit* for the inode's owner
+ * and group and the directory's scope. The leader holds an inode and CFS_CREDIT_BYTES for each unit.
+ * No intent there may change an owner or group.
+ */
+#define CFS_CREDIT_SLOTS 16u /* credits of a session */
+#define CFS_CREDIT_NONE 0xffffffffu
+#define CFS_CREDIT_MAX 1024u /* units of one credit */
+#define CFS_CREDIT_BYTES (64u << 10) /* the first allowance of a file that an intent creates */
+struct cfs_delegate_req {
+	cfs_le64 dir;
+	/*
+	 * CFS_CREDIT_NONE asks for the delegation. A slot asks its holder's leader to replace that
+	 * credit, all of whose intents must have been applied.
+	 */
+	cfs_le32 slot;
+	cfs_le32 uid, gid;
+	cfs_le32 pad;
+};
+_Static_assert(sizeof(struct cfs_delegate_req) == 24, "cfs_delegate_req");
+
+struct cfs_delegate_terms { /* the reply to that */
+	struct cfs_delegate_rep head;
+	cfs_le64 policy; /* CFS_V_LIMITED, CFS_V_TRASH */
+	cfs_le64 scope; /* equal for directories under the same limits; 0 without CFS_V_LIMITED */
+	cfs_le32 units; /* of the credit */
+	cfs_le32 pad;
+};
+_Static_assert(sizeof(struct cfs_delegate_terms) == 32, "cfs_delegate_terms");
+
+/* A cfs_trim_req for this inode ends all credits. The holder first sends its intents. */
+#define CFS_CREDITS_INO UINT64_MAX
+
 /* RESERVE has no body. It replaces the session's range of inode numbers. */
 #define CFS_RESERVE_INODES 4096u
 struct cfs_reserve_rep {

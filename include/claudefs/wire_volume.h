@@ -102,6 +102,7 @@ static inline bool cfs_is_snapdir_name(const char *name, size_t len)
  */
 #define CFS_V_LIMITED 32u /* a quota applies: dirty data needs an allowance */
 #define CFS_V_TRASH 64u /* write dirty data back before removing the file */
+#define CFS_V_CREDITED (1u << 31) /* never sent: an intent made the file, with a first allowance */
 
 /*
  * No directory under a quota is delegated. To a CFS_HELLO_VOLUMES client, a le64 with CFS_V_TRASH or 0

@@ -71,10 +71,12 @@ static bool table_has_room(const struct cfs_shard *s)
 	return s->leases.leases.n < s->leases.max - s->leases.max / 8;
 }
 
-static uint32_t grant(struct cfs_shard *s, struct shard_sess *sess, uint64_t dir)
+static uint32_t grant(struct cfs_shard *s, struct shard_sess *sess, uint64_t dir, bool credits)
 {
 	const struct cfs_lease *l = cfs_lease_get(&s->leases, &sess->leases, dir);
 	struct cfs_lease_obj *obj = cfs_lease_obj(&s->leases, dir);
+	const uint32_t unknown = (credits ? 0 : CFS_V_LIMITED) |
+				 (sess->knows_volumes ? 0 : CFS_V_LIMITED | CFS_V_TRASH);
 	struct cfs_attr attr;
 
 	if (cfs_meta_getattr(s->p.meta, dir, &attr) || !attr.nlink)
@@ -82,9 +84,7 @@ static uint32_t grant(struct cfs_shard *s, struct shard_sess *sess, uint64_t dir
 	if (!S_ISDIR(cfs_le32_to_cpu(attr.mode)))
 		return ENOTDIR;
 	/* Intents cannot be refused. An older client would discard data that the trash is to keep, and predict that rmdir succeeds. */
-	if (barrier_covers(s, dir, false) ||
-	    cfs_meta_policy(s->p.meta, dir) &
-		    (sess->knows_volumes ? CFS_V_LIMITED : CFS_V_LIMITED | CFS_V_TRASH) ||
+	if (barrier_covers(s, dir, false) || cfs_meta_policy(s->p.meta, dir) & unknown ||
 	    cfs_ino_is_view(dir) || !cfs_meta_may_delegate(s->p.meta, dir) ||
 	    (cfs_le32_to_cpu(attr.flags) & (CFS_IF_VOLUME | CFS_IF_SNAPSHOTS) &&
 	     !sess->knows_volumes))
@@ -98,19 +98,45 @@ static uint32_t grant(struct cfs_shard *s, struct shard_sess *sess, uint64_t dir
 	return take_exclusive(s, sess, dir, true) ? 0 : EBUSY;
 }
 
+static uint32_t grant_credit(struct cfs_shard *s, struct shard_sess *sess,
+			     const struct cfs_delegate_req *req, uint32_t *ret_units)
+{
+	const uint64_t dir = cfs_le64_to_cpu(req->dir);
+	const struct cfs_lease *l = cfs_lease_get(&s->leases, &sess->leases, dir);
+
+	if (cfs_le32_to_cpu(req->slot) >= CFS_CREDIT_SLOTS)
+		return CFS_E_PROTO;
+	if (!l || !l->obj->dir || l->mode != CFS_LEASE_EXCL || barrier_covers(s, dir, true))
+		return EBUSY;
+	return quota_credit(s, sess, req, ret_units);
+}
+
 void delegate_request(struct cfs_shard *s, struct shard_conn *c, const struct cfs_msg *msg)
 {
-	struct {
-		struct cfs_delegate_rep rep;
-		cfs_le64 policy;
-	} out = { .rep.leader_epoch = cfs_cpu_to_le64(s->epoch) };
-	const uint32_t len = c->knows_volumes ? sizeof(out) : sizeof(out.rep);
-	uint32_t status = CFS_E_PROTO;
+	struct cfs_delegate_terms out = { .head.leader_epoch = cfs_cpu_to_le64(s->epoch) };
+	struct cfs_delegate_req req = { .slot = cfs_cpu_to_le32(CFS_CREDIT_NONE) };
+	const uint32_t body_len = cfs_le32_to_cpu(msg->hdr.body_len);
+	const bool credits = body_len == sizeof(req);
+	const uint32_t len = credits	      ? sizeof(out) :
+			     c->knows_volumes ? offsetof(struct cfs_delegate_terms, scope) :
+						sizeof(out.head);
+	uint32_t status = CFS_E_PROTO, units = 0, policy = 0;
+	uint64_t dir = 0, scope = 0;
 
-	if (cfs_le32_to_cpu(msg->hdr.body_len) == sizeof(struct cfs_ino_req))
-		status = grant(s, c->sess, cfs_get_le64(msg->body));
+	if (credits || body_len == sizeof(struct cfs_ino_req)) {
+		memcpy(&req, msg->body, body_len);
+		dir = cfs_le64_to_cpu(req.dir);
+		status = cfs_le32_to_cpu(req.slot) == CFS_CREDIT_NONE ?
+				 grant(s, c->sess, dir, credits) :
+				 grant_credit(s, c->sess, &req, &units);
+	}
 	if (!status)
-		out.policy = cfs_cpu_to_le64(cfs_meta_policy(s->p.meta, cfs_get_le64(msg->body)));
+		policy = cfs_meta_policy(s->p.meta, dir);
+	if (policy & CFS_V_LIMITED && !(scope = quota_scope(s, dir)))
+		status = EBUSY;
+	out.policy = cfs_cpu_to_le64(policy);
+	out.scope = cfs_cpu_to_le64(scope);
+	out.units = cfs_cpu_to_le32(units);
 	shard_reply_hdr(s, c, &msg->hdr, status, &out, status ? 0 : len);
 }
 
@@ -217,7 +243,8 @@ static bool is_delegated(const struct admission *a, uint64_t dir)
 		return true;
 	/* A client sends its intents to a new leader before it reclaims its leases. */
 	return a->s->grace && !a->sess->reclaimed && is_directory(a->s, dir) &&
-	       !cfs_ino_is_view(dir) && !(cfs_meta_policy(a->s->p.meta, dir) & CFS_V_LIMITED) &&
+	       !cfs_ino_is_view(dir) &&
+	       (a->sess->knows_volumes || !(cfs_meta_policy(a->s->p.meta, dir) & CFS_V_LIMITED)) &&
 	       cfs_meta_may_delegate(a->s->p.meta, dir) && take_exclusive(a->s, a->sess, dir, true);
 }
 
@@ -227,9 +254,21 @@ static bool covers_child(const struct admission *a, uint64_t ino)
 	return !is_directory(a->s, ino) || is_delegated(a, ino);
 }
 
+/* A client that keeps to its credits sends neither. */
+static bool evades_quota(const struct admission *a, const struct cfs_intent_view *v)
+{
+	struct cfs_demand demand;
+
+	if (v->opcode == CFS_OP_MKNODE)
+		return quota_is_overdrawn(a->sess) &&
+		       cfs_meta_policy(a->s->p.meta, v->dir) & CFS_V_LIMITED;
+	return v->opcode == CFS_OP_SETATTR && cfs_meta_volumes(a->s->p.meta)->limits &&
+	       cfs_meta_demand(a->s->p.meta, CFS_OP_SETATTR, v->body, v->len, &demand);
+}
+
 static bool admit_intent(struct admission *a, const struct cfs_intent_view *v)
 {
-	if (!is_delegated(a, v->dir))
+	if (!is_delegated(a, v->dir) || evades_quota(a, v))
 		return false;
 	if (S_ISDIR(v->mode))
 		a->made[a->n_made++] = v->ino;
@@ -263,8 +302,8 @@ void delegate_applied(struct cfs_shard *s, struct shard_op *op, uint32_t n_appli
 		if ((S_ISDIR(v.mode) || v.opened) && !take_exclusive(s, op->sess, v.ino, !v.opened))
 			cfs_err("session %llu: cannot record its lease on inode %llu",
 				(unsigned long long)op->sess->id, (unsigned long long)v.ino);
-		if (v.opened)
-			quota_lease_inherited(s, op->sess, v.ino);
+		if (v.opcode == CFS_OP_MKNODE)
+			quota_intent_applied(s, op->sess, v.ino);
 		if (v.victim && !v.victim_open)
 			lease_gone(s, op, v.victim);
 	}

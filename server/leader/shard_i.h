@@ -122,6 +122,9 @@ struct shard_sess {
 	uint64_t granted;	/* bytes of its space grant */
 	struct cfs_patience space_wait;
 	struct shard_shortage shortage;
+	struct shard_credits *credits;	/* shard_quota.c; NULL before the first */
+	uint64_t credits_trim_tag;	/* of the CB_ASK that ends them, or 0 */
+	int64_t credit_balance;		/* units granted, less the inodes that its intents made under limits */
 	bool knows_volumes;	/* as its connections say */
 	uint64_t lease_ns;	/* the longest that a heartbeat has asked for; 0 before the first */
 	bool follows_junctions;	/* likewise */

@@ -7,6 +7,10 @@
  * A hold is room promised to a request that is in the log, or to the writer of a file: its allowance,
  * the part of its ceiling that is not committed yet. A shortage that only holds cause is never final.
  * The writers are asked to give back what they do not need, and the request is repeated.
+ *
+ * A credit is a hold for a session's future intents. It stays whole until it is replaced or ended,
+ * so what those intents create counts twice meanwhile. Its holder may have removed files too, so no
+ * shortage is final while a credit exists.
  */
 #include "server/leader/shard_volume.h"
 
@@ -16,6 +20,7 @@
 #define TRIMS_MAX 256u /* sent for one attempt */
 #define SHORTAGE_NS (2 * CFS_NSEC_PER_SEC) /* without an attempt, a session's shortage is over */
 #define BUCKETS 64u
+#define OVERDRAFT_MAX (2 * (int64_t)CFS_RESERVE_INODES) /* twice what a new leader can inherit */
 
 /* The holds on one limit. */
 struct pool {
@@ -23,7 +28,7 @@ struct pool {
 	enum cfs_limit_kind kind;
 	uint64_t volume, id;
 	uint64_t bytes, inodes;
-	struct cfs_list shares;
+	struct cfs_list shares; /* those of credits first */
 };
 
 struct share {
@@ -34,7 +39,8 @@ struct share {
 
 struct shard_hold {
 	struct shard_hold *next; /* of the same request */
-	struct allowance *allowance; /* NULL: it is a request's */
+	struct allowance *allowance; /* this or the next, or else it is a request's */
+	struct shard_sess *creditor;
 	uint64_t bytes, inodes;
 	unsigned n_shares;
 	struct share shares[];
@@ -51,11 +57,16 @@ struct allowance {
 	bool shrinking; /* `alloc` falls without a request */
 };
 
+struct shard_credits {
+	struct shard_hold *holds[CFS_CREDIT_SLOTS];
+};
+
 struct shard_quota {
 	struct cfs_htable pools, allowances;
 	struct cfs_list all; /* allowances */
 	struct cfs_limit *limits; /* of the account that was looked up last */
 	unsigned n_limits, cap_limits;
+	uint64_t barriers; /* passed so far; each may have added or lowered a limit */
 };
 
 static uint64_t minus(uint64_t a, uint64_t b)
@@ -231,10 +242,22 @@ static bool allowance_raise(struct cfs_shard *s, struct shard_sess *sess, uint64
 	return allowance_update(s, a);
 }
 
+void quota_drop_credits(struct cfs_shard *s, struct shard_sess *sess)
+{
+	for (unsigned i = 0; sess->credits && i < CFS_CREDIT_SLOTS; i++)
+		hold_free(s->quota, sess->credits->holds[i]);
+	free(sess->credits);
+	sess->credits = NULL;
+	sess->credits_trim_tag = 0;
+	sess->credit_balance = cfs_min(sess->credit_balance, (int64_t)0);
+}
+
 void quota_trimmed(struct cfs_shard *s, const struct shard_brk *b, const struct cfs_ask_rep *rep)
 {
 	struct allowance *a = allowance_find(s->quota, b->ask_ino);
 
+	if (b->tag == b->sess->credits_trim_tag)
+		quota_drop_credits(s, b->sess);
 	if (!a || a->trim_tag != b->tag)
 		return;
 	a->trim_tag = 0;
@@ -264,6 +287,23 @@ static bool relieve(struct cfs_shard *s, const struct pool *pool, uint64_t self,
 	return pending;
 }
 
+/* Whether the pool has credits. Asks their holders to end them. */
+static bool end_credits(struct cfs_shard *s, const struct pool *pool)
+{
+	unsigned n = 0;
+	struct cfs_list *pos;
+
+	cfs_list_for_each(pos, &pool->shares) {
+		struct shard_sess *sess = cfs_list_entry(pos, struct share, link)->hold->creditor;
+
+		if (!sess || n++ == TRIMS_MAX)
+			break;
+		if (!sess->credits_trim_tag)
+			sess->credits_trim_tag = trim_send(s, sess, CFS_CREDITS_INO);
+	}
+	return n;
+}
+
 static uint32_t shortage(struct cfs_shard *s, struct shard_sess *sess,
 			 const struct cfs_limit *limit, const struct cfs_demand *d,
 			 bool lacks_bytes)
@@ -282,6 +322,7 @@ static uint32_t shortage(struct cfs_shard *s, struct shard_sess *sess,
 		*wait = (struct shard_shortage){ .limit = limit_hash(limit),
 						 .since_ns = s->now_ns };
 	wait->last_ns = s->now_ns;
+	again |= pool && end_credits(s, pool);
 	if (only_held && pool)
 		again |= !lacks_bytes || relieve(s, pool, d->ino, wait->since_ns);
 	if (!again)
@@ -349,15 +390,100 @@ uint32_t quota_lease_bits(struct cfs_shard *s, struct shard_sess *sess, uint64_t
 	return l ? l->policy : 0;
 }
 
-void quota_lease_inherited(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino)
+/* ---- credits ---- */
+
+void quota_intent_applied(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino)
 {
 	struct cfs_lease *l = written_by(s, sess, ino);
+	struct cfs_demand d;
+	const bool limited = cfs_meta_volumes(s->p.meta)->limits &&
+			     cfs_meta_account(s->p.meta, ino, &d) && load_limits(s, &d.account) &&
+			     s->quota->n_limits;
 
-	if (l) {
-		l->told = true;
-		l->policy = cfs_meta_policy(s->p.meta, ino) & CFS_V_TRASH;
-	}
+	sess->credit_balance -= limited;
+	if (!l)
+		return;
+	l->told = true;
+	l->policy = cfs_meta_policy(s->p.meta, ino) & CFS_V_TRASH;
+	if (limited && allowance_raise(s, sess, ino, CFS_CREDIT_BYTES, false))
+		l->policy |= CFS_V_LIMITED;
 }
+
+bool quota_is_overdrawn(const struct shard_sess *sess)
+{
+	return sess->credit_balance < -OVERDRAFT_MAX;
+}
+
+uint64_t quota_scope(struct cfs_shard *s, uint64_t dir)
+{
+	const struct shard_quota *q = s->quota;
+	uint64_t scope = cfs_hash_u64(q->barriers);
+	struct cfs_demand d;
+
+	if (!cfs_meta_account(s->p.meta, dir, &d) || !load_limits(s, &d.account))
+		return 0;
+	scope = cfs_hash_u64(scope ^ d.account.volume);
+	for (unsigned i = 0; i < q->n_limits; i++)
+		scope = cfs_hash_u64(scope ^ limit_hash(&q->limits[i]));
+	return scope | 1;
+}
+
+static uint64_t credit_units(struct cfs_shard *s, const struct cfs_limit *limit)
+{
+	const struct pool *pool = pool_find(s->quota, limit);
+	const struct cfs_usage *u = &limit->usage;
+	const uint64_t bytes = minus(u->limit_bytes, u->bytes + (pool ? pool->bytes : 0));
+	const uint64_t inodes = minus(u->limit_inodes, u->inodes + (pool ? pool->inodes : 0));
+	const uint64_t by_bytes =
+		u->limit_bytes ? bytes / EXTRA_DIVISOR / CFS_CREDIT_BYTES : CFS_CREDIT_MAX;
+
+	/* Most of the room may be held for small files that were closed long ago. */
+	if (pool && by_bytes < TRIMS_MAX && pool->bytes > bytes / 2)
+		relieve(s, pool, 0, 1);
+	return cfs_min(by_bytes, u->limit_inodes ? inodes / EXTRA_DIVISOR : CFS_CREDIT_MAX);
+}
+
+uint32_t quota_credit(struct cfs_shard *s, struct shard_sess *sess,
+		      const struct cfs_delegate_req *req, uint32_t *ret_units)
+{
+	struct shard_quota *q = s->quota;
+	uint64_t units = CFS_CREDIT_MAX;
+	struct shard_hold **slot, *hold;
+	struct cfs_demand d;
+
+	if (!sess->credits)
+		sess->credits = calloc(1, sizeof(*sess->credits));
+	if (!sess->credits || sess->credits_trim_tag ||
+	    !cfs_meta_account(s->p.meta, cfs_le64_to_cpu(req->dir), &d))
+		return EBUSY;
+	slot = &sess->credits->holds[cfs_le32_to_cpu(req->slot)];
+	hold_free(q, *slot);
+	*slot = NULL;
+	d.account.uid = cfs_le32_to_cpu(req->uid);
+	d.account.gid = cfs_le32_to_cpu(req->gid);
+	if (!load_limits(s, &d.account))
+		return EBUSY;
+	for (unsigned i = 0; i < q->n_limits; i++) {
+		const uint64_t most = credit_units(s, &q->limits[i]);
+
+		units = cfs_min(units, most);
+	}
+	hold = units ? hold_new(q, units * CFS_CREDIT_BYTES, units) : NULL;
+	*ret_units = hold ? (uint32_t)units : 0;
+	if (!hold)
+		return 0;
+	hold->creditor = sess;
+	for (struct share *share = hold->shares; share < hold->shares + hold->n_shares; share++) {
+		cfs_list_del(&share->link);
+		cfs_list_add_head(&share->pool->shares, &share->link);
+	}
+	*slot = hold;
+	sess->credit_balance = cfs_min(sess->credit_balance + (int64_t)units,
+				       (int64_t)CFS_CREDIT_SLOTS * CFS_CREDIT_MAX);
+	return 0;
+}
+
+/* ---- allowance requests ---- */
 
 static uint32_t grant(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino, uint64_t need,
 		      uint64_t *ret_ceiling)
@@ -527,6 +653,7 @@ void quota_applied(struct cfs_shard *s, const struct shard_op *op)
 	}
 	if (op->opcode != CFS_LOG_PURGE && !(op->opcode == CFS_OP_CONTROL && op->barrier))
 		return;
+	q->barriers += op->opcode == CFS_OP_CONTROL;
 	cfs_list_for_each(pos, &q->all) {
 		struct allowance *a = cfs_list_entry(pos, struct allowance, link);
 

@@ -114,6 +114,7 @@ static void sess_free(struct cfs_shard *s, struct shard_sess *sess)
 	while (!cfs_list_empty(&sess->conns))
 		sess_unbind(cfs_list_first(&sess->conns, struct shard_conn, sess_link));
 	space_set_grant(s, sess, 0);
+	quota_drop_credits(s, sess);
 	s->n_absent -= !sess->reclaimed;
 	cfs_lease_drop_owner(&s->leases, &sess->leases);
 	cfs_htable_del(&s->sessions, &sess->node);

@@ -15,6 +15,8 @@
 #include "server/meta/volume/volume.h"
 #include "server/leader/shard_i.h"
 
+#include <claudefs/wire_intent.h>
+
 /* ---- shard_barrier.c ---- */
 
 /* True while the request has to wait, or if it was aborted. It then starts again. */
@@ -51,8 +53,16 @@ void quota_free(struct cfs_shard *s);
 uint32_t quota_policy(struct cfs_shard *s, uint64_t ino);
 /* The same for a reply, if the session has the exclusive lease. The lease remembers it. */
 uint32_t quota_lease_bits(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino);
-/* The lease came from a delegation, so its holder knows of no limit. */
-void quota_lease_inherited(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino);
+/* An intent has created @ino. If it was opened under a limit, its lease has a first allowance. */
+void quota_intent_applied(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino);
+/* The same number for all directories under the same limits, until a limit is added or lowered. */
+uint64_t quota_scope(struct cfs_shard *s, uint64_t dir);
+/* Replaces a credit (wire_intent.h). 0 or EBUSY */
+uint32_t quota_credit(struct cfs_shard *s, struct shard_sess *sess,
+		      const struct cfs_delegate_req *req, uint32_t *ret_units);
+/* Whether the session's intents have made more inodes than any failover can explain. */
+bool quota_is_overdrawn(const struct shard_sess *sess);
+void quota_drop_credits(struct cfs_shard *s, struct shard_sess *sess);
 /* 0, EDQUOT, ENOSPC for a client that does not know EDQUOT, or CFS_E_GRACE. */
 uint32_t quota_admit(struct cfs_shard *s, struct shard_op *op);
 void quota_applied(struct cfs_shard *s, const struct shard_op *op);

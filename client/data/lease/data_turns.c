@@ -21,21 +21,24 @@
 
 static void wait_until(struct cfs_data *d, uint64_t now_ns, uint64_t until_ns)
 {
-	cfs_cond_wait_ms(&d->cond, &d->lock, (uint32_t)((until_ns - now_ns) / CFS_NSEC_PER_MSEC) + 1);
+	cfs_cond_wait_ms(&d->cond, &d->lock,
+			 (uint32_t)((until_ns - now_ns) / CFS_NSEC_PER_MSEC) + 1);
 }
 
 void cfs_data_turn_given(struct cfs_data *d, uint64_t since_ns, uint32_t writes_begun)
 {
 	struct cfs_data_turn *turn = &d->lease.turn;
 	const uint64_t now_ns = cfs_boot_ns();
-	const bool busy = turn->deferred || d->pages.n_writing || d->pages.writes_begun != writes_begun;
+	const bool busy =
+		turn->deferred || d->pages.n_writing || d->pages.writes_begun != writes_begun;
 
 	*turn = (struct cfs_data_turn){ .lowered_ns = 0 };
 	if (!busy || d->lease.mode != CFS_LEASE_SHARED)
 		return;
 	turn->lowered_ns = since_ns;
-	turn->pause_ns = (uint32_t)cfs_min(
-		READERS_TURN_FACTOR * (now_ns - since_ns) + READERS_TURN_MIN_NS, READERS_TURN_MAX_NS);
+	turn->pause_ns =
+		(uint32_t)cfs_min(READERS_TURN_FACTOR * (now_ns - since_ns) + READERS_TURN_MIN_NS,
+				  READERS_TURN_MAX_NS);
 	turn->until_ns = now_ns + turn->pause_ns;
 }
 
@@ -55,10 +58,10 @@ void cfs_data_turn_taken(struct cfs_data *d)
 	struct cfs_data_turn *turn = &d->lease.turn;
 	const uint64_t now_ns = cfs_boot_ns(), without_ns = now_ns - turn->lowered_ns;
 
-	turn->until_ns = turn->lowered_ns && without_ns < CFS_NSEC_PER_SEC ?
-				 now_ns + cfs_min(WRITERS_TURN_FACTOR * without_ns,
-						  WRITERS_TURN_MAX_NS) :
-				 0;
+	turn->until_ns =
+		turn->lowered_ns && without_ns < CFS_NSEC_PER_SEC ?
+			now_ns + cfs_min(WRITERS_TURN_FACTOR * without_ns, WRITERS_TURN_MAX_NS) :
+			0;
 	turn->lowered_ns = 0;
 }
 

@@ -2,6 +2,7 @@
 /* lease_state.c - changes of the lease that need no request; see lease_i.h. */
 #include "client/data/data_i.h"
 
+#include <claudefs/wire_intent.h>
 #include <claudefs/wire_volume.h>
 #include <errno.h>
 
@@ -41,6 +42,8 @@ void cfs_data_grant_lease(struct cfs_data *d, unsigned mode, uint32_t valid)
 {
 	if (mode == CFS_LEASE_EXCL)
 		d->wb.quota.policy = valid & (CFS_V_LIMITED | CFS_V_TRASH);
+	if (mode == CFS_LEASE_EXCL && valid & CFS_V_CREDITED)
+		d->wb.quota.ceiling = CFS_CREDIT_BYTES;
 	if (mode > d->lease.mode)
 		cfs_data_set_lease(d, mode);
 }

@@ -19,8 +19,8 @@ static void test_new_subdirectories_do_not_displace_their_parent(void **state)
 {
 	(void)state;
 	for (uint64_t child = PARENT + 1; child < MANY; child++) {
-		cfs_delegation_grant(&table, PARENT, 0);
-		cfs_delegation_grant(&table, child, 0);
+		cfs_delegation_grant(&table, PARENT, (struct cfs_delegation_terms){ 0 });
+		cfs_delegation_grant(&table, child, (struct cfs_delegation_terms){ 0 });
 		assert_int_equal(cfs_delegation_state(&table, PARENT), CFS_DELEGATION_HELD);
 		assert_int_equal(cfs_delegation_state(&table, child), CFS_DELEGATION_HELD);
 	}
@@ -30,11 +30,11 @@ static void test_new_subdirectories_do_not_displace_their_parent(void **state)
 static void test_a_revoked_delegation_does_not_return(void **state)
 {
 	(void)state;
-	cfs_delegation_grant(&table, PARENT, 0);
+	cfs_delegation_grant(&table, PARENT, (struct cfs_delegation_terms){ 0 });
 	cfs_delegation_revoke(&table, PARENT, HOUR_MS);
 	assert_int_equal(cfs_delegation_state(&table, PARENT), CFS_DELEGATION_DENIED);
 	for (uint64_t other = PARENT + 1; other < MANY; other++) {
-		cfs_delegation_grant(&table, other, 0);
+		cfs_delegation_grant(&table, other, (struct cfs_delegation_terms){ 0 });
 		assert_int_not_equal(cfs_delegation_state(&table, PARENT), CFS_DELEGATION_HELD);
 	}
 	cfs_delegation_revoke(&table, 0, 0);
