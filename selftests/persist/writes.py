@@ -47,7 +47,7 @@ def append_records():
 
 def append_lines():
     fd, number = os.open("b/append", os.O_WRONLY | os.O_CREAT | os.O_APPEND), 0
-    for number in until_stopped():  # noqa: B007 (the last one is the result)
+    for number in until_stopped():
         os.write(fd, b"b\n")
     return number
 
