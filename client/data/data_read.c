@@ -574,13 +574,23 @@ static bool may_admit(const struct cfs_data *d)
 	       !d->meta.truncating && d->cache.valid.n < CFS_DATA_VALID_RANGES && cfs_data_held(d) < cfs_data_cacheable(d->g);
 }
 
-/* Records a read that the cache cannot serve. True: this version of the file was read there before. */
+/* Names the bytes at off by their object if it is known, so that a change elsewhere in the file leaves the name as it is. */
+static uint64_t content_at(const struct cfs_data *d, uint64_t off)
+{
+	const uint64_t file = cfs_hash_u64(cfs_hash_u64(d->ino) ^ d->meta.gen);
+	struct cfs_ext e;
+	uint64_t stop;
+
+	if (cfs_extcache_at(&d->extents.map, off, &stop, &e) != CFS_EXT_DATA)
+		return file ^ cfs_data_version(d->meta.change);
+	return cfs_hash64(&e.oid, sizeof(e.oid), file);
+}
+
+/* Records a read that the cache cannot serve. True: the same bytes were read before. */
 static bool is_read_again(const struct cfs_data *d, uint64_t off, uint64_t end)
 {
-	const uint64_t content = cfs_hash_u64(cfs_hash_u64(d->ino) ^ d->meta.gen) ^ cfs_data_version(d->meta.change);
-
 	return may_admit(d) && !cfs_rangeset_covers(&d->cache.valid, off, end) && zeros_until(d, off, end) < end &&
-	       cfs_read_history_note(d->g->history, content, off, end);
+	       cfs_read_history_note(d->g->history, content_at(d, off), off, end);
 }
 
 /* Memory holds few small files, so a large set of them goes to the disk. As keep_read() */

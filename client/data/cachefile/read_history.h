@@ -23,7 +23,7 @@ struct cfs_read_history *cfs_read_history_new(uint64_t cache_bytes, uint64_t fil
 /* Accepts NULL. */
 void cfs_read_history_free(struct cfs_read_history *history);
 
-/* Records a read of [off, end). @content names a version of a file. True: it was read before. */
+/* Records a read of [off, end). @content names the bytes there. True: it was read before. */
 bool cfs_read_history_note(struct cfs_read_history *history, uint64_t content, uint64_t off,
 			   uint64_t end);
 
