@@ -10,8 +10,8 @@
 #define CFS_CLIENT_PERSIST_H
 
 #include "base/list.h"
+#include "client/core/persist_ops.h"
 #include "client/core/persist_state.h"
-#include "client/data/data_takeover.h"
 
 #include <pthread.h>
 #include <stdbool.h>

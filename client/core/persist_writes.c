@@ -13,8 +13,6 @@
 
 #include "base/hash.h"
 #include "client/core/client.h"
-#include "client/data/data.h"
-#include "client/data/data_append.h"
 
 #include <poll.h>
 #include <string.h>
@@ -107,22 +105,21 @@ static void record_split(struct cfs_persist *p, uint64_t ino, uint32_t tid)
 		note_new(p, &p->splits, CFS_PST_KEY_SPLIT | tid, ino);
 }
 
-static uint64_t placed(struct cfs_client *c, uint64_t ino, uint64_t off, uint64_t end, unsigned how)
+static uint64_t placed(struct cfs_client *c, uint64_t ino, uint64_t off, uint64_t end, uint8_t flags)
 {
 	const struct cfs_thread *t = cfs_thread_self(c);
 	const uint64_t unique = cfs_thread_unique(t);
-	const struct cfs_pst_write w = { .flags = (how & CFS_DATA_APPEND ? CFS_PST_APPEND : 0) |
-						  (how & CFS_DATA_MORE ? CFS_PST_MORE : 0) };
+	const struct cfs_pst_write w = { .flags = flags };
 	struct cfs_persist *p = c->persist;
 	struct cfs_write_note *note;
 	uint64_t serial = 0;
 
 	if (!unique)
 		return 0;
-	if (how & CFS_DATA_APPEND)
+	if (flags & CFS_PST_APPEND)
 		cfs_persist_append_at(p, unique, off);
 	pthread_mutex_lock(&p->owners_lock);
-	if (how & CFS_DATA_MORE)
+	if (flags & CFS_PST_MORE)
 		record_split(p, ino, ((const struct fuse_in_header *)t->in)->pid);
 	note = find_write(p, unique);
 	if (!note)

@@ -115,7 +115,8 @@ again:
 	cfs_data_valid_add(d, off, off + size);
 	cfs_data_dirty_add(d, off, off + size);
 	if (g->p.takeover) {
-		const uint64_t serial = g->p.takeover->placed(g->c, d->ino, off, off + size, how);
+		const uint8_t flags = (append ? CFS_PST_APPEND : 0) | (how & CFS_DATA_MORE ? CFS_PST_MORE : 0);
+		const uint64_t serial = g->p.takeover->placed(g->c, d->ino, off, off + size, flags);
 
 		d->wb.write_serial = cfs_max(d->wb.write_serial, serial);
 		d->lease.split_recorded |= !!(how & CFS_DATA_MORE);

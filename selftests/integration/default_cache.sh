@@ -8,8 +8,8 @@
 # shellcheck source=selftests/lib/cluster.sh
 . "$T_TOP/selftests/lib/cluster.sh"
 cluster_real || skip_all "there is no cache directory"
+[ "$T_ISOLATED" ] || skip_all "needs a mount namespace"
 
-# The case has a mount namespace of its own.
 for dir in /var/cache /var/tmp /dev/shm; do
 	[[ $T_DIR != "$dir"/* && $T_BIN != "$dir"/* ]] || skip_all "the case runs below $dir"
 	mount -t tmpfs -o size=256M tmpfs $dir || skip_all "cannot cover $dir"
