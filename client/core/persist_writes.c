@@ -105,7 +105,8 @@ static void record_split(struct cfs_persist *p, uint64_t ino, uint32_t tid)
 		note_new(p, &p->splits, CFS_PST_KEY_SPLIT | tid, ino);
 }
 
-static uint64_t placed(struct cfs_client *c, uint64_t ino, uint64_t off, uint64_t end, uint8_t flags)
+static uint64_t placed(struct cfs_client *c, uint64_t ino, uint64_t off, uint64_t end,
+		       uint8_t flags)
 {
 	const struct cfs_thread *t = cfs_thread_self(c);
 	const uint64_t unique = cfs_thread_unique(t);
