@@ -31,6 +31,21 @@ def interleaved_records():
               f"two mounts write alternate records of a {name} file")
 
 
+def inherited_backing_file():
+    fd, releases = create("a/inherited"), counter("a", "fuse.release")
+    os.write(fd, b"-" * 20000)
+    # Another reader of the cache file keeps it attached after the close, as a slow scan does.
+    with open(f"cache-a/{os.fstat(fd).st_ino:016x}", "rb"):
+        os.close(fd)
+        eventually(lambda: counter("a", "fuse.release") > releases)
+        patch("s/inherited", 0, b"1" * 20000)
+        mine = os.open("a/inherited", os.O_WRONLY)
+    patch("s/inherited", 5000, b"2" * 5000)
+    os.pwrite(mine, b"3" * 5000, 10000)
+    check([error_of(os.close, mine), read("s/inherited") == b"".join(5000 * c for c in (b"1", b"2", b"3", b"1"))],
+          [None, True], "a backing file that was closed during a recall merges later changes")
+
+
 def gap_after_dirty_block():
     fd = create("a/gap")
     os.write(fd, b"1" * 9000)
@@ -303,6 +318,7 @@ def clean_data_makes_way():
 for case in (interleaved_records, page_cache, locks, times, many_closes, many_fsyncs,
              clean_data_makes_way, becomes_setuid, mapped_stores, torn_write, remote_truncation,
              late_append_flag, late_direct_flag, same_bytes, becomes_immutable, gap_after_dirty_block,
-             store_into_gap, truncation_without_lease, beyond_largest_size, concatenation):
+             store_into_gap, truncation_without_lease, beyond_largest_size, concatenation,
+             inherited_backing_file):
     case()
 done()

@@ -88,7 +88,8 @@ static int scan(struct cfs_data *d, unsigned char *buf, uint64_t limit, bool fir
 void cfs_backing_hand_over(struct cfs_data *d)
 {
 	struct cfs_backing *b = d->pt.backing;
-	const bool needs_bases = b->tracked && b->bases_fd < 0 && (b->open || b->mappable);
+	/* A closed one too: the next open inherits it if it cannot be detached in time. */
+	const bool needs_bases = b->tracked && b->bases_fd < 0;
 	const bool owed = b->scan_owed || (b->tracked && b->mappable);
 	unsigned char *buf;
 	int rc;
