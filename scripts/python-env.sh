@@ -8,7 +8,7 @@ die() { echo "python-env: $*" >&2 && exit 1; }
 packages=(python=3.12 'fsspec>=2025.3' pytest mypy=1.20 pip setuptools wheel)
 case ${1-} in
 gate) timeout_s=300 ;;
-test) timeout_s=1800 packages+=('pytorch-cpu>=2.9' pyarrow pandas datasets) ;;
+test) timeout_s=1800 packages+=('pytorch-cpu>=2.9' pyarrow pandas datasets safetensors) ;;
 *) die "usage: scripts/python-env.sh gate|test" ;;
 esac
 env=$PWD/build/dl/python-$1

@@ -18,6 +18,7 @@ all_rows=create,unlink,untar,rmtree,fsync,read,write,epoch-cold,epoch-warm,save,
 all_rows+=,read-cpu,write-cpu,randread,randread-bytes,seqread,seqread-cpu,fsync8
 pattern_rows=mmap,seek,du,images,git,shared-file,shared-dir,shared-blocks,own-blocks,followed-log,log
 all_rows+=,$pattern_rows
+program_rows=dataloader,memmap,safetensors,parquet
 
 usage() {
 	cat <<-EOF
@@ -29,6 +30,7 @@ usage() {
 		                  claudefs:A+B is ClaudeFS mounted with -o A,B
 		  --rows LIST     default: $all_rows
 		  --patterns      only the rows from mmap on, and by default only the peers and a mount over TCP
+		  --programs      the same for the rows $program_rows, which need micromamba
 		  --rtt MS        put a link with this round-trip time between the mounts and their servers
 		  --quick         small workloads and one round, to check the setup
 		  --dir DIR       keep the temporary state of all systems below DIR (build)
@@ -61,6 +63,7 @@ parse_options() {
 			shift
 			;;
 		--patterns) rows=$pattern_rows all_systems=$peer_systems,claudefs:nolocal_reads ;;
+		--programs) rows=$program_rows all_systems=$peer_systems,claudefs:nolocal_reads ;;
 		--quick) scale=quick ;;
 		--install) install=yes ;;
 		-h | --help) usage && exit ;;
@@ -75,7 +78,7 @@ parse_options() {
 		[[ $systems != *library* && $systems != *drive* ]] || usage_error "--rtt applies only to mounts"
 		all_systems=${all_systems%%,library*}
 	fi
-	check_list row "$rows" "${all_rows//,/|}"
+	check_list row "$rows" "${all_rows//,/|}|${program_rows//,/|}"
 	check_list system "${systems:-$all_systems}" \
 		"${peer_systems//,/|}"'|drive|library(:nolocal_reads)?|claudefs(:[[:alnum:]_=+.]+)?'
 }
@@ -138,6 +141,7 @@ bin=$(realpath -m "${T_BIN:-$here/../../build/release/bin}")
 hash python3 ip fio git 2>/dev/null || die "needs the packages python3, iproute2, fio and git"
 [[ ${systems:-$all_systems} != *library* || $rows != *read* || -e $bin/../lib/fio-claudefs.so ]] ||
 	die "the fio engine is missing: run make fio-engine"
+[[ ! ,$rows, =~ ,(${program_rows//,/|}), ]] || "$here/../../scripts/python-env.sh" test
 [ -d "$parent" ] || die "$parent is not a directory"
 parent=$(realpath "$parent")
 [[ $parent =~ ^[[:alnum:]/._+@-]+$ ]] ||

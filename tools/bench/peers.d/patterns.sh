@@ -1,7 +1,15 @@
-# patterns.sh: the jobs that run the access patterns of patterns.py. See jobs.sh.
+# patterns.sh: the jobs that run the access patterns of patterns.py and programs.py. See jobs.sh.
 # shellcheck shell=bash disable=SC2154 # measure.sh sets the variables
 
-pattern() { run python3 "$here/patterns.py" "$scale" "$@"; } # NAME DIRECTORY...
+program() { run "$here/../../../build/dl/python-test/bin/python" "$here/programs.py" "$scale" "$@"; }
+
+pattern() { # NAME DIRECTORY...
+	if [[ " ${job_rows[programs]} " = *" $1 "* ]]; then
+		program "$@"
+	else
+		run python3 "$here/patterns.py" "$scale" "$@"
+	fi
+}
 
 prepare_patterns() {
 	local job
@@ -9,6 +17,7 @@ prepare_patterns() {
 		system='' job_is_selected $job || continue
 		job_timeout_s=1800 pattern "prepare-$job" "$mnt/$job" || return
 	done
+	! system='' job_is_selected programs || job_timeout_s=1800 program prepare "$mnt/programs"
 }
 
 measure_pattern() { # ROW DIRECTORY...
@@ -24,6 +33,11 @@ job_samples() { measure_cold_pattern mmap "$mnt/samples" && measure_cold_pattern
 job_scan() { measure_cold_pattern du "$mnt/scan" && measure_cold_pattern images "$mnt/scan"; }
 
 job_git() { measure_pattern git "$mnt/git"; }
+
+job_programs() {
+	local row
+	for row in ${job_rows[programs]}; do measure_cold_pattern "$row" "$mnt/programs" || return; done
+}
 
 job_ranks() {
 	local row

@@ -40,6 +40,10 @@ ROWS = {
     "own-blocks": "1 MiB blocks of a file each, MiB/s",
     "followed-log": "log under tail -f, lines/s",
     "log": "log alone, lines/s",
+    "dataloader": "PyTorch DataLoader, files/s",
+    "memmap": "numpy.memmap, samples/s",
+    "safetensors": "safetensors, MiB/s",
+    "parquet": "2 of 32 Parquet columns, rows/s",
 }
 DURATIONS = ("untar", "rmtree", "seqread-cpu", "read-cpu", "write-cpu")
 COSTS = (*DURATIONS, "randread-bytes")  # lower is better
