@@ -19,6 +19,7 @@
 
 #define COOKIE_DOT	1u
 #define COOKIE_DOTDOT	2u
+#define SPECULATE_MAX	16384u	/* entries of a listing that get attributes although none has been examined: 20 MiB in the kernel */
 
 struct cfs_dirbuf {
 	pthread_mutex_t lock;		/* readers of one open directory take turns */
@@ -30,6 +31,7 @@ struct cfs_dirbuf {
 	/* this listing so far: every name was kept, and the server said that the list may be. Then it is known what is absent */
 	bool whole;
 	uint64_t whole_since, whole_begun;
+	uint64_t n_listed;
 	uint64_t n_bare, first_bare;	/* entries handed out without cached attributes, and the cookie before the first */
 	uint8_t bytes[CFS_PAGE_BYTES];
 };
@@ -239,14 +241,14 @@ static void count_bare(struct cfs_client *c, struct cfs_dirbuf *b)
 }
 
 static void add(struct cfs_client *c, struct cfs_listing *l, const char *name, const struct cfs_dirent *de,
-		const struct cfs_attr *attr, struct cfs_dirbuf *b, const struct cfs_ttl *ttl)
+		const struct cfs_attr *attr, struct cfs_dirbuf *b, const struct cfs_ttl *ttl, bool plus)
 {
 	struct cfs_listed item = { .name = name, .ino = cfs_le64_to_cpu(de->ino), .mode = cfs_le32_to_cpu(de->mode),
 				   .cookie = cfs_le64_to_cpu(de->cookie) };
 	struct cfs_entry e = { .entry_timeout = 0 };
 
-	if (l->plus && (entry_from_cache(c, b->page.dir, &item, ttl, &e) ||
-			(b->page.plus && entry_from_page(c, &b->page, &item, de->valid, attr, ttl, &e)))) {
+	if (plus && (entry_from_cache(c, b->page.dir, &item, ttl, &e) ||
+		     (b->page.plus && entry_from_page(c, &b->page, &item, de->valid, attr, ttl, &e)))) {
 		cfs_dcache_seen(c->dcache, b->page.dir, name, cfs_le16_to_cpu(de->name_len), &e.attr);
 		item.entry = &e;
 	}
@@ -257,7 +259,7 @@ static void add(struct cfs_client *c, struct cfs_listing *l, const char *name, c
 }
 
 /* inside a section: hand out what is buffered and fits */
-static void hand_out(struct cfs_client *c, struct cfs_listing *l, struct cfs_dirbuf *b)
+static void hand_out(struct cfs_client *c, struct cfs_listing *l, struct cfs_dirbuf *b, bool plus)
 {
 	struct cfs_ttl ttl = cfs_op_ttl(c, b->page.dir);
 
@@ -272,7 +274,8 @@ static void hand_out(struct cfs_client *c, struct cfs_listing *l, struct cfs_dir
 			b->cur = before;
 			return;
 		}
-		add(c, l, name, &de, &attr, b, &ttl);
+		add(c, l, name, &de, &attr, b, &ttl, plus);
+		b->n_listed++;
 		b->at = cfs_le64_to_cpu(de.cookie);
 		b->left--;
 	}
@@ -292,6 +295,7 @@ int cfs_fs_readdir(struct cfs_op *op, struct cfs_fh *fh, uint64_t off, struct cf
 	uint64_t dir = fh->i->ino, cookie = off <= COOKIE_DOTDOT ? 0 : off;
 	struct cfs_dirbuf *b = fh->dir;
 	int err = 0;
+	bool plus;
 
 	if (off < COOKIE_DOT && l->fits(l, "."))
 		add_dots(l, ".", dir, COOKIE_DOT);
@@ -302,14 +306,15 @@ int cfs_fs_readdir(struct cfs_op *op, struct cfs_fh *fh, uint64_t off, struct cf
 	pthread_mutex_lock(&b->lock);
 	if (off <= COOKIE_DOTDOT) { /* from the start means as it is now */
 		b->filled = false;
-		b->n_bare = 0;
+		b->n_bare = b->n_listed = 0;
 	}
+	plus = l->plus && (!l->speculative || b->n_listed < SPECULATE_MAX || cfs_statahead_is_used(op->c, dir));
 	if (!seek_page(op->c, b, cookie))
-		err = fetch(op, dir, b, cookie, l->plus);
+		err = fetch(op, dir, b, cookie, plus);
 	if (!err) {
 		/* the guard ends after the reply: nothing handed out may be old by then */
 		cfs_op_guard(op);
-		hand_out(op->c, l, b);
+		hand_out(op->c, l, b, plus);
 		if (!l->n_added && b->left) { /* not even one entry fits */
 			cfs_op_unguard(op);
 			err = EINVAL;

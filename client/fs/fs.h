@@ -90,6 +90,7 @@ struct cfs_listed {
 /* Receives a listing, partly inside a guard. */
 struct cfs_listing {
 	bool plus; /* with attributes */
+	bool speculative; /* the program has not asked for them */
 	bool (*fits)(const struct cfs_listing *listing, const char *name);
 	void (*add)(struct cfs_listing *listing, const struct cfs_listed *item);
 	unsigned n_added;

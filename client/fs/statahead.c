@@ -73,6 +73,19 @@ void cfs_statahead_start(struct cfs_client *c, uint64_t dir, uint64_t cookie)
 	pthread_mutex_unlock(&statahead->lock);
 }
 
+bool cfs_statahead_is_used(struct cfs_client *c, uint64_t dir)
+{
+	struct cfs_statahead *statahead = c->fs->statahead;
+	const struct scan *scan;
+	bool used;
+
+	pthread_mutex_lock(&statahead->lock);
+	scan = slot_of(statahead, dir);
+	used = scan->dir == dir && scan->cookie != scan->first;
+	pthread_mutex_unlock(&statahead->lock);
+	return used;
+}
+
 static bool begin_step(struct cfs_statahead *statahead, struct cfs_dir_page *page)
 {
 	struct scan *scan;

@@ -21,6 +21,8 @@ void cfs_statahead_destroy(struct cfs_statahead *statahead);
 
 /* The entries of @dir after @cookie are being listed, some of them without attributes. */
 void cfs_statahead_start(struct cfs_client *c, uint64_t dir, uint64_t cookie);
+/* Has the program examined entries since then? */
+bool cfs_statahead_is_used(struct cfs_client *c, uint64_t dir);
 /* The cacheable attributes of an entry of @dir had to be fetched. Overwrites the thread's buffer. */
 void cfs_statahead_miss(struct cfs_op *op, uint64_t dir);
 

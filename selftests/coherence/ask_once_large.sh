@@ -25,6 +25,9 @@ for kind in files dirs links; do
 done
 is "$(<asked.out)" 6000 "the cached listing is complete"
 cluster_mount plain
+lookups() { claudefs status --json "$T_DIR/plain" | python3 -c 'import json, sys; print(json.load(sys.stdin)["fuse"].get("lookup", 0))'; }
+du plain/tree/files >/dev/null
+try "the kernel gets their attributes with the listing" test "$(lookups)" -lt 100
 touch plain/tree/files/new{1..30}
 asks_at_most 10 "30 new files do not cost the entries of 3,000" b \
 	bash -c 'stat b/tree/files/sample_0000{0000..2999}.jpg'

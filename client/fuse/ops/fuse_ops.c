@@ -50,7 +50,8 @@ static void op_init(void *userdata, struct fuse_conn_info *conn)
 	/* It must drop them when a reply changes the size, which can zero valid bytes: size_replies.h. */
 	fuse_unset_feature_flag(conn, FUSE_CAP_EXPLICIT_INVAL_DATA);
 	WANT(READDIRPLUS, false);
-	WANT(READDIRPLUS_AUTO, false);
+	/* The kernel would guess from lookups during the listing, but du(1) and find(1) list first. */
+	fuse_unset_feature_flag(conn, FUSE_CAP_READDIRPLUS_AUTO);
 	WANT(PARALLEL_DIROPS, false);
 	WANT(HANDLE_KILLPRIV_V2, true);
 	WANT(SETXATTR_EXT, false);
@@ -68,7 +69,6 @@ static void op_init(void *userdata, struct fuse_conn_info *conn)
 	if (c->o.cache_none) {
 		fuse_unset_feature_flag(conn, FUSE_CAP_CACHE_SYMLINKS);
 		fuse_unset_feature_flag(conn, FUSE_CAP_READDIRPLUS);
-		fuse_unset_feature_flag(conn, FUSE_CAP_READDIRPLUS_AUTO);
 	}
 	conn->max_write = CFS_IO_MAX;
 	conn->max_readahead = 16u << 20;

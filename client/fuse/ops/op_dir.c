@@ -90,9 +90,11 @@ static void list(fuse_req_t req, size_t size, off_t off, const struct fuse_file_
 {
 	struct cfs_op op = cfs_fuse_begin(req);
 	struct cfs_fh *fh = cfs_fuse_file(&op, fi);
-	struct dirents d = { .listing = { .plus = plus, .fits = fits, .add = add },
-			     .op = &op,
-			     .size = cfs_min(size, (size_t)CFS_BODY_MAX) };
+	struct dirents d = {
+		.listing = { .plus = plus, .speculative = true, .fits = fits, .add = add },
+		.op = &op,
+		.size = cfs_min(size, (size_t)CFS_BODY_MAX)
+	};
 	int err;
 
 	if (!fh)
