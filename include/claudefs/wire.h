@@ -39,6 +39,7 @@
 
 #include <claudefs/types.h>
 #include <claudefs/wire_listing.h>
+#include <claudefs/wire_range.h>
 
 #define CFS_WIRE_MAGIC		0x31534643u	/* "CFS1" */
 #define CFS_WIRE_VERSION	1u
@@ -115,6 +116,7 @@ enum cfs_opcode {
 	CFS_OP_DELEGATE = 43,	/* wire_intent.h */
 	CFS_OP_QUERY = 44,	/* these two: wire_volume.h */
 	CFS_OP_ALLOWANCE = 45,
+	CFS_OP_RANGE = 46,	/* wire_range.h */
 	/* mutating: slot and seq required */
 	CFS_OP_SETATTR = 64,
 	CFS_OP_MKNODE = 65,	/* create, mknod, mkdir, symlink, O_TMPFILE */
@@ -169,7 +171,7 @@ enum cfs_role { CFS_ROLE_WORKER = 1, CFS_ROLE_CALLBACK = 2, CFS_ROLE_ADMIN = 3, 
 #define CFS_FEAT_ALL		(CFS_FEAT_THROUGH | CFS_FEAT_LOCK_LEASE | CFS_FEAT_WRITEBACK | \
 				 CFS_FEAT_EXACT_READ | CFS_FEAT_IMMUTABLE | CFS_FEAT_DELEGATE | CFS_FEAT_CREDITS | \
 				 CFS_FEAT_STAGE | CFS_FEAT_POOLS | CFS_FEAT_UNCHECKED_READ | \
-				 CFS_FEAT_VOLUMES | CFS_FEAT_READDIR_LEASES)
+				 CFS_FEAT_VOLUMES | CFS_FEAT_READDIR_LEASES | CFS_FEAT_RANGES)
 
 struct cfs_hello_req {
 	cfs_le32 version_min, version_max;
@@ -665,7 +667,7 @@ _Static_assert(sizeof(struct cfs_commit_item) == 48, "cfs_commit_item");
 #define CFS_CI_KILLPRIV	8u	/* a write by somebody not privileged: drop suid, sgid, capabilities */
 #define CFS_CI_PATCH	16u	/* write the inline data at offset `size` (with CFS_CI_APPEND: at the end) of a file that is
 				 * inline, or has no data, and is not longer than CFS_INLINE_MAX then: else EMSGSIZE */
-#define CFS_CI_WRITEBACK 32u	/* written under the exclusive lease; a cfs_commit_writeback follows the extents */
+#define CFS_CI_WRITEBACK 32u	/* written under the exclusive or a range lease; a cfs_commit_writeback follows the extents */
 #define CFS_CI_COVERED	64u	/* by a space grant or a reservation: not refused on a full cluster */
 /*
  * The inline data is the content of a new object, the only one that the extents name. The metadata

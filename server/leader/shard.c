@@ -7,6 +7,7 @@
 #include "server/meta/generation.h"
 #include "server/leader/shard_access.h"
 #include "server/leader/shard_junction.h"
+#include "server/leader/shard_range.h"
 #include "server/leader/shard_share.h"
 #include "server/leader/shard_volume.h"
 
@@ -685,6 +686,9 @@ static void request(struct cfs_shard *s, struct shard_conn *c, const struct cfs_
 	case CFS_OP_DELEGATE:
 		delegate_request(s, c, msg);
 		return;
+	case CFS_OP_RANGE:
+		range_request(s, c, msg);
+		return;
 	case CFS_OP_ALLOWANCE:
 		quota_request(s, c, msg);
 		return;
@@ -724,7 +728,7 @@ void cfs_shard_msg(struct cfs_shard *s, struct cfs_conn *conn, struct cfs_msg *m
 int cfs_shard_create(const struct cfs_shard_params *p, struct cfs_shard **ret_shard)
 {
 	struct cfs_shard *s = calloc(1, sizeof(*s));
-	struct cfs_htable *tables[6];
+	struct cfs_htable *tables[7];
 	int rc = -ENOMEM;
 
 	if (!s)
@@ -743,6 +747,7 @@ int cfs_shard_create(const struct cfs_shard_params *p, struct cfs_shard **ret_sh
 	cfs_list_init(&s->barriers);
 	cfs_list_init(&s->moves);
 	cfs_list_init(&s->paused);
+	cfs_list_init(&s->range_list);
 	s->seek.fn = seek_next;
 	cfs_slab_init(&s->op_pool, sizeof(struct shard_op));
 	cfs_slab_init(&s->key_pool, sizeof(struct shard_key));
@@ -754,6 +759,7 @@ int cfs_shard_create(const struct cfs_shard_params *p, struct cfs_shard **ret_sh
 	tables[3] = &s->brks;
 	tables[4] = &s->openqs;
 	tables[5] = &s->lockqs;
+	tables[6] = &s->range_files;
 	for (unsigned i = 0; i < CFS_ARRAY_SIZE(tables); i++) {
 		if (cfs_htable_init(tables[i], TABLE_BUCKETS))
 			goto fail;
@@ -796,6 +802,7 @@ void cfs_shard_destroy(struct cfs_shard *s)
 	cfs_htable_free(&s->brks);
 	cfs_htable_free(&s->openqs);
 	cfs_htable_free(&s->lockqs);
+	cfs_htable_free(&s->range_files);
 	cfs_slab_free(&s->op_pool);
 	cfs_slab_free(&s->key_pool);
 	free(s->batch_buf);

@@ -3,7 +3,7 @@
  * shard_barrier.c - recalls many leases for one request, in bounded rounds.
  *
  * A barrier first recalls the delegations below its inode, because their intents create files with
- * dirty data. Then `cache=cto` clients collect what their kernels have written. At last it lowers the
+ * dirty data, and the range leases. Then `cache=cto` clients collect what their kernels have written. At last it lowers the
  * exclusive file leases that exist by that time. It runs before the request takes any key, and a new
  * leader repeats it when the client repeats the request.
  *
@@ -15,6 +15,7 @@
  * A cut admits them until its first lap ends, which may take long, and then starts again.
  */
 #include "server/leader/shard_barrier.h"
+#include "server/leader/shard_range.h"
 #include "server/meta/cover/cover.h"
 #include "server/meta/rollback/rollback.h"
 
@@ -393,7 +394,8 @@ bool barrier_pass(struct cfs_shard *s, struct shard_op *op, const struct cfs_foo
 		if (kind == CFS_BARRIER_POLICY)
 			cover_moves(b);
 	}
-	if (advance(s, op))
+	/* None is granted meanwhile, but a rename may have brought some in. */
+	if ((op->barrier && range_recall_below(s, op, op->barrier)) || advance(s, op))
 		return true;
 	if (!op->barrier->lossless ||
 	    !(op->has_writer || op->unstored || barrier_misses_session(s)))
@@ -418,29 +420,30 @@ bool barrier_follows_eviction(struct shard_barrier *b)
 	       s->now_ns - evicted_ns < COVER_LEASES * s->lease_ns;
 }
 
+static void note_evicted_writer(struct cfs_shard *s, uint64_t ino)
+{
+	struct cfs_list *pos;
+
+	*evicted_writer_ns(s, ino) = s->now_ns;
+	cfs_list_for_each(pos, &s->barriers) {
+		const struct shard_barrier *b = cfs_list_entry(pos, struct shard_barrier, link);
+
+		if (b->top && !b->op->unstored)
+			b->op->unstored = barrier_includes(b, ino);
+	}
+}
+
 void barrier_note_eviction(struct cfs_shard *s, struct shard_sess *sess)
 {
-	struct cfs_list *pos, *held;
+	struct cfs_list *held;
 
 	cfs_list_for_each(held, &sess->leases.leases) {
 		const struct cfs_lease *l = cfs_list_entry(held, struct cfs_lease, owner_link);
 
 		if (l->mode == CFS_LEASE_EXCL)
-			*evicted_writer_ns(s, l->obj->ino) = s->now_ns;
+			note_evicted_writer(s, l->obj->ino);
 	}
-	cfs_list_for_each(pos, &s->barriers) {
-		const struct shard_barrier *b = cfs_list_entry(pos, struct shard_barrier, link);
-
-		for (held = sess->leases.leases.next;
-		     b->top && !b->op->unstored && held != &sess->leases.leases;
-		     held = held->next) {
-			const struct cfs_lease *l =
-				cfs_list_entry(held, struct cfs_lease, owner_link);
-
-			b->op->unstored =
-				l->mode == CFS_LEASE_EXCL && barrier_includes(b, l->obj->ino);
-		}
-	}
+	range_files_of(s, sess, note_evicted_writer);
 }
 
 bool barrier_forget(struct cfs_shard *s, struct shard_op *op, uint32_t slot)

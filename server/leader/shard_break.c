@@ -6,6 +6,7 @@
  * waits for it (which may go away first). It is sent on the session's CALLBACK connection, and
  * again on the next one if that breaks, with the same tag.
  */
+#include "server/leader/shard_range.h"
 #include "server/leader/shard_share.h"
 #include "server/leader/shard_volume.h"
 #include "base/errname.h"
@@ -300,7 +301,7 @@ int break_item(struct cfs_shard *s, struct shard_op *op, unsigned i, const struc
 	if (!rc && (fb->flags & CFS_BRK_DATA))
 		rc = item_add_all(s, op, i, fb, fb->ino, fb->flags & (CFS_BRK_DATA | CFS_BRK_DRAIN));
 	/* of a file that is written through nobody has the attributes */
-	if (!rc && (fb->flags & CFS_BRK_ATTR) && !cfs_lease_through(obj, s->now_ns))
+	if (!rc && (fb->flags & CFS_BRK_ATTR) && !cfs_lease_through(obj, s->now_ns) && !range_is_held(s, fb->ino))
 		rc = item_add_all(s, op, i, fb, fb->governor, CFS_BRK_ATTR);
 	/* who holds it exclusively has its attributes too, whatever governs them */
 	if (!rc && (fb->flags & CFS_BRK_ATTR) && excl && fb->governor != fb->ino)
@@ -384,6 +385,19 @@ int break_delegation(struct cfs_shard *s, struct shard_op *op, struct cfs_lease 
 	return 0;
 }
 
+int break_ranges(struct cfs_shard *s, struct shard_sess *to, uint64_t ino)
+{
+	struct shard_brk *b = brk_new(s, NULL, to);
+
+	if (!b)
+		return -ENOMEM;
+	b->items[b->n++] = (struct cfs_break_item){ .ino = cfs_cpu_to_le64(ino), .flags = cfs_cpu_to_le32(CFS_BRK_RANGES) };
+	b->ranges = true;
+	item_data(s, b);
+	brk_send(s, b);
+	return 0;
+}
+
 void break_idle_holders(struct cfs_shard *s, const struct shard_sess *sess, struct cfs_lease_obj *dir)
 {
 	struct cfs_list *pos;
@@ -461,6 +475,8 @@ static void item_done(struct cfs_shard *s, struct shard_brk *b, const struct cfs
 	bool open = how & CFS_BRKR_OPEN;
 	struct cfs_lease *l;
 
+	if (flags & CFS_BRK_RANGES)
+		range_answered(s, b->sess, ino);
 	if (flags & CFS_BRK_DELEGATION) {
 		l = cfs_lease_get(&s->leases, &b->sess->leases, dir);
 		if (l && l->breaking)

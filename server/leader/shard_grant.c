@@ -10,6 +10,7 @@
  */
 #include "server/leader/shard_access.h"
 #include "server/leader/shard_junction.h"
+#include "server/leader/shard_range.h"
 #include "server/leader/shard_share.h"
 #include "server/leader/shard_volume.h"
 
@@ -71,7 +72,7 @@ bool lease_share(struct cfs_shard *s, struct shard_sess *sess, uint64_t ino, con
 
 	if (obj && obj->excl && obj->excl->owner != &sess->leases)
 		return false;
-	if (keys_busy(s, ino, 0, except) || open_queued(s, ino))
+	if (keys_busy(s, ino, 0, except) || open_queued(s, ino) || range_is_held(s, ino))
 		return false;
 	return hold_shared(s, sess, ino, 0) != NULL;
 }
@@ -91,7 +92,7 @@ uint32_t grant_attr(struct cfs_shard *s, struct shard_sess *sess, const struct c
 	if (obj && obj->excl)
 		return obj->excl->owner == &sess->leases && !obj->excl->breaking ? CFS_V_ATTR : 0;
 	if (open_queued(s, ino) || cfs_lease_through(obj, s->now_ns) || cfs_lease_is_rival(&sess->leases, ino, s->now_ns) ||
-	    cfs_meta_shrinks(s->p.meta, ino))
+	    range_is_held(s, ino) || cfs_meta_shrinks(s->p.meta, ino))
 		return 0;
 	if (!may_grant) {
 		l = cfs_lease_get(&s->leases, &sess->leases, governor ? governor : ino);

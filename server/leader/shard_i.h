@@ -14,6 +14,7 @@
  *   shard_space.c    space grants, and which requests are refused for lack of space
  *   shard_commit.c   the items of a COMMIT
  *   shard_delegate.c directory delegations
+ *   shard_range.h    range leases
  *   shard_access.h   authorisation
  *   shard_volume.h   barriers, quotas and background work
  *   shard_junction.h volumes on other shards
@@ -69,7 +70,7 @@ enum shard_op_state {
 	OP_OPENQ,    /* OPEN: waits for its turn on the inode */
 	OP_LOCKWAIT, /* LOCK: waits for a lock to be released; GETLK too: for a lock lease to be returned */
 	OP_PEER,     /* waits for another shard; holds no key */
-	OP_PAUSED,   /* OPEN: waits for a cut */
+	OP_PAUSED,   /* waits for a cut, or for the recall of range leases */
 	OP_READY,    /* waits for room in a batch */
 	OP_SEEK,     /* goes on when others have had their turn: op_yield() */
 	OP_LOG,	     /* in a batch, proposed or about to be */
@@ -111,6 +112,7 @@ struct shard_sess {
 	uint64_t deadline_ns;	/* boot time at which its leases end */
 	struct cfs_list conns, ops;
 	struct cfs_list brks;	/* brk.sess_link: recalls and questions it has not answered */
+	struct cfs_list ranges;	/* shard_range.c */
 	struct shard_conn *cb;	/* its CALLBACK connection, or NULL */
 	struct shard_brk *brk;	/* being built for it (shard_break.c), else NULL */
 	uint32_t data_breaks;	/* of brks: those that make it flush */
@@ -230,6 +232,7 @@ struct shard_brk {
 	bool sent;	   /* on the present callback connection */
 	bool data;	   /* its holder may flush before it answers */
 	bool trim;	   /* an ASK for an allowance: no request has it, but some are waiting */
+	bool ranges;	   /* CFS_BRK_RANGES: likewise */
 	bool shed;	   /* its items have CFS_BRK_SHED */
 	bool slow;	   /* it has been logged as that */
 	uint64_t ask_ino;  /* not 0: an ASK */
@@ -294,6 +297,9 @@ struct cfs_shard {
 	uint32_t data_breaks; /* of all sessions */
 	struct cfs_leases leases;
 	uint64_t share, share_until_ns, shedding;	/* shard_share.c; the last is of all sessions */
+	struct cfs_htable range_files;	/* these three: shard_range.c */
+	struct cfs_list range_list;
+	uint64_t n_ranges;
 	uint64_t next_order, next_tag;
 	uint64_t op_bytes;
 	struct cfs_list run;	 /* op.wait_link */
@@ -434,6 +440,7 @@ void keys_wait(struct cfs_shard *s, struct shard_op *op, uint64_t ino, uint64_t 
 void keys_unwait(struct cfs_shard *s, struct shard_op *op);
 void keys_kick(struct cfs_shard *s, uint64_t ino, uint64_t name_hash);
 bool keys_busy(struct cfs_shard *s, uint64_t ino, uint64_t name_hash, const struct shard_op *except);
+bool keys_busy_beyond_commits(struct cfs_shard *s, uint64_t ino);
 bool keys_foreign(struct cfs_shard *s, uint64_t ino, const struct shard_sess *sess);
 
 /* shard_break.c */
@@ -445,6 +452,7 @@ int break_collectors(struct cfs_shard *s, struct shard_op *op, unsigned i, struc
 /* have `to` tell its locks on an inode, and return its lock lease */
 int break_locks(struct cfs_shard *s, struct shard_op *op, struct shard_sess *to, uint64_t ino);
 int break_delegation(struct cfs_shard *s, struct shard_op *op, struct cfs_lease *l);
+int break_ranges(struct cfs_shard *s, struct shard_sess *to, uint64_t ino);
 /* ends the other sessions' leases on a directory that have not fetched its attributes since a storm; no request waits */
 void break_idle_holders(struct cfs_shard *s, const struct shard_sess *sess, struct cfs_lease_obj *dir);
 /* ends up to CFS_BREAK_MAX leases of `to`, for which no request waits */

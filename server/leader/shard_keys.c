@@ -235,6 +235,21 @@ bool keys_busy(struct cfs_shard *s, uint64_t ino, uint64_t name_hash, const stru
 	return false;
 }
 
+/* the same for any mutation of the inode other than a COMMIT */
+bool keys_busy_beyond_commits(struct cfs_shard *s, uint64_t ino)
+{
+	struct shard_key *k = key_find(s, ino, 0);
+	struct cfs_list *pos;
+
+	if (!k)
+		return false;
+	cfs_list_for_each(pos, &k->holders) {
+		if (cfs_list_entry(pos, struct shard_opkey, link)->op->opcode != CFS_OP_COMMIT)
+			return true;
+	}
+	return false;
+}
+
 /* is a mutation of another session under way on this inode, or one of whomever that takes its last name or sets its flags? */
 bool keys_foreign(struct cfs_shard *s, uint64_t ino, const struct shard_sess *sess)
 {

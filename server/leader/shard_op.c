@@ -5,6 +5,7 @@
  */
 #include "server/leader/shard_access.h"
 #include "server/leader/shard_junction.h"
+#include "server/leader/shard_range.h"
 #include "server/leader/shard_volume.h"
 #include "server/meta/rollback/rollback.h"
 
@@ -257,7 +258,7 @@ void op_start(struct cfs_shard *s, struct shard_op *op)
 		return;
 	op->reach = s->fp.reach;
 	op->recalls_own = s->fp.recalls_own;
-	if (delegate_recall_footprint(s, op, &s->fp) || collect_moved(s, op, &s->fp))
+	if (delegate_recall_footprint(s, op, &s->fp) || range_recall_footprint(s, op, &s->fp) || collect_moved(s, op, &s->fp))
 		return;
 	share_key(s, op, &s->fp);
 	save_victim(s, op, &s->fp);

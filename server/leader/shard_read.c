@@ -5,6 +5,7 @@
  */
 #include "server/leader/shard_access.h"
 #include "server/leader/shard_junction.h"
+#include "server/leader/shard_range.h"
 #include "server/leader/shard_share.h"
 #include "server/leader/shard_volume.h"
 #include "server/meta/elapsed.h"
@@ -357,6 +358,8 @@ void open_try(struct cfs_shard *s, struct shard_op *op)
 		op->contended = open_through(s, op, l);
 	if (op->contended && cfs_lease_through(obj, s->now_ns))
 		op->want = CFS_LEASE_NONE; /* nothing is in its way */
+	else if (range_recall(s, op, op->ino))
+		return;
 	/* who holds enough still waits when it is to be opened and may be losing its last name: its lease would end with that */
 	if (!op->want || (l && l->mode >= op->want && !l->breaking)) {
 		if (op->keep && keys_foreign(s, op->ino, op->sess))
@@ -511,6 +514,8 @@ void read_op(struct cfs_shard *s, struct shard_conn *c, struct cfs_msg *msg)
 	/* every other body begins with the inode that it reads; locks are not delegated */
 	if (opcode != CFS_OP_GETLK && opcode != CFS_OP_STATFS && cfs_le32_to_cpu(msg->hdr.body_len) >= sizeof(cfs_le64) &&
 	    delegate_delay_read(s, c, msg, cfs_get_le64(msg->body)))
+		return;
+	if (range_delay_read(s, c, msg))
 		return;
 	if (opcode == CFS_OP_GETATTR && getattr_asks(s, c, msg))
 		return;

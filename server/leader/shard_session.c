@@ -9,6 +9,7 @@
  * client has dropped everything by itself.
  */
 #include "server/leader/shard_access.h"
+#include "server/leader/shard_range.h"
 #include "server/leader/shard_share.h"
 #include "server/leader/shard_volume.h"
 
@@ -52,6 +53,7 @@ int sess_add(struct cfs_shard *s, uint64_t id, uint32_t slots, const char *name,
 	cfs_list_init(&sess->conns);
 	cfs_list_init(&sess->ops);
 	cfs_list_init(&sess->brks);
+	cfs_list_init(&sess->ranges);
 	cfs_lease_owner_init(&sess->leases);
 	cfs_htable_add(&s->sessions, &sess->node, cfs_hash_u64(id));
 	cfs_list_add_tail(&s->sess_list, &sess->link);
@@ -115,6 +117,7 @@ static void sess_free(struct cfs_shard *s, struct shard_sess *sess)
 		sess_unbind(cfs_list_first(&sess->conns, struct shard_conn, sess_link));
 	space_set_grant(s, sess, 0);
 	quota_drop_credits(s, sess);
+	range_drop_session(s, sess);
 	s->n_absent -= !sess->reclaimed;
 	cfs_lease_drop_owner(&s->leases, &sess->leases);
 	cfs_htable_del(&s->sessions, &sess->node);
@@ -194,7 +197,7 @@ static bool overdue(const struct cfs_shard *s, const struct shard_conn *c)
 	cfs_list_for_each(pos, &c->sess->brks) {
 		struct shard_brk *b = cfs_list_entry(pos, struct shard_brk, sess_link);
 
-		if (!(b->op || b->trim) || s->now_ns <= b->stale_ns)
+		if (!(b->op || b->trim || b->ranges) || s->now_ns <= b->stale_ns)
 			continue;
 		if (!c->answers || c != c->sess->cb || s->now_ns > b->sent_ns + SHARD_RECALL_LIVES * s->lease_ns)
 			return true;
@@ -214,7 +217,7 @@ static bool waited_for(const struct shard_sess *sess)
 	cfs_list_for_each(pos, &sess->brks) {
 		const struct shard_brk *b = cfs_list_entry(pos, struct shard_brk, sess_link);
 
-		if (b->op || b->trim)
+		if (b->op || b->trim || b->ranges)
 			return true;
 	}
 	return false;
@@ -483,6 +486,8 @@ void sess_reclaim(struct cfs_shard *s, struct shard_conn *c, const struct cfs_ms
 		cfs_copy_elem(&item, items, i);
 		item.mode = (uint8_t)reclaim(s, c->sess, cfs_le64_to_cpu(item.ino),
 					     cfs_min(item.mode, (uint8_t)CFS_LEASE_EXCL), item.open != 0);
+		if (item.open & CFS_RECLAIM_RANGES && !range_reclaim(s, c->sess, cfs_le64_to_cpu(item.ino)))
+			item.open &= ~CFS_RECLAIM_RANGES;
 		if (item.mode == CFS_LEASE_EXCL)
 			quota_reclaim(s, c->sess, &item);
 		else if (item.open && c->sess->leases.collects)
@@ -514,6 +519,8 @@ void sess_lease_return(struct cfs_shard *s, struct shard_conn *c, const struct c
 		return;
 	for (uint32_t i = 0; i < n; i++) {
 		cfs_copy_elem(&item, items, i);
+		if (!item.open)
+			range_returned(s, c->sess, cfs_le64_to_cpu(item.ino));
 		l = cfs_lease_get(&s->leases, &c->sess->leases, cfs_le64_to_cpu(item.ino));
 		if (!l)
 			continue;
