@@ -9,6 +9,7 @@
 /* Belongs to the thread that serves the request. The functions are needed while `bytes` is NULL. */
 struct cfs_payload {
 	const char *bytes;
+	uint64_t writer; /* tells the threads that write one file apart; only a hint */
 	/* Copies them into memory and sets `bytes`. 0 or -errno */
 	int (*load)(struct cfs_payload *p);
 	/* Writes the first @len of them to a file. Returns how many were written, or -errno. */

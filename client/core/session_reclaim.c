@@ -90,7 +90,7 @@ static int reclaim_batch(struct cfs_session *s, const struct cfs_lease_item *v, 
 		struct cfs_lease_item item;
 
 		cfs_copy_elem(&item, got, i);
-		if (item.ino != v[i].ino || item.mode >= v[i].mode)
+		if (item.ino != v[i].ino || (item.mode >= v[i].mode && item.open == v[i].open))
 			continue;
 		lost[n_lost++] = item;
 	}

@@ -10,6 +10,7 @@
 #define WORKER_BYTES (8 * CFS_MIB) /* four times the buffers of one that moves data */
 #define WORKER_DESCRIPTORS 8u /* four times its own */
 #define FLUSHER_BUFFERS 10u /* a round takes eight */
+#define FLUSHER_SLABS 12u
 #define FLUSHER_BYTES (2048 * CFS_MIB) /* 25 times its buffers */
 #define ENTRY_BYTES 4096u /* 13 times its own */
 #define ENTRIES_MAX (32u << 20) /* for as many files as a shard has leases */
@@ -33,6 +34,7 @@ struct cfs_sizing cfs_sizing_for(struct cfs_resources resources)
 		.idle_workers = within(cores, 64, 256),
 		.flushers = flushers,
 		.write_buffers = flushers * FLUSHER_BUFFERS,
+		.slabs = flushers * FLUSHER_SLABS,
 		.engines = within(cores / 16, 1, CFS_ENGINES_MAX),
 		.cache_descriptors = within(resources.descriptors / 4, 8, 1024),
 		.data_conns = within(cores / 4, 4, 16),

@@ -21,6 +21,7 @@ struct cfs_sizing {
 	unsigned idle_workers; /* that stay after a burst */
 	unsigned flushers; /* of each shard */
 	unsigned write_buffers;
+	unsigned slabs; /* for the dirty data of streams, with the smallest write window */
 	unsigned engines;
 	unsigned cache_descriptors; /* of cache files that stay open between uses */
 	unsigned data_conns; /* to one server, before threads share them */

@@ -258,7 +258,7 @@ struct cfs_data_stat {
 	uint64_t reads_degraded;	/* ranges of fragments that were rebuilt from others */
 	uint64_t bytes_kept;		/* cached bytes that were still right when a lease came back */
 	uint64_t bytes_restored;	/* found in the cache directory at mount */
-	uint64_t flushes, commits, commit_items, writes_through;
+	uint64_t flushes, commits, commit_items, writes_through, writes_in_ranges;
 	uint64_t writes_uncached;	/* written through because the cache was full */
 	uint64_t files_recovered, files_lost;	/* dirty data that outlived an eviction; that was given up */
 	uint64_t cache_disk_bytes;

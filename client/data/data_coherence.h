@@ -27,6 +27,15 @@ bool cfs_data_needs_refresh(struct cfs_data *d);
 /* Before the server is asked about the content: has other mounts store their changes. */
 int cfs_data_recall_writers(struct cfs_data *d);
 
+/*
+ * Has a contended file no set-id bit and no capability, by a range lease or a reply of the last
+ * second? Asking the server would recall all range leases.
+ */
+bool cfs_data_lacks_privileges(struct cfs_data *d);
+
+/* For CFS_BRK_RANGES. */
+void cfs_data_break_ranges(struct cfs_client *c, uint64_t ino);
+
 /* For CFS_BRK_COLLECT. The writer learns of a failure when it closes or syncs the file. */
 void cfs_data_collect(struct cfs_client *c, uint64_t ino);
 

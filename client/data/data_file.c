@@ -6,8 +6,10 @@
 #include "client/data/passthrough/backing.h"
 
 #include "client/data/cachefile/data_saved.h"
+#include "client/data/data_coherence.h"
 #include "client/data/passthrough/pass.h"
 #include "client/data/writeback/data_quota.h"
+#include "client/data/writeback/data_ranges.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -19,8 +21,8 @@ void cfs_data_granted(struct cfs_data *d, const struct cfs_attr *attr, uint32_t 
 {
 	pthread_mutex_lock(&d->lock);
 	if (lease <= d->lease.mode || lease > CFS_LEASE_EXCL || d->lease.recalling ||
-	    d->lease.n_through || d->cache.drop_later || d->wb.stranded || d->lease.resumable ||
-	    cfs_le64_to_cpu(attr->size) > CFS_FILE_SIZE_MAX ||
+	    d->lease.n_through || d->cache.drop_later || cfs_data_has_ranges(d) || d->wb.stranded ||
+	    d->lease.resumable || cfs_le64_to_cpu(attr->size) > CFS_FILE_SIZE_MAX ||
 	    cfs_client_broken_since(d->g->c, d->ino, break_gen))
 		goto out;
 	if (d->lease.mode == CFS_LEASE_NONE) {
@@ -92,8 +94,10 @@ void cfs_data_release(struct cfs_data *d, int flags)
 	pthread_mutex_lock(&d->lock);
 	count_close(d, flags);
 	d->was_closed = true;
-	if (!d->n_open)
+	if (!d->n_open) {
 		cfs_readahead_end(d);
+		cfs_ranges_closed(d);
+	}
 	if (!d->n_open && d->lease.mode == CFS_LEASE_NONE)
 		d->lease.kept = true; /* cfs_data_idle() tells the server */
 	cfs_data_use(d);
@@ -140,6 +144,16 @@ bool cfs_data_is_contended(struct cfs_data *d)
 	contended = cfs_data_contended(d);
 	pthread_mutex_unlock(&d->lock);
 	return contended;
+}
+
+bool cfs_data_lacks_privileges(struct cfs_data *d)
+{
+	bool lacks;
+
+	pthread_mutex_lock(&d->lock);
+	lacks = cfs_data_contended(d) && (d->wb.n_range_leases || d->lease.through_plain);
+	pthread_mutex_unlock(&d->lock);
+	return lacks;
 }
 
 bool cfs_data_is_open(struct cfs_data *d)
@@ -307,8 +321,9 @@ static int close_error(struct cfs_data *d, uint32_t seen, bool writer)
 	if (writer)
 		rc = cfs_backing_publish(d);
 	/* a round trip would dominate the cost of a small file, and its space grant rules out ENOSPC */
-	write_back =
-		writer && d->g->p.cto && d->meta.size >= CFS_BACKING_SMALL && cfs_data_pending(d);
+	write_back = writer &&
+		     (d->wb.range_bytes ||
+		      (d->g->p.cto && d->meta.size >= CFS_BACKING_SMALL && cfs_data_pending(d)));
 	if (!rc && (write_back || d->wb.stranded || cfs_data_over_ceiling(d) ||
 		    d->wb.err_now == -EDQUOT || /* the limit may have been raised since */
 		    (d->wb.space.uncovered && !cfs_data_space_try(d)))) {

@@ -7,13 +7,13 @@
  *   threads, life cycle   data_start, data_flusher, backing_poll, backing_space
  *   operations            data_write, data_through, data_break, data_file, data_ahead, data_warm, data_gate, data_coherence, backing
  *   write-back on demand  gate_window, data_admit, data_cache, data_sync, backing_collect, backing_refresh, backing_recall
- *   write-back            data_flush, data_stage, data_job; reading: data_read, readahead, read_pool
+ *   write-back            data_flush, data_stage, data_job, data_ranges; reading: data_read, readahead, read_pool
  *   requests              data_objects, data_commit, data_fetch, data_lease, data_quota
  *   replicas, fragments   object_write, coded_read, range_read
  *   loss and eviction     data_recover, data_drop, data_saved
  *   the kernel's side     gate_take, backing_take, data_append, data_order, data_blocked, data_inval
  *   inode state           data_dirty, data, data_pack, data_space, data_old, data_content, lease_state, data_turns, pages_state, meta, data_base
- *   containers            backing_merge, backing_observe, backing_blocks, cachefile, cache_record, blocksums, file_crcs, extcache, read_streams, read_history, rangeset
+ *   containers            backing_merge, backing_observe, backing_blocks, cachefile, cache_record, blocksums, file_crcs, extcache, read_streams, read_history, write_streams, write_window, rangeset
  *
  * Locks, outermost first: cfs_data.lock (one inode; two are never held at once); list_lock (dirty list, throttle)
  * or inval_lock; a hash shard's lock (references). commit_lock and buf_lock are leaves. Requests, notifications
@@ -37,6 +37,7 @@
 #include "client/data/pages/pages_i.h"
 #include "client/data/passthrough/passthrough_i.h"
 #include "client/data/readahead/readahead_i.h"
+#include "client/data/writeback/write_window.h"
 #include "client/data/writeback/writeback_i.h"
 
 #include <limits.h>
@@ -105,6 +106,7 @@ struct cfs_data_ctx {
 	pthread_mutex_t buf_lock;
 	pthread_cond_t buf_cond;
 	struct cfs_sizing sizing;
+	struct cfs_write_window write_window;
 	/* write-back buffers of CFS_OBJECT_MAX, and scratch for parity */
 	void *bufs[CFS_WRITE_BUFFERS_MAX];	/* free ones. Beyond the limit, a queue that has none gets a temporary one */
 	unsigned n_bufs, n_bufs_made;
@@ -171,6 +173,12 @@ static inline bool cfs_data_may_dirty(const struct cfs_data *d, uint64_t size, u
 	const uint64_t own = __atomic_load_n(&cfs_data_queue_of(d->g, d->ino)->dirty_bytes, __ATOMIC_RELAXED);
 
 	return all + size <= limit || !own || (own + size <= limit / 8 && all + size <= limit + limit / 2);
+}
+
+/* Slabs hold what is in flight, what waits for its COMMIT, and what is being written. */
+static inline unsigned cfs_data_slabs_wanted(const struct cfs_data_ctx *g)
+{
+	return g->sizing.slabs + 2 * (cfs_write_window(&g->write_window) - CFS_WRITE_WINDOW_MIN);
 }
 
 #define stat_add(g, field, v) __atomic_add_fetch(&(g)->stat.field, (v), __ATOMIC_RELAXED)
@@ -268,10 +276,15 @@ static inline uint64_t cfs_data_pending_bytes(const struct cfs_data *d)
 	return d->wb.dirty.bytes + d->wb.flight_bytes;
 }
 
+static inline bool cfs_data_has_ranges(const struct cfs_data *d)
+{
+	return d->wb.n_range_leases || d->wb.range_bytes;
+}
+
 /* is anything not stored yet? */
 static inline bool cfs_data_pending(const struct cfs_data *d)
 {
-	return cfs_data_is_dirty(d) || d->wb.flushing || d->wb.stranded;
+	return cfs_data_is_dirty(d) || d->wb.flushing || d->wb.stranded || d->wb.range_bytes;
 }
 
 static inline bool cfs_data_loss_unreported(const struct cfs_data *d)

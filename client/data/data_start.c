@@ -7,6 +7,7 @@
 #include "client/data/cachefile/read_history.h"
 #include "client/data/objects/local.h"
 #include "client/data/readahead/read_pool.h"
+#include "client/data/writeback/data_ranges.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -98,6 +99,8 @@ static struct cfs_data_ctx *ctx_new(struct cfs_client *c, const struct cfs_data_
 	cfs_list_init(&g->inval_later);
 	g->sizing = cfs_sizing_here();
 	cfs_extcache_set_budget(cfs_min(g->sizing.extent_bytes, g->p.cache_bytes / 16));
+	cfs_write_window_init(&g->write_window,
+			      cfs_min(g->sizing.read_ahead_bytes, g->p.dirty_bytes / 2));
 	pthread_mutex_init(&g->buf_lock, NULL);
 	cfs_cond_init(&g->buf_cond);
 	pthread_mutex_init(&g->evict_lock, NULL);
@@ -125,6 +128,7 @@ static void free_inodes(struct cfs_data_ctx *g)
 			while ((d = cfs_data_at(g, slot))) {
 				*slot = d->node.next;
 				cfs_data_gate_free(d);
+				cfs_ranges_closed(d);
 				cfs_data_dirty_del(d, 0, UINT64_MAX);
 				cfs_data_destroy(d);
 			}
@@ -146,7 +150,8 @@ int cfs_data_start(struct cfs_client *c, const struct cfs_data_params *p)
 					 mem, g->sizing.cache_descriptors, cfs_data_restore, g);
 	if (rc)
 		goto fail;
-	g->store.slabs = g->p.cto ? NULL : cfs_slabs_new(g->p.dirty_bytes);
+	g->store.slabs =
+		g->p.cto ? NULL : cfs_slabs_new(g->p.dirty_bytes, cfs_data_slabs_wanted(g));
 	rc = cfs_data_inval_start(g);
 	if (rc)
 		goto fail_store;
@@ -177,6 +182,14 @@ fail:
 	return rc;
 }
 
+static void abandon(struct cfs_data *d)
+{
+	static const char why[] = "the file system was unmounted";
+
+	cfs_ranges_abandon(d, why);
+	cfs_data_abandon(d, -EIO, why);
+}
+
 /* everything dirty, once; returns how many inodes stayed dirty. lose: that is given up, also by a recall that tries to save it */
 static unsigned flush_all(struct cfs_data_ctx *g, bool lose)
 {
@@ -194,8 +207,7 @@ static unsigned flush_all(struct cfs_data_ctx *g, bool lose)
 				if (cfs_data_pending(v[i])) {
 					left++;
 					if (lose)
-						cfs_data_abandon(v[i], -EIO,
-								 "the file system was unmounted");
+						abandon(v[i]);
 				}
 				pthread_mutex_unlock(&v[i]->lock);
 				cfs_data_put(v[i]);
@@ -269,6 +281,7 @@ void cfs_data_stat(struct cfs_client *c, struct cfs_data_stat *ret)
 	COPY(commits);
 	COPY(commit_items);
 	COPY(writes_through);
+	COPY(writes_in_ranges);
 	COPY(writes_uncached);
 	COPY(files_recovered);
 	COPY(files_lost);

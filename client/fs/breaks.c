@@ -296,6 +296,8 @@ static void forget_in_kernel(struct cfs_client *c, struct item *it)
 		cfs_intents_recall(c, it->dir);
 	if ((it->flags & CFS_BRK_COLLECT) && cfs_has_data(c))
 		cfs_data_collect(c, it->ino);
+	if ((it->flags & CFS_BRK_RANGES) && cfs_has_data(c))
+		cfs_data_break_ranges(c, it->ino);
 	if (it->flags & CFS_BRK_LOCKS)
 		cfs_locallocks_recall(c, it->ino);
 	if (it->flags == (CFS_BRK_DIR | CFS_BRK_ABSENT)) {

@@ -294,6 +294,7 @@ static uint64_t dependency(const struct cfs_intents *x, const struct cfs_call *c
 			return load(&x->logged);
 		/* fall through */
 	case CFS_OP_ALLOWANCE:
+	case CFS_OP_RANGE:
 	case CFS_OP_GETATTR:
 	case CFS_OP_READDIR:
 	case CFS_OP_READLINK:

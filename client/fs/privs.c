@@ -2,6 +2,7 @@
 /* privs.c - see privs.h. */
 #include "client/fs/privs.h"
 
+#include "client/data/data_coherence.h"
 #include "client/fs/fs.h"
 
 enum { RECHECK_MS = 100 };
@@ -108,7 +109,8 @@ int cfs_privs_write(struct cfs_op *op, struct cfs_fh *fh, bool unprivileged, boo
 		return clear_capabilities(op, &attr);
 	}
 	now_ns = cfs_boot_ns();
-	if (now_ns < __atomic_load_n(&fh->privs_due_ns, __ATOMIC_RELAXED))
+	if (now_ns < __atomic_load_n(&fh->privs_due_ns, __ATOMIC_RELAXED) ||
+	    cfs_data_lacks_privileges(fh->i->data))
 		return 0;
 	__atomic_store_n(&fh->privs_due_ns, now_ns + RECHECK_MS * CFS_NSEC_PER_MSEC,
 			 __ATOMIC_RELAXED);

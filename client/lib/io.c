@@ -69,7 +69,8 @@ static int64_t write_all(struct cfs_lib_call *call, struct claudefs_file *file, 
 	cfs_upcall_changing_inode(call, file->fh.i->ino);
 	while (done < size) {
 		struct cfs_io io = {
-			.payload = &(struct cfs_payload){ .bytes = buf + done },
+			.payload = &(struct cfs_payload){ .bytes = buf + done,
+							  .writer = (uintptr_t)pthread_self() },
 			.size = cfs_min(size - done, (size_t)CFS_IO_MAX),
 			.off = append ? 0 : offset + done,
 			.how = CFS_DATA_DIRECT | (append ? CFS_DATA_APPEND : 0),

@@ -94,6 +94,7 @@ static json_t *data_state(struct cfs_client *c)
 	put(o, "written_zero_copy_bytes", st.bytes_sent_in_place);
 	put(o, "flushes", st.flushes);
 	put(o, "writes_through", st.writes_through);
+	put(o, "writes_in_ranges", st.writes_in_ranges);
 	put(o, "writes_uncached", st.writes_uncached);
 	put(o, "files_recovered", st.files_recovered);
 	put(o, "files_lost", st.files_lost);

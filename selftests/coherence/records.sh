@@ -1,5 +1,6 @@
 #!/bin/bash
-# Unprivileged writers of a contended file send one request for each record, and clear set-id bits.
+# Unprivileged writers of a contended file send one request for each irregular record, and clear
+# set-id bits.
 # lane: long
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
@@ -15,6 +16,7 @@ cluster_mount a
 cluster_mount b
 tap_from python3 - <<'END'
 import os
+import random
 from passthrough import check, done, read, status
 
 RECORD, COUNT = 48 << 10, 200
@@ -23,8 +25,8 @@ fds = [os.open(f"{mount}/file", os.O_WRONLY | os.O_CREAT) for mount in "ab"]
 
 def write(first, count):
     os.seteuid(1001)
-    for i in range(first, first + count):
-        os.pwrite(fds[i % 2], bytes([i]) * RECORD, i * RECORD)
+    for turn, i in enumerate(random.Random(0).sample(range(first, first + count), count)):
+        os.pwrite(fds[turn % 2], bytes([i]) * RECORD, i * RECORD)
     os.seteuid(0)
 
 
@@ -36,7 +38,7 @@ def requests():
 write(0, 20)
 before = requests()
 write(20, COUNT)
-check((requests() - before) // COUNT, 1, "a record takes one request")
+check(round((requests() - before) / COUNT), 1, "a record takes one request")
 write(220, 20)
 for fd in fds:
     os.fchmod(fd, 0o6755)

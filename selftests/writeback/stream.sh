@@ -35,6 +35,42 @@ try "and is stored" cmp source b/plain
 is "$(write_stream a/sized $((64 << 20)))" 0 "nor does it in a file that was sized in advance"
 try "which is stored too" cmp source b/sized
 
+# Prints the most MiB that the cache files have held.
+write_many() { # WRITERS FILES-EACH MIB-EACH KIB-AT-ONCE
+	python3 - "$@" <<-'END'
+		import glob, os, sys, threading, time
+		writers, files, size, piece = (int(word) for word in sys.argv[1:])
+		data = memoryview(open("source", "rb").read(size << 20))
+
+		def write(writer):
+		    for number in range(files):
+		        with open(f"a/many-{writer}-{number}", "wb", buffering=0) as file:
+		            for off in range(0, len(data), piece << 10):
+		                file.write(data[off:off + (piece << 10)])
+
+		def taken():
+		    for name in set(glob.glob("cache-a/0*")) - earlier:
+		        try:
+		            yield os.stat(name).st_blocks
+		        except FileNotFoundError:
+		            pass
+
+		earlier, most = set(glob.glob("cache-a/0*")), 0
+		threads = [threading.Thread(target=write, args=(i,)) for i in range(writers)]
+		for thread in threads:
+		    thread.start()
+		while any(thread.is_alive() for thread in threads):
+		    most = max(most, sum(taken()))
+		    time.sleep(0.02)
+		for name in glob.glob("b/many-*"):
+		    assert open(name, "rb").read() == data, name
+		    os.unlink(name)
+		print(most >> 11)
+	END
+}
+is "$(write_many 48 1 8 1024)" 0 "48 streams at once take no space in the cache directory"
+try "of 40 files of 8 MiB, only the first MiB of a few waits there" test "$(write_many 1 40 8 128)" -le 24
+
 try "a stream over existing data, read and interrupted on the way" python3 - <<-'END'
 	import mmap, os, random
 	random.seed(int(os.environ["T_SEED"]))

@@ -20,6 +20,7 @@
 #include "client/data/extents/extcache.h"
 
 #define CFS_DATA_VALID_RANGES 16384u /* of one inode; beyond that, clean ones are dropped */
+#define CFS_DATA_RUN_MIN (1ull << 20) /* from here on, a run of writes bypasses the cache file */
 
 struct cfs_attr;
 struct cfs_data;
@@ -36,13 +37,19 @@ struct cfs_data_old {
 	uint64_t checksum;
 };
 
+/* The last consecutive writes. */
+struct cfs_write_run {
+	uint64_t off, end;
+	uint64_t until_ms; /* a later write starts another run */
+};
+
 struct cfs_data_cache {
 	struct cfs_cachefile file;
 	struct cfs_rangeset valid; /* empty without a lease; includes all that is dirty */
 	struct cfs_rangeset holes; /* valid zeros that take no space in the file */
 	struct cfs_data_old *old; /* NULL, or not empty */
 	struct cfs_cache_key saved_key; /* of the file's record, if file.recorded */
-	struct cfs_range write_run; /* the last consecutive writes of a large file */
+	struct cfs_write_run write_run;
 	unsigned n_io; /* reads without the lock */
 	unsigned n_filling; /* threads that evict other files for this one */
 	bool drop_later; /* lost while in use: cfs_data_io_end() drops the content */

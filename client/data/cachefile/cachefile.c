@@ -406,29 +406,6 @@ static int file_pwrite(struct cfs_cachestore *s, struct cfs_cachefile *cf, const
 	return 0;
 }
 
-uint64_t cfs_cachefile_append(struct cfs_cachestore *s, struct cfs_cachefile *cf, const void *buf, uint64_t len, uint64_t off)
-{
-	uint64_t done = 0;
-
-	while (done < len && s->slabs && cf->on_disk && !cf->kept && !cf->exposed && !cf->abandoned && !cf->bypass) {
-		const uint64_t pos = off + done, first = cfs_align_down(pos, CFS_OBJECT_MAX);
-		const uint32_t part = (uint32_t)cfs_min(len - done, first + CFS_OBJECT_MAX - pos);
-		struct cfs_cache_slab *slab = cfs_cachefile_slab(s, cf, first, first + 1);
-
-		if (!slab && pos == first && (slab = cfs_slabs_take(s->slabs, cf, first)))
-			__atomic_add_fetch(&cf->n_slabs, 1, __ATOMIC_RELEASE);
-		if (!slab || cfs_slab_range(slab).end != pos) {
-			cfs_slab_put(slab);
-			break;
-		}
-		cfs_slab_append(slab, (const char *)buf + done, part);
-		cfs_slab_put(slab);
-		modified(cf);
-		done += part;
-	}
-	return done;
-}
-
 int cfs_cachefile_spill_slabs(struct cfs_cachestore *s, struct cfs_cachefile *cf, uint64_t off, uint64_t end)
 {
 	struct cfs_cache_slab *slab;
@@ -509,6 +486,65 @@ static int spill(struct cfs_cachestore *s, struct cfs_cachefile *cf)
 	if (!rc)
 		mem_free(s, cf);
 	return rc;
+}
+
+/* a reference to the slab that ends at pos and has space; or NULL */
+static struct cfs_cache_slab *slab_before(struct cfs_cachestore *s, const struct cfs_cachefile *cf, uint64_t pos)
+{
+	struct cfs_cache_slab *slab = pos % CFS_OBJECT_MAX ? cfs_cachefile_slab(s, cf, pos - 1, pos) : NULL;
+
+	if (slab && cfs_slab_range(slab).end == pos)
+		return slab;
+	cfs_slab_put(slab);
+	return NULL;
+}
+
+unsigned cfs_cachefile_slabs_needed(struct cfs_cachestore *s, const struct cfs_cachefile *cf, uint64_t len, uint64_t off)
+{
+	struct cfs_cache_slab *slab = slab_before(s, cf, off);
+
+	cfs_slab_put(slab);
+	return (unsigned)((off + len - 1) / CFS_OBJECT_MAX - off / CFS_OBJECT_MAX) + !slab;
+}
+
+/* slabs lie over a file */
+static int ensure_file(struct cfs_cachestore *s, struct cfs_cachefile *cf)
+{
+	int rc;
+
+	if (cf->mem)
+		return spill(s, cf);
+	if (cf->on_disk)
+		return 0;
+	rc = cfs_cachefile_pin(s, cf);
+	if (!rc)
+		cfs_cachefile_unpin(s, cf);
+	return rc;
+}
+
+uint64_t cfs_cachefile_append(struct cfs_cachestore *s, struct cfs_cachefile *cf, const void *buf, uint64_t len, uint64_t off)
+{
+	struct cfs_cache_slab *slab = cfs_cachefile_slab(s, cf, off, off + len);
+	uint64_t done = 0;
+
+	cfs_slab_put(slab);
+	if (slab || !s->slabs || cf->kept || cf->exposed || cf->abandoned || cf->bypass || ensure_file(s, cf))
+		return 0;
+	while (done < len) {
+		const uint64_t pos = off + done;
+		const uint32_t part = (uint32_t)cfs_min(len - done, CFS_OBJECT_MAX - pos % CFS_OBJECT_MAX);
+
+		slab = slab_before(s, cf, pos);
+		if (!slab && (slab = cfs_slabs_take(s->slabs, cf, pos)))
+			__atomic_add_fetch(&cf->n_slabs, 1, __ATOMIC_RELEASE);
+		if (!slab)
+			break;
+		cfs_slab_append(slab, (const char *)buf + done, part);
+		cfs_slab_put(slab);
+		modified(cf);
+		done += part;
+	}
+	return done;
 }
 
 int cfs_cachefile_bypass(struct cfs_cachestore *s, struct cfs_cachefile *cf)
@@ -625,7 +661,7 @@ void cfs_cachefile_drop(struct cfs_cachestore *s, struct cfs_cachefile *cf)
 		fd_close(s, cf);
 	pthread_mutex_unlock(&s->lock);
 	file_name(cf->ino, name);
-	if (!stay)
+	if (!stay && !cf->bypass)
 		unlinkat(s->dirfd, name, 0);
 	cf->on_disk = cf->bypass = cf->flagged = false;
 }

@@ -118,7 +118,9 @@ int cfs_cachefile_read_pinned(struct cfs_cachestore *s, struct cfs_cachefile *cf
 
 /* A reference to its first slab with bytes in [off, end), or NULL. Needs no lock */
 struct cfs_cache_slab *cfs_cachefile_slab(struct cfs_cachestore *s, const struct cfs_cachefile *cf, uint64_t off, uint64_t end);
-/* Writes to slabs, at the end of one or at a multiple of CFS_OBJECT_MAX. Returns how many of the first bytes it has taken */
+/* How many new slabs cfs_cachefile_append() needs for this write */
+unsigned cfs_cachefile_slabs_needed(struct cfs_cachestore *s, const struct cfs_cachefile *cf, uint64_t len, uint64_t off);
+/* Writes to slabs, where none has these bytes yet. Returns how many of the first bytes it has taken */
 uint64_t cfs_cachefile_append(struct cfs_cachestore *s, struct cfs_cachefile *cf, const void *buf, uint64_t len, uint64_t off);
 /* Moves the slabs that have bytes in [off, end) to the file. 0 or -errno */
 int cfs_cachefile_spill_slabs(struct cfs_cachestore *s, struct cfs_cachefile *cf, uint64_t off, uint64_t end);

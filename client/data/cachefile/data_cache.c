@@ -10,6 +10,7 @@
 
 #define IN_PLACE_MIN (128u << 10) /* bytes; the kernel hands such a copy to another thread */
 #define SLAB_WAIT_MS 20u
+#define RUN_IDLE_MS 1000u /* for each CFS_DATA_RUN_MIN; slower writers would hold slabs for long */
 #define DISK_FULL_MS 1000u /* between attempts to make space on a full disk by eviction */
 
 int cfs_data_cache_empty(struct cfs_data *d)
@@ -63,40 +64,48 @@ static bool store_in_place(struct cfs_data *d, struct cfs_payload *payload, uint
 	return n == (ssize_t)size;
 }
 
-/* At the end of the file, or after a long run inside one that was sized in advance. */
-static bool continues_stream(const struct cfs_data *d, uint64_t off)
+/* The run of consecutive writes, including this one. */
+static struct cfs_write_run run_with(const struct cfs_data *d, uint64_t off, uint64_t end)
 {
-	const struct cfs_range run = d->cache.write_run;
+	struct cfs_write_run run = d->cache.write_run;
+	const uint64_t now_ms = cfs_data_now_ms();
 
-	return ((off == d->meta.size && off >= CFS_DATA_STREAM_MIN) ||
-		(off == run.end && off - run.off >= CFS_DATA_STREAM_MIN)) &&
-	       d->g->store.slabs && !d->cache.file.kept;
+	if (off != run.end || now_ms >= run.until_ms)
+		run = (struct cfs_write_run){ .off = off,
+					      .end = off,
+					      .until_ms = now_ms + RUN_IDLE_MS };
+	if ((end - run.off) / CFS_DATA_RUN_MIN != (run.end - run.off) / CFS_DATA_RUN_MIN)
+		run.until_ms = now_ms + RUN_IDLE_MS;
+	run.end = end;
+	return run;
 }
 
-static void note_write(struct cfs_data *d, uint64_t off, uint64_t end)
-{
-	if (d->meta.size < CFS_DATA_STREAM_MIN)
-		return;
-	if (off != d->cache.write_run.end)
-		d->cache.write_run.off = off;
-	d->cache.write_run.end = end;
-}
-
-/* Waiting for write-back that keeps up costs less than the cache file does. Drops the lock. */
-static bool awaits_slab(struct cfs_data *d, uint64_t size, uint64_t off)
-{
-	if (!continues_stream(d, off) || cfs_align_up(off, CFS_OBJECT_MAX) >= off + size ||
-	    !d->cache.file.n_slabs || !(d->wb.flushing || d->wb.streaming) || d->lease.recalling ||
-	    !cfs_slabs_worth_waiting(d->g->store.slabs))
-		return false;
-	cfs_cond_wait_ms(&d->cond, &d->lock, SLAB_WAIT_MS);
-	return true;
-}
-
-static int store(struct cfs_data *d, struct cfs_payload *payload, uint64_t size, uint64_t off)
+/*
+ * Claims the slabs for a write of a stream. Their number; -ENOSPC: the write goes to the cache file;
+ * -EAGAIN: the lock was dropped, to wait for write-back that keeps up.
+ */
+static int claim_slabs(struct cfs_data *d, uint64_t size, uint64_t off)
 {
 	struct cfs_cachestore *s = &d->g->store;
-	const bool stream = continues_stream(d, off);
+	const unsigned n = cfs_cachefile_slabs_needed(s, &d->cache.file, size, off);
+	const int rc = n ? cfs_slabs_claim(s->slabs, n) : 0;
+
+	if (n && !d->wb.flushing && !d->wb.streaming && cfs_slabs_scarce(s->slabs))
+		cfs_data_kick(d->g);
+	if (rc != -EAGAIN)
+		return rc ? rc : (int)n;
+	if (d->lease.recalling) /* it may be waiting for this write's page */
+		return -ENOSPC;
+	pthread_mutex_unlock(&d->lock);
+	cfs_slabs_wait(s->slabs, n, SLAB_WAIT_MS);
+	pthread_mutex_lock(&d->lock);
+	return -EAGAIN;
+}
+
+static int store(struct cfs_data *d, struct cfs_payload *payload, uint64_t size, uint64_t off,
+		 bool stream)
+{
+	struct cfs_cachestore *s = &d->g->store;
 	uint64_t done;
 	int rc;
 
@@ -116,19 +125,26 @@ static int store(struct cfs_data *d, struct cfs_payload *payload, uint64_t size,
 int cfs_data_cache_write(struct cfs_data *d, struct cfs_payload *payload, uint64_t size,
 			 uint64_t off, enum cfs_cache_remedy *remedy)
 {
+	const struct cfs_write_run run = run_with(d, off, off + size);
 	struct cfs_data_ctx *g = d->g;
-	int rc = 0;
+	int claimed = -ENOSPC, rc = 0;
 
-	if (awaits_slab(d, size, off))
+	if (run.end - run.off >= CFS_DATA_RUN_MIN && g->store.slabs && !d->cache.file.kept)
+		claimed = claim_slabs(d, size, off);
+	if (claimed == -EAGAIN) {
+		d->cache.write_run.until_ms = cfs_data_now_ms() + RUN_IDLE_MS;
 		return -EAGAIN;
+	}
 	if (*remedy >= CFS_CACHE_BYPASS && !d->cache.file.on_disk)
 		rc = cfs_cachefile_bypass(&g->store, &d->cache.file);
 	else if (!d->cache.file.kept && !cfs_data_cache_fits(g, size))
 		rc = -ENOBUFS;
 	if (!rc)
-		rc = store(d, payload, size, off);
+		rc = store(d, payload, size, off, claimed >= 0);
+	if (claimed > 0)
+		cfs_slabs_unclaim(g->store.slabs, (unsigned)claimed);
 	if (!rc) {
-		note_write(d, off, off + size);
+		d->cache.write_run = run;
 		return 0;
 	}
 	if (rc == -EFBIG || *remedy == CFS_CACHE_GIVE_UP) {

@@ -3,8 +3,10 @@
 #include "client/data/cachefile/slabs.h"
 
 #include "base/boottime.h"
+#include "base/cond.h"
 #include "base/crc32c.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <pthread.h>
 #include <stdlib.h>
@@ -20,7 +22,7 @@
 #define HUGE_PAGE (2u << 20)
 #define SLABS_MIN 4u
 #define IDLE_NS (3 * CFS_NSEC_PER_SEC)
-#define MOMENT_NS (200 * CFS_NSEC_PER_MSEC)
+#define STALLED_NS CFS_NSEC_PER_SEC
 
 struct cfs_cache_slab {
 	struct cfs_slabs *pool;
@@ -38,8 +40,11 @@ struct cfs_slabs {
 	uint8_t *reserved, *memory; /* the second is aligned */
 	unsigned n;
 	pthread_mutex_t lock; /* a leaf */
+	pthread_cond_t freed;
+	unsigned limit, used, claimed;
+	unsigned n_touched; /* later ones have never been used */
 	uint64_t taken_ns;
-	struct cfs_cache_slab slabs[CFS_SLABS_MAX];
+	struct cfs_cache_slab slabs[];
 };
 
 static size_t place_of(const struct cfs_cache_slab *slab)
@@ -49,21 +54,26 @@ static size_t place_of(const struct cfs_cache_slab *slab)
 
 /* ---- the pool ---- */
 
-struct cfs_slabs *cfs_slabs_new(uint64_t max_bytes)
+struct cfs_slabs *cfs_slabs_new(uint64_t max_bytes, unsigned limit)
 {
-	const unsigned n = (unsigned)cfs_min(max_bytes / CFS_OBJECT_MAX, CFS_SLABS_MAX);
-	const size_t bytes = (size_t)n * CFS_OBJECT_MAX;
 	struct cfs_slabs *pool;
-	struct rlimit limit;
+	struct rlimit size;
+	unsigned n;
 
-	if (n < SLABS_MIN || getrlimit(RLIMIT_FSIZE, &limit) || limit.rlim_cur < bytes)
+	if (getrlimit(RLIMIT_FSIZE, &size))
 		return NULL;
-	pool = calloc(1, sizeof(*pool));
+	n = (unsigned)cfs_min(cfs_min(max_bytes, (uint64_t)size.rlim_cur) / CFS_OBJECT_MAX,
+			      (uint64_t)CFS_SLABS_MAX);
+	if (n < SLABS_MIN)
+		return NULL;
+	pool = calloc(1, sizeof(*pool) + n * sizeof(pool->slabs[0]));
 	if (!pool)
 		return NULL;
 	pool->n = n;
+	pool->limit = cfs_min(limit, n);
 	pool->fd = -1;
 	pthread_mutex_init(&pool->lock, NULL);
+	cfs_cond_init(&pool->freed);
 	for (unsigned i = 0; i < n; i++)
 		pool->slabs[i].pool = pool;
 	return pool;
@@ -128,6 +138,7 @@ void cfs_slabs_free(struct cfs_slabs *pool)
 		return;
 	unmap(pool);
 	pthread_mutex_destroy(&pool->lock);
+	pthread_cond_destroy(&pool->freed);
 	free(pool);
 }
 
@@ -153,16 +164,69 @@ static struct cfs_cache_slab *first_free(struct cfs_slabs *pool)
 	return NULL;
 }
 
-bool cfs_slabs_worth_waiting(struct cfs_slabs *pool)
+void cfs_slabs_set_limit(struct cfs_slabs *pool, unsigned limit)
 {
-	bool worth;
-
 	if (!pool)
-		return false;
+		return;
 	pthread_mutex_lock(&pool->lock);
-	worth = !first_free(pool) && cfs_boot_ns() < pool->taken_ns + MOMENT_NS;
+	pool->limit = cfs_min(limit, pool->n);
 	pthread_mutex_unlock(&pool->lock);
-	return worth;
+}
+
+bool cfs_slabs_scarce(struct cfs_slabs *pool)
+{
+	bool scarce;
+
+	pthread_mutex_lock(&pool->lock);
+	scarce = 2 * pool->used >= pool->limit;
+	pthread_mutex_unlock(&pool->lock);
+	return scarce;
+}
+
+static bool has_free(const struct cfs_slabs *pool, unsigned n)
+{
+	return pool->used + pool->claimed + n <= pool->limit;
+}
+
+int cfs_slabs_claim(struct cfs_slabs *pool, unsigned n)
+{
+	int rc = 0;
+
+	pthread_mutex_lock(&pool->lock);
+	if (has_free(pool, n))
+		pool->claimed += n;
+	else if (n <= pool->limit && (pool->claimed || cfs_boot_ns() < pool->taken_ns + STALLED_NS))
+		rc = -EAGAIN;
+	else
+		rc = -ENOSPC;
+	pthread_mutex_unlock(&pool->lock);
+	return rc;
+}
+
+void cfs_slabs_unclaim(struct cfs_slabs *pool, unsigned n)
+{
+	pthread_mutex_lock(&pool->lock);
+	pool->claimed -= n;
+	if (has_free(pool, 1))
+		pthread_cond_signal(&pool->freed);
+	pthread_mutex_unlock(&pool->lock);
+}
+
+void cfs_slabs_wait(struct cfs_slabs *pool, unsigned n, uint32_t timeout_ms)
+{
+	pthread_mutex_lock(&pool->lock);
+	if (!has_free(pool, n))
+		cfs_cond_wait_ms(&pool->freed, &pool->lock, timeout_ms);
+	pthread_mutex_unlock(&pool->lock);
+}
+
+/* Needs the lock. */
+static void release(struct cfs_cache_slab *slab)
+{
+	if (--slab->refs)
+		return;
+	slab->pool->used--;
+	pthread_cond_signal(&slab->pool->freed);
 }
 
 struct cfs_cache_slab *cfs_slabs_take(struct cfs_slabs *pool, const void *owner, uint64_t off)
@@ -178,12 +242,15 @@ struct cfs_cache_slab *cfs_slabs_take(struct cfs_slabs *pool, const void *owner,
 			.pool = pool, .owner = owner, .refs = 2, .populated = true, .off = off
 		};
 		pool->taken_ns = cfs_boot_ns();
+		pool->used++;
+		pool->n_touched = cfs_max(pool->n_touched, (unsigned)(slab - pool->slabs) + 1);
 	}
 	pthread_mutex_unlock(&pool->lock);
 	if (!slab || populated || populate(slab))
 		return slab;
 	pthread_mutex_lock(&pool->lock);
-	*slab = (struct cfs_cache_slab){ .pool = pool };
+	*slab = (struct cfs_cache_slab){ .pool = pool, .refs = 1 };
+	release(slab);
 	pthread_mutex_unlock(&pool->lock);
 	return NULL;
 }
@@ -194,7 +261,8 @@ struct cfs_cache_slab *cfs_slabs_find(struct cfs_slabs *pool, const void *owner,
 	struct cfs_cache_slab *first = NULL;
 
 	pthread_mutex_lock(&pool->lock);
-	for (struct cfs_cache_slab *slab = pool->slabs; slab < pool->slabs + pool->n; slab++)
+	for (struct cfs_cache_slab *slab = pool->slabs; slab < pool->slabs + pool->n_touched;
+	     slab++)
 		if (slab->owner == owner && slab->off < end &&
 		    cfs_slab_range(slab).end > cfs_max(off, slab->off) &&
 		    (!first || slab->off < first->off))
@@ -214,7 +282,7 @@ void cfs_slab_put(struct cfs_cache_slab *slab)
 	if (!pool)
 		return;
 	pthread_mutex_lock(&pool->lock);
-	slab->refs--;
+	release(slab);
 	pthread_mutex_unlock(&pool->lock);
 }
 
@@ -224,7 +292,7 @@ void cfs_slab_disown(struct cfs_cache_slab *slab)
 
 	pthread_mutex_lock(&pool->lock);
 	slab->owner = NULL;
-	slab->refs--;
+	release(slab);
 	pthread_mutex_unlock(&pool->lock);
 }
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * slabs.h - memory for the dirty data of long sequential writes, which would leave the cache file as
- * soon as it is committed. A slab holds the beginning of one future object. It only grows, so its
+ * soon as it is committed. A slab holds up to one future object. It only grows, so its
  * checksums are computed while the bytes are in the CPU's cache, and it is sent without a copy.
  *
  * The pool is thread-safe. An owner serialises its own calls of take, append and disown.
@@ -14,19 +14,32 @@
 
 #include <claudefs/wire.h>
 
-#define CFS_SLABS_MAX 24u /* of CFS_OBJECT_MAX each; more than one stream has uncommitted */
+#define CFS_SLABS_MAX 256u /* of CFS_OBJECT_MAX each */
 
 struct cfs_slabs;
 struct cfs_cache_slab;
 
-/* At most @max_bytes, which are allocated on demand. NULL if that is too little, or cannot be had. */
-struct cfs_slabs *cfs_slabs_new(uint64_t max_bytes);
+/*
+ * Memory is allocated on demand, for @limit slabs at first, and never beyond @max_bytes. NULL if
+ * that is too little, or cannot be had.
+ */
+struct cfs_slabs *cfs_slabs_new(uint64_t max_bytes, unsigned limit);
 /* These three accept NULL. */
 void cfs_slabs_free(struct cfs_slabs *pool);
 /* Gives the memory of free slabs back, if none has been taken for some seconds. */
 void cfs_slabs_idle(struct cfs_slabs *pool);
-/* Is none free, although one was taken a moment ago? Then one is likely to become free soon. */
-bool cfs_slabs_worth_waiting(struct cfs_slabs *pool);
+void cfs_slabs_set_limit(struct cfs_slabs *pool, unsigned limit);
+
+/* Is half of the limit in use? Write-back should then free some. */
+bool cfs_slabs_scarce(struct cfs_slabs *pool);
+/*
+ * Sets @n free slabs aside until cfs_slabs_unclaim(). 0; -EAGAIN: too few are free, but one was
+ * taken within the last second; -ENOSPC: waiting is not worth it.
+ */
+int cfs_slabs_claim(struct cfs_slabs *pool, unsigned n);
+void cfs_slabs_unclaim(struct cfs_slabs *pool, unsigned n);
+/* Returns when @n slabs are free, or after @timeout_ms. */
+void cfs_slabs_wait(struct cfs_slabs *pool, unsigned n, uint32_t timeout_ms);
 
 /* A reference to a new slab for the file's bytes from @off on. NULL: none is free. */
 struct cfs_cache_slab *cfs_slabs_take(struct cfs_slabs *pool, const void *owner, uint64_t off);

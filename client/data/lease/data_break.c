@@ -10,8 +10,10 @@
 
 #include "base/boottime.h"
 #include "base/log.h"
+#include "client/data/data_coherence.h"
 #include "client/data/objects/local.h"
 #include "client/data/writeback/data_quota.h"
+#include "client/data/writeback/data_ranges.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -412,6 +414,18 @@ bool cfs_data_break(struct cfs_client *c, uint64_t ino, unsigned to_mode)
 	return break_lease(c, ino, to_mode, false);
 }
 
+void cfs_data_break_ranges(struct cfs_client *c, uint64_t ino)
+{
+	struct cfs_data *d = cfs_data_find(c, ino);
+
+	if (!d)
+		return;
+	pthread_mutex_lock(&d->lock);
+	cfs_ranges_recall(d);
+	pthread_mutex_unlock(&d->lock);
+	cfs_data_put(d);
+}
+
 enum cfs_shed cfs_data_shed(struct cfs_client *c, uint64_t ino)
 {
 	struct cfs_data *d = cfs_data_find(c, ino);
@@ -510,7 +524,7 @@ static bool is_idle(struct cfs_data *d, uint32_t idle_ms, unsigned *ret_to)
 	uint64_t unused_ms = cfs_data_now_ms() - d->used_ms;
 
 	if (d->n_open || d->lease.recalling || d->lease.opening || d->meta.truncating || cfs_data_cache_busy(d) || d->lease.n_through ||
-	    d->pages.writers_blocked || d->wb.stranded)
+	    d->pages.writers_blocked || d->wb.stranded || d->wb.range_bytes)
 		return false;
 	*ret_to = d->lease.kept || unused_ms >= idle_ms ? CFS_LEASE_NONE : CFS_LEASE_SHARED;
 	if (*ret_to == CFS_LEASE_NONE)
@@ -703,6 +717,7 @@ static struct cfs_data_inval *lose_one(struct cfs_data *d, bool evicted)
 
 	pthread_mutex_lock(&d->lock);
 	cfs_data_unrecord_split(d);
+	cfs_ranges_abandon(d, "this client was evicted while others wrote the file");
 	if (d->lease.mode != CFS_LEASE_NONE && d->pages.state == CFS_PAGES_CURRENT)
 		d->pages.state = CFS_PAGES_LAPSED;
 	if (d->lease.mode != CFS_LEASE_NONE || d->lease.opening || cfs_data_is_dirty(d) || d->wb.flushing)
@@ -731,7 +746,7 @@ static void wait_lost(struct cfs_data *d, struct cfs_data_inval *iv, uint64_t un
 	if (iv)
 		cfs_data_inval_put(iv);
 	/* a COMMIT of what we had must not go out under the next session: calls fail at once until we return */
-	while (d->cache.drop_later && d->wb.flushing && (now = cfs_data_now_ms()) < until + LOST_WAIT_MS)
+	while (((d->cache.drop_later && d->wb.flushing) || d->wb.range_bytes) && (now = cfs_data_now_ms()) < until + LOST_WAIT_MS)
 		cfs_cond_wait_ms(&d->cond, &d->lock, (uint32_t)(until + LOST_WAIT_MS - now));
 	if (d->cache.drop_later && d->wb.flushing)
 		cfs_warn("inode %" PRIu64 ": its write-back does not end with the session", d->ino);
@@ -808,7 +823,7 @@ void cfs_data_leases(struct cfs_client *c, uint32_t mds, void (*cb)(void *arg, c
 				if (v[i]->lease.resumable)	/* the new leader does not hear of that lease */
 					cfs_data_unrecord_split(v[i]);
 				item.mode = v[i]->lease.mode;
-				item.open = v[i]->n_open > 0;
+				item.open = cfs_ranges_end(v[i]) ? 1 | CFS_RECLAIM_RANGES : v[i]->n_open > 0;
 				blocks = cfs_cpu_to_le64(cfs_align_up(cfs_data_quota_trim(v[i]), CFS_ALLOC_BLOCK) / CFS_ALLOC_BLOCK);
 				pthread_mutex_unlock(&v[i]->lock);
 				memcpy(item.pad, &blocks, sizeof(item.pad));

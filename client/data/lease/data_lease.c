@@ -21,6 +21,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #define SERVE_AFTER_MS	2u	/* see wait_recall() */
 #define LIVE_PAUSE_MS	10u
@@ -30,16 +31,15 @@
 #define UNLEASED_MS	3000u	/* of OPENs in vain before a read goes without a lease: the kernel may then cache
 				 * for an instant what nothing covers, so it is the very last resort */
 
-#define THROUGH_MS	1000u	/* what an answer said is good for; no rule depends on it */
-
 bool cfs_data_contended(const struct cfs_data *d)
 {
-	return d->lease.through_ms && d->lease.mode != CFS_LEASE_EXCL && cfs_data_now_ms() < d->lease.through_ms;
+	return d->lease.mode != CFS_LEASE_EXCL && (cfs_data_has_ranges(d) || (d->lease.through_ms && cfs_data_now_ms() < d->lease.through_ms));
 }
 
 void cfs_data_told_contended(struct cfs_data *d, bool contended, const struct cfs_attr *attr)
 {
-	d->lease.through_ms = contended ? cfs_data_now_ms() + THROUGH_MS : 0;
+	d->lease.through_plain = !(cfs_le32_to_cpu(attr->mode) & (S_ISUID | S_ISGID)) && !(cfs_le32_to_cpu(attr->flags) & CFS_IF_CAPS);
+	d->lease.through_ms = contended ? cfs_data_now_ms() + CFS_DATA_THROUGH_MS : 0;
 	d->lease.through_inline = cfs_le32_to_cpu(attr->flags) & CFS_IF_INLINE;
 	d->lease.through_empty = !attr->size && !attr->alloc;
 	cfs_data_note_layout(d, attr);

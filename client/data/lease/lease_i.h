@@ -12,7 +12,7 @@
  *   @n_replying             data_file.c
  *   @saving, @served        pages/, for requests that pass a recall; new content clears @served
  *   @filling                passthrough/
- *   @n_through, @through_ms writeback/data_through.c
+ *   @n_through, @through_ms writeback/data_through.c and data_ranges.c
  *   cfs_data_lose()         advances both counters, and clears @through_ms
  */
 #ifndef CFS_CLIENT_DATA_LEASE_I_H
@@ -26,6 +26,8 @@
 #define CFS_DATA_OPEN_REP_MAX                           \
 	(sizeof(struct cfs_open_rep) + CFS_INLINE_MAX + \
 	 CFS_DATA_EXTENTS_ASK * sizeof(struct cfs_extent))
+
+#define CFS_DATA_THROUGH_MS 1000u /* for which a reply tells that a file is contended */
 
 struct cfs_data;
 struct cfs_data_queue;
@@ -73,6 +75,7 @@ struct cfs_data_lease {
 	unsigned n_through; /* such COMMITs on their way; never together with @opening */
 	bool through_inline; /* by the last reply, the data is in the inode */
 	bool through_empty; /* by the last reply, there is none */
+	bool through_plain; /* by the last reply, it has no set-id bit and no capability */
 };
 
 /* Functions need d->lock unless noted. */

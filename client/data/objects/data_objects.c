@@ -16,6 +16,7 @@
 #include "client/data/objects/object_write.h"
 #include "client/data/writeback/job_i.h"
 
+#include "base/boottime.h"
 #include "base/errname.h"
 #include "base/log.h"
 #include "client/core/placement.h"
@@ -29,7 +30,7 @@
 #include <time.h>
 
 #define OBJECTS_MAX	64u		/* in a round */
-#define BUFS_MAX	8u
+#define BUFS_MAX	CFS_WRITE_WINDOW_MAX
 #define CALLS_MAX	CFS_FLIGHT_MAX
 #define PIECES_MAX	CFS_DATA_COMMIT_EXTENTS
 #define ATTEMPTS_MAX	8u		/* placement groups tried for an object */
@@ -56,6 +57,7 @@ struct object {
 	int rc;			/* -EAGAIN: not yet written */
 	uint32_t buf;		/* data is in the buffer of this number */
 	int first_call;		/* -1: not sent yet, or written and done with */
+	uint64_t sent_ns;
 	struct cfs_object_write write;
 };
 
@@ -81,14 +83,15 @@ struct cfs_data_objects {
 static unsigned char *buf_get(struct cfs_data_queue *q, bool wait)
 {
 	struct cfs_data_ctx *g = q->g;
+	const unsigned extra = cfs_write_window(&g->write_window) - CFS_WRITE_WINDOW_MIN;
 	unsigned char *buf = NULL;
 
 	pthread_mutex_lock(&g->buf_lock);
-	while (!g->n_bufs && g->n_bufs_made >= g->sizing.write_buffers && q->n_bufs && wait)
+	while (!g->n_bufs && g->n_bufs_made >= g->sizing.write_buffers + extra && q->n_bufs && wait)
 		pthread_cond_wait(&g->buf_cond, &g->buf_lock);
 	if (g->n_bufs) {
 		buf = g->bufs[--g->n_bufs];
-	} else if (g->n_bufs_made < g->sizing.write_buffers || !q->n_bufs) {
+	} else if (g->n_bufs_made < g->sizing.write_buffers + extra || !q->n_bufs) {
 		buf = cfs_send_buffer_alloc(CFS_OBJECT_MAX + cfs_object_scratch_len(CFS_OBJECT_MAX));
 		if (buf) {
 			g->n_bufs_made++;
@@ -236,6 +239,7 @@ static void send_ready(struct cfs_data_objects *o, unsigned end)
 		if (o->n_calls + cfs_object_calls_max(obj->layout) > CALLS_MAX)
 			continue;
 		obj->first_call = (int)o->n_calls;
+		obj->sent_ns = cfs_boot_ns();
 		n = prepare(o->g, obj, 0, o->calls + o->n_calls, targets);
 		for (unsigned i = 0; i < n; i++)
 			cfs_flight_send(&o->flight, targets[i]);
@@ -294,6 +298,10 @@ static bool recycle(struct cfs_data_objects *o)
 		judge(o->g, obj, o->rc + obj->first_call, false);
 		if (obj->rc)
 			return false;
+		if (obj->len == CFS_OBJECT_MAX) {
+			cfs_write_window_adapt(&o->g->write_window, cfs_boot_ns() - obj->sent_ns);
+			cfs_slabs_set_limit(o->g->store.slabs, cfs_data_slabs_wanted(o->g));
+		}
 		obj->first_call = -1;
 		release_file(obj);
 		o->n_written++;
@@ -362,7 +370,7 @@ static bool add_buffer(struct cfs_data_objects *o)
 	bool first = o->first_buf == o->end_buf;
 	unsigned char *buf;
 
-	if (o->end_buf - o->first_buf == BUFS_MAX)
+	if (o->end_buf - o->first_buf >= cfs_write_window(&o->g->write_window))
 		return recycle(o);
 	/* the first is waited for; who holds one never waits */
 	buf = buf_get(o->queue, first);

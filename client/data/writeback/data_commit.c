@@ -9,6 +9,7 @@
 #include "client/data/data_i.h"
 #include "client/data/writeback/job_i.h"
 
+#include "base/boottime.h"
 #include "base/errname.h"
 #include "base/log.h"
 #include "client/core/spawn.h"
@@ -65,6 +66,7 @@ static void send(struct cfs_data_ctx *g, struct cfs_data_commit **v, unsigned n,
 	};
 	struct cfs_commit_cover covers[CFS_COMMIT_MAX];
 	struct cfs_commit_rep head;
+	uint64_t sent_ns;
 	int rc = -ENOMEM;
 
 	if (!body || !rep)
@@ -78,7 +80,10 @@ static void send(struct cfs_data_ctx *g, struct cfs_data_commit **v, unsigned n,
 		if (v[i]->busy)
 			g->p.changing(g->p.arg, v[i]->ino, true);
 	}
+	sent_ns = cfs_boot_ns();
 	rc = cfs_call(g->c, &call);
+	if (!rc)
+		cfs_write_window_round_trip(&g->write_window, cfs_boot_ns() - sent_ns);
 	for (unsigned i = 0; i < n; i++)
 		if (v[i]->busy)
 			g->p.changing(g->p.arg, v[i]->ino, false);

@@ -5,6 +5,7 @@
  */
 #include "client/data/writeback/data_stage.h"
 #include "client/data/objects/object_write.h"
+#include "client/data/writeback/data_ranges.h"
 #include "client/data/writeback/job_i.h"
 
 #include "client/core/placement.h"
@@ -151,6 +152,11 @@ int cfs_data_flush_inode(struct cfs_data *d, bool for_break)
 		return flush_once(d, true);
 	pthread_mutex_lock(&d->lock);
 	err_seq = d->wb.loss.seq;
+	rc = cfs_ranges_flush(d);
+	if (rc) {
+		pthread_mutex_unlock(&d->lock);
+		return rc;
+	}
 	/* an eviction does not fail the flush: it continues under the next session */
 	for (unsigned i = 0; i < SESSION_TRIES && !cfs_given_up(rc); i++) {
 		bool evicted;
@@ -195,12 +201,13 @@ void cfs_data_preflush(struct cfs_data *d)
 }
 
 /* before any job is taken: an OPEN may wait for a recall, and a job must not */
-static void resolve_stranded(struct cfs_data_ctx *g, struct cfs_data **v, unsigned n)
+static void settle_unleased(struct cfs_data_ctx *g, struct cfs_data **v, unsigned n)
 {
 	for (unsigned i = 0; i < n; i++) {
 		pthread_mutex_lock(&v[i]->lock);
 		if (v[i]->wb.stranded && cfs_client_live(g->c, v[i]->ino))
 			cfs_data_resolve(v[i]);
+		cfs_ranges_flush(v[i]);
 		pthread_mutex_unlock(&v[i]->lock);
 	}
 }
@@ -212,7 +219,7 @@ static void flush_shard(struct cfs_data_ctx *g, struct cfs_data **v, unsigned n)
 
 	if (!n)
 		return;
-	resolve_stranded(g, v, n);
+	settle_unleased(g, v, n);
 	jobs = malloc(n * sizeof(*jobs));
 	if (!jobs)	/* one at a time needs less */
 		return;

@@ -273,6 +273,10 @@ static void settle_slabs(struct cfs_data *d)
 			cfs_cachefile_spill_slabs(s, &d->cache.file, r.off, r.end);
 			continue;
 		}
+		/* with it goes the beginning of its run, before the kernel has written that to the disk */
+		if (r.off % CFS_OBJECT_MAX <= CFS_DATA_RUN_MIN &&
+		    !(cfs_rangeset_next(&d->wb.dirty, cfs_align_down(r.off, CFS_OBJECT_MAX), &dirty) && dirty.off < r.off))
+			r.off = cfs_align_down(r.off, CFS_OBJECT_MAX);
 		cfs_data_valid_del(d, r.off, r.end);
 		cfs_data_old_del(d, r.off, r.end);
 		cfs_cachefile_punch(s, &d->cache.file, r.off, r.end - r.off);

@@ -58,13 +58,19 @@ void cfs_data_set_aside(struct cfs_data *d, int err)
 
 void cfs_data_save_ranges(struct cfs_data *d, const struct cfs_rangeset *ranges, const char *why)
 {
+	cfs_data_save_from(d, &d->cache.file, ranges, why);
+}
+
+void cfs_data_save_from(struct cfs_data *d, struct cfs_cachefile *file,
+			const struct cfs_rangeset *ranges, const char *why)
+{
 	char path[PATH_MAX], name[LOGGED_NAME_MAX], entry[CFS_RECOVERY_NAME_MAX];
 	uint64_t bytes = ranges->bytes;
 	int rc = 0;
 
 	cfs_data_path(d, path, sizeof(path));
 	if (bytes)
-		rc = cfs_recovery_save(&d->g->store, &d->cache.file, ranges, path, entry);
+		rc = cfs_recovery_save(&d->g->store, file, ranges, path, entry);
 	if (bytes && !rc) {
 		d->wb.loss.saved = true;
 		__atomic_add_fetch(&d->g->saved_at_stop, 1, __ATOMIC_RELAXED);

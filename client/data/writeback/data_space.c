@@ -18,7 +18,7 @@
 #define RANGE_OVERHEAD 256u /* an extent record */
 #define BYTES_PER_OVERHEAD 256u /* further object headers */
 
-static uint64_t cost(uint64_t bytes, uint64_t ranges)
+uint64_t cfs_data_space_cost(uint64_t bytes, uint64_t ranges)
 {
 	return bytes ? bytes + bytes / BYTES_PER_OVERHEAD + ranges * RANGE_OVERHEAD +
 			       FILE_OVERHEAD :
@@ -27,9 +27,9 @@ static uint64_t cost(uint64_t bytes, uint64_t ranges)
 
 static uint64_t cost_with(const struct cfs_data *d, uint64_t more_bytes)
 {
-	return cost(d->wb.dirty.bytes + d->wb.flight_bytes + more_bytes,
-		    (uint64_t)d->wb.dirty.n + (d->wb.flight ? d->wb.flight->n : 0) +
-			    (more_bytes > 0));
+	return cfs_data_space_cost(d->wb.dirty.bytes + d->wb.flight_bytes + more_bytes,
+				   (uint64_t)d->wb.dirty.n + (d->wb.flight ? d->wb.flight->n : 0) +
+					   (more_bytes > 0));
 }
 
 uint64_t cfs_data_space_shortfall(const struct cfs_data *d, uint64_t more_bytes)

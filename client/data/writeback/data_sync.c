@@ -191,7 +191,8 @@ static uint64_t count_draining(struct cfs_data_ctx *g, bool start)
 			pthread_mutex_lock(&d->lock);
 			if (start)
 				d->wb.drain_flushes =
-					d->wb.flushing + (cfs_data_is_dirty(d) || d->wb.stranded);
+					d->wb.flushing + (cfs_data_is_dirty(d) || d->wb.stranded ||
+							  d->wb.range_bytes);
 			n += d->wb.drain_flushes && cfs_data_pending(d);
 			pthread_mutex_unlock(&d->lock);
 		}
@@ -238,7 +239,8 @@ void cfs_data_unstored(struct cfs_client *c, void (*cb)(void *arg, const struct 
 			file.saved = file.lost && d->wb.loss.saved;
 			file.err = -(pending ? d->wb.err_now : d->wb.loss.err);
 			file.bytes = pending ? d->wb.dirty.bytes + d->wb.flight_bytes +
-						       d->wb.stranded_dirty.bytes :
+						       d->wb.stranded_dirty.bytes +
+						       d->wb.range_bytes :
 					       d->wb.loss.bytes;
 			pthread_mutex_unlock(&d->lock);
 			cfs_data_path(d, path, sizeof(path));

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * data_through.c - writes of a file that several mounts use at once: no lease, each write is an object and a COMMIT before it is
- * answered (docs/internals/leases.md, "Contended files").
+ * answered (docs/internals/leases.md, "Contended files"), unless a range lease covers it (data_ranges.h).
  *
  * Without a lease nothing may be cached, here or in the kernel. So a shared lease is given up first, and the pages that write(2)
  * filled are dropped before the COMMIT is sent; a last page that it filled in part is not up to date, and locked until we answer. READs
@@ -9,14 +9,16 @@
  * OPEN are never on their way at the same time, so no reply can be older than our own change and be taken for newer.
  *
  *   NONE -> written through         OPEN says so
- *   written through -> NONE         a COMMIT says so, or none has been made for THROUGH_MS: ask again
+ *   written through -> NONE         a COMMIT says so, or none has been made for a second: ask again
  *   written through -> EXCL         the leader gave it all the same
  */
 #include "client/data/data_i.h"
 #include "client/data/objects/object_write.h"
+#include "client/data/writeback/data_ranges.h"
 #include "client/data/writeback/job_i.h"
 
 #include "base/log.h"
+#include "client/core/payload.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -185,9 +187,27 @@ static int write_through(struct cfs_data *d, bool inl, bool empty, enum cfs_pool
 	return rc;
 }
 
-int cfs_data_through(struct cfs_data *d, const void *buf, uint64_t size, uint64_t off, unsigned how, uint64_t *ret_off)
+/* As let_go(), but with *ret_cached if a range lease covers the write. The leader recalls those for an append. */
+static int let_go_or_cache(struct cfs_data *d, const struct cfs_range_write *w, unsigned how, bool holds, bool *ret_cached)
 {
-	bool append = how & CFS_DATA_APPEND, cached = !(how & CFS_DATA_DIRECT), inl, empty;
+	for (bool first = true;; first = false) {
+		int rc = let_go(d, w->off, w->off + w->len, !(how & CFS_DATA_DIRECT), holds);
+
+		if (rc || how & CFS_DATA_APPEND)
+			return rc;
+		rc = cfs_ranges_write(d, w, first);
+		*ret_cached = !rc;
+		if (rc != CFS_RANGES_AGAIN)
+			return cfs_min(rc, 0);
+	}
+}
+
+int cfs_data_through(struct cfs_data *d, const struct cfs_payload *payload, uint64_t size, uint64_t off, unsigned how, uint64_t *ret_off)
+{
+	const struct cfs_range_write w = {
+		.bytes = payload->bytes, .off = off, .len = (uint32_t)size, .writer = payload->writer, .kill_priv = how & CFS_DATA_KILLPRIV,
+	};
+	bool append = how & CFS_DATA_APPEND, cached = false, inl, empty;
 	bool holds = cfs_data_holds_page(d, off, off + size, how);
 	uint32_t flags = (append ? CFS_CI_APPEND : 0) | (how & CFS_DATA_KILLPRIV ? CFS_CI_KILLPRIV : 0);
 	struct cfs_data_commit ci = { .rc = 0 };
@@ -197,8 +217,10 @@ int cfs_data_through(struct cfs_data *d, const void *buf, uint64_t size, uint64_
 	CFS_ASSERT(size && size <= CFS_OBJECT_MAX && !(how & CFS_DATA_MAPPED));
 	if (holds)
 		cfs_data_blocked_begin(d, off, off + size);
-	rc = let_go(d, off, off + size, cached, holds);
-	if (rc)
+	rc = let_go_or_cache(d, &w, how, holds, &cached);
+	if (cached)
+		*ret_off = off;
+	if (rc || cached)
 		goto out;
 	CFS_ASSERT(d->lease.mode == CFS_LEASE_NONE && !cfs_data_is_dirty(d));
 	d->lease.n_through++;
@@ -206,7 +228,7 @@ int cfs_data_through(struct cfs_data *d, const void *buf, uint64_t size, uint64_
 	empty = d->lease.through_empty;
 	layout = d->meta.pool;
 	pthread_mutex_unlock(&d->lock);
-	rc = write_through(d, inl, empty, layout, buf, (uint32_t)size, off, flags, &ci);
+	rc = write_through(d, inl, empty, layout, w.bytes, w.len, off, flags, &ci);
 	if (!rc)	/* what was asked before may not know of it */
 		cfs_client_changed(d->g->c, d->ino);
 	pthread_mutex_lock(&d->lock);

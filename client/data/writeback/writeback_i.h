@@ -31,8 +31,11 @@
 /* Of an open file's `seen`. Its top bit means that only fsync reports that loss. */
 #define CFS_DATA_ERR_SEQ_MASK 0x7fffffffu
 
+struct cfs_cachefile;
 struct cfs_data;
 struct cfs_data_ctx;
+struct cfs_data_ranges;
+struct cfs_payload;
 
 struct cfs_data_writeback {
 	struct cfs_rangeset dirty; /* empty without the exclusive lease */
@@ -45,6 +48,11 @@ struct cfs_data_writeback {
 	unsigned drain_flushes; /* successful write-backs that cfs_data_drain() still waits for */
 	int err_now; /* why write-back fails at the moment */
 	uint32_t retry_ms;
+
+	/* data_ranges.c: only without a data lease */
+	struct cfs_data_ranges *ranges;
+	uint32_t range_bytes; /* cached there */
+	uint32_t n_range_leases;
 
 	/* data_recover.c: dirty data that has lost its lease */
 	bool stranded;
@@ -164,6 +172,8 @@ struct cfs_admission {
  */
 int cfs_data_space_admit(struct cfs_data *d, uint64_t off, uint64_t end, bool mapped,
 			 struct cfs_admission *a);
+/* An upper bound of the space for so many bytes of one file. */
+uint64_t cfs_data_space_cost(uint64_t bytes, uint64_t ranges);
 uint64_t cfs_data_space_shortfall(const struct cfs_data *d, uint64_t more_bytes);
 /* Takes from the grant, without waiting. */
 bool cfs_data_space_take(struct cfs_data *d, uint64_t bytes);
@@ -194,12 +204,13 @@ void cfs_data_flusher_stop(struct cfs_data_ctx *g);
 
 /* ---- data_through.c ---- */
 /*
- * Commits one write of at most CFS_OBJECT_MAX bytes without a lease. @off is also where the kernel
- * has its pages. Drops the lock. 0: it is at *@ret_off; CFS_DATA_UNLEASED: it needs the exclusive
+ * Commits one write of at most CFS_OBJECT_MAX loaded bytes without a data lease, or caches it under
+ * a range lease. @off is also where the kernel has its pages. Drops the lock.
+ * 0: it is at *@ret_off; CFS_DATA_UNLEASED: it needs the exclusive
  * lease, which is held or must be requested without CFS_WANT_THROUGH; or -errno.
  */
-int cfs_data_through(struct cfs_data *d, const void *buf, uint64_t size, uint64_t off, unsigned how,
-		     uint64_t *ret_off);
+int cfs_data_through(struct cfs_data *d, const struct cfs_payload *payload, uint64_t size,
+		     uint64_t off, unsigned how, uint64_t *ret_off);
 
 /* ---- data_recover.c; cfs_data_note_loss() is in ../cachefile/data_drop.c ---- */
 /* The lease is lost: sets dirty data aside. */
@@ -213,6 +224,8 @@ void cfs_data_reinstate(struct cfs_data *d, const struct cfs_attr *attr);
 /* Gives up the lease, and moves dirty or stranded data to the recovery directory. */
 void cfs_data_abandon(struct cfs_data *d, int err, const char *why);
 void cfs_data_save_ranges(struct cfs_data *d, const struct cfs_rangeset *ranges, const char *why);
+void cfs_data_save_from(struct cfs_data *d, struct cfs_cachefile *file,
+			const struct cfs_rangeset *ranges, const char *why);
 /* A loss of which nothing is kept. Logs the first of those that one fsync reports. */
 void cfs_data_note_discard(struct cfs_data *d, int err, uint64_t bytes, const char *why);
 void cfs_data_note_loss(struct cfs_data *d, int err, uint64_t bytes);

@@ -122,6 +122,7 @@ static void op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t siz
 	uncached =
 		!fi->writepage && (cfs_fuse_fh(fh)->io == CFS_IO_DIRECT || cfs_fuse_fh(fh)->direct);
 	w.inode = fh->i;
+	w.io.payload->writer = op.tid ? (uint64_t)op.tid : fh->id;
 	w.io.how = fi->writepage ? CFS_DATA_MAPPED : uncached ? CFS_DATA_DIRECT : 0;
 	w.direct = uncached || (!fi->writepage && (fi->flags & O_DIRECT));
 	if (w.direct)

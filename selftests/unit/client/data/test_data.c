@@ -13,6 +13,7 @@
 #include "selftests/unit/client/data/fake_server.h"
 
 #include "base/log.h"
+#include "client/core/payload.h"
 #include "client/data/data_i.h"
 
 #include <dirent.h>
@@ -404,13 +405,11 @@ static void test_objects(void **state)
 	assert_int_equal(fake_file(1)->n_ext, 2);
 	assert_int_equal(fake.n_obj_write, 4);
 	assert_int_equal(fake.n_commit, 1);
-	/* it stays cached, clean */
-	must_read(d, buf + 12345, 100000, 12345);
-	assert_int_equal(fake.n_obj_read, 0);
+	/* a stream does not stay cached */
 	cfs_data_stat(&fake.clients[0], &st);
 	assert_int_equal(st.dirty_bytes, 0);
-	assert_int_equal(st.cached_bytes, 7 << 20);
-	assert_int_equal(cache_files(0), 1);
+	assert_int_equal(st.cached_bytes, 0);
+	assert_int_equal(st.cache_disk_bytes, 0);
 	/* evicted, it comes from objects: a 1 MiB read over a boundary is two requests */
 	cfs_data_evict(d->g, 0, 0);
 	cfs_data_evict(d->g, 0, 0);
@@ -831,7 +830,7 @@ static void test_through_meets_recall(void **state)
 	t = held_begin(recall, d);
 	pthread_mutex_lock(&d->lock);
 	assert_true(d->lease.recalling);
-	assert_int_equal(cfs_data_through(d, "new", 3, 0, 0, &off), CFS_DATA_UNLEASED);
+	assert_int_equal(cfs_data_through(d, &(struct cfs_payload){ .bytes = "new" }, 3, 0, 0, &off), CFS_DATA_UNLEASED);
 	pthread_mutex_unlock(&d->lock);
 	held_end(t);
 	assert_int_equal(d->lease.mode, CFS_LEASE_NONE);
@@ -1185,7 +1184,7 @@ static void test_killed_waiting(void **state)
 	assert_int_equal(cfs_data_write(d, &byte, 1, 0, 0), -EINTR);
 	assert_int_equal(cfs_data_truncate(d, 10), -EINTR);
 	pthread_mutex_lock(&d->lock);
-	assert_int_equal(cfs_data_through(d, &byte, 1, 0, 0, &off), -EINTR);
+	assert_int_equal(cfs_data_through(d, &(struct cfs_payload){ .bytes = (char *)&byte }, 1, 0, 0, &off), -EINTR);
 	pthread_mutex_unlock(&d->lock);
 	fake_serves = fake_killed = false;
 	silence(0);

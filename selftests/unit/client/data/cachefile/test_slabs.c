@@ -24,7 +24,7 @@ static uint64_t size;
 static void put(uint64_t off, uint64_t len, unsigned *seed, uint64_t *in_slabs)
 {
 	const uint8_t *bytes = noise + rand_r(seed) % LONGEST;
-	const uint64_t done = off == size ? cfs_cachefile_append(&store, &cf, bytes, len, off) : 0;
+	const uint64_t done = cfs_cachefile_append(&store, &cf, bytes, len, off);
 
 	assert_int_equal(cfs_cachefile_write(&store, &cf, bytes + done, len - done, off + done), 0);
 	memcpy(model + off, bytes, len);
@@ -60,7 +60,7 @@ static void test_model(void **unused)
 	for (size_t i = 0; i < sizeof(noise); i++)
 		noise[i] = (uint8_t)(rand_r(&seed) >> 8);
 	assert_int_equal(cfs_cachestore_open(&store, "slabs", -1, CFS_MIB, 8), 0);
-	store.slabs = cfs_slabs_new((uint64_t)SLABS * CFS_OBJECT_MAX);
+	store.slabs = cfs_slabs_new((uint64_t)SLABS * CFS_OBJECT_MAX, SLABS);
 	cfs_cachefile_init(&cf, 1);
 	put(0, LONGEST, &seed, &in_slabs);
 	for (unsigned step = 0; step < STEPS; step++) {
@@ -101,7 +101,6 @@ static void test_model(void **unused)
 							      SIZE + i * CFS_OBJECT_MAX),
 					 i < SLABS);
 		cfs_cachefile_drop(&store, &cf);
-		put(0, LONGEST, &seed, &in_slabs);
 	}
 	cfs_cachefile_drop(&store, &cf);
 	cfs_cachestore_close(&store);

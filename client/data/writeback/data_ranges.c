@@ -1,0 +1,396 @@
+// SPDX-License-Identifier: MIT
+/* data_ranges.c - see data_ranges.h. */
+#include "client/data/writeback/data_ranges.h"
+
+#include "client/core/grant.h"
+#include "client/data/objects/object_write.h"
+#include "client/data/writeback/job_i.h"
+#include "client/data/writeback/write_streams.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define EXTENTS_MAX 1024u
+#define STAGED_EXTENTS_MAX 16u
+#define ASK_PAUSE_MIN_MS 2u /* after a refusal or a recall; doubled each time */
+#define ASK_PAUSE_MAX_MS 1000u
+#define WORTHWHILE_WRITES 32u /* under one lease: the pause starts anew */
+#define RETRY_MS 1000u
+#define GIVE_UP_MS 60000u /* in a recall, as for the exclusive lease */
+
+struct batch {
+	uint64_t granted_bytes; /* of the space grant */
+	uint32_t n_extents;
+	bool kill_priv;
+	struct cfs_extent extents[EXTENTS_MAX]; /* their objects are filled in for each attempt */
+	unsigned char bytes[CFS_OBJECT_MAX]; /* d->wb.range_bytes are in use */
+};
+
+struct cfs_data_ranges {
+	struct cfs_write_streams streams;
+	struct cfs_stride leases[CFS_RANGES_MAX]; /* d->wb.n_range_leases */
+	uint32_t ends; /* counts cfs_ranges_end(), which voids a grant on its way */
+	uint32_t writes; /* since the last one */
+	uint32_t pause_ms;
+	uint64_t ask_after_ms;
+	bool flushing; /* a thread has the batch */
+	const char *doomed; /* why that thread must give it up if it fails; or NULL */
+	struct batch *batch; /* NULL unless something is cached, or a writer is about to */
+};
+
+struct flush {
+	struct cfs_data *d;
+	struct batch *batch;
+	uint32_t len;
+	enum cfs_pool_id pool;
+	bool keep_memory; /* for the next batch */
+	int rc;
+};
+
+/* ---- leases ---- */
+
+static void back_off(struct cfs_data_ranges *r)
+{
+	r->pause_ms = cfs_min(cfs_max(2 * r->pause_ms, ASK_PAUSE_MIN_MS), ASK_PAUSE_MAX_MS);
+	r->ask_after_ms = cfs_data_now_ms() + r->pause_ms;
+}
+
+bool cfs_ranges_end(struct cfs_data *d)
+{
+	struct cfs_data_ranges *r = d->wb.ranges;
+
+	if (!r)
+		return false;
+	if (r->writes >= WORTHWHILE_WRITES)
+		r->pause_ms = 0;
+	if (d->wb.n_range_leases)
+		d->lease.through_ms = cfs_data_now_ms() + CFS_DATA_THROUGH_MS;
+	back_off(r);
+	r->ends++;
+	r->writes = d->wb.n_range_leases = 0;
+	return d->wb.range_bytes;
+}
+
+static bool is_leased(const struct cfs_data *d, uint64_t off, uint64_t end)
+{
+	for (unsigned i = d->wb.n_range_leases; i--;)
+		if (cfs_stride_covers(&d->wb.ranges->leases[i], off, end))
+			return true;
+	return false;
+}
+
+/* Like a write-through COMMIT, this is never in flight together with an OPEN. */
+static void ask(struct cfs_data *d, struct cfs_stride range)
+{
+	struct cfs_data_ranges *r = d->wb.ranges;
+	const uint32_t ends = r->ends;
+	struct cfs_range_req rep, req = { .ino = cfs_cpu_to_le64(d->ino),
+					  .off = cfs_cpu_to_le64(range.off),
+					  .end = cfs_cpu_to_le64(range.end),
+					  .len = cfs_cpu_to_le64(range.len),
+					  .stride = cfs_cpu_to_le64(range.step) };
+	const struct iovec body = { &req, sizeof(req) };
+	struct cfs_call call = { .opcode = CFS_OP_RANGE,
+				 .body = &body,
+				 .n_body = 1,
+				 .rep = &rep,
+				 .rep_max = sizeof(rep) };
+	int rc;
+
+	d->lease.n_through++;
+	pthread_mutex_unlock(&d->lock);
+	rc = cfs_call(d->g->c, &call);
+	cfs_client_changed(d->g->c, d->ino); /* voids a shared lease in the reply to a LOOKUP */
+	pthread_mutex_lock(&d->lock);
+	d->lease.n_through--;
+	pthread_cond_broadcast(&d->cond);
+	if (rc || call.rep_len != sizeof(rep) || r->ends != ends ||
+	    d->wb.n_range_leases == CFS_RANGES_MAX) {
+		back_off(r);
+		return;
+	}
+	range.end = cfs_min(range.end, cfs_le64_to_cpu(rep.end));
+	r->leases[d->wb.n_range_leases++] = range;
+}
+
+/* ---- the batch ---- */
+
+static void drop_batch(struct cfs_data *d, bool keep_memory)
+{
+	struct cfs_data_ctx *g = d->g;
+	struct batch *b = d->wb.ranges->batch;
+
+	cfs_grant_release(g->c, d->ino, b->granted_bytes);
+	cfs_data_uncharge_dirty(d, d->wb.range_bytes);
+	b->granted_bytes = b->n_extents = d->wb.range_bytes = 0;
+	b->kill_priv = false;
+	d->wb.err_now = 0;
+	if (!keep_memory) {
+		free(b);
+		d->wb.ranges->batch = NULL;
+	}
+	pthread_mutex_lock(&g->list_lock);
+	pthread_cond_broadcast(&g->throttle_cond);
+	pthread_mutex_unlock(&g->list_lock);
+}
+
+/* The recovery directory takes its bytes from a cache file. That of the inode may be in use. */
+static void lose_batch(struct cfs_data *d, int err, const char *why)
+{
+	const struct batch *b = d->wb.ranges->batch;
+	struct cfs_rangeset ranges = { 0 };
+	struct cfs_cachefile file;
+	int rc;
+
+	cfs_cachefile_init(&file, d->ino);
+	rc = cfs_cachefile_bypass(&d->g->store, &file);
+	for (const struct cfs_extent *e = b->extents; !rc && e < b->extents + b->n_extents; e++) {
+		const uint64_t off = cfs_le64_to_cpu(e->file_off), len = cfs_le32_to_cpu(e->len);
+
+		cfs_rangeset_add(&ranges, off, off + len);
+		rc = cfs_cachefile_write(&d->g->store, &file,
+					 b->bytes + cfs_le32_to_cpu(e->obj_off), len, off);
+	}
+	if (rc) {
+		cfs_data_note_discard(d, err, d->wb.range_bytes, why);
+	} else {
+		cfs_data_save_from(d, &file, &ranges, why);
+		cfs_data_note_loss(d, err, d->wb.range_bytes);
+	}
+	cfs_cachefile_drop(&d->g->store, &file);
+	cfs_rangeset_clear(&ranges);
+	drop_batch(d, false);
+	cfs_ranges_end(d);
+}
+
+void cfs_ranges_abandon(struct cfs_data *d, const char *why)
+{
+	if (!cfs_ranges_end(d))
+		return;
+	if (d->wb.ranges->flushing)
+		d->wb.ranges->doomed = why;
+	else
+		lose_batch(d, -EIO, why);
+}
+
+void cfs_ranges_closed(struct cfs_data *d)
+{
+	if (!d->wb.ranges || cfs_ranges_end(d))
+		return;
+	free(d->wb.ranges->batch);
+	free(d->wb.ranges);
+	d->wb.ranges = NULL;
+}
+
+static int commit(const struct flush *f, const struct cfs_oid *oid, bool staged)
+{
+	struct batch *b = f->batch;
+	const struct cfs_time now = cfs_data_time();
+	struct cfs_data_commit ci = {
+		.ino = f->d->ino,
+		.mtime = now,
+		.flags = CFS_CI_WRITEBACK | CFS_CI_COVERED | CFS_CI_MTIME |
+			 (b->kill_priv ? CFS_CI_KILLPRIV : 0) | (staged ? CFS_CI_STAGE : 0),
+		.writeback = { .ctime = now },
+		.inl = b->bytes,
+		.inline_len = staged ? f->len : 0,
+		.ext = b->extents,
+		.n_ext = b->n_extents,
+	};
+
+	for (uint32_t i = 0; i < b->n_extents; i++) {
+		b->extents[i].oid = *oid;
+		b->extents[i].obj_len = cfs_cpu_to_le32(f->len);
+	}
+	cfs_data_commit_alone(f->d->g, &ci);
+	if (!ci.rc && staged)
+		stat_add(f->d->g, bytes_written_net, f->len);
+	return ci.rc;
+}
+
+static void store(struct flush *f)
+{
+	struct cfs_data *d = f->d;
+	struct cfs_extent object;
+	bool doomed;
+
+	if (f->len <= CFS_STAGE_LARGE_MAX && f->batch->n_extents <= STAGED_EXTENTS_MAX) {
+		object.oid = cfs_client_new_oid(d->g->c, d->ino);
+		f->rc = commit(f, &object.oid, true);
+	} else {
+		f->rc = -EMSGSIZE;
+	}
+	if (f->rc == -EMSGSIZE) {
+		f->rc = cfs_data_object_put(d->g, d->ino, f->pool, f->batch->bytes, f->len,
+					    &object);
+		pthread_mutex_lock(&d->lock);
+		doomed = d->wb.ranges->doomed;
+		pthread_mutex_unlock(&d->lock);
+		if (!f->rc)
+			f->rc = doomed ? -EIO : commit(f, &object.oid, false);
+	}
+	cfs_client_changed(d->g->c, d->ino);
+}
+
+/* The leader's answers. After other errors the COMMIT may succeed later. */
+static bool is_refusal(int rc)
+{
+	return rc == -EBUSY || rc == -ENOENT || rc == -ESTALE || rc == -EDQUOT || rc == -EROFS ||
+	       rc == -EPERM || rc == -EACCES || rc == -EINVAL || rc == -EFBIG;
+}
+
+static void run_flush(void *arg)
+{
+	struct flush *f = arg;
+	struct cfs_data *d = f->d;
+	struct cfs_data_ranges *r = d->wb.ranges;
+
+	store(f);
+	pthread_mutex_lock(&d->lock);
+	if (!f->rc) {
+		drop_batch(d, f->keep_memory);
+		d->wb.drain_flushes = 0;
+	} else if (r->doomed || is_refusal(f->rc)) {
+		f->rc = -EIO;
+		lose_batch(d, f->rc, r->doomed ? r->doomed : "the server has refused them");
+	} else {
+		d->wb.err_now = f->rc == -EINTR ? 0 : f->rc;
+		d->wb.retry_ms = RETRY_MS;
+		cfs_data_mark_dirty(d);
+	}
+	r->flushing = false;
+	r->doomed = NULL;
+	d->extents.content_seq++;
+	if (!d->n_open)
+		cfs_ranges_closed(d);
+	pthread_cond_broadcast(&d->cond);
+	pthread_mutex_unlock(&d->lock);
+}
+
+static int flush(struct cfs_data *d, bool keep_memory)
+{
+	struct flush f = { .d = d };
+	uint64_t since = 0;
+
+	while (!f.rc && d->wb.range_bytes && d->wb.ranges->flushing)
+		f.rc = cfs_data_wait(d->g, &d->cond, &d->lock, &since);
+	if (f.rc || !d->wb.range_bytes)
+		return f.rc;
+	f.batch = d->wb.ranges->batch;
+	f.len = d->wb.range_bytes;
+	f.pool = d->meta.pool;
+	f.keep_memory = keep_memory;
+	d->wb.ranges->flushing = true;
+	stat_add(d->g, flushes, 1);
+	pthread_mutex_unlock(&d->lock);
+	if (cfs_call_steadily(d->g->c, run_flush, &f))
+		f.rc = -EINTR;
+	pthread_mutex_lock(&d->lock);
+	return f.rc;
+}
+
+int cfs_ranges_flush(struct cfs_data *d)
+{
+	return flush(d, false);
+}
+
+void cfs_ranges_recall(struct cfs_data *d)
+{
+	const uint64_t give_up_ms = cfs_data_now_ms() + GIVE_UP_MS;
+
+	cfs_ranges_end(d);
+	while (flush(d, false) && d->wb.range_bytes) {
+		if (cfs_data_now_ms() > give_up_ms)
+			cfs_ranges_abandon(
+				d, "another client needs the file, and write-back keeps failing");
+		else
+			cfs_cond_wait_ms(&d->cond, &d->lock, RETRY_MS);
+	}
+}
+
+/* ---- writes ---- */
+
+static bool overlaps_batch(const struct batch *b, uint64_t off, uint64_t end)
+{
+	for (const struct cfs_extent *e = b->extents; e < b->extents + b->n_extents; e++)
+		if (cfs_le64_to_cpu(e->file_off) < end &&
+		    off < cfs_le64_to_cpu(e->file_off) + cfs_le32_to_cpu(e->len))
+			return true;
+	return false;
+}
+
+static bool batch_fits(const struct cfs_data *d, uint32_t len)
+{
+	return d->wb.range_bytes + len <= CFS_OBJECT_MAX &&
+	       d->wb.ranges->batch->n_extents < EXTENTS_MAX;
+}
+
+/* False without memory or a space grant. */
+static bool prepare_batch(struct cfs_data *d, uint32_t len)
+{
+	struct cfs_data_ranges *r = d->wb.ranges;
+	uint64_t need;
+
+	if (!r->batch && (r->batch = malloc(sizeof(*r->batch))))
+		memset(r->batch, 0, offsetof(struct batch, extents));
+	if (!r->batch)
+		return false;
+	need = cfs_data_space_cost(d->wb.range_bytes + len, r->batch->n_extents + 1);
+	if (need > r->batch->granted_bytes &&
+	    !cfs_grant_take(d->g->c, d->ino, need - r->batch->granted_bytes))
+		return false;
+	r->batch->granted_bytes = cfs_max(r->batch->granted_bytes, need);
+	return true;
+}
+
+static void add_to_batch(struct cfs_data *d, const struct cfs_range_write *w)
+{
+	struct batch *b = d->wb.ranges->batch;
+	struct cfs_extent *last = b->n_extents ? &b->extents[b->n_extents - 1] : NULL;
+
+	if (!last || cfs_le64_to_cpu(last->file_off) + cfs_le32_to_cpu(last->len) != w->off) {
+		last = &b->extents[b->n_extents++];
+		*last = (struct cfs_extent){ .file_off = cfs_cpu_to_le64(w->off),
+					     .obj_off = cfs_cpu_to_le32(d->wb.range_bytes) };
+	}
+	last->len = cfs_cpu_to_le32(cfs_le32_to_cpu(last->len) + w->len);
+	memcpy(b->bytes + d->wb.range_bytes, w->bytes, w->len);
+	b->kill_priv |= w->kill_priv;
+	if (!d->wb.range_bytes)
+		cfs_data_mark_dirty(d);
+	d->wb.range_bytes += w->len;
+	d->wb.ranges->writes += d->wb.ranges->writes < WORTHWHILE_WRITES;
+	cfs_data_charge_dirty(d, w->len);
+	stat_add(d->g, writes_in_ranges, 1);
+}
+
+int cfs_ranges_write(struct cfs_data *d, const struct cfs_range_write *w, bool first_attempt)
+{
+	const uint64_t end = w->off + w->len;
+	struct cfs_data_ranges *r = d->wb.ranges;
+	struct cfs_stride ahead;
+	bool leased;
+
+	if (!r && d->n_open && cfs_client_features(d->g->c) & CFS_FEAT_RANGES)
+		r = d->wb.ranges = calloc(1, sizeof(*r));
+	if (!r)
+		return CFS_RANGES_UNCOVERED;
+	leased = is_leased(d, w->off, end);
+	if (first_attempt && cfs_write_streams_note(&r->streams, w->writer, w->off, end, &ahead) &&
+	    !leased && cfs_data_now_ms() >= r->ask_after_ms) {
+		ask(d, ahead);
+		return CFS_RANGES_AGAIN;
+	}
+	if (d->wb.range_bytes && (overlaps_batch(r->batch, w->off, end) ||
+				  (leased && (r->flushing || !batch_fits(d, w->len))))) {
+		const int rc = flush(d, true);
+
+		return rc ? rc : CFS_RANGES_AGAIN;
+	}
+	if (!leased || !cfs_client_live(d->g->c, d->ino) || cfs_call_fenced(d->g->c, d->ino) ||
+	    !prepare_batch(d, w->len))
+		return CFS_RANGES_UNCOVERED;
+	add_to_batch(d, w);
+	return 0;
+}
