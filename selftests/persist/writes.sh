@@ -13,8 +13,13 @@ cluster_real || skip_all "there is no client to kill"
 kernel_need fuse-resend fuse-epoch
 
 replace_daemon() { # NUMBER; statfs is never cached, so it returns when the successor serves
-	if (($1 % 4)); then wait_for 30 daemon_kill a; else wait_for 30 claudefs upgrade "$T_DIR/a"; fi &&
-		stat -f a
+	if (($1 % 4 == 3)); then # and the leader changes meanwhile
+		cluster_kill9 server && wait_for 30 daemon_kill a && cluster_restart
+	elif (($1 % 4)); then
+		wait_for 30 daemon_kill a
+	else
+		wait_for 30 claudefs upgrade "$T_DIR/a"
+	fi && stat -f a
 }
 
 cluster_start

@@ -43,6 +43,7 @@ for name in names:
 END
 
 for name in read extended; do dd if=payload of=a/$name bs=1M conv=fsync status=none; done
+claudefs warmup a/read a/extended >/dev/null
 truncate_cache 5000
 echo tail >>a/extended
 for name in read extended; do uncache a/$name; done
@@ -70,8 +71,9 @@ cluster_umount a
 cluster_mount a "cachedir=$T_DIR/disk/cache,nokeep_cache"
 cat /dev/zero >disk/filler 2>/dev/null
 try "a full cache disk: reading works" cmp payload a/read
-try "writing works" cp payload a/through
+try "writing works" dd if=payload of=a/short bs=100000 count=9
 is "$(counter a dirty_bytes)" 0 "synchronously"
+try "and so does a stream" cp payload a/through
 echo small >a/grown
 sync a/grown
 try "a file outgrows its inline data" dd if=payload of=a/grown bs=200000 oflag=append conv=notrunc
