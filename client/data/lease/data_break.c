@@ -820,9 +820,8 @@ void cfs_data_leases(struct cfs_client *c, uint32_t mds, void (*cb)(void *arg, c
 				cfs_le64 blocks;
 
 				pthread_mutex_lock(&v[i]->lock);
-				if (v[i]->lease.resumable)	/* the new leader does not hear of that lease */
-					cfs_data_unrecord_split(v[i]);
-				item.mode = v[i]->lease.mode;
+				/* the record of a split append proves that the previous daemon held it */
+				item.mode = v[i]->lease.resumable && v[i]->lease.split_recorded ? CFS_LEASE_EXCL : v[i]->lease.mode;
 				item.open = cfs_ranges_end(v[i]) ? 1 | CFS_RECLAIM_RANGES : v[i]->n_open > 0;
 				blocks = cfs_cpu_to_le64(cfs_align_up(cfs_data_quota_trim(v[i]), CFS_ALLOC_BLOCK) / CFS_ALLOC_BLOCK);
 				pthread_mutex_unlock(&v[i]->lock);
