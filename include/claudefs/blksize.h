@@ -5,7 +5,7 @@
 
 #include <stdint.h>
 
-#define CFS_BLKSIZE_READ (64u << 10)
+#define CFS_BLKSIZE_READ (16u << 10)
 #define CFS_BLKSIZE_BULK (1u << 20) /* the largest FUSE request */
 
 /*

@@ -75,7 +75,7 @@ below "$(counter read_net_bytes)" $((100 * 160 << 10)) "each page fault fetches 
 cold_samples "Python seeks and reads" 'f.seek(at), f.read(4096)'
 below "$(counter read_net_bytes)" $((100 * 256 << 10)) "each record fetches about one small buffer"
 touch "$T_DIR/a/new"
-is "$(stat -c %o "$T_DIR"/a/{big,new} | xargs)" "65536 1048576" "only a new file asks for large buffers"
+is "$(stat -c %o "$T_DIR"/a/{big,new} | xargs)" "16384 1048576" "only a new file asks for large buffers"
 
 page() { dd if="$1" iflag=direct bs=4096 skip="$2" count=1 status=none; }
 cluster_umount a

@@ -254,7 +254,7 @@ static void check_attr(const struct fuse_attr *a)
 	assert_int_equal(a->nlink, 1);
 	assert_int_equal(a->uid, 1000);
 	assert_int_equal(a->gid, 100);
-	assert_int_equal(a->blksize, 65536);
+	assert_int_equal(a->blksize, 16384);
 }
 
 static void test_answers(void **state)
