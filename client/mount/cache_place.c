@@ -21,6 +21,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/compat.h"
+
 #define OWN_BASE "/var/cache/claudefs"
 #define RANDOM_PART "XXXXXX"
 #define ZFS_MAGIC 0x2fc12fc1
@@ -140,11 +142,11 @@ static int create_in(const char *base, char ret_path[PATH_MAX])
 /* It is mounted nowhere, and ends with its last descriptor. */
 static int create_tmpfs(char ret_path[PATH_MAX])
 {
-	const int context = fsopen("tmpfs", FSOPEN_CLOEXEC);
+	const int context = cfs_fsopen("tmpfs", FSOPEN_CLOEXEC);
 	int root = -1, fd = -1;
 
-	if (context >= 0 && !fsconfig(context, FSCONFIG_CMD_CREATE, NULL, NULL, 0))
-		root = fsmount(context, FSMOUNT_CLOEXEC, MOUNT_ATTR_NODEV | MOUNT_ATTR_NOSUID);
+	if (context >= 0 && !cfs_fsconfig(context, FSCONFIG_CMD_CREATE, NULL, NULL, 0))
+		root = cfs_fsmount(context, FSMOUNT_CLOEXEC, MOUNT_ATTR_NODEV | MOUNT_ATTR_NOSUID);
 	if (root >= 0) {
 		fd = openat(root, ".", DIR_FLAGS);
 		close(root);

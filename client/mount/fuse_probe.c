@@ -12,6 +12,8 @@
 #include <sys/mount.h>
 #include <unistd.h>
 
+#include "base/compat.h"
+
 static int read_init(int context, int device, struct cfs_tier_env *ret_env)
 {
 	_Alignas(struct fuse_in_header) char request[FUSE_MIN_READ_BUFFER];
@@ -23,9 +25,9 @@ static int read_init(int context, int device, struct cfs_tier_env *ret_env)
 
 	snprintf(fd, sizeof(fd), "%d", device);
 	for (size_t i = 0; i < CFS_ARRAY_SIZE(options); i++)
-		if (fsconfig(context, FSCONFIG_SET_STRING, options[i][0], options[i][1], 0))
+		if (cfs_fsconfig(context, FSCONFIG_SET_STRING, options[i][0], options[i][1], 0))
 			return -errno;
-	if (fsconfig(context, FSCONFIG_CMD_CREATE, NULL, NULL, 0))
+	if (cfs_fsconfig(context, FSCONFIG_CMD_CREATE, NULL, NULL, 0))
 		return -errno;
 	n = read(device, request, sizeof(request));
 	if (n < 0)
@@ -41,7 +43,7 @@ int cfs_fuse_probe(struct cfs_tier_env *ret_env)
 
 	if (device < 0)
 		return -errno;
-	context = fsopen("fuse", FSOPEN_CLOEXEC);
+	context = cfs_fsopen("fuse", FSOPEN_CLOEXEC);
 	rc = context < 0 ? -errno : read_init(context, device, ret_env);
 	close(device);
 	if (context >= 0)

@@ -21,6 +21,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/compat.h"
+
 enum { MINOR_SYNCFS = 45 /* FUSE 7.45 is Linux 6.18 */, LOOP_TRIES = 64, BLOCKED_S = 1 };
 
 struct loop {
@@ -124,13 +126,13 @@ void cfs_fuseblk_source(const char *source, char shown[PATH_MAX])
 /* Moves the calling thread alone into an empty directory that disappears with it. */
 static int enter_scratch_directory(void)
 {
-	const int context = fsopen("tmpfs", FSOPEN_CLOEXEC);
+	const int context = cfs_fsopen("tmpfs", FSOPEN_CLOEXEC);
 	int dir = -1, rc;
 
 	if (context < 0)
 		return -errno;
-	if (!fsconfig(context, FSCONFIG_CMD_CREATE, NULL, NULL, 0))
-		dir = fsmount(context, FSMOUNT_CLOEXEC, 0);
+	if (!cfs_fsconfig(context, FSCONFIG_CMD_CREATE, NULL, NULL, 0))
+		dir = cfs_fsmount(context, FSMOUNT_CLOEXEC, 0);
 	rc = dir < 0 || unshare(CLONE_FS) || fchdir(dir) ? -errno : 0;
 	if (dir >= 0)
 		close(dir);

@@ -9,6 +9,8 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "base/compat.h"
+
 #define RESOLVE_TRIES 100u
 
 /* a mount of its own that is nowhere yet: descriptor or -errno */
@@ -30,7 +32,7 @@ static int clone_dir(const char *mountpoint, const char *dir)
 	close(root);
 	if (fd < 0)
 		return -err;
-	tree = open_tree(fd, "", AT_EMPTY_PATH | OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC);
+	tree = cfs_open_tree(fd, "", AT_EMPTY_PATH | OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC);
 	err = errno;
 	close(fd);
 	return tree < 0 ? -err : tree;
@@ -43,7 +45,7 @@ int cfs_mount_subdir(const char *mountpoint, const char *dir)
 	if (tree < 0)
 		return tree;
 	if (umount2(mountpoint, MNT_DETACH) ||
-	    move_mount(tree, "", AT_FDCWD, mountpoint, MOVE_MOUNT_F_EMPTY_PATH))
+	    cfs_move_mount(tree, "", AT_FDCWD, mountpoint, MOVE_MOUNT_F_EMPTY_PATH))
 		rc = -errno;
 	close(tree);
 	return rc;

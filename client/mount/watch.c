@@ -25,6 +25,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/compat.h"
+
 #define ANSWER_MS	5000
 #define DEATH_SIGNAL	SIGUSR1
 
@@ -38,10 +40,12 @@ int cfs_watch_open_abort(unsigned device)
 	fd = open(path, O_WRONLY | O_CLOEXEC);
 	if (fd >= 0 || errno != ENOENT)
 		return fd >= 0 ? fd : -errno;
-	fs = fsopen("fusectl", FSOPEN_CLOEXEC);
+	fs = cfs_fsopen("fusectl", FSOPEN_CLOEXEC);
 	if (fs < 0)
 		return -errno;
-	dir = fsconfig(fs, FSCONFIG_CMD_CREATE, NULL, NULL, 0) ? -1 : fsmount(fs, FSMOUNT_CLOEXEC, 0);
+	dir = cfs_fsconfig(fs, FSCONFIG_CMD_CREATE, NULL, NULL, 0) ?
+		      -1 :
+		      cfs_fsmount(fs, FSMOUNT_CLOEXEC, 0);
 	err = errno;
 	close(fs);
 	if (dir < 0)

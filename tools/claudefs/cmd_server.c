@@ -125,7 +125,7 @@ int cmd_link_call(struct cmd_link *link, uint16_t opcode, const void *req, uint3
 	return rc == EACCES && !r.body_len ? -CMD_E_CONFINED : rc; /* others carry their reason */
 }
 
-static int call_once(const char *addr, uint16_t opcode, const void *req, uint32_t req_len,
+static int call_addr(const char *addr, uint16_t opcode, const void *req, uint32_t req_len,
 		     char *buf, uint32_t max, uint32_t *ret_len)
 {
 	struct cmd_link link;
@@ -141,11 +141,11 @@ static int call_once(const char *addr, uint16_t opcode, const void *req, uint32_
 int cmd_call_server(const char *addr, uint16_t opcode, const void *req, uint32_t req_len, char *buf,
 		    uint32_t max, uint32_t *ret_len)
 {
-	const int rc = call_once(addr, opcode, req, req_len, buf, max, ret_len);
+	const int rc = call_addr(addr, opcode, req, req_len, buf, max, ret_len);
 
 	if (rc != -CFS_TLS_E_REQUIRED || !load_spare())
 		return rc;
-	return call_once(addr, opcode, req, req_len, buf, max, ret_len);
+	return call_addr(addr, opcode, req, req_len, buf, max, ret_len);
 }
 
 int cmd_ask_server(const char *addr, char *buf, uint32_t max, uint32_t *ret_len)

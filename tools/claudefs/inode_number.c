@@ -9,9 +9,10 @@
 
 #include <claudefs/st_ino.h>
 #include <errno.h>
-#include <linux/magic.h>
 #include <sys/vfs.h>
 #include <unistd.h>
+
+#include "base/compat.h"
 
 #define FUSE_HANDLE_WORDS 3u /* the node ID's high and low half, and the generation */
 

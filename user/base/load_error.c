@@ -13,6 +13,8 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
+#include "base/compat.h"
+
 #define MODULES_SINCE "6.12"
 #define SECURE_BOOT "/sys/firmware/efi/efivars/SecureBoot-8be4df61-93ca-11d2-aa0d-00e098032b8c"
 #define EFI_ATTRIBUTE_BYTES 4
@@ -46,13 +48,13 @@ static bool read_text(int dir, const char *path, char text[TEXT_BYTES])
 /* For machines and containers that have not mounted securityfs. The mount is attached nowhere. */
 static void read_securityfs(const char *name, char text[TEXT_BYTES])
 {
-	const int context = fsopen("securityfs", FSOPEN_CLOEXEC);
+	const int context = cfs_fsopen("securityfs", FSOPEN_CLOEXEC);
 	int root = -1;
 
 	if (context < 0)
 		return;
-	if (!fsconfig(context, FSCONFIG_CMD_CREATE, NULL, NULL, 0))
-		root = fsmount(context, FSMOUNT_CLOEXEC, 0);
+	if (!cfs_fsconfig(context, FSCONFIG_CMD_CREATE, NULL, NULL, 0))
+		root = cfs_fsmount(context, FSMOUNT_CLOEXEC, 0);
 	close(context);
 	if (root < 0)
 		return;

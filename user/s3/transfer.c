@@ -2,6 +2,7 @@
 /* transfer.c - see transfer.h. */
 #include "s3/transfer.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -10,6 +11,7 @@
 #include <time.h>
 
 #include "base/base.h"
+#include "base/compat.h"
 #include "s3/failure.h"
 #include "s3/names.h"
 #include "s3/signature.h"
@@ -63,11 +65,55 @@ static int on_rewind(void *arg, curl_off_t offset, int origin)
 	return CURL_SEEKFUNC_OK;
 }
 
-static const char *reply_header(const struct cfs_s3_attempt *a, const char *name)
+static void forget_reply_headers(struct cfs_s3_attempt *a)
 {
-	struct curl_header *header;
+	for (unsigned i = 0; i < CFS_S3_REPLY_HEADERS; i++) {
+		free(a->reply_headers[i]);
+		a->reply_headers[i] = NULL;
+	}
+}
 
-	return curl_easy_header(a->easy, name, 0, CURLH_HEADER, -1, &header) ? NULL : header->value;
+static char *copy_trimmed(const char *start, const char *end)
+{
+	while (start < end && isspace((unsigned char)*start))
+		start++;
+	while (start < end && isspace((unsigned char)end[-1]))
+		end--;
+	return strndup(start, (size_t)(end - start));
+}
+
+/*
+ * Keeps the first value of each header of the last reply. Interim replies and those of a proxy come
+ * before it, and trailers after the body. libcurl limits a line to 100 KiB.
+ */
+static size_t on_header(char *line, size_t size, size_t count, void *arg)
+{
+	static const char *const names[CFS_S3_REPLY_HEADERS] = {
+		[CFS_S3_REPLY_RANGE] = "Content-Range:",
+		[CFS_S3_REPLY_ETAG] = "ETag:",
+		[CFS_S3_REPLY_DATE] = "Date:",
+		[CFS_S3_REPLY_REGION] = "x-amz-bucket-region:",
+		[CFS_S3_REPLY_VERSION] = "x-amz-version-id:",
+	};
+	struct cfs_s3_attempt *a = arg;
+	const size_t len = size * count;
+
+	if (a->sink != CFS_S3_SINK_UNKNOWN)
+		return len;
+	if (len >= strlen("HTTP/") && !strncasecmp(line, "HTTP/", strlen("HTTP/")))
+		forget_reply_headers(a);
+	for (unsigned i = 0; i < CFS_S3_REPLY_HEADERS; i++) {
+		const size_t name_len = strlen(names[i]);
+
+		if (a->reply_headers[i] || len < name_len || strncasecmp(line, names[i], name_len))
+			continue;
+		a->reply_headers[i] = copy_trimmed(line + name_len, line + len);
+		if (!a->reply_headers[i]) {
+			a->defect = "out of memory";
+			return 0;
+		}
+	}
+	return len;
 }
 
 static long reply_status(const struct cfs_s3_attempt *a)
@@ -84,7 +130,7 @@ static const char *locate_range(struct cfs_s3_attempt *a, struct cfs_bucket_req 
 	struct cfs_s3_range range = { 0 };
 
 	if (reply_status(a) == 206) {
-		if (!cfs_s3_decode_range(reply_header(a, "Content-Range") ?: "", &range))
+		if (!cfs_s3_decode_range(a->reply_headers[CFS_S3_REPLY_RANGE] ?: "", &range))
 			return "no valid Content-Range";
 		if (range.offset != req->get.offset ||
 		    range.len != cfs_min((uint64_t)req->get.len, range.object_size - range.offset))
@@ -112,7 +158,7 @@ static void choose_sink(struct cfs_s3_transfer *t)
 
 	a->sink = CFS_S3_SINK_DOCUMENT;
 	if (t->req->verb == CFS_BUCKET_GET &&
-	    (status == 206 || (status == 200 && reply_header(a, "ETag")))) {
+	    (status == 206 || (status == 200 && a->reply_headers[CFS_S3_REPLY_ETAG]))) {
 		a->sink = CFS_S3_SINK_OBJECT;
 		a->defect = locate_range(a, t->req);
 	}
@@ -225,9 +271,10 @@ static bool set_connection(struct cfs_s3_attempt *a, const struct cfs_s3_options
 {
 	if (o->ca_file[0] && !(SET(CAINFO, o->ca_file) && SET(CAPATH, NULL)))
 		return false;
-	/* QUICK_EXIT: a cancelled transfer does not wait for its name lookup. */
+	/* A cancelled transfer does not wait for its name lookup. */
+	curl_easy_setopt(a->easy, CFS_CURLOPT_QUICK_EXIT, 1L);
 	return SET(HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1) && SET(NOSIGNAL, 1L) &&
-	       SET(SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2) && SET(QUICK_EXIT, 1L) &&
+	       SET(SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2) &&
 	       SET(TCP_KEEPALIVE, 1L) && SET(CONNECTTIMEOUT, (long)o->timeout_s) &&
 	       SET(LOW_SPEED_LIMIT, STALL_BYTES_PER_S) && SET(LOW_SPEED_TIME, (long)o->timeout_s) &&
 	       SET(BUFFERSIZE, BUFFER_BYTES) && SET(UPLOAD_BUFFERSIZE, BUFFER_BYTES) &&
@@ -305,7 +352,7 @@ bool cfs_s3_transfer_start(struct cfs_s3_transfer *t, const struct cfs_s3_keys *
 	if (a->easy && SET(URL, url) && set_connection(a, t->options) &&
 	    set_headers(t, url, keys) && set_verb(t) &&
 	    SET(FRESH_CONNECT, (long)t->new_connection) && SET(WRITEFUNCTION, on_receive) &&
-	    SET(WRITEDATA, t))
+	    SET(WRITEDATA, t) && SET(HEADERFUNCTION, on_header) && SET(HEADERDATA, a))
 		return true;
 	cfs_s3_fail(t->req, -EIO, "libcurl cannot set up the request");
 	return false;
@@ -361,12 +408,12 @@ static enum cfs_s3_verdict judge_listing(struct cfs_s3_transfer *t)
 
 static enum cfs_s3_verdict judge_failure(struct cfs_s3_transfer *t, struct cfs_s3_failure *f)
 {
-	const char *text = reply_header(&t->attempt, "Date");
+	const char *text = t->attempt.reply_headers[CFS_S3_REPLY_DATE];
 	const time_t date = text ? curl_getdate(text, NULL) : -1;
 
 	if (date > 0)
 		f->clock_ahead_s = time(NULL) - date;
-	text = reply_header(&t->attempt, "x-amz-bucket-region");
+	text = t->attempt.reply_headers[CFS_S3_REPLY_REGION];
 	if (text && cfs_s3_name_valid(text, sizeof(f->error.region), "-._"))
 		snprintf(f->error.region, sizeof(f->error.region), "%s", text);
 	if (cfs_s3_explain_failure(f, t->options, t->req))
@@ -398,11 +445,11 @@ enum cfs_s3_verdict cfs_s3_transfer_judge(struct cfs_s3_transfer *t, CURLcode re
 		return judge_failure(t, &failure);
 	if (verb == CFS_BUCKET_LIST)
 		return judge_listing(t);
-	if (verb != CFS_BUCKET_DELETE && !reply_header(a, "ETag"))
+	if (verb != CFS_BUCKET_DELETE && !a->reply_headers[CFS_S3_REPLY_ETAG])
 		return refuse_reply(t, "no ETag");
 	if (verb == CFS_BUCKET_GET || a->document_len)
 		return refuse_reply(t, "unexpected body");
-	a->versioned = strcmp(reply_header(a, "x-amz-version-id") ?: "null", "null") != 0;
+	a->versioned = strcmp(a->reply_headers[CFS_S3_REPLY_VERSION] ?: "null", "null") != 0;
 	return CFS_S3_FINAL;
 }
 
@@ -411,6 +458,7 @@ void cfs_s3_transfer_stop(struct cfs_s3_transfer *t)
 	curl_easy_cleanup(t->attempt.easy);
 	curl_slist_free_all(t->attempt.headers);
 	free(t->attempt.document);
+	forget_reply_headers(&t->attempt);
 	t->attempt = (struct cfs_s3_attempt){ 0 };
 }
 

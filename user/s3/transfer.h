@@ -16,6 +16,15 @@ enum cfs_s3_verdict {
 	CFS_S3_NEXT_PAGE, /* a listing had no usable key yet: start again */
 };
 
+enum cfs_s3_reply_header {
+	CFS_S3_REPLY_RANGE,
+	CFS_S3_REPLY_ETAG,
+	CFS_S3_REPLY_DATE,
+	CFS_S3_REPLY_REGION,
+	CFS_S3_REPLY_VERSION,
+	CFS_S3_REPLY_HEADERS,
+};
+
 enum cfs_s3_sink {
 	CFS_S3_SINK_UNKNOWN, /* the headers have not been examined */
 	CFS_S3_SINK_OBJECT,
@@ -35,6 +44,7 @@ struct cfs_s3_transfer {
 	struct cfs_s3_attempt {
 		CURL *easy;
 		struct curl_slist *headers;
+		char *reply_headers[CFS_S3_REPLY_HEADERS]; /* NULL if absent */
 		unsigned part; /* the next byte to send is in this element of the iovec */
 		size_t part_offset;
 		enum cfs_s3_sink sink;

@@ -48,7 +48,7 @@ int cmd_token_parse(char *argument, struct cfs_token *ret_token)
 }
 
 /* Return: 0 or a status, with text in r->reply; or -errno. */
-static int call_once(struct redemption *r, const char *server)
+static int call_server(struct redemption *r, const char *server)
 {
 	const struct iovec body = { r->request, strlen(r->request) };
 	struct cfs_rpc_reply reply = { .body = r->reply, .body_max = CFS_BODY_MAX };
@@ -83,10 +83,10 @@ static void ask(struct redemption *r, const char *given)
 	int rc = *given ? cfs_addr_full(given, server, sizeof(server)) : -EINVAL;
 
 	if (!rc)
-		rc = call_once(r, server);
+		rc = call_server(r, server);
 	for (unsigned i = 0; rc == EAGAIN && i < BUSY_TRIES; i++) {
 		usleep(BUSY_PAUSE_US);
-		rc = call_once(r, server);
+		rc = call_server(r, server);
 	}
 	if (r->server[0] && rank(rc) <= rank(r->rc))
 		return;

@@ -8,10 +8,11 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <getopt.h>
-#include <linux/magic.h>
 #include <string.h>
 #include <sys/vfs.h>
 #include <unistd.h>
+
+#include "base/compat.h"
 
 int cmd_sync_mount(const char *dir)
 {

@@ -7,10 +7,11 @@
 
 #include <claudefs/wire_mirror.h>
 #include <fcntl.h>
-#include <linux/magic.h>
 #include <string.h>
 #include <sys/vfs.h>
 #include <unistd.h>
+
+#include "base/compat.h"
 
 #define RETRY_US 5000000u
 

@@ -7,11 +7,12 @@
 
 #include <fcntl.h>
 #include <libgen.h>
-#include <linux/magic.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/vfs.h>
 #include <unistd.h>
+
+#include "base/compat.h"
 
 void place_close(const struct place *place)
 {

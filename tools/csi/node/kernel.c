@@ -8,13 +8,14 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <linux/magic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
 #include <unistd.h>
+
+#include "base/compat.h"
 
 #define GUARD_SOURCE "claudefs-csi-guard"
 #define TIMEOUT_S 10
@@ -170,15 +171,15 @@ int csi_mount_guard(const char *target)
 
 static bool try_bind(struct job *job)
 {
-	const int tree = open_tree(AT_FDCWD, job->path, OPEN_TREE_CLONE | AT_SYMLINK_NOFOLLOW);
+	const int tree = cfs_open_tree(AT_FDCWD, job->path, OPEN_TREE_CLONE | AT_SYMLINK_NOFOLLOW);
 	struct mount_attr attr = { .attr_set = job->argument };
 
 	if (tree < 0 || fstatfs(tree, &job->usage))
 		return true;
 	errno = ENOTCONN;
 	return job->usage.f_type != FUSE_SUPER_MAGIC ||
-	       mount_setattr(tree, "", AT_EMPTY_PATH, &attr, sizeof(attr)) ||
-	       move_mount(tree, "", AT_FDCWD, job->target, MOVE_MOUNT_F_EMPTY_PATH);
+	       cfs_mount_setattr(tree, "", AT_EMPTY_PATH, &attr, sizeof(attr)) ||
+	       cfs_move_mount(tree, "", AT_FDCWD, job->target, MOVE_MOUNT_F_EMPTY_PATH);
 }
 
 int csi_mount_bind(const char *source, const char *target, bool read_only)
