@@ -421,7 +421,7 @@ void cfs_accel_destroy(struct cfs_accel *a)
 static int tier_probe(const struct cfs_tier_env *env, char *why, size_t len)
 {
 	(void)env;
-	snprintf(why, len, "built without BPF programs (clang-19 or bpftool was missing)");
+	snprintf(why, len, "built without BPF programs (clang or bpftool was missing)");
 	return -EOPNOTSUPP;
 }
 #define tier_start NULL

@@ -345,7 +345,7 @@ void cfs_bpf_maps_session(struct cfs_bpf_maps *m, uint32_t shard, const struct c
 int cfs_bpf_maps_create(const struct cfs_bpf_owner *owner, uint64_t mem_bytes, struct cfs_bpf_maps **ret_m, char *why, size_t len)
 {
 	(void)owner, (void)mem_bytes, (void)ret_m;
-	snprintf(why, len, "this claudefs was built without BPF (clang-19 or bpftool were missing)");
+	snprintf(why, len, "this claudefs was built without BPF (clang or bpftool was missing)");
 	return -EOPNOTSUPP;
 }
 
@@ -363,6 +363,12 @@ const char *cfs_bpf_maps_dir(const struct cfs_bpf_maps *m)
 void cfs_bpf_maps_update_dir(const struct cfs_bpf_maps *m)
 {
 	(void)m;
+}
+
+uint32_t cfs_bpf_maps_max_entries(const struct cfs_bpf_maps *m, enum cfs_bpf_map which)
+{
+	(void)m, (void)which;
+	return 0;
 }
 
 struct cfs_bpf_req *cfs_bpf_maps_serving(struct cfs_bpf_maps *m)

@@ -27,7 +27,7 @@ int cfs_sched_check_machine(char *why, size_t size)
 	char state[32], line[128];
 
 	if (!CFS_HAVE_BPF) {
-		snprintf(why, size, "built without BPF (clang-19 or bpftool was missing)");
+		snprintf(why, size, "built without BPF (clang or bpftool was missing)");
 		return -EOPNOTSUPP;
 	}
 	if (!cfs_sysfs_line(AT_FDCWD, SCHED_EXT_DIR "state", state, sizeof(state))) {
