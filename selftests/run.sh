@@ -1,5 +1,5 @@
 #!/bin/bash
-# run.sh [--lane gate|vm|long] [--resume|--failed] [PATTERN]: runs the cases of a lane whose names match the regular
+# run.sh [--lane gate|vm|long|portable] [--resume|--failed] [PATTERN]: runs the cases of a lane whose names match the regular
 # expression PATTERN. Prints a line for each, and last "N passed, N failed, N skipped". Exits 0 only if something passed
 # and nothing failed. --resume leaves out the cases that passed last time, and --failed also those that did not end. Both
 # repeat a case with the seed that it had, and count the earlier passes.
@@ -10,7 +10,7 @@
 #   selftests/sim/*.c         the simulator of the asan build:        name sim/sim
 #   selftests/fuzz/X.c        a libFuzzer target, run by lib/fuzz.sh:  name fuzz/X (the asan build; in the long lane the fuzz build)
 # Lines such as "# timeout: 900" in the first twelve of a case's source change how it runs:
-#   lane: gate, vm, long, or a list such as gate,long (required; without --lane a case runs as in its first lane)
+#   lane: gate, vm, long, portable, or a list such as gate,long (required; without --lane a case runs as in its first lane)
 #   guest: yes (needs the VM's kernel: in the vm lane it is run there, by vm/cases)
 #   timeout: SECONDS (300)   parallel: yes (beside others)   variant: asan (which build's programs, release)
 #   parallel: idle (as yes, but it mostly waits, so it starts first)
@@ -53,7 +53,7 @@ while [[ ${1-} = --* ]]; do
 	case $1 in
 	--lane)
 		lane=${2-}
-		[[ $lane =~ ^(gate|vm|long)$ ]] || refuse "unknown lane '$lane': use gate, vm or long"
+		[[ $lane =~ ^(gate|vm|long|portable)$ ]] || refuse "unknown lane '$lane': use gate, vm, long or portable"
 		shift
 		;;
 	--resume | --failed) repeat=${1#--} ;;
@@ -75,7 +75,7 @@ if [[ -z ${T_ROOT-} && ! $root =~ ^[A-Za-z0-9/._-]{1,48}$ ]]; then
 	fi
 	root=$(readlink "$root")
 fi
-mkdir -p "$root"/.results/{gate,vm,long}
+mkdir -p "$root"/.results/{gate,vm,long,portable}
 work=$(mktemp -d "$root/.run.XXXXXX")
 # The distribution's Python has the modules that deps.sh installs, and starts faster than a version manager's shim.
 if [ -x /usr/bin/python3 ] && [ "$(command -v python3)" != /usr/bin/python3 ]; then
@@ -122,8 +122,8 @@ add() { # NAME SOURCE LANES SETTING COMMAND...: SETTING is VARIABLE=VALUE, or em
 	[[ $1 =~ $pattern ]] || return 0
 	local name=$1 source=$2 lanes=${3:-$(tag "$2" lane)} setting=$4 how limit seed T_LANE
 	shift 4
-	if ! [[ $lanes, =~ ^((gate|vm|long),)+$ ]]; then # it fails in every lane, instead of running in none
-		set -- printf '1..1\nnot ok 1 - %s declares its lane: gate, vm or long\n' "$source"
+	if ! [[ $lanes, =~ ^((gate|vm|long|portable),)+$ ]]; then # it fails in every lane, instead of running in none
+		set -- printf '1..1\nnot ok 1 - %s declares its lane: gate, vm, long or portable\n' "$source"
 		lanes=gate
 	elif [[ $lane && ,$lanes, != *,$lane,* ]] || [[ $lane = vm && $(tag "$source" guest) = yes ]]; then
 		return 0
