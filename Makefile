@@ -24,26 +24,42 @@ B ?= build
 export B
 O := $(B)/$(VARIANT)$(if $(findstring clang,$(CC)),$(if $(filter fuzz,$(VARIANT)),,-clang))
 
+# For another target, set CC, AR, SYSROOT, CPPFLAGS, LDFLAGS and PKG_CONFIG_*, and a B and DEPS of its own.
+DEPS ?= $(if $(SYSROOT),$(B),build)/deps
+SYSROOT_FLAG := $(if $(SYSROOT),--sysroot=$(SYSROOT))
+deps_sh = DEPS='$(DEPS)' scripts/deps.sh
+
+# Release packages have the pinned libraries and every optional part.
+ifneq ($(filter deb deb-fsal rpm portable image,$(MAKECMDGOALS)),)
+export PINNED ?= 1
+export COMPLETE ?= 1
+endif
+
 # Every goal that compiles reads deps.mk; when it is missing or old, make first makes it, then starts over.
-no_deps := help clean distclean down check-includes kmod install-dkms test-debian13
+no_deps := help clean dist distclean down check-includes kmod install-dkms test-debian13
 ifneq ($(filter-out $(no_deps),$(or $(MAKECMDGOALS),all)),)
-include build/deps/deps.mk
-build/deps/deps.mk: scripts/deps.sh scripts/deps.versions
-	scripts/deps.sh $(if $(filter test,$(MAKECMDGOALS)),gate)
+include $(DEPS)/deps.mk
+$(DEPS)/deps.mk: $(wildcard scripts/deps*) $(if $(if $(filter 1,$(PINNED)),$(DEPS_PINNED),$(DEPS_LMDB)),,FORCE)
+	$(deps_sh) $(if $(filter test,$(MAKECMDGOALS)),gate)
+include scripts/mk/optional.mk
 endif
 
 include scripts/mk/build.mk
 include scripts/mk/install.mk
-include $(filter-out scripts/mk/build.mk scripts/mk/install.mk,$(wildcard scripts/mk/*.mk))
+include $(filter-out $(addprefix scripts/mk/,optional.mk build.mk install.mk),$(wildcard scripts/mk/*.mk))
 
-.PHONY: all everything deps up down check-build check-includes bench bench-scale sim fuzz install clean distclean help
+.PHONY: all everything deps dist up down check-build check-includes bench bench-scale sim fuzz install clean distclean help
 
 all: $(PROGRAMS) $(BENCHES) $(MANPAGES)		## programs and manual pages (the default)
+	$(report_left_out)
 
 everything: all $(LIBS) $(TEST_PROGRAMS)	## all, and every library and test program of this VARIANT
 
 deps:						## packages and static libraries the build needs
-	scripts/deps.sh
+	$(deps_sh)
+
+dist:						## a source archive that builds with no network, in build/dist
+	@scripts/dist.sh
 
 up:						## build, format a store, start a server, mount it at ./mnt; NODES=3: a cluster; SHARDS=4: metadata shards; S3=1: with an S3 tier; MIRROR=1: with a second site; NFS=1: with a gateway; ACCEL=1: all fast paths
 	@$(MAKE) --no-print-directory VARIANT=release all >&2
@@ -79,7 +95,7 @@ fuzz:						## every fuzz target, FUZZ_SECONDS=60 each
 
 clean:						## what was compiled; keeps build/deps and the data in build/up
 	case $$(readlink $(B)/test-run) in /var/tmp/claudefs-test.*) rm -rf "$$(readlink $(B)/test-run)" ;; esac
-	rm -rf $(addprefix $(B)/,release* asan* tsan* fuzz* bpf man proto claudefs-csi.tar deb test-run)
+	rm -rf $(addprefix $(B)/,release* asan* tsan* fuzz* bpf dist man proto claudefs-csi.tar deb test-run)
 
 distclean: clean				## clean, and the libraries of `make deps`
 	rm -rf build/deps build/dl build/kmod build/debian13

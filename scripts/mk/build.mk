@@ -11,12 +11,12 @@
 # ---- flags ------------------------------------------------------------------------------------------------
 WARN := -Wall -Wextra -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wvla -Werror
 # Empty, not 1: a source that defines _GNU_SOURCE itself then says the same.
-CPPFLAGS_ALL = -D_GNU_SOURCE= -D_FILE_OFFSET_BITS=64 -I. -Iinclude -Iuser $(DEPS_CFLAGS) $(CPPFLAGS)
+CPPFLAGS_ALL = $(SYSROOT_FLAG) -D_GNU_SOURCE= -D_FILE_OFFSET_BITS=64 -I. -Iinclude -Iuser $(DEPS_CFLAGS) $(CPPFLAGS)
 DEBUG_INFO ?= -g
 CFLAGS_ALL = -std=gnu11 $(WARN) $(DEBUG_INFO) -fPIC -fno-semantic-interposition -fno-omit-frame-pointer -pthread $(FLAGS_$(VARIANT)) $(CFLAGS)
-LDFLAGS_ALL = -pthread $(filter -fsanitize=%,$(FLAGS_$(VARIANT))) -Wl,--as-needed,-z,relro,-z,now $(LDFLAGS)
-FAST_LINKER := $(if $(shell command -v ld.gold),-fuse-ld=gold)
-LDLIBS_ALL = $(DEPS_LIBS) -llmdb -lisal -lxxhash -linih -ljansson -lgnutls -lcurl -lexpat -lmicrohttpd -lnuma -lnvme -lmount -lblkid -lelf -lz -ldl -lm $(LDLIBS)
+LDFLAGS_ALL = $(SYSROOT_FLAG) -pthread $(filter -fsanitize=%,$(FLAGS_$(VARIANT))) -Wl,--as-needed,-z,relro,-z,now $(DEPS_LDFLAGS) $(LDFLAGS)
+FAST_LINKER := $(if $(SYSROOT),,$(if $(shell command -v ld.gold),-fuse-ld=gold))
+LDLIBS_ALL = $(DEPS_LIBS) $(DEPS_LMDB) -lisal -lxxhash -linih -ljansson -lgnutls -lcurl -lexpat -lmicrohttpd -lnuma -lnvme -lmount -lblkid -lelf -lz -ldl -lm $(LDLIBS)
 
 # The packages contain this variant, so the tests run it with the same hardening.
 FLAGS_release := -O2 $(if $(findstring _FORTIFY_SOURCE,$(CPPFLAGS) $(CFLAGS)),,-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2)
@@ -46,7 +46,7 @@ SRC_sim := $(call find_c,selftests/sim)
 SRC_fleet := $(call find_c,selftests/fleet)
 SRC_unit := $(call find_c,selftests/unit)
 SRC_progs := $(call find_c,selftests/progs)
-SRC_fuzz := $(call find_c,selftests/fuzz)
+SRC_fuzz := $(filter-out $(if $(PROTOC),,%/fuzz_csi.c),$(call find_c,selftests/fuzz))
 SRC_bench := $(wildcard tools/bench/*.c)
 SRC_main := $(wildcard server/node/main.c)
 
@@ -66,7 +66,7 @@ PROGS := $(patsubst %.c,$(O)/%,$(SRC_progs))
 SIM := $(if $(SRC_sim),$(O)/selftests/sim/sim)
 FLEET := $(if $(SRC_fleet),$(O)/selftests/fleet/fleet)
 FUZZERS := $(patsubst %.c,$(O)/%,$(SRC_fuzz))
-MANPAGES := $(patsubst docs/man/%.scd,$(B)/man/%,$(wildcard docs/man/*.scd))
+MANPAGES := $(patsubst docs/man/%.scd,$(B)/man/%,$(if $(SCDOC),$(wildcard docs/man/*.scd)))
 TEST_PROGRAMS := $(UNITS) $(PROGS) $(SIM) $(FLEET)
 LIBFUZZER := -fsanitize=fuzzer
 ifeq ($(VARIANT),asan) # without coverage, the fuzz targets can only replay inputs
@@ -88,10 +88,10 @@ OBJECTS := $(call obj,$(SRC_user) $(SRC_server) $(SRC_client) $(SRC_test) $(SRC_
 	$(SRC_progs) $(SRC_fuzz) $(SRC_bench) $(SRC_main) $(SRC_lib) $(SRC_examples))
 -include $(OBJECTS:.o=.d)
 
-$(O)/obj/%.o: %.c build/deps/stamp-libs scripts/mk/build.mk
+$(O)/obj/%.o: %.c $(DEPS)/stamp-libs scripts/mk/build.mk
 	$(call say,CC,$<)
 	$(Q)mkdir -p $(@D) && $(CC) $(CPPFLAGS_ALL) $(CFLAGS_ALL) -MMD -MP -c $< -o $@
-build/deps/stamp-libs: ;
+$(DEPS)/stamp-libs: ;
 
 # An archive is made anew, and also when its list of objects changes: a deleted source must not live on in it.
 # `q` and not `r`: two objects may have the same base name.
@@ -101,13 +101,13 @@ $(LIB_client): $(call obj,$(SRC_client))
 $(LIB_test): $(call obj,$(SRC_test))
 $(LIBS): $(O)/%.a: $(O)/%.list
 	$(call say,AR,$@)
-	$(Q)rm -f $@ && ar qcs $@ $(filter %.o,$^)
+	$(Q)rm -f $@ && $(AR) qcs $@ $(filter %.o,$^)
 $(O)/libcfs_user.list: LIST = $(SRC_user)
 $(O)/libcfs_server.list: LIST = $(SRC_server)
 $(O)/libcfs_client.list: LIST = $(SRC_client)
 $(O)/libcfs_test.list: LIST = $(SRC_test)
 $(O)/%.list: FORCE
-	@mkdir -p $(@D); [ "$$(cat $@ 2>/dev/null)" = "$(LIST)" ] || echo "$(LIST)" >$@
+	@mkdir -p $(@D); [ -e $@ ] && [ "$$(cat $@)" = "$(LIST)" ] || echo "$(LIST)" >$@
 FORCE:
 
 $(O)/bin/claudefsd: $(call obj,$(SRC_main)) $(LIB_server) $(LIB_user)
@@ -133,7 +133,7 @@ $(FUZZERS): $(O)/%: $(O)/obj/%.o $(LIBS)
 
 $(B)/man/%: docs/man/%.scd
 	$(call say,MAN,$@)
-	$(Q)mkdir -p $(@D) && scdoc <$< >$@
+	$(Q)mkdir -p $(@D) && $(SCDOC) <$< >$@
 
 .SECONDARY: $(OBJECTS)
 .PHONY: FORCE

@@ -2,10 +2,10 @@
 .PHONY: image bench-csi
 
 CSI := $(O)/bin/claudefs-csi
-CSI_PROTOS := $(patsubst tools/csi/%.proto,%,$(wildcard tools/csi/*.proto))
+CSI_PROTOS := $(patsubst tools/csi/%.proto,%,$(if $(PROTOC),$(wildcard tools/csi/*.proto)))
 CSI_HEADERS := $(CSI_PROTOS:%=$(B)/proto/%.pb-c.h)
 CSI_MESSAGES := $(CSI_PROTOS:%=$(O)/obj/proto/%.o)
-CSI_OBJECTS := $(call obj,$(call find_c,tools/csi))
+CSI_OBJECTS := $(if $(PROTOC),$(call obj,$(call find_c,tools/csi)))
 CSI_LIBS := -lnghttp2 -lprotobuf-c
 CPPFLAGS_ALL += -isystem $(B)/proto
 OBJECTS += $(CSI_OBJECTS)
@@ -14,7 +14,7 @@ OBJECTS += $(CSI_OBJECTS)
 
 $(B)/proto/%.pb-c.c $(B)/proto/%.pb-c.h: tools/csi/%.proto
 	$(call say,PROTO,$<)
-	$(Q)mkdir -p $(@D) && protoc -Itools/csi -I/usr/include --c_out=$(@D) $<
+	$(Q)mkdir -p $(@D) && $(PROTOC) -Itools/csi -I/usr/include --c_out=$(@D) $<
 $(CSI_MESSAGES): $(O)/obj/proto/%.o: $(B)/proto/%.pb-c.c
 	$(Q)mkdir -p $(@D) && $(CC) $(CPPFLAGS_ALL) $(CFLAGS_ALL) -c $< -o $@
 $(CSI_OBJECTS) $(call obj,selftests/fuzz/fuzz_csi.c) check-clang: $(CSI_HEADERS)

@@ -8,7 +8,7 @@ EXAMPLES := $(patsubst docs/%.c,$(O)/%,$(SRC_examples))
 # With -z defs, the link fails if client/fs comes to need a library that is not listed here. Clang
 # leaves the sanitizer runtime to the program, so its symbols must stay undefined. A RUNPATH makes the
 # loader ignore the program's RPATH, which in a conda environment leads to other builds of these.
-SHARED_LDLIBS := build/deps/lib/liburing.a -lisal -ljansson -lgnutls
+SHARED_LDLIBS := $(DEPS_URING) -lisal -ljansson -lgnutls
 SHARED_LDFLAGS := -shared -Wl,-soname,$(SONAME),--version-script=$(LIB_MAP),--gc-sections \
 	$(if $(and $(findstring clang,$(CC)),$(filter-out release,$(VARIANT))),,-z defs) \
 	-Wl,--wrap=pthread_create,--wrap=cfs_assert_fail -Wl,--enable-new-dtags,-rpath,'$$ORIGIN'

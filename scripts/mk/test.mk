@@ -1,11 +1,11 @@
-# test.mk: the three test lanes and the linters; see docs/internals/testing.md.
-.PHONY: test test-vm test-long test-tiers tests-build gate-programs check-clang lint lint-changed
+# test.mk: the test lanes and the linters; see docs/internals/testing.md.
+.PHONY: test test-vm test-long test-portable test-tiers tests-build gate-programs check-clang lint lint-changed
 
 TEST_VARIANTS := release asan fuzz tsan
 
 # $(call run_tests,BUILDS,OPTIONS[,PACKAGES]): the last line is always "N passed, N failed, N skipped".
 define run_tests
-	+@scripts/deps.sh $(or $(3),test) && $(MAKE) --no-print-directory tests-build TEST_VARIANTS='$(1)' || \
+	+@$(deps_sh) $(or $(3),test) && $(MAKE) --no-print-directory tests-build TEST_VARIANTS='$(1)' || \
 		{ echo "the build failed"; echo "0 passed, 1 failed, 0 skipped"; exit 1; }
 	$(if $(findstring long,$(2))$(findstring csi,$(T)),@scripts/kubernetes.sh fetch || echo "the csi cases are skipped")
 	+$(if $(or $(findstring gate,$(2)),$(findstring ganesha,$(T))),@$(MAKE) --no-print-directory VARIANT=release CC=gcc fsal || true)
@@ -20,6 +20,11 @@ test-vm:					## the tests that boot a virtual machine; T=pattern, RESUME=1 or FA
 
 test-long:					## fresh seeds, fuzzing, TSan, kill loops, packages, upgrade; T=, RESUME=1, FAILED=1 as above
 	$(call run_tests,$(TEST_VARIANTS),--lane long)
+
+test-portable:					## other C libraries and compilers, the offline build and the packages; needs micromamba
+	@command -v micromamba >/dev/null || { echo "make test-portable needs micromamba, for other compilers and C libraries"; \
+		echo "0 passed, 1 failed, 0 skipped"; exit 1; }
+	$(call run_tests,gate,--lane portable,gate)
 
 test-tiers:					## the POSIX, model, coherence, kill and crash suites in every tier, at full length
 	@T_LONG=1 $(MAKE) --no-print-directory test T='@|^vm/(tiers|bpf)|^tiers/'
@@ -41,7 +46,7 @@ check-clang: $(SKELETONS)			## every source passes clang without a warning; buil
 		clang -fsyntax-only $(CPPFLAGS_ALL) $(CFLAGS_ALL)
 
 define run_lint
-	@hash git clang-format clang-tidy shellcheck 2>/dev/null || scripts/deps.sh gate
+	@hash git clang-format clang-tidy shellcheck 2>/dev/null || $(deps_sh) gate
 	@LINT_CFLAGS='-std=gnu11 $(CPPFLAGS_ALL)' LINT_BPF_FLAGS='$(BPF_FLAGS)' $(1)
 endef
 
