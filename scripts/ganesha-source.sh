@@ -50,6 +50,7 @@ write_config() {
 	mv "$dl/config.new" "$dl/source/src/include/config.h"
 }
 
+[ "$(package_manager)" = apt ] || die "the FSAL is built only for the nfs-ganesha of Debian and Ubuntu"
 install_packages
 version=$(dpkg-query -W -f '${Version}' nfs-ganesha)
 release=${version%%-*}

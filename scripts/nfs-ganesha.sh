@@ -3,7 +3,8 @@
 #
 # Runs NFS-Ganesha with the ClaudeFS FSAL on 127.0.0.1:PORT (2049), for tests and trials, and prints
 # the mount command. DIR holds the configuration, the log (ganesha.log), the process id (pid) and the
-# cache. SERVERS is HOST[:PORT],... See docs/guide/pnfs.md. Read at each start:
+# cache. The first start installs Ganesha. SERVERS is HOST[:PORT],... See docs/guide/pnfs.md.
+# Read at each start:
 #   NFS_DATA_SERVERS  ADDRESS:PORT,... of other gateways, for pNFS layouts
 #   NFS_SQUASH        root (the default) or none
 #   NFS_PATH          the directory to export (/)
@@ -21,6 +22,8 @@ directory_delegations=/sys/module/nfsv4/parameters/directory_delegations
 say() { echo "nfs-ganesha: $*" >&2; }
 die() { say "$@"; exit 1; }
 usage() { echo "usage: scripts/nfs-ganesha.sh start DIR SERVERS [PORT] | stop DIR" >&2; exit 2; }
+# shellcheck source=scripts/packages.sh
+. "$top/scripts/packages.sh"
 
 pid() { # fails unless it runs. A stale file may name another process.
 	local pid
@@ -128,14 +131,14 @@ conf=$dir/ganesha.conf log=$dir/ganesha.log port=${4:-2049} grace_s=${NFS_GRACE_
 if [ "$1" = stop ]; then
 	[ -e "$conf" ] || exit 0
 else
-	command -v ganesha.nfsd >/dev/null || die "the package nfs-ganesha is not installed: run make fsal"
-	command -v ss >/dev/null || die "the package iproute2 is not installed"
 	[[ $dir$3${NFS_PATH-}${NFS_TLS-}${NFS_DATA_SERVERS-}${NFS_PLUGINS-} != *[\"\\[:cntrl:]]* ]] ||
 		die "names must not contain quotes, backslashes or control characters"
 	[[ $port =~ ^[1-9][0-9]{0,4}$ && $port -le 65535 ]] || die "the port must be 1 to 65535"
 	[[ $grace_s =~ ^[1-9][0-9]{0,2}$ && $grace_s -le 120 ]] || die "NFS_GRACE_S must be 1 to 120"
 	[[ ${NFS_SQUASH:-root} =~ ^(root|none)$ ]] || die "NFS_SQUASH must be root or none"
 	[ -e "$conf" ] || [ -z "$(ls -A "$dir" 2>/dev/null)" ] || die "$dir holds other files"
+	command -v ganesha.nfsd >/dev/null || "$top/scripts/ganesha-source.sh"
+	command -v ss >/dev/null || install_without_services iproute2
 	mkdir -p "$dir/recovery"
 	touch "$conf"
 fi
