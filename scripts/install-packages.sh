@@ -1,7 +1,8 @@
 #!/bin/bash
 # install-packages.sh apt|dnf REQUIRED... [-- IF-AVAILABLE...]: installs packages, and starts no service.
-# Of "A|B" among the latter, it takes the first that the release has. This is the only part of the
-# build that runs as root; packages.sh calls it, through sudo if necessary.
+# Of "A|B" among the latter, it takes the first that the release has. After a success, whatever is
+# still missing does not exist in the release. This is the only part of the build that needs root;
+# packages.sh calls it, through sudo if necessary.
 set -euo pipefail
 export LC_ALL=C DEBIAN_FRONTEND=noninteractive PATH=$PATH:/usr/sbin:/sbin
 say() { echo "packages: $*" >&2; }
@@ -24,8 +25,9 @@ apt=(apt-get -qq -o DPkg::Lock::Timeout=600 -o Acquire::Retries=2 -o Acquire::ht
 apt_install() { [ $# = 0 ] || quietly "${apt[@]}" install -y --no-install-recommends --no-remove "$@"; }
 
 with_apt() {
-	local choice name known available=()
-	timeout 200 "${apt[@]}" update || say "warning: apt-get update failed; using the existing package lists"
+	local choice name known stale='' available=()
+	timeout 200 "${apt[@]}" -o APT::Update::Error-Mode=any update || stale=1
+	[ -z "$stale" ] || say "warning: apt-get update failed; using the existing package lists"
 	# shellcheck disable=SC2048,SC2086 # a list of names
 	known=" $([ ${#wanted[@]} = 0 ] || apt-cache policy ${wanted[*]//|/ } |
 		awk '/^[^ ]/ {sub(/:$/, ""); name = $0} $1 == "Candidate:" && $2 != "(none)" {print name}' | xargs) "
@@ -38,9 +40,11 @@ with_apt() {
 	if [[ " ${available[*]} " = *" postgresql "* ]] && apt_install postgresql-common; then # no database cluster either
 		sed -i 's/^#*create_main_cluster.*/create_main_cluster = false/' /etc/postgresql-common/createcluster.conf
 	fi
-	apt_install "${required[@]}" "${available[@]}" && return
-	[ ${#available[@]} = 0 ] || apt_install "${required[@]}"
-	return 1
+	if ! apt_install "${required[@]}" "${available[@]}"; then
+		[ ${#available[@]} = 0 ] || apt_install "${required[@]}"
+		return 1
+	fi
+	[ -z "$stale" ] || [ ${#available[@]} = ${#wanted[@]} ] # old lists do not tell what the release has
 }
 
 # Development packages are in CRB, which is enabled for this transaction only, and a few in EPEL.
