@@ -62,6 +62,7 @@ dist:						## a source archive that builds with no network, in build/dist
 	@scripts/dist.sh
 
 up:						## build, format a store, start a server, mount it at ./mnt; NODES=3: a cluster; SHARDS=4: metadata shards; S3=1: with an S3 tier; MIRROR=1: with a second site; NFS=1: with a gateway; ACCEL=1: all fast paths
+	@scripts/machine.sh
 	@$(MAKE) --no-print-directory VARIANT=release all >&2
 	@scripts/up.sh
 

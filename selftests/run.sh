@@ -17,6 +17,7 @@
 #   parallel: background (only computes: it runs at the lowest priority, with ten times its timeout. The default for the
 #      simulator and the server's unit tests)
 #   net: host (keep the machine's network, host name and accounts)
+#   needs: nothing, or io_uring (a script that mounts nothing. The others are skipped on a machine without FUSE or io_uring)
 #   tiers: yes (also runs once for each tier in T_TIERS, as NAME@TIER with T_TIER=TIER, see lib/cluster.sh; by default none,
 #      with T_LONG=1 "plain uring passthrough"; the rest is for vm/tiers)
 #   oldest: LANE (there it also runs as NAME@5.14, with clients that use no optional kernel feature. By default the gate's
@@ -98,6 +99,15 @@ if ! "${isolate[@]}" true 2>/dev/null; then
 	echo "# no namespaces here (not root?): cases share this machine's mounts and processes"
 	isolate=()
 fi
+if [[ ! -v T_LACKS && -x scripts/machine.sh ]]; then
+	T_LACKS=$(scripts/machine.sh --list)
+	[ -z "$T_LACKS" ] || echo "# $(scripts/machine.sh 2>&1)"
+	if [[ -z $T_LACKS$pattern && $(id -u) != 0 ]]; then
+		T_LACKS=root
+		echo "# the cases that serve or mount are skipped: run them as root"
+	fi
+fi
+export T_LACKS=${T_LACKS-}
 # Sanitizers of these compilers do not cope with address spaces randomized by more than 28 bits.
 fixed=()
 [ "$(cat /proc/sys/vm/mmap_rnd_bits 2>/dev/null || echo 28)" -le 28 ] || ! setarch -R true 2>/dev/null || fixed=(setarch -R)
@@ -118,6 +128,7 @@ is_due() { # NAME: sets `seed`
 	unfinished=$((unfinished + 1))
 	return 1
 }
+can_run() { [[ $1 = nothing || ($1 = io_uring && $T_LACKS = fuse) ]]; } # NEEDS
 add() { # NAME SOURCE LANES SETTING COMMAND...: SETTING is VARIABLE=VALUE, or empty
 	[[ $1 =~ $pattern ]] || return 0
 	local name=$1 source=$2 lanes=${3:-$(tag "$2" lane)} setting=$4 how limit seed T_LANE
@@ -127,6 +138,9 @@ add() { # NAME SOURCE LANES SETTING COMMAND...: SETTING is VARIABLE=VALUE, or em
 		lanes=gate
 	elif [[ $lane && ,$lanes, != *,$lane,* ]] || [[ $lane = vm && $(tag "$source" guest) = yes ]]; then
 		return 0
+	fi
+	if [[ $T_LACKS && $source = *.sh ]] && ! can_run "$(tag "$source" needs)"; then
+		set -- echo "1..0 # SKIP needs ${T_LACKS// / and }"
 	fi
 	T_LANE=${lane:-${lanes%%,*}}
 	is_due "$name" || return 0

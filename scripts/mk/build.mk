@@ -121,6 +121,8 @@ $(O)/bin/mount.claudefs: $(O)/bin/claudefs
 $(BENCHES): $(O)/bin/%: $(O)/obj/tools/bench/%.o $(LIB_client) $(LIB_user)
 	$(call say,LD,$@)
 	$(call link)
+$(UNITS): $(call obj,$(filter %/ring_refused.c,$(SRC_test)))
+$(UNITS): private LDFLAGS_ALL += -Wl,--wrap=io_uring_queue_init,--wrap=io_uring_queue_init_params
 $(UNITS) $(PROGS): $(O)/%: $(O)/obj/%.o $(LIBS)
 	$(call say,LD,$@)
 	$(call link,$(FAST_LINKER) -lcmocka -lacl)

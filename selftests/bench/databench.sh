@@ -1,6 +1,7 @@
 #!/bin/bash
 # databench reports the bytes that it transferred, and prints no result for missing or wrong data.
 # lane: gate
+# needs: nothing
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"

@@ -2,6 +2,7 @@
 # The table of `make bench-peers` shows medians, evaluates targets in the right direction, and never
 # shows a number for a failed job. peers.sh rejects bad options.
 # lane: gate
+# needs: nothing
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"

@@ -1,6 +1,7 @@
 #!/bin/bash
 # The files of client/data form no call cycle, so a write can be read from top to bottom.
 # lane: gate
+# needs: nothing
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"

@@ -2,6 +2,7 @@
 # Relative links and anchors in the documentation resolve, and its lines fit 100 columns.
 # The README lists every page, and the guide stays short.
 # lane: gate
+# needs: nothing
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"

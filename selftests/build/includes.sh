@@ -1,6 +1,7 @@
 #!/bin/bash
 # The include graph of this tree runs one way, and check-includes.sh sees each kind of arrow that does not.
 # lane: gate
+# needs: nothing
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"

@@ -1,6 +1,7 @@
 #!/bin/bash
 # The rules of the tree that includes do not show: its size, which files call which, and struct tags.
 # lane: gate
+# needs: nothing
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"

@@ -2,6 +2,7 @@
 # Each linter rejects a bad new file; released files are exempt, also when moved. In the long lane,
 # `make lint` passes.
 # lane: gate,long
+# needs: nothing
 # timeout: 1200
 # parallel: background
 # shellcheck source=selftests/lib/tap.sh

@@ -2,6 +2,7 @@
 # Whatever options and keys the programs' own tables have, --help, manual pages and completion know, and completion offers
 # nothing else.
 # lane: gate
+# needs: nothing
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"

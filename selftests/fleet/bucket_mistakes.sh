@@ -2,6 +2,7 @@
 # The fleet simulator's operator makes mistakes with the bucket. The gate has seeds that begin with
 # an old clone and with a wipe; the long lane has new ones.
 # lane: gate,long
+# needs: nothing
 # timeout: 900
 # parallel: background
 # shellcheck source=selftests/lib/tap.sh

@@ -1,6 +1,7 @@
 #!/bin/bash
 # The fleet simulator fills clusters and empties them again.
 # lane: gate,long
+# needs: nothing
 # timeout: 900
 # parallel: background
 # shellcheck source=selftests/lib/tap.sh

@@ -1,6 +1,7 @@
 #!/bin/bash
 # The fleet simulator's operator makes mistakes with disks and state directories.
 # lane: gate,long
+# needs: nothing
 # timeout: 900
 # parallel: background
 # shellcheck source=selftests/lib/tap.sh

@@ -2,6 +2,7 @@
 # A comment after a path is no part of it, unless data already exists under the whole name.
 # "*:PORT" listens on every address.
 # lane: gate
+# needs: io_uring
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"

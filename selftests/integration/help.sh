@@ -2,6 +2,7 @@
 # Every verb that `claudefs --help` lists, and every other way its programs are called, explains itself on --help, on
 # standard output and with status 0.
 # lane: gate
+# needs: io_uring
 # parallel: yes
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"

@@ -1,6 +1,7 @@
 #!/bin/bash
 # server_config.sh: claudefsd refuses what it cannot do, each time with one clear line and status 1 (2: wrong use).
 # lane: gate
+# needs: io_uring
 # parallel: yes
 # timeout: 120
 . "$T_TOP/selftests/lib/tap.sh"

@@ -1,6 +1,7 @@
 #!/bin/bash
 # server_protocol.sh: what claudefsd must refuse of a peer that speaks the protocol wrongly, and that it serves on afterwards.
 # lane: gate
+# needs: io_uring
 # parallel: yes
 # variant: asan
 # timeout: 120

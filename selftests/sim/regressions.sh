@@ -1,6 +1,7 @@
 #!/bin/bash
 # Simulator seeds that once failed.
 # lane: gate
+# needs: nothing
 # parallel: background
 # shellcheck source=selftests/lib/tap.sh
 . "$T_TOP/selftests/lib/tap.sh"

@@ -29,6 +29,7 @@ run_case() { # NAME SOURCE COMMAND...
 	export PATH=$T_BIN:$PATH T_ISOLATED=${isolate[0]+pid} CMOCKA_MESSAGE_OUTPUT=TAP
 	export ASAN_OPTIONS=log_path=$T_DIR/sanitizer UBSAN_OPTIONS=print_stacktrace=1:log_path=$T_DIR/sanitizer
 	export TSAN_OPTIONS=log_path=$T_DIR/sanitizer
+	[[ $T_LACKS != *io_uring* || $source != *.c ]] || export T_RING_REFUSED=$T_DIR/ring-refused # lib/c/ring_refused.c
 	if [ "$T_ISOLATED" ] && [ "$(tag "$source" net)" != host ] && command -v ip >/dev/null; then
 		space+=(-n -u) T_ISOLATED=net
 	fi
@@ -76,6 +77,10 @@ report() { # NAME NOTE LIMIT DURATION: judges $T_DIR/log, prints the verdict, an
 		grep -lE 'ERROR: [A-Za-z]*Sanitizer|WARNING: ThreadSanitizer|runtime error:' {} + | tr '\n' ' ')
 	[ -z "$f" ] || why+="; sanitizer report in $f"
 	[ -z "$why" ] || failed=$((failed + 1))
+	if [[ $failed != 0 && -e $T_DIR/ring-refused ]]; then
+		skipped=$((skipped + failed)) failed=0
+		echo "ok # SKIP needs io_uring" >>"$T_DIR/log"
+	fi
 	[ "$failed" = 0 ] || verdict=FAIL
 	{
 		printf '%-4s %-40s %3d passed%s%s  %s\n' "$verdict" "$name" "$passed" \
