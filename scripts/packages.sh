@@ -31,7 +31,7 @@ missing_packages() {
 	dnf) installed+=$(rpm -qa --queryformat '%{NAME} ') ;;
 	esac
 	while read -r groups apt dnf probe; do
-		[[ ,$groups, =~ ,(${wanted// /|}), ]] || continue
+		[[ $groups && ,$groups, =~ ,(${wanted// /|}), ]] || continue
 		case $manager in
 		apt) name=$apt ;;
 		dnf) name=$dnf ;;

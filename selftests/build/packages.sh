@@ -9,6 +9,7 @@
 export PACKAGE_TABLE=$T_DIR/table OS_RELEASE=$T_DIR/os-release
 cat >table <<'END'
 # GROUPS APT DNF PROBE
+
 build		libone-dev	one-devel	<no/such/one.h>
 build		libc6-dev	glibc-devel	<stdio.h>
 optional	new-9|old-8	tool		no-such-tool
