@@ -19,9 +19,9 @@ own_lists() { # DIR: fetches the lists of the sources that standard input names
 	cat >"$1/list" && own_apt "$1" apt-get update
 }
 debian_lists() { # DIR SUITE...: of source packages
-	local suite mirror
+	local codename mirror
 	mirror=$(debian_mirror) || return
-	for suite in "${@:2}"; do echo "deb-src [signed-by=$DEBIAN_KEYRING] $mirror $suite main"; done | own_lists "$1"
+	for codename in "${@:2}"; do echo "deb-src [signed-by=$DEBIAN_KEYRING] $mirror $codename main"; done | own_lists "$1"
 }
 
 # On Ubuntu, the archive is that of the installed release, whatever SUITE is.

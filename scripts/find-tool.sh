@@ -1,5 +1,6 @@
 #!/bin/bash
 # find-tool.sh clang|bpftool: prints the path of one that can build the BPF programs, or fails.
+# shellcheck disable=SC2317 # the functions are called by composed names
 set -uo pipefail
 CLANG_MINIMUM=16
 
@@ -12,7 +13,7 @@ clang_candidates() {
 	printf '%s\n' /usr/lib{,64}/llvm*/bin/clang /usr/lib/llvm/*/bin/clang | sort -rV
 }
 clang_works() {
-	printf '#if __clang_major__ < %s\n#error\n#endif\n' $CLANG_MINIMUM | "$1" -target bpf -mcpu=v3 -xc -S -o /dev/null -
+	printf '#if __clang_major__ < %s\n#error\n#endif\n' "$CLANG_MINIMUM" | "$1" -target bpf -mcpu=v3 -xc -S -o /dev/null -
 }
 
 # Ubuntu's /usr/sbin/bpftool only works if the tools of the running kernel are installed.

@@ -22,8 +22,8 @@ probe_passes() { # PROBE, as in deps.packages
 	esac
 }
 
-# missing_packages GROUP...: prints the packages to install, or the failed probes without apt and dnf.
-missing_packages() {
+# unmet_packages GROUP...: prints the packages to install, or the failed probes without apt and dnf.
+unmet_packages() {
 	local manager installed=' ' groups apt dnf probe name wanted="$*"
 	manager=$(package_manager)
 	case $manager in
@@ -58,9 +58,9 @@ die_for_packages() { # PACKAGE...
 	esac
 }
 
-install_without_services() { # PACKAGE...
+install_without_services() ( # PACKAGE...
 	local policy=/usr/sbin/policy-rc.d verdict=101 name names=("$@")
-	[ $# -gt 0 ] || return 0
+	[ $# -gt 0 ] || exit 0
 	if [ "$(package_manager)" = dnf ]; then
 		names=()
 		for name; do
@@ -74,7 +74,7 @@ install_without_services() { # PACKAGE...
 	can_install || die_for_packages "${names[@]}"
 	say "installing ${names[*]}"
 	run_installer "${names[@]}" || die_for_packages "${names[@]}"
-}
+)
 
 # ensure_packages DIR GROUP...: installs the packages of the build, the optional ones and those of
 # the GROUPs. Only an optional package, or one that the release does not have, may stay missing.
@@ -85,16 +85,16 @@ ensure_packages() (
 	flock -w 1800 9 || die "another process has held $1/packages.lock for 30 minutes"
 	shift
 	touch "$unavailable"
-	mapfile -t required < <(missing_packages build)
-	mapfile -t wanted < <(missing_packages optional "$@" | grep -vxFf "$unavailable")
+	mapfile -t required < <(unmet_packages build)
+	mapfile -t wanted < <(unmet_packages optional "$@" | grep -vxFf "$unavailable")
 	[ "${required[*]}${wanted[*]}" ] || exit 0
 	if can_install; then
 		say "installing $((${#required[@]} + ${#wanted[@]})) packages of the distribution"
 		if run_installer "${required[@]}" -- "${wanted[@]}" 9>&-; then
-			missing_packages optional "$@" >"$unavailable"
+			unmet_packages optional "$@" >"$unavailable"
 			[ ! -s "$unavailable" ] || say "warning: this release does not have: $(xargs <"$unavailable")"
 		fi
 	fi
-	mapfile -t required < <({ missing_packages build && missing_packages "$@" | grep -vxFf "$unavailable"; } | sort -u)
+	mapfile -t required < <({ unmet_packages build && unmet_packages "$@" | grep -vxFf "$unavailable"; } | sort -u)
 	[ ${#required[@]} = 0 ] || die_for_packages "${required[@]}"
 )
