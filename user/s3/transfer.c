@@ -274,11 +274,11 @@ static bool set_connection(struct cfs_s3_attempt *a, const struct cfs_s3_options
 	/* A cancelled transfer does not wait for its name lookup. */
 	curl_easy_setopt(a->easy, CFS_CURLOPT_QUICK_EXIT, 1L);
 	return SET(HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1) && SET(NOSIGNAL, 1L) &&
-	       SET(SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2) &&
-	       SET(TCP_KEEPALIVE, 1L) && SET(CONNECTTIMEOUT, (long)o->timeout_s) &&
-	       SET(LOW_SPEED_LIMIT, STALL_BYTES_PER_S) && SET(LOW_SPEED_TIME, (long)o->timeout_s) &&
-	       SET(BUFFERSIZE, BUFFER_BYTES) && SET(UPLOAD_BUFFERSIZE, BUFFER_BYTES) &&
-	       SET(USERAGENT, "claudefs") && SET(ERRORBUFFER, a->curl_error);
+	       SET(SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2) && SET(TCP_KEEPALIVE, 1L) &&
+	       SET(CONNECTTIMEOUT, (long)o->timeout_s) && SET(LOW_SPEED_LIMIT, STALL_BYTES_PER_S) &&
+	       SET(LOW_SPEED_TIME, (long)o->timeout_s) && SET(BUFFERSIZE, BUFFER_BYTES) &&
+	       SET(UPLOAD_BUFFERSIZE, BUFFER_BYTES) && SET(USERAGENT, "claudefs") &&
+	       SET(ERRORBUFFER, a->curl_error);
 }
 
 static void add_put_headers(const struct cfs_s3_transfer *t, struct cfs_s3_signable *request)
